@@ -49,9 +49,10 @@ func (b *byValue[T]) put(v Value, x T) {
 			b.rows = append(b.rows, row[T]{})
 		}
 		if r := &b.rows[client]; seq < max(len(r.cells), 4*r.n+rowGap) {
-			if more := seq + 1 - len(r.cells); more > 0 {
-				r.cells = slices.Grow(r.cells, more)[:seq+1]
+			if seq >= cap(r.cells) {
+				r.cells = slices.Grow(r.cells, seq+1) // to twice as many: append would copy them four times as often
 			}
+			r.cells = r.cells[:max(len(r.cells), seq+1)]
 			c := &r.cells[seq]
 			if !c.set {
 				b.n++

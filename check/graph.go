@@ -18,6 +18,11 @@ const (
 	edgeRealtime
 )
 
+// expect makes room for so many edges.
+func (g *graph) expect(edges int) {
+	g.from, g.to, g.label = make([]int32, 0, edges), make([]int32, 0, edges), make([]uint8, 0, edges)
+}
+
 func (g *graph) add(from, to int, label uint8) {
 	if from == to {
 		return

@@ -1,7 +1,6 @@
 package check
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -12,6 +11,7 @@ import (
 func (j *jepsen) cycles() {
 	d := &dependencies{j: j, node: make([]int32, len(j.x.h.Ops))}
 	d.number()
+	d.g.expect(8 * d.g.nodes) // five for the orders of writes, process and time, and a few readers
 	for n := range j.x.parts {
 		d.data(n)
 	}
@@ -49,6 +49,7 @@ type moment struct {
 
 func (d *dependencies) number() {
 	txns := map[int64]int32{}
+	d.ops, d.spans = make([][]int, 0, len(d.node)), make([]moment, 0, len(d.node))
 	for i := range d.j.x.h.Ops {
 		op := &d.j.x.h.Ops[i]
 		d.node[i] = -1
@@ -108,8 +109,8 @@ func (d *dependencies) order() {
 	for n := range d.ops {
 		byCall[n], byReturn[n] = n, n
 	}
-	slices.SortStableFunc(byCall, func(a, b int) int { return cmp.Compare(d.spans[a].call, d.spans[b].call) })
-	slices.SortStableFunc(byReturn, func(a, b int) int { return cmp.Compare(d.spans[a].ret, d.spans[b].ret) })
+	sortBy(byCall, func(n *int) int64 { return d.spans[*n].call })
+	sortBy(byReturn, func(n *int) int64 { return d.spans[*n].ret })
 	last := map[int32]int{}
 	returned := 0
 	for _, n := range byCall {

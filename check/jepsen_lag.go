@@ -9,7 +9,7 @@ import (
 // lags finds the fetch of a partition that had fallen behind for longest.
 func (j *jepsen) lags(n int) {
 	type known struct{ end, at int64 }
-	var ends []known
+	ends := make([]known, 0, len(j.x.parts[n].ops))
 	for _, i := range j.x.parts[n].ops {
 		op := &j.x.h.Ops[i]
 		switch {
@@ -22,7 +22,7 @@ func (j *jepsen) lags(n int) {
 			ends = append(ends, known{op.end(), op.Return})
 		}
 	}
-	slices.SortFunc(ends, func(a, b known) int { return cmp.Compare(a.end, b.end) })
+	sortBy(ends, func(a *known) int64 { return a.end })
 	for i := len(ends) - 2; i >= 0; i-- {
 		ends[i].at = min(ends[i].at, ends[i+1].at) // an end tells that every lower one was passed
 	}

@@ -1,10 +1,5 @@
 package check
 
-import (
-	"cmp"
-	"slices"
-)
-
 // insideFetches: int-poll-skip and int-nonmonotonic-poll within one answer.
 func (j *jepsen) insideFetches(n int) {
 	for _, i := range j.x.parts[n].ops {
@@ -81,17 +76,13 @@ func (j *jepsen) sessions() {
 
 // byCall are a partition's operations of one kind in the order of their calls.
 func (j *jepsen) byCall(n int, kind Kind) []int {
-	var out []int
-	sorted := true
+	out := make([]int, 0, len(j.x.parts[n].ops))
 	for _, i := range j.x.parts[n].ops {
 		if j.x.h.Ops[i].Kind == kind {
-			sorted = sorted && (len(out) == 0 || j.x.h.Ops[out[len(out)-1]].Call <= j.x.h.Ops[i].Call)
 			out = append(out, i)
 		}
 	}
-	if !sorted {
-		slices.SortStableFunc(out, func(a, b int) int { return cmp.Compare(j.x.h.Ops[a].Call, j.x.h.Ops[b].Call) })
-	}
+	sortBy(out, func(i *int) int64 { return j.x.h.Ops[*i].Call })
 	return out
 }
 

@@ -51,7 +51,7 @@ func (x *index) linear(n int, v *Verdict) {
 // linearizer settles a partition's operations and puts them in the order of the log.
 func (x *index) linearizer(n int) *linearizer {
 	p := &x.parts[n]
-	l := &linearizer{x: x, n: n, log: p.log, values: x.withTail(p)}
+	l := &linearizer{x: x, n: n, log: p.log, values: x.withTail(p), ops: make([]positioned, 0, len(p.ops))}
 	l.hashes = make([]uint64, len(l.values)+1)
 	for i, value := range l.values {
 		l.hashes[i+1] = chain(l.hashes[i], value)
@@ -63,7 +63,7 @@ func (x *index) linearizer(n int) *linearizer {
 			l.read(i, op)
 		}
 	}
-	slices.SortStableFunc(l.ops, func(a, b positioned) int { return cmp.Compare(a.lo, b.lo) })
+	sortBy(l.ops, func(a *positioned) int64 { return a.lo })
 	tighten(l.ops)
 	return l
 }
@@ -232,7 +232,8 @@ func (l *linearizer) judge(p Partition, v *Verdict) {
 		ops := make([]porcupine.Operation, len(window))
 		for i, w := range window {
 			ops[i] = w.op
-			if in := w.op.Input.(*logOp); in.append {
+			in := w.op.Input.(*logOp)
+			if state.epoch = max(state.epoch, in.epoch); in.append {
 				state = in.after(state)
 			}
 		}

@@ -62,6 +62,9 @@ type logOp struct {
 	epoch int32 // leader epoch of the records, or told by the answer; 0: not known
 }
 
+// ordered tells whether the operation has one place in the log's order. Any other is a read that may be stale.
+func (op *logOp) ordered() bool { return op.append || op.exact }
+
 // step is the log as a state machine. It is pure.
 func (op *logOp) step(s logState, prefix func(int64) uint64) (bool, logState) {
 	if op.epoch > 0 {

@@ -10,8 +10,9 @@ import (
 // stable offset. The high watermark stands for itself in the log's order, as a listed end does; the others
 // never go back in real time.
 func (s *sweeper) marks(appends []Append) {
-	var highs []span
-	var starts, stables []mark
+	reads := len(s.p.ops) - len(appends) // at most
+	highs := make([]span, 0, len(appends)+2*reads)
+	starts, stables := make([]mark, 0, reads), make([]mark, 0, reads)
 	for _, i := range s.p.ops {
 		op := &s.x.h.Ops[i]
 		if op.Outcome != OK || s.bad[i] {
@@ -97,8 +98,8 @@ func (s *sweeper) undeleted(i int, start int64, how string) {
 // start offset that was told is not shown either.
 func (s *sweeper) monotone(name string, marks []mark) {
 	byReturn := slices.Clone(marks)
-	slices.SortFunc(byReturn, func(a, b mark) int { return cmp.Compare(a.ret, b.ret) })
-	slices.SortFunc(marks, func(a, b mark) int { return cmp.Compare(a.call, b.call) })
+	sortBy(byReturn, func(a *mark) int64 { return a.ret })
+	sortBy(marks, func(a *mark) int64 { return a.call })
 	highest, returned := mark{at: math.MinInt64}, 0
 	for _, m := range marks {
 		for returned < len(byReturn) && byReturn[returned].ret < m.call {
@@ -129,7 +130,7 @@ func (s *sweeper) deletedRecords() {
 	if len(deletes) == 0 {
 		return
 	}
-	slices.SortStableFunc(deletes, func(a, b mark) int { return cmp.Compare(a.ret, b.ret) })
+	sortBy(deletes, func(a *mark) int64 { return a.ret })
 	for i := 1; i < len(deletes); i++ {
 		if deletes[i-1].at > deletes[i].at {
 			at := deletes[i].ret

@@ -1,7 +1,6 @@
 package check
 
 import (
-	"cmp"
 	"math"
 	"slices"
 )
@@ -35,7 +34,7 @@ func readSpan(i int, op *Op) span {
 // before it in the log's order. Both directions follow: what was produced after a
 // fetch returned cannot be in that fetch.
 func (s *sweeper) realTime(appends []Append) {
-	var spans []span
+	spans := make([]span, 0, len(s.p.ops))
 	for _, a := range appends {
 		if !s.bad[a.Op] {
 			spans = append(spans, appendSpan(a))
@@ -51,10 +50,10 @@ func (s *sweeper) realTime(appends []Append) {
 
 // disorder reports each operation that stands below one that had returned before it was called.
 func (s *sweeper) disorder(spans []span, kind ViolationKind, how string) {
-	byCall := slices.Clone(spans)
-	slices.SortFunc(byCall, func(a, b span) int { return cmp.Compare(a.call, b.call) })
+	byCall := slices.DeleteFunc(slices.Clone(spans), func(a span) bool { return a.call == always })
+	sortBy(byCall, func(a *span) int64 { return a.call })
 	byReturn := spans
-	slices.SortFunc(byReturn, func(a, b span) int { return cmp.Compare(a.ret, b.ret) })
+	sortBy(byReturn, func(a *span) int64 { return a.ret })
 	highest, returned := span{hi: math.MinInt64}, 0
 	for _, b := range byCall {
 		for returned < len(byReturn) && byReturn[returned].ret < b.call {

@@ -38,7 +38,7 @@ func Resolve(h *History) []Resolved {
 // resolve settles the appends of a partition, in the order of their offsets.
 func (x *index) resolve(n int) []Append {
 	p := &x.parts[n]
-	var out []Append
+	out := slices.Grow([]Append(nil), len(p.ops))
 	for _, i := range p.ops {
 		op := &x.h.Ops[i]
 		if op.Kind != Produce {
@@ -53,7 +53,7 @@ func (x *index) resolve(n int) []Append {
 			}
 		}
 	}
-	slices.SortStableFunc(out, func(a, b Append) int { return cmp.Compare(a.Base, b.Base) })
+	sortBy(out, func(a *Append) int64 { return a.Base })
 	x.clamp(p, out)
 	return out
 }
@@ -63,7 +63,7 @@ func (x *index) resolve(n int) []Append {
 // search of Linear small, and exclude no order that the log allows.
 func (x *index) clamp(p *part, appends []Append) {
 	type witness struct{ above, ret int64 } // has seen every position below above
-	var seen []witness
+	seen := make([]witness, 0, len(p.ops))
 	for _, a := range appends {
 		if a.Return != NoReturn {
 			seen = append(seen, witness{2*a.Base + 1, a.Return})
@@ -74,7 +74,7 @@ func (x *index) clamp(p *part, appends []Append) {
 			seen = append(seen, witness{readSpan(i, op).lo, op.Return})
 		}
 	}
-	slices.SortFunc(seen, func(a, b witness) int { return cmp.Compare(a.above, b.above) })
+	sortBy(seen, func(a *witness) int64 { return a.above })
 	earliest := make([]int64, len(seen)+1) // of seen[i:]
 	earliest[len(seen)] = math.MaxInt64
 	for i := len(seen) - 1; i >= 0; i-- {

@@ -15,10 +15,7 @@ import (
 // return in any case.
 func tighten(ops []positioned) {
 	calls, returns := make([]int64, len(ops)), make([]int64, len(ops))
-	ordered := func(op *porcupine.Operation) bool {
-		in := op.Input.(*logOp)
-		return in.append || in.exact
-	}
+	ordered := func(op *porcupine.Operation) bool { return op.Input.(*logOp).ordered() }
 	latest := int64(math.MinInt64)
 	for i := 0; i < len(ops); {
 		j, here := i, latest

@@ -31,7 +31,7 @@ type writer struct {
 
 func (x *index) versionsOf(n int) *versions {
 	p := &x.parts[n]
-	vs := &versions{}
+	vs := &versions{writers: make([]writer, 0, len(p.appends))}
 	for _, i := range p.ops {
 		op := &x.h.Ops[i]
 		switch {
@@ -50,7 +50,7 @@ func (x *index) versionsOf(n int) *versions {
 			}
 		}
 	}
-	slices.SortStableFunc(vs.extra, func(a, b shown) int { return cmp.Compare(a.offset, b.offset) })
+	sortBy(vs.extra, func(a *shown) int64 { return a.offset })
 	vs.merge(p.log)
 	for _, a := range p.appends {
 		vs.writers = append(vs.writers, writer{a.Base, a.Base + int64(a.Count), a.Op})
@@ -59,6 +59,8 @@ func (x *index) versionsOf(n int) *versions {
 }
 
 func (vs *versions) merge(log *Log) {
+	most := len(log.Values) + len(vs.extra)
+	vs.offsets, vs.values = make([]int64, 0, most), make([]Value, 0, most)
 	add := func(offset int64, value Value) {
 		if n := len(vs.offsets); n == 0 || vs.offsets[n-1] != offset {
 			vs.offsets = append(vs.offsets, offset)

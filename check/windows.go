@@ -9,13 +9,17 @@ const (
 	windowOpsMax     = 20_000
 	windowClientsMax = 16
 	windowOpsLeast   = 1_000 // however many clients
+	windowOpsEnough  = 128   // from here on the first quiet point ends a window
 )
 
 // windows cuts a partition's operations, in the order of their positions. A history
 // that has an order has it in every window, so a cut anywhere raises no false alarm.
 // It may hide an order that contradicts itself across the cut, but not where the log
-// was quiet: everything before had returned when anything after was called. So the
-// last quiet point of a window's second half is taken, if there is one.
+// was quiet: everything before had returned when anything after was called. So a window
+// ends at a quiet point, and at another only when it has met its limits.
+//
+// A stale read that returns later disturbs no quiet: what it saw lies before the cut,
+// and is there from then on for ever.
 func windows(ops []positioned) [][]positioned {
 	called := make([]int64, len(ops)+1) // first call of ops[i:]
 	called[len(ops)] = math.MaxInt64
@@ -34,21 +38,18 @@ func windows(ops []positioned) [][]positioned {
 func windowEnd(ops []positioned, called []int64) int {
 	clients := map[int]bool{}
 	returned := int64(math.MinInt64)
-	quiet := 0
 	for i := range ops {
-		if i > 0 && returned < called[i] {
-			quiet = i
+		op := &ops[i].op
+		if op.ClientId < unknownClients {
+			clients[op.ClientId] = true
 		}
-		if c := ops[i].op.ClientId; c < unknownClients {
-			clients[c] = true
-		}
-		if i == windowOpsMax || i >= windowOpsLeast && len(clients) > windowClientsMax {
-			if quiet > i/2 {
-				return quiet
-			}
+		if i >= windowOpsEnough && returned < called[i] ||
+			i == windowOpsMax || i >= windowOpsLeast && len(clients) > windowClientsMax {
 			return i
 		}
-		returned = max(returned, ops[i].op.Return)
+		if op.Input.(*logOp).ordered() {
+			returned = max(returned, op.Return)
+		}
 	}
 	return len(ops)
 }
