@@ -164,6 +164,7 @@ func (x *block) parse(b []byte) error {
 		return fmt.Errorf("its header is not what the index says")
 	}
 	p, at, next, stamp := b[objectBlockHead:len(b)-4], uint32(objectBlockHead), x.first, int64(0)
+	x.entries = make([]entry, 0, min(int(x.count), len(p)/objectEntryHead))
 	for i := range x.count {
 		if len(p) < objectEntryHead || int(le.Uint32(p[12:])) > len(p)-objectEntryHead {
 			return fmt.Errorf("entry %d of %d does not fit", i, x.count)

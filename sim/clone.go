@@ -38,7 +38,7 @@ func (f *inode) fill(content []byte) {
 	for off := 0; off < len(content); off += pageSize {
 		part := content[off:min(off+pageSize, len(content))]
 		if !bytes.Equal(part, zero[:len(part)]) {
-			f.cur.write(int64(off), part, func(int64) {})
+			f.cur.write(int64(off), part, func(int64, bool) {})
 		}
 	}
 	f.size, f.baseSize = int64(len(content)), int64(len(content))

@@ -87,7 +87,11 @@ func (e *endpoint) flush() {
 			return
 		}
 		p := e.outbox[0]
-		e.outbox = e.outbox[1:]
+		if e.outbox[0] = (parcel{}); len(e.outbox) == 1 {
+			e.outbox = e.outbox[:0] // its room is used again
+		} else {
+			e.outbox = e.outbox[1:]
+		}
 		if p.fire != nil {
 			p.fire()
 		} else {
@@ -177,7 +181,7 @@ func (e *endpoint) take(p []byte) int {
 
 // room tells the peer that n bytes less are unread.
 func (e *endpoint) room(n int) {
-	e.inc.w.post(&message{link: e.out, waits: true, to: e.peer, room: n})
+	e.inc.w.post(message{link: e.out, waits: true, to: e.peer, room: n})
 }
 
 // Write implements io.Writer. It blocks while the peer has too much to read.

@@ -242,7 +242,7 @@ func (v *Volume) Overwrite(path string, off int64, bytes []byte) bool {
 			s.base[at%pageSize] = b
 		}
 	}
-	f.cur.write(off, bytes, func(int64) {})
+	f.cur.write(off, bytes, func(int64, bool) {})
 	v.w.note(KindDisk, f.id, uint64(OpWrite)<<56|uint64(off), checksum(bytes))
 	return true
 }

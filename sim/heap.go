@@ -12,7 +12,7 @@ type timer struct {
 
 	parker *parker // woken with a timeout, or
 	fire   func()  // run by the scheduler, or
-	mail   *message
+	mail   message // delivered
 
 	clock *clock    // the clock until is measured on; nil = world time
 	until host.Time // deadline on clock, to compute at again when its rate changes

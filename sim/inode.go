@@ -83,16 +83,18 @@ func (f *inode) add(c *change) {
 	f.apply(c, nil)
 }
 
-// save keeps page i as it is durable, before it changes.
-func (f *inode) save(i int64) {
+// save keeps page i as it is durable, before it changes; whole says that nothing of it will stay.
+func (f *inode) save(i int64, whole bool) {
 	s := f.cur.need(i)
 	if s.saved {
 		return
 	}
 	s.saved, s.base = true, s.cur
 	f.touched = append(f.touched, i)
-	if s.base != nil {
-		s.cur = f.cur.pool.page()
+	if s.base == nil {
+		return
+	}
+	if s.cur = f.cur.pool.page(); !whole {
 		*s.cur = *s.base
 	}
 }
@@ -142,13 +144,13 @@ func (f *inode) resize(size int64) {
 		last := (f.size - 1) / pageSize
 		for i := (size + pageSize - 1) / pageSize; i <= last; i++ {
 			if f.cur.get(i) != nil {
-				f.save(i)
+				f.save(i, true)
 				f.cur.pool.freePage(f.cur.get(i))
 				f.cur.set(i, nil)
 			}
 		}
 		if tail := size % pageSize; tail != 0 && f.cur.get(size/pageSize) != nil {
-			f.save(size / pageSize)
+			f.save(size/pageSize, false)
 			clear(f.cur.get(size / pageSize)[tail:])
 		}
 	}

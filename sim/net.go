@@ -24,7 +24,7 @@ type fabric struct {
 	listeners map[string]*listener // by "machine:port"
 	byEnds    map[ends]*link
 	links     []*link     // in the order of their creation
-	held      []*message  // what waits for a link, in the order it would have arrived
+	held      []message   // what waits for a link, in the order it would have arrived
 	stuck     []*endpoint // whose data waits for a link
 	stalls    uint64      // how often data got stuck
 	conns     uint64
@@ -156,7 +156,7 @@ func (m *message) arrive() {
 }
 
 // deliver hands m over, holds it or loses it.
-func (w *World) deliver(m *message) {
+func (w *World) deliver(m message) {
 	switch {
 	case !m.link.shut():
 		m.arrive()
@@ -180,11 +180,11 @@ func (w *World) trip(l *link) host.Time {
 
 // after has fn called when a message sent over l now arrives.
 func (w *World) after(l *link, waits bool, fn func()) {
-	w.post(&message{link: l, waits: waits, fire: fn})
+	w.post(message{link: l, waits: waits, fire: fn})
 }
 
 // post sends m now.
-func (w *World) post(m *message) {
+func (w *World) post(m message) {
 	d := w.trip(m.link)
 	t := w.timer()
 	t.mail = m

@@ -82,12 +82,12 @@ func (p *pages) read(off int64, dst []byte) {
 	}
 }
 
-// write stores src at off, in place. own is asked for each page before it changes.
-func (p *pages) write(off int64, src []byte, own func(i int64)) {
+// write stores src at off, in place. own is asked for each page before it changes, and told if all of it will.
+func (p *pages) write(off int64, src []byte, own func(i int64, whole bool)) {
 	for len(src) > 0 {
 		i, from := off/pageSize, int(off%pageSize)
 		n := min(len(src), pageSize-from)
-		own(i)
+		own(i, n == pageSize)
 		x := p.get(i)
 		if x == nil {
 			x = p.pool.page()
@@ -143,10 +143,12 @@ func (d *diskPool) freePage(x *page) {
 
 // write returns a change that holds a copy of p.
 func (d *diskPool) write(p []byte) *change {
-	c := &change{}
+	var c *change
 	if n := len(d.changes); n > 0 {
 		c = d.changes[n-1]
 		d.changes = d.changes[:n-1]
+	} else {
+		c = &change{}
 	}
 	class := bits.Len(uint(len(p) - 1))
 	if len(p) == 0 || class >= poolClasses {

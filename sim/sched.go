@@ -115,9 +115,9 @@ func (w *World) advance() {
 		return
 	}
 	fire, mail := t.fire, t.mail
-	t.fire, t.mail = nil, nil
+	t.fire, t.mail = nil, message{}
 	w.spent = append(w.spent, t)
-	if mail != nil {
+	if mail.link != nil {
 		w.deliver(mail)
 		return
 	}

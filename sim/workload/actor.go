@@ -30,6 +30,7 @@ type actor struct {
 	builder batch.Builder // its buffers are used again, and so are the next two
 	records []batch.Record
 	values  []byte
+	built   []byte    // the batches of the operation under way
 	open    *check.Op // a commit under way
 
 	coordinated bool // the offsets topic is there
@@ -62,6 +63,7 @@ func (a *actor) loop(sc *host.Scope) {
 			break
 		}
 		a.wire.timeout, a.wire.slow = op.Patience, op.Slow
+		a.built = a.built[:0]
 		a.do(sc, op)
 		a.c.ops++
 		if pause := a.astrayPause(); pause > 0 && a.h.Sleep(sc, pause) != nil {

@@ -27,8 +27,9 @@ type wireClient struct {
 	slow     host.Time // how long it takes to read an answer
 	line     *line     // of the last request
 	lines    []*line
-	buf      []byte // of the last request
-	body     []byte // of the last answer to a fetch
+	buf      []byte  // of the last request
+	head     [4]byte // of the last answer
+	body     []byte  // of the last answer to a fetch
 }
 
 // line is a connection with one node.
@@ -83,6 +84,9 @@ const redialPause = 100 * time.Millisecond
 // connect makes sure that there is a connection with the node that req is for, and dials again and again within the
 // time of a request.
 func (c *wireClient) connect(sc *host.Scope, req kmsg.Request) error {
+	if c.guide == nil && c.line != nil && c.line.conn != nil {
+		return nil
+	}
 	until := c.h.Now() + c.timeout
 	sc, cancel := sc.Child(until)
 	defer cancel()
@@ -158,11 +162,10 @@ func (c *wireClient) read(sc *host.Scope, req kmsg.Request) (kmsg.Response, erro
 	if l == nil || l.conn == nil {
 		return nil, errors.New("the connection broke")
 	}
-	var head [4]byte
-	if _, err := io.ReadFull(l.conn, head[:]); err != nil {
+	if _, err := io.ReadFull(l.conn, c.head[:]); err != nil {
 		return nil, err
 	}
-	size := binary.BigEndian.Uint32(head[:])
+	size := binary.BigEndian.Uint32(c.head[:])
 	if size < 4 || size > 64<<20 {
 		return nil, fmt.Errorf("response of %d bytes", size)
 	}

@@ -1,7 +1,6 @@
 package workload
 
 import (
-	"bytes"
 	"fmt"
 	"strings"
 	"time"
@@ -67,7 +66,11 @@ const birthTakes = 3 * time.Minute
 func (c *Crowd) init(p *Plan) {
 	c.plan, c.settings, c.durable = p, &p.Settings, newDurableSet()
 	c.producerIDs, c.between = map[int64]bool{}, map[fault.Kind]uint64{}
-	c.history.Ops = make([]check.Op, 0, len(p.Ops))
+	n := 0
+	for i := range p.Ops {
+		n += max(1, len(p.Ops[i].Batches))
+	}
+	c.history.Ops = make([]check.Op, 0, n+n/16) // and what clients do unasked
 }
 
 // createTopic creates the judged topic.
@@ -153,17 +156,13 @@ func (c *Crowd) newActor(h host.Host, id int32) *actor {
 // uploaded is called with the bytes of a put that took effect: what is uploaded must have been durable before (rule
 // 32), for a commit may become durable before the WAL does. A put to a WAL of objects is what makes it durable.
 func (c *Crowd) uploaded(key string, b []byte) {
-	for rest := b; !c.damaged && !strings.HasPrefix(key, "wal/"); {
-		i := bytes.Index(rest, tokenMagic)
-		if i < 0 {
-			break
-		}
-		if v, ok := parseToken(rest[i:]); ok && c.durable.at(v) == 0 {
+	early := !c.damaged && !strings.HasPrefix(key, "wal/")
+	for v := range tokens(b) {
+		if early && c.durable.at(v) == 0 {
 			c.fail(oracleUploaded, "%s is in object %s and on no synced medium", v, key)
 		}
-		rest = rest[i+len(tokenMagic):]
+		c.durable.add(v, c.w.Now())
 	}
-	c.durable.scan(b, c.w.Now())
 }
 
 // awaited tells whether some client waits for the answer to a produce.

@@ -14,6 +14,7 @@ import (
 // the simulated disk and store, not by the broker.
 type durableSet struct {
 	since map[int32][]host.Time // by client and sequence; 0 = never
+	n     int                   // that are durable
 	edge  map[string][]byte     // by file: the bytes just before the next write, should a token span two
 	first func(check.Value)     // is called with each that becomes durable; nil = nobody wants to know
 }
@@ -32,31 +33,26 @@ func (s *durableSet) at(v check.Value) host.Time {
 }
 
 func (s *durableSet) add(v check.Value, now host.Time) {
+	if s.at(v) != 0 {
+		return
+	}
 	client, i := int32(v>>32), int(uint32(v))
 	list := s.since[client]
 	for len(list) <= i {
-		list = append(list, 0)
+		list = append(roomFor(list, 1), 0)
 	}
-	if list[i] == 0 {
-		list[i] = max(1, now)
-		if s.first != nil {
-			s.first(v)
-		}
-	}
+	list[i] = max(1, now)
 	s.since[client] = list
+	s.n++
+	if s.first != nil {
+		s.first(v)
+	}
 }
 
 // scan adds the values whose tokens lie in b.
 func (s *durableSet) scan(b []byte, now host.Time) {
-	for {
-		i := bytes.Index(b, tokenMagic)
-		if i < 0 {
-			return
-		}
-		if v, ok := parseToken(b[i:]); ok {
-			s.add(v, now)
-		}
-		b = b[i+len(tokenMagic):]
+	for v := range tokens(b) {
+		s.add(v, now)
 	}
 }
 
@@ -92,7 +88,7 @@ func (s *durableSet) scanWrite(file string, b []byte, now host.Time) {
 	joined := append(s.edge[file], b[:min(len(b), tokenBytes-1)]...)
 	s.scan(joined, now)
 	s.scan(b, now)
-	s.edge[file] = append(s.edge[file][:0], b[max(0, len(b)-tokenBytes+1):]...)
+	s.edge[file] = append(joined[:0], b[max(0, len(b)-tokenBytes+1):]...)
 }
 
 // acknowledged is called when a client hears that its batch is in the log: it must be durable then.
@@ -125,7 +121,7 @@ func (r *run) vouched(op *check.Op) {
 
 // list returns everything that was ever durable, by client and sequence.
 func (s *durableSet) list() []check.Durable {
-	var list []check.Durable
+	list := slices.Grow([]check.Durable(nil), s.n)
 	for _, client := range slices.Sorted(maps.Keys(s.since)) {
 		for seq, at := range s.since[client] {
 			if at > 0 {

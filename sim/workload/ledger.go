@@ -1,8 +1,6 @@
 package workload
 
 import (
-	"slices"
-
 	"github.com/weirmq/weir/check"
 	"github.com/weirmq/weir/fsck"
 	"github.com/weirmq/weir/sim"
@@ -51,7 +49,7 @@ func BucketImage(w *sim.World) fsck.Bucket { return bucketImage{w} }
 // Acked notes a batch that a client heard is in the log.
 func (l *Ledger) Acked(op *check.Op) {
 	if op.Topic == topicName {
-		l.acked = append(l.acked, ackedBatch{op.Index, op.Offset, op.Values})
+		l.acked = append(roomFor(l.acked, 1), ackedBatch{op.Index, op.Offset, op.Values})
 	}
 }
 
@@ -102,9 +100,9 @@ func (l *Ledger) batch(b fsck.Batch) {
 	}
 	end := b.Base + int64(b.Count)
 	if more := int(end) - len(log.last); more > 0 {
-		log.values = slices.Grow(log.values, more)[:end]
-		log.last = slices.Grow(log.last, more)[:end]
-		log.read = slices.Grow(log.read, more)[:end]
+		log.values = roomFor(log.values, more)[:end]
+		log.last = roomFor(log.last, more)[:end]
+		log.read = roomFor(log.read, more)[:end]
 	}
 	for at := b.Base; at < end; at++ {
 		log.last[at] = l.n

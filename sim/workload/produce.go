@@ -36,8 +36,8 @@ func (a *actor) produce(sc *host.Scope, op *Op) {
 	if a.c.sealed { // it waited for its producer id until nothing is recorded any more
 		return
 	}
-	batches := make([]sending, len(op.Batches))
-	a.batches = nil
+	batches := append(a.batches[:0], make([]sending, len(op.Batches))...)
+	a.batches = batches[:0]
 	for i, b := range op.Batches {
 		s := &batches[i]
 		s.Op = a.begin(check.Produce, b.Partition)
@@ -164,10 +164,10 @@ func (a *actor) end(s *sending, outcome check.Outcome) {
 }
 
 // build returns a batch of records with values that nobody else produces. before are the batches that the same
-// producer sends before it.
+// producer sends before it. The bytes last until the next operation.
 func (a *actor) build(s *sending, b Batch, before []sending) []byte {
 	records, at := a.records[:0], a.h.Wall().UnixMilli()
-	a.values = a.values[:0]
+	a.values, s.Values = a.values[:0], slices.Grow(s.Values, len(b.Records))
 	for _, pad := range b.Records {
 		a.seq++
 		v := check.ValueOf(a.id, a.seq)
@@ -197,11 +197,13 @@ func (a *actor) build(s *sending, b Batch, before []sending) []byte {
 		a.builder.Add(records[i])
 	}
 	a.records = records
-	data, err := a.builder.Append(nil)
+	built, err := a.builder.Append(a.built)
 	if err != nil {
 		a.c.w.Fail(fmt.Errorf("build a batch: %w", err))
 		return nil
 	}
+	data := slices.Clip(built[len(a.built):])
+	a.built = built
 	if a.timeless {
 		binary.BigEndian.PutUint64(data[batchLatest:], math.MaxUint64)
 		seal(data)
