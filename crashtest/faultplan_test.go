@@ -59,7 +59,7 @@ func TestAPlannedSyncErrorEndsTheServerAndLosesNothing(t *testing.T) {
 func TestAPlanOfPassingFaultsIsNoticedByNobody(t *testing.T) {
 	t.Parallel()
 	s := newServer(t, "--memory", "256MiB", "--upload-age", "100ms")
-	off := underPlan(t, s, `
+	off := underPlan(t, s, recurring(t, `
 		0s  #3   store         O2.applied
 		0s  #5   store         O2.not-applied
 		0s  #9   store         O1.throttle
@@ -72,7 +72,7 @@ func TestAPlanOfPassingFaultsIsNoticedByNobody(t *testing.T) {
 		0s  #99  weir:wal      D9.stall        for=300ms
 		1s       *             D9.slow         for=50ms
 		0s  #20  weir:store    D6.write-error
-		0s  #25  weir:store    D6.dir-error`)
+		0s  #25  weir:store    D6.dir-error`, 5*time.Second))
 	s.start()
 	l := startLoad(t, s, "events", 4, modest)
 	l.awaitAcks(t, 3000, 60*time.Second)
@@ -99,7 +99,7 @@ func TestMostOfTheCatalogueOnOneServer(t *testing.T) {
 	l := startLoad(t, s, "events", 4, modest)
 	l.awaitAcks(t, 2000, 60*time.Second)
 	s.kill()
-	off := underPlan(t, s, catalogue)
+	off := underPlan(t, s, recurring(t, catalogue, 12*time.Second))
 	s.start()
 	l.awaitAcks(t, 2000, 60*time.Second)
 	l.judge(t, l.topic, l.snapshot()) // reads objects, in which some reads go wrong
@@ -158,6 +158,24 @@ const catalogue = `
 	1s       weir          C1.drift             for=5s   arg=2
 	2s  #50  weir:wal/sync C2.stop              for=500ms
 	0s  #5   *             P7.buggify`
+
+// recurring returns a plan whose windows on links and on the store open again and again for two minutes. Such a window
+// strikes only if a call meets it, and other faults or a busy machine may hold every call up for as long as it is open.
+func recurring(t *testing.T, text string, every time.Duration) string {
+	t.Helper()
+	plan, err := fault.Parse(text)
+	require.NoError(t, err)
+	for _, s := range plan {
+		if info := s.Kind.Info(); !info.Window || info.On == fault.OnMachine {
+			continue
+		}
+		for range 2 * time.Minute / every {
+			s.At = s.At.Add(every)
+			plan = append(plan, s)
+		}
+	}
+	return plan.String()
+}
 
 // kindsOf lists the kinds in a plan.
 func kindsOf(t *testing.T, text string) []string {

@@ -44,11 +44,13 @@ func objectWith(t *testing.T, data, text string) (file string, at int) {
 }
 
 // uploaded is a killed server whose topics a and b have their first records in one object and their last in
-// another, with topic c in objects of its own.
+// another, with topic c in neither. Size and not age makes it upload, so that a slow disk changes nothing of that.
 func uploaded(t *testing.T) (*server, map[string]*written) {
 	t.Helper()
-	s := newServer(t, "--memory", "256MiB", "--wal-size", "64MiB", "--upload-age", "500ms")
+	const due, piece = 8 << 20, 512 << 10 // an eighth of the WAL is uploaded at once
+	s := newServer(t, "--memory", "256MiB", "--wal-size", "64MiB", "--upload-age", "24h")
 	s.start()
+	ballast := newTopic(t, s, "ballast")
 	topics := map[string]*written{}
 	for _, name := range []string{"a", "b", "c"} {
 		topics[name] = newTopic(t, s, name)
@@ -59,10 +61,11 @@ func uploaded(t *testing.T) (*server, map[string]*written) {
 				topics[name].add(value(name, fmt.Sprint(step.n, i)))
 			}
 		}
-		last := value(step.names[len(step.names)-1:], step.n+"2")
-		require.Eventually(t, func() bool { file, _ := objectWith(t, s.data, last); return file != "" }, callMax,
-			20*time.Millisecond, "everything is uploaded")
-		time.Sleep(100 * time.Millisecond) // and committed
+		for range due / piece {
+			ballast.add(strings.Repeat("x", piece))
+		}
+		require.Eventually(t, func() bool { return s.metric("weir_upload_pending_bytes") < due }, callMax,
+			20*time.Millisecond, "an object is committed")
 	}
 	s.kill()
 	return s, topics

@@ -27,7 +27,7 @@ func interleaved(t *testing.T) (*server, []*written) {
 			w.add(value(w.topic, fmt.Sprint(n)))
 		}
 	}
-	time.Sleep(200 * time.Millisecond)
+	awaitKnownDurable(t, s, value("topic3", "4"))
 	s.kill()
 	return s, topics
 }

@@ -70,13 +70,12 @@ func TestFsckIsCleanAfterEachKill(t *testing.T) {
 func TestFsckNamesDamage(t *testing.T) {
 	t.Parallel()
 	s, _ := uploaded(t)
-	s.args = append(s.args, "--upload-age", "24h")
 	s.start()
 	w := newTopic(t, s, "tail")
 	for i := range 3 {
 		w.add(value("tail", fmt.Sprint(i)))
 	}
-	time.Sleep(200 * time.Millisecond)
+	awaitKnownDurable(t, s, value("tail", "2"))
 	s.kill()
 	fsckClean(t, s)
 

@@ -96,12 +96,19 @@ func newServer(t *testing.T, args ...string) *server {
 	return s
 }
 
+// given are the addresses that tests have: one is free while its server is down, and yet nobody else's.
+var given sync.Map
+
 func freePort(t *testing.T) string {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	require.NoError(t, err)
-	defer l.Close()
-	return l.Addr().String()
+	for {
+		l, err := net.Listen("tcp", "127.0.0.1:0")
+		require.NoError(t, err)
+		require.NoError(t, l.Close())
+		if _, taken := given.LoadOrStore(l.Addr().String(), true); !taken {
+			return l.Addr().String()
+		}
+	}
 }
 
 // launch starts the process without waiting for anything.

@@ -32,7 +32,7 @@ func slots(raw []byte) [2]int { return [2]int{0, len(raw) - blockBytes} }
 // ring is where positions lie in the file, as the newer superblock says.
 type ring struct {
 	margin, capacity int
-	trim             int
+	trim, durable    int
 }
 
 func readRing(t *testing.T, raw []byte) ring {
@@ -41,10 +41,10 @@ func readRing(t *testing.T, raw []byte) ring {
 	newest := uint64(0)
 	for _, at := range slots(raw) {
 		b := raw[at : at+blockBytes]
-		require.Equal(t, "WEIRWALS", string(b[:8]))
-		if seq := binary.LittleEndian.Uint64(b[24:]); seq > newest {
+		if seq := binary.LittleEndian.Uint64(b[24:]); string(b[:8]) == "WEIRWALS" && seq > newest {
 			newest = seq
 			r.capacity, r.trim = int(binary.LittleEndian.Uint64(b[104:])), int(binary.LittleEndian.Uint64(b[120:]))
+			r.durable = int(binary.LittleEndian.Uint64(b[136:]))
 		}
 	}
 	r.margin = min(max(r.capacity/64/blockBytes*blockBytes, blockBytes), 1<<20)
@@ -90,6 +90,18 @@ func frameOf(t *testing.T, raw []byte, text string) frameAt {
 	}
 	require.FailNow(t, "no frame holds "+name(text))
 	return frameAt{}
+}
+
+// awaitKnownDurable waits until a superblock says that the frame with text is durable (rule 16): from then on damage
+// of that frame cannot pass for a torn tail.
+func awaitKnownDurable(t *testing.T, s *server, text string) {
+	t.Helper()
+	require.True(t, s.await(callMax, func() bool {
+		raw, err := os.ReadFile(walFile(t, s.data))
+		require.NoError(t, err)
+		f, r := frameOf(t, raw, text), readRing(t, raw)
+		return r.offset(r.durable) >= f.at+f.length
+	}), "no superblock tells that the last frame is durable")
 }
 
 // flip changes one bit of a file.

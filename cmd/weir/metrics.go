@@ -43,6 +43,7 @@ var (
 	metricWALWaits      = counter("wal_waits_total", "Appends that waited for room.")
 	metricWALUsed       = gauge("wal_used_bytes", "Bytes of the ring that are not free for reuse.")
 	metricWALCapacity   = gauge("wal_capacity_bytes", "Size of the ring.")
+	metricPending       = gauge("upload_pending_bytes", "Record bytes of the WAL that no committed object holds yet.")
 	metricStoreCalls    = counter("store_calls_total", "Object store calls, by operation.", "op")
 	metricStoreErrors   = counter("store_errors_total", "Object store calls that failed, by operation.", "op")
 	metricStoreBytes    = counter("store_bytes_total", "Object bytes moved, by operation.", "op")
@@ -122,6 +123,7 @@ func (c *nodeCollector) collectStorage(n *node.Node, emit func(metric, float64, 
 	emit(metricWALWaits, float64(w.Waits))
 	emit(metricWALUsed, float64(w.Used))
 	emit(metricWALCapacity, float64(w.Capacity))
+	emit(metricPending, float64(n.Broker().Engine().Stats().PendingBytes))
 	for _, t := range n.Store().Totals() {
 		op := t.Op.String()
 		emit(metricStoreCalls, float64(t.Calls), op)
