@@ -6,6 +6,7 @@ MODULE     := github.com/weirmq/weir
 SEED       ?= 1
 SEEDS      ?= 1..200
 FUZZTIME   ?= 50000x
+FUZZJOBS   ?= 2
 EVIDENCE   ?= bin/evidence
 STARTS     ?= 5
 TRIES      ?= 200
@@ -14,6 +15,9 @@ JEPSEN_TIME ?= 5m
 VERSITYGW    := v1.8.0
 KAFKA_PYTHON := 3.0.12
 
+# The tests in some files, as -run takes them.
+tests = '^($(shell grep -hoE '^func Test[A-Za-z0-9_]+' $(1) | cut -c6- | paste -sd'|'))$$'
+
 # The race detector sees nothing in the simulator, where one coroutine runs at a
 # time, nor in what one task at a time calls: what judges histories and disks, and
 # the state machine of metadata. The root tests only read source. Of the packages that
@@ -21,16 +25,16 @@ KAFKA_PYTHON := 3.0.12
 SIMULATED = broker collector controller controller/drive controller/remote node objectstore rpc stream wal wal/objectwal
 RACE_PKGS = $(filter-out $(addprefix $(MODULE)/,$(SIMULATED)),$(shell $(GO) list ./... | \
 	grep -vE '^$(MODULE)($$|/sim|/bench|/check|/fsck|/metadata)'))
-RACE_REAL = $(shell grep -l host/oshost $(addsuffix /*_test.go,$(SIMULATED)) | xargs grep -hoE '^func Test[A-Za-z0-9_]+' | \
-	cut -c6- | paste -sd'|')
+RACE_REAL = $(call tests,$(shell grep -l host/oshost $(addsuffix /*_test.go,$(SIMULATED))))
 
 # Every package with tests behind the build tag; clients is a module of its own. Those that measure times run alone.
 TIMED = ./crashtest ./jepsen
 INTEGRATION_PKGS = $(filter-out $(TIMED),$(shell grep -rl --include='*_test.go' --exclude-dir=clients '^//go:build integration' . | \
 	xargs -n1 dirname | sort -u))
+INTEGRATION_TESTS = $(call tests,$(shell grep -l '^//go:build integration' $(addsuffix /*_test.go,$(INTEGRATION_PKGS))))
 
 .DEFAULT_GOAL := help
-.PHONY: help build test race sim sweep clusters mutants evidence report fuzz bench real jepsen integration clients lint vet generate clean
+.PHONY: help build test race sim sweep clusters mutants evidence report fuzz bench real jepsen integration clients tools lint vet generate clean
 
 help: ## list these targets
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | awk -F':.*## ' '{printf "  %-12s %s\n", $$1, $$2}'
@@ -44,7 +48,7 @@ test: ## every test of this module, the rules of the repository included
 
 race: ## what runs on real threads, under the race detector
 	$(GO) test -race -timeout 30m $(RACE_PKGS)
-	$(GO) test -race -timeout 30m -run '^($(RACE_REAL))$$' $(addprefix ./,$(SIMULATED))
+	$(GO) test -race -timeout 30m -run $(RACE_REAL) $(addprefix ./,$(SIMULATED))
 
 sim: ## replay one seed: make sim SEED=7
 	$(GO) run ./cmd/weir sim run --seed $(SEED)
@@ -75,8 +79,8 @@ evidence: build bin/weir-mutants ## what the report tells, and the report: well 
 report: build ## the correctness report from what make evidence has left
 	bin/weir sim report --from $(EVIDENCE) --out $(EVIDENCE)
 
-fuzz: ## every fuzz target for FUZZTIME, two at a time with one worker each
-	@GO="$(GO)" .ci/fuzz $(FUZZTIME) $(FUZZJSON)
+fuzz: ## every fuzz target for FUZZTIME, FUZZJOBS at a time with one worker each
+	@GO="$(GO)" FUZZJOBS=$(FUZZJOBS) .ci/fuzz $(FUZZTIME) $(FUZZJSON)
 
 bench: ## throughput and latency beside bench/bare and the disk's own limit
 	$(GO) run ./bench
@@ -90,7 +94,7 @@ jepsen: bin/versitygw ## a cluster of real processes under clients and faults: m
 		-time $(JEPSEN_TIME) -out "$(abspath $(EVIDENCE))/jepsen" -evidence "$(abspath $(EVIDENCE))"
 
 integration: clients bin/versitygw ## real clients, servers and faults against the real process (needs kcat, strace, cgo, Java)
-	PATH="$(CURDIR)/bin:$$PATH" $(GO) test -tags integration -count=1 -p 2 -timeout 20m $(INTEGRATION_PKGS)
+	PATH="$(CURDIR)/bin:$$PATH" $(GO) test -tags integration -count=1 -p 2 -timeout 20m -run $(INTEGRATION_TESTS) $(INTEGRATION_PKGS)
 	PATH="$(CURDIR)/bin:$$PATH" WEIR_REAL_JSON="$(abspath $(EVIDENCE))/real.json" \
 		$(GO) test -tags integration -count=1 -p 1 -parallel 6 -timeout 20m $(TIMED)
 
@@ -98,7 +102,8 @@ clients: bin/python/kafka bin/java/pom.xml ## every client library against the r
 	cd clients && PYTHONPATH="$(CURDIR)/bin/python" WEIR_JAVA_CLIENT="$(CURDIR)/bin/java" \
 		$(GO) test -tags integration -count=1 -parallel 6 -timeout 10m ./...
 
-# The S3 server, the Python client and the Java client that the integration tests use.
+tools: bin/python/kafka bin/java/pom.xml bin/versitygw ## the Python client, the Java client and the S3 server of the integration tests
+
 bin/versitygw:
 	GOBIN="$(CURDIR)/bin" $(GO) install github.com/versity/versitygw/cmd/versitygw@$(VERSITYGW)
 

@@ -38,7 +38,7 @@ func EachIsFound(t *testing.T, dir string) {
 func run(t *testing.T, test string, id mutant.ID) (out string, ok bool) {
 	cmd := exec.Command(os.Args[0], "-test.run=^"+test+"$", "-test.v")
 	cmd.Dir = t.TempDir() // what a failing test keeps is no failure of this code
-	cmd.Env = append(os.Environ(), "WEIR_MUTANT="+string(id))
+	cmd.Env = append(os.Environ(), "WEIR_MUTANT="+string(id), "RAPID_SHRINKTIME=0s") // that it fails is enough
 	text, err := cmd.CombinedOutput()
 	return string(text), err == nil
 }
