@@ -91,7 +91,7 @@ type NetConfig struct {
 	Latency   Latency       // one way, a message [100–500 µs]
 	Local     Latency       // the same within one machine [5–20 µs]
 	Bandwidth int64         // bytes a second of each connection's direction [1 GB/s]
-	Buffer    int           // bytes written and not yet read by the peer before Write blocks [256 KiB]
+	Buffer    int           // bytes written and not known to be read before Write blocks [256 KiB]
 	DialWait  time.Duration // how long a dial into a void waits [5 s]
 	Stall     time.Duration // undeliverable data breaks the connection after this [15 s]
 }

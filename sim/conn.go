@@ -21,7 +21,8 @@ type endpoint struct {
 	held     []byte // the buffer that in is the rest of
 	eof      bool   // the peer's orderly end has arrived
 	err      error  // why the connection is over on this side: ErrClosed or ErrReset
-	unread   int    // bytes written here that the peer has not read
+	unread   int    // bytes written here that the peer has not read, as far as it has told
+	untold   int    // bytes read here of which the peer was not told
 	last     host.Time
 	busy     host.Time // when the last byte written leaves this machine
 	outbox   []parcel  // on the way, in order
@@ -179,9 +180,16 @@ func (e *endpoint) take(p []byte) int {
 	return n
 }
 
-// room tells the peer that n bytes less are unread.
+// roomShare is which part of NetConfig.Buffer a reader takes before the writer hears of it.
+const roomShare = 8
+
+// room notes that n bytes less are unread. As with TCP (RFC 9293, 3.8.6.2.2) the peer is told only of room that is
+// worth a message. It cannot wait for that in vain: who has to wait has written a whole buffer.
 func (e *endpoint) room(n int) {
-	e.inc.w.post(message{link: e.out, waits: true, to: e.peer, room: n})
+	if e.untold += n; e.untold >= e.inc.w.cfg.Net.Buffer/roomShare {
+		e.inc.w.post(message{link: e.out, waits: true, to: e.peer, room: e.untold})
+		e.untold = 0
+	}
 }
 
 // Write implements io.Writer. It blocks while the peer has too much to read.

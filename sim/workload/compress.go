@@ -49,7 +49,7 @@ func compress(data []byte, codec int8) []byte {
 
 // seal writes a batch's checksum.
 func seal(data []byte) {
-	sum := crc32.Checksum(data[batchAttributes:], castagnoli)
+	sum := crc32.Checksum(data[batchAttributes:], crc32.MakeTable(crc32.Castagnoli))
 	binary.BigEndian.PutUint32(data[batchCRC:], sum)
 }
 

@@ -115,6 +115,9 @@ func (r *run) onCall(call sim.Call) {
 func (c *crashes) call(call sim.Call) {
 	c.since++
 	c.last = call
+	if len(c.slots) == 0 && c.taken == len(c.r.settings.Crash.Usurps) && c.spoilt == len(c.r.settings.Ring) {
+		return // nothing is to come, and naming a place takes time
+	}
 	place := call.Place()
 	if strings.HasPrefix(place, midWrite) {
 		c.wrote += call.Len

@@ -3,7 +3,6 @@ package workload
 import (
 	"bytes"
 	"encoding/binary"
-	"hash/crc32"
 	"iter"
 
 	"github.com/weirmq/weir/check"
@@ -11,20 +10,16 @@ import (
 
 // A record's value is a token that can be found in raw bytes, then padding:
 //
-//	"W31R" | check.Value (8, big-endian) | CRC-32C of those 12 bytes (4) | padding
+//	"W31R" | check.Value (8, big-endian) | its hash (4) | padding
 const tokenBytes = 16
 
-var (
-	tokenMagic = []byte("W31R")
-	castagnoli = crc32.MakeTable(crc32.Castagnoli)
-)
+const tokenMagic = "W31R"
 
 // appendToken appends the token of v and pad bytes of padding.
 func appendToken(dst []byte, v check.Value, pad int) []byte {
-	at := len(dst)
 	dst = append(dst, tokenMagic...)
 	dst = binary.BigEndian.AppendUint64(dst, uint64(v))
-	dst = binary.BigEndian.AppendUint32(dst, crc32.Checksum(dst[at:], castagnoli))
+	dst = binary.BigEndian.AppendUint32(dst, tokenHash(v))
 	for pad > 0 {
 		n := min(pad, len(padding))
 		dst = append(dst, padding[:n]...)
@@ -37,18 +32,21 @@ const padding = "abcdefghijklmnopqrstuvwxyzabcdefghijklmnopqrstuvwxyzabcdefghijk
 
 // parseToken returns the value that b begins with.
 func parseToken(b []byte) (check.Value, bool) {
-	if len(b) < tokenBytes || !bytes.Equal(b[:4], tokenMagic) ||
-		crc32.Checksum(b[:12], castagnoli) != binary.BigEndian.Uint32(b[12:]) {
+	if len(b) < tokenBytes || string(b[:4]) != tokenMagic {
 		return 0, false
 	}
-	return check.Value(binary.BigEndian.Uint64(b[4:])), true
+	v := check.Value(binary.BigEndian.Uint64(b[4:]))
+	return v, tokenHash(v) == binary.BigEndian.Uint32(b[12:])
 }
+
+// tokenHash tells a token from bytes that only begin like one, such as a torn one that ends in zeros.
+func tokenHash(v check.Value) uint32 { return uint32(^v * 0x9E3779B97F4A7C15 >> 32) }
 
 // tokens yields the values whose tokens lie in b.
 func tokens(b []byte) iter.Seq[check.Value] {
 	return func(yield func(check.Value) bool) {
 		for rest := b; ; rest = rest[len(tokenMagic):] {
-			i := bytes.Index(rest, tokenMagic)
+			i := bytes.Index(rest, []byte(tokenMagic))
 			if i < 0 {
 				return
 			}
