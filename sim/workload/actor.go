@@ -35,6 +35,8 @@ type actor struct {
 
 	coordinated bool // the offsets topic is there
 	member      membership
+	synced      membership    // the last one that had an assignment …
+	former      membership    // … and the one before
 	session     map[int32]int // of its reading, by partition
 	topicID     [16]byte      // of the admin's topic before the last
 	buried      bool          // its deletion was answered

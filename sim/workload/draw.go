@@ -190,7 +190,7 @@ func (d *drawer) member() Op {
 	case n == 1:
 		op.Kind = OpLeave
 	case n < 9:
-		op.Kind = OpMemberCommit
+		op.Kind, op.Late = OpMemberCommit, n == 2
 	case n < 12:
 		op.Kind = OpFetchCommitted
 	}

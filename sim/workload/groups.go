@@ -91,6 +91,9 @@ func (a *actor) syncGroup(sc *host.Scope, joined *kmsg.JoinGroupResponse) {
 	if got := string(r.MemberAssignment); got != "" && got != a.member.id {
 		a.c.fail(oracleAnswer, "member %s of generation %d got the assignment of %s", a.member.id, a.member.generation, got)
 	}
+	if a.member != a.synced {
+		a.former, a.synced = a.synced, a.member
+	}
 	a.record(op, check.OK)
 }
 
@@ -137,14 +140,19 @@ func (a *actor) leave(sc *host.Scope) {
 	}
 }
 
-// memberCommit commits an offset as a member of the generation that the client last heard of, which may be over.
+// memberCommit commits an offset as a member of the generation that the client last heard of, which may be over. A
+// late one is of the generation that it had before.
 func (a *actor) memberCommit(sc *host.Scope, o *Op) {
 	if a.member.generation == 0 {
 		a.join(sc)
 		return
 	}
+	as := a.member
+	if o.Late && a.former.generation > 0 {
+		as = a.former
+	}
 	op := a.begin(check.Commit, o.Partition)
-	op.Group, op.Member, op.Generation = memberGroup, a.member.id, a.member.generation
+	op.Group, op.Member, op.Generation = memberGroup, as.id, as.generation
 	a.seq++
 	op.Offset = int64(a.id)<<32 | int64(a.seq)
 	a.open = &op
@@ -159,7 +167,9 @@ func (a *actor) memberCommit(sc *host.Scope, o *Op) {
 		op.Code = code
 		a.c.staleCommits++
 		a.record(op, check.Failed)
-		a.outdated(code)
+		if as == a.member {
+			a.outdated(code)
+		}
 	default:
 		a.record(op, check.Unknown)
 	}

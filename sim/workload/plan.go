@@ -64,6 +64,8 @@ type Op struct {
 	Again bool `json:"again,omitempty"`
 	// Unheard asks for no answer, and gets none.
 	Unheard bool `json:"unheard,omitempty"`
+	// Late is a member's commit that was held up until the member had gone on to another generation.
+	Late bool `json:"late,omitempty"`
 	// Broken spoils a byte of the batch on its way: it must be refused.
 	Broken bool `json:"broken,omitempty"`
 
