@@ -158,11 +158,11 @@ func startLoad(t *testing.T, s *server, topic string, partitions int32, o loadOp
 	if o.plain {
 		opts = append(opts, kgo.ProducerBatchCompression(kgo.NoCompression()))
 	}
+	t.Cleanup(l.finish) // after the clients are closed: a writer may be waiting for a server that takes nothing
 	for w := range o.writers {
 		client := newClient(t, s, opts...)
 		l.done.Go(func() { l.write(ctx, client, fmt.Sprint("w", w), partitions, o) })
 	}
-	t.Cleanup(func() { l.stop(); l.done.Wait() })
 	return l
 }
 

@@ -11,7 +11,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 )
@@ -64,8 +63,8 @@ func uploaded(t *testing.T) (*server, map[string]*written) {
 		for range due / piece {
 			ballast.add(strings.Repeat("x", piece))
 		}
-		require.Eventually(t, func() bool { return s.metric("weir_upload_pending_bytes") < due }, callMax,
-			20*time.Millisecond, "an object is committed")
+		require.True(t, s.await(callMax, func() bool { return s.metric("weir_upload_pending_bytes") < due }),
+			"no object is committed")
 	}
 	s.kill()
 	return s, topics

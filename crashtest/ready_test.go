@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os/exec"
+	"syscall"
 	"testing"
 	"time"
 
@@ -44,6 +45,7 @@ func readyWith(t *testing.T, mib int) {
 		s.data = fmt.Sprintf("%s-%d", kept, i)
 		out, err := exec.Command("cp", "-a", "--sparse=always", kept, s.data).CombinedOutput()
 		require.NoError(t, err, string(out))
+		syscall.Sync() // or the start would have to write the copy out
 		s.start()
 		t.Logf("ready %s after exec with %.0f bytes untrimmed; the limit is %s", s.took.Round(time.Millisecond), used,
 			limit.Round(time.Millisecond))

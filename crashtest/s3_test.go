@@ -114,7 +114,7 @@ func TestAStoppedStoreStopsProduceOnlyWhenTheWALIsFull(t *testing.T) {
 	l.awaitAcks(t, 100, callMax)
 	g.stop()
 	stopped, before := time.Now(), l.total()
-	full := s.awaitFull(l, away)
+	full := s.awaitFull(l)
 	at := l.total()
 	t.Logf("the WAL was full %s after the store stopped, with %d records more; weir_wal_used_bytes %.0f of %.0f",
 		full.Sub(stopped).Round(time.Millisecond), at-before, s.metric("weir_wal_used_bytes"),
@@ -136,14 +136,15 @@ func TestAStoppedStoreStopsProduceOnlyWhenTheWALIsFull(t *testing.T) {
 	s.stop()
 }
 
-// awaitFull waits until produce has waited for room and no acknowledgement has come for a second, and returns when the
-// last one came.
-func (s *server) awaitFull(l *load, limit time.Duration) time.Time {
+// awaitFull waits until the ring is nearly full, produce has waited for room and no acknowledgement has come for longer
+// than a slow disk takes, and returns when the last one came.
+func (s *server) awaitFull(l *load) time.Time {
 	s.t.Helper()
-	require.Eventually(s.t, func() bool {
+	require.True(s.t, s.await(2*callMax, func() bool {
 		last, _ := l.times(false)
-		return time.Since(last) > time.Second && s.metric("weir_wal_waits_total") > 0
-	}, limit, 20*time.Millisecond, "the WAL does not fill")
+		return time.Since(last) > 3*time.Second && s.metric("weir_wal_waits_total") > 0 &&
+			s.metric("weir_wal_used_bytes") > 0.75*s.metric("weir_wal_capacity_bytes")
+	}), "the WAL does not fill")
 	last, _ := l.times(false)
 	return last
 }

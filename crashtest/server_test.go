@@ -96,7 +96,7 @@ func newServer(t *testing.T, args ...string) *server {
 	return s
 }
 
-// given are the addresses that tests have: one is free while its server is down, and yet nobody else's.
+// given are the addresses that tests have: one is free while its server is down, and no other test is to get it.
 var given sync.Map
 
 func freePort(t *testing.T) string {
@@ -220,7 +220,7 @@ func (s *server) stop() time.Duration {
 	return time.Since(begin)
 }
 
-// metric returns the sum over a metric's labels, or -1 when the server has none of that name.
+// metric returns the sum over a metric's labels.
 func (s *server) metric(name string) float64 {
 	ctx, cancel := context.WithTimeout(s.t.Context(), 5*time.Second)
 	defer cancel()
@@ -239,9 +239,7 @@ func (s *server) metric(name string) float64 {
 			sum, found = sum+v, true
 		}
 	}
-	if !found {
-		return -1
-	}
+	require.True(s.t, found, "the server has no metric %s", name)
 	return sum
 }
 
