@@ -55,6 +55,27 @@ func TestTailIsReadFromSlabsAndRestFromObjects(t *testing.T) {
 	})
 }
 
+func TestAReadThatIsFullTakesItsBlockOnce(t *testing.T) {
+	r := newRig(t, sim.Config{Seed: 1}, 1)
+	x := r.streams[0]
+	r.do(func(h host.Host, sc *host.Scope) error {
+		require.NoError(r, r.boot(h, sc))
+		for range 3 {
+			require.NoError(r, r.append(sc, x, 1000, true))
+		}
+		require.NoError(r, r.e.Flush(sc))
+		for r.e.Evict() {
+		}
+		read, err := r.e.Read(sc, x.id, 0, x.list[2].base, 1500, false)
+		require.NoError(r, err)
+		read.Release()
+		if s := r.e.Stats(); s.ObjectReads != 1 || s.BlockHits != 0 {
+			return fmt.Errorf("%+v", s)
+		}
+		return r.stop(sc)
+	})
+}
+
 func TestRecordsAreUploadedWhenTheyAreOldEnough(t *testing.T) {
 	r := newRig(t, sim.Config{Seed: 2}, 2)
 	r.do(func(h host.Host, sc *host.Scope) error {

@@ -419,11 +419,14 @@ func (e *Engine) fromObjects(sc *host.Scope, c *cursor) (bool, error) {
 	if err := c.budget(sc, e); err != nil {
 		return false, err
 	}
-	n, err := e.addObject(sc, c, loc)
+	n, full, err := e.addObject(sc, c, loc)
 	if err != nil && n == 0 && e.moved(c, loc) {
 		return false, errMoved
 	}
-	return n > 0, err
+	e.mu.Lock()
+	e.stats.ObjectReads += uint64(n)
+	e.mu.Unlock()
+	return n > 0 && !full, err
 }
 
 // moved tells that metadata says something else by now about where c.pos is.
@@ -448,36 +451,32 @@ func (e *Engine) unheld(c *cursor) error {
 	return hole
 }
 
-// addObject adds entries of one object and returns how many.
-func (e *Engine) addObject(sc *host.Scope, c *cursor, loc Location) (int, error) {
+// addObject adds entries of one object and returns how many; full when the next does not fit.
+func (e *Engine) addObject(sc *host.Scope, c *cursor, loc Location) (n int, full bool, err error) {
 	blocks, err := e.index(sc, loc)
 	if err != nil {
-		return 0, withID(err, c.id)
+		return 0, false, withID(err, c.id)
 	}
-	n := 0
 	for _, b := range dataFrom(blocks, c.id, loc, c.pos) {
 		if c.pos >= c.limit || c.left <= 0 || b.start > c.pos {
 			break
 		}
 		p, err := e.block(sc, loc, b)
 		if err != nil {
-			return n, withID(err, c.id)
+			return n, false, withID(err, c.id)
 		}
 		added, full := c.addBlock(p)
 		n += added
 		if full {
-			return n, nil
+			return n, true, nil
 		}
 	}
 	if n == 0 && c.pos < c.limit && c.left > 0 {
 		d := loc.damage(0, "its index does not hold offsets that metadata says it does", nil)
 		d.ID = c.id
-		return 0, d
+		return 0, false, d
 	}
-	e.mu.Lock()
-	e.stats.ObjectReads += uint64(n)
-	e.mu.Unlock()
-	return n, nil
+	return n, false, nil
 }
 
 // addBlock adds entries of the block body p from c.pos on; full when the next does not fit.
