@@ -63,6 +63,7 @@ func (x *index) linearizer(n int) *linearizer {
 			l.read(i, op)
 		}
 	}
+	sortBy(l.ops, func(a *positioned) int64 { return int64(a.op.Input.(*logOp).epoch) }) // among reads of one end
 	sortBy(l.ops, func(a *positioned) int64 { return a.lo })
 	tighten(l.ops)
 	return l
@@ -199,7 +200,10 @@ func (l *linearizer) read(i int, op *Op) {
 	if end < l.log.Start {
 		return
 	}
-	in := &logOp{index: i, end: end, exact: op.Kind == ListEnd, hash: l.prefix(end), epoch: op.LeaderEpoch}
+	in := &logOp{index: i, end: end, exact: op.Kind == ListEnd, hash: l.prefix(end)}
+	if in.exact {
+		in.epoch = op.LeaderEpoch
+	}
 	if len(op.Records) > 0 && op.Records[0].Offset >= l.log.Start {
 		next := op.Records[0].Offset
 		in.hash = l.prefix(next)

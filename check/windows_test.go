@@ -41,3 +41,15 @@ func TestALogThatIsNeverQuietIsCutAtTheLimit(t *testing.T) {
 	require.Len(t, cut, 2)
 	require.Len(t, cut[0], windowOpsMax)
 }
+
+func TestALeaderEpochThatGoesBackAcrossACutIsFound(t *testing.T) {
+	p := Partition{Topic: "t"}
+	h := &History{Logs: []Log{{Partition: p, Values: []Value{1}, Epochs: []EpochStart{{Epoch: 2}}}}}
+	for at := range int64(windowOpsEnough) {
+		h.Ops = append(h.Ops, Op{Kind: ListEnd, Outcome: OK, Partition: p, Call: 2 * at, Return: 2*at + 1, LeaderEpoch: 2})
+	}
+	h.Ops = append(h.Ops, Op{Kind: Produce, Outcome: OK, Partition: p, Call: 1000, Return: 1001, Values: []Value{1}})
+	require.True(t, Linear(h).OK())
+	h.Logs[0].Epochs[0].Epoch = 1
+	require.False(t, Linear(h).OK())
+}

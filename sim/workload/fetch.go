@@ -101,7 +101,7 @@ func (a *actor) listEnd(sc *host.Scope, o *Op) {
 	if err != nil || r.ErrorCode != 0 {
 		return
 	}
-	op.Offset = r.Offset
+	op.Offset, op.LeaderEpoch = r.Offset, r.LeaderEpoch
 	a.c.told(&op)
 	a.record(op, check.OK)
 }
@@ -175,6 +175,11 @@ func (a *actor) readLog(sc *host.Scope, p int32) (reading, error) {
 			return log, fmt.Errorf("read %s at offset %d of %d: nothing came", log.Partition, at, end.Offset)
 		}
 		at = next
+	}
+	for i, epoch := range log.epochs {
+		if k := len(log.Epochs); log.Values[i] != 0 && (k == 0 || log.Epochs[k-1].Epoch != epoch) {
+			log.Epochs = append(log.Epochs, check.EpochStart{Epoch: epoch, From: log.Start + int64(i)})
+		}
 	}
 	return log, nil
 }
