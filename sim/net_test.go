@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"testing"
+	"testing/iotest"
 	"time"
 
 	"github.com/weirmq/weir/host"
@@ -114,6 +115,17 @@ func TestAnUnreadPeerBlocksTheWriter(t *testing.T) {
 		h.Go(sc, "rest", func(*host.Scope) { a.Write(make([]byte, size-n)) })
 		return onB(w, h, sc, func(host.Host, *host.Scope) error {
 			_, err := io.ReadFull(b, make([]byte, size))
+			return err
+		})
+	})
+}
+
+func TestAReaderOfSingleBytesLetsTheWriterGoOn(t *testing.T) {
+	cfg := sim.Config{Seed: 1, Net: sim.NetConfig{Buffer: 100}}
+	pair(t, cfg, func(w *sim.World, h host.Host, sc *host.Scope, a, b host.Conn) error {
+		h.Go(sc, "send", func(*host.Scope) { a.Write(make([]byte, 1001)) })
+		return onB(w, h, sc, func(host.Host, *host.Scope) error {
+			_, err := io.ReadFull(iotest.OneByteReader(b), make([]byte, 1001))
 			return err
 		})
 	})

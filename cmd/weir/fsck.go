@@ -139,7 +139,8 @@ func lockData(dir string) (*oshost.Host, io.Closer, error) {
 // checkCluster checks the data directories of a cluster's nodes, their volumes and their object store.
 func checkCluster(c *serverConfig, dirs []string, o fsck.Options) (*fsck.Report, error) {
 	if c.ObjStore == "" {
-		return nil, errors.New("--objstore-config: name the object store that the nodes share")
+		return nil, errors.New("--objstore-config: name the object store that the nodes share; " +
+			"a server by itself is checked with weir fsck --data DIR")
 	}
 	var x fsck.Cluster
 	var h *oshost.Host

@@ -36,5 +36,10 @@ Start with:
 	}
 	root.AddCommand(serverCommand(), topicCommand(), groupCommand(), produceCommand(), consumeCommand(),
 		recoverCommand(), fsckCommand(), simCommand(), devCommand(), clusterCommand(), brokerCommand(), versionCommand())
+	for _, c := range root.Commands() {
+		if !c.Runnable() { // cobra would answer a subcommand that is not there with help and status 0
+			c.Args, c.RunE = cobra.NoArgs, func(c *cobra.Command, _ []string) error { return c.Help() }
+		}
+	}
 	return root
 }

@@ -2,7 +2,9 @@ package main
 
 import (
 	"bufio"
+	"fmt"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -25,6 +27,7 @@ as a story and kept.
   weir sim sweep --seeds 1..200         many, each in two processes
   weir sim shrink --seed N --out p.json a seed that failed as a small plan
   weir sim story p.json                 what happens in it, line by line`,
+		PersistentPreRunE: func(*cobra.Command, []string) error { return checkPlanted(os.Getenv("WEIR_MUTANT")) },
 	}
 	cmd.AddCommand(simRunCommand(), simSweepCommand(), simShrinkCommand(), simReplayCommand(), simStoryCommand(),
 		simCheckCommand(), simModelsCommand(), simReportCommand())
@@ -32,6 +35,22 @@ as a story and kept.
 		cmd.AddCommand(simMutantsCommand())
 	}
 	return cmd
+}
+
+// checkPlanted refuses the name of a planted bug that would not be on: seeds would pass, and seem to have missed it.
+func checkPlanted(id string) error {
+	known := slices.Concat(mutant.All(), mutant.ObjectWAL())
+	for _, c := range mutant.Covered() {
+		known = append(known, c.Bug)
+	}
+	switch {
+	case id == "":
+	case !slices.ContainsFunc(known, func(b mutant.Bug) bool { return string(b.ID) == id }):
+		return fmt.Errorf("WEIR_MUTANT=%s: there is no such planted bug; weir-mutants sim mutants --list names them", id)
+	case !mutant.Enabled:
+		return fmt.Errorf("WEIR_MUTANT=%s: this build has no planted bugs; make bin/weir-mutants builds one that has", id)
+	}
+	return nil
 }
 
 // simFlags are those of a command that runs one world.
@@ -114,6 +133,9 @@ func said(ok bool, err error) error {
 
 // run runs a world and returns whether it passed.
 func (f *simFlags) run(execute run.Func) (bool, error) {
+	if f.last > 0 && f.last < f.first {
+		return false, fmt.Errorf("--first %d --last %d: the last is below the first", f.first, f.last)
+	}
 	if f.canary {
 		execute = run.WithCanary(execute)
 	}
@@ -152,7 +174,7 @@ func (f *simFlags) forPeople(execute run.Func, keep func(*workload.Result, []run
 		o.Trace = out
 	}
 	o.Stuck = func(r *run.Result, stacks []byte) {
-		r.World = strings.Join(append([]string{""}, f.world.args()...), " ")
+		r.File, r.World = f.plan, strings.Join(append([]string{""}, f.world.args()...), " ")
 		_ = r.Write(out)
 		_ = out.Flush()
 		_, _ = os.Stderr.Write(stacks)
@@ -167,6 +189,10 @@ func (f *simFlags) forPeople(execute run.Func, keep func(*workload.Result, []run
 			r.Failure += "\nonce more, it went another way: something in it does not follow from the seed"
 		}
 	}
+	if f.until > r.Events {
+		fmt.Fprintf(out, "--until %d: the run had ended before, with event %d\n", f.until, r.Events)
+	}
+	r.File = f.plan
 	if err := r.Write(out); err != nil {
 		return r, err
 	}

@@ -119,7 +119,7 @@ A plan that was kept because of a bug passes once the bug is fixed.`,
 				if err != nil {
 					return err
 				}
-				f.seed = plan.Seed
+				f.seed, f.plan = plan.Seed, file
 				if story && !f.child {
 					text, _ := tell(plan)
 					fmt.Fprintf(cmd.OutOrStdout(), "%s\n", text)

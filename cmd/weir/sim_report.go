@@ -26,9 +26,19 @@ Every figure comes from a file of a run; what is missing is named with the comma
   weir sim sweep --out bin/evidence    makes a part`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			for _, name := range []string{"from", "docs"} {
+				if flag := cmd.Flag(name); flag.Changed {
+					if _, err := os.Stat(flag.Value.String()); err != nil {
+						return fmt.Errorf("--%s: %w", name, err)
+					}
+				}
+			}
 			e, err := report.Load(from, docs)
 			if err != nil {
 				return err
+			}
+			if e.Sweep == nil {
+				cmd.PrintErrf("no sweep has left anything in %s: run weir sim sweep --out %[1]s, or make evidence\n", from)
 			}
 			file := filepath.Join(out, "report.html")
 			if err := writeReport(file, e); err != nil {

@@ -57,6 +57,9 @@ How fast a machine simulates is told by load S, a world for each processor:
 			if _, err = f.world.run(); err != nil {
 				return err
 			}
+			if s.Jobs < 1 {
+				return fmt.Errorf("--jobs %d: one at least", s.Jobs)
+			}
 			return said(simSweep(cmd, s, f))
 		},
 	}
@@ -125,7 +128,7 @@ func simSweep(cmd *cobra.Command, s run.Sweep, f sweepFlags) (passed bool, err e
 	if f.canary && ctx.Err() == nil {
 		sum.Canary = s.SendCanary(ctx)
 	}
-	sum.Table, sum.Steady = f.table, f.world.load != ""
+	sum.Table, sum.Load = f.table, f.world.load
 	if f.out != "" {
 		if err := run.WriteJSON(f.out, run.SweepJSON, sum.File(commandLine())); err != nil {
 			return false, err

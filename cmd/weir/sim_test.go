@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/weirmq/weir/internal/mutant"
 )
 
 func TestSimCommandsRefuseWhatTheyCannotRun(t *testing.T) {
@@ -20,11 +22,21 @@ func TestSimCommandsRefuseWhatTheyCannotRun(t *testing.T) {
 		{[]string{"sweep", "--load", "M"}, "the only one is S"},
 		{[]string{"sweep", "--load", "S", "--cluster"}, "load S is of one node"},
 		{[]string{"shrink", "--load", "S", "--cluster"}, "load S is of one node"},
+		{[]string{"swep"}, "unknown command"},
+		{[]string{"sweep", "--jobs", "0"}, "one at least"},
+		{[]string{"run", "--first", "9", "--last", "3"}, "the last is below the first"},
+		{[]string{"report", "--from", "nowhere"}, "--from: stat nowhere"},
 	} {
-		cmd := simCommand()
-		cmd.SetArgs(c.args)
+		cmd := rootCommand()
+		cmd.SetArgs(append([]string{"sim"}, c.args...))
 		cmd.SetOut(io.Discard)
 		cmd.SetErr(io.Discard)
 		require.ErrorContains(t, cmd.Execute(), c.says, c.args)
 	}
+}
+
+func TestAPlantedBugThatWouldNotBeOnIsRefused(t *testing.T) {
+	require.NoError(t, checkPlanted(""))
+	require.ErrorContains(t, checkPlanted("ack-befor-sync"), "no such planted bug")
+	require.Equal(t, mutant.Enabled, checkPlanted("ack-before-sync") == nil)
 }

@@ -47,7 +47,7 @@ type happening struct {
 
 // idle lists what a long sweep is there for and had none of.
 func (s *Summary) idle() (list []string) {
-	if s.Done() < someSeeds || s.Steady {
+	if s.Done() < someSeeds || s.Load != "" {
 		return nil
 	}
 	had := []happening{

@@ -1,6 +1,7 @@
 package run
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"strings"
@@ -12,18 +13,15 @@ import (
 // Write prints the result for people. Its last line is the hash.
 func (r *Result) Write(w io.Writer) error {
 	var b strings.Builder
+	name := cmp.Or(r.File, fmt.Sprint("seed ", r.Seed))
 	switch {
 	case r.Stopped:
-		fmt.Fprintf(&b, "seed %d stopped after event %d, %.6f s, without a verdict\n", r.Seed, r.Events, r.Virtual.Seconds())
+		fmt.Fprintf(&b, "%s stopped after event %d, %.6f s, without a verdict\n", name, r.Events, r.Virtual.Seconds())
 	case r.OK():
-		fmt.Fprintf(&b, "seed %d passed\n", r.Seed)
+		fmt.Fprintf(&b, "%s passed\n", name)
 	default:
-		fmt.Fprintf(&b, "seed %d failed: %s\n", r.Seed, strings.TrimRight(r.Failure, "\n"))
-		world := "./sim"
-		if r.Cluster != nil {
-			world = "./sim/cluster"
-		}
-		fmt.Fprintf(&b, "replay: %s\n    or: go test %s -run TestSeeds -seed %d\n", r.Replay(), world, r.Seed)
+		fmt.Fprintf(&b, "%s failed: %s\n", name, strings.TrimRight(r.Failure, "\n"))
+		r.writeReplay(&b)
 	}
 	if r.Stopped {
 		fmt.Fprintf(&b, "operations: %d, not judged\n", r.Ops)
@@ -43,10 +41,23 @@ func (r *Result) Write(w io.Writer) error {
 	fmt.Fprintf(&b, "objects: %d uploaded, restarts: %d\n", r.Objects, r.Restarts)
 	writeCluster(&b, r.Cluster)
 	writeFaults(&b, r.Fired)
-	writeTime(&b, r.Virtual, r.Wall, r.Events, r.Ops)
+	writeTime(&b, r.load(), r.Virtual, r.Wall, r.Events, r.Ops)
 	fmt.Fprintf(&b, "hash=%s\n", r.Hash)
 	_, err := io.WriteString(w, b.String())
 	return err
+}
+
+// writeReplay says how to run it again. The tests run drawn settings only.
+func (r *Result) writeReplay(b *strings.Builder) {
+	fmt.Fprintf(b, "replay: %s\n", r.Replay())
+	if r.File != "" || r.load() != "" {
+		return
+	}
+	world := "./sim"
+	if r.Cluster != nil {
+		world = "./sim/cluster"
+	}
+	fmt.Fprintf(b, "    or: go test %s -run TestSeeds -seed %d\n", world, r.Seed)
 }
 
 func writeCounts(b *strings.Builder, ops int, c check.Counts) {
@@ -71,9 +82,12 @@ func writeFaults(b *strings.Builder, fired []Fired) {
 	b.WriteByte('\n')
 }
 
-func writeTime(b *strings.Builder, virtual, wall time.Duration, events uint64, ops int) {
-	fmt.Fprintf(b, "time: %.1f s simulated in %.2f s: %.1fx real, %d events, %.0f events/s, %.0f operations/s\n",
-		virtual.Seconds(), wall.Seconds(), ratio(virtual.Seconds(), wall), events, ratio(float64(events), wall),
+func writeTime(b *strings.Builder, load string, virtual, wall time.Duration, events uint64, ops int) {
+	if load != "" {
+		load = " of load " + load
+	}
+	fmt.Fprintf(b, "time: %.1f s%s simulated in %.2f s: %.1fx real, %d events, %.0f events/s, %.0f operations/s\n",
+		virtual.Seconds(), load, wall.Seconds(), ratio(virtual.Seconds(), wall), events, ratio(float64(events), wall),
 		ratio(float64(ops), wall))
 }
 

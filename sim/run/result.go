@@ -68,6 +68,8 @@ type Result struct {
 	At     time.Duration `json:"at_ns,omitempty"`
 	// World is the flags that choose the seed's world, for who has no settings: a run that did not end.
 	World string `json:"-"`
+	// File is that of the plan that was run; "" = it was a seed.
+	File string `json:"-"`
 	// Failure says why the seed failed, the cause in its first line; "" = it passed.
 	Failure string `json:"failure,omitempty"`
 	// Parted: two processes with this seed went different ways. Then a run in one process may well pass.
@@ -102,14 +104,25 @@ func (r *Result) Cause() string {
 	return line
 }
 
-// Replay is the command that runs the seed again.
+// load names the load that was run; "" = its settings were drawn, or are not known.
+func (r *Result) load() string {
+	if r.Settings == nil {
+		return ""
+	}
+	return r.Settings.Load
+}
+
+// Replay is the command that runs the seed or the plan again.
 func (r *Result) Replay() string {
+	if r.File != "" {
+		return "weir sim replay " + r.File
+	}
 	world := r.World
 	if r.Settings != nil && r.Settings.Cluster != nil {
 		world = " --cluster"
 	}
-	if r.Settings != nil && r.Settings.Load != "" {
-		world = " --load " + r.Settings.Load
+	if r.load() != "" {
+		world = " --load " + r.load()
 	}
 	if r.Parted {
 		return fmt.Sprintf("weir sim sweep%s --seeds %d..%d", world, r.Seed, r.Seed)

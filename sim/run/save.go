@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/weirmq/weir/check"
 	"github.com/weirmq/weir/sim/workload"
@@ -80,7 +81,8 @@ func (f folder) Open(name string) (io.ReadCloser, error) {
 	return os.Open(filepath.Join(string(f), name))
 }
 
-// LoadHistory reads the history of a saved run; dir may also be the history's file itself.
+// LoadHistory reads the history of a saved run; dir may also be the history's file itself. One without final
+// logs to be judged by is an error.
 func LoadHistory(dir string) (*check.History, error) {
 	file := dir
 	if info, err := os.Stat(dir); err == nil && info.IsDir() {
@@ -95,5 +97,22 @@ func LoadHistory(dir string) (*check.History, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", file, err)
 	}
+	if len(h.Logs) == 0 && (len(h.Ops) == 0 || slices.ContainsFunc(h.Ops, needsLog)) {
+		return nil, unfinished(filepath.Dir(file))
+	}
 	return h, nil
+}
+
+func needsLog(op check.Op) bool {
+	return op.Kind == check.Produce || op.Kind == check.Fetch || op.Kind == check.ListEnd
+}
+
+// unfinished is the error for a saved run whose logs were never read back.
+func unfinished(dir string) error {
+	var meta check.Meta
+	if _, err := ReadJSON(dir, check.MetaFile, &meta); err != nil || meta.Note == "" {
+		return fmt.Errorf("%s: the history has no final logs, so nothing can be judged: save a run that goes to its end", dir)
+	}
+	return fmt.Errorf("%s: the run failed by %s before its logs were read back, so its history cannot be judged: "+
+		"read %s, or run `weir sim replay %s`", dir, meta.Note, StoryFile, filepath.Join(dir, PlanFile))
 }

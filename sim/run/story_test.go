@@ -151,6 +151,7 @@ func kinds(marks []Mark) (list []string) {
 
 func TestASavedRunIsJudgedAgain(t *testing.T) {
 	r, lives := lost()
+	r.History.Logs = []check.Log{{Partition: r.History.Ops[0].Partition}}
 	dir := t.TempDir()
 	require.NoError(t, Save(dir, r, lives))
 	h, err := LoadHistory(dir)

@@ -44,7 +44,7 @@ type Summary struct {
 	PerSeed  PerSeed
 	Canary   *Canary // of the pipeline; nil = none was sent
 	Table    bool    // Write prints a line for each kind of fault
-	Steady   bool    // a load was given: what seeds happen to meet is demanded of drawn ones only
+	Load     string  // that was given, "" = none: what seeds happen to meet is demanded of drawn ones only
 
 	faults faultTable
 	probes probeTable
@@ -135,7 +135,7 @@ func (s *Summary) chart(r *Result) {
 
 // Unmet lists the demands on the faults of a sweep that it did not meet.
 func (s *Summary) Unmet() []string {
-	if s.Steady {
+	if s.Load != "" {
 		return nil
 	}
 	rows := s.faults.list()
@@ -198,7 +198,7 @@ func (s *Summary) Write(w io.Writer, sites bool) error {
 	if s.Table {
 		s.writeTable(&b)
 	}
-	writeTime(&b, s.Virtual, s.Elapsed, s.Events, s.Ops)
+	writeTime(&b, s.Load, s.Virtual, s.Elapsed, s.Events, s.Ops)
 	s.writeProbes(&b)
 	s.writeDemands(&b)
 	if idle := s.idle(); len(idle) > 0 {

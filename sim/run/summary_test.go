@@ -175,7 +175,7 @@ func TestALongSweepFailsIfNothingHadToBeSurvived(t *testing.T) {
 	var out strings.Builder
 	require.NoError(t, s.Write(&out, false))
 	require.Contains(t, out.String(), "NONE of 50 seeds had any: records that a recovery brought back")
-	s.Steady = true
+	s.Load = "S"
 	require.True(t, s.OK(), "a load that is given has what it has")
 }
 

@@ -80,12 +80,14 @@ func writeList(b *strings.Builder, what string, names []string) {
 
 // writeDemands says what the sweep did not do, and whether that makes it fail.
 func (s *Summary) writeDemands(b *strings.Builder) {
-	if c := s.Canary; c != nil {
-		if c.Failed {
-			fmt.Fprintf(b, "canary: seed %d failed as it must (%s)\n", c.Seed, c.Oracle)
-		} else {
-			fmt.Fprintf(b, "canary: seed %d PASSED with a lie in its history: this pipeline finds nothing\n", c.Seed)
-		}
+	switch c := s.Canary; {
+	case c == nil:
+	case c.Failed:
+		fmt.Fprintf(b, "canary: seed %d failed as it must (%s)\n", c.Seed, c.Oracle)
+	case c.Cause != "":
+		fmt.Fprintf(b, "canary: seed %d failed before its lie was judged: %s\n", c.Seed, c.Cause)
+	default:
+		fmt.Fprintf(b, "canary: seed %d PASSED with a lie in its history: this pipeline finds nothing\n", c.Seed)
 	}
 	unmet := s.Unmet()
 	if len(unmet) == 0 {

@@ -27,7 +27,7 @@ type actor struct {
 	seq  uint32 // of its values
 
 	batches []sending     // of the last produce
-	builder batch.Builder // its buffers are used again, and so are the next two
+	builder batch.Builder // its buffers are used again, and so are the next three
 	records []batch.Record
 	values  []byte
 	built   []byte    // the batches of the operation under way

@@ -156,9 +156,9 @@ func (c *Crowd) newActor(h host.Host, id int32) *actor {
 // uploaded is called with the bytes of a put that took effect: what is uploaded must have been durable before (rule
 // 32), for a commit may become durable before the WAL does. A put to a WAL of objects is what makes it durable.
 func (c *Crowd) uploaded(key string, b []byte) {
-	early := !c.damaged && !strings.HasPrefix(key, "wal/")
+	upload := !c.damaged && !strings.HasPrefix(key, "wal/")
 	for v := range tokens(b) {
-		if early && c.durable.at(v) == 0 {
+		if upload && c.durable.at(v) == 0 {
 			c.fail(oracleUploaded, "%s is in object %s and on no synced medium", v, key)
 		}
 		c.durable.add(v, c.w.Now())

@@ -82,7 +82,7 @@ type Batch struct {
 	Codec     int8  `json:"codec,omitempty"` // Kafka's number; 0 = none
 }
 
-// ParsePlan reads a plan's JSON.
+// ParsePlan reads a plan's JSON, and refuses one that cannot be run.
 func ParsePlan(p []byte) (Plan, error) {
 	var plan Plan
 	if err := json.Unmarshal(p, &plan); err != nil {
@@ -90,6 +90,9 @@ func ParsePlan(p []byte) (Plan, error) {
 	}
 	if plan.Format != planFormat {
 		return Plan{}, fmt.Errorf("read a plan: its format is %d, this weir knows %d", plan.Format, planFormat)
+	}
+	if err := plan.validate(); err != nil {
+		return Plan{}, fmt.Errorf("read a plan: %w", err)
 	}
 	return plan, nil
 }

@@ -34,11 +34,11 @@ func EachIsFound(t *testing.T, dir string) {
 	}
 }
 
-// run runs one test of this binary with a bug on, and tells whether it passed.
+// run runs one test of this binary with a bug on, and tells whether it passed. A failure is not made small.
 func run(t *testing.T, test string, id mutant.ID) (out string, ok bool) {
 	cmd := exec.Command(os.Args[0], "-test.run=^"+test+"$", "-test.v")
 	cmd.Dir = t.TempDir() // what a failing test keeps is no failure of this code
-	cmd.Env = append(os.Environ(), "WEIR_MUTANT="+string(id), "RAPID_SHRINKTIME=0s") // that it fails is enough
+	cmd.Env = append(os.Environ(), "WEIR_MUTANT="+string(id), "RAPID_SHRINKTIME=0s")
 	text, err := cmd.CombinedOutput()
 	return string(text), err == nil
 }

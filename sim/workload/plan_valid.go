@@ -1,0 +1,55 @@
+package workload
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/weirmq/weir/wal"
+)
+
+// validate says what of a plan no world can carry out. People edit plans, and a slip of theirs must neither look like a
+// failure of weir nor pass for a run that was made.
+func (p *Plan) validate() error {
+	if err := p.Settings.validate(); err != nil {
+		return fmt.Errorf("settings: %w", err)
+	}
+	for i := range p.Ops {
+		if err := p.Ops[i].validate(&p.Settings); err != nil {
+			return fmt.Errorf("operation %d (%s): %w", i+1, p.Ops[i].Kind, err)
+		}
+	}
+	return nil
+}
+
+func (s *Settings) validate() error {
+	switch n := &s.Node; {
+	case s.Duration <= 0 || s.Partitions <= 0:
+		return errors.New("give duration_ns and partitions above 0")
+	case min(n.Memory, int64(n.SlabBytes), n.WALCapacity, n.MetaBytes) <= 0:
+		return errors.New("node: give memory, slab_bytes, wal_capacity and meta_bytes above 0")
+	case s.Cluster != nil && !slices.ContainsFunc(s.Cluster.Nodes, func(n ClusterNode) bool { return n.Broker }):
+		return errors.New("cluster: give a node that is a broker")
+	}
+	for _, c := range s.Clients {
+		if c.Machine != coreClients && c.Machine != farClients {
+			return fmt.Errorf("client %d is on machine %q: give %s or %s", c.ID, c.Machine, coreClients, farClients)
+		}
+	}
+	return nil
+}
+
+func (o *Op) validate(s *Settings) error {
+	if !slices.ContainsFunc(s.Clients, func(c Client) bool { return c.ID == o.Client }) {
+		return fmt.Errorf("the settings have no client %d", o.Client)
+	}
+	if (o.Kind == OpProduce || o.Kind == OpFillTopic) && len(o.Batches) == 0 {
+		return errors.New("give it a batch")
+	}
+	for _, b := range o.Batches {
+		if len(b.Records) == 0 || slices.Min(b.Records) < 0 || slices.Max(b.Records) > wal.MaxFrame {
+			return fmt.Errorf("give each batch records of 0 to %d bytes", wal.MaxFrame)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,52 @@
+package workload
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func smallPlan() *Plan {
+	return &Plan{Format: planFormat, Settings: Plain(),
+		Ops: []Op{{Client: 1, Kind: OpProduce, Batches: []Batch{{Records: []int{5}}}}}}
+}
+
+func TestAPlanThatNoWorldCanRunIsRefused(t *testing.T) {
+	for _, c := range []struct {
+		says  string
+		spoil func(*Plan)
+	}{
+		{"duration_ns", func(p *Plan) { p.Settings = Settings{} }},
+		{"slab_bytes", func(p *Plan) { p.Settings.Node.SlabBytes = 0 }},
+		{"a broker", func(p *Plan) { p.Settings.Cluster = &ClusterSettings{} }},
+		{`machine "moon"`, func(p *Plan) { p.Settings.Clients[0].Machine = "moon" }},
+		{"operation 1 (produce): the settings have no client 77", func(p *Plan) { p.Ops[0].Client = 77 }},
+		{"give it a batch", func(p *Plan) { p.Ops[0].Batches = nil }},
+		{"give each batch records", func(p *Plan) { p.Ops[0].Batches[0].Records = nil }},
+		{"give each batch records", func(p *Plan) { p.Ops[0].Batches[0].Records[0] = 1 << 30 }},
+	} {
+		p := smallPlan()
+		c.spoil(p)
+		text, err := p.Marshal()
+		require.NoError(t, err)
+		_, err = ParsePlan(text)
+		require.ErrorContains(t, err, c.says)
+	}
+}
+
+// FuzzParsePlan: what is read as a plan can be written and read again.
+func FuzzParsePlan(f *testing.F) {
+	text, err := smallPlan().Marshal()
+	require.NoError(f, err)
+	f.Add(text)
+	f.Fuzz(func(t *testing.T, text []byte) {
+		p, err := ParsePlan(text)
+		if err != nil {
+			return
+		}
+		text, err = p.Marshal()
+		require.NoError(t, err)
+		_, err = ParsePlan(text)
+		require.NoError(t, err)
+	})
+}
