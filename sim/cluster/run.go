@@ -111,7 +111,7 @@ func (r *run) whole() *workload.Result {
 	r.counts.Takeovers = r.holders.takes
 	res.Cluster, res.Strikes, res.Audits = &r.counts, r.strikes, r.ledger.Audits()
 	if r.o.Record {
-		p := *r.plan
+		p := r.crowd.Recorded(res)
 		p.Faults = r.faults
 		res.Plan = &p
 	}

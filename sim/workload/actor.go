@@ -17,14 +17,15 @@ const (
 // actor is one client of a run: its connection, what it knows, and what it has done. It decides nothing: its
 // operations are in the plan.
 type actor struct {
-	c    *Crowd
-	id   int32
-	role Role
-	far  bool // it may be in trouble for ever
-	h    host.Host
-	wire wireClient
-	ops  []*Op  // of the plan, in order
-	seq  uint32 // of its values
+	c       *Crowd
+	id      int32
+	role    Role
+	far     bool // it may be in trouble for ever
+	h       host.Host
+	wire    wireClient
+	ops     []*Op  // of the plan, in order
+	seq     uint32 // of its values
+	reached int    // of ops: those that it has begun, or waited for
 
 	batches []sending     // of the last produce
 	builder batch.Builder // its buffers are used again, and so are the next three
@@ -58,6 +59,7 @@ type actor struct {
 // loop does the client's operations, each at its time or as soon as the one before is over.
 func (a *actor) loop(sc *host.Scope) {
 	for _, op := range a.ops {
+		a.reached++
 		if wait := a.c.began + op.At - a.c.w.Now(); wait > 0 && a.h.Sleep(sc, wait.Sub(0)) != nil {
 			break
 		}

@@ -142,7 +142,7 @@ func (r *run) whole() *Result {
 	res.Crashes, res.Objects, res.Restarts, res.Ends = r.crash.list, r.puts, r.restarts, r.ends
 	res.Audits, res.Probes = int(r.audits.n), since(before)
 	if r.o.Record {
-		p := *r.plan
+		p := r.Recorded(res)
 		p.Faults, p.Settings.Ring = r.faults, r.rings
 		res.Plan = &p
 	}

@@ -215,6 +215,27 @@ func (c *Crowd) result(err error, least check.Counts) *Result {
 	return res
 }
 
+// Recorded is the plan of a run that came to res. That of a failure is without the operations that clients never got
+// to: those changed nothing, and who takes them away by trial changes the timing that the failure may need.
+func (c *Crowd) Recorded(res *Result) Plan {
+	p := *c.plan
+	if res.Oracle == "" {
+		return p
+	}
+	left := map[int32]int{}
+	for _, a := range c.actors {
+		left[a.id] = a.reached
+	}
+	p.Ops = nil
+	for _, op := range c.plan.Ops {
+		if left[op.Client] > 0 {
+			left[op.Client]--
+			p.Ops = append(p.Ops, op)
+		}
+	}
+	return p
+}
+
 // Ends tells whether a fault may end the process of the node that it strikes.
 func Ends(k fault.Kind) bool { return ends(k) }
 
