@@ -61,7 +61,9 @@ func (h *holders) init(r *run) {
 // syncs is told of bytes of a ring that are durable now.
 func (h *holders) syncs(v *sim.Volume, path string, b []byte) {
 	h.file, h.late = path, false
-	if n := h.r.on(h.r.w.Running()); n != nil && !n.drifted { // clocks that run so badly no lease promises to survive
+	// Clocks that run badly no lease promises to survive. A node that starts syncs what it finds (rule 18), and may be the
+	// only one to know yet that the WAL is its own again.
+	if n := h.r.on(h.r.w.Running()); n != nil && !n.drifted && n.up != nil {
 		h.late = h.r.takenAway(path)
 	}
 	h.r.crowd.Synced(v.Name()+"/"+path, b)
