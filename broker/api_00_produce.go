@@ -153,6 +153,9 @@ func (p *produceCall) shape(b *Broker, req *kmsg.ProduceRequest, version int16) 
 					it.part, code = topic.partition(it.partition) // its opening may have ended in between
 				}
 			}
+			if unserved(code) {
+				b.noteUnserved(topic, rt, j, rules)
+			}
 			it.verify(code, rt.Partitions[j].Records, rules)
 		}
 	}
@@ -175,10 +178,8 @@ func (p *produceCall) appendLate(b *Broker, sc *host.Scope, c *call) {
 			if code == codeNone {
 				it.part, code = b.awaitPart(sc, topic, it.partition, until)
 			}
-			if code == codeNotLeaderOrFollower {
-				if first, err := batch.Verify(rt.Partitions[j].Records, rules); err == nil {
-					b.skipped.note(topic.id, it.partition, first, b.h.Now())
-				}
+			if unserved(code) {
+				b.noteUnserved(topic, rt, j, rules)
 			}
 			it.verify(code, rt.Partitions[j].Records, rules)
 			if !it.settled {
@@ -226,7 +227,7 @@ func (it *produceItem) append(b *Broker, sc *host.Scope) {
 		it.part.turnAway(it, err)
 	case errors.Is(err, host.ErrTimeout):
 		probe.Hit(probe.BrokerAppendTimedOut)
-		b.skipped.note(it.part.topic, it.part.index, it.data, b.h.Now())
+		b.skipped.note(it.part.destination(), it.data, b.h.Now())
 		it.settle(codeRequestTimedOut, "the write-ahead log had no room in time; nothing was appended")
 	case errors.Is(err, wal.ErrTooLarge):
 		it.settle(codeMessageTooLarge, err.Error())
@@ -272,7 +273,7 @@ func (it *produceItem) Place(dst []byte) (stream.Meta, error) {
 		return stream.Meta{}, errNotAppended
 	}
 	if err == nil && d.Unknown {
-		err = p.b.skipped.admits(p.topic, p.index, it.data, p.b.h.Now())
+		err = p.b.skipped.admits(p, it.data, p.b.h.Now())
 	}
 	if err != nil {
 		it.refused = err

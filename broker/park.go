@@ -26,7 +26,7 @@ const (
 // producer's next batch may be here before this one is again. p.mu is held.
 func (p *part) shutLocked(it *produceItem) {
 	if p.closed == codeNotLeaderOrFollower {
-		p.b.skipped.note(p.topic, p.index, it.data, p.b.h.Now())
+		p.b.skipped.note(p.destination(), it.data, p.b.h.Now())
 	}
 	it.settle(p.closed, "")
 }
@@ -34,7 +34,7 @@ func (p *part) shutLocked(it *produceItem) {
 // parkLocked keeps an append until the part is closed, or its request's time is over. p.mu is held.
 func (p *part) parkLocked(it *produceItem, unknownProducer bool) {
 	if unknownProducer { // as in shutLocked
-		p.b.skipped.note(p.topic, p.index, it.data, p.b.h.Now())
+		p.b.skipped.note(p.destination(), it.data, p.b.h.Now())
 	}
 	if it.call.acks == 0 || len(p.parked) >= parkedMax { // who hears nothing is told by the end of its connection
 		it.settle(codeNotLeaderOrFollower, "")

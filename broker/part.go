@@ -17,7 +17,7 @@ import (
 type part struct {
 	b      *Broker
 	topic  metadata.UUID
-	name   string // of the topic, for messages
+	name   string // of the topic
 	index  int32
 	id     stream.ID
 	stream *stream.Stream // set by open

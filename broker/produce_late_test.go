@@ -160,6 +160,44 @@ func TestNoBatchOvertakesItsProducersFirst(t *testing.T) {
 	})
 }
 
+// TestNoBatchOvertakesOneThatCameTooEarly: the first is refused at once, by a broker that has no idea yet that it will
+// serve the partition.
+func TestNoBatchOvertakesOneThatCameTooEarly(t *testing.T) {
+	produce := func(c *wire, producer int64, sequence int32) int16 {
+		return c.produced(produceOf(batchOf(batch.Options{ProducerID: producer, BaseSequence: sequence}, "b"))).ErrorCode
+	}
+	inOrder := func(c *wire) {
+		code := produce(c, 7, 1)
+		c.expect(code == 45, "the second is out of order until the first has come again: code %d", code)
+		c.expect(produce(c, 7, 0) == 0 && produce(c, 7, 1) == 0, "both come again and are taken")
+	}
+	t.Run("another broker leads", func(t *testing.T) {
+		r := newCluster(t, 2)
+		r.do(r.broker(1), func(c *wire) { c.topic(wireTopic, 1) })
+		from := r.owner()
+		to := r.other(from)
+		r.leads(from, 0)
+		r.do(to, func(c *wire) { c.expect(produce(c, 7, 0) == 6, "it does not lead") })
+		r.kill(from)
+		r.drive()
+		r.until(time.Minute, "the other owns it", func() bool { return r.partition(wireTopic, 0).Owner == to.id })
+		r.leads(to, 0)
+		r.do(to, inOrder)
+	})
+	t.Run("the topic is not known, amid a crowd of refusals", func(t *testing.T) {
+		newWorld(t).do(func(c *wire) {
+			for other := range int64(9000) {
+				if other == 6000 {
+					c.expect(produce(c, 7, 0) == 3, "there is no such topic")
+				}
+				produce(c, 100+other, 0)
+			}
+			c.topic(wireTopic, 1)
+			inOrder(c)
+		})
+	})
+}
+
 // TestADamagedBatchSaysNothingOfItsProducer: its sequence is not what the producer will send again.
 func TestADamagedBatchSaysNothingOfItsProducer(t *testing.T) {
 	r := newCluster(t, 2)

@@ -5,6 +5,8 @@ import (
 	"math"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/weirmq/weir/broker/batch"
 	"github.com/weirmq/weir/broker/partition"
 	"github.com/weirmq/weir/host"
@@ -13,18 +15,27 @@ import (
 )
 
 // skipped remembers the first batches of idempotent producers that were refused without an append, because the WAL had
-// no room or the partition was not open in time. Clients send those again, and have later ones on their way meanwhile.
-// A partition that does not know a producer takes any sequence as its first, as in Kafka: it would take one of those,
-// and refuse the first batch for good. Kafka hardly meets that, for its refusals take no time.
+// no room, or the partition was not served here or not known yet. Clients send those again, and have later ones on
+// their way meanwhile. A partition that does not know a producer takes any sequence as its first, as in Kafka: it would
+// take one of those, and refuse the first batch for good.
 type skipped struct {
-	mu   host.Mutex
-	list map[skippedKey]skippedBatch
+	mu host.Mutex
+	// When newer is full it takes the place of older: what was refused last has most on its way behind it.
+	newer, older map[skippedKey]skippedBatch
 }
 
-type skippedKey struct {
+// destination is where a batch was sent. The topic has its name only if its id was not known.
+type destination struct {
 	topic     metadata.UUID
+	name      string
 	partition int32
-	producer  int64
+}
+
+func (p *part) destination() destination { return destination{topic: p.topic, partition: p.index} }
+
+type skippedKey struct {
+	destination
+	producer int64
 }
 
 type skippedBatch struct {
@@ -34,7 +45,7 @@ type skippedBatch struct {
 }
 
 const (
-	// skippedMax bounds the batches remembered. A crowd of producers that is refused at once is not all protected.
+	// skippedMax is how many others must be noted before a batch may be forgotten.
 	skippedMax = 4096
 	// skippedFor is for how long a batch may come again. Clients give a record up after two minutes, or as long as they
 	// are told, and go on with another epoch.
@@ -43,50 +54,75 @@ const (
 
 func (s *skipped) init(h host.Host) {
 	s.mu.Init(h)
-	s.list = map[skippedKey]skippedBatch{}
+	s.newer = map[skippedKey]skippedBatch{}
+}
+
+// awaited returns the batch that is to come again before b, if there is one; s.mu is held.
+func (s *skipped) awaited(k skippedKey, b batch.Batch, now host.Time) (skippedBatch, bool) {
+	x, known := s.newer[k]
+	if !known {
+		x, known = s.older[k]
+	}
+	return x, known && now < x.at.Add(skippedFor) && x.epoch == b.ProducerEpoch() && follows(b.BaseSequence(), x.sequence)
 }
 
 // note remembers b, which was refused at now, unless an earlier one of its producer is expected.
-func (s *skipped) note(topic metadata.UUID, n int32, b batch.Batch, now host.Time) {
-	if b.ProducerID() == batch.NoProducer {
+func (s *skipped) note(to destination, b batch.Batch, now host.Time) {
+	if b.ProducerID() == batch.NoProducer || len(to.name) > metadata.MaxTopicName {
 		return
 	}
-	k := skippedKey{topic, n, b.ProducerID()}
+	k := skippedKey{to, b.ProducerID()}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	x, known := s.list[k]
-	if known && now < x.at.Add(skippedFor) && x.epoch == b.ProducerEpoch() && !follows(x.sequence, b.BaseSequence()) {
-		return
+	x, earlier := s.awaited(k, b, now)
+	if !earlier {
+		x = skippedBatch{b.ProducerEpoch(), b.BaseSequence(), now}
 	}
-	if !known && len(s.list) >= skippedMax {
-		for k, x := range s.list {
-			if now >= x.at.Add(skippedFor) {
-				delete(s.list, k)
-			}
-		}
-		if len(s.list) >= skippedMax {
-			return
-		}
+	if len(s.newer) >= skippedMax {
+		s.newer, s.older = map[skippedKey]skippedBatch{}, s.newer
 	}
-	s.list[k] = skippedBatch{b.ProducerEpoch(), b.BaseSequence(), now}
+	s.newer[k] = x
 }
 
-// admits refuses b, of a producer that the partition does not know, if an earlier batch of its is to come again.
-func (s *skipped) admits(topic metadata.UUID, n int32, b batch.Batch, now host.Time) error {
-	k := skippedKey{topic, n, b.ProducerID()}
+// admits refuses b, of a producer that p does not know, if an earlier batch of its is to come again.
+func (s *skipped) admits(p *part, b batch.Batch, now host.Time) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	x, known := s.list[k]
-	if !known {
-		return nil
+	for _, to := range [...]destination{{name: p.name, partition: p.index}, p.destination()} {
+		k := skippedKey{to, b.ProducerID()}
+		if x, earlier := s.awaited(k, b, now); earlier {
+			probe.Hit(probe.BrokerOvertaking)
+			return fmt.Errorf("append for producer %d epoch %d at sequence %d: %d was refused and comes again: %w",
+				b.ProducerID(), x.epoch, b.BaseSequence(), x.sequence, partition.ErrOutOfOrderSequence)
+		}
+		delete(s.newer, k)
+		delete(s.older, k)
 	}
-	if now < x.at.Add(skippedFor) && x.epoch == b.ProducerEpoch() && follows(b.BaseSequence(), x.sequence) {
-		probe.Hit(probe.BrokerOvertaking)
-		return fmt.Errorf("append for producer %d epoch %d at sequence %d: %d was refused and comes again: %w",
-			b.ProducerID(), x.epoch, b.BaseSequence(), x.sequence, partition.ErrOutOfOrderSequence)
-	}
-	delete(s.list, k)
 	return nil
+}
+
+// unserved tells whether a code says that a partition is not served here now. It may be a moment later.
+func unserved(code Code) bool {
+	switch code {
+	case codeNotLeaderOrFollower, codeLeaderNotAvailable, codeUnknownTopicOrPartition, codeUnknownTopicID,
+		codeKafkaStorageError:
+		return true
+	}
+	return false
+}
+
+// noteUnserved remembers the batch of partition j of rt, which is not served here; t is its topic, nil if that is not
+// known.
+func (b *Broker) noteUnserved(t *topic, rt *kmsg.ProduceRequestTopic, j int, rules batch.Rules) {
+	refused, err := batch.Verify(rt.Partitions[j].Records, rules)
+	if err != nil {
+		return // its sequence is not what its producer will send again
+	}
+	to := destination{rt.TopicID, rt.Topic, rt.Partitions[j].Partition} // a request has one of the two
+	if t != nil {
+		to.topic, to.name = t.id, ""
+	}
+	b.skipped.note(to, refused, b.h.Now())
 }
 
 // follows reports whether sequence a comes after b. Sequences wrap.

@@ -97,7 +97,7 @@ func ParsePlan(p []byte) (Plan, error) {
 	return plan, nil
 }
 
-// Marshal returns the plan's JSON, one operation a line.
+// Marshal returns the plan's JSON.
 func (p *Plan) Marshal() ([]byte, error) {
 	b, err := json.MarshalIndent(p, "", " ")
 	if err != nil {
