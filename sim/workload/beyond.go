@@ -211,12 +211,16 @@ func (c *Crowd) unexplained(look *fsck.Report) error {
 
 // explains tells whether something that fsck found may keep a part of a log from being read.
 func explains(look *fsck.Report, p check.Partition, part check.Span) bool {
-	about := func(s *fsck.Span) bool { // a span of no offsets is of the state there, without which nothing goes on
-		return s.Topic == p.Topic && s.Partition == p.Index && s.From <= part.To && (s.To < 0 || part.From <= s.To)
+	log := look.Stream(p.Topic, p.Index)
+	atEnd := log != nil && part.From >= log.End
+	about := func(s *fsck.Span) bool {
+		// A span of no offsets is of the state there. That at the end is made of it, and without that nothing goes on.
+		reaches := s.To < 0 || part.From <= s.To || s.From == s.To && atEnd
+		return s.Topic == p.Topic && s.Partition == p.Index && s.From <= part.To && reaches
 	}
-	if s := look.Stream(p.Topic, p.Index); s != nil {
-		for i := range s.Holes {
-			if about(&s.Holes[i]) {
+	if log != nil {
+		for i := range log.Holes {
+			if about(&log.Holes[i]) {
 				return true
 			}
 		}

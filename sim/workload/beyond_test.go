@@ -44,6 +44,10 @@ func TestDamageExcusesWhatItHit(t *testing.T) {
 			{What: "it is gone; it holds topic orders partition 1 offsets 0 to 9"}}}, true},
 		"an object with another": {fsck.Report{Findings: []fsck.Finding{
 			{What: "it is gone; it holds topic orders partition 12 offsets 0 to 9"}}}, false},
+		"a state that its end is made of": {fsck.Report{Findings: []fsck.Finding{{Span: span(1, 8, 8)}},
+			Streams: []fsck.Stream{{Topic: topicName, Partition: 1, End: 10}}}, true},
+		"a state below records that are there": {fsck.Report{Findings: []fsck.Finding{{Span: span(1, 8, 8)}},
+			Streams: []fsck.Stream{{Topic: topicName, Partition: 1, End: 20}}}, false},
 		"a hole of it": {fsck.Report{Streams: []fsck.Stream{
 			{Topic: topicName, Partition: 1, Holes: []fsck.Span{*span(1, 10, 11)}}}}, true},
 	} {
