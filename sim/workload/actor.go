@@ -142,6 +142,7 @@ func (a *actor) record(op check.Op, outcome check.Outcome) {
 	if op.Kind == check.Produce && outcome == check.OK {
 		a.c.produced++
 	}
+	a.c.read = a.c.read || len(op.Records) > 0
 	a.c.history.Ops = append(a.c.history.Ops, op)
 }
 

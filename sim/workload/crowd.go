@@ -40,6 +40,7 @@ type Crowd struct {
 	said         []string // what weir said to that, and what was spoilt
 	ops          int      // operations carried out
 	produced     int      // batches that were acknowledged
+	read         bool     // some fetch has brought a record
 	staleCommits int      // refused because their generation was over
 	asking       int      // requests under way that metadata must answer
 
@@ -121,11 +122,12 @@ func (c *Crowd) start() {
 	}
 }
 
-// finishWork lets the clients go on until they have done enough.
+// finishWork lets the clients go on until they have done enough. Producers that catch up after an outage can do all
+// of it while every reader still waits for its connection.
 func (c *Crowd) finishWork() error {
 	least, limit := min(opsLeast, len(c.plan.Ops)), c.w.Now().Add(workMax)
 	return c.w.Run(func() bool {
-		enough := c.ops >= least && (c.produced >= producedLeast || c.damaged)
+		enough := c.ops >= least && (c.produced >= producedLeast && c.read || c.damaged)
 		done := c.running == 0 && (c.away == 0 || c.settings.Freeze != "")
 		c.over = c.over || done || enough || c.w.Now() > limit
 		if c.w.Now() > limit.Add(time.Minute) {
