@@ -138,7 +138,10 @@ func (r *run) finishBeyond() error {
 	healed := r.w.Now()
 	refused := r.readWhatIsLeft()
 	if refused == nil {
-		return r.unexplained(r.audits.look(fsck.Options{}))
+		if look := r.audits.look(fsck.Options{}); !r.blinded(look) {
+			return r.unexplained(look)
+		}
+		return nil
 	}
 	if errors.Is(refused, r.w.Err()) && r.w.Err() != nil {
 		return refused
@@ -156,6 +159,17 @@ func (r *run) finishBeyond() error {
 	r.said = append(r.said, "refused: "+last)
 	r.history.Logs = r.known()
 	return nil
+}
+
+// blinded tells that records were damaged and fsck cannot say whose: the metadata on disk is damaged too, while the
+// node goes on with what it has in memory.
+func (r *run) blinded(look *fsck.Report) bool {
+	hit := func(volume string) bool {
+		return slices.ContainsFunc(r.faults, func(s fault.Step) bool {
+			return s.Kind.Info().Promise == fault.Beyond && s.Target == nodeMachine+":"+volume
+		})
+	}
+	return len(look.Streams) == 0 && hit(metaVolume) && (hit(walVolume) || r.spoiltKey != "")
 }
 
 // names tells whether a refusal to start names something that was damaged.

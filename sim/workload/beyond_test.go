@@ -58,6 +58,16 @@ func TestDamageExcusesWhatItHit(t *testing.T) {
 	}
 }
 
+func TestFsckHasNoSayOnlyWhereRecordsAndMetadataAreDamaged(t *testing.T) {
+	meta := fault.Step{Target: "weir:meta", Kind: fault.BitRot}
+	ring := fault.Step{Target: "weir:wal", Kind: fault.BitRot}
+	both := &run{faults: fault.Plan{meta, ring}}
+	require.True(t, both.blinded(&fsck.Report{}))
+	require.False(t, both.blinded(&fsck.Report{Streams: make([]fsck.Stream, 1)}), "it could read the metadata")
+	require.False(t, (&run{faults: fault.Plan{meta}}).blinded(&fsck.Report{}))
+	require.False(t, (&run{faults: fault.Plan{ring}}).blinded(&fsck.Report{}))
+}
+
 // TestARefusalNamesWhatIsDamaged: not anything else that could be.
 func TestARefusalNamesWhatIsDamaged(t *testing.T) {
 	r := &run{spoiltKey: "12ab/x"}
