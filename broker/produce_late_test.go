@@ -192,8 +192,30 @@ func TestNoBatchOvertakesOneThatCameTooEarly(t *testing.T) {
 				}
 				produce(c, 100+other, 0)
 			}
+			for other := range int64(9000) { // that have written before
+				produce(c, 10_000+other, 5)
+			}
 			c.topic(wireTopic, 1)
 			inOrder(c)
+		})
+	})
+	t.Run("a batch of an epoch that is over comes between", func(t *testing.T) {
+		newWorld(t).do(func(c *wire) {
+			bumped := func(sequence int32) int16 {
+				o := batch.Options{ProducerID: 7, ProducerEpoch: 1, BaseSequence: sequence}
+				return c.produced(produceOf(batchOf(o, "b"))).ErrorCode
+			}
+			c.expect(bumped(0) == 3 && produce(c, 7, 9) == 3, "there is no such topic")
+			c.topic(wireTopic, 1)
+			c.expect(bumped(1) == 45 && bumped(1) == 45, "the second is out of order, however often it comes")
+		})
+	})
+	t.Run("but a later topic of that name waits for nothing", func(t *testing.T) {
+		newWorld(t).do(func(c *wire) {
+			c.expect(produce(c, 7, 0) == 3, "there is no such topic")
+			c.must(c.h.Sleep(c.sc, 31*time.Second))
+			c.topic(wireTopic, 1)
+			c.expect(produce(c, 7, 50) == 0, "the producer goes on")
 		})
 	})
 }

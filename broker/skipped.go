@@ -14,14 +14,25 @@ import (
 	"github.com/weirmq/weir/metadata"
 )
 
-// skipped remembers the first batches of idempotent producers that were refused without an append, because the WAL had
+// skipped remembers the earliest batch of an idempotent producer that was refused without an append: the WAL had
 // no room, or the partition was not served here or not known yet. Clients send those again, and have later ones on
 // their way meanwhile. A partition that does not know a producer takes any sequence as its first, as in Kafka: it would
 // take one of those, and refuse the first batch for good.
 type skipped struct {
 	mu host.Mutex
-	// When newer is full it takes the place of older: what was refused last has most on its way behind it.
-	newer, older map[skippedKey]skippedBatch
+	// Batches of sequence 0 are kept apart: a failover refuses thousands of producers that their partitions know.
+	first, later skippedTable
+}
+
+// skippedTable forgets its oldest: what was refused last has most on its way behind it. When newer is full it takes
+// the place of older.
+type skippedTable struct{ newer, older map[skippedKey]skippedBatch }
+
+func (t *skippedTable) put(k skippedKey, x skippedBatch) {
+	if t.newer == nil || len(t.newer) >= skippedMax {
+		t.newer, t.older = map[skippedKey]skippedBatch{}, t.newer
+	}
+	t.newer[k] = x
 }
 
 // destination is where a batch was sent. The topic has its name only if its id was not known.
@@ -41,7 +52,12 @@ type skippedKey struct {
 type skippedBatch struct {
 	epoch    int16
 	sequence int32
-	at       host.Time
+	until    host.Time
+}
+
+// before tells whether x is to come again before b.
+func (x skippedBatch) before(b batch.Batch) bool {
+	return x.epoch == b.ProducerEpoch() && follows(b.BaseSequence(), x.sequence)
 }
 
 const (
@@ -50,23 +66,34 @@ const (
 	// skippedFor is for how long a batch may come again. Clients give a record up after two minutes, or as long as they
 	// are told, and go on with another epoch.
 	skippedFor = 5 * time.Minute
+	// skippedByNameFor is that for a topic known by its name alone, which may soon be another's: a client's usual
+	// timeout of a request.
+	skippedByNameFor = 30 * time.Second
 )
 
-func (s *skipped) init(h host.Host) {
-	s.mu.Init(h)
-	s.newer = map[skippedKey]skippedBatch{}
-}
+func (s *skipped) init(h host.Host) { s.mu.Init(h) }
 
-// awaited returns the batch that is to come again before b, if there is one; s.mu is held.
-func (s *skipped) awaited(k skippedKey, b batch.Batch, now host.Time) (skippedBatch, bool) {
-	x, known := s.newer[k]
-	if !known {
-		x, known = s.older[k]
+// take removes what is remembered under k and returns it, unless its time is over; s.mu is held.
+func (s *skipped) take(k skippedKey, now host.Time) (skippedBatch, bool) {
+	for _, list := range [...]map[skippedKey]skippedBatch{s.first.newer, s.first.older, s.later.newer, s.later.older} {
+		if x, known := list[k]; known {
+			delete(list, k)
+			return x, now < x.until
+		}
 	}
-	return x, known && now < x.at.Add(skippedFor) && x.epoch == b.ProducerEpoch() && follows(b.BaseSequence(), x.sequence)
+	return skippedBatch{}, false
 }
 
-// note remembers b, which was refused at now, unless an earlier one of its producer is expected.
+// put remembers x under k, which was taken before; s.mu is held.
+func (s *skipped) put(k skippedKey, x skippedBatch) {
+	if x.sequence == 0 {
+		s.first.put(k, x)
+	} else {
+		s.later.put(k, x)
+	}
+}
+
+// note remembers b, which was refused at now, unless an earlier batch of its producer is expected, or a later epoch.
 func (s *skipped) note(to destination, b batch.Batch, now host.Time) {
 	if b.ProducerID() == batch.NoProducer || len(to.name) > metadata.MaxTopicName {
 		return
@@ -74,14 +101,14 @@ func (s *skipped) note(to destination, b batch.Batch, now host.Time) {
 	k := skippedKey{to, b.ProducerID()}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	x, earlier := s.awaited(k, b, now)
-	if !earlier {
-		x = skippedBatch{b.ProducerEpoch(), b.BaseSequence(), now}
+	x, known := s.take(k, now)
+	if !known || !x.before(b) && x.epoch <= b.ProducerEpoch() {
+		x = skippedBatch{b.ProducerEpoch(), b.BaseSequence(), now.Add(skippedFor)}
+		if to.name != "" {
+			x.until = now.Add(skippedByNameFor)
+		}
 	}
-	if len(s.newer) >= skippedMax {
-		s.newer, s.older = map[skippedKey]skippedBatch{}, s.newer
-	}
-	s.newer[k] = x
+	s.put(k, x)
 }
 
 // admits refuses b, of a producer that p does not know, if an earlier batch of its is to come again.
@@ -90,13 +117,12 @@ func (s *skipped) admits(p *part, b batch.Batch, now host.Time) error {
 	defer s.mu.Unlock()
 	for _, to := range [...]destination{{name: p.name, partition: p.index}, p.destination()} {
 		k := skippedKey{to, b.ProducerID()}
-		if x, earlier := s.awaited(k, b, now); earlier {
+		if x, known := s.take(k, now); known && x.before(b) {
+			s.put(k, x)
 			probe.Hit(probe.BrokerOvertaking)
 			return fmt.Errorf("append for producer %d epoch %d at sequence %d: %d was refused and comes again: %w",
 				b.ProducerID(), x.epoch, b.BaseSequence(), x.sequence, partition.ErrOutOfOrderSequence)
 		}
-		delete(s.newer, k)
-		delete(s.older, k)
 	}
 	return nil
 }
