@@ -161,8 +161,8 @@ func (r *run) finishBeyond() error {
 	return nil
 }
 
-// blinded tells that records were damaged and fsck cannot say whose: the metadata on disk is damaged too, while the
-// node goes on with what it has in memory.
+// blinded tells that the WAL or an object was damaged and fsck cannot say what that hit: the metadata on disk is
+// damaged too, while the node goes on with what it has in memory.
 func (r *run) blinded(look *fsck.Report) bool {
 	hit := func(volume string) bool {
 		return slices.ContainsFunc(r.faults, func(s fault.Step) bool {
@@ -227,10 +227,8 @@ func (c *Crowd) unexplained(look *fsck.Report) error {
 func explains(look *fsck.Report, p check.Partition, part check.Span) bool {
 	log := look.Stream(p.Topic, p.Index)
 	atEnd := log != nil && part.From >= log.End
-	about := func(s *fsck.Span) bool {
-		// A span of no offsets is of the state there. That at the end is made of it, and without that nothing goes on.
-		reaches := s.To < 0 || part.From <= s.To || s.From == s.To && atEnd
-		return s.Topic == p.Topic && s.Partition == p.Index && s.From <= part.To && reaches
+	about := func(s *fsck.Span) bool { // a span of no offsets is of the state there, without which nothing goes on
+		return s.Topic == p.Topic && s.Partition == p.Index && s.From <= part.To && (s.To < 0 || part.From <= s.To)
 	}
 	if log != nil {
 		for i := range log.Holes {
@@ -242,7 +240,11 @@ func explains(look *fsck.Report, p check.Partition, part check.Span) bool {
 	name := fmt.Sprintf("topic %s partition %d ", p.Topic, p.Index)
 	return slices.ContainsFunc(look.Findings, func(f fsck.Finding) bool {
 		if f.Span != nil {
-			return about(f.Span)
+			s := *f.Span
+			if f.Kind == fsck.BadObject && s.From == s.To && atEnd {
+				s.To = -1 // a checkpoint, of which the state at the end is made
+			}
+			return about(&s)
 		}
 		return strings.Contains(f.What, name) || strings.HasSuffix(f.What, " more") // what an object or a frame held
 	})

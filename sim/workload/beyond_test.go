@@ -30,6 +30,7 @@ func TestDamageExcusesWhatItHit(t *testing.T) {
 	span := func(partition int32, from, to int64) *fsck.Span {
 		return &fsck.Span{Topic: topicName, Partition: partition, From: from, To: to}
 	}
+	checkpoint := []fsck.Finding{{Kind: fsck.BadObject, Span: span(1, 8, 8)}}
 	for name, c := range map[string]struct {
 		look fsck.Report
 		want bool
@@ -44,10 +45,12 @@ func TestDamageExcusesWhatItHit(t *testing.T) {
 			{What: "it is gone; it holds topic orders partition 1 offsets 0 to 9"}}}, true},
 		"an object with another": {fsck.Report{Findings: []fsck.Finding{
 			{What: "it is gone; it holds topic orders partition 12 offsets 0 to 9"}}}, false},
-		"a state that its end is made of": {fsck.Report{Findings: []fsck.Finding{{Span: span(1, 8, 8)}},
+		"a state that its end is made of": {fsck.Report{Findings: checkpoint,
 			Streams: []fsck.Stream{{Topic: topicName, Partition: 1, End: 10}}}, true},
-		"a state below records that are there": {fsck.Report{Findings: []fsck.Finding{{Span: span(1, 8, 8)}},
+		"a state below records that are there": {fsck.Report{Findings: checkpoint,
 			Streams: []fsck.Stream{{Topic: topicName, Partition: 1, End: 20}}}, false},
+		"a state that weir got wrong": {fsck.Report{Findings: []fsck.Finding{{Kind: fsck.Checkpoint, Span: span(1, 8, 8)}},
+			Streams: []fsck.Stream{{Topic: topicName, Partition: 1, End: 10}}}, false},
 		"a hole of it": {fsck.Report{Streams: []fsck.Stream{
 			{Topic: topicName, Partition: 1, Holes: []fsck.Span{*span(1, 10, 11)}}}}, true},
 	} {
