@@ -31,7 +31,10 @@ func (s *Settings) validate() error {
 	case s.Cluster != nil && !slices.ContainsFunc(s.Cluster.Nodes, func(n ClusterNode) bool { return n.Broker }):
 		return errors.New("cluster: give a node that is a broker")
 	}
-	for _, c := range s.Clients {
+	for i, c := range s.Clients {
+		if slices.ContainsFunc(s.Clients[:i], func(other Client) bool { return other.ID == c.ID }) {
+			return fmt.Errorf("two clients have the id %d", c.ID)
+		}
 		if c.Machine != coreClients && c.Machine != farClients {
 			return fmt.Errorf("client %d is on machine %q: give %s or %s", c.ID, c.Machine, coreClients, farClients)
 		}
@@ -42,6 +45,9 @@ func (s *Settings) validate() error {
 func (o *Op) validate(s *Settings) error {
 	if !slices.ContainsFunc(s.Clients, func(c Client) bool { return c.ID == o.Client }) {
 		return fmt.Errorf("the settings have no client %d", o.Client)
+	}
+	if (o.Kind == OpFetch || o.Kind == OpListEnd) && (o.Partition < 0 || o.Partition >= s.Partitions) {
+		return fmt.Errorf("the topic has no partition %d", o.Partition)
 	}
 	if (o.Kind == OpProduce || o.Kind == OpFillTopic) && len(o.Batches) == 0 {
 		return errors.New("give it a batch")

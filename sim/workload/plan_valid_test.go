@@ -21,6 +21,8 @@ func TestAPlanThatNoWorldCanRunIsRefused(t *testing.T) {
 		{"a broker", func(p *Plan) { p.Settings.Cluster = &ClusterSettings{} }},
 		{`machine "moon"`, func(p *Plan) { p.Settings.Clients[0].Machine = "moon" }},
 		{"operation 1 (produce): the settings have no client 77", func(p *Plan) { p.Ops[0].Client = 77 }},
+		{"two clients", func(p *Plan) { p.Settings.Clients[1].ID = 1 }},
+		{"no partition 9", func(p *Plan) { p.Ops[0].Kind, p.Ops[0].Partition = OpFetch, 9 }},
 		{"give it a batch", func(p *Plan) { p.Ops[0].Batches = nil }},
 		{"give each batch records", func(p *Plan) { p.Ops[0].Batches[0].Records = nil }},
 		{"give each batch records", func(p *Plan) { p.Ops[0].Batches[0].Records[0] = 1 << 30 }},
