@@ -43,7 +43,7 @@ func (x *world) agreed() bool {
 		if n.gone {
 			continue
 		}
-		if n.up == nil {
+		if n.up == nil || !x.w.Machine(n.name).Alive() { // tend takes a while to see a death
 			return false
 		}
 		s := n.up.Status()

@@ -331,7 +331,8 @@ func TestOneOfSeveralRestartsAloneOnlyWhenItIs(t *testing.T) {
 	x.settled(t)
 	x.do(t, func(c *caller, sc *host.Scope) error {
 		_, err := c.call(sc, api.Leave, api.EncodeID(x.nodes[0].id))
-		if !api.Definite(err) {
+		var s *rpc.Status
+		if !errors.As(err, &s) || s.Code != api.CodeInvalid {
 			return fmt.Errorf("the last member leaves: %w", err)
 		}
 		return nil
