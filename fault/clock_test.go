@@ -11,36 +11,28 @@ import (
 )
 
 // off is how far the wall clock under the plan is off the machine's.
-func (m *machine) off() time.Duration {
-	for {
-		before := m.under.Wall()
-		shown := m.h.Wall()
-		if m.under.Wall().Sub(before) < 4*time.Millisecond {
-			return shown.Sub(before).Round(10 * time.Millisecond)
-		}
-	}
-}
+func (m *machine) off() time.Duration { return m.h.Wall().Sub(m.under.Wall()) }
 
 func TestASteppedWallClockStaysOff(t *testing.T) {
 	p := plan(t, "300ms n1 C1.step arg=3\n600ms n1 C1.step arg=4")
-	onDisk(t, p, func(m *machine) {
+	inVirtualTime(t, p, func(t *testing.T, m *machine) {
 		require.Zero(t, m.off())
 		before := m.h.Now()
 		m.waitUntil(t, 300*time.Millisecond)
 		first, both := p[0].Shift(), p[0].Shift()+p[1].Shift()
-		require.InDelta(t, first, m.off(), float64(20*time.Millisecond))
+		require.Equal(t, first, m.off())
 		m.waitUntil(t, 600*time.Millisecond)
-		require.InDelta(t, both, m.off(), float64(20*time.Millisecond))
-		require.InDelta(t, both, m.off(), float64(20*time.Millisecond), "not again")
-		require.Less(t, m.h.Now().Sub(before), time.Minute, "monotonic time goes on as it was")
+		require.Equal(t, both, m.off())
+		require.Equal(t, both, m.off(), "not again")
+		require.Equal(t, 600*time.Millisecond, m.h.Now().Sub(before), "monotonic time goes on as it was")
 		m.struck(t, fault.ClockStep, 2)
 	})
 }
 
 func TestASkewedWallClockComesBack(t *testing.T) {
 	p := plan(t, "0s n1 C1.skew for=400ms arg=9")
-	onDisk(t, p, func(m *machine) {
-		require.InDelta(t, p[0].Shift(), m.off(), float64(20*time.Millisecond))
+	inVirtualTime(t, p, func(t *testing.T, m *machine) {
+		require.Equal(t, p[0].Shift(), m.off())
 		m.waitUntil(t, 400*time.Millisecond)
 		require.Zero(t, m.off())
 		m.struck(t, fault.ClockSkew, 1)
@@ -52,7 +44,7 @@ func TestAStrobedWallClockJumpsBackAndForth(t *testing.T) {
 	for p[0].StrobePeriod() > 20*time.Millisecond {
 		p[0].Arg++
 	}
-	onDisk(t, p, func(m *machine) {
+	inVirtualTime(t, p, func(t *testing.T, m *machine) {
 		jumps, last := 0, m.off()
 		for range 200 {
 			require.NoError(t, m.h.Sleep(m.root, time.Millisecond))
@@ -67,28 +59,26 @@ func TestAStrobedWallClockJumpsBackAndForth(t *testing.T) {
 // A clock that is half as fast again tells more than what passed, for everybody: who reads it, who sleeps, and whose
 // scope has a deadline.
 func TestADriftingClockIsEverybodysClock(t *testing.T) {
+	const rounding = 2 // nanoseconds
 	p := plan(t, "50ms n1 C1.drift for=600ms")
 	for p[0].Drift() < 400_000 {
 		p[0].Arg++
 	}
-	onDisk(t, p, func(m *machine) {
+	inVirtualTime(t, p, func(t *testing.T, m *machine) {
 		m.waitUntil(t, 100*time.Millisecond)
 		m.struck(t, fault.ClockDrift, 1)
-		real, shown := time.Now(), m.h.Now()
-		require.NoError(t, m.h.Sleep(m.root, 300*time.Millisecond))
-		took := time.Since(real)
-		require.GreaterOrEqual(t, m.h.Now().Sub(shown), 300*time.Millisecond)
-		require.InDelta(t, float64(300*time.Millisecond)/(1+float64(p[0].Drift())/1e6), took, float64(100*time.Millisecond))
-		require.Less(t, took, 300*time.Millisecond, "it sleeps by the clock that drifts")
+		sleep := func(d time.Duration) time.Duration {
+			begin := time.Now()
+			require.InDelta(t, d, m.took(func() { require.NoError(t, m.h.Sleep(m.root, d)) }), rounding)
+			return time.Since(begin)
+		}
+		const d = 300 * time.Millisecond
+		require.InDelta(t, float64(d)/(1+float64(p[0].Drift())/1e6), sleep(d), rounding)
 		late, cancel := m.root.Child(m.h.Now().Add(time.Millisecond))
 		defer cancel()
 		require.ErrorIs(t, m.h.Sleep(late, time.Hour), host.ErrTimeout)
 		m.waitUntil(t, 700*time.Millisecond)
-		require.Eventually(t, func() bool {
-			real, shown := time.Now(), m.h.Now()
-			require.NoError(t, m.h.Sleep(m.root, 20*time.Millisecond))
-			return (m.h.Now().Sub(shown) - time.Since(real)).Abs() < 2*time.Millisecond
-		}, 10*time.Second, time.Millisecond, "its own pace again")
+		require.Equal(t, d, sleep(d), "its own pace again")
 		require.Empty(t, m.i.Unfired())
 	})
 }

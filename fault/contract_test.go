@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -155,4 +157,20 @@ func onDisk(t *testing.T, plan fault.Plan, fn func(*machine)) {
 	m.vol, err = m.h.Disk().Volume(m.root, "v")
 	require.NoError(t, err)
 	fn(m)
+}
+
+// inVirtualTime is onDisk with a clock that moves only while everybody sleeps: files and sockets take no time, and how
+// busy the machine is does not show (ADR 0024).
+func inVirtualTime(t *testing.T, plan fault.Plan, fn func(*testing.T, *machine)) {
+	t.Helper()
+	synctest.Test(t, func(t *testing.T) {
+		onDisk(t, plan, func(m *machine) { fn(t, m) })
+	})
+}
+
+// waitUntil waits, in virtual time, until this long after the plan's time 0, and for what was due by then.
+func (m *machine) waitUntil(t *testing.T, at time.Duration) {
+	t.Helper()
+	require.NoError(t, m.h.Sleep(m.root, at-m.h.Now().Sub(m.start)))
+	synctest.Wait()
 }

@@ -226,18 +226,14 @@ func TestMisdirectedCallsEndElsewhereAndSayNothing(t *testing.T) {
 }
 
 func TestADiskCallTakesAsLongAsItsStep(t *testing.T) {
-	onDisk(t, plan(t, "0s #3 n1:v D9.stall for=60ms\n0s #5 n1:v D9.slow for=40ms"), func(m *machine) {
-		took := func(fn func()) time.Duration {
-			start := m.h.Now()
-			fn()
-			return m.h.Now().Sub(start)
-		}
+	p := plan(t, "0s #3 n1:v D9.stall for=60ms\n0s #5 n1:v D9.slow for=40ms")
+	inVirtualTime(t, p, func(t *testing.T, m *machine) {
 		f := m.open(t, "f", host.Create)
 		write(t, f, 0, "x")
-		require.GreaterOrEqual(t, took(func() { require.NoError(t, f.Sync()) }), 60*time.Millisecond)
+		require.Equal(t, 60*time.Millisecond, m.took(func() { require.NoError(t, f.Sync()) }))
 		_, err := m.vol.List("")
 		require.NoError(t, err)
-		require.GreaterOrEqual(t, took(func() { require.NoError(t, m.vol.SyncDir("")) }), 40*time.Millisecond)
+		require.Equal(t, 40*time.Millisecond, m.took(func() { require.NoError(t, m.vol.SyncDir("")) }))
 		m.struck(t, fault.DiskSlow, 1)
 		m.struck(t, fault.DiskStall, 1)
 	})

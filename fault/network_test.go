@@ -55,13 +55,13 @@ func receive(t *testing.T, c host.Conn, text string) {
 
 func TestAMessageIsLate(t *testing.T) {
 	p := plan(t, "0s #2 clients>n1 N1.delay for=50ms\n0s #1 n1>clients N1.delay for=50ms")
-	onDisk(t, p, func(m *machine) {
+	inVirtualTime(t, p, func(t *testing.T, m *machine) {
 		c := m.connect(t, m.listen(t))
 		send(t, c.client, "a")
 		receive(t, c.server, "a")
 		send(t, c.client, "b")
-		require.GreaterOrEqual(t, m.took(func() { receive(t, c.server, "b") }), 50*time.Millisecond)
-		require.GreaterOrEqual(t, m.took(func() { send(t, c.server, "c") }), 50*time.Millisecond)
+		require.Equal(t, 50*time.Millisecond, m.took(func() { receive(t, c.server, "b") }))
+		require.Equal(t, 50*time.Millisecond, m.took(func() { send(t, c.server, "c") }))
 		receive(t, c.client, "c")
 		m.struck(t, fault.PacketDelay, 2)
 	})
@@ -108,23 +108,21 @@ func TestACutLinkHoldsWhatItCarriesUntilItIsOpen(t *testing.T) {
 		{"* N2.partition", true, true},
 	} {
 		p := plan(t, "0s "+c.step+" for="+length.String())
-		held := func(m *machine, cut bool) {
-			if cut {
-				require.GreaterOrEqual(t, m.h.Now().Sub(m.start), length, c.step)
-			}
+		held := func(t *testing.T, m *machine, cut bool) {
+			require.Equal(t, cut, m.h.Now().Sub(m.start) >= length, c.step)
 			require.Equal(t, cut, len(m.i.Fired()) == 1, c.step)
 		}
-		onDisk(t, p, func(m *machine) {
+		inVirtualTime(t, p, func(t *testing.T, m *machine) {
 			conn := m.connect(t, m.listen(t))
 			send(t, conn.server, "answer")
-			held(m, c.out)
+			held(t, m, c.out)
 			receive(t, conn.client, "answer")
 		})
-		onDisk(t, p, func(m *machine) {
+		inVirtualTime(t, p, func(t *testing.T, m *machine) {
 			conn := m.connect(t, m.listen(t))
 			send(t, conn.client, "request")
 			receive(t, conn.server, "request")
-			held(m, c.in)
+			held(t, m, c.in)
 		})
 	}
 }
@@ -151,13 +149,13 @@ func TestACutLinkStillEndsWithItsDeadlineAndClose(t *testing.T) {
 
 func TestASlowLinkCarriesSoManyBytesASecond(t *testing.T) {
 	p := plan(t, "0s n1>clients N3.slow-link for=1h arg=2")
-	onDisk(t, p, func(m *machine) {
+	inVirtualTime(t, p, func(t *testing.T, m *machine) {
 		c := m.connect(t, m.listen(t))
 		rate := p[0].BytesPerSecond()
 		require.GreaterOrEqual(t, rate, int64(1<<10))
 		require.LessOrEqual(t, rate, int64(64<<10))
 		tenth := make([]byte, rate/10)
-		require.GreaterOrEqual(t, m.took(func() { send(t, c.server, string(tenth)) }), 95*time.Millisecond)
+		require.InEpsilon(t, time.Second/10, m.took(func() { send(t, c.server, string(tenth)) }), 0.01)
 	})
 }
 

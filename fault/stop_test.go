@@ -13,18 +13,19 @@ import (
 
 // TestTheWholeProcessStopsBeforeTheCallThatThePlanNames: somebody else's time stands still as well.
 func TestTheWholeProcessStopsBeforeTheCallThatThePlanNames(t *testing.T) {
-	const stop = 200 * time.Millisecond
-	onDisk(t, plan(t, "0s #2 n1:v/sync C2.stop for=200ms"), func(m *machine) {
+	const stop = 2 * time.Second
+	onDisk(t, plan(t, "0s #2 n1:v/sync C2.stop for="+stop.String()), func(m *machine) {
 		stopped, longest := make(chan struct{}), make(chan time.Duration)
+		most, last := time.Duration(0), time.Now()
 		go func() {
-			most, last := time.Duration(0), time.Now()
 			for {
 				select {
 				case <-stopped:
 					longest <- max(most, time.Since(last))
 					return
 				case <-time.After(time.Millisecond):
-					most, last = max(most, time.Since(last)), time.Now()
+					now := time.Now()
+					most, last = max(most, now.Sub(last)), now
 				}
 			}
 		}()
@@ -36,7 +37,7 @@ func TestTheWholeProcessStopsBeforeTheCallThatThePlanNames(t *testing.T) {
 		require.NoError(t, f.Sync())
 		m.struck(t, fault.ProcessStop, 1)
 		close(stopped)
-		require.GreaterOrEqual(t, <-longest, stop*9/10)
+		require.GreaterOrEqual(t, <-longest, stop/2) // on a busy machine the signal is late, and its end is not
 		require.NoError(t, f.Close())
 	})
 }

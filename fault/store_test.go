@@ -30,26 +30,8 @@ func (m *machine) holds(t *testing.T, key string) string {
 		return ""
 	}
 	p := make([]byte, info.Size)
-	if err := m.store.GetRange(m.root, key, 0, p); err != nil {
-		require.ErrorIs(t, err, objectstore.ErrNotFound) // deleted a moment ago
-		return ""
-	}
+	require.NoError(t, m.store.GetRange(m.root, key, 0, p))
 	return string(p)
-}
-
-// waitUntil waits until this long after the plan's time 0.
-func (m *machine) waitUntil(t *testing.T, at time.Duration) {
-	t.Helper()
-	require.NoError(t, m.h.Sleep(m.root, at+20*time.Millisecond-m.h.Now().Sub(m.start)))
-}
-
-// becomes waits until the object holds want.
-func (m *machine) becomes(t *testing.T, key, want string) {
-	t.Helper()
-	for end := m.h.Now().Add(20 * time.Second); m.holds(t, key) != want; {
-		require.Less(t, m.h.Now(), end, "%s never became %q", key, want)
-		require.NoError(t, m.h.Sleep(m.root, time.Millisecond))
-	}
 }
 
 func TestWhatAStoreCallMeets(t *testing.T) {
@@ -99,15 +81,20 @@ func TestWhatAStoreCallMeets(t *testing.T) {
 }
 
 func TestALateCallTakesEffectAfterItsCallerHasGoneOn(t *testing.T) {
-	onDisk(t, plan(t, "0s store O2.applied-late for=1s\n0s store O5.delete-late for=30ms"), func(m *machine) {
+	p := plan(t, "0s store O2.applied-late for=1s\n0s store O5.delete-late for=30ms")
+	inVirtualTime(t, p, func(t *testing.T, m *machine) {
 		body := []byte("new")
 		err := m.store.Put(m.root, "k", objectstore.BytesBody(body))
 		require.ErrorIs(t, err, fault.ErrNoAnswer)
 		copy(body, "old") // it is the caller's again
+		m.waitUntil(t, time.Second-1)
 		require.Equal(t, "", m.holds(t, "k"))
-		m.becomes(t, "k", "new")
+		m.waitUntil(t, time.Second)
+		require.Equal(t, "new", m.holds(t, "k"))
 		require.NoError(t, m.store.Delete(m.root, "k"))
-		m.becomes(t, "k", "")
+		require.Equal(t, "new", m.holds(t, "k"))
+		m.waitUntil(t, 1030*time.Millisecond)
+		require.Equal(t, "", m.holds(t, "k"))
 	})
 }
 
@@ -201,7 +188,7 @@ func TestAStormMayStrikeAPartOfTheKeys(t *testing.T) {
 }
 
 func TestAStormLetsFewCallsThroughAndPasses(t *testing.T) {
-	onDisk(t, plan(t, "0s store O1.storm for=1500ms"), func(m *machine) {
+	inVirtualTime(t, plan(t, "0s store O1.storm for=1500ms"), func(t *testing.T, m *machine) {
 		failed, through := 0, 0
 		for range 50 {
 			if err := m.put("k", "x"); err != nil {
@@ -220,7 +207,7 @@ func TestAStormLetsFewCallsThroughAndPasses(t *testing.T) {
 }
 
 func TestAnOutageAnswersNothingUntilItIsOver(t *testing.T) {
-	onDisk(t, plan(t, "0s store O7.outage for=600ms\n0s store O7.slow for=20ms"), func(m *machine) {
+	inVirtualTime(t, plan(t, "0s store O7.outage for=600ms\n0s store O7.slow for=20ms"), func(t *testing.T, m *machine) {
 		short, cancel := m.root.Child(m.h.Now().Add(50 * time.Millisecond))
 		defer cancel()
 		_, err := m.store.Head(short, "k")

@@ -1,6 +1,7 @@
 package oshost
 
 import (
+	"math"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -63,10 +64,10 @@ func (p *pace) at(t host.Time) host.Time {
 	return p.show.Add(d + d/1_000_000*time.Duration(p.ppm) + d%1_000_000*time.Duration(p.ppm)/1_000_000)
 }
 
-// real is how long the clock needs for d.
+// real is how long the clock needs for d, rounded up: a wait for the last nanosecond is still a wait.
 func (c *clock) real(d time.Duration) time.Duration {
 	if p := c.pace.Load(); p != nil && p.ppm != 0 {
-		return time.Duration(float64(d) / (1 + float64(p.ppm)/1e6))
+		return time.Duration(math.Ceil(float64(d) / (1 + float64(p.ppm)/1e6)))
 	}
 	return d
 }
