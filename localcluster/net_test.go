@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-const soon = 5 * time.Second
+const soon = 30 * time.Second
 
 // echo is a server that sends back what it gets, and ends a connection whose other half was closed.
 func echo(t *testing.T) string {

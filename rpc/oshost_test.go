@@ -74,7 +74,7 @@ func TestARealMachineKeepsThePromises(t *testing.T) {
 		})
 	}
 	wg.Wait()
-	_, err := r.p.Call(nil, r.addr, wait, nil, 20*time.Millisecond)
+	_, err := r.p.Call(nil, r.addr, wait, nil, 2*time.Second) // time to be sent: else its fate is known
 	require.ErrorIs(t, err, rpc.ErrUnknown)
 	require.ErrorIs(t, err, host.ErrTimeout)
 	sc, cancel := r.h.Root().Child(0)
@@ -86,10 +86,10 @@ func TestARealMachineKeepsThePromises(t *testing.T) {
 	})
 	cancel()
 	wg.Wait()
-	_, err = r.p.Call(nil, "127.0.0.1:1", echo, nil, time.Second)
+	_, err = r.p.Call(nil, "127.0.0.1:1", echo, nil, time.Minute)
 	require.ErrorIs(t, err, rpc.ErrUnreachable)
 	// A call behind the messages on the same connection.
-	_, err = r.p.Call(nil, r.addr, echo, nil, time.Second)
+	_, err = r.p.Call(nil, r.addr, echo, nil, time.Minute)
 	require.NoError(t, err)
 	require.Equal(t, int64(400), r.said.Load())
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -53,15 +54,17 @@ func (s *transcript) text() string {
 // TestAStoreThatDoesNotAnswerIsNamedWhileItIsWaitedFor: a start is not silent for as long as its store is.
 func TestAStoreThatDoesNotAnswerIsNamedWhileItIsWaitedFor(t *testing.T) {
 	for after, want := range map[time.Duration]int{0: 0, 300 * time.Millisecond: 1} {
-		var said transcript
-		h, err := oshost.New(oshost.Config{Data: t.TempDir(), Node: "n", Log: slog.NewTextHandler(&said, nil)})
-		require.NoError(t, err)
-		_, err = onHost(h, func(sc *host.Scope) (struct{}, error) {
-			return struct{}{}, probeAloud(sc, h, quietStore{h: h, after: after}, 100*time.Millisecond)
+		synctest.Test(t, func(t *testing.T) {
+			var said transcript
+			h, err := oshost.New(oshost.Config{Data: t.TempDir(), Node: "n", Log: slog.NewTextHandler(&said, nil)})
+			require.NoError(t, err)
+			_, err = onHost(h, func(sc *host.Scope) (struct{}, error) {
+				return struct{}{}, probeAloud(sc, h, quietStore{h: h, after: after}, 100*time.Millisecond)
+			})
+			require.ErrorContains(t, err, "no such bucket")
+			text := said.text()
+			require.Equal(t, want, strings.Count(text, `msg="checking the object store"`), text)
+			require.Equal(t, want, strings.Count(text, `store="s3 bucket b at host"`), text)
 		})
-		require.ErrorContains(t, err, "no such bucket")
-		text := said.text()
-		require.Equal(t, want, strings.Count(text, `msg="checking the object store"`), text)
-		require.Equal(t, want, strings.Count(text, `store="s3 bucket b at host"`), text)
 	}
 }

@@ -53,11 +53,12 @@ func TestWhatAProgramForVolumesMayAnswer(t *testing.T) {
 		{"an answer before its children end", `mkdir -p $DIR/v; sleep 3 & echo $DIR/v`, false, ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			t.Parallel()
-			h, x, _ := program(t, c.body, 700*time.Millisecond)
-			if strings.HasPrefix(c.name, "an answer") || c.says == "printed more than" {
-				h, x, _ = program(t, c.body, 30*time.Second)
+			timeout := time.Minute
+			if c.says == "killed" {
+				timeout = 700 * time.Millisecond
 			}
+			h, x, _ := program(t, c.body, timeout)
+			t.Parallel() // only now: a fork beside the writing of a script holds it open, and it is "text file busy"
 			err := x.Attach(h.Root(), execUse)
 			_, open := h.Disk().Volume(h.Root(), execUse.Name)
 			if c.says == "" {

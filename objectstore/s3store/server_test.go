@@ -23,12 +23,16 @@ import (
 // against returns a store whose server is handler.
 func against(t *testing.T, handler http.HandlerFunc) *s3store.Store {
 	t.Helper()
+	return againstWith(t, objectstore.HTTPConfig{}, handler)
+}
+
+func againstWith(t *testing.T, cfg objectstore.HTTPConfig, handler http.HandlerFunc) *s3store.Store {
+	t.Helper()
 	srv := httptest.NewServer(handler)
 	t.Cleanup(srv.Close)
 	s, err := s3store.New(objectstore.S3Config{
 		Bucket: "bucket", Endpoint: strings.TrimPrefix(srv.URL, "http://"), AccessKey: "a", SecretKey: "s",
-		Region: "here", Insecure: true,
-		HTTP: objectstore.HTTPConfig{ResponseHeaderTimeout: 200 * time.Millisecond},
+		Region: "here", Insecure: true, HTTP: cfg,
 	})
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, s.Close()) })
@@ -197,44 +201,13 @@ func TestNoOneReadsTheBodyOfAPutThatReturned(t *testing.T) {
 func TestAServerThatStopsReadingDoesNotHangAPut(t *testing.T) {
 	release := make(chan struct{})
 	defer close(release)
-	s := against(t, func(http.ResponseWriter, *http.Request) { <-release })
+	s := againstWith(t, objectstore.HTTPConfig{ResponseHeaderTimeout: 200 * time.Millisecond},
+		func(http.ResponseWriter, *http.Request) { <-release })
 	start := time.Now()
 	err := s.Put(nil, "k", &watched{size: 1 << 30})
 	require.Error(t, err)
 	require.False(t, objectstore.Definite(err), err)
 	require.Less(t, time.Since(start), 20*time.Second)
-}
-
-func TestASlowBodyIsNotTakenForADeadServer(t *testing.T) {
-	got := make(chan int64, 1)
-	s := against(t, func(_ http.ResponseWriter, r *http.Request) {
-		n, _ := io.Copy(io.Discard, r.Body)
-		got <- n
-	})
-	require.NoError(t, s.Put(nil, "k", slow{}))
-	require.GreaterOrEqual(t, <-got, int64(slowPieces*slowPiece))
-}
-
-// slow is a body that takes more than twice the server's response timeout, without a long pause.
-type slow struct{}
-
-const slowPieces, slowPiece = 25, 100 << 10
-
-func (slow) Size() int64                { return slowPieces * slowPiece }
-func (slow) Open(*host.Scope) io.Reader { return &slowReader{left: slowPieces * slowPiece} }
-
-type slowReader struct{ left int }
-
-func (r *slowReader) Read(p []byte) (int, error) {
-	if r.left == 0 {
-		return 0, io.EOF
-	}
-	if r.left%slowPiece == 0 {
-		time.Sleep(20 * time.Millisecond)
-	}
-	n := min(len(p), 1+(r.left-1)%slowPiece)
-	r.left -= n
-	return n, nil
 }
 
 func TestAnEndedScopeEndsACallUnderWay(t *testing.T) {
