@@ -299,7 +299,8 @@ func (g *groupReader) judge(s *server, known map[int32]int64) {
 		require.NoError(g.t, at.Err)
 		require.GreaterOrEqual(g.t, at.At, offset, "the group's offset of partition %d went back", p)
 		g.mu.Lock()
-		require.LessOrEqual(g.t, at.At, g.attempted[p], "partition %d: nobody committed that", p)
+		attempted := g.attempted[p]
 		g.mu.Unlock()
+		require.LessOrEqual(g.t, at.At, attempted, "partition %d: nobody committed that", p)
 	}
 }

@@ -98,6 +98,7 @@ func TestMostOfTheCatalogueOnOneServer(t *testing.T) {
 	s.start()
 	l := startLoad(t, s, "events", 4, modest)
 	l.awaitAcks(t, 2000, 60*time.Second)
+	require.True(t, s.await(callMax, func() bool { return len(objects(t, s.data)) >= 8 }), "objects for reads to fail in")
 	s.kill()
 	off := underPlan(t, s, recurring(t, catalogue, 12*time.Second))
 	s.start()

@@ -22,6 +22,7 @@ type ledger struct {
 	failures []error
 	count    int
 	lastAck  time.Time
+	lastSent time.Time     // the latest send of a record that was acknowledged
 	youngest time.Duration // the shortest time between a send and its acknowledgement
 	seen     []prefix      // by partition: what reads have shown so far; used by one goroutine
 }
@@ -48,6 +49,9 @@ func (l *ledger) ack(partition int32, offset int64, value string, sent time.Time
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.lastAck = time.Now()
+	if sent.After(l.lastSent) {
+		l.lastSent = sent
+	}
 	if took := l.lastAck.Sub(sent); l.youngest == 0 || took < l.youngest {
 		l.youngest = took
 	}
@@ -75,6 +79,13 @@ func (l *ledger) times(forget bool) (last time.Time, youngest time.Duration) {
 		l.youngest = 0
 	}
 	return last, youngest
+}
+
+// newest returns when the newest acknowledged record was sent.
+func (l *ledger) newest() time.Time {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.lastSent
 }
 
 // total is the number of acknowledged records.

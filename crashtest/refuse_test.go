@@ -7,13 +7,11 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io/fs"
-	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -63,15 +61,12 @@ func TestASecondServerOnTheFolderIsRefused(t *testing.T) {
 	s.start()
 	second := newServer(t, s.args...)
 	second.data = s.data
+	resume := s.pause() // it keeps its locks, and what changes is not its doing
 	before := checksums(t, s.data)
-	require.Eventually(t, func() bool { // the first one has nothing more to write
-		last := before
-		before = checksums(t, s.data)
-		return maps.Equal(before, last)
-	}, callMax, 300*time.Millisecond)
 	line := second.refused()
 	require.Contains(t, line, "in use")
 	require.Equal(t, before, checksums(t, s.data), "nothing is touched")
+	resume()
 	out, status := weir(t, "recover", "--abandon-wal", "00000000-0000-0000-0000-000000000000", "--data", s.data)
 	require.NotZero(t, status)
 	require.Contains(t, out, "in use")

@@ -108,9 +108,9 @@ func TestAStoppedStoreStopsProduceOnlyWhenTheWALIsFull(t *testing.T) {
 	s := newServer(t, "--objstore-config", g.config(), "--wal-size", "64MiB", "--memory", "512MiB",
 		"--upload-age", "500ms")
 	s.start()
-	l := startLoad(t, s, "events", 4, loadOptions{writers: 4, every: time.Millisecond, size: 20_000, plain: true})
 	idle := newTopic(t, s, "idle")
 	idle.add(value("idle", "0"))
+	l := startLoad(t, s, "events", 4, loadOptions{writers: 4, every: time.Millisecond, size: 20_000, plain: true})
 	l.awaitAcks(t, 100, callMax)
 	g.stop()
 	stopped, before := time.Now(), l.total()

@@ -14,6 +14,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -181,7 +182,7 @@ func (s *server) refused() string {
 func (s *server) says(expression string) {
 	s.t.Helper()
 	want := regexp.MustCompile(expression)
-	require.Eventually(s.t, func() bool { return want.MatchString(s.out.now()) }, 5*time.Second, 5*time.Millisecond,
+	require.Eventually(s.t, func() bool { return want.MatchString(s.out.now()) }, callMax, 5*time.Millisecond,
 		"the server does not say %q", expression)
 }
 
@@ -211,6 +212,20 @@ func (s *server) kill() {
 	s.killed = true
 }
 
+// pause stops the process, waits until all its threads stand still, and returns what lets it go on.
+func (s *server) pause() (resume func()) {
+	s.t.Helper()
+	require.NoError(s.t, s.cmd.Process.Signal(syscall.SIGSTOP))
+	require.True(s.t, s.await(callMax, func() bool {
+		threads, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", s.cmd.Process.Pid))
+		return err == nil && !slices.ContainsFunc(threads, func(file string) bool {
+			stat, err := os.ReadFile(file)
+			return err != nil || !bytes.Contains(stat, []byte(") T "))
+		})
+	}), "the server does not stop")
+	return func() { require.NoError(s.t, s.cmd.Process.Signal(syscall.SIGCONT)) }
+}
+
 // stop sends SIGTERM and returns how long the process took to end with status 0.
 func (s *server) stop() time.Duration {
 	s.t.Helper()
@@ -222,7 +237,7 @@ func (s *server) stop() time.Duration {
 
 // metric returns the sum over a metric's labels.
 func (s *server) metric(name string) float64 {
-	ctx, cancel := context.WithTimeout(s.t.Context(), 5*time.Second)
+	ctx, cancel := context.WithTimeout(s.t.Context(), callMax)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+s.http+"/metrics", nil)
 	require.NoError(s.t, err)

@@ -73,6 +73,8 @@ func injectedSync(trace string) (at, file string) {
 	return "", ""
 }
 
+const ringFile = "wal/ring-*-*-*-*-????????????"
+
 // TestAFailedSyncEndsTheServer fails one fdatasync under load: nothing is acknowledged after it, the process
 // says why and ends, and a restart has every acknowledged record.
 func TestAFailedSyncEndsTheServer(t *testing.T) {
@@ -81,8 +83,8 @@ func TestAFailedSyncEndsTheServer(t *testing.T) {
 		lost             bool   // the WAL volume is lost with it
 	}{
 		{"the 200th sync of a thread", "when=200", "", false},
-		{"the WAL's", "when=20", "wal/ring-*-*-*-*-????????????", false},
-		{"the WAL's, and the volume is lost", "when=20", "wal/ring-*-*-*-*-????????????", true},
+		{"the WAL's", "when=20", ringFile, false},
+		{"the WAL's, and the volume is lost", "when=20", ringFile, true},
 		{"the metadata log's", "when=8", "meta/raft.wal", false},
 	} {
 		t.Run(c.name, func(t *testing.T) { failOneSync(t, c.when, c.file, c.lost) })
@@ -115,11 +117,15 @@ func failOneSync(t *testing.T, when, file string, lost bool) {
 	at, err := strconv.ParseFloat(stamp, 64)
 	require.NoError(t, err)
 	failed := time.UnixMicro(int64(at * 1e6))
-	last, _ := l.times(false)
-	t.Logf("fdatasync of %s failed; the last acknowledgement came %s after it, the process ended %s after it",
-		filepath.Base(synced), last.Sub(failed).Round(time.Millisecond), ended.Sub(failed).Round(time.Millisecond))
-	const onItsWay = 50 * time.Millisecond // answers that had left before
-	require.Less(t, last.Sub(failed), onItsWay, "acknowledged after the error")
+	// By when records were sent: when a client hears of an older one says how busy the machine is.
+	last := l.newest().Sub(failed)
+	t.Logf("fdatasync of %s failed; the last acknowledged record was sent %s after it, the process ended %s after it",
+		filepath.Base(synced), last.Round(time.Microsecond), ended.Sub(failed).Round(time.Millisecond))
+	if ring, _ := filepath.Match(filepath.Base(ringFile), filepath.Base(synced)); ring {
+		require.Negative(t, last, "acknowledged after the error")
+	} else { // the WAL is sound, and serves until the node has heard
+		require.Less(t, last, 3*time.Second, "acknowledged for longer than a lease after the error")
+	}
 	acked := l.snapshot()
 	s.wrap = nil
 	if lost { // what was acknowledged had been uploaded from memory before the process ended (rule 15)
