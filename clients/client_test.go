@@ -3,9 +3,13 @@
 package clients
 
 import (
+	"errors"
 	"fmt"
+	"io"
+	"net"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 )
@@ -53,6 +57,8 @@ type crowd struct {
 	changed *sync.Cond
 	late    bool
 	members []*member
+
+	outage atomic.Bool // the test has taken the server away from them
 }
 
 // member is one running member of a group.
@@ -67,6 +73,13 @@ func newCrowd() *crowd {
 	c := &crowd{}
 	c.changed = sync.NewCond(&c.mu)
 	return c
+}
+
+// excuses reports whether err says no more than that the server was away, in a test that took it away. Whether a client
+// tells of that depends on how long it lasted.
+func (c *crowd) excuses(err error) bool {
+	var network *net.OpError
+	return c.outage.Load() && (errors.As(err, &network) || errors.Is(err, io.EOF))
 }
 
 func (c *crowd) newMember() *member {

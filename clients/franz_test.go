@@ -104,7 +104,11 @@ func (franz) join(t *testing.T, addr, topic, group string, to *crowd) *member {
 			if ctx.Err() != nil || fetches.IsClientClosed() {
 				return
 			}
-			fetches.EachError(func(_ string, p int32, err error) { t.Errorf("fetch partition %d: %v", p, err) })
+			fetches.EachError(func(_ string, p int32, err error) {
+				if !to.excuses(err) {
+					t.Errorf("fetch partition %d: %v", p, err)
+				}
+			})
 			fetches.EachRecord(func(r *kgo.Record) { m.read(string(r.Value)) })
 		}
 	}()

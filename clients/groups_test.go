@@ -78,6 +78,7 @@ func TestMembersGoOnWhenTheServerComesBack(t *testing.T) {
 		one := c.join(t, s.addr, "steady", "team", members)
 		members.await(t, "it has read what was there", func() bool { return slices.Equal(members.values(), first) })
 
+		members.outage.Store(true)
 		s.kill()
 		s.start()
 		spread(t, s.addr, "steady", second)

@@ -80,7 +80,8 @@ func (saramaClient) join(t *testing.T, addr, topic, group string, to *crowd) *me
 	go func() {
 		defer close(done)
 		for ctx.Err() == nil {
-			if err := g.Consume(ctx, []string{topic}, saramaHandler{m, topic}); err != nil && ctx.Err() == nil {
+			err := g.Consume(ctx, []string{topic}, saramaHandler{m, topic})
+			if err != nil && ctx.Err() == nil && !to.excuses(err) {
 				t.Errorf("consume in a group: %v", err)
 				return
 			}
@@ -89,7 +90,7 @@ func (saramaClient) join(t *testing.T, addr, topic, group string, to *crowd) *me
 	m.stop = func() {
 		cancel()
 		<-done
-		if err := g.Close(); err != nil {
+		if err := g.Close(); err != nil && !to.excuses(err) { // it tries once, on the connection it had
 			t.Errorf("leave the group: %v", err)
 		}
 	}

@@ -3,6 +3,7 @@
 package clients
 
 import (
+	"context"
 	"slices"
 	"strings"
 	"sync"
@@ -64,22 +65,22 @@ func TestSIGTERMEndsInSecondsWithClientsInTheMiddle(t *testing.T) {
 	}
 	members.await(t, "everyone has read everything", func() bool { return len(members.values()) == 40*len(clients) })
 	producer := newFranz(t, s.addr, kgo.ProduceRequestTimeout(time.Second))
-	ended := make(chan struct{})
+	ctx, end := context.WithCancel(t.Context())
 	var producing sync.WaitGroup
 	producing.Go(func() {
-		for ctx := patient(t); ; {
-			select {
-			case <-ended:
-				return
-			default:
-				producer.Produce(ctx, &kgo.Record{Topic: "busy", Value: []byte(strings.Repeat("x", 1000))}, nil)
-			}
+		for ctx.Err() == nil {
+			producer.Produce(ctx, &kgo.Record{Topic: "busy", Value: []byte(strings.Repeat("x", 1000))}, nil)
 		}
 	})
+	members.outage.Store(true)
 	took := s.stop()
-	close(ended)
+	end() // it may be waiting for room in its buffer
 	producing.Wait()
-	s.start() // everyone finds it again and leaves in order
+	s.start()
+	spread(t, s.addr, "busy", []string{"back"})
+	members.await(t, "everyone has found it again", func() bool {
+		return !slices.ContainsFunc(joined, func(m *member) bool { return !slices.Contains(m.values, "back") })
+	})
 	var leaving sync.WaitGroup
 	for _, m := range joined {
 		leaving.Go(m.stop)
