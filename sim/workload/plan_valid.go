@@ -53,6 +53,9 @@ func (o *Op) validate(s *Settings) error {
 		return errors.New("give it a batch")
 	}
 	for _, b := range o.Batches {
+		if o.Kind == OpProduce && b.Partition != absentPartition && (b.Partition < 0 || b.Partition >= s.Partitions) {
+			return fmt.Errorf("the topic has no partition %d", b.Partition)
+		}
 		if len(b.Records) == 0 || slices.Min(b.Records) < 0 || slices.Max(b.Records) > wal.MaxFrame {
 			return fmt.Errorf("give each batch records of 0 to %d bytes", wal.MaxFrame)
 		}
