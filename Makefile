@@ -34,7 +34,7 @@ INTEGRATION_PKGS = $(filter-out $(TIMED),$(shell grep -rl --include='*_test.go' 
 INTEGRATION_TESTS = $(call tests,$(shell grep -l '^//go:build integration' $(addsuffix /*_test.go,$(INTEGRATION_PKGS))))
 
 .DEFAULT_GOAL := help
-.PHONY: help build test race sim sweep clusters mutants evidence report fuzz bench real jepsen integration clients tools lint vet generate clean
+.PHONY: help build test race stalled precompile sim sweep clusters mutants evidence report fuzz bench real jepsen integration clients tools lint vet generate clean
 
 help: ## list these targets
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | awk -F':.*## ' '{printf "  %-12s %s\n", $$1, $$2}'
@@ -47,8 +47,16 @@ test: ## every test of this module, the rules of the repository included
 	$(GO) test ./...
 
 race: ## what runs on real threads, under the race detector
-	$(GO) test -race -timeout 30m $(RACE_PKGS)
-	$(GO) test -race -timeout 30m -run $(RACE_REAL) $(addprefix ./,$(SIMULATED))
+	$(GO) test -race -vet=off -timeout 30m $(RACE_PKGS)
+	$(GO) test -race -vet=off -timeout 30m -run $(RACE_REAL) $(addprefix ./,$(SIMULATED))
+
+stalled: ## the tests on the real clock, in processes that stand still most of the time: finds who races it
+	$(GO) test -exec "$(CURDIR)/.ci/stall" -count=1 -p 8 -timeout 30m $(RACE_PKGS)
+	$(GO) test -exec "$(CURDIR)/.ci/stall" -count=1 -p 8 -timeout 30m -run $(RACE_REAL) $(addprefix ./,$(SIMULATED))
+
+precompile: ## what race and fuzz will run, into the build cache
+	$(GO) list -race -export -test $(RACE_PKGS) $(addprefix ./,$(SIMULATED)) >/dev/null
+	@GO="$(GO)" .ci/fuzz
 
 sim: ## replay one seed: make sim SEED=7
 	$(GO) run ./cmd/weir sim run --seed $(SEED)
