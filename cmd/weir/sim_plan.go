@@ -26,10 +26,10 @@ comes after it, the chance in latencies, damage, strikes, nodes, faults, clients
 unusual settings.
 A smaller plan counts only if the same oracle finds something; large parts are tried under three seeds for
 what is left to chance. It says at last how much of that chance the failure needs: a plan that fails under
-any guards the code when it changes. What is left is written to --out as JSON and told as a story.
+any guards the code when it changes. The smallest plan so far is in --out, as JSON, also after an interruption.
 
   weir sim shrink --seed 7 --out seven.json
-  weir sim replay seven.json
+  weir sim replay --story seven.json
   weir sim shrink --cluster --seed 7    a seed of a world of several nodes`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -61,6 +61,17 @@ func simShrink(cmd *cobra.Command, s run.Shrinker, seed uint64, plan, out string
 	s.Progress = func(p shrink.Progress) {
 		show(fmt.Sprintf("%d tried, %d kept, %d left: %s (%d)", p.Tried, p.Kept, p.Left, p.Pass, p.Size))
 	}
+	kept := false
+	s.Keep = func(p workload.Plan) error {
+		if out == "" {
+			return nil
+		}
+		if err := run.SavePlan(out, p); err != nil {
+			return fmt.Errorf("--out: %w", err)
+		}
+		kept = true
+		return nil
+	}
 	var small *run.Shrunk
 	var err error
 	if plan != "" {
@@ -73,6 +84,9 @@ func simShrink(cmd *cobra.Command, s run.Shrinker, seed uint64, plan, out string
 		small, err = s.Seed(ctx, seed)
 	}
 	clear()
+	if err != nil && ctx.Err() != nil && kept {
+		return fmt.Errorf("interrupted; go on from the smallest plan so far: weir sim shrink --plan %s --out %[1]s", out)
+	}
 	if err != nil {
 		return err
 	}
@@ -85,8 +99,8 @@ func simShrink(cmd *cobra.Command, s run.Shrinker, seed uint64, plan, out string
 	if out == "" {
 		return nil
 	}
-	if err := run.SavePlan(out, small.Plan); err != nil {
-		return fmt.Errorf("--out: %w", err)
+	if err := s.Keep(small.Plan); err != nil {
+		return err
 	}
 	fmt.Fprintf(cmd.OutOrStdout(), "replay: weir sim replay %s\n", out)
 	return nil

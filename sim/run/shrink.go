@@ -1,6 +1,7 @@
 package run
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -25,6 +26,10 @@ type Shrinker struct {
 	Budget   int           // candidates tried at most [1,000]
 	Timeout  time.Duration // wall time of a candidate [120 s]
 	Progress func(shrink.Progress)
+
+	// Keep is given the failing plan and then each smaller one, so that a search that is ended has not been in vain. Its
+	// error ends the search. It may be nil.
+	Keep func(workload.Plan) error
 }
 
 // Shrunk is what came of it.
@@ -76,6 +81,9 @@ func (s Shrinker) withDefaults() Shrinker {
 	if s.Timeout <= 0 {
 		s.Timeout = childTimeout
 	}
+	if s.Keep == nil {
+		s.Keep = func(workload.Plan) error { return nil }
+	}
 	return s
 }
 
@@ -99,19 +107,19 @@ func (s Shrinker) shrink(ctx context.Context, dir string, plan workload.Plan, be
 		return nil, fmt.Errorf("seed %d fails (%s) and its plan fails otherwise (%s): %w", plan.Seed, begin.class(),
 			replayed.class(), errOther)
 	}
-	var broken error
+	broken := s.Keep(plan)
 	last := replayed
 	search := shrink.Plan(plan, func() host.Time { return found(last) }, func(candidates []workload.Plan) int {
-		at, r, err := s.first(ctx, dir, candidates, begin.class())
-		if err != nil {
-			broken = err
+		if broken != nil {
+			return -1
 		}
-		if at >= 0 {
-			last = r
+		at, r, err := s.first(ctx, dir, candidates, begin.class())
+		if broken = err; at >= 0 {
+			last, broken = r, s.Keep(candidates[at])
 		}
 		return at
 	}, shrink.Options{Budget: s.Budget, Batch: s.Jobs, Progress: s.Progress})
-	if err := errors.Join(broken, ctx.Err()); err != nil {
+	if err := cmp.Or(broken, ctx.Err()); err != nil {
 		return nil, err
 	}
 	out := &Shrunk{Plan: search.Best(), Begin: begin}

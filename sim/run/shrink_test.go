@@ -1,6 +1,8 @@
 package run
 
 import (
+	"context"
+	"os"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -30,4 +32,33 @@ func TestTheSizeOfAPlanCountsStrikesWhereThereAreAny(t *testing.T) {
 	require.Equal(t, "from 90 operations and 40 faults to 1 and 2", size.String())
 	size.Strikes, size.StrikesWas = 1, 17
 	require.Equal(t, "from 90 operations, 40 faults and 17 strikes to 1, 2 and 1", size.String())
+}
+
+// shrinkAnything makes a plan small under a program in which every plan fails.
+func shrinkAnything(ctx context.Context, t *testing.T, keep func(workload.Plan) error) error {
+	s := Shrinker{Program: testProgram(t, "odd seeds fail"), Keep: keep}
+	s.Program.ReplayArgs = []string{"--seed", "1"}
+	_, err := s.Plan(ctx, *workload.NewPlan(1, workload.Plain()))
+	return err
+}
+
+func TestAnInterruptedSearchHasKeptItsSmallestPlan(t *testing.T) {
+	ctx, interrupt := context.WithCancel(t.Context())
+	defer interrupt()
+	var ops []int
+	err := shrinkAnything(ctx, t, func(p workload.Plan) error {
+		if ops = append(ops, len(p.Ops)); len(p.Ops) < ops[0] {
+			interrupt()
+		}
+		return nil
+	})
+	require.ErrorIs(t, err, context.Canceled)
+	require.Less(t, ops[len(ops)-1], ops[0])
+}
+
+func TestASearchEndsWhenItsPlanCannotBeKept(t *testing.T) {
+	calls := 0
+	err := shrinkAnything(t.Context(), t, func(workload.Plan) error { calls++; return os.ErrPermission })
+	require.ErrorIs(t, err, os.ErrPermission)
+	require.Equal(t, 1, calls)
 }
