@@ -50,8 +50,9 @@ race: ## what runs on real threads, under the race detector
 	$(GO) test -race -vet=off -timeout 30m $(RACE_PKGS)
 	$(GO) test -race -vet=off -timeout 30m -run $(RACE_REAL) $(addprefix ./,$(SIMULATED))
 
+# The test that stops its own process would be woken too early.
 stalled: ## the tests on the real clock, in processes that stand still most of the time: finds who races it
-	$(GO) test -exec "$(CURDIR)/.ci/stall" -count=1 -p 8 -timeout 30m $(RACE_PKGS)
+	$(GO) test -exec "$(CURDIR)/.ci/stall" -count=1 -p 8 -timeout 30m -skip TestTheWholeProcessStops $(RACE_PKGS)
 	$(GO) test -exec "$(CURDIR)/.ci/stall" -count=1 -p 8 -timeout 30m -run $(RACE_REAL) $(addprefix ./,$(SIMULATED))
 
 precompile: ## what race and fuzz will run, into the build cache
