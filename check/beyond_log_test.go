@@ -178,6 +178,9 @@ var around = []struct {
 	{"generation that a crash undid", History{Ops: []Op{grouped(Join, 0, 10, 1, "m", "m"), grouped(Join, 20, 30, 1, "n",
 		"n"),
 		grouped(Sync, 40, 50, 1, "n", "")}}, nil},
+	{"commit in a generation that a crash undid", History{Ops: []Op{grouped(Join, 0, 10, 2, "m", "m"),
+		grouped(Commit, 20, 30, 2, "m", ""), grouped(Join, 40, 50, 1, "n", "n"), grouped(Sync, 60, 70, 1, "n", ""),
+		grouped(Join, 80, 90, 2, "n", "n"), grouped(Sync, 100, 110, 2, "n", "")}}, nil},
 	{"two leaders", History{Ops: []Op{grouped(Join, 0, 10, 1, "m", "m"), grouped(Join, 0, 10, 1, "n", "n"),
 		grouped(Sync, 20, 30, 1, "m", ""), grouped(Sync, 20, 30, 1, "n", "")}}, kinds(TwoLeaders)},
 

@@ -76,9 +76,10 @@
 // declared Beyond what is promised to be survived, and the final log has nothing at
 // them. What lies below the log start offset is excused as far as somebody deleted it.
 //
-// A group's generation is established once a SyncGroup or a commit of it was
-// answered; one that was only joined may be undone by a crash and come again. A group
-// that was deleted begins anew: use another name.
+// A group's generation is established once a SyncGroup of it was answered: it is stored
+// with its assignment. One that was only joined may be undone by a crash and come again,
+// even if offsets were committed in it while the next rebalance was prepared; those stay.
+// A group that was deleted begins anew: use another name.
 //
 // Concurrency: functions read their arguments only and may run side by side.
 // Judge and porcupine start goroutines and end them before they return.

@@ -238,15 +238,11 @@ type registerOp struct {
 
 // step is the register as a state machine. It is pure.
 func (op registerOp) step(s registerState) (bool, registerState) {
-	if op.generation > 0 {
-		if op.generation < s.generation {
-			return false, s
-		}
-		s.generation = op.generation
-	}
 	switch {
+	case 0 < op.generation && op.generation < s.generation:
+		return false, s
 	case op.sync:
-		return true, s
+		return true, registerState{s.offset, op.generation}
 	case op.write:
 		return true, registerState{op.offset, s.generation}
 	}

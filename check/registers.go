@@ -46,8 +46,8 @@ func tally(h *History, v *Verdict) {
 // groupOps are one group's operations that name a generation.
 type groupOps struct {
 	name        string
-	established []int // syncs and commits: the generation is theirs alone from then on
-	all         []int // and joins
+	established []int // syncs: the generation is theirs alone from then on
+	all         []int // and joins and commits
 }
 
 // groups judges generations: once one was established, nothing of an older one is answered, and it has one leader.
@@ -66,7 +66,7 @@ func groups(h *History, v *Verdict) {
 			order = append(order, g)
 		}
 		g.all = append(g.all, i)
-		if op.Kind != Join {
+		if op.Kind == Sync {
 			g.established = append(g.established, i)
 		}
 	}
@@ -89,7 +89,7 @@ func (g *groupOps) generations(h *History, v *Verdict) {
 				newest = e
 			}
 		}
-		if op.Kind != Join {
+		if op.Kind == Sync {
 			seen[op.Generation] = true
 		}
 		if newest >= 0 && h.Ops[newest].Generation > op.Generation {
@@ -102,7 +102,7 @@ func (g *groupOps) generations(h *History, v *Verdict) {
 }
 
 // leaders: the members that took part in an established generation were told the same leader. A join counts
-// once its member's sync or commit shows that its generation is the one that was established, and no other of
+// once its member's sync shows that its generation is the one that was established, and no other of
 // the same number that a crash undid.
 func (g *groupOps) leaders(h *History, v *Verdict) {
 	type part struct {
@@ -119,7 +119,7 @@ func (g *groupOps) leaders(h *History, v *Verdict) {
 			continue
 		}
 		join, known := joined[as]
-		if !known || h.Ops[join].Leader == "" || h.Ops[join].Return > op.Call {
+		if op.Kind != Sync || !known || h.Ops[join].Leader == "" || h.Ops[join].Return > op.Call {
 			continue
 		}
 		other, told := leader[op.Generation]
