@@ -2,6 +2,7 @@ package workload
 
 import (
 	"fmt"
+	"time"
 
 	"github.com/weirmq/weir/broker/batch"
 	"github.com/weirmq/weir/check"
@@ -66,14 +67,13 @@ func (a *actor) loop(sc *host.Scope) {
 		if a.c.over || sc.Err() != nil {
 			break
 		}
-		a.wire.timeout, a.wire.slow = op.Patience, op.Slow
-		a.built = a.built[:0]
 		a.do(sc, op)
 		a.c.ops++
 		if pause := a.astrayPause(); pause > 0 && a.h.Sleep(sc, pause) != nil {
 			break
 		}
 	}
+	a.readOn(sc)
 	a.wire.drop()
 	if a.far {
 		a.c.away--
@@ -82,7 +82,21 @@ func (a *actor) loop(sc *host.Scope) {
 	}
 }
 
+// readOn has a reader repeat its operations until somebody has read a record. One that catches up after an outage can
+// use them all up before the first record is written, and the run would prove nothing of reads. Short plans owe no
+// such proof.
+func (a *actor) readOn(sc *host.Scope) {
+	if a.role != RoleReader || len(a.ops) == 0 || len(a.c.plan.Ops) < opsLeast {
+		return
+	}
+	for i := 0; !a.c.read && !a.c.damaged && !a.c.over && a.h.Sleep(sc, 100*time.Millisecond) == nil; i++ {
+		a.do(sc, a.ops[i%len(a.ops)])
+	}
+}
+
 func (a *actor) do(sc *host.Scope, op *Op) {
+	a.wire.timeout, a.wire.slow = op.Patience, op.Slow
+	a.built = a.built[:0]
 	switch op.Kind {
 	case OpProduce:
 		a.produce(sc, op)

@@ -168,12 +168,8 @@ func (r *run) least() check.Counts {
 	if r.settings.Duration < 10*time.Second || r.replay || r.damaged {
 		return check.Counts{} // too short, or cut short, to demand anything of each run
 	}
-	least := check.Counts{Acked: 50, AckedRecords: 50, Fetches: 1, ReadRecords: 1, FinalRecords: 50,
+	return check.Counts{Acked: 50, AckedRecords: 50, Fetches: 1, ReadRecords: 1, FinalRecords: 50,
 		Linearized: 50, Recoveries: 1, Recovered: 1}
-	if r.fired(fault.DiskStall) > 0 { // it may outlast all readers
-		least.ReadRecords = 0
-	}
-	return least
 }
 
 // work boots the node and lets the clients work.
