@@ -262,29 +262,29 @@ func (a *actor) sendBatches(sc *host.Scope, batches []sending, pipelined bool) e
 	if !pipelined {
 		return a.sendTogether(sc, batches)
 	}
-	var sent []*kmsg.ProduceRequest
+	// By batch. Each answer is read, also if the history was sealed meanwhile: it would be taken for the next one.
+	sent, some := make([]*kmsg.ProduceRequest, len(batches)), false
 	for i := range batches {
 		if batches[i].ended {
 			continue
 		}
 		req := a.produceRequest(topicName, batches[i:i+1])
 		if err := a.wire.send(sc, req); err != nil {
-			if len(sent) == 0 {
+			if !some {
 				return err
 			}
 			return fmt.Errorf("%w: %w", errNoAnswer, err)
 		}
-		sent = append(sent, req)
+		sent[i], some = req, true
 	}
 	whole := true // everything before was acknowledged
-	for i := range batches {
-		if batches[i].ended {
+	for i, req := range sent {
+		if req == nil {
 			continue
 		}
-		if err := a.receiveProduce(sc, sent[0], batches[i:i+1], whole); err != nil {
+		if err := a.receiveProduce(sc, req, batches[i:i+1], whole); err != nil {
 			return err
 		}
-		sent = sent[1:]
 		whole = whole && batches[i].ended
 	}
 	a.inOrder(batches)
