@@ -221,7 +221,7 @@ func (n *Node) openStore(sc *host.Scope) error {
 }
 
 // Stop drains the node: requests in work are answered, everything is uploaded, the logs get their clean
-// marks. It takes seconds; after an error the next start recovers what stayed in the WAL.
+// marks. It takes seconds; after an error the next start recovers what stayed in the WAL. Call it, or Leave, once.
 func (n *Node) Stop(sc *host.Scope) error {
 	if n.clustered() {
 		return n.stopCluster(sc)

@@ -28,21 +28,22 @@ type node struct {
 	r *run
 	m *sim.Machine
 
-	up      *real.Node // of the running incarnation, once it serves
-	drifted bool       // its clock ran fast or slow
-	excuses int        // faults that may end this incarnation, so far
-	back    time.Duration
-	zombie  *workload.Strike // to come at the next commit
-	synced  bool             // … of which the fence word was read
-	writing bool             // to its ring, and not synced
-	planned bool             // back says when it is started again, 0 = never
-	leaving bool             // it ends in order, and is not started again
-	gone    bool             // it is not started again
-	blank   bool             // its own disks are not the first ones
-	member  uint64           // its controller's, which is to be removed once it is gone; 0 = it is not, or was
-	ended   bool             // the incarnation ended, and its end is known
-	killed  string           // before or after what call a strike has its machine die: that moment, "" = at none
-	last    sim.Call         // the machine's last, while killed is set
+	up       *real.Node // of the running incarnation, once it serves
+	stopping *real.Node // the last one that was told to stop
+	drifted  bool       // its clock ran fast or slow
+	excuses  int        // faults that may end this incarnation, so far
+	back     time.Duration
+	zombie   *workload.Strike // to come at the next commit
+	synced   bool             // … of which the fence word was read
+	writing  bool             // to its ring, and not synced
+	planned  bool             // back says when it is started again, 0 = never
+	leaving  bool             // it ends in order, and is not started again
+	gone     bool             // it is not started again
+	blank    bool             // its own disks are not the first ones
+	member   uint64           // its controller's, which is to be removed once it is gone; 0 = it is not, or was
+	ended    bool             // the incarnation ended, and its end is known
+	killed   string           // before or after what call a strike has its machine die: that moment, "" = at none
+	last     sim.Call         // the machine's last, while killed is set
 }
 
 const (
@@ -155,6 +156,10 @@ func (n *node) end(takes, back time.Duration, fn func(*host.Scope, *real.Node) e
 		return
 	}
 	n.ended, n.leaving = true, back == 0
+	if n.stopping == up { // a process calls Stop once
+		return
+	}
+	n.stopping = up
 	h.Go(nil, "supervisor.stop", func(sc *host.Scope) {
 		limit, cancel := sc.Child(h.Now().Add(takes))
 		err := fn(limit, up)
@@ -164,6 +169,9 @@ func (n *node) end(takes, back time.Duration, fn func(*host.Scope, *real.Node) e
 		}
 		if err != nil {
 			n.say(fmt.Errorf("stop: %w", err))
+		}
+		if n.leaving {
+			back = 0
 		}
 		n.planned, n.back = true, back
 		n.m.KillWith(sim.KeepUnsynced) // the process exits; onKill starts it again
