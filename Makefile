@@ -27,7 +27,7 @@ RACE_PKGS = $(filter-out $(addprefix $(MODULE)/,$(SIMULATED)),$(shell $(GO) list
 	grep -vE '^$(MODULE)($$|/sim|/bench|/check|/fsck|/metadata)'))
 RACE_REAL = $(call tests,$(shell grep -l host/oshost $(addsuffix /*_test.go,$(SIMULATED))))
 
-# Every package with tests behind the build tag; clients is a module of its own. Those that measure times run alone.
+# Every package with tests behind the build tag; clients is a module of its own. Those that measure times run one at a time.
 TIMED = ./crashtest ./jepsen
 INTEGRATION_PKGS = $(filter-out $(TIMED),$(shell grep -rl --include='*_test.go' --exclude-dir=clients '^//go:build integration' . | \
 	xargs -n1 dirname | sort -u))

@@ -75,8 +75,8 @@ func injectedSync(trace string) (at, file string) {
 
 const ringFile = "wal/ring-*-*-*-*-????????????"
 
-// TestAFailedSyncEndsTheServer fails one fdatasync under load: nothing is acknowledged after it, the process
-// says why and ends, and a restart has every acknowledged record.
+// TestAFailedSyncEndsTheServer fails one fdatasync under load: nothing sent after it is acknowledged (after
+// 3 s, if the file is not the ring), the process says why and ends, and a restart has every acknowledged record.
 func TestAFailedSyncEndsTheServer(t *testing.T) {
 	for _, c := range []struct {
 		name, when, file string // file: the one whose syncs are injected into, or any

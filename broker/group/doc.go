@@ -35,9 +35,9 @@
 //  1. Each token gets exactly one reply: superseded and abandoned requests are answered too.
 //  2. A reply that depends on a record comes after that record is durable, and reads of committed offsets
 //     see durable records only.
-//  3. The generation of a group only grows while its Coordinator lives and while its records do.
+//  3. The generation of a group only grows while its Coordinator lives; the next goes on from the last one stored.
 //  4. In Stable and CompletingRebalance the leader is a member. Only members hold assignments.
-//  5. No offset is committed by a member of an older generation, nor while an assignment is awaited.
+//  5. No offset is committed in a generation older than the Coordinator's, nor while an assignment is awaited.
 //  6. A Store after records r1…rn equals Restore of any snapshot taken between, and the rest applied.
 //
 // # Concurrency
