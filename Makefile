@@ -89,7 +89,7 @@ report: build ## the correctness report from what make evidence has left
 	bin/weir sim report --from $(EVIDENCE) --out $(EVIDENCE)
 
 fuzz: ## every fuzz target for FUZZTIME, FUZZJOBS at a time with one worker each
-	@GO="$(GO)" FUZZJOBS=$(FUZZJOBS) .ci/fuzz $(FUZZTIME) $(FUZZJSON)
+	@GO="$(GO)" FUZZJOBS=$(FUZZJOBS) .ci/fuzz $(or $(FUZZTIME),$(error FUZZTIME is empty: give a time such as 20s)) $(FUZZJSON)
 
 bench: ## throughput and latency beside bench/bare and the disk's own limit
 	$(GO) run ./bench
