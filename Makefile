@@ -1,4 +1,4 @@
-# The map of this repository: `make help`. CI runs the same targets.
+# `make help` lists the targets. .ci/run is the gate for every change; `make verify` runs the long and timed checks.
 
 SHELL      := /bin/bash
 GO         ?= go
@@ -14,6 +14,16 @@ JEPSEN_TIME ?= 5m
 
 VERSITYGW    := v1.8.0
 KAFKA_PYTHON := 3.0.12
+GOLANGCI     := v2.12.2
+APIDIFF      := v0.0.0-20261211212107-2c960c75c82f
+
+# Pinned Go tools are built once, outside the clone.
+TOOLS ?= $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/weir/tools
+GOLANGCI_BIN := $(TOOLS)/golangci-lint-$(GOLANGCI)/golangci-lint
+APIDIFF_BIN  := $(TOOLS)/apidiff-$(APIDIFF)/apidiff
+
+# The released commit: the Go API stays compatible with it, and its files are exempt from golangci-lint.
+BASELINE := 452693c
 
 # The tests in some files, as -run takes them.
 tests = '^($(shell grep -hoE '^func Test[A-Za-z0-9_]+' $(1) | cut -c6- | paste -sd'|'))$$'
@@ -27,45 +37,58 @@ RACE_PKGS = $(filter-out $(addprefix $(MODULE)/,$(SIMULATED)),$(shell $(GO) list
 	grep -vE '^$(MODULE)($$|/sim|/bench|/check|/fsck|/metadata)'))
 RACE_REAL = $(call tests,$(shell grep -l host/oshost $(addsuffix /*_test.go,$(SIMULATED))))
 
-# Every package with tests behind the build tag; clients is a module of its own. Those that measure times run one at a time.
-TIMED = ./crashtest ./jepsen
-INTEGRATION_PKGS = $(filter-out $(TIMED),$(shell grep -rl --include='*_test.go' --exclude-dir=clients '^//go:build integration' . | \
+# Integration tests are behind a build tag; clients is a module of its own. Packages in SERIAL measure time and run alone.
+INTEGRATION = PATH="$(CURDIR)/bin:$$PATH" $(GO) test -tags integration -count=1 -timeout 20m
+CLIENTS = cd clients && PYTHONPATH="$(CURDIR)/bin/python" WEIR_JAVA_CLIENT="$(CURDIR)/bin/java" \
+	$(GO) test -tags integration -count=1 -parallel 6 -timeout 10m
+SERIAL = ./crashtest ./jepsen
+INTEGRATION_PKGS = $(filter-out $(SERIAL),$(shell grep -rl --include='*_test.go' --exclude-dir=clients '^//go:build integration' . | \
 	xargs -n1 dirname | sort -u))
 INTEGRATION_TESTS = $(call tests,$(shell grep -l '^//go:build integration' $(addsuffix /*_test.go,$(INTEGRATION_PKGS))))
 
+# The gate runs the client tests except TIMED_CLIENTS, and SMOKE_TESTS: short ones that do not assert elapsed time.
+# `make verify` runs every other integration test, so a new test needs no entry here.
+TIMED_CLIENTS = TestSIGTERMEndsInSecondsWithClientsInTheMiddle
+SMOKE_PKGS = ./crashtest ./objectstore/s3store
+SMOKE_TESTS = TestKillUnderLoadWithEverythingInTheWAL TestACleanStopLeavesEverythingInObjects \
+	TestAVolumeLostWithRecordsTakesItsPartitionsOffline TestOneDamagedSuperblockIsWarnedOfTwoAreRefused \
+	TestASecondServerOnTheFolderIsRefused TestANewerFormatIsRefused TestAForeignClusterIsRefused \
+	TestAForeignWALVolumeIsRefused TestABlankMetadataVolumeIsRefused TestFsckNamesDamage TestFsckRefusesAFolderWithoutData \
+	TestConformsOnARealServer TestAnInterruptedPutLeavesNothing TestWrongSettingsAreTerminalAndNamed
+names = '^($(subst $() ,|,$(strip $(1))))$$'
+
+VERIFY = timed mutants verify-integration verify-crash verify-cluster verify-fuzz
+
 .DEFAULT_GOAL := help
-.PHONY: help build test race stalled precompile sim sweep clusters mutants evidence report fuzz bench real jepsen integration clients tools lint vet generate clean
+.PHONY: help build test race stalled sim sweep clusters mutants evidence report fuzz bench real jepsen integration clients tools lint vet generate clean
+.PHONY: smoke golangci apidiff baseline verify $(VERIFY)
 
 help: ## list these targets
-	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | awk -F':.*## ' '{printf "  %-12s %s\n", $$1, $$2}'
+	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | awk -F':.*## ' '{printf "  %-19s %s\n", $$1, $$2}'
 
 # Stamped with the commit whatever GOFLAGS say: reports name it.
 build: ## build bin/weir
 	$(GO) build -buildvcs=auto -o bin/weir ./cmd/weir
 
-test: ## every test of this module, the rules of the repository included
+test: ## run the unit and simulation tests and the repository rules (needs only Go)
 	$(GO) test ./...
 
-race: ## what runs on real threads, under the race detector
+race: ## run the multithreaded tests under the race detector
 	$(GO) test -race -vet=off -timeout 30m $(RACE_PKGS)
 	$(GO) test -race -vet=off -timeout 30m -run $(RACE_REAL) $(addprefix ./,$(SIMULATED))
 
 # The test that stops its own process would be woken too early.
-stalled: ## the tests on the real clock, in processes that stand still most of the time: finds who races it
+stalled: ## find timing-dependent tests by repeatedly pausing the test processes
 	$(GO) test -exec "$(CURDIR)/.ci/stall" -count=1 -p 8 -timeout 30m -skip TestTheWholeProcessStops $(RACE_PKGS)
 	$(GO) test -exec "$(CURDIR)/.ci/stall" -count=1 -p 8 -timeout 30m -run $(RACE_REAL) $(addprefix ./,$(SIMULATED))
-
-precompile: ## what race and fuzz will run, into the build cache
-	$(GO) list -race -export -test $(RACE_PKGS) $(addprefix ./,$(SIMULATED)) >/dev/null
-	@GO="$(GO)" .ci/fuzz
 
 sim: ## replay one seed: make sim SEED=7
 	$(GO) run ./cmd/weir sim run --seed $(SEED)
 
-sweep: ## many seeds, each twice in two processes: make sweep SEEDS=1..200
+sweep: ## simulate a single node, running each seed twice: make sweep SEEDS=1..200
 	$(GO) run ./cmd/weir sim sweep --seeds $(SEEDS)
 
-clusters: ## worlds of several nodes, each seed twice: make clusters SEEDS=1..40
+clusters: ## simulate clusters, running each seed twice: make clusters SEEDS=1..40
 	$(GO) run ./cmd/weir sim sweep --cluster --seeds $(SEEDS)
 
 bin/weir-mutants: FORCE # planted bugs are compiled in by this tag alone
@@ -73,7 +96,7 @@ bin/weir-mutants: FORCE # planted bugs are compiled in by this tag alone
 
 FORCE:
 
-mutants: bin/weir-mutants ## find every planted bug: one first seed, at most 50 seeds each
+mutants: bin/weir-mutants ## verify: the simulator detects every mutant within 50 seeds
 	bin/weir-mutants sim mutants --jobs 2 --starts 1 --most 50 --out bin/mutants
 	$(GO) test -tags mutants -count=1 -run TestKeptPlansPass ./sim/run
 	$(GO) test -tags mutants -count=1 -run TestEachPlantedBugIsFound ./wal/objectwal
@@ -82,39 +105,73 @@ mutants: bin/weir-mutants ## find every planted bug: one first seed, at most 50 
 evidence: SEEDS = 1..1000
 evidence: CLUSTERS = 1..300
 evidence: FUZZTIME = 60s
-evidence: build bin/weir-mutants ## what the report tells, and the report: well over an hour (a try: SEEDS=1..40 CLUSTERS=1..20 STARTS=2 TRIES=50 FUZZTIME=5s)
+evidence: build bin/weir-mutants ## collect all results and build the correctness report; over an hour (shorter: SEEDS=1..40 CLUSTERS=1..20 STARTS=2 TRIES=50 FUZZTIME=5s)
 	@GO="$(GO)" EVIDENCE="$(EVIDENCE)" SEEDS="$(SEEDS)" CLUSTERS="$(CLUSTERS)" STARTS="$(STARTS)" TRIES="$(TRIES)" FUZZTIME="$(FUZZTIME)" .ci/evidence
 
-report: build ## the correctness report from what make evidence has left
+report: build ## rebuild the correctness report from the results of make evidence
 	bin/weir sim report --from $(EVIDENCE) --out $(EVIDENCE)
 
-fuzz: ## every fuzz target for FUZZTIME, FUZZJOBS at a time with one worker each
+fuzz: ## run every fuzz target for FUZZTIME, FUZZJOBS at a time
 	@GO="$(GO)" FUZZJOBS=$(FUZZJOBS) .ci/fuzz $(or $(FUZZTIME),$(error FUZZTIME is empty: give a time such as 20s)) $(FUZZJSON)
 
-bench: ## throughput and latency beside bench/bare and the disk's own limit
+bench: ## measure throughput and latency against bench/bare and the raw disk
 	$(GO) run ./bench
 
-real: bin/versitygw ## faults on real processes, counted for the report (needs root and strace)
+real: bin/versitygw ## run the crash tests and record their faults for the report (needs root and strace)
 	PATH="$(CURDIR)/bin:$$PATH" WEIR_REAL_JSON="$(abspath $(EVIDENCE))/real.json" \
 		$(GO) test -tags integration -count=1 -parallel 6 -timeout 20m ./crashtest
 
-jepsen: bin/versitygw ## a cluster of real processes under clients and faults: make jepsen JEPSEN_TIME=1h
+jepsen: bin/versitygw ## run a real cluster under load and faults: make jepsen JEPSEN_TIME=1h
 	PATH="$(CURDIR)/bin:$$PATH" $(GO) test -tags integration -count=1 -timeout 0 -v ./jepsen -run TestCluster \
 		-time $(JEPSEN_TIME) -out "$(abspath $(EVIDENCE))/jepsen" -evidence "$(abspath $(EVIDENCE))"
 
-integration: clients bin/versitygw ## real clients, servers and faults against the real process (needs kcat, strace, cgo, Java)
-	PATH="$(CURDIR)/bin:$$PATH" $(GO) test -tags integration -count=1 -p 2 -timeout 20m -run $(INTEGRATION_TESTS) $(INTEGRATION_PKGS)
-	PATH="$(CURDIR)/bin:$$PATH" WEIR_REAL_JSON="$(abspath $(EVIDENCE))/real.json" \
-		$(GO) test -tags integration -count=1 -p 1 -parallel 6 -timeout 20m $(TIMED)
+smoke: bin/python/kafka bin/java/pom.xml bin/versitygw ## run the short real-client and real-process tests (needs .ci/packages)
+	$(CLIENTS) -skip $(call names,$(TIMED_CLIENTS)) ./...
+	$(INTEGRATION) -p 1 -parallel 4 -run $(call names,$(SMOKE_TESTS)) $(SMOKE_PKGS)
 
-clients: bin/python/kafka bin/java/pom.xml ## every client library against the real process
-	cd clients && PYTHONPATH="$(CURDIR)/bin/python" WEIR_JAVA_CLIENT="$(CURDIR)/bin/java" \
-		$(GO) test -tags integration -count=1 -parallel 6 -timeout 10m ./...
+# One target at a time, even under -j: several of them measure time.
+verify: ## run the long and timed checks that .ci/run omits (needs an idle machine, root and .ci/packages)
+	@failed=; for target in $(VERIFY); do \
+		printf '\n=== make %s (%ss)\n' $$target $$SECONDS; \
+		$(MAKE) --no-print-directory $$target || failed+=" $$target"; \
+	done; \
+	printf '\n=== finished (%ss)\n' $$SECONDS; [[ -z $$failed ]] || { echo "failed:$$failed"; exit 1; }
 
-tools: bin/python/kafka bin/java/pom.xml bin/versitygw ## the Python client, the Java client and the S3 server of the integration tests
+timed: bin/python/kafka bin/java/pom.xml ## verify: unit and client tests that depend on wall-clock time
+	$(CLIENTS) -run $(call names,$(TIMED_CLIENTS)) ./...
 
-bin/versitygw:
-	GOBIN="$(CURDIR)/bin" $(GO) install github.com/versity/versitygw/cmd/versitygw@$(VERSITYGW)
+verify-integration: bin/versitygw ## verify: object store servers and the remaining integration tests
+	$(INTEGRATION) -p 2 -run $(INTEGRATION_TESTS) -skip $(call names,$(SMOKE_TESTS)) $(INTEGRATION_PKGS)
+
+verify-crash: bin/versitygw ## verify: crashes, corruption and full disks on a real broker process
+	$(INTEGRATION) -parallel 6 -skip $(call names,$(SMOKE_TESTS)) ./crashtest
+
+verify-cluster: bin/versitygw ## verify: failover, partition moves and faults on a real cluster
+	$(INTEGRATION) -parallel 6 ./jepsen
+
+verify-fuzz: ## verify: every fuzz target for 20 s, four at a time
+	@GO="$(GO)" FUZZJOBS=4 .ci/fuzz 20s
+
+integration: clients bin/versitygw ## run all integration tests, short and long (needs root and .ci/packages)
+	$(INTEGRATION) -p 2 -run $(INTEGRATION_TESTS) $(INTEGRATION_PKGS)
+	WEIR_REAL_JSON="$(abspath $(EVIDENCE))/real.json" $(INTEGRATION) -p 1 -parallel 6 $(SERIAL)
+
+clients: bin/python/kafka bin/java/pom.xml ## test every client library against a real broker process
+	$(CLIENTS) ./...
+
+tools: bin/python/kafka bin/java/pom.xml bin/versitygw $(GOLANGCI_BIN) $(APIDIFF_BIN) ## install the pinned test clients, S3 server and linters
+
+bin/versitygw: $(TOOLS)/versitygw-$(VERSITYGW)/versitygw
+	mkdir -p bin && ln -sf $< $@
+
+$(TOOLS)/versitygw-$(VERSITYGW)/versitygw:
+	GOBIN="$(@D)" $(GO) install github.com/versity/versitygw/cmd/versitygw@$(VERSITYGW)
+
+$(GOLANGCI_BIN):
+	GOBIN="$(@D)" $(GO) install github.com/golangci/golangci-lint/v2/cmd/golangci-lint@$(GOLANGCI)
+
+$(APIDIFF_BIN):
+	GOBIN="$(@D)" $(GO) install golang.org/x/exp/cmd/apidiff@$(APIDIFF)
 
 bin/python/kafka:
 	python3 -m pip install --quiet --disable-pip-version-check --root-user-action ignore \
@@ -124,16 +181,25 @@ bin/java/pom.xml: clients/testdata/java/pom.xml
 	mvn -q -B -f $< dependency:copy-dependencies -DoutputDirectory="$(CURDIR)/bin/java"
 	cp $< $@
 
-lint: vet ## formatting, vet and the rules of the repository
+lint: vet golangci apidiff ## run gofmt, vet, golangci-lint, apidiff and the repository rules
 	@test -z "$$(gofmt -l .)" || { gofmt -l .; echo "run gofmt -w on the files above"; exit 1; }
 	cd clients && $(GO) vet -tags integration ./...
 	$(GO) test -count=1 .
 
-vet: ## go vet, integration tests included: the tag adds files and takes none away
+golangci: baseline $(GOLANGCI_BIN) ## lint the Go files added since the release: make golangci DIRS="broker stream"
+	@.ci/golangci $(GOLANGCI_BIN) $(BASELINE) $(DIRS)
+
+apidiff: baseline $(APIDIFF_BIN) ## check that the exported Go API is compatible with the release
+	@GO="$(GO)" .ci/apidiff $(APIDIFF_BIN) $(BASELINE)
+
+baseline:
+	@git cat-file -e $(BASELINE) || { echo "commit $(BASELINE) is not in this clone; run git fetch --unshallow"; exit 1; }
+
+vet: ## run go vet, including on integration tests
 	$(GO) vet -tags integration ./...
 
-generate: ## generated code again from its source (needs protoc)
+generate: ## regenerate code (needs protoc)
 	$(GO) generate ./...
 
-clean: ## what building left behind
+clean: ## remove build output
 	rm -rf bin
