@@ -201,7 +201,7 @@ func (b *Broker) openedAt(id metadata.UUID) (generation int64) {
 			st, _ := s.Stream(streamID)
 			for _, r := range st.Ranges {
 				written := b.cfg.Cluster == nil || r.Committed > r.Start || !r.Checkpoint.IsZero()
-				if r.WAL == id && written {
+				if r.WAL == id && written && r.Folded == 0 {
 					generation = max(generation, r.Generation)
 				}
 			}
@@ -279,7 +279,7 @@ func rangesOn(s *metadata.State, id metadata.UUID) []stream.RangeInfo {
 	for _, streamID := range s.StreamsOn(id) {
 		st, _ := s.Stream(streamID)
 		for _, r := range st.Ranges {
-			if r.WAL == id && r.Generation < w.Generation {
+			if r.WAL == id && r.Generation < w.Generation && r.Folded == 0 {
 				out = append(out, stream.RangeInfo{
 					ID: stream.ID(streamID), Epoch: stream.Epoch(r.LeaderEpoch), Start: r.Start, End: r.End,
 					Committed: r.Committed, LogStart: st.LogStart, Checkpointed: !r.Checkpoint.IsZero(),

@@ -72,6 +72,7 @@ func (c *catalog) location(logStart int64, cov metadata.Coverage) stream.Locatio
 	return stream.Location{
 		Key: cov.Object.Key(c.cluster), Size: int64(cov.Size), Epoch: stream.Epoch(cov.LeaderEpoch),
 		Start: cov.Start, End: cov.End, MaxTimestamp: cov.MaxTimestamp, LogStart: logStart,
+		Bytes: int64(cov.Bytes), Manifest: cov.Manifest,
 	}
 }
 
@@ -96,7 +97,7 @@ func (c *catalog) Checkpoint(id stream.ID, upTo int64) (stream.Location, error) 
 			}
 			loc = stream.Location{
 				Key: r.Checkpoint.Key(c.cluster), Size: int64(size), Epoch: stream.Epoch(r.LeaderEpoch),
-				Start: r.CheckpointAt, End: r.CheckpointAt, LogStart: st.LogStart,
+				Start: r.CheckpointAt, End: r.CheckpointAt, LogStart: st.LogStart, Manifest: s.IsManifest(r.Checkpoint),
 			}
 			err = nil
 			return
@@ -111,11 +112,17 @@ func (c *catalog) Commit(sc *host.Scope, com stream.Commit) ([]stream.Verdict, e
 		Broker: c.broker, Epoch: c.epoch, Wal: c.walID[:], Generation: c.walGen,
 		Seq: com.Seq, Size: uint64(com.Size), Crc: com.CRC, WalTrim: uint64(com.Trim), Durable: uint64(com.Durable),
 	}
+	var level metadata.Level
+	c.meta.Read(func(s *metadata.State) { level = s.Level() })
 	for _, e := range com.Entries {
-		cmd.Entries = append(cmd.Entries, &metadatapb.CommitEntry{
+		entry := &metadatapb.CommitEntry{
 			Stream: uint64(e.ID), LeaderEpoch: int32(e.Epoch), Start: e.Start, End: e.End,
 			MaxTimestamp: e.MaxTimestamp, Checkpoint: true,
-		})
+		}
+		if level >= metadata.LevelStorage {
+			entry.Bytes, entry.CheckpointBytes = uint64(e.Bytes), uint64(e.CheckpointBytes)
+		}
+		cmd.Entries = append(cmd.Entries, entry)
 	}
 	res, err := c.propose(sc, "commit object "+com.Key, metadata.NewCommand(cmd))
 	if err != nil {

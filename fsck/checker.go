@@ -154,8 +154,8 @@ func (c *checker) gather() {
 // byEpoch returns the range of a leader epoch, nil if there is none.
 func (s *streamCheck) byEpoch(epoch int32) *rangeCheck {
 	for i := range s.ranges {
-		if s.ranges[i].LeaderEpoch == epoch {
-			return &s.ranges[i]
+		if r := &s.ranges[i]; r.LeaderEpoch <= epoch && epoch <= r.LeaderEpoch+r.Folded {
+			return r
 		}
 	}
 	return nil

@@ -175,6 +175,9 @@ func (c *checker) takeEntry(where string, m *metadata.WAL, e *entry) {
 		}
 		return
 	}
+	if r.Folded > 0 {
+		return // wholly in objects, and metadata no longer knows the WAL of each epoch
+	}
 	if r.WAL != m.ID {
 		c.stray(where, e, fmt.Sprintf("%s has leader epoch %d on WAL %s", s.name(), e.epoch, r.WAL))
 		return

@@ -201,7 +201,7 @@ func (c *checker) walkObject(s *streamCheck, r *rangeCheck, x *metadata.Coverage
 	at = max(at, x.Start)
 	for i := range o.blocks {
 		b := &o.blocks[i]
-		if b.kind != blockData || b.stream != s.meta.ID || b.epoch != r.LeaderEpoch || b.end <= at ||
+		if b.kind != blockData || b.stream != s.meta.ID || b.epoch != x.LeaderEpoch || b.end <= at ||
 			b.first >= x.End {
 			continue
 		}

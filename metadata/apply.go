@@ -33,9 +33,9 @@ func (s *State) Skip(index, term uint64) {
 }
 
 func (s *State) judge(cmd *metadatapb.Command) *metadatapb.Result {
-	if cmd.GetFormat() == 0 || cmd.GetFormat() > FormatNewest {
+	if cmd.GetFormat() == 0 || cmd.GetFormat() > uint32(LevelNewest) {
 		return refuse(metadatapb.Refusal_REFUSAL_INVALID, "command format %d, this program knows 1 to %d",
-			cmd.GetFormat(), FormatNewest)
+			cmd.GetFormat(), LevelNewest)
 	}
 	if init := cmd.GetInitCluster(); init != nil {
 		return s.initCluster(init)
@@ -45,6 +45,9 @@ func (s *State) judge(cmd *metadatapb.Command) *metadatapb.Result {
 	}
 	if Decided(cmd) && cmd.GetTerm() != s.term {
 		return refuse(metadatapb.Refusal_REFUSAL_TERM, "decided in term %d, this is term %d", cmd.GetTerm(), s.term)
+	}
+	if refused := s.checkLevel(cmd); refused != nil {
+		return refused
 	}
 	return s.dispatch(cmd)
 }
@@ -118,6 +121,19 @@ func (s *State) dispatch(cmd *metadatapb.Command) *metadatapb.Result {
 		return s.deregister(b.Deregister)
 	case *metadatapb.Command_ForgetWal:
 		return s.forgetWal(b.ForgetWal)
+	}
+	return s.dispatchStorage(cmd)
+}
+
+// dispatchStorage applies the commands that LevelStorage introduced.
+func (s *State) dispatchStorage(cmd *metadatapb.Command) *metadatapb.Result {
+	switch b := cmd.GetBody().(type) {
+	case *metadatapb.Command_RaiseLevel:
+		return s.raiseLevel(b.RaiseLevel)
+	case *metadatapb.Command_ReplaceObjects:
+		return s.replaceObjects(b.ReplaceObjects, cmd.GetWallMs())
+	case *metadatapb.Command_MeasureObjects:
+		return s.measureObjects(b.MeasureObjects)
 	}
 	return invalid("the command has no body that this program knows")
 }

@@ -15,7 +15,7 @@ import (
 // the stored answer; for a key that it has judged and forgotten it judges once more but accepts nothing.
 func (s *State) commitObject(c *metadatapb.CommitObject, ms int64) *metadatapb.Result {
 	id := ObjectID{Broker: c.GetBroker(), Epoch: c.GetEpoch(), Seq: c.GetSeq()}
-	if o := s.objects[id]; o != nil {
+	if o := s.objects[id]; o != nil && !o.released() {
 		if o.size != c.GetSize() || o.crc != c.GetCrc() || int(o.entries) != len(c.GetEntries()) {
 			return refuse(metadatapb.Refusal_REFUSAL_KEY_REUSED, "key %s is known with other content", id)
 		}
@@ -41,7 +41,8 @@ func (s *State) commitObject(c *metadatapb.CommitObject, ms int64) *metadatapb.R
 		if refused := fresh(b, id.Seq); refused != nil {
 			return refused
 		}
-		invariant.Check(!s.Garbage(id) || planted(), invariant.GarbageForever, "commit of key %s, which is garbage", id)
+		invariant.Check(!s.Untracked(id) || planted(), invariant.GarbageForever,
+			"commit of key %s, which is garbage", id)
 	}
 	w.note(c.GetWalTrim(), c.GetDurable())
 	b.spent = b.spent.add(id.Seq)
@@ -108,6 +109,9 @@ func (s *State) judgeEntry(p *pending, e *metadatapb.CommitEntry) metadatapb.Ver
 		}
 		return metadatapb.Verdict_VERDICT_REFUSED
 	}
+	if f := st.containing(e.GetLeaderEpoch()); f != nil && f.folded > 0 && e.GetEnd() <= f.end {
+		return metadatapb.Verdict_VERDICT_ALREADY
+	}
 	r := st.find(e.GetLeaderEpoch())
 	if r == nil {
 		if e.GetLeaderEpoch() <= st.epoch && e.GetEnd() <= st.logStart {
@@ -155,11 +159,11 @@ func (s *State) acceptData(p *pending, st *stream, r *rng, e *metadatapb.CommitE
 		probe.Hit(probe.MetadataCommitTrimmed)
 	}
 	if data {
-		r.refs = append(r.refs, ref{from, end, e.GetMaxTimestamp(), p.id})
+		r.refs = append(r.refs, ref{from, end, e.GetMaxTimestamp(), p.id, e.GetBytes(), r.epoch})
 		p.live = append(p.live, streamCount{st.id, 1})
 	}
 	if e.GetCheckpoint() {
-		p.replace(st, r, end)
+		p.replace(st, r, e)
 	}
 	return true
 }
@@ -170,16 +174,16 @@ func (s *State) acceptCheckpoint(p *pending, st *stream, r *rng, e *metadatapb.C
 	if !e.GetCheckpoint() || e.GetStart() != at || at != r.committed || r.checkpointAt == at {
 		return false
 	}
-	p.replace(st, r, at)
+	p.replace(st, r, e)
 	return true
 }
 
 // replace makes the pending object r's checkpoint.
-func (p *pending) replace(st *stream, r *rng, at int64) {
+func (p *pending) replace(st *stream, r *rng, e *metadatapb.CommitEntry) {
 	if r.checkpointAt >= 0 {
 		p.stale = append(p.stale, checkpoint{st.id, r.checkpoint})
 	}
-	r.checkpoint, r.checkpointAt = p.id, at
+	r.checkpoint, r.checkpointAt, r.checkpointBytes = p.id, e.GetEnd(), e.GetCheckpointBytes()
 	p.live = append(p.live, streamCount{st.id, 1})
 	if len(st.ranges) > 1 {
 		p.shed = append(p.shed, st)
@@ -192,6 +196,9 @@ func (s *State) settleCommit(p *pending, c *metadatapb.CommitObject, verdicts []
 		return
 	}
 	o := &object{size: c.GetSize(), crc: c.GetCrc(), entries: uint32(len(verdicts))}
+	if o.payload = payloadOf(c.GetEntries()); o.payload > 0 {
+		o.order = s.index
+	}
 	for _, v := range verdicts {
 		if v != metadatapb.Verdict_VERDICT_ACCEPTED {
 			o.verdicts = make([]byte, len(verdicts))
@@ -215,6 +222,7 @@ func (s *State) settleCommit(p *pending, c *metadatapb.CommitObject, verdicts []
 	}
 	for _, st := range p.shed {
 		s.shed(st, ms)
+		s.foldRanges(st, ms)
 	}
 }
 
@@ -276,8 +284,7 @@ func (s *State) forget(c *metadatapb.Forget) *metadatapb.Result {
 	}
 	for _, p := range c.GetObjects() {
 		if id := objectIDOf(p); s.objects[id] != nil {
-			delete(s.objects, id)
-			s.dead--
+			s.removeObject(id)
 		}
 	}
 	return &metadatapb.Result{}

@@ -276,13 +276,17 @@ func (s *State) sealNow(st *stream, w *wal, e *metadatapb.SealEntry, out *metada
 
 // drop forgets st's first range.
 func (s *State) drop(st *stream) {
-	r := st.ranges[0]
+	s.detachRange(st, st.ranges[0])
+	st.ranges = slices.Delete(st.ranges, 0, 1)
+}
+
+// detachRange removes r from the range count of its WAL.
+func (s *State) detachRange(st *stream, r *rng) {
 	w := s.wals[r.wal]
 	if w.streams[st.id]--; w.streams[st.id] == 0 {
 		delete(w.streams, st.id)
 		s.forgetUnnamed(w)
 	}
-	st.ranges = slices.Delete(st.ranges, 0, 1)
 }
 
 func (w *wal) sortedStreams() []uint64 {

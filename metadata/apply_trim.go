@@ -88,6 +88,7 @@ func (st *stream) gap(h *hole) bool {
 
 // empty lets go of everything a stream refers to, before it is deleted.
 func (s *State) empty(st *stream, ms int64) {
+	s.markForPurge(st)
 	for _, r := range st.ranges {
 		for _, x := range r.refs {
 			s.unref(x.object, st.id, ms)

@@ -142,7 +142,7 @@ func (s *State) checkStream(st *stream, use func(ObjectID, uint64), walUse map[U
 
 // follows reports whether b begins where a ends, or past an accepted gap there, at a higher epoch.
 func (st *stream) follows(a, b *rng) bool {
-	if a.end == Open || a.epoch >= b.epoch {
+	if a.end == Open || a.epoch+a.folded >= b.epoch {
 		return false
 	}
 	if a.end == b.start {

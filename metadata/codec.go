@@ -25,9 +25,9 @@ func DecodeCommand(b []byte) (*metadatapb.Command, error) {
 	if err := proto.Unmarshal(b, cmd); err != nil {
 		return nil, fmt.Errorf("decode command of %d bytes: %w", len(b), ErrCorrupt)
 	}
-	if cmd.GetFormat() > FormatNewest || cmd.GetBody() == nil && len(cmd.ProtoReflect().GetUnknown()) > 0 {
+	if cmd.GetFormat() > uint32(LevelNewest) || cmd.GetBody() == nil && len(cmd.ProtoReflect().GetUnknown()) > 0 {
 		return nil, fmt.Errorf("decode command of format %d, this program knows %d: %w",
-			cmd.GetFormat(), FormatNewest, ErrNewer)
+			cmd.GetFormat(), LevelNewest, ErrNewer)
 	}
 	if cmd.GetFormat() == 0 || cmd.GetBody() == nil {
 		return nil, fmt.Errorf("decode command of %d bytes without format or body: %w", len(b), ErrCorrupt)
@@ -37,6 +37,9 @@ func DecodeCommand(b []byte) (*metadatapb.Command, error) {
 
 // formatOf returns the oldest format that says all of a command.
 func formatOf(cmd *metadatapb.Command) uint32 {
+	if level := levelOf(cmd); level > LevelBase {
+		return uint32(level)
+	}
 	newer := false
 	switch b := cmd.GetBody().(type) {
 	case *metadatapb.Command_BeginMove, *metadatapb.Command_Drain, *metadatapb.Command_Deregister,
@@ -61,6 +64,9 @@ func formatOf(cmd *metadatapb.Command) uint32 {
 
 // snapshotFormat returns the oldest format that says all of a snapshot.
 func snapshotFormat(p *metadatapb.Snapshot) uint32 {
+	if p.GetLevel() != 0 {
+		return p.GetLevel()
+	}
 	newer := false
 	for _, b := range p.GetBrokers() {
 		newer = newer || b.GetRack() != "" || b.GetAddress() != "" || b.GetDraining() || b.GetDeregistered()
@@ -111,8 +117,8 @@ func Restore(b []byte) (*State, error) {
 	if len(b) < snapshotHeader || string(b[:8]) != snapshotMagic {
 		return nil, fmt.Errorf("restore metadata from %d bytes: no header: %w", len(b), ErrCorrupt)
 	}
-	if v := binary.LittleEndian.Uint32(b[8:]); v > FormatNewest {
-		return nil, fmt.Errorf("restore metadata of format %d, this program knows %d: %w", v, FormatNewest, ErrNewer)
+	if v := binary.LittleEndian.Uint32(b[8:]); v > uint32(LevelNewest) {
+		return nil, fmt.Errorf("restore metadata of format %d, this program knows %d: %w", v, LevelNewest, ErrNewer)
 	} else if v == 0 {
 		return nil, fmt.Errorf("restore metadata of format 0: %w", ErrCorrupt)
 	}

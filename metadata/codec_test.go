@@ -118,7 +118,7 @@ func golden(t *testing.T, path string, got []byte) []byte {
 	}
 	want, err := os.ReadFile(path)
 	require.NoError(t, err)
-	require.True(t, bytes.Equal(want, got), "%s: the format changed: raise FormatNewest or go back", path)
+	require.True(t, bytes.Equal(want, got), "%s: the format changed: add a feature level or go back", path)
 	return want
 }
 
@@ -157,12 +157,12 @@ func TestEveryFlippedByteOfASnapshotIsNoticed(t *testing.T) {
 
 func TestNewerFormatsAreRefusedAsNewer(t *testing.T) {
 	b := NewState().Snapshot()
-	binary.LittleEndian.PutUint32(b[8:], FormatNewest+1)
+	binary.LittleEndian.PutUint32(b[8:], uint32(LevelNewest)+1)
 	_, err := Restore(b)
 	require.ErrorIs(t, err, ErrNewer)
 
 	c := cmdOf(&metadatapb.Forget{})
-	c.Format = FormatNewest + 1
+	c.Format = uint32(LevelNewest) + 1
 	raw, err := proto.Marshal(c)
 	require.NoError(t, err)
 	_, err = DecodeCommand(raw)
@@ -183,7 +183,7 @@ func FuzzRestore(f *testing.F) {
 	f.Add([]byte{})
 	f.Fuzz(func(t *testing.T, body []byte) {
 		b := append(NewState().Snapshot()[:snapshotHeader:snapshotHeader], body...)
-		binary.LittleEndian.PutUint32(b[8:], FormatNewest)
+		binary.LittleEndian.PutUint32(b[8:], uint32(LevelNewest))
 		binary.LittleEndian.PutUint32(b[12:], crc32.Checksum(body, castagnoli()))
 		binary.LittleEndian.PutUint64(b[16:], uint64(len(body)))
 		s, err := Restore(b)

@@ -75,6 +75,12 @@ func newCommand(body any) *metadatapb.Command {
 		return &metadatapb.Command{Body: &metadatapb.Command_Deregister{Deregister: b}}
 	case *metadatapb.ForgetWal:
 		return &metadatapb.Command{Body: &metadatapb.Command_ForgetWal{ForgetWal: b}}
+	case *metadatapb.RaiseLevel:
+		return &metadatapb.Command{Body: &metadatapb.Command_RaiseLevel{RaiseLevel: b}}
+	case *metadatapb.ReplaceObjects:
+		return &metadatapb.Command{Body: &metadatapb.Command_ReplaceObjects{ReplaceObjects: b}}
+	case *metadatapb.MeasureObjects:
+		return &metadatapb.Command{Body: &metadatapb.Command_MeasureObjects{MeasureObjects: b}}
 	}
 	panic(fmt.Sprintf("metadata: %T is no command", body))
 }

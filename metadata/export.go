@@ -30,18 +30,22 @@ func (s *State) export() *metadatapb.Snapshot {
 	for _, t := range topics {
 		p.Topics = append(p.Topics, t.export())
 	}
-	for _, id := range s.sortedStreams() {
-		st := s.streams[id].export()
-		st.Move = s.moves[id].export()
-		p.Streams = append(p.Streams, st)
-	}
 	ids := make([]ObjectID, 0, len(s.objects))
 	for id := range s.objects {
 		ids = append(ids, id)
 	}
 	slices.SortFunc(ids, ObjectID.Compare)
+	var ordinals map[ObjectID]int // nil: references are not packed
+	if s.level >= LevelStorage {
+		p.Level, ordinals = uint32(s.level), ordinalsOf(ids)
+	}
 	for _, id := range ids {
-		p.Objects = append(p.Objects, s.objects[id].export(id))
+		p.Objects = append(p.Objects, s.objects[id].export(id, ordinals != nil))
+	}
+	for _, id := range s.sortedStreams() {
+		st := s.streams[id].export(ordinals)
+		st.Move = s.moves[id].export()
+		p.Streams = append(p.Streams, st)
 	}
 	return p
 }
@@ -91,7 +95,7 @@ func (t *topic) export() *metadatapb.TopicState {
 	return p
 }
 
-func (st *stream) export() *metadatapb.StreamState {
+func (st *stream) export(ordinals map[ObjectID]int) *metadatapb.StreamState {
 	p := &metadatapb.StreamState{
 		Id: st.id, Topic: bytesOf(st.topic), Partition: st.partition, LogStart: st.logStart, LeaderEpoch: st.epoch,
 	}
@@ -100,12 +104,16 @@ func (st *stream) export() *metadatapb.StreamState {
 			LeaderEpoch: r.epoch, Wal: bytesOf(r.wal), Generation: r.generation, Start: r.start, End: r.end,
 			Committed: r.committed, Checkpoint: r.checkpoint.proto(), CheckpointAt: r.checkpointAt,
 		}
+		p.Ranges = append(p.Ranges, x)
+		if ordinals != nil {
+			r.pack(x, ordinals)
+			continue
+		}
 		for _, o := range r.refs {
 			x.Objects = append(x.Objects, &metadatapb.ObjectRef{
 				Start: o.start, End: o.end, MaxTimestamp: o.maxTimestamp, Object: o.object.proto(),
 			})
 		}
-		p.Ranges = append(p.Ranges, x)
 	}
 	for _, h := range st.holes {
 		p.Holes = append(p.Holes, &metadatapb.HoleState{
@@ -116,10 +124,15 @@ func (st *stream) export() *metadatapb.StreamState {
 	return p
 }
 
-func (o *object) export(id ObjectID) *metadatapb.ObjectState {
+func (o *object) export(id ObjectID, packed bool) *metadatapb.ObjectState {
 	p := &metadatapb.ObjectState{
 		Id: id.proto(), Size: o.size, Crc: o.crc, Entries: o.entries, Verdicts: o.verdicts,
 		DestroyedIndex: o.destroyedIndex, DestroyedMs: o.destroyedMs,
+	}
+	if packed {
+		p.Order, p.Payload, p.Tier = o.order, o.payload, o.tier
+		p.Manifest, p.Replaced, p.PurgeIndex = o.manifest, o.replaced, o.purgeIndex
+		return p
 	}
 	for _, x := range o.live {
 		p.Live = append(p.Live, &metadatapb.StreamCount{Stream: x.stream, Count: x.count})

@@ -27,6 +27,7 @@ func imported(p *metadatapb.Snapshot) (*State, error) {
 	}
 	for _, step := range []func(*metadatapb.Snapshot) bool{
 		s.importBrokers, s.importWals, s.importTopics, s.importStreams, s.importObjects,
+		s.importLevel, s.importPacked,
 	} {
 		if !step(p) {
 			return nil, errOrder
@@ -187,7 +188,7 @@ func importRange(y *metadatapb.RangeState) (*rng, bool) {
 	}
 	r.wal, _ = uuidOf(y.GetWal())
 	for _, o := range y.GetObjects() {
-		r.refs = append(r.refs, ref{o.GetStart(), o.GetEnd(), o.GetMaxTimestamp(), objectIDOf(o.GetObject())})
+		r.refs = append(r.refs, ref{o.GetStart(), o.GetEnd(), o.GetMaxTimestamp(), objectIDOf(o.GetObject()), 0, r.epoch})
 	}
 	return r, r.start >= 0 && r.end >= Open && r.epoch >= 0 && (r.checkpointAt >= 0) == !r.checkpoint.IsZero()
 }

@@ -22,17 +22,17 @@ func (s *State) Covering(streamID uint64, offset int64) (c Coverage, ok bool) {
 		r := st.ranges[i]
 		j := sort.Search(len(r.refs), func(j int) bool { return r.refs[j].end > offset })
 		if j < len(r.refs) {
-			return s.coverage(r, r.refs[j]), true
+			return s.coverage(r.refs[j]), true
 		}
 	}
 	return Coverage{}, false
 }
 
-func (s *State) coverage(r *rng, x ref) Coverage {
+func (s *State) coverage(x ref) Coverage {
 	o := s.objects[x.object]
 	return Coverage{
-		Start: x.start, End: x.end, LeaderEpoch: r.epoch, MaxTimestamp: x.maxTimestamp,
-		Object: x.object, Size: o.size, CRC: o.crc,
+		Start: x.start, End: x.end, LeaderEpoch: x.epoch, MaxTimestamp: x.maxTimestamp,
+		Object: x.object, Size: o.size, CRC: o.crc, Bytes: x.bytes, Manifest: o.manifest,
 	}
 }
 
@@ -61,7 +61,7 @@ func (s *State) ByTimestamp(streamID uint64, offset, ts int64) (Coverage, bool) 
 	for _, r := range st.ranges {
 		for _, x := range r.refs {
 			if x.end > max(offset, st.logStart) && x.maxTimestamp >= ts {
-				return s.coverage(r, x), true
+				return s.coverage(x), true
 			}
 		}
 	}
@@ -77,7 +77,7 @@ func (s *State) Object(id ObjectID) (size uint64, crc uint32, ok bool) {
 	return o.size, o.crc, true
 }
 
-// Objects returns the live objects by id: what the store must hold.
+// Objects returns the live objects by id: what the store must hold, with the descendants of those that are manifests.
 func (s *State) Objects() []ObjectID {
 	list := make([]ObjectID, 0, len(s.objects)-s.dead)
 	for id, o := range s.objects {
@@ -92,7 +92,13 @@ func (s *State) Objects() []ObjectID {
 // Garbage reports whether the bytes at a key may be deleted because nothing refers to them and nothing ever
 // will (rule 34). An object that was live once is never garbage: Destroyed names it until it is forgotten;
 // after that its key is garbage as any other.
-func (s *State) Garbage(id ObjectID) bool {
+//
+// While any manifest exists the state alone cannot tell, and Garbage reports false; see Untracked.
+func (s *State) Garbage(id ObjectID) bool { return s.manifests == 0 && s.Untracked(id) }
+
+// Untracked reports whether the state has no record of a key and no commit can add one. Such a key is garbage
+// unless it descends from one of the Manifests of this same state.
+func (s *State) Untracked(id ObjectID) bool {
 	if s.objects[id] != nil {
 		return false
 	}
@@ -108,7 +114,10 @@ func (s *State) Destroyed() []Destroyed {
 	list := make([]Destroyed, 0, s.dead)
 	for id, o := range s.objects {
 		if o.destroyedIndex != 0 {
-			list = append(list, Destroyed{ID: id, Index: o.destroyedIndex, WallMs: o.destroyedMs})
+			list = append(list, Destroyed{
+				ID: id, Index: o.destroyedIndex, WallMs: o.destroyedMs,
+				Size: o.size, Manifest: o.manifest, Replaced: o.replaced,
+			})
 		}
 	}
 	slices.SortFunc(list, func(a, b Destroyed) int {

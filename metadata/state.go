@@ -6,7 +6,7 @@ import "github.com/weirmq/weir/metadata/metadatapb"
 // later format brought.
 const FormatVersion = 1
 
-// FormatNewest is the newest format of commands and snapshots that this program reads. Format 2 brought
+// FormatNewest is the newest format that needs no feature level; LevelNewest is the newest of all. Format 2 brought
 // moves, draining, racks, addresses, placement and WALs of objects; what uses none of them is written in format 1.
 const FormatNewest = 2
 
@@ -21,18 +21,20 @@ type State struct {
 	index, term uint64
 	cluster     UUID // zero before InitCluster
 	format      uint32
+	level       Level
 
 	nextBrokerEpoch int64
 	nextStream      uint64
 	nextProducer    int64
 
-	brokers map[int32]*broker
-	wals    map[UUID]*wal
-	topics  map[UUID]*topic
-	names   map[string]UUID // by folded name: two names that differ only in '.' and '_' collide
-	streams map[uint64]*stream
-	objects map[ObjectID]*object
-	dead    int // destroyed among objects
+	brokers   map[int32]*broker
+	wals      map[UUID]*wal
+	topics    map[UUID]*topic
+	names     map[string]UUID // by folded name: two names that differ only in '.' and '_' collide
+	streams   map[uint64]*stream
+	objects   map[ObjectID]*object
+	dead      int // destroyed among objects
+	manifests int // manifests among objects, destroyed ones included; derived
 
 	moves   map[uint64]*move // by stream
 	unowned map[uint64]bool  // streams whose last range is closed; derived
@@ -45,6 +47,7 @@ type State struct {
 // NewState returns the state before the first command.
 func NewState() *State {
 	return &State{
+		level:           LevelBase,
 		nextBrokerEpoch: 1,
 		nextStream:      1,
 		brokers:         map[int32]*broker{},
@@ -140,6 +143,9 @@ type rng struct {
 	checkpoint   ObjectID // zero: none
 	checkpointAt int64
 	refs         []ref // by start; they tile [max(logStart, start), committed) but for holes
+
+	checkpointBytes uint64
+	folded          int32 // number of later leader epochs folded into this range
 }
 
 // ref is the part [start, end) of a range that lies in an object.
@@ -147,6 +153,8 @@ type ref struct {
 	start, end   int64
 	maxTimestamp int64
 	object       ObjectID
+	bytes        uint64 // of records; 0 until the object is measured
+	epoch        int32  // leader epoch at start; differs from the range's only after folding
 }
 
 // hole is a part of a range that cannot be read.
@@ -170,6 +178,14 @@ type object struct {
 
 	destroyedIndex uint64 // 0: live
 	destroyedMs    int64
+
+	// From LevelStorage on; see Root.
+	order      uint64 // position in commit order; 0 without byte counts
+	payload    uint64
+	tier       uint32
+	manifest   bool   // owns the objects that it lists
+	replaced   bool   // destroyed by ReplaceObjects
+	purgeIndex uint64 // when a topic with data in it was last deleted
 }
 
 type streamCount struct {

@@ -97,6 +97,7 @@ type Range struct {
 	Checkpoint   ObjectID
 	CheckpointAt int64 // offset of the newest committed checkpoint, -1 if none
 	Objects      int
+	Folded       int32 // number of later leader epochs folded into the range, which is then wholly in objects
 }
 
 // Hole is a part of a range that cannot be read.
@@ -128,6 +129,8 @@ type Coverage struct {
 	Object       ObjectID
 	Size         uint64 // bytes of the object
 	CRC          uint32
+	Bytes        uint64 // of the records, trimmed ones included; 0 if not known yet
+	Manifest     bool   // the object is a manifest: one of its descendants holds each offset
 }
 
 // OwedRange is a part of a stream that only a WAL holds.
@@ -143,6 +146,10 @@ type Destroyed struct {
 	ID     ObjectID
 	Index  uint64 // of the command that destroyed it
 	WallMs int64  // that command's wall clock
+
+	Size     uint64
+	Manifest bool // its descendants are to be deleted with it
+	Replaced bool // destroyed by a merge: its data may be live in another object
 }
 
 // Index returns the log index and term applied last.
@@ -311,7 +318,7 @@ func (s *State) Stream(id uint64) (Stream, bool) {
 		v.Ranges = append(v.Ranges, Range{
 			LeaderEpoch: r.epoch, WAL: r.wal, Generation: r.generation, Start: r.start, End: r.end,
 			Committed: r.committed, Frontier: st.frontier(r),
-			Checkpoint: r.checkpoint, CheckpointAt: r.checkpointAt, Objects: len(r.refs),
+			Checkpoint: r.checkpoint, CheckpointAt: r.checkpointAt, Objects: len(r.refs), Folded: r.folded,
 		})
 	}
 	return v, true

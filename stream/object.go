@@ -186,6 +186,10 @@ func dataFrom(blocks []block, id ID, loc Location, from int64) []block {
 
 // readCheckpoint reads the checkpoint of id at loc.Start.
 func (e *Engine) readCheckpoint(sc *host.Scope, id ID, loc Location) ([]byte, error) {
+	loc, err := e.resolve(sc, id, loc, loc.Start)
+	if err != nil {
+		return nil, err
+	}
 	blocks, err := e.index(sc, loc)
 	if err != nil {
 		return nil, withID(err, id)

@@ -453,6 +453,9 @@ func (e *Engine) unheld(c *cursor) error {
 
 // addObject adds entries of one object and returns how many; full when the next does not fit.
 func (e *Engine) addObject(sc *host.Scope, c *cursor, loc Location) (n int, full bool, err error) {
+	if loc, err = e.resolve(sc, c.id, loc, c.pos); err != nil {
+		return 0, false, err
+	}
 	blocks, err := e.index(sc, loc)
 	if err != nil {
 		return 0, false, withID(err, c.id)

@@ -70,6 +70,10 @@ type Location struct {
 	// Gap says that [asked offset, Start) was given up by an operator and holds no records (rule 39):
 	// reading resumes at Start. Key may be empty.
 	Gap bool
+	// Bytes is the size of the records in [Start, End), trimmed ones included; 0 if it is not known.
+	Bytes int64
+	// Manifest says that Key names a manifest, which a ManifestCatalog expands into the objects below it.
+	Manifest bool
 }
 
 // Catalog is what the engine asks of metadata. The owner supplies it; it must be safe for many tasks.
@@ -113,6 +117,8 @@ type CommitEntry struct {
 	Start, End   int64
 	MaxTimestamp int64
 	Bytes        int64 // of records
+
+	CheckpointBytes int64
 }
 
 // Verdict is the applied answer to one CommitEntry.

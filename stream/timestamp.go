@@ -121,6 +121,17 @@ func (e *Engine) walkIndex(id ID, pos, limit int64, want wantFunc, visit visitFu
 func (e *Engine) walkObject(
 	sc *host.Scope, id ID, pos int64, loc Location, want wantFunc, visit visitFunc,
 ) (bool, error) {
+	if loc.Manifest {
+		children, err := e.expand(sc, id, loc)
+		for _, child := range children {
+			if child.End > pos && want(child.MaxTimestamp) {
+				if stop, err := e.walkObject(sc, id, max(pos, child.Start), child, want, visit); err != nil || stop {
+					return stop, err
+				}
+			}
+		}
+		return false, err
+	}
 	blocks, err := e.index(sc, loc)
 	if err != nil {
 		return false, withID(err, id)

@@ -285,7 +285,7 @@ func TestWhatDoesNotContinueTheReplicaIsRefused(t *testing.T) {
 func TestANewerCommandEndsTheClient(t *testing.T) {
 	list, _ := history(1)
 	newer := metadata.EncodeCommand(register(1))
-	newer[1] = metadata.FormatNewest + 1 // the first field is the format
+	newer[1] = byte(metadata.LevelNewest) + 1 // the first field is the format
 	list = append(list, api.Entry{Index: 2, Term: 1, Kind: api.EntryCommand, Command: newer})
 	_, err := metadata.DecodeCommand(newer)
 	assert.ErrorIs(t, err, metadata.ErrNewer)

@@ -1,0 +1,60 @@
+package metadata
+
+import "github.com/weirmq/weir/metadata/metadatapb"
+
+// Level is a cluster feature level: the newest metadata format that nodes may write. It gates every other stored
+// format too, so that a cluster can be rolled back until its level is raised.
+type Level uint32
+
+const (
+	// LevelBase is the level of a cluster that has never raised it.
+	LevelBase Level = 2
+	// LevelStorage adds retention, topic configuration changes, merging and restore.
+	LevelStorage Level = 3
+	// LevelNewest is the highest level that this build supports. It rises with new releases.
+	LevelNewest = LevelStorage
+)
+
+// Level returns the cluster's feature level.
+func (s *State) Level() Level { return s.level }
+
+// levelOf returns the lowest level that can express cmd.
+func levelOf(cmd *metadatapb.Command) Level {
+	switch b := cmd.GetBody().(type) {
+	case *metadatapb.Command_RaiseLevel:
+		return max(LevelStorage, Level(b.RaiseLevel.GetLevel()))
+	case *metadatapb.Command_ReplaceObjects, *metadatapb.Command_MeasureObjects:
+		return LevelStorage
+	case *metadatapb.Command_CommitObject:
+		if payloadOf(b.CommitObject.GetEntries()) > 0 {
+			return LevelStorage
+		}
+	}
+	return LevelBase
+}
+
+// checkLevel refuses a command that the cluster's level does not allow yet.
+func (s *State) checkLevel(cmd *metadatapb.Command) *metadatapb.Result {
+	if level := levelOf(cmd); level > s.level && cmd.GetRaiseLevel() == nil {
+		return refuse(metadatapb.Refusal_REFUSAL_LEVEL,
+			"the command needs feature level %d, but the cluster is at level %d; run weir cluster upgrade", level, s.level)
+	}
+	return nil
+}
+
+func (s *State) raiseLevel(c *metadatapb.RaiseLevel) *metadatapb.Result {
+	level := Level(c.GetLevel())
+	if level <= LevelBase || level > LevelNewest {
+		return invalid("feature level %d is not between %d and %d", level, LevelBase+1, LevelNewest)
+	}
+	s.level = max(s.level, level)
+	return &metadatapb.Result{}
+}
+
+func (s *State) importLevel(p *metadatapb.Snapshot) bool {
+	if p.GetLevel() == 0 {
+		return true
+	}
+	s.level = Level(p.GetLevel())
+	return s.level > LevelBase && s.level <= LevelNewest
+}

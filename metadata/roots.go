@@ -1,0 +1,152 @@
+package metadata
+
+import (
+	"cmp"
+	"math"
+	"slices"
+)
+
+// Root is a data object or manifest that streams refer to directly.
+type Root struct {
+	ID       ObjectID
+	Size     uint64
+	CRC      uint32
+	Manifest bool
+	Streams  int    // how many refer to it
+	Tier     uint32 // 0 for an upload; merging a tier produces the next one
+	Measured bool   // its extents have byte counts; only then can it be replaced
+	Payload  uint64 // bytes of records and checkpoints that were live when it was written
+	Purge    bool   // it holds data of a deleted topic
+}
+
+// Extent is a run of a stream's offsets in an object or, if Start equals End, a checkpoint at that offset.
+type Extent struct {
+	Stream       uint64
+	LeaderEpoch  int32 // at Start; an extent in a manifest may continue into later epochs
+	Start, End   int64
+	MaxTimestamp int64
+	Bytes        uint64
+	Object       ObjectID
+}
+
+// IsCheckpoint reports whether x is a checkpoint.
+func (x Extent) IsCheckpoint() bool { return x.Start == x.End }
+
+// SortOffset orders the extents of one leader epoch: data by offset, then the checkpoint.
+func (x Extent) SortOffset() int64 {
+	if x.IsCheckpoint() {
+		return math.MaxInt64
+	}
+	return x.Start
+}
+
+// Roots returns the live roots, oldest data first. Quarantine objects are not roots.
+func (s *State) Roots() []Root {
+	var roots []Root
+	for _, id := range s.Objects() {
+		if o := s.objects[id]; o.entries > 0 || o.order > 0 {
+			roots = append(roots, o.root(id))
+		}
+	}
+	slices.SortStableFunc(roots, func(a, b Root) int {
+		return cmp.Or(cmp.Compare(s.objects[a.ID].order, s.objects[b.ID].order), cmp.Compare(a.ID.Epoch, b.ID.Epoch))
+	})
+	return roots
+}
+
+// Manifests returns by id the manifests that own other objects. No stream refers to those that are destroyed.
+func (s *State) Manifests() []Root {
+	var roots []Root
+	for id, o := range s.objects {
+		if o.manifest {
+			roots = append(roots, o.root(id))
+		}
+	}
+	slices.SortFunc(roots, func(a, b Root) int { return a.ID.Compare(b.ID) })
+	return roots
+}
+
+// IsManifest reports whether id is one of Manifests.
+func (s *State) IsManifest(id ObjectID) bool { return s.objects[id] != nil && s.objects[id].manifest }
+
+// StreamIDs returns the ids of all streams in ascending order.
+func (s *State) StreamIDs() []uint64 { return s.sortedStreams() }
+
+// AppendExtents appends a stream's extents to dst by leader epoch and SortOffset, and returns its log start offset.
+func (s *State) AppendExtents(dst []Extent, streamID uint64) (extents []Extent, logStart int64) {
+	st := s.streams[streamID]
+	if st == nil {
+		return dst, math.MaxInt64
+	}
+	for _, r := range st.ranges {
+		for _, x := range r.refs {
+			dst = append(dst, Extent{st.id, x.epoch, x.start, x.end, x.maxTimestamp, x.bytes, x.object})
+		}
+		if r.checkpointAt >= 0 {
+			dst = append(dst, Extent{st.id, r.epoch, r.checkpointAt, r.checkpointAt, 0, r.checkpointBytes, r.checkpoint})
+		}
+	}
+	return dst, st.logStart
+}
+
+func (o *object) root(id ObjectID) Root {
+	return Root{
+		ID: id, Size: o.size, CRC: o.crc, Manifest: o.manifest, Streams: len(o.live), Tier: o.tier,
+		Measured: o.order > 0, Payload: o.payload, Purge: o.purgeIndex > 0,
+	}
+}
+
+// eachObject calls visit once for every reference that st holds.
+func (st *stream) eachObject(visit func(ObjectID)) {
+	for _, r := range st.ranges {
+		for _, x := range r.refs {
+			visit(x.object)
+		}
+		if r.checkpointAt >= 0 {
+			visit(r.checkpoint)
+		}
+	}
+	for _, h := range st.holes {
+		if !h.quarantine.IsZero() {
+			visit(h.quarantine)
+		}
+	}
+}
+
+// markForPurge flags the objects of a stream that is being deleted, so that the merger rewrites shared ones promptly.
+func (s *State) markForPurge(st *stream) {
+	if s.level >= LevelStorage {
+		st.eachObject(func(id ObjectID) { s.objects[id].purgeIndex = s.index })
+	}
+}
+
+// addReference counts one reference. Callers go through streams in ascending order.
+func (o *object) addReference(stream uint64) {
+	if n := len(o.live); n > 0 && o.live[n-1].stream == stream {
+		o.live[n-1].count++
+	} else {
+		o.live = append(o.live, streamCount{stream, 1})
+	}
+}
+
+// released reports whether o only awaits deletion after a merge, and has no stored response to a commit.
+func (o *object) released() bool { return o.replaced && o.entries == 0 }
+
+func (s *State) addObject(id ObjectID, o *object) {
+	s.objects[id] = o
+	s.countObject(o, 1)
+}
+
+func (s *State) removeObject(id ObjectID) {
+	s.countObject(s.objects[id], -1)
+	delete(s.objects, id)
+}
+
+func (s *State) countObject(o *object, delta int) {
+	if o.destroyedIndex != 0 {
+		s.dead += delta
+	}
+	if o.manifest {
+		s.manifests += delta
+	}
+}
