@@ -9,7 +9,7 @@ type Guarded struct {
 
 // Covered returns planted bugs that are not hunted in drawn worlds, with the tests that find them. Some take away one
 // of two guards: while the other stands no client and no disk can tell, and a test looks at the order itself. The
-// others need a sequence that chance seldom brings: that of the model which shows what the rule is for (docs/rules.md).
+// others need a sequence that chance seldom brings: that of the model which shows the rule's use (docs/protocol.md).
 func Covered() []Guarded {
 	list := []Guarded{
 		{Bug{LeaseSkipped, "wal", "rule 6", "an answer leaves without the lease"}, "wal",
