@@ -38,6 +38,8 @@ var arrows = map[string]arrow{
 	"metadata":              {level: 11, may: []string{"host", "metadata/metadatapb", "internal/invariant"}},
 	"broker/batch":          {level: 10, may: []string{"internal/invariant"}},
 
+	"internal/bandwidth": {level: 11, may: []string{"host", "objectstore"}},
+
 	// rpc carries bytes between nodes; what they mean, its callers know.
 	"rpc": {level: 12, may: []string{"host", "internal/invariant"}},
 
@@ -84,7 +86,7 @@ var arrows = map[string]arrow{
 	"broker": {level: 40, may: []string{
 		"host", "objectstore", "metadata", "metadata/metadatapb", "wal", "stream",
 		"broker/batch", "broker/partition", "broker/group", "internal/invariant", "rpc", "broker/peer", "collector",
-		"wal/objectwal",
+		"wal/objectwal", "internal/bandwidth",
 	}},
 	"controller": {level: 40, may: []string{
 		"host", "objectstore", "metadata", "metadata/metadatapb", "wal", "internal/invariant",

@@ -10,6 +10,7 @@ import (
 
 	"github.com/weirmq/weir/broker/partition"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/bandwidth"
 	"github.com/weirmq/weir/internal/mutant"
 	"github.com/weirmq/weir/internal/probe"
 	"github.com/weirmq/weir/stream"
@@ -108,6 +109,12 @@ func handleFetch(b *Broker, sc *host.Scope, c *call) (reply, error) {
 	}
 	if !f.enough(until) && !host.Buggify(b.h, "broker.fetch.early") {
 		if err := f.longPoll(sc, until); err != nil {
+			f.release()
+			return reply{}, err
+		}
+	}
+	if f.slow.n == 0 { // cold reads are charged for their GETs
+		if err := b.traffic.limiter.Wait(sc, bandwidth.Tail, int64(f.bytes)); err != nil {
 			f.release()
 			return reply{}, err
 		}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/bandwidth"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/objectstore"
 	"github.com/weirmq/weir/stream"
@@ -39,6 +40,7 @@ type Config struct {
 	ObjectWAL bool
 	WALLinger time.Duration
 	Stream    stream.Config
+	Bandwidth int64 // bytes per second for fetches and the object store; 0 = unlimited
 }
 
 // Broker serves Kafka clients from the streams of one WAL. See the package comment.
@@ -62,6 +64,7 @@ type Broker struct {
 	engine   *stream.Engine
 	catalog  *catalog
 	producer producerIDs
+	traffic  traffic
 
 	moving     moving
 	skipped    skipped
@@ -112,6 +115,7 @@ func New(h host.Host, cfg Config, meta metadata.Service, store objectstore.Store
 	if cfg.Volumes == nil {
 		b.cfg.Volumes = dirVolumes{h}
 	}
+	b.traffic = newTraffic(bandwidth.New(h, cfg.Bandwidth), store)
 	b.mu.Init(h)
 	b.idle.Init(h, &b.mu)
 	b.follows.Init(h, &b.mu)

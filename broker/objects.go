@@ -23,7 +23,7 @@ func (b *Broker) beginObjects(sc *host.Scope, w metadata.WAL) (*wal.Recovery, er
 		return nil, err
 	}
 	log, err := objectwal.Create(b.root, b.h, objectwal.Config{
-		Store: b.store, Slabs: b.cfg.Slabs, Linger: b.cfg.WALLinger, Keep: b.cfg.Stream.ColdBytes,
+		Store: b.traffic.wal, Slabs: b.cfg.Slabs, Linger: b.cfg.WALLinger, Keep: b.cfg.Stream.ColdBytes,
 		Lease: b.awaitLease(), Dead: b.walDied,
 	}, wal.Identity{Cluster: wal.UUID(b.cluster), WAL: b.walID, Broker: b.cfg.NodeID, BrokerEpoch: b.epoch,
 		Generation: w.Generation})
@@ -47,7 +47,7 @@ func (r *recovery) takeOverObjects(sc *host.Scope) (*wal.Recovery, error) {
 	if mutant.On(mutant.TrimBeforeFence) { // as metadata had them when the WAL was opened
 		r.w.Trim, r.w.Durable = 0, 0
 	}
-	cfg := objectwal.ReadConfig{Store: b.store, Heads: batch.HeaderSize, Keep: b.recoveredCold()}
+	cfg := objectwal.ReadConfig{Store: b.traffic.wal, Heads: batch.HeaderSize, Keep: b.recoveredCold()}
 	log, rec, err := objectwal.Fence(sc, b.h, cfg,
 		objectwal.Expect{WAL: wal.UUID(r.w.ID), Trim: wal.Position(r.w.Trim), Durable: wal.Position(r.w.Durable),
 			Broker: b.cfg.NodeID, BrokerEpoch: b.epoch, Generation: r.w.Generation})

@@ -338,7 +338,7 @@ func (r *recovery) lookAgain() error {
 func (r *recovery) serveFrom(log Log) {
 	held := &heldWAL{id: wal.UUID(r.w.ID), gen: r.w.Generation, log: log}
 	held.catalog = r.b.newCatalog(held.id, held.gen)
-	held.engine = stream.NewEngine(r.b.h, r.b.recoveredConfig(held), log, r.b.store, held.catalog)
+	held.engine = stream.NewEngine(r.b.h, r.b.recoveredConfig(held), log, r.b.traffic.streams, held.catalog)
 	r.held = held
 }
 

@@ -44,6 +44,7 @@ type Config struct {
 	UploadAge   time.Duration // upload records this long after their append
 	UploadBytes int64         // or when so many wait
 	ObjectBytes int64         // about the most records in one object
+	Bandwidth   int64         // bytes per second for fetches and the object store; 0 = unlimited
 
 	// ClusterListen is the address of the node's rpc server: it is one of a cluster. "" = one process by itself, and
 	// nothing of what follows counts.
@@ -118,6 +119,7 @@ func (c *Config) broker() broker.Config {
 		Collect:       c.Collect,
 		RequestMemory: max(c.Memory/8, requestMemoryMin),
 		WALCapacity:   c.WALCapacity,
+		Bandwidth:     c.Bandwidth,
 		ObjectWAL:     c.ObjectWAL, WALLinger: c.WALLinger,
 		Stream: stream.Config{
 			UploadAge: c.UploadAge, UploadBytes: c.UploadBytes, ObjectBytes: c.ObjectBytes,

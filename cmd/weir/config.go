@@ -33,6 +33,7 @@ type serverConfig struct {
 	Auto      bool          // create topics that clients ask for
 
 	clusterSettings
+	uploads uploadSettings
 
 	FaultPlan   string // file with the faults to inject; "" = none
 	AllowFaults bool   // on the command line only: nobody inherits it from a file or an environment
@@ -70,6 +71,7 @@ func (c *serverConfig) flags(f *pflag.FlagSet) {
 		"FILE with the object store in Thanos YAML (default: files under --data)")
 	f.BoolVar(&c.Auto, "auto-create-topics", true, "create a topic when a client asks for it")
 	c.clusterSettings.flags(f)
+	c.uploads.flags(f)
 	f.StringVar(&c.FaultPlan, "fault-plan", "", "FILE with faults to inject on purpose, for tests; needs --allow-faults")
 	f.BoolVar(&c.AllowFaults, "allow-faults", false, "let --fault-plan do its damage; only as a flag")
 	f.StringVar(&c.file, "config", "", "FILE with these settings in YAML, same names")

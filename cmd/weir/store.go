@@ -28,6 +28,9 @@ func (c *serverConfig) node() (node.Config, error) {
 	cfg.UploadBytes = min(cfg.UploadBytes, cfg.WALCapacity/8)
 	cfg.ObjectWAL, cfg.WALLinger = c.WAL == walOfObjects, c.WALLinger
 	c.clusterSettings.cluster(&cfg)
+	if err := c.uploads.apply(&cfg); err != nil {
+		return cfg, err
+	}
 	cfg.StoreLabel, cfg.DataLabel = filepath.Join(c.Data, "store"), c.Data
 	if c.Advertise != c.Listen {
 		host, port, err := net.SplitHostPort(c.Advertise)

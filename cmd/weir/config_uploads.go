@@ -1,0 +1,39 @@
+package main
+
+import (
+	"fmt"
+
+	"github.com/spf13/pflag"
+
+	"github.com/weirmq/weir/node"
+)
+
+// uploadSettings are the server settings for uploads and bandwidth.
+type uploadSettings struct {
+	bandwidth byteSize // per second; 0 = unlimited
+}
+
+const (
+	bandwidthMin = 1 << 20
+	// objectWALBandwidthMin lets all PUTs of an object WAL finish before the broker is fenced for a stalled WAL.
+	objectWALBandwidthMin = 32 << 20
+)
+
+func (s *uploadSettings) flags(f *pflag.FlagSet) {
+	f.Var(&s.bandwidth, "bandwidth", "bytes per second shared, in priority order, by tail fetches, uploads, "+
+		"catch-up reads and background work (default: unlimited)")
+}
+
+// apply validates the settings and copies them to cfg.
+func (s *uploadSettings) apply(cfg *node.Config) error {
+	least := byteSize(bandwidthMin)
+	if cfg.ObjectWAL {
+		least = objectWALBandwidthMin
+	}
+	if s.bandwidth != 0 && s.bandwidth < least {
+		return fmt.Errorf("--bandwidth %s is too low; give at least %s (bytes per second), or 0 for unlimited",
+			s.bandwidth, least)
+	}
+	cfg.Bandwidth = int64(s.bandwidth)
+	return nil
+}

@@ -1,0 +1,74 @@
+package bandwidth
+
+import (
+	"io"
+
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/objectstore"
+)
+
+// Store returns store with its PUTs and GETs charged to class c.
+func (l *Limiter) Store(store objectstore.Store, c Class) objectstore.Store {
+	return l.SplitStore(store, c, c)
+}
+
+// SplitStore returns store with its PUTs charged to one class and its GETs to another. A PUT is paced while its body
+// is read. A GET waits for all its bytes before it is sent.
+func (l *Limiter) SplitStore(store objectstore.Store, puts, gets Class) objectstore.Store {
+	return &limitedStore{store, l, puts, gets}
+}
+
+type limitedStore struct {
+	objectstore.Store
+	limiter    *Limiter
+	puts, gets Class
+}
+
+func (s *limitedStore) Put(sc *host.Scope, key string, body objectstore.Body) error {
+	return s.Store.Put(sc, key, pacedBody{body, s})
+}
+
+func (s *limitedStore) PutIfAbsent(sc *host.Scope, key string, body objectstore.Body) error {
+	return s.Store.PutIfAbsent(sc, key, pacedBody{body, s})
+}
+
+func (s *limitedStore) GetRange(sc *host.Scope, key string, off int64, dst []byte) error {
+	if err := s.limiter.Wait(sc, s.gets, int64(len(dst))); err != nil {
+		return err
+	}
+	return s.Store.GetRange(sc, key, off, dst)
+}
+
+type pacedBody struct {
+	objectstore.Body
+	store *limitedStore
+}
+
+func (b pacedBody) Bulk() bool { return objectstore.IsBulk(b.Body) }
+
+func (b pacedBody) Open(sc *host.Scope) io.Reader {
+	return &pacedReader{r: b.Body.Open(sc), sc: sc, store: b.store, unpaid: b.Size()}
+}
+
+// pacedReader pays for a whole slice at a time. With one small grant per Read, lower classes would take a slice
+// between any two reads.
+type pacedReader struct {
+	r      io.Reader
+	sc     *host.Scope
+	store  *limitedStore
+	unpaid int64 // bytes of the body
+	credit int64 // bytes paid for and not read yet
+}
+
+func (r *pacedReader) Read(p []byte) (int, error) {
+	if short := int64(len(p)) - r.credit; short > 0 {
+		n := min(max(short, r.store.limiter.slice), r.unpaid)
+		if err := r.store.limiter.Wait(r.sc, r.store.puts, n); err != nil {
+			return 0, err
+		}
+		r.unpaid, r.credit = r.unpaid-n, r.credit+n
+	}
+	n, err := r.r.Read(p)
+	r.credit -= int64(n)
+	return n, err
+}
