@@ -53,3 +53,8 @@ func (p *patientStore) GetRange(sc *host.Scope, key string, off int64, dst []byt
 	}
 	return p.Store.GetRange(sc, key, off, dst)
 }
+
+// DeleteBatch implements objectstore.BatchDeleter.
+func (p *patientStore) DeleteBatch(sc *host.Scope, keys []string) ([]bool, error) {
+	return objectstore.DeleteBatch(sc, p.deletes, keys)
+}
