@@ -27,6 +27,10 @@ BASELINE := 452693c
 
 # The tests in some files, as -run takes them.
 tests = '^($(shell grep -hoE '^func Test[A-Za-z0-9_]+' $(1) | cut -c6- | paste -sd'|'))$$'
+# Test names as a pattern, and the packages that define them. An unknown name is an error.
+names = '^($(subst $() ,|,$(strip $(1))))$$'
+packages = $(sort $(dir $(foreach name,$(1),$(or $(shell grep -rlw --include='*_test.go' '^func $(name)' .), \
+	$(error the Makefile lists $(name), but no such test exists)))))
 
 # The race detector sees nothing in the simulator, where one coroutine runs at a
 # time, nor in what one task at a time calls: what judges histories and disks, and
@@ -36,6 +40,14 @@ SIMULATED = broker collector controller controller/drive controller/remote node 
 RACE_PKGS = $(filter-out $(addprefix $(MODULE)/,$(SIMULATED)),$(shell $(GO) list ./... | \
 	grep -vE '^$(MODULE)($$|/sim|/bench|/check|/fsck|/metadata)'))
 RACE_REAL = $(call tests,$(shell grep -l host/oshost $(addsuffix /*_test.go,$(SIMULATED))))
+
+# Unit tests that bound elapsed wall-clock time, or that need something to finish within a short real timeout.
+# `make test` and `make race` skip them; `make timed` runs them both ways.
+TIMED_TESTS = TestTheWholeProcessStopsBeforeTheCallThatThePlanNames TestAServerThatStopsReadingDoesNotHangAPut \
+	TestClockSurvivesStepsAndSuspends TestTheEndOfAScopeEndsItsProgram TestMembershipKeepsItsPromisesOnTheLoopback \
+	TestARealMachineKeepsThePromises TestALateSeedHoldsUpNoOther TestAChildThatFailsSaysWhy \
+	TestAStuckTaskIsReportedWithItsStack TestAWorldThatMovesIsNotStuck TestASlowReaderOfTheTraceIsNotAStuckRun
+UNTIMED = -skip $(call names,$(TIMED_TESTS))
 
 # Integration tests are behind a build tag; clients is a module of its own. Packages in SERIAL measure time and run alone.
 INTEGRATION = PATH="$(CURDIR)/bin:$$PATH" $(GO) test -tags integration -count=1 -timeout 20m
@@ -49,13 +61,11 @@ INTEGRATION_TESTS = $(call tests,$(shell grep -l '^//go:build integration' $(add
 # The gate runs the client tests except TIMED_CLIENTS, and SMOKE_TESTS: short ones that do not assert elapsed time.
 # `make verify` runs every other integration test, so a new test needs no entry here.
 TIMED_CLIENTS = TestSIGTERMEndsInSecondsWithClientsInTheMiddle
-SMOKE_PKGS = ./crashtest ./objectstore/s3store
 SMOKE_TESTS = TestKillUnderLoadWithEverythingInTheWAL TestACleanStopLeavesEverythingInObjects \
 	TestAVolumeLostWithRecordsTakesItsPartitionsOffline TestOneDamagedSuperblockIsWarnedOfTwoAreRefused \
 	TestASecondServerOnTheFolderIsRefused TestANewerFormatIsRefused TestAForeignClusterIsRefused \
 	TestAForeignWALVolumeIsRefused TestABlankMetadataVolumeIsRefused TestFsckNamesDamage TestFsckRefusesAFolderWithoutData \
 	TestConformsOnARealServer TestAnInterruptedPutLeavesNothing TestWrongSettingsAreTerminalAndNamed
-names = '^($(subst $() ,|,$(strip $(1))))$$'
 
 VERIFY = timed mutants verify-integration verify-crash verify-cluster verify-fuzz
 
@@ -71,11 +81,11 @@ build: ## build bin/weir
 	$(GO) build -buildvcs=auto -o bin/weir ./cmd/weir
 
 test: ## run the unit and simulation tests and the repository rules (needs only Go)
-	$(GO) test ./...
+	$(GO) test $(UNTIMED) ./...
 
 race: ## run the multithreaded tests under the race detector
-	$(GO) test -race -vet=off -timeout 30m $(RACE_PKGS)
-	$(GO) test -race -vet=off -timeout 30m -run $(RACE_REAL) $(addprefix ./,$(SIMULATED))
+	$(GO) test -race -vet=off -timeout 30m $(UNTIMED) $(RACE_PKGS)
+	$(GO) test -race -vet=off -timeout 30m $(UNTIMED) -run $(RACE_REAL) $(addprefix ./,$(SIMULATED))
 
 # The test that stops its own process would be woken too early.
 stalled: ## find timing-dependent tests by repeatedly pausing the test processes
@@ -127,7 +137,7 @@ jepsen: bin/versitygw ## run a real cluster under load and faults: make jepsen J
 
 smoke: bin/python/kafka bin/java/pom.xml bin/versitygw ## run the short real-client and real-process tests (needs .ci/packages)
 	$(CLIENTS) -skip $(call names,$(TIMED_CLIENTS)) ./...
-	$(INTEGRATION) -p 1 -parallel 4 -run $(call names,$(SMOKE_TESTS)) $(SMOKE_PKGS)
+	$(INTEGRATION) -p 1 -parallel 4 -run $(call names,$(SMOKE_TESTS)) $(call packages,$(SMOKE_TESTS))
 
 # One target at a time, even under -j: several of them measure time.
 verify: ## run the long and timed checks that .ci/run omits (needs an idle machine, root and .ci/packages)
@@ -138,6 +148,8 @@ verify: ## run the long and timed checks that .ci/run omits (needs an idle machi
 	printf '\n=== finished (%ss)\n' $$SECONDS; [[ -z $$failed ]] || { echo "failed:$$failed"; exit 1; }
 
 timed: bin/python/kafka bin/java/pom.xml ## verify: unit and client tests that depend on wall-clock time
+	$(GO) test -count=1 -p 1 -run $(call names,$(TIMED_TESTS)) $(call packages,$(TIMED_TESTS))
+	$(GO) test -count=1 -p 1 -race -run $(call names,$(TIMED_TESTS)) $(filter-out ./sim/%,$(call packages,$(TIMED_TESTS)))
 	$(CLIENTS) -run $(call names,$(TIMED_CLIENTS)) ./...
 
 verify-integration: bin/versitygw ## verify: object store servers and the remaining integration tests
