@@ -68,10 +68,13 @@ func (o *opened) open(sc *host.Scope, h host.Host, cfg *Config, vol host.Volume,
 	if err := o.read(sc, h, cfg, vol, wcfg); err != nil {
 		return err
 	}
-	if o.disk.capacity < cfg.LogBytes {
+	// The chunks of a snapshot that a crash interrupted may leave no space to write it again. A copy omits them.
+	crowded := o.replay.part != nil && !o.disk.fits(o.disk.occupied()+int64(o.replay.part.total))
+	if o.disk.capacity < cfg.LogBytes || crowded {
+		wcfg.Capacity = max(cfg.LogBytes, o.disk.capacity)
 		if err := o.grow(sc, cfg, vol, wcfg); err != nil {
 			return fmt.Errorf("controller: move the log on volume %s into one of %d bytes (--metadata-size): %w",
-				cfg.Volume, cfg.LogBytes, err)
+				cfg.Volume, wcfg.Capacity, err)
 		}
 		if err := o.read(sc, h, cfg, vol, wcfg); err != nil {
 			return err
@@ -99,7 +102,6 @@ func (o *opened) read(sc *host.Scope, h host.Host, cfg *Config, vol host.Volume,
 	o.disk = &disklog{
 		h: h, log: log, capacity: log.Stats().Capacity, every: cfg.SnapshotBytes, snapAt: log.Trimmed(),
 	}
-	o.disk.most = roomIn(o.disk.capacity, cfg)
 	if o.replay, err = readBack(sc, o.disk, rec); err != nil {
 		return fmt.Errorf("controller: read back the log on volume %s: %w", cfg.Volume, err)
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/invariant"
 	"github.com/weirmq/weir/internal/probe"
+	"github.com/weirmq/weir/metadata"
 )
 
 // goal is a membership that somebody waits for. The leader drives towards it, one change after the other.
@@ -19,6 +20,8 @@ type goal struct {
 	moved  bool    // it was in before: if it is not any more it was removed, and never comes back
 	leave  uint64  // or this one is to be out
 	future host.Future[struct{}]
+
+	maxLevel metadata.Level // the highest that the joining member supports
 }
 
 const (
@@ -36,6 +39,10 @@ func (c *Controller) aim(g *goal) {
 	}
 	if v := c.st.conf.GetVoters(); g.join == nil && len(v) == 1 && v[0] == g.leave {
 		g.future.Complete(struct{}{}, fmt.Errorf("%w: member %x is the only one that votes", ErrMembership, g.leave))
+		return
+	}
+	if err := c.checkJoinLevel(g); err != nil {
+		g.future.Complete(struct{}{}, err)
 		return
 	}
 	c.goals = append(c.goals, g)

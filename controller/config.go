@@ -55,6 +55,8 @@ type Config struct {
 	// Gossip tells where this node's gossip is reached, and what it says of the nodes if all is asked for; for Status
 	// and Overview. It must not block. nil = there is none.
 	Gossip func(all bool) (addr string, seen []api.Sighting)
+	// MaxLevel is the highest feature level that this member reports as supported; 0 = metadata.LevelNewest.
+	MaxLevel metadata.Level
 	// Dead is called once, by the raft task, when the controller dies of anything but Close. It must not
 	// block. nil = nothing is called.
 	Dead func(error)
@@ -81,6 +83,9 @@ func (c *Config) fill() error {
 	}
 	if c.SnapshotBytes == 0 {
 		c.SnapshotBytes = min(c.LogBytes/4, 16<<20)
+	}
+	if c.MaxLevel == 0 || c.MaxLevel > metadata.LevelNewest {
+		c.MaxLevel = metadata.LevelNewest
 	}
 	if c.SlabBytes == 0 {
 		c.SlabBytes = 1 << 20

@@ -50,6 +50,9 @@ type Controller struct {
 	signsMu host.Mutex     // guards signs; mu may be held
 	signs   map[int32]sign // of brokers
 
+	incoming snapshotReceiver
+	encoding host.Semaphore // held while kept is encoded
+
 	// The raft task's own.
 	node        *raft.RawNode
 	disk        *disklog
@@ -70,11 +73,19 @@ type Controller struct {
 	reports     []report // of snapshots that could not even be sent
 	warned      int64    // how much of the room for metadata was used when people were told, in eighths
 	session
+
+	snapshots snapshotter
+	size      sizeEstimate
+	held      []*proposal // waiting for a measurement of the size, oldest first
+
+	upgrades      []*proposal    // RaiseLevel commands whose rosters are yet to be checked
+	proposedLevel metadata.Level // the highest proposed in this term
+	refusedJoin   uint64         // the member last refused for its level
 }
 
 var _ metadata.Service = (*Controller)(nil)
 
-// event is what the raft task is woken by; one field is set.
+// event is what the raft task is woken by; at most one field is set.
 type event struct {
 	proposal *proposal
 	msg      *raftpb.Message
@@ -101,6 +112,8 @@ type proposal struct {
 	data   []byte
 	term   uint64 // propose it in this term or not at all; 0 = in any
 	adds   adds
+	heldAt uint64  // the applied index when it began to wait for a measurement
+	roster *roster // propose it only if these are still the nodes; nil = whichever they are
 	future host.Future[*metadatapb.Result]
 }
 
@@ -133,6 +146,8 @@ func Open(sc *host.Scope, h host.Host, cfg Config) (*Controller, error) {
 	c.led.Init(h)
 	c.mu.Init(h)
 	c.signsMu.Init(h)
+	c.incoming.mu.Init(h)
+	c.encoding.Init(h, 1)
 	c.moved.Init(h, &c.mu)
 	if err := c.start(sc, o); err != nil {
 		c.abandon(sc)
@@ -159,7 +174,10 @@ func (c *Controller) start(sc *host.Scope, o *opened) error {
 	c.h.Secret(incarnation[:])
 	c.incarnation = binary.LittleEndian.Uint64(incarnation[:])
 	c.applied = c.st.base
-	c.st.capture = c.capture
+	c.size = sizeEstimate{measured: c.disk.snapBytes, index: c.applied}
+	c.snapshots = snapshotter{h: c.h, disk: c.disk, st: c.st, size: &c.size, wake: func() { c.queue.TryPush(event{}) }}
+	// Raft ignores a snapshot whose membership lacks the receiver.
+	c.st.capture = func() *raftpb.Snapshot { return c.snapshots.forMember(max(c.disk.snapIndex, c.confAt)) }
 	c.shown = membersOf(c.roll, c.st.conf)
 	node, err := raft.NewRawNode(&raft.Config{
 		ID: c.member, ElectionTick: electionTicks, HeartbeatTick: heartbeatTicks,
@@ -236,7 +254,7 @@ func (c *Controller) Propose(sc *host.Scope, cmd *metadatapb.Command) (*metadata
 
 func ours(err error) bool {
 	return errors.Is(err, ErrUnknown) || errors.Is(err, ErrNotLeader) || errors.Is(err, ErrDead) ||
-		errors.Is(err, ErrClosed)
+		errors.Is(err, ErrClosed) || errors.Is(err, ErrLevel)
 }
 
 // gone turns the queue's refusal into the reason for it.

@@ -21,13 +21,11 @@ type disklog struct {
 	log      *wal.Log
 	capacity int64
 	every    int64 // SnapshotBytes
-	most     int64 // bytes of metadata that there is room for
 
 	hard      hardState     // as last written
 	snapAt    wal.Position  // where the newest snapshot begins, or the log if there is none
 	snapBytes int64         // its size
-	grown     int64         // at most what metadata has grown by since, in bytes
-	shrunk    bool          // something was let go of since
+	snapIndex uint64        // the last entry it includes
 	states    int64         // records in streamState, a base for the next
 	snapshots atomic.Uint64 // taken since Open
 }
@@ -42,6 +40,7 @@ type draft struct {
 	payload []byte
 	place   wal.Position
 	done    *host.Future[struct{}] // of the last record of a write, nil in the others
+	wake    func()                 // called after done, or nil
 }
 
 // Size implements wal.Draft.
@@ -59,17 +58,29 @@ func (d *draft) Durable(err error) {
 	if d.done != nil {
 		d.done.Complete(struct{}{}, err)
 	}
+	if d.wake != nil {
+		d.wake()
+	}
+}
+
+// append appends records without waiting for their sync, which completes the future and calls wake unless it is nil.
+func (d *disklog) append(sc *host.Scope, drafts []*draft, wake func()) (*host.Future[struct{}], error) {
+	last := drafts[len(drafts)-1]
+	last.done, last.wake = &host.Future[struct{}]{}, wake
+	last.done.Init(d.h)
+	for _, x := range drafts {
+		if err := d.log.AppendReserved(sc, 0, x); err != nil {
+			return nil, fmt.Errorf("append to the raft log: %w", err)
+		}
+	}
+	return last.done, nil
 }
 
 // write appends records and waits until they are durable. They share a frame if they fit.
 func (d *disklog) write(sc *host.Scope, drafts []*draft) error {
-	done := &host.Future[struct{}]{}
-	done.Init(d.h)
-	drafts[len(drafts)-1].done = done
-	for _, x := range drafts {
-		if err := d.log.AppendReserved(sc, 0, x); err != nil {
-			return fmt.Errorf("append to the raft log: %w", err)
-		}
+	done, err := d.append(sc, drafts, nil)
+	if err != nil {
+		return err
 	}
 	if mutant.On(mutant.EpochBeforeDurable) {
 		return nil
@@ -124,8 +135,7 @@ func (d *disklog) save(sc *host.Scope, st *storage, entries []*raftpb.Entry, har
 func (d *disklog) batch(entries []*raftpb.Entry) *draft {
 	b := &batch{term: d.hard.term, vote: d.hard.vote, commit: d.hard.commit, entries: entries}
 	if len(entries) == 0 {
-		d.states++
-		return &draft{stream: streamState, base: d.states, count: 1, payload: encodeBatch(b)}
+		return d.stateRecord(encodeBatch(b))
 	}
 	b.first = entries[0].GetIndex()
 	return &draft{
@@ -135,66 +145,45 @@ func (d *disklog) batch(entries []*raftpb.Entry) *draft {
 
 // saveConf makes a membership durable.
 func (d *disklog) saveConf(sc *host.Scope, applied uint64, conf *raftpb.ConfState) error {
-	d.states++
-	x := &draft{stream: streamState, base: d.states, count: 1, payload: encodeConf(applied, conf)}
-	return d.write(sc, []*draft{x})
+	return d.write(sc, []*draft{d.stateRecord(encodeConf(applied, conf))})
 }
 
-// due reports whether the log has grown enough for a snapshot.
-func (d *disklog) due() bool {
+// stateRecord returns the next record of streamState.
+func (d *disklog) stateRecord(payload []byte) *draft {
+	d.states++
+	return &draft{stream: streamState, base: d.states, count: 1, payload: payload}
+}
+
+// occupied is how many bytes of the ring are not trimmed.
+func (d *disklog) occupied() int64 { return int64(d.log.End() - d.log.Trimmed()) }
+
+// fits reports whether the ring holds so many bytes, with a margin for framing and one more turn's entries.
+func (d *disklog) fits(bytes int64) bool { return bytes < d.capacity*7/8 }
+
+// due reports whether the log has grown enough for a snapshot, which would have size bytes. It leaves a sixteenth of
+// the ring for the entries that arrive while the snapshot is encoded and written.
+func (d *disklog) due(size int64) bool {
 	if host.Buggify(d.h, "controller.snapshot.now") {
 		return true
 	}
-	limit := max(d.every, 2*d.snapBytes)
-	limit = min(limit, d.capacity*7/8-d.room().used) // the next one lies behind this one and all that followed it
-	return int64(d.log.End()-d.snapAt) >= limit
+	return int64(d.log.End()-d.snapAt) >= max(d.every, 2*d.snapBytes) || !d.fits(d.occupied()+size+d.capacity/16)
 }
 
 // saveSnapshot makes a snapshot durable, then lets go of the log below it. Entries behind it that are in
 // the log before it are kept.
 func (d *disklog) saveSnapshot(sc *host.Scope, st *storage, s chunk) error {
-	data := s.data
-	s.total = uint64(len(data))
-	if int64(len(data)) > largestSnapshot(d.capacity) {
-		return fmt.Errorf("%w: %d bytes of it in a log of %d: start every controller with a larger --metadata-size",
-			ErrFull, len(data), d.capacity)
-	}
-	size := min(chunkBytes, d.log.MaxEntry()-1024)
-	var drafts []*draft
-	if len(s.roll) > 0 {
-		d.states++
-		drafts = append(drafts, &draft{
-			stream: streamState, base: d.states, count: 1, payload: encodeRoll(s.index, s.roll),
-		})
-	}
-	for first := true; first || len(data) > 0; first = false {
-		n := min(size, len(data))
-		s.data, data = data[:n], data[n:]
-		d.states++
-		drafts = append(drafts, &draft{stream: streamState, base: d.states, count: 1, payload: encodeChunk(&s)})
-		s.offset += uint64(n)
-	}
-	// The hard state goes behind it: what was written of it before is trimmed.
-	drafts = append(drafts, d.batch(nil))
-	if err := d.write(sc, drafts); err != nil {
+	w, err := newSnapshotWriter(d, st, s)
+	if err != nil {
 		return err
 	}
-	if s.total > uint64(size) {
-		probe.Hit(probe.ControllerSnapshotInParts)
-	}
-	d.snapAt, d.snapBytes = drafts[0].place, int64(s.total)
-	d.grown, d.shrunk = 0, false
-	d.snapshots.Add(1)
-	st.compact(s.index, s.term)
-	d.trim(st, d.snapAt)
-	return nil
+	return w.finish(sc)
 }
 
 // trim lets go of the log below a snapshot that begins at from, but not of entries behind it that lie before it.
 func (d *disklog) trim(st *storage, from wal.Position) {
-	if len(st.places) > 0 {
+	if later := st.places[d.snapIndex-st.base:]; len(later) > 0 {
 		probe.Hit(probe.ControllerEntriesBehind)
-		from = min(from, st.places[0])
+		from = min(from, later[0])
 	}
 	d.log.Trim(from)
 }

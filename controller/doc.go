@@ -49,6 +49,7 @@
 //	C8 OneChange     a change of membership is proposed only when the one before is applied, and out of joint
 //	C9 GrantByLeader a lease is granted in the term of a round that began after its heartbeat arrived (rule 2)
 //	C10 ForThisDisk  a message for another Raft id at this address is dropped (rule 1)
+//	C11 LevelChecked Upgrade appends RaiseLevel only if every node as of the end of the log reported support for it
 //
 // # Concurrency
 //
@@ -56,7 +57,8 @@
 // Wait may be called from any task. While the log syncs one batch, proposals gather in the queue and become
 // the next batch: one append and one sync for all of them. With peers, "controller.tick" pushes ticks,
 // "controller.join" tells the cluster of a new member or address, and a task "controller.snapshot" carries each
-// snapshot. What a transport cannot send at once is dropped.
+// snapshot. What a transport cannot send at once is dropped. "controller.encode" encodes a clone of the state, and
+// "controller.measure" wakes the raft task when the size should be measured again.
 //
 // docs/format/raftlog.md draws the records in the log, docs/format/controller.md what members say to each other.
 package controller

@@ -14,7 +14,7 @@ import (
 type following struct {
 	after, max uint64
 	future     host.Future[[]*raftpb.Entry] // nil: the log begins later …
-	base       uint64                       // … here
+	base       uint64                       // … and a snapshot should include this index
 }
 
 const (
@@ -30,7 +30,7 @@ func (c *Controller) serveFollow(sc *host.Scope, req []byte) ([]byte, error) {
 		return nil, err
 	}
 	if q.Offset > 0 {
-		return c.part(q.Snapshot, q.Offset, 0), nil
+		return c.servePart(sc, q.Snapshot, q.Offset, 0)
 	}
 	applied, err := c.Wait(sc, q.After, c.h.Now().Add(q.Wait)+1)
 	if errors.Is(err, host.ErrTimeout) && sc.Err() == nil {
@@ -54,7 +54,7 @@ func (c *Controller) serveFollow(sc *host.Scope, req []byte) ([]byte, error) {
 	}
 	if list == nil {
 		probe.Hit(probe.ControllerFollowSnapshot)
-		return c.part(0, 0, f.base), nil
+		return c.servePart(sc, 0, 0, f.base)
 	}
 	a := api.FollowAnswer{Applied: applied}
 	for _, e := range list {
@@ -73,7 +73,7 @@ func (c *Controller) serveFollow(sc *host.Scope, req []byte) ([]byte, error) {
 // entries gives f what is applied behind f.after.
 func (c *Controller) entries(f *following) {
 	if f.after < c.st.base {
-		f.base = c.st.base
+		f.base = c.disk.snapIndex
 		f.future.Complete(nil, nil)
 		return
 	}
@@ -86,20 +86,34 @@ func (c *Controller) entries(f *following) {
 
 // part is a piece of a snapshot of what was applied: of the one at index if it is still there, else of another one from
 // its beginning. The last one is kept for those who ask for the rest, and for whoever comes while the log still has
-// what follows it, which is from base on: to encode metadata takes long, and the raft task waits for it.
+// what follows it, which is from base on: to encode metadata takes long. The caller holds c.encoding.
 func (c *Controller) part(index, offset, base uint64) []byte {
 	c.mu.Lock()
-	defer c.mu.Unlock()
-	at, _ := c.state.Index()
-	if index == 0 || index != c.kept.Index || offset > c.kept.Total {
+	p := c.kept
+	c.mu.Unlock()
+	if index == 0 || index != p.Index || offset > p.Total {
 		offset = 0
-		if c.kept.Index == 0 || c.kept.Index < base {
-			data := c.state.Snapshot()
-			c.kept = api.Part{Index: at, Total: uint64(len(data)), Data: data}
+		if p.Index == 0 || p.Index < base {
+			state := c.cloneState()
+			p.Index, _ = state.Index()
+			p.Data = state.Snapshot()
+			p.Total = uint64(len(p.Data))
 		}
 	}
-	p := c.kept
+	c.mu.Lock()
+	c.kept = p
+	at, _ := c.state.Index()
+	c.mu.Unlock()
 	p.Offset = offset
 	p.Data = p.Data[offset:min(p.Total, offset+partBytes)]
 	return api.FollowAnswer{Applied: at, Part: p}.Encode()
+}
+
+// servePart calls part for one broker at a time, so that brokers that start together share one encoding.
+func (c *Controller) servePart(sc *host.Scope, index, offset, base uint64) ([]byte, error) {
+	if err := c.encoding.Acquire(sc, 1); err != nil {
+		return nil, err
+	}
+	defer c.encoding.Release(1)
+	return c.part(index, offset, base), nil
 }

@@ -38,7 +38,7 @@ func (o *opened) grow(sc *host.Scope, cfg *Config, vol host.Volume, wcfg wal.Con
 		return err
 	}
 	probe.Hit(probe.ControllerGrown)
-	old.h.Log().Info("moved the log of the metadata into a larger one", "from", old.capacity, "to", d.capacity)
+	old.h.Log().Info("copied the metadata log into a new ring", "from", old.capacity, "to", d.capacity)
 	return nil
 }
 
@@ -50,9 +50,7 @@ func (d *disklog) copy(sc *host.Scope, r *replay) error {
 	switch {
 	case r.snap != nil:
 		from = r.snap.index
-		s := *r.snap
-		s.offset = 0
-		if err := d.saveSnapshot(sc, st, s); err != nil {
+		if err := d.saveSnapshot(sc, st, *r.snap); err != nil {
 			return err
 		}
 	case r.born != nil:

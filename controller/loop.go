@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -39,8 +40,18 @@ func (c *Controller) loop(sc *host.Scope) error {
 		if err := c.turn(sc); err != nil {
 			return err
 		}
+		c.proposeUpgrades()
+		if err := c.tendSnapshots(sc); err != nil {
+			return err
+		}
+		if c.node.HasReady() { // either may have proposed
+			continue
+		}
 		var err error
 		if events, err = c.queue.Drain(sc, events[:0]); err != nil {
+			if errors.Is(err, host.ErrClosed) {
+				return cmp.Or(c.snapshots.finish(sc), err)
+			}
 			return err
 		}
 		var died error
@@ -82,12 +93,10 @@ func (c *Controller) first(sc *host.Scope) error {
 // handle gives one event to Raft. Nothing of it is durable yet.
 func (c *Controller) handle(e event) {
 	switch {
+	case e.proposal != nil && e.proposal.roster != nil:
+		c.upgrades = append(c.upgrades, e.proposal)
 	case e.proposal != nil:
-		if r := c.full(e.proposal); r != nil {
-			e.proposal.future.Complete(r, nil)
-		} else if err := c.propose(e.proposal); err != nil {
-			e.proposal.future.Complete(nil, err)
-		}
+		c.admit(e.proposal)
 	case e.msg != nil:
 		if err := c.node.Step(e.msg); err != nil {
 			c.h.Log().Debug("raft message dropped", "from", e.msg.GetFrom(), "error", err.Error())
@@ -167,30 +176,7 @@ func (c *Controller) turn(sc *host.Scope) error {
 		c.observe()
 		c.caughtUp()
 	}
-	c.weigh()
-	if !c.disk.due() && !c.disk.doubtful() && !c.snapshotNow || c.applied == c.st.base {
-		return nil
-	}
-	c.snapshotNow = false
-	s := c.capture()
-	if err := c.saveSnapshot(sc, s); err != nil {
-		return err
-	}
-	c.weigh()
-	c.warn()
 	return nil
-}
-
-// saveSnapshot keeps a snapshot, this member's own or the leader's.
-func (c *Controller) saveSnapshot(sc *host.Scope, s *raftpb.Snapshot) error {
-	roll, state, err := splitSnapshot(s.GetData())
-	if err != nil {
-		return err
-	}
-	m := s.GetMetadata()
-	return c.disk.saveSnapshot(sc, c.st, chunk{
-		index: m.GetIndex(), term: m.GetTerm(), conf: m.GetConfState(), data: state, roll: roll,
-	})
 }
 
 // observe publishes term and leadership. Whoever waits for a proposal of a leadership that is lost learns
@@ -202,6 +188,7 @@ func (c *Controller) observe() {
 		c.leads.Store(false)
 		c.fail(fmt.Errorf("%w: leadership of term %d was lost", ErrUnknown, c.term.Load()))
 		c.deposed()
+		c.proposedLevel = 0
 	}
 	c.term.Store(status.GetTerm())
 	c.leader.Store(status.Lead)
@@ -253,6 +240,7 @@ func (c *Controller) apply(sc *host.Scope, entries []*raftpb.Entry) error {
 		answers, err := c.applyAll(entries[:n])
 		if err == nil {
 			c.lives()
+			c.weigh()
 		}
 		for _, a := range answers {
 			a.p.future.Complete(a.r, nil)
@@ -290,7 +278,7 @@ func (c *Controller) applyAll(entries []*raftpb.Entry) (answers []answer, err er
 		r := c.state.Apply(e.GetIndex(), e.GetTerm(), cmd)
 		c.applied = e.GetIndex()
 		if r.GetRefusal() == metadatapb.Refusal_REFUSAL_NONE {
-			c.disk.note(cmd, len(e.GetData()))
+			c.size.note(e.GetIndex(), cmd, len(e.GetData()))
 		}
 		if p := c.claim(e.GetData()); p != nil {
 			answers = append(answers, answer{p, r})
@@ -310,17 +298,6 @@ func (c *Controller) claim(data []byte) *proposal {
 	return p
 }
 
-// capture makes a snapshot of what is applied.
-func (c *Controller) capture() *raftpb.Snapshot {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	index, term := c.state.Index()
-	return &raftpb.Snapshot{
-		Data:     joinSnapshot(c.roll, c.state.Snapshot()),
-		Metadata: &raftpb.SnapshotMetadata{ConfState: c.st.conf, Index: &index, Term: &term},
-	}
-}
-
 // install replaces everything by a snapshot from the leader.
 func (c *Controller) install(sc *host.Scope, s *raftpb.Snapshot, hard *raftpb.HardState) error {
 	roll, data, err := splitSnapshot(s.GetData())
@@ -331,14 +308,19 @@ func (c *Controller) install(sc *host.Scope, s *raftpb.Snapshot, hard *raftpb.Ha
 	if err != nil {
 		return fmt.Errorf("install the leader's snapshot: %w", err)
 	}
+	if err := c.snapshots.finish(sc); err != nil {
+		return err
+	}
 	m := s.GetMetadata()
 	c.st.reset(m.GetIndex(), m.GetTerm(), m.GetConfState())
 	if hard != nil { // it goes behind the snapshot: the term of the log is never above it
 		c.disk.hard = hardState{hard.GetTerm(), hard.GetVote(), hard.GetCommit()}
 	}
-	if err := c.saveSnapshot(sc, s); err != nil {
+	snap := chunk{index: m.GetIndex(), term: m.GetTerm(), conf: m.GetConfState(), data: data, roll: roll}
+	if err := c.disk.saveSnapshot(sc, c.st, snap); err != nil {
 		return err
 	}
+	c.size = sizeEstimate{measured: int64(len(data)), index: snap.index}
 	probe.Hit(probe.ControllerInstalled)
 	c.roll, c.confAt, c.changeAt = roll, max(c.confAt, m.GetIndex()), 0
 	c.mu.Lock()
@@ -383,6 +365,9 @@ func (c *Controller) end(sc *host.Scope, err error) {
 	c.moved.Broadcast()
 	c.mu.Unlock()
 	c.fail(fmt.Errorf("%w: %w", ErrUnknown, err))
+	for _, p := range append(c.held, c.upgrades...) {
+		p.future.Complete(nil, err)
+	}
 	c.deposed()
 	c.queue.Close()
 	for {

@@ -74,6 +74,7 @@ func (c *Controller) Overview() api.StatusAnswer {
 		}
 		if s, heard := c.signOf(b.ID); heard && leads && b.Live && s.beat.Epoch == b.Epoch {
 			x.Heard, x.Load, x.Applied, x.SyncAge = true, s.beat.Load, s.beat.Applied, s.beat.SyncAge
+			x.MaxLevel = uint32(reportedLevel(s.beat.MaxLevel))
 			x.LeaseLeft = max(0, c.cfg.Lease.Length-now.Sub(s.at))
 		}
 		a.Brokers = append(a.Brokers, x)

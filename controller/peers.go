@@ -10,13 +10,12 @@ import (
 	"github.com/weirmq/weir/controller/api"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/probe"
-	"github.com/weirmq/weir/rpc"
 )
 
 const (
 	// urgentMax is the largest Raft message that goes with what is urgent.
 	urgentMax = 256 << 10
-	// snapshotWait is how long a snapshot may take to a member.
+	// snapshotWait is how long one request with a snapshot, or a chunk of it, may take to a member.
 	snapshotWait = time.Minute
 )
 
@@ -38,24 +37,26 @@ func (p *peers) send(m *raftpb.Message) {
 	c, to := p.c, m.GetTo()
 	addr := c.addrOf(to)
 	snapshot := m.GetType() == raftpb.MsgSnap
-	b, err := encodeMessage(c.cfg.Addr, m)
-	if snapshot && (err != nil || addr == "" || len(b) > rpc.Bulk.PayloadMax()) {
-		c.h.Log().Error("a snapshot cannot be sent", "member", to, "address", addr, "bytes", len(b))
-		c.reports = append(c.reports, report{to, false})
-		return
-	}
-	if err != nil || addr == "" {
+	if addr == "" {
 		probe.Hit(probe.ControllerNoAddress)
+		if snapshot {
+			c.h.Log().Error("cannot send a snapshot: the controller has no address", "member", to)
+			c.reports = append(c.reports, report{to, false})
+		}
 		return
 	}
 	if snapshot {
 		c.h.Go(p.sc, "controller.snapshot", func(sc *host.Scope) {
-			_, err := c.cfg.Pool.Call(sc, addr, api.Snapshot, b, snapshotWait)
+			err := p.sendSnapshot(sc, addr, m)
 			if err != nil {
 				probe.Hit(probe.ControllerSnapshotLost)
 			}
 			_ = c.queue.Push(sc, event{report: &report{to, err == nil}}) // closed: nobody is interested any more
 		})
+		return
+	}
+	b, err := encodeMessage(c.cfg.Addr, m)
+	if err != nil {
 		return
 	}
 	method := api.Raft

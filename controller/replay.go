@@ -157,7 +157,7 @@ func (r *replay) takeChunk(c *chunk, at wal.Position) error {
 		r.conf, r.confAt = p.conf, p.index
 	}
 	r.st.conf = p.conf
-	r.disk.snapAt, r.disk.snapBytes = r.at, int64(p.total)
+	r.disk.snapAt, r.disk.snapIndex, r.disk.snapBytes = r.at, p.index, int64(p.total)
 	other := false // the log before it was given up for it
 	if p.index > r.st.base && p.index <= r.st.last() {
 		term, err := r.st.Term(p.index)

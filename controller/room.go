@@ -3,7 +3,9 @@ package controller
 import (
 	"fmt"
 
+	"github.com/weirmq/weir/controller/api"
 	"github.com/weirmq/weir/internal/probe"
+	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/metadata/metadatapb"
 	"github.com/weirmq/weir/rpc"
 )
@@ -15,11 +17,11 @@ import (
 // largestSnapshot is how many bytes a snapshot may have in a ring of capacity bytes.
 func largestSnapshot(capacity int64) int64 { return capacity / 8 * 3 }
 
-// roomIn is how much metadata there is room for in a ring. In a cluster a snapshot also goes to other members, in one
-// message with the addresses of all.
-func roomIn(capacity int64, cfg *Config) int64 {
+// roomIn is how much metadata there is room for in a ring. Below LevelStorage a cluster may have members that receive
+// a snapshot only as one message, with the addresses of all.
+func roomIn(capacity int64, cfg *Config, level metadata.Level) int64 {
 	most := largestSnapshot(capacity)
-	if cfg.Pool != nil {
+	if cfg.Pool != nil && level < metadata.LevelStorage {
 		most = min(most, int64(rpc.Bulk.PayloadMax())-1<<20)
 	}
 	return most
@@ -58,70 +60,77 @@ type room struct{ used, most int64 }
 // eighths is how much of the room is used.
 func (r room) eighths() int64 { return r.used * 8 / max(r.most, 1) }
 
-// rangeBytes is more than one more range, or partition, takes in a snapshot: a command names it in a few bytes.
-const rangeBytes = 128
-
-// note counts what an applied command, whose entry has size bytes, may have added.
-func (d *disklog) note(cmd *metadatapb.Command, size int) {
-	more := int64(2 * size)
-	switch b := cmd.GetBody().(type) {
-	case *metadatapb.Command_CreateTopic:
-		more += int64(len(b.CreateTopic.GetOwners())) * rangeBytes
-	case *metadatapb.Command_CreatePartitions:
-		more += int64(len(b.CreatePartitions.GetOwners())) * rangeBytes
-	case *metadatapb.Command_SealRecovered:
-		more += int64(len(b.SealRecovered.GetEntries())) * rangeBytes
-	case *metadatapb.Command_SealAndOpen, *metadatapb.Command_OpenRange, *metadatapb.Command_AcceptLoss:
-		more += rangeBytes
-	case *metadatapb.Command_DeleteTopic:
-		d.shrunk, more = true, 0
-	case *metadatapb.Command_Forget, *metadatapb.Command_TrimStream: // all the time, and little
-		d.shrunk, more = d.shrunk || d.room().eighths() >= objectEighths, 0
-	}
-	d.grown += more
+// admits reports whether there is room for a command that adds a.
+func (r room) admits(a adds) bool {
+	at := r.eighths()
+	return a == addsNothing || at < topicEighths || a == addsObject && at < objectEighths
 }
 
-// room is an upper bound until the next snapshot tells the size.
-func (d *disklog) room() room {
-	return room{used: d.snapBytes + d.grown, most: d.most}
-}
+// measuredRoom is the room as of the last measurement. Warnings and refusals rest on it, never on the estimate.
+func (c *Controller) measuredRoom() room { return room{used: c.size.measured, most: c.room.most} }
 
-// doubtful tells that people may be warned, or something refused, of what a snapshot would show to be not so.
-func (d *disklog) doubtful() bool {
-	r := d.room()
-	return r.eighths() >= topicEighths && (d.shrunk || d.grown > r.most/32) ||
-		r.eighths() >= warnEighths && d.grown > r.most/4
-}
-
-// weigh publishes how much room there is.
+// weigh publishes how much room there is, and warns of each eighth by which there is less.
 func (c *Controller) weigh() {
-	now := c.disk.room()
 	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.room = now
-}
-
-// warn tells people, after a snapshot, of each eighth by which there is less room.
-func (c *Controller) warn() {
-	now := c.disk.room()
+	c.room = room{used: c.size.bytes(), most: roomIn(c.disk.capacity, &c.cfg, c.state.Level())}
+	if c.kept.Index < c.st.base { // the log no longer continues it
+		c.kept = api.Part{}
+	}
+	c.mu.Unlock()
+	if c.size.at == 0 {
+		return // the snapshot that was read back may be long out of date
+	}
+	now := c.measuredRoom()
 	if at := now.eighths(); at > c.warned && at >= warnEighths {
-		c.h.Log().Warn("metadata fills its log; start every controller with a larger --metadata-size",
-			"bytes", now.used, "room", now.most)
+		c.h.Log().Warn("metadata log is filling up; "+c.remedy(), "bytes", now.used, "room", now.most)
 	}
 	c.warned = now.eighths()
 }
 
-// full is the answer to a command for which this member, which leads, has no room; nil if it may be proposed.
-func (c *Controller) full(p *proposal) *metadatapb.Result {
-	r := c.disk.room()
-	at := r.eighths()
-	if !c.leads.Load() || p.adds == addsNothing || at < topicEighths || p.adds == addsObject && at < objectEighths {
-		return nil
+// remedy tells an operator how to make room.
+func (c *Controller) remedy() string {
+	const enlarge = "start every controller with a larger --metadata-size, or delete topics"
+	if c.level() < metadata.LevelStorage {
+		return "raise the feature level (weir cluster upgrade), " + enlarge
 	}
+	return enlarge
+}
+
+// admit proposes p if the estimate leaves room for it. Otherwise a measurement decides, for which p may have to wait.
+func (c *Controller) admit(p *proposal) {
+	switch {
+	case !c.leads.Load() || c.room.admits(p.adds):
+		c.proposeOrFail(p)
+	case !c.measuredRoom().admits(p.adds) && c.size.fresh(c.h.Now(), c.applied):
+		c.refuseFull(p)
+	default:
+		p.heldAt = c.applied
+		c.held = append(c.held, p)
+	}
+}
+
+// releaseHeld decides the proposals for which a recent enough measurement has arrived.
+func (c *Controller) releaseHeld() {
+	for ; len(c.held) > 0 && c.held[0].heldAt <= c.size.index; c.held = c.held[1:] {
+		if p := c.held[0]; !c.leads.Load() || c.measuredRoom().admits(p.adds) {
+			c.proposeOrFail(p)
+		} else {
+			c.refuseFull(p)
+		}
+	}
+}
+
+func (c *Controller) proposeOrFail(p *proposal) {
+	if err := c.propose(p); err != nil {
+		p.future.Complete(nil, err)
+	}
+}
+
+func (c *Controller) refuseFull(p *proposal) {
 	probe.Hit(probe.ControllerFull)
-	return &metadatapb.Result{
+	r := c.measuredRoom()
+	p.future.Complete(&metadatapb.Result{
 		Index: c.applied, Refusal: metadatapb.Refusal_REFUSAL_FULL,
-		Detail: fmt.Sprintf("the controllers have %d bytes of metadata and room for %d: start every one with a larger "+
-			"--metadata-size, or delete topics", r.used, r.most),
-	}
+		Detail: fmt.Sprintf("the controllers have %d bytes of metadata and room for %d: %s", r.used, r.most, c.remedy()),
+	}, nil)
 }

@@ -29,6 +29,8 @@ func (c *Controller) Register(s *rpc.Server) {
 		s.Handle(e)
 	}
 	handle(api.Snapshot, "take-snapshot", c.serveSnapshot, rpc.Endpoint{RequestMax: rpc.Bulk.PayloadMax()})
+	handle(api.SnapshotChunk, "snapshot-chunk", c.serveSnapshotChunk, rpc.Endpoint{RequestMax: 2 * partBytes})
+	handle(api.Upgrade, "upgrade", c.serveUpgrade, rpc.Endpoint{})
 	handle(api.Propose, "propose", c.servePropose, rpc.Endpoint{
 		RequestMax: rpc.Urgent.PayloadMax(), Concurrency: 256,
 	})
@@ -55,7 +57,7 @@ func (c *Controller) refusal(err error) error {
 	case errors.Is(err, ErrTooLarge):
 		code = api.CodeTooLarge
 	case errors.Is(err, ErrMembership), errors.Is(err, api.ErrMalformed), errors.Is(err, metadata.ErrCorrupt),
-		errors.Is(err, metadata.ErrNewer):
+		errors.Is(err, metadata.ErrNewer), errors.Is(err, ErrLevel):
 		code = api.CodeInvalid
 	case errors.Is(err, ErrDead), errors.Is(err, ErrClosed):
 		code = api.CodeGone
@@ -74,6 +76,9 @@ func (c *Controller) servePropose(sc *host.Scope, req []byte) ([]byte, error) {
 	}
 	if cmd.GetFence() != nil { // whoever asks cannot know which leases run
 		return nil, fmt.Errorf("%w: a fence is decided by who leads; suspect the broker", api.ErrMalformed)
+	}
+	if cmd.GetRaiseLevel() != nil {
+		return nil, fmt.Errorf("%w: only the leader proposes RaiseLevel; call Upgrade", api.ErrMalformed)
 	}
 	r, err := c.ProposeIn(sc, cmd, q.Term)
 	if err != nil {
@@ -162,11 +167,14 @@ func (c *Controller) serveSnapshot(_ *host.Scope, req []byte) ([]byte, error) {
 // Join gets a member added, or its address changed, and returns when the log says so. It becomes a voter once it
 // has caught up. One that was a member already is not added again: ErrMembership, if it was removed meanwhile. Other
 // errors: ErrNotLeader (nothing was done), ErrUnknown, ErrClosed, ErrDead.
-func (c *Controller) Join(sc *host.Scope, m api.Member) error {
+func (c *Controller) Join(sc *host.Scope, m api.Member) error { return c.joinAt(sc, m, c.cfg.MaxLevel) }
+
+// joinAt is Join for a member that supports feature levels up to maxLevel.
+func (c *Controller) joinAt(sc *host.Scope, m api.Member, maxLevel metadata.Level) error {
 	if m.ID == 0 || m.Addr == "" || len(m.Addr) > addrMax {
 		return fmt.Errorf("%w: member %x at %q", ErrMembership, m.ID, m.Addr)
 	}
-	return c.pursue(sc, &goal{join: &member{m.ID, m.Node, m.Addr}, moved: m.Voter})
+	return c.pursue(sc, &goal{join: &member{m.ID, m.Node, m.Addr}, moved: m.Voter, maxLevel: maxLevel})
 }
 
 // Leave gets a member removed, and returns when it has no vote any more. A member that was removed never comes
@@ -214,12 +222,12 @@ func (c *Controller) Transfer(sc *host.Scope, to uint64) error {
 }
 
 func (c *Controller) serveJoin(sc *host.Scope, req []byte) ([]byte, error) {
-	m, err := api.DecodeMember(req)
-	if err == nil {
+	q, err := api.DecodeJoin(req)
+	if m := q.Member; err == nil {
 		if i := slices.IndexFunc(c.Members(), func(x api.Member) bool { return x.ID == m.ID }); i >= 0 {
 			c.hear(m.ID, m.Addr) // it has moved, and may be needed to elect who can write that down
 		}
-		err = c.Join(sc, m)
+		err = c.joinAt(sc, m, reportedLevel(q.MaxLevel))
 	}
 	return c.Status().Encode(), err
 }
@@ -258,7 +266,7 @@ func (c *Controller) Status() api.StatusAnswer {
 	defer c.mu.Unlock()
 	a := api.StatusAnswer{
 		Cluster: c.cluster, Leads: c.leads.Load(), Leader: hint, Members: c.shown, Gossip: gossip,
-		Lease: c.cfg.Lease.Length,
+		Lease: c.cfg.Lease.Length, Level: uint32(c.state.Level()), MaxLevel: uint32(c.cfg.MaxLevel),
 	}
 	a.Applied, _ = c.state.Index()
 	a.Self = api.Member{ID: c.member, Node: c.cfg.Node, Addr: c.cfg.Addr}
@@ -310,6 +318,11 @@ func (c *Controller) ProposeIn(
 	}
 	p := c.newProposal(body, term)
 	p.adds = addsOf(cmd)
+	return c.submit(sc, p)
+}
+
+// submit hands a proposal to the raft task and waits for its result.
+func (c *Controller) submit(sc *host.Scope, p *proposal) (*metadatapb.Result, error) {
 	if err := c.queue.Push(sc, event{proposal: p}); err != nil {
 		return nil, c.gone(err)
 	}
@@ -347,7 +360,8 @@ func (c *Controller) join(sc *host.Scope) {
 			}
 			hinted = ""
 			if addr != "" && addr != c.cfg.Addr {
-				_, err := c.cfg.Pool.Call(sc, addr, api.Join, self.Encode(), 10*time.Second)
+				q := api.JoinRequest{Member: self, MaxLevel: uint32(c.cfg.MaxLevel)}
+				_, err := c.cfg.Pool.Call(sc, addr, api.Join, q.Encode(), 10*time.Second)
 				if h, ok := api.HintOf(err); ok {
 					hinted = h.Addr
 				}

@@ -2,6 +2,7 @@ package controller
 
 import (
 	"fmt"
+	"slices"
 
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
@@ -10,17 +11,17 @@ import (
 	"github.com/weirmq/weir/wal"
 )
 
-// storage is Raft's view of the log: the entries behind the newest snapshot, in memory, each with its
-// place in the WAL. Only the raft task touches it.
+// storage is Raft's view of the log: a tail of the entries in the newest snapshot and all later ones, in memory,
+// each with its place in the WAL. Only the raft task touches it.
 type storage struct {
 	hard *raftpb.HardState
 	conf *raftpb.ConfState // as of the snapshot when opened, then as of the applied index
 
-	base, baseTerm uint64 // of the last entry the snapshot includes
+	base, baseTerm uint64 // of the entry before entries[0]; at most that of the snapshot
 	entries        []*raftpb.Entry
 	places         []wal.Position // frame of each entry's record
 
-	// capture makes a snapshot of what is applied, for a member that has fallen behind.
+	// capture returns a snapshot for a member that has fallen behind, or nil while one is being encoded.
 	capture func() *raftpb.Snapshot
 }
 
@@ -35,7 +36,10 @@ func (s *storage) append(entries []*raftpb.Entry, place wal.Position) error {
 	if first <= s.base || first > s.last()+1 {
 		return fmt.Errorf("entry %d after a log from %d to %d: %w", first, s.base+1, s.last(), ErrDamaged)
 	}
-	s.entries = append(s.entries[:first-s.base-1:first-s.base-1], entries...)
+	if first <= s.last() { // Raft may still hold the replaced entries: force a copy
+		s.entries = slices.Clip(s.entries[:first-s.base-1])
+	}
+	s.entries = append(s.entries, entries...)
 	s.places = s.places[:first-s.base-1]
 	for range entries {
 		s.places = append(s.places, place)
@@ -52,6 +56,23 @@ func (s *storage) compact(index, term uint64) {
 	s.entries = append([]*raftpb.Entry(nil), s.entries[n:]...)
 	s.places = append([]wal.Position(nil), s.places[n:]...)
 	s.base, s.baseTerm = index, term
+}
+
+// compactKeepingTail drops the entries up to index, except those within tail bytes of it in the WAL. It always drops
+// entry 1: a new member must start from a snapshot, because no entry has the first membership.
+func (s *storage) compactKeepingTail(index uint64, tail wal.Position) {
+	if index <= s.base {
+		return
+	}
+	places := s.places[:index-s.base]
+	end := places[len(places)-1]
+	n, _ := slices.BinarySearch(places, end-min(end, tail))
+	if s.base == 0 {
+		n = max(n, 1)
+	}
+	if n > 0 {
+		s.compact(s.base+uint64(n), s.entries[n-1].GetTerm())
+	}
 }
 
 // reset forgets the log in favour of a snapshot from another member.
@@ -108,5 +129,8 @@ func (s *storage) Snapshot() (*raftpb.Snapshot, error) {
 	if !invariant.Holds(s.capture != nil, invariant.Contract) {
 		invariant.Fail(invariant.Contract, "a snapshot was asked for before the state was there")
 	}
-	return s.capture(), nil
+	if snap := s.capture(); snap != nil {
+		return snap, nil
+	}
+	return nil, raft.ErrSnapshotTemporarilyUnavailable
 }

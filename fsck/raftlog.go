@@ -159,6 +159,7 @@ func decodeRaft(p []byte) (raftRecord, error) {
 type raftLog struct {
 	term, commit uint64
 	voters       []uint64
+	votersAt     uint64 // index of the newest membership record
 	member       bool   // a membership was read
 	base         uint64 // entries[0] has index base+1
 	entries      []raftEntry
@@ -187,7 +188,7 @@ func (l *raftLog) add(x raftRecord, at uint64) error {
 	case raftMembers:
 		return nil // where members are reached is nothing to a volume
 	}
-	l.voters, l.member = x.voters, true
+	l.voters, l.votersAt, l.member = x.voters, x.applied, true
 	l.commit = max(l.commit, x.applied) // it is written when all up to there was applied
 	return nil
 }
@@ -243,7 +244,10 @@ func (l *raftLog) addChunk(x raftRecord) error {
 	if l.snap == nil && x.index < l.base {
 		return nil // the log was trimmed to entries behind a newer snapshot, which follows
 	}
-	l.snap, l.snapIndex, l.snapTerm, l.voters = l.partBytes, x.index, x.term, x.voters
+	l.snap, l.snapIndex, l.snapTerm = l.partBytes, x.index, x.term
+	if x.index >= l.votersAt { // the membership may have changed while the snapshot was written
+		l.voters = x.voters
+	}
 	switch {
 	case x.index > l.last():
 		l.base, l.entries = x.index, nil

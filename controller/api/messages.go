@@ -143,6 +143,7 @@ type HeartbeatRequest struct {
 	// UploadStall is for how long there have been records to upload, and none was.
 	UploadStall time.Duration
 	WALs        []WALEnd
+	MaxLevel    uint32 // highest feature level the broker supports; 0 if it does not report one
 }
 
 // Encode returns its bytes.
@@ -158,6 +159,7 @@ func (q HeartbeatRequest) Encode() []byte {
 		w.u64(e.Position)
 	}
 	w.u64(uint64(q.UploadStall))
+	w.trailingLevel(q.MaxLevel)
 	return w
 }
 
@@ -177,6 +179,7 @@ func DecodeHeartbeat(p []byte) (HeartbeatRequest, error) {
 	if len(r.p) > 0 { // an older program ends here
 		q.UploadStall = time.Duration(r.u64())
 	}
+	q.MaxLevel = r.trailingLevel()
 	return q, r.end("heartbeat")
 }
 
@@ -238,6 +241,8 @@ type StatusAnswer struct {
 	Lease  time.Duration // of brokers, as this member was told
 	// Metadata is its size in bytes, and MetadataMax what this member has room for; 0 if that was not asked for.
 	Metadata, MetadataMax uint64
+	// Level is the cluster's feature level and MaxLevel the highest this member supports; 0 if it does not report them.
+	Level, MaxLevel uint32
 }
 
 // Encode returns its bytes.
@@ -263,6 +268,7 @@ func (a StatusAnswer) Encode() []byte {
 	w.u64(uint64(a.Lease))
 	w.u64(a.Metadata)
 	w.u64(a.MetadataMax)
+	w.statusLevels(&a)
 	return w
 }
 
@@ -287,5 +293,6 @@ func DecodeStatus(p []byte) (StatusAnswer, error) {
 	a.Gossip = string(r.bytes())
 	a.Lease = time.Duration(r.u64())
 	a.Metadata, a.MetadataMax = r.u64(), r.u64()
+	r.statusLevels(&a)
 	return a, r.end("status")
 }

@@ -13,15 +13,18 @@ const (
 	Propose   rpc.Method = 2  // ProposeRequest; the command's result
 	ReadIndex rpc.Method = 3  // nothing; ReadAnswer
 	Heartbeat rpc.Method = 5  // HeartbeatRequest; HeartbeatAnswer
-	Join      rpc.Method = 6  // Member; StatusAnswer
+	Join      rpc.Method = 6  // JoinRequest; StatusAnswer
 	Leave     rpc.Method = 7  // the member's id; StatusAnswer
 	Status    rpc.Method = 8  // StatusRequest; StatusAnswer. For strangers, too
 	Transfer  rpc.Method = 9  // the member's id; StatusAnswer
 	Suspect   rpc.Method = 11 // SuspectRequest; nothing
+	Upgrade   rpc.Method = 12 // UpgradeRequest; nothing
 
 	Append   = rpc.BulkMethod | 1  // one-way: a Raft message that is large
 	Follow   = rpc.BulkMethod | 4  // FollowRequest; FollowAnswer
 	Snapshot = rpc.BulkMethod | 10 // a Raft message with a snapshot; nothing
+
+	SnapshotChunk = rpc.BulkMethod | 13 // SnapshotChunkRequest; nothing
 )
 
 // The refusals.

@@ -43,6 +43,7 @@ type Broker struct {
 	Applied    uint64 // index of its metadata
 	SyncAge    time.Duration
 	LeaseLeft  time.Duration // 0: run out, or nobody was told
+	MaxLevel   uint32        // highest feature level it supports; 0 if unknown
 }
 
 func (w *writer) broker(b *Broker) {

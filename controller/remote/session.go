@@ -180,7 +180,7 @@ func (s *Session) beat() {
 		probe.Hit(probe.RemoteNoProgress)
 		return
 	}
-	q := api.HeartbeatRequest{Broker: s.epoch.Broker, Epoch: s.epoch.Epoch}
+	q := api.HeartbeatRequest{Broker: s.epoch.Broker, Epoch: s.epoch.Epoch, MaxLevel: uint32(metadata.LevelNewest)}
 	c.Read(func(m *metadata.State) { q.Applied, _ = m.Index() })
 	if s.hooks.Report != nil {
 		s.hooks.Report(&q)

@@ -1,0 +1,59 @@
+package controller
+
+import (
+	"time"
+
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/metadata/metadatapb"
+)
+
+// sizeEstimate bounds the size of a snapshot of the state from above: the size of the last one that was encoded, plus
+// the most that the commands since then can have added. The raft task owns it.
+type sizeEstimate struct {
+	measured int64
+	index    uint64        // of the state that was measured
+	at       host.Time     // when; 0 if the size is that of a snapshot from the log or the leader
+	took     time.Duration // to encode it
+	grown    int64
+	shrunkAt uint64 // index of the last command that may have freed a large part
+}
+
+// rangeBytes is more than one more range, or partition, takes in a snapshot: a command names it in a few bytes.
+const rangeBytes = 128
+
+func (e *sizeEstimate) bytes() int64 { return e.measured + e.grown }
+
+// note counts what an applied command, whose entry has size bytes, may have added.
+func (e *sizeEstimate) note(index uint64, cmd *metadatapb.Command, size int) {
+	more := int64(2 * size)
+	switch b := cmd.GetBody().(type) {
+	case *metadatapb.Command_CreateTopic:
+		more += int64(len(b.CreateTopic.GetOwners())) * rangeBytes
+	case *metadatapb.Command_CreatePartitions:
+		more += int64(len(b.CreatePartitions.GetOwners())) * rangeBytes
+	case *metadatapb.Command_SealRecovered:
+		more += int64(len(b.SealRecovered.GetEntries())) * rangeBytes
+	case *metadatapb.Command_SealAndOpen, *metadatapb.Command_OpenRange, *metadatapb.Command_AcceptLoss:
+		more += rangeBytes
+	case *metadatapb.Command_DeleteTopic, *metadatapb.Command_RaiseLevel:
+		e.shrunkAt = index
+	case *metadatapb.Command_Forget, *metadatapb.Command_TrimStream:
+		more = 0
+	}
+	e.grown += more
+}
+
+// refreshAfter is how long a measurement of a slowly changing state lasts. Refreshing costs at most 2% of a core.
+func (e *sizeEstimate) refreshAfter() time.Duration { return max(10*time.Second, 50*e.took) }
+
+// due reports whether the state should be measured again, given room for most bytes.
+func (e *sizeEstimate) due(now host.Time, applied uint64, most int64) bool {
+	return applied > e.index && (e.at == 0 || e.grown > most/16 || now >= e.at.Add(e.refreshAfter()) ||
+		e.shrunkAt > e.index && room{e.bytes(), most}.eighths() >= warnEighths)
+}
+
+// fresh reports whether the measurement is recent enough to refuse a command by. It keeps the retries of brokers
+// from making a full controller encode its state continuously.
+func (e *sizeEstimate) fresh(now host.Time, applied uint64) bool {
+	return applied == e.index || e.shrunkAt <= e.index && now < e.at.Add(4*e.took)
+}

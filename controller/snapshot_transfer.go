@@ -1,0 +1,88 @@
+package controller
+
+import (
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"math"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/weirmq/weir/controller/api"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/rpc"
+)
+
+// sendSnapshot delivers a Raft message that carries a snapshot, one chunk at a time. A member that predates chunked
+// transfer gets it in one message.
+func (p *peers) sendSnapshot(sc *host.Scope, addr string, m *raftpb.Message) error {
+	cfg := &p.c.cfg
+	message, err := encodeMessage(cfg.Addr, m)
+	if err != nil {
+		return err
+	}
+	size := partBytes
+	if host.Buggify(p.c.h, "controller.transfer.small-chunks") {
+		size = min(size, len(message)/3+1)
+	}
+	q := api.SnapshotChunkRequest{Checksum: checksum(message), Total: uint64(len(message))}
+	for at := 0; at < len(message) && err == nil; at += size {
+		q.Offset, q.Data = uint64(at), message[at:min(at+size, len(message))]
+		_, err = cfg.Pool.Call(sc, addr, api.SnapshotChunk, q.Encode(), snapshotWait)
+	}
+	var status *rpc.Status
+	if !errors.As(err, &status) || status.Code != rpc.CodeNoMethod {
+		return err
+	}
+	if _, err = cfg.Pool.Call(sc, addr, api.Snapshot, message, snapshotWait); errors.Is(err, rpc.ErrTooLarge) {
+		p.c.h.Log().Error("snapshot is too large for this controller's version; upgrade it",
+			"address", addr, "bytes", len(message))
+	}
+	return err
+}
+
+func checksum(p []byte) uint32 { return crc32.Checksum(p, crc32.MakeTable(crc32.Castagnoli)) }
+
+// snapshotReceiver reassembles one message at a time. A first chunk replaces any transfer in progress.
+type snapshotReceiver struct {
+	mu       host.Mutex
+	checksum uint32
+	total    uint64
+	data     []byte
+}
+
+// add takes a chunk and returns the message once it is complete. After an error the sender starts over.
+func (r *snapshotReceiver) add(q api.SnapshotChunkRequest) ([]byte, error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if q.Offset == 0 {
+		r.checksum, r.total, r.data = q.Checksum, q.Total, nil
+	}
+	have := uint64(len(r.data))
+	if q.Checksum != r.checksum || q.Total != r.total || q.Offset != have ||
+		q.Total > math.MaxInt32 || uint64(len(q.Data)) > q.Total-have {
+		return nil, fmt.Errorf("%w: snapshot chunk of %d bytes at %d of %d does not continue the transfer at %d of %d",
+			api.ErrMalformed, len(q.Data), q.Offset, q.Total, have, r.total)
+	}
+	if r.data = append(r.data, q.Data...); uint64(len(r.data)) < r.total {
+		return nil, nil
+	}
+	message := r.data
+	r.data = nil
+	if checksum(message) != r.checksum {
+		return nil, fmt.Errorf("%w: snapshot checksum mismatch", api.ErrMalformed)
+	}
+	return message, nil
+}
+
+func (c *Controller) serveSnapshotChunk(sc *host.Scope, req []byte) ([]byte, error) {
+	q, err := api.DecodeSnapshotChunk(req)
+	if err != nil {
+		return nil, err
+	}
+	message, err := c.incoming.add(q)
+	if message == nil {
+		return nil, err
+	}
+	return c.serveSnapshot(sc, message)
+}
