@@ -70,15 +70,17 @@ func (n *Node) openMember(sc *host.Scope) error {
 	cfg := controller.Config{
 		Volume: volumeMeta, Cluster: n.cluster, LogBytes: n.cfg.MetaBytes, SlabBytes: min(n.cfg.SlabBytes, 1<<20),
 		Pool: n.pool, Addr: n.cfg.clusterAddr(), Node: n.id(), Lease: n.leases(), Tick: n.cfg.Tick,
-		Gossip: n.seen,
-		Dead:   func(err error) { n.fail(fmt.Errorf("the controller of this node died: %w", err)) },
+		Gossip: n.seen, MaxLevel: n.cfg.maxLevel(),
+		Dead: func(err error) { n.fail(fmt.Errorf("the controller of this node died: %w", err)) },
 	}
 	if !n.founds {
 		cfg.Join = n.cfg.others()
 	}
 	var err error
-	n.controller, err = controller.Open(sc, n.h, cfg)
-	return err
+	if n.controller, err = controller.Open(sc, n.h, cfg); err != nil || !n.founds {
+		return err
+	}
+	return n.raiseLevel(sc)
 }
 
 // startBroker brings up the broker once the node has followed the metadata.
@@ -94,7 +96,7 @@ func (n *Node) startBroker(sc *host.Scope) error {
 	if err != nil {
 		return err
 	}
-	self := &member{h: n.h, client: n.client, pool: n.pool, node: n.id(), rumours: &n.rumours}
+	self := &member{h: n.h, client: n.client, pool: n.pool, node: n.id(), maxLevel: n.cfg.maxLevel(), rumours: &n.rumours}
 	patient, err := n.newBroker(sc, n.client, self)
 	if err != nil {
 		return err
@@ -104,6 +106,9 @@ func (n *Node) startBroker(sc *host.Scope) error {
 		return err
 	}
 	if err := n.follow(sc); err != nil {
+		return err
+	}
+	if _, err := checkLevel(n.client, n.cfg.maxLevel()); err != nil {
 		return err
 	}
 	if err := n.refuseDouble(sc); err != nil {

@@ -8,6 +8,7 @@ import (
 	"github.com/weirmq/weir/broker"
 	"github.com/weirmq/weir/controller/drive"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/objectstore"
 	"github.com/weirmq/weir/rpc"
 	"github.com/weirmq/weir/stream"
@@ -45,6 +46,10 @@ type Config struct {
 	UploadBytes int64         // or when so many wait
 	ObjectBytes int64         // about the most records in one object
 	Bandwidth   int64         // bytes per second for fetches and the object store; 0 = unlimited
+
+	// MaxLevel holds the feature level down, so that an older release can still read the data; 0 = metadata.LevelNewest.
+	// A standalone server and a new cluster raise their level to it at start. No cluster is upgraded beyond it.
+	MaxLevel metadata.Level
 
 	// ClusterListen is the address of the node's rpc server: it is one of a cluster. "" = one process by itself, and
 	// nothing of what follows counts.

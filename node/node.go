@@ -107,6 +107,9 @@ func (n *Node) start(sc *host.Scope) error {
 	if err != nil {
 		return err
 	}
+	if err := n.raiseLevel(sc); err != nil {
+		return err
+	}
 	if err := n.broker.Start(sc); err != nil {
 		return err
 	}

@@ -17,7 +17,8 @@ type member struct {
 	pool   *rpc.Pool
 	node   int32
 
-	rumours *rumours
+	maxLevel metadata.Level
+	rumours  *rumours
 }
 
 // Sync implements broker.Cluster.
@@ -60,6 +61,7 @@ const rateSpan = 1e9
 
 func (r *reporter) report(q *api.HeartbeatRequest) {
 	r.client.Read(func(s *metadata.State) { q.Applied, _ = s.Index() })
+	q.MaxLevel = uint32(r.maxLevel)
 	if r.load == nil {
 		return
 	}

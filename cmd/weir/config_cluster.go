@@ -15,6 +15,7 @@ import (
 
 	"github.com/weirmq/weir/gossip/listgossip"
 	"github.com/weirmq/weir/host/oshost"
+	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/node"
 	"github.com/weirmq/weir/rpc"
 )
@@ -23,6 +24,7 @@ import (
 type clusterSettings struct {
 	Roles            []string
 	NodeID           int32
+	MaxLevel         uint32 // applies to a standalone server too; 0 = the newest
 	ClusterListen    string // address for other nodes; "" = a server by itself
 	ClusterAdvertise string // host:port given to other nodes; "" = ClusterListen
 	Join             []string
@@ -57,6 +59,8 @@ func (c *clusterSettings) flags(f *pflag.FlagSet) {
 		"(default: the cluster-listen address)")
 	f.StringSliceVar(&c.Roles, "roles", bothRoles, "what the node does in the cluster")
 	f.Int32Var(&c.NodeID, "node-id", 1, "the node's number, its own in the cluster; fixed at its first start")
+	f.Uint32Var(&c.MaxLevel, "max-feature-level", 0, "hold the feature level at or below this value, so that an older "+
+		"release can still read the data (default: the newest level)")
 	f.StringSliceVar(&c.Join, "join", nil, "cluster addresses of other nodes, host:port,…")
 	f.BoolVar(&c.Form, "form", false, "found a cluster at the first start if no node of --join belongs to one; "+
 		"on one node only")
@@ -94,6 +98,10 @@ func joined(n *yaml.Node) (string, bool) {
 func (c *clusterSettings) validate(s *serverConfig) error {
 	if c.NodeID < 0 || c.NodeID == math.MaxInt32 { // a data directory keeps the one it was begun with
 		return fmt.Errorf("--node-id %d: give a number from 0 to %d", c.NodeID, math.MaxInt32-1)
+	}
+	if level := metadata.Level(c.MaxLevel); level != 0 && (level < metadata.LevelBase || level > metadata.LevelNewest) {
+		return fmt.Errorf("--max-feature-level %d: use a level from %d to %d",
+			level, metadata.LevelBase, metadata.LevelNewest)
 	}
 	if c.ClusterListen == "" {
 		return c.alone()
@@ -201,7 +209,7 @@ func (c *clusterSettings) provide(h *oshost.Host, cfg *node.Config) (err error) 
 
 // cluster fills in what a node of a cluster is told.
 func (c *clusterSettings) cluster(cfg *node.Config) {
-	cfg.NodeID = c.NodeID
+	cfg.NodeID, cfg.MaxLevel = c.NodeID, metadata.Level(c.MaxLevel)
 	if c.ClusterListen == "" {
 		return
 	}
