@@ -8,6 +8,7 @@ import (
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/metadata/metadatapb"
+	"github.com/weirmq/weir/objectstore"
 	"github.com/weirmq/weir/stream"
 )
 
@@ -135,8 +136,12 @@ func (q *quarantine) hole(sc *host.Scope, h stream.Holed) error {
 
 // put stores o and has it recorded.
 func (q *quarantine) put(sc *host.Scope, o *quarantineObject) error {
-	if err := q.b.store.Put(sc, o.key, o.body); err != nil {
-		if o.body.gone { // nobody waits for it any more, or for other bytes
+	if err := objectstore.PutOnce(sc, q.b.traffic.streams, o.key, o.body); err != nil {
+		// Corrupt blocks may read differently each time, so an object with our header is an earlier attempt of ours.
+		conflict, differs := errors.AsType[*objectstore.ConflictError](err)
+		if differs && conflict.Offset < quarantineHeader {
+			q.b.fail(err)
+		} else if differs || o.body.gone { // nobody waits for it any more, or for other bytes
 			return errors.Join(err, q.giveUp(sc))
 		}
 		return fmt.Errorf("put object %s: %w", o.key, err)

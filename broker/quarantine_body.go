@@ -59,6 +59,9 @@ func castagnoli() *crc32.Table { return crc32.MakeTable(crc32.Castagnoli) }
 // Size implements objectstore.Body.
 func (b *quarantineBody) Size() int64 { return quarantineHeader + b.raw.size() + quarantineCRC }
 
+// Bulk marks the body for objectstore.IsBulk.
+func (b *quarantineBody) Bulk() bool { return true }
+
 // Open implements objectstore.Body.
 func (b *quarantineBody) Open(sc *host.Scope) io.Reader {
 	return &quarantineReader{b: b, sc: sc, rest: b.head[:], table: castagnoli()}

@@ -43,6 +43,14 @@ func (p *patientStore) Put(sc *host.Scope, key string, body objectstore.Body) er
 	return p.puts.Put(sc, key, body)
 }
 
+// PutIfAbsent implements objectstore.Store.
+func (p *patientStore) PutIfAbsent(sc *host.Scope, key string, body objectstore.Body) error {
+	if objectstore.IsBulk(body) {
+		return p.puts.PutIfAbsent(sc, key, body)
+	}
+	return p.Store.PutIfAbsent(sc, key, body)
+}
+
 // Delete implements objectstore.Store. A key that is locked is denied for long: who deletes has others to go on with.
 func (p *patientStore) Delete(sc *host.Scope, key string) error { return p.deletes.Delete(sc, key) }
 

@@ -23,7 +23,7 @@ type Stream struct {
 // Durable will be called, or was already.
 func (s *Stream) Append(sc *host.Scope, until host.Time, d Draft) error {
 	e := s.e
-	w, err := e.draft(sc, until)
+	w, err := e.draft(sc, until, d.Size())
 	if err != nil {
 		return err
 	}
@@ -44,12 +44,13 @@ func (s *Stream) Append(sc *host.Scope, until host.Time, d Draft) error {
 }
 
 // draft waits for room in the index and takes a wrapper from the pool.
-func (e *Engine) draft(sc *host.Scope, until host.Time) (*appendDraft, error) {
+func (e *Engine) draft(sc *host.Scope, until host.Time, size int) (*appendDraft, error) {
 	for {
-		w, full, err := e.tryDraft()
+		w, full, err := e.tryDraft(sc, until, size)
 		if !full {
 			return w, err
 		}
+		size = 0 // backpressure has charged it
 		probe.Hit(probe.StreamIndexFull)
 		if e.Evict() {
 			continue
@@ -60,9 +61,12 @@ func (e *Engine) draft(sc *host.Scope, until host.Time) (*appendDraft, error) {
 	}
 }
 
-func (e *Engine) tryDraft() (w *appendDraft, full bool, err error) {
+func (e *Engine) tryDraft(sc *host.Scope, until host.Time, size int) (w *appendDraft, full bool, err error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
+	if err := e.pressure.admit(sc, until, size); err != nil {
+		return nil, false, err
+	}
 	switch {
 	case e.closed:
 		return nil, false, ErrClosed
@@ -189,6 +193,9 @@ func (w *appendDraft) Durable(err error) {
 
 // wake wakes stream.upload if there may be something for it. The caller holds e.mu.
 func (e *Engine) wake() {
+	if e.uploads.ready(takeData) {
+		e.uploads.changed.Broadcast()
+	}
 	if e.asleep == 0 || e.pending >= e.cfg.UploadBytes || e.entries >= e.cfg.MaxEntries ||
 		e.full() && e.newest-e.looked > e.ringBytes/256 {
 		e.work.Signal()

@@ -86,6 +86,9 @@ func (b *body) add(bl block, size int, c chunk) {
 // Size implements objectstore.Body.
 func (b *body) Size() int64 { return b.size }
 
+// Bulk marks the body for objectstore.IsBulk.
+func (b *body) Bulk() bool { return !b.e.cfg.UseHeadroom }
+
 // Open implements objectstore.Body.
 func (b *body) Open(sc *host.Scope) io.Reader {
 	b.err = nil

@@ -37,7 +37,7 @@
 //
 // Everything exported is safe for use by many tasks. One mutex guards the index; it is never held across a
 // blocking call. Lock order: the log's lock, then the engine's; the engine calls nothing of the log while
-// it holds its own, except counting the holders of a slab up. One upload is under way at a time, by the
+// it holds its own, except counting the holders of a slab up. PUTs overlap and are committed in order, by the
 // task "stream.upload" or by a caller of Flush or Rescue. Reads of the tail wait for nothing; all other
 // reads share a budget of memory of their own.
 package stream

@@ -24,8 +24,9 @@ type Engine struct {
 	cat       Catalog
 
 	tasks     *host.Group
-	uploading host.Semaphore // one unit: who makes, puts and commits the plan
-	plan      *plan          // not yet answered; owned by the holder of uploading
+	uploading host.Semaphore // one unit: who drives uploads
+	uploads   pipeline
+	pressure  backpressure
 	cold      host.Semaphore // bytes of Config.ColdBytes
 	lent      host.Semaphore // bytes of reads for other brokers, whose own wait for these: a quarter as many
 	answers   host.Semaphore // bytes that cold reads hold which wait for their clients: half as many
@@ -49,7 +50,6 @@ type Engine struct {
 	planned wal.Position // newest when the last plan was made
 	looked  wal.Position // newest when stream.upload last looked at a ring more than half full
 	asleep  host.Time    // when stream.upload wakes by itself; 0 = never
-	retry   bool         // a plan waits to be repeated
 	tellAt  host.Time    // no hole that metadata did not take is told again before
 	waitAt  host.Time    // it is not said again before what openings wait for
 	rescue  host.Time    // when Rescue was called; 0 = it was not
@@ -79,6 +79,8 @@ func NewEngine(h host.Host, cfg Config, log Log, store objectstore.Store, cat Ca
 	e.room.Init(h, &e.mu)
 	e.seals.Init(h, &e.mu)
 	e.uploading.Init(h, 1)
+	e.uploads.e, e.pressure = e, backpressure{e: e, uploadTime: time.Second}
+	e.uploads.changed.Init(h, &e.mu)
 	e.cold.Init(h, cfg.ColdBytes)
 	e.lent.Init(h, cfg.ColdBytes/4)
 	e.answers.Init(h, cfg.ColdBytes/2)
@@ -106,6 +108,7 @@ func (e *Engine) Close() error {
 		e.tasks.Cancel()
 		err = e.tasks.Wait()
 	}
+	err = errors.Join(err, e.uploads.stop(nil))
 	e.releaseAll()
 	return err
 }
@@ -150,14 +153,25 @@ func (e *Engine) Open(sc *host.Scope, o OpenRange) (*Stream, error) {
 // openPatience is how long openings wait for room in the log until it is said why there is none.
 const openPatience = 10 * time.Second
 
+// reservingLog is a Log that keeps space which ordinary appends cannot use.
+type reservingLog interface {
+	AppendReserved(sc *host.Scope, until host.Time, d wal.Draft) error
+}
+
 // appendState appends d when there is room, and says from time to time what it waits for.
 func (e *Engine) appendState(sc *host.Scope, d *stateDraft) error {
-	for {
-		err := e.log.Append(sc, e.h.Now().Add(openPatience), d)
+	for patience := openPatience / 10; ; patience = openPatience {
+		add := e.log.Append
+		if log, ok := e.log.(reservingLog); ok && e.Stats().StoreFull {
+			add = log.AppendReserved // only deleting a topic makes room now, and for that the broker must start
+		}
+		err := add(sc, e.h.Now().Add(patience), d)
 		if !errors.Is(err, host.ErrTimeout) || sc.Err() != nil {
 			return err
 		}
-		e.tellWait()
+		if patience == openPatience {
+			e.tellWait()
+		}
 	}
 }
 
@@ -333,6 +347,7 @@ func (e *Engine) recount() {
 		e.oldest = f.at
 	}
 	if e.pending == 0 {
+		e.uploads.storeFull = false
 		e.tried = 0 // what was tried in vain needs no upload any more
 	}
 }
@@ -381,6 +396,7 @@ func (e *Engine) trim() {
 		}
 	}
 	e.trimmed = to
+	e.pressure.release()
 	e.mu.Unlock()
 	e.log.Trim(to)
 }

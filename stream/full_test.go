@@ -14,11 +14,11 @@ import (
 
 // fillUp appends to stream x until nothing more fits.
 func (r *rig) fillUp(h host.Host, sc *host.Scope, x *expected) {
-	for {
-		d := &draft{x: x, data: make([]byte, 6000), n: 1}
+	for size := 6000; size > 0; {
+		d := &draft{x: x, data: make([]byte, size), n: 1}
 		if err := x.s.Append(sc, h.Now().Add(time.Second), d); err != nil {
 			require.ErrorIs(r, err, host.ErrTimeout)
-			return
+			size /= 100 // a smaller entry may still fit
 		}
 	}
 }

@@ -82,8 +82,8 @@ type meddled struct {
 	then func(sc *host.Scope)
 }
 
-func (s *meddled) Put(sc *host.Scope, key string, body objectstore.Body) error {
-	err := s.Store.Put(sc, key, body)
+func (s *meddled) PutIfAbsent(sc *host.Scope, key string, body objectstore.Body) error {
+	err := s.Store.PutIfAbsent(sc, key, body)
 	if then := s.then; then != nil {
 		s.then = nil
 		then(sc)

@@ -52,7 +52,8 @@ type rangeLog struct {
 	durable    int64   // below it entries are durable
 	committed  int64   // below it objects hold the range, by applied answers
 	discharged int64   // below it the log owes nothing: committed, or gone
-	sent       int64   // below it the plan has entries; only meaningful while there is one
+	sent       int64   // below it plans have the entries
+	queued     bool    // a queued plan has a part of it
 	pending    int64   // bytes of entries that wait for upload
 	entries    []entry // tile their offsets; from the first one still owed or held in a slab
 

@@ -9,6 +9,7 @@ import (
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/mutant"
 	"github.com/weirmq/weir/internal/probe"
+	"github.com/weirmq/weir/wal"
 )
 
 // plan is one object on its way: made, put, committed. Until its answer is applied it stays the same under
@@ -20,7 +21,13 @@ type plan struct {
 	bytes int64  // of records
 	left  error  // why some ranges are not in it; nil = none was left out
 	body  *body
-	put   bool // the put had a known good outcome
+	pin   wal.Position // the body reads the log from here on
+
+	// Guarded by Engine.mu while a PUT is in flight.
+	cancel func()    // ends the PUT in flight; nil if there is none
+	began  host.Time // of the latest PUT
+	err    error     // of the latest PUT that ended
+	put    bool      // the put had a known good outcome
 }
 
 // part is what one range has in a plan.
@@ -41,7 +48,7 @@ const (
 
 // makePlan chooses what goes in the next object; nil when there is nothing. The caller holds uploading.
 func (e *Engine) makePlan(sc *host.Scope, what scope) (*plan, error) {
-	p := &plan{}
+	p := &plan{pin: noPin}
 	for len(p.parts) == 0 { // what turns out to be lost, refused or gone is not chosen again: others may be behind it
 		if p.parts, p.left = e.choose(what); len(p.parts) == 0 {
 			return nil, nil
@@ -54,10 +61,11 @@ func (e *Engine) makePlan(sc *host.Scope, what scope) (*plan, error) {
 			return nil, err
 		}
 	}
-	if old := e.plan; mutant.On(mutant.PutTimeoutIsFailure) && old != nil {
-		p.seq, p.key = old.seq, old.key
-	} else {
-		p.seq, p.key = e.cat.NextKey()
+	p.seq, p.key = e.cat.NextKey()
+	for _, pt := range p.parts {
+		if len(pt.entries) > 0 {
+			p.pin = min(p.pin, pt.entries[0].at.Frame)
+		}
 	}
 	p.body = e.layout(p)
 	return p, nil
@@ -71,7 +79,7 @@ const partsMax = 10_000
 func (e *Engine) choose(what scope) ([]part, error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	size := e.cfg.ObjectBytes
+	size := e.uploads.objectBytes()
 	if host.Buggify(e.h, "stream.object.small") {
 		size = 1
 	}
@@ -79,7 +87,7 @@ func (e *Engine) choose(what scope) ([]part, error) {
 		return parts, nil // what others read here goes first (rule 27)
 	}
 	e.planned = e.newest
-	cut := e.ring.cut(size)
+	cut := e.ring.cut(e.uploads.bytes, size)
 	var parts []part
 	data := false
 	for n, r := range e.owing {
@@ -87,7 +95,7 @@ func (e *Engine) choose(what scope) ([]part, error) {
 			e.owing = slices.Concat(e.owing[n:], e.owing[:n]) // the rest stays due, and comes first
 			break
 		}
-		i, stop := r.find(r.discharged), r.stop()
+		i, stop := r.find(max(r.discharged, r.sent)), r.stop()
 		j := i + sort.Search(len(r.entries)-i, func(k int) bool {
 			return r.entries[i+k].end() > stop || r.entries[i+k].at.Frame >= cut
 		})
@@ -100,7 +108,7 @@ func (e *Engine) choose(what scope) ([]part, error) {
 			pt.start, pt.end = r.entries[i].base, r.entries[j-1].end()
 			r.sent = pt.end
 			e.pin = min(e.pin, r.entries[i].at.Frame)
-		case what == takeData || !r.idleState():
+		case what == takeData || !r.idleState() || r.queued:
 			continue
 		}
 		data = data || j > i
@@ -149,7 +157,7 @@ func sortParts(parts []part) {
 
 func (e *Engine) unpin() {
 	e.mu.Lock()
-	e.letGo()
+	e.uploads.repin()
 	e.mu.Unlock()
 	e.trim()
 }

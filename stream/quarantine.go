@@ -117,9 +117,9 @@ func (e *Engine) GiveUp(sc *host.Scope, seq uint64) error {
 		return err
 	}
 	defer e.uploading.Release(1)
-	if p := e.plan; p != nil && p.seq < seq {
+	if q := e.uploads.queue; len(q) > 0 && q[0].seq < seq {
 		probe.Hit(probe.StreamGiveUpWaits)
-		return fmt.Errorf("%w: %s", errOutstanding, p.key)
+		return fmt.Errorf("%w: %s", errOutstanding, q[0].key)
 	}
 	return e.cat.GiveUp(sc, seq)
 }

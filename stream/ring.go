@@ -92,9 +92,9 @@ func (g *ring) after(pos, limit wal.Position) wal.Position {
 }
 
 // cut returns the position below which frames hold at most about bytes of data, at least one frame with
-// any.
-func (g *ring) cut(bytes int64) wal.Position {
-	sum := int64(0)
+// any, after the first skip bytes.
+func (g *ring) cut(skip, bytes int64) wal.Position {
+	sum := -skip
 	for _, f := range g.frames[g.head:] {
 		if sum > 0 && sum+int64(f.bytes) > bytes {
 			return f.pos

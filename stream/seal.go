@@ -86,7 +86,7 @@ func (e *Engine) chooseSealed(size int64) (parts []part) {
 		if left <= 0 || len(parts) == partsMax {
 			break
 		}
-		i, stop := r.find(r.discharged), r.stop()
+		i, stop := r.find(max(r.discharged, r.sent)), r.stop()
 		if e.failing(r, now) {
 			continue
 		}

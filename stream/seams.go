@@ -161,6 +161,13 @@ type Config struct {
 	RetryMin    time.Duration // first wait after a failed upload; 100 ms
 	RetryMax    time.Duration // longest wait; 5 s
 
+	UploadConcurrency int // PUTs in flight; 4
+	// MaxPendingBytes is set for an object WAL, which is slow to read back: backpressure keeps the records that wait for
+	// upload below it, and stops appends while the store is full. 0 = only the log's capacity counts.
+	MaxPendingBytes int64
+	// UseHeadroom lets uploads fill the store completely (see objectstore.IsBulk).
+	UseHeadroom bool
+
 	MaxEntries      int   // most entries the index holds; appends wait; 1 Mi
 	IndexCacheBytes int64 // decoded object indexes; 32 MiB
 	BlockCacheBytes int64 // blocks read from objects; 64 MiB
@@ -182,6 +189,7 @@ type Config struct {
 func (c *Config) setDefaults() {
 	def(&c.UploadAge, 10*time.Second)
 	def(&c.UploadBytes, 64<<20)
+	def(&c.UploadConcurrency, 4)
 	def(&c.OwedAge, 200*time.Millisecond)
 	def(&c.ObjectBytes, 256<<20)
 	def(&c.BlockBytes, 512<<10)

@@ -9,7 +9,8 @@ import (
 // Stats counts what an engine did since it was made, and what it holds.
 type Stats struct {
 	Appends, AppendBytes uint64
-	IndexWaits           uint64 // appends that waited for room in the index
+	IndexWaits           uint64        // appends that waited for room in the index
+	BackpressureTime     time.Duration // total delay of appends
 
 	TailReads, ObjectReads uint64 // entries
 	OwedReads              uint64 // entries that another log owes
@@ -33,6 +34,9 @@ type Stats struct {
 	PendingBytes         int64         // wait for upload
 	UploadStall          time.Duration // for so long they have been due, and every try was in vain
 	Trim                 wal.Position
+	PutsInFlight         int
+	Backpressure         float64 // from 0 (appends are not delayed) to 1 (the WAL is full)
+	StoreFull            bool    // uploads wait for space in the store
 }
 
 // Stats returns a copy of the counters.
@@ -42,6 +46,8 @@ func (e *Engine) Stats() Stats {
 	s := e.stats
 	s.Streams, s.OwingRanges, s.IndexEntries = len(e.streams), len(e.owing), e.entries
 	s.CacheSlabs, s.PendingBytes, s.Trim = len(e.slabs), e.pending, e.trimmed
+	s.PutsInFlight, s.StoreFull = e.uploads.running, e.uploads.storeFull
+	s.Backpressure, _ = e.pressure.level()
 	if e.pending > 0 && e.tried != 0 {
 		s.UploadStall = e.h.Now().Sub(e.tried)
 	}

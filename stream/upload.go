@@ -9,7 +9,6 @@ import (
 
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/invariant"
-	"github.com/weirmq/weir/internal/mutant"
 	"github.com/weirmq/weir/internal/probe"
 	"github.com/weirmq/weir/wal"
 )
@@ -104,7 +103,7 @@ func (e *Engine) due(now host.Time) (host.Time, bool) {
 	if e.pending > 0 && host.Buggify(e.h, "stream.upload.now") {
 		return 0, true
 	}
-	if e.retry || e.pending >= e.cfg.UploadBytes || e.pending > 0 && e.entries >= e.cfg.MaxEntries {
+	if len(e.uploads.queue) > 0 || e.pending >= e.cfg.UploadBytes || e.pending > 0 && e.entries >= e.cfg.MaxEntries {
 		return 0, true
 	}
 	mark := host.Time(0) // when a hole is to be told, if one is
@@ -150,33 +149,22 @@ func (e *Engine) pinned() bool {
 // idleState tells that r owes its opening state and a checkpoint would discharge it.
 func (r *rangeLog) idleState() bool { return r.stateDue && r.stated && !r.refused && r.hole == nil }
 
-// upload takes one plan as far as it goes. It reports false when there was nothing to do.
+// upload takes the oldest plan as far as it goes. It reports false when there was nothing to do.
 func (e *Engine) upload(sc *host.Scope, what scope) (bool, error) {
 	if err := e.uploading.Acquire(sc, 1); err != nil {
 		return false, err
 	}
 	defer e.uploading.Release(1)
+	if err := e.uploads.fenced(); err != nil {
+		return false, err
+	}
 	untold := e.markHoles(sc)
 	if errors.Is(untold, ErrFenced) {
 		return false, e.fatal(untold)
 	}
-	if e.plan == nil || mutant.On(mutant.PutTimeoutIsFailure) && !e.plan.put {
-		p, err := e.makePlan(sc, what)
-		if err != nil || p == nil {
-			return false, e.fatal(cmp.Or(err, untold))
-		}
-		e.setPlan(p)
-	}
-	p := e.plan
-	if mutant.On(mutant.TrimBeforeCommit) {
-		e.settle(p, slices.Repeat([]Verdict{Accepted}, len(p.parts)))
-		e.unpin()
-	}
-	if !p.put {
-		if err := e.put(sc, p); err != nil {
-			return false, e.fatal(err)
-		}
-		p.put = true
+	p, err := e.uploads.next(sc, what)
+	if p == nil {
+		return false, e.fatal(cmp.Or(err, untold))
 	}
 	verdicts, err := e.commit(sc, p)
 	if err != nil {
@@ -187,7 +175,7 @@ func (e *Engine) upload(sc *host.Scope, what scope) (bool, error) {
 			p.key, len(verdicts), len(p.parts))
 	}
 	e.settle(p, verdicts)
-	e.setPlan(nil)
+	e.uploads.setQueue(e.uploads.queue[1:])
 	e.trim()
 	if p.bytes < e.cfg.UploadBytes {
 		return true, p.left // what was left out stays due, and would have each few records make an object
@@ -227,55 +215,6 @@ func (e *Engine) fatal(err error) error {
 	return err
 }
 
-func (e *Engine) setPlan(p *plan) {
-	e.plan = p
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	e.retry = p != nil
-	if p == nil {
-		e.letGo()
-	}
-}
-
-// letGo notes that no plan reads the log any more. The caller holds e.mu.
-func (e *Engine) letGo() {
-	e.pin = noPin
-	for _, r := range e.owing {
-		r.sent = 0
-	}
-}
-
-// put stores p's object. After an unknown outcome the same bytes are put again under the same key. When the
-// bytes cannot be read any more, or not now, the key is given up.
-func (e *Engine) put(sc *host.Scope, p *plan) error {
-	err := e.store.Put(sc, p.key, p.body)
-	if err == nil && host.Buggify(e.h, "stream.put.again") {
-		err = errUnheard
-	}
-	e.mu.Lock()
-	e.stats.Puts++
-	if err != nil {
-		e.stats.PutErrors++
-	} else {
-		e.stats.PutBytes += uint64(p.body.size)
-	}
-	e.mu.Unlock()
-	if err == nil {
-		return nil
-	}
-	probe.Hit(probe.StreamPutAgain)
-	berr := p.body.err
-	if lost(berr) || errors.Is(berr, errMoved) || errors.Is(berr, host.ErrIO) || mutant.On(mutant.CommitOutOfOrder) {
-		probe.Hit(probe.StreamKeyGivenUp)
-		e.setPlan(nil) // whatever is heard: if the key was given up, a commit would be refused for ever
-		if err := e.cat.GiveUp(sc, p.seq); err != nil {
-			return fmt.Errorf("stream: give up object %s: %w", p.key, err)
-		}
-		err = cmp.Or(berr, err)
-	}
-	return fmt.Errorf("stream: put object %s: %w", p.key, err)
-}
-
 func (e *Engine) commitOf(p *plan) Commit {
 	durable := e.log.Durable()
 	e.mu.Lock()
@@ -299,6 +238,8 @@ func (e *Engine) settle(p *plan, verdicts []Verdict) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.stats.Commits++
+	e.pressure.observe(p)
+	e.pressure.release()
 	for i := range p.parts {
 		pt := &p.parts[i]
 		r := pt.r

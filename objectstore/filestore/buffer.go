@@ -7,7 +7,7 @@ const (
 	// speed, and a multiple of every alignment direct I/O asks for.
 	chunkSize = 1 << 20
 	// bufferCount bounds the puts that move bytes at the same time, and so the memory they take.
-	bufferCount = 4
+	bufferCount = 8
 	// directSize is the object size from which writes bypass the page cache: below it one copy through the
 	// cache is cheaper than a direct write.
 	directSize = 256 << 10

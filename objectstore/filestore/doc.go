@@ -28,5 +28,5 @@
 // journalled metadata (ext4, xfs, btrfs): there a sync that fell behind a lost write cannot succeed.
 //
 // Concurrency: a Store is safe for use by many tasks, and a directory by many processes of one machine. At
-// most four puts move bytes at a time; the rest wait.
+// most eight puts move bytes at a time; the rest wait.
 package filestore

@@ -1,6 +1,7 @@
 package filestore
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -29,6 +30,15 @@ func (s *Store) put(sc *host.Scope, op objectstore.Op, key string, body objectst
 	name func(from, to string) error) error {
 	if err := s.begin(sc, key); err != nil {
 		return err
+	}
+	if objectstore.IsBulk(body) {
+		if op == objectstore.OpPutIfAbsent && s.exists(s.objectPath(key)) { // a retry needs no space
+			return s.fail(op, key, cmp.Or(s.syncUp(s.objectPath(key)), objectstore.ErrExists))
+		}
+		if err := s.room.reserve(s.vol, body.Size()); err != nil {
+			return s.fail(op, key, err)
+		}
+		defer s.room.release(body.Size())
 	}
 	temp := path.Join(s.temp, s.uniqueName())
 	err := s.writeTemp(sc, temp, body)

@@ -31,7 +31,11 @@ func (s *Store) openSession() error {
 			return err
 		}
 	}
-	if err := s.takeSession(); err != nil {
+	err := s.takeSession()
+	if errors.Is(err, host.ErrNoSpace) && s.clearDead() == nil { // a dead session may hold the last free blocks
+		err = s.takeSession()
+	}
+	if err != nil {
 		return err
 	}
 	if err := s.clearDead(); err != nil {

@@ -19,6 +19,7 @@ type Store struct {
 	temp string // this session's temporary directory
 	lock io.Closer
 	pool bufferPool
+	room headroom
 
 	// names is held while a name below objects/ is given, and while a directory found empty is removed:
 	// the volume's Remove takes files too, and must not meet an object where a directory was.

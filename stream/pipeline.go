@@ -1,0 +1,267 @@
+package stream
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/mutant"
+	"github.com/weirmq/weir/internal/probe"
+	"github.com/weirmq/weir/objectstore"
+)
+
+// pipeline overlaps the PUTs of several plans and hands them out for commit in the order they were made. Each plan
+// continues its ranges where the previous one ended, so abandoning a plan abandons all later ones.
+//
+// The holder of Engine.uploading drives the pipeline. Each PUT runs in its own task, within the scope of the driver
+// that started it; if that scope ends, the next driver retries the PUT. Engine.mu guards all fields. Only the driver
+// changes queue, so it may read queue without the mutex.
+type pipeline struct {
+	e         *Engine
+	queue     []*plan   // uncommitted, oldest first
+	bytes     int64     // of records in queue
+	running   int       // PUTs in flight
+	storeFull bool      // a PUT failed for lack of space, and the oldest plan has not been stored since
+	changed   host.Cond // a PUT ended, or another plan may be ready
+}
+
+// next returns the oldest plan once its object is stored, or nil if there is nothing to upload. While it waits, it
+// starts further plans.
+func (u *pipeline) next(sc *host.Scope, what scope) (*plan, error) {
+	if len(u.queue) == 0 {
+		if added, err := u.add(sc, what); !added {
+			return nil, err
+		}
+	}
+	head := u.queue[0]
+	u.retryFailed(sc)
+	for extend, added := true, true; ; {
+		ended, err := u.wait(sc, what, extend, !added)
+		if err != nil {
+			return nil, err
+		}
+		if ended {
+			break
+		}
+		// Later plans carry idle opening states along, so that those never pin a busy WAL. A planning error is
+		// reported when it recurs with an empty queue.
+		added, err = u.add(sc, takeStates)
+		extend = err == nil
+	}
+	if head.put {
+		return head, nil
+	}
+	err := fmt.Errorf("stream: put object %s: %w", head.key, cmp.Or(head.body.err, head.err))
+	if u.obsolete(head) {
+		err = errors.Join(err, u.abandon(sc))
+	}
+	return nil, err
+}
+
+// wait blocks until the oldest PUT has ended or, if extend is set, another plan is ready. With stale set, the last
+// attempt at a plan found nothing, and wait needs news before it suggests another.
+func (u *pipeline) wait(sc *host.Scope, what scope, extend, stale bool) (ended bool, err error) {
+	u.e.mu.Lock()
+	defer u.e.mu.Unlock()
+	for ; u.e.fenced == nil && u.queue[0].cancel != nil; stale = false {
+		if extend && !stale && u.ready(what) {
+			return false, nil
+		}
+		if err := u.changed.Wait(sc, 0); err != nil {
+			return false, err
+		}
+	}
+	return true, u.e.fenced
+}
+
+// ready reports whether another plan should join a non-empty queue. The caller must hold Engine.mu.
+func (u *pipeline) ready(what scope) bool {
+	troubled := func(p *plan) bool { return p.err != nil || p.left != nil }
+	if len(u.queue) == 0 || len(u.queue) >= u.depth() || slices.ContainsFunc(u.queue, troubled) {
+		return false
+	}
+	enough := min(u.e.cfg.UploadBytes, u.e.cfg.ObjectBytes)
+	if what == takeStates && u.queue[len(u.queue)-1].bytes >= enough {
+		enough = 1 // the remainder of a flush
+	}
+	return u.e.pending-u.bytes >= enough
+}
+
+// depth is how many PUTs may overlap. The caller must hold Engine.mu.
+func (u *pipeline) depth() int {
+	if limit := u.e.cfg.MaxPendingBytes; limit > 0 && u.e.pending > limit {
+		return 1 // the records are read back from an object WAL, whose cache has room for one plan
+	}
+	return u.e.cfg.UploadConcurrency
+}
+
+// objectBytes bounds one plan, so that a backlog is spread over all PUTs.
+func (u *pipeline) objectBytes() int64 {
+	c := &u.e.cfg
+	usual := min(c.UploadBytes, c.ObjectBytes)
+	return min(c.ObjectBytes, max(usual+usual/4, c.ObjectBytes/int64(c.UploadConcurrency)))
+}
+
+// add makes a plan, queues it and starts its PUT.
+func (u *pipeline) add(sc *host.Scope, what scope) (bool, error) {
+	p, err := u.e.makePlan(sc, what)
+	if p == nil {
+		return false, err
+	}
+	u.setQueue(append(u.queue, p))
+	if mutant.On(mutant.TrimBeforeCommit) {
+		u.e.settle(p, slices.Repeat([]Verdict{Accepted}, len(p.parts)))
+		p.pin = noPin
+		u.e.unpin()
+	}
+	u.start(sc, p)
+	return true, nil
+}
+
+func (u *pipeline) setQueue(queue []*plan) {
+	u.e.mu.Lock()
+	defer u.e.mu.Unlock()
+	u.queue = slices.Clone(queue)
+	u.repin()
+}
+
+// repin derives from the queue what is planned of each range and what the log must keep. The caller must hold
+// Engine.mu.
+func (u *pipeline) repin() {
+	u.e.pin, u.bytes = noPin, 0
+	for _, r := range u.e.owing {
+		r.sent, r.queued = 0, false
+	}
+	for _, p := range u.queue {
+		u.e.pin, u.bytes = min(u.e.pin, p.pin), u.bytes+p.bytes
+		for i := range p.parts {
+			p.parts[i].r.sent, p.parts[i].r.queued = p.parts[i].end, true
+		}
+	}
+}
+
+// retryFailed starts failed PUTs again, with the same keys and bytes.
+func (u *pipeline) retryFailed(sc *host.Scope) {
+	for i, p := range u.queue {
+		u.e.mu.Lock()
+		failed := p.cancel == nil && !p.put && i < u.depth()
+		u.e.mu.Unlock()
+		if !failed {
+			continue
+		}
+		if u.obsolete(p) {
+			return
+		}
+		if mutant.On(mutant.PutTimeoutIsFailure) && len(u.queue) == 1 {
+			u.setQueue(nil)
+			if other, _ := u.e.makePlan(sc, takeData); other != nil {
+				other.seq, other.key = p.seq, p.key
+				other.body = u.e.layout(other)
+				*p = *other
+			}
+			u.setQueue([]*plan{p})
+		}
+		u.start(sc, p)
+	}
+}
+
+func (u *pipeline) start(sc *host.Scope, p *plan) {
+	e := u.e
+	sc, cancel := sc.Child(0)
+	e.mu.Lock()
+	p.cancel, p.began = cancel, e.h.Now()
+	u.running++
+	e.mu.Unlock()
+	e.h.Go(sc, "stream.put", func(sc *host.Scope) {
+		defer cancel()
+		err := objectstore.PutOnce(sc, e.store, p.key, p.body)
+		if _, foreign := errors.AsType[*objectstore.ConflictError](err); foreign {
+			err = e.fatal(clonedError{err})
+		}
+		if err == nil && host.Buggify(e.h, "stream.put.again") {
+			err = errUnheard
+		}
+		u.finish(p, err)
+	})
+}
+
+// clonedError is a foreign object under one of this broker's keys. Like a fence, it ends all commits.
+type clonedError struct{ error }
+
+func (e clonedError) Unwrap() []error { return []error{e.error, ErrFenced} }
+
+func (u *pipeline) finish(p *plan, err error) {
+	e := u.e
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	p.cancel, p.put, p.err = nil, err == nil, err
+	u.running--
+	e.stats.Puts++
+	if err != nil {
+		probe.Hit(probe.StreamPutAgain)
+		e.stats.PutErrors++
+		u.storeFull = u.storeFull || errors.Is(err, host.ErrNoSpace) && e.pending > 0
+	} else {
+		e.stats.PutBytes += uint64(p.body.size)
+		u.storeFull = u.storeFull && p != u.queue[0]
+	}
+	u.changed.Broadcast()
+}
+
+// obsolete reports whether a plan whose PUT failed must be replaced instead of retried: its bytes cannot be read, or
+// the store is full and the plan holds records of a deleted stream.
+func (u *pipeline) obsolete(p *plan) bool {
+	u.e.mu.Lock()
+	defer u.e.mu.Unlock()
+	err := p.body.err
+	return lost(err) || errors.Is(err, errMoved) || errors.Is(err, host.ErrIO) || mutant.On(mutant.CommitOutOfOrder) ||
+		errors.Is(p.err, host.ErrNoSpace) && slices.ContainsFunc(p.parts, func(pt part) bool { return pt.r.st.gone })
+}
+
+// abandon drops all plans and gives up their keys. None of them has been proposed.
+func (u *pipeline) abandon(sc *host.Scope) error {
+	if err := cmp.Or(u.stop(sc), u.fenced()); err != nil {
+		return err // giving up the key of a foreign object would make that object garbage
+	}
+	probe.Hit(probe.StreamKeyGivenUp)
+	plans := u.queue
+	u.setQueue(nil) // whatever the outcome below: a key that may have been given up can never be committed
+	u.e.trim()
+	var errs error
+	for _, p := range plans {
+		err := u.e.cat.GiveUp(sc, p.seq)
+		if err == nil && p.put && errors.Is(plans[0].err, host.ErrNoSpace) {
+			err = u.e.store.Delete(sc, p.key) // a full store cannot wait for the collector's next sweep
+		}
+		if err != nil {
+			errs = errors.Join(errs, fmt.Errorf("stream: give up object %s: %w", p.key, err))
+		}
+	}
+	return errs
+}
+
+// stop cancels all PUTs and waits for their tasks.
+func (u *pipeline) stop(sc *host.Scope) error {
+	u.e.mu.Lock()
+	defer u.e.mu.Unlock()
+	for u.running > 0 {
+		for _, p := range u.queue {
+			if p.cancel != nil {
+				p.cancel()
+			}
+		}
+		if err := u.changed.Wait(sc, 0); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// fenced returns why the engine commits nothing any more, or nil.
+func (u *pipeline) fenced() error {
+	u.e.mu.Lock()
+	defer u.e.mu.Unlock()
+	return u.e.fenced
+}
