@@ -20,10 +20,10 @@ import (
 // it appends the entry, and a refused upgrade leaves nothing in the log.
 
 // ErrLevel is returned when a node does not support a feature level, or cannot confirm that it does. Nothing changed.
-var ErrLevel = errors.New("controller: feature level is not supported by every node")
+var ErrLevel = errors.New("controller: not every node confirms the feature level")
 
 // errRosterChanged means that a node joined, left or restarted while the leader checked the nodes' levels.
-var errRosterChanged = fmt.Errorf("%w: a node is joining, leaving or restarting; retry", ErrLevel)
+var errRosterChanged = fmt.Errorf("%w: a node is joining, leaving or restarting", ErrLevel)
 
 // levelWait is how long the leader waits for a controller to report its level.
 const levelWait = 2 * time.Second

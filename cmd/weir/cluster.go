@@ -32,7 +32,8 @@ func clusterCommand() *cobra.Command {
 
 RAFT, TERM and APPLIED are each controller's own word; "no answer" stands for one that cannot be reached.
 EPOCH, STATE, WALS, OPEN (partitions that the broker leads), LOAD and LEASE (what is left of it) are the
-leading controller's. GOSSIP is a hint and proves nothing.`,
+leading controller's. GOSSIP is a hint and proves nothing.
+MAX-LEVEL is the highest feature level that the node supports.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			view, err := lookAtCluster(addr)
@@ -49,7 +50,7 @@ leading controller's. GOSSIP is a hint and proves nothing.`,
 	}
 	status.Flags().StringVar(&addr, "cluster", "127.0.0.1:9192", "cluster address of any controller (its cluster-listen)")
 	status.Flags().BoolVar(&asJSON, "json", false, "print JSON")
-	cmd.AddCommand(status, clusterRemoveCommand())
+	cmd.AddCommand(status, clusterRemoveCommand(), clusterUpgradeCommand())
 	return cmd
 }
 
@@ -62,6 +63,7 @@ type clusterView struct {
 	// Metadata is its size in bytes, MetadataMax what the controller with the least room has room for; 0 if none told.
 	Metadata    uint64 `json:"metadataBytes"`
 	MetadataMax uint64 `json:"metadataMaxBytes"`
+	Level       uint32 `json:"featureLevel"`
 }
 
 // nodeView is one node. Numbers that nobody told are null in JSON.
@@ -84,6 +86,7 @@ type nodeView struct {
 	Load       *uint64 `json:"bytesPerSecond"`
 	LeaseLeft  *int64  `json:"leaseLeftMs"`
 	Gossip     string  `json:"gossip,omitempty"`
+	MaxLevel   *uint32 `json:"maxFeatureLevel"`
 }
 
 const clusterAsk = 2 * time.Second
@@ -151,7 +154,7 @@ func viewOf(first *api.StatusAnswer, answers []*api.StatusAnswer) *clusterView {
 			best = a
 		}
 	}
-	v.Term = best.Leader.Term
+	v.Term, v.Level = best.Leader.Term, reportedLevel(best.Level)
 	if best.Leads {
 		v.Leader = best.Self.Node
 	}
@@ -195,6 +198,7 @@ func controllerView(m api.Member, a *api.StatusAnswer, best *api.StatusAnswer) n
 	}
 	if a != nil {
 		n.Answers, n.Term, n.Applied = true, &a.Leader.Term, &a.Applied
+		n.MaxLevel = new(reportedLevel(a.MaxLevel))
 	}
 	return n
 }
@@ -216,6 +220,9 @@ func (n *nodeView) addBroker(b *api.Broker, sure bool) {
 	default:
 		n.State = "live"
 	}
+	if n.MaxLevel == nil && b.MaxLevel != 0 {
+		n.MaxLevel = &b.MaxLevel
+	}
 	if sure && b.Heard {
 		left := b.LeaseLeft.Milliseconds()
 		n.Load, n.LeaseLeft = &b.Load, &left
@@ -227,10 +234,10 @@ func (v *clusterView) print(w io.Writer) error {
 	if v.Leader >= 0 {
 		leader = fmt.Sprintf("node %d leads", v.Leader)
 	}
-	fmt.Fprintf(w, "cluster %s  term %d  %s\n", v.Cluster, v.Term, leader)
+	fmt.Fprintf(w, "cluster %s  term %d  %s  feature level %d\n", v.Cluster, v.Term, leader, v.Level)
 	out := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(out, strings.Join([]string{"NODE", "ROLES", "ADDRESS", "KAFKA", "RACK", "RAFT", "TERM", "APPLIED",
-		"EPOCH", "STATE", "WALS", "OPEN", "LOAD", "LEASE", "GOSSIP"}, "\t"))
+		"EPOCH", "STATE", "WALS", "OPEN", "LOAD", "LEASE", "GOSSIP", "MAX-LEVEL"}, "\t"))
 	for i := range v.Nodes {
 		fmt.Fprintln(out, strings.Join(v.Nodes[i].row(), "\t"))
 	}
@@ -258,7 +265,7 @@ func (n *nodeView) row() []string {
 	}
 	return []string{fmt.Sprint(n.Node), dash(n.Roles), dash(n.Address), dash(n.Kafka), dash(n.Rack), raft,
 		orDash(n.Term), orDash(n.Applied), orDash(n.Epoch), dash(n.State), wals, orDash(n.Open), load, lease,
-		dash(n.Gossip)}
+		dash(n.Gossip), orDash(n.MaxLevel)}
 }
 
 func dash(s string) string { return cmp.Or(s, "-") }

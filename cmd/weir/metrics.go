@@ -49,6 +49,7 @@ var (
 	metricStoreBytes    = counter("store_bytes_total", "Object bytes moved, by operation.", "op")
 	metricStoreTime     = counter("store_seconds_total", "Time spent in object store calls, by operation.", "op")
 	metricApplied       = gauge("metadata_applied_index", "Index up to which the node has followed the metadata.")
+	metricLevel         = gauge("feature_level", "Feature level of the cluster.")
 	metricLeads         = gauge("controller_leads", "1 while the node's controller leads.")
 	metricTerm          = gauge("controller_term", "Raft term that the node's controller is in.")
 	metricMetadata      = gauge("metadata_bytes", "Size of the metadata in the controller's log, a little more as a rule.")
@@ -101,6 +102,7 @@ func (c *nodeCollector) collectCluster(n *node.Node, emit func(metric, float64, 
 	n.Metadata().Read(func(s *metadata.State) {
 		index, _ := s.Index()
 		emit(metricApplied, float64(index))
+		emit(metricLevel, float64(s.Level()))
 	})
 	if k := n.Controller(); k != nil {
 		leads, term := k.Leads()

@@ -10,7 +10,7 @@ func (w *writer) trailingLevel(level uint32) {
 }
 
 func (r *reader) trailingLevel() uint32 {
-	if len(r.p) == 0 {
+	if len(r.p) < 4 {
 		return 0
 	}
 	return r.u32()
