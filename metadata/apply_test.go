@@ -265,7 +265,8 @@ func TestDeletedTopicFreesItsObjectsOnceOwnersConfirmed(t *testing.T) {
 	require.True(t, w.s.Deleted(s))
 	require.False(t, w.s.Deleted(99))
 	require.Equal(t, []ObjectID{{1, e, 2}}, w.s.Objects())
-	require.Equal(t, []Destroyed{{ObjectID{1, e, 1}, w.index - 1, 1_700_000_000_000}}, w.s.Destroyed())
+	require.Equal(t, []Destroyed{{ID: ObjectID{1, e, 1}, Index: w.index - 1, WallMs: 1_700_000_000_000, Size: 1001}},
+		w.s.Destroyed())
 	require.False(t, w.s.Garbage(ObjectID{1, e, 1}))
 	require.False(t, w.s.Garbage(ObjectID{1, e, 3}))
 	require.Equal(t, "GR", verdicts(w.ok(commit(1, e, 1, 1, 3, entry(s, 0, 9, 12), entry(99, 0, 0, 1)))))

@@ -39,10 +39,10 @@ func TestCommitJudgesEachEntryByItself(t *testing.T) {
 	require.Equal(t, ObjectID{1, e1, 19}, v.Ranges[0].Checkpoint)
 	require.Empty(t, w.s.Owed(id(1)))
 	require.Equal(t, []Coverage{
-		{0, 80, 0, 800, ObjectID{1, e1, 1}, 1001, 1},
-		{80, 90, 0, 900, ObjectID{1, e1, 19}, 1019, 19},
-		{90, 100, 0, 1000, ObjectID{1, e1, 20}, 1020, 20},
-		{100, 150, 1, 1500, ObjectID{2, e2, 1}, 1001, 1},
+		{0, 80, 0, 800, ObjectID{1, e1, 1}, 1001, 1, 0, false},
+		{80, 90, 0, 900, ObjectID{1, e1, 19}, 1019, 19, 0, false},
+		{90, 100, 0, 1000, ObjectID{1, e1, 20}, 1020, 20, 0, false},
+		{100, 150, 1, 1500, ObjectID{2, e2, 1}, 1001, 1, 0, false},
 	}, w.s.Coverages(s, 0, 10))
 	c, ok := w.s.Covering(s, 99)
 	require.True(t, ok)
