@@ -238,7 +238,7 @@ func (b *Broker) recoverStreams(sc *host.Scope, rec *wal.Recovery) error {
 	if objects, ok := b.log.(*objectLog); ok {
 		b.catalog.carried = objects.Carried
 	}
-	b.engine = stream.NewEngine(b.h, b.streamConfig(b.log), b.log, b.store, b.catalog)
+	b.engine = stream.NewEngine(b.h, b.streamConfig(b.log), b.log, b.traffic.streams, b.catalog)
 	b.cfg.Slabs.Pressure = func() { b.engine.Relieve(b.cfg.Slabs) }
 	var ranges []stream.RangeInfo
 	b.meta.Read(func(s *metadata.State) { ranges = rangesOn(s, metadata.UUID(b.walID)) })
@@ -262,6 +262,8 @@ func (b *Broker) streamConfig(log Log) stream.Config {
 	cfg := b.cfg.Stream
 	if _, objects := log.(*objectLog); objects && cfg.ColdBytes > 0 { // what an upload reads back must fit what is kept
 		cfg.ObjectBytes = min(cfg.ObjectBytes, cfg.ColdBytes/2)
+		cfg.MaxPendingBytes = int64(b.cfg.Slabs.Slabs()) * int64(b.cfg.Slabs.SlabBytes()) / 4 * 3
+		cfg.UploadBytes = min(cfg.UploadBytes, cfg.ObjectBytes, cfg.MaxPendingBytes/4)
 	}
 	cfg.NewShadow, cfg.Fatal = b.newShadow, b.fail
 	if b.cfg.Cluster != nil {

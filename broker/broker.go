@@ -121,7 +121,7 @@ func New(h host.Host, cfg Config, meta metadata.Service, store objectstore.Store
 	b.follows.Init(h, &b.mu)
 	b.failed.Init(h)
 	b.requestMemory.Init(h, cfg.RequestMemory)
-	b.largeRequests.Init(h, max(cfg.RequestMemory/2, produceRequestBytesMax))
+	b.largeRequests.Init(h, cfg.RequestMemory/2)
 	b.openings.init(h)
 	b.coordinators.init(h)
 	b.copies.most = max(cfg.RequestMemory/4, copiedBytesMax)

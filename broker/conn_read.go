@@ -172,24 +172,29 @@ func (c *conn) read() error {
 // admitted takes a request that has its memory. Large ones that are not begun have half of all memory at most: however
 // slowly they come, the others go on.
 func (c *conn) admitted(key int16, size int64) error {
+	charge := c.charge(size)
 	if size > requestBytesMax {
-		if err := c.b.largeRequests.Acquire(c.sc, size); err != nil {
+		if err := c.b.largeRequests.Acquire(c.sc, charge); err != nil {
 			return err
 		}
-		defer c.b.largeRequests.Release(size)
+		defer c.b.largeRequests.Release(charge)
 	}
-	if !c.b.requestMemory.TryAcquire(size) {
+	if !c.b.requestMemory.TryAcquire(charge) {
 		probe.Hit(probe.BrokerMemoryWaited)
-		if err := c.b.requestMemory.Acquire(c.sc, size); err != nil {
+		if err := c.b.requestMemory.Acquire(c.sc, charge); err != nil {
 			return err
 		}
 	}
 	err := c.take(key, int(size))
 	if err != nil {
-		c.b.requestMemory.Release(size)
+		c.b.requestMemory.Release(charge)
 	}
 	return err
 }
+
+// charge is the request memory that a request of size bytes takes. One that exceeds the share of large requests takes
+// that whole share, and so is read alone.
+func (c *conn) charge(size int64) int64 { return min(size, c.b.cfg.RequestMemory/2) }
 
 // halfRead explains a connection that ended in the middle of a request of size bytes.
 func halfRead(err error, size int64) error {
@@ -213,7 +218,7 @@ func (c *conn) take(key int16, size int) error {
 	} else {
 		call = newCall()
 	}
-	call.conn, call.bytes, call.received = c, int64(size), c.b.h.Now()
+	call.conn, call.bytes, call.received = c, c.charge(int64(size)), c.b.h.Now()
 	var frame []byte
 	switch {
 	case key != 0:

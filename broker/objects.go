@@ -17,6 +17,9 @@ import (
 // tombstone and uploaded, by whoever recovers it: in a cluster any broker, beside its work; alone this one, before it
 // serves anybody. What a released one has left in the store is garbage, which the collector sweeps.
 
+// objectWALPuts is how many PUTs of 4 MiB an object WAL has in flight at most.
+const objectWALPuts = 8
+
 // beginObjects begins a WAL of objects, which has nothing of earlier runs.
 func (b *Broker) beginObjects(sc *host.Scope, w metadata.WAL) (*wal.Recovery, error) {
 	if err := b.announceWAL(sc, w); err != nil {
@@ -24,7 +27,7 @@ func (b *Broker) beginObjects(sc *host.Scope, w metadata.WAL) (*wal.Recovery, er
 	}
 	log, err := objectwal.Create(b.root, b.h, objectwal.Config{
 		Store: b.traffic.wal, Slabs: b.cfg.Slabs, Linger: b.cfg.WALLinger, Keep: b.cfg.Stream.ColdBytes,
-		Lease: b.awaitLease(), Dead: b.walDied,
+		Lease: b.awaitLease(), Dead: b.walDied, Parallel: objectWALPuts,
 	}, wal.Identity{Cluster: wal.UUID(b.cluster), WAL: b.walID, Broker: b.cfg.NodeID, BrokerEpoch: b.epoch,
 		Generation: w.Generation})
 	if err != nil {

@@ -11,6 +11,7 @@ import (
 	"github.com/weirmq/weir/internal/probe"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/metadata/metadatapb"
+	"github.com/weirmq/weir/objectstore"
 	"github.com/weirmq/weir/stream"
 	"github.com/weirmq/weir/wal"
 )
@@ -372,7 +373,11 @@ func (r *recovery) scan(sc *host.Scope, name string) (*wal.Recovery, error) {
 // position.
 func (b *Broker) recoveredConfig(held *heldWAL) stream.Config {
 	cfg := b.streamConfig(held.log)
-	cfg.Fatal = func(error) {} // the recovery ends, the broker does not
+	cfg.Fatal = func(err error) { // a fence ends only the recovery
+		if _, cloned := errors.AsType[*objectstore.ConflictError](err); cloned {
+			b.fail(err)
+		}
+	}
 	if b.cfg.Cluster != nil {
 		cfg.Owed = func(sc *host.Scope, q stream.OwedRead) ([]stream.OwedEntry, error) {
 			return b.readOwedBy(sc, q, held.engine)
@@ -383,13 +388,15 @@ func (b *Broker) recoveredConfig(held *heldWAL) stream.Config {
 		cfg.ColdBytes = b.recoveredCold()
 		if _, objects := held.log.(*objectLog); objects {
 			cfg.ObjectBytes = min(cfg.ObjectBytes, cfg.ColdBytes/2)
+			cfg.MaxPendingBytes = cfg.ColdBytes // none of it is in the slabs
+			cfg.UseHeadroom = true              // releasing the WAL frees as much, and a standalone broker cannot start before
 		}
 	}
 	return cfg
 }
 
 // recoveredCold bounds what is read back at a time of one recovered WAL.
-func (b *Broker) recoveredCold() int64 { return max(b.cfg.Stream.ColdBytes/4, recoveredCache) }
+func (b *Broker) recoveredCold() int64 { return max(b.cfg.Stream.ColdBytes/2, recoveredCache) }
 
 // recoveredCache bounds what the engine of a recovered WAL keeps of objects: it reads checkpoints, once each.
 const recoveredCache = 4 << 20

@@ -46,6 +46,8 @@ type Config struct {
 	UploadBytes int64         // or when so many wait
 	ObjectBytes int64         // about the most records in one object
 	Bandwidth   int64         // bytes per second for fetches and the object store; 0 = unlimited
+	// UploadConcurrency is how many uploads may be in flight; 0 = 4.
+	UploadConcurrency int
 
 	// MaxLevel holds the feature level down, so that an older release can still read the data; 0 = metadata.LevelNewest.
 	// A standalone server and a new cluster raise their level to it at start. No cluster is upgraded beyond it.
@@ -107,33 +109,21 @@ func Default(memory int64) Config {
 // storeCall is how long one call to the object store may take by default.
 const storeCall = 2 * time.Minute
 
-// slabsMin is what a WAL needs to fill one frame while another is written and a third is read.
-const slabsMin = 4
-
-// slabs is how many slabs half of the memory gives.
-func (c *Config) slabs() int {
-	return max(slabsMin, int(c.Memory/2/int64(c.SlabBytes)))
-}
-
-// broker is the broker's share: half of the memory is slabs, an eighth each are requests, blocks read
-// from objects, and cold reads under way; a sixteenth are object indexes.
+// broker returns the configuration of the node's broker.
 func (c *Config) broker() broker.Config {
+	memory := c.memoryBudget()
 	return broker.Config{
 		Listen: c.Listen, AdvertiseHost: c.AdvertiseHost, AdvertisePort: c.AdvertisePort,
 		DataLabel: c.DataLabel, AutoCreate: c.AutoCreate, Partitions: 1, GroupInitialDelay: c.GroupInitialDelay,
 		Collect:       c.Collect,
-		RequestMemory: max(c.Memory/8, requestMemoryMin),
+		RequestMemory: memory.requests,
 		WALCapacity:   c.WALCapacity,
 		Bandwidth:     c.Bandwidth,
 		ObjectWAL:     c.ObjectWAL, WALLinger: c.WALLinger,
 		Stream: stream.Config{
-			UploadAge: c.UploadAge, UploadBytes: c.UploadBytes, ObjectBytes: c.ObjectBytes,
-			IndexCacheBytes: c.Memory / 16, BlockCacheBytes: c.Memory / 8, ColdBytes: max(c.Memory/8, coldMemoryMin),
+			UploadAge: c.UploadAge, UploadBytes: memory.uploadBytes, ObjectBytes: c.ObjectBytes,
+			IndexCacheBytes: memory.indexes, BlockCacheBytes: memory.blocks, ColdBytes: memory.cold,
+			MaxEntries: memory.entries, UploadConcurrency: c.UploadConcurrency,
 		},
 	}
 }
-
-const (
-	requestMemoryMin = 128 << 20 // the largest request must fit, and leave room for others
-	coldMemoryMin    = 16 << 20  // the largest batch must fit
-)

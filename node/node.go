@@ -122,7 +122,7 @@ func (n *Node) newBroker(sc *host.Scope, meta metadata.Service, cluster broker.C
 	if err := n.openStore(sc); err != nil {
 		return nil, err
 	}
-	slabs, err := wal.NewSlabPool(n.h, n.cfg.slabs(), n.cfg.SlabBytes)
+	slabs, err := wal.NewSlabPool(n.h, n.cfg.memoryBudget().slabs, n.cfg.SlabBytes)
 	if err != nil {
 		return nil, fmt.Errorf("take memory for slabs: %w", err)
 	}

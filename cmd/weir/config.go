@@ -54,12 +54,13 @@ const (
 )
 
 func (c *serverConfig) flags(f *pflag.FlagSet) {
-	c.Memory, c.WALSize, c.MetaSize = defaultMemory(), 1<<30, 128<<20
+	c.Memory, c.WALSize, c.MetaSize = defaultMemory(os.DirFS("/")), 1<<30, 128<<20
 	f.StringVar(&c.Listen, "listen", "127.0.0.1:9092", "address for Kafka clients")
 	f.StringVar(&c.Advertise, "advertise", "", "host:port that clients are told (default: the listen address)")
 	f.StringVar(&c.HTTP, "http", "127.0.0.1:9644", `address of /readyz, /metrics and /debug/pprof; "" turns it off`)
 	f.StringVar(&c.Data, "data", "./weir-data", "directory for the WAL, the metadata and the embedded object store")
-	f.Var(&c.Memory, "memory", "memory for slabs, caches and requests (default: a quarter of the machine)")
+	f.Var(&c.Memory, "memory", "memory limit of the process; by default a quarter of the machine, or three quarters "+
+		"of the cgroup limit if that is less")
 	f.StringVar(&c.WAL, "wal", walOnVolume, "what the write-ahead log lies on: volume, or object for the object store "+
 		"alone, where an acknowledgement takes a put")
 	f.Var(&c.WALSize, "wal-size", "size of a write-ahead log on a volume, fixed when it is created")
@@ -234,19 +235,4 @@ func (b *byteSize) Set(s string) error {
 	}
 	*b = byteSize(n) * mult
 	return nil
-}
-
-// defaultMemory is a quarter of the machine, at least memoryMin, in whole MiB.
-func defaultMemory() byteSize {
-	raw, err := os.ReadFile("/proc/meminfo")
-	if err == nil {
-		for line := range strings.Lines(string(raw)) {
-			if f := strings.Fields(line); len(f) >= 2 && f[0] == "MemTotal:" {
-				if kib, err := strconv.ParseInt(f[1], 10, 64); err == nil {
-					return max(memoryMin, byteSize(kib<<10/4)>>20<<20)
-				}
-			}
-		}
-	}
-	return memoryMin
 }

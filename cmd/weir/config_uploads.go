@@ -10,16 +10,19 @@ import (
 
 // uploadSettings are the server settings for uploads and bandwidth.
 type uploadSettings struct {
-	bandwidth byteSize // per second; 0 = unlimited
+	bandwidth   byteSize // per second; 0 = unlimited
+	concurrency int
 }
 
 const (
-	bandwidthMin = 1 << 20
+	uploadConcurrencyMax = 64
+	bandwidthMin         = 1 << 20
 	// objectWALBandwidthMin lets all PUTs of an object WAL finish before the broker is fenced for a stalled WAL.
 	objectWALBandwidthMin = 32 << 20
 )
 
 func (s *uploadSettings) flags(f *pflag.FlagSet) {
+	f.IntVar(&s.concurrency, "upload-concurrency", 4, "maximum number of uploads in flight")
 	f.Var(&s.bandwidth, "bandwidth", "bytes per second shared, in priority order, by tail fetches, uploads, "+
 		"catch-up reads and background work (default: unlimited)")
 }
@@ -34,6 +37,9 @@ func (s *uploadSettings) apply(cfg *node.Config) error {
 		return fmt.Errorf("--bandwidth %s is too low; give at least %s (bytes per second), or 0 for unlimited",
 			s.bandwidth, least)
 	}
-	cfg.Bandwidth = int64(s.bandwidth)
+	if s.concurrency < 1 || s.concurrency > uploadConcurrencyMax {
+		return fmt.Errorf("--upload-concurrency %d: give between 1 and %d", s.concurrency, uploadConcurrencyMax)
+	}
+	cfg.Bandwidth, cfg.UploadConcurrency = int64(s.bandwidth), s.concurrency
 	return nil
 }

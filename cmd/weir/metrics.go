@@ -95,6 +95,7 @@ func (c *nodeCollector) Collect(out chan<- prometheus.Metric) {
 		}
 	}
 	c.collectStorage(n, emit)
+	collectUploads(n.Broker(), emit)
 }
 
 // collectCluster tells what the node is in its cluster; a server by itself leads it.

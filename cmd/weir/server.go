@@ -74,6 +74,7 @@ func runServer(c *serverConfig) error {
 	if err := c.refuseNetworkFS(); err != nil {
 		return err
 	}
+	limitMemory(real, c.Memory)
 	if err := c.provide(real, &cfg); err != nil {
 		return fmt.Errorf("--volumes-exec: %w", err)
 	}
@@ -103,6 +104,7 @@ func runServer(c *serverConfig) error {
 	if err != nil {
 		return err
 	}
+	c.warnVolatile(h.Log())
 	current.Store(n)
 	side.ready.Store(true)
 	fmt.Printf("weir ready: kafka %s, http %s, data %s, cluster %s, node %d, %s%s in %s\n",

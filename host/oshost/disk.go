@@ -85,8 +85,12 @@ func (d disk) Memory(n int) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("oshost: map %d bytes of memory: %w", n, err)
 	}
+	d.h.mapped.Add(int64(size))
 	return p[:n:n], nil
 }
+
+// MappedBytes returns how much memory Disk.Memory has mapped outside the Go heap.
+func (h *Host) MappedBytes() int64 { return h.mapped.Load() }
 
 // call runs a disk call of a live host and gives its error a host sentinel (O4).
 func (h *Host) call(fn func() error) error {

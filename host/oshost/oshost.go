@@ -29,6 +29,8 @@ type Config struct {
 
 // Host is this machine from New to Close. It implements host.Host.
 type Host struct {
+	mapped atomic.Int64 // bytes from Disk.Memory
+
 	clock
 	cfg  Config
 	log  *slog.Logger

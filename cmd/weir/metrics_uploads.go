@@ -1,0 +1,26 @@
+package main
+
+import "github.com/weirmq/weir/broker"
+
+var (
+	metricUploadsInFlight  = gauge("uploads_in_flight", "Upload PUTs in progress.")
+	metricUploadErrors     = counter("upload_errors_total", "Upload PUTs that failed after the store's retries.")
+	metricStoreFull        = gauge("upload_store_full", "1 while uploads wait for space in the file store.")
+	metricBackpressure     = gauge("backpressure_level", "From 0 (appends are not delayed) to 1 (the WAL is full).")
+	metricBackpressureTime = counter("backpressure_seconds_total", "Time that backpressure delayed appends.")
+	metricBandwidthBytes   = counter("bandwidth_bytes_total", "Bytes through the bandwidth limiter, by class.", "class")
+	metricBandwidthWait    = counter("bandwidth_wait_seconds_total", "Time waiting for bandwidth, by class.", "class")
+)
+
+func collectUploads(b *broker.Broker, emit func(metric, float64, ...string)) {
+	s := b.Engine().Stats()
+	emit(metricUploadsInFlight, float64(s.PutsInFlight))
+	emit(metricUploadErrors, float64(s.PutErrors))
+	emit(metricStoreFull, map[bool]float64{true: 1}[s.StoreFull])
+	emit(metricBackpressure, s.Backpressure)
+	emit(metricBackpressureTime, s.BackpressureTime.Seconds())
+	for _, u := range b.Bandwidth().Usage() {
+		emit(metricBandwidthBytes, float64(u.Bytes), u.Class.String())
+		emit(metricBandwidthWait, u.Waited.Seconds(), u.Class.String())
+	}
+}
