@@ -33,7 +33,7 @@ func clusterCommand() *cobra.Command {
 RAFT, TERM and APPLIED are each controller's own word; "no answer" stands for one that cannot be reached.
 EPOCH, STATE, WALS, OPEN (partitions that the broker leads), LOAD and LEASE (what is left of it) are the
 leading controller's. GOSSIP is a hint and proves nothing.
-MAX-LEVEL is the highest feature level that the node supports.`,
+--json adds maxFeatureLevel, the highest feature level that each node supports.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			view, err := lookAtCluster(addr)
@@ -237,7 +237,7 @@ func (v *clusterView) print(w io.Writer) error {
 	fmt.Fprintf(w, "cluster %s  term %d  %s  feature level %d\n", v.Cluster, v.Term, leader, v.Level)
 	out := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(out, strings.Join([]string{"NODE", "ROLES", "ADDRESS", "KAFKA", "RACK", "RAFT", "TERM", "APPLIED",
-		"EPOCH", "STATE", "WALS", "OPEN", "LOAD", "LEASE", "GOSSIP", "MAX-LEVEL"}, "\t"))
+		"EPOCH", "STATE", "WALS", "OPEN", "LOAD", "LEASE", "GOSSIP"}, "\t"))
 	for i := range v.Nodes {
 		fmt.Fprintln(out, strings.Join(v.Nodes[i].row(), "\t"))
 	}
@@ -265,7 +265,7 @@ func (n *nodeView) row() []string {
 	}
 	return []string{fmt.Sprint(n.Node), dash(n.Roles), dash(n.Address), dash(n.Kafka), dash(n.Rack), raft,
 		orDash(n.Term), orDash(n.Applied), orDash(n.Epoch), dash(n.State), wals, orDash(n.Open), load, lease,
-		dash(n.Gossip), orDash(n.MaxLevel)}
+		dash(n.Gossip)}
 }
 
 func dash(s string) string { return cmp.Or(s, "-") }
