@@ -37,7 +37,7 @@ func (e *sizeEstimate) note(index uint64, cmd *metadatapb.Command, size int) {
 		more += rangeBytes
 	case *metadatapb.Command_DeleteTopic, *metadatapb.Command_RaiseLevel:
 		e.shrunkAt = index
-	case *metadatapb.Command_Forget, *metadatapb.Command_TrimStream:
+	case *metadatapb.Command_Forget, *metadatapb.Command_TrimStream, *metadatapb.Command_TrimStreams:
 		more = 0
 	}
 	e.grown += more

@@ -134,6 +134,10 @@ func (s *State) dispatchStorage(cmd *metadatapb.Command) *metadatapb.Result {
 		return s.replaceObjects(b.ReplaceObjects, cmd.GetWallMs())
 	case *metadatapb.Command_MeasureObjects:
 		return s.measureObjects(b.MeasureObjects)
+	case *metadatapb.Command_AlterTopicConfig:
+		return s.alterTopicConfig(b.AlterTopicConfig)
+	case *metadatapb.Command_TrimStreams:
+		return s.trimStreams(b.TrimStreams, cmd.GetWallMs())
 	}
 	return invalid("the command has no body that this program knows")
 }

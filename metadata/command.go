@@ -81,6 +81,10 @@ func newCommand(body any) *metadatapb.Command {
 		return &metadatapb.Command{Body: &metadatapb.Command_ReplaceObjects{ReplaceObjects: b}}
 	case *metadatapb.MeasureObjects:
 		return &metadatapb.Command{Body: &metadatapb.Command_MeasureObjects{MeasureObjects: b}}
+	case *metadatapb.AlterTopicConfig:
+		return &metadatapb.Command{Body: &metadatapb.Command_AlterTopicConfig{AlterTopicConfig: b}}
+	case *metadatapb.TrimStreams:
+		return &metadatapb.Command{Body: &metadatapb.Command_TrimStreams{TrimStreams: b}}
 	}
 	panic(fmt.Sprintf("metadata: %T is no command", body))
 }

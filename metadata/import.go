@@ -119,6 +119,7 @@ func (s *State) importTopics(p *metadatapb.Snapshot) bool {
 		t.id, ok1 = uuidOf(x.GetId())
 		t.nonce, ok2 = uuidOf(x.GetNonce())
 		t.growNonce, _ = uuidOf(x.GetGrowNonce())
+		t.configVersion = x.GetConfigVersion()
 		for _, c := range x.GetConfigs() {
 			t.configs = append(t.configs, Config{Key: c.GetKey(), Value: c.GetValue()})
 		}

@@ -23,7 +23,8 @@ func levelOf(cmd *metadatapb.Command) Level {
 	switch b := cmd.GetBody().(type) {
 	case *metadatapb.Command_RaiseLevel:
 		return max(LevelStorage, Level(b.RaiseLevel.GetLevel()))
-	case *metadatapb.Command_ReplaceObjects, *metadatapb.Command_MeasureObjects:
+	case *metadatapb.Command_ReplaceObjects, *metadatapb.Command_MeasureObjects,
+		*metadatapb.Command_AlterTopicConfig, *metadatapb.Command_TrimStreams:
 		return LevelStorage
 	case *metadatapb.Command_CommitObject:
 		if payloadOf(b.CommitObject.GetEntries()) > 0 {

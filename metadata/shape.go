@@ -64,6 +64,10 @@ func (s *State) reachOf(cmd *metadatapb.Command) reach {
 			return reach{}
 		}
 		return reach{streams: []uint64{b.TrimStream.GetStream()}}
+	case *metadatapb.Command_TrimStreams:
+		return reach{streams: s.trimmedHoles(b.TrimStreams)}
+	case *metadatapb.Command_AlterTopicConfig:
+		return reach{topic: b.AlterTopicConfig.GetId()}
 	case *metadatapb.Command_SealAndOpen:
 		return reach{streams: []uint64{b.SealAndOpen.GetStream()}}
 	case *metadatapb.Command_OpenRange:

@@ -119,6 +119,8 @@ type topic struct {
 	streams   []uint64 // by partition
 	deleting  bool
 	growNonce UUID // of the last CreatePartitions
+
+	configVersion uint64 // how often configs were altered
 }
 
 // stream is the log of one partition.

@@ -65,6 +65,8 @@ type Topic struct {
 	Configs  []Config // by key
 	Streams  []uint64 // by partition
 	Deleting bool
+	// ConfigVersion counts the changes to Configs.
+	ConfigVersion uint64
 }
 
 // Partition says who leads a partition.
@@ -262,7 +264,7 @@ func (s *State) Topics() []Topic {
 
 func (t *topic) view() Topic {
 	return Topic{
-		ID: t.id, Name: t.name, Deleting: t.deleting,
+		ID: t.id, Name: t.name, Deleting: t.deleting, ConfigVersion: t.configVersion,
 		Configs: slices.Clone(t.configs), Streams: slices.Clone(t.streams),
 	}
 }

@@ -121,6 +121,7 @@ const (
 	Refusal_REFUSAL_FULL            Refusal = 38 // said by who leads, before anything is proposed: no room for more metadata
 	Refusal_REFUSAL_LEVEL           Refusal = 39 // the command needs a higher feature level
 	Refusal_REFUSAL_STALE_INPUT     Refusal = 40 // an input of ReplaceObjects is no longer a live root
+	Refusal_REFUSAL_CONFIG_VERSION  Refusal = 41 // the topic's settings changed after the proposer read them
 )
 
 // Enum value maps for Refusal.
@@ -167,6 +168,7 @@ var (
 		38: "REFUSAL_FULL",
 		39: "REFUSAL_LEVEL",
 		40: "REFUSAL_STALE_INPUT",
+		41: "REFUSAL_CONFIG_VERSION",
 	}
 	Refusal_value = map[string]int32{
 		"REFUSAL_NONE":            0,
@@ -210,6 +212,7 @@ var (
 		"REFUSAL_FULL":            38,
 		"REFUSAL_LEVEL":           39,
 		"REFUSAL_STALE_INPUT":     40,
+		"REFUSAL_CONFIG_VERSION":  41,
 	}
 )
 
@@ -436,6 +439,8 @@ type Command struct {
 	//	*Command_RaiseLevel
 	//	*Command_ReplaceObjects
 	//	*Command_MeasureObjects
+	//	*Command_AlterTopicConfig
+	//	*Command_TrimStreams
 	Body          isCommand_Body `protobuf_oneof:"body"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -787,6 +792,24 @@ func (x *Command) GetMeasureObjects() *MeasureObjects {
 	return nil
 }
 
+func (x *Command) GetAlterTopicConfig() *AlterTopicConfig {
+	if x != nil {
+		if x, ok := x.Body.(*Command_AlterTopicConfig); ok {
+			return x.AlterTopicConfig
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetTrimStreams() *TrimStreams {
+	if x != nil {
+		if x, ok := x.Body.(*Command_TrimStreams); ok {
+			return x.TrimStreams
+		}
+	}
+	return nil
+}
+
 type isCommand_Body interface {
 	isCommand_Body()
 }
@@ -921,6 +944,14 @@ type Command_MeasureObjects struct {
 	MeasureObjects *MeasureObjects `protobuf:"bytes,41,opt,name=measure_objects,json=measureObjects,proto3,oneof"`
 }
 
+type Command_AlterTopicConfig struct {
+	AlterTopicConfig *AlterTopicConfig `protobuf:"bytes,48,opt,name=alter_topic_config,json=alterTopicConfig,proto3,oneof"`
+}
+
+type Command_TrimStreams struct {
+	TrimStreams *TrimStreams `protobuf:"bytes,49,opt,name=trim_streams,json=trimStreams,proto3,oneof"`
+}
+
 func (*Command_InitCluster) isCommand_Body() {}
 
 func (*Command_Register) isCommand_Body() {}
@@ -984,6 +1015,10 @@ func (*Command_RaiseLevel) isCommand_Body() {}
 func (*Command_ReplaceObjects) isCommand_Body() {}
 
 func (*Command_MeasureObjects) isCommand_Body() {}
+
+func (*Command_AlterTopicConfig) isCommand_Body() {}
+
+func (*Command_TrimStreams) isCommand_Body() {}
 
 type ObjectID struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2563,6 +2598,178 @@ func (x *Config) GetValue() string {
 	return ""
 }
 
+type TrimStreams struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Entries       []*TrimEntry           `protobuf:"bytes,1,rep,name=entries,proto3" json:"entries,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TrimStreams) Reset() {
+	*x = TrimStreams{}
+	mi := &file_metadata_proto_msgTypes[23]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TrimStreams) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TrimStreams) ProtoMessage() {}
+
+func (x *TrimStreams) ProtoReflect() protoreflect.Message {
+	mi := &file_metadata_proto_msgTypes[23]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TrimStreams.ProtoReflect.Descriptor instead.
+func (*TrimStreams) Descriptor() ([]byte, []int) {
+	return file_metadata_proto_rawDescGZIP(), []int{23}
+}
+
+func (x *TrimStreams) GetEntries() []*TrimEntry {
+	if x != nil {
+		return x.Entries
+	}
+	return nil
+}
+
+type TrimEntry struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Stream        uint64                 `protobuf:"varint,1,opt,name=stream,proto3" json:"stream,omitempty"`
+	LeaderEpoch   int32                  `protobuf:"varint,2,opt,name=leader_epoch,json=leaderEpoch,proto3" json:"leader_epoch,omitempty"`       // of the proposer's open range
+	Offset        int64                  `protobuf:"varint,3,opt,name=offset,proto3" json:"offset,omitempty"`                                    // the new log start offset
+	ConfigVersion uint64                 `protobuf:"varint,4,opt,name=config_version,json=configVersion,proto3" json:"config_version,omitempty"` // of the topic settings that allow the trim
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TrimEntry) Reset() {
+	*x = TrimEntry{}
+	mi := &file_metadata_proto_msgTypes[24]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TrimEntry) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TrimEntry) ProtoMessage() {}
+
+func (x *TrimEntry) ProtoReflect() protoreflect.Message {
+	mi := &file_metadata_proto_msgTypes[24]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TrimEntry.ProtoReflect.Descriptor instead.
+func (*TrimEntry) Descriptor() ([]byte, []int) {
+	return file_metadata_proto_rawDescGZIP(), []int{24}
+}
+
+func (x *TrimEntry) GetStream() uint64 {
+	if x != nil {
+		return x.Stream
+	}
+	return 0
+}
+
+func (x *TrimEntry) GetLeaderEpoch() int32 {
+	if x != nil {
+		return x.LeaderEpoch
+	}
+	return 0
+}
+
+func (x *TrimEntry) GetOffset() int64 {
+	if x != nil {
+		return x.Offset
+	}
+	return 0
+}
+
+func (x *TrimEntry) GetConfigVersion() uint64 {
+	if x != nil {
+		return x.ConfigVersion
+	}
+	return 0
+}
+
+type AlterTopicConfig struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            []byte                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Version       uint64                 `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"` // of the settings that these replace
+	Configs       []*Config              `protobuf:"bytes,3,rep,name=configs,proto3" json:"configs,omitempty"`  // all overrides
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AlterTopicConfig) Reset() {
+	*x = AlterTopicConfig{}
+	mi := &file_metadata_proto_msgTypes[25]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AlterTopicConfig) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AlterTopicConfig) ProtoMessage() {}
+
+func (x *AlterTopicConfig) ProtoReflect() protoreflect.Message {
+	mi := &file_metadata_proto_msgTypes[25]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AlterTopicConfig.ProtoReflect.Descriptor instead.
+func (*AlterTopicConfig) Descriptor() ([]byte, []int) {
+	return file_metadata_proto_rawDescGZIP(), []int{25}
+}
+
+func (x *AlterTopicConfig) GetId() []byte {
+	if x != nil {
+		return x.Id
+	}
+	return nil
+}
+
+func (x *AlterTopicConfig) GetVersion() uint64 {
+	if x != nil {
+		return x.Version
+	}
+	return 0
+}
+
+func (x *AlterTopicConfig) GetConfigs() []*Config {
+	if x != nil {
+		return x.Configs
+	}
+	return nil
+}
+
 type CreateTopic struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
@@ -2577,7 +2784,7 @@ type CreateTopic struct {
 
 func (x *CreateTopic) Reset() {
 	*x = CreateTopic{}
-	mi := &file_metadata_proto_msgTypes[23]
+	mi := &file_metadata_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2589,7 +2796,7 @@ func (x *CreateTopic) String() string {
 func (*CreateTopic) ProtoMessage() {}
 
 func (x *CreateTopic) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[23]
+	mi := &file_metadata_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2602,7 +2809,7 @@ func (x *CreateTopic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTopic.ProtoReflect.Descriptor instead.
 func (*CreateTopic) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{23}
+	return file_metadata_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *CreateTopic) GetName() string {
@@ -2660,7 +2867,7 @@ type CreatePartitions struct {
 
 func (x *CreatePartitions) Reset() {
 	*x = CreatePartitions{}
-	mi := &file_metadata_proto_msgTypes[24]
+	mi := &file_metadata_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2672,7 +2879,7 @@ func (x *CreatePartitions) String() string {
 func (*CreatePartitions) ProtoMessage() {}
 
 func (x *CreatePartitions) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[24]
+	mi := &file_metadata_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2685,7 +2892,7 @@ func (x *CreatePartitions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreatePartitions.ProtoReflect.Descriptor instead.
 func (*CreatePartitions) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{24}
+	return file_metadata_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *CreatePartitions) GetId() []byte {
@@ -2732,7 +2939,7 @@ type MarkDeleting struct {
 
 func (x *MarkDeleting) Reset() {
 	*x = MarkDeleting{}
-	mi := &file_metadata_proto_msgTypes[25]
+	mi := &file_metadata_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2744,7 +2951,7 @@ func (x *MarkDeleting) String() string {
 func (*MarkDeleting) ProtoMessage() {}
 
 func (x *MarkDeleting) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[25]
+	mi := &file_metadata_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2757,7 +2964,7 @@ func (x *MarkDeleting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MarkDeleting.ProtoReflect.Descriptor instead.
 func (*MarkDeleting) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{25}
+	return file_metadata_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *MarkDeleting) GetId() []byte {
@@ -2777,7 +2984,7 @@ type Confirmation struct {
 
 func (x *Confirmation) Reset() {
 	*x = Confirmation{}
-	mi := &file_metadata_proto_msgTypes[26]
+	mi := &file_metadata_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2789,7 +2996,7 @@ func (x *Confirmation) String() string {
 func (*Confirmation) ProtoMessage() {}
 
 func (x *Confirmation) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[26]
+	mi := &file_metadata_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2802,7 +3009,7 @@ func (x *Confirmation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Confirmation.ProtoReflect.Descriptor instead.
 func (*Confirmation) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{26}
+	return file_metadata_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Confirmation) GetBroker() int32 {
@@ -2829,7 +3036,7 @@ type DeleteTopic struct {
 
 func (x *DeleteTopic) Reset() {
 	*x = DeleteTopic{}
-	mi := &file_metadata_proto_msgTypes[27]
+	mi := &file_metadata_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2841,7 +3048,7 @@ func (x *DeleteTopic) String() string {
 func (*DeleteTopic) ProtoMessage() {}
 
 func (x *DeleteTopic) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[27]
+	mi := &file_metadata_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2854,7 +3061,7 @@ func (x *DeleteTopic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteTopic.ProtoReflect.Descriptor instead.
 func (*DeleteTopic) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{27}
+	return file_metadata_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *DeleteTopic) GetId() []byte {
@@ -2880,7 +3087,7 @@ type Forget struct {
 
 func (x *Forget) Reset() {
 	*x = Forget{}
-	mi := &file_metadata_proto_msgTypes[28]
+	mi := &file_metadata_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2892,7 +3099,7 @@ func (x *Forget) String() string {
 func (*Forget) ProtoMessage() {}
 
 func (x *Forget) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[28]
+	mi := &file_metadata_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2905,7 +3112,7 @@ func (x *Forget) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Forget.ProtoReflect.Descriptor instead.
 func (*Forget) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{28}
+	return file_metadata_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Forget) GetObjects() []*ObjectID {
@@ -2925,7 +3132,7 @@ type ReleaseWal struct {
 
 func (x *ReleaseWal) Reset() {
 	*x = ReleaseWal{}
-	mi := &file_metadata_proto_msgTypes[29]
+	mi := &file_metadata_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2937,7 +3144,7 @@ func (x *ReleaseWal) String() string {
 func (*ReleaseWal) ProtoMessage() {}
 
 func (x *ReleaseWal) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[29]
+	mi := &file_metadata_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2950,7 +3157,7 @@ func (x *ReleaseWal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseWal.ProtoReflect.Descriptor instead.
 func (*ReleaseWal) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{29}
+	return file_metadata_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *ReleaseWal) GetWal() []byte {
@@ -2978,7 +3185,7 @@ type AbandonWal struct {
 
 func (x *AbandonWal) Reset() {
 	*x = AbandonWal{}
-	mi := &file_metadata_proto_msgTypes[30]
+	mi := &file_metadata_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2990,7 +3197,7 @@ func (x *AbandonWal) String() string {
 func (*AbandonWal) ProtoMessage() {}
 
 func (x *AbandonWal) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[30]
+	mi := &file_metadata_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3003,7 +3210,7 @@ func (x *AbandonWal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbandonWal.ProtoReflect.Descriptor instead.
 func (*AbandonWal) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{30}
+	return file_metadata_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *AbandonWal) GetWal() []byte {
@@ -3032,7 +3239,7 @@ type AllocateProducerIds struct {
 
 func (x *AllocateProducerIds) Reset() {
 	*x = AllocateProducerIds{}
-	mi := &file_metadata_proto_msgTypes[31]
+	mi := &file_metadata_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3044,7 +3251,7 @@ func (x *AllocateProducerIds) String() string {
 func (*AllocateProducerIds) ProtoMessage() {}
 
 func (x *AllocateProducerIds) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[31]
+	mi := &file_metadata_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3057,7 +3264,7 @@ func (x *AllocateProducerIds) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AllocateProducerIds.ProtoReflect.Descriptor instead.
 func (*AllocateProducerIds) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{31}
+	return file_metadata_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *AllocateProducerIds) GetBroker() int32 {
@@ -3101,7 +3308,7 @@ type BeginMove struct {
 
 func (x *BeginMove) Reset() {
 	*x = BeginMove{}
-	mi := &file_metadata_proto_msgTypes[32]
+	mi := &file_metadata_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3113,7 +3320,7 @@ func (x *BeginMove) String() string {
 func (*BeginMove) ProtoMessage() {}
 
 func (x *BeginMove) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[32]
+	mi := &file_metadata_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3126,7 +3333,7 @@ func (x *BeginMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginMove.ProtoReflect.Descriptor instead.
 func (*BeginMove) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{32}
+	return file_metadata_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *BeginMove) GetStream() uint64 {
@@ -3161,7 +3368,7 @@ type Drain struct {
 
 func (x *Drain) Reset() {
 	*x = Drain{}
-	mi := &file_metadata_proto_msgTypes[33]
+	mi := &file_metadata_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3173,7 +3380,7 @@ func (x *Drain) String() string {
 func (*Drain) ProtoMessage() {}
 
 func (x *Drain) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[33]
+	mi := &file_metadata_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3186,7 +3393,7 @@ func (x *Drain) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Drain.ProtoReflect.Descriptor instead.
 func (*Drain) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{33}
+	return file_metadata_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Drain) GetBroker() int32 {
@@ -3214,7 +3421,7 @@ type Deregister struct {
 
 func (x *Deregister) Reset() {
 	*x = Deregister{}
-	mi := &file_metadata_proto_msgTypes[34]
+	mi := &file_metadata_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3226,7 +3433,7 @@ func (x *Deregister) String() string {
 func (*Deregister) ProtoMessage() {}
 
 func (x *Deregister) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[34]
+	mi := &file_metadata_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3239,7 +3446,7 @@ func (x *Deregister) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Deregister.ProtoReflect.Descriptor instead.
 func (*Deregister) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{34}
+	return file_metadata_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Deregister) GetBroker() int32 {
@@ -3266,7 +3473,7 @@ type ForgetWal struct {
 
 func (x *ForgetWal) Reset() {
 	*x = ForgetWal{}
-	mi := &file_metadata_proto_msgTypes[35]
+	mi := &file_metadata_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3278,7 +3485,7 @@ func (x *ForgetWal) String() string {
 func (*ForgetWal) ProtoMessage() {}
 
 func (x *ForgetWal) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[35]
+	mi := &file_metadata_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3291,7 +3498,7 @@ func (x *ForgetWal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetWal.ProtoReflect.Descriptor instead.
 func (*ForgetWal) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{35}
+	return file_metadata_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *ForgetWal) GetWal() []byte {
@@ -3311,7 +3518,7 @@ type RaiseLevel struct {
 
 func (x *RaiseLevel) Reset() {
 	*x = RaiseLevel{}
-	mi := &file_metadata_proto_msgTypes[36]
+	mi := &file_metadata_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3323,7 +3530,7 @@ func (x *RaiseLevel) String() string {
 func (*RaiseLevel) ProtoMessage() {}
 
 func (x *RaiseLevel) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[36]
+	mi := &file_metadata_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3336,7 +3543,7 @@ func (x *RaiseLevel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RaiseLevel.ProtoReflect.Descriptor instead.
 func (*RaiseLevel) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{36}
+	return file_metadata_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *RaiseLevel) GetLevel() uint32 {
@@ -3362,7 +3569,7 @@ type MergedObject struct {
 
 func (x *MergedObject) Reset() {
 	*x = MergedObject{}
-	mi := &file_metadata_proto_msgTypes[37]
+	mi := &file_metadata_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3374,7 +3581,7 @@ func (x *MergedObject) String() string {
 func (*MergedObject) ProtoMessage() {}
 
 func (x *MergedObject) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[37]
+	mi := &file_metadata_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3387,7 +3594,7 @@ func (x *MergedObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MergedObject.ProtoReflect.Descriptor instead.
 func (*MergedObject) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{37}
+	return file_metadata_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *MergedObject) GetSeq() uint64 {
@@ -3451,7 +3658,7 @@ type ReleasedObject struct {
 
 func (x *ReleasedObject) Reset() {
 	*x = ReleasedObject{}
-	mi := &file_metadata_proto_msgTypes[38]
+	mi := &file_metadata_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3463,7 +3670,7 @@ func (x *ReleasedObject) String() string {
 func (*ReleasedObject) ProtoMessage() {}
 
 func (x *ReleasedObject) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[38]
+	mi := &file_metadata_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3476,7 +3683,7 @@ func (x *ReleasedObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleasedObject.ProtoReflect.Descriptor instead.
 func (*ReleasedObject) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{38}
+	return file_metadata_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *ReleasedObject) GetId() *ObjectID {
@@ -3518,7 +3725,7 @@ type ReplaceObjects struct {
 
 func (x *ReplaceObjects) Reset() {
 	*x = ReplaceObjects{}
-	mi := &file_metadata_proto_msgTypes[39]
+	mi := &file_metadata_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3530,7 +3737,7 @@ func (x *ReplaceObjects) String() string {
 func (*ReplaceObjects) ProtoMessage() {}
 
 func (x *ReplaceObjects) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[39]
+	mi := &file_metadata_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3543,7 +3750,7 @@ func (x *ReplaceObjects) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceObjects.ProtoReflect.Descriptor instead.
 func (*ReplaceObjects) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{39}
+	return file_metadata_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *ReplaceObjects) GetBroker() int32 {
@@ -3619,7 +3826,7 @@ type MeasuredObject struct {
 
 func (x *MeasuredObject) Reset() {
 	*x = MeasuredObject{}
-	mi := &file_metadata_proto_msgTypes[40]
+	mi := &file_metadata_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3631,7 +3838,7 @@ func (x *MeasuredObject) String() string {
 func (*MeasuredObject) ProtoMessage() {}
 
 func (x *MeasuredObject) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[40]
+	mi := &file_metadata_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3644,7 +3851,7 @@ func (x *MeasuredObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MeasuredObject.ProtoReflect.Descriptor instead.
 func (*MeasuredObject) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{40}
+	return file_metadata_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *MeasuredObject) GetId() *ObjectID {
@@ -3671,7 +3878,7 @@ type MeasureObjects struct {
 
 func (x *MeasureObjects) Reset() {
 	*x = MeasureObjects{}
-	mi := &file_metadata_proto_msgTypes[41]
+	mi := &file_metadata_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3683,7 +3890,7 @@ func (x *MeasureObjects) String() string {
 func (*MeasureObjects) ProtoMessage() {}
 
 func (x *MeasureObjects) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[41]
+	mi := &file_metadata_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3696,7 +3903,7 @@ func (x *MeasureObjects) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MeasureObjects.ProtoReflect.Descriptor instead.
 func (*MeasureObjects) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{41}
+	return file_metadata_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *MeasureObjects) GetObjects() []*MeasuredObject {
@@ -3729,7 +3936,7 @@ type Result struct {
 
 func (x *Result) Reset() {
 	*x = Result{}
-	mi := &file_metadata_proto_msgTypes[42]
+	mi := &file_metadata_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3741,7 +3948,7 @@ func (x *Result) String() string {
 func (*Result) ProtoMessage() {}
 
 func (x *Result) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[42]
+	mi := &file_metadata_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3754,7 +3961,7 @@ func (x *Result) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Result.ProtoReflect.Descriptor instead.
 func (*Result) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{42}
+	return file_metadata_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *Result) GetIndex() uint64 {
@@ -3935,7 +4142,7 @@ type WalResult struct {
 
 func (x *WalResult) Reset() {
 	*x = WalResult{}
-	mi := &file_metadata_proto_msgTypes[43]
+	mi := &file_metadata_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3947,7 +4154,7 @@ func (x *WalResult) String() string {
 func (*WalResult) ProtoMessage() {}
 
 func (x *WalResult) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[43]
+	mi := &file_metadata_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3960,7 +4167,7 @@ func (x *WalResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WalResult.ProtoReflect.Descriptor instead.
 func (*WalResult) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{43}
+	return file_metadata_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *WalResult) GetWal() []byte {
@@ -3994,7 +4201,7 @@ type RegisterResult struct {
 
 func (x *RegisterResult) Reset() {
 	*x = RegisterResult{}
-	mi := &file_metadata_proto_msgTypes[44]
+	mi := &file_metadata_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4006,7 +4213,7 @@ func (x *RegisterResult) String() string {
 func (*RegisterResult) ProtoMessage() {}
 
 func (x *RegisterResult) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[44]
+	mi := &file_metadata_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4019,7 +4226,7 @@ func (x *RegisterResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterResult.ProtoReflect.Descriptor instead.
 func (*RegisterResult) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{44}
+	return file_metadata_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *RegisterResult) GetEpoch() int64 {
@@ -4049,7 +4256,7 @@ type RangeResult struct {
 
 func (x *RangeResult) Reset() {
 	*x = RangeResult{}
-	mi := &file_metadata_proto_msgTypes[45]
+	mi := &file_metadata_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4061,7 +4268,7 @@ func (x *RangeResult) String() string {
 func (*RangeResult) ProtoMessage() {}
 
 func (x *RangeResult) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[45]
+	mi := &file_metadata_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4074,7 +4281,7 @@ func (x *RangeResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RangeResult.ProtoReflect.Descriptor instead.
 func (*RangeResult) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{45}
+	return file_metadata_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *RangeResult) GetStream() uint64 {
@@ -4126,7 +4333,7 @@ type SealedEntry struct {
 
 func (x *SealedEntry) Reset() {
 	*x = SealedEntry{}
-	mi := &file_metadata_proto_msgTypes[46]
+	mi := &file_metadata_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4138,7 +4345,7 @@ func (x *SealedEntry) String() string {
 func (*SealedEntry) ProtoMessage() {}
 
 func (x *SealedEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[46]
+	mi := &file_metadata_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4151,7 +4358,7 @@ func (x *SealedEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SealedEntry.ProtoReflect.Descriptor instead.
 func (*SealedEntry) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{46}
+	return file_metadata_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *SealedEntry) GetStream() uint64 {
@@ -4206,7 +4413,7 @@ type SealRecoveredResult struct {
 
 func (x *SealRecoveredResult) Reset() {
 	*x = SealRecoveredResult{}
-	mi := &file_metadata_proto_msgTypes[47]
+	mi := &file_metadata_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4218,7 +4425,7 @@ func (x *SealRecoveredResult) String() string {
 func (*SealRecoveredResult) ProtoMessage() {}
 
 func (x *SealRecoveredResult) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[47]
+	mi := &file_metadata_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4231,7 +4438,7 @@ func (x *SealRecoveredResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SealRecoveredResult.ProtoReflect.Descriptor instead.
 func (*SealRecoveredResult) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{47}
+	return file_metadata_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *SealRecoveredResult) GetEntries() []*SealedEntry {
@@ -4257,7 +4464,7 @@ type CommitResult struct {
 
 func (x *CommitResult) Reset() {
 	*x = CommitResult{}
-	mi := &file_metadata_proto_msgTypes[48]
+	mi := &file_metadata_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4269,7 +4476,7 @@ func (x *CommitResult) String() string {
 func (*CommitResult) ProtoMessage() {}
 
 func (x *CommitResult) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[48]
+	mi := &file_metadata_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4282,7 +4489,7 @@ func (x *CommitResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitResult.ProtoReflect.Descriptor instead.
 func (*CommitResult) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{48}
+	return file_metadata_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *CommitResult) GetVerdicts() []Verdict {
@@ -4301,7 +4508,7 @@ type TrimResult struct {
 
 func (x *TrimResult) Reset() {
 	*x = TrimResult{}
-	mi := &file_metadata_proto_msgTypes[49]
+	mi := &file_metadata_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4313,7 +4520,7 @@ func (x *TrimResult) String() string {
 func (*TrimResult) ProtoMessage() {}
 
 func (x *TrimResult) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[49]
+	mi := &file_metadata_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4326,7 +4533,7 @@ func (x *TrimResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrimResult.ProtoReflect.Descriptor instead.
 func (*TrimResult) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{49}
+	return file_metadata_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *TrimResult) GetLogStart() int64 {
@@ -4346,7 +4553,7 @@ type TopicResult struct {
 
 func (x *TopicResult) Reset() {
 	*x = TopicResult{}
-	mi := &file_metadata_proto_msgTypes[50]
+	mi := &file_metadata_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4358,7 +4565,7 @@ func (x *TopicResult) String() string {
 func (*TopicResult) ProtoMessage() {}
 
 func (x *TopicResult) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[50]
+	mi := &file_metadata_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4371,7 +4578,7 @@ func (x *TopicResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopicResult.ProtoReflect.Descriptor instead.
 func (*TopicResult) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{50}
+	return file_metadata_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *TopicResult) GetId() []byte {
@@ -4400,7 +4607,7 @@ type MoveResult struct {
 
 func (x *MoveResult) Reset() {
 	*x = MoveResult{}
-	mi := &file_metadata_proto_msgTypes[51]
+	mi := &file_metadata_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4412,7 +4619,7 @@ func (x *MoveResult) String() string {
 func (*MoveResult) ProtoMessage() {}
 
 func (x *MoveResult) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[51]
+	mi := &file_metadata_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4425,7 +4632,7 @@ func (x *MoveResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveResult.ProtoReflect.Descriptor instead.
 func (*MoveResult) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{51}
+	return file_metadata_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *MoveResult) GetStream() uint64 {
@@ -4466,7 +4673,7 @@ type ProducerIdsResult struct {
 
 func (x *ProducerIdsResult) Reset() {
 	*x = ProducerIdsResult{}
-	mi := &file_metadata_proto_msgTypes[52]
+	mi := &file_metadata_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4478,7 +4685,7 @@ func (x *ProducerIdsResult) String() string {
 func (*ProducerIdsResult) ProtoMessage() {}
 
 func (x *ProducerIdsResult) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[52]
+	mi := &file_metadata_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4491,7 +4698,7 @@ func (x *ProducerIdsResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProducerIdsResult.ProtoReflect.Descriptor instead.
 func (*ProducerIdsResult) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{52}
+	return file_metadata_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *ProducerIdsResult) GetFirst() int64 {
@@ -4529,7 +4736,7 @@ type Snapshot struct {
 
 func (x *Snapshot) Reset() {
 	*x = Snapshot{}
-	mi := &file_metadata_proto_msgTypes[53]
+	mi := &file_metadata_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4541,7 +4748,7 @@ func (x *Snapshot) String() string {
 func (*Snapshot) ProtoMessage() {}
 
 func (x *Snapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[53]
+	mi := &file_metadata_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4554,7 +4761,7 @@ func (x *Snapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Snapshot.ProtoReflect.Descriptor instead.
 func (*Snapshot) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{53}
+	return file_metadata_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *Snapshot) GetIndex() uint64 {
@@ -4658,7 +4865,7 @@ type Span struct {
 
 func (x *Span) Reset() {
 	*x = Span{}
-	mi := &file_metadata_proto_msgTypes[54]
+	mi := &file_metadata_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4670,7 +4877,7 @@ func (x *Span) String() string {
 func (*Span) ProtoMessage() {}
 
 func (x *Span) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[54]
+	mi := &file_metadata_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4683,7 +4890,7 @@ func (x *Span) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Span.ProtoReflect.Descriptor instead.
 func (*Span) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{54}
+	return file_metadata_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *Span) GetFrom() uint64 {
@@ -4724,7 +4931,7 @@ type BrokerState struct {
 
 func (x *BrokerState) Reset() {
 	*x = BrokerState{}
-	mi := &file_metadata_proto_msgTypes[55]
+	mi := &file_metadata_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4736,7 +4943,7 @@ func (x *BrokerState) String() string {
 func (*BrokerState) ProtoMessage() {}
 
 func (x *BrokerState) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[55]
+	mi := &file_metadata_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4749,7 +4956,7 @@ func (x *BrokerState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BrokerState.ProtoReflect.Descriptor instead.
 func (*BrokerState) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{55}
+	return file_metadata_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *BrokerState) GetId() int32 {
@@ -4883,7 +5090,7 @@ type WalRecord struct {
 
 func (x *WalRecord) Reset() {
 	*x = WalRecord{}
-	mi := &file_metadata_proto_msgTypes[56]
+	mi := &file_metadata_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4895,7 +5102,7 @@ func (x *WalRecord) String() string {
 func (*WalRecord) ProtoMessage() {}
 
 func (x *WalRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[56]
+	mi := &file_metadata_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4908,7 +5115,7 @@ func (x *WalRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WalRecord.ProtoReflect.Descriptor instead.
 func (*WalRecord) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{56}
+	return file_metadata_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *WalRecord) GetId() []byte {
@@ -5046,13 +5253,14 @@ type TopicState struct {
 	Streams       []uint64               `protobuf:"varint,5,rep,packed,name=streams,proto3" json:"streams,omitempty"` // by partition
 	Deleting      bool                   `protobuf:"varint,6,opt,name=deleting,proto3" json:"deleting,omitempty"`
 	GrowNonce     []byte                 `protobuf:"bytes,7,opt,name=grow_nonce,json=growNonce,proto3" json:"grow_nonce,omitempty"`
+	ConfigVersion uint64                 `protobuf:"varint,8,opt,name=config_version,json=configVersion,proto3" json:"config_version,omitempty"` // format 3: how often the settings were altered
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *TopicState) Reset() {
 	*x = TopicState{}
-	mi := &file_metadata_proto_msgTypes[57]
+	mi := &file_metadata_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5064,7 +5272,7 @@ func (x *TopicState) String() string {
 func (*TopicState) ProtoMessage() {}
 
 func (x *TopicState) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[57]
+	mi := &file_metadata_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5077,7 +5285,7 @@ func (x *TopicState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopicState.ProtoReflect.Descriptor instead.
 func (*TopicState) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{57}
+	return file_metadata_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *TopicState) GetId() []byte {
@@ -5129,6 +5337,13 @@ func (x *TopicState) GetGrowNonce() []byte {
 	return nil
 }
 
+func (x *TopicState) GetConfigVersion() uint64 {
+	if x != nil {
+		return x.ConfigVersion
+	}
+	return 0
+}
+
 type ObjectRef struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Start         int64                  `protobuf:"varint,1,opt,name=start,proto3" json:"start,omitempty"`
@@ -5141,7 +5356,7 @@ type ObjectRef struct {
 
 func (x *ObjectRef) Reset() {
 	*x = ObjectRef{}
-	mi := &file_metadata_proto_msgTypes[58]
+	mi := &file_metadata_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5153,7 +5368,7 @@ func (x *ObjectRef) String() string {
 func (*ObjectRef) ProtoMessage() {}
 
 func (x *ObjectRef) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[58]
+	mi := &file_metadata_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5166,7 +5381,7 @@ func (x *ObjectRef) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ObjectRef.ProtoReflect.Descriptor instead.
 func (*ObjectRef) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{58}
+	return file_metadata_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *ObjectRef) GetStart() int64 {
@@ -5218,7 +5433,7 @@ type RangeState struct {
 
 func (x *RangeState) Reset() {
 	*x = RangeState{}
-	mi := &file_metadata_proto_msgTypes[59]
+	mi := &file_metadata_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5230,7 +5445,7 @@ func (x *RangeState) String() string {
 func (*RangeState) ProtoMessage() {}
 
 func (x *RangeState) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[59]
+	mi := &file_metadata_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5243,7 +5458,7 @@ func (x *RangeState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RangeState.ProtoReflect.Descriptor instead.
 func (*RangeState) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{59}
+	return file_metadata_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *RangeState) GetLeaderEpoch() int32 {
@@ -5346,7 +5561,7 @@ type HoleState struct {
 
 func (x *HoleState) Reset() {
 	*x = HoleState{}
-	mi := &file_metadata_proto_msgTypes[60]
+	mi := &file_metadata_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5358,7 +5573,7 @@ func (x *HoleState) String() string {
 func (*HoleState) ProtoMessage() {}
 
 func (x *HoleState) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[60]
+	mi := &file_metadata_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5371,7 +5586,7 @@ func (x *HoleState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoleState.ProtoReflect.Descriptor instead.
 func (*HoleState) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{60}
+	return file_metadata_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *HoleState) GetLeaderEpoch() int32 {
@@ -5446,7 +5661,7 @@ type StreamState struct {
 
 func (x *StreamState) Reset() {
 	*x = StreamState{}
-	mi := &file_metadata_proto_msgTypes[61]
+	mi := &file_metadata_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5458,7 +5673,7 @@ func (x *StreamState) String() string {
 func (*StreamState) ProtoMessage() {}
 
 func (x *StreamState) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[61]
+	mi := &file_metadata_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5471,7 +5686,7 @@ func (x *StreamState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StreamState.ProtoReflect.Descriptor instead.
 func (*StreamState) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{61}
+	return file_metadata_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *StreamState) GetId() uint64 {
@@ -5544,7 +5759,7 @@ type MoveState struct {
 
 func (x *MoveState) Reset() {
 	*x = MoveState{}
-	mi := &file_metadata_proto_msgTypes[62]
+	mi := &file_metadata_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5556,7 +5771,7 @@ func (x *MoveState) String() string {
 func (*MoveState) ProtoMessage() {}
 
 func (x *MoveState) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[62]
+	mi := &file_metadata_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5569,7 +5784,7 @@ func (x *MoveState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveState.ProtoReflect.Descriptor instead.
 func (*MoveState) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{62}
+	return file_metadata_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *MoveState) GetFrom() int32 {
@@ -5617,7 +5832,7 @@ type StreamCount struct {
 
 func (x *StreamCount) Reset() {
 	*x = StreamCount{}
-	mi := &file_metadata_proto_msgTypes[63]
+	mi := &file_metadata_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5629,7 +5844,7 @@ func (x *StreamCount) String() string {
 func (*StreamCount) ProtoMessage() {}
 
 func (x *StreamCount) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[63]
+	mi := &file_metadata_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5642,7 +5857,7 @@ func (x *StreamCount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StreamCount.ProtoReflect.Descriptor instead.
 func (*StreamCount) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{63}
+	return file_metadata_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *StreamCount) GetStream() uint64 {
@@ -5682,7 +5897,7 @@ type ObjectState struct {
 
 func (x *ObjectState) Reset() {
 	*x = ObjectState{}
-	mi := &file_metadata_proto_msgTypes[64]
+	mi := &file_metadata_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5694,7 +5909,7 @@ func (x *ObjectState) String() string {
 func (*ObjectState) ProtoMessage() {}
 
 func (x *ObjectState) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[64]
+	mi := &file_metadata_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5707,7 +5922,7 @@ func (x *ObjectState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ObjectState.ProtoReflect.Descriptor instead.
 func (*ObjectState) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{64}
+	return file_metadata_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *ObjectState) GetId() *ObjectID {
@@ -5812,7 +6027,7 @@ var File_metadata_proto protoreflect.FileDescriptor
 
 const file_metadata_proto_rawDesc = "" +
 	"\n" +
-	"\x0emetadata.proto\x12\x10weir.metadata.v1\"\x96\x11\n" +
+	"\x0emetadata.proto\x12\x10weir.metadata.v1\"\xae\x12\n" +
 	"\aCommand\x12\x16\n" +
 	"\x06format\x18\x01 \x01(\rR\x06format\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x17\n" +
@@ -5863,7 +6078,9 @@ const file_metadata_proto_rawDesc = "" +
 	"\vraise_level\x18' \x01(\v2\x1c.weir.metadata.v1.RaiseLevelH\x00R\n" +
 	"raiseLevel\x12K\n" +
 	"\x0freplace_objects\x18( \x01(\v2 .weir.metadata.v1.ReplaceObjectsH\x00R\x0ereplaceObjects\x12K\n" +
-	"\x0fmeasure_objects\x18) \x01(\v2 .weir.metadata.v1.MeasureObjectsH\x00R\x0emeasureObjectsB\x06\n" +
+	"\x0fmeasure_objects\x18) \x01(\v2 .weir.metadata.v1.MeasureObjectsH\x00R\x0emeasureObjects\x12R\n" +
+	"\x12alter_topic_config\x180 \x01(\v2\".weir.metadata.v1.AlterTopicConfigH\x00R\x10alterTopicConfig\x12B\n" +
+	"\ftrim_streams\x181 \x01(\v2\x1d.weir.metadata.v1.TrimStreamsH\x00R\vtrimStreamsB\x06\n" +
 	"\x04body\"J\n" +
 	"\bObjectID\x12\x16\n" +
 	"\x06broker\x18\x01 \x01(\x05R\x06broker\x12\x14\n" +
@@ -6007,7 +6224,18 @@ const file_metadata_proto_rawDesc = "" +
 	"\r_leader_epoch\"0\n" +
 	"\x06Config\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value\"\xa9\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value\"D\n" +
+	"\vTrimStreams\x125\n" +
+	"\aentries\x18\x01 \x03(\v2\x1b.weir.metadata.v1.TrimEntryR\aentries\"\x85\x01\n" +
+	"\tTrimEntry\x12\x16\n" +
+	"\x06stream\x18\x01 \x01(\x04R\x06stream\x12!\n" +
+	"\fleader_epoch\x18\x02 \x01(\x05R\vleaderEpoch\x12\x16\n" +
+	"\x06offset\x18\x03 \x01(\x03R\x06offset\x12%\n" +
+	"\x0econfig_version\x18\x04 \x01(\x04R\rconfigVersion\"p\n" +
+	"\x10AlterTopicConfig\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\fR\x02id\x12\x18\n" +
+	"\aversion\x18\x02 \x01(\x04R\aversion\x122\n" +
+	"\aconfigs\x18\x03 \x03(\v2\x18.weir.metadata.v1.ConfigR\aconfigs\"\xa9\x01\n" +
 	"\vCreateTopic\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\fR\x02id\x12\x14\n" +
@@ -6211,7 +6439,7 @@ const file_metadata_proto_rawDesc = "" +
 	"\x04lost\x18\x0f \x01(\bR\x04lost\x12-\n" +
 	"\x04kind\x18\x10 \x01(\x0e2\x19.weir.metadata.v1.WalKindR\x04kind\x12\x12\n" +
 	"\x04disk\x18\x11 \x01(\fR\x04disk\x12\x18\n" +
-	"\adeleted\x18\x12 \x01(\bR\adeleted\"\xcf\x01\n" +
+	"\adeleted\x18\x12 \x01(\bR\adeleted\"\xf6\x01\n" +
 	"\n" +
 	"TopicState\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x12\n" +
@@ -6221,7 +6449,8 @@ const file_metadata_proto_rawDesc = "" +
 	"\astreams\x18\x05 \x03(\x04R\astreams\x12\x1a\n" +
 	"\bdeleting\x18\x06 \x01(\bR\bdeleting\x12\x1d\n" +
 	"\n" +
-	"grow_nonce\x18\a \x01(\fR\tgrowNonce\"\x8c\x01\n" +
+	"grow_nonce\x18\a \x01(\fR\tgrowNonce\x12%\n" +
+	"\x0econfig_version\x18\b \x01(\x04R\rconfigVersion\"\x8c\x01\n" +
 	"\tObjectRef\x12\x14\n" +
 	"\x05start\x18\x01 \x01(\x03R\x05start\x12\x10\n" +
 	"\x03end\x18\x02 \x01(\x03R\x03end\x12#\n" +
@@ -6298,7 +6527,7 @@ const file_metadata_proto_rawDesc = "" +
 	"\x11REPLACE_KIND_NONE\x10\x00\x12\x15\n" +
 	"\x11REPLACE_KIND_COPY\x10\x01\x12\x16\n" +
 	"\x12REPLACE_KIND_INDEX\x10\x02\x12\x16\n" +
-	"\x12REPLACE_KIND_PRUNE\x10\x03*\xcd\a\n" +
+	"\x12REPLACE_KIND_PRUNE\x10\x03*\xe9\a\n" +
 	"\aRefusal\x12\x10\n" +
 	"\fREFUSAL_NONE\x10\x00\x12\x13\n" +
 	"\x0fREFUSAL_INVALID\x10\x01\x12\x10\n" +
@@ -6341,7 +6570,8 @@ const file_metadata_proto_rawDesc = "" +
 	"\x14REFUSAL_NOT_DRAINING\x10%\x12\x10\n" +
 	"\fREFUSAL_FULL\x10&\x12\x11\n" +
 	"\rREFUSAL_LEVEL\x10'\x12\x17\n" +
-	"\x13REFUSAL_STALE_INPUT\x10(*m\n" +
+	"\x13REFUSAL_STALE_INPUT\x10(\x12\x1a\n" +
+	"\x16REFUSAL_CONFIG_VERSION\x10)*m\n" +
 	"\aVerdict\x12\x10\n" +
 	"\fVERDICT_NONE\x10\x00\x12\x14\n" +
 	"\x10VERDICT_ACCEPTED\x10\x01\x12\x13\n" +
@@ -6371,7 +6601,7 @@ func file_metadata_proto_rawDescGZIP() []byte {
 }
 
 var file_metadata_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_metadata_proto_msgTypes = make([]protoimpl.MessageInfo, 65)
+var file_metadata_proto_msgTypes = make([]protoimpl.MessageInfo, 68)
 var file_metadata_proto_goTypes = []any{
 	(ReplaceKind)(0),            // 0: weir.metadata.v1.ReplaceKind
 	(Refusal)(0),                // 1: weir.metadata.v1.Refusal
@@ -6401,48 +6631,51 @@ var file_metadata_proto_goTypes = []any{
 	(*RaiseLow)(nil),            // 25: weir.metadata.v1.RaiseLow
 	(*TrimStream)(nil),          // 26: weir.metadata.v1.TrimStream
 	(*Config)(nil),              // 27: weir.metadata.v1.Config
-	(*CreateTopic)(nil),         // 28: weir.metadata.v1.CreateTopic
-	(*CreatePartitions)(nil),    // 29: weir.metadata.v1.CreatePartitions
-	(*MarkDeleting)(nil),        // 30: weir.metadata.v1.MarkDeleting
-	(*Confirmation)(nil),        // 31: weir.metadata.v1.Confirmation
-	(*DeleteTopic)(nil),         // 32: weir.metadata.v1.DeleteTopic
-	(*Forget)(nil),              // 33: weir.metadata.v1.Forget
-	(*ReleaseWal)(nil),          // 34: weir.metadata.v1.ReleaseWal
-	(*AbandonWal)(nil),          // 35: weir.metadata.v1.AbandonWal
-	(*AllocateProducerIds)(nil), // 36: weir.metadata.v1.AllocateProducerIds
-	(*BeginMove)(nil),           // 37: weir.metadata.v1.BeginMove
-	(*Drain)(nil),               // 38: weir.metadata.v1.Drain
-	(*Deregister)(nil),          // 39: weir.metadata.v1.Deregister
-	(*ForgetWal)(nil),           // 40: weir.metadata.v1.ForgetWal
-	(*RaiseLevel)(nil),          // 41: weir.metadata.v1.RaiseLevel
-	(*MergedObject)(nil),        // 42: weir.metadata.v1.MergedObject
-	(*ReleasedObject)(nil),      // 43: weir.metadata.v1.ReleasedObject
-	(*ReplaceObjects)(nil),      // 44: weir.metadata.v1.ReplaceObjects
-	(*MeasuredObject)(nil),      // 45: weir.metadata.v1.MeasuredObject
-	(*MeasureObjects)(nil),      // 46: weir.metadata.v1.MeasureObjects
-	(*Result)(nil),              // 47: weir.metadata.v1.Result
-	(*WalResult)(nil),           // 48: weir.metadata.v1.WalResult
-	(*RegisterResult)(nil),      // 49: weir.metadata.v1.RegisterResult
-	(*RangeResult)(nil),         // 50: weir.metadata.v1.RangeResult
-	(*SealedEntry)(nil),         // 51: weir.metadata.v1.SealedEntry
-	(*SealRecoveredResult)(nil), // 52: weir.metadata.v1.SealRecoveredResult
-	(*CommitResult)(nil),        // 53: weir.metadata.v1.CommitResult
-	(*TrimResult)(nil),          // 54: weir.metadata.v1.TrimResult
-	(*TopicResult)(nil),         // 55: weir.metadata.v1.TopicResult
-	(*MoveResult)(nil),          // 56: weir.metadata.v1.MoveResult
-	(*ProducerIdsResult)(nil),   // 57: weir.metadata.v1.ProducerIdsResult
-	(*Snapshot)(nil),            // 58: weir.metadata.v1.Snapshot
-	(*Span)(nil),                // 59: weir.metadata.v1.Span
-	(*BrokerState)(nil),         // 60: weir.metadata.v1.BrokerState
-	(*WalRecord)(nil),           // 61: weir.metadata.v1.WalRecord
-	(*TopicState)(nil),          // 62: weir.metadata.v1.TopicState
-	(*ObjectRef)(nil),           // 63: weir.metadata.v1.ObjectRef
-	(*RangeState)(nil),          // 64: weir.metadata.v1.RangeState
-	(*HoleState)(nil),           // 65: weir.metadata.v1.HoleState
-	(*StreamState)(nil),         // 66: weir.metadata.v1.StreamState
-	(*MoveState)(nil),           // 67: weir.metadata.v1.MoveState
-	(*StreamCount)(nil),         // 68: weir.metadata.v1.StreamCount
-	(*ObjectState)(nil),         // 69: weir.metadata.v1.ObjectState
+	(*TrimStreams)(nil),         // 28: weir.metadata.v1.TrimStreams
+	(*TrimEntry)(nil),           // 29: weir.metadata.v1.TrimEntry
+	(*AlterTopicConfig)(nil),    // 30: weir.metadata.v1.AlterTopicConfig
+	(*CreateTopic)(nil),         // 31: weir.metadata.v1.CreateTopic
+	(*CreatePartitions)(nil),    // 32: weir.metadata.v1.CreatePartitions
+	(*MarkDeleting)(nil),        // 33: weir.metadata.v1.MarkDeleting
+	(*Confirmation)(nil),        // 34: weir.metadata.v1.Confirmation
+	(*DeleteTopic)(nil),         // 35: weir.metadata.v1.DeleteTopic
+	(*Forget)(nil),              // 36: weir.metadata.v1.Forget
+	(*ReleaseWal)(nil),          // 37: weir.metadata.v1.ReleaseWal
+	(*AbandonWal)(nil),          // 38: weir.metadata.v1.AbandonWal
+	(*AllocateProducerIds)(nil), // 39: weir.metadata.v1.AllocateProducerIds
+	(*BeginMove)(nil),           // 40: weir.metadata.v1.BeginMove
+	(*Drain)(nil),               // 41: weir.metadata.v1.Drain
+	(*Deregister)(nil),          // 42: weir.metadata.v1.Deregister
+	(*ForgetWal)(nil),           // 43: weir.metadata.v1.ForgetWal
+	(*RaiseLevel)(nil),          // 44: weir.metadata.v1.RaiseLevel
+	(*MergedObject)(nil),        // 45: weir.metadata.v1.MergedObject
+	(*ReleasedObject)(nil),      // 46: weir.metadata.v1.ReleasedObject
+	(*ReplaceObjects)(nil),      // 47: weir.metadata.v1.ReplaceObjects
+	(*MeasuredObject)(nil),      // 48: weir.metadata.v1.MeasuredObject
+	(*MeasureObjects)(nil),      // 49: weir.metadata.v1.MeasureObjects
+	(*Result)(nil),              // 50: weir.metadata.v1.Result
+	(*WalResult)(nil),           // 51: weir.metadata.v1.WalResult
+	(*RegisterResult)(nil),      // 52: weir.metadata.v1.RegisterResult
+	(*RangeResult)(nil),         // 53: weir.metadata.v1.RangeResult
+	(*SealedEntry)(nil),         // 54: weir.metadata.v1.SealedEntry
+	(*SealRecoveredResult)(nil), // 55: weir.metadata.v1.SealRecoveredResult
+	(*CommitResult)(nil),        // 56: weir.metadata.v1.CommitResult
+	(*TrimResult)(nil),          // 57: weir.metadata.v1.TrimResult
+	(*TopicResult)(nil),         // 58: weir.metadata.v1.TopicResult
+	(*MoveResult)(nil),          // 59: weir.metadata.v1.MoveResult
+	(*ProducerIdsResult)(nil),   // 60: weir.metadata.v1.ProducerIdsResult
+	(*Snapshot)(nil),            // 61: weir.metadata.v1.Snapshot
+	(*Span)(nil),                // 62: weir.metadata.v1.Span
+	(*BrokerState)(nil),         // 63: weir.metadata.v1.BrokerState
+	(*WalRecord)(nil),           // 64: weir.metadata.v1.WalRecord
+	(*TopicState)(nil),          // 65: weir.metadata.v1.TopicState
+	(*ObjectRef)(nil),           // 66: weir.metadata.v1.ObjectRef
+	(*RangeState)(nil),          // 67: weir.metadata.v1.RangeState
+	(*HoleState)(nil),           // 68: weir.metadata.v1.HoleState
+	(*StreamState)(nil),         // 69: weir.metadata.v1.StreamState
+	(*MoveState)(nil),           // 70: weir.metadata.v1.MoveState
+	(*StreamCount)(nil),         // 71: weir.metadata.v1.StreamCount
+	(*ObjectState)(nil),         // 72: weir.metadata.v1.ObjectState
 }
 var file_metadata_proto_depIdxs = []int32{
 	7,  // 0: weir.metadata.v1.Command.init_cluster:type_name -> weir.metadata.v1.InitCluster
@@ -6462,78 +6695,82 @@ var file_metadata_proto_depIdxs = []int32{
 	24, // 14: weir.metadata.v1.Command.commit_object:type_name -> weir.metadata.v1.CommitObject
 	25, // 15: weir.metadata.v1.Command.raise_low:type_name -> weir.metadata.v1.RaiseLow
 	26, // 16: weir.metadata.v1.Command.trim_stream:type_name -> weir.metadata.v1.TrimStream
-	28, // 17: weir.metadata.v1.Command.create_topic:type_name -> weir.metadata.v1.CreateTopic
-	29, // 18: weir.metadata.v1.Command.create_partitions:type_name -> weir.metadata.v1.CreatePartitions
-	30, // 19: weir.metadata.v1.Command.mark_deleting:type_name -> weir.metadata.v1.MarkDeleting
-	32, // 20: weir.metadata.v1.Command.delete_topic:type_name -> weir.metadata.v1.DeleteTopic
-	33, // 21: weir.metadata.v1.Command.forget:type_name -> weir.metadata.v1.Forget
-	34, // 22: weir.metadata.v1.Command.release_wal:type_name -> weir.metadata.v1.ReleaseWal
-	36, // 23: weir.metadata.v1.Command.allocate_producer_ids:type_name -> weir.metadata.v1.AllocateProducerIds
-	35, // 24: weir.metadata.v1.Command.abandon_wal:type_name -> weir.metadata.v1.AbandonWal
-	37, // 25: weir.metadata.v1.Command.begin_move:type_name -> weir.metadata.v1.BeginMove
-	38, // 26: weir.metadata.v1.Command.drain:type_name -> weir.metadata.v1.Drain
-	39, // 27: weir.metadata.v1.Command.deregister:type_name -> weir.metadata.v1.Deregister
-	40, // 28: weir.metadata.v1.Command.forget_wal:type_name -> weir.metadata.v1.ForgetWal
-	41, // 29: weir.metadata.v1.Command.raise_level:type_name -> weir.metadata.v1.RaiseLevel
-	44, // 30: weir.metadata.v1.Command.replace_objects:type_name -> weir.metadata.v1.ReplaceObjects
-	46, // 31: weir.metadata.v1.Command.measure_objects:type_name -> weir.metadata.v1.MeasureObjects
-	9,  // 32: weir.metadata.v1.SetEndpoint.endpoints:type_name -> weir.metadata.v1.Endpoint
-	3,  // 33: weir.metadata.v1.CreateWal.kind:type_name -> weir.metadata.v1.WalKind
-	16, // 34: weir.metadata.v1.SealRecovered.entries:type_name -> weir.metadata.v1.SealEntry
-	23, // 35: weir.metadata.v1.CommitObject.entries:type_name -> weir.metadata.v1.CommitEntry
-	27, // 36: weir.metadata.v1.CreateTopic.configs:type_name -> weir.metadata.v1.Config
-	31, // 37: weir.metadata.v1.DeleteTopic.confirmed:type_name -> weir.metadata.v1.Confirmation
-	6,  // 38: weir.metadata.v1.Forget.objects:type_name -> weir.metadata.v1.ObjectID
-	6,  // 39: weir.metadata.v1.ReleasedObject.id:type_name -> weir.metadata.v1.ObjectID
-	0,  // 40: weir.metadata.v1.ReplaceObjects.kind:type_name -> weir.metadata.v1.ReplaceKind
-	6,  // 41: weir.metadata.v1.ReplaceObjects.inputs:type_name -> weir.metadata.v1.ObjectID
-	42, // 42: weir.metadata.v1.ReplaceObjects.outputs:type_name -> weir.metadata.v1.MergedObject
-	43, // 43: weir.metadata.v1.ReplaceObjects.released:type_name -> weir.metadata.v1.ReleasedObject
-	6,  // 44: weir.metadata.v1.MeasuredObject.id:type_name -> weir.metadata.v1.ObjectID
-	23, // 45: weir.metadata.v1.MeasuredObject.entries:type_name -> weir.metadata.v1.CommitEntry
-	45, // 46: weir.metadata.v1.MeasureObjects.objects:type_name -> weir.metadata.v1.MeasuredObject
-	1,  // 47: weir.metadata.v1.Result.refusal:type_name -> weir.metadata.v1.Refusal
-	49, // 48: weir.metadata.v1.Result.register:type_name -> weir.metadata.v1.RegisterResult
-	48, // 49: weir.metadata.v1.Result.wal:type_name -> weir.metadata.v1.WalResult
-	52, // 50: weir.metadata.v1.Result.seal_recovered:type_name -> weir.metadata.v1.SealRecoveredResult
-	50, // 51: weir.metadata.v1.Result.range:type_name -> weir.metadata.v1.RangeResult
-	53, // 52: weir.metadata.v1.Result.commit:type_name -> weir.metadata.v1.CommitResult
-	54, // 53: weir.metadata.v1.Result.trim:type_name -> weir.metadata.v1.TrimResult
-	55, // 54: weir.metadata.v1.Result.topic:type_name -> weir.metadata.v1.TopicResult
-	57, // 55: weir.metadata.v1.Result.producer_ids:type_name -> weir.metadata.v1.ProducerIdsResult
-	56, // 56: weir.metadata.v1.Result.move:type_name -> weir.metadata.v1.MoveResult
-	4,  // 57: weir.metadata.v1.WalResult.state:type_name -> weir.metadata.v1.WalState
-	48, // 58: weir.metadata.v1.RegisterResult.wals:type_name -> weir.metadata.v1.WalResult
-	1,  // 59: weir.metadata.v1.SealedEntry.skipped:type_name -> weir.metadata.v1.Refusal
-	50, // 60: weir.metadata.v1.SealedEntry.next:type_name -> weir.metadata.v1.RangeResult
-	1,  // 61: weir.metadata.v1.SealedEntry.unopened:type_name -> weir.metadata.v1.Refusal
-	51, // 62: weir.metadata.v1.SealRecoveredResult.entries:type_name -> weir.metadata.v1.SealedEntry
-	4,  // 63: weir.metadata.v1.SealRecoveredResult.state:type_name -> weir.metadata.v1.WalState
-	2,  // 64: weir.metadata.v1.CommitResult.verdicts:type_name -> weir.metadata.v1.Verdict
-	60, // 65: weir.metadata.v1.Snapshot.brokers:type_name -> weir.metadata.v1.BrokerState
-	61, // 66: weir.metadata.v1.Snapshot.wals:type_name -> weir.metadata.v1.WalRecord
-	62, // 67: weir.metadata.v1.Snapshot.topics:type_name -> weir.metadata.v1.TopicState
-	66, // 68: weir.metadata.v1.Snapshot.streams:type_name -> weir.metadata.v1.StreamState
-	69, // 69: weir.metadata.v1.Snapshot.objects:type_name -> weir.metadata.v1.ObjectState
-	9,  // 70: weir.metadata.v1.BrokerState.endpoints:type_name -> weir.metadata.v1.Endpoint
-	59, // 71: weir.metadata.v1.BrokerState.spent:type_name -> weir.metadata.v1.Span
-	4,  // 72: weir.metadata.v1.WalRecord.state:type_name -> weir.metadata.v1.WalState
-	3,  // 73: weir.metadata.v1.WalRecord.kind:type_name -> weir.metadata.v1.WalKind
-	27, // 74: weir.metadata.v1.TopicState.configs:type_name -> weir.metadata.v1.Config
-	6,  // 75: weir.metadata.v1.ObjectRef.object:type_name -> weir.metadata.v1.ObjectID
-	6,  // 76: weir.metadata.v1.RangeState.checkpoint:type_name -> weir.metadata.v1.ObjectID
-	63, // 77: weir.metadata.v1.RangeState.objects:type_name -> weir.metadata.v1.ObjectRef
-	6,  // 78: weir.metadata.v1.HoleState.quarantine:type_name -> weir.metadata.v1.ObjectID
-	64, // 79: weir.metadata.v1.StreamState.ranges:type_name -> weir.metadata.v1.RangeState
-	65, // 80: weir.metadata.v1.StreamState.holes:type_name -> weir.metadata.v1.HoleState
-	67, // 81: weir.metadata.v1.StreamState.move:type_name -> weir.metadata.v1.MoveState
-	6,  // 82: weir.metadata.v1.ObjectState.id:type_name -> weir.metadata.v1.ObjectID
-	68, // 83: weir.metadata.v1.ObjectState.live:type_name -> weir.metadata.v1.StreamCount
-	84, // [84:84] is the sub-list for method output_type
-	84, // [84:84] is the sub-list for method input_type
-	84, // [84:84] is the sub-list for extension type_name
-	84, // [84:84] is the sub-list for extension extendee
-	0,  // [0:84] is the sub-list for field type_name
+	31, // 17: weir.metadata.v1.Command.create_topic:type_name -> weir.metadata.v1.CreateTopic
+	32, // 18: weir.metadata.v1.Command.create_partitions:type_name -> weir.metadata.v1.CreatePartitions
+	33, // 19: weir.metadata.v1.Command.mark_deleting:type_name -> weir.metadata.v1.MarkDeleting
+	35, // 20: weir.metadata.v1.Command.delete_topic:type_name -> weir.metadata.v1.DeleteTopic
+	36, // 21: weir.metadata.v1.Command.forget:type_name -> weir.metadata.v1.Forget
+	37, // 22: weir.metadata.v1.Command.release_wal:type_name -> weir.metadata.v1.ReleaseWal
+	39, // 23: weir.metadata.v1.Command.allocate_producer_ids:type_name -> weir.metadata.v1.AllocateProducerIds
+	38, // 24: weir.metadata.v1.Command.abandon_wal:type_name -> weir.metadata.v1.AbandonWal
+	40, // 25: weir.metadata.v1.Command.begin_move:type_name -> weir.metadata.v1.BeginMove
+	41, // 26: weir.metadata.v1.Command.drain:type_name -> weir.metadata.v1.Drain
+	42, // 27: weir.metadata.v1.Command.deregister:type_name -> weir.metadata.v1.Deregister
+	43, // 28: weir.metadata.v1.Command.forget_wal:type_name -> weir.metadata.v1.ForgetWal
+	44, // 29: weir.metadata.v1.Command.raise_level:type_name -> weir.metadata.v1.RaiseLevel
+	47, // 30: weir.metadata.v1.Command.replace_objects:type_name -> weir.metadata.v1.ReplaceObjects
+	49, // 31: weir.metadata.v1.Command.measure_objects:type_name -> weir.metadata.v1.MeasureObjects
+	30, // 32: weir.metadata.v1.Command.alter_topic_config:type_name -> weir.metadata.v1.AlterTopicConfig
+	28, // 33: weir.metadata.v1.Command.trim_streams:type_name -> weir.metadata.v1.TrimStreams
+	9,  // 34: weir.metadata.v1.SetEndpoint.endpoints:type_name -> weir.metadata.v1.Endpoint
+	3,  // 35: weir.metadata.v1.CreateWal.kind:type_name -> weir.metadata.v1.WalKind
+	16, // 36: weir.metadata.v1.SealRecovered.entries:type_name -> weir.metadata.v1.SealEntry
+	23, // 37: weir.metadata.v1.CommitObject.entries:type_name -> weir.metadata.v1.CommitEntry
+	29, // 38: weir.metadata.v1.TrimStreams.entries:type_name -> weir.metadata.v1.TrimEntry
+	27, // 39: weir.metadata.v1.AlterTopicConfig.configs:type_name -> weir.metadata.v1.Config
+	27, // 40: weir.metadata.v1.CreateTopic.configs:type_name -> weir.metadata.v1.Config
+	34, // 41: weir.metadata.v1.DeleteTopic.confirmed:type_name -> weir.metadata.v1.Confirmation
+	6,  // 42: weir.metadata.v1.Forget.objects:type_name -> weir.metadata.v1.ObjectID
+	6,  // 43: weir.metadata.v1.ReleasedObject.id:type_name -> weir.metadata.v1.ObjectID
+	0,  // 44: weir.metadata.v1.ReplaceObjects.kind:type_name -> weir.metadata.v1.ReplaceKind
+	6,  // 45: weir.metadata.v1.ReplaceObjects.inputs:type_name -> weir.metadata.v1.ObjectID
+	45, // 46: weir.metadata.v1.ReplaceObjects.outputs:type_name -> weir.metadata.v1.MergedObject
+	46, // 47: weir.metadata.v1.ReplaceObjects.released:type_name -> weir.metadata.v1.ReleasedObject
+	6,  // 48: weir.metadata.v1.MeasuredObject.id:type_name -> weir.metadata.v1.ObjectID
+	23, // 49: weir.metadata.v1.MeasuredObject.entries:type_name -> weir.metadata.v1.CommitEntry
+	48, // 50: weir.metadata.v1.MeasureObjects.objects:type_name -> weir.metadata.v1.MeasuredObject
+	1,  // 51: weir.metadata.v1.Result.refusal:type_name -> weir.metadata.v1.Refusal
+	52, // 52: weir.metadata.v1.Result.register:type_name -> weir.metadata.v1.RegisterResult
+	51, // 53: weir.metadata.v1.Result.wal:type_name -> weir.metadata.v1.WalResult
+	55, // 54: weir.metadata.v1.Result.seal_recovered:type_name -> weir.metadata.v1.SealRecoveredResult
+	53, // 55: weir.metadata.v1.Result.range:type_name -> weir.metadata.v1.RangeResult
+	56, // 56: weir.metadata.v1.Result.commit:type_name -> weir.metadata.v1.CommitResult
+	57, // 57: weir.metadata.v1.Result.trim:type_name -> weir.metadata.v1.TrimResult
+	58, // 58: weir.metadata.v1.Result.topic:type_name -> weir.metadata.v1.TopicResult
+	60, // 59: weir.metadata.v1.Result.producer_ids:type_name -> weir.metadata.v1.ProducerIdsResult
+	59, // 60: weir.metadata.v1.Result.move:type_name -> weir.metadata.v1.MoveResult
+	4,  // 61: weir.metadata.v1.WalResult.state:type_name -> weir.metadata.v1.WalState
+	51, // 62: weir.metadata.v1.RegisterResult.wals:type_name -> weir.metadata.v1.WalResult
+	1,  // 63: weir.metadata.v1.SealedEntry.skipped:type_name -> weir.metadata.v1.Refusal
+	53, // 64: weir.metadata.v1.SealedEntry.next:type_name -> weir.metadata.v1.RangeResult
+	1,  // 65: weir.metadata.v1.SealedEntry.unopened:type_name -> weir.metadata.v1.Refusal
+	54, // 66: weir.metadata.v1.SealRecoveredResult.entries:type_name -> weir.metadata.v1.SealedEntry
+	4,  // 67: weir.metadata.v1.SealRecoveredResult.state:type_name -> weir.metadata.v1.WalState
+	2,  // 68: weir.metadata.v1.CommitResult.verdicts:type_name -> weir.metadata.v1.Verdict
+	63, // 69: weir.metadata.v1.Snapshot.brokers:type_name -> weir.metadata.v1.BrokerState
+	64, // 70: weir.metadata.v1.Snapshot.wals:type_name -> weir.metadata.v1.WalRecord
+	65, // 71: weir.metadata.v1.Snapshot.topics:type_name -> weir.metadata.v1.TopicState
+	69, // 72: weir.metadata.v1.Snapshot.streams:type_name -> weir.metadata.v1.StreamState
+	72, // 73: weir.metadata.v1.Snapshot.objects:type_name -> weir.metadata.v1.ObjectState
+	9,  // 74: weir.metadata.v1.BrokerState.endpoints:type_name -> weir.metadata.v1.Endpoint
+	62, // 75: weir.metadata.v1.BrokerState.spent:type_name -> weir.metadata.v1.Span
+	4,  // 76: weir.metadata.v1.WalRecord.state:type_name -> weir.metadata.v1.WalState
+	3,  // 77: weir.metadata.v1.WalRecord.kind:type_name -> weir.metadata.v1.WalKind
+	27, // 78: weir.metadata.v1.TopicState.configs:type_name -> weir.metadata.v1.Config
+	6,  // 79: weir.metadata.v1.ObjectRef.object:type_name -> weir.metadata.v1.ObjectID
+	6,  // 80: weir.metadata.v1.RangeState.checkpoint:type_name -> weir.metadata.v1.ObjectID
+	66, // 81: weir.metadata.v1.RangeState.objects:type_name -> weir.metadata.v1.ObjectRef
+	6,  // 82: weir.metadata.v1.HoleState.quarantine:type_name -> weir.metadata.v1.ObjectID
+	67, // 83: weir.metadata.v1.StreamState.ranges:type_name -> weir.metadata.v1.RangeState
+	68, // 84: weir.metadata.v1.StreamState.holes:type_name -> weir.metadata.v1.HoleState
+	70, // 85: weir.metadata.v1.StreamState.move:type_name -> weir.metadata.v1.MoveState
+	6,  // 86: weir.metadata.v1.ObjectState.id:type_name -> weir.metadata.v1.ObjectID
+	71, // 87: weir.metadata.v1.ObjectState.live:type_name -> weir.metadata.v1.StreamCount
+	88, // [88:88] is the sub-list for method output_type
+	88, // [88:88] is the sub-list for method input_type
+	88, // [88:88] is the sub-list for extension type_name
+	88, // [88:88] is the sub-list for extension extendee
+	0,  // [0:88] is the sub-list for field type_name
 }
 
 func init() { file_metadata_proto_init() }
@@ -6574,13 +6811,15 @@ func file_metadata_proto_init() {
 		(*Command_RaiseLevel)(nil),
 		(*Command_ReplaceObjects)(nil),
 		(*Command_MeasureObjects)(nil),
+		(*Command_AlterTopicConfig)(nil),
+		(*Command_TrimStreams)(nil),
 	}
 	file_metadata_proto_msgTypes[11].OneofWrappers = []any{}
 	file_metadata_proto_msgTypes[15].OneofWrappers = []any{}
 	file_metadata_proto_msgTypes[16].OneofWrappers = []any{}
 	file_metadata_proto_msgTypes[21].OneofWrappers = []any{}
-	file_metadata_proto_msgTypes[32].OneofWrappers = []any{}
-	file_metadata_proto_msgTypes[42].OneofWrappers = []any{
+	file_metadata_proto_msgTypes[35].OneofWrappers = []any{}
+	file_metadata_proto_msgTypes[45].OneofWrappers = []any{
 		(*Result_Register)(nil),
 		(*Result_Wal)(nil),
 		(*Result_SealRecovered)(nil),
@@ -6591,15 +6830,15 @@ func file_metadata_proto_init() {
 		(*Result_ProducerIds)(nil),
 		(*Result_Move)(nil),
 	}
-	file_metadata_proto_msgTypes[51].OneofWrappers = []any{}
-	file_metadata_proto_msgTypes[62].OneofWrappers = []any{}
+	file_metadata_proto_msgTypes[54].OneofWrappers = []any{}
+	file_metadata_proto_msgTypes[65].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_metadata_proto_rawDesc), len(file_metadata_proto_rawDesc)),
 			NumEnums:      5,
-			NumMessages:   65,
+			NumMessages:   68,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
