@@ -68,6 +68,9 @@ var arrows = map[string]arrow{
 		"host", "rpc", "metadata", "metadata/metadatapb", "controller/api", "controller/lease",
 	}},
 
+	"broker/internal/topicconfig": {level: 39, may: []string{"broker/batch", "metadata"}},
+	"broker/internal/retention":   {level: 39, may: []string{"host", "stream"}},
+
 	// What brokers say to each other, for both ends of it in broker.
 	"broker/peer": {level: 39, may: []string{"rpc", "metadata/metadatapb", "internal/invariant"}},
 
@@ -84,6 +87,7 @@ var arrows = map[string]arrow{
 
 	// broker and controller never import each other: they share metadata.
 	"broker": {level: 40, may: []string{
+		"broker/internal/topicconfig", "broker/internal/retention",
 		"host", "objectstore", "metadata", "metadata/metadatapb", "wal", "stream",
 		"broker/batch", "broker/partition", "broker/group", "internal/invariant", "rpc", "broker/peer", "collector",
 		"wal/objectwal", "internal/bandwidth",

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirmq/weir/broker/batch"
+	"github.com/weirmq/weir/broker/internal/topicconfig"
 	"github.com/weirmq/weir/broker/partition"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/invariant"
@@ -63,6 +64,7 @@ type produceItem struct {
 	call      *produceCall
 	part      *part
 	partition int32
+	size      int32       // of the batch, once placed
 	data      batch.Batch // aliases the request until Place has copied it
 
 	end     int64 // offset after the batch, once placed or known as a duplicate
@@ -199,11 +201,19 @@ func (it *produceItem) verify(code Code, records []byte, rules batch.Rules) {
 		return
 	}
 	limits := it.part.limits()
-	rules.MaxBytes = int(limits.maxMessageBytes)
+	rules.MaxBytes = limits.MaxBatchBytes
 	var err error
 	if it.data, err = batch.Verify(records, rules); err != nil {
 		it.settle(batchCode(err), err.Error())
-	} else if limits.logAppendTime {
+		return
+	}
+	if b := it.part.b; limits.ChecksRecords() {
+		if err := b.records.check(it.data, &limits.Config, b.h.Wall().UnixMilli()); err != nil {
+			it.outcome(batchCode(err), err.Error(), it.part.logStartOffset())
+			return
+		}
+	}
+	if limits.LogAppendTime {
 		it.data.SetLogAppendTime(it.part.b.h.Wall().UnixMilli())
 	} else if it.data.MaxTimestamp() < it.data.BaseTimestamp() {
 		batch.NewDecoder(unpackedMax * len(it.data)).MendMaxTimestamp(it.data)
@@ -246,7 +256,7 @@ func (it *produceItem) refuse(b *Broker, sc *host.Scope) {
 		it.settle(codeNotLeaderOrFollower, "")
 		return
 	}
-	it.settle(partitionCode(it.refused), it.refused.Error())
+	it.outcome(partitionCode(it.refused), it.refused.Error(), it.part.logStartOffset())
 }
 
 // Size implements stream.Draft.
@@ -280,7 +290,7 @@ func (it *produceItem) Place(dst []byte) (stream.Meta, error) {
 		return stream.Meta{}, errNotAppended
 	}
 	it.base, it.end, it.appendTime = d.Base, d.End, d.LogAppendTime
-	copy(dst, it.data)
+	it.size = int32(copy(dst, it.data))
 	placed := batch.Batch(dst)
 	if _, err = p.log.Append(placed); err != nil {
 		invariant.Fail(invariant.LogOrder, "append of a batch that was checked: %v", err)
@@ -316,6 +326,7 @@ func (it *produceItem) Durable(err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.log.Durable(it.end)
+	p.appended += int64(it.size)
 	p.wakeLocked()
 	it.succeed(p.log.LogStart())
 	kept := p.dups[:0]
@@ -439,6 +450,8 @@ func batchCode(err error) Code {
 		return codeMessageTooLarge
 	case errors.Is(err, batch.ErrCRC), errors.Is(err, batch.ErrTruncated):
 		return codeCorruptMessage
+	case errors.Is(err, topicconfig.ErrTimestamp):
+		return codeInvalidTimestamp
 	case errors.Is(err, batch.ErrCodec):
 		return codeUnsupportedCompressionType
 	default:

@@ -1,11 +1,8 @@
 package broker
 
 import (
-	"fmt"
-
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/weirmq/weir/broker/batch"
 	"github.com/weirmq/weir/host"
 )
 
@@ -47,7 +44,7 @@ func handleListOffsets(b *Broker, sc *host.Scope, c *call) (reply, error) {
 		}
 		resp.Topics = append(resp.Topics, out)
 	}
-	if asksAll(req) && !b.holdsFence(sc) {
+	if all := asksAll(req); all && !b.holdsFence(sc) || !all && !b.vouches() {
 		refuseAll(resp)
 	}
 	return encode(c, resp), nil
@@ -62,7 +59,7 @@ func listEmpty(want *kmsg.ListOffsetsRequestTopicPartition, out *kmsg.ListOffset
 }
 
 // asksAll reports whether an answer depends on the newest records: an end does, and that no record is so young. Where
-// the log begins stays true.
+// the log begins needs only the check that Fetch makes.
 func asksAll(req *kmsg.ListOffsetsRequest) bool {
 	for i := range req.Topics {
 		for j := range req.Topics[i].Partitions {
@@ -103,6 +100,7 @@ func (p *part) listOffset(sc *host.Scope, version int16, committed bool, want *k
 	if version >= 4 {
 		current = want.CurrentLeaderEpoch
 	}
+	p.syncLogStart()
 	m, code := p.marks(current, committed)
 	if code != codeNone {
 		return code
@@ -114,13 +112,8 @@ func (p *part) listOffset(sc *host.Scope, version int16, committed bool, want *k
 		out.Offset, out.LeaderEpoch = m.logStart, p.epochAt(m.logStart)
 	case ts == listLatestTiered && version >= 9:
 		return codeNone
-	case ts == listMaxTimestamp && version >= 7:
-		if m.maxTimestamp < 0 {
-			return codeNone
-		}
-		return p.listTimestamp(sc, m.maxTimestamp, m.end, out)
-	case ts >= 0:
-		return p.listTimestamp(sc, ts, m.end, out)
+	case ts == listMaxTimestamp && version >= 7, ts >= 0:
+		return p.listTimestamp(sc, ts, m, out)
 	default:
 		return codeUnsupportedVersion
 	}
@@ -163,35 +156,25 @@ func (p *part) epochAt(offset int64) int32 {
 // timestampUnpackMax bounds what one look-up by timestamp unpacks, in bytes.
 const timestampUnpackMax = 64 << 20
 
-// listTimestamp finds the first record at or after ts below end.
-func (p *part) listTimestamp(sc *host.Scope, ts, end int64, out *kmsg.ListOffsetsResponseTopicPartition) Code {
-	offset, at, ok, err := p.firstSince(sc, ts, end)
+// listTimestamp finds the first record at or after ts, or that with the largest timestamp for listMaxTimestamp.
+func (p *part) listTimestamp(sc *host.Scope, ts int64, m marks, out *kmsg.ListOffsetsResponseTopicPartition) Code {
+	search := timestampSearch{stream: p.stream, start: m.logStart, end: m.end}
+	var err error
+	if ts == listMaxTimestamp {
+		if ts = m.maxTimestamp; ts < 0 && m.logStart > 0 { // the batch that had it may be deleted
+			ts, err = search.largest(sc)
+		}
+	}
+	offset := int64(-1)
+	if ts >= 0 {
+		offset, ts, err = search.firstSince(sc, ts)
+	}
 	if err != nil {
-		p.b.h.Log().Error("look up a timestamp", "topic", p.name, "partition", p.index, "error", err)
+		p.b.h.Log().Error("timestamp lookup failed", "topic", p.name, "partition", p.index, "error", err)
 		return codeKafkaStorageError
 	}
-	if ok {
-		out.Offset, out.Timestamp, out.LeaderEpoch = offset, at, p.epochAt(offset)
+	if offset >= 0 {
+		out.Offset, out.Timestamp, out.LeaderEpoch = offset, ts, p.epochAt(offset)
 	}
 	return codeNone
-}
-
-func (p *part) firstSince(sc *host.Scope, ts, end int64) (offset, at int64, ok bool, err error) {
-	read, err := p.stream.OffsetForTimestamp(sc, ts)
-	if err != nil || read == nil {
-		return 0, 0, false, err
-	}
-	defer read.Release()
-	dec := batch.NewDecoder(timestampUnpackMax)
-	for _, ch := range read.Chunks {
-		b, err := batch.Parse(ch.Data)
-		if err != nil {
-			return 0, 0, false, fmt.Errorf("parse the batch at offset %d: %w", ch.Base, err)
-		}
-		offset, at, ok, err = dec.FirstSince(b, ts)
-		if err != nil || ok {
-			return offset, at, ok && offset < end, err
-		}
-	}
-	return 0, 0, false, nil
 }

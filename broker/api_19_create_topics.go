@@ -5,6 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/weirmq/weir/broker/internal/topicconfig"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/metadata"
 )
@@ -59,6 +60,11 @@ func (b *Broker) createRequested(
 	if code != codeNone {
 		return createdTopic(want.Topic, code, text)
 	}
+	if name, gated := topicconfig.Overrides(set).NeedsUpgrade(); gated && !hasStorageLevel(b.meta) {
+		if b.catchUp(sc) != nil || !hasStorageLevel(b.meta) {
+			return createdTopic(want.Topic, codeInvalidConfig, needsUpgrade("this value of "+name))
+		}
+	}
 	r := createdTopic(want.Topic, codeNone, "")
 	if !validateOnly {
 		wish := topicWish{name: want.Topic, partitions: partitions, set: set, patient: true}
@@ -67,11 +73,12 @@ func (b *Broker) createRequested(
 			return createdTopic(want.Topic, code, text)
 		}
 		r.TopicID = t.id
+		warnIfCompact(b.h, t.name, set)
 	}
 	r.NumPartitions, r.ReplicationFactor = partitions, 1
-	for _, e := range topicConfigEntries(set) {
+	for _, e := range topicConfigEntries(topicOverrides(want.Topic, set), b.cfg.Retention.overrides()) {
 		rc := kmsg.NewCreateTopicsResponseTopicConfig()
-		rc.Name, rc.Value, rc.Source = e.def.name, kmsg.StringPtr(e.value), e.source
+		rc.Name, rc.Value, rc.Source = e.name, kmsg.StringPtr(e.value), int8(e.source)
 		r.Configs = append(r.Configs, rc)
 	}
 	return r
@@ -98,16 +105,15 @@ func (b *Broker) checkCreate(want *kmsg.CreateTopicsRequestTopic) (int32, []meta
 	if f := want.ReplicationFactor; f != -1 && f < 1 {
 		return 0, nil, codeInvalidReplicationFactor, "give a replication factor of -1, or 1 and more"
 	}
-	var set []metadata.Config
-	for i := range want.Configs {
-		cfg := &want.Configs[i]
-		if cfg.Value == nil {
-			continue // null: the default
+	var changes []topicconfig.Change
+	for _, cfg := range want.Configs {
+		if cfg.Value != nil { // null: the default
+			changes = append(changes, topicconfig.Change{Op: topicconfig.Set, Name: cfg.Name, Value: *cfg.Value})
 		}
-		if err := checkTopicConfig(cfg.Name, *cfg.Value); err != nil {
-			return 0, nil, codeInvalidConfig, err.Error()
-		}
-		set = append(set, metadata.Config{Key: cfg.Name, Value: *cfg.Value})
+	}
+	set, err := topicconfig.Overrides{}.Apply(changes)
+	if err != nil {
+		return 0, nil, codeInvalidConfig, err.Error()
 	}
 	return partitions, set, codeNone, ""
 }

@@ -23,7 +23,7 @@ func TestTopicsOfOneRequestAreJudgedOneByOne(t *testing.T) {
 		}
 		wishes := []wish{
 			{"there", "", "", 1, 1, 36}, {"a b", "", "", 1, 1, 17}, {"none", "", "", 0, 1, 37}, {"zero", "", "", 1, 0, 38},
-			{"key", "no.such.setting", "1", 1, 1, 40}, {"value", "cleanup.policy", "compact", 1, 1, 40},
+			{"key", "no.such.setting", "1", 1, 1, 40}, {"value", "cleanup.policy", "shred", 1, 1, 40},
 			{"defaults", "", "", -1, -1, 0}, {"three", "max.message.bytes", "5000", 3, 3, 0},
 		}
 		for _, only := range []bool{true, false} {
@@ -44,7 +44,7 @@ func TestTopicsOfOneRequestAreJudgedOneByOne(t *testing.T) {
 				c.expect(got[i].Topic == w.name && got[i].ErrorCode == w.code, "%s: %+v, want code %d", w.name, got[i], w.code)
 				c.expect(w.code == 0 || got[i].ErrorMessage != nil, "%s: it says why", w.name)
 			}
-			c.expect(got[7].NumPartitions == 3 && len(got[7].Configs) == 3, "partitions and settings come back: %+v", got[7])
+			c.expect(got[7].NumPartitions == 3 && len(got[7].Configs) == 37, "partitions and settings come back: %+v", got[7])
 			there := len(ask[*kmsg.MetadataResponse](c, metadataOf(9, false)).Topics)
 			c.expect(only && there == 1 || !only && there == 3, "validate_only %v: %d topics", only, there)
 		}
@@ -87,7 +87,7 @@ func TestSettingsAreDescribedWithSourceAndDefault(t *testing.T) {
 			return ask[*kmsg.DescribeConfigsResponse](c, req).Resources[0]
 		}
 		got := describe(kmsg.ConfigResourceTypeTopic, wireTopic)
-		c.expect(got.ErrorCode == 0 && len(got.Configs) == 3, "all settings: %+v", got)
+		c.expect(got.ErrorCode == 0 && len(got.Configs) == 37, "all settings: %+v", got)
 		for _, s := range got.Configs {
 			c.expect(s.Documentation != nil && s.ConfigType != 0 && s.Value != nil, "type, value and text: %+v", s)
 			set := s.Name == "max.message.bytes"

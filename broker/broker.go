@@ -28,6 +28,7 @@ type Config struct {
 	// GroupInitialDelay is how long an empty group waits for more members to join.
 	GroupInitialDelay time.Duration
 	Collect           Collect
+	Retention         Retention
 	Cluster           Cluster // nil: this broker is the only one
 	Rack              string  // in a cluster: where it is, for placement; "" for nowhere
 	Address           string  // in a cluster: "host:port" of its rpc server
@@ -68,6 +69,8 @@ type Broker struct {
 
 	moving     moving
 	skipped    skipped
+	trimmer    trimmer
+	records    recordChecker
 	keys       keyring
 	quarantine *quarantine            // of its own WAL
 	recoveries recoveries             // of other brokers' WALs
@@ -130,6 +133,7 @@ func New(h host.Host, cfg Config, meta metadata.Service, store objectstore.Store
 	b.responders.init(h)
 	b.moving.init(h)
 	b.skipped.init(h)
+	b.trimmer.init(b)
 	b.keys.init(h)
 	b.recoveries.init(h)
 	return b
@@ -166,6 +170,8 @@ func (b *Broker) Start(sc *host.Scope) error {
 	}
 	b.work.Go("broker.accept", b.accept)
 	b.work.Go("broker.collect", b.collect)
+	b.work.Go("broker.retention", retentionTask{b}.run)
+	b.work.Go("broker.trim.upload", b.trimmer.runUploads)
 	return nil
 }
 

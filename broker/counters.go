@@ -20,6 +20,9 @@ type Counters struct {
 	FetchEmpty    atomic.Int64
 	TopicsCreated atomic.Int64
 	Partitions    atomic.Int64 // served now
+
+	TrimmedRecords  atomic.Int64 // offsets removed by retention and DeleteRecords
+	RetentionErrors atomic.Int64
 }
 
 func (c *Counters) answered(call *call, now host.Time) {

@@ -176,7 +176,7 @@ func holeText(st metadata.Stream) string {
 func (b *Broker) buildTopic(seen *seenTopic) (t *topic, openings, leavers []*part) {
 	t = &topic{
 		name: seen.Name, id: seen.ID, internal: seen.Name == offsetsTopic, deleting: seen.Deleting,
-		set: seen.Configs, config: parseTopicConfig(seen.Configs), parts: make([]partRef, len(seen.parts)),
+		set: seen.Configs, config: resolveTopicConfig(&seen.Topic, b.cfg.Retention), parts: make([]partRef, len(seen.parts)),
 	}
 	before := b.topicByID(seen.ID)
 	for i := range seen.parts {
@@ -193,6 +193,9 @@ func (b *Broker) buildTopic(seen *seenTopic) (t *topic, openings, leavers []*par
 			same := b.cfg.Cluster == nil || was.leaderEpoch == v.LeaderEpoch
 			if was.part != nil && (b.cfg.Cluster == nil || same && b.leads(v)) {
 				ref.part = was.part
+				if before.config != t.config {
+					ref.part.setConfig(t.config)
+				}
 			} else if was.part != nil {
 				leavers = append(leavers, was.part)
 			}

@@ -33,6 +33,8 @@ type part struct {
 	logStart int64
 	since    host.Time // when this broker saw that it is to serve it
 
+	retention partRetention // used by the retention task only
+
 	mu      host.Mutex     // guards the fields below
 	log     *partition.Log // offsets, producers, epochs
 	config  topicConfig
@@ -42,6 +44,8 @@ type part struct {
 	leaving bool           // its range is being sealed, or is: appends are parked
 	given   host.Time      // since when the next owner may serve it, 0 = it does not: the end is not known here
 	parked  []*produceItem // appends that wait for the next owner's name, see park.go
+
+	appended int64 // bytes made durable since it opened
 }
 
 // partPhase is how far the opening of a part has come.

@@ -2,91 +2,53 @@ package broker
 
 import (
 	"fmt"
-	"strconv"
 
+	"github.com/weirmq/weir/broker/internal/topicconfig"
+	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/metadata"
 )
 
-// Names of the topic settings this broker honours; every other key is refused with INVALID_CONFIG.
-const (
-	configMaxMessageBytes = "max.message.bytes"
-	configTimestampType   = "message.timestamp.type"
-	configCleanupPolicy   = "cleanup.policy"
-)
+// offsetsPolicy is the cleanup.policy of the offsets topic, whose checkpoints keep the latest offset of every key.
+const offsetsPolicy = "compact"
 
-const (
-	maxMessageBytesDefault = 1048588  // Kafka's default: 1 MiB plus a batch header
-	maxMessageBytesLimit   = 15 << 20 // an entry must fit one frame (PROTOCOL rule 11)
-	timestampCreate        = "CreateTime"
-	timestampAppend        = "LogAppendTime"
-	cleanupDelete          = "delete"
-)
-
-// topicConfig is a topic's settings, defaults filled in.
+// topicConfig is a topic's effective settings at one version.
 type topicConfig struct {
-	maxMessageBytes int32 // largest batch, header included
-	logAppendTime   bool  // the broker stamps records (message.timestamp.type=LogAppendTime)
+	topicconfig.Config
+	version uint64
 }
 
-// configDef is one topic setting as DescribeConfigs shows it.
-type configDef struct {
-	name, value string // value: the default
-	kind        int8   // Kafka's config type: 1 boolean, 2 string, 3 int, 7 list
-	doc         string
-	check       func(value string) error
+func resolveTopicConfig(t *metadata.Topic, defaults Retention) topicConfig {
+	return topicConfig{topicconfig.Resolve(topicOverrides(t.Name, t.Configs), defaults.overrides()), t.ConfigVersion}
 }
 
-var topicConfigDefs = []configDef{
-	{configCleanupPolicy, cleanupDelete, 7, "What happens to old records. Only delete is served.", checkCleanup},
-	{configMaxMessageBytes, strconv.Itoa(maxMessageBytesDefault), 3,
-		"The largest record batch, in bytes, header included.", checkMaxMessage},
-	{configTimestampType, timestampCreate, 2,
-		"Whether records keep the producer's timestamp or get the broker's.", checkTimestampType},
-}
-
-func checkCleanup(v string) error {
-	if v != cleanupDelete {
-		return fmt.Errorf("%s=%s is not served; only %s is", configCleanupPolicy, v, cleanupDelete)
+// topicOverrides returns a topic's stored settings together with those that are fixed for it.
+func topicOverrides(name string, stored []metadata.Config) topicconfig.Overrides {
+	if name != offsetsTopic {
+		return stored
 	}
-	return nil
-}
-
-func checkMaxMessage(v string) error {
-	if n, err := strconv.ParseInt(v, 10, 32); err != nil || n < 0 || n > maxMessageBytesLimit {
-		return fmt.Errorf("%s=%s: give a number from 0 to %d", configMaxMessageBytes, v, maxMessageBytesLimit)
-	}
-	return nil
-}
-
-func checkTimestampType(v string) error {
-	if v != timestampCreate && v != timestampAppend {
-		return fmt.Errorf("%s=%s: give %s or %s", configTimestampType, v, timestampCreate, timestampAppend)
-	}
-	return nil
-}
-
-// checkTopicConfig validates one setting; the error's text is meant for the client.
-func checkTopicConfig(key, value string) error {
-	for i := range topicConfigDefs {
-		if topicConfigDefs[i].name == key {
-			return topicConfigDefs[i].check(value)
+	o := topicconfig.Overrides{{Key: topicconfig.CleanupPolicy, Value: offsetsPolicy}}
+	for _, c := range stored {
+		if c.Key != topicconfig.CleanupPolicy {
+			o = append(o, c)
 		}
 	}
-	return fmt.Errorf("topic setting %s is not served", key)
+	return o
 }
 
-// parseTopicConfig applies validated settings to the defaults.
-func parseTopicConfig(set []metadata.Config) topicConfig {
-	c := topicConfig{maxMessageBytes: maxMessageBytesDefault}
-	for _, s := range set {
-		switch s.Key {
-		case configMaxMessageBytes:
-			if n, err := strconv.ParseInt(s.Value, 10, 32); err == nil {
-				c.maxMessageBytes = int32(n)
-			}
-		case configTimestampType:
-			c.logAppendTime = s.Value == timestampAppend
-		}
+// warnIfCompact tells the operator that a topic asks for compaction and does not get it.
+func warnIfCompact(h host.Host, name string, o topicconfig.Overrides) {
+	if name != offsetsTopic && topicconfig.Resolve(o, nil).Compact {
+		h.Log().Warn("log compaction is not implemented; the topic keeps superseded records and tombstones", "topic", name)
 	}
-	return c
+}
+
+func hasStorageLevel(meta metadata.Service) (ok bool) {
+	meta.Read(func(s *metadata.State) { ok = s.Level() >= metadata.LevelStorage })
+	return ok
+}
+
+// needsUpgrade is the message for a feature that the cluster's feature level does not allow yet.
+func needsUpgrade(feature string) string {
+	return fmt.Sprintf("%s needs feature level %d; upgrade every node, then run weir cluster upgrade",
+		feature, metadata.LevelStorage)
 }

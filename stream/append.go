@@ -288,6 +288,13 @@ func (s *Stream) Trim(sc *host.Scope, offset int64) error {
 	if err != nil {
 		return fmt.Errorf("stream: trim stream %d to offset %d: %w", s.r.st.id, offset, err)
 	}
+	s.Trimmed(start)
+	return nil
+}
+
+// Trimmed tells the engine that metadata has raised the stream's log start offset to start.
+func (s *Stream) Trimmed(start int64) {
+	e := s.e
 	e.mu.Lock()
 	s.r.st.logStart = max(s.r.st.logStart, start)
 	less := e.letGoBelow(s.r.st)
@@ -295,7 +302,6 @@ func (s *Stream) Trim(sc *host.Scope, offset int64) error {
 	if less {
 		e.trim()
 	}
-	return nil
 }
 
 // Close ends the range here: later appends fail with ErrClosed, those placed become durable. The index stays,

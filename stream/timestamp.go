@@ -9,10 +9,20 @@ import (
 // OffsetForTimestamp returns the first entry, by offset, whose max timestamp is at least ts: the record asked
 // for is in it. nil when no durable entry is that young. Release the answer.
 func (s *Stream) OffsetForTimestamp(sc *host.Scope, ts int64) (*Read, error) {
+	return s.OffsetForTimestampFrom(sc, 0, ts)
+}
+
+// OffsetForTimestampFrom is OffsetForTimestamp among the entries that begin at or after offset from.
+func (s *Stream) OffsetForTimestampFrom(sc *host.Scope, from, ts int64) (*Read, error) {
 	at := int64(-1)
 	err := s.e.walk(sc, s.r.st.id,
 		func(maxTs int64) bool { return maxTs >= ts },
-		func(base, _ int64) bool { at = base; return false })
+		func(base, _ int64) bool {
+			if base >= from {
+				at = base
+			}
+			return at < 0
+		})
 	return s.entryAt(sc, at, err)
 }
 
@@ -30,7 +40,7 @@ func (s *Stream) entryAt(sc *host.Scope, at int64, err error) (*Read, error) {
 	if err != nil || at < 0 {
 		return nil, err
 	}
-	rd, err := s.Read(sc, at, s.DurableEnd(), 1, false)
+	rd, err := s.Read(sc, max(at, s.LogStart()), s.DurableEnd(), 1, false)
 	if err == nil && len(rd.Chunks) == 0 {
 		rd.Release()
 		return nil, nil

@@ -36,6 +36,7 @@ type Decoder struct {
 	rest  []byte // what is not read yet
 	batch Batch
 	index int32
+	size  int // of the last record read
 	err   error
 }
 
@@ -82,7 +83,7 @@ func (d *Decoder) Next(rec *Record) bool {
 		d.err = fmt.Errorf("read record %d of %d: %w", d.index, d.batch.Count(), ErrPayload)
 		return false
 	}
-	d.rest = c.p
+	d.rest, d.size = c.p, int(n)
 	if !d.read(&body, rec) || len(body.p) > 0 {
 		d.err = fmt.Errorf("read record %d of %d: %w", d.index, d.batch.Count(), ErrPayload)
 		return false
@@ -116,6 +117,9 @@ func (d *Decoder) read(c *cursor, rec *Record) bool {
 	}
 	return true
 }
+
+// RecordSize is the uncompressed size of the record that Next read last, without its length prefix.
+func (d *Decoder) RecordSize() int { return d.size }
 
 // Err is what stopped Next, nil at the end of the batch.
 func (d *Decoder) Err() error { return d.err }

@@ -1,0 +1,59 @@
+package retention
+
+import (
+	"errors"
+	"iter"
+
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/stream"
+)
+
+// Log is the part of *stream.Stream that a Tracker reads.
+type Log interface {
+	Extents(from, to int64) iter.Seq[stream.Extent]
+	Split(sc *host.Scope, x stream.Extent) ([]stream.Extent, error)
+}
+
+// View is a partition at one moment.
+type View struct {
+	Start, End int64 // log start offset and high watermark
+	Appended   int64 // running total of the bytes that the owner has made durable
+	Now        int64 // Unix milliseconds
+}
+
+// Tracker follows one partition under one pair of limits.
+type Tracker struct {
+	age  ageLimit
+	size sizeLimit
+}
+
+// NewTracker returns a tracker for retention.ms and retention.bytes. A negative limit is unlimited.
+func NewTracker(ms, bytes int64) *Tracker {
+	return &Tracker{age: ageLimit{ms: ms}, size: sizeLimit{bytes: bytes, checkAt: -1}}
+}
+
+// Target is the offset below which every record is outside the limits. It never falls.
+func (t *Tracker) Target() int64 { return max(t.age.target, t.size.target) }
+
+// Advance raises the target from memory alone, and reports whether Scan could raise it further.
+func (t *Tracker) Advance(v View) (scan bool) { return t.age.advance(v) || t.size.due(v) }
+
+// Scan raises the target by reading the log. It blocks. The target remains valid after an error.
+func (t *Tracker) Scan(sc *host.Scope, log Log, v View) (err error) {
+	if t.size.due(v) {
+		err = t.size.scan(sc, log, v)
+	}
+	v.Start = max(v.Start, t.size.target)
+	if t.age.advance(v) {
+		err = errors.Join(err, t.age.scan(sc, log, v))
+	}
+	return err
+}
+
+// Blocker returns the timestamp that must expire before retention.ms deletes more, or -1 if none is known.
+func (t *Tracker) Blocker() int64 {
+	if len(t.age.upcoming) == 0 {
+		return -1
+	}
+	return t.age.upcoming[0].timestamp
+}

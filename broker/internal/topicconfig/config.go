@@ -1,0 +1,72 @@
+package topicconfig
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/weirmq/weir/broker/batch"
+)
+
+// batchBytesLimit is the largest batch that fits one WAL frame (rule 11).
+const batchBytesLimit = 15 << 20
+
+// Config holds the effective values of the settings that the broker acts on.
+type Config struct {
+	MaxBatchBytes   int
+	LogAppendTime   bool
+	Compact, Delete bool // the items of cleanup.policy
+	// RetentionMs and RetentionBytes are negative if unlimited, which they always are without Delete.
+	RetentionMs, RetentionBytes int64
+
+	maxRecordBytes    int64
+	beforeMs, afterMs int64 // how far timestamps may be from the broker's clock
+}
+
+// Resolve layers a topic's overrides over the server's and over the defaults.
+func Resolve(topic, server Overrides) Config {
+	o := slices.Concat(topic, server)
+	policy := splitList(o.value(CleanupPolicy))
+	c := Config{
+		MaxBatchBytes:  int(min(o.number(maxMessageBytes), batchBytesLimit)),
+		LogAppendTime:  o.value(timestampType) == "LogAppendTime",
+		Compact:        slices.Contains(policy, "compact"),
+		Delete:         slices.Contains(policy, "delete"),
+		maxRecordBytes: o.number(maxRecordBytes),
+		RetentionMs:    -1, RetentionBytes: -1,
+		beforeMs: math.MaxInt64, afterMs: math.MaxInt64,
+	}
+	if c.Delete {
+		c.RetentionMs, c.RetentionBytes = o.number(RetentionMs), o.number(RetentionBytes)
+	}
+	if !c.LogAppendTime {
+		c.beforeMs, c.afterMs = o.number(timestampBefore), o.number(timestampAfter)
+	}
+	return c
+}
+
+// ErrTimestamp is wrapped by the error for a record outside the topic's timestamp bounds.
+var ErrTimestamp = errors.New("timestamp out of range")
+
+// ChecksRecords reports whether CheckRecord can fail. If not, the broker need not decode batches.
+func (c *Config) ChecksRecords() bool {
+	return c.Compact || min(c.beforeMs, c.afterMs) < math.MaxInt64 || c.maxRecordBytes < maxRecordUnlimited
+}
+
+// CheckRecord validates a produced record against the broker's clock, in Unix milliseconds. decompressed is the
+// record's size if its batch is compressed, and otherwise 0.
+func (c *Config) CheckRecord(r *batch.Record, decompressed int, now int64) error {
+	const noTimestamp = -1
+	switch ts := r.Timestamp; {
+	case c.Compact && r.Key == nil:
+		return errors.New("a topic with cleanup.policy=compact needs a key in every record")
+	case int64(decompressed) > c.maxRecordBytes:
+		return fmt.Errorf("its %d bytes exceed %s=%d", decompressed, maxRecordBytes, c.maxRecordBytes)
+	case ts != noTimestamp && ts < now-c.beforeMs:
+		return fmt.Errorf("%w: %d at broker time %d, with %s=%d", ErrTimestamp, ts, now, timestampBefore, c.beforeMs)
+	case ts > now && ts-now > c.afterMs:
+		return fmt.Errorf("%w: %d at broker time %d, with %s=%d", ErrTimestamp, ts, now, timestampAfter, c.afterMs)
+	}
+	return nil
+}

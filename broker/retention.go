@@ -1,0 +1,148 @@
+package broker
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"sync/atomic"
+	"time"
+
+	"github.com/weirmq/weir/broker/internal/retention"
+	"github.com/weirmq/weir/broker/internal/topicconfig"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/metadata"
+)
+
+// Retention holds the limits for topics that do not set their own. Zero is unlimited.
+type Retention struct {
+	Age   time.Duration // default of retention.ms
+	Bytes int64         // default of retention.bytes
+}
+
+func (r Retention) overrides() (o topicconfig.Overrides) {
+	add := func(name string, n int64) {
+		if n > 0 {
+			o = append(o, metadata.Config{Key: name, Value: strconv.FormatInt(n, 10)})
+		}
+	}
+	add(topicconfig.RetentionBytes, r.Bytes)
+	add(topicconfig.RetentionMs, r.Age.Milliseconds())
+	return o
+}
+
+const (
+	retentionScanTasks = 16
+	// retentionTimeout bounds the scans of one batch of partitions, and then its trim. The next pass resumes them.
+	retentionTimeout = 20 * time.Second
+	// futureWarningMs is how far ahead of the clock a timestamp must be for a warning that it delays retention.
+	futureWarningMs = 3_600_000
+)
+
+// partRetention is the retention task's state for one partition.
+type partRetention struct {
+	tracker       *retention.Tracker
+	configVersion uint64
+	view          retention.View // as of the current pass
+	warned        bool           // about a future timestamp
+}
+
+// retentionTask enforces retention on the partitions that this broker serves. The offsets topic has no parts, so it
+// never expires.
+type retentionTask struct{ b *Broker }
+
+func (r retentionTask) run(sc *host.Scope) error {
+	b := r.b
+	if b.cfg.Retention != (Retention{}) && !hasStorageLevel(b.meta) {
+		b.h.Log().Warn(needsUpgrade("the default retention"))
+	}
+	for b.h.Sleep(sc, b.cfg.Collect.Every) == nil && !b.draining.Load() {
+		if !hasStorageLevel(b.meta) {
+			continue
+		}
+		for parts := range slices.Chunk(r.due(), trimsPerCommand) {
+			if err := errors.Join(r.scan(sc, parts), r.trim(sc, parts)); err != nil && sc.Err() == nil {
+				b.counters.RetentionErrors.Add(1)
+				b.h.Log().Warn("retention check failed; retrying", "error", err)
+			}
+		}
+	}
+	return nil
+}
+
+// due returns the partitions that need a scan or a trim.
+func (r retentionTask) due() []*part {
+	var parts []*part
+	for _, t := range r.b.allTopics() {
+		parts = t.served(parts)
+	}
+	now := r.b.h.Wall().UnixMilli()
+	return slices.DeleteFunc(parts, func(p *part) bool {
+		if !p.isOpen() {
+			return true
+		}
+		p.syncLogStart() // a trim that timed out may have been applied since
+		return !p.retentionDue(now)
+	})
+}
+
+func (p *part) retentionDue(now int64) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	c, r := &p.config, &p.retention
+	if p.closed != codeNone || p.leaving || c.RetentionMs < 0 && c.RetentionBytes < 0 {
+		return false
+	}
+	if r.tracker == nil || r.configVersion != c.version {
+		*r = partRetention{tracker: retention.NewTracker(c.RetentionMs, c.RetentionBytes), configVersion: c.version}
+	}
+	r.view = retention.View{Start: p.log.LogStart(), End: p.log.HighWatermark(), Appended: p.appended, Now: now}
+	return r.tracker.Advance(r.view) || r.tracker.Target() > r.view.Start
+}
+
+// scan updates the trackers concurrently and returns the first error. One partition's failure stops no other.
+func (r retentionTask) scan(sc *host.Scope, parts []*part) error {
+	sc, cancel := sc.Child(r.b.h.Now().Add(retentionTimeout))
+	defer cancel()
+	var next atomic.Int64
+	errs := make([]error, len(parts))
+	g := host.NewGroup(r.b.h, sc)
+	for range min(retentionScanTasks, len(parts)) {
+		g.Go("broker.retention.scan", func(sc *host.Scope) error {
+			for i := int(next.Add(1)) - 1; i < len(parts); i = int(next.Add(1)) - 1 {
+				p := parts[i]
+				errs[i] = p.retention.tracker.Scan(sc, p.stream, p.retention.view)
+			}
+			return nil
+		})
+	}
+	err := g.Wait()
+	for i, p := range parts {
+		if errs[i] != nil {
+			return fmt.Errorf("scan partition %d of topic %s: %w", p.index, p.name, errs[i])
+		}
+	}
+	return err
+}
+
+func (r retentionTask) trim(sc *host.Scope, parts []*part) error {
+	var trims []trim
+	for _, p := range parts {
+		state := &p.retention
+		if target := state.tracker.Target(); target > state.view.Start {
+			trims = append(trims, trim{part: p, offset: target, configVersion: state.configVersion})
+		}
+		if ts := state.tracker.Blocker(); ts-state.view.Now > futureWarningMs && !state.warned {
+			state.warned = true
+			r.b.h.Log().Warn("a record with a future timestamp delays retention; remove it with DeleteRecords",
+				"topic", p.name, "partition", p.index, "offset", state.tracker.Target(), "timestamp", ts)
+		}
+	}
+	sc, cancel := sc.Child(r.b.h.Now().Add(retentionTimeout))
+	defer cancel()
+	needsUpload, err := r.b.trimmer.apply(sc, trims)
+	if needsUpload {
+		r.b.trimmer.requestUpload()
+	}
+	return err
+}
