@@ -80,7 +80,7 @@ type produceItem struct {
 	logStart   int64
 }
 
-var errNotAppended = errors.New("broker: settled without an append")
+var errNotAppended = errors.New("broker: completed without an append")
 
 func beginProduce(b *Broker, sc *host.Scope, c *call) error {
 	req := c.req.(*kmsg.ProduceRequest)
@@ -238,7 +238,7 @@ func (it *produceItem) append(b *Broker, sc *host.Scope) {
 	case errors.Is(err, host.ErrTimeout):
 		probe.Hit(probe.BrokerAppendTimedOut)
 		b.skipped.note(it.part.destination(), it.data, b.h.Now())
-		it.settle(codeRequestTimedOut, "the write-ahead log had no room in time; nothing was appended")
+		it.settle(codeRequestTimedOut, "timed out waiting for WAL space; nothing was appended")
 	case errors.Is(err, wal.ErrTooLarge):
 		it.settle(codeMessageTooLarge, err.Error())
 	case errors.Is(err, host.ErrCancelled), errors.Is(err, host.ErrKilled):

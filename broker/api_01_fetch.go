@@ -454,7 +454,7 @@ func (f *fetchCall) readFailed(sc *host.Scope, topic string, want *kmsg.FetchReq
 		out.code = codeOffsetOutOfRange
 		return nil
 	}
-	f.b.h.Log().Error("read a partition", "topic", topic, "partition", want.Partition,
+	f.b.h.Log().Error("failed to read partition", "topic", topic, "partition", want.Partition,
 		"offset", want.FetchOffset, "error", err)
 	out.code = codeKafkaStorageError
 	return nil

@@ -23,7 +23,7 @@ func handleFindCoordinator(b *Broker, sc *host.Scope, c *call) (reply, error) {
 	resp := req.ResponseKind().(*kmsg.FindCoordinatorResponse)
 	code, text := codeNone, ""
 	if c.version >= 1 && req.CoordinatorType != coordinatorGroup {
-		code, text = codeInvalidRequest, "only group coordinators are served"
+		code, text = codeInvalidRequest, "only group coordinators are supported"
 	} else {
 		code = b.ensureOffsetsTopic(sc)
 	}

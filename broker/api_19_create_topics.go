@@ -33,7 +33,7 @@ func handleCreateTopics(b *Broker, sc *host.Scope, c *call) (reply, error) {
 		if n := count[want.Topic]; n > 1 {
 			if n < 1<<20 { // answer a repeated name once
 				count[want.Topic] = 1 << 20
-				resp.Topics = append(resp.Topics, createdTopic(want.Topic, codeInvalidRequest, "the topic is named more than once"))
+				resp.Topics = append(resp.Topics, createdTopic(want.Topic, codeInvalidRequest, "duplicate topic in the request"))
 			}
 			continue
 		}
@@ -90,20 +90,21 @@ func (b *Broker) checkCreate(want *kmsg.CreateTopicsRequestTopic) (int32, []meta
 		return 0, nil, codeInvalidTopic, err.Error()
 	}
 	if t := b.topicByName(want.Topic); t != nil && !t.deleting {
-		return 0, nil, codeTopicAlreadyExists, fmt.Sprintf("topic %s exists", want.Topic)
+		return 0, nil, codeTopicAlreadyExists, fmt.Sprintf("topic %s already exists", want.Topic)
 	}
 	if len(want.ReplicaAssignment) > 0 {
-		return 0, nil, codeInvalidReplicaAssignment, "replica assignments are not served: the controller places partitions"
+		return 0, nil, codeInvalidReplicaAssignment, "replica assignments are not supported: the controller places partitions"
 	}
 	partitions := want.NumPartitions
 	if partitions == -1 {
 		partitions = b.cfg.Partitions
 	}
 	if partitions < 1 || partitions > metadata.MaxPartitions {
-		return 0, nil, codeInvalidPartitions, fmt.Sprintf("give 1 to %d partitions, or -1", metadata.MaxPartitions)
+		return 0, nil, codeInvalidPartitions, fmt.Sprintf("the partition count must be between 1 and %d, or -1",
+			metadata.MaxPartitions)
 	}
 	if f := want.ReplicationFactor; f != -1 && f < 1 {
-		return 0, nil, codeInvalidReplicationFactor, "give a replication factor of -1, or 1 and more"
+		return 0, nil, codeInvalidReplicationFactor, "the replication factor must be at least 1, or -1"
 	}
 	var changes []topicconfig.Change
 	for _, cfg := range want.Configs {

@@ -25,7 +25,7 @@ func handleCreatePartitions(b *Broker, sc *host.Scope, c *call) (reply, error) {
 		want := &req.Topics[i]
 		code, text := b.growTopic(sc, want, req.ValidateOnly)
 		if late && (code == codeUnknownTopicOrPartition || code == codeInvalidPartitions) {
-			code, text = codeRequestTimedOut, "the controllers could not be asked what topics there are"
+			code, text = codeRequestTimedOut, "could not fetch topic metadata from the controllers"
 		}
 		r := kmsg.NewCreatePartitionsResponseTopic()
 		r.Topic, r.ErrorCode = want.Topic, int16(code)
@@ -42,17 +42,17 @@ func (b *Broker) growTopic(sc *host.Scope, want *kmsg.CreatePartitionsRequestTop
 	switch {
 	case code == codeUnknownTopicOrPartition:
 		if _, soon := b.onItsWay(want.Topic); soon { // whoever created it must not hear that it is not there
-			return codeLeaderNotAvailable, "the topic is not served yet"
+			return codeLeaderNotAvailable, "the topic is not available yet"
 		}
 		return code, ""
 	case code != codeNone:
 		return code, ""
 	case t.internal:
-		return codeInvalidTopic, "the partitions of an internal topic are fixed"
+		return codeInvalidTopic, "the partition count of an internal topic cannot be changed"
 	case len(want.Assignment) > 0:
-		return codeInvalidReplicaAssignment, "replica assignments are not served: the controller places partitions"
+		return codeInvalidReplicaAssignment, "replica assignments are not supported: the controller places partitions"
 	case want.Count <= int32(len(t.parts)) || want.Count > metadata.MaxPartitions:
-		return codeInvalidPartitions, fmt.Sprintf("topic %s has %d partitions; give more, at most %d",
+		return codeInvalidPartitions, fmt.Sprintf("topic %s has %d partitions; the new count must be higher and at most %d",
 			t.name, len(t.parts), metadata.MaxPartitions)
 	case validateOnly:
 		return codeNone, ""
@@ -61,17 +61,17 @@ func (b *Broker) growTopic(sc *host.Scope, want *kmsg.CreatePartitionsRequestTop
 	cmd.Owners, cmd.Place = b.owners(want.Count - int32(len(t.parts)))
 	res, err := b.meta.Propose(sc, metadata.NewCommand(cmd))
 	if err != nil {
-		return codeRequestTimedOut, "the controller did not answer; the partitions may or may not be created"
+		return codeRequestTimedOut, "the controller did not respond; the partitions may or may not have been created"
 	}
 	if code := refusalCode(res.GetRefusal()); code != codeNone {
 		// Whoever hears that the topic is on its way out must not be shown it afterwards.
 		if err := b.awaitApplied(sc, res.GetIndex()); err != nil {
-			return codeRequestTimedOut, "the partitions are not created"
+			return codeRequestTimedOut, "the partitions were not created"
 		}
 		return code, res.GetDetail()
 	}
 	if err := b.awaitApplied(sc, res.GetIndex()); err != nil {
-		return codeRequestTimedOut, "the partitions are created and not served yet"
+		return codeRequestTimedOut, "the partitions were created but are not available yet"
 	}
 	return codeNone, ""
 }

@@ -34,7 +34,7 @@ func handleAlterReassignments(b *Broker, sc *host.Scope, c *call) (reply, error)
 		for j := range rt.Partitions {
 			p := kmsg.NewAlterPartitionAssignmentsResponseTopicPartition()
 			p.Partition = rt.Partitions[j].Partition
-			code, text := codeRequestTimedOut, "the controllers did not answer; nothing is moved"
+			code, text := codeRequestTimedOut, "the controllers did not respond; no reassignment was started"
 			if !late {
 				code, text = b.reassign(sc, rt.Topic, &rt.Partitions[j])
 			}
@@ -62,23 +62,24 @@ func (b *Broker) reassign(
 		case !known:
 			return codeUnknownTopicOrPartition, ""
 		case want.Replicas == nil && moving:
-			return codeReassignmentInProgress, "a move that has begun is not turned around"
+			return codeReassignmentInProgress, "a reassignment in progress cannot be cancelled"
 		case want.Replicas == nil:
-			return codeNoReassignmentInProgress, "the partition is not moving"
+			return codeNoReassignmentInProgress, "no reassignment is in progress for the partition"
 		case len(want.Replicas) != 1:
 			return codeInvalidReplicaAssignment, fmt.Sprintf(
-				"name one broker, not %d: the object store keeps the data, and one broker owns the partition", len(want.Replicas))
+				"specify one broker, not %d: each partition has a single leader, and its data is in the object store",
+				len(want.Replicas))
 		case moving && !move.Nobody && move.To == want.Replicas[0]:
 			return codeNone, ""
 		case moving:
-			return codeReassignmentInProgress, "the partition is on its way to another broker"
+			return codeReassignmentInProgress, "the partition is already being reassigned to another broker"
 		case v.Owned && v.Owner == want.Replicas[0]:
 			return codeNone, ""
 		}
 		cmd := &metadatapb.BeginMove{Stream: v.Stream, LeaderEpoch: v.LeaderEpoch, To: &want.Replicas[0]}
 		var err error
 		if res, err = b.meta.Propose(sc, metadata.NewCommand(cmd)); err != nil {
-			return codeRequestTimedOut, "the controllers did not answer; the move may or may not have begun"
+			return codeRequestTimedOut, "the controllers did not respond; the reassignment may or may not have started"
 		}
 		switch res.GetRefusal() {
 		case metadatapb.Refusal_REFUSAL_LEADER_EPOCH, metadatapb.Refusal_REFUSAL_SEALED, metadatapb.Refusal_REFUSAL_MOVING:

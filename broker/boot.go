@@ -54,7 +54,7 @@ func (b *Broker) boot(sc *host.Scope) error {
 		held = append(held, fresh)
 	}
 	if len(held) > 1 && b.cfg.Cluster == nil {
-		return fmt.Errorf("broker %d holds %d WALs, %s among them; one is expected", b.cfg.NodeID, len(held), held[0].ID)
+		return fmt.Errorf("broker %d holds %d WALs, including %s; expected one", b.cfg.NodeID, len(held), held[0].ID)
 	}
 	own := b.newest(held)
 	rec, err := b.openOwn(sc, own)
@@ -90,7 +90,7 @@ func (b *Broker) reportOffline() {
 	for i := range list {
 		for p, why := range list[i].why {
 			if why != "" {
-				b.h.Log().Error("a partition is offline", "topic", list[i].Name, "partition", p, "why", why)
+				b.h.Log().Error("partition is offline", "topic", list[i].Name, "partition", p, "error", why)
 			}
 		}
 	}
@@ -159,7 +159,7 @@ func (b *Broker) setLog(log Log) {
 func (b *Broker) openRing(sc *host.Scope, vol host.Volume, w metadata.WAL) (*wal.Recovery, error) {
 	var err error
 	if b.fence, err = wal.TakeFence(b.h, vol, walFile(w.ID)+fenceSuffix, b.walID, w.Generation); err != nil {
-		return nil, fmt.Errorf("take the fence of WAL %s: %w", w.ID, err)
+		return nil, fmt.Errorf("acquire the fence of WAL %s: %w", w.ID, err)
 	}
 	cfg := wal.Config{Capacity: int64(w.Capacity), Slabs: b.cfg.Slabs, Fence: b.fence.Check,
 		Dead: b.walDied, Heads: batch.HeaderSize, Lease: b.awaitLease(),
@@ -214,8 +214,8 @@ func (b *Broker) openedAt(id metadata.UUID) (generation int64) {
 func (b *Broker) explainWAL(w metadata.WAL, err error) error {
 	for _, kind := range []error{wal.ErrMissing, wal.ErrBlank, wal.ErrForeign, wal.ErrGeneration, wal.ErrSuperblock} {
 		if errors.Is(err, kind) {
-			return fmt.Errorf("%w; metadata says WAL %s is open. If the volume cannot be brought back, give the WAL up with: "+
-				"weir recover --abandon-wal %s%s (records that only it held stay offline)", err, w.ID, w.ID, b.dataFlag())
+			return fmt.Errorf("%w; metadata lists WAL %s as open. If the volume cannot be restored, abandon the WAL with: "+
+				"weir recover --abandon-wal %s%s (records that were only in this WAL stay offline)", err, w.ID, w.ID, b.dataFlag())
 		}
 	}
 	return err
@@ -328,7 +328,7 @@ func (b *Broker) sealRecovered(sc *host.Scope, ranges []stream.RangeInfo, found 
 			if err := b.markHole(sc, *f.Hole); err != nil {
 				return err
 			}
-			b.h.Log().Error("a range is offline", "stream", uint64(f.ID), "epoch", int32(f.Epoch), "why", f.Hole.Error())
+			b.h.Log().Error("offset range is offline", "stream", uint64(f.ID), "epoch", int32(f.Epoch), "reason", f.Hole.Error())
 			continue
 		}
 		if epoch, ok := open[f.ID]; ok && epoch == f.Epoch {
@@ -352,7 +352,7 @@ func (b *Broker) sealRecovered(sc *host.Scope, ranges []stream.RangeInfo, found 
 
 // markHole records a hole, however long that takes, unless it is refused.
 func (b *Broker) markHole(sc *host.Scope, hole stream.HoleError) (err error) {
-	unanswered := b.patiently(sc, "mark a hole", func() error {
+	unanswered := b.patiently(sc, "record lost offsets", func() error {
 		if err = b.catalog.MarkHole(sc, hole); errors.Is(err, ErrRefused) || errors.Is(err, stream.ErrFenced) {
 			return nil
 		}

@@ -206,7 +206,7 @@ func (b *Broker) Failed(sc *host.Scope) error {
 
 // fail ends the broker: nothing is acknowledged any more and every connection closes.
 func (b *Broker) fail(err error) {
-	b.h.Log().Error("broker ends", "why", err)
+	b.h.Log().Error("broker failed; shutting down", "error", err)
 	b.failed.Complete(struct{}{}, err)
 	b.draining.Store(true)
 	b.listener.Close()
@@ -220,7 +220,7 @@ func (b *Broker) accept(sc *host.Scope) error {
 			if b.draining.Load() || sc.Err() != nil || errors.Is(err, host.ErrClosed) {
 				return nil
 			}
-			b.h.Log().Warn("accept a connection", "error", err)
+			b.h.Log().Warn("failed to accept connection", "error", err)
 			if err := b.h.Sleep(sc, acceptRetry); err != nil {
 				return nil
 			}
@@ -228,7 +228,7 @@ func (b *Broker) accept(sc *host.Scope) error {
 		}
 		if b.counters.Connections.Load() >= connectionsMax {
 			b.h.Log().Warn("connection refused", "client", nc.Peer().Addr,
-				"why", "too many connections", "limit", connectionsMax)
+				"reason", "too many connections", "limit", connectionsMax)
 			nc.Close()
 			continue
 		}

@@ -44,7 +44,7 @@ func (b *Broker) trimOffsets(sc *host.Scope) {
 			continue // nothing was committed yet
 		}
 		if err := g.stream.Trim(sc, loc.Start); err != nil && sc.Err() == nil {
-			b.h.Log().Warn("trim the offsets topic", "partition", g.index, "offset", loc.Start, "error", err)
+			b.h.Log().Warn("failed to trim the offsets topic", "partition", g.index, "offset", loc.Start, "error", err)
 		}
 	}
 }

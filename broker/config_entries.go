@@ -59,10 +59,11 @@ func brokerConfigEntries(b *Broker) (entries []configEntry) {
 	}
 	static("advertised.listeners", "PLAINTEXT://"+b.Advertised(), topicconfig.String, "The address given to clients.")
 	static("auto.create.topics.enable", strconv.FormatBool(b.cfg.AutoCreate), topicconfig.Boolean,
-		"Whether a topic is created when a client asks for it.")
+		"Whether unknown topics are created when clients request them.")
 	static("broker.id", strconv.Itoa(int(b.cfg.NodeID)), topicconfig.Int, "This node's id.")
-	static("default.replication.factor", "1", topicconfig.Int, "Replicas of a partition; the object store keeps the data.")
-	static("listeners", "PLAINTEXT://"+b.Addr(), topicconfig.String, "Where this broker listens.")
+	static("default.replication.factor", "1", topicconfig.Int,
+		"Replicas per partition; the object store provides durability.")
+	static("listeners", "PLAINTEXT://"+b.Addr(), topicconfig.String, "The address this broker listens on.")
 	static("num.partitions", strconv.Itoa(int(b.cfg.Partitions)), topicconfig.Int, "The default partition count.")
 	server := b.cfg.Retention.overrides()
 	for i := range topicconfig.Settings {

@@ -56,7 +56,7 @@ func (b *Broker) serve(_ *host.Scope, nc host.Conn) {
 	if err != nil && !errors.Is(err, io.EOF) && !errors.Is(err, host.ErrReset) &&
 		!errors.Is(err, host.ErrClosed) && c.sc.Err() == nil && !b.draining.Load() {
 		b.counters.BadRequests.Add(1)
-		b.h.Log().Warn("client connection closed", "client", nc.Peer().Addr, "why", err)
+		b.h.Log().Warn("client connection closed", "client", nc.Peer().Addr, "error", err)
 	}
 	if err != nil && !b.draining.Load() {
 		c.cancel() // nobody is there to hear the answers

@@ -200,11 +200,11 @@ func (c *conn) charge(size int64) int64 { return min(size, c.b.cfg.RequestMemory
 func halfRead(err error, size int64) error {
 	switch {
 	case errors.Is(err, host.ErrTimeout):
-		return hangUp("the client paused for 10 s in the middle of a request of %d bytes, "+
-			"or took more than a minute and a second for each MiB", size)
+		return hangUp(
+			"timed out reading a request of %d bytes: the client paused for 10 s, or exceeded one minute plus 1 s per MiB", size)
 	case errors.Is(err, io.EOF):
 		probe.Hit(probe.BrokerHalfRequest)
-		return hangUp("the client left in the middle of a request of %d bytes", size)
+		return hangUp("the client disconnected in the middle of a request of %d bytes", size)
 	}
 	return err
 }

@@ -98,7 +98,7 @@ func (c *conn) answer(call *call) bool {
 		var err error
 		if r, err = call.api.finish(c.b, c.sc, call); err != nil {
 			if errors.Is(err, errHangUp) {
-				c.b.h.Log().Warn("client connection closed", "client", c.nc.Peer().Addr, "why", err)
+				c.b.h.Log().Warn("client connection closed", "client", c.nc.Peer().Addr, "error", err)
 			}
 			c.flush(nil) // what was ready before is owed
 			c.b.requestMemory.Release(call.bytes)
@@ -197,7 +197,7 @@ func (c *conn) write(now host.Time, bufs [][]byte) bool {
 	}
 	if errors.Is(err, host.ErrTimeout) {
 		c.b.h.Log().Warn("client connection closed", "client", c.nc.Peer().Addr,
-			"why", "it left its answers unread for a minute")
+			"reason", "the client did not read its responses for a minute")
 	}
 	return err == nil
 }

@@ -41,7 +41,7 @@ func (b *Broker) watch(sc *host.Scope) error {
 			continue
 		case sc.Err() == nil:
 			probe.Hit(probe.BrokerControllerDied)
-			b.fail(fmt.Errorf("follow the metadata: %w", err))
+			b.fail(fmt.Errorf("replicate the metadata: %w", err))
 			if b.appliedIndex() == 0 {
 				b.cancel() // the start may wait for that room
 			}
@@ -168,7 +168,7 @@ func holeText(st metadata.Stream) string {
 			return h.Why
 		}
 	}
-	return "a hole was recorded"
+	return "lost offsets were recorded"
 }
 
 // buildTopic makes the broker's copy of a topic, keeping the parts it serves already. It also returns the parts that

@@ -87,7 +87,7 @@ func (g *groupPart) open(sc *host.Scope) error {
 	}
 	err := g.openRange(sc)
 	if unreadable(err) {
-		b.h.Log().Error("a partition is offline", "topic", offsetsTopic, "partition", g.index, "why", err)
+		b.h.Log().Error("partition is offline", "topic", offsetsTopic, "partition", g.index, "error", err)
 		return g.ended(partBroken, nil) // its groups have no coordinator until the next start
 	}
 	if err != nil {
@@ -243,7 +243,7 @@ func (g *groupPart) tellFull(e group.Full) {
 		return
 	}
 	g.tellAt = now.Add(fullAgain)
-	g.b.h.Log().Warn("no room for more committed offsets: delete groups that nobody needs, or their offsets",
+	g.b.h.Log().Warn("committed offset storage is full: delete unused groups or their offsets",
 		"topic", offsetsTopic, "partition", g.index, "bytes", e.Size, "limit", e.Limit)
 }
 

@@ -37,7 +37,7 @@ type stays struct {
 }
 
 func (s stays) String() string {
-	return fmt.Sprintf("%d partitions and %d ranges that are not uploaded", s.open, s.owed)
+	return fmt.Sprintf("%d partitions and %d ranges pending upload", s.open, s.owed)
 }
 
 // Drain has this broker's partitions taken over by others, and uploads what it owes, while it serves. It returns nil
@@ -67,7 +67,7 @@ func (b *Broker) Drain(sc *host.Scope, until host.Time) error {
 		case left.owed > 0:
 			if err := b.engine.Flush(sc); err != nil && sc.Err() == nil && !told {
 				told = true
-				b.h.Log().Warn("upload what is owed before leaving", "error", err)
+				b.h.Log().Warn("failed to finish pending uploads before leaving", "error", err)
 			}
 		}
 		_, err := b.meta.Wait(sc, left.index, b.h.Now().Add(drainPoll))

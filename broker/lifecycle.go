@@ -37,11 +37,11 @@ func (b *Broker) noteRecovery(w metadata.WAL, rec *wal.Recovery) {
 	b.recovered = Recovered{Entries: len(rec.Entries), Bytes: scannedBytes(w, rec), Torn: rec.Torn.Frames,
 		Damaged: len(rec.Damage), Clean: rec.Clean}
 	if rec.Torn.Frames > 0 {
-		b.h.Log().Warn("dropped a torn tail that was never acknowledged", "position", uint64(rec.Torn.At),
-			"bytes", rec.Torn.Bytes, "why", rec.Torn.Why)
+		b.h.Log().Warn("discarded a torn WAL tail with no record of acknowledgement", "position", uint64(rec.Torn.At),
+			"bytes", rec.Torn.Bytes, "reason", rec.Torn.Why)
 	}
 	for _, d := range rec.Damage {
-		b.h.Log().Error("the WAL is damaged", "from", uint64(d.From), "to", uint64(d.To), "why", d.Why)
+		b.h.Log().Error("the WAL is corrupt", "from", uint64(d.From), "to", uint64(d.To), "reason", d.Why)
 	}
 }
 
@@ -82,7 +82,7 @@ func (b *Broker) walDied(err error) {
 			e = errors.Join(e, b.sealAll(sc)) // at the known-durable end, which is the committed one now
 		}
 		if e != nil {
-			b.h.Log().Error("upload what the dead WAL had acknowledged", "error", e)
+			b.h.Log().Error("failed to upload acknowledged records from the failed WAL", "error", e)
 		} else {
 			probe.Hit(probe.BrokerRescued)
 		}
@@ -139,6 +139,6 @@ func (b *Broker) durableEnds() map[uint64]int64 {
 func (b *Broker) reportClean(sc *host.Scope) error {
 	cmd := &metadatapb.ReportWal{Broker: b.cfg.NodeID, Epoch: b.epoch, Wal: b.walID[:], Generation: b.walGen,
 		Trim: uint64(b.log.Trimmed()), Durable: uint64(b.log.Durable()), Clean: true}
-	_, err := b.proposeBoot(sc, "report the clean stop", cmd)
+	_, err := b.proposeBoot(sc, "report the clean shutdown", cmd)
 	return err
 }

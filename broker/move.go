@@ -91,7 +91,7 @@ func (b *Broker) move(sc *host.Scope, m metadata.Move) {
 	b.dawdle(sc, "broker.move.seal")
 	end, state, err := leaver.seal(sc)
 	if err != nil {
-		b.h.Log().Warn("seal a partition that is to move", "stream", m.Stream, "error", err)
+		b.h.Log().Warn("failed to seal partition for reassignment", "stream", m.Stream, "error", err)
 		return // this run ends: who recovers the WAL closes the range
 	}
 	probe.Hit(probe.BrokerMoveSealed)
@@ -115,7 +115,8 @@ func (b *Broker) move(sc *host.Scope, m metadata.Move) {
 			return
 		}
 		probe.Hit(probe.BrokerMoveAgain)
-		b.h.Log().Warn("a move waits", "stream", m.Stream, "epoch", m.LeaderEpoch, "to", now.To, "why", err)
+		b.h.Log().Warn("partition reassignment is delayed",
+			"stream", m.Stream, "epoch", m.LeaderEpoch, "to", now.To, "error", err)
 		if b.h.Sleep(sc, pause) != nil {
 			return
 		}

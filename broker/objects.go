@@ -42,7 +42,7 @@ func (b *Broker) beginObjects(sc *host.Scope, w metadata.WAL) (*wal.Recovery, er
 func (r *recovery) takeOverObjects(sc *host.Scope) (*wal.Recovery, error) {
 	b := r.b
 	if err := b.syncBriefly(sc); err != nil {
-		return nil, fmt.Errorf("read metadata as it is now: %w", err)
+		return nil, fmt.Errorf("read current metadata: %w", err)
 	}
 	if err := r.lookAgain(); err != nil {
 		return nil, err
@@ -74,16 +74,16 @@ func (b *Broker) settleOthers(sc *host.Scope, held []metadata.WAL) ([]metadata.W
 	for _, w := range b.unfinished() {
 		if !w.Held {
 			cmd := &metadatapb.AssignRecoverer{Wal: w.ID[:], Broker: b.cfg.NodeID, Epoch: b.epoch}
-			if _, err := b.proposeBoot(sc, "take the WAL of the last run", cmd); err != nil {
+			if _, err := b.proposeBoot(sc, "acquire the previous run's WAL", cmd); err != nil {
 				return nil, err
 			}
 			b.meta.Read(func(s *metadata.State) { w, _ = s.WAL(w.ID) })
 		}
 		r := &recovery{b: b, w: w}
 		if err := r.attempt(sc); errors.Is(err, errWaits) || errors.Is(err, errKept) {
-			b.h.Log().Warn("the WAL of the last run is kept for people to look at", "wal", w.ID.String(), "why", err)
+			b.h.Log().Warn("retaining the previous run's WAL for inspection", "wal", w.ID.String(), "error", err)
 		} else if err != nil {
-			return nil, fmt.Errorf("finish the WAL of the last run: %w", b.explainWAL(w, err))
+			return nil, fmt.Errorf("recover the previous run's WAL: %w", b.explainWAL(w, err))
 		}
 	}
 	b.sweepReleased(sc, nil)

@@ -122,7 +122,8 @@ func (p *part) noteDeleted() {
 
 // errOriginalInFlight is why a duplicate's outcome is unknown: no error may be answered for records that may
 // be in the log, nor success before they are (rules 29, 30).
-var errOriginalInFlight = errors.New("the partition was closed while the original of a duplicate was in flight")
+var errOriginalInFlight = errors.New(
+	"the partition was closed while the original of this duplicate batch was in flight")
 
 // wakeLocked wakes every long poll; p.mu is held.
 func (p *part) wakeLocked() {

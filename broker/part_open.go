@@ -25,7 +25,7 @@ func (p *part) open(sc *host.Scope) error {
 	if unreadable(err) {
 		probe.Hit(probe.BrokerPartBroken)
 		p.broken = err.Error()
-		p.b.h.Log().Error("a partition is offline", "topic", p.name, "partition", p.index, "why", p.broken)
+		p.b.h.Log().Error("partition is offline", "topic", p.name, "partition", p.index, "reason", p.broken)
 		return p.settle(partBroken, nil)
 	}
 	if err != nil {

@@ -36,7 +36,7 @@ func (b *Broker) Register(s *rpc.Server) {
 // answersPeers refuses what comes before the WAL is recovered, or after the broker has ended.
 func (b *Broker) answersPeers() error {
 	if !b.moving.up.Load() || b.failed.Done() {
-		return peer.Refuse(peer.CodeNotReady, "broker %d does not serve now", b.cfg.NodeID)
+		return peer.Refuse(peer.CodeNotReady, "broker %d is not serving requests", b.cfg.NodeID)
 	}
 	return nil
 }
@@ -128,7 +128,7 @@ func (b *Broker) owed(sc *host.Scope, q peer.ReadOwed) ([]byte, error) {
 		if p, ok := gone(); ok { // it was this broker's once, and was let go of when nothing was owed any more
 			return p, nil
 		}
-		return nil, peer.Refuse(peer.CodeNotHolder, "WAL %s is not held here", metadata.UUID(q.WAL))
+		return nil, peer.Refuse(peer.CodeNotHolder, "this broker does not hold WAL %s", metadata.UUID(q.WAL))
 	}
 	if o := b.owingAt(id, q.From); o.committed || !o.known {
 		p, _ := gone()
@@ -148,7 +148,7 @@ func (b *Broker) owed(sc *host.Scope, q peer.ReadOwed) ([]byte, error) {
 		if p, ok := gone(); ok {
 			return p, nil
 		}
-		return nil, peer.Refuse(peer.CodeLost, "WAL %s has no offset %d of stream %d any more, and no object does",
+		return nil, peer.Refuse(peer.CodeLost, "WAL %s no longer has offset %d of stream %d, and no object contains it",
 			metadata.UUID(q.WAL), q.From, q.Stream)
 	}
 	out := peer.Owed{Entries: make([]peer.Entry, len(entries))}
@@ -168,7 +168,7 @@ func (b *Broker) serveHandOver(_ *host.Scope, from *rpc.Peer, p []byte) ([]byte,
 		return nil, peer.Refuse(peer.CodeInvalid, "from node %d: %v", from.Node, err)
 	}
 	if !b.keepState(m) {
-		return nil, peer.Refuse(peer.CodeFull, "no room for the state of stream %d", m.Stream)
+		return nil, peer.Refuse(peer.CodeFull, "no memory for the state of stream %d", m.Stream)
 	}
 	b.openEarly(m)
 	return nil, nil
@@ -185,10 +185,10 @@ func (b *Broker) serveStateAt(sc *host.Scope, _ *rpc.Peer, p []byte) ([]byte, er
 	}
 	e := b.engineOf(q.WAL)
 	if e == nil {
-		return nil, peer.Refuse(peer.CodeNotHolder, "WAL %s is not held here", metadata.UUID(q.WAL))
+		return nil, peer.Refuse(peer.CodeNotHolder, "this broker does not hold WAL %s", metadata.UUID(q.WAL))
 	}
 	if !b.closedAt(q) {
-		return nil, peer.Refuse(peer.CodeNotSealed, "stream %d epoch %d is not closed at %d here",
+		return nil, peer.Refuse(peer.CodeNotSealed, "stream %d epoch %d is not sealed at %d on this broker",
 			q.Stream, q.LeaderEpoch, q.End)
 	}
 	state, err := e.StateAt(sc, stream.ID(q.Stream), stream.Epoch(q.LeaderEpoch), q.End)

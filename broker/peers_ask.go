@@ -101,7 +101,7 @@ func (b *Broker) askOwed(
 	}
 	answer, err := peer.DecodeOwed(p, ask)
 	if err != nil {
-		return nil, 0, fmt.Errorf("read what WAL %s owes from broker %d: %w", o.r.WAL, o.wal.Holder, err)
+		return nil, 0, fmt.Errorf("read pending uploads of WAL %s from broker %d: %w", o.r.WAL, o.wal.Holder, err)
 	}
 	if answer.GoneAt > o.index {
 		return nil, answer.GoneAt - 1, nil

@@ -77,13 +77,14 @@ func (q *quarantine) holes(sc *host.Scope) bool {
 	holed := q.held.engine.Holed()
 	if o := q.pending; o != nil && (len(holed) == 0 || !o.isOf(holed[0])) { // dropped, or another came first
 		if err := q.giveUp(sc); err != nil {
-			q.warn("give up a quarantine object, will be repeated", err)
+			q.warn("failed to abandon quarantine object; retrying", err)
 			return false
 		}
 	}
 	for _, h := range holed {
 		if err := q.hole(sc, h); err != nil {
-			q.warn("copy what a hole left in the WAL to an object; until then it pins the WAL, will be repeated", err,
+			q.warn("failed to copy surviving WAL data to a quarantine object; retrying, the WAL cannot be trimmed until then",
+				err,
 				"stream", uint64(h.Hole.ID), "epoch", int32(h.Hole.Epoch))
 			return false
 		}
@@ -127,7 +128,7 @@ func (q *quarantine) hole(sc *host.Scope, h stream.Holed) error {
 	if err := q.put(sc, q.pending); err != nil {
 		return err
 	}
-	q.b.h.Log().Info("copied what a hole left in the WAL to an object", "stream", uint64(h.Hole.ID),
+	q.b.h.Log().Info("copied surviving WAL data to a quarantine object", "stream", uint64(h.Hole.ID),
 		"epoch", int32(h.Hole.Epoch), "object", q.pending.key, "bytes", q.pending.body.Size())
 	q.pending = nil
 	q.held.engine.Quarantined(h.Hole.ID, h.Hole.Epoch)
@@ -161,7 +162,7 @@ func (q *quarantine) put(sc *host.Scope, o *quarantineObject) error {
 // giveUp makes garbage of the object on its way.
 func (q *quarantine) giveUp(sc *host.Scope) error {
 	if err := q.held.engine.GiveUp(sc, q.pending.seq); err != nil {
-		return fmt.Errorf("give up object %s: %w", q.pending.key, err)
+		return fmt.Errorf("abandon object %s: %w", q.pending.key, err)
 	}
 	q.pending = nil
 	return nil

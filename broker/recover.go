@@ -44,7 +44,7 @@ func (r *recoveries) init(h host.Host) {
 }
 
 // errScanned ends an attempt while one of an older generation is not back from the same volume.
-var errScanned = errors.New("broker: an earlier recovery of the WAL still reads it here")
+var errScanned = errors.New("broker: an earlier recovery on this broker is still reading the WAL")
 
 // enter takes a turn for w, and returns what gives it back. A WAL has one at most, whoever is asked for it again: what
 // hangs on its volume must not take those of others.
@@ -191,19 +191,19 @@ func (r *recovery) run(sc *host.Scope) bool {
 		case sc.Err() != nil:
 			return true
 		case err == nil:
-			log.Info("recovered a WAL", "wal", r.w.ID.String())
+			log.Info("WAL recovery completed", "wal", r.w.ID.String())
 			return true
 		case errors.Is(err, errKept):
-			log.Error("a WAL that was recovered is kept", "wal", r.w.ID.String(), "error", err)
+			log.Error("retaining recovered WAL", "wal", r.w.ID.String(), "error", err)
 			return false
 		case r.overtaken(err):
 			probe.Hit(probe.BrokerRecoveryOvertaken)
-			log.Warn("a WAL is recovered by somebody else now", "wal", r.w.ID.String(), "generation", r.w.Generation,
+			log.Warn("WAL recovery reassigned to another broker", "wal", r.w.ID.String(), "generation", r.w.Generation,
 				"error", err)
 			return true
 		}
 		probe.Hit(probe.BrokerRecoveryAgain)
-		log.Error("recover a WAL for another broker, will be repeated; until then its partitions are offline",
+		log.Error("failed to recover another broker's WAL; retrying, its partitions are offline until then",
 			"wal", r.w.ID.String(), "wait", wait, "error", r.b.explainWAL(r.w, err))
 		for until := r.b.h.Now().Add(wait); r.b.h.Now() < until; {
 			if errors.Is(err, wal.ErrMissing) && r.handBack(sc) {
@@ -234,7 +234,7 @@ func (r *recovery) handBack(sc *host.Scope) bool {
 		return false
 	}
 	probe.Hit(probe.BrokerRecoveryHandedBack)
-	r.b.h.Log().Info("who made the WAL is back and recovers it", "wal", r.w.ID.String(), "broker", maker.ID)
+	r.b.h.Log().Info("WAL recovery reassigned to original broker", "wal", r.w.ID.String(), "broker", maker.ID)
 	return true
 }
 
@@ -310,12 +310,12 @@ func (r *recovery) takeOver(sc *host.Scope) (*wal.Recovery, error) {
 	}
 	var err error
 	if r.fence, err = wal.TakeFence(b.h, r.vol, name+fenceSuffix, wal.UUID(r.w.ID), r.w.Generation); err != nil {
-		return nil, fmt.Errorf("take the fence of WAL %s: %w", r.w.ID, err)
+		return nil, fmt.Errorf("acquire the fence of WAL %s: %w", r.w.ID, err)
 	}
 	b.dawdle(sc, "broker.recover.after-fence")
 	if !mutant.On(mutant.RecoveryStale) {
 		if err := b.syncBriefly(sc); err != nil { // before the scan: a later commit trims what it would find
-			return nil, fmt.Errorf("read metadata as it is now: %w", err)
+			return nil, fmt.Errorf("read current metadata: %w", err)
 		}
 	}
 	return r.scan(sc, name)
@@ -330,7 +330,7 @@ func (r *recovery) lookAgain() error {
 		}
 	})
 	if !mine {
-		return fmt.Errorf("%w: WAL %s has another holder or generation", stream.ErrFenced, r.w.ID)
+		return fmt.Errorf("%w: WAL %s has a different holder or generation", stream.ErrFenced, r.w.ID)
 	}
 	return nil
 }
@@ -410,11 +410,11 @@ func (r *recovery) note(rec *wal.Recovery) {
 	log.Info("scanned another broker's WAL", "wal", r.w.ID.String(), "bytes", scannedBytes(r.w, rec),
 		"entries", len(rec.Entries), "clean", rec.Clean)
 	if rec.Torn.Frames > 0 {
-		log.Warn("left out a torn tail that was never acknowledged", "position", uint64(rec.Torn.At),
-			"bytes", rec.Torn.Bytes, "why", rec.Torn.Why)
+		log.Warn("skipped a torn WAL tail with no record of acknowledgement", "position", uint64(rec.Torn.At),
+			"bytes", rec.Torn.Bytes, "reason", rec.Torn.Why)
 	}
 	for _, d := range rec.Damage {
-		log.Error("another broker's WAL is damaged", "from", uint64(d.From), "to", uint64(d.To), "why", d.Why)
+		log.Error("another broker's WAL is corrupt", "from", uint64(d.From), "to", uint64(d.To), "reason", d.Why)
 	}
 }
 

@@ -25,7 +25,8 @@ func (r *recovery) sealRanges(sc *host.Scope, ranges []stream.RangeInfo, found [
 		if err := r.patiently(sc, func() error { return r.held.catalog.MarkHole(sc, *f.Hole) }); err != nil {
 			return err
 		}
-		r.b.h.Log().Error("a range is offline", "stream", uint64(f.ID), "epoch", int32(f.Epoch), "why", f.Hole.Error())
+		r.b.h.Log().Error("offset range is offline",
+			"stream", uint64(f.ID), "epoch", int32(f.Epoch), "reason", f.Hole.Error())
 	}
 	open := openRanges(ranges)
 	for i := range found {
@@ -147,7 +148,7 @@ func (r *recovery) patiently(sc *host.Scope, propose func() error) error {
 		if err == nil || errors.Is(err, ErrRefused) || r.overtaken(err) {
 			return err
 		}
-		r.b.h.Log().Warn("a command of a recovery was not answered, will be repeated", "wal", r.w.ID.String(),
+		r.b.h.Log().Warn("no response to a WAL recovery command; retrying", "wal", r.w.ID.String(),
 			"wait", wait, "error", err)
 		if err := r.b.h.Sleep(sc, wait); err != nil {
 			return err

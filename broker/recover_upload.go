@@ -15,11 +15,11 @@ import (
 )
 
 // errKept ends a recovery whose WAL must not be let go although it owes nothing.
-var errKept = errors.New("broker: the WAL is kept for people to look at")
+var errKept = errors.New("broker: the WAL is retained for inspection")
 
 // errWaits ends a recovery by a broker that is alone when nothing is left but holes, which an operator decides about.
 // The next start looks again.
-var errWaits = errors.New("broker: the WAL waits for an operator")
+var errWaits = errors.New("broker: the WAL needs operator action")
 
 // recoveredLook is how often it is looked whether a WAL that cannot be released now can be.
 const recoveredLook = time.Second
@@ -37,7 +37,7 @@ func (r *recovery) upload(sc *host.Scope) error {
 			return errWaits
 		}
 		if !r.current() {
-			return fmt.Errorf("%w: WAL %s has another holder or generation", stream.ErrFenced, r.w.ID)
+			return fmt.Errorf("%w: WAL %s has a different holder or generation", stream.ErrFenced, r.w.ID)
 		}
 		if err := r.b.h.Sleep(sc, recoveredLook); err != nil {
 			return err
@@ -94,7 +94,7 @@ func (r *recovery) release(sc *host.Scope) error {
 		r.b.meta.Read(func(s *metadata.State) { w, _ = s.WAL(metadata.UUID(r.b.walID)) })
 	}
 	if _, err := r.b.removeWAL(sc, w); err != nil {
-		r.b.h.Log().Warn("remove the files of a released WAL; it will be tried again",
+		r.b.h.Log().Warn("failed to remove the files of a released WAL; retrying",
 			"wal", w.ID.String(), "error", err)
 		return nil
 	}
@@ -110,7 +110,7 @@ func (b *Broker) forgetWAL(sc *host.Scope, w *metadata.WAL) {
 	}
 	_, err := b.meta.Propose(sc, metadata.NewCommand(&metadatapb.ForgetWal{Wal: w.ID[:]}))
 	if err != nil && sc.Err() == nil {
-		b.h.Log().Info("a WAL whose volume is deleted is not forgotten yet", "wal", w.ID.String(), "error", err)
+		b.h.Log().Info("failed to remove a deleted WAL from the metadata", "wal", w.ID.String(), "error", err)
 	}
 }
 

@@ -94,7 +94,8 @@ func (b *Broker) register(sc *host.Scope) ([]metadata.WAL, error) {
 		if res.GetRefusal() != metadatapb.Refusal_REFUSAL_STILL_LIVE {
 			break
 		}
-		b.h.Log().Warn("waiting to be let in", "broker", b.cfg.NodeID, "why", res.GetDetail())
+		b.h.Log().Warn("waiting for the controller to accept broker registration",
+			"broker", b.cfg.NodeID, "reason", res.GetDetail())
 		if err := b.h.Sleep(sc, patienceMax); err != nil {
 			return nil, err
 		}

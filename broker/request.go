@@ -63,7 +63,7 @@ func (b *Broker) decodeHeader(frame []byte, c *call) ([]byte, error) {
 	c.correlation = int32(binary.BigEndian.Uint32(frame[4:]))
 	c.api = b.apiFor(c.key)
 	if c.api == nil {
-		return nil, hangUp("request key %d is not served", c.key)
+		return nil, hangUp("request key %d is not supported", c.key)
 	}
 	c.req = c.newRequest()
 	if c.req == nil {
@@ -71,12 +71,12 @@ func (b *Broker) decodeHeader(frame []byte, c *call) ([]byte, error) {
 			c.refused, c.done = b.unsupportedAPIVersions(c.correlation), true
 			return nil, nil
 		}
-		return nil, hangUp("%s v%d is not served, only v%d to v%d",
+		return nil, hangUp("%s v%d is not supported, only v%d to v%d",
 			kmsg.NameForKey(c.key), c.version, c.api.min, c.api.max)
 	}
 	body := frame[8:]
 	if len(body) < 2 {
-		return nil, hangUp("%s request ends inside its header", kmsg.NameForKey(c.key))
+		return nil, hangUp("%s request has a truncated header", kmsg.NameForKey(c.key))
 	}
 	n := int(int16(binary.BigEndian.Uint16(body)))
 	body = body[2:]
@@ -89,7 +89,7 @@ func (b *Broker) decodeHeader(frame []byte, c *call) ([]byte, error) {
 	if c.req.IsFlexible() {
 		var ok bool
 		if body, ok = skipTags(body); !ok {
-			return nil, hangUp("%s request has damaged header tags", kmsg.NameForKey(c.key))
+			return nil, hangUp("%s request has malformed header tags", kmsg.NameForKey(c.key))
 		}
 	}
 	return body, nil

@@ -128,10 +128,10 @@ func (c *call) check(body []byte) error {
 	s.tags(inside)
 	switch {
 	case s.things > s.most:
-		return hangUp("%s v%d request of %d bytes names %d things or more; the limit is %d",
+		return hangUp("%s v%d request of %d bytes has at least %d elements; the limit is %d",
 			kmsg.NameForKey(c.key), c.version, len(body), s.things, s.most)
 	case s.bad:
-		return hangUp("%s v%d request ends too early", kmsg.NameForKey(c.key), c.version)
+		return hangUp("%s v%d request is truncated", kmsg.NameForKey(c.key), c.version)
 	}
 	return nil
 }

@@ -30,7 +30,7 @@ const (
 
 // ErrFenced is why a broker ends whose epoch is not live any more.
 var ErrFenced = errors.New(
-	"broker: its epoch was fenced and others serve its partitions; start it again and it takes part anew")
+	"broker: this broker epoch was fenced and its partitions were reassigned; restart the broker to rejoin")
 
 // startSession begins to keep the broker's lease.
 func (b *Broker) startSession() {
@@ -57,7 +57,7 @@ func (b *Broker) startSession() {
 // else serve what it has.
 func (b *Broker) yield(err error) {
 	probe.Hit(probe.BrokerYields)
-	b.h.Log().Warn("the start has failed: the broker ends when others have taken over", "error", err)
+	b.h.Log().Warn("startup failed; the broker will exit after failover", "error", err)
 	b.unfit.Store(true)
 	_, _ = b.failed.Wait(b.root, b.h.Now().Add(yieldMax)) // fenced, or the process ends anyway
 }

@@ -120,7 +120,8 @@ func (s *skipped) admits(p *part, b batch.Batch, now host.Time) error {
 		if x, known := s.take(k, now); known && x.before(b) {
 			s.put(k, x)
 			probe.Hit(probe.BrokerOvertaking)
-			return fmt.Errorf("append for producer %d epoch %d at sequence %d: %d was refused and comes again: %w",
+			return fmt.Errorf(
+				"append for producer %d epoch %d at sequence %d: sequence %d was rejected and must be retried first: %w",
 				b.ProducerID(), x.epoch, b.BaseSequence(), x.sequence, partition.ErrOutOfOrderSequence)
 		}
 	}

@@ -45,7 +45,7 @@ func (b *Broker) sweepReleased(sc *host.Scope, before map[metadata.UUID]bool) ma
 		found, err := b.removeWAL(sc, w)
 		switch {
 		case err != nil:
-			b.h.Log().Warn("remove the files of a released WAL; it will be tried again", "wal", w.ID.String(), "error", err)
+			b.h.Log().Warn("failed to remove the files of a released WAL; retrying", "wal", w.ID.String(), "error", err)
 			continue
 		case found:
 			probe.Hit(probe.BrokerRecoverySwept)

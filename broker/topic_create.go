@@ -60,7 +60,7 @@ type topicWish struct {
 // the code is not codeNone.
 func (b *Broker) createTopic(sc *host.Scope, want *topicWish) (*topic, Code, string) {
 	if sc.Err() != nil {
-		return nil, codeRequestTimedOut, "the request's time was over; nothing is created"
+		return nil, codeRequestTimedOut, "the request timed out; nothing was created"
 	}
 	name := want.name
 	cmd := &metadatapb.CreateTopic{Name: name, Id: b.newID(), Nonce: b.newID()}
@@ -73,7 +73,7 @@ func (b *Broker) createTopic(sc *host.Scope, want *topicWish) (*topic, Code, str
 		return nil, codeRequestTimedOut, err.Error()
 	}
 	if err != nil {
-		return nil, codeRequestTimedOut, "the controller did not answer; the topic may or may not be created"
+		return nil, codeRequestTimedOut, "the controller did not respond; the topic may or may not have been created"
 	}
 	if code := refusalCode(res.GetRefusal()); code != codeNone {
 		// Whoever hears that the topic exists must not be told afterwards that it does not.
@@ -84,12 +84,12 @@ func (b *Broker) createTopic(sc *host.Scope, want *topicWish) (*topic, Code, str
 	}
 	b.counters.TopicsCreated.Add(1)
 	if err := b.awaitApplied(sc, res.GetIndex()); err != nil {
-		return nil, codeRequestTimedOut, "the topic is created and not served yet"
+		return nil, codeRequestTimedOut, "the topic was created but is not available yet"
 	}
 	if t := b.topicByName(name); t != nil {
 		return t, codeNone, ""
 	}
-	return nil, codeUnknownTopicOrPartition, "the topic was deleted at once"
+	return nil, codeUnknownTopicOrPartition, "the topic was deleted immediately after creation"
 }
 
 // owners names who is to lead n new partitions: alone this broker, else whoever the controllers choose (place).
@@ -106,7 +106,7 @@ func (b *Broker) owners(n int32) (owners []int32, place bool) {
 }
 
 // errStillDeleting is wrapped by why a topic is not created.
-var errStillDeleting = errors.New("is still being deleted; nothing is created")
+var errStillDeleting = errors.New("is still being deleted; nothing was created")
 
 // proposeTopic proposes a topic. Whoever asks for a topic on its way out is told that there is none, so its name is
 // not said to be taken: who is patient waits for its end, others get errStillDeleting.

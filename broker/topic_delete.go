@@ -91,7 +91,7 @@ func (b *Broker) sealDeleted(sc *host.Scope, t *topic) error {
 			}
 		}
 		cmd := &metadatapb.SealAndOpen{Stream: v.Stream, LeaderEpoch: v.LeaderEpoch, End: end}
-		if _, err := b.proposePatiently(sc, "close a partition that is deleted", cmd); err != nil {
+		if _, err := b.proposePatiently(sc, "failed to close deleted partition", cmd); err != nil {
 			return err
 		}
 	}

@@ -57,13 +57,13 @@ func (b *Broker) ownVolume(sc *host.Scope, w metadata.WAL) (host.Volume, error) 
 			return vol, err
 		}
 		if b.cfg.Cluster != nil && b.h.Now() >= until {
-			return nil, fmt.Errorf("%w; it did not come within %v", err, ownVolumeMax)
+			return nil, fmt.Errorf("%w; the volume was not available within %v", err, ownVolumeMax)
 		}
 		probe.Hit(probe.BrokerVolumeWaits)
 		if b.home == nil && w.State != metadatapb.WalState_WAL_STATE_FRESH && tries%attachTries == 0 {
 			err = errors.Join(err, b.cfg.Volumes.Detach(sc, b.volumeUse(w)))
 		}
-		b.h.Log().Warn("waiting for the volume of the WAL", "wal", w.ID.String(), "volume", w.Volume.String(), "error", err)
+		b.h.Log().Warn("waiting for the WAL volume", "wal", w.ID.String(), "volume", w.Volume.String(), "error", err)
 		if e := b.h.Sleep(sc, pause); e != nil {
 			return nil, err
 		}
@@ -84,7 +84,7 @@ func (b *Broker) bring(sc *host.Scope, w metadata.WAL) (host.Volume, error) {
 func (b *Broker) deadVolume(sc *host.Scope, w metadata.WAL) (host.Volume, error) {
 	if err := b.cfg.Volumes.Detach(sc, b.volumeUse(w)); err != nil && !mutant.On(mutant.DetachUnconfirmed) {
 		probe.Hit(probe.BrokerVolumeUnconfirmed)
-		return nil, fmt.Errorf("detach volume %s from where it was: %w", w.Volume, err)
+		return nil, fmt.Errorf("detach volume %s from its previous machine: %w", w.Volume, err)
 	}
 	for tries := 1; ; tries++ {
 		vol, err := b.volumeOf(sc, w)

@@ -67,7 +67,8 @@ func (c *Controller) hold(q *metadatapb.Register) *metadatapb.Result {
 	if !a.in && a.quick >= startsFree && others && (last.Live || now < a.until) {
 		probe.Hit(probe.ControllerHeldOut)
 		return &metadatapb.Result{Refusal: metadatapb.Refusal_REFUSAL_STILL_LIVE, Detail: fmt.Sprintf(
-			"broker %d has started %d times, each within %v of the last: others take over first, it is let in in %v",
+			"broker %d has started %d times, each within %v of the last; its partitions fail over first, and it may register "+
+				"in %v",
 			q.GetBroker(), a.quick+1, steadyLeases*c.cfg.Lease.Length,
 			max(0, a.until.Sub(now)).Round(time.Millisecond))}
 	}

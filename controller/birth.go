@@ -47,7 +47,7 @@ func openLog(sc *host.Scope, h host.Host, cfg *Config, died func(error)) (o *ope
 func (o *opened) open(sc *host.Scope, h host.Host, cfg *Config, vol host.Volume, died func(error)) error {
 	pool, err := wal.NewSlabPool(h, slabs, cfg.SlabBytes)
 	if err != nil {
-		return fmt.Errorf("controller: take memory for the log: %w", err)
+		return fmt.Errorf("controller: allocate memory for the log: %w", err)
 	}
 	wcfg := wal.Config{Capacity: cfg.LogBytes, Slabs: pool, Dead: died}
 	blank, err := missing(vol)
@@ -55,15 +55,15 @@ func (o *opened) open(sc *host.Scope, h host.Host, cfg *Config, vol host.Volume,
 		return fmt.Errorf("controller: look for %s on volume %s: %w", logName, cfg.Volume, err)
 	}
 	if blank && len(cfg.Join) > 0 && cfg.Cluster.IsZero() {
-		return fmt.Errorf("controller: volume %s is blank, and to join a cluster takes its id", cfg.Volume)
+		return fmt.Errorf("controller: volume %s is blank; joining a cluster requires the cluster id", cfg.Volume)
 	}
 	if blank {
 		if err := birth(sc, h, vol, wcfg, cfg.Cluster); err != nil {
-			return fmt.Errorf("controller: make a log on volume %s: %w", cfg.Volume, err)
+			return fmt.Errorf("controller: create a log on volume %s: %w", cfg.Volume, err)
 		}
 	} else if err := errors.Join(removeBirth(vol), vol.SyncDir("")); err != nil {
 		// The log's name may be in a cache only, of a start that died right then.
-		return fmt.Errorf("controller: tidy up beside %s on volume %s: %w", logName, cfg.Volume, err)
+		return fmt.Errorf("controller: remove leftover files beside %s on volume %s: %w", logName, cfg.Volume, err)
 	}
 	if err := o.read(sc, h, cfg, vol, wcfg); err != nil {
 		return err
@@ -73,7 +73,7 @@ func (o *opened) open(sc *host.Scope, h host.Host, cfg *Config, vol host.Volume,
 	if o.disk.capacity < cfg.LogBytes || crowded {
 		wcfg.Capacity = max(cfg.LogBytes, o.disk.capacity)
 		if err := o.grow(sc, cfg, vol, wcfg); err != nil {
-			return fmt.Errorf("controller: move the log on volume %s into one of %d bytes (--metadata-size): %w",
+			return fmt.Errorf("controller: grow the log on volume %s to %d bytes (--metadata-size): %w",
 				cfg.Volume, wcfg.Capacity, err)
 		}
 		if err := o.read(sc, h, cfg, vol, wcfg); err != nil {
@@ -103,7 +103,7 @@ func (o *opened) read(sc *host.Scope, h host.Host, cfg *Config, vol host.Volume,
 		h: h, log: log, capacity: log.Stats().Capacity, every: cfg.SnapshotBytes, snapAt: log.Trimmed(),
 	}
 	if o.replay, err = readBack(sc, o.disk, rec); err != nil {
-		return fmt.Errorf("controller: read back the log on volume %s: %w", cfg.Volume, err)
+		return fmt.Errorf("controller: replay the log on volume %s: %w", cfg.Volume, err)
 	}
 	return nil
 }

@@ -38,7 +38,7 @@ func (c *Controller) aim(g *goal) {
 		return
 	}
 	if v := c.st.conf.GetVoters(); g.join == nil && len(v) == 1 && v[0] == g.leave {
-		g.future.Complete(struct{}{}, fmt.Errorf("%w: member %x is the only one that votes", ErrMembership, g.leave))
+		g.future.Complete(struct{}{}, fmt.Errorf("%w: member %x is the only voter", ErrMembership, g.leave))
 		return
 	}
 	if err := c.checkJoinLevel(g); err != nil {
@@ -177,7 +177,7 @@ func decodeChange(e *raftpb.Entry) (*raftpb.ConfChangeV2, error) {
 		m = &raftpb.ConfChange{}
 	}
 	if err := proto.Unmarshal(e.GetData(), m); err != nil {
-		return nil, fmt.Errorf("%w: entry %d is no change of membership", ErrDamaged, e.GetIndex())
+		return nil, fmt.Errorf("%w: entry %d is not a membership change", ErrDamaged, e.GetIndex())
 	}
 	return m.AsV2(), nil
 }

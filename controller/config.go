@@ -91,10 +91,10 @@ func (c *Config) fill() error {
 		c.SlabBytes = 1 << 20
 	}
 	if c.Pool != nil && (c.Transport != nil || c.Addr == "") {
-		return errors.New("controller: a pool needs the address of this member, and excludes a transport")
+		return errors.New("controller: a pool requires this member's address and cannot be combined with a transport")
 	}
 	if len(c.Join) > 0 && c.Pool == nil {
-		return errors.New("controller: to join a cluster takes a pool")
+		return errors.New("controller: joining a cluster requires a pool")
 	}
 	if err := c.Lease.Fill(); err != nil {
 		return err
@@ -103,7 +103,7 @@ func (c *Config) fill() error {
 		c.Tick = min(c.Lease.Length/30, 100*time.Millisecond)
 	}
 	if c.SnapshotBytes < 0 || c.SnapshotBytes > c.LogBytes/2 {
-		return fmt.Errorf("controller: a snapshot every %d bytes in a ring of %d: at most half",
+		return fmt.Errorf("controller: snapshot interval of %d bytes exceeds half the log size %d",
 			c.SnapshotBytes, c.LogBytes)
 	}
 	return nil

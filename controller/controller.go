@@ -211,7 +211,7 @@ func (c *Controller) found(sc *host.Scope, cluster metadata.UUID) error {
 	var known metadata.UUID
 	c.Read(func(s *metadata.State) { known, _ = s.Cluster() })
 	if !known.IsZero() && known != cluster {
-		return fmt.Errorf("%w: volume %s says %s, its log %s", ErrForeign, c.cfg.Volume, cluster, known)
+		return fmt.Errorf("%w: volume %s has cluster id %s, but its log has %s", ErrForeign, c.cfg.Volume, cluster, known)
 	}
 	if !known.IsZero() {
 		return nil
@@ -220,10 +220,10 @@ func (c *Controller) found(sc *host.Scope, cluster metadata.UUID) error {
 		InitCluster: &metadatapb.InitCluster{ClusterId: cluster[:], Format: metadata.FormatVersion},
 	}})
 	if err != nil {
-		return fmt.Errorf("controller: give the cluster its id: %w", err)
+		return fmt.Errorf("controller: assign the cluster id: %w", err)
 	}
 	if r.GetRefusal() != metadatapb.Refusal_REFUSAL_NONE {
-		return fmt.Errorf("controller: give the cluster its id: %s", r.GetDetail())
+		return fmt.Errorf("controller: assign the cluster id: %s", r.GetDetail())
 	}
 	return nil
 }

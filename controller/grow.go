@@ -17,7 +17,7 @@ func (o *opened) grow(sc *host.Scope, cfg *Config, vol host.Volume, wcfg wal.Con
 	id := old.log.Identity()
 	old.h.Secret(id.WAL[:])
 	if err := old.log.Close(sc); err != nil {
-		return fmt.Errorf("close the old one: %w", err)
+		return fmt.Errorf("close the old log: %w", err)
 	}
 	if err := removeBirth(vol); err != nil {
 		return err
@@ -32,7 +32,7 @@ func (o *opened) grow(sc *host.Scope, cfg *Config, vol host.Volume, wcfg wal.Con
 	}
 	d := &disklog{h: old.h, log: log, capacity: log.Stats().Capacity, every: cfg.SnapshotBytes, hard: old.hard}
 	if err := errors.Join(d.copy(sc, o.replay), log.Close(sc)); err != nil {
-		return fmt.Errorf("write the new one: %w", err)
+		return fmt.Errorf("write the new log: %w", err)
 	}
 	if err := takeName(vol); err != nil {
 		return err
@@ -78,7 +78,7 @@ func removeBirth(vol host.Volume) error {
 	if err := vol.Remove(birthName); err == nil {
 		probe.Hit(probe.ControllerBornAgain)
 	} else if !errors.Is(err, host.ErrNotExist) {
-		return fmt.Errorf("remove %s, left by a start that did not finish: %w", birthName, err)
+		return fmt.Errorf("remove %s, left by an interrupted start: %w", birthName, err)
 	}
 	return nil
 }
@@ -86,7 +86,7 @@ func removeBirth(vol host.Volume) error {
 // takeName gives the new log, which is complete and durable, the name under which it is looked for.
 func takeName(vol host.Volume) error {
 	if err := vol.Rename(birthName, logName); err != nil {
-		return fmt.Errorf("name it %s: %w", logName, err)
+		return fmt.Errorf("rename to %s: %w", logName, err)
 	}
 	if err := vol.SyncDir(""); err != nil {
 		return fmt.Errorf("sync the directory of %s: %w", logName, err)

@@ -17,7 +17,7 @@ func (c *Controller) hasten() {
 	voters := slices.Sorted(slices.Values(c.st.conf.GetVoters()))
 	if len(voters) > 0 && voters[c.ticks%uint64(len(voters))] == c.member {
 		if err := c.node.Campaign(); err != nil {
-			c.h.Log().Debug("no election yet", "error", err.Error())
+			c.h.Log().Debug("could not start an election yet", "error", err.Error())
 		}
 	}
 }

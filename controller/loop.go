@@ -67,7 +67,7 @@ func (c *Controller) loop(sc *host.Scope) error {
 		c.begin()
 		if died != nil {
 			probe.Hit(probe.ControllerLogDied)
-			return fmt.Errorf("keep the raft log: %w", died)
+			return fmt.Errorf("persist the raft log: %w", died)
 		}
 	}
 }
@@ -135,7 +135,7 @@ func (c *Controller) handle(e event) {
 
 func (c *Controller) propose(p *proposal) error {
 	if term := c.node.BasicStatus().GetTerm(); p.term != 0 && p.term != term {
-		return fmt.Errorf("%w: of term %d, this is term %d", ErrNotLeader, p.term, term)
+		return fmt.Errorf("%w: proposed in term %d, current term is %d", ErrNotLeader, p.term, term)
 	}
 	c.seq++
 	binary.LittleEndian.PutUint64(p.data, c.incarnation)

@@ -33,7 +33,7 @@ func decodeMember(id uint64, p []byte) (member, error) {
 		return member{}, fmt.Errorf("member %x of %d bytes: %w", id, len(p), ErrDamaged)
 	}
 	if p[0] > recordVersion {
-		return member{}, fmt.Errorf("member %x of version %d, this program knows %d: %w", id, p[0], recordVersion,
+		return member{}, fmt.Errorf("member %x of version %d, this build supports %d: %w", id, p[0], recordVersion,
 			ErrNewer)
 	}
 	return member{id: id, node: int32(binary.LittleEndian.Uint32(p[1:])), addr: string(p[5:])}, nil

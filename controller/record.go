@@ -182,7 +182,7 @@ func decodeRecord(p []byte) (record, error) {
 	r := &reader{p: p}
 	version, kind := r.u8(), recordKind(r.u8())
 	if !r.bad && version > recordVersion {
-		return record{}, fmt.Errorf("record of version %d, this program knows %d: %w", version, recordVersion, ErrNewer)
+		return record{}, fmt.Errorf("record of version %d, this build supports %d: %w", version, recordVersion, ErrNewer)
 	}
 	var out record
 	switch {

@@ -42,7 +42,7 @@ type replay struct {
 func readBack(sc *host.Scope, d *disklog, rec *wal.Recovery) (*replay, error) {
 	if len(rec.Damage) > 0 {
 		x := rec.Damage[0]
-		return nil, fmt.Errorf("%w: %s from position %d to %d (%d places in all): %s: restore the volume",
+		return nil, fmt.Errorf("%w: %s from position %d to %d (%d regions in total): %s: restore the volume",
 			ErrDamaged, d.log.Name(), x.From, x.To, len(rec.Damage), x.Why)
 	}
 	r := &replay{st: &storage{}, disk: d}

@@ -75,7 +75,8 @@ func (c *Controller) servePropose(sc *host.Scope, req []byte) ([]byte, error) {
 		return nil, err
 	}
 	if cmd.GetFence() != nil { // whoever asks cannot know which leases run
-		return nil, fmt.Errorf("%w: a fence is decided by who leads; suspect the broker", api.ErrMalformed)
+		return nil, fmt.Errorf("%w: only the controller leader can fence; report the broker as suspect instead",
+			api.ErrMalformed)
 	}
 	if cmd.GetRaiseLevel() != nil {
 		return nil, fmt.Errorf("%w: only the leader proposes RaiseLevel; call Upgrade", api.ErrMalformed)
@@ -106,7 +107,7 @@ func (c *Controller) ReadIndex(sc *host.Scope) (uint64, error) {
 func (c *Controller) Suspect(sc *host.Scope, broker int32, epoch int64) error {
 	switch leads, _ := c.Leads(); {
 	case c.cfg.Pool == nil:
-		return fmt.Errorf("%w: a single process has no leases", ErrMembership)
+		return fmt.Errorf("%w: a standalone server has no leases", ErrMembership)
 	case !leads:
 		return ErrNotLeader
 	}
@@ -205,7 +206,7 @@ func (c *Controller) Transfer(sc *host.Scope, to uint64) error {
 		voter = voter || m.ID == to && m.Voter
 	}
 	if !voter || to == c.member {
-		return fmt.Errorf("%w: %x is no other member that votes", ErrMembership, to)
+		return fmt.Errorf("%w: %x is not another voter", ErrMembership, to)
 	}
 	if err := c.queue.Push(sc, event{transfer: to}); err != nil {
 		return c.gone(err)
@@ -218,7 +219,7 @@ func (c *Controller) Transfer(sc *host.Scope, to uint64) error {
 			return fmt.Errorf("%w: %w", ErrUnknown, err)
 		}
 	}
-	return fmt.Errorf("%w: member %x does not take over", ErrUnknown, to)
+	return fmt.Errorf("%w: member %x did not take over leadership", ErrUnknown, to)
 }
 
 func (c *Controller) serveJoin(sc *host.Scope, req []byte) ([]byte, error) {

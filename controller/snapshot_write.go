@@ -23,7 +23,7 @@ type snapshotWriter struct {
 
 func newSnapshotWriter(d *disklog, st *storage, s chunk) (*snapshotWriter, error) {
 	if int64(len(s.data)) > largestSnapshot(d.capacity) {
-		return nil, fmt.Errorf("%w: %d bytes of it in a log of %d: start every controller with a larger --metadata-size",
+		return nil, fmt.Errorf("%w: %d bytes in a log of %d: restart every controller with a larger --metadata-size",
 			ErrFull, len(s.data), d.capacity)
 	}
 	s.total, s.offset = uint64(len(s.data)), 0

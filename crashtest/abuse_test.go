@@ -69,9 +69,9 @@ func TestNonsenseOnAConnectionHurtsNobodyElse(t *testing.T) {
 		{"64 KiB of random bytes", "Kafka client", noise},
 		{"a length prefix of 2 GiB", "request of 2147483647 bytes", []byte{0x7f, 0xff, 0xff, 0xff, 0, 3, 0, 8, 0, 0, 0, 1}},
 		{"a negative length", "request of -1 bytes", []byte{0xff, 0xff, 0xff, 0xff, 0, 3, 0, 8, 0, 0, 0, 1}},
-		{"an unknown api key", "key 999 is not served", frame(999, 0, nil)},
-		{"an unknown version", "v99 is not served", frame(3, 99, metadata.AppendTo(nil))},
-		{"a request that ends inside its body", "names 9 things or more", frame(3, 8, []byte{0, 0, 0, 9, 0})},
+		{"an unknown api key", "key 999 is not supported", frame(999, 0, nil)},
+		{"an unknown version", "v99 is not supported", frame(3, 99, metadata.AppendTo(nil))},
+		{"a request that ends inside its body", "at least 9 elements", frame(3, 8, []byte{0, 0, 0, 9, 0})},
 		{"an HTTP request", "Kafka client", []byte("GET / HTTP/1.1\r\nHost: x\r\n\r\n")},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -117,13 +117,13 @@ func TestHalfARequestHoldsLittle(t *testing.T) {
 	_, err := part.Write(frame(3, 8, make([]byte, 100))[:50])
 	require.NoError(t, err)
 	require.NoError(t, part.Close())
-	s.says("left in the middle of a request")
+	s.says("disconnected in the middle of a request")
 	grown := s.residentBytes() - before
 	t.Logf("120 halves of 3 MiB: %d bytes more in memory", grown)
 	require.Less(t, grown, int64(128<<20))
 	require.Eventually(t, func() bool { return s.metric("weir_kafka_connections") < 60 }, 20*time.Second,
 		50*time.Millisecond, "the silent clients are cut off")
-	s.says("paused for 10 s in the middle of a request of 3145738 bytes")
+	s.says("request of 3145738 bytes: the client paused for 10 s")
 	large := frame(0, 8, make([]byte, 60<<20))
 	c := dial(t, s)
 	_, err = c.Write(large[:1<<20]) // this one gets the memory of all requests
@@ -223,7 +223,7 @@ func TestAClientThatNeverReadsHurtsNobodyElse(t *testing.T) {
 	if *long {
 		s.t.Log("waiting for the silent clients to be cut off")
 		require.Eventually(t, func() bool { return s.metric("weir_kafka_connections") < 20 }, 3*time.Minute, time.Second)
-		s.says("left its answers unread")
+		s.says("did not read its responses")
 	}
 	l.finish()
 	l.judgeAgain(t, l.topic)

@@ -102,7 +102,7 @@ func TestOneChangedByteOfAnObjectIsRefused(t *testing.T) {
 				hit[name] = true
 				topics[name].refusedFrom(map[string]int{"early": 0, "late": 3}[c.in])
 			}
-			s.says(filepath.Base(filepath.Dir(file)) + "/" + filepath.Base(file) + " is damaged at byte")
+			s.says(filepath.Base(filepath.Dir(file)) + "/" + filepath.Base(file) + " is corrupt at byte")
 			for name, w := range topics {
 				if hit[name] {
 					continue

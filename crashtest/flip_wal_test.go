@@ -68,9 +68,9 @@ func TestOneChangedByteOfALiveFrameIsRefused(t *testing.T) {
 				require.Equal(t, f.trailer+f.trailerN <= f.at+f.length-10, true, "there is padding")
 				flip(t, file, c.at(raw, f))
 				s.start()
-				s.says("the WAL is damaged")
+				s.says("the WAL is corrupt")
 				s.says("DAMAGED")
-				s.says("a partition is offline.* topic=" + hit.topic)
+				s.says("partition is offline.* topic=" + hit.topic)
 				hit.refusedFrom(served)
 				refusedToo := 0
 				for _, w := range topics {

@@ -95,14 +95,14 @@ func TestFsckNamesDamage(t *testing.T) {
 	require.NoError(t, err)
 	f := frameOf(t, raw, value("tail", "1"))
 	flip(t, file, f.at+200)
-	fsckSays(t, s, "frame", filepath.Base(file), "topic tail partition 0 offsets 1 to 2", "nowhere")
+	fsckSays(t, s, "frame", filepath.Base(file), "topic tail partition 0 offsets 1 to 2", "are missing")
 	flip(t, file, f.at+200)
 
 	slot := slots(raw)
 	flip(t, file, slot[0]+130)
 	fsckSays(t, s, "superblock first")
 	flip(t, file, slot[1]+130)
-	fsckSays(t, s, "no superblock can be believed")
+	fsckSays(t, s, "no valid superblock")
 	flip(t, file, slot[0]+130)
 	flip(t, file, slot[1]+130)
 
@@ -112,7 +112,7 @@ func TestFsckNamesDamage(t *testing.T) {
 	at = bytes.Index(log, []byte("tail"))
 	require.Positive(t, at)
 	flip(t, meta, at)
-	fsckSays(t, s, "meta/raft.wal position", "one changed byte explains it")
+	fsckSays(t, s, "meta/raft.wal position", "a single changed byte")
 	flip(t, meta, at)
 
 	identity := filepath.Join(s.data, "node", "identity")
@@ -136,7 +136,7 @@ func TestFsckRefusesAFolderWithoutData(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "none")
 	out, status := weir(t, "fsck", "--data", dir)
 	require.Equal(t, 1, status)
-	require.Contains(t, out, "there is no weir data")
+	require.Contains(t, out, "no weir data")
 	_, err := os.Stat(dir)
 	require.ErrorIs(t, err, os.ErrNotExist)
 }

@@ -52,7 +52,7 @@ func TestADiskWithoutRoomForTheRingIsRefused(t *testing.T) {
 	s := newServer(t, "--memory", "256MiB", "--wal-size", "256MiB")
 	resize := s.smallDisk(160)
 	said := s.refused()
-	require.Contains(t, said, "no room for a ring of 256 MiB")
+	require.Contains(t, said, "not enough space on the volume for a WAL of 256 MiB")
 	require.Contains(t, said, "--wal-size")
 	resize(600)
 	s.start()

@@ -156,16 +156,16 @@ func TestAVolumeLostWithRecordsTakesItsPartitionsOffline(t *testing.T) {
 	young.refusedFrom(0)
 	sealed.refusedFrom(1)
 	after.whole()
-	s.says("a partition is offline.* topic=young")
+	s.says("partition is offline.* topic=young")
 	s.stop()
 	out, status := weir(t, "recover", "--data", s.data)
 	require.Zero(t, status, out)
-	require.Regexp(t, `(?m)^young/0 +0 +\? .* given up`, out)
+	require.Regexp(t, `(?m)^young/0 +0 +\? .* abandoned`, out)
 	young.values = nil
 	for _, w := range []*written{young, sealed} {
 		out, status = weir(t, "recover", "--data", s.data, "--accept-loss", w.topic)
 		require.Zero(t, status, out)
-		require.Contains(t, out, "the loss in "+w.topic+"/0 is accepted")
+		require.Contains(t, out, "accepted the data loss in "+w.topic+"/0")
 	}
 	for _, n := range []string{"1", "2"} {
 		s.start()

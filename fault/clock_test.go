@@ -86,7 +86,7 @@ func TestADriftingClockIsEverybodysClock(t *testing.T) {
 func TestDriftIsRefusedWhereTheClockCannot(t *testing.T) {
 	onDisk(t, nil, func(m *machine) {
 		_, err := fault.Wrap(buggified{m.under}, plan(t, "0s n1 C1.drift for=1s"), "n1")
-		require.ErrorContains(t, err, "leave C1.drift out")
+		require.ErrorContains(t, err, "remove C1.drift")
 	})
 }
 
@@ -150,7 +150,7 @@ func TestAPlanThatAHostCannotCarryOutIsRefusedByName(t *testing.T) {
 			"0s other:v D6.read-error": {"not other:v"},
 			"0s a>b N1.delay":          {"clients>n1", "not a>b"},
 			"0s n1>n1 N1.delay":        {"not n1>n1"},
-			"0s n1 O1.throttle":        {"strikes store"},
+			"0s n1 O1.throttle":        {"applies to store"},
 			"0s store C1.step":         {"the machine n1"},
 		} {
 			_, err := fault.Wrap(m.under, plan(t, text), "n1")

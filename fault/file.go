@@ -152,7 +152,7 @@ func (f *file) rot(off int64, n int) {
 	r := s.Rand()
 	at, bit := off+r.Int64N(int64(n)), byte(1)<<r.IntN(8)
 	if err := f.flip(at, bit); err != nil {
-		f.i.h.Log().Warn("the bit did not rot", "target", f.v.target, "file", f.name, "error", err.Error())
+		f.i.h.Log().Warn("failed to inject bit rot", "target", f.v.target, "file", f.name, "error", err.Error())
 	}
 }
 
@@ -192,7 +192,7 @@ func (f *file) Sync() error {
 	if s, ok := f.i.strikes(f.v.target, SyncError, "sync "+f.name); ok {
 		f.dead.Store(true)
 		f.unsynced.lose(s.Rand(), covered)
-		return fmt.Errorf("fault: sync %s/%s: injected %s, what was unsynced is kept or lost at random: %w",
+		return fmt.Errorf("fault: sync %s/%s: injected %s, unsynced data is kept or lost at random: %w",
 			f.v.target, f.name, SyncError, host.ErrIO)
 	}
 	err := f.File.Sync()
@@ -217,7 +217,7 @@ func (f *file) Resize(size int64) error {
 
 // Size implements host.File.
 func (f *file) Size() (int64, error) {
-	if err := f.usable("ask for the size of"); err != nil {
+	if err := f.usable("stat"); err != nil {
 		return 0, err
 	}
 	return f.File.Size()

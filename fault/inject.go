@@ -44,7 +44,7 @@ func NewInjector(h host.Host, p Plan, machine string) (*Injector, error) {
 	i.wall.init(i.schedule)
 	s, stoppable := h.(stopper)
 	if i.stop = s; !i.absent[ProcessStop] && !stoppable {
-		return nil, &UnsuitedError{p, "this host cannot be stopped; leave " + ProcessStop.String() + " out"}
+		return nil, &UnsuitedError{p, "this host cannot be paused; remove " + ProcessStop.String() + " from the plan"}
 	}
 	var drifts Plan
 	for _, s := range i.schedule.Windows() {
@@ -57,7 +57,8 @@ func NewInjector(h host.Host, p Plan, machine string) (*Injector, error) {
 	}
 	d, ok := h.(drifter)
 	if !ok {
-		return nil, &UnsuitedError{drifts, "this host's clock cannot be made to drift; leave " + ClockDrift.String() + " out"}
+		return nil, &UnsuitedError{drifts, "this host does not support clock drift; remove " + ClockDrift.String() + " " +
+			"from the plan"}
 	}
 	i.drift(d, drifts)
 	return i, nil
@@ -90,14 +91,14 @@ func CheckReal(p Plan, machine string) error {
 		case !info.Real:
 			unreal, kinds = append(unreal, s), appendOnce(kinds, info.ID)
 		case !onMachine(s, machine):
-			lost, targets = append(lost, s), appendOnce(targets, fmt.Sprintf("%s strikes %s, not %s",
+			lost, targets = append(lost, s), appendOnce(targets, fmt.Sprintf("%s applies to %s, not %s",
 				info.ID, info.On.example(machine), formatTarget(s.Target)))
 		}
 	}
 	switch {
 	case len(unreal) > 0:
-		return &UnsuitedError{unreal, "a real process cannot carry out " + strings.Join(kinds, ", ") +
-			"; leave such steps out: the simulator alone carries them out"}
+		return &UnsuitedError{unreal, "a real process cannot inject " + strings.Join(kinds, ", ") +
+			"; remove these steps, which only the simulator supports"}
 	case len(lost) > 0:
 		return &UnsuitedError{lost, strings.Join(targets, "; ")}
 	}
@@ -141,7 +142,7 @@ func (t Target) example(machine string) string {
 	return [...]string{
 		OnMachine: "the machine " + machine, OnVolume: "a volume such as " + machine + ":wal",
 		OnLink: "a link such as clients>" + machine, OnStore: StoreTarget,
-		OnSite: "a place in the code", OnClient: "a client", OnCall: "a call such as " + machine + ":wal/sync",
+		OnSite: "a code location", OnClient: "a client", OnCall: "a call such as " + machine + ":wal/sync",
 	}[t]
 }
 

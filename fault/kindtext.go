@@ -18,7 +18,7 @@ func ParseKind(id string) (Kind, error) {
 // MarshalText returns the kind's ID.
 func (k Kind) MarshalText() ([]byte, error) {
 	if k >= kindCount {
-		return nil, fmt.Errorf("fault: there is no kind %d", uint8(k))
+		return nil, fmt.Errorf("fault: unknown kind %d", uint8(k))
 	}
 	return []byte(k.String()), nil
 }
@@ -36,7 +36,7 @@ type UnknownKindError struct {
 }
 
 func (e *UnknownKindError) Error() string {
-	text := fmt.Sprintf("fault: there is no kind of fault %.40q", e.ID)
+	text := fmt.Sprintf("fault: unknown fault kind %.40q", e.ID)
 	if len(e.Near) == 0 {
 		return text + "; docs/format/fault-plan.md lists them"
 	}

@@ -56,7 +56,7 @@ func TestAHostThatCannotBeStoppedRefusesToBe(t *testing.T) {
 	defer w.Close()
 	require.NoError(t, w.Do(w.Machine("m"), func(h host.Host, _ *host.Scope) error {
 		_, err := fault.Wrap(h, plan(t, "0s m:v/sync C2.stop"), "m")
-		require.ErrorContains(t, err, "leave C2.stop out")
+		require.ErrorContains(t, err, "remove C2.stop")
 		return nil
 	}))
 }

@@ -13,13 +13,13 @@ import (
 // Errors that an injected store gives, besides those of the store below. All are transient.
 var (
 	// ErrNoAnswer is returned when a call got no answer: its outcome is unknown.
-	ErrNoAnswer = errors.New("fault: the object store does not answer")
+	ErrNoAnswer = errors.New("fault: the object store is not responding")
 	// ErrUnavailable is returned for 503, 500 and 429: the call had no effect.
 	ErrUnavailable = errors.New("fault: the object store is busy (503 SlowDown)")
 	// ErrConflict is returned for 409: the call had no effect.
-	ErrConflict = errors.New("fault: another conditional put is under way (409)")
+	ErrConflict = errors.New("fault: another conditional put is in progress (409)")
 	// ErrForbidden is returned for 403 that passes: expired credentials, or clocks too far apart.
-	ErrForbidden = errors.New("fault: the object store refuses for a moment (403)")
+	ErrForbidden = errors.New("fault: the object store temporarily denied access (403)")
 )
 
 // WrapStore returns s as i's plan lets it be seen. Put it below retries and meters, where a real store would be.
@@ -171,7 +171,7 @@ func (s *store) later(step Step, do func(*host.Scope) error) {
 			return // the machine is gone, and with it the request
 		}
 		err := do(sc)
-		s.i.h.Log().WarnContext(sc, "a late call has reached the object store", "step", step.String(), "error", err)
+		s.i.h.Log().WarnContext(sc, "delayed request reached the object store", "step", step.String(), "error", err)
 	})
 }
 

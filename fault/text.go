@@ -59,7 +59,7 @@ func LineOf(text string, s Step) int {
 // UnmarshalText reads the step's line. An error is a *SyntaxError without a line.
 func (s *Step) UnmarshalText(line []byte) error {
 	if at := strings.IndexByte(string(line), '\n'); at >= 0 {
-		return &SyntaxError{Column: at + 1, Text: "a step is one line; put the next one into a string of its own"}
+		return &SyntaxError{Column: at + 1, Text: "a step must be one line; put the next step in a separate string"}
 	}
 	step, err := parseStep(string(line))
 	if err != nil {
@@ -102,13 +102,13 @@ func parseStep(line string) (Step, *SyntaxError) {
 	word := w.word()
 	at, err := time.ParseDuration(word)
 	if err != nil || at < 0 {
-		return s, w.wrong("%q is no time since the start; write one such as 1.5s", word)
+		return s, w.wrong("invalid start time %q; expected a duration such as 1.5s", word)
 	}
 	s.At = host.Time(at)
 	word = w.word()
 	if nth, ok := strings.CutPrefix(word, "#"); ok {
 		if s.Nth, err = strconv.Atoi(nth); err != nil || s.Nth < 1 {
-			return s, w.wrong("%q is no number of an opportunity; write #1 for the first", word)
+			return s, w.wrong("invalid occurrence number %q; use #1 for the first", word)
 		}
 		word = w.word()
 	}
@@ -116,7 +116,7 @@ func parseStep(line string) (Step, *SyntaxError) {
 		return s, w.wrong("%s", err)
 	}
 	if word = w.word(); word == "" {
-		return s, w.wrong("the kind of fault is missing; write its ID after the target, such as %s", SyncError)
+		return s, w.wrong("the fault kind is missing; add its ID after the target, such as %s", SyncError)
 	}
 	if s.Kind, err = ParseKind(word); err != nil {
 		return s, w.wrong("%s", strings.TrimPrefix(err.Error(), "fault: "))
@@ -130,21 +130,21 @@ func parseOptions(w *words, s *Step) *SyntaxError {
 	for word := w.word(); word != ""; word = w.word() {
 		name, value, _ := strings.Cut(word, "=")
 		if seen[name] {
-			return w.wrong("%s= stands here twice; leave one out", name)
+			return w.wrong("duplicate %s=; remove one", name)
 		}
 		seen[name] = true
 		var err error
 		switch name {
 		case "for":
 			if s.For, err = time.ParseDuration(value); err != nil || s.For < 0 {
-				return w.wrong("%q is no duration; write one such as for=250ms", value)
+				return w.wrong("invalid duration %q; expected a value such as for=250ms", value)
 			}
 		case "arg":
 			if s.Arg, err = strconv.ParseUint(value, 0, 64); err != nil {
-				return w.wrong("%q is no number of 64 bits; write one such as arg=0x1f", value)
+				return w.wrong("invalid 64-bit number %q; expected a value such as arg=0x1f", value)
 			}
 		default:
-			return w.wrong("%q is not understood; after the kind there may be for= and arg=", word)
+			return w.wrong("unexpected %q; only for= and arg= may follow the kind", word)
 		}
 	}
 	return nil
@@ -154,7 +154,7 @@ func parseOptions(w *words, s *Step) *SyntaxError {
 func parseTarget(word string) (string, error) {
 	switch {
 	case word == "":
-		return "", fmt.Errorf("the target is missing; write one such as weir:wal, store, or %s for any", Any)
+		return "", fmt.Errorf("the target is missing; expected a value such as weir:wal, store, or %s for any", Any)
 	case word == "-":
 		return "", nil
 	case word[0] != '"':
@@ -162,7 +162,7 @@ func parseTarget(word string) (string, error) {
 	}
 	target, err := strconv.Unquote(word)
 	if err != nil {
-		return "", fmt.Errorf("the target %s is not well quoted; end it with a quote, and escape as Go does", word)
+		return "", fmt.Errorf("the target %s is badly quoted; use Go string syntax", word)
 	}
 	return target, nil
 }
@@ -239,11 +239,11 @@ func (s Step) MarshalText() ([]byte, error) {
 func (s Step) Validate() error {
 	switch {
 	case s.At < 0 || s.For < 0:
-		return fmt.Errorf("fault: step %s: times are not negative", s)
+		return fmt.Errorf("fault: step %s: times must not be negative", s)
 	case s.Nth < 0:
-		return fmt.Errorf("fault: step %s: opportunities count from 1", s)
+		return fmt.Errorf("fault: step %s: occurrence numbers start at 1", s)
 	case s.Kind >= kindCount:
-		return fmt.Errorf("fault: step %s: there is no kind %d", s, uint8(s.Kind))
+		return fmt.Errorf("fault: step %s: unknown kind %d", s, uint8(s.Kind))
 	}
 	return nil
 }

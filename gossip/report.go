@@ -35,7 +35,7 @@ func (s *Self) Validate() error {
 		{"cluster address", s.Cluster, AddressMax}, {"Kafka address", s.Kafka, AddressMax},
 	} {
 		if len(of.text) > of.most {
-			return fmt.Errorf("%w: the %s %q has %d bytes, at most %d are possible: shorten it",
+			return fmt.Errorf("%w: the %s %q has %d bytes; shorten it to at most %d",
 				ErrSelf, of.name, of.text, len(of.text), of.most)
 		}
 	}

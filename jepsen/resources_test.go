@@ -85,7 +85,7 @@ func (n *nemesis) diskFull() error {
 		return err
 	}
 	err := n.start(id)
-	if err == nil || !strings.Contains(err.Error(), "no space left") && !strings.Contains(err.Error(), "no room for") {
+	if err == nil || !strings.Contains(err.Error(), "no space left") && !strings.Contains(err.Error(), "enough space") {
 		return err // it had its ring still, or something else is wrong
 	}
 	n.mark("fault", "node %d finds no room", id)

@@ -111,7 +111,7 @@ func (c *Cluster) took(id int) time.Duration {
 // on runs an action on a node while no other one is under way on it.
 func (c *Cluster) on(id int, act func(*process) error) error {
 	if id < 1 || id > len(c.processes) {
-		return fmt.Errorf("there is no node %d; they are 1 to %d", id, len(c.processes))
+		return fmt.Errorf("unknown node %d; valid ids are 1 to %d", id, len(c.processes))
 	}
 	p := c.processes[id-1]
 	p.action.Lock()
@@ -141,9 +141,9 @@ func (c *Cluster) Launch(id int) error {
 		defer c.changed()
 		return p.launch(func(how string, asked bool) {
 			if asked {
-				c.say("node %d has ended: %s", id, how)
+				c.say("node %d exited: %s", id, how)
 			} else {
-				c.say("node %d has ended by itself: %s: %s", id, how, p.lastWords())
+				c.say("node %d exited unexpectedly: %s: %s", id, how, p.lastWords())
 			}
 			c.changed()
 		})
@@ -175,7 +175,7 @@ func (c *Cluster) Kill(id int) error {
 func (c *Cluster) Pause(id int) error {
 	return c.on(id, func(p *process) error {
 		if p.status().Phase == Paused {
-			return fmt.Errorf("node %d is paused already", id)
+			return fmt.Errorf("node %d is already paused", id)
 		}
 		return p.signal(syscall.SIGSTOP, "", Paused)
 	})
@@ -203,7 +203,7 @@ func (c *Cluster) Notice(id int) error {
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		if p.phase == Absent || p.phase == Ended {
-			return fmt.Errorf("node %d does not run", id)
+			return fmt.Errorf("node %d is not running", id)
 		}
 		p.asked = "a notice"
 		return os.WriteFile(p.node.NoticeFile, []byte(time.Now().Format(time.RFC3339)+"\n"), 0o644)
@@ -215,7 +215,7 @@ func (c *Cluster) Ends(names ...string) error {
 	for _, name := range names {
 		n, err := strconv.Atoi(name)
 		if name != Clients && name != Store && (err != nil || n < 1 || n > len(c.nodes)) {
-			return fmt.Errorf("%q is no end of a link; give the number of a node from 1 to %d, %s or %s", name,
+			return fmt.Errorf("invalid link endpoint %q; expected a node id from 1 to %d, %s or %s", name,
 				len(c.nodes), Clients, Store)
 		}
 	}
@@ -264,7 +264,7 @@ func (c *Cluster) end(p *process) {
 	if p.gone(ctx) == nil {
 		return
 	}
-	c.say("node %d does not end within %s: kill -9", p.node.ID, StopMax)
+	c.say("node %d did not exit within %s; sending SIGKILL", p.node.ID, StopMax)
 	if p.signal(syscall.SIGKILL, "kill -9", "") == nil {
 		_ = p.gone(context.Background()) // the kernel lets no process survive it
 	}

@@ -115,7 +115,7 @@ func TestAClusterStartsBreaksAndEnds(t *testing.T) {
 	require.NoError(t, c.Kill(2))
 	require.Equal(t, []Phase{Ready, Ended, Ready}, phases(c))
 	require.Equal(t, "signal: killed after kill -9", c.Status()[1].How)
-	require.ErrorContains(t, c.Kill(2), "node 2 does not run")
+	require.ErrorContains(t, c.Kill(2), "node 2 is not running")
 	require.NoError(t, c.Start(t.Context(), 2))
 	require.ErrorContains(t, c.Start(t.Context(), 2), "node 2 is ready")
 
@@ -131,22 +131,22 @@ func TestAClusterStartsBreaksAndEnds(t *testing.T) {
 	require.NoError(t, c.Notice(1))
 	require.Eventually(t, func() bool { return c.Status()[0].Phase == Ended }, soon, time.Millisecond)
 	require.NoError(t, c.Start(t.Context(), 1), "an old notice is taken away")
-	require.ErrorContains(t, c.Kill(4), "there is no node 4")
+	require.ErrorContains(t, c.Kill(4), "unknown node 4")
 
 	require.NoError(t, c.Pause(2))
 	for _, s := range c.Down() {
 		require.Equal(t, Ended, s.Phase)
 	}
 	require.Contains(t, said.all(), "node 1 is ready after ")
-	require.Contains(t, said.all(), "node 2 has ended: signal: killed after kill -9")
+	require.Contains(t, said.all(), "node 2 exited: signal: killed after kill -9")
 }
 
 func TestANodeThatCannotStartSaysWhy(t *testing.T) {
 	c, said := newCluster(t, Spec{Controllers: 1, Brokers: 1, Set: map[string]string{"memory": "0"}})
 	err := c.StartAll(t.Context())
-	require.ErrorContains(t, err, "node 1 ended before it was ready: --memory 0 is too little")
+	require.ErrorContains(t, err, "node 1 exited before it was ready: --memory 0 is too little")
 	require.Eventually(t, func() bool {
-		return strings.Contains(said.all(), "node 1 has ended by itself: exit status 1: --memory 0 is too little")
+		return strings.Contains(said.all(), "node 1 exited unexpectedly: exit status 1: --memory 0 is too little")
 	}, soon, time.Millisecond)
 }
 
@@ -179,11 +179,11 @@ func TestRolesAndAddresses(t *testing.T) {
 
 func TestSpecsThatMakeNoClusterAreRefused(t *testing.T) {
 	for want, s := range map[string]Spec{
-		"2 controllers":             {Controllers: 2, Brokers: 1, Dir: "x"},
-		"0 brokers":                 {Controllers: 1, Dir: "x"},
-		"base port 80":              {Controllers: 1, Brokers: 1, Dir: "x", BasePort: 80},
-		"name a folder":             {Controllers: 1, Brokers: 1},
-		"the setting data is chose": {Controllers: 1, Brokers: 1, Dir: "x", Set: map[string]string{"data": "y"}},
+		"2 controllers":                {Controllers: 2, Brokers: 1, Dir: "x"},
+		"0 brokers":                    {Controllers: 1, Dir: "x"},
+		"base port 80":                 {Controllers: 1, Brokers: 1, Dir: "x", BasePort: 80},
+		"specify a directory":          {Controllers: 1, Brokers: 1},
+		"the setting data is assigned": {Controllers: 1, Brokers: 1, Dir: "x", Set: map[string]string{"data": "y"}},
 	} {
 		_, err := s.plan()
 		require.ErrorContains(t, err, want)
@@ -256,9 +256,9 @@ func TestOrdersComeOverTheSocket(t *testing.T) {
 		require.NoError(t, err)
 		return said
 	}
-	require.Equal(t, "node 2 is killed", do("kill", "2"))
+	require.Equal(t, "node 2 killed", do("kill", "2"))
 	require.Contains(t, do("start", "2"), "node 2 is ready after ")
-	require.Equal(t, "nothing flows from 1 to 2", do("cut-one-way", "1", "2"))
+	require.Equal(t, "blocked traffic from 1 to 2", do("cut-one-way", "1", "2"))
 	r, err = Ask(t.Context(), dir)
 	require.NoError(t, err)
 	require.True(t, r.Ready)
@@ -281,7 +281,7 @@ func TestOrdersComeOverTheSocket(t *testing.T) {
 		c.Down()
 		closed <- control.Close()
 	}()
-	require.Equal(t, "every node has ended", do("down"))
+	require.Equal(t, "all nodes stopped", do("down"))
 	require.NoError(t, <-closed)
 	_, err = Ask(t.Context(), dir)
 	require.ErrorIs(t, err, ErrNotUp)

@@ -69,7 +69,7 @@ func Serve(c *Cluster, dir string) (*Control, error) {
 	}
 	l, err := net.Listen("unix", path)
 	if err != nil {
-		return nil, fmt.Errorf("listen for orders: %w", err)
+		return nil, fmt.Errorf("listen for control commands: %w", err)
 	}
 	if err := os.Chmod(path, 0o600); err != nil {
 		return nil, errors.Join(err, l.Close())
@@ -153,28 +153,28 @@ func (s *Control) order(w http.ResponseWriter, r *http.Request) {
 // carryOut does what an order says: a verb and its objects.
 func (s *Control) carryOut(ctx context.Context, words []string) (string, error) {
 	if len(words) == 0 {
-		return "", errors.New("an order without words")
+		return "", errors.New("empty command")
 	}
 	verb, rest := words[0], words[1:]
 	switch {
 	case verb == "heal" && len(rest) == 0:
 		s.c.Net.Heal()
-		return "every link is whole", nil
+		return "all links restored", nil
 	case verb == "down" && len(rest) == 0:
 		select {
 		case s.down <- struct{}{}:
 		default: // it was ordered before
 		}
 		<-s.ended
-		return "every node has ended", nil
+		return "all nodes stopped", nil
 	case (verb == "cut" || verb == "cut-one-way") && len(rest) == 2:
 		return s.cut(rest[0], rest[1], verb == "cut-one-way")
 	case len(rest) != 1:
-		return "", fmt.Errorf("order %q: give one node", verb)
+		return "", fmt.Errorf("command %q takes one node id", verb)
 	}
 	id, err := strconv.Atoi(rest[0])
 	if err != nil {
-		return "", fmt.Errorf("%q is not the number of a node", rest[0])
+		return "", fmt.Errorf("invalid node id %q", rest[0])
 	}
 	return s.onNode(ctx, verb, id)
 }
@@ -185,25 +185,25 @@ func (s *Control) cut(from, to string, oneWay bool) (string, error) {
 	}
 	s.c.Cut(from, to, oneWay)
 	if oneWay {
-		return fmt.Sprintf("nothing flows from %s to %s", from, to), nil
+		return fmt.Sprintf("blocked traffic from %s to %s", from, to), nil
 	}
-	return fmt.Sprintf("nothing flows between %s and %s", from, to), nil
+	return fmt.Sprintf("blocked traffic between %s and %s", from, to), nil
 }
 
 func (s *Control) onNode(ctx context.Context, verb string, id int) (string, error) {
 	switch verb {
 	case "kill":
-		return fmt.Sprintf("node %d is killed", id), s.c.Kill(id)
+		return fmt.Sprintf("node %d killed", id), s.c.Kill(id)
 	case "pause":
-		return fmt.Sprintf("node %d is paused", id), s.c.Pause(id)
+		return fmt.Sprintf("node %d paused", id), s.c.Pause(id)
 	case "resume":
-		return fmt.Sprintf("node %d goes on", id), s.c.Resume(id)
+		return fmt.Sprintf("node %d resumed", id), s.c.Resume(id)
 	case "notice":
-		return fmt.Sprintf("node %d has its notice: it hands over what it has and ends", id), s.c.Notice(id)
+		return fmt.Sprintf("sent a termination notice to node %d; it will drain and exit", id), s.c.Notice(id)
 	case "stop":
 		ctx, cancel := context.WithTimeout(ctx, StopMax)
 		defer cancel()
-		return fmt.Sprintf("node %d has drained and ended", id), s.c.Stop(ctx, id)
+		return fmt.Sprintf("node %d drained and stopped", id), s.c.Stop(ctx, id)
 	case "start":
 		ctx, cancel := context.WithTimeout(ctx, ReadyMax)
 		defer cancel()
@@ -213,11 +213,11 @@ func (s *Control) onNode(ctx context.Context, verb string, id int) (string, erro
 		}
 		return fmt.Sprintf("node %d is ready after %s", id, s.c.took(id)), nil
 	}
-	return "", fmt.Errorf("there is no order %q", verb)
+	return "", fmt.Errorf("unknown command %q", verb)
 }
 
 // ErrNotUp is the error of who wants a cluster that nobody runs.
-var ErrNotUp = errors.New("no cluster runs there")
+var ErrNotUp = errors.New("no cluster is running")
 
 // ReadState reads what the last cluster in dir has left.
 func ReadState(dir string) (*State, error) {
@@ -271,7 +271,7 @@ func call(ctx context.Context, dir, method, path string, body []byte) ([]byte, e
 	}
 	resp, err := client.Do(req)
 	if errors.Is(err, syscall.ECONNREFUSED) || errors.Is(err, os.ErrNotExist) {
-		return nil, fmt.Errorf("%w: nobody takes orders for %s any more", ErrNotUp, dir)
+		return nil, fmt.Errorf("%w: the supervisor of %s is not responding", ErrNotUp, dir)
 	}
 	if err != nil {
 		return nil, err

@@ -36,7 +36,7 @@ type Front struct {
 func NewFront(to string) (*Front, error) {
 	l, err := net.Listen("tcp", loopback+":0")
 	if err != nil {
-		return nil, fmt.Errorf("listen in front of the store: %w", err)
+		return nil, fmt.Errorf("start the object store proxy: %w", err)
 	}
 	f := &Front{listener: l}
 	f.SetMood(Mood{})

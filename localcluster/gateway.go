@@ -39,7 +39,7 @@ func (g *Gateway) Start(ctx context.Context) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.cmd != nil {
-		return errors.New("the gateway runs")
+		return errors.New("the gateway is already running")
 	}
 	if err := os.MkdirAll(filepath.Join(g.Dir, gatewayBucket), 0o755); err != nil {
 		return err
@@ -57,7 +57,7 @@ func (g *Gateway) Start(ctx context.Context) error {
 		}
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("the gateway does not listen on %s: %w", g.Addr, ctx.Err())
+			return fmt.Errorf("the gateway is not listening on %s: %w", g.Addr, ctx.Err())
 		case <-time.After(pollEvery):
 		}
 	}

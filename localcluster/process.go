@@ -133,7 +133,7 @@ func (p *process) awaitReady(ctx context.Context) error {
 			return fmt.Errorf("node %d is not ready after %s: %w; see %s", p.node.ID,
 				time.Since(begin).Round(time.Millisecond), ctx.Err(), p.node.Log)
 		case <-exited:
-			return fmt.Errorf("node %d ended before it was ready: %s", p.node.ID, p.lastWords())
+			return fmt.Errorf("node %d exited before it was ready: %s", p.node.ID, p.lastWords())
 		case <-time.After(pollEvery):
 		}
 		if !readyz(ctx, p.node.HTTP) {
@@ -168,7 +168,7 @@ func (p *process) signal(sig syscall.Signal, asked string, to Phase) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.phase == Absent || p.phase == Ended {
-		return fmt.Errorf("node %d does not run", p.node.ID)
+		return fmt.Errorf("node %d is not running", p.node.ID)
 	}
 	if err := p.cmd.Process.Signal(sig); err != nil {
 		return fmt.Errorf("signal node %d: %w", p.node.ID, err)
@@ -208,7 +208,7 @@ func (p *process) gone(ctx context.Context) error {
 	case <-exited:
 		return nil
 	case <-ctx.Done():
-		return fmt.Errorf("node %d has not ended: %w", p.node.ID, ctx.Err())
+		return fmt.Errorf("node %d has not exited: %w", p.node.ID, ctx.Err())
 	}
 }
 

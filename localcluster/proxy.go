@@ -50,7 +50,7 @@ func (n *Net) listen(listen, to string, who func(net.Conn) (Link, []byte, error)
 	defer n.mu.Unlock()
 	if n.ended {
 		_ = l.Close() // nobody has used it
-		return errors.New("the net is closed")
+		return errors.New("the network is closed")
 	}
 	n.proxies = append(n.proxies, p)
 	n.busy.Go(p.accept)
@@ -229,7 +229,7 @@ const (
 	helloSum   = 44
 )
 
-var errNoHello = errors.New("the connection does not begin with a node's hello")
+var errNoHello = errors.New("the connection did not start with a node handshake")
 
 // readHello reads a dialler's hello and returns its node id and the bytes.
 func readHello(c net.Conn) (int, []byte, error) {

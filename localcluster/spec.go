@@ -87,17 +87,17 @@ const (
 func (s *Spec) check() error {
 	switch {
 	case s.Controllers != 1 && s.Controllers != 3 && s.Controllers != 5:
-		return fmt.Errorf("%d controllers: give 1, 3 or 5", s.Controllers)
+		return fmt.Errorf("%d controllers: must be 1, 3 or 5", s.Controllers)
 	case s.Brokers < 1 || s.Brokers+s.Controllers > nodesMax:
-		return fmt.Errorf("%d brokers: give 1 to %d", s.Brokers, nodesMax-s.Controllers)
+		return fmt.Errorf("%d brokers: must be between 1 and %d", s.Brokers, nodesMax-s.Controllers)
 	case s.BasePort != 0 && (s.BasePort < 1024 || s.BasePort > 65535-portsEach*100):
-		return fmt.Errorf("base port %d: give one from 1024 to %d", s.BasePort, 65535-portsEach*100)
+		return fmt.Errorf("base port %d: must be between 1024 and %d", s.BasePort, 65535-portsEach*100)
 	case s.Dir == "":
-		return errors.New("name a folder for the cluster")
+		return errors.New("specify a directory for the cluster")
 	}
 	for name := range s.Set {
 		if slices.Contains(own, name) {
-			return fmt.Errorf("the setting %s is chosen here, one for each node", name)
+			return fmt.Errorf("the setting %s is assigned per node and cannot be overridden", name)
 		}
 	}
 	return nil
@@ -270,7 +270,7 @@ func (s *Spec) write(nodes []*Node) error {
 	for _, n := range nodes {
 		set := s.settings(n, nodes)
 		var b strings.Builder
-		fmt.Fprintf(&b, "# Node %d of the cluster in %s: %s. Written anew by each start.\n", n.ID, dir, n.Roles())
+		fmt.Fprintf(&b, "# Node %d of the cluster in %s: %s. Regenerated at every start.\n", n.ID, dir, n.Roles())
 		for _, name := range slices.Sorted(maps.Keys(set)) {
 			fmt.Fprintf(&b, "%s: %s\n", name, scalar(set[name]))
 		}

@@ -34,7 +34,7 @@ func (s *State) Skip(index, term uint64) {
 
 func (s *State) judge(cmd *metadatapb.Command) *metadatapb.Result {
 	if cmd.GetFormat() == 0 || cmd.GetFormat() > uint32(LevelNewest) {
-		return refuse(metadatapb.Refusal_REFUSAL_INVALID, "command format %d, this program knows 1 to %d",
+		return refuse(metadatapb.Refusal_REFUSAL_INVALID, "command format %d, this build supports 1 to %d",
 			cmd.GetFormat(), LevelNewest)
 	}
 	if init := cmd.GetInitCluster(); init != nil {
@@ -44,7 +44,7 @@ func (s *State) judge(cmd *metadatapb.Command) *metadatapb.Result {
 		return refuse(metadatapb.Refusal_REFUSAL_NOT_INITIALISED, "the cluster has no id yet")
 	}
 	if Decided(cmd) && cmd.GetTerm() != s.term {
-		return refuse(metadatapb.Refusal_REFUSAL_TERM, "decided in term %d, this is term %d", cmd.GetTerm(), s.term)
+		return refuse(metadatapb.Refusal_REFUSAL_TERM, "proposed in term %d, current term is %d", cmd.GetTerm(), s.term)
 	}
 	if refused := s.checkLevel(cmd); refused != nil {
 		return refused
@@ -139,7 +139,7 @@ func (s *State) dispatchStorage(cmd *metadatapb.Command) *metadatapb.Result {
 	case *metadatapb.Command_TrimStreams:
 		return s.trimStreams(b.TrimStreams, cmd.GetWallMs())
 	}
-	return invalid("the command has no body that this program knows")
+	return invalid("unknown command type")
 }
 
 func (s *State) initCluster(c *metadatapb.InitCluster) *metadatapb.Result {

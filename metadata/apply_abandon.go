@@ -20,7 +20,8 @@ func (s *State) abandonWal(c *metadatapb.AbandonWal) *metadatapb.Result {
 		st := s.streams[sid]
 		for _, r := range st.ranges {
 			if r.wal == w.id && !st.covered(r.epoch, st.frontier(r), r.end) {
-				return refuse(metadatapb.Refusal_REFUSAL_OWED, "WAL %s owes stream %d epoch %d from %d: mark the hole first",
+				return refuse(metadatapb.Refusal_REFUSAL_OWED,
+					"WAL %s has pending uploads of stream %d epoch %d from %d: record the loss first",
 					w.id, sid, r.epoch, st.frontier(r))
 			}
 		}

@@ -67,9 +67,9 @@ func badPlace(c *metadatapb.Register) string {
 	n, err := strconv.ParseUint(port, 10, 16)
 	switch {
 	case len(c.GetRack()) > maxRack:
-		return fmt.Sprintf("a rack has at most %d bytes", maxRack)
+		return fmt.Sprintf("the rack name must be at most %d bytes", maxRack)
 	case c.GetAddress() != "" && (!found || host == "" || err != nil || n == 0 || len(c.GetAddress()) > maxAddress):
-		return fmt.Sprintf("cluster address %q is no host:port", c.GetAddress())
+		return fmt.Sprintf("cluster address %q is not host:port", c.GetAddress())
 	}
 	return ""
 }
@@ -137,7 +137,7 @@ func (s *State) setEndpoint(c *metadatapb.SetEndpoint) *metadatapb.Result {
 	list := make([]Endpoint, 0, len(c.GetEndpoints()))
 	for _, e := range c.GetEndpoints() {
 		if e.GetHost() == "" || e.GetPort() < 0 || e.GetPort() > math.MaxUint16 {
-			return invalid("endpoint %q port %d is no address", e.GetHost(), e.GetPort())
+			return invalid("endpoint %q port %d is not a valid address", e.GetHost(), e.GetPort())
 		}
 		list = append(list, Endpoint{Listener: e.GetListener(), Host: e.GetHost(), Port: e.GetPort()})
 	}
@@ -185,7 +185,7 @@ func (s *State) allocateProducerIds(c *metadatapb.AllocateProducerIds) *metadata
 	}
 	if b.producerNonce != nonce {
 		if s.nextProducer > math.MaxInt64-int64(c.GetCount()) {
-			return invalid("producer ids are used up")
+			return invalid("producer ids are exhausted")
 		}
 		b.producerNonce, b.producerFirst, b.producerCount = nonce, s.nextProducer, c.GetCount()
 		s.nextProducer += int64(c.GetCount())

@@ -17,7 +17,7 @@ func (s *State) commitObject(c *metadatapb.CommitObject, ms int64) *metadatapb.R
 	id := ObjectID{Broker: c.GetBroker(), Epoch: c.GetEpoch(), Seq: c.GetSeq()}
 	if o := s.objects[id]; o != nil && !o.released() {
 		if o.size != c.GetSize() || o.crc != c.GetCrc() || int(o.entries) != len(c.GetEntries()) {
-			return refuse(metadatapb.Refusal_REFUSAL_KEY_REUSED, "key %s is known with other content", id)
+			return refuse(metadatapb.Refusal_REFUSAL_KEY_REUSED, "key %s is already committed with different content", id)
 		}
 		probe.Hit(probe.MetadataKnownKey)
 		return o.answer()

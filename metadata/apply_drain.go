@@ -27,7 +27,7 @@ func (s *State) deregister(c *metadatapb.Deregister) *metadatapb.Result {
 		return s.notLive(c.GetBroker(), c.GetEpoch())
 	}
 	if !b.draining {
-		return refuse(metadatapb.Refusal_REFUSAL_NOT_DRAINING, "broker %d epoch %d was not told to drain",
+		return refuse(metadatapb.Refusal_REFUSAL_NOT_DRAINING, "broker %d epoch %d is not draining",
 			b.id, b.epoch)
 	}
 	for _, w := range s.sortedWals() {
@@ -53,11 +53,11 @@ func (s *State) indebted(w *wal) *metadatapb.Result {
 		return refuse(metadatapb.Refusal_REFUSAL_OWED, "WAL %s has %d open ranges", w.id, w.open)
 	}
 	if owed := s.Owed(w.id); len(owed) > 0 {
-		return refuse(metadatapb.Refusal_REFUSAL_OWED, "WAL %s owes %d ranges, the first of stream %d from %d",
+		return refuse(metadatapb.Refusal_REFUSAL_OWED, "WAL %s has %d ranges pending upload, starting with stream %d from %d",
 			w.id, len(owed), owed[0].Stream, owed[0].From)
 	}
 	if id, pinned := s.pinned(w); pinned {
-		return refuse(metadatapb.Refusal_REFUSAL_OWED, "WAL %s holds bytes of a hole in stream %d", w.id, id)
+		return refuse(metadatapb.Refusal_REFUSAL_OWED, "WAL %s holds data of stream %d that is not quarantined yet", w.id, id)
 	}
 	return nil
 }

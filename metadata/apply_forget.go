@@ -9,11 +9,12 @@ func (s *State) forgetWal(c *metadatapb.ForgetWal) *metadatapb.Result {
 	w := s.wals[id]
 	switch {
 	case !ok:
-		return invalid("a WAL uuid has 16 bytes")
+		return invalid("a WAL UUID must be 16 bytes")
 	case w == nil:
 		return &metadatapb.Result{} // forgotten before
 	case w.kind == metadatapb.WalKind_WAL_KIND_OBJECT:
-		return refuse(metadatapb.Refusal_REFUSAL_WAL_STATE, "WAL %s is of objects: late ones are told by its record", id)
+		return refuse(metadatapb.Refusal_REFUSAL_WAL_STATE,
+			"WAL %s is an object WAL: its record is needed to identify late writes", id)
 	case w.state != metadatapb.WalState_WAL_STATE_RELEASED:
 		return refuse(metadatapb.Refusal_REFUSAL_WAL_STATE, "WAL %s is not released", id)
 	}

@@ -45,7 +45,7 @@ func (s *State) markHole(c *metadatapb.MarkHole) *metadatapb.Result {
 		to = r.end
 	}
 	if to != Open && to <= from {
-		return refuse(metadatapb.Refusal_REFUSAL_NO_HOLE, "nothing of stream %d epoch %d from %d to %d is owed",
+		return refuse(metadatapb.Refusal_REFUSAL_NO_HOLE, "stream %d epoch %d has no pending upload from %d to %d",
 			st.id, r.epoch, c.GetFrom(), c.GetTo())
 	}
 	probe.Hit(probe.MetadataHole)
@@ -134,7 +134,7 @@ func (s *State) quarantine(c *metadatapb.Quarantine) *metadatapb.Result {
 		if o.size == c.GetSize() && o.crc == c.GetCrc() && o.entries == 0 {
 			return &metadatapb.Result{}
 		}
-		return refuse(metadatapb.Refusal_REFUSAL_KEY_REUSED, "key %s is known with other content", id)
+		return refuse(metadatapb.Refusal_REFUSAL_KEY_REUSED, "key %s is already committed with different content", id)
 	}
 	b := s.brokers[w.holder]
 	if refused := fresh(b, c.GetSeq()); refused != nil {
@@ -149,7 +149,7 @@ func (s *State) quarantine(c *metadatapb.Quarantine) *metadatapb.Result {
 		}
 	}
 	if n == 0 {
-		return refuse(metadatapb.Refusal_REFUSAL_NO_HOLE, "stream %d epoch %d has no hole on WAL %s",
+		return refuse(metadatapb.Refusal_REFUSAL_NO_HOLE, "stream %d epoch %d has no lost offsets on WAL %s",
 			st.id, c.GetLeaderEpoch(), w.id)
 	}
 	o.live = []streamCount{{st.id, n}}
@@ -179,9 +179,9 @@ func (s *State) acceptLoss(c *metadatapb.AcceptLoss, ms int64) *metadatapb.Resul
 	}
 	switch {
 	case holes == 0:
-		return refuse(metadatapb.Refusal_REFUSAL_NO_HOLE, "stream %d epoch %d has no hole", st.id, r.epoch)
+		return refuse(metadatapb.Refusal_REFUSAL_NO_HOLE, "stream %d epoch %d has no lost offsets", st.id, r.epoch)
 	case r.end == Open && tail == nil:
-		return refuse(metadatapb.Refusal_REFUSAL_HOLE, "stream %d epoch %d: what lies behind the hole is not known",
+		return refuse(metadatapb.Refusal_REFUSAL_HOLE, "stream %d epoch %d: the data after the lost offsets is unknown",
 			st.id, r.epoch)
 	case r.end == Open && c.GetNextStart() <= tail.from:
 		return refuse(metadatapb.Refusal_REFUSAL_OFFSET_RANGE, "the next range must begin above %d", tail.from)

@@ -56,9 +56,9 @@ func (s *State) beginMove(c *metadatapb.BeginMove) *metadatapb.Result {
 	case s.topics[st.topic].deleting:
 		return refuse(metadatapb.Refusal_REFUSAL_DELETING, "the topic of stream %d is being deleted", st.id)
 	case st.blocked(r.epoch):
-		return refuse(metadatapb.Refusal_REFUSAL_HOLE, "stream %d epoch %d has a hole", st.id, r.epoch)
+		return refuse(metadatapb.Refusal_REFUSAL_HOLE, "stream %d epoch %d has lost offsets", st.id, r.epoch)
 	case !w.owns(r):
-		return refuse(metadatapb.Refusal_REFUSAL_NOT_OWNED, "stream %d epoch %d waits for the recovery of WAL %s",
+		return refuse(metadatapb.Refusal_REFUSAL_NOT_OWNED, "stream %d epoch %d is waiting for the recovery of WAL %s",
 			st.id, r.epoch, w.id)
 	}
 	if m := s.moves[st.id]; m != nil {
@@ -70,7 +70,7 @@ func (s *State) beginMove(c *metadatapb.BeginMove) *metadatapb.Result {
 	}
 	if n := s.OwedRanges(st.id); n >= MaxOwedRanges {
 		return refuse(metadatapb.Refusal_REFUSAL_OWED,
-			"stream %d has %d ranges that are not uploaded yet: it may move again when there are fewer", st.id, n)
+			"stream %d has %d ranges pending upload; retry the move once uploads catch up", st.id, n)
 	}
 	m := &move{from: w.holder, fromEpoch: w.holderEpoch, begun: s.index}
 	if refused := s.aim(m, w, c.To); refused != nil {
@@ -91,7 +91,7 @@ func (s *State) aim(m *move, w *wal, to *int32) *metadatapb.Result {
 		seats := s.seatsBut(m.from)
 		if !s.brokers[m.from].draining || len(seats) > 0 {
 			return refuse(metadatapb.Refusal_REFUSAL_NO_TARGET,
-				"broker %d gives a partition up to nobody only when it drains and no other broker can take it", m.from)
+				"broker %d may leave a partition leaderless only while draining with no other broker available", m.from)
 		}
 		return nil
 	}
@@ -100,7 +100,7 @@ func (s *State) aim(m *move, w *wal, to *int32) *metadatapb.Result {
 		return noTarget(*to)
 	}
 	if next == w {
-		return refuse(metadatapb.Refusal_REFUSAL_NO_TARGET, "broker %d owns it, on WAL %s", *to, w.id)
+		return refuse(metadatapb.Refusal_REFUSAL_NO_TARGET, "broker %d already leads the partition, on WAL %s", *to, w.id)
 	}
 	m.to, m.toEpoch = *to, next.holderEpoch
 	return nil

@@ -53,7 +53,7 @@ func (w *wal) usable(b *broker) bool {
 }
 
 func noTarget(id int32) *metadatapb.Result {
-	return refuse(metadatapb.Refusal_REFUSAL_NO_TARGET, "broker %d is not live, drains, or has no open WAL", id)
+	return refuse(metadatapb.Refusal_REFUSAL_NO_TARGET, "broker %d is not live, is draining, or has no open WAL", id)
 }
 
 // openOn opens st's next range at start on w.
@@ -154,7 +154,7 @@ func (s *State) sealAndOpen(c *metadatapb.SealAndOpen) *metadatapb.Result {
 func (s *State) sealHoled(st *stream, c *metadatapb.SealAndOpen) *metadatapb.Result {
 	deleted := s.topics[st.topic].deleting && c.To == nil
 	if s.moves[st.id] == nil && !deleted {
-		return refuse(metadatapb.Refusal_REFUSAL_HOLE, "stream %d epoch %d has a hole", st.id, st.epoch)
+		return refuse(metadatapb.Refusal_REFUSAL_HOLE, "stream %d epoch %d has lost offsets", st.id, st.epoch)
 	}
 	probe.Hit(probe.MetadataHoledClosed)
 	for _, h := range st.holes { // its end is known now
@@ -187,7 +187,7 @@ func (s *State) openRange(c *metadatapb.OpenRange) *metadatapb.Result {
 		return refuse(metadatapb.Refusal_REFUSAL_LEADER_EPOCH, "stream %d is at epoch %d", st.id, last.epoch)
 	}
 	if st.blocked(last.epoch) {
-		return refuse(metadatapb.Refusal_REFUSAL_HOLE, "stream %d epoch %d has a hole", st.id, last.epoch)
+		return refuse(metadatapb.Refusal_REFUSAL_HOLE, "stream %d epoch %d has lost offsets", st.id, last.epoch)
 	}
 	if s.topics[st.topic].deleting {
 		return refuse(metadatapb.Refusal_REFUSAL_DELETING, "the topic of stream %d is being deleted", st.id)

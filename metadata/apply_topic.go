@@ -14,15 +14,15 @@ func ValidTopicName(name string) string {
 	case name == "":
 		return "a topic name must not be empty"
 	case name == "." || name == "..":
-		return "a topic must not be called " + name
+		return "a topic name must not be " + name
 	case len(name) > MaxTopicName:
-		return "a topic name has at most 249 characters"
+		return "a topic name must be at most 249 characters"
 	}
 	for i := 0; i < len(name); i++ {
 		c := name[i]
 		letter := c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c >= '0' && c <= '9'
 		if !letter && c != '.' && c != '_' && c != '-' {
-			return "a topic name consists of letters, digits, '.', '_' and '-'"
+			return "a topic name may contain only letters, digits, '.', '_' and '-'"
 		}
 	}
 	return ""
@@ -45,10 +45,10 @@ func (s *State) createTopic(c *metadatapb.CreateTopic) *metadatapb.Result {
 		if t.nonce == nonce && t.name == c.GetName() {
 			return t.answer()
 		}
-		return refuse(metadatapb.Refusal_REFUSAL_TOPIC_EXISTS, "topic %s exists", t.name)
+		return refuse(metadatapb.Refusal_REFUSAL_TOPIC_EXISTS, "topic %s already exists", t.name)
 	}
 	if s.topics[id] != nil {
-		return refuse(metadatapb.Refusal_REFUSAL_EXISTS, "topic id %s is known", id)
+		return refuse(metadatapb.Refusal_REFUSAL_EXISTS, "topic id %s already exists", id)
 	}
 	configs, refused := configsOf(c.GetConfigs())
 	if refused != nil {
@@ -70,7 +70,7 @@ func configsOf(list []*metadatapb.Config) ([]Config, *metadatapb.Result) {
 	slices.SortFunc(out, func(a, b Config) int { return cmp.Compare(a.Key, b.Key) })
 	for i, c := range out {
 		if c.Key == "" || i > 0 && out[i-1].Key == c.Key {
-			return nil, invalid("config key %q is empty or given twice", c.Key)
+			return nil, invalid("config key %q is empty or duplicated", c.Key)
 		}
 	}
 	return out, nil
@@ -80,7 +80,7 @@ func configsOf(list []*metadatapb.Config) ([]Config, *metadatapb.Result) {
 // place, another broker stands in for an owner that cannot take its partition (any more).
 func (s *State) grow(t *topic, owners []int32, place bool) *metadatapb.Result {
 	if n := len(t.streams) + len(owners); len(owners) == 0 || n > MaxPartitions {
-		return refuse(metadatapb.Refusal_REFUSAL_PARTITIONS, "a topic has 1 to %d partitions, not %d", MaxPartitions, n)
+		return refuse(metadatapb.Refusal_REFUSAL_PARTITIONS, "a topic must have 1 to %d partitions, not %d", MaxPartitions, n)
 	}
 	targets, without := s.takers(t, owners, place)
 	if targets == nil {
@@ -104,7 +104,7 @@ func (t *topic) answer() *metadatapb.Result {
 func (s *State) topicOf(b []byte) (*topic, *metadatapb.Result) {
 	id, ok := uuidOf(b)
 	if !ok {
-		return nil, invalid("a topic id has 16 bytes")
+		return nil, invalid("a topic id must be 16 bytes")
 	}
 	if t := s.topics[id]; t != nil {
 		return t, nil
@@ -128,7 +128,7 @@ func (s *State) createPartitions(c *metadatapb.CreatePartitions) *metadatapb.Res
 		return refuse(metadatapb.Refusal_REFUSAL_DELETING, "topic %s is being deleted", t.name)
 	}
 	if int(c.GetTotal()) != len(t.streams)+len(c.GetOwners()) {
-		return refuse(metadatapb.Refusal_REFUSAL_PARTITIONS, "topic %s has %d partitions; %d more do not make %d",
+		return refuse(metadatapb.Refusal_REFUSAL_PARTITIONS, "topic %s has %d partitions; adding %d does not give %d",
 			t.name, len(t.streams), len(c.GetOwners()), c.GetTotal())
 	}
 	if refused := s.grow(t, c.GetOwners(), c.GetPlace()); refused != nil {

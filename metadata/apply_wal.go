@@ -24,11 +24,11 @@ func (s *State) holding(id []byte, brokerID int32, epoch int64) (*wal, *metadata
 	}
 	u, ok := uuidOf(id)
 	if !ok {
-		return nil, invalid("a WAL uuid has 16 bytes")
+		return nil, invalid("a WAL UUID must be 16 bytes")
 	}
 	w := s.wals[u]
 	if w == nil {
-		return nil, refuse(metadatapb.Refusal_REFUSAL_UNKNOWN_WAL, "no WAL %s", u)
+		return nil, refuse(metadatapb.Refusal_REFUSAL_UNKNOWN_WAL, "unknown WAL %s", u)
 	}
 	if !w.heldBy(b) {
 		return nil, refuse(metadatapb.Refusal_REFUSAL_NOT_HOLDER, "broker %d epoch %d does not hold WAL %s",
@@ -41,18 +41,18 @@ func (s *State) holding(id []byte, brokerID int32, epoch int64) (*wal, *metadata
 func (s *State) current(id []byte, generation int64) (*wal, *metadatapb.Result) {
 	u, ok := uuidOf(id)
 	if !ok {
-		return nil, invalid("a WAL uuid has 16 bytes")
+		return nil, invalid("a WAL UUID must be 16 bytes")
 	}
 	w := s.wals[u]
 	if w == nil {
-		return nil, refuse(metadatapb.Refusal_REFUSAL_UNKNOWN_WAL, "no WAL %s", u)
+		return nil, refuse(metadatapb.Refusal_REFUSAL_UNKNOWN_WAL, "unknown WAL %s", u)
 	}
 	if w.generation != generation {
 		return nil, refuse(metadatapb.Refusal_REFUSAL_GENERATION, "WAL %s is at generation %d, not %d",
 			u, w.generation, generation)
 	}
 	if !w.held {
-		return nil, refuse(metadatapb.Refusal_REFUSAL_NOT_HOLDER, "nobody holds WAL %s", u)
+		return nil, refuse(metadatapb.Refusal_REFUSAL_NOT_HOLDER, "no broker holds WAL %s", u)
 	}
 	return w, nil
 }
@@ -66,16 +66,16 @@ func (s *State) createWal(c *metadatapb.CreateWal) *metadatapb.Result {
 	volume, ok2 := uuidOf(c.GetVolume())
 	switch kind := c.GetKind(); {
 	case kind != metadatapb.WalKind_WAL_KIND_VOLUME && kind != metadatapb.WalKind_WAL_KIND_OBJECT:
-		return invalid("CreateWal has a kind of WAL that is not known here")
+		return invalid("CreateWal has an unknown WAL kind")
 	case !ok1 || ok2 != (kind == metadatapb.WalKind_WAL_KIND_VOLUME):
-		return invalid("CreateWal needs a uuid, and a volume unless the WAL is of objects, of 16 bytes each")
+		return invalid("CreateWal needs a 16-byte UUID and, except for an object WAL, a 16-byte volume id")
 	}
 	if w := s.wals[id]; w != nil {
 		if w.heldBy(b) && w.broker == b.id && w.volume == volume && w.capacity == c.GetCapacity() &&
 			w.kind == c.GetKind() {
 			return w.answer()
 		}
-		return refuse(metadatapb.Refusal_REFUSAL_EXISTS, "WAL uuid %s is known", id)
+		return refuse(metadatapb.Refusal_REFUSAL_EXISTS, "WAL UUID %s already exists", id)
 	}
 	w := &wal{
 		id: id, broker: b.id, disk: b.disk, kind: c.GetKind(), volume: volume, capacity: c.GetCapacity(),
@@ -134,10 +134,10 @@ func (s *State) assignRecoverer(c *metadatapb.AssignRecoverer) *metadatapb.Resul
 	id, ok := uuidOf(c.GetWal())
 	w := s.wals[id]
 	if !ok || w == nil {
-		return refuse(metadatapb.Refusal_REFUSAL_UNKNOWN_WAL, "no WAL %s", id)
+		return refuse(metadatapb.Refusal_REFUSAL_UNKNOWN_WAL, "unknown WAL %s", id)
 	}
 	if w.state != metadatapb.WalState_WAL_STATE_RECOVERING || w.lost {
-		return refuse(metadatapb.Refusal_REFUSAL_WAL_STATE, "WAL %s is not to be recovered", id)
+		return refuse(metadatapb.Refusal_REFUSAL_WAL_STATE, "WAL %s is not awaiting recovery", id)
 	}
 	if w.heldBy(b) {
 		return w.answer()

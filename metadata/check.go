@@ -80,12 +80,12 @@ func (s *State) checkWal(w *wal) error {
 			w.id, w.holder, w.holderEpoch)
 	}
 	if w.kind == metadatapb.WalKind_WAL_KIND_OBJECT && w.resumed && w.generation != 1 {
-		return broken(invariant.OneHolder, "WAL %s is of objects and written again at generation %d", w.id, w.generation)
+		return broken(invariant.OneHolder, "object WAL %s is writable again at generation %d", w.id, w.generation)
 	}
 	switch w.state {
 	case metadatapb.WalState_WAL_STATE_FRESH, metadatapb.WalState_WAL_STATE_OPEN:
 		if !w.held || !w.resumed || w.holder != w.broker || w.old > 0 {
-			return broken(invariant.OneHolder, "WAL %s is writable, but not by who created it", w.id)
+			return broken(invariant.OneHolder, "WAL %s is writable by a broker other than its creator", w.id)
 		}
 	case metadatapb.WalState_WAL_STATE_RELEASED:
 		if w.held || w.open > 0 {
@@ -190,12 +190,12 @@ func (s *State) checkRange(st *stream, r *rng, use func(ObjectID, uint64)) error
 			st.id, r.epoch, at, r.committed)
 	}
 	if w := s.wals[r.wal]; w.lost && !st.covered(r.epoch, st.frontier(r), r.end) {
-		return broken(invariant.CoveredOnce, "stream %d epoch %d is owed from %d by WAL %s, which is lost",
+		return broken(invariant.CoveredOnce, "stream %d epoch %d has pending uploads from %d in WAL %s, which is lost",
 			st.id, r.epoch, st.frontier(r), r.wal)
 	}
 	released := s.wals[r.wal].state == metadatapb.WalState_WAL_STATE_RELEASED
 	if released && (r.end == Open || st.frontier(r) < r.end) {
-		return broken(invariant.CoveredOnce, "stream %d epoch %d is owed from %d by WAL %s, which is released",
+		return broken(invariant.CoveredOnce, "stream %d epoch %d has pending uploads from %d in WAL %s, which is released",
 			st.id, r.epoch, st.frontier(r), r.wal)
 	}
 	return nil
@@ -228,16 +228,16 @@ func (s *State) checkObjects(counts map[ObjectID]map[uint64]uint32) error {
 			same = same && x.count > 0 && counts[id][x.stream] == x.count
 		}
 		if !same {
-			return broken(invariant.ObjectReferencedExists, "object %s does not count its references", id)
+			return broken(invariant.ObjectReferencedExists, "object %s has a wrong reference count", id)
 		}
 		if b := s.brokers[id.Broker]; b == nil || id.Epoch > b.epoch {
-			return broken(invariant.IDNeverReused, "object %s is of an epoch that was never issued", id)
+			return broken(invariant.IDNeverReused, "object %s has an epoch that was never issued", id)
 		}
 		delete(counts, id)
 	}
 	if len(counts) > 0 || dead != s.dead {
 		return broken(invariant.ObjectReferencedExists,
-			"%d objects are referred to and not known; %d destroyed, not %d", len(counts), dead, s.dead)
+			"%d referenced objects are unknown; %d destroyed, not %d", len(counts), dead, s.dead)
 	}
 	return nil
 }

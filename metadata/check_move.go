@@ -6,20 +6,20 @@ import "github.com/weirmq/weir/internal/invariant"
 func (s *State) checkMoves() error {
 	for _, b := range s.Brokers() {
 		if b.Draining && !b.Live || b.Deregistered && b.Live {
-			return broken(invariant.MoveTarget, "broker %d epoch %d drains and is not live, or the reverse", b.ID, b.Epoch)
+			return broken(invariant.MoveTarget, "broker %d epoch %d has inconsistent draining and live states", b.ID, b.Epoch)
 		}
 	}
 	for _, id := range s.sortedMoves() {
 		st, m := s.streams[id], s.moves[id]
 		if st == nil || st.last().end != Open || s.topics[st.topic].deleting {
-			return broken(invariant.MoveTarget, "stream %d moves and has no open range, or is being deleted", id)
+			return broken(invariant.MoveTarget, "stream %d is moving but has no open range, or is being deleted", id)
 		}
 		if m.begun == 0 || m.begun > s.index || s.live(m.from, m.fromEpoch) == nil && !s.fenced(m.from, m.fromEpoch) {
-			return broken(invariant.MoveTarget, "stream %d moves since index %d from broker %d epoch %d, which never were",
+			return broken(invariant.MoveTarget, "stream %d has a move with invalid origin: index %d, broker %d epoch %d",
 				id, m.begun, m.from, m.fromEpoch)
 		}
 		if m.toEpoch != 0 && (s.live(m.to, m.toEpoch) == nil || s.target(m.to, nil) == nil) {
-			return broken(invariant.MoveTarget, "stream %d moves to broker %d epoch %d, which cannot take it",
+			return broken(invariant.MoveTarget, "stream %d is moving to broker %d epoch %d, which cannot take it",
 				id, m.to, m.toEpoch)
 		}
 	}
@@ -28,12 +28,12 @@ func (s *State) checkMoves() error {
 		if s.streams[id].last().end != Open {
 			closed++
 			if !s.unowned[id] {
-				return broken(invariant.RangesTile, "stream %d is closed and does not count as such", id)
+				return broken(invariant.RangesTile, "stream %d is closed but not tracked as closed", id)
 			}
 		}
 	}
 	if closed != len(s.unowned) {
-		return broken(invariant.RangesTile, "%d streams count as closed, %d are", len(s.unowned), closed)
+		return broken(invariant.RangesTile, "%d streams are tracked as closed, but %d are closed", len(s.unowned), closed)
 	}
 	return nil
 }

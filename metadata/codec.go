@@ -26,7 +26,7 @@ func DecodeCommand(b []byte) (*metadatapb.Command, error) {
 		return nil, fmt.Errorf("decode command of %d bytes: %w", len(b), ErrCorrupt)
 	}
 	if cmd.GetFormat() > uint32(LevelNewest) || cmd.GetBody() == nil && len(cmd.ProtoReflect().GetUnknown()) > 0 {
-		return nil, fmt.Errorf("decode command of format %d, this program knows %d: %w",
+		return nil, fmt.Errorf("decode command of format %d, this build supports %d: %w",
 			cmd.GetFormat(), LevelNewest, ErrNewer)
 	}
 	if cmd.GetFormat() == 0 || cmd.GetBody() == nil {
@@ -118,7 +118,7 @@ func Restore(b []byte) (*State, error) {
 		return nil, fmt.Errorf("restore metadata from %d bytes: no header: %w", len(b), ErrCorrupt)
 	}
 	if v := binary.LittleEndian.Uint32(b[8:]); v > uint32(LevelNewest) {
-		return nil, fmt.Errorf("restore metadata of format %d, this program knows %d: %w", v, LevelNewest, ErrNewer)
+		return nil, fmt.Errorf("restore metadata of format %d, this build supports %d: %w", v, LevelNewest, ErrNewer)
 	} else if v == 0 {
 		return nil, fmt.Errorf("restore metadata of format 0: %w", ErrCorrupt)
 	}
@@ -134,7 +134,7 @@ func Restore(b []byte) (*State, error) {
 		return nil, fmt.Errorf("restore metadata: no snapshot message: %w", ErrCorrupt)
 	}
 	if v := binary.LittleEndian.Uint32(b[8:]); v < snapshotFormat(p) {
-		return nil, fmt.Errorf("restore metadata of format %d that says what format %d brought: %w",
+		return nil, fmt.Errorf("restore metadata of format %d that contains fields of format %d: %w",
 			v, snapshotFormat(p), ErrCorrupt)
 	}
 	s, err := imported(p)

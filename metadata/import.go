@@ -9,7 +9,7 @@ import (
 )
 
 // errOrder is what imported returns for a list that is not sorted, or a field no snapshot of ours holds.
-var errOrder = errors.New("a list is out of order, or an id is missing or given twice")
+var errOrder = errors.New("a list is out of order, or an id is missing or duplicated")
 
 // imported builds the state from its message, derived fields included. It checks what Check takes for
 // granted: ids are there, unique, sorted, and refer to something.

@@ -16,10 +16,10 @@ type Abandoned struct {
 }
 
 // ErrNoSuchWAL is returned when metadata does not know the WAL, or has released it already.
-var ErrNoSuchWAL = errors.New("node: metadata knows no open WAL of that uuid")
+var ErrNoSuchWAL = errors.New("node: no open WAL with that UUID in the metadata")
 
 // ErrNoNode is returned for a data directory in which no node has ever run.
-var ErrNoNode = errors.New("node: there is no node in this data directory")
+var ErrNoNode = errors.New("node: the data directory contains no node data")
 
 // Stopped runs fn on the metadata of a server by itself, which must not run. A partition whose loss fn accepts is open
 // again after the next start.
@@ -80,15 +80,15 @@ func giveUpWAL(sc *host.Scope, meta metadata.Service, w metadata.WAL, a *Abandon
 	meta.Read(func(s *metadata.State) { lost, a.Whole = lostOn(s, w.ID) })
 	for _, l := range lost {
 		mark := &metadatapb.MarkHole{Wal: w.ID[:], Generation: w.Generation, Stream: l.stream, LeaderEpoch: l.epoch,
-			From: l.from, To: l.to, Why: "its WAL volume was given up by an operator"}
+			From: l.from, To: l.to, Why: "its WAL volume was abandoned by an operator"}
 		if _, err := proposeTo(sc, meta, mark); err != nil {
 			return fmt.Errorf("mark %s offline: %w", l.name, err)
 		}
-		a.Offline = append(a.Offline, fmt.Sprintf("%s: records from offset %d on were in this WAL only", l.name, l.from))
+		a.Offline = append(a.Offline, fmt.Sprintf("%s: records from offset %d onward were only in this WAL", l.name, l.from))
 	}
 	fence := &metadatapb.AbandonWal{Wal: w.ID[:], Generation: w.Generation}
 	if _, err := proposeTo(sc, meta, fence); err != nil {
-		return fmt.Errorf("give up the WAL: %w", err)
+		return fmt.Errorf("abandon the WAL: %w", err)
 	}
 	return nil
 }
@@ -127,7 +127,7 @@ func proposeTo(sc *host.Scope, meta metadata.Service, body any) (*metadatapb.Res
 		return nil, err
 	}
 	if res.GetRefusal() != metadatapb.Refusal_REFUSAL_NONE {
-		return nil, fmt.Errorf("the controller refused: %s (%s)", res.GetDetail(), res.GetRefusal())
+		return nil, fmt.Errorf("the controller rejected the request: %s (%s)", res.GetDetail(), res.GetRefusal())
 	}
 	return res, nil
 }

@@ -71,7 +71,7 @@ func (n *Node) openMember(sc *host.Scope) error {
 		Volume: volumeMeta, Cluster: n.cluster, LogBytes: n.cfg.MetaBytes, SlabBytes: min(n.cfg.SlabBytes, 1<<20),
 		Pool: n.pool, Addr: n.cfg.clusterAddr(), Node: n.id(), Lease: n.leases(), Tick: n.cfg.Tick,
 		Gossip: n.seen, MaxLevel: n.cfg.maxLevel(),
-		Dead: func(err error) { n.fail(fmt.Errorf("the controller of this node died: %w", err)) },
+		Dead: func(err error) { n.fail(fmt.Errorf("this node's controller failed: %w", err)) },
 	}
 	if !n.founds {
 		cfg.Join = n.cfg.others()
@@ -151,12 +151,12 @@ func (n *Node) follow(sc *host.Scope) error {
 		case err == nil:
 			return nil
 		case !errors.Is(err, remote.ErrNoLeader) && !late || sc.Err() != nil:
-			return fmt.Errorf("follow the metadata: %w", err)
+			return fmt.Errorf("replicate the metadata: %w", err)
 		case n.failed.Done():
 			_, why := n.failed.Wait(nil, 0)
 			return why
 		}
-		n.h.Log().Warn("waiting for most of the controllers to answer", "addresses", n.controllers(), "last", err)
+		n.h.Log().Warn("waiting for controller quorum", "addresses", n.controllers(), "last", err)
 	}
 }
 
@@ -165,7 +165,7 @@ const followTells = 5 * time.Second
 
 // fail ends the node by itself.
 func (n *Node) fail(err error) {
-	n.h.Log().Error("node ends", "why", err)
+	n.h.Log().Error("node failed; shutting down", "error", err)
 	n.failed.Complete(struct{}{}, err)
 	if !n.serves.Load() {
 		n.abort()

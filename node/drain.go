@@ -35,7 +35,7 @@ func (n *Node) drain(sc *host.Scope) (until host.Time) {
 		return until
 	}
 	if err := n.broker.Drain(sc, until); err != nil {
-		n.h.Log().Warn("stop without having drained", "error", err)
+		n.h.Log().Warn("stopping before the drain completed", "error", err)
 	}
 	return until
 }
@@ -47,12 +47,12 @@ func (n *Node) stopBroker(sc *host.Scope, until host.Time) error {
 		return err
 	}
 	if err := n.broker.Deregister(sc, n.h.Now().Add(stopLeave)); err != nil {
-		n.h.Log().Warn("left the cluster without leave: others will fence this broker", "error", err)
+		n.h.Log().Warn("broker deregistration failed; the controller will fence this broker", "error", err)
 		return nil
 	}
 	if err := n.broker.RemoveWAL(sc, max(until, n.h.Now().Add(stopRemove))); err != nil {
-		n.h.Log().Warn("left the cluster, and the volume of the WAL is not deleted yet: another broker that reaches it "+
-			"will do it, or this one when it starts again", "error", err)
+		n.h.Log().Warn("left the cluster without deleting the WAL volume; another broker with access will delete it, or "+
+			"this one after a restart", "error", err)
 	}
 	return nil
 }

@@ -97,7 +97,7 @@ func TestABrokerWhoseControllerDiesWhileTheRingIsFullEnds(t *testing.T) {
 		return c.h.Sleep(c.sc, time.Second) // who hangs up may not be heard
 	})
 	require.NoError(t, r.w.RunUntil(r.w.Now()+host.Time(10*time.Second)))
-	require.ErrorContains(t, r.ended, "follow the metadata")
+	require.ErrorContains(t, r.ended, "replicate the metadata")
 	r.w.Heal()
 	r.m.SetFaults(&sim.Faults{})
 	r.m.KillWith(sim.LoseUnsynced)

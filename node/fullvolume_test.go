@@ -24,7 +24,7 @@ func TestABirthOnAFullVolumeSaysSoAndTheNextStartServes(t *testing.T) {
 			}})
 			if err := r.boot(); err != nil {
 				require.ErrorIs(t, err, host.ErrNoSpace, "%s %d", volume, nth)
-				if strings.Contains(err.Error(), "no room for a ring") {
+				if strings.Contains(err.Error(), "not enough space on the volume for a WAL") {
 					ring++
 				}
 				r.m.KillWith(sim.KeepUnsynced)
@@ -40,7 +40,7 @@ func TestABirthOnAFullVolumeSaysSoAndTheNextStartServes(t *testing.T) {
 // TestASmallerRingFitsWhereTheFirstDidNot: who asks for a smaller one gets it, as the refusal of the first start says.
 func TestASmallerRingFitsWhereTheFirstDidNot(t *testing.T) {
 	r := newRig(t, sim.Config{Seed: 9, Plan: fault.Plan{{Nth: 4, Target: "weir:wal", Kind: fault.NoSpace}}})
-	require.ErrorContains(t, r.boot(), "no room for a ring of 2 MiB")
+	require.ErrorContains(t, r.boot(), "not enough space on the volume for a WAL of 2 MiB")
 	r.m.KillWith(sim.KeepUnsynced)
 	r.change = func(c *node.Config) { c.WALCapacity = 1 << 20 }
 	for _, topic := range []string{testTopic, "another"} {
@@ -61,7 +61,7 @@ func TestAStartThatLetsGoOfARingMayDieAnywhere(t *testing.T) {
 	for n, whole := uint64(1), false; !whole; n++ {
 		fate := []sim.Fate{sim.LoseUnsynced, sim.KeepUnsynced, sim.MixUnsynced}[n%3]
 		r := newRig(t, sim.Config{Seed: 9, Plan: fault.Plan{{Nth: 4, Target: "weir:wal", Kind: fault.NoSpace}}})
-		require.ErrorContains(t, r.boot(), "no room for a ring of 2 MiB")
+		require.ErrorContains(t, r.boot(), "not enough space on the volume for a WAL of 2 MiB")
 		r.m.KillWith(sim.LoseUnsynced)
 		r.change = func(c *node.Config) { c.WALCapacity = 1 << 20 }
 		at := r.m.Calls()

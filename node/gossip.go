@@ -147,7 +147,7 @@ func (n *Node) stopGossip(sc *host.Scope) {
 	sc, cancel := sc.Child(n.h.Now().Add(gossipLeave))
 	defer cancel()
 	if err := (*g).Leave(sc); err != nil {
-		n.h.Log().Warn("leave gossip", "error", err)
+		n.h.Log().Warn("failed to leave gossip", "error", err)
 	}
 }
 

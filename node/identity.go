@@ -24,10 +24,10 @@ const (
 )
 
 // ErrNewerFormat is returned for data that a newer weir wrote. Nothing was touched.
-var ErrNewerFormat = errors.New("node: the data has a newer format; start the weir that wrote it, or a newer one")
+var ErrNewerFormat = errors.New("node: the data has a newer format; use the weir version that wrote it, or a later one")
 
 // ErrDamagedIdentity is returned when the identity file cannot be believed. Nothing was touched.
-var ErrDamagedIdentity = errors.New("node: the identity file is damaged; restore it from a backup of the volume")
+var ErrDamagedIdentity = errors.New("node: the identity file is corrupt; restore it from a backup of the volume")
 
 // Identity is who a node is for as long as its data exists. docs/format/identity.md draws the file.
 type Identity struct {
@@ -52,7 +52,7 @@ func decodeIdentity(raw []byte) (Identity, error) {
 	} else if n, err := strconv.Atoi(v); err != nil || n < 1 {
 		return Identity{}, fmt.Errorf("%w: format %q", ErrDamagedIdentity, cut(v))
 	} else if n > identityFormat {
-		return Identity{}, fmt.Errorf("%w (identity format %d, this program knows %d)", ErrNewerFormat, n, identityFormat)
+		return Identity{}, fmt.Errorf("%w (identity format %d, this build supports %d)", ErrNewerFormat, n, identityFormat)
 	}
 	if len(lines) != identityLines+1 || lines[identityLines] != "" {
 		return Identity{}, fmt.Errorf("%w: it has %d lines", ErrDamagedIdentity, len(lines)-1)

@@ -17,21 +17,21 @@ import (
 
 var (
 	// ErrWrongCluster is returned when the nodes that are to be joined belong to another cluster than the node's data.
-	ErrWrongCluster = errors.New("node: the data belongs to another cluster than the nodes to join")
+	ErrWrongCluster = errors.New("node: the data belongs to a different cluster than the --join nodes")
 	// ErrNoCluster is returned by the start of a node that has nothing to belong to.
-	ErrNoCluster = errors.New("node: no cluster to belong to: name nodes of one to join, or have this node form one")
+	ErrNoCluster = errors.New("node: no cluster configured: use --join to join one, or --form to create one")
 	// ErrNodeTaken is returned when another node of the cluster has the node's id.
-	ErrNodeTaken = errors.New("node: another node of the cluster has this node id; give this one an id of its own")
+	ErrNodeTaken = errors.New("node: the node id is already in use in this cluster; choose a unique --node-id")
 	// ErrRemoved is returned by the start of a node whose controller was taken out of the cluster.
-	ErrRemoved = errors.New("node: this node's controller was removed from the cluster and never comes back; " +
-		"start the node as a broker (--roles broker), or with an empty data directory")
+	ErrRemoved = errors.New("node: this node's controller was permanently removed from the cluster; start the node as a " +
+		"broker (--roles broker), or with an empty data directory")
 	// ErrLease is returned when other nodes were told another length of a lease: whoever holds one by the longer would
 	// be fenced by the shorter while it still acknowledges.
 	ErrLease = errors.New("node: the lease must be the same on every node")
 	// ErrMember is returned when a process by itself is started, or a repair, on the data of a cluster's controller.
-	ErrMember = errors.New("node: the data is that of a node of a cluster; start it with --cluster-listen")
+	ErrMember = errors.New("node: the data belongs to a cluster node; start it with --cluster-listen")
 	// ErrWasAlone is returned for the data of a process by itself: its WAL is where no other broker reaches it.
-	ErrWasAlone = errors.New("node: the data is that of a server by itself, which cannot become one of a cluster")
+	ErrWasAlone = errors.New("node: the data belongs to a standalone server, which cannot join a cluster")
 )
 
 const (
@@ -128,7 +128,7 @@ func (n *Node) learn(sc *host.Scope, pool *rpc.Pool, others []string, forms bool
 			return nil, nil
 		}
 		if now.Sub(told) >= askTells {
-			n.h.Log().Warn("waiting for a node of a cluster to join", "addresses", others)
+			n.h.Log().Warn("waiting to join a cluster", "addresses", others)
 			told = now
 		}
 		if err := n.h.Sleep(sc, askPause); err != nil {
@@ -245,7 +245,7 @@ func (n *Node) refuseAlone(sc *host.Scope) error {
 	}
 	list, err := vol.List("")
 	if err != nil {
-		return fmt.Errorf("look at volume %s: %w", volumeWAL, err)
+		return fmt.Errorf("inspect volume %s: %w", volumeWAL, err)
 	}
 	for _, entry := range list {
 		if owner(entry.Name) == volumeWAL {
@@ -260,11 +260,11 @@ func (n *Node) refuseAlone(sc *host.Scope) error {
 	}
 	there, err := controller.HasLog(vol)
 	if err != nil {
-		return fmt.Errorf("look at the metadata volume: %w", err)
+		return fmt.Errorf("inspect the metadata volume: %w", err)
 	}
 	if !there {
 		probe.Hit(probe.NodeMetadataLost)
-		return fmt.Errorf("%w (cluster %s); without it, and without this node's identity, it may join as a new controller",
+		return fmt.Errorf("%w (cluster %s); alternatively, remove this node's identity to join as a new controller",
 			ErrMetadataLost, n.identity.Cluster)
 	}
 	return nil
@@ -278,7 +278,7 @@ func (n *Node) settle() error {
 	}
 	switch {
 	case n.known && n.controller != nil && disk != n.identity.Disk:
-		return fmt.Errorf("%w (it is disk %s, the identity names %s)", ErrOtherMetadata, disk, n.identity.Disk)
+		return fmt.Errorf("%w (found disk %s, the identity file expects %s)", ErrOtherMetadata, disk, n.identity.Disk)
 	case n.known:
 		return n.forgetFounding() // of a start that died before it did
 	case n.controller == nil:
@@ -302,7 +302,7 @@ func (n *Node) forgetFounding() error {
 		err = n.node.SyncDir("")
 	}
 	if err != nil {
-		return fmt.Errorf("remove %s, which has done its service: %w", foundsFile, err)
+		return fmt.Errorf("remove obsolete file %s: %w", foundsFile, err)
 	}
 	return nil
 }
@@ -328,7 +328,7 @@ func (n *Node) refuseDouble(sc *host.Scope) error {
 				ErrNodeTaken, b.ID, b.Address, b.Disk, n.identity.Disk)
 		}
 		if !told {
-			n.h.Log().Warn("waiting for the end of a broker with this node's id and another data directory",
+			n.h.Log().Warn("waiting for a broker with the same node id and a different data directory to stop",
 				"broker", b.ID, "address", b.Address, "at most", 3*length+doubleWait)
 		}
 		if err := n.h.Sleep(sc, askPause); err != nil {

@@ -26,8 +26,8 @@ const (
 
 // ErrStoppedAlone is returned by a stop that found no majority of the controllers. Nothing that was acknowledged is
 // lost: what was not uploaded is in the WAL, for the next start or for who recovers it.
-var ErrStoppedAlone = errors.New("node: stopped without a majority of the controllers; " +
-	"what was not uploaded stays in the WAL, and the next start goes on with it")
+var ErrStoppedAlone = errors.New(
+	"node: stopped without controller quorum; pending uploads stay in the WAL and resume at the next start")
 
 // stopCluster ends a node of a cluster in order. The controller outlives the broker, which needs one to leave, and as
 // long as brokers that leave at the same time need it. Every step has a bound: without a quorum what is in the WAL

@@ -12,7 +12,7 @@ import (
 
 // ErrMixedVolumes is returned when a volume holds what belongs on another, or when a WAL is there and nothing that
 // knows of it. A start would found a new cluster beside what was acknowledged. Nothing was touched.
-var ErrMixedVolumes = errors.New("node: a volume is not the one it should be; attach or restore the right ones")
+var ErrMixedVolumes = errors.New("node: wrong volume attached; attach or restore the correct volumes")
 
 // walPrefix is what the names of WALs begin with.
 const walPrefix = "ring-"
@@ -40,7 +40,7 @@ func (n *Node) refuseMixed(sc *host.Scope) error {
 		}
 		list, err := vol.List("")
 		if err != nil {
-			return fmt.Errorf("look at volume %s: %w", volume, err)
+			return fmt.Errorf("inspect volume %s: %w", volume, err)
 		}
 		for _, entry := range list {
 			switch owner(entry.Name) {
@@ -56,7 +56,7 @@ func (n *Node) refuseMixed(sc *host.Scope) error {
 	}
 	if here[volumeNode] == "" && here[volumeMeta] == "" && here[volumeWAL] != "" {
 		probe.Hit(probe.NodeMixedVolumes)
-		return fmt.Errorf("%w (volume %s holds %s, but volumes %s and %s know of no cluster)",
+		return fmt.Errorf("%w (volume %s holds %s, but volumes %s and %s have no cluster id)",
 			ErrMixedVolumes, volumeWAL, here[volumeWAL], volumeNode, volumeMeta)
 	}
 	return nil

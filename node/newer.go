@@ -21,7 +21,7 @@ func (n *Node) refuseNewer(sc *host.Scope) error {
 	}
 	list, err := vol.List("")
 	if err != nil {
-		return fmt.Errorf("look at the WAL volume: %w", err)
+		return fmt.Errorf("inspect the WAL volume: %w", err)
 	}
 	for _, entry := range list {
 		if entry.Dir {

@@ -53,7 +53,7 @@ type Node struct {
 }
 
 // ErrInUse is returned when another process has the data directory.
-var ErrInUse = errors.New("node: the data is in use by another weir")
+var ErrInUse = errors.New("node: the data is in use by another weir process")
 
 // Start brings a node up and returns when it serves. The node outlives the caller's scope: it runs until
 // Stop or its own failure. After an error the process should end; nothing that was there is lost.
@@ -124,7 +124,7 @@ func (n *Node) newBroker(sc *host.Scope, meta metadata.Service, cluster broker.C
 	}
 	slabs, err := wal.NewSlabPool(n.h, n.cfg.memoryBudget().slabs, n.cfg.SlabBytes)
 	if err != nil {
-		return nil, fmt.Errorf("take memory for slabs: %w", err)
+		return nil, fmt.Errorf("allocate memory for slabs: %w", err)
 	}
 	cfg := n.cfg.broker()
 	cfg.NodeID, cfg.Disk, cfg.Slabs = n.identity.Node, n.identity.Disk, slabs
@@ -141,13 +141,13 @@ func (n *Node) newBroker(sc *host.Scope, meta metadata.Service, cluster broker.C
 func (n *Node) claim(sc *host.Scope) error {
 	vol, err := n.h.Disk().Volume(sc, volumeNode)
 	if err != nil {
-		return fmt.Errorf("open the data: %w", err)
+		return fmt.Errorf("open the data directory: %w", err)
 	}
 	if n.lock, err = vol.Lock("lock"); errors.Is(err, host.ErrLocked) {
 		probe.Hit(probe.NodeInUse)
 		return ErrInUse
 	} else if err != nil {
-		return fmt.Errorf("lock the data: %w", err)
+		return fmt.Errorf("lock the data directory: %w", err)
 	}
 	n.node = vol
 	n.identity, n.known, err = loadIdentity(vol)
@@ -159,7 +159,7 @@ var ErrMetadataLost = errors.New(
 	"node: the metadata volume has no log, but this node belongs to a cluster; restore the volume")
 
 // ErrOtherMetadata is returned when a node finds metadata that was made on another volume.
-var ErrOtherMetadata = errors.New("node: the metadata volume is not this node's; attach the right one")
+var ErrOtherMetadata = errors.New("node: the metadata volume belongs to another node; attach the correct one")
 
 // startController opens the metadata, and gives a new node its identity once it has a cluster.
 func (n *Node) startController(sc *host.Scope) error {
@@ -169,12 +169,12 @@ func (n *Node) startController(sc *host.Scope) error {
 	}
 	there, err := controller.HasLog(vol)
 	if err != nil {
-		return fmt.Errorf("look at the metadata volume: %w", err)
+		return fmt.Errorf("inspect the metadata volume: %w", err)
 	}
 	switch {
 	case n.known && !there:
 		probe.Hit(probe.NodeMetadataLost)
-		return fmt.Errorf("%w (cluster %s), or start it as the broker that it is there, with --cluster-listen",
+		return fmt.Errorf("%w (cluster %s), or, if this is a broker-only node, start it with --cluster-listen",
 			ErrMetadataLost, n.identity.Cluster) // a new one makes garbage of every object
 	case !n.known && there:
 		probe.Hit(probe.NodeIdentityLater)
@@ -191,7 +191,7 @@ func (n *Node) startController(sc *host.Scope) error {
 	n.controller.Read(func(s *metadata.State) { n.cluster, _ = s.Cluster() })
 	if n.known {
 		if disk := n.controller.Disk(); disk != n.identity.Disk {
-			return fmt.Errorf("%w (it is disk %s, the identity names %s)", ErrOtherMetadata, disk, n.identity.Disk)
+			return fmt.Errorf("%w (found disk %s, the identity file expects %s)", ErrOtherMetadata, disk, n.identity.Disk)
 		}
 		return nil
 	}

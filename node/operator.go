@@ -46,11 +46,11 @@ type Waiting struct {
 }
 
 // ErrNothingLost is returned for a partition that has no hole.
-var ErrNothingLost = errors.New("node: the partition has no hole")
+var ErrNothingLost = errors.New("node: the partition has no lost offsets")
 
 // ErrNotCopied is returned for a loss in a damaged WAL that nobody has copied yet: accepting it lets the WAL go.
-var ErrNotCopied = errors.New("node: what the damage left is in the WAL only, and would go with it; a running broker " +
-	"copies it to the object store first (see COPY); --without-copy gives it up as well")
+var ErrNotCopied = errors.New("node: the surviving data is only in the WAL and would be discarded; wait for a " +
+	"running broker to copy it to the object store (see COPY), or use --without-copy to discard it")
 
 // Look returns every hole that nobody accepted, by topic and partition, and every WAL that waits.
 func (o Operator) Look() (holes []Offline, waiting []Waiting) {
@@ -198,7 +198,7 @@ func (o Operator) Abandon(sc *host.Scope, id metadata.UUID) (Abandoned, error) {
 	case used:
 		return a, fmt.Errorf("node: broker %d is using WAL %s: it is not lost", w.Holder, id)
 	case !w.Held:
-		return a, fmt.Errorf("node: nobody recovers WAL %s yet; a live broker is needed for that", id)
+		return a, fmt.Errorf("node: no broker is recovering WAL %s yet; start a broker first", id)
 	}
 	err := giveUpWAL(sc, o.Meta, w, &a)
 	return a, err

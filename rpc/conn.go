@@ -66,7 +66,7 @@ func (c *conn) run() {
 // gone ends the connection for the reason err, and the reader's part in it.
 func (c *conn) gone(err error) {
 	if !quiet(err) && !c.s.stopping.Load() {
-		c.s.h.Log().Warn("connection of a node closed", "peer", c.nc.Peer().Addr, "node", c.peer.Node, "why", err)
+		c.s.h.Log().Warn("peer connection closed", "peer", c.nc.Peer().Addr, "node", c.peer.Node, "error", err)
 	}
 	c.shut()
 	c.leave()
@@ -80,14 +80,14 @@ func (c *conn) greet() error {
 		if errors.Is(err, ErrProtocol) {
 			probe.Hit(probe.RPCNoHello)
 		}
-		return fmt.Errorf("wait for a hello: %w", err)
+		return fmt.Errorf("read handshake: %w", err)
 	}
 	mine := c.s.hello
 	mine.class = theirs.class
 	var refusal error
 	mine.verdict, refusal = mine.admit(&theirs)
 	if err := c.w.sendHello(&mine, until); err != nil {
-		return fmt.Errorf("say hello: %w", err)
+		return fmt.Errorf("send handshake: %w", err)
 	}
 	c.peer = Peer{Identity: theirs.Identity, Addr: c.nc.Peer().Addr}
 	if refusal != nil {
@@ -123,7 +123,7 @@ func (c *conn) read() error {
 				err = c.say(outgoing{header: header{kind: kindPong}})
 			}
 		default:
-			err = fmt.Errorf("%w: a frame of kind %d from the dialler", ErrProtocol, d.kind)
+			err = fmt.Errorf("%w: unexpected frame of kind %d from the client", ErrProtocol, d.kind)
 		}
 		if err != nil {
 			return err
@@ -182,23 +182,24 @@ func (c *conn) judge(d *header) (*endpoint, *Status) {
 	e := c.s.endpoints[d.method]
 	switch {
 	case e == nil || e.Handler == nil:
-		return nil, &Status{Code: CodeNoMethod, Text: fmt.Sprintf("node %d does not serve method %d",
+		return nil, &Status{Code: CodeNoMethod, Text: fmt.Sprintf("node %d does not support method %d",
 			c.s.cfg.Node, d.method)}
 	case c.peer.Cluster.IsZero() && !e.Stranger:
 		probe.Hit(probe.RPCStranger)
-		return nil, &Status{Code: CodeStrangers, Text: e.Name + " is for nodes of the cluster"}
+		return nil, &Status{Code: CodeStrangers, Text: e.Name + " is restricted to cluster members"}
 	case d.size > e.RequestMax:
 		probe.Hit(probe.RPCRequestTooLarge)
-		return nil, &Status{Code: CodeTooLarge, Text: fmt.Sprintf("%s takes %d bytes, not %d", e.Name, e.RequestMax, d.size)}
+		return nil, &Status{Code: CodeTooLarge, Text: fmt.Sprintf("%s accepts at most %d bytes, got %d",
+			e.Name, e.RequestMax, d.size)}
 	case c.s.stopping.Load():
 		probe.Hit(probe.RPCStopping)
-		return nil, &Status{Code: CodeStopping, Text: fmt.Sprintf("node %d stops", c.s.cfg.Node)}
+		return nil, &Status{Code: CodeStopping, Text: fmt.Sprintf("node %d is shutting down", c.s.cfg.Node)}
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.owed >= c.s.cfg.InFlight {
 		probe.Hit(probe.RPCInFlightFull)
-		return nil, &Status{Code: CodeBusy, Text: fmt.Sprintf("%d requests of this connection are not answered", c.owed)}
+		return nil, &Status{Code: CodeBusy, Text: fmt.Sprintf("%d requests are already in flight on this connection", c.owed)}
 	}
 	return e, nil
 }
@@ -230,7 +231,7 @@ func (c *conn) begin(e *endpoint, d *header, req []byte, arrived host.Time) erro
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if _, twice := c.inFlight[d.id]; twice {
-		return fmt.Errorf("%w: request %d comes twice", ErrProtocol, d.id)
+		return fmt.Errorf("%w: duplicate request %d", ErrProtocol, d.id)
 	}
 	sc, cancel := c.sc.Child(until)
 	c.inFlight[d.id] = cancel
@@ -281,7 +282,7 @@ func (c *conn) serve(sc *host.Scope, e *endpoint, id uint64, req []byte) (outgoi
 			}
 		}
 		if err != nil {
-			return c.refusal(&d, &Status{Code: CodeBusy, Text: e.Name + " had no turn in time"}), err == host.ErrTimeout
+			return c.refusal(&d, &Status{Code: CodeBusy, Text: e.Name + " timed out in the queue"}), err == host.ErrTimeout
 		}
 	}
 	defer e.turns.Release(1)
@@ -295,7 +296,7 @@ func (c *conn) serve(sc *host.Scope, e *endpoint, id uint64, req []byte) (outgoi
 		return c.refusal(&d, no), true
 	case len(answer) > limit:
 		probe.Hit(probe.RPCAnswerTooLarge)
-		return c.refusal(&d, &Status{Code: CodeFailed, Text: fmt.Sprintf("the answer of %s has %d bytes, at most %d fit",
+		return c.refusal(&d, &Status{Code: CodeFailed, Text: fmt.Sprintf("the %s response has %d bytes; the limit is %d",
 			e.Name, len(answer), limit)}), true
 	}
 	d.kind = kindAnswer
@@ -375,7 +376,7 @@ func (c *conn) write() {
 	var err error
 	for err == nil && c.take() {
 		if host.Buggify(c.s.h, "rpc.answer.cut") {
-			err = fmt.Errorf("cut on request: %w", host.ErrReset)
+			err = fmt.Errorf("connection closed on request: %w", host.ErrReset)
 		} else {
 			err = c.w.write(c.batch)
 		}
@@ -388,8 +389,8 @@ func (c *conn) write() {
 		c.endIfQuiet()
 	}
 	if errors.Is(err, host.ErrTimeout) && !c.s.stopping.Load() {
-		c.s.h.Log().Warn("connection of a node closed", "peer", c.peer.Addr, "node", c.peer.Node,
-			"why", "it leaves its answers unread")
+		c.s.h.Log().Warn("peer connection closed", "peer", c.peer.Addr, "node", c.peer.Node,
+			"reason", "the peer is not reading responses")
 	}
 	c.shut()
 	c.leave()

@@ -22,7 +22,7 @@ var (
 	// ErrClosed is why a call ends when its Pool is closed.
 	ErrClosed = errors.New("rpc: closed")
 	// ErrSilent is why a connection ends whose peer sends nothing although it was asked to.
-	ErrSilent = errors.New("rpc: peer is silent")
+	ErrSilent = errors.New("rpc: peer is unresponsive")
 	// ErrTooLarge is why a call is unreachable whose request no connection carries: see [Class.PayloadMax].
 	ErrTooLarge = errors.New("rpc: payload is too large")
 
@@ -57,7 +57,7 @@ type Status struct {
 }
 
 // Error implements error.
-func (s *Status) Error() string { return fmt.Sprintf("rpc: refused with code %d: %s", s.Code, s.Text) }
+func (s *Status) Error() string { return fmt.Sprintf("rpc: rejected with code %d: %s", s.Code, s.Text) }
 
 // NeverRan reports whether no handler saw the request: it may be sent again, here or elsewhere.
 func (s *Status) NeverRan() bool { return s.Code >= CodeNoMethod && s.Code <= CodeStrangers }

@@ -154,18 +154,18 @@ func (s *Status) append(p []byte, c Class) []byte {
 // decodeStatus reads the payload of a refusal. Detail is a part of p.
 func decodeStatus(p []byte) (*Status, error) {
 	if len(p) < statusFixed {
-		return nil, fmt.Errorf("%w: a refusal of %d bytes", ErrProtocol, len(p))
+		return nil, fmt.Errorf("%w: error response of %d bytes", ErrProtocol, len(p))
 	}
 	n := int(binary.LittleEndian.Uint16(p[2:]))
 	if n > statusTextMax || statusFixed+n > len(p) {
-		return nil, fmt.Errorf("%w: a refusal of %d bytes with %d of text", ErrProtocol, len(p), n)
+		return nil, fmt.Errorf("%w: error response of %d bytes with %d of text", ErrProtocol, len(p), n)
 	}
 	s := &Status{Code: Code(binary.LittleEndian.Uint16(p)), Text: string(p[statusFixed : statusFixed+n])}
 	if rest := p[statusFixed+n:]; len(rest) > 0 {
 		s.Detail = rest
 	}
 	if s.Code == 0 {
-		return nil, fmt.Errorf("%w: a refusal with code 0", ErrProtocol)
+		return nil, fmt.Errorf("%w: error response with code 0", ErrProtocol)
 	}
 	return s, nil
 }

@@ -84,7 +84,7 @@ func (o *hello) append(p []byte) []byte {
 }
 
 // errNoHello explains a connection that begins with anything else; the peer is not worth an answer.
-var errNoHello = fmt.Errorf("%w: the connection does not begin with a hello: is this another program?", ErrProtocol)
+var errNoHello = fmt.Errorf("%w: the connection did not start with a handshake; is the peer a weir node?", ErrProtocol)
 
 // decodeHello reads the helloSize bytes of p.
 func decodeHello(p []byte) (hello, error) {
@@ -92,7 +92,7 @@ func decodeHello(p []byte) (hello, error) {
 		return hello{}, errNoHello
 	}
 	if sum := binary.LittleEndian.Uint32(p[44:]); crc32.Checksum(p[:44], castagnoli) != sum {
-		return hello{}, fmt.Errorf("%w: the hello's checksum does not match", ErrProtocol)
+		return hello{}, fmt.Errorf("%w: handshake checksum mismatch", ErrProtocol)
 	}
 	o := hello{
 		low: binary.LittleEndian.Uint16(p[8:]), high: binary.LittleEndian.Uint16(p[10:]),
@@ -102,7 +102,7 @@ func decodeHello(p []byte) (hello, error) {
 	o.Node = int32(binary.LittleEndian.Uint32(p[28:]))
 	o.Roles = Roles(binary.LittleEndian.Uint32(p[32:]))
 	if o.class >= classes || o.low > o.high {
-		return hello{}, fmt.Errorf("%w: a hello of class %d with versions %d to %d", ErrProtocol, o.class, o.low, o.high)
+		return hello{}, fmt.Errorf("%w: handshake of class %d with versions %d to %d", ErrProtocol, o.class, o.low, o.high)
 	}
 	return o, nil
 }
@@ -127,13 +127,13 @@ func (o *hello) accept(theirs *hello) error {
 	case foreign:
 		return o.foreign(theirs)
 	case theirs.verdict == wrongVersion:
-		return fmt.Errorf("%w: node %d refuses versions %d to %d", ErrVersion, theirs.Node, o.low, o.high)
+		return fmt.Errorf("%w: node %d rejected versions %d to %d", ErrVersion, theirs.Node, o.low, o.high)
 	case theirs.verdict == wrongCluster:
-		return fmt.Errorf("%w: node %d refuses cluster %s", ErrCluster, theirs.Node, o.Cluster)
+		return fmt.Errorf("%w: node %d rejected cluster %s", ErrCluster, theirs.Node, o.Cluster)
 	case theirs.verdict != welcome:
-		return fmt.Errorf("%w: node %d refuses for reason %d", ErrProtocol, theirs.Node, theirs.verdict)
+		return fmt.Errorf("%w: node %d rejected the handshake with reason %d", ErrProtocol, theirs.Node, theirs.verdict)
 	case theirs.class != o.class:
-		return fmt.Errorf("%w: node %d answered with class %d", ErrProtocol, theirs.Node, theirs.class)
+		return fmt.Errorf("%w: node %d responded with class %d", ErrProtocol, theirs.Node, theirs.class)
 	}
 	return nil
 }
@@ -142,12 +142,12 @@ func (o *hello) speaks(theirs *hello) error {
 	if theirs.low <= o.high && o.low <= theirs.high {
 		return nil
 	}
-	return fmt.Errorf("%w: node %d speaks versions %d to %d, this node %d to %d; upgrade the older one",
+	return fmt.Errorf("%w: node %d supports versions %d to %d, this node %d to %d; upgrade the older one",
 		ErrVersion, theirs.Node, theirs.low, theirs.high, o.low, o.high)
 }
 
 func (o *hello) foreign(theirs *hello) error {
-	return fmt.Errorf("%w: node %d belongs to cluster %s, this node to %s; is the address right?",
+	return fmt.Errorf("%w: node %d belongs to cluster %s, this node to %s; check the address",
 		ErrCluster, theirs.Node, theirs.Cluster, o.Cluster)
 }
 

@@ -205,7 +205,7 @@ func (l *link) connect(sc *host.Scope) (*wire, error) {
 	}
 	if err != nil {
 		_ = nc.Close() // err tells more
-		return nil, fmt.Errorf("say hello: %w", err)
+		return nil, fmt.Errorf("send handshake: %w", err)
 	}
 	w.boundReads(0)
 	return w, nil
@@ -257,7 +257,7 @@ func (l *link) transmit(sc *host.Scope, w *wire) error {
 			return err
 		}
 		if host.Buggify(l.h, "rpc.call.cut") {
-			return fmt.Errorf("cut on request: %w", host.ErrReset)
+			return fmt.Errorf("connection closed on request: %w", host.ErrReset)
 		}
 	}
 }
@@ -355,7 +355,7 @@ func (l *link) receive(w *wire) error {
 		case kindAnswer, kindRefusal:
 			err = l.answered(w, &d)
 		default:
-			err = fmt.Errorf("%w: a frame of kind %d from the end that was dialled", ErrProtocol, d.kind)
+			err = fmt.Errorf("%w: unexpected frame of kind %d from the server", ErrProtocol, d.kind)
 		}
 		if err != nil {
 			return err
@@ -370,7 +370,7 @@ func (l *link) answered(w *wire, d *header) error {
 	l.mu.Unlock()
 	switch {
 	case !issued, c != nil && c.method != d.method:
-		return fmt.Errorf("%w: answer %d of method %d was never asked for", ErrProtocol, d.id, d.method)
+		return fmt.Errorf("%w: unsolicited response %d for method %d", ErrProtocol, d.id, d.method)
 	case c == nil:
 		probe.Hit(probe.RPCAnswerLate)
 		return w.skip(d)
@@ -407,8 +407,8 @@ func (l *link) lost(sc *host.Scope, why error, steady bool) {
 	}
 	l.p.stats.lost.Add(1)
 	if fails <= 1 && !quiet(why) {
-		l.h.Log().WarnContext(sc, "no connection to a node", "address", l.key.addr, "class", l.key.class.String(),
-			"why", why)
+		l.h.Log().WarnContext(sc, "cannot connect to peer", "address", l.key.addr, "class", l.key.class.String(),
+			"error", why)
 	}
 	if l.p.cfg.Down != nil {
 		l.p.cfg.Down(l.key.addr, l.key.class, why)

@@ -186,7 +186,7 @@ func (s *Server) accept(sc *host.Scope) {
 			if s.stopping.Load() || sc.Err() != nil || errors.Is(err, host.ErrClosed) {
 				return
 			}
-			s.h.Log().WarnContext(sc, "accept a connection of a node", "error", err)
+			s.h.Log().WarnContext(sc, "failed to accept peer connection", "error", err)
 			if err := s.h.Sleep(sc, acceptRetry); err != nil {
 				return
 			}
@@ -208,7 +208,7 @@ func (s *Server) admit(nc host.Conn) *conn {
 		s.stats.turnedAway.Add(1)
 		if full {
 			probe.Hit(probe.RPCConnsFull)
-			s.h.Log().Warn("connection of a node refused", "peer", nc.Peer().Addr, "why", "too many connections",
+			s.h.Log().Warn("peer connection refused", "peer", nc.Peer().Addr, "reason", "too many connections",
 				"limit", s.cfg.Connections)
 		}
 		return nil

@@ -221,7 +221,7 @@ func (w *wire) check(d *header) error {
 		return nil
 	}
 	probe.Hit(probe.RPCBadFrame)
-	return fmt.Errorf("%w: a frame of kind %d and %d bytes has another checksum", ErrProtocol, d.kind, d.size)
+	return fmt.Errorf("%w: checksum mismatch in a frame of kind %d and %d bytes", ErrProtocol, d.kind, d.size)
 }
 
 // write writes the frames of a batch in order. After an error nobody knows which of them arrive.

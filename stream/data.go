@@ -11,7 +11,7 @@ import (
 )
 
 // errMoved is returned by reads of the log for bytes that were discharged meanwhile: objects have them.
-var errMoved = errors.New("stream: the entry left the log")
+var errMoved = errors.New("stream: the entry was trimmed from the WAL")
 
 // slabRun is a hold on the slab of neighbouring entries, so that a run of them is looked up once.
 type slabRun struct {
@@ -106,14 +106,14 @@ func (e *Engine) readLog(sc *host.Scope, r *rangeLog, from, to int64, at wal.Ext
 	}
 	var d *wal.DamageError
 	if !errors.As(err, &d) && !(errors.Is(err, host.ErrIO) && e.unreadable(r, from, to)) {
-		return fmt.Errorf("stream: read offsets [%d, %d) of stream %d from the log: %w", from, to, r.st.id, err)
+		return fmt.Errorf("stream: read offsets [%d, %d) of stream %d from the WAL: %w", from, to, r.st.id, err)
 	}
 	pos := at.Position()
 	if d != nil {
 		pos = d.Position
 	}
 	damage := &DamageError{Position: int64(pos), ID: r.st.id, Epoch: r.epoch, From: from, To: to,
-		Why: "bytes of the entry do not match their CRC or cannot be read", Err: err}
+		Why: "the entry is unreadable or fails its CRC check", Err: err}
 	if to > from && from >= r.sent { // not of an opening state, which older ones can replace
 		e.puncture(r, holeOf(damage))
 	}
@@ -123,7 +123,7 @@ func (e *Engine) readLog(sc *host.Scope, r *rangeLog, from, to int64, at wal.Ext
 // holeOf is what damage of the log makes of the offsets that lay there.
 func holeOf(d *DamageError) *HoleError {
 	return &HoleError{ID: d.ID, Epoch: d.Epoch, From: d.From, To: d.To,
-		Why: fmt.Sprintf("the log is damaged at position %d: %v", d.Position, d.Err)}
+		Why: fmt.Sprintf("the WAL is corrupt at position %d: %v", d.Position, d.Err)}
 }
 
 const (
@@ -178,7 +178,7 @@ func (e *Engine) puncture(r *rangeLog, hole *HoleError) {
 	probe.Hit(probe.StreamHoleMet)
 	e.stats.Holes++
 	e.stick(r, func() { r.hole, r.marked, r.closed = hole, false, true })
-	e.h.Log().Error("stream: offsets are lost; the range takes no more and is not committed past them", "stream",
-		uint64(hole.ID), "epoch", int32(hole.Epoch), "from", hole.From, "to", hole.To, "why", hole.Why)
+	e.h.Log().Error("stream: offsets are lost; the range rejects appends and cannot be committed past them", "stream",
+		uint64(hole.ID), "epoch", int32(hole.Epoch), "from", hole.From, "to", hole.To, "reason", hole.Why)
 	e.work.Signal()
 }

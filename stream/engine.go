@@ -185,22 +185,22 @@ func (e *Engine) tellWait() {
 		e.waitAt = now.Add(openPatience)
 	}
 	probe.Hit(probe.StreamOpenWaits)
-	why, first := "nothing: it is being written", noPin
+	why, first := "nothing: a write is in progress", noPin
 	for _, r := range e.owing {
 		at := e.firstOwed(r)
 		if at >= first {
 			continue
 		}
 		first = at
-		switch why = "it waits to be uploaded"; {
+		switch why = "pending upload"; {
 		case r.hole != nil:
-			why = "it waits to be copied to an object: " + r.hole.Error()
+			why = "pending quarantine copy: " + r.hole.Error()
 		case r.refused:
-			why = "it cannot be committed, see above"
+			why = "cannot be committed; see earlier errors"
 		}
-		why = fmt.Sprintf("stream %d epoch %d from offset %d on: %s", r.st.id, r.epoch, r.discharged, why)
+		why = fmt.Sprintf("stream %d epoch %d from offset %d: %s", r.st.id, r.epoch, r.discharged, why)
 	}
-	e.h.Log().Warn("stream: partitions wait for room in the write-ahead log to be opened", "file", e.log.Name(),
+	e.h.Log().Warn("stream: waiting for WAL space to open partitions", "file", e.log.Name(),
 		"pinned by", why)
 }
 

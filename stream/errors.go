@@ -13,26 +13,26 @@ var (
 	// ErrGone is returned when the stream was deleted or is not known here.
 	ErrGone = errors.New("stream: no such stream")
 	// ErrDead is returned once the write-ahead log died; nothing is appended afterwards.
-	ErrDead = errors.New("stream: the write-ahead log is dead")
+	ErrDead = errors.New("stream: the write-ahead log has failed")
 	// ErrFenced is returned by a Catalog, and then by the engine, when this broker epoch is fenced: what it
 	// would commit is refused for ever. The owner ends the process.
 	ErrFenced = errors.New("stream: this broker epoch is fenced")
 	// ErrNoObject is returned by Catalog.Lookup and Catalog.Checkpoint when there is nothing to find.
-	ErrNoObject = errors.New("stream: no object holds it")
+	ErrNoObject = errors.New("stream: no object contains the offset")
 	// ErrOutOfRange is the class of OutOfRangeError.
 	ErrOutOfRange = errors.New("stream: offset out of range")
 	// ErrDamaged is the class of DamageError.
-	ErrDamaged = errors.New("stream: damaged")
+	ErrDamaged = errors.New("stream: corrupt data")
 	// ErrHole is the class of HoleError.
 	ErrHole = errors.New("stream: offsets are lost")
 	// ErrVersion is returned for an object that a newer weir wrote.
-	ErrVersion = errors.New("stream: object has a newer format; read it with the weir that wrote it")
+	ErrVersion = errors.New("stream: object has a newer format; upgrade weir")
 	// ErrStore is returned by reads of an object that the store has, as far as anybody knows, and does not give now.
-	ErrStore = errors.New("stream: the object store does not give it")
+	ErrStore = errors.New("stream: object store read failed")
 	// ErrRefused is returned by Flush and Rescue when some ranges cannot be committed: holed, or refused.
 	ErrRefused = errors.New("stream: some ranges cannot be committed")
 	// ErrStuck is returned by Recover for entries that contradict each other or metadata.
-	ErrStuck = errors.New("stream: entries of the log contradict metadata")
+	ErrStuck = errors.New("stream: WAL entries are inconsistent with metadata")
 )
 
 // ID names a stream. Ids are issued once and never reused.
@@ -72,7 +72,7 @@ func (e *DamageError) Error() string {
 	if e.Key == "" {
 		where = "the write-ahead log"
 	}
-	s := fmt.Sprintf("stream: %s is damaged at byte %d: %s; offsets [%d, %d) of stream %d epoch %d cannot be read",
+	s := fmt.Sprintf("stream: %s is corrupt at byte %d: %s; offsets [%d, %d) of stream %d epoch %d cannot be read",
 		where, e.Position, e.Why, e.From, e.To, e.ID, e.Epoch)
 	if e.Err != nil {
 		s += ": " + e.Err.Error()
@@ -100,7 +100,7 @@ type HoleError struct {
 }
 
 func (e *HoleError) Error() string {
-	to := "its unknown end"
+	to := "an unknown end"
 	if e.To != Unknown {
 		to = fmt.Sprint(e.To)
 	}

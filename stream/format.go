@@ -42,7 +42,7 @@ type WriterID [28]byte
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-var errFormat = errors.New("stream: bytes are not a valid part of an object")
+var errFormat = errors.New("stream: invalid object data")
 
 func formatErr(format string, args ...any) error {
 	return fmt.Errorf("%w: %s", errFormat, fmt.Sprintf(format, args...))
@@ -120,7 +120,7 @@ func checkBlock(p []byte, b block) error {
 	var header [blockHeaderSize]byte
 	b.putHeader(header[:])
 	if string(header[:]) != string(p[:blockHeaderSize]) {
-		return formatErr("block header is not the one of stream %d epoch %d offset %d", b.stream, b.epoch, b.start)
+		return formatErr("block header does not match stream %d epoch %d offset %d", b.stream, b.epoch, b.start)
 	}
 	return checkEntries(p[blockHeaderSize:len(p)-crcSize], b)
 }
@@ -129,7 +129,7 @@ func checkEntries(p []byte, b block) error {
 	next, n, maxTs := b.start, uint32(0), int64(minTimestamp)
 	for len(p) > 0 {
 		if len(p) < entryHeaderSize {
-			return formatErr("entry header cut short")
+			return formatErr("entry header truncated")
 		}
 		h := getEntryHeader(p)
 		if h.base != next || h.epoch != b.epoch || uint64(h.length) > uint64(len(p)-entryHeaderSize) {
@@ -178,7 +178,7 @@ func appendIndex(p []byte, blocks []block) []byte {
 // decodeIndex verifies and decodes the index block p of an object whose blocks fill [0, length).
 func decodeIndex(p []byte, length int64) ([]block, error) {
 	if len(p) < indexHeaderSize+crcSize {
-		return nil, formatErr("index cut short")
+		return nil, formatErr("index truncated")
 	}
 	if err := checkCRC("index", p); err != nil {
 		return nil, err
@@ -229,7 +229,7 @@ func checkIndex(blocks []block, length int64) error {
 	for i, b := range blocks {
 		least := uint64(blockHeaderSize+crcSize) + uint64(b.entries)*entryHeaderSize
 		if b.position != at || b.size > maxBlockSize || uint64(b.size) < least {
-			return formatErr("block %d lies at byte %d with %d bytes, expected byte %d", i, b.position, b.size, at)
+			return formatErr("block %d is at byte %d with %d bytes, expected byte %d", i, b.position, b.size, at)
 		}
 		at += int64(b.size)
 		data := b.kind == blockData && b.start >= 0 && b.end > b.start && b.entries > 0

@@ -203,7 +203,7 @@ func (e *Engine) readCheckpoint(sc *host.Scope, id ID, loc Location) ([]byte, er
 			return slices.Clone(p[entryHeaderSize:]), nil
 		}
 	}
-	return nil, withID(loc.damage(0, "it has no checkpoint at that offset, although metadata says so", nil), id)
+	return nil, withID(loc.damage(0, "it lacks the checkpoint that metadata lists at that offset", nil), id)
 }
 
 // withID names the stream in a DamageError that was made without knowing it.

@@ -31,7 +31,7 @@ type OwedEntry struct {
 
 // ErrNotNow is returned by Config.Owed, and then by reads, when the log that holds an offset cannot be asked now:
 // nobody holds it, or its holder does not answer.
-var ErrNotNow = errors.New("stream: the log that holds it cannot be read now")
+var ErrNotNow = errors.New("stream: the WAL holding the data is temporarily unavailable")
 
 // fromElsewhere adds what another log owes from c.pos on.
 func (e *Engine) fromElsewhere(sc *host.Scope, c *cursor) (bool, error) {
@@ -125,7 +125,7 @@ func (e *Engine) walkElsewhere(
 }
 
 // ErrNotSealed is returned by ReadOwed for a range that takes appends here.
-var ErrNotSealed = errors.New("stream: the range is not closed here")
+var ErrNotSealed = errors.New("stream: the range is not sealed on this broker")
 
 // ReadOwed returns durable entries of one closed range of this log, from the one that holds offset from on, none that
 // ends past limit, at most entriesMax, and at most maxBytes of them but at least one. It never looks into objects and

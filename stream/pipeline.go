@@ -236,7 +236,7 @@ func (u *pipeline) abandon(sc *host.Scope) error {
 			err = u.e.store.Delete(sc, p.key) // a full store cannot wait for the collector's next sweep
 		}
 		if err != nil {
-			errs = errors.Join(errs, fmt.Errorf("stream: give up object %s: %w", p.key, err))
+			errs = errors.Join(errs, fmt.Errorf("stream: abandon object %s: %w", p.key, err))
 		}
 	}
 	return errs

@@ -126,7 +126,7 @@ func (e *Engine) choose(what scope) ([]part, error) {
 }
 
 // errWaits says that an object is without ranges that could not be read a moment ago.
-var errWaits = errors.New("stream: some ranges could not be read and are tried again later")
+var errWaits = errors.New("stream: some ranges could not be read and will be retried")
 
 // readable leaves out the ranges that could not be read a moment ago, unless there are no others: those must not wait
 // until it is known whether these are lost. The caller holds e.mu.
@@ -238,7 +238,7 @@ func (pt *part) cutAt(e *Engine, r *rangeLog) {
 }
 
 // errState says that a range's state cannot be had: a bug, not the world's doing.
-var errState = errors.New("stream: no state to make a checkpoint of")
+var errState = errors.New("stream: no state available for a checkpoint")
 
 // checkpoint moves the range's shadow to the part's end and takes its snapshot.
 func (e *Engine) checkpoint(sc *host.Scope, pt *part, hold *slabRun) error {

@@ -87,7 +87,7 @@ func (e *Engine) giveUpPinning() {
 		if r.stateless {
 			probe.Hit(probe.StreamStatelessGivenUp)
 			e.puncture(r, &HoleError{ID: r.st.id, Epoch: r.epoch, From: r.discharged, To: Unknown,
-				Why: "the state they follow was lost with an object, and they pin the write-ahead log"})
+				Why: "the preceding state was lost with an object, and these offsets block WAL trimming"})
 			// Only now: what is refused and what lies in a hole are both out of the account, and leave it once.
 			r.refused, r.stateless = false, false
 			e.stats.RefusedRanges--
@@ -108,7 +108,7 @@ func (e *Engine) firstOwed(r *rangeLog) wal.Position {
 }
 
 // errOutstanding is returned by GiveUp while an upload uses a key below.
-var errOutstanding = errors.New("stream: an upload under a lower key is on its way")
+var errOutstanding = errors.New("stream: an upload with a lower key is in flight")
 
 // GiveUp gives up a key that the owner took from the catalog for an object of its own. Giving a key up does so
 // with all below it, so that an upload under a lower one must end first: until then this fails, to be repeated.

@@ -314,7 +314,7 @@ func (r *Read) hold(slab *wal.Slab) {
 }
 
 // errCrowded ends a strict read that finds no memory. It does not leave this file.
-var errCrowded = errors.New("stream: no memory for a cold read now")
+var errCrowded = errors.New("stream: no memory available for a cold read")
 
 // budget takes the read's share of the memory for cold reads, once: what it may return and a block. A strict
 // read belongs to an answer that holds some already, so it does not wait: it could be for itself.
@@ -439,7 +439,7 @@ func (e *Engine) moved(c *cursor, loc Location) bool {
 func (e *Engine) unheld(c *cursor) error {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	hole := &HoleError{ID: c.id, From: c.pos, To: Unknown, Why: "neither the log nor an object holds it"}
+	hole := &HoleError{ID: c.id, From: c.pos, To: Unknown, Why: "found in neither the WAL nor an object"}
 	if st := e.streams[c.id]; st != nil {
 		if r := st.rangeAt(c.pos); r != nil {
 			hole.Epoch = r.epoch
@@ -475,7 +475,7 @@ func (e *Engine) addObject(sc *host.Scope, c *cursor, loc Location) (n int, full
 		}
 	}
 	if n == 0 && c.pos < c.limit && c.left > 0 {
-		d := loc.damage(0, "its index does not hold offsets that metadata says it does", nil)
+		d := loc.damage(0, "its index lacks offsets that metadata lists", nil)
 		d.ID = c.id
 		return 0, false, d
 	}

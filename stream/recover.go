@@ -109,7 +109,7 @@ func (e *Engine) takeOver(rec *wal.Recovery, ranges []RangeInfo, scans map[range
 			probe.Hit(probe.StreamHoleRecovered)
 			e.stats.Holes++
 			e.owe(s.r) // it is told to metadata from there
-			e.h.Log().Error("stream: recovery found a hole; the range stays closed", "hole", s.r.hole.Error())
+			e.h.Log().Error("stream: recovery found lost offsets; the range stays closed", "hole", s.r.hole.Error())
 		}
 		out = append(out, Recovered{ID: info.ID, Epoch: info.Epoch, Start: info.Start, End: s.r.end, Hole: s.r.hole})
 	}
@@ -201,11 +201,11 @@ func (s *scan) take(f *wal.Found) bool {
 	}
 	switch want := max(s.next, 0); {
 	case s.next < 0 && f.Base > s.floor:
-		s.puncture(s.floor, f.Base, "the log begins after the committed end")
+		s.puncture(s.floor, f.Base, "the WAL begins after the committed end")
 	case s.next >= 0 && f.Base > want:
-		s.puncture(want, f.Base, "the log skips them")
+		s.puncture(want, f.Base, "they are missing from the WAL")
 	case s.next >= 0 && f.Base < want:
-		s.puncture(want, s.info.End, fmt.Sprintf("the log has another entry at offset %d, below them", f.Base))
+		s.puncture(want, s.info.End, fmt.Sprintf("the WAL has a conflicting entry at earlier offset %d", f.Base))
 		s.overlap = true
 		return false
 	}
@@ -222,7 +222,7 @@ func (s *scan) lose(f *wal.Found) {
 	if f.Kind == wal.KindState || end <= max(s.info.Committed, s.info.LogStart) || beyond {
 		return
 	}
-	s.puncture(f.Base, end, fmt.Sprintf("the log is damaged at position %d", f.Position()))
+	s.puncture(f.Base, end, fmt.Sprintf("the WAL is corrupt at position %d", f.Position()))
 }
 
 // puncture keeps the lowest hole.
@@ -257,15 +257,15 @@ func (s *scan) finish(damage []wal.Damage) {
 	}
 	known := s.info.End != Open && s.r.end >= s.info.End
 	if s.info.End != Open && !known {
-		s.puncture(s.r.end, s.info.End, fmt.Sprintf("the log ends before the sealed end %d", s.info.End))
+		s.puncture(s.r.end, s.info.End, fmt.Sprintf("the WAL ends before the sealed end %d", s.info.End))
 	}
 	for i := range damage {
 		d := &damage[i]
 		if d.Listed || known || s.newest >= d.To {
 			continue // its end is known, or its entries tile across the damage, or it is younger than that
 		}
-		s.puncture(s.r.end, s.info.End, fmt.Sprintf("the log is damaged at positions [%d, %d): %s; "+
-			"nothing behind shows that none of the range was there", d.From, d.To, d.Why))
+		s.puncture(s.r.end, s.info.End, fmt.Sprintf("the WAL is corrupt at positions [%d, %d): %s; that region may have "+
+			"held records of this range", d.From, d.To, d.Why))
 	}
 	if s.r.hole != nil && s.r.hole.To == s.r.hole.From {
 		s.r.hole.To = Unknown

@@ -47,7 +47,7 @@ func recoveryCases() []recoveryCase {
 			entries{found(1, 100, 5), found(2, 105, 5)}, nil, 110, 1, nil},
 		{"committed past the scan's end", with(func(r *RangeInfo) { r.Committed = 120 }),
 			entries{found(1, 100, 5), found(2, 105, 5)}, nil, 120, 0, nil},
-		{"the log begins after the committed end", open, entries{found(1, 105, 5)}, nil, 110, 1, hole(100, 105)},
+		{"the WAL begins after the committed end", open, entries{found(1, 105, 5)}, nil, 110, 1, hole(100, 105)},
 		{"the log begins at the log start offset", with(func(r *RangeInfo) { r.LogStart = 105 }),
 			entries{found(1, 105, 5)}, nil, 110, 1, nil},
 		{"the log start offset is past the scan's end", with(func(r *RangeInfo) { r.LogStart = 130 }),

@@ -59,7 +59,7 @@ func (e *Engine) backoff(last time.Duration) time.Duration {
 // doze waits out a failure, or a moment in which nothing could be taken.
 func (e *Engine) doze(sc *host.Scope, wait time.Duration, why error) error {
 	if why != nil && sc.Err() == nil {
-		e.h.Log().Warn("stream: upload failed, will be repeated", "store", e.store.Name(), "wait", wait, "error", why)
+		e.h.Log().Warn("stream: upload failed; retrying", "store", e.store.Name(), "wait", wait, "error", why)
 	}
 	return e.h.Sleep(sc, wait)
 }
@@ -171,7 +171,7 @@ func (e *Engine) upload(sc *host.Scope, what scope) (bool, error) {
 		return false, e.fatal(fmt.Errorf("stream: commit object %s: %w", p.key, err))
 	}
 	if len(verdicts) != len(p.parts) {
-		return false, fmt.Errorf("stream: commit of object %s: %d verdicts for %d entries",
+		return false, fmt.Errorf("stream: commit of object %s: %d results for %d entries",
 			p.key, len(verdicts), len(p.parts))
 	}
 	e.settle(p, verdicts)
@@ -198,7 +198,7 @@ func (e *Engine) commit(sc *host.Scope, p *plan) ([]Verdict, error) {
 }
 
 // errUnheard is the error of a call whose answer the simulator takes for lost: it is made again.
-var errUnheard = errors.New("stream: no answer")
+var errUnheard = errors.New("stream: no response")
 
 // fatal passes err on and, when it says that this epoch is fenced, ends all committing.
 func (e *Engine) fatal(err error) error {
@@ -265,7 +265,7 @@ func (e *Engine) settle(p *plan, verdicts []Verdict) {
 				e.dischargeState(r)
 			}
 		default:
-			e.refuseLocked(r, fmt.Errorf("metadata answered %s to [%d, %d) of object %s",
+			e.refuseLocked(r, fmt.Errorf("the controller returned %s for [%d, %d) of object %s",
 				verdicts[i], pt.start, pt.end, p.key))
 		}
 		r.st.prune()
@@ -288,8 +288,9 @@ func (e *Engine) refuseLocked(r *rangeLog, why error) {
 	probe.Hit(probe.StreamRangeRefused)
 	e.stick(r, func() { r.refused = true })
 	e.stats.RefusedRanges++
-	e.h.Log().Error("stream: range cannot be committed; it stays in the log and pins it", "stream", uint64(r.st.id),
-		"epoch", int32(r.epoch), "committed", r.committed, "why", why)
+	e.h.Log().Error("stream: range cannot be committed; it stays in the WAL and blocks trimming",
+		"stream", uint64(r.st.id),
+		"epoch", int32(r.epoch), "committed", r.committed, "error", why)
 }
 
 // markHoles tells metadata of new holes. One that it does not take keeps no other from being told, and no
@@ -299,7 +300,7 @@ func (e *Engine) markHoles(sc *host.Scope) (first error) {
 		err := e.cat.MarkHole(sc, hole)
 		if err != nil {
 			probe.Hit(probe.StreamHoleUntold)
-			first = cmp.Or(first, fmt.Errorf("stream: record a hole of stream %d: %w", hole.ID, err))
+			first = cmp.Or(first, fmt.Errorf("stream: record lost offsets of stream %d: %w", hole.ID, err))
 		}
 		if errors.Is(err, ErrFenced) || sc.Err() != nil {
 			return first
@@ -392,7 +393,7 @@ func (e *Engine) refused() error {
 	defer e.mu.Unlock()
 	for _, r := range e.owing {
 		if r.refused {
-			return fmt.Errorf("%w: stream %d epoch %d from offset %d on, see the log",
+			return fmt.Errorf("%w: stream %d epoch %d from offset %d; see the broker log",
 				ErrRefused, r.st.id, r.epoch, r.committed)
 		}
 		if r.hole != nil {

@@ -27,7 +27,7 @@ func (l *Log) runAhead(sc *host.Scope) {
 	defer l.leaveAhead(p)
 	buf, err := l.h.Disk().Memory(int(min(aheadChunk, l.ring.capacity/16/BlockSize*BlockSize+BlockSize)))
 	if err != nil {
-		l.giveUp(fmt.Errorf("wal: take memory to search ahead in %s: %w", l.ring.name, err))
+		l.giveUp(fmt.Errorf("wal: allocate memory to search ahead in %s: %w", l.ring.name, err))
 		return
 	}
 	for {
@@ -85,7 +85,7 @@ func (l *Log) clearAhead(sc *host.Scope, buf []byte, pos Position) error {
 		if at := pos + Position(i); err == nil && h.wal == l.id.WAL && h.pos == at && !unsearched() {
 			probe.Hit(probe.WalLaterFrameFound)
 			return &DamageError{l.ring.name, l.start, l.ring.offset(l.start), fmt.Sprintf(
-				"the log was taken to end here, but a frame at position %d shows that it was durable up to %d",
+				"the log appeared to end here, but a frame at position %d shows that it was durable up to %d",
 				at, h.durable)}
 		}
 	}

@@ -371,7 +371,7 @@ func writeSlotUnsynced(f host.File, slot int, capacity int64, block []byte) erro
 // flight hears that its outcome is not known.
 func (l *Log) die(inFlight *frame, cause error) {
 	err := &deadError{cause}
-	l.h.Log().Error("wal died", "file", l.ring.name, "durable", uint64(l.Durable()), "error", cause)
+	l.h.Log().Error("WAL failed", "file", l.ring.name, "durable", uint64(l.Durable()), "error", cause)
 	l.fail(l.strand(inFlight, err), err)
 	if l.cfg.Dead != nil {
 		l.cfg.Dead(err)

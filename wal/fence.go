@@ -61,11 +61,11 @@ func (x *Fence) write(vol host.Volume) error {
 		case torn: // when it was first written, or rotten: metadata named us, so it is ours to write
 			probe.Hit(probe.WalFenceTorn)
 		case wal != x.wal:
-			return fmt.Errorf("%w: fence word %s is of WAL %s, metadata names %s: attach the right volume",
+			return fmt.Errorf("%w: fence word %s belongs to WAL %s, metadata expects %s: attach the correct volume",
 				ErrForeign, x.name, wal, x.wal)
 		case generation > x.generation && !mutant.On(mutant.AttachUnchecked):
 			probe.Hit(probe.WalFenceHigher)
-			return fmt.Errorf("%w: fence word %s has generation %d, this holder %d", ErrFenced, x.name,
+			return fmt.Errorf("%w: fence word %s has generation %d, this holder has %d", ErrFenced, x.name,
 				generation, x.generation)
 		}
 	}
@@ -145,10 +145,10 @@ func encodeFence(b []byte, wal UUID, generation int64) {
 func decodeFence(b []byte) (wal UUID, generation int64, err error) {
 	sum := crc32.Checksum(b[:fenceCRC], castagnoli)
 	if string(b[:8]) != fenceMagic || binary.LittleEndian.Uint32(b[fenceCRC:]) != sum {
-		return wal, 0, errors.New("it is no fence word")
+		return wal, 0, errors.New("not a valid fence word")
 	}
 	if v := binary.LittleEndian.Uint32(b[8:]); v != 1 {
-		return wal, 0, fmt.Errorf("format version %d, this build knows 1", v)
+		return wal, 0, fmt.Errorf("format version %d, this build supports 1", v)
 	}
 	copy(wal[:], b[16:])
 	return wal, int64(binary.LittleEndian.Uint64(b[32:])), nil

@@ -49,7 +49,7 @@ func (r *Reading) lend(sc *host.Scope, l *Log, s *scanner) (func(), error) {
 		more, err := r.h.Disk().Memory(s.frameLimit)
 		if err != nil {
 			r.put(mem)
-			return nil, fmt.Errorf("wal: take memory to scan %s: %w", l.ring.name, err)
+			return nil, fmt.Errorf("wal: allocate memory to scan %s: %w", l.ring.name, err)
 		}
 		mem = more
 	}
@@ -159,7 +159,7 @@ func (l *Log) SearchRest(sc *host.Scope) error {
 			if at := pos + Position(i); err == nil && h.wal == l.id.WAL && h.pos == at && h.durable > l.start && !unsearched() {
 				probe.Hit(probe.WalLaterFrameFound)
 				return &DamageError{l.ring.name, l.start, l.ring.offset(l.start), fmt.Sprintf(
-					"the log was taken to end here, but a frame at position %d shows that it was durable up to %d",
+					"the log appeared to end here, but a frame at position %d shows that it was durable up to %d",
 					at, h.durable)}
 			}
 		}

@@ -52,7 +52,7 @@ func (h *header) encode(b []byte) {
 
 var (
 	errHeaderCRC   = errors.New("header checksum does not match")
-	errHeaderShape = errors.New("header contradicts itself")
+	errHeaderShape = errors.New("header is inconsistent")
 )
 
 // decodeHeader reads 128 bytes. errHeaderCRC means that they are no header; errHeaderShape, with a right

@@ -51,7 +51,7 @@ func (l *Log) openIndexWriter(vol host.Volume, name string) {
 		return x.file.Resize(x.shape.size())
 	}()
 	if err != nil {
-		x.leave("make the index", err)
+		x.leave("failed to create the index", err)
 		return
 	}
 	l.index = x
@@ -64,7 +64,7 @@ func (x *indexWriter) leave(what string, err error) {
 	}
 	if err != nil {
 		probe.Hit(probe.WalIndexFailed)
-		x.log.h.Log().Warn("wal: "+what+": a recovery of this log by another broker will take longer",
+		x.log.h.Log().Warn("wal: "+what+"; recovery of this WAL by another broker will take longer",
 			"file", indexName(x.log.ring.name), "error", err)
 	}
 }
@@ -166,7 +166,7 @@ func (x *indexWriter) run(sc *host.Scope) {
 		p.head.seal(p.mem)
 		n := alignUp(int(p.head.length), BlockSize)
 		if _, err := x.file.WriteAt(p.mem[:n], x.shape.offset(p.head.from)); err != nil {
-			x.leave("write the index", err) // the pages are gone with it, so nothing more is noted
+			x.leave("failed to write the index", err) // the pages are gone with it, so nothing more is noted
 			return
 		}
 		x.free.TryPush(p)

@@ -57,7 +57,7 @@ func birth(h host.Host, f host.File, name string, sb *superblock) error {
 		}
 		old, st, _ := decodeSuperblock(block)
 		if st == slotValid && (old.id.WAL != sb.id.WAL || old.durable > 0) || st == slotNewer {
-			return fmt.Errorf("%w: %s holds %s; name another file, or remove this one once nothing needs it",
+			return fmt.Errorf("%w: %s holds %s; use another file, or remove this one if it is no longer needed",
 				ErrExists, name, old.id.WAL)
 		}
 	}
@@ -65,9 +65,9 @@ func birth(h host.Host, f host.File, name string, sb *superblock) error {
 		probe.Hit(probe.WalBornAgain)
 	}
 	if err := f.Resize(fileSize(sb.capacity)); errors.Is(err, host.ErrNoSpace) {
-		return fmt.Errorf("%w of %d MiB; make room, or ask for a smaller one: %w", ErrNoRoom, sb.capacity>>20, err)
+		return fmt.Errorf("%w of %d MiB; free up space or reduce its size: %w", ErrNoRoom, sb.capacity>>20, err)
 	} else if err != nil {
-		return fmt.Errorf("size it to %d bytes: %w", fileSize(sb.capacity), err)
+		return fmt.Errorf("resize to %d bytes: %w", fileSize(sb.capacity), err)
 	}
 	clear(block)
 	for slot := range 2 {
@@ -140,7 +140,7 @@ func open(sc *host.Scope, h host.Host, vol host.Volume, name string, l *Log, wan
 		return nil, nil, err
 	}
 	for _, w := range rec.Warnings {
-		h.Log().Warn("wal opened with a warning", "warning", w)
+		h.Log().Warn("WAL opened with a warning", "warning", w)
 	}
 	return l, rec, nil
 }
@@ -211,7 +211,7 @@ func (l *Log) openFiles(vol host.Volume, name string) error {
 	}
 	l.ring = ring{name: name, w: w, r: r, foreign: l.foreign}
 	if a := w.Align(); a > BlockSize {
-		return fmt.Errorf("wal: open %s: direct I/O asks for alignment to %d, blocks are %d", name, a, BlockSize)
+		return fmt.Errorf("wal: open %s: direct I/O requires alignment to %d, but the block size is %d", name, a, BlockSize)
 	}
 	return nil
 }
@@ -222,7 +222,7 @@ func (l *Log) readSlots(sc *host.Scope, name string) (slots, error) {
 		return slots{}, fmt.Errorf("wal: size of %s: %w", name, err)
 	}
 	if size < 4*BlockSize || size%BlockSize != 0 {
-		return slots{}, fmt.Errorf("%w: %s has %d bytes, no ring is that size: %s", ErrBlank, name, size, restoreIt)
+		return slots{}, fmt.Errorf("%w: %s has %d bytes, which is not a valid WAL size: %s", ErrBlank, name, size, restoreIt)
 	}
 	both, err := l.superMemory(sc)
 	if err != nil {
@@ -255,7 +255,7 @@ func (l *Log) superMemory(sc *host.Scope) ([]byte, error) {
 	}
 	both, err := l.h.Disk().Memory(2 * BlockSize)
 	if err != nil {
-		return nil, fmt.Errorf("wal: take memory for superblocks: %w", err)
+		return nil, fmt.Errorf("wal: allocate memory for superblocks: %w", err)
 	}
 	l.superBuf = both[:BlockSize]
 	return both, nil
@@ -302,13 +302,13 @@ func checkIdentity(name string, sb *superblock, want *Expect) error {
 		has, want UUID
 	}{{"cluster", id.Cluster, want.Cluster}, {"volume", id.Volume, want.Volume}, {"WAL", id.WAL, want.WAL}} {
 		if c.want != (UUID{}) && c.has != c.want {
-			return fmt.Errorf("%w: %s belongs to %s %s, metadata names %s: attach the right volume",
+			return fmt.Errorf("%w: %s belongs to %s %s, metadata expects %s: attach the correct volume",
 				ErrForeign, name, c.what, c.has, c.want)
 		}
 	}
 	switch {
 	case want.Broker != 0 && id.Broker != want.Broker:
-		return fmt.Errorf("%w: %s belongs to broker %d, this is %d: attach the right volume",
+		return fmt.Errorf("%w: %s belongs to broker %d, this is %d: attach the correct volume",
 			ErrForeign, name, id.Broker, want.Broker)
 	case want.Generation != 0 && id.Generation > want.Generation:
 		return fmt.Errorf("%w: %s has generation %d, metadata %d: %s",

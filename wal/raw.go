@@ -40,7 +40,7 @@ func (l *Log) ReadRaw(sc *host.Scope, pos Position, dst []byte, since *host.Time
 				return unread
 			}
 			probe.Hit(probe.WalCopiedUnreadable)
-			l.h.Log().Warn("wal: a part of the ring cannot be read; its copy has zeros there", "file", l.ring.name,
+			l.h.Log().Warn("wal: unreadable region is zero-filled in the copy", "file", l.ring.name,
 				"from", uint64(from), "to", uint64(from)+uint64(span), "error", unread)
 		}
 		if err := l.holds(pos, 0); err != nil {

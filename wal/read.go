@@ -33,7 +33,7 @@ func (b *readBuffers) init(h host.Host, bytes int) error {
 	for range readsAtOnce {
 		mem, err := h.Disk().Memory(bytes)
 		if err != nil {
-			return fmt.Errorf("wal: take memory for reads: %w", err)
+			return fmt.Errorf("wal: allocate memory for reads: %w", err)
 		}
 		b.free = append(b.free, mem)
 	}

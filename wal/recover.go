@@ -90,7 +90,7 @@ func (l *Log) scanBuffer(sc *host.Scope, s *scanner) (func(), error) {
 	}
 	mem, err := l.h.Disk().Memory(s.frameLimit)
 	if err != nil {
-		return nil, fmt.Errorf("wal: take memory to scan %s: %w", l.ring.name, err)
+		return nil, fmt.Errorf("wal: allocate memory to scan %s: %w", l.ring.name, err)
 	}
 	s.buf = mem
 	return func() {}, nil
@@ -127,7 +127,7 @@ func (l *Log) wipeStale(rec *Recovery) error {
 	}
 	zeros, err := l.h.Disk().Memory(int(min(end-from, aheadChunk)))
 	if err != nil {
-		return fmt.Errorf("wal: take memory to wipe behind the end of %s: %w", l.ring.name, err)
+		return fmt.Errorf("wal: allocate memory to erase past the end of %s: %w", l.ring.name, err)
 	}
 	for from < end {
 		n := min(Position(len(zeros)), end-from)
@@ -140,7 +140,7 @@ func (l *Log) wipeStale(rec *Recovery) error {
 		return nil // the sync would cover what was scanned
 	}
 	if err := l.ring.w.Sync(); err != nil {
-		return fmt.Errorf("wal: sync %s behind its end: %w", l.ring.name, err)
+		return fmt.Errorf("wal: sync %s past its end: %w", l.ring.name, err)
 	}
 	return nil
 }
@@ -190,7 +190,7 @@ func (l *Log) prepare() error {
 		l.cfg.Reserve = capacity / 16
 	}
 	if l.cfg.Reserve < 0 || l.cfg.Reserve > capacity/2 {
-		return fmt.Errorf("wal: open %s: reserve of %d bytes in a ring of %d: at most half", l.ring.name,
+		return fmt.Errorf("wal: open %s: reserve of %d bytes exceeds half the ring size %d", l.ring.name,
 			l.cfg.Reserve, capacity)
 	}
 	l.window = l.cfg.Ahead

@@ -49,14 +49,14 @@ func NewSlabPool(h host.Host, count, bytes int) (*SlabPool, error) {
 			bytes, BlockSize, 2*BlockSize, MaxFrame)
 	}
 	if count < 2 {
-		return nil, fmt.Errorf("wal: pool of %d slabs: one is written while another fills, so at least 2", count)
+		return nil, fmt.Errorf("wal: pool of %d slabs: at least 2 are required", count)
 	}
 	p := &SlabPool{bytes: bytes}
 	p.mu.Init(h)
 	for range count {
 		mem, err := h.Disk().Memory(bytes)
 		if err != nil {
-			return nil, fmt.Errorf("wal: take memory for slab %d of %d: %w", len(p.all)+1, count, err)
+			return nil, fmt.Errorf("wal: allocate memory for slab %d of %d: %w", len(p.all)+1, count, err)
 		}
 		s := &Slab{pool: p, mem: mem, index: len(p.all)}
 		p.all = append(p.all, s)

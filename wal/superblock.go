@@ -91,13 +91,13 @@ func decodeSuperblock(b []byte) (superblock, slotState, error) {
 		return s, slotBad, fmt.Errorf("no superblock magic")
 	}
 	if got, want := le.Uint32(b[superCRC:]), crc32.Checksum(b[:superCRC], castagnoli); got != want {
-		return s, slotBad, fmt.Errorf("checksum is %08x, content gives %08x", got, want)
+		return s, slotBad, fmt.Errorf("checksum is %08x, computed %08x", got, want)
 	}
 	if v := le.Uint32(b[8:]); v != superVersion {
-		return s, slotNewer, fmt.Errorf("format version %d, this build knows %d", v, superVersion)
+		return s, slotNewer, fmt.Errorf("format version %d, this build supports %d", v, superVersion)
 	}
 	if f := le.Uint64(b[16:]); f&^superFeatures != 0 {
-		return s, slotNewer, fmt.Errorf("feature bits %#x, this build knows %#x", f, superFeatures)
+		return s, slotNewer, fmt.Errorf("feature bits %#x, this build supports %#x", f, superFeatures)
 	}
 	copy(s.id.Cluster[:], b[32:])
 	copy(s.id.Volume[:], b[48:])
@@ -124,7 +124,7 @@ func (s *superblock) check(block uint32) error {
 	case checkCapacity(s.capacity, int64(s.frameLimit)) != nil:
 		return checkCapacity(s.capacity, int64(s.frameLimit))
 	case s.trim.pos%BlockSize != 0 || s.durable%BlockSize != 0 || s.cleanEnd%BlockSize != 0:
-		return fmt.Errorf("trim %d, durable %d or clean end %d is not a frame's edge",
+		return fmt.Errorf("trim %d, durable %d or clean end %d is not on a frame boundary",
 			s.trim.pos, s.durable, s.cleanEnd)
 	case s.trim.pos > s.durable:
 		return fmt.Errorf("trim %d is above durable %d", s.trim.pos, s.durable)
@@ -175,10 +175,10 @@ func chooseSlot(name string, a, b []byte) (slots, error) {
 			probe.Hit(probe.WalOneSlotServes)
 		}
 		if bad := 1 - i; st[bad] == slotBad {
-			out.warnings = append(out.warnings, fmt.Sprintf("%s: superblock %s is damaged (%v); the %s one serves",
+			out.warnings = append(out.warnings, fmt.Sprintf("%s: superblock %s is corrupt (%v); using the %s one",
 				name, slotName(bad), why[bad], slotName(i)))
 		} else if sb[i].seq > 1 { // birth leaves one slot blank, nothing later does
-			out.warnings = append(out.warnings, fmt.Sprintf("%s: superblock %s is blank; the %s one serves",
+			out.warnings = append(out.warnings, fmt.Sprintf("%s: superblock %s is blank; using the %s one",
 				name, slotName(bad), slotName(i)))
 		}
 		return out, nil

@@ -74,20 +74,20 @@ var decisions = [headersSeen][bodiesSeen][evidences]verdict{
 }
 
 var headerText = [headersSeen]string{
-	headerNext:    "header is right",
+	headerNext:    "header is valid",
 	headerFlipped: "one byte of the header changed",
 	headerOther:   "no frame here",
-	headerRemains: "remains of a frame without its header",
-	headerUnread:  "what should be a header cannot be read",
+	headerRemains: "partial frame without a header",
+	headerUnread:  "header is unreadable",
 }
 
 var bodyText = [bodiesSeen]string{
-	bodyWhole:   "body is right",
+	bodyWhole:   "body is valid",
 	bodyFlipped: "one byte of the body changed",
 	bodyMissing: "part of the body is missing",
-	bodyStrange: "body contradicts its checksums",
+	bodyStrange: "body does not match its checksums",
 	bodyUnread:  "part of the body cannot be read",
-	bodyUnknown: "body is not known",
+	bodyUnknown: "body state is unknown",
 }
 
 // reason says in words why a verdict fell.

@@ -55,5 +55,5 @@ func TestEveryVerdictHasWords(t *testing.T) {
 			require.NotEmpty(t, reason(h, b, evidenceDurable))
 		}
 	}
-	require.Equal(t, "header is right, part of the body is missing", reason(headerNext, bodyMissing, evidenceNone))
+	require.Equal(t, "header is valid, part of the body is missing", reason(headerNext, bodyMissing, evidenceNone))
 }

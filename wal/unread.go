@@ -122,7 +122,7 @@ func (l *Log) readSearching(sc *host.Scope, buf []byte, pos Position) error {
 	unread, err := l.readAround(sc, buf, pos)
 	if unread != nil {
 		probe.Hit(probe.WalPassedUnreadable)
-		l.h.Log().Warn("wal: a part of the ring ahead cannot be read", "file", l.ring.name, "from", uint64(pos),
+		l.h.Log().Warn("wal: unreadable region ahead of the write position", "file", l.ring.name, "from", uint64(pos),
 			"error", unread)
 	}
 	return err

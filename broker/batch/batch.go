@@ -155,7 +155,7 @@ func Parse(data []byte) (Batch, error) {
 	}
 	size := b.Size()
 	if len(data) < HeaderSize || size < HeaderSize || size > len(data) {
-		return nil, fmt.Errorf("parse batch that says %d bytes and has %d: %w", size, len(data), ErrTruncated)
+		return nil, fmt.Errorf("parse batch that declares %d bytes but has %d: %w", size, len(data), ErrTruncated)
 	}
 	return b[:size:size], nil
 }

@@ -69,7 +69,7 @@ func (u *unpacker) unpack(dst []byte, c Codec, src []byte) ([]byte, error) {
 	case Zstd:
 		return u.unpackZstd(dst, src)
 	}
-	return nil, fmt.Errorf("unpack %v: %w", c, ErrCodec)
+	return nil, fmt.Errorf("decompress %v: %w", c, ErrCodec)
 }
 
 func (u *unpacker) unpackGzip(dst, src []byte) ([]byte, error) {
@@ -78,7 +78,7 @@ func (u *unpacker) unpackGzip(dst, src []byte) ([]byte, error) {
 		u.gz = new(gzip.Reader)
 	}
 	if err := u.gz.Reset(&u.src); err != nil {
-		return nil, fmt.Errorf("unpack gzip: %w: %v", ErrPayload, err)
+		return nil, fmt.Errorf("decompress gzip: %w: %v", ErrPayload, err)
 	}
 	return readLimited(dst, u.gz, u.limit, Gzip)
 }
@@ -88,7 +88,7 @@ func (u *unpacker) unpackLZ4(dst, src []byte) ([]byte, error) {
 	if u.lz == nil {
 		u.lz = lz4.NewReader(nil)
 		if err := u.lz.Apply(lz4.ConcurrencyOption(1)); err != nil {
-			return nil, fmt.Errorf("unpack lz4: set up the reader: %w", err)
+			return nil, fmt.Errorf("decompress lz4: set up the reader: %w", err)
 		}
 	}
 	u.lz.Reset(&u.src)
@@ -100,18 +100,18 @@ func (u *unpacker) unpackZstd(dst, src []byte) ([]byte, error) {
 		zs, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true),
 			zstd.WithDecoderMaxMemory(uint64(u.limit)))
 		if err != nil {
-			return nil, fmt.Errorf("unpack zstd: set up the decoder: %w", err)
+			return nil, fmt.Errorf("decompress zstd: set up the decoder: %w", err)
 		}
 		u.zs = zs
 	}
 	out, err := u.zs.DecodeAll(src, dst[:0])
 	switch {
 	case errors.Is(err, zstd.ErrDecoderSizeExceeded), errors.Is(err, zstd.ErrWindowSizeExceeded):
-		return nil, fmt.Errorf("unpack zstd, limit %d: %w", u.limit, ErrUnpacked)
+		return nil, fmt.Errorf("decompress zstd, limit %d: %w", u.limit, ErrUnpacked)
 	case err != nil:
-		return nil, fmt.Errorf("unpack zstd: %w: %v", ErrPayload, err)
+		return nil, fmt.Errorf("decompress zstd: %w: %v", ErrPayload, err)
 	case len(out) > u.limit:
-		return nil, fmt.Errorf("unpack zstd: %d bytes, limit %d: %w", len(out), u.limit, ErrUnpacked)
+		return nil, fmt.Errorf("decompress zstd: %d bytes, limit %d: %w", len(out), u.limit, ErrUnpacked)
 	}
 	return out, nil
 }
@@ -121,7 +121,7 @@ func readLimited(dst []byte, r io.Reader, limit int, c Codec) ([]byte, error) {
 	dst = dst[:0]
 	for {
 		if len(dst) > limit {
-			return nil, fmt.Errorf("unpack %v, limit %d: %w", c, limit, ErrUnpacked)
+			return nil, fmt.Errorf("decompress %v, limit %d: %w", c, limit, ErrUnpacked)
 		}
 		if len(dst) == cap(dst) {
 			grown := make([]byte, len(dst), max(512, min(2*cap(dst), limit+1)))
@@ -134,7 +134,7 @@ func readLimited(dst []byte, r io.Reader, limit int, c Codec) ([]byte, error) {
 			return dst, nil
 		}
 		if err != nil && err != io.EOF {
-			return nil, fmt.Errorf("unpack %v: %w: %v", c, ErrPayload, err)
+			return nil, fmt.Errorf("decompress %v: %w: %v", c, ErrPayload, err)
 		}
 	}
 }
@@ -150,17 +150,17 @@ func unpackSnappy(dst, src []byte, limit int) ([]byte, error) {
 		return unpackSnappyBlock(dst[:0], src, limit)
 	}
 	if len(src) < xerialHeader {
-		return nil, fmt.Errorf("unpack snappy: frame header of %d bytes: %w", len(src), ErrPayload)
+		return nil, fmt.Errorf("decompress snappy: frame header of %d bytes: %w", len(src), ErrPayload)
 	}
 	out := dst[:0]
 	for src = src[xerialHeader:]; len(src) > 0; {
 		if len(src) < 4 {
-			return nil, fmt.Errorf("unpack snappy: %d bytes behind the last block: %w", len(src), ErrPayload)
+			return nil, fmt.Errorf("decompress snappy: %d bytes after the last block: %w", len(src), ErrPayload)
 		}
 		n := int64(binary.BigEndian.Uint32(src))
 		src = src[4:]
 		if n > int64(len(src)) {
-			return nil, fmt.Errorf("unpack snappy: block of %d bytes, %d left: %w", n, len(src), ErrPayload)
+			return nil, fmt.Errorf("decompress snappy: block of %d bytes, %d left: %w", n, len(src), ErrPayload)
 		}
 		var err error
 		if out, err = unpackSnappyBlock(out, src[:n], limit); err != nil {
@@ -175,14 +175,14 @@ func unpackSnappy(dst, src []byte, limit int) ([]byte, error) {
 func unpackSnappyBlock(out, block []byte, limit int) ([]byte, error) {
 	n, err := s2.DecodedLen(block)
 	if err != nil {
-		return nil, fmt.Errorf("unpack snappy: %w: %v", ErrPayload, err)
+		return nil, fmt.Errorf("decompress snappy: %w: %v", ErrPayload, err)
 	}
 	if n > limit-len(out) {
-		return nil, fmt.Errorf("unpack snappy: %d bytes more than %d, limit %d: %w", n, len(out), limit, ErrUnpacked)
+		return nil, fmt.Errorf("decompress snappy: %d bytes more than %d, limit %d: %w", n, len(out), limit, ErrUnpacked)
 	}
 	// The length is a claim: a block cannot hold more than 64 bytes for each 3 of its own.
 	if int64(n) > 64*int64(len(block)) {
-		return nil, fmt.Errorf("unpack snappy: %d bytes claimed by a block of %d: %w", n, len(block), ErrPayload)
+		return nil, fmt.Errorf("decompress snappy: %d bytes claimed by a block of %d: %w", n, len(block), ErrPayload)
 	}
 	at := len(out)
 	if cap(out)-at < n {
@@ -192,10 +192,10 @@ func unpackSnappyBlock(out, block []byte, limit int) ([]byte, error) {
 	}
 	got, err := s2.Decode(out[at:at+n:at+n], block)
 	if err != nil {
-		return nil, fmt.Errorf("unpack snappy: %w: %v", ErrPayload, err)
+		return nil, fmt.Errorf("decompress snappy: %w: %v", ErrPayload, err)
 	}
 	if len(got) != n {
-		return nil, fmt.Errorf("unpack snappy: %d bytes of %d: %w", len(got), n, ErrPayload)
+		return nil, fmt.Errorf("decompress snappy: %d bytes of %d: %w", len(got), n, ErrPayload)
 	}
 	if n > 0 && &got[0] != &out[at : at+n][0] {
 		copy(out[at:at+n], got)

@@ -35,7 +35,7 @@ func (p *packer) pack(dst []byte, c Codec, src []byte) ([]byte, error) {
 		if p.lz == nil {
 			p.lz = lz4.NewWriter(nil)
 			if err := p.lz.Apply(lz4.ConcurrencyOption(1)); err != nil {
-				return nil, fmt.Errorf("pack lz4: set up the writer: %w", err)
+				return nil, fmt.Errorf("compress lz4: set up the writer: %w", err)
 			}
 		}
 		return p.stream(dst, p.lz, src)
@@ -43,13 +43,13 @@ func (p *packer) pack(dst []byte, c Codec, src []byte) ([]byte, error) {
 		if p.zs == nil {
 			zs, err := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1))
 			if err != nil {
-				return nil, fmt.Errorf("pack zstd: set up the encoder: %w", err)
+				return nil, fmt.Errorf("compress zstd: set up the encoder: %w", err)
 			}
 			p.zs = zs
 		}
 		return p.zs.EncodeAll(src, dst), nil
 	}
-	return nil, fmt.Errorf("pack %v: %w", c, ErrCodec)
+	return nil, fmt.Errorf("compress %v: %w", c, ErrCodec)
 }
 
 // streamWriter is what the gzip and lz4 writers have in common.
@@ -62,10 +62,10 @@ func (p *packer) stream(dst []byte, w streamWriter, src []byte) ([]byte, error) 
 	p.out.Reset()
 	w.Reset(&p.out)
 	if _, err := w.Write(src); err != nil {
-		return nil, fmt.Errorf("pack: %w", err)
+		return nil, fmt.Errorf("compress: %w", err)
 	}
 	if err := w.Close(); err != nil {
-		return nil, fmt.Errorf("pack: %w", err)
+		return nil, fmt.Errorf("compress: %w", err)
 	}
 	return append(dst, p.out.Bytes()...), nil
 }

@@ -72,7 +72,7 @@ func (d *Decoder) Next(rec *Record) bool {
 	}
 	if d.index == d.batch.Count() {
 		if len(d.rest) > 0 {
-			d.err = fmt.Errorf("read records: %d bytes behind record %d: %w", len(d.rest), d.index, ErrPayload)
+			d.err = fmt.Errorf("read records: %d bytes after record %d: %w", len(d.rest), d.index, ErrPayload)
 		}
 		return false
 	}

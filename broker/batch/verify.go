@@ -20,7 +20,7 @@ func Verify(data []byte, r Rules) (Batch, error) {
 		return nil, err
 	}
 	if len(b) < len(data) {
-		return nil, fmt.Errorf("verify records: %w, got %d bytes behind the first", ErrNotOneBatch, len(data)-len(b))
+		return nil, fmt.Errorf("verify records: %w, got %d bytes after the first", ErrNotOneBatch, len(data)-len(b))
 	}
 	if r.MaxBytes > 0 && len(b) > r.MaxBytes {
 		return nil, fmt.Errorf("verify batch of %d bytes, limit %d: %w", len(b), r.MaxBytes, ErrTooLarge)

@@ -63,7 +63,7 @@ func (s *Store) apply(kind byte, f *fields) error {
 		return fmt.Errorf("apply group record of kind %d: %w", kind, ErrVersion)
 	}
 	if f.bad || len(f.p) > 0 {
-		return fmt.Errorf("apply group record of kind %d for %q: fields do not fit: %w", kind, id, ErrDamaged)
+		return fmt.Errorf("apply group record of kind %d for %q: malformed fields: %w", kind, id, ErrDamaged)
 	}
 	switch kind {
 	case kindOffsets, kindNamedOffsets:
@@ -250,7 +250,7 @@ func Restore(p []byte) (*Store, error) {
 		}
 	}
 	if f.bad || len(f.p) > 0 {
-		return nil, fmt.Errorf("restore groups: fields do not fit: %w", ErrDamaged)
+		return nil, fmt.Errorf("restore groups: malformed fields: %w", ErrDamaged)
 	}
 	return s, nil
 }

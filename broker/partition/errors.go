@@ -19,11 +19,11 @@ var (
 	// ErrOffsetOutOfRange: the offset is below the log start offset or above the high watermark.
 	ErrOffsetOutOfRange = errors.New("offset is out of range")
 	// ErrOrder: a batch to replay lies below the state's end, or falls back to an older epoch.
-	ErrOrder = errors.New("batch does not follow the state")
+	ErrOrder = errors.New("batch is not contiguous with the partition state")
 	// ErrStateVersion: the state was written by a newer version of weir.
 	ErrStateVersion = errors.New("partition state has an unknown version")
 	// ErrStateDamaged: the bytes are no partition state.
-	ErrStateDamaged = errors.New("partition state is damaged")
+	ErrStateDamaged = errors.New("partition state is corrupt")
 	// ErrStateAt: the state does not end where the range to open starts.
-	ErrStateAt = errors.New("partition state is of another offset")
+	ErrStateAt = errors.New("partition state is for a different offset")
 )

@@ -91,7 +91,7 @@ func restore(p []byte, limit int) (*State, error) {
 		s.aborted = append(s.aborted, Aborted{r.i64(), r.i64(), r.i64(), r.i64()})
 	}
 	if r.check(len(r.p) == 0 && epochs >= 0 && prods >= 0 && aborted >= 0); r.bad {
-		return nil, fmt.Errorf("restore state at offset %d: fields contradict each other: %w", s.end, ErrStateDamaged)
+		return nil, fmt.Errorf("restore state at offset %d: inconsistent fields: %w", s.end, ErrStateDamaged)
 	}
 	for len(s.producers.byID) > limit && s.producers.forget() {
 	}

@@ -68,7 +68,7 @@ func (m HandOver) Encode() []byte {
 func DecodeHandOver(p []byte) (HandOver, error) {
 	var x metadatapb.PeerHandOver
 	if len(p) > RequestMax || proto.Unmarshal(p, &x) != nil {
-		return HandOver{}, malformed("hand-over", "not readable")
+		return HandOver{}, malformed("hand-over", "cannot be decoded")
 	}
 	m := HandOver{From: x.From, FromEpoch: x.FromEpoch, Stream: x.Stream, LeaderEpoch: x.LeaderEpoch,
 		End: x.End, State: x.State}
@@ -87,11 +87,11 @@ func (m StateAt) Encode() []byte {
 func DecodeStateAt(p []byte) (StateAt, error) {
 	var x metadatapb.PeerStateAt
 	if len(p) > requestMean || proto.Unmarshal(p, &x) != nil {
-		return StateAt{}, malformed("request for a state", "not readable")
+		return StateAt{}, malformed("state request", "cannot be decoded")
 	}
 	m := StateAt{Stream: x.Stream, LeaderEpoch: x.LeaderEpoch, End: x.End}
 	if m.Stream == 0 || m.LeaderEpoch < 0 || m.End < 0 || len(x.Wal) != len(m.WAL) {
-		return StateAt{}, malformed("request for a state", "a field is out of range")
+		return StateAt{}, malformed("state request", "a field is out of range")
 	}
 	m.WAL = [16]byte(x.Wal)
 	return m, nil
@@ -104,7 +104,7 @@ func EncodeState(state []byte) []byte { return encode(&metadatapb.PeerState{Stat
 func DecodeState(p []byte) ([]byte, error) {
 	var x metadatapb.PeerState
 	if proto.Unmarshal(p, &x) != nil || len(x.State) == 0 || len(x.State) > EntryMax {
-		return nil, malformed("state", "not readable, or out of range")
+		return nil, malformed("state", "cannot be decoded, or out of range")
 	}
 	return x.State, nil
 }
@@ -119,12 +119,12 @@ func (m ReadOwed) Encode() []byte {
 func DecodeReadOwed(p []byte) (ReadOwed, error) {
 	var x metadatapb.PeerReadOwed
 	if len(p) > requestMean || proto.Unmarshal(p, &x) != nil {
-		return ReadOwed{}, malformed("read of owed records", "not readable")
+		return ReadOwed{}, malformed("read of records pending upload", "cannot be decoded")
 	}
 	m := ReadOwed{Stream: x.Stream, LeaderEpoch: x.LeaderEpoch, From: x.From, Limit: x.Limit}
 	if m.Stream == 0 || m.LeaderEpoch < 0 || m.From < 0 || m.Limit <= m.From || x.MaxBytes > ReadMax ||
 		len(x.Wal) != len(m.WAL) {
-		return ReadOwed{}, malformed("read of owed records", "a field is out of range")
+		return ReadOwed{}, malformed("read of records pending upload", "a field is out of range")
 	}
 	m.WAL, m.MaxBytes = [16]byte(x.Wal), int(x.MaxBytes)
 	return m, nil
@@ -154,11 +154,11 @@ func (m Owed) Encode() []byte {
 func DecodeOwed(p []byte, q ReadOwed) (Owed, error) {
 	var x metadatapb.PeerOwed
 	if proto.Unmarshal(p, &x) != nil {
-		return Owed{}, malformed("owed records", "not readable")
+		return Owed{}, malformed("records pending upload", "cannot be decoded")
 	}
 	m := Owed{GoneAt: x.GoneAt}
 	if (m.GoneAt != 0) == (len(x.Entries) != 0) || len(x.Entries) > EntriesMax || len(x.Data) > answerMax {
-		return Owed{}, malformed("owed records", "neither entries nor where they are, or too many")
+		return Owed{}, malformed("records pending upload", "no entries and no location, or too many entries")
 	}
 	m.Entries = make([]Entry, 0, len(x.Entries))
 	next, data := q.From, x.Data
@@ -167,7 +167,7 @@ func DecodeOwed(p []byte, q ReadOwed) (Owed, error) {
 		first := i == 0 && e.GetBase() <= q.From && end > q.From
 		if e.GetBase() < 0 || end <= e.GetBase() || !first && (i == 0 || e.GetBase() != next) || end > q.Limit ||
 			uint64(e.GetBytes()) > uint64(len(data)) {
-			return Owed{}, malformed("owed records", "an entry is out of place")
+			return Owed{}, malformed("records pending upload", "an entry is out of order")
 		}
 		n := e.GetBytes()
 		m.Entries = append(m.Entries, Entry{Base: e.GetBase(), Count: e.GetCount(),
@@ -175,7 +175,7 @@ func DecodeOwed(p []byte, q ReadOwed) (Owed, error) {
 		next, data = end, data[n:]
 	}
 	if len(data) != 0 {
-		return Owed{}, malformed("owed records", "bytes of no entry")
+		return Owed{}, malformed("records pending upload", "trailing bytes")
 	}
 	return m, nil
 }

@@ -26,11 +26,12 @@ func brokerCommand() *cobra.Command {
 	var drainWait, fenceWait time.Duration
 	cmd := &cobra.Command{Use: "broker", Short: "List, drain and fence the brokers of a cluster"}
 	list := &cobra.Command{
-		Use: "list", Short: "Show every broker: what it owns, what it owes",
-		Long: `Show every broker as metadata knows it.
+		Use: "list", Short: "List brokers, their partitions and pending uploads",
+		Long: `List every broker in the cluster metadata.
 
-PARTITIONS are those that it leads; OWES counts ranges and records that lie in its WALs and not in objects
-yet, of partitions that others lead by now; RECOVERS counts the WALs of dead brokers that it recovers.`,
+PARTITIONS  partitions that the broker leads
+OWES        pending uploads: ranges and records still only in its WALs, for partitions it no longer leads
+RECOVERS    WALs of failed brokers that it is recovering`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return withCluster(addr, func(_ *host.Scope, c *clusterClient) error {
@@ -39,12 +40,12 @@ yet, of partitions that others lead by now; RECOVERS counts the WALs of dead bro
 		},
 	}
 	drain := &cobra.Command{
-		Use: "drain ID", Short: "Move everything away from a broker",
-		Long: `Tell a broker to give up its partitions, a few at a time, and wait until it owns nothing and all that it has
-is in objects. It gets no partition again before its process is restarted. Draining needs another broker
-that can take the partitions; without one they stay where they are.
+		Use: "drain ID", Short: "Move all partitions off a broker",
+		Long: `Move a broker's partitions to other brokers, a few at a time, and wait until it leads none and has
+uploaded all its records. The broker receives no new partitions until it restarts. If no other broker
+can take the partitions, they stay in place.
 
-A server that is stopped (SIGTERM) or noticed (--notice-file) drains by itself.`,
+A server drains automatically on SIGTERM or a termination notice (--notice-file).`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return withBroker(addr, args[0], func(sc *host.Scope, c *clusterClient, id int32) error {
@@ -52,12 +53,13 @@ A server that is stopped (SIGTERM) or noticed (--notice-file) drains by itself.`
 			})
 		},
 	}
-	drain.Flags().DurationVar(&drainWait, "timeout", 10*time.Minute, "how long to wait; the drain itself goes on")
+	drain.Flags().DurationVar(&drainWait, "timeout", 10*time.Minute,
+		"how long to wait; the drain continues after a timeout")
 	fence := &cobra.Command{
-		Use: "fence ID", Short: "Take everything from a broker that cannot be talked to",
-		Long: `End a broker: it gets no lease any more, and when its last one has run out the cluster fences it, and other
-brokers recover its WAL from its volume. Its process ends as soon as it hears of it. A broker that can still be
-reached is better drained, or stopped.`,
+		Use: "fence ID", Short: "Fence an unreachable broker and fail over its partitions",
+		Long: `Stop renewing a broker's lease. When the lease expires, the controller fences the broker and other
+brokers recover its WAL from its volume. The broker exits as soon as it learns that it was fenced.
+If the broker is still reachable, drain or stop it instead.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return withBroker(addr, args[0], func(sc *host.Scope, c *clusterClient, id int32) error {
@@ -68,7 +70,7 @@ reached is better drained, or stopped.`,
 	fence.Flags().DurationVar(&fenceWait, "timeout", time.Minute, "how long to wait")
 	cmd.AddCommand(list, drain, fence)
 	cmd.PersistentFlags().StringVar(&addr, "cluster", "127.0.0.1:9192",
-		"cluster address of any controller (its cluster-listen)")
+		"--cluster-listen address of any controller")
 	return cmd
 }
 
@@ -90,8 +92,8 @@ func withCluster(addr string, fn func(*host.Scope, *clusterClient) error) error 
 	_, err = onHost(h, func(sc *host.Scope) (struct{}, error) {
 		status, err := askStatus(sc, rpc.NewPool(sc, h, rpc.PoolConfig{Identity: rpc.Identity{Node: -1}}), addr)
 		if err != nil {
-			return struct{}{}, fmt.Errorf("ask the controller at %s: %w; name the cluster-listen address of a node with the "+
-				"role controller (--cluster)", addr, err)
+			return struct{}{}, fmt.Errorf(
+				"contact the controller at %s: %w; set --cluster to the --cluster-listen address of a controller", addr, err)
 		}
 		addrs := []string{addr}
 		for _, m := range status.Members {
@@ -123,7 +125,7 @@ func askStatus(sc *host.Scope, pool *rpc.Pool, addr string) (api.StatusAnswer, e
 func withBroker(addr, arg string, fn func(*host.Scope, *clusterClient, int32) error) error {
 	id, err := strconv.ParseInt(arg, 10, 32)
 	if err != nil {
-		return fmt.Errorf("%q is no broker id: give a number, see `weir broker list`", arg)
+		return fmt.Errorf("invalid broker id %q: expected a number; see `weir broker list`", arg)
 	}
 	return withCluster(addr, func(sc *host.Scope, c *clusterClient) error {
 		for _, b := range c.brokers() {
@@ -131,7 +133,7 @@ func withBroker(addr, arg string, fn func(*host.Scope, *clusterClient, int32) er
 				return fn(sc, c, b.id)
 			}
 		}
-		return fmt.Errorf("no broker %d is live; see `weir broker list`", id)
+		return fmt.Errorf("no live broker with id %d; see `weir broker list`", id)
 	})
 }
 
@@ -204,9 +206,9 @@ func (r *brokerRow) owes() string {
 }
 
 var (
-	errDrainSlow = errors.New("not drained in time; it goes on, see `weir broker list`")
-	errNowhere   = errors.New("no other broker can take the partitions: they stay where they are, and the broker gets " +
-		"no others; start another broker, or stop this one")
+	errDrainSlow = errors.New("timed out; the drain continues, see `weir broker list`")
+	errNowhere   = errors.New("no other broker can take the partitions, so they stay in place and this broker receives " +
+		"no new ones; start another broker, or stop this one")
 )
 
 // drain drains a broker and says how far it is until it is done.
@@ -237,14 +239,14 @@ func (c *clusterClient) drain(sc *host.Scope, w io.Writer, id int32, wait time.D
 // drained tells how far the drain of a broker epoch is.
 func drained(s *metadata.State, id int32, epoch int64) (line string, done bool, err error) {
 	if !s.Live(id, epoch) {
-		return fmt.Sprintf("broker %d has left", id), true, nil
+		return fmt.Sprintf("broker %d has left the cluster", id), true, nil
 	}
 	for _, r := range brokerRows(s) {
 		if r.id != id {
 			continue
 		}
 		if r.partitions == 0 && r.owed == 0 && r.recovers == 0 {
-			return fmt.Sprintf("broker %d is drained: it owns nothing, and all that it had is in objects", id), true, nil
+			return fmt.Sprintf("broker %d is drained: it leads no partitions and has no pending uploads", id), true, nil
 		}
 		line = fmt.Sprintf("broker %d: %d partitions to move, %d ranges with %d records to upload, %d WALs to recover",
 			id, r.partitions, r.owed, r.records, r.recovers)
@@ -272,11 +274,11 @@ func (c *clusterClient) fence(sc *host.Scope, w io.Writer, id int32, wait time.D
 	}
 	_, err = c.pool.Call(sc, leader, api.Suspect, api.SuspectRequest{Broker: id, Epoch: epoch}.Encode(), clusterAsk)
 	if err != nil {
-		return fmt.Errorf("ask the leading controller to fence broker %d: %w", id, err)
+		return fmt.Errorf("ask the controller leader to fence broker %d: %w", id, err)
 	}
-	fmt.Fprintf(w, "broker %d gets no lease any more\n", id)
+	fmt.Fprintf(w, "stopped renewing the lease of broker %d\n", id)
 	err = c.until(sc, wait, func(s *metadata.State) (bool, error) { return !s.Live(id, epoch), nil },
-		errors.New("not fenced in time: another controller leads by now; repeat the command"))
+		errors.New("timed out waiting for fencing; the controller leader may have changed, run the command again"))
 	if err == nil {
 		fmt.Fprintf(w, "broker %d is fenced\n", id)
 	}

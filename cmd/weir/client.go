@@ -20,7 +20,7 @@ func brokerFlag(cmd *cobra.Command, addr *string) {
 	if v := os.Getenv("WEIR_BROKER"); v != "" {
 		def = v
 	}
-	cmd.PersistentFlags().StringVar(addr, "broker", def, "address of any broker of the cluster")
+	cmd.PersistentFlags().StringVar(addr, "broker", def, "address of any broker in the cluster")
 }
 
 // interrupted returns a context that ends with Ctrl-C or SIGTERM. A second one ends the process.
@@ -42,9 +42,9 @@ func dial(ctx context.Context, addr string, opts ...kgo.Opt) (*kgo.Client, error
 	if err := client.Ping(ctx); err != nil {
 		client.Close()
 		if errors.Is(err, context.DeadlineExceeded) {
-			err = errors.New("no answer within 5 s")
+			err = errors.New("no response within 5 s")
 		}
-		return nil, fmt.Errorf("reach the broker at %s: %w; is `weir server` running there? (--broker)", addr, err)
+		return nil, fmt.Errorf("connect to the broker at %s: %w; is `weir server` running there? (--broker)", addr, err)
 	}
 	return client, nil
 }

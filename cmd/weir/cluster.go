@@ -25,9 +25,9 @@ import (
 func clusterCommand() *cobra.Command {
 	var addr string
 	var asJSON bool
-	cmd := &cobra.Command{Use: "cluster", Short: "Look at a cluster of several nodes"}
+	cmd := &cobra.Command{Use: "cluster", Short: "Inspect and manage a multi-node cluster"}
 	status := &cobra.Command{
-		Use: "status", Short: "Show the nodes: who leads, who is alive, what they hold",
+		Use: "status", Short: "Show the controller leader and the state of each node",
 		Long: `Show every node of a cluster as its controllers know it.
 
 RAFT, TERM and APPLIED are each controller's own word; "no answer" stands for one that cannot be reached.
@@ -48,7 +48,7 @@ leading controller's. GOSSIP is a hint and proves nothing.
 			return view.print(cmd.OutOrStdout())
 		},
 	}
-	status.Flags().StringVar(&addr, "cluster", "127.0.0.1:9192", "cluster address of any controller (its cluster-listen)")
+	status.Flags().StringVar(&addr, "cluster", "127.0.0.1:9192", "--cluster-listen address of any controller")
 	status.Flags().BoolVar(&asJSON, "json", false, "print JSON")
 	cmd.AddCommand(status, clusterRemoveCommand(), clusterUpgradeCommand())
 	return cmd
@@ -126,8 +126,8 @@ func askAll(sc *host.Scope, h host.Host, addr string) (*api.StatusAnswer, []*api
 	}
 	first, err := ask(sc, addr)
 	if err != nil {
-		return nil, nil, fmt.Errorf("ask the controller at %s: %w; name the cluster-listen address of a node with the "+
-			"role controller (--cluster)", addr, err)
+		return nil, nil, fmt.Errorf(
+			"contact the controller at %s: %w; set --cluster to the --cluster-listen address of a controller", addr, err)
 	}
 	answers := make([]*api.StatusAnswer, len(first.Members))
 	g := host.NewGroup(h, sc)
@@ -230,7 +230,7 @@ func (n *nodeView) addBroker(b *api.Broker, sure bool) {
 }
 
 func (v *clusterView) print(w io.Writer) error {
-	leader := "nobody leads"
+	leader := "no leader"
 	if v.Leader >= 0 {
 		leader = fmt.Sprintf("node %d leads", v.Leader)
 	}
@@ -244,8 +244,8 @@ func (v *clusterView) print(w io.Writer) error {
 	if err := out.Flush(); err != nil || 2*v.Metadata < v.MetadataMax || v.MetadataMax == 0 {
 		return err
 	}
-	_, err := fmt.Fprintf(w, "warning: there are %d MiB of metadata and room for %d; start every controller with a "+
-		"larger --metadata-size\n", v.Metadata>>20, v.MetadataMax>>20)
+	_, err := fmt.Fprintf(w, "warning: metadata uses %d of %d MiB; restart every controller with a larger "+
+		"--metadata-size\n", v.Metadata>>20, v.MetadataMax>>20)
 	return err
 }
 

@@ -19,17 +19,17 @@ const removeWait = 10 * time.Second
 func clusterRemoveCommand() *cobra.Command {
 	var addr string
 	cmd := &cobra.Command{
-		Use: "remove NODE", Short: "Take a controller that is lost for good out of the quorum",
-		Long: `Take the controller of a node that does not answer, and never will, out of the cluster's quorum.
+		Use: "remove NODE", Short: "Remove a permanently lost controller from the quorum",
+		Long: `Remove a permanently lost controller from the Raft quorum.
 
-The cluster waits for a controller that is off: nobody but you can tell that its disk is lost. Once
-removed it never comes back; its node may join again with an empty data directory. A controller that
-answers is not removed: stop its node first.`,
+The cluster never removes an offline controller automatically, because it cannot tell whether the disk
+is lost. Removal is permanent; the node can rejoin with an empty data directory. A controller that is
+still reachable cannot be removed: stop its node first.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			node, err := strconv.ParseInt(args[0], 10, 32)
 			if err != nil {
-				return fmt.Errorf("%q is no node id", args[0])
+				return fmt.Errorf("invalid node id %q", args[0])
 			}
 			removed, err := withControllers(func(sc *host.Scope, h host.Host) ([]api.Member, error) {
 				return removeLost(sc, h, addr, int32(node))
@@ -40,7 +40,7 @@ answers is not removed: stop its node first.`,
 			return err
 		},
 	}
-	cmd.Flags().StringVar(&addr, "cluster", "127.0.0.1:9192", "cluster address of any controller (its cluster-listen)")
+	cmd.Flags().StringVar(&addr, "cluster", "127.0.0.1:9192", "--cluster-listen address of any controller")
 	return cmd
 }
 
@@ -80,9 +80,9 @@ func lostOf(members []api.Member, answers []*api.StatusAnswer, node int32) (lost
 	}
 	switch {
 	case !known:
-		return nil, fmt.Errorf("node %d is no controller of this cluster", node)
+		return nil, fmt.Errorf("node %d is not a controller of this cluster", node)
 	case len(lost) == 0:
-		return nil, fmt.Errorf("the controller of node %d answers; stop that node first", node)
+		return nil, fmt.Errorf("the controller on node %d is still running; stop that node first", node)
 	}
 	return lost, nil
 }
@@ -94,7 +94,7 @@ func leave(sc *host.Scope, h host.Host, pool *rpc.Pool, first *api.StatusAnswer,
 	for _, m := range first.Members {
 		addrs = append(addrs, m.Addr)
 	}
-	last := errors.New("no controller leads")
+	last := errors.New("no controller leader")
 	for i := 0; h.Now() < until; i++ {
 		addr := addrs[i%len(addrs)]
 		if addr == "" {

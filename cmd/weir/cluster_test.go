@@ -50,7 +50,7 @@ func TestStatusWarnsOfTheControllerWithTheLeastRoomForMetadata(t *testing.T) {
 	for want, b := range map[bool]*api.StatusAnswer{false: b, true: {Metadata: 12 << 20, MetadataMax: 24 << 20}} {
 		var out bytes.Buffer
 		require.NoError(t, viewOf(a, []*api.StatusAnswer{a, b, nil}).print(&out))
-		require.Equal(t, want, strings.Contains(out.String(), "12 MiB of metadata and room for 24"), out.String())
+		require.Equal(t, want, strings.Contains(out.String(), "metadata uses 12 of 24 MiB"), out.String())
 	}
 }
 
@@ -62,7 +62,7 @@ func TestOnlyAControllerThatDoesNotAnswerIsRemoved(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, members[2:], lost)
 	_, err = lostOf(members, answers, 1)
-	require.ErrorContains(t, err, "answers; stop that node first")
+	require.ErrorContains(t, err, "is still running; stop that node first")
 	_, err = lostOf(members, answers, 3)
-	require.ErrorContains(t, err, "no controller")
+	require.ErrorContains(t, err, "not a controller")
 }

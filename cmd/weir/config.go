@@ -55,27 +55,27 @@ const (
 
 func (c *serverConfig) flags(f *pflag.FlagSet) {
 	c.Memory, c.WALSize, c.MetaSize = defaultMemory(os.DirFS("/")), 1<<30, 128<<20
-	f.StringVar(&c.Listen, "listen", "127.0.0.1:9092", "address for Kafka clients")
-	f.StringVar(&c.Advertise, "advertise", "", "host:port that clients are told (default: the listen address)")
-	f.StringVar(&c.HTTP, "http", "127.0.0.1:9644", `address of /readyz, /metrics and /debug/pprof; "" turns it off`)
+	f.StringVar(&c.Listen, "listen", "127.0.0.1:9092", "listen address for Kafka clients")
+	f.StringVar(&c.Advertise, "advertise", "", "host:port advertised to clients (default: the listen address)")
+	f.StringVar(&c.HTTP, "http", "127.0.0.1:9644", `listen address for /readyz, /metrics and /debug/pprof; "" disables it`)
 	f.StringVar(&c.Data, "data", "./weir-data", "directory for the WAL, the metadata and the embedded object store")
 	f.Var(&c.Memory, "memory", "memory limit of the process; by default a quarter of the machine, or three quarters "+
 		"of the cgroup limit if that is less")
-	f.StringVar(&c.WAL, "wal", walOnVolume, "what the write-ahead log lies on: volume, or object for the object store "+
-		"alone, where an acknowledgement takes a put")
-	f.Var(&c.WALSize, "wal-size", "size of a write-ahead log on a volume, fixed when it is created")
-	f.Var(&c.MetaSize, "metadata-size", "size of a controller's log of metadata; a smaller one grows with the next start")
-	f.DurationVar(&c.WALLinger, "wal-linger", 100*time.Millisecond, "with --wal object: how long records wait for others "+
-		"before they are put; each put costs")
-	f.DurationVar(&c.UploadAge, "upload-age", 10*time.Second, "upload records this long after their append")
+	f.StringVar(&c.WAL, "wal", walOnVolume,
+		"WAL storage: volume, or object to use only the object store (each acknowledgement waits for a PUT)")
+	f.Var(&c.WALSize, "wal-size", "size of the WAL on a volume; fixed at creation")
+	f.Var(&c.MetaSize, "metadata-size", "size of the controller's metadata log; an existing log grows at the next start")
+	f.DurationVar(&c.WALLinger, "wal-linger", 100*time.Millisecond,
+		"with --wal object: how long to batch records before each PUT")
+	f.DurationVar(&c.UploadAge, "upload-age", 10*time.Second, "upload records this long after they are appended")
 	f.StringVar(&c.ObjStore, "objstore-config", "",
-		"FILE with the object store in Thanos YAML (default: files under --data)")
-	f.BoolVar(&c.Auto, "auto-create-topics", true, "create a topic when a client asks for it")
+		"object store configuration FILE in Thanos YAML (default: files under --data)")
+	f.BoolVar(&c.Auto, "auto-create-topics", true, "create unknown topics when clients request them")
 	c.clusterSettings.flags(f)
 	c.uploads.flags(f)
-	f.StringVar(&c.FaultPlan, "fault-plan", "", "FILE with faults to inject on purpose, for tests; needs --allow-faults")
-	f.BoolVar(&c.AllowFaults, "allow-faults", false, "let --fault-plan do its damage; only as a flag")
-	f.StringVar(&c.file, "config", "", "FILE with these settings in YAML, same names")
+	f.StringVar(&c.FaultPlan, "fault-plan", "", "FILE listing faults to inject, for testing; requires --allow-faults")
+	f.BoolVar(&c.AllowFaults, "allow-faults", false, "enable --fault-plan; accepted only on the command line")
+	f.StringVar(&c.file, "config", "", "YAML configuration FILE; keys are the flag names")
 }
 
 // load fills what no flag set from the environment and the configuration file, and checks the result.
@@ -129,7 +129,7 @@ func readSettings(file string, f *pflag.FlagSet) (map[string]string, error) {
 	out := map[string]string{}
 	for name, node := range doc {
 		if f.Lookup(name) == nil || flagOnly[name] {
-			return nil, fmt.Errorf("%s line %d: there is no setting %q; see weir server --help", file, node.Line, name)
+			return nil, fmt.Errorf("%s line %d: unknown setting %q; see weir server --help", file, node.Line, name)
 		}
 		value, ok := node.Value, node.Kind == yaml.ScalarNode
 		if node.Kind == yaml.SequenceNode && f.Lookup(name).Value.Type() == listType {
@@ -159,7 +159,7 @@ func (c *serverConfig) validate() error {
 	}
 	host, _, _ := net.SplitHostPort(c.Advertise)
 	if ip := net.ParseIP(host); host == "" || ip != nil && ip.IsUnspecified() {
-		return fmt.Errorf("--advertise: clients cannot connect to %q; name a host or address that they reach", c.Advertise)
+		return fmt.Errorf("--advertise: clients cannot connect to %q; use a host or address they can reach", c.Advertise)
 	}
 	if err := c.checkFaults(); err != nil {
 		return err
@@ -169,20 +169,20 @@ func (c *serverConfig) validate() error {
 	}
 	switch {
 	case c.Memory < memoryMin:
-		return fmt.Errorf("--memory %s is too little; give at least %s", c.Memory, byteSize(memoryMin))
+		return fmt.Errorf("--memory %s is too small; the minimum is %s", c.Memory, byteSize(memoryMin))
 	case c.WALSize < walSizeMin || c.WALSize > walSizeMax:
-		return fmt.Errorf("--wal-size %s: give between %s and %s", c.WALSize, byteSize(walSizeMin), byteSize(walSizeMax))
+		return fmt.Errorf("--wal-size %s: must be between %s and %s", c.WALSize, byteSize(walSizeMin), byteSize(walSizeMax))
 	case c.MetaSize < metaSizeMin || c.MetaSize > metaSizeMax:
-		return fmt.Errorf("--metadata-size %s: give between %s and %s",
+		return fmt.Errorf("--metadata-size %s: must be between %s and %s",
 			c.MetaSize, byteSize(metaSizeMin), byteSize(metaSizeMax))
 	case c.WAL != walOnVolume && c.WAL != walOfObjects:
-		return fmt.Errorf("--wal %q: give %s or %s", c.WAL, walOnVolume, walOfObjects)
+		return fmt.Errorf("--wal %q: must be %s or %s", c.WAL, walOnVolume, walOfObjects)
 	case c.WALLinger < time.Millisecond || c.WALLinger > lingerMax:
-		return fmt.Errorf("--wal-linger %s: give between 1ms and %s", c.WALLinger, lingerMax)
+		return fmt.Errorf("--wal-linger %s: must be between 1ms and %s", c.WALLinger, lingerMax)
 	case c.UploadAge < 10*time.Millisecond || c.UploadAge > 24*time.Hour:
-		return fmt.Errorf("--upload-age %s: give between 10ms and 24h", c.UploadAge)
+		return fmt.Errorf("--upload-age %s: must be between 10ms and 24h", c.UploadAge)
 	case c.Data == "":
-		return errors.New("--data is empty; name a directory")
+		return errors.New("--data is empty; specify a directory")
 	}
 	return nil
 }
@@ -190,7 +190,7 @@ func (c *serverConfig) validate() error {
 func splitAddr(addr string) (uint16, error) {
 	_, port, err := net.SplitHostPort(addr)
 	if err != nil {
-		return 0, errors.New("give it as host:port")
+		return 0, errors.New("expected host:port")
 	}
 	n, err := strconv.ParseUint(port, 10, 16)
 	if err != nil {
@@ -231,7 +231,7 @@ func (b *byteSize) Set(s string) error {
 	}
 	n, err := strconv.ParseInt(strings.TrimSpace(num), 10, 64)
 	if err != nil || n < 0 || n > int64(1<<62/mult) {
-		return errors.New("give a size such as 512MiB or 1GiB")
+		return errors.New("expected a size such as 512MiB or 1GiB")
 	}
 	*b = byteSize(n) * mult
 	return nil

@@ -53,34 +53,32 @@ const (
 var bothRoles = []string{roleController, roleBroker}
 
 func (c *clusterSettings) flags(f *pflag.FlagSet) {
-	f.StringVar(&c.ClusterListen, "cluster-listen", "", "address for the other nodes of a cluster; "+
-		"without it this server is one by itself")
-	f.StringVar(&c.ClusterAdvertise, "cluster-advertise", "", "host:port that other nodes are told "+
-		"(default: the cluster-listen address)")
-	f.StringSliceVar(&c.Roles, "roles", bothRoles, "what the node does in the cluster")
-	f.Int32Var(&c.NodeID, "node-id", 1, "the node's number, its own in the cluster; fixed at its first start")
+	f.StringVar(&c.ClusterListen, "cluster-listen", "",
+		"listen address for other nodes; omit it to run a standalone server")
+	f.StringVar(&c.ClusterAdvertise, "cluster-advertise", "",
+		"host:port advertised to other nodes (default: the cluster-listen address)")
+	f.StringSliceVar(&c.Roles, "roles", bothRoles, "roles of this node in the cluster")
+	f.Int32Var(&c.NodeID, "node-id", 1, "node id, unique in the cluster; fixed at first start")
 	f.Uint32Var(&c.MaxLevel, "max-feature-level", 0, "hold the feature level at or below this value, so that an older "+
 		"release can still read the data (default: the newest level)")
 	f.StringSliceVar(&c.Join, "join", nil, "cluster addresses of other nodes, host:port,…")
-	f.BoolVar(&c.Form, "form", false, "found a cluster at the first start if no node of --join belongs to one; "+
-		"on one node only")
-	f.StringVar(&c.Rack, "rack", "", "where the node is, such as a zone, for placement")
-	f.DurationVar(&c.Lease, "lease", leaseDefault, "how long a broker that is not heard of keeps its partitions; "+
-		"the same on every node")
-	f.StringVar(&c.GossipListen, "gossip-listen", "", `ip:port for gossip, UDP and TCP; "" turns it off`)
-	f.StringVar(&c.GossipKey, "gossip-key", "", "key of 16, 24 or 32 bytes in base64 that encrypts gossip, "+
-		"the same on every node")
-	f.StringVar(&c.Volumes, "volumes", "", "directory of the WALs, which all brokers of this machine share "+
-		"(default: volumes below --data)")
-	f.StringVar(&c.VolumesExec, "volumes-exec", "", "PROGRAM that creates, attaches, detaches and deletes the volumes "+
-		"of WALs, instead of --volumes")
-	f.DurationVar(&c.VolumesTimeout, "volumes-timeout", 3*time.Minute, "how long one call of --volumes-exec may take "+
-		"before it is killed and repeated")
-	f.StringVar(&c.NoticeFile, "notice-file", "", "FILE whose appearance says that the machine goes away: "+
-		"the node drains and ends")
-	f.DurationVar(&c.Drain, "drain", 30*time.Second, "how long SIGTERM lets partitions move to other brokers "+
-		"before the node ends as it is")
-	f.DurationVar(&c.NoticeDrain, "notice-drain", 100*time.Second, "the same after a notice")
+	f.BoolVar(&c.Form, "form", false,
+		"bootstrap a new cluster at first start unless a --join node has one; set on one node only")
+	f.StringVar(&c.Rack, "rack", "", "rack or availability zone, used for partition placement")
+	f.DurationVar(&c.Lease, "lease", leaseDefault,
+		"how long an unresponsive broker keeps its partitions; must match on all nodes")
+	f.StringVar(&c.GossipListen, "gossip-listen", "", `ip:port for gossip (UDP and TCP); "" disables it`)
+	f.StringVar(&c.GossipKey, "gossip-key", "",
+		"gossip encryption key: 16, 24 or 32 bytes in base64; must match on all nodes")
+	f.StringVar(&c.Volumes, "volumes", "",
+		"WAL directory shared by all brokers on this machine (default: volumes under --data)")
+	f.StringVar(&c.VolumesExec, "volumes-exec", "",
+		"PROGRAM that creates, attaches, detaches and deletes WAL volumes; replaces --volumes")
+	f.DurationVar(&c.VolumesTimeout, "volumes-timeout", 3*time.Minute,
+		"timeout after which a --volumes-exec call is killed and retried")
+	f.StringVar(&c.NoticeFile, "notice-file", "", "termination notice FILE: when it appears, the node drains and exits")
+	f.DurationVar(&c.Drain, "drain", 30*time.Second, "time allowed for moving partitions to other brokers after SIGTERM")
+	f.DurationVar(&c.NoticeDrain, "notice-drain", 100*time.Second, "time allowed for draining after a termination notice")
 }
 
 // joined is a list of scalars as a flag takes it.
@@ -97,7 +95,7 @@ func joined(n *yaml.Node) (string, bool) {
 
 func (c *clusterSettings) validate(s *serverConfig) error {
 	if c.NodeID < 0 || c.NodeID == math.MaxInt32 { // a data directory keeps the one it was begun with
-		return fmt.Errorf("--node-id %d: give a number from 0 to %d", c.NodeID, math.MaxInt32-1)
+		return fmt.Errorf("--node-id %d: must be between 0 and %d", c.NodeID, math.MaxInt32-1)
 	}
 	if level := metadata.Level(c.MaxLevel); level != 0 && (level < metadata.LevelBase || level > metadata.LevelNewest) {
 		return fmt.Errorf("--max-feature-level %d: use a level from %d to %d",
@@ -114,30 +112,30 @@ func (c *clusterSettings) validate(s *serverConfig) error {
 	}
 	for _, role := range c.Roles {
 		if role != roleBroker && role != roleController {
-			return fmt.Errorf("--roles %s: there is no role %q; the roles are %s and %s",
+			return fmt.Errorf("--roles %s: unknown role %q; the roles are %s and %s",
 				strings.Join(c.Roles, ","), role, roleController, roleBroker)
 		}
 	}
 	controls := slices.Contains(c.Roles, roleController)
 	switch {
 	case len(c.Roles) == 0:
-		return fmt.Errorf("--roles is empty; give %s, %s or both", roleController, roleBroker)
+		return fmt.Errorf("--roles is empty; specify %s, %s or both", roleController, roleBroker)
 	case c.Form && !controls:
-		return errors.New("--form takes the role controller: a cluster begins with one")
+		return errors.New("--form requires the controller role")
 	case len(c.Join) == 0 && !controls:
-		return errors.New("--join is empty, and a node that is no controller needs to be told where one is")
+		return errors.New("--join is empty; a broker-only node needs the address of a controller")
 	case c.Drain <= 0 || c.NoticeDrain <= 0:
-		return errors.New("--drain and --notice-drain have to be more than 0")
+		return errors.New("--drain and --notice-drain must be positive")
 	case c.Lease < leaseMin || c.Lease > leaseMax:
-		return fmt.Errorf("--lease %s: give between %s and %s", c.Lease, leaseMin, leaseMax)
+		return fmt.Errorf("--lease %s: must be between %s and %s", c.Lease, leaseMin, leaseMax)
 	case c.Volumes != "" && c.VolumesExec != "":
-		return errors.New("--volumes and --volumes-exec exclude each other: volumes are in a directory that brokers share, " +
-			"or a program attaches them")
+		return errors.New(
+			"--volumes and --volumes-exec are mutually exclusive: use either a shared directory or a volume program")
 	case c.VolumesTimeout < time.Second:
-		return fmt.Errorf("--volumes-timeout %s: give at least 1s", c.VolumesTimeout)
+		return fmt.Errorf("--volumes-timeout %s: must be at least 1s", c.VolumesTimeout)
 	case s.ObjStore == "":
-		return errors.New("--objstore-config is empty, and the nodes of a cluster need one object store for all; " +
-			"a file with `type: FILESYSTEM` and a directory will do on one machine")
+		return errors.New("--objstore-config is empty, but all nodes of a cluster must share one object store; on a single " +
+			"machine, use `type: FILESYSTEM` with a shared directory")
 	}
 	if c.GossipKey != "" {
 		if _, err := listgossip.ParseKey(c.GossipKey); err != nil {
@@ -159,7 +157,7 @@ func (c *clusterSettings) alone() error {
 		{"lease", c.Lease != leaseDefault}, {"roles", !slices.Equal(c.Roles, bothRoles)},
 	} {
 		if s.set {
-			return fmt.Errorf("--%s is for a node of a cluster; give it --cluster-listen as well", s.name)
+			return fmt.Errorf("--%s applies only in cluster mode; also set --cluster-listen", s.name)
 		}
 	}
 	return nil
@@ -180,12 +178,12 @@ func (c *clusterSettings) checkAddresses() error {
 			return fmt.Errorf("--%s %q: %w", a.name, a.addr, err)
 		}
 		if port == 0 && a.name != "gossip-listen" && (a.name != "cluster-listen" || c.ClusterAdvertise == a.addr) {
-			return fmt.Errorf("--%s %q: other nodes need a port that is known beforehand", a.name, a.addr)
+			return fmt.Errorf("--%s %q: other nodes need a fixed port", a.name, a.addr)
 		}
 	}
 	host, _, _ := net.SplitHostPort(c.ClusterAdvertise)
 	if ip := net.ParseIP(host); host == "" || ip != nil && ip.IsUnspecified() {
-		return fmt.Errorf("--cluster-advertise: other nodes cannot connect to %q; name a host or address that they reach",
+		return fmt.Errorf("--cluster-advertise: other nodes cannot connect to %q; use a host or address they can reach",
 			c.ClusterAdvertise)
 	}
 	return nil

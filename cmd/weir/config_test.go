@@ -50,16 +50,16 @@ func TestBadSettingsAreRefusedInOneLineThatNamesThem(t *testing.T) {
 		args []string
 		want string
 	}{
-		"unknown setting in the file":  {file: "upload-aeg: 3s\n", want: `there is no setting "upload-aeg"`},
+		"unknown setting in the file":  {file: "upload-aeg: 3s\n", want: `unknown setting "upload-aeg"`},
 		"a list in the file":           {file: "listen: [a, b]\n", want: "listen takes one value"},
 		"bad value in the file":        {file: "upload-age: soon\n", want: `upload-age: "soon"`},
 		"no port":                      {args: []string{"--listen", "localhost"}, want: "host:port"},
 		"unreachable advertised host":  {args: []string{"--listen", "0.0.0.0:9092"}, want: "--advertise"},
-		"little memory":                {args: []string{"--memory", "16MiB"}, want: "at least 256MiB"},
+		"little memory":                {args: []string{"--memory", "16MiB"}, want: "minimum is 256MiB"},
 		"tiny WAL":                     {args: []string{"--wal-size", "1MiB"}, want: "--wal-size"},
 		"tiny metadata log":            {args: []string{"--metadata-size", "1MiB"}, want: "--metadata-size"},
 		"upload age of nothing":        {args: []string{"--upload-age", "0s"}, want: "--upload-age"},
-		"negative size":                {args: []string{"--wal-size=-1"}, want: "give a size such as"},
+		"negative size":                {args: []string{"--wal-size=-1"}, want: "expected a size such as"},
 		"configuration file not there": {args: []string{"--config", "/no/such.yaml"}, want: "read the configuration"},
 	} {
 		_, err := settings(t, tc.file, tc.args...)
@@ -110,24 +110,24 @@ func TestSettingsThatMakeNoClusterAreRefused(t *testing.T) {
 	listen := []string{"--cluster-listen", "127.0.0.1:7001"}
 	store := []string{"--objstore-config", "store.yaml"}
 	for want, args := range map[string][]string{
-		"--join is for a node of a cluster": {"--join", "127.0.0.1:7002"},
-		"--form is for a node of a cluster": {"--form"},
-		`there is no role "boss"`:           append(store, "--roles", "boss"),
-		"--form takes the role controller":  append(store, "--form", "--roles", "broker"),
-		"--join is empty":                   append(store, "--roles", "broker"),
-		"need one object store for all":     {"--form"},
-		"--lease 1ms":                       append(store, "--lease", "1ms"),
-		`--join "elsewhere"`:                append(store, "--join", "elsewhere"),
-		"--gossip-key":                      append(store, "--gossip-key", "short"),
-		"--node-id -1":                      append(store, "--node-id", "-1"),
-		"a port that is known beforehand":   append(store, "--cluster-advertise", "127.0.0.1:0"),
-		"--cluster-advertise: other nodes":  append(store, "--cluster-advertise", "0.0.0.0:7001"),
-		"exclude each other":                append(store, "--volumes", "v", "--volumes-exec", "v.sh"),
-		"--volumes-timeout 1ms":             append(store, "--volumes-timeout", "1ms"),
+		"--join applies only in cluster mode": {"--join", "127.0.0.1:7002"},
+		"--form applies only in cluster mode": {"--form"},
+		`unknown role "boss"`:                 append(store, "--roles", "boss"),
+		"--form requires the controller role": append(store, "--form", "--roles", "broker"),
+		"--join is empty":                     append(store, "--roles", "broker"),
+		"must share one object store":         {"--form"},
+		"--lease 1ms":                         append(store, "--lease", "1ms"),
+		`--join "elsewhere"`:                  append(store, "--join", "elsewhere"),
+		"--gossip-key":                        append(store, "--gossip-key", "short"),
+		"--node-id -1":                        append(store, "--node-id", "-1"),
+		"need a fixed port":                   append(store, "--cluster-advertise", "127.0.0.1:0"),
+		"--cluster-advertise: other nodes":    append(store, "--cluster-advertise", "0.0.0.0:7001"),
+		"mutually exclusive":                  append(store, "--volumes", "v", "--volumes-exec", "v.sh"),
+		"--volumes-timeout 1ms":               append(store, "--volumes-timeout", "1ms"),
 
-		"--volumes-exec is for a node of a cluster": {"--volumes-exec", "v.sh"},
+		"--volumes-exec applies only in cluster mode": {"--volumes-exec", "v.sh"},
 	} {
-		if !strings.HasSuffix(want, "a node of a cluster") {
+		if !strings.HasSuffix(want, "cluster mode") {
 			args = append(slices.Clone(listen), args...)
 		}
 		_, err := settings(t, "", args...)

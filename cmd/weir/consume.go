@@ -28,9 +28,9 @@ func consumeCommand() *cobra.Command {
 	var o consumeOptions
 	cmd := &cobra.Command{
 		Use:   "consume TOPIC",
-		Short: "Print a topic's records, one a line",
-		Long: `Print a topic's records from the beginning and wait for more; Ctrl-C ends it.
-With --group the position is committed, and the next run goes on there.`,
+		Short: "Print a topic's records, one per line",
+		Long: `Print a topic's records from the beginning and wait for more until Ctrl-C.
+With --group, offsets are committed and the next run resumes from them.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ctx, cancel := interrupted(cmd)
@@ -40,8 +40,8 @@ With --group the position is committed, and the next run goes on there.`,
 	}
 	brokerFlag(cmd, &addr)
 	cmd.Flags().StringVarP(&o.group, "group", "g", "", "consumer group to join")
-	cmd.Flags().BoolVar(&o.latest, "latest", false, "begin at the end instead of the beginning")
-	cmd.Flags().BoolVarP(&o.exit, "exit", "e", false, "exit when no record has come for a second")
+	cmd.Flags().BoolVar(&o.latest, "latest", false, "start at the latest offset instead of the earliest")
+	cmd.Flags().BoolVarP(&o.exit, "exit", "e", false, "exit after one second without a record")
 	cmd.Flags().Int64VarP(&o.count, "count", "c", 0, "exit after this many records (0: no limit)")
 	cmd.Flags().BoolVarP(&o.offsets, "offsets", "o", false, "print partition and offset before each record")
 	return cmd

@@ -19,28 +19,28 @@ func devCommand() *cobra.Command {
 	var dir string
 	cmd := &cobra.Command{
 		Use:   "dev",
-		Short: "Run a cluster of processes on this machine, and break it",
-		Long: `A local cluster for trying and for tests: real processes of this program, one folder, the loopback.
+		Short: "Run a local cluster and inject failures",
+		Long: `Run a local cluster for development and testing: one process per node, on loopback addresses.
 
-  weir dev up                    three nodes, each controller and broker, until Ctrl-C
-  weir dev status                what each is doing
-  weir dev kill 2                kill -9; start 2 brings it back
-  weir dev pause 2               SIGSTOP; resume 2 lets it go on
-  weir dev stop 2                SIGTERM: it hands over what it has and ends
-  weir dev notice 2              the same by a notice file, as of a spot instance
-  weir dev cut 1 2               nothing flows between two nodes; --one-way: not from 1 to 2
-  weir dev heal                  everything flows again
-  weir dev down                  every node ends in order`,
+  weir dev up                    run three controller-and-broker nodes until Ctrl-C
+  weir dev status                show the state of each node
+  weir dev kill 2                send SIGKILL; "start 2" restarts the node
+  weir dev pause 2               send SIGSTOP; "resume 2" continues it
+  weir dev stop 2                send SIGTERM: the node drains and exits
+  weir dev notice 2              simulate a spot termination notice
+  weir dev cut 1 2               block traffic between two nodes; --one-way: only from 1 to 2
+  weir dev heal                  restore all traffic
+  weir dev down                  shut down all nodes gracefully`,
 	}
-	cmd.PersistentFlags().StringVar(&dir, "dir", "weir-dev", "the cluster's folder")
+	cmd.PersistentFlags().StringVar(&dir, "dir", "weir-dev", "cluster directory")
 	cmd.AddCommand(devUpCommand(&dir), devStatusCommand(&dir), devCutCommand(&dir), devDownCommand(&dir),
-		devOrder(&dir, "heal", "", "Let everything flow again that was cut"),
-		devOrder(&dir, "kill", " NODE", "End a node by kill -9"),
-		devOrder(&dir, "pause", " NODE", "Stop a node as it stands (SIGSTOP)"),
-		devOrder(&dir, "resume", " NODE", "Let a paused node go on"),
-		devOrder(&dir, "stop", " NODE", "Drain a node and end it (SIGTERM)"),
-		devOrder(&dir, "notice", " NODE", "Tell a node that its machine will be taken away"),
-		devOrder(&dir, "start", " NODE", "Start a node that has ended, and wait until it is ready"))
+		devOrder(&dir, "heal", "", "Restore all blocked traffic"),
+		devOrder(&dir, "kill", " NODE", "Kill a node (SIGKILL)"),
+		devOrder(&dir, "pause", " NODE", "Pause a node (SIGSTOP)"),
+		devOrder(&dir, "resume", " NODE", "Resume a paused node"),
+		devOrder(&dir, "stop", " NODE", "Drain and stop a node (SIGTERM)"),
+		devOrder(&dir, "notice", " NODE", "Send a termination notice to a node"),
+		devOrder(&dir, "start", " NODE", "Start a stopped node and wait until it is ready"))
 	return cmd
 }
 
@@ -69,9 +69,9 @@ func devCutCommand(dir *string) *cobra.Command {
 	var oneWay bool
 	cmd := &cobra.Command{
 		Use:   "cut A B",
-		Short: "Hold back what flows between two nodes",
-		Long: `Holds back what flows between two nodes until "weir dev heal": nothing arrives, no connection is refused, and
-nobody is told. With --one-way only what flows from A to B. An end is a node's number, or "clients" if the cluster
+		Short: "Block traffic between two nodes",
+		Long: `Block traffic between two nodes until "weir dev heal". Connections hang; they are not refused or reset.
+With --one-way, only traffic from A to B is blocked. A and B are node ids, or "clients" if the cluster
 was started with --client-proxies.`,
 		Args: cobra.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -82,14 +82,14 @@ was started with --client-proxies.`,
 			return tellDev(cmd, *dir, verb, args[0], args[1])
 		},
 	}
-	cmd.Flags().BoolVar(&oneWay, "one-way", false, "only what flows from A to B")
+	cmd.Flags().BoolVar(&oneWay, "one-way", false, "block only traffic from A to B")
 	return cmd
 }
 
 func devStatusCommand(dir *string) *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
-		Use: "status", Short: "Say what each node is doing", Args: cobra.NoArgs,
+		Use: "status", Short: "Show the state of each node", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			ctx, cancel := interrupted(cmd)
 			defer cancel()
@@ -105,7 +105,7 @@ func devStatusCommand(dir *string) *cobra.Command {
 			return errors.Join(devTable(cmd.OutOrStdout(), r.Nodes), devLinks(cmd.OutOrStdout(), r.Rules))
 		},
 	}
-	cmd.Flags().BoolVar(&asJSON, "json", false, "print it as JSON")
+	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
 	return cmd
 }
 
@@ -122,12 +122,13 @@ func withLeftovers(dir string, err error) error {
 	if len(left) == 0 {
 		return err
 	}
-	return fmt.Errorf("%w; its nodes live on: %s; `weir dev down --dir %s` kills them", err, strings.Join(left, ", "), dir)
+	return fmt.Errorf("%w; its nodes are still running: %s; kill them with `weir dev down --dir %s`",
+		err, strings.Join(left, ", "), dir)
 }
 
 func devDownCommand(dir *string) *cobra.Command {
 	return &cobra.Command{
-		Use: "down", Short: "End every node in order", Args: cobra.NoArgs,
+		Use: "down", Short: "Shut down all nodes gracefully", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			err := tellDev(cmd, *dir, "down")
 			if !errors.Is(err, localcluster.ErrNotUp) {
@@ -139,7 +140,7 @@ func devDownCommand(dir *string) *cobra.Command {
 			}
 			n, e := localcluster.EndLeftovers(state)
 			if e == nil && n > 0 {
-				_, e = fmt.Fprintf(cmd.OutOrStdout(), "killed %d nodes that nobody owned any more\n", n)
+				_, e = fmt.Fprintf(cmd.OutOrStdout(), "killed %d orphaned nodes\n", n)
 				return e
 			}
 			return errors.Join(e, err)
@@ -177,7 +178,7 @@ func devLinks(w io.Writer, rules []string) error {
 	if len(rules) == 0 {
 		return nil
 	}
-	_, err := fmt.Fprintf(w, "\nheld back: %s\n", strings.Join(rules, "; "))
+	_, err := fmt.Fprintf(w, "\nblocked: %s\n", strings.Join(rules, "; "))
 	return err
 }
 

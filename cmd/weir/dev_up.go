@@ -26,11 +26,12 @@ func devUpCommand(dir *string) *cobra.Command {
 	var detach bool
 	cmd := &cobra.Command{
 		Use:   "up",
-		Short: "Start a local cluster and own it until Ctrl-C",
-		Long: `Starts the nodes, waits until all are ready, says where they are, and stays until Ctrl-C or "weir dev down".
-What the cluster has lies in --dir and is there again at the next start. Nodes that end by themselves are told of.
+		Short: "Run a local cluster until Ctrl-C",
+		Long: `Start the nodes, print their addresses once they are ready, and run until Ctrl-C or "weir dev down".
+Data is stored in --dir and persists across restarts. Unexpected node exits are reported.
 
-Node 1 to --controllers are controllers, node 1 to --brokers are brokers; with --separate no node is both.`,
+Nodes 1 to --controllers are controllers and nodes 1 to --brokers are brokers. With --separate, each
+node has a single role.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			spec.Dir = *dir
@@ -38,10 +39,11 @@ Node 1 to --controllers are controllers, node 1 to --brokers are brokers; with -
 				return err
 			}
 			if upIn(cmd.Context(), *dir) {
-				return fmt.Errorf("a cluster runs in %s already; see `weir dev status --dir %s`", *dir, *dir)
+				return fmt.Errorf("a cluster is already running in %s; see `weir dev status --dir %s`", *dir, *dir)
 			}
 			if state, err := localcluster.ReadState(*dir); err == nil && len(localcluster.Leftovers(state)) > 0 {
-				return fmt.Errorf("nodes of an earlier cluster live on in %s; `weir dev down --dir %s` ends them", *dir, *dir)
+				return fmt.Errorf("nodes of an earlier cluster are still running in %s; stop them with `weir dev down --dir %s`",
+					*dir, *dir)
 			}
 			if detach {
 				return devDetach(cmd, *dir)
@@ -50,15 +52,15 @@ Node 1 to --controllers are controllers, node 1 to --brokers are brokers; with -
 		},
 	}
 	f := cmd.Flags()
-	f.IntVar(&spec.Controllers, "controllers", 3, "nodes that keep the metadata: 1, 3 or 5")
-	f.IntVar(&spec.Brokers, "brokers", 3, "nodes that serve clients")
-	f.BoolVar(&spec.Separate, "separate", false, "no node is both controller and broker")
-	f.IntVar(&spec.BasePort, "base-port", 9092, "Kafka port of node 1, others follow up to 600 above; 0 = any free ones")
-	f.StringArrayVar(&settings, "set", nil, "setting of every node as name=value, may be repeated")
+	f.IntVar(&spec.Controllers, "controllers", 3, "number of controllers: 1, 3 or 5")
+	f.IntVar(&spec.Brokers, "brokers", 3, "number of brokers")
+	f.BoolVar(&spec.Separate, "separate", false, "run controllers and brokers on separate nodes")
+	f.IntVar(&spec.BasePort, "base-port", 9092, "Kafka port of node 1; uses up to 600 ports above it (0: any free ports)")
+	f.StringArrayVar(&settings, "set", nil, "name=value setting for all nodes (repeatable)")
 	f.BoolVar(&spec.ClientProxies, "client-proxies", false,
-		`a proxy before each Kafka address, so that "clients" can be cut`)
-	f.BoolVar(&spec.NoGossip, "no-gossip", false, "nodes do not gossip; nothing depends on it")
-	f.BoolVar(&detach, "detach", false, "come back when the cluster is ready; it runs on until \"weir dev down\"")
+		`proxy each Kafka listener so that "cut" can block "clients"`)
+	f.BoolVar(&spec.NoGossip, "no-gossip", false, "disable gossip, which is optional")
+	f.BoolVar(&detach, "detach", false, "run in the background until \"weir dev down\"")
 	return cmd
 }
 
@@ -66,13 +68,13 @@ Node 1 to --controllers are controllers, node 1 to --brokers are brokers; with -
 func settle(spec *localcluster.Spec, settings []string) error {
 	var err error
 	if spec.Binary, err = os.Executable(); err != nil {
-		return fmt.Errorf("find this program: %w", err)
+		return fmt.Errorf("locate the weir executable: %w", err)
 	}
 	spec.Set = map[string]string{}
 	for _, s := range settings {
 		name, value, ok := strings.Cut(s, "=")
 		if !ok {
-			return fmt.Errorf("--set %q: give it as name=value", s)
+			return fmt.Errorf("--set %q: expected name=value", s)
 		}
 		spec.Set[name] = value
 	}
@@ -126,7 +128,7 @@ func devUp(ctx context.Context, out io.Writer, spec localcluster.Spec) error {
 		case <-ctx.Done():
 		}
 	}
-	say("stopping; a second Ctrl-C kills")
+	say("stopping; press Ctrl-C again to kill the nodes")
 	go func() {
 		for again := range signals {
 			if again == syscall.SIGHUP { // a terminal that closes may say so twice
@@ -157,8 +159,8 @@ Try, from another terminal:
   weir topic move orders 0 2 --broker %[1]s
   weir cluster status --cluster %[4]s
   weir dev%[2]s kill 2        then: status, start 2, pause 3, resume 3, cut 1 2, heal, stop 2, notice 2
-Ctrl-C, or weir dev%[2]s down, ends every node in order. What they print is in %[3]s.
-A node that was paused or cut off for longer than its lease ends by itself; start it again.
+Ctrl-C, or weir dev%[2]s down, shuts down all nodes. Logs are in %[3]s.
+A node that was paused or cut off for longer than its lease exits; restart it.
 `, broker, dir, filepath.Join(spec.Dir, "node-*.log"), c.Nodes()[0].Cluster)
 	return err
 }
@@ -167,7 +169,7 @@ A node that was paused or cut off for longer than its lease ends by itself; star
 func devDetach(cmd *cobra.Command, dir string) error {
 	self, err := os.Executable()
 	if err != nil {
-		return fmt.Errorf("find this program: %w", err)
+		return fmt.Errorf("locate the weir executable: %w", err)
 	}
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
@@ -198,9 +200,9 @@ func devDetach(cmd *cobra.Command, dir string) error {
 		select {
 		case err := <-ended:
 			said, _ := os.ReadFile(file) // the error below is the news
-			return fmt.Errorf("the cluster did not start (%v); it said:\n%s", err, said)
+			return fmt.Errorf("the cluster did not start (%v); output:\n%s", err, said)
 		case <-ctx.Done():
-			return fmt.Errorf("not ready yet; process %s goes on, see %s", strconv.Itoa(child.Process.Pid), file)
+			return fmt.Errorf("not ready yet; process %s is still running, see %s", strconv.Itoa(child.Process.Pid), file)
 		case <-time.After(50 * time.Millisecond):
 		}
 		if r, err := localcluster.Ask(ctx, dir); err == nil && r.Ready {

@@ -25,7 +25,7 @@ var serverVolumes = []string{"node", "meta", "wal", "store", "cluster"}
 // checkFaults refuses a plan without the word that says it is meant.
 func (c *serverConfig) checkFaults() error {
 	if c.FaultPlan != "" && !c.AllowFaults {
-		return errors.New("--fault-plan makes this server fail on purpose; add --allow-faults if that is what you want")
+		return errors.New("--fault-plan injects failures into this server; add --allow-faults to confirm")
 	}
 	return nil
 }
@@ -47,7 +47,7 @@ func (c *serverConfig) readPlan() (fault.Plan, error) {
 	case err != nil:
 		return nil, fmt.Errorf("--fault-plan %s: %w", c.FaultPlan, err)
 	case len(plan) == 0:
-		return nil, fmt.Errorf("--fault-plan %s has no step; docs/format/fault-plan.md shows how to write one", c.FaultPlan)
+		return nil, fmt.Errorf("--fault-plan %s has no steps; see docs/format/fault-plan.md", c.FaultPlan)
 	}
 	var unsuited *fault.UnsuitedError
 	if errors.As(fault.CheckReal(plan, machineName), &unsuited) {
@@ -58,7 +58,7 @@ func (c *serverConfig) readPlan() (fault.Plan, error) {
 		target, _ := s.Call()
 		volume, onVolume := strings.CutPrefix(target, machineName+":")
 		if onVolume && !slices.Contains(serverVolumes, volume) {
-			return nil, fmt.Errorf("--fault-plan %s line %d: there is no volume %s; the volumes are %s:%s",
+			return nil, fmt.Errorf("--fault-plan %s line %d: unknown volume %s; the volumes are %s:%s",
 				c.FaultPlan, fault.LineOf(string(raw), s), s.Target, machineName, strings.Join(serverVolumes, ", "+machineName+":"))
 		}
 	}
@@ -76,8 +76,8 @@ func (c *serverConfig) underPlan(h host.Host, plan fault.Plan, w io.Writer) (*fa
 			kinds = append(kinds, id)
 		}
 	}
-	fmt.Fprintf(w, "WARNING: this server fails on purpose: it carries out %s, steps: %d (%s). Never use it on data "+
-		"that you need.\n", c.FaultPlan, len(plan), strings.Join(kinds, ", "))
+	fmt.Fprintf(w, "WARNING: fault injection is enabled: plan %s, steps: %d (%s). Never use it on data that you need.\n",
+		c.FaultPlan, len(plan), strings.Join(kinds, ", "))
 	return fault.NewInjector(h, plan, machineName)
 }
 
@@ -90,14 +90,14 @@ func tellFaults(i *fault.Injector, w io.Writer) {
 	for _, n := range i.Fired() {
 		struck = append(struck, fmt.Sprintf("%s %d", n.Kind, n.Fired))
 	}
-	fmt.Fprintf(w, "fault plan: struck: %s\n", nothing(struck))
+	fmt.Fprintf(w, "fault plan: injected: %s\n", nothing(struck))
 	const shown = 10
 	left := i.Unfired()
 	if len(left) > shown {
-		fmt.Fprintf(w, "fault plan: %d steps have not struck, the first of them:\n", len(left))
+		fmt.Fprintf(w, "fault plan: %d steps did not fire, starting with:\n", len(left))
 		left = left[:shown]
 	} else if len(left) > 0 {
-		fmt.Fprintln(w, "fault plan: steps that have not struck:")
+		fmt.Fprintln(w, "fault plan: steps that did not fire:")
 	}
 	fmt.Fprint(w, left)
 }

@@ -27,7 +27,7 @@ func TestAFaultPlanNeedsTheWordThatItIsMeant(t *testing.T) {
 	_, err = settings(t, "", "--fault-plan", "plan.txt")
 	require.ErrorContains(t, err, "--allow-faults", "the word does not come from the environment")
 	_, err = settings(t, "fault-plan: plan.txt\nallow-faults: true\n")
-	require.ErrorContains(t, err, `there is no setting "allow-faults"`, "nor from the file")
+	require.ErrorContains(t, err, `unknown setting "allow-faults"`, "nor from the file")
 }
 
 // planned returns what the server reads of a plan.
@@ -45,8 +45,8 @@ func TestABadFaultPlanIsRefusedInOneLineThatSaysWhere(t *testing.T) {
 		"0s weir P1.crash\n0s weir:wal D1.torn-write": {
 			"plan.txt line 1: a real process cannot", "P1.crash, D1.torn-write",
 		},
-		"0s store D6.read-error":     {"plan.txt line 1: D6.read-error strikes a volume", "not store"},
-		"0s weir:wall D6.read-error": {"plan.txt line 1", "no volume weir:wall", "weir:wal"},
+		"0s store D6.read-error":     {"plan.txt line 1: D6.read-error applies to a volume", "not store"},
+		"0s weir:wall D6.read-error": {"plan.txt line 1", "unknown volume weir:wall", "weir:wal"},
 		"# nothing yet\n":            {"plan.txt has no step"},
 	} {
 		_, err := planned(t, text)
@@ -89,8 +89,8 @@ func TestAServerUnderAPlanSaysSoAndWhatStruck(t *testing.T) {
 	require.ErrorIs(t, put(), fault.ErrUnavailable)
 	said.Reset()
 	tellFaults(i, &said)
-	require.Contains(t, said.String(), "struck: O1.throttle 1\n")
-	require.Contains(t, said.String(), "steps that have not struck:\n1h0m0s  store  O7.outage  for=1m0s\n")
+	require.Contains(t, said.String(), "injected: O1.throttle 1\n")
+	require.Contains(t, said.String(), "steps that did not fire:\n1h0m0s  store  O7.outage  for=1m0s\n")
 	said.Reset()
 	tellFaults(nil, &said)
 	require.Empty(t, said.String())

@@ -23,19 +23,19 @@ func fsckCommand() *cobra.Command {
 	var asJSON, stopped, quick bool
 	cmd := &cobra.Command{
 		Use:   "fsck [DIR...]",
-		Short: "Check what is stored: metadata, WAL and bucket against each other",
-		Long: `Check everything that is stored, by a reader that shares no code with the server.
+		Short: "Check the metadata, WAL and bucket for consistency",
+		Long: `Check all stored data with a reader that is independent of the server.
 
-It reads the metadata log, the WAL and every object that metadata refers to, verifies all checksums, and
-looks for offsets that are nowhere or in two places. It writes nothing and repairs nothing. Each finding
-says what is wrong, where, and what to do; notes are what a crash leaves, or work that the next start goes
-on with. The status is 0 if there is no finding.
+fsck reads the metadata log, the WAL and every referenced object, verifies all checksums, and looks for
+missing or duplicated offsets. It is read-only. Each finding gives the problem, its location and a remedy.
+Notes describe harmless crash leftovers, or work that resumes at the next start. The exit status is 0 if
+there are no findings.
 
-The server must not run: what it does meanwhile would look like damage. Settings are those of weir server;
-only --data and --objstore-config count.
+Stop the server first: concurrent writes would look like corruption. fsck accepts the settings of
+weir server and uses those that locate the data, such as --data and --objstore-config.
 
-For a cluster, name the data directories of its nodes, at least of most controllers, and the volumes of the
-WALs with --volumes if they do not lie below those:
+For a cluster, list the nodes' data directories, including a majority of the controllers. Add --volumes
+if the WAL volumes are stored elsewhere:
 
 	weir fsck n1 n2 n3 --volumes DIR --objstore-config FILE`,
 		RunE: func(cmd *cobra.Command, dirs []string) error {
@@ -64,8 +64,8 @@ WALs with --volumes if they do not lie below those:
 	}
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print the report as JSON")
 	cmd.Flags().BoolVar(&stopped, "stopped", false,
-		"demand that the server stopped in order: clean mark, nothing owed by the WAL")
-	cmd.Flags().BoolVar(&quick, "quick", false, "look at keys and sizes of objects, not into them")
+		"require a clean shutdown: shutdown marker present, no pending uploads")
+	cmd.Flags().BoolVar(&quick, "quick", false, "check only the keys and sizes of objects, not their contents")
 	return cmd
 }
 
@@ -108,7 +108,7 @@ func checkData(c *serverConfig, o fsck.Options) (*fsck.Report, error) {
 // hasData returns an error for a directory in which no node has ever run: opening it would make one there.
 func hasData(dir string) error {
 	if _, err := os.Stat(filepath.Join(dir, "node")); err != nil {
-		return fmt.Errorf("there is no weir data in %s: %w", dir, err)
+		return fmt.Errorf("no weir data in %s: %w", dir, err)
 	}
 	return nil
 }
@@ -127,8 +127,8 @@ func lockData(dir string) (*oshost.Host, io.Closer, error) {
 		return vol.Lock("lock")
 	})
 	if errors.Is(err, host.ErrLocked) {
-		return nil, nil, fmt.Errorf("the data in %s is in use by a running weir: stop it first; what it writes meanwhile "+
-			"would look like damage", dir)
+		return nil, nil, fmt.Errorf(
+			"the data in %s is in use by a running weir: stop it first; concurrent writes would look like corruption", dir)
 	}
 	if err != nil {
 		return nil, nil, fmt.Errorf("lock the data in %s: %w", dir, err)
@@ -139,8 +139,8 @@ func lockData(dir string) (*oshost.Host, io.Closer, error) {
 // checkCluster checks the data directories of a cluster's nodes, their volumes and their object store.
 func checkCluster(c *serverConfig, dirs []string, o fsck.Options) (*fsck.Report, error) {
 	if c.ObjStore == "" {
-		return nil, errors.New("--objstore-config: name the object store that the nodes share; " +
-			"a server by itself is checked with weir fsck --data DIR")
+		return nil, errors.New(
+			"--objstore-config: specify the cluster's object store; for a standalone server, use weir fsck --data DIR")
 	}
 	var x fsck.Cluster
 	var h *oshost.Host
@@ -151,7 +151,7 @@ func checkCluster(c *serverConfig, dirs []string, o fsck.Options) (*fsck.Report,
 	for _, dir := range dirs {
 		volumes = append(volumes, filepath.Join(dir, "volumes"))
 		if _, err := os.Stat(filepath.Join(dir, "node")); err != nil {
-			return nil, fmt.Errorf("there is no weir data in %s: %w", dir, err)
+			return nil, fmt.Errorf("no weir data in %s: %w", dir, err)
 		}
 		at, lock, err := lockData(dir)
 		if err != nil {

@@ -59,7 +59,7 @@ func groupDescribe(cmd *cobra.Command, name string) func(context.Context, *kadm.
 			return fmt.Errorf("describe group %s: %w", name, err)
 		}
 		if g.State == "Dead" {
-			return fmt.Errorf("describe group %s: there is no such group", name)
+			return fmt.Errorf("describe group %s: no such group", name)
 		}
 		fmt.Fprintf(cmd.OutOrStdout(), "group %s  state %s  protocol %s  members %d\n",
 			g.Group, g.State, g.Protocol, len(g.Members))

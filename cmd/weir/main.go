@@ -24,8 +24,8 @@ func rootCommand() *cobra.Command {
 	root := &cobra.Command{
 		Use:   "weir",
 		Short: "A Kafka-compatible log broker on object storage",
-		Long: `weir is a Kafka-compatible log broker for the cloud: every byte ends up in object storage,
-a small write-ahead log on one volume makes acknowledgements fast.
+		Long: `weir is a Kafka-compatible log broker for the cloud: all records are stored in object storage,
+and a small write-ahead log (WAL) on one volume keeps produce latency low.
 
 Start with:
   weir server                          # Kafka on 127.0.0.1:9092, data in ./weir-data

@@ -25,7 +25,7 @@ func watchNotice(file string) (<-chan struct{}, error) {
 	}
 	switch _, err := os.Stat(file); {
 	case err == nil:
-		return nil, fmt.Errorf("--notice-file %s is there already; remove it to start", file)
+		return nil, fmt.Errorf("--notice-file %s already exists; remove it to start", file)
 	case !errors.Is(err, fs.ErrNotExist):
 		return nil, fmt.Errorf("--notice-file: %w", err)
 	}

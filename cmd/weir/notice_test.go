@@ -25,7 +25,7 @@ func TestANoticeIsAFileThatAppears(t *testing.T) {
 		t.Fatal("not noticed")
 	}
 	_, err = watchNotice(file)
-	require.ErrorContains(t, err, "is there already")
+	require.ErrorContains(t, err, "already exists")
 	none, err := watchNotice("")
 	require.NoError(t, err)
 	require.Nil(t, none)

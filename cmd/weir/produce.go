@@ -49,7 +49,7 @@ A topic that does not exist is created if the broker allows it.`,
 	cmd.Flags().StringVarP(&separator, "key-separator", "K", "",
 		"split each line into key and value at the first SEPARATOR")
 	cmd.Flags().StringVarP(&codec, "compression", "z", "none", "none, gzip, snappy, lz4 or zstd")
-	cmd.Flags().Int32VarP(&partition, "partition", "p", -1, "partition to write to (-1: by key, or spread)")
+	cmd.Flags().Int32VarP(&partition, "partition", "p", -1, "partition to write to (-1: use the partitioner)")
 	return cmd
 }
 
@@ -60,7 +60,7 @@ func produceOptions(codec string, partition int32) ([]kgo.Opt, error) {
 	}
 	c, ok := codecs[codec]
 	if !ok {
-		return nil, fmt.Errorf("--compression %q: give none, gzip, snappy, lz4 or zstd", codec)
+		return nil, fmt.Errorf("--compression %q: must be none, gzip, snappy, lz4 or zstd", codec)
 	}
 	opts := []kgo.Opt{
 		kgo.ProducerBatchCompression(c), kgo.AllowAutoTopicCreation(),
@@ -93,7 +93,7 @@ func produceLines(
 		case in.err != nil:
 			return fmt.Errorf("read standard input: %w", in.err)
 		case len(in.text) > lineBytesMax:
-			return fmt.Errorf("line %d has %d bytes; a record takes at most %d", in.number, len(in.text), lineBytesMax)
+			return fmt.Errorf("line %d has %d bytes; the record size limit is %d", in.number, len(in.text), lineBytesMax)
 		default:
 			client.Produce(ctx, lineRecord(topic, in.text, separator, partition), func(_ *kgo.Record, err error) {
 				if err != nil {
@@ -111,7 +111,7 @@ func produceLines(
 	fmt.Fprintf(os.Stderr, "%d records acknowledged in %s\n", done.Load(), time.Since(start).Round(time.Millisecond))
 	if err := failed.Load(); err != nil {
 		if errors.Is(*err, kgo.ErrRecordTimeout) {
-			return fmt.Errorf("produce to %s: nobody took a record for %s; see weir topic describe %s", topic, deliveryMax,
+			return fmt.Errorf("produce to %s: no record was acknowledged for %s; see weir topic describe %s", topic, deliveryMax,
 				topic)
 		}
 		return fmt.Errorf("produce to %s: %w", topic, *err)

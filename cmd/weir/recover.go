@@ -35,38 +35,36 @@ func recoverCommand() *cobra.Command {
 	var f recoverFlags
 	cmd := &cobra.Command{
 		Use:   "recover",
-		Short: "Show what is lost or waits to be recovered, and give up what is lost for good",
-		Long: `Show what waits for an operator, or give up what is lost for good: in a running cluster with --cluster,
-else in the data of a server by itself, which must not run.
+		Short: "Show recovery status, or accept permanent data loss",
+		Long: `Show recovery status, or accept permanent data loss. Use --cluster for a running cluster, or --data
+for a stopped standalone server.
 
-Without another flag: every partition that is offline because of a hole, with the reason, and every WAL
-whose broker is gone and that is not recovered to its end. Recovery needs no operator; what it cannot
-read, it leaves as it is.
+By default, list the partitions that are offline because of lost offsets, with the reason, and the WALs
+of failed brokers that are not fully recovered. Recovery is automatic and leaves unreadable data in place.
 
-  --accept-loss TOPIC[/PARTITION]  the partition's lost records stay lost, and it is served again. Its next
-                                   offset lies past all that may have been lost: consumers see a gap.
-                                   Without a number: every partition of the topic that is offline.
-  --abandon-wal UUID               the WAL volume is lost for good. Everything that was uploaded is served again.
-                                   Partitions that had records in the lost WAL only, or may have had, are
-                                   offline with that reason: nothing is served short, no offset is given out
-                                   twice.`,
+  --accept-loss TOPIC[/PARTITION]  Bring the partition online without its lost records. Its next offset is
+                                   above any that may have been lost, so consumers see a gap. Without
+                                   PARTITION, this applies to all offline partitions of the topic.
+  --abandon-wal UUID               Declare a WAL volume permanently lost. Fully uploaded partitions come
+                                   back online. Those that may have had records only in this WAL stay
+                                   offline, so no log is silently truncated and no offset is reused.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return f.run(cmd) },
 	}
 	flags := cmd.Flags()
-	flags.StringVar(&f.data, "data", "./weir-data", "data directory of a server by itself")
-	flags.StringVar(&f.abandon, "abandon-wal", "", "UUID of the WAL to give up")
-	flags.StringVar(&f.cluster, "cluster", "", "cluster address of any controller (its cluster-listen)")
-	flags.StringVar(&f.accept, "accept-loss", "", "TOPIC or TOPIC/PARTITION whose lost records to give up")
-	flags.BoolVar(&f.withoutCopy, "without-copy", false, "accept a loss although what damage left is not copied yet")
-	flags.StringVar(&f.operator, "operator", "", "who says so, for the record (default: the user)")
+	flags.StringVar(&f.data, "data", "./weir-data", "data directory of a standalone server")
+	flags.StringVar(&f.abandon, "abandon-wal", "", "UUID of the WAL to abandon")
+	flags.StringVar(&f.cluster, "cluster", "", "--cluster-listen address of any controller")
+	flags.StringVar(&f.accept, "accept-loss", "", "TOPIC or TOPIC/PARTITION whose data loss to accept")
+	flags.BoolVar(&f.withoutCopy, "without-copy", false, "accept the loss even if no quarantine copy exists yet")
+	flags.StringVar(&f.operator, "operator", "", "operator name to record (default: the current user)")
 	flags.BoolVar(&f.json, "json", false, "print JSON")
 	return cmd
 }
 
 func (f *recoverFlags) run(cmd *cobra.Command) error {
 	if f.accept != "" && f.abandon != "" {
-		return errors.New("--accept-loss and --abandon-wal are two words: give one at a time")
+		return errors.New("--accept-loss and --abandon-wal are mutually exclusive")
 	}
 	var id metadata.UUID
 	if f.abandon != "" {
@@ -121,8 +119,8 @@ func (f *recoverFlags) onCluster(fn func(*host.Scope, node.Operator) error) erro
 		nobody := rpc.NewPool(sc, h, rpc.PoolConfig{Identity: rpc.Identity{Node: -1}})
 		known, err := remote.Learn(sc, h, nobody, []string{f.cluster})
 		if err != nil {
-			return struct{}{}, fmt.Errorf("ask the controller at %s: %w; name the cluster-listen address of a node with the "+
-				"role controller (--cluster)", f.cluster, err)
+			return struct{}{}, fmt.Errorf(
+				"contact the controller at %s: %w; set --cluster to the --cluster-listen address of a controller", f.cluster, err)
 		}
 		pool := rpc.NewPool(sc, h, rpc.PoolConfig{Identity: rpc.Identity{Node: -1, Cluster: rpc.Cluster(known.Cluster)}})
 		leases := lease.Config{}
@@ -155,10 +153,10 @@ func (f *recoverFlags) show(out io.Writer, o node.Operator) error {
 	}
 	if len(holes) == 0 && len(waiting) == 0 {
 		if f.cluster == "" {
-			fmt.Fprintln(out, "no loss is known; a WAL that is missing or damaged shows at the next start, or with weir fsck")
+			fmt.Fprintln(out, "no known data loss; a missing or corrupt WAL is detected at the next start or by weir fsck")
 			return nil
 		}
-		fmt.Fprintln(out, "nothing is lost, and nothing waits to be recovered")
+		fmt.Fprintln(out, "no data loss and no pending recovery")
 		return nil
 	}
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
@@ -168,9 +166,9 @@ func (f *recoverFlags) show(out io.Writer, o node.Operator) error {
 			who := strconv.Itoa(int(x.Recoverer))
 			switch {
 			case x.Lost:
-				who = "given up"
+				who = "abandoned"
 			case x.Recoverer < 0:
-				who = "nobody yet"
+				who = "unassigned"
 			}
 			fmt.Fprintf(w, "%s\t%d\t%s\t%d\t%d\t%s\n", x.WAL, x.Broker, who, x.Open, x.Owed, x.Volume)
 		}
@@ -204,7 +202,7 @@ func (f *recoverFlags) acceptLoss(sc *host.Scope, out io.Writer, o node.Operator
 		}
 	}
 	if who == "" {
-		return errors.New("--operator: say who accepts the loss, for the record")
+		return errors.New("--operator: specify who is accepting the loss")
 	}
 	var failed []error
 	for _, p := range partitions {
@@ -213,7 +211,7 @@ func (f *recoverFlags) acceptLoss(sc *host.Scope, out io.Writer, o node.Operator
 			failed = append(failed, err)
 			continue
 		}
-		fmt.Fprintf(out, "the loss in %s/%d is accepted", topic, p)
+		fmt.Fprintf(out, "accepted the data loss in %s/%d", topic, p)
 		if next > 0 {
 			fmt.Fprintf(out, "; its next offset is %d", next)
 		}
@@ -228,7 +226,7 @@ func (f *recoverFlags) lossy(o node.Operator) (topic string, partitions []int32,
 	if one {
 		n, err := strconv.ParseInt(number, 10, 32)
 		if err != nil {
-			return "", nil, fmt.Errorf("give TOPIC or TOPIC/PARTITION: %w", err)
+			return "", nil, fmt.Errorf("expected TOPIC or TOPIC/PARTITION: %w", err)
 		}
 		return topic, []int32{int32(n)}, nil
 	}
@@ -239,7 +237,7 @@ func (f *recoverFlags) lossy(o node.Operator) (topic string, partitions []int32,
 		}
 	}
 	if len(partitions) == 0 {
-		return "", nil, errors.New("no partition of a topic with that name is offline because of a loss")
+		return "", nil, errors.New("no partition of that topic is offline because of data loss")
 	}
 	return topic, partitions, nil
 }
@@ -270,16 +268,16 @@ func (f *recoverFlags) abandonStopped(sc *host.Scope, h host.Host, out io.Writer
 		return err
 	}
 	printAbandoned(out, id, a)
-	fmt.Fprintln(out, "start the server: it creates a fresh WAL")
+	fmt.Fprintln(out, "start the server to create a new WAL")
 	if len(a.Offline) > 0 {
-		fmt.Fprintf(out, "to have a partition that is offline served again without what is lost, before that:\n"+
+		fmt.Fprintf(out, "to bring an offline partition online without its lost records, first run:\n"+
 			"  weir recover --data %s --accept-loss TOPIC[/PARTITION]\n", f.data)
 	}
 	return nil
 }
 
 func printAbandoned(out io.Writer, id metadata.UUID, a node.Abandoned) {
-	fmt.Fprintf(out, "WAL %s is given up: %d partitions are whole, %d are offline\n", id, a.Whole, len(a.Offline))
+	fmt.Fprintf(out, "abandoned WAL %s: %d partitions are intact, %d are offline\n", id, a.Whole, len(a.Offline))
 	for _, line := range a.Offline {
 		fmt.Fprintln(out, "  "+line)
 	}

@@ -26,16 +26,16 @@ func serverCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "server",
 		Short: "Run a node: broker and controller in one process",
-		Long: `Run one process that is broker and controller, with everything under --data.
+		Long: `Run a broker and a controller in one process. By default, all data is stored under --data.
 
-Each setting is a flag, an environment variable (--upload-age is WEIR_UPLOAD_AGE) or a line of the
---config file; a flag wins over the variable, that over the file. Sizes read like 512MiB.
+Each setting can be a flag, an environment variable (WEIR_UPLOAD_AGE for --upload-age) or a key in the
+--config file, in that order of precedence. Sizes take a unit, such as 512MiB.
 
-Ctrl-C or SIGTERM drains the node: requests in work are answered, everything is uploaded, and the
-next start has nothing to recover. A second signal ends it at once; nothing acknowledged is lost.
+On Ctrl-C or SIGTERM the node finishes in-flight requests, uploads all records and exits, so the next
+start needs no recovery. A second signal stops it immediately without losing acknowledged records.
 
---fault-plan FILE makes the server fail on purpose, for tests: errors of disks, clocks, connections and
-the object store, at the times that FILE names (docs/format/fault-plan.md). It needs --allow-faults.`,
+For testing, --fault-plan FILE injects disk, clock, network and object store faults on the schedule in
+FILE (see docs/format/fault-plan.md). It requires --allow-faults.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := c.load(cmd.Flags()); err != nil {
@@ -136,7 +136,7 @@ func startNode(h host.Host, cfg node.Config, signals <-chan os.Signal) (*node.No
 	case o := <-done:
 		return o.n, o.err
 	case sig := <-signals:
-		return nil, fmt.Errorf("ended by %s before the node was ready; nothing is lost", sig)
+		return nil, fmt.Errorf("stopped by %s before the node was ready; no data was lost", sig)
 	}
 }
 
@@ -161,10 +161,10 @@ func refuseNetworkFS(flag, data string) error {
 	}
 	name, network, err := oshost.NetworkFS(dir)
 	if err != nil {
-		return fmt.Errorf("look at the file system of %s: %w", data, err)
+		return fmt.Errorf("inspect the file system of %s: %w", data, err)
 	}
 	if network {
-		return fmt.Errorf("--%s %s is on a network file system (%s), where locks prove nothing; use a local disk",
+		return fmt.Errorf("--%s %s is on a network file system (%s), where file locks are unreliable; use a local disk",
 			flag, data, name)
 	}
 	return nil
@@ -187,14 +187,14 @@ func waitForEnd(
 	select {
 	case err := <-failed:
 		if errors.Is(err, broker.ErrFenced) || errors.Is(err, wal.ErrFenced) {
-			return fmt.Errorf("the node ended: %w; start it again, it joins the others as it is", err)
+			return fmt.Errorf("the node stopped: %w; restart it to rejoin the cluster", err)
 		}
-		return fmt.Errorf("the node ended: %w", err)
+		return fmt.Errorf("the node stopped: %w", err)
 	case sig := <-signals:
 		slog.New(slog.NewTextHandler(os.Stderr, nil)).Info("draining", "signal", sig.String())
 	case <-notice.seen:
 		stop = func(sc *host.Scope) error { return n.Leave(sc, notice.drain) }
-		slog.New(slog.NewTextHandler(os.Stderr, nil)).Info("draining", "why", "the notice file is there")
+		slog.New(slog.NewTextHandler(os.Stderr, nil)).Info("draining", "reason", "termination notice received")
 	}
 	side.ready.Store(false)
 	stopped := make(chan error, 1)
@@ -207,7 +207,7 @@ func waitForEnd(
 		h.Close(nil)
 		return nil
 	case <-signals:
-		return errors.New("ended by a second signal; the next start recovers from the WAL")
+		return errors.New("stopped by a second signal; the next start recovers from the WAL")
 	}
 }
 

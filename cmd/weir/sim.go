@@ -17,16 +17,15 @@ import (
 func simCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "sim",
-		Short: "Run the broker in a simulated world of crashes and faults",
-		Long: `The real broker runs on simulated machines, disks, networks and object stores under one seeded
-scheduler, with clients on it and faults around it; what the clients saw is judged. A seed is a run: the
-same seed gives the same run, event for event. A plan is a run written down: it can be made smaller, told
-as a story and kept.
+		Short: "Test the broker in a deterministic simulation with faults",
+		Long: `Run the real broker code on simulated machines, disks, networks and object stores, inject faults, and
+check the history that clients observe. The same seed always produces the same run. A plan is a recorded
+run that you can shrink, replay and keep as a regression test.
 
-  weir sim run --seed 7                 one seed, with its verdict
-  weir sim sweep --seeds 1..200         many, each in two processes
-  weir sim shrink --seed N --out p.json a seed that failed as a small plan
-  weir sim story p.json                 what happens in it, line by line`,
+  weir sim run --seed 7                 run one seed
+  weir sim sweep --seeds 1..200         run many seeds, each in two processes
+  weir sim shrink --seed N --out p.json reduce a failing seed to a small plan
+  weir sim story p.json                 print the events of a plan`,
 		PersistentPreRunE: func(*cobra.Command, []string) error { return checkPlanted(os.Getenv("WEIR_MUTANT")) },
 	}
 	cmd.AddCommand(simRunCommand(), simSweepCommand(), simShrinkCommand(), simReplayCommand(), simStoryCommand(),
@@ -46,9 +45,9 @@ func checkPlanted(id string) error {
 	switch {
 	case id == "":
 	case !slices.ContainsFunc(known, func(b mutant.Bug) bool { return string(b.ID) == id }):
-		return fmt.Errorf("WEIR_MUTANT=%s: there is no such planted bug; weir-mutants sim mutants --list names them", id)
+		return fmt.Errorf("WEIR_MUTANT=%s: unknown mutant; see weir-mutants sim mutants --list", id)
 	case !mutant.Enabled:
-		return fmt.Errorf("WEIR_MUTANT=%s: this build has no planted bugs; make bin/weir-mutants builds one that has", id)
+		return fmt.Errorf("WEIR_MUTANT=%s: this build has no mutants; run make bin/weir-mutants", id)
 	}
 	return nil
 }
@@ -71,17 +70,17 @@ func simRunCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "run",
 		Short: "Run one seed",
-		Long: `Runs one seed, or with --plan a plan, and prints its verdict, what it did and its hash.
+		Long: `Run one seed, or a plan with --plan, and print the verdict, statistics and trace hash.
 
---save writes the run into a folder: its plan, the history that clients saw (weir sim check judges it
-again), its story and its timeline.
+--save writes the plan, client history, story and timeline to a directory; weir sim check can check that
+history again.
 
---until EVENT stops before anything later happens and prints what the world is like: every machine with its
-tasks, what each waits for and since when, its volumes with what is not synced, timers, links, connections,
-the store's objects, and the faults still to come. --trace numbers the events; a failure names its own:
+--until EVENT stops after that event and prints the simulation state: machines, blocked tasks, unsynced
+writes, timers, links, connections, objects and pending faults. --trace and failure messages show event
+numbers:
 
   weir sim run --seed 7                    … failed: seed 7, event 10022, 2.836930428s: …
-  weir sim run --seed 7 --until 10022      the world at that moment
+  weir sim run --seed 7 --until 10022      print the state at that event
   weir sim run --seed 7 --until 10022 --trace --first 9900`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -99,9 +98,9 @@ the store's objects, and the faults still to come. --trace numbers the events; a
 			return said(f.run(execute))
 		},
 	}
-	cmd.Flags().Uint64Var(&f.seed, "seed", 1, "the seed")
+	cmd.Flags().Uint64Var(&f.seed, "seed", 1, "simulation seed")
 	f.world.addTo(cmd)
-	cmd.Flags().StringVar(&f.plan, "plan", "", "run the plan in this file instead; its seed counts")
+	cmd.Flags().StringVar(&f.plan, "plan", "", "run this plan file, with its own seed")
 	f.addTo(cmd)
 	return cmd
 }
@@ -109,15 +108,15 @@ the store's objects, and the faults still to come. --trace numbers the events; a
 // addTo adds the flags that a seed and a plan share.
 func (f *simFlags) addTo(cmd *cobra.Command) {
 	flags := cmd.Flags()
-	flags.BoolVar(&f.log, "log", false, "print the broker's log, stamped with virtual time")
+	flags.BoolVar(&f.log, "log", false, "print the broker's log with virtual timestamps")
 	flags.BoolVar(&f.trace, "trace", false,
-		"print every event: number, virtual seconds, kind, who a b in hex, hash, task, what")
-	flags.StringVar(&f.save, "save", "", "write plan, history, story and timeline into this folder")
+		"print every event: number, virtual seconds, kind, actor and arguments in hex, hash, task, description")
+	flags.StringVar(&f.save, "save", "", "write the plan, history, story and timeline to this directory")
 	flags.BoolVar(&f.child, "json", false, "print the result as one line of JSON")
-	flags.BoolVar(&f.canary, "canary", false, "lie about one answer: the seed must fail")
-	flags.Uint64Var(&f.until, "until", 0, "stop after this event and print what the world is like")
-	flags.Uint64Var(&f.first, "first", 0, "with --trace: from this event on")
-	flags.Uint64Var(&f.last, "last", 0, "with --trace: up to this event; the run goes on to its verdict")
+	flags.BoolVar(&f.canary, "canary", false, "falsify one response; the run must then fail")
+	flags.Uint64Var(&f.until, "until", 0, "stop after this event and print the simulation state")
+	flags.Uint64Var(&f.first, "first", 0, "with --trace: first event to print")
+	flags.Uint64Var(&f.last, "last", 0, "with --trace: last event to print; the run still completes")
 	for _, name := range []string{"json", "canary"} { // for the children of a sweep
 		_ = flags.MarkHidden(name) // it exists
 	}
@@ -134,7 +133,7 @@ func said(ok bool, err error) error {
 // run runs a world and returns whether it passed.
 func (f *simFlags) run(execute run.Func) (bool, error) {
 	if f.last > 0 && f.last < f.first {
-		return false, fmt.Errorf("--first %d --last %d: the last is below the first", f.first, f.last)
+		return false, fmt.Errorf("--first %d --last %d: --last must not be less than --first", f.first, f.last)
 	}
 	if f.canary {
 		execute = run.WithCanary(execute)
@@ -186,11 +185,11 @@ func (f *simFlags) forPeople(execute run.Func, keep func(*workload.Result, []run
 		if again := run.Seed(execute, o); again.Hash == r.Hash && !again.OK() {
 			r = again
 		} else {
-			r.Failure += "\nonce more, it went another way: something in it does not follow from the seed"
+			r.Failure += "\nthe rerun diverged: this run is not deterministic"
 		}
 	}
 	if f.until > r.Events {
-		fmt.Fprintf(out, "--until %d: the run had ended before, with event %d\n", f.until, r.Events)
+		fmt.Fprintf(out, "--until %d: the run ended earlier, at event %d\n", f.until, r.Events)
 	}
 	r.File = f.plan
 	if err := r.Write(out); err != nil {

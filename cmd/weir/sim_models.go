@@ -14,10 +14,10 @@ func simModelsCommand() *cobra.Command {
 	var story bool
 	cmd := &cobra.Command{
 		Use:   "models [NAME…]",
-		Short: "Walk through every state of the protocol's models",
-		Long: `Walks through every state of small models of the protocol: first with every rule on, where nothing may
-break, then with one rule or another off, where the walk ends at the nearest broken state. The way there is
-the shortest counterexample, and says what the rule is for; --story prints it.
+		Short: "Model-check the protocol",
+		Long: `Explore every state of small models of the protocol. With all rules enabled, no invariant may fail.
+With a rule disabled, the search stops at the shortest counterexample, which shows why the rule is
+needed; --story prints it.
 
   weir sim models --story lease`,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -39,7 +39,7 @@ the shortest counterexample, and says what the rule is for; --story prints it.
 			return said(f.Wrong == 0, err)
 		},
 	}
-	cmd.Flags().BoolVar(&story, "story", false, "print each counterexample, a line a step")
-	cmd.Flags().StringVar(&out, "out", "", "write models.json into this folder, for the report")
+	cmd.Flags().BoolVar(&story, "story", false, "print each counterexample, one step per line")
+	cmd.Flags().StringVar(&out, "out", "", "write models.json to this directory for the report")
 	return cmd
 }

@@ -33,12 +33,12 @@ func simMutantsCommand() *cobra.Command {
 	h := run.Hunt{}
 	cmd := &cobra.Command{
 		Use:   "mutants [ID…]",
-		Short: "Look for the planted bugs",
-		Long: `Switches one planted bug on at a time and runs seed after seed until an oracle outside the bug's package
-finds it: what clients saw, what lies on disk or in the store, liveness, the double run. An assertion beside
-the bug does not count. It fails if one is not found.
+		Short: "Check that the simulator detects mutants (planted bugs)",
+		Long: `Enable one mutant at a time and run seeds until an oracle outside its package detects it: the client
+history, stored data, liveness or determinism. Assertions in the mutated package do not count. The command
+fails if any mutant survives.
 
---out writes mutants.json and, with --shrink, the shrunk plan of each first find under plans/.`,
+--out writes mutants.json and, with --shrink, each mutant's shrunk plan under plans/.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var err error
 			if h.Bugs, err = bugs(args); err != nil {
@@ -57,16 +57,16 @@ the bug does not count. It fails if one is not found.
 		},
 	}
 	flags := cmd.Flags()
-	flags.BoolVar(&f.list, "list", false, "list the planted bugs and run nothing")
-	flags.IntVar(&f.starts, "starts", 1, "from how many first seeds each bug is hunted")
-	flags.Uint64Var(&f.first, "first", 1, "the first first seed; the others are 1,000 apart")
-	flags.IntVar(&h.Most, "most", 50, "seeds tried from each")
-	flags.IntVar(&h.Jobs, "jobs", runtime.GOMAXPROCS(0), "bugs hunted at a time")
-	flags.DurationVar(&h.Timeout, "timeout", 60*time.Second, "wall time after which a process is killed")
-	flags.IntVar(&h.Shrink, "shrink", 0, "make each plan small, with so many tries at most")
-	flags.StringVar(&f.out, "out", "", "write mutants.json and plans into this folder")
+	flags.BoolVar(&f.list, "list", false, "list the mutants and exit")
+	flags.IntVar(&f.starts, "starts", 1, "number of starting seeds per mutant")
+	flags.Uint64Var(&f.first, "first", 1, "first starting seed; the others are 1,000 apart")
+	flags.IntVar(&h.Most, "most", 50, "maximum seeds to try from each starting seed")
+	flags.IntVar(&h.Jobs, "jobs", runtime.GOMAXPROCS(0), "mutants to test in parallel")
+	flags.DurationVar(&h.Timeout, "timeout", 60*time.Second, "wall-clock timeout per process")
+	flags.IntVar(&h.Shrink, "shrink", 0, "shrink each plan with at most this many attempts")
+	flags.StringVar(&f.out, "out", "", "write mutants.json and plans to this directory")
 	flags.StringVar(&f.worked, "worked", string(mutant.FetchPastHighWatermark),
-		"with --out and --shrink: tell this bug in worked.json")
+		"with --out and --shrink: mutant to describe in worked.json")
 	flags.StringVar(&f.tell, "tell", "", "")
 	_ = flags.MarkHidden("tell") // for the child that has the bug on
 	return cmd
@@ -81,7 +81,7 @@ func bugs(ids []string) ([]mutant.Bug, error) {
 	for _, id := range ids {
 		i := slices.IndexFunc(mutant.All(), func(b mutant.Bug) bool { return string(b.ID) == id })
 		if i < 0 {
-			return nil, fmt.Errorf("there is no planted bug %q: weir sim mutants --list names them", id)
+			return nil, fmt.Errorf("unknown mutant %q; see weir sim mutants --list", id)
 		}
 		list = append(list, mutant.All()[i])
 	}
@@ -94,7 +94,7 @@ func simMutants(cmd *cobra.Command, h run.Hunt, f mutantFlags) (bool, error) {
 		return false, err
 	}
 	if f.starts < 1 || h.Most < 1 {
-		return false, errors.New("--starts and --most: one at least")
+		return false, errors.New("--starts and --most must be at least 1")
 	}
 	for i := range f.starts {
 		h.Starts = append(h.Starts, f.first+uint64(i)*startsApart)
@@ -116,7 +116,7 @@ func simMutants(cmd *cobra.Command, h run.Hunt, f mutantFlags) (bool, error) {
 		if told >= 0 {
 			err := h.WorkInChild(ctx, mutant.ID(f.worked), "sim", "mutants", f.worked, "--tell", f.out)
 			if err != nil {
-				return false, fmt.Errorf("tell %s: %w", f.worked, err)
+				return false, fmt.Errorf("describe %s: %w", f.worked, err)
 			}
 		}
 	}
@@ -131,12 +131,12 @@ func tellWorked(dir string, b mutant.Bug) error {
 	}
 	i := slices.IndexFunc(all.Mutants, func(r run.MutantRow) bool { return r.Mutant == string(b.ID) })
 	if i < 0 {
-		return fmt.Errorf("%s is not among the rows of %s", b.ID, run.MutantsJSON)
+		return fmt.Errorf("%s is not listed in %s", b.ID, run.MutantsJSON)
 	}
 	w, err := run.Work(dir, b, all.Mutants[i])
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(os.Stderr, "%s told in %s\n", b.ID, run.WorkedJSON)
+	fmt.Fprintf(os.Stderr, "%s described in %s\n", b.ID, run.WorkedJSON)
 	return run.WriteJSON(dir, run.WorkedJSON, w)
 }

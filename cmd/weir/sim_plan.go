@@ -20,17 +20,17 @@ func simShrinkCommand() *cobra.Command {
 	s := run.Shrinker{}
 	cmd := &cobra.Command{
 		Use:   "shrink",
-		Short: "Make a failing seed or plan small",
-		Long: `Runs a failing seed once more, records it as a plan, and takes away what the failure does not need: what
-comes after it, the chance in latencies, damage, strikes, nodes, faults, clients, operations, long windows,
+		Short: "Minimize a failing seed or plan",
+		Long: `Record a failing seed as a plan, then remove whatever the failure does not need: later events, random
+latencies, corruption, cluster disruptions, nodes, faults, clients, operations, long fault windows and
 unusual settings.
-A smaller plan counts only if the same oracle finds something; large parts are tried under three seeds for
-what is left to chance. It says at last how much of that chance the failure needs: a plan that fails under
-any guards the code when it changes. The smallest plan so far is in --out, as JSON, also after an interruption.
+A smaller plan is kept only if the same oracle fails; large reductions are tried with three seeds. The
+result shows how much the failure depends on scheduling: a plan that always fails is a good regression test.
+--out holds the smallest plan so far as JSON, even after an interruption.
 
   weir sim shrink --seed 7 --out seven.json
   weir sim replay --story seven.json
-  weir sim shrink --cluster --seed 7    a seed of a world of several nodes`,
+  weir sim shrink --cluster --seed 7    shrink a cluster seed`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			var err error
@@ -46,11 +46,11 @@ any guards the code when it changes. The smallest plan so far is in --out, as JS
 	}
 	cmd.Flags().Uint64Var(&seed, "seed", 1, "the failing seed")
 	world.addTo(cmd)
-	cmd.Flags().StringVar(&plan, "plan", "", "a failing plan instead of a seed: it says itself of which world it is")
-	cmd.Flags().StringVar(&out, "out", "", "write the small plan into this file")
-	cmd.Flags().IntVar(&s.Budget, "budget", 1000, "plans tried at most")
-	cmd.Flags().IntVar(&s.Jobs, "jobs", runtime.GOMAXPROCS(0), "processes at a time")
-	cmd.Flags().DurationVar(&s.Timeout, "timeout", 60*time.Second, "wall time after which a process is killed")
+	cmd.Flags().StringVar(&plan, "plan", "", "shrink this failing plan instead of a seed")
+	cmd.Flags().StringVar(&out, "out", "", "write the shrunk plan to this file")
+	cmd.Flags().IntVar(&s.Budget, "budget", 1000, "maximum number of plans to try")
+	cmd.Flags().IntVar(&s.Jobs, "jobs", runtime.GOMAXPROCS(0), "processes to run in parallel")
+	cmd.Flags().DurationVar(&s.Timeout, "timeout", 60*time.Second, "wall-clock timeout per process")
 	return cmd
 }
 
@@ -85,13 +85,13 @@ func simShrink(cmd *cobra.Command, s run.Shrinker, seed uint64, plan, out string
 	}
 	clear()
 	if err != nil && ctx.Err() != nil && kept {
-		return fmt.Errorf("interrupted; go on from the smallest plan so far: weir sim shrink --plan %s --out %[1]s", out)
+		return fmt.Errorf("interrupted; resume from the smallest plan so far: weir sim shrink --plan %s --out %[1]s", out)
 	}
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(cmd.OutOrStdout(), "%s: %s\n%s, in %d tries\n"+
-		"with other latencies and another order of tasks it fails as well: %d of 5\n",
+	fmt.Fprintf(cmd.OutOrStdout(),
+		"%s: %s\n%s, in %d tries\nalso fails with different latencies and task order: %d of 5\n",
 		small.Begin.Oracle, small.Begin.Cause(), &small.Size, small.Size.Tried, small.Size.Noise)
 	if small.Plan.Note == "" {
 		small.Plan.Note = fmt.Sprintf("%s, seed %d, shrunk", small.Begin.Oracle, small.Begin.Seed)
@@ -121,10 +121,10 @@ func simReplayCommand() *cobra.Command {
 	var story bool
 	cmd := &cobra.Command{
 		Use:   "replay FILE…",
-		Short: "Run plans again and print their verdicts",
-		Long: `Runs each plan, and nothing else goes wrong than what stands in it, and prints its verdict; with --story
-what happens in it, line by line, first.
-A plan that was kept because of a bug passes once the bug is fixed.`,
+		Short: "Replay plans and print their verdicts",
+		Long: `Replay each plan, injecting only the faults it lists, and print the verdict. --story prints the events
+first.
+A regression plan passes once its bug is fixed.`,
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, files []string) error {
 			all := true
@@ -148,14 +148,14 @@ A plan that was kept because of a bug passes once the bug is fixed.`,
 		},
 	}
 	f.addTo(cmd)
-	cmd.Flags().BoolVar(&story, "story", false, "print what happens in it, line by line, before the verdict")
+	cmd.Flags().BoolVar(&story, "story", false, "print the events before the verdict")
 	return cmd
 }
 
 func simStoryCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "story FILE",
-		Short: "Tell what happens in a plan: time, node, event",
+		Short: "Print the events of a plan with their time and node",
 		Args:  cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			plan, err := run.LoadPlan(args[0])

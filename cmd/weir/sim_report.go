@@ -16,14 +16,14 @@ func simReportCommand() *cobra.Command {
 	var from, out, docs string
 	cmd := &cobra.Command{
 		Use:   "report",
-		Short: "Write the correctness report: one HTML file",
-		Long: `Writes report.html from what runs have left: volume, verdicts, faults, determinism, rare places, planted
-bugs, one failure worked from seed to story, fuzzing, and the claims and the bug ledger from the documents.
-Every figure comes from a file of a run; what is missing is named with the command that makes it.
+		Short: "Write the correctness report as one HTML file",
+		Long: `Write report.html from saved results: run totals, verdicts, faults, determinism, coverage probes, mutants,
+a worked failure, fuzzing and the documented guarantees. Every figure comes from a result file. For each
+missing file, the report shows the command that produces it.
 
-  make jepsen                          makes the part of the cluster of real processes
-  make evidence                        makes all others, and then the report
-  weir sim sweep --out bin/evidence    makes a part`,
+  make jepsen                          produce the real-cluster results
+  make evidence                        produce all other results and the report
+  weir sim sweep --out bin/evidence    produce the sweep results`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			for _, name := range []string{"from", "docs"} {
@@ -38,7 +38,7 @@ Every figure comes from a file of a run; what is missing is named with the comma
 				return err
 			}
 			if e.Sweep == nil {
-				cmd.PrintErrf("no sweep has left anything in %s: run weir sim sweep --out %[1]s, or make evidence\n", from)
+				cmd.PrintErrf("no sweep results in %s: run weir sim sweep --out %[1]s, or make evidence\n", from)
 			}
 			file := filepath.Join(out, "report.html")
 			if err := writeReport(file, e); err != nil {
@@ -48,9 +48,9 @@ Every figure comes from a file of a run; what is missing is named with the comma
 			return err
 		},
 	}
-	cmd.Flags().StringVar(&from, "from", "bin/evidence", "the folder with what runs have left")
-	cmd.Flags().StringVar(&out, "out", ".", "the folder for report.html")
-	cmd.Flags().StringVar(&docs, "docs", "docs", "the folder with guarantees.md and bugs.md")
+	cmd.Flags().StringVar(&from, "from", "bin/evidence", "directory containing the results")
+	cmd.Flags().StringVar(&out, "out", ".", "output directory for report.html")
+	cmd.Flags().StringVar(&docs, "docs", "docs", "documentation directory")
 	return cmd
 }
 
@@ -70,9 +70,9 @@ func simCheckCommand() *cobra.Command {
 	var out string
 	cmd := &cobra.Command{
 		Use:   "check DIR",
-		Short: "Judge a saved history again, without running anything",
-		Long: `Judges the history that weir sim run --save DIR has left, or a test against a real process, with the
-checkers of this build, and prints what each found and how long it took.`,
+		Short: "Check a saved history without rerunning it",
+		Long: `Run this build's checkers on a history saved by weir sim run --save DIR or by a real-process test, and
+print each checker's findings and duration.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			h, err := run.LoadHistory(args[0])
@@ -90,6 +90,6 @@ checkers of this build, and prints what each found and how long it took.`,
 			return said(f.Found == 0, err)
 		},
 	}
-	cmd.Flags().StringVar(&out, "out", "", "write check.json into this folder, for the report")
+	cmd.Flags().StringVar(&out, "out", "", "write check.json to this directory for the report")
 	return cmd
 }

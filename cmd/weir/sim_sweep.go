@@ -33,21 +33,20 @@ func simSweepCommand() *cobra.Command {
 	s := run.Sweep{}
 	cmd := &cobra.Command{
 		Use:   "sweep",
-		Short: "Run many seeds, each in processes of its own",
-		Long: `Runs every seed of a range, each twice in two processes with different settings of the Go runtime, and
-compares the hashes of the two: a difference is something in the broker that does not come from the seed,
-such as the order of a map. It is followed to the first event that differs.
+		Short: "Run a range of seeds in separate processes",
+		Long: `Run each seed twice, in two processes with different Go runtime settings, and compare the trace hashes.
+A mismatch means nondeterminism, such as map iteration order; the first differing event is reported.
 
-A sweep of 40 seeds or more also fails if none of them had a produce with unknown outcome, a fenced commit
-or a record that a recovery brought back; one of 1,000 or more if a kind of fault fired too seldom, or never
-between an effect and its acknowledgement. One seed more, the canary, goes through the same processes with
-a lie in its history: if it passes, the sweep has failed.
+A sweep of 40 or more seeds must also cover a produce with unknown outcome, a fenced commit and a record
+restored by recovery. In a sweep of 1,000 or more, every fault kind must fire often enough, including
+between an effect and its acknowledgement. One extra seed, the canary, runs with a falsified history;
+the sweep fails if the canary passes.
 
-How fast a machine simulates is told by load S, a world for each processor:
+To measure simulation speed, run load S, which uses one simulation per CPU:
 
   weir sim sweep --load S --double=false
 
---out writes sweep.json, from which weir sim report draws, and seeds.jsonl, a line for each seed.`,
+--out writes sweep.json for weir sim report, and seeds.jsonl with one line per seed.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			var err error
@@ -58,20 +57,20 @@ How fast a machine simulates is told by load S, a world for each processor:
 				return err
 			}
 			if s.Jobs < 1 {
-				return fmt.Errorf("--jobs %d: one at least", s.Jobs)
+				return fmt.Errorf("--jobs %d: must be at least 1", s.Jobs)
 			}
 			return said(simSweep(cmd, s, f))
 		},
 	}
-	cmd.Flags().StringVar(&f.seeds, "seeds", "1..20", "the seeds, as A..B")
+	cmd.Flags().StringVar(&f.seeds, "seeds", "1..20", "seed range, as A..B")
 	f.world.addTo(cmd)
-	cmd.Flags().IntVar(&s.Jobs, "jobs", runtime.GOMAXPROCS(0), "processes at a time")
+	cmd.Flags().IntVar(&s.Jobs, "jobs", runtime.GOMAXPROCS(0), "processes to run in parallel")
 	cmd.Flags().BoolVar(&s.Double, "double", true, "run each seed in two processes and compare their hashes")
-	cmd.Flags().DurationVar(&s.Timeout, "timeout", 120*time.Second, "wall time after which a process is killed")
-	cmd.Flags().BoolVar(&f.sites, "sites", false, "list the places crashed at")
-	cmd.Flags().BoolVar(&f.table, "table", false, "list each kind of fault: fired, seeds, between effect and answer")
-	cmd.Flags().BoolVar(&f.canary, "canary", true, "send a seed that must fail through the same processes")
-	cmd.Flags().StringVar(&f.out, "out", "", "write sweep.json and seeds.jsonl into this folder")
+	cmd.Flags().DurationVar(&s.Timeout, "timeout", 120*time.Second, "wall-clock timeout per process")
+	cmd.Flags().BoolVar(&f.sites, "sites", false, "list the call sites where crashes were injected")
+	cmd.Flags().BoolVar(&f.table, "table", false, "list counts per fault kind: fired, seeds, between effect and response")
+	cmd.Flags().BoolVar(&f.canary, "canary", true, "also run a canary seed that must fail")
+	cmd.Flags().StringVar(&f.out, "out", "", "write sweep.json and seeds.jsonl to this directory")
 	return cmd
 }
 
@@ -79,7 +78,7 @@ How fast a machine simulates is told by load S, a world for each processor:
 func selfProgram() (run.Program, error) {
 	self, err := os.Executable()
 	if err != nil {
-		return run.Program{}, fmt.Errorf("find this program, to start it for each seed: %w", err)
+		return run.Program{}, fmt.Errorf("locate the weir executable: %w", err)
 	}
 	return run.Program{Path: self, Args: []string{"sim", "run"}, ReplayArgs: []string{"sim", "replay"}}, nil
 }

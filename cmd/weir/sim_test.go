@@ -14,17 +14,17 @@ func TestSimCommandsRefuseWhatTheyCannotRun(t *testing.T) {
 		args []string
 		says string
 	}{
-		{[]string{"sweep", "--seeds", "20..1"}, "the last is below the first"},
-		{[]string{"sweep", "--seeds", "all"}, "give them as A..B"},
+		{[]string{"sweep", "--seeds", "20..1"}, "less than"},
+		{[]string{"sweep", "--seeds", "all"}, "expected A..B"},
 		{[]string{"run", "--seed", "-1"}, "invalid argument"},
 		{[]string{"run", "7"}, "unknown command"},
 		{[]string{"run", "--load", "M"}, "the only one is S"},
 		{[]string{"sweep", "--load", "M"}, "the only one is S"},
-		{[]string{"sweep", "--load", "S", "--cluster"}, "load S is of one node"},
-		{[]string{"shrink", "--load", "S", "--cluster"}, "load S is of one node"},
+		{[]string{"sweep", "--load", "S", "--cluster"}, "load S is single-node"},
+		{[]string{"shrink", "--load", "S", "--cluster"}, "load S is single-node"},
 		{[]string{"swep"}, "unknown command"},
-		{[]string{"sweep", "--jobs", "0"}, "one at least"},
-		{[]string{"run", "--first", "9", "--last", "3"}, "the last is below the first"},
+		{[]string{"sweep", "--jobs", "0"}, "at least 1"},
+		{[]string{"run", "--first", "9", "--last", "3"}, "less than"},
 		{[]string{"report", "--from", "nowhere"}, "--from: stat nowhere"},
 	} {
 		cmd := rootCommand()
@@ -37,6 +37,6 @@ func TestSimCommandsRefuseWhatTheyCannotRun(t *testing.T) {
 
 func TestAPlantedBugThatWouldNotBeOnIsRefused(t *testing.T) {
 	require.NoError(t, checkPlanted(""))
-	require.ErrorContains(t, checkPlanted("ack-befor-sync"), "no such planted bug")
+	require.ErrorContains(t, checkPlanted("ack-befor-sync"), "unknown mutant")
 	require.Equal(t, mutant.Enabled, checkPlanted("ack-before-sync") == nil)
 }

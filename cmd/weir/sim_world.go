@@ -18,9 +18,9 @@ type worldFlags struct {
 }
 
 func (f *worldFlags) addTo(cmd *cobra.Command) {
-	cmd.Flags().BoolVar(&f.cluster, "cluster", false, "worlds of several nodes: seeds of these are other runs")
-	cmd.Flags().StringVar(&f.load, "load", "", "this load in place of drawn settings: S = 3 machines, "+
-		"8 clients, 500 operations a second, the default faults")
+	cmd.Flags().BoolVar(&f.cluster, "cluster", false, "simulate a multi-node cluster; the same seed gives a different run")
+	cmd.Flags().StringVar(&f.load, "load", "",
+		"use a fixed workload: S = 3 machines, 8 clients, 500 operations per second, default faults")
 }
 
 // args are the flags for a child.
@@ -39,9 +39,9 @@ func (f *worldFlags) args() []string {
 func (f *worldFlags) run() (run.Func, error) {
 	switch {
 	case f.load != "" && f.load != "S":
-		return nil, fmt.Errorf("--load %s: there is no such load; the only one is S", f.load)
+		return nil, fmt.Errorf("--load %s: unknown load; the only one is S", f.load)
 	case f.load != "" && f.cluster:
-		return nil, errors.New("--load S --cluster: load S is of one node; leave one of the two out")
+		return nil, errors.New("--load S and --cluster are mutually exclusive: load S is single-node")
 	case f.load != "":
 		return func(o workload.Options) *workload.Result {
 			s := workload.LoadS()

@@ -31,7 +31,7 @@ func topicCreate(addr *string) *cobra.Command {
 			for _, s := range settings {
 				key, value, ok := strings.Cut(s, "=")
 				if !ok {
-					return fmt.Errorf("--config %q: give it as key=value", s)
+					return fmt.Errorf("--config %q: expected key=value", s)
 				}
 				configs[key] = &value
 			}
@@ -49,7 +49,7 @@ func topicCreate(addr *string) *cobra.Command {
 		},
 	}
 	cmd.Flags().Int32VarP(&partitions, "partitions", "p", -1, "number of partitions (-1: the broker's default)")
-	cmd.Flags().StringArrayVarP(&settings, "config", "c", nil, "topic setting as key=value, may be repeated")
+	cmd.Flags().StringArrayVarP(&settings, "config", "c", nil, "topic config as key=value (repeatable)")
 	return cmd
 }
 
@@ -83,7 +83,7 @@ func topicList(addr *string) *cobra.Command {
 func topicDescribe(addr *string) *cobra.Command {
 	return &cobra.Command{
 		Use:   "describe TOPIC",
-		Short: "Show a topic's partitions and settings",
+		Short: "Show a topic's partitions and configs",
 		Args:  cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return withAdmin(cmd, *addr, func(ctx context.Context, adm *kadm.Client) error {

@@ -17,17 +17,18 @@ func topicMove(addr *string) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "move TOPIC PARTITION BROKER",
 		Short: "Move a partition to another broker",
-		Long: `Moves a partition to another broker of the cluster, under load if need be, and waits until clients are told so.
-No record is copied: the broker that has it hands over the end of the log and its state, and uploads what it owes.`,
+		Long: `Move a partition to another broker, even under load, and wait until metadata shows the new leader.
+No records are copied: the old leader hands over the log end offset and partition state, then finishes
+its pending uploads.`,
 		Args: cobra.ExactArgs(3),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			partition, err := strconv.ParseInt(args[1], 10, 32)
 			if err != nil || partition < 0 {
-				return fmt.Errorf("%q is not the number of a partition", args[1])
+				return fmt.Errorf("invalid partition number %q", args[1])
 			}
 			to, err := strconv.ParseInt(args[2], 10, 32)
 			if err != nil || to < 0 {
-				return fmt.Errorf("%q is not the number of a broker; `weir broker list` shows them", args[2])
+				return fmt.Errorf("invalid broker id %q; see `weir broker list`", args[2])
 			}
 			ctx, cancel := interrupted(cmd)
 			defer cancel()
@@ -47,7 +48,7 @@ No record is copied: the broker that has it hands over the end of the log and it
 			return err
 		},
 	}
-	cmd.Flags().DurationVar(&wait, "wait", 20*time.Second, "how long to wait for the end; the move goes on after that")
+	cmd.Flags().DurationVar(&wait, "wait", 20*time.Second, "how long to wait; the move continues after a timeout")
 	return cmd
 }
 
@@ -75,7 +76,7 @@ func movePartition(ctx context.Context, adm *kadm.Client, topic string, partitio
 		meta, err := adm.Metadata(ctx, topic)
 		switch p := meta.Topics[topic].Partitions[partition]; {
 		case errors.Is(ctx.Err(), context.DeadlineExceeded):
-			return 0, fmt.Errorf("it is under way for %s; the leader is %d", time.Since(begin).Round(time.Second), p.Leader)
+			return 0, fmt.Errorf("still in progress after %s; the leader is %d", time.Since(begin).Round(time.Second), p.Leader)
 		case err != nil:
 			return 0, err
 		case p.Leader == to && p.Err == nil:

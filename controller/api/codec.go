@@ -93,7 +93,7 @@ func (r *reader) count(size int) int {
 // end is the error of a message that was read. What a newer program put behind it is passed over.
 func (r *reader) end(what string) error {
 	if r.bad {
-		return fmt.Errorf("%w: %s is cut short", ErrMalformed, what)
+		return fmt.Errorf("%w: %s is truncated", ErrMalformed, what)
 	}
 	return nil
 }

@@ -76,7 +76,7 @@ func (d *debts) look(p *planner) {
 					continue
 				}
 				d.blame(p, &w, fmt.Sprintf(
-					"it owes stream %d from offset %d and has uploaded nothing of it in %v, while others upload",
+					"pending uploads of stream %d from offset %d made no progress in %v while other brokers uploaded",
 					r.Stream, r.From, p.d.cfg.OwedDeadline))
 			}
 		}
@@ -110,7 +110,7 @@ func (d *debts) own(p *planner) {
 		}
 		if stall := p.d.signs.UploadStall(w.Holder, w.HolderEpoch); stall >= p.d.cfg.OwedDeadline {
 			d.blame(p, &w, fmt.Sprintf(
-				"it has records to upload and has uploaded none in %v, while others do", stall))
+				"pending uploads made no progress in %v while other brokers uploaded", stall))
 		}
 	}
 }

@@ -42,7 +42,7 @@ func (p *planner) lateMoves() {
 			deadline += storeOutage
 		}
 		if !m.Recovering && p.now >= since.Add(deadline) {
-			p.suspect(owner, fmt.Sprintf("a move of stream %d has not ended in %v", m.Stream, deadline))
+			p.suspect(owner, fmt.Sprintf("reassignment of stream %d did not finish in %v", m.Stream, deadline))
 		}
 	}
 	p.d.moves = seen

@@ -79,8 +79,8 @@ func (l *leadership) run(sc *host.Scope) error {
 		})
 		for _, x := range plan.Suspects {
 			probe.Hit(probe.DriveSuspects)
-			l.h.Log().Warn("a broker is suspected and will be fenced", "broker", x.Broker, "epoch", x.Epoch.Epoch,
-				"why", x.Why)
+			l.h.Log().Warn("broker is suspected to have failed and will be fenced", "broker", x.Broker, "epoch", x.Epoch.Epoch,
+				"reason", x.Why)
 			if err := l.c.Suspect(sc, x.Broker, x.Epoch.Epoch); err != nil && sc.Err() != nil {
 				return err
 			}
@@ -107,7 +107,7 @@ func (l *leadership) propose(sc *host.Scope, list []*metadatapb.Command) {
 			refused[i] = err != nil || r.GetRefusal() != metadatapb.Refusal_REFUSAL_NONE
 			if err == nil && refused[i] {
 				probe.Hit(probe.DriveRefused)
-				l.h.Log().Info("a decision is refused", "command", cmd.String(), "why", r.GetDetail())
+				l.h.Log().Info("controller command rejected", "command", cmd.String(), "reason", r.GetDetail())
 			}
 			return nil
 		})

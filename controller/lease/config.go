@@ -36,11 +36,11 @@ func (c *Config) Fill() error {
 		c.Margin = 2*c.Length*drift/1_000_000 + tick
 	}
 	if c.Length <= 0 || c.Every <= 0 || c.Margin < 0 {
-		return fmt.Errorf("lease: a lease of %v, a heartbeat every %v, a margin of %v: they must be positive",
+		return fmt.Errorf("lease: duration %v, heartbeat interval %v and margin %v must be positive",
 			c.Length, c.Every, c.Margin)
 	}
 	if c.Every > c.Length/2 {
-		return fmt.Errorf("lease: a heartbeat every %v cannot keep a lease of %v: at most half of it", c.Every, c.Length)
+		return fmt.Errorf("lease: heartbeat interval %v exceeds half the lease duration %v", c.Every, c.Length)
 	}
 	return nil
 }

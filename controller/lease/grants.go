@@ -24,14 +24,15 @@ const (
 	WhyBusy
 )
 
-var whyNames = [...]string{"none", "not the leader", "no live epoch", "about to be fenced", "too many heartbeats wait"}
+var whyNames = [...]string{"none", "not the leader", "no live epoch", "about to be fenced",
+	"too many pending heartbeats"}
 
 // String implements fmt.Stringer.
 func (w Why) String() string {
 	if int(w) < len(whyNames) {
 		return whyNames[w]
 	}
-	return "an unknown refusal"
+	return "unknown rejection reason"
 }
 
 // Answer is what one heartbeat gets.

@@ -375,5 +375,5 @@ func TestALeaseEndsBeforeItsFence(t *testing.T) {
 
 func ExampleWhy() {
 	fmt.Println(lease.WhyEnding, lease.Why(99))
-	// Output: about to be fenced an unknown refusal
+	// Output: about to be fenced unknown rejection reason
 }

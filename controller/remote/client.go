@@ -34,7 +34,7 @@ type Config struct {
 
 func (c *Config) fill() error {
 	if c.Pool == nil || len(c.Addresses) == 0 {
-		return errors.New("remote: a client takes a pool and the address of a controller")
+		return errors.New("remote: a client requires a pool and a controller address")
 	}
 	if c.Patience == 0 {
 		c.Patience = 15 * time.Second
@@ -102,7 +102,7 @@ func Open(sc *host.Scope, h host.Host, cfg Config) (*Client, error) {
 	if cfg.Cluster.IsZero() {
 		s, err := Learn(sc, h, cfg.Pool, cfg.Addresses)
 		if err != nil {
-			return nil, fmt.Errorf("remote: learn the cluster: %w", err)
+			return nil, fmt.Errorf("remote: discover the cluster: %w", err)
 		}
 		cfg.Cluster = metadata.UUID(s.Cluster)
 	}

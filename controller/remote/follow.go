@@ -52,14 +52,14 @@ func (c *Client) follow(sc *host.Scope) error {
 			f.wait = pauseLow
 			continue
 		case errors.Is(err, metadata.ErrNewer):
-			c.h.Log().Error("the cluster's metadata takes a newer program", "controller", f.at, "error", err)
-			c.end(fmt.Errorf("remote: follow %s: %w", f.at, err))
+			c.h.Log().Error("unsupported metadata version; upgrade weir", "controller", f.at, "error", err)
+			c.end(fmt.Errorf("remote: replicate from %s: %w", f.at, err))
 			continue
 		case errors.Is(err, errSource), errors.Is(err, metadata.ErrCorrupt), errors.Is(err, api.ErrMalformed),
 			errors.Is(err, ErrForeign):
 			probe.Hit(probe.RemoteSourceRefused)
 			c.stats.refused.Add(1)
-			c.h.Log().Warn("refused what a controller says", "controller", f.at, "error", err)
+			c.h.Log().Warn("rejected an invalid controller response", "controller", f.at, "error", err)
 		}
 		f.load = loading{}
 		f.at = ""
@@ -135,7 +135,7 @@ func (f *follower) step(sc *host.Scope) error {
 	case a.Part.Total > 0:
 		return f.part(a.Part)
 	case q.Snapshot != 0:
-		return fmt.Errorf("%w: no part of snapshot %d, which was asked for", errSource, q.Snapshot)
+		return fmt.Errorf("%w: no chunk of requested snapshot %d", errSource, q.Snapshot)
 	case len(a.Entries) == 0:
 		f.at = "" // it may be cut off: the next one may know more
 		return nil
@@ -172,7 +172,7 @@ func (f *follower) part(p api.Part) error {
 	}
 	have := uint64(len(l.data))
 	if p.Index != l.index || p.Total != l.total || p.Offset != have || l.from != f.at {
-		return fmt.Errorf("%w: part at %d of snapshot %d from %s, where %d of %d from %s is due",
+		return fmt.Errorf("%w: chunk at %d of snapshot %d from %s, expected %d of %d from %s",
 			errSource, p.Offset, p.Index, f.at, have, l.index, l.from)
 	}
 	if len(p.Data) == 0 || uint64(len(p.Data)) > l.total-have {
@@ -206,7 +206,7 @@ func (f *follower) install(s *metadata.State, at uint64) error {
 	have, had := c.state.Index()
 	if index != at || index <= have || term < had {
 		c.mu.Unlock()
-		return fmt.Errorf("%w: a snapshot said to be of %d, of %d in term %d, after %d in term %d",
+		return fmt.Errorf("%w: snapshot labelled %d has index %d in term %d, after %d in term %d",
 			errSource, at, index, term, have, had)
 	}
 	c.state = s

@@ -160,7 +160,7 @@ func (c *Client) Sync(sc *host.Scope) (uint64, error) {
 	}
 	a, err := api.DecodeRead(p)
 	if err != nil {
-		return 0, fmt.Errorf("remote: read the answer to a read: %w", err)
+		return 0, fmt.Errorf("remote: decode the read response: %w", err)
 	}
 	return a.Index, c.reach(sc, a.Index)
 }
@@ -206,7 +206,7 @@ func (c *Client) refresh(sc *host.Scope, addr string) error {
 		return err
 	}
 	if metadata.UUID(s.Cluster) != c.cfg.Cluster {
-		return fmt.Errorf("%w: %s says %x, not %s", ErrForeign, addr, s.Cluster, c.cfg.Cluster)
+		return fmt.Errorf("%w: %s reports %x, expected %s", ErrForeign, addr, s.Cluster, c.cfg.Cluster)
 	}
 	var list []string
 	for _, m := range s.Members {

@@ -24,8 +24,8 @@ imds() {
 	token=$(curl -sf -m 5 -X PUT -H 'X-aws-ec2-metadata-token-ttl-seconds: 60' http://169.254.169.254/latest/api/token) &&
 		curl -sf -m 5 -H "X-aws-ec2-metadata-token: $token" "http://169.254.169.254/latest/meta-data/$1"
 }
-here=$(imds instance-id) || again "the instance metadata service does not answer"
-zone=$(imds placement/availability-zone) || again "the instance metadata service does not answer"
+here=$(imds instance-id) || again "the instance metadata service did not respond"
+zone=$(imds placement/availability-zone) || again "the instance metadata service did not respond"
 export AWS_DEFAULT_REGION=${AWS_DEFAULT_REGION:-$(imds placement/region)}
 
 # One line: volume id, state, Multi-Attach, whether it has its file system, and of an attachment the instance and its
@@ -35,14 +35,14 @@ describe() {
 	aws ec2 describe-volumes --output text \
 		--filters "Name=tag:weir-volume,Values=$id" "Name=tag:weir-cluster,Values=$WEIR_CLUSTER_ID" \
 		--query 'Volumes[?State!=`deleting` && State!=`deleted`].[VolumeId,State,MultiAttachEnabled,Tags[?Key==`weir-formatted`]|[0].Value,Attachments[0].InstanceId,Attachments[0].State]' ||
-		again "describe-volumes does not answer"
+		again "describe-volumes did not respond"
 }
 look() {
 	local lines
 	lines=$(describe) || exit $?
-	[ "$(grep -c . <<<"$lines")" -le 1 ] || fail "several volumes carry the tag weir-volume=$id: $lines"
+	[ "$(grep -c . <<<"$lines")" -le 1 ] || fail "multiple volumes have the tag weir-volume=$id: $lines"
 	read -r volume state multi formatted holder attachment <<<"$lines" # an empty line, of no volume, empties them all
-	[ "${multi:-False}" != True ] || fail "$volume has Multi-Attach, where a detach proves nothing"
+	[ "${multi:-False}" != True ] || fail "$volume has Multi-Attach enabled, so detaching cannot fence the old writer"
 }
 
 # The device of a volume is found by its serial number: the name that attach-volume was given is not the kernel's.
@@ -82,30 +82,30 @@ detach() {
 	while look && [ -n "${volume:-}" ] && [ "$state" != available ]; do
 		# It was taken from that one, and somebody has attached it since: weir says anew whether this is to go on.
 		from=${from:-$holder}
-		[ "$holder" = "$from" ] || again "$volume went from $from to $holder meanwhile"
+		[ "$holder" = "$from" ] || again "$volume moved from $from to $holder during the detach"
 		[ "$state" = in-use ] || again "$volume is $state"
 		if [ "$attachment" = attached ] || [ "$attachment" = busy ] || [ "$attachment" = detaching ]; then
 			if ((SECONDS - begun >= force_after)) && [ -z "$forced" ]; then
-				say "forcing $volume from $holder"
+				say "force-detaching $volume from $holder"
 				if aws ec2 detach-volume --volume-id "$volume" --instance-id "$holder" --force >/dev/null; then
 					forced=yes
 				else
-					say "detach-volume --force failed and is tried again"
+					say "detach-volume --force failed; retrying"
 				fi
 			elif [ "$attachment" = attached ] && [ -z "$forced" ]; then
 				aws ec2 detach-volume --volume-id "$volume" --instance-id "$holder" >/dev/null ||
-					say "detach-volume failed and is tried again"
+					say "detach-volume failed; retrying"
 			fi
 		fi # while it is still attaching, it is waited for: a detach would be refused
 		((SECONDS - begun < detach_wait)) || again "$volume is still $attachment at $holder"
 		sleep 2
 	done
-	[ -n "${volume:-}" ] || fail "there is no volume $id"
+	[ -n "${volume:-}" ] || fail "volume $id not found"
 }
 
 attach() {
 	look
-	[ -n "${volume:-}" ] || fail "there is no volume $id"
+	[ -n "${volume:-}" ] || fail "volume $id not found"
 	# weir calls detach, if metadata still says that the volume is to be here, and then this again.
 	[ "$state" != in-use ] || [ "$holder" = "$here" ] || again "$volume is $attachment at $holder"
 	if [ "$state" = available ]; then
@@ -114,13 +114,13 @@ attach() {
 	fi
 	local begun=$SECONDS
 	until look && [ "${holder:-}" = "$here" ] && [ "${attachment:-}" = attached ] && dev=$(device); do
-		((SECONDS - begun < 60)) || again "$volume is not attached here yet: $state, ${attachment:-} at ${holder:-nobody}"
+		((SECONDS - begun < 60)) || again "$volume is not attached here yet: $state, ${attachment:-} at ${holder:-no instance}"
 		sleep 1
 	done
 	if findmnt -n "$mount" >/dev/null; then
 		# A mount of the device that a detach took away may be left over: its I/O fails, and the device has come again.
 		[ "$(findmnt -n -o SOURCE "$mount")" = "$dev" ] && touch "$mount/.weir" 2>/dev/null && { echo "$mount"; return; }
-		umount -l "$mount" || again "$mount is left over and in use"
+		umount -l "$mount" || again "stale mount $mount is still in use"
 	fi
 	mkdir -p "$mount"
 	# Only a volume that never had a file system gets one: what cannot be read is damage, and is left as it is.
@@ -130,7 +130,7 @@ attach() {
 		case $known in
 		0) ;;
 		2) mkfs.xfs -q "$dev" ;;
-		*) fail "blkid cannot tell what is on $dev" ;;
+		*) fail "blkid cannot identify the contents of $dev" ;;
 		esac
 		aws ec2 create-tags --resources "$volume" --tags Key=weir-formatted,Value=yes || again "create-tags failed"
 	fi
@@ -145,7 +145,7 @@ attach() {
 free_name() {
 	local used letter
 	used=$(aws ec2 describe-volumes --output text --filters "Name=attachment.instance-id,Values=$here" \
-		--query 'Volumes[].Attachments[].Device') || again "describe-volumes does not answer"
+		--query 'Volumes[].Attachments[].Device') || again "describe-volumes did not respond"
 	for letter in {f..z}; do
 		grep -qw "/dev/sd$letter" <<<"$used" || { echo "/dev/sd$letter"; return; }
 	done
@@ -157,7 +157,7 @@ delete() {
 	[ -n "${volume:-}" ] || return 0 # it is gone: weir may ask for that often
 	detach
 	aws ec2 delete-volume --volume-id "$volume" || again "delete-volume failed"
-	[ ! -d "$mount" ] || rmdir "$mount" || say "$mount is left: it is empty of weir's, and does no harm"
+	[ ! -d "$mount" ] || rmdir "$mount" || say "could not remove $mount; it contains no weir data"
 }
 
 case $verb in
@@ -165,5 +165,5 @@ create) create "$3" ;;
 attach) attach ;;
 detach) detach ;;
 delete) delete ;;
-*) fail "what is $verb?" ;;
+*) fail "unknown command: $verb" ;;
 esac

@@ -18,7 +18,7 @@ create)
 	mkdir -p "$volume"
 	;;
 attach)
-	[ -d "$volume" ] || { echo "there is no volume $id" >&2; exit 1; }
+	[ -d "$volume" ] || { echo "volume $id not found" >&2; exit 1; }
 	for other in "$dir"/node-*/"$id"; do
 		[ -L "$other" ] || continue
 		[ "$other" = "$name" ] || { echo "$id is still attached as $other" >&2; exit 75; }
@@ -34,7 +34,7 @@ delete)
 	rm -rf "$volume"
 	;;
 *)
-	echo "what is $verb?" >&2
+	echo "unknown command: $verb" >&2
 	exit 64
 	;;
 esac

@@ -43,15 +43,15 @@ type Config struct {
 func ParseKey(text string) ([]byte, error) {
 	key, err := base64.StdEncoding.DecodeString(text)
 	if err != nil {
-		return nil, fmt.Errorf("%w: the gossip key is not base64: make one with `head -c 32 /dev/urandom | base64`",
+		return nil, fmt.Errorf("%w: the gossip key is not base64: generate one with `head -c 32 /dev/urandom | base64`",
 			ErrConfig)
 	}
 	switch len(key) {
 	case 16, 24, 32:
 		return key, nil
 	}
-	return nil, fmt.Errorf("%w: the gossip key has %d bytes, not 16, 24 or 32: make one with "+
-		"`head -c 32 /dev/urandom | base64`", ErrConfig, len(key))
+	return nil, fmt.Errorf("%w: the gossip key has %d bytes, not 16, 24 or 32: generate one with `head -c 32 "+
+		"/dev/urandom | base64`", ErrConfig, len(key))
 }
 
 // library returns memberlist's configuration for cfg.

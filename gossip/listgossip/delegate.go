@@ -50,7 +50,7 @@ func (d delegate) NotifyAlive(n *memberlist.Node) error {
 		return err
 	}
 	if n.Name != nameOf(&r) {
-		return fmt.Errorf("%w: it is of %s", gossip.ErrReport, nameOf(&r))
+		return fmt.Errorf("%w: it describes %s", gossip.ErrReport, nameOf(&r))
 	}
 	return nil
 }

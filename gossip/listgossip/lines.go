@@ -88,7 +88,7 @@ func (l *lines) key(text string) {
 	}
 	l.mu.Unlock()
 	if !quiet {
-		l.h.Log().Error("gossip: another node has another gossip key, or only one of us has any, and neither sees the "+
-			"other: give all nodes of the cluster the same key", "library", text)
+		l.h.Log().Error("gossip: key mismatch with another node, so the two cannot gossip; set the same gossip key on all "+
+			"nodes", "library", text)
 	}
 }

@@ -73,7 +73,7 @@ func Start(sc *host.Scope, h host.Host, cfg Config) (*Gossip, error) {
 	}
 	if g.list, err = memberlist.Create(c); err != nil {
 		_ = c.Transport.Shutdown() // the failure is the larger news
-		return nil, fmt.Errorf("begin to gossip at %s: %w", cfg.Listen, err)
+		return nil, fmt.Errorf("start gossip at %s: %w", cfg.Listen, err)
 	}
 	g.addr = g.list.LocalNode().Address() // nobody else has heard of it yet: later the library writes to it
 	g.sc, g.cancel = sc.Child(0)
@@ -162,7 +162,7 @@ func (g *Gossip) shut() error {
 	g.cancel()
 	defer g.view.Close()
 	if err := g.list.Shutdown(); err != nil {
-		return fmt.Errorf("end gossip: %w", err)
+		return fmt.Errorf("stop gossip: %w", err)
 	}
 	return nil
 }
@@ -229,7 +229,7 @@ func (g *Gossip) join(sc *host.Scope) {
 		alone := g.list.NumMembers() <= 1
 		if missing := g.missing(); len(missing) > 0 {
 			if n, err := g.list.Join(missing); n == 0 && alone {
-				g.h.Log().DebugContext(sc, "gossip: nobody answers yet", "addresses", missing, "error", err)
+				g.h.Log().DebugContext(sc, "gossip: no peer has responded yet", "addresses", missing, "error", err)
 				if aboutKey(err.Error()) {
 					g.lines.key(err.Error())
 				}
@@ -281,7 +281,7 @@ func (g *Gossip) resolve(address string) []string {
 	}
 	ips, err := net.DefaultResolver.LookupHost(g.sc, name)
 	if err != nil {
-		g.h.Log().DebugContext(g.sc, "gossip: a name to join cannot be resolved", "name", name, "error", err.Error())
+		g.h.Log().DebugContext(g.sc, "gossip: cannot resolve join address", "name", name, "error", err.Error())
 		return nil
 	}
 	for i := range ips {

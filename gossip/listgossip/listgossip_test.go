@@ -101,8 +101,8 @@ func TestAnotherKeyIsOneLine(t *testing.T) {
 			a, atA := start(t, Config{Self: gossip.Self{Node: 1}, Key: c.first})
 			b, atB := start(t, Config{Self: gossip.Self{Node: 2}, Key: c.second})
 			b.Join([]string{a.Addr()})
-			atB.await(t, 4, slog.LevelDebug, "nobody answers yet") // four tries
-			atA.await(t, 1, slog.LevelError, "give all nodes of the cluster the same key")
+			atB.await(t, 4, slog.LevelDebug, "no peer has responded yet") // four tries
+			atA.await(t, 1, slog.LevelError, "set the same gossip key on all nodes")
 			for _, log := range []*record{atA, atB} {
 				log.mu.Lock()
 				require.LessOrEqual(t, log.count(slog.LevelError, ""), 1)
@@ -120,7 +120,7 @@ func TestClustersWithAnotherLabelStayApart(t *testing.T) {
 	a, atA := start(t, Config{Self: gossip.Self{Node: 1}, Key: testKey, Label: "one"})
 	b, atB := start(t, Config{Self: gossip.Self{Node: 2}, Key: testKey, Label: "two"})
 	b.Join([]string{a.Addr()})
-	atB.await(t, 2, slog.LevelDebug, "nobody answers yet")
+	atB.await(t, 2, slog.LevelDebug, "no peer has responded yet")
 	atA.await(t, 1, slog.LevelWarn, `unacceptable label "two"`)
 	require.Len(t, a.Members().Members, 1)
 	require.Len(t, b.Members().Members, 1)
@@ -131,7 +131,7 @@ func TestANameIsResolvedAtEachTry(t *testing.T) {
 	a, _ := start(t, Config{Self: gossip.Self{Node: 1}})
 	b, log := start(t, Config{Self: gossip.Self{Node: 2}})
 	b.Join([]string{"no such name:1", "localhost" + strings.TrimPrefix(a.Addr(), "127.0.0.1")})
-	log.await(t, 1, slog.LevelDebug, "cannot be resolved")
+	log.await(t, 1, slog.LevelDebug, "cannot resolve")
 	for version := uint64(0); len(b.Members().Members) < 2; {
 		var err error
 		version, err = b.Wait(b.sc, version, b.h.Now().Add(patience))
@@ -201,7 +201,7 @@ func TestLinesOfTheLibraryKeepTheirLevels(t *testing.T) {
 		"WARN gossip: Err: six", "DEBUG gossip: write udp: use of closed network connection",
 	}, got[:7])
 	require.Len(t, got, 8)
-	require.Contains(t, got[7], "ERROR gossip: another node has another gossip key")
+	require.Contains(t, got[7], "ERROR gossip: key mismatch with another node")
 }
 
 func TestANodeThatIsNoneOfOursIsKeptOut(t *testing.T) {

@@ -286,7 +286,7 @@ func (v *volume) Space() (free, total int64, err error) {
 		return err
 	})
 	if err != nil {
-		return 0, 0, fmt.Errorf("oshost: ask for the space of volume %s: %w", v.name, err)
+		return 0, 0, fmt.Errorf("oshost: query free space of volume %s: %w", v.name, err)
 	}
 	return free, total, nil
 }

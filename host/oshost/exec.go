@@ -43,10 +43,10 @@ func (h *Host) ExecVolumes(cfg ExecConfig) (host.Volumes, error) {
 	}
 	info, err := os.Stat(script)
 	if err != nil {
-		return nil, fmt.Errorf("oshost: look at the program for volumes: %w", err)
+		return nil, fmt.Errorf("oshost: stat the volume program: %w", err)
 	}
 	if !info.Mode().IsRegular() || info.Mode()&0o111 == 0 {
-		return nil, fmt.Errorf("oshost: the program for volumes, %s, cannot be executed", script)
+		return nil, fmt.Errorf("oshost: the volume program %s is not executable", script)
 	}
 	cfg.Script = script
 	h.mu.Lock()
@@ -95,18 +95,18 @@ func usable(dir string) error {
 	}
 	info, err := os.Stat(dir)
 	if err != nil {
-		return fmt.Errorf("it printed a path that does not do: %w", err)
+		return fmt.Errorf("it printed an unusable path: %w", err)
 	}
 	if !info.IsDir() {
-		return fmt.Errorf("it printed %s, which is no directory; a block device needs a file system that the program mounts",
+		return fmt.Errorf("it printed %s, which is not a directory; the program must mount a file system on a block device",
 			dir)
 	}
 	name, network, err := NetworkFS(dir)
 	if err != nil {
-		return fmt.Errorf("look at the file system of %s: %w", dir, err)
+		return fmt.Errorf("inspect the file system of %s: %w", dir, err)
 	}
 	if network {
-		return fmt.Errorf("%s is on a network file system (%s), which no detach takes from anybody", dir, name)
+		return fmt.Errorf("%s is on a network file system (%s), where detaching does not revoke access", dir, name)
 	}
 	return nil
 }
@@ -117,7 +117,7 @@ func (h *Host) attach(name, dir string) error {
 	defer h.mu.Unlock()
 	for other, has := range h.attached {
 		if has == dir && other != name {
-			return fmt.Errorf("oshost: volumes %s and %s are both said to be in %s", other, name, dir)
+			return fmt.Errorf("oshost: volumes %s and %s both map to %s", other, name, dir)
 		}
 	}
 	if h.attached[name] != dir {
@@ -179,11 +179,12 @@ func (x *execVolumes) run(sc *host.Scope, v host.VolumeUse, verb string, more ..
 	case sc.Err() != nil:
 		return "", fmt.Errorf("%s: %w", call, sc.Err())
 	case ctx.Err() != nil:
-		return "", fmt.Errorf("%s: killed, its outcome is not known: %w; it said %q", call, host.ErrTimeout, errs.String())
+		return "", fmt.Errorf("%s: killed, outcome unknown: %w; stderr: %q", call, host.ErrTimeout, errs.String())
 	case errors.As(err, &exit) && exit.ExitCode() == exitAgain:
-		return "", fmt.Errorf("%s: not yet (exit code %d): %w; it said %q", call, exitAgain, host.ErrTimeout, errs.String())
+		return "", fmt.Errorf("%s: temporary failure (exit code %d): %w; stderr: %q",
+			call, exitAgain, host.ErrTimeout, errs.String())
 	}
-	return "", fmt.Errorf("%s: %w; it said %q", call, err, errs.String())
+	return "", fmt.Errorf("%s: %w; stderr: %q", call, err, errs.String())
 }
 
 // environment is the process's own without the server's settings, some of which are secret, and with who asks.

@@ -45,8 +45,8 @@ func TestWhatAProgramForVolumesMayAnswer(t *testing.T) {
 		{"nothing", `true`, false, "not one absolute path"},
 		{"a relative path", `echo v`, false, "not one absolute path"},
 		{"two paths", `echo /tmp; echo /var`, false, "not one absolute path"},
-		{"what is not there", `echo $DIR/nowhere`, false, "does not do"},
-		{"a file", `echo $DIR/volumes.sh`, false, "no directory"},
+		{"what is not there", `echo $DIR/nowhere`, false, "unusable path"},
+		{"a file", `echo $DIR/volumes.sh`, false, "not a directory"},
 		{"far too much", `yes $DIR`, true, "killed"},
 		{"too much", `yes $DIR | head -n 10000`, false, "printed more than"},
 		{"nothing in time", `sleep 100 & sleep 100`, true, "killed"},
@@ -90,7 +90,7 @@ func TestAVolumeOfAProgramIsOpenOnlyWhileItIsAttached(t *testing.T) {
 	require.NoError(t, x.Attach(sc, execUse), "again")
 	other := execUse
 	other.Name = "cluster/other"
-	require.ErrorContains(t, x.Attach(sc, other), "both said to be", "two volumes in one directory")
+	require.ErrorContains(t, x.Attach(sc, other), "both map to", "two volumes in one directory")
 	require.NoError(t, x.Detach(sc, execUse))
 	_, err = h.Disk().Volume(sc, execUse.Name)
 	require.ErrorIs(t, err, host.ErrNotExist)

@@ -157,7 +157,7 @@ func (f *file) Sync() error {
 		return f.wrap("sync", err) // says nothing of the data
 	}
 	f.dead.Store(true)
-	return fmt.Errorf("oshost: sync %s, whose unsynced content is unknown now: %w: %w",
+	return fmt.Errorf("oshost: sync %s (unsynced writes may be lost): %w: %w",
 		f.name, host.ErrIO, f.h.fail(err))
 }
 
@@ -200,7 +200,7 @@ func (f *file) Size() (int64, error) {
 	}
 	info, err := f.f.Stat()
 	if err != nil {
-		return 0, f.wrap("ask for the size of", err)
+		return 0, f.wrap("stat", err)
 	}
 	return info.Size(), nil
 }

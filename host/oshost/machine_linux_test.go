@@ -167,7 +167,7 @@ func TestAcceptWaitsForDescriptors(t *testing.T) {
 	if err := unix.Setrlimit(unix.RLIMIT_NOFILE, &limit); err != nil {
 		t.Fatal(err)
 	}
-	if !strings.Contains(said, "raise the limit") {
+	if !strings.Contains(said, "raise the open file limit") {
 		t.Errorf("the log says %q", said)
 	}
 	h.tasks.Wait() // the connection was waiting all the time

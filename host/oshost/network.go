@@ -110,7 +110,7 @@ func (l *listener) retry(sc *host.Scope, err error) error {
 	}
 	for _, short := range []error{syscall.EMFILE, syscall.ENFILE, syscall.ENOBUFS, syscall.ENOMEM} {
 		if errors.Is(err, short) {
-			l.h.log.WarnContext(sc, "no connection can be accepted: raise the limit of open files",
+			l.h.log.WarnContext(sc, "cannot accept connections: raise the open file limit",
 				"address", l.addr, "error", err.Error())
 			return l.h.Sleep(sc, pause)
 		}

@@ -15,7 +15,7 @@ func (h *Host) Stop(d time.Duration) error {
 	// One program does both, in this order: a process that stopped itself could miss who is to wake it.
 	const script = `kill -STOP "$2"; sleep "$1"; kill -CONT "$2"`
 	if err := exec.Command("/bin/sh", "-c", script, "sh", seconds, strconv.Itoa(pid)).Run(); err != nil {
-		return fmt.Errorf("oshost: stop this process and wake it: %w", err)
+		return fmt.Errorf("oshost: pause and resume this process: %w", err)
 	}
 	return nil
 }

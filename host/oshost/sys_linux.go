@@ -76,7 +76,7 @@ var netFS = map[uint32]string{
 func NetworkFS(path string) (name string, is bool, err error) {
 	var st unix.Statfs_t
 	if err := unix.Statfs(path, &st); err != nil {
-		return "", false, fmt.Errorf("oshost: ask for the file system of %s: %w", path, err)
+		return "", false, fmt.Errorf("oshost: inspect the file system of %s: %w", path, err)
 	}
 	name, is = netFS[uint32(st.Type)]
 	return name, is, nil

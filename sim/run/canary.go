@@ -25,7 +25,7 @@ func WithCanary(run Func) Func {
 				kind = r.Verdict.Violations[0].Kind
 			}
 			r.Oracle = "history:" + string(kind)
-			r.Err = fmt.Errorf("%s: the canary's lie was found: %s", r.Oracle, r.Verdict)
+			r.Err = fmt.Errorf("%s: detected the canary's falsified response: %s", r.Oracle, r.Verdict)
 		}
 		return r
 	}

@@ -160,7 +160,7 @@ func resultOf(ctx context.Context, seed uint64, s side, timeout time.Duration,
 	return r
 }
 
-var errNoResult = errors.New("no line of JSON with the seed's result")
+var errNoResult = errors.New("no JSON result line for the seed")
 
 // parseResult reads the last line of a child's output.
 func parseResult(out []byte, seed uint64) (*Result, error) {

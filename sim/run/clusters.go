@@ -51,21 +51,21 @@ func (s *Summary) idle() (list []string) {
 		return nil
 	}
 	had := []happening{
-		{"produces with an unknown outcome", s.Counts.Unknown}, {"commits refused for their generation", s.Counts.Fenced},
-		{"records that a recovery brought back", s.Counts.Recovered},
+		{"produces with an unknown outcome", s.Counts.Unknown}, {"commits rejected for a stale generation", s.Counts.Fenced},
+		{"records restored by recovery", s.Counts.Recovered},
 	}
 	if c := s.Cluster; c != nil {
 		had = append(had, []happening{
 			{"moves", c.Moves}, {"takeovers", c.Takeovers}, {"zombies", c.Zombies}, {"splits", c.Splits},
-			{"clocks that stood still", c.Still},
+			{"frozen clocks", c.Still},
 			{"nodes that joined", c.Joined}, {"controllers removed", c.Removed}, {"disks replaced", c.Blank},
-			{"volumes taken from who runs", c.Stolen}, {"notices", c.Notices}, {"losses", c.Gone},
+			{"volumes detached from running nodes", c.Stolen}, {"notices", c.Notices}, {"losses", c.Gone},
 			{"drains", c.Drains}, {"nodes frozen", c.Frozen},
 			{"fences", c.Fenced},
 		}...)
 	}
 	if s.Cluster != nil && s.Done() >= manySeeds {
-		had = append(had, happening{"damaged WALs", s.Cluster.Spoilt})
+		had = append(had, happening{"corrupt WALs", s.Cluster.Spoilt})
 	}
 	for _, x := range had {
 		if x.n == 0 {
@@ -79,11 +79,10 @@ func writeCluster(b *strings.Builder, c *workload.ClusterCounts) {
 	if c == nil {
 		return
 	}
-	fmt.Fprintf(b, "cluster: %d moves, %d WALs taken over, %d pauses within a commit, %d of them with a clock that stood "+
-		"still, %d splits, %d nodes joined, %d controllers removed, %d nodes with new disks, "+
-		"%d volumes taken from machines that ran, %d notices, %d of them with nothing in the way, "+
-		"%d drains, %d nodes gone for ever, %d frozen, %d ended because they were fenced, %d WALs damaged "+
-		"beyond the promise\n",
+	fmt.Fprintf(b, "cluster: %d moves, %d WALs taken over, %d pauses within a commit, %d of them with a frozen clock, "+
+		"%d network partitions, %d nodes joined, %d controllers removed, %d nodes with new disks, %d volumes detached from "+
+		"running machines, %d notices, %d of them undisturbed, %d drains, %d nodes permanently lost, %d frozen, %d stopped "+
+		"by fencing, %d WALs corrupted beyond the fault model\n",
 		c.Moves, c.Takeovers, c.Zombies, c.Still, c.Splits, c.Joined, c.Removed, c.Blank, c.Stolen, c.Notices,
 		c.Left, c.Drains, c.Gone, c.Frozen, c.Fenced, c.Spoilt)
 }

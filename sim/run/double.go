@@ -75,12 +75,13 @@ func compare(a, b *Result) string {
 		if a.OK() == b.OK() {
 			return ""
 		}
-		return fmt.Sprintf("two processes with one seed did the same and came to different verdicts: %s %s, %s %s",
+		return fmt.Sprintf("two runs of the same seed had identical traces but different verdicts: %s %s, %s %s",
 			sides[0].name, verdictWord(a), sides[1].name, verdictWord(b))
 	}
 	from, upto := window(a, b)
-	return fmt.Sprintf("two processes with one seed went different ways, between events %d and %d\n"+
-		"%s: hash %s after %d events\n%s: hash %s after %d events", from, upto,
+	return fmt.Sprintf("two runs of the same seed diverged between events %d and %d\n"+
+		"%s: hash %s after %d events\n"+
+		"%s: hash %s after %d events", from, upto,
 		sides[0].name, a.Hash, a.Events, sides[1].name, b.Hash, b.Events)
 }
 
@@ -116,7 +117,7 @@ func (p Program) locate(ctx context.Context, seed uint64, timeout time.Duration,
 	if first != "" {
 		return first
 	}
-	return fmt.Sprintf("%d more pairs of runs went the same way: the difference comes and goes", lockstepMax+1)
+	return fmt.Sprintf("%d more pairs of runs matched: the divergence is intermittent", lockstepMax+1)
 }
 
 func (p Program) lockstep(ctx context.Context, seed uint64, timeout time.Duration,
@@ -181,7 +182,8 @@ func firstDifference(a, b *bufio.Reader) *difference {
 // String prints the difference with what led to it.
 func (d *difference) String() string {
 	var t strings.Builder
-	t.WriteString("first differing event of two more runs (event, virtual seconds, kind, who a b, hash, task, what):\n")
+	t.WriteString("first differing event of two more runs (event, virtual seconds, kind, actor and arguments, hash, " +
+		"task, description):\n")
 	for _, line := range d.before {
 		fmt.Fprintf(&t, "    %s\n", line)
 	}
@@ -197,7 +199,7 @@ func (d *difference) hint(seed uint64, flags string) string {
 	if err != nil {
 		return ""
 	}
-	return fmt.Sprintf("\nthe world before it: weir sim run%s --seed %d --until %d", flags, seed, max(1, n-1))
+	return fmt.Sprintf("\nstate before this event: weir sim run%s --seed %d --until %d", flags, seed, max(1, n-1))
 }
 
 // nextEvent returns the next line of a trace, valid until the next call; nil at its end. The line of the

@@ -12,7 +12,7 @@ import (
 func TestAPlantedMapRangeIsCaughtAndLocated(t *testing.T) {
 	r := testProgram(t, "map range").double(t.Context(), 1, time.Minute, nil)
 	require.True(t, r.Parted)
-	require.Contains(t, r.Cause(), "two processes with one seed went different ways, between events 1024 and")
+	require.Contains(t, r.Cause(), "two runs of the same seed diverged between events 1024 and")
 	require.Contains(t, r.Failure, "first differing event of two more runs")
 	x, y := differing(t, r.Failure)
 	require.Equal(t, "timer", x[2], "the time differs when the task has thought")
@@ -65,7 +65,7 @@ func TestTheSameEventsWithTwoVerdictsAreADifference(t *testing.T) {
 	r := testProgram(t, "other verdict").double(t.Context(), 1, time.Minute, nil)
 	require.True(t, r.Parted)
 	require.Contains(t, r.Cause(), "different verdicts: GOMAXPROCS=1 passed, GOMAXPROCS=2 failed")
-	require.Contains(t, r.Failure, "the difference comes and goes")
+	require.Contains(t, r.Failure, "the divergence is intermittent")
 	require.Contains(t, r.Failure, "GOMAXPROCS=2 also failed: a planted cause")
 }
 

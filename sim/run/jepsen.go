@@ -175,8 +175,8 @@ func (f *JepsenFile) Judge(v *check.Verdict) {
 // Verdict is the run in one sentence.
 func (f *JepsenFile) Verdict() string {
 	if f.Found == 0 && len(f.Failures) == 0 {
-		return "The history was found right, and no application was told of an error."
+		return "The history passed all checks, and no application saw an error."
 	}
-	return fmt.Sprintf("Violations in the history: %d. Failures that applications or the test itself were told: %d.",
+	return fmt.Sprintf("Violations in the history: %d. Errors seen by applications or the test: %d.",
 		f.Found, len(f.Failures))
 }

@@ -42,8 +42,8 @@ func TestAHistoryIsSummedUp(t *testing.T) {
 	}
 	require.Equal(t, 1, open)
 	require.Len(t, f.Latency[0].Max, len(f.Timeline.OK))
-	require.Contains(t, f.Verdict(), "found right")
+	require.Contains(t, f.Verdict(), "passed all checks")
 	f.Judge(check.Judge(h, check.Counts{}))
 	require.Positive(t, f.Found, "there is no final log")
-	require.NotContains(t, f.Verdict(), "found right")
+	require.NotContains(t, f.Verdict(), "passed all checks")
 }

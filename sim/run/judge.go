@@ -20,9 +20,9 @@ func JudgeAgain(h *check.History) (*CheckFile, string) {
 		found, judged := judge()
 		f.Checkers = append(f.Checkers, CheckerRow{name, decides, judged, found, rounded(time.Since(begin).Seconds())})
 	}
-	row("Sweep", "every answer against the final log", func() (int, int) { return check.Sweep(h).Total, len(h.Ops) })
+	row("Sweep", "every response against the final log", func() (int, int) { return check.Sweep(h).Total, len(h.Ops) })
 	row("Resolve", "unknown outcomes: applied, or never", func() (int, int) { return 0, len(check.Resolve(h)) })
-	row("Linear", "an order of the operations on each partition (porcupine)", func() (int, int) {
+	row("Linear", "linearizability of each partition (porcupine)", func() (int, int) {
 		v := check.Linear(h)
 		return v.Total, v.Counts.Linearized
 	})
@@ -48,7 +48,7 @@ func JudgeAgain(h *check.History) (*CheckFile, string) {
 	for _, c := range f.Checkers {
 		fmt.Fprintf(&b, "%-12s %10d %8d %10.4f  %s\n", c.Checker, c.Judged, c.Found, c.Seconds, c.Decides)
 	}
-	fmt.Fprintf(&b, "all in %.4f s: %s\n", f.Seconds, v)
+	fmt.Fprintf(&b, "total %.4f s: %s\n", f.Seconds, v)
 	return f, b.String()
 }
 

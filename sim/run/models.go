@@ -43,7 +43,7 @@ func Models(names []string, done func(ModelClaim)) (*ModelsFile, error) {
 	all := model.All()
 	for _, name := range names {
 		if !slices.ContainsFunc(all, func(m *model.Claims) bool { return m.Name == name }) {
-			return nil, fmt.Errorf("no model is called %q; there are %s", name, modelNames(all))
+			return nil, fmt.Errorf("unknown model %q; available: %s", name, modelNames(all))
 		}
 	}
 	f := &ModelsFile{Build: ThisBuild()}
@@ -81,7 +81,7 @@ func modelNames(all []*model.Claims) string {
 
 // Write prints a claim as one row, and the story of what was broken below it if it is asked for.
 func (c ModelClaim) Write(w io.Writer, story bool) error {
-	off := "every rule on"
+	off := "all rules enabled"
 	if len(c.Off) > 0 {
 		off = "without " + strings.Join(c.Off, ", ")
 	}

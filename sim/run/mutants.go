@@ -173,7 +173,7 @@ func (r MutantRow) String() string {
 		found = "NOT FOUND"
 		for _, f := range r.Starts {
 			if !f.Found && f.Inside > 0 {
-				found = fmt.Sprintf("only from inside: %s", f.Oracle)
+				found = fmt.Sprintf("only by an internal assertion: %s", f.Oracle)
 			}
 		}
 	}

@@ -22,17 +22,17 @@ func ParseRange(s string) (Range, error) {
 	}
 	first, err := strconv.ParseUint(from, 10, 64)
 	if err != nil {
-		return Range{}, fmt.Errorf("seeds %q: give them as A..B, such as 1..200", s)
+		return Range{}, fmt.Errorf("seeds %q: expected A..B, such as 1..200", s)
 	}
 	last, err := strconv.ParseUint(to, 10, 64)
 	if err != nil {
-		return Range{}, fmt.Errorf("seeds %q: give them as A..B, such as 1..200", s)
+		return Range{}, fmt.Errorf("seeds %q: expected A..B, such as 1..200", s)
 	}
 	if last < first {
-		return Range{}, fmt.Errorf("seeds %q: the last is below the first", s)
+		return Range{}, fmt.Errorf("seeds %q: the last is less than the first", s)
 	}
 	if last-first >= rangeMax {
-		return Range{}, fmt.Errorf("seeds %q: more than %d of them", s, rangeMax)
+		return Range{}, fmt.Errorf("seeds %q: the limit is %d seeds", s, rangeMax)
 	}
 	return Range{first, last}, nil
 }

@@ -24,12 +24,12 @@ func (r *Result) Write(w io.Writer) error {
 		r.writeReplay(&b)
 	}
 	if r.Stopped {
-		fmt.Fprintf(&b, "operations: %d, not judged\n", r.Ops)
+		fmt.Fprintf(&b, "operations: %d, not checked\n", r.Ops)
 	} else {
 		writeCounts(&b, r.Ops, r.Counts)
 	}
 	if r.Beyond {
-		b.WriteString("beyond the promise, and what weir said:\n")
+		b.WriteString("corruption beyond the fault model, as reported by weir:\n")
 		for _, line := range r.Said {
 			fmt.Fprintf(&b, "  %s\n", line)
 		}
@@ -63,7 +63,8 @@ func (r *Result) writeReplay(b *strings.Builder) {
 func writeCounts(b *strings.Builder, ops int, c check.Counts) {
 	fmt.Fprintf(b, "operations: %d: %d produces acknowledged (%d records), %d unknown (%d of them applied), %d failed\n",
 		ops, c.Acked, c.AckedRecords, c.Unknown, c.UnknownApplied, c.Failed)
-	fmt.Fprintf(b, "read: %d records in %d fetches, %d ends listed, %d records at the end, %d operations put in order\n",
+	fmt.Fprintf(b,
+		"read: %d records in %d fetches, %d end offsets listed, %d records at the end, %d operations linearized\n",
 		c.ReadRecords, c.Fetches, c.ListEnds, c.FinalRecords, c.Linearized+c.OffsetsChecked)
 }
 

@@ -33,8 +33,8 @@ func TestARunThatEndedBeforeItsLogsWereReadIsNotJudged(t *testing.T) {
 		ops          []check.Op
 		oracle, says string
 	}{
-		{nil, "", "nothing can be judged"},
-		{[]check.Op{produce}, "online:AckedDurable", "failed by online:AckedDurable"},
+		{nil, "", "cannot be checked"},
+		{[]check.Op{produce}, "online:AckedDurable", "failed with online:AckedDurable"},
 	} {
 		dir := t.TempDir()
 		require.NoError(t, check.Save(folder(dir), &check.History{Ops: c.ops}, check.Meta{Note: c.oracle}, &check.Verdict{}))

@@ -111,8 +111,8 @@ func needsLog(op check.Op) bool {
 func unfinished(dir string) error {
 	var meta check.Meta
 	if _, err := ReadJSON(dir, check.MetaFile, &meta); err != nil || meta.Note == "" {
-		return fmt.Errorf("%s: the history has no final logs, so nothing can be judged: save a run that goes to its end", dir)
+		return fmt.Errorf("%s: the history has no final logs and cannot be checked; save a complete run", dir)
 	}
-	return fmt.Errorf("%s: the run failed by %s before its logs were read back, so its history cannot be judged: "+
+	return fmt.Errorf("%s: the run failed with %s before its logs were read back, so its history cannot be checked: "+
 		"read %s, or run `weir sim replay %s`", dir, meta.Note, StoryFile, filepath.Join(dir, PlanFile))
 }

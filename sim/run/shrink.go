@@ -44,7 +44,7 @@ type Shrunk struct {
 var errOther = errors.New("another oracle")
 
 // errPasses: there is nothing to make small.
-var errPasses = errors.New("it passes: there is no failure to make smaller")
+var errPasses = errors.New("the run passes, so there is no failure to shrink")
 
 // Seed makes a failing seed small.
 func (s Shrinker) Seed(ctx context.Context, seed uint64) (*Shrunk, error) {
@@ -60,7 +60,7 @@ func (s Shrinker) Seed(ctx context.Context, seed uint64) (*Shrunk, error) {
 	}
 	plan, err := LoadPlan(filepath.Join(dir, PlanFile))
 	if err != nil {
-		return nil, fmt.Errorf("seed %d failed without leaving a plan, so it cannot be made smaller: %w\n%s",
+		return nil, fmt.Errorf("seed %d failed without recording a plan, so it cannot be shrunk: %w\n%s",
 			seed, err, begin.Failure)
 	}
 	return s.shrink(ctx, dir, plan, begin)
@@ -104,7 +104,7 @@ func (s Shrinker) shrink(ctx context.Context, dir string, plan workload.Plan, be
 		begin = replayed
 	}
 	if begin.class() != replayed.class() { // what is made small must be what was found
-		return nil, fmt.Errorf("seed %d fails (%s) and its plan fails otherwise (%s): %w", plan.Seed, begin.class(),
+		return nil, fmt.Errorf("seed %d fails (%s) but its plan fails differently (%s): %w", plan.Seed, begin.class(),
 			replayed.class(), errOther)
 	}
 	broken := s.Keep(plan)

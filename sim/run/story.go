@@ -96,7 +96,7 @@ func describeFault(s fault.Step) string {
 		text += " for " + s.For.String()
 	}
 	if s.Nth > 1 {
-		text += fmt.Sprintf(", opportunity %d", s.Nth)
+		text += fmt.Sprintf(", occurrence %d", s.Nth)
 	}
 	return text
 }

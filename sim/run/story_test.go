@@ -50,7 +50,7 @@ seconds     node          event
 1.000000    client 2      ! produce orders/3 c2#17 to c2#18 in 2 attempts -> acknowledged at 412 (1ms)
 1.100000    client 3        produce orders/3 c3#1 -> unknown
 1.200000    weir            dies
-1.200000    weir            P1.crash, opportunity 2
+1.200000    weir            P1.crash, occurrence 2
 1.400000    weir            starts
 2.000000    client 11       fetch orders/3 from 412 -> nothing (100ms)
 4.000000    verdict       ! history:Lost
@@ -91,14 +91,14 @@ seconds     node          event
 0.000000    n1              starts
 0.000000    n2              starts
 1.000000    n2              kill after its I/O call 12 from now, back after 1.2s
-2.000000    n2              kill before its I/O call 1 from now, for ever
+2.000000    n2              kill before its I/O call 1 from now, permanently
 3.000000    n2              stop, back after 300ms
-4.000000    n2              notice: its machine goes in 3s, for ever
-5.000000    n2              move: partition 2 is to come to it
-6.000000    n2              drain: its partitions are to go elsewhere
-7.000000    n2              split: it leads the controllers and is cut off for 4s, with n4, n5
-8.000000    n2              remove: it stops, and its controller leaves the quorum, for ever
-9.000000    n2              blank: it dies, and its own disks are lost, back after 1s
+4.000000    n2              notice: its machine terminates in 3s, permanently
+5.000000    n2              move: partition 2 is reassigned to it
+6.000000    n2              drain: its partitions are reassigned
+7.000000    n2              split: the controller leader is isolated for 4s, with n4, n5
+8.000000    n2              remove: it stops, and its controller leaves the quorum, permanently
+9.000000    n2              blank: it crashes and loses its local disks, back after 1s
 9.000000    n2              dies
 10.000000   n2              zombie: paused for 2s before it reads the fence word of its next commit, its clock slow
 `, Tell(struck()).String())

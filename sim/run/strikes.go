@@ -33,19 +33,19 @@ func describeStrike(s *workload.Strike) string {
 		}
 		text += fmt.Sprintf(" %s its I/O call %d from now", when, s.Calls+1)
 	case workload.StrikeNotice:
-		text += ": its machine goes in " + inShort(s.Grace)
+		text += ": its machine terminates in " + inShort(s.Grace)
 	case workload.StrikeMove:
-		text += fmt.Sprintf(": partition %d is to come to it", s.Partition)
+		text += fmt.Sprintf(": partition %d is reassigned to it", s.Partition)
 	case workload.StrikeDrain:
-		text += ": its partitions are to go elsewhere"
+		text += ": its partitions are reassigned"
 	case workload.StrikeRemove:
 		text += ": it stops, and its controller leaves the quorum"
 	case workload.StrikeBlank:
-		text += ": it dies, and its own disks are lost"
+		text += ": it crashes and loses its local disks"
 	case workload.StrikeRot:
-		text += ": it dies, and a frame that only its WAL has is damaged"
+		text += ": it crashes, and a WAL frame pending upload is corrupted"
 	case workload.StrikeSplit:
-		text += fmt.Sprintf(": it leads the controllers and is cut off for %s", inShort(s.Grace))
+		text += fmt.Sprintf(": the controller leader is isolated for %s", inShort(s.Grace))
 		if len(s.Nodes) > 0 {
 			text += ", with " + strings.Join(s.Nodes, ", ")
 		}
@@ -56,7 +56,7 @@ func describeStrike(s *workload.Strike) string {
 	case s.Back > 0:
 		text += ", back after " + inShort(s.Back)
 	case s.ForEver():
-		text += ", for ever"
+		text += ", permanently"
 	}
 	return text
 }
@@ -67,7 +67,7 @@ func describeZombie(s *workload.Strike) string {
 	case s.Where == workload.BeforeWrite:
 		where = "the next request reaches it"
 	case s.Where == workload.BeforeAnswer:
-		where = "it answers its next commit"
+		where = "it acknowledges its next commit"
 	case s.Where == workload.BeforeAttach:
 		where = "it takes over the next WAL"
 	case s.Where == workload.BeforeFence, s.Where == "" && s.After:
@@ -78,7 +78,7 @@ func describeZombie(s *workload.Strike) string {
 	case s.Slow:
 		text += ", its clock slow"
 	case s.Still:
-		text += ", its clock standing still"
+		text += ", its clock frozen"
 	}
 	return text
 }

@@ -189,9 +189,9 @@ func (s *Summary) Write(w io.Writer, sites bool) error {
 		s.writeSites(&b)
 	}
 	fmt.Fprintf(&b, "objects: %d uploaded, restarts: %d\n", s.Objects, s.Restarts)
-	fmt.Fprintf(&b, "audits: %d, commits of past generations refused: %d, seeds damaged beyond the promise: %d\n",
+	fmt.Fprintf(&b, "audits: %d, stale-generation commits rejected: %d, seeds corrupted beyond the fault model: %d\n",
 		s.Audits, s.Fenced, s.Beyond)
-	fmt.Fprintf(&b, "least of a seed: %d operations, %d crashes, %d objects\n",
+	fmt.Fprintf(&b, "minimum per seed: %d operations, %d crashes, %d objects\n",
 		s.Least.Ops, s.Least.Crashes, s.Least.Objects)
 	writeCluster(&b, s.Cluster)
 	writeFaults(&b, s.Fired)

@@ -50,16 +50,16 @@ func TestASummaryAddsUp(t *testing.T) {
   replay: weir sim run --seed 3
 seeds 1..3: 2 passed, 1 failed, each in two processes
 operations: 5100: 20 produces acknowledged (0 records), 4 unknown (0 of them applied), 0 failed
-read: 100 records in 0 fetches, 0 ends listed, 0 records at the end, 0 operations put in order
+read: 100 records in 0 fetches, 0 end offsets listed, 0 records at the end, 0 operations linearized
 crashes: 5 at 2 distinct call sites
       3  wal.sync write
       2  stream.put store.put
 objects: 51 uploaded, restarts: 6
-audits: 9, commits of past generations refused: 4, seeds damaged beyond the promise: 1
-least of a seed: 2100 operations, 2 crashes, 21 objects
+audits: 9, stale-generation commits rejected: 4, seeds corrupted beyond the fault model: 1
+minimum per seed: 2100 operations, 2 crashes, 21 objects
 faults: 8 fired: a 7, c 1
 time: 60.0 s simulated in 6.00 s: 10.0x real, 2000 events, 333 events/s, 850 operations/s
-rare places: 1 of `), out.String())
+coverage probes: 1 of `), out.String())
 	require.True(t, strings.HasSuffix(out.String(), "hash="+s.Hash().String()+"\n"))
 	require.Contains(t, out.String(), "\n  never: ")
 	require.NotContains(t, out.String(), "wal.torn tail dropped", "it was reached")
@@ -158,7 +158,7 @@ func TestALongSweepFailsIfAFaultFiredTooSeldom(t *testing.T) {
 		require.True(t, short.OK(), "nothing is demanded of a short one")
 		var out strings.Builder
 		require.NoError(t, long.Write(&out, false))
-		require.Contains(t, out.String(), "demand not met: "+c.says)
+		require.Contains(t, out.String(), "coverage requirement not met: "+c.says)
 	}
 	wiped := sweep(1000, func(r *Result) { drop(r.Between, "P2.wipe") })
 	require.True(t, wiped.OK(), "what strikes while nothing runs is between nothing")
@@ -174,7 +174,7 @@ func TestALongSweepFailsIfNothingHadToBeSurvived(t *testing.T) {
 	require.False(t, s.OK())
 	var out strings.Builder
 	require.NoError(t, s.Write(&out, false))
-	require.Contains(t, out.String(), "NONE of 50 seeds had any: records that a recovery brought back")
+	require.Contains(t, out.String(), "NONE of 50 seeds had any: records restored by recovery")
 	s.Load = "S"
 	require.True(t, s.OK(), "a load that is given has what it has")
 }
@@ -197,7 +197,7 @@ func TestASweepWhoseCanaryPassesHasFailed(t *testing.T) {
 	require.False(t, s.OK())
 	var out strings.Builder
 	require.NoError(t, s.Write(&out, false))
-	require.Contains(t, out.String(), "this pipeline finds nothing")
+	require.Contains(t, out.String(), "the checkers are not working")
 }
 
 func TestASweepsFileHasWhatTheReportTells(t *testing.T) {

@@ -60,7 +60,7 @@ func (s *Summary) writeProbes(b *strings.Builder) {
 			common = append(common, p.Probe)
 		}
 	}
-	fmt.Fprintf(b, "rare places: %d of %d reached\n", len(rows)-len(never), len(rows))
+	fmt.Fprintf(b, "coverage probes: %d of %d reached\n", len(rows)-len(never), len(rows))
 	if len(never) > 0 {
 		writeList(b, "never", never)
 	}
@@ -83,11 +83,11 @@ func (s *Summary) writeDemands(b *strings.Builder) {
 	switch c := s.Canary; {
 	case c == nil:
 	case c.Failed:
-		fmt.Fprintf(b, "canary: seed %d failed as it must (%s)\n", c.Seed, c.Oracle)
+		fmt.Fprintf(b, "canary: seed %d failed as expected (%s)\n", c.Seed, c.Oracle)
 	case c.Cause != "":
-		fmt.Fprintf(b, "canary: seed %d failed before its lie was judged: %s\n", c.Seed, c.Cause)
+		fmt.Fprintf(b, "canary: seed %d failed before its falsified history was checked: %s\n", c.Seed, c.Cause)
 	default:
-		fmt.Fprintf(b, "canary: seed %d PASSED with a lie in its history: this pipeline finds nothing\n", c.Seed)
+		fmt.Fprintf(b, "canary: seed %d PASSED with a falsified history: the checkers are not working\n", c.Seed)
 	}
 	unmet := s.Unmet()
 	if len(unmet) == 0 {
@@ -99,6 +99,6 @@ func (s *Summary) writeDemands(b *strings.Builder) {
 		return
 	}
 	for _, text := range unmet {
-		fmt.Fprintf(b, "demand not met: %s\n", text)
+		fmt.Fprintf(b, "coverage requirement not met: %s\n", text)
 	}
 }

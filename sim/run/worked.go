@@ -17,7 +17,7 @@ import (
 // shrunk plan, as Run leaves it. It runs in this process, in which the bug must be on.
 func Work(dir string, b mutant.Bug, row MutantRow) (*Worked, error) {
 	if row.Plan == nil || row.Plan.File == "" {
-		return nil, fmt.Errorf("%s has no shrunk plan to tell of", b.ID)
+		return nil, fmt.Errorf("%s has no shrunk plan to describe", b.ID)
 	}
 	plan, err := LoadPlan(filepath.Join(dir, row.Plan.File))
 	if err != nil {

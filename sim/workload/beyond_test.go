@@ -76,8 +76,8 @@ func TestARefusalNamesWhatIsDamaged(t *testing.T) {
 	r := &run{spoiltKey: "12ab/x"}
 	r.faults = fault.Plan{{Target: "weir:meta", Kind: fault.BitRot}, {Target: "weir:wal", Kind: fault.ReadError}}
 	for refusal, want := range map[string]bool{
-		"controller: read back the log on volume meta: log is damaged":       true,
-		"stream: object 12ab/x is damaged at byte 7":                         true,
+		"controller: replay the log on volume meta: log is corrupt":          true,
+		"stream: object 12ab/x is corrupt at byte 7":                         true,
 		"wal: file is missing: ring-7":                                       false, // what hit it is within the promise
 		"the store is out of reach: check the object store: write an object": false,
 	} {

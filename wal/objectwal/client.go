@@ -96,7 +96,7 @@ func (c *client) head(sc *host.Scope, key string) (info objectstore.Info, err er
 			return info, err
 		}
 		if err := c.again(sc, &t, err); err != nil {
-			return info, fmt.Errorf("objectwal: look at %s in %s: %w", key, c.store.Name(), err)
+			return info, fmt.Errorf("objectwal: inspect %s in %s: %w", key, c.store.Name(), err)
 		}
 	}
 }

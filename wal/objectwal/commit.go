@@ -50,7 +50,7 @@ func (l *Log) run(sc *host.Scope) {
 }
 
 // dead is why a log takes no appends any more.
-func dead(cause error) error { return fmt.Errorf("%w after: %w", wal.ErrDead, cause) }
+func dead(cause error) error { return fmt.Errorf("%w: %w", wal.ErrDead, cause) }
 
 // launch seals what is due and has it put.
 func (l *Log) launch(sc *host.Scope) {
@@ -232,7 +232,7 @@ func (c *client) judge(sc *host.Scope, sequence uint64, own []byte) (stored bool
 			return same, err
 		}
 		if n == readTries {
-			return false, c.damageError(sequence, 0, "the key of the next object holds other bytes and no tombstone")
+			return false, c.damageError(sequence, 0, "the next key already holds a different object that is not a tombstone")
 		}
 		if err := c.h.Sleep(sc, firstPause); err != nil {
 			return false, err
@@ -283,7 +283,7 @@ func (l *Log) bury(sc *host.Scope) error {
 // not known.
 func (l *Log) die(cause error) {
 	err := dead(cause)
-	l.h.Log().Error("object WAL died", "log", l.Name(), "durable", sequenceOf(l.Durable()), "error", cause)
+	l.h.Log().Error("object WAL failed", "log", l.Name(), "durable", sequenceOf(l.Durable()), "error", cause)
 	l.finish(err)
 	if l.cfg.Dead != nil {
 		l.cfg.Dead(err)

@@ -56,12 +56,12 @@ func Fence(sc *host.Scope, h host.Host, cfg ReadConfig, want Expect) (*Log, *wal
 	}
 	w := &walk{client: l.client(), l: l, heads: cfg.Heads, window: cfg.Ahead, want: want, at: sequenceOf(want.Trim)}
 	if err := w.first(sc); err != nil {
-		return nil, nil, fmt.Errorf("objectwal: end %s: %w", l.Name(), err)
+		return nil, nil, fmt.Errorf("objectwal: seal %s: %w", l.Name(), err)
 	}
 	w.rec.Start = Position(w.at)
 	l.trim, l.durable = w.at, w.at
 	if err := w.run(sc); err != nil {
-		return nil, nil, fmt.Errorf("objectwal: end %s at sequence %d: %w", l.Name(), w.at, err)
+		return nil, nil, fmt.Errorf("objectwal: seal %s at sequence %d: %w", l.Name(), w.at, err)
 	}
 	w.rec.End = Position(l.durable)
 	l.cfg.Objects = max(defaultObjects, len(l.objects))
@@ -92,7 +92,7 @@ type walk struct {
 // tombstone. A key that is missing below is lost, and no end: who wrote the log is past it, and no tombstone there
 // would stop it.
 func (w *walk) run(sc *host.Scope) error {
-	const behind = "it is known that it was acknowledged, and "
+	const behind = "the object was acknowledged, but "
 	for evidence := sequenceOf(w.want.Durable + span - 1); ; {
 		if err := w.readAhead(sc); err != nil {
 			return err
@@ -104,11 +104,11 @@ func (w *walk) run(sc *host.Scope) error {
 		case why != nil:
 			w.damaged(why.Error())
 		case h == nil && w.at < evidence:
-			w.damaged(behind + "the store does not have it")
+			w.damaged(behind + "it is missing from the store")
 		case h == nil:
 			err = w.bury(sc)
 		case h.tombstone() && w.at < evidence:
-			w.damaged(behind + "a tombstone has its place")
+			w.damaged(behind + "a tombstone replaced it")
 		case h.tombstone():
 			if evidence, err = w.shown(sc); err == nil && evidence <= w.at {
 				w.rec.Clean = h.flags&flagClean != 0
@@ -142,7 +142,7 @@ func (w *walk) shown(sc *host.Scope) (uint64, error) {
 			return 0, nil
 		}
 		if err := w.again(sc, &t, err); err != nil {
-			return 0, fmt.Errorf("look behind the end: %w", err)
+			return 0, fmt.Errorf("scan past the end: %w", err)
 		}
 	}
 }

@@ -76,7 +76,7 @@ func (h *header) encode(b []byte) {
 
 var (
 	errHeaderCRC   = errors.New("header checksum does not match")
-	errHeaderShape = errors.New("header contradicts itself")
+	errHeaderShape = errors.New("header is inconsistent")
 	errHeaderNewer = errors.New("object has a newer format")
 )
 

@@ -41,7 +41,7 @@ type Config struct {
 
 func (c *Config) setDefaults() error {
 	if c.Store == nil || c.Slabs == nil {
-		return fmt.Errorf("objectwal: create a log: it needs a store and slabs")
+		return fmt.Errorf("objectwal: create a log: a store and slabs are required")
 	}
 	if c.Linger == 0 {
 		c.Linger = 50 * time.Millisecond
@@ -59,8 +59,8 @@ func (c *Config) setDefaults() error {
 		c.Attempt = 10 * time.Second
 	}
 	if c.Linger < 0 || c.Bytes < 0 || c.Parallel < 1 || c.Objects < 4 || c.Attempt < 0 {
-		return fmt.Errorf("objectwal: create a log: linger %v, bytes %d, parallel %d, objects %d, attempt %v: none may "+
-			"be negative, one object must be in flight and four there", c.Linger, c.Bytes, c.Parallel, c.Objects,
+		return fmt.Errorf("objectwal: create a log: linger %v, bytes %d, parallel %d, objects %d, attempt %v: none may be "+
+			"negative, parallel must be at least 1 and objects at least 4", c.Linger, c.Bytes, c.Parallel, c.Objects,
 			c.Attempt)
 	}
 	return nil

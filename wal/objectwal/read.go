@@ -50,7 +50,7 @@ func (l *Log) readPiece(sc *host.Scope, sequence uint64, off int, dst []byte) (i
 			return 0, err
 		}
 		if last >= len(o.sums) {
-			return 0, c.damageError(sequence, off, "nothing is left of the object")
+			return 0, c.damageError(sequence, off, "no data remains of the object")
 		}
 		from, _ := block(first, int(o.place))
 		_, to := block(last, int(o.place))
@@ -75,7 +75,7 @@ func (l *Log) readPiece(sc *host.Scope, sequence uint64, off int, dst []byte) (i
 				return 0, err
 			}
 		case gone:
-			return 0, l.lost(c, sequence, off, "the object is not there, or shorter than it was")
+			return 0, l.lost(c, sequence, off, "the object is missing or truncated")
 		default:
 			return 0, l.lost(c, sequence, bad, "block does not match its checksum")
 		}
@@ -92,7 +92,7 @@ func (l *Log) object(sequence uint64) (object, error) {
 	case sequence < l.trim:
 		return object{}, wal.ErrTrimmed
 	case sequence >= l.durable:
-		return object{}, fmt.Errorf("objectwal: read of sequence %d of %s, durable are those below %d", sequence,
+		return object{}, fmt.Errorf("objectwal: read of sequence %d of %s, but only those below %d are durable", sequence,
 			l.id.WAL, l.durable)
 	}
 	return l.objects[sequence-l.trim], nil
