@@ -9,7 +9,7 @@
 //	conn         a reader task that decodes and begins requests; a quiet one has no other
 //	responders   tasks that answer in order, each for a connection that has something to answer
 //	apis         the table of served keys, their version ranges (Apache Kafka 4.2's) and handlers
-//	topicIndex   what metadata says of topics, replaced whole by the follow task
+//	topicIndex   what metadata says of topics, updated incrementally by the follow task
 //	part         one partition: partition.Log under a mutex, its stream, its waiters
 //	catalog      metadata as the stream engine asks for it
 //	session      in a cluster: the lease, and what keeps a broker from asking for it

@@ -98,7 +98,7 @@ func detectBars(rows []run.MutantRow) template.HTML {
 		most = max(most, r.Max)
 	}
 	room := chartWidth - labelWidth - countWidth
-	d := draw(chartWidth, rowHeight*float64(len(rows))+4, "seeds until each planted bug was found")
+	d := draw(chartWidth, rowHeight*float64(len(rows))+4, "seeds until each mutant was found")
 	for i, r := range rows {
 		y := rowHeight * float64(i)
 		d.text("label", "end", labelWidth-8, y+14, r.Mutant)
@@ -111,7 +111,7 @@ func detectBars(rows []run.MutantRow) template.HTML {
 		d.rect("bar2", labelWidth, y+4, scale*float64(r.Median), rowHeight-7, "")
 		value := count(r.Max)
 		if r.Median != r.Max {
-			value = "median " + count(r.Median) + ", most " + value
+			value = "median " + count(r.Median) + ", maximum " + value
 		}
 		d.text("value", "start", labelWidth+scale*float64(r.Max)+6, y+14, value)
 	}

@@ -22,19 +22,19 @@ func parts(e *Evidence) []part {
 		list = append(list, part{name, *b})
 	}
 	if e.Sweep != nil {
-		add("worlds of one node", &e.Sweep.Build)
+		add("standalone runs", &e.Sweep.Build)
 	}
 	if e.Clusters != nil {
-		add("worlds of several nodes", &e.Clusters.Build)
+		add("cluster runs", &e.Clusters.Build)
 	}
 	if e.Check != nil {
 		add("checkers", &e.Check.Build)
 	}
 	if e.Mutants != nil {
-		add("planted bugs", &e.Mutants.Build)
+		add("mutants", &e.Mutants.Build)
 	}
 	if e.Worked != nil {
-		add("the worked failure", &e.Worked.Build)
+		add("the example failure", &e.Worked.Build)
 	}
 	if e.Models != nil {
 		add("models", &e.Models.Build)

@@ -2,7 +2,7 @@
 // find that it is false, and what came of it.
 //
 // It runs nothing and measures nothing. Every figure comes from a file that a run wrote (package run names them:
-// sweep.json, mutants.json and so on), the claims from docs/guarantees.md, the ledger from docs/bugs.md. Beside each
+// sweep.json, mutants.json and so on), the claims from docs/guarantees.md, the gaps from docs/verification.md. By each
 // figure stands the command that makes it again. Where a file is missing the report says so, and which command
 // writes it: a section is never left out silently.
 //

@@ -49,7 +49,7 @@ func latencyPlot(f *run.JepsenFile, kind check.Kind) template.HTML {
 	}
 	const top, bottom = 18.0, 26.0
 	d := draw(chartWidth, top+latencyHeight+bottom, "latency of "+string(kind)+" over time, logarithmic")
-	d.text("title", "start", plotLeft, 12, string(kind)+": time from call to answer")
+	d.text("title", "start", plotLeft, 12, string(kind)+": latency")
 	at := func(s float64) float64 { return plotLeft + (chartWidth-plotLeft-10)*min(1, max(0, s/t.Length)) }
 	height := func(v float64) float64 {
 		share := math.Log(max(v, latencyLeast)/latencyLeast) / math.Log(most/latencyLeast)

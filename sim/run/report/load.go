@@ -30,7 +30,7 @@ type Evidence struct {
 	FuzzBuild, BenchBuild *run.Build // what Fuzz and Bench ran on
 
 	Promised, NotPromised, Assumed string            // sections of docs/guarantees.md
-	Bugs                           string            // docs/bugs.md
+	Bugs                           string            // the known gaps of docs/verification.md, and bugs.md if any
 	What                           map[string]string // what each fault does, by ID: docs/format/fault-plan.md
 }
 
@@ -75,16 +75,31 @@ func Load(dir, docs string) (*Evidence, error) {
 	}
 	e.Promised, e.NotPromised = section(guarantees, "Promised"), section(guarantees, "Not promised")
 	e.Assumed = section(guarantees, "Assumed")
-	bugs, err := document(docs, "bugs.md")
-	if _, rest, ok := strings.Cut(bugs, "\n"); ok {
-		e.Bugs = rest // without its title
+	if losses := section(guarantees, lossHeading); losses != "" {
+		e.NotPromised += "\n\n### " + lossHeading + "\n\n" + losses
 	}
-	if err != nil {
+	if e.Bugs, err = knownGaps(docs); err != nil {
 		return nil, err
 	}
 	faults, err := document(docs, filepath.Join("format", "fault-plan.md"))
 	e.What = descriptions(faults)
 	return e, err
+}
+
+const lossHeading = "How an acknowledged record can be lost"
+
+// knownGaps returns the known gaps of verification.md, followed by the body of bugs.md if the directory has one.
+func knownGaps(docs string) (string, error) {
+	verification, err := document(docs, "verification.md")
+	if err != nil {
+		return "", err
+	}
+	bugs, err := document(docs, "bugs.md")
+	_, body, _ := strings.Cut(bugs, "\n") // drop the title
+	if gaps := section(verification, "Known gaps"); gaps != "" {
+		body = gaps + "\n\n" + body
+	}
+	return body, err
 }
 
 var faultLine = regexp.MustCompile("(?m)^\\| `([A-Z][0-9]+\\.[a-z-]+)` \\| ([^|]+) \\|")

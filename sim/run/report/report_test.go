@@ -81,3 +81,15 @@ func TestBrokenEvidenceIsAnErrorThatNamesTheFile(t *testing.T) {
 		require.ErrorContains(t, err, file)
 	}
 }
+
+// The report finds sections by heading, so renaming one in the docs must not drop it silently.
+func TestReportIncludesRepositoryDocs(t *testing.T) {
+	got := render(t, t.TempDir(), "../../../docs")
+	require.NotContains(t, got, ".md was not found")
+	for _, want := range []string{
+		"<b>AckedDurable.</b>", "<h3>Assumptions</h3>", "<h3>How an acknowledged record can be lost</h3>",
+		"ordering between partitions",
+	} {
+		require.Contains(t, got, want)
+	}
+}

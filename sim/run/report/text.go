@@ -65,11 +65,11 @@ func seconds(s float64) string {
 // shortCommit is a commit as people write it.
 func shortCommit(b run.Build) string {
 	if b.Commit == "" {
-		return "not written down"
+		return "not recorded"
 	}
 	c := b.Commit[:min(12, len(b.Commit))]
 	if b.Modified {
-		c += " with changes that are not in it"
+		c += " with uncommitted changes"
 	}
 	return c
 }
@@ -78,7 +78,7 @@ func shortCommit(b run.Build) string {
 func outcome(c run.ModelClaim) string {
 	switch {
 	case c.Cut:
-		return "no verdict: the walk was cut"
+		return "no verdict: search limit reached"
 	case c.Broken != "":
 		return fmt.Sprintf("%s broken after %s steps", c.Broken, count(len(c.Story)))
 	}

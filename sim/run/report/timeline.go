@@ -91,7 +91,7 @@ func outcomes(d *drawing, t *run.Timeline, at func(float64) float64, top float64
 		}
 	}
 	d.text("tick", "end", plotLeft-6, top+8, count(most))
-	d.text("tick", "end", plotLeft-6, top+plotHeight, "operations a bin")
+	d.text("tick", "end", plotLeft-6, top+plotHeight, "operations per bin")
 }
 
 // niceStep is the number of the form 1, 2 or 5 times a power of ten that is at least v.

@@ -35,16 +35,16 @@ func TestAPartOfAnotherCommitIsNamed(t *testing.T) {
 		says   string
 		change func(*report.Evidence)
 	}{
-		{"222222222222</code>: worlds of several nodes", func(e *report.Evidence) { e.Clusters.Build = other }},
-		{"222222222222</code>: planted bugs", func(e *report.Evidence) { e.Mutants.Build = other }},
-		{"222222222222</code>: the worked failure", func(e *report.Evidence) { e.Worked.Build = other }},
+		{"222222222222</code>: cluster runs", func(e *report.Evidence) { e.Clusters.Build = other }},
+		{"222222222222</code>: mutants", func(e *report.Evidence) { e.Mutants.Build = other }},
+		{"222222222222</code>: the example failure", func(e *report.Evidence) { e.Worked.Build = other }},
 		{"222222222222</code>: faults on real processes", func(e *report.Evidence) { e.Real.Build = other }},
 		{"222222222222</code>: checkers", func(e *report.Evidence) { e.Check.Build = other }},
 		{"222222222222</code>: models", func(e *report.Evidence) { e.Models.Build = other }},
 		{"222222222222</code>: the cluster of real processes", func(e *report.Evidence) { e.Jepsen.Build = other }},
 		{"222222222222</code>: fuzzing", func(e *report.Evidence) { e.FuzzBuild = &other }},
-		{"not written down</code>: speed of the simulator", func(e *report.Evidence) { e.BenchBuild = nil }},
-		{"not written down</code>: faults on real processes", func(e *report.Evidence) { e.Real.Build = run.Build{} }},
+		{"not recorded</code>: speed of the simulator", func(e *report.Evidence) { e.BenchBuild = nil }},
+		{"not recorded</code>: faults on real processes", func(e *report.Evidence) { e.Real.Build = run.Build{} }},
 	} {
 		e := whole()
 		part.change(e)
@@ -75,7 +75,7 @@ func TestAnInterruptedSweepSaysSo(t *testing.T) {
 
 func TestWhatAnyPartFoundStandsAtTheTop(t *testing.T) {
 	got := written(t, &report.Evidence{Fuzz: []report.Fuzz{{Target: "FuzzFrame"}}})
-	require.Contains(t, got, "No sweep over worlds of one node was recorded.")
+	require.Contains(t, got, "No sweep over standalone runs was recorded.")
 	require.Contains(t, got, "Fuzz targets with a finding: 1.")
 }
 

@@ -12,7 +12,7 @@ func verdict(e *Evidence) string {
 	if len(parts(e)) == 0 {
 		return "No sweep was recorded: nothing below is evidence."
 	}
-	said := []string{sweep("worlds of one node", e.Sweep), sweep("worlds of several nodes", e.Clusters)}
+	said := []string{sweep("standalone runs", e.Sweep), sweep("cluster runs", e.Clusters)}
 	for _, part := range found(e) {
 		if part.n > 0 {
 			said = append(said, part.what+": "+count(part.n)+".")
@@ -27,7 +27,7 @@ func sweep(worlds string, s *run.SweepFile) string {
 	case s == nil:
 		return "No sweep over " + worlds + " was recorded."
 	case s.Canary != nil && !s.Canary.Failed:
-		return "A planted lie passed in " + worlds + ": that sweep finds nothing, and its figures are worth nothing."
+		return "The canary was not detected in " + worlds + ": the results of that sweep are invalid."
 	}
 	cut := interrupted(s)
 	unmet := len(s.Idle)
@@ -35,14 +35,14 @@ func sweep(worlds string, s *run.SweepFile) string {
 		unmet += len(s.Unmet)
 	}
 	if len(s.Failed) > 0 || unmet > 0 || s.Verdicts.Unknown > 0 {
-		return fmt.Sprintf("%s: seeds that failed: %s, demands that were not met: %s, histories without a verdict: %s.%s",
+		return fmt.Sprintf("%s: seeds that failed: %s, unmet coverage requirements: %s, histories without a verdict: %s.%s",
 			capital(worlds), count(len(s.Failed)), count(unmet), count(s.Verdicts.Unknown), cut)
 	}
 	if demanded(s) {
-		return capital(worlds) + ": every seed passed, every history was decided, every demand on the sweep was met." + cut
+		return capital(worlds) + ": every seed passed, every history was decided, every coverage requirement was met." + cut
 	}
-	return fmt.Sprintf("%s: every seed passed, every history was decided. How often each fault must fire is demanded "+
-		"from %s seeds on.%s", capital(worlds), count(run.SweepDemands.From), cut)
+	return fmt.Sprintf("%s: every seed passed, every history was decided. Fault coverage is enforced only "+
+		"for sweeps of at least %s seeds.%s", capital(worlds), count(run.SweepDemands.From), cut)
 }
 
 func capital(s string) string { return strings.ToUpper(s[:1]) + s[1:] }
@@ -76,7 +76,7 @@ func found(e *Evidence) []finding {
 		list = append(list, finding{"Violations in the longest history", e.Check.Found})
 	}
 	if e.Mutants != nil {
-		list = append(list, finding{"Planted bugs that were not found", len(e.Mutants.Mutants) - e.Mutants.Found})
+		list = append(list, finding{"Mutants that were not found", len(e.Mutants.Mutants) - e.Mutants.Found})
 	}
 	if e.Models != nil {
 		list = append(list, finding{"Claims about models that were contradicted", e.Models.Wrong})

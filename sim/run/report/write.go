@@ -46,13 +46,13 @@ func functions(e *Evidence) template.FuncMap {
 		"faultBars": faultBars, "detectBars": detectBars, "timeline": timeline,
 		"latencyPlot": latencyPlot,
 		"opsChart": func(s *run.SweepFile) template.HTML {
-			return histogram("seeds by their client operations", "operations", s.PerSeed.Ops)
+			return histogram("client operations per seed", "operations", s.PerSeed.Ops)
 		},
 		"speedChart": func(s *run.SweepFile) template.HTML {
-			return histogram("seeds by simulated to real time, one process each", "times real time", s.PerSeed.Ratio)
+			return histogram("simulation speed per seed", "times real time", s.PerSeed.Ratio)
 		},
 		"seedsChart": func(m *run.MutantsFile) template.HTML {
-			return histogram("searches by the seeds until a planted bug was found", "seeds", seedsNeeded(m))
+			return histogram("seeds needed to detect a mutant", "seeds", seedsNeeded(m))
 		},
 		"picture": picture, "verdict": verdict, "commits": func() []ofCommit { return commits(e) },
 		"missing":  missing,
@@ -79,7 +79,7 @@ const (
 // picture puts a page into a frame of its own that may run its script and reach nothing else.
 func picture(page string) template.HTML {
 	page = strings.Replace(page, drawnAtOnce, drawnIfShown, 1)
-	return template.HTML(`<iframe sandbox="allow-scripts" loading="lazy" title="porcupine's picture" srcdoc="` +
+	return template.HTML(`<iframe sandbox="allow-scripts" loading="lazy" title="Porcupine visualization" srcdoc="` +
 		html.EscapeString(page) + `"></iframe>`)
 }
 
