@@ -128,6 +128,8 @@ func (s *State) dispatch(cmd *metadatapb.Command) *metadatapb.Result {
 // dispatchStorage applies the commands that LevelStorage introduced.
 func (s *State) dispatchStorage(cmd *metadatapb.Command) *metadatapb.Result {
 	switch b := cmd.GetBody().(type) {
+	case *metadatapb.Command_RecordBackup:
+		return s.recordBackup(b.RecordBackup)
 	case *metadatapb.Command_RaiseLevel:
 		return s.raiseLevel(b.RaiseLevel)
 	case *metadatapb.Command_ReplaceObjects:

@@ -75,6 +75,8 @@ func newCommand(body any) *metadatapb.Command {
 		return &metadatapb.Command{Body: &metadatapb.Command_Deregister{Deregister: b}}
 	case *metadatapb.ForgetWal:
 		return &metadatapb.Command{Body: &metadatapb.Command_ForgetWal{ForgetWal: b}}
+	case *metadatapb.RecordBackup:
+		return &metadatapb.Command{Body: &metadatapb.Command_RecordBackup{RecordBackup: b}}
 	case *metadatapb.RaiseLevel:
 		return &metadatapb.Command{Body: &metadatapb.Command_RaiseLevel{RaiseLevel: b}}
 	case *metadatapb.ReplaceObjects:

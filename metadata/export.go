@@ -38,6 +38,7 @@ func (s *State) export() *metadatapb.Snapshot {
 	var ordinals map[ObjectID]int // nil: references are not packed
 	if s.level >= LevelStorage {
 		p.Level, ordinals = uint32(s.level), ordinalsOf(ids)
+		p.BackupIndex, p.BackupFailed = s.backup.index, s.backup.failed
 	}
 	for _, id := range ids {
 		p.Objects = append(p.Objects, s.objects[id].export(id, ordinals != nil))

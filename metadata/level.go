@@ -24,7 +24,7 @@ func levelOf(cmd *metadatapb.Command) Level {
 	case *metadatapb.Command_RaiseLevel:
 		return max(LevelStorage, Level(b.RaiseLevel.GetLevel()))
 	case *metadatapb.Command_ReplaceObjects, *metadatapb.Command_MeasureObjects,
-		*metadatapb.Command_AlterTopicConfig, *metadatapb.Command_TrimStreams:
+		*metadatapb.Command_AlterTopicConfig, *metadatapb.Command_TrimStreams, *metadatapb.Command_RecordBackup:
 		return LevelStorage
 	case *metadatapb.Command_CommitObject:
 		if payloadOf(b.CommitObject.GetEntries()) > 0 {
@@ -57,5 +57,6 @@ func (s *State) importLevel(p *metadatapb.Snapshot) bool {
 		return true
 	}
 	s.level = Level(p.GetLevel())
+	s.backup = backupGate{index: p.GetBackupIndex(), failed: p.GetBackupFailed()}
 	return s.level > LevelBase && s.level <= LevelNewest
 }

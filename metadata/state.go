@@ -22,6 +22,7 @@ type State struct {
 	cluster     UUID // zero before InitCluster
 	format      uint32
 	level       Level
+	backup      backupGate
 
 	nextBrokerEpoch int64
 	nextStream      uint64

@@ -441,6 +441,7 @@ type Command struct {
 	//	*Command_MeasureObjects
 	//	*Command_AlterTopicConfig
 	//	*Command_TrimStreams
+	//	*Command_RecordBackup
 	Body          isCommand_Body `protobuf_oneof:"body"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -810,6 +811,15 @@ func (x *Command) GetTrimStreams() *TrimStreams {
 	return nil
 }
 
+func (x *Command) GetRecordBackup() *RecordBackup {
+	if x != nil {
+		if x, ok := x.Body.(*Command_RecordBackup); ok {
+			return x.RecordBackup
+		}
+	}
+	return nil
+}
+
 type isCommand_Body interface {
 	isCommand_Body()
 }
@@ -952,6 +962,10 @@ type Command_TrimStreams struct {
 	TrimStreams *TrimStreams `protobuf:"bytes,49,opt,name=trim_streams,json=trimStreams,proto3,oneof"`
 }
 
+type Command_RecordBackup struct {
+	RecordBackup *RecordBackup `protobuf:"bytes,53,opt,name=record_backup,json=recordBackup,proto3,oneof"`
+}
+
 func (*Command_InitCluster) isCommand_Body() {}
 
 func (*Command_Register) isCommand_Body() {}
@@ -1019,6 +1033,8 @@ func (*Command_MeasureObjects) isCommand_Body() {}
 func (*Command_AlterTopicConfig) isCommand_Body() {}
 
 func (*Command_TrimStreams) isCommand_Body() {}
+
+func (*Command_RecordBackup) isCommand_Body() {}
 
 type ObjectID struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -3913,6 +3929,59 @@ func (x *MeasureObjects) GetObjects() []*MeasuredObject {
 	return nil
 }
 
+// RecordBackup records the outcome of writing a metadata snapshot to the bucket, which releases deletions.
+type RecordBackup struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Index         uint64                 `protobuf:"varint,1,opt,name=index,proto3" json:"index,omitempty"`   // of the snapshot
+	Failed        bool                   `protobuf:"varint,2,opt,name=failed,proto3" json:"failed,omitempty"` // the store rejected it
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RecordBackup) Reset() {
+	*x = RecordBackup{}
+	mi := &file_metadata_proto_msgTypes[45]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RecordBackup) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RecordBackup) ProtoMessage() {}
+
+func (x *RecordBackup) ProtoReflect() protoreflect.Message {
+	mi := &file_metadata_proto_msgTypes[45]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RecordBackup.ProtoReflect.Descriptor instead.
+func (*RecordBackup) Descriptor() ([]byte, []int) {
+	return file_metadata_proto_rawDescGZIP(), []int{45}
+}
+
+func (x *RecordBackup) GetIndex() uint64 {
+	if x != nil {
+		return x.Index
+	}
+	return 0
+}
+
+func (x *RecordBackup) GetFailed() bool {
+	if x != nil {
+		return x.Failed
+	}
+	return false
+}
+
 type Result struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Index   uint64                 `protobuf:"varint,1,opt,name=index,proto3" json:"index,omitempty"` // log index it was applied at
@@ -3936,7 +4005,7 @@ type Result struct {
 
 func (x *Result) Reset() {
 	*x = Result{}
-	mi := &file_metadata_proto_msgTypes[45]
+	mi := &file_metadata_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3948,7 +4017,7 @@ func (x *Result) String() string {
 func (*Result) ProtoMessage() {}
 
 func (x *Result) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[45]
+	mi := &file_metadata_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3961,7 +4030,7 @@ func (x *Result) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Result.ProtoReflect.Descriptor instead.
 func (*Result) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{45}
+	return file_metadata_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *Result) GetIndex() uint64 {
@@ -4142,7 +4211,7 @@ type WalResult struct {
 
 func (x *WalResult) Reset() {
 	*x = WalResult{}
-	mi := &file_metadata_proto_msgTypes[46]
+	mi := &file_metadata_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4154,7 +4223,7 @@ func (x *WalResult) String() string {
 func (*WalResult) ProtoMessage() {}
 
 func (x *WalResult) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[46]
+	mi := &file_metadata_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4167,7 +4236,7 @@ func (x *WalResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WalResult.ProtoReflect.Descriptor instead.
 func (*WalResult) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{46}
+	return file_metadata_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *WalResult) GetWal() []byte {
@@ -4201,7 +4270,7 @@ type RegisterResult struct {
 
 func (x *RegisterResult) Reset() {
 	*x = RegisterResult{}
-	mi := &file_metadata_proto_msgTypes[47]
+	mi := &file_metadata_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4213,7 +4282,7 @@ func (x *RegisterResult) String() string {
 func (*RegisterResult) ProtoMessage() {}
 
 func (x *RegisterResult) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[47]
+	mi := &file_metadata_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4226,7 +4295,7 @@ func (x *RegisterResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterResult.ProtoReflect.Descriptor instead.
 func (*RegisterResult) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{47}
+	return file_metadata_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *RegisterResult) GetEpoch() int64 {
@@ -4256,7 +4325,7 @@ type RangeResult struct {
 
 func (x *RangeResult) Reset() {
 	*x = RangeResult{}
-	mi := &file_metadata_proto_msgTypes[48]
+	mi := &file_metadata_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4268,7 +4337,7 @@ func (x *RangeResult) String() string {
 func (*RangeResult) ProtoMessage() {}
 
 func (x *RangeResult) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[48]
+	mi := &file_metadata_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4281,7 +4350,7 @@ func (x *RangeResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RangeResult.ProtoReflect.Descriptor instead.
 func (*RangeResult) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{48}
+	return file_metadata_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *RangeResult) GetStream() uint64 {
@@ -4333,7 +4402,7 @@ type SealedEntry struct {
 
 func (x *SealedEntry) Reset() {
 	*x = SealedEntry{}
-	mi := &file_metadata_proto_msgTypes[49]
+	mi := &file_metadata_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4345,7 +4414,7 @@ func (x *SealedEntry) String() string {
 func (*SealedEntry) ProtoMessage() {}
 
 func (x *SealedEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[49]
+	mi := &file_metadata_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4358,7 +4427,7 @@ func (x *SealedEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SealedEntry.ProtoReflect.Descriptor instead.
 func (*SealedEntry) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{49}
+	return file_metadata_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *SealedEntry) GetStream() uint64 {
@@ -4413,7 +4482,7 @@ type SealRecoveredResult struct {
 
 func (x *SealRecoveredResult) Reset() {
 	*x = SealRecoveredResult{}
-	mi := &file_metadata_proto_msgTypes[50]
+	mi := &file_metadata_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4425,7 +4494,7 @@ func (x *SealRecoveredResult) String() string {
 func (*SealRecoveredResult) ProtoMessage() {}
 
 func (x *SealRecoveredResult) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[50]
+	mi := &file_metadata_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4438,7 +4507,7 @@ func (x *SealRecoveredResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SealRecoveredResult.ProtoReflect.Descriptor instead.
 func (*SealRecoveredResult) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{50}
+	return file_metadata_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *SealRecoveredResult) GetEntries() []*SealedEntry {
@@ -4464,7 +4533,7 @@ type CommitResult struct {
 
 func (x *CommitResult) Reset() {
 	*x = CommitResult{}
-	mi := &file_metadata_proto_msgTypes[51]
+	mi := &file_metadata_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4476,7 +4545,7 @@ func (x *CommitResult) String() string {
 func (*CommitResult) ProtoMessage() {}
 
 func (x *CommitResult) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[51]
+	mi := &file_metadata_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4489,7 +4558,7 @@ func (x *CommitResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitResult.ProtoReflect.Descriptor instead.
 func (*CommitResult) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{51}
+	return file_metadata_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *CommitResult) GetVerdicts() []Verdict {
@@ -4508,7 +4577,7 @@ type TrimResult struct {
 
 func (x *TrimResult) Reset() {
 	*x = TrimResult{}
-	mi := &file_metadata_proto_msgTypes[52]
+	mi := &file_metadata_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4520,7 +4589,7 @@ func (x *TrimResult) String() string {
 func (*TrimResult) ProtoMessage() {}
 
 func (x *TrimResult) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[52]
+	mi := &file_metadata_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4533,7 +4602,7 @@ func (x *TrimResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrimResult.ProtoReflect.Descriptor instead.
 func (*TrimResult) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{52}
+	return file_metadata_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *TrimResult) GetLogStart() int64 {
@@ -4553,7 +4622,7 @@ type TopicResult struct {
 
 func (x *TopicResult) Reset() {
 	*x = TopicResult{}
-	mi := &file_metadata_proto_msgTypes[53]
+	mi := &file_metadata_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4565,7 +4634,7 @@ func (x *TopicResult) String() string {
 func (*TopicResult) ProtoMessage() {}
 
 func (x *TopicResult) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[53]
+	mi := &file_metadata_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4578,7 +4647,7 @@ func (x *TopicResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopicResult.ProtoReflect.Descriptor instead.
 func (*TopicResult) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{53}
+	return file_metadata_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *TopicResult) GetId() []byte {
@@ -4607,7 +4676,7 @@ type MoveResult struct {
 
 func (x *MoveResult) Reset() {
 	*x = MoveResult{}
-	mi := &file_metadata_proto_msgTypes[54]
+	mi := &file_metadata_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4619,7 +4688,7 @@ func (x *MoveResult) String() string {
 func (*MoveResult) ProtoMessage() {}
 
 func (x *MoveResult) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[54]
+	mi := &file_metadata_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4632,7 +4701,7 @@ func (x *MoveResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveResult.ProtoReflect.Descriptor instead.
 func (*MoveResult) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{54}
+	return file_metadata_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *MoveResult) GetStream() uint64 {
@@ -4673,7 +4742,7 @@ type ProducerIdsResult struct {
 
 func (x *ProducerIdsResult) Reset() {
 	*x = ProducerIdsResult{}
-	mi := &file_metadata_proto_msgTypes[55]
+	mi := &file_metadata_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4685,7 +4754,7 @@ func (x *ProducerIdsResult) String() string {
 func (*ProducerIdsResult) ProtoMessage() {}
 
 func (x *ProducerIdsResult) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[55]
+	mi := &file_metadata_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4698,7 +4767,7 @@ func (x *ProducerIdsResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProducerIdsResult.ProtoReflect.Descriptor instead.
 func (*ProducerIdsResult) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{55}
+	return file_metadata_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *ProducerIdsResult) GetFirst() int64 {
@@ -4729,14 +4798,16 @@ type Snapshot struct {
 	Topics          []*TopicState          `protobuf:"bytes,10,rep,name=topics,proto3" json:"topics,omitempty"`
 	Streams         []*StreamState         `protobuf:"bytes,11,rep,name=streams,proto3" json:"streams,omitempty"`
 	Objects         []*ObjectState         `protobuf:"bytes,12,rep,name=objects,proto3" json:"objects,omitempty"`
-	Level           uint32                 `protobuf:"varint,13,opt,name=level,proto3" json:"level,omitempty"` // format 3; absent: 2
+	Level           uint32                 `protobuf:"varint,13,opt,name=level,proto3" json:"level,omitempty"`                                   // format 3; absent: 2
+	BackupIndex     uint64                 `protobuf:"varint,19,opt,name=backup_index,json=backupIndex,proto3" json:"backup_index,omitempty"`    // format 3: the highest of RecordBackup
+	BackupFailed    uint64                 `protobuf:"varint,20,opt,name=backup_failed,json=backupFailed,proto3" json:"backup_failed,omitempty"` // format 3: the highest of RecordBackup with failed
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Snapshot) Reset() {
 	*x = Snapshot{}
-	mi := &file_metadata_proto_msgTypes[56]
+	mi := &file_metadata_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4748,7 +4819,7 @@ func (x *Snapshot) String() string {
 func (*Snapshot) ProtoMessage() {}
 
 func (x *Snapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[56]
+	mi := &file_metadata_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4761,7 +4832,7 @@ func (x *Snapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Snapshot.ProtoReflect.Descriptor instead.
 func (*Snapshot) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{56}
+	return file_metadata_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *Snapshot) GetIndex() uint64 {
@@ -4855,6 +4926,20 @@ func (x *Snapshot) GetLevel() uint32 {
 	return 0
 }
 
+func (x *Snapshot) GetBackupIndex() uint64 {
+	if x != nil {
+		return x.BackupIndex
+	}
+	return 0
+}
+
+func (x *Snapshot) GetBackupFailed() uint64 {
+	if x != nil {
+		return x.BackupFailed
+	}
+	return 0
+}
+
 type Span struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	From          uint64                 `protobuf:"varint,1,opt,name=from,proto3" json:"from,omitempty"`
@@ -4865,7 +4950,7 @@ type Span struct {
 
 func (x *Span) Reset() {
 	*x = Span{}
-	mi := &file_metadata_proto_msgTypes[57]
+	mi := &file_metadata_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4877,7 +4962,7 @@ func (x *Span) String() string {
 func (*Span) ProtoMessage() {}
 
 func (x *Span) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[57]
+	mi := &file_metadata_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4890,7 +4975,7 @@ func (x *Span) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Span.ProtoReflect.Descriptor instead.
 func (*Span) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{57}
+	return file_metadata_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *Span) GetFrom() uint64 {
@@ -4931,7 +5016,7 @@ type BrokerState struct {
 
 func (x *BrokerState) Reset() {
 	*x = BrokerState{}
-	mi := &file_metadata_proto_msgTypes[58]
+	mi := &file_metadata_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4943,7 +5028,7 @@ func (x *BrokerState) String() string {
 func (*BrokerState) ProtoMessage() {}
 
 func (x *BrokerState) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[58]
+	mi := &file_metadata_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4956,7 +5041,7 @@ func (x *BrokerState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BrokerState.ProtoReflect.Descriptor instead.
 func (*BrokerState) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{58}
+	return file_metadata_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *BrokerState) GetId() int32 {
@@ -5090,7 +5175,7 @@ type WalRecord struct {
 
 func (x *WalRecord) Reset() {
 	*x = WalRecord{}
-	mi := &file_metadata_proto_msgTypes[59]
+	mi := &file_metadata_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5102,7 +5187,7 @@ func (x *WalRecord) String() string {
 func (*WalRecord) ProtoMessage() {}
 
 func (x *WalRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[59]
+	mi := &file_metadata_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5115,7 +5200,7 @@ func (x *WalRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WalRecord.ProtoReflect.Descriptor instead.
 func (*WalRecord) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{59}
+	return file_metadata_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *WalRecord) GetId() []byte {
@@ -5260,7 +5345,7 @@ type TopicState struct {
 
 func (x *TopicState) Reset() {
 	*x = TopicState{}
-	mi := &file_metadata_proto_msgTypes[60]
+	mi := &file_metadata_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5272,7 +5357,7 @@ func (x *TopicState) String() string {
 func (*TopicState) ProtoMessage() {}
 
 func (x *TopicState) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[60]
+	mi := &file_metadata_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5285,7 +5370,7 @@ func (x *TopicState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopicState.ProtoReflect.Descriptor instead.
 func (*TopicState) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{60}
+	return file_metadata_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *TopicState) GetId() []byte {
@@ -5356,7 +5441,7 @@ type ObjectRef struct {
 
 func (x *ObjectRef) Reset() {
 	*x = ObjectRef{}
-	mi := &file_metadata_proto_msgTypes[61]
+	mi := &file_metadata_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5368,7 +5453,7 @@ func (x *ObjectRef) String() string {
 func (*ObjectRef) ProtoMessage() {}
 
 func (x *ObjectRef) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[61]
+	mi := &file_metadata_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5381,7 +5466,7 @@ func (x *ObjectRef) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ObjectRef.ProtoReflect.Descriptor instead.
 func (*ObjectRef) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{61}
+	return file_metadata_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *ObjectRef) GetStart() int64 {
@@ -5433,7 +5518,7 @@ type RangeState struct {
 
 func (x *RangeState) Reset() {
 	*x = RangeState{}
-	mi := &file_metadata_proto_msgTypes[62]
+	mi := &file_metadata_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5445,7 +5530,7 @@ func (x *RangeState) String() string {
 func (*RangeState) ProtoMessage() {}
 
 func (x *RangeState) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[62]
+	mi := &file_metadata_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5458,7 +5543,7 @@ func (x *RangeState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RangeState.ProtoReflect.Descriptor instead.
 func (*RangeState) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{62}
+	return file_metadata_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *RangeState) GetLeaderEpoch() int32 {
@@ -5561,7 +5646,7 @@ type HoleState struct {
 
 func (x *HoleState) Reset() {
 	*x = HoleState{}
-	mi := &file_metadata_proto_msgTypes[63]
+	mi := &file_metadata_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5573,7 +5658,7 @@ func (x *HoleState) String() string {
 func (*HoleState) ProtoMessage() {}
 
 func (x *HoleState) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[63]
+	mi := &file_metadata_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5586,7 +5671,7 @@ func (x *HoleState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoleState.ProtoReflect.Descriptor instead.
 func (*HoleState) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{63}
+	return file_metadata_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *HoleState) GetLeaderEpoch() int32 {
@@ -5661,7 +5746,7 @@ type StreamState struct {
 
 func (x *StreamState) Reset() {
 	*x = StreamState{}
-	mi := &file_metadata_proto_msgTypes[64]
+	mi := &file_metadata_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5673,7 +5758,7 @@ func (x *StreamState) String() string {
 func (*StreamState) ProtoMessage() {}
 
 func (x *StreamState) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[64]
+	mi := &file_metadata_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5686,7 +5771,7 @@ func (x *StreamState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StreamState.ProtoReflect.Descriptor instead.
 func (*StreamState) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{64}
+	return file_metadata_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *StreamState) GetId() uint64 {
@@ -5759,7 +5844,7 @@ type MoveState struct {
 
 func (x *MoveState) Reset() {
 	*x = MoveState{}
-	mi := &file_metadata_proto_msgTypes[65]
+	mi := &file_metadata_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5771,7 +5856,7 @@ func (x *MoveState) String() string {
 func (*MoveState) ProtoMessage() {}
 
 func (x *MoveState) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[65]
+	mi := &file_metadata_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5784,7 +5869,7 @@ func (x *MoveState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveState.ProtoReflect.Descriptor instead.
 func (*MoveState) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{65}
+	return file_metadata_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *MoveState) GetFrom() int32 {
@@ -5832,7 +5917,7 @@ type StreamCount struct {
 
 func (x *StreamCount) Reset() {
 	*x = StreamCount{}
-	mi := &file_metadata_proto_msgTypes[66]
+	mi := &file_metadata_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5844,7 +5929,7 @@ func (x *StreamCount) String() string {
 func (*StreamCount) ProtoMessage() {}
 
 func (x *StreamCount) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[66]
+	mi := &file_metadata_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5857,7 +5942,7 @@ func (x *StreamCount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StreamCount.ProtoReflect.Descriptor instead.
 func (*StreamCount) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{66}
+	return file_metadata_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *StreamCount) GetStream() uint64 {
@@ -5897,7 +5982,7 @@ type ObjectState struct {
 
 func (x *ObjectState) Reset() {
 	*x = ObjectState{}
-	mi := &file_metadata_proto_msgTypes[67]
+	mi := &file_metadata_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5909,7 +5994,7 @@ func (x *ObjectState) String() string {
 func (*ObjectState) ProtoMessage() {}
 
 func (x *ObjectState) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[67]
+	mi := &file_metadata_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5922,7 +6007,7 @@ func (x *ObjectState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ObjectState.ProtoReflect.Descriptor instead.
 func (*ObjectState) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{67}
+	return file_metadata_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *ObjectState) GetId() *ObjectID {
@@ -6027,7 +6112,7 @@ var File_metadata_proto protoreflect.FileDescriptor
 
 const file_metadata_proto_rawDesc = "" +
 	"\n" +
-	"\x0emetadata.proto\x12\x10weir.metadata.v1\"\xae\x12\n" +
+	"\x0emetadata.proto\x12\x10weir.metadata.v1\"\xf5\x12\n" +
 	"\aCommand\x12\x16\n" +
 	"\x06format\x18\x01 \x01(\rR\x06format\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x17\n" +
@@ -6080,7 +6165,8 @@ const file_metadata_proto_rawDesc = "" +
 	"\x0freplace_objects\x18( \x01(\v2 .weir.metadata.v1.ReplaceObjectsH\x00R\x0ereplaceObjects\x12K\n" +
 	"\x0fmeasure_objects\x18) \x01(\v2 .weir.metadata.v1.MeasureObjectsH\x00R\x0emeasureObjects\x12R\n" +
 	"\x12alter_topic_config\x180 \x01(\v2\".weir.metadata.v1.AlterTopicConfigH\x00R\x10alterTopicConfig\x12B\n" +
-	"\ftrim_streams\x181 \x01(\v2\x1d.weir.metadata.v1.TrimStreamsH\x00R\vtrimStreamsB\x06\n" +
+	"\ftrim_streams\x181 \x01(\v2\x1d.weir.metadata.v1.TrimStreamsH\x00R\vtrimStreams\x12E\n" +
+	"\rrecord_backup\x185 \x01(\v2\x1e.weir.metadata.v1.RecordBackupH\x00R\frecordBackupB\x06\n" +
 	"\x04body\"J\n" +
 	"\bObjectID\x12\x16\n" +
 	"\x06broker\x18\x01 \x01(\x05R\x06broker\x12\x14\n" +
@@ -6320,7 +6406,10 @@ const file_metadata_proto_rawDesc = "" +
 	"\x02id\x18\x01 \x01(\v2\x1a.weir.metadata.v1.ObjectIDR\x02id\x127\n" +
 	"\aentries\x18\x02 \x03(\v2\x1d.weir.metadata.v1.CommitEntryR\aentries\"L\n" +
 	"\x0eMeasureObjects\x12:\n" +
-	"\aobjects\x18\x01 \x03(\v2 .weir.metadata.v1.MeasuredObjectR\aobjects\"\x8e\x05\n" +
+	"\aobjects\x18\x01 \x03(\v2 .weir.metadata.v1.MeasuredObjectR\aobjects\"<\n" +
+	"\fRecordBackup\x12\x14\n" +
+	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x16\n" +
+	"\x06failed\x18\x02 \x01(\bR\x06failed\"\x8e\x05\n" +
 	"\x06Result\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x123\n" +
 	"\arefusal\x18\x02 \x01(\x0e2\x19.weir.metadata.v1.RefusalR\arefusal\x12\x16\n" +
@@ -6380,7 +6469,7 @@ const file_metadata_proto_rawDesc = "" +
 	"\x03_to\"?\n" +
 	"\x11ProducerIdsResult\x12\x14\n" +
 	"\x05first\x18\x01 \x01(\x03R\x05first\x12\x14\n" +
-	"\x05count\x18\x02 \x01(\x05R\x05count\"\x8a\x04\n" +
+	"\x05count\x18\x02 \x01(\x05R\x05count\"\xd2\x04\n" +
 	"\bSnapshot\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x1d\n" +
@@ -6397,7 +6486,9 @@ const file_metadata_proto_rawDesc = "" +
 	" \x03(\v2\x1c.weir.metadata.v1.TopicStateR\x06topics\x127\n" +
 	"\astreams\x18\v \x03(\v2\x1d.weir.metadata.v1.StreamStateR\astreams\x127\n" +
 	"\aobjects\x18\f \x03(\v2\x1d.weir.metadata.v1.ObjectStateR\aobjects\x12\x14\n" +
-	"\x05level\x18\r \x01(\rR\x05level\"*\n" +
+	"\x05level\x18\r \x01(\rR\x05level\x12!\n" +
+	"\fbackup_index\x18\x13 \x01(\x04R\vbackupIndex\x12#\n" +
+	"\rbackup_failed\x18\x14 \x01(\x04R\fbackupFailed\"*\n" +
 	"\x04Span\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\x04R\x04from\x12\x0e\n" +
 	"\x02to\x18\x02 \x01(\x04R\x02to\"\xce\x03\n" +
@@ -6601,7 +6692,7 @@ func file_metadata_proto_rawDescGZIP() []byte {
 }
 
 var file_metadata_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_metadata_proto_msgTypes = make([]protoimpl.MessageInfo, 68)
+var file_metadata_proto_msgTypes = make([]protoimpl.MessageInfo, 69)
 var file_metadata_proto_goTypes = []any{
 	(ReplaceKind)(0),            // 0: weir.metadata.v1.ReplaceKind
 	(Refusal)(0),                // 1: weir.metadata.v1.Refusal
@@ -6653,29 +6744,30 @@ var file_metadata_proto_goTypes = []any{
 	(*ReplaceObjects)(nil),      // 47: weir.metadata.v1.ReplaceObjects
 	(*MeasuredObject)(nil),      // 48: weir.metadata.v1.MeasuredObject
 	(*MeasureObjects)(nil),      // 49: weir.metadata.v1.MeasureObjects
-	(*Result)(nil),              // 50: weir.metadata.v1.Result
-	(*WalResult)(nil),           // 51: weir.metadata.v1.WalResult
-	(*RegisterResult)(nil),      // 52: weir.metadata.v1.RegisterResult
-	(*RangeResult)(nil),         // 53: weir.metadata.v1.RangeResult
-	(*SealedEntry)(nil),         // 54: weir.metadata.v1.SealedEntry
-	(*SealRecoveredResult)(nil), // 55: weir.metadata.v1.SealRecoveredResult
-	(*CommitResult)(nil),        // 56: weir.metadata.v1.CommitResult
-	(*TrimResult)(nil),          // 57: weir.metadata.v1.TrimResult
-	(*TopicResult)(nil),         // 58: weir.metadata.v1.TopicResult
-	(*MoveResult)(nil),          // 59: weir.metadata.v1.MoveResult
-	(*ProducerIdsResult)(nil),   // 60: weir.metadata.v1.ProducerIdsResult
-	(*Snapshot)(nil),            // 61: weir.metadata.v1.Snapshot
-	(*Span)(nil),                // 62: weir.metadata.v1.Span
-	(*BrokerState)(nil),         // 63: weir.metadata.v1.BrokerState
-	(*WalRecord)(nil),           // 64: weir.metadata.v1.WalRecord
-	(*TopicState)(nil),          // 65: weir.metadata.v1.TopicState
-	(*ObjectRef)(nil),           // 66: weir.metadata.v1.ObjectRef
-	(*RangeState)(nil),          // 67: weir.metadata.v1.RangeState
-	(*HoleState)(nil),           // 68: weir.metadata.v1.HoleState
-	(*StreamState)(nil),         // 69: weir.metadata.v1.StreamState
-	(*MoveState)(nil),           // 70: weir.metadata.v1.MoveState
-	(*StreamCount)(nil),         // 71: weir.metadata.v1.StreamCount
-	(*ObjectState)(nil),         // 72: weir.metadata.v1.ObjectState
+	(*RecordBackup)(nil),        // 50: weir.metadata.v1.RecordBackup
+	(*Result)(nil),              // 51: weir.metadata.v1.Result
+	(*WalResult)(nil),           // 52: weir.metadata.v1.WalResult
+	(*RegisterResult)(nil),      // 53: weir.metadata.v1.RegisterResult
+	(*RangeResult)(nil),         // 54: weir.metadata.v1.RangeResult
+	(*SealedEntry)(nil),         // 55: weir.metadata.v1.SealedEntry
+	(*SealRecoveredResult)(nil), // 56: weir.metadata.v1.SealRecoveredResult
+	(*CommitResult)(nil),        // 57: weir.metadata.v1.CommitResult
+	(*TrimResult)(nil),          // 58: weir.metadata.v1.TrimResult
+	(*TopicResult)(nil),         // 59: weir.metadata.v1.TopicResult
+	(*MoveResult)(nil),          // 60: weir.metadata.v1.MoveResult
+	(*ProducerIdsResult)(nil),   // 61: weir.metadata.v1.ProducerIdsResult
+	(*Snapshot)(nil),            // 62: weir.metadata.v1.Snapshot
+	(*Span)(nil),                // 63: weir.metadata.v1.Span
+	(*BrokerState)(nil),         // 64: weir.metadata.v1.BrokerState
+	(*WalRecord)(nil),           // 65: weir.metadata.v1.WalRecord
+	(*TopicState)(nil),          // 66: weir.metadata.v1.TopicState
+	(*ObjectRef)(nil),           // 67: weir.metadata.v1.ObjectRef
+	(*RangeState)(nil),          // 68: weir.metadata.v1.RangeState
+	(*HoleState)(nil),           // 69: weir.metadata.v1.HoleState
+	(*StreamState)(nil),         // 70: weir.metadata.v1.StreamState
+	(*MoveState)(nil),           // 71: weir.metadata.v1.MoveState
+	(*StreamCount)(nil),         // 72: weir.metadata.v1.StreamCount
+	(*ObjectState)(nil),         // 73: weir.metadata.v1.ObjectState
 }
 var file_metadata_proto_depIdxs = []int32{
 	7,  // 0: weir.metadata.v1.Command.init_cluster:type_name -> weir.metadata.v1.InitCluster
@@ -6712,65 +6804,66 @@ var file_metadata_proto_depIdxs = []int32{
 	49, // 31: weir.metadata.v1.Command.measure_objects:type_name -> weir.metadata.v1.MeasureObjects
 	30, // 32: weir.metadata.v1.Command.alter_topic_config:type_name -> weir.metadata.v1.AlterTopicConfig
 	28, // 33: weir.metadata.v1.Command.trim_streams:type_name -> weir.metadata.v1.TrimStreams
-	9,  // 34: weir.metadata.v1.SetEndpoint.endpoints:type_name -> weir.metadata.v1.Endpoint
-	3,  // 35: weir.metadata.v1.CreateWal.kind:type_name -> weir.metadata.v1.WalKind
-	16, // 36: weir.metadata.v1.SealRecovered.entries:type_name -> weir.metadata.v1.SealEntry
-	23, // 37: weir.metadata.v1.CommitObject.entries:type_name -> weir.metadata.v1.CommitEntry
-	29, // 38: weir.metadata.v1.TrimStreams.entries:type_name -> weir.metadata.v1.TrimEntry
-	27, // 39: weir.metadata.v1.AlterTopicConfig.configs:type_name -> weir.metadata.v1.Config
-	27, // 40: weir.metadata.v1.CreateTopic.configs:type_name -> weir.metadata.v1.Config
-	34, // 41: weir.metadata.v1.DeleteTopic.confirmed:type_name -> weir.metadata.v1.Confirmation
-	6,  // 42: weir.metadata.v1.Forget.objects:type_name -> weir.metadata.v1.ObjectID
-	6,  // 43: weir.metadata.v1.ReleasedObject.id:type_name -> weir.metadata.v1.ObjectID
-	0,  // 44: weir.metadata.v1.ReplaceObjects.kind:type_name -> weir.metadata.v1.ReplaceKind
-	6,  // 45: weir.metadata.v1.ReplaceObjects.inputs:type_name -> weir.metadata.v1.ObjectID
-	45, // 46: weir.metadata.v1.ReplaceObjects.outputs:type_name -> weir.metadata.v1.MergedObject
-	46, // 47: weir.metadata.v1.ReplaceObjects.released:type_name -> weir.metadata.v1.ReleasedObject
-	6,  // 48: weir.metadata.v1.MeasuredObject.id:type_name -> weir.metadata.v1.ObjectID
-	23, // 49: weir.metadata.v1.MeasuredObject.entries:type_name -> weir.metadata.v1.CommitEntry
-	48, // 50: weir.metadata.v1.MeasureObjects.objects:type_name -> weir.metadata.v1.MeasuredObject
-	1,  // 51: weir.metadata.v1.Result.refusal:type_name -> weir.metadata.v1.Refusal
-	52, // 52: weir.metadata.v1.Result.register:type_name -> weir.metadata.v1.RegisterResult
-	51, // 53: weir.metadata.v1.Result.wal:type_name -> weir.metadata.v1.WalResult
-	55, // 54: weir.metadata.v1.Result.seal_recovered:type_name -> weir.metadata.v1.SealRecoveredResult
-	53, // 55: weir.metadata.v1.Result.range:type_name -> weir.metadata.v1.RangeResult
-	56, // 56: weir.metadata.v1.Result.commit:type_name -> weir.metadata.v1.CommitResult
-	57, // 57: weir.metadata.v1.Result.trim:type_name -> weir.metadata.v1.TrimResult
-	58, // 58: weir.metadata.v1.Result.topic:type_name -> weir.metadata.v1.TopicResult
-	60, // 59: weir.metadata.v1.Result.producer_ids:type_name -> weir.metadata.v1.ProducerIdsResult
-	59, // 60: weir.metadata.v1.Result.move:type_name -> weir.metadata.v1.MoveResult
-	4,  // 61: weir.metadata.v1.WalResult.state:type_name -> weir.metadata.v1.WalState
-	51, // 62: weir.metadata.v1.RegisterResult.wals:type_name -> weir.metadata.v1.WalResult
-	1,  // 63: weir.metadata.v1.SealedEntry.skipped:type_name -> weir.metadata.v1.Refusal
-	53, // 64: weir.metadata.v1.SealedEntry.next:type_name -> weir.metadata.v1.RangeResult
-	1,  // 65: weir.metadata.v1.SealedEntry.unopened:type_name -> weir.metadata.v1.Refusal
-	54, // 66: weir.metadata.v1.SealRecoveredResult.entries:type_name -> weir.metadata.v1.SealedEntry
-	4,  // 67: weir.metadata.v1.SealRecoveredResult.state:type_name -> weir.metadata.v1.WalState
-	2,  // 68: weir.metadata.v1.CommitResult.verdicts:type_name -> weir.metadata.v1.Verdict
-	63, // 69: weir.metadata.v1.Snapshot.brokers:type_name -> weir.metadata.v1.BrokerState
-	64, // 70: weir.metadata.v1.Snapshot.wals:type_name -> weir.metadata.v1.WalRecord
-	65, // 71: weir.metadata.v1.Snapshot.topics:type_name -> weir.metadata.v1.TopicState
-	69, // 72: weir.metadata.v1.Snapshot.streams:type_name -> weir.metadata.v1.StreamState
-	72, // 73: weir.metadata.v1.Snapshot.objects:type_name -> weir.metadata.v1.ObjectState
-	9,  // 74: weir.metadata.v1.BrokerState.endpoints:type_name -> weir.metadata.v1.Endpoint
-	62, // 75: weir.metadata.v1.BrokerState.spent:type_name -> weir.metadata.v1.Span
-	4,  // 76: weir.metadata.v1.WalRecord.state:type_name -> weir.metadata.v1.WalState
-	3,  // 77: weir.metadata.v1.WalRecord.kind:type_name -> weir.metadata.v1.WalKind
-	27, // 78: weir.metadata.v1.TopicState.configs:type_name -> weir.metadata.v1.Config
-	6,  // 79: weir.metadata.v1.ObjectRef.object:type_name -> weir.metadata.v1.ObjectID
-	6,  // 80: weir.metadata.v1.RangeState.checkpoint:type_name -> weir.metadata.v1.ObjectID
-	66, // 81: weir.metadata.v1.RangeState.objects:type_name -> weir.metadata.v1.ObjectRef
-	6,  // 82: weir.metadata.v1.HoleState.quarantine:type_name -> weir.metadata.v1.ObjectID
-	67, // 83: weir.metadata.v1.StreamState.ranges:type_name -> weir.metadata.v1.RangeState
-	68, // 84: weir.metadata.v1.StreamState.holes:type_name -> weir.metadata.v1.HoleState
-	70, // 85: weir.metadata.v1.StreamState.move:type_name -> weir.metadata.v1.MoveState
-	6,  // 86: weir.metadata.v1.ObjectState.id:type_name -> weir.metadata.v1.ObjectID
-	71, // 87: weir.metadata.v1.ObjectState.live:type_name -> weir.metadata.v1.StreamCount
-	88, // [88:88] is the sub-list for method output_type
-	88, // [88:88] is the sub-list for method input_type
-	88, // [88:88] is the sub-list for extension type_name
-	88, // [88:88] is the sub-list for extension extendee
-	0,  // [0:88] is the sub-list for field type_name
+	50, // 34: weir.metadata.v1.Command.record_backup:type_name -> weir.metadata.v1.RecordBackup
+	9,  // 35: weir.metadata.v1.SetEndpoint.endpoints:type_name -> weir.metadata.v1.Endpoint
+	3,  // 36: weir.metadata.v1.CreateWal.kind:type_name -> weir.metadata.v1.WalKind
+	16, // 37: weir.metadata.v1.SealRecovered.entries:type_name -> weir.metadata.v1.SealEntry
+	23, // 38: weir.metadata.v1.CommitObject.entries:type_name -> weir.metadata.v1.CommitEntry
+	29, // 39: weir.metadata.v1.TrimStreams.entries:type_name -> weir.metadata.v1.TrimEntry
+	27, // 40: weir.metadata.v1.AlterTopicConfig.configs:type_name -> weir.metadata.v1.Config
+	27, // 41: weir.metadata.v1.CreateTopic.configs:type_name -> weir.metadata.v1.Config
+	34, // 42: weir.metadata.v1.DeleteTopic.confirmed:type_name -> weir.metadata.v1.Confirmation
+	6,  // 43: weir.metadata.v1.Forget.objects:type_name -> weir.metadata.v1.ObjectID
+	6,  // 44: weir.metadata.v1.ReleasedObject.id:type_name -> weir.metadata.v1.ObjectID
+	0,  // 45: weir.metadata.v1.ReplaceObjects.kind:type_name -> weir.metadata.v1.ReplaceKind
+	6,  // 46: weir.metadata.v1.ReplaceObjects.inputs:type_name -> weir.metadata.v1.ObjectID
+	45, // 47: weir.metadata.v1.ReplaceObjects.outputs:type_name -> weir.metadata.v1.MergedObject
+	46, // 48: weir.metadata.v1.ReplaceObjects.released:type_name -> weir.metadata.v1.ReleasedObject
+	6,  // 49: weir.metadata.v1.MeasuredObject.id:type_name -> weir.metadata.v1.ObjectID
+	23, // 50: weir.metadata.v1.MeasuredObject.entries:type_name -> weir.metadata.v1.CommitEntry
+	48, // 51: weir.metadata.v1.MeasureObjects.objects:type_name -> weir.metadata.v1.MeasuredObject
+	1,  // 52: weir.metadata.v1.Result.refusal:type_name -> weir.metadata.v1.Refusal
+	53, // 53: weir.metadata.v1.Result.register:type_name -> weir.metadata.v1.RegisterResult
+	52, // 54: weir.metadata.v1.Result.wal:type_name -> weir.metadata.v1.WalResult
+	56, // 55: weir.metadata.v1.Result.seal_recovered:type_name -> weir.metadata.v1.SealRecoveredResult
+	54, // 56: weir.metadata.v1.Result.range:type_name -> weir.metadata.v1.RangeResult
+	57, // 57: weir.metadata.v1.Result.commit:type_name -> weir.metadata.v1.CommitResult
+	58, // 58: weir.metadata.v1.Result.trim:type_name -> weir.metadata.v1.TrimResult
+	59, // 59: weir.metadata.v1.Result.topic:type_name -> weir.metadata.v1.TopicResult
+	61, // 60: weir.metadata.v1.Result.producer_ids:type_name -> weir.metadata.v1.ProducerIdsResult
+	60, // 61: weir.metadata.v1.Result.move:type_name -> weir.metadata.v1.MoveResult
+	4,  // 62: weir.metadata.v1.WalResult.state:type_name -> weir.metadata.v1.WalState
+	52, // 63: weir.metadata.v1.RegisterResult.wals:type_name -> weir.metadata.v1.WalResult
+	1,  // 64: weir.metadata.v1.SealedEntry.skipped:type_name -> weir.metadata.v1.Refusal
+	54, // 65: weir.metadata.v1.SealedEntry.next:type_name -> weir.metadata.v1.RangeResult
+	1,  // 66: weir.metadata.v1.SealedEntry.unopened:type_name -> weir.metadata.v1.Refusal
+	55, // 67: weir.metadata.v1.SealRecoveredResult.entries:type_name -> weir.metadata.v1.SealedEntry
+	4,  // 68: weir.metadata.v1.SealRecoveredResult.state:type_name -> weir.metadata.v1.WalState
+	2,  // 69: weir.metadata.v1.CommitResult.verdicts:type_name -> weir.metadata.v1.Verdict
+	64, // 70: weir.metadata.v1.Snapshot.brokers:type_name -> weir.metadata.v1.BrokerState
+	65, // 71: weir.metadata.v1.Snapshot.wals:type_name -> weir.metadata.v1.WalRecord
+	66, // 72: weir.metadata.v1.Snapshot.topics:type_name -> weir.metadata.v1.TopicState
+	70, // 73: weir.metadata.v1.Snapshot.streams:type_name -> weir.metadata.v1.StreamState
+	73, // 74: weir.metadata.v1.Snapshot.objects:type_name -> weir.metadata.v1.ObjectState
+	9,  // 75: weir.metadata.v1.BrokerState.endpoints:type_name -> weir.metadata.v1.Endpoint
+	63, // 76: weir.metadata.v1.BrokerState.spent:type_name -> weir.metadata.v1.Span
+	4,  // 77: weir.metadata.v1.WalRecord.state:type_name -> weir.metadata.v1.WalState
+	3,  // 78: weir.metadata.v1.WalRecord.kind:type_name -> weir.metadata.v1.WalKind
+	27, // 79: weir.metadata.v1.TopicState.configs:type_name -> weir.metadata.v1.Config
+	6,  // 80: weir.metadata.v1.ObjectRef.object:type_name -> weir.metadata.v1.ObjectID
+	6,  // 81: weir.metadata.v1.RangeState.checkpoint:type_name -> weir.metadata.v1.ObjectID
+	67, // 82: weir.metadata.v1.RangeState.objects:type_name -> weir.metadata.v1.ObjectRef
+	6,  // 83: weir.metadata.v1.HoleState.quarantine:type_name -> weir.metadata.v1.ObjectID
+	68, // 84: weir.metadata.v1.StreamState.ranges:type_name -> weir.metadata.v1.RangeState
+	69, // 85: weir.metadata.v1.StreamState.holes:type_name -> weir.metadata.v1.HoleState
+	71, // 86: weir.metadata.v1.StreamState.move:type_name -> weir.metadata.v1.MoveState
+	6,  // 87: weir.metadata.v1.ObjectState.id:type_name -> weir.metadata.v1.ObjectID
+	72, // 88: weir.metadata.v1.ObjectState.live:type_name -> weir.metadata.v1.StreamCount
+	89, // [89:89] is the sub-list for method output_type
+	89, // [89:89] is the sub-list for method input_type
+	89, // [89:89] is the sub-list for extension type_name
+	89, // [89:89] is the sub-list for extension extendee
+	0,  // [0:89] is the sub-list for field type_name
 }
 
 func init() { file_metadata_proto_init() }
@@ -6813,13 +6906,14 @@ func file_metadata_proto_init() {
 		(*Command_MeasureObjects)(nil),
 		(*Command_AlterTopicConfig)(nil),
 		(*Command_TrimStreams)(nil),
+		(*Command_RecordBackup)(nil),
 	}
 	file_metadata_proto_msgTypes[11].OneofWrappers = []any{}
 	file_metadata_proto_msgTypes[15].OneofWrappers = []any{}
 	file_metadata_proto_msgTypes[16].OneofWrappers = []any{}
 	file_metadata_proto_msgTypes[21].OneofWrappers = []any{}
 	file_metadata_proto_msgTypes[35].OneofWrappers = []any{}
-	file_metadata_proto_msgTypes[45].OneofWrappers = []any{
+	file_metadata_proto_msgTypes[46].OneofWrappers = []any{
 		(*Result_Register)(nil),
 		(*Result_Wal)(nil),
 		(*Result_SealRecovered)(nil),
@@ -6830,15 +6924,15 @@ func file_metadata_proto_init() {
 		(*Result_ProducerIds)(nil),
 		(*Result_Move)(nil),
 	}
-	file_metadata_proto_msgTypes[54].OneofWrappers = []any{}
-	file_metadata_proto_msgTypes[65].OneofWrappers = []any{}
+	file_metadata_proto_msgTypes[55].OneofWrappers = []any{}
+	file_metadata_proto_msgTypes[66].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_metadata_proto_rawDesc), len(file_metadata_proto_rawDesc)),
 			NumEnums:      5,
-			NumMessages:   68,
+			NumMessages:   69,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
