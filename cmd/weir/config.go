@@ -13,6 +13,8 @@ import (
 
 	"github.com/spf13/pflag"
 	"go.yaml.in/yaml/v3"
+
+	"github.com/weirmq/weir/broker"
 )
 
 // serverConfig is what a server is told. A flag wins over its environment variable, that over the
@@ -31,6 +33,8 @@ type serverConfig struct {
 	UploadAge time.Duration // upload records this long after their append
 	ObjStore  string        // file with the Thanos objstore YAML; "" = file system under Data
 	Auto      bool          // create topics that clients ask for
+
+	Retention broker.Retention // of topics without their own limits
 
 	clusterSettings
 	uploads uploadSettings
@@ -71,6 +75,7 @@ func (c *serverConfig) flags(f *pflag.FlagSet) {
 	f.StringVar(&c.ObjStore, "objstore-config", "",
 		"object store configuration FILE in Thanos YAML (default: files under --data)")
 	f.BoolVar(&c.Auto, "auto-create-topics", true, "create unknown topics when clients request them")
+	retentionFlags(f, &c.Retention)
 	c.clusterSettings.flags(f)
 	c.uploads.flags(f)
 	f.StringVar(&c.FaultPlan, "fault-plan", "", "FILE listing faults to inject, for testing; requires --allow-faults")

@@ -37,6 +37,8 @@ var (
 	metricProduced      = counter("produce_batches_total", "Record batches appended.")
 	metricProducedBytes = counter("produce_bytes_total", "Record bytes appended.")
 	metricDuplicates    = counter("produce_duplicates_total", "Duplicate record batches detected.")
+	metricTrimmed       = counter("trimmed_records_total", "Records deleted by retention and DeleteRecords.")
+	metricTrimErrors    = counter("retention_errors_total", "Retention checks that failed and will be retried.")
 	metricFetched       = counter("fetch_bytes_total", "Record bytes returned in fetch responses.")
 	metricFrames        = counter("wal_frames_total", "Frames committed to the WAL.")
 	metricSyncs         = counter("wal_syncs_total", "Syncs of the WAL, superblocks included.")
@@ -84,6 +86,8 @@ func (c *nodeCollector) Collect(out chan<- prometheus.Metric) {
 	emit(metricProduced, float64(b.ProduceBatch.Load()))
 	emit(metricProducedBytes, float64(b.ProduceBytes.Load()))
 	emit(metricDuplicates, float64(b.Duplicates.Load()))
+	emit(metricTrimmed, float64(b.TrimmedRecords.Load()))
+	emit(metricTrimErrors, float64(b.RetentionErrors.Load()))
 	emit(metricFetched, float64(b.FetchBytes.Load()))
 	for key := range b.Requests {
 		if v := b.Requests[key].Load(); v > 0 {

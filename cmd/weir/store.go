@@ -25,6 +25,7 @@ func (c *serverConfig) node() (node.Config, error) {
 	cfg.Listen, cfg.AutoCreate = c.Listen, c.Auto
 	cfg.WALCapacity, cfg.UploadAge = int64(c.WALSize)/4096*4096, c.UploadAge
 	cfg.MetaBytes = int64(c.MetaSize) / 4096 * 4096
+	cfg.Retention = c.Retention
 	cfg.UploadBytes = min(cfg.UploadBytes, cfg.WALCapacity/8)
 	cfg.ObjectWAL, cfg.WALLinger = c.WAL == walOfObjects, c.WALLinger
 	c.clusterSettings.cluster(&cfg)

@@ -13,9 +13,10 @@ import (
 
 func topicCommand() *cobra.Command {
 	var addr string
-	cmd := &cobra.Command{Use: "topic", Short: "Create, list, describe, move and delete topics"}
+	cmd := &cobra.Command{Use: "topic", Short: "Create, list, describe, alter, move and delete topics"}
 	brokerFlag(cmd, &addr)
-	cmd.AddCommand(topicCreate(&addr), topicList(&addr), topicDescribe(&addr), topicMove(&addr), topicDelete(&addr))
+	cmd.AddCommand(topicCreate(&addr), topicList(&addr), topicDescribe(&addr), topicAlter(&addr), topicMove(&addr),
+		topicDelete(&addr))
 	return cmd
 }
 
@@ -27,13 +28,9 @@ func topicCreate(addr *string) *cobra.Command {
 		Short: "Create a topic",
 		Args:  cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			configs := map[string]*string{}
-			for _, s := range settings {
-				key, value, ok := strings.Cut(s, "=")
-				if !ok {
-					return fmt.Errorf("--config %q: expected key=value", s)
-				}
-				configs[key] = &value
+			configs, err := parseTopicSettings(cmd, settings)
+			if err != nil {
+				return err
 			}
 			return withAdmin(cmd, *addr, func(ctx context.Context, adm *kadm.Client) error {
 				r, err := adm.CreateTopic(ctx, partitions, -1, configs, args[0])
