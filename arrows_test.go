@@ -78,7 +78,11 @@ var arrows = map[string]arrow{
 	"controller/drive": {level: 39, may: []string{"host", "metadata", "metadata/metadatapb"}},
 
 	// stream knows nothing of Kafka and nothing of metadata: it asks its Catalog.
-	"stream": {level: 30, may: []string{"host", "objectstore", "wal", "internal/invariant"}},
+	"stream": {level: 30, may: []string{
+		"host", "objectstore", "wal", "internal/invariant", "stream/internal/rangeget", "stream/internal/readcache",
+	}},
+	"stream/internal/rangeget":  {level: 29, may: []string{"host", "objectstore"}},
+	"stream/internal/readcache": {level: 29, may: []string{"host"}},
 
 	// collector deletes what metadata lets go of; a single process has it in its broker, a cluster with who leads.
 	"collector": {level: 31, may: []string{

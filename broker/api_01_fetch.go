@@ -24,7 +24,7 @@ import (
 // are there, max_wait has passed, a partition has an error, or another request arrives behind it on the
 // connection. Sessions are declined with session id 0 (KIP-227), and a request that goes on with one is
 // FETCH_SESSION_ID_NOT_FOUND. An offset below the log start offset or above the high watermark is
-// OFFSET_OUT_OF_RANGE; at the high watermark the answer is empty. So it is for records that take too long to read.
+// OFFSET_OUT_OF_RANGE; at the high watermark the answer is empty. So it is for records that are still loading.
 //
 // Version notes: v5 log start offset; v7 sessions; v9 current leader epoch (74, 75); v12 flexible; v13 topic ids;
 // v15 replica state; from v12 on the current leader, from v16 on node endpoints (KIP-951).
@@ -73,7 +73,7 @@ type fetchCall struct {
 	copied  int64    // bytes of copies, counted
 	bytes   int
 	asked   int // partitions
-	slow    slowReads
+	cold    coldFetch
 	crowded bool      // copy what is read: answers hold too many slabs
 	cut     bool      // read no more: answers hold too much of what is cold
 	failed  bool      // a partition has an error: answer at once
@@ -95,7 +95,7 @@ func handleFetch(b *Broker, sc *host.Scope, c *call) (reply, error) {
 		resp.ErrorCode = int16(codeFetchSessionIDNotFound)
 		return encode(c, resp), nil
 	}
-	f := &fetchCall{b: b, c: c, req: req, version: c.version}
+	f := &fetchCall{b: b, c: c, req: req, version: c.version, cold: coldFetch{conn: c.conn, began: b.h.Now()}}
 	until := c.received.Add(min(time.Duration(req.MaxWaitMillis)*time.Millisecond, fetchWaitMax))
 	f.soon = min(until, c.received.Add(arrivalWait))
 	if b.cfg.Cluster != nil && !b.holdsLease() {
@@ -113,8 +113,8 @@ func handleFetch(b *Broker, sc *host.Scope, c *call) (reply, error) {
 			return reply{}, err
 		}
 	}
-	if f.slow.n == 0 { // cold reads are charged for their GETs
-		if err := b.traffic.limiter.Wait(sc, bandwidth.Tail, int64(f.bytes)); err != nil {
+	if tail := f.bytes - f.cold.finish(); tail > 0 { // cold reads are charged for their GETs
+		if err := b.traffic.limiter.Wait(sc, bandwidth.Tail, int64(tail)); err != nil {
 			f.release()
 			return reply{}, err
 		}
@@ -204,6 +204,12 @@ func (f *fetchCall) enough(until host.Time) bool {
 	if f.arrives > 0 && f.bytes == 0 && !hurry() { // who hears at once that it is not open asks again at once
 		return false
 	}
+	if f.b.h.Now() < f.cold.waitUntil(f.bytes, f.asked) && !hurry() {
+		return false
+	}
+	if len(f.cold.taken) > 0 { // the read-ahead window may never hold min_bytes
+		return true
+	}
 	return f.bytes >= int(f.req.MinBytes) || len(f.parts) == 0 && f.bytes > 0 || hurry() || f.b.h.Now() >= until
 }
 
@@ -244,6 +250,7 @@ func (f *fetchCall) poll(sc *host.Scope, until host.Time) (done bool, err error)
 		if err := f.gather(sc); err != nil {
 			return false, err
 		}
+		looked := f.b.h.Now()
 		if f.enough(until) {
 			f.notePoll()
 			return true, nil
@@ -253,14 +260,17 @@ func (f *fetchCall) poll(sc *host.Scope, until host.Time) (done bool, err error)
 		}
 		f.release()
 		next := until
+		if loaded := f.cold.waitUntil(f.bytes, f.asked); looked < loaded {
+			next = loaded
+		}
 		if f.b.h.Now() < f.hint { // and then what the others have need not wait any longer
 			next = f.hint
 		}
 		if f.arrives > 0 && f.b.h.Now() < f.soon {
 			next = min(next, f.soon)
 		}
-		if f.slow.missed { // a store that is back wakes nobody
-			next = min(next, f.b.h.Now().Add(gatherMax))
+		if f.cold.missed { // a store that is back wakes nobody
+			next = min(next, f.b.h.Now().Add(coldRetry))
 		}
 		if err := w.parker.Park(sc, next); err != nil && !errors.Is(err, host.ErrTimeout) {
 			return false, err
@@ -321,8 +331,7 @@ func (b *Broker) crowded() bool {
 // take puts a read into the answer: by reference, or copied when the slabs are needed or the pieces small. When answers
 // that clients are slow to take hold too much of what is cold, it is the beginning of it, copied.
 func (f *fetchCall) take(read *stream.Read, out *fetchedPart) {
-	from := len(f.records)
-	out.size = read.Bytes
+	from, kept := len(f.records), false
 	if !f.crowded && !read.Keep() {
 		probe.Hit(probe.BrokerFetchCut)
 		f.cut = true
@@ -336,10 +345,10 @@ func (f *fetchCall) take(read *stream.Read, out *fetchedPart) {
 		f.records = append(f.records[:from], copyChunks(p[:0], read))
 	} else {
 		f.reads = append(f.reads, read)
-		read = nil
+		kept = true
 	}
-	if read != nil {
-		out.size = read.Bytes
+	f.cold.took(read)
+	if out.size = read.Bytes; !kept {
 		read.Release()
 	}
 	out.records = f.records[from:len(f.records):len(f.records)]
@@ -445,7 +454,6 @@ func (f *fetchCall) readFailed(sc *host.Scope, topic string, want *kmsg.FetchReq
 		return sc.Err()
 	}
 	if errors.Is(err, stream.ErrNotNow) { // an empty answer: the client asks again
-		f.slow.missed = true
 		return nil
 	}
 	f.failed = true

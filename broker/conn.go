@@ -9,6 +9,7 @@ import (
 
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/probe"
+	"github.com/weirmq/weir/stream"
 )
 
 // answersMax bounds the requests of one connection that wait for their answers; past it the connection is
@@ -28,13 +29,13 @@ type conn struct {
 	cancel  func()
 	answers host.Queue[*call]
 
-	answered atomic.Bool // a responder has the connection, or who ends it; the fields of out are its own
-	over     atomic.Bool // the reader has ended
-	in       intake      // reader task only
-	name     string      // the client id of its latest request; reader task only
-	armed    host.Time   // the read deadline, 0 for none; reader task only
-	out      outlet      // responder only
-	slow     slowTurns   // responder only
+	answered atomic.Bool    // a responder has the connection, or who ends it; the fields of out are its own
+	over     atomic.Bool    // the reader has ended
+	in       intake         // reader task only
+	name     string         // the client id of its latest request; reader task only
+	armed    host.Time      // the read deadline, 0 for none; reader task only
+	out      outlet         // responder only
+	cold     *stream.Reader // responder only; nil until a Fetch misses the tail cache
 
 	polls     atomic.Bool  // waiting is set
 	urgent    atomic.Int32 // calls in line that a Fetch before them does not keep waiting: all but Fetch

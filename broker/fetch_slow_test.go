@@ -15,6 +15,12 @@ import (
 	"github.com/weirmq/weir/sim"
 )
 
+// tailBound is the virtual time within which records of the tail cache are fetched, whatever else is loading.
+const tailBound = 10 * time.Millisecond
+
+// pollPause is what the consumers of these tests take between two fetches.
+const pollPause = 200 * time.Millisecond
+
 // put appends a record to a partition of wireTopic, at its owner.
 func (r *cluster) put(n int32) {
 	r.t.Helper()
@@ -53,7 +59,7 @@ func (c *wire) sizes(partitions ...int32) (sizes []int, took time.Duration) {
 }
 
 // TestAFetchWaitsForSlowPartitionsTogether: records that a dead broker's WAL owes, and those that only a store has that
-// is away, hold up nobody's for longer than one of them would.
+// is away, hold up nobody's.
 func TestAFetchWaitsForSlowPartitionsTogether(t *testing.T) {
 	r := newCluster(t, 2)
 	r.do(r.broker(1), func(c *wire) { c.topic(wireTopic, 8) })
@@ -73,7 +79,7 @@ func TestAFetchWaitsForSlowPartitionsTogether(t *testing.T) {
 	}
 	r.put(hot)
 	r.kill(r.broker(1))
-	const bound = 1100 * time.Millisecond
+	const bound = tailBound
 	r.do(r.broker(2), func(c *wire) {
 		sizes, took := c.sizes(0, 1, 2, 3, 4, 5, hot)
 		c.expect(sizes[6] > 0 && took < bound, "what is at hand comes soon: %v after %v", sizes, took)
@@ -82,15 +88,11 @@ func TestAFetchWaitsForSlowPartitionsTogether(t *testing.T) {
 	})
 	r.storeGone(r.broker(2))
 	r.do(r.broker(2), func(c *wire) {
-		long := 0
 		for range 17 {
 			sizes, took := c.sizes(cold, hot)
-			c.expect(sizes[0] == 0 && sizes[1] > 0 && took < 6*time.Second, "the store is away: %v after %v", sizes, took)
-			if took > bound {
-				long++
-			}
+			c.expect(sizes[0] == 0 && sizes[1] > 0 && took < bound, "the store is away: %v after %v", sizes, took)
+			c.must(c.h.Sleep(c.sc, time.Second))
 		}
-		c.expect(long == 1, "a store that is only slow gets more time now and then: %d times", long)
 		_, took := c.sizes(cold)
 		c.expect(took < 6*time.Second, "nothing comes before clients give up: after %v", took)
 	})
@@ -100,6 +102,7 @@ func TestAFetchWaitsForSlowPartitionsTogether(t *testing.T) {
 		for range 3 {
 			sizes, _ := c.sizes(0, 1, cold, hot)
 			read = read || sizes[2] > 0
+			c.must(c.h.Sleep(c.sc, time.Second))
 		}
 		c.expect(read, "what can be read has its turn, although others before it cannot")
 	})
@@ -194,6 +197,7 @@ func (c *wire) fetchTurns(n int64, order ...int32) (took []time.Duration) {
 			}
 		}
 		took = append(took, c.h.Now().Sub(began))
+		c.must(c.h.Sleep(c.sc, pollPause))
 	}
 	return took
 }
@@ -209,16 +213,13 @@ func TestSlowPartitionsThatTakeTurnsAllHaveMoreTimeOnce(t *testing.T) {
 	}
 }
 
-// TestAStoreThatIsOnlySlowIsReadEveryOtherTime: once more time has helped, there is more again soon, and not each time:
-// that is for partitions whose records are at hand.
-func TestAStoreThatIsOnlySlowIsReadEveryOtherTime(t *testing.T) {
+// TestASlowStoreIsReadWithoutDelayingTheTail: loads go on between fetches.
+func TestASlowStoreIsReadWithoutDelayingTheTail(t *testing.T) {
 	r := newSlowStore(t, time.Minute, 1200*time.Millisecond)
 	r.do(r.broker(2), func(c *wire) {
 		took := c.fetchTurns(4, 1, 2)
 		c.expect(len(took) <= 17+3*2, "%d fetches: %v", len(took), took)
-		for i := range took[1:] {
-			c.expect(min(took[i], took[i+1]) < 1100*time.Millisecond, "others are held up twice running: %v", took)
-		}
+		c.expect(slices.Max(took) < tailBound, "others are held up: %v", took)
 	})
 }
 
@@ -239,6 +240,7 @@ func TestASlowPartitionHasItsTimeBesideOneThatIsReadFromTheStoreToo(t *testing.T
 			for n := 0; n < 40 && !read; n++ {
 				sizes, _ := w.sizes(c.order...)
 				read = sizes[slices.Index(c.order, 0)] > 0
+				w.must(w.h.Sleep(w.sc, pollPause))
 			}
 			w.expect(read, "what takes longer comes, too: %v", c)
 		})

@@ -56,7 +56,7 @@ func (f *fetchCall) fetchRemains(sc *host.Scope, t *topic, want *kmsg.FetchReque
 		return nil
 	}
 	id := stream.ID(t.parts[want.Partition].stream)
-	read, err := f.read(sc, id, want.FetchOffset, r.end, min(int(want.PartitionMaxBytes), budget))
+	read, err := f.cold.read(id, want.FetchOffset, r.end, min(int(want.PartitionMaxBytes), budget), f.bytes > 0)
 	if err != nil {
 		return f.readFailed(sc, t.name, want, out, err)
 	}

@@ -22,6 +22,7 @@ type Engine struct {
 	ringBytes wal.Position // the log's capacity
 	store     objectstore.Store
 	cat       Catalog
+	objects   *objectCache
 
 	tasks     *host.Group
 	uploading host.Semaphore // one unit: who drives uploads
@@ -58,9 +59,6 @@ type Engine struct {
 	fenced  error // why nothing is committed any more
 	stats   Stats
 
-	indexes *lru[string, []block]
-	blocks  *lru[blockKey, []byte]
-
 	freeDrafts *appendDraft
 	freeReads  []*Read
 }
@@ -84,8 +82,7 @@ func NewEngine(h host.Host, cfg Config, log Log, store objectstore.Store, cat Ca
 	e.cold.Init(h, cfg.ColdBytes)
 	e.lent.Init(h, cfg.ColdBytes/4)
 	e.answers.Init(h, cfg.ColdBytes/2)
-	e.indexes = newLRU[string, []block](cfg.IndexCacheBytes)
-	e.blocks = newLRU[blockKey, []byte](cfg.BlockCacheBytes)
+	e.objects = newObjectCache(h, &cfg, store)
 	return e
 }
 
@@ -109,6 +106,7 @@ func (e *Engine) Close() error {
 		err = e.tasks.Wait()
 	}
 	err = errors.Join(err, e.uploads.stop(nil))
+	e.objects.loads.close()
 	e.releaseAll()
 	return err
 }

@@ -4,45 +4,41 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"slices"
+	"sort"
 	"time"
 
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/mutant"
 	"github.com/weirmq/weir/internal/probe"
-	"github.com/weirmq/weir/objectstore"
+	"github.com/weirmq/weir/stream/internal/rangeget"
+	"github.com/weirmq/weir/stream/internal/readcache"
 )
 
-// blockKey names a block in the block cache.
-type blockKey struct {
-	key      string
-	position int64
+// index returns the verified index of the object at loc, from the cache if it is there.
+func (o *objectCache) index(sc *host.Scope, id ID, loc Location) ([]block, error) {
+	return o.indexAt(sc, id, loc, rangeget.Demand)
 }
 
-// tailGuess is how much of an object's end is read at first, in the hope that it holds the whole index.
-const tailGuess = 64 << 10
-
-// index returns the verified index of the object at loc, from the cache if it is there.
-func (e *Engine) index(sc *host.Scope, loc Location) ([]block, error) {
-	e.mu.Lock()
-	cached, ok := e.indexes.get(loc.Key)
-	e.mu.Unlock()
-	if ok {
-		return cached, nil
-	}
-	var blocks []block
-	err := e.patiently(sc, func() (err error) {
-		blocks, err = e.fetchIndex(sc, loc)
+func (o *objectCache) indexAt(sc *host.Scope, id ID, loc Location, p rangeget.Priority) (blocks []block, err error) {
+	err = o.patiently(sc, func() error {
+		index := o.pinIndex(loc, p, readcache.Unlimited)
+		defer index.Release(true)
+		blocks, err = await(sc, index, id, loc)
 		return err
 	})
-	if err != nil {
-		return nil, err
+	return blocks, err
+}
+
+// await waits for a load that another stream may have started, and reports corruption with this stream's offsets.
+func await[K comparable, V any](sc *host.Scope, entry *readcache.Entry[K, V], id ID, loc Location) (v V, err error) {
+	if err := entry.Wait(sc); err != nil {
+		return v, fmt.Errorf("%w: read object %s: %w", ErrStore, loc.Key, err)
 	}
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	e.indexes.put(loc.Key, blocks, int64(len(blocks)*indexEntrySize+len(loc.Key)+128))
-	return blocks, nil
+	v, err = entry.Result()
+	if d := (*DamageError)(nil); errors.As(err, &d) && d.ID == 0 {
+		err = withID(loc.damage(d.Position, d.Why, d.Err), id)
+	}
+	return v, err
 }
 
 // getTries is how often a part of an object is read before what it gave is believed: an answer may be cut short, be
@@ -55,7 +51,7 @@ const (
 )
 
 // patiently calls get again when what it got is damaged.
-func (e *Engine) patiently(sc *host.Scope, get func() error) error {
+func (o *objectCache) patiently(sc *host.Scope, get func() error) error {
 	pause := getPause
 	for try := 1; ; try++ {
 		err := get()
@@ -63,103 +59,60 @@ func (e *Engine) patiently(sc *host.Scope, get func() error) error {
 			return err
 		}
 		probe.Hit(probe.StreamGetAgain)
-		if e := e.h.Sleep(sc, pause); e != nil {
+		if e := o.h.Sleep(sc, pause); e != nil {
 			return e
 		}
 		pause *= 3
 	}
 }
 
-func (e *Engine) fetchIndex(sc *host.Scope, loc Location) ([]block, error) {
-	if loc.Size < footerSize {
-		return nil, loc.damage(0, fmt.Sprintf("metadata says it has %d bytes, less than a footer", loc.Size), nil)
-	}
-	tail := make([]byte, min(loc.Size, tailGuess))
-	at := loc.Size - int64(len(tail))
-	if err := e.fetch(sc, loc, at, tail); err != nil {
-		return nil, err
-	}
-	foot := loc.Size - footerSize
-	f, err := decodeFooter(tail[foot-at:], loc.Size)
-	if err != nil {
-		return nil, loc.damage(foot, "its footer is not valid", err)
-	}
-	index := make([]byte, 0)
-	if f.indexPos >= at {
-		index = tail[f.indexPos-at : foot-at]
-	} else {
-		index = make([]byte, f.indexLen)
-		if err := e.fetch(sc, loc, f.indexPos, index); err != nil {
-			return nil, err
+// readBlocks loads blocks of one object concurrently and shows visit the verified entries of each in order, until it
+// returns false. The caller accounts for their memory.
+func (o *objectCache) readBlocks(sc *host.Scope, loc Location, blocks []block, visit func([]byte) bool) error {
+	entries, consumed := o.demand(loc, blocks), 0
+	defer func() {
+		for i, entry := range entries {
+			entry.Release(i < consumed)
 		}
-	}
-	if got := crc32.Checksum(index, castagnoli); got != f.indexCRC {
-		return nil, loc.damage(f.indexPos, fmt.Sprintf("index CRC is %08x, footer says %08x", got, f.indexCRC), nil)
-	}
-	blocks, err := decodeIndex(index, f.indexPos)
-	if err != nil {
-		return nil, loc.damage(f.indexPos, "its index is not valid", err)
-	}
-	return blocks, nil
-}
-
-// block returns the verified bytes of a block's entries.
-func (e *Engine) block(sc *host.Scope, loc Location, b block) ([]byte, error) {
-	key := blockKey{loc.Key, b.position}
-	if mutant.On(mutant.CacheKeyCollision) && b.kind == blockData {
-		key.key = ""
-	}
-	e.mu.Lock()
-	p, ok := e.blocks.get(key)
-	if ok {
-		e.stats.BlockHits++
-	}
-	e.mu.Unlock()
-	if ok {
-		return p, nil
-	}
-	p = make([]byte, b.size)
-	if err := e.patiently(sc, func() error { return e.fetchBlock(sc, loc, b, p) }); err != nil {
-		return nil, err
-	}
-	p = p[blockHeaderSize : len(p)-crcSize]
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	if !host.Buggify(e.h, "stream.cache.skip") {
-		e.blocks.put(key, p, int64(b.size))
-	}
-	return p, nil
-}
-
-// fetchBlock fills p with the block and verifies it.
-func (e *Engine) fetchBlock(sc *host.Scope, loc Location, b block, p []byte) error {
-	if err := e.fetch(sc, loc, b.position, p); err != nil {
-		return err
-	}
-	if err := checkBlock(p, b); err != nil {
-		d := loc.damage(b.position, "a block is not valid", err)
-		d.ID, d.Epoch, d.From, d.To = b.stream, b.epoch, b.start, b.end
-		return d
+	}()
+	for i, b := range blocks {
+		body, err := o.awaitBlock(sc, loc, b, entries[i])
+		if err != nil || !visit(body) {
+			return err
+		}
+		consumed++
 	}
 	return nil
 }
 
-// fetch fills dst from the object at loc.
-func (e *Engine) fetch(sc *host.Scope, loc Location, off int64, dst []byte) error {
-	err := e.store.GetRange(sc, loc.Key, off, dst)
-	e.mu.Lock()
-	e.stats.Gets++
-	e.stats.GetBytes += uint64(len(dst))
-	e.mu.Unlock()
-	switch {
-	case err == nil:
-		return nil
-	case errors.Is(err, objectstore.ErrRange):
-		return loc.damage(off, "it is shorter than metadata says", err)
-	case errors.Is(err, objectstore.ErrNotFound):
-		return loc.damage(0, "it is missing from "+e.store.Name(), err)
+// demand pins blocks of one object and starts to load the missing ones.
+func (o *objectCache) demand(loc Location, blocks []block) []*cachedBlock {
+	batch := blockBatch{o: o, loc: loc, priority: rangeget.Demand}
+	entries := make([]*cachedBlock, len(blocks))
+	for i, b := range blocks {
+		entries[i] = batch.pin(b, readcache.Unlimited)
 	}
-	return fmt.Errorf("%w: read %d bytes at %d of object %s: %w", ErrStore, len(dst), off, loc.Key, err)
+	batch.flush()
+	return entries
+}
+
+// awaitBlock waits for b's entry. It loads b on its own if entry is nil, and again while it is corrupt.
+func (o *objectCache) awaitBlock(sc *host.Scope, loc Location, b block, entry *cachedBlock) (body []byte, err error) {
+	err = o.patiently(sc, func() error {
+		if entry == nil {
+			entry = o.demand(loc, []block{b})[0]
+			defer entry.Release(false)
+		}
+		body, err = await(sc, entry, b.stream, loc)
+		entry = nil
+		return err
+	})
+	return body, err
+}
+
+// blockAt returns the index of the first block at or after a position.
+func blockAt(index []block, position int64) int {
+	return sort.Search(len(index), func(i int) bool { return index[i].position >= position })
 }
 
 // damage is a DamageError about the object at l, for all of l's offsets.
@@ -185,25 +138,58 @@ func dataFrom(blocks []block, id ID, loc Location, from int64) []block {
 }
 
 // readCheckpoint reads the checkpoint of id at loc.Start.
-func (e *Engine) readCheckpoint(sc *host.Scope, id ID, loc Location) ([]byte, error) {
+func (e *Engine) readCheckpoint(sc *host.Scope, id ID, loc Location, p rangeget.Priority) ([]byte, error) {
 	loc, err := e.resolve(sc, id, loc, loc.Start)
 	if err != nil {
 		return nil, err
 	}
-	blocks, err := e.index(sc, loc)
+	return e.objects.checkpoint(sc, id, loc, p)
+}
+
+// checkpointSpan is the aligned part of an object whose checkpoints are loaded together: partitions that were
+// uploaded together are mostly opened together.
+const checkpointSpan = 1 << 20
+
+// checkpoint reads the checkpoint of id at loc.Start from a data object.
+func (o *objectCache) checkpoint(sc *host.Scope, id ID, loc Location, p rangeget.Priority) ([]byte, error) {
+	index, err := o.indexAt(sc, id, loc, p)
 	if err != nil {
-		return nil, withID(err, id)
+		return nil, err
 	}
-	for _, b := range blocks {
-		if b.stream == id && b.epoch == loc.Epoch && b.kind == blockCheckpoint && b.end == loc.Start {
-			p, err := e.block(sc, loc, b)
-			if err != nil {
+	i := sort.Search(len(index), func(i int) bool { return index[i].stream >= id })
+	for ; i < len(index) && index[i].stream == id; i++ {
+		if b := index[i]; b.epoch == loc.Epoch && b.kind == blockCheckpoint && b.end == loc.Start {
+			entry := o.pinCheckpoint(loc, index, b, p)
+			body, err := o.awaitBlock(sc, loc, b, entry)
+			if entry.Release(false); err != nil {
 				return nil, err
 			}
-			return slices.Clone(p[entryHeaderSize:]), nil
+			return slices.Clone(body[entryHeaderSize:]), nil
 		}
 	}
 	return nil, withID(loc.damage(0, "it lacks the checkpoint that metadata lists at that offset", nil), id)
+}
+
+// pinCheckpoint pins the checkpoint block want. If that takes a GET, it brings the others of its span along.
+func (o *objectCache) pinCheckpoint(loc Location, index []block, want block, p rangeget.Priority) *cachedBlock {
+	batch := blockBatch{o: o, loc: loc, priority: p}
+	entry := batch.pin(want, readcache.Unlimited)
+	own := batch.missing
+	if batch.missing = nil; len(own) == 0 {
+		return entry
+	}
+	from := want.position / checkpointSpan * checkpointSpan
+	for _, b := range index[blockAt(index, from):blockAt(index, from+checkpointSpan)] {
+		if b == want {
+			batch.add(own[0])
+		} else if b.kind == blockCheckpoint && b.size <= mergeGap {
+			if other := batch.pin(b, o.readAheadLimit()); other != nil {
+				other.Release(false)
+			}
+		}
+	}
+	batch.flush()
+	return entry
 }
 
 // withID names the stream in a DamageError that was made without knowing it.

@@ -164,6 +164,7 @@ func (e *Engine) unpin() {
 
 // checkpoints gives each part the state at its end; a part that runs into damage ends before it.
 func (e *Engine) checkpoints(sc *host.Scope, p *plan) error {
+	defer e.prefetchCheckpoints(sc, p.parts)()
 	var hold slabRun
 	defer hold.release()
 	kept := p.parts[:0]

@@ -30,7 +30,7 @@ type Read struct {
 	e     *Engine
 	slabs []*wal.Slab     // one hold each
 	cold  int64           // bytes of the cold budget …
-	share *host.Semaphore // … which is this one
+	share *host.Semaphore // … which is this one; nil for a Reader's, which only Keep charges
 	kept  bool            // … of that of answers
 }
 
@@ -43,7 +43,9 @@ func (r *Read) Keep() bool {
 	if !r.e.answers.TryAcquire(r.cold) {
 		return false
 	}
-	r.share.Release(r.cold)
+	if r.share != nil {
+		r.share.Release(r.cold)
+	}
 	r.kept = true
 	return true
 }
@@ -66,7 +68,7 @@ func (r *Read) Release() {
 	}
 	if r.kept {
 		r.e.answers.Release(r.cold)
-	} else if r.cold > 0 {
+	} else if r.cold > 0 && r.share != nil {
 		r.share.Release(r.cold)
 	}
 	clear(r.Chunks)
@@ -394,109 +396,4 @@ func neighbours(entries []entry) (wal.Extent, int) {
 		at.Len += next.Len
 	}
 	return at, n
-}
-
-// fromObjects adds what one object holds from c.pos on.
-func (e *Engine) fromObjects(sc *host.Scope, c *cursor) (bool, error) {
-	loc, err := e.cat.Lookup(c.id, c.pos)
-	if err != nil && !errors.Is(err, ErrNoObject) {
-		return false, err
-	}
-	if err == nil && c.pos < loc.LogStart && !c.inner {
-		return false, &OutOfRangeError{c.id, c.pos, loc.LogStart}
-	}
-	if err == nil && loc.Start > c.pos && loc.Gap {
-		probe.Hit(probe.StreamReadOverGap)
-		c.pos = loc.Start
-		return true, nil
-	}
-	if err != nil || loc.Start > c.pos {
-		return e.fromElsewhere(sc, c)
-	}
-	if len(c.rd.slabs) == 0 && len(c.rd.Chunks) > 0 && host.Buggify(e.h, "stream.read.short") {
-		return false, nil
-	}
-	if err := c.budget(sc, e); err != nil {
-		return false, err
-	}
-	n, full, err := e.addObject(sc, c, loc)
-	if err != nil && n == 0 && e.moved(c, loc) {
-		return false, errMoved
-	}
-	e.mu.Lock()
-	e.stats.ObjectReads += uint64(n)
-	e.mu.Unlock()
-	return n > 0 && !full, err
-}
-
-// moved tells that metadata says something else by now about where c.pos is.
-func (e *Engine) moved(c *cursor, loc Location) bool {
-	now, err := e.cat.Lookup(c.id, c.pos)
-	return err != nil || now.Key != loc.Key || now.LogStart > c.pos
-}
-
-// unheld is the error for an offset that is nowhere, although it is below the end.
-func (e *Engine) unheld(c *cursor) error {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	hole := &HoleError{ID: c.id, From: c.pos, To: Unknown, Why: "found in neither the WAL nor an object"}
-	if st := e.streams[c.id]; st != nil {
-		if r := st.rangeAt(c.pos); r != nil {
-			hole.Epoch = r.epoch
-			if r.at(c.pos) != nil {
-				return errMoved // it came while we looked
-			}
-		}
-	}
-	return hole
-}
-
-// addObject adds entries of one object and returns how many; full when the next does not fit.
-func (e *Engine) addObject(sc *host.Scope, c *cursor, loc Location) (n int, full bool, err error) {
-	if loc, err = e.resolve(sc, c.id, loc, c.pos); err != nil {
-		return 0, false, err
-	}
-	blocks, err := e.index(sc, loc)
-	if err != nil {
-		return 0, false, withID(err, c.id)
-	}
-	for _, b := range dataFrom(blocks, c.id, loc, c.pos) {
-		if c.pos >= c.limit || c.left <= 0 || b.start > c.pos {
-			break
-		}
-		p, err := e.block(sc, loc, b)
-		if err != nil {
-			return n, false, withID(err, c.id)
-		}
-		added, full := c.addBlock(p)
-		n += added
-		if full {
-			return n, true, nil
-		}
-	}
-	if n == 0 && c.pos < c.limit && c.left > 0 {
-		d := loc.damage(0, "its index lacks offsets that metadata lists", nil)
-		d.ID = c.id
-		return 0, false, d
-	}
-	return n, false, nil
-}
-
-// addBlock adds entries of the block body p from c.pos on; full when the next does not fit.
-func (c *cursor) addBlock(p []byte) (n int, full bool) {
-	for len(p) > 0 {
-		h := getEntryHeader(p)
-		data := p[entryHeaderSize : entryHeaderSize+int(h.length) : entryHeaderSize+int(h.length)]
-		p = p[entryHeaderSize+int(h.length):]
-		end := h.base + int64(h.count)
-		if end <= c.pos {
-			continue
-		}
-		if !c.fits(len(data), end) {
-			return n, true
-		}
-		c.add(h.base, h.count, data)
-		n++
-	}
-	return n, false
 }

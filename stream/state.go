@@ -8,6 +8,7 @@ import (
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/mutant"
 	"github.com/weirmq/weir/internal/probe"
+	"github.com/weirmq/weir/stream/internal/rangeget"
 	"github.com/weirmq/weir/wal"
 )
 
@@ -42,7 +43,11 @@ func (e *Engine) StateAt(sc *host.Scope, id ID, epoch Epoch, at int64) ([]byte, 
 
 // shadowAt makes a shadow at offset at and tells where the state that it began with was. c says whose.
 func (e *Engine) shadowAt(sc *host.Scope, c *cursor, epoch Epoch, at int64) (Shadow, int64, error) {
-	state, from, err := e.stateAt(sc, c.id, epoch, at)
+	priority := rangeget.Demand
+	if c.free {
+		priority = rangeget.Background
+	}
+	state, from, err := e.stateAt(sc, c.id, epoch, at, priority)
 	if err != nil && !errors.Is(err, ErrNoObject) {
 		return nil, 0, err // with ErrNoObject the state is an empty stream's, at offset 0
 	}
@@ -67,11 +72,11 @@ func (e *Engine) shadowAt(sc *host.Scope, c *cursor, epoch Epoch, at int64) (Sha
 // Checkpoint returns the newest state known of a stream and its offset: a committed checkpoint or a range's
 // opening state in the log. ErrNoObject when there is none: the state is that of an empty stream.
 func (e *Engine) Checkpoint(sc *host.Scope, id ID) (state []byte, at int64, err error) {
-	return e.stateAt(sc, id, math.MaxInt32, math.MaxInt64)
+	return e.stateAt(sc, id, math.MaxInt32, math.MaxInt64, rangeget.Demand)
 }
 
 // stateAt returns the newest state at or below offset upTo; of those in the log, one of epoch or below.
-func (e *Engine) stateAt(sc *host.Scope, id ID, epoch Epoch, upTo int64) ([]byte, int64, error) {
+func (e *Engine) stateAt(sc *host.Scope, id ID, epoch Epoch, upTo int64, p rangeget.Priority) ([]byte, int64, error) {
 	loc, lerr := e.cat.Checkpoint(id, upTo)
 	if lerr != nil && !errors.Is(lerr, ErrNoObject) {
 		return nil, 0, lerr
@@ -90,10 +95,10 @@ func (e *Engine) stateAt(sc *host.Scope, id ID, epoch Epoch, upTo int64) ([]byte
 	if lerr != nil {
 		return nil, 0, lerr
 	}
-	state, err := e.readCheckpoint(sc, id, loc)
+	state, err := e.readCheckpoint(sc, id, loc, p)
 	if lost(err) && e.checkpointMoved(id, upTo, loc) {
 		probe.Hit(probe.StreamStateMoved)
-		return e.stateAt(sc, id, epoch, upTo)
+		return e.stateAt(sc, id, epoch, upTo, p)
 	}
 	if err != nil && mutant.On(mutant.UnreadStateIsEmpty) {
 		return nil, loc.Start, nil
@@ -101,11 +106,14 @@ func (e *Engine) stateAt(sc *host.Scope, id ID, epoch Epoch, upTo int64) ([]byte
 	return state, loc.Start, err
 }
 
-// checkpointMoved tells that metadata refers to a newer checkpoint than the one at loc by now: it has let go of that
-// one's object, and what was read of it says nothing.
+// checkpointMoved tells that metadata refers to another checkpoint or object than loc by now: it has let go of that
+// object, and what was read of it says nothing.
 func (e *Engine) checkpointMoved(id ID, upTo int64, loc Location) bool {
 	now, err := e.cat.Checkpoint(id, upTo)
-	return err == nil && (now.Start > loc.Start || now.Epoch > loc.Epoch)
+	if err != nil {
+		return errors.Is(err, ErrGone)
+	}
+	return now.Key != loc.Key || now.Start > loc.Start || now.Epoch > loc.Epoch
 }
 
 // HasState tells that the log has the state which a range began with, and all that came after it, up to offset at: the

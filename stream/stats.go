@@ -17,6 +17,12 @@ type Stats struct {
 	LogReads, LogReadBytes uint64
 	BlockHits              uint64 // blocks found in the block cache
 	Gets, GetBytes         uint64 // reads from the store
+	BlockMisses            uint64 // blocks loaded from the store
+	Hedges, HedgeWins      uint64 // second requests for slow GETs, and those that finished first
+	ReadAheadUnusedBytes   uint64 // loaded ahead and released unread
+
+	BlockCacheBytes, BlockCachePinnedBytes int64 // at the time of the call
+	ColdReaders                            int   // Readers that have streams to load, at the time of the call
 
 	Puts, PutErrors, PutBytes uint64
 	Commits                   uint64
@@ -44,6 +50,7 @@ func (e *Engine) Stats() Stats {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	s := e.stats
+	e.objects.report(&s)
 	s.Streams, s.OwingRanges, s.IndexEntries = len(e.streams), len(e.owing), e.entries
 	s.CacheSlabs, s.PendingBytes, s.Trim = len(e.slabs), e.pending, e.trimmed
 	s.PutsInFlight, s.StoreFull = e.uploads.running, e.uploads.storeFull

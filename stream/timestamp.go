@@ -2,6 +2,7 @@ package stream
 
 import (
 	"errors"
+	"math"
 
 	"github.com/weirmq/weir/host"
 )
@@ -14,26 +15,57 @@ func (s *Stream) OffsetForTimestamp(sc *host.Scope, ts int64) (*Read, error) {
 
 // OffsetForTimestampFrom is OffsetForTimestamp among the entries that begin at or after offset from.
 func (s *Stream) OffsetForTimestampFrom(sc *host.Scope, from, ts int64) (*Read, error) {
-	at := int64(-1)
-	err := s.e.walk(sc, s.r.st.id,
-		func(maxTs int64) bool { return maxTs >= ts },
-		func(base, _ int64) bool {
-			if base >= from {
-				at = base
-			}
-			return at < 0
-		})
-	return s.entryAt(sc, at, err)
+	return s.findEntry(sc, func() (int64, error) {
+		at := int64(-1)
+		err := s.e.walk(sc, s.r.st.id,
+			func(maxTs int64) bool { return maxTs >= ts },
+			func(base, _ int64) bool {
+				if base >= from {
+					at = base
+				}
+				return at < 0
+			})
+		return at, err
+	})
 }
 
 // MaxTimestamp returns the entry with the largest max timestamp, the first of several; nil when the stream
 // holds no durable entry. Release the answer.
 func (s *Stream) MaxTimestamp(sc *host.Scope) (*Read, error) {
-	at, best := int64(-1), int64(minTimestamp)
-	err := s.e.walk(sc, s.r.st.id,
-		func(maxTs int64) bool { return at < 0 || maxTs > best },
-		func(base, maxTs int64) bool { at, best = base, maxTs; return true })
-	return s.entryAt(sc, at, err)
+	return s.findEntry(sc, func() (int64, error) {
+		// Each pass opens only what may reach floor, and finds the next lower bound among the rest. Reading in
+		// offset order instead would load every block of a stream whose timestamps rise.
+		for floor := int64(math.MaxInt64); ; {
+			at, best, lower := int64(-1), int64(minTimestamp), int64(minTimestamp)
+			err := s.e.walk(sc, s.r.st.id,
+				func(maxTs int64) bool {
+					if maxTs < floor {
+						lower = max(lower, maxTs)
+					}
+					return maxTs >= floor && (at < 0 || maxTs > best)
+				},
+				func(base, maxTs int64) bool { at, best = base, maxTs; return true })
+			if err != nil || at >= 0 || floor == minTimestamp {
+				return at, err
+			}
+			floor = lower
+		}
+	})
+}
+
+// searchTries bounds how often a search starts again because the stream changed under it.
+const searchTries = 100
+
+// findEntry reads the entry at the offset that search returns, or none for -1. It searches again if an object was
+// replaced or the entry was trimmed meanwhile.
+func (s *Stream) findEntry(sc *host.Scope, search func() (int64, error)) (*Read, error) {
+	for try := 1; ; try++ {
+		at, err := search()
+		rd, err := s.entryAt(sc, at, err)
+		if try == searchTries || !errors.Is(err, errMoved) && !errors.Is(err, ErrOutOfRange) {
+			return rd, err
+		}
+	}
 }
 
 func (s *Stream) entryAt(sc *host.Scope, at int64, err error) (*Read, error) {
@@ -70,7 +102,7 @@ func (e *Engine) walk(sc *host.Scope, id ID, want wantFunc, visit visitFunc) err
 		switch {
 		case err != nil && !errors.Is(err, ErrNoObject):
 			return err
-		case err == nil && loc.LogStart > pos:
+		case loc.LogStart > pos:
 			pos = loc.LogStart
 			continue
 		case err != nil, loc.Start > pos && !loc.Gap:
@@ -86,6 +118,9 @@ func (e *Engine) walk(sc *host.Scope, id ID, want wantFunc, visit visitFunc) err
 		}
 		if want(loc.MaxTimestamp) {
 			stop, err := e.walkObject(sc, id, pos, loc, want, visit)
+			if lost(err) && e.moved(&cursor{id: id, pos: pos}, loc) {
+				return errMoved
+			}
 			if err != nil || stop {
 				return err
 			}
@@ -142,15 +177,15 @@ func (e *Engine) walkObject(
 		}
 		return false, err
 	}
-	blocks, err := e.index(sc, loc)
+	blocks, err := e.objects.index(sc, id, loc)
 	if err != nil {
-		return false, withID(err, id)
+		return false, err
 	}
 	for _, b := range dataFrom(blocks, id, loc, pos) {
 		if !want(b.maxTs) {
 			continue
 		}
-		p, err := e.block(sc, loc, b)
+		p, err := e.objects.awaitBlock(sc, loc, b, nil)
 		if err != nil {
 			return false, err
 		}

@@ -1,0 +1,172 @@
+package rangeget
+
+import (
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/objectstore"
+)
+
+const (
+	// MaxBytes is the size up to which callers merge ranges. A larger GET works, without a pooled buffer.
+	MaxBytes = 8 << 20
+	// MaxConcurrent bounds the GETs in flight, hedges included.
+	MaxConcurrent = 48
+
+	bufferStep = 512 << 10 // pooled buffers are multiples of it
+	// queueTimeout keeps the queue from growing for as long as the store is down.
+	queueTimeout = 2 * time.Minute
+)
+
+// Priority says whether a GET may use all of the capacity, and whether it is hedged.
+type Priority uint8
+
+const (
+	// Demand is for bytes that a caller is blocked on.
+	Demand Priority = iota
+	// Prefetch leaves a fifth of the capacity to Demand and to hedges.
+	Prefetch
+	// Background is Demand without hedging, for work that no client waits for.
+	Background
+)
+
+// Range is a part of an object.
+type Range struct {
+	Key            string
+	Offset, Length int64
+}
+
+// Stats counts requests, hedges included.
+type Stats struct{ Gets, Bytes, Hedges, HedgeWins atomic.Uint64 }
+
+// Getter reads ranges of one store.
+type Getter struct {
+	Stats Stats
+
+	h     host.Host
+	store objectstore.Store
+
+	// Both semaphores count buffer bytes. A minimum cost per GET makes them bound concurrency as well.
+	all, prefetch    host.Semaphore
+	minCost, maxCost int64
+	buffers          [MaxBytes/bufferStep + 1]sync.Pool // of *[]byte
+	hedges           hedgePolicy
+}
+
+// New returns a Getter whose buffers take at most memory bytes, or those of one GET if that is more.
+func New(h host.Host, store objectstore.Store, memory int64) *Getter {
+	g := &Getter{h: h, store: store, minCost: memory / MaxConcurrent, maxCost: memory * 4 / 5}
+	g.all.Init(h, memory)
+	g.prefetch.Init(h, g.maxCost)
+	g.hedges.mu.Init(h)
+	return g
+}
+
+// Get reads r and shows the bytes to use, which must not keep them or block.
+func (g *Getter) Get(sc *host.Scope, r Range, priority Priority, use func([]byte)) error {
+	cost := g.cost(r)
+	if priority == Prefetch {
+		if err := g.acquire(sc, &g.prefetch, cost); err != nil {
+			return err
+		}
+		defer g.prefetch.Release(cost)
+	}
+	if err := g.acquire(sc, &g.all, cost); err != nil {
+		return err
+	}
+	defer g.all.Release(cost)
+
+	began, delay := g.h.Now(), g.hedges.delay(r.Length)
+	race := host.NewGroup(g.h, sc)
+	var won atomic.Bool
+	finish := func(p []byte) bool {
+		if !won.CompareAndSwap(false, true) {
+			return false
+		}
+		race.Cancel()
+		g.hedges.observe(r.Length, min(g.h.Now().Sub(began), 2*delay)) // an outage says nothing of normal latency
+		use(p)
+		return true
+	}
+	if priority != Background {
+		race.Go("stream.hedge", func(sc *host.Scope) error {
+			g.hedge(sc, r, delay, finish)
+			return nil
+		})
+	}
+	_, err := g.attempt(race.Scope(), r, finish)
+	race.Cancel()
+	if killed := race.Wait(); killed != nil || won.Load() {
+		return killed
+	}
+	return err
+}
+
+// hedge repeats a slow GET beside the original until sc ends. Each hedge has twice the time of the one before.
+// Only the original reports errors.
+func (g *Getter) hedge(sc *host.Scope, r Range, delay time.Duration, finish func([]byte) bool) {
+	for next := g.h.Now().Add(delay); g.h.Sleep(sc, max(next.Sub(g.h.Now()), 0)) == nil && sc.Err() == nil; {
+		delay = min(2*delay, max(delay, hedgeIntervalMax))
+		next = g.h.Now().Add(delay)
+		if !g.all.TryAcquire(g.cost(r)) {
+			continue
+		}
+		if g.hedges.allow(g.h.Now()) {
+			g.Stats.Hedges.Add(1)
+			bounded, cancel := sc.Child(next)
+			if won, _ := g.attempt(bounded, r, finish); won {
+				g.Stats.HedgeWins.Add(1)
+			}
+			cancel()
+		}
+		g.all.Release(g.cost(r))
+	}
+}
+
+func (g *Getter) attempt(sc *host.Scope, r Range, finish func([]byte) bool) (won bool, err error) {
+	var buffer *[]byte
+	size, pool := g.bufferFor(r)
+	if pool != nil {
+		buffer, _ = pool.Get().(*[]byte)
+	}
+	if buffer == nil {
+		buffer = new(make([]byte, size))
+	}
+	p := (*buffer)[:r.Length]
+	g.Stats.Gets.Add(1)
+	g.Stats.Bytes.Add(uint64(r.Length))
+	if err := g.store.GetRange(sc, r.Key, r.Offset, p); err != nil {
+		return false, err
+	}
+	won = finish(p)
+	if pool != nil {
+		pool.Put(buffer)
+	}
+	return won, nil
+}
+
+// bufferFor returns the size of r's buffer and its pool, if it has one.
+func (g *Getter) bufferFor(r Range) (int64, *sync.Pool) {
+	if r.Length < bufferStep || r.Length > MaxBytes {
+		return r.Length, nil
+	}
+	steps := (r.Length + bufferStep - 1) / bufferStep
+	return steps * bufferStep, &g.buffers[steps]
+}
+
+func (g *Getter) cost(r Range) int64 {
+	size, _ := g.bufferFor(r)
+	return min(max(size, g.minCost), g.maxCost)
+}
+
+func (g *Getter) acquire(sc *host.Scope, s *host.Semaphore, cost int64) error {
+	queued, cancel := sc.Child(g.h.Now().Add(queueTimeout))
+	defer cancel()
+	if err := s.Acquire(queued, cost); err != nil {
+		return fmt.Errorf("wait for earlier GETs to finish: %w", err)
+	}
+	return nil
+}

@@ -1,0 +1,223 @@
+package stream
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"sync/atomic"
+
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/mutant"
+	"github.com/weirmq/weir/objectstore"
+	"github.com/weirmq/weir/stream/internal/rangeget"
+	"github.com/weirmq/weir/stream/internal/readcache"
+)
+
+const (
+	// tailGuess is how much of an object's end is read at first, in the hope that it holds the whole index.
+	tailGuess = 64 << 10
+	// mergeGap is how many unwanted bytes between two blocks are cheaper to read than a second GET.
+	mergeGap = 128 << 10
+	// entryOverhead is the memory of a cache entry apart from its value.
+	entryOverhead = 384
+	// getBuffersMin lets small GETs run concurrently however small the cache is.
+	getBuffersMin = 4 << 20
+)
+
+// blockKey names a block in the block cache.
+type blockKey struct {
+	key      string
+	position int64
+}
+
+type (
+	cachedIndex = readcache.Entry[string, []block]
+	cachedBlock = readcache.Entry[blockKey, []byte] // the verified bytes of the block's entries
+)
+
+// objectCache loads, verifies and caches the indexes and blocks of objects. This file starts loads and never blocks
+// its caller; object.go waits for them and retries.
+type objectCache struct {
+	h       host.Host
+	store   objectstore.Store
+	getter  *rangeget.Getter
+	loads   loadTasks
+	indexes *readcache.Cache[string, []block]
+	blocks  *readcache.Cache[blockKey, []byte]
+	getMax  int64 // bytes of a merged GET
+
+	indexSize            atomic.Int64 // of the last index loaded: the estimate for the next
+	readers              atomic.Int64 // that share the memory for read-ahead
+	hits, misses, unread atomic.Uint64
+}
+
+func newObjectCache(h host.Host, cfg *Config, store objectstore.Store) *objectCache {
+	buffers := min(cfg.BlockCacheBytes/3, rangeget.MaxConcurrent*rangeget.MaxBytes)
+	o := &objectCache{
+		h: h, store: store, loads: loadTasks{h: h},
+		indexes: readcache.New[string, []block](h, cfg.IndexCacheBytes),
+		blocks:  readcache.New[blockKey, []byte](h, cfg.BlockCacheBytes-buffers),
+	}
+	buffers = max(buffers, getBuffersMin)
+	o.getter, o.getMax = rangeget.New(h, store, buffers), min(buffers/3, rangeget.MaxBytes)
+	o.loads.mu.Init(h)
+	return o
+}
+
+// readAheadLimit is how much of the block cache all read-ahead together may pin.
+func (o *objectCache) readAheadLimit() int64 { return o.blocks.Limit() * 3 / 4 }
+
+// report adds the cache's counters to s.
+func (o *objectCache) report(s *Stats) {
+	gets := &o.getter.Stats
+	s.Gets, s.GetBytes = gets.Gets.Load(), gets.Bytes.Load()
+	s.Hedges, s.HedgeWins = gets.Hedges.Load(), gets.HedgeWins.Load()
+	s.BlockHits, s.BlockMisses, s.ReadAheadUnusedBytes = o.hits.Load(), o.misses.Load(), o.unread.Load()
+	s.BlockCacheBytes, s.BlockCachePinnedBytes = o.blocks.Bytes()
+	s.ColdReaders = int(o.readers.Load())
+}
+
+// pinIndex returns the index of the object at loc, loaded or loading; nil if pinLimit leaves no room for it.
+func (o *objectCache) pinIndex(loc Location, priority rangeget.Priority, pinLimit int64) *cachedIndex {
+	index, load := o.indexes.Pin(loc.Key, o.indexSize.Load()+entryOverhead, pinLimit)
+	if load {
+		o.loads.start(func(sc *host.Scope) {
+			blocks, err := o.fetchIndex(sc, loc, priority)
+			size := int64(len(blocks) * indexEntrySize)
+			o.indexSize.Store(size)
+			index.Complete(blocks, size+entryOverhead, err)
+		})
+	}
+	return index
+}
+
+func (o *objectCache) fetchIndex(sc *host.Scope, loc Location, priority rangeget.Priority) ([]block, error) {
+	if loc.Size < footerSize {
+		return nil, loc.damage(0, fmt.Sprintf("metadata says it has %d bytes, less than a footer", loc.Size), nil)
+	}
+	var f footer
+	var blocks []block
+	decode := func(index []byte) (err error) {
+		if got := crc32.Checksum(index, castagnoli); got != f.indexCRC {
+			return loc.damage(f.indexPos, fmt.Sprintf("index CRC is %08x, footer says %08x", got, f.indexCRC), nil)
+		}
+		if blocks, err = decodeIndex(index, f.indexPos); err != nil {
+			return loc.damage(f.indexPos, "its index is not valid", err)
+		}
+		return nil
+	}
+	at, foot := max(0, loc.Size-max(tailGuess, o.indexSize.Load()*9/8)), loc.Size-footerSize
+	err := o.get(sc, loc, at, loc.Size-at, priority, func(tail []byte) (err error) {
+		if f, err = decodeFooter(tail[foot-at:], loc.Size); err != nil {
+			return loc.damage(foot, "its footer is not valid", err)
+		}
+		if f.indexPos < at {
+			return nil
+		}
+		return decode(tail[f.indexPos-at : foot-at])
+	})
+	if err == nil && f.indexPos < at {
+		err = o.get(sc, loc, f.indexPos, int64(f.indexLen), priority, decode)
+	}
+	return blocks, err
+}
+
+// get shows use n bytes of the object at loc. use must not keep them.
+func (o *objectCache) get(
+	sc *host.Scope, loc Location, off, n int64, priority rangeget.Priority, use func([]byte) error,
+) error {
+	var result error
+	err := o.getter.Get(sc, rangeget.Range{Key: loc.Key, Offset: off, Length: n}, priority,
+		func(p []byte) { result = use(p) })
+	switch {
+	case err == nil:
+		return result
+	case errors.Is(err, objectstore.ErrRange):
+		return loc.damage(off, "it is shorter than metadata says", err)
+	case errors.Is(err, objectstore.ErrNotFound):
+		return loc.damage(0, "it is missing from "+o.store.Name(), err)
+	}
+	return fmt.Errorf("%w: read %d bytes at %d of object %s: %w", ErrStore, n, off, loc.Key, err)
+}
+
+// limit is the position after the block's last byte.
+func (b block) limit() int64 { return b.position + int64(b.size) }
+
+// memory is what the block takes in the cache.
+func (b block) memory() int64 { return int64(b.size) + entryOverhead }
+
+// blockBatch pins blocks of one object, in the order of their positions, and loads the missing ones with as few GETs
+// as it can. Its user must call flush.
+type blockBatch struct {
+	o        *objectCache
+	loc      Location
+	priority rangeget.Priority
+	missing  []missingBlock
+}
+
+type missingBlock struct {
+	block
+	entry *cachedBlock
+}
+
+// pin returns b's entry; nil if pinLimit leaves no room for it.
+func (bb *blockBatch) pin(b block, pinLimit int64) *cachedBlock {
+	key := blockKey{bb.loc.Key, b.position}
+	if mutant.On(mutant.CacheKeyCollision) && b.kind == blockData {
+		key.key = ""
+	}
+	entry, load := bb.o.blocks.Pin(key, b.memory(), pinLimit)
+	if !load {
+		if entry != nil {
+			bb.o.hits.Add(1)
+		}
+		return entry
+	}
+	bb.o.misses.Add(1)
+	bb.add(missingBlock{b, entry})
+	return entry
+}
+
+// add puts b in the current GET, or in the next if it is too far away.
+func (bb *blockBatch) add(b missingBlock) {
+	m := bb.missing
+	if len(m) > 0 && (b.position-m[len(m)-1].limit() > mergeGap || b.limit()-m[0].position > bb.o.getMax) {
+		bb.flush()
+	}
+	bb.missing = append(bb.missing, b)
+}
+
+// flush starts one GET for the missing blocks. Each is copied out of the response, so that it is freed on its own,
+// and verified on its own, so that a corrupt block does not fail its neighbours.
+func (bb *blockBatch) flush() {
+	missing := bb.missing
+	if bb.missing = nil; len(missing) == 0 {
+		return
+	}
+	from, to := missing[0].position, missing[len(missing)-1].limit()
+	bb.o.loads.start(func(sc *host.Scope) {
+		err := bb.o.get(sc, bb.loc, from, to-from, bb.priority, func(p []byte) error {
+			for _, m := range missing {
+				body, err := verifiedBody(bb.loc, m.block, p[m.position-from:m.limit()-from])
+				m.entry.Complete(body, m.memory(), err)
+			}
+			return nil
+		})
+		for _, m := range missing {
+			if !m.entry.Done() {
+				m.entry.Complete(nil, 0, err)
+			}
+		}
+	})
+}
+
+// verifiedBody checks that p is the block b and returns a copy of its entries.
+func verifiedBody(loc Location, b block, p []byte) ([]byte, error) {
+	if err := checkBlock(p, b); err != nil {
+		d := loc.damage(b.position, "a block is not valid", err)
+		d.ID, d.Epoch, d.From, d.To = b.stream, b.epoch, b.start, b.end
+		return nil, d
+	}
+	return bytes.Clone(p[blockHeaderSize : len(p)-crcSize]), nil
+}

@@ -1,0 +1,34 @@
+package stream
+
+import (
+	"sync/atomic"
+
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/stream/internal/rangeget"
+)
+
+const checkpointPrefetchTasks = 32
+
+// prefetchCheckpoints loads, concurrently, the checkpoints that an upload of recovered ranges is about to read one
+// after the other. The caller calls stop when it has.
+func (e *Engine) prefetchCheckpoints(sc *host.Scope, parts []part) (stop func()) {
+	var needed []part
+	for _, pt := range parts {
+		if pt.r.shadow == nil && !e.HasState(pt.r.st.id, pt.r.epoch, pt.start) {
+			needed = append(needed, pt)
+		}
+	}
+	sc, stop = sc.Child(0)
+	var last atomic.Int64 // the caller reads the first itself
+	for range min(len(needed)-1, checkpointPrefetchTasks) {
+		e.h.Go(sc, "stream.prefetch", func(sc *host.Scope) {
+			for i := last.Add(1); i < int64(len(needed)) && sc.Err() == nil; i = last.Add(1) {
+				id := needed[i].r.st.id
+				if loc, err := e.cat.Checkpoint(id, needed[i].start); err == nil {
+					_, _ = e.readCheckpoint(sc, id, loc, rangeget.Background) // the caller's own read reports errors
+				}
+			}
+		})
+	}
+	return stop
+}

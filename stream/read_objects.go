@@ -1,0 +1,137 @@
+package stream
+
+import (
+	"errors"
+
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/probe"
+)
+
+// fromObjects adds what one object holds from c.pos on.
+func (e *Engine) fromObjects(sc *host.Scope, c *cursor) (bool, error) {
+	loc, err := e.cat.Lookup(c.id, c.pos)
+	if err != nil && !errors.Is(err, ErrNoObject) {
+		return false, err
+	}
+	if c.pos < loc.LogStart && !c.inner {
+		return false, &OutOfRangeError{c.id, c.pos, loc.LogStart}
+	}
+	if err == nil && loc.Start > c.pos && loc.Gap {
+		probe.Hit(probe.StreamReadOverGap)
+		c.pos = loc.Start
+		return true, nil
+	}
+	if err != nil || loc.Start > c.pos {
+		return e.fromElsewhere(sc, c)
+	}
+	if len(c.rd.slabs) == 0 && len(c.rd.Chunks) > 0 && host.Buggify(e.h, "stream.read.short") {
+		return false, nil
+	}
+	if err := c.budget(sc, e); err != nil {
+		return false, err
+	}
+	n, full, err := e.addObject(sc, c, loc)
+	if err != nil && n == 0 && e.moved(c, loc) {
+		return false, errMoved
+	}
+	e.mu.Lock()
+	e.stats.ObjectReads += uint64(n)
+	e.mu.Unlock()
+	return n > 0 && !full, err
+}
+
+// moved tells that metadata says something else by now about where c.pos is.
+func (e *Engine) moved(c *cursor, loc Location) bool {
+	now, err := e.cat.Lookup(c.id, c.pos)
+	return err != nil || now.Key != loc.Key || now.LogStart > c.pos
+}
+
+// unheld is the error for an offset that is nowhere, although it is below the end.
+func (e *Engine) unheld(c *cursor) error {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	hole := &HoleError{ID: c.id, From: c.pos, To: Unknown, Why: "found in neither the WAL nor an object"}
+	if st := e.streams[c.id]; st != nil {
+		if r := st.rangeAt(c.pos); r != nil {
+			hole.Epoch = r.epoch
+			if r.at(c.pos) != nil {
+				return errMoved // it came while we looked
+			}
+		}
+	}
+	return hole
+}
+
+// addObject adds entries of one object and returns how many; full when the next does not fit.
+func (e *Engine) addObject(sc *host.Scope, c *cursor, loc Location) (n int, full bool, err error) {
+	if loc, err = e.resolve(sc, c.id, loc, c.pos); err != nil {
+		return 0, false, err
+	}
+	index, err := e.objects.index(sc, c.id, loc)
+	if err != nil {
+		return 0, false, err
+	}
+	err = e.objects.readBlocks(sc, loc, c.needs(dataFrom(index, c.id, loc, c.pos)), func(p []byte) bool {
+		var added int
+		added, full = c.addBlock(p)
+		n += added
+		return !full
+	})
+	if err != nil || full {
+		return n, full, err
+	}
+	if n == 0 && c.pos < c.limit && c.left > 0 {
+		d := loc.damage(0, "its index lacks offsets that metadata lists", nil)
+		d.ID = c.id
+		return 0, false, d
+	}
+	return n, false, nil
+}
+
+// needs returns the leading blocks that continue the read and that it has room for.
+func (c *cursor) needs(blocks []block) []block {
+	pos, left := c.pos, int64(c.left)
+	if !c.free {
+		left = min(left, c.rd.cold)
+	}
+	for i, b := range blocks {
+		if pos >= c.limit || left <= 0 || b.start > pos {
+			return blocks[:i]
+		}
+		if pos = b.end; b.start >= c.pos { // of a block that the read begins within, it may need almost nothing
+			left -= int64(b.size)
+		}
+	}
+	return blocks
+}
+
+// indexed reports whether this engine's WAL or tail cache holds an offset.
+func (e *Engine) indexed(id ID, offset int64) bool {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	st := e.streams[id]
+	if st == nil {
+		return false
+	}
+	r := st.rangeAt(offset)
+	return r != nil && r.at(offset) != nil
+}
+
+// addBlock adds entries of the block body p from c.pos on; full when the next does not fit.
+func (c *cursor) addBlock(p []byte) (n int, full bool) {
+	for len(p) > 0 {
+		h := getEntryHeader(p)
+		data := p[entryHeaderSize : entryHeaderSize+int(h.length) : entryHeaderSize+int(h.length)]
+		p = p[entryHeaderSize+int(h.length):]
+		end := h.base + int64(h.count)
+		if end <= c.pos {
+			continue
+		}
+		if !c.fits(len(data), end) {
+			return n, true
+		}
+		c.add(h.base, h.count, data)
+		n++
+	}
+	return n, false
+}

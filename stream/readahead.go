@@ -1,0 +1,323 @@
+package stream
+
+import (
+	"slices"
+	"time"
+
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/stream/internal/rangeget"
+)
+
+const (
+	windowMin      = 2 << 20
+	windowPerTrack = 256 << 10 // of the first window
+	windowMax      = 64 << 20
+	// getCostMin is what a GET takes of the window at least, so that the window bounds requests as well as bytes.
+	getCostMin = 64 << 10
+	// overShareGrace is how long a reader may keep more than twice its share after other readers have arrived.
+	overShareGrace = 2 * time.Second
+
+	// Locations known ahead: for one track, and for all tracks of a reader.
+	hopsMin, hopsMax, hopsTotal = 4, 64, 8192
+	// indexesAhead bounds a reader's prefetched indexes, lookupsMax its concurrent manifest lookups.
+	indexesAhead = 64
+	lookupsMax   = 32
+)
+
+// readAhead chooses what a Reader loads from objects before it is asked. The Reader's mutex guards it.
+//
+// It moves all tracks through shared objects in step: an object is read once every track that is about to need it has
+// reached it. Their blocks are then adjacent and share GETs, whatever order the client names its partitions in.
+type readAhead struct {
+	r       *Reader
+	cache   *objectCache
+	objects map[string]*upcomingObject
+
+	buffered  int64 // cost of the pinned blocks
+	consumed  int64 // cost of the blocks that were read; the window grows with it
+	passed    int   // objects finished; the index prefetch grows with it
+	indexes   int   // pinned
+	lookups   int   // running
+	turn      int
+	overSince host.Time
+}
+
+func (a *readAhead) share() int64 { return a.cache.readAheadLimit() / max(a.cache.readers.Load(), 1) }
+
+func (a *readAhead) window() int64 {
+	return min(max(windowMin, int64(len(a.r.order))*windowPerTrack)+2*a.consumed, windowMax, a.share())
+}
+
+// shrink takes one track's part of the growth back after a seek.
+func (a *readAhead) shrink() {
+	a.consumed -= a.consumed / int64(len(a.r.order))
+	a.passed -= a.passed / len(a.r.order)
+}
+
+// overShare reports whether the reader must give up its blocks and start again within its share.
+func (a *readAhead) overShare(now host.Time) bool {
+	if a.buffered <= max(2*a.share(), windowMin) {
+		a.overSince = 0
+	} else if a.overSince == 0 {
+		a.overSince = now
+	}
+	if a.overSince == 0 || now.Sub(a.overSince) < overShareGrace {
+		return false
+	}
+	a.overSince = 0
+	return true
+}
+
+func (a *readAhead) release(p *piece, consumed bool) {
+	if a.buffered -= p.cost; consumed {
+		a.consumed = min(a.consumed+p.cost, windowMax)
+	} else {
+		a.cache.unread.Add(uint64(len(p.body())))
+	}
+	p.block.Release(consumed)
+}
+
+// stop ends t's read-ahead after the pieces that it has.
+func (a *readAhead) stop(t *track) {
+	if t.cancel != nil {
+		t.cancel()
+	}
+	for len(t.hops) > 0 {
+		a.popHop(t)
+	}
+	t.located, t.stopped = t.next, true
+}
+
+// plan starts as many loads as the window allows.
+func (a *readAhead) plan() {
+	for _, t := range a.r.order {
+		if t.failed() {
+			a.r.reset(t)
+			a.stop(t)
+		}
+		a.locate(t)
+	}
+	window := a.window()
+	getBytes := min(window/4, a.cache.getMax)
+	for a.buffered == 0 || a.buffered+getBytes <= window {
+		if t := a.nextTrack(); t == nil || !a.load(t, getBytes) {
+			break
+		}
+	}
+	a.prefetchIndexes()
+}
+
+// locate extends t's hops up to where this engine's WAL or tail cache takes over.
+func (a *readAhead) locate(t *track) {
+	e, depth := a.r.e, min(max(hopsTotal/len(a.r.order), hopsMin), hopsMax)
+	for !t.stopped && !t.atEnd && t.cancel == nil && len(t.hops) < depth {
+		loc, err := e.cat.Lookup(t.id, t.located)
+		switch {
+		case err != nil || loc.Start > t.located || loc.LogStart > t.located || e.indexed(t.id, t.located):
+			t.atEnd = true
+		case !loc.Manifest:
+			a.pushHop(t, loc)
+		case a.lookups < lookupsMax && len(t.hops) <= depth/2:
+			a.expand(t, loc, depth-len(t.hops))
+		default:
+			return
+		}
+	}
+}
+
+// expand finds t's next n locations within a manifest, in a task: that may need the store.
+func (a *readAhead) expand(t *track, manifest Location, n int) {
+	a.lookups++
+	from := t.located
+	a.r.spawn(t, "stream.locate", 0, func(sc *host.Scope) func(bool) {
+		var found []Location
+		for from < manifest.End && len(found) < n {
+			loc, err := a.r.e.resolve(sc, t.id, manifest, from)
+			if err != nil || loc.Start > from || loc.End <= from {
+				break
+			}
+			found, from = append(found, loc), loc.End
+		}
+		return func(current bool) {
+			if a.lookups--; !current {
+				return
+			}
+			t.stopped = len(found) == 0
+			for i := 0; i < len(found) && !a.r.e.indexed(t.id, t.located); i++ {
+				a.pushHop(t, found[i])
+			}
+		}
+	})
+}
+
+func (a *readAhead) pushHop(t *track, loc Location) {
+	object := a.objects[loc.Key]
+	if object == nil {
+		object = &upcomingObject{}
+		a.objects[loc.Key] = object
+	}
+	object.hops++
+	behind := len(t.hops) > 0 && !slices.ContainsFunc(t.hops, func(h hop) bool { return h.object == object })
+	if behind {
+		object.behind++
+	}
+	t.hops, t.located = append(t.hops, hop{loc, object, behind}), loc.End
+}
+
+func (a *readAhead) popHop(t *track) {
+	first := t.hops[0]
+	t.hops[0] = hop{}
+	if t.hops = t.hops[1:]; len(t.hops) > 0 && t.hops[0].behind {
+		t.hops[0].object.behind--
+	}
+	if first.object.hops--; first.object.hops > 0 {
+		return
+	}
+	delete(a.objects, first.Key)
+	finished := t.next >= first.End
+	if finished {
+		a.passed = min(a.passed+1, hopsMax)
+	}
+	if first.object.index != nil {
+		first.object.index.Release(finished)
+		a.indexes--
+	}
+}
+
+// nextTrack returns, round robin, a track whose next object is due and has its index loaded; nil if there is none.
+func (a *readAhead) nextTrack() *track {
+	order := a.r.order
+	var held *track
+	cycle := true
+	for i := range order {
+		at := (a.turn + i) % len(order)
+		t := order[at]
+		if len(t.hops) == 0 {
+			continue
+		}
+		if t.hops[0].object.behind > 0 {
+			held = t
+			continue
+		}
+		if cycle = false; a.hasIndex(t) {
+			a.turn = at + 1
+			return t
+		}
+	}
+	if cycle && held != nil && a.hasIndex(held) { // streams can pass through merged objects in opposite orders
+		return held
+	}
+	return nil
+}
+
+// hasIndex requests the index of t's next object and reports whether that load has ended.
+func (a *readAhead) hasIndex(t *track) bool {
+	h := &t.hops[0]
+	if h.object.index == nil && a.indexes < 2*indexesAhead && !a.pinIndex(h, a.cache.indexes.Limit()) {
+		a.stop(t)
+		a.r.signal.Notify() // tracks that waited for t are due now
+		return false
+	}
+	return h.object.index != nil && h.object.index.Done()
+}
+
+func (a *readAhead) pinIndex(h *hop, pinLimit int64) bool {
+	if h.object.index = a.cache.pinIndex(h.Location, rangeget.Prefetch, pinLimit); h.object.index == nil {
+		return false
+	}
+	h.object.index.Subscribe(a.r.signal)
+	a.indexes++
+	return true
+}
+
+// prefetchIndexes requests the indexes of upcoming objects, nearest first, within half of the index cache.
+func (a *readAhead) prefetchIndexes() {
+	limit := a.cache.indexes.Limit() / 2
+	share := limit / max(a.cache.readers.Load(), 1) / (a.cache.indexSize.Load() + entryOverhead)
+	most := min(indexesAhead, int(share), len(a.objects))
+	for depth := range min(2+2*a.passed, hopsMax) {
+		for _, t := range a.r.order {
+			if a.indexes >= most {
+				return
+			}
+			if depth < len(t.hops) && t.hops[depth].object.index == nil && !a.pinIndex(&t.hops[depth], limit) {
+				return
+			}
+		}
+	}
+}
+
+// load starts a GET of about getBytes in t's next object, for t or its neighbours there. It reports false when the
+// reader has to consume blocks before the cache has room for more.
+func (a *readAhead) load(t *track, getBytes int64) bool {
+	h := t.hops[0]
+	index, err := h.object.index.Result()
+	own := dataFrom(index, t.id, h.Location, t.next)
+	if err != nil || len(own) == 0 || own[0].start > t.next {
+		a.stop(t)
+		return true
+	}
+	run := index[a.runStart(index, h.object, own[0]):]
+	batch := blockBatch{o: a.cache, loc: h.Location, priority: rangeget.Prefetch}
+	defer batch.flush()
+	start, end := run[0].position, run[0].position
+	for _, b := range run {
+		if end > start && (b.position-end > mergeGap || b.limit()-start > getBytes) {
+			break
+		}
+		owner := a.owner(h.object, b)
+		if owner == nil || b.start > owner.next {
+			continue
+		}
+		entry := batch.pin(b, a.cache.readAheadLimit())
+		if entry == nil && a.buffered > 0 {
+			return false
+		}
+		if entry == nil {
+			break
+		}
+		p := piece{end: b.end, cost: b.memory(), block: entry}
+		if end == start {
+			p.cost = max(p.cost, getCostMin)
+		}
+		a.pushPiece(owner, p)
+		end = b.limit()
+	}
+	if end == start {
+		a.stop(t)
+	}
+	return true
+}
+
+func (a *readAhead) pushPiece(t *track, p piece) {
+	p.block.Subscribe(a.r.signal)
+	a.buffered += p.cost
+	t.pieces, t.next = append(t.pieces, p), p.end
+	for len(t.hops) > 0 && t.next >= t.hops[0].End {
+		a.popHop(t)
+		a.locate(t)
+	}
+}
+
+// runStart returns where in the index the run of wanted blocks begins that b is part of.
+func (a *readAhead) runStart(index []block, object *upcomingObject, b block) int {
+	first := blockAt(index, b.position)
+	for i := first - 1; i >= 0 && index[first].position-index[i].limit() <= mergeGap; i-- {
+		if a.owner(object, index[i]) != nil {
+			first = i
+		}
+	}
+	return first
+}
+
+// owner returns the track that has reached object and has yet to load its block b; nil if there is none.
+func (a *readAhead) owner(object *upcomingObject, b block) *track {
+	t := a.r.tracks[b.stream]
+	if t == nil || b.kind != blockData || len(t.hops) == 0 {
+		return nil
+	}
+	if h := &t.hops[0]; h.object != object || b.epoch != h.Epoch || b.end <= t.next || b.start >= h.End {
+		return nil
+	}
+	return t
+}

@@ -1,0 +1,106 @@
+package stream
+
+import (
+	"errors"
+	"time"
+
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/objectstore"
+)
+
+const (
+	directBytesMax = 4 << 20
+	// directTimeout gives other streams their turn. The GETs of a read that timed out go on.
+	directTimeout = 5 * time.Second
+	// directHold is how long a result waits for the consumer: other readers may be queued for its memory.
+	directHold = time.Second
+	// Read-ahead is bypassed when it has given the consumer nothing for readerStarved, or one stream nothing for
+	// trackStarved.
+	readerStarved = time.Second
+	trackStarved  = 10 * time.Second
+)
+
+// directReads runs Engine.Read in the background wherever read-ahead does not serve a Reader: for entries in a WAL,
+// when the block cache has no room, and after a failed load. Read-ahead therefore needs no error handling: retries,
+// relocation and the errors that a consumer sees are all Engine.Read's. The Reader's mutex guards it.
+type directReads struct {
+	r     *Reader
+	bytes int64 // of Config.ColdBytes, for running reads and their results
+	turn  int
+}
+
+// start begins the reads that are due, round robin, within a quarter of the memory for cold reads.
+func (d *directReads) start() {
+	r := d.r
+	starved := r.starvedSince != 0 && r.seen.Sub(r.starvedSince) >= readerStarved
+	first := d.turn
+	for i := 0; i < len(r.order) && d.bytes <= r.e.cfg.ColdBytes/4; i++ {
+		at := (first + i) % len(r.order)
+		t := r.order[at]
+		if !t.wanted || t.waitingSince == 0 || t.busy() {
+			continue
+		}
+		if (t.stopped || t.atEnd) && len(t.hops) == 0 || starved || t.seen.Sub(t.waitingSince) >= trackStarved {
+			d.read(t)
+			d.turn = at + 1
+		}
+	}
+}
+
+func (d *directReads) read(t *track) {
+	e := d.r.e
+	d.r.ahead.stop(t)
+	t.wanted = false
+	from, limit, maxBytes := t.pos, t.limit, min(max(t.maxBytes, 1), directBytesMax)
+	reserved := int64(maxBytes + e.cfg.BlockBytes)
+	d.bytes += reserved
+	d.r.spawn(t, "stream.read", e.h.Now().Add(directTimeout), func(sc *host.Scope) func(bool) {
+		var p piece
+		rd, err := e.Read(sc, t.id, from, limit, maxBytes, false)
+		if err == nil {
+			p = detach(rd)
+		} else if sc.Err() != nil || errors.Is(err, ErrStore) && !objectstore.Definite(err) {
+			err = ErrNotNow
+		}
+		return func(current bool) {
+			d.bytes += p.cost - reserved
+			switch {
+			case !current:
+				d.release(&p)
+			case len(p.data) == 0:
+				t.outcome = &directOutcome{err}
+			default:
+				p.loadedAt = e.h.Now()
+				t.pieces = append(t.pieces, p)
+				t.next, t.located, t.stopped = p.end, p.end, false
+			}
+		}
+	})
+}
+
+// detach copies rd into a piece and releases it, so that a slow consumer holds no slabs and no whole blocks. The piece
+// takes over as much of rd's memory budget as it needs.
+func detach(rd *Read) piece {
+	defer rd.Release()
+	p := piece{data: make([]byte, 0, rd.Bytes+len(rd.Chunks)*entryHeaderSize)}
+	var header [entryHeaderSize]byte
+	for _, ch := range rd.Chunks {
+		entryHeader{base: ch.Base, count: ch.Count, length: uint32(len(ch.Data))}.put(header[:])
+		p.data = append(append(p.data, header[:]...), ch.Data...)
+		p.end = ch.Base + int64(ch.Count)
+	}
+	p.cost = min(rd.cold, int64(len(p.data)))
+	rd.cold -= p.cost
+	return p
+}
+
+func (d *directReads) release(p *piece) {
+	if d.bytes -= p.cost; p.cost > 0 {
+		d.r.e.cold.Release(p.cost)
+	}
+}
+
+// unclaimed reports whether t has held the result of a direct read for too long.
+func (*directReads) unclaimed(t *track, now host.Time) bool {
+	return len(t.pieces) > 0 && t.pieces[0].block == nil && now.Sub(t.pieces[0].loadedAt) > directHold
+}

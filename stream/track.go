@@ -1,0 +1,99 @@
+package stream
+
+import "github.com/weirmq/weir/host"
+
+// track is a Reader's position in one stream and what it has ahead of it. The Reader's mutex guards it.
+//
+//	pos ── pieces: loaded or loading ── next ── hops: located ── located
+type track struct {
+	id                 ID
+	pos, next, located int64
+	pieces             []piece
+	hops               []hop
+
+	atEnd   bool   // objects ended at located when last asked; each request asks again
+	stopped bool   // read-ahead failed at located; a direct read takes over there
+	cancel  func() // of the task that works for the track: a direct read or a manifest lookup
+	outcome *directOutcome
+
+	round        uint64    // of the last request for it
+	seen         host.Time // of the last request for it
+	waitingSince host.Time // requests have found nothing since; 0 = the last one found data
+	wanted       bool      // a request found nothing, and no direct read has started since
+	limit        int64     // of that request
+	maxBytes     int       // of that request
+}
+
+// piece is consecutive entries in the encoding of a block: a pinned block, or the result of a direct read.
+type piece struct {
+	end  int64
+	cost int64 // bytes of the read-ahead window, or of Config.ColdBytes for a direct read
+
+	block *cachedBlock
+
+	data     []byte
+	loadedAt host.Time
+}
+
+// directOutcome is the result of a direct read that returned no entries.
+type directOutcome struct{ err error }
+
+// hop is a location that a track will read.
+type hop struct {
+	Location
+	object *upcomingObject
+	behind bool // counted in object.behind
+}
+
+// upcomingObject is an object that some of a Reader's tracks will read.
+type upcomingObject struct {
+	hops   int
+	behind int          // tracks that have other objects to read first
+	index  *cachedIndex // nil until requested
+}
+
+// body returns the piece's entries; nil while they load or if that failed.
+func (p *piece) body() []byte {
+	if p.block == nil || !p.block.Done() {
+		return p.data
+	}
+	body, _ := p.block.Result()
+	return body
+}
+
+// ready reports whether a request would get a result.
+func (t *track) ready() bool {
+	return t.outcome != nil || len(t.pieces) > 0 && t.pieces[0].body() != nil
+}
+
+// failed reports whether the next block could not be loaded.
+func (t *track) failed() bool {
+	return len(t.pieces) > 0 && t.pieces[0].block != nil && t.pieces[0].block.Done() && t.pieces[0].body() == nil
+}
+
+// busy reports whether what the track needs next is there or on its way.
+func (t *track) busy() bool {
+	if len(t.pieces) > 0 || t.outcome != nil {
+		return true
+	}
+	if len(t.hops) == 0 {
+		return t.cancel != nil
+	}
+	index := t.hops[0].object.index
+	return index != nil && !index.Done()
+}
+
+// fill adds the loaded entries from c.pos on and returns the size of the pieces that they lie in.
+func (t *track) fill(c *cursor) (held int64) {
+	for i := range t.pieces {
+		body := t.pieces[i].body()
+		n, full := c.addBlock(body)
+		if n > 0 {
+			held += int64(len(body))
+		}
+		if full || c.pos < t.pieces[i].end {
+			break
+		}
+	}
+	return held
+}
