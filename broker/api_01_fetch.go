@@ -95,7 +95,8 @@ func handleFetch(b *Broker, sc *host.Scope, c *call) (reply, error) {
 		resp.ErrorCode = int16(codeFetchSessionIDNotFound)
 		return encode(c, resp), nil
 	}
-	f := &fetchCall{b: b, c: c, req: req, version: c.version, cold: coldFetch{conn: c.conn, began: b.h.Now()}}
+	f := &fetchCall{b: b, c: c, req: req, version: c.version}
+	f.cold = coldFetch{conn: c.conn, began: b.h.Now(), oneShot: req.MaxWaitMillis <= 0}
 	until := c.received.Add(min(time.Duration(req.MaxWaitMillis)*time.Millisecond, fetchWaitMax))
 	f.soon = min(until, c.received.Add(arrivalWait))
 	if b.cfg.Cluster != nil && !b.holdsLease() {

@@ -18,31 +18,36 @@ import (
 func handleListOffsets(b *Broker, sc *host.Scope, c *call) (reply, error) {
 	req := c.req.(*kmsg.ListOffsetsRequest)
 	resp := req.ResponseKind().(*kmsg.ListOffsetsResponse)
+	var lookups timestampLookups
 	for i := range req.Topics {
 		rt := &req.Topics[i]
 		t, code := b.find(rt.Topic, [16]byte{}, false)
 		out := kmsg.NewListOffsetsResponseTopic()
 		out.Topic = rt.Topic
+		out.Partitions = make([]kmsg.ListOffsetsResponseTopicPartition, len(rt.Partitions))
 		for j := range rt.Partitions {
 			want := &rt.Partitions[j]
-			p := kmsg.NewListOffsetsResponseTopicPartition()
+			p := &out.Partitions[j]
+			p.Default()
 			p.Partition, p.Timestamp, p.Offset, p.LeaderEpoch = want.Partition, -1, -1, -1
 			pc := code
 			var pt *part
 			if pc == codeNone && t.internal && t.has(want.Partition) {
-				listEmpty(want, &p)
+				listEmpty(want, p)
 			} else if pc == codeNone {
 				if pt, pc = b.awaitPart(sc, t, want.Partition, c.received.Add(arrivalWait)); pc == codeKafkaStorageError {
-					pc, pt = t.listRemains(want, &p), nil
+					pc, pt = t.listRemains(want, p), nil
 				}
 			}
 			if pc == codeNone && pt != nil {
-				pc = pt.listOffset(sc, c.version, req.IsolationLevel == readCommitted, want, &p)
+				pc = pt.listOffset(&lookups, c.version, req.IsolationLevel == readCommitted, want, p)
 			}
 			p.ErrorCode = int16(pc)
-			out.Partitions = append(out.Partitions, p)
 		}
 		resp.Topics = append(resp.Topics, out)
+	}
+	if err := lookups.run(b.h, sc); err != nil {
+		return reply{}, err
 	}
 	if all := asksAll(req); all && !b.holdsFence(sc) || !all && !b.vouches() {
 		refuseAll(resp)
@@ -93,9 +98,9 @@ const (
 	listEarliestUpload = -6
 )
 
-// listOffset answers for one partition.
-func (p *part) listOffset(sc *host.Scope, version int16, committed bool, want *kmsg.ListOffsetsRequestTopicPartition,
-	out *kmsg.ListOffsetsResponseTopicPartition) Code {
+// listOffset answers for one partition, or adds it to lookups if that may need the store.
+func (p *part) listOffset(lookups *timestampLookups, version int16, committed bool,
+	want *kmsg.ListOffsetsRequestTopicPartition, out *kmsg.ListOffsetsResponseTopicPartition) Code {
 	current := int32(-1)
 	if version >= 4 {
 		current = want.CurrentLeaderEpoch
@@ -113,7 +118,7 @@ func (p *part) listOffset(sc *host.Scope, version int16, committed bool, want *k
 	case ts == listLatestTiered && version >= 9:
 		return codeNone
 	case ts == listMaxTimestamp && version >= 7, ts >= 0:
-		return p.listTimestamp(sc, ts, m, out)
+		*lookups = append(*lookups, timestampLookup{p, ts, m, out})
 	default:
 		return codeUnsupportedVersion
 	}
@@ -156,13 +161,39 @@ func (p *part) epochAt(offset int64) int32 {
 // timestampUnpackMax bounds what one look-up by timestamp unpacks, in bytes.
 const timestampUnpackMax = 64 << 20
 
-// listTimestamp finds the first record at or after ts, or that with the largest timestamp for listMaxTimestamp.
-func (p *part) listTimestamp(sc *host.Scope, ts int64, m marks, out *kmsg.ListOffsetsResponseTopicPartition) Code {
-	search := timestampSearch{stream: p.stream, start: m.logStart, end: m.end}
+// timestampTasks bounds the concurrent lookups of one request.
+const timestampTasks = 32
+
+// timestampLookup is a partition of a request that asks by timestamp.
+type timestampLookup struct {
+	part      *part
+	timestamp int64
+	marks     marks
+	out       *kmsg.ListOffsetsResponseTopicPartition
+}
+
+type timestampLookups []timestampLookup
+
+// run fills in the responses, concurrently.
+func (l timestampLookups) run(h host.Host, sc *host.Scope) error {
+	var decoding host.Mutex
+	decoding.Init(h)
+	return parallel(h, sc, "broker.timestamp", len(l), timestampTasks, func(sc *host.Scope, i int) error {
+		l[i].out.ErrorCode = int16(l[i].find(sc, &decoding))
+		return sc.Err()
+	})
+}
+
+// find finds the first record at or after the timestamp, or that with the largest one for listMaxTimestamp.
+func (l *timestampLookup) find(sc *host.Scope, decoding *host.Mutex) Code {
+	p, ts, m, out := l.part, l.timestamp, l.marks, l.out
+	search := timestampSearch{stream: p.stream, start: m.logStart, end: m.end, decoding: decoding}
 	var err error
 	if ts == listMaxTimestamp {
 		if ts = m.maxTimestamp; ts < 0 && m.logStart > 0 { // the batch that had it may be deleted
-			ts, err = search.largest(sc)
+			if ts, err = search.largest(sc); err != nil { // an object may have been replaced under the search
+				ts, err = search.largest(sc)
+			}
 		}
 	}
 	offset := int64(-1)

@@ -385,16 +385,7 @@ func (b *Broker) reopenRanges(sc *host.Scope) error {
 
 // each runs fn for 0..n-1, many at a time, and returns the first error.
 func (b *Broker) each(sc *host.Scope, n int, fn func(*host.Scope, int) error) error {
-	for from := 0; from < n; from += openingTasks {
-		g := host.NewGroup(b.h, sc)
-		for i := from; i < min(n, from+openingTasks); i++ {
-			g.Go("broker.each", func(sc *host.Scope) error { return fn(sc, i) })
-		}
-		if err := g.Wait(); err != nil {
-			return err
-		}
-	}
-	return nil
+	return parallel(b.h, sc, "broker.each", n, openingTasks, fn)
 }
 
 // writerID stamps every object with who wrote it.

@@ -26,9 +26,13 @@ type coldFetch struct {
 	conn         *conn
 	began        host.Time
 	slowConsumer bool
+	// oneShot is a request without a max wait. Its client may take an empty response for the end of the log, so the
+	// first partition that has records is waited for (KIP-74).
+	oneShot bool
 
 	// Of the latest pass over the request's partitions.
 	loading int  // partitions
+	first   bool // one of them is the first partition with records of a oneShot request
 	missed  bool // a partition has records that the response lacks
 	taken   []coldRecords
 	last    *stream.Read // the latest read, if the Reader served it
@@ -43,7 +47,7 @@ type coldRecords struct {
 }
 
 // begin and end enclose a pass over the request's partitions.
-func (c *coldFetch) begin() { c.loading, c.missed, c.taken = 0, false, c.taken[:0] }
+func (c *coldFetch) begin() { c.loading, c.first, c.missed, c.taken = 0, false, false, c.taken[:0] }
 
 func (c *coldFetch) end() {
 	if r := c.conn.cold; r != nil && r.EndRound() {
@@ -63,7 +67,10 @@ func (c *coldFetch) read(id stream.ID, from, limit int64, maxBytes int, strictMa
 	}
 	read, err = c.conn.cold.Read(id, from, limit, maxBytes, strictMax)
 	if errors.Is(err, stream.ErrNotAtHand) {
-		c.loading++
+		if c.loading++; c.oneShot && !strictMax && !c.missed {
+			c.first = true
+			c.conn.cold.Expedite(id)
+		}
 		err = stream.ErrNotNow
 	}
 	c.last, c.lastID, c.missed = read, id, c.missed || errors.Is(err, stream.ErrNotNow)
@@ -92,7 +99,7 @@ func (c *coldFetch) waitUntil(bytes, partitions int) host.Time {
 		return 0
 	case c.loading == partitions:
 		return c.began.Add(coldOnlyWait)
-	case bytes == 0:
+	case bytes == 0, c.first:
 		return c.began.Add(coldWait)
 	case c.slowConsumer:
 		return c.began.Add(slowConsumerWait)

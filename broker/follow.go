@@ -237,24 +237,17 @@ func (b *Broker) newPart(t *topic, index int32, v *metadata.Partition) *part {
 	return p
 }
 
-// openingTasks bounds the partitions that are opened at the same time: each waits for a sync, and the
+// openingTasks bounds the commands that are proposed at the same time: each waits for a sync, and the
 // syncs are shared.
 const openingTasks = 64
 
 // openParts opens the ranges of new parts, many at a time.
 func (b *Broker) openParts(sc *host.Scope, parts []*part) error {
-	for len(parts) > 0 {
-		n := min(len(parts), b.atMost(openingTasks, "broker.follow.open"))
-		g := host.NewGroup(b.h, sc)
-		for _, p := range parts[:n] {
-			g.Go("broker.open", p.open)
-		}
-		if err := g.Wait(); err != nil {
-			return err
-		}
-		parts = parts[n:]
+	if len(parts) == 0 {
+		return nil
 	}
-	return nil
+	return parallel(b.h, sc, "broker.open", len(parts), b.atMost(openingsMax, "broker.follow.open"),
+		func(sc *host.Scope, i int) error { return parts[i].open(sc) })
 }
 
 // install shows requests the topics that have changed, and hides those that are gone.

@@ -15,6 +15,7 @@ import (
 type timestampSearch struct {
 	stream     *stream.Stream
 	start, end int64
+	decoding   *host.Mutex // shared by the searches of one request, so that it decompresses one batch at a time
 }
 
 // firstSince returns the first record with a timestamp of at least ts; its offset is -1 if there is none.
@@ -73,6 +74,8 @@ func (s timestampSearch) largest(sc *host.Scope) (int64, error) {
 // visit shows fn the records of read that lie in the searched range, releases it and returns the offset after it.
 func (s timestampSearch) visit(read *stream.Read, fn func(offset, timestamp int64)) (next int64, err error) {
 	defer read.Release()
+	s.decoding.Lock()
+	defer s.decoding.Unlock()
 	dec := batch.NewDecoder(timestampUnpackMax)
 	for _, ch := range read.Chunks {
 		b, err := batch.Parse(ch.Data)

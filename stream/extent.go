@@ -106,7 +106,7 @@ func (s *Stream) Split(sc *host.Scope, x Extent) ([]Extent, error) {
 }
 
 func (s *Stream) splitObject(sc *host.Scope, x Extent) (parts []Extent, err error) {
-	blocks, err := s.e.index(sc, *x.loc)
+	blocks, err := s.e.objects.index(sc, s.r.st.id, *x.loc)
 	if err != nil {
 		return nil, withID(err, s.r.st.id)
 	}
@@ -128,7 +128,7 @@ func (s *Stream) splitObject(sc *host.Scope, x Extent) (parts []Extent, err erro
 }
 
 func (s *Stream) splitBlock(sc *host.Scope, x Extent) (parts []Extent, err error) {
-	p, err := s.e.block(sc, *x.loc, *x.block)
+	p, err := s.e.objects.awaitBlock(sc, *x.loc, *x.block, nil)
 	if err != nil {
 		return nil, err
 	}

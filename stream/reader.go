@@ -73,6 +73,9 @@ func (r *Reader) Read(id ID, from, limit int64, maxBytes int, strictMax bool) (*
 		}
 		return nil, ErrNotAtHand
 	}
+	if r.direct.urgent == t {
+		r.direct.urgent = nil
+	}
 	outcome := t.outcome
 	if t.waitingSince, t.outcome = 0, nil; outcome != nil && outcome.err != nil {
 		return nil, outcome.err
@@ -95,6 +98,13 @@ func (r *Reader) Skip(id ID, from int64) {
 	if t := r.tracks[id]; t != nil && t.pos == from {
 		t.seen, t.waitingSince, t.wanted = r.e.h.Now(), 0, false
 	}
+}
+
+// Expedite loads a stream whose Read returned ErrNotAtHand without waiting for its turn or for room in the window.
+func (r *Reader) Expedite(id ID) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.direct.urgent = r.tracks[id]
 }
 
 // EndRound starts the loads for this round's reads, together, so that neighbouring streams share GETs. It reports

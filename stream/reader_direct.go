@@ -24,15 +24,19 @@ const (
 // when the block cache has no room, and after a failed load. Read-ahead therefore needs no error handling: retries,
 // relocation and the errors that a consumer sees are all Engine.Read's. The Reader's mutex guards it.
 type directReads struct {
-	r     *Reader
-	bytes int64 // of Config.ColdBytes, for running reads and their results
-	turn  int
+	r      *Reader
+	bytes  int64 // of Config.ColdBytes, for running reads and their results
+	turn   int
+	urgent *track // is read first, and beyond the bound
 }
 
 // start begins the reads that are due, round robin, within a quarter of the memory for cold reads.
 func (d *directReads) start() {
 	r := d.r
 	starved := r.starvedSince != 0 && r.seen.Sub(r.starvedSince) >= readerStarved
+	if t := d.urgent; t != nil && t.wanted && !t.busy() && r.tracks[t.id] == t {
+		d.read(t)
+	}
 	first := d.turn
 	for i := 0; i < len(r.order) && d.bytes <= r.e.cfg.ColdBytes/4; i++ {
 		at := (first + i) % len(r.order)
