@@ -55,6 +55,7 @@ func Draw(seed uint64) workload.Settings {
 		s.Rates = slices.DeleteFunc(s.Rates, func(f workload.FaultRate) bool { return f.Kind == fault.Usurp })
 	}
 	drawNotice(workload.Stream(seed, "notice", 0), &s)
+	s.DrawTrimmer(workload.Stream(seed, "trimmer", 0))
 	strikes := s.Cluster.Strikes
 	slices.SortStableFunc(strikes, func(a, b workload.Strike) int { return cmp.Compare(a.At, b.At) })
 	return s

@@ -110,6 +110,10 @@ func (a *actor) do(sc *host.Scope, op *Op) {
 		a.fetchCommitted(sc, op)
 	case OpJoin, OpHeartbeat, OpLeave, OpMemberCommit:
 		a.team(sc, op)
+	case OpDeleteRecords:
+		a.deleteRecords(sc, op)
+	case OpSetRetention:
+		_ = a.setRetention(sc, op.RetentionMs, op.RetentionBytes) // the oracle allows for an unknown outcome
 	case OpInitAgain:
 		a.initAgain(sc)
 	case OpEpochBump:
@@ -157,6 +161,7 @@ func (a *actor) record(op check.Op, outcome check.Outcome) {
 		a.c.produced++
 	}
 	a.c.read = a.c.read || len(op.Records) > 0
+	a.c.trims.recorded(&op)
 	a.c.history.Ops = append(a.c.history.Ops, op)
 }
 

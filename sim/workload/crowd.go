@@ -25,6 +25,7 @@ type Crowd struct {
 	history      check.History
 	topicID      [16]byte // of the judged topic
 	durable      *durableSet
+	trims        *trimOracle
 	batches      batchReader // what clients read
 	producerIDs  map[int64]bool
 	began        host.Time // the clients' work
@@ -67,6 +68,7 @@ const birthTakes = 3 * time.Minute
 func (c *Crowd) init(p *Plan) {
 	c.plan, c.settings, c.durable = p, &p.Settings, newDurableSet()
 	c.producerIDs, c.between = map[int64]bool{}, map[fault.Kind]uint64{}
+	c.trims = newTrimOracle(c)
 	n := 0
 	for i := range p.Ops {
 		n += max(1, len(p.Ops[i].Batches))

@@ -65,6 +65,9 @@ func (c *Crowd) eventually(what string, fn func(a *actor, sc *host.Scope) error)
 
 // progress demands that every partition takes a record and serves it, and that offsets can be committed and read.
 func (c *Crowd) progress() error {
+	if err := c.stopTrimming(); err != nil {
+		return err
+	}
 	for p := range c.settings.Partitions {
 		err := c.eventually(fmt.Sprintf("produce to %s/%d and read it", topicName, p),
 			func(a *actor, sc *host.Scope) error { return a.roundTrip(sc, p) })

@@ -97,6 +97,8 @@ func (d *drawer) one() Op {
 		return d.member()
 	case RoleAdmin:
 		return d.admin()
+	case RoleTrimmer:
+		return d.trim()
 	}
 	panic("workload: a client of role " + string(d.c.Role))
 }

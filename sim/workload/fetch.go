@@ -28,6 +28,10 @@ func (a *actor) fetch(sc *host.Scope, o *Op) {
 	if err != nil {
 		return // a read that was not answered says nothing
 	}
+	if part.ErrorCode == codeOutOfRange && a.c.trims != nil {
+		a.resetPosition(sc, o.Partition)
+		return
+	}
 	switch part.ErrorCode {
 	case 0:
 	case codeNotLeader, codeUnknownTopic, codeUnknownTopicID, codeLeaderNotAvail, codeStorage:
@@ -150,6 +154,7 @@ func (a *actor) readLog(sc *host.Scope, p int32) (reading, error) {
 		return log, fmt.Errorf("list offsets of %s: codes %d, %d", log.Partition, start.ErrorCode, end.ErrorCode)
 	}
 	log.Start = start.Offset
+	a.c.trims.explain(&log.Log)
 	a.byID = p%2 == 1
 	n := end.Offset - start.Offset
 	log.Values, log.times, log.epochs = make([]check.Value, n), make([]int64, n), make([]int32, n)

@@ -140,6 +140,8 @@ func partitionsOf(req kmsg.Request, names map[[16]byte]string) (list []check.Par
 				add(r.Topics[i].Topic, [16]byte{}, r.Topics[i].Partitions[j].Partition)
 			}
 		}
+	case *kmsg.DeleteRecordsRequest:
+		add(r.Topics[0].Topic, [16]byte{}, r.Topics[0].Partitions[0].Partition)
 	case *kmsg.OffsetForLeaderEpochRequest:
 		for i := range r.Topics {
 			for j := range r.Topics[i].Partitions {

@@ -70,11 +70,18 @@ func (l *Ledger) judge(report *fsck.Report, when string) {
 		l.fail("fsck:"+string(report.Findings[0].Kind), "audit %d, %s: %w", l.n, when, report.Err())
 		return
 	}
+	starts := map[int32]int64{} // the history checker decides whether a log may start there
+	for i := range report.Streams {
+		if s := &report.Streams[i]; s.Topic == topicName {
+			starts[s.Partition] = s.LogStart
+		}
+	}
 	for _, b := range l.acked {
-		log := l.logs[b.partition]
+		log, start := l.logs[b.partition], starts[b.partition]
 		for i, v := range b.values {
 			at := b.offset + int64(i)
 			switch {
+			case at < start:
 			case log == nil || at >= int64(len(log.last)) || log.last[at] != l.n:
 				l.fail(oracleAudit, "audit %d, %s: %s of %s/%d was acknowledged at offset %d, which is in no object and no WAL: "+
 					"%+v, %v", l.n, when, v, topicName, b.partition, at, report.Stream(topicName, b.partition), report.Notes)

@@ -45,6 +45,8 @@ const (
 	OpMemberCommit   OpKind = "member-commit"
 	OpInitAgain      OpKind = "init-again"
 	OpEpochBump      OpKind = "epoch-bump"
+	OpDeleteRecords  OpKind = "delete-records"
+	OpSetRetention   OpKind = "set-retention"
 )
 
 // Op is one operation of one client, with everything that its client decides. What is left to draw is noise.
@@ -73,6 +75,10 @@ type Op struct {
 	MaxBytes int32     `json:"max_bytes,omitempty"` // of a fetch
 	Wait     host.Time `json:"wait_ns,omitempty"`   // of a fetch: how long the broker may wait for records
 	Slow     host.Time `json:"slow_ns,omitempty"`   // how long the client takes to read the answer
+
+	Keep           int64 `json:"keep,omitempty"`            // of a delete-records: how many records stay
+	RetentionMs    int64 `json:"retention_ms,omitempty"`    // of a set-retention; -1 = unlimited
+	RetentionBytes int64 `json:"retention_bytes,omitempty"` // likewise
 }
 
 // Batch is one batch of a produce: how many bytes of padding each record has.

@@ -46,7 +46,12 @@ func (o *Op) validate(s *Settings) error {
 	if !slices.ContainsFunc(s.Clients, func(c Client) bool { return c.ID == o.Client }) {
 		return fmt.Errorf("the settings have no client %d", o.Client)
 	}
-	if (o.Kind == OpFetch || o.Kind == OpListEnd) && (o.Partition < 0 || o.Partition >= s.Partitions) {
+	trims := o.Kind == OpDeleteRecords || o.Kind == OpSetRetention
+	if trims && (o.Keep < 0 || o.RetentionMs < -1 ||
+		!slices.ContainsFunc(s.Clients, func(c Client) bool { return c.ID == o.Client && c.Role == RoleTrimmer })) {
+		return errors.New("expected a client with the role trimmer, keep of at least 0 and retention_ms of at least -1")
+	}
+	if (o.Kind == OpFetch || o.Kind == OpListEnd || trims) && (o.Partition < 0 || o.Partition >= s.Partitions) {
 		return fmt.Errorf("the topic has no partition %d", o.Partition)
 	}
 	if (o.Kind == OpProduce || o.Kind == OpFillTopic) && len(o.Batches) == 0 {

@@ -71,6 +71,7 @@ const (
 	RoleCommitter Role = "committer" // commits and fetches offsets of the group, outside its management
 	RoleMember    Role = "member"    // is in a group, commits with its generation, sleeps through rebalances
 	RoleAdmin     Role = "admin"     // creates, fills and deletes a topic of its own
+	RoleTrimmer   Role = "trimmer"   // deletes records of the judged topic and changes its retention
 )
 
 // Client is one client of a run.

@@ -202,6 +202,7 @@ func (c *Crowd) result(err error, least check.Counts) *Result {
 		Beyond: c.damaged, Said: c.said, Hash: c.w.Hash(), Events: c.w.Events(),
 	}
 	if err == nil {
+		c.trims.prepare(&c.history, &least)
 		res.Verdict = check.Judge(&c.history, least)
 		if !res.Verdict.OK() {
 			kind := check.Undecided

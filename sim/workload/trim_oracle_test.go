@@ -1,0 +1,44 @@
+package workload
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/weirmq/weir/check"
+	"github.com/weirmq/weir/sim"
+)
+
+// Each case writes a record of 100 bytes every second for five seconds, under its limits.
+func TestTheTrimOracleRefusesOneRecordTooMany(t *testing.T) {
+	for name, x := range map[string]struct {
+		ms, bytes, deleted int64
+		replacedAfter      int // seconds
+		allowed            int64
+	}{
+		"no limit": {-1, -1, 0, 0, 0}, "DeleteRecords": {-1, -1, 2, 0, 2}, "age": {2500, -1, 0, 0, 3},
+		"size": {-1, 250, 0, 0, 2}, "replaced age": {2500, -1, 0, 3, 1}, "replaced size": {-1, 250, 0, 2, 0},
+	} {
+		c := NewCrowd(&Plan{Settings: Settings{Clients: []Client{{Role: RoleTrimmer}}}})
+		c.w = sim.New(sim.Config{Seed: 1})
+		c.trims.allowDeletion(0, x.deleted)
+		c.trims.allowRetention(x.ms, x.bytes)
+		c.trims.retentionAcknowledged()
+		for i := range 5 {
+			op := check.Op{Kind: check.Produce, Outcome: check.OK, Partition: check.Partition{Topic: topicName},
+				Offset: int64(i), Values: []check.Value{check.Value(i + 1)}}
+			c.trims.built(&op, 100)
+			c.trims.recorded(&op)
+			require.NoError(t, c.w.RunUntil(c.w.Now().Add(time.Second)))
+			if i+1 == x.replacedAfter {
+				c.trims.allowRetention(-1, -1)
+				c.trims.retentionAcknowledged()
+			}
+		}
+		c.trims.observe(0, x.allowed)
+		require.NoError(t, c.w.Err(), name)
+		c.trims.observe(0, x.allowed+1)
+		require.Equal(t, oracleTrim, oracleOf(c.w.Close()), name)
+	}
+}
