@@ -1,0 +1,219 @@
+package broker_test
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/weirmq/weir/broker"
+	"github.com/weirmq/weir/broker/batch"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/objectstore"
+)
+
+// retentionPass is longer than two retention checks: one may request an upload, and the next trims.
+const retentionPass = 11 * time.Second
+
+func (c *wire) idle(d time.Duration) {
+	c.close()
+	c.must(c.h.Sleep(c.sc, d))
+}
+
+// deleteTo returns the error code and the low watermark of a DeleteRecords request for partition 0.
+func (c *wire) deleteTo(topic string, offset int64) [2]int64 {
+	got := ask[*kmsg.DeleteRecordsResponse](c, &kmsg.DeleteRecordsRequest{Version: 2,
+		Topics: []kmsg.DeleteRecordsRequestTopic{{Topic: topic,
+			Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Offset: offset}}}},
+	}).Topics[0].Partitions[0]
+	return [2]int64{int64(got.ErrorCode), got.LowWatermark}
+}
+
+// offsetAt is ListOffsets for partition 0 of wireTopic.
+func (c *wire) offsetAt(timestamp int64) int {
+	got := ask[*kmsg.ListOffsetsResponse](c, &kmsg.ListOffsetsRequest{Version: 7,
+		Topics: []kmsg.ListOffsetsRequestTopic{{Topic: wireTopic,
+			Partitions: []kmsg.ListOffsetsRequestTopicPartition{{CurrentLeaderEpoch: -1, Timestamp: timestamp}}}},
+	}).Topics[0].Partitions[0]
+	assert.Zero(c.t, got.ErrorCode)
+	return int(got.Offset)
+}
+
+// produceStamped sends one batch of keyed records with these timestamps and returns the error code.
+func (c *wire) produceStamped(timestamps ...int64) int {
+	var records []batch.Record
+	for _, ts := range timestamps {
+		records = append(records, batch.Record{Key: []byte("k"), Timestamp: ts})
+	}
+	b, err := batch.Build(batch.Plain(), records...)
+	c.must(err)
+	return int(c.produced(produceOf(b)).ErrorCode)
+}
+
+func upgradedCluster(t *testing.T, brokers int) *cluster {
+	r := newCluster(t, brokers)
+	r.raiseFeatureLevel()
+	r.do(r.broker(1), func(c *wire) { c.topic(wireTopic, 1) })
+	r.leads(r.owner(), 0)
+	return r
+}
+
+func (r *cluster) raiseFeatureLevel() {
+	require.NoError(r.t, r.w.Do(r.control, func(_ host.Host, sc *host.Scope) error {
+		return r.up.Upgrade(sc, metadata.LevelStorage)
+	}))
+}
+
+func TestDeleteRecordsErrors(t *testing.T) {
+	newWorld(t).do(func(c *wire) {
+		c.topic(wireTopic, 1)
+		c.topic("table", 1, "cleanup.policy", "compact")
+		ask[*kmsg.FindCoordinatorResponse](c, &kmsg.FindCoordinatorRequest{CoordinatorKey: "g"})
+		c.values("a", "b", "c")
+		for _, x := range []struct {
+			topic             string
+			offset, code, low int64
+		}{
+			{"absent", 0, 3, -1}, {"table", 0, 44, -1}, {"__consumer_offsets", 0, 17, -1}, {wireTopic, 4, 1, -1},
+			{wireTopic, -2, 1, -1}, {wireTopic, 0, 0, 0}, {wireTopic, 2, 0, 2}, {wireTopic, 1, 0, 2}, {wireTopic, -1, 0, 3},
+		} {
+			assert.Equal(t, [2]int64{x.code, x.low}, c.deleteTo(x.topic, x.offset), "%+v", x)
+		}
+		assert.Equal(t, []int{3, 3, -1, -1}, []int{c.offsetAt(-1), c.offsetAt(-2), c.offsetAt(-3), c.offsetAt(0)})
+	})
+}
+
+func TestALogMayStartInsideABatch(t *testing.T) {
+	r := newWorld(t)
+	r.do(func(c *wire) {
+		c.topic(wireTopic, 1)
+		assert.Zero(t, c.produceStamped(900, 100, 300)+c.produceStamped(200, 500)+c.produceStamped(400))
+		assert.Equal(t, [2]int64{0, 1}, c.deleteTo(wireTopic, 1))
+	})
+	for range 2 {
+		r.do(func(c *wire) {
+			for _, x := range [][2]int{{-2, 1}, {-3, 4}, {0, 1}, {250, 2}, {350, 4}, {600, -1}} {
+				assert.Equal(t, x[1], c.offsetAt(int64(x[0])), "timestamp %d", x[0])
+			}
+			assert.EqualValues(t, 1, c.fetched(fetchOf(0)).ErrorCode)
+			got := c.fetched(fetchOf(1))
+			assert.EqualValues(t, 1, got.LogStartOffset)
+			assert.EqualValues(t, 3, batch.Batch(got.RecordBatches).NextOffset())
+		})
+		r.kill()
+	}
+}
+
+func TestProducerStateSurvivesATrimOfTheWholeWAL(t *testing.T) {
+	r := upgradedCluster(t, 3)
+	send := func(c *wire, sequence int32) kmsg.ProduceResponseTopicPartition {
+		o := batch.Plain()
+		o.ProducerID, o.ProducerEpoch, o.BaseSequence = 7, 0, sequence
+		return c.produced(produceOf(batchOf(o, "a", "b")))
+	}
+	for round, leave := range []func(*member){func(m *member) { r.beginMove(r.other(m)) }, r.kill} {
+		old, base := r.owner(), int32(2*round)
+		r.do(old, func(c *wire) {
+			assert.Zero(t, send(c, base).ErrorCode)
+			assert.EqualValues(t, 6, c.to(r.other(old)).deleteTo(wireTopic, -1)[0])
+			assert.Equal(t, [2]int64{0, int64(base + 2)}, c.deleteTo(wireTopic, -1))
+		})
+		leave(old)
+		r.until(time.Minute, "a new owner", func() bool {
+			v := r.partition(wireTopic, 0)
+			return v.Owned && v.Owner != old.id
+		})
+		r.leads(r.owner(), 0)
+		r.do(r.owner(), func(c *wire) {
+			retry, gap := send(c, base), send(c, base+9)
+			assert.EqualValues(t, base, retry.BaseOffset)
+			assert.EqualValues(t, base+2, retry.LogStartOffset)
+			assert.EqualValues(t, 45, gap.ErrorCode)
+			assert.EqualValues(t, base+2, gap.LogStartOffset)
+		})
+	}
+}
+
+func TestRetentionByAge(t *testing.T) {
+	r := newWorld(t)
+	r.do(func(c *wire) {
+		c.topic(wireTopic, 1, "retention.ms", "120000", "cleanup.policy", "compact")
+		assert.Zero(t, c.produceStamped(1, 2)+c.produceStamped(3, c.h.Wall().UnixMilli())+c.produceStamped(4))
+		c.idle(2 * retentionPass)
+		assert.Zero(t, c.offsetAt(-2), "a compacted topic keeps everything")
+	})
+	r.kill() // so that the batches are found through the object's index
+	r.do(func(c *wire) {
+		c.setConfig("cleanup.policy", "compact,delete")
+		c.idle(retentionPass)
+		assert.Equal(t, 2, c.offsetAt(-2))
+		gets := r.node.Broker().Engine().Stats().Gets
+		c.idle(time.Minute)
+		assert.Equal(t, 2, c.offsetAt(-2))
+		c.idle(time.Minute)
+		assert.Equal(t, 5, c.offsetAt(-2), "an idle partition expires wholly")
+		assert.Equal(t, gets, r.node.Broker().Engine().Stats().Gets)
+	})
+}
+
+func TestRetentionBySize(t *testing.T) {
+	r := newWorld(t)
+	write := func(c *wire) {
+		for range 20 {
+			c.values(strings.Repeat("x", 1000))
+		}
+		c.idle(retentionPass)
+	}
+	r.do(func(c *wire) {
+		c.topic(wireTopic, 1)
+		write(c)
+		assert.Zero(t, c.offsetAt(-2), "the default is unlimited")
+	})
+	r.kill()
+	r.do(func(c *wire) {
+		c.setConfig("retention.bytes", "5000")
+		c.idle(retentionPass)
+		assert.Equal(t, 15, c.offsetAt(-2))
+		write(c)
+		assert.Equal(t, 35, c.offsetAt(-2))
+	})
+}
+
+func TestRetentionWaitsForTheFeatureLevel(t *testing.T) {
+	r := newCluster(t, 0)
+	m := r.add()
+	m.shape = func(_ host.Host, c *broker.Config, s objectstore.Store) objectstore.Store {
+		c.Retention.Age, c.Stream.UploadAge = time.Hour, 24*time.Hour
+		return s
+	}
+	r.begin(m)
+	r.serves(m)
+	r.do(m, func(c *wire) {
+		c.topic(wireTopic, 1, "cleanup.policy", "delete")
+		c.values("written in 1970")
+		created := ask[*kmsg.CreateTopicsResponse](c, &kmsg.CreateTopicsRequest{Version: 7,
+			Topics: []kmsg.CreateTopicsRequestTopic{{Topic: "new", NumPartitions: 1, ReplicationFactor: 1,
+				Configs: []kmsg.CreateTopicsRequestTopicConfig{{Name: "retention.ms", Value: kmsg.StringPtr("1")}}}},
+		}).Topics[0]
+		assert.Contains(t, *created.ErrorMessage, "weir cluster upgrade")
+		assert.Contains(t, *c.altered(alterOf(setting("retention.ms", "1"))).ErrorMessage, "weir cluster upgrade")
+		assert.Equal(t, [2]int64{35, -1}, c.deleteTo(wireTopic, 1))
+		c.idle(retentionPass)
+		assert.Zero(t, c.offsetAt(-2))
+	})
+	r.raiseFeatureLevel()
+	r.do(m, func(c *wire) {
+		c.idle(retentionPass)
+		assert.Equal(t, 1, c.offsetAt(-2), "the server's default expires a record that was only in the WAL")
+		c.setConfig("retention.ms", "-1")
+		assert.Equal(t, []string{"retention.ms=-1 DYNAMIC_TOPIC_CONFIG", "log.retention.ms=3600000 STATIC_BROKER_CONFIG",
+			"log.retention.ms=-1 DEFAULT_CONFIG"}, c.synonyms(wireTopic, "retention.ms"))
+		c.values("kept")
+		c.idle(retentionPass)
+		assert.Equal(t, 1, c.offsetAt(-2))
+	})
+}
