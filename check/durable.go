@@ -64,7 +64,7 @@ func (s *sweeper) durable(d *durability) {
 				at = d.of(value)
 			}
 			if at > op.Return {
-				s.v.add(ShownEarly, s.p.Partition, []int{i}, "%s told of %s at offset %d by %d, it was durable %s", op.Kind,
+				s.v.add(ShownEarly, s.p.Partition, []int{i}, "%s reported %s at offset %d by %d, it was durable %s", op.Kind,
 					value, offset, op.Return, when(at))
 			}
 			return at > op.Return
@@ -96,7 +96,8 @@ func (s *sweeper) early(i int, op *Op, shown func(int64, Value) bool, all []int6
 	}
 	k := min(end-s.p.log.Start, int64(len(all)-1))
 	if end != NoMark && k > 0 && all[k] > op.Return {
-		s.v.add(ShownEarly, s.p.Partition, []int{i}, "%s told of the end %d by %d, something below was durable %s", op.Kind,
+		s.v.add(ShownEarly, s.p.Partition, []int{i}, "%s reported end offset %d by %d, an earlier record was durable %s",
+			op.Kind,
 			end,
 			op.Return, when(all[k]))
 	}

@@ -84,7 +84,7 @@ func (x *index) addOp(i int, v *Verdict) {
 	}
 	n, known := x.number[op.Partition]
 	if !known {
-		v.add(Malformed, op.Partition, []int{i}, "operation %d has no final log to be judged by", i)
+		v.add(Malformed, op.Partition, []int{i}, "operation %d has no final log to check against", i)
 		return
 	}
 	x.parts[n].ops = append(x.parts[n].ops, i)
@@ -93,7 +93,7 @@ func (x *index) addOp(i int, v *Verdict) {
 	}
 	for _, value := range op.Values {
 		if other, twice := x.producer.get(value); twice || value == 0 {
-			v.add(Malformed, op.Partition, []int{other, i}, "value %s names no single record: operations %d and %d",
+			v.add(Malformed, op.Partition, []int{other, i}, "value %s is not unique: operations %d and %d",
 				value, other, i)
 			continue
 		}
@@ -117,7 +117,7 @@ func (x *index) addLog(n int, v *Verdict) {
 		op, known := x.producer.get(value)
 		switch {
 		case !known:
-			v.add(Phantom, log.Partition, nil, "offset %d holds %s, which nobody produced", at.offset, value)
+			v.add(Phantom, log.Partition, nil, "offset %d holds %s, which was never produced", at.offset, value)
 		case x.h.Ops[op].Partition != log.Partition:
 			v.add(Misplaced, log.Partition, []int{op}, "offset %d holds %s, produced to %s", at.offset, value,
 				x.h.Ops[op].Partition)

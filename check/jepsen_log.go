@@ -61,7 +61,7 @@ func (j *jepsen) duplicates(n int) {
 		if len(offsets) < 2 {
 			continue
 		}
-		e := j.add(Duplicate, n, int64(len(offsets)), nil, "%s stands at the offsets %v", value, offsets)
+		e := j.add(Duplicate, n, int64(len(offsets)), nil, "%s appears at offsets %v", value, offsets)
 		if op, known := j.x.producer.get(value); known {
 			e.Ops = []int{op}
 			p := &j.x.h.Ops[op]

@@ -117,7 +117,7 @@ func (d *decoder) line(line []byte) error {
 	}
 	switch {
 	case kinds != 1:
-		return errors.New("neither an operation nor a log, nor one of the rest")
+		return errors.New("unknown history entry type")
 	case kind.Op != nil:
 		return d.op(line)
 	case kind.Log != nil:

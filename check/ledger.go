@@ -51,7 +51,7 @@ func (s *sweeper) ledger() {
 		}
 	}
 	if kept := covered(spans, 0, log.Start); kept < log.Start && !s.x.offline(log, kept, log.Start) {
-		s.v.add(Lost, s.p.Partition, nil, "the log starts at %d, and nobody deleted what is at %d", log.Start, kept)
+		s.v.add(Lost, s.p.Partition, nil, "the log starts at %d, but offset %d was never deleted", log.Start, kept)
 	}
 }
 

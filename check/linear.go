@@ -244,7 +244,7 @@ func (l *linearizer) judge(p Partition, v *Verdict) {
 		v.Counts.Linearized += len(ops)
 		switch search(l.model(start), ops) {
 		case porcupine.Illegal:
-			v.add(NotLinear, p, nil, "no order explains the %d operations from offset %d on", len(ops), start.next)
+			v.add(NotLinear, p, nil, "the %d operations from offset %d are not linearizable", len(ops), start.next)
 		case porcupine.Unknown:
 			v.add(Undecided, p, nil, "%d operations from offset %d on: %s", len(ops), start.next, tooMany)
 		}

@@ -22,7 +22,7 @@ func Offsets(h *History) *Verdict {
 	for _, r := range registersOf(h) {
 		switch {
 		case len(r.commits)+len(r.reads)+len(r.syncs) > windowOpsMax:
-			v.add(Undecided, r.Partition, nil, "%s: %d writes and reads are more than can be searched",
+			v.add(Undecided, r.Partition, nil, "%s: %d writes and reads exceed the search limit",
 				r.name(), len(r.commits)+len(r.reads)+len(r.syncs))
 		case r.regular(v):
 			r.linear(v)
@@ -203,7 +203,7 @@ func (r *register) linear(v *Verdict) {
 	}
 	switch search(model, ops) {
 	case porcupine.Illegal:
-		v.add(NotLinear, r.Partition, nil, "%s: no order explains its %d writes and reads", r.name(), len(ops))
+		v.add(NotLinear, r.Partition, nil, "%s: its %d writes and reads are not linearizable", r.name(), len(ops))
 	case porcupine.Unknown:
 		v.add(Undecided, r.Partition, nil, "%s: %d writes and reads: %s", r.name(), len(ops), tooMany)
 	}

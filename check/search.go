@@ -7,7 +7,7 @@ import "github.com/anishathalye/porcupine"
 const searchMemory = 256 << 20
 
 // tooMany is said of a search that met its bound.
-const tooMany = "more orders are possible than can be searched"
+const tooMany = "search limit exceeded"
 
 // search is porcupine with that bound: beyond it nothing is allowed any more, so that the search comes to its end, and
 // the answer is Unknown.

@@ -87,7 +87,7 @@ func (s *sweeper) produce(i int, op *Op) {
 		s.v.Counts.Failed++
 		for _, value := range op.Values {
 			if at, stands := s.x.first.get(value); stands {
-				s.v.add(Resurrected, s.p.Partition, []int{i}, "%s failed for certain, and stands at offset %d", value, at.offset)
+				s.v.add(Resurrected, s.p.Partition, []int{i}, "%s definitely failed, but appears at offset %d", value, at.offset)
 				return
 			}
 		}
@@ -124,10 +124,10 @@ func (s *sweeper) missing(i int, value Value, offset int64, how string) {
 	other, known := s.x.producer.get(there)
 	switch {
 	case stands && s.x.parts[at.part].log != s.p.log:
-		s.v.add(Misplaced, s.p.Partition, []int{i}, "%s was %s at offset %d, and stands in %s at %d",
+		s.v.add(Misplaced, s.p.Partition, []int{i}, "%s was %s at offset %d, but appears in %s at %d",
 			value, how, offset, s.x.parts[at.part].Partition, at.offset)
 	case stands:
-		s.v.add(Moved, s.p.Partition, []int{i}, "%s was %s at offset %d, and stands at %d", value, how, offset, at.offset)
+		s.v.add(Moved, s.p.Partition, []int{i}, "%s was %s at offset %d, but appears at %d", value, how, offset, at.offset)
 	case there != 0 && known:
 		s.v.add(OffsetReused, s.p.Partition, []int{i, other}, "offset %d was %s for %s, and holds %s", offset, how,
 			value, there)
@@ -148,7 +148,7 @@ func (s *sweeper) whole(i int, op *Op) {
 		for j, neighbour := range op.Values {
 			offset := at.offset + int64(j-k)
 			if s.p.log.at(offset) != neighbour && !s.x.excused(s.n, offset) {
-				s.v.add(Torn, s.p.Partition, []int{i}, "%s of one batch stands at offset %d, but %s not at %d",
+				s.v.add(Torn, s.p.Partition, []int{i}, "%s of one batch appears at offset %d, but %s not at %d",
 					value, at.offset, neighbour, offset)
 				return
 			}
@@ -165,7 +165,7 @@ func (s *sweeper) once(i int, op *Op) {
 	for _, value := range op.Values {
 		if times := s.x.times(value); times > limit {
 			at, _ := s.x.first.get(value)
-			s.v.add(Duplicated, s.p.Partition, []int{i}, "%s stands %d times, at %d and %d; sent in %d attempts, idempotent %v",
+			s.v.add(Duplicated, s.p.Partition, []int{i}, "%s appears %d times, at %d and %d; sent in %d attempts, idempotent %v",
 				value, times, at.offset, s.x.more[value][0].offset, max(1, op.Attempts), op.Idempotent)
 			return
 		}
@@ -205,9 +205,9 @@ func (s *sweeper) read(i int, r Record) {
 	producer, known := s.x.producer.get(r.Value)
 	switch {
 	case !known:
-		s.v.add(Phantom, s.p.Partition, []int{i}, "%s was read at offset %d, and nobody produced it", r.Value, r.Offset)
+		s.v.add(Phantom, s.p.Partition, []int{i}, "%s was read at offset %d, but was never produced", r.Value, r.Offset)
 	case s.x.h.Ops[producer].Outcome == Failed:
-		s.v.add(Resurrected, s.p.Partition, []int{i, producer}, "%s failed for certain, and was read at offset %d",
+		s.v.add(Resurrected, s.p.Partition, []int{i, producer}, "%s definitely failed, but was read at offset %d",
 			r.Value, r.Offset)
 	default:
 		s.missing(i, r.Value, r.Offset, "read")

@@ -97,7 +97,8 @@ func topics(h *History, v *Verdict) {
 			v.add(Undecided, Partition{Topic: name}, nil, "more than %d histories of its %d creations, deletions and "+
 				"descriptions are open at once", topicWorldsMax, len(s.ops))
 		case !explained:
-			v.add(StaleMetadata, Partition{Topic: name}, nil, "no order explains its %d creations, deletions and descriptions",
+			v.add(StaleMetadata, Partition{Topic: name}, nil,
+				"its %d creations, deletions and descriptions are not linearizable",
 				len(s.ops))
 		}
 	}

@@ -118,7 +118,7 @@ func (v *cloudView) request(sc *host.Scope, longest time.Duration, effect func()
 	switch draw := c.rand.Float64(); {
 	case draw < c.cfg.Fails:
 		c.counts.Failed++
-		return fmt.Errorf("sim: the provider is not well: %w", host.ErrTimeout)
+		return fmt.Errorf("sim: the provider is unavailable: %w", host.ErrTimeout)
 	case draw < c.cfg.Fails+c.cfg.Late:
 		c.counts.Late++
 		c.w.After(host.Time(1+c.rand.Int64N(int64(4*longest)+1)), func() { _ = effect() })
@@ -127,7 +127,7 @@ func (v *cloudView) request(sc *host.Scope, longest time.Duration, effect func()
 	err := effect()
 	if err == nil && c.rand.Float64() < c.cfg.Lost {
 		c.counts.Lost++
-		return fmt.Errorf("sim: the answer is lost: %w", host.ErrTimeout)
+		return fmt.Errorf("sim: the response was lost: %w", host.ErrTimeout)
 	}
 	return err
 }

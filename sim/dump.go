@@ -136,7 +136,7 @@ func (w *World) dumpNet(b *bufio.Writer) {
 			continue
 		}
 		for _, e := range m.inc.ends {
-			fmt.Fprintf(b, "  connection %d, %s to %s: %d bytes to read, %d sent and not read, %d parcels on the way\n",
+			fmt.Fprintf(b, "  connection %d, %s to %s: %d bytes to read, %d sent and not read, %d packets in flight\n",
 				e.id/2, m.name, e.remote, len(e.in), e.unread, len(e.outbox))
 		}
 	}
@@ -158,6 +158,6 @@ func (w *World) dumpStore(b *bufio.Writer) {
 		fmt.Fprintf(b, "  %s  %d bytes since %v\n", key, o.size, o.changed.Sub(0))
 	}
 	if s.counts.OrphanParts > 0 {
-		fmt.Fprintf(b, "  %d parts of no object, %d bytes\n", s.counts.OrphanParts, s.counts.OrphanBytes)
+		fmt.Fprintf(b, "  %d orphaned parts, %d bytes\n", s.counts.OrphanParts, s.counts.OrphanBytes)
 	}
 }

@@ -10,7 +10,7 @@ var (
 	// ErrLivelock: Config.InstantSteps steps were taken without time passing.
 	ErrLivelock = errors.New("livelock")
 	// ErrLimit: Config.Limit of virtual time has passed and the run is not done.
-	ErrLimit = errors.New("the run is not done in time")
+	ErrLimit = errors.New("the run timed out")
 	// ErrMutexHeld: a task blocked with a host.Mutex held (H3 NoMutexHeld).
 	ErrMutexHeld = errors.New("mutex held across a blocking call")
 	// ErrSwallowed: code recovered from the panic that unwinds a killed task.
@@ -20,7 +20,7 @@ var (
 	// ErrGoroutine: a task started a goroutine (Config.ForbidGoroutines).
 	ErrGoroutine = errors.New("a task started a goroutine")
 	// ErrStopped: Config.StopAt was reached.
-	ErrStopped = errors.New("stopped at the event that was asked for")
+	ErrStopped = errors.New("stopped at the requested event")
 	// ErrOverlap: a machine had two writes to overlapping ranges of one file under way at the same time.
 	ErrOverlap = errors.New("overlapping writes under way on one file")
 )
@@ -30,7 +30,7 @@ var (
 	// ErrUnavailable is a 503, 500 or 429 answer: slow down and try again.
 	ErrUnavailable = errors.New("sim store: service unavailable, slow down")
 	// ErrNoAnswer is a request without an answer: whether it took effect is unknown.
-	ErrNoAnswer = errors.New("sim store: no answer")
+	ErrNoAnswer = errors.New("sim store: no response")
 	// ErrConflict is a 409 answer: another conditional write of the key is under way. It had no effect.
 	ErrConflict = errors.New("sim store: conflicting conditional operation (409)")
 	// ErrForbidden is a 403 answer that mends itself: credentials that are being renewed, a clock that is being set.

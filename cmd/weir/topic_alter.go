@@ -43,7 +43,7 @@ func topicAlter(addr *string) *cobra.Command {
 			})
 		},
 	}
-	cmd.Flags().StringArrayVarP(&settings, "config", "c", nil, "topic setting as key=value, may be repeated")
+	cmd.Flags().StringArrayVarP(&settings, "config", "c", nil, "topic config as key=value (repeatable)")
 	cmd.Flags().StringArrayVar(&resets, "reset", nil, "topic setting to return to its default, may be repeated")
 	cmd.MarkFlagsOneRequired("config", "reset")
 	return cmd

@@ -12,21 +12,21 @@ type Guarded struct {
 // others need a sequence that chance seldom brings: that of the model which shows the rule's use (docs/protocol.md).
 func Covered() []Guarded {
 	list := []Guarded{
-		{Bug{LeaseSkipped, "wal", "rule 6", "an answer leaves without the lease"}, "wal",
+		{Bug{LeaseSkipped, "wal", "rule 6", "a response is sent without a lease"}, "wal",
 			"TestAnAcknowledgementWaitsForTheLease"},
-		{Bug{ParkedUnfenced, "wal", "rule 6", "an answer that waited for the lease reads no fence word again"}, "wal",
+		{Bug{ParkedUnfenced, "wal", "rule 6", "the fence word is not reread after waiting for the lease"}, "wal",
 			"TestAnAcknowledgementThatWaitedReadsTheFenceAgain"},
 		{Bug{RecoveryStale, "broker", "rule 7", "metadata is not read again after the fence word"}, "broker",
 			"TestARecoveryGoesByItsOrder"},
-		{Bug{RefusedByZombie, "broker", "rule 28", "a sequence is refused by a broker that may not be the owner any more"},
+		{Bug{RefusedByZombie, "broker", "rule 28", "a possibly stale leader rejects a producer sequence"},
 			"broker", "TestAGapIsNotToldByABrokerThatHasLostItsFence"},
-		{Bug{TrimBeforeFence, "broker", "rule 20", "a WAL of objects is walked from the trim of before its writer's fence"},
+		{Bug{TrimBeforeFence, "broker", "rule 20", "an object WAL is scanned from a trim position read before fencing"},
 			"broker", "TestAWalkBeginsAtTheTrimOfAfterTheFence"},
-		{Bug{RingByLock, "broker", "rule 5", "a broker that starts again goes on in its ring although another holds it"},
+		{Bug{RingByLock, "broker", "rule 5", "a restarted broker reuses a WAL that another broker holds"},
 			"broker", "TestWhoComesBackDoesNotWriteWhatAnotherRecovers"},
 		{Bug{DetachUnconfirmed, "broker", "rule 8", "a volume is attached before its detach is confirmed"}, "broker",
 			"TestAVolumeIsAttachedOnceItsDetachIsConfirmed"},
-		{Bug{RecoveryNotRenewed, "broker", "#22", "who is asked for a WAL again goes on with its last attempt"}, "broker",
+		{Bug{RecoveryNotRenewed, "broker", "#22", "a reassigned WAL recovery resumes its previous attempt"}, "broker",
 			"TestWhoIsAskedForAWALAgainBeginsAnew"},
 	}
 	for _, by := range []struct {
@@ -35,17 +35,17 @@ func Covered() []Guarded {
 	}{
 		{"sim/cluster", "TestElectionRounds", inElections()},
 		{"controller/lease", "TestALeaseEndsBeforeItsFence", []Bug{
-			{GrantAfterDecision, "controller/lease", "rule 3", "a broker whose fence is decided gets leases"},
+			{GrantAfterDecision, "controller/lease", "rule 3", "a broker about to be fenced is granted leases"},
 		}},
 		{"controller", "TestWhoLeadsHasAppliedTheFirstEntryOfItsTerm", []Bug{
 			{LeadsTooEarly, "controller", "rule 2", "a leader grants before it has applied the first entry of its term"},
 		}},
 		{"metadata", "TestCounterexamplesOfTheModels", inMetadata()},
 		{"stream", "TestWhatAnotherLogOwesIsReadFromItsHolder", []Bug{
-			{OwedSkipped, "stream", "rule 27", "owed records whose holder cannot be asked are skipped"},
+			{OwedSkipped, "stream", "rule 27", "records pending upload are skipped when their broker is unreachable"},
 		}},
 		{"wal", "TestAStaleFrameIsNotNext", []Bug{
-			{CopyIgnored, "wal", "rule 12", "the first frame of a scan is not held against what the superblock says of it"},
+			{CopyIgnored, "wal", "rule 12", "the first scanned frame is not checked against the superblock"},
 		}},
 	} {
 		for _, b := range by.bugs {

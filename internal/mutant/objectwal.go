@@ -16,11 +16,11 @@ const (
 func ObjectWAL() []Bug {
 	const in = "wal/objectwal"
 	return []Bug{
-		{AckBeforeGap, in, "rule 19", "a sequence is answered before those before it are stored"},
-		{ConflictIsStored, in, "rule 19", "a key that is taken counts as stored, whatever it holds"},
-		{RetryOtherBytes, in, "rule 19", "a sequence is put again with other bytes"},
-		{TombstoneAtEnd, in, "rule 20", "the tombstone is put behind the last key and not at the first gap"},
-		{WalkFromList, in, "rule 20", "the walk begins at the first key that is listed, not at the trim in metadata"},
+		{AckBeforeGap, in, "rule 19", "a sequence is acknowledged before earlier ones are stored"},
+		{ConflictIsStored, in, "rule 19", "an existing key counts as stored regardless of its content"},
+		{RetryOtherBytes, in, "rule 19", "a sequence is retried with different bytes"},
+		{TombstoneAtEnd, in, "rule 20", "the tombstone is written after the last key instead of at the first gap"},
+		{WalkFromList, in, "rule 20", "the scan starts at the first listed key instead of the trim position"},
 		{DeleteBeforeCarried, in, "rule 20", "keys are deleted before metadata carries the trim"},
 		{TombstoneSwept, in, "rule 20", "a tombstone is deleted as garbage"},
 	}

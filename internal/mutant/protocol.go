@@ -36,7 +36,7 @@ const (
 func protocol() []Bug {
 	return []Bug{
 		{OpensOnTheAnswer, "broker", "rule 22", "the next owner opens a range before the seal is committed"},
-		{ForcedSeal, "broker", "rule 25", "the next owner closes the range of one that has not answered"},
+		{ForcedSeal, "broker", "rule 25", "the next owner closes an unresponsive owner's range"},
 		{RemovedUnreleased, "broker", "rule 9", "a WAL is removed before it is released"},
 	}
 }
@@ -45,14 +45,16 @@ func protocol() []Bug {
 func inElections() []Bug {
 	return []Bug{
 		{GrantWithoutRound, "controller", "rule 2", "a lease is granted without a quorum round"},
-		{GrantForgotten, "controller/lease", "rule 3", "a broker is fenced a lease after the election, whatever was granted"},
+		{GrantForgotten, "controller/lease", "rule 3",
+			"a broker is fenced one lease after the election, ignoring later grants"},
 		{NewLeaderHurries, "controller/lease", "rule 3", "a new leader does not wait for the leases of the one before it"},
 		{FenceOfAnotherTerm, "controller", "rule 4", "a fence that was decided in one term is proposed in a later one"},
-		{FenceForwarded, "controller", "rule 4", "a deposed leader hands the fences that it decided to the next one"},
+		{FenceForwarded, "controller", "rule 4", "a deposed leader forwards its fencing decisions to the new leader"},
 		{LeaseByWallClock, "controller/lease", "rule 2", "a lease is counted by the wall clock"},
-		{LeaseFromAnswer, "controller/remote", "rule 2", "a lease counts from when the answer came"},
-		{AttachUnchecked, "wal", "rule 7", "who takes a WAL over does not look whether a later generation has"},
-		{LeaseOfTheLast, "controller/remote", "rule 2", "a lease counts from the last heartbeat, whichever was answered"},
+		{LeaseFromAnswer, "controller/remote", "rule 2", "a lease is measured from the arrival of the response"},
+		{AttachUnchecked, "wal", "rule 7", "a WAL takeover does not check for a later generation"},
+		{LeaseOfTheLast, "controller/remote", "rule 2",
+			"a lease is measured from the latest heartbeat, not the acknowledged one"},
 	}
 }
 
@@ -64,10 +66,10 @@ func inMetadata() []Bug {
 		{RecoveryClosesAnyEpoch, in, "rule 18", "SealRecovered closes the last range, whichever it was meant for"},
 		{CommitByStream, in, "rule 31", "a commit waits until all of its stream before it is committed"},
 		{CommitBelowLogStart, in, "rule 31", "a commit that begins at the log start offset is refused"},
-		{CommitFromItsStart, in, "rule 31", "a commit that reaches back takes effect from where it begins"},
-		{CommitPastTheEnd, in, "rule 31", "a commit of who was fenced may reach behind the sealed end"},
+		{CommitFromItsStart, in, "rule 31", "an overlapping commit is applied from its own start offset"},
+		{CommitPastTheEnd, in, "rule 31", "a fenced broker's commit may extend past the sealed end"},
 		{CommitOfTheFenced, in, "rule 34", "a commit of a fenced epoch is accepted"},
-		{LowUnchecked, in, "rule 34", "a commit of a key that was given up is accepted"},
-		{DeathUnproven, in, "rule 8", "a broker goes on in its ring without proof that its last run is dead"},
+		{LowUnchecked, in, "rule 34", "a commit of an abandoned key is accepted"},
+		{DeathUnproven, in, "rule 8", "a broker reuses its WAL without proof that its previous process is dead"},
 	}
 }

@@ -102,7 +102,7 @@ func (r *run) astray(s *metadata.State) (list []string) {
 		switch {
 		case !strings.HasPrefix(name, sim.Shared):
 		case !needed:
-			list = append(list, fmt.Sprintf("volume %s is there for nothing", name))
+			list = append(list, fmt.Sprintf("volume %s is leaked", name))
 		case n == nil || n.ID != id:
 			list = append(list, fmt.Sprintf("volume %s of broker %d is attached elsewhere, or nowhere", name, id))
 		}

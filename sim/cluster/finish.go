@@ -63,7 +63,7 @@ func (r *run) atRest() error {
 			return nil
 		}
 	}
-	return r.explained(workload.Blame("liveness:Rest", "not at rest %v after healing: %s", settleTime.Sub(0),
+	return r.explained(workload.Blame("liveness:Rest", "not quiescent %v after healing: %s", settleTime.Sub(0),
 		strings.Join(left, "; ")))
 }
 
@@ -77,7 +77,7 @@ func (r *run) left() (list []string) {
 		case n.up == nil:
 			list = append(list, n.Name+" does not serve")
 		case n.Broker && n.up.Broker().Engine().Stats().PendingBytes > 0:
-			list = append(list, fmt.Sprintf("%s: %d bytes wait for their upload", n.Name,
+			list = append(list, fmt.Sprintf("%s: %d bytes are pending upload", n.Name,
 				n.up.Broker().Engine().Stats().PendingBytes))
 		}
 	}
@@ -96,7 +96,7 @@ func (r *run) left() (list []string) {
 		leaked = r.look(fsck.Options{Quick: true, NoLeaks: true}).Leaks()
 	}
 	if leaked = slices.DeleteFunc(leaked, r.waits(best)); len(leaked) > 0 {
-		list = append(list, fmt.Sprintf("%d objects are in the store for nothing: %v", len(leaked), leaked))
+		list = append(list, fmt.Sprintf("%d objects are orphaned: %v", len(leaked), leaked))
 	}
 	if len(missing) > 0 {
 		list = append(list, fmt.Sprintf("%d objects are missing: %v", len(missing), missing))
@@ -147,7 +147,7 @@ func unsettled(s *metadata.State) (list []string) {
 			list = append(list, fmt.Sprintf("WAL %s of broker %d is to be recovered, held: %v by %d", w.ID, w.Broker, w.Held,
 				w.Holder))
 		case !w.Held && w.State == metadatapb.WalState_WAL_STATE_OPEN:
-			list = append(list, fmt.Sprintf("WAL %s of broker %d is open and held by nobody", w.ID, w.Broker))
+			list = append(list, fmt.Sprintf("WAL %s of broker %d is open but has no holder", w.ID, w.Broker))
 		}
 	}
 	return list

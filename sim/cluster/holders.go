@@ -108,7 +108,7 @@ func (h *holders) acked(op *check.Op) {
 	for _, v := range op.Values {
 		at := h.r.crowd.DurableAt(v)
 		if at == 0 {
-			h.r.crowd.Fail("online:AckedDurable", "%s of %s at offset %d was acknowledged and is on no synced medium", v,
+			h.r.crowd.Fail("online:AckedDurable", "%s of %s at offset %d was acknowledged but is not durable", v,
 				op.Partition, op.Offset)
 			return
 		}

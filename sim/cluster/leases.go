@@ -37,7 +37,7 @@ func (r *run) leasesNested(s *metadata.State) {
 		}
 		// Who ended its epoch itself owes nothing to anybody, and a controller may not have heard of the epoch yet.
 		if b, known := s.Broker(n.ID); known && b.Epoch >= epoch && !b.Deregistered {
-			r.crowd.Fail("online:LeaseNested", "epoch %d of %s is fenced, and it holds its lease", epoch, n.Name)
+			r.crowd.Fail("online:LeaseNested", "epoch %d of %s is fenced but still holds its lease", epoch, n.Name)
 			return
 		}
 	}

@@ -51,7 +51,7 @@ func (n *node) leavesNothing() {
 	n.r.newest(func(s *metadata.State) {
 		for _, w := range s.WALs() {
 			if w.Broker == n.ID && w.Held && w.Holder == n.ID && w.State == metadatapb.WalState_WAL_STATE_OPEN {
-				n.r.crowd.Fail("online:Notice", "%s had time to leave, and WAL %s is left to be recovered", n.Name, w.ID)
+				n.r.crowd.Fail("online:Notice", "%s had time to drain, but WAL %s still needs recovery", n.Name, w.ID)
 				return
 			}
 		}
