@@ -79,18 +79,27 @@ var arrows = map[string]arrow{
 
 	// stream knows nothing of Kafka and nothing of metadata: it asks its Catalog.
 	"stream": {level: 30, may: []string{
+		"internal/fanout",
 		"host", "objectstore", "wal", "internal/invariant", "stream/internal/rangeget", "stream/internal/readcache",
 	}},
 	"stream/internal/rangeget":  {level: 29, may: []string{"host", "objectstore"}},
 	"stream/internal/readcache": {level: 29, may: []string{"host"}},
 
+	"internal/fanout":   {level: 2, may: []string{"host"}},
+	"internal/manifest": {level: 20, may: []string{"host", "objectstore", "metadata"}},
+	"internal/merge": {level: 31, may: []string{
+		"host", "objectstore", "metadata", "metadata/metadatapb", "stream", "internal/manifest", "internal/fanout",
+	}},
+
 	// collector deletes what metadata lets go of; a single process has it in its broker, a cluster with who leads.
 	"collector": {level: 31, may: []string{
+		"internal/manifest", "internal/fanout",
 		"host", "objectstore", "metadata", "metadata/metadatapb", "wal", "wal/objectwal",
 	}},
 
 	// broker and controller never import each other: they share metadata.
 	"broker": {level: 40, may: []string{
+		"internal/manifest", "internal/merge",
 		"broker/internal/topicconfig", "broker/internal/retention",
 		"host", "objectstore", "metadata", "metadata/metadatapb", "wal", "stream",
 		"broker/batch", "broker/partition", "broker/group", "internal/invariant", "rpc", "broker/peer", "collector",

@@ -10,6 +10,7 @@ import (
 
 	"github.com/weirmq/weir/broker/batch"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/manifest"
 	"github.com/weirmq/weir/internal/mutant"
 	"github.com/weirmq/weir/internal/probe"
 	"github.com/weirmq/weir/metadata"
@@ -30,6 +31,7 @@ func (b *Broker) boot(sc *host.Scope) error {
 		return err
 	}
 	b.meta.Read(func(s *metadata.State) { b.cluster, _ = s.Cluster() })
+	b.manifests = manifest.NewReader(b.h, b.traffic.streams, b.cluster, max(b.cfg.Stream.IndexCacheBytes/2, 1<<20))
 	held, err := b.register(sc)
 	if err != nil {
 		return err

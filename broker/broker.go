@@ -8,6 +8,7 @@ import (
 
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/bandwidth"
+	"github.com/weirmq/weir/internal/manifest"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/objectstore"
 	"github.com/weirmq/weir/stream"
@@ -28,6 +29,7 @@ type Config struct {
 	// GroupInitialDelay is how long an empty group waits for more members to join.
 	GroupInitialDelay time.Duration
 	Collect           Collect
+	Merge             Merge
 	Retention         Retention
 	Cluster           Cluster // nil: this broker is the only one
 	Rack              string  // in a cluster: where it is, for placement; "" for nowhere
@@ -52,20 +54,21 @@ type Broker struct {
 	store objectstore.Store
 	apis  []api // what is served; the handlers reach the table through it
 
-	cluster  metadata.UUID
-	epoch    int64 // broker epoch of this run
-	log      Log
-	walID    wal.UUID
-	walGen   int64
-	home     host.Volume             // alone: where its WAL lies
-	fence    *wal.Fence              // of a WAL on a volume
-	session  Session                 // nil: alone
-	vital    atomic.Pointer[heldWAL] // its log is there, and soon its engine, for the session's hooks
-	scanned  atomic.Int64            // until when its log has to be there: a host.Time, 0 before its volume is
-	engine   *stream.Engine
-	catalog  *catalog
-	producer producerIDs
-	traffic  traffic
+	cluster   metadata.UUID
+	epoch     int64 // broker epoch of this run
+	log       Log
+	walID     wal.UUID
+	walGen    int64
+	home      host.Volume             // alone: where its WAL lies
+	fence     *wal.Fence              // of a WAL on a volume
+	session   Session                 // nil: alone
+	vital     atomic.Pointer[heldWAL] // its log is there, and soon its engine, for the session's hooks
+	scanned   atomic.Int64            // until when its log has to be there: a host.Time, 0 before its volume is
+	engine    *stream.Engine
+	catalog   *catalog
+	manifests *manifest.Reader
+	producer  producerIDs
+	traffic   traffic
 
 	moving     moving
 	skipped    skipped
@@ -170,6 +173,7 @@ func (b *Broker) Start(sc *host.Scope) error {
 	}
 	b.work.Go("broker.accept", b.accept)
 	b.work.Go("broker.collect", b.collect)
+	b.work.Go("broker.merge", b.runMerger)
 	b.work.Go("broker.retention", retentionTask{b}.run)
 	b.work.Go("broker.trim.upload", b.trimmer.runUploads)
 	return nil

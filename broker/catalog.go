@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/manifest"
 	"github.com/weirmq/weir/internal/probe"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/metadata/metadatapb"
@@ -23,6 +24,8 @@ type catalog struct {
 	walGen  int64
 	keys    *keyring
 	carried func(wal.Position) // told which trim metadata carries; may be nil
+
+	manifests *manifest.Reader
 }
 
 var _ stream.Catalog = (*catalog)(nil)
@@ -30,7 +33,7 @@ var _ stream.Catalog = (*catalog)(nil)
 // newCatalog is that of a WAL which this broker holds at a generation.
 func (b *Broker) newCatalog(id wal.UUID, generation int64) *catalog {
 	return &catalog{meta: b.meta, cluster: b.cluster, broker: b.cfg.NodeID, epoch: b.epoch,
-		walID: id, walGen: generation, keys: &b.keys}
+		walID: id, walGen: generation, keys: &b.keys, manifests: b.manifests}
 }
 
 func (c *catalog) object(seq uint64) metadata.ObjectID {
@@ -54,9 +57,13 @@ func (c *catalog) Lookup(id stream.ID, from int64) (stream.Location, error) {
 			return
 		}
 		loc.LogStart = st.LogStart
+		trimmed := from < st.LogStart && s.Level() >= metadata.LevelStorage
 		from = max(from, st.LogStart)
 		if cov, ok := s.Covering(uint64(id), from); ok {
 			loc = c.location(st.LogStart, cov)
+			if trimmed { // a merge may have dropped the offsets below the log start
+				loc.Start = max(loc.Start, from)
+			}
 			err = nil
 		}
 		for _, h := range st.Holes {

@@ -19,6 +19,8 @@ type unheard struct {
 	refusal pb.Refusal // of a raise
 }
 
+func (u *unheard) Read(fn func(*metadata.State)) { fn(metadata.NewState()) }
+
 func (u *unheard) Propose(_ *host.Scope, cmd *pb.Command) (*pb.Result, error) {
 	if raise := cmd.GetRaiseLow(); raise != nil {
 		if u.raised = append(u.raised, raise.GetSeq()); len(u.raised) == 1 && u.refusal == 0 {

@@ -4,6 +4,7 @@ import (
 	"sync/atomic"
 
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/merge"
 )
 
 // Counters are the broker's plain numbers; cmd turns them into metrics. All are monotonic but
@@ -20,6 +21,7 @@ type Counters struct {
 	FetchEmpty    atomic.Int64
 	TopicsCreated atomic.Int64
 	Partitions    atomic.Int64 // served now
+	Merge         merge.Counters
 
 	TrimmedRecords  atomic.Int64 // offsets removed by retention and DeleteRecords
 	RetentionErrors atomic.Int64

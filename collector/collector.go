@@ -4,11 +4,11 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"time"
 
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/manifest"
 	"github.com/weirmq/weir/internal/mutant"
 	"github.com/weirmq/weir/internal/probe"
 	"github.com/weirmq/weir/metadata"
@@ -39,7 +39,6 @@ type Collector struct {
 	store objectstore.Store
 	books Books
 	may   func() bool // asked before each call that deletes
-	rand  *rand.Rand
 }
 
 // ErrOver is returned when a collector has to stop before it is done.
@@ -50,72 +49,66 @@ var ErrRefused = errors.New("collector: metadata refuses to forget")
 
 // New returns a collector that may always work.
 func New(h host.Host, cfg Config, store objectstore.Store, books Books) *Collector {
-	return &Collector{h: h, cfg: cfg, store: store, books: books, may: func() bool { return true },
-		rand: h.Rand("collector")}
+	return &Collector{h: h, cfg: cfg, store: store, books: books, may: func() bool { return true }}
 }
 
 const (
-	forgetBatch = 500  // the most of one Forget command
+	forgetBatch = 1000 // the most of one Forget command
 	sweepPage   = 1000 // keys that are judged at one index
 	// listPage is how many keys are listed at a time: a store of files reads all of a directory for each page of it, and
 	// S3 has to give them all within one attempt.
 	listPage = 5 * sweepPage
 )
 
-// deletes is what came of the deletes of one round.
-type deletes struct {
-	first  error // that was met
-	failed int   // in a row, up to the last one
-	skip   int   // keys that are left to the next round
+// deleteKeys returns the indexes of the keys that it deleted and the first error. A key that cannot be deleted does
+// not hold up the others.
+func (c *Collector) deleteKeys(sc *host.Scope, keys []string) (gone []int, first error) {
+	if len(keys) > 0 && !c.may() {
+		return nil, ErrOver
+	}
+	for i, err := range objectstore.DeleteAll(sc, c.h, c.store, keys) {
+		if err == nil {
+			gone = append(gone, i)
+		} else if first == nil {
+			first = fmt.Errorf("delete %s: %w", keys[i], err)
+		}
+	}
+	return gone, first
 }
 
-// remove deletes key and reports whether it is gone. Some keys can never be deleted, for they are locked or on a bad
-// block, and keep no others: it goes on behind them. It leaves out more and more keys the more fail in a row, so that a
-// store that is away is asked a few times only; and not the same keys each time.
-func (c *Collector) remove(sc *host.Scope, key string, d *deletes) bool {
-	if d.skip > 0 {
-		d.skip--
-		return false
-	}
-	err := c.store.Delete(sc, key)
-	if err == nil {
-		d.failed = 0
-		return true
-	}
-	d.first = cmp.Or(d.first, fmt.Errorf("delete %s: %w", key, err))
-	d.failed = min(d.failed+1, 10)
-	d.skip = c.rand.IntN(1 << (3 * d.failed))
-	return false
-}
-
-// Destroyed deletes the bytes of objects destroyed longer ago than the grace, some hundreds at most, and forgets
-// them. It may be repeated: a missing key is no error.
+// Destroyed deletes the bytes of objects destroyed longer ago than the grace, and forgets them. It may be repeated: a
+// missing key is no error.
 func (c *Collector) Destroyed(sc *host.Scope) error {
 	var list []metadata.Destroyed
 	var cluster metadata.UUID
 	c.books.Read(func(s *metadata.State) {
-		list = s.Destroyed()
+		list = s.Deletable()
 		cluster, _ = s.Cluster()
 	})
 	until := c.h.Wall().Add(-c.cfg.Grace).UnixMilli()
-	var done []*metadatapb.ObjectID
-	var tried deletes
+	var due []manifest.Child
 	for _, d := range list {
 		if d.WallMs > until {
 			continue // the wall clock only delays here; rule 34 decides what may go
 		}
-		if !c.may() {
-			return ErrOver
-		}
-		if !c.remove(sc, d.ID.Key(cluster), &tried) {
-			continue
-		}
-		done = append(done, &metadatapb.ObjectID{Broker: d.ID.Broker, Epoch: d.ID.Epoch, Seq: d.ID.Seq})
-		if len(done) == forgetBatch || host.Buggify(c.h, "collector.forget") {
+		due = append(due, manifest.Child{ID: d.ID, Size: d.Size, Manifest: d.Manifest})
+		if host.Buggify(c.h, "collector.forget") {
 			break
 		}
 	}
-	return cmp.Or(c.forget(sc, done), tried.first)
+	var first error
+	for batch := range slices.Chunk(due, forgetBatch) {
+		deleted, err := c.deleteTrees(sc, cluster, batch)
+		var done []*metadatapb.ObjectID
+		for _, id := range deleted {
+			done = append(done, &metadatapb.ObjectID{Broker: id.Broker, Epoch: id.Epoch, Seq: id.Seq})
+		}
+		if forgetErr := c.forget(sc, done); forgetErr != nil || errors.Is(err, ErrOver) {
+			return cmp.Or(forgetErr, err)
+		}
+		first = cmp.Or(first, err)
+	}
+	return first
 }
 
 // forget has metadata forget objects whose bytes are gone.
@@ -140,7 +133,7 @@ type Swept struct{ Listed, Deleted int }
 // garbage, so a sweep may stop anywhere, run twice, or race with puts that land late.
 func (c *Collector) Sweep(sc *host.Scope) (Swept, error) {
 	var s Swept
-	var tried deletes
+	known, first := c.takeCensus(sc)
 	after := ""
 	for {
 		infos, err := c.store.List(sc, "", after, listPage)
@@ -148,21 +141,21 @@ func (c *Collector) Sweep(sc *host.Scope) (Swept, error) {
 			return s, fmt.Errorf("sweep: list after %q: %w", after, err)
 		}
 		for page := range slices.Chunk(infos, sweepPage) {
-			for _, key := range c.garbage(page) {
-				if !c.may() {
-					return s, ErrOver
-				}
-				if c.remove(sc, key, &tried) {
-					probe.Hit(probe.CollectorSwept)
-					s.Deleted++
-				}
+			gone, err := c.deleteKeys(sc, c.garbage(page, known))
+			if errors.Is(err, ErrOver) {
+				return s, err
 			}
+			if len(gone) > 0 {
+				probe.Hit(probe.CollectorSwept)
+			}
+			s.Deleted, first = s.Deleted+len(gone), cmp.Or(first, err)
 		}
 		s.Listed += len(infos)
 		if len(infos) < listPage {
-			return s, tried.first
+			return s, first
 		}
 		after = infos[len(infos)-1].Key
+		first = cmp.Or(first, c.Destroyed(sc)) // listing a large bucket must not delay retention
 	}
 }
 
@@ -176,13 +169,13 @@ func trimOf(s *metadata.State, id wal.UUID) (wal.Position, bool) {
 }
 
 // garbage judges keys at one index of metadata.
-func (c *Collector) garbage(infos []objectstore.Info) []string {
+func (c *Collector) garbage(infos []objectstore.Info, objects census) []string {
 	var list []string
 	c.books.Read(func(s *metadata.State) {
 		own, _ := s.Cluster()
 		for _, x := range infos {
 			cluster, id, err := metadata.ParseKey(x.Key)
-			bad := err == nil && cluster == own && s.Garbage(id) ||
+			bad := err == nil && cluster == own && (s.Garbage(id) || objects.garbage(id)) ||
 				objectwal.Garbage(x, func(id wal.UUID) (wal.Position, bool) { return trimOf(s, id) })
 			if mutant.On(mutant.DeleteBeforeCommit) {
 				_, _, known := s.Object(id)

@@ -12,6 +12,7 @@
 //	G1 GarbageForever  a key is deleted only if metadata, at one index, calls its object destroyed or garbage
 //	G2 BytesFirst      an object is forgotten only after its bytes are deleted
 //	G3 Ours            a key of another cluster, or of no form of ours, is left alone
+//	G4 Census          while manifests exist, a key is garbage only if all live ones were read and none lists it
 //
 // WALs of objects have their keys deleted by who holds them. What comes late, and what nobody was left to delete, is
 // found by the sweep: keys below the trim that metadata has, and all of a released log but its tombstone.

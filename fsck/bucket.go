@@ -19,15 +19,15 @@ func (c *checker) checkObjects() {
 			}
 		}
 	}
-	list := c.state.Objects()
+	list := c.forest.live
 	cluster, _ := c.clusterID()
-	for i, id := range list {
+	for i, o := range list {
+		id, size, sum := o.id, o.size, o.crc
 		if c.o.Progress != nil {
 			c.o.Progress("bucket", int64(i), int64(len(list)))
 		}
 		c.report.Counts.Objects++
 		key := id.Key(cluster)
-		size, sum, _ := c.state.Object(id)
 		c.report.Counts.ObjectBytes += int64(size)
 		got, there := c.keys[key]
 		switch {
@@ -35,7 +35,9 @@ func (c *checker) checkObjects() {
 			c.missing(id, key, "metadata refers to it, and it is not in the bucket")
 		case c.listed && got != int64(size):
 			c.badObject(id, key, fmt.Sprintf("it has %d bytes, metadata says %d", got, size))
-		case c.o.Quick || !c.listed:
+		case c.listed && c.forest.invalid[id] != nil:
+			c.badObject(id, key, c.forest.invalid[id].Error())
+		case c.o.Quick || !c.listed || o.manifest:
 		case quarantined[id]:
 			c.checkQuarantine(id, key, sum)
 		default:
@@ -56,7 +58,7 @@ func (c *checker) badObject(id metadata.ObjectID, key, what string) {
 func (c *checker) holds(id metadata.ObjectID) string {
 	var list []string
 	for _, s := range c.order {
-		for _, x := range c.state.Coverages(s.meta.ID, 0, 1<<30) {
+		for _, x := range c.coverages(s) {
 			if x.Object == id {
 				list = append(list, fmt.Sprintf("%s offsets %d to %d", s.name(), x.Start, x.End))
 			}
@@ -188,13 +190,10 @@ func (c *checker) checkQuarantine(id metadata.ObjectID, key string, sum uint32) 
 func (c *checker) checkKeys() {
 	cluster, _ := c.clusterID()
 	live := map[string]bool{}
-	for _, id := range c.state.Objects() {
-		live[id.Key(cluster)] = true
+	for _, o := range c.forest.live {
+		live[o.id.Key(cluster)] = true
 	}
-	dead := map[metadata.ObjectID]bool{}
-	for _, d := range c.state.Destroyed() {
-		dead[d.ID] = true
-	}
+	dead := c.forest.destroyed
 	waiting := c.waiting
 	c.report.Counts.Leaked += len(waiting)
 	var garbage, underway, foreign []string
@@ -212,12 +211,15 @@ func (c *checker) checkKeys() {
 			foreign = append(foreign, key)
 			continue
 		}
+		if len(c.forest.invalid) > 0 && c.state.Untracked(id) {
+			continue // an unreadable manifest may own it
+		}
 		c.report.Counts.Leaked++
 		b, known := c.state.Broker(id.Broker)
 		switch {
 		case dead[id]:
 			waiting = append(waiting, key)
-		case c.state.Garbage(id):
+		case c.state.Untracked(id):
 			garbage = append(garbage, key)
 		case known && b.Live && b.Epoch == id.Epoch:
 			underway = append(underway, key)

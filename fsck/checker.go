@@ -21,6 +21,7 @@ type checker struct {
 	state   *metadata.State // nil if there is none, or none that can be believed
 	keys    map[string]int64
 	listed  bool
+	forest  forest
 	streams map[uint64]*streamCheck
 	order   []*streamCheck // by id
 	objects map[metadata.ObjectID]*object
@@ -63,6 +64,7 @@ func (c *checker) run() {
 
 // checkAll holds everything against the metadata.
 func (c *checker) checkAll() {
+	c.loadForest()
 	c.gather()
 	for _, w := range c.state.WALs() {
 		c.checkWAL(&w)
@@ -142,6 +144,7 @@ func (c *checker) gather() {
 			s.out = Stream{ID: id, Topic: t.Name, Partition: int32(p), Internal: s.internal, LogStart: st.LogStart,
 				Ranges: len(st.Ranges)}
 			for _, r := range st.Ranges {
+				r.Checkpoint = c.forest.checkpointObject(id, &r, r.Checkpoint)
 				s.ranges = append(s.ranges, rangeCheck{Range: r})
 			}
 			c.streams[id] = s

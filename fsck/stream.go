@@ -10,7 +10,7 @@ import (
 // checkStream walks a stream from its log start offset to its end: through objects up to what is committed, then
 // through the WAL of each range.
 func (c *checker) checkStream(s *streamCheck) {
-	for _, x := range c.state.Coverages(s.meta.ID, s.meta.LogStart, 1<<40) {
+	for _, x := range c.coverages(s) {
 		if r := s.byEpoch(x.LeaderEpoch); r != nil {
 			r.covers = append(r.covers, x)
 		}
@@ -128,6 +128,9 @@ func (c *checker) checkpointOf(s *streamCheck, r *rangeCheck) *entry {
 		return nil
 	}
 	o := c.objects[r.Checkpoint]
+	if c.forest.manifests[r.Checkpoint] != nil {
+		o = &object{} // the manifest does not list it
+	}
 	if o == nil {
 		return nil // said already
 	}

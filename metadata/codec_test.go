@@ -180,6 +180,7 @@ func TestNewerFormatsAreRefusedAsNewer(t *testing.T) {
 func FuzzRestore(f *testing.F) {
 	f.Add(everything(f).s.Snapshot()[snapshotHeader:])
 	f.Add(everythingOfMany(f).s.Snapshot()[snapshotHeader:])
+	f.Add(mergedWorld(f).s.Snapshot()[snapshotHeader:])
 	f.Add([]byte{})
 	f.Fuzz(func(t *testing.T, body []byte) {
 		b := append(NewState().Snapshot()[:snapshotHeader:snapshotHeader], body...)
@@ -199,7 +200,8 @@ func FuzzRestore(f *testing.F) {
 // FuzzCommand applies any bytes that decode to states full of things: no panic, every invariant kept.
 func FuzzCommand(f *testing.F) {
 	one, many := everything(f), everythingOfMany(f)
-	snapshots := [][]byte{one.s.Snapshot(), many.s.Snapshot()}
+	snapshots := [][]byte{one.s.Snapshot(), many.s.Snapshot(), mergedWorld(f).s.Snapshot()}
+	f.Add(EncodeCommand(cmdOf(replacement(replaceIndex, 60, 50, 51, 6))))
 	for _, raw := range append(one.log, many.log...) {
 		f.Add(raw)
 	}

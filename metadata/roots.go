@@ -69,6 +69,9 @@ func (s *State) Manifests() []Root {
 // IsManifest reports whether id is one of Manifests.
 func (s *State) IsManifest(id ObjectID) bool { return s.objects[id] != nil && s.objects[id].manifest }
 
+// StreamCount returns the number of streams.
+func (s *State) StreamCount() int { return len(s.streams) }
+
 // StreamIDs returns the ids of all streams in ascending order.
 func (s *State) StreamIDs() []uint64 { return s.sortedStreams() }
 

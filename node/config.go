@@ -42,6 +42,7 @@ type Config struct {
 	WALLinger   time.Duration
 	MetaBytes   int64 // of the controller's ring; a smaller one grows
 	Collect     broker.Collect
+	Merge       broker.Merge
 	Retention   broker.Retention
 	UploadAge   time.Duration // upload records this long after their append
 	UploadBytes int64         // or when so many wait
@@ -117,6 +118,7 @@ func (c *Config) broker() broker.Config {
 		Listen: c.Listen, AdvertiseHost: c.AdvertiseHost, AdvertisePort: c.AdvertisePort,
 		DataLabel: c.DataLabel, AutoCreate: c.AutoCreate, Partitions: 1, GroupInitialDelay: c.GroupInitialDelay,
 		Collect:       c.Collect,
+		Merge:         c.Merge,
 		Retention:     c.Retention,
 		RequestMemory: memory.requests,
 		WALCapacity:   c.WALCapacity,

@@ -11,13 +11,17 @@ import (
 
 // Orphans compares the keys of the object store, sorted, with what metadata refers to now: leaked are keys
 // that nothing refers to, missing are references without a key. Right after an upload or a deletion either
-// may be work in progress.
+// may be work in progress. It reads no manifests, so it skips keys that one may own; package fsck checks those.
 func (n *Node) Orphans(keys []string) (leaked, missing []string) {
 	var live []string
 	n.Metadata().Read(func(s *metadata.State) {
 		for _, id := range s.Objects() {
 			live = append(live, id.Key(n.cluster))
 		}
+		keys = slices.DeleteFunc(slices.Clone(keys), func(key string) bool {
+			cluster, id, err := metadata.ParseKey(key)
+			return err == nil && cluster == n.cluster && s.Untracked(id) && !s.Garbage(id)
+		})
 	})
 	slices.Sort(live)
 	keys, leaked = n.logKeys(keys)

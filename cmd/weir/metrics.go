@@ -51,6 +51,9 @@ var (
 	metricStoreErrors   = counter("store_errors_total", "Object store calls that failed, by operation.", "op")
 	metricStoreBytes    = counter("store_bytes_total", "Object bytes transferred, by operation.", "op")
 	metricStoreTime     = counter("store_seconds_total", "Time spent in object store calls, by operation.", "op")
+	metricMerges        = counter("merge_jobs_total", "Background merge jobs committed.")
+	metricMergeFailures = counter("merge_failures_total", "Background merge rounds that failed.")
+	metricMergeBytes    = counter("merge_written_bytes_total", "Bytes of copies and manifests written by merging.")
 	metricApplied       = gauge("metadata_applied_index", "Last metadata log index applied by this node.")
 	metricLevel         = gauge("feature_level", "Feature level of the cluster.")
 	metricLeads         = gauge("controller_leads", "1 if this node is the controller leader.")
@@ -89,6 +92,9 @@ func (c *nodeCollector) Collect(out chan<- prometheus.Metric) {
 	emit(metricTrimmed, float64(b.TrimmedRecords.Load()))
 	emit(metricTrimErrors, float64(b.RetentionErrors.Load()))
 	emit(metricFetched, float64(b.FetchBytes.Load()))
+	emit(metricMerges, float64(b.Merge.Jobs.Load()))
+	emit(metricMergeFailures, float64(b.Merge.Failures.Load()))
+	emit(metricMergeBytes, float64(b.Merge.WrittenBytes.Load()))
 	for key := range b.Requests {
 		if v := b.Requests[key].Load(); v > 0 {
 			name := kmsg.NameForKey(int16(key))

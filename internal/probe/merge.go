@@ -2,5 +2,12 @@ package probe
 
 // Probes of background merging.
 var (
-	MetadataFolded = define("metadata.old ranges were folded")
+	MetadataFolded      = define("metadata.old ranges were folded")
+	MergeCopy           = define("merge.objects were copied")
+	MergeIndex          = define("merge.roots were put under a manifest")
+	MergeOverflow       = define("merge.a tier overflowed")
+	MergePrune          = define("merge.a manifest was pruned")
+	MergeNestedPrune    = define("merge.a nested manifest was pruned")
+	MergeChildEvacuated = define("merge.a child of a manifest was evacuated")
+	CollectorTree       = define("collector.a manifest was deleted with its descendants")
 )

@@ -24,6 +24,7 @@ func Draw(seed uint64) workload.Settings {
 		return s
 	}
 	s := workload.Load(workload.Stream(seed, "load", 0))
+	s.DrawMerge(seed)
 	s.Cluster = drawCluster(workload.Stream(seed, "cluster", 0))
 	drawObjects(workload.Stream(seed, "objects", 0), s.Cluster)
 	drawCloud(workload.Stream(seed, "cloud", 0), s.Cluster)

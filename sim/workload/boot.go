@@ -20,6 +20,7 @@ func (r *run) config(h host.Host) node.Config {
 		NodeID: 1, Listen: nodeAddr, AutoCreate: true, Store: r.w.Store(h),
 		Memory: n.Memory, SlabBytes: n.SlabBytes, WALCapacity: n.WALCapacity, MetaBytes: n.MetaBytes,
 		GroupInitialDelay: n.GroupInitialDelay, StorePut: n.StorePut, StoreCall: n.StoreCall,
+		Merge: n.Merge,
 		Collect: broker.Collect{
 			Every: n.CollectEvery, Grace: n.CollectGrace, Sweep: n.CollectSweep, First: n.CollectFirst,
 		},

@@ -3,6 +3,7 @@ package workload
 import (
 	"time"
 
+	"github.com/weirmq/weir/broker"
 	"github.com/weirmq/weir/fault"
 	"github.com/weirmq/weir/sim"
 )
@@ -58,6 +59,7 @@ type NodeSettings struct {
 	StorePut          time.Duration `json:"store_put_ns,omitempty"`  // 0 = the node's default
 	StoreCall         time.Duration `json:"store_call_ns,omitempty"` // likewise
 	ObjectWAL         bool          `json:"object_wal,omitempty"`    // the WAL is in the object store
+	Merge             broker.Merge  `json:"merge,omitzero"`
 }
 
 // Role says what a client does.

@@ -1,0 +1,87 @@
+package manifest
+
+import (
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/metadata"
+)
+
+// cacheKey names a page, or with position 0 the header.
+type cacheKey struct {
+	id       metadata.ObjectID
+	position uint64
+}
+
+type cached struct {
+	bytes  []byte
+	header *header // nil for a page
+}
+
+// size estimates the memory that c takes.
+func (c cached) size() int64 {
+	const perEntry = 64
+	entries := 2
+	if c.header != nil {
+		entries += len(c.header.children) + len(c.header.pages)
+	}
+	return int64(len(c.bytes) + perEntry*entries)
+}
+
+// cache keeps two generations of entries. When the young one reaches half of the limit, the old one is dropped.
+type cache struct {
+	limit int64
+
+	mu         host.Mutex
+	loaded     host.Cond
+	young, old map[cacheKey]cached
+	youngBytes int64
+	loading    map[cacheKey]bool
+}
+
+func (c *cache) init(h host.Host, limit int64) {
+	c.limit, c.young, c.loading = limit, map[cacheKey]cached{}, map[cacheKey]bool{}
+	c.mu.Init(h)
+	c.loaded.Init(h, &c.mu)
+}
+
+// get returns the entry for key. On a miss one caller loads it while the others wait.
+func (c *cache) get(sc *host.Scope, key cacheKey, load func() (cached, error)) (cached, error) {
+	value, hit, err := c.lookupOrClaim(sc, key)
+	if hit || err != nil {
+		return value, err
+	}
+	value, err = load()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	delete(c.loading, key)
+	c.loaded.Broadcast()
+	if err == nil {
+		c.put(key, value)
+	}
+	return value, err
+}
+
+func (c *cache) lookupOrClaim(sc *host.Scope, key cacheKey) (value cached, hit bool, err error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for c.loading[key] {
+		if err := c.loaded.Wait(sc, 0); err != nil {
+			return cached{}, false, err
+		}
+	}
+	if value, hit = c.young[key]; hit {
+		return value, true, nil
+	}
+	if value, hit = c.old[key]; hit {
+		c.put(key, value)
+		return value, true, nil
+	}
+	c.loading[key] = true
+	return cached{}, false, nil
+}
+
+func (c *cache) put(key cacheKey, value cached) {
+	if c.youngBytes += value.size(); c.youngBytes > c.limit/2 {
+		c.old, c.young, c.youngBytes = c.young, map[cacheKey]cached{}, value.size()
+	}
+	c.young[key] = value
+}

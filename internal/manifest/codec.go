@@ -1,0 +1,215 @@
+package manifest
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"math"
+
+	"github.com/weirmq/weir/metadata"
+)
+
+const (
+	magic      = "weir.man"
+	version    = 1
+	prefixSize = 20       // magic, version, size of the header, its checksum
+	pageTarget = 16 << 10 // a page ends with the stream that takes it past this size
+
+	flagManifest = 1
+	flagPurge    = 2
+)
+
+// ErrCorrupt is wrapped by errors about a manifest that is missing or cannot be decoded.
+var ErrCorrupt = errors.New("manifest is missing or corrupt")
+
+// Child is an object that a manifest owns. The fields mean the same as in metadata.Root.
+type Child struct {
+	ID       metadata.ObjectID
+	Size     uint64
+	CRC      uint32
+	Payload  uint64
+	Manifest bool
+	Purge    bool
+}
+
+// ChildOf describes a root as a child.
+func ChildOf(r metadata.Root) Child {
+	return Child{ID: r.ID, Size: r.Size, CRC: r.CRC, Payload: r.Payload, Manifest: r.Manifest, Purge: r.Purge}
+}
+
+// Manifest is the content of one manifest.
+type Manifest struct {
+	Children []Child
+	Extents  []metadata.Extent // by stream, leader epoch and sort offset; each is in one of Children
+}
+
+// header is what a reader needs to find the page of a stream.
+type header struct {
+	children []Child
+	pages    []page
+}
+
+type page struct {
+	firstStream    uint64
+	position, size uint64
+	crc            uint32
+}
+
+// Checksum returns the CRC-32C of p.
+func Checksum(p []byte) uint32 { return crc32.Checksum(p, crc32.MakeTable(crc32.Castagnoli)) }
+
+func appendNumbers(p []byte, numbers ...uint64) []byte {
+	for _, n := range numbers {
+		p = binary.AppendUvarint(p, n)
+	}
+	return p
+}
+
+func appendID(p []byte, id metadata.ObjectID) []byte {
+	return appendNumbers(p, uint64(id.Broker), uint64(id.Epoch), id.Seq)
+}
+
+// Encode returns the bytes to store under id.
+func (m Manifest) Encode(id metadata.ObjectID) []byte {
+	head := appendNumbers(appendID(nil, id), uint64(len(m.Children)))
+	ordinals := make(map[metadata.ObjectID]uint64, len(m.Children))
+	for i, c := range m.Children {
+		ordinals[c.ID] = uint64(i)
+		var flags uint64
+		if c.Manifest {
+			flags |= flagManifest
+		}
+		if c.Purge {
+			flags |= flagPurge
+		}
+		head = appendNumbers(appendID(head, c.ID), c.Size, uint64(c.CRC), c.Payload, flags)
+	}
+	var body []byte
+	first, pageStart := 0, 0
+	for i, x := range m.Extents {
+		body = appendNumbers(body, x.Stream, uint64(x.LeaderEpoch), uint64(x.Start), uint64(x.End-x.Start),
+			uint64(x.MaxTimestamp), x.Bytes, ordinals[x.Object])
+		if p := body[pageStart:]; i+1 == len(m.Extents) || len(p) >= pageTarget && m.Extents[i+1].Stream != x.Stream {
+			head = appendNumbers(head, m.Extents[first].Stream, uint64(len(p)), uint64(Checksum(p)))
+			first, pageStart = i+1, len(body)
+		}
+	}
+	out := append(make([]byte, 0, prefixSize+len(head)+len(body)), magic...)
+	for _, n := range []uint32{version, uint32(len(head)), Checksum(head)} {
+		out = binary.LittleEndian.AppendUint32(out, n)
+	}
+	return append(append(out, head...), body...)
+}
+
+// Decode verifies and decodes the whole manifest stored under id.
+func Decode(id metadata.ObjectID, p []byte) (Manifest, error) {
+	h, err := decodeHeader(id, p, uint64(len(p)))
+	if err != nil {
+		return Manifest{}, err
+	}
+	m := Manifest{Children: h.children}
+	for _, pg := range h.pages {
+		err := h.decodePage(pg, p[pg.position:][:pg.size], func(x metadata.Extent, _ *Child) {
+			m.Extents = append(m.Extents, x)
+		})
+		if err != nil {
+			return Manifest{}, err
+		}
+	}
+	return m, nil
+}
+
+// decoder reads unsigned varints. After a failure it is empty and yields zeros.
+type decoder struct {
+	rest   []byte
+	failed bool
+}
+
+func (d *decoder) next(limit uint64) uint64 {
+	value, n := binary.Uvarint(d.rest)
+	if n <= 0 || value > limit {
+		d.rest, d.failed = nil, true
+		return 0
+	}
+	d.rest = d.rest[n:]
+	return value
+}
+
+func (d *decoder) id() metadata.ObjectID {
+	return metadata.ObjectID{
+		Broker: int32(d.next(math.MaxInt32)), Epoch: int64(d.next(math.MaxInt64)), Seq: d.next(math.MaxInt64),
+	}
+}
+
+// headerEnd returns where the header ends in a manifest of the given size that begins with p.
+func headerEnd(p []byte, size uint64) (uint64, error) {
+	if len(p) < prefixSize || string(p[:len(magic)]) != magic || binary.LittleEndian.Uint32(p[8:]) != version {
+		return 0, fmt.Errorf("%w: wrong magic or version", ErrCorrupt)
+	}
+	end := prefixSize + uint64(binary.LittleEndian.Uint32(p[12:]))
+	if end > size {
+		return 0, fmt.Errorf("%w: the header ends at byte %d of %d", ErrCorrupt, end, size)
+	}
+	return end, nil
+}
+
+func decodeHeader(id metadata.ObjectID, p []byte, size uint64) (*header, error) {
+	position, err := headerEnd(p, uint64(len(p)))
+	if err != nil {
+		return nil, err
+	}
+	d := decoder{rest: p[prefixSize:position]}
+	if Checksum(d.rest) != binary.LittleEndian.Uint32(p[16:]) {
+		return nil, fmt.Errorf("%w: header checksum mismatch", ErrCorrupt)
+	}
+	if stored := d.id(); stored != id {
+		return nil, fmt.Errorf("%w: it was written as object %s", ErrCorrupt, stored)
+	}
+	h := &header{}
+	for n := d.next(position); n > 0 && !d.failed; n-- {
+		c := Child{ID: d.id(), Size: d.next(math.MaxInt64), CRC: uint32(d.next(math.MaxUint32))}
+		c.Payload = d.next(math.MaxUint64)
+		flags := d.next(flagManifest | flagPurge)
+		c.Manifest, c.Purge = flags&flagManifest != 0, flags&flagPurge != 0
+		h.children = append(h.children, c)
+	}
+	for len(d.rest) > 0 {
+		pg := page{firstStream: d.next(math.MaxUint64), position: position, size: d.next(size - position)}
+		pg.crc = uint32(d.next(math.MaxUint32))
+		position += pg.size
+		h.pages = append(h.pages, pg)
+	}
+	if d.failed || position != size || len(h.children) == 0 {
+		return nil, fmt.Errorf("%w: malformed header", ErrCorrupt)
+	}
+	return h, nil
+}
+
+func (pg page) verify(p []byte) error {
+	if Checksum(p) != pg.crc {
+		return fmt.Errorf("%w: checksum mismatch in the page at byte %d", ErrCorrupt, pg.position)
+	}
+	return nil
+}
+
+// decodePage visits the extents of a page. After an error, what was visited must be discarded.
+func (h *header) decodePage(pg page, p []byte, visit func(metadata.Extent, *Child)) error {
+	if err := pg.verify(p); err != nil {
+		return err
+	}
+	d := decoder{rest: p}
+	for len(d.rest) > 0 {
+		x := metadata.Extent{Stream: d.next(math.MaxUint64), LeaderEpoch: int32(d.next(math.MaxInt32))}
+		x.Start = int64(d.next(math.MaxInt64))
+		x.End = x.Start + int64(d.next(uint64(math.MaxInt64-x.Start)))
+		x.MaxTimestamp, x.Bytes = int64(d.next(math.MaxUint64)), d.next(math.MaxUint64)
+		child := &h.children[d.next(uint64(len(h.children)-1))]
+		x.Object = child.ID
+		visit(x, child)
+	}
+	if d.failed {
+		return fmt.Errorf("%w: malformed page at byte %d", ErrCorrupt, pg.position)
+	}
+	return nil
+}

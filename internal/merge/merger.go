@@ -1,0 +1,204 @@
+package merge
+
+import (
+	"errors"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/probe"
+	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/stream"
+)
+
+// maxBackoff is the longest pause after failures, in intervals.
+const maxBackoff = 8
+
+// Counters are a Merger's totals.
+type Counters struct {
+	Jobs         atomic.Uint64 // committed
+	Failures     atomic.Uint64
+	WrittenBytes atomic.Uint64 // of copies and manifests
+}
+
+// Merger runs merge jobs on one broker.
+type Merger struct {
+	cfg      Config
+	broker   Broker
+	counters *Counters
+
+	// Owned by the task that calls round.
+	policy        *policy
+	usages        usages
+	surveyedIndex uint64
+
+	mu      host.Mutex
+	claimed map[metadata.ObjectID]bool // inputs of running jobs
+}
+
+// New returns a merger that Run starts.
+func New(cfg Config, b Broker, counters *Counters) *Merger {
+	cfg = cfg.withDefaults()
+	m := &Merger{cfg: cfg, broker: b, counters: counters, policy: newPolicy(cfg), claimed: map[metadata.ObjectID]bool{}}
+	m.mu.Init(b.Host)
+	return m
+}
+
+// Run merges until sc ends. A second task indexes tiers that overflow, so that the size of metadata never depends on
+// how fast data can be copied.
+func (m *Merger) Run(sc *host.Scope) error {
+	tasks := host.NewGroup(m.broker.Host, sc)
+	tasks.Go("merge.round", func(sc *host.Scope) error { return m.repeat(sc, m.round) })
+	tasks.Go("merge.overflow", func(sc *host.Scope) error { return m.repeat(sc, m.indexOverflow) })
+	return tasks.Wait()
+}
+
+func (m *Merger) repeat(sc *host.Scope, step func(*host.Scope) error) error {
+	h := m.broker.Host
+	for intervals := 1; h.Sleep(sc, time.Duration(intervals)*m.cfg.Interval) == nil; {
+		if err := step(sc); err == nil || errors.Is(err, errStale) || sc.Err() != nil {
+			intervals = 1
+		} else {
+			intervals = min(2*intervals, maxBackoff)
+			m.counters.Failures.Add(1)
+			h.Log().Warn("background merge failed; retrying", "error", err)
+		}
+	}
+	return nil
+}
+
+// candidates is what a planning step reads from metadata.
+type candidates struct {
+	roots   []metadata.Root // none if the broker may not merge
+	rank    int
+	streams int
+	index   uint64
+}
+
+func (m *Merger) readCandidates(maxRank int) (c candidates) {
+	m.broker.Meta.Read(func(s *metadata.State) {
+		if rank, active := m.broker.rank(s); active && rank <= maxRank {
+			c = candidates{roots: s.Roots(), rank: rank, streams: s.StreamCount()}
+			c.index, _ = s.Index()
+		}
+	})
+	return c
+}
+
+// round runs every job that is due. One that fails does not hold up the others.
+func (m *Merger) round(sc *host.Scope) error {
+	c := m.readCandidates(0)
+	if len(c.roots) == 0 {
+		return nil
+	}
+	if c.index != m.surveyedIndex {
+		m.usages, m.surveyedIndex = survey(m.broker.Meta, c.roots, m.cfg.SmallRunBytes), c.index
+	}
+	var failure error
+	for _, p := range m.policy.plans(m.broker.Host.Now(), c.roots, m.usages, c.streams) {
+		err := m.classify(m.execute(sc, p), p.inputs)
+		if errors.Is(err, errStale) {
+			continue
+		}
+		if m.policy.adjustBudget(err == nil); err != nil {
+			failure = err
+		}
+	}
+	if err := m.measure(sc, c.roots); failure == nil {
+		return err
+	}
+	return failure
+}
+
+// indexOverflow indexes tiers that are far past their threshold. The next two brokers do so too, at higher thresholds,
+// in case the first cannot reach the store.
+func (m *Merger) indexOverflow(sc *host.Scope) error {
+	for {
+		c := m.readCandidates(2)
+		p, due := m.cfg.planOverflow(m.unclaimed(c.roots), c.streams, 2+2*c.rank)
+		if !due {
+			return nil
+		}
+		probe.Hit(probe.MergeOverflow)
+		if err := m.execute(sc, p); err != nil {
+			return err
+		}
+	}
+}
+
+func (m *Merger) execute(sc *host.Scope, p plan) (err error) {
+	if !m.claim(p.inputs) {
+		return errStale
+	}
+	j := newJob(&m.broker, p, m.cfg.ObjectBytes)
+	switch p.kind {
+	case kindCopy:
+		probe.Hit(probe.MergeCopy)
+		err = j.run(sc, j.buildCopy)
+	case kindIndex:
+		probe.Hit(probe.MergeIndex)
+		err = j.run(sc, j.buildIndex)
+	default:
+		probe.Hit(probe.MergePrune)
+		pr := pruner{job: j, policy: m.policy}
+		if err = j.run(sc, pr.build); err == nil && pr.unfinished {
+			m.policy.resume(j.objectID(j.cmd.Outputs[0].Seq), j.Host.Now())
+		}
+	}
+	m.unclaim(p.inputs)
+	m.counters.WrittenBytes.Add(j.storedBytes)
+	if err == nil {
+		m.counters.Jobs.Add(1)
+	}
+	return err
+}
+
+// classify turns a failure to read an input that has since been deleted into errStale. A corrupt object is set aside.
+func (m *Merger) classify(err error, inputs []metadata.Root) error {
+	damage, ok := errors.AsType[*stream.DamageError](err)
+	if !ok {
+		return err
+	}
+	stale := false
+	m.broker.Meta.Read(func(s *metadata.State) {
+		stale = slices.ContainsFunc(inputs, func(r metadata.Root) bool {
+			_, _, live := s.Object(r.ID)
+			return !live
+		})
+	})
+	if stale {
+		return errStale
+	}
+	if _, id, parseErr := metadata.ParseKey(damage.Key); parseErr == nil {
+		m.policy.corrupt[id] = m.broker.Host.Now().Add(corruptRetry)
+	}
+	return err
+}
+
+func (m *Merger) unclaimed(roots []metadata.Root) []metadata.Root {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return slices.DeleteFunc(roots, func(r metadata.Root) bool { return m.claimed[r.ID] })
+}
+
+// claim reserves roots for one job, unless another has one of them.
+func (m *Merger) claim(roots []metadata.Root) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if slices.ContainsFunc(roots, func(r metadata.Root) bool { return m.claimed[r.ID] }) {
+		return false
+	}
+	for _, r := range roots {
+		m.claimed[r.ID] = true
+	}
+	return true
+}
+
+func (m *Merger) unclaim(roots []metadata.Root) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, r := range roots {
+		delete(m.claimed, r.ID)
+	}
+}

@@ -1,0 +1,61 @@
+package merge
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/metadata/metadatapb"
+)
+
+func TestPolicy(t *testing.T) {
+	const mib, none = 1 << 20, metadatapb.ReplaceKind_REPLACE_KIND_NONE
+	type root = metadata.Root
+	sparse := usage{live: mib, recordBytes: mib, smallBytes: mib, runs: 1000, joinable: 900}
+	busy := func(bytes uint64) usage { return usage{live: bytes, recordBytes: bytes, runs: 1, joinable: 1} }
+	for name, c := range map[string]struct {
+		count int
+		root  root
+		use   usage
+		want  metadatapb.ReplaceKind
+		after time.Duration
+	}{
+		"small runs by count":     {64, root{}, sparse, kindCopy, 0},
+		"small runs by extents":   {10, root{Streams: 10_000}, sparse, kindCopy, 0},
+		"small runs by age":       {3, root{}, sparse, kindCopy, 10 * time.Minute},
+		"large runs by count":     {64, root{}, busy(mib), kindIndex, 0},
+		"large runs never by age": {63, root{}, busy(mib), none, 0},
+		"manifests":               {64, root{Manifest: true}, sparse, kindIndex, 0},
+		"half expired":            {1, root{Payload: 2 * mib}, busy(mib), kindCopy, 90 * time.Second},
+		"mostly live":             {1, root{Payload: 10 * mib}, busy(9 * mib), none, 0},
+		"expired part of a copy":  {1, root{Payload: 10 * mib, Tier: 1}, busy(9 * mib), kindCopy, 90 * time.Second},
+		"deleted, small store":    {2, root{Payload: 10 * mib, Purge: true}, busy(9 * mib), kindCopy, 0},
+		"deleted, large store":    {50, root{Payload: 10 * mib, Purge: true}, busy(9 * mib), none, 0},
+		"dead below a manifest": {
+			1, root{Payload: 999 * mib, Size: mib, Manifest: true}, busy(990 * mib), kindPrune, 90 * time.Second,
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var roots []root
+			use := usages{}
+			for i := range c.count {
+				c.root.ID, c.root.Measured = metadata.ObjectID{Epoch: 1, Seq: uint64(i)}, true
+				roots, use[c.root.ID] = append(roots, c.root), &c.use
+			}
+			p := newPolicy(Config{}.withDefaults())
+			for elapsed := time.Duration(0); elapsed < time.Hour; elapsed += 10 * time.Second {
+				if plans := p.plans(host.Time(1).Add(elapsed), roots, use, 10_000); len(plans) > 0 {
+					require.Len(t, plans, 1)
+					require.Equal(t, c.want, plans[0].kind)
+					require.Equal(t, c.after, elapsed)
+					require.Equal(t, roots, plans[0].inputs)
+					return
+				}
+			}
+			require.Equal(t, c.want, none)
+		})
+	}
+}
