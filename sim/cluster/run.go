@@ -26,21 +26,22 @@ type run struct {
 	none   *sim.Volume // stands for one that is not there
 	replay bool
 
-	faults   fault.Plan
-	strikes  []workload.Struck // that were carried out
-	holders  holders
-	ledger   *workload.Ledger
-	puts     int
-	restarts int
-	crashes  []string // the places and moments of kills at calls
-	counts   workload.ClusterCounts
-	ends     []string
-	calm     bool      // everything that goes wrong has ended
-	closing  bool      // the world ends
-	rests    bool      // every node has stopped in order
-	outgoing []uint64  // members that are to be taken out of the quorum
-	trouble  host.Time // until when something went wrong, as far as it is known
-	misled   host.Time // when somebody led last whose clock ran badly
+	faults    fault.Plan
+	strikes   []workload.Struck // that were carried out
+	holders   holders
+	ledger    *workload.Ledger
+	puts      int
+	restarts  int
+	crashes   []string // the places and moments of kills at calls
+	counts    workload.ClusterCounts
+	ends      []string
+	calm      bool      // everything that goes wrong has ended
+	upgrading bool      // nodes no longer start held at the base feature level
+	closing   bool      // the world ends
+	rests     bool      // every node has stopped in order
+	outgoing  []uint64  // members that are to be taken out of the quorum
+	trouble   host.Time // until when something went wrong, as far as it is known
+	misled    host.Time // when somebody led last whose clock ran badly
 }
 
 // Run runs one seed: what it draws, or what the options say instead.
@@ -148,6 +149,7 @@ func (r *run) work() error {
 			r.w.After(host.Time(n.Late), n.boot)
 		}
 	}
+	r.planUpgrade()
 	r.planStrikes()
 	r.planAudits()
 	r.crowd.Start()

@@ -16,6 +16,9 @@ type ClusterSettings struct {
 	Hints   bool          `json:"hints,omitempty"` // clients go where an answer says that the leader is
 	Strikes []Strike      `json:"strikes,omitempty"`
 	Frozen  []Frozen      `json:"frozen,omitempty"`
+	// UpgradeAt, unless 0, starts the cluster at the base feature level. From then on an operator tries to raise it,
+	// which succeeds once the founder has restarted.
+	UpgradeAt time.Duration `json:"upgrade_at_ns,omitempty"`
 	// Cloud is how a provider behaves that gives each volume to one machine at a time; nil: every machine reaches all.
 	Cloud *sim.CloudConfig `json:"cloud,omitempty"`
 }
@@ -42,6 +45,7 @@ type ClusterCounts struct {
 	Removed   int `json:"removed"`   // controllers that an operator took out of the quorum
 	Blank     int `json:"blank"`     // nodes that came back without their disks
 	Stolen    int `json:"stolen"`    // volumes that a cloud took from a machine that ran
+	Upgrades  int `json:"upgrades"`  // feature levels raised under load
 	Notices   int `json:"notices"`
 	Left      int `json:"left"`   // brokers that were told in time that their machine goes, with nothing in their way
 	Drains    int `json:"drains"` // that an operator asked for
