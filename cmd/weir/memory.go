@@ -87,7 +87,7 @@ func cgroupDirs(root fs.FS) (dirs []string) {
 // goMemoryLimit returns what the Go runtime may use of total when outside bytes are not its own. If the live data does
 // not fit, the limit follows it, because the garbage collector would otherwise run continuously.
 func goMemoryLimit(total, outside, live byteSize) (limit byteSize, fits bool) {
-	limit = max(total-total/16-outside, live+live/4) // the runtime overshoots its limit a little
+	limit = max(total-total/8-outside, live+live/4) // the runtime overshoots its limit under load
 	return limit, limit+outside <= total
 }
 
@@ -105,9 +105,11 @@ func limitMemory(h *oshost.Host, total byteSize) {
 	}
 	h.Go(nil, "server.memory", func(sc *host.Scope) {
 		samples := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/memory/classes/heap/stacks:bytes"}}
+		recent := make([]byteSize, 8) // a single sample includes garbage allocated during the collection
 		for warnAt, last := h.Now(), byteSize(0); h.Sleep(sc, interval) == nil; {
 			metrics.Read(samples)
-			live := byteSize(samples[0].Value.Uint64() + samples[1].Value.Uint64())
+			recent = append(recent[1:], byteSize(samples[0].Value.Uint64()+samples[1].Value.Uint64()))
+			live := slices.Min(recent)
 			outside := byteSize(h.MappedBytes()) + procSize(root, "proc/self/status", "RssFile:")
 			limit, fits := goMemoryLimit(total, outside, live)
 			if limit = limit >> 20 << 20; limit != last { // setting it stops the world

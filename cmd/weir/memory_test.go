@@ -42,7 +42,7 @@ func TestGoMemoryLimitYieldsToLiveData(t *testing.T) {
 	for _, tc := range []struct {
 		live, want byteSize
 		fits       bool
-	}{{40, 140, true}, {120, 150, true}, {200, 250, false}} {
+	}{{40, 124, true}, {120, 150, true}, {200, 250, false}} {
 		limit, fits := goMemoryLimit(256, 100, tc.live)
 		require.Equal(t, tc.want, limit)
 		require.Equal(t, tc.fits, fits)

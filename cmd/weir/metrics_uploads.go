@@ -1,6 +1,11 @@
 package main
 
-import "github.com/weirmq/weir/broker"
+import (
+	"os"
+	"runtime/debug"
+
+	"github.com/weirmq/weir/broker"
+)
 
 var (
 	metricUploadsInFlight  = gauge("uploads_in_flight", "Upload PUTs in progress.")
@@ -10,9 +15,13 @@ var (
 	metricBackpressureTime = counter("backpressure_seconds_total", "Time that backpressure delayed appends.")
 	metricBandwidthBytes   = counter("bandwidth_bytes_total", "Bytes through the bandwidth limiter, by class.", "class")
 	metricBandwidthWait    = counter("bandwidth_wait_seconds_total", "Time waiting for bandwidth, by class.", "class")
+	metricResident         = gauge("memory_resident_bytes", "Resident set size of the process (Linux only).")
+	metricGoLimit          = gauge("memory_go_limit_bytes", "Memory limit of the Go runtime.")
 )
 
 func collectUploads(b *broker.Broker, emit func(metric, float64, ...string)) {
+	emit(metricResident, float64(procSize(os.DirFS("/"), "proc/self/status", "VmRSS:")))
+	emit(metricGoLimit, float64(debug.SetMemoryLimit(-1)))
 	s := b.Engine().Stats()
 	emit(metricUploadsInFlight, float64(s.PutsInFlight))
 	emit(metricUploadErrors, float64(s.PutErrors))
