@@ -140,7 +140,7 @@ func (c *catalog) Commit(sc *host.Scope, com stream.Commit) ([]stream.Verdict, e
 		verdicts = append(verdicts, verdictOf(v))
 	}
 	if len(verdicts) != len(com.Entries) {
-		return nil, fmt.Errorf("broker: commit of %d entries was answered with %d verdicts", len(com.Entries), len(verdicts))
+		return nil, fmt.Errorf("broker: commit of %d entries returned %d results", len(com.Entries), len(verdicts))
 	}
 	if c.carried != nil { // what an earlier answer to the same key took over, and not what this call says
 		c.meta.Read(func(s *metadata.State) {
@@ -207,7 +207,7 @@ func (c *catalog) MarkHole(sc *host.Scope, hole stream.HoleError) error {
 		Wal: c.walID[:], Generation: c.walGen, Stream: uint64(hole.ID), LeaderEpoch: int32(hole.Epoch),
 		From: hole.From, To: hole.To, Why: hole.Why,
 	}
-	_, err := c.propose(sc, "mark a hole", metadata.NewCommand(cmd))
+	_, err := c.propose(sc, "record lost offsets", metadata.NewCommand(cmd))
 	return err
 }
 
@@ -225,7 +225,7 @@ func (c *catalog) propose(sc *host.Scope, doing string, cmd *metadatapb.Command)
 }
 
 // ErrRefused is wrapped by errors that say the controller refused a command of this broker.
-var ErrRefused = errors.New("broker: the controller refused")
+var ErrRefused = errors.New("broker: the controller rejected the request")
 
 // refusedError says what was refused and why.
 func refusedError(doing string, res *metadatapb.Result) error {

@@ -42,10 +42,10 @@ type Collector struct {
 }
 
 // ErrOver is returned when a collector has to stop before it is done.
-var ErrOver = errors.New("collector: this member does not lead any more")
+var ErrOver = errors.New("collector: this controller is no longer the leader")
 
 // ErrRefused is returned when metadata does not forget what was deleted.
-var ErrRefused = errors.New("collector: metadata refuses to forget")
+var ErrRefused = errors.New("collector: the controller refused to remove metadata")
 
 // New returns a collector that may always work.
 func New(h host.Host, cfg Config, store objectstore.Store, books Books) *Collector {
@@ -119,9 +119,9 @@ func (c *Collector) forget(sc *host.Scope, done []*metadatapb.ObjectID) error {
 	r, err := c.books.Propose(sc, metadata.NewCommand(&metadatapb.Forget{Objects: done}))
 	switch {
 	case err != nil:
-		return fmt.Errorf("forget deleted objects: %w", err)
+		return fmt.Errorf("remove deleted objects from the metadata: %w", err)
 	case r.GetRefusal() != metadatapb.Refusal_REFUSAL_NONE:
-		return fmt.Errorf("%w deleted objects: %s (%s)", ErrRefused, r.GetDetail(), r.GetRefusal())
+		return fmt.Errorf("%w of deleted objects: %s (%s)", ErrRefused, r.GetDetail(), r.GetRefusal())
 	}
 	return nil
 }
@@ -193,7 +193,7 @@ func (c *Collector) garbage(infos []objectstore.Info, objects census) []string {
 // logged; the next round tries again. It returns when the next sweep is due.
 func (c *Collector) Round(sc *host.Scope, sweepAt host.Time) host.Time {
 	if err := c.Destroyed(sc); err != nil && sc.Err() == nil {
-		c.h.Log().Warn("delete the bytes of destroyed objects", "error", err)
+		c.h.Log().Warn("failed to delete unreferenced objects", "error", err)
 	}
 	if c.h.Now() < sweepAt && !host.Buggify(c.h, "collector.sweep") {
 		return sweepAt
@@ -201,9 +201,9 @@ func (c *Collector) Round(sc *host.Scope, sweepAt host.Time) host.Time {
 	next := c.h.Now().Add(c.cfg.Sweep)
 	swept, err := c.Sweep(sc)
 	if err != nil && sc.Err() == nil {
-		c.h.Log().Warn("sweep the object store", "error", err)
+		c.h.Log().Warn("orphaned object sweep failed", "error", err)
 	} else if swept.Deleted > 0 {
-		c.h.Log().Info("swept the object store", "listed", swept.Listed, "deleted", swept.Deleted)
+		c.h.Log().Info("orphaned object sweep completed", "listed", swept.Listed, "deleted", swept.Deleted)
 	}
 	return next
 }

@@ -82,7 +82,7 @@ func (n *node) boot() {
 		}
 		n.ended = true
 		if !n.mayEnd(err) {
-			n.r.crowd.Fail("online:NodeEnded", "%s ended by itself, and no fault of this run ends it: %w", n.Name, err)
+			n.r.crowd.Fail("online:NodeEnded", "%s exited without a fault that explains it: %w", n.Name, err)
 			return
 		}
 		if fenced(err) {
@@ -98,7 +98,7 @@ func (n *node) say(err error) {
 }
 
 // errStoreOut wraps what a server says that cannot reach its store when it starts.
-var errStoreOut = errors.New("the store is out of reach")
+var errStoreOut = errors.New("the store is unreachable")
 
 // mayEnd tells whether a node may end with this error: its disk failed, its store is out of reach when it starts, or it
 // lost its epoch, which pauses, cuts and slow disks can bring about. So can they that who had its id before is not

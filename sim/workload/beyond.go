@@ -151,10 +151,10 @@ func (r *run) finishBeyond() error {
 	}
 	last := r.ends[len(r.ends)-1]
 	if r.settings.Beyond == nil { // frames of the ring are spoilt, and nothing else: others are served (PROTOCOL rule 38)
-		return fmt.Errorf("damage in the WAL keeps all of the node away: %s", last)
+		return fmt.Errorf("WAL corruption makes the whole node unavailable: %s", last)
 	}
 	if !r.names(last) {
-		return blame(oracleExcuse, "the node refuses to start, and does not say what is damaged: %s", last)
+		return blame(oracleExcuse, "the node refuses to start without naming the corrupt data: %s", last)
 	}
 	r.said = append(r.said, "refused: "+last)
 	r.history.Logs = r.known()
@@ -215,7 +215,7 @@ func (c *Crowd) unexplained(look *fsck.Report) error {
 	for _, log := range c.history.Logs {
 		for _, s := range log.Offline {
 			if !explains(look, log.Partition, s) {
-				return blame(oracleExcuse, "%s answers offsets %d to %d with errors, and fsck finds nothing wrong there, but: %v",
+				return blame(oracleExcuse, "%s returns errors for offsets %d to %d that no fsck finding explains: %v",
 					log.Partition, s.From, s.To, slices.Concat(look.Findings, look.Notes))
 			}
 		}

@@ -44,7 +44,7 @@ func (r *run) boot() {
 			return
 		}
 		if !errors.Is(err, errStoreOut) && r.excuses == 0 && !r.damaged {
-			r.fail(oracleEnded, "the node ended by itself, and no fault of this run ends it: %w", err)
+			r.fail(oracleEnded, "the node exited without a fault that explains it: %w", err)
 			return
 		}
 		r.ended = r.w.Now()
@@ -54,7 +54,7 @@ func (r *run) boot() {
 }
 
 // errStoreOut wraps what a server says that cannot reach its store when it starts.
-var errStoreOut = errors.New("the store is out of reach")
+var errStoreOut = errors.New("the store is unreachable")
 
 func (r *run) serve(h host.Host, sc *host.Scope) error {
 	if err := objectstore.Probe(sc, h, r.w.Store(h)); err != nil {

@@ -133,7 +133,7 @@ func (c *Crowd) finishWork() error {
 		done := c.running == 0 && (c.away == 0 || c.settings.Freeze != "")
 		c.over = c.over || done || enough || c.w.Now() > limit
 		if c.w.Now() > limit.Add(time.Minute) {
-			c.fail(oracleLiveness, "%d clients of the healed core do not come to an end", c.running)
+			c.fail(oracleLiveness, "%d clients did not finish after healing", c.running)
 		}
 		return c.over && c.running == 0
 	})
@@ -152,7 +152,7 @@ func (c *Crowd) newActor(h host.Host, id int32) *actor {
 		a.wire.guide = newGuide(c.lead, c.guided, c.hints)
 	}
 	a.wire.mixedUp = func(got, want int32) {
-		c.fail(oracleAnswer, "client %d got the answer to request %d instead of that to %d", id, got, want)
+		c.fail(oracleAnswer, "client %d got the response to request %d instead of %d", id, got, want)
 	}
 	return a
 }
@@ -163,7 +163,7 @@ func (c *Crowd) uploaded(key string, b []byte) {
 	upload := !c.damaged && !strings.HasPrefix(key, "wal/")
 	for v := range tokens(b) {
 		if upload && c.durable.at(v) == 0 {
-			c.fail(oracleUploaded, "%s is in object %s and on no synced medium", v, key)
+			c.fail(oracleUploaded, "%s is in object %s but is not durable", v, key)
 		}
 		c.durable.add(v, c.w.Now())
 	}

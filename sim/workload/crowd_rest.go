@@ -58,7 +58,7 @@ func (c *Crowd) eventually(what string, fn func(a *actor, sc *host.Scope) error)
 				return e
 			}
 		}
-		return blame(oracleLiveness, "%s: not in time after healing: %w\n%s%s", what, err,
+		return blame(oracleLiveness, "%s: timed out after healing: %w\n%s%s", what, err,
 			c.state(), c.w.Tasks())
 	})
 }

@@ -100,7 +100,7 @@ func (r *run) acknowledged(op *check.Op) {
 			continue // a write may have gone astray
 		}
 		if at == 0 {
-			r.fail(oracleAcked, "%s of %s at offset %d was acknowledged and is on no synced medium", v, op.Partition,
+			r.fail(oracleAcked, "%s of %s at offset %d was acknowledged but is not durable", v, op.Partition,
 				op.Offset)
 		}
 		if r.usurped > 0 && at > r.usurped {

@@ -93,7 +93,7 @@ func (a *actor) sendFetch(
 	}
 	topics := resp.(*kmsg.FetchResponse).Topics
 	if len(topics) != len(req.Topics) || len(topics[0].Partitions) != 1 {
-		return nil, fmt.Errorf("%w: fetch response of another shape", errNoAnswer)
+		return nil, fmt.Errorf("%w: malformed fetch response", errNoAnswer)
 	}
 	return &topics[0].Partitions[0], nil
 }
@@ -131,7 +131,7 @@ func (a *actor) sendListOffsets(
 	}
 	topics := resp.(*kmsg.ListOffsetsResponse).Topics
 	if len(topics) != 1 || len(topics[0].Partitions) != 1 {
-		return nil, fmt.Errorf("%w: list offsets response of another shape", errNoAnswer)
+		return nil, fmt.Errorf("%w: malformed list offsets response", errNoAnswer)
 	}
 	return &topics[0].Partitions[0], nil
 }

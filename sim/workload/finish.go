@@ -103,10 +103,10 @@ func (r *run) atRest() error {
 		}
 	}
 	if len(leaked)+len(missing) > 0 || r.node == nil {
-		return blame(oracleOrphans, "%d objects are missing, %v; %d are in the store for nothing, %v\n%s",
+		return blame(oracleOrphans, "%d objects are missing, %v; %d are orphaned, %v\n%s",
 			len(missing), missing, len(leaked), leaked, r.audits.say())
 	}
-	return blame(oracleLiveness, "nothing is produced any more, and %d bytes wait in the WAL for their upload",
+	return blame(oracleLiveness, "producers have stopped, but %d bytes are still pending upload",
 		r.node.Broker().Engine().Stats().PendingBytes)
 }
 

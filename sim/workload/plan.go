@@ -95,7 +95,7 @@ func ParsePlan(p []byte) (Plan, error) {
 		return Plan{}, fmt.Errorf("read a plan: %w", err)
 	}
 	if plan.Format != planFormat {
-		return Plan{}, fmt.Errorf("read a plan: its format is %d, this weir knows %d", plan.Format, planFormat)
+		return Plan{}, fmt.Errorf("read a plan: its format is %d, this build supports %d", plan.Format, planFormat)
 	}
 	if err := plan.validate(); err != nil {
 		return Plan{}, fmt.Errorf("read a plan: %w", err)

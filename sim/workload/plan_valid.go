@@ -25,18 +25,18 @@ func (p *Plan) validate() error {
 func (s *Settings) validate() error {
 	switch n := &s.Node; {
 	case s.Duration <= 0 || s.Partitions <= 0:
-		return errors.New("give duration_ns and partitions above 0")
+		return errors.New("duration_ns and partitions must be positive")
 	case min(n.Memory, int64(n.SlabBytes), n.WALCapacity, n.MetaBytes) <= 0:
-		return errors.New("node: give memory, slab_bytes, wal_capacity and meta_bytes above 0")
+		return errors.New("node: memory, slab_bytes, wal_capacity and meta_bytes must be positive")
 	case s.Cluster != nil && !slices.ContainsFunc(s.Cluster.Nodes, func(n ClusterNode) bool { return n.Broker }):
-		return errors.New("cluster: give a node that is a broker")
+		return errors.New("cluster: at least one node must be a broker")
 	}
 	for i, c := range s.Clients {
 		if slices.ContainsFunc(s.Clients[:i], func(other Client) bool { return other.ID == c.ID }) {
 			return fmt.Errorf("two clients have the id %d", c.ID)
 		}
 		if c.Machine != coreClients && c.Machine != farClients {
-			return fmt.Errorf("client %d is on machine %q: give %s or %s", c.ID, c.Machine, coreClients, farClients)
+			return fmt.Errorf("client %d is on machine %q: must be %s or %s", c.ID, c.Machine, coreClients, farClients)
 		}
 	}
 	return nil
@@ -62,7 +62,7 @@ func (o *Op) validate(s *Settings) error {
 			return fmt.Errorf("the topic has no partition %d", b.Partition)
 		}
 		if len(b.Records) == 0 || slices.Min(b.Records) < 0 || slices.Max(b.Records) > wal.MaxFrame {
-			return fmt.Errorf("give each batch records of 0 to %d bytes", wal.MaxFrame)
+			return fmt.Errorf("each batch needs records of 0 to %d bytes", wal.MaxFrame)
 		}
 	}
 	return nil

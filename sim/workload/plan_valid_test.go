@@ -25,8 +25,8 @@ func TestAPlanThatNoWorldCanRunIsRefused(t *testing.T) {
 		{"no partition 9", func(p *Plan) { p.Ops[0].Kind, p.Ops[0].Partition = OpFetch, 9 }},
 		{"no partition 8", func(p *Plan) { p.Ops[0].Batches[0].Partition = 8 }},
 		{"give it a batch", func(p *Plan) { p.Ops[0].Batches = nil }},
-		{"give each batch records", func(p *Plan) { p.Ops[0].Batches[0].Records = nil }},
-		{"give each batch records", func(p *Plan) { p.Ops[0].Batches[0].Records[0] = 1 << 30 }},
+		{"each batch needs records", func(p *Plan) { p.Ops[0].Batches[0].Records = nil }},
+		{"each batch needs records", func(p *Plan) { p.Ops[0].Batches[0].Records[0] = 1 << 30 }},
 	} {
 		p := smallPlan()
 		c.spoil(p)

@@ -331,7 +331,7 @@ func (a *actor) receiveProduce(sc *host.Scope, req *kmsg.ProduceRequest, batches
 	}
 	topics := resp.(*kmsg.ProduceResponse).Topics
 	if len(topics) != 1 || len(topics[0].Partitions) != len(req.Topics[0].Partitions) {
-		a.c.fail(oracleAnswer, "a produce of %d batches was answered in another shape", len(req.Topics[0].Partitions))
+		a.c.fail(oracleAnswer, "malformed response to a produce of %d batches", len(req.Topics[0].Partitions))
 		return errNoAnswer
 	}
 	for i := range topics[0].Partitions {
@@ -393,7 +393,7 @@ func (a *actor) again(sc *host.Scope, s *sending) {
 	}
 	topics := resp.(*kmsg.ProduceResponse).Topics
 	if len(topics) != 1 || len(topics[0].Partitions) != 1 {
-		a.c.fail(oracleAnswer, "a produce of one batch was answered in another shape")
+		a.c.fail(oracleAnswer, "malformed response to a produce of one batch")
 		return
 	}
 	switch p := &topics[0].Partitions[0]; p.ErrorCode {

@@ -247,7 +247,7 @@ func (a *actor) fetchMany(sc *host.Scope, asks []fetchAsk) ([]kmsg.FetchResponse
 	}
 	topics := resp.(*kmsg.FetchResponse).Topics
 	if len(topics) != 1 || len(topics[0].Partitions) != len(asks) {
-		return nil, fmt.Errorf("%w: fetch response of another shape", errNoAnswer)
+		return nil, fmt.Errorf("%w: malformed fetch response", errNoAnswer)
 	}
 	return topics[0].Partitions, nil
 }

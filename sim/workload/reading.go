@@ -176,7 +176,7 @@ func (r *batchReader) take(l *knownLog, b batch.Batch) error {
 	for r.dec.Next(&rec) {
 		v, ok := parseToken(rec.Value)
 		if !ok {
-			return fmt.Errorf("record at offset %d is none of ours", rec.Offset)
+			return fmt.Errorf("record at offset %d was not produced by the workload", rec.Offset)
 		}
 		l.records = append(l.records, check.Record{Offset: rec.Offset, Value: v})
 		l.origins = append(l.origins, origin{rec.Timestamp, b.NextOffset(), len(l.batches), b.LeaderEpoch()})

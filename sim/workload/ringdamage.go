@@ -157,5 +157,5 @@ func spoilOne(pick uint64, v *sim.Volume, path string, capacity int64, frames []
 		copy(frame[:ringBlock], ring[at-ringBlock:at])
 	}
 	v.Overwrite(path, at, frame)
-	return fmt.Sprintf("frame of %d bytes at position %d of %s spoilt (%d)", n, pos, path, how), true
+	return fmt.Sprintf("frame of %d bytes at position %d of %s corrupted (%d)", n, pos, path, how), true
 }

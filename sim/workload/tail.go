@@ -135,7 +135,7 @@ func (r *run) leaveOutWhatIsLost() {
 	if v.OK() {
 		return
 	}
-	r.said = append(r.said, fmt.Sprintf("judged up to there; what came of it: %s", v))
+	r.said = append(r.said, fmt.Sprintf("checked up to that point; outcome: %s", v))
 	r.history = before(&r.history, int64(r.tails.lost))
 	r.history.Logs = r.known()
 }
