@@ -48,6 +48,15 @@ type S3Config struct {
 	Lookup       string     `yaml:"bucket_lookup_type"` // "auto", "virtual-hosted" or "path"; "" is auto
 	HTTP         HTTPConfig `yaml:"http_config"`
 
+	SDKAuth          bool              `yaml:"aws_sdk_auth"` // use the AWS SDK's credential chain
+	STSEndpoint      string            `yaml:"sts_endpoint"`
+	SignatureV2      bool              `yaml:"signature_version2"`
+	DisableDualstack bool              `yaml:"disable_dualstack"`
+	ListVersion      string            `yaml:"list_objects_version"` // "v1" or "v2"; "" is v2
+	SendContentMD5   bool              `yaml:"send_content_md5"`     // instead of a CRC32C trailer
+	UserMetadata     map[string]string `yaml:"put_user_metadata"`
+	SSE              SSEConfig         `yaml:"sse_config"`
+
 	Rest map[string]any `yaml:",inline"`
 }
 
@@ -59,6 +68,8 @@ type HTTPConfig struct {
 	InsecureSkipVerify    bool          `yaml:"insecure_skip_verify"`
 	MaxIdleConnsPerHost   int           `yaml:"max_idle_conns_per_host"`
 	MaxConnsPerHost       int           `yaml:"max_conns_per_host"`
+	ForceAttemptHTTP2     bool          `yaml:"force_attempt_http2"`
+	TLS                   TLSConfig     `yaml:"tls_config"`
 
 	Rest map[string]any `yaml:",inline"`
 }
@@ -133,6 +144,15 @@ func (c *S3Config) validate() error {
 		return errors.New("session_token needs access_key and secret_key")
 	case !slices.Contains([]string{"", "auto", "virtual-hosted", "path"}, c.Lookup):
 		return fmt.Errorf("bucket_lookup_type %q is unknown, must be auto, virtual-hosted or path", c.Lookup)
+	case !slices.Contains([]string{"", "v1", "v2"}, c.ListVersion):
+		return fmt.Errorf("list_objects_version %q is unknown, must be v1 or v2", c.ListVersion)
+	case c.SDKAuth && c.AccessKey != "":
+		return errors.New("aws_sdk_auth and access_key are mutually exclusive, remove one")
+	case strings.HasSuffix(c.Bucket, "--x-s3"):
+		return errors.New("S3 Express directory buckets do not list keys in order, use a general purpose bucket")
+	}
+	if err := c.SSE.validate(); err != nil {
+		return err
 	}
 	if err := refuse("", c.Rest); err != nil {
 		return err
@@ -151,7 +171,7 @@ func refuse(where string, rest map[string]any) error {
 		switch name {
 		case "part_size", "send_content_md5", "disable_multipart", "max_retries", "list_objects_version",
 			"disable_dualstack", "trace", "expect_continue_timeout", "max_idle_conns", "disable_compression":
-			continue // they tune another client and change no result
+			continue // they tune another client, or have a field of their own
 		case "signature_version2", "aws_sdk_auth", "sse_config", "sts_endpoint", "put_user_metadata",
 			"tls_config", "transport":
 			if !unset(rest[name]) {

@@ -95,12 +95,18 @@ func TestABadConfigNamesTheSetting(t *testing.T) {
 		{s3Doc(map[string]any{"secret_key": ""}), "access_key and secret_key go together"},
 		{s3Doc(map[string]any{"access_key": "", "secret_key": "", "session_token": "t"}), "session_token needs"},
 		{s3Doc(map[string]any{"bucket_lookup_type": "dns"}), "bucket_lookup_type"},
-		{s3Doc(map[string]any{"signature_version2": true}), "signature_version2 is not supported"},
-		{s3Doc(map[string]any{"sse_config": map[string]any{"type": "SSE-S3"}}), "sse_config is not supported"},
+		{s3Doc(map[string]any{"aws_sdk_auth": true}), "aws_sdk_auth and access_key"},
+		{s3Doc(map[string]any{"list_objects_version": "v3"}), "must be v1 or v2"},
+		{s3Doc(map[string]any{"bucket": "b--use1-az4--x-s3"}), "S3 Express"},
+		{s3Doc(map[string]any{"sse_config": map[string]any{"type": "AES"}}), "sse_config.type"},
+		{s3Doc(map[string]any{"sse_config": map[string]any{"type": "SSE-KMS"}}), "kms_key_id is required"},
+		{s3Doc(map[string]any{"sse_config": map[string]any{"type": "SSE-C"}}), "encryption_key is required"},
+		{s3Doc(map[string]any{"sse_config": map[string]any{"kms_key_id": "k"}}), "need type SSE-KMS"},
+		{s3Doc(map[string]any{"sse_config": map[string]any{"encryption_key": "f"}}), "needs type SSE-C"},
 		{s3Doc(map[string]any{"bukket": "b"}), "bukket is not a known setting"},
 		{
-			s3Doc(map[string]any{"http_config": map[string]any{"tls_config": map[string]any{"ca_file": "f"}}}),
-			"http_config.tls_config is not supported",
+			s3Doc(map[string]any{"http_config": map[string]any{"transport": map[string]any{"ca_file": "f"}}}),
+			"http_config.transport is not supported",
 		},
 	} {
 		var cfg objectstore.Config

@@ -96,8 +96,9 @@ func probeWritten(sc *host.Scope, s *retrying, key string, content []byte) error
 		case err != nil:
 			return fmt.Errorf("write the test object a second time: %w", err)
 		default:
-			return Terminal(fmt.Errorf("%s ignores conditional writes (If-None-Match): a second put-if-absent "+
-				"of %s succeeded; use a store that honours them", s.Name(), key))
+			_ = s.Delete(sc, key) // the caller may continue with checked writes; a leftover is harmless
+			return fmt.Errorf("%s ignores conditional writes (If-None-Match): a second put-if-absent "+
+				"of %s succeeded: %w", s.Name(), key, ErrUnconditional)
 		}
 	}
 	return probeReads(sc, s, key, content)

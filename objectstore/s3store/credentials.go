@@ -1,48 +1,90 @@
 package s3store
 
 import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"strings"
 	"time"
 
+	awsconfig "github.com/aws/aws-sdk-go-v2/config"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
 	"github.com/weirmq/weir/objectstore"
 )
 
-// newCredentials returns the configured keys, or those that the environment, a file or the machine's role gives.
-func newCredentials(cfg objectstore.S3Config) *credentials.Credentials {
-	if cfg.AccessKey != "" {
-		return credentials.NewStaticV4(cfg.AccessKey, cfg.SecretKey, cfg.SessionToken)
+// credentialSource fetches the current credentials.
+type credentialSource func(context.Context) (credentials.Value, error)
+
+// newCredentials returns a cache over the configured keys, the AWS SDK's chain or the default chain.
+func newCredentials(cfg objectstore.S3Config) *credentialCache {
+	cache := &credentialCache{signer: credentials.SignatureV4}
+	if cfg.SignatureV2 {
+		cache.signer = credentials.SignatureV2
 	}
-	return credentials.New(&lasting{Provider: &credentials.Chain{Providers: []credentials.Provider{
-		&credentials.EnvAWS{}, &credentials.FileAWSCredentials{}, &credentials.IAM{},
-	}}})
-}
-
-// refreshAgain is how long keys that could not be renewed are used before that is tried again.
-const refreshAgain = 10 * time.Second
-
-// lasting keeps the keys of a role until they run out. They are renewed when a fifth of their time is left; a chain
-// whose providers do not answer then gives none at all, and every request would be refused at once. The Credentials
-// that it belongs to calls it one at a time.
-type lasting struct {
-	credentials.Provider
-	last  credentials.Value
-	again time.Time // when to try again after a renewal that failed
-}
-
-// Retrieve implements credentials.Provider.
-func (p *lasting) Retrieve() (credentials.Value, error) { return p.RetrieveWithCredContext(nil) }
-
-// RetrieveWithCredContext implements credentials.Provider.
-func (p *lasting) RetrieveWithCredContext(cc *credentials.CredContext) (credentials.Value, error) {
-	v, err := p.Provider.RetrieveWithCredContext(cc)
-	if now := time.Now(); (err != nil || v.AccessKeyID == "") && now.Before(p.last.Expiration) {
-		p.again = now.Add(refreshAgain)
-		return p.last, nil
+	switch {
+	case cfg.AccessKey != "":
+		cache.current = credentials.Value{
+			AccessKeyID: cfg.AccessKey, SecretAccessKey: cfg.SecretKey, SessionToken: cfg.SessionToken,
+			SignerType: cache.signer,
+		}
+	case cfg.SDKAuth:
+		cache.source = sdkChain(cfg.Region)
+	default:
+		cache.source = defaultChain(cfg.STSEndpoint)
 	}
-	p.last, p.again = v, time.Time{}
-	return v, err
+	return cache
 }
 
-// IsExpired implements credentials.Provider.
-func (p *lasting) IsExpired() bool { return !time.Now().Before(p.again) && p.Provider.IsExpired() }
+// sdkChain uses the AWS SDK, which adds SSO and assumed-role profiles.
+func sdkChain(region string) credentialSource {
+	return func(ctx context.Context) (credentials.Value, error) {
+		cfg, err := awsconfig.LoadDefaultConfig(ctx, awsconfig.WithRegion(region))
+		if err != nil {
+			return credentials.Value{}, fmt.Errorf("AWS SDK: %w", err)
+		}
+		keys, err := cfg.Credentials.Retrieve(ctx)
+		if err != nil {
+			return credentials.Value{}, fmt.Errorf("AWS SDK: %w", err)
+		}
+		v := credentials.Value{
+			AccessKeyID: keys.AccessKeyID, SecretAccessKey: keys.SecretAccessKey, SessionToken: keys.SessionToken,
+		}
+		if keys.CanExpire {
+			v.Expiration = keys.Expires
+		}
+		return v, nil
+	}
+}
+
+// defaultChain tries each provider in turn; its error says why each one failed. It has its own HTTP client, so that
+// the bucket's TLS settings do not apply to STS.
+func defaultChain(stsEndpoint string) credentialSource {
+	client := &http.Client{Transport: &http.Transport{
+		Proxy: http.ProxyFromEnvironment, DialContext: (&net.Dialer{Timeout: 5 * time.Second}).DialContext,
+		DisableKeepAlives: true,
+	}}
+	return func(ctx context.Context) (credentials.Value, error) {
+		var failures []string
+		for _, p := range []struct {
+			name string
+			credentials.Provider
+		}{
+			{"environment", &credentials.EnvAWS{}},
+			{"shared credentials file", &credentials.FileAWSCredentials{}},
+			{"IAM role", &credentials.IAM{Endpoint: stsEndpoint}},
+		} {
+			v, err := p.RetrieveWithCredContext(&credentials.CredContext{Client: client, Context: ctx})
+			if err == nil && v.AccessKeyID != "" && v.SecretAccessKey != "" {
+				return v, nil
+			}
+			if err == nil {
+				err = errors.New("no key pair")
+			}
+			failures = append(failures, fmt.Sprintf("%s: %v", p.name, err))
+		}
+		return credentials.Value{}, errors.New(strings.Join(failures, "; "))
+	}
+}

@@ -1,45 +1,51 @@
 package s3store
 
 import (
+	"context"
+	"errors"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/minio/minio-go/v7/pkg/credentials"
 	"github.com/stretchr/testify/require"
 )
 
-// role gives keys that are always due to be renewed, and nothing while it is away.
-type role struct {
-	keys credentials.Value
-	away bool
-}
-
-func (r *role) Retrieve() (credentials.Value, error) { return r.RetrieveWithCredContext(nil) }
-
-func (r *role) RetrieveWithCredContext(*credentials.CredContext) (credentials.Value, error) {
-	if r.away {
-		return credentials.Value{SignerType: credentials.SignatureAnonymous}, nil
-	}
-	return r.keys, nil
-}
-
-func (r *role) IsExpired() bool { return true }
-
 func TestKeysThatCannotBeRenewedAreUsedUntilTheyRunOut(t *testing.T) {
-	r := &role{keys: credentials.Value{AccessKeyID: "first", Expiration: time.Now().Add(time.Hour)}}
-	p := &lasting{Provider: r}
-	get := func() string {
-		v, err := p.Retrieve()
-		require.NoError(t, err)
-		return v.AccessKeyID
-	}
-	require.Equal(t, "first", get())
-	r.away = true
-	require.True(t, p.IsExpired())
-	require.Equal(t, "first", get())
-	require.False(t, p.IsExpired(), "the next requests do not wait for who does not answer")
-	p.last.Expiration = time.Now()
-	require.Empty(t, get())
-	r.away, r.keys.AccessKeyID = false, "second"
-	require.Equal(t, "second", get())
+	synctest.Test(t, func(t *testing.T) {
+		issued := make(chan string, 1) // STS hangs while this is empty
+		cache := &credentialCache{source: func(ctx context.Context) (credentials.Value, error) {
+			select {
+			case id := <-issued:
+				return credentials.Value{AccessKeyID: id, Expiration: time.Now().Add(time.Hour)}, nil
+			case <-ctx.Done():
+				return credentials.Value{}, errors.New("STS timed out")
+			}
+		}}
+		keys := credentials.New(cache)
+		get := func() string {
+			start := time.Now()
+			v, err := keys.GetWithContext(nil)
+			require.NoError(t, err)
+			require.Zero(t, time.Since(start), "virtual time that the request waited")
+			synctest.Wait()
+			return v.AccessKeyID
+		}
+		_, err := keys.GetWithContext(nil)
+		require.ErrorIs(t, err, errCredentialsPending)
+		issued <- "first"
+		for range 60 {
+			require.Equal(t, "first", get())
+			require.Empty(t, cache.diagnose(false))
+			time.Sleep(time.Minute)
+		}
+		require.Contains(t, cache.diagnose(false), "STS timed out")
+		for _, next := range []string{"after an outage", "before expiry"} {
+			issued <- next
+			get() // starts the refresh
+			require.Equal(t, next, get())
+			require.Empty(t, cache.diagnose(true))
+			time.Sleep(31 * time.Minute)
+		}
+	})
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"strings"
 	"time"
 
 	"github.com/minio/minio-go/v7"
@@ -30,6 +31,14 @@ func (s *Store) explain(sc *host.Scope, l *later, op objectstore.Op, key string,
 		return fmt.Errorf("%s %s in %s: %w", op, key, s.Name(), answer)
 	}
 	err = fmt.Errorf("%s %s in %s: %w", op, key, s.Name(), describe(resp, err))
+	if expired := strings.HasPrefix(resp.Code, "ExpiredToken"); expired || denied(resp) {
+		if cause := s.credentials.diagnose(expired); cause != "" {
+			return objectstore.Denied(fmt.Errorf("%w; %s", err, cause))
+		}
+	}
+	if op == objectstore.OpPutIfAbsent && (resp.Code == "NotImplemented" || resp.Code == "APINotSupported") {
+		err = fmt.Errorf("%w: %w", err, objectstore.ErrUnconditional)
+	}
 	advice := s.advice(resp, err)
 	switch {
 	case advice == "" && l.after.Load() > 0:
@@ -92,7 +101,7 @@ func (s *Store) advice(resp minio.ErrorResponse, err error) string {
 	case "InvalidBucketName", "InvalidArgument", "EntityTooLarge", "MethodNotAllowed":
 		return "correct the configuration of the object store"
 	case "NotImplemented", "APINotSupported":
-		return "use an S3 server that knows conditional writes (If-None-Match)"
+		return "set send_content_md5: true, or use an S3 server that knows conditional writes (If-None-Match)"
 	}
 	switch {
 	case resp.StatusCode == http.StatusUnauthorized, resp.StatusCode == http.StatusForbidden:
@@ -100,7 +109,8 @@ func (s *Store) advice(resp minio.ErrorResponse, err error) string {
 	case errors.Is(err, http.ErrSchemeMismatch):
 		return "the server speaks plain http, set insecure: true"
 	case errors.As(err, new(*tls.CertificateVerificationError)):
-		return "add the authority of the server's certificate, or set http_config.insecure_skip_verify"
+		return "add the authority of the server's certificate (http_config.tls_config.ca_file), " +
+			"or set http_config.insecure_skip_verify"
 	}
 	return ""
 }

@@ -8,9 +8,11 @@ import (
 	"net/http"
 
 	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/credentials"
 	"github.com/minio/minio-go/v7/pkg/s3utils"
 
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/storehttp"
 	"github.com/weirmq/weir/objectstore"
 )
 
@@ -27,6 +29,10 @@ type Store struct {
 	bucket    string
 	endpoint  string
 	region    string // as configured; "" if the server was to be asked
+
+	credentials *credentialCache
+	putOptions  minio.PutObjectOptions
+	listV1      bool
 }
 
 var _ objectstore.Store = (*Store)(nil)
@@ -44,23 +50,33 @@ func New(cfg objectstore.S3Config) (*Store, error) {
 	case "virtual-hosted":
 		lookup = minio.BucketLookupDNS
 	}
-	transport := newTransport(cfg.HTTP)
+	transport, err := storehttp.NewTransport(cfg.HTTP)
+	if err != nil {
+		return nil, objectstore.Terminal(err)
+	}
+	putOptions, err := uploadOptions(cfg)
+	if err != nil {
+		return nil, objectstore.Terminal(err)
+	}
+	keys := newCredentials(cfg)
 	core, err := minio.NewCore(cfg.Endpoint, &minio.Options{
-		Creds:        newCredentials(cfg),
+		Creds:        credentials.New(keys),
 		Secure:       !cfg.Insecure,
 		Transport:    laterReader{transport},
 		Region:       cfg.Region,
 		BucketLookup: lookup,
 		MaxRetries:   1,
 		// Lets a put end with its checksum: see uploadOptions.
-		TrailingHeaders: true,
+		TrailingHeaders: putOptions.Checksum.IsSet(),
 	})
 	if err != nil {
 		return nil, fmt.Errorf("use s3 bucket %s at %s: %w", cfg.Bucket, cfg.Endpoint, err)
 	}
 	core.SetAppInfo("weir", "")
+	core.SetS3EnableDualstack(!cfg.DisableDualstack)
 	return &Store{
 		core: *core, transport: transport, bucket: cfg.Bucket, endpoint: cfg.Endpoint, region: cfg.Region,
+		credentials: keys, putOptions: putOptions, listV1: cfg.ListVersion == "v1",
 	}, nil
 }
 
@@ -103,32 +119,8 @@ func (s *Store) put(sc *host.Scope, op objectstore.Op, key string, body objectst
 		return objectstore.Terminal(fmt.Errorf("%s %s in %s: %d bytes are more than S3 takes in one request (%d)",
 			op, key, s.Name(), size, int64(MaxSize)))
 	}
-	r := &guarded{r: objectstore.OpenBody(sc, body)}
-	if size == 0 { // no byte will be asked for, so look for what should not be there now
-		if _, err := r.Read(make([]byte, 1)); err != io.EOF {
-			return fmt.Errorf("%s %s in %s: %w", op, key, s.Name(), err)
-		}
-	}
 	ctx, l := withLater(sc)
-	_, err := s.core.Client.PutObject(ctx, s.bucket, key, r, size, uploadOptions(op))
-	if failed := r.stop(); failed != nil && err != nil {
-		err = failed // the cause; minio-go's own error may have lost it
-	}
-	return s.explain(sc, l, op, key, err)
-}
-
-// uploadOptions returns how an object is sent: in one request, and in chunks that end with a CRC32C instead of
-// as a plain body. A server that takes a plain body's early end for its end (versitygw 1.8.0 does) would
-// store half an object when this process dies in the middle; without the final chunk it cannot. CRC32C
-// costs a twentieth of the SHA-256 that chunks are signed with otherwise.
-func uploadOptions(op objectstore.Op) minio.PutObjectOptions {
-	opts := minio.PutObjectOptions{
-		DisableMultipart: true, DisableContentSha256: true, Checksum: minio.ChecksumCRC32C,
-	}
-	if op == objectstore.OpPutIfAbsent {
-		opts.SetMatchETagExcept("*")
-	}
-	return opts
+	return s.explain(sc, l, op, key, s.upload(ctx, sc, op, key, body))
 }
 
 // GetRange implements objectstore.Store.
@@ -149,7 +141,7 @@ func (s *Store) GetRange(sc *host.Scope, key string, off int64, dst []byte) erro
 }
 
 func (s *Store) getRange(ctx context.Context, key string, off int64, dst []byte) error {
-	var opts minio.GetObjectOptions
+	opts := s.readOptions()
 	if off < 0 {
 		opts.Set("Range", fmt.Sprintf("bytes=%d", off))
 	} else {
@@ -199,7 +191,7 @@ func (s *Store) Head(sc *host.Scope, key string) (objectstore.Info, error) {
 		return objectstore.Info{}, err
 	}
 	ctx, l := withLater(sc)
-	info, err := s.core.StatObject(ctx, s.bucket, key, minio.StatObjectOptions{})
+	info, err := s.core.StatObject(ctx, s.bucket, key, s.readOptions())
 	if err != nil {
 		err = s.explain(sc, l, objectstore.OpHead, key, err)
 		return objectstore.Info{}, s.orAbsent(sc, objectstore.OpHead, key, err)
@@ -230,7 +222,7 @@ func (s *Store) List(sc *host.Scope, prefix, after string, limit int) ([]objects
 	var page []objectstore.Info
 	ctx, l := withLater(sc)
 	for obj := range s.core.ListObjectsIter(ctx, s.bucket, minio.ListObjectsOptions{
-		Prefix: prefix, StartAfter: after, Recursive: true, MaxKeys: min(limit, pageSize),
+		Prefix: prefix, StartAfter: after, Recursive: true, MaxKeys: min(limit, pageSize), UseV1: s.listV1,
 	}) {
 		if obj.Err != nil {
 			return nil, s.explain(sc, l, objectstore.OpList, prefix, obj.Err)

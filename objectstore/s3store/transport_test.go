@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/storehttp"
 	"github.com/weirmq/weir/objectstore"
 )
 
@@ -26,7 +27,7 @@ func TestASlowBodyIsNotTakenForADeadServer(t *testing.T) {
 		client, server := net.Pipe()
 		defer server.Close()
 		s.transport.DialContext = func(context.Context, string, string) (net.Conn, error) {
-			return &progressConn{Conn: client, stall: responseHeaderTimeout}, nil
+			return &storehttp.ProgressConn{Conn: client, Stall: storehttp.ResponseTimeout}, nil
 		}
 		put := make(chan error, 1)
 		go func() { put <- s.Put(nil, "k", slow{}) }()
@@ -57,7 +58,7 @@ func (r *slowReader) Read(p []byte) (int, error) {
 		return 0, io.EOF
 	}
 	if r.left%slowPiece == 0 {
-		time.Sleep(responseHeaderTimeout / 10)
+		time.Sleep(storehttp.ResponseTimeout / 10)
 	}
 	n := min(len(p), 1+(r.left-1)%slowPiece)
 	r.left -= n

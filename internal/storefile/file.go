@@ -1,0 +1,149 @@
+package storefile
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/prometheus/common/model"
+	"go.yaml.in/yaml/v3"
+
+	"github.com/weirmq/weir/objectstore"
+)
+
+// Store types whose `config:` section the caller reads with Decode.
+const (
+	TypeGCS   objectstore.Type = "GCS"
+	TypeAzure objectstore.Type = "AZURE"
+	TypeOSS   objectstore.Type = "ALIYUNOSS"
+)
+
+// File is a parsed object store configuration.
+type File struct {
+	objectstore.Config
+	// Ignored describes content outside type, config and prefix; nil if there is none.
+	Ignored error
+
+	raw []byte
+}
+
+// document is the top level of a file.
+type document[T any] struct {
+	Type    string               `yaml:"type"`
+	Prefix  string               `yaml:"prefix"`
+	Config  T                    `yaml:"config"`
+	Unknown map[string]yaml.Node `yaml:",inline"`
+}
+
+// Parse reads a file and validates it, except for the `config:` section of the types declared here.
+func Parse(raw []byte) (*File, error) {
+	var doc document[yaml.Node]
+	decoder := yaml.NewDecoder(bytes.NewReader(raw))
+	if err := decoder.Decode(&doc); err != nil && !errors.Is(err, io.EOF) {
+		return nil, describe(err)
+	}
+	f := &File{raw: raw, Ignored: unknownKeys(doc.Unknown)}
+	var second map[string]yaml.Node
+	if err := decoder.Decode(&second); f.Ignored == nil && (len(second) > 0 || err != nil && !errors.Is(err, io.EOF)) {
+		f.Ignored = errors.New("the file has a second YAML document")
+	}
+	f.Type, f.Prefix = objectstore.Type(strings.ToUpper(doc.Type)), doc.Prefix
+	if err := f.readConfig(&doc.Config); err != nil {
+		if f.Ignored != nil { // often the cause: a misindented section
+			return nil, fmt.Errorf("%w; %w", err, f.Ignored)
+		}
+		return nil, err
+	}
+	return f, nil
+}
+
+func (f *File) readConfig(section *yaml.Node) (err error) {
+	const types = "S3, GCS, AZURE, ALIYUNOSS or FILESYSTEM"
+	switch f.Type {
+	case TypeGCS, TypeAzure, TypeOSS:
+		return nil
+	case objectstore.TypeFilesystem:
+		err = Decode(f, &f.Filesystem)
+	case objectstore.TypeS3:
+		err = f.readS3(section)
+	case "":
+		err = errors.New("type is missing, must be " + types)
+	default:
+		err = fmt.Errorf("type %q is unknown, must be %s", string(f.Type), types)
+	}
+	if err != nil {
+		return err
+	}
+	return f.Validate()
+}
+
+// readS3 decodes the S3 section. Decoding a node cannot be strict, so a second pass checks the nested sections that
+// Validate cannot see into.
+func (f *File) readS3(section *yaml.Node) error {
+	convertDurations(section)
+	if err := section.Decode(&f.S3); err != nil {
+		return describe(err)
+	}
+	var nested struct {
+		SSE  objectstore.SSEConfig `yaml:"sse_config"`
+		HTTP struct {
+			TLS  objectstore.TLSConfig `yaml:"tls_config"`
+			Rest map[string]yaml.Node  `yaml:",inline"`
+		} `yaml:"http_config"`
+		Rest map[string]yaml.Node `yaml:",inline"`
+	}
+	return Decode(f, &nested)
+}
+
+// convertDurations rewrites Prometheus durations, such as 0 and 1d, in Go's syntax.
+func convertDurations(n *yaml.Node) {
+	for i := 0; n.Kind == yaml.MappingNode && i+1 < len(n.Content); i += 2 {
+		key, value := n.Content[i].Value, n.Content[i+1]
+		if key == "http_config" {
+			convertDurations(value)
+		} else if d, err := model.ParseDuration(value.Value); err == nil && strings.HasSuffix(key, "_timeout") {
+			value.SetString(fmt.Sprintf("%dns", int64(d)))
+		}
+	}
+}
+
+// Decode reads the `config:` section over the defaults in config and rejects unknown settings.
+func Decode[T any](f *File, config *T) error {
+	doc := document[T]{Config: *config}
+	decoder := yaml.NewDecoder(bytes.NewReader(f.raw))
+	decoder.KnownFields(true)
+	if err := decoder.Decode(&doc); err != nil {
+		return describe(err)
+	}
+	*config = doc.Config
+	return nil
+}
+
+func unknownKeys(unknown map[string]yaml.Node) error {
+	if len(unknown) == 0 {
+		return nil
+	}
+	return fmt.Errorf("unknown top-level keys %q (only type, config and prefix belong there)",
+		slices.Sorted(maps.Keys(unknown)))
+}
+
+var (
+	unknownField = regexp.MustCompile(`field (.*) not found in type .*`)
+	wrongSection = regexp.MustCompile(`cannot unmarshal .* into (storefile\.|\w+\.\w*Config|struct|map).*`)
+)
+
+// describe returns a YAML error as one line, without Go struct names.
+func describe(err error) error {
+	typeErr, ok := errors.AsType[*yaml.TypeError](err)
+	if !ok {
+		return err
+	}
+	text := unknownField.ReplaceAllString(typeErr.Errors[0], "$1 is not a known setting, remove or correct it")
+	text = wrongSection.ReplaceAllString(text, "expected settings of the form `name: value`")
+	return errors.New(strings.Replace(text, "time.Duration", "a duration such as 90s", 1))
+}

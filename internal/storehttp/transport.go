@@ -1,0 +1,82 @@
+package storehttp
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net"
+	"net/http"
+	"time"
+
+	"github.com/thanos-io/objstore/exthttp"
+
+	"github.com/weirmq/weir/objectstore"
+)
+
+// Defaults for the zero fields of objectstore.HTTPConfig.
+const (
+	ResponseTimeout     = 30 * time.Second
+	dialTimeout         = 5 * time.Second
+	tlsHandshakeTimeout = 10 * time.Second
+	idleConnTimeout     = 60 * time.Second
+	maxConnsPerHost     = 256
+	maxIdleConnsPerHost = 128
+	// Large reads and writes bypass these buffers.
+	readBuffer, writeBuffer = 8 << 10, 64 << 10
+)
+
+// NewTransport returns a connection pool configured by cfg.
+func NewTransport(cfg objectstore.HTTPConfig) (*http.Transport, error) {
+	settings := exthttp.TLSConfig(cfg.TLS)
+	settings.InsecureSkipVerify = settings.InsecureSkipVerify || cfg.InsecureSkipVerify
+	tlsConfig, err := exthttp.NewTLSConfig(&settings)
+	if err != nil {
+		return nil, fmt.Errorf("http_config.tls_config: %w", err)
+	}
+	stall := cmp.Or(cfg.ResponseHeaderTimeout, ResponseTimeout)
+	dialer := net.Dialer{Timeout: dialTimeout, KeepAlive: 15 * time.Second}
+	return &http.Transport{
+		Proxy: http.ProxyFromEnvironment,
+		DialContext: func(ctx context.Context, network, addr string) (net.Conn, error) {
+			conn, err := dialer.DialContext(ctx, network, addr)
+			if err != nil {
+				return nil, err
+			}
+			return &ProgressConn{Conn: conn, Stall: stall}, nil
+		},
+		TLSClientConfig:       tlsConfig,
+		ForceAttemptHTTP2:     cfg.ForceAttemptHTTP2,
+		HTTP2:                 &http.HTTP2Config{SendPingTimeout: stall / 2},
+		TLSHandshakeTimeout:   cmp.Or(cfg.TLSHandshakeTimeout, tlsHandshakeTimeout),
+		ResponseHeaderTimeout: stall,
+		IdleConnTimeout:       cmp.Or(cfg.IdleConnTimeout, idleConnTimeout),
+		MaxConnsPerHost:       cmp.Or(cfg.MaxConnsPerHost, maxConnsPerHost),
+		MaxIdleConnsPerHost:   cmp.Or(cfg.MaxIdleConnsPerHost, maxIdleConnsPerHost),
+		WriteBufferSize:       writeBuffer,
+		ReadBufferSize:        readBuffer,
+		DisableCompression:    true, // objects are compressed already, and ranges must be exact
+	}, nil
+}
+
+// ProgressConn fails when no bytes move in either direction for Stall. The transport's own timeouts do not cover a
+// server that stops reading a request or stops in the middle of a response. Idle pooled connections expire too.
+type ProgressConn struct {
+	net.Conn
+	Stall time.Duration
+}
+
+// Read implements net.Conn.
+func (c *ProgressConn) Read(p []byte) (int, error) {
+	if err := c.SetDeadline(time.Now().Add(c.Stall)); err != nil {
+		return 0, err
+	}
+	return c.Conn.Read(p)
+}
+
+// Write implements net.Conn. It also extends the deadline of the Read that waits for the response.
+func (c *ProgressConn) Write(p []byte) (int, error) {
+	if err := c.SetDeadline(time.Now().Add(c.Stall)); err != nil {
+		return 0, err
+	}
+	return c.Conn.Write(p)
+}

@@ -1,0 +1,56 @@
+package thanosstore
+
+import (
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net/http"
+	"regexp"
+	"strings"
+
+	"github.com/weirmq/weir/objectstore"
+)
+
+var errRangeIgnored = errors.New("the server ignored the requested range")
+
+// response is a service's error response.
+type response struct {
+	status   int
+	detail   string // the service's error code or message
+	noBucket bool
+}
+
+// classify maps an SDK error to the error classes of package objectstore.
+func classify(p provider, op objectstore.Op, err error) error {
+	resp := p.response(err)
+	switch {
+	case resp.noBucket:
+		return objectstore.Terminal(errors.New("the bucket or container does not exist; create it or correct its name"))
+	case op == objectstore.OpPutIfAbsent && p.IsConditionNotMetErr(err):
+		return objectstore.ErrExists
+	case p.IsObjNotFoundErr(err) && (op == objectstore.OpGet || op == objectstore.OpHead || op == objectstore.OpDelete):
+		return objectstore.ErrNotFound
+	case resp.status == http.StatusRequestedRangeNotSatisfiable:
+		return objectstore.ErrRange
+	case resp.status != 0:
+		err = fmt.Errorf("status %d: %s", resp.status, resp.detail)
+	}
+	switch {
+	case resp.status == http.StatusUnauthorized, resp.status == http.StatusForbidden:
+		return objectstore.Denied(fmt.Errorf("%w; use credentials that may get, put, list and delete objects", err))
+	case errors.As(err, new(*tls.CertificateVerificationError)):
+		return objectstore.Terminal(fmt.Errorf("%w; set http_config.tls_config.ca_file", err))
+	}
+	return err
+}
+
+// signatureParameter matches the secret part of an Azure SAS URL, which Thanos quotes in its errors.
+var signatureParameter = regexp.MustCompile(`sig=[^&\s":]+`)
+
+// redacted is an error whose text is one line without URL signatures.
+type redacted struct{ error }
+
+func (e redacted) Unwrap() error { return e.error }
+func (e redacted) Error() string {
+	return signatureParameter.ReplaceAllString(strings.Join(strings.Fields(e.error.Error()), " "), "sig=REDACTED")
+}

@@ -1,0 +1,43 @@
+package thanosstore
+
+import (
+	"fmt"
+	"net/http"
+	"time"
+
+	"github.com/thanos-io/objstore/exthttp"
+
+	"github.com/weirmq/weir/internal/storefile"
+	"github.com/weirmq/weir/internal/storehttp"
+	"github.com/weirmq/weir/objectstore"
+)
+
+// component identifies weir in User-Agent headers.
+const component = "weir"
+
+// Open returns the store that file configures, without its prefix. It sends no request to the bucket.
+func Open(file *storefile.File) (*Store, error) {
+	switch file.Type {
+	case storefile.TypeGCS:
+		return openGCS(file)
+	case storefile.TypeAzure:
+		return openAzure(file)
+	case storefile.TypeOSS:
+		return openOSS(file)
+	}
+	return nil, fmt.Errorf("type %s has no Thanos adapter", file.Type)
+}
+
+// newTransport builds weir's transport, which detects stalled connections, from a Thanos http_config.
+func newTransport(cfg exthttp.HTTPConfig) (*http.Transport, error) {
+	return storehttp.NewTransport(objectstore.HTTPConfig{
+		IdleConnTimeout:       time.Duration(cfg.IdleConnTimeout),
+		ResponseHeaderTimeout: time.Duration(cfg.ResponseHeaderTimeout),
+		TLSHandshakeTimeout:   time.Duration(cfg.TLSHandshakeTimeout),
+		InsecureSkipVerify:    cfg.InsecureSkipVerify,
+		MaxIdleConnsPerHost:   cfg.MaxIdleConnsPerHost,
+		MaxConnsPerHost:       cfg.MaxConnsPerHost,
+		ForceAttemptHTTP2:     cfg.ForceAttemptHTTP2,
+		TLS:                   objectstore.TLSConfig(cfg.TLSConfig),
+	})
+}

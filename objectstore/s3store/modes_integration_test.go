@@ -1,0 +1,46 @@
+//go:build integration
+
+package s3store_test
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/weirmq/weir/objectstore"
+	"github.com/weirmq/weir/objectstore/storetest"
+)
+
+func TestConformsWithContentMD5AndListV1(t *testing.T) {
+	t.Parallel()
+	srv, n := startServer(t), 0
+	storetest.Run(t, func(t *testing.T, task storetest.Task) {
+		n++
+		h, cfg := newHost(t), srv.config(fmt.Sprint("bucket-", n))
+		cfg.SendContentMD5, cfg.ListVersion = true, "v1"
+		s := objectstore.WithRetry(h, open(t, cfg), objectstore.Policy{First: time.Millisecond, Total: time.Minute})
+		require.NoError(t, task(h.Root(), h, s))
+	})
+}
+
+func TestDeleteAllSendsBatchesThroughTheWrappers(t *testing.T) {
+	t.Parallel()
+	h := newHost(t)
+	s, err := objectstore.WithPrefix(open(t, startServer(t).config("bucket")), "prefix")
+	require.NoError(t, err)
+	keys := make([]string, 1501)
+	for i := range keys {
+		if keys[i] = fmt.Sprint("a&b/", i); i%100 == 0 {
+			require.NoError(t, s.Put(h.Root(), keys[i], objectstore.BytesBody(nil)))
+		}
+	}
+	meter := objectstore.WithMeter(h, objectstore.WithCheckedWrites(s))
+	errs := objectstore.DeleteAll(h.Root(), h, objectstore.WithRetry(h, meter, objectstore.Policy{}), keys[1:])
+	require.Equal(t, make([]error, 1500), errs)
+	require.EqualValues(t, 2, meter.Totals()[objectstore.OpDelete].Calls)
+	left, err := s.List(h.Root(), "", "", 10)
+	require.NoError(t, err)
+	require.Equal(t, []objectstore.Info{{Key: keys[0]}}, left)
+}

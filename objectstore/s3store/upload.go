@@ -1,0 +1,107 @@
+package s3store
+
+import (
+	"context"
+	"crypto/md5"
+	"encoding/base64"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"strings"
+
+	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/encrypt"
+
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/storehttp"
+	"github.com/weirmq/weir/objectstore"
+)
+
+// needsContentMD5 reports whether uploads carry Content-MD5 instead of a CRC32C trailer: by configuration, or because
+// the service does not take that trailer.
+func needsContentMD5(cfg objectstore.S3Config) bool {
+	name, _, _ := strings.Cut(strings.ToLower(cfg.Endpoint), ":")
+	return cfg.SendContentMD5 || cfg.SignatureV2 || name == "storage.googleapis.com" ||
+		strings.HasSuffix(name, ".aliyuncs.com") || strings.HasSuffix(name, ".r2.cloudflarestorage.com")
+}
+
+// uploadOptions returns the options common to all uploads. Every upload has a checksum, because some servers
+// (versitygw 1.8.0) store a plain body that ends early as a shorter object. The default, a CRC32C trailer, needs one
+// pass over the body and a twentieth of the CPU time of SHA-256 chunk signatures.
+func uploadOptions(cfg objectstore.S3Config) (minio.PutObjectOptions, error) {
+	opts := minio.PutObjectOptions{DisableMultipart: true, DisableContentSha256: true}
+	if !needsContentMD5(cfg) {
+		opts.Checksum = minio.ChecksumCRC32C
+	}
+	opts.UserMetadata = maps.Clone(cfg.UserMetadata)
+	for name, value := range cfg.UserMetadata {
+		if strings.EqualFold(name, "X-Amz-Storage-Class") {
+			opts.StorageClass = value
+			delete(opts.UserMetadata, name)
+		}
+	}
+	var err error
+	if opts.ServerSideEncryption, err = newEncryption(cfg.SSE); err != nil {
+		return opts, fmt.Errorf("sse_config: %w", err)
+	}
+	return opts, nil
+}
+
+func newEncryption(cfg objectstore.SSEConfig) (encrypt.ServerSide, error) {
+	switch cfg.Type {
+	case "":
+		return nil, nil
+	case "SSE-S3":
+		return encrypt.NewSSE(), nil
+	case "SSE-KMS":
+		if len(cfg.KMSContext) == 0 { // a nil map would be sent as "null", which AWS rejects
+			return encrypt.NewSSEKMS(cfg.KMSKeyID, nil)
+		}
+		return encrypt.NewSSEKMS(cfg.KMSKeyID, cfg.KMSContext)
+	case "SSE-C":
+		key, err := os.ReadFile(cfg.KeyFile)
+		if err != nil {
+			return nil, err
+		}
+		if len(key) != 32 {
+			return nil, fmt.Errorf("%s has %d bytes, must be a raw 32-byte key with no newline", cfg.KeyFile, len(key))
+		}
+		return encrypt.NewSSEC(key)
+	}
+	return nil, fmt.Errorf("type %q is unknown", cfg.Type)
+}
+
+// upload sends body in one request. In Content-MD5 mode it reads the body twice instead of buffering it.
+func (s *Store) upload(
+	ctx context.Context, sc *host.Scope, op objectstore.Op, key string, body objectstore.Body,
+) error {
+	opts := s.putOptions
+	opts.UserMetadata = maps.Clone(opts.UserMetadata) // minio-go adds to it
+	if op == objectstore.OpPutIfAbsent {
+		opts.SetMatchETagExcept("*")
+	}
+	var digest string
+	if !opts.Checksum.IsSet() {
+		sum := md5.New()
+		if _, err := io.Copy(sum, objectstore.OpenBody(sc, body)); err != nil {
+			return err
+		}
+		digest = base64.StdEncoding.EncodeToString(sum.Sum(nil))
+	}
+	r, err := storehttp.OpenBody(sc, body)
+	if err != nil {
+		return err
+	}
+	if digest != "" {
+		_, err = s.core.PutObject(ctx, s.bucket, key, r, body.Size(), digest, "", opts)
+	} else {
+		_, err = s.core.Client.PutObject(ctx, s.bucket, key, r, body.Size(), opts)
+	}
+	return r.Stop(err)
+}
+
+// readOptions returns the options of a GET or HEAD. minio-go sends encryption headers on reads only for SSE-C.
+func (s *Store) readOptions() minio.GetObjectOptions {
+	return minio.GetObjectOptions{ServerSideEncryption: s.putOptions.ServerSideEncryption}
+}
