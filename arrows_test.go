@@ -32,13 +32,20 @@ var arrows = map[string]arrow{
 	"host/oshost":           {level: 10, may: []string{"host", "internal/invariant"}},
 	"objectstore":           {level: 10, may: []string{"host", "internal/invariant"}},
 	"objectstore/filestore": {level: 11, may: []string{"host", "objectstore", "internal/invariant"}},
-	"objectstore/s3store":   {level: 11, may: []string{"host", "objectstore", "internal/invariant"}},
+	"objectstore/s3store":   {level: 12, may: []string{"host", "objectstore", "internal/storehttp"}},
 	"objectstore/storetest": {level: 11, may: []string{"host", "objectstore"}},
 	"metadata/metadatapb":   {level: 10},
 	"metadata":              {level: 11, may: []string{"host", "metadata/metadatapb", "internal/invariant"}},
 	"broker/batch":          {level: 10, may: []string{"internal/invariant"}},
 
 	"internal/bandwidth": {level: 11, may: []string{"host", "objectstore"}},
+
+	"internal/storefile": {level: 11, may: []string{"objectstore"}},
+	"internal/storehttp": {level: 11, may: []string{"host", "objectstore"}},
+	// thanosstore links the cloud SDKs; its level keeps them out of everything below the programs.
+	"internal/thanosstore": {level: 69, may: []string{
+		"host", "objectstore", "internal/storefile", "internal/storehttp",
+	}},
 
 	// rpc carries bytes between nodes; what they mean, its callers know.
 	"rpc": {level: 12, may: []string{"host", "internal/invariant"}},
@@ -151,8 +158,19 @@ var libraries = map[string][]string{
 	"github.com/prometheus/client_golang": {"cmd/weir"},
 	"github.com/spf13/cobra":              {"cmd/weir"},
 	"github.com/spf13/pflag":              {"cmd/weir"},
-	"go.yaml.in/yaml/v3":                  {"cmd/weir"},
+	"go.yaml.in/yaml/v3":                  {"cmd/weir", "internal/storefile"},
 	"golang.org/x/sys":                    {"host/oshost", "bench", "bench/bare", "cmd/weir"},
+
+	"github.com/aws/aws-sdk-go-v2/config":   {"objectstore/s3store"},
+	"github.com/prometheus/common/model":    {"internal/storefile"},
+	"github.com/thanos-io/objstore/exthttp": {"internal/storehttp"},
+	"github.com/thanos-io/objstore":         {"internal/thanosstore"},
+	"github.com/go-kit/log":                 {"internal/thanosstore"},
+	"github.com/Azure/azure-sdk-for-go":     {"internal/thanosstore"},
+	"github.com/aliyun/aliyun-oss-go-sdk":   {"internal/thanosstore"},
+	"cloud.google.com/go/storage":           {"internal/thanosstore"},
+	"google.golang.org/api":                 {"internal/thanosstore"},
+	"golang.org/x/oauth2":                   {"internal/thanosstore"},
 }
 
 // testLibraries says which packages' tests may import a library besides the

@@ -91,6 +91,7 @@ func each(b ban, names ...string) map[string]ban {
 // exempt packages are the real machine, its clouds, and programs around the node.
 // What ends in a slash covers the folders below.
 var exempt = []string{
+	"internal/storefile", "internal/storehttp", "internal/thanosstore",
 	"host/oshost", "objectstore/s3store", "gossip/listgossip", "sim/run", "sim/run/", "cmd/", "bench", "bench/",
 	"crashtest", "localcluster", "jepsen", "internal/mutant/mutanttest",
 }

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -10,13 +9,10 @@ import (
 	"strings"
 	"time"
 
-	"go.yaml.in/yaml/v3"
-
 	"github.com/weirmq/weir/fsck"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/host/oshost"
 	"github.com/weirmq/weir/objectstore"
-	"github.com/weirmq/weir/objectstore/s3store"
 )
 
 // dirImage is a volume in a directory, read as it is. A directory that is missing has no files.
@@ -158,31 +154,21 @@ func (c *serverConfig) openBucket(h *oshost.Host) (fsck.Bucket, error) {
 	if c.ObjStore == "" {
 		return dirBucket{root: filepath.Join(c.Data, "store", "objects", "objects")}, nil
 	}
-	raw, err := os.ReadFile(c.ObjStore)
+	cfg, err := readStoreFile(h, c.ObjStore, false)
 	if err != nil {
-		return nil, fmt.Errorf("read the object store config: %w", err)
+		return nil, err
 	}
-	var cfg objectstore.Config
-	if err := yaml.NewDecoder(bytes.NewReader(raw)).Decode(&cfg); err != nil {
-		return nil, fmt.Errorf("read the object store config %s: %w", c.ObjStore, err)
-	}
-	if err := cfg.Validate(); err != nil {
-		return nil, fmt.Errorf("%s: %w", c.ObjStore, err)
-	}
-	if cfg.Type != objectstore.TypeS3 {
+	if cfg.Type == objectstore.TypeFilesystem {
 		prefix := strings.Trim(cfg.Prefix, "/")
 		if prefix != "" {
 			prefix += "/"
 		}
 		return dirBucket{filepath.Join(cfg.Filesystem.Directory, "objects", "objects"), prefix}, nil
 	}
-	s3, err := s3store.New(cfg.S3)
+	store, err := buildStore(h.Root(), h, cfg)
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("%s: %w", c.ObjStore, err)
 	}
-	var store objectstore.Store = objectstore.WithRetry(h, s3, objectstore.Policy{Total: bucketCallMax})
-	if store, err = objectstore.WithPrefix(store, cfg.Prefix); err != nil {
-		return nil, err
-	}
+	store = objectstore.WithRetry(h, store, objectstore.Policy{Total: bucketCallMax})
 	return storeBucket{h, store}, nil
 }

@@ -39,12 +39,19 @@ func (s *limitedStore) GetRange(sc *host.Scope, key string, off int64, dst []byt
 	return s.Store.GetRange(sc, key, off, dst)
 }
 
+func (s *limitedStore) DeleteBatch(sc *host.Scope, keys []string) ([]bool, error) {
+	return objectstore.DeleteBatch(sc, s.Store, keys)
+}
+
 type pacedBody struct {
 	objectstore.Body
 	store *limitedStore
 }
 
 func (b pacedBody) Bulk() bool { return objectstore.IsBulk(b.Body) }
+
+// Unpaced returns the body for a pass that sends nothing, such as computing a checksum.
+func (b pacedBody) Unpaced() objectstore.Body { return b.Body }
 
 func (b pacedBody) Open(sc *host.Scope) io.Reader {
 	return &pacedReader{r: b.Body.Open(sc), sc: sc, store: b.store, unpaid: b.Size()}

@@ -2,6 +2,7 @@ package storehttp
 
 import (
 	"errors"
+	"hash"
 	"io"
 	"sync"
 
@@ -62,4 +63,14 @@ func (b *Body) Stop(requestErr error) error {
 		return b.err
 	}
 	return requestErr
+}
+
+// Checksum reads body into sum, for a service that needs the checksum before the content. If a bandwidth limiter
+// wraps the body, this local pass bypasses it.
+func Checksum(sc *host.Scope, body objectstore.Body, sum hash.Hash) error {
+	if paced, ok := body.(interface{ Unpaced() objectstore.Body }); ok {
+		body = paced.Unpaced()
+	}
+	_, err := io.Copy(sum, objectstore.OpenBody(sc, body))
+	return err
 }

@@ -90,7 +90,7 @@ func (s *Store) put(
 	return s.call(sc, op, key, func(ctx context.Context) error {
 		sum := crc32.New(crc32.MakeTable(crc32.Castagnoli))
 		if s.needsCRC32C {
-			if _, err := io.Copy(sum, objectstore.OpenBody(sc, body)); err != nil {
+			if err := storehttp.Checksum(sc, body, sum); err != nil {
 				return err
 			}
 		}

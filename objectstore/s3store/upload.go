@@ -5,7 +5,6 @@ import (
 	"crypto/md5"
 	"encoding/base64"
 	"fmt"
-	"io"
 	"maps"
 	"os"
 	"strings"
@@ -84,7 +83,7 @@ func (s *Store) upload(
 	var digest string
 	if !opts.Checksum.IsSet() {
 		sum := md5.New()
-		if _, err := io.Copy(sum, objectstore.OpenBody(sc, body)); err != nil {
+		if err := storehttp.Checksum(sc, body, sum); err != nil {
 			return err
 		}
 		digest = base64.StdEncoding.EncodeToString(sum.Sum(nil))
