@@ -42,10 +42,9 @@ func describeSetting(s *topicconfig.Setting, topic, server topicconfig.Overrides
 
 // topicConfigEntries lists every setting of a topic.
 func topicConfigEntries(topic, server topicconfig.Overrides) (entries []configEntry) {
-	for i := range topicconfig.Settings {
-		s := &topicconfig.Settings[i]
+	for _, s := range topicconfig.Settings {
 		if _, set := topic.Get(s.Name); set || !s.Internal() {
-			entries = append(entries, describeSetting(s, topic, server))
+			entries = append(entries, describeSetting(&s, topic, server))
 		}
 	}
 	return entries
@@ -66,9 +65,9 @@ func brokerConfigEntries(b *Broker) (entries []configEntry) {
 	static("listeners", "PLAINTEXT://"+b.Addr(), topicconfig.String, "The address this broker listens on.")
 	static("num.partitions", strconv.Itoa(int(b.cfg.Partitions)), topicconfig.Int, "The default partition count.")
 	server := b.cfg.Retention.overrides()
-	for i := range topicconfig.Settings {
-		if s := &topicconfig.Settings[i]; s.Synonym != "" {
-			e := describeSetting(s, nil, server)
+	for _, s := range topicconfig.Settings {
+		if s.Synonym != "" {
+			e := describeSetting(&s, nil, server)
 			e.name, e.readOnly = s.Synonym, true
 			entries = append(entries, e)
 		}

@@ -110,6 +110,7 @@ func TestALogMayStartInsideABatch(t *testing.T) {
 
 func TestProducerStateSurvivesATrimOfTheWholeWAL(t *testing.T) {
 	r := upgradedCluster(t, 3)
+	r.drive()
 	send := func(c *wire, sequence int32) kmsg.ProduceResponseTopicPartition {
 		o := batch.Plain()
 		o.ProducerID, o.ProducerEpoch, o.BaseSequence = 7, 0, sequence

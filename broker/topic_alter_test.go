@@ -33,7 +33,9 @@ func (c *wire) setConfig(name, value string) {
 	assert.Zero(c.t, c.altered(alterOf(setting(name, value))).ErrorCode)
 }
 
-func (c *wire) configsOf(kind kmsg.ConfigResourceType, name string, keys ...string) kmsg.DescribeConfigsResponseResource {
+func (c *wire) configsOf(
+	kind kmsg.ConfigResourceType, name string, keys ...string,
+) kmsg.DescribeConfigsResponseResource {
 	return ask[*kmsg.DescribeConfigsResponse](c, &kmsg.DescribeConfigsRequest{Version: 4, IncludeSynonyms: true,
 		Resources: []kmsg.DescribeConfigsRequestResource{{ResourceType: kind, ResourceName: name, ConfigNames: keys}},
 	}).Resources[0]

@@ -38,7 +38,7 @@ func topicOverrides(name string, stored []metadata.Config) topicconfig.Overrides
 // warnIfCompact tells the operator that a topic asks for compaction and does not get it.
 func warnIfCompact(h host.Host, name string, o topicconfig.Overrides) {
 	if name != offsetsTopic && topicconfig.Resolve(o, nil).Compact {
-		h.Log().Warn("log compaction is not implemented; the topic keeps superseded records and tombstones", "topic", name)
+		h.Log().Warn("weir does not compact logs; the topic keeps superseded records and tombstones", "topic", name)
 	}
 }
 

@@ -58,7 +58,7 @@ func parseTopicSettings(cmd *cobra.Command, settings []string) (map[string]*stri
 			return nil, fmt.Errorf("--config %q: expected key=value", s)
 		}
 		if key == "cleanup.policy" && strings.Contains(value, "compact") {
-			cmd.PrintErrln("warning: log compaction is not implemented; the topic keeps superseded records and tombstones")
+			cmd.PrintErrln("warning: weir does not compact logs; the topic keeps superseded records and tombstones")
 		}
 		configs[key] = &value
 	}

@@ -88,7 +88,7 @@ func (o Overrides) Apply(changes []Change) (Overrides, error) {
 func (o Overrides) changedValue(c Change) (string, error) {
 	s, value := lookup(c.Name), c.Value
 	switch {
-	case s == nil:
+	case s.Name == "":
 		return "", fmt.Errorf("unknown topic setting %.100q", c.Name)
 	case c.Op == Set, len(value) > maxValueBytes:
 	case s.Type != List:

@@ -95,13 +95,13 @@ var Settings = []Setting{
 	{"unclean.leader.election.enable", "unclean.leader.election.enable", "false", boolean, noReplicas},
 }
 
-// lookup returns the setting with that name, or nil.
-func lookup(name string) *Setting {
+// lookup returns the setting with that name, or the zero Setting.
+func lookup(name string) Setting {
 	i, ok := slices.BinarySearchFunc(Settings, name, func(s Setting, name string) int {
 		return strings.Compare(s.Name, name)
 	})
 	if !ok {
-		return nil
+		return Setting{}
 	}
-	return &Settings[i]
+	return Settings[i]
 }

@@ -16,7 +16,8 @@ func TestSettingsMatchKafka(t *testing.T) {
 	raw, err := os.ReadFile("testdata/kafka-4.4.tsv")
 	require.NoError(t, err)
 	lines := strings.Split(strings.TrimSpace(string(raw)), "\n")
-	types := map[string]Type{"BOOLEAN": Boolean, "STRING": String, "INT": Int, "LONG": Long, "DOUBLE": Double, "LIST": List}
+	types := map[string]Type{"BOOLEAN": Boolean, "STRING": String, "INT": Int, "LONG": Long,
+		"DOUBLE": Double, "LIST": List}
 	ownDefaults := map[string]string{RetentionMs: "-1", timestampAfter: maxLong, "internal.segment.bytes": ""}
 	require.Len(t, Settings, len(lines)-1)
 	for i, line := range lines[1:] {
