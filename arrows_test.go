@@ -116,6 +116,12 @@ var arrows = map[string]arrow{
 		"host", "objectstore", "metadata", "metadata/metadatapb", "wal", "internal/invariant",
 		"rpc", "controller/api", "controller/lease",
 	}},
+	"internal/bucket": {level: 31, may: []string{
+		"host", "objectstore", "metadata", "metadata/metadatapb", "wal", "wal/objectwal",
+	}},
+	"internal/restore": {level: 32, may: []string{
+		"host", "metadata", "metadata/metadatapb", "stream", "wal", "wal/objectwal", "internal/bucket", "internal/manifest",
+	}},
 	"node": {level: 50, below: true},
 
 	// The simulated machine stays small, so that every package's tests may use it.

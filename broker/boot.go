@@ -37,6 +37,11 @@ func (b *Broker) boot(sc *host.Scope) error {
 		return err
 	}
 	b.startSession() // before anything that takes long
+	if b.cfg.Registered != nil {
+		if err := b.cfg.Registered(sc); err != nil {
+			return err
+		}
+	}
 	if b.cfg.Cluster == nil {
 		if b.home, err = b.attach(sc, walVolume); err != nil {
 			return err

@@ -43,7 +43,13 @@ type Config struct {
 	ObjectWAL bool
 	WALLinger time.Duration
 	Stream    stream.Config
-	Bandwidth int64 // bytes per second for fetches and the object store; 0 = unlimited
+
+	// Nonce is the nonce of the broker's registration; zero = a random one.
+	Nonce metadata.UUID
+	// Registered, unless nil, is called once the broker has its epoch and before it touches a WAL or the store. An
+	// error fails the start.
+	Registered func(*host.Scope) error
+	Bandwidth  int64 // bytes per second for fetches and the object store; 0 = unlimited
 }
 
 // Broker serves Kafka clients from the streams of one WAL. See the package comment.

@@ -85,6 +85,9 @@ func (b *Broker) proposePatiently(sc *host.Scope, doing string, body any) (*meta
 func (b *Broker) register(sc *host.Scope) ([]metadata.WAL, error) {
 	cmd := &metadatapb.Register{Broker: b.cfg.NodeID, Nonce: b.newID(), Disk: b.cfg.Disk[:], Proof: b.proven(),
 		Rack: b.cfg.Rack, Address: b.cfg.Address}
+	if !b.cfg.Nonce.IsZero() {
+		cmd.Nonce = b.cfg.Nonce[:]
+	}
 	var res *metadatapb.Result
 	for {
 		var err error

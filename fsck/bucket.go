@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/weirmq/weir/metadata"
 )
@@ -196,6 +197,7 @@ func (c *checker) checkKeys() {
 	dead := c.forest.destroyed
 	waiting := c.waiting
 	c.report.Counts.Leaked += len(waiting)
+	backup := c.backupPrefix()
 	var garbage, underway, foreign []string
 	for _, key := range slices.Sorted(maps.Keys(c.keys)) {
 		if id, _, ok := parseWALKey(key); ok {
@@ -203,7 +205,7 @@ func (c *checker) checkKeys() {
 				continue // judged with its WAL
 			}
 		}
-		if live[key] {
+		if live[key] || strings.HasPrefix(key, backup) {
 			continue
 		}
 		of, id, err := metadata.ParseKey(key)

@@ -74,6 +74,7 @@ func (c *checker) checkAll() {
 		c.checkStream(s)
 	}
 	c.checkKeys()
+	c.checkBackup()
 	c.cache.objects = c.kept
 }
 

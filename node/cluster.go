@@ -43,10 +43,11 @@ func (n *Node) startCluster(sc *host.Scope) error {
 	if err := n.settle(); err != nil {
 		return err
 	}
+	if err := n.openGuard(sc); err != nil {
+		return err
+	}
 	if n.controller != nil {
-		if err := n.lead(sc); err != nil {
-			return err
-		}
+		n.lead(sc)
 	}
 	start := n.serve
 	if n.has(rpc.RoleBroker) {
@@ -60,6 +61,7 @@ func (n *Node) startCluster(sc *host.Scope) error {
 	if err := start(sc); err != nil {
 		return err
 	}
+	n.guard.verifyInBackground(sc)
 	return n.startGossip(sc)
 }
 
@@ -97,7 +99,7 @@ func (n *Node) startBroker(sc *host.Scope) error {
 		return err
 	}
 	self := &member{h: n.h, client: n.client, pool: n.pool, node: n.id(), maxLevel: n.cfg.maxLevel(), rumours: &n.rumours}
-	patient, err := n.newBroker(sc, n.client, self)
+	patient, err := n.newBroker(n.client, self)
 	if err != nil {
 		return err
 	}
@@ -109,6 +111,9 @@ func (n *Node) startBroker(sc *host.Scope) error {
 		return err
 	}
 	if _, err := checkLevel(n.client, n.cfg.maxLevel()); err != nil {
+		return err
+	}
+	if err := n.guard.verify(sc, clientView(n.client)); err != nil {
 		return err
 	}
 	if err := n.refuseDouble(sc); err != nil {

@@ -27,6 +27,8 @@ type Config struct {
 	// Store is where objects go; nil means the embedded file store on the volume "store".
 	Store      objectstore.Store
 	StoreLabel string // what messages call the embedded store
+	// AdoptStore accepts a store that has neither the cluster's marker nor its objects; see ErrWrongStore.
+	AdoptStore bool
 	// StorePut bounds one upload with the store's own retries; after that the stream engine tries again. 0 = 2 min.
 	StorePut time.Duration
 	// StoreCall bounds any other call to the store likewise; after that it has failed. 0 = 2 min.

@@ -44,6 +44,7 @@ func (n *Node) stopCluster(sc *host.Scope) error {
 		n.handOver(sc)
 		errController = n.closeController(sc)
 	}
+	n.guard.stop(sc)
 	errServer := n.server.Stop(sc, n.h.Now().Add(stopAnswers))
 	errPool := n.pool.Close(sc)
 	errLock := n.lock.Close()

@@ -39,6 +39,7 @@ type Node struct {
 	founds     bool                   // it founds its cluster in this start
 	controller *controller.Controller // nil without that role
 	store      *objectstore.Metered
+	guard      *storeGuard
 	broker     *broker.Broker        // nil without that role
 	ended      host.Future[struct{}] // Stop is done
 
@@ -103,7 +104,10 @@ func (n *Node) start(sc *host.Scope) error {
 	if err := n.startController(sc); err != nil {
 		return err
 	}
-	patient, err := n.newBroker(sc, n.controller, nil)
+	if err := n.openGuard(sc); err != nil {
+		return errors.Join(err, n.controller.Close(sc))
+	}
+	patient, err := n.newBroker(n.controller, nil)
 	if err != nil {
 		return err
 	}
@@ -114,20 +118,19 @@ func (n *Node) start(sc *host.Scope) error {
 		return err
 	}
 	patient.serving.Store(true)
+	n.guard.publish(n.broker.Abort)
 	return nil
 }
 
 // newBroker makes the broker and what it stands on. cluster is nil if it is alone.
-func (n *Node) newBroker(sc *host.Scope, meta metadata.Service, cluster broker.Cluster) (*patientStore, error) {
-	if err := n.openStore(sc); err != nil {
-		return nil, err
-	}
+func (n *Node) newBroker(meta metadata.Service, cluster broker.Cluster) (*patientStore, error) {
 	slabs, err := wal.NewSlabPool(n.h, n.cfg.memoryBudget().slabs, n.cfg.SlabBytes)
 	if err != nil {
 		return nil, fmt.Errorf("allocate memory for slabs: %w", err)
 	}
 	cfg := n.cfg.broker()
 	cfg.NodeID, cfg.Disk, cfg.Slabs = n.identity.Node, n.identity.Disk, slabs
+	cfg.Nonce, cfg.Registered = n.guard.nonce, n.guard.claimEpoch
 	if cluster != nil {
 		cfg.Cluster, cfg.Rack, cfg.Address = cluster, n.cfg.Rack, n.cfg.clusterAddr()
 		cfg.Volumes = n.cfg.Volumes
@@ -230,6 +233,7 @@ func (n *Node) Stop(sc *host.Scope) error {
 		return n.stopCluster(sc)
 	}
 	errBroker := n.broker.Stop(sc)
+	n.guard.stop(sc)
 	errController := n.controller.Close(sc)
 	errLock := n.lock.Close()
 	n.ended.Complete(struct{}{}, nil)

@@ -231,7 +231,9 @@ func TestALostObjectKeepsNobodyFromStartingWithoutAVolume(t *testing.T) {
 	r.client(func(c *client) error { return c.createTopic(testTopic, 2) })
 	all := r.produced(nil, 3)
 	uploaded := func() []string {
-		return slices.DeleteFunc(r.w.Objects(), func(key string) bool { return strings.HasPrefix(key, "wal/") })
+		return slices.DeleteFunc(r.w.Objects(), func(key string) bool {
+			return strings.HasPrefix(key, "wal/") || strings.HasPrefix(key, "clusters/")
+		})
 	}
 	require.NoError(t, r.w.Run(func() bool { return len(uploaded()) > 0 }))
 	r.client(func(c *client) error {

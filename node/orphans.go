@@ -2,7 +2,9 @@ package node
 
 import (
 	"slices"
+	"strings"
 
+	"github.com/weirmq/weir/internal/bucket"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/metadata/metadatapb"
 	"github.com/weirmq/weir/wal"
@@ -45,6 +47,9 @@ func (n *Node) logKeys(keys []string) (others, leaked []string) {
 	n.Metadata().Read(func(s *metadata.State) {
 		for _, k := range keys {
 			id, sequence, ours := objectwal.ParseKey(k)
+			if strings.HasPrefix(k, bucket.Prefix+n.cluster.String()) {
+				continue
+			}
 			if !ours {
 				others = append(others, k)
 				continue

@@ -36,6 +36,8 @@ type serverConfig struct {
 
 	Retention broker.Retention // of topics without their own limits
 
+	AdoptStore bool // on the command line only, because it is meant for one start
+
 	clusterSettings
 	uploads uploadSettings
 
@@ -76,6 +78,8 @@ func (c *serverConfig) flags(f *pflag.FlagSet) {
 		"object store configuration FILE in Thanos YAML (default: files under --data)")
 	f.BoolVar(&c.Auto, "auto-create-topics", true, "create unknown topics when clients request them")
 	retentionFlags(f, &c.Retention)
+	f.BoolVar(&c.AdoptStore, "adopt-store", false,
+		"accept an object store that lacks this cluster's marker and objects; only as a flag")
 	c.clusterSettings.flags(f)
 	c.uploads.flags(f)
 	f.StringVar(&c.FaultPlan, "fault-plan", "", "FILE listing faults to inject, for testing; requires --allow-faults")
@@ -118,7 +122,7 @@ func (c *serverConfig) load(f *pflag.FlagSet) error {
 }
 
 // flagOnly are the flags that neither the environment nor the configuration file sets.
-var flagOnly = map[string]bool{"config": true, "help": true, "allow-faults": true}
+var flagOnly = map[string]bool{"config": true, "help": true, "allow-faults": true, "adopt-store": true}
 
 // readSettings reads a flat YAML mapping of flag names to values.
 func readSettings(file string, f *pflag.FlagSet) (map[string]string, error) {

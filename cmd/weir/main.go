@@ -34,7 +34,7 @@ Start with:
 		SilenceUsage:  true,
 		SilenceErrors: true,
 	}
-	root.AddCommand(serverCommand(), topicCommand(), groupCommand(), produceCommand(), consumeCommand(),
+	root.AddCommand(serverCommand(), topicCommand(), groupCommand(), produceCommand(), consumeCommand(), restoreCommand(),
 		recoverCommand(), fsckCommand(), simCommand(), devCommand(), clusterCommand(), brokerCommand(), versionCommand())
 	for _, c := range root.Commands() {
 		if !c.Runnable() { // cobra would answer a subcommand that is not there with help and status 0

@@ -116,6 +116,7 @@ const damagesMax = 16
 // damageObject spoils an object at rest.
 func (r *run) damageObject() {
 	b, keys := r.settings.Beyond, r.keys()
+	keys = slices.DeleteFunc(keys, func(key string) bool { return strings.HasPrefix(key, "clusters/") }) // no records
 	if len(keys) == 0 {
 		return
 	}

@@ -1,0 +1,56 @@
+package controller
+
+import (
+	"errors"
+	"fmt"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/wal"
+)
+
+// Seed writes a new log that starts with state and has one member, whose disk uuid is disk. The volume must have no
+// log. The log appears atomically, so Seed can be repeated after a crash.
+func Seed(sc *host.Scope, h host.Host, cfg Config, disk metadata.UUID, state *metadata.State) error {
+	if err := cfg.fill(); err != nil {
+		return err
+	}
+	vol, err := h.Disk().Volume(sc, cfg.Volume)
+	if err != nil {
+		return err
+	}
+	if exists, err := HasLog(vol); err != nil {
+		return err
+	} else if exists {
+		return fmt.Errorf("controller: volume %s already has a log", cfg.Volume)
+	}
+	pool, err := wal.NewSlabPool(h, slabs, cfg.SlabBytes)
+	if err != nil {
+		return err
+	}
+	cluster, _ := state.Cluster()
+	id := wal.Identity{Cluster: wal.UUID(cluster), Volume: wal.UUID(disk), Generation: 1}
+	h.Secret(id.WAL[:])
+	ring := wal.Config{Capacity: cfg.LogBytes, Slabs: pool}
+	if err := removeBirth(vol); err != nil {
+		return err
+	}
+	if err := wal.Format(sc, h, vol, birthName, ring, id); err != nil {
+		return err
+	}
+	log, _, err := wal.Open(sc, h, vol, birthName, ring, wal.Expect{Cluster: id.Cluster})
+	if err != nil {
+		return err
+	}
+	index, term := state.Index()
+	d := &disklog{h: h, log: log, capacity: log.Stats().Capacity, hard: hardState{term: term, commit: index}}
+	err = d.saveSnapshot(sc, &storage{base: index, baseTerm: term}, chunk{
+		index: index, term: term, conf: &raftpb.ConfState{Voters: []uint64{memberOf(disk)}}, data: state.Snapshot(),
+	})
+	if err := errors.Join(err, log.Close(sc)); err != nil {
+		return err
+	}
+	return takeName(vol)
+}

@@ -1,0 +1,93 @@
+package fsck
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/weirmq/weir/metadata"
+)
+
+const doBackup = "no record is affected; the server writes a new marker and snapshot when it starts"
+
+// backupPrefix starts the keys of docs/format/bucket.md.
+func (c *checker) backupPrefix() string {
+	cluster, _ := c.clusterID()
+	return "clusters/" + cluster.String() + "/"
+}
+
+// checkBackup verifies the marker, the epoch claims, the stop records and the newest metadata snapshot.
+func (c *checker) checkBackup() {
+	prefix, newest := c.backupPrefix(), ""
+	for _, key := range slices.Sorted(maps.Keys(c.keys)) {
+		name, ours := strings.CutPrefix(key, prefix)
+		switch {
+		case !ours || c.o.Quick:
+		case strings.HasPrefix(name, "snapshots/") && !strings.HasPrefix(name, "snapshots/stop-"):
+			newest = key
+		default:
+			c.checkBackupObject(key, func(raw []byte) error { return c.checkBackupRecord(key, name, raw) })
+		}
+	}
+	if newest != "" {
+		c.checkBackupObject(newest, func(raw []byte) error { return c.checkSnapshot(newest, raw) })
+	}
+}
+
+func (c *checker) checkBackupObject(key string, check func([]byte) error) {
+	raw, err := c.bucket.Get(key)
+	if errors.Is(err, ErrMissing) { // pruned since the listing
+		return
+	}
+	if err != nil {
+		c.find(Finding{Kind: Unreadable, Where: "object " + key, What: err.Error(), Do: "try again"})
+	} else if err := check(raw); err != nil {
+		c.find(Finding{Kind: BadObject, Where: "object " + key, What: err.Error(), Do: doBackup})
+	}
+}
+
+func (c *checker) checkBackupRecord(key, name string, raw []byte) error {
+	line, body, _ := bytes.Cut(raw, []byte("\n"))
+	if string(line) != fmt.Sprintf("weir-bucket 1 %08x", crc32.Checksum(body, crc32.MakeTable(crc32.Castagnoli))+1) {
+		return errors.New("its header or checksum is wrong")
+	}
+	var record struct{ Progress metadata.Progress }
+	if err := json.Unmarshal(body, &record); err != nil {
+		return err
+	}
+	if name == "marker" && c.state.Behind(record.Progress) {
+		c.find(Finding{Kind: Identity, Where: "object " + key, What: "the bucket is newer than the metadata",
+			Do: "use the current data directory, or run weir restore with an empty one"})
+	}
+	return nil
+}
+
+// checkSnapshot also notes objects that a restore would miss. The collector deletes them early below feature level 3
+// and while the store is full.
+func (c *checker) checkSnapshot(key string, raw []byte) error {
+	s, err := metadata.Restore(raw)
+	if err != nil {
+		return err
+	}
+	cluster, _ := s.Cluster()
+	index, _ := s.Index()
+	if key != fmt.Sprintf("clusters/%s/snapshots/%016x-%016x", cluster, s.Progress().Epoch, index) {
+		return errors.New("its content does not match its key")
+	}
+	var gone []string
+	for _, id := range s.Objects() {
+		if _, there := c.keys[id.Key(cluster)]; !there {
+			gone = append(gone, id.Key(cluster))
+		}
+	}
+	if len(gone) > 0 {
+		c.note(Finding{Kind: Pending, Where: "object " + key,
+			What: fmt.Sprintf("the newest metadata snapshot refers to %d deleted objects: %s", len(gone), cut(gone))})
+	}
+	return nil
+}

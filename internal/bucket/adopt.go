@@ -1,0 +1,117 @@
+package bucket
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/wal"
+	"github.com/weirmq/weir/wal/objectwal"
+)
+
+// sampledObjects is how many committed objects an adoption looks for.
+const sampledObjects = 16
+
+// evidence is what the data keys tell about a store. Releases without markers leave nothing else.
+type evidence struct {
+	epoch       int64                    // the highest in a key of the cluster
+	wals        map[metadata.UUID]uint64 // the lowest sequence of each object WAL
+	inUse       []metadata.WAL           // object WALs that had open or pending ranges before the listing
+	uncommitted int                      // keys that the metadata has neither committed nor given up
+	present     int                      // of the sampled objects
+	absent      []metadata.ObjectID
+}
+
+// survey lists the whole store if complete is set. Otherwise it lists one page, which is a random sample because keys
+// start with a hash, to notice what an older release wrote after a rollback.
+func (g *Guard) survey(sc *host.Scope, v View, complete bool) (*evidence, error) {
+	e := &evidence{wals: map[metadata.UUID]uint64{}}
+	if complete {
+		g.Host.Log().Info("the object store has no marker of this cluster; checking its keys", "store", g.Store.Name())
+		if err := g.sample(sc, v, e); err != nil {
+			return nil, err
+		}
+	}
+	listed := 0
+	for info, err := range g.List(sc, "", "") {
+		if err != nil {
+			return nil, err
+		}
+		if id, sequence, ok := objectwal.ParseKey(info.Key); ok {
+			if _, seen := e.wals[metadata.UUID(id)]; !seen {
+				e.wals[metadata.UUID(id)] = sequence
+			}
+		} else if cluster, id, err := metadata.ParseKey(info.Key); err == nil && cluster == g.Cluster {
+			v.Read(func(s *metadata.State) { e.note(s, id) })
+		}
+		if listed++; listed == listPage && !complete {
+			break
+		}
+	}
+	return e, nil
+}
+
+func (e *evidence) note(s *metadata.State, id metadata.ObjectID) {
+	e.epoch = max(e.epoch, id.Epoch)
+	if b, _ := s.Broker(id.Broker); b.Live && b.Epoch == id.Epoch && id.Seq >= max(b.Low, b.Used) {
+		e.uncommitted++
+	}
+}
+
+// sample notes what the metadata expects in the store and looks for some of its objects.
+func (g *Guard) sample(sc *host.Scope, v View, e *evidence) error {
+	var ids []metadata.ObjectID
+	v.Read(func(s *metadata.State) {
+		ids = s.Objects()
+		e.inUse = slices.DeleteFunc(s.WALs(), func(w metadata.WAL) bool {
+			return !w.OfObjects() || w.Lost || w.OpenRanges == 0 && len(s.Owed(w.ID)) == 0
+		})
+	})
+	for i := len(ids) - 1; i >= 0; i -= len(ids)/sampledObjects + 1 {
+		switch found, err := g.Has(sc, ids[i].Key(g.Cluster)); {
+		case err != nil:
+			return err
+		case found:
+			e.present++
+		default:
+			e.absent = append(e.absent, ids[i])
+		}
+	}
+	return nil
+}
+
+// judgeUnmarked decides whether a store without the marker is the cluster's.
+func (g *Guard) judgeUnmarked(s *metadata.State, e *evidence) error {
+	absent := slices.DeleteFunc(e.absent, func(id metadata.ObjectID) bool { _, _, live := s.Object(id); return !live })
+	if len(absent) > e.present {
+		return g.wrong("it has no cluster marker and lacks committed objects such as " + absent[0].Key(g.Cluster))
+	}
+	registrations := s.Registrations()
+	verified := slices.ContainsFunc(registrations, func(r metadata.Registration) bool { return r.Verified })
+	if g.Standalone && !verified && e.ranOn() {
+		return g.stale("the server committed uploads that this metadata lacks")
+	}
+	hasWAL := func(w metadata.WAL) bool { _, found := e.wals[w.ID]; return found }
+	switch {
+	case e.present > 0 || slices.ContainsFunc(e.inUse, hasWAL):
+		return nil
+	case len(e.inUse) > 0:
+		return g.wrong(fmt.Sprintf("it has no cluster marker and no object of WAL %s", e.inUse[0].ID))
+	case g.Founder && len(registrations) == 0:
+		return nil
+	case verified || s.Level() >= metadata.LevelStorage:
+		return g.wrong("it lacks the cluster marker " + g.key(markerName))
+	}
+	return nil // the cluster has nothing in any store
+}
+
+// ranOn reports whether a standalone server of a release without markers kept running after the metadata was copied.
+// Such a server has one upload in flight at most, and deletes WAL objects only below the trim in its metadata.
+func (e *evidence) ranOn() bool {
+	return e.uncommitted > 1 || slices.ContainsFunc(e.inUse, func(w metadata.WAL) bool {
+		first, found := e.wals[w.ID]
+		// An upload is pending only while its records are in the WAL.
+		return e.uncommitted > 0 && (!found || objectwal.Position(first) > wal.Position(w.Trim))
+	})
+}

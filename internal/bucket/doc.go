@@ -1,0 +1,14 @@
+// Package bucket ties a cluster to its object store. It owns the keys under clusters/, which
+// docs/format/bucket.md describes: the cluster marker, epoch claims, metadata snapshots and stop records.
+//
+// A Guard decides at start whether a node may use the store. A Publisher keeps the marker and the snapshots current
+// while its controller leads.
+//
+// Invariants:
+//
+//  1. A node writes nothing to the store, and registers no broker, before Guard.Verify has accepted the store.
+//  2. A broker uses an epoch only after claiming it. Of two copies of the metadata, one gets the claim.
+//  3. A snapshot is recorded in the metadata, which releases deletions, only after the store has it.
+//
+// Concurrency: a Bucket and a Guard are safe for many tasks. A Publisher belongs to the task that runs it.
+package bucket

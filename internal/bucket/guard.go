@@ -1,0 +1,201 @@
+package bucket
+
+import (
+	"errors"
+	"fmt"
+	"path"
+	"slices"
+	"sync/atomic"
+
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/objectstore"
+	"github.com/weirmq/weir/wal"
+	"github.com/weirmq/weir/wal/objectwal"
+)
+
+var (
+	// ErrWrong is returned for a store that does not hold the cluster's data.
+	ErrWrong = errors.New("wrong object store")
+	// ErrStale is returned for a store that is newer than the metadata.
+	ErrStale = errors.New("the object store is newer than this data directory")
+)
+
+func (b Bucket) wrong(reason string) error {
+	return fmt.Errorf("%w: %s is not the store of cluster %s: %s. Start with the --objstore-config (bucket, prefix or "+
+		"directory) that the cluster has been using. If this is that store, start once with --adopt-store",
+		ErrWrong, b.Store.Name(), b.Cluster.Base64(), reason)
+}
+
+func (b Bucket) stale(reason string) error {
+	return fmt.Errorf("%w: cluster %s in %s: %s. The directory is an old copy or a clone, or the cluster was restored. "+
+		"Start from the current data directory; if that is lost, run weir restore with an empty --data",
+		ErrStale, b.Cluster.Base64(), b.Store.Name(), reason)
+}
+
+// View is a node's copy of the metadata.
+type View struct {
+	Read func(func(*metadata.State))
+	// Sync returns once Read shows everything that was committed before the call.
+	Sync func(*host.Scope) error
+}
+
+// Guard decides whether a node may use a store.
+type Guard struct {
+	Bucket
+	Standalone bool
+	Founder    bool // the node is the only controller, so it chooses the store of a cluster that has never had a broker
+	Adopt      bool // the operator vouches for a store that shows no evidence of being the cluster's
+
+	claimed atomic.Int64 // the highest epoch whose claim is known to match the metadata
+}
+
+// Verify returns ErrWrong or ErrStale, having written nothing, unless the store is the cluster's and the metadata is
+// current. It then writes the marker if that is missing. v must have been synced once.
+//
+// Other nodes may be running. So whatever must be in the store is read from the metadata first, and whatever must be
+// in the metadata is read from the store first.
+func (g *Guard) Verify(sc *host.Scope, v View) error {
+	var newest metadata.Registration
+	v.Read(func(s *metadata.State) {
+		if list := s.Registrations(); len(list) > 0 {
+			newest = list[len(list)-1]
+		}
+	})
+	marker, err := g.Marker(sc)
+	if err != nil && !Unusable(err) {
+		return err
+	}
+	marked, intact := !errors.Is(err, objectstore.ErrNotFound), err == nil
+	if err := g.checkCurrent(sc, v, marker, newest, marked); err != nil {
+		return err
+	}
+	if newest.Epoch > 0 {
+		if err := g.checkClaim(sc, v, newest); err != nil {
+			return err
+		}
+	}
+	if !intact {
+		v.Read(func(s *metadata.State) { marker = Marker{Progress: s.Progress()} })
+		if err := g.tolerateFull(g.PutMarker(sc, marker)); err != nil {
+			return err
+		}
+	}
+	return g.ClaimEpochs(sc, v)
+}
+
+// checkCurrent compares the marker, the claims and the keys in the store with the metadata.
+func (g *Guard) checkCurrent(sc *host.Scope, v View, m Marker, newest metadata.Registration, marked bool) error {
+	claims, err := g.ClaimsAfter(sc, newest.Epoch)
+	if err != nil {
+		return err
+	}
+	e, err := g.survey(sc, v, !marked && newest.Epoch > 0)
+	if err != nil {
+		return err
+	}
+	if err := v.Sync(sc); err != nil {
+		return err
+	}
+	v.Read(func(s *metadata.State) {
+		own, seen := s.Progress().Epoch, slices.Max(append(claims, e.epoch, m.Progress.Epoch))
+		switch {
+		case seen > own:
+			err = g.stale(fmt.Sprintf("the store has broker epoch %d, but the metadata ends at epoch %d", seen, own))
+		case s.Behind(m.Progress):
+			err = g.stale("the cluster has committed changes that this metadata lacks")
+		case !marked && !g.Adopt:
+			err = g.judgeUnmarked(s, e)
+		}
+	})
+	if errors.Is(err, ErrWrong) { // another node may have adopted the store since the marker was read
+		if marked, headErr := g.Has(sc, g.key(markerName)); marked || headErr != nil {
+			return headErr
+		}
+	}
+	return err
+}
+
+// checkClaim compares the claim of the newest epoch with the metadata.
+func (g *Guard) checkClaim(sc *host.Scope, v View, newest metadata.Registration) error {
+	switch err := g.compareClaim(sc, newest.Epoch, newest.Nonce.String()); {
+	case err == nil:
+		g.claimed.Store(newest.Epoch)
+	case !errors.Is(err, objectstore.ErrNotFound):
+		return err
+	default:
+		g.claimed.Store(newest.Epoch - 1)
+		if newest.Verified && newest.Started && !g.Adopt {
+			return g.checkUnclaimed(sc, v, newest.Epoch)
+		}
+	}
+	return nil
+}
+
+// checkUnclaimed tells an old copy of the bucket from a store that was too full for the claim of an epoch: the copy
+// also lacks what the epoch wrote.
+func (g *Guard) checkUnclaimed(sc *host.Scope, v View, epoch int64) error {
+	var prefix string
+	v.Read(func(s *metadata.State) {
+		for _, w := range s.WALs() {
+			if w.OfObjects() && w.HolderEpoch == epoch && w.OpenRanges > 0 {
+				prefix = path.Dir(objectwal.Key(wal.UUID(w.ID), 0))
+			}
+		}
+		for _, id := range slices.Backward(s.Objects()) {
+			if id.Epoch == epoch {
+				prefix = id.Key(g.Cluster)
+				break
+			}
+		}
+	})
+	if prefix == "" {
+		return nil
+	}
+	if page, err := g.Store.List(sc, prefix, "", 1); err != nil || len(page) > 0 {
+		return err
+	}
+	return g.wrong(fmt.Sprintf("it lacks broker epoch %d and %s, so it is an old or incomplete copy", epoch, prefix))
+}
+
+// ClaimEpochs claims the epochs issued since the last call. It goes in ascending order, so that two clones of a
+// cluster compete for the same key first. It returns ErrStale to the loser.
+func (g *Guard) ClaimEpochs(sc *host.Scope, v View) error {
+	var list []metadata.Registration
+	v.Read(func(s *metadata.State) { list = s.Registrations() })
+	for _, r := range list {
+		if r.Epoch <= g.claimed.Load() {
+			continue
+		}
+		if err := g.PutClaim(sc, r.Epoch, Claim{Nonce: r.Nonce.String()}); err != nil {
+			return g.tolerateFull(err)
+		}
+		g.claimed.Store(r.Epoch)
+	}
+	return nil
+}
+
+// tolerateFull lets a node start on a full store, where deleting a topic is the way out. The Publisher writes later
+// what is missing.
+func (g *Guard) tolerateFull(err error) error {
+	if errors.Is(err, host.ErrNoSpace) {
+		return nil
+	}
+	return err
+}
+
+// checkSuperseded returns ErrStale once a clone or a restore has taken over the store.
+func (g *Guard) checkSuperseded(sc *host.Scope, v View) error {
+	var next, issued int64
+	v.Read(func(s *metadata.State) { next = s.Progress().Epoch + 1 })
+	if claimed, err := g.Has(sc, g.claimKey(next)); !claimed {
+		return err
+	}
+	if err := v.Sync(sc); err != nil {
+		return err
+	}
+	if v.Read(func(s *metadata.State) { issued = s.Progress().Epoch }); issued < next {
+		return g.stale(fmt.Sprintf("another copy of the metadata, or a restore, has taken over at broker epoch %d", next))
+	}
+	return nil
+}

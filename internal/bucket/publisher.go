@@ -1,0 +1,183 @@
+package bucket
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/metadata/metadatapb"
+)
+
+// publishPause is the shortest time between two rounds of a Publisher.
+const publishPause = 200 * time.Millisecond
+
+// Controller is the controller of this node.
+type Controller interface {
+	metadata.Service
+	Leads() (bool, uint64)
+}
+
+// Publisher writes the marker and the snapshots while its controller leads. It writes nothing for an idle cluster.
+type Publisher struct {
+	Guard      *Guard
+	Controller Controller
+	View       View
+	Period     time.Duration // of the collector
+
+	saved    SnapshotID
+	savedAt  host.Time
+	size     int64
+	covered  uint64 // the index up to which only the record of the snapshot differs from it
+	failures int    // of snapshots, in a row
+	marker   []byte // as last written, without the time
+	markerAt host.Time
+	checkAt  host.Time
+	scanAt   host.Time
+	warnAt   host.Time
+}
+
+// Run publishes until sc or the controller ends. It returns ErrStale if another copy of the cluster takes over.
+func (p *Publisher) Run(sc *host.Scope) error {
+	h := p.Guard.Host
+	for index := uint64(0); ; {
+		pause := publishPause
+		if leads, _ := p.Controller.Leads(); leads {
+			err := p.round(sc)
+			if errors.Is(err, ErrStale) {
+				return err
+			}
+			if err != nil {
+				pause = max(pause, p.Period)
+				p.warn(sc, err)
+			}
+		}
+		if err := h.Sleep(sc, pause); err != nil {
+			return err
+		}
+		next, err := p.Controller.Wait(sc, index, h.Now().Add(min(p.Period, time.Second)))
+		if err != nil && !errors.Is(err, host.ErrTimeout) {
+			return err
+		}
+		index = max(index, next)
+	}
+}
+
+func (p *Publisher) warn(sc *host.Scope, err error) {
+	h := p.Guard.Host
+	if leads, _ := p.Controller.Leads(); leads && sc.Err() == nil && h.Now() >= p.warnAt {
+		p.warnAt = h.Now().Add(time.Minute)
+		h.Log().Warn("could not back up the metadata to the object store; retrying", "error", err)
+	}
+}
+
+// round does whatever is due. A write that fails does not end it, so that a full store still releases deletions.
+func (p *Publisher) round(sc *host.Scope) error {
+	g := p.Guard
+	if err := p.closeGate(sc); err != nil {
+		return err
+	}
+	if now := g.Host.Now(); now >= p.checkAt {
+		p.checkAt = now.Add(p.Period)
+		if err := g.checkSuperseded(sc, p.View); err != nil {
+			return err
+		}
+	}
+	err := g.within(sc, p.timeout(), func(sc *host.Scope) error { return g.ClaimEpochs(sc, p.View) })
+	if errors.Is(err, ErrStale) {
+		return err
+	}
+	if p.due() {
+		if err := p.snapshot(sc); err != nil {
+			return err
+		}
+	}
+	return cmp.Or(err, g.within(sc, p.timeout(), p.updateMarker))
+}
+
+// timeout grows with each failure, so that a slow store is not mistaken for a full one for ever.
+func (p *Publisher) timeout() time.Duration { return putTimeout * time.Duration(1+min(p.failures, 3)) }
+
+// closeGate makes deletions wait for snapshots as soon as the feature level allows it.
+func (p *Publisher) closeGate(sc *host.Scope) error {
+	var open bool
+	p.View.Read(func(s *metadata.State) { open = s.Level() >= metadata.LevelStorage && s.Progress().Backup == 0 })
+	if !open {
+		return nil
+	}
+	_, err := p.record(sc, &metadatapb.RecordBackup{Index: 1})
+	return err
+}
+
+func (p *Publisher) due() bool {
+	now := p.Guard.Host.Now()
+	due := func(c change) bool { return snapshotDue(c, now.Sub(p.savedAt), p.size, p.Period) }
+	c := changedObjects
+	p.View.Read(func(s *metadata.State) {
+		switch index, _ := s.Index(); {
+		case index <= p.covered:
+			c = changedNothing
+		case s.Shape() > p.saved.Index:
+			c = changedShape
+		case due(deletionsWait) && now >= p.scanAt: // the scan visits every object under the controller's lock
+			p.scanAt = now.Add(p.Period / 2)
+			if list := s.Destroyed(); len(list) > 0 && list[len(list)-1].Index > p.saved.Index {
+				c = deletionsWait
+			}
+		}
+	})
+	return due(c)
+}
+
+// snapshot stores the current state and records the outcome, which releases deletions.
+func (p *Publisher) snapshot(sc *host.Scope) error {
+	var s *metadata.State
+	p.View.Read(func(live *metadata.State) { s = live.Clone() })
+	id := snapshotID(s)
+	size, putErr := p.Guard.putSnapshot(sc, s, p.timeout())
+	// This request also tells a store that rejects writes from one that is unreachable.
+	err := p.Guard.within(sc, p.timeout(), func(sc *host.Scope) error { return p.Guard.checkSuperseded(sc, p.View) })
+	recorded := id.Index
+	// A single failure may be a short outage.
+	full := errors.Is(putErr, host.ErrNoSpace) || p.failures > 0
+	if err == nil && s.Level() >= metadata.LevelStorage && (putErr == nil || full && holdsBackDeletions(s)) {
+		recorded, err = p.record(sc, &metadatapb.RecordBackup{Index: id.Index, Failed: putErr != nil})
+	}
+	if err = cmp.Or(err, putErr); err != nil {
+		p.failures++
+		return err
+	}
+	p.saved, p.savedAt, p.size, p.covered, p.failures = id, p.Guard.Host.Now(), size, id.Index, 0
+	if recorded == id.Index+1 {
+		p.covered = recorded
+	}
+	p.Guard.prune(sc, s)
+	return nil
+}
+
+func holdsBackDeletions(s *metadata.State) bool { return len(s.Deletable()) < len(s.Destroyed()) }
+
+func (p *Publisher) record(sc *host.Scope, c *metadatapb.RecordBackup) (uint64, error) {
+	r, err := p.Controller.Propose(sc, metadata.NewCommand(c))
+	if err == nil && r.GetRefusal() != metadatapb.Refusal_REFUSAL_NONE {
+		err = fmt.Errorf("record the snapshot: %s", r.GetDetail())
+	}
+	return r.GetIndex(), err
+}
+
+func (p *Publisher) updateMarker(sc *host.Scope) error {
+	m := Marker{Snapshot: p.saved}
+	p.View.Read(func(s *metadata.State) { m.Progress = s.Progress() })
+	raw, now := encode(m), p.Guard.Host.Now()
+	if bytes.Equal(raw, p.marker) || p.markerAt > now.Add(markerBurst*p.Period) {
+		return nil
+	}
+	if err := p.Guard.PutMarker(sc, m); err != nil {
+		return err
+	}
+	p.marker, p.markerAt = raw, max(p.markerAt, now).Add(p.Period)
+	return nil
+}

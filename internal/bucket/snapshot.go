@@ -1,0 +1,141 @@
+package bucket
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/objectstore"
+)
+
+const (
+	keptSnapshots = 2               // the older one serves if the newest is corrupt
+	putTimeout    = 5 * time.Second // of a snapshot, plus the time for its bytes
+)
+
+// Compare orders snapshots from oldest to newest.
+func (id SnapshotID) Compare(o SnapshotID) int {
+	return cmp.Or(cmp.Compare(id.Epoch, o.Epoch), cmp.Compare(id.Index, o.Index))
+}
+
+func snapshotID(s *metadata.State) SnapshotID {
+	index, _ := s.Index()
+	return SnapshotID{Epoch: s.Progress().Epoch, Index: index}
+}
+
+// SnapshotKey returns the key of a snapshot.
+func (b Bucket) SnapshotKey(id SnapshotID) string {
+	return b.key(fmt.Sprintf(snapshotFormat, id.Epoch, id.Index))
+}
+
+func (b Bucket) stopKey(epoch int64) string { return b.key(fmt.Sprintf(stopFormat, epoch)) }
+
+// Snapshots lists the snapshots, oldest first, and the epochs that have stop records.
+func (b Bucket) Snapshots(sc *host.Scope) (ids []SnapshotID, stops []int64, err error) {
+	for info, err := range b.List(sc, b.key(snapshotsDir), "") {
+		if err != nil {
+			return nil, nil, err
+		}
+		var id SnapshotID
+		if _, err := fmt.Sscanf(info.Key, b.key(snapshotFormat), &id.Epoch, &id.Index); err == nil {
+			ids = append(ids, id)
+		} else if _, err := fmt.Sscanf(info.Key, b.key(stopFormat), &id.Epoch); err == nil {
+			stops = append(stops, id.Epoch)
+		}
+	}
+	return ids, stops, nil
+}
+
+// Snapshot reads and checks a snapshot.
+func (b Bucket) Snapshot(sc *host.Scope, id SnapshotID) (*metadata.State, error) {
+	var newer bool
+	s, err := Read(sc, b, b.SnapshotKey(id), func(raw []byte) (*metadata.State, error) {
+		s, err := metadata.Restore(raw)
+		if newer = errors.Is(err, metadata.ErrNewer); err != nil { // no checksum covers the version, so read it again
+			return nil, fmt.Errorf("%w: %w", ErrCorrupt, err)
+		}
+		if cluster, _ := s.Cluster(); cluster != b.Cluster || snapshotID(s) != id {
+			return nil, fmt.Errorf("%w: the content does not match the key", ErrCorrupt)
+		}
+		return s, nil
+	})
+	if newer && errors.Is(err, ErrCorrupt) {
+		return nil, fmt.Errorf("read %s: %w", b.SnapshotKey(id), metadata.ErrNewer)
+	}
+	return s, err
+}
+
+// putSnapshot stores s, which no other task may change, and returns its encoded size.
+func (b Bucket) putSnapshot(sc *host.Scope, s *metadata.State, timeout time.Duration) (int64, error) {
+	body := objectstore.BytesBody(s.Snapshot())
+	sc, cancel := sc.Child(b.Host.Now().Add(timeout + objectstore.Sending(body.Size())))
+	defer cancel()
+	err := b.Store.PutIfAbsent(sc, b.SnapshotKey(snapshotID(s)), body)
+	if errors.Is(err, objectstore.ErrExists) { // another controller stored the same state
+		err = nil
+	}
+	return body.Size(), err
+}
+
+// prune deletes what the stored snapshot of s makes obsolete. The next call retries what fails.
+func (b Bucket) prune(sc *host.Scope, s *metadata.State) {
+	sc, cancel := sc.Child(b.Host.Now().Add(putTimeout))
+	defer cancel()
+	newest := snapshotID(s)
+	ids, stops, err := b.Snapshots(sc)
+	ids = slices.DeleteFunc(ids, func(id SnapshotID) bool { return id.Compare(newest) >= 0 })
+	for _, id := range ids[:max(0, len(ids)+1-keptSnapshots)] {
+		err = cmp.Or(err, b.Store.Delete(sc, b.SnapshotKey(id)))
+	}
+	for _, epoch := range stops {
+		live := slices.ContainsFunc(s.Brokers(), func(x metadata.Broker) bool { return x.Live && x.Epoch == epoch })
+		if !live && epoch <= newest.Epoch {
+			err = cmp.Or(err, b.Store.Delete(sc, b.stopKey(epoch)))
+		}
+	}
+	if err != nil && !errors.Is(err, host.ErrCancelled) {
+		b.Host.Log().Warn("could not delete old metadata snapshots", "error", err)
+	}
+}
+
+// Save stores a snapshot and the marker of s unless the marker shows a newer state. It needs no quorum.
+func (b Bucket) Save(sc *host.Scope, s *metadata.State, timeout time.Duration) error {
+	var m Marker
+	err := b.within(sc, timeout, func(sc *host.Scope) (err error) { m, err = b.Marker(sc); return err })
+	if err != nil && !Unusable(err) {
+		return err
+	}
+	if s.Behind(m.Progress) || m.Snapshot.Compare(snapshotID(s)) >= 0 {
+		return nil
+	}
+	if _, err := b.putSnapshot(sc, s, timeout); err != nil {
+		return err
+	}
+	m = Marker{Progress: s.Progress(), Snapshot: snapshotID(s)}
+	if err = b.within(sc, timeout, func(sc *host.Scope) error { return b.PutMarker(sc, m) }); err == nil {
+		b.prune(sc, s)
+	}
+	return err
+}
+
+func (b Bucket) within(sc *host.Scope, timeout time.Duration, do func(*host.Scope) error) error {
+	sc, cancel := sc.Child(b.Host.Now().Add(timeout))
+	defer cancel()
+	return do(sc)
+}
+
+// Stop reads the stop record of a broker epoch.
+func (b Bucket) Stop(sc *host.Scope, epoch int64) (Stop, error) {
+	return Read(sc, b, b.stopKey(epoch), decode[Stop])
+}
+
+// PutStop stores the stop record of a broker epoch.
+func (b Bucket) PutStop(sc *host.Scope, epoch int64, s Stop) error {
+	return b.within(sc, putTimeout, func(sc *host.Scope) error {
+		return b.Store.Put(sc, b.stopKey(epoch), objectstore.BytesBody(encode(s)))
+	})
+}

@@ -1,0 +1,303 @@
+package metadata
+
+import (
+	"cmp"
+	"maps"
+	"math"
+	"slices"
+
+	"github.com/weirmq/weir/metadata/metadatapb"
+)
+
+// How far Rebuild skips past the highest known value, because the lost cluster may have issued more.
+const (
+	skippedOffsets      = 1 << 40
+	skippedLeaderEpochs = 1 << 16
+	skippedStreams      = 1 << 24
+	skippedProducerIDs  = 1 << 32
+)
+
+// RestoreOperator is the Operator of the holes that Rebuild records.
+const RestoreOperator = "weir restore"
+
+// Salvage is what a restore found in the bucket besides a snapshot.
+type Salvage struct {
+	Epoch    int64    // a broker epoch above every one that the lost cluster issued
+	Nonce    UUID     // of that epoch's claim; random
+	Progress Progress // the newest that the lost cluster reported
+	Brokers  []int32  // every broker id in a key
+
+	// Pieces are runs of records and checkpoints that the snapshot does not refer to.
+	Pieces []Piece
+	// WALStarts has the position of the first remaining object of each object WAL.
+	WALStarts map[UUID]uint64
+	// Intact tells from which offset a stream's records in an object are still there, and whether its checkpoint is.
+	Intact func(object ObjectID, stream uint64) (from int64, checkpoint bool)
+	// Ends has the final end of each stream that is known to have had no owner after the snapshot's.
+	Ends map[uint64]int64
+}
+
+// Piece is a run of one stream and leader epoch in an object or, if Object is zero, in an object WAL.
+type Piece struct {
+	Coverage
+	Stream     uint64
+	Checkpoint bool // the object holds the stream's state at End
+	WAL        UUID
+}
+
+// Rebuild returns the state with which a cluster continues after losing everything but its bucket; s is its newest
+// snapshot and stays unchanged. No broker is live and every range is closed. Offsets that may have been used but are
+// not in the bucket become accepted holes.
+func (s *State) Rebuild(found Salvage) (*State, error) {
+	b := rebuild{State: s.Clone(), found: found, pending: map[*rng]int64{}}
+	b.index++
+	b.nextStream = max(b.nextStream, found.Progress.Streams+1) + skippedStreams
+	b.nextProducer = max(b.nextProducer, found.Progress.ProducerIDs) + skippedProducerIDs
+	clear(b.moves)
+	b.retireBrokers()
+	pieces := map[uint64][]Piece{}
+	for _, p := range slices.SortedStableFunc(slices.Values(found.Pieces), comparePieces) {
+		pieces[p.Stream] = append(pieces[p.Stream], p)
+	}
+	for _, id := range b.sortedStreams() {
+		b.rebuildStream(b.streams[id], pieces[id])
+	}
+	b.countReferences()
+	return Restore(b.Snapshot()) // derives the remaining fields and checks every invariant
+}
+
+// comparePieces sorts by leader epoch, then objects before WALs, then by offset.
+func comparePieces(a, b Piece) int {
+	return cmp.Or(cmp.Compare(a.LeaderEpoch, b.LeaderEpoch), a.WAL.compare(b.WAL), cmp.Compare(a.Start, b.Start),
+		cmp.Compare(b.End, a.End))
+}
+
+type rebuild struct {
+	*State
+	found   Salvage
+	pending map[*rng]int64 // ranges that an object WAL continues, and to which offset
+}
+
+// retireBrokers fences every epoch up to the restore's and releases every WAL. Volumes count as deleted, so that the
+// new cluster never touches them.
+func (b *rebuild) retireBrokers() {
+	nonce := b.found.Nonce
+	ids := append(slices.Sorted(maps.Keys(b.brokers)), b.found.Brokers...)
+	for _, id := range ids {
+		b.brokers[id] = &broker{id: id, epoch: b.found.Epoch, nonce: nonce, disk: nonce, deregistered: true}
+	}
+	b.nextBrokerEpoch = b.found.Epoch + 1
+	if len(ids) > 0 { // new ranges name this WAL, which never existed
+		b.wals[nonce] = &wal{id: nonce, broker: ids[0], disk: nonce, volume: nonce, generation: 1}
+	}
+	for _, w := range b.sortedWals() {
+		w.release()
+		w.deleted = w.kind == metadatapb.WalKind_WAL_KIND_VOLUME
+	}
+}
+
+func (b *rebuild) rebuildStream(st *stream, pieces []Piece) {
+	finalEnd, complete := b.found.Ends[st.id]
+	for _, h := range st.holes {
+		if !h.accepted { // its WAL is gone, so no operator could decide otherwise
+			h.accepted, h.operator = true, RestoreOperator
+		}
+		if h.to == Open {
+			h.to, complete = h.from+1, false
+		}
+	}
+	lostCheckpoint := b.dropMissing(st)
+	highest := max(finalEnd, st.logStart)
+	for _, p := range pieces {
+		b.attach(st, p)
+		highest = max(highest, p.End)
+	}
+	if last := st.last(); last.end == Open {
+		last.end = max(b.reach(st, last), st.logStart)
+	}
+	if lostCheckpoint {
+		st.startWithHole()
+	}
+	for _, r := range st.ranges {
+		b.fillHoles(st, r)
+	}
+	if from := st.nextStart(); !complete || highest > from {
+		highest = max(highest, from)
+		b.skipTo(st, highest+min(skippedOffsets, (math.MaxInt64-highest)/2))
+	}
+	slices.SortStableFunc(st.holes, func(a, b *hole) int { return cmp.Compare(a.from, b.from) })
+}
+
+// dropMissing removes the references to what has been deleted, and reports whether a checkpoint was among them.
+func (b *rebuild) dropMissing(st *stream) (lostCheckpoint bool) {
+	for _, r := range st.ranges {
+		var refs []ref
+		for _, x := range r.refs {
+			if from, _ := b.found.Intact(x.object, st.id); from < x.end {
+				x.start = max(x.start, from)
+				refs = append(refs, x)
+			}
+		}
+		r.refs = refs
+		if _, intact := b.found.Intact(r.checkpoint, st.id); r.checkpointAt >= 0 && !intact {
+			r.checkpoint, r.checkpointAt, r.checkpointBytes, lostCheckpoint = ObjectID{}, -1, 0, true
+		}
+	}
+	for _, h := range st.holes {
+		if _, intact := b.found.Intact(h.quarantine, st.id); !intact {
+			h.quarantine = ObjectID{}
+		}
+	}
+	return lostCheckpoint
+}
+
+// startWithHole lowers the log start offset by one if no checkpoint reaches it. That offset becomes a hole, over which
+// the replay of the partition's state jumps to the first record.
+func (st *stream) startWithHole() {
+	if st.logStart == 0 || slices.ContainsFunc(st.ranges, func(r *rng) bool { return r.checkpointAt >= st.logStart }) {
+		return
+	}
+	for _, r := range st.ranges {
+		if len(r.refs) > 0 {
+			r.refs[0].start = max(r.refs[0].start, st.logStart)
+		}
+	}
+	st.logStart--
+	st.ranges[0].start = min(st.ranges[0].start, st.logStart)
+}
+
+// reach returns the offset up to which an open range is known to extend.
+func (b *rebuild) reach(st *stream, r *rng) int64 {
+	end := max(r.committed, b.pending[r])
+	for _, h := range st.holes {
+		if h.epoch == r.epoch {
+			end = max(end, h.to)
+		}
+	}
+	return end
+}
+
+// rangeFor returns the range of a piece, which it opens if the piece's leader epoch is new. It returns nil for a piece
+// that contradicts the stream.
+func (b *rebuild) rangeFor(st *stream, p Piece) *rng {
+	if p.LeaderEpoch > st.epoch {
+		if last := st.last(); last.end == Open {
+			last.end = max(p.Start, b.reach(st, last))
+		}
+		b.appendRange(st, p.LeaderEpoch, st.nextStart(), Open)
+	}
+	r := st.containing(p.LeaderEpoch)
+	if r == nil || p.Start < r.start || r.end != Open && p.End > r.end || st.overlap(r.epoch, p.Start, p.End) {
+		return nil
+	}
+	return r
+}
+
+func (b *rebuild) appendRange(st *stream, epoch int32, start, end int64) {
+	st.epoch = epoch
+	st.ranges = append(st.ranges, &rng{
+		epoch: epoch, wal: b.found.Nonce, generation: 1, start: start, end: end, committed: start, checkpointAt: -1,
+	})
+}
+
+// attach extends a stream by a piece. Brokers upload only durable records, so an object is valid whether or not its
+// commit was applied.
+func (b *rebuild) attach(st *stream, p Piece) {
+	r := b.rangeFor(st, p)
+	if r == nil {
+		return
+	}
+	if p.Object.IsZero() {
+		r.wal = p.WAL
+		if p.Start <= r.committed && p.End > r.committed {
+			b.pending[r] = p.End
+		}
+		return
+	}
+	// A piece below the committed end is a merged copy, which stands in for missing objects.
+	i, _ := slices.BinarySearchFunc(r.refs, p.Start+1, func(x ref, at int64) int { return cmp.Compare(x.end, at) })
+	for at := p.Start; at < p.End; i++ {
+		x := ref{start: at, end: p.End, maxTimestamp: p.MaxTimestamp, object: p.Object, epoch: p.LeaderEpoch}
+		if at = p.End; i < len(r.refs) {
+			x.end, at = min(p.End, r.refs[i].start), r.refs[i].end
+		}
+		if x.end > max(x.start, st.logStart) {
+			r.refs = slices.Insert(r.refs, i, x)
+			i++
+		}
+	}
+	if r.committed = max(r.committed, p.End); p.Checkpoint && p.End > r.checkpointAt && r.folded == 0 {
+		r.checkpoint, r.checkpointAt, r.checkpointBytes = p.Object, p.End, 0
+	}
+	b.objects[p.Object] = &object{size: p.Size, crc: p.CRC, entries: 1}
+}
+
+// fillHoles leaves the end of a closed range to the recovery of its object WAL, if that holds all of it, and records
+// a hole wherever else the range has no object.
+func (b *rebuild) fillHoles(st *stream, r *rng) {
+	if end, ok := b.pending[r]; ok && end == r.end {
+		w := b.wals[r.wal]
+		w.state, w.trim = metadatapb.WalState_WAL_STATE_RECOVERING, max(w.trim, b.found.WALStarts[w.id])
+	} else {
+		r.committed = r.end
+	}
+	at := max(st.logStart, r.start)
+	for _, x := range append(slices.Clip(r.refs), ref{start: r.committed}) {
+		if at < x.start {
+			st.holes = append(st.holes, st.unsettled(restoreHole(r, at, x.start))...)
+		}
+		at = x.end
+	}
+}
+
+func restoreHole(r *rng, from, to int64) *hole {
+	return &hole{
+		epoch: r.epoch, wal: r.wal, from: from, to: to, accepted: true, operator: RestoreOperator,
+		why: "not in the bucket at restore",
+	}
+}
+
+// skipTo has a closed stream continue at offset next, in a leader epoch that the lost cluster cannot have reached.
+func (b *rebuild) skipTo(st *stream, next int64) {
+	if from := st.nextStart(); from > st.last().end { // a range is followed by one gap at most
+		b.appendRange(st, st.epoch+1, from, from)
+	}
+	st.holes = append(st.holes, restoreHole(st.last(), st.last().end, next))
+	b.appendRange(st, st.epoch+skippedLeaderEpochs, next, next)
+}
+
+// countReferences recounts the references to each object, destroys the objects without any, and forgets unused WALs.
+func (b *rebuild) countReferences() {
+	ids := slices.SortedFunc(maps.Keys(b.objects), ObjectID.Compare)
+	for _, id := range ids {
+		b.objects[id].live = nil
+	}
+	named := map[UUID]bool{}
+	for _, id := range b.sortedStreams() {
+		use := func(object ObjectID) {
+			if !object.IsZero() {
+				b.objects[object].addReference(id)
+			}
+		}
+		for _, r := range b.streams[id].ranges {
+			named[r.wal] = true
+			use(r.checkpoint)
+			for _, x := range r.refs {
+				use(x.object)
+			}
+		}
+		for _, h := range b.streams[id].holes {
+			use(h.quarantine)
+		}
+	}
+	for _, id := range ids {
+		if o := b.objects[id]; len(o.live) == 0 && o.destroyedIndex == 0 {
+			o.destroyedIndex = b.index
+		}
+	}
+	for _, w := range b.sortedWals() {
+		if w.deleted && !named[w.id] {
+			delete(b.wals, w.id)
+		}
+	}
+}

@@ -1,0 +1,94 @@
+package metadata
+
+import (
+	"math"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"pgregory.net/rapid"
+
+	"github.com/weirmq/weir/metadata/metadatapb"
+)
+
+func TestDeletionsWaitForABackup(t *testing.T) {
+	w := newWorld(t)
+	w.no(metadatapb.Refusal_REFUSAL_LEVEL, &metadatapb.RecordBackup{Index: 1})
+	w.ok(&metadatapb.RaiseLevel{Level: uint32(LevelStorage)})
+	epoch := w.broker(1, 1)
+	destroyed := w.index
+	w.s.addObject(ObjectID{1, epoch, 0}, &object{destroyedIndex: destroyed})
+	w.s.addObject(ObjectID{1, epoch, 1}, &object{destroyedIndex: destroyed, replaced: true})
+	w.no(metadatapb.Refusal_REFUSAL_INVALID, &metadatapb.RecordBackup{Index: 1000})
+	for _, step := range []struct {
+		index     uint64
+		failed    bool
+		deletable int
+	}{{destroyed - 1, false, 0}, {destroyed - 1, true, 0}, {destroyed, true, 1}, {destroyed, false, 2}, {1, false, 2}} {
+		w.ok(&metadatapb.RecordBackup{Index: step.index, Failed: step.failed})
+		reloaded, err := Restore(w.s.Snapshot())
+		require.NoError(t, err)
+		require.Len(t, reloaded.Deletable(), step.deletable, "%+v", step)
+	}
+}
+
+// TestRebuildFromAnyEarlierState takes a snapshot of a random history and rebuilds it from the objects at its end.
+func TestRebuildFromAnyEarlierState(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		w := newWorld(t)
+		if rapid.Bool().Draw(t, "raised") {
+			w.ok(&metadatapb.RaiseLevel{Level: uint32(LevelStorage)})
+		}
+		for b := int32(1); b <= 3; b++ {
+			w.broker(b, byte(b))
+		}
+		w.topic("a", 10, 1, 2)
+		m := &memory{keys: map[ObjectID]bool{}}
+		var snapshot *State
+		for range 2 {
+			snapshot = w.s.Clone()
+			for range rapid.IntRange(20, 80).Draw(t, "steps") {
+				w.do(draw(t, w, m))
+			}
+		}
+		require.False(t, w.s.Behind(snapshot.Progress()))
+		found := salvageOf(snapshot, w.s)
+		before := snapshot.Snapshot()
+		rebuilt, err := snapshot.Rebuild(found)
+		require.NoError(t, err)
+		require.Equal(t, before, snapshot.Snapshot())
+		require.True(t, w.s.Behind(rebuilt.Progress()))
+		for _, id := range rebuilt.Objects() {
+			require.Contains(t, w.s.Objects(), id)
+		}
+		for id, st := range rebuilt.streams {
+			if lost := w.s.streams[id]; lost != nil {
+				require.Greater(t, st.epoch, lost.epoch)
+				require.Greater(t, st.nextStart(), lost.last().committed)
+			}
+		}
+		for _, p := range found.Pieces {
+			if st := snapshot.streams[p.Stream]; st != nil && len(st.holes) == 0 {
+				c, _ := rebuilt.Covering(p.Stream, p.End-1)
+				require.Equal(t, p.Object, c.Object, "%+v", p)
+			}
+		}
+	})
+}
+
+func salvageOf(snapshot, final *State) Salvage {
+	found := Salvage{Epoch: final.nextBrokerEpoch, Nonce: UUID{9, 9}, Intact: func(id ObjectID, _ uint64) (int64, bool) {
+		if _, _, live := final.Object(id); !live {
+			return math.MaxInt64, false
+		}
+		return 0, true
+	}}
+	for _, id := range final.sortedStreams() {
+		for _, c := range final.Coverages(id, 0, math.MaxInt) {
+			if snapshot.objects[c.Object] == nil {
+				found.Pieces = append(found.Pieces, Piece{Stream: id, Coverage: c})
+				found.Brokers = append(found.Brokers, c.Object.Broker)
+			}
+		}
+	}
+	return found
+}

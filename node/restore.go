@@ -1,0 +1,146 @@
+package node
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/weirmq/weir/controller"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/bucket"
+	"github.com/weirmq/weir/internal/restore"
+	"github.com/weirmq/weir/metadata"
+)
+
+var (
+	// ErrNotEmpty is returned by Restore for a data directory that has metadata or a WAL.
+	ErrNotEmpty = errors.New("the data directory is not empty; restore into a new one")
+	// ErrNoSnapshot is returned by Restore when the object store has nothing to restore from.
+	ErrNoSnapshot = restore.ErrNoSnapshot
+	// ErrSeveralClusters is returned by Restore when it has to be told which cluster to restore.
+	ErrSeveralClusters = errors.New("the object store holds several clusters; choose one with --cluster-id")
+)
+
+// Restored reports the outcome of Restore.
+type Restored struct {
+	Cluster    metadata.UUID
+	Snapshot   string // the key of the snapshot that it started from
+	Clean      bool   // the cluster had stopped when that was taken
+	Topics     int
+	Partitions int
+	Objects    int   // data objects recovered that were written after the snapshot
+	Gaps       []Gap // including those of earlier restores
+	Warnings   []string
+}
+
+// Gap is a run of offsets that a restore skipped. Records that were acknowledged there are missing.
+type Gap struct {
+	Topic     string
+	Partition int32
+	From, To  int64 // To is exclusive
+}
+
+// Restore rebuilds a cluster from the object store into an empty data directory, which then starts as a standalone
+// server or as the first node of a cluster. A zero cluster selects the only one in the store. The cluster's earlier
+// data directories are refused afterwards. After an error Restore can be repeated.
+func Restore(sc *host.Scope, h host.Host, cfg Config, cluster metadata.UUID) (_ Restored, err error) {
+	n := &Node{h: h, cfg: cfg, cluster: cluster}
+	err = n.claim(sc)
+	if n.lock != nil {
+		defer func() { err = errors.Join(err, n.lock.Close()) }()
+	}
+	for _, step := range []func(*host.Scope) error{n.requireEmpty, n.openStore, n.selectCluster} {
+		if err == nil {
+			err = step(sc)
+		}
+	}
+	if err != nil {
+		return Restored{}, err
+	}
+	result, err := restore.Run(sc, n.bucket())
+	if err != nil {
+		return Restored{}, err
+	}
+	// The identity goes first: a server refuses it without a log, whereas it would found a new cluster without both.
+	id := Identity{Node: cfg.NodeID, Cluster: n.cluster}
+	h.Secret(id.Disk[:])
+	if err := storeIdentity(n.node, id); err != nil {
+		return Restored{}, err
+	}
+	meta := controller.Config{Volume: volumeMeta, LogBytes: cfg.MetaBytes, SlabBytes: min(cfg.SlabBytes, 1<<20)}
+	if err := controller.Seed(sc, h, meta, id.Disk, result.State); err != nil {
+		return Restored{}, fmt.Errorf("write the metadata log: %w", err)
+	}
+	return summarize(result), nil
+}
+
+func (n *Node) requireEmpty(sc *host.Scope) error {
+	for _, name := range []string{volumeMeta, volumeWAL} {
+		vol, err := n.h.Disk().Volume(sc, name)
+		if err != nil {
+			return err
+		}
+		files, err := vol.List("")
+		if err != nil {
+			return err
+		}
+		for _, f := range files {
+			if owner(f.Name) != "" {
+				return fmt.Errorf("%w (found %s/%s)", ErrNotEmpty, name, f.Name)
+			}
+		}
+	}
+	return nil
+}
+
+func (n *Node) selectCluster(sc *host.Scope) error {
+	if !n.cluster.IsZero() {
+		return nil
+	}
+	b := n.bucket()
+	ids, err := bucket.Clusters(sc, b.Store)
+	switch {
+	case err != nil:
+		return err
+	case len(ids) == 0:
+		return fmt.Errorf("%w in %s; check --objstore-config", ErrNoSnapshot, b.Store.Name())
+	case len(ids) == 1:
+		n.cluster = ids[0]
+		return nil
+	}
+	var list strings.Builder
+	for _, b.Cluster = range ids {
+		m, err := b.Marker(sc)
+		about := fmt.Sprintf("last changed %s", time.UnixMilli(m.WallMs).UTC().Format(time.RFC3339))
+		var s *metadata.State
+		if err == nil {
+			s, err = b.Snapshot(sc, m.Snapshot)
+		}
+		if err == nil {
+			about += fmt.Sprintf(", %d topics", len(s.Topics()))
+		} else {
+			about = err.Error()
+		}
+		list.WriteString("\n  " + b.Cluster.Base64() + "  " + about)
+	}
+	return fmt.Errorf("%w:%s", ErrSeveralClusters, &list)
+}
+
+func summarize(r restore.Result) Restored {
+	out := Restored{Snapshot: r.Snapshot, Clean: r.Clean, Objects: r.Objects, Warnings: r.Warnings}
+	out.Cluster, _ = r.State.Cluster()
+	for _, t := range r.State.Topics() {
+		out.Topics++
+		for _, id := range t.Streams {
+			out.Partitions++
+			st, _ := r.State.Outline(id)
+			for _, h := range st.Holes {
+				if h.Operator == metadata.RestoreOperator {
+					out.Gaps = append(out.Gaps, Gap{Topic: t.Name, Partition: st.Partition, From: h.From, To: h.To})
+				}
+			}
+		}
+	}
+	return out
+}

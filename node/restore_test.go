@@ -1,0 +1,208 @@
+package node_test
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/node"
+	"github.com/weirmq/weir/objectstore"
+	"github.com/weirmq/weir/sim"
+)
+
+func (r *rig) restore(cluster metadata.UUID) (report node.Restored, err error) {
+	err = r.w.Do(r.m, func(h host.Host, sc *host.Scope) (err error) {
+		report, err = node.Restore(sc, h, r.config(h), cluster)
+		return err
+	})
+	r.m.Kill()
+	return report, err
+}
+
+// loseDisksAndRestore also checks that the old data directory is refused, and starts the restored server.
+func (r *rig) loseDisksAndRestore() node.Restored {
+	r.t.Helper()
+	r.m.Kill()
+	old := r.copyData(fmt.Sprint("old", r.m.Incarnation()), dataVolumes...)
+	for _, v := range dataVolumes {
+		r.m.Wipe(v)
+	}
+	report, err := r.restore(metadata.UUID{})
+	require.NoError(r.t, err)
+	old.requireRefused(node.ErrStaleData, 1)
+	require.NoError(r.t, r.boot())
+	return report
+}
+
+func (r *rig) counters() (p metadata.Progress, leaderEpoch int32) {
+	r.node.Metadata().Read(func(s *metadata.State) {
+		topic, _ := s.TopicByName(testTopic)
+		partition, _ := s.Partition(topic.ID, 0)
+		p, leaderEpoch = s.Progress(), partition.LeaderEpoch
+	})
+	return p, leaderEpoch
+}
+
+func snapshotKeys(w *sim.World) []string {
+	return slices.DeleteFunc(w.Objects(), func(key string) bool { return !strings.Contains(key, "/snapshots/0") })
+}
+
+func TestRestoreAfterCleanStop(t *testing.T) {
+	forEachStorageMode(t, func(t *testing.T, r *rig) {
+		r.appendValues("a", "b")
+		require.NoError(t, r.stop())
+		report := r.loseDisksAndRestore()
+		require.True(t, report.Clean)
+		require.Empty(t, report.Gaps)
+		require.EqualValues(t, 2, r.appendValues("c"))
+		require.Equal(t, []string{"a", "b", "c"}, r.valuesFrom(0))
+	})
+}
+
+func TestRestoreAfterCrashReusesNothing(t *testing.T) {
+	forEachStorageMode(t, func(t *testing.T, r *rig) {
+		for range 2 {
+			r.elapse(3 * time.Second)
+			first := r.appendValues("uploaded after the snapshot")
+			r.elapse(time.Second)
+			last := r.appendValues("in the WAL")
+			want := []string{"uploaded after the snapshot"}
+			if r.config(r.m.Host()).ObjectWAL {
+				want = append(want, "in the WAL")
+			}
+			before, epochBefore := r.counters()
+
+			report := r.loseDisksAndRestore()
+			require.False(t, report.Clean)
+			gap := report.Gaps[len(report.Gaps)-1]
+			require.Equal(t, first+int64(len(want)), gap.From)
+			require.Greater(t, gap.To, last)
+			require.Equal(t, gap.To, r.appendValues("new"))
+			require.Equal(t, append(want, "new"), r.valuesFrom(first))
+			after, epochAfter := r.counters()
+			require.Greater(t, after.Epoch, before.Epoch)
+			require.Greater(t, after.ProducerIDs, before.ProducerIDs)
+			require.Greater(t, epochAfter, epochBefore)
+		}
+	})
+}
+
+func TestRestoreSkipsACorruptSnapshot(t *testing.T) {
+	r := startWithTopic(t, func(*node.Config) {})
+	r.elapse(time.Second)
+	r.appendValues("a")
+	require.NoError(t, r.stop())
+	r.w.FlipObject(slices.Max(snapshotKeys(r.w)), 40, 1)
+	report := r.loseDisksAndRestore()
+	require.Contains(t, report.Warnings[0], "skipped a snapshot")
+	require.Equal(t, []string{"a"}, r.valuesFrom(0))
+}
+
+func TestIdleServerWritesNoSnapshots(t *testing.T) {
+	forEachStorageMode(t, func(t *testing.T, r *rig) {
+		r.appendValues("a")
+		r.elapse(time.Minute)
+		before := r.w.StoreCounts().Puts
+		r.elapse(10 * time.Minute)
+		require.Equal(t, before, r.w.StoreCounts().Puts)
+		require.Len(t, snapshotKeys(r.w), 2)
+	})
+}
+
+// rejectingStore fails every put with *err, unless that is nil.
+type rejectingStore struct {
+	objectstore.Store
+	err *error
+}
+
+func (s rejectingStore) Put(sc *host.Scope, key string, body objectstore.Body) error {
+	if *s.err != nil {
+		return *s.err
+	}
+	return s.Store.Put(sc, key, body)
+}
+
+func (s rejectingStore) PutIfAbsent(sc *host.Scope, key string, body objectstore.Body) error {
+	if *s.err != nil {
+		return *s.err
+	}
+	return s.Store.PutIfAbsent(sc, key, body)
+}
+
+func TestFullStoreStillDeletesAndRestores(t *testing.T) {
+	for restarts, full := range []error{fmt.Errorf("quota exceeded"), host.ErrNoSpace} {
+		var putErr error
+		r := startWithTopic(t, func(c *node.Config) {
+			c.Store, c.Collect = rejectingStore{c.Store, &putErr}, node.Default(0).Collect
+		})
+		r.appendValues("a", "b")
+		r.elapse(2 * time.Minute)
+		putErr = full
+		for range 2 * restarts {
+			r.m.Kill()
+			require.NoError(t, r.boot())
+		}
+		r.client(func(c *client) error { return c.deleteTopic(testTopic) })
+		r.elapse(30 * time.Second)
+		for _, key := range r.w.Objects() {
+			require.True(t, strings.HasPrefix(key, "clusters/"), "%s is left after %v", key, full)
+		}
+		r.m.Kill()
+		putErr = nil
+		report := r.loseDisksAndRestore()
+		require.Equal(t, node.Gap{Topic: testTopic, From: 0, To: 2}, report.Gaps[0])
+		require.Greater(t, r.appendValues("c"), int64(2))
+		require.Equal(t, []string{"c"}, r.valuesFrom(0))
+	}
+}
+
+func TestRestoreClusterAfterStop(t *testing.T) {
+	for _, atOnce := range []int{1, 3} {
+		t.Run(fmt.Sprint(atOnce, " at once"), func(t *testing.T) {
+			c := newCrowd(t, 1, 3)
+			for _, p := range c.list {
+				p.cfg.UploadAge = time.Hour
+			}
+			c.form()
+			require.NoError(t, c.client(c.list[0], func(k *client) error { return k.createTopic(testTopic, 3) }))
+			appendToAll := func(value string, want ...string) {
+				c.pass(2 * time.Second)
+				for p := range int32(3) {
+					require.NoError(t, c.client(c.owner(c.list[0], p), func(k *client) error {
+						if _, err := k.produce(p, value); err != nil {
+							return err
+						}
+						values, end, err := k.fetchToEnd(p, 0)
+						if !slices.Equal(values, want) || end != int64(len(want)) {
+							return fmt.Errorf("partition %d has %q up to offset %d: %w", p, values, end, err)
+						}
+						return err
+					}))
+				}
+			}
+			appendToAll("a", "a")
+			for group := range slices.Chunk(c.list, atOnce) {
+				c.stop(group...) // the last of three finds no quorum
+			}
+			for _, p := range c.list {
+				p.m.Wipe("node")
+				p.m.Wipe("meta")
+			}
+			for _, name := range c.w.SharedNames() {
+				c.list[0].m.Wipe(name)
+			}
+			report, err := (&rig{t: t, w: c.w, m: c.list[0].m}).restore(metadata.UUID{})
+			require.NoError(t, err)
+			require.True(t, report.Clean)
+			require.Empty(t, report.Gaps)
+			c.form()
+			appendToAll("b", "a", "b")
+		})
+	}
+}

@@ -1,0 +1,237 @@
+package node
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/weirmq/weir/controller/remote"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/bucket"
+	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/objectstore"
+)
+
+var (
+	// ErrWrongStore is returned when the object store does not hold the cluster's data. Nothing was written to it.
+	ErrWrongStore = bucket.ErrWrong
+	// ErrStaleData is returned when the object store is newer than the metadata: the data directory is an old copy or
+	// a clone, or the cluster was restored. It also ends a running node once another copy has taken over.
+	ErrStaleData = bucket.ErrStale
+)
+
+const (
+	verifyWait  = 2 * time.Second // how long the start of a controller-only node waits for the store check
+	verifyPause = time.Second     // between attempts to check the store
+	saveTimeout = 5 * time.Second // of each request for the snapshot at a stop
+)
+
+// storeGuard keeps a node away from a store that is not its own, and backs the metadata up to the one that is.
+type storeGuard struct {
+	n        *Node
+	guard    bucket.Guard
+	verified atomic.Bool
+	tasks    *host.Scope // of the background check and the publisher
+	cancel   func()
+	nonce    metadata.UUID // of this start's broker registration
+}
+
+// openGuard opens the object store and its guard, which lives as long as sc.
+func (n *Node) openGuard(sc *host.Scope) error {
+	if err := n.openStore(sc); err != nil {
+		return err
+	}
+	g := &storeGuard{n: n, guard: bucket.Guard{
+		Bucket: n.bucket(), Standalone: !n.clustered(), Adopt: n.cfg.AdoptStore,
+	}}
+	if n.controller != nil {
+		leads, _ := n.controller.Leads()
+		g.guard.Founder = leads && len(n.controller.Members()) == 1
+	}
+	g.tasks, g.cancel = sc.Child(0)
+	n.h.Secret(g.nonce[:])
+	g.nonce = metadata.VerifiedNonce(n.cluster, g.nonce)
+	n.guard = g
+	if !g.guard.Founder {
+		return nil
+	}
+	// The only controller has current metadata. Checking now puts the marker in place before another node can join.
+	return g.verify(sc, g.controllerView())
+}
+
+func (n *Node) bucket() bucket.Bucket {
+	policy := objectstore.Policy{Total: cmp.Or(n.cfg.StoreCall, storeCall), Attempt: 15 * time.Second}
+	return bucket.Bucket{Host: n.h, Store: bucket.WithRetry(n.h, n.store, policy), Cluster: n.cluster}
+}
+
+func (g *storeGuard) controllerView() bucket.View {
+	c := g.n.controller
+	return bucket.View{Read: c.Read, Sync: func(sc *host.Scope) (err error) {
+		if g.n.clustered() {
+			_, err = c.ReadIndex(sc)
+		}
+		return err
+	}}
+}
+
+func clientView(c *remote.Client) bucket.View {
+	return bucket.View{Read: c.Read, Sync: func(sc *host.Scope) error { _, err := c.Sync(sc); return err }}
+}
+
+// verify checks the store unless that is done, and then starts the collector of a cluster's controller.
+func (g *storeGuard) verify(sc *host.Scope, v bucket.View) error {
+	if g.verified.Load() {
+		return nil
+	}
+	err := g.retry(sc, func() error {
+		if err := v.Sync(sc); err != nil {
+			return err
+		}
+		return g.guard.Verify(sc, v)
+	})
+	if err != nil {
+		return err
+	}
+	g.verified.Store(true)
+	if g.guard.Founder && !g.n.known {
+		g.reportOtherClusters(sc)
+	}
+	if g.n.clustered() && g.n.controller != nil {
+		g.n.collect(g.tasks)
+		g.publish(g.n.fail)
+	}
+	return nil
+}
+
+// retry repeats do while the store or the quorum of a cluster is unreachable. A standalone server fails instead.
+func (g *storeGuard) retry(sc *host.Scope, do func() error) error {
+	for {
+		err := do()
+		if err == nil || errors.Is(err, ErrWrongStore) || errors.Is(err, ErrStaleData) {
+			return err
+		}
+		if !g.n.clustered() || sc.Err() != nil || errors.Is(err, metadata.ErrNewer) {
+			return fmt.Errorf("verify the object store: %w", err)
+		}
+		g.n.h.Log().Warn("waiting to verify the object store", "error", err)
+		if err := g.n.h.Sleep(sc, verifyPause); err != nil {
+			return err
+		}
+	}
+}
+
+// verifyInBackground checks the store of a controller-only node. The check needs a quorum, which may need nodes that
+// an operator starts only after this one is ready. So the start waits only briefly, and a later refusal ends the node.
+func (g *storeGuard) verifyInBackground(sc *host.Scope) {
+	if g.verified.Load() {
+		return
+	}
+	n := g.n
+	var done host.Future[struct{}]
+	done.Init(n.h)
+	n.h.Go(g.tasks, "node.verify", func(sc *host.Scope) {
+		client, err := remote.Open(sc, n.h, remote.Config{
+			Pool: n.pool, Addresses: append(n.cfg.others(), n.cfg.clusterAddr()), Cluster: n.cluster, Lease: n.leases(),
+		})
+		if err == nil {
+			err = g.verify(sc, clientView(client))
+			_ = client.Close() // it only read
+		}
+		if err != nil && sc.Err() == nil {
+			n.fail(err)
+		}
+		done.Complete(struct{}{}, nil)
+	})
+	_, _ = done.Wait(sc, n.h.Now().Add(verifyWait)) // n.failed has the outcome
+}
+
+// claimEpoch runs between the broker's registration and its recovery.
+func (g *storeGuard) claimEpoch(sc *host.Scope) error {
+	return g.retry(sc, func() error { return g.guard.ClaimEpochs(sc, bucket.View{Read: g.n.Metadata().Read}) })
+}
+
+// reportOtherClusters tells the operator of a new cluster how to restore an existing one instead.
+func (g *storeGuard) reportOtherClusters(sc *host.Scope) {
+	log, store := g.n.h.Log(), g.guard.Store
+	marked, err := bucket.Clusters(sc, store)
+	ids := slices.Clone(marked)
+	var page []objectstore.Info
+	if err == nil {
+		page, err = store.List(sc, "", "", 1000) // a sample, for clusters of releases without markers
+	}
+	for _, info := range page {
+		if id, _, err := metadata.ParseKey(info.Key); err == nil && !slices.Contains(ids, id) {
+			ids = append(ids, id)
+		}
+	}
+	if err != nil {
+		log.Warn("could not list the clusters in the object store", "error", err)
+	}
+	for _, id := range ids {
+		if id == g.n.cluster {
+			continue
+		}
+		command := "none: it has no metadata snapshot; start it from its data directory"
+		if slices.Contains(marked, id) {
+			command = "weir restore --data EMPTY-DIRECTORY --objstore-config FILE --cluster-id=" + id.Base64()
+		}
+		log.Warn("starting a new, empty cluster in an object store that holds another cluster", "store", store.Name(),
+			"cluster", id.Base64(), "uuid", id.String(), "restore", command)
+	}
+}
+
+// publish starts the backups. fail ends the node.
+func (g *storeGuard) publish(fail func(error)) {
+	p := &bucket.Publisher{
+		Guard: &g.guard, Controller: g.n.controller, View: g.controllerView(), Period: g.n.cfg.Collect.Every,
+	}
+	g.n.h.Go(g.tasks, "node.backup", func(sc *host.Scope) {
+		if err := p.Run(sc); errors.Is(err, ErrStaleData) {
+			g.verified.Store(false)
+			fail(err)
+			g.cancel()
+		}
+	})
+}
+
+// stop writes what a restore needs, once the broker has stopped. A failure does not fail the stop, because the data
+// directory is complete.
+func (g *storeGuard) stop(sc *host.Scope) {
+	g.cancel()
+	if !g.verified.Load() {
+		return
+	}
+	err := g.recordStop(sc)
+	if c := g.n.controller; c != nil && err == nil {
+		var s *metadata.State
+		c.Read(func(live *metadata.State) { s = live.Clone() })
+		if cluster, _ := s.Cluster(); !cluster.IsZero() { // a new member may have applied nothing yet
+			err = g.guard.Save(sc, s, saveTimeout)
+		}
+	}
+	if err != nil {
+		g.n.h.Log().Warn("could not write the final metadata snapshot to the object store; keep the data directory",
+			"error", err)
+	}
+}
+
+// recordStop writes the stop record of a broker that has not deregistered: it is standalone or found no quorum.
+func (g *storeGuard) recordStop(sc *host.Scope) error {
+	if g.n.broker == nil {
+		return nil
+	}
+	stop := bucket.Stop{Ends: g.n.broker.DurableEnds()}
+	var self metadata.Broker
+	g.n.Metadata().Read(func(s *metadata.State) {
+		if stop.Index = s.Shape(); s.RegisteredBy(g.n.id(), g.nonce) {
+			self, _ = s.Broker(g.n.id())
+		}
+	})
+	if !self.Live {
+		return nil
+	}
+	return g.guard.PutStop(sc, self.Epoch, stop)
+}

@@ -1,0 +1,37 @@
+package stream
+
+// DescribeObject verifies a whole data object and returns its runs of records and its checkpoints, as a commit of it
+// would list them. The byte counts include block headers.
+func DescribeObject(p []byte) ([]CommitEntry, error) {
+	if len(p) < footerSize {
+		return nil, formatErr("%d bytes are less than a footer", len(p))
+	}
+	end := len(p) - footerSize
+	f, err := decodeFooter(p[end:], int64(len(p)))
+	if err != nil {
+		return nil, err
+	}
+	blocks, err := decodeIndex(p[f.indexPos:end], f.indexPos)
+	if err != nil {
+		return nil, err
+	}
+	var runs []CommitEntry
+	for _, b := range blocks {
+		if err := checkBlock(p[b.position:][:b.size], b); err != nil {
+			return nil, err
+		}
+		n := len(runs) - 1
+		if n < 0 || runs[n].ID != b.stream || runs[n].Epoch != b.epoch || runs[n].End != b.start ||
+			runs[n].CheckpointBytes > 0 {
+			runs = append(runs, CommitEntry{ID: b.stream, Epoch: b.epoch, Start: b.start, MaxTimestamp: b.maxTs})
+		}
+		run := &runs[len(runs)-1]
+		if run.End = b.end; b.kind == blockCheckpoint {
+			run.CheckpointBytes = int64(b.size)
+		} else {
+			run.Bytes += int64(b.size)
+			run.MaxTimestamp = max(run.MaxTimestamp, b.maxTs)
+		}
+	}
+	return runs, nil
+}
