@@ -124,8 +124,8 @@ report: build ## rebuild the correctness report from the results of make evidenc
 fuzz: ## run every fuzz target for FUZZTIME, FUZZJOBS at a time
 	@GO="$(GO)" FUZZJOBS=$(FUZZJOBS) .ci/fuzz $(or $(FUZZTIME),$(error FUZZTIME is empty: give a time such as 20s)) $(FUZZJSON)
 
-bench: ## measure throughput and latency against bench/bare and the raw disk
-	$(GO) run ./bench
+bench: bin/versitygw ## measure throughput and latency; BENCH='--only store' runs the delayed-store profile alone
+	PATH="$(CURDIR)/bin:$$PATH" $(GO) run ./bench $(BENCH)
 
 real: bin/versitygw ## run the crash tests and record their faults for the report (needs root and strace)
 	PATH="$(CURDIR)/bin:$$PATH" WEIR_REAL_JSON="$(abspath $(EVIDENCE))/real.json" \

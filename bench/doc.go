@@ -1,8 +1,12 @@
 // Command bench measures a weir server beside the two things that bound it: the disk's own sync, and
 // bench/bare, the least code that can acknowledge a synced produce request.
 //
-//	go run ./bench            about three minutes: make bench
-//	go run ./bench --short    about one minute
+//	go run ./bench                 about five minutes: make bench
+//	go run ./bench --short         about two minutes
+//	go run ./bench --only store    the delayed-store profile alone, about two minutes
+//
+// The delayed-store profile runs weir on versitygw, which must be on PATH, behind a proxy that adds the latency and
+// the per-request bandwidth of a cloud store. docs/reads.md says what it measures. The rest is about the other cases.
 //
 // It builds both servers into a temporary folder, starts them with their data on the same disk, and drives
 // them with the same client over loopback. Every case is run on one and the other in turn, several times,

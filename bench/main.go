@@ -11,6 +11,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -30,9 +31,9 @@ type options struct {
 func main() {
 	runtime.LockOSThread() // the children's death signal belongs to the thread that started them
 	var o options
-	flag.BoolVar(&o.short, "short", false, "about a minute instead of three")
+	flag.BoolVar(&o.short, "short", false, "about two minutes instead of five")
 	flag.StringVar(&o.dir, "dir", "", "directory on the disk to measure; default: the system's for temporary files")
-	flag.StringVar(&o.only, "only", "", "run only the cases whose name contains this")
+	flag.StringVar(&o.only, "only", "", "run only the cases whose name contains this; store selects the delayed store")
 	flag.DurationVar(&o.window, "window", 0, "length of one run; default 1s, or 400ms with --short")
 	flag.IntVar(&o.rounds, "rounds", 0, "runs of a case on each server; default 3, or 2 with --short")
 	flag.StringVar(&o.weir, "weir", "", "more flags for weir server, separated by spaces")
@@ -62,6 +63,16 @@ func run(o options) error {
 		return err
 	}
 	defer os.RemoveAll(dir)
+	if slices.ContainsFunc(cases(), func(c kase) bool { return strings.Contains(c.name, o.only) }) {
+		if err := runDiskProfile(o, dir); err != nil {
+			return err
+		}
+	}
+	return runStoreProfile(o, dir)
+}
+
+// runDiskProfile runs and prints the cases that compare weir with bench/bare.
+func runDiskProfile(o options, dir string) error {
 	b, err := open(o, dir)
 	if err != nil {
 		return err

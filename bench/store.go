@@ -1,0 +1,199 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"runtime"
+	"strconv"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+const (
+	backlogTopic, liveTopic = "backlog", "live"
+
+	storeWAL    = 512 << 20
+	storeMemory = "2GiB"
+	// The backlog is written in multiples of the WAL's size. The first ones only fill the WAL and are not measured.
+	walsUnmeasured, walsMeasured = 2, 4
+
+	liveRate   = 40e6 // bytes per second of the live producer, and of the catch-up consumer beside it
+	liveWindow = 3 * time.Second
+)
+
+// storeRun is the delayed-store profile at one partition count, on a store and a server of its own.
+type storeRun struct {
+	o          options
+	partitions int
+	argv       []string
+	store      *delayedStore
+	weir       *server
+	walRecords int // that fill the WAL once
+
+	writeRate, readRate, getsPerGiB, amplification float64
+	write                                          latencies
+	baseline, disturbed                            liveLatencies
+}
+
+type liveLatencies struct{ producer, tail latencies }
+
+// runStoreProfile runs and prints the cases of the delayed-store profile that o selects.
+func runStoreProfile(o options, dir string) error {
+	var runs []*storeRun
+	for _, partitions := range []int{1, 128} {
+		name := "delayed store, " + count(partitions, "partition")
+		if !strings.Contains(name, o.only) {
+			continue
+		}
+		weir, err := build(dir, "./cmd/weir")
+		if err != nil {
+			return err
+		}
+		r, data := &storeRun{o: o, partitions: partitions}, filepath.Join(dir, "delayed")
+		if err := errors.Join(r.run(weir, data), os.RemoveAll(data)); err != nil {
+			return fmt.Errorf("%s: %w", name, err)
+		}
+		runs = append(runs, r)
+	}
+	if len(runs) > 0 {
+		printStoreTable(runs)
+	}
+	return nil
+}
+
+func (r *storeRun) run(weir, dir string) (err error) {
+	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Minute)
+	defer cancel()
+	if r.store, err = startDelayedStore(dir); err != nil {
+		return err
+	}
+	defer r.store.stop()
+	walBytes := storeWAL
+	if r.o.short {
+		walBytes /= 2
+	}
+	r.walRecords = walBytes / storeRecord
+	r.argv = []string{weir, "server", "--data", filepath.Join(dir, "weir"), "--objstore-config", r.store.config,
+		"--memory", storeMemory, "--wal-size", strconv.Itoa(walBytes>>20) + "MiB"}
+	for _, flag := range []string{"--listen", "--http"} {
+		addr, err := freeAddr()
+		if err != nil {
+			return err
+		}
+		r.argv = append(r.argv, flag, addr)
+	}
+	r.argv = append(r.argv, strings.Fields(r.o.weir)...)
+	for _, phase := range []func(context.Context) error{r.writeBacklog, r.catchUp, r.catchUpBesideLiveLoad} {
+		if r.weir, err = start("weir", "weir ready: kafka ", r.argv...); err != nil { // with cold caches
+			return err
+		}
+		err := phase(ctx)
+		if err = errors.Join(err, r.weir.cmd.Process.Signal(syscall.SIGTERM), r.weir.cmd.Wait()); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r *storeRun) writeBacklog(ctx context.Context) error {
+	if err := createTopic(r.weir.addr, backlogTopic, r.partitions); err != nil {
+		return err
+	}
+	client, err := newStoreProducer(r.weir.addr, backlogTopic)
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	if _, err := produce(ctx, client, walsUnmeasured*r.walRecords, nil); err != nil {
+		return err
+	}
+	began, uploaded := time.Now(), r.store.putBytes.Load()
+	r.write, err = produce(ctx, client, walsMeasured*r.walRecords, nil)
+	// What only went into the WAL is not sustained.
+	bytes := min(int64(len(r.write))*storeRecord, r.store.putBytes.Load()-uploaded)
+	r.writeRate = float64(bytes) / time.Since(began).Seconds()
+	return err
+}
+
+func (r *storeRun) backlog() int { return (walsUnmeasured + walsMeasured) * r.walRecords }
+
+func (r *storeRun) catchUp(ctx context.Context) error {
+	began, gets := time.Now(), r.store.gets.Load()
+	c, err := newStoreConsumer(r.weir.addr, backlogTopic)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	err = c.consume(ctx, r.backlog(), func(*kgo.Record) {})
+	bytes := float64(r.backlog()) * storeRecord
+	r.readRate = bytes / time.Since(began).Seconds()
+	r.getsPerGiB = float64(r.store.gets.Load()-gets) / (bytes / (1 << 30))
+	r.amplification = float64(r.store.putBytes.Load()) / bytes // by now with the last uploads and with merging
+	return err
+}
+
+// catchUpBesideLiveLoad alternates windows of live load alone and beside a catch-up, because the disk drifts.
+func (r *storeRun) catchUpBesideLiveLoad(ctx context.Context) error {
+	if err := createTopic(r.weir.addr, liveTopic, r.partitions); err != nil {
+		return err
+	}
+	producer, producerErr := newStoreProducer(r.weir.addr, liveTopic)
+	tail, tailErr := newStoreConsumer(r.weir.addr, liveTopic)
+	cold, coldErr := newStoreConsumer(r.weir.addr, backlogTopic)
+	if err := errors.Join(producerErr, tailErr, coldErr); err != nil {
+		return err
+	}
+	defer producer.Close()
+	defer tail.Close()
+	defer cold.Close()
+	n := int(liveRate*liveWindow.Seconds()) / storeRecord
+	windows := []*liveLatencies{{}} // to warm up
+	for range min(r.o.rounds, r.backlog()/n) {
+		windows = append(windows, &r.baseline, &r.disturbed)
+	}
+	for _, into := range windows {
+		var wg sync.WaitGroup
+		wg.Go(func() {
+			tailErr = tail.consume(ctx, n, func(rec *kgo.Record) { into.tail = append(into.tail, age(rec)) })
+		})
+		if pace := newPacer(liveRate); into == &r.disturbed {
+			wg.Go(func() { coldErr = cold.consume(ctx, n, func(*kgo.Record) { pace.pass(storeRecord) }) })
+		}
+		took, err := produce(ctx, producer, n, newPacer(liveRate))
+		if err != nil {
+			return err
+		}
+		wg.Wait()
+		if err := errors.Join(tailErr, coldErr); err != nil {
+			return err
+		}
+		into.producer = append(into.producer, took...)
+		time.Sleep(500 * time.Millisecond) // read-ahead must not run into the next baseline
+	}
+	return nil
+}
+
+func printStoreTable(runs []*storeRun) {
+	against := func(got, baseline latencies) string {
+		return fmt.Sprintf("%.2f x (%.1f / %.1f ms)", float64(got.p99())/float64(baseline.p99()),
+			got.p99().Seconds()*1e3, baseline.p99().Seconds()*1e3)
+	}
+	fmt.Printf("\nS3 behind %v to first byte and %.0f MB/s per request. %d processors for clients, weir and store.\n\n",
+		firstByte, requestRate/1e6, runtime.NumCPU())
+	fmt.Println("| partitions | sustained write | write p99 | write amplification | catch-up | GETs per GiB " +
+		"| producer p99, catch-up / baseline | tail consumer p99, catch-up / baseline |")
+	fmt.Println(strings.Repeat("| --- ", 8) + "|")
+	for _, r := range runs {
+		fmt.Printf("| %d | %.0f MB/s | %d ms | %.3f | %.0f MB/s | %.0f | %s | %s |\n", r.partitions, r.writeRate/1e6,
+			r.write.p99().Milliseconds(), r.amplification, r.readRate/1e6, r.getsPerGiB,
+			against(r.disturbed.producer, r.baseline.producer), against(r.disturbed.tail, r.baseline.tail))
+	}
+	fmt.Println("| target | ≥ 160 MB/s | | ≤ 1.05 | ≥ 200 MB/s | ≤ 300 | ≤ 1.2 x | ≤ 1.2 x |")
+}

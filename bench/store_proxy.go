@@ -1,0 +1,143 @@
+package main
+
+import (
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"time"
+)
+
+const (
+	firstByte   = 30 * time.Millisecond
+	requestRate = 80e6 // bytes per second, in either direction
+
+	storeBucket, storeAccessKey, storeSecretKey = "weir-bench", "bench", "bench-secret"
+
+	proxyBuffer = 256 << 10
+)
+
+// delayedStore is versitygw on loopback behind a proxy that delays, throttles and counts requests.
+type delayedStore struct {
+	gateway *server
+	proxy   *httptest.Server
+	config  string // file for --objstore-config
+
+	gets, putBytes atomic.Int64
+}
+
+func startDelayedStore(dir string) (*delayedStore, error) {
+	gateway, err := startGateway(filepath.Join(dir, "s3"))
+	if err != nil {
+		return nil, err
+	}
+	s := &delayedStore{gateway: gateway, config: filepath.Join(dir, "objstore.yaml")}
+	s.proxy = httptest.NewServer(s.handler())
+	const form = "type: S3\nconfig:\n  bucket: %s\n  endpoint: %s\n  access_key: %s\n  secret_key: %s\n  insecure: true\n"
+	text := fmt.Appendf(nil, form, storeBucket, s.proxy.Listener.Addr(), storeAccessKey, storeSecretKey)
+	if err := os.WriteFile(s.config, text, 0o600); err != nil {
+		s.stop()
+		return nil, err
+	}
+	return s, nil
+}
+
+func (s *delayedStore) stop() {
+	s.gateway.stop()
+	s.proxy.Close()
+}
+
+func startGateway(dir string) (*server, error) {
+	if err := os.MkdirAll(filepath.Join(dir, storeBucket), 0o700); err != nil {
+		return nil, err
+	}
+	addr, err := freeAddr()
+	if err != nil {
+		return nil, err
+	}
+	cmd := exec.Command("versitygw", "--port", addr, "--access", storeAccessKey, "--secret", storeSecretKey,
+		"--quiet", "--keep-alive", "posix", dir)
+	cmd.Stderr, cmd.SysProcAttr = os.Stderr, &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	if err := cmd.Start(); err != nil {
+		return nil, fmt.Errorf("start the S3 server (make bench installs it): %w", err)
+	}
+	gateway := &server{name: "versitygw", addr: addr, cmd: cmd}
+	for began := time.Now(); time.Since(began) < 20*time.Second; time.Sleep(10 * time.Millisecond) {
+		if c, err := net.Dial("tcp", addr); err == nil {
+			return gateway, c.Close()
+		}
+	}
+	gateway.stop()
+	return nil, fmt.Errorf("versitygw does not listen on %s", addr)
+}
+
+func (s *delayedStore) handler() http.Handler {
+	return &httputil.ReverseProxy{
+		Transport:  &http.Transport{MaxIdleConnsPerHost: 256, DisableCompression: true},
+		BufferPool: &bufferPool{},
+		Rewrite: func(r *httputil.ProxyRequest) {
+			r.Out.URL.Scheme, r.Out.URL.Host = "http", s.gateway.addr // the Host header is signed and stays
+			if r.In.Method == http.MethodGet {
+				s.gets.Add(1)
+			}
+			time.Sleep(firstByte)
+			if r.Out.Body != nil {
+				r.Out.Body = &throttled{r.Out.Body, newPacer(requestRate), &s.putBytes}
+			}
+		},
+		ModifyResponse: func(r *http.Response) error {
+			r.Body = &throttled{r.Body, newPacer(requestRate), new(atomic.Int64)}
+			return nil
+		},
+		// weir cancels hedged requests, and logs the failures that matter itself.
+		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, _ error) { w.WriteHeader(http.StatusBadGateway) },
+	}
+}
+
+type bufferPool struct{ pool sync.Pool }
+
+func (p *bufferPool) Get() []byte {
+	if b, ok := p.pool.Get().(*[proxyBuffer]byte); ok {
+		return b[:]
+	}
+	return make([]byte, proxyBuffer)
+}
+
+func (p *bufferPool) Put(b []byte) { p.pool.Put((*[proxyBuffer]byte)(b)) }
+
+// pacer holds a flow to an average rate since its start.
+type pacer struct {
+	rate float64
+	due  time.Time
+}
+
+func newPacer(bytesPerSecond float64) *pacer { return &pacer{bytesPerSecond, time.Now()} }
+
+func (p *pacer) pass(bytes int) {
+	p.due = p.due.Add(time.Duration(float64(bytes) / p.rate * float64(time.Second)))
+	if wait := time.Until(p.due); wait >= time.Millisecond {
+		time.Sleep(wait)
+	}
+}
+
+// throttled is a body that is read at a pacer's rate and counted.
+type throttled struct {
+	io.ReadCloser
+	pacer *pacer
+	bytes *atomic.Int64
+}
+
+func (t *throttled) Read(p []byte) (int, error) {
+	n, err := t.ReadCloser.Read(p)
+	t.bytes.Add(int64(n))
+	t.pacer.pass(n)
+	return n, err
+}
