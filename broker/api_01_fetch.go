@@ -108,7 +108,7 @@ func handleFetch(b *Broker, sc *host.Scope, c *call) (reply, error) {
 	if err := f.gather(sc); err != nil {
 		return reply{}, err
 	}
-	if !f.enough(until) && !host.Buggify(b.h, "broker.fetch.early") {
+	if !f.enough(until) && (f.cold.loading > 0 || !host.Buggify(b.h, "broker.fetch.early")) {
 		if err := f.longPoll(sc, until); err != nil {
 			f.release()
 			return reply{}, err

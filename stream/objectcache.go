@@ -47,7 +47,7 @@ type objectCache struct {
 	blocks  *readcache.Cache[blockKey, []byte]
 	getMax  int64 // bytes of a merged GET
 
-	indexSize            atomic.Int64 // of the last index loaded: the estimate for the next
+	indexSize            atomic.Int64 // of the largest recent index: the estimate for the next
 	readers              atomic.Int64 // that share the memory for read-ahead
 	hits, misses, unread atomic.Uint64
 }
@@ -60,7 +60,9 @@ func newObjectCache(h host.Host, cfg *Config, store objectstore.Store) *objectCa
 		blocks:  readcache.New[blockKey, []byte](h, cfg.BlockCacheBytes-buffers),
 	}
 	buffers = max(buffers, getBuffersMin)
-	o.getter, o.getMax = rangeget.New(h, store, buffers), min(buffers/3, rangeget.MaxBytes)
+	o.getter = rangeget.New(h, store, buffers)
+	// Where buffers are scarce, more and smaller GETs move more bytes. Below about 5 MiB the request count matters more.
+	o.getMax = min(max(buffers/8, 5<<20), buffers/3, rangeget.MaxBytes)
 	o.loads.mu.Init(h)
 	return o
 }
@@ -85,7 +87,7 @@ func (o *objectCache) pinIndex(loc Location, priority rangeget.Priority, pinLimi
 		o.loads.start(func(sc *host.Scope) {
 			blocks, err := o.fetchIndex(sc, loc, priority)
 			size := int64(len(blocks) * indexEntrySize)
-			o.indexSize.Store(size)
+			o.indexSize.Store(max(size, o.indexSize.Load()*7/8))
 			index.Complete(blocks, size+entryOverhead, err)
 		})
 	}

@@ -1,6 +1,7 @@
 package stream
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -22,6 +23,7 @@ const (
 	// indexesAhead bounds a reader's prefetched indexes, lookupsMax its concurrent manifest lookups.
 	indexesAhead = 64
 	lookupsMax   = 32
+	lookupWait   = 250 * time.Millisecond
 )
 
 // readAhead chooses what a Reader loads from objects before it is asked. The Reader's mutex guards it.
@@ -33,13 +35,14 @@ type readAhead struct {
 	cache   *objectCache
 	objects map[string]*upcomingObject
 
-	buffered  int64 // cost of the pinned blocks
-	consumed  int64 // cost of the blocks that were read; the window grows with it
-	passed    int   // objects finished; the index prefetch grows with it
-	indexes   int   // pinned
-	lookups   int   // running
-	turn      int
-	overSince host.Time
+	buffered int64 // cost of the pinned blocks
+	consumed int64 // cost of the blocks that were read; the window grows with it
+	passed   int   // objects finished; the index prefetch grows with it
+	indexes  int   // pinned
+	lookups  int   // running
+	turn     int
+
+	overSince, unknownSince host.Time // see overShare and locateAll
 }
 
 func (a *readAhead) share() int64 { return a.cache.readAheadLimit() / max(a.cache.readers.Load(), 1) }
@@ -90,12 +93,8 @@ func (a *readAhead) stop(t *track) {
 
 // plan starts as many loads as the window allows.
 func (a *readAhead) plan() {
-	for _, t := range a.r.order {
-		if t.failed() {
-			a.r.reset(t)
-			a.stop(t)
-		}
-		a.locate(t)
+	if !a.locateAll() {
+		return
 	}
 	window := a.window()
 	getBytes := min(window/4, a.cache.getMax)
@@ -105,6 +104,31 @@ func (a *readAhead) plan() {
 		}
 	}
 	a.prefetchIndexes()
+}
+
+// locateAll extends the hops of all tracks, first of those that have none. It reports false for a moment while the
+// next object of a track is still unknown: loads planned without it would leave its blocks to GETs of their own.
+func (a *readAhead) locateAll() bool {
+	unknown := false
+	for _, t := range a.r.order {
+		if t.failed() {
+			a.r.reset(t)
+			a.stop(t)
+		}
+		if len(t.hops) == 0 {
+			a.locate(t)
+			unknown = unknown || len(t.hops) == 0 && !t.stopped && !t.atEnd
+		}
+	}
+	if now := a.r.e.h.Now(); !unknown {
+		a.unknownSince = 0
+	} else if a.unknownSince = cmp.Or(a.unknownSince, now); now.Sub(a.unknownSince) < lookupWait {
+		return false
+	}
+	for _, t := range a.r.order {
+		a.locate(t)
+	}
+	return true
 }
 
 // locate extends t's hops up to where this engine's WAL or tail cache takes over.

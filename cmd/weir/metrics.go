@@ -106,6 +106,7 @@ func (c *nodeCollector) Collect(out chan<- prometheus.Metric) {
 		}
 	}
 	c.collectStorage(n, emit)
+	collectReads(n.Broker().Engine().Stats(), emit)
 	collectUploads(n.Broker(), emit)
 }
 
