@@ -11,8 +11,10 @@ EVIDENCE   ?= bin/evidence
 STARTS     ?= 5
 TRIES      ?= 200
 JEPSEN_TIME ?= 5m
+SOAK_TIME  ?= 30m
 
 VERSITYGW    := v1.8.0
+AZURITE      := 3.37.0
 KAFKA_PYTHON := 3.0.12
 GOLANGCI     := v2.12.2
 APIDIFF      := v0.0.0-20261211212107-2c960c75c82f
@@ -65,13 +67,14 @@ SMOKE_TESTS = TestKillUnderLoadWithEverythingInTheWAL TestACleanStopLeavesEveryt
 	TestAVolumeLostWithRecordsTakesItsPartitionsOffline TestOneDamagedSuperblockIsWarnedOfTwoAreRefused \
 	TestASecondServerOnTheFolderIsRefused TestANewerFormatIsRefused TestAForeignClusterIsRefused \
 	TestAForeignWALVolumeIsRefused TestABlankMetadataVolumeIsRefused TestFsckNamesDamage TestFsckRefusesAFolderWithoutData \
+	TestAzureConformsOnAzurite TestDeleteAllSendsBatchesThroughTheWrappers \
 	TestConformsOnARealServer TestAnInterruptedPutLeavesNothing TestWrongSettingsAreTerminalAndNamed
 
 VERIFY = timed mutants verify-integration verify-crash verify-cluster verify-fuzz
 
 .DEFAULT_GOAL := help
 .PHONY: help build test race stalled sim sweep clusters mutants evidence report fuzz bench real jepsen integration clients tools lint vet generate clean
-.PHONY: smoke golangci apidiff baseline verify $(VERIFY)
+.PHONY: soak stores smoke golangci apidiff baseline verify $(VERIFY)
 
 help: ## list these targets
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | awk -F':.*## ' '{printf "  %-19s %s\n", $$1, $$2}'
@@ -135,7 +138,13 @@ jepsen: bin/versitygw ## run a real cluster under load and faults: make jepsen J
 	PATH="$(CURDIR)/bin:$$PATH" $(GO) test -tags integration -count=1 -timeout 0 -v ./jepsen -run TestCluster \
 		-time $(JEPSEN_TIME) -out "$(abspath $(EVIDENCE))/jepsen" -evidence "$(abspath $(EVIDENCE))"
 
-smoke: bin/python/kafka bin/java/pom.xml bin/versitygw ## run the short real-client and real-process tests (needs .ci/packages)
+soak: bin/versitygw ## check that a real cluster's metadata and bucket level off under retention: make soak SOAK_TIME=1h
+	$(INTEGRATION) -timeout 0 -v ./jepsen -run '^TestSoak$$' -soak $(SOAK_TIME)
+
+stores: bin/versitygw bin/azurite-blob ## run the object store tests on versitygw, Azurite and the GCS and OSS mocks
+	$(INTEGRATION) ./objectstore/... ./internal/thanosstore
+
+smoke: bin/python/kafka bin/java/pom.xml bin/versitygw bin/azurite-blob ## run the short real-client and real-process tests (needs .ci/packages)
 	$(CLIENTS) -skip $(call names,$(TIMED_CLIENTS)) ./...
 	$(INTEGRATION) -p 1 -parallel 4 -run $(call names,$(SMOKE_TESTS)) $(call packages,$(SMOKE_TESTS))
 
@@ -152,7 +161,7 @@ timed: bin/python/kafka bin/java/pom.xml ## verify: unit and client tests that d
 	$(GO) test -count=1 -p 1 -race -run $(call names,$(TIMED_TESTS)) $(filter-out ./sim/%,$(call packages,$(TIMED_TESTS)))
 	$(CLIENTS) -run $(call names,$(TIMED_CLIENTS)) ./...
 
-verify-integration: bin/versitygw ## verify: object store servers and the remaining integration tests
+verify-integration: bin/versitygw bin/azurite-blob ## verify: object store servers and the remaining integration tests
 	$(INTEGRATION) -p 2 -run $(INTEGRATION_TESTS) -skip $(call names,$(SMOKE_TESTS)) $(INTEGRATION_PKGS)
 
 verify-crash: bin/versitygw ## verify: crashes, corruption and full disks on a real broker process
@@ -164,20 +173,28 @@ verify-cluster: bin/versitygw ## verify: failover, partition moves and faults on
 verify-fuzz: ## verify: every fuzz target for 20 s, four at a time
 	@GO="$(GO)" FUZZJOBS=4 .ci/fuzz 20s
 
-integration: clients bin/versitygw ## run all integration tests, short and long (needs root and .ci/packages)
+integration: clients bin/versitygw bin/azurite-blob ## run all integration tests, short and long (needs root and .ci/packages)
 	$(INTEGRATION) -p 2 -run $(INTEGRATION_TESTS) $(INTEGRATION_PKGS)
 	WEIR_REAL_JSON="$(abspath $(EVIDENCE))/real.json" $(INTEGRATION) -p 1 -parallel 6 $(SERIAL)
 
 clients: bin/python/kafka bin/java/pom.xml ## test every client library against a real broker process
 	$(CLIENTS) ./...
 
-tools: bin/python/kafka bin/java/pom.xml bin/versitygw $(GOLANGCI_BIN) $(APIDIFF_BIN) ## install the pinned test clients, S3 server and linters
+tools: bin/python/kafka bin/java/pom.xml bin/versitygw bin/azurite-blob $(GOLANGCI_BIN) $(APIDIFF_BIN) ## install the pinned test clients, object store servers and linters
 
 bin/versitygw: $(TOOLS)/versitygw-$(VERSITYGW)/versitygw
 	mkdir -p bin && ln -sf $< $@
 
 $(TOOLS)/versitygw-$(VERSITYGW)/versitygw:
 	GOBIN="$(@D)" $(GO) install github.com/versity/versitygw/cmd/versitygw@$(VERSITYGW)
+
+bin/azurite-blob: $(TOOLS)/azurite-$(AZURITE)/node_modules/.bin/azurite-blob
+	mkdir -p bin && ln -sf $< $@
+
+# --before pins Azurite's own dependencies.
+$(TOOLS)/azurite-$(AZURITE)/node_modules/.bin/azurite-blob:
+	npm install --prefix "$(TOOLS)/azurite-$(AZURITE)" --loglevel error --ignore-scripts --no-audit --no-fund \
+		--before 2026-12-25 azurite@$(AZURITE)
 
 $(GOLANGCI_BIN):
 	GOBIN="$(@D)" $(GO) install github.com/golangci/golangci-lint/v2/cmd/golangci-lint@$(GOLANGCI)
