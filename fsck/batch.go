@@ -54,7 +54,7 @@ func decodeBatch(p []byte) (b batchInfo, epoch int32, size int, err error) {
 		return b, 0, 0, fmt.Errorf("a record batch of format %d, not %d", p[16], batchMagic)
 	}
 	if got, want := crc(p[batchCovered:]), be.Uint32(p[17:]); got != want {
-		return b, 0, 0, fmt.Errorf("its CRC is %08x, its content gives %08x", want, got)
+		return b, 0, 0, fmt.Errorf("stored CRC is %08x, computed %08x", want, got)
 	}
 	attrs := be.Uint16(p[21:])
 	last := int32(be.Uint32(p[23:]))
@@ -81,7 +81,7 @@ func decodeEntry(e *entry) ([]batchInfo, error) {
 			return nil, fmt.Errorf("batch at offset %d: %w", next, err)
 		}
 		if b.base != next || epoch != e.epoch {
-			return nil, fmt.Errorf("batch of offset %d and leader epoch %d where offset %d and epoch %d must be",
+			return nil, fmt.Errorf("batch has offset %d and leader epoch %d, expected offset %d and epoch %d",
 				b.base, epoch, next, e.epoch)
 		}
 		next, stamp = b.end(), max(stamp, b.stamp)

@@ -33,7 +33,7 @@ func (c *checker) checkObjects() {
 		got, there := c.keys[key]
 		switch {
 		case c.listed && !there:
-			c.missing(id, key, "metadata refers to it, and it is not in the bucket")
+			c.missing(id, key, "referenced by metadata but missing from the bucket")
 		case c.listed && got != int64(size):
 			c.badObject(id, key, fmt.Sprintf("it has %d bytes, metadata says %d", got, size))
 		case c.listed && c.forest.invalid[id] != nil:
@@ -80,12 +80,12 @@ func (c *checker) holds(id metadata.ObjectID) string {
 func (c *checker) get(id metadata.ObjectID, key string) ([]byte, bool) {
 	b, err := c.bucket.Get(key)
 	if errors.Is(err, ErrMissing) {
-		c.missing(id, key, "metadata refers to it, and it is not in the bucket")
+		c.missing(id, key, "referenced by metadata but missing from the bucket")
 		return nil, false
 	}
 	if err != nil {
 		c.find(Finding{Kind: Unreadable, Where: "object " + key, What: err.Error(),
-			Do: "try again; then as for a missing object"})
+			Do: "retry; if the error persists, treat the object as missing"})
 		return nil, false
 	}
 	return b, true
@@ -130,7 +130,7 @@ func (c *checker) checkObject(id metadata.ObjectID, key string, size uint64, sum
 			f.What += fmt.Sprintf("; this block holds %s offsets %d to %d", s.name(), x.first, x.end)
 			f.Span = s.span(x.first, x.end)
 		} else {
-			f.What += "; this block holds nothing that is still there"
+			f.What += "; this block holds no live data"
 		}
 		c.find(f)
 	}
@@ -178,9 +178,8 @@ func (c *checker) checkQuarantine(id metadata.ObjectID, key string, sum uint32) 
 			if q.crc != sum || q.cluster != cluster || q.wal != h.WAL || q.stream != s.meta.ID ||
 				q.epoch != h.LeaderEpoch {
 				c.find(Finding{Kind: Quarantine, Where: "object " + key, Do: doBug,
-					What: fmt.Sprintf("it is of stream %d, leader epoch %d, WAL %s, with CRC %08x; metadata has it "+
-						"for %s, "+
-						"leader epoch %d, WAL %s, with CRC %08x", q.stream, q.epoch, q.wal, q.crc, s.name(),
+					What: fmt.Sprintf("it belongs to stream %d, leader epoch %d, WAL %s, with CRC %08x; metadata expects %s, leader "+
+						"epoch %d, WAL %s, with CRC %08x", q.stream, q.epoch, q.wal, q.crc, s.name(),
 						h.LeaderEpoch, h.WAL, sum)})
 			}
 		}
@@ -228,19 +227,19 @@ func (c *checker) checkKeys() {
 		default:
 			c.find(Finding{Kind: Leak, Where: "object " + key, Keys: []string{key},
 				Do:   doNewer,
-				What: "its writer, by its key, is a broker epoch that metadata never issued"})
+				What: "its key contains a broker epoch that was never issued"})
 		}
 	}
-	c.leaks(Destroyed, "wait to be deleted: metadata has let go of them", waiting)
-	c.leaks(Garbage, "are garbage, and will be swept", garbage)
-	c.leaks(Pending, "were put and not committed, or are about to be: the next start makes garbage of them", underway)
+	c.leaks(Destroyed, "are no longer referenced and await deletion", waiting)
+	c.leaks(Garbage, "are orphaned and will be garbage-collected", garbage)
+	c.leaks(Pending, "are uploaded but not committed; they become garbage at the next start", underway)
 	if len(foreign) > 0 {
-		c.note(Finding{Kind: Foreign, Where: "bucket", What: fmt.Sprintf("%d keys are not of this cluster: %s",
+		c.note(Finding{Kind: Foreign, Where: "bucket", What: fmt.Sprintf("%d keys do not belong to this cluster: %s",
 			len(foreign), cut(foreign))})
 	}
 	if len(c.unended) > 0 {
-		c.note(Finding{Kind: Fence, Where: "bucket", What: fmt.Sprintf("%d WALs were recovered and have no tombstone any "+
-			"more, which weir never deletes: no rule of the bucket may delete objects under %s: %s", len(c.unended),
+		c.note(Finding{Kind: Fence, Where: "bucket", What: fmt.Sprintf("%d recovered WALs have lost their tombstone, which "+
+			"weir never deletes; bucket lifecycle rules must not delete objects under %s: %s", len(c.unended),
 			walObjects, cut(c.unended))})
 	}
 }
@@ -251,7 +250,7 @@ func (c *checker) leaks(kind Kind, what string, keys []string) {
 	}
 	f := Finding{Kind: kind, Where: "bucket", What: fmt.Sprintf("%d keys %s: %s", len(keys), what, cut(keys)), Keys: keys}
 	if c.o.NoLeaks {
-		f.Kind, f.Do = Leak, "let the server run: it sweeps an hour after its start, and then hourly"
+		f.Kind, f.Do = Leak, "leave the server running: it removes orphaned objects periodically"
 		c.find(f)
 		return
 	}

@@ -86,7 +86,7 @@ func (c *checker) withoutMeta() {
 		what = "without metadata"
 	}
 	c.note(Finding{Kind: Pending, Where: volumeMeta,
-		What: fmt.Sprintf("%s: rings and objects were not held against it", what)})
+		What: fmt.Sprintf("%s: WALs and objects were not cross-checked", what)})
 }
 
 // list lists the bucket.
@@ -138,7 +138,7 @@ func (c *checker) gather() {
 			st, ok := c.state.Stream(id)
 			if !ok || st.Topic != t.ID || st.Partition != int32(p) {
 				c.find(Finding{Kind: State, Where: "topic " + t.Name, Do: doBug,
-					What: fmt.Sprintf("its partition %d is stream %d, which is not there or another's", p, id)})
+					What: fmt.Sprintf("its partition %d is stream %d, which is missing or belongs to another partition", p, id)})
 				continue
 			}
 			s := &streamCheck{meta: st, topic: t.Name, internal: t.Name == groupTopic, deleting: t.Deleting}

@@ -127,7 +127,7 @@ func spoilRing() []spoils {
 			b := s.wal.files[s.ringPath()]
 			at := bytes.Index(b, []byte("tail5")) / 4096 * 4096
 			clear(b[at : at+4096])
-		}, []fsck.Kind{fsck.Evidence}, "D of its superblock"},
+		}, []fsck.Kind{fsck.Evidence}, "durable from its superblock"},
 	}
 }
 
@@ -139,7 +139,7 @@ func spoilHeads() []spoils {
 			b := s.wal.files[s.ringPath()]
 			b[130] ^= 1
 			b[len(b)-4000] ^= 1
-		}, []fsck.Kind{fsck.Superblock}, "no superblock"},
+		}, []fsck.Kind{fsck.Superblock}, "no valid superblock"},
 		{"the ring's file gone", func(s *still) {
 			path := s.ringPath()
 			delete(s.wal.files, path)
@@ -151,7 +151,7 @@ func spoilHeads() []spoils {
 			b := s.wal.files[s.ringPath()+".fence"]
 			b[32]++
 			binary.LittleEndian.PutUint32(b[60:], crc32.Checksum(b[:60], crc32.MakeTable(crc32.Castagnoli)))
-		}, []fsck.Kind{fsck.Fence}, "old copy"},
+		}, []fsck.Kind{fsck.Fence}, "is stale"},
 		{"the metadata log", func(s *still) {
 			b := s.meta.files["raft.wal"]
 			b[bytes.LastIndex(b, []byte("WEIRFRAM"))+300] ^= 1
@@ -224,7 +224,7 @@ func TestWhatIsLeftOverIsTold(t *testing.T) {
 		rest := fmt.Sprintf("%s/%s/%d/%016x", parts[1], parts[2], epoch, seq)
 		return fmt.Sprintf("%08x/%s", crc32.Checksum([]byte(rest), crc32.MakeTable(crc32.Castagnoli)), rest)
 	}
-	s.objects[key(1, 999)] = []byte("put and not committed")
+	s.objects[key(1, 999)] = []byte("uploaded but not committed")
 	s.objects["a/photo.jpg"] = []byte("of somebody else")
 	rep := s.check(fsck.Options{})
 	require.NoError(t, rep.Err())

@@ -25,7 +25,7 @@ func (c *checker) checkWAL(m *metadata.WAL) {
 	case m.State == metadatapb.WalState_WAL_STATE_RELEASED || m.Lost:
 		if there {
 			c.note(Finding{Kind: Pending, Where: where,
-				What: "metadata has let go of this WAL; its file may be deleted"})
+				What: "this WAL is released; its file may be deleted"})
 		}
 		return
 	case m.State == metadatapb.WalState_WAL_STATE_FRESH:
@@ -33,7 +33,7 @@ func (c *checker) checkWAL(m *metadata.WAL) {
 		return
 	case !there:
 		c.find(Finding{Kind: Superblock, Where: where,
-			What: "metadata says that this WAL holds records, and its file is missing",
+			What: "metadata lists records in this WAL, but its file is missing",
 			Do:   doVolume})
 		c.wals[m.ID] = true
 		return
@@ -58,7 +58,7 @@ func (c *checker) checkWAL(m *metadata.WAL) {
 	c.frameDamage(w, doFrame, func(d *damage) string { return c.whoIsHit(m.ID, d) })
 	unclean := ""
 	if !w.super.clean || w.super.cleanEnd != w.scan.pos {
-		unclean = "there is no clean mark at the end of the log"
+		unclean = "there is no clean shutdown marker at the end of the log"
 	}
 	c.checkStopped(w.where, m, unclean)
 }
@@ -92,16 +92,15 @@ func (c *checker) checkSuper(w *walFile, m *metadata.WAL) {
 	cluster, _ := c.clusterID()
 	bad := func(format string, args ...any) {
 		c.find(Finding{Kind: Superblock, Where: w.where, What: fmt.Sprintf(format, args...),
-			Do: "attach the right volume"})
+			Do: "attach the correct volume"})
 	}
 	if sb.uuid != m.ID || sb.cluster != cluster || sb.volume != m.Volume || sb.broker != m.Broker ||
 		sb.capacity != m.Capacity {
-		bad("the superblock is of WAL %s, cluster %s, volume %s, broker %d, %d bytes; metadata says %s, %s, %s, %d, "+
-			"%d",
+		bad("the superblock belongs to WAL %s, cluster %s, volume %s, broker %d, %d bytes; metadata says %s, %s, %s, %d, %d",
 			sb.uuid, sb.cluster, sb.volume, sb.broker, sb.capacity, m.ID, cluster, m.Volume, m.Broker, m.Capacity)
 	}
 	if sb.generation > m.Generation {
-		bad("the superblock has generation %d, metadata %d: the metadata is an old copy", sb.generation, m.Generation)
+		bad("the superblock has generation %d, metadata %d: the metadata is stale", sb.generation, m.Generation)
 	}
 	opened := int64(0)
 	for _, s := range c.order {
@@ -115,12 +114,11 @@ func (c *checker) checkSuper(w *walFile, m *metadata.WAL) {
 		}
 	}
 	if sb.generation < opened {
-		bad("the superblock has generation %d, and a range was opened on this WAL at generation %d: the volume is "+
-			"an old copy",
+		bad("the superblock has generation %d, and a range was opened on this WAL at generation %d: the volume is stale",
 			sb.generation, opened)
 	}
 	if b, ok := c.state.Broker(m.Broker); ok && sb.epoch > b.Epoch {
-		bad("the superblock was written at broker epoch %d, metadata has issued %d: the metadata is an old copy",
+		bad("the superblock was written at broker epoch %d, metadata has issued %d: the metadata is stale",
 			sb.epoch, b.Epoch)
 	}
 }
@@ -131,10 +129,10 @@ func (c *checker) checkFence(m *metadata.WAL, w *walFile) {
 	where := volume + "/" + fenceFile(m.ID)
 	bad := func(format string, args ...any) {
 		c.find(Finding{Kind: Fence, Where: where, What: fmt.Sprintf(format, args...),
-			Do: "start the server: it writes the word anew; look after the volume if it happens again"})
+			Do: "start the server to rewrite the fence word; check the volume's health if this recurs"})
 	}
 	if !has(img, fenceFile(m.ID)) {
-		bad("the fence word is missing, and the WAL was opened")
+		bad("the fence word is missing although the WAL was opened")
 		return
 	}
 	b, err := img.Read(fenceFile(m.ID))
@@ -145,16 +143,16 @@ func (c *checker) checkFence(m *metadata.WAL, w *walFile) {
 	f, err := decodeFence(b)
 	switch {
 	case err != nil && c.o.Crashed && tornFence(b, m.ID):
-		c.note(Finding{Kind: Fence, Where: where, What: "the fence word is half written: a crash while it is written " +
-			"leaves this"})
+		c.note(Finding{Kind: Fence, Where: where, What: "the fence word is partially written, which is expected after a " +
+			"crash"})
 	case err != nil:
 		bad("the fence word: %v", err)
 	case f.uuid != m.ID:
-		bad("the fence word is of WAL %s", f.uuid)
+		bad("the fence word belongs to WAL %s", f.uuid)
 	case f.generation > m.Generation:
-		bad("the fence word has generation %d, metadata %d: the metadata is an old copy", f.generation, m.Generation)
+		bad("the fence word has generation %d, metadata %d: the metadata is stale", f.generation, m.Generation)
 	case f.generation < w.super.generation:
-		bad("the fence word has generation %d, the superblock %d: it is written first", f.generation,
+		bad("the fence word has generation %d, older than the superblock's %d", f.generation,
 			w.super.generation)
 	}
 }
@@ -228,7 +226,7 @@ func (c *checker) whoIsHit(id metadata.UUID, d *damage) string {
 			}
 		}
 		if len(list) == 0 {
-			return "; it held nothing that is still there"
+			return "; it held no live data"
 		}
 		return "; it held " + cut(list)
 	}
@@ -240,7 +238,7 @@ func (c *checker) whoIsHit(id metadata.UUID, d *damage) string {
 		}
 	}
 	if len(list) == 0 {
-		return "; nothing is owed by this WAL"
+		return "; this WAL has no pending uploads"
 	}
 	return "; it may have held records of " + cut(list)
 }
@@ -270,7 +268,7 @@ func (c *checker) checkStopped(where string, m *metadata.WAL, unclean string) {
 		for i := range s.ranges {
 			r := &s.ranges[i]
 			if r.WAL == m.ID && !c.holed(s, r) && (r.End == metadata.Open || r.Frontier < r.End) {
-				owes("%s, leader epoch %d, is owed from offset %d", s.name(), r.LeaderEpoch, r.Frontier)
+				owes("%s, leader epoch %d, has pending uploads from offset %d", s.name(), r.LeaderEpoch, r.Frontier)
 			}
 		}
 	}

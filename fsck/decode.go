@@ -33,7 +33,7 @@ func (c *checker) decodeEntryState(s *streamCheck, e *entry) {
 	} else {
 		e.say.state, e.say.err = decodeState(e.data)
 		if e.say.err == nil && e.say.state.end != e.base {
-			e.say.err = fmt.Errorf("it is of offset %d", e.say.state.end)
+			e.say.err = fmt.Errorf("it is for offset %d", e.say.state.end)
 		}
 	}
 	e.data = nil

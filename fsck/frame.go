@@ -31,10 +31,10 @@ func decodeFrame(b []byte) (frame, error) {
 	le := binary.LittleEndian
 	f.crc = le.Uint32(b[124:])
 	if crc(b[:124]) != f.crc {
-		return f, fmt.Errorf("its header's checksum is wrong")
+		return f, fmt.Errorf("its header checksum is wrong")
 	}
 	if v := le.Uint32(b[8:]); v != formatWAL {
-		return f, fmt.Errorf("its header has version %d, this program knows %d", v, formatWAL)
+		return f, fmt.Errorf("its header has version %d, this build supports %d", v, formatWAL)
 	}
 	f.uuid, f.epoch, f.pos, f.kd = metadata.UUID(b[16:32]), int64(le.Uint64(b[32:])), le.Uint64(b[40:]),
 		le.Uint64(b[48:])
@@ -57,7 +57,7 @@ func (f *frame) sane(b []byte) error {
 	case f.place < frameHeader || f.place%8 != 0 || uint64(f.place)+uint64(f.trailer) > uint64(f.length):
 		return fmt.Errorf("its trailer of %d bytes is at %d of %d", f.trailer, f.place, f.length)
 	case f.kd > f.pos:
-		return fmt.Errorf("a frame at position %d calls %d durable", f.pos, f.kd)
+		return fmt.Errorf("a frame at position %d claims durability up to %d", f.pos, f.kd)
 	}
 	return nil
 }
@@ -144,7 +144,7 @@ func (f *frame) table(b []byte) ([]entry, error) {
 		}
 		if uint64(e.at) != at || uint64(e.at)+uint64(e.length) > uint64(f.place) || !blank(p[41:]) ||
 			e.kind != kindData && e.kind != kindState || e.base < 0 || e.base > 1<<62 {
-			return nil, fmt.Errorf("entry %d of its table is not what a writer writes", i)
+			return nil, fmt.Errorf("entry %d of its table is malformed", i)
 		}
 		at += uint64(e.length)
 		e.data = b[e.at:][:e.length:e.length]

@@ -58,7 +58,7 @@ func decodeGroupRecord(p []byte) (int, error) {
 			r.part(p[2] == groupForgotten)
 		}
 	default:
-		return 0, fmt.Errorf("kind %d is not known", p[2])
+		return 0, fmt.Errorf("unknown kind %d", p[2])
 	}
 	if r.bad || len(r.p) > 0 {
 		return 0, fmt.Errorf("its body of %d bytes, kind %d, cannot be read", n, p[2])
@@ -73,7 +73,7 @@ func decodeGroupState(p []byte) (int, error) {
 	}
 	body := p[:len(p)-4]
 	if p[4] != 1 && p[4] != 2 || !blank(p[5:8]) {
-		return 0, fmt.Errorf("it has version %d, this program knows 1 and 2", p[4])
+		return 0, fmt.Errorf("it has version %d, this build supports 1 and 2", p[4])
 	}
 	if crc(body) != binary.BigEndian.Uint32(p[len(body):]) {
 		return 0, fmt.Errorf("its checksum is wrong")

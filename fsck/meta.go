@@ -16,8 +16,7 @@ const (
 	raftBirth  = "raft.wal.new"
 )
 
-const doMeta = "restore the volume from a copy that was made while the server was stopped, together with the bucket " +
-	"of that time"
+const doMeta = "restore the volume and the bucket from matching backups taken while the server was stopped"
 
 // readMeta reads the metadata log of a node. It has one if m.log is set then, one that can be believed.
 func (c *checker) readMeta(m *member) {
@@ -46,7 +45,7 @@ func (c *checker) readMeta(m *member) {
 		}
 	})
 	c.report.Counts.MetaFrames += w.scan.frames
-	c.frameDamage(w, doMeta, func(*damage) string { return "; the metadata behind it is not believed" })
+	c.frameDamage(w, doMeta, func(*damage) string { return "; later metadata is ignored" })
 	if !ok || len(w.scan.damages) > 0 {
 		return
 	}
@@ -56,7 +55,7 @@ func (c *checker) readMeta(m *member) {
 		return
 	}
 	if c.o.Stopped && (!w.super.clean || w.super.cleanEnd != w.scan.pos) {
-		c.find(Finding{Kind: Undischarge, Where: w.where, What: "the metadata log has no clean mark at its end"})
+		c.find(Finding{Kind: Undischarge, Where: w.where, What: "the metadata log has no clean shutdown marker at its end"})
 	}
 	if !l.seen {
 		c.note(Finding{Kind: Pending, Where: w.where,
@@ -76,7 +75,7 @@ func (c *checker) readMeta(m *member) {
 
 func (c *checker) addRecord(l *raftLog, e *entry) error {
 	if e.kind != kindData || e.stream != raftStreamBatch && e.stream != raftStreamOther {
-		return fmt.Errorf("an entry of stream %d, kind %d, is no record of the metadata log", e.stream, e.kind)
+		return fmt.Errorf("an entry of stream %d, kind %d, is not a metadata log record", e.stream, e.kind)
 	}
 	x, err := decodeRaft(e.data)
 	if err != nil {
@@ -84,7 +83,7 @@ func (c *checker) addRecord(l *raftLog, e *entry) error {
 	}
 	if n := len(x.entries); e.stream == raftStreamOther && n > 0 ||
 		e.stream == raftStreamBatch && (n == 0 || e.base != int64(x.entries[0].index) || int(e.count) != n) {
-		return fmt.Errorf("a record of kind %d with %d entries stands in stream %d at %d", x.kind, n, e.stream,
+		return fmt.Errorf("a record of kind %d with %d entries appears in stream %d at %d", x.kind, n, e.stream,
 			e.base)
 	}
 	return l.add(x, e.frame)
@@ -121,7 +120,7 @@ func (c *checker) applyMeta(w *walFile, l *raftLog) *metadata.State {
 		c.report.Cluster = cluster.String()
 	}
 	if !cluster.IsZero() && cluster != w.super.cluster {
-		return fail(State, fmt.Errorf("the metadata is of cluster %s, its log of cluster %s", cluster,
+		return fail(State, fmt.Errorf("the metadata belongs to cluster %s, but its log to cluster %s", cluster,
 			w.super.cluster))
 	}
 	return state
@@ -166,7 +165,7 @@ func (c *checker) checkIdentity(m *member) {
 	}
 	if err != nil {
 		c.find(Finding{Kind: Identity, Where: where, What: err.Error(),
-			Do: "restore the file from a copy; its lines name what it must say"})
+			Do: "restore the identity file from a backup"})
 		return
 	}
 	cluster, _ := c.clusterID()
@@ -178,17 +177,17 @@ func (c *checker) checkIdentity(m *member) {
 	case c.state == nil:
 		if !slices.ContainsFunc(c.nodes, func(m *member) bool { return m.has }) {
 			c.find(Finding{Kind: Identity, Where: where,
-				Do:   "restore the volume " + volumeMeta + ", and name the data directories of all controllers of a cluster",
-				What: fmt.Sprintf("the node belongs to cluster %s, and there is no metadata", id.cluster)})
+				Do:   "restore the volume " + volumeMeta + "; for a cluster, list the data directories of all controllers",
+				What: fmt.Sprintf("the node belongs to cluster %s, but there is no metadata", id.cluster)})
 		}
 	case id.cluster != cluster || m.wal != nil && id.disk != disk:
-		c.find(Finding{Kind: Identity, Where: where, Do: "attach the volumes that belong together",
-			What: fmt.Sprintf("it names cluster %s and disk %s, the metadata is of cluster %s on disk %s",
+		c.find(Finding{Kind: Identity, Where: where, Do: "attach volumes from the same node",
+			What: fmt.Sprintf("it names cluster %s and disk %s, the metadata belongs to cluster %s on disk %s",
 				id.cluster, id.disk, cluster, disk)})
 	default:
 		// A new disk in the place of a lost one has its identity before the node is registered with it.
 		if b, ok := c.state.Broker(id.node); ok && b.Disk != id.disk && !c.o.Crashed {
-			c.find(Finding{Kind: Identity, Where: where, Do: "attach the volumes that belong together",
+			c.find(Finding{Kind: Identity, Where: where, Do: "attach volumes from the same node",
 				What: fmt.Sprintf("node %d is registered with disk %s, this is disk %s", id.node, b.Disk, id.disk)})
 		}
 	}

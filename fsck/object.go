@@ -81,7 +81,7 @@ func (o *object) parse(b []byte) error {
 		return fmt.Errorf("its last %d bytes do not begin with %s", objectFooter, objectMagic)
 	}
 	if crc(f[:76]) != le.Uint32(f[76:]) {
-		return fmt.Errorf("its footer's checksum is wrong")
+		return fmt.Errorf("its footer checksum is wrong")
 	}
 	if v, n := le.Uint16(f[8:]), le.Uint16(f[10:]); v != formatObject || n != objectFooter || le.Uint32(f[12:]) != 0 {
 		return fmt.Errorf("its footer has version %d, %d bytes, feature bits %#x", v, n, le.Uint32(f[12:]))
@@ -97,7 +97,7 @@ func (o *object) parse(b []byte) error {
 	}
 	index := b[at:][:n]
 	if crc(index) != le.Uint32(f[28:]) || crc(index[:n-4]) != le.Uint32(index[n-4:]) {
-		return fmt.Errorf("its index's checksum is wrong")
+		return fmt.Errorf("its index checksum is wrong")
 	}
 	return o.parseIndex(index, b[:at])
 }
@@ -107,7 +107,7 @@ func (o *object) parseIndex(p, body []byte) error {
 	n := le.Uint32(p[8:])
 	if string(p[:4]) != indexMagic || le.Uint16(p[4:]) != formatObject || !blank(p[6:8]) || !blank(p[12:16]) ||
 		n > objectBlocksMax || int(n)*indexEntry+indexHeader+4 != len(p) {
-		return fmt.Errorf("its index of %d bytes is not one of %d blocks", len(p), n)
+		return fmt.Errorf("its index of %d bytes does not match %d blocks", len(p), n)
 	}
 	at := uint64(0)
 	o.blocks = make([]block, n)
@@ -124,10 +124,10 @@ func (o *object) parseIndex(p, body []byte) error {
 		if !blank(e[53:]) || x.kind != blockData && !point || x.pos != at || x.first < 0 ||
 			(x.end == x.first) != point ||
 			x.end < x.first || at+uint64(x.size) > uint64(len(body)) {
-			return fmt.Errorf("line %d of its index is not what a writer writes", i)
+			return fmt.Errorf("entry %d of its index is malformed", i)
 		}
 		if i > 0 && !o.blocks[i-1].before(x) {
-			return fmt.Errorf("block %d of its index is not behind the one before", i)
+			return fmt.Errorf("block %d of its index is out of order", i)
 		}
 		x.err = x.parse(body[at:][:x.size])
 		at += uint64(x.size)
@@ -161,7 +161,7 @@ func (x *block) parse(b []byte) error {
 	n := le.Uint32(b[32:])
 	if b[4] != x.kind || !blank(b[5:8]) || le.Uint64(b[8:]) != x.stream || int32(le.Uint32(b[16:])) != x.epoch ||
 		le.Uint32(b[20:]) != x.count || int64(le.Uint64(b[24:])) != x.first || int(n) != len(b)-objectBlockHead-4 {
-		return fmt.Errorf("its header is not what the index says")
+		return fmt.Errorf("its header does not match the index")
 	}
 	p, at, next, stamp := b[objectBlockHead:len(b)-4], uint32(objectBlockHead), x.first, int64(0)
 	x.entries = make([]entry, 0, min(int(x.count), len(p)/objectEntryHead))
@@ -214,7 +214,7 @@ func parseQuarantine(b []byte) (quarantine, error) {
 	}
 	h := b[:quarantineHeader]
 	if crc(h[:124]) != le.Uint32(h[124:]) {
-		return q, fmt.Errorf("its header's checksum is wrong")
+		return q, fmt.Errorf("its header checksum is wrong")
 	}
 	v, n := le.Uint16(h[8:]), le.Uint16(h[10:])
 	if v != quarantineOfRing && v != quarantineOfObjects || n != quarantineHeader {

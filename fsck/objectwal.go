@@ -9,8 +9,8 @@ import (
 	"github.com/weirmq/weir/metadata/metadatapb"
 )
 
-const doPut = "restore the object from a copy of the bucket, or start the server: it takes offline what is lost, by " +
-	"name, and serves the rest"
+const doPut = "restore the object from a backup, or start the server: it reports the affected partitions, takes them " +
+	"offline and serves the rest"
 
 // checkObjectWAL checks one WAL of objects that metadata knows, and collects what it holds.
 func (c *checker) checkObjectWAL(m *metadata.WAL) {
@@ -39,7 +39,7 @@ func (c *checker) checkObjectWAL(m *metadata.WAL) {
 	w.evidence((m.Durable+frameMax-1)/frameMax, "the metadata")
 	if err := w.run(); err != nil {
 		c.find(Finding{Kind: Unreadable, Where: "object " + walKey(m.ID, w.at), What: err.Error(),
-			Do: "try again, with the newest weir that ran here"})
+			Do: "retry with the newest weir version that has used this data"})
 		c.wals[m.ID] = true
 		return
 	}
@@ -136,7 +136,7 @@ func (w *objectWalk) follows(o *walObject) error {
 	case o.flags == flagTombstone:
 		return nil
 	case first != nil && (o.broker != first.broker || o.epoch != first.epoch || o.generation != first.generation):
-		return fmt.Errorf("it was put by broker %d at epoch %d, those before it by broker %d at epoch %d", o.broker,
+		return fmt.Errorf("it was written by broker %d at epoch %d, those before it by broker %d at epoch %d", o.broker,
 			o.epoch, first.broker, first.epoch)
 	case w.last != nil && o.chain != w.last.crc:
 		return fmt.Errorf("it does not follow the object before it")
@@ -210,7 +210,7 @@ func (w *objectWalk) spoilt(d *damage) {
 		where += fmt.Sprintf(" to %016d", d.to-1)
 	}
 	if w.at < w.durable {
-		d.why += "; that it was durable is known from " + w.whose
+		d.why += "; known to be durable from " + w.whose
 	}
 	w.c.spoilt(where, d, doPut, w.c.whoIsHit(w.m.ID, d))
 	w.c.markDamaged(w.m.ID)
@@ -224,13 +224,13 @@ func (w *objectWalk) leave() {
 		c.outlived(m.ID, rest)
 	} else if len(rest) > 0 {
 		c.note(Finding{Kind: TornTail, Where: "object " + walKey(m.ID, rest[0]),
-			What: fmt.Sprintf("%d objects lie behind the end of the log, of puts that were under way: nothing says that "+
-				"they were acknowledged", len(rest))})
+			What: fmt.Sprintf("%d objects from in-flight puts follow the end of the log, with no record of acknowledgement",
+				len(rest))})
 	}
 	w.checkWriters()
 	unclean := ""
 	if m.State == metadatapb.WalState_WAL_STATE_OPEN && (w.tomb == nil || w.tomb.flags&flagOwn == 0) {
-		unclean = "the log does not end in a tombstone of its writer's"
+		unclean = "the log does not end with its writer's tombstone"
 	}
 	c.checkStopped(walPrefix(m.ID), m, unclean)
 }
@@ -240,7 +240,7 @@ func (w *objectWalk) checkWriters() {
 	m := w.m
 	bad := func(o *walObject, what string) {
 		w.c.find(Finding{Kind: Fence, Where: "object " + walKey(m.ID, o.pos/frameMax), Do: doNewer,
-			What: fmt.Sprintf("it was put by broker %d at epoch %d, generation %d; %s", o.broker, o.epoch, o.generation,
+			What: fmt.Sprintf("it was written by broker %d at epoch %d, generation %d; %s", o.broker, o.epoch, o.generation,
 				what)})
 	}
 	for _, o := range []*walObject{w.writer, w.tomb} {
@@ -250,11 +250,11 @@ func (w *objectWalk) checkWriters() {
 		b, known := w.c.state.Broker(o.broker)
 		switch {
 		case o.generation > m.Generation || !known || o.epoch > b.Epoch:
-			bad(o, fmt.Sprintf("metadata has this WAL at generation %d: it is an old copy", m.Generation))
+			bad(o, fmt.Sprintf("metadata has this WAL at generation %d: the metadata is stale", m.Generation))
 		case o.flags != flagTombstone && o.broker != m.Broker:
-			bad(o, fmt.Sprintf("metadata has this WAL of broker %d", m.Broker))
+			bad(o, fmt.Sprintf("metadata assigns this WAL to broker %d", m.Broker))
 		case o.flags == flagTombstone && m.State == metadatapb.WalState_WAL_STATE_OPEN:
-			bad(o, "that ended the WAL, and metadata has it open")
+			bad(o, "that closed the WAL, but metadata lists it as open")
 		}
 	}
 }

@@ -279,7 +279,7 @@ func spoilLog() []spoilsObjects {
 		{"another writer", func(r *objectRig, s *still) { header(s.objects[r.key(9)], 64, 9) }, fsck.Frame, "broker 9",
 			offsets(8)},
 		{"an object gone that was acknowledged", func(r *objectRig, s *still) { delete(s.objects, r.key(4)) }, fsck.Frame,
-			"known from object", []int64{0, 1, 2, 4, 5, 6, 7, 8}},
+			"durable from object", []int64{0, 1, 2, 4, 5, 6, 7, 8}},
 		{"the end gone", func(r *objectRig, s *still) {
 			r.do(&metadatapb.ReportWal{Broker: 1, Epoch: r.epoch, Wal: r.id[:], Generation: 1, Durable: 10 * sequences})
 			delete(s.objects, r.key(8))
@@ -288,14 +288,14 @@ func spoilLog() []spoilsObjects {
 		{"a tombstone where something was acknowledged", func(r *objectRig, s *still) { tombstone(r, s, 4) }, fsck.Frame,
 			"tombstone", []int64{0, 1, 2, 4, 5, 6, 7, 8}},
 		{"a tombstone that metadata knows nothing of", func(r *objectRig, s *still) { tombstone(r, s, 10) }, fsck.Fence,
-			"has it open", offsets(9)},
+			"lists it as open", offsets(9)},
 		{"old metadata", func(r *objectRig, s *still) {
 			tombstone(r, s, 0)
 			for n := range uint64(9) {
 				delete(s.objects, r.key(n+1))
 			}
 			header(s.objects[r.key(0)], 48, 2)
-		}, fsck.Fence, "old copy", nil},
+		}, fsck.Fence, "is stale", nil},
 		{"a newer version", func(r *objectRig, s *still) { header(s.objects[r.key(4)], 8, 2) }, fsck.Unreadable,
 			"version 2", offsets(3)},
 	}
@@ -375,7 +375,7 @@ func TestAStoppedWriterHasEndedItsLog(t *testing.T) {
 			require.Equal(t, fsck.Undischarge, f.Kind, f)
 			said += f.What + "\n"
 		}
-		require.Contains(t, said, "is owed from offset 0")
+		require.Contains(t, said, "has pending uploads from offset 0")
 		require.Equal(t, !closes, strings.Contains(said, "tombstone"), said)
 		require.NoError(t, r.w.Close())
 	}

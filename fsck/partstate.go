@@ -43,7 +43,7 @@ func decodeState(p []byte) (*partState, error) {
 		return nil, fmt.Errorf("it does not begin with %s", stateMagic)
 	}
 	if p[4] != 1 {
-		return nil, fmt.Errorf("it has version %d, this program knows 1", p[4])
+		return nil, fmt.Errorf("it has version %d, this build supports 1", p[4])
 	}
 	body := p[:len(p)-4]
 	if crc(body) != binary.BigEndian.Uint32(p[len(body):]) {
@@ -71,7 +71,7 @@ func decodeState(p []byte) (*partState, error) {
 	}
 	r.take(uint64(na) * 32)
 	if r.bad || len(r.p) > 0 {
-		return nil, fmt.Errorf("its %d bytes, of offset %d, contradict each other", len(p), s.end)
+		return nil, fmt.Errorf("its %d bytes for offset %d are inconsistent", len(p), s.end)
 	}
 	return s, nil
 }
@@ -151,7 +151,7 @@ func (p *producerState) judge(b *batchInfo) string {
 	}
 	for i := range p.batches {
 		if x := &p.batches[i]; x.sequence == b.sequence && x.count == b.count {
-			return fmt.Sprintf("producer %d's batch of sequence %d stands at offset %d too", p.id, b.sequence, x.base)
+			return fmt.Sprintf("producer %d's batch with sequence %d is duplicated at offset %d", p.id, b.sequence, x.base)
 		}
 	}
 	return fmt.Sprintf("producer %d wrote sequence %d after %d records from sequence %d on", p.id, b.sequence,
@@ -174,7 +174,7 @@ func (t *tracker) differs(s *partState) string {
 	}
 	switch {
 	case t.whole && len(t.producers) != len(s.producers):
-		return fmt.Sprintf("it remembers %d producers, %d have written", len(s.producers), len(t.producers))
+		return fmt.Sprintf("it tracks %d producers, the log has %d", len(s.producers), len(t.producers))
 	case s.stamp < t.stamp || t.whole && (s.stamp != t.stamp || s.stampBase != t.stampBase):
 		return fmt.Sprintf("its largest timestamp is %d at offset %d, the log has %d at %d", s.stamp, s.stampBase,
 			t.stamp, t.stampBase)
@@ -185,7 +185,7 @@ func (t *tracker) differs(s *partState) string {
 func (t *tracker) epochsDiffer(s *partState) string {
 	n := len(t.epochs)
 	if n > len(s.epochs) && len(s.epochs) < epochsMax || t.whole && n != len(s.epochs) && n <= epochsMax {
-		return fmt.Sprintf("it knows %d leader epochs, the log has %d", len(s.epochs), n)
+		return fmt.Sprintf("it tracks %d leader epochs, the log has %d", len(s.epochs), n)
 	}
 	for i := 1; i <= min(n, len(s.epochs)); i++ {
 		a, b := t.epochs[n-i], s.epochs[len(s.epochs)-i]
@@ -202,18 +202,18 @@ func (t *tracker) epochsDiffer(s *partState) string {
 func (p *producerState) missingIn(s *producerState, whole bool) string {
 	switch {
 	case s == nil:
-		return fmt.Sprintf("it does not remember producer %d, which wrote offset %d", p.id, p.last)
+		return fmt.Sprintf("it is missing producer %d, which wrote offset %d", p.id, p.last)
 	case s.epoch != p.epoch || s.last != p.last:
-		return fmt.Sprintf("it remembers producer %d at epoch %d and offset %d, the log has epoch %d and offset %d",
+		return fmt.Sprintf("it tracks producer %d at epoch %d and offset %d, the log has epoch %d and offset %d",
 			p.id, s.epoch, s.last, p.epoch, p.last)
 	case len(s.batches) < len(p.batches) || whole && len(s.batches) != len(p.batches):
-		return fmt.Sprintf("it remembers %d batches of producer %d, the log has %d", len(s.batches), p.id,
+		return fmt.Sprintf("it tracks %d batches of producer %d, the log has %d", len(s.batches), p.id,
 			len(p.batches))
 	}
 	for i := 1; i <= len(p.batches); i++ {
 		a, b := &p.batches[len(p.batches)-i], &s.batches[len(s.batches)-i]
 		if a.sequence != b.sequence || a.count != b.count || a.base != b.base || a.stamp != b.stamp {
-			return fmt.Sprintf("it remembers sequence %d of producer %d at offset %d, the log has sequence %d at %d",
+			return fmt.Sprintf("it tracks sequence %d of producer %d at offset %d, the log has sequence %d at %d",
 				b.sequence, p.id, b.base, a.sequence, a.base)
 		}
 	}

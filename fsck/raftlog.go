@@ -112,7 +112,7 @@ func decodeRaft(p []byte) (raftRecord, error) {
 	version := r.u8()
 	x := raftRecord{kind: r.u8()}
 	if !r.bad && version != 1 {
-		return x, fmt.Errorf("it has version %d, this program knows 1", version)
+		return x, fmt.Errorf("it has version %d, this build supports 1", version)
 	}
 	switch x.kind {
 	case raftBatch:
@@ -262,7 +262,7 @@ func (l *raftLog) addChunk(x raftRecord) error {
 // missing tells of an entry that was not written anew.
 func (l *raftLog) missing() error {
 	if l.hole {
-		return fmt.Errorf("entry %d is missing, and later ones are there", l.last()+1)
+		return fmt.Errorf("entry %d is missing, but later entries exist", l.last()+1)
 	}
 	return nil
 }
@@ -315,7 +315,7 @@ func applyEntry(s *metadata.State, e raftEntry) error {
 		return nil
 	}
 	if len(e.data) < proposalHead {
-		return fmt.Errorf("entry %d has %d bytes, no proposer fits in", e.index, len(e.data))
+		return fmt.Errorf("entry %d has %d bytes, too few for a proposer id", e.index, len(e.data))
 	}
 	cmd, err := metadata.DecodeCommand(e.data[proposalHead:])
 	if err != nil {

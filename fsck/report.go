@@ -196,14 +196,14 @@ func (r *Report) Print(w io.Writer) error {
 		p.line("      %s", f.What)
 	}
 	c := &r.Counts
-	p.line("metadata  index %d, %d frames, %d entries behind the snapshot", r.Index, c.MetaFrames, c.MetaEntries)
+	p.line("metadata  index %d, %d frames, %d entries after the snapshot", r.Index, c.MetaFrames, c.MetaEntries)
 	p.line("WAL       %d frames, %d bytes from trim to end", c.Frames, c.RingBytes)
-	p.line("objects   %d referred to, %d bytes; %d keys in the bucket, %d that nothing refers to",
+	p.line("objects   %d referenced, %d bytes; %d keys in the bucket, %d unreferenced",
 		c.Objects, c.ObjectBytes, c.Keys, c.Leaked)
 	p.line("log       %d partitions, %d batches, %d records; %d checkpoints, %d group records, %d quarantine objects",
 		len(r.Streams), c.Batches, c.Records, c.Checkpoints, c.GroupRecords, c.Quarantines)
 	if r.OK() {
-		p.line("clean: nothing is missing and nothing contradicts")
+		p.line("clean: no missing or inconsistent data")
 	} else {
 		p.line("%d findings", len(r.Findings))
 	}

@@ -101,7 +101,7 @@ func (s *scan) look() (*seen, error) {
 		}
 		f, x.flipped = fixed, true
 	} else if !s.next(&f) {
-		x.why = fmt.Sprintf("there is a frame of position %d, epoch %d, that does not follow", f.pos, f.epoch)
+		x.why = fmt.Sprintf("the frame with position %d, epoch %d, is out of sequence", f.pos, f.epoch)
 		return x, nil
 	}
 	x.f, x.why = f, ""
@@ -139,11 +139,11 @@ func (s *scan) inspect(x *seen) {
 	f := &x.f
 	trailer := x.b[f.place:][:f.trailer]
 	if got := crc(trailer); got != f.sum {
-		x.why = "its trailer's checksum is wrong"
+		x.why = "its trailer checksum is wrong"
 		x.missing = s.mayMiss(f.pos+uint64(f.place), trailerSpan(x))
 		if at, bits, ok := changedByte(f.sum, got, len(trailer)); ok && at < len(trailer) && !s.unwritten(x,
 			int(f.place)+at, int(f.place+f.trailer), bits) {
-			x.why, x.missing = x.why+", and one changed byte explains it", false
+			x.why, x.missing = x.why+", consistent with a single changed byte", false
 		}
 		return
 	}
@@ -175,7 +175,7 @@ func (s *scan) inspect(x *seen) {
 	x.why = fmt.Sprintf("%d of its %d blocks do not match their checksums", bad, f.length/blockSize)
 	x.missing = missing
 	if bad == 1 && flipped {
-		x.why, x.missing = x.why+", and one changed byte explains it", false
+		x.why, x.missing = x.why+", consistent with a single changed byte", false
 	}
 }
 
@@ -220,7 +220,7 @@ func (s *scan) accept(x *seen) {
 }
 
 func (s *scan) step(x *seen) {
-	s.evidence(x.f.kd, "a frame behind it")
+	s.evidence(x.f.kd, "a later frame")
 	s.pass(&x.f)
 }
 
@@ -237,7 +237,7 @@ func (s *scan) spoilt(x *seen, later uint64, known bool) bool {
 	}
 	d := damage{from: s.pos, why: x.why, listed: x.listed}
 	if known {
-		d.why += "; that it was durable is known from " + s.whose
+		d.why += "; known to be durable from " + s.whose
 	}
 	if x.b == nil {
 		d.to = s.durable

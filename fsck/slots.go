@@ -39,12 +39,12 @@ func (c *checker) openWAL(img Image, volume, path string) *walFile {
 }
 
 const (
-	doVolume = "restore the volume from a snapshot; if it is lost for good, weir recover --abandon-wal gives it up"
-	doFrame  = "restore the volume from a snapshot, or start the server: it takes offline what is lost, by name, " +
-		"and serves the rest"
-	doObject = "restore the object from a copy of the bucket; the offsets named cannot be read until then"
-	doNewer  = "the metadata is an old copy: delete nothing, restore the newer one"
-	doBug    = "keep copies of metadata, WAL and bucket: this is what no crash leaves, and so a mistake in weir"
+	doVolume = "restore the volume from a snapshot; if it is permanently lost, run weir recover --abandon-wal"
+	doFrame  = "restore the volume from a snapshot, or start the server: it reports the affected partitions, takes them " +
+		"offline and serves the rest"
+	doObject = "restore the object from a backup; the listed offsets are unreadable until then"
+	doNewer  = "the metadata is stale: delete nothing, restore the newer one"
+	doBug    = "back up the metadata, WAL and bucket and report a bug in weir: a crash cannot cause this state"
 )
 
 var slotNames = [2]string{"first", "last"}
@@ -67,7 +67,7 @@ func (c *checker) readSlots(w *walFile) bool {
 	switch {
 	case errs[0] != nil && errs[1] != nil:
 		c.find(Finding{Kind: Superblock, Where: w.where, Do: doVolume,
-			What: fmt.Sprintf("no superblock can be believed: the first: %v; the last: %v", errs[0], errs[1])})
+			What: fmt.Sprintf("no valid superblock: first: %v; last: %v", errs[0], errs[1])})
 		return false
 	case errs[0] != nil:
 		w.super = slots[1]
@@ -88,15 +88,15 @@ var errBlank = errors.New("it is blank")
 // that is a finding only where no crash can have been.
 func (c *checker) badSlot(w *walFile, i int, err error) {
 	f := Finding{Kind: Superblock, Where: fmt.Sprintf("%s, superblock %s", w.where, slotNames[i]),
-		What: fmt.Sprintf("it cannot be believed (%v); the %s one serves", err, slotNames[1-i]),
-		Do:   "start the server: it writes this slot anew; look after the volume if it happens again"}
+		What: fmt.Sprintf("it is invalid (%v); using the %s one", err, slotNames[1-i]),
+		Do:   "start the server to rewrite this slot; check the volume's health if this recurs"}
 	var flipped flippedError
 	switch {
 	case errors.Is(err, errBlank) && i == 1 && w.super.seq == 1: // birth
 	case errors.Is(err, errBlank) || errors.As(err, &flipped) && !c.o.Crashed:
 		c.find(f)
 	default:
-		f.What += ": a crash while it is written leaves this"
+		f.What += ": expected after a crash during the write"
 		c.note(f)
 	}
 }
@@ -111,7 +111,7 @@ func (c *checker) chooseSlot(w *walFile, a, b *superblock) bool {
 		return false
 	}
 	if a.uuid != b.uuid || a.cluster != b.cluster || a.volume != b.volume || a.capacity != b.capacity {
-		bad("the superblocks are of two WALs: %s with %d bytes, and %s with %d", a.uuid, a.capacity, b.uuid,
+		bad("the superblocks belong to different WALs: %s with %d bytes, and %s with %d", a.uuid, a.capacity, b.uuid,
 			b.capacity)
 		return false
 	}
@@ -121,8 +121,8 @@ func (c *checker) chooseSlot(w *walFile, a, b *superblock) bool {
 	w.super, w.older = *a, b
 	if a.trim < b.trim || a.durable < b.durable || a.generation < b.generation || a.epoch < b.epoch ||
 		a.trimEpoch < b.trimEpoch {
-		bad("superblock %d has trim %d, D %d, generation %d, epoch %d, and before it %d had %d, %d, %d, %d: they "+
-			"never fall",
+		bad("superblock %d has trim %d, durable %d, generation %d, epoch %d, but the earlier %d had %d, %d, %d, %d: these "+
+			"must never decrease",
 			a.seq, a.trim, a.durable, a.generation, a.epoch, b.seq, b.trim, b.durable, b.generation, b.epoch)
 	}
 	return true
@@ -136,12 +136,12 @@ func (c *checker) scanWAL(w *walFile, known uint64, take func(*entry)) bool {
 		ring: w.ring, uuid: sb.uuid, limit: sb.trim + sb.capacity, frame: uint64(sb.frameLimit), pos: sb.trim,
 		chain: sb.trimChain, anchored: true, epoch: sb.trimEpoch, take: take,
 	}
-	s.evidence(sb.durable, "D of its superblock")
+	s.evidence(sb.durable, "its superblock")
 	if w.older != nil {
-		s.evidence(w.older.durable, "D of its older superblock")
+		s.evidence(w.older.durable, "its older superblock")
 	}
 	if sb.clean {
-		s.evidence(sb.cleanEnd, "its clean mark")
+		s.evidence(sb.cleanEnd, "its clean shutdown marker")
 	}
 	s.evidence((known+blockSize-1)/blockSize*blockSize, "the metadata")
 	if c.o.Progress != nil {
@@ -156,11 +156,11 @@ func (c *checker) scanWAL(w *walFile, known uint64, take func(*entry)) bool {
 	}
 	if s.torn != "" {
 		c.note(Finding{Kind: TornTail, Where: fmt.Sprintf("%s position %d", w.where, s.tornAt),
-			What: "a frame that was never known durable is half written (" + s.torn + "): the log ends here"})
+			What: "a frame not known to be durable is partially written (" + s.torn + "): the log ends here"})
 	}
 	if sb.clean && (sb.cleanEnd < s.pos || s.torn != "") {
 		c.find(Finding{Kind: Superblock, Where: w.where, Do: doBug,
-			What: fmt.Sprintf("the clean mark says that the log ends at %d, and there are frames behind it up to %d",
+			What: fmt.Sprintf("the clean shutdown marker ends the log at %d, but frames continue up to %d",
 				sb.cleanEnd, s.pos)})
 	}
 	c.checkReuse(w)
@@ -177,9 +177,8 @@ func (c *checker) checkReuse(w *walFile) {
 		c.find(Finding{Kind: Unreadable, Where: w.where, What: err.Error(), Do: doVolume})
 	} else if !ok {
 		c.find(Finding{Kind: Reused, Where: fmt.Sprintf("%s position %d", w.where, at), Do: doBug,
-			What: fmt.Sprintf("a scan from the older superblock's trim %d ends here, and not at the newer one's "+
-				"trim %d: "+
-				"the space was written again before both freed it, or is spoilt", w.older.trim, w.super.trim)})
+			What: fmt.Sprintf("a scan from the older superblock's trim %d ends here instead of at the newer one's trim %d: "+
+				"the space was reused before both freed it, or is corrupt", w.older.trim, w.super.trim)})
 	}
 }
 
@@ -196,7 +195,7 @@ func (c *checker) spoilt(where string, d *damage, do, who string) {
 	if d.end {
 		kind = Evidence
 	}
-	c.find(Finding{Kind: kind, Where: where, What: "what was written here is spoilt or missing: " + d.why + who, Do: do})
+	c.find(Finding{Kind: kind, Where: where, What: "data is corrupt or missing: " + d.why + who, Do: do})
 }
 
 // rawRings checks the rings on a WAL volume when there is no metadata to compare them with.

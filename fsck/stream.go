@@ -94,7 +94,7 @@ func (c *checker) checkRange(s *streamCheck, r *rangeCheck, at int64) int64 {
 	}
 	at = c.hop(s, r, at)
 	if at < r.Committed && at >= s.meta.LogStart {
-		c.lost(s, at, r.Committed, "metadata calls these offsets committed and has no object for them")
+		c.lost(s, at, r.Committed, "metadata lists these offsets as committed but has no object for them")
 		at = r.Committed
 	}
 	if s.deleting && !r.scanned {
@@ -108,13 +108,12 @@ func (c *checker) checkState(s *streamCheck, r *rangeCheck, at int64) {
 	if r.state == nil {
 		if len(r.entries) > 0 && r.CheckpointAt < 0 && !r.damaged {
 			c.find(Finding{Kind: Checkpoint, Where: s.name(), Span: s.span(r.Start, r.Start), Do: doBug,
-				What: fmt.Sprintf("leader epoch %d has records and neither its first record, the state at %d, nor a "+
-					"checkpoint",
+				What: fmt.Sprintf("leader epoch %d has records but neither an initial state at %d nor a checkpoint",
 					r.LeaderEpoch, r.Start)})
 		}
 		return
 	}
-	where := fmt.Sprintf("the state that opens %s, leader epoch %d, at offset %d", s.name(), r.LeaderEpoch, r.Start)
+	where := fmt.Sprintf("the initial state of %s, leader epoch %d, at offset %d", s.name(), r.LeaderEpoch, r.Start)
 	if err := r.state.say.err; err != nil {
 		c.find(Finding{Kind: Checkpoint, Where: where, What: err.Error(), Span: s.span(r.Start, r.Start), Do: doBug})
 	} else if at == r.Start {
@@ -191,7 +190,7 @@ func (c *checker) walkObject(s *streamCheck, r *rangeCheck, x *metadata.Coverage
 	key := x.Object.Key(cluster)
 	at = c.hop(s, r, at)
 	if x.Start > at {
-		c.lost(s, at, x.Start, "metadata calls these offsets committed and has no object for them")
+		c.lost(s, at, x.Start, "metadata lists these offsets as committed but has no object for them")
 	}
 	o := c.objects[x.Object]
 	if o == nil { // quick, or said already
@@ -220,7 +219,7 @@ func (c *checker) walkObject(s *streamCheck, r *rangeCheck, x *metadata.Coverage
 				continue
 			}
 			if e.base > at {
-				c.lost(s, at, e.base, "object "+key+" does not hold what metadata says")
+				c.lost(s, at, e.base, "object "+key+" does not match the metadata")
 			}
 			if e.stamp > x.MaxTimestamp {
 				c.badEntry(s, e, Place{Key: key, At: uint64(e.at)},
@@ -233,12 +232,12 @@ func (c *checker) walkObject(s *streamCheck, r *rangeCheck, x *metadata.Coverage
 		}
 	}
 	if at < x.End {
-		c.lost(s, at, x.End, "object "+key+" does not hold what metadata says")
+		c.lost(s, at, x.End, "object "+key+" does not match the metadata")
 		return x.End
 	}
 	if at > x.End {
 		c.find(Finding{Kind: BadObject, Where: "object " + key, Do: doBug, Span: s.span(x.End, at),
-			What: fmt.Sprintf("an entry of %s reaches to offset %d, and metadata cuts it at %d", s.name(), at,
+			What: fmt.Sprintf("an entry of %s extends to offset %d, but metadata ends it at %d", s.name(), at,
 				x.End)})
 	}
 	return at
@@ -253,7 +252,7 @@ func (c *checker) walkWAL(s *streamCheck, r *rangeCheck, at int64) int64 {
 		switch {
 		case next >= 0 && e.base < next:
 			c.find(Finding{Kind: Twice, Where: place.String(), Span: s.span(e.base, e.end()), Do: doBug,
-				What: fmt.Sprintf("offsets %d to %d of %s, leader epoch %d, stand in the ring behind offset %d",
+				What: fmt.Sprintf("offsets %d to %d of %s, leader epoch %d, appear in the WAL after offset %d",
 					e.base, e.end(), s.name(), r.LeaderEpoch, next)})
 			continue
 		case r.End != metadata.Open && e.end() > r.End:
@@ -337,7 +336,7 @@ func (c *checker) same(s *streamCheck, r *rangeCheck, e *entry) {
 			cluster, _ := c.clusterID()
 			c.find(Finding{Kind: Differs, Where: Place{WAL: r.WAL, At: e.frame}.String(), Span: s.span(e.base,
 				e.end()), Do: doBug,
-				What: fmt.Sprintf("offsets %d to %d of %s are other bytes here than in object %s", e.base, e.end(),
+				What: fmt.Sprintf("offsets %d to %d of %s differ from their copy in object %s", e.base, e.end(),
 					s.name(),
 					r.covers[i].Object.Key(cluster))})
 		}
@@ -351,12 +350,13 @@ func (c *checker) lostWAL(s *streamCheck, r *rangeCheck, from, to int64) {
 	if !r.scanned {
 		s.tracker.skip()
 		if w, ok := c.state.WAL(r.WAL); ok && !c.wals[r.WAL] {
-			c.lost(s, from, to, fmt.Sprintf("WAL %s owes them, and metadata has let go of it (%s)", r.WAL, w.State))
+			c.lost(s, from, to, fmt.Sprintf("they are pending upload from WAL %s, which is no longer in use (%s)",
+				r.WAL, w.State))
 		}
 		s.out.Holes = append(s.out.Holes, *s.span(from, to))
 		return
 	}
-	c.lost(s, from, to, fmt.Sprintf("WAL %s owes these offsets and does not hold them", r.WAL))
+	c.lost(s, from, to, fmt.Sprintf("they are pending upload from WAL %s, which does not contain them", r.WAL))
 }
 
 // lost says that offsets are nowhere.
@@ -364,8 +364,8 @@ func (c *checker) lost(s *streamCheck, from, to int64, why string) {
 	s.tracker.skip()
 	s.out.Holes = append(s.out.Holes, *s.span(from, to))
 	c.find(Finding{Kind: Lost, Where: s.name(), Span: s.span(from, to),
-		What: fmt.Sprintf("offsets %d to %d are nowhere: %s", from, to, why),
-		Do:   "look at the other findings first; if there is none, " + doBug})
+		What: fmt.Sprintf("offsets %d to %d are missing: %s", from, to, why),
+		Do:   "resolve the other findings first; if there are none, " + doBug})
 }
 
 func (c *checker) badEntry(s *streamCheck, e *entry, p Place, what string) {

@@ -57,15 +57,15 @@ func decodeSuperblock(b []byte) (superblock, error) {
 	}
 	if got, want := crc(b[:superSum]), le.Uint32(b[superSum:]); got != want {
 		if at, _, ok := changedByte(want, got, superSum); ok {
-			return s, fmt.Errorf("its checksum is wrong, and one changed byte explains it: %w", flippedError{at})
+			return s, fmt.Errorf("its checksum is wrong, consistent with a single changed byte: %w", flippedError{at})
 		}
 		return s, fmt.Errorf("its checksum is wrong")
 	}
 	if v := le.Uint32(b[8:]); v != formatWAL {
-		return s, fmt.Errorf("it has version %d, this program knows %d", v, formatWAL)
+		return s, fmt.Errorf("it has version %d, this build supports %d", v, formatWAL)
 	}
 	if f := le.Uint64(b[16:]); f != 0 {
-		return s, fmt.Errorf("it has feature bits %#x, this program knows none", f)
+		return s, fmt.Errorf("it has feature bits %#x, this build supports none", f)
 	}
 	s = superblock{
 		seq: le.Uint64(b[24:]), cluster: metadata.UUID(b[32:48]), volume: metadata.UUID(b[48:64]),
@@ -76,7 +76,7 @@ func decodeSuperblock(b []byte) (superblock, error) {
 		cleanEpoch: int64(le.Uint64(b[144:])), cleanEnd: le.Uint64(b[152:]),
 	}
 	if le.Uint32(b[84:]) != blockSize || le.Uint32(b[12:])&^flagClean != 0 || !blank(b[superReserved:superSum]) {
-		return s, fmt.Errorf("block size, flags or reserved bytes are not what a writer writes")
+		return s, fmt.Errorf("invalid block size, flags or reserved bytes")
 	}
 	return s, s.sane()
 }
@@ -89,9 +89,9 @@ func (s *superblock) sane() error {
 	case s.frameLimit == 0 || s.frameLimit%blockSize != 0 || s.frameLimit > frameMax:
 		return fmt.Errorf("it has a frame limit of %d bytes", s.frameLimit)
 	case s.trim%blockSize != 0 || s.durable%blockSize != 0 || s.cleanEnd%blockSize != 0:
-		return fmt.Errorf("trim %d, D %d or clean end %d is not a block's edge", s.trim, s.durable, s.cleanEnd)
+		return fmt.Errorf("trim %d, durable %d or clean end %d is not block-aligned", s.trim, s.durable, s.cleanEnd)
 	case s.durable > positionsLimit || s.trim > s.durable || s.durable-s.trim > s.capacity:
-		return fmt.Errorf("trim %d and D %d do not fit a ring of %d bytes", s.trim, s.durable, s.capacity)
+		return fmt.Errorf("trim %d and durable %d do not fit a ring of %d bytes", s.trim, s.durable, s.capacity)
 	}
 	return nil
 }
@@ -123,7 +123,7 @@ func decodeFence(b []byte) (fence, error) {
 		return fence{}, fmt.Errorf("its checksum is wrong")
 	}
 	if v := le.Uint32(b[8:]); v != formatWAL {
-		return fence{}, fmt.Errorf("it has version %d, this program knows %d", v, formatWAL)
+		return fence{}, fmt.Errorf("it has version %d, this build supports %d", v, formatWAL)
 	}
 	if !blank(b[12:16]) || !blank(b[fenceReserved:fenceSize-4]) {
 		return fence{}, fmt.Errorf("its reserved bytes are not zero")

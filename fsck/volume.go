@@ -65,7 +65,7 @@ type ring struct {
 func newRing(f *openFile, capacity uint64) (*ring, error) {
 	m := margin(int64(capacity))
 	if want := int64(capacity) + 2*m; f.size != want {
-		return nil, fmt.Errorf("the file has %d bytes, a ring of %d takes %d", f.size, capacity, want)
+		return nil, fmt.Errorf("the file has %d bytes, but a ring of %d needs %d", f.size, capacity, want)
 	}
 	return &ring{file: f, base: m, capacity: capacity}, nil
 }

@@ -41,14 +41,14 @@ func decodeWALObject(b []byte) (*walObject, error) {
 	le := binary.LittleEndian
 	o.crc = le.Uint32(b[124:])
 	if crc(b[:124]) != o.crc {
-		return o, fmt.Errorf("its header's checksum is wrong")
+		return o, fmt.Errorf("its header checksum is wrong")
 	}
 	if v := le.Uint32(b[8:]); v > formatWAL {
-		return o, fmt.Errorf("%w: an object has version %d, this program knows %d", errUnread, v, formatWAL)
+		return o, fmt.Errorf("%w: an object has version %d, this build supports %d", errUnread, v, formatWAL)
 	}
 	sequence, durable := le.Uint64(b[32:]), le.Uint64(b[56:])
 	if sequence >= positionsLimit/frameMax || durable > sequence {
-		return o, fmt.Errorf("an object of sequence %d calls those below %d durable", sequence, durable)
+		return o, fmt.Errorf("an object with sequence %d claims durability up to %d", sequence, durable)
 	}
 	o.flags, o.uuid, o.pos, o.kd = le.Uint32(b[12:]), metadata.UUID(b[16:32]), sequence*frameMax, durable*frameMax
 	o.epoch, o.generation = int64(le.Uint64(b[40:])), int64(le.Uint64(b[48:]))
@@ -63,7 +63,7 @@ func (o *walObject) sane(b []byte) error {
 	switch {
 	case binary.LittleEndian.Uint32(b[8:]) != formatWAL || o.flags > flagTombstone|flagOwn || o.flags == flagOwn ||
 		!blank(b[walObjectReserved:124]):
-		return fmt.Errorf("version, flags or reserved bytes of its header are not what a writer writes")
+		return fmt.Errorf("invalid version, flags or reserved bytes in its header")
 	case uint64(o.length) != uint64(len(b)):
 		return fmt.Errorf("it has %d bytes, its header says %d", len(b), o.length)
 	case o.flags != 0:
@@ -84,7 +84,7 @@ func (o *walObject) blocks() uint32 { return uint32((uint64(o.place) + blockSize
 // read returns the entries of object b, whose data aliases b, and which of its blocks are spoilt, nil if none is.
 func (o *walObject) read(b []byte) ([]entry, []bool, error) {
 	if crc(b[o.place:]) != o.sum {
-		return nil, nil, fmt.Errorf("its trailer's checksum is wrong")
+		return nil, nil, fmt.Errorf("its trailer checksum is wrong")
 	}
 	var bad []bool
 	for i := range int(o.blocks()) {

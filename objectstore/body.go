@@ -69,7 +69,7 @@ func (x *exactReader) end() error {
 		n, err := x.r.Read(one[:])
 		switch {
 		case n > 0:
-			x.done = Terminal(fmt.Errorf("objectstore: the body goes on after its %d bytes", x.size))
+			x.done = Terminal(fmt.Errorf("objectstore: the body is longer than its declared %d bytes", x.size))
 		case err != nil:
 			x.done = err
 		case try == 100: // a reader may return nothing now and then

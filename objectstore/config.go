@@ -135,11 +135,11 @@ func (c *S3Config) validate() error {
 	case c.Endpoint == "":
 		return errors.New("endpoint is missing, for AWS it is s3.<region>.amazonaws.com")
 	case strings.Contains(c.Endpoint, "://"):
-		return fmt.Errorf("endpoint %q has a scheme, write host:port, and insecure: true for plain http", c.Endpoint)
+		return fmt.Errorf("endpoint %q has a scheme; use host:port, with insecure: true for plain http", c.Endpoint)
 	case strings.ContainsAny(c.Endpoint, "/ "):
 		return fmt.Errorf("endpoint %q must be host or host:port", c.Endpoint)
 	case (c.AccessKey == "") != (c.SecretKey == ""):
-		return errors.New("access_key and secret_key go together, one is missing")
+		return errors.New("access_key and secret_key must be set together")
 	case c.SessionToken != "" && c.AccessKey == "":
 		return errors.New("session_token needs access_key and secret_key")
 	case !slices.Contains([]string{"", "auto", "virtual-hosted", "path"}, c.Lookup):

@@ -92,7 +92,7 @@ func TestABadConfigNamesTheSetting(t *testing.T) {
 		{s3Doc(map[string]any{"endpoint": ""}), "endpoint is missing"},
 		{s3Doc(map[string]any{"endpoint": "http://h"}), "insecure: true"},
 		{s3Doc(map[string]any{"endpoint": "h/b"}), "must be host or host:port"},
-		{s3Doc(map[string]any{"secret_key": ""}), "access_key and secret_key go together"},
+		{s3Doc(map[string]any{"secret_key": ""}), "access_key and secret_key must be set together"},
 		{s3Doc(map[string]any{"access_key": "", "secret_key": "", "session_token": "t"}), "session_token needs"},
 		{s3Doc(map[string]any{"bucket_lookup_type": "dns"}), "bucket_lookup_type"},
 		{s3Doc(map[string]any{"aws_sdk_auth": true}), "aws_sdk_auth and access_key"},

@@ -10,12 +10,12 @@ var (
 	// ErrExistsUnknown accompanies ErrExists (errors.Is holds for both) when an earlier attempt of the
 	// same PutIfAbsent had an unknown outcome and the object that is there could not be read: it may be the
 	// caller's own.
-	ErrExistsUnknown = errors.New("objectstore: an earlier attempt had no answer and may have won")
+	ErrExistsUnknown = errors.New("objectstore: an earlier attempt got no response and may have succeeded")
 	// ErrRange is returned by GetRange when the object is shorter than the range asked for.
 	ErrRange = errors.New("objectstore: range is beyond the object")
 	// ErrTerminal is the class of errors that no retry mends: no such bucket, an invalid key, and ErrDenied,
 	// which only time may mend. Test with errors.Is; the text says what to do.
-	ErrTerminal = errors.New("objectstore: cannot succeed by trying again")
+	ErrTerminal = errors.New("objectstore: non-retryable error")
 	// ErrBadKey is returned for a key that no store accepts; it is terminal.
 	ErrBadKey error = &terminalError{"objectstore: bad key"}
 )

@@ -31,11 +31,11 @@ func CheckKey(key string) error {
 		part, rest, more = strings.Cut(rest, "/")
 		switch {
 		case part == "":
-			return fmt.Errorf("%w %q: it has an empty part", ErrBadKey, key)
+			return fmt.Errorf("%w %q: it has an empty segment", ErrBadKey, key)
 		case part[0] == '.':
-			return fmt.Errorf("%w %q: its part %q begins with a dot", ErrBadKey, key, part)
+			return fmt.Errorf("%w %q: segment %q begins with a dot", ErrBadKey, key, part)
 		case len(part) > MaxKeyPart:
-			return fmt.Errorf("%w: its part %.32q… is %d bytes long, at most %d are allowed",
+			return fmt.Errorf("%w: segment %.32q… is %d bytes long, at most %d are allowed",
 				ErrBadKey, part, len(part), MaxKeyPart)
 		}
 	}
@@ -45,7 +45,7 @@ func CheckKey(key string) error {
 // CheckList returns nil if the arguments of a List call make sense, else a terminal error.
 func CheckList(prefix, after string, limit int) error {
 	if limit <= 0 {
-		return Terminal(fmt.Errorf("objectstore: list of at most %d objects, must be positive", limit))
+		return Terminal(fmt.Errorf("objectstore: list limit %d must be positive", limit))
 	}
 	if len(prefix) > MaxKey || len(after) > MaxKey {
 		return fmt.Errorf("list: %w: prefix of %d and start of %d bytes, at most %d are allowed",

@@ -71,7 +71,7 @@ func probeDelete(sc *host.Scope, s *retrying, key string) error {
 			return nil
 		}
 		if err == nil {
-			err = fmt.Errorf("%w: %s was deleted in %s and is there", errWrong, key, s.Name())
+			err = fmt.Errorf("%w: %s still exists in %s after deletion", errWrong, key, s.Name())
 		}
 		return err
 	})
@@ -106,14 +106,14 @@ func probeWritten(sc *host.Scope, s *retrying, key string, content []byte) error
 
 // errWrong is wrapped by an answer that is wrong. It may be a flipped bit on the way, so it is asked for again; who
 // goes on answering so cannot be used.
-var errWrong = errors.New("objectstore: wrong answer")
+var errWrong = errors.New("objectstore: incorrect response")
 
 func probeReads(sc *host.Scope, s *retrying, key string, content []byte) error {
 	err := s.call(sc, OpGet, key, func(sc *host.Scope) error {
 		got := make([]byte, len(content)-1)
 		err := s.store.GetRange(sc, key, 1, got)
 		if err == nil && !bytes.Equal(got, content[1:]) {
-			err = fmt.Errorf("%w: a range of %s in %s has other bytes than were written", errWrong, key, s.Name())
+			err = fmt.Errorf("%w: a range read of %s in %s differs from what was written", errWrong, key, s.Name())
 		}
 		return err
 	})

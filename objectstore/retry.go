@@ -165,7 +165,7 @@ func (s *retrying) tell(op Op, key string, next int, pause time.Duration, cause 
 	if next&(next-1) != 0 {
 		return
 	}
-	s.h.Log().Warn("object store call failed, trying again", slog.String("store", s.Name()),
+	s.h.Log().Warn("object store request failed; retrying", slog.String("store", s.Name()),
 		slog.String("op", op.String()), slog.String("key", key), slog.Int("attempt", next),
 		slog.Duration("wait", pause), slog.String("err", cause.Error()))
 }

@@ -40,5 +40,5 @@ func (s *retrying) PutIfAbsent(sc *host.Scope, key string, body Body) error {
 		return nil
 	}
 	probe.Hit(probe.StoreOtherExists)
-	return fmt.Errorf("put %s: %w: the object there has other bytes", key, ErrExists)
+	return fmt.Errorf("put %s: %w: the existing object has different content", key, ErrExists)
 }

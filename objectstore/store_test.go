@@ -225,7 +225,7 @@ func TestTheProbeRefusesABrokenStore(t *testing.T) {
 		text  string
 	}{
 		{broken{unconditional: true}, "ignores conditional writes"},
-		{broken{shifted: true}, "has other bytes"},
+		{broken{shifted: true}, "differs from what was written"},
 		{broken{unlisted: true}, "is not listed"},
 	} {
 		w := sim.New(sim.Config{Seed: 1})
@@ -276,7 +276,7 @@ func (keeping) Delete(*host.Scope, string) error { return nil }
 func TestTheProbeFindsADeleteThatDoesNothing(t *testing.T) {
 	w := sim.New(sim.Config{Seed: 1})
 	require.NoError(t, w.Do(w.Machine("a"), func(h host.Host, sc *host.Scope) error {
-		require.ErrorContains(t, objectstore.Probe(sc, h, keeping{w.Store(h)}), "was deleted")
+		require.ErrorContains(t, objectstore.Probe(sc, h, keeping{w.Store(h)}), "after deletion")
 		return nil
 	}))
 	require.NoError(t, w.Close())

@@ -156,7 +156,7 @@ func TestANameIsAnObjectOrADirectory(t *testing.T) {
 		require.ErrorContains(t, err, "directory of other keys", name)
 		err = put(sc, "a/b/c", body)
 		require.ErrorIs(t, err, objectstore.ErrTerminal, name)
-		require.ErrorContains(t, err, "its part a/b is an object", name)
+		require.ErrorContains(t, err, "its prefix a/b is an object", name)
 	}
 	require.ErrorIs(t, s.GetRange(sc, "a", 0, nil), objectstore.ErrNotFound)
 	require.NoError(t, s.Delete(sc, "a"))

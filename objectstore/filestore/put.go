@@ -120,7 +120,7 @@ func (s *Store) publish(sc *host.Scope, temp, key string, name func(from, to str
 	case err == nil:
 		return s.syncUp(to)
 	case s.isDir(to):
-		return objectstore.Terminal(fmt.Errorf("the key is a directory of other keys, use another: %w", err))
+		return objectstore.Terminal(fmt.Errorf("the key is a parent directory of other keys; use another key: %w", err))
 	case errors.Is(err, host.ErrExist):
 		// Who is told "exists" builds on it, so the other one's name has to be durable first.
 		if err := s.syncUp(to); err != nil {
@@ -129,7 +129,7 @@ func (s *Store) publish(sc *host.Scope, temp, key string, name func(from, to str
 		return objectstore.ErrExists
 	}
 	if above := s.fileAbove(key); above != "" {
-		return objectstore.Terminal(fmt.Errorf("its part %s is an object, use another key: %w", above, err))
+		return objectstore.Terminal(fmt.Errorf("its prefix %s is an object; use another key: %w", above, err))
 	}
 	return err
 }

@@ -71,7 +71,7 @@ func (s *Store) takeSession() error {
 			return err
 		}
 	}
-	return fmt.Errorf("take a temporary directory after %d tries: %w", sessionTries, err)
+	return fmt.Errorf("create a temporary directory after %d attempts: %w", sessionTries, err)
 }
 
 // uniqueName returns a file name that no session uses twice.

@@ -64,7 +64,7 @@ func (s *Store) begin(sc *host.Scope, key string) error {
 func (s *Store) fail(op objectstore.Op, key string, err error) error {
 	if errors.Is(err, host.ErrNoSpace) {
 		if free, total, e := s.vol.Space(); e == nil {
-			return fmt.Errorf("%s %s in %s: volume is full, %d of %d MiB free, make room: %w",
+			return fmt.Errorf("%s %s in %s: volume is full, %d of %d MiB free; free up space: %w",
 				op, key, s.name, free>>20, total>>20, err)
 		}
 	}

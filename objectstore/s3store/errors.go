@@ -84,22 +84,22 @@ func answerOf(op objectstore.Op, resp minio.ErrorResponse) error {
 func (s *Store) advice(resp minio.ErrorResponse, err error) string {
 	switch resp.Code {
 	case minio.NoSuchBucket:
-		return "create the bucket or correct bucket and endpoint"
+		return "create the bucket, or check bucket and endpoint"
 	case "InvalidAccessKeyId", "InvalidAccessKeyID", "SignatureDoesNotMatch", "InvalidToken", "InvalidTokenId",
 		"XAdminUserNotFound": // the last is versitygw's
-		return "correct access_key and secret_key"
+		return "check access_key and secret_key"
 	case "AuthorizationHeaderMalformed", "InvalidRegion", "PermanentRedirect",
 		"IllegalLocationConstraintException":
 		if s.region == "" && resp.Region != "" {
 			return "" // the client has learnt the region from the answer and uses it from now on
 		}
-		return "correct region and endpoint"
+		return "check region and endpoint"
 	case "RequestTimeTooSkewed":
 		return "" // mends itself when the clock does
 	case "ExpiredToken", "ExpiredTokenException":
 		return "" // credentials that come from a role are renewed
 	case "InvalidBucketName", "InvalidArgument", "EntityTooLarge", "MethodNotAllowed":
-		return "correct the configuration of the object store"
+		return "check the object store configuration"
 	case "NotImplemented", "APINotSupported":
 		return "set send_content_md5: true, or use an S3 server that knows conditional writes (If-None-Match)"
 	}
@@ -107,7 +107,7 @@ func (s *Store) advice(resp minio.ErrorResponse, err error) string {
 	case resp.StatusCode == http.StatusUnauthorized, resp.StatusCode == http.StatusForbidden:
 		return "allow these credentials to get, put, list and delete in the bucket"
 	case errors.Is(err, http.ErrSchemeMismatch):
-		return "the server speaks plain http, set insecure: true"
+		return "the server uses plain http; set insecure: true"
 	case errors.As(err, new(*tls.CertificateVerificationError)):
 		return "add the authority of the server's certificate (http_config.tls_config.ca_file), " +
 			"or set http_config.insecure_skip_verify"

@@ -240,7 +240,7 @@ func TestAWrongRangeIsRefused(t *testing.T) {
 		{"", 200, "abc", -3, 3, ""},
 		{"", 200, "abcdef", 0, 3, "ignored the range"},
 		{"", 200, "abc", 1, 3, "beyond the object"},
-		{"bytes 3-5/10", 206, "abc", 2, 3, "answered Content-Range"},
+		{"bytes 3-5/10", 206, "abc", 2, 3, "returned Content-Range"},
 		{"bytes 2-3/4", 206, "ab", 2, 3, "beyond the object"},
 		{"bytes x", 206, "abc", 2, 3, "Content-Range"},
 		{"bytes 0-1/2", 206, "ab", -3, 3, "beyond the object"},
@@ -272,7 +272,7 @@ func TestAListingOutOfOrderIsRefused(t *testing.T) {
 	})
 	_, err := s.List(nil, "", "", 10)
 	require.ErrorIs(t, err, objectstore.ErrTerminal)
-	require.ErrorContains(t, err, "does not list in key order")
+	require.ErrorContains(t, err, "use a store that lists in key order")
 }
 
 func TestAnObjectTooLargeForOneRequestIsRefused(t *testing.T) {
@@ -286,6 +286,6 @@ func TestABucketNameThatNoServerTakesIsRefusedAtOnce(t *testing.T) {
 	for _, name := range []string{"b", "Two Words", strings.Repeat("x", 64), "../up"} {
 		_, err := s3store.New(objectstore.S3Config{Bucket: name, Endpoint: "127.0.0.1:1"})
 		require.ErrorIs(t, err, objectstore.ErrTerminal, name)
-		require.ErrorContains(t, err, "correct bucket", name)
+		require.ErrorContains(t, err, "check the bucket name", name)
 	}
 }

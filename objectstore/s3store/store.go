@@ -41,7 +41,7 @@ var _ objectstore.Store = (*Store)(nil)
 // whether the bucket can be used. The caller ends it with Close.
 func New(cfg objectstore.S3Config) (*Store, error) {
 	if err := s3utils.CheckValidBucketName(cfg.Bucket); err != nil {
-		return nil, objectstore.Terminal(fmt.Errorf("use s3 bucket %q: %w; correct bucket", cfg.Bucket, err))
+		return nil, objectstore.Terminal(fmt.Errorf("use s3 bucket %q: %w; check the bucket name", cfg.Bucket, err))
 	}
 	lookup := minio.BucketLookupAuto
 	switch cfg.Lookup {
@@ -116,7 +116,7 @@ func (s *Store) put(sc *host.Scope, op objectstore.Op, key string, body objectst
 	}
 	size := body.Size()
 	if size > MaxSize {
-		return objectstore.Terminal(fmt.Errorf("%s %s in %s: %d bytes are more than S3 takes in one request (%d)",
+		return objectstore.Terminal(fmt.Errorf("%s %s in %s: %d bytes exceed the S3 limit for one request (%d)",
 			op, key, s.Name(), size, int64(MaxSize)))
 	}
 	ctx, l := withLater(sc)
@@ -156,7 +156,7 @@ func (s *Store) getRange(ctx context.Context, key string, off int64, dst []byte)
 		return err
 	}
 	if _, err := io.ReadFull(body, dst); err != nil {
-		return fmt.Errorf("read the answer: %w", err)
+		return fmt.Errorf("read the response: %w", err)
 	}
 	return nil
 }
@@ -169,18 +169,18 @@ func checkRange(contentRange string, length, off int64, n int) error {
 		if err != nil || start == 0 && length == int64(n) {
 			return err
 		}
-		return fmt.Errorf("the server ignored the range: %d bytes came instead of %d", length, n)
+		return fmt.Errorf("the server ignored the range: received %d bytes instead of %d", length, n)
 	}
 	var from, to, size int64
 	if _, err := fmt.Sscanf(contentRange, "bytes %d-%d/%d", &from, &to, &size); err != nil {
-		return fmt.Errorf("the server answered with Content-Range %q: %w", contentRange, err)
+		return fmt.Errorf("the server returned Content-Range %q: %w", contentRange, err)
 	}
 	start, err := objectstore.Span(off, n, size)
 	if err != nil {
 		return err
 	}
 	if from != start || to-from+1 != int64(n) {
-		return fmt.Errorf("the server answered Content-Range %q, asked were %d bytes at %d", contentRange, n, off)
+		return fmt.Errorf("the server returned Content-Range %q for a request of %d bytes at %d", contentRange, n, off)
 	}
 	return nil
 }
@@ -228,8 +228,8 @@ func (s *Store) List(sc *host.Scope, prefix, after string, limit int) ([]objects
 			return nil, s.explain(sc, l, objectstore.OpList, prefix, obj.Err)
 		}
 		if obj.Key <= after {
-			return nil, objectstore.Terminal(fmt.Errorf("list %s in %s: the server lists %q after %q: "+
-				"it does not list in key order, use another", prefix, s.Name(), obj.Key, after))
+			return nil, objectstore.Terminal(fmt.Errorf("list %s in %s: the server lists %q after %q; use a store that lists "+
+				"in key order", prefix, s.Name(), obj.Key, after))
 		}
 		after = obj.Key
 		if objectstore.CheckKey(obj.Key) != nil {
