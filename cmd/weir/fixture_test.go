@@ -1,0 +1,361 @@
+package main
+
+import (
+	"archive/tar"
+	"compress/gzip"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/weirmq/weir/controller"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/host/oshost"
+	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/node"
+	"github.com/weirmq/weir/objectstore/filestore"
+)
+
+const (
+	releasedCommit = "452693c"
+
+	fixtureTopic      = "events"
+	fixturePartitions = 3
+	fixtureRecords    = 40 // per partition; a crashed fixture has the second half only in its WALs
+	fixtureRingBytes  = 64 << 20
+	// fixtureOffsetKey is the PAX record with the offset of an entry in its file: archives omit blocks of zeros.
+	fixtureOffsetKey = "WEIR.offset"
+	// upgradeTimeout only ends a test that hangs.
+	upgradeTimeout = 3 * time.Minute
+)
+
+// fixtureGroups are the committed offsets, on every partition. Each group committed after producing up to its offset.
+var fixtureGroups = map[string]int64{"early": fixtureRecords / 2, "late": fixtureRecords}
+
+// fixture is a frozen copy of everything the released binary stored: node-N/, volumes/ and store/.
+type fixture struct {
+	nodes   int
+	wal     string
+	crashed bool
+}
+
+func fixtures() (all []fixture) {
+	for _, nodes := range []int{1, 3} {
+		for _, wal := range []string{walOnVolume, walOfObjects} {
+			all = append(all, fixture{nodes, wal, false}, fixture{nodes, wal, true})
+		}
+	}
+	return all
+}
+
+func (f fixture) name() string {
+	shape, end := "standalone", "clean"
+	if f.nodes > 1 {
+		shape = "cluster"
+	}
+	if f.crashed {
+		end = "crashed"
+	}
+	return shape + "-" + f.wal + "-" + end
+}
+
+func (f fixture) file(ext string) string {
+	return filepath.Join("testdata", releasedCommit, f.name()+ext)
+}
+
+func nodeDir(dir string, id int) string { return filepath.Join(dir, fmt.Sprint("node-", id)) }
+
+func (f fixture) unpack(t *testing.T) string {
+	dir := t.TempDir()
+	file, err := os.Open(f.file(".tar.gz"))
+	require.NoError(t, err)
+	defer func() { require.NoError(t, file.Close()) }()
+	unzipped, err := gzip.NewReader(file)
+	require.NoError(t, err)
+	for archive := tar.NewReader(unzipped); ; {
+		header, err := archive.Next()
+		if errors.Is(err, io.EOF) {
+			return dir
+		}
+		require.NoError(t, err)
+		data, err := io.ReadAll(archive)
+		require.NoError(t, err)
+		offset, err := strconv.ParseInt(header.PAXRecords[fixtureOffsetKey], 10, 64)
+		require.NoError(t, err)
+		path := filepath.Join(dir, header.Name)
+		require.NoError(t, os.MkdirAll(filepath.Dir(path), 0o755))
+		out, err := os.OpenFile(path, os.O_CREATE|os.O_WRONLY, 0o644)
+		require.NoError(t, err)
+		_, err = out.WriteAt(data, offset)
+		require.NoError(t, errors.Join(err, out.Close()))
+	}
+}
+
+// aliasedHost serves the cluster addresses recorded in a fixture on free ports, and dials no other address.
+type aliasedHost struct {
+	host.Host
+	actual *sync.Map // by recorded address
+}
+
+func (a aliasedHost) Network() host.Network { return a }
+
+func (a aliasedHost) Listen(addr string) (host.Listener, error) {
+	l, err := a.Host.Network().Listen("127.0.0.1:0")
+	if err == nil {
+		a.actual.Store(addr, l.Addr())
+	}
+	return l, err
+}
+
+func (a aliasedHost) Dial(sc *host.Scope, addr string) (host.Conn, error) {
+	if actual, ok := a.actual.Load(addr); ok {
+		return a.Host.Network().Dial(sc, actual.(string))
+	}
+	return nil, fmt.Errorf("no node listens on %s yet", addr)
+}
+
+func fixtureHost(t *testing.T, data, volumes string) *oshost.Host {
+	h, err := oshost.New(oshost.Config{Data: data, Volumes: volumes, Log: slog.NewTextHandler(t.Output(), nil)})
+	require.NoError(t, err)
+	t.Cleanup(func() { h.Close(nil); h.Wait() })
+	return h
+}
+
+// start runs the fixture's nodes in this process, and returns them with a function that stops them.
+func (f fixture) start(t *testing.T, dir string) (nodes []*node.Node, stop func()) {
+	recorded, err := os.ReadFile(filepath.Join(dir, "addresses"))
+	require.NoError(t, err)
+	bucket, err := fixtureHost(t, dir, "").Disk().Volume(nil, "store")
+	require.NoError(t, err)
+	var actual sync.Map
+	var wg sync.WaitGroup
+	nodes = make([]*node.Node, f.nodes)
+	errs, scopes := make([]error, f.nodes), make([]*host.Scope, f.nodes)
+	for i := range nodes {
+		h := fixtureHost(t, nodeDir(dir, i+1), filepath.Join(dir, "volumes"))
+		scopes[i] = h.Root()
+		cfg := node.Default(memoryMin)
+		cfg.Listen, cfg.ObjectWAL = "127.0.0.1:0", f.wal == walOfObjects
+		cfg.WALCapacity, cfg.MetaBytes = fixtureRingBytes, fixtureRingBytes
+		if f.nodes > 1 {
+			cfg.Join, cfg.Tick = strings.Fields(string(recorded)), 30*time.Millisecond
+			cfg.ClusterListen = cfg.Join[i]
+		}
+		cfg.Store, err = filestore.New(h, bucket, "objects", "fixture")
+		require.NoError(t, err)
+		wg.Go(func() { nodes[i], errs[i] = node.Start(h.Root(), aliasedHost{h, &actual}, cfg) })
+	}
+	wg.Wait()
+	require.NoError(t, errors.Join(errs...))
+	return nodes, func() {
+		for i, n := range nodes {
+			wg.Go(func() { errs[i] = n.Stop(scopes[i]) })
+		}
+		wg.Wait()
+		require.NoError(t, errors.Join(errs...))
+	}
+}
+
+// eventsClient writes and checks fixtureTopic, in which each record's value names its partition and offset.
+type eventsClient struct {
+	*kgo.Client
+	t     *testing.T
+	ctx   context.Context
+	seeds []string
+}
+
+func newEventsClient(t *testing.T, seeds []string, opts ...kgo.Opt) eventsClient {
+	cl, err := kgo.NewClient(append(opts, kgo.SeedBrokers(seeds...), kgo.RecordPartitioner(kgo.ManualPartitioner()),
+		kgo.MetadataMinAge(50*time.Millisecond), kgo.FetchMaxWait(100*time.Millisecond), kgo.RequestRetries(1000),
+		kgo.RetryBackoffFn(func(int) time.Duration { return 50 * time.Millisecond }))...)
+	require.NoError(t, err)
+	ctx, cancel := context.WithTimeout(t.Context(), upgradeTimeout)
+	t.Cleanup(cancel)
+	t.Cleanup(cl.Close)
+	return eventsClient{cl, t, ctx, seeds}
+}
+
+func eventValue(partition int32, offset int64) string { return fmt.Sprintf("%d/%d", partition, offset) }
+
+// produce appends the records [from, to) to every partition, idempotently.
+func (c eventsClient) produce(from, to int64) error {
+	var records []*kgo.Record
+	for offset := from; offset < to; offset++ {
+		for p := range int32(fixturePartitions) {
+			records = append(records, &kgo.Record{Topic: fixtureTopic, Partition: p, Value: []byte(eventValue(p, offset))})
+		}
+	}
+	return c.ProduceSync(c.ctx, records...).FirstErr()
+}
+
+// requireRecords checks that every partition holds the records [0, end), in order and once each.
+func (c eventsClient) requireRecords(end int64) {
+	reader := newEventsClient(c.t, c.seeds, kgo.ConsumeTopics(fixtureTopic))
+	defer reader.Close()
+	var next [fixturePartitions]int64
+	for left := fixturePartitions * end; left > 0; {
+		fetches := reader.PollFetches(c.ctx)
+		require.NoError(c.t, fetches.Err(), "read up to %v of %d", next, end)
+		for r := range fetches.RecordsAll() {
+			require.Less(c.t, r.Offset, end)
+			require.Equal(c.t, next[r.Partition], r.Offset)
+			require.Equal(c.t, eventValue(r.Partition, r.Offset), string(r.Value))
+			next[r.Partition]++
+			left--
+		}
+	}
+}
+
+func (c eventsClient) requireCommitted(group string, offset int64) {
+	got, err := kadm.NewClient(c.Client).FetchOffsets(c.ctx, group)
+	require.NoError(c.t, err)
+	for p := range int32(fixturePartitions) {
+		require.Equal(c.t, offset, got[fixtureTopic][p].At, "group %s, partition %d", group, p)
+	}
+}
+
+// requireDeduplicated resends a partition's last batch, as a producer that missed the response does.
+func (c eventsClient) requireDeduplicated(partition int32) {
+	topics, err := kadm.NewClient(c.Client).ListTopics(c.ctx, fixtureTopic)
+	require.NoError(c.t, err)
+	topic := topics[fixtureTopic]
+	leader := c.Broker(int(topic.Partitions[partition].Leader))
+
+	fetch, part := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
+	part.Partition, part.FetchOffset, part.PartitionMaxBytes = partition, fixtureRecords-1, 1<<20
+	fetch.MinBytes, fetch.MaxWaitMillis = 1, int32(upgradeTimeout.Milliseconds())
+	fetch.Topics = []kmsg.FetchRequestTopic{
+		{Topic: fixtureTopic, TopicID: topic.ID, Partitions: []kmsg.FetchRequestTopicPartition{part}},
+	}
+	fetched, err := fetch.RequestWith(c.ctx, leader)
+	require.NoError(c.t, err)
+	var batch kmsg.RecordBatch
+	require.NoError(c.t, batch.ReadFrom(fetched.Topics[0].Partitions[0].RecordBatches))
+	stored := batch.FirstOffset
+	batch.FirstOffset = 0
+
+	produce := kmsg.NewPtrProduceRequest()
+	produce.Topics = []kmsg.ProduceRequestTopic{{Topic: fixtureTopic, TopicID: topic.ID,
+		Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: partition, Records: batch.AppendTo(nil)}}}}
+	produced, err := produce.RequestWith(c.ctx, leader)
+	require.NoError(c.t, err)
+	require.Zero(c.t, produced.Topics[0].Partitions[0].ErrorCode)
+	require.Equal(c.t, stored, produced.Topics[0].Partitions[0].BaseOffset)
+}
+
+// runWeir runs a command of this build in this process.
+func runWeir(args ...string) (string, error) {
+	var out strings.Builder
+	cmd := rootCommand()
+	cmd.SetOut(&out)
+	cmd.SetArgs(args)
+	err := cmd.Execute()
+	return out.String(), err
+}
+
+func writeStoreConfig(t *testing.T, dir string) string {
+	path := filepath.Join(dir, "store.yaml")
+	config := fmt.Sprintf("type: FILESYSTEM\nconfig:\n  directory: %s\n", filepath.Join(dir, "store"))
+	require.NoError(t, os.WriteFile(path, []byte(config), 0o644))
+	return path
+}
+
+func requireCleanFsck(t *testing.T, dir string, nodes int) {
+	args := []string{"--data", nodeDir(dir, 1)}
+	if nodes > 1 {
+		args = []string{"--volumes", filepath.Join(dir, "volumes")}
+		for id := 1; id <= nodes; id++ {
+			args = append(args, nodeDir(dir, id))
+		}
+	}
+	out, err := runWeir(append([]string{"fsck", "--objstore-config", writeStoreConfig(t, dir)}, args...)...)
+	require.NoError(t, err, out)
+}
+
+func requireLevel(t *testing.T, n *node.Node, want metadata.Level) {
+	require.Eventually(t, func() (reached bool) {
+		n.Metadata().Read(func(s *metadata.State) { reached = s.Level() == want })
+		return reached
+	}, upgradeTimeout, 10*time.Millisecond)
+}
+
+func TestReleasedDataOpensWhole(t *testing.T) {
+	for _, f := range fixtures() {
+		t.Run(f.name(), func(t *testing.T) {
+			t.Parallel()
+			dir := f.unpack(t)
+			nodes, stop := f.start(t, dir)
+			for _, n := range nodes { // until then clients may be told the fixture's endpoints
+				require.Eventually(t, func() bool { return knowsEndpoints(n, nodes) }, upgradeTimeout, 10*time.Millisecond)
+			}
+			c := newEventsClient(t, []string{nodes[0].Advertised()})
+			c.requireRecords(fixtureRecords)
+			for group, offset := range fixtureGroups {
+				c.requireCommitted(group, offset)
+			}
+			for p := range int32(fixturePartitions) {
+				c.requireDeduplicated(p)
+			}
+			if f.nodes > 1 {
+				requireLevel(t, nodes[0], metadata.LevelBase)
+				sc, next := fixtureHost(t, dir, "").Root(), 0
+				require.Eventually(t, func() bool {
+					next++
+					return nodes[next%f.nodes].Controller().Upgrade(sc, metadata.LevelNewest) == nil
+				}, upgradeTimeout, 10*time.Millisecond)
+			}
+			requireLevel(t, nodes[0], metadata.LevelNewest)
+			require.NoError(t, c.produce(fixtureRecords, fixtureRecords+5))
+			c.requireRecords(fixtureRecords + 5)
+			c.Close()
+			stop()
+			requireCleanFsck(t, dir, f.nodes)
+		})
+	}
+}
+
+// knowsEndpoints reports whether n's metadata has the current Kafka endpoint of every node.
+func knowsEndpoints(n *node.Node, nodes []*node.Node) bool {
+	known := 0
+	n.Metadata().Read(func(s *metadata.State) {
+		for _, other := range nodes {
+			b, _ := s.Broker(other.ID())
+			if len(b.Endpoints) > 0 && fmt.Sprint(b.Endpoints[0].Host, ":", b.Endpoints[0].Port) == other.Advertised() {
+				known++
+			}
+		}
+	})
+	return known == len(nodes)
+}
+
+// Replicas of a mixed cluster diverge unless both releases apply a log to the same state.
+func TestReleasedLogReplaysToTheIdenticalSnapshot(t *testing.T) {
+	for _, f := range fixtures() {
+		t.Run(f.name(), func(t *testing.T) {
+			want, err := os.ReadFile(f.file(".snapshot"))
+			require.NoError(t, err)
+			h := fixtureHost(t, nodeDir(f.unpack(t), 1), "")
+			c, err := controller.Open(h.Root(), h, controller.Config{LogBytes: fixtureRingBytes})
+			require.NoError(t, err)
+			require.NoError(t, c.Close(h.Root()))
+			c.Read(func(s *metadata.State) {
+				_, replayed := s.TopicByName(fixtureTopic)
+				require.True(t, replayed)
+				require.Equal(t, want, s.Snapshot())
+			})
+		})
+	}
+}

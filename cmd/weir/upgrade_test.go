@@ -1,0 +1,264 @@
+//go:build integration
+
+package main
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/weirmq/weir/localcluster"
+)
+
+func runIn(t *testing.T, dir string, args ...string) {
+	cmd := exec.Command(args[0], args[1:]...)
+	cmd.Dir = dir
+	out, err := cmd.CombinedOutput()
+	require.NoError(t, err, "%v: %s", args, out)
+}
+
+// releasedSource extracts the released commit from the repository's history.
+func releasedSource(t *testing.T) string {
+	dir := t.TempDir()
+	runIn(t, "../..", "git", "archive", "-o", filepath.Join(dir, "source.tar"), releasedCommit)
+	runIn(t, dir, "tar", "xf", "source.tar")
+	return dir
+}
+
+func goBuild(t *testing.T, dir, pkg string) string {
+	binary := filepath.Join(t.TempDir(), "binary")
+	runIn(t, dir, "go", "build", "-trimpath", "-buildvcs=false", "-o", binary, pkg)
+	return binary
+}
+
+// deployment is a standalone server or a cluster of real processes whose binary can be replaced.
+type deployment struct {
+	*localcluster.Cluster
+	t    *testing.T
+	dir  string
+	down func()
+}
+
+func deploy(t *testing.T, binary string, nodes int, settings map[string]string) *deployment {
+	d := &deployment{t: t, dir: t.TempDir()}
+	d.install(binary)
+	settings["wal-size"], settings["metadata-size"] = fmt.Sprint(fixtureRingBytes), fmt.Sprint(fixtureRingBytes)
+	var err error
+	d.Cluster, err = localcluster.New(localcluster.Spec{
+		Binary: filepath.Join(d.dir, "weir"), Dir: d.dir, Controllers: nodes, Brokers: nodes, Set: settings, NoGossip: true,
+	}, t.Logf)
+	require.NoError(t, err)
+	d.down = sync.OnceFunc(func() { d.Down() })
+	t.Cleanup(d.cleanup)
+	if n := d.Nodes()[0]; nodes == 1 {
+		config := fmt.Sprintf("listen: %s\nhttp: %s\ndata: %s\nobjstore-config: %s\nmemory: 256MiB\n",
+			n.Kafka, n.HTTP, n.Data, writeStoreConfig(t, d.dir))
+		for name, value := range settings {
+			config += name + ": " + value + "\n"
+		}
+		require.NoError(t, os.WriteFile(n.Config, []byte(config), 0o644))
+	}
+	require.NoError(t, d.StartAll(t.Context()))
+	require.Eventually(t, func() bool { return nodes == 1 || d.allVote() }, upgradeTimeout, 100*time.Millisecond)
+	return d
+}
+
+func (d *deployment) allVote() bool {
+	view, err := lookAtCluster(d.Nodes()[0].Cluster)
+	return err == nil && len(view.Nodes) == len(d.Nodes()) &&
+		!slices.ContainsFunc(view.Nodes, func(n nodeView) bool { return n.Raft == "" || n.Raft == "learner" })
+}
+
+func (d *deployment) cleanup() {
+	for _, id := range d.Running() {
+		assert.NoError(d.t, d.Kill(id))
+	}
+	d.down()
+	for _, n := range d.Nodes() {
+		if log, err := os.ReadFile(n.Log); err == nil && d.t.Failed() {
+			d.t.Logf("node %d:\n%s", n.ID, log[max(0, len(log)-4000):])
+		}
+	}
+}
+
+// install selects the binary for the next starts.
+func (d *deployment) install(binary string) {
+	link := filepath.Join(d.dir, "weir")
+	require.NoError(d.t, os.RemoveAll(link))
+	require.NoError(d.t, os.Symlink(binary, link))
+}
+
+// restart stops a node gracefully, if it runs, and starts it on binary.
+func (d *deployment) restart(id int, binary string, args ...string) error {
+	ctx, cancel := context.WithTimeout(d.t.Context(), localcluster.StopMax+localcluster.ReadyMax)
+	defer cancel()
+	if slices.Contains(d.Running(), id) {
+		require.NoError(d.t, d.Stop(ctx, id))
+	}
+	d.install(binary)
+	require.NoError(d.t, d.SetArgs(id, args))
+	return d.Start(ctx, id)
+}
+
+func (d *deployment) roll(binary string, args ...string) {
+	for _, n := range d.Nodes() {
+		require.NoError(d.t, d.restart(n.ID, binary, args...))
+		time.Sleep(time.Second) // run under load in this mix of versions
+	}
+}
+
+func (d *deployment) client(opts ...kgo.Opt) eventsClient {
+	return newEventsClient(d.t, d.Bootstrap(), opts...)
+}
+
+// requireOutput repeats a cluster subcommand until its output or error contains want.
+func (d *deployment) requireOutput(subcommand, want string) {
+	require.EventuallyWithT(d.t, func(t *assert.CollectT) {
+		out, err := runWeir("cluster", subcommand, "--cluster", d.Nodes()[0].Cluster)
+		assert.Contains(t, fmt.Sprint(out, err), want)
+	}, 30*time.Second, 200*time.Millisecond)
+}
+
+func (c eventsClient) createTopic(name string, partitions int32) {
+	_, err := kadm.NewClient(c.Client).CreateTopic(c.ctx, partitions, -1, nil, name)
+	require.NoError(c.t, err)
+}
+
+func (c eventsClient) commit(group string, offset int64) {
+	var offsets kadm.Offsets
+	for p := range int32(fixturePartitions) {
+		offsets.AddOffset(fixtureTopic, p, offset, -1)
+	}
+	require.NoError(c.t, kadm.NewClient(c.Client).CommitAllOffsets(c.ctx, group, offsets))
+}
+
+// load produces until the returned function is called, which checks that every record was stored once.
+func (c eventsClient) load() (finish func()) {
+	c.createTopic(fixtureTopic, fixturePartitions)
+	require.NoError(c.t, c.produce(0, 1))
+	running, stop := context.WithCancel(c.ctx)
+	var wg sync.WaitGroup
+	var err error
+	var stall time.Duration
+	end := int64(1)
+	wg.Go(func() {
+		for ; err == nil && running.Err() == nil; end += 10 {
+			began := time.Now()
+			err = c.produce(end, end+10)
+			stall = max(stall, time.Since(began))
+		}
+	})
+	return func() {
+		stop()
+		wg.Wait()
+		require.NoError(c.t, err)
+		c.requireRecords(end)
+		c.t.Logf("%d records, longest produce %v", end*fixturePartitions, stall)
+	}
+}
+
+func TestUpgradeFromTheRelease(t *testing.T) {
+	released, current := goBuild(t, releasedSource(t), "./cmd/weir"), goBuild(t, ".", ".")
+	for _, wal := range []string{walOnVolume, walOfObjects} {
+		settings := map[string]string{"wal": wal, "upload-age": "200ms"}
+		t.Run("cluster-"+wal, func(t *testing.T) { rollCluster(deploy(t, released, 3, settings), released, current) })
+		t.Run("standalone-"+wal, func(t *testing.T) { rollServer(deploy(t, released, 1, settings), released, current) })
+	}
+	t.Run("full-metadata", func(t *testing.T) {
+		recoverFull(deploy(t, released, 3, map[string]string{"upload-age": "10ms", "drain": "2s"}), current)
+	})
+}
+
+func rollCluster(d *deployment, released, current string) {
+	c := d.client()
+	finish := c.load()
+	d.requireOutput("upgrade", "controller 1 supports only level 2; controller 2 supports only level 2")
+	d.roll(current)
+	c.commit("group", 1)
+	d.requireOutput("status", "feature level 2")
+	require.NoError(d.t, d.restart(3, released))
+	d.requireOutput("upgrade", "controller 3 supports only level 2")
+	d.roll(released)
+	c.requireCommitted("group", 1)
+	d.roll(current)
+	d.requireOutput("upgrade", "raised the feature level from 2 to 3")
+	d.requireOutput("upgrade", "already at feature level 3")
+	require.ErrorContains(d.t, d.restart(3, released), "newer")
+	require.NoError(d.t, d.restart(3, current))
+	finish()
+	c.requireCommitted("group", 1)
+	d.down()
+	requireCleanFsck(d.t, d.dir, 3)
+}
+
+func rollServer(d *deployment, released, current string) {
+	finish := d.client().load()
+	d.roll(current, "--max-feature-level", "2")
+	require.NoError(d.t, d.Kill(1))
+	d.roll(released)
+	d.roll(current)
+	require.ErrorContains(d.t, d.restart(1, released), "newer")
+	d.roll(current)
+	finish()
+	d.down()
+	requireCleanFsck(d.t, d.dir, 1)
+}
+
+// recoverFull fills the metadata and then the WALs of a released cluster, and upgrades it.
+func recoverFull(d *deployment, current string) {
+	const partitions = 3000
+	c := d.client(kgo.ProducerBatchCompression(kgo.NoCompression()))
+	c.createTopic(fixtureTopic, fixturePartitions)
+	c.createTopic("wide", partitions)
+	require.NoError(d.t, c.produce(0, 10))
+	acked, rounds := make(chan error, 1), int64(0)
+	for size, blocked := 1, false; !blocked; rounds++ {
+		records := make([]*kgo.Record, partitions)
+		for p := range records {
+			records[p] = &kgo.Record{Topic: "wide", Partition: int32(p), Value: make([]byte, size)}
+		}
+		go func() { acked <- c.ProduceSync(c.ctx, records...).FirstErr() }()
+		patience := upgradeTimeout
+		if size > 1 {
+			patience = 8 * time.Second
+		}
+		select {
+		case err := <-acked:
+			require.NoError(d.t, err)
+		case <-time.After(patience):
+			blocked = true
+		}
+		if view, err := lookAtCluster(d.Nodes()[0].Cluster); err == nil && view.Metadata >= view.MetadataMax*7/8 {
+			size = 8 << 10
+		}
+	}
+	d.t.Logf("full after %d rounds", rounds)
+	for _, n := range d.Nodes() {
+		require.NoError(d.t, d.Kill(n.ID)) // it cannot drain
+		require.NoError(d.t, d.restart(n.ID, current))
+	}
+	d.requireOutput("upgrade", "raised the feature level from 2 to 3")
+	require.NoError(d.t, <-acked)
+	require.NoError(d.t, c.produce(10, 20))
+	c.requireRecords(20)
+	ends, err := kadm.NewClient(c.Client).ListEndOffsets(c.ctx, "wide")
+	require.NoError(d.t, err)
+	for p := range int32(partitions) {
+		require.Equal(d.t, rounds, ends["wide"][p].Offset, "partition %d", p)
+	}
+	view, err := lookAtCluster(d.Nodes()[0].Cluster)
+	require.NoError(d.t, err)
+	d.t.Logf("%d bytes of metadata, room for %d", view.Metadata, view.MetadataMax)
+	require.Less(d.t, view.Metadata, view.MetadataMax*3/4)
+}
