@@ -1,6 +1,7 @@
 package broker_test
 
 import (
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -217,4 +218,42 @@ func TestRetentionWaitsForTheFeatureLevel(t *testing.T) {
 		c.idle(retentionPass)
 		assert.Equal(t, 1, c.offsetAt(-2))
 	})
+}
+
+func TestRetentionDescendsThroughManifests(t *testing.T) {
+	const objects, hour = 40, 3_600_000
+	r := newCluster(t, 0)
+	m := r.add()
+	m.shape = func(_ host.Host, c *broker.Config, s objectstore.Store) objectstore.Store {
+		c.Merge, c.Stream.UploadAge = broker.Merge{FanIn: 3, SmallRunBytes: 1}, 100*time.Millisecond
+		return s
+	}
+	r.begin(m)
+	r.serves(m)
+	r.raiseFeatureLevel()
+	r.do(m, func(c *wire) {
+		c.topic(wireTopic, 1)
+		now := c.h.Wall().UnixMilli()
+		for age := int64(2 * objects); age > 0; age -= 2 { // one batch of 69 bytes for each hour
+			assert.Zero(t, c.produceStamped(now-age*hour)+c.produceStamped(now-(age-1)*hour))
+			c.idle(time.Second)
+		}
+	})
+	r.kill(m)
+	r.revive(m)
+	r.leads(m, 0)
+	id := r.partition(wireTopic, 0).Stream
+	r.state(func(s *metadata.State) {
+		first, _ := s.Covering(id, 0)
+		require.True(t, first.Manifest && first.End > 21, "%+v", first)
+	})
+	r.do(m, func(c *wire) {
+		c.setConfig("retention.ms", strconv.Itoa(70*hour))
+		c.idle(retentionPass)
+		assert.Equal(t, 11, c.offsetAt(-2))
+		c.setConfig("retention.bytes", strconv.Itoa(59*69))
+		c.idle(retentionPass)
+		assert.InDelta(t, 19, c.offsetAt(-2), 2, "59 batches stay, and at most a sixteenth more")
+	})
+	require.Zero(t, m.b.Counters().RetentionErrors.Load())
 }
