@@ -77,6 +77,9 @@ const (
 	RepeatInit                  // a client asks for a producer id twice
 	SlowConsumer                // a client reads its answer slowly
 	StaleMetadata               // a client acts on metadata that is no longer true
+	WrongBucket                 // an operator starts a node against another bucket
+	StaleData                   // an operator starts old copies of the data directories
+	ClonedData                  // an operator starts a server beside a clone of its data directory
 	kindCount
 )
 
@@ -249,6 +252,9 @@ var infos = [kindCount]Info{
 	RepeatInit:    {ID: "K1.repeat-init", On: OnClient, When: "a producer id is asked for"},
 	SlowConsumer:  {ID: "K1.slow-consumer", On: OnClient, When: "a fetch"},
 	StaleMetadata: {ID: "K1.stale-metadata", On: OnClient, When: "a request to a partition"},
+	WrongBucket:   {ID: "M1.wrong-bucket", On: OnMachine, When: "a restart; a plan cannot cause it"},
+	StaleData:     {ID: "M1.stale-data", On: OnMachine, When: "the end of a run; a plan cannot cause it"},
+	ClonedData:    {ID: "M1.cloned-data", On: OnMachine, When: "the end of a run; a plan cannot cause it"},
 }
 
 // Info returns what is known of the kind.

@@ -217,7 +217,9 @@ func TestWhatIsLeftOverIsTold(t *testing.T) {
 	s := killed(t)
 	var some string
 	for some = range s.objects {
-		break
+		if !strings.HasPrefix(some, "clusters/") {
+			break
+		}
 	}
 	parts := strings.Split(some, "/")
 	key := func(epoch, seq int) string {

@@ -24,6 +24,7 @@ const RestoreOperator = "weir restore"
 type Salvage struct {
 	Epoch    int64    // a broker epoch above every one that the lost cluster issued
 	Nonce    UUID     // of that epoch's claim; random
+	Disk     UUID     // of the restored node
 	Progress Progress // the newest that the lost cluster reported
 	Brokers  []int32  // every broker id in a key
 
@@ -84,14 +85,17 @@ func (b *rebuild) retireBrokers() {
 	nonce := b.found.Nonce
 	ids := append(slices.Sorted(maps.Keys(b.brokers)), b.found.Brokers...)
 	for _, id := range ids {
-		b.brokers[id] = &broker{id: id, epoch: b.found.Epoch, nonce: nonce, disk: nonce, deregistered: true}
+		b.brokers[id] = &broker{id: id, epoch: b.found.Epoch, nonce: nonce, disk: b.found.Disk, deregistered: true}
 	}
 	b.nextBrokerEpoch = b.found.Epoch + 1
 	if len(ids) > 0 { // new ranges name this WAL, which never existed
-		b.wals[nonce] = &wal{id: nonce, broker: ids[0], disk: nonce, volume: nonce, generation: 1}
+		b.wals[nonce] = &wal{id: nonce, broker: ids[0], disk: b.found.Disk, volume: nonce, generation: 1}
 	}
 	for _, w := range b.sortedWals() {
 		w.release()
+		if _, fenced := b.found.WALStarts[w.id]; fenced {
+			w.generation++ // as in its tombstone
+		}
 		w.deleted = w.kind == metadatapb.WalKind_WAL_KIND_VOLUME
 	}
 }

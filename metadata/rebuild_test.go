@@ -82,6 +82,7 @@ func salvageOf(snapshot, final *State) Salvage {
 		}
 		return 0, true
 	}}
+	found.Disk = UUID{8, 8}
 	for _, id := range final.sortedStreams() {
 		for _, c := range final.Coverages(id, 0, math.MaxInt) {
 			if snapshot.objects[c.Object] == nil {

@@ -230,8 +230,7 @@ func TestNothingIsAcknowledgedBehindAHole(t *testing.T) {
 // Without the store the copy cannot be made: the stop says so, and the next start does it.
 func TestAStopSaysThatAHoleIsNotQuarantined(t *testing.T) {
 	r := spoilt(t, 21)
-	r.w.SetFaults(sim.Faults{StoreError: sim.Always})
-	require.NoError(t, r.boot())
+	require.NoError(t, r.bootIntoOutage())
 	require.Error(t, r.stop())
 	require.Empty(t, r.quarantines())
 	r.w.SetFaults(sim.Faults{})
@@ -245,8 +244,7 @@ func TestAStopSaysThatAHoleIsNotQuarantined(t *testing.T) {
 // no commit across the hole, so that the WAL would keep what lies behind it for ever.
 func TestAHoleStaysOneWhenItsBlockCanBeReadAgain(t *testing.T) {
 	r := spoilt(t, 24)
-	r.w.SetFaults(sim.Faults{StoreError: sim.Always})
-	require.NoError(t, r.boot())
+	require.NoError(t, r.bootIntoOutage())
 	r.client(offline)
 	r.m.KillWith(sim.KeepUnsynced)
 	r.w.SetFaults(sim.Faults{})

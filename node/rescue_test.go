@@ -23,8 +23,7 @@ func TestARescueBesideAHoleClosesTheOthers(t *testing.T) {
 	r.change = func(c *node.Config) {
 		c.UploadAge, c.Collect.Every, c.StorePut = time.Hour, time.Hour, time.Second
 	}
-	r.w.SetFaults(sim.Faults{StoreError: sim.Always})
-	require.NoError(t, r.boot())
+	require.NoError(t, r.bootIntoOutage())
 	r.client(func(c *client) error {
 		if err := c.h.Sleep(c.sc, 10*time.Second); err != nil { // the copy has failed, and is tried again in an hour
 			return err

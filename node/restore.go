@@ -58,13 +58,13 @@ func Restore(sc *host.Scope, h host.Host, cfg Config, cluster metadata.UUID) (_ 
 	if err != nil {
 		return Restored{}, err
 	}
-	result, err := restore.Run(sc, n.bucket())
+	id := Identity{Node: cfg.NodeID, Cluster: n.cluster}
+	h.Secret(id.Disk[:])
+	result, err := restore.Run(sc, n.bucket(), id.Disk)
 	if err != nil {
 		return Restored{}, err
 	}
 	// The identity goes first: a server refuses it without a log, whereas it would found a new cluster without both.
-	id := Identity{Node: cfg.NodeID, Cluster: n.cluster}
-	h.Secret(id.Disk[:])
 	if err := storeIdentity(n.node, id); err != nil {
 		return Restored{}, err
 	}

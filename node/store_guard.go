@@ -187,6 +187,7 @@ func (g *storeGuard) reportOtherClusters(sc *host.Scope) {
 func (g *storeGuard) publish(fail func(error)) {
 	p := &bucket.Publisher{
 		Guard: &g.guard, Controller: g.n.controller, View: g.controllerView(), Period: g.n.cfg.Collect.Every,
+		Private: g.n.cfg.Store == nil,
 	}
 	g.n.h.Go(g.tasks, "node.backup", func(sc *host.Scope) {
 		if err := p.Run(sc); errors.Is(err, ErrStaleData) {

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirmq/weir/broker/batch"
+	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/node"
 	"github.com/weirmq/weir/objectstore"
@@ -115,6 +116,32 @@ func (r *rig) requireRefused(want error, starts int) {
 	require.Equal(r.t, before, bucketContent(r.w))
 }
 
+// claimWatcher calls claimed after the put of an epoch claim, which ends the store check of a start.
+type claimWatcher struct {
+	objectstore.Store
+	claimed func()
+}
+
+func (s claimWatcher) PutIfAbsent(sc *host.Scope, key string, body objectstore.Body) error {
+	if strings.Contains(key, "/epochs/") {
+		defer s.claimed()
+	}
+	return s.Store.PutIfAbsent(sc, key, body)
+}
+
+// bootIntoOutage starts the server and fails every store request from the beginning of its recovery on.
+func (r *rig) bootIntoOutage() error {
+	change := r.change
+	defer func() { r.change = change }()
+	r.change = func(c *node.Config) {
+		c.Store = claimWatcher{c.Store, func() { r.w.SetFaults(sim.Faults{StoreError: sim.Always}) }}
+		if change != nil {
+			change(c)
+		}
+	}
+	return r.boot()
+}
+
 func TestWrongBucketIsRefusedAndLosesNothing(t *testing.T) {
 	forEachStorageMode(t, func(t *testing.T, r *rig) {
 		r.appendValues("a", "b")
@@ -179,7 +206,7 @@ func TestCloneOfAnIdleServerStopsTheOriginal(t *testing.T) {
 		r.elapse(time.Minute)
 		clone := r.copyData("clone", dataVolumes...)
 		require.NoError(t, clone.boot(), "nothing tells it from a restart")
-		r.elapse(2 * time.Second)
+		r.elapse(6 * time.Second)
 		require.ErrorIs(t, r.ended, node.ErrStaleData)
 		r.m.Kill()
 		require.NoError(t, clone.stop())

@@ -12,8 +12,10 @@ import (
 	"github.com/weirmq/weir/metadata/metadatapb"
 )
 
-// publishPause is the shortest time between two rounds of a Publisher.
-const publishPause = 200 * time.Millisecond
+const (
+	publishPause  = 50 * time.Millisecond // the shortest time between two rounds of a Publisher
+	takeoverCheck = 5 * time.Second       // how often it looks for a clone or a restore
+)
 
 // Controller is the controller of this node.
 type Controller interface {
@@ -27,6 +29,7 @@ type Publisher struct {
 	Controller Controller
 	View       View
 	Period     time.Duration // of the collector
+	Private    bool          // the store is inside the data directory, so a clone has its own
 
 	saved    SnapshotID
 	savedAt  host.Time
@@ -44,25 +47,30 @@ type Publisher struct {
 func (p *Publisher) Run(sc *host.Scope) error {
 	h := p.Guard.Host
 	for index := uint64(0); ; {
-		pause := publishPause
+		wait, earliest := takeoverCheck, h.Now().Add(publishPause)
 		if leads, _ := p.Controller.Leads(); leads {
 			err := p.round(sc)
 			if errors.Is(err, ErrStale) {
 				return err
 			}
 			if err != nil {
-				pause = max(pause, p.Period)
+				earliest = h.Now().Add(max(p.Period, publishPause))
 				p.warn(sc, err)
 			}
+			if index > p.covered { // a snapshot will come due
+				wait = min(p.Period, time.Second)
+			}
 		}
-		if err := h.Sleep(sc, pause); err != nil {
-			return err
-		}
-		next, err := p.Controller.Wait(sc, index, h.Now().Add(min(p.Period, time.Second)))
+		next, err := p.Controller.Wait(sc, index, h.Now().Add(wait))
 		if err != nil && !errors.Is(err, host.ErrTimeout) {
 			return err
 		}
 		index = max(index, next)
+		if pause := earliest.Sub(h.Now()); pause > 0 {
+			if err := h.Sleep(sc, pause); err != nil {
+				return err
+			}
+		}
 	}
 }
 
@@ -80,8 +88,8 @@ func (p *Publisher) round(sc *host.Scope) error {
 	if err := p.closeGate(sc); err != nil {
 		return err
 	}
-	if now := g.Host.Now(); now >= p.checkAt {
-		p.checkAt = now.Add(p.Period)
+	if now := g.Host.Now(); now >= p.checkAt && !p.Private {
+		p.checkAt = now.Add(takeoverCheck)
 		if err := g.checkSuperseded(sc, p.View); err != nil {
 			return err
 		}

@@ -38,9 +38,9 @@ type run struct {
 	ranEpoch int64
 }
 
-// Run restores the cluster of b. From then on the cluster's earlier data directories are refused.
-func Run(sc *host.Scope, b bucket.Bucket) (Result, error) {
-	r := &run{Bucket: b}
+// Run restores the cluster of b for the node with the given disk. From then on earlier data directories are refused.
+func Run(sc *host.Scope, b bucket.Bucket, disk metadata.UUID) (Result, error) {
+	r := &run{Bucket: b, found: metadata.Salvage{Disk: disk}}
 	b.Host.Secret(r.found.Nonce[:])
 	r.found.Nonce = metadata.VerifiedNonce(b.Cluster, r.found.Nonce)
 	for _, step := range []func(*host.Scope) error{r.load, r.fence, r.salvage, r.findEnds} {

@@ -48,7 +48,8 @@ func (r *run) finish() error {
 	}
 	r.rests = r.counts.Gone+r.counts.Frozen == 0
 	r.audit("after the stop")
-	return r.w.Err()
+	r.closing = true
+	return r.mistakes.Finish()
 }
 
 // atRest waits until nothing is left to be done.

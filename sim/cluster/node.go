@@ -76,6 +76,10 @@ func (n *node) boot() {
 		n.r.crowd.Count(fault.TinySettings)
 	}
 	n.m.Boot(func(h host.Host, sc *host.Scope) {
+		if n.r.mistakes.StartWrongly(sc, h, n.config) {
+			n.m.KillWith(sim.KeepUnsynced)
+			return
+		}
 		err := n.serve(h, sc)
 		if err == nil || sc.Err() != nil || n.ended { // it was stopped, or its machine died
 			return

@@ -28,6 +28,7 @@ type run struct {
 
 	faults    fault.Plan
 	strikes   []workload.Struck // that were carried out
+	mistakes  workload.Mistakes
 	holders   holders
 	ledger    *workload.Ledger
 	puts      int
@@ -144,7 +145,9 @@ func (r *run) work() error {
 		return r.explained(err)
 	}
 	began := r.crowd.Began()
+	var servers []workload.Server
 	for _, n := range r.nodes {
+		servers = append(servers, workload.Server{Machine: n.m, Config: n.config})
 		if n.Late > 0 {
 			r.w.After(host.Time(n.Late), n.boot)
 		}
@@ -152,6 +155,7 @@ func (r *run) work() error {
 	r.planUpgrade()
 	r.planStrikes()
 	r.planAudits()
+	r.mistakes.Begin(r.crowd, r.ledger, servers...)
 	r.crowd.Start()
 	if err := r.w.RunUntil(began.Add(r.set.Duration)); err != nil {
 		return err

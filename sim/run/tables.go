@@ -138,6 +138,7 @@ func (d Demands) unmet(rows []FaultRow, seeds int) []string {
 // are no events but conditions.
 var alone = []fault.Kind{
 	fault.StaleChunk, fault.Truncated, fault.FileMissing, fault.Wipe, fault.SwapVolumes, fault.TinySettings,
+	fault.WrongBucket, fault.StaleData, fault.ClonedData,
 }
 
 func betweenWanted(id string) bool {

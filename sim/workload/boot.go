@@ -39,6 +39,10 @@ func (r *run) boot() {
 	}
 	r.m.Boot(func(h host.Host, sc *host.Scope) {
 		r.lookAtTails()
+		if r.mistakes.StartWrongly(sc, h, r.config) {
+			r.m.KillWith(sim.KeepUnsynced)
+			return
+		}
 		err := r.serve(h, sc)
 		if err == nil || sc.Err() != nil || r.stopping { // it was stopped, or its machine died
 			return

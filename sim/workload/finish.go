@@ -124,5 +124,6 @@ func (r *run) stop() error {
 		return blame(oracleLiveness, "the node does not stop: %w", err)
 	}
 	r.audits.audit("after the stop", true)
-	return r.w.Err()
+	r.closing = true
+	return r.mistakes.Finish()
 }

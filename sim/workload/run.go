@@ -40,6 +40,7 @@ type run struct {
 	puts        int
 	restarts    int
 	crash       crashes
+	mistakes    Mistakes
 	mishaps     mishaps
 	audits      audits
 	tails       ringTails
@@ -180,6 +181,7 @@ func (r *run) work() error {
 	}
 	r.began = r.w.Now()
 	r.audits.plan()
+	r.mistakes.Begin(&r.Crowd, &r.audits.Ledger, Server{r.m, r.config})
 	if b := r.settings.Beyond; b != nil && b.At > 0 {
 		r.w.After(b.At, r.damageObject)
 	}

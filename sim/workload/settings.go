@@ -28,6 +28,8 @@ type Settings struct {
 	Beyond  *BeyondSettings `json:"beyond,omitempty"`
 	Ring    []RingDamage    `json:"ring,omitempty"` // frames of the WAL that are spoilt, beyond the promise too
 
+	Mistakes MistakeSettings `json:"mistakes,omitzero"`
+
 	Cluster *ClusterSettings `json:"cluster,omitempty"` // of a world with several nodes: package sim/cluster runs it
 }
 
