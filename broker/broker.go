@@ -50,6 +50,8 @@ type Config struct {
 	// error fails the start.
 	Registered func(*host.Scope) error
 	Bandwidth  int64 // bytes per second for fetches and the object store; 0 = unlimited
+	// NoCollector stops a standalone broker from deleting garbage objects, for an owner that runs the collector itself.
+	NoCollector bool
 }
 
 // Broker serves Kafka clients from the streams of one WAL. See the package comment.

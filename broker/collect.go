@@ -18,7 +18,7 @@ type Collect = collector.Config
 // collect runs until the scope ends.
 func (b *Broker) collect(sc *host.Scope) error {
 	var gc *collector.Collector
-	if b.cfg.Cluster == nil {
+	if b.cfg.Cluster == nil && !b.cfg.NoCollector {
 		gc = collector.New(b.h, b.cfg.Collect, b.store, b.meta)
 	}
 	sweepAt := b.h.Now().Add(b.cfg.Collect.First)
