@@ -116,6 +116,9 @@ func (s *retrying) call(sc *host.Scope, op Op, key string, do func(*host.Scope) 
 			return s.ended(op, key, attempt, end, cause)
 		}
 		pause := max(s.pause(attempt), s.wish(err))
+		if errors.Is(err, ErrDenied) { // the last attempt comes at the deadline, not a whole backoff later
+			pause = min(pause, denied.Sub(s.h.Now()))
+		}
 		if host.Buggify(s.h, "objectstore.retry.long") {
 			pause = s.policy.Max
 		}
