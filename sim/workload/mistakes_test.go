@@ -1,0 +1,30 @@
+package workload
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/weirmq/weir/fault"
+)
+
+func TestMistakesAreMadeAndRestoresAreJudged(t *testing.T) {
+	s := Plain()
+	s.Duration, s.Crash.Stops = 3*time.Second, []time.Duration{time.Second}
+	s.Mistakes = MistakeSettings{WrongBucket: 1, CopyAt: time.Second, Clone: true, RestoreAt: 2900 * time.Millisecond}
+	r := newRun(Options{Seed: 1}, NewPlan(1, s), false)
+	defer r.close()
+	require.NoError(t, r.work())
+	require.NoError(t, r.finish())
+	for _, kind := range []fault.Kind{fault.WrongBucket, fault.StaleData, fault.ClonedData} {
+		require.EqualValues(t, 1, r.fired(kind), "%s", kind)
+	}
+
+	drill := r.mistakes.disaster
+	require.NotEmpty(t, drill.report.Gaps)
+	drill.acked[0].offset++
+	require.ErrorContains(t, drill.run(false), "was acknowledged at offset")
+	drill.acked[0].offset = 1 << 60
+	require.ErrorContains(t, drill.run(false), "was reused")
+}
