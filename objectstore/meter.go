@@ -105,7 +105,11 @@ func (m *Metered) Put(sc *host.Scope, key string, body Body) error {
 // PutIfAbsent implements Store.
 func (m *Metered) PutIfAbsent(sc *host.Scope, key string, body Body) error {
 	start := m.clock.Now()
-	return m.count(OpPutIfAbsent, start, body.Size(), m.store.PutIfAbsent(sc, key, body))
+	op := OpPutIfAbsent
+	if _, upload := bodyAs[onceBody](body); upload {
+		op = OpPut // keeps uploads apart from the writes of an object WAL
+	}
+	return m.count(op, start, body.Size(), m.store.PutIfAbsent(sc, key, body))
 }
 
 // GetRange implements Store.

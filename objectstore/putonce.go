@@ -29,12 +29,17 @@ func (e *ConflictError) Unwrap() error { return ErrExists }
 // PutOnce creates the object at key and never overwrites one. It also succeeds if the key already holds exactly the
 // bytes of body, so it can be retried after an unknown outcome. Different bytes are a *ConflictError.
 func PutOnce(sc *host.Scope, store Store, key string, body Body) error {
-	err := store.PutIfAbsent(sc, key, body)
+	err := store.PutIfAbsent(sc, key, onceBody{body})
 	if errors.Is(err, ErrExists) {
 		return compare(sc, store, key, body)
 	}
 	return err
 }
+
+// onceBody marks the body of a PutOnce, which Metered counts as a put.
+type onceBody struct{ Body }
+
+func (b onceBody) Unwrap() Body { return b.Body }
 
 const (
 	// comparePiece is how many bytes are compared per GET.

@@ -84,3 +84,15 @@ func TestStoreChargesPutsAndGets(t *testing.T) {
 		require.InDelta(t, seconds, usage[c].Waited.Seconds(), 0.15)
 	}
 }
+
+func TestAPacedUploadIsMeteredAsAPut(t *testing.T) {
+	var meter *objectstore.Metered
+	simulate(t, func(w *sim.World, h host.Host, sc *host.Scope) error {
+		meter = objectstore.WithMeter(h, w.Store(h))
+		store := bandwidth.New(h, rate).Store(meter, bandwidth.Upload)
+		return errors.Join(objectstore.PutOnce(sc, store, "a", objectstore.BytesBody([]byte("upload"))),
+			store.PutIfAbsent(sc, "b", objectstore.BytesBody([]byte("wal"))))
+	})
+	require.EqualValues(t, len("upload"), meter.Totals()[objectstore.OpPut].Bytes)
+	require.EqualValues(t, len("wal"), meter.Totals()[objectstore.OpPutIfAbsent].Bytes)
+}

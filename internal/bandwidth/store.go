@@ -48,7 +48,7 @@ type pacedBody struct {
 	store *limitedStore
 }
 
-func (b pacedBody) Bulk() bool { return objectstore.IsBulk(b.Body) }
+func (b pacedBody) Unwrap() objectstore.Body { return b.Body }
 
 // Unpaced returns the body for a pass that sends nothing, such as computing a checksum.
 func (b pacedBody) Unpaced() objectstore.Body { return b.Body }
