@@ -100,6 +100,7 @@ func openDirectory(sc *host.Scope, h host.Host, dir string) (objectstore.Store, 
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", dir, err)
 	}
+	warnVolatile(h.Log(), "the object store", dir)
 	return filestore.New(h, vol, "objects", dir)
 }
 
