@@ -152,10 +152,11 @@ func (a *readAhead) locate(t *track) {
 // expand finds t's next n locations within a manifest, in a task: that may need the store.
 func (a *readAhead) expand(t *track, manifest Location, n int) {
 	a.lookups++
-	from := t.located
+	from, h := t.located, a.r.e.h
+	until := h.Now().Add(lookupWait) // the first locations must not wait for a long walk to the last
 	a.r.spawn(t, "stream.locate", 0, func(sc *host.Scope) func(bool) {
 		var found []Location
-		for from < manifest.End && len(found) < n {
+		for from < manifest.End && len(found) < n && (len(found) == 0 || h.Now() < until) {
 			loc, err := a.r.e.resolve(sc, t.id, manifest, from)
 			if err != nil || loc.Start > from || loc.End <= from {
 				break
