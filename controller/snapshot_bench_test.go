@@ -35,7 +35,6 @@ func BenchmarkSnapshotPause(b *testing.B) {
 					_, err = u.c.ReadIndex(sc)
 					require.NoError(b, err)
 					longest = max(longest, time.Since(began))
-					time.Sleep(time.Millisecond)
 				}
 			}
 			b.ReportMetric(longest.Seconds()*1000, "max-pause-ms")

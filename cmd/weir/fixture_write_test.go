@@ -1,4 +1,4 @@
-//go:build integration
+//go:build integration && fixtures
 
 package main
 
@@ -7,7 +7,6 @@ import (
 	"bytes"
 	"compress/gzip"
 	"errors"
-	"flag"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -19,12 +18,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 )
 
-var writeFixtures = flag.Bool("write-fixtures", false, "rewrite testdata/"+releasedCommit+" with the released binary")
-
+// TestWriteFixtures rewrites the frozen fixtures with the released binary.
 func TestWriteFixtures(t *testing.T) {
-	if !*writeFixtures {
-		t.Skip("the fixtures are frozen; -write-fixtures rewrites them")
-	}
 	source := releasedSource(t)
 	require.NoError(t, os.CopyFS(filepath.Join(source, "replay"), os.DirFS("testdata/replay")))
 	released, replay := goBuild(t, source, "./cmd/weir"), goBuild(t, source, "./replay")
