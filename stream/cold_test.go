@@ -150,7 +150,8 @@ func TestConsumersReadEverythingUnderSeeksPausesAndFaults(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		rng := rand.New(rand.NewPCG(rapid.Uint64().Draw(t, "seed"), 0))
 		streams := rapid.IntRange(1, 6).Draw(t, "streams")
-		a := newArchive(rapid.IntRange(1, 12).Draw(t, "objects"), streams, func(ID) int { return rng.IntN(1 << rng.IntN(17)) })
+		objects := rapid.IntRange(1, 12).Draw(t, "objects")
+		a := newArchive(objects, streams, func(ID) int { return rng.IntN(1 << rng.IntN(17)) })
 		a.fanOut = rapid.IntRange(0, 4).Draw(t, "fanOut")
 		a.onGet = func(key string) error {
 			if n := rng.IntN(20); n == 0 {
