@@ -104,6 +104,34 @@ func TestRestoreSkipsACorruptSnapshot(t *testing.T) {
 	require.Equal(t, []string{"a"}, r.valuesFrom(0))
 }
 
+// unansweredUploads stores every data object but reports a failure, so the broker commits none.
+type unansweredUploads struct{ objectstore.Store }
+
+func (s unansweredUploads) PutIfAbsent(sc *host.Scope, key string, body objectstore.Body) error {
+	err := s.Store.PutIfAbsent(sc, key, body)
+	if strings.HasPrefix(key, "clusters/") {
+		return err
+	}
+	return host.ErrTimeout
+}
+
+func TestRestoreUsesUploadsOfAFencedEpoch(t *testing.T) {
+	r := startWithTopic(t, func(c *node.Config) { c.Store = unansweredUploads{c.Store} })
+	r.appendValues("a")
+	r.elapse(time.Second)
+	r.m.Kill()
+	require.NoError(t, r.boot())
+	r.elapse(time.Second)
+	for _, key := range r.w.Objects() {
+		if _, id, err := metadata.ParseKey(key); err == nil && id.Epoch > 1 {
+			r.w.DeleteObject(key)
+		}
+	}
+	r.change = func(*node.Config) {}
+	r.loseDisksAndRestore()
+	require.Equal(t, []string{"a"}, r.valuesFrom(0))
+}
+
 func TestIdleServerWritesNoSnapshots(t *testing.T) {
 	forEachStorageMode(t, func(t *testing.T, r *rig) {
 		r.appendValues("a")

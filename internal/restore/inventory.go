@@ -14,7 +14,6 @@ import (
 type inventory struct {
 	bucket.Bucket
 	unreferenced map[metadata.ObjectID]bool // listed, and not checked yet
-	orphaned     bool                       // a manifest is missing
 	missing      map[metadata.ObjectID]bool
 	losses       map[manifestStream]loss
 }
@@ -42,7 +41,7 @@ func (v *inventory) check(sc *host.Scope, id metadata.ObjectID, isManifest bool)
 	key := id.Key(v.Cluster)
 	if !v.unreferenced[id] { // the listing may lag
 		if found, err := v.Has(sc, key); !found {
-			v.missing[id], v.orphaned = true, v.orphaned || isManifest
+			v.missing[id] = true
 			return err
 		}
 	}
@@ -57,7 +56,7 @@ func (v *inventory) check(sc *host.Scope, id metadata.ObjectID, isManifest bool)
 		return m, err
 	})
 	if bucket.Unusable(err) {
-		v.missing[id], v.orphaned = true, true
+		v.missing[id] = true
 		return nil
 	} else if err != nil {
 		return err

@@ -22,10 +22,7 @@ const concurrentReads = 4
 // salvage compares the keys in the bucket with the snapshot, and reads what is newer.
 func (r *run) salvage(sc *host.Scope) error {
 	inv := newInventory(r.Bucket)
-	brokers, destroyed := map[int32]bool{}, map[metadata.ObjectID]bool{}
-	for _, d := range r.base.Destroyed() {
-		destroyed[d.ID] = true
-	}
+	brokers := map[int32]bool{}
 	walKeys := map[metadata.UUID][]uint64{}
 	for info, err := range r.List(sc, "", "") {
 		if err != nil {
@@ -47,9 +44,16 @@ func (r *run) salvage(sc *host.Scope) error {
 		r.warnf("%d objects of the snapshot are gone: retention or a topic deletion removed them later, or the store "+
 			"lost them", len(inv.missing))
 	}
-	// An untracked key is garbage, unless it was below a manifest that is gone.
-	newer := slices.DeleteFunc(slices.SortedFunc(maps.Keys(inv.unreferenced), metadata.ObjectID.Compare),
-		func(id metadata.ObjectID) bool { return destroyed[id] || r.base.Untracked(id) && !inv.orphaned })
+	for _, d := range r.base.Destroyed() {
+		if !inv.unreferenced[d.ID] {
+			continue
+		}
+		if err := inv.check(sc, d.ID, d.Manifest); err != nil {
+			return err
+		}
+	}
+	// What remains includes abandoned uploads, which may now be the only copy of their records.
+	newer := slices.SortedFunc(maps.Keys(inv.unreferenced), metadata.ObjectID.Compare)
 	if err := r.readObjects(sc, newer); err != nil {
 		return err
 	}
