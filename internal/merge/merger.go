@@ -49,15 +49,24 @@ func New(cfg Config, b Broker, counters *Counters) *Merger {
 // how fast data can be copied.
 func (m *Merger) Run(sc *host.Scope) error {
 	tasks := host.NewGroup(m.broker.Host, sc)
-	tasks.Go("merge.round", func(sc *host.Scope) error { return m.repeat(sc, m.round) })
-	tasks.Go("merge.overflow", func(sc *host.Scope) error { return m.repeat(sc, m.indexOverflow) })
+	tasks.Go("merge.round", func(sc *host.Scope) error { return m.repeat(sc, m.round, m.policy.hasDeadlines) })
+	tasks.Go("merge.overflow", func(sc *host.Scope) error {
+		return m.repeat(sc, m.indexOverflow, func() bool { return false })
+	})
 	return tasks.Wait()
 }
 
-func (m *Merger) repeat(sc *host.Scope, step func(*host.Scope) error) error {
+// repeat runs step at most once per interval: after a failure or a metadata change, or while timed reports true.
+func (m *Merger) repeat(sc *host.Scope, step func(*host.Scope) error, timed func() bool) error {
 	h := m.broker.Host
 	for intervals := 1; h.Sleep(sc, time.Duration(intervals)*m.cfg.Interval) == nil; {
-		if err := step(sc); err == nil || errors.Is(err, errStale) || sc.Err() != nil {
+		var index uint64
+		m.broker.Meta.Read(func(s *metadata.State) { index, _ = s.Index() })
+		err := step(sc)
+		if err == nil && !timed() {
+			_, _ = m.broker.Meta.Wait(sc, index, 0) // it fails only when the broker is stopping
+		}
+		if err == nil || errors.Is(err, errStale) || sc.Err() != nil {
 			intervals = 1
 		} else {
 			intervals = min(2*intervals, maxBackoff)

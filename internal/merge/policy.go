@@ -206,6 +206,9 @@ func (p *policy) cheapToCopy(roots []metadata.Root, use usages, selected func(me
 	return live <= p.cfg.JobBytes/4
 }
 
+// hasDeadlines reports whether a job can become due without a change of metadata.
+func (p *policy) hasDeadlines() bool { return len(p.waiting)+len(p.dirty)+len(p.corrupt) > 0 }
+
 func (p *policy) isCorrupt(id metadata.ObjectID) bool { return p.corrupt[id] != 0 }
 
 // resume makes the result of an unfinished prune due at once.
