@@ -45,7 +45,7 @@ func Parse(raw []byte) (*File, error) {
 	var doc document[yaml.Node]
 	decoder := yaml.NewDecoder(bytes.NewReader(raw))
 	if err := decoder.Decode(&doc); err != nil && !errors.Is(err, io.EOF) {
-		return nil, describe(err)
+		return nil, fmt.Errorf("%w%s", describe(err), syntaxHint(raw))
 	}
 	f := &File{raw: raw, Ignored: unknownKeys(doc.Unknown)}
 	var second map[string]yaml.Node
@@ -145,5 +145,21 @@ func describe(err error) error {
 	}
 	text := unknownField.ReplaceAllString(typeErr.Errors[0], "$1 is not a known setting, remove or correct it")
 	text = wrongSection.ReplaceAllString(text, "expected settings of the form `name: value`")
-	return errors.New(strings.Replace(text, "time.Duration", "a duration such as 90s", 1))
+	return errors.New(strings.NewReplacer("into time.Duration", "into a duration such as 90s",
+		"into int", "into a whole number without quotes", "into bool", "into true or false without quotes").Replace(text))
+}
+
+// syntaxHint names leftovers of copying and pasting, which the YAML parser's errors do not.
+func syntaxHint(raw []byte) string {
+	for i, line := range strings.Split(string(raw), "\n") {
+		switch {
+		case strings.HasPrefix(strings.TrimLeft(line, " "), "\t"):
+			return fmt.Sprintf("; line %d is indented with a tab, use spaces", i+1)
+		case strings.Contains(line, "\u00a0"):
+			return fmt.Sprintf("; line %d has a non-breaking space, use a plain one", i+1)
+		case strings.HasPrefix(line, "```"):
+			return fmt.Sprintf("; remove the Markdown fence on line %d", i+1)
+		}
+	}
+	return ""
 }

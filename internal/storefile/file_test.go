@@ -35,6 +35,10 @@ func TestDurationsInGoAndPrometheusSyntax(t *testing.T) {
 
 var invalid = [][2]string{
 	{"", "type is missing"},
+	{"config:\n\tbucket: b", "line 2 is indented with a tab"},
+	{"type:\u00a0S3\nconfig:", "line 1 has a non-breaking space"},
+	{"```yaml\n" + minimal, "Markdown fence on line 1"},
+	{minimal + "  http_config: {max_conns_per_host: '9'}", "without quotes"},
 	{"type: SWIFT", "must be S3, GCS, AZURE, ALIYUNOSS or FILESYSTEM"},
 	{"s3://bucket", "line 1: expected settings"},
 	{"type: S3\nbucket: b", `bucket is missing; unknown top-level keys ["bucket"]`},
