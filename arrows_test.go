@@ -92,6 +92,7 @@ var arrows = map[string]arrow{
 	"stream/internal/rangeget":  {level: 29, may: []string{"host", "objectstore"}},
 	"stream/internal/readcache": {level: 29, may: []string{"host"}},
 
+	"internal/backoff":  {level: 2, may: []string{"host"}},
 	"internal/fanout":   {level: 2, may: []string{"host"}},
 	"internal/manifest": {level: 20, may: []string{"host", "objectstore", "metadata"}},
 	"internal/merge": {level: 31, may: []string{
@@ -143,7 +144,8 @@ var arrows = map[string]arrow{
 }
 
 // marks are the packages that any package above level 0 may import: they mark places in the code.
-var marks = []string{"internal/invariant", "internal/probe", "internal/mutant"}
+// internal/backoff is listed too, as an extension of the host clock.
+var marks = []string{"internal/backoff", "internal/invariant", "internal/probe", "internal/mutant"}
 
 // libraries says which packages may import a library in production. Nothing
 // else may: a library has one home, and leaves it through our own types.

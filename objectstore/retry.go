@@ -4,11 +4,11 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"math/bits"
 	"math/rand/v2"
 	"time"
 
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/backoff"
 	"github.com/weirmq/weir/internal/mutant"
 	"github.com/weirmq/weir/internal/probe"
 )
@@ -45,10 +45,7 @@ func (p Policy) withDefaults() Policy {
 // wait is the pause after the given attempt (1 for the first): exponential up to Max, then a random part
 // of its upper half, so that callers that failed together do not come back together.
 func (p Policy) wait(attempt int, r *rand.Rand) time.Duration {
-	d := p.Max
-	if shift := attempt - 1; shift < bits.LeadingZeros64(uint64(p.First))-1 && p.First<<shift < p.Max {
-		d = p.First << shift
-	}
+	d := backoff.Exponential{Min: p.First, Max: p.Max}.Delay(attempt)
 	return d/2 + time.Duration(r.Int64N(int64(d/2)+1))
 }
 

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/backoff"
 	"github.com/weirmq/weir/internal/probe"
 )
 
@@ -453,7 +454,7 @@ func (l *link) pause(why error) time.Duration {
 	if permanent(why) {
 		return backoffConfig
 	}
-	d := min(backoffMax, backoffMin<<min(l.fails-1, 10))
+	d := backoff.Exponential{Min: backoffMin, Max: backoffMax}.Delay(l.fails)
 	return d/2 + time.Duration(l.rng.Int64N(int64(d/2)))
 }
 

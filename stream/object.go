@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/backoff"
 	"github.com/weirmq/weir/internal/probe"
 	"github.com/weirmq/weir/stream/internal/rangeget"
 	"github.com/weirmq/weir/stream/internal/readcache"
@@ -52,17 +53,16 @@ const (
 
 // patiently calls get again when what it got is damaged.
 func (o *objectCache) patiently(sc *host.Scope, get func() error) error {
-	pause := getPause
+	retry := backoff.Exponential{Min: getPause, Factor: 3}
 	for try := 1; ; try++ {
 		err := get()
 		if try == getTries || !errors.Is(err, ErrDamaged) {
 			return err
 		}
 		probe.Hit(probe.StreamGetAgain)
-		if e := o.h.Sleep(sc, pause); e != nil {
+		if e := retry.Wait(sc, o.h); e != nil {
 			return e
 		}
-		pause *= 3
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/backoff"
 	"github.com/weirmq/weir/internal/invariant"
 	"github.com/weirmq/weir/internal/probe"
 	"github.com/weirmq/weir/wal"
@@ -15,7 +16,7 @@ import (
 
 // uploadLoop is the task "stream.upload".
 func (e *Engine) uploadLoop(sc *host.Scope) error {
-	wait := time.Duration(0)
+	retry := backoff.Exponential{Min: e.cfg.RetryMin, Max: e.cfg.RetryMax}
 	for {
 		what, err := e.await(sc)
 		if err != nil {
@@ -30,11 +31,10 @@ func (e *Engine) uploadLoop(sc *host.Scope) error {
 		case errors.Is(err, ErrFenced):
 			return nil
 		case err == nil && done:
-			wait = 0
+			retry.Reset()
 			continue
 		}
-		wait = e.backoff(wait)
-		if err := e.doze(sc, wait, err); err != nil {
+		if err := e.doze(sc, retry.Next(), err); err != nil {
 			return nil
 		}
 	}
@@ -50,10 +50,6 @@ func (e *Engine) trying(yes bool) {
 	case e.tried == 0:
 		e.tried = e.h.Now()
 	}
-}
-
-func (e *Engine) backoff(last time.Duration) time.Duration {
-	return min(max(2*last, e.cfg.RetryMin), e.cfg.RetryMax)
 }
 
 // doze waits out a failure, or a moment in which nothing could be taken.
@@ -339,7 +335,7 @@ func (e *Engine) unmarked() (holes []HoleError) {
 // repeats what fails until sc ends. ErrRefused when all is done but what cannot be.
 func (e *Engine) Flush(sc *host.Scope) error {
 	target := e.log.Durable()
-	wait := time.Duration(0)
+	retry := backoff.Exponential{Min: e.cfg.RetryMin, Max: e.cfg.RetryMax}
 	for e.owes(target) {
 		done, err := e.upload(sc, takeStates)
 		if errors.Is(err, ErrFenced) || sc.Err() != nil {
@@ -349,11 +345,10 @@ func (e *Engine) Flush(sc *host.Scope) error {
 			break // the rest cannot be committed
 		}
 		if err == nil {
-			wait = 0
+			retry.Reset()
 			continue
 		}
-		wait = e.backoff(wait)
-		if e.doze(sc, wait, err) != nil {
+		if e.doze(sc, retry.Next(), err) != nil {
 			return err
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/backoff"
 	"github.com/weirmq/weir/internal/probe"
 )
 
@@ -24,20 +25,19 @@ type patience struct {
 	h     host.Host
 	sc    *host.Scope
 	until host.Time // 0 = nothing has failed yet
-	pause time.Duration
+	pause backoff.Exponential
 }
 
 // again waits a little and reports whether it is worth another try. An error ends the start: its scope has ended.
 func (p *patience) again() (bool, error) {
 	now := p.h.Now()
 	if p.until == 0 {
-		p.until, p.pause = now.Add(unreadAfter), 5*time.Millisecond
+		p.until, p.pause = now.Add(unreadAfter), backoff.Exponential{Min: 10 * time.Millisecond, Max: unreadPause}
 	}
 	if now >= p.until {
 		return false, nil
 	}
-	p.pause = min(2*p.pause, unreadPause)
-	return true, p.h.Sleep(p.sc, p.pause)
+	return true, p.pause.Wait(p.sc, p.h)
 }
 
 // fetch fills p from pos. Blocks that cannot be read are zero, and in s.unread.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/weirmq/weir/controller/api"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/backoff"
 	"github.com/weirmq/weir/internal/probe"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/metadata/metadatapb"
@@ -16,7 +17,6 @@ import (
 type follower struct {
 	c     *Client
 	at    string // whom it follows; "": whoever is next
-	wait  time.Duration
 	load  loading
 	fresh host.Time // the members were asked for; 0: they may have changed
 }
@@ -41,7 +41,8 @@ type glance struct {
 
 // follow keeps the replica up with the controllers.
 func (c *Client) follow(sc *host.Scope) error {
-	f := &follower{c: c, wait: pauseLow}
+	f := &follower{c: c}
+	retry := backoff.Exponential{Min: pauseLow, Max: pauseHigh}
 	for sc.Err() == nil && c.ended() == nil {
 		if f.at == "" {
 			f.at = c.source()
@@ -49,7 +50,7 @@ func (c *Client) follow(sc *host.Scope) error {
 		err := f.step(sc)
 		switch {
 		case err == nil:
-			f.wait = pauseLow
+			retry.Reset()
 			continue
 		case errors.Is(err, metadata.ErrNewer):
 			c.h.Log().Error("unsupported metadata version; upgrade weir", "controller", f.at, "error", err)
@@ -66,10 +67,9 @@ func (c *Client) follow(sc *host.Scope) error {
 		if c.left() {
 			continue
 		}
-		if c.pause(sc, f.wait) != nil {
+		if c.pause(sc, retry.Next()) != nil {
 			break
 		}
-		f.wait = min(2*f.wait, pauseHigh)
 	}
 	return nil
 }

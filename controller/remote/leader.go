@@ -8,6 +8,7 @@ import (
 
 	"github.com/weirmq/weir/controller/api"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/backoff"
 	"github.com/weirmq/weir/internal/probe"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/rpc"
@@ -121,7 +122,8 @@ func (c *Client) sure() bool {
 func (c *Client) ask(
 	sc *host.Scope, m rpc.Method, req []byte, wait time.Duration, until host.Time, may func(error) bool,
 ) ([]byte, error) {
-	for pause := pauseLow; ; pause = min(2*pause, pauseHigh) {
+	retry := backoff.Exponential{Min: pauseLow, Max: pauseHigh}
+	for {
 		if err := c.ended(); err != nil {
 			return nil, err
 		}
@@ -143,9 +145,9 @@ func (c *Client) ask(
 		}
 		c.stats.retried.Add(1)
 		if told {
-			pause = pauseLow
+			retry.Reset()
 		}
-		if e := c.pause(sc, pause); e != nil {
+		if e := c.pause(sc, retry.Next()); e != nil {
 			return nil, fmt.Errorf("%w (last: %w)", e, err)
 		}
 	}
@@ -179,7 +181,7 @@ func (c *Client) unfound(sc *host.Scope, err error) error {
 // Learn asks the controllers at addresses, again and again, until one of them that belongs to a cluster tells its
 // status. Strangers may. Errors are those of sc.
 func Learn(sc *host.Scope, h host.Host, pool *rpc.Pool, addresses []string) (api.StatusAnswer, error) {
-	wait := pauseLow
+	retry := backoff.Exponential{Min: pauseLow, Max: pauseHigh}
 	for i := 0; ; i++ {
 		p, err := pool.Call(sc, addresses[i%len(addresses)], api.Status, nil, callWait)
 		if err == nil {
@@ -188,10 +190,9 @@ func Learn(sc *host.Scope, h host.Host, pool *rpc.Pool, addresses []string) (api
 				return s, nil
 			}
 		}
-		if err := h.Sleep(sc, wait); err != nil {
+		if err := retry.Wait(sc, h); err != nil {
 			return api.StatusAnswer{}, err
 		}
-		wait = min(2*wait, pauseHigh)
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"github.com/weirmq/weir/controller/api"
 	"github.com/weirmq/weir/controller/lease"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/backoff"
 	"github.com/weirmq/weir/internal/mutant"
 	"github.com/weirmq/weir/internal/probe"
 	"github.com/weirmq/weir/metadata"
@@ -131,7 +132,7 @@ func (s *Session) WaitHeld(sc *host.Scope) error {
 // run sends a heartbeat every now and then, and sooner when the last one failed.
 func (s *Session) run(sc *host.Scope) error {
 	h := s.c.h
-	quick, held := againLow, false
+	retry, held := backoff.Exponential{Min: againLow, Max: againHigh}, false
 	for sc.Err() == nil && !s.Over() {
 		now := s.Held(h.Now(), h.Wall())
 		if held && !now {
@@ -142,11 +143,11 @@ func (s *Session) run(sc *host.Scope) error {
 		if !s.rest(sc, h.Now().Add(s.bear())) {
 			continue
 		}
-		if s.c.pause(sc, quick) != nil {
+		if s.c.pause(sc, retry.Next()) != nil {
 			break
 		}
-		if quick = min(2*quick, againHigh); held {
-			quick = againLow
+		if held {
+			retry.Reset()
 		}
 	}
 	return nil

@@ -11,6 +11,7 @@ import (
 
 	"github.com/weirmq/weir/gossip"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/backoff"
 )
 
 // Silence, in refreshes, and retries, in paces.
@@ -224,7 +225,7 @@ func (g *Gossip) pause(sc *host.Scope, d time.Duration, hurry bool) {
 
 // join is the task that looks for members that are not there: all the time while alone, now and then otherwise.
 func (g *Gossip) join(sc *host.Scope) {
-	pause := g.pace / 2
+	retry := backoff.Exponential{Min: g.pace, Max: retryMaxPaces * g.pace}
 	for sc.Err() == nil {
 		alone := g.list.NumMembers() <= 1
 		if missing := g.missing(); len(missing) > 0 {
@@ -235,10 +236,11 @@ func (g *Gossip) join(sc *host.Scope) {
 				}
 			}
 		}
+		pause := aloneNotPaces * g.pace
 		if alone {
-			pause = min(2*pause, retryMaxPaces*g.pace)
+			pause = retry.Next()
 		} else {
-			pause = aloneNotPaces * g.pace
+			retry = backoff.Exponential{Min: 2 * pause, Max: retry.Max}
 		}
 		jitter := time.Duration(rand.Int64N(int64(pause)/4 + 1))
 		g.pause(sc, pause+jitter, false)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/backoff"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/objectstore"
 )
@@ -110,7 +111,8 @@ func (r *Reader) read(
 	sc *host.Scope, id metadata.ObjectID, position, size uint64, verify func([]byte) error,
 ) ([]byte, error) {
 	key, p := id.Key(r.cluster), make([]byte, size)
-	for attempt, pause := 1, retryPause; ; attempt, pause = attempt+1, 3*pause {
+	retry := backoff.Exponential{Min: retryPause, Factor: 3}
+	for attempt := 1; ; attempt++ {
 		err := r.store.GetRange(sc, key, int64(position), p)
 		if err == nil {
 			err = verify(p)
@@ -124,7 +126,7 @@ func (r *Reader) read(
 		if attempt == readAttempts || !errors.Is(err, ErrCorrupt) {
 			return nil, fmt.Errorf("read manifest %s: %w", key, err)
 		}
-		if err := r.h.Sleep(sc, pause); err != nil {
+		if err := retry.Wait(sc, r.h); err != nil {
 			return nil, err
 		}
 	}

@@ -4,9 +4,9 @@ import (
 	"errors"
 	"slices"
 	"sync/atomic"
-	"time"
 
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/backoff"
 	"github.com/weirmq/weir/internal/probe"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/stream"
@@ -59,7 +59,8 @@ func (m *Merger) Run(sc *host.Scope) error {
 // repeat runs step at most once per interval: after a failure or a metadata change, or while timed reports true.
 func (m *Merger) repeat(sc *host.Scope, step func(*host.Scope) error, timed func() bool) error {
 	h := m.broker.Host
-	for intervals := 1; h.Sleep(sc, time.Duration(intervals)*m.cfg.Interval) == nil; {
+	pause := backoff.Exponential{Min: m.cfg.Interval, Max: maxBackoff * m.cfg.Interval}
+	for pause.Wait(sc, h) == nil {
 		var index uint64
 		m.broker.Meta.Read(func(s *metadata.State) { index, _ = s.Index() })
 		err := step(sc)
@@ -67,9 +68,8 @@ func (m *Merger) repeat(sc *host.Scope, step func(*host.Scope) error, timed func
 			_, _ = m.broker.Meta.Wait(sc, index, 0) // it fails only when the broker is stopping
 		}
 		if err == nil || errors.Is(err, errStale) || sc.Err() != nil {
-			intervals = 1
+			pause.Reset()
 		} else {
-			intervals = min(2*intervals, maxBackoff)
 			m.counters.Failures.Add(1)
 			h.Log().Warn("background merge failed; retrying", "error", err)
 		}

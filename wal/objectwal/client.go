@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/backoff"
 	"github.com/weirmq/weir/objectstore"
 	"github.com/weirmq/weir/wal"
 )
@@ -68,7 +69,7 @@ func (c *client) again(sc *host.Scope, t *tries, err error) error {
 		return err
 	}
 	t.n++
-	return c.h.Sleep(sc, min(firstPause<<min(t.n-1, 10), longestPause))
+	return c.h.Sleep(sc, backoff.Exponential{Min: firstPause, Max: longestPause}.Delay(t.n))
 }
 
 // get fills dst from off of the object at key. ErrNotFound and ErrRange are answers; everything else that may pass is

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/backoff"
 	"github.com/weirmq/weir/objectstore"
 )
 
@@ -108,9 +109,10 @@ func (g *Getter) Get(sc *host.Scope, r Range, priority Priority, use func([]byte
 // hedge repeats a slow GET beside the original until sc ends. Each hedge has twice the time of the one before.
 // Only the original reports errors.
 func (g *Getter) hedge(sc *host.Scope, r Range, delay time.Duration, finish func([]byte) bool) {
-	for next := g.h.Now().Add(delay); g.h.Sleep(sc, max(next.Sub(g.h.Now()), 0)) == nil && sc.Err() == nil; {
-		delay = min(2*delay, max(delay, hedgeIntervalMax))
-		next = g.h.Now().Add(delay)
+	interval := backoff.Exponential{Min: delay, Max: max(delay, hedgeIntervalMax)}
+	next := g.h.Now().Add(interval.Next())
+	for g.h.Sleep(sc, max(next.Sub(g.h.Now()), 0)) == nil && sc.Err() == nil {
+		next = g.h.Now().Add(interval.Next())
 		if !g.all.TryAcquire(g.cost(r)) {
 			continue
 		}
