@@ -28,11 +28,11 @@ func clusterCommand() *cobra.Command {
 	cmd := &cobra.Command{Use: "cluster", Short: "Inspect and manage a multi-node cluster"}
 	status := &cobra.Command{
 		Use: "status", Short: "Show the controller leader and the state of each node",
-		Long: `Show every node of a cluster as its controllers know it.
+		Long: `Show every node known to the controllers.
 
-RAFT, TERM and APPLIED are each controller's own word; "no answer" stands for one that cannot be reached.
-EPOCH, STATE, WALS, OPEN (partitions that the broker leads), LOAD and LEASE (what is left of it) are the
-leading controller's. GOSSIP is a hint and proves nothing.
+Each controller reports its own RAFT, TERM and APPLIED; "no answer" marks an unreachable controller.
+The controller leader reports EPOCH, STATE, WALS, OPEN (partitions that the broker leads), LOAD and
+LEASE (time remaining). GOSSIP is advisory.
 --json adds maxFeatureLevel, the highest feature level that each node supports.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -34,11 +34,11 @@ func (s *uploadSettings) apply(cfg *node.Config) error {
 		least = objectWALBandwidthMin
 	}
 	if s.bandwidth != 0 && s.bandwidth < least {
-		return fmt.Errorf("--bandwidth %s is too low; give at least %s (bytes per second), or 0 for unlimited",
+		return fmt.Errorf("--bandwidth %s is too low; use at least %s (bytes per second), or 0 for unlimited",
 			s.bandwidth, least)
 	}
 	if s.concurrency < 1 || s.concurrency > uploadConcurrencyMax {
-		return fmt.Errorf("--upload-concurrency %d: give between 1 and %d", s.concurrency, uploadConcurrencyMax)
+		return fmt.Errorf("--upload-concurrency %d: must be between 1 and %d", s.concurrency, uploadConcurrencyMax)
 	}
 	cfg.Bandwidth, cfg.UploadConcurrency = int64(s.bandwidth), s.concurrency
 	return nil

@@ -65,7 +65,7 @@ func parseClusterID(s string) (metadata.UUID, error) {
 	if raw, err := base64.RawURLEncoding.DecodeString(s); err == nil && len(raw) == len(id) {
 		return metadata.UUID(raw), nil
 	}
-	return id, fmt.Errorf("--cluster-id %q: give the 22-character id from the server's ready line, or its UUID", s)
+	return id, fmt.Errorf("--cluster-id %q: expected the 22-character id from the server's ready line, or its UUID", s)
 }
 
 func runRestore(c *serverConfig, cluster metadata.UUID, log slog.Handler) (node.Restored, error) {

@@ -101,7 +101,7 @@ func (s *Store) advice(resp minio.ErrorResponse, err error) string {
 	case "InvalidBucketName", "InvalidArgument", "EntityTooLarge", "MethodNotAllowed":
 		return "check the object store configuration"
 	case "NotImplemented", "APINotSupported":
-		return "set send_content_md5: true, or use an S3 server that knows conditional writes (If-None-Match)"
+		return "set send_content_md5: true, or use an S3 server that supports conditional writes (If-None-Match)"
 	}
 	switch {
 	case resp.StatusCode == http.StatusUnauthorized, resp.StatusCode == http.StatusForbidden:

@@ -55,7 +55,7 @@ func (o *Op) validate(s *Settings) error {
 		return fmt.Errorf("the topic has no partition %d", o.Partition)
 	}
 	if (o.Kind == OpProduce || o.Kind == OpFillTopic) && len(o.Batches) == 0 {
-		return errors.New("give it a batch")
+		return errors.New("a batch is required")
 	}
 	for _, b := range o.Batches {
 		if o.Kind == OpProduce && b.Partition != absentPartition && (b.Partition < 0 || b.Partition >= s.Partitions) {

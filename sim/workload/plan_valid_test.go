@@ -24,7 +24,7 @@ func TestAPlanThatNoWorldCanRunIsRefused(t *testing.T) {
 		{"two clients", func(p *Plan) { p.Settings.Clients[1].ID = 1 }},
 		{"no partition 9", func(p *Plan) { p.Ops[0].Kind, p.Ops[0].Partition = OpFetch, 9 }},
 		{"no partition 8", func(p *Plan) { p.Ops[0].Batches[0].Partition = 8 }},
-		{"give it a batch", func(p *Plan) { p.Ops[0].Batches = nil }},
+		{"a batch is required", func(p *Plan) { p.Ops[0].Batches = nil }},
 		{"each batch needs records", func(p *Plan) { p.Ops[0].Batches[0].Records = nil }},
 		{"each batch needs records", func(p *Plan) { p.Ops[0].Batches[0].Records[0] = 1 << 30 }},
 	} {
