@@ -1,6 +1,7 @@
 package weir_test
 
 import (
+	"go/ast"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -109,4 +110,53 @@ func TestCitedPagesExist(t *testing.T) {
 		}
 	}
 	require.Positive(t, seen)
+}
+
+func TestLinkedHeadingsExist(t *testing.T) {
+	link := regexp.MustCompile(`\]\(([^)#:]*)#([^)]*)\)`)
+	heading, punctuation := regexp.MustCompile(`(?m)^#+ (.*)$`), regexp.MustCompile(`[^\w -]`)
+	pages := readSources(t, ".md")
+	anchors := map[string]bool{}
+	for name, text := range pages {
+		for _, m := range heading.FindAllStringSubmatch(text, -1) {
+			anchors[name+"#"+strings.ReplaceAll(punctuation.ReplaceAllString(strings.ToLower(m[1]), ""), " ", "-")] = true
+		}
+	}
+	seen := 0
+	for name, text := range pages {
+		for _, m := range link.FindAllStringSubmatch(text, -1) {
+			seen++
+			target := name
+			if m[1] != "" {
+				target = filepath.ToSlash(filepath.Join(filepath.Dir(name), m[1]))
+			}
+			if !anchors[target+"#"+m[2]] {
+				t.Errorf("%s links to %s#%s: no such heading", name, target, m[2])
+			}
+		}
+	}
+	require.Positive(t, seen)
+}
+
+// Operators search the troubleshooting page for the text they see, so rewording a message must update it.
+func TestQuotedMessagesExist(t *testing.T) {
+	var source strings.Builder
+	for _, p := range loadTree(t).packages {
+		for _, f := range p.production() {
+			for n := range ast.Preorder(f.ast) {
+				if literal, ok := n.(*ast.BasicLit); ok {
+					source.WriteString(strings.Trim(literal.Value, `"`)) // adjacent literals join up
+				}
+			}
+		}
+	}
+	page, err := os.ReadFile("docs/troubleshooting.md")
+	require.NoError(t, err)
+	cells := regexp.MustCompile("(?m)^\\| `[^|]+").FindAllString(string(page), -1)
+	require.NotEmpty(t, cells)
+	for _, m := range regexp.MustCompile("`([^`]+)`").FindAllStringSubmatch(strings.Join(cells, ""), -1) {
+		if !strings.Contains(source.String(), m[1]) {
+			t.Errorf("docs/troubleshooting.md quotes %q, which is not in the source", m[1])
+		}
+	}
 }
