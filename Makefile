@@ -67,7 +67,7 @@ SMOKE_TESTS = TestKillUnderLoadWithEverythingInTheWAL TestACleanStopLeavesEveryt
 	TestAVolumeLostWithRecordsTakesItsPartitionsOffline TestOneDamagedSuperblockIsWarnedOfTwoAreRefused \
 	TestASecondServerOnTheFolderIsRefused TestANewerFormatIsRefused TestAForeignClusterIsRefused \
 	TestAForeignWALVolumeIsRefused TestABlankMetadataVolumeIsRefused TestFsckNamesDamage TestFsckRefusesAFolderWithoutData \
-	TestAzureConformsOnAzurite TestDeleteAllSendsBatchesThroughTheWrappers \
+	TestDeleteAllSendsBatchesThroughTheWrappers \
 	TestConformsOnARealServer TestAnInterruptedPutLeavesNothing TestWrongSettingsAreTerminalAndNamed
 
 VERIFY = timed mutants verify-integration verify-crash verify-cluster verify-fuzz
@@ -139,12 +139,12 @@ jepsen: bin/versitygw ## run a real cluster under load and faults: make jepsen J
 		-time $(JEPSEN_TIME) -out "$(abspath $(EVIDENCE))/jepsen" -evidence "$(abspath $(EVIDENCE))"
 
 soak: bin/versitygw ## check that a real cluster's metadata and bucket level off under retention: make soak SOAK_TIME=1h
-	$(INTEGRATION) -timeout 0 -v ./jepsen -run '^TestSoak$$' -soak $(SOAK_TIME)
+	$(INTEGRATION) -tags integration,soak -timeout 0 -v ./jepsen -run '^TestSoak$$' -soak $(SOAK_TIME)
 
 stores: bin/versitygw bin/azurite-blob ## run the object store tests on versitygw, Azurite and the GCS and OSS mocks
 	$(INTEGRATION) ./objectstore/... ./internal/thanosstore
 
-smoke: bin/python/kafka bin/java/pom.xml bin/versitygw bin/azurite-blob ## run the short real-client and real-process tests (needs .ci/packages)
+smoke: bin/python/kafka bin/java/pom.xml bin/versitygw ## run the short real-client and real-process tests (needs .ci/packages)
 	$(CLIENTS) -skip $(call names,$(TIMED_CLIENTS)) ./...
 	$(INTEGRATION) -p 1 -parallel 4 -run $(call names,$(SMOKE_TESTS)) $(call packages,$(SMOKE_TESTS))
 
@@ -180,7 +180,7 @@ integration: clients bin/versitygw bin/azurite-blob ## run all integration tests
 clients: bin/python/kafka bin/java/pom.xml ## test every client library against a real broker process
 	$(CLIENTS) ./...
 
-tools: bin/python/kafka bin/java/pom.xml bin/versitygw bin/azurite-blob $(GOLANGCI_BIN) $(APIDIFF_BIN) ## install the pinned test clients, object store servers and linters
+tools: bin/python/kafka bin/java/pom.xml bin/versitygw $(GOLANGCI_BIN) $(APIDIFF_BIN) ## install the pinned test clients, S3 server and linters that .ci/run needs
 
 bin/versitygw: $(TOOLS)/versitygw-$(VERSITYGW)/versitygw
 	mkdir -p bin && ln -sf $< $@
@@ -225,7 +225,7 @@ baseline:
 	@git cat-file -e $(BASELINE) || { echo "commit $(BASELINE) is not in this clone; run git fetch --unshallow"; exit 1; }
 
 vet: ## run go vet, including on integration tests
-	$(GO) vet -tags integration ./...
+	$(GO) vet -tags integration,soak,fixtures ./...
 
 generate: ## regenerate code (needs protoc)
 	$(GO) generate ./...

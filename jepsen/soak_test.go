@@ -1,4 +1,4 @@
-//go:build integration
+//go:build integration && soak
 
 package jepsen
 
@@ -24,7 +24,7 @@ import (
 	"github.com/weirmq/weir/localcluster"
 )
 
-var soakTime = flag.Duration("soak", 0, "how long TestSoak produces; 0 skips it")
+var soakTime = flag.Duration("soak", 30*time.Minute, "how long TestSoak produces")
 
 const (
 	soakSamples = 180
@@ -43,9 +43,6 @@ type soak struct {
 
 // TestSoak is the run that make soak does.
 func TestSoak(t *testing.T) {
-	if *soakTime == 0 {
-		t.Skip("run make soak")
-	}
 	require.GreaterOrEqual(t, *soakTime, 2*time.Minute, "sizes need time to level off")
 	set := map[string]string{"upload-age": "1s", "wal-size": "64MiB", "memory": "256MiB"}
 	s := &soak{run: newRun(t, 1, set, func(s *localcluster.Spec) { s.ClientProxies, s.NoGossip = false, false })}
