@@ -74,7 +74,7 @@ VERIFY = timed mutants verify-integration verify-crash verify-cluster verify-fuz
 
 .DEFAULT_GOAL := help
 .PHONY: help build test race stalled sim sweep clusters mutants evidence report fuzz bench real jepsen integration clients tools lint vet generate clean
-.PHONY: soak stores smoke golangci apidiff baseline verify $(VERIFY)
+.PHONY: overlay soak stores smoke golangci apidiff baseline verify $(VERIFY)
 
 help: ## list these targets
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | awk -F':.*## ' '{printf "  %-19s %s\n", $$1, $$2}'
@@ -104,16 +104,20 @@ sweep: ## simulate a single node, running each seed twice: make sweep SEEDS=1..2
 clusters: ## simulate clusters, running each seed twice: make clusters SEEDS=1..40
 	$(GO) run ./cmd/weir sim sweep --cluster --seeds $(SEEDS)
 
-bin/weir-mutants: FORCE # planted bugs are compiled in by this tag alone
-	$(GO) build -buildvcs=auto -tags mutants -o $@ ./cmd/weir
+# The overlay inserts the mutants; the tag adds the tests that need them.
+WITH_MUTANTS = -overlay bin/overlay/overlay.json -tags mutants
 
-FORCE:
+overlay: ## apply the mutant edits to copies of the source in bin/overlay
+	$(GO) run ./internal/mutant/overlay bin/overlay
+
+bin/weir-mutants: overlay
+	$(GO) build -buildvcs=auto $(WITH_MUTANTS) -o $@ ./cmd/weir
 
 mutants: bin/weir-mutants ## verify: the simulator detects every mutant within 50 seeds
 	bin/weir-mutants sim mutants --jobs 2 --starts 1 --most 50 --out bin/mutants
-	$(GO) test -tags mutants -count=1 -run TestKeptPlansPass ./sim/run
-	$(GO) test -tags mutants -count=1 -run TestEachPlantedBugIsFound ./wal/objectwal
-	$(GO) test -tags mutants -count=1 -run TestEachCoveredBugIsFound ./wal ./stream ./broker ./metadata ./controller ./controller/lease ./sim/cluster
+	$(GO) test $(WITH_MUTANTS) -count=1 -run TestKeptPlansPass ./sim/run
+	$(GO) test $(WITH_MUTANTS) -count=1 -run TestEachPlantedBugIsFound ./wal/objectwal
+	$(GO) test $(WITH_MUTANTS) -count=1 -run TestEachCoveredBugIsFound ./wal ./stream ./broker ./metadata ./controller ./controller/lease ./sim/cluster
 
 evidence: SEEDS = 1..1000
 evidence: CLUSTERS = 1..300
@@ -210,7 +214,8 @@ bin/java/pom.xml: clients/testdata/java/pom.xml
 	mvn -q -B -f $< dependency:copy-dependencies -DoutputDirectory="$(CURDIR)/bin/java"
 	cp $< $@
 
-lint: vet golangci apidiff ## run gofmt, vet, golangci-lint, apidiff and the repository rules
+lint: vet golangci apidiff overlay ## run gofmt, vet, golangci-lint, apidiff and the repository rules; compile the mutants
+	$(GO) build $(WITH_MUTANTS) $(sort $(shell sed -n 's|^package |./|p' internal/mutant/edits/*.diff))
 	@test -z "$$(gofmt -l .)" || { gofmt -l .; echo "run gofmt -w on the files above"; exit 1; }
 	cd clients && $(GO) vet -tags integration ./...
 	$(GO) test -count=1 .

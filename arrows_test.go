@@ -23,6 +23,7 @@ var arrows = map[string]arrow{
 	"internal/mutant":    {level: 0},
 	// mutanttest runs tests with planted bugs on; tests alone import it.
 	"internal/mutant/mutanttest": {level: 1},
+	"internal/mutant/overlay":    {level: 0},
 
 	"check":       {level: 0},
 	"check/model": {level: 0},

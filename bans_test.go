@@ -93,7 +93,7 @@ func each(b ban, names ...string) map[string]ban {
 var exempt = []string{
 	"internal/storefile", "internal/storehttp", "internal/thanosstore",
 	"host/oshost", "objectstore/s3store", "gossip/listgossip", "sim/run", "sim/run/", "cmd/", "bench", "bench/",
-	"crashtest", "localcluster", "jepsen", "internal/mutant/mutanttest",
+	"crashtest", "localcluster", "jepsen", "internal/mutant/",
 }
 
 // allowance lets one package do one banned thing, for a stated reason.
@@ -110,8 +110,6 @@ var allowances = []allowance{
 	{dir: "internal/invariant", ban: banGlobal, why: "counters that no decision reads"},
 	{dir: "check", ban: banSync, once: true, why: "three checkers judge one history side by side, after the run"},
 	{dir: "internal/probe", ban: banGlobal, why: "counters that no decision reads; their list is complete after init"},
-	{dir: "internal/mutant", ban: banOS, why: "names the planted bug of a process, in builds with the tag alone"},
-	{dir: "internal/mutant", ban: banMap, once: true, why: "the planted nondeterminism, in builds with the tag alone"},
 	{dir: "sim", ban: banPull, once: true, why: "a simulated task is a coroutine"},
 	{dir: "sim", ban: banRecover, once: true, why: "unwinding a killed task, and naming the task that panicked"},
 	{dir: "sim", ban: banGlobal, why: "puts that reader in place for the length of a run, and the old one back"},

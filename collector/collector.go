@@ -9,7 +9,6 @@ import (
 
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/manifest"
-	"github.com/weirmq/weir/internal/mutant"
 	"github.com/weirmq/weir/internal/probe"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/metadata/metadatapb"
@@ -177,10 +176,6 @@ func (c *Collector) garbage(infos []objectstore.Info, objects census) []string {
 			cluster, id, err := metadata.ParseKey(x.Key)
 			bad := err == nil && cluster == own && (s.Garbage(id) || objects.garbage(id)) ||
 				objectwal.Garbage(x, func(id wal.UUID) (wal.Position, bool) { return trimOf(s, id) })
-			if mutant.On(mutant.DeleteBeforeCommit) {
-				_, _, known := s.Object(id)
-				bad = err == nil && !known
-			}
 			if bad {
 				list = append(list, x.Key)
 			}

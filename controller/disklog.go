@@ -7,7 +7,6 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/mutant"
 	"github.com/weirmq/weir/internal/probe"
 	"github.com/weirmq/weir/wal"
 )
@@ -81,9 +80,6 @@ func (d *disklog) write(sc *host.Scope, drafts []*draft) error {
 	done, err := d.append(sc, drafts, nil)
 	if err != nil {
 		return err
-	}
-	if mutant.On(mutant.EpochBeforeDurable) {
-		return nil
 	}
 	if _, err := done.Wait(sc, 0); err != nil {
 		return fmt.Errorf("sync the raft log: %w", err)

@@ -10,7 +10,6 @@ import (
 	"github.com/weirmq/weir/controller/lease"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/invariant"
-	"github.com/weirmq/weir/internal/mutant"
 	"github.com/weirmq/weir/internal/probe"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/metadata/metadatapb"
@@ -76,9 +75,6 @@ func (c *Controller) heard(b *beat) {
 		return
 	}
 	c.beats = append(c.beats, b)
-	if mutant.On(mutant.GrantWithoutRound) {
-		c.answer(c.grants.Done(c.grants.Begin(), c.h.Now()))
-	}
 }
 
 // begin starts a round if somebody waits for one and none is under way.
@@ -184,7 +180,7 @@ func (c *Controller) deposed() {
 	for _, b := range c.beats {
 		b.future.Complete(lease.WhyNotLeader, nil)
 	}
-	c.beats, c.fences, c.live = nil, keptFences(c.fences), nil
+	c.beats, c.fences, c.live = nil, nil, nil
 	if c.round != nil {
 		probe.Hit(probe.ControllerRoundLost)
 		c.waiting = append(c.waiting, c.round.reads...)
@@ -262,7 +258,7 @@ const stillTicks = 5
 func (c *Controller) due() {
 	now, last := c.h.Now(), c.looked
 	c.looked = now
-	if c.grants == nil || !c.leads.Load() && !mutant.On(mutant.FenceForwarded) {
+	if c.grants == nil || !c.leads.Load() {
 		return
 	}
 	if still := now.Sub(last) - stillTicks*c.cfg.Tick; last != 0 && still > 0 {

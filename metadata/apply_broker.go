@@ -7,7 +7,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/weirmq/weir/internal/mutant"
 	"github.com/weirmq/weir/metadata/metadatapb"
 )
 
@@ -34,7 +33,7 @@ func (s *State) register(c *metadatapb.Register) *metadatapb.Result {
 		return s.registered(b)
 	}
 	// The lock that proves a death is that of one disk: another with the same broker id proves nothing (rule 8).
-	proof := c.GetProof() && (b == nil || b.disk == disk) || mutant.On(mutant.DeathUnproven)
+	proof := c.GetProof() && (b == nil || b.disk == disk)
 	if b != nil && b.live {
 		if !proof {
 			return refuse(metadatapb.Refusal_REFUSAL_STILL_LIVE, "broker %d is live at epoch %d", b.id, b.epoch)

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/weirmq/weir/internal/invariant"
-	"github.com/weirmq/weir/internal/mutant"
 	"github.com/weirmq/weir/internal/probe"
 	"github.com/weirmq/weir/metadata/metadatapb"
 )
@@ -23,13 +22,10 @@ func (s *State) commitObject(c *metadatapb.CommitObject, ms int64) *metadatapb.R
 		return o.answer()
 	}
 	w, refused := s.holding(c.GetWal(), c.GetBroker(), c.GetEpoch())
-	if refused != nil && s.takesAll(c) {
-		w, refused = s.wals[UUID(c.GetWal())], nil
-	}
 	if refused != nil {
 		return refused
 	}
-	if w.generation != c.GetGeneration() && !s.takesAll(c) {
+	if w.generation != c.GetGeneration() {
 		return refuse(metadatapb.Refusal_REFUSAL_GENERATION, "WAL %s is at generation %d, not %d",
 			w.id, w.generation, c.GetGeneration())
 	}
@@ -41,7 +37,7 @@ func (s *State) commitObject(c *metadatapb.CommitObject, ms int64) *metadatapb.R
 		if refused := fresh(b, id.Seq); refused != nil {
 			return refused
 		}
-		invariant.Check(!s.Untracked(id) || planted(), invariant.GarbageForever,
+		invariant.Check(!s.Untracked(id), invariant.GarbageForever,
 			"commit of key %s, which is garbage", id)
 	}
 	w.note(c.GetWalTrim(), c.GetDurable())
@@ -49,10 +45,6 @@ func (s *State) commitObject(c *metadatapb.CommitObject, ms int64) *metadatapb.R
 	p := &pending{id: id, wal: w, dry: spent}
 	verdicts := make([]metadatapb.Verdict, len(c.GetEntries()))
 	for i, e := range c.GetEntries() {
-		if mutant.On(mutant.EntryDecidesAnother) && slices.ContainsFunc(c.GetEntries(), s.unknown) {
-			verdicts[i] = metadatapb.Verdict_VERDICT_GONE
-			continue
-		}
 		verdicts[i] = s.judgeEntry(p, e)
 		if r := rareVerdicts[verdicts[i]]; r != nil {
 			probe.Hit(r)
@@ -74,7 +66,7 @@ func fresh(b *broker, seq uint64) *metadatapb.Result {
 	switch {
 	case seq > math.MaxInt64:
 		return invalid("sequence %d is out of range", seq)
-	case seq < b.low && !mutant.On(mutant.LowUnchecked):
+	case seq < b.low:
 		return refuse(metadatapb.Refusal_REFUSAL_LOW_SEQUENCE, "sequence %d is below the low sequence %d", seq, b.low)
 	case b.spent.has(seq):
 		return refuse(metadatapb.Refusal_REFUSAL_KEY_REUSED, "sequence %d was used before", seq)
@@ -97,13 +89,10 @@ type checkpoint struct {
 	id     ObjectID
 }
 
-// unknown tells whether an entry's stream is not there, any more or yet.
-func (s *State) unknown(e *metadatapb.CommitEntry) bool { return s.streams[e.GetStream()] == nil }
-
 // judgeEntry is rule 31 for one entry, effects included.
 func (s *State) judgeEntry(p *pending, e *metadatapb.CommitEntry) metadatapb.Verdict {
 	st := s.streams[e.GetStream()]
-	if s.unknown(e) {
+	if st == nil {
 		if e.GetStream() != 0 && e.GetStream() < s.nextStream {
 			return metadatapb.Verdict_VERDICT_GONE
 		}
@@ -137,17 +126,11 @@ func (s *State) judgeEntry(p *pending, e *metadatapb.CommitEntry) metadatapb.Ver
 // the log start offset, moves nothing unless it brings a checkpoint.
 func (s *State) acceptData(p *pending, st *stream, r *rng, e *metadatapb.CommitEntry) bool {
 	start, end := e.GetStart(), e.GetEnd()
-	if st.waits(r, start) {
-		return false
-	}
-	past := r.end != Open && end > r.end && !mutant.On(mutant.CommitPastTheEnd)
+	past := r.end != Open && end > r.end
 	if start > st.frontier(r) || end <= r.committed || past {
 		return false
 	}
 	from := max(start, r.committed)
-	if mutant.On(mutant.CommitFromItsStart) {
-		from = start
-	}
 	data := end > st.logStart && from < end
 	if !data && !e.GetCheckpoint() || st.overlap(r.epoch, from, end) {
 		return false

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/weirmq/weir/internal/invariant"
-	"github.com/weirmq/weir/internal/mutant"
 	"github.com/weirmq/weir/internal/probe"
 	"github.com/weirmq/weir/metadata/metadatapb"
 )
@@ -115,9 +114,6 @@ func (s *State) sealAndOpen(c *metadatapb.SealAndOpen) *metadatapb.Result {
 	r := st.find(c.GetLeaderEpoch())
 	if r == nil {
 		return refuse(metadatapb.Refusal_REFUSAL_LEADER_EPOCH, "stream %d has no epoch %d", st.id, c.GetLeaderEpoch())
-	}
-	if mutant.On(mutant.ClosesAnyEpoch) {
-		r = st.last()
 	}
 	if r.end != Open {
 		if r.end == c.GetEnd() {
@@ -235,8 +231,6 @@ func (s *State) sealEntry(w *wal, e *metadatapb.SealEntry) *metadatapb.SealedEnt
 	}
 	r := st.find(e.GetLeaderEpoch())
 	switch {
-	case mutant.On(mutant.RecoveryClosesAnyEpoch) && st.last().end == Open && e.GetEnd() >= st.last().start:
-		s.sealNow(st, w, e, out)
 	case r == nil || r.wal != w.id:
 		out.Skipped = metadatapb.Refusal_REFUSAL_LEADER_EPOCH
 	case r.end != Open:

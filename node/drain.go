@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/mutant"
 )
 
 // Bounds of a broker's leave.
@@ -20,9 +19,6 @@ const (
 // Leave is Stop with another bound for the drain: before its machine is taken away a node has more time than for a
 // restart. A node that is alone has nobody to drain to.
 func (n *Node) Leave(sc *host.Scope, drain time.Duration) error {
-	if mutant.On(mutant.NoticeIgnored) {
-		return nil
-	}
 	n.cfg.StopDrain = drain
 	return n.Stop(sc)
 }

@@ -4,11 +4,9 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/mutant"
 )
 
 // probePolicy is how Probe tries again: a store that is out for a moment must not keep a node from starting, and
@@ -36,12 +34,6 @@ func Probe(sc *host.Scope, h host.Host, store Store) error {
 
 // probePrefix is where the test object lies.
 const probePrefix = "probe/"
-
-// planted tells whether a planted bug is on for a call. Probe would notice it at every start, and it is to be found in
-// what the store is used for.
-func planted(id mutant.ID, key string) bool {
-	return mutant.On(id) && !strings.HasPrefix(key, probePrefix)
-}
 
 func probeKey(sc *host.Scope, s *retrying, key string, content []byte) error {
 	body := BytesBody(content)

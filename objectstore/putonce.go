@@ -8,7 +8,6 @@ import (
 	"io"
 
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/mutant"
 )
 
 // ConflictError reports that a key which only the caller should have been given holds different content.
@@ -52,9 +51,6 @@ const (
 // bytes because a CRC over a data object does not depend on the records: each block ends with its own CRC.
 func compare(sc *host.Scope, store Store, key string, body Body) error {
 	conflict := &ConflictError{Key: key, Store: store.Name()}
-	if mutant.On(mutant.OwnRetryIsFenced) {
-		return conflict
-	}
 	info, err := store.Head(sc, key)
 	if err != nil {
 		return err

@@ -9,7 +9,6 @@ import (
 
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/backoff"
-	"github.com/weirmq/weir/internal/mutant"
 	"github.com/weirmq/weir/internal/probe"
 )
 
@@ -100,9 +99,6 @@ func (s *retrying) call(sc *host.Scope, op Op, key string, do func(*host.Scope) 
 		if err == nil || errors.Is(err, host.ErrKilled) || Definite(err) && !s.waitsOut(err, denied) {
 			return err
 		}
-		if planted(mutant.StoreErrorFatal, key) {
-			return Terminal(err)
-		}
 		if attempt == manyTries {
 			probe.Hit(probe.StoreManyTries)
 		}
@@ -118,9 +114,6 @@ func (s *retrying) call(sc *host.Scope, op Op, key string, do func(*host.Scope) 
 		}
 		if host.Buggify(s.h, "objectstore.retry.long") {
 			pause = s.policy.Max
-		}
-		if planted(mutant.RetryWithoutBackoff, key) {
-			pause = 0
 		}
 		if t := s.policy.Total; t > 0 && s.h.Now().Add(pause).Sub(start) >= t {
 			probe.Hit(probe.StoreGaveUp)

@@ -6,7 +6,6 @@ import (
 
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/invariant"
-	"github.com/weirmq/weir/internal/mutant"
 	"github.com/weirmq/weir/internal/probe"
 	"github.com/weirmq/weir/wal"
 )
@@ -124,7 +123,7 @@ func (w *appendDraft) Place(dst []byte, at wal.Extent) (wal.Entry, error) {
 	if err != nil {
 		return wal.Entry{}, err
 	}
-	if !invariant.Holds(!r.sealed() || mutant.On(mutant.SealNotFinal), invariant.SealFinal) {
+	if !invariant.Holds(!r.sealed(), invariant.SealFinal) {
 		invariant.Fail(invariant.SealFinal, "stream %d epoch %d: append at %d after it was sealed", r.st.id, r.epoch, r.end)
 	}
 	if !invariant.Holds(m.Base == r.end && m.Count > 0, invariant.LogOrder) {
@@ -159,7 +158,7 @@ func (w *appendDraft) Place(dst []byte, at wal.Extent) (wal.Entry, error) {
 func (e *Engine) place(r *rangeLog) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if r.closed && !(mutant.On(mutant.SealNotFinal) && r.sealed()) {
+	if r.closed {
 		return false
 	}
 	r.placing++
@@ -174,12 +173,11 @@ func (w *appendDraft) Durable(err error) {
 	r.telling.Add(1)
 	w.slab.undurable--
 	if err == nil {
-		inOrder := w.base == w.r.durable || mutant.On(mutant.AckOutOfOrder)
-		if !invariant.Holds(inOrder, invariant.AckOrder) {
+		if !invariant.Holds(w.base == w.r.durable, invariant.AckOrder) {
 			invariant.Fail(invariant.AckOrder, "stream %d epoch %d: offset %d is durable before %d",
 				w.r.st.id, w.r.epoch, w.base, w.r.durable)
 		}
-		w.r.durable = max(w.r.durable, w.end)
+		w.r.durable = w.end
 		e.wake()
 	} else {
 		e.die(err)

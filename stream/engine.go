@@ -8,7 +8,6 @@ import (
 
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/invariant"
-	"github.com/weirmq/weir/internal/mutant"
 	"github.com/weirmq/weir/internal/probe"
 	"github.com/weirmq/weir/objectstore"
 	"github.com/weirmq/weir/wal"
@@ -377,9 +376,6 @@ func (e *Engine) trim() {
 	limit := e.log.Durable() // before looking: later entries lie at or above it
 	e.mu.Lock()
 	to := min(e.ring.first(limit), e.pin)
-	if mutant.On(mutant.TrimFromTwoViews) && to > e.planned {
-		to = limit // what is owed as of the last plan, the end of the log as of now
-	}
 	if len(e.damaged) > 0 {
 		to = min(to, e.damaged[0].From)
 	}
@@ -388,7 +384,7 @@ func (e *Engine) trim() {
 		return
 	}
 	for _, r := range e.owing {
-		if i := r.find(r.discharged); i < len(r.entries) && !trimsTooFar() {
+		if i := r.find(r.discharged); i < len(r.entries) {
 			invariant.Check(r.entries[i].at.Frame >= to, invariant.TrimBelowCommit,
 				"trim to %d past offset %d of stream %d, owed at %d", to, r.entries[i].base, r.st.id, r.entries[i].at.Frame)
 		}
@@ -397,11 +393,6 @@ func (e *Engine) trim() {
 	e.pressure.release()
 	e.mu.Unlock()
 	e.log.Trim(to)
-}
-
-// trimsTooFar tells that the planted bug of this process is one that the check of the trim position would find.
-func trimsTooFar() bool {
-	return mutant.On(mutant.TrimFromTwoViews) || mutant.On(mutant.TrimPastUndischarged)
 }
 
 // LossAccepted notes that an operator gave up what a range's hole lost (AcceptLoss was applied): the hole is a gap from

@@ -5,8 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
-
-	"github.com/weirmq/weir/internal/mutant"
 )
 
 // Sizes and magics of the object format; docs/format/object.md draws them. All numbers are little-endian.
@@ -114,7 +112,7 @@ func checkBlock(p []byte, b block) error {
 	if len(p) != int(b.size) || len(p) < blockHeaderSize+crcSize {
 		return formatErr("block has %d bytes, index says %d", len(p), b.size)
 	}
-	if err := checkCRC("block", p); err != nil && !mutant.On(mutant.ReadSkipsCRC) {
+	if err := checkCRC("block", p); err != nil {
 		return err
 	}
 	var header [blockHeaderSize]byte

@@ -6,7 +6,6 @@ import (
 
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/invariant"
-	"github.com/weirmq/weir/internal/mutant"
 	"github.com/weirmq/weir/wal"
 )
 
@@ -109,9 +108,6 @@ func (r *rangeLog) stop() int64 {
 	}
 	if r.hole != nil {
 		return min(r.durable, r.hole.From)
-	}
-	if mutant.On(mutant.UploadUndurable) {
-		return r.end
 	}
 	return r.durable
 }

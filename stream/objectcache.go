@@ -8,7 +8,6 @@ import (
 	"sync/atomic"
 
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/mutant"
 	"github.com/weirmq/weir/objectstore"
 	"github.com/weirmq/weir/stream/internal/rangeget"
 	"github.com/weirmq/weir/stream/internal/readcache"
@@ -166,9 +165,6 @@ type missingBlock struct {
 // pin returns b's entry; nil if pinLimit leaves no room for it.
 func (bb *blockBatch) pin(b block, pinLimit int64) *cachedBlock {
 	key := blockKey{bb.loc.Key, b.position}
-	if mutant.On(mutant.CacheKeyCollision) && b.kind == blockData {
-		key.key = ""
-	}
 	entry, load := bb.o.blocks.Pin(key, b.memory(), pinLimit)
 	if !load {
 		if entry != nil {

@@ -6,7 +6,6 @@ import (
 	"math"
 
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/mutant"
 	"github.com/weirmq/weir/internal/probe"
 )
 
@@ -45,9 +44,6 @@ func (e *Engine) fromElsewhere(sc *host.Scope, c *cursor) (bool, error) {
 	if errors.Is(err, ErrNoObject) {
 		return false, e.unheld(c)
 	}
-	if mutant.On(mutant.OwedSkipped) && errors.Is(err, ErrNotNow) && e.skip(c) {
-		return true, nil
-	}
 	if err != nil {
 		return false, fmt.Errorf("stream: read offset %d of stream %d: %w", c.pos, c.id, err)
 	}
@@ -69,17 +65,6 @@ func (e *Engine) fromElsewhere(sc *host.Scope, c *cursor) (bool, error) {
 	defer e.mu.Unlock()
 	e.stats.OwedReads += uint64(n)
 	return true, nil
-}
-
-// skip is a planted bug: it moves c to what this log has next.
-func (e *Engine) skip(c *cursor) bool {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	if st := e.streams[c.id]; st != nil && st.last().start > c.pos {
-		c.pos = st.last().start
-		return true
-	}
-	return false
 }
 
 // held tells whether offset at belongs to a range of this log.

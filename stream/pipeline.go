@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/mutant"
 	"github.com/weirmq/weir/internal/probe"
 	"github.com/weirmq/weir/objectstore"
 )
@@ -111,11 +110,6 @@ func (u *pipeline) add(sc *host.Scope, what scope) (bool, error) {
 		return false, err
 	}
 	u.setQueue(append(u.queue, p))
-	if mutant.On(mutant.TrimBeforeCommit) {
-		u.e.settle(p, slices.Repeat([]Verdict{Accepted}, len(p.parts)))
-		p.pin = noPin
-		u.e.unpin()
-	}
 	u.start(sc, p)
 	return true, nil
 }
@@ -153,15 +147,6 @@ func (u *pipeline) retryFailed(sc *host.Scope) {
 		}
 		if u.obsolete(p) {
 			return
-		}
-		if mutant.On(mutant.PutTimeoutIsFailure) && len(u.queue) == 1 {
-			u.setQueue(nil)
-			if other, _ := u.e.makePlan(sc, takeData); other != nil {
-				other.seq, other.key = p.seq, p.key
-				other.body = u.e.layout(other)
-				*p = *other
-			}
-			u.setQueue([]*plan{p})
 		}
 		u.start(sc, p)
 	}
@@ -216,7 +201,7 @@ func (u *pipeline) obsolete(p *plan) bool {
 	u.e.mu.Lock()
 	defer u.e.mu.Unlock()
 	err := p.body.err
-	return lost(err) || errors.Is(err, errMoved) || errors.Is(err, host.ErrIO) || mutant.On(mutant.CommitOutOfOrder) ||
+	return lost(err) || errors.Is(err, errMoved) || errors.Is(err, host.ErrIO) ||
 		errors.Is(p.err, host.ErrNoSpace) && slices.ContainsFunc(p.parts, func(pt part) bool { return pt.r.st.gone })
 }
 

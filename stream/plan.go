@@ -7,7 +7,6 @@ import (
 	"sort"
 
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/mutant"
 	"github.com/weirmq/weir/internal/probe"
 	"github.com/weirmq/weir/wal"
 )
@@ -99,9 +98,6 @@ func (e *Engine) choose(what scope) ([]part, error) {
 		j := i + sort.Search(len(r.entries)-i, func(k int) bool {
 			return r.entries[i+k].end() > stop || r.entries[i+k].at.Frame >= cut
 		})
-		if mutant.On(mutant.CommitOutOfOrder) && e.stats.PutErrors%2 == 1 {
-			i = (i + j) / 2 // another put, of the first half, is not over
-		}
 		pt := part{r: r, start: r.committed, end: r.committed, entries: r.entries[i:j:j]}
 		switch {
 		case j > i:

@@ -7,7 +7,6 @@ import (
 
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/invariant"
-	"github.com/weirmq/weir/internal/mutant"
 	"github.com/weirmq/weir/internal/probe"
 	"github.com/weirmq/weir/wal"
 )
@@ -249,7 +248,7 @@ func (e *Engine) fromSlabs(c *cursor) (run loggedRun, more bool, err error) {
 	if c.pos < st.logStart && !c.inner {
 		return run, false, &OutOfRangeError{c.id, c.pos, st.logStart}
 	}
-	if last := st.last(); last != nil && !last.over(c) && !mutant.On(mutant.FetchPastHighWatermark) {
+	if last := st.last(); last != nil && !last.over(c) {
 		c.limit = min(c.limit, last.durable)
 	}
 	for c.pos < c.limit {

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/weirmq/weir/internal/invariant"
-	"github.com/weirmq/weir/internal/mutant"
 	"github.com/weirmq/weir/internal/probe"
 	"github.com/weirmq/weir/wal"
 )
@@ -165,9 +164,6 @@ type scan struct {
 
 func newScan(info RangeInfo) *scan {
 	at := max(info.Committed, info.Start)
-	if mutant.On(mutant.EndBelowCommitted) {
-		at = info.Start
-	}
 	r := &rangeLog{epoch: info.Epoch, start: info.Start, closed: true,
 		end: at, durable: at, committed: at, discharged: at}
 	if info.Hole != nil {
@@ -242,10 +238,6 @@ func (s *scan) follow(before *scan) {
 
 // finish compares the end with what metadata and damage say of it.
 func (s *scan) finish(damage []wal.Damage) {
-	if mutant.On(mutant.RecoveryNextOffset) && s.info.End == Open && s.next >= 0 {
-		s.r.end++
-		s.r.durable++
-	}
 	if s.info.End == Open && s.r.end < s.info.LogStart {
 		probe.Hit(probe.StreamEndIsLogStart)
 		s.r.end = s.info.LogStart // the log start offset was at most the end when it was set

@@ -4,7 +4,6 @@ import (
 	"fmt"
 
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/mutant"
 	"github.com/weirmq/weir/internal/probe"
 )
 
@@ -23,16 +22,13 @@ func (s *Stream) Seal(sc *host.Scope) (int64, error) {
 	if !r.quiet() {
 		probe.Hit(probe.StreamSealWaits)
 	}
-	for !r.quiet() && !mutant.On(mutant.SealInFlight) {
+	for !r.quiet() {
 		if err := e.seals.Wait(sc, 0); err != nil {
 			return 0, fmt.Errorf("stream: seal stream %d epoch %d: %w", r.st.id, r.epoch, err)
 		}
 	}
-	switch {
-	case r.lost:
+	if r.lost {
 		return 0, fmt.Errorf("stream: seal stream %d epoch %d: %w: %w", r.st.id, r.epoch, ErrDead, e.dead)
-	case mutant.On(mutant.SealInFlight):
-		return r.durable, nil
 	}
 	if r.sealedAt == 0 {
 		r.sealedAt = e.h.Now()

@@ -82,7 +82,7 @@ func (l *Log) clearAhead(sc *host.Scope, buf []byte, pos Position) error {
 	}
 	for i := 0; i < len(buf); i += BlockSize {
 		h, err := decodeHeader(buf[i : i+headerSize])
-		if at := pos + Position(i); err == nil && h.wal == l.id.WAL && h.pos == at && !unsearched() {
+		if at := pos + Position(i); err == nil && h.wal == l.id.WAL && h.pos == at {
 			probe.Hit(probe.WalLaterFrameFound)
 			return &DamageError{l.ring.name, l.start, l.ring.offset(l.start), fmt.Sprintf(
 				"the log appeared to end here, but a frame at position %d shows that it was durable up to %d",

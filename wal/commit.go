@@ -7,7 +7,6 @@ import (
 
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/invariant"
-	"github.com/weirmq/weir/internal/mutant"
 	"github.com/weirmq/weir/internal/probe"
 )
 
@@ -95,45 +94,22 @@ func (l *Log) commit(sc *host.Scope, f *frame) error {
 	if err := l.claim(f); err != nil {
 		return err
 	}
-	var behind *frame
-	if mutant.On(mutant.AckOutOfOrder) {
-		var err error
-		if behind, err = l.overtake(sc, f); err != nil {
-			return err
-		}
-	}
 	l.syncing.Store(int64(l.h.Now()))
-	if err := l.ring.write(f.buf(), f.pos); err != nil && !mutant.On(mutant.WriteAfterError) {
+	if err := l.ring.write(f.buf(), f.pos); err != nil {
 		return err
-	}
-	if mutant.On(mutant.AckBeforeSync) {
-		f.tell()
 	}
 	if err := l.sync(sc, f); err != nil {
 		return err
 	}
-	if err := l.finish(f); err != nil || behind == nil {
-		return err
-	}
-	return l.finish(behind)
+	return l.finish(f)
 }
 
 // sync makes what was written of f durable, and then asks whether that still counts (rule 6).
 func (l *Log) sync(sc *host.Scope, f *frame) error {
-	if mutant.On(mutant.CheckThenAct) {
-		if err := l.fence(); err != nil {
-			return err
-		}
-	}
 	l.pause("wal.pause.before-sync")
-	err := l.ring.w.Sync()
-	if err != nil && !mutant.On(mutant.SyncErrorIgnored) {
+	if err := l.ring.w.Sync(); err != nil {
 		probe.Hit(probe.WalDiedOfSync)
 		return fmt.Errorf("wal: sync %s up to position %d: %w", l.ring.name, f.after(), err)
-	}
-	if mutant.On(mutant.CheckThenAct) || mutant.On(mutant.FenceSkipped) {
-		l.syncing.Store(0)
-		return nil
 	}
 	l.pause("wal.pause.before-fence")
 	if err := l.fence(); err != nil {
@@ -146,7 +122,7 @@ func (l *Log) sync(sc *host.Scope, f *frame) error {
 // lease waits until the holder's lease is held. What waited asks the fence once more: the lease may be another
 // holder's by then, and of the two only the fence is no clock.
 func (l *Log) lease(sc *host.Scope) error {
-	if l.cfg.Lease == nil || mutant.On(mutant.LeaseSkipped) {
+	if l.cfg.Lease == nil {
 		return nil
 	}
 	parked, err := l.cfg.Lease(sc)
@@ -157,9 +133,6 @@ func (l *Log) lease(sc *host.Scope) error {
 		return nil
 	}
 	probe.Hit(probe.WalLeaseParked)
-	if mutant.On(mutant.ParkedUnfenced) {
-		return nil
-	}
 	return l.fence()
 }
 
@@ -297,12 +270,6 @@ func (l *Log) superNow(when host.Time) bool {
 
 // carried is the trim that both superblock slots carry: what lies below it may be overwritten (rule 14).
 func (l *Log) carried() Position {
-	if mutant.On(mutant.ReuseBeforeSync) {
-		return l.trim.pos
-	}
-	if mutant.On(mutant.ReuseOnOneSlot) {
-		return max(l.slotTrim[0], l.slotTrim[1])
-	}
 	return min(l.slotTrim[0], l.slotTrim[1])
 }
 
@@ -317,11 +284,7 @@ func (l *Log) writeSuper(clean bool) error {
 	sb := l.nextSuper(clean)
 	sb.encode(l.superBuf)
 	slot := 1 - l.slot
-	write := writeSlot
-	if mutant.On(mutant.UseBeforeSync) && l.commitP == nil { // at Open: the sync would cover what was scanned
-		write = writeSlotUnsynced
-	}
-	if err := write(l.ring.w, slot, l.ring.capacity, l.superBuf); err != nil {
+	if err := writeSlot(l.ring.w, slot, l.ring.capacity, l.superBuf); err != nil {
 		probe.Hit(probe.WalDiedOfSuperblock)
 		return fmt.Errorf("wal: write superblock of %s: %w", l.ring.name, err)
 	}
@@ -344,11 +307,8 @@ func (l *Log) nextSuper(clean bool) superblock {
 	sb := l.sb
 	sb.seq++
 	sb.trim, sb.durable = l.trim, l.durable
-	if !mutant.On(mutant.CleanMarkKept) {
-		sb.clean, sb.cleanEpoch, sb.cleanEnd = clean, 0, 0
-	}
+	sb.clean, sb.cleanEpoch, sb.cleanEnd = clean, 0, 0
 	if clean {
-		sb.clean = true
 		sb.cleanEpoch, sb.cleanEnd = l.id.BrokerEpoch, l.durable
 	}
 	return sb
@@ -356,15 +316,10 @@ func (l *Log) nextSuper(clean bool) superblock {
 
 // writeSlot writes one block to a superblock slot and syncs it.
 func writeSlot(f host.File, slot int, capacity int64, block []byte) error {
-	if err := writeSlotUnsynced(f, slot, capacity, block); err != nil {
+	if _, err := f.WriteAt(block, slotOffset(slot, fileSize(capacity))); err != nil {
 		return err
 	}
 	return f.Sync()
-}
-
-func writeSlotUnsynced(f host.File, slot int, capacity int64, block []byte) error {
-	_, err := f.WriteAt(block, slotOffset(slot, fileSize(capacity)))
-	return err
 }
 
 // die ends the log after the first error: nothing is written or synced any more, and everything in

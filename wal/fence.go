@@ -7,7 +7,6 @@ import (
 	"hash/crc32"
 
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/mutant"
 	"github.com/weirmq/weir/internal/probe"
 )
 
@@ -63,7 +62,7 @@ func (x *Fence) write(vol host.Volume) error {
 		case wal != x.wal:
 			return fmt.Errorf("%w: fence word %s belongs to WAL %s, metadata expects %s: attach the correct volume",
 				ErrForeign, x.name, wal, x.wal)
-		case generation > x.generation && !mutant.On(mutant.AttachUnchecked):
+		case generation > x.generation:
 			probe.Hit(probe.WalFenceHigher)
 			return fmt.Errorf("%w: fence word %s has generation %d, this holder has %d", ErrFenced, x.name,
 				generation, x.generation)

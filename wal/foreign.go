@@ -4,7 +4,6 @@ import (
 	"fmt"
 
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/mutant"
 	"github.com/weirmq/weir/internal/probe"
 )
 
@@ -101,10 +100,6 @@ func OpenReadOnly(
 	if err := sc.Err(); err != nil {
 		return nil, nil, err
 	}
-	if mutant.On(mutant.RecovererWrites) {
-		want.BrokerEpoch = 0
-		return Open(sc, h, vol, name, Config{Slabs: cfg.Slabs, Fence: cfg.Fence, Heads: cfg.Heads}, want)
-	}
 	l := &Log{h: h, pool: cfg.Slabs, foreign: true, whole: cfg.Whole, reading: cfg.Reading, bufs: &cfg.Reading.bufs,
 		cfg: Config{Slabs: cfg.Slabs, Fence: cfg.Fence, Heads: cfg.Heads}}
 	l, rec, err := open(sc, h, vol, name, l, want)
@@ -156,7 +151,7 @@ func (l *Log) SearchRest(sc *host.Scope) error {
 		}
 		for i := 0; i < n; i += BlockSize {
 			h, err := decodeHeader(buf[i : i+headerSize])
-			if at := pos + Position(i); err == nil && h.wal == l.id.WAL && h.pos == at && h.durable > l.start && !unsearched() {
+			if at := pos + Position(i); err == nil && h.wal == l.id.WAL && h.pos == at && h.durable > l.start {
 				probe.Hit(probe.WalLaterFrameFound)
 				return &DamageError{l.ring.name, l.start, l.ring.offset(l.start), fmt.Sprintf(
 					"the log appeared to end here, but a frame at position %d shows that it was durable up to %d",

@@ -4,7 +4,6 @@ import (
 	"sync/atomic"
 
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/mutant"
 )
 
 // Log is an open WAL. All methods may be called from any task.
@@ -128,7 +127,7 @@ func (l *Log) Trim(pos Position) {
 		return
 	}
 	l.trim = m
-	if l.foreign || mutant.On(mutant.ReuseBeforeSync) { // its superblocks stay as they are
+	if l.foreign { // its superblocks stay as they are
 		l.freed = m.pos
 	}
 	for l.marked < len(l.marks) && l.marks[l.marked].pos < m.pos {

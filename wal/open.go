@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/mutant"
 	"github.com/weirmq/weir/internal/probe"
 )
 
@@ -34,9 +33,6 @@ func Format(sc *host.Scope, h host.Host, vol host.Volume, name string, cfg Confi
 	}
 	if err != nil {
 		return fmt.Errorf("wal: format %s: %w", name, err)
-	}
-	if mutant.On(mutant.BirthOutOfOrder) {
-		return nil
 	}
 	return syncParents(vol, name)
 }
@@ -76,9 +72,6 @@ func birth(h host.Host, f host.File, name string, sb *superblock) error {
 		}
 	}
 	sb.encode(block)
-	if mutant.On(mutant.BirthOutOfOrder) {
-		return writeSlotUnsynced(f, 0, sb.capacity, block)
-	}
 	return writeSlot(f, 0, sb.capacity, block)
 }
 

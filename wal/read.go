@@ -6,7 +6,6 @@ import (
 
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/invariant"
-	"github.com/weirmq/weir/internal/mutant"
 	"github.com/weirmq/weir/internal/probe"
 )
 
@@ -115,7 +114,7 @@ func (l *Log) readChunk(buf []byte, frame, pos Position, dst []byte) (int, error
 			return 0, err
 		}
 		bad := mismatch(buf[:span], want[:])
-		if bad < 0 || mutant.On(mutant.ReadSkipsCRC) {
+		if bad < 0 {
 			return copy(dst, buf[skip:span]), nil
 		}
 		if try == readTries {

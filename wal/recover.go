@@ -4,7 +4,6 @@ import (
 	"fmt"
 
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/mutant"
 	"github.com/weirmq/weir/internal/probe"
 )
 
@@ -21,9 +20,6 @@ func (l *Log) restore(sc *host.Scope, rec *Recovery, index *indexReader, found *
 	}
 	if sb.clean {
 		s.durable, s.clean = max(s.durable, sb.cleanEnd), sb.cleanEnd
-		if mutant.On(mutant.CleanMarkKept) {
-			s.durable, s.limit = sb.cleanEnd, sb.cleanEnd
-		}
 	}
 	s.durable = (s.durable + BlockSize - 1) / BlockSize * BlockSize
 	giveBack, err := l.scanBuffer(sc, s)
@@ -41,10 +37,8 @@ func (l *Log) restore(sc *host.Scope, rec *Recovery, index *indexReader, found *
 	if err := l.wipe(s); err != nil {
 		return err
 	}
-	if !mutant.On(mutant.UseBeforeSync) {
-		if err := l.ring.w.Sync(); err != nil {
-			return fmt.Errorf("wal: sync %s after the scan: %w", l.ring.name, err)
-		}
+	if err := l.ring.w.Sync(); err != nil {
+		return fmt.Errorf("wal: sync %s after the scan: %w", l.ring.name, err)
 	}
 	rec.End, rec.Durable = s.pos, s.durable
 	rec.Clean = sb.clean && sb.cleanEnd == s.pos && rec.Torn.Frames == 0 && len(rec.Damage) == 0
@@ -135,9 +129,6 @@ func (l *Log) wipeStale(rec *Recovery) error {
 			return err
 		}
 		from += n
-	}
-	if mutant.On(mutant.UseBeforeSync) {
-		return nil // the sync would cover what was scanned
 	}
 	if err := l.ring.w.Sync(); err != nil {
 		return fmt.Errorf("wal: sync %s past its end: %w", l.ring.name, err)

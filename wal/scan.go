@@ -4,7 +4,6 @@ import (
 	"hash/crc32"
 
 	"github.com/weirmq/weir/internal/invariant"
-	"github.com/weirmq/weir/internal/mutant"
 	"github.com/weirmq/weir/internal/probe"
 )
 
@@ -72,13 +71,7 @@ func (s *scanner) view(pos Position, n int) ([]byte, error) {
 
 // run scans to the end of the log.
 func (s *scanner) run() error {
-	if mutant.On(mutant.CopyIgnored) {
-		s.anchored, s.epoch = false, 0
-	}
 	for {
-		if mutant.On(mutant.RecoveryStopsEarly) && s.pos >= s.durable {
-			return nil
-		}
 		if s.leap() {
 			continue
 		}
@@ -110,22 +103,14 @@ func (s *scanner) run() error {
 			o.header = headerRemains
 		}
 		e := evidenceNone
-		if s.durable > s.pos && !mutant.On(mutant.EvidenceIgnored) {
+		if s.durable > s.pos {
 			e = evidenceDurable
 		}
 		v := decisions[o.header][o.body][e]
-		if v == verdictDamage && mutant.On(mutant.DamageIsTear) {
-			v = verdictTorn
-		}
 		switch why := reason(o.header, o.body, e); v {
 		case verdictEnd:
 			return nil
 		case verdictTorn:
-			if mutant.On(mutant.RecoveryAcceptsTorn) && o.table {
-				o.bad = nil
-				s.accept(&o)
-				continue
-			}
 			probe.Hit(probe.WalTornTailDropped)
 			if o.header == headerRemains {
 				probe.Hit(probe.WalRemainsDropped)
@@ -220,9 +205,6 @@ func (s *scanner) isNext(h *header) bool {
 	if h.wal != s.wal || int(h.length) > len(s.buf) || s.pos+Position(h.length) > s.limit {
 		return false
 	}
-	if mutant.On(mutant.ChainIgnored) {
-		return true
-	}
 	return h.pos == s.pos && h.epoch >= s.epoch && (!s.anchored || h.chain == s.chain || s.healed(h))
 }
 
@@ -253,9 +235,7 @@ func (s *scanner) inspect(o *sight) {
 		o.body = bodyStrange
 		return
 	}
-	if o.body = bodyWhole; mutant.On(mutant.FrameUnchecked) {
-		return
-	}
+	o.body = bodyWhole
 	bad, flipped, missing, hidden := 0, false, false, false
 	for i := range int(h.length) / BlockSize {
 		stored := h.storedSum(f, i)

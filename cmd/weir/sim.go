@@ -29,25 +29,18 @@ run that you can shrink, replay and keep as a regression test.
 		PersistentPreRunE: func(*cobra.Command, []string) error { return checkPlanted(os.Getenv("WEIR_MUTANT")) },
 	}
 	cmd.AddCommand(simRunCommand(), simSweepCommand(), simShrinkCommand(), simReplayCommand(), simStoryCommand(),
-		simCheckCommand(), simModelsCommand(), simReportCommand())
-	if mutant.Enabled {
-		cmd.AddCommand(simMutantsCommand())
-	}
+		simCheckCommand(), simModelsCommand(), simReportCommand(), simMutantsCommand())
 	return cmd
 }
 
 // checkPlanted refuses the name of a planted bug that would not be on: seeds would pass, and seem to have missed it.
 func checkPlanted(id string) error {
-	known := slices.Concat(mutant.All(), mutant.ObjectWAL())
-	for _, c := range mutant.Covered() {
-		known = append(known, c.Bug)
-	}
 	switch {
 	case id == "":
-	case !slices.ContainsFunc(known, func(b mutant.Bug) bool { return string(b.ID) == id }):
+	case !slices.ContainsFunc(mutant.Known(), func(b mutant.Bug) bool { return string(b.ID) == id }):
 		return fmt.Errorf("WEIR_MUTANT=%s: unknown mutant; see weir-mutants sim mutants --list", id)
 	case !mutant.Enabled:
-		return fmt.Errorf("WEIR_MUTANT=%s: this build has no mutants; run make bin/weir-mutants", id)
+		return fmt.Errorf("WEIR_MUTANT=%s: %w", id, errNoMutants)
 	}
 	return nil
 }

@@ -27,7 +27,9 @@ type mutantFlags struct {
 // startsApart is how far apart first seeds are.
 const startsApart = 1000
 
-// simMutantsCommand is there only in a build with the tag mutants.
+var errNoMutants = errors.New("this build has no mutants; run make bin/weir-mutants and use that binary")
+
+// simMutantsCommand can only list the mutants in a build without the overlay.
 func simMutantsCommand() *cobra.Command {
 	var f mutantFlags
 	h := run.Hunt{}
@@ -39,7 +41,11 @@ history, stored data, liveness or determinism. Assertions in the mutated package
 fails if any mutant survives.
 
 --out writes mutants.json and, with --shrink, each mutant's shrunk plan under plans/.`,
+		Hidden: !mutant.Enabled,
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if !mutant.Enabled && !f.list {
+				return errNoMutants
+			}
 			var err error
 			if h.Bugs, err = bugs(args); err != nil {
 				return err

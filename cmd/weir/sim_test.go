@@ -40,3 +40,12 @@ func TestAPlantedBugThatWouldNotBeOnIsRefused(t *testing.T) {
 	require.ErrorContains(t, checkPlanted("ack-befor-sync"), "unknown mutant")
 	require.Equal(t, mutant.Enabled, checkPlanted("ack-before-sync") == nil)
 }
+
+func TestSimMutantsNeedsTheOverlay(t *testing.T) {
+	cmd := simMutantsCommand()
+	want := "make bin/weir-mutants"
+	if mutant.Enabled {
+		want = "unknown mutant"
+	}
+	require.ErrorContains(t, cmd.RunE(cmd, []string{"ack-befor-sync"}), want)
+}

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/mutant"
 )
 
 // Why a heartbeat is refused.
@@ -231,12 +230,6 @@ func (g *Grants) Left(e Epoch, now host.Time) host.Time {
 // ends is the first time at which an epoch may be fenced: L + margin after the last grant, of this leader or
 // of the one before it, and what it stood still since.
 func (g *Grants) ends(e *granted) host.Time {
-	switch {
-	case mutant.On(mutant.NewLeaderHurries) && e.last == g.began:
-		return g.began
-	case mutant.On(mutant.GrantForgotten):
-		return g.began.Add(g.cfg.Length + g.cfg.Margin)
-	}
 	return later(e.last, g.began).Add(g.cfg.Length + g.cfg.Margin + e.still)
 }
 
@@ -248,7 +241,7 @@ func (g *Grants) judge(e Epoch) Why {
 	switch {
 	case !known:
 		return WhyUnknown
-	case (g.live[i].decided || g.live[i].suspect) && !mutant.On(mutant.GrantAfterDecision):
+	case g.live[i].decided || g.live[i].suspect:
 		return WhyEnding
 	}
 	return WhyNone

@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/mutant"
 )
 
 // sent is a heartbeat without an answer.
@@ -67,9 +66,6 @@ func (h *Holder) Over() bool { return h.fenced }
 // Held tells whether the lease is held at now. The wall clock has a veto and no vote: where more of it has
 // passed than of the other, the machine may have stood still.
 func (h *Holder) Held(now host.Time, wall time.Time) bool {
-	if mutant.On(mutant.LeaseByWallClock) {
-		return h.until > 0 && wall.Sub(h.sentAt) < h.cfg.Length
-	}
 	return now < h.until && wall.Sub(h.sentAt) < h.cfg.Length
 }
 

@@ -9,7 +9,6 @@ import (
 	"github.com/weirmq/weir/controller/lease"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/backoff"
-	"github.com/weirmq/weir/internal/mutant"
 	"github.com/weirmq/weir/internal/probe"
 	"github.com/weirmq/weir/metadata"
 )
@@ -227,11 +226,6 @@ func (s *Session) send(sc *host.Scope, addr string, q api.HeartbeatRequest) {
 	s.most = max(s.most, q.Number)
 	granted := err == nil && lease.Why(a.Why) == lease.WhyNone
 	if granted {
-		if mutant.On(mutant.LeaseFromAnswer) {
-			a.Number = s.holder.Send(c.h.Now(), c.h.Wall())
-		} else if mutant.On(mutant.LeaseOfTheLast) {
-			a.Number = s.sent.number
-		}
 		s.holder.Granted(a.Number)
 	}
 	s.again = s.again || err != nil && !late

@@ -1,13 +1,13 @@
-// Package mutant is the registry of planted bugs. Each is a wrong turn that this kind of system has taken
-// before, here or elsewhere, behind a switch that is compiled in by the build tag "mutants" alone:
+// Package mutant lists the mutants: deliberate bugs that the simulator and the tests must detect. Production source
+// contains none of them. Each is an edit in the edits directory that inserts a switch:
 //
 //	if mutant.On(mutant.AckBeforeSync) { … the bug … }
 //
-// Without the tag On is a constant false and the branch is gone. With it the environment variable WEIR_MUTANT
-// names the one bug that is on in this process.
+// Command overlay applies all edits for `go build -overlay`. In such a build, the environment variable WEIR_MUTANT
+// names the one mutant that is enabled in the process. docs/simulation.md explains how to write an edit.
 //
 // A simulator that cannot find them proves nothing by finding nothing. `make mutants` runs each until an
 // oracle outside the mutated package finds it, and fails if one is not found.
 //
-// Concurrency: On may be called from anywhere; what is on never changes in a process.
+// Concurrency: everything may be called from anywhere; the enabled mutant never changes in a process.
 package mutant

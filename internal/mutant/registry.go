@@ -73,6 +73,15 @@ type Bug struct {
 	What    string // one sentence
 }
 
+// Known returns the mutants of All, ObjectWAL and Covered.
+func Known() []Bug {
+	known := append(All(), ObjectWAL()...)
+	for _, c := range Covered() {
+		known = append(known, c.Bug)
+	}
+	return known
+}
+
 // All returns every planted bug, in the order of the report.
 func All() []Bug {
 	return append([]Bug{

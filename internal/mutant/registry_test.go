@@ -8,15 +8,14 @@ import (
 	"github.com/weirmq/weir/internal/mutant"
 )
 
-func TestNoPlantedBugIsOnWithoutTheTag(t *testing.T) {
-	for _, b := range mutant.All() {
-		require.Equal(t, mutant.Enabled && mutant.Active() == b.ID, mutant.On(b.ID), string(b.ID))
-	}
+func TestNoMutantIsActiveWithoutTheOverlay(t *testing.T) {
+	t.Setenv("WEIR_MUTANT", string(mutant.AckBeforeSync))
+	require.True(t, mutant.Enabled || mutant.Active() == "")
 }
 
 func TestEveryPlantedBugIsNamedOnce(t *testing.T) {
 	seen := map[mutant.ID]bool{}
-	for _, b := range mutant.All() {
+	for _, b := range mutant.Known() {
 		require.False(t, seen[b.ID], string(b.ID))
 		seen[b.ID] = true
 		require.NotEmpty(t, b.What)

@@ -16,7 +16,7 @@ import (
 // Hunt looks for planted bugs: from each start it runs seed after seed with the bug on, until an oracle outside the
 // bug's package finds it.
 type Hunt struct {
-	Program Program // built with the tag mutants
+	Program Program // built with the mutant overlay
 	Bugs    []mutant.Bug
 	Starts  []uint64      // first seeds
 	Most    int           // seeds tried from each start

@@ -15,7 +15,7 @@ import (
 var caught = regexp.MustCompile(`^catches ([a-z-]+)`)
 
 // TestKeptPlansPass replays every plan that once made a bug show, each in a process of its own. In a build with the
-// tag mutants it replays those of planted bugs once more with the bug on, and then they must fail: a plan that has
+// mutant overlay it replays those of planted bugs once more with the bug on, and then they must fail: a plan that has
 // stopped catching what it was kept for guards nothing.
 func TestKeptPlansPass(t *testing.T) {
 	files, err := filepath.Glob("../testdata/regressions/*.json")

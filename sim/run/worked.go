@@ -31,7 +31,7 @@ func Work(dir string, b mutant.Bug, row MutantRow) (*Worked, error) {
 		Build: ThisBuild(), Title: b.What, Mutant: string(b.ID), Seed: seed, Plan: *row.Plan, Text: plan.Faults.String(),
 	}
 	w.Commands = []string{
-		"go build -tags mutants -o bin/weir-mutants ./cmd/weir",
+		"make bin/weir-mutants",
 		fmt.Sprintf("%s=%s bin/weir-mutants sim run%s --seed %d", mutantEnv, b.ID, world, seed),
 		fmt.Sprintf("%s=%s bin/weir-mutants sim shrink%s --seed %d --out another.json", mutantEnv, b.ID, world, seed),
 		fmt.Sprintf("%s=%s bin/weir-mutants sim replay --story %s", mutantEnv, b.ID, filepath.Join(dir, row.Plan.File)),

@@ -7,7 +7,6 @@ import (
 	"github.com/weirmq/weir/broker/batch"
 	"github.com/weirmq/weir/check"
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/mutant"
 )
 
 const (
@@ -150,7 +149,7 @@ func (a *actor) begin(kind check.Kind, partition int32) check.Op {
 
 // record ends an operation and keeps it.
 func (a *actor) record(op check.Op, outcome check.Outcome) {
-	if a.c.sealed || mutant.On(mutant.VacuousChecker) {
+	if a.c.sealed {
 		return
 	}
 	op.Outcome, op.Return = outcome, a.now()

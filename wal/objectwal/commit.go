@@ -9,7 +9,6 @@ import (
 
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/invariant"
-	"github.com/weirmq/weir/internal/mutant"
 	"github.com/weirmq/weir/objectstore"
 	"github.com/weirmq/weir/wal"
 )
@@ -96,13 +95,6 @@ func (l *Log) due() host.Time {
 func (l *Log) next() (*batch, host.Time, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if mutant.On(mutant.AckBeforeGap) {
-		for _, b := range l.flight {
-			if b.stored {
-				b.tell(nil)
-			}
-		}
-	}
 	switch {
 	case len(l.flight) > 0 && l.flight[0].stored:
 		return l.flight[0], 0, nil
@@ -173,9 +165,7 @@ func (l *Log) win(sc *host.Scope, b *batch) error {
 	key, p, first := Key(l.id.WAL, b.sequence), b.bytes(), b.sum
 	attempt := 0
 	check := func() error {
-		if attempt++; attempt > 1 && mutant.On(mutant.RetryOtherBytes) {
-			b.seal(l.id, b.head.chain, sequenceOf(l.Durable()))
-		}
+		attempt++
 		l.count()
 		sum := crc32.Checksum(p, castagnoli)
 		if !invariant.Holds(sum == first, invariant.SequenceImmutable) {
@@ -188,9 +178,6 @@ func (l *Log) win(sc *host.Scope, b *batch) error {
 		err := c.put(sc, key, p, check)
 		if err != objectstore.ErrExists {
 			return err
-		}
-		if mutant.On(mutant.ConflictIsStored) {
-			return nil
 		}
 		stored, err := c.judge(sc, b.sequence, p)
 		if stored || err != nil {

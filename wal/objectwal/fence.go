@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/mutant"
 	"github.com/weirmq/weir/objectstore"
 	"github.com/weirmq/weir/wal"
 )
@@ -55,9 +54,6 @@ func Fence(sc *host.Scope, h host.Host, cfg ReadConfig, want Expect) (*Log, *wal
 		l.done[i].Complete(struct{}{}, nil) // it has no tasks
 	}
 	w := &walk{client: l.client(), l: l, heads: cfg.Heads, window: cfg.Ahead, want: want, at: sequenceOf(want.Trim)}
-	if err := w.first(sc); err != nil {
-		return nil, nil, fmt.Errorf("objectwal: seal %s: %w", l.Name(), err)
-	}
 	w.rec.Start = Position(w.at)
 	l.trim, l.durable = w.at, w.at
 	if err := w.run(sc); err != nil {
@@ -179,17 +175,6 @@ func (w *walk) look(sc *host.Scope) (h *header, why, err error) {
 
 // bury puts a tombstone at w.at, and stays: the key is taken now, and by whom, the next look will tell.
 func (w *walk) bury(sc *host.Scope) error {
-	if mutant.On(mutant.TombstoneAtEnd) {
-		last, err := w.listed(sc, func(old, s uint64) uint64 { return max(old, s+1) }, w.at)
-		if err != nil {
-			return err
-		}
-		if last > w.at {
-			w.pass(object{})
-			w.chain = false
-			return nil
-		}
-	}
 	var b [headerSize]byte
 	h := header{wal: w.log, sequence: w.at, epoch: w.want.BrokerEpoch, generation: w.want.Generation,
 		broker: w.want.Broker, durable: w.at, flags: flagTombstone, length: headerSize, place: headerSize}
@@ -206,29 +191,6 @@ func (w *walk) pass(o object) {
 	w.l.objects = append(w.l.objects, o)
 	w.at++
 	w.l.durable = w.at
-}
-
-// first moves the walk's beginning, where a planted bug does so.
-func (w *walk) first(sc *host.Scope) error {
-	if !mutant.On(mutant.WalkFromList) {
-		return nil
-	}
-	at, err := w.listed(sc, func(old, s uint64) uint64 { return min(old, s) }, lastSequence)
-	if err == nil && at != lastSequence {
-		w.at = at
-	}
-	return err
-}
-
-// listed folds the sequences of the keys that are listed: what no recoverer must go by.
-func (w *walk) listed(sc *host.Scope, fold func(old, s uint64) uint64, sum uint64) (uint64, error) {
-	page, err := w.store.List(sc, prefix(w.log), "", 1000)
-	for _, info := range page {
-		if s, ours := parseKey(w.log, info.Key); ours {
-			sum = fold(sum, s)
-		}
-	}
-	return sum, err
 }
 
 // take accepts the object at w.at, whose header is h, as far as it is whole.

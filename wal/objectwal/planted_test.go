@@ -10,10 +10,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/weirmq/weir/internal/mutant"
+	"github.com/weirmq/weir/internal/mutant/mutanttest"
 )
 
 // TestEachPlantedBugIsFound runs the worlds once more for each of them, in a process of its own.
 func TestEachPlantedBugIsFound(t *testing.T) {
+	mutanttest.RequireOverlay(t)
 	for _, b := range mutant.ObjectWAL() {
 		t.Run(string(b.ID), func(t *testing.T) {
 			cmd := exec.Command(os.Args[0], "-test.run=^TestWhatWasAcknowledgedOutlivesItsWriter$")

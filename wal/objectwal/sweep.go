@@ -5,7 +5,6 @@ import (
 
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/invariant"
-	"github.com/weirmq/weir/internal/mutant"
 	"github.com/weirmq/weir/objectstore"
 	"github.com/weirmq/weir/wal"
 )
@@ -45,9 +44,6 @@ func (l *Log) deletable() (sequence uint64, due, over bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	limit := min(l.trim, l.carried)
-	if mutant.On(mutant.DeleteBeforeCarried) {
-		limit = l.trim
-	}
 	if l.closing || l.err != nil || l.deleted >= limit {
 		return 0, false, l.closing || l.err != nil
 	}
@@ -80,7 +76,7 @@ const Everything = ^wal.Position(0)
 func Garbage(info objectstore.Info, trim func(wal.UUID) (pos wal.Position, ok bool)) bool {
 	id, sequence, ours := ParseKey(info.Key)
 	tombstone := info.Size == headerSize // nothing else is a header alone
-	if !ours || tombstone && !mutant.On(mutant.TombstoneSwept) {
+	if !ours || tombstone {
 		return false
 	}
 	pos, known := trim(id)

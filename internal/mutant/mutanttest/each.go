@@ -9,9 +9,18 @@ import (
 	"github.com/weirmq/weir/internal/mutant"
 )
 
+// RequireOverlay fails the test if the binary has no mutants to enable.
+func RequireOverlay(t *testing.T) {
+	t.Helper()
+	if !mutant.Enabled {
+		t.Fatal("this build has no mutants; run make overlay and pass -overlay bin/overlay/overlay.json to go test")
+	}
+}
+
 // EachIsFound runs, for each bug that a test of the package in folder dir finds, that test without the bug, where it
 // must pass, and with it, where it must fail.
 func EachIsFound(t *testing.T, dir string) {
+	RequireOverlay(t)
 	passed := map[string]bool{}
 	for _, b := range mutant.Covered() {
 		if b.In != dir {
