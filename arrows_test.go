@@ -134,10 +134,12 @@ var arrows = map[string]arrow{
 	"sim/run":        {level: 63, below: true},
 	"sim/run/report": {level: 64, below: true},
 	// localcluster runs real processes; it knows of weir what a configuration file and a socket say.
-	"localcluster": {level: 65},
+	"localcluster": {level: 65, may: []string{"internal/launch"}},
 	"cmd/weir":     {level: 70, below: true},
 	"crashtest":    {level: 70, below: true}, // tests of the binary only
 	"jepsen":       {level: 70, below: true}, // tests of a cluster of them
+
+	"internal/launch": {level: 0},
 
 	// The yardstick shares no code with what it measures.
 	"bench/bare": {level: 0},

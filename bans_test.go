@@ -93,7 +93,7 @@ func each(b ban, names ...string) map[string]ban {
 var exempt = []string{
 	"internal/storefile", "internal/storehttp", "internal/thanosstore",
 	"host/oshost", "objectstore/s3store", "gossip/listgossip", "sim/run", "sim/run/", "cmd/", "bench", "bench/",
-	"crashtest", "localcluster", "jepsen", "internal/mutant/",
+	"crashtest", "localcluster", "internal/launch", "jepsen", "internal/mutant/",
 }
 
 // allowance lets one package do one banned thing, for a stated reason.

@@ -6,7 +6,6 @@ import (
 	"flag"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -15,6 +14,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/weirmq/weir/internal/launch"
 )
 
 // options are the command line.
@@ -133,36 +134,26 @@ func open(o options, dir string) (*bench, error) {
 	}
 	// Slabs for more than the WAL holds, as on any real machine, and yet few enough to touch all of them
 	// before the measuring begins: fresh memory is slower than the disk here.
-	addr, err := freeAddr()
+	addr, err := launch.FreeAddr()
 	if err != nil {
 		return nil, err
 	}
-	if b.http, err = freeAddr(); err != nil {
+	if b.http, err = launch.FreeAddr(); err != nil {
 		return nil, err
 	}
 	args := []string{weirBin, "server", "--listen", addr, "--http", b.http,
 		"--data", filepath.Join(dir, "weir"), "--memory", memory, "--wal-size", "1GiB"}
 	args = append(args, strings.Fields(o.weir)...)
-	if b.weir, err = start("weir", "weir ready: kafka ", args...); err != nil {
-		b.bare.stop()
+	if b.weir, err = start("weir", launch.WeirReady, args...); err != nil {
+		b.bare.Kill()
 		return nil, err
 	}
 	return b, b.bare.pause()
 }
 
 func (b *bench) close() {
-	b.weir.stop()
-	b.bare.stop()
-}
-
-// freeAddr returns an address nobody listens on: weir says in its ready line what clients are told, not
-// which port it was given.
-func freeAddr() (string, error) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		return "", err
-	}
-	return l.Addr().String(), l.Close()
+	b.weir.Kill()
+	b.bare.Kill()
 }
 
 // warmUp writes weir's ring and every slab once over. bare has done that at its start.

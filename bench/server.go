@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bufio"
 	"fmt"
 	"os"
 	"os/exec"
@@ -10,70 +9,48 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/weirmq/weir/internal/launch"
 )
+
+// serverTimeout bounds a start and a graceful stop.
+const serverTimeout = 10 * time.Minute
 
 // server is a child process that is measured.
 type server struct {
+	launch.Server
 	name string
 	addr string
-	cmd  *exec.Cmd
 }
 
 // build compiles package pkg of this module into dir.
 func build(dir, pkg string) (string, error) {
 	out := filepath.Join(dir, "bin", filepath.Base(pkg))
-	cmd := exec.Command("go", "build", "-o", out, pkg)
-	cmd.Stderr = os.Stderr
-	if err := cmd.Run(); err != nil {
-		return "", fmt.Errorf("build %s (run this from the root of the repository): %w", pkg, err)
+	if err := launch.Build("", pkg, out); err != nil {
+		return "", fmt.Errorf("run this from the root of the repository: %w", err)
 	}
 	return out, nil
 }
 
 // start runs a server and waits for its ready line, which has the address behind the marker.
-func start(name, marker string, argv ...string) (*server, error) {
+func start(name, marker string, argv ...string) (s *server, err error) {
 	cmd := exec.Command(argv[0], argv[1:]...)
 	cmd.Stderr = os.Stderr
-	// The children end with this process, however it ends.
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	out, err := cmd.StdoutPipe()
-	if err != nil {
-		return nil, err
-	}
-	if err := cmd.Start(); err != nil {
-		return nil, err
-	}
-	r := bufio.NewReader(out)
-	for {
-		line, err := r.ReadString('\n')
-		if err != nil {
-			_ = cmd.Process.Kill() // the first error is what counts
-			return nil, fmt.Errorf("%s ended before it was ready: %w", name, err)
-		}
-		if _, rest, ok := strings.Cut(line, marker); ok {
-			addr := strings.FieldsFunc(rest, func(c rune) bool { return c == ' ' || c == ',' || c == '\n' })[0]
-			go func() { _, _ = r.WriteTo(os.Stderr) }()
-			return &server{name: name, addr: addr, cmd: cmd}, nil
-		}
-	}
+	s = &server{name: name}
+	s.addr, err = s.Start(cmd, marker, serverTimeout)
+	return s, err
 }
 
 // pause stops the process; resume lets it go on.
-func (s *server) pause() error  { return s.cmd.Process.Signal(syscall.SIGSTOP) }
-func (s *server) resume() error { return s.cmd.Process.Signal(syscall.SIGCONT) }
-
-// stop ends the process. Nothing that it wrote is needed.
-func (s *server) stop() {
-	_ = s.cmd.Process.Kill() // fails when it has ended already
-	_ = s.cmd.Wait()         // tells that it was killed
-}
+func (s *server) pause() error  { return s.Signal(syscall.SIGSTOP) }
+func (s *server) resume() error { return s.Signal(syscall.SIGCONT) }
 
 // ticksPerSecond is USER_HZ, which is 100 on every Linux that Go runs on.
 const ticksPerSecond = 100
 
 // cpu returns the processor time that the process has used.
 func (s *server) cpu() (time.Duration, error) {
-	raw, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", s.cmd.Process.Pid))
+	raw, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", s.PID()))
 	if err != nil {
 		return 0, err
 	}

@@ -10,10 +10,11 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-	"syscall"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/weirmq/weir/internal/launch"
 )
 
 const (
@@ -83,7 +84,7 @@ func (r *storeRun) run(weir, dir string) (err error) {
 	r.argv = []string{weir, "server", "--data", filepath.Join(dir, "weir"), "--objstore-config", r.store.config,
 		"--memory", storeMemory, "--wal-size", strconv.Itoa(walBytes>>20) + "MiB"}
 	for _, flag := range []string{"--listen", "--http"} {
-		addr, err := freeAddr()
+		addr, err := launch.FreeAddr()
 		if err != nil {
 			return err
 		}
@@ -91,11 +92,11 @@ func (r *storeRun) run(weir, dir string) (err error) {
 	}
 	r.argv = append(r.argv, strings.Fields(r.o.weir)...)
 	for _, phase := range []func(context.Context) error{r.writeBacklog, r.catchUp, r.catchUpBesideLiveLoad} {
-		if r.weir, err = start("weir", "weir ready: kafka ", r.argv...); err != nil { // with cold caches
+		if r.weir, err = start("weir", launch.WeirReady, r.argv...); err != nil { // with cold caches
 			return err
 		}
 		err := phase(ctx)
-		if err = errors.Join(err, r.weir.cmd.Process.Signal(syscall.SIGTERM), r.weir.cmd.Wait()); err != nil {
+		if err = errors.Join(err, r.weir.Stop(serverTimeout)); err != nil {
 			return err
 		}
 	}

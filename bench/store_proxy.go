@@ -1,33 +1,30 @@
 package main
 
 import (
-	"fmt"
+	"context"
 	"io"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
+
+	"github.com/weirmq/weir/internal/launch"
 )
 
 const (
 	firstByte   = 30 * time.Millisecond
 	requestRate = 80e6 // bytes per second, in either direction
 
-	storeBucket, storeAccessKey, storeSecretKey = "weir-bench", "bench", "bench-secret"
-
 	proxyBuffer = 256 << 10
 )
 
 // delayedStore is versitygw on loopback behind a proxy that delays, throttles and counts requests.
 type delayedStore struct {
-	gateway *server
+	gateway *launch.Gateway
 	proxy   *httptest.Server
 	config  string // file for --objstore-config
 
@@ -35,14 +32,13 @@ type delayedStore struct {
 }
 
 func startDelayedStore(dir string) (*delayedStore, error) {
-	gateway, err := startGateway(filepath.Join(dir, "s3"))
-	if err != nil {
+	gateway := &launch.Gateway{Dir: filepath.Join(dir, "s3")}
+	if err := gateway.Start(context.Background()); err != nil {
 		return nil, err
 	}
 	s := &delayedStore{gateway: gateway, config: filepath.Join(dir, "objstore.yaml")}
 	s.proxy = httptest.NewServer(s.handler())
-	const form = "type: S3\nconfig:\n  bucket: %s\n  endpoint: %s\n  access_key: %s\n  secret_key: %s\n  insecure: true\n"
-	text := fmt.Appendf(nil, form, storeBucket, s.proxy.Listener.Addr(), storeAccessKey, storeSecretKey)
+	text := []byte(launch.GatewayConfig(s.proxy.Listener.Addr().String()))
 	if err := os.WriteFile(s.config, text, 0o600); err != nil {
 		s.stop()
 		return nil, err
@@ -51,32 +47,8 @@ func startDelayedStore(dir string) (*delayedStore, error) {
 }
 
 func (s *delayedStore) stop() {
-	s.gateway.stop()
+	s.gateway.Kill()
 	s.proxy.Close()
-}
-
-func startGateway(dir string) (*server, error) {
-	if err := os.MkdirAll(filepath.Join(dir, storeBucket), 0o700); err != nil {
-		return nil, err
-	}
-	addr, err := freeAddr()
-	if err != nil {
-		return nil, err
-	}
-	cmd := exec.Command("versitygw", "--port", addr, "--access", storeAccessKey, "--secret", storeSecretKey,
-		"--quiet", "--keep-alive", "posix", dir)
-	cmd.Stderr, cmd.SysProcAttr = os.Stderr, &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	if err := cmd.Start(); err != nil {
-		return nil, fmt.Errorf("start the S3 server (make bench installs it): %w", err)
-	}
-	gateway := &server{name: "versitygw", addr: addr, cmd: cmd}
-	for began := time.Now(); time.Since(began) < 20*time.Second; time.Sleep(10 * time.Millisecond) {
-		if c, err := net.Dial("tcp", addr); err == nil {
-			return gateway, c.Close()
-		}
-	}
-	gateway.stop()
-	return nil, fmt.Errorf("versitygw does not listen on %s", addr)
 }
 
 func (s *delayedStore) handler() http.Handler {
@@ -84,7 +56,7 @@ func (s *delayedStore) handler() http.Handler {
 		Transport:  &http.Transport{MaxIdleConnsPerHost: 256, DisableCompression: true},
 		BufferPool: &bufferPool{},
 		Rewrite: func(r *httputil.ProxyRequest) {
-			r.Out.URL.Scheme, r.Out.URL.Host = "http", s.gateway.addr // the Host header is signed and stays
+			r.Out.URL.Scheme, r.Out.URL.Host = "http", s.gateway.Addr // the Host header is signed and stays
 			if r.In.Method == http.MethodGet {
 				s.gets.Add(1)
 			}

@@ -219,7 +219,7 @@ func TestAClientThatNeverReadsHurtsNobodyElse(t *testing.T) {
 		records += len(big.readFrom(p, 0))
 	}
 	require.Equal(t, 64*1024/fillKiB, records, "others read on")
-	l.judge(t, l.topic, l.snapshot())
+	l.judge(t, l.topic)
 	if *long {
 		s.t.Log("waiting for the silent clients to be cut off")
 		require.Eventually(t, func() bool { return s.metric("weir_kafka_connections") < 20 }, 3*time.Minute, time.Second)

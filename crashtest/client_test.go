@@ -152,7 +152,7 @@ var modest = loadOptions{writers: 4, every: time.Millisecond, size: 400}
 func startLoad(t *testing.T, s *server, topic string, partitions int32, o loadOptions) *load {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
-	l := &load{ledger: newLedger(int(partitions)), topic: createTopic(t, s, topic, partitions), stop: cancel}
+	l := &load{ledger: newLedger(topic, partitions), topic: createTopic(t, s, topic, partitions), stop: cancel}
 	opts := []kgo.Opt{kgo.DefaultProduceTopic(topic), kgo.RecordPartitioner(kgo.ManualPartitioner()),
 		kgo.MaxBufferedRecords(500), kgo.ProducerLinger(0), kgo.RequiredAcks(kgo.AllISRAcks())}
 	if o.plain {
@@ -161,32 +161,32 @@ func startLoad(t *testing.T, s *server, topic string, partitions int32, o loadOp
 	t.Cleanup(l.finish) // after the clients are closed: a writer may be waiting for a server that takes nothing
 	for w := range o.writers {
 		client := newClient(t, s, opts...)
-		l.done.Go(func() { l.write(ctx, client, fmt.Sprint("w", w), partitions, o) })
+		l.done.Go(func() { l.write(ctx, client, int32(w), partitions, o) })
 	}
 	return l
 }
 
 // write produces until ctx ends and then waits for the records under way.
-func (l *load) write(ctx context.Context, client *kgo.Client, writer string, partitions int32, o loadOptions) {
+func (l *load) write(ctx context.Context, client *kgo.Client, writer, partitions int32, o loadOptions) {
 	fill := strings.Repeat("x", o.size)
 	for n := int64(0); ctx.Err() == nil; n++ {
-		value := fmt.Sprintf("%s-%d ", writer, n)
+		value := fmt.Sprintf("w%d-%d ", writer, n)
 		value += fill[:max(0, o.size-len(value))]
 		rec := &kgo.Record{Partition: int32(n) % partitions, Value: []byte(value)}
-		sent := time.Now()
+		ack := l.send(writer, rec.Partition, int32(n)/partitions, value)
 		client.Produce(context.Background(), rec, func(r *kgo.Record, err error) {
 			if err != nil {
 				l.fail(fmt.Errorf("%s: %w", name(value), err))
 				return
 			}
-			l.ack(r.Partition, r.Offset, value, sent)
+			ack(r.Offset)
 		})
 		time.Sleep(o.every)
 	}
 	flush, cancel := context.WithTimeout(context.Background(), callMax)
 	defer cancel()
 	if err := client.Flush(flush); err != nil {
-		l.fail(fmt.Errorf("%s: the last records were never answered: %w", writer, err))
+		l.fail(fmt.Errorf("w%d: the last records were never answered: %w", writer, err))
 	}
 }
 

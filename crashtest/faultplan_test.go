@@ -37,17 +37,16 @@ func TestAPlannedSyncErrorEndsTheServerAndLosesNothing(t *testing.T) {
 		s.start()
 		s.says("WARNING: fault injection is enabled")
 		l := startLoad(t, s, "events", 4, modest)
-		require.NotZero(t, s.exit(60*time.Second), "it ends with an error:\n%s", s.out.now())
-		said := s.out.now()
+		require.NotZero(t, s.exit(60*time.Second), "it ends with an error:\n%s", s.Output.Current())
+		said := s.Output.Current()
 		require.Contains(t, said, "injected fault D7.sync-error")
 		require.Regexp(t, `(?m)^fault plan: injected: D7.sync-error 1`, said)
 		require.Regexp(t, `(?m)^weir: .*injected D7.sync-error.*input/output error`, said, "it says why")
-		acked := l.snapshot()
 		t.Logf("%d records were acknowledged before the sync failed", l.total())
 		require.Positive(t, l.total())
 		off()
 		s.start()
-		l.judge(t, l.topic, acked)
+		l.judge(t, l.topic)
 		l.finish()
 		l.judgeAgain(t, l.topic)
 		s.stop()
@@ -77,11 +76,11 @@ func TestAPlanOfPassingFaultsIsNoticedByNobody(t *testing.T) {
 	l := startLoad(t, s, "events", 4, modest)
 	l.awaitAcks(t, 3000, 60*time.Second)
 	require.True(t, s.await(30*time.Second, func() bool {
-		return s.out.has("O2.applied", "O2.not-applied", "O1.throttle", "O7.outage", "O1.storm", "N4.reset", "N1.drop",
+		return s.has("O2.applied", "O2.not-applied", "O1.throttle", "O7.outage", "O1.storm", "N4.reset", "N1.drop",
 			"N2.partition", "C1.step", "D9.stall", "D9.slow", "D6.write-error", "D6.dir-error")
 	}), "not every step has struck")
 	l.finish()
-	l.judge(t, l.topic, l.snapshot())
+	l.judge(t, l.topic)
 	s.stop()
 	off()
 	s.start()
@@ -103,16 +102,16 @@ func TestMostOfTheCatalogueOnOneServer(t *testing.T) {
 	off := underPlan(t, s, recurring(t, catalogue, 12*time.Second))
 	s.start()
 	l.awaitAcks(t, 2000, 60*time.Second)
-	l.judge(t, l.topic, l.snapshot()) // reads objects, in which some reads go wrong
+	l.judge(t, l.topic) // reads objects, in which some reads go wrong
 	var missing []string
 	if !s.await(60*time.Second, func() bool {
-		missing = s.out.without(kindsOf(t, catalogue))
+		missing = s.without(kindsOf(t, catalogue))
 		return len(missing) == 0
 	}) {
 		require.FailNow(t, "not every kind has struck", "missing: %v", missing)
 	}
 	l.finish()
-	l.judge(t, l.topic, l.snapshot())
+	l.judge(t, l.topic)
 	s.stop()
 	off()
 	s.start()
@@ -190,13 +189,13 @@ func kindsOf(t *testing.T, text string) []string {
 }
 
 // without returns those of the kinds of which the present process has not told.
-func (w *transcript) without(kinds []string) []string {
-	return slices.DeleteFunc(kinds, func(k string) bool { return w.has(k) })
+func (s *server) without(kinds []string) []string {
+	return slices.DeleteFunc(kinds, func(k string) bool { return s.has(k) })
 }
 
 // has reports whether the present process has told of all these injected faults.
-func (w *transcript) has(kinds ...string) bool {
-	said := w.now()
+func (s *server) has(kinds ...string) bool {
+	said := s.Output.Current()
 	for _, k := range kinds {
 		if !strings.Contains(said, "injected fault "+k) {
 			return false

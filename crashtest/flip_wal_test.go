@@ -110,7 +110,7 @@ func TestOneDamagedSuperblockIsWarnedOfTwoAreRefused(t *testing.T) {
 			}
 			s.kill()
 			s.start() // the slot was written again
-			require.NotContains(t, s.out.now(), "superblock")
+			require.NotContains(t, s.Output.Current(), "superblock")
 			for _, w := range topics {
 				w.whole()
 			}
@@ -156,7 +156,7 @@ func TestAChangedByteInDeadSpaceHasNoEffect(t *testing.T) {
 	flip(t, file, r.offset(0)+50)
 	flip(t, file, r.offset(r.trim+r.capacity/2)+99)
 	s.start()
-	require.NotContains(t, s.out.now(), "level=", "nothing to say")
+	require.NotContains(t, s.Output.Current(), "level=", "nothing to say")
 	for _, w := range topics {
 		w.whole()
 	}

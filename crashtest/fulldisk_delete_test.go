@@ -19,7 +19,7 @@ func TestDeletingATopicFreesAFullDisk(t *testing.T) {
 	s := newServer(t, "--memory", "256MiB", "--wal-size", "64MiB", "--metadata-size", "64MiB")
 	s.smallDisk(320)
 	s.start()
-	require.Contains(t, s.out.all(), "--data is on tmpfs")
+	require.Contains(t, s.Output.All(), "--data is on tmpfs")
 	small, client := newTopic(t, s, "small"), floodClient(t, s)
 	createTopic(t, s, "big", 4)
 	for i := 0; s.metric("weir_upload_store_full") == 0; i++ {

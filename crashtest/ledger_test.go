@@ -4,7 +4,6 @@ package crashtest
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -12,55 +11,59 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/weirmq/weir/check"
 )
 
-// ledger is what the clients of one topic were told: which records were acknowledged where. Values are
-// unique: "<writer>-<number> …", with numbers that rise within a writer and partition.
+// ledger records the history of one topic's clients for package check.
 type ledger struct {
+	began time.Time
+	logs  []check.Log // what reads have shown so far; used by one goroutine
+
 	mu       sync.Mutex
-	acked    []map[int64]string // by partition and offset
+	ops      []check.Op
+	values   map[string]check.Value // by the whole payload, so that a changed byte is noticed
 	failures []error
 	count    int
 	lastAck  time.Time
 	lastSent time.Time     // the latest send of a record that was acknowledged
 	youngest time.Duration // the shortest time between a send and its acknowledgement
-	seen     []prefix      // by partition: what reads have shown so far; used by one goroutine
 }
 
-// prefix is the log of a partition as far as it was read and judged.
-type prefix struct {
-	end    int64
-	last   map[string]int64 // writer → its highest number
-	values map[int64]string // by offset
-}
-
-func newLedger(partitions int) *ledger {
-	l := &ledger{}
-	for range partitions {
-		l.acked = append(l.acked, map[int64]string{})
-		l.seen = append(l.seen, newPrefix())
+func newLedger(topic string, partitions int32) *ledger {
+	l := &ledger{began: time.Now(), values: map[string]check.Value{}}
+	for p := range partitions {
+		l.logs = append(l.logs, check.Log{Partition: check.Partition{Topic: topic, Index: p}})
 	}
 	return l
 }
 
-func newPrefix() prefix { return prefix{last: map[string]int64{}, values: map[int64]string{}} }
+func (l *ledger) now() int64 { return int64(time.Since(l.began)) }
 
-func (l *ledger) ack(partition int32, offset int64, value string, sent time.Time) {
+// send records a writer's sequence-th produce to a partition, and returns the function that records its success.
+func (l *ledger) send(writer, partition, sequence int32, payload string) (ack func(offset int64)) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.lastAck = time.Now()
-	if sent.After(l.lastSent) {
-		l.lastSent = sent
+	i := len(l.ops)
+	value := check.ValueOf(writer, uint32(i+1))
+	l.values[payload] = value
+	l.ops = append(l.ops, check.Op{Kind: check.Produce, Outcome: check.Unknown, Client: writer,
+		Call: l.now(), Return: check.NoReturn, Partition: l.logs[partition].Partition, Values: []check.Value{value},
+		Idempotent: true, ProducerID: int64(writer), NextSequence: sequence + 1})
+	sent := time.Now()
+	return func(offset int64) {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		l.ops[i].Outcome, l.ops[i].Offset, l.ops[i].Return = check.OK, offset, l.now()
+		l.lastAck = time.Now()
+		if sent.After(l.lastSent) {
+			l.lastSent = sent
+		}
+		if took := l.lastAck.Sub(sent); l.youngest == 0 || took < l.youngest {
+			l.youngest = took
+		}
+		l.count++
 	}
-	if took := l.lastAck.Sub(sent); l.youngest == 0 || took < l.youngest {
-		l.youngest = took
-	}
-	if old, ok := l.acked[partition][offset]; ok {
-		l.failures = append(l.failures, fmt.Errorf("partition %d offset %d was acknowledged for %s and %s",
-			partition, offset, name(old), name(value)))
-	}
-	l.acked[partition][offset] = value
-	l.count++
 }
 
 func (l *ledger) fail(err error) {
@@ -95,78 +98,81 @@ func (l *ledger) total() int {
 	return l.count
 }
 
-// snapshot copies what is acknowledged now.
-func (l *ledger) snapshot() []map[int64]string {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	out := make([]map[int64]string, len(l.acked))
-	for i, m := range l.acked {
-		out[i] = maps.Clone(m)
-	}
-	return out
-}
-
 // name shortens a value to what identifies it.
 func name(value string) string {
 	head, _, _ := strings.Cut(value, " ")
 	return head
 }
 
-// judge reads what is new in each partition and holds it against the acknowledgements in known: each of
-// them is there, at its offset; nothing is there twice, out of its writer's order or with a gap before it.
-func (l *ledger) judge(t *testing.T, topic *reader, known []map[int64]string) {
-	t.Helper()
-	for p := range l.seen {
-		seen := &l.seen[p]
-		values := topic.readFrom(int32(p), seen.end)
-		for i, v := range values {
-			seen.values[seen.end+int64(i)] = v
-			seen.add(t, p, v)
-		}
-		seen.end += int64(len(values))
-		missing := 0
-		for _, offset := range slices.Sorted(maps.Keys(known[p])) {
-			if got, ok := seen.values[offset]; !ok || got != known[p][offset] {
-				missing++
-				if missing <= 5 {
-					t.Errorf("partition %d offset %d: acknowledged %s, read %q (log end %d)",
-						p, offset, name(known[p][offset]), name(got), seen.end)
-				}
-			}
-		}
-		require.Zero(t, missing, "acknowledged records of partition %d that are not there", p)
+// verify reads what is new in each partition and checks the history against the logs. Writers may still be running.
+func (l *ledger) verify(read func(partition int32, offset int64) []string) error {
+	began := l.now()
+	for p := range l.logs {
+		log := &l.logs[p]
+		l.extend(log, read(log.Index, log.End()))
 	}
 	l.mu.Lock()
+	history, failures := check.History{Ops: slices.Clone(l.ops), Logs: l.logs}, l.failures
+	l.mu.Unlock()
+	for i := range history.Ops {
+		if op := &history.Ops[i]; op.Kind == check.Produce && op.Return > began { // the reads may have missed it
+			op.Outcome, op.Return = check.Unknown, check.NoReturn
+		}
+	}
+	if verdict := check.Sweep(&history); !verdict.OK() || len(failures) > 0 {
+		return fmt.Errorf("%s\nclient failures: %v", verdict, failures)
+	}
+	return nil
+}
+
+// extend appends payloads to a log and records them as a fetch, which every later read of the log must agree with.
+func (l *ledger) extend(log *check.Log, payloads []string) {
+	l.mu.Lock()
 	defer l.mu.Unlock()
-	require.Empty(t, l.failures, "produce requests that failed for good")
+	fetch := check.Op{Kind: check.Fetch, Outcome: check.OK, Return: l.now(), Partition: log.Partition, Offset: log.End()}
+	for _, payload := range payloads {
+		value, sent := l.values[payload]
+		if !sent {
+			l.failures = append(l.failures, fmt.Errorf("%s: %.40q was never sent", log.Partition, payload))
+		}
+		fetch.Records = append(fetch.Records, check.Record{Offset: log.End(), Value: value})
+		log.Values = append(log.Values, value)
+	}
+	l.ops = append(l.ops, fetch)
+}
+
+// rewind makes the next verify read from the start.
+func (l *ledger) rewind() {
+	for p := range l.logs {
+		l.logs[p].Values = nil
+	}
+}
+
+func (l *ledger) judge(t *testing.T, topic *reader) {
+	t.Helper()
+	require.NoError(t, l.verify(topic.readFrom))
 }
 
 // judgeAgain reads everything from the start once more: what was shown must not have changed.
 func (l *ledger) judgeAgain(t *testing.T, topic *reader) {
 	t.Helper()
-	before := l.seen
-	l.seen = make([]prefix, len(before))
-	for p := range l.seen {
-		l.seen[p] = newPrefix()
-	}
-	l.judge(t, topic, l.snapshot())
-	for p := range before {
-		for offset, value := range before[p].values {
-			require.Equal(t, name(value), name(l.seen[p].values[offset]), "partition %d offset %d changed", p, offset)
-		}
-	}
+	l.rewind()
+	l.judge(t, topic)
 }
 
-func (s *prefix) add(t *testing.T, partition int, value string) {
-	t.Helper()
-	at := strings.LastIndexByte(name(value), '-')
-	require.Positive(t, at, "partition %d holds a record of nobody: %q", partition, name(value))
-	var n int64
-	_, err := fmt.Sscan(name(value)[at+1:], &n)
-	require.NoError(t, err)
-	writer := name(value)[:at]
-	if last, ok := s.last[writer]; ok {
-		require.Greater(t, n, last, "partition %d: writer %s is out of order or doubled", partition, writer)
+// TestLedgerDetectsWrongLogs sends a, b, c and d, of which a is acknowledged and a and b have been read.
+func TestLedgerDetectsWrongLogs(t *testing.T) {
+	for log, want := range map[string]string{
+		"": "was acknowledged at offset 0", "a": "was read at offset 1", "b a": "Moved", "a c": "OffsetReused",
+		"a b c c": "Duplicated", "a b d c": "OutOfSequence", "a b d": "OutOfSequence", "a b x": "never sent",
+	} {
+		l := newLedger("events", 1)
+		l.send(0, 0, 0, "a")(0)
+		for i, payload := range []string{"b", "c", "d"} {
+			l.send(0, 0, int32(i+1), payload)
+		}
+		require.NoError(t, l.verify(func(int32, int64) []string { return []string{"a", "b"} }))
+		l.rewind()
+		require.ErrorContains(t, l.verify(func(int32, int64) []string { return strings.Fields(log) }), want, log)
 	}
-	s.last[writer] = n
 }

@@ -34,7 +34,7 @@ func floodClient(t *testing.T, s *server) *kgo.Client {
 
 // peakResidentMiB is the highest RSS that the process has had.
 func (s *server) peakResidentMiB() int {
-	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", s.cmd.Process.Pid))
+	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", s.PID()))
 	require.NoError(s.t, err)
 	_, rest, _ := strings.Cut(string(status), "VmHWM:")
 	var kib int

@@ -38,10 +38,10 @@ func killRounds(t *testing.T, s *server, rounds int) {
 		l.awaitAcks(t, 200, callMax)
 		time.Sleep(time.Duration(rand.IntN(800)) * time.Millisecond)
 		s.kill()
-		acked, committed := l.snapshot(), g.acknowledged()
+		committed := g.acknowledged()
 		s.start()
 		worst = max(worst, s.took)
-		l.judge(t, l.topic, acked)
+		l.judge(t, l.topic)
 		g.judge(s, committed)
 		if t.Failed() {
 			t.Fatalf("round %d", round)

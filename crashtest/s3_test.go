@@ -3,10 +3,7 @@
 package crashtest
 
 import (
-	"fmt"
-	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"testing"
 	"time"
@@ -14,66 +11,35 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/weirmq/weir/fault"
+	"github.com/weirmq/weir/internal/launch"
 )
 
 // gateway is an S3 server over a folder; it can be stopped and started again on its port.
 type gateway struct {
-	t       *testing.T
-	program string
-	addr    string
-	dir     string
-	cmd     *exec.Cmd
-	away    bool // it was there before
+	launch.Gateway
+	t *testing.T
 }
 
-const accessKey, secretKey, bucket = "weir-test", "weir-test-secret", "bucket"
-
-// startGateway starts the program that WEIR_VERSITYGW names, or versitygw from the path, with one bucket.
 func startGateway(t *testing.T) *gateway {
-	t.Helper()
-	program := os.Getenv("WEIR_VERSITYGW")
-	if program == "" {
-		var err error
-		program, err = exec.LookPath("versitygw")
-		require.NoError(t, err, "set WEIR_VERSITYGW, or run make integration")
-	}
-	g := &gateway{t: t, program: program, addr: freePort(t), dir: t.TempDir()}
-	require.NoError(t, os.Mkdir(filepath.Join(g.dir, bucket), 0o755))
-	g.start()
+	g := &gateway{launch.Gateway{Dir: t.TempDir()}, t}
+	require.NoError(t, g.Start(t.Context()))
 	t.Cleanup(g.stop)
 	return g
 }
 
+// start ends an outage.
 func (g *gateway) start() {
-	g.t.Helper()
-	if g.away {
-		done.count(g.t, fault.StoreOutage, 1)
-	}
-	g.away = true
-	g.cmd = exec.Command(g.program, "--port", g.addr, "--access", accessKey, "--secret", secretKey, "--quiet",
-		"--keep-alive", "posix", g.dir)
-	require.NoError(g.t, g.cmd.Start())
-	require.Eventually(g.t, func() bool {
-		c, err := net.Dial("tcp", g.addr)
-		if err == nil {
-			_ = c.Close()
-		}
-		return err == nil
-	}, 20*time.Second, 5*time.Millisecond, "the S3 server does not listen")
+	done.count(g.t, fault.StoreOutage, 1)
+	require.NoError(g.t, g.Start(g.t.Context()))
 }
 
-func (g *gateway) stop() {
-	_ = g.cmd.Process.Kill()
-	_ = g.cmd.Wait() // its exit is what was asked for
-}
+func (g *gateway) stop() { g.Kill() }
 
 // config writes the file for --objstore-config.
 func (g *gateway) config() string {
 	g.t.Helper()
 	file := filepath.Join(g.t.TempDir(), "objstore.yaml")
-	const form = "type: S3\nconfig:\n  bucket: %s\n  endpoint: %s\n  access_key: %s\n  secret_key: %s\n  insecure: true\n"
-	text := fmt.Sprintf(form, bucket, g.addr, accessKey, secretKey)
-	require.NoError(g.t, os.WriteFile(file, []byte(text), 0o600))
+	require.NoError(g.t, os.WriteFile(file, []byte(launch.GatewayConfig(g.Addr)), 0o600))
 	return file
 }
 

@@ -8,7 +8,6 @@ import (
 	"flag"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"os"
 	"os/exec"
@@ -17,7 +16,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -25,6 +23,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/weirmq/weir/fault"
+	"github.com/weirmq/weir/internal/launch"
 )
 
 var (
@@ -36,25 +35,7 @@ var (
 var program string
 
 func TestMain(m *testing.M) {
-	flag.Parse()
-	if program = os.Getenv("WEIR_BIN"); program != "" {
-		os.Exit(all(m))
-	}
-	os.Exit(func() int {
-		dir, err := os.MkdirTemp("", "crashtest")
-		if err != nil {
-			panic(err)
-		}
-		defer os.RemoveAll(dir)
-		program = filepath.Join(dir, "weir")
-		build := exec.Command("go", "build", "-buildvcs=auto", "-o", program, "../cmd/weir")
-		build.Stdout, build.Stderr = os.Stderr, os.Stderr
-		if err := build.Run(); err != nil {
-			fmt.Fprintln(os.Stderr, "build the server:", err)
-			return 1
-		}
-		return all(m)
-	}())
+	os.Exit(launch.WithWeir("..", &program, func() int { return all(m) }))
 }
 
 // all runs the tests and leaves what they did to real processes.
@@ -69,14 +50,12 @@ func all(m *testing.M) int {
 
 // server is one server: a data directory, addresses and settings that outlive its processes.
 type server struct {
+	launch.Server
 	t           *testing.T
 	data        string
 	kafka, http string
-	args        []string // flags besides data and addresses
-	wrap        []string // a command that runs it, such as strace
-	out         transcript
-	cmd         *exec.Cmd
-	exited      chan struct{} // closed when the process has ended
+	args        []string      // flags besides data and addresses
+	wrap        []string      // a command that runs it, such as strace
 	killed      bool          // the last process was ended by kill -9
 	took        time.Duration // from the start of the process to its ready line
 }
@@ -89,74 +68,47 @@ func newServer(t *testing.T, args ...string) *server {
 	s := &server{t: t, data: filepath.Join(t.TempDir(), "data"), kafka: freePort(t), http: freePort(t), args: args}
 	t.Cleanup(func() {
 		s.kill()
-		done.said(t, s.out.all())
+		done.said(t, s.Output.All())
 		if t.Failed() {
-			t.Logf("the server said:\n%s", s.out.tail(25))
+			t.Logf("the server said:\n%s", s.tail(25))
 		}
 	})
 	return s
 }
 
-// given are the addresses that tests have: one is free while its server is down, and no other test is to get it.
-var given sync.Map
-
 func freePort(t *testing.T) string {
-	t.Helper()
-	for {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		require.NoError(t, err)
-		require.NoError(t, l.Close())
-		if _, taken := given.LoadOrStore(l.Addr().String(), true); !taken {
-			return l.Addr().String()
-		}
-	}
+	addr, err := launch.FreeAddr()
+	require.NoError(t, err)
+	return addr
 }
 
-// launch starts the process without waiting for anything.
-func (s *server) launch() {
-	s.t.Helper()
+// command prepares the next process.
+func (s *server) command() *exec.Cmd {
 	argv := append([]string{}, s.wrap...)
 	argv = append(argv, program, "server", "--data", s.data, "--listen", s.kafka, "--http", s.http)
 	argv = append(argv, s.args...)
-	s.out.cut()
 	if s.killed {
 		done.count(s.t, fault.Crash, 1)
 		s.killed = false
 	}
-	s.cmd = exec.Command(argv[0], argv[1:]...)
-	s.cmd.Stdout, s.cmd.Stderr = &s.out, &s.out
-	s.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	require.NoError(s.t, s.cmd.Start())
-	s.exited = make(chan struct{})
-	go func(cmd *exec.Cmd, exited chan struct{}) {
-		_ = cmd.Wait() // the state is read from cmd
-		close(exited)
-	}(s.cmd, s.exited)
+	return exec.Command(argv[0], argv[1:]...)
 }
+
+// launch starts the process without waiting for anything.
+func (s *server) launch() { require.NoError(s.t, s.Launch(s.command())) }
 
 // start starts the process and waits for its ready line.
 func (s *server) start() {
 	s.t.Helper()
 	begin := time.Now()
-	s.launch()
-	require.True(s.t, s.await(readyMax, func() bool { return strings.Contains(s.out.now(), "weir ready:") }),
-		"the server did not get ready:\n%s", s.out.now())
+	_, err := s.Start(s.command(), launch.WeirReady, readyMax)
+	require.NoError(s.t, err)
 	s.took = time.Since(begin)
 }
 
 // await waits until ok, and returns whether it came before the limit and the end of the process.
 func (s *server) await(limit time.Duration, ok func() bool) bool {
-	for end := time.Now().Add(limit); time.Now().Before(end); time.Sleep(2 * time.Millisecond) {
-		if ok() {
-			return true
-		}
-		select {
-		case <-s.exited:
-			return ok()
-		default:
-		}
-	}
-	return false
+	return s.Await(s.t.Context(), limit, ok) == nil
 }
 
 // refused starts the process, which must end by itself with another status than 0 before it gets ready, and
@@ -165,7 +117,7 @@ func (s *server) refused() string {
 	s.t.Helper()
 	s.launch()
 	require.NotEqual(s.t, 0, s.exit(20*time.Second))
-	said := s.out.now()
+	said := s.Output.Current()
 	require.NotContains(s.t, said, "weir ready:")
 	var lines []string
 	for line := range strings.Lines(said) {
@@ -182,56 +134,42 @@ func (s *server) refused() string {
 func (s *server) says(expression string) {
 	s.t.Helper()
 	want := regexp.MustCompile(expression)
-	require.Eventually(s.t, func() bool { return want.MatchString(s.out.now()) }, callMax, 5*time.Millisecond,
+	require.Eventually(s.t, func() bool { return want.MatchString(s.Output.Current()) }, callMax, 5*time.Millisecond,
 		"the server does not say %q", expression)
 }
 
 // exit waits for the process to end and returns its status.
 func (s *server) exit(limit time.Duration) int {
 	s.t.Helper()
-	select {
-	case <-s.exited:
-	case <-time.After(limit):
-		require.FailNow(s.t, "the server does not end", "after %s; it said:\n%s", limit, s.out.tail(20))
-	}
-	return s.cmd.ProcessState.ExitCode()
+	require.True(s.t, s.await(limit, func() bool { return !s.Running() }), "the server does not end within %s", limit)
+	return s.Wait().ExitCode()
 }
 
 // kill is kill -9, for the whole process group: a tracer must not outlive what it traces.
 func (s *server) kill() {
-	if s.cmd == nil {
-		return
-	}
-	select {
-	case <-s.exited:
-		return
-	default:
-	}
-	_ = syscall.Kill(-s.cmd.Process.Pid, syscall.SIGKILL)
-	<-s.exited
-	s.killed = true
+	s.killed = s.killed || s.Running()
+	s.Kill()
 }
 
 // pause stops the process, waits until all its threads stand still, and returns what lets it go on.
 func (s *server) pause() (resume func()) {
 	s.t.Helper()
-	require.NoError(s.t, s.cmd.Process.Signal(syscall.SIGSTOP))
+	require.NoError(s.t, s.Signal(syscall.SIGSTOP))
 	require.True(s.t, s.await(callMax, func() bool {
-		threads, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", s.cmd.Process.Pid))
+		threads, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", s.PID()))
 		return err == nil && !slices.ContainsFunc(threads, func(file string) bool {
 			stat, err := os.ReadFile(file)
 			return err != nil || !bytes.Contains(stat, []byte(") T "))
 		})
 	}), "the server does not stop")
-	return func() { require.NoError(s.t, s.cmd.Process.Signal(syscall.SIGCONT)) }
+	return func() { require.NoError(s.t, s.Signal(syscall.SIGCONT)) }
 }
 
 // stop sends SIGTERM and returns how long the process took to end with status 0.
 func (s *server) stop() time.Duration {
 	s.t.Helper()
 	begin := time.Now()
-	require.NoError(s.t, s.cmd.Process.Signal(syscall.SIGTERM))
-	require.Equal(s.t, 0, s.exit(20*time.Second), "a drained server ends with status 0:\n%s", s.out.tail(30))
+	require.NoError(s.t, s.Stop(20*time.Second))
 	return time.Since(begin)
 }
 
@@ -262,7 +200,7 @@ var metricLine = regexp.MustCompile(`^([a-z_]+)(?:\{[^}]*\})? ([0-9.e+-]+)\s*$`)
 
 // residentBytes is the memory that the process has in RAM.
 func (s *server) residentBytes() int64 {
-	raw, err := os.ReadFile(fmt.Sprintf("/proc/%d/statm", s.cmd.Process.Pid))
+	raw, err := os.ReadFile(fmt.Sprintf("/proc/%d/statm", s.PID()))
 	require.NoError(s.t, err)
 	pages, err := strconv.ParseInt(strings.Fields(string(raw))[1], 10, 64)
 	require.NoError(s.t, err)
@@ -281,45 +219,9 @@ func weir(t *testing.T, args ...string) (string, int) {
 
 const tailColumns = 400
 
-// transcript collects what a server prints, over all its processes.
-type transcript struct {
-	mu   sync.Mutex
-	text bytes.Buffer
-	from int // where the present process began
-}
-
-func (w *transcript) Write(p []byte) (int, error) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return w.text.Write(p)
-}
-
-// cut marks the start of another process.
-func (w *transcript) cut() {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.from = w.text.Len()
-}
-
-// now is what the present process has said.
-func (w *transcript) now() string {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return string(w.text.Bytes()[w.from:])
-}
-
-// all is what all processes have said.
-func (w *transcript) all() string {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return w.text.String()
-}
-
 // tail is the last lines of all processes, long ones shortened.
-func (w *transcript) tail(n int) string {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	lines := strings.SplitAfter(w.text.String(), "\n")
+func (s *server) tail(n int) string {
+	lines := strings.SplitAfter(s.Output.All(), "\n")
 	lines = lines[max(0, len(lines)-n):]
 	for i, line := range lines {
 		if len(line) > tailColumns {

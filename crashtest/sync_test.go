@@ -107,8 +107,8 @@ func failOneSync(t *testing.T, when, file string, lost bool) {
 	s.start()
 	status := s.exit(60 * time.Second)
 	ended := time.Now()
-	require.NotZero(t, status, "it ends with an error:\n%s", s.out.now())
-	assert.Regexp(t, `(?m)^weir: .*input/output error`, s.out.now(), "it says why")
+	require.NotZero(t, status, "it ends with an error:\n%s", s.Output.Current())
+	assert.Regexp(t, `(?m)^weir: .*input/output error`, s.Output.Current(), "it says why")
 	raw, err := os.ReadFile(trace)
 	require.NoError(t, err)
 	stamp, synced := injectedSync(string(raw))
@@ -126,14 +126,13 @@ func failOneSync(t *testing.T, when, file string, lost bool) {
 	} else { // the WAL is sound, and serves until the node has heard
 		require.Less(t, last, 3*time.Second, "acknowledged for longer than a lease after the error")
 	}
-	acked := l.snapshot()
 	s.wrap = nil
 	if lost { // what was acknowledged had been uploaded from memory before the process ended (rule 15)
 		loseVolume(t, s)
 		require.Contains(t, giveUp(t, s, s.refused()), " 0 are offline")
 	}
 	s.start()
-	l.judge(t, l.topic, acked)
+	l.judge(t, l.topic)
 	l.finish()
 	l.judgeAgain(t, l.topic)
 }

@@ -7,9 +7,7 @@ import (
 	"flag"
 	"fmt"
 	"math/rand/v2"
-	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -21,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/weirmq/weir/check"
+	"github.com/weirmq/weir/internal/launch"
 	"github.com/weirmq/weir/localcluster"
 )
 
@@ -46,27 +45,7 @@ const (
 // program is the server under test: the one that WEIR_BIN names, or built once.
 var program string
 
-func TestMain(m *testing.M) {
-	flag.Parse()
-	os.Exit(func() int {
-		if program = os.Getenv("WEIR_BIN"); program != "" {
-			return m.Run()
-		}
-		dir, err := os.MkdirTemp("", "jepsen")
-		if err != nil {
-			panic(err)
-		}
-		defer os.RemoveAll(dir)
-		program = filepath.Join(dir, "weir")
-		build := exec.Command("go", "build", "-buildvcs=auto", "-o", program, "../cmd/weir")
-		build.Stdout, build.Stderr = os.Stderr, os.Stderr
-		if err := build.Run(); err != nil {
-			fmt.Fprintln(os.Stderr, "build the server:", err)
-			return 1
-		}
-		return m.Run()
-	}())
-}
+func TestMain(m *testing.M) { os.Exit(launch.WithWeir("..", &program, m.Run)) }
 
 // run is one run: a cluster, its clients, and what went wrong besides the history.
 type run struct {
@@ -116,25 +95,6 @@ func (r *run) newClient(opts ...kgo.Opt) *kgo.Client {
 	return c
 }
 
-func freePort(t *testing.T) string {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	require.NoError(t, err)
-	defer l.Close()
-	return l.Addr().String()
-}
-
-// versitygw is the S3 server that WEIR_VERSITYGW names, or the one from the path.
-func versitygw(t *testing.T) string {
-	t.Helper()
-	if program := os.Getenv("WEIR_VERSITYGW"); program != "" {
-		return program
-	}
-	program, err := exec.LookPath("versitygw")
-	require.NoError(t, err, "set WEIR_VERSITYGW, or run make jepsen")
-	return program
-}
-
 // newRun starts the store and the cluster, and makes the topic. set are settings of the nodes; shape changes what else
 // the cluster is.
 func newRun(t *testing.T, partitions int32, set map[string]string, shape ...func(*localcluster.Spec)) *run {
@@ -148,8 +108,9 @@ func newRun(t *testing.T, partitions int32, set map[string]string, shape ...func
 		r.seed = rand.Uint64N(1_000_000) + 1
 	}
 	r.random = rand.New(rand.NewPCG(r.seed, r.seed))
-	r.store = &localcluster.Gateway{Addr: freePort(t), Dir: filepath.Join(r.dir, "s3")}
-	var err error
+	addr, err := launch.FreeAddr()
+	require.NoError(t, err)
+	r.store = &localcluster.Gateway{Addr: addr, Dir: filepath.Join(r.dir, "s3")}
 	r.front, err = localcluster.NewFront(r.store.Addr)
 	require.NoError(t, err)
 	t.Cleanup(r.front.Close)
@@ -161,7 +122,6 @@ func newRun(t *testing.T, partitions int32, set map[string]string, shape ...func
 	start, done := context.WithTimeout(r.ctx, 60*time.Second)
 	defer done()
 	if spec.StoreConfig != nil {
-		r.store.Program = versitygw(t)
 		require.NoError(t, r.store.Start(start))
 		t.Cleanup(r.store.Stop)
 	}

@@ -11,6 +11,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"github.com/weirmq/weir/internal/launch"
 )
 
 // Phase is what a node's process is doing.
@@ -38,12 +40,11 @@ type process struct {
 	phase  Phase
 	before Phase // of a paused one
 	how    string
-	cmd    *exec.Cmd
+	child  *launch.Process
 	exited chan struct{} // closed when the process has ended and that was said
 	since  time.Time     // of its start, or its end
 	asked  string        // what it was asked that ends it: "kill -9", "SIGTERM", "a notice"
 	took   time.Duration // from its start until it was ready
-	log    *os.File
 }
 
 // launch starts a process. said is called when it has ended.
@@ -66,12 +67,13 @@ func (p *process) launch(said func(how string, asked bool)) error {
 	cmd.Stdout, cmd.Stderr = log, log
 	cmd.Env = clean(os.Environ())
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // Ctrl-C is for us: we stop them in order
-	if err := cmd.Start(); err != nil {
+	child, err := launch.Start(cmd)
+	if err != nil {
 		return errors.Join(fmt.Errorf("start node %d: %w", p.node.ID, err), log.Close())
 	}
-	p.cmd, p.log, p.exited = cmd, log, make(chan struct{})
+	p.child, p.exited = child, make(chan struct{})
 	p.phase, p.how, p.asked, p.since = Starting, "", "", time.Now()
-	go p.reap(cmd, log, p.exited, said)
+	go p.reap(child, log, p.exited, said)
 	return nil
 }
 
@@ -86,11 +88,10 @@ func clean(env []string) []string {
 	return kept
 }
 
-func (p *process) reap(cmd *exec.Cmd, log *os.File, exited chan struct{}, said func(string, bool)) {
-	_ = cmd.Wait() // the state is read from cmd
+func (p *process) reap(child *launch.Process, log *os.File, exited chan struct{}, said func(string, bool)) {
+	how := child.Wait().String()
 	_ = log.Close()
 	p.mu.Lock()
-	how := cmd.ProcessState.String()
 	if p.asked != "" {
 		how += " after " + p.asked
 	}
@@ -170,7 +171,7 @@ func (p *process) signal(sig syscall.Signal, asked string, to Phase) error {
 	if p.phase == Absent || p.phase == Ended {
 		return fmt.Errorf("node %d is not running", p.node.ID)
 	}
-	if err := p.cmd.Process.Signal(sig); err != nil {
+	if err := p.child.Signal(sig); err != nil {
 		return fmt.Errorf("signal node %d: %w", p.node.ID, err)
 	}
 	if asked != "" {
@@ -189,7 +190,7 @@ func (p *process) resume() error {
 	if p.phase != Paused {
 		return fmt.Errorf("node %d is not paused, it is %s", p.node.ID, p.phase)
 	}
-	if err := p.cmd.Process.Signal(syscall.SIGCONT); err != nil {
+	if err := p.child.Signal(syscall.SIGCONT); err != nil {
 		return fmt.Errorf("resume node %d: %w", p.node.ID, err)
 	}
 	p.phase = p.before
@@ -239,7 +240,7 @@ func (p *process) status() Status {
 		s.Kafka = n.Kafka
 	}
 	if p.phase != Absent && p.phase != Ended {
-		s.PID = p.cmd.Process.Pid
+		s.PID = p.child.PID()
 	}
 	return s
 }

@@ -3,7 +3,6 @@
 package thanosstore
 
 import (
-	"bufio"
 	"fmt"
 	"os"
 	"os/exec"
@@ -13,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/weirmq/weir/internal/launch"
 	"github.com/weirmq/weir/objectstore"
 )
 
@@ -20,22 +20,15 @@ const azuriteKey = "d2Vpci10ZXN0LWtleQ=="
 
 // startAzurite starts the Azure Storage emulator on a free loopback port and returns its connection string.
 func startAzurite(t *testing.T) string {
-	cmd := exec.CommandContext(t.Context(), "azurite-blob", "--disableTelemetry", "--silent", "--inMemoryPersistence",
+	cmd := exec.Command("azurite-blob", "--disableTelemetry", "--silent", "--inMemoryPersistence",
 		"--skipApiVersionCheck", "--blobHost", "127.0.0.1", "--blobPort", "0")
 	cmd.Dir, cmd.Stderr = t.TempDir(), os.Stderr
 	cmd.Env = append(os.Environ(), "AZURITE_ACCOUNTS=weir:"+azuriteKey, "APPLICATION_INSIGHTS_NO_STATSBEAT=true")
-	out, err := cmd.StdoutPipe()
-	require.NoError(t, err)
-	require.NoError(t, cmd.Start(), "make stores installs Azurite and runs this test")
-	t.Cleanup(func() { _ = cmd.Wait() }) // the test's context kills it
-	defer time.AfterFunc(2*time.Minute, func() { _ = cmd.Process.Kill() }).Stop()
-	for lines := bufio.NewScanner(out); lines.Scan(); {
-		if _, url, ok := strings.Cut(lines.Text(), "successfully listens on "); ok {
-			return fmt.Sprintf("AccountName=weir;AccountKey=%s;BlobEndpoint=%s/weir", azuriteKey, url)
-		}
-	}
-	t.Fatal("Azurite did not start")
-	return ""
+	var server launch.Server
+	url, err := server.Start(cmd, "successfully listens on ", 2*time.Minute)
+	require.NoError(t, err, "make stores installs Azurite and runs this test")
+	t.Cleanup(server.Kill)
+	return fmt.Sprintf("AccountName=weir;AccountKey=%s;BlobEndpoint=%s/weir", azuriteKey, url)
 }
 
 func TestAzureConformsOnAzurite(t *testing.T) {

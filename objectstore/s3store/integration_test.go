@@ -7,9 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
-	"os"
-	"os/exec"
 	"syscall"
 	"testing"
 	"time"
@@ -19,68 +16,35 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/launch"
 	"github.com/weirmq/weir/objectstore"
 	"github.com/weirmq/weir/objectstore/s3store"
 	"github.com/weirmq/weir/objectstore/storetest"
 )
 
-const accessKey, secretKey = "weir-test", "weir-test-secret"
-
 // server is a versitygw process over a temporary directory. It can be killed and started again on its port.
 type server struct {
-	t    *testing.T
-	bin  string
-	addr string
-	dir  string
-	cmd  *exec.Cmd
+	launch.Gateway
+	t *testing.T
 }
 
-// startServer starts the binary that WEIR_VERSITYGW names, or versitygw from the path.
 func startServer(t *testing.T) *server {
-	t.Helper()
-	bin := os.Getenv("WEIR_VERSITYGW")
-	if bin == "" {
-		var err error
-		bin, err = exec.LookPath("versitygw")
-		require.NoError(t, err, "set WEIR_VERSITYGW to the binary of "+
-			"go install github.com/versity/versitygw/cmd/versitygw@v1.8.0, or put it in PATH")
-	}
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	require.NoError(t, err)
-	s := &server{t: t, bin: bin, addr: l.Addr().String(), dir: t.TempDir()}
-	require.NoError(t, l.Close())
+	s := &server{launch.Gateway{Dir: t.TempDir()}, t}
 	s.start()
-	t.Cleanup(s.kill)
+	t.Cleanup(func() { s.Kill() })
 	return s
 }
 
-func (s *server) start() {
-	s.cmd = exec.Command(s.bin, "--port", s.addr, "--access", accessKey, "--secret", secretKey, "--quiet",
-		"--keep-alive", "posix", s.dir)
-	s.cmd.Stderr = os.Stderr
-	require.NoError(s.t, s.cmd.Start())
-	require.Eventually(s.t, func() bool {
-		c, err := net.Dial("tcp", s.addr)
-		if err == nil {
-			_ = c.Close()
-		}
-		return err == nil
-	}, 20*time.Second, 5*time.Millisecond, "versitygw does not listen")
-}
-
-func (s *server) kill() {
-	_ = s.cmd.Process.Kill()
-	_ = s.cmd.Wait() // its exit is what was asked for
-}
+func (s *server) start() { require.NoError(s.t, s.Start(s.t.Context())) }
 
 // config makes bucket and returns the settings to use it.
 func (s *server) config(bucket string) objectstore.S3Config {
 	s.t.Helper()
-	c, err := minio.New(s.addr, &minio.Options{Creds: credentials.NewStaticV4(accessKey, secretKey, "")})
+	c, err := minio.New(s.Addr, &minio.Options{Creds: credentials.NewStaticV4(launch.AccessKey, launch.SecretKey, "")})
 	require.NoError(s.t, err)
 	require.NoError(s.t, c.MakeBucket(s.t.Context(), bucket, minio.MakeBucketOptions{}))
 	return objectstore.S3Config{
-		Bucket: bucket, Endpoint: s.addr, AccessKey: accessKey, SecretKey: secretKey, Insecure: true,
+		Bucket: bucket, Endpoint: s.Addr, AccessKey: launch.AccessKey, SecretKey: launch.SecretKey, Insecure: true,
 	}
 }
 
@@ -175,7 +139,7 @@ func TestRetriesRideThroughKilledServers(t *testing.T) {
 	}
 	for range 8 {
 		require.NoError(t, h.Sleep(sc, 300*time.Millisecond))
-		srv.kill()
+		srv.Kill()
 		require.NoError(t, h.Sleep(sc, 50*time.Millisecond))
 		srv.start()
 	}
@@ -223,13 +187,13 @@ func TestAFrozenServerDoesNotHangACall(t *testing.T) {
 	s := open(t, cfg)
 	body := objectstore.BytesBody(make([]byte, 8<<20)) // more than the kernel buffers
 	require.NoError(t, s.Put(h.Root(), "a", body))
-	require.NoError(t, srv.cmd.Process.Signal(syscall.SIGSTOP))
+	require.NoError(t, srv.Signal(syscall.SIGSTOP))
 	start := h.Now()
 	err := s.Put(h.Root(), "a", body)
 	require.Error(t, err)
 	require.False(t, objectstore.Definite(err), err)
 	require.Error(t, s.GetRange(h.Root(), "a", 0, make([]byte, 10)))
 	require.Less(t, h.Now().Sub(start), 10*time.Second)
-	require.NoError(t, srv.cmd.Process.Signal(syscall.SIGCONT))
+	require.NoError(t, srv.Signal(syscall.SIGCONT))
 	require.NoError(t, objectstore.WithRetry(h, s, objectstore.Policy{}).Put(h.Root(), "a", body))
 }

@@ -1,0 +1,9 @@
+// Package launch builds, starts and stops the real processes that localcluster, the integration tests and the
+// benchmarks run: weir servers and an S3 gateway.
+//
+// It knows a server only by its command line and its output. It imports only the standard library, so that the
+// separate clients module can use it.
+//
+// Concurrency: Process, Output and FreeAddr are safe for concurrent use. Starting a Server or a Gateway must not
+// overlap with other calls on it.
+package launch
