@@ -45,6 +45,7 @@ type Controller struct {
 	arrivals map[int32]*arrival // of brokers
 	named    map[int32]int      // partitions that commands under way give to brokers
 	kept     api.Part           // the snapshot that was last asked for
+	newest   api.Part           // snapshots.state
 	room     room               // as of the applied index
 
 	signsMu host.Mutex     // guards signs; mu may be held
@@ -176,6 +177,9 @@ func (c *Controller) start(sc *host.Scope, o *opened) error {
 	c.applied = c.st.base
 	c.size = sizeEstimate{measured: c.disk.snapBytes, index: c.applied}
 	c.snapshots = snapshotter{h: c.h, disk: c.disk, st: c.st, size: &c.size, wake: func() { c.queue.TryPush(event{}) }}
+	if o.replay.snap != nil {
+		c.snapshots.offer(*o.replay.snap)
+	}
 	// Raft ignores a snapshot whose membership lacks the receiver.
 	c.st.capture = func() *raftpb.Snapshot { return c.snapshots.forMember(max(c.disk.snapIndex, c.confAt)) }
 	c.shown = membersOf(c.roll, c.st.conf)

@@ -89,10 +89,13 @@ func (c *Controller) entries(f *following) {
 // what follows it, which is from base on: to encode metadata takes long. The caller holds c.encoding.
 func (c *Controller) part(index, offset, base uint64) []byte {
 	c.mu.Lock()
-	p := c.kept
+	p, newest := c.kept, c.newest
 	c.mu.Unlock()
 	if index == 0 || index != p.Index || offset > p.Total {
 		offset = 0
+		if p.Index == 0 || p.Index < base {
+			p = newest
+		}
 		if p.Index == 0 || p.Index < base {
 			state := c.cloneState()
 			p.Index, _ = state.Index()

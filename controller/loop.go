@@ -320,6 +320,7 @@ func (c *Controller) install(sc *host.Scope, s *raftpb.Snapshot, hard *raftpb.Ha
 	if err := c.disk.saveSnapshot(sc, c.st, snap); err != nil {
 		return err
 	}
+	c.snapshots.offer(snap)
 	c.size = sizeEstimate{measured: int64(len(data)), index: snap.index}
 	probe.Hit(probe.ControllerInstalled)
 	c.roll, c.confAt, c.changeAt = roll, max(c.confAt, m.GetIndex()), 0

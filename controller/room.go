@@ -73,6 +73,7 @@ func (c *Controller) measuredRoom() room { return room{used: c.size.measured, mo
 func (c *Controller) weigh() {
 	c.mu.Lock()
 	c.room = room{used: c.size.bytes(), most: roomIn(c.disk.capacity, &c.cfg, c.state.Level())}
+	c.newest = c.snapshots.state
 	if c.kept.Index < c.st.base { // the log no longer continues it
 		c.kept = api.Part{}
 	}

@@ -5,6 +5,7 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
+	"github.com/weirmq/weir/controller/api"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/wal"
@@ -22,6 +23,7 @@ type snapshotter struct {
 
 	job       *snapshotJob     // the snapshot in progress, or nil
 	latest    *raftpb.Snapshot // the newest encoded snapshot, or nil
+	state     api.Part         // the newest state that was encoded, read back or installed; for brokers
 	requested bool             // Raft needs a newer one than latest
 }
 
@@ -106,6 +108,7 @@ func (s *snapshotter) collect(sc *host.Scope) error {
 		Data:     result.message,
 		Metadata: &raftpb.SnapshotMetadata{ConfState: snap.conf, Index: &snap.index, Term: &snap.term},
 	}, false
+	s.offer(snap)
 	s.size.measured, s.size.index = int64(len(snap.data)), snap.index
 	s.size.grown -= job.grown
 	s.size.at, s.size.took = s.h.Now(), result.took
@@ -121,6 +124,11 @@ func (s *snapshotter) collect(sc *host.Scope) error {
 	}
 	job.writer, err = newSnapshotWriter(s.disk, s.st, snap)
 	return err
+}
+
+// offer makes an encoded state available to brokers, which saves encoding another for them.
+func (s *snapshotter) offer(snap chunk) {
+	s.state = api.Part{Index: snap.index, Total: uint64(len(snap.data)), Data: snap.data}
 }
 
 // outOfSpace reports whether more entries would crowd this snapshot, or the next one, out of the ring.

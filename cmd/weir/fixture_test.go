@@ -39,7 +39,7 @@ const (
 	// fixtureOffsetKey is the PAX record with the offset of an entry in its file: archives omit blocks of zeros.
 	fixtureOffsetKey = "WEIR.offset"
 	// upgradeTimeout only ends a test that hangs.
-	upgradeTimeout = 3 * time.Minute
+	upgradeTimeout = 5 * time.Minute
 )
 
 // fixtureGroups are the committed offsets, on every partition. Each group committed after producing up to its offset.

@@ -176,7 +176,7 @@ func TestUpgradeFromTheRelease(t *testing.T) {
 		t.Run("standalone-"+wal, func(t *testing.T) { rollServer(deploy(t, released, 1, settings), released, current) })
 	}
 	t.Run("full-metadata", func(t *testing.T) {
-		recoverFull(deploy(t, released, 3, map[string]string{"upload-age": "10ms", "drain": "2s"}), current)
+		recoverFull(deploy(t, released, 3, map[string]string{"upload-age": "10ms", "memory": "1GiB"}), current)
 	})
 }
 
@@ -217,18 +217,21 @@ func rollServer(d *deployment, released, current string) {
 
 // recoverFull fills the metadata and then the WALs of a released cluster, and upgrades it.
 func recoverFull(d *deployment, current string) {
-	const partitions = 3000
+	const partitions, large = 1000, 24 << 10
 	c := d.client(kgo.ProducerBatchCompression(kgo.NoCompression()))
 	c.createTopic(fixtureTopic, fixturePartitions)
 	c.createTopic("wide", partitions)
 	require.NoError(d.t, c.produce(0, 10))
-	acked, rounds := make(chan error, 1), int64(0)
-	for size, blocked := 1, false; !blocked; rounds++ {
+	round := func(size int) error {
 		records := make([]*kgo.Record, partitions)
 		for p := range records {
 			records[p] = &kgo.Record{Topic: "wide", Partition: int32(p), Value: make([]byte, size)}
 		}
-		go func() { acked <- c.ProduceSync(c.ctx, records...).FirstErr() }()
+		return c.ProduceSync(c.ctx, records...).FirstErr()
+	}
+	acked, rounds := make(chan error, 1), int64(0)
+	for size, blocked := 1, false; !blocked; rounds++ {
+		go func(size int) { acked <- round(size) }(size)
 		patience := upgradeTimeout
 		if size > 1 {
 			patience = 8 * time.Second
@@ -240,16 +243,25 @@ func recoverFull(d *deployment, current string) {
 			blocked = true
 		}
 		if view, err := lookAtCluster(d.Nodes()[0].Cluster); err == nil && view.Metadata >= view.MetadataMax*7/8 {
-			size = 8 << 10
+			size = large
 		}
 	}
 	d.t.Logf("full after %d rounds", rounds)
+	d.install(current)
 	for _, n := range d.Nodes() {
 		require.NoError(d.t, d.Kill(n.ID)) // it cannot drain
-		require.NoError(d.t, d.restart(n.ID, current))
+		require.NoError(d.t, d.Launch(n.ID))
+		require.Eventually(d.t, func() bool { // a broker whose WAL is full may not become ready
+			view, err := lookAtCluster(n.Cluster)
+			return err == nil && view.Leader >= 0
+		}, time.Minute, 200*time.Millisecond)
 	}
 	d.requireOutput("upgrade", "raised the feature level from 2 to 3")
 	require.NoError(d.t, <-acked)
+	for range 3*fixtureRingBytes/(partitions*large) + 1 { // more than the WALs hold, so uploads must have resumed
+		require.NoError(d.t, round(large))
+		rounds++
+	}
 	require.NoError(d.t, c.produce(10, 20))
 	c.requireRecords(20)
 	ends, err := kadm.NewClient(c.Client).ListEndOffsets(c.ctx, "wide")
@@ -257,8 +269,11 @@ func recoverFull(d *deployment, current string) {
 	for p := range int32(partitions) {
 		require.Equal(d.t, rounds, ends["wide"][p].Offset, "partition %d", p)
 	}
-	view, err := lookAtCluster(d.Nodes()[0].Cluster)
-	require.NoError(d.t, err)
-	d.t.Logf("%d bytes of metadata, room for %d", view.Metadata, view.MetadataMax)
-	require.Less(d.t, view.Metadata, view.MetadataMax*3/4)
+	require.Eventually(d.t, func() bool {
+		view, err := lookAtCluster(d.Nodes()[0].Cluster)
+		if err == nil {
+			d.t.Logf("%d bytes of metadata, room for %d", view.Metadata, view.MetadataMax)
+		}
+		return err == nil && view.Metadata < view.MetadataMax/2
+	}, time.Minute, time.Second)
 }
