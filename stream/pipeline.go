@@ -136,11 +136,12 @@ func (u *pipeline) repin() {
 	}
 }
 
-// retryFailed starts failed PUTs again, with the same keys and bytes.
+// retryFailed starts failed PUTs again, with the same keys and bytes. One that timed out waits until it is the oldest:
+// on a slow link, PUTs that share the bandwidth would all miss their deadlines again.
 func (u *pipeline) retryFailed(sc *host.Scope) {
 	for i, p := range u.queue {
 		u.e.mu.Lock()
-		failed := p.cancel == nil && !p.put && i < u.depth()
+		failed := p.cancel == nil && !p.put && i < u.depth() && (i == 0 || !p.slow)
 		u.e.mu.Unlock()
 		if !failed {
 			continue
@@ -168,7 +169,7 @@ func (u *pipeline) start(sc *host.Scope, p *plan) {
 		if err == nil && host.Buggify(e.h, "stream.put.again") {
 			err = errUnheard
 		}
-		u.finish(p, err)
+		u.finish(p, err, errors.Is(err, host.ErrTimeout) && sc.Err() == nil)
 	})
 }
 
@@ -177,11 +178,11 @@ type clonedError struct{ error }
 
 func (e clonedError) Unwrap() []error { return []error{e.error, ErrFenced} }
 
-func (u *pipeline) finish(p *plan, err error) {
+func (u *pipeline) finish(p *plan, err error, slow bool) {
 	e := u.e
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	p.cancel, p.put, p.err = nil, err == nil, err
+	p.cancel, p.put, p.err, p.slow = nil, err == nil, err, slow
 	u.running--
 	e.stats.Puts++
 	if err != nil {

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/bandwidth"
 	"github.com/weirmq/weir/objectstore"
 	"github.com/weirmq/weir/sim"
 	"github.com/weirmq/weir/stream"
@@ -214,5 +215,23 @@ func TestAnObjectWALIsUploadedFromMemory(t *testing.T) {
 		require.Less(r, longest, 100*time.Millisecond)
 		require.Zero(r, r.e.Stats().LogReads)
 		return errors.Join(r.e.Close(), log.Close(sc))
+	})
+}
+
+// The link is fast enough for one PUT to meet its deadline, but not for several that share it.
+func TestABacklogDrainsOverASlowLink(t *testing.T) {
+	r := modelRig(t, 3, 8000)
+	r.wrap = func(h host.Host, store objectstore.Store) objectstore.Store {
+		store = objectstore.WithRetry(h, store, objectstore.Policy{Attempt: time.Second, Total: time.Second})
+		return bandwidth.New(h, 150<<10).Store(store, bandwidth.Upload)
+	}
+	r.do(func(h host.Host, sc *host.Scope) error {
+		r.tasks = sc
+		require.NoError(r, r.boot(h, sc))
+		r.offerLoad(sc, 300, time.Second)
+		require.NoError(r, h.Sleep(sc, time.Minute))
+		require.Positive(r, r.e.Stats().PutErrors)
+		require.Zero(r, r.e.Stats().PendingBytes)
+		return errors.Join(r.verify(sc), r.stop(sc))
 	})
 }

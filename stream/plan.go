@@ -26,6 +26,7 @@ type plan struct {
 	cancel func()    // ends the PUT in flight; nil if there is none
 	began  host.Time // of the latest PUT
 	err    error     // of the latest PUT that ended
+	slow   bool      // that PUT missed the store's deadline, not its driver's
 	put    bool      // the put had a known good outcome
 }
 
