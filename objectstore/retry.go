@@ -160,7 +160,7 @@ func (s *retrying) tell(op Op, key string, next int, pause time.Duration, cause 
 	}
 	s.h.Log().Warn("object store request failed; retrying", slog.String("store", s.Name()),
 		slog.String("op", op.String()), slog.String("key", key), slog.Int("attempt", next),
-		slog.Duration("wait", pause), slog.String("err", cause.Error()))
+		slog.Duration("wait", pause), slog.String("error", cause.Error()))
 }
 
 // attempt runs do once within the bounds of one attempt and of the call. A nil scope has no clock to

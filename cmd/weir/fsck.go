@@ -58,11 +58,7 @@ if the WAL volumes are stored elsewhere:
 		},
 	}
 	c.flags(cmd.Flags())
-	for _, name := range []string{"listen", "advertise", "http", "memory", "wal", "wal-size", "wal-linger",
-		"retention", "retention-bytes",
-		"metadata-size", "upload-age", "auto-create-topics", "fault-plan", "allow-faults"} {
-		_ = cmd.Flags().MarkHidden(name) // they are here so that a server's configuration can be given as it is
-	}
+	showOnlyFlags(cmd, "config", "data", "objstore-config", "volumes")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print the report as JSON")
 	cmd.Flags().BoolVar(&stopped, "stopped", false,
 		"require a clean shutdown: shutdown marker present, no pending uploads")

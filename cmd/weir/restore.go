@@ -49,11 +49,15 @@ still running stops. The server's flags, variables and --config file are accepte
 		},
 	}
 	c.flags(cmd.Flags())
-	cmd.Flags().VisitAll(func(f *pflag.Flag) {
-		f.Hidden = !slices.Contains([]string{"data", "objstore-config", "config", "node-id", "metadata-size"}, f.Name)
-	})
+	showOnlyFlags(cmd, "data", "objstore-config", "config", "node-id", "metadata-size")
 	cmd.Flags().StringVar(&clusterID, "cluster-id", "", "the cluster to restore (default: the only one in the store)")
 	return cmd
+}
+
+// showOnlyFlags hides the other flags defined so far from the help. They still parse, so that a command accepts a
+// server's configuration unchanged.
+func showOnlyFlags(cmd *cobra.Command, names ...string) {
+	cmd.Flags().VisitAll(func(f *pflag.Flag) { f.Hidden = !slices.Contains(names, f.Name) })
 }
 
 // parseClusterID accepts an id as the ready line prints it or as object keys spell it.
