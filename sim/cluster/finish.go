@@ -19,30 +19,23 @@ import (
 // settleTime is how long the healed cluster has for what no client waits for.
 const settleTime = host.Time(2 * time.Minute)
 
-// finish is the second phase: everything that goes wrong has ended, what is gone stays gone, and the system must come
-// to rest.
-func (r *run) finish() error {
-	if r.crowd.Spoilt() {
-		return r.crowd.ReadWhatIsLeft(func() *fsck.Report { return r.look(fsck.Options{}) })
-	}
-	if err := r.crowd.Progress(); err != nil {
-		return err
-	}
-	r.crowd.Flush()
-	if err := r.crowd.ReadBack(""); err != nil {
-		return fmt.Errorf("read back: %w", err)
-	}
+// FinishDamaged implements workload.Topology.
+func (r *run) FinishDamaged() error {
+	return r.crowd.ReadWhatIsLeft(func() *fsck.Report { return r.look(fsck.Options{}) })
+}
+
+// Restart implements workload.Topology.
+func (r *run) Restart() error {
 	for _, n := range r.nodes {
 		if n.m.Alive() && !n.gone {
 			n.m.KillWith(sim.KeepUnsynced) // onKill starts it again
 		}
 	}
-	if err := r.crowd.ReadBack("kill -9 of all nodes"); err != nil {
-		return fmt.Errorf("read back after kill -9 of all nodes: %w", err)
-	}
-	if err := r.atRest(); err != nil {
-		return err
-	}
+	return nil
+}
+
+// Stop implements workload.Topology.
+func (r *run) Stop() error {
 	if err := r.stopAll(); err != nil {
 		return err
 	}
@@ -52,8 +45,8 @@ func (r *run) finish() error {
 	return r.mistakes.Finish()
 }
 
-// atRest waits until nothing is left to be done.
-func (r *run) atRest() error {
+// AwaitQuiescence waits until nothing is left to be done.
+func (r *run) AwaitQuiescence() error {
 	until := r.w.Now() + settleTime
 	var left []string
 	for r.w.Now() < until {

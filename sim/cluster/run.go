@@ -1,15 +1,12 @@
 package cluster
 
 import (
-	"errors"
 	"fmt"
 	"strings"
-	"time"
 
 	"github.com/weirmq/weir/check"
 	"github.com/weirmq/weir/fault"
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/probe"
 	"github.com/weirmq/weir/sim"
 	"github.com/weirmq/weir/sim/workload"
 )
@@ -17,7 +14,7 @@ import (
 // run is one plan at work. Everything in it is touched by tasks of the world only, one at a time.
 type run struct {
 	crowd  *workload.Crowd
-	o      workload.Options
+	runner *workload.Runner
 	plan   *workload.Plan
 	set    *workload.Settings
 	w      *sim.World
@@ -31,7 +28,6 @@ type run struct {
 	mistakes  workload.Mistakes
 	holders   holders
 	ledger    *workload.Ledger
-	puts      int
 	restarts  int
 	crashes   []string // the places and moments of kills at calls
 	counts    workload.ClusterCounts
@@ -47,14 +43,7 @@ type run struct {
 
 // Run runs one seed: what it draws, or what the options say instead.
 func Run(o workload.Options) *workload.Result {
-	s := Draw(o.Seed)
-	if o.Settings != nil {
-		s = *o.Settings
-	}
-	if o.Duration > 0 {
-		s.Duration = o.Duration
-	}
-	return newRun(o, workload.NewPlan(o.Seed, s), false).whole()
+	return newRun(o, o.Plan(Draw), false).whole()
 }
 
 // Replay runs a plan: its operations, its strikes and its faults, and nothing else but noise.
@@ -64,25 +53,13 @@ func Replay(p workload.Plan, o workload.Options) *workload.Result {
 }
 
 func newRun(o workload.Options, p *workload.Plan, replay bool) *run {
-	r := &run{crowd: workload.NewCrowd(p), o: o, plan: p, set: &p.Settings, replay: replay}
+	r := &run{crowd: workload.NewCrowd(p), plan: p, set: &p.Settings, replay: replay}
 	r.holders.init(r)
 	r.ledger = workload.NewLedger(r.crowd.Fail)
 	s := r.set
-	cfg := sim.Config{
-		Seed: p.Seed, Log: o.Log, Sites: o.Sites, ForbidGoroutines: true, Watch: o.Watch,
-		Limit: host.Time(30 * time.Minute), Disk: s.Disk, Net: s.Net, Store: s.Store,
-		Repeat: r.crowd.Repeats, Spare: func(string, string, int64, int64) bool { return false },
-		StopAt: o.StopAt,
-	}
-	if replay {
-		cfg.Plan = p.Faults
-	} else {
-		cfg.Plan, cfg.Faults = s.Nemesis, s.Faults()
-	}
-	cfg.OnEvent, cfg.OnFault, cfg.OnKill = o.OnEvent, r.onFault, r.onKill
-	cfg.OnSynced, cfg.OnCall = r.onSynced, r.onCall
-	cfg.OnPut = func(key string, b []byte) { r.puts++; r.crowd.Uploaded(key, b) }
-	r.w = sim.New(cfg)
+	cfg := sim.Config{Spare: func(string, string, int64, int64) bool { return false }}
+	cfg.OnFault, cfg.OnKill, cfg.OnSynced, cfg.OnCall = r.onFault, r.onKill, r.onSynced, r.onCall
+	r.runner, r.w = workload.NewRunner(r.crowd, r, o, replay, cfg)
 	r.addCloud()
 	var lead []string
 	for i := range s.Cluster.Nodes {
@@ -100,22 +77,12 @@ func newRun(o workload.Options, p *workload.Plan, replay bool) *run {
 // whole is the run with its phases and the verdict.
 func (r *run) whole() *workload.Result {
 	defer r.close()
-	before := probe.Counts()
-	err := r.work()
-	if err == nil {
-		err = r.finish()
-	}
-	if err != nil && r.o.Dump != nil {
-		err = errors.Join(err, r.w.Dump(r.o.Dump))
-	}
-	res := r.crowd.Result(err, r.least(), before)
-	res.Crashes, res.Objects, res.Restarts, res.Ends = r.crashes, r.puts, r.restarts, r.ends
+	res := r.runner.Run()
+	res.Crashes, res.Restarts, res.Ends = r.crashes, r.restarts, r.ends
 	r.counts.Takeovers = r.holders.takes
 	res.Cluster, res.Strikes, res.Audits = &r.counts, r.strikes, r.ledger.Audits()
-	if r.o.Record {
-		p := r.crowd.Recorded(res)
-		p.Faults = r.faults
-		res.Plan = &p
+	if res.Plan != nil {
+		res.Plan.Faults = r.faults
 	}
 	return res
 }
@@ -125,26 +92,17 @@ func (r *run) close() {
 	_ = r.w.Close() // its failure is known
 }
 
-// least is what a run must have exercised to prove anything.
-func (r *run) least() check.Counts {
-	if r.set.Duration < 10*time.Second || r.replay || r.crowd.Spoilt() {
-		return check.Counts{}
-	}
-	return check.Counts{Acked: 50, AckedRecords: 50, Fetches: 1, ReadRecords: 1, FinalRecords: 50, Linearized: 50,
-		Recoveries: 1, Recovered: 1}
-}
-
-// work boots the nodes and lets the clients work.
-func (r *run) work() error {
+// Boot implements workload.Topology.
+func (r *run) Boot() {
 	for _, n := range r.nodes {
 		if n.Late == 0 {
 			n.boot()
 		}
 	}
-	if err := r.crowd.Create(); err != nil {
-		return r.explained(err)
-	}
-	began := r.crowd.Began()
+}
+
+// Schedule implements workload.Topology.
+func (r *run) Schedule() {
 	var servers []workload.Server
 	for _, n := range r.nodes {
 		servers = append(servers, workload.Server{Machine: n.m, Config: n.config})
@@ -156,12 +114,6 @@ func (r *run) work() error {
 	r.planStrikes()
 	r.planAudits()
 	r.mistakes.Begin(r.crowd, r.ledger, servers...)
-	r.crowd.Start()
-	if err := r.w.RunUntil(began.Add(r.set.Duration)); err != nil {
-		return err
-	}
-	r.heal()
-	return r.crowd.FinishWork()
 }
 
 // explained adds what the nodes say of themselves.

@@ -251,8 +251,8 @@ func slowArg() uint64 {
 	}
 }
 
-// heal ends all that goes wrong. Nodes that are gone stay gone; the others are started.
-func (r *run) heal() {
+// Heal ends all that goes wrong. Nodes that are gone stay gone; the others are started.
+func (r *run) Heal() error {
 	r.calm = true
 	r.w.Calm()
 	if r.cloud != nil {
@@ -267,6 +267,7 @@ func (r *run) heal() {
 	for _, f := range r.set.Cluster.Frozen {
 		r.freeze(r.named(f.Node), f.How)
 	}
+	return nil
 }
 
 // undrain starts the brokers anew that an operator has drained and did not come to stop: until then they take nothing,

@@ -134,8 +134,8 @@ func (r *run) damageObject() {
 	r.spoilt(fmt.Sprintf("a bit of byte %d of object %s was flipped", at, key))
 }
 
-// finishBeyond is the second phase of a run that was damaged.
-func (r *run) finishBeyond() error {
+// FinishDamaged is the second phase of a run that was damaged.
+func (r *run) FinishDamaged() error {
 	healed := r.w.Now()
 	refused := r.readWhatIsLeft()
 	if refused == nil {

@@ -29,9 +29,9 @@ func (r *run) config(h host.Host) node.Config {
 	}
 }
 
-// boot starts the node on its machine, as the server's command does. It is its supervisor too: a node that ended
+// Boot starts the node on its machine, as the server's command does. It is its supervisor too: a node that ended
 // after a fault that must end it is started again.
-func (r *run) boot() {
+func (r *run) Boot() {
 	r.crash.booted()
 	r.excuses, r.usurped, r.lies, r.stopping = 0, 0, 0, false
 	if r.settings.Tiny {
@@ -146,7 +146,7 @@ func (r *run) onKill(m *sim.Machine) {
 	rng := r.w.Rand(fmt.Sprintf("restart-%d", r.restarts))
 	r.w.After(host.Time(rng.Int64N(int64(300*time.Millisecond))), func() {
 		if !r.m.Alive() && !r.closing {
-			r.boot()
+			r.Boot()
 		}
 	})
 }

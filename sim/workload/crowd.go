@@ -49,6 +49,7 @@ type Crowd struct {
 	acked, told func(*check.Op)   // a client heard that its batch is in the log; what only the holder knows
 	state       func() string     // of what runs weir, for the report of a run that stands still
 	ending      func(string) bool // the node at an address is down, or has lost its log and will be
+	beforeCheck func()            // may shorten a complete history before it is checked; optional
 }
 
 // opsLeast is how many operations a run carries out before its clients' work is over, if it has so many and does

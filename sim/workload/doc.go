@@ -12,6 +12,8 @@
 //
 // # Two phases
 //
+// Runner takes a Topology through them: the standalone node of this package, or a cluster of sim/cluster.
+//
 //	safety    clients work under faults; a supervisor starts the node again after a fault that must end it
 //	liveness  the core (node, store, one machine of clients) is healed; what troubles the other clients stays for
 //	          ever. Every partition takes a record and serves it, offsets work, everything is read, kill -9, read

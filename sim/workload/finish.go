@@ -10,20 +10,10 @@ import (
 	"github.com/weirmq/weir/sim"
 )
 
-// finish is the second phase: the core is healed, what is frozen stays so, and the system must come to rest. Every
-// partition takes a record and serves it, the group's offsets work, everything can be read by a fresh client, and again
-// after kill -9; the store holds nothing for nothing, the WAL owes nothing, and the stop is clean.
-func (r *run) finish() error {
-	if err := r.progress(); err != nil {
-		return err
-	}
-	r.flush()
-	first, err := r.readBack()
-	if err != nil {
-		return fmt.Errorf("read back: %w", err)
-	}
+// Restart implements Topology.
+func (r *run) Restart() error {
 	if stream(r.plan.Seed, "rest", 0).IntN(2) == 0 { // a restart makes garbage of much that a node leaves behind
-		if err := r.atRest(); err != nil {
+		if err := r.AwaitQuiescence(); err != nil {
 			return fmt.Errorf("without a restart: %w", err)
 		}
 	}
@@ -31,28 +21,21 @@ func (r *run) finish() error {
 	r.m.KillWith(sim.KeepUnsynced)
 	r.manual = false
 	r.restarts++
-	r.boot()
-	second, err := r.readBack()
-	if err != nil {
-		return fmt.Errorf("read back after kill -9: %w", err)
-	}
-	if err := sameLogs(first, second, "kill -9"); err != nil {
-		return err
-	}
-	r.history.Logs = second
-	if err := r.atRest(); err != nil {
-		return err
-	}
-	return r.stop()
+	r.Boot()
+	return nil
 }
 
-// heal ends all that goes wrong at the core, and lets a drawn trouble of the far clients stay for ever.
-func (r *run) heal() {
+// Heal ends all that goes wrong at the core, and lets a drawn trouble of the far clients stay for ever.
+func (r *run) Heal() error {
+	r.crash.hurry()
+	if err := r.w.RunUntil(r.w.Now().Add(50 * time.Millisecond)); err != nil {
+		return err
+	}
 	r.crash.stop()
 	r.calm = true
 	r.w.Calm()
 	if r.settings.Freeze == "" {
-		return
+		return nil
 	}
 	far := r.w.Machine(farClients)
 	switch r.settings.Freeze {
@@ -66,6 +49,7 @@ func (r *run) heal() {
 	case FreezeMute:
 		r.w.Block(farClients, nodeMachine)
 	}
+	return nil
 }
 
 // nodeState is what the node says of itself, for the report of a run that stands still.
@@ -78,10 +62,10 @@ func (r *run) nodeState() string {
 		log.End(), log.Stats(), engine)
 }
 
-// atRest waits until the store holds what metadata refers to and nothing else: the bytes of deleted topics, of
-// abandoned uploads and of late puts are gone, and nothing that is referred to is missing; and until the WAL owes
+// AwaitQuiescence waits until the store holds what metadata refers to and nothing else: the bytes of deleted topics,
+// of abandoned uploads and of late puts are gone, and nothing that is referred to is missing; and until the WAL owes
 // nothing, so that it could be trimmed to its end.
-func (r *run) atRest() error {
+func (r *run) AwaitQuiescence() error {
 	until := r.w.Now() + settleTime
 	var leaked, missing []string
 	for r.w.Now() < until {
@@ -115,8 +99,8 @@ func (r *run) keys() []string {
 	return slices.DeleteFunc(r.w.Objects(), func(k string) bool { return strings.HasPrefix(k, "probe/") })
 }
 
-// stop ends the node in order.
-func (r *run) stop() error {
+// Stop ends the node in order.
+func (r *run) Stop() error {
 	if r.node == nil {
 		return blame(oracleLiveness, "the node does not serve at the end")
 	}

@@ -27,6 +27,18 @@ type Options struct {
 	Dump    io.Writer       // what the world is like when the run fails or stops, for people; nil = nowhere
 }
 
+// Plan returns the plan of a run with these options. draw supplies the settings if the options have none.
+func (o Options) Plan(draw func(seed uint64) Settings) *Plan {
+	s := draw(o.Seed)
+	if o.Settings != nil {
+		s = *o.Settings
+	}
+	if o.Duration > 0 {
+		s.Duration = o.Duration
+	}
+	return NewPlan(o.Seed, s)
+}
+
 // Crash is a kill of the node's machine at its N-th I/O call after the start.
 type Crash struct {
 	N    uint64

@@ -1,10 +1,6 @@
 package workload
 
 import (
-	"errors"
-	"time"
-
-	"github.com/weirmq/weir/check"
 	"github.com/weirmq/weir/fault"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/probe"
@@ -15,10 +11,9 @@ import (
 // run is one plan at work. Everything in it is touched by tasks of the world only, one at a time.
 type run struct {
 	Crowd
-	o      Options
-	replay bool // the plan's faults are all that go wrong
-	m      *sim.Machine
-	node   *node.Node // of the running incarnation, once it serves
+	*Runner
+	m    *sim.Machine
+	node *node.Node // of the running incarnation, once it serves
 
 	calm        bool // the core is healed
 	manual      bool // the kill under way is the run's own
@@ -37,7 +32,6 @@ type run struct {
 	ahead       bool         // the fence word is ahead of metadata, until the next start
 	rings       []RingDamage // carried out, at the instants of their kills
 	unwitnessed string       // of the two volumes that know of the cluster, the one that may be damaged; "" = either
-	puts        int
 	restarts    int
 	crash       crashes
 	mistakes    Mistakes
@@ -48,18 +42,7 @@ type run struct {
 
 // Run runs one seed: what it draws, or what the options say instead.
 func Run(o Options) *Result {
-	s := o.Settings
-	if s == nil {
-		drawn := Draw(o.Seed)
-		s = &drawn
-	}
-	settings := *s
-	if o.Duration > 0 {
-		settings.Duration = o.Duration
-	}
-	p := &Plan{Format: planFormat, Seed: o.Seed, Settings: settings}
-	p.Ops = drawOps(p.Seed, &p.Settings)
-	return newRun(o, p, false).whole()
+	return newRun(o, o.Plan(Draw), false).whole()
 }
 
 // Replay runs a plan: its operations and its faults, and nothing else but noise.
@@ -84,33 +67,20 @@ func Calls(o Options) (uint64, error) {
 }
 
 func newRun(o Options, p *Plan, replay bool) *run {
-	r := &run{o: o, replay: replay}
+	r := &run{}
 	r.Crowd.init(p)
 	r.acked, r.told, r.state = r.acknowledged, r.vouched, r.nodeState
 	r.ending = func(string) bool { return r.node == nil || r.node.Broker().Log().Err() != nil }
-	s := r.settings
-	cfg := sim.Config{
-		Seed: p.Seed, Log: o.Log, Sites: o.Sites, ForbidGoroutines: true, Watch: o.Watch,
-		Limit: host.Time(30 * time.Minute), Disk: s.Disk, Net: s.Net, Store: s.Store,
-		Usurp: r.usurp, Repeat: r.repeats, Spare: r.spare,
-	}
-	if replay {
-		cfg.Plan = p.Faults
-	} else {
-		cfg.Plan, cfg.Faults = s.Nemesis, s.faults()
-	}
-	cfg.OnFault = r.onFault
-	cfg.OnEvent, cfg.StopAt = o.OnEvent, o.StopAt
+	r.beforeCheck = r.leaveOutWhatIsLost
+	cfg := sim.Config{Usurp: r.usurp, Spare: r.spare}
+	cfg.OnFault, cfg.OnCall, cfg.OnKill = r.onFault, r.onCall, r.onKill
 	cfg.OnSynced = func(v *sim.Volume, path string, off int64, b []byte) {
 		r.durable.scanWrite(v.Name()+"/"+path, b, r.w.Now())
-		if s.Beyond != nil {
+		if p.Settings.Beyond != nil {
 			r.tails.synced(v, path, off, b)
 		}
 	}
-	cfg.OnPut = func(key string, b []byte) { r.puts++; r.uploaded(key, b) }
-	cfg.OnCall = r.onCall
-	cfg.OnKill = r.onKill
-	r.w = sim.New(cfg)
+	r.Runner, r.w = NewRunner(&r.Crowd, r, o, replay, cfg)
 	r.m = r.w.Machine(nodeMachine)
 	r.crash.init(r)
 	r.mishaps.init(r)
@@ -121,31 +91,10 @@ func newRun(o Options, p *Plan, replay bool) *run {
 // whole is the run with its phases and the verdict.
 func (r *run) whole() *Result {
 	defer r.close()
-	before := probe.Counts()
-	err := r.work()
-	if err == nil {
-		if r.damaged {
-			err = r.finishBeyond()
-		} else {
-			err = r.finish()
-		}
-	}
-	if err != nil && r.o.Dump != nil {
-		err = errors.Join(err, r.w.Dump(r.o.Dump))
-	}
-	if !r.damaged { // a write that goes astray is durable elsewhere
-		r.history.DurableAt = r.durable.list()
-	}
-	if err == nil {
-		r.leaveOutWhatIsLost()
-	}
-	res := r.result(err, r.least())
-	res.Crashes, res.Objects, res.Restarts, res.Ends = r.crash.list, r.puts, r.restarts, r.ends
-	res.Audits, res.Probes = int(r.audits.n), since(before)
-	if r.o.Record {
-		p := r.Recorded(res)
-		p.Faults, p.Settings.Ring = r.faults, r.rings
-		res.Plan = &p
+	res := r.Run()
+	res.Crashes, res.Restarts, res.Ends, res.Audits = r.crash.list, r.restarts, r.ends, r.audits.Audits()
+	if res.Plan != nil {
+		res.Plan.Faults, res.Plan.Settings.Ring = r.faults, r.rings
 	}
 	return res
 }
@@ -164,35 +113,11 @@ func (r *run) close() {
 	_ = r.w.Close() // its failure is known
 }
 
-// least is what a run must have exercised to prove anything.
-func (r *run) least() check.Counts {
-	if r.settings.Duration < 10*time.Second || r.replay || r.damaged {
-		return check.Counts{} // too short, or cut short, to demand anything of each run
-	}
-	return check.Counts{Acked: 50, AckedRecords: 50, Fetches: 1, ReadRecords: 1, FinalRecords: 50,
-		Linearized: 50, Recoveries: 1, Recovered: 1}
-}
-
-// work boots the node and lets the clients work.
-func (r *run) work() error {
-	r.boot()
-	if err := r.createTopic(); err != nil {
-		return err
-	}
-	r.began = r.w.Now()
+// Schedule implements Topology.
+func (r *run) Schedule() {
 	r.audits.plan()
 	r.mistakes.Begin(&r.Crowd, &r.audits.Ledger, Server{r.m, r.config})
 	if b := r.settings.Beyond; b != nil && b.At > 0 {
 		r.w.After(b.At, r.damageObject)
 	}
-	r.start()
-	if err := r.w.RunUntil(r.began.Add(r.settings.Duration)); err != nil {
-		return err
-	}
-	r.crash.hurry()
-	if err := r.w.RunUntil(r.w.Now().Add(50 * time.Millisecond)); err != nil {
-		return err
-	}
-	r.heal()
-	return r.finishWork()
 }

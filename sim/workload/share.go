@@ -189,17 +189,13 @@ func (c *Crowd) Result(err error, least check.Counts, before []probe.Count) *Res
 	if !c.damaged { // what was lost was durable
 		c.history.DurableAt = c.durable.list()
 	}
-	res := c.result(err, least)
-	res.Probes = since(before)
-	return res
-}
-
-// result is what the run came to.
-func (c *Crowd) result(err error, least check.Counts) *Result {
+	if err == nil && c.beforeCheck != nil {
+		c.beforeCheck()
+	}
 	res := &Result{
 		Seed: c.plan.Seed, Virtual: c.w.Now().Sub(0), Ops: c.ops, Fired: c.w.Fired(), Faults: c.faultCounts(),
 		History: &c.history, Settings: *c.settings, Err: err, At: c.w.Now(), Fenced: c.staleCommits,
-		Beyond: c.damaged, Said: c.said, Hash: c.w.Hash(), Events: c.w.Events(),
+		Beyond: c.damaged, Said: c.said, Hash: c.w.Hash(), Events: c.w.Events(), Probes: since(before),
 	}
 	if err == nil {
 		c.trims.prepare(&c.history, &least)

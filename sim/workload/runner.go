@@ -1,0 +1,126 @@
+package workload
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/weirmq/weir/check"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/probe"
+	"github.com/weirmq/weir/sim"
+)
+
+// Topology is the system under test: a standalone node or a cluster. A Runner calls its methods in this order, from
+// outside the world's tasks, and stops at the first error.
+type Topology interface {
+	Boot()       // starts the initial nodes
+	Schedule()   // plans faults and audits, just before the clients start
+	Heal() error // ends the faults
+
+	// FinishDamaged replaces the remaining phases if a fault destroyed the only copy of some data.
+	FinishDamaged() error
+
+	Restart() error         // kills all nodes and starts them again
+	AwaitQuiescence() error // waits until no upload, recovery or deletion is pending
+	Stop() error            // stops all nodes gracefully and audits what they stored
+}
+
+// Runner takes a Topology and its clients through the safety and liveness phases.
+type Runner struct {
+	crowd    *Crowd
+	topology Topology
+	o        Options
+	replay   bool // only the plan's faults are injected
+	puts     int
+}
+
+// NewRunner creates the world for the plan of c. cfg holds the topology's hooks; the plan and o supply the rest.
+// The caller closes the world.
+func NewRunner(c *Crowd, t Topology, o Options, replay bool, cfg sim.Config) (*Runner, *sim.World) {
+	r, s := &Runner{crowd: c, topology: t, o: o, replay: replay}, c.settings
+	cfg.Seed, cfg.Disk, cfg.Net, cfg.Store = c.plan.Seed, s.Disk, s.Net, s.Store
+	cfg.Log, cfg.Sites, cfg.Watch, cfg.OnEvent, cfg.StopAt = o.Log, o.Sites, o.Watch, o.OnEvent, o.StopAt
+	cfg.ForbidGoroutines, cfg.Limit, cfg.Repeat = true, host.Time(30*time.Minute), c.Repeats
+	cfg.OnPut = func(key string, b []byte) { r.puts++; c.Uploaded(key, b) }
+	if cfg.Plan = c.plan.Faults; !replay {
+		cfg.Plan, cfg.Faults = s.Nemesis, s.Faults()
+	}
+	c.w = sim.New(cfg)
+	return r, c.w
+}
+
+// Run runs all phases and checks the history. The caller adds the topology's counts and recorded faults.
+func (r *Runner) Run() *Result {
+	before := probe.Counts()
+	err := r.work()
+	if err == nil {
+		err = r.finish()
+	}
+	if err != nil && r.o.Dump != nil {
+		err = errors.Join(err, r.crowd.w.Dump(r.o.Dump))
+	}
+	res := r.crowd.Result(err, r.least(), before)
+	res.Objects = r.puts
+	if r.o.Record {
+		p := r.crowd.Recorded(res)
+		res.Plan = &p
+	}
+	return res
+}
+
+// least is what a run must have exercised to prove anything.
+func (r *Runner) least() check.Counts {
+	if r.crowd.settings.Duration < 10*time.Second || r.replay || r.crowd.damaged {
+		return check.Counts{} // too short, or cut short, to demand anything of each run
+	}
+	return check.Counts{Acked: 50, AckedRecords: 50, Fetches: 1, ReadRecords: 1, FinalRecords: 50,
+		Linearized: 50, Recoveries: 1, Recovered: 1}
+}
+
+// work is the safety phase: clients run under faults.
+func (r *Runner) work() error {
+	c := r.crowd
+	r.topology.Boot()
+	if err := c.Create(); err != nil {
+		if c.w.Err() != nil {
+			return err
+		}
+		return fmt.Errorf("%w\n%s%s", err, c.state(), c.w.Tasks())
+	}
+	r.topology.Schedule()
+	c.Start()
+	if err := c.w.RunUntil(c.Began().Add(c.settings.Duration)); err != nil {
+		return err
+	}
+	if err := r.topology.Heal(); err != nil {
+		return err
+	}
+	return c.FinishWork()
+}
+
+// finish is the liveness phase: every partition accepts and serves a record, a fresh client reads the same logs before
+// and after kill -9, background work completes, and the stop is clean.
+func (r *Runner) finish() error {
+	c := r.crowd
+	if c.damaged {
+		return r.topology.FinishDamaged()
+	}
+	if err := c.Progress(); err != nil {
+		return err
+	}
+	c.Flush()
+	if err := c.ReadBack(""); err != nil {
+		return fmt.Errorf("read back: %w", err)
+	}
+	if err := r.topology.Restart(); err != nil {
+		return err
+	}
+	if err := c.ReadBack("kill -9"); err != nil {
+		return fmt.Errorf("read back after kill -9: %w", err)
+	}
+	if err := r.topology.AwaitQuiescence(); err != nil {
+		return err
+	}
+	return r.topology.Stop()
+}
