@@ -117,9 +117,11 @@ func TestACleanStopLeavesEverythingInObjects(t *testing.T) {
 	after := newTopic(t, s, "after")
 	after.add(value("after", "0"))
 	after.whole()
-	more := newClient(t, s)
+	more := newClient(t, s, kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	rec := &kgo.Record{Topic: "events", Value: []byte("late-1 ")}
+	ack := l.send(int32(modest.writers), rec.Partition, 0, string(rec.Value))
 	require.NoError(t, more.ProduceSync(t.Context(), rec).FirstErr(), "the partitions take records again")
+	ack(rec.Offset)
 	s.stop()
 	s.start()
 	l.judgeAgain(t, l.topic)
