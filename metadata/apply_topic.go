@@ -171,8 +171,9 @@ func (s *State) deleteTopic(c *metadatapb.DeleteTopic, ms int64) *metadatapb.Res
 				w.holder, w.holderEpoch, t.name)
 		}
 	}
+	s.releaseObjects(t, ms)
 	for _, id := range t.streams {
-		s.empty(s.streams[id], ms)
+		s.empty(s.streams[id])
 		delete(s.streams, id)
 		delete(s.unowned, id)
 	}

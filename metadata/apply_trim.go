@@ -86,22 +86,8 @@ func (st *stream) gap(h *hole) bool {
 	return r != nil && r.end != Open && h.to > r.end
 }
 
-// empty lets go of everything a stream refers to, before it is deleted.
-func (s *State) empty(st *stream, ms int64) {
-	s.markForPurge(st)
-	for _, r := range st.ranges {
-		for _, x := range r.refs {
-			s.unref(x.object, st.id, ms)
-		}
-		if r.checkpointAt >= 0 {
-			s.unref(r.checkpoint, st.id, ms)
-		}
-	}
-	for _, h := range st.holes {
-		if !h.quarantine.IsZero() {
-			s.unref(h.quarantine, st.id, ms)
-		}
-	}
+// empty drops the ranges of a stream, before it is deleted.
+func (s *State) empty(st *stream) {
 	if st.last().end == Open {
 		w, r := s.wals[st.last().wal], st.last()
 		w.open--

@@ -176,7 +176,7 @@ func mergedWorld(t failer) *world {
 	w := worldAfterMoves(t, LevelStorage, -1)
 	w.ok(replacement(replaceIndex, 50, 0, 1, 2, 3))
 	w.ok(replacement(replaceCopy, 51, 4, 5, 39))
-	w.s.markForPurge(w.s.streams[1])
+	w.s.streams[1].eachObject(func(id ObjectID) { w.s.objects[id].purgeIndex = w.index })
 	return w
 }
 

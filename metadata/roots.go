@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"math"
 	"slices"
+
+	"github.com/weirmq/weir/internal/invariant"
 )
 
 // Root is a data object or manifest that streams refer to directly.
@@ -116,10 +118,32 @@ func (st *stream) eachObject(visit func(ObjectID)) {
 	}
 }
 
-// markForPurge flags the objects of a stream that is being deleted, so that the merger rewrites shared ones promptly.
-func (s *State) markForPurge(st *stream) {
-	if s.level >= LevelStorage {
-		st.eachObject(func(id ObjectID) { s.objects[id].purgeIndex = s.index })
+// releaseObjects removes the references of a topic that is being deleted, in one pass over each object. It flags the
+// objects, so that the merger rewrites shared ones promptly.
+func (s *State) releaseObjects(t *topic, ms int64) {
+	done := map[ObjectID]bool{}
+	release := func(id ObjectID) {
+		if done[id] {
+			return
+		}
+		done[id] = true
+		o := s.objects[id]
+		invariant.Check(o != nil && o.destroyedIndex == 0, invariant.ObjectReferencedExists,
+			"topic %s refers to object %s, which is not live", t.name, id)
+		if s.level >= LevelStorage {
+			o.purgeIndex = s.index
+		}
+		o.live = slices.DeleteFunc(o.live, func(x streamCount) bool {
+			_, deleted := slices.BinarySearch(t.streams, x.stream) // ids are issued in ascending order
+			return deleted
+		})
+		if len(o.live) == 0 {
+			o.live, o.destroyedIndex, o.destroyedMs = nil, s.index, ms
+			s.dead++
+		}
+	}
+	for _, id := range t.streams {
+		s.streams[id].eachObject(release)
 	}
 }
 
