@@ -130,8 +130,9 @@ func (s sourceRun) size() int64 { return spanBytes(s.blocks[0], s.blocks[len(s.b
 func spanBytes(first, last block) int64 { return last.limit() - first.position }
 
 // repacked returns how many of the run's blocks are loaded into memory. The first always is: it may need trimming.
+// So may the last, in a copy whose next input was merged elsewhere.
 func (s sourceRun) repacked() int {
-	if s.size() > repackBytes {
+	if s.size() > repackBytes && s.blocks[len(s.blocks)-1].end == s.End {
 		return 1
 	}
 	return len(s.blocks)
@@ -190,7 +191,7 @@ func (r *Run) blocksIn(index []block) []block {
 		}
 		next = b.end
 	}
-	if next != r.End {
+	if next < r.End {
 		return nil
 	}
 	return blocks

@@ -40,7 +40,7 @@ func (b *rewrittenBody) repack(src loadedBlock) {
 		h := getEntryHeader(p)
 		entry, end := p[:entryHeaderSize+int(h.length)], h.base+int64(h.count)
 		p = p[len(entry):]
-		if src.kind == blockData && end <= max(src.run.Start, src.run.LogStart) {
+		if src.kind == blockData && (end <= max(src.run.Start, src.run.LogStart) || h.base >= src.run.End) {
 			continue
 		}
 		o := &b.open
