@@ -63,10 +63,10 @@ func (s *State) TrimLimit(streamID uint64) int64 {
 	return limit
 }
 
-// trimmedHoles returns the streams of a TrimStreams command that have holes.
+// trimmedHoles returns the streams of a TrimStreams command whose holes may change.
 func (s *State) trimmedHoles(c *metadatapb.TrimStreams) (ids []uint64) {
 	for _, e := range c.GetEntries() {
-		if st := s.streams[e.GetStream()]; st != nil && len(st.holes) > 0 {
+		if st := s.streams[e.GetStream()]; st != nil && st.holesMayChange(e.GetOffset()) {
 			ids = append(ids, st.id)
 		}
 	}

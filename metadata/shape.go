@@ -60,7 +60,7 @@ func (s *State) reachOf(cmd *metadatapb.Command) reach {
 	case *metadatapb.Command_CommitObject:
 		return reach{streams: s.holed(b.CommitObject)}
 	case *metadatapb.Command_TrimStream:
-		if st := s.streams[b.TrimStream.GetStream()]; st == nil || len(st.holes) == 0 {
+		if st := s.streams[b.TrimStream.GetStream()]; st == nil || !st.holesMayChange(b.TrimStream.GetOffset()) {
 			return reach{}
 		}
 		return reach{streams: []uint64{b.TrimStream.GetStream()}}
@@ -96,14 +96,20 @@ func (s *State) reachOf(cmd *metadatapb.Command) reach {
 	return reach{all: true}
 }
 
-// holed returns the streams of a commit that have holes.
+// holed returns the streams of a commit whose holes may change.
 func (s *State) holed(c *metadatapb.CommitObject) (ids []uint64) {
 	for _, e := range c.GetEntries() {
-		if st := s.streams[e.GetStream()]; st != nil && len(st.holes) > 0 {
+		if st := s.streams[e.GetStream()]; st != nil && st.holesMayChange(0) {
 			ids = append(ids, st.id)
 		}
 	}
 	return ids
+}
+
+// holesMayChange reports whether a commit, or a trim to offset, can affect a hole. Accepted holes, which a restore
+// leaves in every stream, stay as they are until the log start offset passes them.
+func (st *stream) holesMayChange(offset int64) bool {
+	return slices.ContainsFunc(st.holes, func(h *hole) bool { return !h.accepted || h.to <= max(offset, st.logStart) })
 }
 
 // reshape notes that the command of the current index has been applied.
