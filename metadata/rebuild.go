@@ -15,6 +15,9 @@ const (
 	skippedLeaderEpochs = 1 << 16
 	skippedStreams      = 1 << 24
 	skippedProducerIDs  = 1 << 32
+	// A surviving controller has the same cluster id, so its log must never pass for a continuation of the new one.
+	skippedIndexes = 1 << 40
+	skippedTerms   = 1 << 20
 )
 
 // RestoreOperator is the Operator of the holes that Rebuild records.
@@ -28,12 +31,13 @@ type Salvage struct {
 	Progress Progress // the newest that the lost cluster reported
 	Brokers  []int32  // every broker id in a key
 
-	// Pieces are runs of records and checkpoints that the snapshot does not refer to.
+	// Pieces are runs of records and checkpoints that the snapshot does not refer to, or only through a manifest
+	// that is not intact.
 	Pieces []Piece
 	// WALStarts has the position of the first remaining object of each object WAL.
 	WALStarts map[UUID]uint64
-	// Intact tells from which offset a stream's records in an object are still there, and whether its checkpoint is.
-	Intact func(object ObjectID, stream uint64) (from int64, checkpoint bool)
+	// Intact reports whether an object of the snapshot and everything below it is still there.
+	Intact func(ObjectID) bool
 	// Ends has the final end of each stream that is known to have had no owner after the snapshot's.
 	Ends map[uint64]int64
 }
@@ -44,6 +48,7 @@ type Piece struct {
 	Stream     uint64
 	Checkpoint bool // the object holds the stream's state at End
 	WAL        UUID
+	Payload    uint64 // of the object, if a manifest recorded it; Bytes is then set too
 }
 
 // Rebuild returns the state with which a cluster continues after losing everything but its bucket; s is its newest
@@ -51,7 +56,7 @@ type Piece struct {
 // not in the bucket become accepted holes.
 func (s *State) Rebuild(found Salvage) (*State, error) {
 	b := rebuild{State: s.Clone(), found: found, pending: map[*rng]int64{}}
-	b.index++
+	b.index, b.term = b.index+skippedIndexes, b.term+skippedTerms
 	b.nextStream = max(b.nextStream, found.Progress.Streams+1) + skippedStreams
 	b.nextProducer = max(b.nextProducer, found.Progress.ProducerIDs) + skippedProducerIDs
 	clear(b.moves)
@@ -135,20 +140,13 @@ func (b *rebuild) rebuildStream(st *stream, pieces []Piece) {
 // dropMissing removes the references to what has been deleted, and reports whether a checkpoint was among them.
 func (b *rebuild) dropMissing(st *stream) (lostCheckpoint bool) {
 	for _, r := range st.ranges {
-		var refs []ref
-		for _, x := range r.refs {
-			if from, _ := b.found.Intact(x.object, st.id); from < x.end {
-				x.start = max(x.start, from)
-				refs = append(refs, x)
-			}
-		}
-		r.refs = refs
-		if _, intact := b.found.Intact(r.checkpoint, st.id); r.checkpointAt >= 0 && !intact {
+		r.refs = slices.DeleteFunc(slices.Clone(r.refs), func(x ref) bool { return !b.found.Intact(x.object) })
+		if r.checkpointAt >= 0 && !b.found.Intact(r.checkpoint) {
 			r.checkpoint, r.checkpointAt, r.checkpointBytes, lostCheckpoint = ObjectID{}, -1, 0, true
 		}
 	}
 	for _, h := range st.holes {
-		if _, intact := b.found.Intact(h.quarantine, st.id); !intact {
+		if !b.found.Intact(h.quarantine) {
 			h.quarantine = ObjectID{}
 		}
 	}
@@ -218,7 +216,7 @@ func (b *rebuild) attach(st *stream, p Piece) {
 		}
 		return
 	}
-	// A piece below the committed end is a merged copy, which stands in for missing objects.
+	// A piece below the committed end is a merged copy or the child of a manifest, and stands in for missing objects.
 	i, _ := slices.BinarySearchFunc(r.refs, p.Start+1, func(x ref, at int64) int { return cmp.Compare(x.end, at) })
 	for at := p.Start; at < p.End; i++ {
 		x := ref{start: at, end: p.End, maxTimestamp: p.MaxTimestamp, object: p.Object, epoch: p.LeaderEpoch}
@@ -226,14 +224,19 @@ func (b *rebuild) attach(st *stream, p Piece) {
 			x.end, at = min(p.End, r.refs[i].start), r.refs[i].end
 		}
 		if x.end > max(x.start, st.logStart) {
+			x.bytes = uint64(float64(p.Bytes) * float64(x.end-x.start) / float64(p.End-p.Start))
 			r.refs = slices.Insert(r.refs, i, x)
 			i++
 		}
 	}
 	if r.committed = max(r.committed, p.End); p.Checkpoint && p.End > r.checkpointAt && r.folded == 0 {
-		r.checkpoint, r.checkpointAt, r.checkpointBytes = p.Object, p.End, 0
+		r.checkpoint, r.checkpointAt, r.checkpointBytes = p.Object, p.End, p.Bytes
 	}
-	b.objects[p.Object] = &object{size: p.Size, crc: p.CRC, entries: 1}
+	o := &object{size: p.Size, crc: p.CRC, entries: 1, manifest: p.Manifest, payload: p.Payload}
+	if p.Payload > 0 {
+		o.order = measuredOrder
+	}
+	b.objects[p.Object] = o
 }
 
 // fillHoles leaves the end of a closed range to the recovery of its object WAL, if that holds all of it, and records
@@ -274,7 +277,9 @@ func (b *rebuild) skipTo(st *stream, next int64) {
 func (b *rebuild) countReferences() {
 	ids := slices.SortedFunc(maps.Keys(b.objects), ObjectID.Compare)
 	for _, id := range ids {
-		b.objects[id].live = nil
+		// A manifest that is not intact has lost its children to the streams or the sweep, and is deleted alone.
+		o := b.objects[id]
+		o.live, o.manifest = nil, o.manifest && b.found.Intact(id)
 	}
 	named := map[UUID]bool{}
 	for _, id := range b.sortedStreams() {

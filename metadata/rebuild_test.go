@@ -76,11 +76,9 @@ func TestRebuildFromAnyEarlierState(t *testing.T) {
 }
 
 func salvageOf(snapshot, final *State) Salvage {
-	found := Salvage{Epoch: final.nextBrokerEpoch, Nonce: UUID{9, 9}, Intact: func(id ObjectID, _ uint64) (int64, bool) {
-		if _, _, live := final.Object(id); !live {
-			return math.MaxInt64, false
-		}
-		return 0, true
+	found := Salvage{Epoch: final.nextBrokerEpoch, Nonce: UUID{9, 9}, Intact: func(id ObjectID) bool {
+		_, _, live := final.Object(id)
+		return live
 	}}
 	found.Disk = UUID{8, 8}
 	for _, id := range final.sortedStreams() {

@@ -2,7 +2,6 @@ package restore
 
 import (
 	"fmt"
-	"math"
 
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/bucket"
@@ -15,24 +14,14 @@ type inventory struct {
 	bucket.Bucket
 	unreferenced map[metadata.ObjectID]bool // listed, and not checked yet
 	missing      map[metadata.ObjectID]bool
-	losses       map[manifestStream]loss
-}
-
-type manifestStream struct {
-	manifest metadata.ObjectID
-	stream   uint64
-}
-
-// loss is what a stream lacks in a manifest. Retention and topic deletion both remove a prefix of a stream.
-type loss struct {
-	below      int64
-	checkpoint bool
+	incomplete   map[metadata.ObjectID]bool // manifests with a missing descendant
+	survivors    []metadata.Piece           // in the intact children of those
 }
 
 func newInventory(b bucket.Bucket) *inventory {
 	return &inventory{
 		Bucket: b, unreferenced: map[metadata.ObjectID]bool{}, missing: map[metadata.ObjectID]bool{},
-		losses: map[manifestStream]loss{},
+		incomplete: map[metadata.ObjectID]bool{},
 	}
 }
 
@@ -61,28 +50,32 @@ func (v *inventory) check(sc *host.Scope, id metadata.ObjectID, isManifest bool)
 	} else if err != nil {
 		return err
 	}
+	intact := map[metadata.ObjectID]manifest.Child{}
 	for _, child := range m.Children {
 		if err := v.check(sc, child.ID, child.Manifest); err != nil {
 			return err
 		}
+		if v.intact(child.ID) {
+			intact[child.ID] = child
+		}
 	}
+	if len(intact) == len(m.Children) {
+		return nil
+	}
+	v.incomplete[id] = true
 	for _, x := range m.Extents {
-		at := manifestStream{id, x.Stream}
-		switch from, checkpoint := v.intact(x.Object, x.Stream); {
-		case x.IsCheckpoint() && !checkpoint:
-			v.losses[at] = loss{below: v.losses[at].below, checkpoint: true}
-		case !x.IsCheckpoint() && from > x.Start:
-			v.losses[at] = loss{below: max(v.losses[at].below, min(from, x.End)), checkpoint: v.losses[at].checkpoint}
+		if c, ok := intact[x.Object]; ok {
+			v.survivors = append(v.survivors, metadata.Piece{
+				Stream: x.Stream, Checkpoint: x.IsCheckpoint(), Payload: c.Payload,
+				Coverage: metadata.Coverage{
+					Start: x.Start, End: x.End, LeaderEpoch: x.LeaderEpoch, MaxTimestamp: x.MaxTimestamp, Bytes: x.Bytes,
+					Object: c.ID, Size: c.Size, CRC: c.CRC, Manifest: c.Manifest,
+				},
+			})
 		}
 	}
 	return nil
 }
 
 // intact implements metadata.Salvage.Intact.
-func (v *inventory) intact(id metadata.ObjectID, stream uint64) (from int64, checkpoint bool) {
-	if v.missing[id] {
-		return math.MaxInt64, false
-	}
-	l := v.losses[manifestStream{id, stream}]
-	return l.below, !l.checkpoint
-}
+func (v *inventory) intact(id metadata.ObjectID) bool { return !v.missing[id] && !v.incomplete[id] }

@@ -40,6 +40,7 @@ func (r *run) salvage(sc *host.Scope) error {
 			return err
 		}
 	}
+	r.found.Pieces = slices.Clip(inv.survivors) // those of destroyed manifests, below, are not wanted
 	if len(inv.missing) > 0 {
 		r.warnf("%d objects of the snapshot are gone: retention or a topic deletion removed them later, or the store "+
 			"lost them", len(inv.missing))
