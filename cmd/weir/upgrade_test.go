@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/weirmq/weir/internal/launch"
 	"github.com/weirmq/weir/localcluster"
 )
 
@@ -38,7 +39,7 @@ func releasedSource(t *testing.T) string {
 
 func goBuild(t *testing.T, dir, pkg string) string {
 	binary := filepath.Join(t.TempDir(), "binary")
-	runIn(t, dir, "go", "build", "-trimpath", "-buildvcs=false", "-o", binary, pkg)
+	require.NoError(t, launch.Build(dir, pkg, binary, "-trimpath", "-buildvcs=false"))
 	return binary
 }
 
