@@ -1,16 +1,20 @@
 package broker
 
 import (
-	"errors"
 	"fmt"
-	"sync/atomic"
 	"time"
 
+	"github.com/weirmq/weir/broker/internal/admin"
+	"github.com/weirmq/weir/broker/internal/coordinator"
+	"github.com/weirmq/weir/broker/internal/kafka"
+	"github.com/weirmq/weir/broker/internal/replica"
+	"github.com/weirmq/weir/broker/internal/session"
+	"github.com/weirmq/weir/broker/internal/storage"
+	"github.com/weirmq/weir/broker/internal/supervisor"
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/bandwidth"
-	"github.com/weirmq/weir/internal/manifest"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/objectstore"
+	"github.com/weirmq/weir/rpc"
 	"github.com/weirmq/weir/stream"
 	"github.com/weirmq/weir/wal"
 )
@@ -56,215 +60,144 @@ type Config struct {
 
 // Broker serves Kafka clients from the streams of one WAL. See the package comment.
 type Broker struct {
-	h     host.Host
-	cfg   Config
-	meta  metadata.Service
-	store objectstore.Store
-	apis  []api // what is served; the handlers reach the table through it
+	h        host.Host
+	cfg      Config
+	store    objectstore.Store
+	counters Counters
 
-	cluster   metadata.UUID
-	epoch     int64 // broker epoch of this run
-	log       Log
-	walID     wal.UUID
-	walGen    int64
-	home      host.Volume             // alone: where its WAL lies
-	fence     *wal.Fence              // of a WAL on a volume
-	session   Session                 // nil: alone
-	vital     atomic.Pointer[heldWAL] // its log is there, and soon its engine, for the session's hooks
-	scanned   atomic.Int64            // until when its log has to be there: a host.Time, 0 before its volume is
-	engine    *stream.Engine
-	catalog   *catalog
-	manifests *manifest.Reader
-	producer  producerIDs
-	traffic   traffic
-
-	moving     moving
-	skipped    skipped
-	trimmer    trimmer
-	records    recordChecker
-	keys       keyring
-	quarantine *quarantine            // of its own WAL
-	recoveries recoveries             // of other brokers' WALs
-	shape      uint64                 // of metadata, that topics reflects; the follow task's
-	deleting   map[metadata.UUID]bool // topics that a task deletes; the follow task's
-
-	root          *host.Scope // every task of the broker
-	cancel        func()
-	work          *host.Group // background tasks that Stop waits for
-	listener      host.Listener
-	recovered     Recovered
-	advertised    metadata.Endpoint
-	requestMemory host.Semaphore
-	largeRequests host.Semaphore // half of requestMemory, for those that are still read
-	openings      stateTurns     // of partitions, in a cluster
-	coordinators  stateTurns     // of coordinator partitions: they are few, and wait for no others
-	buffers       buffers
-	responders    responders
-	copies        copyMemory
-	counters      Counters
-	draining      atomic.Bool
-	unfit         atomic.Bool           // to hold its lease: the start has failed
-	failed        host.Future[struct{}] // completed with what ended the broker by itself
-
-	mu      host.Mutex // guards the fields below, and what recoveries says
-	held    map[wal.UUID]*heldWAL
-	conns   map[uint64]*conn
-	lastID  uint64    // of a connection
-	idle    host.Cond // signalled when conns becomes empty
-	topics  topicIndex
-	groups  groups
-	applied uint64    // metadata index that topics reflects
-	follows host.Cond // broadcast when applied moves, and when a partition has opened
-
-	arrivals fetchWaiters // long polls to wake when a partition has opened
+	sup        *supervisor.Supervisor
+	member     *session.Member
+	storage    *storage.Storage
+	partitions *replica.Partitions
+	groups     *coordinator.Groups
+	replicas   *replica.Manager
+	server     *kafka.Server
 }
-
-// connectionsMax bounds the open connections; past it a new one is closed at once.
-const connectionsMax = 50_000
 
 // New returns a broker that Start brings up.
 func New(h host.Host, cfg Config, meta metadata.Service, store objectstore.Store) *Broker {
-	b := &Broker{h: h, cfg: cfg, meta: meta, store: store, apis: apis, conns: map[uint64]*conn{},
-		deleting: map[metadata.UUID]bool{}, held: map[wal.UUID]*heldWAL{}}
-	if cfg.Volumes == nil {
-		b.cfg.Volumes = dirVolumes{h}
+	b := &Broker{h: h, cfg: cfg, store: store, sup: supervisor.New(h)}
+	controllers := session.Standalone()
+	if cfg.Cluster != nil {
+		controllers = session.Clustered(h, cfg.Cluster)
 	}
-	b.traffic = newTraffic(bandwidth.New(h, cfg.Bandwidth), store)
-	b.mu.Init(h)
-	b.idle.Init(h, &b.mu)
-	b.follows.Init(h, &b.mu)
-	b.failed.Init(h)
-	b.requestMemory.Init(h, cfg.RequestMemory)
-	b.largeRequests.Init(h, cfg.RequestMemory/2)
-	b.openings.init(h)
-	b.coordinators.init(h)
-	b.copies.most = max(cfg.RequestMemory/4, copiedBytesMax)
-	b.topics.init()
-	b.producer.init(b)
-	b.responders.init(h)
-	b.moving.init(h)
-	b.skipped.init(h)
-	b.trimmer.init(b)
-	b.keys.init(h)
-	b.recoveries.init(h)
+	b.member = session.New(b.sup, cfg.NodeID, session.Config{
+		Disk: cfg.Disk, Nonce: cfg.Nonce, Rack: cfg.Rack, Address: cfg.Address,
+		AdvertiseHost: cfg.AdvertiseHost, AdvertisePort: cfg.AdvertisePort, ObjectWAL: cfg.ObjectWAL,
+	}, meta, controllers)
+	b.storage = storage.New(b.sup, b.member, storage.Config{
+		DataLabel: cfg.DataLabel, Volumes: cfg.Volumes, Slabs: cfg.Slabs, WALCapacity: cfg.WALCapacity,
+		ObjectWAL: cfg.ObjectWAL, WALLinger: cfg.WALLinger, Stream: cfg.Stream, Merge: cfg.Merge,
+		Bandwidth: cfg.Bandwidth, QuarantineEvery: cfg.Collect.Every, SweepEvery: cfg.Collect.Sweep,
+	}, store, &b.counters)
+	topics := replica.NewTopics(h, b.member, b.storage.Handovers, cfg.Retention.overrides(), &b.counters)
+	b.partitions = replica.NewPartitions(b.sup, b.member, b.storage, topics, &b.counters)
+	b.groups = coordinator.NewGroups(b.sup, b.member, b.storage, topics, cfg.GroupInitialDelay)
+	b.replicas = replica.NewManager(b.partitions, map[string]replica.Kind{coordinator.OffsetsTopic: b.groups})
+	b.server = kafka.NewServer(b.sup, kafka.Config{
+		Listen: cfg.Listen, AutoCreate: cfg.AutoCreate, Partitions: cfg.Partitions,
+		RequestMemory: cfg.RequestMemory, Slabs: cfg.Slabs,
+	}, kafka.Backend{
+		Member: b.member, Topics: topics, Partitions: b.partitions, Groups: b.groups,
+		Admin: admin.New(h, b.member, topics, &b.counters),
+	}, &b.counters)
 	return b
 }
 
 // Start binds the listener, registers the broker, recovers its WAL, opens its partitions and accepts clients;
 // who connects meanwhile waits. When it returns nil the broker serves; after an error the process should end.
 func (b *Broker) Start(sc *host.Scope) error {
-	b.root, b.cancel = sc.Child(0)
-	b.work = host.NewGroup(b.h, b.root)
 	// First, because a start that fails later has used up an epoch of the broker and one of each partition.
-	l, err := b.h.Network().Listen(b.cfg.Listen)
-	if err != nil {
-		b.cancel()
-		return fmt.Errorf("listen for Kafka clients on %s: %w; is another server running? (--listen)", b.cfg.Listen, err)
-	}
-	b.listener = l
-	b.work.Go("broker.watch", b.watch)
-	began := b.h.Now()
-	if err := b.start(); err != nil {
-		if b.failed.Done() {
-			_, why := b.failed.Wait(nil, 0)
-			err = fmt.Errorf("%w: %w", why, err)
-		} else if b.session != nil && b.h.Now().Sub(began) > longStart {
-			b.yield(err)
-		}
-		b.cancel()
-		b.listener.Close()
+	if err := b.server.Listen(); err != nil {
 		return err
 	}
-	b.work.Go("broker.follow", b.follow)
-	if b.cfg.Cluster != nil {
-		b.work.Go("broker.moves", b.driveMoves)
+	b.sup.Start(sc, b.server.Close)
+	b.sup.Go("broker.watch", b.member.WatchController)
+	began := b.h.Now()
+	if err := b.start(b.sup.Root); err != nil {
+		if b.sup.HasFailed() {
+			err = fmt.Errorf("%w: %w", b.Failed(nil), err)
+		} else {
+			b.member.StartFailed(began, err)
+		}
+		b.sup.Cancel()
+		b.server.Close()
+		return err
 	}
-	b.work.Go("broker.accept", b.accept)
-	b.work.Go("broker.collect", b.collect)
-	b.work.Go("broker.merge", b.runMerger)
-	b.work.Go("broker.retention", retentionTask{b}.run)
-	b.work.Go("broker.trim.upload", b.trimmer.runUploads)
+	b.replicas.Start()
+	b.sup.Go("broker.accept", b.server.Accept)
+	b.sup.Go("broker.collect", b.collect)
+	b.sup.Go("broker.merge", b.storage.RunMerger)
+	b.partitions.Start(b.cfg.Collect.Every)
 	return nil
 }
 
-func (b *Broker) start() error {
-	var err error
-	if b.advertised, err = b.endpoint(b.listener.Addr()); err != nil {
+// start registers the broker, recovers its WAL and opens its partitions. The lock on the data directory, which the
+// node holds, is the proof that the last run is dead (rule 8).
+func (b *Broker) start(sc *host.Scope) error {
+	if err := b.member.Join(sc, b.server.Addr()); err != nil {
 		return err
 	}
-	if err := b.boot(b.root); err != nil {
+	held := b.storage.Resumable()
+	b.member.StartLease(b.storage.Healthy, b.storage.Load) // before anything that takes long
+	if b.cfg.Registered != nil {
+		if err := b.cfg.Registered(sc); err != nil {
+			return err
+		}
+	}
+	if err := b.storage.Open(sc, held, b.replicas); err != nil {
 		return err
 	}
-	return b.announce(b.root)
+	if err := b.replicas.Open(sc); err != nil {
+		return err
+	}
+	return b.member.Announce(sc)
 }
-
-// Addr is where the broker listens.
-func (b *Broker) Addr() string { return b.listener.Addr() }
-
-// Counters returns the broker's numbers.
-func (b *Broker) Counters() *Counters { return &b.counters }
-
-// Engine returns the broker's streams, for their numbers.
-func (b *Broker) Engine() *stream.Engine { return b.engine }
-
-// Log returns the broker's WAL, for its numbers.
-func (b *Broker) Log() Log { return b.log }
 
 // Failed waits until the broker ends by itself (a dead WAL, a lost fence) and returns why.
-func (b *Broker) Failed(sc *host.Scope) error {
-	_, err := b.failed.Wait(sc, 0)
-	return err
-}
+func (b *Broker) Failed(sc *host.Scope) error { return b.sup.AwaitFailure(sc, 0) }
 
-// fail ends the broker: nothing is acknowledged any more and every connection closes.
-func (b *Broker) fail(err error) {
-	b.h.Log().Error("broker failed; shutting down", "error", err)
-	b.failed.Complete(struct{}{}, err)
-	b.draining.Store(true)
-	b.listener.Close()
-	b.cutConns()
-}
-
-func (b *Broker) accept(sc *host.Scope) error {
-	for {
-		nc, err := b.listener.Accept(sc)
-		if err != nil {
-			if b.draining.Load() || sc.Err() != nil || errors.Is(err, host.ErrClosed) {
-				return nil
-			}
-			b.h.Log().Warn("failed to accept connection", "error", err)
-			if err := b.h.Sleep(sc, acceptRetry); err != nil {
-				return nil
-			}
-			continue
-		}
-		if b.counters.Connections.Load() >= connectionsMax {
-			b.h.Log().Warn("connection refused", "client", nc.Peer().Addr,
-				"reason", "too many connections", "limit", connectionsMax)
-			nc.Close()
-			continue
-		}
-		b.counters.Connections.Add(1)
-		b.h.Go(b.root, "broker.read", func(sc *host.Scope) { b.serve(sc, nc) })
+// Stop drains the broker: no new requests are read, those in work are answered, everything durable is
+// uploaded, the ranges are closed and the WAL gets its clean mark. An error means that something stayed
+// in the WAL only; the next start recovers it. A range with a hole stays as it is, and is no error once what it
+// left in the WAL is quarantined.
+func (b *Broker) Stop(sc *host.Scope) error {
+	b.sup.MarkDraining()
+	b.server.Drain(sc)
+	b.replicas.Close(sc)
+	err := b.storage.Close(sc)
+	b.member.StopLease()
+	b.sup.Stop()
+	if err != nil {
+		return fmt.Errorf("stop the broker: %w", err)
 	}
+	return nil
 }
 
-func (b *Broker) addConn(c *conn) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.lastID++
-	c.id = b.lastID
-	b.conns[c.id] = c
+// Abort ends a started broker at once: it closes every connection, and Failed returns err.
+func (b *Broker) Abort(err error) {
+	b.sup.Fail(err)
+	b.sup.Cancel()
 }
 
-func (b *Broker) dropConn(c *conn) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if _, ok := b.conns[c.id]; ok {
-		delete(b.conns, c.id)
-		b.counters.Connections.Add(-1)
-		if len(b.conns) == 0 {
-			b.idle.Broadcast()
-		}
-	}
+// Register makes s answer other brokers. It is called before s is started, and before or after Start: while the
+// broker does not serve yet, they are told to ask again.
+func (b *Broker) Register(s *rpc.Server) {
+	b.replicas.Register(s)
+	b.storage.Register(s)
+}
+
+// Drain has this broker's partitions taken over by others, and uploads what it owes, while it serves. It returns nil
+// when nothing is left, or nobody is there to take it. Errors wrap ErrDrain and say what is left.
+func (b *Broker) Drain(sc *host.Scope, until host.Time) error { return b.storage.Drain(sc, until) }
+
+// Deregister ends this broker's epoch for good, after Stop, if it owes nothing, and releases its WAL. An error says why
+// not: the others fence it, and recover what it left.
+func (b *Broker) Deregister(sc *host.Scope, until host.Time) error {
+	return b.member.Deregister(sc, until)
+}
+
+// RemoveWAL removes the WAL that Deregister has released. If that is not done in time, another broker finishes it.
+func (b *Broker) RemoveWAL(sc *host.Scope, until host.Time) error {
+	return b.storage.RemoveWAL(sc, until)
 }

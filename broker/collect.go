@@ -1,9 +1,6 @@
 package broker
 
 import (
-	"math"
-
-	"github.com/weirmq/weir/broker/group"
 	"github.com/weirmq/weir/collector"
 	"github.com/weirmq/weir/host"
 )
@@ -18,42 +15,20 @@ type Collect = collector.Config
 // collect runs until the scope ends.
 func (b *Broker) collect(sc *host.Scope) error {
 	var gc *collector.Collector
-	if b.cfg.Cluster == nil && !b.cfg.NoCollector {
-		gc = collector.New(b.h, b.cfg.Collect, b.store, b.meta)
+	if !b.member.Failover() && !b.cfg.NoCollector {
+		gc = collector.New(b.h, b.cfg.Collect, b.store, b.member.Meta)
 	}
 	sweepAt := b.h.Now().Add(b.cfg.Collect.First)
 	expireAt := sweepAt
 	for b.h.Sleep(sc, b.cfg.Collect.Every) == nil {
-		b.trimOffsets(sc)
+		b.groups.TrimOffsets(sc)
 		if b.h.Now() >= expireAt || host.Buggify(b.h, "broker.collect.expire") {
 			expireAt = b.h.Now().Add(b.cfg.Collect.Sweep)
-			b.expireOffsets()
+			b.groups.ExpireOffsets()
 		}
 		if gc != nil {
 			sweepAt = gc.Round(sc, sweepAt)
 		}
 	}
 	return nil
-}
-
-// trimOffsets moves the log start offset of each coordinator partition up to its newest checkpoint.
-func (b *Broker) trimOffsets(sc *host.Scope) {
-	for _, g := range b.coordinatorParts() {
-		loc, err := b.catalog.Checkpoint(g.id, math.MaxInt64)
-		if err != nil || loc.Start <= loc.LogStart {
-			continue // nothing was committed yet
-		}
-		if err := g.stream.Trim(sc, loc.Start); err != nil && sc.Err() == nil {
-			b.h.Log().Warn("failed to trim the offsets topic", "partition", g.index, "offset", loc.Start, "error", err)
-		}
-	}
-}
-
-// expireOffsets forgets the offsets of groups that have been empty for longer than the retention.
-func (b *Broker) expireOffsets() {
-	for _, g := range b.coordinatorParts() {
-		g.act(func(c *group.Coordinator, now group.Now, out []group.Effect) []group.Effect {
-			return c.Expire(now, out)
-		})
-	}
 }

@@ -1,34 +1,21 @@
-// Package broker serves Kafka clients: connections, one file an API key, partitions over streams.
+// Package broker serves Kafka clients from the streams of one WAL. [Broker] wires together the packages under
+// internal, and starts and stops them in the order that keeps acknowledged data.
 //
-// It is not the rules of a partition or a group (broker/partition, broker/group: sans-IO), not the
-// storage (stream, wal) and not the cluster's agreement (metadata, behind metadata.Service). It never
-// imports the controller.
+// # Parts
 //
-// # Pieces
+// Each part imports only parts that are listed below it, and none refers to the Broker.
 //
-//	conn         a reader task that decodes and begins requests; a quiet one has no other
-//	responders   tasks that answer in order, each for a connection that has something to answer
-//	apis         the table of served keys, their version ranges (Apache Kafka 4.2's) and handlers
-//	topicIndex   what metadata says of topics, updated incrementally by the follow task
-//	part         one partition: partition.Log under a mutex, its stream, its waiters
-//	catalog      metadata as the stream engine asks for it
-//	session      in a cluster: the lease, and what keeps a broker from asking for it
-//	neighbours   in a cluster: the live brokers, and hints to clients that ask the wrong one
-//	move, park   a partition that goes to another broker; requests that wait for it, here and there
-//	peers        what other brokers ask: states, and records that a WAL owes; and asking them
-//	boot, Stop   the order of start and end that keeps acknowledged data
+//	kafka        connections, request decoding, one handler for each API
+//	admin        creating, altering, reassigning and deleting topics
+//	coordinator  the runtime of consumer groups
+//	replica      partitions: append, read and watch; the lifecycle of every kind of stream
+//	storage      the WAL, its fence, and the recovery of other WALs
+//	session      registration, the lease and commands to the controllers
+//	supervisor   tasks, and failing the broker
+//	stats        counters
 //
-// # Alone, and one of several
-//
-// Config.Cluster tells which. Alone the controller is of this process: what it does not answer is the end, partitions
-// open before requests see them, and every range is this broker's. In a cluster the controllers may be away for long:
-// what the broker must tell them is repeated, requests are answered in their time, ranges come and go while others are
-// served, and nothing is acknowledged or vouched for without the lease.
-//
-// # States
-//
-//	booting ─▶ serving ─▶ draining ─▶ stopped
-//	              └──▶ failed: the WAL died or was fenced; nothing is acknowledged any more
+// The rules of partitions and groups are in broker/partition and broker/group, which do no I/O. Config.Cluster selects
+// the standalone or the clustered session, and the other parts follow that choice.
 //
 // # Invariants
 //
@@ -43,9 +30,11 @@
 //     final (rule 24). Appends that come later wait for the next owner's name, and were never framed.
 //  8. OwedOneHop: what a WAL owes is read from its holder, which looks nowhere else (rule 27).
 //
-// # Concurrency
+// # Lock order
 //
-// A conn belongs to its two tasks. Broker.mu guards the index and the list of connections; part.mu one
-// partition. Lock order: the WAL's lock, Broker.mu, part.mu, produceCall.mu; Broker.mu, moving.mu. No mutex is
-// held across anything that blocks.
+// Each part owns its locks. No mutex is held across anything that blocks, and mutexes nest only from left to right:
+//
+//	the WAL's lock → replica.Partition.mu → kafka.produceCall.mu or replica.skipped.mu
+//	the WAL's lock → coordinator.groupPart.mu
+//	replica.Topics.mu → replica.Topics.comingMu, replica.Replica.openMu or storage.Handovers.mu
 package broker

@@ -1,0 +1,88 @@
+package admin
+
+import (
+	"fmt"
+
+	"github.com/weirmq/weir/broker/internal/coordinator"
+	"github.com/weirmq/weir/broker/internal/replica"
+	"github.com/weirmq/weir/broker/internal/topicconfig"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/metadata/metadatapb"
+)
+
+// offsetsPolicy is the cleanup.policy of the offsets topic, whose checkpoints keep the latest offset of every key.
+const offsetsPolicy = "compact"
+
+// TopicOverrides returns a topic's stored settings together with those that are fixed for it.
+func TopicOverrides(name string, stored []metadata.Config) topicconfig.Overrides {
+	if name != coordinator.OffsetsTopic {
+		return stored
+	}
+	o := topicconfig.Overrides{{Key: topicconfig.CleanupPolicy, Value: offsetsPolicy}}
+	for _, c := range stored {
+		if c.Key != topicconfig.CleanupPolicy {
+			o = append(o, c)
+		}
+	}
+	return o
+}
+
+// WarnIfCompact tells the operator that a topic asks for compaction and does not get it.
+func WarnIfCompact(h host.Host, name string, o topicconfig.Overrides) {
+	if name != coordinator.OffsetsTopic && topicconfig.Resolve(o, nil).Compact {
+		h.Log().Warn("weir does not compact logs; the topic keeps superseded records and tombstones", "topic", name)
+	}
+}
+
+// ConfigChange alters the settings of one topic.
+type ConfigChange struct {
+	Topic   string
+	Changes []topicconfig.Change
+	Replace bool // the changes start from the defaults
+}
+
+// AlterConfig applies changes to the topic's current settings, and starts over if another request changes them first.
+func (a *Admin) AlterConfig(sc *host.Scope, c ConfigChange, validateOnly bool) error {
+	for {
+		t, next, err := c.prepare(a.meta)
+		if err != nil || validateOnly {
+			return err
+		}
+		cmd := &metadatapb.AlterTopicConfig{Id: t.ID[:], Version: t.ConfigVersion}
+		for _, c := range next {
+			cmd.Configs = append(cmd.Configs, &metadatapb.Config{Key: c.Key, Value: c.Value})
+		}
+		res, err := a.meta.Propose(sc, metadata.NewCommand(cmd))
+		switch {
+		case err != nil || a.topics.AwaitApplied(sc, res.GetIndex()) != nil:
+			return replica.Explain(replica.ErrTimeout, "the controllers did not respond in time; the settings may have changed")
+		case res.GetRefusal() == metadatapb.Refusal_REFUSAL_CONFIG_VERSION:
+			continue
+		case res.GetRefusal() != metadatapb.Refusal_REFUSAL_NONE:
+			return refusal(res)
+		}
+		a.h.Log().Info("topic settings changed", "topic", c.Topic, "settings", fmt.Sprintf("%.200v", next))
+		WarnIfCompact(a.h, c.Topic, next)
+		return nil
+	}
+}
+
+// prepare returns the topic and its settings after the changes, or why they are invalid.
+func (c ConfigChange) prepare(meta metadata.Service) (t metadata.Topic, next topicconfig.Overrides, err error) {
+	found := false
+	meta.Read(func(s *metadata.State) { t, found = s.TopicByName(c.Topic) })
+	if !c.Replace {
+		next = TopicOverrides(c.Topic, t.Configs)
+	}
+	next, err = next.Apply(c.Changes)
+	switch policy, set := next.Get(topicconfig.CleanupPolicy); {
+	case err != nil:
+		err = replica.Explain(ErrConfig, err.Error())
+	case !found || t.Deleting:
+		err = replica.Explain(replica.ErrUnknownPartition, fmt.Sprintf("topic %s does not exist", c.Topic))
+	case c.Topic == coordinator.OffsetsTopic && set && policy != offsetsPolicy:
+		err = replica.Explain(ErrConfig, "the cleanup.policy of "+coordinator.OffsetsTopic+" is always "+offsetsPolicy)
+	}
+	return t, next, err
+}

@@ -1,0 +1,190 @@
+package admin
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/weirmq/weir/broker/internal/coordinator"
+	"github.com/weirmq/weir/broker/internal/replica"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/probe"
+	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/metadata/metadatapb"
+)
+
+// CheckTopicName applies Kafka's rules for names; the error's text is meant for the client.
+func CheckTopicName(name string) error {
+	switch {
+	case name == "":
+		return errors.New("the topic name is empty")
+	case name == "." || name == "..":
+		return fmt.Errorf("the topic name cannot be %q", name)
+	case len(name) > metadata.MaxTopicName:
+		return fmt.Errorf("the topic name has %d characters; at most %d are allowed", len(name), metadata.MaxTopicName)
+	}
+	for _, r := range name {
+		if !(r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || r == '.' || r == '_' || r == '-') {
+			return fmt.Errorf("the topic name %q has characters other than letters, digits, '.', '_' and '-'", name)
+		}
+	}
+	return nil
+}
+
+// TopicSpec is a topic to create.
+type TopicSpec struct {
+	Name          string
+	Partitions    int32
+	Configs       []metadata.Config
+	AwaitDeletion bool // waits for the end of a topic on its way out whose name this is, or collides with it
+}
+
+// CreateTopic creates a topic, waits until this broker serves it or sc ends, and returns it.
+func (a *Admin) CreateTopic(sc *host.Scope, want *TopicSpec) (*replica.Topic, error) {
+	if sc.Err() != nil {
+		return nil, replica.Explain(replica.ErrTimeout, "the request timed out; nothing was created")
+	}
+	name := want.Name
+	cmd := &metadatapb.CreateTopic{Name: name, Id: a.member.NewID(), Nonce: a.member.NewID()}
+	for _, s := range want.Configs {
+		cmd.Configs = append(cmd.Configs, &metadatapb.Config{Key: s.Key, Value: s.Value})
+	}
+	cmd.Owners, cmd.Place = a.member.Owners(want.Partitions)
+	res, err := a.proposeTopic(sc, cmd, want.AwaitDeletion)
+	if errors.Is(err, errStillDeleting) {
+		return nil, replica.Explain(replica.ErrTimeout, err.Error())
+	}
+	if err != nil {
+		return nil,
+			replica.Explain(replica.ErrTimeout, "the controller did not respond; the topic may or may not have been created")
+	}
+	if err := refusal(res); err != nil {
+		// Whoever hears that the topic exists must not be told afterwards that it does not.
+		if a.topics.AwaitApplied(sc, res.GetIndex()) != nil {
+			return nil, replica.Explain(replica.ErrTimeout, res.GetDetail())
+		}
+		return nil, err
+	}
+	a.counters.TopicsCreated.Add(1)
+	if a.topics.AwaitApplied(sc, res.GetIndex()) != nil {
+		return nil, replica.Explain(replica.ErrTimeout, "the topic was created but is not available yet")
+	}
+	if t := a.topics.ByName(name); t != nil {
+		return t, nil
+	}
+	return nil, replica.Explain(replica.ErrUnknownPartition, "the topic was deleted immediately after creation")
+}
+
+// errStillDeleting is wrapped by why a topic is not created.
+var errStillDeleting = errors.New("is still being deleted; nothing was created")
+
+// proposeTopic proposes a topic. Whoever asks for a topic on its way out is told that there is none, so its name is
+// not said to be taken: who is patient waits for its end, others get errStillDeleting.
+func (a *Admin) proposeTopic(
+	sc *host.Scope, cmd *metadatapb.CreateTopic, patient bool,
+) (*metadatapb.Result, error) {
+	for {
+		res, err := a.meta.Propose(sc, metadata.NewCommand(cmd))
+		if err != nil || res.GetRefusal() != metadatapb.Refusal_REFUSAL_TOPIC_EXISTS {
+			return res, err
+		}
+		var t metadata.Topic
+		known := false
+		a.meta.Read(func(s *metadata.State) { t, known = s.TopicInTheWay(cmd.GetName()) })
+		switch {
+		case !known: // deleted between the refusal and the look
+			if err := a.member.Sync(sc); err != nil {
+				return nil, err
+			}
+			continue
+		case !t.Deleting:
+			return res, nil
+		}
+		probe.Hit(probe.BrokerNameTaken)
+		if !patient || a.topics.AwaitGone(sc, t.ID) != nil {
+			return nil, fmt.Errorf("topic %s %w", t.Name, errStillDeleting)
+		}
+	}
+}
+
+// AutoCreate creates a topic that a client asked for by name, or finds the one another client created. Whoever asks
+// asks again, so nothing is waited for that another request has to finish.
+func (a *Admin) AutoCreate(sc *host.Scope, name string, partitions int32) (*replica.Topic, error) {
+	if CheckTopicName(name) != nil {
+		return nil, ErrTopicName
+	}
+	if name == coordinator.OffsetsTopic {
+		partitions = coordinator.OffsetsPartitions // fixed from then on
+	}
+	t, err := a.CreateTopic(sc, &TopicSpec{Name: name, Partitions: partitions})
+	switch {
+	case errors.Is(err, ErrTopicExists):
+		a.topics.Refresh(sc)
+		if t = a.topics.ByName(name); t != nil {
+			return t, nil
+		}
+		return nil, ErrTopicName // it collides with a name that differs in '.' and '_' only
+	case errors.Is(err, replica.ErrTimeout):
+		return nil, ErrNoLeader
+	}
+	return t, err
+}
+
+// EnsureOffsetsTopic creates the offsets topic if there is none yet.
+func (a *Admin) EnsureOffsetsTopic(sc *host.Scope) error {
+	if a.topics.ByName(coordinator.OffsetsTopic) != nil {
+		return nil
+	}
+	_, err := a.CreateTopic(sc, &TopicSpec{Name: coordinator.OffsetsTopic, Partitions: coordinator.OffsetsPartitions})
+	if errors.Is(err, ErrTopicExists) {
+		a.topics.Refresh(sc)
+		err = nil
+	}
+	return err
+}
+
+// Growth raises the partition count of a topic.
+type Growth struct {
+	Topic    string
+	Count    int32
+	Assigned bool // the client chose the brokers, which is not supported
+}
+
+// AddPartitions adds partitions to a topic and waits until requests see them.
+func (a *Admin) AddPartitions(sc *host.Scope, want Growth, validateOnly bool) error {
+	t := a.topics.Live(want.Topic)
+	switch {
+	case t == nil:
+		if _, soon := a.topics.PendingID(want.Topic); soon { // whoever created it must not hear that it is not there
+			return replica.Explain(ErrNoLeader, "the topic is not available yet")
+		}
+		return replica.ErrUnknownPartition
+	case t.Internal:
+		return replica.Explain(replica.ErrInternalTopic, "the partition count of an internal topic cannot be changed")
+	case want.Assigned:
+		return replica.Explain(ErrAssignment, "replica assignments are not supported: the controller places partitions")
+	case want.Count <= int32(len(t.Partitions)) || want.Count > metadata.MaxPartitions:
+		return replica.Explain(ErrPartitions,
+			fmt.Sprintf("topic %s has %d partitions; the new count must be higher and at most %d",
+				t.Name, len(t.Partitions), metadata.MaxPartitions))
+	case validateOnly:
+		return nil
+	}
+	cmd := &metadatapb.CreatePartitions{Id: t.ID[:], Nonce: a.member.NewID(), Total: want.Count}
+	cmd.Owners, cmd.Place = a.member.Owners(want.Count - int32(len(t.Partitions)))
+	res, err := a.meta.Propose(sc, metadata.NewCommand(cmd))
+	if err != nil {
+		return replica.Explain(replica.ErrTimeout,
+			"the controller did not respond; the partitions may or may not have been created")
+	}
+	if err := refusal(res); err != nil {
+		// Whoever hears that the topic is on its way out must not be shown it afterwards.
+		if a.topics.AwaitApplied(sc, res.GetIndex()) != nil {
+			return replica.Explain(replica.ErrTimeout, "the partitions were not created")
+		}
+		return err
+	}
+	if a.topics.AwaitApplied(sc, res.GetIndex()) != nil {
+		return replica.Explain(replica.ErrTimeout, "the partitions were created but are not available yet")
+	}
+	return nil
+}

@@ -1,0 +1,95 @@
+package admin
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/weirmq/weir/broker/internal/replica"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/metadata/metadatapb"
+)
+
+// reassignTries is how often a move is begun anew when the partition has got another owner meanwhile.
+const reassignTries = 5
+
+// Reassign moves one partition to the only broker in replicas. A nil list asks to cancel its move.
+func (a *Admin) Reassign(sc *host.Scope, topic string, partition int32, replicas []int32) error {
+	var res *metadatapb.Result
+	for range reassignTries {
+		v, move, moving, known := a.reassigned(topic, partition)
+		switch {
+		case !known:
+			return replica.ErrUnknownPartition
+		case replicas == nil && moving:
+			return replica.Explain(ErrReassigning, "a reassignment in progress cannot be cancelled")
+		case replicas == nil:
+			return replica.Explain(ErrNotReassigning, "no reassignment is in progress for the partition")
+		case len(replicas) != 1:
+			return replica.Explain(ErrAssignment, fmt.Sprintf(
+				"specify one broker, not %d: each partition has a single leader, and its data is in the object store",
+				len(replicas)))
+		case moving && !move.Nobody && move.To == replicas[0]:
+			return nil
+		case moving:
+			return replica.Explain(ErrReassigning, "the partition is already being reassigned to another broker")
+		case v.Owned && v.Owner == replicas[0]:
+			return nil
+		}
+		cmd := &metadatapb.BeginMove{Stream: v.Stream, LeaderEpoch: v.LeaderEpoch, To: &replicas[0]}
+		var err error
+		if res, err = a.meta.Propose(sc, metadata.NewCommand(cmd)); err != nil {
+			return replica.Explain(replica.ErrTimeout,
+				"the controllers did not respond; the reassignment may or may not have started")
+		}
+		switch res.GetRefusal() {
+		case metadatapb.Refusal_REFUSAL_LEADER_EPOCH, metadatapb.Refusal_REFUSAL_SEALED, metadatapb.Refusal_REFUSAL_MOVING:
+			continue // seen too early
+		case metadatapb.Refusal_REFUSAL_NO_TARGET:
+			return replica.Explain(ErrAssignment, res.GetDetail())
+		case metadatapb.Refusal_REFUSAL_OWED:
+			return replica.Explain(ErrReassigning, res.GetDetail())
+		case metadatapb.Refusal_REFUSAL_HOLE, metadatapb.Refusal_REFUSAL_NOT_OWNED:
+			return replica.Explain(ErrNoLeader, res.GetDetail())
+		}
+		return refusal(res)
+	}
+	return replica.Explain(ErrNoLeader, res.GetDetail())
+}
+
+// reassigned is what metadata says of a partition and of its move.
+func (a *Admin) reassigned(topic string, n int32) (v metadata.Partition, m metadata.Move, moving, known bool) {
+	a.meta.Read(func(s *metadata.State) {
+		t, there := s.TopicByName(topic)
+		if !there || t.Deleting {
+			return
+		}
+		if v, known = s.Partition(t.ID, n); known {
+			m, moving = s.Move(v.Stream)
+		}
+	})
+	return v, m, moving, known
+}
+
+// Reassignment is a move with the name of its topic.
+type Reassignment struct {
+	metadata.Move
+	TopicName string
+}
+
+// Moves returns the moves that have begun, by topic and partition.
+func (a *Admin) Moves() (list []Reassignment) {
+	a.meta.Read(func(s *metadata.State) {
+		for _, m := range s.Moves() {
+			list = append(list, Reassignment{m, s.TopicName(m.Topic)})
+		}
+	})
+	slices.SortFunc(list, func(x, y Reassignment) int {
+		if x.TopicName != y.TopicName {
+			return strings.Compare(x.TopicName, y.TopicName)
+		}
+		return int(x.Partition - y.Partition)
+	})
+	return list
+}

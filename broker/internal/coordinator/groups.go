@@ -1,0 +1,183 @@
+package coordinator
+
+import (
+	"errors"
+	"hash/crc32"
+	"slices"
+	"time"
+
+	"github.com/weirmq/weir/broker/group"
+	"github.com/weirmq/weir/broker/internal/replica"
+	"github.com/weirmq/weir/broker/internal/session"
+	"github.com/weirmq/weir/broker/internal/storage"
+	"github.com/weirmq/weir/broker/internal/supervisor"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/mutant"
+	"github.com/weirmq/weir/stream"
+)
+
+const (
+	// OffsetsTopic holds the groups' records, in an encoding of our own (docs/format/group-log.md). It is
+	// shown as internal and is neither read nor written over the wire.
+	OffsetsTopic = "__consumer_offsets"
+	// OffsetsPartitions is how many coordinator partitions there are; fixed when the topic is created.
+	OffsetsPartitions = 8
+)
+
+// Errors of requests that do not reach a group.
+var (
+	ErrNotCoordinator = errors.New("this broker does not coordinate the group")
+	ErrLoading        = errors.New("the group's coordinator is loading")
+	ErrNotAvailable   = errors.New("the group has no coordinator")
+)
+
+// Groups routes requests to the consumer groups that this broker coordinates. It is the replica.Kind of OffsetsTopic.
+type Groups struct {
+	h            host.Host
+	sup          *supervisor.Supervisor
+	member       *session.Member
+	storage      *storage.Storage
+	topics       *replica.Topics
+	initialDelay time.Duration
+}
+
+// NewGroups returns the group coordinator. An empty group waits initialDelay for more members to join.
+func NewGroups(
+	sup *supervisor.Supervisor, member *session.Member, store *storage.Storage, topics *replica.Topics, initialDelay time.Duration,
+) *Groups {
+	return &Groups{h: sup.Host, sup: sup, member: member, storage: store, topics: topics, initialDelay: initialDelay}
+}
+
+// NewMachine implements replica.Kind.
+func (gs *Groups) NewMachine(_ *replica.Topic, r *replica.Replica) replica.Machine {
+	g := &groupPart{Replica: r, gs: gs}
+	g.mu.Init(gs.h)
+	g.quiet.Init(gs.h, &g.mu)
+	g.finished.Init(gs.h)
+	return g
+}
+
+// NewShadow implements replica.Kind.
+func (*Groups) NewShadow(at int64, state []byte) (stream.Shadow, error) {
+	if state == nil {
+		state = group.NewStore().Snapshot()
+	}
+	return group.NewShadow(state, at)
+}
+
+// groupIndex is which coordinator partition a group belongs to. It is persisted by where the group's
+// records lie: never change it.
+func groupIndex(id string, partitions int) int {
+	return int(crc32.Checksum([]byte(id), crc32.MakeTable(crc32.Castagnoli)) % uint32(partitions))
+}
+
+// coordinatorOf returns the part that coordinates a group on this broker.
+func (gs *Groups) coordinatorOf(id string) (*groupPart, error) {
+	t := gs.topics.ByName(OffsetsTopic)
+	if t == nil {
+		return nil, ErrNotCoordinator
+	}
+	ref := &t.Partitions[groupIndex(id, len(t.Partitions))]
+	switch r := ref.Replica; {
+	case r != nil && r.IsOpen():
+		return r.Machine.(*groupPart), nil
+	case r != nil && !r.IsBroken():
+		return nil, ErrLoading
+	case r == nil && !ref.Broken && gs.member.Failover():
+		return nil, ErrNotCoordinator
+	}
+	return nil, ErrNotAvailable
+}
+
+// Locate is which broker coordinates a group; -1: nobody for the moment.
+func (gs *Groups) Locate(id string) int32 {
+	if !gs.member.Failover() {
+		return gs.member.NodeID
+	}
+	if t := gs.topics.ByName(OffsetsTopic); t != nil {
+		return t.Partitions[groupIndex(id, len(t.Partitions))].Leader
+	}
+	return -1
+}
+
+// coordinatorParts returns every coordinator partition that this broker serves.
+func (gs *Groups) coordinatorParts() (open []*groupPart) {
+	for _, r := range gs.offsetReplicas() {
+		if r.IsOpen() {
+			open = append(open, r.Machine.(*groupPart))
+		}
+	}
+	return open
+}
+
+// ForgetTopic drops the committed offsets of a topic that is deleted. When it returns those that were durable
+// or on their way are forgotten for good, so that the next topic of that name begins without any. A coordinator that
+// is being opened forgets what is not there when it is; one that has gone to another broker does so there.
+func (gs *Groups) ForgetTopic(sc *host.Scope, t *replica.Topic) error {
+	if mutant.On(mutant.OffsetsOutliveTopic) {
+		return nil
+	}
+	for _, g := range gs.coordinatorParts() {
+		if err := gs.settled(sc, g); err != nil {
+			return err
+		}
+		g.act(func(c *group.Coordinator, now group.Now, out []group.Effect) []group.Effect {
+			return c.DropTopic(now, t.Name, t.ID, out)
+		})
+	}
+	for _, g := range gs.coordinatorParts() {
+		if err := gs.settled(sc, g); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// settled waits until what a coordinator has asked for is durable, or it has gone to another broker, or has stopped for
+// damage in its log.
+func (gs *Groups) settled(sc *host.Scope, g *groupPart) error {
+	err := g.settle(sc)
+	if errors.Is(err, ErrNotCoordinator) && (gs.member.Failover() || !gs.sup.Draining()) && gs.storage.Log.Err() == nil {
+		return nil
+	}
+	return err
+}
+
+func (gs *Groups) offsetReplicas() []*replica.Replica {
+	if t := gs.topics.ByName(OffsetsTopic); t != nil {
+		return t.Replicas(nil)
+	}
+	return nil
+}
+
+// absent returns which topics that offsets are kept for are not there any more: they may have been deleted while nobody
+// coordinated. None of them is yet to come: metadata here is as new as the range that is opened, and so newer than all
+// that its records tell of.
+func (gs *Groups) absent(store *group.Store) []group.Part {
+	return slices.DeleteFunc(store.Topics(), func(x group.Part) bool {
+		id, there := gs.topics.PendingID(x.Topic)
+		return there && (x.TopicID == id || x.TopicID == [16]byte{})
+	})
+}
+
+// TrimOffsets moves the log start offset of each coordinator partition up to its newest checkpoint.
+func (gs *Groups) TrimOffsets(sc *host.Scope) {
+	for _, g := range gs.coordinatorParts() {
+		loc, err := gs.storage.LastCheckpoint(g.ID)
+		if err != nil || loc.Start <= loc.LogStart {
+			continue // nothing was committed yet
+		}
+		if err := g.Stream.Trim(sc, loc.Start); err != nil && sc.Err() == nil {
+			gs.h.Log().Warn("failed to trim the offsets topic", "partition", g.Index, "offset", loc.Start, "error", err)
+		}
+	}
+}
+
+// ExpireOffsets forgets the offsets of groups that have been empty for longer than the retention.
+func (gs *Groups) ExpireOffsets() {
+	for _, g := range gs.coordinatorParts() {
+		g.act(func(c *group.Coordinator, now group.Now, out []group.Effect) []group.Effect {
+			return c.Expire(now, out)
+		})
+	}
+}

@@ -1,0 +1,103 @@
+package coordinator
+
+import (
+	"slices"
+
+	"github.com/weirmq/weir/broker/group"
+	"github.com/weirmq/weir/broker/internal/replica"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/mutant"
+)
+
+// Ask delivers an event to the group id and waits for its result, which has the type R.
+func Ask[R group.Result](sc *host.Scope, gs *Groups, id string, event func(group.Token) group.Event) (R, error) {
+	var none R
+	g, err := gs.coordinatorOf(id)
+	if err != nil {
+		return none, err
+	}
+	res, err := g.ask(sc, id, event)
+	if r, ok := res.(R); ok && err == nil {
+		return r, nil
+	}
+	return none, ErrNotCoordinator
+}
+
+// Describe returns the state and the members of a group.
+func (gs *Groups) Describe(id string) (d group.Description, found bool, err error) {
+	g, err := gs.coordinatorOf(id)
+	if err != nil {
+		return d, false, err
+	}
+	if !gs.storage.CanServeReads() {
+		return d, false, ErrNotCoordinator
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	d, kind := g.coord.Describe(id)
+	return d, kind != group.NotFound, nil
+}
+
+// List returns all groups that this broker coordinates, or ErrLoading if some are not loaded yet.
+func (gs *Groups) List() (list []group.Listed, err error) {
+	if !gs.storage.CanServeReads() {
+		return nil, ErrNotAvailable
+	}
+	if slices.ContainsFunc(gs.offsetReplicas(), func(r *replica.Replica) bool { return !r.IsOpen() && !r.IsBroken() }) {
+		return nil, ErrLoading
+	}
+	for _, g := range gs.coordinatorParts() {
+		g.mu.Lock()
+		list = append(list, g.coord.List()...)
+		g.mu.Unlock()
+	}
+	return list, nil
+}
+
+// Offsets reads a group's committed offsets, unless the broker could not learn what has become of their topics.
+func (gs *Groups) Offsets(sc *host.Scope, id string, stale bool) ([]group.Offset, error) {
+	g, err := gs.coordinatorOf(id)
+	if err != nil {
+		return nil, err
+	}
+	if stale {
+		return nil, ErrLoading
+	}
+	offsets, ok := g.offsets(id)
+	if !ok || !gs.storage.HoldsFence(sc) {
+		return nil, ErrNotCoordinator
+	}
+	return gs.counting(offsets), nil
+}
+
+// counting keeps those of a group's offsets that were committed for topics that are there now, one a partition. offsets
+// are sorted as group.Store gives them.
+func (gs *Groups) counting(offsets []group.Offset) (kept []group.Offset) {
+	var t *replica.Topic
+	for i := range offsets {
+		o := &offsets[i]
+		if t == nil || t.Name != o.Topic {
+			if t = gs.topics.Live(o.Topic); t == nil {
+				continue
+			}
+		}
+		if o.TopicID != t.ID && o.TopicID != [16]byte{} && !mutant.On(mutant.OffsetsOutliveTopic) {
+			continue
+		}
+		if n := len(kept); n > 0 && kept[n-1].Topic == o.Topic && kept[n-1].Partition == o.Partition {
+			kept = kept[:n-1] // it had no id, and comes first
+		}
+		kept = append(kept, *o)
+	}
+	return kept
+}
+
+// offsets returns what is durable of a group's offsets, false if the part has stopped.
+func (g *groupPart) offsets(id string) ([]group.Offset, bool) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.stopped {
+		return nil, false
+	}
+	return g.coord.Store().Offsets(id), true
+}

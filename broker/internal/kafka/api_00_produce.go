@@ -1,0 +1,309 @@
+package kafka
+
+import (
+	"errors"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/weirmq/weir/broker/batch"
+	"github.com/weirmq/weir/broker/internal/replica"
+	"github.com/weirmq/weir/broker/internal/session"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/probe"
+	"github.com/weirmq/weir/metadata"
+)
+
+// Produce (key 0), v3–13; advertised from v0, because librdkafka otherwise stops compressing
+// (KAFKA-18659). v0–2 are refused by closing the connection.
+//
+// Behavior: one record batch v2 a partition, verified whole (CRC included) and appended as it is: only
+// base offset and leader epoch, which lie outside the CRC, are written. The append happens in the reader
+// task, so requests of one connection are pipelined; the answer waits for the ack condition (PROTOCOL
+// rule 6). Every acks value waits for the same; acks=0 gets no answer. A request that waited for room
+// until its own timeout is answered REQUEST_TIMED_OUT and never appended afterwards; what a new idempotent
+// producer sent behind it is out of order until it comes again. A failure after the bytes were handed to the
+// WAL has an unknown outcome and closes the connection (rule 30).
+//
+// Version notes: v5 log start offset; v7 zstd; v8 record errors and message; v9 flexible; v10 current
+// leader and node endpoints (KIP-951); v12 as v11 without transactions; v13 topic ids (KIP-516).
+
+const (
+	produceTimeoutMin = time.Millisecond
+	produceTimeoutMax = 5 * time.Minute
+	zstdFrom          = 7
+)
+
+// produceCall is one Produce request between begin and finish.
+type produceCall struct {
+	acks   int16
+	topics []producedTopic
+	done   host.Future[struct{}]
+	until  host.Time
+
+	oneTopic [1]producedTopic // topics of most requests
+	oneItem  [1]produceItem
+
+	mu      host.Mutex // guards the fields below and the outcome of every item
+	pending int        // items without an outcome, and one while the request is being begun
+	unknown error      // an item whose outcome is not known: hang up
+}
+
+type producedTopic struct {
+	name  string
+	id    metadata.UUID
+	items []produceItem
+}
+
+// produceItem is one partition of a Produce request; it is the replica.Completion of its append.
+type produceItem struct {
+	call      *produceCall
+	append    replica.Append
+	partition int32
+	prepared  bool // the append is to be submitted
+	late      bool // the partition was about to open
+
+	// The outcome, guarded by call.mu.
+	settled    bool
+	code       Code
+	text       string
+	hint       hint // who leads instead, once the answer is made
+	base       int64
+	appendTime int64 // ms, -1 unless the broker stamped the records
+	logStart   int64
+}
+
+func beginProduce(s *Server, sc *host.Scope, c *call) error {
+	req := c.req.(*kmsg.ProduceRequest)
+	timeout := min(max(time.Duration(req.TimeoutMillis)*time.Millisecond, produceTimeoutMin), produceTimeoutMax)
+	p := &produceCall{acks: req.Acks, until: s.h.Now().Add(timeout)}
+	p.mu.Init(s.h)
+	p.done.Init(s.h)
+	c.produce = p
+	p.pending = 1
+	for i := range req.Topics {
+		p.pending += len(req.Topics[i].Partitions)
+	}
+	opening := p.shape(s, req, c.version)
+	s.sup.InjectDelay(sc, "broker.produce.delay")
+	for i := range p.topics {
+		for j := range p.topics[i].items {
+			if it := &p.topics[i].items[j]; it.prepared {
+				it.append.Submit(sc, p.until)
+			}
+		}
+	}
+	if opening {
+		p.appendLate(s, sc, c)
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.lessLocked()
+	return nil
+}
+
+// lessLocked takes one off what the answer waits for; p.mu is held.
+func (p *produceCall) lessLocked() {
+	if p.pending--; p.pending == 0 {
+		p.done.Complete(struct{}{}, nil)
+	}
+}
+
+// shape lays out the answer and settles what can be judged without the partitions. It reports whether some are about to
+// open; those are late.
+func (p *produceCall) shape(s *Server, req *kmsg.ProduceRequest, version int16) (opening bool) {
+	byID := version >= produceTopicID
+	rules := batch.Rules{Zstd: version >= zstdFrom}
+	single := len(req.Topics) == 1 && len(req.Topics[0].Partitions) == 1
+	if single {
+		p.topics, p.oneTopic[0].items = p.oneTopic[:], p.oneItem[:]
+	} else {
+		p.topics = make([]producedTopic, len(req.Topics))
+	}
+	for i := range req.Topics {
+		rt := &req.Topics[i]
+		t := &p.topics[i]
+		t.name, t.id = rt.Topic, rt.TopicID
+		if !single {
+			t.items = make([]produceItem, len(rt.Partitions))
+		}
+		topic, topicCode := s.find(rt.Topic, rt.TopicID, byID)
+		for j := range rt.Partitions {
+			it := &t.items[j]
+			it.call, it.partition, it.base, it.appendTime, it.logStart = p, rt.Partitions[j].Partition, -1, -1, -1
+			var to *replica.Partition
+			code := topicCode
+			switch {
+			case p.acks < -1 || p.acks > 1:
+				code = codeInvalidRequiredAcks
+			case req.TransactionID != nil:
+				code = codeTransactionalIDAuthFailed
+			case code == codeNone:
+				found, arriving, err := s.Topics.Lookup(topic, it.partition)
+				if arriving != 0 {
+					it.late, opening = true, true
+					continue
+				}
+				to, code = found, codeOf(err)
+			}
+			if unserved(code) {
+				s.noteUnserved(topic, rt, j, rules)
+			}
+			it.prepare(to, code, rt.Partitions[j].Records, rules)
+		}
+	}
+	return opening
+}
+
+// appendLate appends to the partitions that were about to open, when the others have their records.
+func (p *produceCall) appendLate(s *Server, sc *host.Scope, c *call) {
+	// From now on: the request may have been long on its way, and the records of the others have waited for room.
+	req, until := c.req.(*kmsg.ProduceRequest), min(p.until, s.h.Now().Add(replica.ArrivalWait))
+	rules := batch.Rules{Zstd: c.version >= zstdFrom}
+	for i := range req.Topics {
+		rt := &req.Topics[i]
+		topic, topicCode := s.find(rt.Topic, rt.TopicID, c.version >= produceTopicID)
+		for j := range rt.Partitions {
+			it, code := &p.topics[i].items[j], topicCode
+			if !it.late {
+				continue
+			}
+			var to *replica.Partition
+			if code == codeNone {
+				found, err := s.Topics.Await(sc, topic, it.partition, until)
+				to, code = found, codeOf(err)
+			}
+			if unserved(code) {
+				s.noteUnserved(topic, rt, j, rules)
+			}
+			it.prepare(to, code, rt.Partitions[j].Records, rules)
+			if it.prepared {
+				it.append.Submit(sc, p.until)
+			}
+		}
+	}
+}
+
+// settle fails the item, unless it has an outcome.
+func (it *produceItem) settle(code Code) {
+	it.call.mu.Lock()
+	defer it.call.mu.Unlock()
+	if !it.settled {
+		it.settled, it.code = true, code
+		it.call.lessLocked()
+	}
+}
+
+func finishProduce(s *Server, sc *host.Scope, c *call) (reply, error) {
+	p := c.produce
+	if p.acks == 0 {
+		return reply{}, p.hangUpUnheard()
+	}
+	_, err := p.done.Wait(sc, p.until)
+	if errors.Is(err, host.ErrTimeout) {
+		probe.Hit(probe.BrokerProduceTimedOut)
+		p.timeOut()
+	} else if err != nil {
+		return reply{}, err
+	}
+	leaders := p.leaders(s, c.version) // before the lock, which comes last of all
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.unknown != nil {
+		return reply{}, hangUp("the outcome of a produce request is unknown: %v", p.unknown)
+	}
+	c.one[0] = encodeProduce(c.conn.out.room(s), c.version, c.correlation, p.topics, leaders)
+	return reply{bufs: c.one[:]}, nil
+}
+
+// leaders names who leads the partitions that were asked for here and are led elsewhere. Every item has
+// its outcome by now.
+func (p *produceCall) leaders(s *Server, version int16) []session.Endpoint {
+	if version < produceHint {
+		return nil
+	}
+	var hints []*hint
+	for i := range p.topics {
+		t := &p.topics[i]
+		for j := range t.items {
+			it := &t.items[j]
+			if it.code != codeNotLeaderOrFollower && it.code != codeFencedLeaderEpoch {
+				continue
+			}
+			found, _ := s.find(t.name, t.id, version >= produceTopicID)
+			it.hint = s.hintFor(found, it.partition, it.code)
+			hints = append(hints, &it.hint)
+		}
+	}
+	return s.endpoints(hints)
+}
+
+// hangUpUnheard closes the connection when an acks=0 request failed, the only way to say so.
+func (p *produceCall) hangUpUnheard() error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for i := range p.topics {
+		for j := range p.topics[i].items {
+			if it := &p.topics[i].items[j]; it.settled && it.code != codeNone {
+				probe.Hit(probe.BrokerUnheardHangUp)
+				return hangUp("an acks=0 produce request failed with code %d", it.code)
+			}
+		}
+	}
+	return nil
+}
+
+// timeOut settles what has no outcome yet; the records are framed, so their outcome is unknown to the
+// client, as REQUEST_TIMED_OUT says.
+func (p *produceCall) timeOut() {
+	for i := range p.topics {
+		for j := range p.topics[i].items {
+			p.topics[i].items[j].settle(codeRequestTimedOut)
+		}
+	}
+}
+
+// prepare checks the batch for its partition, or settles the item if code says that there is none.
+func (it *produceItem) prepare(to *replica.Partition, code Code, records []byte, rules batch.Rules) {
+	if code != codeNone {
+		it.settle(code)
+		return
+	}
+	it.append.Done, it.append.NoWait = it, it.call.acks == 0
+	it.prepared = it.append.Prepare(to, records, rules)
+}
+
+// Complete implements replica.Completion. The last outcome completes the request.
+func (it *produceItem) Complete(at replica.Appended, err error) {
+	c := it.call
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.unknown == nil && errors.Is(err, replica.ErrUnknownOutcome) {
+		c.unknown = err
+	}
+	if !it.settled {
+		it.code, it.text = describeError(err)
+		it.settled, it.base, it.appendTime, it.logStart = true, at.Base, at.AppendTime, at.LogStart
+		c.lessLocked()
+	}
+}
+
+// unserved tells whether a code says that a partition is not served here now. It may be a moment later.
+func unserved(code Code) bool {
+	switch code {
+	case codeNotLeaderOrFollower, codeLeaderNotAvailable, codeUnknownTopicOrPartition, codeUnknownTopicID,
+		codeKafkaStorageError:
+		return true
+	}
+	return false
+}
+
+// noteUnserved remembers the batch of partition j of rt, which is not served here; t is its topic, nil if that is not
+// known.
+func (s *Server) noteUnserved(t *replica.Topic, rt *kmsg.ProduceRequestTopic, j int, rules batch.Rules) {
+	id, name := rt.TopicID, rt.Topic // a request has one of the two
+	if t != nil {
+		id, name = t.ID, ""
+	}
+	s.Partitions.NoteUnserved(id, name, rt.Partitions[j].Partition, rt.Partitions[j].Records, rules)
+}

@@ -1,0 +1,349 @@
+package kafka
+
+import (
+	"errors"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/weirmq/weir/broker/internal/replica"
+	"github.com/weirmq/weir/broker/internal/session"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/probe"
+	"github.com/weirmq/weir/stream"
+	"github.com/weirmq/weir/wal"
+)
+
+// Fetch (key 1), v4–18.
+//
+// Behavior: whole batches from the one that holds the fetch offset on, up to the high watermark; at least
+// one batch in the answer even when it is larger than the limits (KIP-74). It long-polls until min_bytes
+// are there, max_wait has passed, a partition has an error, or another request arrives behind it on the
+// connection. Sessions are declined with session id 0 (KIP-227), and a request that goes on with one is
+// FETCH_SESSION_ID_NOT_FOUND. An offset below the log start offset or above the high watermark is
+// OFFSET_OUT_OF_RANGE; at the high watermark the answer is empty. So it is for records that are still loading.
+//
+// Version notes: v5 log start offset; v7 sessions; v9 current leader epoch (74, 75); v12 flexible; v13 topic ids;
+// v15 replica state; from v12 on the current leader, from v16 on node endpoints (KIP-951).
+//
+// A fetch is prefix-consistent, not linearizable: it shows a prefix of the log that only grows.
+
+const (
+	fetchWaitMax  = 5 * time.Minute
+	fetchBytesMax = 64 << 20 // of one answer, whatever the client asks for
+	readCommitted = 1
+)
+
+// fetchCall is one Fetch request at work.
+type fetchCall struct {
+	srv     *Server
+	c       *call
+	req     *kmsg.FetchRequest
+	topics  []fetchedTopic
+	reads   []*stream.Read
+	records [][]byte // of all partitions, in the order of the answer
+	lent    [][]byte // buffers that records were copied to
+	copied  int64    // bytes of copies, counted
+	bytes   int
+	asked   int // partitions
+	fetch   replica.Fetch
+	crowded bool      // copy what is read: answers hold too many slabs
+	cut     bool      // read no more: answers hold too much of what is cold
+	failed  bool      // a partition has an error: answer at once
+	soon    host.Time // when to say that a partition has not opened
+	version int16
+}
+
+func handleFetch(s *Server, sc *host.Scope, c *call) (reply, error) {
+	req := c.req.(*kmsg.FetchRequest)
+	if c.version >= fetchSession && req.SessionEpoch > 0 {
+		// It names only what changed since an answer of some other broker; nothing here remembers the rest.
+		resp := req.ResponseKind().(*kmsg.FetchResponse)
+		resp.ErrorCode = int16(codeFetchSessionIDNotFound)
+		return encode(c, resp), nil
+	}
+	f := &fetchCall{srv: s, c: c, req: req, version: c.version}
+	f.fetch.OneShot = req.MaxWaitMillis <= 0
+	until := c.received.Add(min(time.Duration(req.MaxWaitMillis)*time.Millisecond, fetchWaitMax))
+	f.soon = min(until, c.received.Add(replica.ArrivalWait))
+	if c.conn.consumer == nil {
+		c.conn.consumer = s.Partitions.NewConsumer(c.conn.sc, c.conn.wake)
+	}
+	err := c.conn.consumer.Fetch(&f.fetch, f.soon, func() (int, error) {
+		err := f.gather(sc)
+		if err == nil && !f.enough(until) && (f.fetch.Loading > 0 || !host.Buggify(s.h, "broker.fetch.early")) {
+			err = f.longPoll(sc, until)
+		}
+		return f.bytes, err
+	})
+	if errors.Is(err, replica.ErrNotLeader) {
+		f.disown()
+	} else if err != nil {
+		f.release()
+		return reply{}, err
+	}
+	s.counters.FetchBytes.Add(int64(f.bytes))
+	if f.bytes == 0 {
+		s.counters.FetchEmpty.Add(1)
+	}
+	r := reply{bufs: encodeFetch(nil, c.version, c.correlation, f.topics, f.leaders())}
+	if len(f.reads)+len(f.lent) > 0 || f.copied > 0 {
+		r.release = f.release
+	}
+	return r, nil
+}
+
+// leaders names who leads the partitions that were asked for here and are led elsewhere.
+func (f *fetchCall) leaders() []session.Endpoint {
+	if f.version < fetchFlexible {
+		return nil
+	}
+	var hints []*hint
+	for i := range f.topics {
+		t := &f.topics[i]
+		for j := range t.parts {
+			p := &t.parts[j]
+			if p.code != codeNotLeaderOrFollower && p.code != codeFencedLeaderEpoch {
+				continue
+			}
+			found, _ := f.srv.find(t.name, t.id, f.version >= fetchTopicID)
+			p.hint = f.srv.hintFor(found, p.partition, p.code)
+			hints = append(hints, &p.hint)
+		}
+	}
+	list := f.srv.endpoints(hints)
+	if f.version < fetchEndpoints {
+		return nil
+	}
+	return list
+}
+
+// disown takes back what was gathered: others may lead these partitions by now, and have moved their high watermarks
+// on. Who is told nothing but an old mark and no records would also never look for them, and who is told that there
+// is no such offset would begin anew elsewhere in the log.
+func (f *fetchCall) disown() {
+	f.release()
+	f.bytes = 0
+	for i := range f.topics {
+		for j := range f.topics[i].parts {
+			p := &f.topics[i].parts[j]
+			if p.code == codeNone || p.code == codeOffsetOutOfRange {
+				*p = fetchedPart{
+					partition: p.partition, code: codeNotLeaderOrFollower, highWatermark: -1, lastStable: -1, logStart: -1,
+				}
+			}
+		}
+	}
+}
+
+// enough reports whether the answer can leave as it is.
+func (f *fetchCall) enough(until host.Time) bool {
+	if f.failed {
+		return true
+	}
+	hurry := func() bool { return f.c.conn.behind() || f.srv.sup.Draining() }
+	if f.fetch.MovesUntil != 0 && f.srv.h.Now() < f.fetch.MovesUntil && !hurry() {
+		return false
+	}
+	if f.fetch.Arriving > 0 && f.srv.h.Now() >= f.soon {
+		return true
+	}
+	if f.fetch.Arriving > 0 && f.bytes == 0 && !hurry() { // who hears at once that it is not open asks again at once
+		return false
+	}
+	if f.srv.h.Now() < f.fetch.WaitUntil(f.bytes, f.asked) && !hurry() {
+		return false
+	}
+	if f.fetch.HasCold() { // the read-ahead window may never hold min_bytes
+		return true
+	}
+	return f.bytes >= int(f.req.MinBytes) || !f.fetch.CanWatch() && f.bytes > 0 || hurry() || f.srv.h.Now() >= until
+}
+
+// longPoll waits until there is enough.
+func (f *fetchCall) longPoll(sc *host.Scope, until host.Time) error {
+	for {
+		if done, err := f.poll(sc, until); done || err != nil {
+			return err
+		}
+	}
+}
+
+// poll waits on every partition's list and gathers again until there is enough, or other partitions are to be watched.
+func (f *fetchCall) poll(sc *host.Scope, until host.Time) (done bool, err error) {
+	parker, arriving := f.srv.h.Parker(), f.fetch.Arriving
+	defer parker.Release()
+	f.fetch.Watch(parker)
+	defer f.fetch.Unwatch()
+	f.c.conn.setWaiting(parker)
+	defer f.c.conn.setWaiting(nil)
+	for {
+		// Again after the lists are joined: an append between gather and watch woke nobody. Who waits holds nothing that
+		// others could read with.
+		f.release()
+		if err := f.gather(sc); err != nil {
+			return false, err
+		}
+		looked := f.srv.h.Now()
+		if f.enough(until) {
+			f.notePoll()
+			return true, nil
+		}
+		if f.fetch.Arriving != arriving { // nobody watches one that has opened
+			return false, nil
+		}
+		f.release()
+		next := until
+		if loaded := f.fetch.WaitUntil(f.bytes, f.asked); looked < loaded {
+			next = loaded
+		}
+		if f.srv.h.Now() < f.fetch.MovesUntil { // and then what the others have need not wait any longer
+			next = f.fetch.MovesUntil
+		}
+		if f.fetch.Arriving > 0 && f.srv.h.Now() < f.soon {
+			next = min(next, f.soon)
+		}
+		if f.fetch.Missed { // a store that is back wakes nobody
+			next = min(next, f.srv.h.Now().Add(replica.ColdRetry))
+		}
+		if err := parker.Park(sc, next); err != nil && !errors.Is(err, host.ErrTimeout) {
+			return false, err
+		}
+	}
+}
+
+// notePoll marks a long poll that ended because another request has come.
+func (f *fetchCall) notePoll() {
+	if f.bytes == 0 && f.c.conn.behind() {
+		probe.Hit(probe.BrokerFetchParkedBehind)
+	}
+}
+
+// release gives back what the answer pointed to.
+func (f *fetchCall) release() {
+	for _, r := range f.reads {
+		r.Release()
+	}
+	for _, p := range f.lent {
+		f.srv.buffers.put(p)
+	}
+	f.srv.copies.giveBack(f.copied)
+	f.copied = 0
+	clear(f.reads)
+	clear(f.records)
+	f.reads, f.lent, f.records = f.reads[:0], nil, f.records[:0]
+}
+
+// reserve makes room for an answer, so that a partition costs no allocation.
+func (f *fetchCall) reserve() []fetchedPart {
+	n := 0
+	for i := range f.req.Topics {
+		n += len(f.req.Topics[i].Partitions)
+	}
+	if f.asked = n; f.topics == nil {
+		f.topics = make([]fetchedTopic, 0, len(f.req.Topics))
+		f.reads = make([]*stream.Read, 0, n)
+		f.records = make([][]byte, 0, n+n/4+8)
+	}
+	return make([]fetchedPart, n)
+}
+
+const (
+	// copiedBytesMax bounds an answer that is copied because answers hold too many slabs.
+	copiedBytesMax = 1 << 20
+	// copiedBytesLeast is what of it is copied, if it is not one batch, when copies hold too much as well.
+	copiedBytesLeast = 16 << 10
+)
+
+// crowded reports whether answers that clients are slow to take hold so many slabs that appends may soon
+// find none.
+func (s *Server) crowded() bool {
+	return s.cfg.Slabs.Held(wal.HolderAnswer) > s.cfg.Slabs.Slabs()/4
+}
+
+// take puts a read into the answer: by reference, or copied when the slabs are needed or the pieces small. When answers
+// that clients are slow to take hold too much of what is cold, it is the beginning of it, copied.
+func (f *fetchCall) take(read *stream.Read, out *fetchedPart) {
+	from, kept := len(f.records), false
+	if !f.crowded && !read.Keep() {
+		probe.Hit(probe.BrokerFetchCut)
+		f.cut = true
+		read.Cut(copiedBytesMax)
+		f.records = append(f.records, f.copy(read))
+	} else if f.crowded {
+		f.records = append(f.records, f.copy(read))
+	} else if f.records = read.Buffers(f.records); shredded(f.records[from:], read.Bytes) && f.mayCopy(read) {
+		p := f.srv.buffers.get(read.Bytes)
+		f.lent = append(f.lent, p)
+		f.records = append(f.records[:from], copyChunks(p[:0], read))
+	} else {
+		f.reads = append(f.reads, read)
+		kept = true
+	}
+	f.fetch.Took(read)
+	if out.size = read.Bytes; !kept {
+		read.Release()
+	}
+	out.records = f.records[from:len(f.records):len(f.records)]
+}
+
+// copy returns the read's bytes, and of a large one only its beginning when copies hold too much.
+func (f *fetchCall) copy(read *stream.Read) []byte {
+	if !f.mayCopy(read) {
+		probe.Hit(probe.BrokerFetchCopiesFull)
+		f.cut = true
+		read.Cut(copiedBytesLeast)
+	}
+	return copyChunks(make([]byte, 0, read.Bytes), read)
+}
+
+// mayCopy counts a copy of the read, if there is room for it.
+func (f *fetchCall) mayCopy(read *stream.Read) bool {
+	ok := f.srv.copies.take(int64(read.Bytes))
+	if ok {
+		f.copied += int64(read.Bytes)
+	}
+	return ok
+}
+
+// copyMemory is what the copies in answers to Fetch take together, in bytes. Nobody waits for it.
+type copyMemory struct {
+	most int64
+	held atomic.Int64
+}
+
+func (m *copyMemory) take(n int64) bool {
+	if m.held.Add(n) <= m.most {
+		return true
+	}
+	m.held.Add(-n)
+	return false
+}
+
+func (m *copyMemory) giveBack(n int64) { m.held.Add(-n) }
+
+// AnswerMemory is what answers to Fetch hold until their clients have taken them.
+type AnswerMemory struct {
+	Copied, CopiedMost int64 // bytes that are counted, and the most that may be
+	Slabs              int
+}
+
+// AnswerMemory returns what answers to Fetch hold now.
+func (s *Server) AnswerMemory() AnswerMemory {
+	return AnswerMemory{s.copies.held.Load(), s.copies.most, s.cfg.Slabs.Held(wal.HolderAnswer)}
+}
+
+func copyChunks(dst []byte, read *stream.Read) []byte {
+	for _, ch := range read.Chunks {
+		dst = append(dst, ch.Data...)
+	}
+	return dst
+}
+
+// shredded reports whether bufs, of so many bytes, are many and so short that copying them is cheaper than
+// naming each to the kernel.
+func shredded(bufs [][]byte, bytes int) bool {
+	const many, short = 16, 1 << 10
+	return len(bufs) > many && bytes/len(bufs) < short
+}

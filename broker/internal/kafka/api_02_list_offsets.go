@@ -1,0 +1,79 @@
+package kafka
+
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/weirmq/weir/broker/internal/replica"
+	"github.com/weirmq/weir/host"
+)
+
+// ListOffsets (key 2), v1–11.
+//
+// Behavior: -1 latest (the high watermark, or the last stable offset for a read_committed client),
+// -2 earliest (the log start offset), -3 the record with the largest timestamp (v7+, KIP-734), -4 earliest
+// local and -5 latest tiered (KIP-405, KIP-1005), -6 earliest pending upload (KIP-1023): there is one
+// tier, so -4 and -6 are the log start offset and -5 is -1 with no timestamp. A timestamp ≥ 0 is answered
+// with the first record whose timestamp is not below it, or offset -1 if there is none.
+//
+// Version notes: v2 isolation level; v4 leader epoch; v6 flexible; v10 timeout.
+func handleListOffsets(s *Server, sc *host.Scope, c *call) (reply, error) {
+	req := c.req.(*kmsg.ListOffsetsRequest)
+	resp := req.ResponseKind().(*kmsg.ListOffsetsResponse)
+	var queries []replica.OffsetQuery
+	for _, rt := range req.Topics {
+		t, err := s.lookup(rt.Topic, [16]byte{}, false)
+		for _, want := range rt.Partitions {
+			q := replica.OffsetQuery{
+				Topic: t, Err: err, Partition: want.Partition, LeaderEpoch: -1, Committed: req.IsolationLevel == readCommitted,
+			}
+			if q.Target, _ = listTarget(want.Timestamp, c.version); c.version >= 4 {
+				q.LeaderEpoch = want.CurrentLeaderEpoch
+			}
+			queries = append(queries, q)
+		}
+	}
+	if err := s.Partitions.FindOffsets(sc, c.received.Add(replica.ArrivalWait), queries); err != nil {
+		return reply{}, err
+	}
+	for _, rt := range req.Topics {
+		out := make([]kmsg.ListOffsetsResponseTopicPartition, len(rt.Partitions))
+		for i, q := range queries[:len(out)] {
+			_, code := listTarget(rt.Partitions[i].Timestamp, c.version)
+			if q.Err != nil || q.Topic.Internal {
+				code = codeOf(q.Err)
+			}
+			out[i].Partition, out[i].ErrorCode = q.Partition, int16(code)
+			out[i].Offset, out[i].Timestamp, out[i].LeaderEpoch = q.Found.Offset, q.Found.Timestamp, q.Found.LeaderEpoch
+		}
+		queries = queries[len(out):]
+		resp.Topics = append(resp.Topics, kmsg.ListOffsetsResponseTopic{Topic: rt.Topic, Partitions: out})
+	}
+	return encode(c, resp), nil
+}
+
+// Special timestamps of ListOffsets.
+const (
+	listLatest         = -1
+	listEarliest       = -2
+	listMaxTimestamp   = -3
+	listEarliestLocal  = -4
+	listLatestTiered   = -5
+	listEarliestUpload = -6
+)
+
+// listTarget translates the timestamp of a request.
+func listTarget(ts int64, version int16) (int64, Code) {
+	switch {
+	case ts >= 0:
+		return ts, codeNone
+	case ts == listLatest:
+		return replica.Latest, codeNone
+	case ts == listEarliest, ts == listEarliestLocal && version >= 8, ts == listEarliestUpload && version >= 11:
+		return replica.Earliest, codeNone
+	case ts == listMaxTimestamp && version >= 7:
+		return replica.MaxTimestamp, codeNone
+	case ts == listLatestTiered && version >= 9:
+		return replica.NoOffset, codeNone
+	}
+	return replica.NoOffset, codeUnsupportedVersion
+}

@@ -1,0 +1,124 @@
+package kafka
+
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/weirmq/weir/broker/internal/admin"
+	"github.com/weirmq/weir/broker/internal/replica"
+	"github.com/weirmq/weir/broker/internal/session"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/probe"
+)
+
+// Metadata (key 3), v0–13.
+//
+// Behavior: the live brokers, the cluster id, and the topics asked for. null means all topics (v1+), an empty
+// list none; in v0 an empty list means all. An unknown topic is created when the broker's setting and the
+// request (v4+) allow it; an invalid name is INVALID_TOPIC_EXCEPTION and never a new topic. One that
+// cannot be created yet, as while a topic of its name is being deleted, is LEADER_NOT_AVAILABLE at once. Each
+// partition has one replica: the object store holds the data. That a topic is unknown the controllers are asked about
+// first, and if they do not answer it is LEADER_NOT_AVAILABLE. A partition whose leader is not live is
+// LEADER_NOT_AVAILABLE, and its replica offline. The controller is the live broker of the lowest id: all answer alike.
+//
+// Version notes: v1 controller id, internal flag; v2 cluster id; v5 offline replicas; v7 leader epoch;
+// v8–10 authorized operations (not computed); v10 topic ids; v13 top-level error code.
+func handleMetadata(s *Server, sc *host.Scope, c *call) (reply, error) {
+	req := c.req.(*kmsg.MetadataRequest)
+	resp := req.ResponseKind().(*kmsg.MetadataResponse)
+	resp.ClusterID = kmsg.StringPtr(s.Member.ClusterID.Base64())
+	live := s.Member.Brokers()
+	resp.ControllerID = session.ControllerID(live)
+	for _, n := range live {
+		broker := kmsg.NewMetadataResponseBroker()
+		broker.NodeID, broker.Host, broker.Port, broker.Rack = n.ID, n.Host, n.Port, n.Rack
+		resp.Brokers = append(resp.Brokers, broker)
+	}
+
+	if req.Topics == nil || c.version == 0 && len(req.Topics) == 0 {
+		for _, t := range s.Topics.All() {
+			if !t.Deleting { // nobody asked for it, and it is as good as gone
+				resp.Topics = append(resp.Topics, describeTopic(live, t))
+			}
+		}
+		return encode(c, resp), nil
+	}
+	create := s.cfg.AutoCreate && (c.version < 4 || req.AllowAutoTopicCreation)
+	sc, cancel := s.within(sc, 0)
+	defer cancel()
+	asked, late := false, false
+	req.Topics = once(req.Topics, func(t *kmsg.MetadataRequestTopic) topicRef { return refOf(t.Topic, t.TopicID) })
+	for i := range req.Topics {
+		t := s.metadataTopic(sc, live, &req.Topics[i], create)
+		if unknownTopic(t.ErrorCode) && !asked { // here: it may have been created through another broker
+			asked, late = true, s.Topics.CatchUp(sc) != nil
+			t = s.metadataTopic(sc, live, &req.Topics[i], create)
+		}
+		if unknownTopic(t.ErrorCode) && late {
+			t.ErrorCode = int16(codeLeaderNotAvailable)
+		}
+		resp.Topics = append(resp.Topics, t)
+	}
+	return encode(c, resp), nil
+}
+
+func unknownTopic(code int16) bool {
+	return code == int16(codeUnknownTopicOrPartition) || code == int16(codeUnknownTopicID)
+}
+
+// metadataTopic answers for one requested topic, creating it if allowed.
+func (s *Server) metadataTopic(
+	sc *host.Scope, live []session.Endpoint, want *kmsg.MetadataRequestTopic, create bool,
+) kmsg.MetadataResponseTopic {
+	byID := want.Topic == nil
+	var name string
+	if !byID {
+		name = *want.Topic
+	}
+	t, code := s.find(name, want.TopicID, byID)
+	if code == codeUnknownTopicOrPartition && create {
+		created, err := s.Admin.AutoCreate(sc, name, s.cfg.Partitions)
+		t, code = created, codeOf(err)
+	}
+	if t != nil {
+		return describeTopic(live, t)
+	}
+	if code == codeUnknownTopicOrPartition {
+		if _, soon := s.Topics.PendingID(name); soon {
+			probe.Hit(probe.BrokerTopicOnItsWay)
+			code = codeLeaderNotAvailable
+		}
+	}
+	resp := kmsg.NewMetadataResponseTopic()
+	resp.Topic, resp.TopicID = want.Topic, want.TopicID
+	if !byID && code == codeUnknownTopicOrPartition && admin.CheckTopicName(name) != nil {
+		code = codeInvalidTopic
+	}
+	resp.ErrorCode = int16(code)
+	return resp
+}
+
+func describeTopic(live []session.Endpoint, t *replica.Topic) kmsg.MetadataResponseTopic {
+	resp := kmsg.NewMetadataResponseTopic()
+	resp.Topic, resp.TopicID, resp.IsInternal = kmsg.StringPtr(t.Name), t.ID, t.Internal
+	if t.Deleting {
+		resp.ErrorCode = int16(codeUnknownTopicOrPartition)
+		return resp
+	}
+	resp.Partitions = make([]kmsg.MetadataResponseTopicPartition, len(t.Partitions))
+	for i := range t.Partitions {
+		ref := &t.Partitions[i]
+		p := kmsg.NewMetadataResponseTopicPartition()
+		p.Partition, p.Leader, p.LeaderEpoch = int32(i), ref.Leader, ref.LeaderEpoch
+		holder := ref.Leader
+		if _, there := session.FindEndpoint(live, ref.Leader); t.ReadOnly(int32(i)) {
+			p.Leader, holder = session.ControllerID(live), session.ControllerID(live) // to be read from
+		} else if !there || ref.Offline != "" {
+			p.Leader, p.ErrorCode = -1, int16(codeLeaderNotAvailable)
+			holder = ref.Home
+			p.OfflineReplicas = []int32{holder}
+		}
+		p.Replicas, p.ISR = []int32{holder}, []int32{holder}
+		resp.Partitions[i] = p
+	}
+	return resp
+}

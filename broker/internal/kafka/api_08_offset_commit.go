@@ -1,0 +1,122 @@
+package kafka
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/weirmq/weir/broker/group"
+	"github.com/weirmq/weir/broker/internal/coordinator"
+	"github.com/weirmq/weir/broker/internal/replica"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/probe"
+)
+
+// OffsetCommit (key 8), v2–10.
+//
+// Behavior: one record for all partitions of the request; answered when it is durable (rule 29). A member
+// of an older generation is refused; generation -1 is a commit outside group management. A topic that does not
+// exist is UNKNOWN_TOPIC_OR_PARTITION: what was kept for it would be found by the next topic of that name. So is a
+// partition that the topic does not have. In a cluster a request that names topics (below v10) waits until the broker
+// knows which topic has the name now.
+//
+// Version notes: v2–4 retention time (ignored, as Kafka does since KIP-211); v6 leader epoch; v7 static
+// members; v10 topic ids.
+func handleOffsetCommit(s *Server, sc *host.Scope, c *call) (reply, error) {
+	req := c.req.(*kmsg.OffsetCommitRequest)
+	resp := req.ResponseKind().(*kmsg.OffsetCommitResponse)
+	byID := c.version >= 10
+	ev := group.Commit{MemberID: req.MemberID, InstanceID: deref(req.InstanceID), Generation: req.Generation}
+	// In a cluster a name may be another topic's by now, and what is kept for the one before is not found.
+	stale := !byID && s.Topics.CatchUp(sc) != nil
+	late := !byID
+	var asked []*kmsg.OffsetCommitResponseTopicPartition // that the group answers for, in its order
+	resp.Topics = make([]kmsg.OffsetCommitResponseTopic, len(req.Topics))
+	for i := range req.Topics {
+		rt := &req.Topics[i]
+		out := &resp.Topics[i]
+		*out = kmsg.NewOffsetCommitResponseTopic()
+		out.Topic, out.TopicID = rt.Topic, rt.TopicID
+		t, code := s.commitsTo(rt, byID)
+		unseen := code == codeUnknownTopicOrPartition || code == codeUnknownTopicID || code == codeNone && lacks(t, rt)
+		if !late && unseen {
+			late = true // another broker may have said that it is there
+			if s.Topics.CatchUp(sc) == nil {
+				t, code = s.commitsTo(rt, byID)
+			}
+		}
+		if stale {
+			code = codeCoordinatorLoadInProgress
+		}
+		if code != codeNone && !stale {
+			probe.Hit(probe.BrokerCommitOfDeleted)
+		}
+		out.Partitions = make([]kmsg.OffsetCommitResponseTopicPartition, len(rt.Partitions))
+		for j := range rt.Partitions {
+			rp, code := &rt.Partitions[j], code
+			if code == codeNone && !t.Has(rp.Partition) {
+				code = codeUnknownTopicOrPartition
+			}
+			out.Partitions[j] = kmsg.NewOffsetCommitResponseTopicPartition()
+			out.Partitions[j].Partition, out.Partitions[j].ErrorCode = rp.Partition, int16(code)
+			if code == codeNone {
+				asked = append(asked, &out.Partitions[j])
+				epoch := int32(-1)
+				if c.version >= 6 {
+					epoch = rp.LeaderEpoch
+				}
+				ev.Offsets = append(ev.Offsets, group.Offset{Topic: t.Name, TopicID: t.ID, Partition: rp.Partition,
+					Offset: rp.Offset, LeaderEpoch: epoch, Metadata: deref(rp.Metadata)})
+			}
+		}
+	}
+	if len(asked) > 0 {
+		s.commitOffsets(sc, req.Group, ev, asked)
+	}
+	return encode(c, resp), nil
+}
+
+// commitsTo is the topic that a request commits offsets of, if it is there.
+func (s *Server) commitsTo(rt *kmsg.OffsetCommitRequestTopic, byID bool) (*replica.Topic, Code) {
+	if !byID && rt.Topic == "" {
+		return nil, codeInvalidTopic
+	}
+	return s.find(rt.Topic, rt.TopicID, byID)
+}
+
+// lacks reports whether a request commits offsets of a partition that t does not have.
+func lacks(t *replica.Topic, rt *kmsg.OffsetCommitRequestTopic) bool {
+	return slices.ContainsFunc(rt.Partitions, func(p kmsg.OffsetCommitRequestTopicPartition) bool {
+		return !t.Has(p.Partition)
+	})
+}
+
+// committedName is the name of a topic that a request reads offsets of.
+func (s *Server) committedName(name string, id [16]byte, byID bool) (string, Code) {
+	if !byID {
+		if name == "" {
+			return "", codeInvalidTopic
+		}
+		return name, codeNone
+	}
+	t, code := s.find("", id, true)
+	if code != codeNone {
+		return "", code
+	}
+	return t.Name, codeNone
+}
+
+func (s *Server) commitOffsets(
+	sc *host.Scope, id string, ev group.Commit, asked []*kmsg.OffsetCommitResponseTopicPartition,
+) {
+	r, err := coordinator.Ask[group.CommitResult](sc, s.Groups, id,
+		func(t group.Token) group.Event { ev.Token = t; return ev })
+	for i, p := range asked {
+		code := cmp.Or(codeOf(err), codeNotCoordinator)
+		if len(r.Kinds) == len(asked) {
+			code = groupCode(r.Kinds[i])
+		}
+		p.ErrorCode = int16(code)
+	}
+}

@@ -1,0 +1,174 @@
+package kafka
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/weirmq/weir/broker/group"
+	"github.com/weirmq/weir/host"
+)
+
+// OffsetFetch (key 9), v1–10.
+//
+// Behavior: committed offsets from durable state. An unknown group, topic or partition is no error:
+// offset -1, empty metadata. null topics (v2+) ask for all. The answer is linearizable: the part must
+// serve, and the broker hold its fence and its lease, after the request came (rule 28); in a cluster it has seen
+// by then which topics are gone, because their offsets are as well: an offset counts for the topic that it was
+// committed for, not for the next of its name.
+//
+// Version notes: v2 top-level error, all topics; v5 leader epoch; v7 require stable (no transactions are
+// open here, so every offset is); v8 many groups (KIP-709); v9 member id and epoch; v10 topic ids.
+func handleOffsetFetch(s *Server, sc *host.Scope, c *call) (reply, error) {
+	req := c.req.(*kmsg.OffsetFetchRequest)
+	resp := req.ResponseKind().(*kmsg.OffsetFetchResponse)
+	stale := s.Topics.CatchUp(sc) != nil
+	if c.version >= 8 {
+		req.Groups = once(req.Groups, func(g *kmsg.OffsetFetchRequestGroup) string { return g.Group })
+		for i := range req.Groups {
+			resp.Groups = append(resp.Groups, s.fetchGroupOffsets(sc, &req.Groups[i], c.version >= 10, stale))
+		}
+		return encode(c, resp), nil
+	}
+	offsets, err := s.Groups.Offsets(sc, req.Group, stale)
+	read, code := committed(offsets), codeOf(err)
+	resp.ErrorCode = int16(code)
+	want := req.Topics
+	if want == nil && c.version >= 2 {
+		for _, t := range read.topics() {
+			rt := kmsg.NewOffsetFetchRequestTopic()
+			rt.Topic, rt.Partitions = t, read.partitions(t)
+			want = append(want, rt)
+		}
+	}
+	want = eachPartOnce(want, func(t *kmsg.OffsetFetchRequestTopic) (topicRef, *[]int32) {
+		return topicRef{name: t.Topic}, &t.Partitions
+	})
+	for i := range want {
+		out := kmsg.NewOffsetFetchResponseTopic()
+		out.Topic = want[i].Topic
+		for _, n := range want[i].Partitions {
+			p := kmsg.NewOffsetFetchResponseTopicPartition()
+			o := read.at(want[i].Topic, n)
+			p.Partition, p.Offset, p.LeaderEpoch, p.Metadata = n, o.Offset, o.LeaderEpoch, kmsg.StringPtr(o.Metadata)
+			p.ErrorCode = int16(code)
+			out.Partitions = append(out.Partitions, p)
+		}
+		resp.Topics = append(resp.Topics, out)
+	}
+	return encode(c, resp), nil
+}
+
+func (s *Server) fetchGroupOffsets(
+	sc *host.Scope, want *kmsg.OffsetFetchRequestGroup, byID, stale bool,
+) kmsg.OffsetFetchResponseGroup {
+	out := kmsg.NewOffsetFetchResponseGroup()
+	out.Group = want.Group
+	offsets, err := s.Groups.Offsets(sc, want.Group, stale)
+	read, code := committed(offsets), codeOf(err)
+	out.ErrorCode = int16(code)
+	if code != codeNone {
+		return out
+	}
+	if want.Topics == nil {
+		for _, name := range read.topics() {
+			t := kmsg.NewOffsetFetchResponseGroupTopic()
+			t.Topic = name
+			if byID {
+				topic, tc := s.find(name, [16]byte{}, false)
+				if tc != codeNone {
+					continue // deleted: it has no id any more
+				}
+				t.TopicID = topic.ID
+			}
+			t.Partitions = read.answer(name, read.partitions(name))
+			out.Topics = append(out.Topics, t)
+		}
+		return out
+	}
+	want.Topics = eachPartOnce(want.Topics, func(t *kmsg.OffsetFetchRequestGroupTopic) (topicRef, *[]int32) {
+		return topicRef{t.Topic, t.TopicID}, &t.Partitions
+	})
+	for i := range want.Topics {
+		rt := &want.Topics[i]
+		t := kmsg.NewOffsetFetchResponseGroupTopic()
+		t.Topic, t.TopicID = rt.Topic, rt.TopicID
+		name, tc := s.committedName(rt.Topic, rt.TopicID, byID)
+		t.Partitions = read.answer(name, rt.Partitions)
+		for j := range t.Partitions {
+			t.Partitions[j].ErrorCode = int16(tc)
+		}
+		out.Topics = append(out.Topics, t)
+	}
+	return out
+}
+
+// eachPartOnce drops partitions that were named before, and what is left of their topics without them: a topic may be
+// named several times, each time with other partitions.
+func eachPartOnce[T any](list []T, parts func(*T) (topicRef, *[]int32)) []T {
+	type part struct {
+		topic topicRef
+		n     int32
+	}
+	seen := map[part]struct{}{}
+	kept := list[:0]
+	for i := range list {
+		ref, of := parts(&list[i])
+		asked := len(*of)
+		*of = slices.DeleteFunc(*of, func(n int32) bool {
+			_, known := seen[part{ref, n}]
+			seen[part{ref, n}] = struct{}{}
+			return known
+		})
+		if len(*of) > 0 || asked == 0 {
+			kept = append(kept, list[i])
+		}
+	}
+	return kept
+}
+
+// committed are a group's committed offsets, sorted by topic and partition.
+type committed []group.Offset
+
+func (c committed) topics() []string {
+	var out []string
+	for i := range c {
+		if i == 0 || c[i].Topic != c[i-1].Topic {
+			out = append(out, c[i].Topic)
+		}
+	}
+	return out
+}
+
+func (c committed) partitions(topic string) []int32 {
+	var out []int32
+	for _, o := range c {
+		if o.Topic == topic {
+			out = append(out, o.Partition)
+		}
+	}
+	return out
+}
+
+// at returns what is committed for a partition: offset and epoch -1 if nothing is.
+func (c committed) at(topic string, partition int32) group.Offset {
+	i, found := slices.BinarySearchFunc(c, partition, func(o group.Offset, n int32) int {
+		return cmp.Or(cmp.Compare(o.Topic, topic), cmp.Compare(o.Partition, n))
+	})
+	if !found {
+		return group.Offset{Offset: -1, LeaderEpoch: -1}
+	}
+	return c[i]
+}
+
+func (c committed) answer(topic string, partitions []int32) []kmsg.OffsetFetchResponseGroupTopicPartition {
+	out := make([]kmsg.OffsetFetchResponseGroupTopicPartition, len(partitions))
+	for i, n := range partitions {
+		o := c.at(topic, n)
+		out[i] = kmsg.NewOffsetFetchResponseGroupTopicPartition()
+		out[i].Partition, out[i].Offset, out[i].LeaderEpoch = n, o.Offset, o.LeaderEpoch
+		out[i].Metadata = kmsg.StringPtr(o.Metadata)
+	}
+	return out
+}

@@ -1,0 +1,32 @@
+package kafka
+
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/weirmq/weir/broker/group"
+	"github.com/weirmq/weir/broker/internal/coordinator"
+	"github.com/weirmq/weir/host"
+)
+
+// SyncGroup (key 14), v0–5.
+//
+// Behavior: the leader hands in the assignment; every member gets its part once it is durable.
+//
+// Version notes: v3 static members; v5 protocol type and name are checked.
+func handleSyncGroup(s *Server, sc *host.Scope, c *call) (reply, error) {
+	req := c.req.(*kmsg.SyncGroupRequest)
+	resp := req.ResponseKind().(*kmsg.SyncGroupResponse)
+	ev := group.Sync{MemberID: req.MemberID, InstanceID: deref(req.InstanceID), Generation: req.Generation,
+		ProtocolType: deref(req.ProtocolType), Protocol: deref(req.Protocol)}
+	for i := range req.GroupAssignment {
+		a := &req.GroupAssignment[i]
+		ev.Assignments = append(ev.Assignments, group.Assignment{MemberID: a.MemberID, Data: a.MemberAssignment})
+	}
+	r, err := coordinator.Ask[group.SyncResult](sc, s.Groups, req.Group,
+		func(t group.Token) group.Event { ev.Token = t; return ev })
+	resp.ErrorCode, resp.MemberAssignment = int16(resultCode(r.Kind, err)), orEmpty(r.Assignment)
+	if r.ProtocolType != "" {
+		resp.ProtocolType, resp.Protocol = kmsg.StringPtr(r.ProtocolType), kmsg.StringPtr(r.Protocol)
+	}
+	return encode(c, resp), nil
+}

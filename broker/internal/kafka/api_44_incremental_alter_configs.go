@@ -1,0 +1,32 @@
+package kafka
+
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/weirmq/weir/broker/internal/topicconfig"
+	"github.com/weirmq/weir/host"
+)
+
+// IncrementalAlterConfigs (key 44), v0–1.
+//
+// Behavior: sets, deletes, appends to or subtracts from topic settings, atomically for each topic. An invalid setting
+// is INVALID_CONFIG. A repeated resource or setting, a null value, an unknown operation and a change to anything but a
+// topic are INVALID_REQUEST. validate_only changes nothing.
+func handleIncrementalAlterConfigs(s *Server, sc *host.Scope, c *call) (reply, error) {
+	req := c.req.(*kmsg.IncrementalAlterConfigsRequest)
+	resp := req.ResponseKind().(*kmsg.IncrementalAlterConfigsResponse)
+	list := make([]alteration, len(req.Resources))
+	for i, r := range req.Resources {
+		list[i].configResource = configResource{r.ResourceType, r.ResourceName}
+		for _, s := range r.Configs {
+			list[i].add(topicconfig.Operation(s.Op), s.Name, s.Value)
+		}
+	}
+	alterConfigs(s, sc, list, req.ValidateOnly)
+	for _, a := range list {
+		resp.Resources = append(resp.Resources, kmsg.IncrementalAlterConfigsResponseResource{
+			ResourceType: a.kind, ResourceName: a.name, ErrorCode: int16(a.code), ErrorMessage: a.message,
+		})
+	}
+	return encode(c, resp), nil
+}

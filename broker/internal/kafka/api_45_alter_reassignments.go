@@ -1,0 +1,45 @@
+package kafka
+
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/weirmq/weir/host"
+)
+
+// AlterPartitionReassignments (key 45), v0–1.
+//
+// Behavior: a partition has one replica, its owner, because the object store keeps the data: to reassign it is to move
+// it to the broker named. More than one is INVALID_REPLICA_ASSIGNMENT, as is a broker that cannot take it. A move that
+// has begun is not turned around: another target is REASSIGNMENT_IN_PROGRESS, and so is null, which would cancel it;
+// null without one is NO_REASSIGNMENT_IN_PROGRESS. The owner itself is no move. The answer leaves when the move has
+// begun; ListPartitionReassignments tells when it is over.
+//
+// Version notes: v1 whether the number of replicas may change (KIP-860); it never does.
+func handleAlterReassignments(s *Server, sc *host.Scope, c *call) (reply, error) {
+	req := c.req.(*kmsg.AlterPartitionAssignmentsRequest)
+	resp := req.ResponseKind().(*kmsg.AlterPartitionAssignmentsResponse)
+	resp.AllowReplicationFactorChange = req.AllowReplicationFactorChange
+	sc, cancel := s.within(sc, req.TimeoutMillis)
+	defer cancel()
+	// What is asked for may have been made through another broker a moment ago.
+	late := s.Topics.CatchUp(sc) != nil
+	for i := range req.Topics {
+		rt := &req.Topics[i]
+		out := kmsg.NewAlterPartitionAssignmentsResponseTopic()
+		out.Topic = rt.Topic
+		for j := range rt.Partitions {
+			p := kmsg.NewAlterPartitionAssignmentsResponseTopicPartition()
+			p.Partition = rt.Partitions[j].Partition
+			code, text := codeRequestTimedOut, "the controllers did not respond; no reassignment was started"
+			if !late {
+				code, text = describeError(s.Admin.Reassign(sc, rt.Topic, p.Partition, rt.Partitions[j].Replicas))
+			}
+			if p.ErrorCode = int16(code); text != "" {
+				p.ErrorMessage = kmsg.StringPtr(text)
+			}
+			out.Partitions = append(out.Partitions, p)
+		}
+		resp.Topics = append(resp.Topics, out)
+	}
+	return encode(c, resp), nil
+}

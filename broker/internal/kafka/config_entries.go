@@ -1,0 +1,93 @@
+package kafka
+
+import (
+	"strconv"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/weirmq/weir/broker/internal/topicconfig"
+)
+
+// configLayer is the value that one source gives a setting, under the name that the setting has there.
+type configLayer struct {
+	name, value string
+	source      kmsg.ConfigSource
+}
+
+// configEntry is one setting as DescribeConfigs shows it.
+type configEntry struct {
+	configLayer               // the effective value
+	synonyms    []configLayer // by precedence
+	kind        topicconfig.Type
+	doc         string
+	readOnly    bool
+}
+
+func describeSetting(s *topicconfig.Setting, topic, server topicconfig.Overrides) configEntry {
+	e := configEntry{configLayer: configLayer{s.Name, s.Default, kmsg.ConfigSourceDefaultConfig}, kind: s.Type, doc: s.Doc}
+	if v, ok := topic.Get(s.Name); ok {
+		e.synonyms = append(e.synonyms, configLayer{s.Name, v, kmsg.ConfigSourceDynamicTopicConfig})
+	}
+	if v, ok := server.Get(s.Name); ok {
+		e.synonyms = append(e.synonyms, configLayer{s.Synonym, v, kmsg.ConfigSourceStaticBrokerConfig})
+	}
+	if s.Synonym != "" {
+		e.synonyms = append(e.synonyms, configLayer{s.Synonym, s.Default, kmsg.ConfigSourceDefaultConfig})
+	}
+	if len(e.synonyms) > 0 {
+		e.value, e.source = e.synonyms[0].value, e.synonyms[0].source
+	}
+	return e
+}
+
+// topicConfigEntries lists every setting of a topic.
+func topicConfigEntries(topic, server topicconfig.Overrides) (entries []configEntry) {
+	for _, s := range topicconfig.Settings {
+		if _, set := topic.Get(s.Name); set || !s.Internal() {
+			entries = append(entries, describeSetting(&s, topic, server))
+		}
+	}
+	return entries
+}
+
+// brokerConfigEntries lists what clients look for on a broker, and the defaults of topic settings. All are read-only.
+func brokerConfigEntries(s *Server) (entries []configEntry) {
+	static := func(name, value string, kind topicconfig.Type, doc string) {
+		layer := configLayer{name, value, kmsg.ConfigSourceStaticBrokerConfig}
+		entries = append(entries, configEntry{layer, []configLayer{layer}, kind, doc, true})
+	}
+	static("advertised.listeners", "PLAINTEXT://"+s.Member.Advertised(), topicconfig.String,
+		"The address given to clients.")
+	static("auto.create.topics.enable", strconv.FormatBool(s.cfg.AutoCreate), topicconfig.Boolean,
+		"Whether unknown topics are created when clients request them.")
+	static("broker.id", strconv.Itoa(int(s.Member.NodeID)), topicconfig.Int, "This node's id.")
+	static("default.replication.factor", "1", topicconfig.Int,
+		"Replicas per partition; the object store provides durability.")
+	static("listeners", "PLAINTEXT://"+s.Addr(), topicconfig.String, "The address this broker listens on.")
+	static("num.partitions", strconv.Itoa(int(s.cfg.Partitions)), topicconfig.Int, "The default partition count.")
+	server := s.Topics.Defaults
+	for _, s := range topicconfig.Settings {
+		if s.Synonym != "" {
+			e := describeSetting(&s, nil, server)
+			e.name, e.readOnly = s.Synonym, true
+			entries = append(entries, e)
+		}
+	}
+	return entries
+}
+
+func (e *configEntry) response(synonyms, doc bool) kmsg.DescribeConfigsResponseResourceConfig {
+	r := kmsg.NewDescribeConfigsResponseResourceConfig()
+	r.Name, r.Value, r.Source = e.name, &e.value, e.source
+	r.ReadOnly, r.ConfigType = e.readOnly, kmsg.ConfigType(e.kind)
+	if doc {
+		r.Documentation = &e.doc
+	}
+	if synonyms {
+		for _, s := range e.synonyms {
+			r.ConfigSynonyms = append(r.ConfigSynonyms,
+				kmsg.DescribeConfigsResponseResourceConfigConfigSynonym{Name: s.name, Value: &s.value, Source: s.source})
+		}
+	}
+	return r
+}

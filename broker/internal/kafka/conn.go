@@ -1,0 +1,196 @@
+package kafka
+
+import (
+	"errors"
+	"io"
+	"sync/atomic"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/weirmq/weir/broker/internal/replica"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/probe"
+)
+
+// answersMax bounds the requests of one connection that wait for their answers; past it the connection is
+// not read further.
+const answersMax = 128
+
+// conn is one client connection: a reader task that decodes requests and begins them, and, while there are any,
+// a responder task that answers them in order (DESIGN §3).
+//
+//	reader:    header ─ body ─ decode ─ begin (Produce appends) ─▶ answers ─▶ next request
+//	responder:                                          answers ─▶ finish (waits) ─ writev of all that are ready
+type conn struct {
+	id      uint64 // in the order of arrival
+	srv     *Server
+	nc      host.Conn
+	sc      *host.Scope
+	cancel  func()
+	answers host.Queue[*call]
+
+	answered atomic.Bool       // a responder has the connection, or who ends it; the fields of out are its own
+	over     atomic.Bool       // the reader has ended
+	in       intake            // reader task only
+	name     string            // the client id of its latest request; reader task only
+	armed    host.Time         // the read deadline, 0 for none; reader task only
+	out      outlet            // responder only
+	consumer *replica.Consumer // responder only; nil until the first Fetch
+
+	polls     atomic.Bool  // waiting is set
+	urgent    atomic.Int32 // calls in line that a Fetch before them does not keep waiting: all but Fetch
+	mu        host.Mutex   // guards the fields below, and orders what sets deadlines
+	waiting   host.Parker  // the responder's, while a Fetch long-polls
+	readBy    host.Time    // the connection's deadlines
+	writtenBy host.Time
+}
+
+// serve runs a connection until it ends and closes it.
+func (s *Server) serve(_ *host.Scope, nc host.Conn) {
+	c := &conn{srv: s, nc: nc}
+	c.open()
+	defer c.end()
+	if s.sup.Draining() {
+		return // Stop may not have seen it
+	}
+	err := c.read()
+	if err != nil && !errors.Is(err, io.EOF) && !errors.Is(err, host.ErrReset) &&
+		!errors.Is(err, host.ErrClosed) && c.sc.Err() == nil && !s.sup.Draining() {
+		s.counters.BadRequests.Add(1)
+		s.h.Log().Warn("client connection closed", "client", nc.Peer().Addr, "error", err)
+	}
+	if err != nil && !s.sup.Draining() {
+		c.cancel() // nobody is there to hear the answers
+	}
+}
+
+func (c *conn) open() {
+	c.mu.Init(c.srv.h)
+	c.answers.Init(c.srv.h, answersMax/2)    // as many again are in the responder's hands
+	c.sc, c.cancel = c.srv.sup.Root.Child(0) // not of the reader's, which ends before the last answers have left
+	c.in.init(c.srv.h, c.nc, &c.srv.buffers, c.arm, c.disarm)
+	c.srv.addConn(c)
+}
+
+// end comes when nothing is read any more. Whoever answers for the connection then ends it: if nobody does, the reader,
+// which answers first what it read when the last responder was about to leave.
+func (c *conn) end() {
+	if c.answers.Len() > 0 {
+		probe.Hit(probe.BrokerAnswersPending)
+	}
+	c.in.close()
+	c.answers.Close()
+	c.over.Store(true)
+	if c.claim() {
+		c.respond()
+	}
+}
+
+// shut ends the connection for good.
+func (c *conn) shut() {
+	c.cancel()
+	c.nc.Close()
+	c.srv.dropConn(c)
+}
+
+const keyFetch = int16(kmsg.Fetch)
+
+// enqueue hands the call to the responder and tells a Fetch that long-polls there to answer at once.
+func (c *conn) enqueue(call *call) error {
+	if call.key != keyFetch {
+		c.urgent.Add(1)
+	}
+	if !c.answers.TryPush(call) {
+		if err := c.answers.Push(c.sc, call); err != nil {
+			return err
+		}
+		probe.Hit(probe.BrokerAnswersFull)
+	}
+	if c.claim() {
+		c.srv.answerFor(c)
+	} else {
+		c.wake()
+	}
+	return nil
+}
+
+// claim reports whether the connection had no responder. The caller sees to it that it has one now, or ends it.
+func (c *conn) claim() bool { return !c.answered.Load() && c.answered.CompareAndSwap(false, true) }
+
+// wake makes a Fetch that long-polls look again.
+func (c *conn) wake() {
+	if !c.polls.Load() {
+		return // who begins to wait from now on sees first what has changed
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.waiting != nil {
+		c.waiting.Unpark()
+	}
+}
+
+// clientID returns p as a string, without a new one while the client keeps its name.
+func (c *conn) clientID(p []byte) string {
+	if c == nil {
+		return string(p)
+	}
+	if c.name != string(p) {
+		c.name = string(p)
+	}
+	return c.name
+}
+
+// cutOff lets the client take its answers until t, unless the connection is being drained.
+func (c *conn) cutOff(t host.Time) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.writtenBy = t
+	if !c.srv.sup.Draining() {
+		c.nc.SetDeadlines(c.readBy, t)
+	}
+}
+
+// arm bounds the reads from now on, by latest at the latest: the client is in the middle of a request.
+func (c *conn) arm(latest host.Time) {
+	if by := min(c.srv.h.Now()+readStallMax, latest); c.armed < by-readStallSlack {
+		c.armed = by
+		c.boundReads(by)
+	}
+}
+
+// disarm lifts the bound: between two requests a client may pause for ever.
+func (c *conn) disarm() {
+	if c.armed != 0 {
+		c.armed = 0
+		c.boundReads(0)
+	}
+}
+
+func (c *conn) boundReads(t host.Time) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.readBy = t
+	if !c.srv.sup.Draining() {
+		c.nc.SetDeadlines(t, c.writtenBy)
+	}
+}
+
+// drain ends the reading; what was read is answered until t.
+func (c *conn) drain(t host.Time) {
+	c.mu.Lock()
+	c.nc.SetDeadlines(c.srv.h.Now(), t)
+	c.mu.Unlock()
+	c.wake()
+}
+
+// behind reports whether a request that should not wait is behind the Fetch being answered. Another Fetch may: two that
+// ended each other's wait would go round without a pause.
+func (c *conn) behind() bool { return c.urgent.Load() > 0 }
+
+// setWaiting names the parker to wake when another request arrives; nil for none.
+func (c *conn) setWaiting(p host.Parker) {
+	c.mu.Lock()
+	c.waiting = p
+	c.polls.Store(p != nil)
+	c.mu.Unlock()
+}

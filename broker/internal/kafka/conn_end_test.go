@@ -1,0 +1,51 @@
+package kafka
+
+import (
+	"io"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/weirmq/weir/broker/internal/session"
+	"github.com/weirmq/weir/broker/internal/stats"
+	"github.com/weirmq/weir/broker/internal/supervisor"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/sim"
+)
+
+// TestWhatWasReadLastIsAnsweredByTheReader: a responder found nothing to answer, a request was queued, the reader
+// ended, and only then the responder let go. In the simulator these do not happen at once, so it is put there.
+func TestWhatWasReadLastIsAnsweredByTheReader(t *testing.T) {
+	w := sim.New(sim.Config{Seed: 1})
+	defer func() { require.NoError(t, w.Close()) }()
+	require.NoError(t, w.Do(w.Machine("m"), func(h host.Host, sc *host.Scope) error {
+		l, err := h.Network().Listen("m:1")
+		if err != nil {
+			return err
+		}
+		client, err := h.Network().Dial(sc, "m:1")
+		if err != nil {
+			return err
+		}
+		nc, err := l.Accept(sc)
+		if err != nil {
+			return err
+		}
+		sup := supervisor.New(h)
+		sup.Start(sc, nil)
+		member := session.New(sup, 1, session.Config{}, nil, session.Standalone())
+		s := NewServer(sup, Config{RequestMemory: 100}, Backend{Member: member}, &stats.Counters{})
+		c := &conn{srv: s, nc: nc}
+		c.open()
+		require.True(t, s.requestMemory.TryAcquire(60))
+		last := &call{conn: c, key: -1, bytes: 60, done: true, refused: reply{bufs: [][]byte{[]byte("answer")}}}
+		require.True(t, c.answers.TryPush(last))
+		c.end()
+		require.True(t, s.requestMemory.TryAcquire(100), "its memory is free")
+		require.Empty(t, s.conns)
+		got, err := io.ReadAll(client)
+		require.Equal(t, "answer", string(got))
+		require.ErrorIs(t, err, host.ErrReset, "one answer is too few for an end in order")
+		return nil
+	}))
+}

@@ -1,0 +1,83 @@
+package kafka
+
+import (
+	"cmp"
+	"errors"
+
+	"github.com/weirmq/weir/broker/batch"
+	"github.com/weirmq/weir/broker/group"
+	"github.com/weirmq/weir/broker/internal/admin"
+	"github.com/weirmq/weir/broker/internal/coordinator"
+	"github.com/weirmq/weir/broker/internal/replica"
+	"github.com/weirmq/weir/broker/internal/topicconfig"
+	"github.com/weirmq/weir/broker/partition"
+)
+
+// errUnknownTopicID is replica.ErrUnknownPartition for a request that names topics by id.
+var errUnknownTopicID = errors.New("unknown topic id")
+
+// errorCodes translates the errors of the backend. The first match counts.
+var errorCodes = []struct {
+	err  error
+	code Code
+}{
+	{replica.ErrNotLeader, codeNotLeaderOrFollower},
+	{replica.ErrUnknownPartition, codeUnknownTopicOrPartition},
+	{errUnknownTopicID, codeUnknownTopicID},
+	{replica.ErrInternalTopic, codeInvalidTopic},
+	{replica.ErrUnknownOutcome, codeRequestTimedOut},
+	{replica.ErrTimeout, codeRequestTimedOut},
+	{replica.ErrStorage, codeKafkaStorageError},
+	{replica.ErrPolicy, codePolicyViolation},
+
+	{partition.ErrOutOfOrderSequence, codeOutOfOrderSequenceNumber},
+	{partition.ErrProducerEpoch, codeInvalidProducerEpoch},
+	{partition.ErrTransaction, codeInvalidTxnState},
+	{partition.ErrFencedLeaderEpoch, codeFencedLeaderEpoch},
+	{partition.ErrUnknownLeaderEpoch, codeUnknownLeaderEpoch},
+	{partition.ErrOffsetOutOfRange, codeOffsetOutOfRange},
+	{partition.ErrClosed, codeNotLeaderOrFollower},
+	{batch.ErrMagic, codeUnsupportedForMessageFmt},
+	{batch.ErrTooLarge, codeMessageTooLarge},
+	{batch.ErrCRC, codeCorruptMessage},
+	{batch.ErrTruncated, codeCorruptMessage},
+	{topicconfig.ErrTimestamp, codeInvalidTimestamp},
+	{batch.ErrCodec, codeUnsupportedCompressionType},
+	{replica.ErrInvalidRecords, codeInvalidRecord},
+
+	{coordinator.ErrNotCoordinator, codeNotCoordinator},
+	{coordinator.ErrLoading, codeCoordinatorLoadInProgress},
+	{coordinator.ErrNotAvailable, codeCoordinatorNotAvailable},
+
+	{admin.ErrTopicExists, codeTopicAlreadyExists},
+	{admin.ErrTopicName, codeInvalidTopic},
+	{admin.ErrPartitions, codeInvalidPartitions},
+	{admin.ErrAssignment, codeInvalidReplicaAssignment},
+	{admin.ErrConfig, codeInvalidConfig},
+	{admin.ErrNoLeader, codeLeaderNotAvailable},
+	{admin.ErrReassigning, codeReassignmentInProgress},
+	{admin.ErrNotReassigning, codeNoReassignmentInProgress},
+}
+
+func codeOf(err error) Code {
+	if err == nil {
+		return codeNone
+	}
+	for _, row := range errorCodes {
+		if errors.Is(err, row.err) {
+			return row.code
+		}
+	}
+	return codeUnknownServerError
+}
+
+// describeError returns the code of err and its message for the client, which may be empty.
+func describeError(err error) (Code, string) {
+	if e, ok := errors.AsType[*replica.ClientError](err); ok {
+		return codeOf(err), e.Error()
+	}
+	return codeOf(err), ""
+}
+
+// resultCode is the code for the outcome of coordinator.Ask.
+func resultCode(kind group.Kind, err error) Code { return cmp.Or(codeOf(err), groupCode(kind)) }

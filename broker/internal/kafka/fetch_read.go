@@ -1,0 +1,75 @@
+package kafka
+
+import (
+	"errors"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/weirmq/weir/broker/internal/replica"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/probe"
+)
+
+// gather reads what every requested partition has in memory, and starts to load the rest.
+func (f *fetchCall) gather(sc *host.Scope) error {
+	parts := f.reserve()
+	f.fetch.BeginPass(len(parts))
+	defer f.fetch.EndPass()
+	f.topics, f.bytes, f.failed, f.cut = f.topics[:0], 0, false, false
+	budget := min(int(f.req.MaxBytes), fetchBytesMax)
+	if budget <= 0 {
+		budget = fetchBytesMax
+	}
+	if host.Buggify(f.srv.h, "broker.fetch.tiny") {
+		budget = 1
+	}
+	if f.crowded = f.srv.crowded() || host.Buggify(f.srv.h, "broker.fetch.copy"); f.crowded {
+		probe.Hit(probe.BrokerFetchCrowded)
+		budget = min(budget, copiedBytesMax)
+	}
+	for i := range f.req.Topics {
+		rt := &f.req.Topics[i]
+		topic, code := f.srv.find(rt.Topic, rt.TopicID, f.version >= fetchTopicID)
+		n := len(rt.Partitions)
+		out := fetchedTopic{name: rt.Topic, id: rt.TopicID, parts: parts[:n:n]}
+		parts = parts[n:]
+		for j := range rt.Partitions {
+			if err := f.fetchPart(sc, topic, code, &rt.Partitions[j], &out.parts[j], budget-f.bytes); err != nil {
+				f.release()
+				return err
+			}
+		}
+		f.topics = append(f.topics, out)
+	}
+	return nil
+}
+
+// fetchPart answers for one partition with at most budget bytes, but one batch if nothing was found yet.
+func (f *fetchCall) fetchPart(sc *host.Scope, t *replica.Topic, code Code, want *kmsg.FetchRequestTopicPartition,
+	out *fetchedPart, budget int) error {
+	out.partition = want.Partition
+	out.highWatermark, out.lastStable, out.logStart = -1, -1, -1
+	if code != codeNone {
+		out.code, f.failed = code, true
+		return nil
+	}
+	read := replica.ReadRequest{
+		Partition: want.Partition, LeaderEpoch: -1, Offset: want.FetchOffset,
+		MaxBytes: min(int(want.PartitionMaxBytes), budget), Strict: f.bytes > 0,
+		Committed: f.req.IsolationLevel == readCommitted, NoRecords: (budget <= 0 || f.cut) && f.bytes > 0,
+	}
+	if f.version >= 9 {
+		read.LeaderEpoch = want.CurrentLeaderEpoch
+	}
+	got, err := f.fetch.Read(t, &read)
+	out.highWatermark, out.lastStable, out.logStart = got.HighWatermark, got.LastStable, got.LogStart
+	if err != nil {
+		out.code, f.failed = codeOf(err), f.failed || !errors.Is(err, replica.ErrMoving)
+		return sc.Err()
+	}
+	if got.Records != nil {
+		f.take(got.Records, out)
+		f.bytes += out.size
+	}
+	return nil
+}

@@ -1,0 +1,36 @@
+package kafka
+
+import "github.com/weirmq/weir/broker/group"
+
+// groupCodes maps what a group answers to the code a client understands.
+//
+// A full state is INVALID_COMMIT_OFFSET_SIZE, as in Kafka when the coordinator's log refuses a commit for its size:
+// clients tell the application at once. They would repeat a COORDINATOR_NOT_AVAILABLE until they time out, and only an
+// operator can make room.
+var groupCodes = map[group.Kind]Code{
+	group.OK:                    codeNone,
+	group.MemberIDRequired:      codeMemberIDRequired,
+	group.UnknownMember:         codeUnknownMemberID,
+	group.FencedInstance:        codeFencedInstanceID,
+	group.IllegalGeneration:     codeIllegalGeneration,
+	group.RebalanceInProgress:   codeRebalanceInProgress,
+	group.InconsistentProtocol:  codeInconsistentGroupProtocol,
+	group.InvalidSessionTimeout: codeInvalidSessionTimeout,
+	group.InvalidGroupID:        codeInvalidGroupID,
+	group.GroupFull:             codeGroupMaxSizeReached,
+	group.NotAvailable:          codeCoordinatorNotAvailable,
+	group.NotCoordinator:        codeNotCoordinator,
+	group.MetadataTooLarge:      codeOffsetMetadataTooLarge,
+	group.RecordTooLarge:        codeMessageTooLarge,
+	group.StateFull:             codeInvalidCommitOffsetSize,
+	group.NonEmpty:              codeNonEmptyGroup,
+	group.NotFound:              codeGroupIDNotFound,
+}
+
+// groupCode returns the code for k; an unknown kind is a bug and shows as one.
+func groupCode(k group.Kind) Code {
+	if c, ok := groupCodes[k]; ok {
+		return c
+	}
+	return codeUnknownServerError
+}

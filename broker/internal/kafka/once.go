@@ -1,0 +1,28 @@
+package kafka
+
+import "slices"
+
+// once drops from list what repeats an earlier element, by its key: a request is answered once for each thing it
+// names, as Kafka answers it, and not as often as it repeats ten bytes that a megabyte is answered for.
+func once[T any, K comparable](list []T, key func(*T) K) []T {
+	seen := make(map[K]struct{}, len(list))
+	return slices.DeleteFunc(list, func(x T) bool {
+		k := key(&x)
+		_, known := seen[k]
+		seen[k] = struct{}{}
+		return known
+	})
+}
+
+// topicRef is how a request names a topic: by name or by id.
+type topicRef struct {
+	name string
+	id   [16]byte
+}
+
+func refOf(name *string, id [16]byte) topicRef {
+	if name == nil {
+		return topicRef{id: id}
+	}
+	return topicRef{name: *name}
+}

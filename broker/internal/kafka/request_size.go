@@ -1,0 +1,137 @@
+package kafka
+
+import (
+	"encoding/binary"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/weirmq/weir/broker/batch"
+)
+
+const (
+	// emptyProduced is how many topics and partitions a Produce request may name without any records for them.
+	emptyProduced = 64
+	// producedMax bounds them in any request: more than clients have, and 40 MB once they are decoded.
+	producedMax = 1 << 17
+)
+
+// skimmer steps through a request's body and keeps nothing of it. After the first step past the end bad is set, and
+// everything reads as zero.
+type skimmer struct {
+	p        []byte
+	flexible bool // KIP-482: compact lengths, tags
+	bad      bool
+	things   int // elements of lists, and tags: each takes memory of its own once it is decoded
+	most     int // more of them are bad
+}
+
+func (s *skimmer) fail() { s.bad, s.p = true, nil }
+
+func (s *skimmer) skip(n int) {
+	if n > len(s.p) {
+		s.fail()
+		return
+	}
+	s.p = s.p[max(0, n):] // what is not there has a length of -1
+}
+
+func (s *skimmer) uvarint() int {
+	v, n := binary.Uvarint(s.p)
+	if n <= 0 || v > 1<<32-1 {
+		s.fail()
+		return 0
+	}
+	s.p = s.p[n:]
+	return int(v)
+}
+
+// length is that of a string (size 2), of bytes or a list (size 4); below 0 for none.
+func (s *skimmer) length(size int) int {
+	if s.flexible {
+		return s.uvarint() - 1
+	}
+	p := s.p
+	if s.skip(size); s.bad {
+		return 0
+	}
+	if size == 2 {
+		return int(int16(binary.BigEndian.Uint16(p)))
+	}
+	return int(int32(binary.BigEndian.Uint32(p)))
+}
+
+// count takes note of n things that come next. Each takes a byte at least.
+func (s *skimmer) count(n int) {
+	if s.things += n; n > len(s.p) || s.things > s.most {
+		s.fail()
+	}
+}
+
+// walk steps over fields, which are not the end of their structure.
+func (s *skimmer) walk(fields []field) {
+	for i := range fields {
+		switch f := &fields[i]; f.kind {
+		case 0:
+			s.skip(f.size)
+		case 's':
+			s.skip(s.length(2))
+		case 'b':
+			s.skip(s.length(4))
+		default:
+			n := max(0, s.length(4))
+			for s.count(n); n > 0 && !s.bad; n-- {
+				s.walk(f.list)
+				if f.kind == '[' {
+					s.tags(0)
+				}
+			}
+		}
+	}
+}
+
+// tags steps over the tags at the end of a structure. The one with number 1 is a structure itself, with so many bytes
+// before its own tags, unless inside is 0.
+func (s *skimmer) tags(inside int) {
+	if !s.flexible {
+		return
+	}
+	n := s.uvarint()
+	for s.count(n); n > 0 && !s.bad; n-- {
+		tag, size := s.uvarint(), s.uvarint()
+		if tag == 1 && inside > 0 && size <= len(s.p) {
+			within := skimmer{p: s.p[:size], flexible: true, most: s.most}
+			within.skip(inside)
+			within.tags(0)
+			s.bad = s.bad || within.bad
+		}
+		s.skip(size)
+	}
+}
+
+// replicaState is how many bytes a Fetch request says of a follower before the tags of that.
+const replicaState = 12
+
+// check refuses a body that cannot be decoded, or costs too much. The decoder takes one tag after the other where
+// nothing comes any more, up to the four billion that may be announced. And a Produce request may be large for the sake
+// of its records only: what it names is decoded, has an outcome and is answered, which takes some 300 bytes for each
+// partition, and naming one takes six. One with records takes a batch.
+func (c *call) check(body []byte) error {
+	s := skimmer{p: body, flexible: c.req.IsFlexible(), most: len(body)}
+	inside := 0
+	switch c.key {
+	case 0: // each partition may have a topic of its own
+		s.most = min(producedMax, emptyProduced+2*len(body)/batch.HeaderSize)
+	case 1:
+		inside = replicaState
+	}
+	s.walk(c.api.layouts[c.version-c.api.min])
+	s.tags(inside)
+	switch {
+	case s.things > s.most:
+		return hangUp("%s v%d request of %d bytes has at least %d elements; the limit is %d",
+			kmsg.NameForKey(c.key), c.version, len(body), s.things, s.most)
+	case s.bad:
+		return hangUp("%s v%d request is truncated", kmsg.NameForKey(c.key), c.version)
+	}
+	return nil
+}

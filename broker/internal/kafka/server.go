@@ -1,0 +1,183 @@
+package kafka
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/weirmq/weir/broker/internal/admin"
+	"github.com/weirmq/weir/broker/internal/coordinator"
+	"github.com/weirmq/weir/broker/internal/replica"
+	"github.com/weirmq/weir/broker/internal/session"
+	"github.com/weirmq/weir/broker/internal/stats"
+	"github.com/weirmq/weir/broker/internal/supervisor"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/wal"
+)
+
+// Config is the protocol part of broker.Config, which documents the fields.
+type Config struct {
+	Listen        string
+	AutoCreate    bool
+	Partitions    int32
+	RequestMemory int64
+	Slabs         *wal.SlabPool
+}
+
+// Backend holds the services that handlers call.
+type Backend struct {
+	Member     *session.Member
+	Topics     *replica.Topics
+	Partitions *replica.Partitions
+	Groups     *coordinator.Groups
+	Admin      *admin.Admin
+}
+
+// Server accepts Kafka connections and responds to their requests.
+type Server struct {
+	Backend
+	h        host.Host
+	cfg      Config
+	sup      *supervisor.Supervisor
+	counters *stats.Counters
+	apis     []api // what is served; the handlers reach the table through it
+	listener host.Listener
+	producer session.ProducerIDs
+
+	requestMemory host.Semaphore
+	largeRequests host.Semaphore // half of requestMemory, for those that are still read
+	buffers       buffers
+	responders    responders
+	copies        copyMemory
+
+	mu     host.Mutex // guards the fields below
+	conns  map[uint64]*conn
+	lastID uint64    // of a connection
+	idle   host.Cond // signalled when conns becomes empty
+}
+
+// connectionsMax bounds the open connections; past it a new one is closed at once.
+const (
+	// connectionsMax bounds the open connections; past it a new one is closed at once.
+	connectionsMax = 50_000
+	acceptRetry    = 100 * time.Millisecond
+	// drainMax bounds how long Drain waits for clients that have requests in work.
+	drainMax = 2 * time.Second
+)
+
+// NewServer returns a server that does not listen yet.
+func NewServer(sup *supervisor.Supervisor, cfg Config, backend Backend, counters *stats.Counters) *Server {
+	h := sup.Host
+	s := &Server{Backend: backend, h: h, cfg: cfg, sup: sup, counters: counters, apis: apis, conns: map[uint64]*conn{}}
+	s.mu.Init(h)
+	s.idle.Init(h, &s.mu)
+	s.requestMemory.Init(h, cfg.RequestMemory)
+	s.largeRequests.Init(h, cfg.RequestMemory/2)
+	s.buffers.hugeBytes = int(cfg.RequestMemory / 4)
+	s.copies.most = max(cfg.RequestMemory/4, copiedBytesMax)
+	s.producer.Init(s.Member)
+	s.responders.init(h)
+	return s
+}
+
+// Listen binds the listener. Clients that connect wait until Accept runs.
+func (s *Server) Listen() (err error) {
+	if s.listener, err = s.h.Network().Listen(s.cfg.Listen); err != nil {
+		return fmt.Errorf("listen for Kafka clients on %s: %w; is another server running? (--listen)", s.cfg.Listen, err)
+	}
+	return nil
+}
+
+// Addr is where the broker listens.
+func (s *Server) Addr() string { return s.listener.Addr() }
+
+// Accept serves new connections until the listener closes.
+func (s *Server) Accept(sc *host.Scope) error {
+	for {
+		nc, err := s.listener.Accept(sc)
+		if err != nil {
+			if s.sup.Draining() || sc.Err() != nil || errors.Is(err, host.ErrClosed) {
+				return nil
+			}
+			s.h.Log().Warn("failed to accept connection", "error", err)
+			if err := s.h.Sleep(sc, acceptRetry); err != nil {
+				return nil
+			}
+			continue
+		}
+		if s.counters.Connections.Load() >= connectionsMax {
+			s.h.Log().Warn("connection refused", "client", nc.Peer().Addr,
+				"reason", "too many connections", "limit", connectionsMax)
+			_ = nc.Close()
+			continue
+		}
+		s.counters.Connections.Add(1)
+		s.h.Go(s.sup.Root, "broker.read", func(sc *host.Scope) { s.serve(sc, nc) })
+	}
+}
+
+func (s *Server) addConn(c *conn) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.lastID++
+	c.id = s.lastID
+	s.conns[c.id] = c
+}
+
+func (s *Server) dropConn(c *conn) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if _, ok := s.conns[c.id]; ok {
+		delete(s.conns, c.id)
+		s.counters.Connections.Add(-1)
+		if len(s.conns) == 0 {
+			s.idle.Broadcast()
+		}
+	}
+}
+
+// Drain ends every connection's reading, waits for the answers in work, and cuts off the rest.
+func (s *Server) Drain(sc *host.Scope) {
+	_ = s.listener.Close()
+	until := s.h.Now().Add(drainMax)
+	for _, c := range s.openConns() {
+		c.drain(until)
+	}
+	s.awaitIdle(sc, until)
+	s.cutConns()
+}
+
+// cutConns ends every connection as it is.
+func (s *Server) cutConns() {
+	for _, c := range s.openConns() {
+		c.cancel()
+		_ = c.nc.Close()
+	}
+}
+
+// openConns returns the open connections, oldest first.
+func (s *Server) openConns() []*conn {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	list := make([]*conn, 0, len(s.conns))
+	for _, c := range s.conns {
+		list = append(list, c)
+	}
+	slices.SortFunc(list, func(x, y *conn) int { return cmp.Compare(x.id, y.id) })
+	return list
+}
+
+func (s *Server) awaitIdle(sc *host.Scope, until host.Time) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for len(s.conns) > 0 && s.idle.Wait(sc, until) == nil {
+	}
+}
+
+// Close closes the listener and every connection without waiting.
+func (s *Server) Close() {
+	_ = s.listener.Close()
+	s.cutConns()
+}

@@ -1,0 +1,93 @@
+package kafka
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/weirmq/weir/broker/internal/admin"
+	"github.com/weirmq/weir/broker/internal/session"
+	"github.com/weirmq/weir/broker/internal/topicconfig"
+	"github.com/weirmq/weir/host"
+)
+
+// configResource names a topic, a broker or another holder of settings in a request.
+type configResource struct {
+	kind kmsg.ConfigResourceType
+	name string
+}
+
+// alteration is one resource of an AlterConfigs or IncrementalAlterConfigs request, and its outcome.
+type alteration struct {
+	configResource
+	changes []topicconfig.Change
+	replace bool // the changes start from the defaults
+
+	code    Code
+	message *string
+}
+
+func (a *alteration) fail(code Code, message string) { a.code, a.message = code, &message }
+
+func (a *alteration) add(op topicconfig.Operation, name string, value *string) {
+	switch {
+	case op < topicconfig.Set || op > topicconfig.Subtract:
+		a.fail(codeInvalidRequest, fmt.Sprintf("unknown operation %d for setting %.100q", op, name))
+	case op == topicconfig.Delete:
+		a.changes = append(a.changes, topicconfig.Change{Op: op, Name: name})
+	case value == nil:
+		a.fail(codeInvalidRequest, fmt.Sprintf("setting %.100q has a null value", name))
+	default:
+		a.changes = append(a.changes, topicconfig.Change{Op: op, Name: name, Value: *value})
+	}
+}
+
+// alterConfigs carries out the alterations concurrently and records the outcome in each.
+func alterConfigs(s *Server, sc *host.Scope, list []alteration, validateOnly bool) {
+	sc, cancel := s.within(sc, 0)
+	defer cancel()
+	stale := s.Topics.CatchUp(sc) != nil
+	count := map[configResource]int{}
+	for i := range list {
+		count[list[i].configResource]++
+	}
+	var valid []*alteration
+	for i := range list {
+		a := &list[i]
+		distinct := once(slices.Clone(a.changes), func(c *topicconfig.Change) string { return c.Name })
+		switch nameErr := admin.CheckTopicName(a.name); {
+		case a.code != codeNone:
+		case count[a.configResource] > 1:
+			a.fail(codeInvalidRequest, "the request names this resource more than once")
+		case len(distinct) < len(a.changes):
+			a.fail(codeInvalidRequest, "the request names a setting more than once")
+		case a.kind == resourceBroker && a.onlyDeletes():
+			// There is nothing to delete. Kafka's reassignment tool clears broker throttles this way.
+		case a.kind != resourceTopic:
+			a.fail(codeInvalidRequest, "only topic settings can be altered; for broker settings see weir server --help")
+		case nameErr != nil:
+			a.fail(codeInvalidTopic, nameErr.Error())
+		case stale:
+			a.fail(codeRequestTimedOut, "the controllers did not respond; nothing was changed")
+		case !s.Member.HasStorageLevel():
+			a.fail(codeUnsupportedVersion, session.NeedsUpgrade("altering topic settings"))
+		default:
+			a.fail(codeRequestTimedOut, "the request timed out; nothing was changed") // until its turn comes
+			valid = append(valid, a)
+		}
+	}
+	_ = s.sup.Each(sc, len(valid), func(sc *host.Scope, i int) error { // each records its own failure
+		a := valid[i]
+		a.code, a.message = codeNone, nil
+		change := admin.ConfigChange{Topic: a.name, Changes: a.changes, Replace: a.replace}
+		if err := s.Admin.AlterConfig(sc, change, validateOnly); err != nil {
+			a.fail(describeError(err))
+		}
+		return nil
+	})
+}
+
+func (a *alteration) onlyDeletes() bool {
+	return !slices.ContainsFunc(a.changes, func(c topicconfig.Change) bool { return c.Op != topicconfig.Delete })
+}

@@ -1,0 +1,206 @@
+package replica
+
+import (
+	"errors"
+
+	"github.com/weirmq/weir/broker/batch"
+	"github.com/weirmq/weir/broker/partition"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/invariant"
+	"github.com/weirmq/weir/internal/mutant"
+	"github.com/weirmq/weir/internal/probe"
+	"github.com/weirmq/weir/stream"
+	"github.com/weirmq/weir/wal"
+)
+
+// Append adds one record batch to a partition: call Prepare and, if it succeeds, Submit. The caller owns the value, so
+// that an append allocates nothing, and must not copy or reuse it. It is the stream's draft of the entry.
+type Append struct {
+	Done Completion
+	// NoWait fails the append at once while the partition moves, instead of once the next leader is known.
+	NoWait bool
+
+	size    int32 // of the batch, once placed
+	part    *Partition
+	data    batch.Batch // aliases the caller's bytes until Submit returns
+	refused error       // why the partition does not take it, as far as this broker knows
+
+	base, end, appendTime int64 // once placed or known as a duplicate
+}
+
+// Completion receives the outcome of an Append, once.
+type Completion interface {
+	// Complete may run under the locks of the WAL and the partition. It must not block or call into this package.
+	// A nil error means that the batch is durable and the broker held its fence and lease afterwards (rule 6).
+	Complete(Appended, error)
+}
+
+// Appended tells where a batch is in the log. A field that is unknown or does not apply is -1.
+type Appended struct {
+	Base       int64
+	AppendTime int64 // Unix milliseconds, if the broker stamped the records
+	LogStart   int64
+}
+
+var errNotAppended = errors.New("broker: completed without an append")
+
+// unpackedMax is how many times its size a batch may unpack to whose largest timestamp is looked for.
+const unpackedMax = 32
+
+// Prepare checks a batch for p against the format and the topic's settings, and may rewrite its timestamps. If it
+// reports false, the append has completed with an error.
+func (a *Append) Prepare(p *Partition, records []byte, rules batch.Rules) bool {
+	limits := p.limits()
+	rules.MaxBytes = limits.MaxBatchBytes
+	data, err := batch.Verify(records, rules)
+	if err != nil {
+		a.fail(classify(ErrInvalidRecords, err))
+		return false
+	}
+	if a.part = p; limits.ChecksRecords() {
+		if err := p.ps.records.check(data, &limits.Config, p.ps.h.Wall().UnixMilli()); err != nil {
+			a.reject(err)
+			return false
+		}
+	}
+	if limits.LogAppendTime {
+		data.SetLogAppendTime(p.ps.h.Wall().UnixMilli())
+	} else if data.MaxTimestamp() < data.BaseTimestamp() {
+		batch.NewDecoder(unpackedMax * len(data)).MendMaxTimestamp(data)
+	}
+	a.data = data
+	return true
+}
+
+// Submit deduplicates the batch, assigns its offsets and copies it into the WAL. It blocks while the WAL has no room,
+// but not past until, and does not wait for durability.
+func (a *Append) Submit(sc *host.Scope, until host.Time) {
+	ps, size := a.part.ps, int64(len(a.data))
+	err := a.part.Stream.Append(sc, until, a)
+	defer func() { a.data = nil }() // the request's buffer is reused
+	switch {
+	case err == nil:
+		ps.counters.ProduceBatch.Add(1)
+		ps.counters.ProduceBytes.Add(size)
+	case errors.Is(err, errNotAppended): // Place settled it, or a duplicate waits
+		if a.refused != nil {
+			a.refuse(ps, sc)
+		}
+	case errors.Is(err, stream.ErrClosed):
+		a.part.turnAway(a, err)
+	case errors.Is(err, host.ErrTimeout):
+		probe.Hit(probe.BrokerAppendTimedOut)
+		ps.skipped.note(a.part.destination(), a.data, ps.h.Now())
+		a.fail(Explain(ErrTimeout, "timed out waiting for WAL space; nothing was appended"))
+	case errors.Is(err, wal.ErrTooLarge):
+		a.fail(Explain(batch.ErrTooLarge, err.Error()))
+	case errors.Is(err, host.ErrCancelled), errors.Is(err, host.ErrKilled):
+		a.fail(ErrNotLeader)
+	default:
+		a.fail(Explain(ErrStorage, "nothing was appended: "+err.Error()))
+	}
+}
+
+// refuse tells what the partition's state has against the batch, if the partition is still this broker's: what a
+// producer sent to the next owner since is not known here, and would look like a gap in its sequences (rule 28).
+func (a *Append) refuse(ps *Partitions, sc *host.Scope) {
+	if !ps.storage.HoldsFence(sc) && !mutant.On(mutant.RefusedByZombie) {
+		probe.Hit(probe.BrokerRefusalUnsure)
+		a.fail(ErrNotLeader)
+		return
+	}
+	a.reject(a.refused)
+}
+
+// Size implements stream.Draft.
+func (a *Append) Size() int { return len(a.data) }
+
+// Place implements stream.Draft: it judges the batch, gives it its offsets and copies it. It runs under
+// the WAL's lock.
+func (a *Append) Place(dst []byte) (stream.Meta, error) {
+	p := a.part
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.closed != nil {
+		probe.Hit(probe.BrokerProduceToClosed)
+		p.shutLocked(a)
+		return stream.Meta{}, errNotAppended
+	}
+	d, err := p.log.Check(a.data)
+	if err == nil && d.Duplicate {
+		p.duplicateLocked(a, d)
+		return stream.Meta{}, errNotAppended
+	}
+	if p.leaving && !mutant.On(mutant.SealNotFinal) {
+		p.parkLocked(a, err == nil && d.Unknown)
+		return stream.Meta{}, errNotAppended
+	}
+	if err == nil && d.Unknown {
+		err = p.ps.skipped.admits(p, a.data, p.ps.h.Now())
+	}
+	if err != nil {
+		a.refused = err
+		return stream.Meta{}, errNotAppended
+	}
+	a.base, a.end, a.appendTime = d.Base, d.End, d.LogAppendTime
+	a.size = int32(copy(dst, a.data))
+	placed := batch.Batch(dst)
+	if _, err = p.log.Append(placed); err != nil {
+		invariant.Fail(invariant.LogOrder, "append of a batch that was checked: %v", err)
+	}
+	return stream.Meta{Base: a.base, Count: uint32(placed.Count()), MaxTimestamp: placed.MaxTimestamp()}, nil
+}
+
+// duplicateLocked answers an append of what is in the log already, or has it wait for its original; p.mu is held.
+func (p *Partition) duplicateLocked(a *Append, d partition.Decision) {
+	a.base, a.end, a.appendTime = d.Base, d.End, d.LogAppendTime
+	p.ps.counters.Duplicates.Add(1)
+	if p.log.HighWatermark() >= a.end || mutant.On(mutant.DuplicateEarly) {
+		a.succeed(p.log.LogStart())
+		return
+	}
+	probe.Hit(probe.BrokerDuplicateWaits)
+	p.dups = append(p.dups, a)
+}
+
+// Durable implements stream.Draft: the ack condition holds, or the outcome is unknown for good.
+func (a *Append) Durable(err error) {
+	p := a.part
+	if err != nil && mutant.On(mutant.FailedAppendStaysOpen) {
+		a.fail(ErrNotLeader)
+		return
+	}
+	if err != nil {
+		probe.Hit(probe.BrokerAppendUnknown)
+		p.Close(ErrStorage)
+		a.fail(classify(ErrUnknownOutcome, err))
+		return
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.log.Durable(a.end)
+	p.appended += int64(a.size)
+	p.wakeLocked()
+	a.succeed(p.log.LogStart())
+	kept := p.dups[:0]
+	for _, d := range p.dups {
+		if d.end <= a.end {
+			d.succeed(p.log.LogStart())
+		} else {
+			kept = append(kept, d)
+		}
+	}
+	clear(p.dups[len(kept):])
+	p.dups = kept
+}
+
+func (a *Append) succeed(logStart int64) {
+	a.Done.Complete(Appended{a.base, a.appendTime, logStart}, nil)
+}
+
+func (a *Append) fail(err error) { a.Done.Complete(Appended{-1, -1, -1}, err) }
+
+// reject fails a batch that breaks a rule of the topic or the partition.
+func (a *Append) reject(err error) {
+	a.Done.Complete(Appended{-1, -1, a.part.logStartOffset()}, classify(ErrInvalidRecords, err))
+}

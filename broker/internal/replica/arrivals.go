@@ -1,0 +1,129 @@
+package replica
+
+import (
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/probe"
+	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/stream"
+)
+
+// Lookup returns partition n of t if it is open here. If it is about to open, arriving says since when, and Await can
+// wait for it; otherwise arriving is 0.
+func (ts *Topics) Lookup(t *Topic, n int32) (p *Partition, arriving host.Time, err error) {
+	if p, err = t.partition(n); err != nil {
+		if arriving = ts.arrives(t, n); arriving == 0 {
+			p, err = t.partition(n) // its opening may have ended in between
+		}
+	}
+	return p, arriving, err
+}
+
+// Await is partition n of t once it is open, if it is about to be: a request waits for that, but not past until.
+// For all its partitions that is at most ArrivalWait after it came, or after the records for the others were appended.
+func (ts *Topics) Await(sc *host.Scope, t *Topic, n int32, until host.Time) (*Partition, error) {
+	p, err := t.partition(n)
+	if err == nil || ts.arrives(t, n) == 0 {
+		return p, err
+	}
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
+	for {
+		now := ts.index.byID[t.ID]
+		if now == nil || now.Deleting {
+			return nil, ErrUnknownPartition
+		}
+		if p, err = now.partition(n); err == nil {
+			return p, err
+		}
+		since := ts.arrives(now, n)
+		if since == 0 {
+			return p, err
+		}
+		wait := min(until, since.Add(ArrivalWait))
+		if ts.h.Now() >= wait {
+			return nil, ErrNotLeader
+		}
+		probe.Hit(probe.BrokerRequestParked)
+		if ts.follows.Wait(sc, wait) != nil {
+			return nil, ErrNotLeader
+		}
+	}
+}
+
+// arrives returns since when partition n of t is being opened here, or about to be; 0 if it is not.
+func (ts *Topics) arrives(t *Topic, n int32) host.Time {
+	if !t.Has(n) || t.Internal {
+		return 0
+	}
+	ref := &t.Partitions[n]
+	if p := ref.Replica; p != nil {
+		if p.IsOpen() || p.IsBroken() || p.isClosed() {
+			return 0
+		}
+		return p.since
+	}
+	id := stream.ID(ref.stream)
+	if since := ts.handovers.Received(id, ref.LeaderEpoch, ts.member.NodeID); since != 0 {
+		return since
+	}
+	ts.comingMu.Lock()
+	defer ts.comingMu.Unlock()
+	if c, known := ts.coming[id]; known && c.epoch >= ref.LeaderEpoch {
+		return c.since
+	}
+	return 0
+}
+
+// noteMoves remembers which partitions are about to come here, as of an index of metadata.
+func (ts *Topics) noteMoves(moves []metadata.Move, index uint64) {
+	applied := ts.appliedIndex()
+	ts.comingMu.Lock()
+	defer ts.comingMu.Unlock()
+	for id, c := range ts.coming {
+		if c.index < applied { // the index that requests use shows what became of it
+			delete(ts.coming, id)
+		}
+	}
+	for _, m := range moves {
+		if !m.Nobody && m.To == ts.member.NodeID && m.ToEpoch == ts.member.Epoch {
+			id, since := stream.ID(m.Stream), ts.h.Now()
+			if c, known := ts.coming[id]; known && c.epoch == m.LeaderEpoch {
+				since = c.since
+			}
+			ts.coming[id] = arrival{epoch: m.LeaderEpoch, index: index, since: since}
+		}
+	}
+}
+
+// arrival is a range that was about to be followed by one of this broker when metadata was at index.
+type arrival struct {
+	epoch int32
+	index uint64
+	since host.Time // when this broker first saw it
+}
+
+// arrived wakes the requests that wait for a partition to open.
+func (ts *Topics) arrived() {
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
+	ts.followedLocked()
+}
+
+// followedLocked wakes whoever waits for what requests see to change; mu is held.
+func (ts *Topics) followedLocked() {
+	ts.follows.Broadcast()
+	ts.arrivals.wake()
+}
+
+// watchArrivals has w woken when a partition has opened.
+func (ts *Topics) watchArrivals(w *fetchWaiter) {
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
+	ts.arrivals.add(w)
+}
+
+func (ts *Topics) unwatchArrivals(w *fetchWaiter) {
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
+	ts.arrivals.remove(w)
+}

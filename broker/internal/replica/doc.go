@@ -1,0 +1,23 @@
+// Package replica serves the partitions that a broker leads, independently of any wire protocol.
+//
+// # For front ends
+//
+// [Topics] finds topics and partitions. [Append] deduplicates a batch, assigns its offsets and reports when it is
+// durable. [Consumer.Fetch] runs [Fetch.Read] and [Fetch.Watch]. [Partitions] finds offsets and deletes records.
+// These operations check the fence themselves and return the errors in errors.go.
+//
+// # Lifecycle
+//
+// The [Manager] follows metadata and creates a [Replica] for each range that this broker leads:
+//
+//	opening ─▶ open ─▶ drained ─▶ sealed ─▶ yielded ─▶ closed
+//	   └──▶ broken: the stream is unreadable
+//
+// A replica can close in any phase. The topic's [Kind] supplies the [Machine] that holds the state: a [Partition] for
+// records, or a coordinator. A new coordinator implements these two interfaces and gets failover, moves and shutdown.
+//
+// # Concurrency
+//
+// A Topic is immutable. An Append, a Consumer and a Fetch belong to one task; everything else is safe for concurrent
+// use. Package broker documents the lock order.
+package replica

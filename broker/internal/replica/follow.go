@@ -1,0 +1,226 @@
+package replica
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/weirmq/weir/broker/internal/topicconfig"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/mutant"
+	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/stream"
+)
+
+// follow keeps the broker's topics in step with metadata: it opens the partitions that this broker is to
+// lead, closes those of topics marked for deletion and confirms that, and forgets what is gone.
+func (mgr *Manager) follow(sc *host.Scope) error {
+	seen := mgr.topics.appliedIndex()
+	for {
+		index, err := mgr.meta.Wait(sc, seen, 0)
+		if err != nil {
+			return nil // watch sees it too
+		}
+		if err := mgr.followOnce(sc, index); err != nil {
+			if sc.Err() == nil && !mgr.sup.Draining() { // a stop closes the WAL under a partition that is being opened
+				mgr.sup.Fail(err)
+			}
+			return nil
+		}
+		seen = index
+	}
+}
+
+// followOnce brings the broker to the state of metadata at index or later. What metadata says did not change
+// since the last time is not looked at: most commands commit objects, and few topics change at a time.
+func (mgr *Manager) followOnce(sc *host.Scope, index uint64) error {
+	var changed []seenTopic
+	var absent []metadata.UUID
+	var all bool
+	leaving := mgr.topics.leavingTopics()
+	shape := mgr.shape
+	mgr.meta.Read(func(s *metadata.State) {
+		index, _ = s.Index()
+		if shape = s.Shape(); shape > mgr.shape {
+			changed, absent, all = look(s, mgr.shape)
+		}
+	})
+	if shape == mgr.shape && len(leaving) == 0 {
+		mgr.sup.MarkStarted()
+		mgr.topics.advance(index)
+		return nil
+	}
+	mgr.sup.InjectDelay(sc, "broker.follow.late")
+	c := &change{index: index}
+	for i := range changed {
+		mgr.buildTopic(&changed[i], c)
+	}
+	if mutant.On(mutant.MapRange) {
+		c.openings = mutant.MapOrder(c.openings)
+	}
+	c.gone = mgr.gone(c.next, absent, all)
+	if err := mgr.schedule.apply(sc, c); err != nil {
+		return err
+	}
+	mgr.shape = shape
+	for _, t := range mgr.topics.leavingTopics() {
+		if err := mgr.schedule.delete(sc, t); err != nil {
+			return err
+		}
+	}
+	mgr.dropGone(c.gone)
+	return nil
+}
+
+// seenTopic is what one look at metadata shows of a topic.
+type seenTopic struct {
+	metadata.Topic
+	parts []metadata.Partition
+	why   []string  // by partition: why it cannot be served, or ""
+	left  []remains // by partition: what can be read nevertheless
+	homes []int32   // by partition: the broker whose WAL its last range is on
+}
+
+// look returns what metadata shows of the topics that have changed since an index, and the ids of those that changed
+// and are not there. all says that it shows all topics.
+func look(s *metadata.State, since uint64) (changed []seenTopic, absent []metadata.UUID, all bool) {
+	ids, all := s.Reshaped(since)
+	for _, id := range ids {
+		if t, ok := s.Topic(id); ok {
+			changed = append(changed, seeTopic(s, t))
+		} else {
+			absent = append(absent, id)
+		}
+	}
+	return changed, absent, all
+}
+
+// seeTopics shows all topics.
+func seeTopics(s *metadata.State) []seenTopic {
+	topics := s.Topics()
+	list := make([]seenTopic, len(topics))
+	for i, t := range topics {
+		list[i] = seeTopic(s, t)
+	}
+	return list
+}
+
+func seeTopic(s *metadata.State, t metadata.Topic) seenTopic {
+	n := len(t.Streams)
+	seen := seenTopic{Topic: t, parts: make([]metadata.Partition, n), why: make([]string, n), left: make([]remains, n),
+		homes: make([]int32, n)}
+	for p, id := range t.Streams {
+		v, _ := s.Partition(t.ID, int32(p))
+		seen.parts[p] = v
+		if w, ok := s.WAL(v.WAL); ok {
+			seen.homes[p] = w.Broker
+		}
+		if v.Holed {
+			if st, ok := s.Stream(id); ok {
+				seen.why[p], seen.left[p] = holeText(st), belowHole(&st)
+			}
+		}
+	}
+	return seen
+}
+
+// holeText says why a stream's last range is offline.
+func holeText(st metadata.Stream) string {
+	for i := len(st.Holes) - 1; i >= 0; i-- {
+		if h := st.Holes[i]; !h.Accepted {
+			return h.Why
+		}
+	}
+	return "lost offsets were recorded"
+}
+
+// buildTopic adds the broker's copy of a topic to c, keeping the replicas it serves already.
+func (mgr *Manager) buildTopic(seen *seenTopic, c *change) {
+	t := &Topic{
+		Name: seen.Name, ID: seen.ID, Internal: mgr.kindOf(seen.Name) != mgr.records, Deleting: seen.Deleting,
+		Configs: seen.Configs, Partitions: make([]Assignment, len(seen.parts)),
+		config: topicConfig{topicconfig.Resolve(seen.Configs, mgr.topics.Defaults), seen.ConfigVersion},
+	}
+	before := mgr.topics.ByID(seen.ID)
+	for i := range seen.parts {
+		v := &seen.parts[i]
+		ref := &t.Partitions[i]
+		*ref = Assignment{stream: v.Stream, Leader: -1, LeaderEpoch: v.LeaderEpoch, Home: seen.homes[i],
+			Offline: seen.why[i], remains: seen.left[i], givenUp: v.GivenUp}
+		if v.Owned {
+			ref.Leader = v.Owner
+		}
+		mine := ref.Offline == "" && mgr.leads(v)
+		if before != nil && i < len(before.Partitions) {
+			was := &before.Partitions[i]
+			same, keep := mgr.schedule.continues(was, v)
+			if keep {
+				ref.Replica = was.Replica
+			} else if was.Replica != nil {
+				c.leavers = append(c.leavers, was.Replica)
+			}
+			if p := ref.Replica.partition(); p != nil && before.config != t.config {
+				p.setConfig(t.config)
+			}
+			if was.Broken && same && was.givenUp == v.GivenUp {
+				ref.Offline, ref.Broken = cmp.Or(was.Offline, ref.Offline), true
+				ref.remains = remains{logStart: v.LogStart, end: was.remains.end}
+				mine = false
+			}
+		}
+		if mine && ref.Replica == nil && !t.Deleting {
+			ref.Replica = mgr.newReplica(t, int32(i), v)
+			c.openings = append(c.openings, ref.Replica)
+		}
+	}
+	c.next = append(c.next, t)
+}
+
+// leads reports whether this broker is to serve a partition, from its WAL.
+func (mgr *Manager) leads(v *metadata.Partition) bool {
+	owned := v.Owned && v.Owner == mgr.member.NodeID && v.OwnerEpoch == mgr.member.Epoch || mgr.seizes(v)
+	return owned && v.WAL == metadata.UUID(mgr.storage.WALID)
+}
+
+func (mgr *Manager) newReplica(t *Topic, index int32, v *metadata.Partition) *Replica {
+	r := &Replica{topic: t.ID, name: t.Name, kind: mgr.kindOf(t.Name), Index: index, ID: stream.ID(v.Stream),
+		Epoch: v.LeaderEpoch, Start: v.Start, logStart: v.LogStart, givenUp: v.GivenUp, since: mgr.h.Now()}
+	r.openMu.Init(mgr.h)
+	r.opened.Init(mgr.h)
+	r.Machine = r.kind.NewMachine(t, r)
+	return r
+}
+
+// gone returns by name the topics that requests see and that are not there any more: those of absent, and those that
+// are not among next when that has all there are.
+func (mgr *Manager) gone(next []*Topic, absent []metadata.UUID, all bool) []*Topic {
+	var list []*Topic
+	if !all {
+		for _, id := range absent {
+			if t := mgr.topics.ByID(id); t != nil {
+				list = append(list, t)
+			}
+		}
+		slices.SortFunc(list, compareTopics)
+		return list
+	}
+	kept := make(map[metadata.UUID]bool, len(next))
+	for _, t := range next {
+		kept[t.ID] = true
+	}
+	for _, t := range mgr.topics.All() {
+		if !kept[t.ID] {
+			list = append(list, t)
+		}
+	}
+	return list
+}
+
+// dropGone forgets the streams of topics that are not there any more.
+func (mgr *Manager) dropGone(gone []*Topic) {
+	for _, t := range gone {
+		delete(mgr.deleting, t.ID)
+		for i := range t.Partitions {
+			mgr.storage.Engine.Drop(stream.ID(t.Partitions[i].stream))
+		}
+	}
+}

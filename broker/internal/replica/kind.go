@@ -1,0 +1,54 @@
+package replica
+
+import (
+	"github.com/weirmq/weir/broker/internal/storage"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/stream"
+)
+
+// Kind says what the streams of a topic hold: records, or the log of a coordinator. The Manager opens, moves and closes
+// all kinds in the same way.
+type Kind interface {
+	// NewMachine returns the machine of a replica of t that is about to open.
+	NewMachine(t *Topic, r *Replica) Machine
+	// NewShadow restores the state that checkpoints are built from, at an offset. A nil state is the empty one.
+	NewShadow(at int64, state []byte) (stream.Shadow, error)
+	// ForgetTopic durably drops what the machines of this kind store about a deleted topic.
+	ForgetTopic(sc *host.Scope, t *Topic) error
+}
+
+// Machine is the state of one replica, and the only writer of its stream. Drain, Yield and Close may be called at any
+// time, repeatedly and from any task. Only Wait may block.
+type Machine interface {
+	// Restore loads the state at the start of the range, and returns the encoding that the range is to begin with.
+	Restore(snapshot []byte) ([]byte, error)
+	// Serve is called after Restore, once that state is durable and Replica.Stream is set.
+	Serve()
+	// Drain stops new appends, because the range is about to be sealed for a move.
+	Drain()
+	// Yield follows Drain once the next leader may be serving, so that the state here may be stale.
+	Yield()
+	// Close fails waiting and future requests with reason.
+	Close(reason error)
+	// Wait returns when the tasks of a machine that was served have ended, after Drain or Close.
+	Wait(sc *host.Scope) error
+	// Snapshot encodes the state of a range that was sealed at end.
+	Snapshot(end int64) []byte
+}
+
+// streamKind is a Kind with its own limit on state lookups, so that a few coordinators never queue behind thousands of
+// partitions.
+type streamKind struct {
+	Kind
+	turns storage.StateLimiter
+}
+
+// openingsMax bounds the partitions of a cluster's broker whose states are looked for at the same time. Who has its
+// state takes no turn, nor who waits to look again: a store that is away keeps nobody closed who does not need it.
+const openingsMax = 256
+
+func newStreamKind(h host.Host, kind Kind) *streamKind {
+	k := &streamKind{Kind: kind}
+	k.turns.Init(h, openingsMax, openingsMax)
+	return k
+}

@@ -1,0 +1,167 @@
+package replica
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"github.com/weirmq/weir/broker/internal/session"
+	"github.com/weirmq/weir/broker/internal/storage"
+	"github.com/weirmq/weir/broker/internal/supervisor"
+	"github.com/weirmq/weir/broker/peer"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/rpc"
+	"github.com/weirmq/weir/stream"
+)
+
+// Manager opens, moves and closes this broker's replicas as metadata changes, and publishes them in Topics.
+type Manager struct {
+	h        host.Host
+	sup      *supervisor.Supervisor
+	member   *session.Member
+	meta     metadata.Service
+	storage  *storage.Storage
+	topics   *Topics
+	mover    *mover
+	schedule schedule
+
+	records  *streamKind
+	internal map[string]*streamKind // by topic name
+
+	// Used by the follow task only.
+	shape    uint64                 // of metadata, that topics reflects
+	deleting map[metadata.UUID]bool // topics that a task deletes
+}
+
+// NewManager returns a manager whose topics hold records, except for the internal ones, which are given by name.
+func NewManager(records *Partitions, internal map[string]Kind) *Manager {
+	mgr := &Manager{
+		h: records.h, sup: records.sup, member: records.member, meta: records.meta, storage: records.storage,
+		topics: records.topics, records: newStreamKind(records.h, records),
+		internal: map[string]*streamKind{}, deleting: map[metadata.UUID]bool{},
+	}
+	for _, name := range slices.Sorted(maps.Keys(internal)) {
+		mgr.internal[name] = newStreamKind(mgr.h, internal[name])
+	}
+	mgr.mover, mgr.schedule = newMover(mgr), standalone{mgr}
+	if mgr.member.Failover() {
+		mgr.schedule = clustered{mgr}
+	}
+	return mgr
+}
+
+func (mgr *Manager) kindOf(topic string) *streamKind { return cmp.Or(mgr.internal[topic], mgr.records) }
+
+// LimitStoreLookups sets how many partitions may load their state from the store at a time. None may be opening.
+func (mgr *Manager) LimitStoreLookups(n int64) { mgr.records.turns.Init(mgr.h, openingsMax, n) }
+
+// Open publishes the topics for the first time. The storage must be open.
+func (mgr *Manager) Open(sc *host.Scope) error {
+	mgr.reportOffline()
+	return mgr.followOnce(sc, 0)
+}
+
+// Start follows metadata in the background, after Open.
+func (mgr *Manager) Start() {
+	mgr.sup.Go("broker.follow", mgr.follow)
+	mgr.schedule.startMoves()
+}
+
+// handOverTasks bounds the handovers that are received at a time. Each may hold a state of 16 MiB.
+const handOverTasks = 8
+
+// Register makes s accept partitions from other brokers.
+func (mgr *Manager) Register(s *rpc.Server) {
+	s.Handle(rpc.Endpoint{Method: peer.MethodHandOver, Name: "broker.handover", Handler: mgr.serveHandOver,
+		RequestMax: peer.RequestMax, Concurrency: handOverTasks})
+	s.Handle(rpc.Endpoint{Method: peer.MethodReady, Name: "broker.ready", Handler: mgr.serveReady})
+}
+
+// serveHandOver keeps the state that a partition of this broker is to begin with.
+func (mgr *Manager) serveHandOver(_ *host.Scope, from *rpc.Peer, p []byte) ([]byte, error) {
+	if err := mgr.storage.CheckReady(); err != nil {
+		return nil, err
+	}
+	m, err := peer.DecodeHandOver(p)
+	if err != nil || from.Node != m.From {
+		return nil, peer.Refuse(peer.CodeInvalid, "from node %d: %v", from.Node, err)
+	}
+	if !mgr.storage.Handovers.Keep(m) {
+		return nil, peer.Refuse(peer.CodeFull, "no memory for the state of stream %d", m.Stream)
+	}
+	mgr.openEarly(m)
+	return nil, nil
+}
+
+// serveReady answers a broker that is to give partitions to this one.
+func (mgr *Manager) serveReady(*host.Scope, *rpc.Peer, []byte) ([]byte, error) {
+	return nil, mgr.storage.CheckReady()
+}
+
+// Close stops every replica, so that nothing is appended or acknowledged after the storage's last upload.
+func (mgr *Manager) Close(sc *host.Scope) {
+	all := mgr.allReplicas()
+	for _, r := range all {
+		r.close(ErrNotLeader)
+	}
+	for _, r := range all {
+		if r.IsOpen() && r.Machine.Wait(sc) != nil {
+			return
+		}
+	}
+}
+
+func (mgr *Manager) allReplicas() (list []*Replica) {
+	for _, t := range mgr.topics.All() {
+		list = t.Replicas(list)
+	}
+	return list
+}
+
+// DurableEnds implements storage.Streams.
+func (mgr *Manager) DurableEnds() map[uint64]int64 {
+	ends := map[uint64]int64{}
+	for _, r := range mgr.allReplicas() {
+		if r.IsOpen() {
+			ends[uint64(r.ID)] = r.Stream.DurableEnd()
+		}
+	}
+	return ends
+}
+
+// NewShadow implements storage.Streams.
+func (mgr *Manager) NewShadow(id stream.ID, _ stream.Epoch, at int64, state []byte) (stream.Shadow, error) {
+	name := ""
+	mgr.meta.Read(func(s *metadata.State) {
+		if v, ok := s.PartitionOf(uint64(id)); ok {
+			name = s.TopicName(v.Topic)
+		}
+	})
+	return mgr.kindOf(name).NewShadow(at, state)
+}
+
+// forgetTopics makes the internal kinds drop what they store about deleted topics.
+func (mgr *Manager) forgetTopics(sc *host.Scope, gone ...*Topic) error {
+	for _, t := range gone {
+		for _, name := range slices.Sorted(maps.Keys(mgr.internal)) {
+			if err := mgr.internal[name].ForgetTopic(sc, t); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// reportOffline says at each start which partitions stay offline, and why.
+func (mgr *Manager) reportOffline() {
+	var list []seenTopic
+	mgr.meta.Read(func(s *metadata.State) { list = seeTopics(s) })
+	for i := range list {
+		for p, why := range list[i].why {
+			if why != "" {
+				mgr.h.Log().Error("partition is offline", "topic", list[i].Name, "partition", p, "error", why)
+			}
+		}
+	}
+}

@@ -1,0 +1,146 @@
+package replica
+
+import (
+	"errors"
+
+	"github.com/weirmq/weir/broker/partition"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/invariant"
+	"github.com/weirmq/weir/internal/mutant"
+	"github.com/weirmq/weir/internal/probe"
+)
+
+// Partition is one topic partition that this broker leads: its rules (partition.Log), its bytes
+// (stream.Stream) and whoever waits for it. Lock order: the WAL's lock, then mu; nothing that blocks
+// is called under mu.
+type Partition struct {
+	*Replica
+	ps        *Partitions
+	retention partRetention // used by the retention task only
+
+	mu      host.Mutex     // guards the fields below
+	log     *partition.Log // offsets, producers, epochs
+	config  topicConfig
+	closed  error        // why it is not served any more; nil while it is
+	waiters fetchWaiters // long polls to wake when the high watermark moves
+	dups    []*Append    // duplicates that wait for their originals (rule 29)
+	leaving bool         // its range is being sealed, or is: appends are parked
+	given   host.Time    // since when the next owner may serve it, 0 = it does not: the end is not known here
+	parked  []*Append    // appends that wait for the next owner's name, see park.go
+
+	appended int64 // bytes made durable since it opened
+}
+
+// setConfig installs the topic's settings.
+func (p *Partition) setConfig(c topicConfig) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.config = c
+}
+
+// limits returns the settings that are checked before the append.
+func (p *Partition) limits() topicConfig {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.config
+}
+
+// errOriginalInFlight is why a duplicate's outcome is unknown: no error may be answered for records that may
+// be in the log, nor success before they are (rules 29, 30).
+var errOriginalInFlight = errors.New(
+	"the partition was closed while the original of this duplicate batch was in flight")
+
+// wakeLocked wakes every long poll; p.mu is held.
+func (p *Partition) wakeLocked() {
+	p.waiters.wake()
+}
+
+// watch puts w on the list of those to wake, or takes it off.
+func (p *Partition) watch(w *fetchWaiter) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.waiters.add(w)
+}
+
+func (p *Partition) unwatch(w *fetchWaiter) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.waiters.remove(w)
+}
+
+// Restore implements Machine.
+func (p *Partition) Restore(snapshot []byte) ([]byte, error) {
+	state, err := partition.Restore(snapshot)
+	if err != nil {
+		return nil, err
+	}
+	if state.End() < p.Start { // a gap that an operator accepted ends here (rule 39)
+		if err := state.SkipTo(p.Start); err != nil {
+			return nil, err
+		}
+		snapshot = state.Snapshot()
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.log, err = partition.Open(p.Epoch, p.Start, p.logStart, state); err == nil && p.closed != nil {
+		p.log.Fail()
+	}
+	return snapshot, err
+}
+
+// Serve implements Machine. A partition has no tasks.
+func (*Partition) Serve() {}
+
+// Wait implements Machine.
+func (*Partition) Wait(*host.Scope) error { return nil }
+
+// Drain implements Machine. Appends are parked from now on, until the next leader is known.
+func (p *Partition) Drain() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.leaving = true
+}
+
+// Yield implements Machine. Reads wait for the outcome of the move.
+func (p *Partition) Yield() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.given == 0 {
+		p.given = p.ps.h.Now()
+	}
+}
+
+// Close implements Machine.
+func (p *Partition) Close(reason error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.closed == nil {
+		p.closed = reason
+		if errors.Is(reason, ErrUnknownPartition) && p.log != nil && p.log.HighWatermark() < p.log.LogEnd() {
+			probe.Hit(probe.BrokerDeleteInFlight)
+		}
+	}
+	if p.log != nil {
+		p.log.Fail()
+	}
+	p.wakeLocked()
+	for _, d := range p.dups {
+		probe.Hit(probe.BrokerDuplicateLost)
+		d.fail(classify(ErrUnknownOutcome, errOriginalInFlight))
+	}
+	p.dups = nil
+	p.unparkLocked()
+}
+
+// Snapshot implements Machine.
+func (p *Partition) Snapshot(end int64) []byte {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !mutant.On(mutant.SealInFlight) {
+		told := p.log.HighWatermark() == end || p.closed != nil // a closed part looks no further
+		invariant.Check(p.log.LogEnd() == end && told, invariant.SealFinal,
+			"stream %d epoch %d is sealed at %d, its log ends at %d and is acknowledged to %d",
+			p.ID, p.Epoch, end, p.log.LogEnd(), p.log.HighWatermark())
+	}
+	return p.log.State().Snapshot()
+}

@@ -1,0 +1,68 @@
+package replica
+
+import (
+	"time"
+
+	"github.com/weirmq/weir/broker/internal/session"
+	"github.com/weirmq/weir/broker/internal/stats"
+	"github.com/weirmq/weir/broker/internal/storage"
+	"github.com/weirmq/weir/broker/internal/supervisor"
+	"github.com/weirmq/weir/broker/partition"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/stream"
+)
+
+// Partitions is the Kind of topics that hold records. Front ends read them through it, and it enforces retention.
+type Partitions struct {
+	h        host.Host
+	sup      *supervisor.Supervisor
+	member   *session.Member
+	meta     metadata.Service
+	storage  *storage.Storage
+	topics   *Topics
+	counters *stats.Counters
+	skipped  skipped
+	records  recordChecker
+	trimmer  trimmer
+}
+
+// NewPartitions returns the service for the record partitions among topics.
+func NewPartitions(
+	sup *supervisor.Supervisor, member *session.Member, store *storage.Storage, topics *Topics, counters *stats.Counters,
+) *Partitions {
+	ps := &Partitions{
+		h: sup.Host, sup: sup, member: member, meta: member.Meta, storage: store, topics: topics, counters: counters,
+	}
+	ps.skipped.init(ps.h)
+	ps.trimmer.init(ps)
+	return ps
+}
+
+// Start begins the tasks that delete records. Retention is checked at the given interval.
+func (ps *Partitions) Start(every time.Duration) {
+	ps.sup.Go("broker.retention", retentionTask{ps, every}.run)
+	ps.sup.Go("broker.trim.upload", ps.trimmer.runUploads)
+}
+
+// NewMachine implements Kind.
+func (ps *Partitions) NewMachine(t *Topic, r *Replica) Machine {
+	p := &Partition{Replica: r, ps: ps, config: t.config}
+	p.mu.Init(ps.h)
+	return p
+}
+
+// NewShadow implements Kind.
+func (*Partitions) NewShadow(at int64, state []byte) (stream.Shadow, error) {
+	if state == nil {
+		s := partition.NewState()
+		if err := s.SkipTo(at); err != nil {
+			return nil, err
+		}
+		state = s.Snapshot()
+	}
+	return partition.NewShadow(state)
+}
+
+// ForgetTopic implements Kind. A partition stores nothing about other topics.
+func (*Partitions) ForgetTopic(*host.Scope, *Topic) error { return nil }

@@ -1,0 +1,179 @@
+package replica
+
+import (
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/weirmq/weir/broker/partition"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/bandwidth"
+	"github.com/weirmq/weir/internal/mutant"
+	"github.com/weirmq/weir/internal/probe"
+	"github.com/weirmq/weir/stream"
+)
+
+// Consumer is the read-ahead state of one client connection. One task uses it at a time.
+type Consumer struct {
+	ps   *Partitions
+	sc   *host.Scope
+	wake func()
+	cold *stream.Reader // nil until a read misses the tail cache
+}
+
+// NewConsumer returns a consumer that lives as long as sc. It calls wake when records have been loaded.
+func (ps *Partitions) NewConsumer(sc *host.Scope, wake func()) *Consumer {
+	return &Consumer{ps: ps, sc: sc, wake: wake}
+}
+
+// Fetch collects one response from many partitions, in one or more passes. It is usable only inside Consumer.Fetch,
+// which checks the fence once for all its reads.
+type Fetch struct {
+	coldFetch
+
+	// Of the latest pass.
+	Arriving   int          // partitions that are about to open here
+	MovesUntil host.Time    // until then it is worth waiting for the outcome of a move
+	parts      []*Partition // those that can be watched
+	outOfRange bool
+
+	waiter        fetchWaiter
+	watched       []*Partition
+	watchesTopics bool
+}
+
+// hintWait is how long a fetch waits for the outcome of a move, which is known in a few milliseconds: without it the
+// client hears that this broker leads no more, and not who does.
+const hintWait = 200 * time.Millisecond
+
+// Fetch calls gather, which reads through f and returns how many record bytes it kept. Before that it waits for a
+// lapsed lease, but not past leaseBy. After an error the caller must discard what it read. ErrNotLeader means that the
+// broker may have been fenced, so that watermarks and out-of-range errors may be stale too (rule 28).
+func (c *Consumer) Fetch(f *Fetch, leaseBy host.Time, gather func() (int, error)) error {
+	ps := c.ps
+	f.consumer, f.began = c, ps.h.Now()
+	defer func() { f.consumer = nil }()
+	ps.member.WaitForLease(c.sc, leaseBy) // a Java consumer that is rejected at once retries at once
+	bytes, err := gather()
+	if err != nil {
+		return err
+	}
+	if tail := bytes - f.finish(); tail > 0 { // cold reads are charged for their GETs
+		if err := ps.storage.Bandwidth().Wait(c.sc, bandwidth.Tail, int64(tail)); err != nil {
+			return err
+		}
+	}
+	if f.outOfRange && !ps.storage.CanRejectOffset(c.sc) || !f.outOfRange && !ps.storage.CanServeReads() {
+		return ErrNotLeader
+	}
+	return nil
+}
+
+// BeginPass forgets the previous pass and prepares to read n partitions. EndPass must follow.
+func (f *Fetch) BeginPass(n int) {
+	f.begin()
+	f.parts, f.Arriving, f.MovesUntil, f.outOfRange = slices.Grow(f.parts[:0], n), 0, 0, false
+}
+
+// ReadRequest asks for whole batches of a partition, from the one that holds Offset.
+type ReadRequest struct {
+	Partition   int32
+	LeaderEpoch int32 // that the client expects; -1 for any
+	Offset      int64
+	MaxBytes    int
+	Strict      bool // MaxBytes applies to the first batch too
+	Committed   bool // stop at the last stable offset
+	NoRecords   bool // the response is full: report only the watermarks
+}
+
+// ReadResult is what Read found. Unknown watermarks are -1; some errors come with watermarks.
+type ReadResult struct {
+	HighWatermark, LastStable, LogStart int64
+
+	Records *stream.Read // may be nil; the caller passes it to Took and releases it
+}
+
+// Read returns the records that are in memory and starts to load the rest. It does not block.
+func (f *Fetch) Read(t *Topic, want *ReadRequest) (ReadResult, error) {
+	if t.Internal && t.Has(want.Partition) { // empty, for clients that subscribe to all topics
+		return ReadResult{}, nil
+	}
+	out := ReadResult{HighWatermark: -1, LastStable: -1, LogStart: -1}
+	p, since, err := f.consumer.ps.topics.Lookup(t, want.Partition)
+	switch {
+	case err == nil:
+		err = f.readOpen(p, want, &out)
+	case errors.Is(err, ErrStorage):
+		err = f.readRemains(t, want, &out)
+	case since != 0: // most open within milliseconds, and a rejected client backs off for far longer
+		f.Arriving++
+		f.MovesUntil, err = max(f.MovesUntil, since.Add(hintWait)), ErrMoving
+	}
+	f.outOfRange = f.outOfRange || errors.Is(err, partition.ErrOffsetOutOfRange)
+	return out, err
+}
+
+func (f *Fetch) readOpen(p *Partition, want *ReadRequest, out *ReadResult) error {
+	err := f.place(p, want, out)
+	if err == nil || errors.Is(err, ErrMoving) {
+		f.parts = append(f.parts, p)
+	}
+	limit := out.HighWatermark
+	if want.Committed {
+		limit = out.LastStable
+	}
+	switch {
+	case err != nil || want.Offset >= limit:
+	case want.NoRecords:
+		f.skip(p.ID, want.Offset)
+	default:
+		out.Records, err = f.readRecords(p.name, p.ID, want, limit)
+	}
+	return err
+}
+
+// place validates epoch and offset and fills in the partition's watermarks. Of one that others may serve by now it has
+// none: who asks waits to hear who does (rule 28), and for no longer than for records.
+func (f *Fetch) place(p *Partition, want *ReadRequest, out *ReadResult) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.closed != nil {
+		return p.closed
+	}
+	if err := p.log.CheckLeaderEpoch(want.LeaderEpoch); err != nil {
+		return err
+	}
+	if p.given != 0 {
+		probe.Hit(probe.BrokerFetchGiven)
+		f.MovesUntil = max(f.MovesUntil, p.given.Add(hintWait))
+		return ErrMoving
+	}
+	out.HighWatermark, out.LastStable, out.LogStart = p.log.HighWatermark(), p.log.LastStable(), p.log.LogStart()
+	if mutant.On(mutant.FetchPastHighWatermark) && want.Offset <= p.log.LogEnd() {
+		out.HighWatermark, out.LastStable = p.log.LogEnd(), p.log.LogEnd()
+		return nil
+	}
+	if err := p.log.CheckFetch(want.Offset); err != nil {
+		probe.Hit(probe.BrokerFetchBeyond)
+		return err
+	}
+	return nil
+}
+
+// readRecords returns nil if the records below limit are not in memory yet.
+func (f *Fetch) readRecords(topic string, id stream.ID, want *ReadRequest, limit int64) (*stream.Read, error) {
+	read, err := f.read(id, want.Offset, limit, want.MaxBytes, want.Strict)
+	if err == nil {
+		return read, nil
+	}
+	if ended := f.consumer.sc.Err(); ended != nil || errors.Is(err, stream.ErrNotNow) {
+		return nil, ended
+	}
+	probe.Hit(probe.BrokerFetchFailed)
+	if errors.Is(err, stream.ErrOutOfRange) {
+		return nil, partition.ErrOffsetOutOfRange
+	}
+	f.consumer.ps.h.Log().Error("failed to read partition", "topic", topic, "partition", want.Partition,
+		"offset", want.Offset, "error", err)
+	return nil, ErrStorage
+}

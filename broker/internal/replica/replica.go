@@ -1,0 +1,181 @@
+package replica
+
+import (
+	"fmt"
+	"sync/atomic"
+
+	"github.com/weirmq/weir/broker/internal/storage"
+	"github.com/weirmq/weir/broker/internal/supervisor"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/probe"
+	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/stream"
+)
+
+// Replica is one range of a stream that this broker leads, from opening to closing, whatever the stream holds.
+type Replica struct {
+	Index   int32 // of the partition
+	ID      stream.ID
+	Epoch   int32
+	Start   int64
+	Stream  *stream.Stream // set before Machine.Serve
+	Machine Machine
+
+	topic    metadata.UUID
+	name     string // of the topic
+	kind     *streamKind
+	logStart int64
+	givenUp  int       // accepted losses of the stream, when the replica was created
+	since    host.Time // when this broker saw that it is to serve it
+
+	broken string          // why the stream cannot be opened
+	opened supervisor.Gate // open has ended, with its error
+	phase  atomic.Uint32   // a partPhase; what open sets may be read once it is not partOpening
+
+	openMu host.Mutex // guards the fields below
+	cancel func()     // ends the opening; nil unless one is under way
+	ended  bool
+}
+
+// partPhase is how far the opening of a part has come.
+type partPhase = uint32
+
+const (
+	partOpening partPhase = iota
+	partOpen
+	partBroken // its bytes cannot be read
+	partFailed // or it was closed meanwhile
+)
+
+// IsOpen reports whether the replica has opened. It stays true after the replica closes.
+func (r *Replica) IsOpen() bool { return r.phase.Load() == partOpen }
+
+// IsBroken reports whether the replica failed to open because its stream is unreadable.
+func (r *Replica) IsBroken() bool { return r.phase.Load() == partBroken }
+
+func (r *Replica) isClosed() bool {
+	r.openMu.Lock()
+	defer r.openMu.Unlock()
+	return r.ended
+}
+
+// partition returns the machine of a replica that holds records. It is nil for other kinds and for a nil replica.
+func (r *Replica) partition() (p *Partition) {
+	if r != nil {
+		p, _ = r.Machine.(*Partition)
+	}
+	return p
+}
+
+// open begins the partition's range: it builds the state at the range's start (PROTOCOL rule 26:
+// checkpoint and replay), writes it as the range's first record, and is ready to append. A partition whose
+// bytes cannot be read stays offline; the others go on (rule 38).
+func (r *Replica) open(sc *host.Scope, h host.Host, store *storage.Storage) error {
+	sc, cancel := sc.Child(0)
+	defer cancel()
+	if !r.begin(cancel) {
+		return r.settle(partFailed, nil)
+	}
+	err := r.openRange(sc, store)
+	if storage.Unreadable(err) {
+		probe.Hit(probe.BrokerPartBroken)
+		r.broken = err.Error()
+		h.Log().Error("partition is offline", "topic", r.name, "partition", r.Index, "reason", r.broken)
+		return r.settle(partBroken, nil)
+	}
+	if err != nil {
+		return r.settle(partFailed, fmt.Errorf("open partition %d of topic %s: %w", r.Index, r.name, err))
+	}
+	return r.settle(partOpen, nil)
+}
+
+// begin lets close end the opening; it reports false if the replica was closed before.
+func (r *Replica) begin(cancel func()) bool {
+	r.openMu.Lock()
+	defer r.openMu.Unlock()
+	r.cancel = cancel
+	return !r.ended
+}
+
+// settle ends the opening.
+func (r *Replica) settle(phase partPhase, err error) error {
+	r.openMu.Lock()
+	defer r.openMu.Unlock()
+	r.cancel = nil
+	r.phase.Store(phase)
+	r.opened.Open(err)
+	return err
+}
+
+func (r *Replica) openRange(sc *host.Scope, store *storage.Storage) error {
+	snapshot, err := store.StateFor(sc, r.ID, r.Epoch, r.Start, &r.kind.turns)
+	if err != nil {
+		return err
+	}
+	if snapshot, err = r.Machine.Restore(snapshot); err != nil {
+		return err
+	}
+	r.Stream, err = store.Engine.Open(sc, stream.OpenRange{
+		ID: r.ID, Epoch: stream.Epoch(r.Epoch), Start: r.Start, LogStart: r.logStart, State: snapshot,
+	})
+	if err == nil {
+		r.Machine.Serve()
+	}
+	return err
+}
+
+// close fails the replica's requests with reason and cancels its opening. It does not block.
+func (r *Replica) close(reason error) {
+	r.Machine.Close(reason)
+	r.openMu.Lock()
+	defer r.openMu.Unlock()
+	r.ended = true
+	if r.cancel != nil {
+		r.cancel()
+	}
+}
+
+// awaitIdle waits for the opening and the tasks of a drained or closed replica, and reports whether it had opened.
+func (r *Replica) awaitIdle(sc *host.Scope) (bool, error) {
+	if err := r.opened.Wait(sc); err != nil && sc.Err() != nil {
+		return false, sc.Err()
+	}
+	if !r.IsOpen() {
+		return false, nil
+	}
+	return true, r.Machine.Wait(sc)
+}
+
+// end closes the replica and then its stream.
+func (r *Replica) end(sc *host.Scope, reason error) error {
+	r.close(reason)
+	open, err := r.awaitIdle(sc)
+	if open && err == nil {
+		r.Stream.Close()
+	}
+	return err
+}
+
+// seal implements leaver.
+func (r *Replica) seal(sc *host.Scope) (int64, []byte, error) {
+	wrong, err := r.wrongState(sc)
+	if err != nil {
+		return 0, nil, err
+	}
+	r.Machine.Drain()
+	if r.phase.Load() == partOpening {
+		probe.Hit(probe.BrokerMoveOpening)
+		r.close(ErrNotLeader) // what it waits for may never come; the next owner waits as well
+	}
+	if open, err := r.awaitIdle(sc); !open || err != nil {
+		return r.Start, nil, err
+	}
+	end, err := r.Stream.Seal(sc)
+	if err != nil {
+		return 0, nil, err
+	}
+	if wrong != nil {
+		return end, wrong, nil
+	}
+	return end, r.Machine.Snapshot(end), nil
+}

@@ -1,0 +1,132 @@
+package replica
+
+import (
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/fanout"
+	"github.com/weirmq/weir/internal/probe"
+	"github.com/weirmq/weir/metadata"
+)
+
+// change is the difference between two views of the topics.
+type change struct {
+	index      uint64 // of metadata
+	next, gone []*Topic
+	openings   []*Replica
+	leavers    []*Replica // their ranges have ended
+}
+
+// schedule decides when replicas open and close relative to the publication of a change.
+type schedule interface {
+	// continues reports whether v describes the same range as was, and whether its replica stays.
+	continues(was *Assignment, v *metadata.Partition) (same, keep bool)
+	// apply carries out a change and publishes it.
+	apply(sc *host.Scope, c *change) error
+	// delete stops the replicas of a topic that is marked for deletion and confirms that (rule 37).
+	delete(sc *host.Scope, t *Topic) error
+	// startMoves begins to move replicas to other brokers when metadata says so.
+	startMoves()
+}
+
+// standalone finishes each step in the follow task, so that requests see only replicas that are open.
+type standalone struct{ mgr *Manager }
+
+func (standalone) startMoves() {}
+
+func (standalone) continues(*Assignment, *metadata.Partition) (same, keep bool) { return true, true }
+
+func (s standalone) apply(sc *host.Scope, c *change) error {
+	mgr := s.mgr
+	err := fanout.Each(sc, mgr.h, len(c.openings), mgr.sup.AtMost(openingsMax, "broker.follow.open"),
+		func(sc *host.Scope, i int) error { return c.openings[i].open(sc, mgr.h, mgr.storage) })
+	if err != nil {
+		return err
+	}
+	// Requests may have committed offsets during the deletion. They do not see the next topic of that name yet.
+	if err := mgr.forgetTopics(sc, c.gone...); err != nil {
+		return err
+	}
+	mgr.publish(c)
+	return nil
+}
+
+func (s standalone) delete(sc *host.Scope, t *Topic) error {
+	if err := t.endReplicas(sc); err != nil {
+		return err
+	}
+	// Before the confirmation: after it the name is free for a topic that must not find these offsets, and a
+	// crash would leave nobody to forget them.
+	if err := s.mgr.forgetTopics(sc, t); err != nil {
+		return err
+	}
+	return s.mgr.confirmDeleted(sc, t.ID)
+}
+
+// clustered publishes first and does the rest in other tasks, because each step may wait for another broker or for
+// the lease. Requests see a replica that is opening as not led here yet.
+type clustered struct{ mgr *Manager }
+
+func (s clustered) startMoves() { s.mgr.sup.Go("broker.moves", s.mgr.mover.driveMoves) }
+
+func (s clustered) continues(was *Assignment, v *metadata.Partition) (same, keep bool) {
+	same = was.LeaderEpoch == v.LeaderEpoch
+	return same, same && s.mgr.leads(v)
+}
+
+func (s clustered) apply(_ *host.Scope, c *change) error {
+	mgr := s.mgr
+	mgr.publish(c)
+	if len(c.gone) > 0 { // their offsets are hidden meanwhile, and the next coordinator drops any that commit later
+		mgr.sup.Go("broker.forget", func(sc *host.Scope) error {
+			_ = mgr.forgetTopics(sc, c.gone...) // an error is the end of the broker
+			return nil
+		})
+	}
+	for _, t := range c.gone {
+		c.leavers = t.Replicas(c.leavers)
+	}
+	mgr.beginOpening(c.openings)
+	mgr.retire(c.leavers)
+	return nil
+}
+
+func (s clustered) delete(_ *host.Scope, t *Topic) error {
+	s.mgr.beginDeleting(t)
+	return nil
+}
+
+func (mgr *Manager) publish(c *change) {
+	mgr.sup.MarkStarted()
+	mgr.topics.install(c.next, c.gone, c.index)
+}
+
+// beginOpening opens replicas, each in a task of its own.
+func (mgr *Manager) beginOpening(replicas []*Replica) {
+	for _, r := range replicas {
+		mgr.sup.Go("broker.open", func(sc *host.Scope) error {
+			switch err := r.open(sc, mgr.h, mgr.storage); {
+			case r.IsBroken():
+				mgr.topics.showBroken(r)
+			case err != nil && !r.isClosed() && sc.Err() == nil && !mgr.sup.Draining():
+				mgr.sup.Fail(err)
+			}
+			mgr.topics.arrived()
+			return nil
+		})
+	}
+}
+
+// retire closes replicas whose ranges have ended. The view already names their next leaders.
+func (mgr *Manager) retire(replicas []*Replica) {
+	for _, r := range replicas {
+		if r.kind == mgr.records {
+			probe.Hit(probe.BrokerPartLeft)
+		} else {
+			probe.Hit(probe.BrokerCoordinatorLeft)
+		}
+		r.close(ErrNotLeader)
+		mgr.sup.Go("broker.leave", func(sc *host.Scope) error {
+			_ = r.end(sc, ErrNotLeader) // an error is the end of the broker
+			return nil
+		})
+	}
+}

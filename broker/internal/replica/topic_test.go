@@ -1,0 +1,62 @@
+package replica
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func indexOf(n int) *topicIndex {
+	var x topicIndex
+	x.init()
+	for i := range n {
+		x.change([]*Topic{topicOf(i)}, nil)
+	}
+	return &x
+}
+
+func topicOf(i int) *Topic {
+	return &Topic{Name: fmt.Sprintf("t%05d", i), ID: [16]byte{1, byte(i >> 8), byte(i)}}
+}
+
+func TestAChangeOfTheIndexIsWhatRequestsSee(t *testing.T) {
+	x := indexOf(5)
+	before := x.list()
+	old := x.byName["t00001"]
+	again := &Topic{Name: "t00001", ID: [16]byte{9}} // created anew in the same look
+	marked := topicOf(3)
+	marked.Deleting = true
+	x.change([]*Topic{marked, again}, []*Topic{old, x.byName["t00004"]})
+	require.Same(t, again, x.byName["t00001"])
+	require.Nil(t, x.byID[old.ID])
+	require.Nil(t, x.byName["t00004"])
+	require.Equal(t, []*Topic{marked}, x.leaving)
+	require.Equal(t, []*Topic{x.byName["t00000"], again, x.byName["t00002"], marked}, x.list())
+	require.Len(t, before, 5, "who holds a list keeps it")
+
+	x.change([]*Topic{topicOf(7)}, nil)
+	require.Equal(t, []*Topic{marked}, x.leaving, "it stays until it is gone")
+	x.change(nil, []*Topic{marked})
+	require.Empty(t, x.leaving)
+	require.Len(t, x.list(), 4)
+}
+
+// TestAChangeCostsTheSameHoweverManyTopicsThereAre: creating 10,000 of them takes 10,000 changes.
+func TestAChangeCostsTheSameHoweverManyTopicsThereAre(t *testing.T) {
+	cost := func(n int) float64 {
+		x := indexOf(n)
+		next := []*Topic{topicOf(n / 2)}
+		return testing.AllocsPerRun(100, func() { x.change(next, nil) })
+	}
+	require.Equal(t, cost(10), cost(10_000))
+}
+
+// TestNobodyLeadingIsForMetadataToSay: a Java consumer that hears LEADER_NOT_AVAILABLE from a Fetch throws.
+func TestNobodyLeadingIsForMetadataToSay(t *testing.T) {
+	x := &Topic{Name: "t", Partitions: []Assignment{{Leader: -1}, {Leader: 5}}}
+	for n, want := range []error{ErrNotLeader, ErrNotLeader, ErrUnknownPartition} {
+		_, err := x.partition(int32(n))
+		require.Equal(t, want, err, "partition %d", n)
+	}
+}

@@ -1,0 +1,181 @@
+package replica
+
+import (
+	"slices"
+
+	"github.com/weirmq/weir/broker/internal/session"
+	"github.com/weirmq/weir/broker/internal/stats"
+	"github.com/weirmq/weir/broker/internal/storage"
+	"github.com/weirmq/weir/broker/internal/topicconfig"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/stream"
+)
+
+// Topics is the view of metadata that requests use. It lags behind metadata until the Manager publishes a change.
+type Topics struct {
+	Defaults topicconfig.Overrides // the server's values for topic settings
+
+	h         host.Host
+	member    *session.Member
+	meta      metadata.Service
+	handovers *storage.Handovers
+	counters  *stats.Counters
+
+	mu       host.Mutex // guards the fields below
+	index    topicIndex
+	applied  uint64       // metadata index that the view reflects
+	follows  host.Cond    // broadcast when applied moves, and when a partition has opened
+	arrivals fetchWaiters // long polls to wake when a partition has opened
+
+	comingMu host.Mutex
+	coming   map[stream.ID]arrival // moves to this broker that have begun
+}
+
+// NewTopics returns an empty view.
+func NewTopics(
+	h host.Host, member *session.Member, states *storage.Handovers, defaults topicconfig.Overrides, counters *stats.Counters,
+) *Topics {
+	ts := &Topics{
+		Defaults: defaults, h: h, member: member, meta: member.Meta, handovers: states, counters: counters,
+		coming: map[stream.ID]arrival{},
+	}
+	ts.mu.Init(h)
+	ts.comingMu.Init(h)
+	ts.follows.Init(h, &ts.mu)
+	ts.index.init()
+	return ts
+}
+
+// ByName returns the topic, or nil.
+func (ts *Topics) ByName(name string) *Topic {
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
+	return ts.index.byName[name]
+}
+
+// ByID returns the topic, or nil.
+func (ts *Topics) ByID(id [16]byte) *Topic {
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
+	return ts.index.byID[metadata.UUID(id)]
+}
+
+// All returns every topic by name.
+func (ts *Topics) All() []*Topic {
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
+	return ts.index.list()
+}
+
+// leavingTopics returns those marked for deletion by name: each is looked after until it is gone.
+func (ts *Topics) leavingTopics() []*Topic {
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
+	return ts.index.leaving
+}
+
+// Live returns the topic, or nil if it does not exist or is being deleted.
+func (ts *Topics) Live(name string) *Topic {
+	if t := ts.ByName(name); t != nil && !t.Deleting {
+		return t
+	}
+	return nil
+}
+
+// PendingID returns the id of a topic that metadata has and this broker does not serve yet: it has just been created,
+// and its partitions wait for room. To say that it does not exist would contradict who was told that it does.
+func (ts *Topics) PendingID(name string) (id metadata.UUID, found bool) {
+	ts.meta.Read(func(s *metadata.State) {
+		t, ok := s.TopicByName(name)
+		id, found = t.ID, ok && !t.Deleting
+	})
+	return id, found
+}
+
+// install shows requests the topics that have changed, and hides those that are gone.
+func (ts *Topics) install(next, gone []*Topic, index uint64) {
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
+	for _, t := range next {
+		t.dropBroken()
+	}
+	ts.counters.Partitions.Add(ts.index.served(next, gone))
+	ts.index.change(next, gone)
+	ts.applied = max(ts.applied, index)
+	ts.followedLocked()
+}
+
+// advance tells that requests see metadata at index: nothing that they see has changed.
+func (ts *Topics) advance(index uint64) {
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
+	ts.applied = max(ts.applied, index)
+	ts.follows.Broadcast()
+}
+
+// showBroken has requests see that a part could not be opened.
+func (ts *Topics) showBroken(p *Replica) {
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
+	t := ts.index.byID[p.topic]
+	if t == nil || int(p.Index) >= len(t.Partitions) || t.Partitions[p.Index].Replica != p {
+		return
+	}
+	again := *t
+	again.Partitions = slices.Clone(t.Partitions)
+	again.dropBroken()
+	ts.index.change([]*Topic{&again}, nil)
+}
+
+func (ts *Topics) appliedIndex() uint64 {
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
+	return ts.applied
+}
+
+// AwaitApplied waits until requests see metadata at index or later, or sc ends.
+func (ts *Topics) AwaitApplied(sc *host.Scope, index uint64) error {
+	return ts.awaitIndex(sc, index, 0)
+}
+
+func (ts *Topics) awaitIndex(sc *host.Scope, index uint64, until host.Time) error {
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
+	for ts.applied < index {
+		if err := ts.follows.Wait(sc, until); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// AwaitGone waits until requests do not see the topic any more, or sc ends.
+func (ts *Topics) AwaitGone(sc *host.Scope, id metadata.UUID) error {
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
+	for ts.index.byID[id] != nil {
+		if err := ts.follows.Wait(sc, 0); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Refresh waits until requests see what metadata says now. When sc ends first, the caller finds out by itself.
+func (ts *Topics) Refresh(sc *host.Scope) {
+	var index uint64
+	ts.meta.Read(func(s *metadata.State) { index, _ = s.Index() })
+	_ = ts.AwaitApplied(sc, index)
+}
+
+// CatchUp waits until requests see what the controllers have answered to anybody. Alone they do, but for what the
+// follow task is at.
+func (ts *Topics) CatchUp(sc *host.Scope) error {
+	until := ts.h.Now().Add(session.CatchUpMax)
+	index, err := ts.member.SyncUntil(sc, until)
+	if err != nil {
+		return err
+	}
+	return ts.awaitIndex(sc, index, until)
+}

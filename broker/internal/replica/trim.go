@@ -1,0 +1,122 @@
+package replica
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/weirmq/weir/broker/internal/session"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/metadata/metadatapb"
+)
+
+// trimsPerCommand keeps a TrimStreams command under 64 KiB.
+const trimsPerCommand = 2000
+
+// trim asks to raise the log start offset of an open partition, at most to its high watermark.
+type trim struct {
+	part          *Partition
+	offset        int64
+	configVersion uint64 // of the topic settings that allow it
+}
+
+// trimmer raises log start offsets for retention and DeleteRecords. Metadata trims only uploaded records (rule 36), so
+// a trim into the WAL takes an upload and a second attempt.
+type trimmer struct {
+	ps *Partitions
+
+	mu           host.Mutex
+	wake         host.Cond
+	uploadWanted bool
+}
+
+func (t *trimmer) init(ps *Partitions) {
+	t.ps = ps
+	t.mu.Init(ps.h)
+	t.wake.Init(ps.h, &t.mu)
+}
+
+// apply carries out as much of each trim as is uploaded, and reports whether any trim needs an upload for the rest.
+func (t *trimmer) apply(sc *host.Scope, trims []trim) (needsUpload bool, err error) {
+	for chunk := range slices.Chunk(trims, trimsPerCommand) {
+		cmd := &metadatapb.TrimStreams{}
+		t.ps.meta.Read(func(s *metadata.State) {
+			for _, x := range chunk {
+				id := uint64(x.part.ID)
+				offset := min(x.offset, s.TrimLimit(id))
+				needsUpload = needsUpload || offset < x.offset
+				if v, ok := s.PartitionOf(id); ok && v.Owned && v.LeaderEpoch == x.part.Epoch && offset > v.LogStart {
+					cmd.Entries = append(cmd.Entries, &metadatapb.TrimEntry{
+						Stream: id, LeaderEpoch: x.part.Epoch, Offset: offset, ConfigVersion: x.configVersion,
+					})
+				}
+			}
+		})
+		if len(cmd.Entries) > 0 {
+			doing := fmt.Sprintf("trim %d partitions", len(cmd.Entries))
+			if _, err := session.Propose(sc, t.ps.meta, doing, metadata.NewCommand(cmd)); err != nil {
+				return needsUpload, err
+			}
+		}
+		for _, x := range chunk {
+			x.part.syncLogStart()
+		}
+	}
+	return needsUpload, nil
+}
+
+// requestUpload starts an upload of everything that is durable now. It does not wait.
+func (t *trimmer) requestUpload() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.uploadWanted = true
+	t.wake.Signal()
+}
+
+// runUploads serves requestUpload in a task of its own, so that a client's timeout never cancels an upload.
+func (t *trimmer) runUploads(sc *host.Scope) error {
+	for t.awaitRequest(sc) == nil && !t.ps.sup.Draining() {
+		_ = t.ps.storage.Engine.Flush(sc) // the engine logs failures, and trims read the outcome from metadata
+	}
+	return nil
+}
+
+func (t *trimmer) awaitRequest(sc *host.Scope) error {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for !t.uploadWanted {
+		if err := t.wake.Wait(sc, 0); err != nil {
+			return err
+		}
+	}
+	t.uploadWanted = false
+	return sc.Err()
+}
+
+// syncLogStart copies the log start offset from metadata to an open partition. Clients only ever see offsets that
+// metadata holds, so that no failover lowers one.
+func (p *Partition) syncLogStart() {
+	var v metadata.Partition
+	p.ps.meta.Read(func(s *metadata.State) { v, _ = s.PartitionOf(uint64(p.ID)) })
+	if v.LeaderEpoch == p.Epoch && p.raiseLogStart(v.LogStart) {
+		p.Stream.Trimmed(v.LogStart)
+	}
+}
+
+func (p *Partition) logStartOffset() int64 {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.log.LogStart()
+}
+
+func (p *Partition) raiseLogStart(offset int64) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	before := p.log.LogStart()
+	if moved, err := p.log.TrimTo(offset); err != nil || !moved {
+		return false
+	}
+	p.ps.counters.TrimmedRecords.Add(offset - before)
+	p.wakeLocked()
+	return true
+}

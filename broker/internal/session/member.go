@@ -1,0 +1,188 @@
+package session
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"sync/atomic"
+	"time"
+
+	"github.com/weirmq/weir/broker/internal/supervisor"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/probe"
+	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/metadata/metadatapb"
+)
+
+// Config identifies a broker to the controllers and to clients. broker.Config documents the fields.
+type Config struct {
+	Disk, Nonce   metadata.UUID
+	Rack, Address string
+	AdvertiseHost string
+	AdvertisePort int32
+	ObjectWAL     bool
+}
+
+// Member is one run of a broker as the controllers know it: its identity, epoch and lease.
+type Member struct {
+	Controllers
+	Meta   metadata.Service
+	NodeID int32
+
+	// Set by Join.
+	ClusterID  metadata.UUID
+	Epoch      int64
+	advertised metadata.Endpoint
+
+	h     host.Host
+	sup   *supervisor.Supervisor
+	cfg   Config
+	lease Session     // replaced by StartLease
+	unfit atomic.Bool // the start has failed, so the lease must expire
+}
+
+// New returns a member that has not joined yet.
+func New(sup *supervisor.Supervisor, nodeID int32, cfg Config, meta metadata.Service, c Controllers) *Member {
+	return &Member{Controllers: c, Meta: meta, NodeID: nodeID, h: sup.Host, sup: sup, cfg: cfg, lease: noLease{}}
+}
+
+// Join reads the current metadata and registers a new epoch of the broker, whose listener is bound to bound.
+func (m *Member) Join(sc *host.Scope, bound string) (err error) {
+	if m.advertised, err = m.endpoint(bound); err != nil {
+		return err
+	}
+	if err := m.Retry(sc, "read the metadata", func() error { return m.Sync(sc) }); err != nil {
+		return err
+	}
+	m.Meta.Read(func(s *metadata.State) { m.ClusterID, _ = s.Cluster() })
+	return m.register(sc)
+}
+
+// Sync makes one attempt to bring the local metadata up to date.
+func (m *Member) Sync(sc *host.Scope) error {
+	_, err := m.SyncUntil(sc, 0)
+	return cmp.Or(err, sc.Err())
+}
+
+// CatchUpMax bounds how long a request waits for the controllers before it reads.
+const CatchUpMax = 5 * time.Second
+
+// ProposeWithRetry proposes body until it is answered. Every command answers the same to the same nonce or natural
+// key, so that one whose outcome is unknown may be repeated.
+func (m *Member) ProposeWithRetry(sc *host.Scope, doing string, body any) (*metadatapb.Result, error) {
+	var res *metadatapb.Result
+	err := m.Retry(sc, doing, func() (err error) {
+		res, err = m.Meta.Propose(sc, metadata.NewCommand(body))
+		return err
+	})
+	return res, err
+}
+
+// register gets this run's broker epoch.
+func (m *Member) register(sc *host.Scope) error {
+	cmd := &metadatapb.Register{Broker: m.NodeID, Nonce: m.NewID(), Disk: m.cfg.Disk[:], Proof: m.proven(),
+		Rack: m.cfg.Rack, Address: m.cfg.Address}
+	if !m.cfg.Nonce.IsZero() {
+		cmd.Nonce = m.cfg.Nonce[:]
+	}
+	var res *metadatapb.Result
+	for {
+		var err error
+		if res, err = m.ProposeWithRetry(sc, "register the broker", cmd); err != nil {
+			return err
+		}
+		if res.GetRefusal() != metadatapb.Refusal_REFUSAL_STILL_LIVE {
+			break
+		}
+		m.h.Log().Warn("waiting for the controller to accept broker registration",
+			"broker", m.NodeID, "reason", res.GetDetail())
+		if err := m.h.Sleep(sc, RetryMax); err != nil {
+			return err
+		}
+	}
+	if res.GetRefusal() != metadatapb.Refusal_REFUSAL_NONE {
+		return RefusedError("register the broker", res)
+	}
+	m.Epoch = res.GetRegister().GetEpoch()
+	return nil
+}
+
+// proven reports whether this broker says that the last run of it is dead, which the lock on this node's data proves
+// if it is the same data. It does not if there is a ring that it writes no more: with proof it would be given that, and
+// others could open ranges on it.
+func (m *Member) proven() bool {
+	same, ring := true, false
+	m.Meta.Read(func(s *metadata.State) {
+		if last, known := s.Broker(m.NodeID); known {
+			same = last.Disk == m.cfg.Disk
+		}
+		for _, w := range s.WALs() {
+			gone := w.Lost || w.State == metadatapb.WalState_WAL_STATE_RELEASED
+			ring = ring || w.Broker == m.NodeID && !w.OfObjects() && !gone
+		}
+	})
+	return !m.Failover() || same && (!ring || !m.cfg.ObjectWAL)
+}
+
+// Apply gets body applied, and takes a refusal for an error.
+func (m *Member) Apply(sc *host.Scope, doing string, body any) (*metadatapb.Result, error) {
+	res, err := m.ProposeWithRetry(sc, doing, body)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", doing, err)
+	}
+	if res.GetRefusal() != metadatapb.Refusal_REFUSAL_NONE {
+		return nil, RefusedError(doing, res)
+	}
+	return res, nil
+}
+
+// Deregister ends this broker's epoch for good, after Stop, if it owes nothing, and releases its WAL. An error says why
+// not: the others fence it, and recover what it left.
+func (m *Member) Deregister(sc *host.Scope, until host.Time) error {
+	sc, cancel := sc.Child(until)
+	defer cancel()
+	cmd := &metadatapb.Deregister{Broker: m.NodeID, Epoch: m.Epoch}
+	if _, err := m.Apply(sc, "deregister", cmd); err != nil {
+		return err
+	}
+	probe.Hit(probe.BrokerDeregistered)
+	return nil
+}
+
+// WatchController ends the broker when the controller has died: nothing could be committed or opened any more. It is a
+// task of its own because the follow task may be waiting for room in the WAL, which only commits make.
+func (m *Member) WatchController(sc *host.Scope) error {
+	for {
+		_, err := m.Meta.Wait(sc, math.MaxUint64, 0)
+		switch {
+		case err == nil:
+			continue
+		case sc.Err() == nil:
+			probe.Hit(probe.BrokerControllerDied)
+			m.sup.Fail(fmt.Errorf("replicate the metadata: %w", err))
+			if m.sup.Starting() {
+				m.sup.Cancel() // the start may wait for that room
+			}
+		}
+		return nil
+	}
+}
+
+// NewID draws 16 bytes for a topic id or a nonce.
+func (m *Member) NewID() []byte {
+	id := make([]byte, 16)
+	m.h.Secret(id)
+	return id
+}
+
+// HasStorageLevel reports whether the cluster's feature level is at least metadata.LevelStorage.
+func (m *Member) HasStorageLevel() (ok bool) {
+	m.Meta.Read(func(s *metadata.State) { ok = s.Level() >= metadata.LevelStorage })
+	return ok
+}
+
+// NeedsUpgrade is the message for a feature that the cluster's feature level does not allow yet.
+func NeedsUpgrade(feature string) string {
+	return fmt.Sprintf("%s needs feature level %d; upgrade every node, then run weir cluster upgrade",
+		feature, metadata.LevelStorage)
+}

@@ -1,0 +1,50 @@
+package session
+
+import (
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/metadata/metadatapb"
+)
+
+// producerIDBlock is how many ids one command takes.
+const producerIDBlock = 1000
+
+// ProducerIDs hands out producer ids from blocks of the controller.
+type ProducerIDs struct {
+	member *Member
+	mu     host.Semaphore // one unit; held across the controller's answer
+
+	first, end int64
+}
+
+// Init prepares p to allocate ids in the name of a broker.
+func (p *ProducerIDs) Init(m *Member) {
+	p.member = m
+	p.mu.Init(m.h, 1)
+}
+
+// Next returns an id that was never returned before. The grant is durable before it is answered
+// (rule 29): the block was applied by the controller.
+func (p *ProducerIDs) Next(sc *host.Scope) (int64, error) {
+	if err := p.mu.Acquire(sc, 1); err != nil {
+		return 0, err
+	}
+	defer p.mu.Release(1)
+	if p.first == p.end {
+		n := int32(p.member.sup.AtMost(producerIDBlock, "broker.producer-ids.one"))
+		cmd := &metadatapb.AllocateProducerIds{
+			Broker: p.member.NodeID, Epoch: p.member.Epoch, Nonce: p.member.NewID(), Count: n,
+		}
+		res, err := p.member.Meta.Propose(sc, metadata.NewCommand(cmd))
+		if err != nil {
+			return 0, err
+		}
+		if res.GetRefusal() != metadatapb.Refusal_REFUSAL_NONE {
+			return 0, RefusedError("allocate producer ids", res)
+		}
+		got := res.GetProducerIds()
+		p.first, p.end = got.GetFirst(), got.GetFirst()+int64(got.GetCount())
+	}
+	p.first++
+	return p.first - 1, nil
+}

@@ -1,0 +1,122 @@
+package storage
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/weirmq/weir/broker/internal/session"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/probe"
+	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/metadata/metadatapb"
+	"github.com/weirmq/weir/stream"
+	"github.com/weirmq/weir/wal"
+)
+
+// Recovered is what the start found in the WAL.
+type Recovered struct {
+	Entries int    // whole entries
+	Bytes   uint64 // positions scanned
+	Torn    int    // frames dropped: 0 or 1
+	Damaged int    // damaged parts
+	Clean   bool   // the last run stopped in order
+}
+
+// scannedBytes is how much a scan has found. Positions of a WAL of objects do not count bytes.
+func scannedBytes(w metadata.WAL, rec *wal.Recovery) uint64 {
+	if !w.OfObjects() {
+		return uint64(rec.End - rec.Start)
+	}
+	n := uint64(0)
+	for i := range rec.Entries {
+		n += uint64(rec.Entries[i].Extent.Len)
+	}
+	return n
+}
+
+func (own *Storage) noteRecovery(w metadata.WAL, rec *wal.Recovery) {
+	own.Recovered = Recovered{Entries: len(rec.Entries), Bytes: scannedBytes(w, rec), Torn: rec.Torn.Frames,
+		Damaged: len(rec.Damage), Clean: rec.Clean}
+	if rec.Torn.Frames > 0 {
+		own.h.Log().Warn("discarded a torn WAL tail with no record of acknowledgement", "position", uint64(rec.Torn.At),
+			"bytes", rec.Torn.Bytes, "reason", rec.Torn.Why)
+	}
+	for _, d := range rec.Damage {
+		own.h.Log().Error("the WAL is corrupt", "from", uint64(d.From), "to", uint64(d.To), "reason", d.Why)
+	}
+}
+
+// walDied is called by the WAL after its first error (rule 15). What was acknowledged is uploaded from
+// memory and the ranges are closed there before the broker ends; at once if it is the fence that was lost.
+func (own *Storage) walDied(err error) {
+	own.h.Go(own.sup.Root, "broker.rescue", func(sc *host.Scope) {
+		if own.sup.Starting() {
+			probe.Hit(probe.BrokerDiedStarting)
+			// It died while the broker was starting. This run has acknowledged nothing, and what earlier ones
+			// did is for the next start to recover: here it may not be known yet, let alone closed.
+			own.sup.Fail(err)
+			return
+		}
+		fenced := errors.Is(err, wal.ErrFenced) && !errors.Is(err, host.ErrIO) // which says nothing of who holds it
+		if fenced || errors.Is(err, wal.ErrLease) {
+			// Somebody else holds the WAL, and with it what this run owed: what it would upload nobody would commit,
+			// and every moment that it stays its clients do not look for the new owner (rule 6).
+			probe.Hit(probe.BrokerFencedOut)
+			if own.member.Failover() && !own.sup.Draining() {
+				err = fmt.Errorf("%w: %w", session.ErrFenced, err)
+			}
+			own.sup.Fail(err)
+			return
+		}
+		sc, cancel := sc.Child(own.h.Now().Add(rescueMax))
+		defer cancel()
+		e := own.Engine.Rescue(sc)
+		if e == nil || errors.Is(e, stream.ErrRefused) { // then all others are uploaded
+			e = errors.Join(e, own.sealAll(sc)) // at the known-durable end, which is the committed one now
+		}
+		if e != nil {
+			own.h.Log().Error("failed to upload acknowledged records from the failed WAL", "error", e)
+		} else {
+			probe.Hit(probe.BrokerRescued)
+		}
+		own.sup.Fail(err)
+	})
+}
+
+// sealAll closes every range that this run opened at its committed end, so that the next start recovers
+// nothing and a lost WAL volume loses nothing. A range left open by an earlier run is for its recovery, and one
+// with durable records above its committed end is for the next.
+func (own *Storage) sealAll(sc *host.Scope) error {
+	ends := own.streams.DurableEnds()
+	var cmds []*metadatapb.SealAndOpen
+	own.meta.Read(func(s *metadata.State) {
+		for _, r := range s.OpenOn(metadata.UUID(own.WALID)) {
+			st, _ := s.Stream(r.Stream)
+			last := st.Ranges[len(st.Ranges)-1]
+			if last.Generation != own.walGen || ends[r.Stream] > last.Committed {
+				continue
+			}
+			cmds = append(cmds, &metadatapb.SealAndOpen{Stream: r.Stream, LeaderEpoch: r.LeaderEpoch, End: last.Committed})
+		}
+	})
+	return own.sup.Each(sc, len(cmds), func(sc *host.Scope, i int) error {
+		res, err := own.meta.Propose(sc, metadata.NewCommand(cmds[i]))
+		if err != nil {
+			return fmt.Errorf("seal a partition: %w", err)
+		}
+		switch res.GetRefusal() {
+		case metadatapb.Refusal_REFUSAL_NONE, metadatapb.Refusal_REFUSAL_HOLE, metadatapb.Refusal_REFUSAL_STREAM_DELETED:
+			return nil // a range with a hole stays as it is: offline, with its reason
+		}
+		return session.RefusedError("seal a partition", res)
+	})
+}
+
+// reportClean tells metadata that nothing lies beyond the WAL's end.
+func (own *Storage) reportClean(sc *host.Scope) error {
+	cmd := &metadatapb.ReportWal{Broker: own.member.NodeID, Epoch: own.member.Epoch, Wal: own.WALID[:],
+		Generation: own.walGen,
+		Trim:       uint64(own.Log.Trimmed()), Durable: uint64(own.Log.Durable()), Clean: true}
+	_, err := own.member.Apply(sc, "report the clean shutdown", cmd)
+	return err
+}

@@ -1,0 +1,71 @@
+package storage
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/manifest"
+	"github.com/weirmq/weir/internal/merge"
+	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/stream"
+)
+
+// RunMerger merges objects until sc ends.
+func (own *Storage) RunMerger(sc *host.Scope) error {
+	cfg := own.cfg.Merge
+	if cfg.ObjectBytes == 0 {
+		cfg.ObjectBytes = min(own.cfg.Stream.ColdBytes/4, 32<<20)
+	}
+	return merge.New(cfg, merge.Broker{
+		Host: own.h, Meta: own.meta, Store: own.traffic.background, Keys: mergeKeys{own.newCatalog(own.WALID, own.walGen)},
+		Cluster: own.member.ClusterID, ID: own.member.NodeID, Epoch: own.member.Epoch, Writer: own.writerID(),
+	}, &own.counters.Merge).Run(sc)
+}
+
+// mergeKeys gives the merger keys from the broker's allocator.
+type mergeKeys struct{ *catalog }
+
+// Release implements merge.Keys.
+func (k mergeKeys) Release(sc *host.Scope, sequences []uint64, committed bool) {
+	release, low := k.keys.giveUp, uint64(0)
+	if committed {
+		release = k.keys.settle
+	}
+	for _, seq := range sequences {
+		low = release(seq)
+	}
+	_ = k.raise(sc, low) // after a failure, the next key that is released raises the low sequence
+}
+
+var _ stream.ManifestCatalog = (*catalog)(nil)
+
+// Expand implements stream.ManifestCatalog.
+func (c *catalog) Expand(sc *host.Scope, id stream.ID, loc stream.Location) ([]stream.Location, error) {
+	_, object, err := metadata.ParseKey(loc.Key)
+	if err != nil {
+		return nil, err
+	}
+	placements, err := c.manifests.Stream(sc, manifest.Child{ID: object, Size: uint64(loc.Size)}, uint64(id))
+	if errors.Is(err, manifest.ErrCorrupt) {
+		return nil, &stream.DamageError{
+			Key: loc.Key, ID: id, Epoch: loc.Epoch, From: loc.Start, To: loc.End, Why: "unreadable manifest", Err: err,
+		}
+	} else if err != nil {
+		return nil, fmt.Errorf("%w: %w", stream.ErrStore, err)
+	}
+	var children []stream.Location
+	for _, p := range placements {
+		wanted := !p.IsCheckpoint() && p.Start < loc.End && p.End > loc.Start
+		if loc.Start == loc.End {
+			wanted = p.IsCheckpoint() && p.Start == loc.Start && stream.Epoch(p.LeaderEpoch) == loc.Epoch
+		}
+		if wanted {
+			children = append(children, c.location(loc.LogStart, metadata.Coverage{
+				Start: p.Start, End: p.End, LeaderEpoch: p.LeaderEpoch, MaxTimestamp: p.MaxTimestamp, Bytes: p.Bytes,
+				Object: p.Object, Size: p.Child.Size, Manifest: p.Child.Manifest,
+			}))
+		}
+	}
+	return children, nil
+}

@@ -1,0 +1,33 @@
+package storage
+
+import (
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/wal"
+	"github.com/weirmq/weir/wal/objectwal"
+)
+
+// WALs of objects (PROTOCOL rules 19, 20). Each run begins one of its own. That of an earlier run is ended by a
+// tombstone and uploaded, by whoever recovers it: in a cluster any broker, beside its work; alone this one, before it
+// serves anybody. What a released one has left in the store is garbage, which the collector sweeps.
+
+// objectWALPuts is how many PUTs of 4 MiB an object WAL has in flight at most.
+const objectWALPuts = 8
+
+// beginObjects begins a WAL of objects, which has nothing of earlier runs.
+func (own *Storage) beginObjects(sc *host.Scope, w metadata.WAL) (*wal.Recovery, error) {
+	if err := own.announceWAL(sc, w); err != nil {
+		return nil, err
+	}
+	log, err := objectwal.Create(own.sup.Root, own.h, objectwal.Config{
+		Store: own.traffic.wal, Slabs: own.cfg.Slabs, Linger: own.cfg.WALLinger, Keep: own.cfg.Stream.ColdBytes,
+		Lease: own.member.LeaseCheck(), Dead: own.walDied, Parallel: objectWALPuts,
+	}, wal.Identity{Cluster: wal.UUID(own.member.ClusterID), WAL: own.WALID, Broker: own.member.NodeID,
+		BrokerEpoch: own.member.Epoch,
+		Generation:  w.Generation})
+	if err != nil {
+		return nil, err
+	}
+	own.setLog(newObjectLog(own.h, log))
+	return &wal.Recovery{}, nil
+}

@@ -1,0 +1,158 @@
+package storage
+
+import (
+	"errors"
+	"math"
+	"sync/atomic"
+	"time"
+
+	"github.com/weirmq/weir/broker/internal/session"
+	"github.com/weirmq/weir/broker/internal/stats"
+	"github.com/weirmq/weir/broker/internal/supervisor"
+	"github.com/weirmq/weir/broker/peer"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/bandwidth"
+	"github.com/weirmq/weir/internal/manifest"
+	"github.com/weirmq/weir/internal/merge"
+	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/objectstore"
+	"github.com/weirmq/weir/rpc"
+	"github.com/weirmq/weir/stream"
+	"github.com/weirmq/weir/wal"
+)
+
+// Config is the storage part of broker.Config, which documents the fields.
+type Config struct {
+	DataLabel   string
+	Volumes     host.Volumes
+	Slabs       *wal.SlabPool
+	WALCapacity int64
+	ObjectWAL   bool
+	WALLinger   time.Duration
+	Stream      stream.Config
+	Merge       merge.Config
+	Bandwidth   int64
+
+	QuarantineEvery time.Duration // between checks for holes
+	SweepEvery      time.Duration // between checks for volumes of released WALs
+}
+
+// Streams is what storage needs to know about the contents of streams.
+type Streams interface {
+	// NewShadow implements stream.Config.NewShadow.
+	NewShadow(id stream.ID, epoch stream.Epoch, at int64, state []byte) (stream.Shadow, error)
+	// DurableEnds returns the offset after the last durable record of each open stream.
+	DurableEnds() map[uint64]int64
+}
+
+// Storage is the WAL that a broker writes and the stream engine over it.
+type Storage struct {
+	Handovers *Handovers
+
+	// Set by Open.
+	Log        Log
+	Engine     *stream.Engine
+	WALID      wal.UUID
+	Recovered  Recovered
+	walGen     int64
+	fence      *wal.Fence // of a WAL on a volume
+	catalog    *catalog
+	manifests  *manifest.Reader
+	quarantine *quarantine
+	streams    Streams
+
+	h          host.Host
+	cfg        *Config
+	sup        *supervisor.Supervisor
+	member     *session.Member
+	meta       metadata.Service
+	counters   *stats.Counters
+	traffic    traffic
+	keys       keyring
+	held       *heldWALs
+	volumes    *volumes
+	peers      *peers
+	deployment deployment
+
+	vital   atomic.Pointer[heldWAL] // the log, and later the engine, for heartbeats during Open
+	scanned atomic.Int64            // the host.Time by which the log must be open; 0 until its volume is attached
+	up      atomic.Bool             // the WAL is recovered, so other brokers can read it
+}
+
+// New returns storage that is not open yet.
+func New(
+	sup *supervisor.Supervisor, member *session.Member, cfg Config, store objectstore.Store, counters *stats.Counters,
+) *Storage {
+	h, meta, held := sup.Host, member.Meta, newHeldWALs(sup.Host)
+	if cfg.Volumes == nil {
+		cfg.Volumes = dirVolumes{h}
+	}
+	own := &Storage{
+		Handovers: newHandovers(h), h: h, cfg: &cfg, sup: sup, member: member, meta: meta, counters: counters, held: held,
+		traffic: newTraffic(bandwidth.New(h, cfg.Bandwidth), store),
+		volumes: &volumes{h: h, cfg: &cfg, member: member, meta: meta},
+	}
+	own.keys.init(h)
+	own.peers = &peers{h: h, member: member, meta: meta, storage: own, held: held, handovers: own.Handovers}
+	own.deployment = standalone{own, newRecoverer(own)}
+	if member.Failover() {
+		own.deployment = clustered{own, newRecoverer(own)}
+	}
+	return own
+}
+
+// Resumable returns the WALs of earlier runs that registration gave back to this broker to write.
+func (own *Storage) Resumable() (held []metadata.WAL) {
+	own.meta.Read(func(s *metadata.State) {
+		for _, w := range s.WALs() {
+			mine := w.Held && w.Holder == own.member.NodeID && w.HolderEpoch == own.member.Epoch
+			if mine && w.Resumed && w.Broker == own.member.NodeID || own.seizesRing(w) {
+				held = append(held, w)
+			}
+		}
+	})
+	return held
+}
+
+// StateFor returns the state of a stream at exactly start, where its range of that epoch begins (rule 26). In a
+// cluster it retries until the state is available or sc ends.
+func (own *Storage) StateFor(
+	sc *host.Scope, id stream.ID, epoch int32, start int64, turns *StateLimiter,
+) ([]byte, error) {
+	return own.deployment.stateFor(sc, id, epoch, start, turns)
+}
+
+// LastCheckpoint returns the location of a stream's newest committed checkpoint.
+func (own *Storage) LastCheckpoint(id stream.ID) (stream.Location, error) {
+	return own.catalog.Checkpoint(id, math.MaxInt64)
+}
+
+// newCatalog is that of a WAL which this broker holds at a generation.
+func (own *Storage) newCatalog(id wal.UUID, generation int64) *catalog {
+	return &catalog{meta: own.meta, cluster: own.member.ClusterID, broker: own.member.NodeID, epoch: own.member.Epoch,
+		walID: id, walGen: generation, keys: &own.keys, manifests: own.manifests}
+}
+
+// Register makes s answer other brokers. It is called before s is started, and before or after Start: while the
+// broker does not serve yet, they are told to ask again.
+func (own *Storage) Register(s *rpc.Server) {
+	s.Handle(rpc.Endpoint{Method: peer.MethodStateAt, Name: "broker.stateat", Handler: own.peers.serveStateAt,
+		Concurrency: stateAtTasks})
+	s.Handle(rpc.Endpoint{Method: peer.MethodReadOwed, Name: "broker.readowed", Handler: own.peers.serveReadOwed,
+		Concurrency: readOwedTasks})
+}
+
+// CheckReady refuses what comes before the WAL is recovered, or after the broker has ended.
+func (own *Storage) CheckReady() error {
+	if !own.up.Load() || own.sup.HasFailed() {
+		return peer.Refuse(peer.CodeNotReady, "broker %d is not serving requests", own.member.NodeID)
+	}
+	return nil
+}
+
+// Unreadable reports whether an opening failed because of the stream's own bytes, or because the stream is
+// gone, and not because of the broker.
+func Unreadable(err error) bool {
+	return errors.Is(err, stream.ErrDamaged) || errors.Is(err, stream.ErrHole) || errors.Is(err, stream.ErrVersion) ||
+		errors.Is(err, stream.ErrGone)
+}

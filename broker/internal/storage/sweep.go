@@ -1,0 +1,70 @@
+package storage
+
+import (
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/mutant"
+	"github.com/weirmq/weir/internal/probe"
+	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/metadata/metadatapb"
+)
+
+// Who releases a WAL removes its volume next: a recoverer, or a broker that leaves. It may die before that, or have no
+// time for it, and then nothing refers to the volume but metadata. So each broker looks for what is left of its own
+// WALs when it starts, and now and then; and one of them looks after those of brokers that are gone, maybe for good.
+
+// sweepLoop is the task "broker.recover.sweep".
+func (vs *volumes) sweepLoop(sc *host.Scope) error {
+	for left := vs.sweepReleased(sc, nil); vs.h.Sleep(sc, vs.cfg.SweepEvery) == nil; {
+		left = vs.sweepReleased(sc, left)
+	}
+	return nil
+}
+
+// sweepReleased removes volumes of released WALs that are not known to be deleted, and returns whose it saw. before is
+// what it returned last: what is new since then, who released it may be removing now. nil is the start.
+func (vs *volumes) sweepReleased(sc *host.Scope, before map[metadata.UUID]bool) map[metadata.UUID]bool {
+	left := map[metadata.UUID]bool{}
+	var list []metadata.WAL
+	vs.meta.Read(func(s *metadata.State) {
+		others := vs.inDirectories() || vs.member.IsFirstLive(s)
+		for _, w := range s.WALs() {
+			own := w.Broker == vs.member.NodeID
+			over := w.State == metadatapb.WalState_WAL_STATE_RELEASED && !w.Deleted ||
+				mutant.On(mutant.RemovedUnreleased) && own && w.Holder != vs.member.NodeID
+			if !over || w.Lost || w.OfObjects() {
+				continue
+			}
+			left[w.ID] = true
+			maker, _ := s.Broker(w.Broker)
+			if own && before == nil || before[w.ID] && (own || others && !maker.Live) {
+				list = append(list, w)
+			}
+		}
+	})
+	for _, w := range list {
+		found, err := vs.removeWAL(sc, w)
+		switch {
+		case err != nil:
+			vs.h.Log().Warn("failed to remove the files of a released WAL; retrying", "wal", w.ID.String(), "error", err)
+			continue
+		case found:
+			probe.Hit(probe.BrokerRecoverySwept)
+		case w.Broker != vs.member.NodeID && vs.inDirectories():
+			continue // it may be on a machine that this broker does not see
+		}
+		vs.forgetWAL(sc, &w)
+	}
+	return left
+}
+
+// forgetWAL tells metadata that a released WAL's volume is deleted. Whoever dies before that, or gets no answer, leaves
+// it to sweepReleased.
+func (vs *volumes) forgetWAL(sc *host.Scope, w *metadata.WAL) {
+	if w.OfObjects() {
+		return
+	}
+	_, err := vs.meta.Propose(sc, metadata.NewCommand(&metadatapb.ForgetWal{Wal: w.ID[:]}))
+	if err != nil && sc.Err() == nil {
+		vs.h.Log().Info("failed to remove a deleted WAL from the metadata", "wal", w.ID.String(), "error", err)
+	}
+}
