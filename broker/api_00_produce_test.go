@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirmq/weir/broker/batch"
+	"github.com/weirmq/weir/sim"
 )
 
 // broken returns a batch that change has damaged, with a CRC that fits again.
@@ -173,20 +174,36 @@ func TestIdempotentProducersAreJudgedBySequence(t *testing.T) {
 }
 
 // TestAGapIsNotToldByABrokerThatHasLostItsFence: the next owner may have what is missing here.
+// The failing broker may close the connection before its response leaves, so the test tries several schedules.
 func TestAGapIsNotToldByABrokerThatHasLostItsFence(t *testing.T) {
-	w := newWorld(t)
-	send := func(c *wire, sequence int32) int16 {
+	at := func(sequence int32) *kmsg.ProduceRequest {
 		o := batch.Plain()
 		o.ProducerID, o.ProducerEpoch, o.BaseSequence = 7, 0, sequence
-		return c.produced(produceOf(batchOf(o, "a"))).ErrorCode
+		return produceOf(batchOf(o, "a"))
 	}
-	w.do(func(c *wire) {
-		c.topic(wireTopic, 1)
-		c.expect(send(c, 0) == 0, "the first batch")
-		c.expect(send(c, 2) == 45, "a gap is OUT_OF_ORDER_SEQUENCE_NUMBER")
-	})
-	w.usurp()
-	w.do(func(c *wire) { c.expect(send(c, 2) == 6, "it is not told any more, NOT_LEADER_OR_FOLLOWER is") })
+	responded := false
+	for seed := uint64(1); seed <= 30 && !responded; seed++ {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			w := newWorldOf(t, sim.Config{Seed: seed})
+			w.do(func(c *wire) {
+				c.topic(wireTopic, 1)
+				c.expect(c.produced(at(0)).ErrorCode == 0, "the first batch")
+				c.expect(c.produced(at(2)).ErrorCode == 45, "a gap is OUT_OF_ORDER_SEQUENCE_NUMBER")
+			})
+			w.usurp()
+			w.do(func(c *wire) {
+				c.send(at(2))
+				if resp, err := c.receive(); err == nil {
+					responded = true
+					code := resp.(*kmsg.ProduceResponse).Topics[0].Partitions[0].ErrorCode
+					c.expect(code == 6, "it is not told any more, NOT_LEADER_OR_FOLLOWER is")
+				}
+			})
+		})
+	}
+	if !responded {
+		t.Error("the broker closed the connection first in every schedule")
+	}
 }
 
 func TestTransactionsAreRefusedByName(t *testing.T) {

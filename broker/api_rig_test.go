@@ -43,8 +43,12 @@ func newWorld(t *testing.T) *world { return newWorldUnder(t, nil) }
 
 // newWorldUnder boots a node to which a plan of faults happens.
 func newWorldUnder(t *testing.T, plan fault.Plan) *world {
+	return newWorldOf(t, sim.Config{Seed: 1, Plan: plan})
+}
+
+func newWorldOf(t *testing.T, cfg sim.Config) *world {
 	t.Helper()
-	w := sim.New(sim.Config{Seed: 1, Plan: plan})
+	w := sim.New(cfg)
 	t.Cleanup(func() { require.NoError(t, w.Close()) })
 	r := &world{t: t, w: w, m: w.Machine("weir"), clients: w.Machine("clients")}
 	r.clients.Boot(func(h host.Host, sc *host.Scope) { _ = h.Sleep(sc, 24*time.Hour) }) // until the world ends
