@@ -107,12 +107,40 @@ var arrows = map[string]arrow{
 	}},
 
 	// broker and controller never import each other: they share metadata.
-	"broker": {level: 40, may: []string{
-		"internal/manifest", "internal/merge",
-		"broker/internal/topicconfig", "broker/internal/retention",
-		"host", "objectstore", "metadata", "metadata/metadatapb", "wal", "stream",
-		"broker/batch", "broker/partition", "broker/group", "internal/invariant", "rpc", "broker/peer", "collector",
-		"wal/objectwal", "internal/bandwidth",
+	"broker/internal/stats":      {level: 40, may: []string{"internal/merge"}},
+	"broker/internal/supervisor": {level: 41, may: []string{"host", "internal/fanout"}},
+	"broker/internal/session": {level: 42, may: []string{
+		"broker/internal/supervisor", "host", "metadata", "metadata/metadatapb", "rpc", "stream",
+	}},
+	"broker/internal/storage": {level: 43, may: []string{
+		"broker/batch", "broker/internal/session", "broker/internal/stats", "broker/internal/supervisor", "broker/peer",
+		"host", "internal/bandwidth", "internal/manifest", "internal/merge", "metadata", "metadata/metadatapb",
+		"objectstore", "rpc", "stream", "wal", "wal/objectwal",
+	}},
+	"broker/internal/replica": {level: 44, may: []string{
+		"broker/batch", "broker/internal/retention", "broker/internal/session", "broker/internal/stats",
+		"broker/internal/storage", "broker/internal/supervisor", "broker/internal/topicconfig", "broker/partition",
+		"broker/peer", "host", "internal/bandwidth", "internal/fanout", "metadata", "metadata/metadatapb", "rpc",
+		"stream", "wal",
+	}},
+	"broker/internal/coordinator": {level: 45, may: []string{
+		"broker/group", "broker/internal/replica", "broker/internal/session", "broker/internal/storage",
+		"broker/internal/supervisor", "host", "stream",
+	}},
+	"broker/internal/admin": {level: 46, may: []string{
+		"broker/internal/coordinator", "broker/internal/replica", "broker/internal/session", "broker/internal/stats",
+		"broker/internal/topicconfig", "host", "metadata", "metadata/metadatapb",
+	}},
+	"broker/internal/kafka": {level: 47, may: []string{
+		"broker/batch", "broker/group", "broker/internal/admin", "broker/internal/coordinator",
+		"broker/internal/replica", "broker/internal/session", "broker/internal/stats", "broker/internal/supervisor",
+		"broker/internal/topicconfig", "broker/partition", "host", "metadata", "stream", "wal",
+	}},
+	"broker": {level: 48, may: []string{
+		"broker/internal/admin", "broker/internal/coordinator", "broker/internal/kafka", "broker/internal/replica",
+		"broker/internal/session", "broker/internal/stats", "broker/internal/storage", "broker/internal/supervisor",
+		"broker/internal/topicconfig", "collector", "host", "internal/bandwidth", "internal/merge", "metadata",
+		"objectstore", "rpc", "stream", "wal",
 	}},
 	"controller": {level: 40, may: []string{
 		"host", "objectstore", "metadata", "metadata/metadatapb", "wal", "internal/invariant",
@@ -162,7 +190,7 @@ var libraries = map[string][]string{
 		"metadata", "metadata/metadatapb", "controller", "controller/api", "broker/peer",
 	},
 	"go.etcd.io/raft/v3":                  {"controller"},
-	"github.com/twmb/franz-go/pkg/kmsg":   {"broker", "sim/workload", "cmd/weir", "bench", "bench/bare"},
+	"github.com/twmb/franz-go/pkg/kmsg":   {"broker/internal/kafka", "sim/workload", "cmd/weir", "bench", "bench/bare"},
 	"github.com/twmb/franz-go/pkg/kgo":    {"cmd/weir", "bench"},
 	"github.com/twmb/franz-go/pkg/kadm":   {"cmd/weir", "bench"},
 	"github.com/twmb/franz-go/pkg/kerr":   {"cmd/weir", "bench"},
@@ -190,7 +218,7 @@ var testLibraries = map[string][]string{
 	"github.com/stretchr/testify":       {"*"},
 	"pgregory.net/rapid":                {"*"},
 	"github.com/klauspost/compress":     {"broker", "broker/partition", "node", "sim/workload"},
-	"github.com/twmb/franz-go/pkg/kmsg": {"node", "broker/batch", "crashtest", "fsck", "jepsen"},
+	"github.com/twmb/franz-go/pkg/kmsg": {"broker", "node", "broker/batch", "crashtest", "fsck", "jepsen"},
 	"github.com/twmb/franz-go/pkg/kgo":  {"broker", "node", "sim/workload", "crashtest", "jepsen"},
 	"github.com/twmb/franz-go/pkg/kadm": {"broker", "node", "sim/workload", "crashtest", "jepsen"},
 	"github.com/twmb/franz-go/pkg/kerr": {"crashtest", "jepsen"},
@@ -298,7 +326,9 @@ func TestImportsAgainstTheArrowsAreRefused(t *testing.T) {
 		{"wal", modulePath + "/sim", true, false},
 		{"check", modulePath + "/internal/invariant", false, true},
 		{"sim", modulePath + "/node", false, true},
-		{"broker", "github.com/twmb/franz-go/pkg/kmsg", false, false},
+		{"broker/internal/kafka", "github.com/twmb/franz-go/pkg/kmsg", false, false},
+		{"broker/internal/replica", "github.com/twmb/franz-go/pkg/kmsg", false, true},
+		{"broker/internal/replica", modulePath + "/broker", false, true},
 		{"wal", "github.com/twmb/franz-go/pkg/kmsg", false, true},
 		{"broker/group", "github.com/stretchr/testify/require", false, true},
 		{"broker/group", "github.com/stretchr/testify/require", true, false},

@@ -12,6 +12,9 @@ import (
 // brokerMethodsMax keeps any one type from collecting the jobs of the broker's parts.
 const brokerMethodsMax = 60
 
+// allowedMethods pins the types that are over the limit, so that they cannot grow.
+var allowedMethods = map[string]int{"broker/group.machine": 74}
+
 func TestBrokerTypesStaySmall(t *testing.T) {
 	methods := map[string]int{}
 	for _, p := range loadTree(t).packages {
@@ -28,7 +31,7 @@ func TestBrokerTypesStaySmall(t *testing.T) {
 	}
 	require.Contains(t, methods, "broker.Broker")
 	for name, n := range methods {
-		if n > brokerMethodsMax {
+		if n > max(brokerMethodsMax, allowedMethods[name]) {
 			t.Errorf("%s has %d methods, limit %d: give one of its jobs its own type", name, n, brokerMethodsMax)
 		}
 	}

@@ -31,11 +31,16 @@ func dump(t testing.TB, path string) []byte {
 	return b
 }
 
-func goldenObject(t testing.TB) []byte     { return dump(t, "../stream/testdata/object-v1.hex") }
-func goldenQuarantine(t testing.TB) []byte { return dump(t, "../broker/testdata/quarantine-v1.hex") }
+func goldenObject(t testing.TB) []byte { return dump(t, "../stream/testdata/object-v1.hex") }
+func goldenQuarantine(t testing.TB) []byte {
+	return dump(t, "../broker/internal/storage/testdata/quarantine-v1.hex")
+}
 
 // goldenObjects is a quarantine object of a WAL of objects.
-func goldenObjects(t testing.TB) []byte { return dump(t, "../broker/testdata/quarantine-v2.hex") }
+func goldenObjects(t testing.TB) []byte {
+	return dump(t, "../broker/internal/storage/testdata/quarantine-v2.hex")
+}
+
 func goldenState(t testing.TB) []byte   { return dump(t, "../broker/partition/testdata/state-v1.hex") }
 func goldenGroups(t testing.TB) []byte  { return dump(t, "../broker/group/testdata/snapshot-v2.hex") }
 func goldenRecords(t testing.TB) []byte { return dump(t, "../broker/group/testdata/records-v2.hex") }

@@ -43,7 +43,8 @@ type Groups struct {
 
 // NewGroups returns the group coordinator. An empty group waits initialDelay for more members to join.
 func NewGroups(
-	sup *supervisor.Supervisor, member *session.Member, store *storage.Storage, topics *replica.Topics, initialDelay time.Duration,
+	sup *supervisor.Supervisor, member *session.Member, store *storage.Storage, topics *replica.Topics,
+	initialDelay time.Duration,
 ) *Groups {
 	return &Groups{h: sup.Host, sup: sup, member: member, storage: store, topics: topics, initialDelay: initialDelay}
 }

@@ -34,7 +34,8 @@ type Topics struct {
 
 // NewTopics returns an empty view.
 func NewTopics(
-	h host.Host, member *session.Member, states *storage.Handovers, defaults topicconfig.Overrides, counters *stats.Counters,
+	h host.Host, member *session.Member, states *storage.Handovers, defaults topicconfig.Overrides,
+	counters *stats.Counters,
 ) *Topics {
 	ts := &Topics{
 		Defaults: defaults, h: h, member: member, meta: member.Meta, handovers: states, counters: counters,
