@@ -300,7 +300,8 @@ func (l *link) take(sc *host.Scope, w *wire, pinged *host.Time) ([]outgoing, err
 			return nil, errIdle
 		}
 		// An outcome other than nil shows in what the loop looks at.
-		_ = l.work.Wait(sc, wake)
+		// A pong does not signal work, so look again in time to send the next ping.
+		_ = l.work.Wait(sc, min(wake, now.Add(pingEvery)))
 	}
 }
 
