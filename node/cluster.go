@@ -15,16 +15,36 @@ import (
 	"github.com/weirmq/weir/rpc"
 )
 
-// clustered reports whether the node is one of a cluster.
-func (n *Node) clustered() bool { return n.cfg.ClusterListen != "" }
+// clusterMode runs a node that talks to other nodes: its broker follows the controllers over RPC and holds a lease.
+type clusterMode struct{ *Node }
 
 func (n *Node) has(role rpc.Roles) bool { return n.cfg.roles()&role != 0 }
 
-// startCluster brings up one node of a cluster: who it is, then what it tells others, then what it does.
-func (n *Node) startCluster(sc *host.Scope) error {
-	if err := n.place(sc); err != nil {
-		return err
+func (n clusterMode) open(sc *host.Scope) (_ broker.Cluster, err error) {
+	for _, step := range []func(*host.Scope) error{n.place, n.convertStandalone, n.join, n.finishConversion} {
+		if err := step(sc); err != nil {
+			return nil, err
+		}
 	}
+	n.startJobs(needsCluster)
+	if n.controller != nil {
+		if err := n.refuseRemoved(sc); err != nil {
+			return nil, err
+		}
+	}
+	if !n.has(rpc.RoleBroker) {
+		return nil, n.serve(sc)
+	}
+	if n.client, err = n.openClient(sc); err != nil {
+		return nil, err
+	}
+	return &member{
+		h: n.h, client: n.client, pool: n.pool, node: n.id(), maxLevel: n.cfg.maxLevel(), rumours: &n.rumours,
+	}, nil
+}
+
+// join opens the connections, the store and the controller, and stores the node's identity.
+func (n clusterMode) join(sc *host.Scope) error {
 	self := rpc.Identity{Cluster: rpc.Cluster(n.cluster), Node: n.id(), Roles: n.cfg.roles()}
 	var member atomic.Pointer[controller.Controller]
 	n.pool = rpc.NewPool(sc, n.h, rpc.PoolConfig{Identity: self, Down: func(addr string, _ rpc.Class, _ error) {
@@ -33,7 +53,13 @@ func (n *Node) startCluster(sc *host.Scope) error {
 		}
 	}})
 	n.server = rpc.NewServer(n.h, rpc.ServerConfig{Identity: self, Listen: n.cfg.ClusterListen})
+	if err := n.openGuard(sc, true); err != nil {
+		return err
+	}
 	if n.has(rpc.RoleController) {
+		if err := n.guard.verifyBeforeJoining(sc); err != nil {
+			return err
+		}
 		if err := n.openMember(sc); err != nil {
 			return err
 		}
@@ -43,26 +69,16 @@ func (n *Node) startCluster(sc *host.Scope) error {
 	if err := n.settle(); err != nil {
 		return err
 	}
-	if err := n.openGuard(sc); err != nil {
-		return err
+	return n.guard.verifyAsOnlyController(sc)
+}
+
+// onlyController reports whether this node's controller leads and has no other member.
+func (n *Node) onlyController() bool {
+	if n.controller == nil {
+		return false
 	}
-	if n.controller != nil {
-		n.lead(sc)
-	}
-	start := n.serve
-	if n.has(rpc.RoleBroker) {
-		start = n.startBroker
-	}
-	if n.controller != nil {
-		if err := n.refuseRemoved(sc); err != nil {
-			return err
-		}
-	}
-	if err := start(sc); err != nil {
-		return err
-	}
-	n.guard.verifyInBackground(sc)
-	return n.startGossip(sc)
+	leads, _ := n.controller.Leads() // a single one does as soon as it is open
+	return leads && len(n.controller.Members()) == 1
 }
 
 func (n *Node) leases() lease.Config { return lease.Config{Length: n.cfg.Lease} }
@@ -85,24 +101,18 @@ func (n *Node) openMember(sc *host.Scope) error {
 	return n.raiseLevel(sc)
 }
 
-// startBroker brings up the broker once the node has followed the metadata.
-func (n *Node) startBroker(sc *host.Scope) error {
-	var err error
+// openClient opens a replica of the metadata that follows the controllers.
+func (n *Node) openClient(sc *host.Scope) (*remote.Client, error) {
 	addresses := n.cfg.others()
 	if n.controller != nil {
 		addresses = append(addresses, n.cfg.clusterAddr())
 	}
-	n.client, err = remote.Open(sc, n.h, remote.Config{
+	return remote.Open(sc, n.h, remote.Config{
 		Pool: n.pool, Addresses: addresses, Cluster: n.cluster, Lease: n.leases(),
 	})
-	if err != nil {
-		return err
-	}
-	self := &member{h: n.h, client: n.client, pool: n.pool, node: n.id(), maxLevel: n.cfg.maxLevel(), rumours: &n.rumours}
-	patient, err := n.newBroker(n.client, self)
-	if err != nil {
-		return err
-	}
+}
+
+func (n clusterMode) admit(sc *host.Scope) error {
 	n.broker.Register(n.server)
 	if err := n.serve(sc); err != nil {
 		return err
@@ -116,19 +126,26 @@ func (n *Node) startBroker(sc *host.Scope) error {
 	if err := n.guard.verify(sc, clientView(n.client)); err != nil {
 		return err
 	}
-	if err := n.refuseDouble(sc); err != nil {
-		return err
+	n.startJobs(needsStore)
+	return n.refuseDouble(sc)
+}
+
+func (n clusterMode) ready(sc *host.Scope) error {
+	if n.broker == nil {
+		n.guard.verifyInBackground(sc)
+	} else {
+		n.h.Go(sc, "node.broker", func(sc *host.Scope) {
+			if err := n.broker.Failed(sc); sc.Err() == nil {
+				n.fail(err)
+			}
+		})
 	}
-	if err := n.broker.Start(sc); err != nil {
-		return err
-	}
-	patient.serving.Store(true)
-	n.h.Go(sc, "node.broker", func(sc *host.Scope) {
-		if err := n.broker.Failed(sc); sc.Err() == nil {
-			n.fail(err)
-		}
-	})
-	return nil
+	return n.startGossip(sc)
+}
+
+func (n clusterMode) awaitFailure(sc *host.Scope) error {
+	_, err := n.failed.Wait(sc, 0)
+	return err
 }
 
 // serve answers other nodes from here on.

@@ -374,14 +374,14 @@ func TestTheDataOfAClusterIsNotStartedAlone(t *testing.T) {
 	}
 }
 
-func TestTheDataOfAServerByItselfIsNotStartedInACluster(t *testing.T) {
+func TestTheDataOfAServerByItselfIsNotStartedAsABrokerOnly(t *testing.T) {
 	c := newCrowd(t, 1, 1)
 	p := c.list[0]
 	p.cfg.ClusterListen = ""
 	c.boot(p)
 	c.until(time.Minute, "it serves", c.serve)
 	require.NoError(t, c.stop(p)[0])
-	p.cfg.ClusterListen = p.addr()
+	p.cfg.ClusterListen, p.cfg.Roles = p.addr(), rpc.RoleBroker
 	c.boot(p)
 	c.until(time.Minute, "it is refused", func() bool { return p.ended != nil })
 	require.ErrorIs(t, p.ended, node.ErrWasAlone)

@@ -11,12 +11,18 @@
 //
 // A node of a cluster has no volume wal: each WAL has a volume of its own, cluster/<uuid>, which other nodes reach too.
 //
+// # Start and stop
+//
+// Every node takes the path of Node.start and Node.Stop. The interface mode holds what differs between a standalone
+// server and a cluster node. The table leaderJobs lists the background work of the controller leader.
+//
 // # A node of a cluster
 //
 // With Config.ClusterListen the node is one of several, and does what Config.Roles says:
 //
 //	place     which cluster: its identity says; or it founds one; or it asks the nodes of Join
 //	          (a known node is refused if one of them belongs to another cluster)
+//	convert   the WAL of a standalone server is uploaded and deleted
 //	open      its controller, which joins the others, or leads them from the first entry on
 //	settle    its identity is written
 //	serve     it answers other nodes

@@ -7,7 +7,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/weirmq/weir/controller"
 	"github.com/weirmq/weir/controller/api"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/probe"
@@ -29,9 +28,10 @@ var (
 	// be fenced by the shorter while it still acknowledges.
 	ErrLease = errors.New("node: the lease must be the same on every node")
 	// ErrMember is returned when a process by itself is started, or a repair, on the data of a cluster's controller.
-	ErrMember = errors.New("node: the data belongs to a cluster node; start it with --cluster-listen")
-	// ErrWasAlone is returned for the data of a process by itself: its WAL is where no other broker reaches it.
-	ErrWasAlone = errors.New("node: the data belongs to a standalone server, which cannot join a cluster")
+	ErrMember = errors.New("node: the data belongs to a cluster node; start it with --cluster-listen. " +
+		"To return to a standalone server, stop the cluster and use weir restore")
+	// ErrWasAlone is returned when the data of a standalone server cannot be converted. It is still standalone data.
+	ErrWasAlone = errors.New("node: cannot convert this standalone server to a cluster node")
 )
 
 const (
@@ -158,7 +158,8 @@ func (n *Node) compare(sc *host.Scope, pool *rpc.Pool, others []string) error {
 			}
 			if metadata.UUID(s.Cluster) != n.cluster {
 				probe.Hit(probe.NodeWrongCluster)
-				return fmt.Errorf("%w: it belongs to %s, and %s to %s",
+				return fmt.Errorf("%w: it belongs to %s, and %s to %s. Clusters cannot be merged: correct --join, "+
+					"or join with an empty --data",
 					ErrWrongCluster, n.cluster, addr, metadata.UUID(s.Cluster))
 			}
 			return n.refuseLease(&s)
@@ -228,46 +229,35 @@ func (n *Node) refuseTaken(sc *host.Scope, pool *rpc.Pool, s *api.StatusAnswer) 
 // refuseMember ends a controller that was opened by itself and is one of several: alone it would wait for the others
 // for ever, or speak for them.
 func (n *Node) refuseMember(sc *host.Scope) error {
-	members := n.controller.Members()
-	leads, _ := n.controller.Leads() // a single one does as soon as it is open
-	if leads && len(members) == 1 && members[0].Addr == "" {
+	var self metadata.Broker
+	n.controller.Read(func(s *metadata.State) { self, _ = s.Broker(n.id()) })
+	registered := self.Disk == n.identity.Disk && self.Address != "" // which may precede the member's address
+	if n.onlyController() && n.controller.Members()[0].Addr == "" && !registered || n.lastRanStandalone() {
 		return nil
 	}
 	probe.Hit(probe.NodeIsMember)
 	return errors.Join(fmt.Errorf("%w (cluster %s)", ErrMember, n.identity.Cluster), n.controller.Close(sc))
 }
 
-// refuseAlone refuses data whose WAL is where no other broker reaches it.
+// refuseAlone refuses a standalone WAL that cannot be converted, and a controller that has lost its log.
 func (n *Node) refuseAlone(sc *host.Scope) error {
-	vol, err := n.h.Disk().Volume(sc, volumeWAL)
-	if err != nil {
-		return fmt.Errorf("attach volume %s: %w", volumeWAL, err)
-	}
-	list, err := vol.List("")
-	if err != nil {
-		return fmt.Errorf("inspect volume %s: %w", volumeWAL, err)
-	}
-	for _, entry := range list {
-		if owner(entry.Name) == volumeWAL {
-			return fmt.Errorf("%w (volume %s holds %s)", ErrWasAlone, volumeWAL, entry.Name)
-		}
-	}
-	if !n.has(rpc.RoleController) || !n.known {
+	switch _, files, err := n.standaloneWALFiles(sc); {
+	case err != nil:
+		return err
+	case len(files) > 0 && !n.known:
+		return fmt.Errorf("%w: volume %s holds %s, but volume %s has no identity; attach or restore the correct volumes",
+			ErrWasAlone, volumeWAL, files[0], volumeNode)
+	case len(files) > 0 && n.cfg.roles() != Both:
+		return fmt.Errorf("%w: its first start in a cluster needs both roles; remove --roles", ErrWasAlone)
+	case !n.has(rpc.RoleController) || !n.known:
 		return nil
 	}
-	if vol, err = n.h.Disk().Volume(sc, volumeMeta); err != nil {
-		return fmt.Errorf("open the metadata volume: %w", err)
+	if there, err := n.hasMetadataLog(sc); there || err != nil {
+		return err
 	}
-	there, err := controller.HasLog(vol)
-	if err != nil {
-		return fmt.Errorf("inspect the metadata volume: %w", err)
-	}
-	if !there {
-		probe.Hit(probe.NodeMetadataLost)
-		return fmt.Errorf("%w (cluster %s); alternatively, remove this node's identity to join as a new controller",
-			ErrMetadataLost, n.identity.Cluster)
-	}
-	return nil
+	probe.Hit(probe.NodeMetadataLost)
+	return fmt.Errorf("%w (cluster %s); alternatively, remove this node's identity to join as a new controller",
+		ErrMetadataLost, n.identity.Cluster)
 }
 
 // settle stores who the node is, once it knows.

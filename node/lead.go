@@ -1,24 +1,51 @@
 package node
 
 import (
+	"errors"
+
 	"github.com/weirmq/weir/collector"
 	"github.com/weirmq/weir/controller/drive"
 	"github.com/weirmq/weir/host"
 )
 
-// lead starts what this node does for the cluster while its controller leads: it drives recoveries, owners and
-// drains. It does nothing while another node leads.
-func (n *Node) lead(sc *host.Scope) {
-	n.h.Go(sc, "node.drive", func(sc *host.Scope) {
-		_ = drive.Run(sc, n.h, n.controller, n.cfg.Drive) // it ends with the node, or with a controller that told why
-	})
+// prerequisite is what a leader job needs before it starts.
+type prerequisite int
+
+const (
+	needsCluster prerequisite = iota // never met on a standalone server
+	needsStore                       // the object store is verified
+)
+
+// leaderJobs run on every node with a controller. Each acts only while that controller leads, and returns when its
+// scope or the controller ends. A job that returns ErrStaleData ends the node.
+var leaderJobs = []struct {
+	name  string
+	needs prerequisite
+	run   func(*Node, *host.Scope) error
+}{
+	{"node.drive", needsCluster, (*Node).runDrive},
+	{"node.collect", needsStore, (*Node).runCollector},
+	{"node.backup", needsStore, (*Node).runBackups},
 }
 
-// collect starts the collector, which deletes objects while this node leads. The store must have been verified.
-func (n *Node) collect(sc *host.Scope) {
+// startJobs starts the leader jobs whose prerequisite has just been met.
+func (n *Node) startJobs(met prerequisite) {
+	for _, job := range leaderJobs {
+		if job.needs != met || n.controller == nil {
+			continue
+		}
+		n.h.Go(n.guard.tasks, job.name, func(sc *host.Scope) {
+			if err := job.run(n, sc); errors.Is(err, ErrStaleData) {
+				n.guard.revoke(err)
+			}
+		})
+	}
+}
+
+func (n *Node) runDrive(sc *host.Scope) error { return drive.Run(sc, n.h, n.controller, n.cfg.Drive) }
+
+func (n *Node) runCollector(sc *host.Scope) error {
 	store := n.patient()
 	store.serving.Store(true) // it waits for nobody's start
-	n.h.Go(sc, "node.collect", func(sc *host.Scope) {
-		_ = collector.Run(sc, n.h, n.cfg.Collect, store, n.controller) // it ends with the node
-	})
+	return collector.Run(sc, n.h, n.cfg.Collect, store, n.controller)
 }

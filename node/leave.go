@@ -29,10 +29,10 @@ const (
 var ErrStoppedAlone = errors.New(
 	"node: stopped without controller quorum; pending uploads stay in the WAL and resume at the next start")
 
-// stopCluster ends a node of a cluster in order. The controller outlives the broker, which needs one to leave, and as
+// stop ends a node of a cluster in order. The controller outlives the broker, which needs one to leave, and as
 // long as brokers that leave at the same time need it. Every step has a bound: without a quorum what is in the WAL
 // stays there, and the stop says so.
-func (n *Node) stopCluster(sc *host.Scope) error {
+func (n clusterMode) stop(sc *host.Scope) error {
 	n.stopGossip(sc)
 	var errBroker, errClient, errController error
 	if n.broker != nil {
@@ -46,14 +46,7 @@ func (n *Node) stopCluster(sc *host.Scope) error {
 	}
 	n.guard.stop(sc)
 	errServer := n.server.Stop(sc, n.h.Now().Add(stopAnswers))
-	errPool := n.pool.Close(sc)
-	errLock := n.lock.Close()
-	n.ended.Complete(struct{}{}, nil)
-	err := errors.Join(errBroker, errClient, errController, errServer, errPool, errLock)
-	if err != nil {
-		probe.Hit(probe.NodeStopFailed)
-	}
-	return err
+	return errors.Join(errBroker, errClient, errController, errServer, n.pool.Close(sc))
 }
 
 // leave ends the broker.

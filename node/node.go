@@ -31,6 +31,7 @@ const (
 type Node struct {
 	h          host.Host
 	cfg        Config
+	mode       mode
 	identity   Identity
 	cluster    metadata.UUID
 	lock       io.Closer
@@ -39,17 +40,18 @@ type Node struct {
 	founds     bool                   // it founds its cluster in this start
 	controller *controller.Controller // nil without that role
 	store      *objectstore.Metered
+	slabs      *wal.SlabPool
 	guard      *storeGuard
 	broker     *broker.Broker        // nil without that role
 	ended      host.Future[struct{}] // Stop is done
+	failed     host.Future[struct{}] // what ended the node by itself
+	serves     atomic.Bool           // the start is over
+	abort      func()                // ends the start
 
 	// Of a node in a cluster.
 	pool   *rpc.Pool
 	server *rpc.Server
-	client *remote.Client        // nil without a broker
-	failed host.Future[struct{}] // what ended the node by itself
-	serves atomic.Bool           // the start is over
-	abort  func()                // ends the start
+	client *remote.Client // nil without a broker
 	rumours
 }
 
@@ -60,12 +62,19 @@ var ErrInUse = errors.New("node: the data is in use by another weir process")
 // Stop or its own failure. After an error the process should end; nothing that was there is lost.
 func Start(sc *host.Scope, h host.Host, cfg Config) (*Node, error) {
 	n := &Node{h: h, cfg: cfg}
+	n.mode = clusterMode{n}
+	if cfg.ClusterListen == "" {
+		n.mode, n.cfg.Roles = standaloneMode{n}, Both
+	}
 	var started host.Future[struct{}]
 	started.Init(h)
 	n.ended.Init(h)
 	n.failed.Init(h)
 	h.Go(nil, "node", func(root *host.Scope) {
-		err := n.start(root)
+		err := n.claim(root)
+		if err == nil {
+			err = n.run(root)
+		}
 		started.Complete(struct{}{}, err)
 		if err == nil {
 			_, err = n.ended.Wait(root, 0) // root ends with this task, and every task of the node with it
@@ -80,57 +89,55 @@ func Start(sc *host.Scope, h host.Host, cfg Config) (*Node, error) {
 	return n, nil
 }
 
+// run starts the node in a scope that a failure during the start cancels, and then reports that failure.
+func (n *Node) run(sc *host.Scope) error {
+	sc, n.abort = sc.Child(0)
+	err := n.start(sc)
+	n.serves.Store(err == nil)
+	if n.failed.Done() { // a start that waits for others would wait on with a controller that is dead
+		n.abort()
+		_, err = n.failed.Wait(nil, 0)
+	}
+	return err
+}
+
 func (n *Node) start(sc *host.Scope) error {
-	if err := n.claim(sc); err != nil {
-		return err
+	cluster, err := n.mode.open(sc)
+	if err == nil && n.has(rpc.RoleBroker) {
+		err = n.startBroker(sc, cluster)
 	}
-	if n.clustered() {
-		var child *host.Scope
-		child, n.abort = sc.Child(0)
-		err := n.startCluster(child)
-		n.serves.Store(err == nil)
-		if n.failed.Done() { // a start that waits for others would wait on with a controller that is dead
-			n.abort()
-			_, err = n.failed.Wait(nil, 0)
-		}
-		return err
-	}
-	if err := n.refuseMixed(sc); err != nil {
-		return err
-	}
-	if err := n.refuseNewer(sc); err != nil {
-		return err
-	}
-	if err := n.startController(sc); err != nil {
-		return err
-	}
-	if err := n.openGuard(sc); err != nil {
-		return errors.Join(err, n.controller.Close(sc))
-	}
-	patient, err := n.newBroker(n.controller, nil)
 	if err != nil {
 		return err
 	}
-	if err := n.raiseLevel(sc); err != nil {
+	return n.mode.ready(sc)
+}
+
+func (n *Node) startBroker(sc *host.Scope, cluster broker.Cluster) error {
+	patient, err := n.newBroker(n.Metadata(), cluster)
+	if err != nil {
+		return err
+	}
+	if err := n.mode.admit(sc); err != nil {
 		return err
 	}
 	if err := n.broker.Start(sc); err != nil {
 		return err
 	}
 	patient.serving.Store(true)
-	n.guard.publish(n.broker.Abort)
 	return nil
 }
 
 // newBroker makes the broker and what it stands on. cluster is nil if it is alone.
 func (n *Node) newBroker(meta metadata.Service, cluster broker.Cluster) (*patientStore, error) {
-	slabs, err := wal.NewSlabPool(n.h, n.cfg.memoryBudget().slabs, n.cfg.SlabBytes)
-	if err != nil {
-		return nil, fmt.Errorf("allocate memory for slabs: %w", err)
+	if n.slabs == nil {
+		var err error
+		if n.slabs, err = wal.NewSlabPool(n.h, n.cfg.memoryBudget().slabs, n.cfg.SlabBytes); err != nil {
+			return nil, fmt.Errorf("allocate memory for slabs: %w", err)
+		}
 	}
 	cfg := n.cfg.broker()
-	cfg.NodeID, cfg.Disk, cfg.Slabs = n.identity.Node, n.identity.Disk, slabs
-	cfg.Nonce, cfg.Registered = n.guard.nonce, n.guard.claimEpoch
+	cfg.NodeID, cfg.Disk, cfg.Slabs = n.identity.Node, n.identity.Disk, n.slabs
+	cfg.Nonce, cfg.Registered, cfg.NoCollector = n.guard.nonce, n.guard.claimEpoch, true
 	if cluster != nil {
 		cfg.Cluster, cfg.Rack, cfg.Address = cluster, n.cfg.Rack, n.cfg.clusterAddr()
 		cfg.Volumes = n.cfg.Volumes
@@ -164,15 +171,23 @@ var ErrMetadataLost = errors.New(
 // ErrOtherMetadata is returned when a node finds metadata that was made on another volume.
 var ErrOtherMetadata = errors.New("node: the metadata volume belongs to another node; attach the correct one")
 
-// startController opens the metadata, and gives a new node its identity once it has a cluster.
-func (n *Node) startController(sc *host.Scope) error {
+func (n *Node) hasMetadataLog(sc *host.Scope) (bool, error) {
 	vol, err := n.h.Disk().Volume(sc, volumeMeta)
 	if err != nil {
-		return fmt.Errorf("open the metadata volume: %w", err)
+		return false, fmt.Errorf("open the metadata volume: %w", err)
 	}
 	there, err := controller.HasLog(vol)
 	if err != nil {
-		return fmt.Errorf("inspect the metadata volume: %w", err)
+		return false, fmt.Errorf("inspect the metadata volume: %w", err)
+	}
+	return there, nil
+}
+
+// startController opens the metadata, and gives a new node its identity once it has a cluster.
+func (n *Node) startController(sc *host.Scope) error {
+	there, err := n.hasMetadataLog(sc)
+	if err != nil {
+		return err
 	}
 	switch {
 	case n.known && !there:
@@ -229,15 +244,8 @@ func (n *Node) openStore(sc *host.Scope) error {
 // Stop drains the node: requests in work are answered, everything is uploaded, the logs get their clean
 // marks. It takes seconds; after an error the next start recovers what stayed in the WAL. Call it, or Leave, once.
 func (n *Node) Stop(sc *host.Scope) error {
-	if n.clustered() {
-		return n.stopCluster(sc)
-	}
-	errBroker := n.broker.Stop(sc)
-	n.guard.stop(sc)
-	errController := n.controller.Close(sc)
-	errLock := n.lock.Close()
+	err := errors.Join(n.mode.stop(sc), n.lock.Close())
 	n.ended.Complete(struct{}{}, nil)
-	err := errors.Join(errBroker, errController, errLock)
 	if err != nil {
 		probe.Hit(probe.NodeStopFailed)
 	}
@@ -245,13 +253,7 @@ func (n *Node) Stop(sc *host.Scope) error {
 }
 
 // Failed waits until the node ends by itself and returns why.
-func (n *Node) Failed(sc *host.Scope) error {
-	if n.clustered() {
-		_, err := n.failed.Wait(sc, 0)
-		return err
-	}
-	return n.broker.Failed(sc)
-}
+func (n *Node) Failed(sc *host.Scope) error { return n.mode.awaitFailure(sc) }
 
 // Advertised is the address that clients are told, "" without a broker.
 func (n *Node) Advertised() string {

@@ -33,33 +33,59 @@ const (
 type storeGuard struct {
 	n        *Node
 	guard    bucket.Guard
+	peers    bool // the node is in a cluster: its metadata may lag, and it waits out errors
 	verified atomic.Bool
-	tasks    *host.Scope // of the background check and the publisher
+	tasks    *host.Scope // of the background check and the leader jobs
 	cancel   func()
 	nonce    metadata.UUID // of this start's broker registration
 }
 
 // openGuard opens the object store and its guard, which lives as long as sc.
-func (n *Node) openGuard(sc *host.Scope) error {
+func (n *Node) openGuard(sc *host.Scope, peers bool) error {
 	if err := n.openStore(sc); err != nil {
 		return err
 	}
-	g := &storeGuard{n: n, guard: bucket.Guard{
-		Bucket: n.bucket(), Standalone: !n.clustered(), Adopt: n.cfg.AdoptStore,
-	}}
-	if n.controller != nil {
-		leads, _ := n.controller.Leads()
-		g.guard.Founder = leads && len(n.controller.Members()) == 1
-	}
+	g := &storeGuard{n: n, peers: peers, guard: bucket.Guard{Bucket: n.bucket(), Adopt: n.cfg.AdoptStore}}
 	g.tasks, g.cancel = sc.Child(0)
 	n.h.Secret(g.nonce[:])
 	g.nonce = metadata.VerifiedNonce(n.cluster, g.nonce)
 	n.guard = g
-	if !g.guard.Founder {
+	return nil
+}
+
+// verifyAsOnlyController checks the store if the node is the only controller, whose metadata is always current. That
+// puts the marker in place before another node can join.
+func (g *storeGuard) verifyAsOnlyController(sc *host.Scope) error {
+	if !g.n.onlyController() {
 		return nil
 	}
-	// The only controller has current metadata. Checking now puts the marker in place before another node can join.
+	g.guard.Founder, g.guard.Standalone = true, g.n.lastRanStandalone()
 	return g.verify(sc, g.controllerView())
+}
+
+// verifyBeforeJoining checks the store of a new controller. If it were refused after joining it would count towards
+// the quorum, which a cluster of one controller would thereby lose.
+func (g *storeGuard) verifyBeforeJoining(sc *host.Scope) error {
+	if g.n.known || g.n.founds {
+		return nil
+	}
+	if joined, err := g.n.hasMetadataLog(sc); joined || err != nil {
+		return err
+	}
+	return g.verifyRemotely(sc)
+}
+
+// verifyRemotely checks the store against a temporary replica of the metadata, unless that is done.
+func (g *storeGuard) verifyRemotely(sc *host.Scope) error {
+	if g.verified.Load() {
+		return nil
+	}
+	client, err := g.n.openClient(sc)
+	if err == nil {
+		err = g.verify(sc, clientView(client))
+		_ = client.Close() // it only read
+	}
+	return err
 }
 
 func (n *Node) bucket() bucket.Bucket {
@@ -70,7 +96,7 @@ func (n *Node) bucket() bucket.Bucket {
 func (g *storeGuard) controllerView() bucket.View {
 	c := g.n.controller
 	return bucket.View{Read: c.Read, Sync: func(sc *host.Scope) (err error) {
-		if g.n.clustered() {
+		if g.peers {
 			_, err = c.ReadIndex(sc)
 		}
 		return err
@@ -81,7 +107,7 @@ func clientView(c *remote.Client) bucket.View {
 	return bucket.View{Read: c.Read, Sync: func(sc *host.Scope) error { _, err := c.Sync(sc); return err }}
 }
 
-// verify checks the store unless that is done, and then starts the collector of a cluster's controller.
+// verify checks the store unless that is done.
 func (g *storeGuard) verify(sc *host.Scope, v bucket.View) error {
 	if g.verified.Load() {
 		return nil
@@ -99,10 +125,6 @@ func (g *storeGuard) verify(sc *host.Scope, v bucket.View) error {
 	if g.guard.Founder && !g.n.known {
 		g.reportOtherClusters(sc)
 	}
-	if g.n.clustered() && g.n.controller != nil {
-		g.n.collect(g.tasks)
-		g.publish(g.n.fail)
-	}
 	return nil
 }
 
@@ -113,7 +135,7 @@ func (g *storeGuard) retry(sc *host.Scope, do func() error) error {
 		if err == nil || errors.Is(err, ErrWrongStore) || errors.Is(err, ErrStaleData) {
 			return err
 		}
-		if !g.n.clustered() || sc.Err() != nil || errors.Is(err, metadata.ErrNewer) {
+		if !g.peers || sc.Err() != nil || errors.Is(err, metadata.ErrNewer) {
 			return fmt.Errorf("verify the object store: %w", err)
 		}
 		g.n.h.Log().Warn("waiting to verify the object store", "error", err)
@@ -126,21 +148,13 @@ func (g *storeGuard) retry(sc *host.Scope, do func() error) error {
 // verifyInBackground checks the store of a controller-only node. The check needs a quorum, which may need nodes that
 // an operator starts only after this one is ready. So the start waits only briefly, and a later refusal ends the node.
 func (g *storeGuard) verifyInBackground(sc *host.Scope) {
-	if g.verified.Load() {
-		return
-	}
 	n := g.n
 	var done host.Future[struct{}]
 	done.Init(n.h)
 	n.h.Go(g.tasks, "node.verify", func(sc *host.Scope) {
-		client, err := remote.Open(sc, n.h, remote.Config{
-			Pool: n.pool, Addresses: append(n.cfg.others(), n.cfg.clusterAddr()), Cluster: n.cluster, Lease: n.leases(),
-		})
-		if err == nil {
-			err = g.verify(sc, clientView(client))
-			_ = client.Close() // it only read
-		}
-		if err != nil && sc.Err() == nil {
+		if err := g.verifyRemotely(sc); err == nil {
+			n.startJobs(needsStore)
+		} else if sc.Err() == nil {
 			n.fail(err)
 		}
 		done.Complete(struct{}{}, nil)
@@ -183,19 +197,23 @@ func (g *storeGuard) reportOtherClusters(sc *host.Scope) {
 	}
 }
 
-// publish starts the backups. fail ends the node.
-func (g *storeGuard) publish(fail func(error)) {
+// runBackups writes the marker and the metadata snapshots.
+func (n *Node) runBackups(sc *host.Scope) error {
 	p := &bucket.Publisher{
-		Guard: &g.guard, Controller: g.n.controller, View: g.controllerView(), Period: g.n.cfg.Collect.Every,
-		Private: g.n.cfg.Store == nil,
+		Guard: &n.guard.guard, Controller: n.controller, View: n.guard.controllerView(), Period: n.cfg.Collect.Every,
+		Private: n.cfg.Store == nil,
 	}
-	g.n.h.Go(g.tasks, "node.backup", func(sc *host.Scope) {
-		if err := p.Run(sc); errors.Is(err, ErrStaleData) {
-			g.verified.Store(false)
-			fail(err)
-			g.cancel()
-		}
-	})
+	return p.Run(sc)
+}
+
+// revoke ends the node and its use of the store, which another copy of the cluster has taken over.
+func (g *storeGuard) revoke(err error) {
+	g.verified.Store(false)
+	g.n.fail(err)
+	if g.n.serves.Load() && g.n.broker != nil {
+		g.n.broker.Abort(err)
+	}
+	g.cancel()
 }
 
 // stop writes what a restore needs, once the broker has stopped. A failure does not fail the stop, because the data

@@ -134,8 +134,9 @@ func (c *clusterSettings) validate(s *serverConfig) error {
 	case c.VolumesTimeout < time.Second:
 		return fmt.Errorf("--volumes-timeout %s: must be at least 1s", c.VolumesTimeout)
 	case s.ObjStore == "":
-		return errors.New("--objstore-config is empty, but all nodes of a cluster must share one object store; on a single " +
-			"machine, use `type: FILESYSTEM` with a shared directory")
+		return fmt.Errorf("--objstore-config is empty, but all nodes of a cluster must share one object store; on a single "+
+			"machine, use `type: FILESYSTEM` with a shared directory (to keep the data of a standalone server: %s)",
+			filepath.Join(s.Data, "store"))
 	}
 	if c.GossipKey != "" {
 		if _, err := listgossip.ParseKey(c.GossipKey); err != nil {

@@ -152,7 +152,7 @@ func (f fixture) start(t *testing.T, dir string) (nodes []*node.Node, stop func(
 		cfg.WALCapacity, cfg.MetaBytes = fixtureRingBytes, fixtureRingBytes
 		if f.nodes > 1 {
 			cfg.Join, cfg.Tick = strings.Fields(string(recorded)), 30*time.Millisecond
-			cfg.ClusterListen = cfg.Join[i]
+			cfg.ClusterListen, cfg.NodeID = cfg.Join[i], int32(i+1)
 		}
 		cfg.Store, err = filestore.New(h, bucket, "objects", "fixture")
 		require.NoError(t, err)

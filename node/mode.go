@@ -1,0 +1,57 @@
+package node
+
+import (
+	"errors"
+
+	"github.com/weirmq/weir/broker"
+	"github.com/weirmq/weir/host"
+)
+
+// mode is what differs between a standalone server and a cluster node. Node calls its methods in this order.
+type mode interface {
+	// open sets the node's identity and opens its controller and its store guard. It returns the broker's connection
+	// to the other nodes, if there is one.
+	open(sc *host.Scope) (broker.Cluster, error)
+	// admit returns once the broker, which is constructed but not started, may register. It needs the broker role.
+	admit(sc *host.Scope) error
+	// ready runs once the broker, if any, serves.
+	ready(sc *host.Scope) error
+	// awaitFailure implements Node.Failed.
+	awaitFailure(sc *host.Scope) error
+	// stop ends the broker, the controller and the store guard.
+	stop(sc *host.Scope) error
+}
+
+// standaloneMode runs a broker directly on the only controller, without RPC or leases.
+type standaloneMode struct{ *Node }
+
+func (n standaloneMode) open(sc *host.Scope) (broker.Cluster, error) {
+	for _, step := range []func(*host.Scope) error{n.refuseMixed, n.refuseNewer, n.startController} {
+		if err := step(sc); err != nil {
+			return nil, err
+		}
+	}
+	err := n.openGuard(sc, false)
+	if err == nil {
+		err = n.guard.verifyAsOnlyController(sc)
+	}
+	if err != nil {
+		return nil, errors.Join(err, n.controller.Close(sc))
+	}
+	return nil, nil
+}
+
+func (n standaloneMode) admit(sc *host.Scope) error { return n.raiseLevel(sc) }
+
+func (n standaloneMode) ready(*host.Scope) error {
+	n.startJobs(needsStore)
+	return nil
+}
+
+func (n standaloneMode) awaitFailure(sc *host.Scope) error { return n.broker.Failed(sc) }
+
+func (n standaloneMode) stop(sc *host.Scope) error {
+	err := n.broker.Stop(sc)
+	n.guard.stop(sc)
+	return errors.Join(err, n.controller.Close(sc))
+}
