@@ -36,6 +36,8 @@ type world struct {
 	clients *sim.Machine
 	node    *node.Node
 	ended   error // why the node ended by itself, or did not start
+
+	bandwidth int64 // of the next boot; 0 = unlimited
 }
 
 // newWorld boots a node.
@@ -63,7 +65,7 @@ func (r *world) boot() {
 	r.ended = nil
 	r.m.Boot(func(h host.Host, sc *host.Scope) {
 		cfg := node.Default(8 << 20)
-		cfg.Listen, cfg.Store = wireAddr, r.w.Store(h)
+		cfg.Listen, cfg.Store, cfg.Bandwidth = wireAddr, r.w.Store(h), r.bandwidth
 		cfg.SlabBytes, cfg.WALCapacity, cfg.MetaBytes = 256<<10, 2<<20, 1<<20
 		n, err := node.Start(sc, h, cfg)
 		if err == nil {

@@ -1,6 +1,7 @@
 package bandwidth
 
 import (
+	"math"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -67,6 +68,17 @@ func (l *Limiter) Wait(sc *host.Scope, c Class, n int64) error {
 	}
 	l.bytes[c].Add(n)
 	return nil
+}
+
+// Share returns the rate, in bytes per second, that a new transfer of class c can expect beside those already waiting
+// in that class. It is at least 1, and math.MaxInt without a limit.
+func (l *Limiter) Share(c Class) int {
+	if l.rate == 0 {
+		return math.MaxInt
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return int(max(l.rate/int64(len(l.queues[c])+1), 1))
 }
 
 // acquire queues the caller until it has received n bytes. Only the task that is next in line keeps a timer.

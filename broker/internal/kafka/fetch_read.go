@@ -20,6 +20,7 @@ func (f *fetchCall) gather(sc *host.Scope) error {
 	if budget <= 0 {
 		budget = fetchBytesMax
 	}
+	budget = min(budget, f.srv.Partitions.FetchBudget())
 	if host.Buggify(f.srv.h, "broker.fetch.tiny") {
 		budget = 1
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/supervisor"
 	"github.com/weirmq/weir/broker/partition"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/bandwidth"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/stream"
 )
@@ -66,3 +67,7 @@ func (*Partitions) NewShadow(at int64, state []byte) (stream.Shadow, error) {
 
 // ForgetTopic implements Kind. A partition stores nothing about other topics.
 func (*Partitions) ForgetTopic(*host.Scope, *Topic) error { return nil }
+
+// FetchBudget returns how many bytes the bandwidth limit lets a fetch send in about a second. A much larger response
+// would be held back until its client has timed out, and so would every retry.
+func (ps *Partitions) FetchBudget() int { return ps.storage.Bandwidth().Share(bandwidth.Tail) }
