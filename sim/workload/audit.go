@@ -1,6 +1,8 @@
 package workload
 
 import (
+	"bytes"
+	"encoding/binary"
 	"fmt"
 	"slices"
 	"strings"
@@ -16,14 +18,15 @@ import (
 // at its offset.
 type audits struct {
 	Ledger
-	r *run
+	r      *run
+	limits ringLimits
 }
 
 // auditsDrawn is how many audits a run makes beside those at each crash and at the stop.
 const auditsDrawn = 3
 
 func (a *audits) init(r *run) {
-	a.r = r
+	a.r, a.limits = r, ringLimits{}
 	a.Ledger.init(r.fail)
 }
 
@@ -33,6 +36,29 @@ func (a *audits) plan() {
 	for range auditsDrawn {
 		a.r.w.After(host.Time(rng.Int64N(int64(a.r.settings.Duration))), func() { a.audit("while the node runs", false) })
 	}
+}
+
+// synced schedules an audit if a write that became durable is a frame in space that a superblock slot has not freed
+// (rule 14). The next superblock erases the evidence, so audits at random times rarely see it.
+func (a *audits) synced(path string, off int64, write []byte) {
+	if a.limits.exceededBy(path, off, write) {
+		a.r.w.After(0, func() { a.audit("after WAL space was reused", false) })
+	}
+}
+
+// ringLimits holds, by file, the position up to which each superblock slot allows frames.
+type ringLimits map[string][2]uint64
+
+// exceededBy follows the durable writes to a file and reports whether this one is a frame past either limit.
+func (l ringLimits) exceededBy(path string, off int64, write []byte) bool {
+	le, limits := binary.LittleEndian, l[path]
+	if wholeSlot(write) {
+		limits[min(off, 1)] = le.Uint64(write[superTrim:]) + le.Uint64(write[slotCapacity:])
+		l[path] = limits
+	}
+	limit := min(limits[0], limits[1])
+	return limit > 0 && len(write) >= frameHeader && bytes.HasPrefix(write, []byte(frameMagic)) &&
+		le.Uint64(write[framePosition:])+uint64(le.Uint32(write[frameLength:])) > limit
 }
 
 // diskImage is what of a volume is durable.

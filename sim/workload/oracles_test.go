@@ -8,6 +8,7 @@ import (
 
 	"github.com/weirmq/weir/check"
 	"github.com/weirmq/weir/fsck"
+	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/sim"
 )
 
@@ -58,9 +59,14 @@ func TestWhatIsSaidOnlineIsJudged(t *testing.T) {
 			r.uploaded("wal/x", appendToken(nil, v, 3))
 			r.acknowledged(produce)
 		}, ""},
+		{"two concurrent puts are retried without backoff", func(r *run) {
+			for i := range 2 * (stormPuts + 1) {
+				r.putting(sim.Call{Op: sim.OpStorePut, Target: fmt.Sprint("data/", i%2)})
+			}
+		}, oracleStorm},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			r := &run{}
+			r := &run{putTimes: map[string][]host.Time{}}
 			r.w, r.durable = sim.New(sim.Config{Seed: 1}), newDurableSet()
 			r.audits.init(r)
 			c.does(r)

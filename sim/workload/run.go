@@ -1,6 +1,8 @@
 package workload
 
 import (
+	"time"
+
 	"github.com/weirmq/weir/fault"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/probe"
@@ -23,8 +25,8 @@ type run struct {
 	stranded    int  // starts that met an outage of the store
 	lies        int  // false answers of the store to this incarnation, so far
 	faults      fault.Plan
-	putKey      string      // of the latest puts of one key …
-	putTimes    []host.Time // … and when they began
+	outage      time.Duration          // of the store, due when this incarnation first reads a data object
+	putTimes    map[string][]host.Time // when the puts of each key began
 	ends        []string
 	ended       host.Time    // when the last of them was
 	spoiltKey   string       // of the object that was damaged
@@ -67,7 +69,7 @@ func Calls(o Options) (uint64, error) {
 }
 
 func newRun(o Options, p *Plan, replay bool) *run {
-	r := &run{}
+	r := &run{putTimes: map[string][]host.Time{}}
 	r.Crowd.init(p)
 	r.acked, r.told, r.state = r.acknowledged, r.vouched, r.nodeState
 	r.ending = func(string) bool { return r.node == nil || r.node.Broker().Log().Err() != nil }
@@ -76,6 +78,7 @@ func newRun(o Options, p *Plan, replay bool) *run {
 	cfg.OnFault, cfg.OnCall, cfg.OnKill = r.onFault, r.onCall, r.onKill
 	cfg.OnSynced = func(v *sim.Volume, path string, off int64, b []byte) {
 		r.durable.scanWrite(v.Name()+"/"+path, b, r.w.Now())
+		r.audits.synced(path, off, b)
 		if p.Settings.Beyond != nil {
 			r.tails.synced(v, path, off, b)
 		}

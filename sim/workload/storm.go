@@ -18,11 +18,9 @@ func (r *run) putting(c sim.Call) {
 		return
 	}
 	now := r.w.Now()
-	if c.Target != r.putKey {
-		r.putKey, r.putTimes = c.Target, r.putTimes[:0]
-	}
-	r.putTimes = append(r.putTimes, now)
-	if n := len(r.putTimes); n > stormPuts && now-r.putTimes[n-1-stormPuts] < host.Time(time.Second) {
-		r.fail(oracleStorm, "%d puts of %s began within %v", stormPuts+1, c.Target, (now - r.putTimes[n-1-stormPuts]).Sub(0))
+	times := append(r.putTimes[c.Target], now)
+	r.putTimes[c.Target] = times
+	if n := len(times); n > stormPuts && now-times[n-1-stormPuts] < host.Time(time.Second) {
+		r.fail(oracleStorm, "%d puts of %s began within %v", stormPuts+1, c.Target, (now - times[n-1-stormPuts]).Sub(0))
 	}
 }

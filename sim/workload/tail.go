@@ -50,6 +50,7 @@ type ringPart struct {
 const (
 	frameMagic    = "WEIRFRAM"
 	framePosition = 40 // offset of a frame's position in its header
+	superTrim     = 120
 	superDurable  = 136
 	superClean    = 152 // the clean mark's end
 )

@@ -8,6 +8,8 @@ import (
 
 	"github.com/weirmq/weir/fault"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/sim"
 )
 
 // Some mistakes show only if two things come together that both are rare. What is here brings them together in a share
@@ -68,6 +70,7 @@ func (c *crashes) blind() {
 
 // strand lets the store answer nothing from some instant of a start on, for longer than the node tries.
 func (r *run) strand() {
+	r.outage = 0
 	if r.replay || r.calm || r.began == 0 || r.stranded == strandsMax || r.settings.Crash.Stranded == 0 {
 		return
 	}
@@ -78,6 +81,24 @@ func (r *run) strand() {
 	r.stranded++
 	at := r.w.Now() + 1 + host.Time(rng.Int64N(int64(50*time.Millisecond))>>rng.IntN(12))
 	least := r.settings.Node.StoreCall * 2
-	r.w.Inject(fault.Step{At: at, Nth: 1, Target: storeSide, Kind: fault.StoreOutage,
-		For: least + time.Duration(rng.Int64N(int64(max(1, strandedMax-least))))>>rng.IntN(4)})
+	r.outage = least + time.Duration(rng.Int64N(int64(max(1, strandedMax-least))))>>rng.IntN(4)
+	if rng.IntN(3) == 0 {
+		r.beginOutage(at)
+	}
+}
+
+// strandAtRead begins a pending outage when a starting node reads a data object. An earlier outage stops the node at
+// its store identity check, before it needs any checkpoint.
+func (r *run) strandAtRead(c sim.Call) {
+	if r.outage == 0 || r.calm || r.node != nil || c.Op != sim.OpStoreGet {
+		return
+	}
+	if _, _, err := metadata.ParseKey(c.Target); err == nil {
+		r.beginOutage(r.w.Now() + 1)
+	}
+}
+
+func (r *run) beginOutage(at host.Time) {
+	r.w.Inject(fault.Step{At: at, Nth: 1, Target: storeSide, Kind: fault.StoreOutage, For: r.outage})
+	r.outage = 0
 }
