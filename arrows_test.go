@@ -22,7 +22,7 @@ var arrows = map[string]arrow{
 	"internal/probe":     {level: 0},
 	"internal/mutant":    {level: 0},
 	// mutanttest runs tests with planted bugs on; tests alone import it.
-	"internal/mutant/mutanttest": {level: 1},
+	"internal/mutant/mutanttest": {level: 1, may: []string{"internal/mutant"}},
 	"internal/mutant/overlay":    {level: 0},
 
 	"check":       {level: 0},
@@ -176,7 +176,7 @@ var arrows = map[string]arrow{
 
 // marks are the packages that any package above level 0 may import: they mark places in the code.
 // internal/backoff is listed too, as an extension of the host clock.
-var marks = []string{"internal/backoff", "internal/invariant", "internal/probe", "internal/mutant"}
+var marks = []string{"internal/backoff", "internal/invariant", "internal/probe"}
 
 // libraries says which packages may import a library in production. Nothing
 // else may: a library has one home, and leaves it through our own types.

@@ -13,7 +13,6 @@ import (
 	"github.com/weirmq/weir/controller/api"
 	"github.com/weirmq/weir/controller/lease"
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/mutant"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/metadata/metadatapb"
 	"github.com/weirmq/weir/wal"
@@ -188,7 +187,7 @@ func (c *Controller) start(sc *host.Scope, o *opened) error {
 		Storage: c.st, Applied: c.applied,
 		MaxSizePerMsg: 1 << 20, MaxUncommittedEntriesSize: maxUncommitted, MaxInflightMsgs: 256,
 		CheckQuorum: true, PreVote: true, StepDownOnRemoval: true,
-		ReadOnlyOption: raft.ReadOnlySafe, DisableProposalForwarding: !mutant.On(mutant.FenceForwarded),
+		ReadOnlyOption: raft.ReadOnlySafe, DisableProposalForwarding: true,
 		Logger: raftLogger{c.h.Log()},
 	})
 	if err != nil {

@@ -13,7 +13,6 @@ import (
 	"github.com/weirmq/weir/controller/api"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/invariant"
-	"github.com/weirmq/weir/internal/mutant"
 	"github.com/weirmq/weir/internal/probe"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/metadata/metadatapb"
@@ -196,7 +195,7 @@ func (c *Controller) observe() {
 		c.mu.Lock()
 		_, term := c.state.Index()
 		c.mu.Unlock()
-		if term == status.GetTerm() || mutant.On(mutant.LeadsTooEarly) {
+		if term == status.GetTerm() {
 			c.leads.Store(true)
 			c.lead()
 			c.led.Complete(struct{}{}, nil)

@@ -3,7 +3,6 @@ package group
 import (
 	"slices"
 
-	"github.com/weirmq/weir/internal/mutant"
 	"github.com/weirmq/weir/internal/probe"
 )
 
@@ -66,8 +65,6 @@ func (g *machine) validateCommit(e Commit) Kind {
 	case g.state == Dead:
 		return NotAvailable
 	case e.Generation < 0 && g.state == Empty:
-		return OK
-	case mutant.On(mutant.StaleGeneration) && 0 <= e.Generation && e.Generation < g.generation:
 		return OK
 	case e.Generation < 0 && e.MemberID == "" && e.InstanceID == "":
 		return UnknownMember

@@ -6,7 +6,6 @@ import (
 
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/invariant"
-	"github.com/weirmq/weir/internal/mutant"
 	"github.com/weirmq/weir/internal/probe"
 )
 
@@ -122,7 +121,7 @@ func (g *machine) persist(record []byte, grows int, then, abort func()) {
 }
 
 func (g *machine) onPersisted(e Persisted) {
-	if (len(g.pending) == 0 || g.pending[0].id != e.ID) && !mutant.On(mutant.AckOutOfOrder) {
+	if len(g.pending) == 0 || g.pending[0].id != e.ID {
 		invariant.Fail(invariant.AckOrder, "group %q: record %d is durable out of order", g.id, e.ID)
 	}
 	p := g.pending[0]

@@ -5,7 +5,6 @@ import (
 
 	"github.com/weirmq/weir/broker/batch"
 	"github.com/weirmq/weir/internal/invariant"
-	"github.com/weirmq/weir/internal/mutant"
 	"github.com/weirmq/weir/internal/probe"
 )
 
@@ -38,9 +37,6 @@ func Open(epoch int32, start, logStart int64, state *State) (*Log, error) {
 	case epoch < state.LeaderEpoch():
 		return nil, fmt.Errorf("open partition at leader epoch %d, its log has %d: %w",
 			epoch, state.LeaderEpoch(), ErrOrder)
-	}
-	if mutant.On(mutant.DedupLostAtRestart) {
-		state.producers = newProducers(MaxProducers)
 	}
 	return &Log{
 		epoch: epoch, start: start, logStart: logStart, hw: start, state: state,

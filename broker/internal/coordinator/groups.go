@@ -12,7 +12,6 @@ import (
 	"github.com/weirmq/weir/broker/internal/storage"
 	"github.com/weirmq/weir/broker/internal/supervisor"
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/mutant"
 	"github.com/weirmq/weir/stream"
 )
 
@@ -115,9 +114,6 @@ func (gs *Groups) coordinatorParts() (open []*groupPart) {
 // or on their way are forgotten for good, so that the next topic of that name begins without any. A coordinator that
 // is being opened forgets what is not there when it is; one that has gone to another broker does so there.
 func (gs *Groups) ForgetTopic(sc *host.Scope, t *replica.Topic) error {
-	if mutant.On(mutant.OffsetsOutliveTopic) {
-		return nil
-	}
 	for _, g := range gs.coordinatorParts() {
 		if err := gs.settled(sc, g); err != nil {
 			return err

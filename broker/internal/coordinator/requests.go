@@ -6,7 +6,6 @@ import (
 	"github.com/weirmq/weir/broker/group"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/mutant"
 )
 
 // Ask delivers an event to the group id and waits for its result, which has the type R.
@@ -81,7 +80,7 @@ func (gs *Groups) counting(offsets []group.Offset) (kept []group.Offset) {
 				continue
 			}
 		}
-		if o.TopicID != t.ID && o.TopicID != [16]byte{} && !mutant.On(mutant.OffsetsOutliveTopic) {
+		if o.TopicID != t.ID && o.TopicID != [16]byte{} {
 			continue
 		}
 		if n := len(kept); n > 0 && kept[n-1].Topic == o.Topic && kept[n-1].Partition == o.Partition {

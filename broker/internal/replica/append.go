@@ -7,7 +7,6 @@ import (
 	"github.com/weirmq/weir/broker/partition"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/invariant"
-	"github.com/weirmq/weir/internal/mutant"
 	"github.com/weirmq/weir/internal/probe"
 	"github.com/weirmq/weir/stream"
 	"github.com/weirmq/weir/wal"
@@ -104,7 +103,7 @@ func (a *Append) Submit(sc *host.Scope, until host.Time) {
 // refuse tells what the partition's state has against the batch, if the partition is still this broker's: what a
 // producer sent to the next owner since is not known here, and would look like a gap in its sequences (rule 28).
 func (a *Append) refuse(ps *Partitions, sc *host.Scope) {
-	if !ps.storage.HoldsFence(sc) && !mutant.On(mutant.RefusedByZombie) {
+	if !ps.storage.HoldsFence(sc) {
 		probe.Hit(probe.BrokerRefusalUnsure)
 		a.fail(ErrNotLeader)
 		return
@@ -131,7 +130,7 @@ func (a *Append) Place(dst []byte) (stream.Meta, error) {
 		p.duplicateLocked(a, d)
 		return stream.Meta{}, errNotAppended
 	}
-	if p.leaving && !mutant.On(mutant.SealNotFinal) {
+	if p.leaving {
 		p.parkLocked(a, err == nil && d.Unknown)
 		return stream.Meta{}, errNotAppended
 	}
@@ -155,7 +154,7 @@ func (a *Append) Place(dst []byte) (stream.Meta, error) {
 func (p *Partition) duplicateLocked(a *Append, d partition.Decision) {
 	a.base, a.end, a.appendTime = d.Base, d.End, d.LogAppendTime
 	p.ps.counters.Duplicates.Add(1)
-	if p.log.HighWatermark() >= a.end || mutant.On(mutant.DuplicateEarly) {
+	if p.log.HighWatermark() >= a.end {
 		a.succeed(p.log.LogStart())
 		return
 	}
@@ -166,10 +165,6 @@ func (p *Partition) duplicateLocked(a *Append, d partition.Decision) {
 // Durable implements stream.Draft: the ack condition holds, or the outcome is unknown for good.
 func (a *Append) Durable(err error) {
 	p := a.part
-	if err != nil && mutant.On(mutant.FailedAppendStaysOpen) {
-		a.fail(ErrNotLeader)
-		return
-	}
 	if err != nil {
 		probe.Hit(probe.BrokerAppendUnknown)
 		p.Close(ErrStorage)

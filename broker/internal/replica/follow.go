@@ -6,7 +6,6 @@ import (
 
 	"github.com/weirmq/weir/broker/internal/topicconfig"
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/mutant"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/stream"
 )
@@ -53,9 +52,6 @@ func (mgr *Manager) followOnce(sc *host.Scope, index uint64) error {
 	c := &change{index: index}
 	for i := range changed {
 		mgr.buildTopic(&changed[i], c)
-	}
-	if mutant.On(mutant.MapRange) {
-		c.openings = mutant.MapOrder(c.openings)
 	}
 	c.gone = mgr.gone(c.next, absent, all)
 	if err := mgr.schedule.apply(sc, c); err != nil {
@@ -177,7 +173,7 @@ func (mgr *Manager) buildTopic(seen *seenTopic, c *change) {
 
 // leads reports whether this broker is to serve a partition, from its WAL.
 func (mgr *Manager) leads(v *metadata.Partition) bool {
-	owned := v.Owned && v.Owner == mgr.member.NodeID && v.OwnerEpoch == mgr.member.Epoch || mgr.seizes(v)
+	owned := v.Owned && v.Owner == mgr.member.NodeID && v.OwnerEpoch == mgr.member.Epoch
 	return owned && v.WAL == metadata.UUID(mgr.storage.WALID)
 }
 

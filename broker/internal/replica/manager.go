@@ -90,7 +90,6 @@ func (mgr *Manager) serveHandOver(_ *host.Scope, from *rpc.Peer, p []byte) ([]by
 	if !mgr.storage.Handovers.Keep(m) {
 		return nil, peer.Refuse(peer.CodeFull, "no memory for the state of stream %d", m.Stream)
 	}
-	mgr.openEarly(m)
 	return nil, nil
 }
 

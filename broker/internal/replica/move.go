@@ -10,7 +10,6 @@ import (
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/backoff"
 	"github.com/weirmq/weir/internal/invariant"
-	"github.com/weirmq/weir/internal/mutant"
 	"github.com/weirmq/weir/internal/probe"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/metadata/metadatapb"
@@ -69,7 +68,6 @@ func (mv *mover) driveMoves(sc *host.Scope) error {
 		})
 		mv.topics.noteMoves(moves, seen)
 		for _, m := range moves {
-			mv.forceSeal(m)
 			if m.From == mv.member.NodeID && m.FromEpoch == mv.member.Epoch && !m.Recovering && mv.beginMove(m) {
 				mv.sup.Go("broker.move", func(sc *host.Scope) error {
 					defer mv.endMove(m)
@@ -176,7 +174,7 @@ func (mv *mover) sealAndOpen(sc *host.Scope, m metadata.Move, end int64) (bool, 
 		metadatapb.Refusal_REFUSAL_STREAM_DELETED, metadatapb.Refusal_REFUSAL_UNKNOWN_STREAM:
 		return true, nil
 	case metadatapb.Refusal_REFUSAL_BELOW_COMMITTED:
-		invariant.Check(mutant.On(mutant.SealInFlight), invariant.EndNotBelowCommitted,
+		invariant.Fail(invariant.EndNotBelowCommitted,
 			"stream %d epoch %d was sealed at %d: %s", m.Stream, m.LeaderEpoch, end, res.GetDetail())
 	}
 	return false, session.RefusedError("move a partition", res)

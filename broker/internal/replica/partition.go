@@ -6,7 +6,6 @@ import (
 	"github.com/weirmq/weir/broker/partition"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/invariant"
-	"github.com/weirmq/weir/internal/mutant"
 	"github.com/weirmq/weir/internal/probe"
 )
 
@@ -136,11 +135,9 @@ func (p *Partition) Close(reason error) {
 func (p *Partition) Snapshot(end int64) []byte {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if !mutant.On(mutant.SealInFlight) {
-		told := p.log.HighWatermark() == end || p.closed != nil // a closed part looks no further
-		invariant.Check(p.log.LogEnd() == end && told, invariant.SealFinal,
-			"stream %d epoch %d is sealed at %d, its log ends at %d and is acknowledged to %d",
-			p.ID, p.Epoch, end, p.log.LogEnd(), p.log.HighWatermark())
-	}
+	told := p.log.HighWatermark() == end || p.closed != nil // a closed part looks no further
+	invariant.Check(p.log.LogEnd() == end && told, invariant.SealFinal,
+		"stream %d epoch %d is sealed at %d, its log ends at %d and is acknowledged to %d",
+		p.ID, p.Epoch, end, p.log.LogEnd(), p.log.HighWatermark())
 	return p.log.State().Snapshot()
 }

@@ -8,7 +8,6 @@ import (
 	"github.com/weirmq/weir/broker/partition"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/bandwidth"
-	"github.com/weirmq/weir/internal/mutant"
 	"github.com/weirmq/weir/internal/probe"
 	"github.com/weirmq/weir/stream"
 )
@@ -149,10 +148,6 @@ func (f *Fetch) place(p *Partition, want *ReadRequest, out *ReadResult) error {
 		return ErrMoving
 	}
 	out.HighWatermark, out.LastStable, out.LogStart = p.log.HighWatermark(), p.log.LastStable(), p.log.LogStart()
-	if mutant.On(mutant.FetchPastHighWatermark) && want.Offset <= p.log.LogEnd() {
-		out.HighWatermark, out.LastStable = p.log.LogEnd(), p.log.LogEnd()
-		return nil
-	}
 	if err := p.log.CheckFetch(want.Offset); err != nil {
 		probe.Hit(probe.BrokerFetchBeyond)
 		return err

@@ -158,10 +158,6 @@ func (r *Replica) end(sc *host.Scope, reason error) error {
 
 // seal implements leaver.
 func (r *Replica) seal(sc *host.Scope) (int64, []byte, error) {
-	wrong, err := r.wrongState(sc)
-	if err != nil {
-		return 0, nil, err
-	}
 	r.Machine.Drain()
 	if r.phase.Load() == partOpening {
 		probe.Hit(probe.BrokerMoveOpening)
@@ -173,9 +169,6 @@ func (r *Replica) seal(sc *host.Scope) (int64, []byte, error) {
 	end, err := r.Stream.Seal(sc)
 	if err != nil {
 		return 0, nil, err
-	}
-	if wrong != nil {
-		return end, wrong, nil
 	}
 	return end, r.Machine.Snapshot(end), nil
 }

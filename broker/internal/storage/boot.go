@@ -10,7 +10,6 @@ import (
 	"github.com/weirmq/weir/broker/internal/session"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/manifest"
-	"github.com/weirmq/weir/internal/mutant"
 	"github.com/weirmq/weir/internal/probe"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/metadata/metadatapb"
@@ -203,12 +202,6 @@ func (own *Storage) recoverStreams(sc *host.Scope, w *heldWAL, rec *wal.Recovery
 	own.cfg.Slabs.Pressure = func() { own.Engine.Relieve(own.cfg.Slabs) }
 	var ranges []stream.RangeInfo
 	own.meta.Read(func(s *metadata.State) { ranges = rangesOn(s, metadata.UUID(own.WALID)) })
-	if mutant.On(mutant.OpenBeforeReplay) {
-		rec.Entries = nil
-	}
-	if mutant.On(mutant.RingByLock) {
-		ranges = own.unlessSeized(ranges)
-	}
 	found, err := own.Engine.Recover(rec, ranges)
 	if err != nil {
 		return err

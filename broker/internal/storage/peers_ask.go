@@ -8,7 +8,6 @@ import (
 	"github.com/weirmq/weir/broker/peer"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/backoff"
-	"github.com/weirmq/weir/internal/mutant"
 	"github.com/weirmq/weir/internal/probe"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/rpc"
@@ -133,11 +132,6 @@ func (ps *peers) stateFor(
 func (ps *peers) stateNow(
 	sc *host.Scope, id stream.ID, epoch int32, start int64, turns *StateLimiter,
 ) ([]byte, error) {
-	if mutant.On(mutant.OpensOnTheAnswer) {
-		if state := ps.handovers.takeState(id, epoch-1, start); state != nil {
-			return state, nil
-		}
-	}
 	last, address, ok := ps.rangeBefore(id, epoch)
 	if !ok && start == 0 { // a new partition
 		return ps.storage.Engine.StateAt(sc, id, stream.Epoch(epoch), start)

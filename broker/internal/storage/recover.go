@@ -10,7 +10,6 @@ import (
 	"github.com/weirmq/weir/broker/internal/supervisor"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/backoff"
-	"github.com/weirmq/weir/internal/mutant"
 	"github.com/weirmq/weir/internal/probe"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/metadata/metadatapb"
@@ -161,7 +160,7 @@ func (rc *recoverer) claimRecovery(w metadata.WAL) bool {
 	rc.turn.Lock()
 	defer rc.turn.Unlock()
 	at := rc.running[w.ID]
-	if at >= w.Generation || at > 0 && mutant.On(mutant.RecoveryNotRenewed) {
+	if at >= w.Generation {
 		return false
 	}
 	rc.running[w.ID] = w.Generation
@@ -318,19 +317,13 @@ func (r *recovery) takeOver(sc *host.Scope) (*wal.Recovery, error) {
 		return r.takeOverObjects(sc)
 	}
 	rc, name := r.rc, walFile(r.w.ID)
-	if mutant.On(mutant.ScanBeforeFence) { // the word follows
-		defer func() { r.fence, _ = wal.TakeFence(rc.h, r.vol, name+fenceSuffix, wal.UUID(r.w.ID), r.w.Generation) }()
-		return r.scan(sc, name)
-	}
 	var err error
 	if r.fence, err = wal.TakeFence(rc.h, r.vol, name+fenceSuffix, wal.UUID(r.w.ID), r.w.Generation); err != nil {
 		return nil, fmt.Errorf("acquire the fence of WAL %s: %w", r.w.ID, err)
 	}
 	rc.sup.InjectDelay(sc, "broker.recover.after-fence")
-	if !mutant.On(mutant.RecoveryStale) {
-		if err := rc.member.Sync(sc); err != nil { // before the scan: a later commit trims what it would find
-			return nil, fmt.Errorf("read current metadata: %w", err)
-		}
+	if err := rc.member.Sync(sc); err != nil { // before the scan: a later commit trims what it would find
+		return nil, fmt.Errorf("read current metadata: %w", err)
 	}
 	return r.scan(sc, name)
 }
@@ -339,7 +332,7 @@ func (r *recovery) takeOver(sc *host.Scope) (*wal.Recovery, error) {
 func (r *recovery) lookAgain() error {
 	mine := false
 	r.rc.meta.Read(func(s *metadata.State) {
-		if mine = r.holds(s) || mutant.On(mutant.AttachUnchecked); mine {
+		if mine = r.holds(s); mine {
 			r.w, _ = s.WAL(r.w.ID)
 		}
 	})
@@ -453,9 +446,6 @@ func (r *recovery) takeOverObjects(sc *host.Scope) (*wal.Recovery, error) {
 	}
 	if err := r.lookAgain(); err != nil {
 		return nil, err
-	}
-	if mutant.On(mutant.TrimBeforeFence) { // as metadata had them when the WAL was opened
-		r.w.Trim, r.w.Durable = 0, 0
 	}
 	cfg := objectwal.ReadConfig{Store: rc.storage.traffic.wal, Heads: batch.HeaderSize, Keep: rc.recoveredCold()}
 	log, rec, err := objectwal.Fence(sc, rc.h, cfg,

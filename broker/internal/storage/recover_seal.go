@@ -7,7 +7,6 @@ import (
 	"github.com/weirmq/weir/broker/internal/session"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/backoff"
-	"github.com/weirmq/weir/internal/mutant"
 	"github.com/weirmq/weir/internal/probe"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/metadata/metadatapb"
@@ -34,13 +33,6 @@ func (r *recovery) sealRanges(sc *host.Scope, ranges []stream.RangeInfo, found [
 	for i := range found {
 		if f := &found[i]; f.Hole == nil && open[f.ID] == f.Epoch {
 			ends[uint64(f.ID)] = f
-		}
-	}
-	if mutant.On(mutant.SealsOnlyFound) {
-		for id, f := range ends {
-			if f.End == f.Start {
-				delete(ends, id)
-			}
 		}
 	}
 	entries := r.entries(ends)

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/mutant"
 	"github.com/weirmq/weir/internal/probe"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/metadata/metadatapb"
@@ -89,16 +88,12 @@ func (r *recovery) release(sc *host.Scope) error {
 	probe.Hit(probe.BrokerRecoveryReleased)
 	r.close(sc) // a volume with open files is not detached, let alone deleted
 	r.rc.sup.InjectDelay(sc, "broker.recover.before-remove")
-	w := r.w
-	if mutant.On(mutant.ReleaseWrongWAL) {
-		r.rc.meta.Read(func(s *metadata.State) { w, _ = s.WAL(metadata.UUID(r.rc.storage.WALID)) })
-	}
-	if _, err := r.rc.volumes.removeWAL(sc, w); err != nil {
+	if _, err := r.rc.volumes.removeWAL(sc, r.w); err != nil {
 		r.rc.h.Log().Warn("failed to remove the files of a released WAL; retrying",
-			"wal", w.ID.String(), "error", err)
+			"wal", r.w.ID.String(), "error", err)
 		return nil
 	}
-	r.rc.volumes.forgetWAL(sc, &w)
+	r.rc.volumes.forgetWAL(sc, &r.w)
 	return nil
 }
 

@@ -106,7 +106,7 @@ func (own *Storage) Resumable() (held []metadata.WAL) {
 	own.meta.Read(func(s *metadata.State) {
 		for _, w := range s.WALs() {
 			mine := w.Held && w.Holder == own.member.NodeID && w.HolderEpoch == own.member.Epoch
-			if mine && w.Resumed && w.Broker == own.member.NodeID || own.seizesRing(w) {
+			if mine && w.Resumed && w.Broker == own.member.NodeID {
 				held = append(held, w)
 			}
 		}

@@ -2,7 +2,6 @@ package storage
 
 import (
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/mutant"
 	"github.com/weirmq/weir/internal/probe"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/metadata/metadatapb"
@@ -29,8 +28,7 @@ func (vs *volumes) sweepReleased(sc *host.Scope, before map[metadata.UUID]bool) 
 		others := vs.inDirectories() || vs.member.IsFirstLive(s)
 		for _, w := range s.WALs() {
 			own := w.Broker == vs.member.NodeID
-			over := w.State == metadatapb.WalState_WAL_STATE_RELEASED && !w.Deleted ||
-				mutant.On(mutant.RemovedUnreleased) && own && w.Holder != vs.member.NodeID
+			over := w.State == metadatapb.WalState_WAL_STATE_RELEASED && !w.Deleted
 			if !over || w.Lost || w.OfObjects() {
 				continue
 			}

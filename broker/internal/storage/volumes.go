@@ -9,7 +9,6 @@ import (
 	"github.com/weirmq/weir/broker/internal/session"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/backoff"
-	"github.com/weirmq/weir/internal/mutant"
 	"github.com/weirmq/weir/internal/probe"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/metadata/metadatapb"
@@ -94,7 +93,7 @@ func (vs *volumes) bring(sc *host.Scope, w metadata.WAL) (host.Volume, error) {
 // deadVolume takes the volume of a WAL that is recovered from whoever had it and brings it here (rule 7). The detach is
 // confirmed before the attach begins, so that what is read and replayed here has no writer any more (A27).
 func (vs *volumes) deadVolume(sc *host.Scope, w metadata.WAL) (host.Volume, error) {
-	if err := vs.cfg.Volumes.Detach(sc, vs.volumeUse(w)); err != nil && !mutant.On(mutant.DetachUnconfirmed) {
+	if err := vs.cfg.Volumes.Detach(sc, vs.volumeUse(w)); err != nil {
 		probe.Hit(probe.BrokerVolumeUnconfirmed)
 		return nil, fmt.Errorf("detach volume %s from its previous machine: %w", w.Volume, err)
 	}

@@ -45,9 +45,7 @@ func TestEditsApplyAndCoverEveryMutant(t *testing.T) {
 	}
 	for _, b := range mutant.Known() {
 		inPackage := func(dir string) bool { return dir == b.Package || strings.HasPrefix(dir, b.Package+"/internal/") }
-		if !strings.HasPrefix(b.Package, "broker") && b.ID != mutant.LeadsTooEarly { // their switches are still in the source
-			assert.True(t, slices.ContainsFunc(edited[b.ID], inPackage), "mutant %s has no edit in %s", b.ID, b.Package)
-		}
+		assert.True(t, slices.ContainsFunc(edited[b.ID], inPackage), "mutant %s has no edit in %s", b.ID, b.Package)
 		delete(edited, b.ID)
 	}
 	assert.Empty(t, edited, "these mutants are in no list of internal/mutant, so nothing tests them")
