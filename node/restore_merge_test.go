@@ -169,6 +169,9 @@ func TestRestoreBesideASurvivingController(t *testing.T) {
 				return err
 			}))
 			require.Equal(t, want, got)
+			if seed%2 == 1 {
+				require.ErrorIs(t, survivor.ended, node.ErrRemoved)
+			}
 			c.kill(survivor)
 			c.boot(survivor)
 			c.pass(5 * time.Second)

@@ -121,6 +121,11 @@ func (g *storeGuard) verify(sc *host.Scope, v bucket.View) error {
 	if err != nil {
 		return err
 	}
+	if g.n.controller != nil && !g.guard.Founder { // the quorum that it waited for may be a restored cluster's
+		if err := g.n.refuseRemoved(sc); err != nil {
+			return err
+		}
+	}
 	g.verified.Store(true)
 	if g.guard.Founder && !g.n.known {
 		g.reportOtherClusters(sc)
