@@ -9,6 +9,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/kafka"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/broker/internal/session"
+	"github.com/weirmq/weir/broker/internal/stats"
 	"github.com/weirmq/weir/broker/internal/storage"
 	"github.com/weirmq/weir/broker/internal/supervisor"
 	"github.com/weirmq/weir/host"
@@ -63,7 +64,7 @@ type Broker struct {
 	h        host.Host
 	cfg      Config
 	store    objectstore.Store
-	counters Counters
+	counters stats.Counters
 
 	sup        *supervisor.Supervisor
 	member     *session.Member
@@ -79,7 +80,7 @@ func New(h host.Host, cfg Config, meta metadata.Service, store objectstore.Store
 	b := &Broker{h: h, cfg: cfg, store: store, sup: supervisor.New(h)}
 	controllers := session.Standalone()
 	if cfg.Cluster != nil {
-		controllers = session.Clustered(h, cfg.Cluster)
+		controllers = session.Clustered(h, sessionCluster{cfg.Cluster})
 	}
 	b.member = session.New(b.sup, cfg.NodeID, session.Config{
 		Disk: cfg.Disk, Nonce: cfg.Nonce, Rack: cfg.Rack, Address: cfg.Address,

@@ -12,23 +12,28 @@ func (b *Broker) Addr() string { return b.server.Addr() }
 func (b *Broker) Advertised() string { return b.member.Advertised() }
 
 // Counters returns the broker's numbers.
-func (b *Broker) Counters() *Counters { return &b.counters }
+func (b *Broker) Counters() *Counters { return (*Counters)(&b.counters) }
 
 // Engine returns the broker's streams, for their numbers.
 func (b *Broker) Engine() *stream.Engine { return b.storage.Engine }
 
 // Log returns the broker's WAL, for its numbers.
-func (b *Broker) Log() Log { return b.storage.Log }
+func (b *Broker) Log() Log {
+	if b.storage.Log == nil {
+		return nil
+	}
+	return storageLog{b.storage.Log}
+}
 
 // Recovery returns what the start found in the WAL.
-func (b *Broker) Recovery() Recovered { return b.storage.Recovered }
+func (b *Broker) Recovery() Recovered { return Recovered(b.storage.Recovered) }
 
 // DurableEnds returns, by stream, the offset after the last durable record of each partition that the broker has
 // open. After Stop it has acknowledged nothing beyond them.
 func (b *Broker) DurableEnds() map[uint64]int64 { return b.replicas.DurableEnds() }
 
 // AnswerMemory returns what answers to Fetch hold now.
-func (b *Broker) AnswerMemory() AnswerMemory { return b.server.AnswerMemory() }
+func (b *Broker) AnswerMemory() AnswerMemory { return AnswerMemory(b.server.AnswerMemory()) }
 
 // Bandwidth returns the node's bandwidth limiter.
 func (b *Broker) Bandwidth() *bandwidth.Limiter { return b.storage.Bandwidth() }

@@ -9,30 +9,50 @@ import (
 	"github.com/weirmq/weir/broker/internal/stats"
 	"github.com/weirmq/weir/broker/internal/storage"
 	"github.com/weirmq/weir/broker/internal/topicconfig"
+	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/merge"
 	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/stream"
+	"github.com/weirmq/weir/wal"
 )
 
-type (
-	// Cluster connects a broker to the controllers and to other brokers: Sync, StartSession and Pool.
-	Cluster = session.Cluster
-	// Session is the lease of a broker epoch: Held, WaitHeld and Stop.
-	Session = session.Session
-	// SessionHooks holds the callbacks of a Session: Alive, Load and Fenced. They must not block.
-	SessionHooks = session.SessionHooks
-	// Load is what a broker reports with each heartbeat.
-	Load = session.Load
-	// Log is the broker's WAL, on a volume or in the object store.
-	Log = storage.Log
-	// Recovered is what the start found in the WAL.
-	Recovered = storage.Recovered
-	// Counters holds the values behind the broker's metrics.
-	Counters = stats.Counters
-	// AnswerMemory is the memory that Fetch responses hold until their clients have read them.
-	AnswerMemory = kafka.AnswerMemory
-	// Code is an error code of the Kafka protocol.
-	Code = kafka.Code
-)
+// Recovered is what the start found in the WAL.
+type Recovered storage.Recovered
+
+// Counters holds the values behind the broker's metrics.
+type Counters stats.Counters
+
+// AnswerMemory is the memory that Fetch responses hold until their clients have read them.
+type AnswerMemory kafka.AnswerMemory
+
+// Code is an error code of the Kafka protocol.
+type Code int16
+
+// String gives the code's number; clients know the names.
+func (c Code) String() string { return kafka.Code(c).String() }
+
+// Log is the broker's WAL, on a volume or in the object store. Most of its methods are those of *wal.Log.
+type Log interface {
+	stream.Log
+	Identity() wal.Identity
+	MaxEntry() int
+	Err() error
+	SyncBegan() host.Time
+	Close(sc *host.Scope) error
+	// CheckFence checks whether another broker has taken the WAL over. If so, the log ends.
+	CheckFence(sc *host.Scope) error
+	// Raw returns the bytes of positions [from, to) without verifying them.
+	Raw(sc *host.Scope, from, to wal.Position) (rawBytes, error)
+}
+
+type rawBytes storage.RawBytes
+
+// storageLog adapts a storage.Log to Log.
+type storageLog struct{ storage.Log }
+
+func (l storageLog) Raw(sc *host.Scope, from, to wal.Position) (rawBytes, error) {
+	return l.Log.Raw(sc, from, to)
+}
 
 var (
 	// ErrFenced is why a broker ends whose epoch is not live any more.

@@ -23,7 +23,8 @@ func CheckTopicName(name string) error {
 		return fmt.Errorf("the topic name has %d characters; at most %d are allowed", len(name), metadata.MaxTopicName)
 	}
 	for _, r := range name {
-		if !(r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || r == '.' || r == '_' || r == '-') {
+		legal := r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || r == '.' || r == '_' || r == '-'
+		if !legal {
 			return fmt.Errorf("the topic name %q has characters other than letters, digits, '.', '_' and '-'", name)
 		}
 	}

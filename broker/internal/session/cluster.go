@@ -8,35 +8,24 @@ import (
 	"github.com/weirmq/weir/rpc"
 )
 
-// Cluster is what a broker is given that is one of several. Its methods may be called from any task.
+// Cluster mirrors broker.Cluster, which documents it.
 type Cluster interface {
-	// Sync returns an index that metadata.Service.Read is not older than from then on and that shows everything
-	// that was answered to anybody before the call. It blocks; errors are those of sc, or the end of the client.
 	Sync(sc *host.Scope) (uint64, error)
-	// StartSession begins to keep this broker's epoch alive. The epoch comes from a result of the service.
 	StartSession(sc *host.Scope, epoch int64, hooks SessionHooks) Session
-	// Pool calls other nodes, at the addresses that metadata has of them. It stays the caller's.
 	Pool() *rpc.Pool
 }
 
-// Session is the lease of a broker epoch (PROTOCOL rules 2, 6).
+// Session mirrors broker.Session, which documents it.
 type Session interface {
-	// Held reports whether the lease is held now. It never blocks and allocates nothing.
 	Held() bool
-	// WaitHeld waits until the lease is held. An error says that it never will be: the epoch was fenced, the
-	// session ended, or sc did.
 	WaitHeld(sc *host.Scope) error
-	// Stop ends the heartbeats; what lease there is runs out.
 	Stop()
 }
 
-// SessionHooks is what a session asks of the broker and tells it. They must not block.
+// SessionHooks mirrors broker.SessionHooks, which documents it.
 type SessionHooks struct {
-	// Alive is asked before each heartbeat; false sends none, so that the lease runs out (rule 3).
-	Alive func() bool
-	// Load is asked for what a heartbeat tells.
-	Load func() Load
-	// Fenced is called once when the epoch is not live any more: the process must end.
+	Alive  func() bool
+	Load   func() Load
 	Fenced func()
 }
 

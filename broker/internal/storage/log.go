@@ -18,11 +18,11 @@ type Log interface {
 	// CheckFence finds out now whether somebody else has taken the WAL over since the call. If so the log ends.
 	CheckFence(sc *host.Scope) error
 	// Raw returns the bytes of positions [from, to) as they are, for a copy of what is damaged.
-	Raw(sc *host.Scope, from, to wal.Position) (rawBytes, error)
+	Raw(sc *host.Scope, from, to wal.Position) (RawBytes, error)
 }
 
-// rawBytes are bytes of a WAL in which something is damaged.
-type rawBytes interface {
+// RawBytes are bytes of a WAL in which something is damaged.
+type RawBytes interface {
 	size() int64
 	// read fills dst from off on. wal.ErrTrimmed: they are not there any more.
 	read(sc *host.Scope, off int64, dst []byte) error
@@ -39,7 +39,7 @@ var _ Log = ringLog{}
 func (l ringLog) CheckFence(*host.Scope) error { return l.Log.CheckFence() }
 
 // Raw implements Log.
-func (l ringLog) Raw(_ *host.Scope, from, to wal.Position) (rawBytes, error) {
+func (l ringLog) Raw(_ *host.Scope, from, to wal.Position) (RawBytes, error) {
 	return &ringBytes{log: l.Log, from: from, to: to}, nil
 }
 

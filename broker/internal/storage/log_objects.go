@@ -78,7 +78,7 @@ func (l *objectLog) over(answer, broken error) {
 }
 
 // Raw implements Log.
-func (l *objectLog) Raw(sc *host.Scope, from, to wal.Position) (rawBytes, error) {
+func (l *objectLog) Raw(sc *host.Scope, from, to wal.Position) (RawBytes, error) {
 	list, err := l.Pieces(sc, from, to)
 	if err != nil {
 		return nil, err

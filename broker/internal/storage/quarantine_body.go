@@ -27,7 +27,7 @@ const (
 // quarantineBody is the bytes of one quarantine object: a header, the WAL's bytes as they are read, a CRC. It
 // implements objectstore.Body.
 type quarantineBody struct {
-	raw  rawBytes
+	raw  RawBytes
 	head [quarantineHeader]byte
 
 	// Set by the last reader; one reads at a time.
@@ -35,7 +35,7 @@ type quarantineBody struct {
 	gone bool   // the WAL was trimmed past the bytes
 }
 
-func newQuarantineBody(cluster metadata.UUID, w *heldWAL, h stream.Holed, raw rawBytes) *quarantineBody {
+func newQuarantineBody(cluster metadata.UUID, w *heldWAL, h stream.Holed, raw RawBytes) *quarantineBody {
 	body := &quarantineBody{raw: raw}
 	p, le := body.head[:], binary.LittleEndian
 	copy(p, quarantineMagic)
