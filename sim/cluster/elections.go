@@ -17,7 +17,7 @@ const electionTakes = 10 * time.Second
 // granted late and run out while controllers change: what the model "lease" shows the shortest ways to (check/model).
 // The rounds take turns:
 //
-//	0  who leads is cut off with a broker, which nobody else hears of
+//	0  who leads is cut off with a broker, which nobody else hears of; every other time its clock runs slow
 //	1  who leads is cut off from every broker, and decides to fence them while others lead
 //	2  the answers to a broker's heartbeats come late, and then none come
 //	3  a broker's wall clock jumps, and no answers come
@@ -49,6 +49,7 @@ func Elections(seed uint64, rounds int) workload.Settings {
 		switch i % 6 {
 		case 0:
 			strike.Grace, strike.Nodes = 5*time.Second, []string{broker}
+			strike.Slow = i%12 == 6
 		case 1:
 			strike.Grace = 3 * time.Second
 		case 2:

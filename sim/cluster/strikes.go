@@ -112,6 +112,10 @@ func (r *run) split(s *workload.Strike, leader *node) {
 	if r.replay { // it has the steps
 		return
 	}
+	if s.Slow { // the leader then steps down well after its successor is elected
+		r.w.Inject(fault.Step{At: r.w.Now() + 1, Nth: 1, Target: leader.Name, Kind: fault.ClockDrift, For: s.Grace,
+			Arg: slowArg()})
+	}
 	with := func(n *node) bool { return n == leader || slices.Contains(s.Nodes, n.Name) }
 	for _, a := range r.nodes {
 		for _, b := range r.nodes {

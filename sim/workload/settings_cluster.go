@@ -102,7 +102,7 @@ type Strike struct {
 	After bool          `json:"after,omitempty"`
 	Grace time.Duration `json:"grace_ns,omitempty"`
 	Pick  uint64        `json:"pick,omitempty"`  // of rot: which frame, and how
-	Slow  bool          `json:"slow,omitempty"`  // of a zombie: its clock runs at about half its speed meanwhile
+	Slow  bool          `json:"slow,omitempty"`  // of a zombie or a split's leader: its clock runs at about half speed
 	Still bool          `json:"still,omitempty"` // of a zombie: its clock stands still meanwhile
 
 	// Partition is, in the judged topic: of a move, the one that moves; of a zombie without nodes, the one whose owner it
