@@ -31,7 +31,7 @@ type Store struct {
 	region    string // as configured; "" if the server was to be asked
 
 	credentials *credentialCache
-	putOptions  minio.PutObjectOptions
+	putOptions  *minio.PutObjectOptions
 	listV1      bool
 }
 
@@ -76,7 +76,7 @@ func New(cfg objectstore.S3Config) (*Store, error) {
 	core.SetS3EnableDualstack(!cfg.DisableDualstack)
 	return &Store{
 		core: *core, transport: transport, bucket: cfg.Bucket, endpoint: cfg.Endpoint, region: cfg.Region,
-		credentials: keys, putOptions: putOptions, listV1: cfg.ListVersion == "v1",
+		credentials: keys, putOptions: &putOptions, listV1: cfg.ListVersion == "v1",
 	}, nil
 }
 

@@ -75,7 +75,7 @@ func newEncryption(cfg objectstore.SSEConfig) (encrypt.ServerSide, error) {
 func (s *Store) upload(
 	ctx context.Context, sc *host.Scope, op objectstore.Op, key string, body objectstore.Body,
 ) error {
-	opts := s.putOptions
+	opts := *s.putOptions
 	opts.UserMetadata = maps.Clone(opts.UserMetadata) // minio-go adds to it
 	if op == objectstore.OpPutIfAbsent {
 		opts.SetMatchETagExcept("*")
