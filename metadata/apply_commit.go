@@ -236,7 +236,12 @@ func (s *State) unref(id ObjectID, stream uint64, ms int64) {
 	if o.live[i].count--; o.live[i].count > 0 {
 		return
 	}
-	o.live = slices.Delete(o.live, i, i+1)
+	if i < len(o.live)/2 { // shift the shorter side, so that releasing streams in either order takes linear time
+		copy(o.live[1:], o.live[:i])
+		o.live = o.live[1:]
+	} else {
+		o.live = slices.Delete(o.live, i, i+1)
+	}
 	if len(o.live) == 0 {
 		o.live, o.destroyedIndex, o.destroyedMs = nil, s.index, ms
 		s.dead++
