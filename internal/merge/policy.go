@@ -142,18 +142,24 @@ func firstSeen[K comparable](seen map[K]host.Time, key K, now host.Time) host.Ti
 // worthCopying reports whether the records of roots are mostly in small runs that a copy would join.
 func (p *policy) worthCopying(roots []metadata.Root, use usages) bool {
 	var sum usage
+	var size uint64
 	for _, r := range roots {
 		if r.Manifest || p.isCorrupt(r.ID) {
 			return false
 		}
 		u := use[r.ID]
+		size += r.Size
 		sum.live += u.live
 		sum.recordBytes += u.recordBytes
 		sum.smallBytes += u.smallBytes
 		sum.runs += u.runs
 		sum.joinable += u.joinable
 	}
-	return len(roots) > 1 && sum.live <= p.budget && 4*sum.smallBytes >= 3*sum.recordBytes && 2*sum.joinable >= sum.runs
+	// Each boundary between outputs can prevent a join. A copy must leave fewer runs or a single object, or its outputs
+	// would be copied again without end.
+	boundaries := int(2 * size / uint64(p.cfg.ObjectBytes))
+	shrinks := len(roots) > 1 && sum.joinable >= 2*boundaries && 2*sum.joinable >= sum.runs
+	return shrinks && sum.live <= p.budget && 4*sum.smallBytes >= 3*sum.recordBytes
 }
 
 // planReclaim prunes the manifests and copies the data objects that hold too much dead data.

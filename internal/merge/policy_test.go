@@ -28,6 +28,7 @@ func TestPolicy(t *testing.T) {
 		"small runs by age":       {3, root{}, sparse, kindCopy, 10 * time.Minute},
 		"large runs by count":     {64, root{}, busy(mib), kindIndex, 0},
 		"large runs never by age": {63, root{}, busy(mib), none, 0},
+		"a copy would not shrink": {64, root{Size: 8 * mib}, usage{live: 8 * mib}, kindIndex, 0},
 		"manifests":               {64, root{Manifest: true}, sparse, kindIndex, 0},
 		"half expired":            {1, root{Payload: 2 * mib}, busy(mib), kindCopy, 90 * time.Second},
 		"mostly live":             {1, root{Payload: 10 * mib}, busy(9 * mib), none, 0},
