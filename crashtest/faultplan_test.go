@@ -31,11 +31,14 @@ func underPlan(t *testing.T, s *server, plan string) func() {
 func TestAPlannedSyncErrorEndsTheServerAndLosesNothing(t *testing.T) {
 	t.Parallel()
 	const loses = "arg=2" // the write that it covered
-	for _, store := range []string{"", "0s store O7.outage for=1h"} {
+	for _, store := range []string{"", "5s store O7.outage for=1h"} { // a start needs the store
 		s := newServer(t, "--memory", "256MiB", "--upload-age", "1h")
 		off := underPlan(t, s, "0s #50 weir:wal D7.sync-error "+loses+"\n"+store)
 		s.start()
 		s.says("WARNING: fault injection is enabled")
+		if store != "" {
+			s.says("injected fault O7.outage")
+		}
 		l := startLoad(t, s, "events", 4, modest)
 		require.NotZero(t, s.exit(60*time.Second), "it ends with an error:\n%s", s.Output.Current())
 		said := s.Output.Current()

@@ -37,14 +37,16 @@ func readyWith(t *testing.T, mib int) {
 	used := s.metric("weir_wal_used_bytes")
 	require.GreaterOrEqual(t, used, float64(mib<<20))
 	s.kill()
-	g.start()
 	limit := time.Second + time.Duration(used)*time.Nanosecond // 1 GB/s
-	kept := s.data
+	kept, bucket := s.data, g.Dir
 	best := time.Hour
 	for i := range 3 {
-		s.data = fmt.Sprintf("%s-%d", kept, i)
-		out, err := exec.Command("cp", "-a", "--sparse=always", kept, s.data).CombinedOutput()
-		require.NoError(t, err, string(out))
+		s.data, g.Dir = fmt.Sprintf("%s-%d", kept, i), fmt.Sprintf("%s-%d", bucket, i)
+		for from, to := range map[string]string{kept: s.data, bucket: g.Dir} { // a used bucket refuses an older copy
+			out, err := exec.Command("cp", "-a", "--sparse=always", from, to).CombinedOutput()
+			require.NoError(t, err, string(out))
+		}
+		g.start()
 		syscall.Sync() // or the start would have to write the copy out
 		s.start()
 		t.Logf("ready %s after exec with %.0f bytes untrimmed; the limit is %s", s.took.Round(time.Millisecond), used,
@@ -58,6 +60,7 @@ func readyWith(t *testing.T, mib int) {
 			require.Equal(t, mib*1024/fillKiB, records)
 		}
 		s.kill()
+		g.stop()
 	}
 	require.LessOrEqual(t, best, limit, "the fastest of three: other programs share this machine")
 }
