@@ -22,6 +22,7 @@ import (
 type options struct {
 	short  bool
 	dir    string
+	s3Dir  string
 	only   string
 	window time.Duration
 	rounds int
@@ -34,6 +35,7 @@ func main() {
 	var o options
 	flag.BoolVar(&o.short, "short", false, "about two minutes instead of five")
 	flag.StringVar(&o.dir, "dir", "", "directory on the disk to measure; default: the system's for temporary files")
+	flag.StringVar(&o.s3Dir, "s3-dir", "", "directory for the delayed store's objects; default: on the disk of --dir")
 	flag.StringVar(&o.only, "only", "", "run only the cases whose name contains this; store selects the delayed store")
 	flag.DurationVar(&o.window, "window", 0, "length of one run; default 1s, or 400ms with --short")
 	flag.IntVar(&o.rounds, "rounds", 0, "runs of a case on each server; default 3, or 2 with --short")

@@ -72,7 +72,14 @@ func runStoreProfile(o options, dir string) error {
 func (r *storeRun) run(weir, dir string) (err error) {
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Minute)
 	defer cancel()
-	if r.store, err = startDelayedStore(dir); err != nil {
+	s3Dir := dir
+	if r.o.s3Dir != "" {
+		if s3Dir, err = os.MkdirTemp(r.o.s3Dir, "weir-bench-"); err != nil {
+			return err
+		}
+		defer func() { err = errors.Join(err, os.RemoveAll(s3Dir)) }()
+	}
+	if r.store, err = startDelayedStore(s3Dir); err != nil {
 		return err
 	}
 	defer r.store.stop()
