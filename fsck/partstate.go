@@ -225,6 +225,6 @@ func (t *tracker) full() bool { return len(t.producers) < producersMax }
 
 // skip goes on behind offsets that cannot be read: what was written there is not known.
 func (t *tracker) skip() {
-	t.whole = false
+	t.whole, t.epochs = false, nil
 	clear(t.producers)
 }
