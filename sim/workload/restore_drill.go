@@ -43,7 +43,8 @@ func newRestoreDrill(c *Crowd, ledger *Ledger) *restoreDrill {
 // run restores, starts a standalone server, and audits it. stopped says that the cluster had stopped cleanly.
 func (d *restoreDrill) run(stopped bool) (err error) {
 	const often, rarely = 30_000, 5_000
-	d.w = sim.New(sim.Config{Seed: d.plan.Seed, Limit: host.Time(time.Hour), Faults: sim.Faults{
+	seed := stream(d.plan.Seed, "restore world", 0).Uint64() // the run's own seed would repeat its UUIDs
+	d.w = sim.New(sim.Config{Seed: seed, Limit: host.Time(time.Hour), Faults: sim.Faults{
 		StoreThrottle: often, StoreError: often, StoreAppliedError: often, StoreOwnExists: often, PartialList: often,
 		BodyFlipped: often, StoreTruncated: often, DeleteLost: often, WriteError: rarely, SyncError: rarely,
 		DirError: rarely, Crash: rarely, TornSector: sim.Always / 2, LostWrites: sim.Always / 2,
