@@ -147,13 +147,6 @@ func TestOverflowIndexesATierThatCopyingCannotKeepUpWith(t *testing.T) {
 // BenchmarkMetadataYear reports the snapshot size for 10,000 partitions at 200 MiB/s with unlimited retention.
 func BenchmarkMetadataYear(b *testing.B) {
 	const partitions = 10_000
-	b.Run("hourly uploads", func(b *testing.B) {
-		for b.Loop() {
-			runSynthetic(b, partitions, Config{}, func(sc *host.Scope, s *synthetic) {
-				b.ReportMetric(float64(s.runDays(sc, 365, time.Hour))/(1<<20), "peak-MiB")
-			})
-		}
-	})
 	// A year of 64 MiB objects is 10^8 commits, too many to apply. This builds the largest state that they can reach:
 	// eight tiers that are all full, and as many ranges as folding allows.
 	b.Run("every tier full", func(b *testing.B) {
