@@ -30,7 +30,7 @@ func underPlan(t *testing.T, s *server, plan string) func() {
 // meanwhile, so that nothing but the WAL has it.
 func TestAPlannedSyncErrorEndsTheServerAndLosesNothing(t *testing.T) {
 	t.Parallel()
-	const loses = "arg=2" // the write that it covered
+	const loses = "arg=2"                                             // the write that it covered
 	for _, store := range []string{"", "5s store O7.outage for=1h"} { // a start needs the store
 		s := newServer(t, "--memory", "256MiB", "--upload-age", "1h")
 		off := underPlan(t, s, "0s #50 weir:wal D7.sync-error "+loses+"\n"+store)
