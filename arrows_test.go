@@ -152,6 +152,18 @@ var arrows = map[string]arrow{
 	"internal/restore": {level: 32, may: []string{
 		"host", "metadata", "metadata/metadatapb", "stream", "wal", "wal/objectwal", "internal/bucket", "internal/manifest",
 	}},
+	"internal/fleet":          {level: 20, may: []string{"host"}},
+	"internal/load":           {level: 21, below: true},
+	"internal/balance":        {level: 39, below: true},
+	"internal/scale":          {level: 39, below: true},
+	"internal/cost":           {level: 39, below: true},
+	"internal/cost/costfile":  {level: 40, below: true},
+	"internal/fleet/simfleet": {level: 61, below: true},
+	"internal/fleet/awsfleet": {level: 69, below: true},
+	"internal/reference":      {level: 63, below: true},
+	"internal/reference/page": {level: 64, below: true},
+	"weirtest":                {level: 70, below: true},
+
 	"node": {level: 50, below: true},
 
 	// The simulated machine stays small, so that every package's tests may use it.
@@ -162,7 +174,7 @@ var arrows = map[string]arrow{
 	"sim/run":        {level: 63, below: true},
 	"sim/run/report": {level: 64, below: true},
 	// localcluster runs real processes; it knows of weir what a configuration file and a socket say.
-	"localcluster": {level: 65, may: []string{"internal/launch"}},
+	"localcluster": {level: 65, may: []string{"host", "internal/fleet", "internal/launch"}},
 	"cmd/weir":     {level: 70, below: true},
 	"crashtest":    {level: 70, below: true}, // tests of the binary only
 	"jepsen":       {level: 70, below: true}, // tests of a cluster of them
@@ -189,18 +201,22 @@ var libraries = map[string][]string{
 	"google.golang.org/protobuf": {
 		"metadata", "metadata/metadatapb", "controller", "controller/api", "broker/peer",
 	},
-	"go.etcd.io/raft/v3":                  {"controller"},
-	"github.com/twmb/franz-go/pkg/kmsg":   {"broker/internal/kafka", "sim/workload", "cmd/weir", "bench", "bench/bare"},
-	"github.com/twmb/franz-go/pkg/kgo":    {"cmd/weir", "bench"},
-	"github.com/twmb/franz-go/pkg/kadm":   {"cmd/weir", "bench"},
-	"github.com/twmb/franz-go/pkg/kerr":   {"cmd/weir", "bench"},
+	"go.etcd.io/raft/v3": {"controller"},
+	"github.com/twmb/franz-go/pkg/kmsg": {
+		"broker/internal/kafka", "sim/workload", "internal/reference", "weirtest", "cmd/weir", "bench", "bench/bare",
+	},
+	"github.com/twmb/franz-go/pkg/kgo":    {"cmd/weir", "bench", "weirtest"},
+	"github.com/twmb/franz-go/pkg/kadm":   {"cmd/weir", "bench", "weirtest"},
+	"github.com/twmb/franz-go/pkg/kerr":   {"cmd/weir", "bench", "weirtest"},
 	"github.com/prometheus/client_golang": {"cmd/weir"},
 	"github.com/spf13/cobra":              {"cmd/weir"},
 	"github.com/spf13/pflag":              {"cmd/weir"},
-	"go.yaml.in/yaml/v3":                  {"cmd/weir", "internal/storefile"},
+	"go.yaml.in/yaml/v3":                  {"cmd/weir", "internal/storefile", "internal/cost/costfile"},
 	"golang.org/x/sys":                    {"host/oshost", "bench", "bench/bare", "cmd/weir"},
 
 	"github.com/aws/aws-sdk-go-v2/config":   {"objectstore/s3store"},
+	"github.com/aws/aws-sdk-go-v2":          {"internal/fleet/awsfleet"},
+	"github.com/aws/smithy-go":              {"internal/fleet/awsfleet"},
 	"github.com/prometheus/common/model":    {"internal/storefile"},
 	"github.com/thanos-io/objstore/exthttp": {"internal/storehttp"},
 	"github.com/thanos-io/objstore":         {"internal/thanosstore"},

@@ -53,6 +53,8 @@ func (n clusterMode) join(sc *host.Scope) error {
 		}
 	}})
 	n.server = rpc.NewServer(n.h, rpc.ServerConfig{Identity: self, Listen: n.cfg.ClusterListen})
+	n.registerLoad()
+	n.registerUsage()
 	if err := n.openGuard(sc, true); err != nil {
 		return err
 	}

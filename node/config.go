@@ -8,6 +8,8 @@ import (
 	"github.com/weirmq/weir/broker"
 	"github.com/weirmq/weir/controller/drive"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/balance"
+	"github.com/weirmq/weir/internal/scale"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/objectstore"
 	"github.com/weirmq/weir/rpc"
@@ -78,6 +80,17 @@ type Config struct {
 	// Volumes brings the volumes of WALs to this machine; nil: all are there.
 	Volumes host.Volumes
 	Drive   drive.Config // what the controller that leads does by itself
+
+	// AssignNodeID makes a new broker-only node ask the cluster for an id instead of using NodeID.
+	AssignNodeID bool
+	// Instance is the fleet instance that this node runs on, if any. It implies AssignNodeID.
+	Instance string
+	Spot     bool // the machine is billed at the spot price
+	// Capacity is the network bytes per second, each way, that the balancer and autoscaler plan with; 0 = Bandwidth,
+	// or 100 MiB if that is unlimited.
+	Capacity int64
+	Balance  balance.Config
+	Scale    scale.Config
 }
 
 // Both is what a node does that nothing else is said of.

@@ -11,6 +11,7 @@ import (
 	"github.com/weirmq/weir/controller"
 	"github.com/weirmq/weir/controller/remote"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/load"
 	"github.com/weirmq/weir/internal/probe"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/objectstore"
@@ -53,6 +54,9 @@ type Node struct {
 	server *rpc.Server
 	client *remote.Client // nil without a broker
 	rumours
+
+	loads  load.Source // nil without a controller
+	scaler scalerState
 }
 
 // ErrInUse is returned when another process has the data directory.

@@ -40,6 +40,7 @@ type serverConfig struct {
 
 	clusterSettings
 	uploads uploadSettings
+	elastic elasticSettings
 
 	FaultPlan   string // file with the faults to inject; "" = none
 	AllowFaults bool   // on the command line only: nobody inherits it from a file or an environment
@@ -82,6 +83,7 @@ func (c *serverConfig) flags(f *pflag.FlagSet) {
 		"accept an object store that lacks this cluster's marker and objects; only as a flag")
 	c.clusterSettings.flags(f)
 	c.uploads.flags(f)
+	c.elastic.flags(f)
 	f.StringVar(&c.FaultPlan, "fault-plan", "", "FILE listing faults to inject, for testing; requires --allow-faults")
 	f.BoolVar(&c.AllowFaults, "allow-faults", false, "enable --fault-plan; accepted only on the command line")
 	f.StringVar(&c.file, "config", "", "YAML configuration FILE; keys are the flag names")
@@ -174,6 +176,9 @@ func (c *serverConfig) validate() error {
 		return err
 	}
 	if err := c.clusterSettings.validate(c); err != nil {
+		return err
+	}
+	if err := c.elastic.validate(c); err != nil {
 		return err
 	}
 	switch {

@@ -78,6 +78,9 @@ func runServer(c *serverConfig) error {
 	if err := c.provide(real, &cfg); err != nil {
 		return fmt.Errorf("--volumes-exec: %w", err)
 	}
+	if err := c.elastic.apply(real, &cfg); err != nil {
+		return err
+	}
 	faults, err := c.underPlan(real, plan, os.Stderr)
 	if err != nil {
 		return err

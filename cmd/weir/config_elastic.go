@@ -1,0 +1,115 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/pflag"
+
+	"github.com/weirmq/weir/host/oshost"
+	"github.com/weirmq/weir/internal/load"
+	"github.com/weirmq/weir/internal/scale"
+	"github.com/weirmq/weir/node"
+)
+
+// elasticSettings configure the balancer and the autoscaler.
+type elasticSettings struct {
+	balance  bool
+	interval time.Duration
+	capacity byteSize
+	instance string
+	spot     bool
+
+	provider string
+	size     scaleRange
+	scale    scale.Config
+
+	aws   awsSettings
+	local localFleetSettings
+}
+
+const (
+	fleetAWS   = "aws"
+	fleetLocal = "local"
+	fleetMax   = 1000
+)
+
+func (e *elasticSettings) flags(f *pflag.FlagSet) {
+	f.BoolVar(&e.balance, "balance", true, "move partitions to even out load; set it on every controller")
+	f.DurationVar(&e.interval, "load-interval", load.DefaultInterval, "how often the controller leader measures load")
+	f.Var(&e.capacity, "capacity", "network bytes per second, each way, that the balancer and autoscaler plan with "+
+		"(default: --bandwidth, or 100MiB)")
+	f.StringVar(&e.instance, "instance-id", "", "fleet instance that this broker runs on; the autoscaler may remove it")
+	f.BoolVar(&e.spot, "spot", false, "this machine is billed at the spot price")
+	f.StringVar(&e.provider, "fleet", "", "fleet provider for the autoscaler, aws or local; set it on every controller")
+	f.Var(&e.size, "scale", "minimum and maximum number of fleet instances, such as 1..6")
+	f.Float64Var(&e.scale.Target, "scale-target", 0.8, "network utilisation that the autoscaler stays below")
+	f.DurationVar(&e.scale.Lead, "scale-lead", 2*time.Minute, "time from launching an instance until its broker serves")
+	f.DurationVar(&e.scale.Cooldown, "scale-cooldown", time.Minute,
+		"how long a broker must be surplus before the autoscaler drains it")
+	e.aws.flags(f)
+	e.local.flags(f)
+}
+
+func (e *elasticSettings) validate(c *serverConfig) error {
+	switch {
+	case c.ClusterListen == "" && (e.provider != "" || e.instance != ""):
+		return errors.New("--fleet and --instance-id apply only in cluster mode; also set --cluster-listen")
+	case e.provider != "" && e.provider != fleetAWS && e.provider != fleetLocal:
+		return fmt.Errorf("--fleet %q: must be %s or %s", e.provider, fleetAWS, fleetLocal)
+	case (e.provider == "") != (e.size == scaleRange{}):
+		return errors.New("--fleet and --scale must be set together, such as --fleet aws --scale 1..6")
+	case e.interval < 100*time.Millisecond || e.interval > time.Minute:
+		return fmt.Errorf("--load-interval %s: must be between 100ms and 1m", e.interval)
+	case e.capacity != 0 && e.capacity < 1<<10:
+		return fmt.Errorf("--capacity %s: must be at least 1KiB; give a unit, such as 100MiB", e.capacity)
+	case !(e.scale.Target >= 0.1 && e.scale.Target <= 0.95):
+		return fmt.Errorf("--scale-target %v: must be between 0.1 and 0.95", e.scale.Target)
+	case e.scale.Lead <= 0 || e.scale.Cooldown <= 0:
+		return errors.New("--scale-lead and --scale-cooldown must be positive")
+	}
+	return errors.Join(e.aws.validate(c), e.local.validate(c))
+}
+
+// apply completes a node's configuration and opens its fleet provider.
+func (e *elasticSettings) apply(h *oshost.Host, cfg *node.Config) (err error) {
+	cfg.Balance.Disabled, cfg.Balance.Interval = !e.balance, e.interval
+	cfg.Capacity, cfg.Instance, cfg.Spot = int64(e.capacity), e.instance, e.spot
+	cfg.Scale = e.scale
+	cfg.Scale.Min, cfg.Scale.Max = e.size.min, e.size.max
+	switch e.provider {
+	case fleetAWS:
+		cfg.Scale.Provider, err = e.aws.provider(h)
+	case fleetLocal:
+		cfg.Scale.Provider, err = e.local.provider()
+	}
+	return err
+}
+
+// scaleRange is the value of --scale. The zero value is unset.
+type scaleRange struct{ min, max int }
+
+func (r *scaleRange) String() string {
+	if r.max == 0 {
+		return ""
+	}
+	return fmt.Sprintf("%d..%d", r.min, r.max)
+}
+
+// Type names the flag's value in --help.
+func (r *scaleRange) Type() string { return "MIN..MAX" }
+
+// Set parses "1..6".
+func (r *scaleRange) Set(s string) error {
+	from, to, _ := strings.Cut(s, "..")
+	low, errLow := strconv.Atoi(strings.TrimSpace(from))
+	high, errHigh := strconv.Atoi(strings.TrimSpace(to))
+	if errLow != nil || errHigh != nil || low < 0 || high < max(low, 1) || high > fleetMax {
+		return fmt.Errorf("expected MIN..MAX, such as 1..6, with MIN at most MAX and MAX from 1 to %d", fleetMax)
+	}
+	*r = scaleRange{low, high}
+	return nil
+}

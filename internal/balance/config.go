@@ -1,0 +1,10 @@
+package balance
+
+import "time"
+
+// Config configures the balancer. The zero value enables it with the defaults.
+type Config struct {
+	Disabled bool
+	// Interval is the time between two load polls, for the autoscaler too; 0 = load.DefaultInterval.
+	Interval time.Duration
+}

@@ -1,0 +1,72 @@
+package load
+
+import (
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/metadata"
+)
+
+// DefaultCapacity is the network capacity of a broker that does not set one, in bytes per second each way.
+const DefaultCapacity = 100 << 20
+
+// Rates is traffic per second.
+type Rates struct {
+	In, Out  float64 // record bytes produced and fetched
+	Requests float64 // appends and non-empty reads
+}
+
+// Add returns the sum of two rates.
+func (r Rates) Add(o Rates) Rates { return Rates{r.In + o.In, r.Out + o.Out, r.Requests + o.Requests} }
+
+// Broker is a live broker.
+type Broker struct {
+	ID    int32
+	Epoch int64
+	Rack  string
+
+	Available bool // it serves clients and can take partitions
+	Draining  bool
+	Empty     bool // it leads no partition, recovers no WAL and has no pending upload
+	ObjectWAL bool
+
+	// Reported says that the broker has responded to a recent poll. The fields below are zero otherwise.
+	Reported bool
+	Capacity float64 // network bytes per second, each way
+	Stalled  bool    // its uploads make no progress
+}
+
+// Egress returns the bytes per second that the broker sends for this traffic: fetch responses and uploads. It is never
+// less than the ingress, so it is what limits a broker.
+func (b *Broker) Egress(r Rates) float64 {
+	if b.ObjectWAL {
+		return 2*r.In + r.Out
+	}
+	return r.In + r.Out
+}
+
+// Partition is a partition that has a leader.
+type Partition struct {
+	Stream      uint64
+	Topic       metadata.UUID
+	Index       int32
+	LeaderEpoch int32
+
+	Broker  int32 // the leader, or the target of the move in progress
+	Moving  bool
+	Movable bool // a move can begin now
+	// Pinned says that an operator placed the partition on broker PinnedTo.
+	Pinned   bool
+	PinnedTo int32
+
+	Measured bool  // Rates and Recent are known; they survive moves
+	Rates    Rates // smoothed over about half a minute
+	Recent   Rates // over the last poll interval
+}
+
+// Cluster is the state of the cluster after one poll.
+type Cluster struct {
+	At         host.Time
+	Brokers    []Broker    // by ID
+	Partitions []Partition // by Stream
+	// Recovering says that a failover is in progress, so some partitions are missing from Partitions.
+	Recovering bool
+}
