@@ -114,7 +114,7 @@ func (s *State) dispatch(cmd *metadatapb.Command) *metadatapb.Result {
 	case *metadatapb.Command_DeleteTopic:
 		return s.deleteTopic(b.DeleteTopic, ms)
 	case *metadatapb.Command_BeginMove:
-		return s.beginMove(b.BeginMove)
+		return s.beginMoveWithPin(b.BeginMove)
 	case *metadatapb.Command_Drain:
 		return s.drain(b.Drain)
 	case *metadatapb.Command_Deregister:
@@ -125,7 +125,7 @@ func (s *State) dispatch(cmd *metadatapb.Command) *metadatapb.Result {
 	return s.dispatchStorage(cmd)
 }
 
-// dispatchStorage applies the commands that LevelStorage introduced.
+// dispatchStorage applies the commands that LevelStorage and later levels introduced.
 func (s *State) dispatchStorage(cmd *metadatapb.Command) *metadatapb.Result {
 	switch b := cmd.GetBody().(type) {
 	case *metadatapb.Command_RecordBackup:
@@ -140,6 +140,12 @@ func (s *State) dispatchStorage(cmd *metadatapb.Command) *metadatapb.Result {
 		return s.alterTopicConfig(b.AlterTopicConfig)
 	case *metadatapb.Command_TrimStreams:
 		return s.trimStreams(b.TrimStreams, cmd.GetWallMs())
+	case *metadatapb.Command_AssignNodeId:
+		return s.assignNodeID(b.AssignNodeId)
+	case *metadatapb.Command_ReleaseNodeId:
+		return s.releaseNodeID(b.ReleaseNodeId)
+	case *metadatapb.Command_SetPins:
+		return s.setPins(b.SetPins)
 	}
 	return invalid("unknown command type")
 }

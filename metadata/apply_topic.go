@@ -176,6 +176,7 @@ func (s *State) deleteTopic(c *metadatapb.DeleteTopic, ms int64) *metadatapb.Res
 		s.empty(s.streams[id])
 		delete(s.streams, id)
 		delete(s.unowned, id)
+		delete(s.pins, id)
 	}
 	for _, w := range s.sortedWals() {
 		s.retire(w)

@@ -87,6 +87,12 @@ func newCommand(body any) *metadatapb.Command {
 		return &metadatapb.Command{Body: &metadatapb.Command_AlterTopicConfig{AlterTopicConfig: b}}
 	case *metadatapb.TrimStreams:
 		return &metadatapb.Command{Body: &metadatapb.Command_TrimStreams{TrimStreams: b}}
+	case *metadatapb.AssignNodeId:
+		return &metadatapb.Command{Body: &metadatapb.Command_AssignNodeId{AssignNodeId: b}}
+	case *metadatapb.ReleaseNodeId:
+		return &metadatapb.Command{Body: &metadatapb.Command_ReleaseNodeId{ReleaseNodeId: b}}
+	case *metadatapb.SetPins:
+		return &metadatapb.Command{Body: &metadatapb.Command_SetPins{SetPins: b}}
 	}
 	panic(fmt.Sprintf("metadata: %T is no command", body))
 }

@@ -46,8 +46,12 @@ func (s *State) export() *metadatapb.Snapshot {
 	for _, id := range s.sortedStreams() {
 		st := s.streams[id].export(ordinals)
 		st.Move = s.moves[id].export()
+		if broker, pinned := s.pins[id]; pinned {
+			st.Pin = &broker
+		}
 		p.Streams = append(p.Streams, st)
 	}
+	p.NodeIds = s.exportNodeIDs()
 	return p
 }
 

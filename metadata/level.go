@@ -11,8 +11,10 @@ const (
 	LevelBase Level = 2
 	// LevelStorage adds retention, topic configuration changes, merging and restore.
 	LevelStorage Level = 3
+	// LevelElastic adds pinned partitions and assigned node ids, which the balancer and the autoscaler need.
+	LevelElastic Level = 4
 	// LevelNewest is the highest level that this build supports. It rises with new releases.
-	LevelNewest = LevelStorage
+	LevelNewest = LevelElastic
 )
 
 // Level returns the cluster's feature level.
@@ -26,6 +28,12 @@ func levelOf(cmd *metadatapb.Command) Level {
 	case *metadatapb.Command_ReplaceObjects, *metadatapb.Command_MeasureObjects,
 		*metadatapb.Command_AlterTopicConfig, *metadatapb.Command_TrimStreams, *metadatapb.Command_RecordBackup:
 		return LevelStorage
+	case *metadatapb.Command_AssignNodeId, *metadatapb.Command_ReleaseNodeId, *metadatapb.Command_SetPins:
+		return LevelElastic
+	case *metadatapb.Command_BeginMove:
+		if b.BeginMove.GetOrigin() != metadatapb.MoveOrigin_MOVE_ORIGIN_NONE {
+			return LevelElastic
+		}
 	case *metadatapb.Command_CommitObject:
 		if payloadOf(b.CommitObject.GetEntries()) > 0 {
 			return LevelStorage

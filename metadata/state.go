@@ -40,6 +40,9 @@ type State struct {
 	moves   map[uint64]*move // by stream
 	unowned map[uint64]bool  // streams whose last range is closed; derived
 
+	pins    map[uint64]int32         // by stream, the broker that an operator chose
+	nodeIDs map[int32]NodeAssignment // a released id has a zero nonce
+
 	shape    uint64        // index of the last command that may have changed the shape; see Shape
 	reshaped uint64        // … up to which nobody knows of which topics; it counts as all
 	changes  []shapeChange // by index: what changed after that
@@ -59,6 +62,8 @@ func NewState() *State {
 		objects:         map[ObjectID]*object{},
 		moves:           map[uint64]*move{},
 		unowned:         map[uint64]bool{},
+		pins:            map[uint64]int32{},
+		nodeIDs:         map[int32]NodeAssignment{},
 	}
 }
 

@@ -25,6 +25,56 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// MoveOrigin says how a move treats the partition's pin.
+type MoveOrigin int32
+
+const (
+	MoveOrigin_MOVE_ORIGIN_NONE     MoveOrigin = 0 // it ignores the pin, as a drain does
+	MoveOrigin_MOVE_ORIGIN_OPERATOR MoveOrigin = 1 // it pins the partition to the target
+	MoveOrigin_MOVE_ORIGIN_BALANCER MoveOrigin = 2 // it is refused if the partition is pinned to another broker that can take it
+)
+
+// Enum value maps for MoveOrigin.
+var (
+	MoveOrigin_name = map[int32]string{
+		0: "MOVE_ORIGIN_NONE",
+		1: "MOVE_ORIGIN_OPERATOR",
+		2: "MOVE_ORIGIN_BALANCER",
+	}
+	MoveOrigin_value = map[string]int32{
+		"MOVE_ORIGIN_NONE":     0,
+		"MOVE_ORIGIN_OPERATOR": 1,
+		"MOVE_ORIGIN_BALANCER": 2,
+	}
+)
+
+func (x MoveOrigin) Enum() *MoveOrigin {
+	p := new(MoveOrigin)
+	*p = x
+	return p
+}
+
+func (x MoveOrigin) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (MoveOrigin) Descriptor() protoreflect.EnumDescriptor {
+	return file_metadata_proto_enumTypes[0].Descriptor()
+}
+
+func (MoveOrigin) Type() protoreflect.EnumType {
+	return &file_metadata_proto_enumTypes[0]
+}
+
+func (x MoveOrigin) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use MoveOrigin.Descriptor instead.
+func (MoveOrigin) EnumDescriptor() ([]byte, []int) {
+	return file_metadata_proto_rawDescGZIP(), []int{0}
+}
+
 type ReplaceKind int32
 
 const (
@@ -61,11 +111,11 @@ func (x ReplaceKind) String() string {
 }
 
 func (ReplaceKind) Descriptor() protoreflect.EnumDescriptor {
-	return file_metadata_proto_enumTypes[0].Descriptor()
+	return file_metadata_proto_enumTypes[1].Descriptor()
 }
 
 func (ReplaceKind) Type() protoreflect.EnumType {
-	return &file_metadata_proto_enumTypes[0]
+	return &file_metadata_proto_enumTypes[1]
 }
 
 func (x ReplaceKind) Number() protoreflect.EnumNumber {
@@ -74,7 +124,7 @@ func (x ReplaceKind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ReplaceKind.Descriptor instead.
 func (ReplaceKind) EnumDescriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{0}
+	return file_metadata_proto_rawDescGZIP(), []int{1}
 }
 
 type Refusal int32
@@ -122,6 +172,7 @@ const (
 	Refusal_REFUSAL_LEVEL           Refusal = 39 // the command needs a higher feature level
 	Refusal_REFUSAL_STALE_INPUT     Refusal = 40 // an input of ReplaceObjects is no longer a live root
 	Refusal_REFUSAL_CONFIG_VERSION  Refusal = 41 // the topic's settings changed after the proposer read them
+	Refusal_REFUSAL_PINNED          Refusal = 42 // an operator pinned the partition to another broker
 )
 
 // Enum value maps for Refusal.
@@ -169,6 +220,7 @@ var (
 		39: "REFUSAL_LEVEL",
 		40: "REFUSAL_STALE_INPUT",
 		41: "REFUSAL_CONFIG_VERSION",
+		42: "REFUSAL_PINNED",
 	}
 	Refusal_value = map[string]int32{
 		"REFUSAL_NONE":            0,
@@ -213,6 +265,7 @@ var (
 		"REFUSAL_LEVEL":           39,
 		"REFUSAL_STALE_INPUT":     40,
 		"REFUSAL_CONFIG_VERSION":  41,
+		"REFUSAL_PINNED":          42,
 	}
 )
 
@@ -227,11 +280,11 @@ func (x Refusal) String() string {
 }
 
 func (Refusal) Descriptor() protoreflect.EnumDescriptor {
-	return file_metadata_proto_enumTypes[1].Descriptor()
+	return file_metadata_proto_enumTypes[2].Descriptor()
 }
 
 func (Refusal) Type() protoreflect.EnumType {
-	return &file_metadata_proto_enumTypes[1]
+	return &file_metadata_proto_enumTypes[2]
 }
 
 func (x Refusal) Number() protoreflect.EnumNumber {
@@ -240,7 +293,7 @@ func (x Refusal) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Refusal.Descriptor instead.
 func (Refusal) EnumDescriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{1}
+	return file_metadata_proto_rawDescGZIP(), []int{2}
 }
 
 type Verdict int32
@@ -282,11 +335,11 @@ func (x Verdict) String() string {
 }
 
 func (Verdict) Descriptor() protoreflect.EnumDescriptor {
-	return file_metadata_proto_enumTypes[2].Descriptor()
+	return file_metadata_proto_enumTypes[3].Descriptor()
 }
 
 func (Verdict) Type() protoreflect.EnumType {
-	return &file_metadata_proto_enumTypes[2]
+	return &file_metadata_proto_enumTypes[3]
 }
 
 func (x Verdict) Number() protoreflect.EnumNumber {
@@ -295,7 +348,7 @@ func (x Verdict) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Verdict.Descriptor instead.
 func (Verdict) EnumDescriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{2}
+	return file_metadata_proto_rawDescGZIP(), []int{3}
 }
 
 // WalKind is what a WAL lies on.
@@ -329,11 +382,11 @@ func (x WalKind) String() string {
 }
 
 func (WalKind) Descriptor() protoreflect.EnumDescriptor {
-	return file_metadata_proto_enumTypes[3].Descriptor()
+	return file_metadata_proto_enumTypes[4].Descriptor()
 }
 
 func (WalKind) Type() protoreflect.EnumType {
-	return &file_metadata_proto_enumTypes[3]
+	return &file_metadata_proto_enumTypes[4]
 }
 
 func (x WalKind) Number() protoreflect.EnumNumber {
@@ -342,7 +395,7 @@ func (x WalKind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use WalKind.Descriptor instead.
 func (WalKind) EnumDescriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{3}
+	return file_metadata_proto_rawDescGZIP(), []int{4}
 }
 
 type WalState int32
@@ -384,11 +437,11 @@ func (x WalState) String() string {
 }
 
 func (WalState) Descriptor() protoreflect.EnumDescriptor {
-	return file_metadata_proto_enumTypes[4].Descriptor()
+	return file_metadata_proto_enumTypes[5].Descriptor()
 }
 
 func (WalState) Type() protoreflect.EnumType {
-	return &file_metadata_proto_enumTypes[4]
+	return &file_metadata_proto_enumTypes[5]
 }
 
 func (x WalState) Number() protoreflect.EnumNumber {
@@ -397,7 +450,7 @@ func (x WalState) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use WalState.Descriptor instead.
 func (WalState) EnumDescriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{4}
+	return file_metadata_proto_rawDescGZIP(), []int{5}
 }
 
 type Command struct {
@@ -442,6 +495,9 @@ type Command struct {
 	//	*Command_AlterTopicConfig
 	//	*Command_TrimStreams
 	//	*Command_RecordBackup
+	//	*Command_AssignNodeId
+	//	*Command_ReleaseNodeId
+	//	*Command_SetPins
 	Body          isCommand_Body `protobuf_oneof:"body"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -820,6 +876,33 @@ func (x *Command) GetRecordBackup() *RecordBackup {
 	return nil
 }
 
+func (x *Command) GetAssignNodeId() *AssignNodeId {
+	if x != nil {
+		if x, ok := x.Body.(*Command_AssignNodeId); ok {
+			return x.AssignNodeId
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetReleaseNodeId() *ReleaseNodeId {
+	if x != nil {
+		if x, ok := x.Body.(*Command_ReleaseNodeId); ok {
+			return x.ReleaseNodeId
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetSetPins() *SetPins {
+	if x != nil {
+		if x, ok := x.Body.(*Command_SetPins); ok {
+			return x.SetPins
+		}
+	}
+	return nil
+}
+
 type isCommand_Body interface {
 	isCommand_Body()
 }
@@ -966,6 +1049,19 @@ type Command_RecordBackup struct {
 	RecordBackup *RecordBackup `protobuf:"bytes,53,opt,name=record_backup,json=recordBackup,proto3,oneof"`
 }
 
+type Command_AssignNodeId struct {
+	// From here on format 4.
+	AssignNodeId *AssignNodeId `protobuf:"bytes,54,opt,name=assign_node_id,json=assignNodeId,proto3,oneof"`
+}
+
+type Command_ReleaseNodeId struct {
+	ReleaseNodeId *ReleaseNodeId `protobuf:"bytes,55,opt,name=release_node_id,json=releaseNodeId,proto3,oneof"`
+}
+
+type Command_SetPins struct {
+	SetPins *SetPins `protobuf:"bytes,56,opt,name=set_pins,json=setPins,proto3,oneof"`
+}
+
 func (*Command_InitCluster) isCommand_Body() {}
 
 func (*Command_Register) isCommand_Body() {}
@@ -1035,6 +1131,12 @@ func (*Command_AlterTopicConfig) isCommand_Body() {}
 func (*Command_TrimStreams) isCommand_Body() {}
 
 func (*Command_RecordBackup) isCommand_Body() {}
+
+func (*Command_AssignNodeId) isCommand_Body() {}
+
+func (*Command_ReleaseNodeId) isCommand_Body() {}
+
+func (*Command_SetPins) isCommand_Body() {}
 
 type ObjectID struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -3316,8 +3418,9 @@ func (x *AllocateProducerIds) GetCount() int32 {
 type BeginMove struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Stream        uint64                 `protobuf:"varint,1,opt,name=stream,proto3" json:"stream,omitempty"`
-	LeaderEpoch   int32                  `protobuf:"varint,2,opt,name=leader_epoch,json=leaderEpoch,proto3" json:"leader_epoch,omitempty"` // of the open last range
-	To            *int32                 `protobuf:"varint,3,opt,name=to,proto3,oneof" json:"to,omitempty"`                                // absent: nobody, if the owner drains and there is no other broker to take it
+	LeaderEpoch   int32                  `protobuf:"varint,2,opt,name=leader_epoch,json=leaderEpoch,proto3" json:"leader_epoch,omitempty"`     // of the open last range
+	To            *int32                 `protobuf:"varint,3,opt,name=to,proto3,oneof" json:"to,omitempty"`                                    // absent: nobody, if the owner drains and there is no other broker to take it
+	Origin        MoveOrigin             `protobuf:"varint,4,opt,name=origin,proto3,enum=weir.metadata.v1.MoveOrigin" json:"origin,omitempty"` // format 4
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3373,6 +3476,180 @@ func (x *BeginMove) GetTo() int32 {
 	return 0
 }
 
+func (x *BeginMove) GetOrigin() MoveOrigin {
+	if x != nil {
+		return x.Origin
+	}
+	return MoveOrigin_MOVE_ORIGIN_NONE
+}
+
+// SetPins pins partitions of a topic to a broker, or unpins them.
+type SetPins struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Topic         string                 `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
+	Partitions    []int32                `protobuf:"varint,2,rep,packed,name=partitions,proto3" json:"partitions,omitempty"` // empty: all
+	Broker        *int32                 `protobuf:"varint,3,opt,name=broker,proto3,oneof" json:"broker,omitempty"`          // absent: unpin
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetPins) Reset() {
+	*x = SetPins{}
+	mi := &file_metadata_proto_msgTypes[36]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetPins) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetPins) ProtoMessage() {}
+
+func (x *SetPins) ProtoReflect() protoreflect.Message {
+	mi := &file_metadata_proto_msgTypes[36]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetPins.ProtoReflect.Descriptor instead.
+func (*SetPins) Descriptor() ([]byte, []int) {
+	return file_metadata_proto_rawDescGZIP(), []int{36}
+}
+
+func (x *SetPins) GetTopic() string {
+	if x != nil {
+		return x.Topic
+	}
+	return ""
+}
+
+func (x *SetPins) GetPartitions() []int32 {
+	if x != nil {
+		return x.Partitions
+	}
+	return nil
+}
+
+func (x *SetPins) GetBroker() int32 {
+	if x != nil && x.Broker != nil {
+		return *x.Broker
+	}
+	return 0
+}
+
+// AssignNodeId gives a new broker a node id.
+type AssignNodeId struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Nonce         []byte                 `protobuf:"bytes,1,opt,name=nonce,proto3" json:"nonce,omitempty"`       // 16 bytes; the same nonce gets the same id
+	Instance      string                 `protobuf:"bytes,2,opt,name=instance,proto3" json:"instance,omitempty"` // the fleet instance that it runs on, if any
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AssignNodeId) Reset() {
+	*x = AssignNodeId{}
+	mi := &file_metadata_proto_msgTypes[37]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AssignNodeId) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AssignNodeId) ProtoMessage() {}
+
+func (x *AssignNodeId) ProtoReflect() protoreflect.Message {
+	mi := &file_metadata_proto_msgTypes[37]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AssignNodeId.ProtoReflect.Descriptor instead.
+func (*AssignNodeId) Descriptor() ([]byte, []int) {
+	return file_metadata_proto_rawDescGZIP(), []int{37}
+}
+
+func (x *AssignNodeId) GetNonce() []byte {
+	if x != nil {
+		return x.Nonce
+	}
+	return nil
+}
+
+func (x *AssignNodeId) GetInstance() string {
+	if x != nil {
+		return x.Instance
+	}
+	return ""
+}
+
+// ReleaseNodeId makes an assigned id available again, once its machine is gone.
+type ReleaseNodeId struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            int32                  `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
+	Nonce         []byte                 `protobuf:"bytes,2,opt,name=nonce,proto3" json:"nonce,omitempty"` // of the assignment
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReleaseNodeId) Reset() {
+	*x = ReleaseNodeId{}
+	mi := &file_metadata_proto_msgTypes[38]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReleaseNodeId) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReleaseNodeId) ProtoMessage() {}
+
+func (x *ReleaseNodeId) ProtoReflect() protoreflect.Message {
+	mi := &file_metadata_proto_msgTypes[38]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReleaseNodeId.ProtoReflect.Descriptor instead.
+func (*ReleaseNodeId) Descriptor() ([]byte, []int) {
+	return file_metadata_proto_rawDescGZIP(), []int{38}
+}
+
+func (x *ReleaseNodeId) GetId() int32 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+func (x *ReleaseNodeId) GetNonce() []byte {
+	if x != nil {
+		return x.Nonce
+	}
+	return nil
+}
+
 // Drain makes a broker epoch nobody's target any more.
 type Drain struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -3384,7 +3661,7 @@ type Drain struct {
 
 func (x *Drain) Reset() {
 	*x = Drain{}
-	mi := &file_metadata_proto_msgTypes[36]
+	mi := &file_metadata_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3396,7 +3673,7 @@ func (x *Drain) String() string {
 func (*Drain) ProtoMessage() {}
 
 func (x *Drain) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[36]
+	mi := &file_metadata_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3409,7 +3686,7 @@ func (x *Drain) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Drain.ProtoReflect.Descriptor instead.
 func (*Drain) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{36}
+	return file_metadata_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Drain) GetBroker() int32 {
@@ -3437,7 +3714,7 @@ type Deregister struct {
 
 func (x *Deregister) Reset() {
 	*x = Deregister{}
-	mi := &file_metadata_proto_msgTypes[37]
+	mi := &file_metadata_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3449,7 +3726,7 @@ func (x *Deregister) String() string {
 func (*Deregister) ProtoMessage() {}
 
 func (x *Deregister) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[37]
+	mi := &file_metadata_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3462,7 +3739,7 @@ func (x *Deregister) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Deregister.ProtoReflect.Descriptor instead.
 func (*Deregister) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{37}
+	return file_metadata_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *Deregister) GetBroker() int32 {
@@ -3489,7 +3766,7 @@ type ForgetWal struct {
 
 func (x *ForgetWal) Reset() {
 	*x = ForgetWal{}
-	mi := &file_metadata_proto_msgTypes[38]
+	mi := &file_metadata_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3501,7 +3778,7 @@ func (x *ForgetWal) String() string {
 func (*ForgetWal) ProtoMessage() {}
 
 func (x *ForgetWal) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[38]
+	mi := &file_metadata_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3514,7 +3791,7 @@ func (x *ForgetWal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetWal.ProtoReflect.Descriptor instead.
 func (*ForgetWal) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{38}
+	return file_metadata_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *ForgetWal) GetWal() []byte {
@@ -3534,7 +3811,7 @@ type RaiseLevel struct {
 
 func (x *RaiseLevel) Reset() {
 	*x = RaiseLevel{}
-	mi := &file_metadata_proto_msgTypes[39]
+	mi := &file_metadata_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3546,7 +3823,7 @@ func (x *RaiseLevel) String() string {
 func (*RaiseLevel) ProtoMessage() {}
 
 func (x *RaiseLevel) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[39]
+	mi := &file_metadata_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3559,7 +3836,7 @@ func (x *RaiseLevel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RaiseLevel.ProtoReflect.Descriptor instead.
 func (*RaiseLevel) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{39}
+	return file_metadata_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *RaiseLevel) GetLevel() uint32 {
@@ -3585,7 +3862,7 @@ type MergedObject struct {
 
 func (x *MergedObject) Reset() {
 	*x = MergedObject{}
-	mi := &file_metadata_proto_msgTypes[40]
+	mi := &file_metadata_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3597,7 +3874,7 @@ func (x *MergedObject) String() string {
 func (*MergedObject) ProtoMessage() {}
 
 func (x *MergedObject) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[40]
+	mi := &file_metadata_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3610,7 +3887,7 @@ func (x *MergedObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MergedObject.ProtoReflect.Descriptor instead.
 func (*MergedObject) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{40}
+	return file_metadata_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *MergedObject) GetSeq() uint64 {
@@ -3674,7 +3951,7 @@ type ReleasedObject struct {
 
 func (x *ReleasedObject) Reset() {
 	*x = ReleasedObject{}
-	mi := &file_metadata_proto_msgTypes[41]
+	mi := &file_metadata_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3686,7 +3963,7 @@ func (x *ReleasedObject) String() string {
 func (*ReleasedObject) ProtoMessage() {}
 
 func (x *ReleasedObject) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[41]
+	mi := &file_metadata_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3699,7 +3976,7 @@ func (x *ReleasedObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleasedObject.ProtoReflect.Descriptor instead.
 func (*ReleasedObject) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{41}
+	return file_metadata_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *ReleasedObject) GetId() *ObjectID {
@@ -3741,7 +4018,7 @@ type ReplaceObjects struct {
 
 func (x *ReplaceObjects) Reset() {
 	*x = ReplaceObjects{}
-	mi := &file_metadata_proto_msgTypes[42]
+	mi := &file_metadata_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3753,7 +4030,7 @@ func (x *ReplaceObjects) String() string {
 func (*ReplaceObjects) ProtoMessage() {}
 
 func (x *ReplaceObjects) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[42]
+	mi := &file_metadata_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3766,7 +4043,7 @@ func (x *ReplaceObjects) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceObjects.ProtoReflect.Descriptor instead.
 func (*ReplaceObjects) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{42}
+	return file_metadata_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *ReplaceObjects) GetBroker() int32 {
@@ -3842,7 +4119,7 @@ type MeasuredObject struct {
 
 func (x *MeasuredObject) Reset() {
 	*x = MeasuredObject{}
-	mi := &file_metadata_proto_msgTypes[43]
+	mi := &file_metadata_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3854,7 +4131,7 @@ func (x *MeasuredObject) String() string {
 func (*MeasuredObject) ProtoMessage() {}
 
 func (x *MeasuredObject) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[43]
+	mi := &file_metadata_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3867,7 +4144,7 @@ func (x *MeasuredObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MeasuredObject.ProtoReflect.Descriptor instead.
 func (*MeasuredObject) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{43}
+	return file_metadata_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *MeasuredObject) GetId() *ObjectID {
@@ -3894,7 +4171,7 @@ type MeasureObjects struct {
 
 func (x *MeasureObjects) Reset() {
 	*x = MeasureObjects{}
-	mi := &file_metadata_proto_msgTypes[44]
+	mi := &file_metadata_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3906,7 +4183,7 @@ func (x *MeasureObjects) String() string {
 func (*MeasureObjects) ProtoMessage() {}
 
 func (x *MeasureObjects) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[44]
+	mi := &file_metadata_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3919,7 +4196,7 @@ func (x *MeasureObjects) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MeasureObjects.ProtoReflect.Descriptor instead.
 func (*MeasureObjects) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{44}
+	return file_metadata_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *MeasureObjects) GetObjects() []*MeasuredObject {
@@ -3940,7 +4217,7 @@ type RecordBackup struct {
 
 func (x *RecordBackup) Reset() {
 	*x = RecordBackup{}
-	mi := &file_metadata_proto_msgTypes[45]
+	mi := &file_metadata_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3952,7 +4229,7 @@ func (x *RecordBackup) String() string {
 func (*RecordBackup) ProtoMessage() {}
 
 func (x *RecordBackup) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[45]
+	mi := &file_metadata_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3965,7 +4242,7 @@ func (x *RecordBackup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordBackup.ProtoReflect.Descriptor instead.
 func (*RecordBackup) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{45}
+	return file_metadata_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *RecordBackup) GetIndex() uint64 {
@@ -3998,6 +4275,8 @@ type Result struct {
 	//	*Result_Topic
 	//	*Result_ProducerIds
 	//	*Result_Move
+	//	*Result_NodeId
+	//	*Result_Pins
 	Body          isResult_Body `protobuf_oneof:"body"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4005,7 +4284,7 @@ type Result struct {
 
 func (x *Result) Reset() {
 	*x = Result{}
-	mi := &file_metadata_proto_msgTypes[46]
+	mi := &file_metadata_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4017,7 +4296,7 @@ func (x *Result) String() string {
 func (*Result) ProtoMessage() {}
 
 func (x *Result) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[46]
+	mi := &file_metadata_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4030,7 +4309,7 @@ func (x *Result) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Result.ProtoReflect.Descriptor instead.
 func (*Result) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{46}
+	return file_metadata_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *Result) GetIndex() uint64 {
@@ -4142,6 +4421,24 @@ func (x *Result) GetMove() *MoveResult {
 	return nil
 }
 
+func (x *Result) GetNodeId() *NodeIdResult {
+	if x != nil {
+		if x, ok := x.Body.(*Result_NodeId); ok {
+			return x.NodeId
+		}
+	}
+	return nil
+}
+
+func (x *Result) GetPins() *PinsResult {
+	if x != nil {
+		if x, ok := x.Body.(*Result_Pins); ok {
+			return x.Pins
+		}
+	}
+	return nil
+}
+
 type isResult_Body interface {
 	isResult_Body()
 }
@@ -4182,6 +4479,14 @@ type Result_Move struct {
 	Move *MoveResult `protobuf:"bytes,18,opt,name=move,proto3,oneof"`
 }
 
+type Result_NodeId struct {
+	NodeId *NodeIdResult `protobuf:"bytes,19,opt,name=node_id,json=nodeId,proto3,oneof"`
+}
+
+type Result_Pins struct {
+	Pins *PinsResult `protobuf:"bytes,20,opt,name=pins,proto3,oneof"`
+}
+
 func (*Result_Register) isResult_Body() {}
 
 func (*Result_Wal) isResult_Body() {}
@@ -4200,6 +4505,98 @@ func (*Result_ProducerIds) isResult_Body() {}
 
 func (*Result_Move) isResult_Body() {}
 
+func (*Result_NodeId) isResult_Body() {}
+
+func (*Result_Pins) isResult_Body() {}
+
+type NodeIdResult struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            int32                  `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NodeIdResult) Reset() {
+	*x = NodeIdResult{}
+	mi := &file_metadata_proto_msgTypes[50]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NodeIdResult) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NodeIdResult) ProtoMessage() {}
+
+func (x *NodeIdResult) ProtoReflect() protoreflect.Message {
+	mi := &file_metadata_proto_msgTypes[50]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NodeIdResult.ProtoReflect.Descriptor instead.
+func (*NodeIdResult) Descriptor() ([]byte, []int) {
+	return file_metadata_proto_rawDescGZIP(), []int{50}
+}
+
+func (x *NodeIdResult) GetId() int32 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+type PinsResult struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Changed       int32                  `protobuf:"varint,1,opt,name=changed,proto3" json:"changed,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PinsResult) Reset() {
+	*x = PinsResult{}
+	mi := &file_metadata_proto_msgTypes[51]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PinsResult) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PinsResult) ProtoMessage() {}
+
+func (x *PinsResult) ProtoReflect() protoreflect.Message {
+	mi := &file_metadata_proto_msgTypes[51]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PinsResult.ProtoReflect.Descriptor instead.
+func (*PinsResult) Descriptor() ([]byte, []int) {
+	return file_metadata_proto_rawDescGZIP(), []int{51}
+}
+
+func (x *PinsResult) GetChanged() int32 {
+	if x != nil {
+		return x.Changed
+	}
+	return 0
+}
+
 type WalResult struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Wal           []byte                 `protobuf:"bytes,1,opt,name=wal,proto3" json:"wal,omitempty"`
@@ -4211,7 +4608,7 @@ type WalResult struct {
 
 func (x *WalResult) Reset() {
 	*x = WalResult{}
-	mi := &file_metadata_proto_msgTypes[47]
+	mi := &file_metadata_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4223,7 +4620,7 @@ func (x *WalResult) String() string {
 func (*WalResult) ProtoMessage() {}
 
 func (x *WalResult) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[47]
+	mi := &file_metadata_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4236,7 +4633,7 @@ func (x *WalResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WalResult.ProtoReflect.Descriptor instead.
 func (*WalResult) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{47}
+	return file_metadata_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *WalResult) GetWal() []byte {
@@ -4270,7 +4667,7 @@ type RegisterResult struct {
 
 func (x *RegisterResult) Reset() {
 	*x = RegisterResult{}
-	mi := &file_metadata_proto_msgTypes[48]
+	mi := &file_metadata_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4282,7 +4679,7 @@ func (x *RegisterResult) String() string {
 func (*RegisterResult) ProtoMessage() {}
 
 func (x *RegisterResult) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[48]
+	mi := &file_metadata_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4295,7 +4692,7 @@ func (x *RegisterResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterResult.ProtoReflect.Descriptor instead.
 func (*RegisterResult) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{48}
+	return file_metadata_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *RegisterResult) GetEpoch() int64 {
@@ -4325,7 +4722,7 @@ type RangeResult struct {
 
 func (x *RangeResult) Reset() {
 	*x = RangeResult{}
-	mi := &file_metadata_proto_msgTypes[49]
+	mi := &file_metadata_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4337,7 +4734,7 @@ func (x *RangeResult) String() string {
 func (*RangeResult) ProtoMessage() {}
 
 func (x *RangeResult) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[49]
+	mi := &file_metadata_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4350,7 +4747,7 @@ func (x *RangeResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RangeResult.ProtoReflect.Descriptor instead.
 func (*RangeResult) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{49}
+	return file_metadata_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *RangeResult) GetStream() uint64 {
@@ -4402,7 +4799,7 @@ type SealedEntry struct {
 
 func (x *SealedEntry) Reset() {
 	*x = SealedEntry{}
-	mi := &file_metadata_proto_msgTypes[50]
+	mi := &file_metadata_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4414,7 +4811,7 @@ func (x *SealedEntry) String() string {
 func (*SealedEntry) ProtoMessage() {}
 
 func (x *SealedEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[50]
+	mi := &file_metadata_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4427,7 +4824,7 @@ func (x *SealedEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SealedEntry.ProtoReflect.Descriptor instead.
 func (*SealedEntry) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{50}
+	return file_metadata_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *SealedEntry) GetStream() uint64 {
@@ -4482,7 +4879,7 @@ type SealRecoveredResult struct {
 
 func (x *SealRecoveredResult) Reset() {
 	*x = SealRecoveredResult{}
-	mi := &file_metadata_proto_msgTypes[51]
+	mi := &file_metadata_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4494,7 +4891,7 @@ func (x *SealRecoveredResult) String() string {
 func (*SealRecoveredResult) ProtoMessage() {}
 
 func (x *SealRecoveredResult) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[51]
+	mi := &file_metadata_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4507,7 +4904,7 @@ func (x *SealRecoveredResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SealRecoveredResult.ProtoReflect.Descriptor instead.
 func (*SealRecoveredResult) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{51}
+	return file_metadata_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *SealRecoveredResult) GetEntries() []*SealedEntry {
@@ -4533,7 +4930,7 @@ type CommitResult struct {
 
 func (x *CommitResult) Reset() {
 	*x = CommitResult{}
-	mi := &file_metadata_proto_msgTypes[52]
+	mi := &file_metadata_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4545,7 +4942,7 @@ func (x *CommitResult) String() string {
 func (*CommitResult) ProtoMessage() {}
 
 func (x *CommitResult) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[52]
+	mi := &file_metadata_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4558,7 +4955,7 @@ func (x *CommitResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitResult.ProtoReflect.Descriptor instead.
 func (*CommitResult) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{52}
+	return file_metadata_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *CommitResult) GetVerdicts() []Verdict {
@@ -4577,7 +4974,7 @@ type TrimResult struct {
 
 func (x *TrimResult) Reset() {
 	*x = TrimResult{}
-	mi := &file_metadata_proto_msgTypes[53]
+	mi := &file_metadata_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4589,7 +4986,7 @@ func (x *TrimResult) String() string {
 func (*TrimResult) ProtoMessage() {}
 
 func (x *TrimResult) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[53]
+	mi := &file_metadata_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4602,7 +4999,7 @@ func (x *TrimResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrimResult.ProtoReflect.Descriptor instead.
 func (*TrimResult) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{53}
+	return file_metadata_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *TrimResult) GetLogStart() int64 {
@@ -4622,7 +5019,7 @@ type TopicResult struct {
 
 func (x *TopicResult) Reset() {
 	*x = TopicResult{}
-	mi := &file_metadata_proto_msgTypes[54]
+	mi := &file_metadata_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4634,7 +5031,7 @@ func (x *TopicResult) String() string {
 func (*TopicResult) ProtoMessage() {}
 
 func (x *TopicResult) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[54]
+	mi := &file_metadata_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4647,7 +5044,7 @@ func (x *TopicResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopicResult.ProtoReflect.Descriptor instead.
 func (*TopicResult) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{54}
+	return file_metadata_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *TopicResult) GetId() []byte {
@@ -4676,7 +5073,7 @@ type MoveResult struct {
 
 func (x *MoveResult) Reset() {
 	*x = MoveResult{}
-	mi := &file_metadata_proto_msgTypes[55]
+	mi := &file_metadata_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4688,7 +5085,7 @@ func (x *MoveResult) String() string {
 func (*MoveResult) ProtoMessage() {}
 
 func (x *MoveResult) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[55]
+	mi := &file_metadata_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4701,7 +5098,7 @@ func (x *MoveResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveResult.ProtoReflect.Descriptor instead.
 func (*MoveResult) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{55}
+	return file_metadata_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *MoveResult) GetStream() uint64 {
@@ -4742,7 +5139,7 @@ type ProducerIdsResult struct {
 
 func (x *ProducerIdsResult) Reset() {
 	*x = ProducerIdsResult{}
-	mi := &file_metadata_proto_msgTypes[56]
+	mi := &file_metadata_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4754,7 +5151,7 @@ func (x *ProducerIdsResult) String() string {
 func (*ProducerIdsResult) ProtoMessage() {}
 
 func (x *ProducerIdsResult) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[56]
+	mi := &file_metadata_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4767,7 +5164,7 @@ func (x *ProducerIdsResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProducerIdsResult.ProtoReflect.Descriptor instead.
 func (*ProducerIdsResult) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{56}
+	return file_metadata_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *ProducerIdsResult) GetFirst() int64 {
@@ -4801,13 +5198,14 @@ type Snapshot struct {
 	Level           uint32                 `protobuf:"varint,13,opt,name=level,proto3" json:"level,omitempty"`                                   // format 3; absent: 2
 	BackupIndex     uint64                 `protobuf:"varint,19,opt,name=backup_index,json=backupIndex,proto3" json:"backup_index,omitempty"`    // format 3: the highest of RecordBackup
 	BackupFailed    uint64                 `protobuf:"varint,20,opt,name=backup_failed,json=backupFailed,proto3" json:"backup_failed,omitempty"` // format 3: the highest of RecordBackup with failed
+	NodeIds         []*NodeIdState         `protobuf:"bytes,21,rep,name=node_ids,json=nodeIds,proto3" json:"node_ids,omitempty"`                 // format 4
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Snapshot) Reset() {
 	*x = Snapshot{}
-	mi := &file_metadata_proto_msgTypes[57]
+	mi := &file_metadata_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4819,7 +5217,7 @@ func (x *Snapshot) String() string {
 func (*Snapshot) ProtoMessage() {}
 
 func (x *Snapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[57]
+	mi := &file_metadata_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4832,7 +5230,7 @@ func (x *Snapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Snapshot.ProtoReflect.Descriptor instead.
 func (*Snapshot) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{57}
+	return file_metadata_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *Snapshot) GetIndex() uint64 {
@@ -4940,6 +5338,73 @@ func (x *Snapshot) GetBackupFailed() uint64 {
 	return 0
 }
 
+func (x *Snapshot) GetNodeIds() []*NodeIdState {
+	if x != nil {
+		return x.NodeIds
+	}
+	return nil
+}
+
+type NodeIdState struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            int32                  `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
+	Nonce         []byte                 `protobuf:"bytes,2,opt,name=nonce,proto3" json:"nonce,omitempty"` // empty: the id was released
+	Instance      string                 `protobuf:"bytes,3,opt,name=instance,proto3" json:"instance,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NodeIdState) Reset() {
+	*x = NodeIdState{}
+	mi := &file_metadata_proto_msgTypes[63]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NodeIdState) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NodeIdState) ProtoMessage() {}
+
+func (x *NodeIdState) ProtoReflect() protoreflect.Message {
+	mi := &file_metadata_proto_msgTypes[63]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NodeIdState.ProtoReflect.Descriptor instead.
+func (*NodeIdState) Descriptor() ([]byte, []int) {
+	return file_metadata_proto_rawDescGZIP(), []int{63}
+}
+
+func (x *NodeIdState) GetId() int32 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+func (x *NodeIdState) GetNonce() []byte {
+	if x != nil {
+		return x.Nonce
+	}
+	return nil
+}
+
+func (x *NodeIdState) GetInstance() string {
+	if x != nil {
+		return x.Instance
+	}
+	return ""
+}
+
 type Span struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	From          uint64                 `protobuf:"varint,1,opt,name=from,proto3" json:"from,omitempty"`
@@ -4950,7 +5415,7 @@ type Span struct {
 
 func (x *Span) Reset() {
 	*x = Span{}
-	mi := &file_metadata_proto_msgTypes[58]
+	mi := &file_metadata_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4962,7 +5427,7 @@ func (x *Span) String() string {
 func (*Span) ProtoMessage() {}
 
 func (x *Span) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[58]
+	mi := &file_metadata_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4975,7 +5440,7 @@ func (x *Span) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Span.ProtoReflect.Descriptor instead.
 func (*Span) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{58}
+	return file_metadata_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *Span) GetFrom() uint64 {
@@ -5016,7 +5481,7 @@ type BrokerState struct {
 
 func (x *BrokerState) Reset() {
 	*x = BrokerState{}
-	mi := &file_metadata_proto_msgTypes[59]
+	mi := &file_metadata_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5028,7 +5493,7 @@ func (x *BrokerState) String() string {
 func (*BrokerState) ProtoMessage() {}
 
 func (x *BrokerState) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[59]
+	mi := &file_metadata_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5041,7 +5506,7 @@ func (x *BrokerState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BrokerState.ProtoReflect.Descriptor instead.
 func (*BrokerState) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{59}
+	return file_metadata_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *BrokerState) GetId() int32 {
@@ -5175,7 +5640,7 @@ type WalRecord struct {
 
 func (x *WalRecord) Reset() {
 	*x = WalRecord{}
-	mi := &file_metadata_proto_msgTypes[60]
+	mi := &file_metadata_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5187,7 +5652,7 @@ func (x *WalRecord) String() string {
 func (*WalRecord) ProtoMessage() {}
 
 func (x *WalRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[60]
+	mi := &file_metadata_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5200,7 +5665,7 @@ func (x *WalRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WalRecord.ProtoReflect.Descriptor instead.
 func (*WalRecord) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{60}
+	return file_metadata_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *WalRecord) GetId() []byte {
@@ -5345,7 +5810,7 @@ type TopicState struct {
 
 func (x *TopicState) Reset() {
 	*x = TopicState{}
-	mi := &file_metadata_proto_msgTypes[61]
+	mi := &file_metadata_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5357,7 +5822,7 @@ func (x *TopicState) String() string {
 func (*TopicState) ProtoMessage() {}
 
 func (x *TopicState) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[61]
+	mi := &file_metadata_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5370,7 +5835,7 @@ func (x *TopicState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopicState.ProtoReflect.Descriptor instead.
 func (*TopicState) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{61}
+	return file_metadata_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *TopicState) GetId() []byte {
@@ -5441,7 +5906,7 @@ type ObjectRef struct {
 
 func (x *ObjectRef) Reset() {
 	*x = ObjectRef{}
-	mi := &file_metadata_proto_msgTypes[62]
+	mi := &file_metadata_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5453,7 +5918,7 @@ func (x *ObjectRef) String() string {
 func (*ObjectRef) ProtoMessage() {}
 
 func (x *ObjectRef) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[62]
+	mi := &file_metadata_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5466,7 +5931,7 @@ func (x *ObjectRef) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ObjectRef.ProtoReflect.Descriptor instead.
 func (*ObjectRef) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{62}
+	return file_metadata_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *ObjectRef) GetStart() int64 {
@@ -5518,7 +5983,7 @@ type RangeState struct {
 
 func (x *RangeState) Reset() {
 	*x = RangeState{}
-	mi := &file_metadata_proto_msgTypes[63]
+	mi := &file_metadata_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5530,7 +5995,7 @@ func (x *RangeState) String() string {
 func (*RangeState) ProtoMessage() {}
 
 func (x *RangeState) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[63]
+	mi := &file_metadata_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5543,7 +6008,7 @@ func (x *RangeState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RangeState.ProtoReflect.Descriptor instead.
 func (*RangeState) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{63}
+	return file_metadata_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *RangeState) GetLeaderEpoch() int32 {
@@ -5646,7 +6111,7 @@ type HoleState struct {
 
 func (x *HoleState) Reset() {
 	*x = HoleState{}
-	mi := &file_metadata_proto_msgTypes[64]
+	mi := &file_metadata_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5658,7 +6123,7 @@ func (x *HoleState) String() string {
 func (*HoleState) ProtoMessage() {}
 
 func (x *HoleState) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[64]
+	mi := &file_metadata_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5671,7 +6136,7 @@ func (x *HoleState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoleState.ProtoReflect.Descriptor instead.
 func (*HoleState) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{64}
+	return file_metadata_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *HoleState) GetLeaderEpoch() int32 {
@@ -5739,14 +6204,15 @@ type StreamState struct {
 	LeaderEpoch   int32                  `protobuf:"varint,5,opt,name=leader_epoch,json=leaderEpoch,proto3" json:"leader_epoch,omitempty"` // highest issued
 	Ranges        []*RangeState          `protobuf:"bytes,6,rep,name=ranges,proto3" json:"ranges,omitempty"`
 	Holes         []*HoleState           `protobuf:"bytes,7,rep,name=holes,proto3" json:"holes,omitempty"`
-	Move          *MoveState             `protobuf:"bytes,8,opt,name=move,proto3" json:"move,omitempty"` // format 2; absent: none
+	Move          *MoveState             `protobuf:"bytes,8,opt,name=move,proto3" json:"move,omitempty"`      // format 2; absent: none
+	Pin           *int32                 `protobuf:"varint,9,opt,name=pin,proto3,oneof" json:"pin,omitempty"` // format 4: the broker that an operator chose
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *StreamState) Reset() {
 	*x = StreamState{}
-	mi := &file_metadata_proto_msgTypes[65]
+	mi := &file_metadata_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5758,7 +6224,7 @@ func (x *StreamState) String() string {
 func (*StreamState) ProtoMessage() {}
 
 func (x *StreamState) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[65]
+	mi := &file_metadata_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5771,7 +6237,7 @@ func (x *StreamState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StreamState.ProtoReflect.Descriptor instead.
 func (*StreamState) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{65}
+	return file_metadata_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *StreamState) GetId() uint64 {
@@ -5830,6 +6296,13 @@ func (x *StreamState) GetMove() *MoveState {
 	return nil
 }
 
+func (x *StreamState) GetPin() int32 {
+	if x != nil && x.Pin != nil {
+		return *x.Pin
+	}
+	return 0
+}
+
 // MoveState is a move of the open last range.
 type MoveState struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -5844,7 +6317,7 @@ type MoveState struct {
 
 func (x *MoveState) Reset() {
 	*x = MoveState{}
-	mi := &file_metadata_proto_msgTypes[66]
+	mi := &file_metadata_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5856,7 +6329,7 @@ func (x *MoveState) String() string {
 func (*MoveState) ProtoMessage() {}
 
 func (x *MoveState) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[66]
+	mi := &file_metadata_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5869,7 +6342,7 @@ func (x *MoveState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveState.ProtoReflect.Descriptor instead.
 func (*MoveState) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{66}
+	return file_metadata_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *MoveState) GetFrom() int32 {
@@ -5917,7 +6390,7 @@ type StreamCount struct {
 
 func (x *StreamCount) Reset() {
 	*x = StreamCount{}
-	mi := &file_metadata_proto_msgTypes[67]
+	mi := &file_metadata_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5929,7 +6402,7 @@ func (x *StreamCount) String() string {
 func (*StreamCount) ProtoMessage() {}
 
 func (x *StreamCount) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[67]
+	mi := &file_metadata_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5942,7 +6415,7 @@ func (x *StreamCount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StreamCount.ProtoReflect.Descriptor instead.
 func (*StreamCount) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{67}
+	return file_metadata_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *StreamCount) GetStream() uint64 {
@@ -5982,7 +6455,7 @@ type ObjectState struct {
 
 func (x *ObjectState) Reset() {
 	*x = ObjectState{}
-	mi := &file_metadata_proto_msgTypes[68]
+	mi := &file_metadata_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5994,7 +6467,7 @@ func (x *ObjectState) String() string {
 func (*ObjectState) ProtoMessage() {}
 
 func (x *ObjectState) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[68]
+	mi := &file_metadata_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6007,7 +6480,7 @@ func (x *ObjectState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ObjectState.ProtoReflect.Descriptor instead.
 func (*ObjectState) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{68}
+	return file_metadata_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *ObjectState) GetId() *ObjectID {
@@ -6112,7 +6585,7 @@ var File_metadata_proto protoreflect.FileDescriptor
 
 const file_metadata_proto_rawDesc = "" +
 	"\n" +
-	"\x0emetadata.proto\x12\x10weir.metadata.v1\"\xf5\x12\n" +
+	"\x0emetadata.proto\x12\x10weir.metadata.v1\"\xc0\x14\n" +
 	"\aCommand\x12\x16\n" +
 	"\x06format\x18\x01 \x01(\rR\x06format\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x17\n" +
@@ -6166,7 +6639,10 @@ const file_metadata_proto_rawDesc = "" +
 	"\x0fmeasure_objects\x18) \x01(\v2 .weir.metadata.v1.MeasureObjectsH\x00R\x0emeasureObjects\x12R\n" +
 	"\x12alter_topic_config\x180 \x01(\v2\".weir.metadata.v1.AlterTopicConfigH\x00R\x10alterTopicConfig\x12B\n" +
 	"\ftrim_streams\x181 \x01(\v2\x1d.weir.metadata.v1.TrimStreamsH\x00R\vtrimStreams\x12E\n" +
-	"\rrecord_backup\x185 \x01(\v2\x1e.weir.metadata.v1.RecordBackupH\x00R\frecordBackupB\x06\n" +
+	"\rrecord_backup\x185 \x01(\v2\x1e.weir.metadata.v1.RecordBackupH\x00R\frecordBackup\x12F\n" +
+	"\x0eassign_node_id\x186 \x01(\v2\x1e.weir.metadata.v1.AssignNodeIdH\x00R\fassignNodeId\x12I\n" +
+	"\x0frelease_node_id\x187 \x01(\v2\x1f.weir.metadata.v1.ReleaseNodeIdH\x00R\rreleaseNodeId\x126\n" +
+	"\bset_pins\x188 \x01(\v2\x19.weir.metadata.v1.SetPinsH\x00R\asetPinsB\x06\n" +
 	"\x04body\"J\n" +
 	"\bObjectID\x12\x16\n" +
 	"\x06broker\x18\x01 \x01(\x05R\x06broker\x12\x14\n" +
@@ -6361,12 +6837,26 @@ const file_metadata_proto_rawDesc = "" +
 	"\x06broker\x18\x01 \x01(\x05R\x06broker\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x03R\x05epoch\x12\x14\n" +
 	"\x05nonce\x18\x03 \x01(\fR\x05nonce\x12\x14\n" +
-	"\x05count\x18\x04 \x01(\x05R\x05count\"b\n" +
+	"\x05count\x18\x04 \x01(\x05R\x05count\"\x98\x01\n" +
 	"\tBeginMove\x12\x16\n" +
 	"\x06stream\x18\x01 \x01(\x04R\x06stream\x12!\n" +
 	"\fleader_epoch\x18\x02 \x01(\x05R\vleaderEpoch\x12\x13\n" +
-	"\x02to\x18\x03 \x01(\x05H\x00R\x02to\x88\x01\x01B\x05\n" +
-	"\x03_to\"5\n" +
+	"\x02to\x18\x03 \x01(\x05H\x00R\x02to\x88\x01\x01\x124\n" +
+	"\x06origin\x18\x04 \x01(\x0e2\x1c.weir.metadata.v1.MoveOriginR\x06originB\x05\n" +
+	"\x03_to\"g\n" +
+	"\aSetPins\x12\x14\n" +
+	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1e\n" +
+	"\n" +
+	"partitions\x18\x02 \x03(\x05R\n" +
+	"partitions\x12\x1b\n" +
+	"\x06broker\x18\x03 \x01(\x05H\x00R\x06broker\x88\x01\x01B\t\n" +
+	"\a_broker\"@\n" +
+	"\fAssignNodeId\x12\x14\n" +
+	"\x05nonce\x18\x01 \x01(\fR\x05nonce\x12\x1a\n" +
+	"\binstance\x18\x02 \x01(\tR\binstance\"5\n" +
+	"\rReleaseNodeId\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\x05R\x02id\x12\x14\n" +
+	"\x05nonce\x18\x02 \x01(\fR\x05nonce\"5\n" +
 	"\x05Drain\x12\x16\n" +
 	"\x06broker\x18\x01 \x01(\x05R\x06broker\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x03R\x05epoch\":\n" +
@@ -6409,7 +6899,7 @@ const file_metadata_proto_rawDesc = "" +
 	"\aobjects\x18\x01 \x03(\v2 .weir.metadata.v1.MeasuredObjectR\aobjects\"<\n" +
 	"\fRecordBackup\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x16\n" +
-	"\x06failed\x18\x02 \x01(\bR\x06failed\"\x8e\x05\n" +
+	"\x06failed\x18\x02 \x01(\bR\x06failed\"\xfd\x05\n" +
 	"\x06Result\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x123\n" +
 	"\arefusal\x18\x02 \x01(\x0e2\x19.weir.metadata.v1.RefusalR\arefusal\x12\x16\n" +
@@ -6423,8 +6913,15 @@ const file_metadata_proto_rawDesc = "" +
 	"\x04trim\x18\x0f \x01(\v2\x1c.weir.metadata.v1.TrimResultH\x00R\x04trim\x125\n" +
 	"\x05topic\x18\x10 \x01(\v2\x1d.weir.metadata.v1.TopicResultH\x00R\x05topic\x12H\n" +
 	"\fproducer_ids\x18\x11 \x01(\v2#.weir.metadata.v1.ProducerIdsResultH\x00R\vproducerIds\x122\n" +
-	"\x04move\x18\x12 \x01(\v2\x1c.weir.metadata.v1.MoveResultH\x00R\x04moveB\x06\n" +
-	"\x04body\"o\n" +
+	"\x04move\x18\x12 \x01(\v2\x1c.weir.metadata.v1.MoveResultH\x00R\x04move\x129\n" +
+	"\anode_id\x18\x13 \x01(\v2\x1e.weir.metadata.v1.NodeIdResultH\x00R\x06nodeId\x122\n" +
+	"\x04pins\x18\x14 \x01(\v2\x1c.weir.metadata.v1.PinsResultH\x00R\x04pinsB\x06\n" +
+	"\x04body\"\x1e\n" +
+	"\fNodeIdResult\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\x05R\x02id\"&\n" +
+	"\n" +
+	"PinsResult\x12\x18\n" +
+	"\achanged\x18\x01 \x01(\x05R\achanged\"o\n" +
 	"\tWalResult\x12\x10\n" +
 	"\x03wal\x18\x01 \x01(\fR\x03wal\x120\n" +
 	"\x05state\x18\x02 \x01(\x0e2\x1a.weir.metadata.v1.WalStateR\x05state\x12\x1e\n" +
@@ -6469,7 +6966,7 @@ const file_metadata_proto_rawDesc = "" +
 	"\x03_to\"?\n" +
 	"\x11ProducerIdsResult\x12\x14\n" +
 	"\x05first\x18\x01 \x01(\x03R\x05first\x12\x14\n" +
-	"\x05count\x18\x02 \x01(\x05R\x05count\"\xd2\x04\n" +
+	"\x05count\x18\x02 \x01(\x05R\x05count\"\x8c\x05\n" +
 	"\bSnapshot\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x1d\n" +
@@ -6488,7 +6985,12 @@ const file_metadata_proto_rawDesc = "" +
 	"\aobjects\x18\f \x03(\v2\x1d.weir.metadata.v1.ObjectStateR\aobjects\x12\x14\n" +
 	"\x05level\x18\r \x01(\rR\x05level\x12!\n" +
 	"\fbackup_index\x18\x13 \x01(\x04R\vbackupIndex\x12#\n" +
-	"\rbackup_failed\x18\x14 \x01(\x04R\fbackupFailed\"*\n" +
+	"\rbackup_failed\x18\x14 \x01(\x04R\fbackupFailed\x128\n" +
+	"\bnode_ids\x18\x15 \x03(\v2\x1d.weir.metadata.v1.NodeIdStateR\anodeIds\"O\n" +
+	"\vNodeIdState\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\x05R\x02id\x12\x14\n" +
+	"\x05nonce\x18\x02 \x01(\fR\x05nonce\x12\x1a\n" +
+	"\binstance\x18\x03 \x01(\tR\binstance\"*\n" +
 	"\x04Span\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\x04R\x04from\x12\x0e\n" +
 	"\x02to\x18\x02 \x01(\x04R\x02to\"\xce\x03\n" +
@@ -6576,7 +7078,7 @@ const file_metadata_proto_rawDesc = "" +
 	"\boperator\x18\a \x01(\tR\boperator\x12:\n" +
 	"\n" +
 	"quarantine\x18\b \x01(\v2\x1a.weir.metadata.v1.ObjectIDR\n" +
-	"quarantine\"\xab\x02\n" +
+	"quarantine\"\xca\x02\n" +
 	"\vStreamState\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x14\n" +
 	"\x05topic\x18\x02 \x01(\fR\x05topic\x12\x1c\n" +
@@ -6585,7 +7087,9 @@ const file_metadata_proto_rawDesc = "" +
 	"\fleader_epoch\x18\x05 \x01(\x05R\vleaderEpoch\x124\n" +
 	"\x06ranges\x18\x06 \x03(\v2\x1c.weir.metadata.v1.RangeStateR\x06ranges\x121\n" +
 	"\x05holes\x18\a \x03(\v2\x1b.weir.metadata.v1.HoleStateR\x05holes\x12/\n" +
-	"\x04move\x18\b \x01(\v2\x1b.weir.metadata.v1.MoveStateR\x04move\"\x8b\x01\n" +
+	"\x04move\x18\b \x01(\v2\x1b.weir.metadata.v1.MoveStateR\x04move\x12\x15\n" +
+	"\x03pin\x18\t \x01(\x05H\x00R\x03pin\x88\x01\x01B\x06\n" +
+	"\x04_pin\"\x8b\x01\n" +
 	"\tMoveState\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\x05R\x04from\x12\x1d\n" +
 	"\n" +
@@ -6613,12 +7117,17 @@ const file_metadata_proto_rawDesc = "" +
 	"\bmanifest\x18\f \x01(\bR\bmanifest\x12\x1a\n" +
 	"\breplaced\x18\r \x01(\bR\breplaced\x12\x1f\n" +
 	"\vpurge_index\x18\x0e \x01(\x04R\n" +
-	"purgeIndex*k\n" +
+	"purgeIndex*V\n" +
+	"\n" +
+	"MoveOrigin\x12\x14\n" +
+	"\x10MOVE_ORIGIN_NONE\x10\x00\x12\x18\n" +
+	"\x14MOVE_ORIGIN_OPERATOR\x10\x01\x12\x18\n" +
+	"\x14MOVE_ORIGIN_BALANCER\x10\x02*k\n" +
 	"\vReplaceKind\x12\x15\n" +
 	"\x11REPLACE_KIND_NONE\x10\x00\x12\x15\n" +
 	"\x11REPLACE_KIND_COPY\x10\x01\x12\x16\n" +
 	"\x12REPLACE_KIND_INDEX\x10\x02\x12\x16\n" +
-	"\x12REPLACE_KIND_PRUNE\x10\x03*\xe9\a\n" +
+	"\x12REPLACE_KIND_PRUNE\x10\x03*\xfd\a\n" +
 	"\aRefusal\x12\x10\n" +
 	"\fREFUSAL_NONE\x10\x00\x12\x13\n" +
 	"\x0fREFUSAL_INVALID\x10\x01\x12\x10\n" +
@@ -6662,7 +7171,8 @@ const file_metadata_proto_rawDesc = "" +
 	"\fREFUSAL_FULL\x10&\x12\x11\n" +
 	"\rREFUSAL_LEVEL\x10'\x12\x17\n" +
 	"\x13REFUSAL_STALE_INPUT\x10(\x12\x1a\n" +
-	"\x16REFUSAL_CONFIG_VERSION\x10)*m\n" +
+	"\x16REFUSAL_CONFIG_VERSION\x10)\x12\x12\n" +
+	"\x0eREFUSAL_PINNED\x10**m\n" +
 	"\aVerdict\x12\x10\n" +
 	"\fVERDICT_NONE\x10\x00\x12\x14\n" +
 	"\x10VERDICT_ACCEPTED\x10\x01\x12\x13\n" +
@@ -6691,179 +7201,193 @@ func file_metadata_proto_rawDescGZIP() []byte {
 	return file_metadata_proto_rawDescData
 }
 
-var file_metadata_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_metadata_proto_msgTypes = make([]protoimpl.MessageInfo, 69)
+var file_metadata_proto_enumTypes = make([]protoimpl.EnumInfo, 6)
+var file_metadata_proto_msgTypes = make([]protoimpl.MessageInfo, 75)
 var file_metadata_proto_goTypes = []any{
-	(ReplaceKind)(0),            // 0: weir.metadata.v1.ReplaceKind
-	(Refusal)(0),                // 1: weir.metadata.v1.Refusal
-	(Verdict)(0),                // 2: weir.metadata.v1.Verdict
-	(WalKind)(0),                // 3: weir.metadata.v1.WalKind
-	(WalState)(0),               // 4: weir.metadata.v1.WalState
-	(*Command)(nil),             // 5: weir.metadata.v1.Command
-	(*ObjectID)(nil),            // 6: weir.metadata.v1.ObjectID
-	(*InitCluster)(nil),         // 7: weir.metadata.v1.InitCluster
-	(*Register)(nil),            // 8: weir.metadata.v1.Register
-	(*Endpoint)(nil),            // 9: weir.metadata.v1.Endpoint
-	(*SetEndpoint)(nil),         // 10: weir.metadata.v1.SetEndpoint
-	(*CreateWal)(nil),           // 11: weir.metadata.v1.CreateWal
-	(*OpenWal)(nil),             // 12: weir.metadata.v1.OpenWal
-	(*ReportWal)(nil),           // 13: weir.metadata.v1.ReportWal
-	(*Fence)(nil),               // 14: weir.metadata.v1.Fence
-	(*AssignRecoverer)(nil),     // 15: weir.metadata.v1.AssignRecoverer
-	(*SealEntry)(nil),           // 16: weir.metadata.v1.SealEntry
-	(*SealRecovered)(nil),       // 17: weir.metadata.v1.SealRecovered
-	(*MarkHole)(nil),            // 18: weir.metadata.v1.MarkHole
-	(*Quarantine)(nil),          // 19: weir.metadata.v1.Quarantine
-	(*AcceptLoss)(nil),          // 20: weir.metadata.v1.AcceptLoss
-	(*SealAndOpen)(nil),         // 21: weir.metadata.v1.SealAndOpen
-	(*OpenRange)(nil),           // 22: weir.metadata.v1.OpenRange
-	(*CommitEntry)(nil),         // 23: weir.metadata.v1.CommitEntry
-	(*CommitObject)(nil),        // 24: weir.metadata.v1.CommitObject
-	(*RaiseLow)(nil),            // 25: weir.metadata.v1.RaiseLow
-	(*TrimStream)(nil),          // 26: weir.metadata.v1.TrimStream
-	(*Config)(nil),              // 27: weir.metadata.v1.Config
-	(*TrimStreams)(nil),         // 28: weir.metadata.v1.TrimStreams
-	(*TrimEntry)(nil),           // 29: weir.metadata.v1.TrimEntry
-	(*AlterTopicConfig)(nil),    // 30: weir.metadata.v1.AlterTopicConfig
-	(*CreateTopic)(nil),         // 31: weir.metadata.v1.CreateTopic
-	(*CreatePartitions)(nil),    // 32: weir.metadata.v1.CreatePartitions
-	(*MarkDeleting)(nil),        // 33: weir.metadata.v1.MarkDeleting
-	(*Confirmation)(nil),        // 34: weir.metadata.v1.Confirmation
-	(*DeleteTopic)(nil),         // 35: weir.metadata.v1.DeleteTopic
-	(*Forget)(nil),              // 36: weir.metadata.v1.Forget
-	(*ReleaseWal)(nil),          // 37: weir.metadata.v1.ReleaseWal
-	(*AbandonWal)(nil),          // 38: weir.metadata.v1.AbandonWal
-	(*AllocateProducerIds)(nil), // 39: weir.metadata.v1.AllocateProducerIds
-	(*BeginMove)(nil),           // 40: weir.metadata.v1.BeginMove
-	(*Drain)(nil),               // 41: weir.metadata.v1.Drain
-	(*Deregister)(nil),          // 42: weir.metadata.v1.Deregister
-	(*ForgetWal)(nil),           // 43: weir.metadata.v1.ForgetWal
-	(*RaiseLevel)(nil),          // 44: weir.metadata.v1.RaiseLevel
-	(*MergedObject)(nil),        // 45: weir.metadata.v1.MergedObject
-	(*ReleasedObject)(nil),      // 46: weir.metadata.v1.ReleasedObject
-	(*ReplaceObjects)(nil),      // 47: weir.metadata.v1.ReplaceObjects
-	(*MeasuredObject)(nil),      // 48: weir.metadata.v1.MeasuredObject
-	(*MeasureObjects)(nil),      // 49: weir.metadata.v1.MeasureObjects
-	(*RecordBackup)(nil),        // 50: weir.metadata.v1.RecordBackup
-	(*Result)(nil),              // 51: weir.metadata.v1.Result
-	(*WalResult)(nil),           // 52: weir.metadata.v1.WalResult
-	(*RegisterResult)(nil),      // 53: weir.metadata.v1.RegisterResult
-	(*RangeResult)(nil),         // 54: weir.metadata.v1.RangeResult
-	(*SealedEntry)(nil),         // 55: weir.metadata.v1.SealedEntry
-	(*SealRecoveredResult)(nil), // 56: weir.metadata.v1.SealRecoveredResult
-	(*CommitResult)(nil),        // 57: weir.metadata.v1.CommitResult
-	(*TrimResult)(nil),          // 58: weir.metadata.v1.TrimResult
-	(*TopicResult)(nil),         // 59: weir.metadata.v1.TopicResult
-	(*MoveResult)(nil),          // 60: weir.metadata.v1.MoveResult
-	(*ProducerIdsResult)(nil),   // 61: weir.metadata.v1.ProducerIdsResult
-	(*Snapshot)(nil),            // 62: weir.metadata.v1.Snapshot
-	(*Span)(nil),                // 63: weir.metadata.v1.Span
-	(*BrokerState)(nil),         // 64: weir.metadata.v1.BrokerState
-	(*WalRecord)(nil),           // 65: weir.metadata.v1.WalRecord
-	(*TopicState)(nil),          // 66: weir.metadata.v1.TopicState
-	(*ObjectRef)(nil),           // 67: weir.metadata.v1.ObjectRef
-	(*RangeState)(nil),          // 68: weir.metadata.v1.RangeState
-	(*HoleState)(nil),           // 69: weir.metadata.v1.HoleState
-	(*StreamState)(nil),         // 70: weir.metadata.v1.StreamState
-	(*MoveState)(nil),           // 71: weir.metadata.v1.MoveState
-	(*StreamCount)(nil),         // 72: weir.metadata.v1.StreamCount
-	(*ObjectState)(nil),         // 73: weir.metadata.v1.ObjectState
+	(MoveOrigin)(0),             // 0: weir.metadata.v1.MoveOrigin
+	(ReplaceKind)(0),            // 1: weir.metadata.v1.ReplaceKind
+	(Refusal)(0),                // 2: weir.metadata.v1.Refusal
+	(Verdict)(0),                // 3: weir.metadata.v1.Verdict
+	(WalKind)(0),                // 4: weir.metadata.v1.WalKind
+	(WalState)(0),               // 5: weir.metadata.v1.WalState
+	(*Command)(nil),             // 6: weir.metadata.v1.Command
+	(*ObjectID)(nil),            // 7: weir.metadata.v1.ObjectID
+	(*InitCluster)(nil),         // 8: weir.metadata.v1.InitCluster
+	(*Register)(nil),            // 9: weir.metadata.v1.Register
+	(*Endpoint)(nil),            // 10: weir.metadata.v1.Endpoint
+	(*SetEndpoint)(nil),         // 11: weir.metadata.v1.SetEndpoint
+	(*CreateWal)(nil),           // 12: weir.metadata.v1.CreateWal
+	(*OpenWal)(nil),             // 13: weir.metadata.v1.OpenWal
+	(*ReportWal)(nil),           // 14: weir.metadata.v1.ReportWal
+	(*Fence)(nil),               // 15: weir.metadata.v1.Fence
+	(*AssignRecoverer)(nil),     // 16: weir.metadata.v1.AssignRecoverer
+	(*SealEntry)(nil),           // 17: weir.metadata.v1.SealEntry
+	(*SealRecovered)(nil),       // 18: weir.metadata.v1.SealRecovered
+	(*MarkHole)(nil),            // 19: weir.metadata.v1.MarkHole
+	(*Quarantine)(nil),          // 20: weir.metadata.v1.Quarantine
+	(*AcceptLoss)(nil),          // 21: weir.metadata.v1.AcceptLoss
+	(*SealAndOpen)(nil),         // 22: weir.metadata.v1.SealAndOpen
+	(*OpenRange)(nil),           // 23: weir.metadata.v1.OpenRange
+	(*CommitEntry)(nil),         // 24: weir.metadata.v1.CommitEntry
+	(*CommitObject)(nil),        // 25: weir.metadata.v1.CommitObject
+	(*RaiseLow)(nil),            // 26: weir.metadata.v1.RaiseLow
+	(*TrimStream)(nil),          // 27: weir.metadata.v1.TrimStream
+	(*Config)(nil),              // 28: weir.metadata.v1.Config
+	(*TrimStreams)(nil),         // 29: weir.metadata.v1.TrimStreams
+	(*TrimEntry)(nil),           // 30: weir.metadata.v1.TrimEntry
+	(*AlterTopicConfig)(nil),    // 31: weir.metadata.v1.AlterTopicConfig
+	(*CreateTopic)(nil),         // 32: weir.metadata.v1.CreateTopic
+	(*CreatePartitions)(nil),    // 33: weir.metadata.v1.CreatePartitions
+	(*MarkDeleting)(nil),        // 34: weir.metadata.v1.MarkDeleting
+	(*Confirmation)(nil),        // 35: weir.metadata.v1.Confirmation
+	(*DeleteTopic)(nil),         // 36: weir.metadata.v1.DeleteTopic
+	(*Forget)(nil),              // 37: weir.metadata.v1.Forget
+	(*ReleaseWal)(nil),          // 38: weir.metadata.v1.ReleaseWal
+	(*AbandonWal)(nil),          // 39: weir.metadata.v1.AbandonWal
+	(*AllocateProducerIds)(nil), // 40: weir.metadata.v1.AllocateProducerIds
+	(*BeginMove)(nil),           // 41: weir.metadata.v1.BeginMove
+	(*SetPins)(nil),             // 42: weir.metadata.v1.SetPins
+	(*AssignNodeId)(nil),        // 43: weir.metadata.v1.AssignNodeId
+	(*ReleaseNodeId)(nil),       // 44: weir.metadata.v1.ReleaseNodeId
+	(*Drain)(nil),               // 45: weir.metadata.v1.Drain
+	(*Deregister)(nil),          // 46: weir.metadata.v1.Deregister
+	(*ForgetWal)(nil),           // 47: weir.metadata.v1.ForgetWal
+	(*RaiseLevel)(nil),          // 48: weir.metadata.v1.RaiseLevel
+	(*MergedObject)(nil),        // 49: weir.metadata.v1.MergedObject
+	(*ReleasedObject)(nil),      // 50: weir.metadata.v1.ReleasedObject
+	(*ReplaceObjects)(nil),      // 51: weir.metadata.v1.ReplaceObjects
+	(*MeasuredObject)(nil),      // 52: weir.metadata.v1.MeasuredObject
+	(*MeasureObjects)(nil),      // 53: weir.metadata.v1.MeasureObjects
+	(*RecordBackup)(nil),        // 54: weir.metadata.v1.RecordBackup
+	(*Result)(nil),              // 55: weir.metadata.v1.Result
+	(*NodeIdResult)(nil),        // 56: weir.metadata.v1.NodeIdResult
+	(*PinsResult)(nil),          // 57: weir.metadata.v1.PinsResult
+	(*WalResult)(nil),           // 58: weir.metadata.v1.WalResult
+	(*RegisterResult)(nil),      // 59: weir.metadata.v1.RegisterResult
+	(*RangeResult)(nil),         // 60: weir.metadata.v1.RangeResult
+	(*SealedEntry)(nil),         // 61: weir.metadata.v1.SealedEntry
+	(*SealRecoveredResult)(nil), // 62: weir.metadata.v1.SealRecoveredResult
+	(*CommitResult)(nil),        // 63: weir.metadata.v1.CommitResult
+	(*TrimResult)(nil),          // 64: weir.metadata.v1.TrimResult
+	(*TopicResult)(nil),         // 65: weir.metadata.v1.TopicResult
+	(*MoveResult)(nil),          // 66: weir.metadata.v1.MoveResult
+	(*ProducerIdsResult)(nil),   // 67: weir.metadata.v1.ProducerIdsResult
+	(*Snapshot)(nil),            // 68: weir.metadata.v1.Snapshot
+	(*NodeIdState)(nil),         // 69: weir.metadata.v1.NodeIdState
+	(*Span)(nil),                // 70: weir.metadata.v1.Span
+	(*BrokerState)(nil),         // 71: weir.metadata.v1.BrokerState
+	(*WalRecord)(nil),           // 72: weir.metadata.v1.WalRecord
+	(*TopicState)(nil),          // 73: weir.metadata.v1.TopicState
+	(*ObjectRef)(nil),           // 74: weir.metadata.v1.ObjectRef
+	(*RangeState)(nil),          // 75: weir.metadata.v1.RangeState
+	(*HoleState)(nil),           // 76: weir.metadata.v1.HoleState
+	(*StreamState)(nil),         // 77: weir.metadata.v1.StreamState
+	(*MoveState)(nil),           // 78: weir.metadata.v1.MoveState
+	(*StreamCount)(nil),         // 79: weir.metadata.v1.StreamCount
+	(*ObjectState)(nil),         // 80: weir.metadata.v1.ObjectState
 }
 var file_metadata_proto_depIdxs = []int32{
-	7,  // 0: weir.metadata.v1.Command.init_cluster:type_name -> weir.metadata.v1.InitCluster
-	8,  // 1: weir.metadata.v1.Command.register:type_name -> weir.metadata.v1.Register
-	10, // 2: weir.metadata.v1.Command.set_endpoint:type_name -> weir.metadata.v1.SetEndpoint
-	11, // 3: weir.metadata.v1.Command.create_wal:type_name -> weir.metadata.v1.CreateWal
-	12, // 4: weir.metadata.v1.Command.open_wal:type_name -> weir.metadata.v1.OpenWal
-	13, // 5: weir.metadata.v1.Command.report_wal:type_name -> weir.metadata.v1.ReportWal
-	14, // 6: weir.metadata.v1.Command.fence:type_name -> weir.metadata.v1.Fence
-	15, // 7: weir.metadata.v1.Command.assign_recoverer:type_name -> weir.metadata.v1.AssignRecoverer
-	17, // 8: weir.metadata.v1.Command.seal_recovered:type_name -> weir.metadata.v1.SealRecovered
-	18, // 9: weir.metadata.v1.Command.mark_hole:type_name -> weir.metadata.v1.MarkHole
-	19, // 10: weir.metadata.v1.Command.quarantine:type_name -> weir.metadata.v1.Quarantine
-	20, // 11: weir.metadata.v1.Command.accept_loss:type_name -> weir.metadata.v1.AcceptLoss
-	21, // 12: weir.metadata.v1.Command.seal_and_open:type_name -> weir.metadata.v1.SealAndOpen
-	22, // 13: weir.metadata.v1.Command.open_range:type_name -> weir.metadata.v1.OpenRange
-	24, // 14: weir.metadata.v1.Command.commit_object:type_name -> weir.metadata.v1.CommitObject
-	25, // 15: weir.metadata.v1.Command.raise_low:type_name -> weir.metadata.v1.RaiseLow
-	26, // 16: weir.metadata.v1.Command.trim_stream:type_name -> weir.metadata.v1.TrimStream
-	31, // 17: weir.metadata.v1.Command.create_topic:type_name -> weir.metadata.v1.CreateTopic
-	32, // 18: weir.metadata.v1.Command.create_partitions:type_name -> weir.metadata.v1.CreatePartitions
-	33, // 19: weir.metadata.v1.Command.mark_deleting:type_name -> weir.metadata.v1.MarkDeleting
-	35, // 20: weir.metadata.v1.Command.delete_topic:type_name -> weir.metadata.v1.DeleteTopic
-	36, // 21: weir.metadata.v1.Command.forget:type_name -> weir.metadata.v1.Forget
-	37, // 22: weir.metadata.v1.Command.release_wal:type_name -> weir.metadata.v1.ReleaseWal
-	39, // 23: weir.metadata.v1.Command.allocate_producer_ids:type_name -> weir.metadata.v1.AllocateProducerIds
-	38, // 24: weir.metadata.v1.Command.abandon_wal:type_name -> weir.metadata.v1.AbandonWal
-	40, // 25: weir.metadata.v1.Command.begin_move:type_name -> weir.metadata.v1.BeginMove
-	41, // 26: weir.metadata.v1.Command.drain:type_name -> weir.metadata.v1.Drain
-	42, // 27: weir.metadata.v1.Command.deregister:type_name -> weir.metadata.v1.Deregister
-	43, // 28: weir.metadata.v1.Command.forget_wal:type_name -> weir.metadata.v1.ForgetWal
-	44, // 29: weir.metadata.v1.Command.raise_level:type_name -> weir.metadata.v1.RaiseLevel
-	47, // 30: weir.metadata.v1.Command.replace_objects:type_name -> weir.metadata.v1.ReplaceObjects
-	49, // 31: weir.metadata.v1.Command.measure_objects:type_name -> weir.metadata.v1.MeasureObjects
-	30, // 32: weir.metadata.v1.Command.alter_topic_config:type_name -> weir.metadata.v1.AlterTopicConfig
-	28, // 33: weir.metadata.v1.Command.trim_streams:type_name -> weir.metadata.v1.TrimStreams
-	50, // 34: weir.metadata.v1.Command.record_backup:type_name -> weir.metadata.v1.RecordBackup
-	9,  // 35: weir.metadata.v1.SetEndpoint.endpoints:type_name -> weir.metadata.v1.Endpoint
-	3,  // 36: weir.metadata.v1.CreateWal.kind:type_name -> weir.metadata.v1.WalKind
-	16, // 37: weir.metadata.v1.SealRecovered.entries:type_name -> weir.metadata.v1.SealEntry
-	23, // 38: weir.metadata.v1.CommitObject.entries:type_name -> weir.metadata.v1.CommitEntry
-	29, // 39: weir.metadata.v1.TrimStreams.entries:type_name -> weir.metadata.v1.TrimEntry
-	27, // 40: weir.metadata.v1.AlterTopicConfig.configs:type_name -> weir.metadata.v1.Config
-	27, // 41: weir.metadata.v1.CreateTopic.configs:type_name -> weir.metadata.v1.Config
-	34, // 42: weir.metadata.v1.DeleteTopic.confirmed:type_name -> weir.metadata.v1.Confirmation
-	6,  // 43: weir.metadata.v1.Forget.objects:type_name -> weir.metadata.v1.ObjectID
-	6,  // 44: weir.metadata.v1.ReleasedObject.id:type_name -> weir.metadata.v1.ObjectID
-	0,  // 45: weir.metadata.v1.ReplaceObjects.kind:type_name -> weir.metadata.v1.ReplaceKind
-	6,  // 46: weir.metadata.v1.ReplaceObjects.inputs:type_name -> weir.metadata.v1.ObjectID
-	45, // 47: weir.metadata.v1.ReplaceObjects.outputs:type_name -> weir.metadata.v1.MergedObject
-	46, // 48: weir.metadata.v1.ReplaceObjects.released:type_name -> weir.metadata.v1.ReleasedObject
-	6,  // 49: weir.metadata.v1.MeasuredObject.id:type_name -> weir.metadata.v1.ObjectID
-	23, // 50: weir.metadata.v1.MeasuredObject.entries:type_name -> weir.metadata.v1.CommitEntry
-	48, // 51: weir.metadata.v1.MeasureObjects.objects:type_name -> weir.metadata.v1.MeasuredObject
-	1,  // 52: weir.metadata.v1.Result.refusal:type_name -> weir.metadata.v1.Refusal
-	53, // 53: weir.metadata.v1.Result.register:type_name -> weir.metadata.v1.RegisterResult
-	52, // 54: weir.metadata.v1.Result.wal:type_name -> weir.metadata.v1.WalResult
-	56, // 55: weir.metadata.v1.Result.seal_recovered:type_name -> weir.metadata.v1.SealRecoveredResult
-	54, // 56: weir.metadata.v1.Result.range:type_name -> weir.metadata.v1.RangeResult
-	57, // 57: weir.metadata.v1.Result.commit:type_name -> weir.metadata.v1.CommitResult
-	58, // 58: weir.metadata.v1.Result.trim:type_name -> weir.metadata.v1.TrimResult
-	59, // 59: weir.metadata.v1.Result.topic:type_name -> weir.metadata.v1.TopicResult
-	61, // 60: weir.metadata.v1.Result.producer_ids:type_name -> weir.metadata.v1.ProducerIdsResult
-	60, // 61: weir.metadata.v1.Result.move:type_name -> weir.metadata.v1.MoveResult
-	4,  // 62: weir.metadata.v1.WalResult.state:type_name -> weir.metadata.v1.WalState
-	52, // 63: weir.metadata.v1.RegisterResult.wals:type_name -> weir.metadata.v1.WalResult
-	1,  // 64: weir.metadata.v1.SealedEntry.skipped:type_name -> weir.metadata.v1.Refusal
-	54, // 65: weir.metadata.v1.SealedEntry.next:type_name -> weir.metadata.v1.RangeResult
-	1,  // 66: weir.metadata.v1.SealedEntry.unopened:type_name -> weir.metadata.v1.Refusal
-	55, // 67: weir.metadata.v1.SealRecoveredResult.entries:type_name -> weir.metadata.v1.SealedEntry
-	4,  // 68: weir.metadata.v1.SealRecoveredResult.state:type_name -> weir.metadata.v1.WalState
-	2,  // 69: weir.metadata.v1.CommitResult.verdicts:type_name -> weir.metadata.v1.Verdict
-	64, // 70: weir.metadata.v1.Snapshot.brokers:type_name -> weir.metadata.v1.BrokerState
-	65, // 71: weir.metadata.v1.Snapshot.wals:type_name -> weir.metadata.v1.WalRecord
-	66, // 72: weir.metadata.v1.Snapshot.topics:type_name -> weir.metadata.v1.TopicState
-	70, // 73: weir.metadata.v1.Snapshot.streams:type_name -> weir.metadata.v1.StreamState
-	73, // 74: weir.metadata.v1.Snapshot.objects:type_name -> weir.metadata.v1.ObjectState
-	9,  // 75: weir.metadata.v1.BrokerState.endpoints:type_name -> weir.metadata.v1.Endpoint
-	63, // 76: weir.metadata.v1.BrokerState.spent:type_name -> weir.metadata.v1.Span
-	4,  // 77: weir.metadata.v1.WalRecord.state:type_name -> weir.metadata.v1.WalState
-	3,  // 78: weir.metadata.v1.WalRecord.kind:type_name -> weir.metadata.v1.WalKind
-	27, // 79: weir.metadata.v1.TopicState.configs:type_name -> weir.metadata.v1.Config
-	6,  // 80: weir.metadata.v1.ObjectRef.object:type_name -> weir.metadata.v1.ObjectID
-	6,  // 81: weir.metadata.v1.RangeState.checkpoint:type_name -> weir.metadata.v1.ObjectID
-	67, // 82: weir.metadata.v1.RangeState.objects:type_name -> weir.metadata.v1.ObjectRef
-	6,  // 83: weir.metadata.v1.HoleState.quarantine:type_name -> weir.metadata.v1.ObjectID
-	68, // 84: weir.metadata.v1.StreamState.ranges:type_name -> weir.metadata.v1.RangeState
-	69, // 85: weir.metadata.v1.StreamState.holes:type_name -> weir.metadata.v1.HoleState
-	71, // 86: weir.metadata.v1.StreamState.move:type_name -> weir.metadata.v1.MoveState
-	6,  // 87: weir.metadata.v1.ObjectState.id:type_name -> weir.metadata.v1.ObjectID
-	72, // 88: weir.metadata.v1.ObjectState.live:type_name -> weir.metadata.v1.StreamCount
-	89, // [89:89] is the sub-list for method output_type
-	89, // [89:89] is the sub-list for method input_type
-	89, // [89:89] is the sub-list for extension type_name
-	89, // [89:89] is the sub-list for extension extendee
-	0,  // [0:89] is the sub-list for field type_name
+	8,  // 0: weir.metadata.v1.Command.init_cluster:type_name -> weir.metadata.v1.InitCluster
+	9,  // 1: weir.metadata.v1.Command.register:type_name -> weir.metadata.v1.Register
+	11, // 2: weir.metadata.v1.Command.set_endpoint:type_name -> weir.metadata.v1.SetEndpoint
+	12, // 3: weir.metadata.v1.Command.create_wal:type_name -> weir.metadata.v1.CreateWal
+	13, // 4: weir.metadata.v1.Command.open_wal:type_name -> weir.metadata.v1.OpenWal
+	14, // 5: weir.metadata.v1.Command.report_wal:type_name -> weir.metadata.v1.ReportWal
+	15, // 6: weir.metadata.v1.Command.fence:type_name -> weir.metadata.v1.Fence
+	16, // 7: weir.metadata.v1.Command.assign_recoverer:type_name -> weir.metadata.v1.AssignRecoverer
+	18, // 8: weir.metadata.v1.Command.seal_recovered:type_name -> weir.metadata.v1.SealRecovered
+	19, // 9: weir.metadata.v1.Command.mark_hole:type_name -> weir.metadata.v1.MarkHole
+	20, // 10: weir.metadata.v1.Command.quarantine:type_name -> weir.metadata.v1.Quarantine
+	21, // 11: weir.metadata.v1.Command.accept_loss:type_name -> weir.metadata.v1.AcceptLoss
+	22, // 12: weir.metadata.v1.Command.seal_and_open:type_name -> weir.metadata.v1.SealAndOpen
+	23, // 13: weir.metadata.v1.Command.open_range:type_name -> weir.metadata.v1.OpenRange
+	25, // 14: weir.metadata.v1.Command.commit_object:type_name -> weir.metadata.v1.CommitObject
+	26, // 15: weir.metadata.v1.Command.raise_low:type_name -> weir.metadata.v1.RaiseLow
+	27, // 16: weir.metadata.v1.Command.trim_stream:type_name -> weir.metadata.v1.TrimStream
+	32, // 17: weir.metadata.v1.Command.create_topic:type_name -> weir.metadata.v1.CreateTopic
+	33, // 18: weir.metadata.v1.Command.create_partitions:type_name -> weir.metadata.v1.CreatePartitions
+	34, // 19: weir.metadata.v1.Command.mark_deleting:type_name -> weir.metadata.v1.MarkDeleting
+	36, // 20: weir.metadata.v1.Command.delete_topic:type_name -> weir.metadata.v1.DeleteTopic
+	37, // 21: weir.metadata.v1.Command.forget:type_name -> weir.metadata.v1.Forget
+	38, // 22: weir.metadata.v1.Command.release_wal:type_name -> weir.metadata.v1.ReleaseWal
+	40, // 23: weir.metadata.v1.Command.allocate_producer_ids:type_name -> weir.metadata.v1.AllocateProducerIds
+	39, // 24: weir.metadata.v1.Command.abandon_wal:type_name -> weir.metadata.v1.AbandonWal
+	41, // 25: weir.metadata.v1.Command.begin_move:type_name -> weir.metadata.v1.BeginMove
+	45, // 26: weir.metadata.v1.Command.drain:type_name -> weir.metadata.v1.Drain
+	46, // 27: weir.metadata.v1.Command.deregister:type_name -> weir.metadata.v1.Deregister
+	47, // 28: weir.metadata.v1.Command.forget_wal:type_name -> weir.metadata.v1.ForgetWal
+	48, // 29: weir.metadata.v1.Command.raise_level:type_name -> weir.metadata.v1.RaiseLevel
+	51, // 30: weir.metadata.v1.Command.replace_objects:type_name -> weir.metadata.v1.ReplaceObjects
+	53, // 31: weir.metadata.v1.Command.measure_objects:type_name -> weir.metadata.v1.MeasureObjects
+	31, // 32: weir.metadata.v1.Command.alter_topic_config:type_name -> weir.metadata.v1.AlterTopicConfig
+	29, // 33: weir.metadata.v1.Command.trim_streams:type_name -> weir.metadata.v1.TrimStreams
+	54, // 34: weir.metadata.v1.Command.record_backup:type_name -> weir.metadata.v1.RecordBackup
+	43, // 35: weir.metadata.v1.Command.assign_node_id:type_name -> weir.metadata.v1.AssignNodeId
+	44, // 36: weir.metadata.v1.Command.release_node_id:type_name -> weir.metadata.v1.ReleaseNodeId
+	42, // 37: weir.metadata.v1.Command.set_pins:type_name -> weir.metadata.v1.SetPins
+	10, // 38: weir.metadata.v1.SetEndpoint.endpoints:type_name -> weir.metadata.v1.Endpoint
+	4,  // 39: weir.metadata.v1.CreateWal.kind:type_name -> weir.metadata.v1.WalKind
+	17, // 40: weir.metadata.v1.SealRecovered.entries:type_name -> weir.metadata.v1.SealEntry
+	24, // 41: weir.metadata.v1.CommitObject.entries:type_name -> weir.metadata.v1.CommitEntry
+	30, // 42: weir.metadata.v1.TrimStreams.entries:type_name -> weir.metadata.v1.TrimEntry
+	28, // 43: weir.metadata.v1.AlterTopicConfig.configs:type_name -> weir.metadata.v1.Config
+	28, // 44: weir.metadata.v1.CreateTopic.configs:type_name -> weir.metadata.v1.Config
+	35, // 45: weir.metadata.v1.DeleteTopic.confirmed:type_name -> weir.metadata.v1.Confirmation
+	7,  // 46: weir.metadata.v1.Forget.objects:type_name -> weir.metadata.v1.ObjectID
+	0,  // 47: weir.metadata.v1.BeginMove.origin:type_name -> weir.metadata.v1.MoveOrigin
+	7,  // 48: weir.metadata.v1.ReleasedObject.id:type_name -> weir.metadata.v1.ObjectID
+	1,  // 49: weir.metadata.v1.ReplaceObjects.kind:type_name -> weir.metadata.v1.ReplaceKind
+	7,  // 50: weir.metadata.v1.ReplaceObjects.inputs:type_name -> weir.metadata.v1.ObjectID
+	49, // 51: weir.metadata.v1.ReplaceObjects.outputs:type_name -> weir.metadata.v1.MergedObject
+	50, // 52: weir.metadata.v1.ReplaceObjects.released:type_name -> weir.metadata.v1.ReleasedObject
+	7,  // 53: weir.metadata.v1.MeasuredObject.id:type_name -> weir.metadata.v1.ObjectID
+	24, // 54: weir.metadata.v1.MeasuredObject.entries:type_name -> weir.metadata.v1.CommitEntry
+	52, // 55: weir.metadata.v1.MeasureObjects.objects:type_name -> weir.metadata.v1.MeasuredObject
+	2,  // 56: weir.metadata.v1.Result.refusal:type_name -> weir.metadata.v1.Refusal
+	59, // 57: weir.metadata.v1.Result.register:type_name -> weir.metadata.v1.RegisterResult
+	58, // 58: weir.metadata.v1.Result.wal:type_name -> weir.metadata.v1.WalResult
+	62, // 59: weir.metadata.v1.Result.seal_recovered:type_name -> weir.metadata.v1.SealRecoveredResult
+	60, // 60: weir.metadata.v1.Result.range:type_name -> weir.metadata.v1.RangeResult
+	63, // 61: weir.metadata.v1.Result.commit:type_name -> weir.metadata.v1.CommitResult
+	64, // 62: weir.metadata.v1.Result.trim:type_name -> weir.metadata.v1.TrimResult
+	65, // 63: weir.metadata.v1.Result.topic:type_name -> weir.metadata.v1.TopicResult
+	67, // 64: weir.metadata.v1.Result.producer_ids:type_name -> weir.metadata.v1.ProducerIdsResult
+	66, // 65: weir.metadata.v1.Result.move:type_name -> weir.metadata.v1.MoveResult
+	56, // 66: weir.metadata.v1.Result.node_id:type_name -> weir.metadata.v1.NodeIdResult
+	57, // 67: weir.metadata.v1.Result.pins:type_name -> weir.metadata.v1.PinsResult
+	5,  // 68: weir.metadata.v1.WalResult.state:type_name -> weir.metadata.v1.WalState
+	58, // 69: weir.metadata.v1.RegisterResult.wals:type_name -> weir.metadata.v1.WalResult
+	2,  // 70: weir.metadata.v1.SealedEntry.skipped:type_name -> weir.metadata.v1.Refusal
+	60, // 71: weir.metadata.v1.SealedEntry.next:type_name -> weir.metadata.v1.RangeResult
+	2,  // 72: weir.metadata.v1.SealedEntry.unopened:type_name -> weir.metadata.v1.Refusal
+	61, // 73: weir.metadata.v1.SealRecoveredResult.entries:type_name -> weir.metadata.v1.SealedEntry
+	5,  // 74: weir.metadata.v1.SealRecoveredResult.state:type_name -> weir.metadata.v1.WalState
+	3,  // 75: weir.metadata.v1.CommitResult.verdicts:type_name -> weir.metadata.v1.Verdict
+	71, // 76: weir.metadata.v1.Snapshot.brokers:type_name -> weir.metadata.v1.BrokerState
+	72, // 77: weir.metadata.v1.Snapshot.wals:type_name -> weir.metadata.v1.WalRecord
+	73, // 78: weir.metadata.v1.Snapshot.topics:type_name -> weir.metadata.v1.TopicState
+	77, // 79: weir.metadata.v1.Snapshot.streams:type_name -> weir.metadata.v1.StreamState
+	80, // 80: weir.metadata.v1.Snapshot.objects:type_name -> weir.metadata.v1.ObjectState
+	69, // 81: weir.metadata.v1.Snapshot.node_ids:type_name -> weir.metadata.v1.NodeIdState
+	10, // 82: weir.metadata.v1.BrokerState.endpoints:type_name -> weir.metadata.v1.Endpoint
+	70, // 83: weir.metadata.v1.BrokerState.spent:type_name -> weir.metadata.v1.Span
+	5,  // 84: weir.metadata.v1.WalRecord.state:type_name -> weir.metadata.v1.WalState
+	4,  // 85: weir.metadata.v1.WalRecord.kind:type_name -> weir.metadata.v1.WalKind
+	28, // 86: weir.metadata.v1.TopicState.configs:type_name -> weir.metadata.v1.Config
+	7,  // 87: weir.metadata.v1.ObjectRef.object:type_name -> weir.metadata.v1.ObjectID
+	7,  // 88: weir.metadata.v1.RangeState.checkpoint:type_name -> weir.metadata.v1.ObjectID
+	74, // 89: weir.metadata.v1.RangeState.objects:type_name -> weir.metadata.v1.ObjectRef
+	7,  // 90: weir.metadata.v1.HoleState.quarantine:type_name -> weir.metadata.v1.ObjectID
+	75, // 91: weir.metadata.v1.StreamState.ranges:type_name -> weir.metadata.v1.RangeState
+	76, // 92: weir.metadata.v1.StreamState.holes:type_name -> weir.metadata.v1.HoleState
+	78, // 93: weir.metadata.v1.StreamState.move:type_name -> weir.metadata.v1.MoveState
+	7,  // 94: weir.metadata.v1.ObjectState.id:type_name -> weir.metadata.v1.ObjectID
+	79, // 95: weir.metadata.v1.ObjectState.live:type_name -> weir.metadata.v1.StreamCount
+	96, // [96:96] is the sub-list for method output_type
+	96, // [96:96] is the sub-list for method input_type
+	96, // [96:96] is the sub-list for extension type_name
+	96, // [96:96] is the sub-list for extension extendee
+	0,  // [0:96] is the sub-list for field type_name
 }
 
 func init() { file_metadata_proto_init() }
@@ -6907,13 +7431,17 @@ func file_metadata_proto_init() {
 		(*Command_AlterTopicConfig)(nil),
 		(*Command_TrimStreams)(nil),
 		(*Command_RecordBackup)(nil),
+		(*Command_AssignNodeId)(nil),
+		(*Command_ReleaseNodeId)(nil),
+		(*Command_SetPins)(nil),
 	}
 	file_metadata_proto_msgTypes[11].OneofWrappers = []any{}
 	file_metadata_proto_msgTypes[15].OneofWrappers = []any{}
 	file_metadata_proto_msgTypes[16].OneofWrappers = []any{}
 	file_metadata_proto_msgTypes[21].OneofWrappers = []any{}
 	file_metadata_proto_msgTypes[35].OneofWrappers = []any{}
-	file_metadata_proto_msgTypes[46].OneofWrappers = []any{
+	file_metadata_proto_msgTypes[36].OneofWrappers = []any{}
+	file_metadata_proto_msgTypes[49].OneofWrappers = []any{
 		(*Result_Register)(nil),
 		(*Result_Wal)(nil),
 		(*Result_SealRecovered)(nil),
@@ -6923,16 +7451,19 @@ func file_metadata_proto_init() {
 		(*Result_Topic)(nil),
 		(*Result_ProducerIds)(nil),
 		(*Result_Move)(nil),
+		(*Result_NodeId)(nil),
+		(*Result_Pins)(nil),
 	}
-	file_metadata_proto_msgTypes[55].OneofWrappers = []any{}
-	file_metadata_proto_msgTypes[66].OneofWrappers = []any{}
+	file_metadata_proto_msgTypes[60].OneofWrappers = []any{}
+	file_metadata_proto_msgTypes[71].OneofWrappers = []any{}
+	file_metadata_proto_msgTypes[72].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_metadata_proto_rawDesc), len(file_metadata_proto_rawDesc)),
-			NumEnums:      5,
-			NumMessages:   69,
+			NumEnums:      6,
+			NumMessages:   75,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
