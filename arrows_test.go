@@ -121,7 +121,7 @@ var arrows = map[string]arrow{
 		"broker/batch", "broker/internal/retention", "broker/internal/session", "broker/internal/stats",
 		"broker/internal/storage", "broker/internal/supervisor", "broker/internal/topicconfig", "broker/partition",
 		"broker/peer", "host", "internal/bandwidth", "internal/fanout", "metadata", "metadata/metadatapb", "rpc",
-		"stream", "wal",
+		"internal/load", "stream", "wal",
 	}},
 	"broker/internal/coordinator": {level: 45, may: []string{
 		"broker/group", "broker/internal/replica", "broker/internal/session", "broker/internal/storage",
@@ -140,7 +140,7 @@ var arrows = map[string]arrow{
 		"broker/internal/admin", "broker/internal/coordinator", "broker/internal/kafka", "broker/internal/replica",
 		"broker/internal/session", "broker/internal/stats", "broker/internal/storage", "broker/internal/supervisor",
 		"broker/internal/topicconfig", "collector", "host", "internal/bandwidth", "internal/merge", "metadata",
-		"objectstore", "rpc", "stream", "wal",
+		"internal/load", "objectstore", "rpc", "stream", "wal",
 	}},
 	"controller": {level: 40, may: []string{
 		"host", "objectstore", "metadata", "metadata/metadatapb", "wal", "internal/invariant",

@@ -1,7 +1,10 @@
 package broker
 
 import (
+	"time"
+
 	"github.com/weirmq/weir/internal/bandwidth"
+	"github.com/weirmq/weir/internal/load"
 	"github.com/weirmq/weir/stream"
 )
 
@@ -31,6 +34,16 @@ func (b *Broker) Recovery() Recovered { return Recovered(b.storage.Recovered) }
 // DurableEnds returns, by stream, the offset after the last durable record of each partition that the broker has
 // open. After Stop it has acknowledged nothing beyond them.
 func (b *Broker) DurableEnds() map[uint64]int64 { return b.replicas.DurableEnds() }
+
+// Traffic returns the counters of each partition that the broker has open.
+func (b *Broker) Traffic() []load.Counters { return b.replicas.Traffic() }
+
+// Stalled reports whether the broker's WAL or uploads have stopped making progress.
+func (b *Broker) Stalled() bool {
+	const syncMax, uploadMax = 2 * time.Second, 30 * time.Second
+	l := b.storage.Load()
+	return time.Duration(l.SyncAge) > syncMax || l.UploadStall > b.cfg.Stream.UploadAge+uploadMax
+}
 
 // AnswerMemory returns what answers to Fetch hold now.
 func (b *Broker) AnswerMemory() AnswerMemory { return AnswerMemory(b.server.AnswerMemory()) }

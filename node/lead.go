@@ -24,6 +24,7 @@ var leaderJobs = []struct {
 	run   func(*Node, *host.Scope) error
 }{
 	{"node.drive", needsCluster, (*Node).runDrive},
+	{"node.monitor", needsCluster, (*Node).runMonitor},
 	{"node.scale", needsCluster, (*Node).runScaler},
 	{"node.collect", needsStore, (*Node).runCollector},
 	{"node.backup", needsStore, (*Node).runBackups},

@@ -1,3 +1,42 @@
 package node
 
-func (n *Node) registerLoad() {}
+import (
+	"cmp"
+	"time"
+
+	"github.com/weirmq/weir/controller/api"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/load"
+	"github.com/weirmq/weir/rpc"
+)
+
+// registerLoad serves the broker's load report and the leader's explanation of what it does with the reports.
+func (n *Node) registerLoad() {
+	if n.has(rpc.RoleBroker) {
+		n.server.Handle(rpc.Endpoint{Method: api.Load, Name: "node.load", Handler: n.serveLoad})
+	}
+	if n.has(rpc.RoleController) {
+		n.monitor = load.NewMonitor(n.h)
+		n.loads = n.monitor
+	}
+}
+
+func (n *Node) serveLoad(*host.Scope, *rpc.Peer, []byte) ([]byte, error) {
+	if !n.serves.Load() {
+		return nil, &rpc.Status{Code: api.CodeGone, Text: "the broker is starting"}
+	}
+	epoch, _ := n.Lease()
+	report := load.Report{
+		Epoch: epoch, At: n.h.Now(), Capacity: uint64(n.cfg.capacity()), Stalled: n.broker.Stalled(),
+		Partitions: n.broker.Traffic(),
+	}
+	return report.Encode(), nil
+}
+
+func (c *Config) capacity() int64 { return cmp.Or(c.Capacity, c.Bandwidth, load.DefaultCapacity) }
+
+func (n *Node) runMonitor(sc *host.Scope) error {
+	return n.monitor.Run(sc, n.controller, func(sc *host.Scope, address string, timeout time.Duration) ([]byte, error) {
+		return n.pool.Call(sc, address, api.Load, nil, timeout)
+	}, n.cfg.Balance.Interval)
+}

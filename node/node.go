@@ -55,8 +55,9 @@ type Node struct {
 	client *remote.Client // nil without a broker
 	rumours
 
-	loads  load.Source // nil without a controller
-	scaler scalerState
+	monitor *load.Monitor // nil without a controller
+	loads   load.Source
+	scaler  scalerState
 }
 
 // ErrInUse is returned when another process has the data directory.

@@ -25,6 +25,9 @@ const (
 	Snapshot = rpc.BulkMethod | 10 // a Raft message with a snapshot; nothing
 
 	SnapshotChunk = rpc.BulkMethod | 13 // SnapshotChunkRequest; nothing
+
+	Load    = rpc.BulkMethod | 14 // to a broker: nothing; its load report
+	Explain = rpc.BulkMethod | 15 // nothing; the state of the balancer and the autoscaler as JSON
 )
 
 // The refusals.

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -14,7 +15,7 @@ import (
 // reassignTries is how often a move is begun anew when the partition has got another owner meanwhile.
 const reassignTries = 5
 
-// Reassign moves one partition to the only broker in replicas. A nil list asks to cancel its move.
+// Reassign moves one partition to the only broker in replicas, and pins it there. A nil list asks to cancel its move.
 func (a *Admin) Reassign(sc *host.Scope, topic string, partition int32, replicas []int32) error {
 	var res *metadatapb.Result
 	for range reassignTries {
@@ -30,14 +31,18 @@ func (a *Admin) Reassign(sc *host.Scope, topic string, partition int32, replicas
 			return replica.Explain(ErrAssignment, fmt.Sprintf(
 				"specify one broker, not %d: each partition has a single leader, and its data is in the object store",
 				len(replicas)))
-		case moving && !move.Nobody && move.To == replicas[0]:
-			return nil
-		case moving:
+		case moving && (move.Nobody || move.To != replicas[0]):
+			if a.awaitAutomaticMove(sc, move) {
+				continue
+			}
 			return replica.Explain(ErrReassigning, "the partition is already being reassigned to another broker")
-		case v.Owned && v.Owner == replicas[0]:
-			return nil
+		case moving || v.Owned && v.Owner == replicas[0]:
+			return a.pin(sc, topic, partition, replicas[0])
 		}
 		cmd := &metadatapb.BeginMove{Stream: v.Stream, LeaderEpoch: v.LeaderEpoch, To: &replicas[0]}
+		if a.canPin() {
+			cmd.Origin = metadatapb.MoveOrigin_MOVE_ORIGIN_OPERATOR
+		}
 		var err error
 		if res, err = a.meta.Propose(sc, metadata.NewCommand(cmd)); err != nil {
 			return replica.Explain(replica.ErrTimeout,
@@ -55,7 +60,7 @@ func (a *Admin) Reassign(sc *host.Scope, topic string, partition int32, replicas
 		}
 		return refusal(res)
 	}
-	return replica.Explain(ErrNoLeader, res.GetDetail())
+	return replica.Explain(ErrNoLeader, cmp.Or(res.GetDetail(), "the partition keeps changing its leader; retry"))
 }
 
 // reassigned is what metadata says of a partition and of its move.

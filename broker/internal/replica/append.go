@@ -74,13 +74,14 @@ func (a *Append) Prepare(p *Partition, records []byte, rules batch.Rules) bool {
 // Submit deduplicates the batch, assigns its offsets and copies it into the WAL. It blocks while the WAL has no room,
 // but not past until, and does not wait for durability.
 func (a *Append) Submit(sc *host.Scope, until host.Time) {
-	ps, size := a.part.ps, int64(len(a.data))
+	ps, traffic, size := a.part.ps, &a.part.traffic, int64(len(a.data))
 	err := a.part.Stream.Append(sc, until, a)
 	defer func() { a.data = nil }() // the request's buffer is reused
 	switch {
 	case err == nil:
 		ps.counters.ProduceBatch.Add(1)
 		ps.counters.ProduceBytes.Add(size)
+		traffic.count(&traffic.in, size)
 	case errors.Is(err, errNotAppended): // Place settled it, or a duplicate waits
 		if a.refused != nil {
 			a.refuse(ps, sc)

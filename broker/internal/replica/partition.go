@@ -28,6 +28,7 @@ type Partition struct {
 	parked  []*Append    // appends that wait for the next owner's name, see park.go
 
 	appended int64 // bytes made durable since it opened
+	traffic  traffic
 }
 
 // setConfig installs the topic's settings.

@@ -31,13 +31,14 @@ type Fetch struct {
 	coldFetch
 
 	// Of the latest pass.
-	Arriving   int          // partitions that are about to open here
-	MovesUntil host.Time    // until then it is worth waiting for the outcome of a move
-	parts      []*Partition // those that can be watched
+	Arriving   int             // partitions that are about to open here
+	MovesUntil host.Time       // until then it is worth waiting for the outcome of a move
+	parts      []partitionRead // those that can be watched
+	latest     *stream.Read    // what was read of the last of parts
 	outOfRange bool
 
 	waiter        fetchWaiter
-	watched       []*Partition
+	watched       []partitionRead
 	watchesTopics bool
 }
 
@@ -65,6 +66,7 @@ func (c *Consumer) Fetch(f *Fetch, leaseBy host.Time, gather func() (int, error)
 	if f.outOfRange && !ps.storage.CanRejectOffset(c.sc) || !f.outOfRange && !ps.storage.CanServeReads() {
 		return ErrNotLeader
 	}
+	f.countTraffic()
 	return nil
 }
 
@@ -97,6 +99,7 @@ func (f *Fetch) Read(t *Topic, want *ReadRequest) (ReadResult, error) {
 	if t.Internal && t.Has(want.Partition) { // empty, for clients that subscribe to all topics
 		return ReadResult{}, nil
 	}
+	f.latest = nil
 	out := ReadResult{HighWatermark: -1, LastStable: -1, LogStart: -1}
 	p, since, err := f.consumer.ps.topics.Lookup(t, want.Partition)
 	switch {
@@ -115,7 +118,7 @@ func (f *Fetch) Read(t *Topic, want *ReadRequest) (ReadResult, error) {
 func (f *Fetch) readOpen(p *Partition, want *ReadRequest, out *ReadResult) error {
 	err := f.place(p, want, out)
 	if err == nil || errors.Is(err, ErrMoving) {
-		f.parts = append(f.parts, p)
+		f.parts = append(f.parts, partitionRead{p: p})
 	}
 	limit := out.HighWatermark
 	if want.Committed {
@@ -127,6 +130,7 @@ func (f *Fetch) readOpen(p *Partition, want *ReadRequest, out *ReadResult) error
 		f.skip(p.ID, want.Offset)
 	default:
 		out.Records, err = f.readRecords(p.name, p.ID, want, limit)
+		f.latest = out.Records
 	}
 	return err
 }

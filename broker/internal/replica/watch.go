@@ -14,8 +14,8 @@ func (f *Fetch) CanWatch() bool { return len(f.parts) > 0 }
 // caller makes another pass before it parks, because a change before Watch wakes no one.
 func (f *Fetch) Watch(parker host.Parker) {
 	f.waiter.parker, f.watched = parker, append(f.watched[:0], f.parts...)
-	for _, p := range f.watched {
-		p.watch(&f.waiter)
+	for _, read := range f.watched {
+		read.p.watch(&f.waiter)
 	}
 	if f.watchesTopics = f.Arriving > 0; f.watchesTopics {
 		probe.Hit(probe.BrokerFetchAwaitsPart)
@@ -25,8 +25,8 @@ func (f *Fetch) Watch(parker host.Parker) {
 
 // Unwatch undoes Watch.
 func (f *Fetch) Unwatch() {
-	for _, p := range f.watched {
-		p.unwatch(&f.waiter)
+	for _, read := range f.watched {
+		read.p.unwatch(&f.waiter)
 	}
 	if f.watchesTopics {
 		f.consumer.ps.topics.unwatchArrivals(&f.waiter)

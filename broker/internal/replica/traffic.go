@@ -1,0 +1,54 @@
+package replica
+
+import (
+	"sync/atomic"
+
+	"github.com/weirmq/weir/internal/load"
+	"github.com/weirmq/weir/stream"
+)
+
+// traffic counts a partition's record bytes and requests since it opened.
+type traffic struct{ in, out, requests atomic.Uint64 }
+
+func (t *traffic) count(direction *atomic.Uint64, bytes int64) {
+	direction.Add(uint64(bytes))
+	t.requests.Add(1)
+}
+
+// partitionRead is a partition of a fetch pass, with the bytes that the response took from it.
+type partitionRead struct {
+	p     *Partition
+	bytes int
+}
+
+// Took records that the response includes read, which the latest call of Read returned.
+func (f *Fetch) Took(read *stream.Read) {
+	f.coldFetch.Took(read)
+	if read == f.latest {
+		f.parts[len(f.parts)-1].bytes = read.Bytes
+	}
+}
+
+// countTraffic counts the final pass, because only its records are sent.
+func (f *Fetch) countTraffic() {
+	for _, read := range f.parts {
+		if t := &read.p.traffic; read.bytes > 0 {
+			t.count(&t.out, int64(read.bytes))
+		}
+	}
+}
+
+// Traffic returns the counters of the open replicas. Those of internal topics are zero.
+func (mgr *Manager) Traffic() (list []load.Counters) {
+	for _, r := range mgr.allReplicas() {
+		if !r.IsOpen() {
+			continue
+		}
+		c := load.Counters{Stream: uint64(r.ID), LeaderEpoch: r.Epoch}
+		if p := r.partition(); p != nil {
+			c.In, c.Out, c.Requests = p.traffic.in.Load(), p.traffic.out.Load(), p.traffic.requests.Load()
+		}
+		list = append(list, c)
+	}
+	return list
+}

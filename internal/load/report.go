@@ -1,0 +1,75 @@
+package load
+
+import (
+	"encoding/binary"
+	"errors"
+
+	"github.com/weirmq/weir/host"
+)
+
+// Counters is the traffic of one partition since its leader opened it.
+type Counters struct {
+	Stream      uint64
+	LeaderEpoch int32
+	In, Out     uint64 // record bytes
+	Requests    uint64
+}
+
+// Report is a broker's response to a poll. docs/format/rpc.md describes the encoding.
+type Report struct {
+	Epoch      int64     // of the broker
+	At         host.Time // on the broker's clock
+	Capacity   uint64
+	Stalled    bool
+	Partitions []Counters
+}
+
+// ErrMalformed is returned for bytes that are not a report.
+var ErrMalformed = errors.New("load: malformed report")
+
+// Encode returns the report's bytes.
+func (r *Report) Encode() []byte {
+	var b []byte
+	put := func(values ...uint64) {
+		for _, v := range values {
+			b = binary.AppendUvarint(b, v)
+		}
+	}
+	var stalled uint64
+	if r.Stalled {
+		stalled = 1
+	}
+	put(uint64(r.Epoch), uint64(r.At), r.Capacity, stalled, uint64(len(r.Partitions)))
+	for _, c := range r.Partitions {
+		put(c.Stream, uint64(uint32(c.LeaderEpoch)), c.In, c.Out, c.Requests)
+	}
+	return b
+}
+
+// DecodeReport reads a report. It ignores trailing bytes, which a later release may add.
+func DecodeReport(b []byte) (*Report, error) {
+	const countersMin = 5 // bytes
+	truncated := false
+	next := func() uint64 {
+		v, n := binary.Uvarint(b)
+		if n <= 0 {
+			truncated = true
+			return 0
+		}
+		b = b[n:]
+		return v
+	}
+	r := &Report{Epoch: int64(next()), At: host.Time(next()), Capacity: next(), Stalled: next() != 0}
+	n := next()
+	if n > uint64(len(b)/countersMin) {
+		return nil, ErrMalformed
+	}
+	for range n {
+		r.Partitions = append(r.Partitions,
+			Counters{Stream: next(), LeaderEpoch: int32(next()), In: next(), Out: next(), Requests: next()})
+	}
+	if truncated || r.Capacity == 0 {
+		return nil, ErrMalformed
+	}
+	return r, nil
+}

@@ -1,0 +1,147 @@
+package load
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/metadata"
+)
+
+// Spans, in polls.
+const (
+	smoothing    = 6  // a new sample has at least 1/smoothing of the weight
+	reportExpiry = 2  // a broker's report stays recent
+	rateExpiry   = 12 // a partition's rates stay known without a new sample
+)
+
+// tracker turns one leader's polls into rates. It does no I/O.
+type tracker struct {
+	poll       int
+	brokers    map[int32]brokerSample
+	partitions map[uint64]*partitionSample
+}
+
+type brokerSample struct {
+	poll     int
+	epoch    int64
+	capacity float64
+	stalled  bool
+}
+
+type partitionSample struct {
+	poll     int
+	at       host.Time // on the clock of the broker that led the partition in counters.LeaderEpoch
+	counters Counters
+
+	samples          int
+	smoothed, recent Rates
+}
+
+func newTracker() *tracker {
+	return &tracker{brokers: map[int32]brokerSample{}, partitions: map[uint64]*partitionSample{}}
+}
+
+// beginPoll forgets what is too old to use.
+func (t *tracker) beginPoll() {
+	t.poll++
+	for id, b := range t.brokers {
+		if t.poll-b.poll >= reportExpiry {
+			delete(t.brokers, id)
+		}
+	}
+	for id, p := range t.partitions {
+		if t.poll-p.poll > rateExpiry {
+			delete(t.partitions, id)
+		}
+	}
+}
+
+func (t *tracker) observe(broker int32, r *Report) {
+	t.brokers[broker] = brokerSample{t.poll, r.Epoch, float64(r.Capacity), r.Stalled}
+	for _, c := range r.Partitions {
+		p := t.partitions[c.Stream]
+		switch {
+		case p == nil:
+			p = &partitionSample{}
+			t.partitions[c.Stream] = p
+		case c.LeaderEpoch < p.counters.LeaderEpoch:
+			continue // the former leader has not closed it yet
+		case c.LeaderEpoch == p.counters.LeaderEpoch && r.At > p.at:
+			p.sample(c, r.At.Sub(p.at).Seconds())
+		}
+		p.poll, p.at, p.counters = t.poll, r.At, c
+	}
+}
+
+func (p *partitionSample) sample(c Counters, seconds float64) {
+	rate := func(now, before uint64) float64 { return float64(now-min(now, before)) / seconds }
+	p.recent = Rates{rate(c.In, p.counters.In), rate(c.Out, p.counters.Out), rate(c.Requests, p.counters.Requests)}
+	p.samples = min(p.samples+1, smoothing)
+	mix := func(old, sample float64) float64 { return old + (sample-old)/float64(p.samples) }
+	p.smoothed = Rates{
+		mix(p.smoothed.In, p.recent.In), mix(p.smoothed.Out, p.recent.Out), mix(p.smoothed.Requests, p.recent.Requests),
+	}
+}
+
+// annotate adds the measurements to a view that describe returned.
+func (t *tracker) annotate(c *Cluster) {
+	for i := range c.Brokers {
+		b := &c.Brokers[i]
+		if s, found := t.brokers[b.ID]; found && s.epoch == b.Epoch {
+			b.Reported, b.Capacity, b.Stalled = true, s.capacity, s.stalled
+		}
+	}
+	for i := range c.Partitions {
+		p := &c.Partitions[i]
+		if s := t.partitions[p.Stream]; s != nil && s.samples > 0 {
+			p.Measured, p.Rates, p.Recent = true, s.smoothed, s.recent
+		}
+	}
+	slices.SortFunc(c.Partitions, func(a, b Partition) int { return cmp.Compare(a.Stream, b.Stream) })
+}
+
+// describe returns the part of a view that comes from metadata.
+func describe(s *metadata.State) *Cluster {
+	c := &Cluster{}
+	seats := s.Seats()
+	for _, b := range s.Brokers() {
+		if !b.Live {
+			continue
+		}
+		seated := slices.ContainsFunc(seats, func(x metadata.Seat) bool { return x.Broker == b.ID })
+		v := Broker{
+			ID: b.ID, Epoch: b.Epoch, Rack: b.Rack, Available: seated && len(b.Endpoints) > 0, Draining: b.Draining,
+			Empty: true,
+		}
+		for _, w := range s.HeldBy(b.ID, b.Epoch) {
+			v.ObjectWAL = v.ObjectWAL || w.Resumed && w.OfObjects()
+			v.Empty = v.Empty && w.Resumed && w.OpenRanges == 0 && len(s.Owed(w.ID)) == 0 && !s.Pinned(w.ID)
+		}
+		c.Brokers = append(c.Brokers, v)
+	}
+	for _, topic := range s.Topics() {
+		for _, stream := range topic.Streams {
+			switch p, _ := s.PartitionOf(stream); {
+			case p.Deleting || p.Holed:
+			case !p.Owned:
+				c.Recovering = true
+			default:
+				c.Partitions = append(c.Partitions, describePartition(s, &p))
+			}
+		}
+	}
+	return c
+}
+
+func describePartition(s *metadata.State, p *metadata.Partition) Partition {
+	v := Partition{Stream: p.Stream, Topic: p.Topic, Index: p.Partition, LeaderEpoch: p.LeaderEpoch, Broker: p.Owner}
+	v.PinnedTo, v.Pinned = s.Pin(p.Stream)
+	move, moving := s.Move(p.Stream)
+	if moving && !move.Nobody {
+		v.Broker = move.To
+	}
+	// Half the limit, so that a drain or an operator can still move the partition.
+	v.Moving, v.Movable = moving, !moving && s.OwedRanges(p.Stream) < metadata.MaxOwedRanges/2
+	return v
+}
