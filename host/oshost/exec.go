@@ -49,9 +49,7 @@ func (h *Host) ExecVolumes(cfg ExecConfig) (host.Volumes, error) {
 		return nil, fmt.Errorf("oshost: the volume program %s is not executable", script)
 	}
 	cfg.Script = script
-	h.mu.Lock()
-	h.attached = map[string]string{}
-	h.mu.Unlock()
+	h.Mounts()
 	return &execVolumes{h, cfg}, nil
 }
 
@@ -156,7 +154,7 @@ func (x *execVolumes) run(sc *host.Scope, v host.VolumeUse, verb string, more ..
 	}()
 	cmd := exec.CommandContext(ctx, x.cfg.Script, append([]string{verb, v.Volume}, more...)...)
 	var out, errs bounded
-	cmd.Stdout, cmd.Stderr, cmd.Dir, cmd.Env = &out, &errs, "/", environment(v)
+	cmd.Stdout, cmd.Stderr, cmd.Dir, cmd.Env = &out, &errs, "/", environment(v, x.cfg.Timeout)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // to be killed with what it started
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
 	cmd.WaitDelay = killedWait
@@ -188,7 +186,7 @@ func (x *execVolumes) run(sc *host.Scope, v host.VolumeUse, verb string, more ..
 }
 
 // environment is the process's own without the server's settings, some of which are secret, and with who asks.
-func environment(v host.VolumeUse) []string {
+func environment(v host.VolumeUse, timeout time.Duration) []string {
 	var env []string
 	for _, e := range os.Environ() {
 		if !strings.HasPrefix(e, "WEIR_") {
@@ -198,7 +196,8 @@ func environment(v host.VolumeUse) []string {
 	number := func(n int64) string { return strconv.FormatInt(n, 10) }
 	return append(env, "WEIR_CLUSTER_ID="+v.Cluster, "WEIR_NODE_ID="+number(int64(v.Broker)),
 		"WEIR_BROKER_ID="+number(int64(v.Broker)), "WEIR_BROKER_EPOCH="+number(v.Epoch),
-		"WEIR_WAL_GENERATION="+number(v.Generation), "WEIR_VOLUME_ID="+v.Volume)
+		"WEIR_WAL_GENERATION="+number(v.Generation), "WEIR_VOLUME_ID="+v.Volume,
+		"WEIR_VOLUMES_TIMEOUT_SECONDS="+number(int64(timeout/time.Second)))
 }
 
 // bounded keeps the first bytes that are written to it.

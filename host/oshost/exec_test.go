@@ -110,7 +110,8 @@ func TestAProgramKnowsWhoAsksAndNoSecrets(t *testing.T) {
 	env, err := os.ReadFile(filepath.Join(dir, "env"))
 	require.NoError(t, err)
 	for _, want := range []string{"WEIR_CLUSTER_ID=" + execUse.Cluster, "WEIR_NODE_ID=7", "WEIR_BROKER_ID=7",
-		"WEIR_BROKER_EPOCH=12", "WEIR_WAL_GENERATION=3", "WEIR_VOLUME_ID=" + execUUID, "AWS_REGION=eu-central-1"} {
+		"WEIR_BROKER_EPOCH=12", "WEIR_WAL_GENERATION=3", "WEIR_VOLUME_ID=" + execUUID, "AWS_REGION=eu-central-1",
+		"WEIR_VOLUMES_TIMEOUT_SECONDS=60"} {
 		require.Contains(t, strings.Split(string(env), "\n"), want)
 	}
 	require.NotContains(t, string(env), "secret")
