@@ -15,6 +15,7 @@ SOAK_TIME  ?= 30m
 
 VERSITYGW    := v1.8.0
 AZURITE      := 3.37.0
+MOTO         := 5.2.1
 KAFKA_PYTHON := 3.0.12
 GOLANGCI     := v2.12.2
 APIDIFF      := v0.0.0-20261211212107-2c960c75c82f
@@ -75,7 +76,7 @@ VERIFY = timed mutants verify-integration verify-crash verify-cluster verify-fuz
 
 .DEFAULT_GOAL := help
 .PHONY: help build test race stalled sim sweep clusters mutants evidence report fuzz bench real jepsen integration clients tools lint vet generate clean
-.PHONY: overlay soak stores smoke golangci apidiff baseline verify $(VERIFY)
+.PHONY: overlay soak stores aws smoke golangci apidiff baseline verify $(VERIFY)
 
 help: ## list these targets
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | awk -F':.*## ' '{printf "  %-19s %s\n", $$1, $$2}'
@@ -149,6 +150,9 @@ soak: bin/versitygw ## check that a real cluster's metadata and bucket level off
 stores: bin/versitygw bin/azurite-blob ## run the object store tests on versitygw, Azurite and the GCS and OSS mocks
 	$(INTEGRATION) ./objectstore/... ./internal/thanosstore
 
+aws: bin/moto_server ## run the AWS tests on moto and a stub of the instance metadata service
+	$(INTEGRATION) ./internal/fleet/awsfleet
+
 smoke: bin/python/kafka bin/java/pom.xml bin/versitygw ## run the short real-client and real-process tests (needs .ci/packages)
 	$(CLIENTS) -skip $(call names,$(TIMED_CLIENTS)) ./...
 	$(INTEGRATION) -p 1 -parallel 4 -run $(call names,$(SMOKE_TESTS)) $(call packages,$(SMOKE_TESTS))
@@ -166,7 +170,7 @@ timed: bin/python/kafka bin/java/pom.xml ## verify: unit and client tests that d
 	$(GO) test -count=1 -p 1 -race -run $(call names,$(TIMED_TESTS)) $(filter-out ./sim/%,$(call packages,$(TIMED_TESTS)))
 	$(CLIENTS) -run $(call names,$(TIMED_CLIENTS)) ./...
 
-verify-integration: bin/versitygw bin/azurite-blob ## verify: object store servers and the remaining integration tests
+verify-integration: bin/versitygw bin/azurite-blob bin/moto_server ## verify: object store servers, moto and the remaining integration tests
 	$(INTEGRATION) -p 2 -run $(INTEGRATION_TESTS) -skip $(call names,$(SMOKE_TESTS)) $(INTEGRATION_PKGS)
 
 verify-crash: bin/versitygw ## verify: crashes, corruption and full disks on a real broker process
@@ -178,7 +182,7 @@ verify-cluster: bin/versitygw ## verify: failover, partition moves and faults on
 verify-fuzz: ## verify: every fuzz target for 20 s, four at a time
 	@GO="$(GO)" FUZZJOBS=4 .ci/fuzz 20s
 
-integration: clients bin/versitygw bin/azurite-blob ## run all integration tests, short and long (needs root and .ci/packages)
+integration: clients bin/versitygw bin/azurite-blob bin/moto_server ## run all integration tests, short and long (needs root and .ci/packages)
 	$(INTEGRATION) -p 2 -run $(INTEGRATION_TESTS) $(INTEGRATION_PKGS)
 	WEIR_REAL_JSON="$(abspath $(EVIDENCE))/real.json" $(INTEGRATION) -p 1 -parallel 6 $(SERIAL)
 
@@ -200,6 +204,16 @@ bin/azurite-blob: $(TOOLS)/azurite-$(AZURITE)/node_modules/.bin/azurite-blob
 $(TOOLS)/azurite-$(AZURITE)/node_modules/.bin/azurite-blob:
 	npm install --prefix "$(TOOLS)/azurite-$(AZURITE)" --loglevel error --ignore-scripts --no-audit --no-fund \
 		--before 2026-12-25 azurite@$(AZURITE)
+
+bin/moto_server: $(TOOLS)/moto-$(MOTO)/moto_server
+	mkdir -p bin && ln -sf $< $@
+
+# The extra "server" would add the dependencies of every AWS service; EC2 and Auto Scaling need only Flask.
+$(TOOLS)/moto-$(MOTO)/moto_server:
+	python3 -m pip install --quiet --disable-pip-version-check --root-user-action ignore --no-warn-conflicts \
+		--no-compile --upgrade --target "$(@D)/lib" moto==$(MOTO) flask==3.1.3 flask-cors==6.0.2
+	printf '#!/bin/sh\nPYTHONPATH="%s" exec python3 -S -m moto.server "$$@"\n' "$(@D)/lib" >$@
+	chmod +x $@
 
 $(GOLANGCI_BIN):
 	GOBIN="$(@D)" $(GO) install github.com/golangci/golangci-lint/v2/cmd/golangci-lint@$(GOLANGCI)

@@ -1,8 +1,10 @@
 #!/bin/bash
 # Volumes for --volumes-exec on Amazon EC2: one EBS volume for each WAL. It runs as root on the machine of the broker.
+# --volumes-ebs does the same without a script; start from this one to change the file system, the tags or the key.
 #
-#   needs       aws (version 2), curl, findmnt, mkfs.xfs; instances of the Nitro family
-#   allow       ec2:CreateVolume, CreateTags, DescribeVolumes, AttachVolume, DetachVolume, DeleteVolume
+#   needs       aws (version 2), curl, lsblk, findmnt, blkid, mkfs.xfs; instances of the Nitro family
+#   allow       ec2:CreateVolume, CreateTags, DescribeVolumes, AttachVolume, DetachVolume, DeleteVolume,
+#               ModifyInstanceAttribute
 #   brokers     all in one availability zone: a volume cannot leave its own
 #   never       io1/io2 with Multi-Attach: then a detach of one machine says nothing of the others
 #
@@ -11,152 +13,217 @@ set -euo pipefail
 
 verb=$1 id=$2
 type=${EBS_TYPE:-gp3}
-force_after=${EBS_FORCE_AFTER:-20}  # seconds that a living instance gets to let go of a volume before it is forced
-detach_wait=${EBS_DETACH_WAIT:-120} # seconds in all that one call waits; less than --volumes-timeout
-mount=/run/weir/volumes/$id
+iops=${EBS_IOPS:-}             # required for io1 and io2
+throughput=${EBS_THROUGHPUT:-} # MiB/s, for gp3
+mount=${EBS_MOUNT_DIR:-/run/weir/volumes}/$id
+
+# A call waits for a third of --volumes-timeout, so that a detach and an attach together end before the controller
+# replaces a recoverer.
+timeout=${WEIR_VOLUMES_TIMEOUT_SECONDS:-180}
+attach_wait=$((timeout / 3))
+detach_wait=${EBS_DETACH_WAIT:-$((timeout / 3))}
+force_after=${EBS_FORCE_AFTER:-$((detach_wait / 3))} # seconds that the holder gets to release a volume
 
 say() { echo "$*" >&2; }
 again() { say "$*"; exit 75; }
 fail() { say "$*"; exit 1; }
 
 imds() {
-	local token
-	token=$(curl -sf -m 5 -X PUT -H 'X-aws-ec2-metadata-token-ttl-seconds: 60' http://169.254.169.254/latest/api/token) &&
-		curl -sf -m 5 -H "X-aws-ec2-metadata-token: $token" "http://169.254.169.254/latest/meta-data/$1"
+	local token url=${AWS_EC2_METADATA_SERVICE_ENDPOINT:-http://169.254.169.254}
+	token=$(curl -sf -m 5 -X PUT -H 'X-aws-ec2-metadata-token-ttl-seconds: 60' "${url%/}/latest/api/token") &&
+		curl -sf -m 5 -H "X-aws-ec2-metadata-token: $token" "${url%/}/latest/meta-data/$1"
 }
 here=$(imds instance-id) || again "the instance metadata service did not respond"
 zone=$(imds placement/availability-zone) || again "the instance metadata service did not respond"
 export AWS_DEFAULT_REGION=${AWS_DEFAULT_REGION:-$(imds placement/region)}
 
-# One line: volume id, state, Multi-Attach, whether it has its file system, and of an attachment the instance and its
-# state. Nothing: no volume. What it tells may be some seconds old: that a volume is here only counts together with its
-# device, and what must not be wrong, that nobody else has it, attach-volume decides by itself: it refuses.
-describe() {
-	aws ec2 describe-volumes --output text \
-		--filters "Name=tag:weir-volume,Values=$id" "Name=tag:weir-cluster,Values=$WEIR_CLUSTER_ID" \
-		--query 'Volumes[?State!=`deleting` && State!=`deleted`].[VolumeId,State,MultiAttachEnabled,Tags[?Key==`weir-formatted`]|[0].Value,Attachments[0].InstanceId,Attachments[0].State]' ||
-		again "describe-volumes did not respond"
+# Runs an EC2 command. Returns 75 if a retry may succeed, and 1 if EC2 rejected the request for good.
+ec2() {
+	local error code
+	{ error=$(aws ec2 "$@" 2>&1 >&3); } 3>&1 && return
+	say "$1: $error"
+	[[ $error =~ An\ error\ occurred\ \(([A-Za-z.]+)\) ]] || return 75 # no response from EC2
+	code=${BASH_REMATCH[1]}
+	case $code in
+	AttachmentLimitExceeded | ExpiredToken | IdempotentParameterMismatch | IncorrectInstanceState | IncorrectState | \
+		InvalidAttachment.NotFound | InvalidInstanceID.NotFound | InvalidVolume.NotFound | RequestExpired | \
+		RequestLimitExceeded | Throttling | VolumeInUse) return 75 ;;
+	Internal* | ServerInternal | Insufficient*Capacity | *Unavailable) return 75 ;; # server errors
+	InvalidParameterValue) [ "$1" != attach-volume ] || return 75 ;;                # the device name was taken meanwhile
+	esac
+	return 1
 }
+
+# Reads the volume into variables, which are all empty if there is none. The response may be some seconds old. Fencing does
+# not depend on it: attach-volume refuses a volume that is in use, and an attachment counts only together with its device.
 look() {
 	local lines
-	lines=$(describe) || exit $?
-	[ "$(grep -c . <<<"$lines")" -le 1 ] || fail "multiple volumes have the tag weir-volume=$id: $lines"
-	read -r volume state multi formatted holder attachment <<<"$lines" # an empty line, of no volume, empties them all
-	[ "${multi:-False}" != True ] || fail "$volume has Multi-Attach enabled, so detaching cannot fence the old writer"
+	lines=$(ec2 describe-volumes --output text \
+		--filters "Name=tag:weir-volume,Values=$id" "Name=tag:weir-cluster,Values=$WEIR_CLUSTER_ID" \
+		--query 'Volumes[?State!=`deleting` && State!=`deleted`].[VolumeId,State,AvailabilityZone,MultiAttachEnabled,Tags[?Key==`weir-formatted`]|[0].Value,Attachments[0].InstanceId,Attachments[0].State,Attachments[0].Device,Attachments[0].DeleteOnTermination]') ||
+		exit $?
+	[[ $lines != *$'\n'* ]] || fail "multiple volumes have the tag weir-volume=$id: $lines"
+	read -r volume state volume_zone multi formatted holder attachment name ephemeral <<<"$lines"
+	[ "$holder" != None ] && [ "$attachment" != detached ] || holder=
+	[ "$multi" != True ] || fail "$volume has Multi-Attach enabled, so detaching cannot fence the old writer"
+}
+
+# describe-volumes can omit a volume that was just created.
+look_existing() {
+	look
+	[ -n "$volume" ] || again "no volume has the tag weir-volume=$id; it is not visible yet, or was deleted"
+}
+
+check_zone() {
+	[ "$volume_zone" = "$zone" ] || fail "$volume is in $volume_zone but this instance is in $zone; start a broker in $volume_zone"
+}
+
+check_usable() {
+	[ "$state" != error ] || fail "$volume is in state error: EBS could not create it or has lost it"
+	check_zone
 }
 
 # The device of a volume is found by its serial number: the name that attach-volume was given is not the kernel's.
 device() {
-	local link=/dev/disk/by-id/nvme-Amazon_Elastic_Block_Store_${volume/-/}
-	[ -b "$link" ] && readlink -f "$link"
+	local path serial
+	while read -r path serial; do
+		[ "$serial" != "${volume/-/}" ] || { echo "$path"; return; }
+	done < <(lsblk --nodeps --noheadings --paths --output NAME,SERIAL)
+	return 1
 }
 
+mounted() { findmnt --noheadings --output SOURCE --mountpoint "$mount"; }
+
 unmount() {
-	! findmnt -n "$mount" >/dev/null || umount "$mount" || again "$mount is still in use"
+	! mounted >/dev/null || umount "$mount" || again "$mount is still in use"
+}
+
+# Prints the smallest valid size in GiB for a WAL of $1 bytes. The index and the file system take an eighth and 256 MiB.
+size_gib() {
+	local gib=$((($1 + $1 / 8 + (256 << 20) + (1 << 30) - 1) >> 30)) min=1 for_iops=0
+	case $type in
+	gp3) ((${iops:-0} <= 3000)) || for_iops=$(((iops + 499) / 500)) ;;
+	io1) min=4 for_iops=$(((iops + 49) / 50)) ;;
+	io2) min=4 for_iops=$(((iops + 499) / 500)) ;;
+	st1 | sc1) min=125 ;;
+	esac
+	((gib >= min)) || gib=$min
+	echo $((gib > for_iops ? gib : for_iops))
 }
 
 create() {
+	[[ $iops$throughput =~ ^[0-9]*$ ]] || fail "EBS_IOPS and EBS_THROUGHPUT must be whole numbers"
+	[[ $type != io* || -n $iops ]] || fail "EBS_TYPE=$type requires EBS_IOPS"
+	[[ $type == gp3* || -z $throughput ]] || fail "EBS_THROUGHPUT applies only to gp3"
 	look
-	if [ -z "${volume:-}" ]; then
-		# A ring, its index and its fence word, and what the file system takes: an eighth and 256 MiB, in GiB, rounded up.
-		local gib=$((($1 + $1 / 8 + (256 << 20) + (1 << 30) - 1) >> 30))
-		# The client token makes a repeated call answer with the same volume instead of making a second one.
-		aws ec2 create-volume --availability-zone "$zone" --size "$gib" --volume-type "$type" --encrypted \
-			--client-token "$id" --tag-specifications \
+	if [ -z "$volume" ]; then
+		# The client token makes a repeated call return the same volume.
+		state=$(ec2 create-volume --availability-zone "$zone" --size "$(size_gib "$1")" --volume-type "$type" --encrypted \
+			${iops:+--iops "$iops"} ${throughput:+--throughput "$throughput"} --client-token "$id" --tag-specifications \
 			"ResourceType=volume,Tags=[{Key=weir-volume,Value=$id},{Key=weir-cluster,Value=$WEIR_CLUSTER_ID}]" \
-			>/dev/null || again "create-volume failed"
-		again "the volume is being created" # and is looked at by the next call: describe-volumes may lag behind
+			--output text --query State) || exit $?
+		[[ $state != error && $state != delet* ]] ||
+			fail "the new volume is in state $state; check that this role may use the default EBS encryption key"
+		again "the volume is being created"
 	fi
-	case $state in
-	creating) again "$volume is being created" ;;
-	esac
+	[ "$state" != creating ] || again "$volume is being created"
+	check_usable
 }
 
-# Returns only when nobody has the volume. An instance that is terminated lets go by itself. One that is stopped keeps
-# the volume until it is detached; one that lives is asked first, and forced if it does not answer, because whoever calls
-# this has metadata's word that its holder is fenced. Forcing loses what the holder has not synced: nobody was told that
-# it was durable. "available" is the confirmation: from then on the instance can do no I/O on it.
+# Returns only when no instance has the volume; call look first. A terminated instance releases it by itself. Any other is
+# asked first and then forced, because the caller knows from metadata that the holder is fenced. Forcing loses only unsynced
+# writes, which were never acknowledged.
+release() {
+	local from=$holder begun=$SECONDS forced= flag status
+	while [ -n "$holder" ] || [[ $state != available && $state != error ]]; do
+		[ -z "$holder" ] || [ "$holder" = "${from:=$holder}" ] || again "$volume moved from $from to $holder during the detach"
+		flag=--no-force status=0
+		((SECONDS - begun < force_after)) || flag=--force
+		if [[ -n $holder && -z $forced && ($flag == --force || $attachment == attached) ]]; then
+			say "detaching $volume from $holder with $flag"
+			ec2 detach-volume --volume-id "$volume" --instance-id "$holder" "$flag" >/dev/null || status=$?
+			((status != 1)) || exit 1
+			[[ $flag != --force || $status != 0 ]] || forced=yes
+		fi
+		((SECONDS < detach_wait)) || again "$volume is still $state, $attachment at ${holder:-no instance}"
+		sleep 2
+		look_existing
+	done
+}
+
 detach() {
 	unmount
-	local begun=$SECONDS forced= from=
-	while look && [ -n "${volume:-}" ] && [ "$state" != available ]; do
-		# It was taken from that one, and somebody has attached it since: weir says anew whether this is to go on.
-		from=${from:-$holder}
-		[ "$holder" = "$from" ] || again "$volume moved from $from to $holder during the detach"
-		[ "$state" = in-use ] || again "$volume is $state"
-		if [ "$attachment" = attached ] || [ "$attachment" = busy ] || [ "$attachment" = detaching ]; then
-			if ((SECONDS - begun >= force_after)) && [ -z "$forced" ]; then
-				say "force-detaching $volume from $holder"
-				if aws ec2 detach-volume --volume-id "$volume" --instance-id "$holder" --force >/dev/null; then
-					forced=yes
-				else
-					say "detach-volume --force failed; retrying"
-				fi
-			elif [ "$attachment" = attached ] && [ -z "$forced" ]; then
-				aws ec2 detach-volume --volume-id "$volume" --instance-id "$holder" >/dev/null ||
-					say "detach-volume failed; retrying"
-			fi
-		fi # while it is still attaching, it is waited for: a detach would be refused
-		((SECONDS - begun < detach_wait)) || again "$volume is still $attachment at $holder"
-		sleep 2
+	look_existing
+	check_zone # a volume in another zone cannot be used here, so it stays where it is
+	release
+}
+
+# Returns when the volume is attached here and will outlive this instance, with its device in $dev.
+attach_here() {
+	local free
+	while look_existing; do
+		check_usable
+		# weir calls detach, if metadata still says that the volume is to be here, and then this again.
+		[ -z "$holder" ] || [ "$holder" = "$here" ] || again "$volume is $attachment at $holder"
+		if [ -z "$holder" ] && [ "$state" = available ]; then
+			free=$(free_name) || exit $?
+			ec2 attach-volume --volume-id "$volume" --instance-id "$here" --device "$free" >/dev/null || exit $?
+		elif [ "$attachment" = attached ] && [ "$ephemeral" = True ]; then
+			ec2 modify-instance-attribute --instance-id "$here" --block-device-mappings \
+				"DeviceName=$name,Ebs={VolumeId=$volume,DeleteOnTermination=false}" >/dev/null || exit $?
+		elif [ "$attachment" = attached ] && dev=$(device); then
+			return
+		fi
+		((SECONDS < attach_wait)) || again "$volume is not attached here yet: $state, $attachment at ${holder:-no instance}"
+		sleep 1
 	done
-	[ -n "${volume:-}" ] || fail "volume $id not found"
 }
 
 attach() {
-	look
-	[ -n "${volume:-}" ] || fail "volume $id not found"
-	# weir calls detach, if metadata still says that the volume is to be here, and then this again.
-	[ "$state" != in-use ] || [ "$holder" = "$here" ] || again "$volume is $attachment at $holder"
-	if [ "$state" = available ]; then
-		aws ec2 attach-volume --volume-id "$volume" --instance-id "$here" --device "$(free_name)" >/dev/null ||
-			again "attach-volume failed"
-	fi
-	local begun=$SECONDS
-	until look && [ "${holder:-}" = "$here" ] && [ "${attachment:-}" = attached ] && dev=$(device); do
-		((SECONDS - begun < 60)) || again "$volume is not attached here yet: $state, ${attachment:-} at ${holder:-no instance}"
-		sleep 1
-	done
-	if findmnt -n "$mount" >/dev/null; then
-		# A mount of the device that a detach took away may be left over: its I/O fails, and the device has come again.
-		[ "$(findmnt -n -o SOURCE "$mount")" = "$dev" ] && touch "$mount/.weir" 2>/dev/null && { echo "$mount"; return; }
-		umount -l "$mount" || again "stale mount $mount is still in use"
-	fi
-	mkdir -p "$mount"
-	# Only a volume that never had a file system gets one: what cannot be read is damage, and is left as it is.
+	attach_here
+	# Only a volume that never had a file system gets one: what cannot be read is corrupt, and is left as it is.
 	if [ "$formatted" != yes ]; then
 		local known=0
-		blkid -p "$dev" >/dev/null || known=$?
+		blkid --probe "$dev" >/dev/null || known=$?
 		case $known in
 		0) ;;
 		2) mkfs.xfs -q "$dev" ;;
 		*) fail "blkid cannot identify the contents of $dev" ;;
 		esac
-		aws ec2 create-tags --resources "$volume" --tags Key=weir-formatted,Value=yes || again "create-tags failed"
+		ec2 create-tags --resources "$volume" --tags Key=weir-formatted,Value=yes >/dev/null || exit $?
 	fi
+	local source
+	if source=$(mounted); then
+		# A forced detach leaves a dead mount behind, whose I/O fails.
+		[ "$source" = "$dev" ] && dd if=/dev/null of="$mount/.weir" conv=fsync 2>/dev/null && { echo "$mount"; return; }
+		umount --lazy "$mount" || again "stale mount $mount is still in use"
+	fi
+	mkdir -p "$mount"
 	# The journal is replayed here: the detach was confirmed above, so that nobody else writes to the device. nouuid is for
 	# a copy from a snapshot. norecovery would need ro, and would hide what was synced and is still in the journal only.
 	mount -t xfs -o nouuid,noatime "$dev" "$mount" || again "$dev cannot be mounted"
-	touch "$mount/.weir"
 	echo "$mount"
 }
 
 # A device name that this instance does not use. EC2 wants one, and the kernel does not follow it.
 free_name() {
 	local used letter
-	used=$(aws ec2 describe-volumes --output text --filters "Name=attachment.instance-id,Values=$here" \
-		--query 'Volumes[].Attachments[].Device') || again "describe-volumes did not respond"
+	used=$(ec2 describe-volumes --output text --filters "Name=attachment.instance-id,Values=$here" \
+		--query 'Volumes[].Attachments[].Device') || exit $?
 	for letter in {f..z}; do
-		grep -qw "/dev/sd$letter" <<<"$used" || { echo "/dev/sd$letter"; return; }
+		[[ $used == *"/dev/sd$letter"* ]] || { echo "/dev/sd$letter"; return; }
 	done
-	fail "this instance has no device name left"
+	again "this instance uses every device name from /dev/sdf to /dev/sdz"
 }
 
 delete() {
+	unmount
 	look
-	[ -n "${volume:-}" ] || return 0 # it is gone: weir may ask for that often
-	detach
-	aws ec2 delete-volume --volume-id "$volume" || again "delete-volume failed"
+	[ -n "$volume" ] || { sleep 1; look; } # one stale response must not leak the volume
+	if [ -n "$volume" ]; then
+		release
+		ec2 delete-volume --volume-id "$volume" >/dev/null || exit $?
+	fi
 	[ ! -d "$mount" ] || rmdir "$mount" || say "could not remove $mount; it contains no weir data"
 }
 
