@@ -25,6 +25,7 @@ type endpoint struct {
 	untold   int    // bytes read here of which the peer was not told
 	last     host.Time
 	busy     host.Time // when the last byte written leaves this machine
+	queued   []parcel  // waiting for a machine's bandwidth, in order
 	outbox   []parcel  // on the way, in order
 	stuck    uint64    // which stall of the fabric holds the outbox; 0 = none
 	hangs    bool      // nobody will ever accept it: fault.AcceptHang
@@ -68,8 +69,8 @@ type parcel struct {
 	fire    func()
 }
 
-// send puts something on the way to the peer, behind everything sent before.
-func (e *endpoint) send(p parcel) {
+// depart puts something on the link to the peer, behind everything sent before.
+func (e *endpoint) depart(p parcel) {
 	w := e.inc.w
 	e.busy = max(e.busy, w.now) + host.Time(int64(len(p.bytes))*1_000_000_000/e.out.bandwidth(w.cfg.Net.Bandwidth))
 	e.last = max(e.busy+w.trip(e.out), e.last)

@@ -40,6 +40,11 @@
 // Run are given. A machine's own clock begins anywhere at each boot and may drift; deadlines and sleeps
 // are on it.
 //
+// # Bandwidth
+//
+// Each connection and store call has its own rate. Machine.SetBandwidth adds a limit that all of a machine's traffic
+// shares; a world that never calls it draws and hashes nothing for it.
+//
 // # Faults
 //
 // A fault strikes at an opportunity: a call, a message, a crash, a boot. Every opportunity is counted by target and

@@ -31,6 +31,8 @@ type Machine struct {
 	paused     bool
 	frozen     []*task // runnable tasks of a paused machine
 
+	egress, ingress channel
+
 	calls uint64 // I/O calls so far, in all incarnations
 	crash crashPlan
 	loop  crashLoop
