@@ -12,10 +12,13 @@ import (
 type uploadSettings struct {
 	bandwidth   byteSize // per second; 0 = unlimited
 	concurrency int
+	size        byteSize // 0 = the default
 }
 
 const (
 	uploadConcurrencyMax = 64
+	uploadSizeMin        = 1 << 20
+	uploadSizeMax        = 1 << 30
 	bandwidthMin         = 1 << 20
 	// objectWALBandwidthMin lets all PUTs of an object WAL finish before the broker is fenced for a stalled WAL.
 	objectWALBandwidthMin = 32 << 20
@@ -23,6 +26,8 @@ const (
 
 func (s *uploadSettings) flags(f *pflag.FlagSet) {
 	f.IntVar(&s.concurrency, "upload-concurrency", 4, "maximum number of uploads in flight")
+	f.Var(&s.size, "upload-size", "upload as soon as this many bytes are pending; at most an eighth of --wal-size "+
+		"(default: 64MiB)")
 	f.Var(&s.bandwidth, "bandwidth", "bytes per second shared, in priority order, by tail fetches, uploads, "+
 		"catch-up reads and background work (default: unlimited)")
 }
@@ -41,5 +46,19 @@ func (s *uploadSettings) apply(cfg *node.Config) error {
 		return fmt.Errorf("--upload-concurrency %d: must be between 1 and %d", s.concurrency, uploadConcurrencyMax)
 	}
 	cfg.Bandwidth, cfg.UploadConcurrency = int64(s.bandwidth), s.concurrency
+	return s.applySize(cfg)
+}
+
+func (s *uploadSettings) applySize(cfg *node.Config) error {
+	switch size := int64(s.size); {
+	case size == 0:
+	case size < uploadSizeMin || size > uploadSizeMax:
+		return fmt.Errorf("--upload-size %s: must be between %s and %s", s.size, byteSize(uploadSizeMin),
+			byteSize(uploadSizeMax))
+	case size > cfg.WALCapacity/8:
+		return fmt.Errorf("--upload-size %s needs a --wal-size of at least %s", s.size, 8*s.size)
+	default:
+		cfg.UploadBytes, cfg.ObjectBytes = size, max(cfg.ObjectBytes, size)
+	}
 	return nil
 }
