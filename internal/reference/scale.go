@@ -1,0 +1,49 @@
+package reference
+
+import (
+	"bytes"
+	"encoding/binary"
+
+	"github.com/weirmq/weir/check"
+)
+
+const (
+	mib = 1 << 20
+
+	// Each batch has one record, whose value is marker, a check.Value and zeros.
+	batchBytes = 128
+	valueBytes = 59
+	marker     = "\xf7weirDAY"
+)
+
+// byteScale is the number of real bytes that one byte of a batch stands for. Brokers measure traffic and pending
+// uploads in batch bytes, so their settings are divided by it.
+type byteScale int64
+
+// recordBytes returns the message bytes that one record stands for.
+func (s byteScale) recordBytes() int64 { return batchBytes * int64(s) }
+
+// down converts a real size or rate to a setting of a node.
+func (s byteScale) down(size float64) int64 { return max(1, int64(size/float64(s))) }
+
+// frames converts a real size of the WAL or its buffers. A WAL frame is padded to 4 KiB and usually holds one record,
+// so the result has a frame for each record that fits at full scale.
+func (s byteScale) frames(size int64) int64 { return size / s.recordBytes() * 4096 }
+
+// realSize returns the size of p with every record value at full scale and all other bytes as they are.
+func (s byteScale) realSize(p []byte) int64 {
+	return int64(len(p)) + int64(bytes.Count(p, []byte(marker)))*(s.recordBytes()-valueBytes)
+}
+
+func encodeValue(v check.Value) (p [valueBytes]byte) {
+	binary.BigEndian.PutUint64(p[copy(p[:], marker):], uint64(v))
+	return p
+}
+
+func decodeValue(p []byte) (v check.Value, ok bool) {
+	if len(p) != valueBytes {
+		return 0, false
+	}
+	v = check.Value(binary.BigEndian.Uint64(p[len(marker):]))
+	return v, encodeValue(v) == [valueBytes]byte(p)
+}
