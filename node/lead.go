@@ -25,6 +25,7 @@ var leaderJobs = []struct {
 }{
 	{"node.drive", needsCluster, (*Node).runDrive},
 	{"node.monitor", needsCluster, (*Node).runMonitor},
+	{"node.balance", needsCluster, (*Node).runBalancer},
 	{"node.scale", needsCluster, (*Node).runScaler},
 	{"node.collect", needsStore, (*Node).runCollector},
 	{"node.backup", needsStore, (*Node).runBackups},

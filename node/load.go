@@ -6,6 +6,7 @@ import (
 
 	"github.com/weirmq/weir/controller/api"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/balance"
 	"github.com/weirmq/weir/internal/load"
 	"github.com/weirmq/weir/rpc"
 )
@@ -18,6 +19,8 @@ func (n *Node) registerLoad() {
 	if n.has(rpc.RoleController) {
 		n.monitor = load.NewMonitor(n.h)
 		n.loads = n.monitor
+		n.balancer = balance.New(n.h, n.cfg.Balance, n.cfg.Scale.Target)
+		n.server.Handle(rpc.Endpoint{Method: api.Explain, Name: "node.explain", Handler: n.serveExplain, Concurrency: 2})
 	}
 }
 

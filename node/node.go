@@ -11,6 +11,7 @@ import (
 	"github.com/weirmq/weir/controller"
 	"github.com/weirmq/weir/controller/remote"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/balance"
 	"github.com/weirmq/weir/internal/load"
 	"github.com/weirmq/weir/internal/probe"
 	"github.com/weirmq/weir/metadata"
@@ -55,9 +56,10 @@ type Node struct {
 	client *remote.Client // nil without a broker
 	rumours
 
-	monitor *load.Monitor // nil without a controller
-	loads   load.Source
-	scaler  scalerState
+	monitor  *load.Monitor // nil without a controller
+	loads    load.Source
+	balancer *balance.Balancer
+	scaler   scalerState
 }
 
 // ErrInUse is returned when another process has the data directory.

@@ -50,7 +50,7 @@ LEASE (time remaining). GOSSIP is advisory.
 	}
 	status.Flags().StringVar(&addr, "cluster", "127.0.0.1:9192", "--cluster-listen address of any controller")
 	status.Flags().BoolVar(&asJSON, "json", false, "print JSON")
-	cmd.AddCommand(status, clusterRemoveCommand(), clusterUpgradeCommand())
+	cmd.AddCommand(status, clusterRemoveCommand(), clusterUpgradeCommand(), clusterExplainCommand(), clusterUnpinCommand())
 	return cmd
 }
 

@@ -4,20 +4,13 @@ import (
 	"errors"
 	"fmt"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/weirmq/weir/controller/api"
-	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/rpc"
 )
-
-// upgradeWait bounds the search for the controller leader, and each request to it.
-const upgradeWait = 15 * time.Second
-
-var errNoLeader = errors.New("no controller leader; check the quorum with weir cluster status")
 
 func clusterUpgradeCommand() *cobra.Command {
 	var addr string
@@ -31,8 +24,11 @@ Otherwise the command names the nodes that do not, and changes nothing.
 This cannot be undone: older releases can no longer join the cluster or read its data.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			before, err := withControllers(func(sc *host.Scope, h host.Host) (uint32, error) {
-				return upgradeCluster(sc, h, addr)
+			var before uint32
+			err := withLeader(addr, func(view *clusterView, call leaderCall) error {
+				before = view.Level
+				_, err := call(api.Upgrade, api.UpgradeRequest{Level: uint32(metadata.LevelNewest)}.Encode())
+				return explainUpgrade(err, view)
 			})
 			if err != nil {
 				return fmt.Errorf("raise the feature level to %d: %w", metadata.LevelNewest, err)
@@ -47,37 +43,6 @@ This cannot be undone: older releases can no longer join the cluster or read its
 	}
 	cmd.Flags().StringVar(&addr, "cluster", "127.0.0.1:9192", "--cluster-listen address of any controller")
 	return cmd
-}
-
-// upgradeCluster raises the feature level, waiting out an election, and returns the previous level.
-func upgradeCluster(sc *host.Scope, h host.Host, addr string) (uint32, error) {
-	for until := h.Now().Add(upgradeWait); ; {
-		before, err := tryUpgrade(sc, h, addr)
-		if !errors.Is(err, errNoLeader) || h.Now() >= until {
-			return before, err
-		}
-		if err := h.Sleep(sc, 500*time.Millisecond); err != nil {
-			return 0, err
-		}
-	}
-}
-
-func tryUpgrade(sc *host.Scope, h host.Host, addr string) (uint32, error) {
-	first, answers, err := askAll(sc, h, addr)
-	if err != nil {
-		return 0, err
-	}
-	view := viewOf(first, answers)
-	pool := rpc.NewPool(sc, h, rpc.PoolConfig{Identity: rpc.Identity{Cluster: first.Cluster, Node: -1}})
-	for _, a := range answers {
-		if a == nil || !a.Leads || a.Leader.Term != view.Term {
-			continue
-		}
-		request := api.UpgradeRequest{Level: uint32(metadata.LevelNewest)}
-		_, err := pool.Call(sc, a.Self.Addr, api.Upgrade, request.Encode(), upgradeWait)
-		return view.Level, explainUpgrade(err, view)
-	}
-	return 0, errNoLeader
 }
 
 // explainUpgrade turns the error of an Upgrade request into one that tells the operator what to do.

@@ -19,7 +19,9 @@ func topicMove(addr *string) *cobra.Command {
 		Short: "Move a partition to another broker",
 		Long: `Move a partition to another broker, even under load, and wait until metadata shows the new leader.
 No records are copied: the old leader hands over the log end offset and partition state, then finishes
-its pending uploads.`,
+its pending uploads.
+
+The partition is pinned to the broker: the balancer leaves it there until weir cluster unpin.`,
 		Args: cobra.ExactArgs(3),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			partition, err := strconv.ParseInt(args[1], 10, 32)
