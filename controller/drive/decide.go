@@ -13,7 +13,7 @@ import (
 type Config struct {
 	// Commands is the most that one plan has; 0 = 256.
 	Commands int
-	// Moves and MovesOfOne bound the moves that living owners have under way, in all and from one; 0 = 32 and 8.
+	// Moves and MovesOfOne bound the moves that living owners have under way, in all and from one; 0 = 256 and 64.
 	Moves, MovesOfOne int
 	// MoveDeadline is how long a living owner has to end a move; 0 = 10 s.
 	MoveDeadline time.Duration
@@ -29,7 +29,7 @@ type Config struct {
 
 func (c *Config) fill() {
 	c.Commands = cmp.Or(c.Commands, 256)
-	c.Moves, c.MovesOfOne = cmp.Or(c.Moves, 32), cmp.Or(c.MovesOfOne, 8)
+	c.Moves, c.MovesOfOne = cmp.Or(c.Moves, 256), cmp.Or(c.MovesOfOne, movesInTurn)
 	c.MoveDeadline = cmp.Or(c.MoveDeadline, 10*time.Second)
 	c.OwedDeadline = cmp.Or(c.OwedDeadline, 5*time.Minute)
 	c.RecoverDeadline = cmp.Or(c.RecoverDeadline, 2*time.Minute)
@@ -64,6 +64,8 @@ type Decider struct {
 	moves    map[moveKey]host.Time // when a move was first seen
 	debts    debts
 	stuck    map[metadata.UUID]*recovery // WALs that others recover
+	drains   []*drain
+	spread   spread
 
 	signs Signs
 }
@@ -97,6 +99,7 @@ func (d *Decider) Decide(now host.Time, s *metadata.State) Plan {
 			delete(d.rests, x)
 		}
 	}
+	d.spread.expire(d.clock, d.cfg.Tick)
 	p := &planner{d: d, now: d.clock, s: s}
 	p.late() // first: who is suspected now is nobody's target
 	p.hall = newHall(s, d)

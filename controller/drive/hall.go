@@ -11,23 +11,23 @@ import (
 // hall is the seats, with what this plan and the moves under way give them already.
 type hall struct {
 	s        *metadata.State
-	signs    Signs
 	epochs   map[int32]int64 // of the seats
 	list     []metadata.Seat // by id
 	given    map[int32]int   // partitions that are on their way
-	topics   map[metadata.UUID][]metadata.Seat
+	moves    []metadata.Move
+	spread   *spread
 	recovers map[int32]int // WALs of others, by who recovers them
 }
 
 func newHall(s *metadata.State, d *Decider) *hall {
 	h := &hall{
-		s: s, signs: d.signs, epochs: map[int32]int64{}, given: map[int32]int{},
-		topics: map[metadata.UUID][]metadata.Seat{}, recovers: map[int32]int{},
+		s: s, epochs: map[int32]int64{}, given: map[int32]int{},
+		moves: s.Moves(), spread: &d.spread, recovers: map[int32]int{},
 	}
 	for _, x := range s.Seats() {
 		b, _ := s.Broker(x.Broker)
 		if !d.suspects[Epoch{b.ID, b.Epoch}] {
-			h.epochs[b.ID] = b.Epoch
+			h.epochs[b.ID], x.Load = b.Epoch, d.signs.Load(b.ID, b.Epoch)
 			h.list = append(h.list, x)
 		}
 	}
@@ -36,9 +36,9 @@ func newHall(s *metadata.State, d *Decider) *hall {
 			h.recovers[w.Holder]++
 		}
 	}
-	for _, m := range s.Moves() {
+	for _, m := range h.moves {
 		if !m.Nobody {
-			h.sit(m.Topic, m.To)
+			h.given[m.To]++
 		}
 	}
 	return h
@@ -75,39 +75,16 @@ func (h *hall) recoverer(w metadata.WAL, but map[int32]bool) (Epoch, bool) {
 
 // place takes the seat for one more partition of a topic.
 func (h *hall) place(topic metadata.UUID) (int32, bool) {
-	seats := slices.Clone(h.seats(topic))
+	seats, counts := slices.Clone(h.list), h.spread.of(h.s, topic, h.moves)
 	for i := range seats {
+		seats[i].Topic = counts[seats[i].Broker]
 		seats[i].Open += h.given[seats[i].Broker]
 	}
 	to := metadata.Place(h.s.Serving(seats), 1)
 	if to == nil {
 		return 0, false
 	}
-	h.sit(topic, to[0])
+	h.given[to[0]]++
+	counts[to[0]]++
 	return to[0], true
-}
-
-// sit counts a partition that is on its way to a broker.
-func (h *hall) sit(topic metadata.UUID, to int32) {
-	h.given[to]++
-	for i, x := range h.seats(topic) {
-		if x.Broker == to {
-			h.topics[topic][i].Topic++
-		}
-	}
-}
-
-// seats returns the seats with the partitions of a topic counted.
-func (h *hall) seats(topic metadata.UUID) []metadata.Seat {
-	list, known := h.topics[topic]
-	if !known {
-		for _, x := range h.s.SeatsFor(topic) {
-			if epoch, free := h.epochs[x.Broker]; free {
-				x.Load = h.signs.Load(x.Broker, epoch)
-				list = append(list, x)
-			}
-		}
-		h.topics[topic] = list
-	}
-	return list
 }

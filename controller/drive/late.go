@@ -6,7 +6,6 @@ import (
 
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/metadata"
-	"github.com/weirmq/weir/metadata/metadatapb"
 )
 
 // moveKey names a move: a stream has one at a time.
@@ -61,63 +60,4 @@ func (p *planner) sealsInStore(m metadata.Move) bool {
 	}
 	w, _ := p.s.WAL(st.Ranges[len(st.Ranges)-1].WAL)
 	return w.OfObjects()
-}
-
-// drains begins moves of what draining brokers own, a few at a time.
-func (p *planner) drains() {
-	draining := p.s.Draining()
-	if len(draining) == 0 {
-		return
-	}
-	under := map[int32]int{}
-	all := 0
-	for _, m := range p.s.Moves() {
-		if m.Recovering { // it ends with the recovery, if a hole keeps it with an operator's word
-			continue
-		}
-		under[m.From]++
-		all++
-	}
-	var queues [][]metadata.Partition
-	for _, b := range draining {
-		list := p.leaving(b)
-		queues = append(queues, list[:min(len(list), max(0, p.d.cfg.MovesOfOne-under[b.ID]))])
-	}
-	for more := true; more; { // in turn, so that all of them get out
-		more = false
-		for i, q := range queues {
-			if len(q) == 0 {
-				continue
-			}
-			if all >= p.d.cfg.Moves || !p.room(subject{stream: q[0].Stream}) {
-				return
-			}
-			to, found := p.hall.place(q[0].Topic)
-			if !found {
-				return // it stays: its owner seals it in leaving
-			}
-			p.add(&metadatapb.BeginMove{Stream: q[0].Stream, LeaderEpoch: q[0].LeaderEpoch, To: &to})
-			queues[i], all, more = q[1:], all+1, true
-		}
-	}
-}
-
-// leaving returns the partitions that a broker owns, that no move was begun of, and that may move now.
-func (p *planner) leaving(b metadata.Broker) []metadata.Partition {
-	var list []metadata.Partition
-	for _, w := range p.s.WALs() {
-		if !w.Held || w.Holder != b.ID || w.HolderEpoch != b.Epoch {
-			continue
-		}
-		for _, r := range p.s.OpenOn(w.ID) {
-			x, known := p.s.PartitionOf(r.Stream)
-			if _, moves := p.s.Move(r.Stream); moves || !known || !x.Owned || x.Holed || x.Deleting {
-				continue
-			}
-			if p.room(subject{stream: r.Stream}) && p.s.OwedRanges(r.Stream) < metadata.MaxOwedRanges {
-				list = append(list, x)
-			}
-		}
-	}
-	return list
 }

@@ -32,6 +32,7 @@ var ErrDrain = errors.New("broker: not drained")
 type stays struct {
 	index   uint64
 	open    int // ranges that it owns, or has to seal for another
+	stuck   int // open ranges that cannot move, and do not count as open
 	owed    int // closed ranges that are not all in objects
 	targets int // brokers that can take partitions
 }
@@ -66,9 +67,29 @@ func (own *Storage) Drain(sc *host.Scope, until host.Time) error {
 				own.h.Log().Warn("failed to finish pending uploads before leaving", "error", err)
 			}
 		}
-		_, err := own.meta.Wait(sc, left.index, own.h.Now().Add(drainPoll))
+		err := own.awaitMoves(sc, left)
 		if sc.Err() != nil || err != nil && !errors.Is(err, host.ErrTimeout) {
 			return fmt.Errorf("%w: %v: %w", ErrDrain, left, err)
+		}
+	}
+}
+
+// awaitMoves waits for a metadata change that leaves no partition to move, for at most drainPoll. It spares the drain a
+// scan of all its partitions after each move.
+func (own *Storage) awaitMoves(sc *host.Scope, left stays) (err error) {
+	until := own.h.Now().Add(drainPoll)
+	for index := left.index; ; {
+		if index, err = own.meta.Wait(sc, index, until); err != nil {
+			return err
+		}
+		open := 0
+		own.meta.Read(func(s *metadata.State) {
+			for _, w := range s.HeldBy(own.member.NodeID, own.member.Epoch) {
+				open += w.OpenRanges
+			}
+		})
+		if open <= left.stuck || own.h.Now() >= until {
+			return nil
 		}
 	}
 }
@@ -88,6 +109,8 @@ func (own *Storage) stays() stays {
 			for _, r := range s.OpenOn(w.ID) {
 				if p, known := s.PartitionOf(r.Stream); known && !p.Holed && !p.Deleting {
 					x.open++
+				} else {
+					x.stuck++
 				}
 			}
 		}

@@ -1,0 +1,42 @@
+package drive
+
+import (
+	"time"
+
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/metadata"
+)
+
+// spread caches how many partitions of a topic each broker has or is about to get, because counting them visits the
+// whole topic. Placement adds its own decisions. Other changes show within a tick, which can only make the spread over
+// racks less even.
+type spread struct {
+	until  host.Time
+	counts map[metadata.UUID]map[int32]int // by topic and broker
+}
+
+// expire drops the counts if they are older than maxAge.
+func (c *spread) expire(now host.Time, maxAge time.Duration) {
+	if len(c.counts) == 0 || now >= c.until {
+		c.until, c.counts = now.Add(maxAge), map[metadata.UUID]map[int32]int{}
+	}
+}
+
+// of returns the counts of a topic, for the caller to update. moves are those in progress in s.
+func (c *spread) of(s *metadata.State, topic metadata.UUID, moves []metadata.Move) map[int32]int {
+	counts, known := c.counts[topic]
+	if known {
+		return counts
+	}
+	counts = map[int32]int{}
+	for _, seat := range s.SeatsFor(topic) {
+		counts[seat.Broker] = seat.Topic
+	}
+	for _, m := range moves {
+		if m.Topic == topic && !m.Nobody {
+			counts[m.To]++
+		}
+	}
+	c.counts[topic] = counts
+	return counts
+}
