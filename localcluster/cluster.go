@@ -17,7 +17,8 @@ type Cluster struct {
 	Net *Net
 
 	nodes     []*Node
-	processes []*process
+	processes []*process // of nodes
+	fleet     *brokerFleet
 	say       func(format string, args ...any)
 	changed   func()
 }
@@ -39,6 +40,7 @@ func New(spec Spec, say func(format string, args ...any)) (*Cluster, error) {
 		return nil, fmt.Errorf("write the configuration: %w", err)
 	}
 	c := &Cluster{Net: NewNet(), nodes: nodes, say: say, changed: func() {}}
+	c.fleet = newFleet(c, spec)
 	for _, n := range nodes {
 		if err := c.proxies(&spec, n); err != nil {
 			c.Net.Close()
@@ -55,30 +57,42 @@ func (c *Cluster) proxies(spec *Spec, n *Node) error {
 	if err == nil && spec.ClientProxies && n.Broker {
 		err = c.Net.Proxy(n.Kafka, n.kafkaBehind, Link{Clients, NodeEnd(n.ID)})
 	}
+	if err == nil && c.forwardsBootstrap(n) {
+		err = c.Net.listen(n.Kafka, c.fleet.bootstrapTarget, fixedLink(Link{Clients, "fleet"}))
+	}
 	if err == nil && n.store != "" {
 		err = c.Net.Proxy(n.store, spec.StoreAddr, Link{NodeEnd(n.ID), Store})
 	}
 	return err
 }
 
-// Nodes are the nodes in the order of their ids, which begin with 1.
+// forwardsBootstrap reports whether n's Kafka port is unused and leads to a fleet broker instead, so that clients have
+// a stable address.
+func (c *Cluster) forwardsBootstrap(n *Node) bool {
+	return n.ID == 1 && !n.Broker && c.fleet.spec.FleetMin > 0
+}
+
+// Nodes are the nodes in the order of their ids, which begin with 1. Fleet brokers are not among them.
 func (c *Cluster) Nodes() []*Node { return c.nodes }
 
-// Bootstrap are the Kafka addresses of all brokers.
+// Bootstrap are the Kafka addresses that stay valid while the cluster is up.
 func (c *Cluster) Bootstrap() []string {
 	var list []string
 	for _, n := range c.nodes {
-		if n.Broker {
+		if n.Broker || c.forwardsBootstrap(n) {
 			list = append(list, n.Kafka)
 		}
 	}
 	return list
 }
 
-// Status tells every node as it is now.
+// all returns the processes of the nodes, and then those of the fleet.
+func (c *Cluster) all() []*process { return slices.Concat(c.processes, c.fleet.processes()) }
+
+// Status tells every node as it is now, followed by the fleet brokers that are running.
 func (c *Cluster) Status() []Status {
 	var list []Status
-	for _, p := range c.processes {
+	for _, p := range c.all() {
 		list = append(list, p.status())
 	}
 	return list
@@ -93,27 +107,38 @@ func (c *Cluster) StartAll(ctx context.Context) error {
 	for i, n := range c.nodes {
 		wait.Go(func() {
 			if errs[i] = c.Start(ctx, n.ID); errs[i] == nil {
-				c.say("node %d is ready after %s", n.ID, c.took(n.ID))
+				c.say("node %d is ready after %s", n.ID, c.processes[i].readyAfter())
 			}
 		})
 	}
 	wait.Wait()
-	return errors.Join(errs...)
+	if err := errors.Join(errs...); err != nil {
+		return err
+	}
+	return c.fleet.start(ctx)
 }
 
-func (c *Cluster) took(id int) time.Duration {
-	p := c.processes[id-1]
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.took.Round(time.Millisecond)
+// find returns the process of a node or of a running fleet broker.
+func (c *Cluster) find(id int) (*process, error) {
+	valid := fmt.Sprintf("1 to %d", len(c.processes))
+	for _, p := range c.all() {
+		switch known := p.id(); {
+		case known == 0:
+		case known == id:
+			return p, nil
+		case p.node.instance != "":
+			valid += fmt.Sprintf(", %d", known)
+		}
+	}
+	return nil, fmt.Errorf("unknown node %d; valid ids are %s", id, valid)
 }
 
 // on runs an action on a node while no other one is under way on it.
 func (c *Cluster) on(id int, act func(*process) error) error {
-	if id < 1 || id > len(c.processes) {
-		return fmt.Errorf("unknown node %d; valid ids are 1 to %d", id, len(c.processes))
+	p, err := c.find(id)
+	if err != nil {
+		return err
 	}
-	p := c.processes[id-1]
 	p.action.Lock()
 	defer p.action.Unlock()
 	return act(p)
@@ -129,15 +154,27 @@ func (c *Cluster) Start(ctx context.Context, id int) error {
 
 // AwaitReady waits until a node that was launched is ready.
 func (c *Cluster) AwaitReady(ctx context.Context, id int) error {
-	return c.processes[id-1].awaitReady(ctx)
+	p, err := c.find(id)
+	if err != nil {
+		return err
+	}
+	return p.awaitReady(ctx)
 }
 
 // Gone waits until a node's process has ended.
-func (c *Cluster) Gone(ctx context.Context, id int) error { return c.processes[id-1].gone(ctx) }
+func (c *Cluster) Gone(ctx context.Context, id int) error {
+	if p, err := c.find(id); err == nil {
+		return p.gone(ctx)
+	}
+	return nil // a fleet broker is forgotten when it exits
+}
 
 // Launch starts a node that does not run, and waits for nothing.
 func (c *Cluster) Launch(id int) error {
 	return c.on(id, func(p *process) error {
+		if p.node.instance != "" {
+			return fmt.Errorf("node %d is a fleet broker; only the autoscaler starts those", id)
+		}
 		defer c.changed()
 		return p.launch(func(how string, asked bool) {
 			if asked {
@@ -214,6 +251,9 @@ func (c *Cluster) Notice(id int) error {
 func (c *Cluster) Ends(names ...string) error {
 	for _, name := range names {
 		n, err := strconv.Atoi(name)
+		if p, e := c.find(n); e == nil && p.node.instance != "" {
+			return fmt.Errorf("node %d is a fleet broker, whose links cannot be cut; pause it instead", n)
+		}
 		if name != Clients && name != Store && (err != nil || n < 1 || n > len(c.nodes)) {
 			return fmt.Errorf("invalid link endpoint %q; expected a node id from 1 to %d, %s or %s", name,
 				len(c.nodes), Clients, Store)
@@ -234,8 +274,9 @@ func (c *Cluster) Cut(from, to string, oneWay bool) {
 // SIGTERM in StopMax is killed. It returns how each has ended.
 func (c *Cluster) Down() []Status {
 	c.Net.Heal()
+	c.fleet.stop()
 	var first, rest []*process
-	for _, p := range c.processes {
+	for _, p := range c.all() {
 		if p.node.Controller {
 			rest = append(rest, p)
 		} else {
@@ -257,14 +298,15 @@ func (c *Cluster) Down() []Status {
 func (c *Cluster) end(p *process) {
 	_ = p.resume() // most are not paused
 	if p.signal(syscall.SIGTERM, "SIGTERM", Stopping) != nil {
-		return // it does not run
+		_ = p.gone(context.Background()) // it has exited, but its files may still be in use
+		return
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), StopMax)
 	defer cancel()
 	if p.gone(ctx) == nil {
 		return
 	}
-	c.say("node %d did not exit within %s; sending SIGKILL", p.node.ID, StopMax)
+	c.say("node %d did not exit within %s; sending SIGKILL", p.id(), StopMax)
 	if p.signal(syscall.SIGKILL, "kill -9", "") == nil {
 		_ = p.gone(context.Background()) // the kernel lets no process survive it
 	}
@@ -274,7 +316,7 @@ func (c *Cluster) end(p *process) {
 func (c *Cluster) Running() []int {
 	var ids []int
 	for _, s := range c.Status() {
-		if s.PID != 0 {
+		if s.PID != 0 && s.ID != 0 {
 			ids = append(ids, s.ID)
 		}
 	}

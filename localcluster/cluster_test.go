@@ -18,7 +18,7 @@ import (
 )
 
 // TestMain is also the node that the tests of processes run: it has a ready page, ends by SIGTERM, by a notice file,
-// and by itself when its configuration asks for that.
+// and by itself when its configuration, or a file named "broken" beside that, asks for it.
 func TestMain(m *testing.M) {
 	if len(os.Args) == 4 && os.Args[1] == "server" {
 		os.Exit(actNode(os.Args[3]))
@@ -40,6 +40,13 @@ func actNode(config string) int {
 		fmt.Fprintln(os.Stderr, "weir: --memory 0 is too little")
 		return 1
 	}
+	if _, err := os.Stat(filepath.Join(filepath.Dir(config), "broken")); err == nil {
+		fmt.Fprintln(os.Stderr, "weir: the disk is full")
+		return 1
+	}
+	if err := os.MkdirAll(filepath.Join(set["data"], "identity"), 0o755); err != nil {
+		return 3
+	}
 	signals := make(chan os.Signal, 1)
 	signal.Notify(signals, syscall.SIGTERM)
 	l, err := net.Listen("tcp", set["http"])
@@ -48,6 +55,12 @@ func actNode(config string) int {
 		return 1
 	}
 	go http.Serve(l, http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	if id := set["instance-id"]; id != "" { // its Kafka port tells who it is
+		go http.ListenAndServe(set["listen"], http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			fmt.Fprint(w, id)
+		}))
+	}
+	fmt.Printf("weir ready: kafka %s, cluster c, node %d, in 1ms\n", set["listen"], 1000+os.Getpid())
 	for {
 		select {
 		case <-signals:
@@ -236,7 +249,7 @@ func TestAConfigurationFileIsAsItWas(t *testing.T) {
 	}, s.settings(nodes[1], nodes))
 	require.Equal(t, "true", s.settings(nodes[0], nodes)["form"], "one node founds the cluster")
 	nodes[1].gossip = ""
-	require.NotContains(t, s.settings(nodes[1], nodes), "gossip-listen", "it is switched off")
+	require.Subset(t, s.settings(nodes[1], nodes), map[string]string{"gossip-listen": ""}, "it is switched off")
 	s.Set["volumes-exec"] = "/volumes.sh"
 	require.NotContains(t, s.settings(nodes[0], nodes), "volumes", "a program has them")
 }

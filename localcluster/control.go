@@ -33,6 +33,8 @@ type Report struct {
 	Nodes []Status `json:"nodes"`
 	Rules []string `json:"rules"` // of links, where something is held back
 	Ready bool     `json:"ready"` // the first start of all nodes has succeeded
+	// Bootstrap are the Kafka addresses that stay valid while the cluster is up.
+	Bootstrap []string `json:"bootstrap"`
 }
 
 // Control takes orders for a cluster on a socket in its folder.
@@ -79,6 +81,7 @@ func Serve(c *Cluster, dir string) (*Control, error) {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /status", s.status)
 	mux.HandleFunc("POST /order", s.order)
+	mux.HandleFunc("POST /fleet/{action}", s.serveFleet)
 	s.http = &http.Server{Handler: mux, ReadHeaderTimeout: 5 * time.Second}
 	go s.http.Serve(l)
 	c.OnChange(func() { _ = s.write() }) // a full disk must not end the nodes; `down` then finds fewer of them
@@ -124,7 +127,7 @@ func (s *Control) Close() error {
 }
 
 func (s *Control) status(w http.ResponseWriter, _ *http.Request) {
-	r := Report{Nodes: s.c.Status(), Rules: s.c.Net.Rules()}
+	r := Report{Nodes: s.c.Status(), Rules: s.c.Net.Rules(), Bootstrap: s.c.Bootstrap()}
 	select {
 	case <-s.ready:
 		r.Ready = true
@@ -211,7 +214,7 @@ func (s *Control) onNode(ctx context.Context, verb string, id int) (string, erro
 		if err != nil {
 			return "", err
 		}
-		return fmt.Sprintf("node %d is ready after %s", id, s.c.took(id)), nil
+		return fmt.Sprintf("node %d is ready after %s", id, s.c.processes[id-1].readyAfter()), nil
 	}
 	return "", fmt.Errorf("unknown command %q", verb)
 }
@@ -309,6 +312,9 @@ func EndLeftovers(state *State) (int, error) {
 	for i, n := range left {
 		if err := syscall.Kill(n.PID, syscall.SIGKILL); err != nil {
 			return i, fmt.Errorf("kill node %d, process %d: %w", n.ID, n.PID, err)
+		}
+		if n.Instance != "" {
+			_ = removeInstance(n.Data) // if this fails, the next start tries again
 		}
 	}
 	return len(left), nil

@@ -1,6 +1,7 @@
 package localcluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 	"os/exec"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -34,6 +36,8 @@ type process struct {
 	binary string
 	args   []string
 
+	assigned atomic.Int32 // node id of a fleet broker; 0 until it is ready
+
 	action sync.Mutex // held by an action from its beginning to its end
 
 	mu     sync.Mutex
@@ -47,12 +51,28 @@ type process struct {
 	took   time.Duration // from its start until it was ready
 }
 
+func (p *process) id() int { return cmp.Or(p.node.ID, int(p.assigned.Load())) }
+
+// serves reports whether the process is ready and was not asked to leave.
+func (p *process) serves() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.phase == Ready && p.asked == ""
+}
+
+// readyAfter is how long the last start took.
+func (p *process) readyAfter() time.Duration {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.took.Round(time.Millisecond)
+}
+
 // launch starts a process. said is called when it has ended.
 func (p *process) launch(said func(how string, asked bool)) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.phase != Absent && p.phase != Ended {
-		return fmt.Errorf("node %d is %s", p.node.ID, p.phase)
+		return fmt.Errorf("node %d is %s", p.id(), p.phase)
 	}
 	if err := os.Remove(p.node.NoticeFile); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
@@ -69,7 +89,7 @@ func (p *process) launch(said func(how string, asked bool)) error {
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // Ctrl-C is for us: we stop them in order
 	child, err := launch.Start(cmd)
 	if err != nil {
-		return errors.Join(fmt.Errorf("start node %d: %w", p.node.ID, err), log.Close())
+		return errors.Join(fmt.Errorf("start node %d: %w", p.id(), err), log.Close())
 	}
 	p.child, p.exited = child, make(chan struct{})
 	p.phase, p.how, p.asked, p.since = Starting, "", "", time.Now()
@@ -131,10 +151,10 @@ func (p *process) awaitReady(ctx context.Context) error {
 	for {
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("node %d is not ready after %s: %w; see %s", p.node.ID,
+			return fmt.Errorf("node %d is not ready after %s: %w; see %s", p.id(),
 				time.Since(begin).Round(time.Millisecond), ctx.Err(), p.node.Log)
 		case <-exited:
-			return fmt.Errorf("node %d exited before it was ready: %s", p.node.ID, p.lastWords())
+			return fmt.Errorf("node %d exited before it was ready: %s", p.id(), p.lastWords())
 		case <-time.After(pollEvery):
 		}
 		if !readyz(ctx, p.node.HTTP) {
@@ -169,10 +189,13 @@ func (p *process) signal(sig syscall.Signal, asked string, to Phase) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.phase == Absent || p.phase == Ended {
-		return fmt.Errorf("node %d is not running", p.node.ID)
+		return fmt.Errorf("node %d is not running", p.id())
+	}
+	if sig == syscall.SIGTERM && p.asked != "" {
+		return nil // it is draining, which a second signal would abort
 	}
 	if err := p.child.Signal(sig); err != nil {
-		return fmt.Errorf("signal node %d: %w", p.node.ID, err)
+		return fmt.Errorf("signal node %d: %w", p.id(), err)
 	}
 	if asked != "" {
 		p.asked = asked
@@ -188,10 +211,10 @@ func (p *process) resume() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.phase != Paused {
-		return fmt.Errorf("node %d is not paused, it is %s", p.node.ID, p.phase)
+		return fmt.Errorf("node %d is not paused, it is %s", p.id(), p.phase)
 	}
 	if err := p.child.Signal(syscall.SIGCONT); err != nil {
-		return fmt.Errorf("resume node %d: %w", p.node.ID, err)
+		return fmt.Errorf("resume node %d: %w", p.id(), err)
 	}
 	p.phase = p.before
 	return nil
@@ -209,7 +232,7 @@ func (p *process) gone(ctx context.Context) error {
 	case <-exited:
 		return nil
 	case <-ctx.Done():
-		return fmt.Errorf("node %d has not exited: %w", p.node.ID, ctx.Err())
+		return fmt.Errorf("node %d has not exited: %w", p.id(), ctx.Err())
 	}
 }
 
@@ -228,14 +251,17 @@ type Status struct {
 	How string `json:"how,omitempty"`
 	// Took is how long the last start took until it was ready, in seconds.
 	Took float64 `json:"took_s,omitempty"`
+	// Instance is the id of a fleet broker's instance. Its node id is 0 until it is ready.
+	Instance string `json:"instance,omitempty"`
+	Spot     bool   `json:"spot,omitempty"`
 }
 
 func (p *process) status() Status {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	n := p.node
-	s := Status{ID: n.ID, Roles: n.Roles(), Cluster: n.Cluster, HTTP: n.HTTP, Data: n.Data, Log: n.Log,
-		Phase: p.phase, How: p.how, Took: p.took.Seconds()}
+	s := Status{ID: p.id(), Roles: n.Roles(), Cluster: n.Cluster, HTTP: n.HTTP, Data: n.Data, Log: n.Log,
+		Phase: p.phase, How: p.how, Took: p.took.Seconds(), Instance: n.instance, Spot: n.spot}
 	if n.Broker {
 		s.Kafka = n.Kafka
 	}

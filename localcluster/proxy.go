@@ -22,25 +22,34 @@ const (
 type proxy struct {
 	net      *Net
 	listener net.Listener
-	to       string // address of the server
+	to       target
 	// who tells which link a connection is of, from the dialler to the server, and what it has read of it.
 	who func(net.Conn) (Link, []byte, error)
 }
 
+// target returns the address of the server for a new connection. It may wait for one until closed is.
+type target func(closed <-chan struct{}) string
+
+func fixedTarget(addr string) target { return func(<-chan struct{}) string { return addr } }
+
+func fixedLink(l Link) func(net.Conn) (Link, []byte, error) {
+	return func(net.Conn) (Link, []byte, error) { return l, nil, nil }
+}
+
 // Proxy listens on listen and carries each connection to the server at address to. All of them are of one link.
 func (n *Net) Proxy(listen, to string, l Link) error {
-	return n.listen(listen, to, func(net.Conn) (Link, []byte, error) { return l, nil, nil })
+	return n.listen(listen, fixedTarget(to), fixedLink(l))
 }
 
 // NodeProxy is Proxy in front of a node's cluster address: the link is read from each dialler's hello.
 func (n *Net) NodeProxy(listen, to string, node int) error {
-	return n.listen(listen, to, func(c net.Conn) (Link, []byte, error) {
+	return n.listen(listen, fixedTarget(to), func(c net.Conn) (Link, []byte, error) {
 		from, hello, err := readHello(c)
 		return Link{NodeEnd(from), NodeEnd(node)}, hello, err
 	})
 }
 
-func (n *Net) listen(listen, to string, who func(net.Conn) (Link, []byte, error)) error {
+func (n *Net) listen(listen string, to target, who func(net.Conn) (Link, []byte, error)) error {
 	l, err := net.Listen("tcp", listen)
 	if err != nil {
 		return fmt.Errorf("listen for a proxy: %w", err)
@@ -89,7 +98,7 @@ func (p *proxy) carry(front net.Conn) {
 	if !q.passes(link, held) || !q.passes(link.Back(), held) { // a handshake needs both directions
 		return
 	}
-	back, err := net.DialTimeout("tcp", p.to, dialMax)
+	back, err := net.DialTimeout("tcp", p.to(q.done), dialMax)
 	if err != nil || !q.reaches(back) {
 		return
 	}

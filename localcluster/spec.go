@@ -1,6 +1,7 @@
 package localcluster
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -34,6 +35,9 @@ type Spec struct {
 	StoreAddr   string
 	// Args are flags that cannot stand in a file, by node.
 	Args map[int][]string
+	// FleetMin and FleetMax bound the brokers that the autoscaler runs besides Brokers, which may then be 0. These have
+	// no proxies. FleetMax 0 means no fleet.
+	FleetMin, FleetMax int
 }
 
 // Node is one node of a plan. Addresses are host:port.
@@ -52,6 +56,8 @@ type Node struct {
 	kafkaBehind, clusterBehind string // where the process itself listens
 	store                      string // address of its proxy to the store, "" if there is none
 	gossip                     string // where it gossips, by TCP and UDP, "" if it does not
+	instance                   string // id of a fleet broker, whose ID is 0; "" for other nodes
+	spot                       bool
 }
 
 // Roles is "controller, broker" and so on.
@@ -88,7 +94,7 @@ func (s *Spec) check() error {
 	switch {
 	case s.Controllers != 1 && s.Controllers != 3 && s.Controllers != 5:
 		return fmt.Errorf("%d controllers: must be 1, 3 or 5", s.Controllers)
-	case s.Brokers < 1 || s.Brokers+s.Controllers > nodesMax:
+	case s.Brokers < 0 || s.Brokers == 0 && !s.hasFleet() || s.Brokers+s.Controllers > nodesMax:
 		return fmt.Errorf("%d brokers: must be between 1 and %d", s.Brokers, nodesMax-s.Controllers)
 	case s.BasePort != 0 && (s.BasePort < 1024 || s.BasePort > 65535-portsEach*100):
 		return fmt.Errorf("base port %d: must be between 1024 and %d", s.BasePort, 65535-portsEach*100)
@@ -100,7 +106,7 @@ func (s *Spec) check() error {
 			return fmt.Errorf("the setting %s is assigned per node and cannot be overridden", name)
 		}
 	}
-	return nil
+	return s.checkFleet()
 }
 
 // own are the settings that the plan decides.
@@ -159,7 +165,9 @@ func founded(dir string) []string {
 	}
 	var list []string
 	for _, n := range state.Nodes {
-		list = append(list, n.Cluster)
+		if n.Instance == "" {
+			list = append(list, n.Cluster)
+		}
 	}
 	return list
 }
@@ -227,13 +235,13 @@ func (s *Spec) settings(n *Node, nodes []*Node) map[string]string {
 		"roles": list(roles), "node-id": strconv.Itoa(n.ID), "listen": n.kafkaBehind, "advertise": n.Kafka,
 		"http": n.HTTP, "data": n.Data, "cluster-listen": n.clusterBehind, "cluster-advertise": n.Cluster,
 		"join": list(join), "volumes": filepath.Join(dir, "volumes"), "notice-file": n.NoticeFile,
-		"objstore-config": s.storeFile(n),
+		"objstore-config": s.storeFile(n), "gossip-listen": n.gossip,
 	})
 	if set["volumes-exec"] != "" {
 		delete(set, "volumes") // a program has them
 	}
-	if n.gossip != "" {
-		set["gossip-listen"] = n.gossip
+	if s.hasFleet() {
+		s.addFleetSettings(set, n)
 	}
 	if n.ID == 1 {
 		set["form"] = "true"
@@ -253,6 +261,9 @@ func list(items []string) string { return "[" + strings.Join(items, ", ") + "]" 
 
 // storeFile is the file with the object store's configuration for a node.
 func (s *Spec) storeFile(n *Node) string {
+	if s.StoreConfig != nil && n.instance != "" {
+		return n.Data + ".store.yaml"
+	}
 	if s.StoreConfig != nil {
 		return filepath.Join(filepath.Dir(n.Data), "store-"+strconv.Itoa(n.ID)+".yaml")
 	}
@@ -268,22 +279,30 @@ func (s *Spec) write(nodes []*Node) error {
 		}
 	}
 	for _, n := range nodes {
-		set := s.settings(n, nodes)
-		var b strings.Builder
-		fmt.Fprintf(&b, "# Node %d of the cluster in %s: %s. Regenerated at every start.\n", n.ID, dir, n.Roles())
-		for _, name := range slices.Sorted(maps.Keys(set)) {
-			fmt.Fprintf(&b, "%s: %s\n", name, scalar(set[name]))
-		}
-		if err := os.WriteFile(n.Config, []byte(b.String()), 0o644); err != nil {
-			return err
-		}
-		text := fmt.Sprintf("type: FILESYSTEM\nconfig:\n  directory: %s\n", filepath.Join(dir, "store"))
-		if s.StoreConfig != nil {
-			text = s.StoreConfig(n.store)
-		}
-		if err := os.WriteFile(s.storeFile(n), []byte(text), 0o600); err != nil {
+		if err := s.writeNode(n, nodes); err != nil {
 			return err
 		}
 	}
-	return nil
+	return removeEarlierInstances(dir)
+}
+
+// writeNode writes the configuration files of one node.
+func (s *Spec) writeNode(n *Node, nodes []*Node) error {
+	dir, set := filepath.Dir(n.Data), s.settings(n, nodes)
+	var b strings.Builder
+	fmt.Fprintf(&b, "# Node %s of the cluster in %s: %s. Regenerated at every start.\n",
+		cmp.Or(n.instance, strconv.Itoa(n.ID)), dir, n.Roles())
+	for _, name := range slices.Sorted(maps.Keys(set)) {
+		fmt.Fprintf(&b, "%s: %s\n", name, scalar(set[name]))
+	}
+	if err := os.WriteFile(n.Config, []byte(b.String()), 0o644); err != nil {
+		return err
+	}
+	text := fmt.Sprintf("type: FILESYSTEM\nconfig:\n  directory: %s\n", filepath.Join(dir, "store"))
+	if s.StoreConfig != nil {
+		text = s.StoreConfig(n.store)
+	} else if n.instance != "" {
+		return nil // running nodes share the file
+	}
+	return os.WriteFile(s.storeFile(n), []byte(text), 0o600)
 }

@@ -23,6 +23,7 @@ func devCommand() *cobra.Command {
 		Long: `Run a local cluster for development and testing: one process per node, on loopback addresses.
 
   weir dev up                    run three controller-and-broker nodes until Ctrl-C
+  weir dev up --scale 1..6       let the autoscaler run one to six brokers instead
   weir dev status                show the state of each node
   weir dev kill 2                send SIGKILL; "start 2" restarts the node
   weir dev pause 2               send SIGSTOP; "resume 2" continues it
@@ -153,7 +154,15 @@ func devTable(w io.Writer, nodes []localcluster.Status) error {
 	t := tabwriter.NewWriter(w, 0, 0, 3, ' ', 0)
 	fmt.Fprintln(t, "NODE\tROLES\tSTATE\tPID\tKAFKA\tCLUSTER\tHTTP\tDATA")
 	for _, n := range nodes {
-		pid, state := "-", string(n.Phase)
+		id, pid, state := "-", "-", string(n.Phase)
+		if n.ID != 0 {
+			id = strconv.Itoa(n.ID)
+		}
+		if n.Instance != "" && n.Spot {
+			n.Roles += " (spot)"
+		} else if n.Instance != "" {
+			n.Roles += " (on-demand)"
+		}
 		if n.PID != 0 {
 			pid = strconv.Itoa(n.PID)
 		}
@@ -161,7 +170,7 @@ func devTable(w io.Writer, nodes []localcluster.Status) error {
 			state += " (" + n.How + ")"
 		}
 		fmt.Fprintln(t, strings.Join([]string{
-			strconv.Itoa(n.ID), n.Roles, state, pid, none(n.Kafka), n.Cluster, n.HTTP, n.Data,
+			id, n.Roles, state, pid, none(n.Kafka), n.Cluster, n.HTTP, n.Data,
 		}, "\t"))
 	}
 	return t.Flush()

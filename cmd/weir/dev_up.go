@@ -24,6 +24,7 @@ func devUpCommand(dir *string) *cobra.Command {
 	var spec localcluster.Spec
 	var settings []string
 	var detach bool
+	var size scaleRange
 	cmd := &cobra.Command{
 		Use:   "up",
 		Short: "Run a local cluster until Ctrl-C",
@@ -31,10 +32,18 @@ func devUpCommand(dir *string) *cobra.Command {
 Data is stored in --dir and persists across restarts. Unexpected node exits are reported.
 
 Nodes 1 to --controllers are controllers and nodes 1 to --brokers are brokers. With --separate, each
-node has a single role.`,
+node has a single role.
+
+With --scale MIN..MAX, the autoscaler runs between MIN and MAX broker processes as the load requires, and
+replaces those that exit. There are no other brokers unless --brokers is given. Clients connect to
+--base-port as usual. To scale within seconds under a small load, the nodes run with capacity=2MiB,
+load-interval=1s, scale-lead=5s and scale-cooldown=15s; --set overrides these.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			spec.Dir = *dir
+			spec.Dir, spec.FleetMin, spec.FleetMax = *dir, size.min, size.max
+			if cmd.Flags().Changed("scale") && !cmd.Flags().Changed("brokers") {
+				spec.Brokers = 0
+			}
 			if err := settle(&spec, settings); err != nil {
 				return err
 			}
@@ -54,6 +63,7 @@ node has a single role.`,
 	f := cmd.Flags()
 	f.IntVar(&spec.Controllers, "controllers", 3, "number of controllers: 1, 3 or 5")
 	f.IntVar(&spec.Brokers, "brokers", 3, "number of brokers")
+	f.Var(&size, "scale", "let the autoscaler run between MIN and MAX brokers, such as 1..6")
 	f.BoolVar(&spec.Separate, "separate", false, "run controllers and brokers on separate nodes")
 	f.IntVar(&spec.BasePort, "base-port", 9092, "Kafka port of node 1; uses up to 600 ports above it (0: any free ports)")
 	f.StringArrayVar(&settings, "set", nil, "name=value setting for all nodes (repeatable)")
@@ -144,6 +154,15 @@ func devUp(ctx context.Context, out io.Writer, spec localcluster.Spec) error {
 	return errors.Join(err, devTable(out, nodes), control.Close())
 }
 
+const devScaleHint = `
+Try, from another terminal:
+  weir topic create orders -p 24 --broker %[1]s
+  while sleep 0.1; do seq -f %%01000.0f 300; done | weir produce orders --broker %[1]s     about 3 MB/s until Ctrl-C
+  weir dev%[2]s status        brokers start under load and drain after it; try kill, notice or stop on one
+  weir cluster explain --cluster %[4]s
+Ctrl-C, or weir dev%[2]s down, shuts down all nodes. Logs are in %[3]s.
+`
+
 // devNext says what to try.
 func devNext(out io.Writer, spec localcluster.Spec, c *localcluster.Cluster) error {
 	dir := ""
@@ -151,6 +170,10 @@ func devNext(out io.Writer, spec localcluster.Spec, c *localcluster.Cluster) err
 		dir = " --dir " + spec.Dir
 	}
 	broker := c.Bootstrap()[0]
+	if spec.FleetMax > 0 {
+		_, err := fmt.Fprintf(out, devScaleHint, broker, dir, filepath.Join(spec.Dir, "*.log"), c.Nodes()[0].Cluster)
+		return err
+	}
 	_, err := fmt.Fprintf(out, `
 Try, from another terminal:
   weir topic create orders -p 6 --broker %[1]s
