@@ -130,7 +130,7 @@ func (s *State) Destroyed() []Destroyed {
 // whether or not the scan finds them.
 func (s *State) OpenOn(id UUID) []OwedRange {
 	w := s.wals[id]
-	if w == nil {
+	if w == nil || w.open == 0 {
 		return nil
 	}
 	var list []OwedRange

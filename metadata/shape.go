@@ -1,6 +1,7 @@
 package metadata
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/weirmq/weir/metadata/metadatapb"
@@ -15,8 +16,9 @@ func (s *State) Shape() uint64 { return s.shape }
 
 // shapeChange is one change of a topic's shape.
 type shapeChange struct {
-	index uint64
-	topic UUID
+	index  uint64
+	topic  UUID
+	stream uint64 // the one partition that changed; 0 if anything of the topic may have
 }
 
 // keptChanges is how many of the newest changes are known at least: who is further behind looks at all topics.
@@ -39,6 +41,31 @@ func (s *State) Reshaped(after uint64) (ids []UUID, all bool) {
 	}
 	slices.SortFunc(ids, UUID.compare)
 	return slices.Compact(ids), false
+}
+
+// Changes is Reshaped at a finer grain. If only some partitions of a topic may have changed, as in a move, it returns
+// those by topic and number instead of the topic.
+func (s *State) Changes(after uint64) (topics []UUID, partitions []Partition, all bool) {
+	if after < s.reshaped {
+		topics, all = s.Reshaped(after)
+		return topics, nil, all
+	}
+	for i := len(s.changes) - 1; i >= 0 && s.changes[i].index > after; i-- {
+		if p, exists := s.PartitionOf(s.changes[i].stream); exists {
+			partitions = append(partitions, p)
+		} else {
+			topics = append(topics, s.changes[i].topic)
+		}
+	}
+	slices.SortFunc(topics, UUID.compare)
+	partitions = slices.DeleteFunc(partitions, func(p Partition) bool {
+		_, whole := slices.BinarySearchFunc(topics, p.Topic, UUID.compare)
+		return whole
+	})
+	slices.SortFunc(partitions, func(a, b Partition) int {
+		return cmp.Or(a.Topic.compare(b.Topic), cmp.Compare(a.Partition, b.Partition))
+	})
+	return slices.Compact(topics), slices.Compact(partitions), false
 }
 
 // reach is what a command may change of the shape.
@@ -119,11 +146,11 @@ func (s *State) reshape(r reach) {
 		s.reshaped = s.index
 	}
 	if id, ok := uuidOf(r.topic); ok {
-		s.changed(id)
+		s.changed(id, 0)
 	}
 	for _, id := range r.streams {
 		if st := s.streams[id]; st != nil {
-			s.changed(st.topic)
+			s.changed(st.topic, id)
 		}
 	}
 	if r.all || r.topic != nil || len(r.streams) > 0 {
@@ -131,14 +158,11 @@ func (s *State) reshape(r reach) {
 	}
 }
 
-// changed notes a topic whose shape the current command may have changed.
-func (s *State) changed(topic UUID) {
-	if n := len(s.changes); n > 0 && s.changes[n-1] == (shapeChange{s.index, topic}) {
-		return
-	}
+// changed notes a topic, or one stream of it, whose shape the current command may have changed.
+func (s *State) changed(topic UUID, stream uint64) {
 	if len(s.changes) == 2*keptChanges {
 		s.reshaped = max(s.reshaped, s.changes[keptChanges-1].index)
 		s.changes = s.changes[:copy(s.changes, s.changes[keptChanges:])]
 	}
-	s.changes = append(s.changes, shapeChange{s.index, topic})
+	s.changes = append(s.changes, shapeChange{s.index, topic, stream})
 }

@@ -3,6 +3,7 @@ package metadata
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -51,6 +52,47 @@ func (w *world) checkShape(before map[UUID]string) {
 			require.Contains(w.t, ids, id, "it is gone")
 		}
 	}
+	w.checkChanges(before, after)
+}
+
+// checkChanges requires that a follower that copies only what Changes names ends up with the current shape.
+func (w *world) checkChanges(before, after map[UUID]string) {
+	w.t.Helper()
+	topics, partitions, all := w.s.Changes(w.index - 1)
+	for id := range before {
+		if all || slices.Contains(topics, id) {
+			continue
+		}
+		copied, current := strings.Split(before[id], "\n"), strings.Split(after[id], "\n")
+		for _, p := range partitions {
+			if p.Topic == id {
+				copied[1+p.Partition] = current[1+p.Partition]
+			}
+		}
+		require.Equal(w.t, current, copied)
+	}
+	for id := range after {
+		require.True(w.t, before[id] != "" || slices.Contains(topics, id), "a new topic changes as a whole")
+	}
+}
+
+func TestAMoveChangesOnePartition(t *testing.T) {
+	w := newWorld(t)
+	w.broker(1, 1)
+	one, two := w.topic("one", 10, 1, 1, 1), w.topic("two", 11, 1)
+	since := w.index
+	w.ok(&metadatapb.SealAndOpen{Stream: one[2], To: ptr(1)})
+	w.ok(&metadatapb.SealAndOpen{Stream: two[0], To: ptr(1)})
+	w.ok(&metadatapb.SealAndOpen{Stream: one[0], To: ptr(1)})
+	w.ok(&metadatapb.SealAndOpen{Stream: one[2], LeaderEpoch: 1, To: ptr(1)})
+	deleted := id(11)
+	w.ok(&metadatapb.MarkDeleting{Id: deleted[:]})
+	first, _ := w.s.PartitionOf(one[0])
+	last, _ := w.s.PartitionOf(one[2])
+	topics, partitions, all := w.s.Changes(since)
+	require.Equal(t, []UUID{deleted}, topics)
+	require.Equal(t, []Partition{first, last}, partitions)
+	require.False(t, all)
 }
 
 func TestACommitLeavesTheShapeAsItIs(t *testing.T) {

@@ -30,9 +30,10 @@ func (mgr *Manager) follow(sc *host.Scope) error {
 }
 
 // followOnce brings the broker to the state of metadata at index or later. What metadata says did not change
-// since the last time is not looked at: most commands commit objects, and few topics change at a time.
+// since the last time is not looked at: most commands commit objects, and a move changes one partition.
 func (mgr *Manager) followOnce(sc *host.Scope, index uint64) error {
 	var changed []seenTopic
+	var moved []seenPartition
 	var absent []metadata.UUID
 	var all bool
 	leaving := mgr.topics.leavingTopics()
@@ -40,7 +41,7 @@ func (mgr *Manager) followOnce(sc *host.Scope, index uint64) error {
 	mgr.meta.Read(func(s *metadata.State) {
 		index, _ = s.Index()
 		if shape = s.Shape(); shape > mgr.shape {
-			changed, absent, all = look(s, mgr.shape)
+			changed, moved, absent, all = look(s, mgr.shape)
 		}
 	})
 	if shape == mgr.shape && len(leaving) == 0 {
@@ -53,6 +54,7 @@ func (mgr *Manager) followOnce(sc *host.Scope, index uint64) error {
 	for i := range changed {
 		mgr.buildTopic(&changed[i], c)
 	}
+	mgr.patchTopics(moved, c)
 	c.gone = mgr.gone(c.next, absent, all)
 	if err := mgr.schedule.apply(sc, c); err != nil {
 		return err
@@ -70,16 +72,24 @@ func (mgr *Manager) followOnce(sc *host.Scope, index uint64) error {
 // seenTopic is what one look at metadata shows of a topic.
 type seenTopic struct {
 	metadata.Topic
-	parts []metadata.Partition
-	why   []string  // by partition: why it cannot be served, or ""
-	left  []remains // by partition: what can be read nevertheless
-	homes []int32   // by partition: the broker whose WAL its last range is on
+	parts []seenPartition
+	why   []string // of parts, for the report at the start
 }
 
-// look returns what metadata shows of the topics that have changed since an index, and the ids of those that changed
-// and are not there. all says that it shows all topics.
-func look(s *metadata.State, since uint64) (changed []seenTopic, absent []metadata.UUID, all bool) {
-	ids, all := s.Reshaped(since)
+// seenPartition is what one look at metadata shows of a partition.
+type seenPartition struct {
+	metadata.Partition
+	why  string  // why it cannot be served, or ""
+	left remains // what can be read nevertheless
+	home int32   // the broker whose WAL its last range is on
+}
+
+// look returns what metadata shows of the topics that have changed since an index, of the partitions that have changed
+// in other topics, and the ids of topics that changed and are not there. all says that it shows all topics.
+func look(
+	s *metadata.State, since uint64,
+) (changed []seenTopic, moved []seenPartition, absent []metadata.UUID, all bool) {
+	ids, partitions, all := s.Changes(since)
 	for _, id := range ids {
 		if t, ok := s.Topic(id); ok {
 			changed = append(changed, seeTopic(s, t))
@@ -87,7 +97,10 @@ func look(s *metadata.State, since uint64) (changed []seenTopic, absent []metada
 			absent = append(absent, id)
 		}
 	}
-	return changed, absent, all
+	for _, v := range partitions {
+		moved = append(moved, seePartition(s, v))
+	}
+	return changed, moved, absent, all
 }
 
 // seeTopics shows all topics.
@@ -102,18 +115,23 @@ func seeTopics(s *metadata.State) []seenTopic {
 
 func seeTopic(s *metadata.State, t metadata.Topic) seenTopic {
 	n := len(t.Streams)
-	seen := seenTopic{Topic: t, parts: make([]metadata.Partition, n), why: make([]string, n), left: make([]remains, n),
-		homes: make([]int32, n)}
+	seen := seenTopic{Topic: t, parts: make([]seenPartition, n), why: make([]string, n)}
 	for p, id := range t.Streams {
-		v, _ := s.Partition(t.ID, int32(p))
-		seen.parts[p] = v
-		if w, ok := s.WAL(v.WAL); ok {
-			seen.homes[p] = w.Broker
-		}
-		if v.Holed {
-			if st, ok := s.Stream(id); ok {
-				seen.why[p], seen.left[p] = holeText(st), belowHole(&st)
-			}
+		v, _ := s.PartitionOf(id)
+		seen.parts[p] = seePartition(s, v)
+		seen.why[p] = seen.parts[p].why
+	}
+	return seen
+}
+
+func seePartition(s *metadata.State, v metadata.Partition) seenPartition {
+	seen := seenPartition{Partition: v}
+	if w, ok := s.WAL(v.WAL); ok {
+		seen.home = w.Broker
+	}
+	if v.Holed {
+		if st, ok := s.Stream(v.Stream); ok {
+			seen.why, seen.left = holeText(st), belowHole(&st)
 		}
 	}
 	return seen
@@ -138,37 +156,55 @@ func (mgr *Manager) buildTopic(seen *seenTopic, c *change) {
 	}
 	before := mgr.topics.ByID(seen.ID)
 	for i := range seen.parts {
-		v := &seen.parts[i]
-		ref := &t.Partitions[i]
-		*ref = Assignment{stream: v.Stream, Leader: -1, LeaderEpoch: v.LeaderEpoch, Home: seen.homes[i],
-			Offline: seen.why[i], remains: seen.left[i], givenUp: v.GivenUp}
-		if v.Owned {
-			ref.Leader = v.Owner
-		}
-		mine := ref.Offline == "" && mgr.leads(v)
-		if before != nil && i < len(before.Partitions) {
-			was := &before.Partitions[i]
-			same, keep := mgr.schedule.continues(was, v)
-			if keep {
-				ref.Replica = was.Replica
-			} else if was.Replica != nil {
-				c.leavers = append(c.leavers, was.Replica)
-			}
-			if p := ref.Replica.partition(); p != nil && before.config != t.config {
-				p.setConfig(t.config)
-			}
-			if was.Broken && same && was.givenUp == v.GivenUp {
-				ref.Offline, ref.Broken = cmp.Or(was.Offline, ref.Offline), true
-				ref.remains = remains{logStart: v.LogStart, end: was.remains.end}
-				mine = false
-			}
-		}
-		if mine && ref.Replica == nil && !t.Deleting {
-			ref.Replica = mgr.newReplica(t, int32(i), v)
-			c.openings = append(c.openings, ref.Replica)
-		}
+		mgr.assign(t, before, &seen.parts[i], c)
 	}
 	c.next = append(c.next, t)
+}
+
+// patchTopics adds to c copies of the topics of moved, which is ordered by topic, with only those partitions rebuilt.
+func (mgr *Manager) patchTopics(moved []seenPartition, c *change) {
+	var t, before *Topic
+	for i := range moved {
+		if t == nil || t.ID != moved[i].Topic {
+			before = mgr.topics.ByID(moved[i].Topic)
+			t = before.clone()
+			c.next = append(c.next, t)
+		}
+		mgr.assign(t, before, &moved[i], c)
+	}
+}
+
+// assign sets one partition of t, which replaces before, and adds the replicas to open and to close to c.
+func (mgr *Manager) assign(t, before *Topic, seen *seenPartition, c *change) {
+	v := &seen.Partition
+	ref := &t.Partitions[v.Partition]
+	*ref = Assignment{stream: v.Stream, Leader: -1, LeaderEpoch: v.LeaderEpoch, Home: seen.home,
+		Offline: seen.why, remains: seen.left, givenUp: v.GivenUp}
+	if v.Owned {
+		ref.Leader = v.Owner
+	}
+	mine := ref.Offline == "" && mgr.leads(v)
+	if before != nil && before.Has(v.Partition) {
+		was := &before.Partitions[v.Partition]
+		same, keep := mgr.schedule.continues(was, v)
+		if keep {
+			ref.Replica = was.Replica
+		} else if was.Replica != nil {
+			c.leavers = append(c.leavers, was.Replica)
+		}
+		if p := ref.Replica.partition(); p != nil && before.config != t.config {
+			p.setConfig(t.config)
+		}
+		if was.Broken && same && was.givenUp == v.GivenUp {
+			ref.Offline, ref.Broken = cmp.Or(was.Offline, ref.Offline), true
+			ref.remains = remains{logStart: v.LogStart, end: was.remains.end}
+			mine = false
+		}
+	}
+	if mine && ref.Replica == nil && !t.Deleting {
+		ref.Replica = mgr.newReplica(t, v.Partition, v)
+		c.openings = append(c.openings, ref.Replica)
+	}
 }
 
 // leads reports whether this broker is to serve a partition, from its WAL.

@@ -76,15 +76,25 @@ func (x *topicIndex) change(next, gone []*Topic) {
 // served is how many more parts are served with a change than without.
 func (x *topicIndex) served(next, gone []*Topic) (more int64) {
 	for _, t := range next {
-		more += int64(len(t.served(nil)))
-		if was := x.byID[t.ID]; was != nil {
-			more -= int64(len(was.served(nil)))
-		}
+		more += t.servedCount() - x.byID[t.ID].servedCount()
 	}
 	for _, t := range gone {
-		more -= int64(len(t.served(nil)))
+		more -= t.servedCount()
 	}
 	return more
+}
+
+// servedCount is len(t.served(nil)) without visiting the replicas; 0 for a nil topic.
+func (t *Topic) servedCount() (n int64) {
+	if t == nil || t.Internal {
+		return 0
+	}
+	for i := range t.Partitions {
+		if t.Partitions[i].Replica != nil {
+			n++
+		}
+	}
+	return n
 }
 
 // served appends the parts of t to list.
@@ -108,6 +118,13 @@ func (x *topicIndex) list() []*Topic {
 		x.sorted = all
 	}
 	return x.sorted
+}
+
+// clone returns a copy whose partitions may be changed until it is published.
+func (t *Topic) clone() *Topic {
+	c := *t
+	c.Partitions = slices.Clone(t.Partitions)
+	return &c
 }
 
 // Has reports whether there is a partition n of t, whoever serves it.

@@ -1,8 +1,6 @@
 package replica
 
 import (
-	"slices"
-
 	"github.com/weirmq/weir/broker/internal/session"
 	"github.com/weirmq/weir/broker/internal/stats"
 	"github.com/weirmq/weir/broker/internal/storage"
@@ -123,10 +121,10 @@ func (ts *Topics) showBroken(p *Replica) {
 	if t == nil || int(p.Index) >= len(t.Partitions) || t.Partitions[p.Index].Replica != p {
 		return
 	}
-	again := *t
-	again.Partitions = slices.Clone(t.Partitions)
-	again.dropBroken()
-	ts.index.change([]*Topic{&again}, nil)
+	next := []*Topic{t.clone()}
+	next[0].dropBroken()
+	ts.counters.Partitions.Add(ts.index.served(next, nil))
+	ts.index.change(next, nil)
 }
 
 func (ts *Topics) appliedIndex() uint64 {
