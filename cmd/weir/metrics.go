@@ -80,6 +80,7 @@ func (c *nodeCollector) Collect(out chan<- prometheus.Metric) {
 		return
 	}
 	c.collectCluster(n, emit)
+	collectElastic(n, emit)
 	if n.Broker() == nil {
 		return
 	}

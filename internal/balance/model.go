@@ -28,7 +28,7 @@ const (
 	// requestCapacity is the partition reads and appends per second that a broker of average capacity can serve.
 	requestCapacity = 200_000
 
-	// tolerance is how far above the even level a broker may stay.
+	// tolerance is how far above the even level a broker may stay, and the least gain for which partitions trade places.
 	tolerance = 0.025
 	// idleLevel is the utilisation below which traffic is ignored and only partition counts matter.
 	idleLevel = 0.0002
@@ -54,8 +54,9 @@ type broker struct {
 	count       int // of all its partitions
 	demand      demand
 
-	before load.Rates // as measured
 	// Before the plan.
+	before       load.Rates
+	variance     float64 // of its traffic from one poll to the next
 	countBefore  int
 	demandBefore demand
 }
@@ -116,6 +117,7 @@ func newModel(view *load.Cluster, brokers []*load.Broker, target float64) *model
 		b := p.broker
 		b.demand, b.count, b.before = b.demand.plus(&p.demand, 1), b.count+1, b.before.Add(p.Rates)
 		b.demandBefore, b.countBefore = b.demand, b.count
+		b.variance += p.Variance
 	}
 	return m
 }

@@ -11,8 +11,10 @@ import (
 
 // Hysteresis. Spans are in polls.
 const (
-	// worthwhile is the share by which a plan must lower a broker's utilisation, or change its partition count.
+	// worthwhile is the share by which a plan must lower a broker's utilisation, or raise its partition count.
 	worthwhile = 0.05
+	// noiseMax bounds how far that share rises for a broker whose traffic fluctuates.
+	noiseMax = 0.15
 	// A plan must be worthwhile for the same broker for a number of polls in a row. That number doubles with each
 	// rebalance, so that traffic which only fluctuates stops causing moves, and halves after quietPolls without a need.
 	delayMin       = 2 // after the brokers have changed
@@ -159,9 +161,12 @@ const (
 // needs judges the plan for each broker.
 func (m *model) needs() []need {
 	needs := make([]need, len(m.brokers))
+	evens := m.evensCounts()
 	for i, b := range m.brokers {
-		change := b.count - b.countBefore
-		if change != 0 && math.Abs(float64(change)) >= worthwhile*float64(b.countBefore) && m.evensCounts() {
+		// Room that a broker has only while its traffic dips is no reason to give it partitions.
+		before, after := b.demandBefore[egress], b.demand[egress]
+		hasRoom := after <= before*(1+tolerance/5) || after+before*b.noise() <= m.limit[egress]*b.Capacity
+		if evens && hasRoom && float64(b.count-b.countBefore) >= max(1, worthwhile*float64(b.countBefore)) {
 			needs[i] = needNormal
 		}
 	}
@@ -174,7 +179,7 @@ func (m *model) needs() []need {
 		after := m.sortedBy(func(b *broker) float64 { return b.demand[r] })
 		for rank, b := range m.sortedBy(func(b *broker) float64 { return b.demandBefore[r] }) {
 			was := b.demandBefore[r] / b.Capacity
-			if was > m.limit[r] && after[rank].demand[r]/after[rank].Capacity <= was*(1-share) {
+			if was > m.limit[r] && after[rank].demand[r]/after[rank].Capacity <= was*(1-max(share, b.noise())) {
 				needs[b.index] = level
 			}
 		}
@@ -185,6 +190,12 @@ func (m *model) needs() []need {
 		}
 	}
 	return needs
+}
+
+// noise returns the share of b's traffic that may be measurement error. Smoothing leaves about a third of one poll's
+// standard deviation, so this is three standard deviations of the smoothed rate.
+func (b *broker) noise() float64 {
+	return min(math.Sqrt(b.variance)/max(b.before.In+b.before.Out, 1), noiseMax)
 }
 
 // evensCounts reports whether the plan leaves partition counts more even than it found them.

@@ -225,9 +225,11 @@ func TestNoiseDoesNotKeepPartitionsMoving(t *testing.T) {
 		rng, steady, late := rand.New(rand.NewPCG(2, 0)), slices.Clone(c.Partitions), 0
 		for poll := range 720 { // an hour, in which each poll is off by up to 30%
 			for i := range c.Partitions {
-				rates := &c.Partitions[i].Rates
-				rates.In += (steady[i].Rates.In*(0.7+0.6*rng.Float64()) - rates.In) / 6
-				rates.Out = rates.In
+				p, rate := &c.Partitions[i], steady[i].Rates.In*(0.7+0.6*rng.Float64())
+				deviation := rate - p.Rates.In
+				p.Variance += (4*deviation*deviation - p.Variance) / 6
+				p.Rates.In += deviation / 6
+				p.Rates.Out = p.Rates.In
 			}
 			if moves := c.poll(1); poll >= 120 {
 				late += len(moves)

@@ -81,13 +81,14 @@ func (m *model) shed(from *broker, targets []*broker, r resource, leastGain floa
 	var bestTarget *broker
 	bestGain := leastGain
 	peak := from.demand[r] / from.Capacity
+	leastDrop := peak * max(tolerance, from.noise())
 	for i, to := range targets {
 		if i >= targetsMin && best != nil {
 			break
 		}
 		for _, p := range from.movable {
 			// Without the margin, noise would make equal partitions hop between brokers that differ by one of them.
-			margin := min(tolerance*peak, p.demand[r]/from.Capacity/2)
+			margin := min(leastDrop, p.demand[r]/from.Capacity/2)
 			if p.demand[r] == 0 || (to.demand[r]+p.demand[r])/to.Capacity > peak-margin {
 				continue
 			}
@@ -112,7 +113,7 @@ func (m *model) shed(from *broker, targets []*broker, r resource, leastGain floa
 func (m *model) swap(from *broker, targets []*broker, r resource, leastGain float64) bool {
 	var out, in *partition
 	bestGain := leastGain
-	ceiling := from.demand[r] / from.Capacity * (1 - worthwhile)
+	ceiling := from.demand[r] / from.Capacity * (1 - max(tolerance, from.noise()))
 	outgoing := busiest(from, r)
 	for i, to := range targets {
 		if i >= targetsMin && out != nil {

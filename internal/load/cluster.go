@@ -60,6 +60,8 @@ type Partition struct {
 	Measured bool  // Rates and Recent are known; they survive moves
 	Rates    Rates // smoothed over about half a minute
 	Recent   Rates // over the last poll interval
+	// Variance is that of In + Out from one poll to the next.
+	Variance float64
 }
 
 // Cluster is the state of the cluster after one poll.

@@ -36,6 +36,7 @@ type partitionSample struct {
 
 	samples          int
 	smoothed, recent Rates
+	variance         float64
 }
 
 func newTracker() *tracker {
@@ -79,6 +80,9 @@ func (p *partitionSample) sample(c Counters, seconds float64) {
 	p.recent = Rates{rate(c.In, p.counters.In), rate(c.Out, p.counters.Out), rate(c.Requests, p.counters.Requests)}
 	p.samples = min(p.samples+1, smoothing)
 	mix := func(old, sample float64) float64 { return old + (sample-old)/float64(p.samples) }
+	if deviation := p.recent.In + p.recent.Out - p.smoothed.In - p.smoothed.Out; p.samples > 1 {
+		p.variance = mix(p.variance, deviation*deviation)
+	}
 	p.smoothed = Rates{
 		mix(p.smoothed.In, p.recent.In), mix(p.smoothed.Out, p.recent.Out), mix(p.smoothed.Requests, p.recent.Requests),
 	}
@@ -95,7 +99,7 @@ func (t *tracker) annotate(c *Cluster) {
 	for i := range c.Partitions {
 		p := &c.Partitions[i]
 		if s := t.partitions[p.Stream]; s != nil && s.samples > 0 {
-			p.Measured, p.Rates, p.Recent = true, s.smoothed, s.recent
+			p.Measured, p.Rates, p.Recent, p.Variance = true, s.smoothed, s.recent, s.variance
 		}
 	}
 	slices.SortFunc(c.Partitions, func(a, b Partition) int { return cmp.Compare(a.Stream, b.Stream) })
