@@ -20,12 +20,13 @@ import (
 
 // sweepFlags are those of a sweep that package run does not know.
 type sweepFlags struct {
-	seeds  string
-	world  worldFlags
-	sites  bool
-	table  bool
-	canary bool
-	out    string
+	seeds   string
+	world   worldFlags
+	sites   bool
+	details bool
+	table   bool
+	canary  bool
+	out     string
 }
 
 func simSweepCommand() *cobra.Command {
@@ -36,6 +37,7 @@ func simSweepCommand() *cobra.Command {
 		Short: "Run a range of seeds in separate processes",
 		Long: `Run each seed twice, in two processes with different Go runtime settings, and compare the trace hashes.
 A mismatch means nondeterminism, such as map iteration order; the first differing event is reported.
+The last line is the verdict, PASS or FAIL. Each failed seed is printed with the command that replays it.
 
 A sweep of 40 or more seeds must also cover a produce with unknown outcome, a fenced commit and a record
 restored by recovery. In a sweep of 1,000 or more, every fault kind must fire often enough, including
@@ -67,6 +69,7 @@ To measure simulation speed, run load S, which uses one simulation per CPU:
 	cmd.Flags().IntVar(&s.Jobs, "jobs", runtime.GOMAXPROCS(0), "processes to run in parallel")
 	cmd.Flags().BoolVar(&s.Double, "double", true, "run each seed in two processes and compare their hashes")
 	cmd.Flags().DurationVar(&s.Timeout, "timeout", 120*time.Second, "wall-clock timeout per process")
+	cmd.Flags().BoolVar(&f.details, "details", false, "print all counts, faults, unreached probes and the canary")
 	cmd.Flags().BoolVar(&f.sites, "sites", false, "list the call sites where crashes were injected")
 	cmd.Flags().BoolVar(&f.table, "table", false, "list counts per fault kind: fired, seeds, between effect and response")
 	cmd.Flags().BoolVar(&f.canary, "canary", true, "also run a canary seed that must fail")
@@ -133,7 +136,7 @@ func simSweep(cmd *cobra.Command, s run.Sweep, f sweepFlags) (passed bool, err e
 			return false, err
 		}
 	}
-	return sum.OK(), sum.Write(cmd.OutOrStdout(), f.sites)
+	return sum.OK(), sum.WriteVerdict(cmd.OutOrStdout(), f.details, f.sites)
 }
 
 func seedsFile(dir string) (*os.File, error) {

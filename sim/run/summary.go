@@ -175,38 +175,33 @@ func (s *Summary) OK() bool {
 func (s *Summary) Write(w io.Writer, sites bool) error {
 	var b strings.Builder
 	s.writeFailures(&b)
-	how := ""
-	if s.Double {
-		how = ", each in two processes"
-	}
-	fmt.Fprintf(&b, "seeds %s: %d passed, %d failed%s\n", s.Range, s.Passed, len(s.Failed), how)
-	if missing := s.Range.Len() - s.Done(); missing > 0 {
-		fmt.Fprintf(&b, "interrupted: %d seeds have no result\n", missing)
-	}
-	writeCounts(&b, s.Ops, s.Counts)
-	fmt.Fprintf(&b, "crashes: %d at %d distinct call sites\n", s.Crashes, len(s.Sites))
-	if sites {
-		s.writeSites(&b)
-	}
-	fmt.Fprintf(&b, "objects: %d uploaded, restarts: %d\n", s.Objects, s.Restarts)
-	fmt.Fprintf(&b, "audits: %d, stale-generation commits rejected: %d, seeds corrupted beyond the fault model: %d\n",
-		s.Audits, s.Fenced, s.Beyond)
-	fmt.Fprintf(&b, "minimum per seed: %d operations, %d crashes, %d objects\n",
-		s.Least.Ops, s.Least.Crashes, s.Least.Objects)
-	writeCluster(&b, s.Cluster)
-	writeFaults(&b, s.Fired)
-	if s.Table {
-		s.writeTable(&b)
-	}
-	writeTime(&b, s.Load, s.Virtual, s.Elapsed, s.Events, s.Ops)
-	s.writeProbes(&b)
-	s.writeDemands(&b)
-	if idle := s.idle(); len(idle) > 0 {
-		fmt.Fprintf(&b, "NONE of %d seeds had any: %s\n", s.Done(), strings.Join(idle, ", "))
-	}
+	fmt.Fprintln(&b, s.seedCounts())
+	s.writeDetails(&b, sites)
+	s.writeProblems(&b)
 	fmt.Fprintf(&b, "hash=%s\n", s.Hash())
 	_, err := io.WriteString(w, b.String())
 	return err
+}
+
+func (s *Summary) writeDetails(b *strings.Builder, sites bool) {
+	writeCounts(b, s.Ops, s.Counts)
+	fmt.Fprintf(b, "crashes: %d at %d distinct call sites\n", s.Crashes, len(s.Sites))
+	if sites {
+		s.writeSites(b)
+	}
+	fmt.Fprintf(b, "objects: %d uploaded, restarts: %d\n", s.Objects, s.Restarts)
+	fmt.Fprintf(b, "audits: %d, stale-generation commits rejected: %d, seeds corrupted beyond the fault model: %d\n",
+		s.Audits, s.Fenced, s.Beyond)
+	fmt.Fprintf(b, "minimum per seed: %d operations, %d crashes, %d objects\n",
+		s.Least.Ops, s.Least.Crashes, s.Least.Objects)
+	writeCluster(b, s.Cluster)
+	writeFaults(b, s.Fired)
+	if s.Table {
+		s.writeTable(b)
+	}
+	writeTime(b, s.Load, s.Virtual, s.Elapsed, s.Events, s.Ops)
+	s.writeProbes(b)
+	s.writeDemands(b)
 }
 
 func (s *Summary) writeFailures(b *strings.Builder) {

@@ -78,27 +78,13 @@ func writeList(b *strings.Builder, what string, names []string) {
 	}
 }
 
-// writeDemands says what the sweep did not do, and whether that makes it fail.
+// writeDemands prints the canary and the fault coverage where they do not fail the sweep; see writeProblems.
 func (s *Summary) writeDemands(b *strings.Builder) {
-	switch c := s.Canary; {
-	case c == nil:
-	case c.Failed:
-		fmt.Fprintf(b, "canary: seed %d failed as expected (%s)\n", c.Seed, c.Oracle)
-	case c.Cause != "":
-		fmt.Fprintf(b, "canary: seed %d failed before its falsified history was checked: %s\n", c.Seed, c.Cause)
-	default:
-		fmt.Fprintf(b, "canary: seed %d PASSED with a falsified history: the checkers are not working\n", c.Seed)
+	if c := s.Canary; c != nil && c.Failed {
+		fmt.Fprintln(b, c.outcome())
 	}
-	unmet := s.Unmet()
-	if len(unmet) == 0 {
-		return
-	}
-	if s.Done() < SweepDemands.From {
+	if unmet := s.Unmet(); len(unmet) > 0 && s.Done() < SweepDemands.From {
 		fmt.Fprintf(b, "faults: %d kinds fired less often than %d seeds need (--table lists them)\n",
 			len(unmet), SweepDemands.From)
-		return
-	}
-	for _, text := range unmet {
-		fmt.Fprintf(b, "coverage requirement not met: %s\n", text)
 	}
 }

@@ -1,0 +1,80 @@
+package run
+
+import (
+	"fmt"
+	"io"
+	"strings"
+)
+
+// WriteVerdict prints the totals, the failed seeds with their replay commands, any other reason for failure, the
+// combined hash and, last, the verdict. details replaces the totals with all counts, the coverage probes and the
+// canary. sites, like Table, adds its list to either form.
+func (s *Summary) WriteVerdict(w io.Writer, details, sites bool) error {
+	var b strings.Builder
+	if details {
+		s.writeDetails(&b, sites)
+	} else {
+		s.writeTotals(&b, sites)
+	}
+	s.writeFailures(&b)
+	s.writeProblems(&b)
+	verdict := "PASS"
+	if !s.OK() {
+		verdict = "FAIL"
+	}
+	fmt.Fprintf(&b, "hash=%s\n%s: %s\n", s.Hash(), verdict, s.seedCounts())
+	_, err := io.WriteString(w, b.String())
+	return err
+}
+
+func (s *Summary) writeTotals(b *strings.Builder, sites bool) {
+	if sites {
+		s.writeSites(b)
+	}
+	if s.Table {
+		s.writeTable(b)
+	}
+	var faults uint64
+	for _, f := range s.Fired {
+		faults += f.Count
+	}
+	fmt.Fprintf(b, "checked %d operations under %d faults and %d crashes (--details prints coverage)\n",
+		s.Ops, faults, s.Crashes)
+	writeTime(b, s.Load, s.Virtual, s.Elapsed, s.Events, s.Ops)
+}
+
+func (s *Summary) seedCounts() string {
+	text := fmt.Sprintf("seeds %s: %d passed, %d failed", s.Range, s.Passed, len(s.Failed))
+	if s.Double {
+		text += ", each in two processes"
+	}
+	return text
+}
+
+// writeProblems prints what fails the sweep besides failed seeds.
+func (s *Summary) writeProblems(b *strings.Builder) {
+	if missing := s.Range.Len() - s.Done(); missing > 0 {
+		fmt.Fprintf(b, "interrupted: %d seeds have no result\n", missing)
+	}
+	if c := s.Canary; c != nil && !c.Failed {
+		fmt.Fprintln(b, c.outcome())
+	}
+	if s.Done() >= SweepDemands.From {
+		for _, text := range s.Unmet() {
+			fmt.Fprintf(b, "coverage requirement not met: %s\n", text)
+		}
+	}
+	if idle := s.idle(); len(idle) > 0 {
+		fmt.Fprintf(b, "NONE of %d seeds had any: %s\n", s.Done(), strings.Join(idle, ", "))
+	}
+}
+
+func (c *Canary) outcome() string {
+	switch {
+	case c.Failed:
+		return fmt.Sprintf("canary: seed %d failed as expected (%s)", c.Seed, c.Oracle)
+	case c.Cause != "":
+		return fmt.Sprintf("canary: seed %d failed before its falsified history was checked: %s", c.Seed, c.Cause)
+	}
+	return fmt.Sprintf("canary: seed %d PASSED with a falsified history: the checkers are not working", c.Seed)
+}
