@@ -17,13 +17,12 @@ func simReportCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "report",
 		Short: "Write the correctness report as one HTML file",
-		Long: `Write report.html from saved results: run totals, verdicts, faults, determinism, coverage probes, mutants,
-a worked failure, fuzzing and the documented guarantees. Every figure comes from a result file. For each
-missing file, the report shows the command that produces it.
+		Long: `Write report.html from saved results: a verdict, and for each claim its checkers, the faults it survived
+and the mutants that were caught. Every figure comes from a result file, and a claim without evidence says so.
 
-  make jepsen                          produce the real-cluster results
-  make evidence                        produce all other results and the report
-  weir sim sweep --out bin/evidence    produce the sweep results`,
+  weir sim report collect    produce a small set of results and the report, in a few minutes
+  make evidence              produce the full set and the report, in over an hour
+  make jepsen                produce the real-cluster results`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			for _, name := range []string{"from", "docs"} {
@@ -38,7 +37,7 @@ missing file, the report shows the command that produces it.
 				return err
 			}
 			if e.Sweep == nil {
-				cmd.PrintErrf("no sweep results in %s: run weir sim sweep --out %[1]s, or make evidence\n", from)
+				cmd.PrintErrf("no sweep results in %s: run weir sim report collect, or make evidence\n", from)
 			}
 			file := filepath.Join(out, "report.html")
 			if err := writeReport(file, e); err != nil {
@@ -51,6 +50,7 @@ missing file, the report shows the command that produces it.
 	cmd.Flags().StringVar(&from, "from", "bin/evidence", "directory containing the results")
 	cmd.Flags().StringVar(&out, "out", ".", "output directory for report.html")
 	cmd.Flags().StringVar(&docs, "docs", "docs", "documentation directory")
+	cmd.AddCommand(simCollectCommand(), simSpotLossCommand())
 	return cmd
 }
 

@@ -27,6 +27,9 @@ func parts(e *Evidence) []part {
 	if e.Clusters != nil {
 		add("cluster runs", &e.Clusters.Build)
 	}
+	if e.SpotLoss != nil {
+		add("the spot loss", &e.SpotLoss.Build)
+	}
 	if e.Check != nil {
 		add("checkers", &e.Check.Build)
 	}

@@ -16,7 +16,7 @@ var jepsenPage string
 
 // WriteJepsen renders the page of a run of real processes alone.
 func WriteJepsen(w io.Writer, f *run.JepsenFile) error {
-	t, err := template.New("jepsen").Funcs(functions(&Evidence{Jepsen: f})).Parse(jepsenPage)
+	t, err := template.New("jepsen").Funcs(functions()).Parse(jepsenPage)
 	if err != nil {
 		return fmt.Errorf("parse the page's template: %w", err)
 	}

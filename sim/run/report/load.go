@@ -26,11 +26,14 @@ type Evidence struct {
 	Fuzz     []Fuzz
 	Bench    []Bench
 	Jepsen   *run.JepsenFile
+	SpotLoss *run.SpotLoss
+
+	Seeds, ClusterSeeds []run.Result // of Sweep and Clusters
 
 	FuzzBuild, BenchBuild *run.Build // what Fuzz and Bench ran on
 
 	Promised, NotPromised, Assumed string            // sections of docs/guarantees.md
-	Bugs                           string            // the known gaps of docs/verification.md, and bugs.md if any
+	Bugs                           string            // the known gaps of docs/verification.md
 	What                           map[string]string // what each fault does, by ID: docs/format/fault-plan.md
 }
 
@@ -60,7 +63,9 @@ func Load(dir, docs string) (*Evidence, error) {
 	err := errors.Join(
 		load(dir, run.SweepJSON, &e.Sweep), load(dir, run.MutantsJSON, &e.Mutants), load(dir, run.WorkedJSON, &e.Worked),
 		load(filepath.Join(dir, run.ClustersDir), run.SweepJSON, &e.Clusters), load(dir, run.RealJSON, &e.Real),
-		load(dir, run.CheckJSON, &e.Check),
+		load(dir, run.CheckJSON, &e.Check), load(dir, run.SpotLossJSON, &e.SpotLoss),
+		lines(dir, run.SeedsJSON, func(seeds []run.Result) { e.Seeds = seeds }),
+		lines(filepath.Join(dir, run.ClustersDir), run.SeedsJSON, func(seeds []run.Result) { e.ClusterSeeds = seeds }),
 		load(dir, run.ModelsJSON, &e.Models), load(dir, run.JepsenJSON, &e.Jepsen),
 		load(dir, run.FuzzBuildJSON, &e.FuzzBuild), load(dir, run.BenchBuildJSON, &e.BenchBuild),
 		lines(dir, run.FuzzJSON, func(events []testEvent) { e.Fuzz = fuzzResults(events) }),
@@ -78,29 +83,17 @@ func Load(dir, docs string) (*Evidence, error) {
 	if losses := section(guarantees, lossHeading); losses != "" {
 		e.NotPromised += "\n\n### " + lossHeading + "\n\n" + losses
 	}
-	if e.Bugs, err = knownGaps(docs); err != nil {
+	verification, err := document(docs, "verification.md")
+	if err != nil {
 		return nil, err
 	}
+	e.Bugs = section(verification, "Known gaps")
 	faults, err := document(docs, filepath.Join("format", "fault-plan.md"))
 	e.What = descriptions(faults)
 	return e, err
 }
 
 const lossHeading = "How an acknowledged record can be lost"
-
-// knownGaps returns the known gaps of verification.md, followed by the body of bugs.md if the directory has one.
-func knownGaps(docs string) (string, error) {
-	verification, err := document(docs, "verification.md")
-	if err != nil {
-		return "", err
-	}
-	bugs, err := document(docs, "bugs.md")
-	_, body, _ := strings.Cut(bugs, "\n") // drop the title
-	if gaps := section(verification, "Known gaps"); gaps != "" {
-		body = gaps + "\n\n" + body
-	}
-	return body, err
-}
 
 var faultLine = regexp.MustCompile("(?m)^\\| `([A-Z][0-9]+\\.[a-z-]+)` \\| ([^|]+) \\|")
 
@@ -145,7 +138,8 @@ type testEvent struct {
 	Action, Package, Test, Output string
 }
 
-func lines(dir, name string, use func([]testEvent)) error {
+// lines reads a file with one JSON value per line.
+func lines[T any](dir, name string, use func([]T)) error {
 	f, err := os.Open(filepath.Join(dir, name))
 	if errors.Is(err, os.ErrNotExist) {
 		return nil
@@ -154,11 +148,11 @@ func lines(dir, name string, use func([]testEvent)) error {
 		return err
 	}
 	defer func() { _ = f.Close() }()
-	var events []testEvent
+	var events []T
 	in := bufio.NewScanner(f)
-	in.Buffer(nil, 1<<20)
+	in.Buffer(nil, 64<<20) // a failed seed carries the stacks of its tasks
 	for n := 1; in.Scan(); n++ {
-		var ev testEvent
+		var ev T
 		if err := json.Unmarshal(in.Bytes(), &ev); err != nil {
 			return fmt.Errorf("read %s, line %d: %w", filepath.Join(dir, name), n, err)
 		}

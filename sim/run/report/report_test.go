@@ -40,14 +40,10 @@ func TestASmallReport(t *testing.T) {
 
 func TestWithoutEvidenceTheReportSaysHowToGetIt(t *testing.T) {
 	got := render(t, t.TempDir(), t.TempDir())
-	require.Contains(t, got, "No sweep was recorded: nothing below is evidence.")
-	for _, file := range []string{"sweep.json", "mutants.json", "worked.json", "fuzz.jsonl", "check.json", "models.json",
-		"jepsen.json", "clusters/sweep.json"} {
-		require.Contains(t, got, "No "+file+":", file)
-	}
-	require.Contains(t, got, "make evidence")
+	require.Contains(t, got, "No standalone sweep was run.")
+	require.Contains(t, got, "weir sim report collect")
+	require.Regexp(t, "make evidence.*all mutants.*protocol models, fuzzing", got)
 	require.Contains(t, got, "docs/guarantees.md was not found")
-	require.Equal(t, 18, strings.Count(got, "<section id="), "no section is left out")
 }
 
 // A number in the report is read, never written into its text.
@@ -74,7 +70,7 @@ func TestWhatClientsWroteCannotBreakThePage(t *testing.T) {
 }
 
 func TestBrokenEvidenceIsAnErrorThatNamesTheFile(t *testing.T) {
-	for _, file := range []string{"sweep.json", "mutants.json", "fuzz.jsonl"} {
+	for _, file := range []string{"sweep.json", "mutants.json", "fuzz.jsonl", "seeds.jsonl", "spot-loss.json"} {
 		dir := t.TempDir()
 		require.NoError(t, os.WriteFile(filepath.Join(dir, file), []byte("{\"seeds\": ["), 0o644))
 		_, err := report.Load(dir, "testdata/docs")
@@ -87,8 +83,8 @@ func TestReportIncludesRepositoryDocs(t *testing.T) {
 	got := render(t, t.TempDir(), "../../../docs")
 	require.NotContains(t, got, ".md was not found")
 	for _, want := range []string{
-		"<b>AckedDurable.</b>", "<h3>Assumptions</h3>", "<h3>How an acknowledged record can be lost</h3>",
-		"ordering between partitions",
+		"<b>AckedDurable.</b>", "<summary>Assumptions</summary>", "<h3>How an acknowledged record can be lost</h3>",
+		"ordering between partitions", "<summary>Known gaps in the tests</summary>",
 	} {
 		require.Contains(t, got, want)
 	}

@@ -8,6 +8,8 @@ import (
 	"strings"
 )
 
+const chartWidth = 960.0
+
 // drawing is an SVG under construction. Colours are classes: the page's style gives them.
 type drawing struct {
 	b             strings.Builder
@@ -16,11 +18,7 @@ type drawing struct {
 
 func draw(width, height float64, label string) *drawing {
 	d := &drawing{width: width, height: height}
-	class := "small"
-	if width >= chartWidth {
-		class = "large" // on a narrow window it is moved, not shrunk until nobody can read it
-	}
-	fmt.Fprintf(&d.b, `<div class="scroll"><svg class="%s" viewBox="0 0 %s %s" role="img" aria-label="%s">`, class,
+	fmt.Fprintf(&d.b, `<div class="scroll"><svg viewBox="0 0 %s %s" role="img" aria-label="%s">`,
 		px(width), px(height), html.EscapeString(label))
 	return d
 }
@@ -36,6 +34,11 @@ func (d *drawing) rect(class string, x, y, w, h float64, title string) {
 func (d *drawing) line(class string, x1, y1, x2, y2 float64, title string) {
 	fmt.Fprintf(&d.b, `<line class="%s" x1="%s" y1="%s" x2="%s" y2="%s"`, class, px(x1), px(y1), px(x2), px(y2))
 	d.close("line", title)
+}
+
+func (d *drawing) circle(class string, x, y, r float64, title string) {
+	fmt.Fprintf(&d.b, `<circle class="%s" cx="%s" cy="%s" r="%s"`, class, px(x), px(y), px(r))
+	d.close("circle", title)
 }
 
 func (d *drawing) close(tag, title string) {

@@ -85,36 +85,11 @@ func outcome(c run.ModelClaim) string {
 	return "safe"
 }
 
-// claims is how many claims the models make.
-func claims(f *run.ModelsFile) int {
+// modelClaims is how many claims the models make.
+func modelClaims(f *run.ModelsFile) int {
 	n := 0
 	for _, m := range f.Models {
 		n += len(m.Claims)
 	}
 	return n
-}
-
-// storyLines is how many lines of a story are read at one look.
-const storyLines = 24
-
-// storyEnd is the end of a long story, "" if it is short enough to be read whole.
-func storyEnd(story string) string {
-	lines := strings.Split(strings.TrimRight(story, "\n"), "\n")
-	if len(lines) <= 2*storyLines {
-		return ""
-	}
-	return "…\n" + strings.Join(lines[len(lines)-storyLines:], "\n")
-}
-
-// oracles lists what found a planted bug, and how often if not always the same did.
-func oracles(row run.MutantRow) string {
-	var names []string
-	for _, t := range row.Oracles {
-		if len(row.Oracles) > 1 {
-			names = append(names, fmt.Sprintf("%s (%d)", t.Name, t.Count))
-		} else {
-			names = append(names, t.Name)
-		}
-	}
-	return strings.Join(names, ", ")
 }

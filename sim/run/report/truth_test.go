@@ -18,7 +18,7 @@ func written(t *testing.T, e *report.Evidence) string {
 	return out.String()
 }
 
-const mixed = "The parts are not known to come from one commit."
+const mixed = "The results come from different commits."
 
 func TestAPartOfAnotherCommitIsNamed(t *testing.T) {
 	one, other := run.Build{Commit: "1111111111111111"}, run.Build{Commit: "2222222222222222"}
@@ -61,22 +61,9 @@ func TestAPlaceIsReachedByEitherKindOfWorld(t *testing.T) {
 		}}
 	}
 	got := written(t, &report.Evidence{Sweep: sweep(3, 0), Clusters: sweep(0, 4)})
-	require.Contains(t, got, `by one</td><td class="n">3 of 10</td><td class="n">never</td>`)
-	require.Contains(t, got, `by several</td><td class="n">never</td><td class="n">4 of 10</td>`)
+	require.Contains(t, got, "Rare code paths: 2 of 3 reached")
 	require.Contains(t, got, "<li>by none</li>")
 	require.NotContains(t, got, "<li>by several</li>")
-}
-
-func TestAnInterruptedSweepSaysSo(t *testing.T) {
-	cut := &run.SweepFile{Seeds: "1..3000", Count: 2000, Passed: 2000}
-	got := written(t, &report.Evidence{Sweep: cut, Clusters: &run.SweepFile{Seeds: "1..1", Count: 1, Passed: 1}})
-	require.Contains(t, got, "That sweep was interrupted: 1,000 seeds of 1..3000 were not run.")
-}
-
-func TestWhatAnyPartFoundStandsAtTheTop(t *testing.T) {
-	got := written(t, &report.Evidence{Fuzz: []report.Fuzz{{Target: "FuzzFrame"}}})
-	require.Contains(t, got, "No sweep over standalone runs was recorded.")
-	require.Contains(t, got, "Fuzz targets with a finding: 1.")
 }
 
 // The picture's script is porcupine's: another version of it may begin in another way.

@@ -4,48 +4,115 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/weirmq/weir/internal/mutant"
 	"github.com/weirmq/weir/sim/run"
 )
 
-// verdict is the report in a few sentences: what the sweeps came to, and whatever any other part found.
-func verdict(e *Evidence) string {
-	if len(parts(e)) == 0 {
-		return "No sweep was recorded: nothing below is evidence."
+// verdict is the outcome of the whole report.
+type verdict struct {
+	Status  status
+	Reasons []string // sentences
+}
+
+// Verdict returns the report's verdict as one line, and whether it is a pass.
+func (e *Evidence) Verdict() (line string, passed bool) {
+	v := judge(e)
+	return v.Word() + ": " + strings.Join(v.Reasons, " "), v.Status == statusPass
+}
+
+// Word is the status as the report prints it.
+func (v verdict) Word() string { return strings.ToUpper(string(v.Status)) }
+
+// judge fails the report on any finding of any part. It passes only if nothing that the claims need is missing.
+func judge(e *Evidence) verdict {
+	failures, gaps := findings(e), omissions(e)
+	switch {
+	case len(failures) > 0:
+		return verdict{statusFail, append(failures, gaps...)}
+	case len(gaps) > 0:
+		return verdict{statusIncomplete, gaps}
 	}
-	said := []string{sweep("standalone runs", e.Sweep), sweep("cluster runs", e.Clusters)}
-	for _, part := range found(e) {
-		if part.n > 0 {
-			said = append(said, part.what+": "+count(part.n)+".")
+	return verdict{statusPass, []string{fmt.Sprintf(
+		"All %d claims held in %s standalone and %s cluster runs (%s client operations). "+
+			"The checkers caught %d of %d deliberate bugs.",
+		len(claims), count(e.Sweep.Count), count(e.Clusters.Count), count(e.Sweep.Ops+e.Clusters.Ops),
+		e.Mutants.Found, len(e.Mutants.Mutants))}}
+}
+
+// namedSweep is one of the two sweeps; the file is nil if it was not run.
+type namedSweep struct {
+	Name string
+	*run.SweepFile
+}
+
+func sweeps(e *Evidence) []namedSweep {
+	return []namedSweep{{"standalone", e.Sweep}, {"cluster", e.Clusters}}
+}
+
+// findings lists what went wrong.
+func findings(e *Evidence) []string {
+	var list []string
+	add := func(what string, n int) {
+		if n > 0 {
+			list = append(list, what+": "+count(n)+".")
 		}
 	}
-	return strings.Join(said, " ")
+	add("Failed seeds", len(failedSeeds(e)))
+	for _, s := range sweeps(e) {
+		if s.SweepFile == nil {
+			continue
+		}
+		if s.Canary != nil && !s.Canary.Failed {
+			list = append(list, "The "+s.Name+" sweep did not reject its canary, so its results are invalid.")
+		}
+		add("Unmet coverage requirements of the "+s.Name+" sweep", len(unmet(s.SweepFile)))
+	}
+	add("Surviving mutants", len(survivors(e)))
+	if e.Check != nil {
+		add("Violations in the longest history", e.Check.Found)
+	}
+	if e.Models != nil {
+		add("Contradicted model claims", e.Models.Wrong)
+	}
+	if e.Jepsen != nil {
+		add("Violations and failures on the real cluster", e.Jepsen.Found+len(e.Jepsen.Failures))
+	}
+	failed := 0
+	for _, f := range e.Fuzz {
+		if !f.Passed {
+			failed++
+		}
+	}
+	add("Fuzz targets with a finding", failed)
+	return list
 }
 
-// sweep is what the sweep over one kind of world came to.
-func sweep(worlds string, s *run.SweepFile) string {
-	switch {
-	case s == nil:
-		return "No sweep over " + worlds + " was recorded."
-	case s.Canary != nil && !s.Canary.Failed:
-		return "The canary was not detected in " + worlds + ": the results of that sweep are invalid."
+// omissions lists the evidence that is missing.
+func omissions(e *Evidence) []string {
+	var list []string
+	for _, s := range sweeps(e) {
+		switch {
+		case s.SweepFile == nil:
+			list = append(list, "No "+s.Name+" sweep was run.")
+		case missing(s.SweepFile) > 0:
+			list = append(list, fmt.Sprintf("The %s sweep was interrupted: %s of the seeds %s did not run.",
+				s.Name, count(missing(s.SweepFile)), s.Seeds))
+		}
 	}
-	cut := interrupted(s)
-	unmet := len(s.Idle)
-	if demanded(s) {
-		unmet += len(s.Unmet)
+	if e.Mutants == nil {
+		list = append(list, "No mutants were run.")
 	}
-	if len(s.Failed) > 0 || unmet > 0 || s.Verdicts.Unknown > 0 {
-		return fmt.Sprintf("%s: seeds that failed: %s, unmet coverage requirements: %s, histories without a verdict: %s.%s",
-			capital(worlds), count(len(s.Failed)), count(unmet), count(s.Verdicts.Unknown), cut)
+	lacking := 0
+	for _, a := range assess(e) {
+		if a.Status() == statusIncomplete {
+			lacking++
+		}
 	}
-	if demanded(s) {
-		return capital(worlds) + ": every seed passed, every history was decided, every coverage requirement was met." + cut
+	if lacking > 0 {
+		list = append(list, fmt.Sprintf("Claims that lack evidence: %d of %d.", lacking, len(claims)))
 	}
-	return fmt.Sprintf("%s: every seed passed, every history was decided. Fault coverage is enforced only "+
-		"for sweeps of at least %s seeds.%s", capital(worlds), count(run.SweepDemands.From), cut)
+	return list
 }
-
-func capital(s string) string { return strings.ToUpper(s[:1]) + s[1:] }
 
 // missing is how many seeds of a sweep have no result.
 func missing(s *run.SweepFile) int {
@@ -56,40 +123,50 @@ func missing(s *run.SweepFile) int {
 	return max(0, r.Len()-s.Count)
 }
 
-func interrupted(s *run.SweepFile) string {
-	if n := missing(s); n > 0 {
-		return " That sweep was interrupted: " + count(n) + plural(n, " seed") + " of " + s.Seeds + " were not run."
+// unmet lists the coverage requirements that apply to a sweep of its length and that it did not meet.
+func unmet(s *run.SweepFile) []string {
+	var list []string
+	for _, what := range s.Idle {
+		list = append(list, "no seed had any "+what)
 	}
-	return ""
+	if s.Count >= run.SweepDemands.From {
+		list = append(list, s.Unmet...)
+	}
+	return list
 }
 
-// finding is how much a part found.
-type finding struct {
-	what string
-	n    int
-}
-
-// found counts what the parts other than the sweeps found.
-func found(e *Evidence) []finding {
-	var list []finding
-	if e.Check != nil {
-		list = append(list, finding{"Violations in the longest history", e.Check.Found})
+func survivors(e *Evidence) []run.MutantRow {
+	if e.Mutants == nil {
+		return nil
 	}
-	if e.Mutants != nil {
-		list = append(list, finding{"Mutants that were not found", len(e.Mutants.Mutants) - e.Mutants.Found})
-	}
-	if e.Models != nil {
-		list = append(list, finding{"Claims about models that were contradicted", e.Models.Wrong})
-	}
-	if e.Jepsen != nil {
-		list = append(list, finding{"Violations and failures on a cluster of real processes",
-			e.Jepsen.Found + len(e.Jepsen.Failures)})
-	}
-	fuzz := 0
-	for _, f := range e.Fuzz {
-		if !f.Passed {
-			fuzz++
+	var list []run.MutantRow
+	for _, row := range e.Mutants.Mutants {
+		if !row.Found {
+			list = append(list, row)
 		}
 	}
-	return append(list, finding{"Fuzz targets with a finding", fuzz})
+	return list
+}
+
+// notCovered names what a longer run would add to the report.
+func notCovered(e *Evidence) []string {
+	var list []string
+	for _, part := range []struct {
+		name    string
+		covered bool
+	}{
+		{"enforced fault coverage", e.Sweep != nil && e.Sweep.Count >= run.SweepDemands.From},
+		{"all mutants", e.Mutants != nil && len(e.Mutants.Mutants) >= len(mutant.All())},
+		{"a shrunk failure", e.Worked != nil},
+		{"protocol models", e.Models != nil},
+		{"fuzzing", len(e.Fuzz) > 0},
+		{"real processes", e.Real != nil},
+		{"timings", e.Check != nil && len(e.Bench) > 0},
+		{"a real cluster (make jepsen)", e.Jepsen != nil},
+	} {
+		if !part.covered {
+			list = append(list, part.name)
+		}
+	}
+	return list
 }

@@ -1,0 +1,136 @@
+package report
+
+import (
+	"slices"
+
+	"github.com/weirmq/weir/fault"
+	"github.com/weirmq/weir/internal/mutant"
+	"github.com/weirmq/weir/sim/run"
+)
+
+// claim is a row of the report's first table. It says where to look for evidence and holds no result.
+type claim struct {
+	ID, Title string
+	Checker   string   // in a few words
+	Method    string   // what the checkers compare
+	Checkers  []string // as in run.Result.Oracle
+	Unit      string   // of checked
+
+	checked     func(*run.Result) int // how much of a seed put the claim to the test; 0 = the seed is no evidence
+	faults      []faultClass          // that threaten the claim
+	mutants     []mutant.ID           // that break it
+	ofCorrupted bool                  // it is about seeds that corrupt the only copy of data; the others exclude them
+}
+
+// faultClass is a group of fault kinds.
+type faultClass struct {
+	name     string
+	prefixes []string // of fault IDs
+}
+
+// noticeFault stands for a termination notice, which is a node event and has no entry in the fault catalogue.
+const noticeFault = "termination notice"
+
+var (
+	crashes    = faultClass{"crashes", []string{"P1."}}
+	disks      = faultClass{"disk", []string{"D1.", "D2.", "D3.", "D4.", "D6.", "D7.", "D8.", "D9."}}
+	network    = faultClass{"network", []string{"N"}}
+	store      = faultClass{"object store", []string{"O"}}
+	clocks     = faultClass{"clocks", []string{"C1."}}
+	pauses     = faultClass{"pauses", []string{"C2."}}
+	retries    = faultClass{"client retries", []string{"K1.same-sequence", "K1.epoch-bump", "K1.repeat-init"}}
+	notices    = faultClass{"notices", []string{noticeFault}}
+	corruption = faultClass{"corruption", []string{"D3.", "D4.", "D5.", "P2.", "O6.flipped", "O6.wrong-range"}}
+)
+
+var claims = []claim{{
+	ID: "durable", Title: "Acknowledged records survive crashes", Checker: "Sync tracking, disk audit",
+	Method: "A record must be on synced storage when it is acknowledged, on disk after every crash, " +
+		"and at the same offset in the final log. Only records that outlived a restart are counted.",
+	Checkers: []string{"online:AckedDurable", "disk:Audit", "history:Lost", "history:Moved", "fsck:lost"},
+	Unit:     "records", checked: func(r *run.Result) int { return r.Counts.Recovered },
+	faults:  []faultClass{crashes, disks},
+	mutants: []mutant.ID{mutant.AckBeforeSync, mutant.SyncErrorIgnored},
+}, {
+	ID: "idempotent", Title: "A retried idempotent batch is stored once", Checker: "Sequence ledger, fsck",
+	Method:   "Each batch must appear once, in sequence order. A retry must be acknowledged at the original offset.",
+	Checkers: []string{"history:Duplicated", "history:OutOfSequence", "fsck:twice", "online:Answer"},
+	Unit:     "batches", checked: func(r *run.Result) int { return r.Counts.Sequences },
+	faults:  []faultClass{retries, network, crashes},
+	mutants: []mutant.ID{mutant.DedupLostAtRestart},
+}, {
+	ID: "reads", Title: "Reads are durable and in order", Checker: "Final log, Porcupine",
+	Method: "A fetch must be a slice of the final log and contain nothing that was not yet durable. " +
+		"Porcupine checks each partition for linearizability.",
+	Checkers: []string{
+		"history:ShownEarly", "history:NotASlice", "history:RealTime", "history:MarkRegressed", "history:NotLinear",
+	},
+	Unit: "fetches", checked: func(r *run.Result) int { return r.Counts.Fetches },
+	faults:  []faultClass{crashes, disks, network, store},
+	mutants: []mutant.ID{mutant.FetchPastHighWatermark},
+}, {
+	ID: "offsets", Title: "Group offsets are linearizable and fenced", Checker: "Porcupine, generations",
+	Method:   "Offset commits and fetches must have a valid order, and a superseded generation must not commit.",
+	Checkers: []string{"history:StaleGeneration", "history:StaleOffset"},
+	Unit:     "offset operations", checked: func(r *run.Result) int { return r.Counts.OffsetsChecked },
+	faults:  []faultClass{crashes, network, clocks},
+	mutants: []mutant.ID{mutant.StaleGeneration},
+}, {
+	ID: "store", Title: "Object store errors lose no data", Checker: "fsck of WAL and bucket",
+	Method: "At crashes and at random times, fsck must find every acknowledged record in the WAL or the bucket. " +
+		"No orphan object may remain.",
+	Checkers: []string{"disk:Audit", "fsck:lost", "fsck:missing-object", "store:Orphans"},
+	Unit:     "storage states", checked: func(r *run.Result) int { return r.Audits },
+	faults:  []faultClass{store},
+	mutants: []mutant.ID{mutant.TrimBeforeCommit, mutant.DeleteBeforeCommit},
+}, {
+	ID: "corruption", Title: "Corruption is reported, never served", Checker: "Read-back against fsck",
+	Method: "When the only copy of data is corrupted, weir must name it and return no wrong record. " +
+		"Reads may fail only where fsck finds it. The silent loss of the newest WAL writes (see Limits) is exempt.",
+	Checkers: []string{"beyond:Excuse", "online:Answer", "history:Phantom"},
+	Unit:     "corrupted runs", checked: func(*run.Result) int { return 1 }, ofCorrupted: true,
+	faults:  []faultClass{corruption},
+	mutants: []mutant.ID{mutant.DamageIsTear, mutant.ReadSkipsCRC},
+}, {
+	ID: "fencing", Title: "A fenced broker acknowledges nothing", Checker: "Fence and lease monitor",
+	Method:   "Nothing that became durable after a WAL takeover, or after the lease was revoked, may be acknowledged.",
+	Checkers: []string{"online:AckedFenced", "online:FenceWord", "online:LeaseNested", "online:OneWriter"},
+	Unit:     "WAL takeovers", checked: func(r *run.Result) int { return takeovers(r) + fired(r, fault.Usurp) },
+	faults:  []faultClass{pauses, clocks, network},
+	mutants: []mutant.ID{mutant.FenceSkipped, mutant.ScanBeforeFence},
+}, {
+	ID: "failover", Title: "A failed broker's partitions recover", Checker: "Liveness, read-back",
+	Method: "After the faults end, with lost nodes still gone, every partition must accept writes " +
+		"and return all acknowledged records.",
+	Checkers: []string{"liveness", "readback", "history:Lost"},
+	Unit:     "failovers", checked: takeovers,
+	faults:  []faultClass{crashes, pauses, network},
+	mutants: []mutant.ID{mutant.SealsOnlyFound},
+}, {
+	ID: "moves", Title: "Partition moves lose and duplicate nothing", Checker: "Final log, fsck",
+	Method:   "Partitions are reassigned under load. Records and producer state must carry over to the new leader.",
+	Checkers: []string{"history:Lost", "history:Duplicated", "online:OneWriter", "fsck:twice", "fsck:state"},
+	Unit:     "moves", checked: func(r *run.Result) int { return nodeEvents(r).Moves },
+	faults:  []faultClass{crashes, network, store},
+	mutants: []mutant.ID{mutant.ProducersStay},
+}, {
+	ID: "spot", Title: "A spot termination loses nothing", Checker: "Drain monitor, final log",
+	Method: "With enough notice and no other fault, a broker must leave no WAL to recover. " +
+		"Otherwise failover must preserve its records.",
+	Checkers: []string{"online:Notice", "history:Lost", "liveness"},
+	Unit:     "terminations", checked: func(r *run.Result) int { return nodeEvents(r).Notices },
+	faults:  []faultClass{notices, crashes, network},
+	mutants: []mutant.ID{mutant.NoticeIgnored},
+}}
+
+// ClaimMutants returns the IDs of the mutants that the table of claims refers to.
+func ClaimMutants() []string {
+	var ids []string
+	for _, c := range claims {
+		for _, id := range c.mutants {
+			ids = append(ids, string(id))
+		}
+	}
+	slices.Sort(ids)
+	return slices.Compact(ids)
+}

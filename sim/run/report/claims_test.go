@@ -1,0 +1,259 @@
+package report
+
+import (
+	"bytes"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/weirmq/weir/check"
+	"github.com/weirmq/weir/fault"
+	"github.com/weirmq/weir/internal/mutant"
+	"github.com/weirmq/weir/sim/run"
+	"github.com/weirmq/weir/sim/workload"
+)
+
+// source returns the production code of packages, given relative to the repository root.
+func source(t *testing.T, dirs ...string) string {
+	t.Helper()
+	var all strings.Builder
+	for _, dir := range dirs {
+		files, err := filepath.Glob(filepath.Join("../../..", dir, "*.go"))
+		require.NoError(t, err)
+		for _, file := range files {
+			if !strings.HasSuffix(file, "_test.go") {
+				text, err := os.ReadFile(file)
+				require.NoError(t, err)
+				all.Write(text)
+			}
+		}
+	}
+	return all.String()
+}
+
+func TestClaimsNameExistingCheckersFaultsAndMutants(t *testing.T) {
+	simulator, history, fsck := source(t, "sim/workload", "sim/cluster"), source(t, "check"), source(t, "fsck")
+	declared := func(checker string) bool {
+		switch family, kind, _ := strings.Cut(checker, ":"); family {
+		case "history":
+			return strings.Contains(history, `ViolationKind = "`+kind+`"`)
+		case "fsck":
+			return strings.Contains(fsck, `Kind = "`+kind+`"`)
+		}
+		return strings.Contains(simulator, `"`+checker+`"`)
+	}
+	require.False(t, declared("history:Missing") || declared("fsck:nothing") || declared("online:Nothing"))
+	for _, c := range claims {
+		require.NotEmpty(t, c.Checkers, c.ID)
+		require.NotEmpty(t, c.mutants, c.ID)
+		for _, checker := range c.Checkers {
+			require.True(t, declared(checker), "claim %s: no checker is named %s", c.ID, checker)
+		}
+		for _, id := range c.mutants {
+			require.True(t, slices.ContainsFunc(mutant.All(), func(b mutant.Bug) bool { return b.ID == id }),
+				"claim %s: weir sim mutants does not run %s", c.ID, id)
+		}
+		for _, class := range c.faults {
+			for _, prefix := range class.prefixes {
+				matches := func(k fault.Kind) bool { return strings.HasPrefix(k.String(), prefix) }
+				require.True(t, prefix == noticeFault || slices.ContainsFunc(fault.Kinds(), matches), prefix)
+			}
+		}
+	}
+}
+
+// passing returns the least evidence that supports every claim.
+func passing() *Evidence {
+	seed := run.Result{
+		Audits: 4, Counts: check.Counts{Recovered: 1200, Sequences: 5, Fetches: 6, OffsetsChecked: 7},
+		Fired: []run.Fired{
+			{Fault: "P1.crash", Count: 3}, {Fault: "D7.sync-error", Count: 2}, {Fault: "N1.drop", Count: 10},
+			{Fault: "O1.throttle", Count: 20}, {Fault: "P7.buggify", Count: 1000}, {Fault: "D9.slow"},
+		},
+	}
+	inCluster, corrupted := seed, seed
+	inCluster.Cluster = &workload.ClusterCounts{Takeovers: 1, Moves: 2, Notices: 3}
+	corrupted.Beyond, corrupted.Fired = true, []run.Fired{{Fault: "D4.bit-rot", Count: 9}}
+	e := &Evidence{
+		Sweep:    &run.SweepFile{Seeds: "1..2", Count: 2, Passed: 2, Canary: &run.Canary{Failed: true}},
+		Clusters: &run.SweepFile{Seeds: "1..1", Count: 1, Passed: 1, Canary: &run.Canary{Failed: true}},
+		Seeds:    []run.Result{seed, corrupted}, ClusterSeeds: []run.Result{inCluster},
+		Mutants: &run.MutantsFile{Found: len(ClaimMutants())},
+		SpotLoss: &run.SpotLoss{
+			Seed: 7, Node: "n2", Replay: "weir sim run --cluster --seed 7", From: -1, To: 5,
+			Events: []run.Mark{{Text: "notice"}, {At: 0.01, Text: "drain"}, {At: 3, Text: "fenced"}},
+			Partitions: []run.SpotPartition{{Name: "orders/0", Gap: 3.5, Acks: []float64{-0.25, 3.25},
+				Leaders: []run.LeaderSpan{{Node: "n2", From: -1, To: 0.5}, {Node: "n1", From: 3, To: 5}}}},
+		},
+	}
+	for _, id := range ClaimMutants() {
+		e.Mutants.Mutants = append(e.Mutants.Mutants, run.MutantRow{
+			Mutant: id, Found: true, Starts: []run.Find{{Found: true, Seed: 5, Oracle: "liveness:Rest"}},
+		})
+	}
+	return e
+}
+
+func renderPage(t *testing.T, e *Evidence) string {
+	t.Helper()
+	var out bytes.Buffer
+	require.NoError(t, Write(&out, e))
+	return out.String()
+}
+
+// summaryRow returns the text of a claim's row in the first table.
+func summaryRow(t *testing.T, page, id string) string {
+	t.Helper()
+	row := regexp.MustCompile(`(?s)<td><a href="#` + id + `">.*?</tr>`).FindString(page)
+	require.NotEmpty(t, row, id)
+	return strings.Join(strings.Fields(regexp.MustCompile(`<[^>]*>`).ReplaceAllString(row, " ")), " ")
+}
+
+func TestCellsAreCountedFromTheSeeds(t *testing.T) {
+	page := renderPage(t, passing())
+	for id, want := range map[string]string{
+		"durable":    "2,400 records checked 10 in 2 seeds crashes, disk ack-before-sync by liveness:Rest",
+		"corruption": "1 corrupted runs checked 9 in 1 seed corruption",
+		"spot":       "3 terminations checked 16 in 1 seed notices, crashes, network notice-ignored",
+	} {
+		require.Contains(t, summaryRow(t, page, id), want)
+	}
+	require.Contains(t, page, "WEIR_MUTANT=notice-ignored bin/weir-mutants sim run --cluster --seed 5")
+	require.Contains(t, page, "WEIR_MUTANT=ack-before-sync bin/weir-mutants sim run --seed 5")
+}
+
+func mutantRow(e *Evidence, id mutant.ID) *run.MutantRow {
+	return &e.Mutants.Mutants[slices.Index(ClaimMutants(), string(id))]
+}
+
+var verdictCases = []struct {
+	name       string
+	change     func(*Evidence)
+	verdict    string
+	claim, row string // a claim, and a pattern for its row
+}{
+	{"complete", func(*Evidence) {}, "PASS: All 10 claims held in 2 standalone and 1 cluster runs", "moves", "^pass"},
+	{"failed seed", func(e *Evidence) { e.Sweep.Failed = []run.Brief{{Oracle: "history:Duplicated"}} },
+		"FAIL: Failed seeds: 1.", "idempotent", "^fail .* history:Duplicated violated in 1 seed"},
+	{"failure outside every claim", func(e *Evidence) { e.Clusters.Failed = []run.Brief{{Oracle: "panic"}} },
+		"FAIL: Failed seeds: 1.", "durable", "^pass"},
+	{"failed spot loss", func(e *Evidence) { e.SpotLoss.Failed = &run.Brief{Oracle: "liveness:Rest"} },
+		"FAIL: Failed seeds: 1.", "failover", "^fail"},
+	{"surviving mutant", func(e *Evidence) { mutantRow(e, mutant.SyncErrorIgnored).Found = false },
+		"FAIL: Surviving mutants: 1.", "durable", "^fail .* sync-error-ignored survived"},
+	{"survivor outside every claim",
+		func(e *Evidence) { e.Mutants.Mutants = append(e.Mutants.Mutants, run.MutantRow{Mutant: "map-range"}) },
+		"FAIL: Surviving mutants: 1.", "durable", "^pass"},
+	{"canary accepted", func(e *Evidence) { e.Clusters.Canary.Failed = false },
+		"FAIL: The cluster sweep did not reject its canary", "moves", "^incomplete .* nothing checked"},
+	{"idle sweep", func(e *Evidence) { e.Clusters.Idle = []string{"drains"} }, "FAIL: Unmet coverage", "moves", "^pass"},
+	{"fuzz finding", func(e *Evidence) { e.Fuzz = []Fuzz{{}} }, "FAIL: Fuzz targets with a finding: 1.", "moves", "^pass"},
+	{"contradicted model", func(e *Evidence) { e.Models = &run.ModelsFile{Wrong: 2} },
+		"FAIL: Contradicted model claims: 2.", "moves", "^pass"},
+	{"no move", func(e *Evidence) { e.ClusterSeeds[0].Cluster.Moves = 0 },
+		"INCOMPLETE: Claims that lack evidence: 1 of 10.", "moves", "^incomplete .* nothing checked no evidence"},
+	{"no fault", func(e *Evidence) { e.Seeds[1].Fired = nil },
+		"INCOMPLETE", "corruption", "^incomplete .* 1 corrupted runs checked no evidence"},
+	{"no mutants", func(e *Evidence) { e.Mutants = nil }, "INCOMPLETE: No mutants", "reads", "^incomplete .* none run"},
+	{"interrupted", func(e *Evidence) { e.Sweep.Seeds = "1..1002" },
+		"INCOMPLETE: The standalone sweep was interrupted: 1,000 of the seeds 1..1002", "durable", "^pass"},
+	{"nothing", func(e *Evidence) { *e = Evidence{} },
+		"INCOMPLETE: No standalone sweep was run. No cluster sweep was run.", "durable", "^incomplete"},
+}
+
+func TestVerdictFollowsTheEvidence(t *testing.T) {
+	for _, c := range verdictCases {
+		t.Run(c.name, func(t *testing.T) {
+			e := passing()
+			c.change(e)
+			line, passed := e.Verdict()
+			require.True(t, strings.HasPrefix(line, c.verdict), line)
+			word, _, _ := strings.Cut(line, ":")
+			require.Equal(t, word == "PASS", passed)
+			page := renderPage(t, e)
+			require.Contains(t, page, "<b>"+word+"</b>")
+			require.Regexp(t, c.row, summaryRow(t, page, c.claim))
+		})
+	}
+}
+
+func TestEveryLinkResolvesAndNoSectionIsEmpty(t *testing.T) {
+	full, err := Load("testdata/evidence", "testdata/docs")
+	require.NoError(t, err)
+	pages := map[string]string{"full": renderPage(t, full)}
+	for _, c := range verdictCases {
+		e := passing()
+		c.change(e)
+		pages[c.name] = renderPage(t, e)
+	}
+	for name, page := range pages {
+		links := regexp.MustCompile(`<a href="([^"]*)"`).FindAllStringSubmatch(page, -1)
+		require.GreaterOrEqual(t, len(links), 4*len(claims), name)
+		for _, link := range links {
+			require.Equal(t, 1, strings.Count(page, ` id="`+strings.TrimPrefix(link[1], "#")+`"`), "%s: %s", name, link[1])
+		}
+		require.NotRegexp(t, `</h2>\s*</section>|</summary>\s*</details>|<dd[^>]*>\s*</dd>`, page, name)
+	}
+}
+
+func TestSpotLossIsDrawnWithItsReplayCommand(t *testing.T) {
+	e := passing()
+	page := renderPage(t, e)
+	require.Contains(t, page, "<code>weir sim run --cluster --seed 7 --log</code>")
+	require.Contains(t, page, "on its partitions is 3.50 s")
+	svg := string(spotTimeline(e.SpotLoss))
+	require.Contains(t, page, svg)
+	for element, n := range map[string]int{`class="marker"`: 3, `class="ack"`: 2, `"leader lost"`: 1, `"leader"`: 1} {
+		require.Equal(t, n, strings.Count(svg, element), element)
+	}
+	levels, depth := stackMarkers(e.SpotLoss.Events, func(s float64) float64 { return 100 * s })
+	require.Equal(t, []int{0, 1, 0}, levels)
+	require.Equal(t, 2, depth)
+}
+
+func TestTextFromResultsIsEscaped(t *testing.T) {
+	const hostile = `"><script>alert(1)</script>`
+	e := passing()
+	e.Sweep.Command = hostile
+	e.Sweep.Failed = []run.Brief{{Oracle: "liveness:" + hostile, Cause: hostile, Replay: hostile}}
+	e.Seeds[0].Fired = append(e.Seeds[0].Fired, run.Fired{Fault: "N" + hostile, Count: 1})
+	e.What = map[string]string{"N" + hostile: hostile}
+	row := mutantRow(e, mutant.AckBeforeSync)
+	row.What, row.Starts[0].Oracle, row.Starts[0].Cause = hostile, hostile, hostile
+	loss, p := e.SpotLoss, &e.SpotLoss.Partitions[0]
+	loss.Node, loss.Replay, loss.Events[0].Text, p.Name, p.Leaders[0].Node = hostile, hostile, hostile, hostile, hostile
+	page := renderPage(t, e)
+	require.NotContains(t, page, "<script")
+	require.Contains(t, page, "&lt;script&gt;alert")
+}
+
+// At 200 words a minute, what is not collapsed takes under ten minutes.
+func TestReportIsShort(t *testing.T) {
+	e, err := Load("testdata/evidence", "../../../docs")
+	require.NoError(t, err)
+	small := passing()
+	e.Seeds, e.ClusterSeeds, e.SpotLoss, e.Mutants = small.Seeds, small.ClusterSeeds, small.SpotLoss, small.Mutants
+	hidden := regexp.MustCompile(`(?s)<style>.*?</style>|</summary>.*?</details>|<[^>]*>`)
+	require.Less(t, len(strings.Fields(hidden.ReplaceAllString(renderPage(t, e), " "))), 2000)
+}
+
+func TestLoadReadsTheSeedsOfBothSweeps(t *testing.T) {
+	dir := t.TempDir()
+	require.NoError(t, run.WriteJSON(dir, run.SpotLossJSON, passing().SpotLoss))
+	require.NoError(t, os.Mkdir(filepath.Join(dir, run.ClustersDir), 0o755))
+	for file, text := range map[string]string{
+		run.SeedsJSON: `{"seed":1}` + "\n" + `{"seed":2}` + "\n", filepath.Join(run.ClustersDir, run.SeedsJSON): `{"seed":3}`,
+	} {
+		require.NoError(t, os.WriteFile(filepath.Join(dir, file), []byte(text), 0o644))
+	}
+	e, err := Load(dir, dir)
+	require.NoError(t, err)
+	require.Equal(t, []run.Result{{Seed: 1}, {Seed: 2}}, e.Seeds)
+	require.Equal(t, []run.Result{{Seed: 3}}, e.ClusterSeeds)
+	require.Equal(t, passing().SpotLoss, e.SpotLoss)
+}

@@ -1,0 +1,65 @@
+package run
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/weirmq/weir/check"
+	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/sim/cluster"
+	"github.com/weirmq/weir/sim/workload"
+)
+
+func TestSpotLossIsFoundAndReplays(t *testing.T) {
+	loss, err := FindSpotLoss()
+	require.NoError(t, err)
+	require.Nil(t, loss.Failed)
+	require.True(t, loss.hasInOrder(spotNotice, spotDown), "%v", loss.Events)
+	require.True(t, loss.hasInOrder(spotNotice, spotLeader, spotResumed), "%v", loss.Events)
+	require.Equal(t, Seed(cluster.Run, SeedOptions{Seed: loss.Seed}).Hash, loss.Hash, "observing changed the run")
+}
+
+func TestSpotLossEvents(t *testing.T) {
+	live := metadata.Broker{Live: true}
+	views := []clusterView{
+		{at: at(1), leaders: []string{"n2", "n1"}, broker: live, wals: 1},
+		{at: at(10.25), leaders: []string{"n2", "n1"}, broker: metadata.Broker{Live: true, Draining: true}, wals: 1},
+		{at: at(13), leaders: []string{"", "n1"}, wals: 1, takeover: "n1"},
+		{at: at(14), leaders: []string{"n1", "n1"}, wals: 1, takeover: "n1"},
+		{at: at(15), leaders: []string{"n1", "n1"}},
+		{at: at(60), leaders: []string{"n1", "n1"}},
+	}
+	produce := func(s float64, outcome check.Outcome) check.Op {
+		return check.Op{Kind: check.Produce, Outcome: outcome, Return: int64(at(s)),
+			Partition: check.Partition{Topic: workload.Topic}}
+	}
+	ops := []check.Op{produce(14.5, check.OK), produce(2, check.OK), produce(9.5, check.OK), produce(12, check.Failed)}
+	lives := []Life{{at(0), "n2", true}, {at(10.5), "n2", false}}
+
+	loss := &SpotLoss{Node: "n2"}
+	loss.describe(at(10), views, lives, ops)
+	require.Equal(t, []Mark{
+		{0, spotNotice, "n2 receives a termination notice"},
+		{0.25, spotDrain, "n2 starts to drain"},
+		{0.5, spotDown, "n2 terminates"},
+		{3, spotFenced, "the controller fences n2"},
+		{3, spotTakeover, "n1 takes over the WAL of n2"},
+		{4, spotLeader, "n1 leads orders/0"},
+		{4.5, spotResumed, "every partition of n2 has acknowledged a write again"},
+		{5, spotWALReleased, "the WAL of n2 is fully uploaded and released"},
+	}, loss.Events)
+	require.Equal(t, []SpotPartition{
+		{Name: "orders/0", Affected: true, Gap: 5, Acks: []float64{-0.5, 4.5},
+			Leaders: []LeaderSpan{{"n2", -1, 0.5}, {"n1", 4, 6}}},
+		{Name: "orders/1", Leaders: []LeaderSpan{{"n1", -1, 6}}},
+	}, loss.Partitions)
+
+	returned := &SpotLoss{Node: "n2"}
+	returned.describe(at(10), views, append(lives, Life{at(20), "n2", true}), ops)
+	require.Empty(t, returned.Events, "a broker that restarts was not lost")
+
+	silent := &SpotLoss{Node: "n2"}
+	silent.describe(at(10), views, lives, ops[1:])
+	require.False(t, silent.hasInOrder(spotResumed))
+}
