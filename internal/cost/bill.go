@@ -56,6 +56,12 @@ type Size struct {
 // Scale returns the size multiplied by factor.
 func (s Size) Scale(factor float64) Size { return Size{s.FinalGiB * factor, s.GiBHours * factor} }
 
+// advance extends the period by some hours, over which the size changes linearly to gib.
+func (s *Size) advance(hours, gib float64) {
+	s.GiBHours += (s.FinalGiB + gib) / 2 * hours
+	s.FinalGiB = gib
+}
+
 // Traffic is the record bytes that clients exchanged with the brokers over a period.
 type Traffic struct {
 	InGiB  float64 `json:"in_gib"`
@@ -78,7 +84,8 @@ type Usage struct {
 	OnDemandHours  float64  `json:"on_demand_hours"`
 	SpotHours      float64  `json:"spot_hours"`
 	VolumeGiBHours float64  `json:"volume_gib_hours"`
-	Stored         Size     `json:"stored"` // in the object store
+	Stored         Size     `json:"stored"`   // in the object store
+	Overhead       Size     `json:"overhead"` // the part of Stored that is not retained records, which Kafka is spared
 	Requests       Requests `json:"requests"`
 	Traffic        Traffic  `json:"traffic"`
 }

@@ -25,9 +25,10 @@ func (k Kafka) Brokers(p Prices, t Traffic) int {
 // Bill prices the cluster for the period, traffic and stored data of u.
 func (k Kafka) Bill(p Prices, u Usage, m Method) Bill {
 	crossZone := u.Traffic.crossZoneGiB() + u.Traffic.InGiB*remoteFollowers(u.Traffic.Zones)
+	retained := m.gibHours(u.Stored, u.Hours) - m.gibHours(u.Overhead, u.Hours)
 	return Bill{
 		OnDemand:  float64(k.Brokers(p, u.Traffic)+k.Controllers) * u.Hours * p.OnDemand,
-		Volumes:   m.gibHours(u.Stored, u.Hours) * KafkaReplicas / k.DiskFill * p.Volume / p.MonthHours,
+		Volumes:   retained * KafkaReplicas / k.DiskFill * p.Volume / p.MonthHours,
 		CrossZone: crossZone * p.CrossZone,
 	}.summed()
 }

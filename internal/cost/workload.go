@@ -58,12 +58,16 @@ func (w Workload) Rate(at time.Duration) float64 {
 func (w Workload) ByteRate(at time.Duration) float64 { return w.Rate(at) * float64(w.MessageSize) }
 
 // PeakByteRate returns the highest ByteRate of the day.
-func (w Workload) PeakByteRate() float64 {
-	peak := 0.0
-	for _, p := range w.Rates {
-		peak = max(peak, p.Messages)
+func (w Workload) PeakByteRate() float64 { return w.peakBetween(0, Day) }
+
+func (w Workload) peakBetween(from, to time.Duration) float64 {
+	peak := w.ByteRate(to)
+	for from < to {
+		peak = max(peak, w.ByteRate(from))
+		_, next := w.segment(from)
+		from = next.At
 	}
-	return peak * float64(w.MessageSize)
+	return peak
 }
 
 // Bytes returns the bytes produced between two times. It takes one step for each point between them.

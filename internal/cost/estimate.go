@@ -1,0 +1,181 @@
+package cost
+
+import (
+	"fmt"
+	"math"
+	"time"
+)
+
+const (
+	dayMinutes = int(Day / time.Minute)
+	// walObjectBytes is the size at which an object WAL writes without waiting for its linger time.
+	walObjectBytes = 4 << 20
+	// getsPerGiB is the measured cost of a catch-up read; see docs/performance.md.
+	getsPerGiB = 160
+	// partitionsMeasured is the largest cluster for which weir has measurements.
+	partitionsMeasured = 10_000
+)
+
+// Deployment is the weir cluster that Estimate assumes.
+type Deployment struct {
+	Retention   time.Duration // positive
+	Controllers int           // on-demand instances that also serve as brokers
+	// ControllerCapacity is the fraction of a broker's traffic that a controller can carry.
+	ControllerCapacity float64
+	Spot               bool // the market of all other brokers
+	Zones              int
+	VolumeBytes        int64 // of each instance
+
+	Target   float64       // network utilisation that the autoscaler stays below
+	Lead     time.Duration // how long a broker is paid for before the load needs it
+	Cooldown time.Duration // and how long afterwards
+
+	UploadBytes int64
+	UploadAge   time.Duration
+	ObjectWAL   bool
+	WALLinger   time.Duration
+	ColdReads   float64 // the fraction of consumed bytes that is read from the object store
+}
+
+// DefaultDeployment returns three controllers and spot brokers with the server's default settings, and the retention
+// and volume size of the published comparison.
+func DefaultDeployment() Deployment {
+	return Deployment{
+		Retention: Day, Controllers: 3, ControllerCapacity: 1, Spot: true, Zones: 1, VolumeBytes: 20 * GiB,
+		Target: 0.8, Lead: 2 * time.Minute, Cooldown: time.Minute,
+		UploadBytes: 64 << 20, UploadAge: 10 * time.Second, WALLinger: 100 * time.Millisecond,
+	}
+}
+
+// Estimation is the result of Estimate.
+type Estimation struct {
+	Usage Usage
+	// MinBrokers and MaxBrokers are the extremes of the fleet over the day, controllers not included.
+	MinBrokers, MaxBrokers int
+	Warnings               []string
+}
+
+// Estimate returns the usage of one day of a workload, on instances with the given network bytes per second. The day
+// is the one at whose end a store that began empty first holds the most that the retention allows.
+func Estimate(w Workload, d Deployment, network float64) Estimation {
+	m := model{w, d, network * d.Target}
+	e := Estimation{MinBrokers: math.MaxInt, Warnings: m.warnings()}
+	u := Usage{Hours: Day.Hours(), Traffic: w.Traffic(), Stored: m.stored()}
+	brokerMinutes := 0.0
+	for at := time.Duration(0); at < Day; at += time.Minute {
+		brokers := m.brokers(w.peakBetween(at-d.Cooldown, at+time.Minute+d.Lead))
+		e.MinBrokers, e.MaxBrokers = min(e.MinBrokers, brokers), max(e.MaxBrokers, brokers)
+		brokerMinutes += float64(brokers)
+		u.Requests.Put += 60 * m.putRate(w.ByteRate(at+time.Minute/2), brokers)
+	}
+	u.OnDemandHours = float64(d.Controllers) * u.Hours
+	if d.Spot {
+		u.SpotHours = brokerMinutes / 60
+	} else {
+		u.OnDemandHours += brokerMinutes / 60
+	}
+	u.VolumeGiBHours = (u.OnDemandHours + u.SpotHours) * float64(d.VolumeBytes) / GiB
+	u.Requests.Get = d.ColdReads * u.Traffic.OutGiB * getsPerGiB
+	u.Requests.Delete = u.Requests.Put
+	u.Traffic.Zones = d.Zones
+	e.Usage = u
+	return e
+}
+
+// model is a workload on a deployment.
+type model struct {
+	Workload
+	Deployment
+	brokerEgress float64 // the bytes per second that one broker may send
+}
+
+// partitionEgress returns the bytes per second sent for one partition: to each subscription and to the object store.
+func (m model) partitionEgress(byteRate float64) float64 {
+	copies := float64(m.Subscriptions + 1)
+	if m.ObjectWAL {
+		copies++
+	}
+	return byteRate * copies / float64(m.Partitions())
+}
+
+// brokers returns how many brokers a produce rate needs besides the controllers. Partitions are indivisible, unless
+// one alone exceeds a broker.
+func (m model) brokers(byteRate float64) int {
+	least := 0
+	if m.ControllerCapacity == 0 {
+		least = 1
+	}
+	if byteRate == 0 {
+		return least
+	}
+	perBroker := min(m.brokerEgress/m.partitionEgress(byteRate), 1e18)
+	perController := perBroker * m.ControllerCapacity
+	if perBroker+roundingSlack >= 1 {
+		perBroker, perController = math.Floor(perBroker+roundingSlack), math.Floor(perController+roundingSlack)
+	}
+	left := float64(m.Partitions()) - float64(m.Controllers)*perController
+	return max(least, int(roundUp(left/perBroker)))
+}
+
+// putRate returns the PUTs per second of all nodes at a produce rate.
+func (m model) putRate(byteRate float64, brokers int) float64 {
+	if byteRate == 0 {
+		return 0
+	}
+	if m.ControllerCapacity > 0 {
+		brokers += m.Controllers
+	}
+	writers := min(float64(brokers), float64(m.Partitions()))
+	messageGap := writers * float64(m.MessageSize) / byteRate // seconds, at one node
+	// A node writes a batch when it is full, or some time after its first message.
+	batches := func(bytes int64, wait time.Duration) float64 {
+		return max(byteRate/float64(bytes), writers/(wait.Seconds()+messageGap))
+	}
+	puts := batches(m.UploadBytes, m.UploadAge)
+	if m.ObjectWAL {
+		puts += batches(walObjectBytes, m.WALLinger)
+	}
+	return puts
+}
+
+// stored returns the size of the retained records over the estimated day.
+func (m model) stored() Size {
+	sinceMidnight := make([]float64, dayMinutes+1)
+	for i := range dayMinutes {
+		at := time.Duration(i) * time.Minute
+		sinceMidnight[i+1] = sinceMidnight[i] + m.Bytes(at, at+time.Minute)
+	}
+	produced := func(until time.Duration) float64 { // since time 0; negative before it
+		ofDay := (until%Day + Day) % Day
+		return float64((until-ofDay)/Day)*sinceMidnight[dayMinutes] + sinceMidnight[ofDay/time.Minute] +
+			m.Bytes(ofDay.Truncate(time.Minute), ofDay)
+	}
+	var end time.Duration
+	most := 0.0
+	for at := time.Duration(0); at < Day; at += time.Minute {
+		if bytes := produced(at) - produced(at-m.Retention); bytes > most*(1+roundingSlack) {
+			end, most = at, bytes
+		}
+	}
+	start := end - max(Day, m.Retention)
+	gibAt := func(at time.Duration) float64 { return max(0, produced(at)-produced(max(start, at-m.Retention))) / GiB }
+	size := Size{FinalGiB: gibAt(end - Day)}
+	for at := end - Day + time.Minute; at <= end; at += time.Minute {
+		size.advance(time.Minute.Hours(), gibAt(at))
+	}
+	return size
+}
+
+func (m model) warnings() []string {
+	var list []string
+	if egress := m.partitionEgress(m.PeakByteRate()); egress > m.brokerEgress*(1+roundingSlack) {
+		list = append(list, fmt.Sprintf("at the peak each partition needs %.1f MiB/s of egress, but a broker has %.1f; "+
+			"the estimate assumes enough partitions to spread the load (at least %.0f)",
+			egress/(1<<20), m.brokerEgress/(1<<20), roundUp(egress*float64(m.Partitions())/m.brokerEgress)))
+	}
+	if m.Partitions() > partitionsMeasured {
+		list = append(list, fmt.Sprintf("%d partitions are more than the %d that weir has been measured with; "+
+			"the estimate adds no instances for them", m.Partitions(), partitionsMeasured))
+	}
+	return list
+}

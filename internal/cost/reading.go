@@ -1,0 +1,57 @@
+package cost
+
+import (
+	"github.com/weirmq/weir/objectstore"
+	"github.com/weirmq/weir/rpc"
+)
+
+// ReadingMethod asks a node for its Reading. The request is empty and the response is JSON.
+const ReadingMethod = rpc.BulkMethod | 20
+
+// Reading is the state of one node's counters.
+type Reading struct {
+	Node int32 `json:"node"`
+	// Run differs after each restart, when all counters begin again at zero.
+	Run           uint64             `json:"run,string"`
+	Spot          bool               `json:"spot"`
+	MetadataBytes int64              `json:"metadata_bytes"` // the size of the controller's log; 0 without that role
+	Requests      Requests           `json:"requests"`
+	Partitions    []PartitionReading `json:"partitions"` // those that are open and have had traffic
+}
+
+// PartitionReading is the record bytes that a partition has carried since its leader opened it.
+type PartitionReading struct {
+	Stream      uint64 `json:"stream"`
+	LeaderEpoch int32  `json:"leader_epoch"`
+	In          uint64 `json:"in"`
+	Out         uint64 `json:"out"`
+}
+
+// CountRequests sorts the calls to an object store into price classes. Failed calls count too.
+func CountRequests(totals []objectstore.Total) Requests {
+	var r Requests
+	for _, t := range totals {
+		switch t.Op {
+		case objectstore.OpGet, objectstore.OpHead:
+			r.Get += float64(t.Calls)
+		case objectstore.OpDelete:
+			r.Delete += float64(t.Calls)
+		default:
+			r.Put += float64(t.Calls)
+		}
+	}
+	return r
+}
+
+// Sample is the state of a cluster at one time.
+type Sample struct {
+	Inventory Inventory
+	Nodes     []NodeSample // every controller and live broker, once
+}
+
+// NodeSample is a node with its reading, or the reason why there is none.
+type NodeSample struct {
+	Node    int32
+	Reading *Reading
+	Problem string
+}
