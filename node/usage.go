@@ -1,3 +1,60 @@
 package node
 
-func (n *Node) registerUsage() {}
+import (
+	"encoding/binary"
+	"encoding/json"
+
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/cost"
+	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/rpc"
+)
+
+func (n *Node) registerUsage() {
+	n.server.Handle(rpc.Endpoint{
+		Method: cost.ReadingMethod, Name: "node.usage", Concurrency: 2,
+		Handler: func(*host.Scope, *rpc.Peer, []byte) ([]byte, error) { return json.Marshal(n.Usage()) },
+	})
+}
+
+// Usage returns the node's billable counters, for a cost.Meter.
+func (n *Node) Usage() cost.Reading {
+	r := cost.Reading{
+		Node: n.ID(), Spot: n.cfg.Spot, Requests: cost.CountRequests(n.store.Totals()),
+		Run: binary.LittleEndian.Uint64(n.guard.nonce[8:]), // the first half comes from the cluster id
+	}
+	if n.controller != nil {
+		r.MetadataBytes = n.cfg.MetaBytes
+	}
+	if n.broker == nil || !n.serves.Load() {
+		return r
+	}
+	for _, c := range n.broker.Traffic() {
+		if c.In > 0 || c.Out > 0 {
+			r.Partitions = append(r.Partitions, cost.PartitionReading{
+				Stream: c.Stream, LeaderEpoch: c.LeaderEpoch, In: c.In, Out: c.Out,
+			})
+		}
+	}
+	return r
+}
+
+// Inventory returns the cluster's storage, as this node's metadata shows it.
+func (n *Node) Inventory() (inv cost.Inventory) {
+	n.Metadata().Read(func(s *metadata.State) { inv = cost.TakeInventory(s) })
+	return inv
+}
+
+// Standalone reports whether the node runs by itself, without a cluster address.
+func (n *Node) Standalone() bool { return n.cfg.ClusterListen == "" }
+
+// ControllerAddresses returns the cluster addresses of the controllers, or nil for a standalone server.
+func (n *Node) ControllerAddresses() (list []string) {
+	if n.Standalone() {
+		return nil
+	}
+	if n.controller != nil {
+		list = append(list, n.cfg.clusterAddr())
+	}
+	return append(list, n.controllers()...)
+}

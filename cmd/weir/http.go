@@ -16,7 +16,7 @@ import (
 	"github.com/weirmq/weir/node"
 )
 
-// httpSide serves /readyz, /metrics and /debug/pprof beside the broker.
+// httpSide serves /readyz, /metrics, /usage and /debug/pprof beside the broker.
 type httpSide struct {
 	listener net.Listener
 	server   *http.Server
@@ -39,6 +39,7 @@ func startHTTP(addr string, current func() *node.Node) (*httpSide, error) {
 	mux := http.NewServeMux()
 	mux.HandleFunc("/readyz", s.readyz)
 	mux.Handle("/metrics", promhttp.HandlerFor(reg, promhttp.HandlerOpts{}))
+	mux.Handle("GET "+usagePath, usageHandler(current))
 	mux.HandleFunc("/debug/pprof/", pprof.Index)
 	mux.HandleFunc("/debug/pprof/cmdline", pprof.Cmdline)
 	mux.HandleFunc("/debug/pprof/profile", pprof.Profile)

@@ -1,0 +1,128 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/weirmq/weir/internal/cost"
+	"github.com/weirmq/weir/node"
+)
+
+const (
+	usagePath     = "/usage"
+	usageTimeout  = 5 * time.Second
+	usageBytesMax = 256 << 20
+)
+
+// usageResponse is the body of GET /usage.
+type usageResponse struct {
+	Cluster     string         `json:"cluster"`
+	Standalone  bool           `json:"standalone"`
+	Controllers []string       `json:"controllers,omitempty"` // cluster addresses
+	Reading     cost.Reading   `json:"reading"`
+	Inventory   cost.Inventory `json:"inventory"`
+}
+
+func usageHandler(current func() *node.Node) http.HandlerFunc {
+	return func(w http.ResponseWriter, _ *http.Request) {
+		n := current()
+		if n == nil {
+			http.Error(w, "not ready", http.StatusServiceUnavailable)
+			return
+		}
+		w.Header().Set("Content-Type", "application/json")
+		_ = json.NewEncoder(w).Encode(usageResponse{ // it fails only if the client has gone
+			Cluster: n.ClusterID(), Standalone: n.Standalone(), Controllers: n.ControllerAddresses(),
+			Reading: n.Usage(), Inventory: n.Inventory(),
+		})
+	}
+}
+
+var errNoUsageServer = errors.New("no response")
+
+// getUsage calls GET /usage. An error wraps errNoUsageServer if no HTTP server responded.
+func getUsage(ctx context.Context, addr string) (*usageResponse, error) {
+	ctx, cancel := context.WithTimeout(ctx, usageTimeout)
+	defer cancel()
+	url := "http://" + strings.TrimSuffix(strings.TrimPrefix(addr, "http://"), "/") + usagePath
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
+	if err != nil {
+		return nil, fmt.Errorf("invalid address: %w", errors.Unwrap(err))
+	}
+	// A bare transport follows no redirect and, like the other commands, uses no proxy.
+	resp, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(req)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", errNoUsageServer, err)
+	}
+	defer func() { _ = resp.Body.Close() }()
+	switch resp.StatusCode {
+	case http.StatusOK:
+	case http.StatusNotFound:
+		return nil, errors.New("it has no /usage route; upgrade it, or use --cluster if it belongs to a cluster")
+	case http.StatusServiceUnavailable:
+		return nil, errors.New("it is still starting")
+	default:
+		return nil, fmt.Errorf("HTTP status %d", resp.StatusCode)
+	}
+	var usage usageResponse
+	if err := json.NewDecoder(io.LimitReader(resp.Body, usageBytesMax)).Decode(&usage); err != nil {
+		return nil, fmt.Errorf("invalid response: %w", err)
+	}
+	if usage.Cluster == "" {
+		return nil, errors.New("invalid response: no cluster id")
+	}
+	return &usage, nil
+}
+
+// withUsageSource runs fn on the node at httpAddr, or on its cluster if it has one. If httpAddr is empty or does not
+// respond, it runs fn on the cluster of the controller at clusterAddr.
+func withUsageSource(ctx context.Context, httpAddr, clusterAddr string, fn func(usageSource) error) error {
+	if httpAddr == "" {
+		return withClusterSource([]string{clusterAddr}, fn)
+	}
+	first, err := getUsage(ctx, httpAddr)
+	switch {
+	case err == nil && first.Standalone:
+		return fn(&standaloneSource{addr: httpAddr, last: first})
+	case err == nil:
+		return withClusterSource(first.Controllers, fn)
+	case !errors.Is(err, errNoUsageServer):
+		return fmt.Errorf("meter the server at %s: %w", httpAddr, err)
+	}
+	err = fmt.Errorf("meter the server at %s: %w; set --http to the --http address of a running `weir server`",
+		httpAddr, err)
+	if clusterAddr == "" {
+		return err
+	}
+	if clusterErr := withClusterSource([]string{clusterAddr}, fn); clusterErr != nil {
+		return errors.Join(err, clusterErr)
+	}
+	return nil
+}
+
+// standaloneSource samples a standalone server over HTTP.
+type standaloneSource struct {
+	addr string
+	last *usageResponse
+}
+
+func (s *standaloneSource) annotate(r *meterReport) { r.Cluster = s.last.Cluster }
+
+func (s *standaloneSource) sample() cost.Sample {
+	server := cost.NodeSample{Node: s.last.Reading.Node}
+	switch usage, err := getUsage(context.Background(), s.addr); {
+	case err != nil:
+		server.Problem = err.Error()
+	case usage.Cluster != s.last.Cluster:
+		server.Problem = "a server of another cluster now has its address"
+	default:
+		s.last, server.Reading = usage, &usage.Reading
+	}
+	return cost.Sample{Inventory: s.last.Inventory, Nodes: []cost.NodeSample{server}}
+}
