@@ -26,7 +26,7 @@ type Config struct {
 	// Listen is "ip:port", UDP and TCP; port 0 picks one; "" = 0.0.0.0 and DefaultPort.
 	Listen string
 	// Advertise is "ip:port" that others reach Listen at; "" = what is listened at or, for 0.0.0.0, this machine's
-	// private address.
+	// private address. Port 0 is the port that is listened at.
 	Advertise string
 	// Key is 16, 24 or 32 bytes in base64, the same on every node; "" = nothing is encrypted or authenticated.
 	Key string
@@ -35,6 +35,8 @@ type Config struct {
 	// Pace is the time between two probes of the library and between two refreshes; 0 = 1 s, the library's own for a
 	// local network. All its other intervals are in proportion.
 	Pace time.Duration
+	// Quiet logs at most one of the library's warnings a minute, for networks that may not carry gossip at all.
+	Quiet bool
 
 	wrap func(memberlist.NodeAwareTransport) memberlist.NodeAwareTransport // for tests that cut members off
 }
@@ -97,9 +99,13 @@ func (cfg *Config) listen(c *memberlist.Config) error {
 			BindAddrs: []string{c.BindAddr}, BindPort: c.BindPort, Logger: c.Logger,
 		})
 		if err == nil {
-			c.Transport = t
+			var transport memberlist.NodeAwareTransport = t
 			if cfg.wrap != nil {
-				c.Transport = cfg.wrap(t)
+				transport = cfg.wrap(t)
+			}
+			c.Transport = withLabelQueries(transport, c.Label, c.TCPTimeout)
+			if c.AdvertisePort == 0 {
+				c.AdvertisePort = t.GetAutoBindPort()
 			}
 			return nil
 		}

@@ -16,6 +16,8 @@
 // The refresh slows down with the number of members, and patience grows with it: the library sends a bounded number of
 // packets a second.
 //
+// [Peek] reads a member's list without joining, so that a new node can find the controllers from a gossip address.
+//
 // # Invariants
 //
 //	L1 OneKeyLine  packets under another key are told as one error line a minute, with what to do, and not one a packet

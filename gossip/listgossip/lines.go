@@ -12,15 +12,17 @@ import (
 	"github.com/weirmq/weir/host"
 )
 
-// keyLineEvery is the least time between two lines about a key.
+// keyLineEvery is the least time between two lines about a key, and between two warnings of a quiet member.
 const keyLineEvery = time.Minute
 
 // lines takes what memberlist logs, one line a Write, and hands it on (L1, L2).
 type lines struct {
-	h host.Host
+	h     host.Host
+	quiet bool // Config.Quiet
 
 	mu      sync.Mutex // guards the fields below
 	keyLine host.Time  // when the last line about a key was written; 0 = never
+	warning host.Time  // when the last warning was written, if quiet
 }
 
 // levels are the marks that the library's lines begin with.
@@ -63,6 +65,9 @@ func (l *lines) Write(p []byte) (int, error) {
 	if strings.Contains(text, net.ErrClosed.Error()) { // it has stopped, the library goes on a little
 		level = slog.LevelDebug
 	}
+	if level == slog.LevelWarn && l.quiet && !l.due(&l.warning) {
+		level = slog.LevelDebug
+	}
 	l.h.Log().Log(context.Background(), level, "gossip: "+text)
 	return len(p), nil
 }
@@ -78,16 +83,21 @@ func aboutKey(text string) bool {
 	return false
 }
 
+// due reports whether keyLineEvery has passed since last, and if so sets last to now.
+func (l *lines) due(last *host.Time) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	now := l.h.Now()
+	if *last != 0 && now.Sub(*last) < keyLineEvery {
+		return false
+	}
+	*last = now
+	return true
+}
+
 // key writes the one line about keys that differ, unless it did lately.
 func (l *lines) key(text string) {
-	l.mu.Lock()
-	now := l.h.Now()
-	quiet := l.keyLine != 0 && now.Sub(l.keyLine) < keyLineEvery
-	if !quiet {
-		l.keyLine = now
-	}
-	l.mu.Unlock()
-	if !quiet {
+	if l.due(&l.keyLine) {
 		l.h.Log().Error("gossip: key mismatch with another node, so the two cannot gossip; set the same gossip key on all "+
 			"nodes", "library", text)
 	}

@@ -24,6 +24,9 @@ const (
 	aloneNotPaces    = 10          // between two looks for lost members when others are there
 )
 
+// seedsMax is how many addresses of earlier calls of Join are kept: a member on port 0 has a new one at each start.
+const seedsMax = 32
+
 // Gossip is a member. It implements gossip.Membership.
 type Gossip struct {
 	h      host.Host
@@ -56,7 +59,7 @@ func Start(sc *host.Scope, h host.Host, cfg Config) (*Gossip, error) {
 	if cfg.Pace == 0 {
 		cfg.Pace = time.Second
 	}
-	g := &Gossip{h: h, pace: cfg.Pace, lines: &lines{h: h}}
+	g := &Gossip{h: h, pace: cfg.Pace, lines: &lines{h: h, quiet: cfg.Quiet}}
 	g.mu.Init(h)
 	g.kick.Init(h, &g.mu)
 	g.ending.Init(h, 1)
@@ -89,10 +92,9 @@ func (g *Gossip) Join(addresses []string) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for _, a := range addresses {
-		if !slices.Contains(g.seeds, a) {
-			g.seeds = append(g.seeds, a)
-		}
+		g.seeds = append(slices.DeleteFunc(g.seeds, func(seed string) bool { return seed == a }), a)
 	}
+	g.seeds = g.seeds[max(0, len(g.seeds)-max(seedsMax, len(addresses))):]
 	g.kick.Broadcast()
 }
 
