@@ -3,6 +3,7 @@ package node
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -45,6 +46,12 @@ func (n clusterMode) open(sc *host.Scope) (_ broker.Cluster, err error) {
 
 // join opens the connections, the store and the controller, and stores the node's identity.
 func (n clusterMode) join(sc *host.Scope) error {
+	if err := n.openGuard(sc, true); err != nil {
+		return err
+	}
+	if err := n.chooseID(sc); err != nil {
+		return err
+	}
 	self := rpc.Identity{Cluster: rpc.Cluster(n.cluster), Node: n.id(), Roles: n.cfg.roles()}
 	var member atomic.Pointer[controller.Controller]
 	n.pool = rpc.NewPool(sc, n.h, rpc.PoolConfig{Identity: self, Down: func(addr string, _ rpc.Class, _ error) {
@@ -55,9 +62,6 @@ func (n clusterMode) join(sc *host.Scope) error {
 	n.server = rpc.NewServer(n.h, rpc.ServerConfig{Identity: self, Listen: n.cfg.ClusterListen})
 	n.registerLoad()
 	n.registerUsage()
-	if err := n.openGuard(sc, true); err != nil {
-		return err
-	}
 	if n.has(rpc.RoleController) {
 		if err := n.guard.verifyBeforeJoining(sc); err != nil {
 			return err
@@ -67,6 +71,8 @@ func (n clusterMode) join(sc *host.Scope) error {
 		}
 		member.Store(n.controller)
 		n.controller.Register(n.server)
+	} else {
+		n.registerReferral()
 	}
 	if err := n.settle(); err != nil {
 		return err
@@ -94,7 +100,7 @@ func (n *Node) openMember(sc *host.Scope) error {
 		Dead: func(err error) { n.fail(fmt.Errorf("this node's controller failed: %w", err)) },
 	}
 	if !n.founds {
-		cfg.Join = n.cfg.others()
+		cfg.Join = n.seeds
 	}
 	var err error
 	if n.controller, err = controller.Open(sc, n.h, cfg); err != nil || !n.founds {
@@ -105,9 +111,9 @@ func (n *Node) openMember(sc *host.Scope) error {
 
 // openClient opens a replica of the metadata that follows the controllers.
 func (n *Node) openClient(sc *host.Scope) (*remote.Client, error) {
-	addresses := n.cfg.others()
+	addresses := slices.Clone(n.seeds)
 	if n.controller != nil {
-		addresses = append(addresses, n.cfg.clusterAddr())
+		addresses = union(addresses, n.cfg.clusterAddr())
 	}
 	return remote.Open(sc, n.h, remote.Config{
 		Pool: n.pool, Addresses: addresses, Cluster: n.cluster, Lease: n.leases(),
@@ -119,7 +125,7 @@ func (n clusterMode) admit(sc *host.Scope) error {
 	if err := n.serve(sc); err != nil {
 		return err
 	}
-	if err := n.follow(sc); err != nil {
+	if err := n.follow(sc, n.client); err != nil {
 		return err
 	}
 	if _, err := checkLevel(n.client, n.cfg.maxLevel()); err != nil {
@@ -129,7 +135,7 @@ func (n clusterMode) admit(sc *host.Scope) error {
 		return err
 	}
 	n.startJobs(needsStore)
-	return n.refuseDouble(sc)
+	return n.refuseDouble(sc, n.client)
 }
 
 func (n clusterMode) ready(sc *host.Scope) error {
@@ -141,6 +147,11 @@ func (n clusterMode) ready(sc *host.Scope) error {
 				n.fail(err)
 			}
 		})
+	}
+	if n.controller != nil {
+		n.h.Go(n.guard.tasks, "node.voters", n.watchVoters)
+	} else {
+		n.h.Go(n.guard.tasks, "node.track", n.trackControllers)
 	}
 	return n.startGossip(sc)
 }
@@ -156,8 +167,9 @@ func (n *Node) serve(sc *host.Scope) error {
 		return fmt.Errorf("listen for other nodes on %s: %w (--cluster-listen)", n.cfg.ClusterListen, err)
 	}
 	// Nodes that start at the same time found nobody when they looked before: now one of any two sees the other.
+	others := slices.DeleteFunc(n.cfg.others(), func(addr string) bool { return !slices.Contains(n.seeds, addr) })
 	n.h.Go(sc, "node.compare", func(sc *host.Scope) {
-		if err := n.compare(sc, n.pool, n.cfg.others()); err != nil && sc.Err() == nil {
+		if err := n.compare(sc, n.pool, others); err != nil && sc.Err() == nil {
 			n.fail(err)
 		}
 	})
@@ -165,10 +177,10 @@ func (n *Node) serve(sc *host.Scope) error {
 }
 
 // follow waits until the replica shows the cluster as it is.
-func (n *Node) follow(sc *host.Scope) error {
+func (n *Node) follow(sc *host.Scope, client *remote.Client) error {
 	for {
 		child, cancel := sc.Child(n.h.Now().Add(followTells))
-		_, err := n.client.Sync(child)
+		_, err := client.Sync(child)
 		late := child.Err() != nil
 		cancel()
 		switch {

@@ -91,6 +91,18 @@ type Config struct {
 	Capacity int64
 	Balance  balance.Config
 	Scale    scale.Config
+
+	// NodeIDIsDefault means that nobody chose NodeID. A new node that joins a cluster uses it only if it is free, and
+	// otherwise asks for an id as with AssignNodeID.
+	NodeIDIsDefault bool
+	// Resolve returns the "ip:port" addresses of an entry of Join. It is called for each attempt; nil dials the entry.
+	Resolve Lookup
+	// GossipMembers returns the cluster addresses of the members known at a gossip address; nil if Join has none.
+	GossipMembers Lookup
+	// GossipAdvertise is where other nodes reach GossipListen; "" lets Gossip decide.
+	GossipAdvertise string
+	// GossipOptional keeps the node running if gossip cannot start.
+	GossipOptional bool
 }
 
 // Both is what a node does that nothing else is said of.

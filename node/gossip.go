@@ -18,6 +18,9 @@ type GossipConfig struct {
 	Listen string
 	Key    string // "" = nothing is encrypted
 	Label  string // the cluster's id
+
+	Advertise string // Config.GossipAdvertise
+	Optional  bool   // Config.GossipOptional
 }
 
 // GossipStarter starts a member whose tasks end with sc.
@@ -28,6 +31,8 @@ type rumours struct {
 	up      atomic.Pointer[gossip.Membership]
 	epoch   atomic.Int64
 	session atomic.Pointer[session]
+
+	joining
 }
 
 // LeaseLeft is how long the broker's lease runs yet, 0 if it holds none; false for a node that needs none.
@@ -49,9 +54,10 @@ func (n *Node) Lease() (epoch int64, held bool) {
 }
 
 const (
-	gossipLook  = time.Second     // how often others are looked for while nobody is seen
-	gossipAgain = time.Minute     // … and else: two parts of a cluster may have formed
-	gossipLeave = 2 * time.Second // to say goodbye
+	gossipLook  = time.Second      // how often others are looked for while no other controller is seen
+	gossipAgain = time.Minute      // … and else: two parts of a cluster may have formed
+	gossipRetry = 10 * time.Second // between attempts to start optional gossip
+	gossipLeave = 2 * time.Second  // to say goodbye
 )
 
 // setEpoch tells the others which epoch this node's broker has.
@@ -85,21 +91,37 @@ func (n *Node) seen(all bool) (addr string, list []api.Sighting) {
 	return (*g).Addr(), list
 }
 
-// startGossip begins to gossip if the node is to.
+// startGossip starts gossip if it is configured. Optional gossip that fails is retried in the background.
 func (n *Node) startGossip(sc *host.Scope) error {
 	if n.cfg.GossipListen == "" || n.cfg.Gossip == nil {
 		return nil
 	}
+	err := n.openGossip(sc)
+	if err == nil || !n.cfg.GossipOptional {
+		return err
+	}
+	n.h.Log().Warn("running without gossip, which is advisory; retrying in the background", "error", err)
+	n.h.Go(n.guard.tasks, "node.gossip.retry", func(retry *host.Scope) {
+		for err != nil && n.h.Sleep(retry, gossipRetry) == nil {
+			err = n.openGossip(sc)
+		}
+	})
+	return nil
+}
+
+func (n *Node) openGossip(sc *host.Scope) error {
 	g, err := n.cfg.Gossip(sc, n.h, GossipConfig{
 		Self: gossip.Self{
 			Node: n.id(), Roles: gossip.Roles(n.cfg.roles()), Rack: n.cfg.Rack, Cluster: n.cfg.clusterAddr(),
 			Kafka: n.Advertised(),
 		},
 		Listen: n.cfg.GossipListen, Key: n.cfg.GossipKey, Label: n.cluster.String(),
+		Advertise: n.cfg.GossipAdvertise, Optional: n.cfg.GossipOptional,
 	})
 	if err != nil {
 		return fmt.Errorf("gossip at %s: %w (--gossip-listen)", n.cfg.GossipListen, err)
 	}
+	n.h.Log().Info("gossip started", "address", g.Addr())
 	n.rumours.up.Store(&g)
 	g.SetEpoch(n.rumours.epoch.Load())
 	n.h.Go(sc, "node.gossip", func(sc *host.Scope) { n.introduce(sc, g) })
@@ -114,8 +136,10 @@ func (n *Node) introduce(sc *host.Scope, g gossip.Membership) {
 				g.Join([]string{s.Gossip})
 			}
 		}
-		wait := gossipLook
-		if len(g.Members().Members) > 1 {
+		wait := gossipLook // a controller that restarts may gossip on another port
+		if slices.ContainsFunc(g.Members().Members, func(m gossip.Member) bool {
+			return !m.Local && m.State == gossip.Alive && m.Roles&gossip.RoleController != 0
+		}) {
 			probe.Hit(probe.NodeGossips)
 			wait = gossipAgain
 		}
@@ -123,19 +147,6 @@ func (n *Node) introduce(sc *host.Scope, g gossip.Membership) {
 			return
 		}
 	}
-}
-
-// controllers are the addresses where other controllers are, or may be.
-func (n *Node) controllers() []string {
-	list := n.cfg.others()
-	if n.controller != nil {
-		for _, m := range n.controller.Members() {
-			if m.Addr != n.cfg.clusterAddr() && m.Addr != "" && !slices.Contains(list, m.Addr) {
-				list = append(list, m.Addr)
-			}
-		}
-	}
-	return list
 }
 
 // stopGossip says goodbye.

@@ -121,23 +121,27 @@ func storeIdentity(vol host.Volume, id Identity) error { return storeIdentityAs(
 
 // storeIdentityAs writes a file of that form.
 func storeIdentityAs(vol host.Volume, name string, id Identity) error {
+	return replaceFile(vol, name, id.encode())
+}
+
+// replaceFile writes a file atomically and durably. Calls for one volume must not overlap.
+func replaceFile(vol host.Volume, name string, raw []byte) error {
 	f, err := vol.Open(identityTemp, host.Create)
 	if err != nil {
-		return fmt.Errorf("write the identity file: %w", err)
+		return fmt.Errorf("write the %s file: %w", name, err)
 	}
 	defer f.Close()
-	raw := id.encode()
 	if err := f.Resize(int64(len(raw))); err != nil {
-		return fmt.Errorf("write the identity file: %w", err)
+		return fmt.Errorf("write the %s file: %w", name, err)
 	}
 	if _, err := f.WriteAt(raw, 0); err != nil {
-		return fmt.Errorf("write the identity file: %w", err)
+		return fmt.Errorf("write the %s file: %w", name, err)
 	}
 	if err := f.Sync(); err != nil {
-		return fmt.Errorf("sync the identity file: %w", err)
+		return fmt.Errorf("sync the %s file: %w", name, err)
 	}
 	if err := vol.Rename(identityTemp, name); err != nil {
-		return fmt.Errorf("write the identity file: %w", err)
+		return fmt.Errorf("write the %s file: %w", name, err)
 	}
 	if err := vol.SyncDir(""); err != nil {
 		return fmt.Errorf("sync the identity volume: %w", err)

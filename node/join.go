@@ -50,6 +50,13 @@ const (
 // node that died between the two goes on with that; without the file it would be a joiner that waits for ever.
 const foundsFile = "founds"
 
+// joining is what a node learns while it joins its cluster. It does not change once the node's server listens.
+type joining struct {
+	seeds  []string          // addresses where controllers may be
+	joined *api.StatusAnswer // of the first controller that the node reached
+	nonce  metadata.UUID     // of the node's request for an id, if it made one
+}
+
 // id is the node's id.
 func (n *Node) id() int32 {
 	if n.known {
@@ -60,6 +67,9 @@ func (n *Node) id() int32 {
 
 // place finds out which cluster the node belongs to. After it n.cluster is set, and n.founds if the node founds it.
 func (n *Node) place(sc *host.Scope) error {
+	if n.cfg.Instance != "" && n.has(rpc.RoleController) {
+		return ErrInstanceController
+	}
 	if err := n.refuseAlone(sc); err != nil {
 		return err
 	}
@@ -69,10 +79,9 @@ func (n *Node) place(sc *host.Scope) error {
 }
 
 func (n *Node) placeWith(sc *host.Scope, pool *rpc.Pool) error {
-	others := n.cfg.others()
+	n.seeds = n.cfg.others()
 	if n.known {
-		n.cluster = n.identity.Cluster
-		return n.compare(sc, pool, others)
+		return n.rejoin(sc, pool)
 	}
 	founds, found, err := loadIdentityOf(n.node, foundsFile)
 	if err != nil {
@@ -83,22 +92,49 @@ func (n *Node) placeWith(sc *host.Scope, pool *rpc.Pool) error {
 		n.cluster, n.founds = founds.Cluster, true
 		return nil
 	}
-	if len(others) == 0 && !n.cfg.Form {
+	if len(n.seeds) == 0 && !n.cfg.Form {
 		return ErrNoCluster
 	}
 	forms := n.cfg.Form && n.has(rpc.RoleController)
-	status, err := n.learn(sc, pool, others, forms)
+	status, err := n.findController(sc, pool, forms)
 	switch {
 	case err != nil:
 		return err
 	case status == nil:
 		return n.found()
 	}
-	n.cluster = metadata.UUID(status.Cluster)
+	n.cluster, n.joined = metadata.UUID(status.Cluster), status
 	if err := n.refuseLease(status); err != nil {
 		return err
 	}
-	return n.refuseTaken(sc, pool, status)
+	if !n.cfg.choosesID() {
+		if err := n.refuseTaken(sc, pool, status); err != nil {
+			return err
+		}
+	}
+	n.storeControllers(addressesOf(append([]api.Member{status.Self}, status.Members...)))
+	return nil
+}
+
+// rejoin finds the cluster of a node that has an identity. A controller does not wait: the quorum may depend on it.
+func (n *Node) rejoin(sc *host.Scope, pool *rpc.Pool) error {
+	n.cluster = n.identity.Cluster
+	if err := n.compare(sc, pool, n.seeds); err != nil {
+		return err
+	}
+	n.seeds = union(n.seeds, n.loadControllers()...)
+	if n.has(rpc.RoleController) {
+		return nil
+	}
+	if len(n.seeds) == 0 {
+		return ErrNoCluster
+	}
+	status, err := n.findController(sc, pool, false)
+	if err != nil {
+		return err
+	}
+	n.joined = status
+	return n.refuseLease(status)
 }
 
 // found decides that this node founds a cluster, durably.
@@ -107,34 +143,6 @@ func (n *Node) found() error {
 	n.h.Secret(id[:])
 	n.cluster, n.founds = id, true
 	return storeIdentityAs(n.node, foundsFile, Identity{Node: n.cfg.NodeID, Cluster: id})
-}
-
-// learn asks the other nodes until one of them belongs to a cluster; nil if none said so while a node that forms asks.
-func (n *Node) learn(sc *host.Scope, pool *rpc.Pool, others []string, forms bool) (*api.StatusAnswer, error) {
-	began := n.h.Now()
-	wait := n.cfg.FormWait
-	if wait == 0 {
-		wait = formWait
-	}
-	told := began
-	for {
-		for _, addr := range others {
-			if s, err := status(sc, pool, addr); err == nil && s.Cluster != [16]byte{} {
-				return &s, nil
-			}
-		}
-		now := n.h.Now()
-		if forms && (len(others) == 0 || now.Sub(began) >= wait) {
-			return nil, nil
-		}
-		if now.Sub(told) >= askTells {
-			n.h.Log().Warn("waiting to join a cluster", "addresses", others)
-			told = now
-		}
-		if err := n.h.Sleep(sc, askPause); err != nil {
-			return nil, err
-		}
-	}
 }
 
 func status(sc *host.Scope, pool *rpc.Pool, addr string) (api.StatusAnswer, error) {
@@ -271,6 +279,8 @@ func (n *Node) settle() error {
 		return fmt.Errorf("%w (found disk %s, the identity file expects %s)", ErrOtherMetadata, disk, n.identity.Disk)
 	case n.known:
 		return n.forgetFounding() // of a start that died before it did
+	case n.controller == nil && !n.nonce.IsZero():
+		disk = n.nonce
 	case n.controller == nil:
 		n.h.Secret(disk[:])
 	}
@@ -299,7 +309,7 @@ func (n *Node) forgetFounding() error {
 
 // refuseDouble refuses to go on while a broker lives that has this node's id and another disk: it may be another node
 // that is alive, or this one before it lost its data, whose lease runs out.
-func (n *Node) refuseDouble(sc *host.Scope) error {
+func (n *Node) refuseDouble(sc *host.Scope, meta metadata.Service) error {
 	length := n.cfg.Lease
 	if length == 0 {
 		length = leaseDefault
@@ -308,7 +318,7 @@ func (n *Node) refuseDouble(sc *host.Scope) error {
 	for told := false; ; told = true {
 		var b metadata.Broker
 		var known bool
-		n.client.Read(func(s *metadata.State) { b, known = s.Broker(n.id()) })
+		meta.Read(func(s *metadata.State) { b, known = s.Broker(n.id()) })
 		switch {
 		case !known || !b.Live || b.Disk == n.identity.Disk:
 			return nil

@@ -33,7 +33,8 @@ var ErrStoppedAlone = errors.New(
 // long as brokers that leave at the same time need it. Every step has a bound: without a quorum what is in the WAL
 // stays there, and the stop says so.
 func (n clusterMode) stop(sc *host.Scope) error {
-	n.stopGossip(sc)
+	gossip := host.NewGroup(n.h, sc) // leaving gossip takes a moment, which must not delay the drain
+	gossip.Go("node.gossip.leave", func(sc *host.Scope) error { n.stopGossip(sc); return nil })
 	var errBroker, errClient, errController error
 	if n.broker != nil {
 		errBroker = n.leave(sc)
@@ -46,7 +47,7 @@ func (n clusterMode) stop(sc *host.Scope) error {
 	}
 	n.guard.stop(sc)
 	errServer := n.server.Stop(sc, n.h.Now().Add(stopAnswers))
-	return errors.Join(errBroker, errClient, errController, errServer, n.pool.Close(sc))
+	return errors.Join(errBroker, errClient, errController, errServer, gossip.Wait(), n.pool.Close(sc))
 }
 
 // leave ends the broker.

@@ -1,0 +1,188 @@
+package node
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/weirmq/weir/controller/api"
+	"github.com/weirmq/weir/controller/remote"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/metadata/metadatapb"
+	"github.com/weirmq/weir/rpc"
+)
+
+var (
+	// ErrNoAssignment is returned when a node needs an assigned id and the cluster's feature level is too low for that.
+	ErrNoAssignment = errors.New("node: this cluster cannot assign node ids; pass --node-id, or run weir cluster upgrade")
+	// ErrInstanceController is returned when Config.Instance is set on a node with the controller role.
+	ErrInstanceController = errors.New(
+		"node: a fleet instance cannot be a controller, because the autoscaler may remove it; use --roles broker")
+)
+
+// assignmentFile holds the nonce of the node's AssignNodeId command, in the disk field of an identity. It is durable
+// before the first request, so a node that crashes and asks again gets the same id.
+const assignmentFile = "assignment"
+
+// chooseID obtains the id of a new node that was not given one, and renews a broker's assigned id. It runs before the
+// node's own connections exist, because they carry the id.
+func (n *Node) chooseID(sc *host.Scope) error {
+	needed, err := n.needsID(sc)
+	if err != nil || !needed {
+		return err
+	}
+	pool := rpc.NewPool(sc, n.h, rpc.PoolConfig{Identity: rpc.Identity{Cluster: rpc.Cluster(n.cluster), Node: -1}})
+	client, err := remote.Open(sc, n.h, remote.Config{
+		Pool: pool, Addresses: n.seeds, Cluster: n.cluster, Lease: n.leases(),
+	})
+	if err == nil {
+		err = errors.Join(n.chooseIDWith(sc, pool, client), client.Close())
+	}
+	return errors.Join(err, pool.Close(sc))
+}
+
+// needsID reports whether the cluster decides the node's id. It loads the nonce of an earlier request.
+func (n *Node) needsID(sc *host.Scope) (bool, error) {
+	if n.founds || n.known && n.has(rpc.RoleController) || !n.known && !n.cfg.choosesID() {
+		return false, nil
+	}
+	request, found, err := loadIdentityOf(n.node, assignmentFile)
+	if err != nil {
+		return false, fmt.Errorf("file %s: %w", assignmentFile, err)
+	}
+	n.nonce = request.Disk
+	if n.known { // the autoscaler may have released the id while the broker was down
+		return found && n.nonce == n.identity.Disk && n.identity.Node >= metadata.FirstAssignedNodeID, nil
+	}
+	if found || !n.has(rpc.RoleController) {
+		return true, nil
+	}
+	member, err := n.hasMetadataLog(sc) // a member that lost its identity may be needed for the quorum
+	return !member, err
+}
+
+func (n *Node) chooseIDWith(sc *host.Scope, pool *rpc.Pool, client *remote.Client) error {
+	if err := n.follow(sc, client); err != nil {
+		return err
+	}
+	level, err := checkLevel(client, n.cfg.maxLevel())
+	if err != nil {
+		return err
+	}
+	if err := n.guard.verify(sc, clientView(client)); err != nil { // a misconfigured node must not use up an id
+		return err
+	}
+	hasDefault := !n.known && !n.cfg.requiresAssignment()
+	if level < metadata.LevelElastic {
+		tooLow := fmt.Errorf("%w (feature level %d, but %d is required)", ErrNoAssignment, level, metadata.LevelElastic)
+		if !hasDefault {
+			return tooLow
+		}
+		if err = n.refuseTaken(sc, pool, n.joined); err == nil && n.has(rpc.RoleBroker) {
+			err = n.refuseDouble(sc, client)
+		}
+		if errors.Is(err, ErrNodeTaken) {
+			return fmt.Errorf("%w; %w", err, tooLow)
+		}
+		return err
+	}
+	unused := false
+	if hasDefault {
+		used, running := n.defaultIDState(sc, pool, client)
+		if used && !running && n.has(rpc.RoleController) {
+			return nil // it replaces a node that lost its disk
+		}
+		unused = !used
+	}
+	id, err := n.requestID(sc, client)
+	if err != nil {
+		return err
+	}
+	// Nodes that join together all see the default id unused. Only the one that holds the first assignment takes it.
+	if unused && id == metadata.FirstAssignedNodeID {
+		return nil
+	}
+	return n.adoptID(id)
+}
+
+// defaultIDState reports whether any node has had Config.NodeID, and whether it may be running at another address.
+func (n *Node) defaultIDState(sc *host.Scope, pool *rpc.Pool, client *remote.Client) (used, running bool) {
+	var b metadata.Broker
+	client.Read(func(s *metadata.State) { b, used = s.Broker(n.cfg.NodeID) })
+	running = b.Live && b.Address != n.cfg.clusterAddr()
+	for _, m := range n.joined.Members {
+		if m.Node == n.cfg.NodeID {
+			used = true
+			running = running || !m.Voter && m.Addr != n.cfg.clusterAddr() // it is joining and may not listen yet
+		}
+	}
+	return used, running || n.has(rpc.RoleController) && n.refuseTaken(sc, pool, n.joined) != nil
+}
+
+// requestID returns the id that is assigned to the node's nonce.
+func (n *Node) requestID(sc *host.Scope, client *remote.Client) (int32, error) {
+	if n.nonce.IsZero() {
+		n.h.Secret(n.nonce[:])
+		if err := storeIdentityAs(n.node, assignmentFile, Identity{Disk: n.nonce, Cluster: n.cluster}); err != nil {
+			return 0, err
+		}
+	}
+	for {
+		result, err := n.proposeWithRetry(sc, client, &metadatapb.AssignNodeId{Nonce: n.nonce[:], Instance: n.cfg.Instance})
+		id := result.GetNodeId().GetId()
+		if err != nil || n.known && id == n.identity.Node || !slices.ContainsFunc(n.joined.Members, func(m api.Member) bool {
+			return m.Node == id && m.Addr != n.cfg.clusterAddr()
+		}) {
+			return id, err
+		}
+		// The metadata does not know controller-only nodes, and an operator gave this id to one. Reserve it for good.
+		var reservation metadata.UUID
+		n.h.Secret(reservation[:])
+		if _, err := n.proposeWithRetry(sc, client, &metadatapb.ReleaseNodeId{Id: id, Nonce: n.nonce[:]}); err != nil {
+			return 0, err
+		}
+		if _, err := n.proposeWithRetry(sc, client, &metadatapb.AssignNodeId{Nonce: reservation[:]}); err != nil {
+			return 0, err
+		}
+	}
+}
+
+// proposeWithRetry proposes an idempotent command until its outcome is known.
+func (n *Node) proposeWithRetry(sc *host.Scope, client *remote.Client, body any) (*metadatapb.Result, error) {
+	for {
+		result, err := proposeTo(sc, client, body)
+		if err == nil {
+			return result, nil
+		}
+		if sc.Err() != nil || !errors.Is(err, remote.ErrNoLeader) && !errors.Is(err, remote.ErrUnknown) {
+			return nil, fmt.Errorf("request a node id: %w", err)
+		}
+		n.h.Log().Warn("waiting for the controllers to assign a node id", "error", err)
+		if err := n.h.Sleep(sc, askPause); err != nil {
+			return nil, err
+		}
+	}
+}
+
+// adoptID makes id the node's id. An id is released only when its broker has no data left, so it is safe to replace.
+func (n *Node) adoptID(id int32) error {
+	if !n.known {
+		n.cfg.NodeID = id
+		n.h.Log().Info("the cluster assigned a node id", "node", id)
+		return nil
+	}
+	if id == n.identity.Node {
+		return nil
+	}
+	n.h.Log().Warn("the node id was released while this broker was down; the cluster assigned another",
+		"old", n.identity.Node, "node", id)
+	n.identity.Node = id
+	return storeIdentity(n.node, n.identity)
+}
+
+// requiresAssignment reports whether a new node must not use NodeID.
+func (c *Config) requiresAssignment() bool { return c.AssignNodeID || c.Instance != "" }
+
+// choosesID reports whether a new node's id depends on the cluster that it joins.
+func (c *Config) choosesID() bool { return c.requiresAssignment() || c.NodeIDIsDefault }
