@@ -24,6 +24,7 @@ import (
 type clusterSettings struct {
 	Roles            []string
 	NodeID           int32
+	nodeIDSet        bool   // otherwise NodeID is the default
 	MaxLevel         uint32 // applies to a standalone server too; 0 = the newest
 	ClusterListen    string // address for other nodes; "" = a server by itself
 	ClusterAdvertise string // host:port given to other nodes; "" = ClusterListen
@@ -31,7 +32,8 @@ type clusterSettings struct {
 	Form             bool
 	Rack             string
 	Lease            time.Duration
-	GossipListen     string // "" = no gossip
+	GossipListen     string // "" = no gossip; see gossipAuto
+	GossipAdvertise  string // "" = derived from GossipListen or ClusterAdvertise
 	GossipKey        string
 	Volumes          string        // directory that the brokers of this machine share; "" = below Data
 	VolumesExec      string        // program that attaches and detaches volumes; "" = Volumes
@@ -58,16 +60,22 @@ func (c *clusterSettings) flags(f *pflag.FlagSet) {
 	f.StringVar(&c.ClusterAdvertise, "cluster-advertise", "",
 		"host:port advertised to other nodes (default: the cluster-listen address)")
 	f.StringSliceVar(&c.Roles, "roles", bothRoles, "roles of this node in the cluster")
-	f.Int32Var(&c.NodeID, "node-id", 1, "node id, unique in the cluster; fixed at first start")
+	c.NodeID = 1
+	f.Var(nodeIDFlag{c}, "node-id", "node id, unique in the cluster; fixed at first start "+
+		"(default: 1 if that is free, otherwise assigned by the cluster)")
 	f.Uint32Var(&c.MaxLevel, "max-feature-level", 0, "hold the feature level at or below this value, so that an older "+
 		"release can still read the data (default: the newest level)")
-	f.StringSliceVar(&c.Join, "join", nil, "cluster addresses of other nodes, host:port,…")
+	f.StringSliceVar(&c.Join, "join", nil,
+		"cluster or gossip addresses of any members, or DNS names that resolve to some: host[:port],…")
 	f.BoolVar(&c.Form, "form", false,
 		"bootstrap a new cluster at first start unless a --join node has one; set on one node only")
 	f.StringVar(&c.Rack, "rack", "", "rack or availability zone, used for partition placement")
 	f.DurationVar(&c.Lease, "lease", leaseDefault,
 		"how long an unresponsive broker keeps its partitions; must match on all nodes")
-	f.StringVar(&c.GossipListen, "gossip-listen", "", `ip:port for gossip (UDP and TCP); "" disables it`)
+	f.StringVar(&c.GossipListen, "gossip-listen", gossipAuto,
+		`ip:port for gossip (UDP and TCP); auto is a free port on the cluster-listen host; "" disables it`)
+	f.StringVar(&c.GossipAdvertise, "gossip-advertise", "",
+		"host:port of gossip advertised to other nodes (default: the gossip-listen ip, or the cluster-advertise host)")
 	f.StringVar(&c.GossipKey, "gossip-key", "",
 		"gossip encryption key: 16, 24 or 32 bytes in base64; must match on all nodes")
 	f.StringVar(&c.Volumes, "volumes", "",
@@ -107,6 +115,7 @@ func (c *clusterSettings) validate(s *serverConfig) error {
 	if c.ClusterAdvertise == "" {
 		c.ClusterAdvertise = c.ClusterListen
 	}
+	c.Join = withDefaultPorts(c.Join, c.ClusterAdvertise)
 	if err := c.checkAddresses(); err != nil {
 		return err
 	}
@@ -123,7 +132,13 @@ func (c *clusterSettings) validate(s *serverConfig) error {
 	case c.Form && !controls:
 		return errors.New("--form requires the controller role")
 	case len(c.Join) == 0 && !controls:
-		return errors.New("--join is empty; a broker-only node needs the address of a controller")
+		return errors.New("--join is empty; a broker-only node needs the address of any member")
+	case s.elastic.instance != "" && controls:
+		return errors.New("--instance-id requires --roles broker, because the autoscaler may remove the node")
+	case s.elastic.instance != "" && c.nodeIDSet:
+		return errors.New("--instance-id and --node-id exclude each other; the cluster assigns the id of a fleet instance")
+	case c.GossipListen == "" && c.GossipAdvertise != "":
+		return errors.New(`--gossip-advertise is set, but --gossip-listen "" disables gossip`)
 	case c.Drain <= 0 || c.NoticeDrain <= 0:
 		return errors.New("--drain and --notice-drain must be positive")
 	case c.Lease < leaseMin || c.Lease > leaseMax:
@@ -153,7 +168,8 @@ func (c *clusterSettings) alone() error {
 		set  bool
 	}{
 		{"cluster-advertise", c.ClusterAdvertise != ""}, {"join", len(c.Join) > 0}, {"form", c.Form},
-		{"gossip-listen", c.GossipListen != ""}, {"volumes", c.Volumes != ""},
+		{"gossip-listen", c.GossipListen != "" && c.GossipListen != gossipAuto},
+		{"gossip-advertise", c.GossipAdvertise != ""}, {"volumes", c.Volumes != ""},
 		{"volumes-exec", c.VolumesExec != ""}, {"rack", c.Rack != ""}, {"gossip-key", c.GossipKey != ""},
 		{"lease", c.Lease != leaseDefault}, {"roles", !slices.Equal(c.Roles, bothRoles)},
 	} {
@@ -170,8 +186,11 @@ func (c *clusterSettings) checkAddresses() error {
 	for _, a := range c.Join {
 		list = append(list, named{"join", a})
 	}
-	if c.GossipListen != "" {
+	if c.GossipListen != "" && c.GossipListen != gossipAuto {
 		list = append(list, named{"gossip-listen", c.GossipListen})
+	}
+	if c.GossipAdvertise != "" {
+		list = append(list, named{"gossip-advertise", c.GossipAdvertise})
 	}
 	for _, a := range list {
 		port, err := splitAddr(a.addr)
@@ -181,11 +200,9 @@ func (c *clusterSettings) checkAddresses() error {
 		if port == 0 && a.name != "gossip-listen" && (a.name != "cluster-listen" || c.ClusterAdvertise == a.addr) {
 			return fmt.Errorf("--%s %q: other nodes need a fixed port", a.name, a.addr)
 		}
-	}
-	host, _, _ := net.SplitHostPort(c.ClusterAdvertise)
-	if ip := net.ParseIP(host); host == "" || ip != nil && ip.IsUnspecified() {
-		return fmt.Errorf("--cluster-advertise: other nodes cannot connect to %q; use a host or address they can reach",
-			c.ClusterAdvertise)
+		if host, _, _ := net.SplitHostPort(a.addr); strings.HasSuffix(a.name, "-advertise") && unspecified(host) {
+			return fmt.Errorf("--%s: other nodes cannot connect to %q; use a host or address they can reach", a.name, a.addr)
+		}
 	}
 	return nil
 }
@@ -213,7 +230,10 @@ func (c *clusterSettings) cluster(cfg *node.Config) {
 		return
 	}
 	cfg.ClusterListen, cfg.ClusterAdvertise = c.ClusterListen, c.ClusterAdvertise
-	cfg.GossipListen, cfg.GossipKey, cfg.Gossip = c.GossipListen, c.GossipKey, startGossip
+	dns := resolver(net.DefaultResolver.LookupHost)
+	cfg.NodeIDIsDefault, cfg.Resolve, cfg.GossipMembers = !c.nodeIDSet, dns.lookup, gossipMembers(c.GossipKey)
+	cfg.GossipKey, cfg.Gossip = c.GossipKey, dns.startGossip
+	c.gossipAddresses(cfg)
 	cfg.Join, cfg.Form, cfg.Rack, cfg.Lease = c.Join, c.Form, c.Rack, c.Lease
 	cfg.StopDrain = c.Drain
 	for _, role := range c.Roles {

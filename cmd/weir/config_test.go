@@ -117,7 +117,7 @@ func TestSettingsThatMakeNoClusterAreRefused(t *testing.T) {
 		"--join is empty":                     append(store, "--roles", "broker"),
 		"must share one object store":         {"--form"},
 		"--lease 1ms":                         append(store, "--lease", "1ms"),
-		`--join "elsewhere"`:                  append(store, "--join", "elsewhere"),
+		`--join "elsewhere:"`:                 append(store, "--join", "elsewhere:"),
 		"--gossip-key":                        append(store, "--gossip-key", "short"),
 		"--node-id -1":                        append(store, "--node-id", "-1"),
 		"need a fixed port":                   append(store, "--cluster-advertise", "127.0.0.1:0"),
