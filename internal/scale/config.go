@@ -1,6 +1,7 @@
 package scale
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/weirmq/weir/internal/fleet"
@@ -13,7 +14,13 @@ type Config struct {
 	Min, Max int
 	Target   float64       // network utilisation to stay below; 0 = 0.8
 	Lead     time.Duration // time from a launch until the broker serves; 0 = 2 min
-	Cooldown time.Duration // how long a broker must be surplus before it is drained; 0 = the default
+	Cooldown time.Duration // how long a broker must be surplus before it is drained; 0 = 1 min
+}
+
+func (c *Config) fill() {
+	c.Target = cmp.Or(c.Target, 0.8)
+	c.Lead, c.Cooldown = cmp.Or(c.Lead, 2*time.Minute), cmp.Or(c.Cooldown, time.Minute)
+	c.Max = max(c.Max, c.Min)
 }
 
 // Status is the autoscaler's state, for operators.
