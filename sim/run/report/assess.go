@@ -40,7 +40,8 @@ func assess(e *Evidence) []assessment {
 	for _, c := range claims {
 		a := assessment{claim: c}
 		for _, b := range failedSeeds(e) {
-			if c.hasChecker(b.Oracle) {
+			standalone := e.Sweep != nil && slices.Contains(e.Sweep.Failed, b)
+			if c.hasChecker(b.Oracle) && (!standalone || !c.ofClusters) {
 				a.Violations = append(a.Violations, b)
 			}
 		}

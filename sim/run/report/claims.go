@@ -19,6 +19,7 @@ type claim struct {
 	checked     func(*run.Result) int // how much of a seed put the claim to the test; 0 = the seed is no evidence
 	faults      []faultClass          // that threaten the claim
 	mutants     []mutant.ID           // that break it
+	ofClusters  bool                  // a failure of a standalone seed does not violate it
 	ofCorrupted bool                  // it is about seeds that corrupt the only copy of data; the others exclude them
 }
 
@@ -103,14 +104,14 @@ var claims = []claim{{
 	Method: "After the faults end, with lost nodes still gone, every partition must accept writes " +
 		"and return all acknowledged records.",
 	Checkers: []string{"liveness", "readback", "history:Lost"},
-	Unit:     "failovers", checked: takeovers,
+	Unit:     "failovers", checked: takeovers, ofClusters: true,
 	faults:  []faultClass{crashes, pauses, network},
 	mutants: []mutant.ID{mutant.SealsOnlyFound},
 }, {
 	ID: "moves", Title: "Partition moves lose and duplicate nothing", Checker: "Final log, fsck",
 	Method:   "Partitions are reassigned under load. Records and producer state must carry over to the new leader.",
 	Checkers: []string{"history:Lost", "history:Duplicated", "online:OneWriter", "fsck:twice", "fsck:state"},
-	Unit:     "moves", checked: func(r *run.Result) int { return nodeEvents(r).Moves },
+	Unit:     "moves", checked: func(r *run.Result) int { return nodeEvents(r).Moves }, ofClusters: true,
 	faults:  []faultClass{crashes, network, store},
 	mutants: []mutant.ID{mutant.ProducersStay},
 }, {
@@ -118,7 +119,7 @@ var claims = []claim{{
 	Method: "With enough notice and no other fault, a broker must leave no WAL to recover. " +
 		"Otherwise failover must preserve its records.",
 	Checkers: []string{"online:Notice", "history:Lost", "liveness"},
-	Unit:     "terminations", checked: func(r *run.Result) int { return nodeEvents(r).Notices },
+	Unit:     "terminations", checked: func(r *run.Result) int { return nodeEvents(r).Notices }, ofClusters: true,
 	faults:  []faultClass{notices, crashes, network},
 	mutants: []mutant.ID{mutant.NoticeIgnored},
 }}

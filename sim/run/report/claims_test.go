@@ -140,6 +140,8 @@ var verdictCases = []struct {
 	{"complete", func(*Evidence) {}, "PASS: All 10 claims held in 2 standalone and 1 cluster runs", "moves", "^pass"},
 	{"failed seed", func(e *Evidence) { e.Sweep.Failed = []run.Brief{{Oracle: "history:Duplicated"}} },
 		"FAIL: Failed seeds: 1.", "idempotent", "^fail .* history:Duplicated violated in 1 seed"},
+	{"failed standalone seed", func(e *Evidence) { e.Sweep.Failed = []run.Brief{{Oracle: "history:Lost"}} },
+		"FAIL: Failed seeds: 1.", "moves", "^pass"},
 	{"failure outside every claim", func(e *Evidence) { e.Clusters.Failed = []run.Brief{{Oracle: "panic"}} },
 		"FAIL: Failed seeds: 1.", "durable", "^pass"},
 	{"failed spot loss", func(e *Evidence) { e.SpotLoss.Failed = &run.Brief{Oracle: "liveness:Rest"} },
