@@ -19,9 +19,10 @@ type consumer struct {
 	first    int32   // its lowest partition
 	position []int64 // by partition - first
 	end      []int64 // likewise: the last high watermark seen; -1 = none
-	maxBytes int32
-	toEnd    bool // it stops at the high watermark
-	deliver  func(partition int32, f fetch, records []check.Record)
+	// Limits of a response, in all and per partition.
+	maxBytes, partitionMaxBytes int32
+	toEnd                       bool // it stops at the high watermark
+	deliver                     func(partition int32, f fetch, records []check.Record)
 
 	decoder *batch.Decoder
 	records []check.Record
@@ -62,7 +63,7 @@ func (c *consumer) request(sc *host.Scope, conn *conn, partitions []int32) error
 	for i, p := range partitions {
 		wanted[i] = kmsg.FetchRequestTopicPartition{
 			Partition: p, CurrentLeaderEpoch: -1, FetchOffset: c.position[p-c.first], LogStartOffset: -1,
-			PartitionMaxBytes: c.maxBytes,
+			PartitionMaxBytes: c.partitionMaxBytes,
 		}
 	}
 	req := kmsg.FetchRequest{

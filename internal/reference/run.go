@@ -3,7 +3,6 @@ package reference
 import (
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -17,7 +16,7 @@ const (
 	// fetchBytes is Kafka's default fetch.max.bytes.
 	fetchBytes = 50 << 20
 
-	startTimeout    = 2 * time.Minute
+	startTime       = time.Minute     // for the cluster to form, before Options.From
 	deliveryTimeout = 2 * time.Minute // after the last record is offered
 	readBackTimeout = 12 * time.Hour
 )
@@ -61,7 +60,7 @@ func newRun(o *Options) *run {
 	store := &storeMeter{scale: scale, sizes: map[string]int64{}}
 	w := sim.New(sim.Config{
 		Seed: o.Seed, Log: o.Log, Limit: host.Time(o.To - o.From + readBackTimeout + time.Hour),
-		Epoch:    time.Date(2026, time.January, 1, 0, 0, 0, 0, time.UTC).Add(o.From),
+		Epoch:    time.Date(2026, time.January, 1, 0, 0, 0, 0, time.UTC).Add(o.From - startTime),
 		Store:    sim.StoreConfig{Latency: sim.Latency{Min: 10 * time.Millisecond, Max: 30 * time.Millisecond}},
 		Hooks:    sim.Hooks{OnPut: store.onPut, OnDelete: store.onDelete},
 		WireSize: scale.realSize,
@@ -113,7 +112,7 @@ func await(h host.Host, sc *host.Scope, timeout time.Duration, done func() bool)
 
 // start waits for the controllers, creates the topic and starts the clients, which run until sc ends.
 func (r *run) start(h host.Host, sc *host.Scope) error {
-	if err := await(h, sc, startTimeout, func() bool { return r.cluster.serving() == controllers }); err != nil {
+	if err := await(h, sc, startTime/2, func() bool { return r.cluster.serving() == controllers }); err != nil {
 		return fmt.Errorf("%w; exits: %q", err, r.cluster.exits)
 	}
 	partitions := r.o.Workload.PartitionsPerTopic
@@ -132,13 +131,15 @@ func (r *run) start(h host.Host, sc *host.Scope) error {
 			history: r.history, index: i, id: resp.ProducerID, epoch: resp.ProducerEpoch, acked: make([]int, partitions),
 		})
 	}
-	like := consumer{maxBytes: int32(r.cluster.scale.down(fetchBytes)), deliver: r.history.consume}
+	like := consumer{ // one record is already more than Kafka's default max.partition.fetch.bytes
+		maxBytes: int32(r.cluster.scale.down(fetchBytes)), partitionMaxBytes: batchBytes, deliver: r.history.consume,
+	}
 	for _, c := range newConsumers(r.o.Workload.Consumers, partitions, like) {
 		clients = append(clients, c)
 	}
 	r.router = newRouter(h, controllerAddrs(kafkaPort), partitions, clients, r.w.Fail)
 	h.Go(sc, "router", r.router.run)
-	return await(h, sc, startTimeout, func() bool { return !slices.Contains(r.router.leaders, nil) })
+	return h.Sleep(sc, startTime-r.w.Now().Sub(0))
 }
 
 func createTopic(sc *host.Scope, c *conn, partitions int) error {
@@ -185,7 +186,8 @@ func (r *run) readBack(h host.Host, sc *host.Scope) error {
 		s.machine.SetBandwidth(0)
 	}
 	partitions := len(r.history.partitions)
-	c := newConsumers(1, partitions, consumer{maxBytes: mib, toEnd: true, deliver: r.history.readBack})[0]
+	like := consumer{maxBytes: mib, partitionMaxBytes: mib, toEnd: true, deliver: r.history.readBack}
+	c := newConsumers(1, partitions, like)[0]
 	h.Go(sc, "router", newRouter(h, controllerAddrs(kafkaPort), partitions, []client{c}, r.w.Fail).run)
 	return await(h, sc, readBackTimeout, c.finished)
 }
