@@ -19,32 +19,71 @@ import (
 	"github.com/weirmq/weir/localcluster"
 )
 
-// BenchmarkDrain stops one of three brokers that share a topic of 10,000 partitions, each with a record. It measures
-// from SIGTERM until the process has exited and the other two serve every partition, in seconds of wall time and of CPU
-// time of the three processes. It needs Linux.
+// The benchmarks run three nodes that share a topic of 10,000 partitions, each with one record. They report seconds of
+// wall time, and of CPU time of the three processes. They need Linux.
 //
-//	go test -tags integration ./jepsen -run '^$' -bench Drain -benchtime 3x
+//	go test -tags integration ./jepsen -run '^$' -bench 'Drain|Fill' -benchtime 3x
+
+const (
+	widePartitions = 10_000
+	wideNode       = 3 // the one that leaves
+)
+
+// BenchmarkDrain measures from a broker's SIGTERM until it has exited and the other two serve every partition.
 func BenchmarkDrain(b *testing.B) {
-	var wall, cpu time.Duration
-	for b.Loop() {
-		w, c := measureDrain(b, 10_000)
-		wall, cpu = wall+w, cpu+c
-	}
-	b.ReportMetric(0, "ns/op") // it would include the setup
-	b.ReportMetric(wall.Seconds()/float64(b.N), "s/drain")
-	b.ReportMetric(cpu.Seconds()/float64(b.N), "cpu-s/drain")
+	benchmarkWide(b, false, func(w *wideCluster) func() {
+		require.InDelta(b, widePartitions/nodes, w.leads(wideNode), 5)
+		return w.stop
+	})
 }
 
-func measureDrain(b *testing.B, partitions int32) (wall, cpu time.Duration) {
-	const leaver = 3
+// BenchmarkFill measures from the start of a drained broker until the balancer has given it 95% of its share.
+func BenchmarkFill(b *testing.B) {
+	benchmarkWide(b, true, func(w *wideCluster) func() {
+		w.stop()
+		return func() {
+			require.NoError(b, w.Start(w.ctx, wideNode))
+			for w.leads(wideNode) < widePartitions/nodes*95/100 {
+				time.Sleep(250 * time.Millisecond)
+			}
+		}
+	})
+}
+
+// benchmarkWide measures the step that prepare returns, and a read of all end offsets, on a new cluster each time.
+func benchmarkWide(b *testing.B, balance bool, prepare func(*wideCluster) (step func())) {
+	var wall, cpu time.Duration
+	for b.Loop() {
+		withWideCluster(b, balance, func(w *wideCluster) {
+			step := prepare(w)
+			began, used := time.Now(), cpuTime(b, w.Cluster)
+			step()
+			w.requireRecords()
+			wall, cpu = wall+time.Since(began), cpu+cpuTime(b, w.Cluster)-used
+		})
+	}
+	b.ReportMetric(0, "ns/op") // it would include the setup
+	b.ReportMetric(wall.Seconds()/float64(b.N), "s/op")
+	b.ReportMetric(cpu.Seconds()/float64(b.N), "cpu-s/op")
+}
+
+type wideCluster struct {
+	*localcluster.Cluster
+	b     *testing.B
+	ctx   context.Context
+	admin *kadm.Client
+}
+
+func withWideCluster(b *testing.B, balance bool, use func(*wideCluster)) {
 	ctx, cancel := context.WithTimeout(b.Context(), 10*time.Minute)
 	defer cancel()
-	cluster, err := localcluster.New(localcluster.Spec{Binary: program, Dir: b.TempDir(), Controllers: 3, Brokers: 3,
-		Set: map[string]string{"balance": "false", "drain": "10m", "lease": lease.String()}}, func(string, ...any) {})
+	set := map[string]string{"balance": strconv.FormatBool(balance), "drain": "10m", "lease": lease.String()}
+	cluster, err := localcluster.New(localcluster.Spec{Binary: program, Dir: b.TempDir(), Controllers: nodes,
+		Brokers: nodes, Set: set}, func(string, ...any) {})
 	require.NoError(b, err)
 	defer func() {
 		for _, id := range cluster.Running() {
-			require.NoError(b, cluster.Kill(id))
+			_ = cluster.Kill(id) // faster than a drain; it may have exited
 		}
 		cluster.Down()
 	}()
@@ -53,36 +92,43 @@ func measureDrain(b *testing.B, partitions int32) (wall, cpu time.Duration) {
 		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.MetadataMinAge(100*time.Millisecond))
 	require.NoError(b, err)
 	defer client.Close()
-	adm := kadm.NewClient(client)
-	_, err = adm.CreateTopic(ctx, partitions, -1, nil, topic)
+	w := &wideCluster{cluster, b, ctx, kadm.NewClient(client)}
+	_, err = w.admin.CreateTopic(ctx, widePartitions, -1, nil, topic)
 	require.NoError(b, err)
-	records := make([]*kgo.Record, partitions)
+	records := make([]*kgo.Record, widePartitions)
 	for i := range records {
 		records[i] = &kgo.Record{Partition: int32(i), Value: make([]byte, 1024)}
 	}
 	require.NoError(b, client.ProduceSync(ctx, records...).FirstErr())
-	meta, err := adm.Metadata(ctx, topic)
-	require.NoError(b, err)
-	led := 0
+	use(w)
+}
+
+func (w *wideCluster) stop() {
+	require.NoError(w.b, w.Stop(w.ctx, wideNode))
+	require.Contains(w.b, w.Status()[wideNode-1].How, "exit status 0")
+}
+
+// leads returns how many partitions a broker leads.
+func (w *wideCluster) leads(id int32) (n int) {
+	meta, err := w.admin.Metadata(w.ctx, topic)
+	require.NoError(w.b, err)
 	for _, p := range meta.Topics[topic].Partitions {
-		if p.Leader == leaver {
-			led++
+		if p.Leader == id {
+			n++
 		}
 	}
-	require.InDelta(b, partitions/3, led, 5)
+	return n
+}
 
-	began, used := time.Now(), cpuTime(b, cluster)
-	require.NoError(b, cluster.Stop(ctx, leaver))
-	require.Contains(b, cluster.Status()[leaver-1].How, "exit status 0")
-	ends, err := adm.ListEndOffsets(ctx, topic)
-	for (err != nil || ends.Error() != nil) && ctx.Err() == nil {
-		ends, err = adm.ListEndOffsets(ctx, topic)
+// requireRecords waits until every partition is served, and checks that each has its record.
+func (w *wideCluster) requireRecords() {
+	ends, err := w.admin.ListEndOffsets(w.ctx, topic)
+	for (err != nil || ends.Error() != nil) && w.ctx.Err() == nil {
+		ends, err = w.admin.ListEndOffsets(w.ctx, topic)
 	}
-	wall, cpu = time.Since(began), cpuTime(b, cluster)-used
-	require.NoError(b, err)
-	require.Len(b, ends[topic], int(partitions))
-	ends.Each(func(o kadm.ListedOffset) { require.EqualValues(b, 1, o.Offset, "partition %d", o.Partition) })
-	return wall, cpu
+	require.NoError(w.b, err)
+	require.Len(w.b, ends[topic], widePartitions)
+	ends.Each(func(o kadm.ListedOffset) { require.EqualValues(w.b, 1, o.Offset, "partition %d", o.Partition) })
 }
 
 // cpuTime returns the CPU time of the cluster's running processes and of all child processes that have exited.
