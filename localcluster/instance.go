@@ -23,7 +23,7 @@ var (
 
 // fleetDefaults let a laptop's load start and drain brokers within seconds. Spec.Set overrides them.
 var fleetDefaults = map[string]string{
-	"capacity": "2MiB", "load-interval": "1s", "scale-lead": "5s", "scale-cooldown": "15s",
+	"capacity": "1MiB", "load-interval": "1s", "scale-lead": "5s", "scale-cooldown": "15s",
 }
 
 // fleetSettings are those that the plan decides in a cluster with a fleet.

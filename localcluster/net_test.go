@@ -226,3 +226,11 @@ func TestWhoSaysNoHelloIsNoNode(t *testing.T) {
 	require.Error(t, err)
 	require.NotErrorIs(t, err, os.ErrDeadlineExceeded)
 }
+
+func TestAnotherProtocolIsRejectedWithoutWaitingForAWholeHello(t *testing.T) {
+	client, server := net.Pipe()
+	defer func() { require.NoError(t, client.Close()) }()
+	go func() { _, _ = client.Write([]byte("gossip")) }()
+	_, _, err := readHello(server)
+	require.Equal(t, errNoHello, err, "not a timeout")
+}

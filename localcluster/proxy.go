@@ -246,14 +246,20 @@ func readHello(c net.Conn) (int, []byte, error) {
 		return 0, nil, err
 	}
 	hello := make([]byte, helloSize)
-	if _, err := io.ReadFull(c, hello); err != nil {
-		return 0, nil, fmt.Errorf("%w: %w", errNoHello, err)
+	for have := 0; have < helloSize; {
+		n, err := c.Read(hello[have:])
+		if have += n; err != nil {
+			return 0, nil, fmt.Errorf("%w: %w", errNoHello, err)
+		}
+		if k := min(have, len(helloMagic)); string(hello[:k]) != helloMagic[:k] {
+			return 0, nil, errNoHello // at once: a joining node may be trying this as a gossip address
+		}
 	}
 	if err := c.SetReadDeadline(time.Time{}); err != nil {
 		return 0, nil, err
 	}
 	sum := crc32.Checksum(hello[:helloSum], crc32.MakeTable(crc32.Castagnoli))
-	if string(hello[:len(helloMagic)]) != helloMagic || binary.LittleEndian.Uint32(hello[helloSum:]) != sum {
+	if binary.LittleEndian.Uint32(hello[helloSum:]) != sum {
 		return 0, nil, errNoHello
 	}
 	return int(int32(binary.LittleEndian.Uint32(hello[helloNode:]))), hello, nil

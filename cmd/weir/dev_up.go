@@ -36,7 +36,7 @@ node has a single role.
 
 With --scale MIN..MAX, the autoscaler runs between MIN and MAX broker processes as the load requires, and
 replaces those that exit. There are no other brokers unless --brokers is given. Clients connect to
---base-port as usual. To scale within seconds under a small load, the nodes run with capacity=2MiB,
+--base-port as usual. To scale within seconds under a small load, the nodes run with capacity=1MiB,
 load-interval=1s, scale-lead=5s and scale-cooldown=15s; --set overrides these.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -157,8 +157,9 @@ func devUp(ctx context.Context, out io.Writer, spec localcluster.Spec) error {
 const devScaleHint = `
 Try, from another terminal:
   weir topic create orders -p 24 --broker %[1]s
-  while sleep 0.1; do seq -f %%01000.0f 300; done | weir produce orders --broker %[1]s     about 3 MB/s until Ctrl-C
-  weir dev%[2]s status        brokers start under load and drain after it; try kill, notice or stop on one
+  while sleep 0.1; do seq -f %%01000.0f 300; done | weir produce orders --broker %[1]s
+That sends about 3 MB/s until Ctrl-C. Brokers start under the load and drain after it:
+  weir dev%[2]s status        then: kill, notice or stop a broker, and see it replaced
   weir cluster explain --cluster %[4]s
 Ctrl-C, or weir dev%[2]s down, shuts down all nodes. Logs are in %[3]s.
 `
