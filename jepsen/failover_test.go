@@ -119,9 +119,9 @@ func TestFailover(t *testing.T) {
 	n := r.newNemesis()
 	var took []time.Duration
 	for turn := range *kills {
-		require.Eventually(t, func() bool { // every node has something
+		require.Eventually(t, func() bool { // every node has something: the balancer refills a restarted one
 			counts := r.leaders(adm)
-			return len(counts) == nodes || turn > 0
+			return len(counts) == nodes
 		}, time.Minute, 100*time.Millisecond)
 		time.Sleep(2 * time.Second)
 		victim := turn%nodes + 1

@@ -113,7 +113,8 @@ func (n *nemesis) whole() {
 	}
 }
 
-// spread has the partitions led by all nodes alike: after a restart a node leads none, and nothing done to it is felt.
+// spread pins the partitions to all nodes alike: a restarted node leads none until the balancer has measured the load,
+// and nothing done to it is felt.
 // What does not move in this little time stays where it is.
 func (n *nemesis) spread() {
 	const most = 2 * time.Second
