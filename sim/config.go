@@ -39,8 +39,8 @@ type Config struct {
 	// Repeat tells whether fault.PacketRepeat may have a message of a dialer arrive twice. nil = always.
 	Repeat func(from, to string, message []byte) bool
 	// WireSize returns what p counts for against Machine.SetBandwidth, for workloads in which a small record stands for
-	// a large one. nil = its length.
-	WireSize func(p []byte) int64
+	// a large one. op is OpSend, OpStorePut or OpStoreGet. nil = its length.
+	WireSize func(op Op, p []byte) int64
 
 	// Sites records, for each I/O call and each park, the function that made it. It costs about a
 	// microsecond a call; it does not change the run.

@@ -11,33 +11,36 @@ import (
 // the limit. Its connections to other machines and the bodies of its store calls share the limit equally.
 // Config.WireSize says what a transfer counts for.
 func (m *Machine) SetBandwidth(bytesPerSecond int64) {
+	m.egress.settle(m.w)
+	m.ingress.settle(m.w)
 	m.egress.rate, m.ingress.rate = bytesPerSecond, bytesPerSecond
 }
 
 // Transferred returns the bytes that the machine has sent and received under a bandwidth limit, in all incarnations.
-func (m *Machine) Transferred() (sent, received int64) { return m.egress.bytes, m.ingress.bytes }
+func (m *Machine) Transferred() (sent, received int64) {
+	return int64(m.egress.carried(m.w.now)), int64(m.ingress.carried(m.w.now))
+}
 
 // channel is one direction of a machine's network interface. Concurrent transfers progress at equal rates, as TCP flows
 // do, so a heartbeat does not queue behind an upload.
 type channel struct {
-	rate      int64 // bytes per second; 0 = unlimited
-	bytes     int64 // of completed transfers
+	rate      int64   // bytes per second; 0 = unlimited
+	bytes     float64 // carried until settled
 	transfers []*transfer
 	settled   host.Time // when the transfers' progress was last updated
 	next      *timer    // for the earliest completion
 }
 
 type transfer struct {
-	bytes int64
-	left  host.Time // how long it would still take alone
-	done  func()
+	left host.Time // how long it would still take alone
+	done func()
 }
 
-func (w *World) wireSize(p []byte) int64 {
+func (w *World) wireSize(op Op, p []byte) int64 {
 	if w.cfg.WireSize == nil {
 		return int64(len(p))
 	}
-	return w.cfg.WireSize(p)
+	return w.cfg.WireSize(op, p)
 }
 
 // start begins a transfer and calls done when it completes. Without a limit it does so at once and returns nil.
@@ -46,7 +49,7 @@ func (c *channel) start(w *World, bytes int64, done func()) *transfer {
 		done()
 		return nil
 	}
-	t := &transfer{bytes: bytes, left: host.Time(float64(bytes) / float64(c.rate) * float64(time.Second)), done: done}
+	t := &transfer{left: host.Time(float64(bytes) / float64(c.rate) * float64(time.Second)), done: done}
 	c.settle(w)
 	c.transfers = append(c.transfers, t)
 	c.schedule(w)
@@ -66,7 +69,14 @@ func (c *channel) settle(w *World) {
 	for _, t := range c.transfers {
 		t.left = max(0, t.left-(w.now-c.settled)/host.Time(len(c.transfers)))
 	}
-	c.settled = w.now
+	c.bytes, c.settled = c.carried(w.now), w.now
+}
+
+func (c *channel) carried(now host.Time) float64 {
+	if len(c.transfers) == 0 {
+		return c.bytes
+	}
+	return c.bytes + float64(now.Sub(c.settled).Seconds()*float64(c.rate)) // the conversion forbids a fused multiply-add
 }
 
 // schedule sets the timer for the transfer that completes first.
@@ -88,7 +98,6 @@ func (c *channel) schedule(w *World) {
 	c.next = w.timer()
 	c.next.fire = func() {
 		c.next = nil
-		c.bytes += first.bytes
 		c.remove(w, first)
 		first.done()
 	}
@@ -96,13 +105,13 @@ func (c *channel) schedule(w *World) {
 }
 
 // transfer blocks the running task until the body of a store call has passed through c.
-func (inc *incarnation) transfer(sc *host.Scope, c *channel, body []byte) error {
+func (inc *incarnation) transfer(sc *host.Scope, c *channel, op Op, body []byte) error {
 	if c.rate == 0 || len(body) == 0 {
 		return nil
 	}
 	var done parker
 	done.init(inc)
-	defer c.remove(inc.w, c.start(inc.w, inc.w.wireSize(body), done.Unpark))
+	defer c.remove(inc.w, c.start(inc.w, inc.w.wireSize(op, body), done.Unpark))
 	return done.park(sc, 0, "transfer", StoreNode)
 }
 
@@ -121,7 +130,7 @@ func (e *endpoint) send(p parcel) {
 // transmit passes the oldest queued parcel through the sender's egress and then the receiver's ingress.
 func (e *endpoint) transmit() {
 	w, p := e.inc.w, e.queued[0]
-	bytes := w.wireSize(p.bytes)
+	bytes := w.wireSize(OpSend, p.bytes)
 	e.inc.m.egress.start(w, bytes, func() {
 		e.peer.inc.m.ingress.start(w, bytes, func() {
 			e.depart(p)

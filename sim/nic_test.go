@@ -75,7 +75,7 @@ func TestTransfersShareAMachinesBandwidth(t *testing.T) {
 		"longer than a store timeout": {{"put", 30_000, 0, 30 * s}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := sim.New(sim.Config{Seed: 1, WireSize: func(p []byte) int64 { return 1000 * int64(len(p)) }})
+			w := sim.New(sim.Config{Seed: 1, WireSize: func(_ sim.Op, p []byte) int64 { return 1000 * int64(len(p)) }})
 			w.PutObject("old", make([]byte, 1000))
 			w.Machine("peer").Boot(nil)
 			node := w.Machine("node")
@@ -93,12 +93,13 @@ func TestTransfersShareAMachinesBandwidth(t *testing.T) {
 			for i, c := range cases {
 				require.Equal(t, c.timeout > 0, errs[i] != nil, "%s: %v", c.kind, errs[i])
 				require.InDelta(t, c.want.Seconds(), took[i].Seconds(), 0.05, c.kind)
-				if c.timeout == 0 {
-					want[map[string]int{"get": 1, "receive": 1}[c.kind]] += 1000 * int64(c.bytes)
+				if c.timeout > 0 {
+					c.bytes = 500 // half of the link for one second
 				}
+				want[map[string]int{"get": 1, "receive": 1}[c.kind]] += 1000 * int64(c.bytes)
 			}
 			sent, received := node.Transferred()
-			require.InDeltaSlice(t, want[:], []int64{sent, received}, 1000)
+			require.InDeltaSlice(t, want[:], []int64{sent, received}, 1010)
 			require.NoError(t, w.Close())
 		})
 	}

@@ -186,7 +186,7 @@ func (s *storeView) body(sc *host.Scope, key string, body objectstore.Body) ([]b
 		return nil, objectstore.Terminal(
 			fmt.Errorf("read the body of %s: it has other than the %d bytes it claims", key, len(bytes)))
 	}
-	if err := s.inc.transfer(sc, &s.inc.m.egress, bytes); err != nil {
+	if err := s.inc.transfer(sc, &s.inc.m.egress, OpStorePut, bytes); err != nil {
 		return nil, fmt.Errorf("%s %s: %w", OpStorePut, key, err)
 	}
 	return bytes, nil
@@ -219,7 +219,7 @@ func (s *storeView) GetRange(sc *host.Scope, key string, off int64, dst []byte) 
 	if err := s.do(sc, r); err != nil {
 		return err
 	}
-	if err := s.inc.transfer(sc, &s.inc.m.ingress, got); err != nil {
+	if err := s.inc.transfer(sc, &s.inc.m.ingress, OpStoreGet, got); err != nil {
 		return fmt.Errorf("%s %s: %w", OpStoreGet, key, err)
 	}
 	copy(dst, got)

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -49,8 +50,8 @@ seed and flags always give the same result. The whole day takes several minutes 
 	flags.BoolVar(&f.short, "short", false, "run only the day's first peak, with 6 spot losses, in about a minute")
 	flags.Float64Var(&f.capacity, "controller-capacity", day.ControllerCapacity,
 		"share of a controller's bandwidth that its broker is planned with, from 0.1 to 1")
-	flags.Int64Var(&f.byteScale, "byte-scale", day.ByteScale,
-		"real bytes per simulated byte; halving it doubles the records, and with them time and memory")
+	flags.Int64Var(&f.byteScale, "byte-scale", 0, fmt.Sprintf("real bytes per simulated byte; halving it doubles the "+
+		"records (default: %d, or %d with --short)", day.ByteScale, reference.Short().ByteScale))
 	flags.StringVar(&f.prices, "prices", "", "price table FILE, also for each node's bandwidth (default: built in)")
 	flags.StringVar(&f.out, "out", "", "write index.html, chart.svg and result.json to this DIRECTORY, replacing them")
 	flags.BoolVar(&f.json, "json", false, "print the result as JSON")
@@ -63,7 +64,7 @@ func (f *referenceFlags) options(stderr io.Writer) (o reference.Options, err err
 	if f.short {
 		o, every = reference.Short(), 10
 	}
-	o.Seed, o.ControllerCapacity, o.ByteScale = f.seed, f.capacity, f.byteScale
+	o.Seed, o.ControllerCapacity, o.ByteScale = f.seed, f.capacity, cmp.Or(f.byteScale, o.ByteScale)
 	if f.log {
 		o.Log = stderr
 	}

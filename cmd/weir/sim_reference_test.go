@@ -14,7 +14,7 @@ func TestSimReferenceRefusesBadFlagsBeforeItRuns(t *testing.T) {
 	require.NoError(t, os.WriteFile(file, []byte("currency: CNY\nspot-per-hour: cheap\n"), 0o600))
 	for want, args := range map[string][]string{
 		"--controller-capacity NaN": {"--controller-capacity", "NaN"},
-		"--byte-scale 0":            {"--byte-scale", "0"},
+		"--byte-scale 3":            {"--byte-scale", "3"},
 		"spot-per-hour":             {"--prices", file},
 		"--out: ":                   {"--out", file},
 	} {

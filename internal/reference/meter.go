@@ -82,6 +82,7 @@ func (m *meter) tick() {
 	volumes := bootVolumeGiB*(controllers+len(c.fleet.Running())) + walVolumeGiB*len(c.w.SharedNames())
 	u.VolumeGiBHours += float64(volumes) * hours
 	u.Stored.GiBHours += float64(c.store.stored) / cost.GiB * hours
+	u.Overhead.GiBHours += m.overheadGiB() * hours
 	now := m.timeOfDay()
 	if now%time.Minute == 0 {
 		m.sample(now)
@@ -93,6 +94,11 @@ func (m *meter) tick() {
 	u.Hours = (c.o.To - c.o.From).Hours()
 	u.OnDemandHours = controllers*u.Hours + c.fleet.Billed(fleet.OnDemand).Hours()
 	u.SpotHours = c.fleet.Billed(fleet.Spot).Hours()
+}
+
+// overheadGiB returns how much more is stored than was produced.
+func (m *meter) overheadGiB() float64 {
+	return float64(max(0, m.cluster.store.stored-m.history.offered*m.cluster.scale.recordBytes())) / cost.GiB
 }
 
 func (m *meter) sample(now time.Duration) {
@@ -129,6 +135,7 @@ func (m *meter) fill(r *Report) {
 	u.Stored.FinalGiB, u.Requests = float64(c.store.stored)/cost.GiB, c.store.requests(c.w.StoreCounts())
 	u.Traffic.InGiB, u.Traffic.OutGiB = produced/cost.GiB, float64(m.history.delivered*c.scale.recordBytes())/cost.GiB
 	u.Traffic.PeakOut, u.Traffic.Zones = u.Traffic.PeakIn, 1 // catching up after a failover does not size Kafka
+	u.Overhead.FinalGiB = m.overheadGiB()
 	r.Usage, r.Samples = *u, m.samples
 
 	var egress int64

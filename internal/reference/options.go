@@ -43,6 +43,7 @@ func Day() Options {
 func Short() Options {
 	o := Day()
 	o.From, o.To, o.SpotLosses = 4*time.Hour+55*time.Minute, 6*time.Hour+40*time.Minute, 6
+	o.ByteScale *= 2
 	return o
 }
 

@@ -63,7 +63,7 @@ func newRun(o *Options) *run {
 		Epoch:    time.Date(2026, time.January, 1, 0, 0, 0, 0, time.UTC).Add(o.From - startTime),
 		Store:    sim.StoreConfig{Latency: sim.Latency{Min: 10 * time.Millisecond, Max: 30 * time.Millisecond}},
 		Hooks:    sim.Hooks{OnPut: store.onPut, OnDelete: store.onDelete},
-		WireSize: scale.realSize,
+		WireSize: scale.wireSize,
 	})
 	return &run{
 		o: o, w: w, cluster: newCluster(w, o, store), report: &Report{},

@@ -53,6 +53,8 @@ func TestOnlyRecordValuesAreScaled(t *testing.T) {
 	p := append(append(make([]byte, 100), value[:]...), value[:]...)
 	require.EqualValues(t, 100+2*4*mib, byteScale(1<<15).realSize(p))
 	require.EqualValues(t, 100, byteScale(1<<15).realSize(p[:100]))
+	require.EqualValues(t, 100+2*8*mib, byteScale(1<<16).wireSize(sim.OpStorePut, p))
+	require.EqualValues(t, len(p)+getBytesMax, byteScale(1<<16).wireSize(sim.OpStoreGet, p))
 
 	got, ok := decodeValue(value[:])
 	require.True(t, ok)

@@ -5,10 +5,13 @@ import (
 	"encoding/binary"
 
 	"github.com/weirmq/weir/check"
+	"github.com/weirmq/weir/sim"
 )
 
 const (
 	mib = 1 << 20
+
+	getBytesMax = 8 * mib // of a merged GET in package stream
 
 	// Each batch has one record, whose value is marker, a check.Value and zeros.
 	batchBytes = 128
@@ -33,6 +36,16 @@ func (s byteScale) frames(size int64) int64 { return size / s.recordBytes() * 40
 // realSize returns the size of p with every record value at full scale and all other bytes as they are.
 func (s byteScale) realSize(p []byte) int64 {
 	return int64(len(p)) + int64(bytes.Count(p, []byte(marker)))*(s.recordBytes()-valueBytes)
+}
+
+// wireSize returns what a transfer counts for. The sizes of GETs do not scale: reading an index, neighbouring
+// checkpoints or a read-ahead window takes in all records of a scaled object. A GET therefore counts for no more records
+// than the largest one holds at full scale.
+func (s byteScale) wireSize(op sim.Op, p []byte) int64 {
+	if op == sim.OpStoreGet {
+		return min(s.realSize(p), int64(len(p))+getBytesMax)
+	}
+	return s.realSize(p)
 }
 
 func encodeValue(v check.Value) (p [valueBytes]byte) {

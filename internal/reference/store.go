@@ -50,7 +50,7 @@ type meteredReads struct {
 func (s meteredReads) GetRange(sc *host.Scope, key string, off int64, dst []byte) error {
 	err := s.Store.GetRange(sc, key, off, dst)
 	if err == nil {
-		s.meter.extraGets += (s.meter.scale.realSize(dst) - int64(len(dst))) / getBytes
+		s.meter.extraGets += (s.meter.scale.wireSize(sim.OpStoreGet, dst) - int64(len(dst))) / getBytes
 	}
 	return err
 }
