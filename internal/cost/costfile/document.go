@@ -77,6 +77,9 @@ func parse(file, kind string, data []byte) (*document, error) {
 	if len(data) > fileBytesMax {
 		return nil, fmt.Errorf("%s: larger than the limit of %d KiB for a %s", file, fileBytesMax>>10, kind)
 	}
+	if utf8.Valid(data) { // text copied from a web page often has no-break spaces
+		data = bytes.ReplaceAll(data, []byte("\u00a0"), []byte(" "))
+	}
 	var root *yaml.Node
 	for decoder := yaml.NewDecoder(bytes.NewReader(data)); ; {
 		var next yaml.Node
@@ -110,25 +113,35 @@ func parse(file, kind string, data []byte) (*document, error) {
 
 var syntaxLine = regexp.MustCompile(`^line (\d+): `)
 
-// syntaxError restates an error of the YAML library with the file's name and, where it can be told, the line.
+// syntaxError restates an error of the YAML library with the file's name, and the line's number and text.
 func syntaxError(file string, data []byte, err error) error {
 	message := strings.TrimPrefix(err.Error(), "yaml: ")
-	if m := syntaxLine.FindStringSubmatch(message); m != nil {
-		return fmt.Errorf("%s:%s: invalid YAML: %s", file, m[1], message[len(m[0]):])
+	lines := strings.Split(string(data), "\n")
+	index := 0 // the library names no line for an error in the first
+	switch m := syntaxLine.FindStringSubmatch(message); {
+	case m != nil:
+		line, _ := strconv.Atoi(m[1])
+		index, message = line-1, message[len(m[0]):]
+	case strings.Contains(message, "anchor"):
+		index = slices.IndexFunc(lines, func(l string) bool { return strings.Contains(l, "*") })
+	case strings.Contains(message, "UTF-8"):
+		index = slices.IndexFunc(lines, func(l string) bool { return !utf8.ValidString(l) })
+		message = "save the file as UTF-8"
+	case strings.Contains(message, "control characters"):
+		index = slices.IndexFunc(lines, func(l string) bool {
+			return strings.ContainsFunc(l, func(r rune) bool { return unicode.IsControl(r) && r != '\t' && r != '\r' })
+		})
 	}
-	if strings.Contains(message, "UTF-8") {
-		line := 1 + slices.IndexFunc(bytes.Split(data, []byte("\n")), func(l []byte) bool { return !utf8.Valid(l) })
-		return fmt.Errorf("%s:%d: invalid UTF-8; save the file as UTF-8", file, max(line, 1))
-	}
-	return fmt.Errorf("%s: invalid YAML: %.200s", file, message)
+	index = min(max(index, 0), len(lines)-1)
+	return fmt.Errorf("%s:%d: invalid YAML near %.60q: %.200s", file, index+1, strings.TrimSpace(lines[index]), message)
 }
 
 func (d *document) fail(v value, problem string) {
 	d.errors = append(d.errors, fmt.Errorf("%s:%d: %s: %s", d.file, v.line, v.name, problem))
 }
 
-// optional declares a key and returns its value.
-func (d *document) optional(key string) value {
+// lookup declares a key and returns its value.
+func (d *document) lookup(key string) value {
 	d.known = append(d.known, key)
 	found := value{name: key}
 	for _, v := range d.keys {
@@ -143,9 +156,18 @@ func (d *document) optional(key string) value {
 	return found
 }
 
-// required is optional for a key that must be present.
+// optional is lookup for a key that may be absent or have no value.
+func (d *document) optional(key string) value {
+	v := d.lookup(key)
+	if v.node != nil && v.null() {
+		v.node = nil
+	}
+	return v
+}
+
+// required is lookup for a key that must be present.
 func (d *document) required(key string) value {
-	v := d.optional(key)
+	v := d.lookup(key)
 	if v.node == nil {
 		d.errors = append(d.errors, fmt.Errorf("%s: %s: required key is missing", d.file, key))
 	}
@@ -187,8 +209,20 @@ func (d *document) number(v value, low, high float64) float64 {
 	return x
 }
 
+var dottedThousands = regexp.MustCompile(`^[1-9]\d{0,2}\.\d{3}$`)
+
+// ambiguousCount refuses a count such as 50.000, which is fifty thousand in some locales.
+func (d *document) ambiguousCount(v value) bool {
+	if v.node == nil || !dottedThousands.MatchString(v.node.Value) {
+		return false
+	}
+	d.fail(v, fmt.Sprintf("%s is ambiguous; write %s if the point separates thousands", v,
+		strings.Replace(v.node.Value, ".", "", 1)))
+	return true
+}
+
 func (d *document) integer(v value, low, high float64) int {
-	if v.node == nil {
+	if v.node == nil || d.ambiguousCount(v) {
 		return 0
 	}
 	x, ok := v.float()
@@ -201,7 +235,7 @@ func (d *document) integer(v value, low, high float64) int {
 
 // text returns a scalar as one line that is safe to print.
 func (d *document) text(v value) string {
-	if v.node == nil || v.null() {
+	if v.node == nil {
 		return ""
 	}
 	s := strings.Join(strings.Fields(v.node.Value), " ")

@@ -85,11 +85,11 @@ func (d *document) checkBenchmarkKeys() {
 }
 
 func (d *document) rates(messageSize int) []cost.RatePoint {
-	fixed, list := d.optional("producerRate"), d.optional("producerRateList")
+	fixed, list := d.lookup("producerRate"), d.optional("producerRateList")
 	before := len(d.errors)
 	rate := d.rate(fixed, messageSize)
 	switch {
-	case list.node != nil && !list.null():
+	case list.node != nil:
 		return d.rateList(list, messageSize)
 	case fixed.node == nil:
 		d.errors = append(d.errors, fmt.Errorf("%s: producerRate: required key is missing; set it or producerRateList",
@@ -101,6 +101,9 @@ func (d *document) rates(messageSize int) []cost.RatePoint {
 }
 
 func (d *document) rate(v value, messageSize int) float64 {
+	if d.ambiguousCount(v) {
+		return 0
+	}
 	rate := d.number(v, 0, messageRateMax)
 	if rate*float64(messageSize) > byteRateMax {
 		d.fail(v, fmt.Sprintf("%.0f messages of %d bytes per second exceed the limit of 1 TiB/s", rate, messageSize))
