@@ -29,67 +29,70 @@ func onSpot(n cost.NodeSample) cost.NodeSample { n.Reading.Spot = true; return n
 
 func restarted(n cost.NodeSample) cost.NodeSample { n.Reading.Run++; return n }
 
+type nodes = []cost.NodeSample
+
+var meterCases = []struct {
+	name                        string
+	hourly                      []nodes
+	onDemand, spot, puts, inGiB float64
+	missing                     []string
+}{
+	{
+		name:     "counters before the first sample do not count",
+		hourly:   []nodes{{read(1, 50, produced(1, 0, 9))}, {read(1, 60, produced(1, 0, 11), produced(2, 0, 1))}},
+		onDemand: 1, puts: 10, inGiB: 3,
+	},
+	{
+		name:   "a node joins",
+		hourly: []nodes{{}, {onSpot(read(2, 5, produced(1, 0, 1)))}, {onSpot(read(2, 7, produced(1, 0, 4)))}},
+		spot:   1.5, puts: 7, inGiB: 4,
+	},
+	{
+		name:   "a node leaves",
+		hourly: []nodes{{onSpot(read(2, 5))}, {onSpot(read(2, 7))}, {}, {}},
+		spot:   1.5, puts: 2, missing: []string{"node 2 gave no reading for 30m0s (it left the cluster)"},
+	},
+	{
+		name: "a partition moves",
+		hourly: []nodes{
+			{read(1, 0, produced(1, 0, 9)), read(2, 0)}, {read(1, 0), read(2, 0, produced(1, 1, 2))},
+		},
+		onDemand: 2, inGiB: 2, missing: []string{"partitions moved or closed 1 time(s)"},
+	},
+	{
+		name:     "a partition moves away and back",
+		hourly:   []nodes{{read(1, 0, produced(1, 0, 9))}, {read(1, 0, produced(1, 2, 10))}},
+		onDemand: 1, inGiB: 10, missing: []string{"partitions moved or closed 1 time(s)"},
+	},
+	{
+		name:     "a node restarts",
+		hourly:   []nodes{{read(1, 50, produced(1, 0, 9))}, {restarted(read(1, 70, produced(1, 1, 2)))}},
+		onDemand: 1, puts: 70, inGiB: 2, missing: []string{"node 1 restarted 1 time(s)"},
+	},
+	{
+		name:   "the next reading covers a missed one",
+		hourly: []nodes{{onSpot(read(1, 5, produced(1, 0, 1)))}, {silent(1)}, {onSpot(read(1, 9, produced(1, 0, 7)))}},
+		spot:   2, puts: 4, inGiB: 6,
+	},
+	{
+		name:   "a node is silent at first",
+		hourly: []nodes{{silent(1)}, {onSpot(read(1, 50, produced(1, 0, 9)))}, {onSpot(read(1, 51, produced(1, 0, 9)))}},
+		spot:   2, puts: 1, missing: []string{"node 1 gave no reading for 1h0m0s (no response)"},
+	},
+	{
+		name:   "a node falls silent",
+		hourly: []nodes{{onSpot(read(1, 5))}, {silent(1)}, {silent(1)}},
+		spot:   2, missing: []string{"node 1 gave no reading for 2h0m0s (no response)"},
+	},
+	{
+		name:     "a node never responds",
+		hourly:   []nodes{{silent(1)}, {silent(1)}},
+		onDemand: 1, missing: []string{"node 1 gave no reading (no response): it is billed as on-demand"},
+	},
+}
+
 func TestMeterFollowsNodesAndPartitions(t *testing.T) {
-	type nodes = []cost.NodeSample
-	for _, c := range []struct {
-		name                        string
-		hourly                      []nodes
-		onDemand, spot, puts, inGiB float64
-		missing                     []string
-	}{
-		{
-			name:     "counters before the first sample do not count",
-			hourly:   []nodes{{read(1, 50, produced(1, 0, 9))}, {read(1, 60, produced(1, 0, 11), produced(2, 0, 1))}},
-			onDemand: 1, puts: 10, inGiB: 3,
-		},
-		{
-			name:   "a node joins",
-			hourly: []nodes{{}, {onSpot(read(2, 5, produced(1, 0, 1)))}, {onSpot(read(2, 7, produced(1, 0, 4)))}},
-			spot:   1.5, puts: 7, inGiB: 4,
-		},
-		{
-			name:   "a node leaves",
-			hourly: []nodes{{onSpot(read(2, 5))}, {onSpot(read(2, 7))}, {}, {}},
-			spot:   1.5, puts: 2, missing: []string{"node 2 gave no reading for 30m0s (it left the cluster)"},
-		},
-		{
-			name: "a partition moves",
-			hourly: []nodes{
-				{read(1, 0, produced(1, 0, 9)), read(2, 0)}, {read(1, 0), read(2, 0, produced(1, 1, 2))},
-			},
-			onDemand: 2, inGiB: 2, missing: []string{"partitions moved or closed 1 time(s)"},
-		},
-		{
-			name:     "a partition moves away and back",
-			hourly:   []nodes{{read(1, 0, produced(1, 0, 9))}, {read(1, 0, produced(1, 2, 10))}},
-			onDemand: 1, inGiB: 10, missing: []string{"partitions moved or closed 1 time(s)"},
-		},
-		{
-			name:     "a node restarts",
-			hourly:   []nodes{{read(1, 50, produced(1, 0, 9))}, {restarted(read(1, 70, produced(1, 1, 2)))}},
-			onDemand: 1, puts: 70, inGiB: 2, missing: []string{"node 1 restarted 1 time(s)"},
-		},
-		{
-			name:   "the next reading covers a missed one",
-			hourly: []nodes{{onSpot(read(1, 5, produced(1, 0, 1)))}, {silent(1)}, {onSpot(read(1, 9, produced(1, 0, 7)))}},
-			spot:   2, puts: 4, inGiB: 6,
-		},
-		{
-			name:   "a node is silent at first",
-			hourly: []nodes{{silent(1)}, {onSpot(read(1, 50, produced(1, 0, 9)))}, {onSpot(read(1, 51, produced(1, 0, 9)))}},
-			spot:   2, puts: 1, missing: []string{"node 1 gave no reading for 1h0m0s (no response)"},
-		},
-		{
-			name:   "a node falls silent",
-			hourly: []nodes{{onSpot(read(1, 5))}, {silent(1)}, {silent(1)}},
-			spot:   2, missing: []string{"node 1 gave no reading for 2h0m0s (no response)"},
-		},
-		{
-			name:     "a node never responds",
-			hourly:   []nodes{{silent(1)}, {silent(1)}},
-			onDemand: 1, missing: []string{"node 1 gave no reading (no response): it is billed as on-demand"},
-		},
-	} {
+	for _, c := range meterCases {
 		t.Run(c.name, func(t *testing.T) {
 			var m cost.Meter
 			for i, list := range c.hourly {
