@@ -66,7 +66,7 @@ func (n *Node) loadControllers() []string {
 }
 
 func (n *Node) storeControllers(addresses []string) {
-	if err := replaceFile(n.node, controllersFile, encodeControllers(addresses)); err != nil {
+	if err := replaceFile(n.node, controllersFile+".new", controllersFile, encodeControllers(addresses)); err != nil {
 		n.h.Log().Warn("failed to cache the controller addresses; the next start may depend on --join", "error", err)
 	}
 }

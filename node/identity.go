@@ -121,12 +121,12 @@ func storeIdentity(vol host.Volume, id Identity) error { return storeIdentityAs(
 
 // storeIdentityAs writes a file of that form.
 func storeIdentityAs(vol host.Volume, name string, id Identity) error {
-	return replaceFile(vol, name, id.encode())
+	return replaceFile(vol, identityTemp, name, id.encode())
 }
 
-// replaceFile writes a file atomically and durably. Calls for one volume must not overlap.
-func replaceFile(vol host.Volume, name string, raw []byte) error {
-	f, err := vol.Open(identityTemp, host.Create)
+// replaceFile writes a file atomically and durably, by way of the file temp.
+func replaceFile(vol host.Volume, temp, name string, raw []byte) error {
+	f, err := vol.Open(temp, host.Create)
 	if err != nil {
 		return fmt.Errorf("write the %s file: %w", name, err)
 	}
@@ -140,7 +140,7 @@ func replaceFile(vol host.Volume, name string, raw []byte) error {
 	if err := f.Sync(); err != nil {
 		return fmt.Errorf("sync the %s file: %w", name, err)
 	}
-	if err := vol.Rename(identityTemp, name); err != nil {
+	if err := vol.Rename(temp, name); err != nil {
 		return fmt.Errorf("write the %s file: %w", name, err)
 	}
 	if err := vol.SyncDir(""); err != nil {

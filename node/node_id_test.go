@@ -10,6 +10,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/weirmq/weir/gossip"
+	"github.com/weirmq/weir/gossip/simgossip"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/metadata/metadatapb"
@@ -266,6 +268,24 @@ func TestNodeDoesNotFormWhileABrokerOfTheClusterResponds(t *testing.T) {
 	c.boot(c.list[0])
 	c.until(time.Minute, "it joins", func() bool { return p.node != nil })
 	require.Equal(t, cluster, p.node.ClusterID())
+}
+
+func TestGossipThatCannotStart(t *testing.T) {
+	c := newCrowd(t, 1, 1)
+	p := c.list[0]
+	failure := errors.New("address in use")
+	p.cfg.GossipListen = "n1:7946"
+	p.cfg.Gossip = func(sc *host.Scope, h host.Host, cfg node.GossipConfig) (gossip.Membership, error) {
+		if failure != nil {
+			return nil, failure
+		}
+		return simgossip.Start(sc, h, simgossip.Config{Self: cfg.Self, Listen: cfg.Listen})
+	}
+	require.ErrorIs(t, c.refusal(p), failure)
+	p.cfg.GossipOptional = true
+	c.start(p)
+	failure = nil
+	c.until(time.Minute, "gossip starts later", func() bool { _, running := p.node.Gossip(); return running })
 }
 
 func TestEvenNumberOfVotersIsReported(t *testing.T) {
