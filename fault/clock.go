@@ -93,13 +93,24 @@ type tracked struct {
 	host.Tracker
 }
 
-// Host returns the host under the plan.
+// Host returns the host under the plan. NewRoot returns a scope for it.
 func (i *Injector) Host() host.Host {
 	if t, ok := i.h.(host.Tracker); ok {
 		return &tracked{wrapped{i.h, i}, t}
 	}
 	return &wrapped{i.h, i}
 }
+
+// NewRoot is host.NewRoot for Host: it returns a root scope and the function that ends it. The host below
+// the injector must be a host.ScopeHost, as those of packages oshost and sim are.
+func (i *Injector) NewRoot() (*host.Scope, func(error)) {
+	if below, ok := i.h.(interface{ injector() *Injector }); ok {
+		return below.injector().NewRoot()
+	}
+	return host.NewRoot(i.h.(host.ScopeHost))
+}
+
+func (w *wrapped) injector() *Injector { return w.i }
 
 // Wall implements host.Clock.
 func (w *wrapped) Wall() time.Time {

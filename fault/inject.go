@@ -11,17 +11,20 @@ import (
 	"github.com/weirmq/weir/host"
 )
 
-// Injector carries one plan out on one host. Give Host to the code under test instead of the host, and Store around
-// each object store; time 0 of the plan is when the Injector was made.
+// Injector carries one plan out on one host. Give Host to the code under test instead of the host. A node started on
+// it injects the plan's store faults into its own object store; put Store around any other. Time 0 of the plan is when
+// NewInjector was called.
 type Injector struct {
 	h       host.Host
 	machine string
-	start   host.Time
+	start   atomic.Pointer[host.Time] // time 0 of the plan; nil before Begin
 	fired   [kindCount]atomic.Uint64
 	volumes map[string]*volume // guarded by mu
 	wall    wallClock
 	storm   atomic.Uint64 // calls that met a storm
 	stop    stopper       // nil if the host is none
+	drifts  Plan
+	wrapped atomic.Bool // the caller wraps its stores itself
 
 	mu       host.Mutex // guards schedule
 	schedule *Schedule
@@ -31,11 +34,21 @@ type Injector struct {
 // NewInjector returns an injector of p on h, whose name in targets is machine. It refuses a plan with kinds that
 // cannot be carried out on a host from the outside, and names them.
 func NewInjector(h host.Host, p Plan, machine string) (*Injector, error) {
+	i, err := NewIdleInjector(h, p, machine)
+	if err != nil {
+		return nil, err
+	}
+	i.Begin(0)
+	return i, nil
+}
+
+// NewIdleInjector is NewInjector for a plan that must not affect the setup of a test: no step fires before Begin.
+func NewIdleInjector(h host.Host, p Plan, machine string) (*Injector, error) {
 	if err := CheckReal(p, machine); err != nil {
 		return nil, err
 	}
 	i := &Injector{
-		h: h, machine: machine, start: h.Now(), schedule: NewSchedule(p), volumes: map[string]*volume{},
+		h: h, machine: machine, schedule: NewSchedule(p), volumes: map[string]*volume{},
 	}
 	i.mu.Init(h)
 	for k := range kindCount {
@@ -46,22 +59,24 @@ func NewInjector(h host.Host, p Plan, machine string) (*Injector, error) {
 	if i.stop = s; !i.absent[ProcessStop] && !stoppable {
 		return nil, &UnsuitedError{p, "this host cannot be paused; remove " + ProcessStop.String() + " from the plan"}
 	}
-	var drifts Plan
 	for _, s := range i.schedule.Windows() {
 		if s.Kind == ClockDrift {
-			drifts = append(drifts, s)
+			i.drifts = append(i.drifts, s)
 		}
 	}
-	if drifts == nil {
-		return i, nil
-	}
-	d, ok := h.(drifter)
-	if !ok {
-		return nil, &UnsuitedError{drifts, "this host does not support clock drift; remove " + ClockDrift.String() + " " +
+	if _, ok := h.(drifter); !ok && i.drifts != nil {
+		return nil, &UnsuitedError{i.drifts, "this host does not support clock drift; remove " + ClockDrift.String() + " " +
 			"from the plan"}
 	}
-	i.drift(d, drifts)
 	return i, nil
+}
+
+// Begin starts the plan of an idle injector as if elapsed had already passed. Later calls do nothing.
+func (i *Injector) Begin(elapsed time.Duration) {
+	start := i.h.Now().Add(-elapsed)
+	if i.start.CompareAndSwap(nil, &start) && i.drifts != nil {
+		i.drift(i.h.(drifter), i.drifts)
+	}
 }
 
 // Wrap returns h as the plan lets the machine called machine see it.
@@ -173,8 +188,14 @@ func (i *Injector) Unfired() Plan {
 	return i.schedule.Unfired()
 }
 
-// now is the time of the plan.
-func (i *Injector) now() host.Time { return host.Time(i.h.Now().Sub(i.start)) }
+// now is the time of the plan. Before Begin it precedes every step.
+func (i *Injector) now() host.Time {
+	start := i.start.Load()
+	if start == nil {
+		return -1
+	}
+	return host.Time(i.h.Now().Sub(*start))
+}
 
 // strikes counts an opportunity and tells of it when it is struck. detail says where, for people.
 func (i *Injector) strikes(target string, kind Kind, detail string) (Step, bool) {

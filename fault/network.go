@@ -62,6 +62,9 @@ func (i *Injector) cut(link string) (longest time.Duration) {
 	return longest
 }
 
+// exempt marks an accepted connection that no step counts or affects, such as that of a test harness.
+type exempt interface{ ExemptFromFaults() }
+
 type listener struct {
 	host.Listener
 	i *Injector
@@ -77,6 +80,9 @@ func (l *listener) Accept(sc *host.Scope) (host.Conn, error) {
 		c, err := l.Listener.Accept(sc)
 		if err != nil {
 			return nil, err
+		}
+		if _, ok := c.(exempt); ok {
+			return c, nil
 		}
 		in := clientsSide + ">" + l.i.machine
 		if _, ok := l.i.strikes(in, DialRefused, "accept"); ok {

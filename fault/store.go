@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"time"
 
 	"github.com/weirmq/weir/host"
@@ -23,12 +24,32 @@ var (
 )
 
 // WrapStore returns s as i's plan lets it be seen. Put it below retries and meters, where a real store would be.
+// After a call, a node on i's host leaves its store as it is given, so that no call is counted twice.
 func WrapStore(i *Injector, s objectstore.Store) objectstore.Store {
+	i.wrapped.Store(true)
 	return &store{Store: s, i: i}
 }
 
 // Store is WrapStore as a method.
 func (i *Injector) Store(s objectstore.Store) objectstore.Store { return WrapStore(i, s) }
+
+// InterceptStore is called by a node with the object store that it has opened or was given.
+func (w *wrapped) InterceptStore(s objectstore.Store) objectstore.Store {
+	if below, ok := w.Host.(interface {
+		InterceptStore(objectstore.Store) objectstore.Store
+	}); ok {
+		s = below.InterceptStore(s)
+	}
+	if w.i.wrapped.Load() || !w.i.targets(OnStore) {
+		return s
+	}
+	return &store{Store: s, i: w.i}
+}
+
+// targets reports whether the plan has a step for this type of target.
+func (i *Injector) targets(on Target) bool {
+	return slices.ContainsFunc(Kinds(), func(k Kind) bool { return !i.absent[k] && k.Info().On == on })
+}
 
 // outageMax bounds how long one call waits for a store that does not answer, as a client's timeout does.
 const outageMax = 30 * time.Second

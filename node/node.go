@@ -244,6 +244,11 @@ func (n *Node) openStore(sc *host.Scope) error {
 			return fmt.Errorf("open the embedded object store: %w", err)
 		}
 	}
+	if faulty, ok := n.h.(interface { // the host of a fault.Injector
+		InterceptStore(objectstore.Store) objectstore.Store
+	}); ok {
+		inner = faulty.InterceptStore(inner)
+	}
 	n.store = objectstore.WithMeter(n.h, inner)
 	return nil
 }
