@@ -8,6 +8,7 @@
 // # A world
 //
 //	n1 … nN   machines with the roles controller, broker or both; what belongs to one dies with it, but for its disks
+//	i-1 …     brokers that an autoscaler has launched, in worlds with a fleet
 //	cluster/… volumes of WALs: they belong to no machine, and every broker may attach them
 //	clients   on machines of their own; they bootstrap from a list, follow Metadata and go to the leader
 //	store     one object store for all
@@ -22,7 +23,8 @@
 //	safety    clients work, strikes and faults do their worst
 //	liveness  everything that goes wrong ends, nodes that are gone stay gone; each partition takes a record and serves
 //	          it, everything is read back, and again after all nodes were killed; no WAL waits for a recoverer, no
-//	          partition is without an owner, nothing waits for its upload, no object is there for nothing
+//	          partition is without an owner, nothing waits for its upload, no object is there for nothing;
+//	          partitions stop moving, and the fleet shrinks to its minimum and leaks no instance or node id
 //	end       every node stops in order
 //
 // # Oracles, besides those of sim/workload
@@ -31,6 +33,8 @@
 //	online:AckedFenced    nothing is acknowledged that became durable in a WAL after another broker had taken it over
 //	online:LeaseNested    nor that a broker made durable after its epoch was fenced, unless its clock runs badly
 //	online:NodeEnded      a node ends by itself only after a fault that must end it, or because its epoch was fenced
+//	online:ScaleIn        the autoscaler terminates no instance whose broker leads partitions or has pending uploads
+//	online:FleetSize      the fleet stays within its maximum size
 //	liveness:…            what the second phase demands
 //	vacuous               a run that was to move, fail over or drain did none of it
 //

@@ -59,6 +59,7 @@ func Draw(seed uint64) workload.Settings {
 	drawNotice(workload.Stream(seed, "notice", 0), &s)
 	s.DrawTrimmer(workload.Stream(seed, "trimmer", 0))
 	drawUpgrade(workload.Stream(seed, "upgrade", 0), &s)
+	drawElastic(workload.Stream(seed, "elastic", 0), &s)
 	strikes := s.Cluster.Strikes
 	slices.SortStableFunc(strikes, func(a, b workload.Strike) int { return cmp.Compare(a.At, b.At) })
 	return s

@@ -36,10 +36,11 @@ func (r *run) Restart() error {
 
 // Stop implements workload.Topology.
 func (r *run) Stop() error {
+	r.retireFleet()
 	if err := r.stopAll(); err != nil {
 		return err
 	}
-	r.rests = r.counts.Gone+r.counts.Frozen == 0
+	r.rests = !slices.ContainsFunc(r.nodes, func(n *node) bool { return n.gone })
 	r.audit("after the stop")
 	r.closing = true
 	return r.mistakes.Finish()
@@ -84,6 +85,7 @@ func (r *run) left() (list []string) {
 	}
 	best.Metadata().Read(func(s *metadata.State) {
 		list = append(append(append(list, unsettled(s)...), r.volumesLeft(s)...), r.astray(s)...)
+		list = append(list, r.elasticLeft(s)...)
 	})
 	leaked, missing := best.Orphans(r.keys())
 	if len(list)+len(leaked) == 0 { // then fsck must say so, too
@@ -188,6 +190,7 @@ func (r *run) state() string {
 		fmt.Fprintf(&b, "  %s: machine up %v, serves %v, gone %v\n", n.Name, n.m.Alive(), n.up != nil, n.gone)
 	}
 	r.newest(func(s *metadata.State) { describe(&b, s) })
+	b.WriteString(r.describeScalers())
 	for _, e := range r.ends {
 		fmt.Fprintf(&b, "  ended: %s\n", e)
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/weirmq/weir/gossip"
 	"github.com/weirmq/weir/gossip/simgossip"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/fleet/simfleet"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/metadata/metadatapb"
 	real "github.com/weirmq/weir/node"
@@ -27,6 +28,8 @@ type node struct {
 	*workload.ClusterNode
 	r *run
 	m *sim.Machine
+
+	instance *simfleet.Instance // nil unless the fleet launched it
 
 	up       *real.Node // of the running incarnation, once it serves
 	stopping *real.Node // the last one that was told to stop
@@ -68,7 +71,7 @@ func (r *run) ending(addr string) bool {
 
 // boot starts the node on its machine, as the server's command does.
 func (n *node) boot() {
-	if n.m.Alive() || n.r.closing {
+	if n.m.Alive() || n.r.closing || n.doomed() {
 		return
 	}
 	n.excuses, n.ended = 0, false
@@ -128,6 +131,7 @@ func (n *node) serve(h host.Host, sc *host.Scope) error {
 		return err
 	}
 	n.up = up
+	n.learnID()
 	switch {
 	case n.m.Incarnation() > 1:
 		n.r.crowd.Recovered()
@@ -202,6 +206,7 @@ func (n *node) died() {
 	if n.up != nil && n.Broker && n.up.Broker().Log().Stats().Waits > 0 {
 		n.r.crowd.Count(fault.Backpressure)
 	}
+	n.countBalancerMoves()
 	n.up, n.zombie, n.writing, n.killed = nil, nil, false, ""
 	if n.r.closing {
 		return
@@ -216,9 +221,11 @@ func (n *node) died() {
 		back = 1 + time.Duration(rng.Int64N(int64(backMax)))
 	}
 	n.planned, n.back, n.leaving = false, 0, false
-	if back == 0 {
+	if back == 0 || n.doomed() {
 		n.gone = true
-		n.r.counts.Gone++
+		if n.instance == nil {
+			n.r.counts.Gone++
+		}
 		n.expel()
 		return
 	}
@@ -266,6 +273,7 @@ func (n *node) config(h host.Host) real.Config {
 	if c.Gossip {
 		cfg.GossipListen, cfg.Gossip = n.Name+":"+gossipPort, n.gossip
 	}
+	n.configureElastic(h, &cfg)
 	return cfg
 }
 

@@ -22,6 +22,7 @@ type run struct {
 	cloud  *sim.Cloud  // whose the volumes of WALs are; nil: every machine has all of them
 	none   *sim.Volume // stands for one that is not there
 	replay bool
+	elastic
 
 	faults    fault.Plan
 	strikes   []workload.Struck // that were carried out
@@ -61,6 +62,7 @@ func newRun(o workload.Options, p *workload.Plan, replay bool) *run {
 	cfg.OnFault, cfg.OnKill, cfg.OnSynced, cfg.OnCall = r.onFault, r.onKill, r.onSynced, r.onCall
 	r.runner, r.w = workload.NewRunner(r.crowd, r, o, replay, cfg)
 	r.addCloud()
+	r.addFleet()
 	var lead []string
 	for i := range s.Cluster.Nodes {
 		n := &node{r: r, ClusterNode: &s.Cluster.Nodes[i]}
@@ -79,6 +81,7 @@ func (r *run) whole() *workload.Result {
 	defer r.close()
 	res := r.runner.Run()
 	res.Crashes, res.Restarts, res.Ends = r.crashes, r.restarts, r.ends
+	r.countElastic()
 	r.counts.Takeovers = r.holders.takes
 	res.Cluster, res.Strikes, res.Audits = &r.counts, r.strikes, r.ledger.Audits()
 	if res.Plan != nil {
@@ -105,6 +108,9 @@ func (r *run) Boot() {
 func (r *run) Schedule() {
 	var servers []workload.Server
 	for _, n := range r.nodes {
+		if n.instance != nil {
+			continue
+		}
 		servers = append(servers, workload.Server{Machine: n.m, Config: n.config})
 		if n.Late > 0 {
 			r.w.After(host.Time(n.Late), n.boot)
@@ -113,6 +119,7 @@ func (r *run) Schedule() {
 	r.planUpgrade()
 	r.planStrikes()
 	r.planAudits()
+	r.planFleetEvents()
 	r.mistakes.Begin(r.crowd, r.ledger, servers...)
 }
 

@@ -262,6 +262,9 @@ func (r *run) Heal() error {
 	if r.cloud != nil {
 		r.cloud.Calm()
 	}
+	if r.fleet != nil {
+		r.fleet.Calm()
+	}
 	for _, n := range r.nodes {
 		if n.planned && n.m.Alive() { // a kill that did not come
 			n.planned, n.back = false, 0
@@ -294,7 +297,7 @@ func (r *run) undrain() {
 func (r *run) freeze(n *node, how workload.Freeze) {
 	brokers := 0
 	for _, x := range r.nodes {
-		if x != n && x.Broker && !x.lost() {
+		if x != n && x.Broker && !x.lost() && x.instance == nil { // clients bootstrap from no instance
 			brokers++
 		}
 	}
@@ -325,7 +328,7 @@ func (r *run) freeze(n *node, how workload.Freeze) {
 // have nothing left but its faults.
 func (r *run) troubled() bool {
 	return len(r.set.Nemesis) > 0 || len(r.set.Rates) > 0 || len(r.plan.Faults) > 0 ||
-		len(r.set.Cluster.Strikes) > 0 || slowDisk(r.set)
+		len(r.set.Cluster.Strikes) > 0 || slowDisk(r.set) || r.fleet != nil && len(r.set.Cluster.Fleet.Events) > 0
 }
 
 // slowDisk tells whether a sync takes so long now and then that a lease runs out.

@@ -150,7 +150,8 @@ func plainerCluster() []func(workload.Plan) (workload.Plan, bool) {
 				change(c)
 			})
 			now := p.Settings.Cluster
-			differs := now.Gossip != was.Gossip || now.Hints != was.Hints || !slices.Equal(now.Nodes, was.Nodes)
+			differs := now.Gossip != was.Gossip || now.Hints != was.Hints || !slices.Equal(now.Nodes, was.Nodes) ||
+				now.Fleet != was.Fleet || now.Balance != was.Balance
 			return p, differs && serves(now)
 		}
 	}
@@ -162,6 +163,8 @@ func plainerCluster() []func(workload.Plan) (workload.Plan, bool) {
 		})
 	}
 	return []func(workload.Plan) (workload.Plan, bool){
+		set(func(c *workload.ClusterSettings) { c.Fleet = nil }),
+		set(func(c *workload.ClusterSettings) { c.Fleet, c.Balance = nil, nil }),
 		set(func(c *workload.ClusterSettings) { c.Gossip = false }),
 		set(func(c *workload.ClusterSettings) { c.Hints = false }),
 		each(func(n *workload.ClusterNode) { n.Late = 0 }),

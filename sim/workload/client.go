@@ -22,6 +22,8 @@ type wireClient struct {
 	id      string
 	timeout host.Time // of one request, ns
 
+	leaderRetries int // how often a read that missed its partition's leader is repeated
+
 	hopeless *bool // nobody may ever listen again: dial once
 	mixedUp  func(got, want int32)
 	slow     host.Time // how long it takes to read an answer
@@ -51,10 +53,31 @@ var errNotSent = errors.New("not sent")
 
 // do sends req and returns its response.
 func (c *wireClient) do(sc *host.Scope, req kmsg.Request) (kmsg.Response, error) {
-	if err := c.send(sc, req); err != nil {
-		return nil, err
+	for retries := c.leaderRetries; ; retries-- {
+		if err := c.send(sc, req); err != nil {
+			return nil, err
+		}
+		resp, err := c.receive(sc, req)
+		if err != nil || retries == 0 || !notLeader(resp) {
+			return resp, err
+		}
+		if err := c.h.Sleep(sc, 50*time.Millisecond); err != nil {
+			return nil, err
+		}
 	}
-	return c.receive(sc, req)
+}
+
+// notLeader reports whether a read of one partition went to a broker that does not lead it.
+func notLeader(resp kmsg.Response) bool {
+	switch r := resp.(type) {
+	case *kmsg.FetchResponse:
+		return len(r.Topics) == 1 && len(r.Topics[0].Partitions) == 1 && r.Topics[0].Partitions[0].ErrorCode == codeNotLeader
+	case *kmsg.ListOffsetsResponse:
+		return len(r.Topics) == 1 && len(r.Topics[0].Partitions) == 1 && r.Topics[0].Partitions[0].ErrorCode == codeNotLeader
+	case *kmsg.OffsetForLeaderEpochResponse:
+		return len(r.Topics) == 1 && len(r.Topics[0].Partitions) == 1 && r.Topics[0].Partitions[0].ErrorCode == codeNotLeader
+	}
+	return false
 }
 
 // send writes req, behind whatever else was sent and not received yet.

@@ -124,6 +124,9 @@ func (c *Crowd) readBack() ([]check.Log, error) {
 func (a *actor) readAll(sc *host.Scope) ([]check.Log, error) {
 	var logs []check.Log
 	var read []reading
+	if c := a.c.settings.Cluster; c != nil && c.Balance != nil { // this very read makes the balancer move partitions
+		a.wire.leaderRetries = 40
+	}
 	for p := range a.c.settings.Partitions {
 		log, err := a.readLog(sc, p)
 		if err != nil {

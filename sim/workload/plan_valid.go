@@ -39,6 +39,9 @@ func (s *Settings) validate() error {
 			return fmt.Errorf("client %d is on machine %q: must be %s or %s", c.ID, c.Machine, coreClients, farClients)
 		}
 	}
+	if s.Cluster != nil {
+		return s.Cluster.validateElastic()
+	}
 	return nil
 }
 

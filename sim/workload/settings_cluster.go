@@ -21,6 +21,9 @@ type ClusterSettings struct {
 	UpgradeAt time.Duration `json:"upgrade_at_ns,omitempty"`
 	// Cloud is how a provider behaves that gives each volume to one machine at a time; nil: every machine reaches all.
 	Cloud *sim.CloudConfig `json:"cloud,omitempty"`
+
+	Balance *BalanceSettings `json:"balance,omitempty"` // nil: the balancer is off
+	Fleet   *FleetSettings   `json:"fleet,omitempty"`   // nil: there is no autoscaler
 }
 
 // ClusterNode is a machine that runs weir.
@@ -53,6 +56,8 @@ type ClusterCounts struct {
 	Frozen    int `json:"frozen"` // nodes in trouble for ever
 	Fenced    int `json:"fenced"` // nodes that ended because their epoch was over
 	Spoilt    int `json:"spoilt"` // WALs of dead brokers that were damaged, beyond the promise
+
+	Elastic ElasticCounts `json:"elastic,omitzero"`
 }
 
 // Frozen is a node that stays in trouble for ever when everything else is healed.

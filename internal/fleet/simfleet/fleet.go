@@ -101,6 +101,12 @@ func (f *Fleet) Running() []*Instance { return slices.Clone(f.running) }
 // Desired returns a pool's desired size.
 func (f *Fleet) Desired(market fleet.Market) int { return f.desired[market] }
 
+// SetDesired sets a pool's desired size at once, as an operator might.
+func (f *Fleet) SetDesired(market fleet.Market, desired int) {
+	f.desired[market] = desired
+	f.launch()
+}
+
 // Counts returns what has happened so far.
 func (f *Fleet) Counts() Counts { return f.counts }
 

@@ -81,10 +81,7 @@ func (p *provider) Resize(sc *host.Scope, market fleet.Market, desired int) erro
 	if desired < 0 || !slices.Contains(markets[:], market) {
 		return fmt.Errorf("simfleet: cannot resize market %d to %d instances", market, desired)
 	}
-	return p.call(sc, func() {
-		p.f.desired[market] = desired
-		p.f.launch()
-	})
+	return p.call(sc, func() { p.f.SetDesired(market, desired) })
 }
 
 // Terminate implements fleet.Provider.

@@ -1,0 +1,140 @@
+package cluster
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/fleet"
+	"github.com/weirmq/weir/internal/fleet/simfleet"
+	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/metadata/metadatapb"
+	"github.com/weirmq/weir/sim/workload"
+)
+
+// quietPolls is for how many load polls no partition may move before a cluster counts as quiescent.
+const quietPolls = 20
+
+// checkedProvider checks the Terminate calls of one controller's autoscaler.
+type checkedProvider struct {
+	fleet.Provider
+	caller *node
+}
+
+// Terminate is judged by the caller's metadata when it calls. A broker may restart before the call takes effect, and
+// then drains again on SIGTERM.
+func (p checkedProvider) Terminate(sc *host.Scope, instance string) error {
+	if up := p.caller.up; up != nil {
+		up.Controller().Read(func(s *metadata.State) {
+			if why := stillNeeded(s, instance); why != "" {
+				p.caller.r.crowd.Fail("online:ScaleIn", "%s terminates instance %s, but %s", p.caller.Name, instance, why)
+			}
+		})
+	}
+	return p.Provider.Terminate(sc, instance)
+}
+
+// stillNeeded returns why an instance must not be terminated, or "".
+func stillNeeded(s *metadata.State, instance string) string {
+	for _, a := range s.NodeAssignments() {
+		if a.Instance != instance {
+			continue
+		}
+		if b, _ := s.Broker(a.ID); b.Live && !b.Draining {
+			return fmt.Sprintf("broker %d is not draining", a.ID)
+		}
+		for _, w := range s.WALs() {
+			uses := w.Broker == a.ID || w.Held && w.Holder == a.ID
+			if owed := len(s.Owed(w.ID)); uses && !w.Lost && w.State != metadatapb.WalState_WAL_STATE_RELEASED &&
+				w.OpenRanges+owed > 0 {
+				return fmt.Sprintf("WAL %s of broker %d has %d open ranges and %d pending upload", w.ID, a.ID, w.OpenRanges, owed)
+			}
+		}
+	}
+	return ""
+}
+
+// auditedVolumes audits the cluster after a volume is deleted: every acknowledged record must still be somewhere.
+type auditedVolumes struct {
+	host.Volumes
+	r *run
+}
+
+func (v auditedVolumes) Delete(sc *host.Scope, of host.VolumeUse) (bool, error) {
+	found, err := v.Volumes.Delete(sc, of)
+	if found && v.r.ledger.Audits() < 2*auditsMax {
+		v.r.w.After(0, func() { v.r.audit("after volume " + of.Name + " was deleted") })
+	}
+	return found, err
+}
+
+// checkFleetSize allows the maximum and one replacement. Where the autoscaler's calls can race with launches that it
+// does not know of, that bound holds for each pool.
+func (r *run) checkFleetSize() {
+	s := r.set.Cluster.Fleet
+	var pools [2]int
+	for _, i := range r.fleet.Running() {
+		if !i.Terminating {
+			pools[i.Market]++
+		}
+	}
+	size := pools[fleet.Spot] + pools[fleet.OnDemand]
+	if s.FaultRate > 0 || slices.ContainsFunc(s.Events, func(e workload.FleetEvent) bool {
+		return e.Kind == workload.FleetRefuse || e.Kind == workload.FleetGrow
+	}) {
+		size = slices.Max(pools[:])
+	}
+	if size > s.Max+1 {
+		r.crowd.Fail("online:FleetSize", "%d spot and %d on-demand instances run, but the maximum is %d",
+			pools[fleet.Spot], pools[fleet.OnDemand], s.Max)
+	}
+}
+
+// elasticLeft returns what the balancer and the autoscaler have yet to finish in an idle, healed cluster.
+func (r *run) elasticLeft(s *metadata.State) (list []string) {
+	b := r.set.Cluster.Balance
+	if b == nil {
+		return nil
+	}
+	var epochs int64
+	for _, stream := range s.StreamIDs() {
+		p, _ := s.PartitionOf(stream)
+		epochs += int64(p.LeaderEpoch)
+	}
+	if epochs != r.epochs || r.movedAt == 0 {
+		r.epochs, r.movedAt = epochs, r.w.Now()
+	}
+	if r.w.Now().Sub(r.movedAt) < quietPolls*b.Interval {
+		list = append(list, "partitions keep moving")
+	}
+	if r.fleet == nil {
+		return list
+	}
+	running, want := r.fleet.Running(), r.set.Cluster.Fleet.Min
+	if len(running) != want || r.fleet.Desired(fleet.Spot) != want || r.fleet.Desired(fleet.OnDemand) != 0 {
+		list = append(list, fmt.Sprintf("%d instances run and %d spot and %d on-demand are desired, not %d spot",
+			len(running), r.fleet.Desired(fleet.Spot), r.fleet.Desired(fleet.OnDemand), want))
+	}
+	for _, i := range running {
+		if n := r.on(i.Machine); n == nil || n.up == nil || n.doomed() || i.Market != fleet.Spot {
+			list = append(list, fmt.Sprintf("%s instance %s is leaked", i.Market, i.ID))
+		}
+	}
+	for _, a := range s.NodeAssignments() {
+		if !slices.ContainsFunc(running, func(i *simfleet.Instance) bool { return i.ID == a.Instance }) {
+			list = append(list, fmt.Sprintf("node id %d of instance %s is not released", a.ID, a.Instance))
+		}
+	}
+	return list
+}
+
+// describeScalers returns the status of every autoscaler, for the report of a failed run.
+func (r *run) describeScalers() (text string) {
+	for _, n := range r.nodes {
+		if r.fleet != nil && n.Controller && n.up != nil {
+			s := n.up.ScaleStatus()
+			text += fmt.Sprintf("  autoscaler on %s: %s %s\n", n.Name, s.Summary, s.Error)
+		}
+	}
+	return text
+}

@@ -1,0 +1,60 @@
+package cluster_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/weirmq/weir/sim/cluster"
+	"github.com/weirmq/weir/sim/workload"
+)
+
+func elasticSettings() workload.Settings {
+	s := cluster.Plain()
+	s.Duration, s.Partitions = 12*time.Second, 6
+	s.Cluster.Balance = &workload.BalanceSettings{Interval: 200 * time.Millisecond, Capacity: 1 << 10}
+	s.Cluster.Fleet = &workload.FleetSettings{
+		Max: 2, Lead: time.Second, Cooldown: 500 * time.Millisecond, Boot: 500 * time.Millisecond, Grace: 5 * time.Second,
+		Events: []workload.FleetEvent{
+			{At: 4 * time.Second, Kind: workload.FleetRefuse, For: 4 * time.Second},
+			{At: 4 * time.Second, Kind: workload.FleetOutage, For: time.Second},
+			{At: 5 * time.Second, Kind: workload.FleetReclaim},
+		},
+	}
+	return s
+}
+
+// TestFleetGrowsAndShrinks relies on the run's oracles for the end state: no instance, volume or node id is left.
+func TestFleetGrowsAndShrinks(t *testing.T) {
+	s := elasticSettings()
+	first := cluster.Run(workload.Options{Seed: 1, Settings: &s, Record: true})
+	require.NoError(t, first.Err)
+	c := first.Cluster.Elastic
+	require.Positive(t, min(c.Balanced, c.OnDemand, c.Reclaimed, c.FailedCalls), "%v", c)
+	require.Equal(t, c.Launched, c.Terminated+c.Reclaimed)
+
+	text, err := first.Plan.Marshal()
+	require.NoError(t, err)
+	plan, err := workload.ParsePlan(text)
+	require.NoError(t, err)
+	require.Equal(t, first.Hash, cluster.Replay(plan, workload.Options{}).Hash)
+}
+
+func TestInvalidElasticSettingsAreRejected(t *testing.T) {
+	for want, edit := range map[string]func(*workload.ClusterSettings){
+		"interval_ns":      func(c *workload.ClusterSettings) { c.Balance.Interval = 0 },
+		"requires balance": func(c *workload.ClusterSettings) { c.Balance = nil },
+		"min from 0":       func(c *workload.ClusterSettings) { c.Fleet.Min = 3 },
+		"lead_ns":          func(c *workload.ClusterSettings) { c.Fleet.Boot = -1 },
+		"event 2":          func(c *workload.ClusterSettings) { c.Fleet.Events[1].Kind = "flood" },
+	} {
+		s := elasticSettings()
+		s.Duration = time.Second
+		edit(s.Cluster)
+		text, err := workload.NewPlan(1, s).Marshal()
+		require.NoError(t, err)
+		_, err = workload.ParsePlan(text)
+		require.ErrorContains(t, err, want)
+	}
+}
