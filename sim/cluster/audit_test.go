@@ -99,14 +99,14 @@ func owing(t *testing.T) (now *left, id metadata.UUID, before copied) {
 	t.Helper()
 	s := Plain()
 	s.Duration = 18 * time.Second
-	s.Nemesis = fault.Plan{{At: host.Time(4 * time.Second), Nth: 1, Target: workload.StoreSide, Kind: fault.StoreOutage,
+	s.Nemesis = fault.Plan{{At: host.Time(7 * time.Second), Nth: 1, Target: workload.StoreSide, Kind: fault.StoreOutage,
 		For: 16 * time.Second}}
-	s.Cluster.Strikes = []workload.Strike{{At: 5 * time.Second, Kind: workload.StrikeKill, Nodes: []string{"n1"}}}
+	s.Cluster.Strikes = []workload.Strike{{At: 7 * time.Second, Kind: workload.StrikeKill, Nodes: []string{"n1"}}}
 	r := newRun(workload.Options{Seed: 3}, workload.NewPlan(3, s), false)
 	var poll func()
 	olds := map[metadata.UUID]copied{}
 	poll = func() {
-		if len(olds) == 0 && r.w.Now() > host.Time(5*time.Second) {
+		if len(olds) == 0 && r.w.Now() > host.Time(8*time.Second) {
 			olds = leave(r).shared
 		}
 		r.newest(func(s *metadata.State) {
