@@ -31,8 +31,6 @@ type rumours struct {
 	up      atomic.Pointer[gossip.Membership]
 	epoch   atomic.Int64
 	session atomic.Pointer[session]
-
-	joining
 }
 
 // LeaseLeft is how long the broker's lease runs yet, 0 if it holds none; false for a node that needs none.

@@ -55,6 +55,7 @@ type Node struct {
 	server *rpc.Server
 	client *remote.Client // nil without a broker
 	rumours
+	joining
 
 	monitor  *load.Monitor // nil without a controller
 	loads    load.Source
