@@ -26,7 +26,7 @@ run that you can shrink, replay and keep as a regression test.
   weir sim sweep --seeds 1..200         run many seeds, each in two processes
   weir sim shrink --seed N --out p.json reduce a failing seed to a small plan
   weir sim story p.json                 print the events of a plan
-  weir sim reference --short            run part of the reference day and print its bill`,
+  weir sim reference --short            run a short reference day and print its bill`,
 		PersistentPreRunE: func(*cobra.Command, []string) error { return checkPlanted(os.Getenv("WEIR_MUTANT")) },
 	}
 	cmd.AddCommand(simRunCommand(), simSweepCommand(), simShrinkCommand(), simReplayCommand(), simStoryCommand(),

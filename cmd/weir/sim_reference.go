@@ -19,7 +19,7 @@ import (
 )
 
 // referenceMemoryLimit keeps garbage from doubling the size of a run, whose object store is in memory.
-const referenceMemoryLimit = 4 << 30
+const referenceMemoryLimit = 4608 << 20
 
 type referenceFlags struct {
 	seed             uint64
@@ -39,7 +39,7 @@ autoscaler in the simulator, at reduced byte scale. Each node has a bandwidth li
 reclaimed, half of them without notice. The bill is metered from the run and printed beside Kafka's.
 
 The command fails if a record is lost, duplicated or undelivered, or if the history is not linearizable. The same
-seed and flags always give the same result. The whole day takes several minutes and up to 5 GiB of memory.`,
+seed and flags always give the same result. The whole day takes up to half an hour and 5 GiB of memory.`,
 		Example: `  weir sim reference --short
   weir sim reference --seed 7 --controller-capacity 1 --out day`,
 		Args: cobra.NoArgs,
@@ -47,7 +47,7 @@ seed and flags always give the same result. The whole day takes several minutes 
 	}
 	day, flags := reference.Day(), cmd.Flags()
 	flags.Uint64Var(&f.seed, "seed", day.Seed, "simulation seed")
-	flags.BoolVar(&f.short, "short", false, "run only the day's first peak, with 6 spot losses, in about a minute")
+	flags.BoolVar(&f.short, "short", false, "run one 70-minute peak with 6 spot losses, in about a minute")
 	flags.Float64Var(&f.capacity, "controller-capacity", day.ControllerCapacity,
 		"share of a controller's bandwidth that its broker is planned with, from 0.1 to 1")
 	flags.Int64Var(&f.byteScale, "byte-scale", 0, fmt.Sprintf("real bytes per simulated byte; halving it doubles the "+

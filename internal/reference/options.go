@@ -39,11 +39,15 @@ func Day() Options {
 	}
 }
 
-// Short returns the options of the day's first peak alone, at its real pace.
+// Short returns the options of one lower peak: the first half hour of the day's first ramp, and the same way down.
 func Short() Options {
+	const start, ramp, margin = 5 * time.Hour, 30 * time.Minute, 5 * time.Minute
 	o := Day()
-	o.From, o.To, o.SpotLosses = 4*time.Hour+55*time.Minute, 6*time.Hour+40*time.Minute, 6
-	o.ByteScale *= 2
+	base, top := o.Workload.Rate(start), o.Workload.Rate(start+ramp)
+	o.Workload.Rates = []cost.RatePoint{
+		{At: start, Messages: base}, {At: start + ramp, Messages: top}, {At: start + 2*ramp, Messages: base},
+	}
+	o.From, o.To, o.SpotLosses, o.ByteScale = start-margin, start+2*ramp+margin, 6, byteScaleMax
 	return o
 }
 

@@ -28,7 +28,7 @@ func (r *Report) Title() string {
 	if r.WholeDay() {
 		return "Reference day (simulated)"
 	}
-	return fmt.Sprintf("Reference day, %s to %s only (simulated)", Clock(r.FromMinute), Clock(r.ToMinute))
+	return fmt.Sprintf("Reference day, short form of %d minutes (simulated)", r.ToMinute-r.FromMinute)
 }
 
 // Notes say what the run covers.
@@ -39,7 +39,8 @@ func (r *Report) Notes() []string {
 		strings.TrimSpace(fmt.Sprintf("Prices: %s. %s", r.Prices.Name, r.Prices.Note)),
 	}
 	if !r.WholeDay() {
-		notes = append(notes, "The bills cover these hours only and cannot be compared with the published day.")
+		notes = append(notes, fmt.Sprintf("This is one peak of %.0f MiB/s; its bills cannot be compared with the "+
+			"published day's.", r.Usage.Traffic.PeakIn/mib))
 	}
 	return notes
 }

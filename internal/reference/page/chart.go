@@ -112,7 +112,7 @@ func (c *chart) brokers(p panel) {
 	kafka := p.y(float64(c.r.Bill.KafkaBrokers))
 	fmt.Fprintf(c, `<path d="M%d %.1fH%d" stroke="%s" stroke-dasharray="6 4"/>`+"\n", left, kafka, right, mutedColour)
 	c.text(right, kafka+15, mutedColour, `text-anchor="end"`,
-		fmt.Sprintf("Kafka, sized for the peak: %d", c.r.Bill.KafkaBrokers))
+		fmt.Sprintf("Kafka, sized for the peak: %d brokers", c.r.Bill.KafkaBrokers))
 	for _, loss := range c.r.Losses {
 		minute := int(loss.Second / 60)
 		s := c.r.Samples[min(minute-c.r.FromMinute, len(c.r.Samples)-1)]

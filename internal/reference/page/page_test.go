@@ -37,7 +37,7 @@ func TestChartPlotsSamplesAndLosses(t *testing.T) {
 		Circles []element `xml:"circle"`
 	}
 	require.NoError(t, xml.Unmarshal([]byte(page.Chart(report())), &svg))
-	require.Contains(t, svg.Title, "01:00 to 01:02 only (simulated)")
+	require.Contains(t, svg.Title, "short form of 2 minutes (simulated)")
 	require.Equal(t, []element{
 		{Points: "56,98.0 496.0,98.0 936.0,258.0"}, {Points: "56,378.0 496.0,378.0 936.0,306.0"},
 	}, svg.Lines)
