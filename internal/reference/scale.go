@@ -39,8 +39,8 @@ func (s byteScale) realSize(p []byte) int64 {
 }
 
 // wireSize returns what a transfer counts for. The sizes of GETs do not scale: reading an index, neighbouring
-// checkpoints or a read-ahead window takes in all records of a scaled object. A GET therefore counts for no more records
-// than the largest one holds at full scale.
+// checkpoints or a read-ahead window takes in all records of a scaled object. A GET therefore counts for no more
+// records than the largest one holds at full scale.
 func (s byteScale) wireSize(op sim.Op, p []byte) int64 {
 	if op == sim.OpStoreGet {
 		return min(s.realSize(p), int64(len(p))+getBytesMax)
