@@ -38,6 +38,7 @@ func (s *Summary) addCluster(c *workload.ClusterCounts) {
 	sum.Frozen += c.Frozen
 	sum.Fenced += c.Fenced
 	sum.Spoilt += c.Spoilt
+	sum.Elastic.Add(c.Elastic)
 }
 
 // happening is something that a long sweep is there for, and how often it had it.
@@ -66,7 +67,9 @@ func (s *Summary) idle() (list []string) {
 		}...)
 	}
 	if s.Cluster != nil && s.Done() >= manySeeds {
-		had = append(had, happening{"corrupt WALs", s.Cluster.Spoilt})
+		elastic := s.Cluster.Elastic
+		had = append(had, happening{"corrupt WALs", s.Cluster.Spoilt}, happening{"balancer moves", elastic.Balanced},
+			happening{"scale-ins", elastic.Terminated}, happening{"spot reclaims", elastic.Reclaimed})
 	}
 	for _, x := range had {
 		if x.n == 0 {
@@ -86,4 +89,7 @@ func writeCluster(b *strings.Builder, c *workload.ClusterCounts) {
 		"by fencing, %d WALs corrupted beyond the fault model, %d upgrades\n",
 		c.Moves, c.Takeovers, c.Zombies, c.Still, c.Splits, c.Joined, c.Removed, c.Blank, c.Stolen, c.Notices,
 		c.Left, c.Drains, c.Gone, c.Frozen, c.Fenced, c.Spoilt, c.Upgrades)
+	if c.Elastic != (workload.ElasticCounts{}) {
+		fmt.Fprintf(b, "elastic: %s\n", c.Elastic)
+	}
 }

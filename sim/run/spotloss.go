@@ -149,6 +149,7 @@ func showsSpotLoss(s *workload.Settings, strike *workload.Strike) bool {
 		return n.Broker && !n.Controller && n.Late == 0 && slices.Contains(strike.Nodes, n.Name)
 	}
 	return strike.Kind == workload.StrikeNotice && strike.ForEver() && len(strike.Nodes) == 1 &&
+		s.Cluster.Fleet == nil && // its brokers come and go without strikes, which the timeline would not explain
 		slices.ContainsFunc(s.Cluster.Nodes, isBroker) && int(s.Partitions) >= max(3, brokers(s)) &&
 		strike.Grace < shortNotice && strike.At > margin && strike.At+s.Cluster.Lease+2*margin < s.Duration
 }

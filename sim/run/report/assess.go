@@ -83,10 +83,9 @@ func (a *assessment) addSweep(s *run.SweepFile, seeds []run.Result) {
 		a.Checked += a.checked(r)
 		a.Seeds++
 		before := a.Faults
-		for _, f := range r.Fired {
+		for _, f := range slices.Concat(r.Fired, nodeFaults(r)) {
 			a.addFault(f)
 		}
-		a.addFault(run.Fired{Fault: noticeFault, Count: uint64(nodeEvents(r).Notices)})
 		if a.Faults > before {
 			a.FaultSeeds++
 		}
@@ -175,6 +174,15 @@ func nodeEvents(r *run.Result) workload.ClusterCounts {
 		return workload.ClusterCounts{}
 	}
 	return *r.Cluster
+}
+
+func nodeFaults(r *run.Result) []run.Fired {
+	c := nodeEvents(r)
+	return []run.Fired{
+		{Fault: noticeFault, Count: uint64(c.Notices)},
+		{Fault: reclaimFault, Count: uint64(c.Elastic.Reclaimed)},
+		{Fault: providerFault, Count: uint64(c.Elastic.FailedCalls)},
+	}
 }
 
 func takeovers(r *run.Result) int { return nodeEvents(r).Takeovers }

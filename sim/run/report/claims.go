@@ -29,8 +29,12 @@ type faultClass struct {
 	prefixes []string // of fault IDs
 }
 
-// noticeFault stands for a termination notice, which is a node event and has no entry in the fault catalogue.
-const noticeFault = "termination notice"
+// Faults of cluster runs that have no entry in the fault catalogue.
+const (
+	noticeFault   = "termination notice"
+	reclaimFault  = "spot reclaim"
+	providerFault = "failed fleet call"
+)
 
 var (
 	crashes    = faultClass{"crashes", []string{"P1."}}
@@ -41,6 +45,8 @@ var (
 	pauses     = faultClass{"pauses", []string{"C2."}}
 	retries    = faultClass{"client retries", []string{"K1.same-sequence", "K1.epoch-bump", "K1.repeat-init"}}
 	notices    = faultClass{"notices", []string{noticeFault}}
+	reclaims   = faultClass{"reclaims", []string{reclaimFault}}
+	provider   = faultClass{"fleet API", []string{providerFault}}
 	corruption = faultClass{"corruption", []string{"D3.", "D4.", "D5.", "P2.", "O6.flipped", "O6.wrong-range"}}
 )
 
@@ -109,9 +115,10 @@ var claims = []claim{{
 	mutants: []mutant.ID{mutant.SealsOnlyFound},
 }, {
 	ID: "moves", Title: "Partition moves lose and duplicate nothing", Checker: "Final log, fsck",
-	Method:   "Partitions are reassigned under load. Records and producer state must carry over to the new leader.",
+	Method:   "Operators and the balancer move partitions under load. Records and producer state must carry over.",
 	Checkers: []string{"history:Lost", "history:Duplicated", "online:OneWriter", "fsck:twice", "fsck:state"},
-	Unit:     "moves", checked: func(r *run.Result) int { return nodeEvents(r).Moves }, ofClusters: true,
+	Unit:     "moves", ofClusters: true,
+	checked: func(r *run.Result) int { return nodeEvents(r).Moves + nodeEvents(r).Elastic.Balanced },
 	faults:  []faultClass{crashes, network, store},
 	mutants: []mutant.ID{mutant.ProducersStay},
 }, {
@@ -119,9 +126,19 @@ var claims = []claim{{
 	Method: "With enough notice and no other fault, a broker must leave no WAL to recover. " +
 		"Otherwise failover must preserve its records.",
 	Checkers: []string{"online:Notice", "history:Lost", "liveness"},
-	Unit:     "terminations", checked: func(r *run.Result) int { return nodeEvents(r).Notices }, ofClusters: true,
-	faults:  []faultClass{notices, crashes, network},
+	Unit:     "terminations", ofClusters: true,
+	checked: func(r *run.Result) int { return nodeEvents(r).Notices + nodeEvents(r).Elastic.Reclaimed },
+	faults:  []faultClass{notices, reclaims, crashes},
 	mutants: []mutant.ID{mutant.NoticeIgnored},
+}, {
+	ID: "scale-in", Title: "Scale-in drains first and leaks nothing", Checker: "Fleet monitor, liveness",
+	Method: "The autoscaler must not terminate a broker that leads partitions or has pending uploads. " +
+		"An idle fleet must return to its minimum, with no instance or node id left over.",
+	Checkers: []string{"online:ScaleIn", "online:FleetSize", "liveness:Rest"},
+	Unit:     "scale-ins", ofClusters: true,
+	checked: func(r *run.Result) int { return nodeEvents(r).Elastic.Terminated },
+	faults:  []faultClass{provider, reclaims, crashes},
+	mutants: []mutant.ID{mutant.TerminatesUndrained, mutant.NodeIDKept},
 }}
 
 // ClaimMutants returns the IDs of the mutants that the table of claims refers to.

@@ -61,7 +61,8 @@ func TestClaimsNameExistingCheckersFaultsAndMutants(t *testing.T) {
 		for _, class := range c.faults {
 			for _, prefix := range class.prefixes {
 				matches := func(k fault.Kind) bool { return strings.HasPrefix(k.String(), prefix) }
-				require.True(t, prefix == noticeFault || slices.ContainsFunc(fault.Kinds(), matches), prefix)
+				counted := slices.Contains(nodeFaults(&run.Result{}), run.Fired{Fault: prefix})
+				require.True(t, counted || slices.ContainsFunc(fault.Kinds(), matches), prefix)
 			}
 		}
 	}
@@ -78,6 +79,7 @@ func passing() *Evidence {
 	}
 	inCluster, corrupted := seed, seed
 	inCluster.Cluster = &workload.ClusterCounts{Takeovers: 1, Moves: 2, Notices: 3}
+	inCluster.Cluster.Elastic = workload.ElasticCounts{Terminated: 2, Reclaimed: 1, FailedCalls: 4}
 	corrupted.Beyond, corrupted.Fired = true, []run.Fired{{Fault: "D4.bit-rot", Count: 9}}
 	e := &Evidence{
 		Sweep:    &run.SweepFile{Seeds: "1..2", Count: 2, Passed: 2, Canary: &run.Canary{Failed: true}},
@@ -119,7 +121,8 @@ func TestCellsAreCountedFromTheSeeds(t *testing.T) {
 	for id, want := range map[string]string{
 		"durable":    "2,400 records checked 10 in 2 seeds crashes, disk ack-before-sync by liveness:Rest",
 		"corruption": "1 corrupted runs checked 9 in 1 seed corruption",
-		"spot":       "3 terminations checked 16 in 1 seed notices, crashes, network notice-ignored",
+		"spot":       "4 terminations checked 7 in 1 seed notices, reclaims, crashes notice-ignored",
+		"scale-in":   "2 scale-ins checked 8 in 1 seed fleet API, reclaims, crashes",
 	} {
 		require.Contains(t, summaryRow(t, page, id), want)
 	}
@@ -137,7 +140,7 @@ var verdictCases = []struct {
 	verdict    string
 	claim, row string // a claim, and a pattern for its row
 }{
-	{"complete", func(*Evidence) {}, "PASS: All 10 claims held in 2 standalone and 1 cluster runs", "moves", "^pass"},
+	{"complete", func(*Evidence) {}, "PASS: All 11 claims held in 2 standalone and 1 cluster runs", "moves", "^pass"},
 	{"failed seed", func(e *Evidence) { e.Sweep.Failed = []run.Brief{{Oracle: "history:Duplicated"}} },
 		"FAIL: Failed seeds: 1.", "idempotent", "^fail .* history:Duplicated violated in 1 seed"},
 	{"failed standalone seed", func(e *Evidence) { e.Sweep.Failed = []run.Brief{{Oracle: "history:Lost"}} },
@@ -158,7 +161,7 @@ var verdictCases = []struct {
 	{"contradicted model", func(e *Evidence) { e.Models = &run.ModelsFile{Wrong: 2} },
 		"FAIL: Contradicted model claims: 2.", "moves", "^pass"},
 	{"no move", func(e *Evidence) { e.ClusterSeeds[0].Cluster.Moves = 0 },
-		"INCOMPLETE: Claims that lack evidence: 1 of 10.", "moves", "^incomplete .* nothing checked no evidence"},
+		"INCOMPLETE: Claims that lack evidence: 1 of 11.", "moves", "^incomplete .* nothing checked no evidence"},
 	{"no fault", func(e *Evidence) { e.Seeds[1].Fired = nil },
 		"INCOMPLETE", "corruption", "^incomplete .* 1 corrupted runs checked no evidence"},
 	{"no mutants", func(e *Evidence) { e.Mutants = nil }, "INCOMPLETE: No mutants", "reads", "^incomplete .* none run"},
