@@ -103,6 +103,8 @@ func TestNodeIDsAreUniqueAndReusedOnlyWhenSafe(t *testing.T) {
 	require.Equal(t, int32(1000), assign(3))
 	w.ok(release) // a late duplicate
 	require.Equal(t, []NodeAssignment{{1000, id(3), "i"}, {1002, id(2), "i"}}, w.s.NodeAssignments())
+	w.ok(&metadatapb.AssignNodeId{Nonce: uid(3), Instance: "j"})
+	require.Equal(t, NodeAssignment{1000, id(3), "j"}, w.s.NodeAssignments()[0])
 
 	w.ok(&metadatapb.Fence{Broker: 1002, Epoch: w.broker(1002, 3)})
 	w.no(metadatapb.Refusal_REFUSAL_OWED, &metadatapb.ReleaseNodeId{Id: 1002, Nonce: uid(2)})

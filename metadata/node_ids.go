@@ -46,8 +46,9 @@ func (s *State) assignNodeID(c *metadatapb.AssignNodeId) *metadatapb.Result {
 		id = assigned[i].ID
 	} else {
 		id = s.freeNodeID()
-		s.nodeIDs[id] = NodeAssignment{ID: id, Nonce: nonce, Instance: c.GetInstance()}
 	}
+	// The data directory may have moved to another instance.
+	s.nodeIDs[id] = NodeAssignment{ID: id, Nonce: nonce, Instance: c.GetInstance()}
 	return &metadatapb.Result{Body: &metadatapb.Result_NodeId{NodeId: &metadatapb.NodeIdResult{Id: id}}}
 }
 

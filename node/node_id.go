@@ -53,7 +53,12 @@ func (n *Node) needsID(sc *host.Scope) (bool, error) {
 	}
 	n.nonce = request.Disk
 	if n.known { // the autoscaler may have released the id while the broker was down
-		return found && n.nonce == n.identity.Disk && n.identity.Node >= metadata.FirstAssignedNodeID, nil
+		assigned := found && n.nonce == n.identity.Disk && n.identity.Node >= metadata.FirstAssignedNodeID
+		if !assigned && n.cfg.Instance != "" {
+			return false, fmt.Errorf("the cluster did not assign node id %d, so the autoscaler cannot manage this node; "+
+				"remove --instance-id, or start with an empty --data", n.identity.Node)
+		}
+		return assigned, nil
 	}
 	if found || !n.has(rpc.RoleController) {
 		return true, nil
@@ -89,8 +94,8 @@ func (n *Node) chooseIDWith(sc *host.Scope, pool *rpc.Pool, client *remote.Clien
 	}
 	unused := false
 	if hasDefault {
-		used, running := n.defaultIDState(sc, pool, client)
-		if used && !running && n.has(rpc.RoleController) {
+		used, replaces := n.defaultIDState(client)
+		if replaces && n.has(rpc.RoleController) {
 			return nil // it replaces a node that lost its disk
 		}
 		unused = !used
@@ -106,18 +111,16 @@ func (n *Node) chooseIDWith(sc *host.Scope, pool *rpc.Pool, client *remote.Clien
 	return n.adoptID(id)
 }
 
-// defaultIDState reports whether any node has had Config.NodeID, and whether it may be running at another address.
-func (n *Node) defaultIDState(sc *host.Scope, pool *rpc.Pool, client *remote.Client) (used, running bool) {
-	var b metadata.Broker
-	client.Read(func(s *metadata.State) { b, used = s.Broker(n.cfg.NodeID) })
-	running = b.Live && b.Address != n.cfg.clusterAddr()
+// defaultIDState reports whether any node has had Config.NodeID, and whether that is a controller at this node's
+// address. A controller that is down at another address may only be restarting.
+func (n *Node) defaultIDState(client *remote.Client) (used, replaces bool) {
+	client.Read(func(s *metadata.State) { _, used = s.Broker(n.cfg.NodeID) })
 	for _, m := range n.joined.Members {
 		if m.Node == n.cfg.NodeID {
-			used = true
-			running = running || !m.Voter && m.Addr != n.cfg.clusterAddr() // it is joining and may not listen yet
+			used, replaces = true, replaces || m.Addr == n.cfg.clusterAddr()
 		}
 	}
-	return used, running || n.has(rpc.RoleController) && n.refuseTaken(sc, pool, n.joined) != nil
+	return used, replaces
 }
 
 // requestID returns the id that is assigned to the node's nonce.

@@ -183,6 +183,27 @@ func TestControllersWithoutAnID(t *testing.T) {
 	require.Equal(t, []int32{1}, c.start(founder), "it replaces node 1")
 }
 
+func TestNewControllerDoesNotTakeTheIDOfARestartingOne(t *testing.T) {
+	c := newCrowd(t, 1, 3)
+	c.form()
+	require.NoError(t, c.stop(c.list[0])[0])
+	added := c.newBroker("n4", "n2:7")
+	added.cfg.Roles = node.Both
+	require.Equal(t, []int32{1000}, c.start(added))
+	require.Equal(t, []int32{1}, c.start(c.list[0]))
+}
+
+func TestInstanceNeedsAnAssignedID(t *testing.T) {
+	c := newCrowd(t, 1, 1)
+	c.form()
+	p := c.newBroker("b", "n1:7")
+	p.cfg.NodeID, p.cfg.NodeIDIsDefault = 5, false
+	c.start(p)
+	require.NoError(t, c.stop(p)[0])
+	p.cfg.Instance = "i-1"
+	require.ErrorContains(t, c.refusal(p), "remove --instance-id")
+}
+
 func TestAssignmentBelowTheFeatureLevel(t *testing.T) {
 	c := newCrowd(t, 1, 1)
 	c.list[0].cfg.NodeID, c.list[0].cfg.MaxLevel = 7, metadata.LevelElastic-1

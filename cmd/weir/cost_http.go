@@ -26,7 +26,7 @@ type usageResponse struct {
 	Standalone  bool           `json:"standalone"`
 	Controllers []string       `json:"controllers,omitempty"` // cluster addresses
 	Reading     cost.Reading   `json:"reading"`
-	Inventory   cost.Inventory `json:"inventory"`
+	Inventory   cost.Inventory `json:"inventory,omitzero"`
 }
 
 func usageHandler(current func() *node.Node) http.HandlerFunc {
@@ -37,10 +37,13 @@ func usageHandler(current func() *node.Node) http.HandlerFunc {
 			return
 		}
 		w.Header().Set("Content-Type", "application/json")
-		_ = json.NewEncoder(w).Encode(usageResponse{ // it fails only if the client has gone
-			Cluster: n.ClusterID(), Standalone: n.Standalone(), Controllers: n.ControllerAddresses(),
-			Reading: n.Usage(), Inventory: n.Inventory(),
-		})
+		usage := usageResponse{
+			Cluster: n.ClusterID(), Standalone: n.Standalone(), Controllers: n.ControllerAddresses(), Reading: n.Usage(),
+		}
+		if usage.Standalone { // for a cluster, weir cost takes the inventory from its own replica of the metadata
+			usage.Inventory = n.Inventory()
+		}
+		_ = json.NewEncoder(w).Encode(usage) // it fails only if the client has gone
 	}
 }
 

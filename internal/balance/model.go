@@ -40,6 +40,7 @@ const (
 type partition struct {
 	*load.Partition
 	demand demand
+	capped demand  // the part of its traffic that setLimits left out of demand
 	topic  int     // index
 	origin *broker // before the plan
 	broker *broker
@@ -53,12 +54,13 @@ type broker struct {
 	movable     []*partition
 	count       int // of all its partitions
 	demand      demand
+	capped      demand
 
 	// Before the plan.
 	before       load.Rates
 	variance     float64 // of its traffic from one poll to the next
 	countBefore  int
-	demandBefore demand
+	demandBefore demand // including what was capped
 }
 
 // model is a placement that a plan changes step by step. Its potential is the sum of the brokers' excess and then the
@@ -116,8 +118,12 @@ func newModel(view *load.Cluster, brokers []*load.Broker, target float64) *model
 	for _, p := range m.partitions {
 		b := p.broker
 		b.demand, b.count, b.before = b.demand.plus(&p.demand, 1), b.count+1, b.before.Add(p.Rates)
-		b.demandBefore, b.countBefore = b.demand, b.count
+		b.capped = b.capped.plus(&p.capped, 1)
+		b.demandBefore, b.countBefore = b.demand.plus(&b.capped, 1), b.count
 		b.variance += p.Variance
+	}
+	for _, b := range m.brokers {
+		slices.SortStableFunc(b.movable, func(p, q *partition) int { return cmp.Compare(q.demand[egress], p.demand[egress]) })
 	}
 	return m
 }
@@ -155,6 +161,7 @@ func (m *model) setLimits(capacity, target float64) {
 	for r := range saturation {
 		m.limit[r] = level * (1 + tolerance)
 		for _, p := range m.partitions {
+			p.capped[r] = max(0, p.demand[r]-level*largest)
 			p.demand[r] = min(p.demand[r], level*largest)
 		}
 	}
@@ -230,6 +237,7 @@ func (m *model) move(p *partition, to *broker, why cause) {
 	}
 	from.demand, from.count = from.demand.plus(&p.demand, -1), from.count-1
 	to.demand, to.count = to.demand.plus(&p.demand, 1), to.count+1
+	from.capped, to.capped = from.capped.plus(&p.capped, -1), to.capped.plus(&p.capped, 1)
 	m.countTopic(p, -1)
 	p.broker, p.cause = to, why
 	m.countTopic(p, 1)

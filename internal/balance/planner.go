@@ -13,6 +13,8 @@ import (
 const (
 	// worthwhile is the share by which a plan must lower a broker's utilisation, or raise its partition count.
 	worthwhile = 0.05
+	// movesPerIdleLevel is the most partitions that are worth moving to relieve a broker of idleLevel.
+	movesPerIdleLevel = 8
 	// noiseMax bounds how far that share rises for a broker whose traffic fluctuates.
 	noiseMax = 0.15
 	// A plan must be worthwhile for the same broker for a number of polls in a row. That number doubles with each
@@ -63,9 +65,16 @@ func (p *Planner) Decide(view *load.Cluster) Decision {
 	if obstacle == "" {
 		p.paused = 0
 	} else if p.paused++; p.paused <= pauseMax {
-		clear(p.streaks)
 		return Decision{State: "paused: " + obstacle}
 	}
+	decision := p.decideAmong(view, brokers)
+	if obstacle != "" {
+		decision.State += "; among the healthy brokers only, because " + obstacle
+	}
+	return decision
+}
+
+func (p *Planner) decideAmong(view *load.Cluster, brokers []*load.Broker) Decision {
 	p.noteMembers(brokers)
 	if len(brokers) < 2 {
 		return Decision{State: "idle: fewer than two brokers can take partitions"}
@@ -133,7 +142,7 @@ func participants(view *load.Cluster) (brokers []*load.Broker, obstacle string) 
 			obstacle = fmt.Sprintf("broker %d is draining", b.ID)
 		case !b.Available:
 		case !b.Reported || 2*measured[b.ID] < led[b.ID]:
-			obstacle = cmp.Or(obstacle, fmt.Sprintf("waiting for the load of broker %d", b.ID))
+			obstacle = cmp.Or(obstacle, fmt.Sprintf("the load of broker %d is not known", b.ID))
 		case b.Stalled:
 			obstacle = fmt.Sprintf("the WAL or the uploads of broker %d are stalled", b.ID)
 		default:
@@ -164,8 +173,8 @@ func (m *model) needs() []need {
 	evens := m.evensCounts()
 	for i, b := range m.brokers {
 		// Room that a broker has only while its traffic dips is no reason to give it partitions.
-		before, after := b.demandBefore[egress], b.demand[egress]
-		hasRoom := after <= before*(1+tolerance/5) || after+before*b.noise() <= m.limit[egress]*b.Capacity
+		before, after := b.demandBefore[egress], b.demand[egress]+b.capped[egress]
+		hasRoom := after <= before*(1+tolerance/5) || b.demand[egress]+before*b.noise() <= m.limit[egress]*b.Capacity
 		if evens && hasRoom && float64(b.count-b.countBefore) >= max(1, worthwhile*float64(b.countBefore)) {
 			needs[i] = needNormal
 		}
@@ -176,10 +185,12 @@ func (m *model) needs() []need {
 			share, level = tolerance, needUrgent
 		}
 		// Brokers are compared rank by rank, because shifting a peak to another broker gains nothing.
-		after := m.sortedBy(func(b *broker) float64 { return b.demand[r] })
+		total := func(b *broker) float64 { return b.demand[r] + b.capped[r] }
+		after := m.sortedBy(total)
 		for rank, b := range m.sortedBy(func(b *broker) float64 { return b.demandBefore[r] }) {
 			was := b.demandBefore[r] / b.Capacity
-			if was > m.limit[r] && after[rank].demand[r]/after[rank].Capacity <= was*(1-max(share, b.noise())) {
+			least := max(was*share, was*b.noise(), idleLevel*float64(b.countBefore-b.count)/movesPerIdleLevel)
+			if was > m.limit[r] && was-total(after[rank])/after[rank].Capacity >= least {
 				needs[b.index] = level
 			}
 		}

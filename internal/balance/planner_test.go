@@ -170,11 +170,11 @@ func TestPins(t *testing.T) {
 
 func TestBalancerYields(t *testing.T) {
 	for state, disturb := range map[string]func(*cluster){
-		"a failover is in progress":        func(c *cluster) { c.Recovering = true },
-		"broker 2 is draining":             func(c *cluster) { c.Brokers[2].Draining, c.Brokers[2].Available = true, false },
-		"broker 2 are stalled":             func(c *cluster) { c.Brokers[2].Stalled = true },
-		"waiting for the load of broker 2": func(c *cluster) { c.Partitions[8].Measured = false },
-		"1 partitions are being moved":     func(c *cluster) { c.Partitions[8].Moving = true },
+		"a failover is in progress":         func(c *cluster) { c.Recovering = true },
+		"broker 2 is draining":              func(c *cluster) { c.Brokers[2].Draining, c.Brokers[2].Available = true, false },
+		"broker 2 are stalled":              func(c *cluster) { c.Brokers[2].Stalled = true },
+		"the load of broker 2 is not known": func(c *cluster) { c.Partitions[8].Measured = false },
+		"1 partitions are being moved":      func(c *cluster) { c.Partitions[8].Moving = true },
 	} {
 		c := newCluster(3)
 		c.add(8, 1, 0, 0)
@@ -183,6 +183,44 @@ func TestBalancerYields(t *testing.T) {
 		require.Empty(t, c.poll(pauseMax), state)
 		require.Contains(t, c.state, state)
 		require.NotEmpty(t, c.poll(delayMin), "%s: the pause is bounded", state)
+		require.Contains(t, c.state, state)
+	}
+}
+
+func TestIntermittentPausesDoNotStopBalancing(t *testing.T) {
+	c := newCluster(3)
+	c.poll(quietPolls)
+	c.add(6, 1, 0, mib)
+	for poll := range 4 * delaySteady {
+		c.Brokers[2].Stalled = poll%3 == 0
+		c.poll(1)
+	}
+	require.Equal(t, []int{2, 2, 2}, c.counts())
+}
+
+// measure gives partition i one more sample, as the load monitor does.
+func (c *cluster) measure(i int, rate float64) {
+	p := &c.Partitions[i]
+	deviation := rate - p.Rates.In
+	p.Variance += (4*deviation*deviation - p.Variance) / 6
+	p.Rates.In += deviation / 6
+	p.Rates.Out = p.Rates.In
+}
+
+func TestOneBurstyPartitionDoesNotDisplaceQuietOnes(t *testing.T) {
+	for _, burst := range []float64{100 << 10, 5 * mib} {
+		c := newCluster(3)
+		for broker := range int32(3) {
+			c.add(300, 1, broker, 50)
+		}
+		for poll := range 360 { // busy for five minutes in fifteen
+			rate := 50.0
+			if poll%180 >= 120 {
+				rate = burst
+			}
+			c.measure(0, rate)
+			require.Empty(t, c.poll(1), "burst %v, poll %d", burst, poll)
+		}
 	}
 }
 
@@ -225,11 +263,7 @@ func TestNoiseDoesNotKeepPartitionsMoving(t *testing.T) {
 		rng, steady, late := rand.New(rand.NewPCG(2, 0)), slices.Clone(c.Partitions), 0
 		for poll := range 720 { // an hour, in which each poll is off by up to 30%
 			for i := range c.Partitions {
-				p, rate := &c.Partitions[i], steady[i].Rates.In*(0.7+0.6*rng.Float64())
-				deviation := rate - p.Rates.In
-				p.Variance += (4*deviation*deviation - p.Variance) / 6
-				p.Rates.In += deviation / 6
-				p.Rates.Out = p.Rates.In
+				c.measure(i, steady[i].Rates.In*(0.7+0.6*rng.Float64()))
 			}
 			if moves := c.poll(1); poll >= 120 {
 				late += len(moves)
@@ -287,11 +321,11 @@ func TestBalancerConvergesWithoutOscillating(t *testing.T) {
 }
 
 func BenchmarkDecide(b *testing.B) {
-	for _, size := range []struct{ brokers, partitions int }{{3, 10_000}, {100, 100_000}} {
+	for _, size := range []struct{ brokers, partitions int }{{3, 10_000}, {10, 100_000}, {100, 100_000}} {
 		b.Run(fmt.Sprint(size.brokers, "x", size.partitions), func(b *testing.B) {
 			c, rng := newCluster(size.brokers), rand.New(rand.NewPCG(1, 0))
 			for i := range size.partitions {
-				c.add(1, byte(i), rng.Int32N(int32(size.brokers-1)), rng.ExpFloat64()*1000)
+				c.add(1, byte(i), rng.Int32N(int32(size.brokers-1)), 900+200*rng.Float64())
 			}
 			for b.Loop() {
 				NewPlanner(0).Decide(&c.Cluster)

@@ -10,6 +10,8 @@ const (
 	stepsMax = 2048
 	// targetsMin is how many of the least loaded brokers compete for a partition before the first fit is taken.
 	targetsMin = 4
+	// sampleMax is how many of a broker's partitions one step looks at, unless none of them will do.
+	sampleMax = 128
 	// swapCandidates is how many of a broker's busiest partitions are tried in swaps.
 	swapCandidates = 24
 	// rackBonus is the share of its gain that a move wins for spreading its topic over racks, or loses for the reverse.
@@ -62,12 +64,16 @@ func (m *model) relieveOne(stuck []bool) bool {
 		if sum == 0 {
 			break
 		}
-		if stuck[from.index] {
+		// Beside one very busy partition, the others on its broker are not worth moving.
+		if stuck[from.index] || from.demand[r]-m.limit[r]*from.Capacity < tolerance*from.capped[r] {
 			continue
 		}
 		targets := m.sortedBy(func(b *broker) float64 { return b.demand[r] })
 		targets = targets[:slices.Index(targets, from)]
-		if m.shed(from, targets, r, sum*rounding) || m.swap(from, targets, r, sum*rounding) {
+		least, some := sum*rounding, sample(from.movable)
+		if m.shed(from, some, targets, r, least) ||
+			len(some) < len(from.movable) && m.shed(from, from.movable, targets, r, least) ||
+			m.swap(from, targets, r, least) {
 			return true
 		}
 		stuck[from.index] = true
@@ -75,8 +81,20 @@ func (m *model) relieveOne(stuck []bool) bool {
 	return false
 }
 
-// shed makes the best single move off a broker.
-func (m *model) shed(from *broker, targets []*broker, r resource, leastGain float64) bool {
+// sample returns at most sampleMax partitions, evenly spaced from the first.
+func sample(list []*partition) []*partition {
+	if len(list) <= sampleMax {
+		return list
+	}
+	some := make([]*partition, sampleMax)
+	for i := range some {
+		some[i] = list[i*len(list)/sampleMax]
+	}
+	return some
+}
+
+// shed moves the best of a broker's candidates off it.
+func (m *model) shed(from *broker, candidates []*partition, targets []*broker, r resource, leastGain float64) bool {
 	var best *partition
 	var bestTarget *broker
 	bestGain := leastGain
@@ -86,7 +104,7 @@ func (m *model) shed(from *broker, targets []*broker, r resource, leastGain floa
 		if i >= targetsMin && best != nil {
 			break
 		}
-		for _, p := range from.movable {
+		for _, p := range candidates {
 			// Without the margin, noise would make equal partitions hop between brokers that differ by one of them.
 			margin := min(leastDrop, p.demand[r]/from.Capacity/2)
 			if p.demand[r] == 0 || (to.demand[r]+p.demand[r])/to.Capacity > peak-margin {
@@ -155,7 +173,11 @@ func (m *model) evenOutOne(stuck map[[2]int]bool) bool {
 				break
 			}
 			if pair := [2]int{from.index, to.index}; !stuck[pair] {
-				if p := m.bestSpread(from, to); p != nil {
+				p := m.bestSpread(sample(from.movable), to)
+				if p == nil {
+					p = m.bestSpread(from.movable, to)
+				}
+				if p != nil {
 					m.move(p, to, causeCount)
 					return true
 				}
@@ -168,9 +190,9 @@ func (m *model) evenOutOne(stuck map[[2]int]bool) bool {
 
 // bestSpread returns the partition whose move spreads its topic best, the quietest among equals, or nil if each would
 // add excess.
-func (m *model) bestSpread(from, to *broker) (best *partition) {
+func (m *model) bestSpread(candidates []*partition, to *broker) (best *partition) {
 	var bestSpread float64
-	for _, p := range from.movable {
+	for _, p := range candidates {
 		racks, brokers := m.spread(p, to)
 		spread := 2*racks + brokers
 		if best != nil && (spread < bestSpread || spread == bestSpread && p.demand[egress] >= best.demand[egress]) {
