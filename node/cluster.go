@@ -40,7 +40,7 @@ func (n clusterMode) open(sc *host.Scope) (_ broker.Cluster, err error) {
 		return nil, err
 	}
 	return &member{
-		h: n.h, client: n.client, pool: n.pool, node: n.id(), maxLevel: n.cfg.maxLevel(), rumours: &n.rumours,
+		h: n.h, client: n.client, pool: n.peers, node: n.id(), maxLevel: n.cfg.maxLevel(), rumours: &n.rumours,
 	}, nil
 }
 
@@ -59,6 +59,7 @@ func (n clusterMode) join(sc *host.Scope) error {
 			c.LinkDown(addr)
 		}
 	}})
+	n.peers = rpc.NewPool(sc, n.h, rpc.PoolConfig{Identity: self})
 	n.server = rpc.NewServer(n.h, rpc.ServerConfig{Identity: self, Listen: n.cfg.ClusterListen})
 	n.registerLoad()
 	n.registerUsage()

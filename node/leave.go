@@ -47,7 +47,7 @@ func (n clusterMode) stop(sc *host.Scope) error {
 	}
 	n.guard.stop(sc)
 	errServer := n.server.Stop(sc, n.h.Now().Add(stopAnswers))
-	return errors.Join(errBroker, errClient, errController, errServer, gossip.Wait(), n.pool.Close(sc))
+	return errors.Join(errBroker, errClient, errController, errServer, gossip.Wait(), n.pool.Close(sc), n.peers.Close(sc))
 }
 
 // leave ends the broker.

@@ -52,6 +52,7 @@ type Node struct {
 
 	// Of a node in a cluster.
 	pool   *rpc.Pool
+	peers  *rpc.Pool // the broker's own, so that metadata and Raft never queue behind records from other brokers
 	server *rpc.Server
 	client *remote.Client // nil without a broker
 	rumours
