@@ -52,7 +52,7 @@ func viewOf(at host.Time, s *metadata.State, node string) clusterView {
 
 // recordSpotLoss runs a candidate. The result has no events unless a running broker was lost for good.
 func recordSpotLoss(c spotCandidate) *SpotLoss {
-	loss := &SpotLoss{Build: ThisBuild(), Seed: c.seed, Node: c.notice.Nodes[0], Grace: c.notice.Grace.Seconds()}
+	loss := &SpotLoss{Build: ThisBuild(), Seed: c.seed, Node: c.notice.Nodes[0]}
 	var views []clusterView
 	observed := func(o workload.Options) *workload.Result {
 		return cluster.RunObserved(o, func(at host.Time, s *metadata.State) {
@@ -64,7 +64,7 @@ func recordSpotLoss(c spotCandidate) *SpotLoss {
 			return s.Node == loss.Node && s.Strike.Kind == workload.StrikeNotice && s.Strike.ForEver()
 		})
 		if i >= 0 && r.History != nil {
-			loss.Brokers = brokers(&r.Settings)
+			loss.Brokers, loss.Grace = brokers(&r.Settings), r.Strikes[i].Strike.Grace.Seconds()
 			loss.describe(r.Strikes[i].At, views, lives, r.History.Ops)
 			loss.addOtherStrikes(r.Strikes, i)
 		}

@@ -210,7 +210,7 @@ func TestSpotLossIsDrawnWithItsReplayCommand(t *testing.T) {
 	e := passing()
 	page := renderPage(t, e)
 	require.Contains(t, page, "<code>weir sim run --cluster --seed 7 --log</code>")
-	require.Contains(t, page, "on its partitions is 3.50 s")
+	require.Contains(t, page, "The slowest handover leaves 3.50 s")
 	svg := string(spotTimeline(e.SpotLoss))
 	require.Contains(t, page, svg)
 	for element, n := range map[string]int{`class="marker"`: 3, `class="ack"`: 2, `"leader lost"`: 1, `"leader"`: 1} {

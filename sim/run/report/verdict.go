@@ -33,8 +33,8 @@ func judge(e *Evidence) verdict {
 		return verdict{statusIncomplete, gaps}
 	}
 	return verdict{statusPass, []string{fmt.Sprintf(
-		"All %d claims held in %s standalone and %s cluster runs (%s client operations). "+
-			"The checkers caught %d of %d deliberate bugs.",
+		"All %d claims held in %s standalone and %s cluster runs (%s operations). "+
+			"The checkers caught %d of %d mutants.",
 		len(claims), count(e.Sweep.Count), count(e.Clusters.Count), count(e.Sweep.Ops+e.Clusters.Ops),
 		e.Mutants.Found, len(e.Mutants.Mutants))}}
 }
