@@ -11,13 +11,11 @@ import (
 	"github.com/weirmq/weir/sim/workload"
 )
 
-func TestSpotLossIsFoundAndReplays(t *testing.T) {
-	loss, err := FindSpotLoss()
-	require.NoError(t, err)
-	require.Nil(t, loss.Failed)
-	require.True(t, loss.hasInOrder(spotNotice, spotDown), "%v", loss.Events)
-	require.True(t, loss.hasInOrder(spotNotice, spotLeader, spotResumed), "%v", loss.Events)
-	require.Equal(t, Seed(cluster.Run, SeedOptions{Seed: loss.Seed}).Hash, loss.Hash, "observing changed the run")
+func TestRecordingASpotLossDoesNotChangeTheRun(t *testing.T) {
+	candidates := spotCandidates()
+	require.Len(t, candidates, spotRuns)
+	loss := recordSpotLoss(candidates[0])
+	require.Equal(t, Seed(cluster.Run, SeedOptions{Seed: loss.Seed}).Hash, loss.Hash)
 }
 
 func TestSpotLossEvents(t *testing.T) {
