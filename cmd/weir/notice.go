@@ -6,6 +6,8 @@ import (
 	"io/fs"
 	"os"
 	"time"
+
+	"github.com/weirmq/weir/internal/fleet/awsfleet"
 )
 
 // noticeEvery is how often the notice file is looked for: a notice comes minutes before the end.
@@ -14,7 +16,19 @@ const noticeEvery = 250 * time.Millisecond
 // noticed is what a notice does.
 type noticed struct {
 	seen  <-chan struct{} // nil: none comes
+	aws   <-chan awsfleet.Notice
 	drain time.Duration
+}
+
+// noticeMargin is kept between a drain and the instance's end, for deregistration and deleting the WAL volume.
+const noticeMargin = 20 * time.Second
+
+// drainBefore shortens the drain to end before deadline, unless that is zero. Even a late notice gets a second.
+func (n *noticed) drainBefore(deadline, now time.Time) time.Duration {
+	if deadline.IsZero() {
+		return n.drain
+	}
+	return min(n.drain, max(deadline.Add(-noticeMargin).Sub(now), time.Second))
 }
 
 // watchNotice returns a channel that is closed when the file appears; nil for "". A file that is there already is

@@ -1,12 +1,14 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
 	"os"
 	"os/signal"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -53,6 +55,9 @@ func runServer(c *serverConfig) error {
 	start := time.Now()
 	signals := make(chan os.Signal, 2)
 	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
+	if err := c.elastic.aws.open(context.Background(), c); err != nil {
+		return err
+	}
 	cfg, err := c.node()
 	if err != nil {
 		return err
@@ -75,10 +80,7 @@ func runServer(c *serverConfig) error {
 		return err
 	}
 	limitMemory(real, c.Memory)
-	if err := c.provide(real, &cfg); err != nil {
-		return fmt.Errorf("--volumes-exec: %w", err)
-	}
-	if err := c.elastic.apply(real, &cfg); err != nil {
+	if err := c.openProviders(real, &cfg); err != nil {
 		return err
 	}
 	faults, err := c.underPlan(real, plan, os.Stderr)
@@ -113,7 +115,22 @@ func runServer(c *serverConfig) error {
 	fmt.Printf("weir ready: kafka %s, http %s, data %s, cluster %s, node %d, %s%s in %s\n",
 		orNone(n.Advertised()), orNone(c.HTTP), c.Data, n.ClusterID(), n.ID(), c.clusterLine(), n.RecoveredLine(),
 		time.Since(start).Round(time.Millisecond))
-	return waitForEnd(real, n, side, signals, &noticed{seen: notice, drain: c.NoticeDrain})
+	return waitForEnd(real, n, side, signals, &noticed{notice, c.elastic.aws.watchNotice(real), c.NoticeDrain})
+}
+
+// openProviders gives the node its providers of volumes and instances.
+func (c *serverConfig) openProviders(h *oshost.Host, cfg *node.Config) (err error) {
+	if err := c.provide(h, cfg); err != nil {
+		return fmt.Errorf("--volumes-exec: %w", err)
+	}
+	if c.elastic.aws.useEBS && slices.Contains(c.Roles, roleBroker) {
+		if cfg.Volumes, err = c.elastic.aws.ebsVolumes(h, c); err != nil {
+			return fmt.Errorf("--volumes-ebs: %w", err)
+		}
+	}
+	// A recoverer may spend a third of --volumes-timeout on the detach and another on the attach.
+	cfg.Drive.RecoverDeadline = max(2*time.Minute, c.VolumesTimeout/3*2)
+	return c.elastic.apply(h, cfg)
 }
 
 // clusterLine is what the ready line of a node of a cluster says besides.
@@ -186,7 +203,7 @@ func waitForEnd(
 ) error {
 	failed := make(chan error, 1)
 	h.Go(nil, "server.failed", func(sc *host.Scope) { failed <- n.Failed(sc) })
-	stop := n.Stop
+	stop, announced := n.Stop, false
 	select {
 	case err := <-failed:
 		if errors.Is(err, broker.ErrFenced) || errors.Is(err, wal.ErrFenced) {
@@ -198,19 +215,30 @@ func waitForEnd(
 	case <-notice.seen:
 		stop = func(sc *host.Scope) error { return n.Leave(sc, notice.drain) }
 		slog.New(slog.NewTextHandler(os.Stderr, nil)).Info("draining", "reason", "termination notice received")
+	case got := <-notice.aws:
+		drain := notice.drainBefore(got.Deadline, time.Now())
+		stop, announced = func(sc *host.Scope) error { return n.Leave(sc, drain) }, true
+		slog.New(slog.NewTextHandler(os.Stderr, nil)).Info("draining", "reason", got.Reason,
+			"within", drain.Round(time.Second))
 	}
 	side.ready.Store(false)
 	stopped := make(chan error, 1)
 	h.Go(nil, "server.stop", func(sc *host.Scope) { stopped <- stop(sc) })
-	select {
-	case err := <-stopped:
-		if err != nil {
-			return err
+	for {
+		select {
+		case err := <-stopped:
+			if err != nil {
+				return err
+			}
+			h.Close(nil)
+			return nil
+		case sig := <-signals:
+			if !announced || sig != syscall.SIGTERM {
+				return errors.New("stopped by a second signal; the next start recovers from the WAL")
+			}
+			announced = false // the shutdown that the notice announced must not cut the drain short
+			h.Log().Info("already draining; another signal stops the node immediately", "signal", sig.String())
 		}
-		h.Close(nil)
-		return nil
-	case <-signals:
-		return errors.New("stopped by a second signal; the next start recovers from the WAL")
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"strings"
+	"time"
 )
 
 // Runner runs a command and returns its standard output. The error of a command that exited has an ExitCode method.
@@ -81,6 +82,9 @@ func (f filesystem) formatIfBlank(ctx context.Context, device string) error {
 	const noSignature = 2
 	_, err := f.run(ctx, "blkid", "--probe", device)
 	if exitedWith(err, noSignature) {
+		// The caller's deadline must not interrupt mkfs: a partial file system has a signature but cannot be mounted.
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Minute)
+		defer cancel()
 		_, err = f.run(ctx, "mkfs.xfs", "-q", device)
 	}
 	return err
