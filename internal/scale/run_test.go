@@ -100,3 +100,44 @@ func TestSlowProviderBlocksNeitherObservationNorStatus(t *testing.T) {
 		assert.InDelta(t, 60, c.views, 1)
 	})
 }
+
+func TestActionsAreCheckedAgainstNewerMetadata(t *testing.T) {
+	s, index := metadata.NewState(), uint64(0)
+	uuid := func(n uint64) []byte { return append(make([]byte, 15), byte(n)) }
+	apply := func(body any) *metadatapb.Result {
+		index++
+		cmd, err := metadata.DecodeCommand(metadata.EncodeCommand(metadata.NewCommand(body)))
+		require.NoError(t, err)
+		cmd.Term = 1
+		result := s.Apply(index, 1, cmd)
+		require.Equal(t, metadatapb.Refusal_REFUSAL_NONE, result.GetRefusal(), result.GetDetail())
+		return result
+	}
+	start := func(id int32) int64 {
+		epoch := apply(&metadatapb.Register{Broker: id, Nonce: uuid(index), Disk: uuid(uint64(id))}).GetRegister().GetEpoch()
+		wal := uuid(index)
+		apply(&metadatapb.CreateWal{Broker: id, Epoch: epoch, Wal: wal, Volume: wal, Capacity: 1 << 20})
+		apply(&metadatapb.OpenWal{Broker: id, Epoch: epoch, Wal: wal})
+		return epoch
+	}
+	apply(&metadatapb.InitCluster{ClusterId: uuid(99), Format: metadata.FormatVersion})
+	apply(&metadatapb.RaiseLevel{Level: uint32(metadata.LevelElastic)})
+	neverJoined := Action{Kind: Terminate, Instance: "i-1"}
+	id := apply(&metadatapb.AssignNodeId{Nonce: uuid(98), Instance: "i-1"}).GetNodeId().GetId()
+	require.True(t, stillValid(neverJoined, s))
+	epoch := start(id)
+	require.False(t, stillValid(neverJoined, s), "it has joined since")
+
+	drain := Action{Kind: Drain, Node: Nodes(s)[0]}
+	require.False(t, stillValid(drain, s), "it is the last available broker")
+	start(1)
+	require.True(t, stillValid(drain, s))
+
+	apply(&metadatapb.Drain{Broker: id, Epoch: epoch})
+	drained := Action{Kind: Terminate, Instance: "i-1", Node: Nodes(s)[0]}
+	require.True(t, stillValid(drained, s))
+	apply(&metadatapb.Deregister{Broker: id, Epoch: epoch})
+	require.True(t, stillValid(drained, s))
+	start(id)
+	require.False(t, stillValid(drained, s), "it has restarted since")
+}
