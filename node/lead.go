@@ -45,7 +45,9 @@ func (n *Node) startJobs(met prerequisite) {
 	}
 }
 
-func (n *Node) runDrive(sc *host.Scope) error { return drive.Run(sc, n.h, n.controller, n.cfg.Drive) }
+func (n *Node) runDrive(sc *host.Scope) error {
+	return drive.Run(sc, n.h, measuredLeader{n.controller, n.monitor}, n.cfg.Drive)
+}
 
 func (n *Node) runCollector(sc *host.Scope) error {
 	store := n.patient()

@@ -2,8 +2,10 @@ package node
 
 import (
 	"cmp"
+	"slices"
 	"time"
 
+	"github.com/weirmq/weir/controller"
 	"github.com/weirmq/weir/controller/api"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/balance"
@@ -18,7 +20,6 @@ func (n *Node) registerLoad() {
 	}
 	if n.has(rpc.RoleController) {
 		n.monitor = load.NewMonitor(n.h)
-		n.loads = n.monitor
 		n.balancer = balance.New(n.h, n.cfg.Balance, n.cfg.Scale.Target)
 		n.server.Handle(rpc.Endpoint{Method: api.Explain, Name: "node.explain", Handler: n.serveExplain, Concurrency: 2})
 	}
@@ -34,6 +35,21 @@ func (n *Node) serveLoad(*host.Scope, *rpc.Peer, []byte) ([]byte, error) {
 		Partitions: n.broker.Traffic(),
 	}
 	return report.Encode(), nil
+}
+
+// measuredLeader is a controller that implements drive.Capacities.
+type measuredLeader struct {
+	*controller.Controller
+	monitor *load.Monitor
+}
+
+func (l measuredLeader) Capacity(broker int32) float64 {
+	if view := l.monitor.Latest(); view != nil {
+		if i := slices.IndexFunc(view.Brokers, func(b load.Broker) bool { return b.ID == broker }); i >= 0 {
+			return view.Brokers[i].Capacity
+		}
+	}
+	return 0
 }
 
 func (c *Config) capacity() int64 { return cmp.Or(c.Capacity, c.Bandwidth, load.DefaultCapacity) }

@@ -59,7 +59,6 @@ type Node struct {
 	joining
 
 	monitor  *load.Monitor // nil without a controller
-	loads    load.Source
 	balancer *balance.Balancer
 	scaler   scalerState
 }

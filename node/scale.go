@@ -11,10 +11,10 @@ import (
 type scalerState struct{ atomic.Pointer[scale.Scaler] }
 
 func (n *Node) runScaler(sc *host.Scope) error {
-	if n.cfg.Scale.Provider == nil || n.loads == nil {
+	if n.cfg.Scale.Provider == nil {
 		return nil
 	}
-	s := scale.New(n.h, n.controller, n.loads, n.cfg.Scale)
+	s := scale.New(n.h, n.controller, n.monitor, n.cfg.Scale)
 	n.scaler.Store(s)
 	return s.Run(sc)
 }

@@ -83,7 +83,7 @@ func (c *clusterSettings) flags(f *pflag.FlagSet) {
 	f.StringVar(&c.VolumesExec, "volumes-exec", "",
 		"PROGRAM that creates, attaches, detaches and deletes WAL volumes; replaces --volumes")
 	f.DurationVar(&c.VolumesTimeout, "volumes-timeout", 3*time.Minute,
-		"timeout after which a --volumes-exec call is killed and retried")
+		"timeout after which a --volumes-exec or --volumes-ebs call is retried; set it on controllers too")
 	f.StringVar(&c.NoticeFile, "notice-file", "", "termination notice FILE: when it appears, the node drains and exits")
 	f.DurationVar(&c.Drain, "drain", 30*time.Second, "time allowed for moving partitions to other brokers after SIGTERM")
 	f.DurationVar(&c.NoticeDrain, "notice-drain", 100*time.Second, "time allowed for draining after a termination notice")

@@ -213,7 +213,7 @@ func waitForEnd(
 	case sig := <-signals:
 		slog.New(slog.NewTextHandler(os.Stderr, nil)).Info("draining", "signal", sig.String())
 	case <-notice.seen:
-		stop = func(sc *host.Scope) error { return n.Leave(sc, notice.drain) }
+		stop, announced = func(sc *host.Scope) error { return n.Leave(sc, notice.drain) }, true
 		slog.New(slog.NewTextHandler(os.Stderr, nil)).Info("draining", "reason", "termination notice received")
 	case got := <-notice.aws:
 		drain := notice.drainBefore(got.Deadline, time.Now())

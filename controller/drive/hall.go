@@ -16,6 +16,7 @@ type hall struct {
 	given    map[int32]int   // partitions that are on their way
 	moves    []metadata.Move
 	spread   *spread
+	weights  []float64 // by seat
 	recovers map[int32]int // WALs of others, by who recovers them
 }
 
@@ -31,6 +32,7 @@ func newHall(s *metadata.State, d *Decider) *hall {
 			h.list = append(h.list, x)
 		}
 	}
+	h.weights = weights(h.list, d.signs)
 	for _, w := range s.WALs() {
 		if w.State == metadatapb.WalState_WAL_STATE_RECOVERING && w.Held && !w.Resumed {
 			h.recovers[w.Holder]++
@@ -78,7 +80,7 @@ func (h *hall) place(topic metadata.UUID) (int32, bool) {
 	seats, counts := slices.Clone(h.list), h.spread.of(h.s, topic, h.moves)
 	for i := range seats {
 		seats[i].Topic = counts[seats[i].Broker]
-		seats[i].Open += h.given[seats[i].Broker]
+		seats[i].Open = int(float64(seats[i].Open+h.given[seats[i].Broker]+1) * h.weights[i])
 	}
 	to := metadata.Place(h.s.Serving(seats), 1)
 	if to == nil {

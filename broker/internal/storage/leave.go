@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"time"
@@ -69,7 +70,7 @@ func (own *Storage) Drain(sc *host.Scope, until host.Time) error {
 		}
 		err := own.awaitMoves(sc, left)
 		if sc.Err() != nil || err != nil && !errors.Is(err, host.ErrTimeout) {
-			return fmt.Errorf("%w: %v: %w", ErrDrain, left, err)
+			return fmt.Errorf("%w: %v: %w", ErrDrain, left, cmp.Or(sc.Err(), err))
 		}
 	}
 }
