@@ -75,10 +75,10 @@ func (a *awsSettings) open(ctx context.Context, c *serverConfig) (err error) {
 		return fmt.Errorf("instance %s has a termination notice (%s); not starting", m.Instance, notice.Reason)
 	}
 	c.Rack, c.elastic.spot = cmp.Or(c.Rack, m.Zone), m.Spot
-	if !slices.Contains(c.Roles, roleController) && !c.nodeIDSet { // other nodes are never the autoscaler's to remove
+	if !slices.Contains(c.Roles, roleController) && !c.nodeIDSet { // other nodes must run outside the fleet's groups
 		c.elastic.instance = m.Instance
 	}
-	return nil
+	return c.elastic.checkWAL(c)
 }
 
 func (a *awsSettings) provider(*oshost.Host) (fleet.Provider, error) {

@@ -16,8 +16,10 @@ func TestAWSFlagCombinations(t *testing.T) {
 		cluster + fleet + "--aws-on-demand-group a": "",
 		ebs + "--ebs-type io2 --ebs-iops 1000":      "",
 
-		cluster + fleet:                "--fleet aws requires --aws-spot-group",
-		cluster + "--aws-spot-group a": "only with --fleet aws",
+		cluster + "--spot":              "must outlive its instance",
+		cluster + "--spot --wal object": "",
+		cluster + fleet:                 "--fleet aws requires --aws-spot-group",
+		cluster + "--aws-spot-group a":  "only with --fleet aws",
 		cluster + fleet + "--aws-spot-group a --aws-on-demand-group a": `both name "a"`,
 		"--aws-metadata":                  "only in cluster mode",
 		cluster + "--aws-metadata --spot": "--aws-metadata sets",

@@ -1,8 +1,10 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -71,7 +73,17 @@ func (e *elasticSettings) validate(c *serverConfig) error {
 	case e.scale.Lead <= 0 || e.scale.Cooldown <= 0:
 		return errors.New("--scale-lead and --scale-cooldown must be positive")
 	}
-	return errors.Join(e.aws.validate(c), e.local.validate(c))
+	return cmp.Or(e.aws.validate(c), e.local.validate(c), e.checkWAL(c))
+}
+
+// checkWAL refuses a WAL under --data on an instance that may be taken away with its disk.
+func (e *elasticSettings) checkWAL(c *serverConfig) error {
+	underData := c.WAL == walOnVolume && c.Volumes == "" && c.VolumesExec == "" && !e.aws.useEBS
+	if (e.instance != "" || e.spot) && underData && c.ClusterListen != "" && slices.Contains(c.Roles, roleBroker) {
+		return errors.New("the WAL of a spot or fleet broker must outlive its instance, or acknowledged records are " +
+			"lost with it; set --volumes-ebs, --volumes-exec, --wal object, or --volumes for a shared directory")
+	}
+	return nil
 }
 
 // apply completes a node's configuration and opens its fleet provider.

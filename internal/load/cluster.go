@@ -26,6 +26,7 @@ type Broker struct {
 	Available bool // it serves clients and can take partitions
 	Draining  bool
 	Empty     bool // it leads no partition, recovers no WAL and has no pending upload
+	Offline   bool // it leads a partition that is offline after data loss, and that no drain can move
 	ObjectWAL bool
 
 	// Reported says that the broker has responded to a recent poll. The fields below are zero otherwise.

@@ -127,7 +127,11 @@ func describe(s *metadata.State) *Cluster {
 	for _, topic := range s.Topics() {
 		for _, stream := range topic.Streams {
 			switch p, _ := s.PartitionOf(stream); {
-			case p.Deleting || p.Holed:
+			case p.Deleting:
+			case p.Holed:
+				if i := slices.IndexFunc(c.Brokers, func(b Broker) bool { return b.ID == p.Owner }); p.Owned && i >= 0 {
+					c.Brokers[i].Offline = true
+				}
 			case !p.Owned:
 				c.Recovering = true
 			default:

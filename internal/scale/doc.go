@@ -12,8 +12,9 @@
 //	                or recovers the WALs of a cluster without a live broker
 //	S2 DrainFirst   an instance is terminated only if its broker has drained and is empty, or is not live and has no
 //	                WAL to recover
-//	S3 KnownLoad    no broker is drained while any load is unknown, a failover is in progress or uploads are stalled
-//	S4 KeepsBroker  no drain takes the last available broker, a broker with pins, or the fleet below Config.Min
+//	S3 KnownLoad    no broker is drained while the load is unknown, a failover is in progress or uploads are stalled
+//	S4 KeepsBroker  no drain takes the last available broker, a broker with pins or offline partitions, or the fleet
+//	                below Config.Min
 //	S5 OneTerm      a plan is carried out only by the leader of the term in which it was made
 //
 // Concurrency: a Planner belongs to one task. A Scaler is safe for concurrent use.

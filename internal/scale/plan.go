@@ -104,10 +104,23 @@ func (p *Planner) uncertain() string {
 		return "a failover is in progress"
 	case p.demand.paused:
 		return "clients may be catching up after a failover"
-	case !p.demand.settled(), slices.ContainsFunc(p.view.Partitions, func(x load.Partition) bool { return !x.Measured }):
+	case !p.demand.settled(), unmeasuredShare(p.view) > maxUnmeasuredShare:
 		return "load is still being measured"
 	}
 	return ""
+}
+
+// maxUnmeasuredShare lets the fleet shrink while topics are being created. It is within scaleInMargin.
+const maxUnmeasuredShare = 0.04
+
+func unmeasuredShare(c *load.Cluster) float64 {
+	unmeasured := 0
+	for i := range c.Partitions {
+		if !c.Partitions[i].Measured {
+			unmeasured++
+		}
+	}
+	return float64(unmeasured) / float64(max(1, len(c.Partitions)))
 }
 
 // Decide returns what to do at now, given the last observed view, of which there must be one. nodes must reflect the
@@ -170,15 +183,15 @@ func (p *Planner) terminate() (actions []Action) {
 			continue
 		case m.phase == leaving:
 			a.Reason = fmt.Sprintf("broker %d has left the cluster", m.node.ID)
-		case !r.expired(m):
+		// One at a time: many silent instances suggest a network fault, or brokers that lack --instance-id.
+		case !r.expired(m) || r.clock < p.nextExpiry:
 			continue
 		case !m.joined:
-			a.Reason, failedLaunch = fmt.Sprintf("no broker has joined from it in %s", absent), true
-		case r.clock >= p.nextExpiry: // one at a time: many silent brokers suggest a network fault
+			p.nextExpiry, failedLaunch = r.clock+r.lead, true
+			a.Reason = fmt.Sprintf("no broker has joined with its instance id in %s", absent)
+		default:
 			p.nextExpiry = r.clock + r.lead
 			a.Reason = fmt.Sprintf("broker %d has been down for %s and its WAL is recovered", m.node.ID, absent)
-		default:
-			continue
 		}
 		actions = append(actions, a)
 	}

@@ -130,8 +130,17 @@ func TestNoScaleInWhileLoadIsUncertain(t *testing.T) {
 		"recovering": func(c *load.Cluster) { c.Recovering = true },
 		"stalled":    func(c *load.Cluster) { c.Brokers[0].Stalled = true },
 		"unreported": func(c *load.Cluster) { c.Brokers[0].Reported = false },
-		"unmeasured": func(c *load.Cluster) { c.Partitions[0].Measured = false },
-		"moving":     func(c *load.Cluster) { c.Partitions[0].Moving = true },
+		"unmeasured": func(c *load.Cluster) {
+			for i := range 3 {
+				c.Partitions[i].Measured = false
+			}
+		},
+		"offline": func(c *load.Cluster) {
+			for i := range c.Brokers {
+				c.Brokers[i].Offline = true
+			}
+		},
+		"moving": func(c *load.Cluster) { c.Partitions[0].Moving = true },
 		"pinned": func(c *load.Cluster) {
 			for i := range c.Partitions {
 				c.Partitions[i].Pinned, c.Partitions[i].PinnedTo = true, c.Partitions[i].Broker

@@ -34,12 +34,13 @@ func (p *Planner) resize(size sizing, pools []fleet.Pool) (actions []Action) {
 		launches[fleet.OnDemand] = min(lacking, room)
 	}
 	if spot != nil && (onDemand == nil || !failing) {
-		if count(capacity, fleet.OnDemand)+launches[fleet.OnDemand] > 0 {
+		free := slices.DeleteFunc(slices.Clone(capacity), func(m *member) bool { return m.held })
+		if replaceable := count(free, fleet.OnDemand); replaceable+launches[fleet.OnDemand] > 0 {
 			room = max(0, p.cfg.Max+1-len(r.members)) // a replacement starts before the instance that it replaces leaves
 			if lacking == 0 {
 				reason = "replacing on-demand instances with spot"
 			}
-			lacking = max(lacking, min(size.keep, len(capacity)+lacking)-count(capacity, fleet.Spot))
+			lacking = max(lacking, min(size.keep, len(capacity)+lacking)-(len(capacity)-replaceable))
 		}
 		launches[fleet.Spot] = min(lacking, room-launches[fleet.OnDemand])
 	}

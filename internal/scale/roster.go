@@ -46,9 +46,9 @@ const (
 	missing               // its broker is overdue, and the instance no longer counts as capacity
 )
 
-// Timeouts for a broker that is not live, in multiples of Config.Lead.
+// Timeouts for a broker that does not serve, in multiples of Config.Lead.
 const (
-	restartLeads   = 1 // until an instance whose broker was live is missing
+	restartLeads   = 1 // until an instance whose broker has served is missing
 	joinLeads      = 3 // until a new instance is missing
 	terminateLeads = 6 // until a missing instance is terminated
 	maxJoinFactor  = 8 // the most that failed launches lengthen a new instance's timeouts by
@@ -62,8 +62,10 @@ type member struct {
 	node   Node        // zero until it has a node id
 	broker load.Broker // zero unless the view has the node's live epoch
 
-	joined     bool          // this leader has seen its broker live
-	lastLive   time.Duration // on the roster's clock; when it was first listed if it has not joined
+	registered bool          // this leader has seen its broker live
+	joined     bool          // its broker has served, as far as this leader can tell
+	lastServed time.Duration // on the roster's clock; when it was first listed if it has not served since
+	held       bool          // its broker must not be drained
 	terminated bool          // by this leader, whatever a stale pool says
 }
 
@@ -87,14 +89,23 @@ func (r *roster) update(elapsed time.Duration, c *load.Cluster, pools []fleet.Po
 			byInstance[n.Instance] = n
 		}
 	}
+	pinned := map[int32]bool{}
+	for i := range c.Partitions {
+		if p := &c.Partitions[i]; p.Pinned {
+			pinned[p.PinnedTo] = true
+		}
+	}
 	known := map[string]*member{}
 	r.members, r.listed = nil, map[string]bool{}
 	for _, pool := range pools {
 		for _, i := range pool.Instances {
-			m := cmp.Or(r.known[i.ID], &member{id: i.ID, market: pool.Market, lastLive: r.clock})
+			n := byInstance[i.ID]
+			fenced := n.Epoch != 0 && !n.Live && !n.Deregistered // under an earlier leader
+			m := cmp.Or(r.known[i.ID], &member{id: i.ID, market: pool.Market, lastServed: r.clock, joined: fenced})
 			known[i.ID], r.listed[i.ID] = m, true
 			if !i.Terminating && !m.terminated {
-				r.classify(m, byInstance[i.ID], c)
+				r.classify(m, n, c)
+				m.held = m.phase == active && (pinned[n.ID] || m.broker.Offline)
 				r.members = append(r.members, m)
 			}
 		}
@@ -110,17 +121,21 @@ func (n *Node) rank() int {
 func (r *roster) classify(m *member, n Node, c *load.Cluster) {
 	m.node, m.broker = n, load.Broker{}
 	if n.Live {
-		if !m.joined {
-			r.joinFactor = 1
-		}
-		m.joined, m.lastLive = true, r.clock
+		m.registered = true
 		if b := brokerOf(c, n.ID); b != nil && b.Epoch == n.Epoch {
 			m.broker = *b
 		}
 	}
+	// A broker registers before it creates its WAL, so one that fails at that is live again and again.
+	if m.broker.Available || n.Draining {
+		if !m.joined {
+			r.joinFactor = 1
+		}
+		m.joined, m.lastServed = true, r.clock
+	}
 	switch {
 	// Until a reused id registers, Deregistered describes its previous holder.
-	case n.Draining, n.Deregistered && m.joined:
+	case n.Draining, n.Deregistered && m.registered:
 		m.phase = leaving
 	case m.broker.Available:
 		m.phase = active
@@ -131,7 +146,7 @@ func (r *roster) classify(m *member, n Node, c *load.Cluster) {
 	}
 }
 
-func (r *roster) absent(m *member) time.Duration { return r.clock - m.lastLive }
+func (r *roster) absent(m *member) time.Duration { return r.clock - m.lastServed }
 
 // expired reports whether a missing instance has had all its time.
 func (r *roster) expired(m *member) bool {

@@ -20,7 +20,7 @@ type sizing struct {
 }
 
 func (p *Planner) size(nodes []Node) sizing {
-	serving, pinned := p.servingByValue()
+	serving, held := p.servingByValue()
 	pack := p.packing(serving, nodes)
 	f, limit := p.demand.forecast, p.cfg.Max
 	s := sizing{serving: serving, want: pack.size(f.ahead, limit)}
@@ -43,33 +43,31 @@ func (p *Planner) size(nodes []Node) sizing {
 	case s.want < p.cfg.Min:
 		s.want, s.reason = p.cfg.Min, "the minimum size"
 	}
-	s.keep = max(s.want, pinned, min(limit, pack.size(f.keep, limit)))
+	s.keep = max(s.want, held, min(limit, pack.size(f.keep, limit)))
 	if len(pack.outside) == 0 {
 		s.keep = max(s.keep, 1)
 	}
 	return s
 }
 
-// servingByValue returns the serving members: first those with pins, which it counts, then spot before on-demand,
+// servingByValue returns the serving members: first those that are held, which it counts, then spot before on-demand,
 // then those with more partitions, which would cost more moves.
-func (p *Planner) servingByValue() (serving []*member, pinned int) {
-	pins, partitions := map[int32]int{}, map[int32]int{}
+func (p *Planner) servingByValue() (serving []*member, _ int) {
+	held, partitions := map[int32]int{}, map[int32]int{}
 	for i := range p.view.Partitions {
-		x := &p.view.Partitions[i]
-		partitions[x.Broker]++
-		if x.Pinned {
-			pins[x.PinnedTo] = 1
-		}
+		partitions[p.view.Partitions[i].Broker]++
 	}
 	serving = p.roster.in(active)
 	for _, m := range serving {
-		pinned += pins[m.node.ID]
+		if m.held {
+			held[m.node.ID] = 1
+		}
 	}
 	slices.SortFunc(serving, func(a, b *member) int {
 		x, y := a.node.ID, b.node.ID
-		return cmp.Or(pins[y]-pins[x], cmp.Compare(b.market, a.market), partitions[y]-partitions[x], cmp.Compare(x, y))
+		return cmp.Or(held[y]-held[x], cmp.Compare(b.market, a.market), partitions[y]-partitions[x], cmp.Compare(x, y))
 	})
-	return serving, pinned
+	return serving, len(held)
 }
 
 // packing divides the available brokers into the fleet and the rest, and learns what a fleet broker can carry.

@@ -25,6 +25,7 @@ const (
 type Groups struct {
 	groups  []*group
 	timeout time.Duration
+	self    string // the controller's own instance, if known
 
 	describe   operation[as.DescribeAutoScalingGroupsInput, as.DescribeAutoScalingGroupsOutput, as.Options]
 	activities operation[as.DescribeScalingActivitiesInput, as.DescribeScalingActivitiesOutput, as.Options]
@@ -54,6 +55,9 @@ func (s *Session) Groups(spot, onDemand string) *Groups {
 		setDesired: c.SetDesiredCapacity, protect: c.SetInstanceProtection,
 		terminate: c.TerminateInstanceInAutoScalingGroup,
 	}
+	if s.Metadata != nil {
+		p.self = s.Metadata.Instance
+	}
 	for _, g := range []*group{{name: spot, market: fleet.Spot}, {name: onDemand, market: fleet.OnDemand}} {
 		if g.name != "" {
 			p.groups = append(p.groups, g)
@@ -73,6 +77,10 @@ func (p *Groups) Describe(sc *host.Scope) ([]fleet.Pool, error) {
 			return nil, err
 		}
 		pool := fleet.Pool{Market: g.market, Desired: state.desired(), Instances: state.instances()}
+		if slices.ContainsFunc(pool.Instances, func(i fleet.Instance) bool { return i.ID == p.self }) {
+			return nil, g.errorf("contains this controller's instance %s, which the autoscaler would terminate; "+
+				"run controllers outside the fleet's groups", p.self)
+		}
 		if state.active() < pool.Desired {
 			if pool.Refused, err = p.refusal(ctx, g, state); err != nil {
 				return nil, err

@@ -240,3 +240,10 @@ func requireError(t *testing.T, err error, want string) {
 		require.ErrorContains(t, err, want)
 	}
 }
+
+func TestGroupThatContainsTheControllerIsRefused(t *testing.T) {
+	p := (&groupStub{desired: 1, instances: []string{"i-1 InService"}}).provider(t)
+	p.self = "i-1"
+	_, err := p.Describe(nil)
+	require.ErrorContains(t, err, "run controllers outside")
+}
