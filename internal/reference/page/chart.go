@@ -25,6 +25,8 @@ type chart struct {
 	r *reference.Report
 }
 
+func (c *chart) printf(format string, args ...any) { fmt.Fprintf(&c.Builder, format, args...) }
+
 // panel is a vertical axis from 0 at bottom to limit at top.
 type panel struct{ top, bottom, limit, step float64 }
 
@@ -54,9 +56,9 @@ func (c *chart) x(minute float64) float64 {
 // background, so it is legible on light and dark pages.
 func Chart(r *reference.Report) string {
 	c := &chart{r: r}
-	fmt.Fprintf(c, `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %d %d" role="img" font-size="13" `+
+	c.printf(`<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %d %d" role="img" font-size="13" `+
 		`font-family="system-ui,-apple-system,'Segoe UI',Helvetica,Arial,sans-serif">`+"\n", width, height)
-	fmt.Fprintf(c, "<title>%s: traffic and brokers</title>\n", html.EscapeString(r.Title()))
+	c.printf("<title>%s: traffic and brokers</title>\n", html.EscapeString(r.Title()))
 	c.WriteString(`<rect width="100%" height="100%" rx="8" fill="#fff"/>` + "\n")
 	c.text(left, 32, textColour, `font-size="19" font-weight="600"`, r.Title())
 	if r.OK {
@@ -73,14 +75,14 @@ func Chart(r *reference.Report) string {
 }
 
 func (c *chart) text(x, y float64, colour, attributes, text string) {
-	fmt.Fprintf(c, `<text x="%.1f" y="%.1f" fill="%s" %s>%s</text>`+"\n",
+	c.printf(`<text x="%.1f" y="%.1f" fill="%s" %s>%s</text>`+"\n",
 		x, y, colour, attributes, html.EscapeString(text))
 }
 
 func (c *chart) axes(p panel, title string) {
 	c.text(left, p.top-12, textColour, `font-weight="600"`, title)
 	for value := 0.0; value <= p.limit; value += p.step {
-		fmt.Fprintf(c, `<path d="M%d %.1fH%d" stroke="%s"/>`+"\n", left, p.y(value), right, gridColour)
+		c.printf(`<path d="M%d %.1fH%d" stroke="%s"/>`+"\n", left, p.y(value), right, gridColour)
 		c.text(left-8, p.y(value)+4, mutedColour, `text-anchor="end"`, fmt.Sprintf("%.0f", value))
 	}
 }
@@ -95,9 +97,9 @@ func (c *chart) area(p panel, colour string, value func(reference.Sample) float6
 		points = append(points, fmt.Sprintf("%.1f,%.1f", c.x(float64(s.Minute)), p.y(value(s))))
 	}
 	line := strings.Join(points, " ")
-	fmt.Fprintf(c, `<polygon points="%d,%g %s %d,%[2]g" fill="%[5]s" fill-opacity=".14"/>`+"\n",
+	c.printf(`<polygon points="%d,%g %s %d,%[2]g" fill="%[5]s" fill-opacity=".14"/>`+"\n",
 		left, p.bottom, line, right, colour)
-	fmt.Fprintf(c, `<polyline points="%s" fill="none" stroke="%s" stroke-width="1.8" stroke-linejoin="round"/>`+"\n",
+	c.printf(`<polyline points="%s" fill="none" stroke="%s" stroke-width="1.8" stroke-linejoin="round"/>`+"\n",
 		line, colour)
 }
 
@@ -110,7 +112,7 @@ func (c *chart) brokers(p panel) {
 	c.axes(p, "Brokers, the three controllers included")
 	c.area(p, brokerColour, func(s reference.Sample) float64 { return float64(s.Brokers) })
 	kafka := p.y(float64(c.r.Bill.KafkaBrokers))
-	fmt.Fprintf(c, `<path d="M%d %.1fH%d" stroke="%s" stroke-dasharray="6 4"/>`+"\n", left, kafka, right, mutedColour)
+	c.printf(`<path d="M%d %.1fH%d" stroke="%s" stroke-dasharray="6 4"/>`+"\n", left, kafka, right, mutedColour)
 	c.text(right, kafka+15, mutedColour, `text-anchor="end"`,
 		fmt.Sprintf("Kafka, sized for the peak: %d brokers", c.r.Bill.KafkaBrokers))
 	for _, loss := range c.r.Losses {
@@ -140,6 +142,6 @@ func (c *chart) loss(x, y float64, notice bool, tooltip string) {
 	if notice {
 		fill = "#fff"
 	}
-	fmt.Fprintf(c, `<circle cx="%.1f" cy="%.1f" r="4" fill="%s" stroke="%s" stroke-width="1.6">`, x, y, fill, lossColour)
-	fmt.Fprintf(c, "<title>%s</title></circle>\n", html.EscapeString(tooltip))
+	c.printf(`<circle cx="%.1f" cy="%.1f" r="4" fill="%s" stroke="%s" stroke-width="1.6">`, x, y, fill, lossColour)
+	c.printf("<title>%s</title></circle>\n", html.EscapeString(tooltip))
 }
