@@ -1,6 +1,9 @@
 package kafka
 
 import (
+	"cmp"
+	"slices"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirmq/weir/host"
@@ -26,20 +29,11 @@ type api struct {
 }
 
 // apis lists every key this broker serves, by key. It is read only.
-var apis = laidOut([]api{
+var apis = laidOut(byKey(groupAPIs, []api{
 	{key: 0, min: 3, max: 13, advertise: 0, begin: beginProduce, finish: finishProduce},
 	{key: 1, min: 4, max: 18, advertise: 4, finish: handleFetch},
 	{key: 2, min: 1, max: 11, advertise: 1, finish: handleListOffsets},
 	{key: 3, min: 0, max: 13, advertise: 0, finish: handleMetadata},
-	{key: 8, min: 2, max: 10, advertise: 2, finish: handleOffsetCommit},
-	{key: 9, min: 1, max: 10, advertise: 1, finish: handleOffsetFetch},
-	{key: 10, min: 0, max: 6, advertise: 0, finish: handleFindCoordinator},
-	{key: 11, min: 0, max: 9, advertise: 0, finish: handleJoinGroup},
-	{key: 12, min: 0, max: 4, advertise: 0, finish: handleHeartbeat},
-	{key: 13, min: 0, max: 5, advertise: 0, finish: handleLeaveGroup},
-	{key: 14, min: 0, max: 5, advertise: 0, finish: handleSyncGroup},
-	{key: 15, min: 0, max: 6, advertise: 0, finish: handleDescribeGroups},
-	{key: 16, min: 0, max: 5, advertise: 0, finish: handleListGroups},
 	{key: 18, min: 0, max: 4, advertise: 0, finish: handleAPIVersions},
 	{key: 19, min: 2, max: 7, advertise: 2, finish: handleCreateTopics},
 	{key: 20, min: 1, max: 6, advertise: 1, finish: handleDeleteTopics},
@@ -49,13 +43,18 @@ var apis = laidOut([]api{
 	{key: 32, min: 1, max: 4, advertise: 1, finish: handleDescribeConfigs},
 	{key: 33, min: 0, max: 2, advertise: 0, finish: handleAlterConfigs},
 	{key: 37, min: 0, max: 3, advertise: 0, finish: handleCreatePartitions},
-	{key: 42, min: 0, max: 2, advertise: 0, finish: handleDeleteGroups},
 	{key: 43, min: 0, max: 2, advertise: 0, finish: handleElectLeaders},
 	{key: 44, min: 0, max: 1, advertise: 0, finish: handleIncrementalAlterConfigs},
 	{key: 45, min: 0, max: 1, advertise: 0, finish: handleAlterReassignments},
 	{key: 46, min: 0, max: 0, advertise: 0, finish: handleListReassignments},
 	{key: 60, min: 0, max: 2, advertise: 0, finish: handleDescribeCluster},
-})
+}))
+
+func byKey(tables ...[]api) []api {
+	all := slices.Concat(tables...)
+	slices.SortFunc(all, func(a, b api) int { return cmp.Compare(a.key, b.key) })
+	return all
+}
 
 // apiFor returns the served kind with that key, or nil.
 func (s *Server) apiFor(key int16) *api {
