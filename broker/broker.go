@@ -57,6 +57,13 @@ type Config struct {
 	Bandwidth  int64 // bytes per second for fetches and the object store; 0 = unlimited
 	// NoCollector stops a standalone broker from deleting garbage objects, for an owner that runs the collector itself.
 	NoCollector bool
+	Groups      GroupTimeouts
+}
+
+// GroupTimeouts are the time limits of consumer groups. A zero field means Kafka's default.
+type GroupTimeouts struct {
+	MinSession, MaxSession time.Duration // the session timeouts that a classic member may ask for
+	OffsetRetention        time.Duration
 }
 
 // Broker serves Kafka clients from the streams of one WAL. See the package comment.
@@ -93,7 +100,9 @@ func New(h host.Host, cfg Config, meta metadata.Service, store objectstore.Store
 	}, store, &b.counters)
 	topics := replica.NewTopics(h, b.member, b.storage.Handovers, cfg.Retention.overrides(), &b.counters)
 	b.partitions = replica.NewPartitions(b.sup, b.member, b.storage, topics, &b.counters)
-	b.groups = coordinator.NewGroups(b.sup, b.member, b.storage, topics, cfg.GroupInitialDelay)
+	b.groups = coordinator.NewGroups(b.sup, b.member, b.storage, topics, coordinator.Settings{
+		InitialDelay: cfg.GroupInitialDelay, Timeouts: coordinator.Timeouts(cfg.Groups),
+	})
 	b.replicas = replica.NewManager(b.partitions, map[string]replica.Kind{coordinator.OffsetsTopic: b.groups})
 	b.server = kafka.NewServer(b.sup, kafka.Config{
 		Listen: cfg.Listen, AutoCreate: cfg.AutoCreate, Partitions: cfg.Partitions,

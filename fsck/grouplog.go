@@ -18,6 +18,7 @@ const (
 	groupNamedForgotten = 4
 	groupOffsets        = 5
 	groupForgotten      = 6
+	groupExpiring       = 7
 )
 
 // decodeGroupEntry reads the records of an entry of the group log and returns how many there are.
@@ -50,6 +51,8 @@ func decodeGroupRecord(p []byte) (int, error) {
 	switch p[2] {
 	case groupOffsets, groupNamedOffsets:
 		r.offsets(p[2] == groupOffsets)
+	case groupExpiring:
+		r.expiringOffsets()
 	case groupMembership:
 		r.membership()
 	case groupGone:
@@ -72,8 +75,8 @@ func decodeGroupState(p []byte) (int, error) {
 		return 0, fmt.Errorf("it does not begin with %s", groupSnapshot)
 	}
 	body := p[:len(p)-4]
-	if p[4] != 1 && p[4] != 2 || !blank(p[5:8]) {
-		return 0, fmt.Errorf("it has version %d, this build supports 1 and 2", p[4])
+	if p[4] < 1 || p[4] > 3 || !blank(p[5:8]) {
+		return 0, fmt.Errorf("it has version %d, this build supports 1 to 3", p[4])
 	}
 	if crc(body) != binary.BigEndian.Uint32(p[len(body):]) {
 		return 0, fmt.Errorf("its checksum is wrong")
@@ -92,7 +95,10 @@ func decodeGroupState(p []byte) (int, error) {
 		default:
 			r.bad = true
 		}
-		r.offsets(p[4] == 2)
+		r.offsets(p[4] >= 2)
+		if p[4] >= 3 {
+			r.expiringOffsets()
+		}
 	}
 	if r.bad || len(r.p) > 0 {
 		return 0, fmt.Errorf("its %d bytes cannot be read", len(p))
@@ -158,12 +164,23 @@ func (r *varints) part(ids bool) {
 
 func (r *varints) offsets(ids bool) {
 	for n := r.count(); n > 0 && !r.bad; n-- {
-		r.part(ids)
-		r.v()   // offset
-		r.v()   // leader epoch
-		r.v()   // committed at
-		r.str() // metadata
+		r.offset(ids)
 	}
+}
+
+func (r *varints) expiringOffsets() {
+	for n := r.count(); n > 0 && !r.bad; n-- {
+		r.offset(true)
+		r.v() // expires at
+	}
+}
+
+func (r *varints) offset(ids bool) {
+	r.part(ids)
+	r.v()   // offset
+	r.v()   // leader epoch
+	r.v()   // committed at
+	r.str() // metadata
 }
 
 func (r *varints) membership() {

@@ -103,6 +103,10 @@ type Config struct {
 	GossipAdvertise string
 	// GossipOptional keeps the node running if gossip cannot start.
 	GossipOptional bool
+
+	// DefaultPartitions is the partition count of a topic that is created without one; 0 = 1.
+	DefaultPartitions int32
+	Groups            broker.GroupTimeouts
 }
 
 // Both is what a node does that nothing else is said of.
@@ -143,7 +147,8 @@ func (c *Config) broker() broker.Config {
 	memory := c.memoryBudget()
 	return broker.Config{
 		Listen: c.Listen, AdvertiseHost: c.AdvertiseHost, AdvertisePort: c.AdvertisePort,
-		DataLabel: c.DataLabel, AutoCreate: c.AutoCreate, Partitions: 1, GroupInitialDelay: c.GroupInitialDelay,
+		DataLabel: c.DataLabel, AutoCreate: c.AutoCreate, Partitions: cmp.Or(c.DefaultPartitions, 1),
+		GroupInitialDelay: c.GroupInitialDelay, Groups: c.Groups,
 		Collect:       c.Collect,
 		Merge:         c.Merge,
 		Retention:     c.Retention,

@@ -138,6 +138,8 @@ func refuseUnknown(id string, ev Event, full bool) ([]Effect, bool) {
 		return []Effect{Reply{e.Token, CommitResult{fill(make([]Kind, len(e.Offsets)), k)}}}, k != OK
 	case DropOffsets:
 		return []Effect{Reply{e.Token, CommitResult{make([]Kind, len(e.Parts))}}}, true
+	case DeleteOffsets:
+		return []Effect{Reply{e.Token, DeleteOffsetsResult{Kind: NotFound}}}, true
 	case Delete:
 		return []Effect{Reply{e.Token, DeleteResult{NotFound}}}, true
 	case Tick:

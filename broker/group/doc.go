@@ -1,8 +1,8 @@
 // Package group is the classic consumer group coordinator as a state machine: who is a member, which
 // generation it is, who leads, what is assigned to whom, which offsets are committed.
 //
-// It is not a log and not a server: it does no I/O, has no clock and starts no tasks. It never looks into
-// subscriptions, assignments or offset metadata; to it they are bytes. It knows no wire versions: where
+// It is not a log and not a server: it does no I/O, has no clock and starts no tasks. It decodes the
+// subscriptions of the protocol type "consumer"; other metadata is opaque. It knows no wire versions: where
 // versions differ in meaning, events carry the meaning (Join.RequireKnownID, Join.SkipAssignment).
 //
 // # Pieces

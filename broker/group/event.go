@@ -84,6 +84,7 @@ type Offset struct {
 	LeaderEpoch int32 // of the last record consumed; -1 unknown
 	Metadata    string
 	Committed   int64 // Unix milliseconds; set by the group
+	Expires     int64 // Unix milliseconds; 0 = after Config.Retention
 }
 
 // Commit is an OffsetCommit request. A client outside group management has generation -1 and no ids.
@@ -112,6 +113,12 @@ type Part struct {
 // Part is what o was committed for.
 func (o *Offset) Part() Part { return Part{o.Topic, o.TopicID, o.Partition} }
 
+// DeleteOffsets is an OffsetDelete request. Unlike DropOffsets it spares the topics that members subscribe to.
+type DeleteOffsets struct {
+	Token Token
+	Parts []Part
+}
+
 // Delete is a DeleteGroups request for this group.
 type Delete struct{ Token Token }
 
@@ -121,15 +128,16 @@ type Persisted struct{ ID uint64 }
 // Tick says that time has passed.
 type Tick struct{}
 
-func (Join) event()        {}
-func (Sync) event()        {}
-func (Heartbeat) event()   {}
-func (Leave) event()       {}
-func (Commit) event()      {}
-func (DropOffsets) event() {}
-func (Delete) event()      {}
-func (Persisted) event()   {}
-func (Tick) event()        {}
+func (Join) event()          {}
+func (Sync) event()          {}
+func (Heartbeat) event()     {}
+func (Leave) event()         {}
+func (Commit) event()        {}
+func (DropOffsets) event()   {}
+func (DeleteOffsets) event() {}
+func (Delete) event()        {}
+func (Persisted) event()     {}
+func (Tick) event()          {}
 
 // Effect is what the caller must do: Reply, Persist, SetTimer or Full.
 type Effect interface{ effect() }
@@ -206,12 +214,19 @@ type LeaveResult struct {
 // CommitResult answers Commit and DropOffsets; Kinds goes with the request's offsets.
 type CommitResult struct{ Kinds []Kind }
 
+// DeleteOffsetsResult answers DeleteOffsets. If Kind is OK, Kinds has an entry for each partition.
+type DeleteOffsetsResult struct {
+	Kind  Kind
+	Kinds []Kind
+}
+
 // DeleteResult answers Delete.
 type DeleteResult struct{ Kind Kind }
 
-func (JoinResult) result()      {}
-func (SyncResult) result()      {}
-func (HeartbeatResult) result() {}
-func (LeaveResult) result()     {}
-func (CommitResult) result()    {}
-func (DeleteResult) result()    {}
+func (JoinResult) result()          {}
+func (SyncResult) result()          {}
+func (HeartbeatResult) result()     {}
+func (LeaveResult) result()         {}
+func (CommitResult) result()        {}
+func (DeleteOffsetsResult) result() {}
+func (DeleteResult) result()        {}

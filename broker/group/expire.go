@@ -1,33 +1,39 @@
 package group
 
-import "github.com/weirmq/weir/internal/probe"
+import (
+	"slices"
 
-// Expire drops offsets of groups without members that are older than the retention, and groups that have
+	"github.com/weirmq/weir/internal/probe"
+)
+
+// Expire drops the offsets that are past their retention and that no member subscribes to, and empty groups that have
 // no offsets left. It is called now and then, say each ten minutes.
 func (c *Coordinator) Expire(now Now, out []Effect) []Effect {
 	horizon := now.Wall - c.cfg.Retention.Milliseconds()
 	for _, id := range c.store.Groups() {
-		if c.groups[id] != nil {
-			continue // somebody is there
+		s, g := c.store.groups[id], c.groups[id]
+		if g != nil && !isSettled(g) {
+			continue
 		}
-		s := c.store.groups[id]
-		since := int64(0)
-		if s.membership != nil {
-			if since = s.membership.Since; len(s.membership.Members) > 0 || since > horizon {
-				continue
-			}
+		emptySince := int64(0)
+		if g == nil && s.membership != nil {
+			emptySince = s.membership.Since
 		}
 		var old []Part
 		for _, o := range s.sorted() {
-			if max(o.Committed, since) <= horizon {
+			if hasExpiry(o) && o.Expires <= now.Wall || !hasExpiry(o) && max(o.Committed, emptySince) <= horizon {
 				old = append(old, o.Part())
 			}
+		}
+		if g != nil && len(old) > 0 {
+			subscribed, pending := subscriptionOf(g), c.pendingOffsets(id)
+			old = slices.DeleteFunc(old, func(p Part) bool { return subscribed(p.Topic) || pending(p) })
 		}
 		if len(old) > 0 {
 			probe.Hit(probe.GroupExpired)
 		}
 		switch {
-		case len(old) == len(s.offsets):
+		case g == nil && len(old) == len(s.offsets) && emptySince <= horizon:
 			out = c.Step(now, id, expired{}, out)
 		case len(old) > 0:
 			out = c.Step(now, id, expired{old}, out)

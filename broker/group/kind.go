@@ -38,12 +38,14 @@ const (
 	NonEmpty
 	// NotFound: no such group.
 	NotFound
+	// Subscribed: a member subscribes to the topic.
+	Subscribed
 )
 
 var kindNames = [...]string{
 	"OK", "MemberIDRequired", "UnknownMember", "FencedInstance", "IllegalGeneration", "RebalanceInProgress",
 	"InconsistentProtocol", "InvalidSessionTimeout", "InvalidGroupID", "GroupFull", "NotAvailable",
-	"NotCoordinator", "MetadataTooLarge", "RecordTooLarge", "StateFull", "NonEmpty", "NotFound",
+	"NotCoordinator", "MetadataTooLarge", "RecordTooLarge", "StateFull", "NonEmpty", "NotFound", "Subscribed",
 }
 
 // String is the constant's name.

@@ -11,8 +11,9 @@ import (
 
 // machine is the live state of one group.
 type machine struct {
-	id  string
-	cfg *Config
+	id    string
+	cfg   *Config
+	coord *Coordinator
 
 	state        State
 	since        int64 // Unix milliseconds of the last change to Empty or Stable
@@ -59,6 +60,7 @@ type pending struct {
 func newMachine(id string, c *Coordinator) *machine {
 	return &machine{
 		id: id, cfg: &c.cfg, byID: map[string]*member{}, statics: map[string]string{}, ids: &c.lastID, room: &c.room,
+		coord: c,
 	}
 }
 
@@ -78,6 +80,8 @@ func (g *machine) step(now Now, ev Event, out []Effect) []Effect {
 		g.onCommit(e)
 	case DropOffsets:
 		g.onDropOffsets(e)
+	case DeleteOffsets:
+		deleteOffsets(g, e)
 	case Delete:
 		g.onDelete(e)
 	case Persisted:

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"hash/crc32"
+	"slices"
 	"time"
 )
 
@@ -20,6 +21,7 @@ const (
 	kindNamedDropped = 4 // single offsets of such topics are gone; read only
 	kindOffsets      = 5 // offsets committed
 	kindDropped      = 6 // single offsets are gone
+	kindExpiring     = 7 // offsets committed, each with its expiry time
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -111,11 +113,22 @@ func appendMembership(p []byte, m *Membership) []byte {
 
 func encodeOffsets(group string, offsets []Offset) []byte {
 	p := appendString(nil, group)
+	if slices.ContainsFunc(offsets, hasExpiry) {
+		return seal(kindExpiring, appendOffsets(p, offsets, true))
+	}
+	return seal(kindOffsets, appendOffsets(p, offsets, false))
+}
+
+func hasExpiry(o Offset) bool { return o.Expires != 0 }
+
+func appendOffsets(p []byte, offsets []Offset, withExpiry bool) []byte {
 	p = binary.AppendUvarint(p, uint64(len(offsets)))
 	for _, o := range offsets {
-		p = appendOffset(p, o)
+		if p = appendOffset(p, o); withExpiry {
+			p = binary.AppendVarint(p, o.Expires)
+		}
 	}
-	return seal(kindOffsets, p)
+	return p
 }
 
 func encodeMembership(group string, m *Membership) []byte {
@@ -244,6 +257,15 @@ func (f *fields) offset(named bool) Offset {
 		Topic: x.Topic, TopicID: x.TopicID, Partition: x.Partition, Offset: f.int64(), LeaderEpoch: f.int32(),
 		Committed: f.int64(), Metadata: f.string(),
 	}
+}
+
+func (f *fields) expiringOffsets() (offsets []Offset) {
+	for n := f.count(); n > 0 && !f.bad; n-- {
+		o := f.offset(false)
+		o.Expires = f.int64()
+		offsets = append(offsets, o)
+	}
+	return offsets
 }
 
 func (f *fields) membership() *Membership {

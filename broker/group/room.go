@@ -103,7 +103,11 @@ const (
 func groupSize(id string) int { return most32 + len(id) + 1 + most32 }
 
 func (o *Offset) size() int {
-	return most32 + len(o.Topic) + len(o.TopicID) + 2*most32 + 2*most64 + most32 + len(o.Metadata)
+	n := most32 + len(o.Topic) + len(o.TopicID) + 2*most32 + 2*most64 + most32 + len(o.Metadata)
+	if o.Expires != 0 {
+		n += most64
+	}
+	return n
 }
 
 func (m *Membership) size() int {

@@ -19,6 +19,7 @@ type Store struct {
 type stored struct {
 	membership *Membership // nil if it never had members
 	offsets    map[Part]Offset
+	expiring   int // how many offsets have their own expiry time
 }
 
 // NewStore is the state before the first record.
@@ -52,6 +53,8 @@ func (s *Store) apply(kind byte, f *fields) error {
 		for n := f.count(); n > 0 && !f.bad; n-- {
 			offsets = append(offsets, f.offset(kind == kindNamedOffsets))
 		}
+	case kindExpiring:
+		offsets = f.expiringOffsets()
 	case kindMembership:
 		m = f.membership()
 	case kindDeleted:
@@ -66,7 +69,7 @@ func (s *Store) apply(kind byte, f *fields) error {
 		return fmt.Errorf("apply group record of kind %d for %q: malformed fields: %w", kind, id, ErrDamaged)
 	}
 	switch kind {
-	case kindOffsets, kindNamedOffsets:
+	case kindOffsets, kindNamedOffsets, kindExpiring:
 		g := s.create(id)
 		for _, o := range offsets {
 			s.commit(g, o)
@@ -95,12 +98,18 @@ func (s *Store) commit(g *stored, o Offset) {
 	s.forget(g, o.Part())
 	g.offsets[o.Part()] = o
 	s.size += o.size()
+	if hasExpiry(o) {
+		g.expiring++
+	}
 }
 
 func (s *Store) forget(g *stored, p Part) {
 	if old, ok := g.offsets[p]; ok {
 		s.size -= old.size()
 		delete(g.offsets, p)
+		if hasExpiry(old) {
+			g.expiring--
+		}
 	}
 }
 
@@ -196,8 +205,9 @@ func (g *stored) sorted() []Offset {
 
 const (
 	storeMagic   = "wGST"
-	storeVersion = 2
-	storeNamed   = 1 // the version before: topics without their ids
+	storeVersion = 3
+	storeClassic = 2 // written whenever it can hold the state, because feature levels below 4 read nothing newer
+	storeNamed   = 1 // topics without their ids
 	storeHead    = 8 // magic, version, zero
 )
 
@@ -206,8 +216,12 @@ func (s *Store) Size() int { return storeHead + most32 + s.size + recordTail }
 
 // Snapshot encodes the store. Equal stores give equal bytes.
 func (s *Store) Snapshot() []byte {
-	p := append([]byte(storeMagic), storeVersion, 0, 0, 0)
 	ids := s.Groups()
+	version := byte(storeClassic)
+	if slices.ContainsFunc(ids, func(id string) bool { return s.groups[id].needsNewestVersion() }) {
+		version = storeVersion
+	}
+	p := append([]byte(storeMagic), version, 0, 0, 0)
 	p = binary.AppendUvarint(p, uint64(len(ids)))
 	for _, id := range ids {
 		g := s.groups[id]
@@ -218,20 +232,25 @@ func (s *Store) Snapshot() []byte {
 			p = appendMembership(append(p, 1), g.membership)
 		}
 		offsets := g.sorted()
-		p = binary.AppendUvarint(p, uint64(len(offsets)))
-		for _, o := range offsets {
-			p = appendOffset(p, o)
+		if version == storeClassic {
+			p = appendOffsets(p, offsets, false)
+			continue
 		}
+		expiring := slices.DeleteFunc(slices.Clone(offsets), func(o Offset) bool { return !hasExpiry(o) })
+		p = appendOffsets(p, slices.DeleteFunc(offsets, hasExpiry), false)
+		p = appendOffsets(p, expiring, true)
 	}
 	return binary.BigEndian.AppendUint32(p, crc32.Checksum(p, castagnoli))
 }
+
+func (g *stored) needsNewestVersion() bool { return g.expiring > 0 }
 
 // Restore decodes a snapshot.
 func Restore(p []byte) (*Store, error) {
 	if len(p) < storeHead+recordTail || string(p[:4]) != storeMagic {
 		return nil, fmt.Errorf("restore groups from %d bytes: no header: %w", len(p), ErrDamaged)
 	}
-	if p[4] != storeVersion && p[4] != storeNamed {
+	if p[4] < storeNamed || p[4] > storeVersion {
 		return nil, fmt.Errorf("restore groups of version %d, want %d or less: %w", p[4], storeVersion, ErrVersion)
 	}
 	body := p[:len(p)-recordTail]
@@ -247,6 +266,11 @@ func Restore(p []byte) (*Store, error) {
 		}
 		for k := f.count(); k > 0 && !f.bad; k-- {
 			s.commit(g, f.offset(p[4] == storeNamed))
+		}
+		if p[4] == storeVersion {
+			for _, o := range f.expiringOffsets() {
+				s.commit(g, o)
+			}
 		}
 	}
 	if f.bad || len(f.p) > 0 {

@@ -127,7 +127,7 @@ func TestStoreHoldsWhatTheRecordsTell(t *testing.T) {
 	require.Equal(t, []string{"simple", "team"}, s.Groups())
 	o, ok := s.Offset("team", Part{"t", idT, 1})
 	require.True(t, ok)
-	require.Equal(t, Offset{"t", idT, 1, 1 << 40, 7, "héllo", 1_700_000_000_000}, o)
+	require.Equal(t, Offset{"t", idT, 1, 1 << 40, 7, "héllo", 1_700_000_000_000, 0}, o)
 	_, ok = s.Offset("team", Part{"u", idU, 0})
 	require.False(t, ok)
 	require.Len(t, s.Offsets("team"), 2)

@@ -15,6 +15,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/weirmq/weir/broker"
+	"github.com/weirmq/weir/metadata"
 )
 
 // serverConfig is what a server is told. A flag wins over its environment variable, that over the
@@ -34,6 +35,8 @@ type serverConfig struct {
 	ObjStore  string        // file with the Thanos objstore YAML; "" = file system under Data
 	Auto      bool          // create topics that clients ask for
 
+	DefaultPartitions int32
+
 	Retention broker.Retention // of topics without their own limits
 
 	AdoptStore bool // on the command line only, because it is meant for one start
@@ -41,6 +44,7 @@ type serverConfig struct {
 	clusterSettings
 	uploads uploadSettings
 	elastic elasticSettings
+	groups  groupSettings
 
 	FaultPlan   string // file with the faults to inject; "" = none
 	AllowFaults bool   // on the command line only: nobody inherits it from a file or an environment
@@ -79,12 +83,14 @@ func (c *serverConfig) flags(f *pflag.FlagSet) {
 	f.StringVar(&c.ObjStore, "objstore-config", "",
 		"object store configuration FILE in Thanos YAML (default: files under --data)")
 	f.BoolVar(&c.Auto, "auto-create-topics", true, "create unknown topics when clients request them")
+	f.Int32Var(&c.DefaultPartitions, "default-partitions", 1, "partitions of a topic that is created without a count")
 	retentionFlags(f, &c.Retention)
 	f.BoolVar(&c.AdoptStore, "adopt-store", false,
 		"accept an object store that lacks this cluster's marker and objects; only as a flag")
 	c.clusterSettings.flags(f)
 	c.uploads.flags(f)
 	c.elastic.flags(f)
+	c.groups.flags(f)
 	f.StringVar(&c.FaultPlan, "fault-plan", "", "FILE listing faults to inject, for testing; requires --allow-faults")
 	f.BoolVar(&c.AllowFaults, "allow-faults", false, "enable --fault-plan; accepted only on the command line")
 	f.StringVar(&c.file, "config", "", "YAML configuration FILE; keys are the flag names")
@@ -182,7 +188,12 @@ func (c *serverConfig) validate() error {
 	if err := c.elastic.validate(c); err != nil {
 		return err
 	}
+	if err := c.groups.validate(); err != nil {
+		return err
+	}
 	switch {
+	case c.DefaultPartitions < 1 || c.DefaultPartitions > metadata.MaxPartitions:
+		return fmt.Errorf("--default-partitions %d: must be between 1 and %d", c.DefaultPartitions, metadata.MaxPartitions)
 	case c.Memory < memoryMin:
 		return fmt.Errorf("--memory %s is too small; the minimum is %s", c.Memory, byteSize(memoryMin))
 	case c.WALSize < walSizeMin || c.WALSize > walSizeMax:

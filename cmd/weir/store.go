@@ -21,6 +21,7 @@ func (c *serverConfig) node() (node.Config, error) {
 	cfg.Retention = c.Retention
 	cfg.UploadBytes = min(cfg.UploadBytes, cfg.WALCapacity/8)
 	cfg.ObjectWAL, cfg.WALLinger = c.WAL == walOfObjects, c.WALLinger
+	cfg.DefaultPartitions, cfg.GroupInitialDelay, cfg.Groups = c.DefaultPartitions, c.groups.initialDelay, c.groups.limits
 	cfg.AdoptStore = c.AdoptStore
 	c.clusterSettings.cluster(&cfg)
 	if err := c.uploads.apply(&cfg); err != nil {

@@ -102,8 +102,7 @@ func (g *groupPart) Snapshot(end int64) []byte {
 }
 
 func (gs *Groups) groupConfig() group.Config {
-	c := group.DefaultConfig()
-	c.InitialDelay = gs.initialDelay
+	c := gs.settings.config()
 	c.MaxRecordBytes = min(c.MaxRecordBytes, gs.storage.Log.MaxEntry())
 	c.MaxState = gs.storage.Log.MaxEntry() // the next range begins with it
 	return c

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"hash/crc32"
 	"slices"
-	"time"
 
 	"github.com/weirmq/weir/broker/group"
 	"github.com/weirmq/weir/broker/internal/replica"
@@ -32,20 +31,20 @@ var (
 
 // Groups routes requests to the consumer groups that this broker coordinates. It is the replica.Kind of OffsetsTopic.
 type Groups struct {
-	h            host.Host
-	sup          *supervisor.Supervisor
-	member       *session.Member
-	storage      *storage.Storage
-	topics       *replica.Topics
-	initialDelay time.Duration
+	h        host.Host
+	sup      *supervisor.Supervisor
+	member   *session.Member
+	storage  *storage.Storage
+	topics   *replica.Topics
+	settings Settings
 }
 
-// NewGroups returns the group coordinator. An empty group waits initialDelay for more members to join.
+// NewGroups returns the group coordinator.
 func NewGroups(
 	sup *supervisor.Supervisor, member *session.Member, store *storage.Storage, topics *replica.Topics,
-	initialDelay time.Duration,
+	settings Settings,
 ) *Groups {
-	return &Groups{h: sup.Host, sup: sup, member: member, storage: store, topics: topics, initialDelay: initialDelay}
+	return &Groups{h: sup.Host, sup: sup, member: member, storage: store, topics: topics, settings: settings}
 }
 
 // NewMachine implements replica.Kind.
@@ -170,7 +169,7 @@ func (gs *Groups) TrimOffsets(sc *host.Scope) {
 	}
 }
 
-// ExpireOffsets forgets the offsets of groups that have been empty for longer than the retention.
+// ExpireOffsets forgets the offsets that are past their retention.
 func (gs *Groups) ExpireOffsets() {
 	for _, g := range gs.coordinatorParts() {
 		g.act(func(c *group.Coordinator, now group.Now, out []group.Effect) []group.Effect {

@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"cmp"
+	"math"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -21,7 +22,7 @@ import (
 // partition that the topic does not have. In a cluster a request that names topics (below v10) waits until the broker
 // knows which topic has the name now.
 //
-// Version notes: v2–4 retention time (ignored, as Kafka does since KIP-211); v6 leader epoch; v7 static
+// Version notes: v2–4 retention time (ignored below feature level 4, which cannot store it); v6 leader epoch; v7 static
 // members; v10 topic ids.
 func handleOffsetCommit(s *Server, sc *host.Scope, c *call) (reply, error) {
 	req := c.req.(*kmsg.OffsetCommitRequest)
@@ -30,7 +31,7 @@ func handleOffsetCommit(s *Server, sc *host.Scope, c *call) (reply, error) {
 	ev := group.Commit{MemberID: req.MemberID, InstanceID: deref(req.InstanceID), Generation: req.Generation}
 	// In a cluster a name may be another topic's by now, and what is kept for the one before is not found.
 	stale := !byID && s.Topics.CatchUp(sc) != nil
-	late := !byID
+	late, expires := !byID, s.offsetExpiry(req)
 	var asked []*kmsg.OffsetCommitResponseTopicPartition // that the group answers for, in its order
 	resp.Topics = make([]kmsg.OffsetCommitResponseTopic, len(req.Topics))
 	for i := range req.Topics {
@@ -67,7 +68,7 @@ func handleOffsetCommit(s *Server, sc *host.Scope, c *call) (reply, error) {
 					epoch = rp.LeaderEpoch
 				}
 				ev.Offsets = append(ev.Offsets, group.Offset{Topic: t.Name, TopicID: t.ID, Partition: rp.Partition,
-					Offset: rp.Offset, LeaderEpoch: epoch, Metadata: deref(rp.Metadata)})
+					Offset: rp.Offset, LeaderEpoch: epoch, Metadata: deref(rp.Metadata), Expires: expires})
 			}
 		}
 	}
@@ -75,6 +76,15 @@ func handleOffsetCommit(s *Server, sc *host.Scope, c *call) (reply, error) {
 		s.commitOffsets(sc, req.Group, ev, asked)
 	}
 	return encode(c, resp), nil
+}
+
+// offsetExpiry is the value of group.Offset.Expires for the offsets of a request.
+func (s *Server) offsetExpiry(req *kmsg.OffsetCommitRequest) int64 {
+	if req.Version > 4 || req.RetentionTimeMillis == -1 || !s.Groups.HasNewestFormat() {
+		return 0
+	}
+	now := s.h.Wall().UnixMilli()
+	return max(1, now+min(req.RetentionTimeMillis, math.MaxInt64-now))
 }
 
 // commitsTo is the topic that a request commits offsets of, if it is there.

@@ -9,23 +9,28 @@ import (
 
 // Kinds of coordinator that FindCoordinator asks for.
 const (
-	coordinatorGroup = 0
+	coordinatorGroup       = 0
+	coordinatorTransaction = 1
 )
 
 // FindCoordinator (key 10), v0–6.
 //
 // Behavior: a group's coordinator is the owner of the partition of the offsets topic that the group belongs to; that
 // topic is created with the first question. A coordinator that is not live for the moment is
-// COORDINATOR_NOT_AVAILABLE. Transaction and share coordinators are refused with INVALID_REQUEST.
+// COORDINATOR_NOT_AVAILABLE. A transaction key is refused with CLUSTER_AUTHORIZATION_FAILED: both librdkafka and the
+// Java client treat that code as fatal and show its message. Other key types get INVALID_REQUEST.
 //
 // Version notes: v1 key type; v4 many keys at once (KIP-699).
 func handleFindCoordinator(s *Server, sc *host.Scope, c *call) (reply, error) {
 	req := c.req.(*kmsg.FindCoordinatorRequest)
 	resp := req.ResponseKind().(*kmsg.FindCoordinatorResponse)
 	code, text := codeNone, ""
-	if c.version >= 1 && req.CoordinatorType != coordinatorGroup {
-		code, text = codeInvalidRequest, "only group coordinators are supported"
-	} else {
+	switch {
+	case req.CoordinatorType == coordinatorTransaction:
+		code, text = codeClusterAuthFailed, "weir does not support transactions; remove transactional.id"
+	case req.CoordinatorType != coordinatorGroup:
+		code, text = codeInvalidRequest, "weir has no coordinator for this key type; only consumer groups are supported"
+	default:
 		sc, cancel := s.within(sc, 0)
 		defer cancel()
 		code = codeOf(s.Admin.EnsureOffsetsTopic(sc))
@@ -54,7 +59,7 @@ func handleFindCoordinator(s *Server, sc *host.Scope, c *call) (reply, error) {
 // coordinatorFor finds a group's coordinator among the live brokers, unless the request has failed with code.
 func (s *Server) coordinatorFor(live []session.Endpoint, group string, code Code) (session.Endpoint, Code) {
 	nobody := session.Endpoint{ID: -1, Port: -1}
-	if code == codeInvalidRequest {
+	if code == codeInvalidRequest || code == codeClusterAuthFailed {
 		return nobody, code
 	}
 	if code != codeNone {

@@ -6,17 +6,25 @@ import (
 	"github.com/weirmq/weir/host"
 )
 
+// groupOperations is the bit set of all operations on a group. Without an authorizer every client has them all.
+const groupOperations int32 = 1<<kmsg.ACLOperationRead | 1<<kmsg.ACLOperationDelete | 1<<kmsg.ACLOperationDescribe |
+	1<<kmsg.ACLOperationDescribeConfigs | 1<<kmsg.ACLOperationAlterConfigs
+
 // DescribeGroups (key 15), v0–6.
 //
 // Behavior: state, protocol and members of each group. A group that does not exist is Dead without an
 // error; from v6 on it is GROUP_ID_NOT_FOUND (KIP-1043). One that another broker coordinates is NOT_COORDINATOR.
 //
-// Version notes: v3 authorized operations (not computed); v4 instance ids; v6 error message.
+// Version notes: v3 authorized operations; v4 instance ids; v6 error message.
 func handleDescribeGroups(s *Server, _ *host.Scope, c *call) (reply, error) {
 	req := c.req.(*kmsg.DescribeGroupsRequest)
 	resp := req.ResponseKind().(*kmsg.DescribeGroupsResponse)
 	for _, id := range once(req.Groups, func(id *string) string { return *id }) {
-		resp.Groups = append(resp.Groups, s.describeGroup(id, c.version))
+		g := s.describeGroup(id, c.version)
+		if req.IncludeAuthorizedOperations && g.ErrorCode == int16(codeNone) {
+			g.AuthorizedOperations = groupOperations
+		}
+		resp.Groups = append(resp.Groups, g)
 	}
 	return encode(c, resp), nil
 }

@@ -2,6 +2,12 @@ package kafka
 
 import "github.com/weirmq/weir/broker/group"
 
+// Error codes that only the group APIs return.
+const (
+	codeClusterAuthFailed      Code = 31
+	codeGroupSubscribedToTopic Code = 86
+)
+
 // groupCodes maps what a group answers to the code a client understands.
 //
 // A full state is INVALID_COMMIT_OFFSET_SIZE, as in Kafka when the coordinator's log refuses a commit for its size:
@@ -25,6 +31,7 @@ var groupCodes = map[group.Kind]Code{
 	group.StateFull:             codeInvalidCommitOffsetSize,
 	group.NonEmpty:              codeNonEmptyGroup,
 	group.NotFound:              codeGroupIDNotFound,
+	group.Subscribed:            codeGroupSubscribedToTopic,
 }
 
 // groupCode returns the code for k; an unknown kind is a bug and shows as one.

@@ -12,4 +12,5 @@ var groupAPIs = []api{
 	{key: 15, min: 0, max: 6, advertise: 0, finish: handleDescribeGroups},
 	{key: 16, min: 0, max: 5, advertise: 0, finish: handleListGroups},
 	{key: 42, min: 0, max: 2, advertise: 0, finish: handleDeleteGroups},
+	{key: 47, min: 0, max: 0, advertise: 0, finish: handleOffsetDelete},
 }

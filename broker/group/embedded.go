@@ -1,0 +1,73 @@
+package group
+
+import "encoding/binary"
+
+// consumerProtocol is the protocol type of classic groups whose members are Kafka consumers. Their JoinGroup and
+// SyncGroup requests embed subscriptions and assignments, in Kafka's encoding.
+const consumerProtocol = "consumer"
+
+// embeddedMax bounds a subscription or an assignment that is decoded, because decoding multiplies its size.
+const embeddedMax = 2 << 20
+
+// embeddedReader reads big-endian fields. After the first failure bad is set and everything reads as zero.
+type embeddedReader struct {
+	p   []byte
+	bad bool
+}
+
+func (r *embeddedReader) take(n int) []byte {
+	if r.bad = r.bad || n < 0 || n > len(r.p); r.bad {
+		return nil
+	}
+	b := r.p[:n]
+	r.p = r.p[n:]
+	return b
+}
+
+func (r *embeddedReader) int16() int {
+	if b := r.take(2); b != nil {
+		return int(int16(binary.BigEndian.Uint16(b)))
+	}
+	return 0
+}
+
+func (r *embeddedReader) int32() int32 {
+	if b := r.take(4); b != nil {
+		return int32(binary.BigEndian.Uint32(b))
+	}
+	return 0
+}
+
+func (r *embeddedReader) string() string { return string(r.take(r.int16())) }
+
+func (r *embeddedReader) userData() []byte { return r.take(max(0, int(r.int32()))) }
+
+// partitions reads topics with their partitions. The parts have no topic ids.
+func (r *embeddedReader) partitions() (parts []Part) {
+	for n := r.int32(); n > 0 && !r.bad; n-- {
+		topic := r.string()
+		for k := r.int32(); k > 0 && !r.bad; k-- {
+			parts = append(parts, Part{Topic: topic, Partition: r.int32()})
+		}
+	}
+	return parts
+}
+
+// classicSubscription is a classic member's protocol metadata.
+type classicSubscription struct {
+	topics []string
+	owned  []Part // what a cooperative member keeps during the rebalance
+}
+
+func decodeSubscription(metadata []byte) (s classicSubscription, ok bool) {
+	r := embeddedReader{p: metadata, bad: len(metadata) > embeddedMax}
+	version := r.int16()
+	for n := r.int32(); n > 0 && !r.bad; n-- {
+		s.topics = append(s.topics, r.string())
+	}
+	r.userData()
+	if version >= 1 && len(r.p) > 0 { // some clients omit the fields that their version announces
+		s.owned = r.partitions()
+	}
+	return s, !r.bad && version >= 0
+}

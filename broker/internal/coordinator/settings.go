@@ -1,0 +1,35 @@
+package coordinator
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/weirmq/weir/broker/group"
+	"github.com/weirmq/weir/metadata"
+)
+
+// Settings are the server's settings for groups.
+type Settings struct {
+	InitialDelay time.Duration // how long an empty classic group waits for more members
+	Timeouts
+}
+
+// Timeouts mirrors broker.GroupTimeouts.
+type Timeouts struct {
+	MinSession, MaxSession time.Duration
+	OffsetRetention        time.Duration
+}
+
+func (s Settings) config() group.Config {
+	c := group.DefaultConfig()
+	c.InitialDelay = s.InitialDelay
+	c.SessionMin, c.SessionMax = cmp.Or(s.MinSession, c.SessionMin), cmp.Or(s.MaxSession, c.SessionMax)
+	c.Retention = cmp.Or(s.OffsetRetention, c.Retention)
+	return c
+}
+
+// HasNewestFormat reports whether the cluster's feature level allows the records that need snapshot version 3.
+func (gs *Groups) HasNewestFormat() (ok bool) {
+	gs.member.Meta.Read(func(s *metadata.State) { ok = s.Level() >= metadata.LevelElastic })
+	return ok
+}
