@@ -64,6 +64,8 @@ type Config struct {
 type GroupTimeouts struct {
 	MinSession, MaxSession time.Duration // the session timeouts that a classic member may ask for
 	OffsetRetention        time.Duration
+	// The session timeout and heartbeat interval of members that use the consumer protocol (KIP-848).
+	ConsumerSession, ConsumerHeartbeat time.Duration
 }
 
 // Broker serves Kafka clients from the streams of one WAL. See the package comment.

@@ -19,6 +19,7 @@ const (
 	groupOffsets        = 5
 	groupForgotten      = 6
 	groupExpiring       = 7
+	groupConsumer       = 8
 )
 
 // decodeGroupEntry reads the records of an entry of the group log and returns how many there are.
@@ -55,6 +56,8 @@ func decodeGroupRecord(p []byte) (int, error) {
 		r.expiringOffsets()
 	case groupMembership:
 		r.membership()
+	case groupConsumer:
+		r.consumerGroup()
 	case groupGone:
 	case groupForgotten, groupNamedForgotten:
 		for k := r.count(); k > 0 && !r.bad; k-- {
@@ -92,6 +95,9 @@ func decodeGroupState(p []byte) (int, error) {
 		case 0:
 		case 1:
 			r.membership()
+		case 2:
+			r.bad = r.bad || p[4] < 3
+			r.consumerGroup()
 		default:
 			r.bad = true
 		}
@@ -153,13 +159,17 @@ func (r *varints) str() string {
 func (r *varints) part(ids bool) {
 	r.str()
 	if ids {
-		if len(r.p) < 16 {
-			r.bad, r.p = true, nil
-			return
-		}
-		r.p = r.p[16:]
+		r.topicID()
 	}
 	r.v()
+}
+
+func (r *varints) topicID() {
+	if len(r.p) < 16 {
+		r.bad, r.p = true, nil
+		return
+	}
+	r.p = r.p[16:]
 }
 
 func (r *varints) offsets(ids bool) {
@@ -198,4 +208,37 @@ func (r *varints) membership() {
 		r.str()
 		r.str()
 	}
+}
+
+// list reads a count, and then that many elements.
+func (r *varints) list(element func()) {
+	for n := r.count(); n > 0 && !r.bad; n-- {
+		element()
+	}
+}
+
+func (r *varints) consumerGroup() {
+	r.v()                      // updated at
+	r.v()                      // epoch
+	r.list(func() { r.str() }) // removed members
+	r.list(func() {
+		for range 7 {
+			r.str() // member, instance, client, host, rack, assignor, regular expression
+		}
+		r.list(func() { r.str() }) // topics
+		for range 3 {
+			r.v() // rebalance timeout, epoch, previous epoch
+		}
+		for range 2 { // assigned and revoking partitions
+			r.list(func() {
+				r.topicID()
+				r.list(func() { r.v() })
+			})
+		}
+		r.v() // session timeout
+		r.list(func() {
+			r.str() // protocol
+			r.str() // subscription
+		})
+	})
 }

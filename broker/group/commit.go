@@ -64,6 +64,8 @@ func (g *machine) validateCommit(e Commit) Kind {
 	switch {
 	case g.state == Dead:
 		return NotAvailable
+	case g.consumer != nil:
+		return g.consumer.validateCommit(e)
 	case e.Generation < 0 && g.state == Empty:
 		return OK
 	case e.Generation < 0 && e.MemberID == "" && e.InstanceID == "":
@@ -113,7 +115,7 @@ func (g *machine) onDelete(e Delete) {
 // then found it anew.
 func (g *machine) die(then, abort func()) {
 	probe.Hit(probe.GroupDied)
-	g.state = Dead
+	g.state, g.consumer = Dead, nil
 	g.unpromise(func(promise) bool { return true })
 	g.persist(encodeDeleted(g.id), 0, then, abort)
 }

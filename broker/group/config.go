@@ -14,6 +14,9 @@ type Config struct {
 	MaxMetadata    int           // offset.metadata.max.bytes
 	MaxRecordBytes int           // largest record; must fit an append to the log
 	MaxState       int           // largest snapshot of a coordinator partition; must fit one as well
+
+	ConsumerSession   time.Duration // group.consumer.session.timeout.ms
+	ConsumerHeartbeat time.Duration // group.consumer.heartbeat.interval.ms
 }
 
 // DefaultConfig is Kafka's, with bounds where Kafka has none.
@@ -29,5 +32,8 @@ func DefaultConfig() Config {
 		MaxMetadata:    4096,
 		MaxRecordBytes: 4 << 20,
 		MaxState:       15 << 20,
+
+		ConsumerSession:   45 * time.Second,
+		ConsumerHeartbeat: 5 * time.Second,
 	}
 }

@@ -15,6 +15,7 @@ type Coordinator struct {
 	records map[string][][]byte // in flight, by group, oldest first
 	lastID  uint64              // of a Persist
 	room    room
+	catalog *Catalog
 }
 
 // NewCoordinator takes the partition's groups over, with the store at the end of its log, which it then
@@ -22,6 +23,7 @@ type Coordinator struct {
 func NewCoordinator(now Now, cfg Config, store *Store, out []Effect) (*Coordinator, []Effect) {
 	c := &Coordinator{cfg: cfg, store: store, groups: map[string]*machine{}, records: map[string][][]byte{}}
 	c.room = room{cfg: &c.cfg, store: store}
+	c.catalog = &Catalog{}
 	for _, id := range store.Groups() {
 		if m := store.groups[id].membership; m != nil && len(m.Members) > 0 {
 			probe.Hit(probe.GroupRevived)
@@ -30,6 +32,15 @@ func NewCoordinator(now Now, cfg Config, store *Store, out []Effect) (*Coordinat
 			for _, x := range g.members {
 				g.heard(x)
 			}
+			if m.Leader == "" { // it was downgraded from a consumer group
+				g.prepare()
+			}
+			out, g.out = g.out, nil
+		}
+		if s := store.groups[id].consumers; s != nil && len(s.members) > 0 {
+			g := c.live(id)
+			g.now, g.out = now, out
+			g.consumer.startTimers()
 			out, g.out = g.out, nil
 		}
 	}
@@ -41,10 +52,19 @@ func (c *Coordinator) live(id string) *machine {
 	if g := c.groups[id]; g != nil {
 		return g
 	}
-	g := newMachine(id, c)
+	g := c.fromStore(id)
 	c.groups[id] = g
-	if s := c.store.groups[id]; s != nil && s.membership != nil {
+	return g
+}
+
+func (c *Coordinator) fromStore(id string) *machine {
+	g := newMachine(id, c)
+	switch s := c.store.groups[id]; {
+	case s == nil:
+	case s.membership != nil:
 		g.load(s.membership)
+	case s.consumers != nil:
+		g.protocolType, g.consumer = consumerProtocol, newConsumerGroup(g, s.consumers.whole())
 	}
 	return g
 }
@@ -120,6 +140,15 @@ func refuseUnknown(id string, ev Event, full bool) ([]Effect, bool) {
 			k = NotAvailable
 		}
 		return []Effect{Reply{e.Token, failedJoin(k, e.MemberID)}}, k != OK
+	case ConsumerHeartbeat:
+		k := OK
+		switch {
+		case e.Epoch != JoinEpoch:
+			k = NotFound
+		case full:
+			k = NotAvailable
+		}
+		return []Effect{Reply{e.Token, ConsumerHeartbeatResult{Kind: k}}}, k != OK
 	case Sync:
 		return []Effect{Reply{e.Token, SyncResult{Kind: UnknownMember}}}, true
 	case Heartbeat:

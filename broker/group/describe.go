@@ -19,10 +19,10 @@ type Described struct {
 	Metadata, Assignment []byte // nil unless Stable
 }
 
-// Describe tells about a group. One that does not exist is Dead and NotFound.
+// Describe tells about a group. One that does not exist, or is a consumer group, is Dead and NotFound.
 func (c *Coordinator) Describe(id string) (Description, Kind) {
 	g, ok := c.look(id)
-	if !ok {
+	if !ok || g.consumer != nil {
 		return Description{ID: id, State: Dead, Generation: -1}, NotFound
 	}
 	d := Description{ID: id, State: g.state, Generation: g.generation, ProtocolType: g.protocolType}
@@ -45,15 +45,10 @@ func (c *Coordinator) look(id string) (*machine, bool) {
 	if g := c.groups[id]; g != nil {
 		return g, true
 	}
-	s := c.store.groups[id]
-	if s == nil {
+	if c.store.groups[id] == nil {
 		return nil, false
 	}
-	g := newMachine(id, c)
-	if s.membership != nil {
-		g.load(s.membership)
-	}
-	return g, true
+	return c.fromStore(id), true
 }
 
 // Listed is a group in a listing.
@@ -61,7 +56,17 @@ type Listed struct {
 	ID           string
 	ProtocolType string
 	State        State
+	Type         Type
 }
+
+// Type is the protocol that coordinates a group.
+type Type string
+
+// The types of groups, as Kafka names them.
+const (
+	Classic  Type = "classic"
+	Consumer Type = "consumer" // KIP-848
+)
 
 // List lists the groups, live or stored, sorted by id.
 func (c *Coordinator) List() []Listed {
@@ -70,8 +75,10 @@ func (c *Coordinator) List() []Listed {
 	ids = slices.Compact(ids)
 	out := make([]Listed, 0, len(ids))
 	for _, id := range ids {
-		if g, ok := c.look(id); ok {
-			out = append(out, Listed{id, g.protocolType, g.state})
+		if g, ok := c.look(id); ok && g.consumer != nil {
+			out = append(out, Listed{id, g.protocolType, g.consumer.state(), Consumer})
+		} else if ok {
+			out = append(out, Listed{id, g.protocolType, g.state, Classic})
 		}
 	}
 	return out

@@ -1,4 +1,4 @@
-// Package group is the classic consumer group coordinator as a state machine: who is a member, which
+// Package group is the group coordinator as a state machine: who is a member, which
 // generation it is, who leads, what is assigned to whom, which offsets are committed.
 //
 // It is not a log and not a server: it does no I/O, has no clock and starts no tasks. It decodes the
@@ -8,6 +8,8 @@
 // # Pieces
 //
 //   - machine: live membership of one group. Lost at a restart except for what its records say.
+//   - consumerGroup: takes over a machine's membership while the group uses KIP-848. It computes the assignment
+//     itself, from the topics given to [Coordinator.SetCatalog].
 //   - [Store]: durable state of one coordinator partition: for each group its last stable membership and
 //     its committed offsets. A pure function of the records applied.
 //   - [Coordinator]: the machines of one coordinator partition over their Store; what the broker drives.
@@ -39,6 +41,7 @@
 //  4. In Stable and CompletingRebalance the leader is a member. Only members hold assignments.
 //  5. No offset is committed in a generation older than the Coordinator's, nor while an assignment is awaited.
 //  6. A Store after records r1…rn equals Restore of any snapshot taken between, and the rest applied.
+//  7. In a consumer group a partition has at most one owner, both live and after any prefix of the records.
 //
 // # Concurrency
 //

@@ -71,3 +71,29 @@ func decodeSubscription(metadata []byte) (s classicSubscription, ok bool) {
 	}
 	return s, !r.bad && version >= 0
 }
+
+// decodeAssignment also reports whether the assignment is valid and has no user data, which only its client-side
+// assignor could maintain.
+func decodeAssignment(assignment []byte) (parts []Part, plain bool) {
+	if len(assignment) == 0 {
+		return nil, true
+	}
+	r := embeddedReader{p: assignment, bad: len(assignment) > embeddedMax}
+	version := r.int16()
+	parts = r.partitions()
+	userData := r.userData()
+	return parts, !r.bad && version >= 0 && len(userData) == 0
+}
+
+// encodeAssignment writes version 0, which every client reads. Later versions have the same fields.
+func encodeAssignment(topics []TopicPartitions) []byte {
+	p := binary.BigEndian.AppendUint32([]byte{0, 0}, uint32(len(topics)))
+	for _, t := range topics {
+		p = append(binary.BigEndian.AppendUint16(p, uint16(len(t.Topic))), t.Topic...)
+		p = binary.BigEndian.AppendUint32(p, uint32(len(t.Partitions)))
+		for _, i := range t.Partitions {
+			p = binary.BigEndian.AppendUint32(p, uint32(i))
+		}
+	}
+	return append(p, 0xff, 0xff, 0xff, 0xff) // null user data
+}

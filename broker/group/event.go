@@ -16,7 +16,7 @@ type Now struct {
 }
 
 // Event is something that happens to a group: Join, Sync, Heartbeat, Leave, Commit, DropOffsets, Delete,
-// Persisted or Tick.
+// DeleteOffsets, ConsumerHeartbeat, Persisted or Tick.
 type Event interface{ event() }
 
 // Protocol is one way of assigning that a member supports, and its subscription under it.
@@ -94,6 +94,8 @@ type Commit struct {
 	InstanceID string
 	Generation int32
 	Offsets    []Offset
+	// MemberEpochs (v9+) means that Generation may be the epoch of a consumer group's member.
+	MemberEpochs bool
 }
 
 // DropOffsets forgets committed offsets: of one topic that was deleted, or those named.

@@ -18,6 +18,8 @@ func (c *Coordinator) Expire(now Now, out []Effect) []Effect {
 		emptySince := int64(0)
 		if g == nil && s.membership != nil {
 			emptySince = s.membership.Since
+		} else if g == nil && s.consumers != nil {
+			emptySince = s.consumers.since
 		}
 		var old []Part
 		for _, o := range s.sorted() {

@@ -40,12 +40,25 @@ const (
 	NotFound
 	// Subscribed: a member subscribes to the topic.
 	Subscribed
+	// FencedEpoch: the member must release its partitions and join again.
+	FencedEpoch
+	// StaleEpoch: the member must retry with the epoch from its next heartbeat.
+	StaleEpoch
+	// UnreleasedInstance: the previous member with this instance id has not left.
+	UnreleasedInstance
+	// UnsupportedAssignor: there is no server-side assignor of that name.
+	UnsupportedAssignor
+	// InvalidRegex: the subscription's regular expression does not compile.
+	InvalidRegex
+	// UnsupportedVersion: the request's version is too old for a member of a consumer group.
+	UnsupportedVersion
 )
 
 var kindNames = [...]string{
 	"OK", "MemberIDRequired", "UnknownMember", "FencedInstance", "IllegalGeneration", "RebalanceInProgress",
 	"InconsistentProtocol", "InvalidSessionTimeout", "InvalidGroupID", "GroupFull", "NotAvailable",
 	"NotCoordinator", "MetadataTooLarge", "RecordTooLarge", "StateFull", "NonEmpty", "NotFound", "Subscribed",
+	"FencedEpoch", "StaleEpoch", "UnreleasedInstance", "UnsupportedAssignor", "InvalidRegex", "UnsupportedVersion",
 }
 
 // String is the constant's name.
@@ -66,9 +79,13 @@ const (
 	CompletingRebalance
 	Stable
 	Dead
+	Assigning   // a consumer group whose target assignment is out of date
+	Reconciling // a consumer group whose members are moving to their targets
 )
 
-var stateNames = [...]string{"Empty", "PreparingRebalance", "CompletingRebalance", "Stable", "Dead"}
+var stateNames = [...]string{
+	"Empty", "PreparingRebalance", "CompletingRebalance", "Stable", "Dead", "Assigning", "Reconciling",
+}
 
 // String is the name that Kafka's tools show.
 func (s State) String() string { return stateNames[s] }

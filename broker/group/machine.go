@@ -15,6 +15,8 @@ type machine struct {
 	cfg   *Config
 	coord *Coordinator
 
+	consumer *consumerGroup // nil for a classic group
+
 	state        State
 	since        int64 // Unix milliseconds of the last change to Empty or Stable
 	generation   int32
@@ -67,6 +69,9 @@ func newMachine(id string, c *Coordinator) *machine {
 // step lets ev happen and appends what must be done to out. Persisted and creation are the Coordinator's.
 func (g *machine) step(now Now, ev Event, out []Effect) []Effect {
 	g.now, g.out = now, out
+	if stepConsumer(g, ev) {
+		ev = nil
+	}
 	switch e := ev.(type) {
 	case Join:
 		g.onJoin(e)
@@ -226,5 +231,8 @@ func (g *machine) endSync(m *member, r SyncResult) {
 
 // idle reports whether nothing of the group would be missed if only its stored state were kept.
 func (g *machine) idle() bool {
+	if g.consumer != nil && len(g.consumer.members) > 0 {
+		return false
+	}
 	return (g.state == Empty || g.state == Dead) && len(g.promised) == 0 && len(g.pending) == 0
 }

@@ -245,7 +245,7 @@ func (w *world) commit(t *rapid.T) {
 		c = client{generation: -1}
 	}
 	o := Offset{Topic: "t", Partition: rapid.Int32Range(0, 2).Draw(t, "partition"), Offset: int64(w.token)}
-	w.request(t, func(k Token) Event { return Commit{k, c.id, c.instance, c.generation, []Offset{o}} })
+	w.request(t, func(k Token) Event { return Commit{k, c.id, c.instance, c.generation, []Offset{o}, false} })
 }
 
 func (w *world) delete(t *rapid.T) {

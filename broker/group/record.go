@@ -22,6 +22,7 @@ const (
 	kindOffsets      = 5 // offsets committed
 	kindDropped      = 6 // single offsets are gone
 	kindExpiring     = 7 // offsets committed, each with its expiry time
+	kindConsumer     = 8 // a consumer group changed
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)

@@ -17,7 +17,8 @@ type Store struct {
 
 // stored is what is durable of one group.
 type stored struct {
-	membership *Membership // nil if it never had members
+	membership *Membership      // nil if it never had members
+	consumers  *storedConsumers // of a consumer group, which has no membership
 	offsets    map[Part]Offset
 	expiring   int // how many offsets have their own expiry time
 }
@@ -47,6 +48,7 @@ func (s *Store) apply(kind byte, f *fields) error {
 		offsets []Offset
 		parts   []Part
 		m       *Membership
+		update  *consumerUpdate
 	)
 	switch kind {
 	case kindOffsets, kindNamedOffsets:
@@ -57,6 +59,8 @@ func (s *Store) apply(kind byte, f *fields) error {
 		offsets = f.expiringOffsets()
 	case kindMembership:
 		m = f.membership()
+	case kindConsumer:
+		update = f.consumers()
 	case kindDeleted:
 	case kindDropped, kindNamedDropped:
 		for n := f.count(); n > 0 && !f.bad; n-- {
@@ -76,6 +80,8 @@ func (s *Store) apply(kind byte, f *fields) error {
 		}
 	case kindMembership:
 		s.become(s.create(id), m)
+	case kindConsumer:
+		s.updateConsumers(s.create(id), update)
 	case kindDeleted:
 		s.delete(id)
 	case kindDropped, kindNamedDropped:
@@ -115,6 +121,7 @@ func (s *Store) forget(g *stored, p Part) {
 
 // become replaces the membership of g; nil is none.
 func (s *Store) become(g *stored, m *Membership) {
+	s.clearConsumers(g)
 	if g.membership != nil {
 		s.size -= g.membership.size()
 	}
@@ -145,7 +152,7 @@ func (s *Store) drop(id string, parts []Part) {
 	for _, p := range parts {
 		s.forget(g, p)
 	}
-	if len(g.offsets) == 0 && g.membership == nil {
+	if len(g.offsets) == 0 && g.membership == nil && g.consumers == nil {
 		s.delete(id)
 	}
 }
@@ -211,6 +218,13 @@ const (
 	storeHead    = 8 // magic, version, zero
 )
 
+// The types of groups in a snapshot.
+const (
+	typeNone     = 0 // it has only offsets
+	typeClassic  = 1
+	typeConsumer = 2
+)
+
 // Size is how long a snapshot is at most. It is kept with every record, so that asking costs nothing.
 func (s *Store) Size() int { return storeHead + most32 + s.size + recordTail }
 
@@ -226,10 +240,13 @@ func (s *Store) Snapshot() []byte {
 	for _, id := range ids {
 		g := s.groups[id]
 		p = appendString(p, id)
-		if g.membership == nil {
-			p = append(p, 0)
-		} else {
-			p = appendMembership(append(p, 1), g.membership)
+		switch {
+		case g.membership != nil:
+			p = appendMembership(append(p, typeClassic), g.membership)
+		case g.consumers != nil:
+			p = appendConsumers(append(p, typeConsumer), g.consumers.whole())
+		default:
+			p = append(p, typeNone)
 		}
 		offsets := g.sorted()
 		if version == storeClassic {
@@ -243,7 +260,7 @@ func (s *Store) Snapshot() []byte {
 	return binary.BigEndian.AppendUint32(p, crc32.Checksum(p, castagnoli))
 }
 
-func (g *stored) needsNewestVersion() bool { return g.expiring > 0 }
+func (g *stored) needsNewestVersion() bool { return g.expiring > 0 || g.consumers != nil }
 
 // Restore decodes a snapshot.
 func Restore(p []byte) (*Store, error) {
@@ -261,8 +278,13 @@ func Restore(p []byte) (*Store, error) {
 	for n := f.count(); n > 0 && !f.bad; n-- {
 		id := f.string()
 		g := s.create(id)
-		if f.uvarint() == 1 {
+		switch groupType := f.uvarint(); {
+		case groupType == typeClassic:
 			s.become(g, f.membership())
+		case groupType == typeConsumer && p[4] == storeVersion:
+			s.updateConsumers(g, f.consumers())
+		case groupType != typeNone:
+			f.bad = true
 		}
 		for k := f.count(); k > 0 && !f.bad; k-- {
 			s.commit(g, f.offset(p[4] == storeNamed))

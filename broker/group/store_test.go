@@ -157,7 +157,7 @@ func TestApplyIsAllOfARecordOrNothing(t *testing.T) {
 			require.Empty(t, s.Groups())
 		}
 	}
-	require.ErrorIs(t, NewStore().Apply(seal(9, appendString(nil, "g"))), ErrVersion, "a kind of the future")
+	require.ErrorIs(t, NewStore().Apply(seal(99, appendString(nil, "g"))), ErrVersion, "a kind of the future")
 }
 
 func TestAShadowFollowsTheLog(t *testing.T) {
@@ -207,7 +207,7 @@ func TestARecordDurableOutOfOrderPanics(t *testing.T) {
 
 // FuzzApply: any bytes are refused or leave a store whose snapshot reads back.
 func FuzzApply(f *testing.F) {
-	for _, r := range sampleRecords() {
+	for _, r := range append(sampleRecords(), newestRecords()...) {
 		f.Add(r)
 	}
 	f.Fuzz(func(t *testing.T, p []byte) {
@@ -227,6 +227,7 @@ func FuzzApply(f *testing.F) {
 func FuzzRestore(f *testing.F) {
 	f.Add(NewStore().Snapshot())
 	f.Add(sampleStore(f).Snapshot())
+	f.Add(newestStore(f).Snapshot())
 	f.Fuzz(func(t *testing.T, p []byte) {
 		p = append([]byte(nil), p...)
 		if n := len(p) - recordTail; n >= storeHead {

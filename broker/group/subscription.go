@@ -1,11 +1,19 @@
 package group
 
 // isSettled reports whether g has members and their subscriptions are known.
-func isSettled(g *machine) bool { return g.state == Stable && g.protocolType == consumerProtocol }
+func isSettled(g *machine) bool {
+	if g.consumer != nil {
+		return len(g.consumer.members) > 0
+	}
+	return g.state == Stable && g.protocolType == consumerProtocol
+}
 
 // subscriptionOf returns a test for the topics that g's members subscribe to. A member whose subscription cannot be
 // decoded counts as subscribed to all.
 func subscriptionOf(g *machine) func(topic string) bool {
+	if g.consumer != nil {
+		return g.consumer.subscription()
+	}
 	topics := map[string]bool{}
 	for _, m := range g.members {
 		s, ok := decodeSubscription(m.metadata(g.protocol))

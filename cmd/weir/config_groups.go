@@ -32,6 +32,10 @@ func (s *groupSettings) flags(f *pflag.FlagSet) {
 		"longest session timeout that a classic group member may request")
 	f.DurationVar(&s.limits.OffsetRetention, "group-offset-retention", defaults.Retention,
 		"how long committed offsets are kept once no member subscribes to their topic")
+	f.DurationVar(&s.limits.ConsumerSession, "group-consumer-session-timeout", defaults.ConsumerSession,
+		"session timeout of members with group.protocol=consumer")
+	f.DurationVar(&s.limits.ConsumerHeartbeat, "group-consumer-heartbeat-interval", defaults.ConsumerHeartbeat,
+		"heartbeat interval of members with group.protocol=consumer; at most half of their session timeout")
 }
 
 func (s *groupSettings) validate() error {
@@ -43,6 +47,9 @@ func (s *groupSettings) validate() error {
 		{"group-min-session-timeout", s.limits.MinSession, time.Millisecond, groupTimeoutMax},
 		{"group-max-session-timeout", s.limits.MaxSession, s.limits.MinSession, groupTimeoutMax},
 		{"group-offset-retention", s.limits.OffsetRetention, time.Minute, offsetRetentionMax},
+		{"group-consumer-session-timeout", s.limits.ConsumerSession, time.Second, groupTimeoutMax},
+		{"group-consumer-heartbeat-interval", s.limits.ConsumerHeartbeat, 10 * time.Millisecond,
+			s.limits.ConsumerSession / 2},
 	} {
 		if d.value < d.min || d.value > d.max {
 			return fmt.Errorf("--%s %s: must be between %s and %s", d.flag, d.value, d.min, d.max)

@@ -21,6 +21,7 @@ func TestGroupFlags(t *testing.T) {
 	for _, bad := range []string{
 		"--default-partitions=0", "--group-offset-retention=1s", "--group-initial-rebalance-delay=-1s",
 		"--group-min-session-timeout=0s", "--group-max-session-timeout=1s",
+		"--group-consumer-session-timeout=0s", "--group-consumer-heartbeat-interval=30s",
 	} {
 		_, err := settings(t, "", bad)
 		flag, _, _ := strings.Cut(bad, "=")

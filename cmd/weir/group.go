@@ -1,8 +1,10 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"io"
 	"text/tabwriter"
 
 	"github.com/spf13/cobra"
@@ -50,6 +52,11 @@ func groupList(cmd *cobra.Command) func(context.Context, *kadm.Client) error {
 
 func groupDescribe(cmd *cobra.Command, name string) func(context.Context, *kadm.Client) error {
 	return func(ctx context.Context, adm *kadm.Client) error {
+		// An error here may come from a broker that predates consumer groups. Lag reports any other.
+		described, _ := adm.DescribeConsumerGroups(ctx, name)
+		if g, ok := described[name]; ok && g.Err == nil {
+			return describeConsumerGroup(ctx, cmd.OutOrStdout(), adm, g)
+		}
 		lags, err := adm.Lag(ctx, name)
 		if err != nil {
 			return err
@@ -61,19 +68,62 @@ func groupDescribe(cmd *cobra.Command, name string) func(context.Context, *kadm.
 		if g.State == "Dead" {
 			return fmt.Errorf("describe group %s: no such group", name)
 		}
-		fmt.Fprintf(cmd.OutOrStdout(), "group %s  state %s  protocol %s  members %d\n",
-			g.Group, g.State, g.Protocol, len(g.Members))
-		out := tabwriter.NewWriter(cmd.OutOrStdout(), 0, 0, 2, ' ', 0)
-		fmt.Fprintln(out, "TOPIC\tPARTITION\tCOMMITTED\tHIGH WATERMARK\tLAG\tMEMBER")
-		for _, l := range g.Lag.Sorted() {
-			member := "-"
-			if l.Member != nil {
-				member = l.Member.MemberID
-			}
-			fmt.Fprintf(out, "%s\t%d\t%d\t%d\t%d\t%s\n", l.Topic, l.Partition, l.Commit.At, l.End.Offset, l.Lag, member)
-		}
-		return out.Flush()
+		return printGroup(cmd.OutOrStdout(), g)
 	}
+}
+
+// describeConsumerGroup prints a KIP-848 group, which kadm's Lag does not describe.
+func describeConsumerGroup(ctx context.Context, w io.Writer, adm *kadm.Client, g kadm.DescribedConsumerGroup) error {
+	commits, err := adm.FetchOffsets(ctx, g.Group)
+	if err != nil {
+		return fmt.Errorf("describe group %s: %w", g.Group, err)
+	}
+	partitions, owners := g.AssignedPartitions(), map[string]map[int32]*kadm.DescribedGroupMember{}
+	partitions.Merge(commits.Partitions())
+	lag := kadm.DescribedGroupLag{Group: g.Group, State: g.State, Protocol: g.AssignorName, Lag: kadm.GroupLag{}}
+	for topic := range partitions {
+		owners[topic], lag.Lag[topic] = map[int32]*kadm.DescribedGroupMember{}, map[int32]kadm.GroupMemberLag{}
+	}
+	for _, m := range g.Members {
+		member := kadm.DescribedGroupMember{MemberID: m.MemberID}
+		lag.Members = append(lag.Members, member)
+		m.Assignment.Each(func(topic string, p int32) { owners[topic][p] = &member })
+	}
+	if len(partitions) == 0 {
+		return printGroup(w, lag)
+	}
+	starts, startErr := adm.ListStartOffsets(ctx, partitions.Topics()...)
+	ends, endErr := adm.ListEndOffsets(ctx, partitions.Topics()...)
+	if err := cmp.Or(startErr, endErr); err != nil {
+		return fmt.Errorf("describe group %s: %w", g.Group, err)
+	}
+	partitions.Each(func(topic string, p int32) {
+		l := kadm.GroupMemberLag{Member: owners[topic][p], Topic: topic, Partition: p, Commit: kadm.Offset{At: -1}, Lag: -1}
+		next := starts[topic][p].Offset
+		if c, ok := commits.Lookup(topic, p); ok && c.At >= 0 {
+			l.Commit, next = c.Offset, c.At
+		}
+		var listed bool
+		if l.End, listed = ends.Lookup(topic, p); listed && l.End.Err == nil {
+			l.Lag = max(0, l.End.Offset-next)
+		}
+		lag.Lag[topic][p] = l
+	})
+	return printGroup(w, lag)
+}
+
+func printGroup(w io.Writer, g kadm.DescribedGroupLag) error {
+	fmt.Fprintf(w, "group %s  state %s  protocol %s  members %d\n", g.Group, g.State, g.Protocol, len(g.Members))
+	out := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(out, "TOPIC\tPARTITION\tCOMMITTED\tHIGH WATERMARK\tLAG\tMEMBER")
+	for _, l := range g.Lag.Sorted() {
+		member := "-"
+		if l.Member != nil {
+			member = l.Member.MemberID
+		}
+		fmt.Fprintf(out, "%s\t%d\t%d\t%d\t%d\t%s\n", l.Topic, l.Partition, l.Commit.At, l.End.Offset, l.Lag, member)
+	}
+	return out.Flush()
 }
 
 func groupDelete(cmd *cobra.Command, names []string) func(context.Context, *kadm.Client) error {

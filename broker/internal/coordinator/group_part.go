@@ -67,11 +67,13 @@ func (g *groupPart) Restore(snapshot []byte) (_ []byte, err error) {
 func (g *groupPart) Serve() {
 	gs, store := g.gs, g.restored
 	absent := gs.absent(store)
+	gs.refreshCatalog()
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.restored, g.next, g.stored = nil, g.Start, g.Start
 	g.waiting = map[group.Token]*groupAnswer{}
 	g.coord, g.effects = group.NewCoordinator(gs.now(), gs.groupConfig(), store, g.effects[:0])
+	g.coord.SetCatalog(gs.cached.Load().catalog)
 	for _, t := range absent {
 		g.effects = g.coord.DropTopic(gs.now(), t.Topic, t.TopicID, g.effects)
 	}
@@ -113,6 +115,7 @@ func (gs *Groups) groupConfig() group.Config {
 func (g *groupPart) ask(sc *host.Scope, id string, ev func(group.Token) group.Event) (group.Result, error) {
 	a := &groupAnswer{}
 	a.done.Init(g.gs.h)
+	g.gs.refreshCatalog()
 	if err := g.step(id, a, ev); err != nil {
 		return nil, err
 	}
@@ -144,6 +147,7 @@ func (g *groupPart) step(id string, a *groupAnswer, ev func(group.Token) group.E
 	if g.stopped {
 		return ErrNotCoordinator
 	}
+	g.coord.SetCatalog(g.gs.cached.Load().catalog)
 	g.token++
 	g.waiting[g.token] = a
 	g.effects = g.coord.Step(g.gs.now(), id, ev(g.token), g.effects[:0])

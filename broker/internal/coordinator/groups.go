@@ -4,6 +4,7 @@ import (
 	"errors"
 	"hash/crc32"
 	"slices"
+	"sync/atomic"
 
 	"github.com/weirmq/weir/broker/group"
 	"github.com/weirmq/weir/broker/internal/replica"
@@ -37,6 +38,7 @@ type Groups struct {
 	storage  *storage.Storage
 	topics   *replica.Topics
 	settings Settings
+	cached   atomic.Pointer[cachedCatalog]
 }
 
 // NewGroups returns the group coordinator.
@@ -44,7 +46,9 @@ func NewGroups(
 	sup *supervisor.Supervisor, member *session.Member, store *storage.Storage, topics *replica.Topics,
 	settings Settings,
 ) *Groups {
-	return &Groups{h: sup.Host, sup: sup, member: member, storage: store, topics: topics, settings: settings}
+	gs := &Groups{h: sup.Host, sup: sup, member: member, storage: store, topics: topics, settings: settings}
+	gs.cached.Store(&cachedCatalog{catalog: group.NewCatalog(nil, nil)})
+	return gs
 }
 
 // NewMachine implements replica.Kind.

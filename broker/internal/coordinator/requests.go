@@ -24,17 +24,40 @@ func Ask[R group.Result](sc *host.Scope, gs *Groups, id string, event func(group
 
 // Describe returns the state and the members of a group.
 func (gs *Groups) Describe(id string) (d group.Description, found bool, err error) {
+	var kind group.Kind
+	err = gs.read(id, func(c *group.Coordinator) { d, kind = c.Describe(id) })
+	return d, err == nil && kind == group.OK, err
+}
+
+// DescribeConsumer is Describe for consumer groups.
+func (gs *Groups) DescribeConsumer(id string) (d group.ConsumerDescription, found bool, err error) {
+	var kind group.Kind
+	err = gs.read(id, func(c *group.Coordinator) { d, kind = c.DescribeConsumer(id) })
+	return d, err == nil && kind == group.OK, err
+}
+
+// ValidateFetch checks the member that asks for a group's offsets.
+func (gs *Groups) ValidateFetch(id, memberID string, epoch int32) (kind group.Kind, err error) {
+	err = gs.read(id, func(c *group.Coordinator) { kind = c.ValidateFetch(id, memberID, epoch) })
+	return kind, err
+}
+
+// read calls fn with the group's coordinator locked.
+func (gs *Groups) read(id string, fn func(*group.Coordinator)) error {
 	g, err := gs.coordinatorOf(id)
 	if err != nil {
-		return d, false, err
+		return err
 	}
 	if !gs.storage.CanServeReads() {
-		return d, false, ErrNotCoordinator
+		return ErrNotCoordinator
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	d, kind := g.coord.Describe(id)
-	return d, kind != group.NotFound, nil
+	if g.stopped {
+		return ErrNotCoordinator
+	}
+	fn(g.coord)
+	return nil
 }
 
 // List returns all groups that this broker coordinates, or ErrLoading if some are not loaded yet.

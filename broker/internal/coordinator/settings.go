@@ -16,8 +16,9 @@ type Settings struct {
 
 // Timeouts mirrors broker.GroupTimeouts.
 type Timeouts struct {
-	MinSession, MaxSession time.Duration
-	OffsetRetention        time.Duration
+	MinSession, MaxSession             time.Duration
+	OffsetRetention                    time.Duration
+	ConsumerSession, ConsumerHeartbeat time.Duration
 }
 
 func (s Settings) config() group.Config {
@@ -25,6 +26,8 @@ func (s Settings) config() group.Config {
 	c.InitialDelay = s.InitialDelay
 	c.SessionMin, c.SessionMax = cmp.Or(s.MinSession, c.SessionMin), cmp.Or(s.MaxSession, c.SessionMax)
 	c.Retention = cmp.Or(s.OffsetRetention, c.Retention)
+	c.ConsumerSession = cmp.Or(s.ConsumerSession, c.ConsumerSession)
+	c.ConsumerHeartbeat = cmp.Or(s.ConsumerHeartbeat, c.ConsumerHeartbeat)
 	return c
 }
 

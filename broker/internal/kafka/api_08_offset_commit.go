@@ -23,12 +23,13 @@ import (
 // knows which topic has the name now.
 //
 // Version notes: v2–4 retention time (ignored below feature level 4, which cannot store it); v6 leader epoch; v7 static
-// members; v10 topic ids.
+// members; v9 member epochs (KIP-848); v10 topic ids.
 func handleOffsetCommit(s *Server, sc *host.Scope, c *call) (reply, error) {
 	req := c.req.(*kmsg.OffsetCommitRequest)
 	resp := req.ResponseKind().(*kmsg.OffsetCommitResponse)
 	byID := c.version >= 10
-	ev := group.Commit{MemberID: req.MemberID, InstanceID: deref(req.InstanceID), Generation: req.Generation}
+	ev := group.Commit{MemberID: req.MemberID, InstanceID: deref(req.InstanceID), Generation: req.Generation,
+		MemberEpochs: c.version >= 9}
 	// In a cluster a name may be another topic's by now, and what is kept for the one before is not found.
 	stale := !byID && s.Topics.CatchUp(sc) != nil
 	late, expires := !byID, s.offsetExpiry(req)

@@ -67,6 +67,9 @@ func (s *Server) fetchGroupOffsets(
 	out.Group = want.Group
 	offsets, err := s.Groups.Offsets(sc, want.Group, stale)
 	read, code := committed(offsets), codeOf(err)
+	if code == codeNone && (want.MemberID != nil || want.MemberEpoch >= 0) {
+		code = resultCode(s.Groups.ValidateFetch(want.Group, deref(want.MemberID), want.MemberEpoch))
+	}
 	out.ErrorCode = int16(code)
 	if code != codeNone {
 		return out

@@ -14,21 +14,19 @@ import (
 // Behavior: the groups that this broker coordinates, by id; clients ask every broker. While a partition of the offsets
 // topic is on its way here it is COORDINATOR_LOAD_IN_PROGRESS.
 //
-// Version notes: v4 state filter and state; v5 type filter and type (KIP-848): all are classic.
+// Version notes: v4 state filter and state; v5 type filter and type (KIP-848).
 func handleListGroups(s *Server, _ *host.Scope, c *call) (reply, error) {
 	req := c.req.(*kmsg.ListGroupsRequest)
 	resp := req.ResponseKind().(*kmsg.ListGroupsResponse)
-	if len(req.TypesFilter) > 0 && !containsFold(req.TypesFilter, "classic") {
-		return encode(c, resp), nil
-	}
 	listed, err := s.Groups.List()
 	resp.ErrorCode = int16(codeOf(err))
 	for _, l := range listed {
-		if len(req.StatesFilter) > 0 && !containsFold(req.StatesFilter, l.State.String()) {
+		if len(req.StatesFilter) > 0 && !containsFold(req.StatesFilter, l.State.String()) ||
+			len(req.TypesFilter) > 0 && !containsFold(req.TypesFilter, string(l.Type)) {
 			continue
 		}
 		r := kmsg.NewListGroupsResponseGroup()
-		r.Group, r.ProtocolType, r.GroupState, r.GroupType = l.ID, l.ProtocolType, l.State.String(), "classic"
+		r.Group, r.ProtocolType, r.GroupState, r.GroupType = l.ID, l.ProtocolType, l.State.String(), string(l.Type)
 		resp.Groups = append(resp.Groups, r)
 	}
 	slices.SortFunc(resp.Groups, func(x, y kmsg.ListGroupsResponseGroup) int { return strings.Compare(x.Group, y.Group) })

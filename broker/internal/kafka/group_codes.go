@@ -4,8 +4,13 @@ import "github.com/weirmq/weir/broker/group"
 
 // Error codes that only the group APIs return.
 const (
-	codeClusterAuthFailed      Code = 31
-	codeGroupSubscribedToTopic Code = 86
+	codeClusterAuthFailed        Code = 31
+	codeGroupSubscribedToTopic   Code = 86
+	codeFencedMemberEpoch        Code = 110
+	codeUnreleasedInstanceID     Code = 111
+	codeUnsupportedAssignor      Code = 112
+	codeStaleMemberEpoch         Code = 113
+	codeInvalidRegularExpression Code = 128
 )
 
 // groupCodes maps what a group answers to the code a client understands.
@@ -32,6 +37,12 @@ var groupCodes = map[group.Kind]Code{
 	group.NonEmpty:              codeNonEmptyGroup,
 	group.NotFound:              codeGroupIDNotFound,
 	group.Subscribed:            codeGroupSubscribedToTopic,
+	group.FencedEpoch:           codeFencedMemberEpoch,
+	group.StaleEpoch:            codeStaleMemberEpoch,
+	group.UnreleasedInstance:    codeUnreleasedInstanceID,
+	group.UnsupportedAssignor:   codeUnsupportedAssignor,
+	group.InvalidRegex:          codeInvalidRegularExpression,
+	group.UnsupportedVersion:    codeUnsupportedVersion,
 }
 
 // groupCode returns the code for k; an unknown kind is a bug and shows as one.

@@ -13,4 +13,6 @@ var groupAPIs = []api{
 	{key: 16, min: 0, max: 5, advertise: 0, finish: handleListGroups},
 	{key: 42, min: 0, max: 2, advertise: 0, finish: handleDeleteGroups},
 	{key: 47, min: 0, max: 0, advertise: 0, finish: handleOffsetDelete},
+	{key: 68, min: 0, max: 1, advertise: 0, finish: handleConsumerGroupHeartbeat},
+	{key: 69, min: 0, max: 1, advertise: 0, finish: handleConsumerGroupDescribe},
 }

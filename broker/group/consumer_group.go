@@ -1,0 +1,276 @@
+package group
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/weirmq/weir/broker/internal/assignor"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/invariant"
+)
+
+// consumerGroup is the live state of a KIP-848 group. It runs inside a machine, whose classic state is Empty meanwhile
+// and which keeps the offsets, the timer and the order of records. The live state is ahead of the log, so every
+// response waits for the group's latest record.
+type consumerGroup struct {
+	g *machine
+
+	epoch       int32
+	targetEpoch int32             // the epoch that the members' targets were computed for
+	members     []*consumerMember // by id
+	statics     map[string]*consumerMember
+	owners      map[assignor.Partition]*consumerMember // of partitions that are assigned or being revoked
+
+	catalog       *Catalog                    // that the targets were computed from
+	subscriptions map[string][]assignor.Topic // resolved in catalog, by subscriptionKey
+
+	// The changes of the current step, which flush turns into one record.
+	changed bool
+	updated []*consumerMember
+	removed []string
+	growth  int
+
+	latest *pendingUpdate // nil if every record is durable
+}
+
+// consumerMember is a live member of a consumer group.
+type consumerMember struct {
+	memberState
+	target   partitionSet
+	expires  host.Time // end of the session
+	deadline host.Time // for a revocation, or a classic member's next join or sync; 0 = none
+}
+
+// pendingUpdate holds the responses that wait for one record.
+type pendingUpdate struct{ responses []heldResponse }
+
+type heldResponse struct {
+	token           Token
+	result, aborted Result
+}
+
+// newConsumerGroup takes the members' assignments as the target until the first heartbeat.
+func newConsumerGroup(g *machine, u *consumerUpdate) *consumerGroup {
+	cg := &consumerGroup{
+		g: g, epoch: u.epoch, targetEpoch: u.epoch,
+		statics: map[string]*consumerMember{}, owners: map[assignor.Partition]*consumerMember{},
+	}
+	for _, state := range u.members {
+		cg.index(&consumerMember{memberState: state, target: state.assigned})
+	}
+	return cg
+}
+
+// startTimers gives every member a full session, and a full rebalance timeout for a revocation.
+func (cg *consumerGroup) startTimers() {
+	for _, m := range cg.members {
+		cg.heard(m)
+		if len(m.revoking) > 0 && !m.isClassic() {
+			cg.setDeadline(m)
+		}
+	}
+}
+
+func (cg *consumerGroup) position(id string) (int, bool) {
+	return slices.BinarySearchFunc(cg.members, id, func(m *consumerMember, id string) int { return cmp.Compare(m.id, id) })
+}
+
+func (cg *consumerGroup) member(id string) *consumerMember {
+	if i, ok := cg.position(id); ok {
+		return cg.members[i]
+	}
+	return nil
+}
+
+// find looks a member up and fences instance ids.
+func (cg *consumerGroup) find(id, instance string) (*consumerMember, Kind) {
+	m := cg.member(id)
+	if instance != "" {
+		m = cg.statics[instance]
+	}
+	switch {
+	case m == nil:
+		return nil, UnknownMember
+	case m.id != id:
+		return nil, FencedInstance
+	}
+	return m, OK
+}
+
+func (cg *consumerGroup) index(m *consumerMember) {
+	at, _ := cg.position(m.id)
+	cg.members = slices.Insert(cg.members, at, m)
+	if m.instance != "" {
+		cg.statics[m.instance] = m
+	}
+	for _, p := range slices.Concat(m.assigned, m.revoking) {
+		if owner := cg.owners[p]; owner != nil {
+			invariant.Fail(invariant.GroupState, "group %q: members %q and %q own partition %d of topic %x",
+				cg.g.id, owner.id, m.id, p.Index, p.Topic)
+		}
+		cg.owners[p] = m
+	}
+}
+
+func (cg *consumerGroup) unindex(m *consumerMember) {
+	at, _ := cg.position(m.id)
+	cg.members = slices.Delete(cg.members, at, at+1)
+	delete(cg.statics, m.instance)
+	for _, p := range slices.Concat(m.assigned, m.revoking) {
+		delete(cg.owners, p)
+	}
+}
+
+// admit says whether the state of m may become next. A nil m is a new member, which leaves room for those that exist.
+func (cg *consumerGroup) admit(m *consumerMember, next *memberState) Kind {
+	g := cg.g
+	more, limit := cg.growth+next.size(), g.room.offsetsLimit()
+	record := recordHead + recordTail + groupSize(g.id) + consumersSize + max(0, cg.growth) + next.size()
+	if m != nil {
+		more, limit, record = more-m.size(), g.cfg.MaxState, record+most32+len(m.id)
+	}
+	if record > g.cfg.MaxRecordBytes {
+		return RecordTooLarge
+	}
+	k := g.room.admit(more, limit)
+	if k == StateFull {
+		g.tellFull(limit)
+		return NotAvailable
+	}
+	return k
+}
+
+// put changes the state of m, or adds a member if m is nil.
+func (cg *consumerGroup) put(m *consumerMember, next memberState) *consumerMember {
+	if m == nil {
+		m = &consumerMember{}
+	} else {
+		cg.unindex(m)
+		cg.growth -= m.size()
+		if m.id != next.id {
+			cg.removed = append(cg.removed, m.id)
+		}
+	}
+	m.memberState = next
+	cg.index(m)
+	cg.growth += m.size()
+	if cg.changed = true; !slices.Contains(cg.updated, m) {
+		cg.updated = append(cg.updated, m)
+	}
+	return m
+}
+
+func (cg *consumerGroup) remove(m *consumerMember) {
+	cg.unindex(m)
+	cg.growth -= m.size()
+	cg.removed = append(cg.removed, m.id)
+	cg.bumpEpoch()
+}
+
+func (cg *consumerGroup) bumpEpoch() {
+	cg.epoch++
+	cg.changed = true
+}
+
+// flush asks for a record of the step's changes, and reports whether there were any.
+func (cg *consumerGroup) flush() bool {
+	if !cg.changed {
+		return false
+	}
+	g, pending := cg.g, &pendingUpdate{}
+	u := &consumerUpdate{since: g.now.Wall, epoch: cg.epoch, removed: cg.removed}
+	for _, m := range cg.updated {
+		u.members = append(u.members, m.memberState)
+	}
+	g.persist(encodeConsumers(g.id, u), max(0, cg.growth), func() {
+		if cg.latest == pending {
+			cg.latest = nil
+		}
+		g.room.queued -= len(pending.responses) * recordCost
+		for _, r := range pending.responses {
+			g.reply(r.token, r.result)
+		}
+	}, func() {
+		for _, r := range pending.responses {
+			g.reply(r.token, r.aborted)
+		}
+	})
+	cg.changed, cg.updated, cg.removed, cg.growth, cg.latest = false, nil, nil, 0, pending
+	return true
+}
+
+// respond ends a step. It sends result once everything up to here is durable, or aborted if the coordinator stops.
+func (cg *consumerGroup) respond(token Token, result, aborted Result) {
+	changed := cg.flush()
+	if cg.latest == nil {
+		cg.g.reply(token, result)
+	} else {
+		cg.latest.responses = append(cg.latest.responses, heldResponse{token, result, aborted})
+		cg.g.room.queued += recordCost
+	}
+	if changed {
+		cg.downgradeIfClassic()
+	}
+}
+
+// heard restarts the session of m.
+func (cg *consumerGroup) heard(m *consumerMember) {
+	m.expires = cg.g.after(cmp.Or(m.session, cg.g.cfg.ConsumerSession))
+	cg.g.arm(m.expires)
+}
+
+func (cg *consumerGroup) setDeadline(m *consumerMember) {
+	m.deadline = cg.g.after(max(m.rebalance, rebalanceMin))
+	cg.g.arm(m.deadline)
+}
+
+// tick removes the members whose session or deadline has passed.
+func (cg *consumerGroup) tick() {
+	var next host.Time
+	for _, m := range slices.Clone(cg.members) {
+		end := min(m.expires, cmp.Or(m.deadline, m.expires))
+		if cg.g.due(end) {
+			cg.remove(m)
+		} else {
+			next = min(end, cmp.Or(next, end))
+		}
+	}
+	cg.g.arm(next)
+	if cg.flush() {
+		cg.downgradeIfClassic()
+	}
+}
+
+// checkEpoch validates the sender of an OffsetCommit or OffsetFetch request.
+func (cg *consumerGroup) checkEpoch(id string, epoch int32) Kind {
+	switch m := cg.member(id); {
+	case m == nil:
+		return UnknownMember
+	case m.epoch == epoch:
+		return OK
+	case m.isClassic():
+		return IllegalGeneration
+	}
+	return StaleEpoch
+}
+
+func (cg *consumerGroup) validateCommit(e Commit) Kind {
+	if e.Generation < 0 && len(cg.members) == 0 {
+		return OK
+	}
+	if m := cg.member(e.MemberID); m != nil && !m.isClassic() && !e.MemberEpochs {
+		return UnsupportedVersion
+	}
+	return cg.checkEpoch(e.MemberID, e.Generation)
+}
+
+// ValidateFetch checks the member that an OffsetFetch request names, if it names one and id is a consumer group.
+func (c *Coordinator) ValidateFetch(id, memberID string, epoch int32) Kind {
+	if memberID == "" && epoch < 0 {
+		return OK
+	}
+	if g, ok := c.look(id); ok && g.consumer != nil {
+		return g.consumer.checkEpoch(memberID, epoch)
+	}
+	return OK
+}
