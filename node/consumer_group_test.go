@@ -338,7 +338,8 @@ func runFlock(t *testing.T, seed uint64) {
 	settle("the downgraded group is balanced")
 	require.Greater(t, len(coordinators), 1)
 	require.Greater(t, f.handovers, 2*flockPartitions)
-	require.Len(t, f.committed, flockPartitions)
+	c.until(time.Minute, "every partition has a commit", func() bool { return len(f.committed) == flockPartitions })
+	require.Empty(t, f.violations)
 }
 
 func joinRequest() *kmsg.ConsumerGroupHeartbeatRequest {

@@ -2,8 +2,10 @@ package group
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"regexp"
+	"regexp/syntax"
 	"slices"
 
 	"github.com/weirmq/weir/broker/internal/assignor"
@@ -27,12 +29,27 @@ func compileRegex(expr string) (func(name string) bool, error) {
 	if len(expr) > regexMax {
 		return none, fmt.Errorf("it has %d bytes, and the limit is %d", len(expr), regexMax)
 	}
+	if parsed, err := syntax.Parse(expr, syntax.Perl); err == nil && expandedSize(parsed) > 2*regexMax {
+		return none, errors.New("its counted repetitions are too large; use * or + instead")
+	}
 	re, err := regexp.Compile(expr)
 	if err != nil {
 		return none, err
 	}
 	re.Longest()
 	return func(name string) bool { return len(re.FindString(name)) == len(name) }, nil
+}
+
+// expandedSize estimates the number of instructions that re compiles to.
+func expandedSize(re *syntax.Regexp) int {
+	n := 1
+	if re.Op == syntax.OpLiteral {
+		n = len(re.Rune)
+	}
+	for _, sub := range re.Sub {
+		n += expandedSize(sub)
+	}
+	return n * max(1, re.Min, re.Max)
 }
 
 // subscriptionKey appends bytes that are equal for members with the same subscription.

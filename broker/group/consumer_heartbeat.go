@@ -72,7 +72,7 @@ func (cg *consumerGroup) heartbeat(e ConsumerHeartbeat) ConsumerHeartbeatResult 
 	next := e.applyTo(before)
 	if next.regex != before.regex {
 		if _, err := compileRegex(next.regex); err != nil {
-			return heartbeatError(InvalidRegex, "the subscription is not a valid RE2 regular expression: %.500v", err)
+			return heartbeatError(InvalidRegex, "invalid RE2 subscription pattern: %.500v", err)
 		}
 	}
 	if m, k = cg.update(m, next); k != OK {

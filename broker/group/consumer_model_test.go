@@ -34,7 +34,8 @@ type modelClient struct {
 	assignor     string
 	epoch        int32
 	owned        partitionSet
-	told         partitionSet // the last assignment; a consumer client applies it at its next step
+	told         partitionSet // the last assignment; a consumer client releases the rest later
+	lag          int          // heartbeats until then
 	lease        host.Time    // until when it may use what it owns
 	waiting      Token
 	sent         host.Time
@@ -138,11 +139,11 @@ func (w *groupModel) send(c *modelClient) {
 	switch {
 	case c.kind == consumerClient:
 		e := ConsumerHeartbeat{Token: c.waiting, MemberID: c.id, InstanceID: c.instance, Epoch: c.epoch, RebalanceTimeout: -1}
-		if full := c.full || c.epoch == 0; full || !slices.Equal(c.owned, c.told) {
+		if c.lag--; c.lag < 0 && !slices.Equal(c.owned, c.told) {
 			c.owned, e.Owned = c.told, c.told.byTopic()
-			if full {
-				e.RebalanceTimeout, e.Topics, e.Assignor = modelRebalance, c.topics, c.assignor
-			}
+		}
+		if c.full || c.epoch == 0 {
+			e.RebalanceTimeout, e.Topics, e.Assignor, e.Owned = modelRebalance, c.topics, c.assignor, c.owned.byTopic()
 		}
 		c.full = false
 		w.step(e)
@@ -202,7 +203,7 @@ func (w *groupModel) receive(c *modelClient, result Result) {
 		if kind = r.Kind; kind == OK {
 			require.GreaterOrEqual(w.t, r.Epoch, max(1, c.epoch))
 			if c.epoch = r.Epoch; r.Assignment != nil {
-				c.told = newPartitionSet(r.Assignment)
+				c.told, c.lag = newPartitionSet(r.Assignment), w.serial%3
 				c.owned = slices.Concat(c.owned, c.told).normalized()
 			}
 		}

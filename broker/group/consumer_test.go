@@ -126,7 +126,8 @@ func TestHeartbeatRefusals(t *testing.T) {
 		"assignor":           {ConsumerHeartbeat{MemberID: "b", Assignor: "sticky"}, UnsupportedAssignor},
 		"regex":              {ConsumerHeartbeat{MemberID: "b", Regex: new("a)(b")}, InvalidRegex},
 		"long regex":         {ConsumerHeartbeat{MemberID: "b", Regex: new(strings.Repeat("a", regexMax+1))}, InvalidRegex},
-		"huge subscription":  {ConsumerHeartbeat{MemberID: "b", Topics: []string{strings.Repeat("a", 4<<20)}}, RecordTooLarge},
+		"costly regex":       {ConsumerHeartbeat{MemberID: "b", Regex: new(strings.Repeat("a{999}", 99))}, InvalidRegex},
+		"oversized":          {ConsumerHeartbeat{MemberID: "b", Topics: []string{strings.Repeat("a", 4<<20)}}, RecordTooLarge},
 	} {
 		require.Equal(t, tc.want, r.refusal(tc.e), name)
 	}
