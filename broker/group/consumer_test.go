@@ -127,7 +127,7 @@ func TestHeartbeatRefusals(t *testing.T) {
 		"regex":              {ConsumerHeartbeat{MemberID: "b", Regex: new("a)(b")}, InvalidRegex},
 		"long regex":         {ConsumerHeartbeat{MemberID: "b", Regex: new(strings.Repeat("a", regexMax+1))}, InvalidRegex},
 		"costly regex":       {ConsumerHeartbeat{MemberID: "b", Regex: new(strings.Repeat("a{999}", 99))}, InvalidRegex},
-		"oversized":          {ConsumerHeartbeat{MemberID: "b", Topics: []string{strings.Repeat("a", 4<<20)}}, RecordTooLarge},
+		"oversized":          {ConsumerHeartbeat{MemberID: "b", Rack: strings.Repeat("a", 4<<20)}, RecordTooLarge},
 	} {
 		require.Equal(t, tc.want, r.refusal(tc.e), name)
 	}
