@@ -18,6 +18,8 @@ const (
 	groupNamedForgotten = 4
 	groupOffsets        = 5
 	groupForgotten      = 6
+	groupExpiring       = 7
+	groupConsumer       = 8
 )
 
 // decodeGroupEntry reads the records of an entry of the group log and returns how many there are.
@@ -50,8 +52,12 @@ func decodeGroupRecord(p []byte) (int, error) {
 	switch p[2] {
 	case groupOffsets, groupNamedOffsets:
 		r.offsets(p[2] == groupOffsets)
+	case groupExpiring:
+		r.expiringOffsets()
 	case groupMembership:
 		r.membership()
+	case groupConsumer:
+		r.consumerGroup()
 	case groupGone:
 	case groupForgotten, groupNamedForgotten:
 		for k := r.count(); k > 0 && !r.bad; k-- {
@@ -72,8 +78,8 @@ func decodeGroupState(p []byte) (int, error) {
 		return 0, fmt.Errorf("it does not begin with %s", groupSnapshot)
 	}
 	body := p[:len(p)-4]
-	if p[4] != 1 && p[4] != 2 || !blank(p[5:8]) {
-		return 0, fmt.Errorf("it has version %d, this build supports 1 and 2", p[4])
+	if p[4] < 1 || p[4] > 3 || !blank(p[5:8]) {
+		return 0, fmt.Errorf("it has version %d, this build supports 1 to 3", p[4])
 	}
 	if crc(body) != binary.BigEndian.Uint32(p[len(body):]) {
 		return 0, fmt.Errorf("its checksum is wrong")
@@ -89,10 +95,16 @@ func decodeGroupState(p []byte) (int, error) {
 		case 0:
 		case 1:
 			r.membership()
+		case 2:
+			r.bad = r.bad || p[4] < 3
+			r.consumerGroup()
 		default:
 			r.bad = true
 		}
-		r.offsets(p[4] == 2)
+		r.offsets(p[4] >= 2)
+		if p[4] >= 3 {
+			r.expiringOffsets()
+		}
 	}
 	if r.bad || len(r.p) > 0 {
 		return 0, fmt.Errorf("its %d bytes cannot be read", len(p))
@@ -147,23 +159,38 @@ func (r *varints) str() string {
 func (r *varints) part(ids bool) {
 	r.str()
 	if ids {
-		if len(r.p) < 16 {
-			r.bad, r.p = true, nil
-			return
-		}
-		r.p = r.p[16:]
+		r.topicID()
 	}
 	r.v()
 }
 
+func (r *varints) topicID() {
+	if len(r.p) < 16 {
+		r.bad, r.p = true, nil
+		return
+	}
+	r.p = r.p[16:]
+}
+
 func (r *varints) offsets(ids bool) {
 	for n := r.count(); n > 0 && !r.bad; n-- {
-		r.part(ids)
-		r.v()   // offset
-		r.v()   // leader epoch
-		r.v()   // committed at
-		r.str() // metadata
+		r.offset(ids)
 	}
+}
+
+func (r *varints) expiringOffsets() {
+	for n := r.count(); n > 0 && !r.bad; n-- {
+		r.offset(true)
+		r.v() // expires at
+	}
+}
+
+func (r *varints) offset(ids bool) {
+	r.part(ids)
+	r.v()   // offset
+	r.v()   // leader epoch
+	r.v()   // committed at
+	r.str() // metadata
 }
 
 func (r *varints) membership() {
@@ -181,4 +208,37 @@ func (r *varints) membership() {
 		r.str()
 		r.str()
 	}
+}
+
+// list reads a count, and then that many elements.
+func (r *varints) list(element func()) {
+	for n := r.count(); n > 0 && !r.bad; n-- {
+		element()
+	}
+}
+
+func (r *varints) consumerGroup() {
+	r.v()                      // updated at
+	r.v()                      // epoch
+	r.list(func() { r.str() }) // removed members
+	r.list(func() {
+		for range 7 {
+			r.str() // member, instance, client, host, rack, assignor, regular expression
+		}
+		r.list(func() { r.str() }) // topics
+		for range 3 {
+			r.v() // rebalance timeout, epoch, previous epoch
+		}
+		for range 2 { // assigned and revoking partitions
+			r.list(func() {
+				r.topicID()
+				r.list(func() { r.v() })
+			})
+		}
+		r.v() // session timeout
+		r.list(func() {
+			r.str() // protocol
+			r.str() // subscription
+		})
+	})
 }

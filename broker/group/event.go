@@ -16,7 +16,7 @@ type Now struct {
 }
 
 // Event is something that happens to a group: Join, Sync, Heartbeat, Leave, Commit, DropOffsets, Delete,
-// Persisted or Tick.
+// DeleteOffsets, ConsumerHeartbeat, Persisted or Tick.
 type Event interface{ event() }
 
 // Protocol is one way of assigning that a member supports, and its subscription under it.
@@ -84,6 +84,7 @@ type Offset struct {
 	LeaderEpoch int32 // of the last record consumed; -1 unknown
 	Metadata    string
 	Committed   int64 // Unix milliseconds; set by the group
+	Expires     int64 // Unix milliseconds; 0 = after Config.Retention
 }
 
 // Commit is an OffsetCommit request. A client outside group management has generation -1 and no ids.
@@ -93,6 +94,8 @@ type Commit struct {
 	InstanceID string
 	Generation int32
 	Offsets    []Offset
+	// MemberEpochs (v9+) means that Generation may be the epoch of a consumer group's member.
+	MemberEpochs bool
 }
 
 // DropOffsets forgets committed offsets: of one topic that was deleted, or those named.
@@ -112,6 +115,12 @@ type Part struct {
 // Part is what o was committed for.
 func (o *Offset) Part() Part { return Part{o.Topic, o.TopicID, o.Partition} }
 
+// DeleteOffsets is an OffsetDelete request. Unlike DropOffsets it spares the topics that members subscribe to.
+type DeleteOffsets struct {
+	Token Token
+	Parts []Part
+}
+
 // Delete is a DeleteGroups request for this group.
 type Delete struct{ Token Token }
 
@@ -121,15 +130,16 @@ type Persisted struct{ ID uint64 }
 // Tick says that time has passed.
 type Tick struct{}
 
-func (Join) event()        {}
-func (Sync) event()        {}
-func (Heartbeat) event()   {}
-func (Leave) event()       {}
-func (Commit) event()      {}
-func (DropOffsets) event() {}
-func (Delete) event()      {}
-func (Persisted) event()   {}
-func (Tick) event()        {}
+func (Join) event()          {}
+func (Sync) event()          {}
+func (Heartbeat) event()     {}
+func (Leave) event()         {}
+func (Commit) event()        {}
+func (DropOffsets) event()   {}
+func (DeleteOffsets) event() {}
+func (Delete) event()        {}
+func (Persisted) event()     {}
+func (Tick) event()          {}
 
 // Effect is what the caller must do: Reply, Persist, SetTimer or Full.
 type Effect interface{ effect() }
@@ -206,12 +216,19 @@ type LeaveResult struct {
 // CommitResult answers Commit and DropOffsets; Kinds goes with the request's offsets.
 type CommitResult struct{ Kinds []Kind }
 
+// DeleteOffsetsResult answers DeleteOffsets. If Kind is OK, Kinds has an entry for each partition.
+type DeleteOffsetsResult struct {
+	Kind  Kind
+	Kinds []Kind
+}
+
 // DeleteResult answers Delete.
 type DeleteResult struct{ Kind Kind }
 
-func (JoinResult) result()      {}
-func (SyncResult) result()      {}
-func (HeartbeatResult) result() {}
-func (LeaveResult) result()     {}
-func (CommitResult) result()    {}
-func (DeleteResult) result()    {}
+func (JoinResult) result()          {}
+func (SyncResult) result()          {}
+func (HeartbeatResult) result()     {}
+func (LeaveResult) result()         {}
+func (CommitResult) result()        {}
+func (DeleteOffsetsResult) result() {}
+func (DeleteResult) result()        {}

@@ -11,8 +11,11 @@ import (
 
 // machine is the live state of one group.
 type machine struct {
-	id  string
-	cfg *Config
+	id    string
+	cfg   *Config
+	coord *Coordinator
+
+	consumer *consumerGroup // nil for a classic group
 
 	state        State
 	since        int64 // Unix milliseconds of the last change to Empty or Stable
@@ -59,12 +62,16 @@ type pending struct {
 func newMachine(id string, c *Coordinator) *machine {
 	return &machine{
 		id: id, cfg: &c.cfg, byID: map[string]*member{}, statics: map[string]string{}, ids: &c.lastID, room: &c.room,
+		coord: c,
 	}
 }
 
 // step lets ev happen and appends what must be done to out. Persisted and creation are the Coordinator's.
 func (g *machine) step(now Now, ev Event, out []Effect) []Effect {
 	g.now, g.out = now, out
+	if stepConsumer(g, ev) {
+		ev = nil
+	}
 	switch e := ev.(type) {
 	case Join:
 		g.onJoin(e)
@@ -78,6 +85,8 @@ func (g *machine) step(now Now, ev Event, out []Effect) []Effect {
 		g.onCommit(e)
 	case DropOffsets:
 		g.onDropOffsets(e)
+	case DeleteOffsets:
+		deleteOffsets(g, e)
 	case Delete:
 		g.onDelete(e)
 	case Persisted:
@@ -222,5 +231,8 @@ func (g *machine) endSync(m *member, r SyncResult) {
 
 // idle reports whether nothing of the group would be missed if only its stored state were kept.
 func (g *machine) idle() bool {
+	if g.consumer != nil && len(g.consumer.members) > 0 {
+		return false
+	}
 	return (g.state == Empty || g.state == Dead) && len(g.promised) == 0 && len(g.pending) == 0
 }

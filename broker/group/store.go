@@ -17,8 +17,10 @@ type Store struct {
 
 // stored is what is durable of one group.
 type stored struct {
-	membership *Membership // nil if it never had members
+	membership *Membership      // nil if it never had members
+	consumers  *storedConsumers // of a consumer group, which has no membership
 	offsets    map[Part]Offset
+	expiring   int // how many offsets have their own expiry time
 }
 
 // NewStore is the state before the first record.
@@ -46,14 +48,19 @@ func (s *Store) apply(kind byte, f *fields) error {
 		offsets []Offset
 		parts   []Part
 		m       *Membership
+		update  *consumerUpdate
 	)
 	switch kind {
 	case kindOffsets, kindNamedOffsets:
 		for n := f.count(); n > 0 && !f.bad; n-- {
 			offsets = append(offsets, f.offset(kind == kindNamedOffsets))
 		}
+	case kindExpiring:
+		offsets = f.expiringOffsets()
 	case kindMembership:
 		m = f.membership()
+	case kindConsumer:
+		update = f.consumers()
 	case kindDeleted:
 	case kindDropped, kindNamedDropped:
 		for n := f.count(); n > 0 && !f.bad; n-- {
@@ -66,13 +73,15 @@ func (s *Store) apply(kind byte, f *fields) error {
 		return fmt.Errorf("apply group record of kind %d for %q: malformed fields: %w", kind, id, ErrDamaged)
 	}
 	switch kind {
-	case kindOffsets, kindNamedOffsets:
+	case kindOffsets, kindNamedOffsets, kindExpiring:
 		g := s.create(id)
 		for _, o := range offsets {
 			s.commit(g, o)
 		}
 	case kindMembership:
 		s.become(s.create(id), m)
+	case kindConsumer:
+		s.updateConsumers(s.create(id), update)
 	case kindDeleted:
 		s.delete(id)
 	case kindDropped, kindNamedDropped:
@@ -95,17 +104,24 @@ func (s *Store) commit(g *stored, o Offset) {
 	s.forget(g, o.Part())
 	g.offsets[o.Part()] = o
 	s.size += o.size()
+	if hasExpiry(o) {
+		g.expiring++
+	}
 }
 
 func (s *Store) forget(g *stored, p Part) {
 	if old, ok := g.offsets[p]; ok {
 		s.size -= old.size()
 		delete(g.offsets, p)
+		if hasExpiry(old) {
+			g.expiring--
+		}
 	}
 }
 
 // become replaces the membership of g; nil is none.
 func (s *Store) become(g *stored, m *Membership) {
+	s.clearConsumers(g)
 	if g.membership != nil {
 		s.size -= g.membership.size()
 	}
@@ -136,7 +152,7 @@ func (s *Store) drop(id string, parts []Part) {
 	for _, p := range parts {
 		s.forget(g, p)
 	}
-	if len(g.offsets) == 0 && g.membership == nil {
+	if len(g.offsets) == 0 && g.membership == nil && g.consumers == nil {
 		s.delete(id)
 	}
 }
@@ -196,9 +212,17 @@ func (g *stored) sorted() []Offset {
 
 const (
 	storeMagic   = "wGST"
-	storeVersion = 2
-	storeNamed   = 1 // the version before: topics without their ids
+	storeVersion = 3
+	storeClassic = 2 // written whenever it can hold the state, because feature levels below 4 read nothing newer
+	storeNamed   = 1 // topics without their ids
 	storeHead    = 8 // magic, version, zero
+)
+
+// The types of groups in a snapshot.
+const (
+	typeNone     = 0 // it has only offsets
+	typeClassic  = 1
+	typeConsumer = 2
 )
 
 // Size is how long a snapshot is at most. It is kept with every record, so that asking costs nothing.
@@ -206,32 +230,44 @@ func (s *Store) Size() int { return storeHead + most32 + s.size + recordTail }
 
 // Snapshot encodes the store. Equal stores give equal bytes.
 func (s *Store) Snapshot() []byte {
-	p := append([]byte(storeMagic), storeVersion, 0, 0, 0)
 	ids := s.Groups()
+	version := byte(storeClassic)
+	if slices.ContainsFunc(ids, func(id string) bool { return s.groups[id].needsNewestVersion() }) {
+		version = storeVersion
+	}
+	p := append([]byte(storeMagic), version, 0, 0, 0)
 	p = binary.AppendUvarint(p, uint64(len(ids)))
 	for _, id := range ids {
 		g := s.groups[id]
 		p = appendString(p, id)
-		if g.membership == nil {
-			p = append(p, 0)
-		} else {
-			p = appendMembership(append(p, 1), g.membership)
+		switch {
+		case g.membership != nil:
+			p = appendMembership(append(p, typeClassic), g.membership)
+		case g.consumers != nil:
+			p = appendConsumers(append(p, typeConsumer), g.consumers.whole())
+		default:
+			p = append(p, typeNone)
 		}
 		offsets := g.sorted()
-		p = binary.AppendUvarint(p, uint64(len(offsets)))
-		for _, o := range offsets {
-			p = appendOffset(p, o)
+		if version == storeClassic {
+			p = appendOffsets(p, offsets, false)
+			continue
 		}
+		expiring := slices.DeleteFunc(slices.Clone(offsets), func(o Offset) bool { return !hasExpiry(o) })
+		p = appendOffsets(p, slices.DeleteFunc(offsets, hasExpiry), false)
+		p = appendOffsets(p, expiring, true)
 	}
 	return binary.BigEndian.AppendUint32(p, crc32.Checksum(p, castagnoli))
 }
+
+func (g *stored) needsNewestVersion() bool { return g.expiring > 0 || g.consumers != nil }
 
 // Restore decodes a snapshot.
 func Restore(p []byte) (*Store, error) {
 	if len(p) < storeHead+recordTail || string(p[:4]) != storeMagic {
 		return nil, fmt.Errorf("restore groups from %d bytes: no header: %w", len(p), ErrDamaged)
 	}
-	if p[4] != storeVersion && p[4] != storeNamed {
+	if p[4] < storeNamed || p[4] > storeVersion {
 		return nil, fmt.Errorf("restore groups of version %d, want %d or less: %w", p[4], storeVersion, ErrVersion)
 	}
 	body := p[:len(p)-recordTail]
@@ -242,11 +278,21 @@ func Restore(p []byte) (*Store, error) {
 	for n := f.count(); n > 0 && !f.bad; n-- {
 		id := f.string()
 		g := s.create(id)
-		if f.uvarint() == 1 {
+		switch groupType := f.uvarint(); {
+		case groupType == typeClassic:
 			s.become(g, f.membership())
+		case groupType == typeConsumer && p[4] == storeVersion:
+			s.updateConsumers(g, f.consumers())
+		case groupType != typeNone:
+			f.bad = true
 		}
 		for k := f.count(); k > 0 && !f.bad; k-- {
 			s.commit(g, f.offset(p[4] == storeNamed))
+		}
+		if p[4] == storeVersion {
+			for _, o := range f.expiringOffsets() {
+				s.commit(g, o)
+			}
 		}
 	}
 	if f.bad || len(f.p) > 0 {

@@ -127,7 +127,7 @@ func TestStoreHoldsWhatTheRecordsTell(t *testing.T) {
 	require.Equal(t, []string{"simple", "team"}, s.Groups())
 	o, ok := s.Offset("team", Part{"t", idT, 1})
 	require.True(t, ok)
-	require.Equal(t, Offset{"t", idT, 1, 1 << 40, 7, "héllo", 1_700_000_000_000}, o)
+	require.Equal(t, Offset{"t", idT, 1, 1 << 40, 7, "héllo", 1_700_000_000_000, 0}, o)
 	_, ok = s.Offset("team", Part{"u", idU, 0})
 	require.False(t, ok)
 	require.Len(t, s.Offsets("team"), 2)
@@ -157,7 +157,7 @@ func TestApplyIsAllOfARecordOrNothing(t *testing.T) {
 			require.Empty(t, s.Groups())
 		}
 	}
-	require.ErrorIs(t, NewStore().Apply(seal(9, appendString(nil, "g"))), ErrVersion, "a kind of the future")
+	require.ErrorIs(t, NewStore().Apply(seal(99, appendString(nil, "g"))), ErrVersion, "a kind of the future")
 }
 
 func TestAShadowFollowsTheLog(t *testing.T) {
@@ -207,7 +207,7 @@ func TestARecordDurableOutOfOrderPanics(t *testing.T) {
 
 // FuzzApply: any bytes are refused or leave a store whose snapshot reads back.
 func FuzzApply(f *testing.F) {
-	for _, r := range sampleRecords() {
+	for _, r := range append(sampleRecords(), newestRecords()...) {
 		f.Add(r)
 	}
 	f.Fuzz(func(t *testing.T, p []byte) {
@@ -227,6 +227,7 @@ func FuzzApply(f *testing.F) {
 func FuzzRestore(f *testing.F) {
 	f.Add(NewStore().Snapshot())
 	f.Add(sampleStore(f).Snapshot())
+	f.Add(newestStore(f).Snapshot())
 	f.Fuzz(func(t *testing.T, p []byte) {
 		p = append([]byte(nil), p...)
 		if n := len(p) - recordTail; n >= storeHead {
