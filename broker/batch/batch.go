@@ -138,6 +138,13 @@ func (b Batch) SetLogAppendTime(ms int64) {
 	b.setMaxTimestamp(ms)
 }
 
+// CorrectMaxTimestamp stores ms as the largest record timestamp, and recomputes the CRC if that changes it.
+func (b Batch) CorrectMaxTimestamp(ms int64) {
+	if b.MaxTimestamp() != ms {
+		b.setMaxTimestamp(ms)
+	}
+}
+
 func (b Batch) setMaxTimestamp(ms int64) {
 	binary.BigEndian.PutUint64(b[maxTimestampAt:], uint64(ms))
 	binary.BigEndian.PutUint32(b[crcAt:], b.ComputeCRC())

@@ -104,6 +104,9 @@ func (u *unpacker) unpackZstd(dst, src []byte) ([]byte, error) {
 		}
 		u.zs = zs
 	}
+	if head, _ := clampZstdWindow(src, u.limit); head != nil {
+		src = append(head, src[len(head):]...)
+	}
 	out, err := u.zs.DecodeAll(src, dst[:0])
 	switch {
 	case errors.Is(err, zstd.ErrDecoderSizeExceeded), errors.Is(err, zstd.ErrWindowSizeExceeded):

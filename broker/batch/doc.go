@@ -15,8 +15,8 @@
 //
 // # Payload
 //
-// Records are compressed by the client and handed on untouched. Only ListOffsets by time, weir consume
-// and tests look inside, with a [Decoder]: it refuses payloads that unpack to more than its limit.
+// Records are compressed by the client and handed on untouched. A [Scanner] validates them in bounded
+// memory. A [Decoder] returns their content, and refuses payloads that unpack to more than its limit.
 // [Builder] writes batches.
 //
 // # Invariants

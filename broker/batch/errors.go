@@ -28,4 +28,6 @@ var (
 	ErrPayload = errors.New("records are malformed")
 	// ErrUnpacked: the records unpack to more bytes than the limit given.
 	ErrUnpacked = errors.New("decompressed records are too large")
+	// ErrWindow: a zstd window or a snappy block is larger than the Scanner's window.
+	ErrWindow = errors.New("compression window or block is too large")
 )

@@ -17,8 +17,8 @@ import (
 // Produce (key 0), v3–13; advertised from v0, because librdkafka otherwise stops compressing
 // (KAFKA-18659). v0–2 are refused by closing the connection.
 //
-// Behavior: one record batch v2 a partition, verified whole (CRC included) and appended as it is: only
-// base offset and leader epoch, which lie outside the CRC, are written. The append happens in the reader
+// Behavior: one record batch v2 a partition, validated record by record and appended as it is: only
+// base offset, leader epoch and a wrong maximum timestamp are written. The append happens in the reader
 // task, so requests of one connection are pipelined; the answer waits for the ack condition (PROTOCOL
 // rule 6). Every acks value waits for the same; acks=0 gets no answer. A request that waited for room
 // until its own timeout is answered REQUEST_TIMED_OUT and never appended afterwards; what a new idempotent
@@ -32,6 +32,8 @@ const (
 	produceTimeoutMin = time.Millisecond
 	produceTimeoutMax = 5 * time.Minute
 	zstdFrom          = 7
+	// recordErrorsMax bounds the records that a response names, beyond the first of each rejected batch.
+	recordErrorsMax = 10_000
 )
 
 // produceCall is one Produce request between begin and finish.
@@ -40,6 +42,8 @@ type produceCall struct {
 	topics []producedTopic
 	done   host.Future[struct{}]
 	until  host.Time
+
+	recordErrors int // of all items so far; reader task only
 
 	oneTopic [1]producedTopic // topics of most requests
 	oneItem  [1]produceItem
@@ -67,6 +71,7 @@ type produceItem struct {
 	settled    bool
 	code       Code
 	text       string
+	invalid    []replica.RecordError
 	hint       hint // who leads instead, once the answer is made
 	base       int64
 	appendTime int64 // ms, -1 unless the broker stamped the records
@@ -84,7 +89,7 @@ func beginProduce(s *Server, sc *host.Scope, c *call) error {
 	for i := range req.Topics {
 		p.pending += len(req.Topics[i].Partitions)
 	}
-	opening := p.shape(s, req, c.version)
+	opening := p.shape(s, sc, req, c.version)
 	s.sup.InjectDelay(sc, "broker.produce.delay")
 	for i := range p.topics {
 		for j := range p.topics[i].items {
@@ -111,7 +116,7 @@ func (p *produceCall) lessLocked() {
 
 // shape lays out the answer and settles what can be judged without the partitions. It reports whether some are about to
 // open; those are late.
-func (p *produceCall) shape(s *Server, req *kmsg.ProduceRequest, version int16) (opening bool) {
+func (p *produceCall) shape(s *Server, sc *host.Scope, req *kmsg.ProduceRequest, version int16) (opening bool) {
 	byID := version >= produceTopicID
 	rules := batch.Rules{Zstd: version >= zstdFrom}
 	single := len(req.Topics) == 1 && len(req.Topics[0].Partitions) == 1
@@ -149,7 +154,7 @@ func (p *produceCall) shape(s *Server, req *kmsg.ProduceRequest, version int16) 
 			if unserved(code) {
 				s.noteUnserved(topic, rt, j, rules)
 			}
-			it.prepare(to, code, rt.Partitions[j].Records, rules)
+			it.prepare(sc, to, code, rt.Partitions[j].Records, rules)
 		}
 	}
 	return opening
@@ -176,7 +181,7 @@ func (p *produceCall) appendLate(s *Server, sc *host.Scope, c *call) {
 			if unserved(code) {
 				s.noteUnserved(topic, rt, j, rules)
 			}
-			it.prepare(to, code, rt.Partitions[j].Records, rules)
+			it.prepare(sc, to, code, rt.Partitions[j].Records, rules)
 			if it.prepared {
 				it.append.Submit(sc, p.until)
 			}
@@ -264,13 +269,17 @@ func (p *produceCall) timeOut() {
 }
 
 // prepare checks the batch for its partition, or settles the item if code says that there is none.
-func (it *produceItem) prepare(to *replica.Partition, code Code, records []byte, rules batch.Rules) {
+func (it *produceItem) prepare(sc *host.Scope, to *replica.Partition, code Code, records []byte, rules batch.Rules) {
 	if code != codeNone {
 		it.settle(code)
 		return
 	}
 	it.append.Done, it.append.NoWait = it, it.call.acks == 0
-	it.prepared = it.append.Prepare(to, records, rules)
+	it.append.MaxRecordErrors = recordErrorsMax - it.call.recordErrors
+	it.prepared = it.append.Prepare(sc, it.call.until, to, records, rules)
+	if !it.prepared {
+		it.call.recordErrors += len(it.invalid)
+	}
 }
 
 // Complete implements replica.Completion. The last outcome completes the request.
@@ -283,6 +292,9 @@ func (it *produceItem) Complete(at replica.Appended, err error) {
 	}
 	if !it.settled {
 		it.code, it.text = describeError(err)
+		if invalid, ok := errors.AsType[*replica.RecordErrors](err); ok {
+			it.invalid = invalid.Records
+		}
 		it.settled, it.base, it.appendTime, it.logStart = true, at.Base, at.AppendTime, at.LogStart
 		c.lessLocked()
 	}

@@ -37,11 +37,12 @@ var errorCodes = []struct {
 	{partition.ErrUnknownLeaderEpoch, codeUnknownLeaderEpoch},
 	{partition.ErrOffsetOutOfRange, codeOffsetOutOfRange},
 	{partition.ErrClosed, codeNotLeaderOrFollower},
-	{batch.ErrMagic, codeUnsupportedForMessageFmt},
+	{batch.ErrMagic, codeCorruptMessage},
 	{batch.ErrTooLarge, codeMessageTooLarge},
 	{batch.ErrCRC, codeCorruptMessage},
 	{batch.ErrTruncated, codeCorruptMessage},
 	{topicconfig.ErrTimestamp, codeInvalidTimestamp},
+	{batch.ErrTimestampType, codeInvalidTimestamp},
 	{batch.ErrCodec, codeUnsupportedCompressionType},
 	{replica.ErrInvalidRecords, codeInvalidRecord},
 

@@ -84,6 +84,7 @@ func NewServer(sup *supervisor.Supervisor, cfg Config, backend Backend, counters
 
 // Listen binds the listener. Clients that connect wait until Accept runs.
 func (s *Server) Listen() (err error) {
+	s.Partitions.SetDecompressionMemory(s.cfg.RequestMemory / 2)
 	if s.listener, err = s.h.Network().Listen(s.cfg.Listen); err != nil {
 		return fmt.Errorf("listen for Kafka clients on %s: %w; is another server running? (--listen)", s.cfg.Listen, err)
 	}

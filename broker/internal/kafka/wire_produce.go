@@ -52,7 +52,12 @@ func encodeProduced(w *wire, version int16, it *produceItem) {
 		w.i64(it.logStart)
 	}
 	if version >= produceRecordError {
-		w.arrayLen(0)
+		w.arrayLen(len(it.invalid))
+		for _, record := range it.invalid {
+			w.i32(record.Index)
+			w.nullableStr(record.Message)
+			w.tags()
+		}
 		w.nullableStr(it.text)
 	}
 	w.endTagged(0, it.hint)

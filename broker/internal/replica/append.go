@@ -2,6 +2,7 @@ package replica
 
 import (
 	"errors"
+	"fmt"
 
 	"github.com/weirmq/weir/broker/batch"
 	"github.com/weirmq/weir/broker/partition"
@@ -18,6 +19,8 @@ type Append struct {
 	Done Completion
 	// NoWait fails the append at once while the partition moves, instead of once the next leader is known.
 	NoWait bool
+	// MaxRecordErrors is how many records a *RecordErrors may list.
+	MaxRecordErrors int
 
 	size    int32 // of the batch, once placed
 	part    *Partition
@@ -43,32 +46,52 @@ type Appended struct {
 
 var errNotAppended = errors.New("broker: completed without an append")
 
-// unpackedMax is how many times its size a batch may unpack to whose largest timestamp is looked for.
-const unpackedMax = 32
-
-// Prepare checks a batch for p against the format and the topic's settings, and may rewrite its timestamps. If it
-// reports false, the append has completed with an error.
-func (a *Append) Prepare(p *Partition, records []byte, rules batch.Rules) bool {
+// Prepare checks a batch for p against the format and the topic's settings, and may rewrite its timestamps. A
+// compressed batch may wait for memory; until is the request's timeout. If Prepare reports false, the append has
+// completed with an error.
+func (a *Append) Prepare(sc *host.Scope, until host.Time, p *Partition, records []byte, rules batch.Rules) bool {
 	limits := p.limits()
 	rules.MaxBytes = limits.MaxBatchBytes
-	data, err := batch.Verify(records, rules)
+	data, err := verifyProduced(records, rules)
 	if err != nil {
-		a.fail(classify(ErrInvalidRecords, err))
+		a.fail(err)
 		return false
 	}
-	if a.part = p; limits.ChecksRecords() {
-		if err := p.ps.records.check(data, &limits.Config, p.ps.h.Wall().UnixMilli()); err != nil {
-			a.reject(err)
-			return false
-		}
-	}
-	if limits.LogAppendTime {
+	a.part = p
+	latest, err := p.ps.records.check(sc, until, data, &limits.Config, a.MaxRecordErrors)
+	switch {
+	case errors.Is(err, host.ErrTimeout):
+		p.ps.skipped.note(p.destination(), data, p.ps.h.Now())
+		a.fail(Explain(ErrTimeout, "timed out waiting to decompress the batch; nothing was appended"))
+	case errors.Is(err, host.ErrCancelled), errors.Is(err, host.ErrKilled):
+		a.fail(ErrNotLeader)
+	case err != nil:
+		a.reject(err)
+	case limits.LogAppendTime:
 		data.SetLogAppendTime(p.ps.h.Wall().UnixMilli())
-	} else if data.MaxTimestamp() < data.BaseTimestamp() {
-		batch.NewDecoder(unpackedMax * len(data)).MendMaxTimestamp(data)
+		a.data = data
+	default:
+		data.CorrectMaxTimestamp(latest)
+		a.data = data
 	}
-	a.data = data
-	return true
+	return err == nil
+}
+
+// verifyProduced is batch.Verify with Kafka's classification: an old format or an incomplete batch is invalid, which
+// is final, and not corrupt, which clients retry.
+func verifyProduced(records []byte, rules batch.Rules) (batch.Batch, error) {
+	const lengthEnd = 12
+	b, err := batch.Verify(records, rules)
+	switch raw := batch.Batch(records); {
+	case errors.Is(err, batch.ErrMagic) && (raw.Magic() == 0 || raw.Magic() == 1),
+		errors.Is(err, batch.ErrTruncated) && (len(raw) < lengthEnd || raw.Size() > len(raw)):
+		return nil, Explain(ErrInvalidRecords, err.Error())
+	case err != nil:
+		return nil, classify(ErrInvalidRecords, err)
+	case b.BaseOffset() != 0:
+		return nil, Explain(ErrInvalidRecords, fmt.Sprintf("the batch has base offset %d; it must be 0", b.BaseOffset()))
+	}
+	return b, nil
 }
 
 // Submit deduplicates the batch, assigns its offsets and copies it into the WAL. It blocks while the WAL has no room,
