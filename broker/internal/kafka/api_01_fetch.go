@@ -19,7 +19,7 @@ import (
 //
 // Behavior: whole batches from the one that holds the fetch offset on, up to the high watermark; at least
 // one batch in the answer even when it is larger than the limits (KIP-74). It long-polls until min_bytes
-// are there, max_wait has passed, a partition has an error, or another request arrives behind it on the
+// are available, max_wait has passed, a partition has an error, or another request arrives behind it on the
 // connection. Sessions are declined with session id 0 (KIP-227), and a request that goes on with one is
 // FETCH_SESSION_ID_NOT_FOUND. An offset below the log start offset or above the high watermark is
 // OFFSET_OUT_OF_RANGE; at the high watermark the answer is empty. So it is for records that are still loading.
@@ -53,6 +53,8 @@ type fetchCall struct {
 	failed  bool      // a partition has an error: answer at once
 	soon    host.Time // when to say that a partition has not opened
 	version int16
+
+	available int // bytes that count towards min_bytes
 }
 
 func handleFetch(s *Server, sc *host.Scope, c *call) (reply, error) {
@@ -158,7 +160,11 @@ func (f *fetchCall) enough(until host.Time) bool {
 	if f.fetch.HasCold() { // the read-ahead window may never hold min_bytes
 		return true
 	}
-	return f.bytes >= int(f.req.MinBytes) || !f.fetch.CanWatch() && f.bytes > 0 || hurry() || f.srv.h.Now() >= until
+	minBytes := int(f.req.MinBytes)
+	if f.req.MaxBytes > 0 {
+		minBytes = min(minBytes, int(f.req.MaxBytes), fetchBytesMax)
+	}
+	return f.available >= minBytes || !f.fetch.CanWatch() && f.bytes > 0 || hurry() || f.srv.h.Now() >= until
 }
 
 // longPoll waits until there is enough.

@@ -15,7 +15,7 @@ func (f *fetchCall) gather(sc *host.Scope) error {
 	parts := f.reserve()
 	f.fetch.BeginPass(len(parts))
 	defer f.fetch.EndPass()
-	f.topics, f.bytes, f.failed, f.cut = f.topics[:0], 0, false, false
+	f.topics, f.bytes, f.available, f.failed, f.cut = f.topics[:0], 0, 0, false, false
 	budget := min(int(f.req.MaxBytes), fetchBytesMax)
 	if budget <= 0 {
 		budget = fetchBytesMax
@@ -71,6 +71,10 @@ func (f *fetchCall) fetchPart(sc *host.Scope, t *replica.Topic, code Code, want 
 	if got.Records != nil {
 		f.take(got.Records, out)
 		f.bytes += out.size
+	}
+	// As in Kafka, a partition counts with what it has, up to its limit, even if whole batches do not fill that.
+	if f.available += out.size; got.Truncated {
+		f.available += max(0, int(want.PartitionMaxBytes)-out.size)
 	}
 	return nil
 }

@@ -92,6 +92,8 @@ type ReadResult struct {
 	HighWatermark, LastStable, LogStart int64
 
 	Records *stream.Read // may be nil; the caller passes it to Took and releases it
+	// Truncated means that the partition has more records than the request's limits admit.
+	Truncated bool
 }
 
 // Read returns the records that are in memory and starts to load the rest. It does not block.
@@ -128,11 +130,21 @@ func (f *Fetch) readOpen(p *Partition, want *ReadRequest, out *ReadResult) error
 	case err != nil || want.Offset >= limit:
 	case want.NoRecords:
 		f.skip(p.ID, want.Offset)
+		out.Truncated = true
 	default:
 		out.Records, err = f.readRecords(p.name, p.ID, want, limit)
-		f.latest = out.Records
+		f.latest, out.Truncated = out.Records, endsBefore(out.Records, limit)
 	}
 	return err
+}
+
+// endsBefore reports whether a read took place and stopped short of limit.
+func endsBefore(read *stream.Read, limit int64) bool {
+	if read == nil || len(read.Chunks) == 0 {
+		return read != nil
+	}
+	last := &read.Chunks[len(read.Chunks)-1]
+	return last.Base+int64(last.Count) < limit
 }
 
 // place validates epoch and offset and fills in the partition's watermarks. Of one that others may serve by now it has
