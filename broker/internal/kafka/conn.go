@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io"
 	"sync/atomic"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -15,6 +16,9 @@ import (
 // answersMax bounds the requests of one connection that wait for their answers; past it the connection is
 // not read further.
 const answersMax = 128
+
+// idleMax is how long a connection stays open without a request in flight: Kafka's connections.max.idle.ms.
+const idleMax = host.Time(10 * time.Minute)
 
 // conn is one client connection: a reader task that decodes requests and begins them, and, while there are any,
 // a responder task that answers them in order (DESIGN §3).
@@ -33,9 +37,12 @@ type conn struct {
 	over     atomic.Bool       // the reader has ended
 	in       intake            // reader task only
 	name     string            // the client id of its latest request; reader task only
-	armed    host.Time         // the read deadline, 0 for none; reader task only
+	armed    host.Time         // the read deadline within a request, 0 between requests; reader task only
 	out      outlet            // responder only
 	consumer *replica.Consumer // responder only; nil until the first Fetch
+
+	inFlight    atomic.Int32 // requests whose responses have not been written
+	respondedAt atomic.Int64 // the host.Time of the latest response
 
 	polls     atomic.Bool  // waiting is set
 	urgent    atomic.Int32 // calls in line that a Fetch before them does not keep waiting: all but Fetch
@@ -68,7 +75,8 @@ func (c *conn) open() {
 	c.mu.Init(c.srv.h)
 	c.answers.Init(c.srv.h, answersMax/2)    // as many again are in the responder's hands
 	c.sc, c.cancel = c.srv.sup.Root.Child(0) // not of the reader's, which ends before the last answers have left
-	c.in.init(c.srv.h, c.nc, &c.srv.buffers, c.arm, c.disarm)
+	c.in.init(c.srv.h, c.nc, &c.srv.buffers, c.arm, c.disarm, c.extendIdle)
+	c.boundReads(c.srv.h.Now() + idleMax)
 	c.srv.addConn(c)
 }
 
@@ -97,6 +105,7 @@ const keyFetch = int16(kmsg.Fetch)
 
 // enqueue hands the call to the responder and tells a Fetch that long-polls there to answer at once.
 func (c *conn) enqueue(call *call) error {
+	c.inFlight.Add(1)
 	if call.key != keyFetch {
 		c.urgent.Add(1)
 	}
@@ -158,12 +167,27 @@ func (c *conn) arm(latest host.Time) {
 	}
 }
 
-// disarm lifts the bound: between two requests a client may pause for ever.
+// disarm replaces that bound with the idle timeout: the client is between two requests.
 func (c *conn) disarm() {
 	if c.armed != 0 {
 		c.armed = 0
-		c.boundReads(0)
+		c.boundReads(c.srv.h.Now() + idleMax)
 	}
+}
+
+// extendIdle handles a read deadline that expired between two requests, and reports whether the connection stays open.
+// Requests do not move that deadline, so a busy connection comes here once per idleMax.
+func (c *conn) extendIdle() bool {
+	now := c.srv.h.Now()
+	until := now + idleMax
+	if c.inFlight.Load() == 0 {
+		until = host.Time(c.respondedAt.Load()) + idleMax
+	}
+	if until <= now || c.srv.sup.Draining() {
+		return false
+	}
+	c.boundReads(until)
+	return true
 }
 
 func (c *conn) boundReads(t host.Time) {

@@ -26,6 +26,9 @@ const (
 	readStallSlack = host.Time(1e9)
 )
 
+// errIdle ends a connection without a warning.
+var errIdle = errors.New("broker: connection is idle")
+
 // intake is what a connection reads through: a small buffer of its own while it is quiet, a larger one lent
 // by the broker while it sends more than fits, so that a small request costs one read or less.
 type intake struct {
@@ -33,6 +36,7 @@ type intake struct {
 	nc     host.Conn
 	arm    func(latest host.Time) // bounds the next read; called in the middle of a request
 	disarm func()                 // lifts the bound; called between two requests
+	extend func() bool            // reports whether to read on after a timeout between two requests
 	from   *buffers
 	buf    []byte // small, or the lent one
 	lo, hi int    // what was read and not yet taken
@@ -41,8 +45,8 @@ type intake struct {
 	small  [connReadBytes]byte
 }
 
-func (r *intake) init(h host.Host, nc host.Conn, from *buffers, arm func(host.Time), disarm func()) {
-	r.h, r.nc, r.from, r.arm, r.disarm = h, nc, from, arm, disarm
+func (r *intake) init(h host.Host, nc host.Conn, from *buffers, arm func(host.Time), disarm func(), extend func() bool) {
+	r.h, r.nc, r.from, r.arm, r.disarm, r.extend = h, nc, from, arm, disarm, extend
 	r.buf = r.small[:]
 }
 
@@ -108,6 +112,12 @@ func (r *intake) more() error {
 		room = room[:1]
 	}
 	n, err := r.nc.Read(room)
+	if n == 0 && r.hi == 0 && errors.Is(err, host.ErrTimeout) {
+		if r.extend() {
+			return nil
+		}
+		return errIdle
+	}
 	if n == 0 && err != nil {
 		return err
 	}
@@ -144,6 +154,9 @@ func (c *conn) read() error {
 			return nil // as if it had been idle for too long
 		}
 		head, err := c.in.peek(4 + requestBytesMin)
+		if errors.Is(err, errIdle) {
+			return nil
+		}
 		if err != nil {
 			return err
 		}

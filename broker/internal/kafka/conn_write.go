@@ -164,6 +164,8 @@ func (c *conn) flush(bufs [][]byte) bool {
 		ok = c.write(now, bufs)
 		now = c.srv.h.Now()
 	}
+	c.respondedAt.Store(int64(now)) // before inFlight, which extendIdle reads first
+	c.inFlight.Add(-int32(len(o.calls)))
 	for i, call := range o.calls {
 		if ok {
 			countResponse(c.srv.counters, call, now)

@@ -1,0 +1,64 @@
+package broker_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/weirmq/weir/host"
+)
+
+// closedAfter returns how long the broker takes, in simulated time, to close a connection that stays silent.
+func (c *wire) closedAfter() time.Duration {
+	start := c.h.Now()
+	c.conn.SetDeadlines(start.Add(time.Hour), 0)
+	_, err := c.conn.Read(make([]byte, 1))
+	assert.Error(c.t, err)
+	assert.NotErrorIs(c.t, err, host.ErrTimeout)
+	c.close()
+	return c.h.Now().Sub(start).Round(time.Second)
+}
+
+func TestIdleConnectionsCloseAfterTenMinutes(t *testing.T) {
+	newWorld(t).do(func(c *wire) {
+		c.connect()
+		assert.Equal(t, 10*time.Minute, c.closedAfter(), "without any request")
+		c.topic(wireTopic, 1)
+		for range 2 {
+			c.must(c.h.Sleep(c.sc, 9*time.Minute))
+			c.values("a")
+		}
+		assert.Equal(t, 10*time.Minute, c.closedAfter(), "after the last request")
+	})
+}
+
+func TestAConnectionThatAwaitsARebalanceIsNotIdle(t *testing.T) {
+	join := &kmsg.JoinGroupRequest{
+		Version: 3, Group: "g", SessionTimeoutMillis: 30 * 60_000, RebalanceTimeoutMillis: 4 * 60_000,
+		ProtocolType: "consumer", Protocols: []kmsg.JoinGroupRequestProtocol{{Name: "range"}},
+	}
+	newWorld(t).do(func(c *wire) {
+		stuck := c.another()
+		defer stuck.close()
+		first := ask[*kmsg.JoinGroupResponse](stuck, join)
+		for first.ErrorCode != 0 { // the coordinator is loading
+			ask[*kmsg.FindCoordinatorResponse](stuck, &kmsg.FindCoordinatorRequest{CoordinatorKey: "g"})
+			c.must(c.h.Sleep(c.sc, time.Second))
+			first = ask[*kmsg.JoinGroupResponse](stuck, join)
+		}
+		ask[*kmsg.SyncGroupResponse](stuck,
+			&kmsg.SyncGroupRequest{Group: "g", Generation: first.Generation, MemberID: first.MemberID})
+		c.connect()
+		c.must(c.h.Sleep(c.sc, 8*time.Minute))
+		c.send(join)
+		c.must(c.h.Sleep(c.sc, 3*time.Minute))
+		start := c.h.Now()
+		resp, err := c.receive()
+		c.must(err)
+		assert.Zero(t, resp.(*kmsg.JoinGroupResponse).ErrorCode)
+		assert.Equal(t, time.Minute, c.h.Now().Sub(start).Round(time.Second), "the rebalance ran to its timeout")
+		assert.Equal(t, 10*time.Minute, c.closedAfter(), "after the response")
+	})
+}
