@@ -150,21 +150,6 @@ func TestAWaitingFetchHoldsNothing(t *testing.T) {
 	})
 }
 
-func TestFetchSessionsAreDeclined(t *testing.T) {
-	newWorld(t).do(func(c *wire) {
-		c.topic(wireTopic, 1)
-		c.values("a")
-		req := fetchOf(0)
-		req.SessionEpoch = 0 // asks for a session
-		got := ask[*kmsg.FetchResponse](c, req)
-		c.expect(got.ErrorCode == 0 && got.SessionID == 0 && len(got.Topics) == 1,
-			"a full answer without a session: %+v", got)
-		req.SessionID, req.SessionEpoch = 77, 3 // goes on with one that some other broker gave
-		got = ask[*kmsg.FetchResponse](c, req)
-		c.expect(got.ErrorCode == 70 && len(got.Topics) == 0, "FETCH_SESSION_ID_NOT_FOUND: %+v", got)
-	})
-}
-
 func TestLeaderEpochsFenceAndLeaveAHistory(t *testing.T) {
 	w := newWorld(t)
 	epochOf := func(c *wire) int32 {

@@ -20,8 +20,8 @@ import (
 // Behavior: whole batches from the one that holds the fetch offset on, up to the high watermark; at least
 // one batch in the answer even when it is larger than the limits (KIP-74). It long-polls until min_bytes
 // are available, max_wait has passed, a partition has an error, or another request arrives behind it on the
-// connection. Sessions are declined with session id 0 (KIP-227), and a request that goes on with one is
-// FETCH_SESSION_ID_NOT_FOUND. An offset below the log start offset or above the high watermark is
+// connection. An incremental request (KIP-227) is expanded to all partitions of its session, and its response omits
+// those that are unchanged. An offset below the log start offset or above the high watermark is
 // OFFSET_OUT_OF_RANGE; at the high watermark the answer is empty. So it is for records that are still loading.
 //
 // Version notes: v5 log start offset; v7 sessions; v9 current leader epoch (74, 75); v12 flexible; v13 topic ids;
@@ -59,11 +59,9 @@ type fetchCall struct {
 
 func handleFetch(s *Server, sc *host.Scope, c *call) (reply, error) {
 	req := c.req.(*kmsg.FetchRequest)
-	if c.version >= fetchSession && req.SessionEpoch > 0 {
-		// It names only what changed since an answer of some other broker; nothing here remembers the rest.
-		resp := req.ResponseKind().(*kmsg.FetchResponse)
-		resp.ErrorCode = int16(codeFetchSessionIDNotFound)
-		return encode(c, resp), nil
+	use, code := s.fetchSessions.begin(req)
+	if code != codeNone {
+		return sessionError(c, code, 0), nil
 	}
 	f := &fetchCall{srv: s, c: c, req: req, version: c.version}
 	f.fetch.OneShot = req.MaxWaitMillis <= 0
@@ -85,15 +83,35 @@ func handleFetch(s *Server, sc *host.Scope, c *call) (reply, error) {
 		f.release()
 		return reply{}, err
 	}
+	var sessionID int32
+	if use.session != nil {
+		var ok bool
+		sessionID = use.session.slot.id
+		if f.topics, ok = use.session.respond(use.epoch, f.topics); !ok {
+			f.release()
+			return sessionError(c, codeInvalidFetchSessionEpoch, sessionID), nil
+		}
+	}
 	s.counters.FetchBytes.Add(int64(f.bytes))
 	if f.bytes == 0 {
 		s.counters.FetchEmpty.Add(1)
 	}
-	r := reply{bufs: encodeFetch(nil, c.version, c.correlation, f.topics, f.leaders())}
+	r := reply{bufs: encodeFetch(nil, c.version, c.correlation, sessionID, f.topics, f.leaders())}
 	if len(f.reads)+len(f.lent) > 0 || f.copied > 0 {
 		r.release = f.release
 	}
 	return r, nil
+}
+
+func sessionError(c *call, code Code, sessionID int32) reply {
+	return encode(c, &kmsg.FetchResponse{Version: c.version, ErrorCode: int16(code), SessionID: sessionID})
+}
+
+func countPartitions(req *kmsg.FetchRequest) (n int) {
+	for i := range req.Topics {
+		n += len(req.Topics[i].Partitions)
+	}
+	return n
 }
 
 // leaders names who leads the partitions that were asked for here and are led elsewhere.
@@ -141,7 +159,7 @@ func (f *fetchCall) disown() {
 
 // enough reports whether the answer can leave as it is.
 func (f *fetchCall) enough(until host.Time) bool {
-	if f.failed {
+	if f.failed || f.asked == 0 { // a client closes its session with a request for nothing
 		return true
 	}
 	hurry := func() bool { return f.c.conn.behind() || f.srv.sup.Draining() }
@@ -243,10 +261,7 @@ func (f *fetchCall) release() {
 
 // reserve makes room for an answer, so that a partition costs no allocation.
 func (f *fetchCall) reserve() []fetchedPart {
-	n := 0
-	for i := range f.req.Topics {
-		n += len(f.req.Topics[i].Partitions)
-	}
+	n := countPartitions(f.req)
 	if f.asked = n; f.topics == nil {
 		f.topics = make([]fetchedTopic, 0, len(f.req.Topics))
 		f.reads = make([]*stream.Read, 0, n)

@@ -51,6 +51,7 @@ type Server struct {
 	buffers       buffers
 	responders    responders
 	copies        copyMemory
+	fetchSessions sessionCache
 
 	mu     host.Mutex // guards the fields below
 	conns  map[uint64]*conn
@@ -79,6 +80,7 @@ func NewServer(sup *supervisor.Supervisor, cfg Config, backend Backend, counters
 	s.copies.most = max(cfg.RequestMemory/4, copiedBytesMax)
 	s.producer.Init(s.Member)
 	s.responders.init(h)
+	s.fetchSessions.init(h, sessionsMax, int(cfg.RequestMemory/memoryPerSessionPartition))
 	return s
 }
 

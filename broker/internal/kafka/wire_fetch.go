@@ -40,10 +40,10 @@ type fetchedPart struct {
 }
 
 // encodeFetch writes a Fetch response v4–18: the structure into buf, the record bytes by reference. The
-// result is what a writev needs, in order. Session id 0 declines fetch sessions (KIP-227). The
+// result is what a writev needs, in order. Session id 0 means no session (KIP-227). The
 // leaders are for versions from fetchEndpoints on.
 func encodeFetch(
-	buf []byte, version int16, correlation int32, topics []fetchedTopic, leaders []session.Endpoint,
+	buf []byte, version int16, correlation, sessionID int32, topics []fetchedTopic, leaders []session.Endpoint,
 ) [][]byte {
 	n := 0
 	for i := range topics {
@@ -54,7 +54,7 @@ func encodeFetch(
 	w.i32(0) // throttle time, ms
 	if version >= fetchSession {
 		w.i16(0)
-		w.i32(0)
+		w.i32(sessionID)
 	}
 	cuts := make([]fetchCut, 0, n)
 	total := 0

@@ -124,8 +124,9 @@ func TestFetchResponseIsEncodedAsKmsgDoes(t *testing.T) {
 				}
 				want.Topics = append(want.Topics, wt)
 			}
+			want.SessionID = 5
 			expected := encodeAs(78, want.IsFlexible(), want).bufs[0]
-			got := bytes.Join(encodeFetch(nil, version, 78, topics, leaders), nil)
+			got := bytes.Join(encodeFetch(nil, version, 78, 5, topics, leaders), nil)
 			require.Equal(t, expected, got, "version %d", version)
 		}
 	}

@@ -1,0 +1,175 @@
+package kafka
+
+import (
+	"container/list"
+	"encoding/binary"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/weirmq/weir/host"
+)
+
+const (
+	// sessionsMax and sessionEvictAfter are Kafka's defaults.
+	sessionsMax       = 1000
+	sessionEvictAfter = 2 * time.Minute
+	// memoryPerSessionPartition is the request memory for which the cache may hold one partition, of about 200 bytes.
+	memoryPerSessionPartition = 1 << 10
+	// sessionTopicNameMax is the longest valid topic name. A session stores no longer one.
+	sessionTopicNameMax = 249
+
+	codeSessionTopicIDMismatch Code = 106 // FETCH_SESSION_TOPIC_ID_ERROR
+)
+
+// sessionCache holds the fetch sessions. When it is full it evicts sessions that are unused for sessionEvictAfter, and
+// otherwise declines new ones, whose clients continue with full fetches. Active sessions never displace each other.
+type sessionCache struct {
+	h                          host.Host
+	maxSessions, maxPartitions int
+
+	mu         host.Mutex // guards the fields below
+	sessions   map[int32]*incrementalSession
+	lru        list.List // of *incrementalSession, least recently used first
+	partitions int
+}
+
+// sessionSlot is a session's place in the cache.
+type sessionSlot struct {
+	id         int32         // never changes
+	element    *list.Element // nil once the session is removed
+	partitions int
+	used       host.Time
+}
+
+// sessionUse is the part that a session has in one request. The zero value is a sessionless fetch.
+type sessionUse struct {
+	session *incrementalSession
+	epoch   int32 // of the session after the request
+}
+
+func (c *sessionCache) init(h host.Host, maxSessions, maxPartitions int) {
+	c.h, c.maxSessions, c.maxPartitions, c.sessions = h, maxSessions, maxPartitions, map[int32]*incrementalSession{}
+	c.mu.Init(h)
+}
+
+// begin opens, advances or closes the request's session, and replaces req.Topics with all partitions of that session.
+func (c *sessionCache) begin(req *kmsg.FetchRequest) (sessionUse, Code) {
+	var s *incrementalSession
+	if req.Version < fetchSession {
+		return sessionUse{}, codeNone
+	} else if req.SessionEpoch == openSessionEpoch || req.SessionEpoch == closeSessionEpoch {
+		c.close(req.SessionID)
+		if s = c.open(req); s == nil {
+			return sessionUse{}, codeNone
+		}
+	} else if s = c.find(req.SessionID); s == nil {
+		return sessionUse{}, codeFetchSessionIDNotFound
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch {
+	case s.epoch != req.SessionEpoch:
+		return sessionUse{}, codeInvalidFetchSessionEpoch
+	case s.byID != (req.Version >= fetchTopicID):
+		return sessionUse{}, codeSessionTopicIDMismatch
+	}
+	if s.update(req); len(s.order) == 0 {
+		c.close(s.slot.id)
+		req.Topics = nil
+		return sessionUse{}, codeNone
+	}
+	if hasOverlongTopic(req) || !c.touch(s, len(s.order)) {
+		c.close(s.slot.id)
+		return sessionUse{}, codeFetchSessionIDNotFound // the client starts over with a full fetch
+	}
+	req.Topics = s.fullRequest()
+	return sessionUse{s, s.epoch}, codeNone
+}
+
+func hasOverlongTopic(req *kmsg.FetchRequest) bool {
+	return slices.ContainsFunc(req.Topics, func(t kmsg.FetchRequestTopic) bool {
+		return len(t.Topic) > sessionTopicNameMax
+	})
+}
+
+// open returns an empty session with room for the partitions of req, or nil if req gets none.
+func (c *sessionCache) open(req *kmsg.FetchRequest) *incrementalSession {
+	partitions := countPartitions(req)
+	if req.SessionEpoch != openSessionEpoch || partitions == 0 || hasOverlongTopic(req) {
+		return nil
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !c.makeRoomLocked(1, partitions) {
+		return nil
+	}
+	s := &incrementalSession{byID: req.Version >= fetchTopicID, index: map[partitionKey]*sessionPartition{}}
+	s.mu.Init(c.h)
+	s.slot = sessionSlot{element: c.lru.PushBack(s), partitions: partitions, used: c.h.Now()}
+	// Ids are random, so that one from before a restart does not name another client's session.
+	for s.slot.id == 0 || c.sessions[s.slot.id] != nil {
+		var random [4]byte
+		c.h.Secret(random[:])
+		s.slot.id = int32(binary.BigEndian.Uint32(random[:]) >> 1)
+	}
+	c.sessions[s.slot.id] = s
+	c.partitions += partitions
+	return s
+}
+
+func (c *sessionCache) find(id int32) *incrementalSession {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.sessions[id]
+}
+
+// touch marks s as used and sets its size. It reports false if s was removed or does not fit.
+func (c *sessionCache) touch(s *incrementalSession, partitions int) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if s.slot.element == nil {
+		return false
+	}
+	s.slot.used = c.h.Now()
+	c.lru.MoveToBack(s.slot.element)
+	growth := partitions - s.slot.partitions
+	if !c.makeRoomLocked(0, growth) {
+		return false
+	}
+	c.partitions, s.slot.partitions = c.partitions+growth, partitions
+	return true
+}
+
+// makeRoomLocked evicts stale sessions until so many more sessions and partitions fit, and reports whether they do.
+func (c *sessionCache) makeRoomLocked(sessions, partitions int) bool {
+	if partitions > c.maxPartitions {
+		return false
+	}
+	for len(c.sessions)+sessions > c.maxSessions || c.partitions+partitions > c.maxPartitions {
+		oldest := c.lru.Front().Value.(*incrementalSession)
+		if c.h.Now().Sub(oldest.slot.used) <= sessionEvictAfter {
+			return false
+		}
+		c.removeLocked(oldest)
+	}
+	return true
+}
+
+func (c *sessionCache) close(id int32) {
+	if id == 0 {
+		return
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if s := c.sessions[id]; s != nil {
+		c.removeLocked(s)
+	}
+}
+
+func (c *sessionCache) removeLocked(s *incrementalSession) {
+	delete(c.sessions, s.slot.id)
+	c.lru.Remove(s.slot.element)
+	c.partitions, s.slot.element = c.partitions-s.slot.partitions, nil
+}
