@@ -169,6 +169,23 @@ func TestHighlyCompressibleBatchesAreAccepted(t *testing.T) {
 	})
 }
 
+func TestATooLargeBatchIsToldItsLimit(t *testing.T) {
+	newWorld(t).do(func(c *wire) {
+		c.topic(wireTopic, 1, "max.message.bytes", "30000000")
+		c.topic("default", 1)
+		for topic, k := range map[string]struct {
+			size int
+			text string
+		}{wireTopic: {20 << 20, "15 MiB"}, "default": {2 << 20, "max.message.bytes=1048588"}} {
+			req := produceOf(c.build(batch.None, batch.Record{Value: make([]byte, k.size)}))
+			req.Topics[0].Topic = topic
+			if got := c.produced(req); assert.EqualValues(t, 10, got.ErrorCode) {
+				assert.Contains(t, *got.ErrorMessage, k.text)
+			}
+		}
+	})
+}
+
 // BenchmarkProduceRecords has the batches of batch.BenchmarkScanUncompressed, which measures validation's share.
 func BenchmarkProduceRecords(b *testing.B) {
 	for _, size := range []int{10, 100, 1024} {

@@ -53,6 +53,9 @@ func (a *Append) Prepare(sc *host.Scope, until host.Time, p *Partition, records 
 	limits := p.limits()
 	rules.MaxBytes = limits.MaxBatchBytes
 	data, err := verifyProduced(records, rules)
+	if errors.Is(err, batch.ErrTooLarge) {
+		err = Explain(err, limits.ExplainTooLarge(len(records)))
+	}
 	if err != nil {
 		a.fail(err)
 		return false
