@@ -45,7 +45,9 @@ type intake struct {
 	small  [connReadBytes]byte
 }
 
-func (r *intake) init(h host.Host, nc host.Conn, from *buffers, arm func(host.Time), disarm func(), extend func() bool) {
+func (r *intake) init(
+	h host.Host, nc host.Conn, from *buffers, arm func(host.Time), disarm func(), extend func() bool,
+) {
 	r.h, r.nc, r.from, r.arm, r.disarm, r.extend = h, nc, from, arm, disarm, extend
 	r.buf = r.small[:]
 }
