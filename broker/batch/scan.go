@@ -97,9 +97,12 @@ func (r *recordReader) scan(b Batch, visit func(RecordInfo) bool) (Summary, erro
 	summary := Summary{MinTimestamp: NoTimestamp, MaxTimestamp: NoTimestamp}
 	count, base := b.Count(), b.BaseTimestamp()
 	for i := range count {
-		info, err := r.record(i, base)
-		if err != nil {
-			return summary, fmt.Errorf("%w: record %d of %d %w", ErrPayload, i, count, err)
+		info, n := shortRecord(r.p[r.at:], i, base)
+		if r.at += n; n == 0 {
+			var err error
+			if info, err = r.record(i, base); err != nil {
+				return summary, fmt.Errorf("%w: record %d of %d %w", ErrPayload, i, count, err)
+			}
 		}
 		summary.add(info)
 		if visit != nil && !visit(info) {
@@ -110,6 +113,47 @@ func (r *recordReader) scan(b Batch, visit func(RecordInfo) bool) (Summary, erro
 		return summary, fmt.Errorf("%w: data follows the %d records that the batch header declares", ErrPayload, count)
 	}
 	return summary, nil
+}
+
+// shortRecord is the fast path for a valid record at the start of p whose varints have one or two bytes. It returns the
+// record's length with its prefix, or 0 to leave the verdict to recordReader.record.
+func shortRecord(p []byte, index int32, baseTimestamp int64) (RecordInfo, int) {
+	size, start := shortVarint(p, 0)
+	timestamp, at := shortVarint(p, start+1)
+	delta, at := shortVarint(p, at)
+	key, at := shortVarint(p, at)
+	value, at := shortVarint(p, at+max(key, 0))
+	headers, at := shortVarint(p, at+max(value, 0))
+	if delta != int(index) || key < -1 || value < -1 {
+		return RecordInfo{}, 0
+	}
+	for ; headers > 0 && at < len(p); headers-- {
+		var name int
+		name, at = shortVarint(p, at)
+		value, at = shortVarint(p, at+max(name, 0))
+		if at += max(value, 0); name < 0 || value < -1 {
+			return RecordInfo{}, 0
+		}
+	}
+	if headers != 0 || at != start+size || at >= len(p) {
+		return RecordInfo{}, 0
+	}
+	return RecordInfo{Index: index, Timestamp: baseTimestamp + int64(timestamp), Size: size, NullKey: key < 0}, at
+}
+
+// shortVarint returns the varint of one or two bytes at p[at] and the position after it, or else len(p).
+func shortVarint(p []byte, at int) (value, next int) {
+	if at+1 >= len(p) {
+		return 0, len(p)
+	}
+	u := int(p[at])
+	if u >= 0x80 {
+		if at++; p[at] >= 0x80 {
+			return 0, len(p)
+		}
+		u += int(p[at])<<7 - 0x80
+	}
+	return u>>1 ^ -(u & 1), at + 1
 }
 
 var (
@@ -154,27 +198,13 @@ func (r *recordReader) position() int64 { return r.before + int64(r.at) }
 // varint reads a zigzag varint of at most maxBytes. Java clients cannot read a longer one.
 func (r *recordReader) varint(maxBytes int) int64 {
 	var u uint64
-	switch p := r.p[r.at:]; {
-	case len(p) > 0 && p[0] < 0x80:
-		u = uint64(p[0])
-		r.at++
-	case len(p) > 1 && p[1] < 0x80:
-		u = uint64(p[0]&0x7f) | uint64(p[1])<<7
-		r.at += 2
-	default:
-		u = r.longUvarint(maxBytes)
-	}
-	return int64(u>>1) ^ -int64(u&1)
-}
-
-func (r *recordReader) longUvarint(maxBytes int) (u uint64) {
 	for i := 0; i < maxBytes && r.more(); i++ {
 		c := r.p[r.at]
 		r.at++
 		u |= uint64(c&0x7f) << (7 * i)
 		if c < 0x80 {
 			r.bad = r.bad || i == binary.MaxVarintLen64-1 && c > 1
-			return u
+			return int64(u>>1) ^ -int64(u&1)
 		}
 	}
 	r.bad = true

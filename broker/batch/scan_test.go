@@ -172,6 +172,27 @@ func TestScanOfAGigabyteTakesLittleMemory(t *testing.T) {
 	}
 }
 
+// The last record of a payload never takes the fast path, so each altered record is followed by a valid one.
+func TestScanAndDecoderAgreeOnEveryAlteredByte(t *testing.T) {
+	plain := encoded(Record{Key: []byte("k"), Value: make([]byte, 70), Headers: []Header{{"h", nil}, {"", []byte{1}}}},
+		Record{Timestamp: 300}, Record{})
+	s, d := NewScanner(testWindow), NewDecoder(0)
+	for at := range plain {
+		for value := range 256 {
+			b := withPayload(None, 3, plain)
+			b[HeaderSize+at] = byte(value)
+			if seen, err := scanAll(s, b); err == nil {
+				requireScanMatchesDecoder(t, b, seen)
+				continue
+			}
+			require.NoError(t, d.Open(b))
+			for d.Next(new(Record)) {
+			}
+			require.Error(t, d.Err(), "byte %d = %d", at, value)
+		}
+	}
+}
+
 // FuzzScan checks that whatever Scan accepts, Decoder reads alike.
 func FuzzScan(f *testing.F) {
 	plain := encoded(Record{Key: []byte("k"), Headers: []Header{{"h", nil}}}, Record{Timestamp: 1 << 40})
