@@ -51,6 +51,7 @@ type Server struct {
 	buffers       buffers
 	responders    responders
 	copies        copyMemory
+	fetchSessions sessionCache
 
 	mu     host.Mutex // guards the fields below
 	conns  map[uint64]*conn
@@ -79,11 +80,13 @@ func NewServer(sup *supervisor.Supervisor, cfg Config, backend Backend, counters
 	s.copies.most = max(cfg.RequestMemory/4, copiedBytesMax)
 	s.producer.Init(s.Member)
 	s.responders.init(h)
+	s.fetchSessions.init(h, sessionsMax, int(cfg.RequestMemory/memoryPerSessionPartition))
 	return s
 }
 
 // Listen binds the listener. Clients that connect wait until Accept runs.
 func (s *Server) Listen() (err error) {
+	s.Partitions.SetDecompressionMemory(s.cfg.RequestMemory / 2)
 	if s.listener, err = s.h.Network().Listen(s.cfg.Listen); err != nil {
 		return fmt.Errorf("listen for Kafka clients on %s: %w; is another server running? (--listen)", s.cfg.Listen, err)
 	}
