@@ -66,7 +66,9 @@ var arrows = map[string]arrow{
 	// objectwal is the WAL without a disk, with the entries and extents of package wal.
 	"wal/objectwal":    {level: 21, may: []string{"host", "objectstore", "wal", "internal/invariant"}},
 	"broker/partition": {level: 20, may: []string{"broker/batch", "internal/invariant"}},
-	"broker/group":     {level: 20, may: []string{"host", "internal/invariant"}}, // host.Time only: events carry it
+	// host.Time only: events carry it.
+	"broker/group":             {level: 20, may: []string{"host", "broker/internal/assignor", "internal/invariant"}},
+	"broker/internal/assignor": {level: 10},
 
 	"controller/lease": {level: 20, may: []string{"host"}}, // host.Time only
 	// What controllers say, for those who serve it and those who call it.
@@ -125,7 +127,7 @@ var arrows = map[string]arrow{
 	}},
 	"broker/internal/coordinator": {level: 45, may: []string{
 		"broker/group", "broker/internal/replica", "broker/internal/session", "broker/internal/storage",
-		"broker/internal/supervisor", "host", "stream",
+		"broker/internal/supervisor", "host", "metadata", "stream",
 	}},
 	"broker/internal/admin": {level: 46, may: []string{
 		"broker/internal/coordinator", "broker/internal/replica", "broker/internal/session", "broker/internal/stats",
