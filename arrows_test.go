@@ -152,16 +152,20 @@ var arrows = map[string]arrow{
 	"internal/restore": {level: 32, may: []string{
 		"host", "metadata", "metadata/metadatapb", "stream", "wal", "wal/objectwal", "internal/bucket", "internal/manifest",
 	}},
-	"internal/fleet":          {level: 20, may: []string{"host"}},
-	"internal/load":           {level: 21, below: true},
-	"internal/balance":        {level: 39, below: true},
-	"internal/scale":          {level: 39, below: true},
-	"internal/cost":           {level: 39, below: true},
-	"internal/cost/costfile":  {level: 40, below: true},
-	"internal/fleet/simfleet": {level: 61, below: true},
-	"internal/fleet/awsfleet": {level: 69, below: true},
+	"internal/load":  {level: 21, may: []string{"host", "internal/fanout", "metadata"}},
+	"internal/fleet": {level: 20, may: []string{"host"}},
+	"internal/balance": {level: 39, may: []string{
+		"host", "internal/fanout", "internal/load", "metadata", "metadata/metadatapb",
+	}},
+	"internal/scale": {level: 39, may: []string{
+		"host", "internal/fleet", "internal/load", "metadata", "metadata/metadatapb",
+	}},
+	"internal/cost":           {level: 39, may: []string{"metadata", "objectstore", "rpc"}},
+	"internal/cost/costfile":  {level: 40, may: []string{"internal/cost"}},
+	"internal/fleet/simfleet": {level: 61, may: []string{"host", "internal/fleet", "sim"}},
+	"internal/fleet/awsfleet": {level: 69, may: []string{"host", "host/oshost", "internal/fleet"}},
 	"internal/reference":      {level: 63, below: true},
-	"internal/reference/page": {level: 64, below: true},
+	"internal/reference/page": {level: 64, may: []string{"internal/reference"}},
 	"weirtest":                {level: 70, below: true},
 
 	"node": {level: 50, below: true},
@@ -205,8 +209,8 @@ var libraries = map[string][]string{
 	"github.com/twmb/franz-go/pkg/kmsg": {
 		"broker/internal/kafka", "sim/workload", "internal/reference", "weirtest", "cmd/weir", "bench", "bench/bare",
 	},
-	"github.com/twmb/franz-go/pkg/kgo":    {"cmd/weir", "bench", "weirtest"},
-	"github.com/twmb/franz-go/pkg/kadm":   {"cmd/weir", "bench", "weirtest"},
+	"github.com/twmb/franz-go/pkg/kgo":    {"cmd/weir", "bench"},
+	"github.com/twmb/franz-go/pkg/kadm":   {"cmd/weir", "bench"},
 	"github.com/twmb/franz-go/pkg/kerr":   {"cmd/weir", "bench", "weirtest"},
 	"github.com/prometheus/client_golang": {"cmd/weir"},
 	"github.com/spf13/cobra":              {"cmd/weir"},
@@ -235,8 +239,8 @@ var testLibraries = map[string][]string{
 	"pgregory.net/rapid":                {"*"},
 	"github.com/klauspost/compress":     {"broker", "broker/partition", "node", "sim/workload"},
 	"github.com/twmb/franz-go/pkg/kmsg": {"broker", "node", "broker/batch", "crashtest", "fsck", "jepsen"},
-	"github.com/twmb/franz-go/pkg/kgo":  {"broker", "node", "sim/workload", "crashtest", "jepsen"},
-	"github.com/twmb/franz-go/pkg/kadm": {"broker", "node", "sim/workload", "crashtest", "jepsen"},
+	"github.com/twmb/franz-go/pkg/kgo":  {"broker", "node", "sim/workload", "crashtest", "jepsen", "weirtest"},
+	"github.com/twmb/franz-go/pkg/kadm": {"broker", "node", "sim/workload", "crashtest", "jepsen", "weirtest"},
 	"github.com/twmb/franz-go/pkg/kerr": {"crashtest", "jepsen"},
 }
 

@@ -44,9 +44,9 @@ func firstPlan(kind Kind, brokers []load.Broker, nodes []Node, instances ...stri
 		pool.Instances = append(pool.Instances, fleet.Instance{ID: id})
 	}
 	brokers = append([]load.Broker{{ID: 1, Available: true, Reported: true, Capacity: 100 * mib}}, brokers...)
-	for now := poll; now < time.Hour && actions == nil; now += poll {
-		p.Observe(&load.Cluster{At: host.Time(now), Brokers: brokers})
-		for _, a := range p.Decide(host.Time(now), []fleet.Pool{pool}, nodes).Actions {
+	for at := poll; at < time.Hour && actions == nil; at += poll {
+		p.Observe(&load.Cluster{At: host.Time(at), Brokers: brokers})
+		for _, a := range p.Decide(host.Time(at), []fleet.Pool{pool}, nodes).Actions {
 			if a.Kind == kind {
 				actions = append(actions, a)
 			}
