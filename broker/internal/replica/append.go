@@ -64,10 +64,9 @@ func (a *Append) Prepare(sc *host.Scope, until host.Time, p *Partition, records 
 	latest, err := p.ps.records.check(sc, until, data, &limits.Config, a.MaxRecordErrors)
 	switch {
 	case errors.Is(err, host.ErrTimeout):
-		p.ps.skipped.note(p.destination(), data, p.ps.h.Now())
-		a.fail(Explain(ErrTimeout, "timed out waiting to decompress the batch; nothing was appended"))
+		a.skip(data, Explain(ErrTimeout, "timed out waiting to decompress the batch; nothing was appended"))
 	case errors.Is(err, host.ErrCancelled), errors.Is(err, host.ErrKilled):
-		a.fail(ErrNotLeader)
+		a.skip(data, ErrNotLeader)
 	case err != nil:
 		a.reject(err)
 	case limits.LogAppendTime:
@@ -116,15 +115,22 @@ func (a *Append) Submit(sc *host.Scope, until host.Time) {
 		a.part.turnAway(a, err)
 	case errors.Is(err, host.ErrTimeout):
 		probe.Hit(probe.BrokerAppendTimedOut)
-		ps.skipped.note(a.part.destination(), a.data, ps.h.Now())
-		a.fail(Explain(ErrTimeout, "timed out waiting for WAL space; nothing was appended"))
+		a.skip(a.data, Explain(ErrTimeout, "timed out waiting for WAL space; nothing was appended"))
 	case errors.Is(err, wal.ErrTooLarge):
 		a.fail(Explain(batch.ErrTooLarge, err.Error()))
 	case errors.Is(err, host.ErrCancelled), errors.Is(err, host.ErrKilled):
-		a.fail(ErrNotLeader)
+		a.skip(a.data, ErrNotLeader)
 	default:
 		a.fail(Explain(ErrStorage, "nothing was appended: "+err.Error()))
 	}
+}
+
+// skip fails a batch that gave up waiting, and keeps later batches of its producer from overtaking its retry. That
+// applies to a lost connection too: its reader still appends the requests that it has buffered.
+func (a *Append) skip(b batch.Batch, err error) {
+	ps := a.part.ps
+	ps.skipped.note(a.part.destination(), b, ps.h.Now())
+	a.fail(err)
 }
 
 // refuse tells what the partition's state has against the batch, if the partition is still this broker's: what a

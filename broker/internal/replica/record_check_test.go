@@ -9,6 +9,7 @@ import (
 
 	"github.com/weirmq/weir/broker/batch"
 	"github.com/weirmq/weir/broker/internal/topicconfig"
+	"github.com/weirmq/weir/broker/partition"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/sim"
 )
@@ -37,6 +38,41 @@ func TestOnlyCompressedBatchesWaitForMemory(t *testing.T) {
 			c.memory.Release(pooledScannerBytes)
 		})
 		assert.NoError(t, check(batch.Gzip, 1))
+		return nil
+	}))
+}
+
+type outcome struct{ err error }
+
+func (o *outcome) Complete(_ Appended, err error) { o.err = err }
+
+func TestNoBatchOvertakesOneThatGaveUpWaitingForMemory(t *testing.T) {
+	first, err := batch.Build(batch.Options{Codec: batch.Gzip, ProducerID: 7}, batch.Record{})
+	require.NoError(t, err)
+	second, err := batch.Build(batch.Options{ProducerID: 7, BaseSequence: 1}, batch.Record{})
+	require.NoError(t, err)
+	w := sim.New(sim.Config{Seed: 1})
+	defer func() { require.NoError(t, w.Close()) }()
+	require.NoError(t, w.Do(w.Machine("m"), func(h host.Host, sc *host.Scope) error {
+		lost, cancel := sc.Child(0)
+		cancel()
+		for _, k := range []struct {
+			sc   *host.Scope
+			want error
+		}{{sc, ErrTimeout}, {lost, ErrNotLeader}} {
+			ps := &Partitions{h: h}
+			ps.skipped.init(h)
+			ps.SetDecompressionMemory(pooledScannerBytes)
+			assert.True(t, ps.records.memory.TryAcquire(pooledScannerBytes))
+			p := &Partition{Replica: &Replica{}, ps: ps, config: topicConfig{Config: topicconfig.Resolve(nil, nil)}}
+			p.mu.Init(h)
+			var got outcome
+			a := Append{Done: &got}
+			assert.False(t, a.Prepare(k.sc, h.Now(), p, first, batch.Rules{}))
+			assert.ErrorIs(t, got.err, k.want)
+			assert.ErrorIs(t, ps.skipped.admits(p, second, h.Now()), partition.ErrOutOfOrderSequence, k.want.Error())
+			assert.NoError(t, ps.skipped.admits(p, first, h.Now()))
+		}
 		return nil
 	}))
 }
