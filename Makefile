@@ -76,7 +76,7 @@ VERIFY = timed mutants verify-integration verify-crash verify-cluster verify-fuz
 
 .DEFAULT_GOAL := help
 .PHONY: help build test race stalled sim sweep clusters mutants evidence report fuzz bench real jepsen integration clients tools lint vet generate clean
-.PHONY: overlay soak stores aws smoke golangci apidiff baseline verify $(VERIFY)
+.PHONY: api-table overlay soak stores aws smoke golangci apidiff baseline verify $(VERIFY)
 
 help: ## list these targets
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | awk -F':.*## ' '{printf "  %-19s %s\n", $$1, $$2}'
@@ -249,6 +249,9 @@ vet: ## run go vet, including on integration tests
 
 generate: ## regenerate code (needs protoc)
 	$(GO) generate ./...
+
+api-table: ## regenerate the API table in docs/compatibility.md
+	$(GO) test ./broker/internal/kafka -run TestDocumentedAPITableIsCurrent -update-api-table
 
 clean: ## remove build output
 	rm -rf bin

@@ -62,7 +62,7 @@ func TestOffsetsByTimestampAreTheFirstAtOrAfterIt(t *testing.T) {
 	w := newWorld(t)
 	cases := []struct{ at, offset, timestamp int64 }{
 		{0, 0, 1000}, {1000, 0, 1000}, {1001, 1, 2000}, {2500, 2, 3000}, {3000, 2, 3000}, {3001, -1, -1},
-		{-1, 5, -1}, {-2, 0, -1}, {-3, 2, 3000}, {-4, 0, -1}, {-5, -1, -1}, {-6, 0, -1},
+		{-1, 5, -1}, {-2, 0, -1}, {-3, 2, 3000}, {-4, 0, -1}, {-5, -1, -1}, {-6, -1, -1},
 	}
 	check := func(c *wire, when string) {
 		for _, k := range cases {

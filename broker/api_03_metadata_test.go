@@ -36,7 +36,7 @@ func TestMetadataNamesTheClusterAndABrokerThatIsTheController(t *testing.T) {
 		req.EndpointType = 1
 		c.expect(ask[*kmsg.DescribeClusterResponse](c, req).ClusterID == cluster, "DescribeCluster says the same")
 		req.EndpointType = 2
-		c.expect(ask[*kmsg.DescribeClusterResponse](c, req).ErrorCode == 115, "there is no controller listener")
+		c.expect(ask[*kmsg.DescribeClusterResponse](c, req).ErrorCode == 114, "there is no controller listener")
 	}
 	w.do(look)
 	w.kill()

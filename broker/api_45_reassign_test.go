@@ -59,7 +59,9 @@ func TestAReassignmentIsAMoveToTheOneBrokerNamed(t *testing.T) {
 			{"nothing", 0, []int32{next.id}, 3},
 			{wireTopic, 7, []int32{next.id}, 3},
 			{wireTopic, 0, []int32{}, 39},
-			{wireTopic, 0, []int32{next.id, third.id}, 39},
+			{wireTopic, 0, []int32{next.id, next.id}, 39},
+			{wireTopic, 0, []int32{next.id, 9}, 39},
+			{wireTopic, 0, []int32{home.id, third.id}, 0},
 			{wireTopic, 0, []int32{9}, 39},
 			{wireTopic, 0, nil, 85},
 			{wireTopic, 0, []int32{home.id}, 0},
@@ -120,7 +122,8 @@ func TestAnElectionIsNeededOnlyWithoutALeader(t *testing.T) {
 			got := c.elected(version, 0, 0, 9).Topics[0].Partitions
 			c.expect(got[0].ErrorCode == 84 && got[1].ErrorCode == 3, "v%d: %+v", version, got)
 		}
-		c.expect(len(c.elected(2, 0).Topics) == 0, "of all, none needs one")
+		all := c.elected(2, 0).Topics
+		c.expect(len(all) == 1 && len(all[0].Partitions) == 0, "of all, none needs one: %+v", all)
 		c.expect(c.elected(2, 7).ErrorCode == 42, "there is no such election")
 	})
 	r.kill(gone)

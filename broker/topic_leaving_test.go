@@ -110,7 +110,7 @@ func TestANameThatCollidesWithATopicOnItsWayOutIsAsGoodAsItsOwn(t *testing.T) {
 		got = ask[*kmsg.CreateTopicsResponse](c, createOf(10*time.Second, "a_b")).Topics[0]
 		c.expect(got.ErrorCode == 0, "it is created once the other is gone: %+v", got)
 		got = ask[*kmsg.CreateTopicsResponse](c, createOf(10*time.Second, "a.b")).Topics[0]
-		c.expect(got.ErrorCode == 36, "and then it is what is in the way: %+v", got)
+		c.expect(got.ErrorCode == 17, "and then it is what is in the way: %+v", got)
 	})
 }
 

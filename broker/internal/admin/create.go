@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 
@@ -35,8 +36,29 @@ func CheckTopicName(name string) error {
 type TopicSpec struct {
 	Name          string
 	Partitions    int32
+	Assignment    Assignment // nil: the controllers place the partitions
 	Configs       []metadata.Config
 	AwaitDeletion bool // waits for the end of a topic on its way out whose name this is, or collides with it
+}
+
+// CheckAssignment returns why CreateTopic would reject the topic's assignment, as far as this broker knows.
+func (a *Admin) CheckAssignment(want *TopicSpec) error {
+	_, _, err := a.owners(want.Partitions, want.Assignment)
+	return err
+}
+
+// CheckNameFree returns ErrTopicExists if a topic has the name, and ErrTopicName if one collides with it.
+func (a *Admin) CheckNameFree(name string) error {
+	var t metadata.Topic
+	a.meta.Read(func(s *metadata.State) { t, _ = s.TopicInTheWay(name) })
+	switch served := a.topics.Live(t.Name); {
+	case served == nil || t.Deleting: // the controllers decide, and CreateTopic waits until requests see it
+		return nil
+	case t.Name == name:
+		return replica.Explain(ErrTopicExists, fmt.Sprintf("topic %s already exists", name))
+	}
+	return replica.Explain(ErrTopicName,
+		fmt.Sprintf("the name %s collides with topic %s, because '.' and '_' count as the same character", name, t.Name))
 }
 
 // CreateTopic creates a topic, waits until this broker serves it or sc ends, and returns it.
@@ -49,7 +71,10 @@ func (a *Admin) CreateTopic(sc *host.Scope, want *TopicSpec) (*replica.Topic, er
 	for _, s := range want.Configs {
 		cmd.Configs = append(cmd.Configs, &metadatapb.Config{Key: s.Key, Value: s.Value})
 	}
-	cmd.Owners, cmd.Place = a.member.Owners(want.Partitions)
+	var err error
+	if cmd.Owners, cmd.Place, err = a.owners(want.Partitions, want.Assignment); err != nil {
+		return nil, err
+	}
 	res, err := a.proposeTopic(sc, cmd, want.AwaitDeletion)
 	if errors.Is(err, errStillDeleting) {
 		return nil, replica.Explain(replica.ErrTimeout, err.Error())
@@ -63,9 +88,17 @@ func (a *Admin) CreateTopic(sc *host.Scope, want *TopicSpec) (*replica.Topic, er
 		if a.topics.AwaitApplied(sc, res.GetIndex()) != nil {
 			return nil, replica.Explain(replica.ErrTimeout, res.GetDetail())
 		}
+		if errors.Is(err, ErrTopicExists) {
+			err = cmp.Or(a.CheckNameFree(name), err)
+		}
 		return nil, err
 	}
 	a.counters.TopicsCreated.Add(1)
+	if want.Assignment != nil {
+		if err := a.pinAssigned(sc, name, 0, cmd.GetOwners()); err != nil {
+			return nil, err
+		}
+	}
 	if a.topics.AwaitApplied(sc, res.GetIndex()) != nil {
 		return nil, replica.Explain(replica.ErrTimeout, "the topic was created but is not available yet")
 	}
@@ -145,9 +178,9 @@ func (a *Admin) EnsureOffsetsTopic(sc *host.Scope) error {
 
 // Growth raises the partition count of a topic.
 type Growth struct {
-	Topic    string
-	Count    int32
-	Assigned bool // the client chose the brokers, which is not supported
+	Topic      string
+	Count      int32
+	Assignment Assignment // of the new partitions; nil: the controllers place them
 }
 
 // AddPartitions adds partitions to a topic and waits until requests see them.
@@ -161,17 +194,19 @@ func (a *Admin) AddPartitions(sc *host.Scope, want Growth, validateOnly bool) er
 		return replica.ErrUnknownPartition
 	case t.Internal:
 		return replica.Explain(replica.ErrInternalTopic, "the partition count of an internal topic cannot be changed")
-	case want.Assigned:
-		return replica.Explain(ErrAssignment, "replica assignments are not supported: the controller places partitions")
 	case want.Count <= int32(len(t.Partitions)) || want.Count > metadata.MaxPartitions:
 		return replica.Explain(ErrPartitions,
 			fmt.Sprintf("topic %s has %d partitions; the new count must be higher and at most %d",
 				t.Name, len(t.Partitions), metadata.MaxPartitions))
-	case validateOnly:
-		return nil
 	}
-	cmd := &metadatapb.CreatePartitions{Id: t.ID[:], Nonce: a.member.NewID(), Total: want.Count}
-	cmd.Owners, cmd.Place = a.member.Owners(want.Count - int32(len(t.Partitions)))
+	first := int32(len(t.Partitions))
+	owners, place, err := a.owners(want.Count-first, want.Assignment)
+	if err != nil || validateOnly {
+		return err
+	}
+	cmd := &metadatapb.CreatePartitions{
+		Id: t.ID[:], Nonce: a.member.NewID(), Total: want.Count, Owners: owners, Place: place,
+	}
 	res, err := a.meta.Propose(sc, metadata.NewCommand(cmd))
 	if err != nil {
 		return replica.Explain(replica.ErrTimeout,
@@ -183,6 +218,11 @@ func (a *Admin) AddPartitions(sc *host.Scope, want Growth, validateOnly bool) er
 			return replica.Explain(replica.ErrTimeout, "the partitions were not created")
 		}
 		return err
+	}
+	if want.Assignment != nil {
+		if err := a.pinAssigned(sc, t.Name, first, owners); err != nil {
+			return err
+		}
 	}
 	if a.topics.AwaitApplied(sc, res.GetIndex()) != nil {
 		return replica.Explain(replica.ErrTimeout, "the partitions were created but are not available yet")

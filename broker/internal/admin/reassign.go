@@ -2,7 +2,6 @@ package admin
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -15,8 +14,22 @@ import (
 // reassignTries is how often a move is begun anew when the partition has got another owner meanwhile.
 const reassignTries = 5
 
-// Reassign moves one partition to the only broker in replicas, and pins it there. A nil list asks to cancel its move.
+// CheckReassignment returns an error if the partition does not exist or a replica list is given and invalid.
+func (a *Admin) CheckReassignment(topic string, partition int32, replicas []int32) (err error) {
+	if _, _, _, known := a.reassigned(topic, partition); !known {
+		return replica.ErrUnknownPartition
+	}
+	if replicas != nil {
+		a.meta.Read(func(s *metadata.State) { err = checkReplicas(s, replicas) })
+	}
+	return err
+}
+
+// Reassign moves one partition to the first broker in replicas, and pins it there. A nil list asks to cancel its move.
 func (a *Admin) Reassign(sc *host.Scope, topic string, partition int32, replicas []int32) error {
+	if err := a.CheckReassignment(topic, partition, replicas); err != nil {
+		return err
+	}
 	var res *metadatapb.Result
 	for range reassignTries {
 		v, move, moving, known := a.reassigned(topic, partition)
@@ -27,10 +40,6 @@ func (a *Admin) Reassign(sc *host.Scope, topic string, partition int32, replicas
 			return replica.Explain(ErrReassigning, "a reassignment in progress cannot be cancelled")
 		case replicas == nil:
 			return replica.Explain(ErrNotReassigning, "no reassignment is in progress for the partition")
-		case len(replicas) != 1:
-			return replica.Explain(ErrAssignment, fmt.Sprintf(
-				"specify one broker, not %d: each partition has a single leader, and its data is in the object store",
-				len(replicas)))
 		case moving && (move.Nobody || move.To != replicas[0]):
 			if a.awaitAutomaticMove(sc, move) {
 				continue

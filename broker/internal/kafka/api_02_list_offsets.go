@@ -1,6 +1,9 @@
 package kafka
 
 import (
+	"cmp"
+	"slices"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirmq/weir/broker/internal/replica"
@@ -12,15 +15,22 @@ import (
 // Behavior: -1 latest (the high watermark, or the last stable offset for a read_committed client),
 // -2 earliest (the log start offset), -3 the record with the largest timestamp (v7+, KIP-734), -4 earliest
 // local and -5 latest tiered (KIP-405, KIP-1005), -6 earliest pending upload (KIP-1023): there is one
-// tier, so -4 and -6 are the log start offset and -5 is -1 with no timestamp. A timestamp ≥ 0 is answered
-// with the first record whose timestamp is not below it, or offset -1 if there is none.
+// tier, so -4 is the log start offset, and -5 and -6 are -1 with no timestamp. A timestamp ≥ 0 is answered
+// with the first record whose timestamp is not below it, or offset -1 if there is none. A repeated partition is
+// INVALID_REQUEST, once.
 //
 // Version notes: v2 isolation level; v4 leader epoch; v6 flexible; v10 timeout.
 func handleListOffsets(s *Server, sc *host.Scope, c *call) (reply, error) {
 	req := c.req.(*kmsg.ListOffsetsRequest)
 	resp := req.ResponseKind().(*kmsg.ListOffsetsResponse)
 	var queries []replica.OffsetQuery
-	for _, rt := range req.Topics {
+	count := map[partitionRef]int{}
+	for i := range req.Topics {
+		rt := &req.Topics[i]
+		rt.Partitions = slices.DeleteFunc(rt.Partitions, func(p kmsg.ListOffsetsRequestTopicPartition) bool {
+			count[partitionRef{rt.Topic, p.Partition}]++
+			return count[partitionRef{rt.Topic, p.Partition}] > 1
+		})
 		t, err := s.lookup(rt.Topic, [16]byte{}, false)
 		for _, want := range rt.Partitions {
 			q := replica.OffsetQuery{
@@ -39,9 +49,10 @@ func handleListOffsets(s *Server, sc *host.Scope, c *call) (reply, error) {
 		out := make([]kmsg.ListOffsetsResponseTopicPartition, len(rt.Partitions))
 		for i, q := range queries[:len(out)] {
 			_, code := listTarget(rt.Partitions[i].Timestamp, c.version)
-			if q.Err != nil || q.Topic.Internal {
-				code = codeOf(q.Err)
+			if count[partitionRef{rt.Topic, q.Partition}] > 1 {
+				code, q.Found = codeInvalidRequest, replica.Position{Offset: -1, Timestamp: -1, LeaderEpoch: -1}
 			}
+			code = cmp.Or(code, codeOf(q.Err))
 			out[i].Partition, out[i].ErrorCode = q.Partition, int16(code)
 			out[i].Offset, out[i].Timestamp, out[i].LeaderEpoch = q.Found.Offset, q.Found.Timestamp, q.Found.LeaderEpoch
 		}
@@ -68,11 +79,11 @@ func listTarget(ts int64, version int16) (int64, Code) {
 		return ts, codeNone
 	case ts == listLatest:
 		return replica.Latest, codeNone
-	case ts == listEarliest, ts == listEarliestLocal && version >= 8, ts == listEarliestUpload && version >= 11:
+	case ts == listEarliest, ts == listEarliestLocal && version >= 8:
 		return replica.Earliest, codeNone
 	case ts == listMaxTimestamp && version >= 7:
 		return replica.MaxTimestamp, codeNone
-	case ts == listLatestTiered && version >= 9:
+	case ts == listLatestTiered && version >= 9, ts == listEarliestUpload && version >= 11:
 		return replica.NoOffset, codeNone
 	}
 	return replica.NoOffset, codeUnsupportedVersion

@@ -21,7 +21,7 @@ import (
 // LEADER_NOT_AVAILABLE, and its replica offline. The controller is the live broker of the lowest id: all answer alike.
 //
 // Version notes: v1 controller id, internal flag; v2 cluster id; v5 offline replicas; v7 leader epoch;
-// v8–10 authorized operations (not computed); v10 topic ids; v13 top-level error code.
+// v8 authorized operations; v10 topic ids; v13 top-level error code.
 func handleMetadata(s *Server, sc *host.Scope, c *call) (reply, error) {
 	req := c.req.(*kmsg.MetadataRequest)
 	resp := req.ResponseKind().(*kmsg.MetadataResponse)
@@ -40,25 +40,54 @@ func handleMetadata(s *Server, sc *host.Scope, c *call) (reply, error) {
 				resp.Topics = append(resp.Topics, describeTopic(live, t))
 			}
 		}
-		return encode(c, resp), nil
+		return encode(c, withOperations(req, resp)), nil
 	}
-	create := s.cfg.AutoCreate && (c.version < 4 || req.AllowAutoTopicCreation)
+	topics := topicDescriber{s: s, live: live, create: s.cfg.AutoCreate && (c.version < 4 || req.AllowAutoTopicCreation)}
 	sc, cancel := s.within(sc, 0)
 	defer cancel()
-	asked, late := false, false
+	for i := range req.Topics {
+		if t := &req.Topics[i]; t.TopicID != [16]byte{} {
+			t.Topic = nil // the Java client sends an empty name with an id
+		}
+	}
 	req.Topics = once(req.Topics, func(t *kmsg.MetadataRequestTopic) topicRef { return refOf(t.Topic, t.TopicID) })
 	for i := range req.Topics {
-		t := s.metadataTopic(sc, live, &req.Topics[i], create)
-		if unknownTopic(t.ErrorCode) && !asked { // here: it may have been created through another broker
-			asked, late = true, s.Topics.CatchUp(sc) != nil
-			t = s.metadataTopic(sc, live, &req.Topics[i], create)
-		}
-		if unknownTopic(t.ErrorCode) && late {
-			t.ErrorCode = int16(codeLeaderNotAvailable)
-		}
-		resp.Topics = append(resp.Topics, t)
+		resp.Topics = append(resp.Topics, topics.describe(sc, &req.Topics[i]))
 	}
-	return encode(c, resp), nil
+	return encode(c, withOperations(req, resp)), nil
+}
+
+// topicDescriber describes the topics of one request, and catches up with the controllers at most once.
+type topicDescriber struct {
+	s           *Server
+	live        []session.Endpoint
+	create      bool
+	asked, late bool
+}
+
+func (d *topicDescriber) describe(sc *host.Scope, want *kmsg.MetadataRequestTopic) kmsg.MetadataResponseTopic {
+	t := d.s.metadataTopic(sc, d.live, want, d.create)
+	if unknownTopic(t.ErrorCode) && !d.asked { // here: it may have been created through another broker
+		d.asked, d.late = true, d.s.Topics.CatchUp(sc) != nil
+		t = d.s.metadataTopic(sc, d.live, want, d.create)
+	}
+	if unknownTopic(t.ErrorCode) && d.late {
+		t.ErrorCode = int16(codeLeaderNotAvailable)
+	}
+	return t
+}
+
+// withOperations adds the authorized operations that req asks for.
+func withOperations(req *kmsg.MetadataRequest, resp *kmsg.MetadataResponse) *kmsg.MetadataResponse {
+	if req.IncludeClusterAuthorizedOperations {
+		resp.AuthorizedOperations = clusterOperations
+	}
+	for i := range resp.Topics {
+		if t := &resp.Topics[i]; req.IncludeTopicAuthorizedOperations && t.Topic != nil {
+			t.AuthorizedOperations = topicOperations
+		}
+	}
+	return resp
 }
 
 func unknownTopic(code int16) bool {

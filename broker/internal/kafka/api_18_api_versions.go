@@ -1,24 +1,38 @@
 package kafka
 
 import (
+	"regexp"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirmq/weir/host"
 )
 
-// ApiVersions (key 18), v0–4.
+// ApiVersions (key 18), v0–5.
 //
 // Behavior: lists exactly the ranges of [apis]. The response header is always v0, whatever the request's
 // version (KIP-511). An unsupported request version is answered in v0 encoding with UNSUPPORTED_VERSION
 // and the whole list, so that the client can come again; see unsupportedAPIVersions.
 //
-// Version notes: v3 client software name and version, tagged features (none are advertised: a client
-// reads transaction.version or group.version there and would use what is not served).
+// Version notes: v3 client software name and version, which Kafka validates, and features; v5 the cluster and node
+// that the client means to reach (KIP-1242), which are REBOOTSTRAP_REQUIRED if they are not this broker's.
 func handleAPIVersions(s *Server, _ *host.Scope, c *call) (reply, error) {
-	resp := c.req.ResponseKind().(*kmsg.ApiVersionsResponse)
-	s.fillAPIVersions(resp)
+	req := c.req.(*kmsg.ApiVersionsRequest)
+	resp := req.ResponseKind().(*kmsg.ApiVersionsResponse)
+	named := softwareName.MatchString(req.ClientSoftwareName) && softwareName.MatchString(req.ClientSoftwareVersion)
+	switch {
+	case c.version >= 3 && !named, (req.ClusterID == nil) != (req.NodeID == -1):
+		resp.ErrorCode = int16(codeInvalidRequest)
+	case req.ClusterID != nil && (*req.ClusterID != s.Member.ClusterID.Base64() || req.NodeID != s.Member.NodeID):
+		resp.ErrorCode = int16(codeRebootstrapRequired)
+	default:
+		s.fillAPIVersions(resp)
+		addFeatures(s, resp)
+	}
 	return encode(c, resp), nil
 }
+
+var softwareName = regexp.MustCompile(`^[a-zA-Z0-9]([a-zA-Z0-9.-]*[a-zA-Z0-9])?$`)
 
 func (s *Server) fillAPIVersions(resp *kmsg.ApiVersionsResponse) {
 	resp.ApiKeys = make([]kmsg.ApiVersionsResponseApiKey, 0, len(s.apis))

@@ -1,7 +1,9 @@
 package kafka
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -15,7 +17,8 @@ import (
 // CreateTopics (key 19), v2–7.
 //
 // Behavior: one result a topic. -1 partitions means the default; a replication factor of -1 or from 1 on is
-// taken, because the object store and not a number of brokers keeps the data; replica assignments are refused.
+// taken, because the object store and not a number of brokers keeps the data. With replica assignments, the first
+// available replica of each partition leads it, and the partition is pinned there.
 // An unknown setting is INVALID_CONFIG. After success Metadata shows the topic at once. validate_only
 // checks everything and creates nothing. The request is worked on for timeout_ms, ten seconds at most: what
 // is not done by then is REQUEST_TIMED_OUT.
@@ -26,23 +29,23 @@ func handleCreateTopics(s *Server, sc *host.Scope, c *call) (reply, error) {
 	resp := req.ResponseKind().(*kmsg.CreateTopicsResponse)
 	sc, cancel := s.within(sc, req.TimeoutMillis)
 	defer cancel()
-	count := map[string]int{}
-	for i := range req.Topics {
-		count[req.Topics[i].Topic]++
+	assigned := func(t kmsg.CreateTopicsRequestTopic) bool { return len(t.ReplicaAssignment) > 0 }
+	if slices.ContainsFunc(req.Topics, assigned) {
+		_ = s.Topics.CatchUp(sc) // to know a broker that has just joined; without a quorum the creation fails anyway
 	}
-	for i := range req.Topics {
-		want := &req.Topics[i]
-		if n := count[want.Topic]; n > 1 {
-			if n < 1<<20 { // answer a repeated name once
-				count[want.Topic] = 1 << 20
-				resp.Topics = append(resp.Topics, createdTopic(want.Topic, codeInvalidRequest, "duplicate topic in the request"))
-			}
-			continue
+	name := func(t *kmsg.CreateTopicsRequestTopic) string { return t.Topic }
+	count := occurrences(req.Topics, name)
+	for _, want := range once(req.Topics, name) {
+		if count[want.Topic] > 1 {
+			resp.Topics = append(resp.Topics, createdTopic(want.Topic, codeInvalidRequest, duplicateTopic))
+		} else {
+			resp.Topics = append(resp.Topics, s.createRequested(sc, &want, req.ValidateOnly))
 		}
-		resp.Topics = append(resp.Topics, s.createRequested(sc, want, req.ValidateOnly))
 	}
 	return encode(c, resp), nil
 }
+
+const duplicateTopic = "duplicate topic in the request"
 
 func createdTopic(name string, code Code, text string) kmsg.CreateTopicsResponseTopic {
 	r := kmsg.NewCreateTopicsResponseTopic()
@@ -58,7 +61,9 @@ func createdTopic(name string, code Code, text string) kmsg.CreateTopicsResponse
 func (s *Server) createRequested(
 	sc *host.Scope, want *kmsg.CreateTopicsRequestTopic, validateOnly bool,
 ) kmsg.CreateTopicsResponseTopic {
-	partitions, set, code, text := s.checkCreate(want)
+	wish := admin.TopicSpec{Name: want.Topic, AwaitDeletion: true}
+	code, text := s.checkCreate(want, &wish)
+	set := wish.Configs
 	if code != codeNone {
 		return createdTopic(want.Topic, code, text)
 	}
@@ -68,8 +73,9 @@ func (s *Server) createRequested(
 		}
 	}
 	r := createdTopic(want.Topic, codeNone, "")
-	if !validateOnly {
-		wish := admin.TopicSpec{Name: want.Topic, Partitions: partitions, Configs: set, AwaitDeletion: true}
+	if validateOnly {
+		r.TopicID = [16]byte(s.Member.NewID()) // as in Kafka, an id that no topic will have
+	} else {
 		t, err := s.Admin.CreateTopic(sc, &wish)
 		if code, text := describeError(err); code != codeNone {
 			return createdTopic(want.Topic, code, text)
@@ -77,7 +83,7 @@ func (s *Server) createRequested(
 		r.TopicID = t.ID
 		admin.WarnIfCompact(s.h, t.Name, set)
 	}
-	r.NumPartitions, r.ReplicationFactor = partitions, 1
+	r.NumPartitions, r.ReplicationFactor = wish.Partitions, 1
 	for _, e := range topicConfigEntries(admin.TopicOverrides(want.Topic, set), s.Topics.Defaults) {
 		rc := kmsg.NewCreateTopicsResponseTopicConfig()
 		rc.Name, rc.Value, rc.Source = e.name, kmsg.StringPtr(e.value), int8(e.source)
@@ -86,37 +92,62 @@ func (s *Server) createRequested(
 	return r
 }
 
-// checkCreate validates a requested topic; the text says why when the code is not codeNone.
-func (s *Server) checkCreate(want *kmsg.CreateTopicsRequestTopic) (int32, []metadata.Config, Code, string) {
+// checkCreate validates a requested topic in Kafka's order and completes spec. The text explains an error code.
+func (s *Server) checkCreate(want *kmsg.CreateTopicsRequestTopic, spec *admin.TopicSpec) (Code, string) {
+	if want.Topic == metadataLog {
+		return codeInvalidRequest, "the name " + metadataLog + " is reserved"
+	}
 	if err := admin.CheckTopicName(want.Topic); err != nil {
-		return 0, nil, codeInvalidTopic, err.Error()
+		return codeInvalidTopic, err.Error()
 	}
-	if t := s.Topics.ByName(want.Topic); t != nil && !t.Deleting {
-		return 0, nil, codeTopicAlreadyExists, fmt.Sprintf("topic %s already exists", want.Topic)
-	}
-	if len(want.ReplicaAssignment) > 0 {
-		return 0, nil, codeInvalidReplicaAssignment, "replica assignments are not supported: the controller places partitions"
-	}
-	partitions := want.NumPartitions
-	if partitions == -1 {
-		partitions = s.cfg.Partitions
-	}
-	if partitions < 1 || partitions > metadata.MaxPartitions {
-		return 0, nil, codeInvalidPartitions, fmt.Sprintf("the partition count must be between 1 and %d, or -1",
-			metadata.MaxPartitions)
-	}
-	if f := want.ReplicationFactor; f != -1 && f < 1 {
-		return 0, nil, codeInvalidReplicationFactor, "the replication factor must be at least 1, or -1"
+	if err := s.Admin.CheckNameFree(want.Topic); err != nil {
+		return describeError(err)
 	}
 	var changes []topicconfig.Change
 	for _, cfg := range want.Configs {
-		if cfg.Value != nil { // null: the default
-			changes = append(changes, topicconfig.Change{Op: topicconfig.Set, Name: cfg.Name, Value: *cfg.Value})
+		if cfg.Value == nil {
+			return codeInvalidConfig, fmt.Sprintf("setting %.100q has a null value; omit it to get the default", cfg.Name)
 		}
+		changes = append(changes, topicconfig.Change{Op: topicconfig.Set, Name: cfg.Name, Value: *cfg.Value})
 	}
-	set, err := topicconfig.Overrides{}.Apply(changes)
-	if err != nil {
-		return 0, nil, codeInvalidConfig, err.Error()
+	var err error
+	if spec.Configs, err = (topicconfig.Overrides{}).Apply(changes); err != nil {
+		return codeInvalidConfig, err.Error()
 	}
-	return partitions, set, codeNone, ""
+	spec.Partitions = want.NumPartitions
+	switch assigned := len(want.ReplicaAssignment); {
+	case assigned > 0 && (want.NumPartitions != -1 || want.ReplicationFactor != -1):
+		return codeInvalidRequest, "with replica assignments, the partition count and the replication factor must be -1"
+	case assigned > 0:
+		spec.Partitions = int32(assigned)
+		if spec.Assignment = assignmentOf(want.ReplicaAssignment); spec.Assignment == nil {
+			return codeInvalidReplicaAssignment, fmt.Sprintf("assign each of the partitions 0 to %d once", assigned-1)
+		}
+	case want.ReplicationFactor != -1 && want.ReplicationFactor < 1:
+		return codeInvalidReplicationFactor, "the replication factor must be at least 1, or -1"
+	case want.NumPartitions == -1:
+		spec.Partitions = s.cfg.Partitions
+	}
+	if spec.Partitions < 1 {
+		return codeInvalidPartitions, "the partition count must be at least 1, or -1"
+	}
+	if spec.Partitions > metadata.MaxPartitions {
+		return codePolicyViolation, fmt.Sprintf("a topic can have at most %d partitions", metadata.MaxPartitions)
+	}
+	return describeError(s.Admin.CheckAssignment(spec))
+}
+
+// assignmentOf orders replica lists by partition. It returns nil unless the partitions are consecutive from 0.
+func assignmentOf(lists []kmsg.CreateTopicsRequestTopicReplicaAssignment) admin.Assignment {
+	slices.SortFunc(lists, func(a, b kmsg.CreateTopicsRequestTopicReplicaAssignment) int {
+		return cmp.Compare(a.Partition, b.Partition)
+	})
+	assignment := make(admin.Assignment, len(lists))
+	for i, list := range lists {
+		if int(list.Partition) != i {
+			return nil
+		}
+		assignment[i] = list.Replicas
+	}
+	return assignment
 }

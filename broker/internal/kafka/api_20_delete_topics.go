@@ -13,6 +13,7 @@ import (
 // leave metadata, and only then the answer (PROTOCOL rule 37). Its objects become garbage as their last
 // live entries go; their bytes follow in the background. All topics of the request are marked first, and then
 // waited for, timeout_ms and ten seconds at most; one that is not gone by then is REQUEST_TIMED_OUT, and goes.
+// A topic that is named twice is INVALID_REQUEST and stays.
 //
 // Version notes: v5 error message; v6 topic ids.
 func handleDeleteTopics(s *Server, sc *host.Scope, c *call) (reply, error) {
@@ -22,22 +23,43 @@ func handleDeleteTopics(s *Server, sc *host.Scope, c *call) (reply, error) {
 	defer cancel()
 	unsure := s.Topics.CatchUp(sc) != nil // without it what is found is deleted, and what is not may be there
 	var last uint64                       // the index of the last mark
-	mark := func(name string, id [16]byte, byID bool) {
-		r, index := s.markRequested(sc, name, id, byID)
-		if unsure && (r.ErrorCode == int16(codeUnknownTopicOrPartition) || r.ErrorCode == int16(codeUnknownTopicID)) {
+	for _, name := range req.TopicNames { // below v6
+		req.Topics = append(req.Topics, kmsg.DeleteTopicsRequestTopic{Topic: &name})
+	}
+	topicOf := func(t *kmsg.DeleteTopicsRequestTopic) topicRef { // by id where the topic exists
+		if t.Topic != nil && t.TopicID == [16]byte{} {
+			if known := s.Topics.Live(*t.Topic); known != nil {
+				return topicRef{id: known.ID}
+			}
+		}
+		return refOf(t.Topic, t.TopicID)
+	}
+	resolved := make([]deletion, len(req.Topics))
+	for i := range req.Topics {
+		resolved[i] = deletion{&req.Topics[i], topicOf(&req.Topics[i])}
+	}
+	target := func(d *deletion) topicRef { return d.target }
+	spelling := func(t *kmsg.DeleteTopicsRequestTopic) topicRef { return refOf(t.Topic, t.TopicID) }
+	count, spelled := occurrences(resolved, target), occurrences(req.Topics, spelling)
+	for _, d := range once(resolved, target) {
+		r := kmsg.DeleteTopicsResponseTopic{Topic: d.Topic, TopicID: d.TopicID, ErrorCode: int16(codeInvalidRequest)}
+		switch {
+		case (d.Topic == nil) == (d.TopicID == [16]byte{}):
+			r.ErrorMessage = new("give either the topic's name or its id")
+		case count[d.target] > 1:
+			r.ErrorMessage = new(duplicateTopic)
+			if t := s.Topics.ByID(d.target.id); t != nil && spelled[spelling(d.DeleteTopicsRequestTopic)] == 1 {
+				r.Topic, r.TopicID = &t.Name, t.ID // clients look the result up by either
+			}
+		default:
+			var index uint64
+			r, index = s.markRequested(sc, refOf(d.Topic, d.TopicID).name, d.TopicID, d.Topic == nil)
+			last = max(last, index)
+		}
+		if unsure && unknownTopic(r.ErrorCode) {
 			r.ErrorCode = int16(codeRequestTimedOut)
 		}
-		resp.Topics, last = append(resp.Topics, r), max(last, index)
-	}
-	for _, name := range req.TopicNames { // below v6
-		mark(name, [16]byte{}, false)
-	}
-	for i := range req.Topics {
-		if name := req.Topics[i].Topic; name != nil {
-			mark(*name, [16]byte{}, false)
-		} else {
-			mark("", req.Topics[i].TopicID, true)
-		}
+		resp.Topics = append(resp.Topics, r)
 	}
 	late := s.Topics.AwaitApplied(sc, last) // one that requests did not see yet is not gone because they do not
 	for i := range resp.Topics {
@@ -47,6 +69,12 @@ func handleDeleteTopics(s *Server, sc *host.Scope, c *call) (reply, error) {
 		}
 	}
 	return encode(c, resp), nil
+}
+
+// deletion is an entry of the request and the topic that it means.
+type deletion struct {
+	*kmsg.DeleteTopicsRequestTopic
+	target topicRef
 }
 
 // markRequested marks one topic of the request for deletion, and returns the index of that.

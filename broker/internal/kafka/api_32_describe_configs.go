@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"fmt"
 	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -11,8 +12,11 @@ import (
 
 // Kafka's resource types, as DescribeConfigs numbers them.
 const (
-	resourceTopic  = 2
-	resourceBroker = 4
+	resourceTopic         = 2
+	resourceBroker        = 4
+	resourceBrokerLogger  = 8
+	resourceClientMetrics = 16
+	resourceGroup         = 32
 )
 
 // describeSyncMs bounds how long DescribeConfigs waits to see changes that were made through other brokers.
@@ -22,7 +26,8 @@ const describeSyncMs = 1000
 //
 // Behavior: all settings of a topic or of this broker, or those asked for, each with value, source,
 // default flag and, on request, synonyms and documentation (v3+). An unknown topic is
-// UNKNOWN_TOPIC_OR_PARTITION; another resource type INVALID_REQUEST.
+// UNKNOWN_TOPIC_OR_PARTITION; another broker or an unknown resource type INVALID_REQUEST. Loggers, groups and client
+// metrics subscriptions have no settings.
 func handleDescribeConfigs(s *Server, sc *host.Scope, c *call) (reply, error) {
 	req := c.req.(*kmsg.DescribeConfigsRequest)
 	resp := req.ResponseKind().(*kmsg.DescribeConfigsResponse)
@@ -36,8 +41,8 @@ func handleDescribeConfigs(s *Server, sc *host.Scope, c *call) (reply, error) {
 		want := &req.Resources[i]
 		r := kmsg.NewDescribeConfigsResponseResource()
 		r.ResourceType, r.ResourceName = want.ResourceType, want.ResourceName
-		entries, code := s.configEntries(int8(want.ResourceType), want.ResourceName)
-		r.ErrorCode = int16(code)
+		entries, code, text := s.configEntries(int8(want.ResourceType), want.ResourceName)
+		r.ErrorCode, r.ErrorMessage = int16(code), errorMessage(text)
 		for _, e := range entries {
 			if wanted(want.ConfigNames, e.name) {
 				r.Configs = append(r.Configs, e.response(req.IncludeSynonyms, req.IncludeDocumentation))
@@ -61,26 +66,40 @@ func wanted(names []string, name string) bool {
 	return false
 }
 
-func (s *Server) configEntries(kind int8, name string) ([]configEntry, Code) {
+// configEntries returns the settings of a resource, or an error code and its message.
+func (s *Server) configEntries(kind int8, name string) ([]configEntry, Code, string) {
 	switch kind {
 	case resourceTopic:
-		if admin.CheckTopicName(name) != nil {
-			return nil, codeInvalidTopic
+		if err := admin.CheckTopicName(name); err != nil {
+			return nil, codeInvalidTopic, err.Error()
 		}
 		t, code := s.find(name, [16]byte{}, false)
 		if code != codeNone {
-			return nil, code
+			return nil, code, fmt.Sprintf("topic %s does not exist", name)
 		}
-		return topicConfigEntries(admin.TopicOverrides(name, t.Configs), s.Topics.Defaults), codeNone
-	case resourceBroker:
+		return topicConfigEntries(admin.TopicOverrides(name, t.Configs), s.Topics.Defaults), codeNone, ""
+	case resourceBroker, resourceBrokerLogger:
+		switch {
+		case kind == resourceBroker && name == "": // the dynamic cluster-wide defaults, of which weir has none
+		case name != strconv.Itoa(int(s.Member.NodeID)):
+			return nil, codeInvalidRequest, fmt.Sprintf("this is broker %d, not %.100q", s.Member.NodeID, name)
+		case kind == resourceBroker:
+			return brokerConfigEntries(s), codeNone, ""
+		}
+	case resourceGroup, resourceClientMetrics:
 		if name == "" {
-			return nil, codeNone // the dynamic cluster-wide defaults, of which weir has none
+			return nil, codeInvalidRequest, "the resource name is empty"
 		}
-		if name != strconv.Itoa(int(s.Member.NodeID)) {
-			return nil, codeInvalidRequest
-		}
-		return brokerConfigEntries(s), codeNone
 	default:
-		return nil, codeInvalidRequest
+		return nil, codeInvalidRequest, fmt.Sprintf("unknown resource type %d", kind)
 	}
+	return nil, codeNone, ""
+}
+
+// errorMessage returns the nullable message of a response.
+func errorMessage(text string) *string {
+	if text == "" {
+		return nil
+	}
+	return &text
 }

@@ -10,7 +10,7 @@ import (
 // CreatePartitions (key 37), v0–3.
 //
 // Behavior: raises a topic's number of partitions to Count; one result a topic. Fewer, or as many as
-// there are, is INVALID_PARTITIONS. Assignments are refused. validate_only changes nothing. The request
+// there are, is INVALID_PARTITIONS. Assignments work as in CreateTopics. validate_only changes nothing. The request
 // is worked on for timeout_ms, ten seconds at most.
 func handleCreatePartitions(s *Server, sc *host.Scope, c *call) (reply, error) {
 	req := c.req.(*kmsg.CreatePartitionsRequest)
@@ -18,18 +18,25 @@ func handleCreatePartitions(s *Server, sc *host.Scope, c *call) (reply, error) {
 	sc, cancel := s.within(sc, req.TimeoutMillis)
 	defer cancel()
 	late := s.Topics.CatchUp(sc) != nil // as for DeleteTopics
-	for i := range req.Topics {
-		want := &req.Topics[i]
-		growth := admin.Growth{Topic: want.Topic, Count: want.Count, Assigned: len(want.Assignment) > 0}
-		code, text := describeError(s.Admin.AddPartitions(sc, growth, req.ValidateOnly))
+	name := func(t *kmsg.CreatePartitionsRequestTopic) string { return t.Topic }
+	count := occurrences(req.Topics, name)
+	for _, want := range once(req.Topics, name) {
+		growth := admin.Growth{Topic: want.Topic, Count: want.Count}
+		if want.Assignment != nil {
+			growth.Assignment = make(admin.Assignment, len(want.Assignment))
+		}
+		for i, a := range want.Assignment {
+			growth.Assignment[i] = a.Replicas
+		}
+		code, text := codeInvalidRequest, duplicateTopic
+		if count[want.Topic] == 1 {
+			code, text = describeError(s.Admin.AddPartitions(sc, growth, req.ValidateOnly))
+		}
 		if late && (code == codeUnknownTopicOrPartition || code == codeInvalidPartitions) {
 			code, text = codeRequestTimedOut, "could not fetch topic metadata from the controllers"
 		}
 		r := kmsg.NewCreatePartitionsResponseTopic()
-		r.Topic, r.ErrorCode = want.Topic, int16(code)
-		if text != "" {
-			r.ErrorMessage = kmsg.StringPtr(text)
-		}
+		r.Topic, r.ErrorCode, r.ErrorMessage = want.Topic, int16(code), errorMessage(text)
 		resp.Topics = append(resp.Topics, r)
 	}
 	return encode(c, resp), nil

@@ -9,12 +9,14 @@ import (
 // AlterPartitionReassignments (key 45), v0–1.
 //
 // Behavior: a partition has one replica, its owner, because the object store keeps the data: to reassign it is to move
-// it to the broker named. More than one is INVALID_REPLICA_ASSIGNMENT, as is a broker that cannot take it. A move that
-// has begun is not turned around: another target is REASSIGNMENT_IN_PROGRESS, and so is null, which would cancel it;
-// null without one is NO_REASSIGNMENT_IN_PROGRESS. The owner itself is no move. The answer leaves when the move has
-// begun; ListPartitionReassignments tells when it is over.
+// it to the first broker named. The others must be registered and distinct, and are ignored. A first broker that cannot
+// take the partition is INVALID_REPLICA_ASSIGNMENT. A move that has begun is not turned around: another target is
+// REASSIGNMENT_IN_PROGRESS, and so is null, which would cancel it; null without one is NO_REASSIGNMENT_IN_PROGRESS.
+// The owner itself is no move. The answer leaves when the move has begun; ListPartitionReassignments tells when it is
+// over.
 //
-// Version notes: v1 whether the number of replicas may change (KIP-860); it never does.
+// Version notes: v1 whether the number of replicas may change (KIP-860); if not, a list of several brokers is
+// INVALID_REPLICATION_FACTOR.
 func handleAlterReassignments(s *Server, sc *host.Scope, c *call) (reply, error) {
 	req := c.req.(*kmsg.AlterPartitionAssignmentsRequest)
 	resp := req.ResponseKind().(*kmsg.AlterPartitionAssignmentsResponse)
@@ -31,12 +33,16 @@ func handleAlterReassignments(s *Server, sc *host.Scope, c *call) (reply, error)
 			p := kmsg.NewAlterPartitionAssignmentsResponseTopicPartition()
 			p.Partition = rt.Partitions[j].Partition
 			code, text := codeRequestTimedOut, "the controllers did not respond; no reassignment was started"
-			if !late {
-				code, text = describeError(s.Admin.Reassign(sc, rt.Topic, p.Partition, rt.Partitions[j].Replicas))
+			switch replicas := rt.Partitions[j].Replicas; {
+			case late:
+			case len(replicas) > 1 && !req.AllowReplicationFactorChange:
+				if code, text = describeError(s.Admin.CheckReassignment(rt.Topic, p.Partition, replicas)); code == codeNone {
+					code, text = codeInvalidReplicationFactor, "the replication factor is 1; name one broker"
+				}
+			default:
+				code, text = describeError(s.Admin.Reassign(sc, rt.Topic, p.Partition, replicas))
 			}
-			if p.ErrorCode = int16(code); text != "" {
-				p.ErrorMessage = kmsg.StringPtr(text)
-			}
+			p.ErrorCode, p.ErrorMessage = int16(code), errorMessage(text)
 			out.Partitions = append(out.Partitions, p)
 		}
 		resp.Topics = append(resp.Topics, out)

@@ -9,23 +9,41 @@ import (
 
 // DescribeCluster (key 60), v0–2.
 //
-// Behavior: the cluster id and its live brokers. EndpointType (v1+) 1 asks for brokers, 2 for controllers,
-// which have no listener of their own here: UNSUPPORTED_ENDPOINT_TYPE is answered for it.
+// Behavior: the cluster id and its live brokers. EndpointType (v1+) 1 asks for brokers; 2 asks for controllers, which
+// is MISMATCHED_ENDPOINT_TYPE on a broker's listener.
+//
+// Version notes: v2 fenced brokers on request; those that deregistered are not among them.
 func handleDescribeCluster(s *Server, _ *host.Scope, c *call) (reply, error) {
 	req := c.req.(*kmsg.DescribeClusterRequest)
 	resp := req.ResponseKind().(*kmsg.DescribeClusterResponse)
-	resp.ClusterID = s.Member.ClusterID.Base64()
-	live := s.Member.Brokers()
-	resp.ControllerID = session.ControllerID(live)
-	resp.EndpointType = req.EndpointType
-	if c.version >= 1 && req.EndpointType != 1 {
+	if req.EndpointType != endpointBrokers {
 		resp.ErrorCode = int16(codeUnsupportedEndpointType)
+		if req.EndpointType == endpointControllers {
+			resp.ErrorCode = int16(codeMismatchedEndpointType)
+		}
+		resp.ErrorMessage = new("only brokers have Kafka listeners; use --bootstrap-server")
 		return encode(c, resp), nil
 	}
-	for _, n := range live {
-		broker := kmsg.NewDescribeClusterResponseBroker()
-		broker.NodeID, broker.Host, broker.Port, broker.Rack = n.ID, n.Host, n.Port, n.Rack
-		resp.Brokers = append(resp.Brokers, broker)
+	resp.ClusterID = s.Member.ClusterID.Base64()
+	if req.IncludeClusterAuthorizedOperations {
+		resp.ClusterAuthorizedOperations = clusterOperations
+	}
+	brokers := s.Member.Brokers()
+	live := len(brokers)
+	resp.ControllerID = session.ControllerID(brokers)
+	if req.IncludeFencedBrokers {
+		brokers = once(append(brokers, s.Member.FencedBrokers()...), func(n *session.Endpoint) int32 { return n.ID })
+	}
+	for i, n := range brokers {
+		resp.Brokers = append(resp.Brokers, kmsg.DescribeClusterResponseBroker{
+			NodeID: n.ID, Host: n.Host, Port: n.Port, Rack: n.Rack, IsFenced: i >= live,
+		})
 	}
 	return encode(c, resp), nil
 }
+
+// The endpoint types of DescribeCluster.
+const (
+	endpointBrokers     = 1
+	endpointControllers = 2
+)

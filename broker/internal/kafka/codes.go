@@ -5,7 +5,7 @@ import "strconv"
 // Code is an error code of the Kafka protocol. This table is the only place where they stand.
 type Code int16
 
-// The codes this broker answers with (Apache Kafka 4.2, class Errors).
+// The codes this broker answers with (Apache Kafka 4.4, class Errors).
 const (
 	codeNone                        Code = 0
 	codeUnknownServerError          Code = -1
@@ -15,6 +15,7 @@ const (
 	codeLeaderNotAvailable          Code = 5
 	codeNotLeaderOrFollower         Code = 6
 	codeRequestTimedOut             Code = 7
+	codeReplicaNotAvailable         Code = 9
 	codeMessageTooLarge             Code = 10
 	codeOffsetMetadataTooLarge      Code = 12
 	codeCoordinatorLoadInProgress   Code = 14
@@ -45,6 +46,7 @@ const (
 	codeInvalidTxnState             Code = 48
 	codeTransactionalIDAuthFailed   Code = 53
 	codeKafkaStorageError           Code = 56
+	codeLogDirNotFound              Code = 57
 	codeUnknownProducerID           Code = 59
 	codeReassignmentInProgress      Code = 60
 	codeNonEmptyGroup               Code = 68
@@ -62,9 +64,14 @@ const (
 	codeElectionNotNeeded           Code = 84
 	codeNoReassignmentInProgress    Code = 85
 	codeInvalidRecord               Code = 87
+	codeInvalidUpdateVersion        Code = 95
 	codeUnknownTopicID              Code = 100
+	codeBrokerIDNotRegistered       Code = 102
 	codeInconsistentTopicID         Code = 103
+	codeMismatchedEndpointType      Code = 114
 	codeUnsupportedEndpointType     Code = 115
+	codeRebootstrapRequired         Code = 129
+	codeControllerIDNotRegistered   Code = 136
 )
 
 // String gives the code's number; clients know the names.

@@ -64,6 +64,8 @@ func brokerConfigEntries(s *Server) (entries []configEntry) {
 	static("default.replication.factor", "1", topicconfig.Int,
 		"Replicas per partition; the object store provides durability.")
 	static("listeners", "PLAINTEXT://"+s.Addr(), topicconfig.String, "The address this broker listens on.")
+	static("log.dirs", logDir, topicconfig.List, "The name under which the WAL and the object store are reported.")
+	static("node.id", strconv.Itoa(int(s.Member.NodeID)), topicconfig.Int, "This node's id.")
 	static("num.partitions", strconv.Itoa(int(s.cfg.Partitions)), topicconfig.Int, "The default partition count.")
 	server := s.Topics.Defaults
 	for _, s := range topicconfig.Settings {

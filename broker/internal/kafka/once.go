@@ -26,3 +26,18 @@ func refOf(name *string, id [16]byte) topicRef {
 	}
 	return topicRef{name: *name}
 }
+
+// partitionRef names a partition in a request.
+type partitionRef struct {
+	topic     string
+	partition int32
+}
+
+// occurrences counts the elements of list by key. Requests that change something reject a key that occurs twice.
+func occurrences[T any, K comparable](list []T, key func(*T) K) map[K]int {
+	count := make(map[K]int, len(list))
+	for i := range list {
+		count[key(&list[i])]++
+	}
+	return count
+}

@@ -48,10 +48,7 @@ func alterConfigs(s *Server, sc *host.Scope, list []alteration, validateOnly boo
 	sc, cancel := s.within(sc, 0)
 	defer cancel()
 	stale := s.Topics.CatchUp(sc) != nil
-	count := map[configResource]int{}
-	for i := range list {
-		count[list[i].configResource]++
-	}
+	count := occurrences(list, func(a *alteration) configResource { return a.configResource })
 	var valid []*alteration
 	for i := range list {
 		a := &list[i]

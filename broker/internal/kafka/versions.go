@@ -17,7 +17,7 @@ type finish func(s *Server, sc *host.Scope, c *call) (reply, error)
 // aliases of the request's bytes must be used up when it returns.
 type begin func(s *Server, sc *host.Scope, c *call) error
 
-// api is one supported request kind: the version range this broker serves (exactly Apache Kafka 4.2's)
+// api is one supported request kind: the version range this broker serves (at most Apache Kafka 4.4's)
 // and its handler.
 type api struct {
 	key       int16
@@ -34,7 +34,7 @@ var apis = laidOut(byKey(groupAPIs, []api{
 	{key: 1, min: 4, max: 18, advertise: 4, finish: handleFetch},
 	{key: 2, min: 1, max: 11, advertise: 1, finish: handleListOffsets},
 	{key: 3, min: 0, max: 13, advertise: 0, finish: handleMetadata},
-	{key: 18, min: 0, max: 4, advertise: 0, finish: handleAPIVersions},
+	{key: 18, min: 0, max: 5, advertise: 0, finish: handleAPIVersions},
 	{key: 19, min: 2, max: 7, advertise: 2, finish: handleCreateTopics},
 	{key: 20, min: 1, max: 6, advertise: 1, finish: handleDeleteTopics},
 	{key: 21, min: 0, max: 2, advertise: 0, finish: handleDeleteRecords},
@@ -42,12 +42,20 @@ var apis = laidOut(byKey(groupAPIs, []api{
 	{key: 23, min: 2, max: 4, advertise: 2, finish: handleOffsetForLeaderEpoch},
 	{key: 32, min: 1, max: 4, advertise: 1, finish: handleDescribeConfigs},
 	{key: 33, min: 0, max: 2, advertise: 0, finish: handleAlterConfigs},
+	{key: 34, min: 1, max: 2, advertise: 1, finish: handleAlterReplicaLogDirs},
+	{key: 35, min: 1, max: 5, advertise: 1, finish: handleDescribeLogDirs},
 	{key: 37, min: 0, max: 3, advertise: 0, finish: handleCreatePartitions},
 	{key: 43, min: 0, max: 2, advertise: 0, finish: handleElectLeaders},
 	{key: 44, min: 0, max: 1, advertise: 0, finish: handleIncrementalAlterConfigs},
 	{key: 45, min: 0, max: 1, advertise: 0, finish: handleAlterReassignments},
 	{key: 46, min: 0, max: 0, advertise: 0, finish: handleListReassignments},
+	{key: 55, min: 0, max: 2, advertise: 0, finish: handleDescribeQuorum},
+	{key: 57, min: 0, max: 2, advertise: 0, finish: handleUpdateFeatures},
 	{key: 60, min: 0, max: 2, advertise: 0, finish: handleDescribeCluster},
+	{key: 64, min: 0, max: 0, advertise: 0, finish: handleUnregisterBroker},
+	{key: 74, min: 0, max: 1, advertise: 0, finish: handleListConfigResources},
+	{key: 81, min: 0, max: 0, advertise: 0, finish: handleRemoveRaftVoter},
+	{key: 94, min: 0, max: 0, advertise: 0, finish: handleUnregisterController},
 }))
 
 func byKey(tables ...[]api) []api {

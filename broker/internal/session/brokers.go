@@ -43,6 +43,9 @@ func (m *Member) Brokers() []Endpoint {
 	return m.brokers(m.Meta, Endpoint{ID: m.NodeID, Host: m.advertised.Host, Port: m.advertised.Port})
 }
 
+// FencedBrokers returns by id the brokers that are not live and did not deregister.
+func (m *Member) FencedBrokers() []Endpoint { return registered(m.Meta, false) }
+
 // Owners names who is to lead n new partitions: alone this broker, else whoever the controllers choose (place).
 func (m *Member) Owners(n int32) (owners []int32, place bool) {
 	id := m.owner(m.NodeID)

@@ -13,6 +13,7 @@ type Cluster interface {
 	Sync(sc *host.Scope) (uint64, error)
 	StartSession(sc *host.Scope, epoch int64, hooks SessionHooks) Session
 	Pool() *rpc.Pool
+	DescribeQuorum(sc *host.Scope) (Quorum, error)
 }
 
 // Session mirrors broker.Session, which documents it.

@@ -27,6 +27,8 @@ type Controllers interface {
 	brokers(meta metadata.Service, self Endpoint) []Endpoint
 	// owner returns the leader of new partitions, or -1 if the controllers choose.
 	owner(self int32) int32
+	// quorum describes the controllers.
+	quorum(sc *host.Scope, meta metadata.Service, self int32) (Quorum, error)
 }
 
 // Standalone is a controller in the broker's own process. Its metadata is always current, its errors are permanent,
@@ -90,10 +92,15 @@ func (c clustered) Retry(sc *host.Scope, doing string, do func() error) error {
 }
 
 func (clustered) brokers(meta metadata.Service, _ Endpoint) []Endpoint {
+	return registered(meta, true)
+}
+
+// registered lists by id the brokers that have announced a listener: the live ones, or else the fenced ones.
+func registered(meta metadata.Service, live bool) []Endpoint {
 	var list []Endpoint
 	meta.Read(func(s *metadata.State) {
 		for _, x := range s.Brokers() {
-			if !x.Live || len(x.Endpoints) == 0 {
+			if x.Live != live || x.Deregistered || len(x.Endpoints) == 0 {
 				continue
 			}
 			n := Endpoint{ID: x.ID, Host: x.Endpoints[0].Host, Port: x.Endpoints[0].Port}

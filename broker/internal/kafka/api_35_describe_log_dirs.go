@@ -1,0 +1,60 @@
+package kafka
+
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/weirmq/weir/broker/internal/replica"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/metadata"
+)
+
+// logDir names the one log directory of every broker. It stands for the WAL and the object store, and is no real path.
+const logDir = "/weir"
+
+// DescribeLogDirs (key 35), v1–5.
+//
+// Behavior: the partitions that this broker leads, among those asked for or, with null, all.
+//
+// Version notes: v4 total and usable bytes, which are unknown (-1) for an object store; v5 cordoned, while draining.
+func handleDescribeLogDirs(s *Server, _ *host.Scope, c *call) (reply, error) {
+	req := c.req.(*kmsg.DescribeLogDirsRequest)
+	resp := req.ResponseKind().(*kmsg.DescribeLogDirsResponse)
+	asked := map[partitionRef]bool{}
+	for _, rt := range req.Topics {
+		for _, n := range rt.Partitions {
+			asked[partitionRef{rt.Topic, n}] = true
+		}
+	}
+	dir := kmsg.NewDescribeLogDirsResponseDir()
+	dir.Dir = logDir
+	s.Member.Meta.Read(func(state *metadata.State) {
+		self, _ := state.Broker(s.Member.NodeID)
+		dir.IsCordoned = self.Draining
+	})
+	for _, t := range s.Topics.All() {
+		out := kmsg.DescribeLogDirsResponseDirTopic{Topic: t.Name}
+		for _, r := range t.Replicas(nil) {
+			if req.Topics == nil || asked[partitionRef{t.Name, r.Index}] {
+				out.Partitions = append(out.Partitions,
+					kmsg.DescribeLogDirsResponseDirTopicPartition{Partition: r.Index, Size: logSize(r)})
+			}
+		}
+		if len(out.Partitions) > 0 && !t.Deleting {
+			dir.Topics = append(dir.Topics, out)
+		}
+	}
+	resp.Dirs = append(resp.Dirs, dir)
+	return encode(c, resp), nil
+}
+
+// logSize returns the bytes of a partition's durable batches, without I/O. Like a Kafka segment, the oldest object
+// counts whole when the log start offset is inside it.
+func logSize(r *replica.Replica) (bytes int64) {
+	if !r.IsOpen() {
+		return 0
+	}
+	for x := range r.Stream.Extents(r.Stream.LogStart(), r.Stream.DurableEnd()) {
+		bytes += x.Bytes
+	}
+	return bytes
+}

@@ -1,0 +1,50 @@
+package kafka
+
+import (
+	"slices"
+	"strconv"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/weirmq/weir/host"
+)
+
+// ListConfigResources (key 74), v0–1.
+//
+// Behavior: the topics, live brokers and broker loggers. Groups and client metrics subscriptions are listed only when
+// they have settings, so never. An unknown resource type is UNSUPPORTED_VERSION.
+//
+// Version notes: v0 lists client metrics subscriptions only; v1 resource types, where none means all.
+func handleListConfigResources(s *Server, _ *host.Scope, c *call) (reply, error) {
+	req := c.req.(*kmsg.ListConfigResourcesRequest)
+	resp := req.ResponseKind().(*kmsg.ListConfigResourcesResponse)
+	known := []int8{resourceTopic, resourceBroker, resourceBrokerLogger, resourceClientMetrics, resourceGroup}
+	kinds := req.ResourceTypes
+	if slices.ContainsFunc(kinds, func(kind int8) bool { return !slices.Contains(known, kind) }) {
+		resp.ErrorCode = int16(codeUnsupportedVersion)
+		return encode(c, resp), nil
+	}
+	if len(kinds) == 0 && c.version >= 1 {
+		kinds = known
+	}
+	kinds = once(kinds, func(kind *int8) int8 { return *kind })
+	add := func(kind int8, name string) {
+		resp.ConfigResources = append(resp.ConfigResources,
+			kmsg.ListConfigResourcesResponseConfigResource{Name: name, Type: kind})
+	}
+	for _, kind := range kinds {
+		switch kind {
+		case resourceBroker, resourceBrokerLogger:
+			for _, b := range s.Member.Brokers() {
+				add(kind, strconv.Itoa(int(b.ID)))
+			}
+		case resourceTopic:
+			for _, t := range s.Topics.All() {
+				if !t.Deleting {
+					add(kind, t.Name)
+				}
+			}
+		}
+	}
+	return encode(c, resp), nil
+}
