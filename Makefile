@@ -72,7 +72,7 @@ SMOKE_TESTS = TestKillUnderLoadWithEverythingInTheWAL TestACleanStopLeavesEveryt
 	TestDeleteAllSendsBatchesThroughTheWrappers \
 	TestConformsOnARealServer TestAnInterruptedPutLeavesNothing TestWrongSettingsAreTerminalAndNamed
 
-VERIFY = timed mutants verify-integration verify-crash verify-cluster verify-fuzz
+VERIFY = timed mutants verify-integration verify-kafka verify-crash verify-cluster verify-fuzz
 
 .DEFAULT_GOAL := help
 .PHONY: help build test race stalled sim sweep clusters mutants evidence report fuzz bench real jepsen integration clients tools lint vet generate clean
@@ -173,6 +173,9 @@ timed: bin/python/kafka bin/java/pom.xml ## verify: unit and client tests that d
 verify-integration: bin/versitygw bin/azurite-blob bin/moto_server ## verify: object store servers, moto and the remaining integration tests
 	$(INTEGRATION) -p 2 -run $(INTEGRATION_TESTS) -skip $(call names,$(SMOKE_TESTS)) $(INTEGRATION_PKGS)
 
+verify-kafka: bin/kafka/pom.xml ## verify: compare responses with Apache Kafka's, and run its tools against weir (needs Java 17)
+	cd clients && $(GO) test -tags integration,kafka -count=1 -timeout 10m ./conformance
+
 verify-crash: bin/versitygw ## verify: crashes, corruption and full disks on a real broker process
 	$(INTEGRATION) -parallel 6 -skip $(call names,$(SMOKE_TESTS)) ./crashtest
 
@@ -229,10 +232,15 @@ bin/java/pom.xml: clients/testdata/java/pom.xml
 	mvn -q -B -f $< dependency:copy-dependencies -DoutputDirectory="$(CURDIR)/bin/java"
 	cp $< $@
 
+bin/kafka/pom.xml: clients/conformance/testdata/pom.xml
+	rm -rf bin/kafka
+	mvn -q -B -f $< dependency:copy-dependencies -DoutputDirectory="$(CURDIR)/bin/kafka"
+	cp $< $@
+
 lint: vet golangci apidiff overlay ## run gofmt, vet, golangci-lint, apidiff and the repository rules; compile the mutants
 	$(GO) build $(WITH_MUTANTS) $(sort $(shell sed -n 's|^package |./|p' internal/mutant/edits/*.diff))
 	@test -z "$$(gofmt -l .)" || { gofmt -l .; echo "run gofmt -w on the files above"; exit 1; }
-	cd clients && $(GO) vet -tags integration ./...
+	cd clients && $(GO) vet -tags integration,kafka ./...
 	$(GO) test -count=1 .
 
 golangci: baseline $(GOLANGCI_BIN) ## lint the Go files added since the release: make golangci DIRS="broker stream"

@@ -1,0 +1,194 @@
+//go:build integration && kafka
+
+package conformance
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"reflect"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/weirmq/weir/internal/launch"
+)
+
+// Aliases for what differs between the brokers. Scenarios use them in requests and see them in responses.
+const (
+	clusterAlias = "the-cluster"
+	logDirAlias  = "/the-log-dir"
+)
+
+// topicID returns the alias of the id of the newest topic with that name.
+func topicID(name string) [16]byte {
+	sum := sha256.Sum256([]byte(name))
+	return [16]byte(sum[:16])
+}
+
+// broker is a connection to one server that translates between aliases and that server's ids.
+type broker struct {
+	addr     string
+	conn     net.Conn
+	names    map[string]string // by alias: the cluster id, the log directory and member ids
+	topicIDs map[[16]byte][16]byte
+	versions map[int16]kmsg.ApiVersionsResponseApiKey
+}
+
+// connect waits until the server responds, and learns its API versions and cluster id.
+func connect(t *testing.T, s *launch.Server, addr, logDir string) *broker {
+	t.Helper()
+	b := &broker{
+		addr: addr, names: map[string]string{logDirAlias: logDir}, topicIDs: map[[16]byte][16]byte{},
+		versions: map[int16]kmsg.ApiVersionsResponseApiKey{},
+	}
+	t.Cleanup(b.close)
+	check(t, s.Await(t.Context(), timeout, func() bool {
+		resp, err := b.roundTrip(&kmsg.MetadataRequest{Version: 4, Topics: []kmsg.MetadataRequestTopic{}})
+		if err != nil || len(resp.(*kmsg.MetadataResponse).Brokers) == 0 {
+			return false
+		}
+		b.names[clusterAlias] = *resp.(*kmsg.MetadataResponse).ClusterID
+		return true
+	}))
+	resp, err := b.roundTrip(&kmsg.ApiVersionsRequest{})
+	check(t, err)
+	for _, api := range resp.(*kmsg.ApiVersionsResponse).ApiKeys {
+		b.versions[api.ApiKey] = api
+	}
+	return b
+}
+
+func (b *broker) close() {
+	if b.conn != nil {
+		_ = b.conn.Close()
+		b.conn = nil
+	}
+}
+
+func (b *broker) roundTrip(req kmsg.Request) (resp kmsg.Response, err error) {
+	if b.conn == nil {
+		if b.conn, err = net.Dial("tcp", b.addr); err != nil {
+			return nil, err
+		}
+	}
+	defer func() {
+		if err != nil {
+			b.close()
+		}
+	}()
+	_ = b.conn.SetDeadline(time.Now().Add(timeout))
+	formatter := kmsg.NewRequestFormatter(kmsg.FormatterClientID("test"))
+	if _, err := b.conn.Write(formatter.AppendRequest(nil, req, 1)); err != nil {
+		return nil, err
+	}
+	var size uint32
+	if err := binary.Read(b.conn, binary.BigEndian, &size); err != nil {
+		return nil, err
+	}
+	frame := make([]byte, size)
+	if _, err := io.ReadFull(b.conn, frame); err != nil {
+		return nil, err
+	}
+	header := 4
+	if req.IsFlexible() && req.Key() != kmsg.ApiVersions.Int16() {
+		header++ // an empty tag section
+	}
+	resp = req.ResponseKind()
+	return resp, resp.ReadFrom(frame[header:])
+}
+
+// ask returns the normalized response, or nil if the server closed the connection. A member id that is new in the
+// response gets its alias from step.
+func (b *broker) ask(t *testing.T, req kmsg.Request, step int) kmsg.Response {
+	t.Helper()
+	own := kmsg.RequestForKey(req.Key())
+	own.SetVersion(req.GetVersion())
+	check(t, own.ReadFrom(req.AppendTo(nil)))
+	eachField(reflect.ValueOf(own), b.resolve)
+	resp, err := b.roundTrip(own)
+	if _, closed := errors.AsType[*net.OpError](err); errors.Is(err, io.EOF) ||
+		closed && !errors.Is(err, os.ErrDeadlineExceeded) {
+		return nil
+	}
+	if err != nil {
+		t.Fatalf("%v after %+v", err, own)
+	}
+	eachField(reflect.ValueOf(resp), func(parent reflect.Value, name string, v reflect.Value) {
+		b.normalize(parent, name, v, step)
+	})
+	return resp
+}
+
+// eachField calls visit for every field within v that is not a structure or a list, and is not null.
+func eachField(v reflect.Value, visit func(parent reflect.Value, name string, field reflect.Value)) {
+	switch v = reflect.Indirect(v); v.Kind() {
+	case reflect.Slice:
+		for i := range v.Len() {
+			eachField(v.Index(i), visit)
+		}
+	case reflect.Struct:
+		for i := range v.NumField() {
+			switch f := reflect.Indirect(v.Field(i)); {
+			case !f.CanSet():
+			case f.Kind() == reflect.Struct, f.Kind() == reflect.Slice:
+				eachField(f, visit)
+			default:
+				visit(v, v.Type().Field(i).Name, f)
+			}
+		}
+	}
+}
+
+// resolve replaces an alias in a request.
+func (b *broker) resolve(_ reflect.Value, _ string, v reflect.Value) {
+	switch alias := v.Interface().(type) {
+	case string:
+		if name, ok := b.names[alias]; ok {
+			v.SetString(name)
+		}
+	case [16]byte:
+		if id, ok := b.topicIDs[alias]; ok {
+			v.Set(reflect.ValueOf(id))
+		}
+	}
+}
+
+// normalize replaces an id, an address or a time in a response. It keeps the values that mean "none".
+func (b *broker) normalize(parent reflect.Value, field string, v reflect.Value, step int) {
+	switch value := v.Interface().(type) {
+	case string:
+		for alias, name := range b.names {
+			if name == value {
+				v.SetString(alias)
+				return
+			}
+		}
+		if (field == "MemberID" || field == "LeaderID") && value != "" && value != unknownMember {
+			v.SetString(fmt.Sprintf("member-%d", step))
+			b.names[v.String()] = value
+		}
+	case [16]byte:
+		if topic := reflect.Indirect(parent.FieldByName("Topic")); topic.IsValid() && topic.String() != "" &&
+			value != [16]byte{} && value != topicID(topic.String()) {
+			b.topicIDs[topicID(topic.String())] = value
+		}
+		for alias, id := range b.topicIDs {
+			if id == value {
+				v.Set(reflect.ValueOf(alias))
+			}
+		}
+	case int32, int64:
+		switch field {
+		case "Port", "ProducerID", "LogAppendTime", "LastFetchTimestamp", "LastCaughtUpTimestamp", "SessionID":
+			if v.Int() > 0 || field == "ProducerID" && v.Int() == 0 {
+				v.SetInt(1)
+			}
+		}
+	}
+}

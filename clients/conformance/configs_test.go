@@ -1,0 +1,112 @@
+//go:build integration && kafka
+
+package conformance
+
+import "github.com/twmb/franz-go/pkg/kmsg"
+
+const (
+	opSet kmsg.IncrementalAlterConfigOp = iota
+	opDelete
+	opAppend
+	opSubtract
+)
+
+type resource struct {
+	kind kmsg.ConfigResourceType
+	name string
+}
+
+func topicResource(name string) resource { return resource{kmsg.ConfigResourceTypeTopic, name} }
+
+func describeConfigs(of resource, names ...string) *kmsg.DescribeConfigsRequest {
+	return &kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{
+		{ResourceType: of.kind, ResourceName: of.name, ConfigNames: names},
+	}}
+}
+
+type configChange = kmsg.IncrementalAlterConfigsRequestResourceConfig
+
+func change(op kmsg.IncrementalAlterConfigOp, name string, value *string) configChange {
+	return configChange{Op: op, Name: name, Value: value}
+}
+
+func alterConfig(of resource, changes ...configChange) *kmsg.IncrementalAlterConfigsRequest {
+	return &kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{
+		{ResourceType: of.kind, ResourceName: of.name, Configs: changes},
+	}}
+}
+
+func describeConfigsCases(r *run) {
+	t := topicResource(r.topic("t", 1, "max.message.bytes", "5000", "cleanup.policy", "compact,delete"))
+	r.ask("all", describeConfigs(t))
+	req := describeConfigs(t, "max.message.bytes", "cleanup.policy", "compression.type", "no.such.setting")
+	req.IncludeSynonyms = true
+	r.ask("synonyms", req)
+	r.ask("unknown topic", describeConfigs(topicResource("missing")))
+	r.ask("invalid topic", describeConfigs(topicResource("a b")))
+	r.ask("offsets topic", describeConfigs(topicResource("__consumer_offsets"), "cleanup.policy"))
+	r.ask("broker", describeConfigs(resource{4, "1"}, "node.id", "message.max.bytes", "num.partitions"))
+	r.ask("cluster defaults", describeConfigs(resource{4, ""}))
+	r.ask("other broker", describeConfigs(resource{4, "7"}))
+	r.ask("broker name", describeConfigs(resource{4, "x"}))
+	r.ask("other logger", describeConfigs(resource{8, "7"}))
+	r.ask("group", describeConfigs(resource{32, "g"}, "consumer.session.timeout.ms"))
+	r.ask("unnamed group", describeConfigs(resource{32, ""}))
+	r.ask("unnamed subscription", describeConfigs(resource{16, ""}))
+	r.ask("unknown type", describeConfigs(resource{3, "x"}))
+}
+
+func alterConfigsCases(r *run) {
+	t := topicResource(r.topic("t", 1, "max.message.bytes", "5000"))
+	replace := func(name string, of resource, validateOnly bool, configs ...kmsg.AlterConfigsRequestResourceConfig) {
+		r.ask(name, &kmsg.AlterConfigsRequest{ValidateOnly: validateOnly, Resources: []kmsg.AlterConfigsRequestResource{
+			{ResourceType: of.kind, ResourceName: of.name, Configs: configs},
+		}})
+		r.ask("after "+name, describeConfigs(t, "max.message.bytes", "segment.ms"))
+	}
+	valid := kmsg.AlterConfigsRequestResourceConfig{Name: "segment.ms", Value: new("5000")}
+	replace("validate only", t, true, valid)
+	replace("invalid value", t, false, kmsg.AlterConfigsRequestResourceConfig{Name: "segment.ms", Value: new("0")})
+	replace("null value", t, false, kmsg.AlterConfigsRequestResourceConfig{Name: "segment.ms"})
+	replace("repeated setting", t, false, valid, valid)
+	replace("unknown topic", topicResource("missing"), false, valid)
+	replace("unknown type", resource{3, "x"}, false, valid)
+	replace("valid", t, false, valid)
+	replace("nothing", t, false)
+}
+
+func incrementalAlterConfigsCases(r *run) {
+	t := topicResource(r.topic("t", 1))
+	alter := func(name string, of resource, changes ...configChange) {
+		r.ask(name, alterConfig(of, changes...))
+		r.ask("after "+name, describeConfigs(t, "cleanup.policy", "segment.ms"))
+	}
+	valid := change(opSet, "segment.ms", new("5000"))
+	alter("set", t, valid)
+	alter("append", t, change(opAppend, "cleanup.policy", new("compact")))
+	alter("subtract", t, change(opSubtract, "cleanup.policy", new("delete")))
+	alter("append to a number", t, change(opAppend, "segment.ms", new("1")))
+	alter("one invalid", t, change(opDelete, "segment.ms", nil), change(opSet, "cleanup.policy", new("x")))
+	alter("delete", t, change(opDelete, "segment.ms", nil))
+	alter("unknown setting", t, change(opSet, "no.such.setting", new("1")))
+	alter("delete an unknown setting", t, change(opDelete, "no.such.setting", nil))
+	alter("null value", t, change(opSet, "segment.ms", nil))
+	alter("repeated setting", t, valid, valid)
+	alter("unknown topic", topicResource("missing"), valid)
+	alter("invalid topic", topicResource("a b"), valid)
+	alter("unknown type", resource{3, "x"}, valid)
+	alter("clear a throttle", resource{4, "1"}, change(opDelete, "leader.replication.throttled.rate", nil))
+	req := alterConfig(t, valid)
+	req.Resources = append(req.Resources, req.Resources[0])
+	r.ask("repeated resource", req)
+	req = alterConfig(resource{4, "1"}, change(opSet, "leader.replication.throttled.rate", new("1000")))
+	req.ValidateOnly = true
+	r.ask("broker setting", req)
+}
+
+func listConfigResourcesCases(r *run) {
+	r.ask("default", &kmsg.ListConfigResourcesRequest{})
+	r.ask("brokers", &kmsg.ListConfigResourcesRequest{ResourceTypes: []int8{4, 8, 4}})
+	r.ask("groups", &kmsg.ListConfigResourcesRequest{ResourceTypes: []int8{16, 32}})
+	r.ask("unknown type", &kmsg.ListConfigResourcesRequest{ResourceTypes: []int8{2, 3}})
+}

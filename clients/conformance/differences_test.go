@@ -1,0 +1,108 @@
+//go:build integration && kafka
+
+package conformance
+
+import (
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// difference is a known difference. Its patterns match lines of the form
+//
+//	API vVERSION (CASE) PATH: kafka VALUE, weir VALUE
+type difference struct {
+	area     string
+	patterns []string
+}
+
+// deliberate has the differences that docs/compatibility.md explains, each in the table row named by its area.
+var deliberate = []difference{
+	{"APIs and features", []string{
+		`^ApiVersions .* .(ApiKeys|SupportedFeatures|FinalizedFeatures)\[[^]]*\]: kafka present, weir absent`,
+		`^ApiVersions .*Features\[weir.version\]: kafka absent`,
+		`^ApiVersions .* .ApiKeys\[42\].MaxVersion: kafka 3, weir 2`,
+		`^ApiVersions .* .FinalizedFeaturesEpoch: kafka \d+, weir \d+`,
+	}},
+	{"Replication", []string{`^CreateTopics .*\(replication factor 3\) .*ErrorCode: kafka 38, weir 0`}},
+	{"Topic defaults", []string{
+		`Configs\[message.timestamp.after.max.ms\].Value: kafka "3600000"`,
+		`Configs\[(retention.ms|min.insync.replicas)\].Source: kafka [34], weir 5`,
+	}},
+	{"Broker and group settings", []string{
+		`^DescribeConfigs .*\(broker\) .*(ReadOnly: kafka false|\[num.partitions\].Source: kafka 5)`,
+		`^DescribeConfigs .*\((cluster defaults|group)\) .*Configs\[[^]]*\]: kafka present, weir absent`,
+		`^IncrementalAlterConfigs .*\(broker setting\) .*ErrorCode: kafka 0, weir 42`,
+	}},
+	{"Metadata", []string{
+		`^Metadata .*\(automatic creation\) .*ErrorCode: kafka 3, weir 0`,
+		`^Metadata v1[01] \((by id|unknown id)\)`,
+	}},
+	{"Duplicate batches", []string{`^Produce .*LogAppendTime: kafka 1, weir -1`}},
+	{"Offset out of range", []string{`^Fetch .*(HighWatermark|LastStableOffset|LogStartOffset): kafka -1, weir \d`}},
+	{"Log directories", []string{`^DescribeLogDirs .*(Total|Usable)Bytes: kafka \d+, weir -1`}},
+	{"Controller quorum", []string{
+		`^DescribeQuorum .*\(valid\) .*(LogEndOffset|HighWatermark): kafka \d+, weir \d`,
+		`^DescribeQuorum .*Listeners\[CONTROLLER\]: kafka present, weir absent`,
+	}},
+}
+
+// pending has the differences that are bugs in weir. Remove a pattern with its fix.
+var pending = []difference{
+	{"Batch validation", []string{`^Produce .*\(malformed: `}},
+	{"Fetch sessions", []string{`^Fetch .*\(session: new\) .SessionID: kafka 1, weir 0`}},
+	{"Group errors", []string{
+		`^(Heartbeat|LeaveGroup|SyncGroup) .*\(empty group\)`,
+		`^OffsetCommit .*\(unknown group\) .*ErrorCode: kafka 69, weir 22`,
+		`^DescribeGroups .*AuthorizedOperations: kafka 3400, weir -2147483648`,
+		`^DeleteGroups .*\((its only topic was deleted|step \d+)\) .*ErrorCode: kafka 0, weir 69`,
+	}},
+}
+
+// tolerated returns the differences that do not fail the test.
+func tolerated() []difference {
+	if *strict {
+		return deliberate
+	}
+	return slices.Concat(deliberate, pending)
+}
+
+var compiled = map[string]*regexp.Regexp{}
+
+// explain returns the pattern of the known difference that line shows.
+func explain(line string) (pattern string, known bool) {
+	for _, d := range tolerated() {
+		for _, pattern := range d.patterns {
+			if compiled[pattern] == nil {
+				compiled[pattern] = regexp.MustCompile(pattern)
+			}
+			if compiled[pattern].MatchString(line) {
+				return pattern, true
+			}
+		}
+	}
+	return "", false
+}
+
+// reportUnmatched keeps the tables from listing differences that no longer exist.
+func reportUnmatched(t *testing.T, matched map[string]bool) {
+	for _, d := range tolerated() {
+		for _, pattern := range d.patterns {
+			if !matched[pattern] {
+				t.Errorf("%s: no response differs as in `%s`; remove the pattern", d.area, pattern)
+			}
+		}
+	}
+}
+
+func TestDeliberateDifferencesAreDocumented(t *testing.T) {
+	doc, err := os.ReadFile("../../docs/compatibility.md")
+	check(t, err)
+	for _, d := range deliberate {
+		if !strings.Contains(string(doc), "\n| "+d.area+" |") {
+			t.Errorf("docs/compatibility.md has no row for %q", d.area)
+		}
+	}
+}

@@ -1,0 +1,9 @@
+// Package conformance compares weir with Apache Kafka, and runs Kafka's command-line tools against weir.
+//
+// It holds only tests, which have the build tags integration and kafka. `make verify-kafka` installs Kafka's jars and
+// runs them. All servers listen on the loopback interface.
+//
+// TestDifferential sends the same requests to one Kafka broker and one weir server, at every version that both serve,
+// and compares every field of the responses except error messages. Ids, addresses and times are normalized first. A
+// difference fails the test unless differences_test.go lists it.
+package conformance
