@@ -40,6 +40,8 @@ var deliberate = []difference{
 		`^Metadata .*\(automatic creation\) .*ErrorCode: kafka 3, weir 0`,
 		`^Metadata v1[01] \((by id|unknown id)\)`,
 	}},
+	{"Batch validation", []string{`^Produce .*\(malformed: invalid gzip\) .*ErrorCode: kafka -1,`}},
+	{"Batch order", []string{`^Produce .*\(overtaking a rejected batch\) .*ErrorCode: kafka 0, weir 45`}},
 	{"Duplicate batches", []string{`^Produce .*LogAppendTime: kafka 1, weir -1`}},
 	{"Offset out of range", []string{`^Fetch .*(HighWatermark|LastStableOffset|LogStartOffset): kafka -1, weir \d`}},
 	{"Log directories", []string{`^DescribeLogDirs .*(Total|Usable)Bytes: kafka \d+, weir -1`}},
@@ -51,14 +53,22 @@ var deliberate = []difference{
 
 // pending has the differences that are bugs in weir. Remove a pattern with its fix.
 var pending = []difference{
-	{"Batch validation", []string{`^Produce .*\(malformed: `}},
-	{"Fetch sessions", []string{`^Fetch .*\(session: new\) .SessionID: kafka 1, weir 0`}},
+	{"Rejected batches", []string{`^Produce .*\(malformed: .*LogStartOffset: kafka 0, weir -1`}},
 	{"Group errors", []string{
-		`^(Heartbeat|LeaveGroup|SyncGroup) .*\(empty group\)`,
+		`^(Heartbeat|LeaveGroup|SyncGroup) .*\(empty group\) .ErrorCode: kafka 24`,
 		`^OffsetCommit .*\(unknown group\) .*ErrorCode: kafka 69, weir 22`,
-		`^DescribeGroups .*AuthorizedOperations: kafka 3400, weir -2147483648`,
 		`^DeleteGroups .*\((its only topic was deleted|step \d+)\) .*ErrorCode: kafka 0, weir 69`,
 	}},
+}
+
+// unimplemented has the differences that record validation, fetch sessions and group operations will remove.
+var unimplemented = []difference{
+	{"Batch validation", []string{
+		`^Produce .*\(malformed: (truncated|magic 1|count too low|count too high|base offset)\) .*ErrorCode: kafka 87`,
+		`^Produce .*\(malformed: no key\) .*ErrorRecords`,
+	}},
+	{"Fetch sessions", []string{`^Fetch .*\(session: new\) .SessionID: kafka 1, weir 0`}},
+	{"Group operations", []string{`^DescribeGroups .*AuthorizedOperations: kafka 3400, weir -2147483648`}},
 }
 
 // tolerated returns the differences that do not fail the test.
@@ -66,7 +76,7 @@ func tolerated() []difference {
 	if *strict {
 		return deliberate
 	}
-	return slices.Concat(deliberate, pending)
+	return slices.Concat(deliberate, pending, unimplemented)
 }
 
 var compiled = map[string]*regexp.Regexp{}

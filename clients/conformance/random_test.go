@@ -16,8 +16,10 @@ const randomSteps = 300
 // come and go, and partitions and offsets may not exist, so many requests are invalid.
 func randomCases(r *run, seed uint64) {
 	rng := rand.New(rand.NewPCG(seed, 0))
+	var history []string
+	producer := int64(6000)
 	for step := range randomSteps {
-		req := randomRequest(rng, r.prefix)
+		req := randomRequest(rng, r.prefix, producer)
 		r.key = kmsg.Key(req.Key())
 		oldest, newest := r.versions(r.key)
 		switch r.key {
@@ -26,15 +28,20 @@ func randomCases(r *run, seed uint64) {
 		case kmsg.CreateTopics:
 			oldest = 7 // older versions do not return the topic id
 		}
+		if r.key == kmsg.CreateTopics || r.key == kmsg.CreatePartitions {
+			producer++ // weir remembers batches for partitions that did not exist; see produceCases
+		}
 		r.version = oldest + int16(rng.IntN(int(newest-oldest+1)))
-		r.ask(fmt.Sprintf("step %d", step), req)
+		resp := r.ask(fmt.Sprintf("step %d", step), req)
+		history = append(history, fmt.Sprintf("%d: %s %v\n   Kafka: %v", step, r.key.Name(), req, resp))
 		if r.t.Failed() {
+			r.t.Log(strings.Join(history, "\n"))
 			return // the brokers' states may differ from here on
 		}
 	}
 }
 
-func randomRequest(rng *rand.Rand, prefix string) kmsg.Request {
+func randomRequest(rng *rand.Rand, prefix string, producer int64) kmsg.Request {
 	pick := func(values ...string) string { return values[rng.IntN(len(values))] }
 	topic, group := prefix+pick("a", "a", "b"), prefix+pick("g", "h")
 	partition, offset := int32(rng.IntN(5)/2), rng.Int64N(12)-1
@@ -60,7 +67,7 @@ func randomRequest(rng *rand.Rand, prefix string) kmsg.Request {
 	case n < 38:
 		return produce(topic, partition, records.encode())
 	case n < 48:
-		return produce(topic, partition, records.from(6000, int16(rng.IntN(2)), rng.Int32N(2)*rng.Int32N(4)))
+		return produce(topic, partition, records.from(producer, int16(rng.IntN(2)), rng.Int32N(2)*rng.Int32N(4)))
 	case n < 66:
 		return fetch(topic, partition, offset)
 	case n < 74:

@@ -83,6 +83,10 @@ func produceCases(r *run) {
 	r.ask("newer epoch", produce(t, 0, b.from(5000, 2, 0)))
 	r.ask("unknown producer", produce(t, 0, b.from(5001, 0, 7)))
 	r.ask("log", fetch(t, 0, 0))
+	r.ask("before the partition exists", produce(t, 1, b.from(5002, 0, 0)))
+	r.ask("setup", createPartitions(t, 2))
+	r.ask("setup", produce(t, 1, b.encode()))
+	r.ask("overtaking a rejected batch", produce(t, 1, b.from(5002, 0, 3)))
 	malformedCases(r, b)
 }
 
