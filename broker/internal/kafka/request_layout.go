@@ -10,7 +10,7 @@ import (
 
 // field is one of a request's, or several that have a fixed size together.
 type field struct {
-	kind byte    // s: string, b: bytes, [: list of structures, (: list of single values, 0: fixed size
+	kind byte    // s: string, b: bytes, [: list of structures, (: list of single values, ?: nullable structure, 0: fixed
 	size int     // of a fixed-size field
 	list []field // what an element of a list consists of
 }
@@ -52,6 +52,10 @@ func valueLayout(req kmsg.Request, v reflect.Value) field {
 		return field{kind: 's'}
 	case t == reflect.TypeFor[[]byte]():
 		return field{kind: 'b'}
+	case t.Kind() == reflect.Pointer:
+		vary(v, 1)
+		defer v.SetZero()
+		return field{kind: '?', list: structLayout(req, v.Elem())}
 	case t.Kind() != reflect.Slice:
 		return field{size: int(t.Size())}
 	}
@@ -70,6 +74,9 @@ func isEncodedInline(req kmsg.Request, v reflect.Value) bool {
 	base := req.AppendTo(nil)
 	vary(v, 1)
 	one := req.AppendTo(nil)
+	if v.Kind() == reflect.Pointer && v.Elem().Kind() == reflect.Struct { // no request has a tagged nullable structure
+		return !bytes.Equal(base, one)
+	}
 	vary(v, 2)
 	return !bytes.Equal(base, one) && len(one)-len(base) == len(req.AppendTo(nil))-len(one)
 }

@@ -77,6 +77,12 @@ func (s *skimmer) walk(fields []field) {
 			s.skip(s.length(2))
 		case 'b':
 			s.skip(s.length(4))
+		case '?':
+			present := len(s.p) > 0 && int8(s.p[0]) != -1
+			if s.skip(1); present {
+				s.walk(f.list)
+				s.tags(0)
+			}
 		default:
 			n := max(0, s.length(4))
 			for s.count(n); n > 0 && !s.bad; n-- {

@@ -110,7 +110,7 @@ func randomly(rng *rand.Rand, v reflect.Value) {
 		v.SetString(randomName(rng))
 	case reflect.Bool:
 		v.SetBool(rng.IntN(2) == 0)
-	case reflect.Uint8:
+	case reflect.Uint8, reflect.Uint16:
 		v.SetUint(rng.Uint64N(256))
 	default:
 		v.SetInt(rng.Int64N(100))

@@ -54,6 +54,8 @@ var apis = laidOut(byKey(groupAPIs, []api{
 	{key: 60, min: 0, max: 2, advertise: 0, finish: handleDescribeCluster},
 	{key: 64, min: 0, max: 0, advertise: 0, finish: handleUnregisterBroker},
 	{key: 74, min: 0, max: 1, advertise: 0, finish: handleListConfigResources},
+	{key: 75, min: 0, max: 0, advertise: 0, finish: handleDescribeTopicPartitions},
+	{key: 80, min: 0, max: 1, advertise: 0, finish: handleAddRaftVoter},
 	{key: 81, min: 0, max: 0, advertise: 0, finish: handleRemoveRaftVoter},
 	{key: 94, min: 0, max: 0, advertise: 0, finish: handleUnregisterController},
 }))

@@ -1,0 +1,86 @@
+package kafka
+
+import (
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/weirmq/weir/host"
+)
+
+// partitionsPerPage is the default of Kafka's max.request.partition.size.limit.
+const partitionsPerPage = 2000
+
+// DescribeTopicPartitions (key 75), v0.
+//
+// Behavior: what Metadata says of the topics asked for, or of all, in pages ordered by name and partition. It creates
+// nothing. A cursor with a negative partition, or with a topic that was not asked for, is INVALID_REQUEST.
+func handleDescribeTopicPartitions(s *Server, sc *host.Scope, c *call) (reply, error) {
+	req := c.req.(*kmsg.DescribeTopicPartitionsRequest)
+	resp := req.ResponseKind().(*kmsg.DescribeTopicPartitionsResponse)
+	var names []string
+	for _, t := range req.Topics {
+		names = append(names, t.Topic)
+	}
+	all := len(names) == 0
+	var from kmsg.DescribeTopicPartitionsRequestCursor
+	if req.Cursor != nil {
+		if from = *req.Cursor; from.Partition < 0 || !all && !slices.Contains(names, from.Topic) {
+			for _, name := range names {
+				t := kmsg.NewDescribeTopicPartitionsResponseTopic()
+				t.Topic, t.ErrorCode = &name, int16(codeInvalidRequest)
+				resp.Topics = append(resp.Topics, t)
+			}
+			return encode(c, resp), nil
+		}
+	}
+	if all {
+		for _, t := range s.Topics.All() {
+			names = append(names, t.Name)
+		}
+	}
+	slices.Sort(names)
+	sc, cancel := s.within(sc, 0)
+	defer cancel()
+	topics := topicDescriber{s: s, live: s.Member.Brokers()}
+	room := int(min(max(req.ResponsePartitionLimit, 1), partitionsPerPage))
+	for _, name := range slices.Compact(names) {
+		if name < from.Topic || all && s.Topics.Live(name) == nil {
+			continue
+		}
+		if room == 0 {
+			resp.NextCursor = &kmsg.DescribeTopicPartitionsResponseNextCursor{Topic: name}
+			break
+		}
+		t := topics.describe(sc, &kmsg.MetadataRequestTopic{Topic: &name})
+		if name == from.Topic {
+			t.Partitions = t.Partitions[min(int(from.Partition), len(t.Partitions)):]
+		}
+		if len(t.Partitions) > room {
+			resp.NextCursor = &kmsg.DescribeTopicPartitionsResponseNextCursor{
+				Topic: name, Partition: t.Partitions[room].Partition,
+			}
+			t.Partitions = t.Partitions[:room]
+		}
+		room -= len(t.Partitions)
+		if resp.Topics = append(resp.Topics, pageOf(&t)); resp.NextCursor != nil {
+			break
+		}
+	}
+	return encode(c, resp), nil
+}
+
+func pageOf(t *kmsg.MetadataResponseTopic) kmsg.DescribeTopicPartitionsResponseTopic {
+	out := kmsg.DescribeTopicPartitionsResponseTopic{
+		ErrorCode: t.ErrorCode, Topic: t.Topic, TopicID: t.TopicID, IsInternal: t.IsInternal,
+		AuthorizedOperations: topicOperations,
+	}
+	for _, p := range t.Partitions { // a partition without a leader has no error here, only leader -1
+		out.Partitions = append(out.Partitions, kmsg.DescribeTopicPartitionsResponseTopicPartition{
+			Partition: p.Partition, LeaderID: p.Leader, LeaderEpoch: p.LeaderEpoch,
+			Replicas: p.Replicas, ISR: p.ISR, OfflineReplicas: p.OfflineReplicas,
+			EligibleLeaderReplicas: []int32{}, LastKnownELR: []int32{},
+		})
+	}
+	return out
+}
