@@ -187,7 +187,16 @@ func (cg *consumerGroup) subscription() func(topic string) bool {
 			expressions[m.regex], matchers = true, append(matchers, matches)
 		}
 	}
+	return matchAny(names, matchers)
+}
+
+// matchAny returns a test for the topics that are in known or pass a matcher. It adds each result to known, because
+// callers ask once per partition and a match can take milliseconds.
+func matchAny(known map[string]bool, matchers []func(string) bool) func(topic string) bool {
 	return func(topic string) bool {
-		return names[topic] || slices.ContainsFunc(matchers, func(matches func(string) bool) bool { return matches(topic) })
+		if _, ok := known[topic]; !ok {
+			known[topic] = slices.ContainsFunc(matchers, func(matches func(string) bool) bool { return matches(topic) })
+		}
+		return known[topic]
 	}
 }

@@ -129,6 +129,9 @@ func (cg *consumerGroup) admit(m *consumerMember, next *memberState) Kind {
 	if m != nil {
 		more, limit, record = more-m.size(), g.cfg.MaxState, record+most32+len(m.id)
 	}
+	for _, id := range cg.removed {
+		record += most32 + len(id)
+	}
 	if record > g.cfg.MaxRecordBytes {
 		return RecordTooLarge
 	}

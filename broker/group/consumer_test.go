@@ -218,3 +218,32 @@ func TestAGroupWithACustomAssignorIsNotUpgraded(t *testing.T) {
 	require.Equal(t, NotFound, r.refusal(joining("new", "")))
 	r.is(Classic, Stable)
 }
+
+func TestARecordThatReplacesAStaticMemberStaysWithinTheLimit(t *testing.T) {
+	r := newConsumerRig(t)
+	r.c.cfg.MaxRecordBytes = 4000
+	r.c.SetCatalog(NewCatalog(nil, nil))
+	old := strings.Repeat("a", 3500)
+	r.expect(joining(old, "i"), 1, ofT())
+	r.expect(beating(old, StaticLeaveEpoch, nil), StaticLeaveEpoch, nil)
+	r.c.SetCatalog(NewCatalog([]Topic{{"t", idT, 700}}, nil))
+	require.Equal(t, OK, r.refusal(joining("b", "i")))
+	require.Equal(t, OK, r.refusal(beating("b", 2, ofT())))
+	require.Len(t, r.c.Store().groups["g"].consumers.members["b"].assigned, 700)
+	for _, record := range r.log {
+		require.LessOrEqual(t, len(record), r.c.cfg.MaxRecordBytes)
+	}
+}
+
+func TestPatternsAreMatchedOncePerTopic(t *testing.T) {
+	calls := 0
+	subscribed := matchAny(map[string]bool{"named": true}, []func(string) bool{
+		func(topic string) bool { calls++; return topic == "matched" },
+	})
+	for range 3 {
+		require.True(t, subscribed("named"))
+		require.True(t, subscribed("matched"))
+		require.False(t, subscribed("other"))
+	}
+	require.Equal(t, 2, calls)
+}
