@@ -23,7 +23,8 @@ const (
 // batchInfo is what a batch's header says.
 type batchInfo struct {
 	base     int64
-	count    int32
+	count    int32 // of offsets
+	records  int32
 	stamp    int64
 	producer int64
 	pepoch   int16
@@ -64,9 +65,9 @@ func decodeBatch(p []byte) (b batchInfo, epoch int32, size int, err error) {
 		pepoch:   int16(be.Uint16(p[51:])), sequence: int32(be.Uint32(p[53:])),
 		txn: attrs&attrsTxn != 0, control: attrs&attrsControl != 0,
 	}
-	records := int32(be.Uint32(p[57:]))
-	if last < 0 || last == math.MaxInt32 || records != b.count || attrs&attrsCodec > codecMax {
-		return b, 0, 0, fmt.Errorf("last offset delta %d with %d records, attributes %#x", last, records, attrs)
+	b.records = int32(be.Uint32(p[57:]))
+	if last < 0 || last == math.MaxInt32 || b.records < 0 || b.records > b.count || attrs&attrsCodec > codecMax {
+		return b, 0, 0, fmt.Errorf("last offset delta %d with %d records, attributes %#x", last, b.records, attrs)
 	}
 	return b, int32(be.Uint32(p[12:])), size, nil
 }
@@ -80,7 +81,10 @@ func decodeEntry(e *entry) ([]batchInfo, error) {
 		if err != nil {
 			return nil, fmt.Errorf("batch at offset %d: %w", next, err)
 		}
-		if b.base != next || epoch != e.epoch {
+		if b.records != b.count && !e.compacted {
+			return nil, fmt.Errorf("batch at offset %d: last offset delta %d with %d records", next, b.count-1, b.records)
+		}
+		if b.base != next || epoch < e.epoch || epoch > e.epoch && !e.compacted {
 			return nil, fmt.Errorf("batch has offset %d and leader epoch %d, expected offset %d and epoch %d",
 				b.base, epoch, next, e.epoch)
 		}

@@ -94,6 +94,7 @@ func (f *forest) appendLeaves(list []metadata.Coverage, st *metadata.Stream, x m
 	}
 	for _, y := range m.extents[st.ID] {
 		if y.Start < y.End && y.Start < x.End && y.End > max(x.Start, st.LogStart) {
+			y.Start = max(y.Start, x.Start)                      // compaction may have replaced its beginning
 			y.MaxTimestamp = min(y.MaxTimestamp, x.MaxTimestamp) // a lookup by time relies on every level's bound
 			list = f.appendLeaves(list, st, y)
 		}

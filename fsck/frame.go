@@ -91,6 +91,8 @@ type entry struct {
 	sum    uint32 // CRC of data
 	bad    bool   // its bytes are spoilt
 	say    decoded
+
+	compacted bool // it is in a compacted block
 }
 
 // end is the offset behind e.

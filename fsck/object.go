@@ -19,6 +19,7 @@ const (
 	objectEntryHead  = 28
 	blockData        = 1
 	blockCheckpoint  = 2
+	blockCompacted   = 3
 	formatObject     = 1
 	objectBlocksMax  = 1 << 24
 	quarantineMagic  = "weir.qua"
@@ -121,7 +122,7 @@ func (o *object) parseIndex(p, body []byte) error {
 			count: le.Uint32(e[48:]), kind: e[52],
 		}
 		point := x.kind == blockCheckpoint
-		if !blank(e[53:]) || x.kind != blockData && !point || x.pos != at || x.first < 0 ||
+		if !blank(e[53:]) || x.kind != blockData && x.kind != blockCompacted && !point || x.pos != at || x.first < 0 ||
 			(x.end == x.first) != point ||
 			x.end < x.first || at+uint64(x.size) > uint64(len(body)) {
 			return fmt.Errorf("entry %d of its index is malformed", i)
@@ -147,7 +148,7 @@ func (x *block) before(y *block) bool {
 	case x.epoch != y.epoch:
 		return x.epoch < y.epoch
 	}
-	return x.kind == blockData && x.end <= y.first
+	return x.kind != blockCheckpoint && x.end <= y.first
 }
 
 func (x *block) parse(b []byte) error {
@@ -175,6 +176,9 @@ func (x *block) parse(b []byte) error {
 			stamp: int64(le.Uint64(p[16:])), epoch: int32(le.Uint32(p[24:])), kind: kindData,
 			at: uint32(x.pos) + at + objectEntryHead, frame: x.pos,
 			data: p[objectEntryHead:][:size:size],
+		}
+		if e.compacted = x.kind == blockCompacted; e.compacted && e.base < x.end {
+			next = max(next, e.base)
 		}
 		if e.base != next || e.epoch != x.epoch || (e.count == 0) != (x.kind == blockCheckpoint) {
 			return fmt.Errorf("entry %d at offset %d of epoch %d does not follow offset %d of epoch %d",

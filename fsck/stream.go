@@ -203,7 +203,7 @@ func (c *checker) walkObject(s *streamCheck, r *rangeCheck, x *metadata.Coverage
 	at = max(at, x.Start)
 	for i := range o.blocks {
 		b := &o.blocks[i]
-		if b.kind != blockData || b.stream != s.meta.ID || b.epoch != x.LeaderEpoch || b.end <= at ||
+		if b.kind == blockCheckpoint || b.stream != s.meta.ID || b.epoch != x.LeaderEpoch || b.end <= at ||
 			b.first >= x.End {
 			continue
 		}
@@ -213,13 +213,13 @@ func (c *checker) walkObject(s *streamCheck, r *rangeCheck, x *metadata.Coverage
 			at = b.end
 			continue
 		}
+		if b.first > at {
+			c.lost(s, at, b.first, "object "+key+" does not match the metadata")
+		}
 		for k := range b.entries {
 			e := &b.entries[k]
 			if e.end() <= at || e.base >= x.End {
 				continue
-			}
-			if e.base > at {
-				c.lost(s, at, e.base, "object "+key+" does not match the metadata")
 			}
 			if e.stamp > x.MaxTimestamp {
 				c.badEntry(s, e, Place{Key: key, At: uint64(e.at)},
@@ -379,9 +379,12 @@ func (c *checker) emit(s *streamCheck, e *entry, p Place) {
 		c.badEntry(s, e, p, e.say.err.Error())
 		s.tracker.skip()
 	}
+	records := int64(e.count)
 	for i := range e.say.batches {
 		b := &e.say.batches[i]
-		if why := s.tracker.add(b, e.epoch); why != "" && s.tracker.full() {
+		if records -= int64(b.count - b.records); e.compacted {
+			s.tracker.skip() // the state knows batches that are gone
+		} else if why := s.tracker.add(b, e.epoch); why != "" && s.tracker.full() {
 			c.find(Finding{Kind: Twice, Where: p.String(), Span: s.span(b.base, b.end()), Do: doBug,
 				What: fmt.Sprintf("offset %d of %s: %s", b.base, s.name(), why)})
 		}
@@ -390,7 +393,7 @@ func (c *checker) emit(s *streamCheck, e *entry, p Place) {
 		return
 	}
 	s.out.Batches += max(1, len(e.say.batches))
-	s.out.Records += int64(e.count)
+	s.out.Records += records
 	if !c.retain() {
 		return
 	}

@@ -146,6 +146,8 @@ func (s *State) dispatchStorage(cmd *metadatapb.Command) *metadatapb.Result {
 		return s.releaseNodeID(b.ReleaseNodeId)
 	case *metadatapb.Command_SetPins:
 		return s.setPins(b.SetPins)
+	case *metadatapb.Command_CompactStreams:
+		return s.compactStreams(b.CompactStreams, cmd.GetWallMs())
 	}
 	return invalid("unknown command type")
 }

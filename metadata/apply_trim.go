@@ -39,6 +39,7 @@ func (s *State) raiseStart(st *stream, offset int64, ms int64) {
 		n := 0
 		for n < len(r.refs) && r.refs[n].end <= offset {
 			s.unref(r.refs[n].object, st.id, ms)
+			st.compaction.CleanBytes -= min(st.compaction.CleanBytes, r.refs[n].bytes)
 			n++
 		}
 		r.refs = slices.Clip(r.refs[n:])

@@ -93,6 +93,8 @@ func newCommand(body any) *metadatapb.Command {
 		return &metadatapb.Command{Body: &metadatapb.Command_ReleaseNodeId{ReleaseNodeId: b}}
 	case *metadatapb.SetPins:
 		return &metadatapb.Command{Body: &metadatapb.Command_SetPins{SetPins: b}}
+	case *metadatapb.CompactStreams:
+		return &metadatapb.Command{Body: &metadatapb.Command_CompactStreams{CompactStreams: b}}
 	}
 	panic(fmt.Sprintf("metadata: %T is no command", body))
 }

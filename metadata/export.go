@@ -103,6 +103,7 @@ func (t *topic) export() *metadatapb.TopicState {
 func (st *stream) export(ordinals map[ObjectID]int) *metadatapb.StreamState {
 	p := &metadatapb.StreamState{
 		Id: st.id, Topic: bytesOf(st.topic), Partition: st.partition, LogStart: st.logStart, LeaderEpoch: st.epoch,
+		Compaction: st.compaction.export(),
 	}
 	for _, r := range st.ranges {
 		x := &metadatapb.RangeState{

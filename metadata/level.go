@@ -11,7 +11,8 @@ const (
 	LevelBase Level = 2
 	// LevelStorage adds retention, topic configuration changes, merging and restore.
 	LevelStorage Level = 3
-	// LevelElastic adds pinned partitions and assigned node ids, which the balancer and the autoscaler need.
+	// LevelElastic adds pinned partitions and assigned node ids, which the balancer and the autoscaler need, and log
+	// compaction.
 	LevelElastic Level = 4
 	// LevelNewest is the highest level that this build supports. It rises with new releases.
 	LevelNewest = LevelElastic
@@ -28,7 +29,8 @@ func levelOf(cmd *metadatapb.Command) Level {
 	case *metadatapb.Command_ReplaceObjects, *metadatapb.Command_MeasureObjects,
 		*metadatapb.Command_AlterTopicConfig, *metadatapb.Command_TrimStreams, *metadatapb.Command_RecordBackup:
 		return LevelStorage
-	case *metadatapb.Command_AssignNodeId, *metadatapb.Command_ReleaseNodeId, *metadatapb.Command_SetPins:
+	case *metadatapb.Command_AssignNodeId, *metadatapb.Command_ReleaseNodeId, *metadatapb.Command_SetPins,
+		*metadatapb.Command_CompactStreams:
 		return LevelElastic
 	case *metadatapb.Command_BeginMove:
 		if b.BeginMove.GetOrigin() != metadatapb.MoveOrigin_MOVE_ORIGIN_NONE {

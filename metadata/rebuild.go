@@ -49,6 +49,7 @@ type Piece struct {
 	Checkpoint bool // the object holds the stream's state at End
 	WAL        UUID
 	Payload    uint64 // of the object, if a manifest recorded it; Bytes is then set too
+	Compacted  bool   // written by a compaction that the snapshot does not know
 }
 
 // Rebuild returns the state with which a cluster continues after losing everything but its bucket; s is its newest
@@ -118,9 +119,17 @@ func (b *rebuild) rebuildStream(st *stream, pieces []Piece) {
 	lostCheckpoint := b.dropMissing(st)
 	highest := max(finalEnd, st.logStart)
 	for _, p := range pieces {
-		b.attach(st, p)
+		if !p.Compacted {
+			b.attach(st, p)
+		}
 		highest = max(highest, p.End)
 	}
+	for _, p := range pieces {
+		if p.Compacted {
+			b.attachCompacted(st, p)
+		}
+	}
+	st.compaction = Compaction{} // pieces may have brought superseded records back
 	if last := st.last(); last.end == Open {
 		last.end = max(b.reach(st, last), st.logStart)
 	}
@@ -237,6 +246,36 @@ func (b *rebuild) attach(st *stream, p Piece) {
 		o.order = measuredOrder
 	}
 	b.objects[p.Object] = o
+}
+
+// attachCompacted uses a compacted piece only where the records that it was made from are missing, because its commit
+// may have been rejected. It then displaces the references that begin within it: a compacted run cannot end early.
+func (b *rebuild) attachCompacted(st *stream, p Piece) {
+	r := b.rangeFor(st, p)
+	if r == nil {
+		return
+	}
+	from := max(p.Start, st.logStart)
+	covered := from
+	for _, x := range r.refs {
+		if x.start <= covered {
+			covered = max(covered, x.end)
+		}
+	}
+	if covered >= p.End {
+		return
+	}
+	var refs []ref
+	for _, x := range r.refs {
+		if max(x.start, st.logStart) >= from && x.start < p.End {
+			x.start, x.bytes = p.End, 0
+		}
+		if x.start < x.end {
+			refs = append(refs, x)
+		}
+	}
+	r.refs = refs
+	b.attach(st, p)
 }
 
 // fillHoles leaves the end of a closed range to the recovery of its object WAL, if that holds all of it, and records

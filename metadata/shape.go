@@ -83,7 +83,8 @@ func (s *State) reachOf(cmd *metadatapb.Command) reach {
 		*metadatapb.Command_Forget, *metadatapb.Command_SetEndpoint, *metadatapb.Command_Drain,
 		*metadatapb.Command_Deregister, *metadatapb.Command_BeginMove, *metadatapb.Command_ForgetWal,
 		*metadatapb.Command_ReplaceObjects, *metadatapb.Command_MeasureObjects, *metadatapb.Command_RecordBackup,
-		*metadatapb.Command_AssignNodeId, *metadatapb.Command_ReleaseNodeId, *metadatapb.Command_SetPins:
+		*metadatapb.Command_AssignNodeId, *metadatapb.Command_ReleaseNodeId, *metadatapb.Command_SetPins,
+		*metadatapb.Command_CompactStreams:
 		return reach{}
 	case *metadatapb.Command_CommitObject:
 		return reach{streams: s.holed(b.CommitObject)}

@@ -138,6 +138,8 @@ type stream struct {
 	epoch     int32 // highest leader epoch issued
 	ranges    []*rng
 	holes     []*hole // by from
+
+	compaction Compaction
 }
 
 // rng is one range of a stream.

@@ -20,10 +20,12 @@ func DescribeObject(p []byte) ([]CommitEntry, error) {
 		if err := checkBlock(p[b.position:][:b.size], b); err != nil {
 			return nil, err
 		}
-		n := len(runs) - 1
+		n, compacted := len(runs)-1, b.kind == blockCompacted
 		if n < 0 || runs[n].ID != b.stream || runs[n].Epoch != b.epoch || runs[n].End != b.start ||
-			runs[n].CheckpointBytes > 0 {
-			runs = append(runs, CommitEntry{ID: b.stream, Epoch: b.epoch, Start: b.start, MaxTimestamp: b.maxTs})
+			runs[n].CheckpointBytes > 0 || runs[n].Compacted != compacted {
+			runs = append(runs, CommitEntry{
+				ID: b.stream, Epoch: b.epoch, Start: b.start, MaxTimestamp: b.maxTs, Compacted: compacted,
+			})
 		}
 		run := &runs[len(runs)-1]
 		if run.End = b.end; b.kind == blockCheckpoint {

@@ -32,7 +32,13 @@ type blockKind uint8
 const (
 	blockData       blockKind = 1 // entries of one stream and leader epoch
 	blockCheckpoint blockKind = 2 // the owner's state at offset start (= end), as one entry of count 0
+	// blockCompacted is like blockData, but a gap may precede each entry, and entries may be of later leader epochs.
+	// Its last entry ends where the block does, so a reader always finds an entry at or after its offset.
+	blockCompacted blockKind = 3
 )
+
+// holdsRecords reports whether k is a known kind other than a checkpoint.
+func (k blockKind) holdsRecords() bool { return k == blockData || k == blockCompacted }
 
 // WriterID is the identity of who writes objects: cluster, broker and broker epoch as the owner packs them.
 // To this package it is opaque; with the sequence it names an object for ever.
@@ -130,6 +136,9 @@ func checkEntries(p []byte, b block) error {
 			return formatErr("entry header truncated")
 		}
 		h := getEntryHeader(p)
+		if b.kind == blockCompacted && next < h.base && h.base < b.end {
+			next = h.base
+		}
 		if h.base != next || h.epoch != b.epoch || uint64(h.length) > uint64(len(p)-entryHeaderSize) {
 			return formatErr("entry at offset %d, epoch %d, %d bytes does not follow offset %d",
 				h.base, h.epoch, h.length, next)
@@ -230,7 +239,7 @@ func checkIndex(blocks []block, length int64) error {
 			return formatErr("block %d is at byte %d with %d bytes, expected byte %d", i, b.position, b.size, at)
 		}
 		at += int64(b.size)
-		data := b.kind == blockData && b.start >= 0 && b.end > b.start && b.entries > 0
+		data := b.kind.holdsRecords() && b.start >= 0 && b.end > b.start && b.entries > 0
 		checkpoint := b.kind == blockCheckpoint && b.start >= 0 && b.end == b.start && b.entries == 1
 		if !data && !checkpoint {
 			return formatErr("block %d of kind %d has offsets [%d, %d) and %d entries",
@@ -254,7 +263,7 @@ func (b block) before(c block) bool {
 	if b.epoch != c.epoch {
 		return b.epoch < c.epoch
 	}
-	return b.end <= c.start && b.kind == blockData
+	return b.end <= c.start && b.kind.holdsRecords()
 }
 
 // footer is the last footerSize bytes of an object.

@@ -31,6 +31,8 @@ type streamLog struct {
 	logStart int64
 	ranges   []*rangeLog // by start, epochs rising; those with nothing left in memory may be gone
 	gone     bool        // dropped: its entries owe nothing
+
+	compacted int64 // below it objects are newer than the tail cache
 }
 
 // rangeLog is one (stream, leader epoch) in this log. All but shadow, shadowAt and later is guarded by the
@@ -150,10 +152,11 @@ func (st *streamLog) prune() {
 	})
 }
 
-// forget drops leading entries that are discharged and in no slab.
+// forget drops leading entries that are discharged, and either in no slab or compacted.
 func (r *rangeLog) forget() int {
 	n := 0
-	for n < len(r.entries) && r.entries[n].at.Slab == nil && r.entries[n].end() <= r.discharged {
+	for n < len(r.entries) && r.entries[n].end() <= r.discharged &&
+		(r.entries[n].at.Slab == nil || r.entries[n].end() <= r.st.compacted) {
 		n++
 	}
 	if r.entries = r.entries[n:]; len(r.entries) == 0 {

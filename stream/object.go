@@ -124,14 +124,14 @@ func (l Location) damage(position int64, why string, err error) *DamageError {
 func dataFrom(blocks []block, id ID, loc Location, from int64) []block {
 	i, _ := slices.BinarySearchFunc(blocks, from, func(b block, from int64) int {
 		c := cmp.Or(cmp.Compare(b.stream, id), cmp.Compare(b.epoch, loc.Epoch))
-		if c < 0 || c == 0 && b.kind == blockData && b.end <= from {
+		if c < 0 || c == 0 && b.kind.holdsRecords() && b.end <= from {
 			return -1
 		}
 		return 1
 	})
 	j := i
 	for j < len(blocks) && blocks[j].stream == id && blocks[j].epoch == loc.Epoch &&
-		blocks[j].kind == blockData && blocks[j].start < loc.End {
+		blocks[j].kind.holdsRecords() && blocks[j].start < loc.End {
 		j++
 	}
 	return blocks[i:j]

@@ -21,7 +21,7 @@ type Chunk struct {
 }
 
 // Read is an answer of Engine.Read. Its chunks tile the offsets they cover (but for gaps an operator
-// accepted), and their bytes stay valid until Release.
+// accepted or compaction left), and their bytes stay valid until Release.
 type Read struct {
 	Chunks []Chunk
 	Bytes  int // of all chunks
@@ -137,6 +137,9 @@ type cursor struct {
 	free   bool  // of the cold budget: the upload must not wait for slow readers
 	hand   bool  // of what slabs hold only
 	rd     *Read
+
+	stored       bool // from objects only
+	sawCompacted bool // it has read a compacted block
 }
 
 // fits reports whether an entry of n bytes that ends at offset end may be added.
@@ -214,6 +217,11 @@ const readPatience = time.Second
 
 // step adds what one source has at c.pos and reports whether another may have more.
 func (e *Engine) step(sc *host.Scope, c *cursor) (bool, error) {
+	if c.stored && c.pos < c.limit && c.left > 0 {
+		return e.fromObjects(sc, c)
+	} else if c.stored {
+		return false, nil
+	}
 	logged, more, err := e.fromSlabs(c)
 	if err != nil || !more {
 		return false, err

@@ -2,6 +2,7 @@ package stream
 
 import (
 	"errors"
+	"slices"
 
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/probe"
@@ -71,7 +72,9 @@ func (e *Engine) addObject(sc *host.Scope, c *cursor, loc Location) (n int, full
 	if err != nil {
 		return 0, false, err
 	}
-	err = e.objects.readBlocks(sc, loc, c.needs(dataFrom(index, c.id, loc, c.pos)), func(p []byte) bool {
+	blocks := c.needs(dataFrom(index, c.id, loc, c.pos))
+	c.sawCompacted = c.sawCompacted || slices.ContainsFunc(blocks, func(b block) bool { return b.kind == blockCompacted })
+	err = e.objects.readBlocks(sc, loc, blocks, func(p []byte) bool {
 		var added int
 		added, full = c.addBlock(p)
 		n += added

@@ -338,7 +338,7 @@ func (a *readAhead) runStart(index []block, object *upcomingObject, b block) int
 // owner returns the track that has reached object and has yet to load its block b; nil if there is none.
 func (a *readAhead) owner(object *upcomingObject, b block) *track {
 	t := a.r.tracks[b.stream]
-	if t == nil || b.kind != blockData || len(t.hops) == 0 {
+	if t == nil || !b.kind.holdsRecords() || len(t.hops) == 0 {
 		return nil
 	}
 	if h := &t.hops[0]; h.object != object || b.epoch != h.Epoch || b.end <= t.next || b.start >= h.End {

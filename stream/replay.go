@@ -21,7 +21,7 @@ func (e *Engine) ReplayFrom(sc *host.Scope, id ID, from, to int64, fn applyFunc)
 }
 
 func (e *Engine) replayWith(sc *host.Scope, c *cursor, fn applyFunc) error {
-	to := c.limit
+	from, to := c.pos, c.limit
 	for c.pos < to {
 		c.left = replayBytes
 		rd, err := e.run(sc, c)
@@ -38,6 +38,11 @@ func (e *Engine) replayWith(sc *host.Scope, c *cursor, fn applyFunc) error {
 		rd.Release()
 		if n == 0 && c.pos < to {
 			return &HoleError{ID: c.id, From: c.pos, To: to, Why: "replay found no entry that ends there"}
+		}
+	}
+	if c.sawCompacted { // the checkpoint has moved on, unless a restore lost it and nothing better is left
+		if loc, err := e.cat.Checkpoint(c.id, to); err == nil && loc.Start > from {
+			return fmt.Errorf("%w: stream %d was compacted during the replay from offset %d", ErrNotNow, c.id, from)
 		}
 	}
 	return nil

@@ -58,7 +58,7 @@ func (w *Rewriter) Measure(sc *host.Scope, loc Location) ([]CommitEntry, error) 
 		}
 		e := &entries[len(entries)-1]
 		e.End = b.end
-		if bytes := int64(b.size - blockHeaderSize - crcSize - b.entries*entryHeaderSize); b.kind == blockData {
+		if bytes := int64(b.size - blockHeaderSize - crcSize - b.entries*entryHeaderSize); b.kind.holdsRecords() {
 			e.Bytes += bytes
 		} else {
 			e.CheckpointBytes += bytes
@@ -258,6 +258,11 @@ func (w *Rewriter) writeObject(sc *host.Scope, sources []sourceRun) (Rewritten, 
 		loaded = loaded[s.repacked():]
 		body.forward(s.Location, s.blocks[s.repacked():])
 	}
+	return w.put(sc, body, len(sources))
+}
+
+// put stores body under a new key.
+func (w *Rewriter) put(sc *host.Scope, body *rewrittenBody, runs int) (Rewritten, error) {
 	seq, key := w.NextKey()
 	if err := body.finish(seq); err != nil {
 		return Rewritten{}, fmt.Errorf("stream: lay out object %s: %w", key, err)
@@ -265,5 +270,5 @@ func (w *Rewriter) writeObject(sc *host.Scope, sources []sourceRun) (Rewritten, 
 	if err := objectstore.PutOnce(sc, w.Store, key, body); err != nil {
 		return Rewritten{}, fmt.Errorf("stream: put object %s: %w", key, err)
 	}
-	return Rewritten{Seq: seq, Size: body.size, CRC: body.crc.Load(), Runs: len(sources)}, nil
+	return Rewritten{Seq: seq, Size: body.size, CRC: body.crc.Load(), Runs: runs}, nil
 }

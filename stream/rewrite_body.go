@@ -36,23 +36,33 @@ type bodySegment struct {
 
 // repack adds the live entries of src, continuing the open block if they follow it.
 func (b *rewrittenBody) repack(src loadedBlock) {
+	next := src.block // its start is where the gap before the next entry begins
 	for p := src.content; len(p) > 0; {
 		h := getEntryHeader(p)
-		entry, end := p[:entryHeaderSize+int(h.length)], h.base+int64(h.count)
-		p = p[len(entry):]
-		if src.kind == blockData && (end <= max(src.run.Start, src.run.LogStart) || h.base >= src.run.End) {
-			continue
+		data, end := p[entryHeaderSize:][:h.length], h.base+int64(h.count)
+		p = p[entryHeaderSize+len(data):]
+		if src.kind == blockCheckpoint || end > max(src.run.Start, src.run.LogStart) && h.base < src.run.End {
+			next.start = min(max(next.start, src.run.Start), h.base)
+			b.addEntry(next, h, data, len(p))
 		}
-		o := &b.open
-		if b.openBytes == nil || o.stream != src.stream || o.epoch != src.epoch || o.kind != src.kind ||
-			o.end != h.base || len(b.openBytes)+len(entry) > rewriteBlockBytes {
-			b.closeBlock()
-			*o = block{stream: src.stream, epoch: src.epoch, kind: src.kind, start: h.base, maxTs: minTimestamp}
-			b.openBytes = make([]byte, blockHeaderSize, blockHeaderSize+len(entry)+len(p)+crcSize)
-		}
-		b.openBytes = append(b.openBytes, entry...)
-		o.end, o.entries, o.maxTs = end, o.entries+1, max(o.maxTs, h.maxTs)
+		next.start = end
 	}
+}
+
+// addEntry adds an entry that covers the offsets from at.start on, in a block of at's stream, epoch and kind. more is
+// how many bytes are expected to follow it.
+func (b *rewrittenBody) addEntry(at block, h entryHeader, data []byte, more int) {
+	o, size := &b.open, entryHeaderSize+len(data)
+	if b.openBytes == nil || o.stream != at.stream || o.epoch != at.epoch || o.kind != at.kind ||
+		o.end != at.start || len(b.openBytes)+size > rewriteBlockBytes {
+		b.closeBlock()
+		*o = block{stream: at.stream, epoch: at.epoch, kind: at.kind, start: at.start, maxTs: minTimestamp}
+		b.openBytes = make([]byte, blockHeaderSize, blockHeaderSize+size+more+crcSize)
+	}
+	var header [entryHeaderSize]byte
+	h.put(header[:])
+	b.openBytes = append(append(b.openBytes, header[:]...), data...)
+	o.end, o.entries, o.maxTs = h.base+int64(h.count), o.entries+1, max(o.maxTs, h.maxTs)
 }
 
 func (b *rewrittenBody) closeBlock() {

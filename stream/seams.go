@@ -119,6 +119,7 @@ type CommitEntry struct {
 	Bytes        int64 // of records
 
 	CheckpointBytes int64
+	Compacted       bool // set by DescribeObject for a run that compaction wrote
 }
 
 // Verdict is the applied answer to one CommitEntry.

@@ -54,6 +54,9 @@ var (
 	metricMerges        = counter("merge_jobs_total", "Background merge jobs committed.")
 	metricMergeFailures = counter("merge_failures_total", "Background merge rounds that failed.")
 	metricMergeBytes    = counter("merge_written_bytes_total", "Bytes of copies and manifests written by merging.")
+	metricCompactions   = counter("compactions_total", "Log compactions of a partition committed.")
+	metricCompactErrors = counter("compaction_failures_total", "Log compactions that failed.")
+	metricCompactBytes  = counter("compaction_written_bytes_total", "Record bytes written by committed log compactions.")
 	metricApplied       = gauge("metadata_applied_index", "Last metadata log index applied by this node.")
 	metricLevel         = gauge("feature_level", "Feature level of the cluster.")
 	metricLeads         = gauge("controller_leads", "1 if this node is the controller leader.")
@@ -96,6 +99,9 @@ func (c *nodeCollector) Collect(out chan<- prometheus.Metric) {
 	emit(metricMerges, float64(b.Merge.Jobs.Load()))
 	emit(metricMergeFailures, float64(b.Merge.Failures.Load()))
 	emit(metricMergeBytes, float64(b.Merge.WrittenBytes.Load()))
+	emit(metricCompactions, float64(b.Compactions.Load()))
+	emit(metricCompactErrors, float64(b.CompactionErrors.Load()))
+	emit(metricCompactBytes, float64(b.CompactedBytes.Load()))
 	for key := range b.Requests {
 		if v := b.Requests[key].Load(); v > 0 {
 			name := kmsg.NameForKey(int16(key))

@@ -28,7 +28,7 @@ func topicCreate(addr *string) *cobra.Command {
 		Short: "Create a topic",
 		Args:  cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			configs, err := parseTopicSettings(cmd, settings)
+			configs, err := parseTopicSettings(settings)
 			if err != nil {
 				return err
 			}

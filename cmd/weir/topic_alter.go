@@ -17,7 +17,7 @@ func topicAlter(addr *string) *cobra.Command {
 		Example: "  weir topic alter orders --config retention.ms=86400000 --reset retention.bytes",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			configs, err := parseTopicSettings(cmd, settings)
+			configs, err := parseTopicSettings(settings)
 			if err != nil {
 				return err
 			}
@@ -49,16 +49,13 @@ func topicAlter(addr *string) *cobra.Command {
 	return cmd
 }
 
-// parseTopicSettings reads the values of --config flags, and warns if they ask for compaction.
-func parseTopicSettings(cmd *cobra.Command, settings []string) (map[string]*string, error) {
+// parseTopicSettings reads the values of --config flags.
+func parseTopicSettings(settings []string) (map[string]*string, error) {
 	configs := map[string]*string{}
 	for _, s := range settings {
 		key, value, ok := strings.Cut(s, "=")
 		if !ok {
 			return nil, fmt.Errorf("--config %q: expected key=value", s)
-		}
-		if key == "cleanup.policy" && strings.Contains(value, "compact") {
-			cmd.PrintErrln("warning: weir does not compact logs; the topic keeps superseded records and tombstones")
 		}
 		configs[key] = &value
 	}

@@ -18,6 +18,8 @@ type Config struct {
 	JobBytes      uint64        `json:"job_bytes,omitempty"`       // the most that one job copies; 512 MiB
 	// ReclaimDelay is how long a partly expired object may take to expire wholly before it is rewritten; 90 s.
 	ReclaimDelay time.Duration `json:"reclaim_delay_ns,omitempty"`
+	// KeyMapBytes is the memory for the key map of log compaction. The broker derives the default from its memory.
+	KeyMapBytes int64 `json:"key_map_bytes,omitempty"`
 }
 
 func (c Config) withDefaults() Config {

@@ -5,6 +5,8 @@
 //   - index puts roots under a new manifest without reading or moving their data;
 //   - prune rewrites the paths of a manifest tree that lead to dead data.
 //
+// A Compaction stores and commits the output of log compaction in the same way, with a CompactStreams command.
+//
 // policy.go decides what is due and does no I/O. docs/merging.md explains the thresholds.
 //
 // # Invariants

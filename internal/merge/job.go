@@ -88,7 +88,7 @@ func (j *job) content() manifest.Manifest {
 }
 
 func (j *job) buildCopy(sc *host.Scope) error {
-	copies, err := j.copyExtents(sc, j.content())
+	copies, err := j.copyExtents(sc, j.view, j.content())
 	for _, c := range copies {
 		j.addOutput(c.Child, c.extents[0])
 	}
@@ -131,8 +131,8 @@ type copied struct {
 	extents []metadata.Extent
 }
 
-// copyExtents copies the extents of src, whose children are data objects.
-func (j *job) copyExtents(sc *host.Scope, src manifest.Manifest) ([]copied, error) {
+// copyExtents copies what is live in v of the extents of src, whose children are data objects.
+func (j *job) copyExtents(sc *host.Scope, v *view, src manifest.Manifest) ([]copied, error) {
 	objects := make(map[metadata.ObjectID]stream.Location, len(src.Children))
 	for _, c := range src.Children {
 		objects[c.ID] = stream.Location{Key: c.ID.Key(j.Cluster), Size: int64(c.Size)}
@@ -140,7 +140,7 @@ func (j *job) copyExtents(sc *host.Scope, src manifest.Manifest) ([]copied, erro
 	runs := make([]stream.Run, len(src.Extents))
 	for i, x := range src.Extents {
 		loc := objects[x.Object]
-		loc.Epoch, loc.Start, loc.End, loc.LogStart = stream.Epoch(x.LeaderEpoch), x.Start, x.End, j.view.logStart[x.Stream]
+		loc.Epoch, loc.Start, loc.End, loc.LogStart = stream.Epoch(x.LeaderEpoch), x.Start, x.End, v.logStart[x.Stream]
 		runs[i] = stream.Run{ID: stream.ID(x.Stream), Location: loc}
 	}
 	w := stream.Rewriter{Host: j.Host, Store: j.Store, Writer: j.Writer, NextKey: j.nextKey, ObjectBytes: j.objectBytes}
@@ -150,7 +150,7 @@ func (j *job) copyExtents(sc *host.Scope, src manifest.Manifest) ([]copied, erro
 	for _, out := range outputs {
 		c := copied{Child: j.noteStored(out.Seq, uint64(out.Size), out.CRC)}
 		c.extents, rest = movedTo(c.ID, rest[:out.Runs]), rest[out.Runs:]
-		c.Payload = j.view.liveByObject(c.extents)[c.ID]
+		c.Payload = v.liveByObject(c.extents)[c.ID]
 		copies = append(copies, c)
 	}
 	return copies, err

@@ -38,7 +38,7 @@ func (p *pruner) build(sc *host.Scope) error {
 		}
 	}
 	root := manifest.ChildOf(p.inputs[0])
-	out, err := p.prune(sc, root, p.view.liveByObject(p.view.extents)[root.ID])
+	out, err := p.prune(sc, root, p.view, p.view.liveByObject(p.view.extents)[root.ID])
 	if err != nil {
 		return err
 	}
@@ -51,14 +51,14 @@ func (p *pruner) build(sc *host.Scope) error {
 }
 
 // loadLive reads a manifest, drops its dead extents and flags the children that hold a deleted topic.
-func (p *pruner) loadLive(sc *host.Scope, node manifest.Child) (manifest.Manifest, error) {
+func (p *pruner) loadLive(sc *host.Scope, node manifest.Child, v *view) (manifest.Manifest, error) {
 	m, err := manifest.NewReader(p.Host, p.Store, p.Cluster, 0).Load(sc, node)
 	if errors.Is(err, manifest.ErrCorrupt) {
 		err = &stream.DamageError{Key: node.ID.Key(p.Cluster), Why: "the manifest cannot be pruned", Err: err}
 	}
 	deleted := map[metadata.ObjectID]bool{}
 	m.Extents = slices.DeleteFunc(m.Extents, func(x metadata.Extent) bool {
-		logStart, exists := p.view.logStart[x.Stream]
+		_, exists := p.view.logStart[x.Stream]
 		switch {
 		case !exists:
 			deleted[x.Object] = true
@@ -66,7 +66,8 @@ func (p *pruner) loadLive(sc *host.Scope, node manifest.Child) (manifest.Manifes
 		case x.IsCheckpoint():
 			return !p.checkpoints[checkpointID{x.Stream, x.LeaderEpoch, x.Start}]
 		}
-		return x.End <= logStart
+		start, referenced := v.logStart[x.Stream]
+		return !referenced || x.End <= start
 	})
 	for i, c := range m.Children {
 		m.Children[i].Purge = p.purge && (c.Purge || deleted[c.ID])
@@ -77,13 +78,15 @@ func (p *pruner) loadLive(sc *host.Scope, node manifest.Child) (manifest.Manifes
 	return m, err
 }
 
-// prune stores a new version of node, for which its parent counts nodeLive bytes.
-func (p *pruner) prune(sc *host.Scope, node manifest.Child, nodeLive uint64) (manifest.Child, error) {
-	m, err := p.loadLive(sc, node)
+// prune stores a new version of node. Its parent has the given view, and counts nodeLive bytes for it.
+func (p *pruner) prune(sc *host.Scope, node manifest.Child, parent *view, nodeLive uint64) (manifest.Child, error) {
+	v := parent.within(node.ID)
+	m, err := p.loadLive(sc, node, v)
 	if err != nil {
 		return manifest.Child{}, err
 	}
-	live := p.view.liveByObject(m.Extents)
+	v.extents = m.Extents
+	live := v.liveByObject(m.Extents)
 	var next, evacuated manifest.Manifest
 	var evacuatedBytes, postponed uint64
 	purgePostponed := false
@@ -99,7 +102,7 @@ func (p *pruner) prune(sc *host.Scope, node manifest.Child, nodeLive uint64) (ma
 			p.unfinished = true
 		case old.Manifest:
 			probe.Hit(probe.MergeNestedPrune)
-			if child, err = p.prune(sc, old, bytes); err != nil {
+			if child, err = p.prune(sc, old, v, bytes); err != nil {
 				return manifest.Child{}, err
 			}
 			p.release(old, false)
@@ -121,7 +124,7 @@ func (p *pruner) prune(sc *host.Scope, node manifest.Child, nodeLive uint64) (ma
 			evacuated.Extents = append(evacuated.Extents, x)
 		}
 	}
-	if err := p.evacuate(sc, evacuated, &next); err != nil {
+	if err := p.evacuate(sc, v, evacuated, &next); err != nil {
 		return manifest.Child{}, err
 	}
 	out, err := p.putManifest(sc, next)
@@ -138,12 +141,12 @@ func (p *pruner) release(c manifest.Child, subtree bool) {
 }
 
 // evacuate copies the extents of src and adds the copies to dst.
-func (p *pruner) evacuate(sc *host.Scope, src manifest.Manifest, dst *manifest.Manifest) error {
+func (p *pruner) evacuate(sc *host.Scope, v *view, src manifest.Manifest, dst *manifest.Manifest) error {
 	if len(src.Extents) == 0 {
 		return nil
 	}
 	probe.Hit(probe.MergeChildEvacuated)
-	copies, err := p.copyExtents(sc, src)
+	copies, err := p.copyExtents(sc, v, src)
 	for _, c := range copies {
 		dst.Children, dst.Extents = append(dst.Children, c.Child), append(dst.Extents, c.extents...)
 	}

@@ -25,6 +25,28 @@ func newInventory(b bucket.Bucket) *inventory {
 	}
 }
 
+// checkBelow is check for an object whose parent has the given extents. It drops the survivors that the parent does not
+// refer to, because compaction has replaced them.
+func (v *inventory) checkBelow(
+	sc *host.Scope, id metadata.ObjectID, isManifest bool, parent func() []metadata.Extent,
+) error {
+	known := len(v.survivors)
+	if err := v.check(sc, id, isManifest); err != nil || len(v.survivors) == known {
+		return err
+	}
+	liveFrom, found := manifest.LiveFrom(parent(), id), v.survivors[known:]
+	v.survivors = v.survivors[:known]
+	for _, p := range found {
+		if from, referenced := liveFrom[p.Stream]; p.Checkpoint {
+			v.survivors = append(v.survivors, p)
+		} else if referenced && p.End > from {
+			p.Start = max(p.Start, from)
+			v.survivors = append(v.survivors, p)
+		}
+	}
+	return nil
+}
+
 // check looks for an object and its descendants.
 func (v *inventory) check(sc *host.Scope, id metadata.ObjectID, isManifest bool) error {
 	key := id.Key(v.Cluster)
@@ -52,7 +74,7 @@ func (v *inventory) check(sc *host.Scope, id metadata.ObjectID, isManifest bool)
 	}
 	intact := map[metadata.ObjectID]manifest.Child{}
 	for _, child := range m.Children {
-		if err := v.check(sc, child.ID, child.Manifest); err != nil {
+		if err := v.checkBelow(sc, child.ID, child.Manifest, func() []metadata.Extent { return m.Extents }); err != nil {
 			return err
 		}
 		if v.intact(child.ID) {

@@ -36,7 +36,7 @@ func (r *run) salvage(sc *host.Scope) error {
 	}
 	r.found.Brokers, r.found.Intact = slices.Sorted(maps.Keys(brokers)), inv.intact
 	for _, id := range r.base.Objects() {
-		if err := inv.check(sc, id, r.base.IsManifest(id)); err != nil {
+		if err := inv.checkBelow(sc, id, r.base.IsManifest(id), r.baseExtents); err != nil {
 			return err
 		}
 	}
@@ -63,6 +63,14 @@ func (r *run) salvage(sc *host.Scope) error {
 	}
 	r.reportUnknownStreams()
 	return nil
+}
+
+// baseExtents returns every extent of the snapshot.
+func (r *run) baseExtents() (extents []metadata.Extent) {
+	for _, id := range r.base.StreamIDs() {
+		extents, _ = r.base.AppendExtents(extents, id)
+	}
+	return extents
 }
 
 func (r *run) readObjects(sc *host.Scope, ids []metadata.ObjectID) error {
@@ -108,6 +116,7 @@ func piecesOf(id metadata.ObjectID, raw []byte) (pieces []metadata.Piece, err er
 	sum := manifest.Checksum(raw)
 	for _, e := range runs {
 		pieces = append(pieces, metadata.Piece{Stream: uint64(e.ID), Checkpoint: e.CheckpointBytes > 0,
+			Compacted: e.Compacted,
 			Coverage: metadata.Coverage{
 				Start: e.Start, End: e.End, LeaderEpoch: int32(e.Epoch), MaxTimestamp: e.MaxTimestamp,
 				Object: id, Size: uint64(len(raw)), CRC: sum,

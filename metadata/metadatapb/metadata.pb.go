@@ -498,6 +498,7 @@ type Command struct {
 	//	*Command_AssignNodeId
 	//	*Command_ReleaseNodeId
 	//	*Command_SetPins
+	//	*Command_CompactStreams
 	Body          isCommand_Body `protobuf_oneof:"body"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -903,6 +904,15 @@ func (x *Command) GetSetPins() *SetPins {
 	return nil
 }
 
+func (x *Command) GetCompactStreams() *CompactStreams {
+	if x != nil {
+		if x, ok := x.Body.(*Command_CompactStreams); ok {
+			return x.CompactStreams
+		}
+	}
+	return nil
+}
+
 type isCommand_Body interface {
 	isCommand_Body()
 }
@@ -1062,6 +1072,10 @@ type Command_SetPins struct {
 	SetPins *SetPins `protobuf:"bytes,56,opt,name=set_pins,json=setPins,proto3,oneof"`
 }
 
+type Command_CompactStreams struct {
+	CompactStreams *CompactStreams `protobuf:"bytes,57,opt,name=compact_streams,json=compactStreams,proto3,oneof"`
+}
+
 func (*Command_InitCluster) isCommand_Body() {}
 
 func (*Command_Register) isCommand_Body() {}
@@ -1137,6 +1151,8 @@ func (*Command_AssignNodeId) isCommand_Body() {}
 func (*Command_ReleaseNodeId) isCommand_Body() {}
 
 func (*Command_SetPins) isCommand_Body() {}
+
+func (*Command_CompactStreams) isCommand_Body() {}
 
 type ObjectID struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -4109,6 +4125,267 @@ func (x *ReplaceObjects) GetReleased() []*ReleasedObject {
 	return nil
 }
 
+// CompactStreams replaces a prefix of each stream by its compacted form. Each stream is judged by itself.
+type CompactStreams struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Broker        int32                  `protobuf:"varint,1,opt,name=broker,proto3" json:"broker,omitempty"`
+	Epoch         int64                  `protobuf:"varint,2,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	Outputs       []*MergedObject        `protobuf:"bytes,3,rep,name=outputs,proto3" json:"outputs,omitempty"` // seq, size, crc and payload, by seq
+	Streams       []*CompactedStream     `protobuf:"bytes,4,rep,name=streams,proto3" json:"streams,omitempty"` // by stream
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CompactStreams) Reset() {
+	*x = CompactStreams{}
+	mi := &file_metadata_proto_msgTypes[46]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CompactStreams) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CompactStreams) ProtoMessage() {}
+
+func (x *CompactStreams) ProtoReflect() protoreflect.Message {
+	mi := &file_metadata_proto_msgTypes[46]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CompactStreams.ProtoReflect.Descriptor instead.
+func (*CompactStreams) Descriptor() ([]byte, []int) {
+	return file_metadata_proto_rawDescGZIP(), []int{46}
+}
+
+func (x *CompactStreams) GetBroker() int32 {
+	if x != nil {
+		return x.Broker
+	}
+	return 0
+}
+
+func (x *CompactStreams) GetEpoch() int64 {
+	if x != nil {
+		return x.Epoch
+	}
+	return 0
+}
+
+func (x *CompactStreams) GetOutputs() []*MergedObject {
+	if x != nil {
+		return x.Outputs
+	}
+	return nil
+}
+
+func (x *CompactStreams) GetStreams() []*CompactedStream {
+	if x != nil {
+		return x.Streams
+	}
+	return nil
+}
+
+type CompactedStream struct {
+	state            protoimpl.MessageState `protogen:"open.v1"`
+	Stream           uint64                 `protobuf:"varint,1,opt,name=stream,proto3" json:"stream,omitempty"`
+	LeaderEpoch      int32                  `protobuf:"varint,2,opt,name=leader_epoch,json=leaderEpoch,proto3" json:"leader_epoch,omitempty"`                // of the proposer's open range
+	ConfigVersion    uint64                 `protobuf:"varint,3,opt,name=config_version,json=configVersion,proto3" json:"config_version,omitempty"`          // of the topic settings that allow the compaction
+	Version          uint64                 `protobuf:"varint,4,opt,name=version,proto3" json:"version,omitempty"`                                           // of the CompactionState that it continues
+	Cleaned          int64                  `protobuf:"varint,5,opt,name=cleaned,proto3" json:"cleaned,omitempty"`                                           // the new CompactionState.cleaned
+	TombstoneHorizon int64                  `protobuf:"varint,6,opt,name=tombstone_horizon,json=tombstoneHorizon,proto3" json:"tombstone_horizon,omitempty"` // tombstones below it were removed
+	NewTombstones    bool                   `protobuf:"varint,7,opt,name=new_tombstones,json=newTombstones,proto3" json:"new_tombstones,omitempty"`          // it kept a tombstone that no earlier compaction had seen
+	ReadBytes        uint64                 `protobuf:"varint,8,opt,name=read_bytes,json=readBytes,proto3" json:"read_bytes,omitempty"`                      // of the records that it replaces
+	Runs             []*CompactedRun        `protobuf:"bytes,9,rep,name=runs,proto3" json:"runs,omitempty"`                                                  // by offset
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
+}
+
+func (x *CompactedStream) Reset() {
+	*x = CompactedStream{}
+	mi := &file_metadata_proto_msgTypes[47]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CompactedStream) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CompactedStream) ProtoMessage() {}
+
+func (x *CompactedStream) ProtoReflect() protoreflect.Message {
+	mi := &file_metadata_proto_msgTypes[47]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CompactedStream.ProtoReflect.Descriptor instead.
+func (*CompactedStream) Descriptor() ([]byte, []int) {
+	return file_metadata_proto_rawDescGZIP(), []int{47}
+}
+
+func (x *CompactedStream) GetStream() uint64 {
+	if x != nil {
+		return x.Stream
+	}
+	return 0
+}
+
+func (x *CompactedStream) GetLeaderEpoch() int32 {
+	if x != nil {
+		return x.LeaderEpoch
+	}
+	return 0
+}
+
+func (x *CompactedStream) GetConfigVersion() uint64 {
+	if x != nil {
+		return x.ConfigVersion
+	}
+	return 0
+}
+
+func (x *CompactedStream) GetVersion() uint64 {
+	if x != nil {
+		return x.Version
+	}
+	return 0
+}
+
+func (x *CompactedStream) GetCleaned() int64 {
+	if x != nil {
+		return x.Cleaned
+	}
+	return 0
+}
+
+func (x *CompactedStream) GetTombstoneHorizon() int64 {
+	if x != nil {
+		return x.TombstoneHorizon
+	}
+	return 0
+}
+
+func (x *CompactedStream) GetNewTombstones() bool {
+	if x != nil {
+		return x.NewTombstones
+	}
+	return false
+}
+
+func (x *CompactedStream) GetReadBytes() uint64 {
+	if x != nil {
+		return x.ReadBytes
+	}
+	return 0
+}
+
+func (x *CompactedStream) GetRuns() []*CompactedRun {
+	if x != nil {
+		return x.Runs
+	}
+	return nil
+}
+
+type CompactedRun struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Output        uint32                 `protobuf:"varint,1,opt,name=output,proto3" json:"output,omitempty"` // position in CompactStreams.outputs
+	LeaderEpoch   int32                  `protobuf:"varint,2,opt,name=leader_epoch,json=leaderEpoch,proto3" json:"leader_epoch,omitempty"`
+	Start         int64                  `protobuf:"varint,3,opt,name=start,proto3" json:"start,omitempty"`
+	End           int64                  `protobuf:"varint,4,opt,name=end,proto3" json:"end,omitempty"`
+	MaxTimestamp  int64                  `protobuf:"varint,5,opt,name=max_timestamp,json=maxTimestamp,proto3" json:"max_timestamp,omitempty"`
+	Bytes         uint64                 `protobuf:"varint,6,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CompactedRun) Reset() {
+	*x = CompactedRun{}
+	mi := &file_metadata_proto_msgTypes[48]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CompactedRun) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CompactedRun) ProtoMessage() {}
+
+func (x *CompactedRun) ProtoReflect() protoreflect.Message {
+	mi := &file_metadata_proto_msgTypes[48]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CompactedRun.ProtoReflect.Descriptor instead.
+func (*CompactedRun) Descriptor() ([]byte, []int) {
+	return file_metadata_proto_rawDescGZIP(), []int{48}
+}
+
+func (x *CompactedRun) GetOutput() uint32 {
+	if x != nil {
+		return x.Output
+	}
+	return 0
+}
+
+func (x *CompactedRun) GetLeaderEpoch() int32 {
+	if x != nil {
+		return x.LeaderEpoch
+	}
+	return 0
+}
+
+func (x *CompactedRun) GetStart() int64 {
+	if x != nil {
+		return x.Start
+	}
+	return 0
+}
+
+func (x *CompactedRun) GetEnd() int64 {
+	if x != nil {
+		return x.End
+	}
+	return 0
+}
+
+func (x *CompactedRun) GetMaxTimestamp() int64 {
+	if x != nil {
+		return x.MaxTimestamp
+	}
+	return 0
+}
+
+func (x *CompactedRun) GetBytes() uint64 {
+	if x != nil {
+		return x.Bytes
+	}
+	return 0
+}
+
 type MeasuredObject struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            *ObjectID              `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
@@ -4119,7 +4396,7 @@ type MeasuredObject struct {
 
 func (x *MeasuredObject) Reset() {
 	*x = MeasuredObject{}
-	mi := &file_metadata_proto_msgTypes[46]
+	mi := &file_metadata_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4131,7 +4408,7 @@ func (x *MeasuredObject) String() string {
 func (*MeasuredObject) ProtoMessage() {}
 
 func (x *MeasuredObject) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[46]
+	mi := &file_metadata_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4144,7 +4421,7 @@ func (x *MeasuredObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MeasuredObject.ProtoReflect.Descriptor instead.
 func (*MeasuredObject) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{46}
+	return file_metadata_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *MeasuredObject) GetId() *ObjectID {
@@ -4171,7 +4448,7 @@ type MeasureObjects struct {
 
 func (x *MeasureObjects) Reset() {
 	*x = MeasureObjects{}
-	mi := &file_metadata_proto_msgTypes[47]
+	mi := &file_metadata_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4183,7 +4460,7 @@ func (x *MeasureObjects) String() string {
 func (*MeasureObjects) ProtoMessage() {}
 
 func (x *MeasureObjects) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[47]
+	mi := &file_metadata_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4196,7 +4473,7 @@ func (x *MeasureObjects) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MeasureObjects.ProtoReflect.Descriptor instead.
 func (*MeasureObjects) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{47}
+	return file_metadata_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *MeasureObjects) GetObjects() []*MeasuredObject {
@@ -4217,7 +4494,7 @@ type RecordBackup struct {
 
 func (x *RecordBackup) Reset() {
 	*x = RecordBackup{}
-	mi := &file_metadata_proto_msgTypes[48]
+	mi := &file_metadata_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4229,7 +4506,7 @@ func (x *RecordBackup) String() string {
 func (*RecordBackup) ProtoMessage() {}
 
 func (x *RecordBackup) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[48]
+	mi := &file_metadata_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4242,7 +4519,7 @@ func (x *RecordBackup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordBackup.ProtoReflect.Descriptor instead.
 func (*RecordBackup) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{48}
+	return file_metadata_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *RecordBackup) GetIndex() uint64 {
@@ -4284,7 +4561,7 @@ type Result struct {
 
 func (x *Result) Reset() {
 	*x = Result{}
-	mi := &file_metadata_proto_msgTypes[49]
+	mi := &file_metadata_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4296,7 +4573,7 @@ func (x *Result) String() string {
 func (*Result) ProtoMessage() {}
 
 func (x *Result) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[49]
+	mi := &file_metadata_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4309,7 +4586,7 @@ func (x *Result) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Result.ProtoReflect.Descriptor instead.
 func (*Result) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{49}
+	return file_metadata_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *Result) GetIndex() uint64 {
@@ -4518,7 +4795,7 @@ type NodeIdResult struct {
 
 func (x *NodeIdResult) Reset() {
 	*x = NodeIdResult{}
-	mi := &file_metadata_proto_msgTypes[50]
+	mi := &file_metadata_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4530,7 +4807,7 @@ func (x *NodeIdResult) String() string {
 func (*NodeIdResult) ProtoMessage() {}
 
 func (x *NodeIdResult) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[50]
+	mi := &file_metadata_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4543,7 +4820,7 @@ func (x *NodeIdResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeIdResult.ProtoReflect.Descriptor instead.
 func (*NodeIdResult) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{50}
+	return file_metadata_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *NodeIdResult) GetId() int32 {
@@ -4562,7 +4839,7 @@ type PinsResult struct {
 
 func (x *PinsResult) Reset() {
 	*x = PinsResult{}
-	mi := &file_metadata_proto_msgTypes[51]
+	mi := &file_metadata_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4574,7 +4851,7 @@ func (x *PinsResult) String() string {
 func (*PinsResult) ProtoMessage() {}
 
 func (x *PinsResult) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[51]
+	mi := &file_metadata_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4587,7 +4864,7 @@ func (x *PinsResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PinsResult.ProtoReflect.Descriptor instead.
 func (*PinsResult) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{51}
+	return file_metadata_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *PinsResult) GetChanged() int32 {
@@ -4608,7 +4885,7 @@ type WalResult struct {
 
 func (x *WalResult) Reset() {
 	*x = WalResult{}
-	mi := &file_metadata_proto_msgTypes[52]
+	mi := &file_metadata_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4620,7 +4897,7 @@ func (x *WalResult) String() string {
 func (*WalResult) ProtoMessage() {}
 
 func (x *WalResult) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[52]
+	mi := &file_metadata_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4633,7 +4910,7 @@ func (x *WalResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WalResult.ProtoReflect.Descriptor instead.
 func (*WalResult) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{52}
+	return file_metadata_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *WalResult) GetWal() []byte {
@@ -4667,7 +4944,7 @@ type RegisterResult struct {
 
 func (x *RegisterResult) Reset() {
 	*x = RegisterResult{}
-	mi := &file_metadata_proto_msgTypes[53]
+	mi := &file_metadata_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4679,7 +4956,7 @@ func (x *RegisterResult) String() string {
 func (*RegisterResult) ProtoMessage() {}
 
 func (x *RegisterResult) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[53]
+	mi := &file_metadata_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4692,7 +4969,7 @@ func (x *RegisterResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterResult.ProtoReflect.Descriptor instead.
 func (*RegisterResult) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{53}
+	return file_metadata_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *RegisterResult) GetEpoch() int64 {
@@ -4722,7 +4999,7 @@ type RangeResult struct {
 
 func (x *RangeResult) Reset() {
 	*x = RangeResult{}
-	mi := &file_metadata_proto_msgTypes[54]
+	mi := &file_metadata_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4734,7 +5011,7 @@ func (x *RangeResult) String() string {
 func (*RangeResult) ProtoMessage() {}
 
 func (x *RangeResult) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[54]
+	mi := &file_metadata_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4747,7 +5024,7 @@ func (x *RangeResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RangeResult.ProtoReflect.Descriptor instead.
 func (*RangeResult) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{54}
+	return file_metadata_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *RangeResult) GetStream() uint64 {
@@ -4799,7 +5076,7 @@ type SealedEntry struct {
 
 func (x *SealedEntry) Reset() {
 	*x = SealedEntry{}
-	mi := &file_metadata_proto_msgTypes[55]
+	mi := &file_metadata_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4811,7 +5088,7 @@ func (x *SealedEntry) String() string {
 func (*SealedEntry) ProtoMessage() {}
 
 func (x *SealedEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[55]
+	mi := &file_metadata_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4824,7 +5101,7 @@ func (x *SealedEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SealedEntry.ProtoReflect.Descriptor instead.
 func (*SealedEntry) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{55}
+	return file_metadata_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *SealedEntry) GetStream() uint64 {
@@ -4879,7 +5156,7 @@ type SealRecoveredResult struct {
 
 func (x *SealRecoveredResult) Reset() {
 	*x = SealRecoveredResult{}
-	mi := &file_metadata_proto_msgTypes[56]
+	mi := &file_metadata_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4891,7 +5168,7 @@ func (x *SealRecoveredResult) String() string {
 func (*SealRecoveredResult) ProtoMessage() {}
 
 func (x *SealRecoveredResult) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[56]
+	mi := &file_metadata_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4904,7 +5181,7 @@ func (x *SealRecoveredResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SealRecoveredResult.ProtoReflect.Descriptor instead.
 func (*SealRecoveredResult) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{56}
+	return file_metadata_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *SealRecoveredResult) GetEntries() []*SealedEntry {
@@ -4930,7 +5207,7 @@ type CommitResult struct {
 
 func (x *CommitResult) Reset() {
 	*x = CommitResult{}
-	mi := &file_metadata_proto_msgTypes[57]
+	mi := &file_metadata_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4942,7 +5219,7 @@ func (x *CommitResult) String() string {
 func (*CommitResult) ProtoMessage() {}
 
 func (x *CommitResult) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[57]
+	mi := &file_metadata_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4955,7 +5232,7 @@ func (x *CommitResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitResult.ProtoReflect.Descriptor instead.
 func (*CommitResult) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{57}
+	return file_metadata_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *CommitResult) GetVerdicts() []Verdict {
@@ -4974,7 +5251,7 @@ type TrimResult struct {
 
 func (x *TrimResult) Reset() {
 	*x = TrimResult{}
-	mi := &file_metadata_proto_msgTypes[58]
+	mi := &file_metadata_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4986,7 +5263,7 @@ func (x *TrimResult) String() string {
 func (*TrimResult) ProtoMessage() {}
 
 func (x *TrimResult) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[58]
+	mi := &file_metadata_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4999,7 +5276,7 @@ func (x *TrimResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrimResult.ProtoReflect.Descriptor instead.
 func (*TrimResult) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{58}
+	return file_metadata_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *TrimResult) GetLogStart() int64 {
@@ -5019,7 +5296,7 @@ type TopicResult struct {
 
 func (x *TopicResult) Reset() {
 	*x = TopicResult{}
-	mi := &file_metadata_proto_msgTypes[59]
+	mi := &file_metadata_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5031,7 +5308,7 @@ func (x *TopicResult) String() string {
 func (*TopicResult) ProtoMessage() {}
 
 func (x *TopicResult) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[59]
+	mi := &file_metadata_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5044,7 +5321,7 @@ func (x *TopicResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopicResult.ProtoReflect.Descriptor instead.
 func (*TopicResult) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{59}
+	return file_metadata_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *TopicResult) GetId() []byte {
@@ -5073,7 +5350,7 @@ type MoveResult struct {
 
 func (x *MoveResult) Reset() {
 	*x = MoveResult{}
-	mi := &file_metadata_proto_msgTypes[60]
+	mi := &file_metadata_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5085,7 +5362,7 @@ func (x *MoveResult) String() string {
 func (*MoveResult) ProtoMessage() {}
 
 func (x *MoveResult) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[60]
+	mi := &file_metadata_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5098,7 +5375,7 @@ func (x *MoveResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveResult.ProtoReflect.Descriptor instead.
 func (*MoveResult) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{60}
+	return file_metadata_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *MoveResult) GetStream() uint64 {
@@ -5139,7 +5416,7 @@ type ProducerIdsResult struct {
 
 func (x *ProducerIdsResult) Reset() {
 	*x = ProducerIdsResult{}
-	mi := &file_metadata_proto_msgTypes[61]
+	mi := &file_metadata_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5151,7 +5428,7 @@ func (x *ProducerIdsResult) String() string {
 func (*ProducerIdsResult) ProtoMessage() {}
 
 func (x *ProducerIdsResult) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[61]
+	mi := &file_metadata_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5164,7 +5441,7 @@ func (x *ProducerIdsResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProducerIdsResult.ProtoReflect.Descriptor instead.
 func (*ProducerIdsResult) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{61}
+	return file_metadata_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *ProducerIdsResult) GetFirst() int64 {
@@ -5205,7 +5482,7 @@ type Snapshot struct {
 
 func (x *Snapshot) Reset() {
 	*x = Snapshot{}
-	mi := &file_metadata_proto_msgTypes[62]
+	mi := &file_metadata_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5217,7 +5494,7 @@ func (x *Snapshot) String() string {
 func (*Snapshot) ProtoMessage() {}
 
 func (x *Snapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[62]
+	mi := &file_metadata_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5230,7 +5507,7 @@ func (x *Snapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Snapshot.ProtoReflect.Descriptor instead.
 func (*Snapshot) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{62}
+	return file_metadata_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *Snapshot) GetIndex() uint64 {
@@ -5356,7 +5633,7 @@ type NodeIdState struct {
 
 func (x *NodeIdState) Reset() {
 	*x = NodeIdState{}
-	mi := &file_metadata_proto_msgTypes[63]
+	mi := &file_metadata_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5368,7 +5645,7 @@ func (x *NodeIdState) String() string {
 func (*NodeIdState) ProtoMessage() {}
 
 func (x *NodeIdState) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[63]
+	mi := &file_metadata_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5381,7 +5658,7 @@ func (x *NodeIdState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeIdState.ProtoReflect.Descriptor instead.
 func (*NodeIdState) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{63}
+	return file_metadata_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *NodeIdState) GetId() int32 {
@@ -5415,7 +5692,7 @@ type Span struct {
 
 func (x *Span) Reset() {
 	*x = Span{}
-	mi := &file_metadata_proto_msgTypes[64]
+	mi := &file_metadata_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5427,7 +5704,7 @@ func (x *Span) String() string {
 func (*Span) ProtoMessage() {}
 
 func (x *Span) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[64]
+	mi := &file_metadata_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5440,7 +5717,7 @@ func (x *Span) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Span.ProtoReflect.Descriptor instead.
 func (*Span) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{64}
+	return file_metadata_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *Span) GetFrom() uint64 {
@@ -5481,7 +5758,7 @@ type BrokerState struct {
 
 func (x *BrokerState) Reset() {
 	*x = BrokerState{}
-	mi := &file_metadata_proto_msgTypes[65]
+	mi := &file_metadata_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5493,7 +5770,7 @@ func (x *BrokerState) String() string {
 func (*BrokerState) ProtoMessage() {}
 
 func (x *BrokerState) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[65]
+	mi := &file_metadata_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5506,7 +5783,7 @@ func (x *BrokerState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BrokerState.ProtoReflect.Descriptor instead.
 func (*BrokerState) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{65}
+	return file_metadata_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *BrokerState) GetId() int32 {
@@ -5640,7 +5917,7 @@ type WalRecord struct {
 
 func (x *WalRecord) Reset() {
 	*x = WalRecord{}
-	mi := &file_metadata_proto_msgTypes[66]
+	mi := &file_metadata_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5652,7 +5929,7 @@ func (x *WalRecord) String() string {
 func (*WalRecord) ProtoMessage() {}
 
 func (x *WalRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[66]
+	mi := &file_metadata_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5665,7 +5942,7 @@ func (x *WalRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WalRecord.ProtoReflect.Descriptor instead.
 func (*WalRecord) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{66}
+	return file_metadata_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *WalRecord) GetId() []byte {
@@ -5810,7 +6087,7 @@ type TopicState struct {
 
 func (x *TopicState) Reset() {
 	*x = TopicState{}
-	mi := &file_metadata_proto_msgTypes[67]
+	mi := &file_metadata_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5822,7 +6099,7 @@ func (x *TopicState) String() string {
 func (*TopicState) ProtoMessage() {}
 
 func (x *TopicState) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[67]
+	mi := &file_metadata_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5835,7 +6112,7 @@ func (x *TopicState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopicState.ProtoReflect.Descriptor instead.
 func (*TopicState) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{67}
+	return file_metadata_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *TopicState) GetId() []byte {
@@ -5906,7 +6183,7 @@ type ObjectRef struct {
 
 func (x *ObjectRef) Reset() {
 	*x = ObjectRef{}
-	mi := &file_metadata_proto_msgTypes[68]
+	mi := &file_metadata_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5918,7 +6195,7 @@ func (x *ObjectRef) String() string {
 func (*ObjectRef) ProtoMessage() {}
 
 func (x *ObjectRef) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[68]
+	mi := &file_metadata_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5931,7 +6208,7 @@ func (x *ObjectRef) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ObjectRef.ProtoReflect.Descriptor instead.
 func (*ObjectRef) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{68}
+	return file_metadata_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *ObjectRef) GetStart() int64 {
@@ -5983,7 +6260,7 @@ type RangeState struct {
 
 func (x *RangeState) Reset() {
 	*x = RangeState{}
-	mi := &file_metadata_proto_msgTypes[69]
+	mi := &file_metadata_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5995,7 +6272,7 @@ func (x *RangeState) String() string {
 func (*RangeState) ProtoMessage() {}
 
 func (x *RangeState) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[69]
+	mi := &file_metadata_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6008,7 +6285,7 @@ func (x *RangeState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RangeState.ProtoReflect.Descriptor instead.
 func (*RangeState) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{69}
+	return file_metadata_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *RangeState) GetLeaderEpoch() int32 {
@@ -6111,7 +6388,7 @@ type HoleState struct {
 
 func (x *HoleState) Reset() {
 	*x = HoleState{}
-	mi := &file_metadata_proto_msgTypes[70]
+	mi := &file_metadata_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6123,7 +6400,7 @@ func (x *HoleState) String() string {
 func (*HoleState) ProtoMessage() {}
 
 func (x *HoleState) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[70]
+	mi := &file_metadata_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6136,7 +6413,7 @@ func (x *HoleState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoleState.ProtoReflect.Descriptor instead.
 func (*HoleState) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{70}
+	return file_metadata_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *HoleState) GetLeaderEpoch() int32 {
@@ -6204,15 +6481,16 @@ type StreamState struct {
 	LeaderEpoch   int32                  `protobuf:"varint,5,opt,name=leader_epoch,json=leaderEpoch,proto3" json:"leader_epoch,omitempty"` // highest issued
 	Ranges        []*RangeState          `protobuf:"bytes,6,rep,name=ranges,proto3" json:"ranges,omitempty"`
 	Holes         []*HoleState           `protobuf:"bytes,7,rep,name=holes,proto3" json:"holes,omitempty"`
-	Move          *MoveState             `protobuf:"bytes,8,opt,name=move,proto3" json:"move,omitempty"`      // format 2; absent: none
-	Pin           *int32                 `protobuf:"varint,9,opt,name=pin,proto3,oneof" json:"pin,omitempty"` // format 4: the broker that an operator chose
+	Move          *MoveState             `protobuf:"bytes,8,opt,name=move,proto3" json:"move,omitempty"`              // format 2; absent: none
+	Pin           *int32                 `protobuf:"varint,9,opt,name=pin,proto3,oneof" json:"pin,omitempty"`         // format 4: the broker that an operator chose
+	Compaction    *CompactionState       `protobuf:"bytes,10,opt,name=compaction,proto3" json:"compaction,omitempty"` // format 4; absent: never compacted
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *StreamState) Reset() {
 	*x = StreamState{}
-	mi := &file_metadata_proto_msgTypes[71]
+	mi := &file_metadata_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6224,7 +6502,7 @@ func (x *StreamState) String() string {
 func (*StreamState) ProtoMessage() {}
 
 func (x *StreamState) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[71]
+	mi := &file_metadata_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6237,7 +6515,7 @@ func (x *StreamState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StreamState.ProtoReflect.Descriptor instead.
 func (*StreamState) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{71}
+	return file_metadata_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *StreamState) GetId() uint64 {
@@ -6303,6 +6581,134 @@ func (x *StreamState) GetPin() int32 {
 	return 0
 }
 
+func (x *StreamState) GetCompaction() *CompactionState {
+	if x != nil {
+		return x.Compaction
+	}
+	return nil
+}
+
+type CompactionState struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Version       uint64                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`                         // how often the stream was compacted
+	Cleaned       int64                  `protobuf:"varint,2,opt,name=cleaned,proto3" json:"cleaned,omitempty"`                         // no record below this offset supersedes another
+	CleanBytes    uint64                 `protobuf:"varint,3,opt,name=clean_bytes,json=cleanBytes,proto3" json:"clean_bytes,omitempty"` // of the references that the last compaction wrote
+	Marks         []*TombstoneMark       `protobuf:"bytes,4,rep,name=marks,proto3" json:"marks,omitempty"`                              // at most two, by offset
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CompactionState) Reset() {
+	*x = CompactionState{}
+	mi := &file_metadata_proto_msgTypes[75]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CompactionState) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CompactionState) ProtoMessage() {}
+
+func (x *CompactionState) ProtoReflect() protoreflect.Message {
+	mi := &file_metadata_proto_msgTypes[75]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CompactionState.ProtoReflect.Descriptor instead.
+func (*CompactionState) Descriptor() ([]byte, []int) {
+	return file_metadata_proto_rawDescGZIP(), []int{75}
+}
+
+func (x *CompactionState) GetVersion() uint64 {
+	if x != nil {
+		return x.Version
+	}
+	return 0
+}
+
+func (x *CompactionState) GetCleaned() int64 {
+	if x != nil {
+		return x.Cleaned
+	}
+	return 0
+}
+
+func (x *CompactionState) GetCleanBytes() uint64 {
+	if x != nil {
+		return x.CleanBytes
+	}
+	return 0
+}
+
+func (x *CompactionState) GetMarks() []*TombstoneMark {
+	if x != nil {
+		return x.Marks
+	}
+	return nil
+}
+
+// TombstoneMark says that the tombstones below an offset were first compacted no later than wall_ms.
+type TombstoneMark struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	End           int64                  `protobuf:"varint,1,opt,name=end,proto3" json:"end,omitempty"`
+	WallMs        int64                  `protobuf:"varint,2,opt,name=wall_ms,json=wallMs,proto3" json:"wall_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TombstoneMark) Reset() {
+	*x = TombstoneMark{}
+	mi := &file_metadata_proto_msgTypes[76]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TombstoneMark) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TombstoneMark) ProtoMessage() {}
+
+func (x *TombstoneMark) ProtoReflect() protoreflect.Message {
+	mi := &file_metadata_proto_msgTypes[76]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TombstoneMark.ProtoReflect.Descriptor instead.
+func (*TombstoneMark) Descriptor() ([]byte, []int) {
+	return file_metadata_proto_rawDescGZIP(), []int{76}
+}
+
+func (x *TombstoneMark) GetEnd() int64 {
+	if x != nil {
+		return x.End
+	}
+	return 0
+}
+
+func (x *TombstoneMark) GetWallMs() int64 {
+	if x != nil {
+		return x.WallMs
+	}
+	return 0
+}
+
 // MoveState is a move of the open last range.
 type MoveState struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -6317,7 +6723,7 @@ type MoveState struct {
 
 func (x *MoveState) Reset() {
 	*x = MoveState{}
-	mi := &file_metadata_proto_msgTypes[72]
+	mi := &file_metadata_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6329,7 +6735,7 @@ func (x *MoveState) String() string {
 func (*MoveState) ProtoMessage() {}
 
 func (x *MoveState) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[72]
+	mi := &file_metadata_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6342,7 +6748,7 @@ func (x *MoveState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveState.ProtoReflect.Descriptor instead.
 func (*MoveState) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{72}
+	return file_metadata_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *MoveState) GetFrom() int32 {
@@ -6390,7 +6796,7 @@ type StreamCount struct {
 
 func (x *StreamCount) Reset() {
 	*x = StreamCount{}
-	mi := &file_metadata_proto_msgTypes[73]
+	mi := &file_metadata_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6402,7 +6808,7 @@ func (x *StreamCount) String() string {
 func (*StreamCount) ProtoMessage() {}
 
 func (x *StreamCount) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[73]
+	mi := &file_metadata_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6415,7 +6821,7 @@ func (x *StreamCount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StreamCount.ProtoReflect.Descriptor instead.
 func (*StreamCount) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{73}
+	return file_metadata_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *StreamCount) GetStream() uint64 {
@@ -6455,7 +6861,7 @@ type ObjectState struct {
 
 func (x *ObjectState) Reset() {
 	*x = ObjectState{}
-	mi := &file_metadata_proto_msgTypes[74]
+	mi := &file_metadata_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6467,7 +6873,7 @@ func (x *ObjectState) String() string {
 func (*ObjectState) ProtoMessage() {}
 
 func (x *ObjectState) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[74]
+	mi := &file_metadata_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6480,7 +6886,7 @@ func (x *ObjectState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ObjectState.ProtoReflect.Descriptor instead.
 func (*ObjectState) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{74}
+	return file_metadata_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *ObjectState) GetId() *ObjectID {
@@ -6585,7 +6991,7 @@ var File_metadata_proto protoreflect.FileDescriptor
 
 const file_metadata_proto_rawDesc = "" +
 	"\n" +
-	"\x0emetadata.proto\x12\x10weir.metadata.v1\"\xc0\x14\n" +
+	"\x0emetadata.proto\x12\x10weir.metadata.v1\"\x8d\x15\n" +
 	"\aCommand\x12\x16\n" +
 	"\x06format\x18\x01 \x01(\rR\x06format\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x17\n" +
@@ -6642,7 +7048,8 @@ const file_metadata_proto_rawDesc = "" +
 	"\rrecord_backup\x185 \x01(\v2\x1e.weir.metadata.v1.RecordBackupH\x00R\frecordBackup\x12F\n" +
 	"\x0eassign_node_id\x186 \x01(\v2\x1e.weir.metadata.v1.AssignNodeIdH\x00R\fassignNodeId\x12I\n" +
 	"\x0frelease_node_id\x187 \x01(\v2\x1f.weir.metadata.v1.ReleaseNodeIdH\x00R\rreleaseNodeId\x126\n" +
-	"\bset_pins\x188 \x01(\v2\x19.weir.metadata.v1.SetPinsH\x00R\asetPinsB\x06\n" +
+	"\bset_pins\x188 \x01(\v2\x19.weir.metadata.v1.SetPinsH\x00R\asetPins\x12K\n" +
+	"\x0fcompact_streams\x189 \x01(\v2 .weir.metadata.v1.CompactStreamsH\x00R\x0ecompactStreamsB\x06\n" +
 	"\x04body\"J\n" +
 	"\bObjectID\x12\x16\n" +
 	"\x06broker\x18\x01 \x01(\x05R\x06broker\x12\x14\n" +
@@ -6891,7 +7298,30 @@ const file_metadata_proto_rawDesc = "" +
 	"\x04tier\x18\x06 \x01(\rR\x04tier\x12!\n" +
 	"\fpurged_index\x18\a \x01(\x04R\vpurgedIndex\x12 \n" +
 	"\vdescendants\x18\b \x03(\x04R\vdescendants\x12<\n" +
-	"\breleased\x18\t \x03(\v2 .weir.metadata.v1.ReleasedObjectR\breleased\"u\n" +
+	"\breleased\x18\t \x03(\v2 .weir.metadata.v1.ReleasedObjectR\breleased\"\xb5\x01\n" +
+	"\x0eCompactStreams\x12\x16\n" +
+	"\x06broker\x18\x01 \x01(\x05R\x06broker\x12\x14\n" +
+	"\x05epoch\x18\x02 \x01(\x03R\x05epoch\x128\n" +
+	"\aoutputs\x18\x03 \x03(\v2\x1e.weir.metadata.v1.MergedObjectR\aoutputs\x12;\n" +
+	"\astreams\x18\x04 \x03(\v2!.weir.metadata.v1.CompactedStreamR\astreams\"\xce\x02\n" +
+	"\x0fCompactedStream\x12\x16\n" +
+	"\x06stream\x18\x01 \x01(\x04R\x06stream\x12!\n" +
+	"\fleader_epoch\x18\x02 \x01(\x05R\vleaderEpoch\x12%\n" +
+	"\x0econfig_version\x18\x03 \x01(\x04R\rconfigVersion\x12\x18\n" +
+	"\aversion\x18\x04 \x01(\x04R\aversion\x12\x18\n" +
+	"\acleaned\x18\x05 \x01(\x03R\acleaned\x12+\n" +
+	"\x11tombstone_horizon\x18\x06 \x01(\x03R\x10tombstoneHorizon\x12%\n" +
+	"\x0enew_tombstones\x18\a \x01(\bR\rnewTombstones\x12\x1d\n" +
+	"\n" +
+	"read_bytes\x18\b \x01(\x04R\treadBytes\x122\n" +
+	"\x04runs\x18\t \x03(\v2\x1e.weir.metadata.v1.CompactedRunR\x04runs\"\xac\x01\n" +
+	"\fCompactedRun\x12\x16\n" +
+	"\x06output\x18\x01 \x01(\rR\x06output\x12!\n" +
+	"\fleader_epoch\x18\x02 \x01(\x05R\vleaderEpoch\x12\x14\n" +
+	"\x05start\x18\x03 \x01(\x03R\x05start\x12\x10\n" +
+	"\x03end\x18\x04 \x01(\x03R\x03end\x12#\n" +
+	"\rmax_timestamp\x18\x05 \x01(\x03R\fmaxTimestamp\x12\x14\n" +
+	"\x05bytes\x18\x06 \x01(\x04R\x05bytes\"u\n" +
 	"\x0eMeasuredObject\x12*\n" +
 	"\x02id\x18\x01 \x01(\v2\x1a.weir.metadata.v1.ObjectIDR\x02id\x127\n" +
 	"\aentries\x18\x02 \x03(\v2\x1d.weir.metadata.v1.CommitEntryR\aentries\"L\n" +
@@ -7078,7 +7508,7 @@ const file_metadata_proto_rawDesc = "" +
 	"\boperator\x18\a \x01(\tR\boperator\x12:\n" +
 	"\n" +
 	"quarantine\x18\b \x01(\v2\x1a.weir.metadata.v1.ObjectIDR\n" +
-	"quarantine\"\xca\x02\n" +
+	"quarantine\"\x8d\x03\n" +
 	"\vStreamState\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x14\n" +
 	"\x05topic\x18\x02 \x01(\fR\x05topic\x12\x1c\n" +
@@ -7088,8 +7518,21 @@ const file_metadata_proto_rawDesc = "" +
 	"\x06ranges\x18\x06 \x03(\v2\x1c.weir.metadata.v1.RangeStateR\x06ranges\x121\n" +
 	"\x05holes\x18\a \x03(\v2\x1b.weir.metadata.v1.HoleStateR\x05holes\x12/\n" +
 	"\x04move\x18\b \x01(\v2\x1b.weir.metadata.v1.MoveStateR\x04move\x12\x15\n" +
-	"\x03pin\x18\t \x01(\x05H\x00R\x03pin\x88\x01\x01B\x06\n" +
-	"\x04_pin\"\x8b\x01\n" +
+	"\x03pin\x18\t \x01(\x05H\x00R\x03pin\x88\x01\x01\x12A\n" +
+	"\n" +
+	"compaction\x18\n" +
+	" \x01(\v2!.weir.metadata.v1.CompactionStateR\n" +
+	"compactionB\x06\n" +
+	"\x04_pin\"\x9d\x01\n" +
+	"\x0fCompactionState\x12\x18\n" +
+	"\aversion\x18\x01 \x01(\x04R\aversion\x12\x18\n" +
+	"\acleaned\x18\x02 \x01(\x03R\acleaned\x12\x1f\n" +
+	"\vclean_bytes\x18\x03 \x01(\x04R\n" +
+	"cleanBytes\x125\n" +
+	"\x05marks\x18\x04 \x03(\v2\x1f.weir.metadata.v1.TombstoneMarkR\x05marks\":\n" +
+	"\rTombstoneMark\x12\x10\n" +
+	"\x03end\x18\x01 \x01(\x03R\x03end\x12\x17\n" +
+	"\awall_ms\x18\x02 \x01(\x03R\x06wallMs\"\x8b\x01\n" +
 	"\tMoveState\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\x05R\x04from\x12\x1d\n" +
 	"\n" +
@@ -7202,7 +7645,7 @@ func file_metadata_proto_rawDescGZIP() []byte {
 }
 
 var file_metadata_proto_enumTypes = make([]protoimpl.EnumInfo, 6)
-var file_metadata_proto_msgTypes = make([]protoimpl.MessageInfo, 75)
+var file_metadata_proto_msgTypes = make([]protoimpl.MessageInfo, 80)
 var file_metadata_proto_goTypes = []any{
 	(MoveOrigin)(0),             // 0: weir.metadata.v1.MoveOrigin
 	(ReplaceKind)(0),            // 1: weir.metadata.v1.ReplaceKind
@@ -7256,138 +7699,149 @@ var file_metadata_proto_goTypes = []any{
 	(*MergedObject)(nil),        // 49: weir.metadata.v1.MergedObject
 	(*ReleasedObject)(nil),      // 50: weir.metadata.v1.ReleasedObject
 	(*ReplaceObjects)(nil),      // 51: weir.metadata.v1.ReplaceObjects
-	(*MeasuredObject)(nil),      // 52: weir.metadata.v1.MeasuredObject
-	(*MeasureObjects)(nil),      // 53: weir.metadata.v1.MeasureObjects
-	(*RecordBackup)(nil),        // 54: weir.metadata.v1.RecordBackup
-	(*Result)(nil),              // 55: weir.metadata.v1.Result
-	(*NodeIdResult)(nil),        // 56: weir.metadata.v1.NodeIdResult
-	(*PinsResult)(nil),          // 57: weir.metadata.v1.PinsResult
-	(*WalResult)(nil),           // 58: weir.metadata.v1.WalResult
-	(*RegisterResult)(nil),      // 59: weir.metadata.v1.RegisterResult
-	(*RangeResult)(nil),         // 60: weir.metadata.v1.RangeResult
-	(*SealedEntry)(nil),         // 61: weir.metadata.v1.SealedEntry
-	(*SealRecoveredResult)(nil), // 62: weir.metadata.v1.SealRecoveredResult
-	(*CommitResult)(nil),        // 63: weir.metadata.v1.CommitResult
-	(*TrimResult)(nil),          // 64: weir.metadata.v1.TrimResult
-	(*TopicResult)(nil),         // 65: weir.metadata.v1.TopicResult
-	(*MoveResult)(nil),          // 66: weir.metadata.v1.MoveResult
-	(*ProducerIdsResult)(nil),   // 67: weir.metadata.v1.ProducerIdsResult
-	(*Snapshot)(nil),            // 68: weir.metadata.v1.Snapshot
-	(*NodeIdState)(nil),         // 69: weir.metadata.v1.NodeIdState
-	(*Span)(nil),                // 70: weir.metadata.v1.Span
-	(*BrokerState)(nil),         // 71: weir.metadata.v1.BrokerState
-	(*WalRecord)(nil),           // 72: weir.metadata.v1.WalRecord
-	(*TopicState)(nil),          // 73: weir.metadata.v1.TopicState
-	(*ObjectRef)(nil),           // 74: weir.metadata.v1.ObjectRef
-	(*RangeState)(nil),          // 75: weir.metadata.v1.RangeState
-	(*HoleState)(nil),           // 76: weir.metadata.v1.HoleState
-	(*StreamState)(nil),         // 77: weir.metadata.v1.StreamState
-	(*MoveState)(nil),           // 78: weir.metadata.v1.MoveState
-	(*StreamCount)(nil),         // 79: weir.metadata.v1.StreamCount
-	(*ObjectState)(nil),         // 80: weir.metadata.v1.ObjectState
+	(*CompactStreams)(nil),      // 52: weir.metadata.v1.CompactStreams
+	(*CompactedStream)(nil),     // 53: weir.metadata.v1.CompactedStream
+	(*CompactedRun)(nil),        // 54: weir.metadata.v1.CompactedRun
+	(*MeasuredObject)(nil),      // 55: weir.metadata.v1.MeasuredObject
+	(*MeasureObjects)(nil),      // 56: weir.metadata.v1.MeasureObjects
+	(*RecordBackup)(nil),        // 57: weir.metadata.v1.RecordBackup
+	(*Result)(nil),              // 58: weir.metadata.v1.Result
+	(*NodeIdResult)(nil),        // 59: weir.metadata.v1.NodeIdResult
+	(*PinsResult)(nil),          // 60: weir.metadata.v1.PinsResult
+	(*WalResult)(nil),           // 61: weir.metadata.v1.WalResult
+	(*RegisterResult)(nil),      // 62: weir.metadata.v1.RegisterResult
+	(*RangeResult)(nil),         // 63: weir.metadata.v1.RangeResult
+	(*SealedEntry)(nil),         // 64: weir.metadata.v1.SealedEntry
+	(*SealRecoveredResult)(nil), // 65: weir.metadata.v1.SealRecoveredResult
+	(*CommitResult)(nil),        // 66: weir.metadata.v1.CommitResult
+	(*TrimResult)(nil),          // 67: weir.metadata.v1.TrimResult
+	(*TopicResult)(nil),         // 68: weir.metadata.v1.TopicResult
+	(*MoveResult)(nil),          // 69: weir.metadata.v1.MoveResult
+	(*ProducerIdsResult)(nil),   // 70: weir.metadata.v1.ProducerIdsResult
+	(*Snapshot)(nil),            // 71: weir.metadata.v1.Snapshot
+	(*NodeIdState)(nil),         // 72: weir.metadata.v1.NodeIdState
+	(*Span)(nil),                // 73: weir.metadata.v1.Span
+	(*BrokerState)(nil),         // 74: weir.metadata.v1.BrokerState
+	(*WalRecord)(nil),           // 75: weir.metadata.v1.WalRecord
+	(*TopicState)(nil),          // 76: weir.metadata.v1.TopicState
+	(*ObjectRef)(nil),           // 77: weir.metadata.v1.ObjectRef
+	(*RangeState)(nil),          // 78: weir.metadata.v1.RangeState
+	(*HoleState)(nil),           // 79: weir.metadata.v1.HoleState
+	(*StreamState)(nil),         // 80: weir.metadata.v1.StreamState
+	(*CompactionState)(nil),     // 81: weir.metadata.v1.CompactionState
+	(*TombstoneMark)(nil),       // 82: weir.metadata.v1.TombstoneMark
+	(*MoveState)(nil),           // 83: weir.metadata.v1.MoveState
+	(*StreamCount)(nil),         // 84: weir.metadata.v1.StreamCount
+	(*ObjectState)(nil),         // 85: weir.metadata.v1.ObjectState
 }
 var file_metadata_proto_depIdxs = []int32{
-	8,  // 0: weir.metadata.v1.Command.init_cluster:type_name -> weir.metadata.v1.InitCluster
-	9,  // 1: weir.metadata.v1.Command.register:type_name -> weir.metadata.v1.Register
-	11, // 2: weir.metadata.v1.Command.set_endpoint:type_name -> weir.metadata.v1.SetEndpoint
-	12, // 3: weir.metadata.v1.Command.create_wal:type_name -> weir.metadata.v1.CreateWal
-	13, // 4: weir.metadata.v1.Command.open_wal:type_name -> weir.metadata.v1.OpenWal
-	14, // 5: weir.metadata.v1.Command.report_wal:type_name -> weir.metadata.v1.ReportWal
-	15, // 6: weir.metadata.v1.Command.fence:type_name -> weir.metadata.v1.Fence
-	16, // 7: weir.metadata.v1.Command.assign_recoverer:type_name -> weir.metadata.v1.AssignRecoverer
-	18, // 8: weir.metadata.v1.Command.seal_recovered:type_name -> weir.metadata.v1.SealRecovered
-	19, // 9: weir.metadata.v1.Command.mark_hole:type_name -> weir.metadata.v1.MarkHole
-	20, // 10: weir.metadata.v1.Command.quarantine:type_name -> weir.metadata.v1.Quarantine
-	21, // 11: weir.metadata.v1.Command.accept_loss:type_name -> weir.metadata.v1.AcceptLoss
-	22, // 12: weir.metadata.v1.Command.seal_and_open:type_name -> weir.metadata.v1.SealAndOpen
-	23, // 13: weir.metadata.v1.Command.open_range:type_name -> weir.metadata.v1.OpenRange
-	25, // 14: weir.metadata.v1.Command.commit_object:type_name -> weir.metadata.v1.CommitObject
-	26, // 15: weir.metadata.v1.Command.raise_low:type_name -> weir.metadata.v1.RaiseLow
-	27, // 16: weir.metadata.v1.Command.trim_stream:type_name -> weir.metadata.v1.TrimStream
-	32, // 17: weir.metadata.v1.Command.create_topic:type_name -> weir.metadata.v1.CreateTopic
-	33, // 18: weir.metadata.v1.Command.create_partitions:type_name -> weir.metadata.v1.CreatePartitions
-	34, // 19: weir.metadata.v1.Command.mark_deleting:type_name -> weir.metadata.v1.MarkDeleting
-	36, // 20: weir.metadata.v1.Command.delete_topic:type_name -> weir.metadata.v1.DeleteTopic
-	37, // 21: weir.metadata.v1.Command.forget:type_name -> weir.metadata.v1.Forget
-	38, // 22: weir.metadata.v1.Command.release_wal:type_name -> weir.metadata.v1.ReleaseWal
-	40, // 23: weir.metadata.v1.Command.allocate_producer_ids:type_name -> weir.metadata.v1.AllocateProducerIds
-	39, // 24: weir.metadata.v1.Command.abandon_wal:type_name -> weir.metadata.v1.AbandonWal
-	41, // 25: weir.metadata.v1.Command.begin_move:type_name -> weir.metadata.v1.BeginMove
-	45, // 26: weir.metadata.v1.Command.drain:type_name -> weir.metadata.v1.Drain
-	46, // 27: weir.metadata.v1.Command.deregister:type_name -> weir.metadata.v1.Deregister
-	47, // 28: weir.metadata.v1.Command.forget_wal:type_name -> weir.metadata.v1.ForgetWal
-	48, // 29: weir.metadata.v1.Command.raise_level:type_name -> weir.metadata.v1.RaiseLevel
-	51, // 30: weir.metadata.v1.Command.replace_objects:type_name -> weir.metadata.v1.ReplaceObjects
-	53, // 31: weir.metadata.v1.Command.measure_objects:type_name -> weir.metadata.v1.MeasureObjects
-	31, // 32: weir.metadata.v1.Command.alter_topic_config:type_name -> weir.metadata.v1.AlterTopicConfig
-	29, // 33: weir.metadata.v1.Command.trim_streams:type_name -> weir.metadata.v1.TrimStreams
-	54, // 34: weir.metadata.v1.Command.record_backup:type_name -> weir.metadata.v1.RecordBackup
-	43, // 35: weir.metadata.v1.Command.assign_node_id:type_name -> weir.metadata.v1.AssignNodeId
-	44, // 36: weir.metadata.v1.Command.release_node_id:type_name -> weir.metadata.v1.ReleaseNodeId
-	42, // 37: weir.metadata.v1.Command.set_pins:type_name -> weir.metadata.v1.SetPins
-	10, // 38: weir.metadata.v1.SetEndpoint.endpoints:type_name -> weir.metadata.v1.Endpoint
-	4,  // 39: weir.metadata.v1.CreateWal.kind:type_name -> weir.metadata.v1.WalKind
-	17, // 40: weir.metadata.v1.SealRecovered.entries:type_name -> weir.metadata.v1.SealEntry
-	24, // 41: weir.metadata.v1.CommitObject.entries:type_name -> weir.metadata.v1.CommitEntry
-	30, // 42: weir.metadata.v1.TrimStreams.entries:type_name -> weir.metadata.v1.TrimEntry
-	28, // 43: weir.metadata.v1.AlterTopicConfig.configs:type_name -> weir.metadata.v1.Config
-	28, // 44: weir.metadata.v1.CreateTopic.configs:type_name -> weir.metadata.v1.Config
-	35, // 45: weir.metadata.v1.DeleteTopic.confirmed:type_name -> weir.metadata.v1.Confirmation
-	7,  // 46: weir.metadata.v1.Forget.objects:type_name -> weir.metadata.v1.ObjectID
-	0,  // 47: weir.metadata.v1.BeginMove.origin:type_name -> weir.metadata.v1.MoveOrigin
-	7,  // 48: weir.metadata.v1.ReleasedObject.id:type_name -> weir.metadata.v1.ObjectID
-	1,  // 49: weir.metadata.v1.ReplaceObjects.kind:type_name -> weir.metadata.v1.ReplaceKind
-	7,  // 50: weir.metadata.v1.ReplaceObjects.inputs:type_name -> weir.metadata.v1.ObjectID
-	49, // 51: weir.metadata.v1.ReplaceObjects.outputs:type_name -> weir.metadata.v1.MergedObject
-	50, // 52: weir.metadata.v1.ReplaceObjects.released:type_name -> weir.metadata.v1.ReleasedObject
-	7,  // 53: weir.metadata.v1.MeasuredObject.id:type_name -> weir.metadata.v1.ObjectID
-	24, // 54: weir.metadata.v1.MeasuredObject.entries:type_name -> weir.metadata.v1.CommitEntry
-	52, // 55: weir.metadata.v1.MeasureObjects.objects:type_name -> weir.metadata.v1.MeasuredObject
-	2,  // 56: weir.metadata.v1.Result.refusal:type_name -> weir.metadata.v1.Refusal
-	59, // 57: weir.metadata.v1.Result.register:type_name -> weir.metadata.v1.RegisterResult
-	58, // 58: weir.metadata.v1.Result.wal:type_name -> weir.metadata.v1.WalResult
-	62, // 59: weir.metadata.v1.Result.seal_recovered:type_name -> weir.metadata.v1.SealRecoveredResult
-	60, // 60: weir.metadata.v1.Result.range:type_name -> weir.metadata.v1.RangeResult
-	63, // 61: weir.metadata.v1.Result.commit:type_name -> weir.metadata.v1.CommitResult
-	64, // 62: weir.metadata.v1.Result.trim:type_name -> weir.metadata.v1.TrimResult
-	65, // 63: weir.metadata.v1.Result.topic:type_name -> weir.metadata.v1.TopicResult
-	67, // 64: weir.metadata.v1.Result.producer_ids:type_name -> weir.metadata.v1.ProducerIdsResult
-	66, // 65: weir.metadata.v1.Result.move:type_name -> weir.metadata.v1.MoveResult
-	56, // 66: weir.metadata.v1.Result.node_id:type_name -> weir.metadata.v1.NodeIdResult
-	57, // 67: weir.metadata.v1.Result.pins:type_name -> weir.metadata.v1.PinsResult
-	5,  // 68: weir.metadata.v1.WalResult.state:type_name -> weir.metadata.v1.WalState
-	58, // 69: weir.metadata.v1.RegisterResult.wals:type_name -> weir.metadata.v1.WalResult
-	2,  // 70: weir.metadata.v1.SealedEntry.skipped:type_name -> weir.metadata.v1.Refusal
-	60, // 71: weir.metadata.v1.SealedEntry.next:type_name -> weir.metadata.v1.RangeResult
-	2,  // 72: weir.metadata.v1.SealedEntry.unopened:type_name -> weir.metadata.v1.Refusal
-	61, // 73: weir.metadata.v1.SealRecoveredResult.entries:type_name -> weir.metadata.v1.SealedEntry
-	5,  // 74: weir.metadata.v1.SealRecoveredResult.state:type_name -> weir.metadata.v1.WalState
-	3,  // 75: weir.metadata.v1.CommitResult.verdicts:type_name -> weir.metadata.v1.Verdict
-	71, // 76: weir.metadata.v1.Snapshot.brokers:type_name -> weir.metadata.v1.BrokerState
-	72, // 77: weir.metadata.v1.Snapshot.wals:type_name -> weir.metadata.v1.WalRecord
-	73, // 78: weir.metadata.v1.Snapshot.topics:type_name -> weir.metadata.v1.TopicState
-	77, // 79: weir.metadata.v1.Snapshot.streams:type_name -> weir.metadata.v1.StreamState
-	80, // 80: weir.metadata.v1.Snapshot.objects:type_name -> weir.metadata.v1.ObjectState
-	69, // 81: weir.metadata.v1.Snapshot.node_ids:type_name -> weir.metadata.v1.NodeIdState
-	10, // 82: weir.metadata.v1.BrokerState.endpoints:type_name -> weir.metadata.v1.Endpoint
-	70, // 83: weir.metadata.v1.BrokerState.spent:type_name -> weir.metadata.v1.Span
-	5,  // 84: weir.metadata.v1.WalRecord.state:type_name -> weir.metadata.v1.WalState
-	4,  // 85: weir.metadata.v1.WalRecord.kind:type_name -> weir.metadata.v1.WalKind
-	28, // 86: weir.metadata.v1.TopicState.configs:type_name -> weir.metadata.v1.Config
-	7,  // 87: weir.metadata.v1.ObjectRef.object:type_name -> weir.metadata.v1.ObjectID
-	7,  // 88: weir.metadata.v1.RangeState.checkpoint:type_name -> weir.metadata.v1.ObjectID
-	74, // 89: weir.metadata.v1.RangeState.objects:type_name -> weir.metadata.v1.ObjectRef
-	7,  // 90: weir.metadata.v1.HoleState.quarantine:type_name -> weir.metadata.v1.ObjectID
-	75, // 91: weir.metadata.v1.StreamState.ranges:type_name -> weir.metadata.v1.RangeState
-	76, // 92: weir.metadata.v1.StreamState.holes:type_name -> weir.metadata.v1.HoleState
-	78, // 93: weir.metadata.v1.StreamState.move:type_name -> weir.metadata.v1.MoveState
-	7,  // 94: weir.metadata.v1.ObjectState.id:type_name -> weir.metadata.v1.ObjectID
-	79, // 95: weir.metadata.v1.ObjectState.live:type_name -> weir.metadata.v1.StreamCount
-	96, // [96:96] is the sub-list for method output_type
-	96, // [96:96] is the sub-list for method input_type
-	96, // [96:96] is the sub-list for extension type_name
-	96, // [96:96] is the sub-list for extension extendee
-	0,  // [0:96] is the sub-list for field type_name
+	8,   // 0: weir.metadata.v1.Command.init_cluster:type_name -> weir.metadata.v1.InitCluster
+	9,   // 1: weir.metadata.v1.Command.register:type_name -> weir.metadata.v1.Register
+	11,  // 2: weir.metadata.v1.Command.set_endpoint:type_name -> weir.metadata.v1.SetEndpoint
+	12,  // 3: weir.metadata.v1.Command.create_wal:type_name -> weir.metadata.v1.CreateWal
+	13,  // 4: weir.metadata.v1.Command.open_wal:type_name -> weir.metadata.v1.OpenWal
+	14,  // 5: weir.metadata.v1.Command.report_wal:type_name -> weir.metadata.v1.ReportWal
+	15,  // 6: weir.metadata.v1.Command.fence:type_name -> weir.metadata.v1.Fence
+	16,  // 7: weir.metadata.v1.Command.assign_recoverer:type_name -> weir.metadata.v1.AssignRecoverer
+	18,  // 8: weir.metadata.v1.Command.seal_recovered:type_name -> weir.metadata.v1.SealRecovered
+	19,  // 9: weir.metadata.v1.Command.mark_hole:type_name -> weir.metadata.v1.MarkHole
+	20,  // 10: weir.metadata.v1.Command.quarantine:type_name -> weir.metadata.v1.Quarantine
+	21,  // 11: weir.metadata.v1.Command.accept_loss:type_name -> weir.metadata.v1.AcceptLoss
+	22,  // 12: weir.metadata.v1.Command.seal_and_open:type_name -> weir.metadata.v1.SealAndOpen
+	23,  // 13: weir.metadata.v1.Command.open_range:type_name -> weir.metadata.v1.OpenRange
+	25,  // 14: weir.metadata.v1.Command.commit_object:type_name -> weir.metadata.v1.CommitObject
+	26,  // 15: weir.metadata.v1.Command.raise_low:type_name -> weir.metadata.v1.RaiseLow
+	27,  // 16: weir.metadata.v1.Command.trim_stream:type_name -> weir.metadata.v1.TrimStream
+	32,  // 17: weir.metadata.v1.Command.create_topic:type_name -> weir.metadata.v1.CreateTopic
+	33,  // 18: weir.metadata.v1.Command.create_partitions:type_name -> weir.metadata.v1.CreatePartitions
+	34,  // 19: weir.metadata.v1.Command.mark_deleting:type_name -> weir.metadata.v1.MarkDeleting
+	36,  // 20: weir.metadata.v1.Command.delete_topic:type_name -> weir.metadata.v1.DeleteTopic
+	37,  // 21: weir.metadata.v1.Command.forget:type_name -> weir.metadata.v1.Forget
+	38,  // 22: weir.metadata.v1.Command.release_wal:type_name -> weir.metadata.v1.ReleaseWal
+	40,  // 23: weir.metadata.v1.Command.allocate_producer_ids:type_name -> weir.metadata.v1.AllocateProducerIds
+	39,  // 24: weir.metadata.v1.Command.abandon_wal:type_name -> weir.metadata.v1.AbandonWal
+	41,  // 25: weir.metadata.v1.Command.begin_move:type_name -> weir.metadata.v1.BeginMove
+	45,  // 26: weir.metadata.v1.Command.drain:type_name -> weir.metadata.v1.Drain
+	46,  // 27: weir.metadata.v1.Command.deregister:type_name -> weir.metadata.v1.Deregister
+	47,  // 28: weir.metadata.v1.Command.forget_wal:type_name -> weir.metadata.v1.ForgetWal
+	48,  // 29: weir.metadata.v1.Command.raise_level:type_name -> weir.metadata.v1.RaiseLevel
+	51,  // 30: weir.metadata.v1.Command.replace_objects:type_name -> weir.metadata.v1.ReplaceObjects
+	56,  // 31: weir.metadata.v1.Command.measure_objects:type_name -> weir.metadata.v1.MeasureObjects
+	31,  // 32: weir.metadata.v1.Command.alter_topic_config:type_name -> weir.metadata.v1.AlterTopicConfig
+	29,  // 33: weir.metadata.v1.Command.trim_streams:type_name -> weir.metadata.v1.TrimStreams
+	57,  // 34: weir.metadata.v1.Command.record_backup:type_name -> weir.metadata.v1.RecordBackup
+	43,  // 35: weir.metadata.v1.Command.assign_node_id:type_name -> weir.metadata.v1.AssignNodeId
+	44,  // 36: weir.metadata.v1.Command.release_node_id:type_name -> weir.metadata.v1.ReleaseNodeId
+	42,  // 37: weir.metadata.v1.Command.set_pins:type_name -> weir.metadata.v1.SetPins
+	52,  // 38: weir.metadata.v1.Command.compact_streams:type_name -> weir.metadata.v1.CompactStreams
+	10,  // 39: weir.metadata.v1.SetEndpoint.endpoints:type_name -> weir.metadata.v1.Endpoint
+	4,   // 40: weir.metadata.v1.CreateWal.kind:type_name -> weir.metadata.v1.WalKind
+	17,  // 41: weir.metadata.v1.SealRecovered.entries:type_name -> weir.metadata.v1.SealEntry
+	24,  // 42: weir.metadata.v1.CommitObject.entries:type_name -> weir.metadata.v1.CommitEntry
+	30,  // 43: weir.metadata.v1.TrimStreams.entries:type_name -> weir.metadata.v1.TrimEntry
+	28,  // 44: weir.metadata.v1.AlterTopicConfig.configs:type_name -> weir.metadata.v1.Config
+	28,  // 45: weir.metadata.v1.CreateTopic.configs:type_name -> weir.metadata.v1.Config
+	35,  // 46: weir.metadata.v1.DeleteTopic.confirmed:type_name -> weir.metadata.v1.Confirmation
+	7,   // 47: weir.metadata.v1.Forget.objects:type_name -> weir.metadata.v1.ObjectID
+	0,   // 48: weir.metadata.v1.BeginMove.origin:type_name -> weir.metadata.v1.MoveOrigin
+	7,   // 49: weir.metadata.v1.ReleasedObject.id:type_name -> weir.metadata.v1.ObjectID
+	1,   // 50: weir.metadata.v1.ReplaceObjects.kind:type_name -> weir.metadata.v1.ReplaceKind
+	7,   // 51: weir.metadata.v1.ReplaceObjects.inputs:type_name -> weir.metadata.v1.ObjectID
+	49,  // 52: weir.metadata.v1.ReplaceObjects.outputs:type_name -> weir.metadata.v1.MergedObject
+	50,  // 53: weir.metadata.v1.ReplaceObjects.released:type_name -> weir.metadata.v1.ReleasedObject
+	49,  // 54: weir.metadata.v1.CompactStreams.outputs:type_name -> weir.metadata.v1.MergedObject
+	53,  // 55: weir.metadata.v1.CompactStreams.streams:type_name -> weir.metadata.v1.CompactedStream
+	54,  // 56: weir.metadata.v1.CompactedStream.runs:type_name -> weir.metadata.v1.CompactedRun
+	7,   // 57: weir.metadata.v1.MeasuredObject.id:type_name -> weir.metadata.v1.ObjectID
+	24,  // 58: weir.metadata.v1.MeasuredObject.entries:type_name -> weir.metadata.v1.CommitEntry
+	55,  // 59: weir.metadata.v1.MeasureObjects.objects:type_name -> weir.metadata.v1.MeasuredObject
+	2,   // 60: weir.metadata.v1.Result.refusal:type_name -> weir.metadata.v1.Refusal
+	62,  // 61: weir.metadata.v1.Result.register:type_name -> weir.metadata.v1.RegisterResult
+	61,  // 62: weir.metadata.v1.Result.wal:type_name -> weir.metadata.v1.WalResult
+	65,  // 63: weir.metadata.v1.Result.seal_recovered:type_name -> weir.metadata.v1.SealRecoveredResult
+	63,  // 64: weir.metadata.v1.Result.range:type_name -> weir.metadata.v1.RangeResult
+	66,  // 65: weir.metadata.v1.Result.commit:type_name -> weir.metadata.v1.CommitResult
+	67,  // 66: weir.metadata.v1.Result.trim:type_name -> weir.metadata.v1.TrimResult
+	68,  // 67: weir.metadata.v1.Result.topic:type_name -> weir.metadata.v1.TopicResult
+	70,  // 68: weir.metadata.v1.Result.producer_ids:type_name -> weir.metadata.v1.ProducerIdsResult
+	69,  // 69: weir.metadata.v1.Result.move:type_name -> weir.metadata.v1.MoveResult
+	59,  // 70: weir.metadata.v1.Result.node_id:type_name -> weir.metadata.v1.NodeIdResult
+	60,  // 71: weir.metadata.v1.Result.pins:type_name -> weir.metadata.v1.PinsResult
+	5,   // 72: weir.metadata.v1.WalResult.state:type_name -> weir.metadata.v1.WalState
+	61,  // 73: weir.metadata.v1.RegisterResult.wals:type_name -> weir.metadata.v1.WalResult
+	2,   // 74: weir.metadata.v1.SealedEntry.skipped:type_name -> weir.metadata.v1.Refusal
+	63,  // 75: weir.metadata.v1.SealedEntry.next:type_name -> weir.metadata.v1.RangeResult
+	2,   // 76: weir.metadata.v1.SealedEntry.unopened:type_name -> weir.metadata.v1.Refusal
+	64,  // 77: weir.metadata.v1.SealRecoveredResult.entries:type_name -> weir.metadata.v1.SealedEntry
+	5,   // 78: weir.metadata.v1.SealRecoveredResult.state:type_name -> weir.metadata.v1.WalState
+	3,   // 79: weir.metadata.v1.CommitResult.verdicts:type_name -> weir.metadata.v1.Verdict
+	74,  // 80: weir.metadata.v1.Snapshot.brokers:type_name -> weir.metadata.v1.BrokerState
+	75,  // 81: weir.metadata.v1.Snapshot.wals:type_name -> weir.metadata.v1.WalRecord
+	76,  // 82: weir.metadata.v1.Snapshot.topics:type_name -> weir.metadata.v1.TopicState
+	80,  // 83: weir.metadata.v1.Snapshot.streams:type_name -> weir.metadata.v1.StreamState
+	85,  // 84: weir.metadata.v1.Snapshot.objects:type_name -> weir.metadata.v1.ObjectState
+	72,  // 85: weir.metadata.v1.Snapshot.node_ids:type_name -> weir.metadata.v1.NodeIdState
+	10,  // 86: weir.metadata.v1.BrokerState.endpoints:type_name -> weir.metadata.v1.Endpoint
+	73,  // 87: weir.metadata.v1.BrokerState.spent:type_name -> weir.metadata.v1.Span
+	5,   // 88: weir.metadata.v1.WalRecord.state:type_name -> weir.metadata.v1.WalState
+	4,   // 89: weir.metadata.v1.WalRecord.kind:type_name -> weir.metadata.v1.WalKind
+	28,  // 90: weir.metadata.v1.TopicState.configs:type_name -> weir.metadata.v1.Config
+	7,   // 91: weir.metadata.v1.ObjectRef.object:type_name -> weir.metadata.v1.ObjectID
+	7,   // 92: weir.metadata.v1.RangeState.checkpoint:type_name -> weir.metadata.v1.ObjectID
+	77,  // 93: weir.metadata.v1.RangeState.objects:type_name -> weir.metadata.v1.ObjectRef
+	7,   // 94: weir.metadata.v1.HoleState.quarantine:type_name -> weir.metadata.v1.ObjectID
+	78,  // 95: weir.metadata.v1.StreamState.ranges:type_name -> weir.metadata.v1.RangeState
+	79,  // 96: weir.metadata.v1.StreamState.holes:type_name -> weir.metadata.v1.HoleState
+	83,  // 97: weir.metadata.v1.StreamState.move:type_name -> weir.metadata.v1.MoveState
+	81,  // 98: weir.metadata.v1.StreamState.compaction:type_name -> weir.metadata.v1.CompactionState
+	82,  // 99: weir.metadata.v1.CompactionState.marks:type_name -> weir.metadata.v1.TombstoneMark
+	7,   // 100: weir.metadata.v1.ObjectState.id:type_name -> weir.metadata.v1.ObjectID
+	84,  // 101: weir.metadata.v1.ObjectState.live:type_name -> weir.metadata.v1.StreamCount
+	102, // [102:102] is the sub-list for method output_type
+	102, // [102:102] is the sub-list for method input_type
+	102, // [102:102] is the sub-list for extension type_name
+	102, // [102:102] is the sub-list for extension extendee
+	0,   // [0:102] is the sub-list for field type_name
 }
 
 func init() { file_metadata_proto_init() }
@@ -7434,6 +7888,7 @@ func file_metadata_proto_init() {
 		(*Command_AssignNodeId)(nil),
 		(*Command_ReleaseNodeId)(nil),
 		(*Command_SetPins)(nil),
+		(*Command_CompactStreams)(nil),
 	}
 	file_metadata_proto_msgTypes[11].OneofWrappers = []any{}
 	file_metadata_proto_msgTypes[15].OneofWrappers = []any{}
@@ -7441,7 +7896,7 @@ func file_metadata_proto_init() {
 	file_metadata_proto_msgTypes[21].OneofWrappers = []any{}
 	file_metadata_proto_msgTypes[35].OneofWrappers = []any{}
 	file_metadata_proto_msgTypes[36].OneofWrappers = []any{}
-	file_metadata_proto_msgTypes[49].OneofWrappers = []any{
+	file_metadata_proto_msgTypes[52].OneofWrappers = []any{
 		(*Result_Register)(nil),
 		(*Result_Wal)(nil),
 		(*Result_SealRecovered)(nil),
@@ -7454,16 +7909,16 @@ func file_metadata_proto_init() {
 		(*Result_NodeId)(nil),
 		(*Result_Pins)(nil),
 	}
-	file_metadata_proto_msgTypes[60].OneofWrappers = []any{}
-	file_metadata_proto_msgTypes[71].OneofWrappers = []any{}
-	file_metadata_proto_msgTypes[72].OneofWrappers = []any{}
+	file_metadata_proto_msgTypes[63].OneofWrappers = []any{}
+	file_metadata_proto_msgTypes[74].OneofWrappers = []any{}
+	file_metadata_proto_msgTypes[77].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_metadata_proto_rawDesc), len(file_metadata_proto_rawDesc)),
 			NumEnums:      6,
-			NumMessages:   75,
+			NumMessages:   80,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -183,15 +183,10 @@ func (l *timestampLookup) find(sc *host.Scope, decoding *host.Mutex) error {
 	p, ts, m, out := l.part, l.query.Target, l.marks, &l.query.Found
 	search := timestampSearch{stream: p.Stream, start: m.logStart, end: m.end, decoding: decoding}
 	var err error
-	if ts == MaxTimestamp {
-		if ts = m.maxTimestamp; ts < 0 && m.logStart > 0 { // the batch that had it may be deleted
-			if ts, err = search.largest(sc); err != nil { // an object may have been replaced under the search
-				ts, err = search.largest(sc)
-			}
-		}
-	}
 	offset := int64(-1)
-	if ts >= 0 {
+	if ts == MaxTimestamp {
+		offset, ts, err = search.newest(sc, m.maxTimestamp)
+	} else if ts >= 0 {
 		offset, ts, err = search.firstSince(sc, ts)
 	}
 	if err != nil {

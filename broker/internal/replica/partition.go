@@ -3,6 +3,7 @@ package replica
 import (
 	"errors"
 
+	"github.com/weirmq/weir/broker/internal/compaction"
 	"github.com/weirmq/weir/broker/partition"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/invariant"
@@ -15,7 +16,8 @@ import (
 type Partition struct {
 	*Replica
 	ps        *Partitions
-	retention partRetention // used by the retention task only
+	retention partRetention      // used by the retention task only
+	cleaning  compaction.Tracker // used by the compaction task only
 
 	mu      host.Mutex     // guards the fields below
 	log     *partition.Log // offsets, producers, epochs
@@ -88,8 +90,8 @@ func (p *Partition) Restore(snapshot []byte) ([]byte, error) {
 	return snapshot, err
 }
 
-// Serve implements Machine. A partition has no tasks.
-func (*Partition) Serve() {}
+// Serve implements Machine. A partition has no tasks, but another owner may have compacted what is still cached here.
+func (p *Partition) Serve() { p.syncCompacted() }
 
 // Wait implements Machine.
 func (*Partition) Wait(*host.Scope) error { return nil }

@@ -29,7 +29,7 @@ type partRetention struct {
 }
 
 // retentionTask enforces retention on the partitions that this broker serves. The offsets topic has no parts, so it
-// never expires.
+// never expires. It starts the compaction task when the first compacted topic appears.
 type retentionTask struct {
 	ps    *Partitions
 	every time.Duration
@@ -40,7 +40,12 @@ func (r retentionTask) run(sc *host.Scope) error {
 	if len(ps.topics.Defaults) > 0 && !ps.member.HasStorageLevel() {
 		ps.h.Log().Warn(session.NeedsUpgrade("the default retention"))
 	}
+	compacting := false
 	for ps.h.Sleep(sc, r.every) == nil && !ps.sup.Draining() {
+		if !compacting && slices.ContainsFunc(ps.topics.All(), (*Topic).compacted) {
+			compacting = true
+			ps.sup.Go("broker.compaction", newCompactionTask(ps, r.every).run)
+		}
 		if !ps.member.HasStorageLevel() {
 			continue
 		}

@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 
@@ -36,6 +35,27 @@ func (s timestampSearch) firstSince(sc *host.Scope, ts int64) (offset, timestamp
 		}
 	}
 	return offset, timestamp, nil
+}
+
+// newest returns the first record with the largest timestamp; its offset is -1 if there is none. known is the largest
+// timestamp that was appended, or -1 if its batch was trimmed. Compaction may have removed that record.
+func (s timestampSearch) newest(sc *host.Scope, known int64) (offset, timestamp int64, err error) {
+	offset, timestamp = -1, -1
+	if known >= 0 {
+		offset, timestamp, err = s.firstSince(sc, known)
+	}
+	if offset >= 0 || err != nil || known < 0 && s.start == 0 {
+		return offset, timestamp, err
+	}
+	for range 2 { // an object may be replaced under the search
+		if known, err = s.largest(sc); err == nil && known >= 0 {
+			offset, timestamp, err = s.firstSince(sc, known)
+		}
+		if err == nil && (offset >= 0 || known < 0) {
+			break
+		}
+	}
+	return offset, timestamp, err
 }
 
 // largest returns the largest timestamp, or -1. It searches from the newest end, where that usually is.
@@ -76,18 +96,19 @@ func (s timestampSearch) visit(read *stream.Read, fn func(offset, timestamp int6
 	defer read.Release()
 	s.decoding.Lock()
 	defer s.decoding.Unlock()
-	dec := batch.NewDecoder(timestampUnpackMax)
+	filter := batch.NewFilter(timestampUnpackMax)
 	for _, ch := range read.Chunks {
 		b, err := batch.Parse(ch.Data)
-		if err == nil && dec.Open(b) == nil {
-			for rec := (batch.Record{}); dec.Next(&rec); {
-				if s.start <= rec.Offset && rec.Offset < s.end {
-					fn(rec.Offset, rec.Timestamp)
-				}
-			}
+		if err == nil {
+			err = filter.Open(b)
 		}
-		if err = cmp.Or(err, dec.Err()); err != nil {
+		if err != nil {
 			return 0, fmt.Errorf("decode the batch at offset %d: %w", ch.Base, err)
+		}
+		for rec := range filter.Records {
+			if s.start <= rec.Offset && rec.Offset < s.end {
+				fn(rec.Offset, rec.Timestamp)
+			}
 		}
 		next = b.NextOffset()
 	}

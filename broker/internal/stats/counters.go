@@ -24,4 +24,8 @@ type Counters struct {
 
 	TrimmedRecords  atomic.Int64 // offsets removed by retention and DeleteRecords
 	RetentionErrors atomic.Int64
+
+	Compactions      atomic.Int64 // committed, counted per partition
+	CompactionErrors atomic.Int64
+	CompactedBytes   atomic.Int64 // written by committed compactions
 }

@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 
@@ -13,14 +14,35 @@ import (
 
 // RunMerger merges objects until sc ends.
 func (own *Storage) RunMerger(sc *host.Scope) error {
+	return merge.New(own.mergeConfig(), own.mergeBroker(), &own.counters.Merge).Run(sc)
+}
+
+// NewCompaction returns a job that stores and commits compacted partitions.
+func (own *Storage) NewCompaction() *merge.Compaction {
+	return merge.NewCompaction(own.mergeConfig(), own.mergeBroker())
+}
+
+// KeyMapBytes returns the memory for the key map of log compaction.
+func (own *Storage) KeyMapBytes() int64 {
+	return cmp.Or(own.cfg.Merge.KeyMapBytes, min(own.cfg.Stream.ColdBytes, keyMapBytesMax), keyMapBytesMax)
+}
+
+// keyMapBytesMax holds five million keys.
+const keyMapBytesMax = 128 << 20
+
+func (own *Storage) mergeConfig() merge.Config {
 	cfg := own.cfg.Merge
 	if cfg.ObjectBytes == 0 {
 		cfg.ObjectBytes = min(own.cfg.Stream.ColdBytes/4, 32<<20)
 	}
-	return merge.New(cfg, merge.Broker{
+	return cfg
+}
+
+func (own *Storage) mergeBroker() merge.Broker {
+	return merge.Broker{
 		Host: own.h, Meta: own.meta, Store: own.traffic.background, Keys: mergeKeys{own.newCatalog(own.WALID, own.walGen)},
 		Cluster: own.member.ClusterID, ID: own.member.NodeID, Epoch: own.member.Epoch, Writer: own.writerID(),
-	}, &own.counters.Merge).Run(sc)
+	}
 }
 
 // mergeKeys gives the merger keys from the broker's allocator.
@@ -61,6 +83,9 @@ func (c *catalog) Expand(sc *host.Scope, id stream.ID, loc stream.Location) ([]s
 			wanted = p.IsCheckpoint() && p.Start == loc.Start && stream.Epoch(p.LeaderEpoch) == loc.Epoch
 		}
 		if wanted {
+			if p.Start < loc.Start { // compaction has replaced its beginning
+				p.Start, p.Bytes = loc.Start, 0
+			}
 			children = append(children, c.location(loc.LogStart, metadata.Coverage{
 				Start: p.Start, End: p.End, LeaderEpoch: p.LeaderEpoch, MaxTimestamp: p.MaxTimestamp, Bytes: p.Bytes,
 				Object: p.Object, Size: p.Child.Size, Manifest: p.Child.Manifest,

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strconv"
 
 	"github.com/weirmq/weir/broker/batch"
 )
@@ -19,9 +20,18 @@ type Config struct {
 	Compact, Delete bool // the items of cleanup.policy
 	// RetentionMs and RetentionBytes are negative if unlimited, which they always are without Delete.
 	RetentionMs, RetentionBytes int64
+	Compaction                  Compaction
 
 	maxRecordBytes    int64
 	beforeMs, afterMs int64 // how far timestamps may be from the broker's clock
+}
+
+// Compaction holds the settings that decide when a compacted topic is cleaned.
+type Compaction struct {
+	MinDirtyRatio           float64
+	MinLagMs, MaxLagMs      int64
+	DeleteRetentionMs       int64
+	SegmentMs, SegmentBytes int64
 }
 
 // Resolve layers a topic's overrides over the server's and over the defaults.
@@ -39,6 +49,13 @@ func Resolve(topic, server Overrides) Config {
 	}
 	if c.Delete {
 		c.RetentionMs, c.RetentionBytes = o.number(RetentionMs), o.number(RetentionBytes)
+	}
+	if c.Compact {
+		c.Compaction = Compaction{
+			MinLagMs: o.number(minCompactLag), MaxLagMs: o.number(maxCompactLag), DeleteRetentionMs: o.number(deleteRetention),
+			SegmentMs: o.number(segmentMs), SegmentBytes: o.number(segmentBytes),
+		}
+		c.Compaction.MinDirtyRatio, _ = strconv.ParseFloat(o.value(minDirtyRatio), 64) // validated when it was set
 	}
 	if !c.LogAppendTime {
 		c.beforeMs, c.afterMs = o.number(timestampBefore), o.number(timestampAfter)

@@ -18,6 +18,10 @@ const (
 	timestampAfter  = "message.timestamp.after.max.ms"
 	minCompactLag   = "min.compaction.lag.ms"
 	maxCompactLag   = "max.compaction.lag.ms"
+	deleteRetention = "delete.retention.ms"
+	minDirtyRatio   = "min.cleanable.dirty.ratio"
+	segmentBytes    = "segment.bytes"
+	segmentMs       = "segment.ms"
 )
 
 // Setting describes one topic setting.
@@ -38,7 +42,6 @@ const (
 
 	noSegments    = "No effect: weir has no segment files."
 	noReplicas    = "No effect: partitions have no replicas; the WAL and the object store provide durability."
-	noCompaction  = "No effect: weir does not compact logs yet."
 	noTiers       = "No effect: every record goes to the object store; there is no local tier."
 	noCompression = "No effect: batches are stored as the producer compressed them."
 	noFlush       = "No effect: every batch is durable before it is acknowledged."
@@ -47,13 +50,14 @@ const (
 // Settings lists every topic setting, sorted by name. It is read-only.
 var Settings = []Setting{
 	{CleanupPolicy, "log.cleanup.policy", "delete", listOf("compact", "delete"),
-		"Retention applies only with delete. With compact, records need keys, but weir does not compact logs yet."},
+		"Retention applies only with delete. With compact, records need keys, and the latest record of each key is kept."},
 	{"compression.gzip.level", "compression.gzip.level", "-1", gzipLevel, noCompression},
 	{"compression.lz4.level", "compression.lz4.level", "9", integer(Int, 1, 17), noCompression},
 	{"compression.type", "compression.type", "producer",
 		oneOf("producer", "uncompressed", "gzip", "snappy", "lz4", "zstd"), noCompression},
 	{"compression.zstd.level", "compression.zstd.level", "3", integer(Int, -131072, 22), noCompression},
-	{"delete.retention.ms", "log.cleaner.delete.retention.ms", "86400000", longFrom(0), noCompaction},
+	{deleteRetention, "log.cleaner.delete.retention.ms", "86400000", longFrom(0),
+		"How long a tombstone is kept at least after it was first compacted."},
 	{"errors.deadletterqueue.group.enable", "", "false", boolean, "No effect: weir has no share groups."},
 	{"file.delete.delay.ms", "log.segment.delete.delay.ms", "60000", longFrom(0), noSegments},
 	{"flush.messages", "log.flush.interval.messages", maxLong, longFrom(1), noFlush},
@@ -64,7 +68,8 @@ var Settings = []Setting{
 	{"leader.replication.throttled.replicas", "", "", replicaList, noReplicas},
 	{"local.retention.bytes", "log.local.retention.bytes", "-2", longFrom(-2), noTiers},
 	{"local.retention.ms", "log.local.retention.ms", "-2", longFrom(-2), noTiers},
-	{maxCompactLag, "log.cleaner.max.compaction.lag.ms", maxLong, longFrom(1), noCompaction},
+	{maxCompactLag, "log.cleaner.max.compaction.lag.ms", maxLong, longFrom(1),
+		"Compaction starts when the oldest uncompacted record is this old, whatever the dirty ratio."},
 	{maxRecordBytes, maxRecordBytes, "2147483639", integer(Int, 1, maxRecordUnlimited),
 		"The largest record in a compressed batch, in bytes after decompression."},
 	{maxMessageBytes, "message.max.bytes", "1048588", intFrom(0),
@@ -75,8 +80,10 @@ var Settings = []Setting{
 		"How far a CreateTime timestamp may be behind the broker's clock."},
 	{timestampType, "log." + timestampType, "CreateTime", oneOf("CreateTime", "LogAppendTime"),
 		"Whether records keep the producer's timestamp (CreateTime) or get the broker's (LogAppendTime)."},
-	{"min.cleanable.dirty.ratio", "log.cleaner.min.cleanable.ratio", "0.5", ratio, noCompaction},
-	{minCompactLag, "log.cleaner.min.compaction.lag.ms", "0", longFrom(0), noCompaction},
+	{minDirtyRatio, "log.cleaner.min.cleanable.ratio", "0.5", ratio,
+		"The share of a partition's bytes that must be uncompacted for compaction to start."},
+	{minCompactLag, "log.cleaner.min.compaction.lag.ms", "0", longFrom(0),
+		"How long a record stays uncompacted at least, measured from its timestamp."},
 	{"min.insync.replicas", "min.insync.replicas", "1", intFrom(1), noReplicas},
 	{"preallocate", "log.preallocate", "false", boolean, noSegments},
 	{"remote.copy.lag.bytes", "log.remote.copy.lag.bytes", "-1", longFrom(-1), noTiers},
@@ -88,10 +95,12 @@ var Settings = []Setting{
 		"How many bytes of its newest batches a partition keeps; -1 is unlimited."},
 	{RetentionMs, "log.retention.ms", "-1", longFrom(-1),
 		"How long a record is kept, measured from its timestamp; -1 is unlimited."},
-	{"segment.bytes", "log.segment.bytes", "1073741824", intFrom(1 << 20), noSegments},
+	{segmentBytes, "log.segment.bytes", "1073741824", intFrom(1 << 20),
+		"Compaction waits for this many uncompacted bytes, or for segment.ms. weir has no segment files."},
 	{"segment.index.bytes", "log.index.size.max.bytes", "10485760", intFrom(4), noSegments},
 	{"segment.jitter.ms", "log.roll.jitter.ms", "0", longFrom(0), noSegments},
-	{"segment.ms", "log.roll.ms", "604800000", longFrom(1), noSegments},
+	{segmentMs, "log.roll.ms", "604800000", longFrom(1),
+		"Compaction waits this long, or for segment.bytes of uncompacted records. weir has no segment files."},
 	{"unclean.leader.election.enable", "unclean.leader.election.enable", "false", boolean, noReplicas},
 }
 

@@ -1,0 +1,168 @@
+package compaction
+
+import (
+	"errors"
+
+	"github.com/weirmq/weir/broker/batch"
+	"github.com/weirmq/weir/metadata"
+)
+
+// Entry is one stored batch.
+type Entry struct {
+	Base, End    int64
+	MaxTimestamp int64
+	Data         []byte
+}
+
+// Log is a partition's stored batches and the destination of those that stay.
+type Log interface {
+	// Scan shows visit, in order, every entry that overlaps [from, to) within one span, or returns an error. It may
+	// skip leading entries that were trimmed, but not the last. Data is valid during the call only.
+	Scan(from, to int64, visit func(Entry) error) error
+	// Keep receives the next entry of the output. Data is valid during the call only.
+	Keep(span metadata.Span, e Entry) error
+}
+
+// Plan describes one cleaning.
+type Plan struct {
+	// Spans are the offsets that may be rewritten, from the log start offset on.
+	Spans []metadata.Span
+	// Cleaned is the offset up to which earlier cleanings have come.
+	Cleaned int64
+	// MapUntil is the offset up to which this one should come.
+	MapUntil int64
+	// NewestTimestamp ends the cleaning before the first uncompacted batch with a later timestamp.
+	NewestTimestamp int64
+	// TombstoneHorizon is the offset below which tombstones have expired. It is at most Cleaned.
+	TombstoneHorizon int64
+}
+
+// Result is the outcome of a cleaning. The output replaces the offsets up to the end of its last entry.
+type Result struct {
+	Cleaned       int64
+	Rewritten     bool // false if there was nothing to do; Keep was then never called
+	MapFull       bool // another cleaning has to continue at Cleaned
+	NewTombstones bool // it kept a tombstone at or above Plan.Cleaned
+	ReadBytes     uint64
+}
+
+// Cleaner compacts partitions, one at a time.
+type Cleaner struct {
+	MapBytes int64
+	Salt     [16]byte // random
+
+	filter *batch.Filter
+}
+
+// errStop ends a scan early.
+var errStop = errors.New("compaction: end of the scan")
+
+// cleaning is one run of a Cleaner.
+type cleaning struct {
+	Plan
+	Result
+	log    Log
+	filter *batch.Filter
+	keys   *keyMap
+	end    int64 // of the last batch that was mapped
+}
+
+// Clean writes the compacted form of a prefix of log.
+func (c *Cleaner) Clean(log Log, p Plan) (Result, error) {
+	if c.filter == nil {
+		c.filter = batch.NewFilter(batch.DefaultUnpackLimit)
+	}
+	var offsets int64
+	for _, s := range p.Spans {
+		offsets += max(min(s.End, p.MapUntil)-max(s.Start, p.Cleaned), 0)
+	}
+	r := cleaning{Plan: p, log: log, filter: c.filter, keys: newKeyMap(offsets, c.MapBytes, c.Salt), end: p.Cleaned}
+	r.Result.Cleaned = p.Cleaned
+	if err := r.mapKeys(); err != nil && !errors.Is(err, errStop) {
+		return Result{}, err
+	}
+	if r.Result.Cleaned == p.Cleaned && p.TombstoneHorizon == 0 {
+		return r.Result, nil
+	}
+	err := r.rewrite()
+	return r.Result, err
+}
+
+// open prepares the filter for e, and reports whether its records may supersede others and be removed.
+func (r *cleaning) open(e Entry) bool {
+	b, err := batch.Parse(e.Data)
+	return err == nil && len(b) == len(e.Data) && b.BaseOffset() == e.Base && b.NextOffset() == e.End &&
+		!b.Transactional() && !b.Control() && b.ComputeCRC() == b.CRC() && r.filter.Open(b) == nil
+}
+
+func (r *cleaning) mapKeys() error {
+	for _, s := range r.Spans {
+		from, to := max(s.Start, r.Plan.Cleaned), min(s.End, r.MapUntil)
+		if from >= to {
+			continue
+		}
+		if err := r.log.Scan(from, to, func(e Entry) error { return r.mapEntry(e, from) }); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r *cleaning) mapEntry(e Entry, from int64) error {
+	if e.MaxTimestamp > r.NewestTimestamp {
+		return errStop
+	}
+	if r.open(e) {
+		for rec := range r.filter.Records {
+			if rec.Offset < from || rec.Key == nil {
+				continue
+			}
+			if r.MapFull = !r.keys.put(rec.Key, rec.Offset); r.MapFull {
+				return errStop
+			}
+			r.Result.Cleaned, r.end = rec.Offset+1, e.End
+		}
+	}
+	r.Result.Cleaned, r.end = e.End, e.End
+	return nil
+}
+
+func (r *cleaning) rewrite() error {
+	horizon := r.TombstoneHorizon
+	for _, s := range r.Spans {
+		to := min(s.End, r.end)
+		if s.Start >= to {
+			break
+		}
+		keep := func(rec batch.KeyedRecord) bool { return rec.Offset >= s.Start && r.keeps(rec, horizon) }
+		err := r.log.Scan(s.Start, to, func(e Entry) error {
+			r.Rewritten, r.ReadBytes = true, r.ReadBytes+uint64(len(e.Data))
+			if !r.open(e) {
+				horizon = 0 // it may hold an older value for any later tombstone
+				return r.log.Keep(s, e)
+			}
+			b, err := r.filter.Retain(keep)
+			if err != nil || b.Count() == 0 && e.End < to {
+				return err
+			}
+			e.Data, e.MaxTimestamp = b, b.MaxTimestamp()
+			return r.log.Keep(s, e)
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r *cleaning) keeps(rec batch.KeyedRecord, horizon int64) bool {
+	switch {
+	case rec.Key == nil:
+		return true
+	case r.keys.supersedes(rec.Key, rec.Offset):
+		return false
+	case rec.NullValue && r.Plan.Cleaned <= rec.Offset && rec.Offset < r.Result.Cleaned:
+		r.NewTombstones = true
+	}
+	return !rec.NullValue || rec.Offset >= horizon
+}

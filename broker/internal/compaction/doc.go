@@ -1,0 +1,16 @@
+// Package compaction decides when a partition is compacted and which of its records stay. It does no I/O: the caller
+// supplies a Log and stores the output. docs/compaction.md describes the behavior.
+//
+// A cleaning reads the uncompacted records once to map each key to its latest offset, and then rewrites the partition
+// from its log start offset on. If the map fills up, the cleaning ends there and the next one continues.
+//
+// # Invariants
+//
+// A record is removed only if it is below the log start offset, a later record has its key, or it is an expired
+// tombstone with no older value left. Batches that cannot be decoded, and those of transactions, stay as they are and
+// supersede nothing. Every span of the output ends with a batch, even an empty one.
+//
+// # Concurrency
+//
+// One task uses a Cleaner or Tracker at a time.
+package compaction

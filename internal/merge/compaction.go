@@ -1,0 +1,114 @@
+package merge
+
+import (
+	"fmt"
+
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/metadata/metadatapb"
+	"github.com/weirmq/weir/objectstore"
+	"github.com/weirmq/weir/stream"
+)
+
+const (
+	// maxCompactedRuns keeps a CompactStreams command below the size limit of a Raft proposal.
+	maxCompactedRuns = 10_000
+	// A Compaction takes no further stream once it has this many runs or outputs.
+	fullRuns, fullOutputs = 500, 8
+)
+
+// Compaction stores the compacted prefixes of streams in shared objects and commits them with one command. Streams are
+// written in ascending order, each by Append calls and then EndStream. The entries of a stream that is abandoned
+// before EndStream become dead bytes. One task uses it, and must call Commit.
+type Compaction struct {
+	job
+	cmd metadatapb.CompactStreams
+	err error // of a failed PUT, which may have lost entries of any stream
+
+	object  *stream.CompactedObject
+	payload uint64 // of object
+
+	current stream.ID
+	runs    []*metadatapb.CompactedRun // of the current stream
+	ended   int                        // runs of the ended streams
+}
+
+// NewCompaction returns an empty compaction.
+func NewCompaction(cfg Config, b Broker) *Compaction {
+	return &Compaction{
+		job: job{Broker: &b, objectBytes: cfg.withDefaults().ObjectBytes},
+		cmd: metadatapb.CompactStreams{Broker: b.ID, Epoch: b.Epoch}, object: &stream.CompactedObject{},
+	}
+}
+
+// Append adds the next entry of a span, whose last entry must end where the span does.
+func (c *Compaction) Append(sc *host.Scope, id stream.ID, span metadata.Span, meta stream.Meta, data []byte) error {
+	if c.object.Size() >= c.objectBytes {
+		c.flush(sc)
+	}
+	if c.err != nil {
+		return c.err
+	}
+	if id != c.current {
+		c.current, c.runs = id, nil
+	}
+	var run *metadatapb.CompactedRun
+	from, output := span.Start, uint32(len(c.cmd.Outputs))
+	if n := len(c.runs); n > 0 && c.runs[n-1].End > span.Start {
+		run, from = c.runs[n-1], c.runs[n-1].End
+	}
+	if run == nil || run.Output != output {
+		run = &metadatapb.CompactedRun{
+			Output: output, LeaderEpoch: span.LeaderEpoch, Start: from, MaxTimestamp: meta.MaxTimestamp,
+		}
+		if c.runs = append(c.runs, run); len(c.runs) > maxCompactedRuns {
+			return fmt.Errorf("its live records need more than %d objects of %d bytes", maxCompactedRuns, c.objectBytes)
+		}
+	}
+	run.End, run.MaxTimestamp = meta.Base+int64(meta.Count), max(run.MaxTimestamp, meta.MaxTimestamp)
+	run.Bytes, c.payload = run.Bytes+uint64(len(data)), c.payload+uint64(len(data))
+	return c.object.Add(stream.CompactedEntry{
+		Meta: meta, ID: id, Epoch: stream.Epoch(span.LeaderEpoch), From: min(from, meta.Base), Data: data,
+	})
+}
+
+// EndStream adds the appended runs to e, and e to the command.
+func (c *Compaction) EndStream(e *metadatapb.CompactedStream) {
+	e.Runs, c.runs = c.runs, nil
+	c.cmd.Streams, c.ended = append(c.cmd.Streams, e), c.ended+len(e.Runs)
+}
+
+// Full reports whether further streams belong in another Compaction.
+func (c *Compaction) Full() bool {
+	return c.err != nil || c.ended >= fullRuns || len(c.cmd.Outputs) >= fullOutputs
+}
+
+func (c *Compaction) flush(sc *host.Scope) {
+	if c.err != nil || c.object.Size() == 0 {
+		return
+	}
+	w := stream.Rewriter{Host: c.Host, Store: c.Store, Writer: c.Writer, NextKey: c.nextKey}
+	var out stream.Rewritten
+	if out, c.err = w.PutCompacted(sc, c.object); c.err == nil {
+		c.noteStored(out.Seq, uint64(out.Size), out.CRC)
+		c.cmd.Outputs = append(c.cmd.Outputs, &metadatapb.MergedObject{
+			Seq: out.Seq, Size: uint64(out.Size), Crc: out.CRC, Payload: c.payload,
+		})
+	}
+	c.object, c.payload = &stream.CompactedObject{}, 0
+}
+
+// Commit stores the last object and proposes the ended streams. Metadata skips those that are out of date.
+func (c *Compaction) Commit(sc *host.Scope) error {
+	if len(c.cmd.Streams) > 0 {
+		c.flush(sc)
+	}
+	if c.err != nil || len(c.cmd.Streams) == 0 {
+		objectstore.DeleteAll(sc, c.Host, c.Store, c.stored) // nothing was proposed, so nothing refers to them
+		c.Keys.Release(sc, c.issued, false)
+		return c.err
+	}
+	err := c.propose(sc, metadata.NewCommand(&c.cmd))
+	c.Keys.Release(sc, c.issued, err == nil)
+	return err
+}

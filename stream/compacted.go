@@ -1,0 +1,64 @@
+package stream
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/weirmq/weir/host"
+)
+
+// ReadStored is Read from objects alone. Unlike the tail cache, they always reflect the latest compaction.
+func (s *Stream) ReadStored(sc *host.Scope, from, limit int64, maxBytes int) (*Read, error) {
+	return s.e.run(sc, &cursor{id: s.r.st.id, pos: from, limit: limit, left: maxBytes, stored: true})
+}
+
+// Compacted tells that the stream was compacted below an offset, so that the tail cache stops serving those entries.
+func (s *Stream) Compacted(below int64) {
+	s.e.mu.Lock()
+	defer s.e.mu.Unlock()
+	if st := s.r.st; below > st.compacted {
+		st.compacted = below
+		for _, r := range slices.Clone(st.ranges) { // forget prunes the slice
+			s.e.forget(r)
+		}
+	}
+}
+
+// CompactedEntry is an entry that compaction keeps.
+type CompactedEntry struct {
+	Meta
+	ID    ID
+	Epoch Epoch // of its run
+	From  int64 // where the gap before it begins; at most Base
+	Data  []byte
+}
+
+// CompactedObject collects compacted entries in memory until a Rewriter stores them. The zero value is empty.
+type CompactedObject struct{ body rewrittenBody }
+
+// Add copies an entry. Entries are added by stream, epoch and offset.
+func (o *CompactedObject) Add(e CompactedEntry) error {
+	if limit := maxBlockSize - blockHeaderSize - entryHeaderSize - crcSize; len(e.Data) > limit {
+		return fmt.Errorf("stream: the entry at offset %d has %d bytes, the limit is %d", e.Base, len(e.Data), limit)
+	}
+	o.body.addEntry(block{stream: e.ID, epoch: e.Epoch, kind: blockCompacted, start: e.From},
+		entryHeader{base: e.Base, count: e.Count, length: uint32(len(e.Data)), maxTs: e.MaxTimestamp, epoch: e.Epoch},
+		e.Data, 0)
+	return nil
+}
+
+// Size returns the bytes of the blocks so far.
+func (o *CompactedObject) Size() int64 { return o.body.size + int64(len(o.body.openBytes)) }
+
+// PutCompacted stores o, which must not be used afterwards. It verifies every block first, because the commit of the
+// object deletes the originals.
+func (w *Rewriter) PutCompacted(sc *host.Scope, o *CompactedObject) (Rewritten, error) {
+	o.body.w = w
+	o.body.closeBlock()
+	for i, b := range o.body.index {
+		if err := checkBlock(o.body.segments[i].bytes, b); err != nil {
+			return Rewritten{}, fmt.Errorf("stream: lay out the compacted entries of stream %d: %w", b.stream, err)
+		}
+	}
+	return w.put(sc, &o.body, 0)
+}
