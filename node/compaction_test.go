@@ -1,0 +1,255 @@
+package node_test
+
+import (
+	"flag"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/weirmq/weir/broker"
+	"github.com/weirmq/weir/broker/batch"
+	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/sim"
+)
+
+var compactionSeeds = flag.Uint64("compaction-seeds", 6, "seeds of TestCompactionKeepsTheLatestValueOfEveryKey")
+
+func TestCompactionKeepsTheLatestValueOfEveryKey(t *testing.T) {
+	for seed := range *compactionSeeds {
+		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
+			r := newTableRig(t, seed, 1+2*int(seed&1), seed&2 != 0, broker.Merge{
+				FanIn: 2 + int(seed%3), SmallRunBytes: 1 + seed&4*2000, ObjectBytes: 2000 << (seed % 5),
+				ReclaimDelay: time.Second, KeyMapBytes: 200 << (seed % 7), Interval: 300 * time.Millisecond,
+			})
+			r.keys = 5 << r.rng.IntN(5)
+			for part := range int32(tablePartitions) {
+				r.append(part, batch.None, tableRecord{value: "without a key"})
+			}
+			r.compactEagerly()
+			const rare = sim.Rate(10_000)
+			r.w.SetFaults(sim.Faults{StoreError: rare, StoreAppliedError: rare, StoreLate: rare, StoreSlow: rare,
+				StoreTruncated: rare, BodyFlipped: rare, StoreThrottle: rare})
+			for range 200 {
+				r.step()
+			}
+			r.w.Calm()
+			r.revive()
+			r.requireConsistent()
+			r.configure("min.compaction.lag.ms", "0")
+			r.compactEagerly()
+			r.pass(30 * time.Second)
+			failures := r.backgroundFailures()
+			r.pass(time.Minute)
+			require.Equal(t, failures, r.backgroundFailures(), "merging or compaction fails without a fault")
+			r.requireCompacted()
+			r.requireConsistent()
+		})
+	}
+}
+
+func (r *tableRig) backgroundFailures() (n int64) {
+	for _, p := range r.list {
+		c := p.node.Broker().Counters()
+		n += int64(c.Merge.Failures.Load()) + c.CompactionErrors.Load()
+	}
+	return n
+}
+
+// step writes to a random partition, and sometimes does something else to it.
+func (r *tableRig) step() {
+	part := r.rng.Int32N(tablePartitions)
+	l := &r.ledgers[part]
+	r.write(part)
+	r.pass(time.Duration(r.rng.IntN(400)) * time.Millisecond)
+	switch n := r.rng.IntN(100); {
+	case n < 20:
+		r.read(part)
+	case n < 35 && len(r.list) > 1:
+		r.move(part)
+	case n >= 35 && n < 38:
+		r.revive()
+		r.kill(r.list[r.rng.IntN(len(r.list))])
+		r.sendLast(part)
+	case n == 38:
+		r.trim(part, l.logStart+r.rng.Int64N(int64(len(l.records))-l.logStart)/2)
+	case n == 39:
+		r.configure("cleanup.policy", "delete")
+	case n >= 40 && n < 43:
+		r.configure("cleanup.policy", "compact,delete", "min.compaction.lag.ms", fmt.Sprint(r.rng.IntN(3)*5000))
+	case n == 43:
+		r.requireConsistent()
+	}
+}
+
+func (r *tableRig) compactions() int64 { return r.list[0].node.Broker().Counters().Compactions.Load() }
+
+func (r *tableRig) overwrite(times int) {
+	for range times {
+		r.append(0, batch.None, tableRecord{key: "k", value: strings.Repeat("#", 1000)})
+	}
+}
+
+func TestCompactionFollowsTheTopicSettings(t *testing.T) {
+	for name, c := range map[string]struct {
+		settings    []string
+		early, late int // records left of 10, after 20 s and after 2 min
+	}{
+		"defaults":       {nil, 10, 10},
+		"segment.ms":     {[]string{"segment.ms", "100"}, 1, 1},
+		"a long segment": {[]string{"segment.ms", "60000"}, 10, 1},
+		"max lag":        {[]string{"max.compaction.lag.ms", "60000"}, 10, 1},
+		"min lag":        {[]string{"segment.ms", "100", "min.compaction.lag.ms", "60000"}, 10, 1},
+		"no compaction":  {[]string{"segment.ms", "100", "cleanup.policy", "delete"}, 10, 10},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newTableRig(t, 1, 1, false, broker.Merge{})
+			r.configure("cleanup.policy", "compact")
+			r.configure(c.settings...)
+			r.overwrite(10)
+			r.pass(20 * time.Second)
+			require.Len(t, r.read(0), c.early)
+			r.pass(100 * time.Second)
+			require.Len(t, r.read(0), c.late)
+		})
+	}
+}
+
+func TestCompactionWaitsForTheDirtyRatioAndThenIdles(t *testing.T) {
+	r := newTableRig(t, 1, 1, false, broker.Merge{})
+	r.list[0].cfg.Collect.Sweep = time.Hour
+	r.kill(r.list[0])
+	r.configure("cleanup.policy", "compact", "segment.ms", "100")
+	r.append(0, batch.None, tableRecord{key: "large", value: strings.Repeat("v", 10_000)})
+	r.pass(5 * time.Second)
+	r.overwrite(5)
+	r.pass(time.Minute)
+	require.Len(t, r.read(0), 6)
+	r.overwrite(6)
+	r.pass(3 * time.Minute)
+	require.Len(t, r.read(0), 2)
+	require.Equal(t, 1000, r.storedHashes(), "superseded values have left the bucket")
+	before := r.list[0].node.Broker().Engine().Stats().Gets
+	r.pass(10 * time.Minute)
+	require.EqualValues(t, 2, r.compactions())
+	require.Equal(t, before, r.list[0].node.Broker().Engine().Stats().Gets)
+}
+
+// The lag ends the compaction within a reference to a manifest tree, or to a merged object.
+func TestCompactionReplacesPartOfAMergedReference(t *testing.T) {
+	for name, smallRun := range map[string]uint64{"manifests": 1, "copies": 1 << 20} {
+		t.Run(name, func(t *testing.T) {
+			r := newTableRig(t, 1, 1, false, broker.Merge{FanIn: 3, SmallRunBytes: smallRun, ReclaimDelay: time.Second})
+			for i := range 27 {
+				if i == 20 {
+					r.pass(5 * time.Minute)
+				}
+				if i < 20 {
+					r.overwrite(1)
+				} else {
+					r.append(0, batch.None, tableRecord{key: "young", value: strings.Repeat("y", 100)})
+				}
+				r.pass(2 * time.Second)
+			}
+			r.pass(10 * time.Second)
+			r.list[0].node.Metadata().Read(func(s *metadata.State) {
+				topic, _ := s.TopicByName(testTopic)
+				first, _ := s.Covering(topic.Streams[0], 0)
+				require.Greater(t, first.End, int64(20), "one reference has old and young records")
+			})
+			r.configure("cleanup.policy", "compact,delete", "segment.ms", "1", "min.compaction.lag.ms", "300000")
+			for _, wait := range []time.Duration{time.Second, 2 * time.Minute} {
+				r.pass(wait)
+				r.kill(r.list[0])
+				require.Len(t, r.read(0), 1+7)
+				r.requireConsistent()
+			}
+			require.Equal(t, 1000, r.storedHashes(), "superseded values have left the bucket")
+			r.configure("retention.bytes", "2000") // a little less than what is left
+			r.pass(time.Minute)
+			require.Zero(t, r.offsetAt(0, -2), "superseded values do not count as retained")
+			r.configure("retention.bytes", "1000")
+			r.pass(10 * time.Second)
+			require.Greater(t, r.offsetAt(0, -2), int64(19))
+		})
+	}
+}
+
+func TestDeletingACompactedTopicFreesItsObjects(t *testing.T) {
+	r := newTableRig(t, 1, 1, false, broker.Merge{})
+	r.compactEagerly()
+	r.overwrite(10)
+	r.pass(5 * time.Second)
+	r.overwrite(10)
+	require.NoError(t, r.client(r.list[0], func(k *client) error { return k.deleteTopic(testTopic) }))
+	r.pass(2 * time.Minute)
+	require.Zero(t, r.storedHashes())
+	r.requireConsistent()
+}
+
+func (r *tableRig) storedHashes() int { return (&mergeRig{rig: &rig{w: r.w}}).stored("#") }
+
+func TestCompactionKeepsMetadataSmallOverManyLeaderEpochs(t *testing.T) {
+	r := newTableRig(t, 1, 1, false, broker.Merge{})
+	r.compactEagerly()
+	for i := range 40 {
+		r.append(0, batch.None, tableRecord{key: fmt.Sprint(i % 30), value: "v"})
+		r.pass(2 * time.Second)
+		r.kill(r.list[0])
+	}
+	r.revive()
+	r.append(0, batch.None, tableRecord{key: "0"}) // leaves a trailing gap
+	r.pass(time.Minute)
+	r.requireCompacted()
+	r.requireConsistent()
+	r.list[0].node.Metadata().Read(func(s *metadata.State) {
+		topic, _ := s.TopicByName(testTopic)
+		require.Less(t, len(s.Coverages(topic.Streams[0], 0, 100)), 10)
+	})
+}
+
+func TestRestoreOfCompactedPartitions(t *testing.T) {
+	for _, stale := range []bool{false, true} {
+		t.Run(fmt.Sprint("from a stale snapshot: ", stale), func(t *testing.T) {
+			r := newTableRig(t, 1, 1, false, broker.Merge{FanIn: 3, SmallRunBytes: 1, ReclaimDelay: time.Second})
+			fill := func() {
+				for i := range int32(45) {
+					r.write(i % tablePartitions)
+					r.pass(200 * time.Millisecond)
+				}
+				r.pass(2 * time.Minute)
+			}
+			fill()
+			old := map[string][]byte{}
+			for _, key := range snapshotKeys(r.w) {
+				old[key], _ = r.w.Object(key)
+			}
+			r.compactEagerly()
+			fill()
+			p := r.list[0]
+			require.NoError(t, r.stop(p)[0])
+			if stale { // the originals that it refers to have been deleted
+				for _, key := range snapshotKeys(r.w) {
+					r.w.DeleteObject(key)
+				}
+				for _, key := range slices.Sorted(maps.Keys(old)) {
+					r.w.PutObject(key, old[key])
+				}
+			}
+			for _, v := range dataVolumes {
+				p.m.Wipe(v)
+			}
+			_, err := (&rig{t: t, w: r.w, m: p.m}).restore(metadata.UUID{})
+			require.NoError(t, err)
+			r.revive()
+			r.compactEagerly()
+			r.pass(time.Minute)
+			r.requireCompacted()
+			r.requireConsistent()
+		})
+	}
+}
