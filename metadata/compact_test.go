@@ -42,7 +42,9 @@ func TestCompactionReplacesAPrefixAndSurvivesALateMerge(t *testing.T) {
 		extentsOf(w.s, 1)[:2])
 
 	w.ok(compactionOf(12, 1, 30))
-	require.Contains(t, w.s.Destroyed(), Destroyed{ID: objectAt(10), Index: w.index, Size: 5, Replaced: true})
+	last := w.s.Destroyed()[3]
+	require.Equal(t, objectAt(10), last.ID)
+	require.True(t, last.Replaced, "it is deleted only after a bucket snapshot")
 	s, err := Restore(golden(t, "testdata/snapshot-compacted.v4", w.s.Snapshot()))
 	require.NoError(t, err)
 	require.Equal(t, w.s.Compaction(1), s.Compaction(1))

@@ -161,7 +161,8 @@ func TestCompactionReplacesPartOfAMergedReference(t *testing.T) {
 				first, _ := s.Covering(topic.Streams[0], 0)
 				require.Greater(t, first.End, int64(20), "one reference has old and young records")
 			})
-			r.configure("cleanup.policy", "compact,delete", "segment.ms", "1", "min.compaction.lag.ms", "300000")
+			r.configure("cleanup.policy", "compact,delete", "min.compaction.lag.ms", "300000",
+				"max.compaction.lag.ms", "300000")
 			for _, wait := range []time.Duration{time.Second, 2 * time.Minute} {
 				r.pass(wait)
 				r.kill(r.list[0])
@@ -230,8 +231,7 @@ func TestRestoreOfCompactedPartitions(t *testing.T) {
 			}
 			r.compactEagerly()
 			fill()
-			p := r.list[0]
-			require.NoError(t, r.stop(p)[0])
+			require.NoError(t, r.stop(r.list[0])[0])
 			if stale { // the originals that it refers to have been deleted
 				for _, key := range snapshotKeys(r.w) {
 					r.w.DeleteObject(key)
@@ -240,16 +240,62 @@ func TestRestoreOfCompactedPartitions(t *testing.T) {
 					r.w.PutObject(key, old[key])
 				}
 			}
-			for _, v := range dataVolumes {
-				p.m.Wipe(v)
-			}
-			_, err := (&rig{t: t, w: r.w, m: p.m}).restore(metadata.UUID{})
-			require.NoError(t, err)
-			r.revive()
+			r.restoreFromBucket()
 			r.compactEagerly()
 			r.pass(time.Minute)
 			r.requireCompacted()
 			r.requireConsistent()
 		})
 	}
+}
+
+func (r *tableRig) restoreFromBucket() {
+	m := r.list[0].m
+	for _, v := range dataVolumes {
+		m.Wipe(v)
+	}
+	_, err := (&rig{t: r.t, w: r.w, m: m}).restore(metadata.UUID{})
+	require.NoError(r.t, err)
+	r.revive()
+}
+
+func TestRestoreTakesNoReplacedRecordsFromAnIncompleteManifest(t *testing.T) {
+	r := newTableRig(t, 1, 1, false, broker.Merge{FanIn: 2, SmallRunBytes: 1, ObjectBytes: 1, ReclaimDelay: time.Hour})
+	fill := func(n int, key func(int) string) {
+		for i := range n {
+			r.append(0, batch.None, tableRecord{key: key(i), value: fmt.Sprint("value ", len(r.ledgers[0].records), ".")})
+			r.pass(2 * time.Second)
+		}
+	}
+	fill(12, func(i int) string { return []string{fmt.Sprint("once ", i), "again"}[min(i%4, 1)] })
+	r.pass(5 * time.Minute)
+	fill(8, func(int) string { return "young" })
+	r.configure("cleanup.policy", "compact", "min.compaction.lag.ms", "300000", "max.compaction.lag.ms", "300000")
+	r.pass(2 * time.Second)
+	r.configure("cleanup.policy", "delete")
+	fill(50, func(int) string { return "young" }) // puts the old tree and the compacted objects under one manifest
+	want := r.read(0)
+	require.Len(t, want, 3+1+8+50)
+	require.NoError(t, r.stop(r.list[0])[0])
+	r.w.DeleteObject((&rig{t: t, w: r.w}).objectWith("value 1."))
+	r.restoreFromBucket()
+	require.Equal(t, want, r.read(0))
+	r.requireConsistent()
+}
+
+func TestAPartitionThatMovesBackServesNoReplacedRecordsFromTheTailCache(t *testing.T) {
+	r := newTableRig(t, 1, 3, false, broker.Merge{})
+	r.overwrite(10)
+	first := r.owner(r.list[0], 0)
+	moveUntil := func(back bool) {
+		for ; (r.owner(r.list[0], 0) == first) != back || r.owner(r.list[0], 0) == nil; r.pass(time.Second) {
+			r.move(0)
+		}
+	}
+	moveUntil(false)
+	r.compactEagerly()
+	r.pass(10 * time.Second)
+	r.configure("cleanup.policy", "delete")
+	moveUntil(true)
+	require.Len(t, r.read(0), 1)
 }

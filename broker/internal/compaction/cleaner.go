@@ -89,6 +89,7 @@ func (c *Cleaner) Clean(log Log, p Plan) (Result, error) {
 }
 
 // open prepares the filter for e, and reports whether its records may supersede others and be removed.
+// Widening this test needs a reset of Plan.Cleaned: batches that it rejected earlier can hold superseded values.
 func (r *cleaning) open(e Entry) bool {
 	b, err := batch.Parse(e.Data)
 	return err == nil && len(b) == len(e.Data) && b.BaseOffset() == e.Base && b.NextOffset() == e.End &&

@@ -31,6 +31,8 @@ type compactionTask struct {
 	ps    *Partitions
 	every time.Duration
 	salt  [16]byte
+
+	extents []metadata.Extent // reused for every partition
 }
 
 func newCompactionTask(ps *Partitions, every time.Duration) *compactionTask {
@@ -74,7 +76,7 @@ func (t *compactionTask) runJob(sc *host.Scope, parts []*Partition) []*Partition
 	var done []*partCleaning
 	for ; len(parts) > 0 && !job.Full() && t.ps.h.Now() < until; parts = parts[1:] {
 		c := &partCleaning{p: parts[0], sc: sc, job: job}
-		if err := c.run(cleaner); err != nil {
+		if err := c.run(cleaner, &t.extents); err != nil {
 			c.fail(err)
 		} else if c.entry != nil {
 			done = append(done, c)
@@ -115,7 +117,7 @@ func (p *Partition) syncCompacted() (c metadata.Compaction) {
 }
 
 // run adds the partition to the job if a cleaning is due.
-func (c *partCleaning) run(cleaner *compaction.Cleaner) error {
+func (c *partCleaning) run(cleaner *compaction.Cleaner, extents *[]metadata.Extent) error {
 	p, id, tracker := c.p, uint64(c.p.ID), &c.p.cleaning
 	config, lastStable, ok := p.compactionSettings()
 	v := &compaction.View{Settings: config.Compaction, Now: p.ps.h.Wall().UnixMilli()}
@@ -126,8 +128,8 @@ func (c *partCleaning) run(cleaner *compaction.Cleaner) error {
 	p.ps.meta.Read(func(s *metadata.State) {
 		v.Compaction, v.Limit = s.Compaction(id), min(s.CompactionLimit(id), lastStable)
 		if v.Cleaned < v.Limit || v.Cleaned == v.Limit && len(v.Marks) > 0 {
-			v.Extents, v.LogStart = s.AppendExtents(nil, id)
-			spans = s.Spans(id, v.Limit)
+			*extents, v.LogStart = s.AppendExtents((*extents)[:0], id)
+			v.Extents, spans = *extents, s.Spans(id, v.Limit)
 		}
 	})
 	p.Stream.Compacted(v.Cleaned)
