@@ -143,7 +143,7 @@ func TestCompactionWaitsForTheDirtyRatioAndThenIdles(t *testing.T) {
 func TestCompactionReplacesPartOfAMergedReference(t *testing.T) {
 	for name, smallRun := range map[string]uint64{"manifests": 1, "copies": 1 << 20} {
 		t.Run(name, func(t *testing.T) {
-			r := newTableRig(t, 1, 1, false, broker.Merge{FanIn: 3, SmallRunBytes: smallRun, ReclaimDelay: time.Second})
+			r := newTableRig(t, 1, 1, false, broker.Merge{FanIn: 3, SmallRunBytes: smallRun, ReclaimDelay: time.Minute})
 			for i := range 27 {
 				if i == 20 {
 					r.pass(5 * time.Minute)
@@ -163,16 +163,16 @@ func TestCompactionReplacesPartOfAMergedReference(t *testing.T) {
 			})
 			r.configure("cleanup.policy", "compact,delete", "min.compaction.lag.ms", "300000",
 				"max.compaction.lag.ms", "300000")
-			for _, wait := range []time.Duration{time.Second, 2 * time.Minute} {
+			for _, wait := range []time.Duration{5 * time.Second, 3 * time.Minute} {
 				r.pass(wait)
 				r.kill(r.list[0])
 				require.Len(t, r.read(0), 1+7)
 				r.requireConsistent()
+				r.configure("retention.bytes", "2000") // a little less than what is left
+				r.pass(5 * time.Second)
+				require.Zero(t, r.offsetAt(0, -2), "superseded values do not count as retained")
 			}
 			require.Equal(t, 1000, r.storedHashes(), "superseded values have left the bucket")
-			r.configure("retention.bytes", "2000") // a little less than what is left
-			r.pass(time.Minute)
-			require.Zero(t, r.offsetAt(0, -2), "superseded values do not count as retained")
 			r.configure("retention.bytes", "1000")
 			r.pass(10 * time.Second)
 			require.Greater(t, r.offsetAt(0, -2), int64(19))
@@ -271,7 +271,7 @@ func TestRestoreTakesNoReplacedRecordsFromAnIncompleteManifest(t *testing.T) {
 	r.pass(5 * time.Minute)
 	fill(8, func(int) string { return "young" })
 	r.configure("cleanup.policy", "compact", "min.compaction.lag.ms", "300000", "max.compaction.lag.ms", "300000")
-	r.pass(2 * time.Second)
+	r.pass(10 * time.Second)
 	r.configure("cleanup.policy", "delete")
 	fill(50, func(int) string { return "young" }) // puts the old tree and the compacted objects under one manifest
 	want := r.read(0)
