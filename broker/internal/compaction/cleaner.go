@@ -72,12 +72,15 @@ func (c *Cleaner) Clean(log Log, p Plan) (Result, error) {
 	if c.filter == nil {
 		c.filter = batch.NewFilter(batch.DefaultUnpackLimit)
 	}
-	var offsets int64
-	for _, s := range p.Spans {
+	first, offsets := p.Cleaned, int64(0)
+	for i, s := range p.Spans {
+		if i == 0 {
+			first = max(first, s.Start)
+		}
 		offsets += max(min(s.End, p.MapUntil)-max(s.Start, p.Cleaned), 0)
 	}
-	r := cleaning{Plan: p, log: log, filter: c.filter, keys: newKeyMap(offsets, c.MapBytes, c.Salt), end: p.Cleaned}
-	r.Result.Cleaned = p.Cleaned
+	r := cleaning{Plan: p, log: log, filter: c.filter, keys: newKeyMap(first, offsets, c.MapBytes, c.Salt)}
+	r.Result.Cleaned, r.end = p.Cleaned, p.Cleaned
 	if err := r.mapKeys(); err != nil && !errors.Is(err, errStop) {
 		return Result{}, err
 	}

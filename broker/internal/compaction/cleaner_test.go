@@ -188,9 +188,9 @@ func TestCleaningsRemoveExactlyWhatIsSupersededOrExpired(t *testing.T) {
 }
 
 func TestTheKeyMapHoldsFiveMillionKeysIn128MiB(t *testing.T) {
-	m := newKeyMap(math.MaxInt64, 128<<20, [16]byte{})
+	m := newKeyMap(0, math.MaxInt64, 128<<20, [16]byte{})
 	require.GreaterOrEqual(t, m.room, 5_000_000)
-	require.LessOrEqual(t, len(m.slots)*binary.Size(slot{}), 128<<20)
+	require.LessOrEqual(t, len(m.slots)*binary.Size(slot{})+len(m.superseded), 128<<20)
 }
 
 // generatedLog has every key twice, in uncompressed batches of 100-byte records. It discards the output.

@@ -21,12 +21,28 @@ type keyMap struct {
 	slots []slot
 	room  int    // for further keys
 	input []byte // the salt, with capacity for a key
+
+	// superseded has a bit for each offset from first on, as far as it reaches. It spares those records a second lookup.
+	first      int64
+	superseded []byte
 }
 
-// newKeyMap returns a map for the given number of keys, or as many as fit into maxBytes.
-func newKeyMap(keys, maxBytes int64, salt [16]byte) *keyMap {
-	n := int(max(min(2*min(keys, maxBytes), maxBytes/slotBytes), 2))
-	return &keyMap{slots: make([]slot, n), room: n * 9 / 10, input: append(make([]byte, 0, 256), salt[:]...)}
+// newKeyMap returns a map for the given number of records from offset first on, or as many keys as fit into maxBytes.
+func newKeyMap(first, records, maxBytes int64, salt [16]byte) *keyMap {
+	bitmapBytes := min(records/8+1, maxBytes/64)
+	n := int(max(min(2*min(records, maxBytes), (maxBytes-bitmapBytes)/slotBytes), 2))
+	return &keyMap{
+		slots: make([]slot, n), room: n * 91 / 100, input: append(make([]byte, 0, 256), salt[:]...),
+		first: first, superseded: make([]byte, bitmapBytes),
+	}
+}
+
+// bit returns where superseded describes an offset, or nil.
+func (m *keyMap) bit(offset int64) (at *byte, mask byte) {
+	if i := offset - m.first; i >= 0 && i/8 < int64(len(m.superseded)) {
+		return &m.superseded[i/8], 1 << (i % 8)
+	}
+	return nil, 0
 }
 
 // find returns the slot that holds key, or else the free one for it.
@@ -50,6 +66,8 @@ func (m *keyMap) put(key []byte, offset int64) bool {
 			return false
 		}
 		m.room--
+	} else if at, mask := m.bit(s.next - 1); at != nil {
+		*at |= mask
 	}
 	*s = slot{d, offset + 1}
 	return true
@@ -57,6 +75,9 @@ func (m *keyMap) put(key []byte, offset int64) bool {
 
 // supersedes reports whether the map has a later offset for key.
 func (m *keyMap) supersedes(key []byte, offset int64) bool {
+	if at, mask := m.bit(offset); at != nil {
+		return *at&mask != 0
+	}
 	s, _ := m.find(key)
 	return s.next > offset+1
 }
