@@ -216,7 +216,7 @@ func TestIndexThatDoesNotTileIsRefused(t *testing.T) {
 		"streams out of order":      func(b []block) { b[3].stream = 2 },
 		"epochs out of order":       func(b []block) { b[2].epoch = 0 },
 		"overlapping offsets":       func(b []block) { b[0].end = 16 },
-		"an unknown kind":           func(b []block) { b[0].kind = 3 },
+		"an unknown kind":           func(b []block) { b[0].kind = 4 },
 		"a negative offset":         func(b []block) { b[0].start = -1 },
 	} {
 		bad := append([]block(nil), good...)

@@ -59,6 +59,9 @@ func (v *View) tombstoneHorizon() (horizon int64) {
 const (
 	retryMinMs = 1000
 	retryMaxMs = 600_000
+	// Timestamps carry segment.ms across moves and restarts. spanWaitMs keeps a load of historical records, whose
+	// timestamps span far more, from being compacted as it arrives.
+	spanWaitMs = 600_000
 )
 
 // Tracker decides when one partition is cleaned. The zero value is ready for use.
@@ -111,7 +114,7 @@ func (t *Tracker) dirtyEnough(v *View) bool {
 	if t.timestamp >= 0 {
 		age, span = max(waited, v.Now-t.timestamp), newest-t.timestamp
 	}
-	rolled := bytes >= uint64(s.SegmentBytes) || max(waited, span) >= s.SegmentMs
+	rolled := bytes >= uint64(s.SegmentBytes) || waited >= s.SegmentMs || span >= s.SegmentMs && waited >= spanWaitMs
 	return age >= s.MaxLagMs || rolled && float64(bytes) >= s.MinDirtyRatio*float64(bytes+v.CleanBytes)
 }
 
