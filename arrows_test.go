@@ -79,6 +79,7 @@ var arrows = map[string]arrow{
 	}},
 
 	"broker/internal/topicconfig": {level: 39, may: []string{"broker/batch", "metadata"}},
+	"broker/internal/compaction":  {level: 40, may: []string{"broker/batch", "broker/internal/topicconfig", "metadata"}},
 	"broker/internal/retention":   {level: 39, may: []string{"host", "stream"}},
 
 	// What brokers say to each other, for both ends of it in broker.
@@ -123,7 +124,7 @@ var arrows = map[string]arrow{
 		"broker/batch", "broker/internal/retention", "broker/internal/session", "broker/internal/stats",
 		"broker/internal/storage", "broker/internal/supervisor", "broker/internal/topicconfig", "broker/partition",
 		"broker/peer", "host", "internal/bandwidth", "internal/fanout", "metadata", "metadata/metadatapb", "rpc",
-		"internal/load", "stream", "wal",
+		"internal/load", "stream", "wal", "broker/internal/compaction", "internal/merge",
 	}},
 	"broker/internal/coordinator": {level: 45, may: []string{
 		"broker/group", "broker/internal/replica", "broker/internal/session", "broker/internal/storage",

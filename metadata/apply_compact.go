@@ -122,7 +122,7 @@ func (s *State) replacePrefix(st *stream, e *metadatapb.CompactedStream, outputs
 			if x.end <= to {
 				unaccounted -= min(unaccounted, x.bytes)
 				s.unref(x.object, st.id, ms)
-				s.objects[x.object].replaced = s.objects[x.object].destroyedIndex != 0
+				s.objects[x.object].replaced = true // also if a checkpoint keeps it alive a little longer
 				continue
 			}
 			if x.start < to {

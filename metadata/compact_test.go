@@ -117,3 +117,28 @@ func TestTombstoneMarksStayFewAndNeverExpireEarly(t *testing.T) {
 	require.Equal(t, []TombstoneMark{{10, 100}, {20, 104}},
 		c.marksAfter(&metadatapb.CompactedStream{Cleaned: 20, NewTombstones: true}, 50), "the clock went back")
 }
+
+func TestCompactedObjectThatOutlivesTheCompactionStillAwaitsASnapshot(t *testing.T) {
+	w := worldToCompact(t)
+	w.ok(&metadatapb.RecordBackup{Index: w.index})
+	w.ok(compactionOf(10, 0, 14))
+	w.ok(&metadatapb.TrimStream{Stream: 2, Offset: 10}) // drops the last reference to object 0
+	w.ok(&metadatapb.RecordBackup{Index: w.index, Failed: true})
+	require.Len(t, w.s.Destroyed(), 1)
+	require.Empty(t, w.s.Deletable())
+}
+
+func TestRebuildKeepsACompactedRunThatOpensANewEpoch(t *testing.T) {
+	piece := func(seq uint64, start int64, compacted bool) Piece {
+		return Piece{Stream: 1, Compacted: compacted, Coverage: Coverage{
+			Start: start, End: start + 10, LeaderEpoch: 1, Object: objectAt(seq), Size: 5,
+		}}
+	}
+	rebuilt, err := worldToCompact(t).s.Rebuild(Salvage{
+		Epoch: 9, Nonce: UUID{9}, Disk: UUID{8}, Intact: func(ObjectID) bool { return true },
+		Pieces: []Piece{piece(20, 30, true), piece(21, 40, false)},
+	})
+	require.NoError(t, err)
+	c, _ := rebuilt.Covering(1, 35)
+	require.Equal(t, objectAt(20), c.Object)
+}

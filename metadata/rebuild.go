@@ -121,6 +121,8 @@ func (b *rebuild) rebuildStream(st *stream, pieces []Piece) {
 	for _, p := range pieces {
 		if !p.Compacted {
 			b.attach(st, p)
+		} else {
+			b.rangeFor(st, p) // a later original must not open the range above it
 		}
 		highest = max(highest, p.End)
 	}

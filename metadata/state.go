@@ -194,7 +194,7 @@ type object struct {
 	payload    uint64
 	tier       uint32
 	manifest   bool   // owns the objects that it lists
-	replaced   bool   // destroyed by ReplaceObjects
+	replaced   bool   // some of its data lives on in an object that a merge or a compaction wrote
 	purgeIndex uint64 // when a topic with data in it was last deleted
 }
 

@@ -61,22 +61,12 @@ var pending = []difference{
 	}},
 }
 
-// unimplemented has the differences that record validation, fetch sessions and group operations will remove.
-var unimplemented = []difference{
-	{"Batch validation", []string{
-		`^Produce .*\(malformed: (truncated|magic 1|count too low|count too high|base offset)\) .*ErrorCode: kafka 87`,
-		`^Produce .*\(malformed: no key\) .*ErrorRecords`,
-	}},
-	{"Fetch sessions", []string{`^Fetch .*\(session: new\) .SessionID: kafka 1, weir 0`}},
-	{"Group operations", []string{`^DescribeGroups .*AuthorizedOperations: kafka 3400, weir -2147483648`}},
-}
-
 // tolerated returns the differences that do not fail the test.
 func tolerated() []difference {
 	if *strict {
 		return deliberate
 	}
-	return slices.Concat(deliberate, pending, unimplemented)
+	return slices.Concat(deliberate, pending)
 }
 
 var compiled = map[string]*regexp.Regexp{}

@@ -28,13 +28,6 @@ func TopicOverrides(name string, stored []metadata.Config) topicconfig.Overrides
 	return o
 }
 
-// WarnIfCompact tells the operator that a topic asks for compaction and does not get it.
-func WarnIfCompact(h host.Host, name string, o topicconfig.Overrides) {
-	if name != coordinator.OffsetsTopic && topicconfig.Resolve(o, nil).Compact {
-		h.Log().Warn("weir does not compact logs; the topic keeps superseded records and tombstones", "topic", name)
-	}
-}
-
 // ConfigChange alters the settings of one topic.
 type ConfigChange struct {
 	Topic   string
@@ -63,7 +56,6 @@ func (a *Admin) AlterConfig(sc *host.Scope, c ConfigChange, validateOnly bool) e
 			return refusal(res)
 		}
 		a.h.Log().Info("topic settings changed", "topic", c.Topic, "settings", fmt.Sprintf("%.200v", next))
-		WarnIfCompact(a.h, c.Topic, next)
 		return nil
 	}
 }

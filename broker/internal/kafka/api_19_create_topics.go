@@ -81,7 +81,6 @@ func (s *Server) createRequested(
 			return createdTopic(want.Topic, code, text)
 		}
 		r.TopicID = t.ID
-		admin.WarnIfCompact(s.h, t.Name, set)
 	}
 	r.NumPartitions, r.ReplicationFactor = wish.Partitions, 1
 	for _, e := range topicConfigEntries(admin.TopicOverrides(want.Topic, set), s.Topics.Defaults) {

@@ -66,11 +66,6 @@ func Resolve(topic, server Overrides) Config {
 // ErrTimestamp is wrapped by the error for a record outside the topic's timestamp bounds.
 var ErrTimestamp = errors.New("timestamp out of range")
 
-// ChecksRecords reports whether CheckRecord can fail. If not, the broker need not decode batches.
-func (c *Config) ChecksRecords() bool {
-	return c.Compact || min(c.beforeMs, c.afterMs) < math.MaxInt64 || c.maxRecordBytes < maxRecordUnlimited
-}
-
 // CheckRecord validates a produced record against the broker's clock, in Unix milliseconds. decompressed is the
 // record's size if its batch is compressed, and otherwise 0.
 func (c *Config) CheckRecord(r *batch.Record, decompressed int, now int64) error {

@@ -88,8 +88,7 @@ func TestTimestampBounds(t *testing.T) {
 	} {
 		require.Equal(t, ok, c.CheckRecord(&batch.Record{Timestamp: ts}, 0, 1000) == nil, "timestamp %d", ts)
 	}
-	require.True(t, c.ChecksRecords())
-	require.False(t, stamped.ChecksRecords())
+	require.NoError(t, stamped.CheckRecord(&batch.Record{Timestamp: math.MaxInt64}, 0, 1000))
 }
 
 // FuzzApply checks that a stored value is accepted again unchanged.
