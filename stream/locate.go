@@ -27,18 +27,27 @@ func (e *Engine) expand(sc *host.Scope, id ID, loc Location) ([]Location, error)
 
 // resolve descends from loc to the data object that holds offset, or the checkpoint if loc names one.
 func (e *Engine) resolve(sc *host.Scope, id ID, loc Location, offset int64) (Location, error) {
+	loc, _, err := e.resolveWithSiblings(sc, id, loc, offset)
+	return loc, err
+}
+
+// resolveWithSiblings also returns the locations that follow in the same manifest.
+func (e *Engine) resolveWithSiblings(
+	sc *host.Scope, id ID, loc Location, offset int64,
+) (_ Location, siblings []Location, _ error) {
 	for loc.Manifest {
 		children, err := e.expand(sc, id, loc)
 		if err != nil {
-			return Location{}, err
+			return Location{}, nil, err
 		}
 		i := slices.IndexFunc(children, func(child Location) bool {
 			return child.Start <= offset && (offset < child.End || child.Start == child.End)
 		})
 		if i < 0 {
-			return Location{}, withID(loc.damage(0, fmt.Sprintf("the manifest does not list offset %d", offset), nil), id)
+			why := fmt.Sprintf("the manifest does not list offset %d", offset)
+			return Location{}, nil, withID(loc.damage(0, why, nil), id)
 		}
-		loc = children[i]
+		loc, siblings = children[i], children[i+1:]
 	}
-	return loc, nil
+	return loc, siblings, nil
 }

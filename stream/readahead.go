@@ -135,7 +135,13 @@ func (a *readAhead) locateAll() bool {
 func (a *readAhead) locate(t *track) {
 	e, depth := a.r.e, min(max(hopsTotal/len(a.r.order), hopsMin), hopsMax)
 	for !t.stopped && !t.atEnd && t.cancel == nil && len(t.hops) < depth {
+		if t.located < t.manifestEnd && len(t.hops) > depth/2 {
+			return // a lookup would find that manifest again
+		}
 		loc, err := e.cat.Lookup(t.id, t.located)
+		if t.manifestEnd = 0; loc.Manifest {
+			t.manifestEnd = loc.End
+		}
 		switch {
 		case err != nil || loc.Start > t.located || loc.LogStart > t.located || e.indexed(t.id, t.located):
 			t.atEnd = true
@@ -157,11 +163,17 @@ func (a *readAhead) expand(t *track, manifest Location, n int) {
 	a.r.spawn(t, "stream.locate", 0, func(sc *host.Scope) func(bool) {
 		var found []Location
 		for from < manifest.End && len(found) < n && (len(found) == 0 || h.Now() < until) {
-			loc, err := a.r.e.resolve(sc, t.id, manifest, from)
+			loc, siblings, err := a.r.e.resolveWithSiblings(sc, t.id, manifest, from)
 			if err != nil || loc.Start > from || loc.End <= from {
 				break
 			}
 			found, from = append(found, loc), loc.End
+			for _, next := range siblings { // spares a descent from the root for each
+				if next.Manifest || next.Start != from || next.End <= from || from >= manifest.End || len(found) == n {
+					break
+				}
+				found, from = append(found, next), next.End
+			}
 		}
 		return func(current bool) {
 			if a.lookups--; !current {

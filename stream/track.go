@@ -22,6 +22,8 @@ type track struct {
 	wanted       bool      // a request found nothing, and no direct read has started since
 	limit        int64     // of that request
 	maxBytes     int       // of that request
+
+	manifestEnd int64 // end of the manifest that the last lookup found; 0 if it found none
 }
 
 // piece is consecutive entries in the encoding of a block: a pinned block, or the result of a direct read.
