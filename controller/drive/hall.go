@@ -16,7 +16,7 @@ type hall struct {
 	given    map[int32]int   // partitions that are on their way
 	moves    []metadata.Move
 	spread   *spread
-	weights  []float64 // by seat
+	weights  []float64     // by seat
 	recovers map[int32]int // WALs of others, by who recovers them
 }
 
