@@ -112,7 +112,20 @@ var errStoreOut = errors.New("the store is unreachable")
 // fenced in time.
 func (n *node) mayEnd(err error) bool {
 	return n.excuses > 0 || errors.Is(err, errStoreOut) || n.r.troubled() &&
-		(fenced(err) || errors.Is(err, remote.ErrNoLeader) || n.blank && errors.Is(err, real.ErrNodeTaken))
+		(fenced(err) || errors.Is(err, remote.ErrNoLeader) || n.blank && errors.Is(err, real.ErrNodeTaken) ||
+			errors.Is(err, sim.ErrNoVolume) && n.fencedWithoutWAL())
+}
+
+// fencedWithoutWAL reports whether the broker was fenced before it opened a WAL. Another broker may then delete the
+// new volume while this one, cut off from the controllers, is still attaching it.
+func (n *node) fencedWithoutWAL() (yes bool) {
+	n.r.newest(func(s *metadata.State) {
+		b, known := s.Broker(n.ID)
+		yes = known && !b.Live && !slices.ContainsFunc(s.WALs(), func(w metadata.WAL) bool {
+			return w.Broker == n.ID && w.State != metadatapb.WalState_WAL_STATE_RELEASED
+		})
+	})
+	return yes
 }
 
 // fenced tells whether a node ended because its epoch, or its WAL, is another's.
