@@ -298,7 +298,7 @@ func (f *flock) disturb(fault int) {
 }
 
 func TestAPartitionHasOneOwnerWhileTheCoordinatorFails(t *testing.T) {
-	for seed := range uint64(2) {
+	for _, seed := range []uint64{0, 1, 3, 9} {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) { runFlock(t, seed) })
 	}
 }
