@@ -37,12 +37,12 @@ packages = $(sort $(dir $(foreach name,$(1),$(or $(shell grep -rlw --include='*_
 
 # The race detector sees nothing in the simulator, where one coroutine runs at a
 # time, nor in what one task at a time calls: what judges histories and disks, and
-# the state machine of metadata. The root tests only read source. Of the packages that
+# the state machines of metadata and the autoscaler. The root tests only read source. Of the packages that
 # are tested in simulated worlds it runs the tests on the real host. All run under `make test`.
 SIMULATED = broker collector controller controller/drive controller/remote node objectstore rpc stream wal wal/objectwal \
 	$(addprefix broker/internal/,admin kafka replica session storage)
 RACE_PKGS = $(filter-out $(addprefix $(MODULE)/,$(SIMULATED)),$(shell $(GO) list ./... | \
-	grep -vE '^$(MODULE)($$|/sim|/bench|/check|/fsck|/metadata)'))
+	grep -vE '^$(MODULE)($$|/sim|/bench|/check|/fsck|/metadata|/internal/reference|/internal/scale)'))
 RACE_REAL = $(call tests,$(shell grep -l host/oshost $(addsuffix /*_test.go,$(SIMULATED))))
 
 # Unit tests that bound elapsed wall-clock time, or that need something to finish within a short real timeout.
