@@ -134,12 +134,26 @@ var arrows = map[string]arrow{
 		"broker/internal/coordinator", "broker/internal/replica", "broker/internal/session", "broker/internal/stats",
 		"broker/internal/topicconfig", "host", "metadata", "metadata/metadatapb",
 	}},
-	"broker/internal/kafka": {level: 47, may: []string{
+	"broker/internal/txn":   {level: 21, may: []string{"host", "broker/partition"}},
+	"broker/internal/queue": {level: 21, may: []string{"host"}},
+	"broker/internal/txncoord": {level: 47, may: []string{
+		"broker/batch", "broker/group", "broker/internal/admin", "broker/internal/coordinator", "broker/internal/txn",
+		"broker/internal/replica", "broker/internal/session", "broker/internal/storage", "broker/internal/supervisor",
+		"broker/partition", "broker/peer", "host", "internal/backoff", "internal/fanout", "metadata", "rpc", "stream",
+	}},
+	"broker/internal/share": {level: 47, may: []string{
+		"broker/batch", "broker/group", "broker/internal/admin", "broker/internal/coordinator", "broker/internal/queue",
+		"broker/internal/replica", "broker/internal/session", "broker/internal/storage", "broker/internal/supervisor",
+		"broker/partition", "broker/peer", "host", "internal/backoff", "internal/fanout", "metadata", "rpc", "stream",
+	}},
+	"broker/internal/kafka": {level: 48, may: []string{
+		"broker/internal/queue", "broker/internal/share", "broker/internal/txn", "broker/internal/txncoord",
 		"broker/batch", "broker/group", "broker/internal/admin", "broker/internal/coordinator",
 		"broker/internal/replica", "broker/internal/session", "broker/internal/stats", "broker/internal/supervisor",
 		"broker/internal/topicconfig", "broker/partition", "host", "metadata", "stream", "wal",
 	}},
-	"broker": {level: 48, may: []string{
+	"broker": {level: 49, may: []string{
+		"broker/internal/share", "broker/internal/txncoord",
 		"broker/internal/admin", "broker/internal/coordinator", "broker/internal/kafka", "broker/internal/replica",
 		"broker/internal/session", "broker/internal/stats", "broker/internal/storage", "broker/internal/supervisor",
 		"broker/internal/topicconfig", "collector", "host", "internal/bandwidth", "internal/merge", "metadata",

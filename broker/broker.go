@@ -9,9 +9,11 @@ import (
 	"github.com/weirmq/weir/broker/internal/kafka"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/broker/internal/session"
+	"github.com/weirmq/weir/broker/internal/share"
 	"github.com/weirmq/weir/broker/internal/stats"
 	"github.com/weirmq/weir/broker/internal/storage"
 	"github.com/weirmq/weir/broker/internal/supervisor"
+	"github.com/weirmq/weir/broker/internal/txncoord"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/objectstore"
@@ -80,6 +82,8 @@ type Broker struct {
 	storage    *storage.Storage
 	partitions *replica.Partitions
 	groups     *coordinator.Groups
+	txns       *txncoord.Coordinator
+	shares     *share.Service
 	replicas   *replica.Manager
 	server     *kafka.Server
 }
@@ -105,13 +109,25 @@ func New(h host.Host, cfg Config, meta metadata.Service, store objectstore.Store
 	b.groups = coordinator.NewGroups(b.sup, b.member, b.storage, topics, coordinator.Settings{
 		InitialDelay: cfg.GroupInitialDelay, Timeouts: coordinator.Timeouts(cfg.Groups),
 	})
-	b.replicas = replica.NewManager(b.partitions, map[string]replica.Kind{coordinator.OffsetsTopic: b.groups})
+	admins := admin.New(h, b.member, topics, &b.counters)
+	b.txns = txncoord.New(txncoord.Deps{
+		Supervisor: b.sup, Member: b.member, Storage: b.storage, Topics: topics, Partitions: b.partitions,
+		Groups: b.groups, Admin: admins,
+	})
+	b.shares = share.New(share.Deps{
+		Supervisor: b.sup, Member: b.member, Storage: b.storage, Topics: topics, Partitions: b.partitions,
+		Groups: b.groups, Admin: admins,
+	})
+	kinds := map[string]replica.Kind{coordinator.OffsetsTopic: b.groups}
+	b.txns.AddKind(kinds)
+	b.shares.AddKind(kinds)
+	b.replicas = replica.NewManager(b.partitions, kinds)
 	b.server = kafka.NewServer(b.sup, kafka.Config{
 		Listen: cfg.Listen, AutoCreate: cfg.AutoCreate, Partitions: cfg.Partitions,
 		RequestMemory: cfg.RequestMemory, Slabs: cfg.Slabs,
 	}, kafka.Backend{
 		Member: b.member, Topics: topics, Partitions: b.partitions, Groups: b.groups,
-		Admin: admin.New(h, b.member, topics, &b.counters),
+		Admin: admins, Transactions: b.txns, Shares: b.shares,
 	}, &b.counters)
 	return b
 }
@@ -137,6 +153,8 @@ func (b *Broker) Start(sc *host.Scope) error {
 		return err
 	}
 	b.replicas.Start()
+	b.txns.Start()
+	b.shares.Start()
 	b.sup.Go("broker.accept", b.server.Accept)
 	b.sup.Go("broker.collect", b.collect)
 	b.sup.Go("broker.merge", b.storage.RunMerger)
@@ -197,6 +215,8 @@ func (b *Broker) Abort(err error) {
 func (b *Broker) Register(s *rpc.Server) {
 	b.replicas.Register(s)
 	b.storage.Register(s)
+	b.txns.Register(s)
+	b.shares.Register(s)
 }
 
 // Drain has this broker's partitions taken over by others, and uploads what it owes, while it serves. It returns nil

@@ -14,8 +14,10 @@ const (
 	// LevelElastic adds pinned partitions and assigned node ids, which the balancer and the autoscaler need, and log
 	// compaction.
 	LevelElastic Level = 4
+	// LevelTransactions adds transactions, share groups, group settings, and batches and states above one WAL entry.
+	LevelTransactions Level = 5
 	// LevelNewest is the highest level that this build supports. It rises with new releases.
-	LevelNewest = LevelElastic
+	LevelNewest = LevelTransactions
 )
 
 // Level returns the cluster's feature level.

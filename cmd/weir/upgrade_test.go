@@ -193,7 +193,7 @@ func rollCluster(d *deployment, released, current string) {
 	d.roll(released)
 	c.requireCommitted("group", 1)
 	d.roll(current)
-	d.requireOutput("upgrade", "raised the feature level from 2 to 4")
+	d.requireOutput("upgrade", "raised the feature level from 2 to 5")
 	d.requireOutput("upgrade", "already at feature level 4")
 	require.ErrorContains(d.t, d.restart(3, released), "newer")
 	require.NoError(d.t, d.restart(3, current))
@@ -257,7 +257,7 @@ func recoverFull(d *deployment, current string) {
 			return err == nil && view.Leader >= 0
 		}, time.Minute, 200*time.Millisecond)
 	}
-	d.requireOutput("upgrade", "raised the feature level from 2 to 4")
+	d.requireOutput("upgrade", "raised the feature level from 2 to 5")
 	require.NoError(d.t, <-acked)
 	for range 3*fixtureRingBytes/(partitions*large) + 1 { // more than the WALs hold, so uploads must have resumed
 		require.NoError(d.t, round(large))

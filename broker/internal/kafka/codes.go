@@ -44,7 +44,12 @@ const (
 	codeDuplicateSequenceNumber     Code = 46
 	codeInvalidProducerEpoch        Code = 47
 	codeInvalidTxnState             Code = 48
+	codeInvalidProducerIDMapping    Code = 49
+	codeInvalidTransactionTimeout   Code = 50
+	codeConcurrentTransactions      Code = 51
+	codeTxnCoordinatorFenced        Code = 52
 	codeTransactionalIDAuthFailed   Code = 53
+	codeOperationNotAttempted       Code = 55
 	codeKafkaStorageError           Code = 56
 	codeLogDirNotFound              Code = 57
 	codeUnknownProducerID           Code = 59
@@ -64,12 +69,16 @@ const (
 	codeElectionNotNeeded           Code = 84
 	codeNoReassignmentInProgress    Code = 85
 	codeInvalidRecord               Code = 87
+	codeUnstableOffsetCommit        Code = 88
+	codeProducerFenced              Code = 90
 	codeInvalidUpdateVersion        Code = 95
 	codeUnknownTopicID              Code = 100
 	codeBrokerIDNotRegistered       Code = 102
 	codeInconsistentTopicID         Code = 103
+	codeTransactionalIDNotFound     Code = 105
 	codeMismatchedEndpointType      Code = 114
 	codeUnsupportedEndpointType     Code = 115
+	codeTransactionAbortable        Code = 120
 	codeRebootstrapRequired         Code = 129
 	codeControllerIDNotRegistered   Code = 136
 )

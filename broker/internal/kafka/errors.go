@@ -33,6 +33,7 @@ var errorCodes = []struct {
 	{partition.ErrOutOfOrderSequence, codeOutOfOrderSequenceNumber},
 	{partition.ErrProducerEpoch, codeInvalidProducerEpoch},
 	{partition.ErrTransaction, codeInvalidTxnState},
+	{partition.ErrCoordinatorFenced, codeTxnCoordinatorFenced},
 	{partition.ErrFencedLeaderEpoch, codeFencedLeaderEpoch},
 	{partition.ErrUnknownLeaderEpoch, codeUnknownLeaderEpoch},
 	{partition.ErrOffsetOutOfRange, codeOffsetOutOfRange},

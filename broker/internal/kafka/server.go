@@ -11,8 +11,10 @@ import (
 	"github.com/weirmq/weir/broker/internal/coordinator"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/broker/internal/session"
+	"github.com/weirmq/weir/broker/internal/share"
 	"github.com/weirmq/weir/broker/internal/stats"
 	"github.com/weirmq/weir/broker/internal/supervisor"
+	"github.com/weirmq/weir/broker/internal/txncoord"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/wal"
 )
@@ -28,11 +30,13 @@ type Config struct {
 
 // Backend holds the services that handlers call.
 type Backend struct {
-	Member     *session.Member
-	Topics     *replica.Topics
-	Partitions *replica.Partitions
-	Groups     *coordinator.Groups
-	Admin      *admin.Admin
+	Member       *session.Member
+	Topics       *replica.Topics
+	Partitions   *replica.Partitions
+	Groups       *coordinator.Groups
+	Admin        *admin.Admin
+	Transactions *txncoord.Coordinator
+	Shares       *share.Service
 }
 
 // Server accepts Kafka connections and responds to their requests.

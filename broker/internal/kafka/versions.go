@@ -29,7 +29,7 @@ type api struct {
 }
 
 // apis lists every key this broker serves, by key. It is read only.
-var apis = laidOut(byKey(groupAPIs, []api{
+var apis = laidOut(byKey(groupAPIs, producerAPIs, transactionAPIs, shareAPIs, []api{
 	{key: 0, min: 3, max: 13, advertise: 0, begin: beginProduce, finish: finishProduce},
 	{key: 1, min: 4, max: 18, advertise: 4, finish: handleFetch},
 	{key: 2, min: 1, max: 11, advertise: 1, finish: handleListOffsets},
@@ -38,7 +38,6 @@ var apis = laidOut(byKey(groupAPIs, []api{
 	{key: 19, min: 2, max: 7, advertise: 2, finish: handleCreateTopics},
 	{key: 20, min: 1, max: 6, advertise: 1, finish: handleDeleteTopics},
 	{key: 21, min: 0, max: 2, advertise: 0, finish: handleDeleteRecords},
-	{key: 22, min: 0, max: 5, advertise: 0, finish: handleInitProducerID},
 	{key: 23, min: 2, max: 4, advertise: 2, finish: handleOffsetForLeaderEpoch},
 	{key: 32, min: 1, max: 4, advertise: 1, finish: handleDescribeConfigs},
 	{key: 33, min: 0, max: 2, advertise: 0, finish: handleAlterConfigs},

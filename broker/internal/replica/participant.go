@@ -1,0 +1,34 @@
+package replica
+
+import (
+	"github.com/weirmq/weir/broker/partition"
+	"github.com/weirmq/weir/host"
+)
+
+// Participant is a Machine that takes part in transactions: a record partition or a partition of the offsets topic.
+type Participant interface {
+	// WriteMarker ends a transaction. It may block for WAL space, but not past until, and does not wait for durability.
+	// It calls done once, with nil if the marker or its original is durable (rule 29). done may run under the locks of
+	// the WAL and the machine, and must not block. partition.ErrProducerEpoch and partition.ErrCoordinatorFenced are
+	// final; the coordinator retries after any other error.
+	WriteMarker(sc *host.Scope, until host.Time, m partition.Marker, done func(error))
+}
+
+// Enrollment asks whether a partition belongs to a producer's open transaction (KIP-890).
+type Enrollment struct {
+	TransactionalID string
+	ProducerID      int64
+	ProducerEpoch   int16
+	Topic           string
+	Partition       int32
+	// Add enrolls the partition, and begins a transaction if none is open, as transaction version 2 requires.
+	Add bool
+}
+
+// Enroller reaches a producer's transaction coordinator, on this broker or another.
+type Enroller interface {
+	// Enroll returns one error for each enrollment; all of them must be of one producer. A nil error means that the
+	// coordinator has durably recorded the partition in the open transaction, whose marker will have that ordinal.
+	// A participant must not open the transaction if it has applied a marker of that ordinal or a higher one.
+	Enroll(sc *host.Scope, until host.Time, list []Enrollment) (ordinal int64, errs []error)
+}
