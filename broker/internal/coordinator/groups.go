@@ -74,6 +74,15 @@ func groupIndex(id string, partitions int) int {
 	return int(crc32.Checksum([]byte(id), crc32.MakeTable(crc32.Castagnoli)) % uint32(partitions))
 }
 
+// PartitionOf returns the partition of OffsetsTopic that holds a group. The topic need not exist yet.
+func (gs *Groups) PartitionOf(id string) int32 {
+	partitions := OffsetsPartitions
+	if t := gs.topics.ByName(OffsetsTopic); t != nil {
+		partitions = len(t.Partitions)
+	}
+	return int32(groupIndex(id, partitions))
+}
+
 // coordinatorOf returns the part that coordinates a group on this broker.
 func (gs *Groups) coordinatorOf(id string) (*groupPart, error) {
 	t := gs.topics.ByName(OffsetsTopic)
