@@ -148,6 +148,8 @@ func (s *State) dispatchStorage(cmd *metadatapb.Command) *metadatapb.Result {
 		return s.setPins(b.SetPins)
 	case *metadatapb.Command_CompactStreams:
 		return s.compactStreams(b.CompactStreams, cmd.GetWallMs())
+	case *metadatapb.Command_AlterEntities:
+		return s.entities.alter(b.AlterEntities)
 	}
 	return invalid("unknown command type")
 }

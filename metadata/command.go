@@ -95,6 +95,8 @@ func newCommand(body any) *metadatapb.Command {
 		return &metadatapb.Command{Body: &metadatapb.Command_SetPins{SetPins: b}}
 	case *metadatapb.CompactStreams:
 		return &metadatapb.Command{Body: &metadatapb.Command_CompactStreams{CompactStreams: b}}
+	case *metadatapb.AlterEntities:
+		return &metadatapb.Command{Body: &metadatapb.Command_AlterEntities{AlterEntities: b}}
 	}
 	panic(fmt.Sprintf("metadata: %T is no command", body))
 }

@@ -51,7 +51,7 @@ func (s *State) export() *metadatapb.Snapshot {
 		}
 		p.Streams = append(p.Streams, st)
 	}
-	p.NodeIds = s.exportNodeIDs()
+	p.NodeIds, p.Entities = s.exportNodeIDs(), s.entities.export()
 	return p
 }
 

@@ -34,6 +34,8 @@ func levelOf(cmd *metadatapb.Command) Level {
 	case *metadatapb.Command_AssignNodeId, *metadatapb.Command_ReleaseNodeId, *metadatapb.Command_SetPins,
 		*metadatapb.Command_CompactStreams:
 		return LevelElastic
+	case *metadatapb.Command_AlterEntities:
+		return LevelTransactions
 	case *metadatapb.Command_BeginMove:
 		if b.BeginMove.GetOrigin() != metadatapb.MoveOrigin_MOVE_ORIGIN_NONE {
 			return LevelElastic

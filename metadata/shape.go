@@ -84,7 +84,7 @@ func (s *State) reachOf(cmd *metadatapb.Command) reach {
 		*metadatapb.Command_Deregister, *metadatapb.Command_BeginMove, *metadatapb.Command_ForgetWal,
 		*metadatapb.Command_ReplaceObjects, *metadatapb.Command_MeasureObjects, *metadatapb.Command_RecordBackup,
 		*metadatapb.Command_AssignNodeId, *metadatapb.Command_ReleaseNodeId, *metadatapb.Command_SetPins,
-		*metadatapb.Command_CompactStreams:
+		*metadatapb.Command_CompactStreams, *metadatapb.Command_AlterEntities:
 		return reach{}
 	case *metadatapb.Command_CommitObject:
 		return reach{streams: s.holed(b.CommitObject)}

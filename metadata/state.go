@@ -43,6 +43,8 @@ type State struct {
 	pins    map[uint64]int32         // by stream, the broker that an operator chose
 	nodeIDs map[int32]NodeAssignment // a released id has a zero nonce
 
+	entities Entities
+
 	shape    uint64        // index of the last command that may have changed the shape; see Shape
 	reshaped uint64        // … up to which nobody knows of which topics; it counts as all
 	changes  []shapeChange // by index: what changed after that

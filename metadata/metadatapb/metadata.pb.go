@@ -25,6 +25,52 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+type EntityKind int32
+
+const (
+	EntityKind_ENTITY_KIND_NONE  EntityKind = 0
+	EntityKind_ENTITY_KIND_GROUP EntityKind = 1 // named by the group id
+)
+
+// Enum value maps for EntityKind.
+var (
+	EntityKind_name = map[int32]string{
+		0: "ENTITY_KIND_NONE",
+		1: "ENTITY_KIND_GROUP",
+	}
+	EntityKind_value = map[string]int32{
+		"ENTITY_KIND_NONE":  0,
+		"ENTITY_KIND_GROUP": 1,
+	}
+)
+
+func (x EntityKind) Enum() *EntityKind {
+	p := new(EntityKind)
+	*p = x
+	return p
+}
+
+func (x EntityKind) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (EntityKind) Descriptor() protoreflect.EnumDescriptor {
+	return file_metadata_proto_enumTypes[0].Descriptor()
+}
+
+func (EntityKind) Type() protoreflect.EnumType {
+	return &file_metadata_proto_enumTypes[0]
+}
+
+func (x EntityKind) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use EntityKind.Descriptor instead.
+func (EntityKind) EnumDescriptor() ([]byte, []int) {
+	return file_metadata_proto_rawDescGZIP(), []int{0}
+}
+
 // MoveOrigin says how a move treats the partition's pin.
 type MoveOrigin int32
 
@@ -59,11 +105,11 @@ func (x MoveOrigin) String() string {
 }
 
 func (MoveOrigin) Descriptor() protoreflect.EnumDescriptor {
-	return file_metadata_proto_enumTypes[0].Descriptor()
+	return file_metadata_proto_enumTypes[1].Descriptor()
 }
 
 func (MoveOrigin) Type() protoreflect.EnumType {
-	return &file_metadata_proto_enumTypes[0]
+	return &file_metadata_proto_enumTypes[1]
 }
 
 func (x MoveOrigin) Number() protoreflect.EnumNumber {
@@ -72,7 +118,7 @@ func (x MoveOrigin) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use MoveOrigin.Descriptor instead.
 func (MoveOrigin) EnumDescriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{0}
+	return file_metadata_proto_rawDescGZIP(), []int{1}
 }
 
 type ReplaceKind int32
@@ -111,11 +157,11 @@ func (x ReplaceKind) String() string {
 }
 
 func (ReplaceKind) Descriptor() protoreflect.EnumDescriptor {
-	return file_metadata_proto_enumTypes[1].Descriptor()
+	return file_metadata_proto_enumTypes[2].Descriptor()
 }
 
 func (ReplaceKind) Type() protoreflect.EnumType {
-	return &file_metadata_proto_enumTypes[1]
+	return &file_metadata_proto_enumTypes[2]
 }
 
 func (x ReplaceKind) Number() protoreflect.EnumNumber {
@@ -124,7 +170,7 @@ func (x ReplaceKind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ReplaceKind.Descriptor instead.
 func (ReplaceKind) EnumDescriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{1}
+	return file_metadata_proto_rawDescGZIP(), []int{2}
 }
 
 type Refusal int32
@@ -168,10 +214,10 @@ const (
 	Refusal_REFUSAL_MOVING          Refusal = 35 // a move of the partition has begun, to another broker
 	Refusal_REFUSAL_NOT_OWNED       Refusal = 36 // nobody owns the open range: it waits for its recovery
 	Refusal_REFUSAL_NOT_DRAINING    Refusal = 37 // Deregister of a broker that was not told to drain
-	Refusal_REFUSAL_FULL            Refusal = 38 // said by who leads, before anything is proposed: no room for more metadata
+	Refusal_REFUSAL_FULL            Refusal = 38 // no room for more metadata, or for more entities of a kind
 	Refusal_REFUSAL_LEVEL           Refusal = 39 // the command needs a higher feature level
 	Refusal_REFUSAL_STALE_INPUT     Refusal = 40 // an input of ReplaceObjects is no longer a live root
-	Refusal_REFUSAL_CONFIG_VERSION  Refusal = 41 // the topic's settings changed after the proposer read them
+	Refusal_REFUSAL_CONFIG_VERSION  Refusal = 41 // the settings changed after the proposer read them
 	Refusal_REFUSAL_PINNED          Refusal = 42 // an operator pinned the partition to another broker
 )
 
@@ -280,11 +326,11 @@ func (x Refusal) String() string {
 }
 
 func (Refusal) Descriptor() protoreflect.EnumDescriptor {
-	return file_metadata_proto_enumTypes[2].Descriptor()
+	return file_metadata_proto_enumTypes[3].Descriptor()
 }
 
 func (Refusal) Type() protoreflect.EnumType {
-	return &file_metadata_proto_enumTypes[2]
+	return &file_metadata_proto_enumTypes[3]
 }
 
 func (x Refusal) Number() protoreflect.EnumNumber {
@@ -293,7 +339,7 @@ func (x Refusal) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Refusal.Descriptor instead.
 func (Refusal) EnumDescriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{2}
+	return file_metadata_proto_rawDescGZIP(), []int{3}
 }
 
 type Verdict int32
@@ -335,11 +381,11 @@ func (x Verdict) String() string {
 }
 
 func (Verdict) Descriptor() protoreflect.EnumDescriptor {
-	return file_metadata_proto_enumTypes[3].Descriptor()
+	return file_metadata_proto_enumTypes[4].Descriptor()
 }
 
 func (Verdict) Type() protoreflect.EnumType {
-	return &file_metadata_proto_enumTypes[3]
+	return &file_metadata_proto_enumTypes[4]
 }
 
 func (x Verdict) Number() protoreflect.EnumNumber {
@@ -348,7 +394,7 @@ func (x Verdict) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Verdict.Descriptor instead.
 func (Verdict) EnumDescriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{3}
+	return file_metadata_proto_rawDescGZIP(), []int{4}
 }
 
 // WalKind is what a WAL lies on.
@@ -382,11 +428,11 @@ func (x WalKind) String() string {
 }
 
 func (WalKind) Descriptor() protoreflect.EnumDescriptor {
-	return file_metadata_proto_enumTypes[4].Descriptor()
+	return file_metadata_proto_enumTypes[5].Descriptor()
 }
 
 func (WalKind) Type() protoreflect.EnumType {
-	return &file_metadata_proto_enumTypes[4]
+	return &file_metadata_proto_enumTypes[5]
 }
 
 func (x WalKind) Number() protoreflect.EnumNumber {
@@ -395,7 +441,7 @@ func (x WalKind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use WalKind.Descriptor instead.
 func (WalKind) EnumDescriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{4}
+	return file_metadata_proto_rawDescGZIP(), []int{5}
 }
 
 type WalState int32
@@ -437,11 +483,11 @@ func (x WalState) String() string {
 }
 
 func (WalState) Descriptor() protoreflect.EnumDescriptor {
-	return file_metadata_proto_enumTypes[5].Descriptor()
+	return file_metadata_proto_enumTypes[6].Descriptor()
 }
 
 func (WalState) Type() protoreflect.EnumType {
-	return &file_metadata_proto_enumTypes[5]
+	return &file_metadata_proto_enumTypes[6]
 }
 
 func (x WalState) Number() protoreflect.EnumNumber {
@@ -450,7 +496,7 @@ func (x WalState) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use WalState.Descriptor instead.
 func (WalState) EnumDescriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{5}
+	return file_metadata_proto_rawDescGZIP(), []int{6}
 }
 
 type Command struct {
@@ -499,6 +545,7 @@ type Command struct {
 	//	*Command_ReleaseNodeId
 	//	*Command_SetPins
 	//	*Command_CompactStreams
+	//	*Command_AlterEntities
 	Body          isCommand_Body `protobuf_oneof:"body"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -913,6 +960,15 @@ func (x *Command) GetCompactStreams() *CompactStreams {
 	return nil
 }
 
+func (x *Command) GetAlterEntities() *AlterEntities {
+	if x != nil {
+		if x, ok := x.Body.(*Command_AlterEntities); ok {
+			return x.AlterEntities
+		}
+	}
+	return nil
+}
+
 type isCommand_Body interface {
 	isCommand_Body()
 }
@@ -1076,6 +1132,11 @@ type Command_CompactStreams struct {
 	CompactStreams *CompactStreams `protobuf:"bytes,57,opt,name=compact_streams,json=compactStreams,proto3,oneof"`
 }
 
+type Command_AlterEntities struct {
+	// From here on format 5.
+	AlterEntities *AlterEntities `protobuf:"bytes,58,opt,name=alter_entities,json=alterEntities,proto3,oneof"`
+}
+
 func (*Command_InitCluster) isCommand_Body() {}
 
 func (*Command_Register) isCommand_Body() {}
@@ -1153,6 +1214,8 @@ func (*Command_ReleaseNodeId) isCommand_Body() {}
 func (*Command_SetPins) isCommand_Body() {}
 
 func (*Command_CompactStreams) isCommand_Body() {}
+
+func (*Command_AlterEntities) isCommand_Body() {}
 
 type ObjectID struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2732,6 +2795,127 @@ func (x *Config) GetValue() string {
 	return ""
 }
 
+// AlterEntities replaces the settings of several entities, all or none.
+type AlterEntities struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Version       uint64                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`  // of the entity table, when the proposer read it
+	Entities      []*Entity              `protobuf:"bytes,2,rep,name=entities,proto3" json:"entities,omitempty"` // one without settings is removed
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AlterEntities) Reset() {
+	*x = AlterEntities{}
+	mi := &file_metadata_proto_msgTypes[23]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AlterEntities) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AlterEntities) ProtoMessage() {}
+
+func (x *AlterEntities) ProtoReflect() protoreflect.Message {
+	mi := &file_metadata_proto_msgTypes[23]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AlterEntities.ProtoReflect.Descriptor instead.
+func (*AlterEntities) Descriptor() ([]byte, []int) {
+	return file_metadata_proto_rawDescGZIP(), []int{23}
+}
+
+func (x *AlterEntities) GetVersion() uint64 {
+	if x != nil {
+		return x.Version
+	}
+	return 0
+}
+
+func (x *AlterEntities) GetEntities() []*Entity {
+	if x != nil {
+		return x.Entities
+	}
+	return nil
+}
+
+type Entity struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Kind          EntityKind             `protobuf:"varint,1,opt,name=kind,proto3,enum=weir.metadata.v1.EntityKind" json:"kind,omitempty"`
+	Name          []byte                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	Configs       []*Config              `protobuf:"bytes,3,rep,name=configs,proto3" json:"configs,omitempty"`
+	Version       uint64                 `protobuf:"varint,4,opt,name=version,proto3" json:"version,omitempty"` // in a snapshot: the table version that last changed it
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Entity) Reset() {
+	*x = Entity{}
+	mi := &file_metadata_proto_msgTypes[24]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Entity) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Entity) ProtoMessage() {}
+
+func (x *Entity) ProtoReflect() protoreflect.Message {
+	mi := &file_metadata_proto_msgTypes[24]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Entity.ProtoReflect.Descriptor instead.
+func (*Entity) Descriptor() ([]byte, []int) {
+	return file_metadata_proto_rawDescGZIP(), []int{24}
+}
+
+func (x *Entity) GetKind() EntityKind {
+	if x != nil {
+		return x.Kind
+	}
+	return EntityKind_ENTITY_KIND_NONE
+}
+
+func (x *Entity) GetName() []byte {
+	if x != nil {
+		return x.Name
+	}
+	return nil
+}
+
+func (x *Entity) GetConfigs() []*Config {
+	if x != nil {
+		return x.Configs
+	}
+	return nil
+}
+
+func (x *Entity) GetVersion() uint64 {
+	if x != nil {
+		return x.Version
+	}
+	return 0
+}
+
 type TrimStreams struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Entries       []*TrimEntry           `protobuf:"bytes,1,rep,name=entries,proto3" json:"entries,omitempty"`
@@ -2741,7 +2925,7 @@ type TrimStreams struct {
 
 func (x *TrimStreams) Reset() {
 	*x = TrimStreams{}
-	mi := &file_metadata_proto_msgTypes[23]
+	mi := &file_metadata_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2753,7 +2937,7 @@ func (x *TrimStreams) String() string {
 func (*TrimStreams) ProtoMessage() {}
 
 func (x *TrimStreams) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[23]
+	mi := &file_metadata_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2766,7 +2950,7 @@ func (x *TrimStreams) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrimStreams.ProtoReflect.Descriptor instead.
 func (*TrimStreams) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{23}
+	return file_metadata_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *TrimStreams) GetEntries() []*TrimEntry {
@@ -2788,7 +2972,7 @@ type TrimEntry struct {
 
 func (x *TrimEntry) Reset() {
 	*x = TrimEntry{}
-	mi := &file_metadata_proto_msgTypes[24]
+	mi := &file_metadata_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2800,7 +2984,7 @@ func (x *TrimEntry) String() string {
 func (*TrimEntry) ProtoMessage() {}
 
 func (x *TrimEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[24]
+	mi := &file_metadata_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2813,7 +2997,7 @@ func (x *TrimEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrimEntry.ProtoReflect.Descriptor instead.
 func (*TrimEntry) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{24}
+	return file_metadata_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *TrimEntry) GetStream() uint64 {
@@ -2855,7 +3039,7 @@ type AlterTopicConfig struct {
 
 func (x *AlterTopicConfig) Reset() {
 	*x = AlterTopicConfig{}
-	mi := &file_metadata_proto_msgTypes[25]
+	mi := &file_metadata_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2867,7 +3051,7 @@ func (x *AlterTopicConfig) String() string {
 func (*AlterTopicConfig) ProtoMessage() {}
 
 func (x *AlterTopicConfig) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[25]
+	mi := &file_metadata_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2880,7 +3064,7 @@ func (x *AlterTopicConfig) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterTopicConfig.ProtoReflect.Descriptor instead.
 func (*AlterTopicConfig) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{25}
+	return file_metadata_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *AlterTopicConfig) GetId() []byte {
@@ -2918,7 +3102,7 @@ type CreateTopic struct {
 
 func (x *CreateTopic) Reset() {
 	*x = CreateTopic{}
-	mi := &file_metadata_proto_msgTypes[26]
+	mi := &file_metadata_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2930,7 +3114,7 @@ func (x *CreateTopic) String() string {
 func (*CreateTopic) ProtoMessage() {}
 
 func (x *CreateTopic) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[26]
+	mi := &file_metadata_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2943,7 +3127,7 @@ func (x *CreateTopic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTopic.ProtoReflect.Descriptor instead.
 func (*CreateTopic) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{26}
+	return file_metadata_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *CreateTopic) GetName() string {
@@ -3001,7 +3185,7 @@ type CreatePartitions struct {
 
 func (x *CreatePartitions) Reset() {
 	*x = CreatePartitions{}
-	mi := &file_metadata_proto_msgTypes[27]
+	mi := &file_metadata_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3013,7 +3197,7 @@ func (x *CreatePartitions) String() string {
 func (*CreatePartitions) ProtoMessage() {}
 
 func (x *CreatePartitions) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[27]
+	mi := &file_metadata_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3026,7 +3210,7 @@ func (x *CreatePartitions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreatePartitions.ProtoReflect.Descriptor instead.
 func (*CreatePartitions) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{27}
+	return file_metadata_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *CreatePartitions) GetId() []byte {
@@ -3073,7 +3257,7 @@ type MarkDeleting struct {
 
 func (x *MarkDeleting) Reset() {
 	*x = MarkDeleting{}
-	mi := &file_metadata_proto_msgTypes[28]
+	mi := &file_metadata_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3085,7 +3269,7 @@ func (x *MarkDeleting) String() string {
 func (*MarkDeleting) ProtoMessage() {}
 
 func (x *MarkDeleting) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[28]
+	mi := &file_metadata_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3098,7 +3282,7 @@ func (x *MarkDeleting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MarkDeleting.ProtoReflect.Descriptor instead.
 func (*MarkDeleting) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{28}
+	return file_metadata_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *MarkDeleting) GetId() []byte {
@@ -3118,7 +3302,7 @@ type Confirmation struct {
 
 func (x *Confirmation) Reset() {
 	*x = Confirmation{}
-	mi := &file_metadata_proto_msgTypes[29]
+	mi := &file_metadata_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3130,7 +3314,7 @@ func (x *Confirmation) String() string {
 func (*Confirmation) ProtoMessage() {}
 
 func (x *Confirmation) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[29]
+	mi := &file_metadata_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3143,7 +3327,7 @@ func (x *Confirmation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Confirmation.ProtoReflect.Descriptor instead.
 func (*Confirmation) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{29}
+	return file_metadata_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Confirmation) GetBroker() int32 {
@@ -3170,7 +3354,7 @@ type DeleteTopic struct {
 
 func (x *DeleteTopic) Reset() {
 	*x = DeleteTopic{}
-	mi := &file_metadata_proto_msgTypes[30]
+	mi := &file_metadata_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3182,7 +3366,7 @@ func (x *DeleteTopic) String() string {
 func (*DeleteTopic) ProtoMessage() {}
 
 func (x *DeleteTopic) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[30]
+	mi := &file_metadata_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3195,7 +3379,7 @@ func (x *DeleteTopic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteTopic.ProtoReflect.Descriptor instead.
 func (*DeleteTopic) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{30}
+	return file_metadata_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *DeleteTopic) GetId() []byte {
@@ -3221,7 +3405,7 @@ type Forget struct {
 
 func (x *Forget) Reset() {
 	*x = Forget{}
-	mi := &file_metadata_proto_msgTypes[31]
+	mi := &file_metadata_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3233,7 +3417,7 @@ func (x *Forget) String() string {
 func (*Forget) ProtoMessage() {}
 
 func (x *Forget) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[31]
+	mi := &file_metadata_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3246,7 +3430,7 @@ func (x *Forget) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Forget.ProtoReflect.Descriptor instead.
 func (*Forget) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{31}
+	return file_metadata_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Forget) GetObjects() []*ObjectID {
@@ -3266,7 +3450,7 @@ type ReleaseWal struct {
 
 func (x *ReleaseWal) Reset() {
 	*x = ReleaseWal{}
-	mi := &file_metadata_proto_msgTypes[32]
+	mi := &file_metadata_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3278,7 +3462,7 @@ func (x *ReleaseWal) String() string {
 func (*ReleaseWal) ProtoMessage() {}
 
 func (x *ReleaseWal) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[32]
+	mi := &file_metadata_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3291,7 +3475,7 @@ func (x *ReleaseWal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseWal.ProtoReflect.Descriptor instead.
 func (*ReleaseWal) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{32}
+	return file_metadata_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *ReleaseWal) GetWal() []byte {
@@ -3319,7 +3503,7 @@ type AbandonWal struct {
 
 func (x *AbandonWal) Reset() {
 	*x = AbandonWal{}
-	mi := &file_metadata_proto_msgTypes[33]
+	mi := &file_metadata_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3331,7 +3515,7 @@ func (x *AbandonWal) String() string {
 func (*AbandonWal) ProtoMessage() {}
 
 func (x *AbandonWal) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[33]
+	mi := &file_metadata_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3344,7 +3528,7 @@ func (x *AbandonWal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbandonWal.ProtoReflect.Descriptor instead.
 func (*AbandonWal) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{33}
+	return file_metadata_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *AbandonWal) GetWal() []byte {
@@ -3373,7 +3557,7 @@ type AllocateProducerIds struct {
 
 func (x *AllocateProducerIds) Reset() {
 	*x = AllocateProducerIds{}
-	mi := &file_metadata_proto_msgTypes[34]
+	mi := &file_metadata_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3385,7 +3569,7 @@ func (x *AllocateProducerIds) String() string {
 func (*AllocateProducerIds) ProtoMessage() {}
 
 func (x *AllocateProducerIds) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[34]
+	mi := &file_metadata_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3398,7 +3582,7 @@ func (x *AllocateProducerIds) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AllocateProducerIds.ProtoReflect.Descriptor instead.
 func (*AllocateProducerIds) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{34}
+	return file_metadata_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *AllocateProducerIds) GetBroker() int32 {
@@ -3443,7 +3627,7 @@ type BeginMove struct {
 
 func (x *BeginMove) Reset() {
 	*x = BeginMove{}
-	mi := &file_metadata_proto_msgTypes[35]
+	mi := &file_metadata_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3455,7 +3639,7 @@ func (x *BeginMove) String() string {
 func (*BeginMove) ProtoMessage() {}
 
 func (x *BeginMove) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[35]
+	mi := &file_metadata_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3468,7 +3652,7 @@ func (x *BeginMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginMove.ProtoReflect.Descriptor instead.
 func (*BeginMove) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{35}
+	return file_metadata_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *BeginMove) GetStream() uint64 {
@@ -3511,7 +3695,7 @@ type SetPins struct {
 
 func (x *SetPins) Reset() {
 	*x = SetPins{}
-	mi := &file_metadata_proto_msgTypes[36]
+	mi := &file_metadata_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3523,7 +3707,7 @@ func (x *SetPins) String() string {
 func (*SetPins) ProtoMessage() {}
 
 func (x *SetPins) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[36]
+	mi := &file_metadata_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3536,7 +3720,7 @@ func (x *SetPins) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPins.ProtoReflect.Descriptor instead.
 func (*SetPins) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{36}
+	return file_metadata_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *SetPins) GetTopic() string {
@@ -3571,7 +3755,7 @@ type AssignNodeId struct {
 
 func (x *AssignNodeId) Reset() {
 	*x = AssignNodeId{}
-	mi := &file_metadata_proto_msgTypes[37]
+	mi := &file_metadata_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3583,7 +3767,7 @@ func (x *AssignNodeId) String() string {
 func (*AssignNodeId) ProtoMessage() {}
 
 func (x *AssignNodeId) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[37]
+	mi := &file_metadata_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3596,7 +3780,7 @@ func (x *AssignNodeId) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AssignNodeId.ProtoReflect.Descriptor instead.
 func (*AssignNodeId) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{37}
+	return file_metadata_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *AssignNodeId) GetNonce() []byte {
@@ -3624,7 +3808,7 @@ type ReleaseNodeId struct {
 
 func (x *ReleaseNodeId) Reset() {
 	*x = ReleaseNodeId{}
-	mi := &file_metadata_proto_msgTypes[38]
+	mi := &file_metadata_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3636,7 +3820,7 @@ func (x *ReleaseNodeId) String() string {
 func (*ReleaseNodeId) ProtoMessage() {}
 
 func (x *ReleaseNodeId) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[38]
+	mi := &file_metadata_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3649,7 +3833,7 @@ func (x *ReleaseNodeId) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseNodeId.ProtoReflect.Descriptor instead.
 func (*ReleaseNodeId) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{38}
+	return file_metadata_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *ReleaseNodeId) GetId() int32 {
@@ -3677,7 +3861,7 @@ type Drain struct {
 
 func (x *Drain) Reset() {
 	*x = Drain{}
-	mi := &file_metadata_proto_msgTypes[39]
+	mi := &file_metadata_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3689,7 +3873,7 @@ func (x *Drain) String() string {
 func (*Drain) ProtoMessage() {}
 
 func (x *Drain) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[39]
+	mi := &file_metadata_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3702,7 +3886,7 @@ func (x *Drain) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Drain.ProtoReflect.Descriptor instead.
 func (*Drain) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{39}
+	return file_metadata_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *Drain) GetBroker() int32 {
@@ -3730,7 +3914,7 @@ type Deregister struct {
 
 func (x *Deregister) Reset() {
 	*x = Deregister{}
-	mi := &file_metadata_proto_msgTypes[40]
+	mi := &file_metadata_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3742,7 +3926,7 @@ func (x *Deregister) String() string {
 func (*Deregister) ProtoMessage() {}
 
 func (x *Deregister) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[40]
+	mi := &file_metadata_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3755,7 +3939,7 @@ func (x *Deregister) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Deregister.ProtoReflect.Descriptor instead.
 func (*Deregister) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{40}
+	return file_metadata_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *Deregister) GetBroker() int32 {
@@ -3782,7 +3966,7 @@ type ForgetWal struct {
 
 func (x *ForgetWal) Reset() {
 	*x = ForgetWal{}
-	mi := &file_metadata_proto_msgTypes[41]
+	mi := &file_metadata_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3794,7 +3978,7 @@ func (x *ForgetWal) String() string {
 func (*ForgetWal) ProtoMessage() {}
 
 func (x *ForgetWal) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[41]
+	mi := &file_metadata_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3807,7 +3991,7 @@ func (x *ForgetWal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetWal.ProtoReflect.Descriptor instead.
 func (*ForgetWal) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{41}
+	return file_metadata_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *ForgetWal) GetWal() []byte {
@@ -3827,7 +4011,7 @@ type RaiseLevel struct {
 
 func (x *RaiseLevel) Reset() {
 	*x = RaiseLevel{}
-	mi := &file_metadata_proto_msgTypes[42]
+	mi := &file_metadata_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3839,7 +4023,7 @@ func (x *RaiseLevel) String() string {
 func (*RaiseLevel) ProtoMessage() {}
 
 func (x *RaiseLevel) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[42]
+	mi := &file_metadata_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3852,7 +4036,7 @@ func (x *RaiseLevel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RaiseLevel.ProtoReflect.Descriptor instead.
 func (*RaiseLevel) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{42}
+	return file_metadata_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *RaiseLevel) GetLevel() uint32 {
@@ -3878,7 +4062,7 @@ type MergedObject struct {
 
 func (x *MergedObject) Reset() {
 	*x = MergedObject{}
-	mi := &file_metadata_proto_msgTypes[43]
+	mi := &file_metadata_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3890,7 +4074,7 @@ func (x *MergedObject) String() string {
 func (*MergedObject) ProtoMessage() {}
 
 func (x *MergedObject) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[43]
+	mi := &file_metadata_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3903,7 +4087,7 @@ func (x *MergedObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MergedObject.ProtoReflect.Descriptor instead.
 func (*MergedObject) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{43}
+	return file_metadata_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *MergedObject) GetSeq() uint64 {
@@ -3967,7 +4151,7 @@ type ReleasedObject struct {
 
 func (x *ReleasedObject) Reset() {
 	*x = ReleasedObject{}
-	mi := &file_metadata_proto_msgTypes[44]
+	mi := &file_metadata_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3979,7 +4163,7 @@ func (x *ReleasedObject) String() string {
 func (*ReleasedObject) ProtoMessage() {}
 
 func (x *ReleasedObject) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[44]
+	mi := &file_metadata_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3992,7 +4176,7 @@ func (x *ReleasedObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleasedObject.ProtoReflect.Descriptor instead.
 func (*ReleasedObject) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{44}
+	return file_metadata_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *ReleasedObject) GetId() *ObjectID {
@@ -4034,7 +4218,7 @@ type ReplaceObjects struct {
 
 func (x *ReplaceObjects) Reset() {
 	*x = ReplaceObjects{}
-	mi := &file_metadata_proto_msgTypes[45]
+	mi := &file_metadata_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4046,7 +4230,7 @@ func (x *ReplaceObjects) String() string {
 func (*ReplaceObjects) ProtoMessage() {}
 
 func (x *ReplaceObjects) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[45]
+	mi := &file_metadata_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4059,7 +4243,7 @@ func (x *ReplaceObjects) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceObjects.ProtoReflect.Descriptor instead.
 func (*ReplaceObjects) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{45}
+	return file_metadata_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *ReplaceObjects) GetBroker() int32 {
@@ -4138,7 +4322,7 @@ type CompactStreams struct {
 
 func (x *CompactStreams) Reset() {
 	*x = CompactStreams{}
-	mi := &file_metadata_proto_msgTypes[46]
+	mi := &file_metadata_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4150,7 +4334,7 @@ func (x *CompactStreams) String() string {
 func (*CompactStreams) ProtoMessage() {}
 
 func (x *CompactStreams) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[46]
+	mi := &file_metadata_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4163,7 +4347,7 @@ func (x *CompactStreams) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompactStreams.ProtoReflect.Descriptor instead.
 func (*CompactStreams) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{46}
+	return file_metadata_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *CompactStreams) GetBroker() int32 {
@@ -4211,7 +4395,7 @@ type CompactedStream struct {
 
 func (x *CompactedStream) Reset() {
 	*x = CompactedStream{}
-	mi := &file_metadata_proto_msgTypes[47]
+	mi := &file_metadata_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4223,7 +4407,7 @@ func (x *CompactedStream) String() string {
 func (*CompactedStream) ProtoMessage() {}
 
 func (x *CompactedStream) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[47]
+	mi := &file_metadata_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4236,7 +4420,7 @@ func (x *CompactedStream) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompactedStream.ProtoReflect.Descriptor instead.
 func (*CompactedStream) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{47}
+	return file_metadata_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *CompactedStream) GetStream() uint64 {
@@ -4316,7 +4500,7 @@ type CompactedRun struct {
 
 func (x *CompactedRun) Reset() {
 	*x = CompactedRun{}
-	mi := &file_metadata_proto_msgTypes[48]
+	mi := &file_metadata_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4328,7 +4512,7 @@ func (x *CompactedRun) String() string {
 func (*CompactedRun) ProtoMessage() {}
 
 func (x *CompactedRun) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[48]
+	mi := &file_metadata_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4341,7 +4525,7 @@ func (x *CompactedRun) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompactedRun.ProtoReflect.Descriptor instead.
 func (*CompactedRun) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{48}
+	return file_metadata_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *CompactedRun) GetOutput() uint32 {
@@ -4396,7 +4580,7 @@ type MeasuredObject struct {
 
 func (x *MeasuredObject) Reset() {
 	*x = MeasuredObject{}
-	mi := &file_metadata_proto_msgTypes[49]
+	mi := &file_metadata_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4408,7 +4592,7 @@ func (x *MeasuredObject) String() string {
 func (*MeasuredObject) ProtoMessage() {}
 
 func (x *MeasuredObject) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[49]
+	mi := &file_metadata_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4421,7 +4605,7 @@ func (x *MeasuredObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MeasuredObject.ProtoReflect.Descriptor instead.
 func (*MeasuredObject) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{49}
+	return file_metadata_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *MeasuredObject) GetId() *ObjectID {
@@ -4448,7 +4632,7 @@ type MeasureObjects struct {
 
 func (x *MeasureObjects) Reset() {
 	*x = MeasureObjects{}
-	mi := &file_metadata_proto_msgTypes[50]
+	mi := &file_metadata_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4460,7 +4644,7 @@ func (x *MeasureObjects) String() string {
 func (*MeasureObjects) ProtoMessage() {}
 
 func (x *MeasureObjects) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[50]
+	mi := &file_metadata_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4473,7 +4657,7 @@ func (x *MeasureObjects) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MeasureObjects.ProtoReflect.Descriptor instead.
 func (*MeasureObjects) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{50}
+	return file_metadata_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *MeasureObjects) GetObjects() []*MeasuredObject {
@@ -4494,7 +4678,7 @@ type RecordBackup struct {
 
 func (x *RecordBackup) Reset() {
 	*x = RecordBackup{}
-	mi := &file_metadata_proto_msgTypes[51]
+	mi := &file_metadata_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4506,7 +4690,7 @@ func (x *RecordBackup) String() string {
 func (*RecordBackup) ProtoMessage() {}
 
 func (x *RecordBackup) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[51]
+	mi := &file_metadata_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4519,7 +4703,7 @@ func (x *RecordBackup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordBackup.ProtoReflect.Descriptor instead.
 func (*RecordBackup) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{51}
+	return file_metadata_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *RecordBackup) GetIndex() uint64 {
@@ -4561,7 +4745,7 @@ type Result struct {
 
 func (x *Result) Reset() {
 	*x = Result{}
-	mi := &file_metadata_proto_msgTypes[52]
+	mi := &file_metadata_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4573,7 +4757,7 @@ func (x *Result) String() string {
 func (*Result) ProtoMessage() {}
 
 func (x *Result) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[52]
+	mi := &file_metadata_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4586,7 +4770,7 @@ func (x *Result) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Result.ProtoReflect.Descriptor instead.
 func (*Result) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{52}
+	return file_metadata_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *Result) GetIndex() uint64 {
@@ -4795,7 +4979,7 @@ type NodeIdResult struct {
 
 func (x *NodeIdResult) Reset() {
 	*x = NodeIdResult{}
-	mi := &file_metadata_proto_msgTypes[53]
+	mi := &file_metadata_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4807,7 +4991,7 @@ func (x *NodeIdResult) String() string {
 func (*NodeIdResult) ProtoMessage() {}
 
 func (x *NodeIdResult) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[53]
+	mi := &file_metadata_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4820,7 +5004,7 @@ func (x *NodeIdResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeIdResult.ProtoReflect.Descriptor instead.
 func (*NodeIdResult) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{53}
+	return file_metadata_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *NodeIdResult) GetId() int32 {
@@ -4839,7 +5023,7 @@ type PinsResult struct {
 
 func (x *PinsResult) Reset() {
 	*x = PinsResult{}
-	mi := &file_metadata_proto_msgTypes[54]
+	mi := &file_metadata_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4851,7 +5035,7 @@ func (x *PinsResult) String() string {
 func (*PinsResult) ProtoMessage() {}
 
 func (x *PinsResult) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[54]
+	mi := &file_metadata_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4864,7 +5048,7 @@ func (x *PinsResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PinsResult.ProtoReflect.Descriptor instead.
 func (*PinsResult) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{54}
+	return file_metadata_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *PinsResult) GetChanged() int32 {
@@ -4885,7 +5069,7 @@ type WalResult struct {
 
 func (x *WalResult) Reset() {
 	*x = WalResult{}
-	mi := &file_metadata_proto_msgTypes[55]
+	mi := &file_metadata_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4897,7 +5081,7 @@ func (x *WalResult) String() string {
 func (*WalResult) ProtoMessage() {}
 
 func (x *WalResult) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[55]
+	mi := &file_metadata_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4910,7 +5094,7 @@ func (x *WalResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WalResult.ProtoReflect.Descriptor instead.
 func (*WalResult) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{55}
+	return file_metadata_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *WalResult) GetWal() []byte {
@@ -4944,7 +5128,7 @@ type RegisterResult struct {
 
 func (x *RegisterResult) Reset() {
 	*x = RegisterResult{}
-	mi := &file_metadata_proto_msgTypes[56]
+	mi := &file_metadata_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4956,7 +5140,7 @@ func (x *RegisterResult) String() string {
 func (*RegisterResult) ProtoMessage() {}
 
 func (x *RegisterResult) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[56]
+	mi := &file_metadata_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4969,7 +5153,7 @@ func (x *RegisterResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterResult.ProtoReflect.Descriptor instead.
 func (*RegisterResult) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{56}
+	return file_metadata_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *RegisterResult) GetEpoch() int64 {
@@ -4999,7 +5183,7 @@ type RangeResult struct {
 
 func (x *RangeResult) Reset() {
 	*x = RangeResult{}
-	mi := &file_metadata_proto_msgTypes[57]
+	mi := &file_metadata_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5011,7 +5195,7 @@ func (x *RangeResult) String() string {
 func (*RangeResult) ProtoMessage() {}
 
 func (x *RangeResult) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[57]
+	mi := &file_metadata_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5024,7 +5208,7 @@ func (x *RangeResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RangeResult.ProtoReflect.Descriptor instead.
 func (*RangeResult) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{57}
+	return file_metadata_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *RangeResult) GetStream() uint64 {
@@ -5076,7 +5260,7 @@ type SealedEntry struct {
 
 func (x *SealedEntry) Reset() {
 	*x = SealedEntry{}
-	mi := &file_metadata_proto_msgTypes[58]
+	mi := &file_metadata_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5088,7 +5272,7 @@ func (x *SealedEntry) String() string {
 func (*SealedEntry) ProtoMessage() {}
 
 func (x *SealedEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[58]
+	mi := &file_metadata_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5101,7 +5285,7 @@ func (x *SealedEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SealedEntry.ProtoReflect.Descriptor instead.
 func (*SealedEntry) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{58}
+	return file_metadata_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *SealedEntry) GetStream() uint64 {
@@ -5156,7 +5340,7 @@ type SealRecoveredResult struct {
 
 func (x *SealRecoveredResult) Reset() {
 	*x = SealRecoveredResult{}
-	mi := &file_metadata_proto_msgTypes[59]
+	mi := &file_metadata_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5168,7 +5352,7 @@ func (x *SealRecoveredResult) String() string {
 func (*SealRecoveredResult) ProtoMessage() {}
 
 func (x *SealRecoveredResult) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[59]
+	mi := &file_metadata_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5181,7 +5365,7 @@ func (x *SealRecoveredResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SealRecoveredResult.ProtoReflect.Descriptor instead.
 func (*SealRecoveredResult) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{59}
+	return file_metadata_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *SealRecoveredResult) GetEntries() []*SealedEntry {
@@ -5207,7 +5391,7 @@ type CommitResult struct {
 
 func (x *CommitResult) Reset() {
 	*x = CommitResult{}
-	mi := &file_metadata_proto_msgTypes[60]
+	mi := &file_metadata_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5219,7 +5403,7 @@ func (x *CommitResult) String() string {
 func (*CommitResult) ProtoMessage() {}
 
 func (x *CommitResult) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[60]
+	mi := &file_metadata_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5232,7 +5416,7 @@ func (x *CommitResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitResult.ProtoReflect.Descriptor instead.
 func (*CommitResult) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{60}
+	return file_metadata_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *CommitResult) GetVerdicts() []Verdict {
@@ -5251,7 +5435,7 @@ type TrimResult struct {
 
 func (x *TrimResult) Reset() {
 	*x = TrimResult{}
-	mi := &file_metadata_proto_msgTypes[61]
+	mi := &file_metadata_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5263,7 +5447,7 @@ func (x *TrimResult) String() string {
 func (*TrimResult) ProtoMessage() {}
 
 func (x *TrimResult) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[61]
+	mi := &file_metadata_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5276,7 +5460,7 @@ func (x *TrimResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrimResult.ProtoReflect.Descriptor instead.
 func (*TrimResult) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{61}
+	return file_metadata_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *TrimResult) GetLogStart() int64 {
@@ -5296,7 +5480,7 @@ type TopicResult struct {
 
 func (x *TopicResult) Reset() {
 	*x = TopicResult{}
-	mi := &file_metadata_proto_msgTypes[62]
+	mi := &file_metadata_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5308,7 +5492,7 @@ func (x *TopicResult) String() string {
 func (*TopicResult) ProtoMessage() {}
 
 func (x *TopicResult) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[62]
+	mi := &file_metadata_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5321,7 +5505,7 @@ func (x *TopicResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopicResult.ProtoReflect.Descriptor instead.
 func (*TopicResult) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{62}
+	return file_metadata_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *TopicResult) GetId() []byte {
@@ -5350,7 +5534,7 @@ type MoveResult struct {
 
 func (x *MoveResult) Reset() {
 	*x = MoveResult{}
-	mi := &file_metadata_proto_msgTypes[63]
+	mi := &file_metadata_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5362,7 +5546,7 @@ func (x *MoveResult) String() string {
 func (*MoveResult) ProtoMessage() {}
 
 func (x *MoveResult) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[63]
+	mi := &file_metadata_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5375,7 +5559,7 @@ func (x *MoveResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveResult.ProtoReflect.Descriptor instead.
 func (*MoveResult) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{63}
+	return file_metadata_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *MoveResult) GetStream() uint64 {
@@ -5416,7 +5600,7 @@ type ProducerIdsResult struct {
 
 func (x *ProducerIdsResult) Reset() {
 	*x = ProducerIdsResult{}
-	mi := &file_metadata_proto_msgTypes[64]
+	mi := &file_metadata_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5428,7 +5612,7 @@ func (x *ProducerIdsResult) String() string {
 func (*ProducerIdsResult) ProtoMessage() {}
 
 func (x *ProducerIdsResult) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[64]
+	mi := &file_metadata_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5441,7 +5625,7 @@ func (x *ProducerIdsResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProducerIdsResult.ProtoReflect.Descriptor instead.
 func (*ProducerIdsResult) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{64}
+	return file_metadata_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *ProducerIdsResult) GetFirst() int64 {
@@ -5476,13 +5660,14 @@ type Snapshot struct {
 	BackupIndex     uint64                 `protobuf:"varint,19,opt,name=backup_index,json=backupIndex,proto3" json:"backup_index,omitempty"`    // format 3: the highest of RecordBackup
 	BackupFailed    uint64                 `protobuf:"varint,20,opt,name=backup_failed,json=backupFailed,proto3" json:"backup_failed,omitempty"` // format 3: the highest of RecordBackup with failed
 	NodeIds         []*NodeIdState         `protobuf:"bytes,21,rep,name=node_ids,json=nodeIds,proto3" json:"node_ids,omitempty"`                 // format 4
+	Entities        *EntityTable           `protobuf:"bytes,22,opt,name=entities,proto3" json:"entities,omitempty"`                              // format 5
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Snapshot) Reset() {
 	*x = Snapshot{}
-	mi := &file_metadata_proto_msgTypes[65]
+	mi := &file_metadata_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5494,7 +5679,7 @@ func (x *Snapshot) String() string {
 func (*Snapshot) ProtoMessage() {}
 
 func (x *Snapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[65]
+	mi := &file_metadata_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5507,7 +5692,7 @@ func (x *Snapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Snapshot.ProtoReflect.Descriptor instead.
 func (*Snapshot) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{65}
+	return file_metadata_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *Snapshot) GetIndex() uint64 {
@@ -5622,6 +5807,73 @@ func (x *Snapshot) GetNodeIds() []*NodeIdState {
 	return nil
 }
 
+func (x *Snapshot) GetEntities() *EntityTable {
+	if x != nil {
+		return x.Entities
+	}
+	return nil
+}
+
+type EntityTable struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Version       uint64                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
+	LastRemoval   uint64                 `protobuf:"varint,2,opt,name=last_removal,json=lastRemoval,proto3" json:"last_removal,omitempty"` // the version that last removed an entity
+	Entities      []*Entity              `protobuf:"bytes,3,rep,name=entities,proto3" json:"entities,omitempty"`                           // by kind and name
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *EntityTable) Reset() {
+	*x = EntityTable{}
+	mi := &file_metadata_proto_msgTypes[68]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EntityTable) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EntityTable) ProtoMessage() {}
+
+func (x *EntityTable) ProtoReflect() protoreflect.Message {
+	mi := &file_metadata_proto_msgTypes[68]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EntityTable.ProtoReflect.Descriptor instead.
+func (*EntityTable) Descriptor() ([]byte, []int) {
+	return file_metadata_proto_rawDescGZIP(), []int{68}
+}
+
+func (x *EntityTable) GetVersion() uint64 {
+	if x != nil {
+		return x.Version
+	}
+	return 0
+}
+
+func (x *EntityTable) GetLastRemoval() uint64 {
+	if x != nil {
+		return x.LastRemoval
+	}
+	return 0
+}
+
+func (x *EntityTable) GetEntities() []*Entity {
+	if x != nil {
+		return x.Entities
+	}
+	return nil
+}
+
 type NodeIdState struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            int32                  `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
@@ -5633,7 +5885,7 @@ type NodeIdState struct {
 
 func (x *NodeIdState) Reset() {
 	*x = NodeIdState{}
-	mi := &file_metadata_proto_msgTypes[66]
+	mi := &file_metadata_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5645,7 +5897,7 @@ func (x *NodeIdState) String() string {
 func (*NodeIdState) ProtoMessage() {}
 
 func (x *NodeIdState) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[66]
+	mi := &file_metadata_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5658,7 +5910,7 @@ func (x *NodeIdState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeIdState.ProtoReflect.Descriptor instead.
 func (*NodeIdState) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{66}
+	return file_metadata_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *NodeIdState) GetId() int32 {
@@ -5692,7 +5944,7 @@ type Span struct {
 
 func (x *Span) Reset() {
 	*x = Span{}
-	mi := &file_metadata_proto_msgTypes[67]
+	mi := &file_metadata_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5704,7 +5956,7 @@ func (x *Span) String() string {
 func (*Span) ProtoMessage() {}
 
 func (x *Span) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[67]
+	mi := &file_metadata_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5717,7 +5969,7 @@ func (x *Span) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Span.ProtoReflect.Descriptor instead.
 func (*Span) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{67}
+	return file_metadata_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *Span) GetFrom() uint64 {
@@ -5758,7 +6010,7 @@ type BrokerState struct {
 
 func (x *BrokerState) Reset() {
 	*x = BrokerState{}
-	mi := &file_metadata_proto_msgTypes[68]
+	mi := &file_metadata_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5770,7 +6022,7 @@ func (x *BrokerState) String() string {
 func (*BrokerState) ProtoMessage() {}
 
 func (x *BrokerState) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[68]
+	mi := &file_metadata_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5783,7 +6035,7 @@ func (x *BrokerState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BrokerState.ProtoReflect.Descriptor instead.
 func (*BrokerState) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{68}
+	return file_metadata_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *BrokerState) GetId() int32 {
@@ -5917,7 +6169,7 @@ type WalRecord struct {
 
 func (x *WalRecord) Reset() {
 	*x = WalRecord{}
-	mi := &file_metadata_proto_msgTypes[69]
+	mi := &file_metadata_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5929,7 +6181,7 @@ func (x *WalRecord) String() string {
 func (*WalRecord) ProtoMessage() {}
 
 func (x *WalRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[69]
+	mi := &file_metadata_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5942,7 +6194,7 @@ func (x *WalRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WalRecord.ProtoReflect.Descriptor instead.
 func (*WalRecord) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{69}
+	return file_metadata_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *WalRecord) GetId() []byte {
@@ -6087,7 +6339,7 @@ type TopicState struct {
 
 func (x *TopicState) Reset() {
 	*x = TopicState{}
-	mi := &file_metadata_proto_msgTypes[70]
+	mi := &file_metadata_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6099,7 +6351,7 @@ func (x *TopicState) String() string {
 func (*TopicState) ProtoMessage() {}
 
 func (x *TopicState) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[70]
+	mi := &file_metadata_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6112,7 +6364,7 @@ func (x *TopicState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopicState.ProtoReflect.Descriptor instead.
 func (*TopicState) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{70}
+	return file_metadata_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *TopicState) GetId() []byte {
@@ -6183,7 +6435,7 @@ type ObjectRef struct {
 
 func (x *ObjectRef) Reset() {
 	*x = ObjectRef{}
-	mi := &file_metadata_proto_msgTypes[71]
+	mi := &file_metadata_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6195,7 +6447,7 @@ func (x *ObjectRef) String() string {
 func (*ObjectRef) ProtoMessage() {}
 
 func (x *ObjectRef) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[71]
+	mi := &file_metadata_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6208,7 +6460,7 @@ func (x *ObjectRef) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ObjectRef.ProtoReflect.Descriptor instead.
 func (*ObjectRef) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{71}
+	return file_metadata_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *ObjectRef) GetStart() int64 {
@@ -6260,7 +6512,7 @@ type RangeState struct {
 
 func (x *RangeState) Reset() {
 	*x = RangeState{}
-	mi := &file_metadata_proto_msgTypes[72]
+	mi := &file_metadata_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6272,7 +6524,7 @@ func (x *RangeState) String() string {
 func (*RangeState) ProtoMessage() {}
 
 func (x *RangeState) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[72]
+	mi := &file_metadata_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6285,7 +6537,7 @@ func (x *RangeState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RangeState.ProtoReflect.Descriptor instead.
 func (*RangeState) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{72}
+	return file_metadata_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *RangeState) GetLeaderEpoch() int32 {
@@ -6388,7 +6640,7 @@ type HoleState struct {
 
 func (x *HoleState) Reset() {
 	*x = HoleState{}
-	mi := &file_metadata_proto_msgTypes[73]
+	mi := &file_metadata_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6400,7 +6652,7 @@ func (x *HoleState) String() string {
 func (*HoleState) ProtoMessage() {}
 
 func (x *HoleState) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[73]
+	mi := &file_metadata_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6413,7 +6665,7 @@ func (x *HoleState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoleState.ProtoReflect.Descriptor instead.
 func (*HoleState) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{73}
+	return file_metadata_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *HoleState) GetLeaderEpoch() int32 {
@@ -6490,7 +6742,7 @@ type StreamState struct {
 
 func (x *StreamState) Reset() {
 	*x = StreamState{}
-	mi := &file_metadata_proto_msgTypes[74]
+	mi := &file_metadata_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6502,7 +6754,7 @@ func (x *StreamState) String() string {
 func (*StreamState) ProtoMessage() {}
 
 func (x *StreamState) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[74]
+	mi := &file_metadata_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6515,7 +6767,7 @@ func (x *StreamState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StreamState.ProtoReflect.Descriptor instead.
 func (*StreamState) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{74}
+	return file_metadata_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *StreamState) GetId() uint64 {
@@ -6600,7 +6852,7 @@ type CompactionState struct {
 
 func (x *CompactionState) Reset() {
 	*x = CompactionState{}
-	mi := &file_metadata_proto_msgTypes[75]
+	mi := &file_metadata_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6612,7 +6864,7 @@ func (x *CompactionState) String() string {
 func (*CompactionState) ProtoMessage() {}
 
 func (x *CompactionState) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[75]
+	mi := &file_metadata_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6625,7 +6877,7 @@ func (x *CompactionState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompactionState.ProtoReflect.Descriptor instead.
 func (*CompactionState) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{75}
+	return file_metadata_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *CompactionState) GetVersion() uint64 {
@@ -6667,7 +6919,7 @@ type TombstoneMark struct {
 
 func (x *TombstoneMark) Reset() {
 	*x = TombstoneMark{}
-	mi := &file_metadata_proto_msgTypes[76]
+	mi := &file_metadata_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6679,7 +6931,7 @@ func (x *TombstoneMark) String() string {
 func (*TombstoneMark) ProtoMessage() {}
 
 func (x *TombstoneMark) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[76]
+	mi := &file_metadata_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6692,7 +6944,7 @@ func (x *TombstoneMark) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TombstoneMark.ProtoReflect.Descriptor instead.
 func (*TombstoneMark) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{76}
+	return file_metadata_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *TombstoneMark) GetEnd() int64 {
@@ -6723,7 +6975,7 @@ type MoveState struct {
 
 func (x *MoveState) Reset() {
 	*x = MoveState{}
-	mi := &file_metadata_proto_msgTypes[77]
+	mi := &file_metadata_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6735,7 +6987,7 @@ func (x *MoveState) String() string {
 func (*MoveState) ProtoMessage() {}
 
 func (x *MoveState) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[77]
+	mi := &file_metadata_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6748,7 +7000,7 @@ func (x *MoveState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveState.ProtoReflect.Descriptor instead.
 func (*MoveState) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{77}
+	return file_metadata_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *MoveState) GetFrom() int32 {
@@ -6796,7 +7048,7 @@ type StreamCount struct {
 
 func (x *StreamCount) Reset() {
 	*x = StreamCount{}
-	mi := &file_metadata_proto_msgTypes[78]
+	mi := &file_metadata_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6808,7 +7060,7 @@ func (x *StreamCount) String() string {
 func (*StreamCount) ProtoMessage() {}
 
 func (x *StreamCount) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[78]
+	mi := &file_metadata_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6821,7 +7073,7 @@ func (x *StreamCount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StreamCount.ProtoReflect.Descriptor instead.
 func (*StreamCount) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{78}
+	return file_metadata_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *StreamCount) GetStream() uint64 {
@@ -6861,7 +7113,7 @@ type ObjectState struct {
 
 func (x *ObjectState) Reset() {
 	*x = ObjectState{}
-	mi := &file_metadata_proto_msgTypes[79]
+	mi := &file_metadata_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6873,7 +7125,7 @@ func (x *ObjectState) String() string {
 func (*ObjectState) ProtoMessage() {}
 
 func (x *ObjectState) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[79]
+	mi := &file_metadata_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6886,7 +7138,7 @@ func (x *ObjectState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ObjectState.ProtoReflect.Descriptor instead.
 func (*ObjectState) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{79}
+	return file_metadata_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *ObjectState) GetId() *ObjectID {
@@ -6991,7 +7243,7 @@ var File_metadata_proto protoreflect.FileDescriptor
 
 const file_metadata_proto_rawDesc = "" +
 	"\n" +
-	"\x0emetadata.proto\x12\x10weir.metadata.v1\"\x8d\x15\n" +
+	"\x0emetadata.proto\x12\x10weir.metadata.v1\"\xd7\x15\n" +
 	"\aCommand\x12\x16\n" +
 	"\x06format\x18\x01 \x01(\rR\x06format\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x17\n" +
@@ -7049,7 +7301,8 @@ const file_metadata_proto_rawDesc = "" +
 	"\x0eassign_node_id\x186 \x01(\v2\x1e.weir.metadata.v1.AssignNodeIdH\x00R\fassignNodeId\x12I\n" +
 	"\x0frelease_node_id\x187 \x01(\v2\x1f.weir.metadata.v1.ReleaseNodeIdH\x00R\rreleaseNodeId\x126\n" +
 	"\bset_pins\x188 \x01(\v2\x19.weir.metadata.v1.SetPinsH\x00R\asetPins\x12K\n" +
-	"\x0fcompact_streams\x189 \x01(\v2 .weir.metadata.v1.CompactStreamsH\x00R\x0ecompactStreamsB\x06\n" +
+	"\x0fcompact_streams\x189 \x01(\v2 .weir.metadata.v1.CompactStreamsH\x00R\x0ecompactStreams\x12H\n" +
+	"\x0ealter_entities\x18: \x01(\v2\x1f.weir.metadata.v1.AlterEntitiesH\x00R\ralterEntitiesB\x06\n" +
 	"\x04body\"J\n" +
 	"\bObjectID\x12\x16\n" +
 	"\x06broker\x18\x01 \x01(\x05R\x06broker\x12\x14\n" +
@@ -7193,7 +7446,15 @@ const file_metadata_proto_rawDesc = "" +
 	"\r_leader_epoch\"0\n" +
 	"\x06Config\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value\"D\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value\"_\n" +
+	"\rAlterEntities\x12\x18\n" +
+	"\aversion\x18\x01 \x01(\x04R\aversion\x124\n" +
+	"\bentities\x18\x02 \x03(\v2\x18.weir.metadata.v1.EntityR\bentities\"\x9c\x01\n" +
+	"\x06Entity\x120\n" +
+	"\x04kind\x18\x01 \x01(\x0e2\x1c.weir.metadata.v1.EntityKindR\x04kind\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\fR\x04name\x122\n" +
+	"\aconfigs\x18\x03 \x03(\v2\x18.weir.metadata.v1.ConfigR\aconfigs\x12\x18\n" +
+	"\aversion\x18\x04 \x01(\x04R\aversion\"D\n" +
 	"\vTrimStreams\x125\n" +
 	"\aentries\x18\x01 \x03(\v2\x1b.weir.metadata.v1.TrimEntryR\aentries\"\x85\x01\n" +
 	"\tTrimEntry\x12\x16\n" +
@@ -7396,7 +7657,7 @@ const file_metadata_proto_rawDesc = "" +
 	"\x03_to\"?\n" +
 	"\x11ProducerIdsResult\x12\x14\n" +
 	"\x05first\x18\x01 \x01(\x03R\x05first\x12\x14\n" +
-	"\x05count\x18\x02 \x01(\x05R\x05count\"\x8c\x05\n" +
+	"\x05count\x18\x02 \x01(\x05R\x05count\"\xc7\x05\n" +
 	"\bSnapshot\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x1d\n" +
@@ -7416,7 +7677,12 @@ const file_metadata_proto_rawDesc = "" +
 	"\x05level\x18\r \x01(\rR\x05level\x12!\n" +
 	"\fbackup_index\x18\x13 \x01(\x04R\vbackupIndex\x12#\n" +
 	"\rbackup_failed\x18\x14 \x01(\x04R\fbackupFailed\x128\n" +
-	"\bnode_ids\x18\x15 \x03(\v2\x1d.weir.metadata.v1.NodeIdStateR\anodeIds\"O\n" +
+	"\bnode_ids\x18\x15 \x03(\v2\x1d.weir.metadata.v1.NodeIdStateR\anodeIds\x129\n" +
+	"\bentities\x18\x16 \x01(\v2\x1d.weir.metadata.v1.EntityTableR\bentities\"\x80\x01\n" +
+	"\vEntityTable\x12\x18\n" +
+	"\aversion\x18\x01 \x01(\x04R\aversion\x12!\n" +
+	"\flast_removal\x18\x02 \x01(\x04R\vlastRemoval\x124\n" +
+	"\bentities\x18\x03 \x03(\v2\x18.weir.metadata.v1.EntityR\bentities\"O\n" +
 	"\vNodeIdState\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x05R\x02id\x12\x14\n" +
 	"\x05nonce\x18\x02 \x01(\fR\x05nonce\x12\x1a\n" +
@@ -7560,7 +7826,11 @@ const file_metadata_proto_rawDesc = "" +
 	"\bmanifest\x18\f \x01(\bR\bmanifest\x12\x1a\n" +
 	"\breplaced\x18\r \x01(\bR\breplaced\x12\x1f\n" +
 	"\vpurge_index\x18\x0e \x01(\x04R\n" +
-	"purgeIndex*V\n" +
+	"purgeIndex*9\n" +
+	"\n" +
+	"EntityKind\x12\x14\n" +
+	"\x10ENTITY_KIND_NONE\x10\x00\x12\x15\n" +
+	"\x11ENTITY_KIND_GROUP\x10\x01*V\n" +
 	"\n" +
 	"MoveOrigin\x12\x14\n" +
 	"\x10MOVE_ORIGIN_NONE\x10\x00\x12\x18\n" +
@@ -7644,204 +7914,214 @@ func file_metadata_proto_rawDescGZIP() []byte {
 	return file_metadata_proto_rawDescData
 }
 
-var file_metadata_proto_enumTypes = make([]protoimpl.EnumInfo, 6)
-var file_metadata_proto_msgTypes = make([]protoimpl.MessageInfo, 80)
+var file_metadata_proto_enumTypes = make([]protoimpl.EnumInfo, 7)
+var file_metadata_proto_msgTypes = make([]protoimpl.MessageInfo, 83)
 var file_metadata_proto_goTypes = []any{
-	(MoveOrigin)(0),             // 0: weir.metadata.v1.MoveOrigin
-	(ReplaceKind)(0),            // 1: weir.metadata.v1.ReplaceKind
-	(Refusal)(0),                // 2: weir.metadata.v1.Refusal
-	(Verdict)(0),                // 3: weir.metadata.v1.Verdict
-	(WalKind)(0),                // 4: weir.metadata.v1.WalKind
-	(WalState)(0),               // 5: weir.metadata.v1.WalState
-	(*Command)(nil),             // 6: weir.metadata.v1.Command
-	(*ObjectID)(nil),            // 7: weir.metadata.v1.ObjectID
-	(*InitCluster)(nil),         // 8: weir.metadata.v1.InitCluster
-	(*Register)(nil),            // 9: weir.metadata.v1.Register
-	(*Endpoint)(nil),            // 10: weir.metadata.v1.Endpoint
-	(*SetEndpoint)(nil),         // 11: weir.metadata.v1.SetEndpoint
-	(*CreateWal)(nil),           // 12: weir.metadata.v1.CreateWal
-	(*OpenWal)(nil),             // 13: weir.metadata.v1.OpenWal
-	(*ReportWal)(nil),           // 14: weir.metadata.v1.ReportWal
-	(*Fence)(nil),               // 15: weir.metadata.v1.Fence
-	(*AssignRecoverer)(nil),     // 16: weir.metadata.v1.AssignRecoverer
-	(*SealEntry)(nil),           // 17: weir.metadata.v1.SealEntry
-	(*SealRecovered)(nil),       // 18: weir.metadata.v1.SealRecovered
-	(*MarkHole)(nil),            // 19: weir.metadata.v1.MarkHole
-	(*Quarantine)(nil),          // 20: weir.metadata.v1.Quarantine
-	(*AcceptLoss)(nil),          // 21: weir.metadata.v1.AcceptLoss
-	(*SealAndOpen)(nil),         // 22: weir.metadata.v1.SealAndOpen
-	(*OpenRange)(nil),           // 23: weir.metadata.v1.OpenRange
-	(*CommitEntry)(nil),         // 24: weir.metadata.v1.CommitEntry
-	(*CommitObject)(nil),        // 25: weir.metadata.v1.CommitObject
-	(*RaiseLow)(nil),            // 26: weir.metadata.v1.RaiseLow
-	(*TrimStream)(nil),          // 27: weir.metadata.v1.TrimStream
-	(*Config)(nil),              // 28: weir.metadata.v1.Config
-	(*TrimStreams)(nil),         // 29: weir.metadata.v1.TrimStreams
-	(*TrimEntry)(nil),           // 30: weir.metadata.v1.TrimEntry
-	(*AlterTopicConfig)(nil),    // 31: weir.metadata.v1.AlterTopicConfig
-	(*CreateTopic)(nil),         // 32: weir.metadata.v1.CreateTopic
-	(*CreatePartitions)(nil),    // 33: weir.metadata.v1.CreatePartitions
-	(*MarkDeleting)(nil),        // 34: weir.metadata.v1.MarkDeleting
-	(*Confirmation)(nil),        // 35: weir.metadata.v1.Confirmation
-	(*DeleteTopic)(nil),         // 36: weir.metadata.v1.DeleteTopic
-	(*Forget)(nil),              // 37: weir.metadata.v1.Forget
-	(*ReleaseWal)(nil),          // 38: weir.metadata.v1.ReleaseWal
-	(*AbandonWal)(nil),          // 39: weir.metadata.v1.AbandonWal
-	(*AllocateProducerIds)(nil), // 40: weir.metadata.v1.AllocateProducerIds
-	(*BeginMove)(nil),           // 41: weir.metadata.v1.BeginMove
-	(*SetPins)(nil),             // 42: weir.metadata.v1.SetPins
-	(*AssignNodeId)(nil),        // 43: weir.metadata.v1.AssignNodeId
-	(*ReleaseNodeId)(nil),       // 44: weir.metadata.v1.ReleaseNodeId
-	(*Drain)(nil),               // 45: weir.metadata.v1.Drain
-	(*Deregister)(nil),          // 46: weir.metadata.v1.Deregister
-	(*ForgetWal)(nil),           // 47: weir.metadata.v1.ForgetWal
-	(*RaiseLevel)(nil),          // 48: weir.metadata.v1.RaiseLevel
-	(*MergedObject)(nil),        // 49: weir.metadata.v1.MergedObject
-	(*ReleasedObject)(nil),      // 50: weir.metadata.v1.ReleasedObject
-	(*ReplaceObjects)(nil),      // 51: weir.metadata.v1.ReplaceObjects
-	(*CompactStreams)(nil),      // 52: weir.metadata.v1.CompactStreams
-	(*CompactedStream)(nil),     // 53: weir.metadata.v1.CompactedStream
-	(*CompactedRun)(nil),        // 54: weir.metadata.v1.CompactedRun
-	(*MeasuredObject)(nil),      // 55: weir.metadata.v1.MeasuredObject
-	(*MeasureObjects)(nil),      // 56: weir.metadata.v1.MeasureObjects
-	(*RecordBackup)(nil),        // 57: weir.metadata.v1.RecordBackup
-	(*Result)(nil),              // 58: weir.metadata.v1.Result
-	(*NodeIdResult)(nil),        // 59: weir.metadata.v1.NodeIdResult
-	(*PinsResult)(nil),          // 60: weir.metadata.v1.PinsResult
-	(*WalResult)(nil),           // 61: weir.metadata.v1.WalResult
-	(*RegisterResult)(nil),      // 62: weir.metadata.v1.RegisterResult
-	(*RangeResult)(nil),         // 63: weir.metadata.v1.RangeResult
-	(*SealedEntry)(nil),         // 64: weir.metadata.v1.SealedEntry
-	(*SealRecoveredResult)(nil), // 65: weir.metadata.v1.SealRecoveredResult
-	(*CommitResult)(nil),        // 66: weir.metadata.v1.CommitResult
-	(*TrimResult)(nil),          // 67: weir.metadata.v1.TrimResult
-	(*TopicResult)(nil),         // 68: weir.metadata.v1.TopicResult
-	(*MoveResult)(nil),          // 69: weir.metadata.v1.MoveResult
-	(*ProducerIdsResult)(nil),   // 70: weir.metadata.v1.ProducerIdsResult
-	(*Snapshot)(nil),            // 71: weir.metadata.v1.Snapshot
-	(*NodeIdState)(nil),         // 72: weir.metadata.v1.NodeIdState
-	(*Span)(nil),                // 73: weir.metadata.v1.Span
-	(*BrokerState)(nil),         // 74: weir.metadata.v1.BrokerState
-	(*WalRecord)(nil),           // 75: weir.metadata.v1.WalRecord
-	(*TopicState)(nil),          // 76: weir.metadata.v1.TopicState
-	(*ObjectRef)(nil),           // 77: weir.metadata.v1.ObjectRef
-	(*RangeState)(nil),          // 78: weir.metadata.v1.RangeState
-	(*HoleState)(nil),           // 79: weir.metadata.v1.HoleState
-	(*StreamState)(nil),         // 80: weir.metadata.v1.StreamState
-	(*CompactionState)(nil),     // 81: weir.metadata.v1.CompactionState
-	(*TombstoneMark)(nil),       // 82: weir.metadata.v1.TombstoneMark
-	(*MoveState)(nil),           // 83: weir.metadata.v1.MoveState
-	(*StreamCount)(nil),         // 84: weir.metadata.v1.StreamCount
-	(*ObjectState)(nil),         // 85: weir.metadata.v1.ObjectState
+	(EntityKind)(0),             // 0: weir.metadata.v1.EntityKind
+	(MoveOrigin)(0),             // 1: weir.metadata.v1.MoveOrigin
+	(ReplaceKind)(0),            // 2: weir.metadata.v1.ReplaceKind
+	(Refusal)(0),                // 3: weir.metadata.v1.Refusal
+	(Verdict)(0),                // 4: weir.metadata.v1.Verdict
+	(WalKind)(0),                // 5: weir.metadata.v1.WalKind
+	(WalState)(0),               // 6: weir.metadata.v1.WalState
+	(*Command)(nil),             // 7: weir.metadata.v1.Command
+	(*ObjectID)(nil),            // 8: weir.metadata.v1.ObjectID
+	(*InitCluster)(nil),         // 9: weir.metadata.v1.InitCluster
+	(*Register)(nil),            // 10: weir.metadata.v1.Register
+	(*Endpoint)(nil),            // 11: weir.metadata.v1.Endpoint
+	(*SetEndpoint)(nil),         // 12: weir.metadata.v1.SetEndpoint
+	(*CreateWal)(nil),           // 13: weir.metadata.v1.CreateWal
+	(*OpenWal)(nil),             // 14: weir.metadata.v1.OpenWal
+	(*ReportWal)(nil),           // 15: weir.metadata.v1.ReportWal
+	(*Fence)(nil),               // 16: weir.metadata.v1.Fence
+	(*AssignRecoverer)(nil),     // 17: weir.metadata.v1.AssignRecoverer
+	(*SealEntry)(nil),           // 18: weir.metadata.v1.SealEntry
+	(*SealRecovered)(nil),       // 19: weir.metadata.v1.SealRecovered
+	(*MarkHole)(nil),            // 20: weir.metadata.v1.MarkHole
+	(*Quarantine)(nil),          // 21: weir.metadata.v1.Quarantine
+	(*AcceptLoss)(nil),          // 22: weir.metadata.v1.AcceptLoss
+	(*SealAndOpen)(nil),         // 23: weir.metadata.v1.SealAndOpen
+	(*OpenRange)(nil),           // 24: weir.metadata.v1.OpenRange
+	(*CommitEntry)(nil),         // 25: weir.metadata.v1.CommitEntry
+	(*CommitObject)(nil),        // 26: weir.metadata.v1.CommitObject
+	(*RaiseLow)(nil),            // 27: weir.metadata.v1.RaiseLow
+	(*TrimStream)(nil),          // 28: weir.metadata.v1.TrimStream
+	(*Config)(nil),              // 29: weir.metadata.v1.Config
+	(*AlterEntities)(nil),       // 30: weir.metadata.v1.AlterEntities
+	(*Entity)(nil),              // 31: weir.metadata.v1.Entity
+	(*TrimStreams)(nil),         // 32: weir.metadata.v1.TrimStreams
+	(*TrimEntry)(nil),           // 33: weir.metadata.v1.TrimEntry
+	(*AlterTopicConfig)(nil),    // 34: weir.metadata.v1.AlterTopicConfig
+	(*CreateTopic)(nil),         // 35: weir.metadata.v1.CreateTopic
+	(*CreatePartitions)(nil),    // 36: weir.metadata.v1.CreatePartitions
+	(*MarkDeleting)(nil),        // 37: weir.metadata.v1.MarkDeleting
+	(*Confirmation)(nil),        // 38: weir.metadata.v1.Confirmation
+	(*DeleteTopic)(nil),         // 39: weir.metadata.v1.DeleteTopic
+	(*Forget)(nil),              // 40: weir.metadata.v1.Forget
+	(*ReleaseWal)(nil),          // 41: weir.metadata.v1.ReleaseWal
+	(*AbandonWal)(nil),          // 42: weir.metadata.v1.AbandonWal
+	(*AllocateProducerIds)(nil), // 43: weir.metadata.v1.AllocateProducerIds
+	(*BeginMove)(nil),           // 44: weir.metadata.v1.BeginMove
+	(*SetPins)(nil),             // 45: weir.metadata.v1.SetPins
+	(*AssignNodeId)(nil),        // 46: weir.metadata.v1.AssignNodeId
+	(*ReleaseNodeId)(nil),       // 47: weir.metadata.v1.ReleaseNodeId
+	(*Drain)(nil),               // 48: weir.metadata.v1.Drain
+	(*Deregister)(nil),          // 49: weir.metadata.v1.Deregister
+	(*ForgetWal)(nil),           // 50: weir.metadata.v1.ForgetWal
+	(*RaiseLevel)(nil),          // 51: weir.metadata.v1.RaiseLevel
+	(*MergedObject)(nil),        // 52: weir.metadata.v1.MergedObject
+	(*ReleasedObject)(nil),      // 53: weir.metadata.v1.ReleasedObject
+	(*ReplaceObjects)(nil),      // 54: weir.metadata.v1.ReplaceObjects
+	(*CompactStreams)(nil),      // 55: weir.metadata.v1.CompactStreams
+	(*CompactedStream)(nil),     // 56: weir.metadata.v1.CompactedStream
+	(*CompactedRun)(nil),        // 57: weir.metadata.v1.CompactedRun
+	(*MeasuredObject)(nil),      // 58: weir.metadata.v1.MeasuredObject
+	(*MeasureObjects)(nil),      // 59: weir.metadata.v1.MeasureObjects
+	(*RecordBackup)(nil),        // 60: weir.metadata.v1.RecordBackup
+	(*Result)(nil),              // 61: weir.metadata.v1.Result
+	(*NodeIdResult)(nil),        // 62: weir.metadata.v1.NodeIdResult
+	(*PinsResult)(nil),          // 63: weir.metadata.v1.PinsResult
+	(*WalResult)(nil),           // 64: weir.metadata.v1.WalResult
+	(*RegisterResult)(nil),      // 65: weir.metadata.v1.RegisterResult
+	(*RangeResult)(nil),         // 66: weir.metadata.v1.RangeResult
+	(*SealedEntry)(nil),         // 67: weir.metadata.v1.SealedEntry
+	(*SealRecoveredResult)(nil), // 68: weir.metadata.v1.SealRecoveredResult
+	(*CommitResult)(nil),        // 69: weir.metadata.v1.CommitResult
+	(*TrimResult)(nil),          // 70: weir.metadata.v1.TrimResult
+	(*TopicResult)(nil),         // 71: weir.metadata.v1.TopicResult
+	(*MoveResult)(nil),          // 72: weir.metadata.v1.MoveResult
+	(*ProducerIdsResult)(nil),   // 73: weir.metadata.v1.ProducerIdsResult
+	(*Snapshot)(nil),            // 74: weir.metadata.v1.Snapshot
+	(*EntityTable)(nil),         // 75: weir.metadata.v1.EntityTable
+	(*NodeIdState)(nil),         // 76: weir.metadata.v1.NodeIdState
+	(*Span)(nil),                // 77: weir.metadata.v1.Span
+	(*BrokerState)(nil),         // 78: weir.metadata.v1.BrokerState
+	(*WalRecord)(nil),           // 79: weir.metadata.v1.WalRecord
+	(*TopicState)(nil),          // 80: weir.metadata.v1.TopicState
+	(*ObjectRef)(nil),           // 81: weir.metadata.v1.ObjectRef
+	(*RangeState)(nil),          // 82: weir.metadata.v1.RangeState
+	(*HoleState)(nil),           // 83: weir.metadata.v1.HoleState
+	(*StreamState)(nil),         // 84: weir.metadata.v1.StreamState
+	(*CompactionState)(nil),     // 85: weir.metadata.v1.CompactionState
+	(*TombstoneMark)(nil),       // 86: weir.metadata.v1.TombstoneMark
+	(*MoveState)(nil),           // 87: weir.metadata.v1.MoveState
+	(*StreamCount)(nil),         // 88: weir.metadata.v1.StreamCount
+	(*ObjectState)(nil),         // 89: weir.metadata.v1.ObjectState
 }
 var file_metadata_proto_depIdxs = []int32{
-	8,   // 0: weir.metadata.v1.Command.init_cluster:type_name -> weir.metadata.v1.InitCluster
-	9,   // 1: weir.metadata.v1.Command.register:type_name -> weir.metadata.v1.Register
-	11,  // 2: weir.metadata.v1.Command.set_endpoint:type_name -> weir.metadata.v1.SetEndpoint
-	12,  // 3: weir.metadata.v1.Command.create_wal:type_name -> weir.metadata.v1.CreateWal
-	13,  // 4: weir.metadata.v1.Command.open_wal:type_name -> weir.metadata.v1.OpenWal
-	14,  // 5: weir.metadata.v1.Command.report_wal:type_name -> weir.metadata.v1.ReportWal
-	15,  // 6: weir.metadata.v1.Command.fence:type_name -> weir.metadata.v1.Fence
-	16,  // 7: weir.metadata.v1.Command.assign_recoverer:type_name -> weir.metadata.v1.AssignRecoverer
-	18,  // 8: weir.metadata.v1.Command.seal_recovered:type_name -> weir.metadata.v1.SealRecovered
-	19,  // 9: weir.metadata.v1.Command.mark_hole:type_name -> weir.metadata.v1.MarkHole
-	20,  // 10: weir.metadata.v1.Command.quarantine:type_name -> weir.metadata.v1.Quarantine
-	21,  // 11: weir.metadata.v1.Command.accept_loss:type_name -> weir.metadata.v1.AcceptLoss
-	22,  // 12: weir.metadata.v1.Command.seal_and_open:type_name -> weir.metadata.v1.SealAndOpen
-	23,  // 13: weir.metadata.v1.Command.open_range:type_name -> weir.metadata.v1.OpenRange
-	25,  // 14: weir.metadata.v1.Command.commit_object:type_name -> weir.metadata.v1.CommitObject
-	26,  // 15: weir.metadata.v1.Command.raise_low:type_name -> weir.metadata.v1.RaiseLow
-	27,  // 16: weir.metadata.v1.Command.trim_stream:type_name -> weir.metadata.v1.TrimStream
-	32,  // 17: weir.metadata.v1.Command.create_topic:type_name -> weir.metadata.v1.CreateTopic
-	33,  // 18: weir.metadata.v1.Command.create_partitions:type_name -> weir.metadata.v1.CreatePartitions
-	34,  // 19: weir.metadata.v1.Command.mark_deleting:type_name -> weir.metadata.v1.MarkDeleting
-	36,  // 20: weir.metadata.v1.Command.delete_topic:type_name -> weir.metadata.v1.DeleteTopic
-	37,  // 21: weir.metadata.v1.Command.forget:type_name -> weir.metadata.v1.Forget
-	38,  // 22: weir.metadata.v1.Command.release_wal:type_name -> weir.metadata.v1.ReleaseWal
-	40,  // 23: weir.metadata.v1.Command.allocate_producer_ids:type_name -> weir.metadata.v1.AllocateProducerIds
-	39,  // 24: weir.metadata.v1.Command.abandon_wal:type_name -> weir.metadata.v1.AbandonWal
-	41,  // 25: weir.metadata.v1.Command.begin_move:type_name -> weir.metadata.v1.BeginMove
-	45,  // 26: weir.metadata.v1.Command.drain:type_name -> weir.metadata.v1.Drain
-	46,  // 27: weir.metadata.v1.Command.deregister:type_name -> weir.metadata.v1.Deregister
-	47,  // 28: weir.metadata.v1.Command.forget_wal:type_name -> weir.metadata.v1.ForgetWal
-	48,  // 29: weir.metadata.v1.Command.raise_level:type_name -> weir.metadata.v1.RaiseLevel
-	51,  // 30: weir.metadata.v1.Command.replace_objects:type_name -> weir.metadata.v1.ReplaceObjects
-	56,  // 31: weir.metadata.v1.Command.measure_objects:type_name -> weir.metadata.v1.MeasureObjects
-	31,  // 32: weir.metadata.v1.Command.alter_topic_config:type_name -> weir.metadata.v1.AlterTopicConfig
-	29,  // 33: weir.metadata.v1.Command.trim_streams:type_name -> weir.metadata.v1.TrimStreams
-	57,  // 34: weir.metadata.v1.Command.record_backup:type_name -> weir.metadata.v1.RecordBackup
-	43,  // 35: weir.metadata.v1.Command.assign_node_id:type_name -> weir.metadata.v1.AssignNodeId
-	44,  // 36: weir.metadata.v1.Command.release_node_id:type_name -> weir.metadata.v1.ReleaseNodeId
-	42,  // 37: weir.metadata.v1.Command.set_pins:type_name -> weir.metadata.v1.SetPins
-	52,  // 38: weir.metadata.v1.Command.compact_streams:type_name -> weir.metadata.v1.CompactStreams
-	10,  // 39: weir.metadata.v1.SetEndpoint.endpoints:type_name -> weir.metadata.v1.Endpoint
-	4,   // 40: weir.metadata.v1.CreateWal.kind:type_name -> weir.metadata.v1.WalKind
-	17,  // 41: weir.metadata.v1.SealRecovered.entries:type_name -> weir.metadata.v1.SealEntry
-	24,  // 42: weir.metadata.v1.CommitObject.entries:type_name -> weir.metadata.v1.CommitEntry
-	30,  // 43: weir.metadata.v1.TrimStreams.entries:type_name -> weir.metadata.v1.TrimEntry
-	28,  // 44: weir.metadata.v1.AlterTopicConfig.configs:type_name -> weir.metadata.v1.Config
-	28,  // 45: weir.metadata.v1.CreateTopic.configs:type_name -> weir.metadata.v1.Config
-	35,  // 46: weir.metadata.v1.DeleteTopic.confirmed:type_name -> weir.metadata.v1.Confirmation
-	7,   // 47: weir.metadata.v1.Forget.objects:type_name -> weir.metadata.v1.ObjectID
-	0,   // 48: weir.metadata.v1.BeginMove.origin:type_name -> weir.metadata.v1.MoveOrigin
-	7,   // 49: weir.metadata.v1.ReleasedObject.id:type_name -> weir.metadata.v1.ObjectID
-	1,   // 50: weir.metadata.v1.ReplaceObjects.kind:type_name -> weir.metadata.v1.ReplaceKind
-	7,   // 51: weir.metadata.v1.ReplaceObjects.inputs:type_name -> weir.metadata.v1.ObjectID
-	49,  // 52: weir.metadata.v1.ReplaceObjects.outputs:type_name -> weir.metadata.v1.MergedObject
-	50,  // 53: weir.metadata.v1.ReplaceObjects.released:type_name -> weir.metadata.v1.ReleasedObject
-	49,  // 54: weir.metadata.v1.CompactStreams.outputs:type_name -> weir.metadata.v1.MergedObject
-	53,  // 55: weir.metadata.v1.CompactStreams.streams:type_name -> weir.metadata.v1.CompactedStream
-	54,  // 56: weir.metadata.v1.CompactedStream.runs:type_name -> weir.metadata.v1.CompactedRun
-	7,   // 57: weir.metadata.v1.MeasuredObject.id:type_name -> weir.metadata.v1.ObjectID
-	24,  // 58: weir.metadata.v1.MeasuredObject.entries:type_name -> weir.metadata.v1.CommitEntry
-	55,  // 59: weir.metadata.v1.MeasureObjects.objects:type_name -> weir.metadata.v1.MeasuredObject
-	2,   // 60: weir.metadata.v1.Result.refusal:type_name -> weir.metadata.v1.Refusal
-	62,  // 61: weir.metadata.v1.Result.register:type_name -> weir.metadata.v1.RegisterResult
-	61,  // 62: weir.metadata.v1.Result.wal:type_name -> weir.metadata.v1.WalResult
-	65,  // 63: weir.metadata.v1.Result.seal_recovered:type_name -> weir.metadata.v1.SealRecoveredResult
-	63,  // 64: weir.metadata.v1.Result.range:type_name -> weir.metadata.v1.RangeResult
-	66,  // 65: weir.metadata.v1.Result.commit:type_name -> weir.metadata.v1.CommitResult
-	67,  // 66: weir.metadata.v1.Result.trim:type_name -> weir.metadata.v1.TrimResult
-	68,  // 67: weir.metadata.v1.Result.topic:type_name -> weir.metadata.v1.TopicResult
-	70,  // 68: weir.metadata.v1.Result.producer_ids:type_name -> weir.metadata.v1.ProducerIdsResult
-	69,  // 69: weir.metadata.v1.Result.move:type_name -> weir.metadata.v1.MoveResult
-	59,  // 70: weir.metadata.v1.Result.node_id:type_name -> weir.metadata.v1.NodeIdResult
-	60,  // 71: weir.metadata.v1.Result.pins:type_name -> weir.metadata.v1.PinsResult
-	5,   // 72: weir.metadata.v1.WalResult.state:type_name -> weir.metadata.v1.WalState
-	61,  // 73: weir.metadata.v1.RegisterResult.wals:type_name -> weir.metadata.v1.WalResult
-	2,   // 74: weir.metadata.v1.SealedEntry.skipped:type_name -> weir.metadata.v1.Refusal
-	63,  // 75: weir.metadata.v1.SealedEntry.next:type_name -> weir.metadata.v1.RangeResult
-	2,   // 76: weir.metadata.v1.SealedEntry.unopened:type_name -> weir.metadata.v1.Refusal
-	64,  // 77: weir.metadata.v1.SealRecoveredResult.entries:type_name -> weir.metadata.v1.SealedEntry
-	5,   // 78: weir.metadata.v1.SealRecoveredResult.state:type_name -> weir.metadata.v1.WalState
-	3,   // 79: weir.metadata.v1.CommitResult.verdicts:type_name -> weir.metadata.v1.Verdict
-	74,  // 80: weir.metadata.v1.Snapshot.brokers:type_name -> weir.metadata.v1.BrokerState
-	75,  // 81: weir.metadata.v1.Snapshot.wals:type_name -> weir.metadata.v1.WalRecord
-	76,  // 82: weir.metadata.v1.Snapshot.topics:type_name -> weir.metadata.v1.TopicState
-	80,  // 83: weir.metadata.v1.Snapshot.streams:type_name -> weir.metadata.v1.StreamState
-	85,  // 84: weir.metadata.v1.Snapshot.objects:type_name -> weir.metadata.v1.ObjectState
-	72,  // 85: weir.metadata.v1.Snapshot.node_ids:type_name -> weir.metadata.v1.NodeIdState
-	10,  // 86: weir.metadata.v1.BrokerState.endpoints:type_name -> weir.metadata.v1.Endpoint
-	73,  // 87: weir.metadata.v1.BrokerState.spent:type_name -> weir.metadata.v1.Span
-	5,   // 88: weir.metadata.v1.WalRecord.state:type_name -> weir.metadata.v1.WalState
-	4,   // 89: weir.metadata.v1.WalRecord.kind:type_name -> weir.metadata.v1.WalKind
-	28,  // 90: weir.metadata.v1.TopicState.configs:type_name -> weir.metadata.v1.Config
-	7,   // 91: weir.metadata.v1.ObjectRef.object:type_name -> weir.metadata.v1.ObjectID
-	7,   // 92: weir.metadata.v1.RangeState.checkpoint:type_name -> weir.metadata.v1.ObjectID
-	77,  // 93: weir.metadata.v1.RangeState.objects:type_name -> weir.metadata.v1.ObjectRef
-	7,   // 94: weir.metadata.v1.HoleState.quarantine:type_name -> weir.metadata.v1.ObjectID
-	78,  // 95: weir.metadata.v1.StreamState.ranges:type_name -> weir.metadata.v1.RangeState
-	79,  // 96: weir.metadata.v1.StreamState.holes:type_name -> weir.metadata.v1.HoleState
-	83,  // 97: weir.metadata.v1.StreamState.move:type_name -> weir.metadata.v1.MoveState
-	81,  // 98: weir.metadata.v1.StreamState.compaction:type_name -> weir.metadata.v1.CompactionState
-	82,  // 99: weir.metadata.v1.CompactionState.marks:type_name -> weir.metadata.v1.TombstoneMark
-	7,   // 100: weir.metadata.v1.ObjectState.id:type_name -> weir.metadata.v1.ObjectID
-	84,  // 101: weir.metadata.v1.ObjectState.live:type_name -> weir.metadata.v1.StreamCount
-	102, // [102:102] is the sub-list for method output_type
-	102, // [102:102] is the sub-list for method input_type
-	102, // [102:102] is the sub-list for extension type_name
-	102, // [102:102] is the sub-list for extension extendee
-	0,   // [0:102] is the sub-list for field type_name
+	9,   // 0: weir.metadata.v1.Command.init_cluster:type_name -> weir.metadata.v1.InitCluster
+	10,  // 1: weir.metadata.v1.Command.register:type_name -> weir.metadata.v1.Register
+	12,  // 2: weir.metadata.v1.Command.set_endpoint:type_name -> weir.metadata.v1.SetEndpoint
+	13,  // 3: weir.metadata.v1.Command.create_wal:type_name -> weir.metadata.v1.CreateWal
+	14,  // 4: weir.metadata.v1.Command.open_wal:type_name -> weir.metadata.v1.OpenWal
+	15,  // 5: weir.metadata.v1.Command.report_wal:type_name -> weir.metadata.v1.ReportWal
+	16,  // 6: weir.metadata.v1.Command.fence:type_name -> weir.metadata.v1.Fence
+	17,  // 7: weir.metadata.v1.Command.assign_recoverer:type_name -> weir.metadata.v1.AssignRecoverer
+	19,  // 8: weir.metadata.v1.Command.seal_recovered:type_name -> weir.metadata.v1.SealRecovered
+	20,  // 9: weir.metadata.v1.Command.mark_hole:type_name -> weir.metadata.v1.MarkHole
+	21,  // 10: weir.metadata.v1.Command.quarantine:type_name -> weir.metadata.v1.Quarantine
+	22,  // 11: weir.metadata.v1.Command.accept_loss:type_name -> weir.metadata.v1.AcceptLoss
+	23,  // 12: weir.metadata.v1.Command.seal_and_open:type_name -> weir.metadata.v1.SealAndOpen
+	24,  // 13: weir.metadata.v1.Command.open_range:type_name -> weir.metadata.v1.OpenRange
+	26,  // 14: weir.metadata.v1.Command.commit_object:type_name -> weir.metadata.v1.CommitObject
+	27,  // 15: weir.metadata.v1.Command.raise_low:type_name -> weir.metadata.v1.RaiseLow
+	28,  // 16: weir.metadata.v1.Command.trim_stream:type_name -> weir.metadata.v1.TrimStream
+	35,  // 17: weir.metadata.v1.Command.create_topic:type_name -> weir.metadata.v1.CreateTopic
+	36,  // 18: weir.metadata.v1.Command.create_partitions:type_name -> weir.metadata.v1.CreatePartitions
+	37,  // 19: weir.metadata.v1.Command.mark_deleting:type_name -> weir.metadata.v1.MarkDeleting
+	39,  // 20: weir.metadata.v1.Command.delete_topic:type_name -> weir.metadata.v1.DeleteTopic
+	40,  // 21: weir.metadata.v1.Command.forget:type_name -> weir.metadata.v1.Forget
+	41,  // 22: weir.metadata.v1.Command.release_wal:type_name -> weir.metadata.v1.ReleaseWal
+	43,  // 23: weir.metadata.v1.Command.allocate_producer_ids:type_name -> weir.metadata.v1.AllocateProducerIds
+	42,  // 24: weir.metadata.v1.Command.abandon_wal:type_name -> weir.metadata.v1.AbandonWal
+	44,  // 25: weir.metadata.v1.Command.begin_move:type_name -> weir.metadata.v1.BeginMove
+	48,  // 26: weir.metadata.v1.Command.drain:type_name -> weir.metadata.v1.Drain
+	49,  // 27: weir.metadata.v1.Command.deregister:type_name -> weir.metadata.v1.Deregister
+	50,  // 28: weir.metadata.v1.Command.forget_wal:type_name -> weir.metadata.v1.ForgetWal
+	51,  // 29: weir.metadata.v1.Command.raise_level:type_name -> weir.metadata.v1.RaiseLevel
+	54,  // 30: weir.metadata.v1.Command.replace_objects:type_name -> weir.metadata.v1.ReplaceObjects
+	59,  // 31: weir.metadata.v1.Command.measure_objects:type_name -> weir.metadata.v1.MeasureObjects
+	34,  // 32: weir.metadata.v1.Command.alter_topic_config:type_name -> weir.metadata.v1.AlterTopicConfig
+	32,  // 33: weir.metadata.v1.Command.trim_streams:type_name -> weir.metadata.v1.TrimStreams
+	60,  // 34: weir.metadata.v1.Command.record_backup:type_name -> weir.metadata.v1.RecordBackup
+	46,  // 35: weir.metadata.v1.Command.assign_node_id:type_name -> weir.metadata.v1.AssignNodeId
+	47,  // 36: weir.metadata.v1.Command.release_node_id:type_name -> weir.metadata.v1.ReleaseNodeId
+	45,  // 37: weir.metadata.v1.Command.set_pins:type_name -> weir.metadata.v1.SetPins
+	55,  // 38: weir.metadata.v1.Command.compact_streams:type_name -> weir.metadata.v1.CompactStreams
+	30,  // 39: weir.metadata.v1.Command.alter_entities:type_name -> weir.metadata.v1.AlterEntities
+	11,  // 40: weir.metadata.v1.SetEndpoint.endpoints:type_name -> weir.metadata.v1.Endpoint
+	5,   // 41: weir.metadata.v1.CreateWal.kind:type_name -> weir.metadata.v1.WalKind
+	18,  // 42: weir.metadata.v1.SealRecovered.entries:type_name -> weir.metadata.v1.SealEntry
+	25,  // 43: weir.metadata.v1.CommitObject.entries:type_name -> weir.metadata.v1.CommitEntry
+	31,  // 44: weir.metadata.v1.AlterEntities.entities:type_name -> weir.metadata.v1.Entity
+	0,   // 45: weir.metadata.v1.Entity.kind:type_name -> weir.metadata.v1.EntityKind
+	29,  // 46: weir.metadata.v1.Entity.configs:type_name -> weir.metadata.v1.Config
+	33,  // 47: weir.metadata.v1.TrimStreams.entries:type_name -> weir.metadata.v1.TrimEntry
+	29,  // 48: weir.metadata.v1.AlterTopicConfig.configs:type_name -> weir.metadata.v1.Config
+	29,  // 49: weir.metadata.v1.CreateTopic.configs:type_name -> weir.metadata.v1.Config
+	38,  // 50: weir.metadata.v1.DeleteTopic.confirmed:type_name -> weir.metadata.v1.Confirmation
+	8,   // 51: weir.metadata.v1.Forget.objects:type_name -> weir.metadata.v1.ObjectID
+	1,   // 52: weir.metadata.v1.BeginMove.origin:type_name -> weir.metadata.v1.MoveOrigin
+	8,   // 53: weir.metadata.v1.ReleasedObject.id:type_name -> weir.metadata.v1.ObjectID
+	2,   // 54: weir.metadata.v1.ReplaceObjects.kind:type_name -> weir.metadata.v1.ReplaceKind
+	8,   // 55: weir.metadata.v1.ReplaceObjects.inputs:type_name -> weir.metadata.v1.ObjectID
+	52,  // 56: weir.metadata.v1.ReplaceObjects.outputs:type_name -> weir.metadata.v1.MergedObject
+	53,  // 57: weir.metadata.v1.ReplaceObjects.released:type_name -> weir.metadata.v1.ReleasedObject
+	52,  // 58: weir.metadata.v1.CompactStreams.outputs:type_name -> weir.metadata.v1.MergedObject
+	56,  // 59: weir.metadata.v1.CompactStreams.streams:type_name -> weir.metadata.v1.CompactedStream
+	57,  // 60: weir.metadata.v1.CompactedStream.runs:type_name -> weir.metadata.v1.CompactedRun
+	8,   // 61: weir.metadata.v1.MeasuredObject.id:type_name -> weir.metadata.v1.ObjectID
+	25,  // 62: weir.metadata.v1.MeasuredObject.entries:type_name -> weir.metadata.v1.CommitEntry
+	58,  // 63: weir.metadata.v1.MeasureObjects.objects:type_name -> weir.metadata.v1.MeasuredObject
+	3,   // 64: weir.metadata.v1.Result.refusal:type_name -> weir.metadata.v1.Refusal
+	65,  // 65: weir.metadata.v1.Result.register:type_name -> weir.metadata.v1.RegisterResult
+	64,  // 66: weir.metadata.v1.Result.wal:type_name -> weir.metadata.v1.WalResult
+	68,  // 67: weir.metadata.v1.Result.seal_recovered:type_name -> weir.metadata.v1.SealRecoveredResult
+	66,  // 68: weir.metadata.v1.Result.range:type_name -> weir.metadata.v1.RangeResult
+	69,  // 69: weir.metadata.v1.Result.commit:type_name -> weir.metadata.v1.CommitResult
+	70,  // 70: weir.metadata.v1.Result.trim:type_name -> weir.metadata.v1.TrimResult
+	71,  // 71: weir.metadata.v1.Result.topic:type_name -> weir.metadata.v1.TopicResult
+	73,  // 72: weir.metadata.v1.Result.producer_ids:type_name -> weir.metadata.v1.ProducerIdsResult
+	72,  // 73: weir.metadata.v1.Result.move:type_name -> weir.metadata.v1.MoveResult
+	62,  // 74: weir.metadata.v1.Result.node_id:type_name -> weir.metadata.v1.NodeIdResult
+	63,  // 75: weir.metadata.v1.Result.pins:type_name -> weir.metadata.v1.PinsResult
+	6,   // 76: weir.metadata.v1.WalResult.state:type_name -> weir.metadata.v1.WalState
+	64,  // 77: weir.metadata.v1.RegisterResult.wals:type_name -> weir.metadata.v1.WalResult
+	3,   // 78: weir.metadata.v1.SealedEntry.skipped:type_name -> weir.metadata.v1.Refusal
+	66,  // 79: weir.metadata.v1.SealedEntry.next:type_name -> weir.metadata.v1.RangeResult
+	3,   // 80: weir.metadata.v1.SealedEntry.unopened:type_name -> weir.metadata.v1.Refusal
+	67,  // 81: weir.metadata.v1.SealRecoveredResult.entries:type_name -> weir.metadata.v1.SealedEntry
+	6,   // 82: weir.metadata.v1.SealRecoveredResult.state:type_name -> weir.metadata.v1.WalState
+	4,   // 83: weir.metadata.v1.CommitResult.verdicts:type_name -> weir.metadata.v1.Verdict
+	78,  // 84: weir.metadata.v1.Snapshot.brokers:type_name -> weir.metadata.v1.BrokerState
+	79,  // 85: weir.metadata.v1.Snapshot.wals:type_name -> weir.metadata.v1.WalRecord
+	80,  // 86: weir.metadata.v1.Snapshot.topics:type_name -> weir.metadata.v1.TopicState
+	84,  // 87: weir.metadata.v1.Snapshot.streams:type_name -> weir.metadata.v1.StreamState
+	89,  // 88: weir.metadata.v1.Snapshot.objects:type_name -> weir.metadata.v1.ObjectState
+	76,  // 89: weir.metadata.v1.Snapshot.node_ids:type_name -> weir.metadata.v1.NodeIdState
+	75,  // 90: weir.metadata.v1.Snapshot.entities:type_name -> weir.metadata.v1.EntityTable
+	31,  // 91: weir.metadata.v1.EntityTable.entities:type_name -> weir.metadata.v1.Entity
+	11,  // 92: weir.metadata.v1.BrokerState.endpoints:type_name -> weir.metadata.v1.Endpoint
+	77,  // 93: weir.metadata.v1.BrokerState.spent:type_name -> weir.metadata.v1.Span
+	6,   // 94: weir.metadata.v1.WalRecord.state:type_name -> weir.metadata.v1.WalState
+	5,   // 95: weir.metadata.v1.WalRecord.kind:type_name -> weir.metadata.v1.WalKind
+	29,  // 96: weir.metadata.v1.TopicState.configs:type_name -> weir.metadata.v1.Config
+	8,   // 97: weir.metadata.v1.ObjectRef.object:type_name -> weir.metadata.v1.ObjectID
+	8,   // 98: weir.metadata.v1.RangeState.checkpoint:type_name -> weir.metadata.v1.ObjectID
+	81,  // 99: weir.metadata.v1.RangeState.objects:type_name -> weir.metadata.v1.ObjectRef
+	8,   // 100: weir.metadata.v1.HoleState.quarantine:type_name -> weir.metadata.v1.ObjectID
+	82,  // 101: weir.metadata.v1.StreamState.ranges:type_name -> weir.metadata.v1.RangeState
+	83,  // 102: weir.metadata.v1.StreamState.holes:type_name -> weir.metadata.v1.HoleState
+	87,  // 103: weir.metadata.v1.StreamState.move:type_name -> weir.metadata.v1.MoveState
+	85,  // 104: weir.metadata.v1.StreamState.compaction:type_name -> weir.metadata.v1.CompactionState
+	86,  // 105: weir.metadata.v1.CompactionState.marks:type_name -> weir.metadata.v1.TombstoneMark
+	8,   // 106: weir.metadata.v1.ObjectState.id:type_name -> weir.metadata.v1.ObjectID
+	88,  // 107: weir.metadata.v1.ObjectState.live:type_name -> weir.metadata.v1.StreamCount
+	108, // [108:108] is the sub-list for method output_type
+	108, // [108:108] is the sub-list for method input_type
+	108, // [108:108] is the sub-list for extension type_name
+	108, // [108:108] is the sub-list for extension extendee
+	0,   // [0:108] is the sub-list for field type_name
 }
 
 func init() { file_metadata_proto_init() }
@@ -7889,14 +8169,15 @@ func file_metadata_proto_init() {
 		(*Command_ReleaseNodeId)(nil),
 		(*Command_SetPins)(nil),
 		(*Command_CompactStreams)(nil),
+		(*Command_AlterEntities)(nil),
 	}
 	file_metadata_proto_msgTypes[11].OneofWrappers = []any{}
 	file_metadata_proto_msgTypes[15].OneofWrappers = []any{}
 	file_metadata_proto_msgTypes[16].OneofWrappers = []any{}
 	file_metadata_proto_msgTypes[21].OneofWrappers = []any{}
-	file_metadata_proto_msgTypes[35].OneofWrappers = []any{}
-	file_metadata_proto_msgTypes[36].OneofWrappers = []any{}
-	file_metadata_proto_msgTypes[52].OneofWrappers = []any{
+	file_metadata_proto_msgTypes[37].OneofWrappers = []any{}
+	file_metadata_proto_msgTypes[38].OneofWrappers = []any{}
+	file_metadata_proto_msgTypes[54].OneofWrappers = []any{
 		(*Result_Register)(nil),
 		(*Result_Wal)(nil),
 		(*Result_SealRecovered)(nil),
@@ -7909,16 +8190,16 @@ func file_metadata_proto_init() {
 		(*Result_NodeId)(nil),
 		(*Result_Pins)(nil),
 	}
-	file_metadata_proto_msgTypes[63].OneofWrappers = []any{}
-	file_metadata_proto_msgTypes[74].OneofWrappers = []any{}
+	file_metadata_proto_msgTypes[65].OneofWrappers = []any{}
 	file_metadata_proto_msgTypes[77].OneofWrappers = []any{}
+	file_metadata_proto_msgTypes[80].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_metadata_proto_rawDesc), len(file_metadata_proto_rawDesc)),
-			NumEnums:      6,
-			NumMessages:   80,
+			NumEnums:      7,
+			NumMessages:   83,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -29,6 +29,20 @@ type Domain struct {
 	parse    func(trimmed string) (canonical string, ok bool)
 }
 
+// NewDomain returns the domain of the values that parse accepts. expected describes them in error messages.
+func NewDomain(t Type, expected string, parse func(trimmed string) (canonical string, ok bool)) Domain {
+	return Domain{t, expected, parse}
+}
+
+// Range returns the domain of the integers from least to most.
+func Range(t Type, least, most int64) Domain { return integer(t, least, most) }
+
+// Enum returns the domain of the given strings.
+func Enum(values ...string) Domain { return oneOf(values...) }
+
+// Flag returns the domain of true and false.
+func Flag() Domain { return boolean }
+
 func integer(t Type, least, most int64) Domain {
 	return Domain{t, fmt.Sprintf("an integer from %d to %d", least, most), func(v string) (string, bool) {
 		n, err := strconv.ParseInt(v, 10, 64)

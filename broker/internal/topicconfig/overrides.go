@@ -64,6 +64,15 @@ func (o Overrides) number(name string) int64 {
 // Apply returns the overrides after all changes, sorted by name, and leaves o unchanged. The error is meant for the
 // client, with code INVALID_CONFIG.
 func (o Overrides) Apply(changes []Change) (Overrides, error) {
+	next, err := o.ApplyWith(Settings, "topic", changes)
+	if least, most := next.number(minCompactLag), next.number(maxCompactLag); least > most {
+		return nil, fmt.Errorf("%s (%d) must not exceed %s (%d)", minCompactLag, least, maxCompactLag, most)
+	}
+	return next, err
+}
+
+// ApplyWith is Apply for the settings of any kind of resource. It checks each value on its own.
+func (o Overrides) ApplyWith(settings []Setting, resource string, changes []Change) (Overrides, error) {
 	next := slices.Clone(o)
 	for _, c := range changes {
 		old := func(x metadata.Config) bool { return x.Key == c.Name }
@@ -71,33 +80,36 @@ func (o Overrides) Apply(changes []Change) (Overrides, error) {
 			next = slices.DeleteFunc(next, old)
 			continue
 		}
-		value, err := next.changedValue(c)
+		i := slices.IndexFunc(settings, func(s Setting) bool { return s.Name == c.Name })
+		if i < 0 {
+			return nil, fmt.Errorf("unknown %s setting %.100q", resource, c.Name)
+		}
+		value, err := next.changedValue(&settings[i], c)
 		if err != nil {
 			return nil, err
 		}
 		next = append(slices.DeleteFunc(next, old), metadata.Config{Key: c.Name, Value: value})
-	}
-	if least, most := next.number(minCompactLag), next.number(maxCompactLag); least > most {
-		return nil, fmt.Errorf("%s (%d) must not exceed %s (%d)", minCompactLag, least, maxCompactLag, most)
 	}
 	slices.SortFunc(next, func(a, b metadata.Config) int { return strings.Compare(a.Key, b.Key) })
 	return next, nil
 }
 
 // changedValue returns the canonical value of a setting after c.
-func (o Overrides) changedValue(c Change) (string, error) {
-	s, value := lookup(c.Name), c.Value
+func (o Overrides) changedValue(s *Setting, c Change) (string, error) {
+	value := c.Value
+	current, set := o.Get(c.Name)
+	if !set {
+		current = s.Default
+	}
 	switch {
-	case s.Name == "":
-		return "", fmt.Errorf("unknown topic setting %.100q", c.Name)
 	case c.Op == Set, len(value) > maxValueBytes:
 	case s.Type != List:
 		return "", fmt.Errorf("cannot append to or subtract from %s: it is not a list", c.Name)
 	case c.Op == Append:
-		value = strings.Join(append(splitList(o.value(c.Name)), splitList(value)...), ",")
+		value = strings.Join(append(splitList(current), splitList(value)...), ",")
 	default:
 		drop := splitList(value)
-		kept := slices.DeleteFunc(splitList(o.value(c.Name)), func(x string) bool { return slices.Contains(drop, x) })
+		kept := slices.DeleteFunc(splitList(current), func(x string) bool { return slices.Contains(drop, x) })
 		value = strings.Join(kept, ",")
 	}
 	if len(value) > maxValueBytes {

@@ -1,0 +1,88 @@
+package groupconfig
+
+import (
+	"math"
+	"unicode/utf8"
+
+	"github.com/weirmq/weir/broker/internal/topicconfig"
+)
+
+// Names of the settings that the broker acts on.
+const (
+	consumerSession   = "consumer.session.timeout.ms"
+	consumerHeartbeat = "consumer.heartbeat.interval.ms"
+	shareSession      = "share.session.timeout.ms"
+	shareHeartbeat    = "share.heartbeat.interval.ms"
+	recordLock        = "share.record.lock.duration.ms"
+	deliveryLimit     = "share.delivery.count.limit"
+	maxRecordLocks    = "share.partition.max.record.locks"
+	offsetReset       = "share.auto.offset.reset"
+	isolationLevel    = "share.isolation.level"
+	renewEnable       = "share.renew.acknowledge.enable"
+)
+
+const (
+	hourMs = 3_600_000
+
+	noBatching    = "No effect: the coordinator computes an assignment as soon as the group changes."
+	noStreams     = "No effect: weir does not serve the streams rebalance protocol."
+	noDeadLetters = "Not supported: share groups have no dead-letter queue."
+)
+
+var (
+	sessionRange   = between(1000, hourMs)
+	heartbeatRange = between(10, hourMs)
+	natural        = between(0, math.MaxInt32)
+	resetDomain    = topicconfig.NewDomain(topicconfig.String, "earliest, latest or by_duration:PnDTnHnMn.nS",
+		func(v string) (string, bool) {
+			_, _, ok := parseReset(v)
+			return v, ok
+		})
+	noTopic = topicconfig.NewDomain(topicconfig.String, "no value, because dead-letter queues are not supported",
+		func(v string) (string, bool) { return v, v == "" })
+)
+
+// Settings lists the group settings that Kafka describes, sorted by name. It is read-only.
+var Settings = []topicconfig.Setting{
+	inherited("consumer.assignment.interval.ms", "1000", natural, noBatching),
+	inherited(consumerHeartbeat, "5000", heartbeatRange, "How often members of a consumer group send heartbeats."),
+	inherited(consumerSession, "45000", sessionRange, "How long a consumer group keeps a member without a heartbeat."),
+	own("errors.deadletterqueue.copy.record.enable", "false", topicconfig.Flag(), noDeadLetters),
+	own("errors.deadletterqueue.topic.name", "", noTopic, noDeadLetters),
+	inherited("share.assignment.interval.ms", "1000", natural, noBatching),
+	own(offsetReset, "latest", resetDomain, "Where a share group starts in a partition that it has not read before."),
+	inherited(deliveryLimit, "5", between(2, 25), "How often a record is delivered before it is archived."),
+	inherited(shareHeartbeat, "5000", heartbeatRange, "How often members of a share group send heartbeats."),
+	own(isolationLevel, "read_uncommitted", topicconfig.Enum("read_committed", "read_uncommitted"),
+		"With read_committed, a share group gets transactional records only once they are committed."),
+	inherited(maxRecordLocks, "2000", between(100, 10_000), "How many records of a partition may be in flight."),
+	inherited(recordLock, "30000", between(1000, hourMs), "How long a member may hold a record before redelivery."),
+	own(renewEnable, "true", topicconfig.Flag(), "Whether members may renew their record locks."),
+	inherited(shareSession, "45000", sessionRange, "How long a share group keeps a member without a heartbeat."),
+	inherited("streams.assignment.interval.ms", "1000", natural, noStreams),
+	own("streams.assignor.name", "", text(topicconfig.String), noStreams),
+	inherited("streams.heartbeat.interval.ms", "5000", heartbeatRange, noStreams),
+	inherited("streams.initial.rebalance.delay.ms", "3000", natural, noStreams),
+	inherited("streams.num.standby.replicas", "0", natural, noStreams),
+	inherited("streams.rack.aware.assignment.tags", "", text(topicconfig.List), noStreams),
+	inherited("streams.session.timeout.ms", "45000", sessionRange, noStreams),
+}
+
+func own(name, value string, domain topicconfig.Domain, doc string) topicconfig.Setting {
+	return topicconfig.Setting{Name: name, Default: value, Domain: domain, Doc: doc}
+}
+
+// inherited returns a setting whose default Kafka takes from a broker setting.
+func inherited(name, value string, domain topicconfig.Domain, doc string) topicconfig.Setting {
+	s := own(name, value, domain, doc)
+	s.Synonym = "group." + name
+	return s
+}
+
+func between(least, most int64) topicconfig.Domain {
+	return topicconfig.Range(topicconfig.Int, least, most)
+}
+
+func text(t topicconfig.Type) topicconfig.Domain {
+	return topicconfig.NewDomain(t, "UTF-8 text", func(v string) (string, bool) { return v, utf8.ValidString(v) })
+}

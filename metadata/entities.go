@@ -1,0 +1,191 @@
+package metadata
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"github.com/weirmq/weir/metadata/metadatapb"
+)
+
+// Limits of the entity table. An entity counts as its name, keys and values plus entryOverhead for itself and for each
+// setting.
+const (
+	MaxEntityBytes     = 64 << 10
+	MaxEntityKindBytes = 16 << 20 // of all entities of one kind, so that no kind can crowd out another
+
+	entryOverhead = 16
+)
+
+// Entities is a table of named entities with key/value settings, such as groups. It does not interpret the settings.
+// An entity exists while it has at least one.
+type Entities struct {
+	version     uint64
+	lastRemoval uint64 // the version that last removed an entity
+	rows        map[entityKey]entity
+	bytes       map[metadatapb.EntityKind]int // derived
+}
+
+type entityKey struct {
+	kind metadatapb.EntityKind
+	name string
+}
+
+type entity struct {
+	configs []Config // sorted by key; replaced, never changed in place
+	version uint64   // the table version that last changed it
+}
+
+// Entities returns the entity table. Like s, it is valid only during Service.Read.
+func (s *State) Entities() *Entities { return &s.entities }
+
+// Version rises with every change of the table. Readers cache by it, and AlterEntities names the one it was based on.
+func (t *Entities) Version() uint64 { return t.version }
+
+// Get returns an entity's settings sorted by key, or nil. The caller may keep them but must not change them.
+func (t *Entities) Get(kind metadatapb.EntityKind, name string) []Config {
+	return slices.Clip(t.rows[entityKey{kind, name}].configs)
+}
+
+// Names returns the sorted names of all entities of a kind.
+func (t *Entities) Names(kind metadatapb.EntityKind) []string {
+	var names []string
+	for _, key := range t.sortedKeys() {
+		if key.kind == kind {
+			names = append(names, key.name)
+		}
+	}
+	return names
+}
+
+func (t *Entities) sortedKeys() []entityKey {
+	return slices.SortedFunc(maps.Keys(t.rows), entityKey.compare)
+}
+
+// NewEntity returns an element of AlterEntities. Keys and values must be valid UTF-8; the name may be any bytes.
+func NewEntity(kind metadatapb.EntityKind, name string, configs []Config) *metadatapb.Entity {
+	e := &metadatapb.Entity{Kind: kind, Name: []byte(name)}
+	for _, c := range configs {
+		e.Configs = append(e.Configs, &metadatapb.Config{Key: c.Key, Value: c.Value})
+	}
+	return e
+}
+
+func (k entityKey) compare(other entityKey) int {
+	return cmp.Or(cmp.Compare(k.kind, other.kind), cmp.Compare(k.name, other.name))
+}
+
+func (k entityKey) size(configs []Config) int {
+	if len(configs) == 0 {
+		return 0
+	}
+	n := entryOverhead + len(k.name)
+	for _, c := range configs {
+		n += entryOverhead + len(c.Key) + len(c.Value)
+	}
+	return n
+}
+
+func entityKeyOf(e *metadatapb.Entity) entityKey { return entityKey{e.GetKind(), string(e.GetName())} }
+
+func parseEntity(e *metadatapb.Entity) (entityKey, []Config, *metadatapb.Result) {
+	key := entityKeyOf(e)
+	configs, refused := configsOf(e.GetConfigs())
+	switch _, known := metadatapb.EntityKind_name[int32(key.kind)]; {
+	case !known || key.kind == metadatapb.EntityKind_ENTITY_KIND_NONE || key.name == "":
+		refused = invalid("an entity needs a known kind and a name")
+	case key.size(configs) > MaxEntityBytes:
+		refused = refuse(metadatapb.Refusal_REFUSAL_FULL, "the name and settings of %.100q take %d bytes; the limit is %d",
+			key.name, key.size(configs), MaxEntityBytes)
+	}
+	return key, configs, refused
+}
+
+// alter applies all of c or nothing. It refuses to change an entity that may have changed since the proposer read the
+// table, so a delayed retry never undoes a later command. An entity that is already as requested is no conflict.
+func (t *Entities) alter(c *metadatapb.AlterEntities) *metadatapb.Result {
+	var changed []entityKey
+	next := map[entityKey][]Config{}
+	growth := map[metadatapb.EntityKind]int{}
+	for _, e := range c.GetEntities() {
+		key, configs, refused := parseEntity(e)
+		if refused != nil {
+			return refused
+		}
+		if _, repeated := next[key]; repeated {
+			return invalid("entity %.100q is listed twice", key.name)
+		}
+		next[key] = configs
+		old := t.rows[key]
+		if slices.Equal(old.configs, configs) {
+			continue
+		}
+		if cmp.Or(old.version, t.lastRemoval) > c.GetVersion() {
+			return refuse(metadatapb.Refusal_REFUSAL_CONFIG_VERSION, "entity %.100q may have changed after version %d",
+				key.name, c.GetVersion())
+		}
+		growth[key.kind] += key.size(configs) - key.size(old.configs)
+		changed = append(changed, key)
+	}
+	for _, key := range changed {
+		if total := t.bytes[key.kind] + growth[key.kind]; total > MaxEntityKindBytes {
+			return refuse(metadatapb.Refusal_REFUSAL_FULL,
+				"entries of this kind would take %d bytes; the limit is %d, so delete unused ones", total, MaxEntityKindBytes)
+		}
+	}
+	if len(changed) > 0 {
+		t.version++
+	}
+	for _, key := range changed {
+		t.put(key, entity{next[key], t.version})
+	}
+	return &metadatapb.Result{}
+}
+
+func (t *Entities) put(key entityKey, e entity) {
+	if t.rows == nil {
+		t.rows, t.bytes = map[entityKey]entity{}, map[metadatapb.EntityKind]int{}
+	}
+	t.bytes[key.kind] += key.size(e.configs) - key.size(t.rows[key].configs)
+	t.rows[key] = e
+	if len(e.configs) == 0 {
+		delete(t.rows, key)
+		t.lastRemoval = e.version
+	}
+}
+
+func (t *Entities) clone() Entities {
+	return Entities{t.version, t.lastRemoval, maps.Clone(t.rows), maps.Clone(t.bytes)}
+}
+
+// export returns nil for a table that has never changed.
+func (t *Entities) export() *metadatapb.EntityTable {
+	if t.version == 0 {
+		return nil
+	}
+	p := &metadatapb.EntityTable{Version: t.version, LastRemoval: t.lastRemoval}
+	for _, key := range t.sortedKeys() {
+		e := NewEntity(key.kind, key.name, t.rows[key].configs)
+		e.Version = t.rows[key].version
+		p.Entities = append(p.Entities, e)
+	}
+	return p
+}
+
+// load fills an empty table from a snapshot and reports whether the snapshot's table is valid.
+func (t *Entities) load(snapshot *metadatapb.Snapshot) bool {
+	p := snapshot.GetEntities()
+	if p == nil {
+		return true
+	}
+	t.version, t.lastRemoval = p.GetVersion(), p.GetLastRemoval()
+	for _, e := range p.GetEntities() {
+		key, configs, refused := parseEntity(e)
+		if refused != nil || len(configs) == 0 || e.GetVersion() == 0 || e.GetVersion() > t.version {
+			return false
+		}
+		t.put(key, entity{configs, e.GetVersion()})
+	}
+	return Level(snapshot.GetLevel()) >= LevelTransactions && t.version > 0 && t.lastRemoval <= t.version &&
+		rising(p.GetEntities(), func(a, b *metadatapb.Entity) int { return entityKeyOf(a).compare(entityKeyOf(b)) })
+}
