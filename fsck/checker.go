@@ -115,6 +115,7 @@ type streamCheck struct {
 	meta     metadata.Stream
 	topic    string
 	internal bool
+	decoder  *logDecoder // of an internal topic
 	deleting bool
 	ranges   []rangeCheck
 	out      Stream
@@ -141,7 +142,8 @@ func (c *checker) gather() {
 					What: fmt.Sprintf("its partition %d is stream %d, which is missing or belongs to another partition", p, id)})
 				continue
 			}
-			s := &streamCheck{meta: st, topic: t.Name, internal: t.Name == groupTopic, deleting: t.Deleting}
+			s := &streamCheck{meta: st, topic: t.Name, decoder: decoderOf(&t), deleting: t.Deleting}
+			s.internal = s.decoder != nil
 			s.out = Stream{ID: id, Topic: t.Name, Partition: int32(p), Internal: s.internal, LogStart: st.LogStart,
 				Ranges: len(st.Ranges)}
 			for _, r := range st.Ranges {

@@ -14,7 +14,7 @@ type decoded struct {
 // decodeEntryData reads what e says of a stream and lets go of its bytes if nobody needs them.
 func (c *checker) decodeEntryData(s *streamCheck, e *entry) {
 	if s.internal {
-		e.say.records, e.say.err = decodeGroupEntry(e.data)
+		e.say.records, e.say.err = s.decoder.entry(e.data)
 		if e.say.err == nil && e.say.records != e.count {
 			e.say.err = fmt.Errorf("it has %d group records, its entry says %d", e.say.records, e.count)
 		}
@@ -29,7 +29,7 @@ func (c *checker) decodeEntryData(s *streamCheck, e *entry) {
 // decodeEntryState reads a state or checkpoint of a stream.
 func (c *checker) decodeEntryState(s *streamCheck, e *entry) {
 	if s.internal {
-		e.say.groups, e.say.err = decodeGroupState(e.data)
+		e.say.groups, e.say.err = s.decoder.state(e.data)
 	} else {
 		e.say.state, e.say.err = decodeState(e.data)
 		if e.say.err == nil && e.say.state.end != e.base {

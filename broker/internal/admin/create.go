@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/weirmq/weir/broker/internal/coordinator"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/probe"
@@ -67,11 +66,14 @@ func (a *Admin) CreateTopic(sc *host.Scope, want *TopicSpec) (*replica.Topic, er
 		return nil, replica.Explain(replica.ErrTimeout, "the request timed out; nothing was created")
 	}
 	name := want.Name
-	cmd := &metadatapb.CreateTopic{Name: name, Id: a.member.NewID(), Nonce: a.member.NewID()}
+	id, err := a.newTopicID(sc, name)
+	if err != nil {
+		return nil, err
+	}
+	cmd := &metadatapb.CreateTopic{Name: name, Id: id, Nonce: a.member.NewID()}
 	for _, s := range want.Configs {
 		cmd.Configs = append(cmd.Configs, &metadatapb.Config{Key: s.Key, Value: s.Value})
 	}
-	var err error
 	if cmd.Owners, cmd.Place, err = a.owners(want.Partitions, want.Assignment); err != nil {
 		return nil, err
 	}
@@ -146,8 +148,11 @@ func (a *Admin) AutoCreate(sc *host.Scope, name string, partitions int32) (*repl
 	if CheckTopicName(name) != nil {
 		return nil, ErrTopicName
 	}
-	if name == coordinator.OffsetsTopic {
-		partitions = coordinator.OffsetsPartitions // fixed from then on
+	if spec, internal := internalTopics[name]; internal {
+		if !a.member.HasLevel(spec.level) {
+			return nil, replica.ErrUnknownPartition // an ordinary topic would block the feature after the upgrade
+		}
+		partitions = spec.partitions
 	}
 	t, err := a.CreateTopic(sc, &TopicSpec{Name: name, Partitions: partitions})
 	switch {
@@ -161,19 +166,6 @@ func (a *Admin) AutoCreate(sc *host.Scope, name string, partitions int32) (*repl
 		return nil, ErrNoLeader
 	}
 	return t, err
-}
-
-// EnsureOffsetsTopic creates the offsets topic if there is none yet.
-func (a *Admin) EnsureOffsetsTopic(sc *host.Scope) error {
-	if a.topics.ByName(coordinator.OffsetsTopic) != nil {
-		return nil
-	}
-	_, err := a.CreateTopic(sc, &TopicSpec{Name: coordinator.OffsetsTopic, Partitions: coordinator.OffsetsPartitions})
-	if errors.Is(err, ErrTopicExists) {
-		a.topics.Refresh(sc)
-		err = nil
-	}
-	return err
 }
 
 // Growth raises the partition count of a topic.

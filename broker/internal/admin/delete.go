@@ -1,7 +1,6 @@
 package admin
 
 import (
-	"github.com/weirmq/weir/broker/internal/coordinator"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/metadata"
@@ -11,7 +10,7 @@ import (
 // MarkDeleting begins the deletion of a topic and returns the metadata index of the mark. The leaders of its partitions
 // finish it (rule 37); replica.Topics.AwaitGone waits for that.
 func (a *Admin) MarkDeleting(sc *host.Scope, name string, id metadata.UUID) (uint64, error) {
-	if name == coordinator.OffsetsTopic {
+	if replica.IsInternal(name, id) {
 		return 0, replica.ErrInternalTopic
 	}
 	if sc.Err() != nil {

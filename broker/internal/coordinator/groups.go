@@ -2,7 +2,6 @@ package coordinator
 
 import (
 	"errors"
-	"hash/crc32"
 	"slices"
 	"sync/atomic"
 
@@ -18,7 +17,7 @@ import (
 const (
 	// OffsetsTopic holds the groups' records, in an encoding of our own (docs/format/group-log.md). It is
 	// shown as internal and is neither read nor written over the wire.
-	OffsetsTopic = "__consumer_offsets"
+	OffsetsTopic = replica.OffsetsTopic
 	// OffsetsPartitions is how many coordinator partitions there are; fixed when the topic is created.
 	OffsetsPartitions = 8
 )
@@ -54,9 +53,7 @@ func NewGroups(
 // NewMachine implements replica.Kind.
 func (gs *Groups) NewMachine(_ *replica.Topic, r *replica.Replica) replica.Machine {
 	g := &groupPart{Replica: r, gs: gs}
-	g.mu.Init(gs.h)
-	g.quiet.Init(gs.h, &g.mu)
-	g.finished.Init(gs.h)
+	g.Init(gs.sup, r, "broker.group", g)
 	return g
 }
 
@@ -68,10 +65,8 @@ func (*Groups) NewShadow(at int64, state []byte) (stream.Shadow, error) {
 	return group.NewShadow(state, at)
 }
 
-// groupIndex is which coordinator partition a group belongs to. It is persisted by where the group's
-// records lie: never change it.
-func groupIndex(id string, partitions int) int {
-	return int(crc32.Checksum([]byte(id), crc32.MakeTable(crc32.Castagnoli)) % uint32(partitions))
+func (gs *Groups) router() Router[*groupPart] {
+	return Router[*groupPart]{OffsetsTopic, gs.member, gs.storage, gs.topics}
 }
 
 // PartitionOf returns the partition of OffsetsTopic that holds a group. The topic need not exist yet.
@@ -80,47 +75,17 @@ func (gs *Groups) PartitionOf(id string) int32 {
 	if t := gs.topics.ByName(OffsetsTopic); t != nil {
 		partitions = len(t.Partitions)
 	}
-	return int32(groupIndex(id, partitions))
+	return int32(KeyPartition(id, partitions))
 }
 
 // coordinatorOf returns the part that coordinates a group on this broker.
-func (gs *Groups) coordinatorOf(id string) (*groupPart, error) {
-	t := gs.topics.ByName(OffsetsTopic)
-	if t == nil {
-		return nil, ErrNotCoordinator
-	}
-	ref := &t.Partitions[groupIndex(id, len(t.Partitions))]
-	switch r := ref.Replica; {
-	case r != nil && r.IsOpen():
-		return r.Machine.(*groupPart), nil
-	case r != nil && !r.IsBroken():
-		return nil, ErrLoading
-	case r == nil && !ref.Broken && gs.member.Failover():
-		return nil, ErrNotCoordinator
-	}
-	return nil, ErrNotAvailable
-}
+func (gs *Groups) coordinatorOf(id string) (*groupPart, error) { return gs.router().Route(id) }
 
 // Locate is which broker coordinates a group; -1: nobody for the moment.
-func (gs *Groups) Locate(id string) int32 {
-	if !gs.member.Failover() {
-		return gs.member.NodeID
-	}
-	if t := gs.topics.ByName(OffsetsTopic); t != nil {
-		return t.Partitions[groupIndex(id, len(t.Partitions))].Leader
-	}
-	return -1
-}
+func (gs *Groups) Locate(id string) int32 { return gs.router().Locate(id) }
 
 // coordinatorParts returns every coordinator partition that this broker serves.
-func (gs *Groups) coordinatorParts() (open []*groupPart) {
-	for _, r := range gs.offsetReplicas() {
-		if r.IsOpen() {
-			open = append(open, r.Machine.(*groupPart))
-		}
-	}
-	return open
-}
+func (gs *Groups) coordinatorParts() []*groupPart { return gs.router().Open() }
 
 // ForgetTopic drops the committed offsets of a topic that is deleted. When it returns those that were durable
 // or on their way are forgotten for good, so that the next topic of that name begins without any. A coordinator that
@@ -152,12 +117,7 @@ func (gs *Groups) settled(sc *host.Scope, g *groupPart) error {
 	return err
 }
 
-func (gs *Groups) offsetReplicas() []*replica.Replica {
-	if t := gs.topics.ByName(OffsetsTopic); t != nil {
-		return t.Replicas(nil)
-	}
-	return nil
-}
+func (gs *Groups) offsetReplicas() []*replica.Replica { return gs.router().replicas() }
 
 // absent returns which topics that offsets are kept for are not there any more: they may have been deleted while nobody
 // coordinated. None of them is yet to come: metadata here is as new as the range that is opened, and so newer than all
@@ -170,17 +130,7 @@ func (gs *Groups) absent(store *group.Store) []group.Part {
 }
 
 // TrimOffsets moves the log start offset of each coordinator partition up to its newest checkpoint.
-func (gs *Groups) TrimOffsets(sc *host.Scope) {
-	for _, g := range gs.coordinatorParts() {
-		loc, err := gs.storage.LastCheckpoint(g.ID)
-		if err != nil || loc.Start <= loc.LogStart {
-			continue // nothing was committed yet
-		}
-		if err := g.Stream.Trim(sc, loc.Start); err != nil && sc.Err() == nil {
-			gs.h.Log().Warn("failed to trim the offsets topic", "partition", g.Index, "offset", loc.Start, "error", err)
-		}
-	}
-}
+func (gs *Groups) TrimOffsets(sc *host.Scope) { gs.router().Trim(sc, gs.h) }
 
 // ExpireOffsets forgets the offsets that are past their retention.
 func (gs *Groups) ExpireOffsets() {

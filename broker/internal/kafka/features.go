@@ -15,17 +15,35 @@ type feature struct {
 const (
 	levelFeature              = "weir.version" // the cluster's feature level
 	keyConsumerGroupHeartbeat = 68
+	keyEndTxn                 = 26
+	keyShareFetch             = 78
 )
+
+// kafkaFeatures are Kafka's features. Each is supported if its API is served, and is at its highest level from a
+// feature level on.
+var kafkaFeatures = []struct {
+	name string
+	max  int16
+	key  int16
+	from metadata.Level
+}{
+	{"group.version", 1, keyConsumerGroupHeartbeat, metadata.LevelElastic},
+	{"share.version", 1, keyShareFetch, metadata.LevelTransactions},
+	{"transaction.version", 2, keyEndTxn, metadata.LevelTransactions},
+}
 
 // features returns the supported features and the cluster's feature level, which decides their finalized levels.
 func features(s *Server) (list []feature, level metadata.Level) {
 	s.Member.Meta.Read(func(state *metadata.State) { level = state.Level() })
-	if s.apiFor(keyConsumerGroupHeartbeat) != nil {
-		groups := feature{name: "group.version", max: 1}
-		if level >= metadata.LevelElastic {
-			groups.level = 1
+	for _, k := range kafkaFeatures {
+		if s.apiFor(k.key) == nil {
+			continue
 		}
-		list = append(list, groups)
+		f := feature{name: k.name, max: k.max}
+		if level >= k.from {
+			f.level = k.max
+		}
+		list = append(list, f)
 	}
 	return append(list, feature{levelFeature, int16(metadata.LevelBase), int16(metadata.LevelNewest), int16(level)}), level
 }

@@ -150,7 +150,7 @@ func holeText(st metadata.Stream) string {
 // buildTopic adds the broker's copy of a topic to c, keeping the replicas it serves already.
 func (mgr *Manager) buildTopic(seen *seenTopic, c *change) {
 	t := &Topic{
-		Name: seen.Name, ID: seen.ID, Internal: mgr.kindOf(seen.Name) != mgr.records, Deleting: seen.Deleting,
+		Name: seen.Name, ID: seen.ID, Internal: mgr.kindOf(seen.Name, seen.ID) != mgr.records, Deleting: seen.Deleting,
 		Configs: seen.Configs, Partitions: make([]Assignment, len(seen.parts)),
 		config: topicConfig{topicconfig.Resolve(seen.Configs, mgr.topics.Defaults), seen.ConfigVersion},
 	}
@@ -214,7 +214,7 @@ func (mgr *Manager) leads(v *metadata.Partition) bool {
 }
 
 func (mgr *Manager) newReplica(t *Topic, index int32, v *metadata.Partition) *Replica {
-	r := &Replica{topic: t.ID, name: t.Name, kind: mgr.kindOf(t.Name), Index: index, ID: stream.ID(v.Stream),
+	r := &Replica{topic: t.ID, name: t.Name, kind: mgr.kindOf(t.Name, t.ID), Index: index, ID: stream.ID(v.Stream),
 		Epoch: v.LeaderEpoch, Start: v.Start, logStart: v.LogStart, givenUp: v.GivenUp, since: mgr.h.Now()}
 	r.openMu.Init(mgr.h)
 	r.opened.Init(mgr.h)

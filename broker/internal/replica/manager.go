@@ -51,7 +51,12 @@ func NewManager(records *Partitions, internal map[string]Kind) *Manager {
 	return mgr
 }
 
-func (mgr *Manager) kindOf(topic string) *streamKind { return cmp.Or(mgr.internal[topic], mgr.records) }
+func (mgr *Manager) kindOf(topic string, id metadata.UUID) *streamKind {
+	if !IsInternal(topic, id) {
+		return mgr.records
+	}
+	return cmp.Or(mgr.internal[topic], mgr.records)
+}
 
 // LimitStoreLookups sets how many partitions may load their state from the store at a time. None may be opening.
 func (mgr *Manager) LimitStoreLookups(n int64) { mgr.records.turns.Init(mgr.h, openingsMax, n) }
@@ -131,13 +136,13 @@ func (mgr *Manager) DurableEnds() map[uint64]int64 {
 
 // NewShadow implements storage.Streams.
 func (mgr *Manager) NewShadow(id stream.ID, _ stream.Epoch, at int64, state []byte) (stream.Shadow, error) {
-	name := ""
+	kind := mgr.records
 	mgr.meta.Read(func(s *metadata.State) {
 		if v, ok := s.PartitionOf(uint64(id)); ok {
-			name = s.TopicName(v.Topic)
+			kind = mgr.kindOf(s.TopicName(v.Topic), v.Topic)
 		}
 	})
-	return mgr.kindOf(name).NewShadow(at, state)
+	return kind.NewShadow(at, state)
 }
 
 // forgetTopics makes the internal kinds drop what they store about deleted topics.

@@ -176,13 +176,7 @@ func (m *Member) NewID() []byte {
 }
 
 // HasStorageLevel reports whether the cluster's feature level is at least metadata.LevelStorage.
-func (m *Member) HasStorageLevel() (ok bool) {
-	m.Meta.Read(func(s *metadata.State) { ok = s.Level() >= metadata.LevelStorage })
-	return ok
-}
+func (m *Member) HasStorageLevel() bool { return m.HasLevel(metadata.LevelStorage) }
 
 // NeedsUpgrade is the message for a feature that the cluster's feature level does not allow yet.
-func NeedsUpgrade(feature string) string {
-	return fmt.Sprintf("%s needs feature level %d; upgrade every node, then run weir cluster upgrade",
-		feature, metadata.LevelStorage)
-}
+func NeedsUpgrade(feature string) string { return NeedsLevel(feature, metadata.LevelStorage) }

@@ -1,0 +1,106 @@
+package coordinator
+
+import (
+	"hash/crc32"
+	"slices"
+
+	"github.com/weirmq/weir/broker/internal/replica"
+	"github.com/weirmq/weir/broker/internal/session"
+	"github.com/weirmq/weir/broker/internal/storage"
+	"github.com/weirmq/weir/host"
+)
+
+// The internal topics of metadata.LevelTransactions.
+const (
+	TransactionsTopic = "__transaction_state"
+	ShareStateTopic   = "__share_group_state"
+)
+
+// KeyPartition returns the partition of an internal topic that holds a key. Stored records depend on it.
+func KeyPartition(key string, partitions int) int {
+	return int(crc32.Checksum([]byte(key), crc32.MakeTable(crc32.Castagnoli)) % uint32(partitions))
+}
+
+// Router finds the partitions of one internal topic, whose machines have the type M.
+type Router[M replica.Machine] struct {
+	Name    string // of the topic
+	Member  *session.Member
+	Storage *storage.Storage
+	Topics  *replica.Topics
+}
+
+// Topic returns the topic. It is nil if that does not exist, or if an ordinary topic has the name.
+func (r Router[M]) Topic() *replica.Topic {
+	if t := r.Topics.ByName(r.Name); t != nil && t.Internal {
+		return t
+	}
+	return nil
+}
+
+// Route returns the machine that holds a key on this broker, or ErrNotCoordinator, ErrLoading or ErrNotAvailable.
+func (r Router[M]) Route(key string) (none M, _ error) {
+	t := r.Topic()
+	if t == nil {
+		return none, ErrNotCoordinator
+	}
+	ref := &t.Partitions[KeyPartition(key, len(t.Partitions))]
+	switch local := ref.Replica; {
+	case local != nil && local.IsOpen():
+		return local.Machine.(M), nil
+	case local != nil && !local.IsBroken():
+		return none, ErrLoading
+	case local == nil && !ref.Broken && r.Member.Failover():
+		return none, ErrNotCoordinator
+	}
+	return none, ErrNotAvailable
+}
+
+// Locate returns the broker that holds a key, or -1 if none does at the moment.
+func (r Router[M]) Locate(key string) int32 {
+	if !r.Member.Failover() {
+		return r.Member.NodeID
+	}
+	if t := r.Topic(); t != nil {
+		return t.Partitions[KeyPartition(key, len(t.Partitions))].Leader
+	}
+	return -1
+}
+
+func (r Router[M]) replicas() []*replica.Replica {
+	if t := r.Topic(); t != nil {
+		return t.Replicas(nil)
+	}
+	return nil
+}
+
+// Open returns the machines of this broker's open partitions.
+func (r Router[M]) Open() (open []M) {
+	for _, local := range r.replicas() {
+		if local.IsOpen() {
+			open = append(open, local.Machine.(M))
+		}
+	}
+	return open
+}
+
+// Loading reports whether one of this broker's partitions is still opening.
+func (r Router[M]) Loading() bool {
+	return slices.ContainsFunc(r.replicas(), func(x *replica.Replica) bool { return !x.IsOpen() && !x.IsBroken() })
+}
+
+// Trim moves the log start offset of each open partition up to its newest checkpoint.
+func (r Router[M]) Trim(sc *host.Scope, h host.Host) {
+	for _, local := range r.replicas() {
+		if !local.IsOpen() {
+			continue
+		}
+		loc, err := r.Storage.LastCheckpoint(local.ID)
+		if err != nil || loc.Start <= loc.LogStart {
+			continue // nothing was committed yet
+		}
+		if err := local.Stream.Trim(sc, loc.Start); err != nil && sc.Err() == nil {
+			h.Log().Warn("failed to trim an internal topic",
+				"topic", r.Name, "partition", local.Index, "offset", loc.Start, "error", err)
+		}
+	}
+}
