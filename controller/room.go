@@ -45,7 +45,13 @@ const (
 )
 
 func addsOf(cmd *metadatapb.Command) adds {
-	switch cmd.GetBody().(type) {
+	switch b := cmd.GetBody().(type) {
+	case *metadatapb.Command_AlterEntities:
+		for _, e := range b.AlterEntities.GetEntities() {
+			if len(e.GetConfigs()) > 0 { // removals are always admitted
+				return addsTopic
+			}
+		}
 	case *metadatapb.Command_CreateTopic, *metadatapb.Command_CreatePartitions:
 		return addsTopic
 	case *metadatapb.Command_CommitObject:

@@ -9,7 +9,8 @@ import (
 )
 
 // isoDuration matches the ISO 8601 durations PnDTnHnMn.nS that are not negative.
-var isoDuration = regexp.MustCompile(`(?i)^\+?P(?:(\d+)D)?(?:T(?:(\d+)H)?(?:(\d+)M)?(?:(\d+(?:[.,]\d{0,9})?)S)?)?$`)
+var isoDuration = regexp.MustCompile(
+	`^\+?[Pp](?:(\d+)[Dd])?(?:[Tt](?:(\d+)[Hh])?(?:(\d+)[Mm])?(?:(\d+(?:[.,]\d{0,9})?)[Ss])?)?$`)
 
 // parseReset parses a value of share.auto.offset.reset. An age beyond the range of time.Duration saturates.
 func parseReset(v string) (reset OffsetReset, age time.Duration, ok bool) {

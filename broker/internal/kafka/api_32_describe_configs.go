@@ -24,9 +24,9 @@ const describeSyncMs = 1000
 
 // DescribeConfigs (key 32), v1–4.
 //
-// Behavior: all settings of a topic or of this broker, or those asked for, each with value, source,
+// Behavior: all settings of a topic, a group or this broker, or those asked for, each with value, source,
 // default flag and, on request, synonyms and documentation (v3+). An unknown topic is
-// UNKNOWN_TOPIC_OR_PARTITION; another broker or an unknown resource type INVALID_REQUEST. Loggers, groups and client
+// UNKNOWN_TOPIC_OR_PARTITION; another broker or an unknown resource type INVALID_REQUEST. Loggers and client
 // metrics subscriptions have no settings.
 func handleDescribeConfigs(s *Server, sc *host.Scope, c *call) (reply, error) {
 	req := c.req.(*kmsg.DescribeConfigsRequest)
@@ -89,6 +89,9 @@ func (s *Server) configEntries(kind int8, name string) ([]configEntry, Code, str
 	case resourceGroup, resourceClientMetrics:
 		if name == "" {
 			return nil, codeInvalidRequest, "the resource name is empty"
+		}
+		if kind == resourceGroup {
+			return groupConfigEntries(s, name), codeNone, ""
 		}
 	default:
 		return nil, codeInvalidRequest, fmt.Sprintf("unknown resource type %d", kind)

@@ -6,13 +6,15 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/weirmq/weir/broker/internal/groupconfig"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/metadata"
 )
 
 // ListConfigResources (key 74), v0–1.
 //
-// Behavior: the topics, live brokers and broker loggers. Groups and client metrics subscriptions are listed only when
-// they have settings, so never. An unknown resource type is UNSUPPORTED_VERSION.
+// Behavior: the topics, live brokers, broker loggers and the groups that have settings. There are no client metrics
+// subscriptions. An unknown resource type is UNSUPPORTED_VERSION.
 //
 // Version notes: v0 lists client metrics subscriptions only; v1 resource types, where none means all.
 func handleListConfigResources(s *Server, _ *host.Scope, c *call) (reply, error) {
@@ -37,6 +39,12 @@ func handleListConfigResources(s *Server, _ *host.Scope, c *call) (reply, error)
 		case resourceBroker, resourceBrokerLogger:
 			for _, b := range s.Member.Brokers() {
 				add(kind, strconv.Itoa(int(b.ID)))
+			}
+		case resourceGroup:
+			var groups []string
+			s.Member.Meta.Read(func(state *metadata.State) { groups = state.Entities().Names(groupconfig.Kind) })
+			for _, name := range groups {
+				add(kind, name)
 			}
 		case resourceTopic:
 			for _, t := range s.Topics.All() {

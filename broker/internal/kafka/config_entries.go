@@ -5,8 +5,13 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/weirmq/weir/broker/internal/groupconfig"
 	"github.com/weirmq/weir/broker/internal/topicconfig"
+	"github.com/weirmq/weir/metadata"
 )
+
+// sourceGroupConfig is Kafka's DYNAMIC_GROUP_CONFIG.
+const sourceGroupConfig kmsg.ConfigSource = 8
 
 // configLayer is the value that one source gives a setting, under the name that the setting has there.
 type configLayer struct {
@@ -23,10 +28,11 @@ type configEntry struct {
 	readOnly    bool
 }
 
-func describeSetting(s *topicconfig.Setting, topic, server topicconfig.Overrides) configEntry {
+// describeSetting describes a setting of a resource whose own overrides have the given source.
+func describeSetting(s *topicconfig.Setting, source kmsg.ConfigSource, own, server topicconfig.Overrides) configEntry {
 	e := configEntry{configLayer: configLayer{s.Name, s.Default, kmsg.ConfigSourceDefaultConfig}, kind: s.Type, doc: s.Doc}
-	if v, ok := topic.Get(s.Name); ok {
-		e.synonyms = append(e.synonyms, configLayer{s.Name, v, kmsg.ConfigSourceDynamicTopicConfig})
+	if v, ok := own.Get(s.Name); ok {
+		e.synonyms = append(e.synonyms, configLayer{s.Name, v, source})
 	}
 	if v, ok := server.Get(s.Name); ok {
 		e.synonyms = append(e.synonyms, configLayer{s.Synonym, v, kmsg.ConfigSourceStaticBrokerConfig})
@@ -44,8 +50,19 @@ func describeSetting(s *topicconfig.Setting, topic, server topicconfig.Overrides
 func topicConfigEntries(topic, server topicconfig.Overrides) (entries []configEntry) {
 	for _, s := range topicconfig.Settings {
 		if _, set := topic.Get(s.Name); set || !s.Internal() {
-			entries = append(entries, describeSetting(&s, topic, server))
+			entries = append(entries, describeSetting(&s, kmsg.ConfigSourceDynamicTopicConfig, topic, server))
 		}
+	}
+	return entries
+}
+
+// groupConfigEntries lists every setting of a group, which need not exist.
+func groupConfigEntries(s *Server, group string) (entries []configEntry) {
+	var own topicconfig.Overrides
+	s.Member.Meta.Read(func(state *metadata.State) { own = state.Entities().Get(groupconfig.Kind, group) })
+	server := groupconfig.ServerDefaults(s.Groups.ConsumerTimeouts())
+	for _, setting := range groupconfig.Settings {
+		entries = append(entries, describeSetting(&setting, sourceGroupConfig, own, server))
 	}
 	return entries
 }
@@ -70,7 +87,7 @@ func brokerConfigEntries(s *Server) (entries []configEntry) {
 	server := s.Topics.Defaults
 	for _, s := range topicconfig.Settings {
 		if s.Synonym != "" {
-			e := describeSetting(&s, nil, server)
+			e := describeSetting(&s, kmsg.ConfigSourceUnknown, nil, server)
 			e.name, e.readOnly = s.Synonym, true
 			entries = append(entries, e)
 		}

@@ -2,14 +2,17 @@ package kafka
 
 import (
 	"fmt"
+	"math"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirmq/weir/broker/internal/admin"
+	"github.com/weirmq/weir/broker/internal/groupconfig"
 	"github.com/weirmq/weir/broker/internal/session"
 	"github.com/weirmq/weir/broker/internal/topicconfig"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/metadata"
 )
 
 // configResource names a topic, a broker or another holder of settings in a request.
@@ -48,6 +51,8 @@ func alterConfigs(s *Server, sc *host.Scope, list []alteration, validateOnly boo
 	sc, cancel := s.within(sc, 0)
 	defer cancel()
 	stale := s.Topics.CatchUp(sc) != nil
+	var level metadata.Level
+	s.Member.Meta.Read(func(state *metadata.State) { level = state.Level() })
 	count := occurrences(list, func(a *alteration) configResource { return a.configResource })
 	var valid []*alteration
 	for i := range list {
@@ -61,13 +66,18 @@ func alterConfigs(s *Server, sc *host.Scope, list []alteration, validateOnly boo
 			a.fail(codeInvalidRequest, "the request names a setting more than once")
 		case a.kind == resourceBroker && a.onlyDeletes():
 			// There is nothing to delete. Kafka's reassignment tool clears broker throttles this way.
-		case a.kind != resourceTopic:
-			a.fail(codeInvalidRequest, "only topic settings can be altered; for broker settings see weir server --help")
-		case nameErr != nil:
+		case a.kind != resourceTopic && a.kind != resourceGroup:
+			a.fail(codeInvalidRequest, "only topic and group settings can be altered; for the rest see weir server --help")
+		case a.kind == resourceGroup && (a.name == "" || len(a.name) > math.MaxInt16):
+			a.fail(codeInvalidRequest, fmt.Sprintf("a group id must have 1 to %d bytes", math.MaxInt16))
+		case a.kind == resourceTopic && nameErr != nil:
 			a.fail(codeInvalidTopic, nameErr.Error())
 		case stale:
 			a.fail(codeRequestTimedOut, "the controllers did not respond; nothing was changed")
-		case !s.Member.HasStorageLevel():
+		case a.kind == resourceGroup && level < metadata.LevelTransactions:
+			a.fail(codeUnsupportedVersion, fmt.Sprintf("group settings need feature level %d; "+
+				"upgrade every node, then run weir cluster upgrade", metadata.LevelTransactions))
+		case level < metadata.LevelStorage:
 			a.fail(codeUnsupportedVersion, session.NeedsUpgrade("altering topic settings"))
 		default:
 			a.fail(codeRequestTimedOut, "the request timed out; nothing was changed") // until its turn comes
@@ -77,12 +87,21 @@ func alterConfigs(s *Server, sc *host.Scope, list []alteration, validateOnly boo
 	_ = s.sup.Each(sc, len(valid), func(sc *host.Scope, i int) error { // each records its own failure
 		a := valid[i]
 		a.code, a.message = codeNone, nil
-		change := admin.ConfigChange{Topic: a.name, Changes: a.changes, Replace: a.replace}
-		if err := s.Admin.AlterConfig(sc, change, validateOnly); err != nil {
+		if err := a.apply(s, sc, validateOnly); err != nil {
 			a.fail(describeError(err))
 		}
 		return nil
 	})
+}
+
+func (a *alteration) apply(s *Server, sc *host.Scope, validateOnly bool) error {
+	if a.kind == resourceGroup {
+		return s.Admin.AlterGroupConfig(sc, admin.GroupConfigChange{
+			Group: a.name, Changes: a.changes, Replace: a.replace,
+			Server: groupconfig.ServerDefaults(s.Groups.ConsumerTimeouts()),
+		}, validateOnly)
+	}
+	return s.Admin.AlterConfig(sc, admin.ConfigChange{Topic: a.name, Changes: a.changes, Replace: a.replace}, validateOnly)
 }
 
 func (a *alteration) onlyDeletes() bool {

@@ -1,0 +1,99 @@
+package metadata
+
+import (
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/weirmq/weir/metadata/metadatapb"
+)
+
+const groupKind = metadatapb.EntityKind_ENTITY_KIND_GROUP
+
+// setGroups takes pairs of a name and the value of its only setting. An empty value removes the entity.
+func setGroups(version uint64, pairs ...string) *metadatapb.AlterEntities {
+	c := &metadatapb.AlterEntities{Version: version}
+	for i := 0; i < len(pairs); i += 2 {
+		var configs []Config
+		if pairs[i+1] != "" {
+			configs = []Config{{"k", pairs[i+1]}}
+		}
+		c.Entities = append(c.Entities, NewEntity(groupKind, pairs[i], configs))
+	}
+	return c
+}
+
+func newEntityWorld(t *testing.T) *world {
+	w := newElasticWorld(t)
+	w.no(metadatapb.Refusal_REFUSAL_LEVEL, setGroups(0, "a", "1"))
+	w.ok(&metadatapb.RaiseLevel{Level: uint32(LevelTransactions)})
+	return w
+}
+
+func TestEntitiesChangeAtomicallyAndRetriesUndoNothing(t *testing.T) {
+	const stale = metadatapb.Refusal_REFUSAL_CONFIG_VERSION
+	w := newEntityWorld(t)
+	create := setGroups(0, "a", "1", "b", "1")
+	w.ok(create)
+	w.ok(create)
+	require.Equal(t, uint64(1), w.s.Entities().Version(), "a retry changes nothing")
+	w.ok(setGroups(0, "c", "1"))
+	w.no(stale, setGroups(0, "d", "1", "a", "2"))
+	before := w.s.Clone()
+	w.ok(setGroups(1, "a", ""))
+	w.reload()
+	w.no(stale, create)
+	w.no(stale, setGroups(1, "c", ""))
+	w.ok(setGroups(1, "b", "2"))
+	require.Equal(t, []string{"b", "c"}, w.s.Entities().Names(groupKind))
+	require.Equal(t, []Config{{"k", "2"}}, w.s.Entities().Get(groupKind, "b"))
+	require.Equal(t, []Config{{"k", "1"}}, before.Entities().Get(groupKind, "a"))
+
+	for _, c := range []*metadatapb.AlterEntities{
+		setGroups(4, "", "1"), setGroups(4, "x", "1", "x", "2"),
+		{Entities: []*metadatapb.Entity{NewEntity(99, "x", nil)}},
+		{Entities: []*metadatapb.Entity{NewEntity(groupKind, "x", []Config{{"k", "1"}, {"k", "2"}})}},
+	} {
+		w.no(metadatapb.Refusal_REFUSAL_INVALID, c)
+	}
+}
+
+func TestEntityLimits(t *testing.T) {
+	w := newEntityWorld(t)
+	value := strings.Repeat("v", MaxEntityBytes-2*entryOverhead-len("1000k"))
+	w.no(metadatapb.Refusal_REFUSAL_FULL, setGroups(0, "1000", value+"v"))
+	var pairs []string
+	for i := range MaxEntityKindBytes / MaxEntityBytes {
+		pairs = append(pairs, strconv.Itoa(1000+i), value)
+	}
+	w.ok(setGroups(0, pairs...))
+	w.reload()
+	w.no(metadatapb.Refusal_REFUSAL_FULL, setGroups(1, "x", "1"))
+	w.ok(setGroups(1, "x", "1", "1000", ""))
+}
+
+func TestEntitiesSurviveSnapshotsAndRebuilds(t *testing.T) {
+	w := newEntityWorld(t)
+	w.ok(setGroups(0, "\xff", "1", "a", "2", "gone", "3"))
+	w.ok(setGroups(1, "gone", ""))
+	s, err := Restore(golden(t, "testdata/snapshot-entities.v5", w.s.Snapshot()))
+	require.NoError(t, err)
+	s, err = s.Rebuild(Salvage{Epoch: 9, Nonce: id(7), Disk: id(8)})
+	require.NoError(t, err)
+	require.Equal(t, w.s.Entities(), s.Entities())
+
+	for name, spoil := range map[string]func(*metadatapb.Snapshot, *metadatapb.EntityTable){
+		"low level":      func(p *metadatapb.Snapshot, _ *metadatapb.EntityTable) { p.Level-- },
+		"future removal": func(_ *metadatapb.Snapshot, e *metadatapb.EntityTable) { e.LastRemoval++ },
+		"future entity":  func(_ *metadatapb.Snapshot, e *metadatapb.EntityTable) { e.Entities[0].Version = 3 },
+		"no settings":    func(_ *metadatapb.Snapshot, e *metadatapb.EntityTable) { e.Entities[0].Configs = nil },
+		"duplicate":      func(_ *metadatapb.Snapshot, e *metadatapb.EntityTable) { e.Entities[0] = e.Entities[1] },
+	} {
+		p := w.s.export()
+		spoil(p, p.Entities)
+		_, err := imported(p)
+		require.Error(t, err, name)
+	}
+}
