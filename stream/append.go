@@ -22,7 +22,7 @@ type Stream struct {
 // Durable will be called, or was already.
 func (s *Stream) Append(sc *host.Scope, until host.Time, d Draft) error {
 	e := s.e
-	w, err := e.draft(sc, until, d.Size())
+	w, err := e.draft(sc, until, s.r, d.Size())
 	if err != nil {
 		return err
 	}
@@ -43,9 +43,9 @@ func (s *Stream) Append(sc *host.Scope, until host.Time, d Draft) error {
 }
 
 // draft waits for room in the index and takes a wrapper from the pool.
-func (e *Engine) draft(sc *host.Scope, until host.Time, size int) (*appendDraft, error) {
+func (e *Engine) draft(sc *host.Scope, until host.Time, r *rangeLog, size int) (*appendDraft, error) {
 	for {
-		w, full, err := e.tryDraft(sc, until, size)
+		w, full, err := e.tryDraft(sc, until, r, size)
 		if !full {
 			return w, err
 		}
@@ -60,9 +60,16 @@ func (e *Engine) draft(sc *host.Scope, until host.Time, size int) (*appendDraft,
 	}
 }
 
-func (e *Engine) tryDraft(sc *host.Scope, until host.Time, size int) (w *appendDraft, full bool, err error) {
+func (e *Engine) tryDraft(
+	sc *host.Scope, until host.Time, r *rangeLog, size int,
+) (w *appendDraft, full bool, err error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
+	if r.awaitsCheckpoint {
+		if err := e.awaitCheckpoint(sc, until, r); err != nil {
+			return nil, false, err
+		}
+	}
 	if err := e.pressure.admit(sc, until, size); err != nil {
 		return nil, false, err
 	}
@@ -308,6 +315,9 @@ func (s *Stream) Close() {
 	s.e.mu.Lock()
 	defer s.e.mu.Unlock()
 	s.r.closed = true
+	if s.r.awaitsCheckpoint {
+		s.e.room.Broadcast()
+	}
 }
 
 // Read reads the stream; see Engine.Read.

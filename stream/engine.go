@@ -122,7 +122,8 @@ type OpenRange struct {
 
 // Open begins a range: it appends the state as the range's first entry and returns when that is durable.
 // The command that opened the range must have been seen applied. After an error the range is unusable
-// and must be reopened at a higher epoch.
+// and must be reopened at a higher epoch. A state that does not fit an entry is uploaded as a checkpoint instead: Open
+// returns at once, and appends wait for its commit.
 func (e *Engine) Open(sc *host.Scope, o OpenRange) (*Stream, error) {
 	d := &stateDraft{e: e, state: o.State}
 	d.r = &rangeLog{epoch: o.Epoch, start: o.Start, end: o.Start, durable: o.Start,
@@ -134,6 +135,8 @@ func (e *Engine) Open(sc *host.Scope, o OpenRange) (*Stream, error) {
 	err := e.appendState(sc, d)
 	if err == nil {
 		_, err = d.done.Wait(sc, 0)
+	} else if errors.Is(err, wal.ErrTooLarge) {
+		err = e.openByCheckpoint(d.r, o.State)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("stream: open stream %d epoch %d at offset %d: %w", o.ID, o.Epoch, o.Start, err)
@@ -258,6 +261,10 @@ func (e *Engine) discharge(r *rangeLog, end int64) {
 }
 
 func (e *Engine) dischargeState(r *rangeLog) {
+	if r.awaitsCheckpoint {
+		r.awaitsCheckpoint, r.stated = false, true
+		e.room.Broadcast()
+	}
 	if r.stateDue {
 		r.stateDue = false
 		e.ring.discharge(r.state.Frame, 1, 0)
@@ -331,7 +338,7 @@ func (e *Engine) recount() {
 		}
 		pinning := r.hole != nil && !r.quarantined
 		holed = holed || pinning
-		if i < len(r.entries) || r.stateDue || pinning {
+		if i < len(r.entries) || r.stateDue || r.awaitsCheckpoint || pinning {
 			return false
 		}
 		r.owing = false

@@ -22,7 +22,7 @@ const (
 	indexEntrySize  = 56
 	footerSize      = 80
 
-	maxBlockSize = 64 << 20
+	maxBlockSize = 2 * MaxState
 	maxBlocks    = 1 << 22
 )
 

@@ -64,6 +64,9 @@ type rangeLog struct {
 	stated   bool       // the opening state is durable
 	stateDue bool       // and owed
 
+	awaitsCheckpoint bool  // the opening state is too large for the log, and not committed as a checkpoint yet
+	stateBytes       int64 // of the newest checkpoint; 0 if unknown
+
 	unread     int64     // the volume failed to read the entry there
 	unreadFrom host.Time // since then; 0 = it did not
 	unreadLast host.Time // … the last time

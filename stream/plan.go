@@ -89,7 +89,7 @@ func (e *Engine) choose(what scope) ([]part, error) {
 	e.planned = e.newest
 	cut := e.ring.cut(e.uploads.bytes, size)
 	var parts []part
-	data := false
+	data, states := false, int64(0)
 	for n, r := range e.owing {
 		if len(parts) == partsMax {
 			e.owing = slices.Concat(e.owing[n:], e.owing[:n]) // the rest stays due, and comes first
@@ -105,8 +105,10 @@ func (e *Engine) choose(what scope) ([]part, error) {
 			pt.start, pt.end = r.entries[i].base, r.entries[j-1].end()
 			r.sent = pt.end
 			e.pin = min(e.pin, r.entries[i].at.Frame)
-		case what == takeData || !r.idleState() || r.queued:
+		case what == takeData || !r.idleState() || r.queued || r.awaitsCheckpoint && states >= size:
 			continue
+		default:
+			states += r.stateBytes
 		}
 		data = data || j > i
 		if r.stateDue {

@@ -19,6 +19,9 @@ func (s *Stream) Seal(sc *host.Scope) (int64, error) {
 	defer e.mu.Unlock()
 	r.closed = true
 	r.sealing.Store(true)
+	if r.awaitsCheckpoint {
+		e.room.Broadcast()
+	}
 	if !r.quiet() {
 		probe.Hit(probe.StreamSealWaits)
 	}

@@ -83,6 +83,9 @@ func (e *Engine) await(sc *host.Scope) (scope, error) {
 				return takeStates, nil
 			}
 		}
+		if slices.ContainsFunc(e.owing, (*rangeLog).blocksAppends) {
+			return takeStates, nil
+		}
 		wake, due := e.due(e.h.Now())
 		if due {
 			return takeData, nil
@@ -143,7 +146,9 @@ func (e *Engine) pinned() bool {
 }
 
 // idleState tells that r owes its opening state and a checkpoint would discharge it.
-func (r *rangeLog) idleState() bool { return r.stateDue && r.stated && !r.refused && r.hole == nil }
+func (r *rangeLog) idleState() bool {
+	return (r.stateDue && r.stated || r.awaitsCheckpoint) && !r.refused && r.hole == nil
+}
 
 // upload takes the oldest plan as far as it goes. It reports false when there was nothing to do.
 func (e *Engine) upload(sc *host.Scope, what scope) (bool, error) {
@@ -284,6 +289,7 @@ func (e *Engine) refuseLocked(r *rangeLog, why error) {
 	probe.Hit(probe.StreamRangeRefused)
 	e.stick(r, func() { r.refused = true })
 	e.stats.RefusedRanges++
+	e.room.Broadcast()
 	e.h.Log().Error("stream: range cannot be committed; it stays in the WAL and blocks trimming",
 		"stream", uint64(r.st.id),
 		"epoch", int32(r.epoch), "committed", r.committed, "error", why)
@@ -376,7 +382,7 @@ func (e *Engine) owes(target wal.Position) bool {
 		if i < len(r.entries) && r.entries[i].end() <= r.stop() && r.entries[i].at.Frame < target {
 			return true
 		}
-		if r.idleState() && r.state.Frame < target || r.untold() {
+		if r.idleState() && r.state.Frame < target || r.blocksAppends() || r.untold() {
 			return true
 		}
 	}

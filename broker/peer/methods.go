@@ -20,12 +20,12 @@ const (
 	CodeNotReady  = rpc.CodeFirst + iota // the broker does not serve yet, or has left: ask again, or look who does
 	CodeNotHolder                        // the WAL is not this broker's: look in metadata who holds it
 	CodeNotSealed                        // the range is not closed here, or not at that end
-	CodeFull                             // no room to keep a hand-over: the state will be asked for
+	CodeFull                             // no room to keep or send a state: it is asked for, or replayed
 	CodeLost                             // the offset is lost, or its bytes are damaged: nobody has them
 	CodeInvalid                          // the request makes no sense
 )
 
-// Limits. A state is one entry of a WAL, so it fits a slab; so does each entry of an answer.
+// Limits. A larger state is not sent: the next owner replays it from a checkpoint.
 const (
 	EntryMax    = 16 << 20           // bytes of a state, or of one entry
 	RequestMax  = EntryMax + 4<<10   // of a HandOver

@@ -189,7 +189,7 @@ func (mv *mover) handOver(sc *host.Scope, m metadata.Move, end int64, state []by
 		return
 	}
 	address := mv.targetOf(m)
-	if address == "" {
+	if address == "" || len(state) > peer.EntryMax {
 		return
 	}
 	_, err := mv.member.Pool().Call(sc, address, peer.MethodHandOver, h.Encode(), handOverWait)

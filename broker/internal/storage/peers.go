@@ -163,6 +163,9 @@ func (ps *peers) serveStateAt(sc *host.Scope, _ *rpc.Peer, p []byte) ([]byte, er
 	if err != nil {
 		return nil, err
 	}
+	if len(state) > peer.EntryMax {
+		return nil, peer.Refuse(peer.CodeFull, "the state has %d bytes; replay it from a checkpoint", len(state))
+	}
 	probe.Hit(probe.BrokerStateAsked)
 	return peer.EncodeState(state), nil
 }
