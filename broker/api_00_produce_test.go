@@ -218,8 +218,7 @@ func TestTransactionsAreRefusedByName(t *testing.T) {
 		req.SetVersion(4)
 		req.TransactionalID = &name
 		c.expect(ask[*kmsg.InitProducerIDResponse](c, req).ErrorCode == 53, "InitProducerId")
-		p := produceOf(batchOf(batch.Plain(), "a"))
-		p.TransactionID = &name
+		p := produceOf(batchOf(batch.Options{ProducerID: 1, Transactional: true}, "a")) // without a transactional id
 		c.expect(c.produced(p).ErrorCode == 53, "Produce")
 	})
 }

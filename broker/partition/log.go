@@ -17,6 +17,9 @@ type Log struct {
 	state    *State // at the log end offset
 	closed   bool   // an append failed
 
+	stable int64    // every transaction that begins below has a durable marker
+	ending []ending // oldest first
+
 	// The largest timestamp is shown to clients only once its batch is durable.
 	shown   stamp
 	pending []stamp // rising timestamps of appends in flight, oldest first
@@ -39,7 +42,7 @@ func Open(epoch int32, start, logStart int64, state *State) (*Log, error) {
 			epoch, state.LeaderEpoch(), ErrOrder)
 	}
 	return &Log{
-		epoch: epoch, start: start, logStart: logStart, hw: start, state: state,
+		epoch: epoch, start: start, logStart: logStart, hw: start, state: state, stable: state.LastStable(),
 		shown: stamp{timestamp: state.maxTimestamp, base: state.maxTimestampBase, end: start},
 	}, nil
 }
@@ -57,7 +60,7 @@ func (l *Log) HighWatermark() int64 { return l.hw }
 func (l *Log) LogEnd() int64 { return l.state.end }
 
 // LastStable is the last stable offset: where readers of committed records stop.
-func (l *Log) LastStable() int64 { return min(l.hw, l.state.firstOpen()) }
+func (l *Log) LastStable() int64 { return max(l.stable, l.logStart) }
 
 // Closed reports whether Fail was called.
 func (l *Log) Closed() bool { return l.closed }
@@ -86,17 +89,19 @@ type Decision struct {
 }
 
 // Check decides about a verified batch without changing anything.
-func (l *Log) Check(b batch.Batch) (Decision, error) {
+func (l *Log) Check(b batch.Batch) (Decision, error) { return l.CheckPermitted(b, Permit{}) }
+
+// CheckPermitted is Check for a batch that may open a transaction.
+func (l *Log) CheckPermitted(b batch.Batch, permit Permit) (Decision, error) {
 	if l.closed {
 		return Decision{}, fmt.Errorf("append at offset %d: %w", l.state.end, ErrClosed)
-	}
-	if b.Transactional() {
-		probe.Hit(probe.PartitionTransaction)
-		return Decision{}, fmt.Errorf("append for producer %d: %w", b.ProducerID(), ErrTransaction)
 	}
 	d := Decision{Base: l.state.end, End: l.state.end + int64(b.LastOffsetDelta()) + 1, LogAppendTime: -1}
 	if b.LogAppendTime() {
 		d.LogAppendTime = b.MaxTimestamp()
+	}
+	if b.Control() {
+		return l.checkMarker(b, d)
 	}
 	if b.ProducerID() < 0 {
 		return d, nil
@@ -110,18 +115,33 @@ func (l *Log) Check(b batch.Batch) (Decision, error) {
 		}
 		return d, nil
 	}
-	return d, p.admits(b)
+	if err := p.admits(b); err != nil {
+		return d, err
+	}
+	if err := l.checkTransaction(p, b, permit); err != nil {
+		probe.Hit(probe.PartitionTransaction)
+		return d, fmt.Errorf("append for producer %d epoch %d: %w", b.ProducerID(), b.ProducerEpoch(), err)
+	}
+	return d, nil
 }
 
 // Append checks b and, unless it is refused or a duplicate, places it: base offset and leader epoch are
 // written into its bytes, which must be the ones that go to the log.
-func (l *Log) Append(b batch.Batch) (Decision, error) {
-	d, err := l.Check(b)
+func (l *Log) Append(b batch.Batch) (Decision, error) { return l.AppendPermitted(b, Permit{}) }
+
+// AppendPermitted is Append for a batch that may open a transaction.
+func (l *Log) AppendPermitted(b batch.Batch, permit Permit) (Decision, error) {
+	d, err := l.CheckPermitted(b, permit)
 	if err != nil || d.Duplicate {
 		return d, err
 	}
 	b.SetBaseOffset(d.Base)
 	b.SetLeaderEpoch(l.epoch)
+	if b.Control() {
+		if p := l.state.producers.get(b.ProducerID()); p != nil && p.txnFirst != noOffset {
+			l.ending = append(l.ending, ending{p.txnFirst, d.End})
+		}
+	}
 	before := l.state.maxTimestamp
 	if err := l.state.Apply(b); err != nil {
 		invariant.Fail(invariant.LogOrder, "append of our own batch: %v", err)
@@ -145,6 +165,7 @@ func (l *Log) Durable(end int64) bool {
 		return false
 	}
 	l.hw = end
+	l.stabilize()
 	n := 0
 	for n < len(l.pending) && l.pending[n].end <= end {
 		l.shown = l.pending[n]

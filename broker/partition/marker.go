@@ -1,6 +1,12 @@
 package partition
 
-import "errors"
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+
+	"github.com/weirmq/weir/broker/batch"
+)
 
 // ErrCoordinatorFenced means that a newer transaction coordinator has written a marker for the producer.
 var ErrCoordinatorFenced = errors.New("transaction coordinator is fenced by a newer one")
@@ -17,4 +23,64 @@ type Marker struct {
 	// duplicate: it succeeds once the original is durable, and never ends a later transaction. It is -1 in an
 	// operator's abort, which ends whatever transaction is open and leaves the last ordinal unchanged.
 	Ordinal int64
+}
+
+// OperatorOrdinal is the Ordinal of an operator's abort.
+const OperatorOrdinal = -1
+
+// The layout of a marker is drawn in docs/format/partition-state.md.
+const (
+	controlAbort  = 0
+	controlCommit = 1
+
+	markerKeySize   = 2 + 2
+	markerValueSize = 2 + 4 + 8
+
+	// HeadSize is how many leading bytes of a batch Shadow.ApplyHead needs. It covers a marker without an abort page.
+	HeadSize = batch.HeaderSize + 7 + markerKeySize + markerValueSize
+)
+
+// markerRecord is the content of a control batch.
+type markerRecord struct {
+	Marker
+	page abortPage // empty in most
+}
+
+// MarkerBatch returns the control batch for m, stamped with now (Unix milliseconds), for Check and Append. An abort
+// also carries a page of the abort index if one is due.
+func (l *Log) MarkerBatch(m Marker, now int64) (batch.Batch, error) {
+	if m.ProducerID < 0 || m.ProducerEpoch < 0 || m.Ordinal < OperatorOrdinal || m.Ordinal == OperatorOrdinal && m.Commit {
+		return nil, fmt.Errorf("write marker %+v: %w", m, batch.ErrProducer)
+	}
+	be := binary.BigEndian
+	key := []byte{0, 0, 0, controlCommit}
+	value := be.AppendUint64(be.AppendUint32([]byte{0, 0}, uint32(m.CoordinatorEpoch)), uint64(m.Ordinal))
+	if !m.Commit {
+		key[3], value = controlAbort, l.state.aborts.due(l.state.pageSize).encode(value)
+	}
+	return batch.Build(batch.Options{
+		ProducerID: m.ProducerID, ProducerEpoch: m.ProducerEpoch, BaseSequence: -1, Transactional: true, Control: true,
+	}, batch.Record{Timestamp: now, Key: key, Value: value})
+}
+
+// decodeMarker reports false for anything but a control batch that MarkerBatch wrote, such as one that compaction has
+// emptied.
+func decodeMarker(b batch.Batch) (m markerRecord, ok bool) {
+	key, value, ok := b.ControlRecord()
+	if !ok || b.ProducerID() < 0 || b.ProducerEpoch() < 0 || len(key) != markerKeySize || len(value) < markerValueSize {
+		return m, false
+	}
+	be := binary.BigEndian
+	m.Marker = Marker{
+		ProducerID: b.ProducerID(), ProducerEpoch: b.ProducerEpoch(), Commit: be.Uint32(key) == controlCommit,
+		CoordinatorEpoch: int32(be.Uint32(value[2:])), Ordinal: int64(be.Uint64(value[6:])),
+	}
+	m.page, ok = decodeAbortPage(value[markerValueSize:])
+	return m, ok && be.Uint32(key) <= controlCommit && m.Ordinal >= OperatorOrdinal
+}
+
+// CarriesAbortPage reports whether b is a marker that holds a page of the abort index. Compaction must keep it.
+func CarriesAbortPage(b batch.Batch) bool {
+	m, ok := decodeMarker(b)
+	return ok && len(m.page.spans) > 0
 }

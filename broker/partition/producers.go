@@ -2,7 +2,6 @@ package partition
 
 import (
 	"fmt"
-	"math"
 
 	"github.com/weirmq/weir/broker/batch"
 	"github.com/weirmq/weir/internal/probe"
@@ -38,6 +37,9 @@ type producer struct {
 	timestamp int64            // of its last batch, for people
 	marker    int64            // ordinal of the last transaction marker applied, -1 if none
 	txnFirst  int64            // first offset of its open transaction, noOffset if none
+
+	coordinator int32 // epoch in the last marker of a coordinator, -1 if none
+	inDoubt     bool  // offsets were lost while its transaction was open
 
 	older, newer *producer // in the order of last
 }
@@ -94,11 +96,6 @@ func (p *producer) note(b batch.Batch) {
 	}
 	p.batches[p.n] = appended{b.BaseSequence(), b.LastOffsetDelta() + 1, b.BaseOffset(), b.MaxTimestamp()}
 	p.n++
-	p.last = b.NextOffset() - 1
-	p.timestamp = b.MaxTimestamp()
-	if b.Transactional() && p.txnFirst == noOffset {
-		p.txnFirst = b.BaseOffset()
-	}
 }
 
 // producers is the table of producers and their order of writing.
@@ -107,31 +104,45 @@ type producers struct {
 	byID   map[int64]*producer
 	oldest *producer
 	newest *producer
-	open   int // producers with an open transaction
+
+	open      []int64 // first offsets of the open transactions, ascending
+	openLimit int     // MaxOpenTransactions, less in tests
+	forgotten int64   // the largest last offset of a producer evicted since the state was restored; not in snapshots
 }
 
 func newProducers(limit int) producers {
-	return producers{limit: limit, byID: map[int64]*producer{}}
+	return producers{limit: limit, byID: map[int64]*producer{}, openLimit: MaxOpenTransactions, forgotten: noOffset}
 }
 
 func (t *producers) get(id int64) *producer { return t.byID[id] }
 
 // note records a data batch.
 func (t *producers) note(b batch.Batch) {
+	p := t.touch(b)
+	p.note(b)
+	if b.Transactional() && b.Count() > 0 && p.txnFirst == noOffset { // compaction may have emptied it
+		p.txnFirst, t.open = b.BaseOffset(), append(t.open, b.BaseOffset())
+	}
+	t.evict()
+}
+
+// touch returns the producer of b, which has become the newest.
+func (t *producers) touch(b batch.Batch) *producer {
 	p := t.byID[b.ProducerID()]
 	if p == nil {
-		p = &producer{id: b.ProducerID(), epoch: b.ProducerEpoch(), marker: -1, txnFirst: noOffset}
+		p = &producer{id: b.ProducerID(), epoch: b.ProducerEpoch(), marker: -1, txnFirst: noOffset, coordinator: -1}
 		t.byID[p.id] = p
 	} else {
 		t.unlink(p)
 	}
-	before := p.txnFirst
-	p.note(b)
-	if before == noOffset && p.txnFirst != noOffset {
-		t.open++
-	}
+	p.last, p.timestamp = b.NextOffset()-1, b.MaxTimestamp()
 	t.link(p)
-	for len(t.byID) > t.limit && t.forget() {
+	return p
+}
+
+// evict enforces the limit on producers without an open transaction.
+func (t *producers) evict() {
+	for len(t.byID)-len(t.open) > t.limit && t.forget() {
 	}
 }
 
@@ -142,6 +153,7 @@ func (t *producers) forget() bool {
 			probe.Hit(probe.PartitionForgotten)
 			t.unlink(p)
 			delete(t.byID, p.id)
+			t.forgotten = max(t.forgotten, p.last)
 			return true
 		}
 	}
@@ -173,20 +185,6 @@ func (t *producers) unlink(p *producer) {
 	p.older, p.newer = nil, nil
 }
 
-// firstOpen is the first offset of any open transaction, math.MaxInt64 if there is none.
-func (s *State) firstOpen() int64 {
-	first := int64(math.MaxInt64)
-	if s.producers.open == 0 {
-		return first
-	}
-	for p := s.producers.oldest; p != nil; p = p.newer {
-		if p.txnFirst != noOffset {
-			first = min(first, p.txnFirst)
-		}
-	}
-	return first
-}
-
 // Producer describes a producer for tools.
 type Producer struct {
 	ID            int64
@@ -195,6 +193,8 @@ type Producer struct {
 	LastOffset    int64
 	LastTimestamp int64 // Unix milliseconds
 	TxnFirst      int64 // first offset of its open transaction, -1 if none
+	// CoordinatorEpoch is that of its last marker, -1 if none.
+	CoordinatorEpoch int32
 }
 
 // Producers lists the producers remembered, the one that wrote longest ago first.
@@ -205,7 +205,7 @@ func (s *State) Producers() []Producer {
 		if p.n > 0 {
 			seq = p.batches[p.n-1].lastSequence()
 		}
-		out = append(out, Producer{p.id, p.epoch, seq, p.last, p.timestamp, p.txnFirst})
+		out = append(out, Producer{p.id, p.epoch, seq, p.last, p.timestamp, p.txnFirst, p.coordinator})
 	}
 	return out
 }

@@ -32,14 +32,14 @@ func (s *Shadow) Apply(base int64, count uint32, data []byte) {
 	}
 }
 
-// ApplyHead is Apply for an entry of size bytes of which only the beginning is at hand. A batch's header says
-// all that the state needs; it reports false if the head is no header of exactly that entry.
+// ApplyHead is Apply for an entry of size bytes of which only the beginning is at hand. The state needs the header
+// of a data batch and all of a marker; it reports false if the head is not that much of exactly that entry.
 func (s *Shadow) ApplyHead(base int64, count uint32, head []byte, size int) bool {
 	if len(head) < batch.HeaderSize {
 		return false
 	}
 	b := batch.Batch(head)
-	if b.Size() != size || b.BaseOffset() != base || b.NextOffset() != base+int64(count) {
+	if b.Size() != size || b.BaseOffset() != base || b.NextOffset() != base+int64(count) || b.Control() && len(b) < size {
 		return false
 	}
 	if err := s.state.Apply(b); err != nil {

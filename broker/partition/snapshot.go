@@ -4,57 +4,79 @@ import (
 	"encoding/binary"
 	"fmt"
 	"hash/crc32"
+	"slices"
 )
 
 // The layout is drawn in docs/format/partition-state.md.
 const (
-	stateMagic    = "wPST"
-	stateVersion  = 1
-	stateFixed    = 4 + 1 + 3 + 3*8 + 3*4 // magic, version, zero, offsets, counts
-	epochSize     = 4 + 8
-	producerFixed = 8 + 2 + 1 + 1 + 4*8
-	appendedSize  = 4 + 4 + 8 + 8
-	abortedSize   = 4 * 8
-	crcSize       = 4
+	stateMagic      = "wPST"
+	stateVersion    = 1
+	stateVersionTxn = 2                     // written only if the state has something that version 1 cannot hold
+	stateFixed      = 4 + 1 + 3 + 3*8 + 3*4 // magic, version, zero, offsets, counts
+	epochSize       = 4 + 8
+	producerFixed   = 8 + 2 + 1 + 1 + 4*8 + 4
+	appendedSize    = 4 + 4 + 8 + 8
+	abortedSize     = 1 + abortSpanSize
+	crcSize         = 4
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
+// version is the lowest format version that holds the state. Brokers below the feature level of transactions read only
+// version 1.
+func (s *State) version() byte {
+	for p := s.producers.oldest; p != nil; p = p.newer {
+		if p.marker >= 0 || p.txnFirst != noOffset {
+			return stateVersionTxn
+		}
+	}
+	if s.aborts.size() > 0 {
+		return stateVersionTxn
+	}
+	return stateVersion
+}
+
 // Snapshot encodes the state. Equal states give equal bytes.
 func (s *State) Snapshot() []byte {
-	size := stateFixed + epochSize*len(s.epochs) + abortedSize*len(s.aborted) + crcSize +
+	size := stateFixed + epochSize*len(s.epochs) + abortedSize*s.aborts.size() + crcSize +
 		(producerFixed+window*appendedSize)*len(s.producers.byID)
 	be := binary.BigEndian
 	p := append(make([]byte, 0, size), stateMagic...)
-	p = append(p, stateVersion, 0, 0, 0)
+	version := s.version()
+	p = append(p, version, 0, 0, 0)
 	p = be.AppendUint64(p, uint64(s.end))
 	p = be.AppendUint64(p, uint64(s.maxTimestamp))
 	p = be.AppendUint64(p, uint64(s.maxTimestampBase))
 	p = be.AppendUint32(p, uint32(len(s.epochs)))
 	p = be.AppendUint32(p, uint32(len(s.producers.byID)))
-	p = be.AppendUint32(p, uint32(len(s.aborted)))
+	p = be.AppendUint32(p, uint32(s.aborts.size()))
 	for _, e := range s.epochs {
 		p = be.AppendUint32(p, uint32(e.Epoch))
 		p = be.AppendUint64(p, uint64(e.Start))
 	}
 	for x := s.producers.oldest; x != nil; x = x.newer {
-		p = x.encode(p)
+		p = x.encode(p, version)
 	}
-	for _, a := range s.aborted {
-		for _, v := range [...]int64{a.ProducerID, a.First, a.Last, a.LastStable} {
-			p = be.AppendUint64(p, uint64(v))
+	for level, spans := range s.aborts.levels {
+		for _, span := range spans {
+			p = span.encode(append(p, byte(level)))
 		}
 	}
 	return be.AppendUint32(p, crc32.Checksum(p, castagnoli))
 }
 
-func (x *producer) encode(p []byte) []byte {
+func (x *producer) encode(p []byte, version byte) []byte {
 	be := binary.BigEndian
 	p = be.AppendUint64(p, uint64(x.id))
 	p = be.AppendUint16(p, uint16(x.epoch))
-	p = append(p, byte(x.n), 0)
+	if p = append(p, byte(x.n), 0); x.inDoubt {
+		p[len(p)-1] = 1
+	}
 	for _, v := range [...]int64{x.last, x.timestamp, x.marker, x.txnFirst} {
 		p = be.AppendUint64(p, uint64(v))
+	}
+	if version == stateVersionTxn {
+		p = be.AppendUint32(p, uint32(x.coordinator))
 	}
 	for _, a := range x.batches[:x.n] {
 		p = be.AppendUint32(p, uint32(a.sequence))
@@ -72,8 +94,8 @@ func restore(p []byte, limit int) (*State, error) {
 	if len(p) < stateFixed+crcSize || string(p[:4]) != stateMagic {
 		return nil, fmt.Errorf("restore state of %d bytes: no header: %w", len(p), ErrStateDamaged)
 	}
-	if p[4] != stateVersion {
-		return nil, fmt.Errorf("restore state of version %d, want %d: %w", p[4], stateVersion, ErrStateVersion)
+	if p[4] != stateVersion && p[4] != stateVersionTxn {
+		return nil, fmt.Errorf("restore state of version %d, want 1 or 2: %w", p[4], ErrStateVersion)
 	}
 	body := p[:len(p)-crcSize]
 	if got, want := crc32.Checksum(body, castagnoli), binary.BigEndian.Uint32(p[len(body):]); got != want {
@@ -86,15 +108,12 @@ func restore(p []byte, limit int) (*State, error) {
 	r.check(s.end >= 0 && s.maxTimestamp >= -1 && s.maxTimestampBase >= noOffset && s.maxTimestampBase < s.end)
 	epochs, prods, aborted := r.i32(), r.i32(), r.i32()
 	r.epochs(s, epochs)
-	r.producers(s, prods)
-	for i := int32(0); i < aborted && !r.bad; i++ {
-		s.aborted = append(s.aborted, Aborted{r.i64(), r.i64(), r.i64(), r.i64()})
-	}
-	if r.check(len(r.p) == 0 && epochs >= 0 && prods >= 0 && aborted >= 0); r.bad {
+	r.producers(s, prods, p[4])
+	r.aborts(s, aborted)
+	if r.check(len(r.p) == 0 && epochs >= 0 && prods >= 0 && aborted >= 0 && s.version() == p[4]); r.bad {
 		return nil, fmt.Errorf("restore state at offset %d: inconsistent fields: %w", s.end, ErrStateDamaged)
 	}
-	for len(s.producers.byID) > limit && s.producers.forget() {
-	}
+	s.producers.evict()
 	return s, nil
 }
 
@@ -132,12 +151,17 @@ func (r *reader) epochs(s *State, n int32) {
 	}
 }
 
-func (r *reader) producers(s *State, n int32) {
+func (r *reader) producers(s *State, n int32, version byte) {
 	last := int64(-1)
 	for i := int32(0); i < n && !r.bad; i++ {
-		x := &producer{id: r.i64(), epoch: r.i16(), n: int(r.u8())}
-		r.check(r.u8() == 0 && x.n <= window)
+		x := &producer{id: r.i64(), epoch: r.i16(), n: int(r.u8()), coordinator: -1}
+		flags := r.u8()
 		x.last, x.timestamp, x.marker, x.txnFirst = r.i64(), r.i64(), r.i64(), r.i64()
+		if x.inDoubt = flags == 1; version == stateVersionTxn {
+			x.coordinator = r.i32()
+		}
+		r.check(x.n <= window && (flags == 0 || x.inDoubt && x.txnFirst != noOffset))
+		r.check(x.marker >= -1 && x.coordinator >= -1)
 		for k := 0; k < x.n && !r.bad; k++ {
 			x.batches[k] = appended{r.i32(), r.i32(), r.i64(), r.i64()}
 			r.check(x.batches[k].valid(x.last))
@@ -151,8 +175,23 @@ func (r *reader) producers(s *State, n int32) {
 		s.producers.byID[x.id] = x
 		s.producers.link(x)
 		if x.txnFirst != noOffset {
-			s.producers.open++
+			i, taken := slices.BinarySearch(s.producers.open, x.txnFirst)
+			r.check(!taken)
+			s.producers.open = slices.Insert(s.producers.open, i, x.txnFirst)
 		}
+	}
+}
+
+func (r *reader) aborts(s *State, n int32) {
+	for previous := 0; n > 0 && !r.bad; n-- {
+		level := int(r.u8())
+		if r.check(previous <= level && level < abortLevels); r.bad {
+			return
+		}
+		spans := r.abortSpan(s.aborts.levels[level])
+		added := spans[len(spans)-1]
+		r.check(added.Last < s.end && (level == 0 || added.Last < added.Ref && added.Ref < s.end))
+		s.aborts.levels[level], previous = spans, level
 	}
 }
 

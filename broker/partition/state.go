@@ -14,21 +14,22 @@ type State struct {
 	maxTimestampBase int64 // base offset of the first batch that has it; -1
 	epochs           []EpochStart
 	producers        producers
-	aborted          []Aborted
+	aborts           AbortIndex
+	pageSize         int // abortPageSize, less in tests
 }
 
 // Aborted is an aborted transaction that readers of committed records must skip.
 type Aborted struct {
 	ProducerID  int64
 	First, Last int64 // offsets of its first record and of its marker
-	LastStable  int64 // last stable offset when it ended
+	LastStable  int64 // not set
 }
 
 // NewState is the state of an empty log.
 func NewState() *State { return newState(MaxProducers) }
 
 func newState(limit int) *State {
-	return &State{maxTimestamp: -1, maxTimestampBase: noOffset, producers: newProducers(limit)}
+	return &State{maxTimestamp: -1, maxTimestampBase: noOffset, producers: newProducers(limit), pageSize: abortPageSize}
 }
 
 // End is the offset that the state is of.
@@ -56,11 +57,16 @@ func (s *State) Apply(b batch.Batch) error {
 		return fmt.Errorf("apply batch at offset %d of leader epoch %d after %d: %w",
 			base, epoch, s.LeaderEpoch(), ErrOrder)
 	}
+	if base > s.end {
+		s.producers.doubtOpen()
+	}
 	s.noteEpoch(epoch, base)
 	if ts := b.MaxTimestamp(); ts > s.maxTimestamp {
 		s.maxTimestamp, s.maxTimestampBase = ts, base
 	}
-	if b.ProducerID() >= 0 && !b.Control() {
+	if b.Control() {
+		s.applyMarker(b)
+	} else if b.ProducerID() >= 0 {
 		s.producers.note(b)
 	}
 	s.end = b.NextOffset()
@@ -89,6 +95,7 @@ func (s *State) SkipTo(offset int64) error {
 	}
 	if s.end > 0 && offset > s.end {
 		probe.Hit(probe.PartitionSkipped)
+		s.producers.doubtOpen()
 	}
 	s.end = offset
 	return nil

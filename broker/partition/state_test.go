@@ -15,30 +15,46 @@ import (
 
 var rewrite = flag.Bool("rewrite", false, "write the golden files instead of comparing")
 
-// full is a state that uses every field of the format.
-func full(t testing.TB) *State {
+// idempotent is a log whose state uses every field of format version 1.
+func idempotent(t testing.TB) *Log {
 	l := empty(t)
 	for i := range int32(7) {
 		appendTo(t, l, from(t, 9, 0, i, 1, 1000+int64(i)))
 	}
 	appendTo(t, l, from(t, 4, 2, math.MaxInt32, 2, 500))
 	l = reopen(t, l, 6)
-	b, err := batch.Build(batch.Options{ProducerID: 5, Transactional: true}, batch.Record{Timestamp: 3})
-	require.NoError(t, err)
-	b.SetBaseOffset(l.LogEnd())
-	b.SetLeaderEpoch(6)
-	require.NoError(t, l.State().Apply(b)) // the shape is ready; Log admits none yet
-	l.State().aborted = append(l.State().aborted, Aborted{4, 1, 2, 3})
+	appendTo(t, l, from(t, 5, 0, 0, 1, 3))
+	return l
+}
+
+// full is a state that uses every field of the format.
+func full(t testing.TB) *State {
+	l := idempotent(t)
+	l.state.pageSize = 2
+	for i := range int32(3) {
+		appendTxn(t, l, 6, 0, i, int64(i))
+		end(t, l, Marker{ProducerID: 6, CoordinatorEpoch: 3, Ordinal: int64(i)})
+	}
+	appendTxn(t, l, 7, 0, 0, 0)
+	end(t, l, Marker{ProducerID: 7, ProducerEpoch: 1, CoordinatorEpoch: 4})
+	appendTxn(t, l, 8, 0, 0, 0)
+	require.NoError(t, l.State().SkipTo(20))
+	appendTxn(t, l, 7, 1, 0, 1)
 	return l.State()
 }
 
 func TestStateBytesAreGolden(t *testing.T) {
+	require.Equal(t, int64(10), golden(t, "testdata/state-v1.hex", idempotent(t).State()).LastStable())
+	require.Equal(t, int64(18), golden(t, "testdata/state-v2.hex", full(t)).LastStable(), "the open transaction is known")
+}
+
+// golden compares the snapshot of a state with a file, and returns the state that it restores to.
+func golden(t *testing.T, path string, state *State) *State {
 	var text []byte
-	p := full(t).Snapshot()
+	p := state.Snapshot()
 	for rest := p; len(rest) > 0; rest = rest[min(32, len(rest)):] {
 		text = append(hex.AppendEncode(text, rest[:min(32, len(rest))]), '\n')
 	}
-	const path = "testdata/state-v1.hex"
 	if *rewrite {
 		require.NoError(t, os.MkdirAll("testdata", 0o755))
 		require.NoError(t, os.WriteFile(path, text, 0o644))
@@ -49,7 +65,7 @@ func TestStateBytesAreGolden(t *testing.T) {
 	s, err := Restore(p)
 	require.NoError(t, err)
 	require.Equal(t, p, s.Snapshot())
-	require.Equal(t, int64(9), s.firstOpen(), "the open transaction is known again")
+	return s
 }
 
 func TestRestoreRefusesEveryFlippedByte(t *testing.T) {
@@ -68,7 +84,7 @@ func TestRestoreRefusesEveryFlippedByte(t *testing.T) {
 
 func TestRestoreNamesANewerVersion(t *testing.T) {
 	p := NewState().Snapshot()
-	p[4] = 2
+	p[4] = 3
 	_, err := Restore(p)
 	require.ErrorIs(t, err, ErrStateVersion)
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/weirmq/weir/broker/batch"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/broker/internal/session"
+	"github.com/weirmq/weir/broker/partition"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/probe"
 	"github.com/weirmq/weir/metadata"
@@ -26,7 +27,8 @@ import (
 // WAL has an unknown outcome and closes the connection (rule 30).
 //
 // Version notes: v5 log start offset; v7 zstd; v8 record errors and message; v9 flexible; v10 current
-// leader and node endpoints (KIP-951); v12 as v11 without transactions; v13 topic ids (KIP-516).
+// leader and node endpoints (KIP-951); v11 TRANSACTION_ABORTABLE; v12 adds the partition to the transaction
+// (KIP-890); v13 topic ids (KIP-516).
 
 const (
 	produceTimeoutMin = time.Millisecond
@@ -91,13 +93,7 @@ func beginProduce(s *Server, sc *host.Scope, c *call) error {
 	}
 	opening := p.shape(s, sc, req, c.version)
 	s.sup.InjectDelay(sc, "broker.produce.delay")
-	for i := range p.topics {
-		for j := range p.topics[i].items {
-			if it := &p.topics[i].items[j]; it.prepared {
-				it.append.Submit(sc, p.until)
-			}
-		}
-	}
+	p.submit(s, sc, c)
 	if opening {
 		p.appendLate(s, sc, c)
 	}
@@ -105,6 +101,27 @@ func beginProduce(s *Server, sc *host.Scope, c *call) error {
 	defer p.mu.Unlock()
 	p.lessLocked()
 	return nil
+}
+
+// submit appends the batches that are prepared.
+func (p *produceCall) submit(s *Server, sc *host.Scope, c *call) {
+	if id := c.req.(*kmsg.ProduceRequest).TransactionID; id != nil {
+		p.enroll(s, sc, *id, c.version)
+	}
+	for it := range p.preparedItems {
+		it.prepared = false
+		it.append.Submit(sc, p.until)
+	}
+}
+
+func (p *produceCall) preparedItems(yield func(*produceItem) bool) {
+	for i := range p.topics {
+		for j := range p.topics[i].items {
+			if it := &p.topics[i].items[j]; it.prepared && !yield(it) {
+				return
+			}
+		}
+	}
 }
 
 // lessLocked takes one off what the answer waits for; p.mu is held.
@@ -141,7 +158,7 @@ func (p *produceCall) shape(s *Server, sc *host.Scope, req *kmsg.ProduceRequest,
 			switch {
 			case p.acks < -1 || p.acks > 1:
 				code = codeInvalidRequiredAcks
-			case req.TransactionID != nil:
+			case req.TransactionID == nil && isTransactional(rt.Partitions[j].Records):
 				code = codeTransactionalIDAuthFailed
 			case code == codeNone:
 				found, arriving, err := s.Topics.Lookup(topic, it.partition)
@@ -182,19 +199,23 @@ func (p *produceCall) appendLate(s *Server, sc *host.Scope, c *call) {
 				s.noteUnserved(topic, rt, j, rules)
 			}
 			it.prepare(sc, to, code, rt.Partitions[j].Records, rules)
-			if it.prepared {
+			if it.prepared && req.TransactionID == nil { // a transaction enrolls them in one call
+				it.prepared = false
 				it.append.Submit(sc, p.until)
 			}
 		}
 	}
+	p.submit(s, sc, c)
 }
 
 // settle fails the item, unless it has an outcome.
-func (it *produceItem) settle(code Code) {
+func (it *produceItem) settle(code Code) { it.settleWith(code, "") }
+
+func (it *produceItem) settleWith(code Code, text string) {
 	it.call.mu.Lock()
 	defer it.call.mu.Unlock()
 	if !it.settled {
-		it.settled, it.code = true, code
+		it.settled, it.code, it.text = true, code, text
 		it.call.lessLocked()
 	}
 }
@@ -291,7 +312,9 @@ func (it *produceItem) Complete(at replica.Appended, err error) {
 		c.unknown = err
 	}
 	if !it.settled {
-		it.code, it.text = describeError(err)
+		if it.code, it.text = describeError(err); errors.Is(err, partition.ErrTransactionRetry) {
+			it.code = codeRetryProduce
+		}
 		if invalid, ok := errors.AsType[*replica.RecordErrors](err); ok {
 			it.invalid = invalid.Records
 		}

@@ -70,7 +70,7 @@ func (f *fetchCall) fetchPart(sc *host.Scope, t *replica.Topic, code Code, want 
 	}
 	if got.Records != nil {
 		f.take(got.Records, out)
-		f.bytes += out.size
+		f.bytes, out.aborted = f.bytes+out.size, got.Aborted
 	}
 	// As in Kafka, a partition counts with what it has, up to its limit, even if whole batches do not fill that.
 	if f.available += out.size; got.Truncated {

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/weirmq/weir/broker/internal/session"
+	"github.com/weirmq/weir/broker/partition"
 )
 
 // fetchHeadBytes is about what an answer's structure takes for itself, for a topic and for a partition.
@@ -37,6 +38,7 @@ type fetchedPart struct {
 	hint          hint // from fetchFlexible on
 	size          int  // bytes in records
 	records       [][]byte
+	aborted       []partition.Aborted
 }
 
 // encodeFetch writes a Fetch response v4–18: the structure into buf, the record bytes by reference. The
@@ -97,7 +99,12 @@ func encodeFetchedHead(w *wire, version int16, p *fetchedPart) {
 	if version >= fetchLogStart {
 		w.i64(p.logStart)
 	}
-	w.arrayLen(0) // aborted transactions
+	w.arrayLen(len(p.aborted))
+	for _, a := range p.aborted {
+		w.i64(a.ProducerID)
+		w.i64(a.First)
+		w.tags()
+	}
 	if version >= fetchReadReplica {
 		w.i32(-1)
 	}

@@ -27,6 +27,8 @@ type Append struct {
 	data    batch.Batch // aliases the caller's bytes until Submit returns
 	refused error       // why the partition does not take it, as far as this broker knows
 
+	permit partition.Permit // to open a transaction
+
 	base, end, appendTime int64 // once placed or known as a duplicate
 }
 
@@ -141,6 +143,9 @@ func (a *Append) refuse(ps *Partitions, sc *host.Scope) {
 		a.fail(ErrNotLeader)
 		return
 	}
+	if errors.Is(a.refused, partition.ErrTransactionRetry) {
+		a.Defer()
+	}
 	a.reject(a.refused)
 }
 
@@ -158,7 +163,7 @@ func (a *Append) Place(dst []byte) (stream.Meta, error) {
 		p.shutLocked(a)
 		return stream.Meta{}, errNotAppended
 	}
-	d, err := p.log.Check(a.data)
+	d, err := p.log.CheckPermitted(a.data, a.permit)
 	if err == nil && d.Duplicate {
 		p.duplicateLocked(a, d)
 		return stream.Meta{}, errNotAppended
@@ -177,7 +182,7 @@ func (a *Append) Place(dst []byte) (stream.Meta, error) {
 	a.base, a.end, a.appendTime = d.Base, d.End, d.LogAppendTime
 	a.size = int32(copy(dst, a.data))
 	placed := batch.Batch(dst)
-	if _, err = p.log.Append(placed); err != nil {
+	if _, err = p.log.AppendPermitted(placed, a.permit); err != nil {
 		invariant.Fail(invariant.LogOrder, "append of a batch that was checked: %v", err)
 	}
 	return stream.Meta{Base: a.base, Count: uint32(placed.Count()), MaxTimestamp: placed.MaxTimestamp()}, nil

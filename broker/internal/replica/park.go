@@ -56,7 +56,7 @@ func (p *Partition) turnAway(a *Append, cause error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.closed == nil && p.leaving {
-		if d, err := p.log.Check(a.data); err == nil && d.Duplicate {
+		if d, err := p.log.CheckPermitted(a.data, a.permit); err == nil && d.Duplicate {
 			p.duplicateLocked(a, d)
 		} else {
 			p.parkLocked(a, err == nil && d.Unknown)

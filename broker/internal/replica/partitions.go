@@ -26,6 +26,7 @@ type Partitions struct {
 	skipped  skipped
 	records  recordChecker
 	trimmer  trimmer
+	pages    loadingCache[pageKey, []partition.AbortSpan]
 }
 
 // NewPartitions returns the service for the record partitions among topics.
@@ -37,6 +38,7 @@ func NewPartitions(
 	}
 	ps.skipped.init(ps.h)
 	ps.trimmer.init(ps)
+	ps.pages.init(ps, abortPagesCached, ps.readAbortPage)
 	return ps
 }
 

@@ -36,6 +36,7 @@ type Fetch struct {
 	parts      []partitionRead // those that can be watched
 	latest     *stream.Read    // what was read of the last of parts
 	outOfRange bool
+	aborts     partition.AbortIndex // of the partition that a Committed read is at
 
 	waiter        fetchWaiter
 	watched       []partitionRead
@@ -92,6 +93,9 @@ type ReadResult struct {
 	HighWatermark, LastStable, LogStart int64
 
 	Records *stream.Read // may be nil; the caller passes it to Took and releases it
+	// Aborted lists, for a Committed read, the aborted transactions that have records in Records, by first offset. A
+	// transactional batch is aborted if its producer has an entry here whose First and Last enclose it.
+	Aborted []partition.Aborted
 	// Truncated means that the partition has more records than the request's limits admit.
 	Truncated bool
 }
@@ -133,6 +137,9 @@ func (f *Fetch) readOpen(p *Partition, want *ReadRequest, out *ReadResult) error
 		out.Truncated = true
 	default:
 		out.Records, err = f.readRecords(p.name, p.ID, want, limit)
+		if want.Committed && out.Records != nil {
+			err = f.resolveAborts(p.ID, out)
+		}
 		f.latest, out.Truncated = out.Records, endsBefore(out.Records, limit)
 	}
 	return err
@@ -164,6 +171,9 @@ func (f *Fetch) place(p *Partition, want *ReadRequest, out *ReadResult) error {
 		return ErrMoving
 	}
 	out.HighWatermark, out.LastStable, out.LogStart = p.log.HighWatermark(), p.log.LastStable(), p.log.LogStart()
+	if want.Committed {
+		f.aborts = p.log.State().Aborts()
+	}
 	if err := p.log.CheckFetch(want.Offset); err != nil {
 		probe.Hit(probe.BrokerFetchBeyond)
 		return err

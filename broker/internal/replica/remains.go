@@ -55,7 +55,14 @@ func (f *Fetch) readRemains(t *Topic, want *ReadRequest, out *ReadResult) error 
 		read.Release()
 		return ErrStorage
 	}
-	out.Records = read
+	if out.Records = read; want.Committed && read != nil {
+		for i := range read.Chunks {
+			if _, ok := transactionalData(&read.Chunks[i]); ok {
+				f.cutRead(out, 0)
+				return ErrStorage
+			}
+		}
+	}
 	return err
 }
 

@@ -93,7 +93,7 @@ func (s *skipped) put(k skippedKey, x skippedBatch) {
 
 // note remembers b, which was refused at now, unless an earlier batch of its producer is expected, or a later epoch.
 func (s *skipped) note(to destination, b batch.Batch, now host.Time) {
-	if b.ProducerID() == batch.NoProducer || len(to.name) > metadata.MaxTopicName {
+	if b.ProducerID() == batch.NoProducer || b.Control() || len(to.name) > metadata.MaxTopicName {
 		return
 	}
 	k := skippedKey{to, b.ProducerID()}

@@ -1,0 +1,115 @@
+package kafka
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/weirmq/weir/broker/batch"
+	"github.com/weirmq/weir/broker/internal/replica"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/backoff"
+	"github.com/weirmq/weir/metadata"
+)
+
+const (
+	produceAbortable = 11 // the first version that knows TRANSACTION_ABORTABLE
+	produceAdds      = 12 // the first version that adds its partitions to the transaction
+
+	// codeRetryProduce is NOT_ENOUGH_REPLICAS, which every producer retries without refreshing its metadata.
+	codeRetryProduce Code = 19
+
+	// enrollTimeout bounds how long a connection's later requests wait for the transaction coordinator.
+	enrollTimeout = 5 * time.Second
+	// enrollRetryFor is how long the broker waits for the previous transaction to complete before the client has to.
+	enrollRetryFor = 100 * time.Millisecond
+
+	transactionsNeedUpgrade = "transactions need feature level 5; run weir cluster upgrade"
+)
+
+// isTransactional reports whether records are an intact batch of a transaction.
+func isTransactional(records []byte) bool {
+	b, err := batch.Parse(records)
+	return err == nil && b.Transactional() && !b.Control() && b.ProducerID() >= 0 && b.ComputeCRC() == b.CRC()
+}
+
+func (s *Server) storesTransactions() (ok bool) {
+	s.Member.Meta.Read(func(state *metadata.State) { ok = state.Level() >= metadata.LevelTransactions })
+	return ok
+}
+
+// enroll asks the coordinator about the prepared batches that would open a transaction, and fails those that it does
+// not confirm. It runs in the connection's reader task, so no later request overtakes them.
+func (p *produceCall) enroll(s *Server, sc *host.Scope, transactionalID string, version int16) {
+	var items []*produceItem
+	var list []replica.Enrollment
+	for it := range p.preparedItems {
+		if e, needed := it.append.Enrollment(); needed {
+			e.TransactionalID, e.Add = strings.Clone(transactionalID), version >= produceAdds
+			items, list = append(items, it), append(list, e)
+		}
+	}
+	if len(list) == 0 {
+		return
+	}
+	if code, text := s.checkEnrollments(list); code != codeNone {
+		for _, it := range items {
+			it.prepared = false
+			it.settleWith(code, text)
+		}
+		return
+	}
+	ordinal, errs := s.enrollWithRetry(sc, min(p.until, s.h.Now().Add(enrollTimeout)), list)
+	for i, it := range items {
+		if errs[i] == nil {
+			it.append.Permit(list[i], ordinal)
+			continue
+		}
+		it.prepared = false
+		it.append.Defer()
+		it.settleWith(enrollCode(codeOf(errs[i]), version),
+			fmt.Sprintf("the coordinator did not confirm that the partition is in the transaction: %v", errs[i]))
+	}
+}
+
+func (s *Server) checkEnrollments(list []replica.Enrollment) (Code, string) {
+	if !s.storesTransactions() {
+		return codeTransactionalIDAuthFailed, transactionsNeedUpgrade
+	}
+	for _, e := range list {
+		if e.ProducerID != list[0].ProducerID || e.ProducerEpoch != list[0].ProducerEpoch {
+			return codeInvalidProducerIDMapping, "the request has transactional batches of more than one producer"
+		}
+	}
+	return codeNone, ""
+}
+
+// enrollWithRetry retries briefly while the previous transaction completes, which is common in transaction version 2.
+func (s *Server) enrollWithRetry(sc *host.Scope, until host.Time, list []replica.Enrollment) (int64, []error) {
+	retry := backoff.Exponential{Min: time.Millisecond, Max: 20 * time.Millisecond}
+	retryUntil := min(until, s.h.Now().Add(enrollRetryFor))
+	for {
+		ordinal, errs := s.Transactions.Enroll(sc, until, list)
+		busy := slices.ContainsFunc(errs, func(err error) bool { return codeOf(err) == codeConcurrentTransactions })
+		if !busy || !list[0].Add || s.h.Now() >= retryUntil || s.h.Sleep(sc, retry.Next()) != nil {
+			return ordinal, errs
+		}
+	}
+}
+
+// enrollCode translates the coordinator's refusal into a code that a producer of that version handles.
+func enrollCode(code Code, version int16) Code {
+	switch {
+	case code == codeProducerFenced:
+		return codeInvalidProducerEpoch
+	case code == codeTransactionAbortable && version < produceAbortable:
+		return codeInvalidTxnState
+	case code == codeConcurrentTransactions && version >= produceAdds,
+		code == codeTransactionAbortable, code == codeInvalidTxnState, code == codeInvalidProducerEpoch,
+		code == codeInvalidProducerIDMapping, code == codeInvalidRequest, code == codePolicyViolation,
+		code == codeTransactionalIDAuthFailed, code == codeUnknownTopicOrPartition:
+		return code
+	}
+	return codeRetryProduce
+}

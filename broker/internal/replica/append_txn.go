@@ -1,0 +1,67 @@
+package replica
+
+import (
+	"github.com/weirmq/weir/broker/batch"
+	"github.com/weirmq/weir/broker/partition"
+	"github.com/weirmq/weir/host"
+)
+
+// Enrollment returns what to ask the coordinator if the prepared batch would open a transaction. The caller fills in
+// TransactionalID and Add, and then calls Permit or Defer.
+func (a *Append) Enrollment() (e Enrollment, needed bool) {
+	p := a.part
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	a.permit.Since = p.log.LogEnd()
+	e = Enrollment{ProducerID: a.data.ProducerID(), ProducerEpoch: a.data.ProducerEpoch(), Topic: p.name, Partition: p.Index}
+	return e, p.log.NeedsPermit(a.data)
+}
+
+// Permit lets Submit open the transaction that the coordinator has confirmed for e, unless its marker comes first.
+func (a *Append) Permit(e Enrollment, ordinal int64) {
+	a.permit.Granted, a.permit.Ordinal, a.permit.FromZero = true, ordinal, e.Add
+}
+
+// Defer notes that the prepared batch is not appended now, so that later batches cannot overtake its retry.
+func (a *Append) Defer() {
+	ps := a.part.ps
+	ps.skipped.note(a.part.destination(), a.data, ps.h.Now())
+}
+
+// markerDone is the Completion of a marker.
+type markerDone func(error)
+
+func (done markerDone) Complete(_ Appended, err error) { done(err) }
+
+// WriteMarker implements Participant.
+func (p *Partition) WriteMarker(sc *host.Scope, until host.Time, m partition.Marker, done func(error)) {
+	data, err := p.markerBatch(m)
+	if err != nil {
+		done(err)
+		return
+	}
+	a := &Append{Done: markerDone(done), NoWait: true, part: p, data: data}
+	a.Submit(sc, until)
+}
+
+func (p *Partition) markerBatch(m partition.Marker) (batch.Batch, error) {
+	if !p.IsOpen() {
+		return nil, ErrNotLeader
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.log.MarkerBatch(m, p.ps.h.Wall().UnixMilli())
+}
+
+// Producers lists the producers that the partition remembers.
+func (p *Partition) Producers() ([]partition.Producer, error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	switch {
+	case p.closed != nil:
+		return nil, p.closed
+	case p.leaving:
+		return nil, ErrNotLeader
+	}
+	return p.log.State().Producers(), nil
+}

@@ -1,0 +1,114 @@
+package replica
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/weirmq/weir/broker/partition"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/stream"
+)
+
+const (
+	// cacheLoadsMax bounds the loads of one loadingCache at a time. A reader that gets no turn asks again.
+	cacheLoadsMax    = 64
+	cacheLoadTimeout = 30 * time.Second
+	// cacheFailureFor is how long a failed load is reported before it is tried again.
+	cacheFailureFor = 2 * time.Second
+	// abortPagesCached is the size of a cache generation: 12 MiB.
+	abortPagesCached = 2048
+)
+
+// loadingCache holds immutable values that fetches need but must not block for. It evicts by generation: when newer is
+// full it replaces older.
+type loadingCache[K comparable, V any] struct {
+	ps         *Partitions
+	generation int
+	load       func(*host.Scope, K) (V, error)
+
+	mu           host.Mutex
+	newer, older map[K]*cached[V]
+	loads        int
+}
+
+type cached[V any] struct {
+	value   V
+	err     error
+	loaded  bool
+	expires host.Time   // of a failure
+	waiting []*Consumer // to wake when it is loaded
+}
+
+func (c *loadingCache[K, V]) init(ps *Partitions, generation int, load func(*host.Scope, K) (V, error)) {
+	c.ps, c.generation, c.load = ps, generation, load
+	c.mu.Init(ps.h)
+}
+
+// get returns the value or the error of its load. If it has neither, it returns zero values and wakes consumer later.
+func (c *loadingCache[K, V]) get(key K, consumer *Consumer) (value V, err error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	e := c.newer[key]
+	if e == nil {
+		e = c.older[key]
+	}
+	if e == nil || e.err != nil && c.ps.h.Now() >= e.expires {
+		if c.loads >= cacheLoadsMax {
+			return value, nil
+		}
+		e = &cached[V]{}
+		c.loads++
+		c.ps.h.Go(c.ps.sup.Root, "broker.fetch.load", func(sc *host.Scope) { c.fill(sc, key, e) })
+	}
+	if c.newer[key] == nil && (c.newer == nil || len(c.newer) >= c.generation) {
+		c.newer, c.older = map[K]*cached[V]{}, c.newer
+	}
+	if c.newer[key] = e; !e.loaded && !slices.Contains(e.waiting, consumer) {
+		e.waiting = append(e.waiting, consumer)
+	}
+	return e.value, e.err
+}
+
+func (c *loadingCache[K, V]) fill(root *host.Scope, key K, e *cached[V]) {
+	sc, cancel := root.Child(c.ps.h.Now().Add(cacheLoadTimeout))
+	defer cancel()
+	value, err := c.load(sc, key)
+	if err != nil && root.Err() == nil {
+		c.ps.h.Log().Error("failed to read transaction outcomes; read_committed fetches of these records fail", "error", err)
+	}
+	for _, consumer := range c.settle(e, value, err) {
+		consumer.wake()
+	}
+}
+
+func (c *loadingCache[K, V]) settle(e *cached[V], value V, err error) (waiting []*Consumer) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.loads--
+	waiting = e.waiting
+	*e = cached[V]{value: value, err: err, loaded: true, expires: c.ps.h.Now().Add(cacheFailureFor)}
+	return waiting
+}
+
+// pageKey names a page of a partition's abort index.
+type pageKey struct {
+	id  stream.ID
+	ref partition.AbortSpan
+}
+
+// readAbortPage reads a durable page from the log.
+func (ps *Partitions) readAbortPage(sc *host.Scope, key pageKey) (page []partition.AbortSpan, err error) {
+	read, err := ps.storage.Engine.Read(sc, key.id, key.ref.Ref, key.ref.Ref+1, 1, false)
+	if err == nil {
+		defer read.Release()
+		if err = stream.ErrHole; len(read.Chunks) > 0 {
+			page, err = partition.DecodeAbortPage(key.ref, read.Chunks[0].Data)
+		}
+	}
+	if err != nil {
+		return nil, fmt.Errorf("stream %d: aborted transactions of offsets %d to %d, stored at offset %d: %w",
+			key.id, key.ref.First, key.ref.Last, key.ref.Ref, err)
+	}
+	return page, nil
+}
