@@ -20,6 +20,9 @@ const (
 	groupForgotten      = 6
 	groupExpiring       = 7
 	groupConsumer       = 8
+	groupPending        = 9
+	groupMarker         = 10
+	groupShare          = 11
 )
 
 // decodeGroupEntry reads the records of an entry of the group log and returns how many there are.
@@ -56,8 +59,15 @@ func decodeGroupRecord(p []byte) (int, error) {
 		r.expiringOffsets()
 	case groupMembership:
 		r.membership()
-	case groupConsumer:
+	case groupConsumer, groupShare:
 		r.consumerGroup()
+	case groupPending:
+		r.numbers(3) // producer id, epoch, ordinal
+		r.offsets(true)
+	case groupMarker:
+		r.numbers(5) // and coordinator epoch, time
+		r.flag()     // commit
+		r.flag()     // transient
 	case groupGone:
 	case groupForgotten, groupNamedForgotten:
 		for k := r.count(); k > 0 && !r.bad; k-- {
@@ -78,8 +88,8 @@ func decodeGroupState(p []byte) (int, error) {
 		return 0, fmt.Errorf("it does not begin with %s", groupSnapshot)
 	}
 	body := p[:len(p)-4]
-	if p[4] < 1 || p[4] > 3 || !blank(p[5:8]) {
-		return 0, fmt.Errorf("it has version %d, this build supports 1 to 3", p[4])
+	if p[4] < 1 || p[4] > 4 || !blank(p[5:8]) {
+		return 0, fmt.Errorf("it has version %d, this build supports 1 to 4", p[4])
 	}
 	if crc(body) != binary.BigEndian.Uint32(p[len(body):]) {
 		return 0, fmt.Errorf("its checksum is wrong")
@@ -98,6 +108,9 @@ func decodeGroupState(p []byte) (int, error) {
 		case 2:
 			r.bad = r.bad || p[4] < 3
 			r.consumerGroup()
+		case 3:
+			r.bad = r.bad || p[4] < 4
+			r.consumerGroup()
 		default:
 			r.bad = true
 		}
@@ -105,6 +118,9 @@ func decodeGroupState(p []byte) (int, error) {
 		if p[4] >= 3 {
 			r.expiringOffsets()
 		}
+	}
+	if p[4] >= 4 {
+		r.groupTransactions(n)
 	}
 	if r.bad || len(r.p) > 0 {
 		return 0, fmt.Errorf("its %d bytes cannot be read", len(p))
@@ -241,4 +257,35 @@ func (r *varints) consumerGroup() {
 			r.str() // subscription
 		})
 	})
+}
+
+func (r *varints) numbers(n int) {
+	for range n {
+		r.v()
+	}
+}
+
+func (r *varints) flag() {
+	if r.u() > 1 {
+		r.bad = true
+	}
+}
+
+// groupTransactions reads the last section of a snapshot that has so many groups.
+func (r *varints) groupTransactions(groups uint64) {
+	r.list(func() { r.numbers(5) }) // last markers
+	open := map[int64]bool{}
+	r.list(func() {
+		open[r.v()] = true
+		r.numbers(2) // epoch, ordinal
+	})
+	for range groups {
+		r.list(func() {
+			r.offset(true)
+			if !open[r.v()] {
+				r.bad = true
+			}
+			r.flag() // superseded
+		})
+	}
 }

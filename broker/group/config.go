@@ -17,6 +17,8 @@ type Config struct {
 
 	ConsumerSession   time.Duration // group.consumer.session.timeout.ms
 	ConsumerHeartbeat time.Duration // group.consumer.heartbeat.interval.ms
+	ShareSession      time.Duration // group.share.session.timeout.ms
+	ShareHeartbeat    time.Duration // group.share.heartbeat.interval.ms
 }
 
 // DefaultConfig is Kafka's, with bounds where Kafka has none.
@@ -35,5 +37,7 @@ func DefaultConfig() Config {
 
 		ConsumerSession:   45 * time.Second,
 		ConsumerHeartbeat: 5 * time.Second,
+		ShareSession:      45 * time.Second,
+		ShareHeartbeat:    5 * time.Second,
 	}
 }

@@ -78,6 +78,9 @@ func (m *memberState) subscribedTopics(c *Catalog) (topics []assignor.Topic) {
 
 // assignorName is the assignor that most members ask for.
 func (cg *consumerGroup) assignorName() string {
+	if cg.share {
+		return shareAssignor
+	}
 	lead := 0
 	for _, m := range cg.members {
 		switch m.assignor {
@@ -101,7 +104,10 @@ func (cg *consumerGroup) updateTargets() {
 		return
 	}
 	members, assign := cg.members, assignor.Uniform
-	if cg.assignorName() == rangeAssignor {
+	switch cg.assignorName() {
+	case shareAssignor:
+		assign = assignor.Share
+	case rangeAssignor:
 		// Static members come first, by instance id, so that their ranges survive their restarts.
 		members, assign = slices.Clone(members), assignor.Range
 		slices.SortStableFunc(members, func(a, b *consumerMember) int {

@@ -20,13 +20,17 @@ type DescribedConsumer struct {
 	Assignment, Target   []TopicPartitions
 }
 
-// DescribeConsumer describes a consumer group. It returns NotFound for a classic group.
+// DescribeConsumer describes a consumer group. It returns NotFound for a group of another type.
 func (c *Coordinator) DescribeConsumer(id string) (ConsumerDescription, Kind) {
 	g, ok := c.look(id)
-	if !ok || g.consumer == nil {
+	if !ok || g.consumer == nil || isShare(g) {
 		return ConsumerDescription{}, NotFound
 	}
-	cg := g.consumer
+	return g.consumer.describe(), OK
+}
+
+func (cg *consumerGroup) describe() ConsumerDescription {
+	c := cg.g.coord
 	d := ConsumerDescription{State: cg.state(), Epoch: cg.epoch, TargetEpoch: cg.targetEpoch, Assignor: cg.assignorName()}
 	for _, m := range cg.members {
 		d.Members = append(d.Members, DescribedConsumer{
@@ -35,13 +39,15 @@ func (c *Coordinator) DescribeConsumer(id string) (ConsumerDescription, Kind) {
 			Assignment: c.catalog.named(m.assigned), Target: c.catalog.named(m.target),
 		})
 	}
-	return d, OK
+	return d
 }
 
 func (cg *consumerGroup) state() State {
 	switch {
 	case len(cg.members) == 0:
 		return Empty
+	case cg.share:
+		return Stable
 	case cg.targetEpoch < cg.epoch:
 		return Assigning
 	}

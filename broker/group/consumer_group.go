@@ -13,7 +13,9 @@ import (
 // and which keeps the offsets, the timer and the order of records. The live state is ahead of the log, so every
 // response waits for the group's latest record.
 type consumerGroup struct {
-	g *machine
+	g         *machine
+	share     bool // see share.go
+	overrides Overrides
 
 	epoch       int32
 	targetEpoch int32             // the epoch that the members' targets were computed for
@@ -39,6 +41,8 @@ type consumerMember struct {
 	target   partitionSet
 	expires  host.Time // end of the session
 	deadline host.Time // for a revocation, or a classic member's next join or sync; 0 = none
+	// acquired is the member's epoch when this coordinator first saw it own each partition.
+	acquired map[assignor.Partition]int32
 }
 
 // pendingUpdate holds the responses that wait for one record.
@@ -52,7 +56,7 @@ type heldResponse struct {
 // newConsumerGroup takes the members' assignments as the target until the first heartbeat.
 func newConsumerGroup(g *machine, u *consumerUpdate) *consumerGroup {
 	cg := &consumerGroup{
-		g: g, epoch: u.epoch, targetEpoch: u.epoch,
+		g: g, share: u.share, epoch: u.epoch, targetEpoch: u.epoch,
 		statics: map[string]*consumerMember{}, owners: map[assignor.Partition]*consumerMember{},
 	}
 	for _, state := range u.members {
@@ -103,7 +107,10 @@ func (cg *consumerGroup) index(m *consumerMember) {
 	if m.instance != "" {
 		cg.statics[m.instance] = m
 	}
-	for _, p := range slices.Concat(m.assigned, m.revoking) {
+	owned, before := cg.exclusive(m), m.acquired
+	m.acquired = make(map[assignor.Partition]int32, len(owned))
+	for _, p := range owned {
+		m.acquired[p] = cmp.Or(before[p], m.epoch)
 		if owner := cg.owners[p]; owner != nil {
 			invariant.Fail(invariant.GroupState, "group %q: members %q and %q own partition %d of topic %x",
 				cg.g.id, owner.id, m.id, p.Index, p.Topic)
@@ -116,7 +123,7 @@ func (cg *consumerGroup) unindex(m *consumerMember) {
 	at, _ := cg.position(m.id)
 	cg.members = slices.Delete(cg.members, at, at+1)
 	delete(cg.statics, m.instance)
-	for _, p := range slices.Concat(m.assigned, m.revoking) {
+	for _, p := range cg.exclusive(m) {
 		delete(cg.owners, p)
 	}
 }
@@ -151,7 +158,7 @@ func (cg *consumerGroup) put(m *consumerMember, next memberState) *consumerMembe
 		cg.unindex(m)
 		cg.growth -= m.size()
 		if m.id != next.id {
-			cg.removed = append(cg.removed, m.id)
+			cg.removed, m.acquired = append(cg.removed, m.id), nil
 		}
 	}
 	m.memberState = next
@@ -181,7 +188,7 @@ func (cg *consumerGroup) flush() bool {
 		return false
 	}
 	g, pending := cg.g, &pendingUpdate{}
-	u := &consumerUpdate{since: g.now.Wall, epoch: cg.epoch, removed: cg.removed}
+	u := &consumerUpdate{share: cg.share, since: g.now.Wall, epoch: cg.epoch, removed: cg.removed}
 	for _, m := range cg.updated {
 		u.members = append(u.members, m.memberState)
 	}
@@ -218,7 +225,7 @@ func (cg *consumerGroup) respond(token Token, result, aborted Result) {
 
 // heard restarts the session of m.
 func (cg *consumerGroup) heard(m *consumerMember) {
-	m.expires = cg.g.after(cmp.Or(m.session, cg.g.cfg.ConsumerSession))
+	m.expires = cg.g.after(cmp.Or(m.session, cg.sessionTimeout()))
 	cg.g.arm(m.expires)
 }
 
@@ -257,6 +264,16 @@ func (cg *consumerGroup) checkEpoch(id string, epoch int32) Kind {
 	return StaleEpoch
 }
 
+// ownedSince reports whether the sender of e, a member, has owned all of its partitions since the earlier epoch that it
+// names (KIP-1251). Without that, any epoch change would abort the member's transaction.
+func (cg *consumerGroup) ownedSince(e Commit) bool {
+	m := cg.member(e.MemberID)
+	return e.Generation < m.epoch && !slices.ContainsFunc(e.Offsets, func(o Offset) bool {
+		at := m.acquired[assignor.Partition{Topic: o.TopicID, Index: o.Partition}]
+		return at <= 0 || at > e.Generation
+	})
+}
+
 func (cg *consumerGroup) validateCommit(e Commit) Kind {
 	if e.Generation < 0 && len(cg.members) == 0 {
 		return OK
@@ -272,7 +289,7 @@ func (c *Coordinator) ValidateFetch(id, memberID string, epoch int32) Kind {
 	if memberID == "" && epoch < 0 {
 		return OK
 	}
-	if g, ok := c.look(id); ok && g.consumer != nil {
+	if g, ok := c.look(id); ok && g.consumer != nil && !g.consumer.share {
 		return g.consumer.checkEpoch(memberID, epoch)
 	}
 	return OK

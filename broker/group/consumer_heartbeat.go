@@ -28,6 +28,7 @@ type ConsumerHeartbeat struct {
 	Regex                *string
 	Assignor             string
 	Owned                []TopicPartitions
+	Overrides            Overrides
 }
 
 // ConsumerHeartbeatResult answers ConsumerHeartbeat.
@@ -51,6 +52,7 @@ func (cg *consumerGroup) heartbeat(e ConsumerHeartbeat) ConsumerHeartbeatResult 
 		return heartbeatError(UnsupportedAssignor, "assignor %.100q is not supported; use %s or %s",
 			e.Assignor, uniformAssignor, rangeAssignor)
 	}
+	cg.overrides = e.Overrides
 	owned := newPartitionSet(e.Owned)
 	m, k := cg.sender(e, owned)
 	switch {
@@ -84,7 +86,7 @@ func (cg *consumerGroup) heartbeat(e ConsumerHeartbeat) ConsumerHeartbeatResult 
 	cg.updateTargets()
 	cg.reconcile(m, owned)
 	cg.heard(m)
-	r := ConsumerHeartbeatResult{Epoch: m.epoch, Interval: cg.g.cfg.ConsumerHeartbeat}
+	r := ConsumerHeartbeatResult{Epoch: m.epoch, Interval: cg.heartbeatInterval()}
 	// A client repeats all fields after an error or a timeout, when it may have missed an assignment.
 	full := e.RebalanceTimeout >= 0 && (e.Topics != nil || e.Regex != nil) && e.Owned != nil
 	behind := e.Epoch != before.epoch || e.Epoch == JoinEpoch || owned != nil && !slices.Equal(owned, m.assigned)

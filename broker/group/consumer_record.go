@@ -29,8 +29,9 @@ type memberState struct {
 
 func (m *memberState) isClassic() bool { return len(m.protocols) > 0 }
 
-// consumerUpdate is the body of a kindConsumer record. In a snapshot it lists all members.
+// consumerUpdate is the body of a kindConsumer or kindShare record. In a snapshot it lists all members.
 type consumerUpdate struct {
+	share   bool  // encoded as the record's kind or the group's type
 	since   int64 // Unix milliseconds of the update
 	epoch   int32
 	removed []string
@@ -40,13 +41,14 @@ type consumerUpdate struct {
 // storedConsumers is the durable state of a consumer group. The target assignment is not part of it: the next
 // coordinator computes one from what the members own.
 type storedConsumers struct {
+	share   bool
 	since   int64
 	epoch   int32
 	members map[string]memberState
 }
 
 func (s *storedConsumers) whole() *consumerUpdate {
-	u := &consumerUpdate{since: s.since, epoch: s.epoch}
+	u := &consumerUpdate{share: s.share, since: s.since, epoch: s.epoch}
 	for _, id := range slices.Sorted(maps.Keys(s.members)) {
 		u.members = append(u.members, s.members[id])
 	}
@@ -60,7 +62,7 @@ func (s *Store) updateConsumers(g *stored, u *consumerUpdate) {
 		g.consumers = &storedConsumers{members: map[string]memberState{}}
 		s.size += consumersSize
 	}
-	g.consumers.since, g.consumers.epoch = u.since, u.epoch
+	g.consumers.share, g.consumers.since, g.consumers.epoch = u.share, u.since, u.epoch
 	for _, id := range u.removed {
 		s.removeConsumer(g, id)
 	}
@@ -115,7 +117,11 @@ func (s partitionSet) size() int {
 }
 
 func encodeConsumers(group string, u *consumerUpdate) []byte {
-	return seal(kindConsumer, appendConsumers(appendString(nil, group), u))
+	kind := byte(kindConsumer)
+	if u.share {
+		kind = kindShare
+	}
+	return seal(kind, appendConsumers(appendString(nil, group), u))
 }
 
 func appendConsumers(p []byte, u *consumerUpdate) []byte {
@@ -166,8 +172,8 @@ func appendPartitionSet(p []byte, s partitionSet) []byte {
 	return p
 }
 
-func (f *fields) consumers() *consumerUpdate {
-	u := &consumerUpdate{since: f.int64(), epoch: f.int32(), removed: f.strings()}
+func (f *fields) consumers(share bool) *consumerUpdate {
+	u := &consumerUpdate{share: share, since: f.int64(), epoch: f.int32(), removed: f.strings()}
 	for n := f.count(); n > 0 && !f.bad; n-- {
 		m := memberState{
 			id: f.string(), instance: f.string(), clientID: f.string(), clientHost: f.string(), rack: f.string(),

@@ -16,6 +16,7 @@ type Coordinator struct {
 	lastID  uint64              // of a Persist
 	room    room
 	catalog *Catalog
+	markers []pendingMarker // oldest first
 }
 
 // NewCoordinator takes the partition's groups over, with the store at the end of its log, which it then
@@ -88,10 +89,14 @@ func (g *machine) load(m *Membership) {
 
 // Step lets ev happen to the group called id and appends what must be done to out.
 func (c *Coordinator) Step(now Now, id string, ev Event, out []Effect) []Effect {
+	if out, ok := c.stepMarker(now, ev, out); ok {
+		return out
+	}
 	if c.groups[id] == nil && c.store.groups[id] == nil {
 		if r, refused := refuseUnknown(id, ev, len(c.groups) >= c.cfg.MaxGroups); refused {
 			return append(out, r...)
 		}
+		foundShare(c.live(id), ev)
 	}
 	g := c.live(id)
 	if _, ok := ev.(Persisted); ok {
@@ -149,6 +154,12 @@ func refuseUnknown(id string, ev Event, full bool) ([]Effect, bool) {
 			k = NotAvailable
 		}
 		return []Effect{Reply{e.Token, ConsumerHeartbeatResult{Kind: k}}}, k != OK
+	case ShareHeartbeat:
+		return refuseUnknown(id, ConsumerHeartbeat{Token: e.Token, Epoch: e.Epoch}, full)
+	case CreateShare:
+		return []Effect{Reply{e.Token, CreateShareResult{NotAvailable}}}, full
+	case TxnCommit:
+		return refuseUnknown(id, e.Commit, full)
 	case Sync:
 		return []Effect{Reply{e.Token, SyncResult{Kind: UnknownMember}}}, true
 	case Heartbeat:
@@ -159,6 +170,8 @@ func refuseUnknown(id string, ev Event, full bool) ([]Effect, bool) {
 	case Commit:
 		k := OK
 		switch {
+		case e.Generation >= 0 && e.MemberEpochs:
+			k = NotFound
 		case e.Generation >= 0:
 			k = IllegalGeneration // the group forgot all its members
 		case full:
@@ -182,6 +195,10 @@ func (c *Coordinator) Stop(out []Effect) []Effect {
 	for _, id := range c.liveIDs() {
 		out = c.groups[id].stop(out)
 	}
+	for _, m := range c.markers {
+		out = append(out, Reply{m.Token, EndTxnResult{NotCoordinator}})
+	}
+	c.markers = nil
 	clear(c.groups)
 	return out
 }

@@ -19,7 +19,7 @@ type Described struct {
 	Metadata, Assignment []byte // nil unless Stable
 }
 
-// Describe tells about a group. One that does not exist, or is a consumer group, is Dead and NotFound.
+// Describe tells about a group. One that does not exist, or is of another type, is Dead and NotFound.
 func (c *Coordinator) Describe(id string) (Description, Kind) {
 	g, ok := c.look(id)
 	if !ok || g.consumer != nil {
@@ -66,6 +66,7 @@ type Type string
 const (
 	Classic  Type = "classic"
 	Consumer Type = "consumer" // KIP-848
+	Share    Type = "share"    // KIP-932
 )
 
 // List lists the groups, live or stored, sorted by id.
@@ -75,7 +76,9 @@ func (c *Coordinator) List() []Listed {
 	ids = slices.Compact(ids)
 	out := make([]Listed, 0, len(ids))
 	for _, id := range ids {
-		if g, ok := c.look(id); ok && g.consumer != nil {
+		if g, ok := c.look(id); ok && isShare(g) {
+			out = append(out, Listed{id, string(Share), g.consumer.state(), Share})
+		} else if ok && g.consumer != nil {
 			out = append(out, Listed{id, g.protocolType, g.consumer.state(), Consumer})
 		} else if ok {
 			out = append(out, Listed{id, g.protocolType, g.state, Classic})

@@ -12,7 +12,7 @@ func (c *Coordinator) Expire(now Now, out []Effect) []Effect {
 	horizon := now.Wall - c.cfg.Retention.Milliseconds()
 	for _, id := range c.store.Groups() {
 		s, g := c.store.groups[id], c.groups[id]
-		if g != nil && !isSettled(g) {
+		if g != nil && !isSettled(g) || s.isShare() {
 			continue
 		}
 		emptySince := int64(0)
@@ -23,6 +23,9 @@ func (c *Coordinator) Expire(now Now, out []Effect) []Effect {
 		}
 		var old []Part
 		for _, o := range s.sorted() {
+			if len(s.pending[o.Part()]) > 0 {
+				continue
+			}
 			if hasExpiry(o) && o.Expires <= now.Wall || !hasExpiry(o) && max(o.Committed, emptySince) <= horizon {
 				old = append(old, o.Part())
 			}
@@ -35,7 +38,7 @@ func (c *Coordinator) Expire(now Now, out []Effect) []Effect {
 			probe.Hit(probe.GroupExpired)
 		}
 		switch {
-		case g == nil && len(old) == len(s.offsets) && emptySince <= horizon:
+		case g == nil && len(old) == len(s.offsets) && len(s.pending) == 0 && emptySince <= horizon:
 			out = c.Step(now, id, expired{}, out)
 		case len(old) > 0:
 			out = c.Step(now, id, expired{old}, out)
@@ -49,9 +52,9 @@ func (c *Coordinator) Expire(now Now, out []Effect) []Effect {
 func (c *Coordinator) DropTopic(now Now, name string, topic [16]byte, out []Effect) []Effect {
 	for _, id := range c.store.Groups() {
 		var parts []Part
-		for _, o := range c.store.groups[id].sorted() {
-			if o.Topic == name && (o.TopicID == topic || o.TopicID == [16]byte{}) {
-				parts = append(parts, o.Part())
+		for _, p := range c.store.groups[id].parts() {
+			if p.Topic == name && (p.TopicID == topic || p.TopicID == [16]byte{}) {
+				parts = append(parts, p)
 			}
 		}
 		if len(parts) > 0 {

@@ -52,6 +52,12 @@ const (
 	InvalidRegex
 	// UnsupportedVersion: the request's version is too old for a member of a consumer group.
 	UnsupportedVersion
+	// FencedProducer: the producer has a newer epoch.
+	FencedProducer
+	// FencedCoordinator: a newer transaction coordinator has written a marker for the producer.
+	FencedCoordinator
+	// TransactionEnded: the transaction's marker arrived first.
+	TransactionEnded
 )
 
 var kindNames = [...]string{
@@ -59,6 +65,7 @@ var kindNames = [...]string{
 	"InconsistentProtocol", "InvalidSessionTimeout", "InvalidGroupID", "GroupFull", "NotAvailable",
 	"NotCoordinator", "MetadataTooLarge", "RecordTooLarge", "StateFull", "NonEmpty", "NotFound", "Subscribed",
 	"FencedEpoch", "StaleEpoch", "UnreleasedInstance", "UnsupportedAssignor", "InvalidRegex", "UnsupportedVersion",
+	"FencedProducer", "FencedCoordinator", "TransactionEnded",
 }
 
 // String is the constant's name.

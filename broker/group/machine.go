@@ -69,7 +69,7 @@ func newMachine(id string, c *Coordinator) *machine {
 // step lets ev happen and appends what must be done to out. Persisted and creation are the Coordinator's.
 func (g *machine) step(now Now, ev Event, out []Effect) []Effect {
 	g.now, g.out = now, out
-	if stepConsumer(g, ev) {
+	if stepShare(g, ev) || stepConsumer(g, ev) {
 		ev = nil
 	}
 	switch e := ev.(type) {
@@ -83,6 +83,8 @@ func (g *machine) step(now Now, ev Event, out []Effect) []Effect {
 		g.onLeave(e)
 	case Commit:
 		g.onCommit(e)
+	case TxnCommit:
+		commitInTransaction(g, e)
 	case DropOffsets:
 		g.onDropOffsets(e)
 	case DeleteOffsets:

@@ -37,7 +37,7 @@ func deleteOffsets(g *machine, e DeleteOffsets) {
 	g.persist(encodeDropped(g.id, parts), 0, func() { g.reply(e.Token, result) }, func() { refuse(NotCoordinator) })
 }
 
-// pendingOffsets returns a test for the partitions that a group has a commit in flight for.
+// pendingOffsets returns a test for the partitions that a group has a commit in flight or in a transaction for.
 func (c *Coordinator) pendingOffsets(id string) func(Part) bool {
 	inFlight := NewStore()
 	for _, record := range c.records[id] {
@@ -47,6 +47,6 @@ func (c *Coordinator) pendingOffsets(id string) func(Part) bool {
 	}
 	return func(p Part) bool {
 		_, ok := inFlight.Offset(id, p)
-		return ok
+		return ok || inFlight.isUnstable(id, p) || c.store.isUnstable(id, p)
 	}
 }

@@ -15,14 +15,17 @@ const (
 	recordHead    = 8 // magic, version, kind, zero, length of the body
 	recordTail    = 4 // CRC
 
-	kindNamedOffsets = 1 // offsets committed, of topics without their ids; read only
-	kindMembership   = 2 // a generation that became stable, or empty
-	kindDeleted      = 3 // the group and its offsets are gone
-	kindNamedDropped = 4 // single offsets of such topics are gone; read only
-	kindOffsets      = 5 // offsets committed
-	kindDropped      = 6 // single offsets are gone
-	kindExpiring     = 7 // offsets committed, each with its expiry time
-	kindConsumer     = 8 // a consumer group changed
+	kindNamedOffsets = 1  // offsets committed, of topics without their ids; read only
+	kindMembership   = 2  // a generation that became stable, or empty
+	kindDeleted      = 3  // the group and its offsets are gone
+	kindNamedDropped = 4  // single offsets of such topics are gone; read only
+	kindOffsets      = 5  // offsets committed
+	kindDropped      = 6  // single offsets are gone
+	kindExpiring     = 7  // offsets committed, each with its expiry time
+	kindConsumer     = 8  // a consumer group changed
+	kindPending      = 9  // offsets committed in a transaction
+	kindMarker       = 10 // a transaction ended
+	kindShare        = 11 // a share group changed
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)

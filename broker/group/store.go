@@ -13,6 +13,10 @@ import (
 type Store struct {
 	groups map[string]*stored
 	size   int // of the groups, see Size
+
+	open      map[int64]*openTransaction // by producer id
+	markers   map[int64]lastMarker       // by producer id
+	evictions uint64                     // from markers; not in snapshots
 }
 
 // stored is what is durable of one group.
@@ -20,11 +24,14 @@ type stored struct {
 	membership *Membership      // nil if it never had members
 	consumers  *storedConsumers // of a consumer group, which has no membership
 	offsets    map[Part]Offset
-	expiring   int // how many offsets have their own expiry time
+	expiring   int                      // how many offsets have their own expiry time
+	pending    map[Part][]pendingOffset // in log order; nil if there are none
 }
 
 // NewStore is the state before the first record.
-func NewStore() *Store { return &Store{groups: map[string]*stored{}} }
+func NewStore() *Store {
+	return &Store{groups: map[string]*stored{}, open: map[int64]*openTransaction{}, markers: map[int64]lastMarker{}}
+}
 
 // Apply replays the records in data, one behind the other. On an error the store holds those before it.
 func (s *Store) Apply(data []byte) error {
@@ -49,8 +56,13 @@ func (s *Store) apply(kind byte, f *fields) error {
 		parts   []Part
 		m       *Membership
 		update  *consumerUpdate
+		txn     Transaction
+		marker  markerRecord
 	)
 	switch kind {
+	case kindPending:
+		txn = f.transaction()
+		fallthrough
 	case kindOffsets, kindNamedOffsets:
 		for n := f.count(); n > 0 && !f.bad; n-- {
 			offsets = append(offsets, f.offset(kind == kindNamedOffsets))
@@ -59,8 +71,10 @@ func (s *Store) apply(kind byte, f *fields) error {
 		offsets = f.expiringOffsets()
 	case kindMembership:
 		m = f.membership()
-	case kindConsumer:
-		update = f.consumers()
+	case kindConsumer, kindShare:
+		update = f.consumers(kind == kindShare)
+	case kindMarker:
+		marker = f.marker()
 	case kindDeleted:
 	case kindDropped, kindNamedDropped:
 		for n := f.count(); n > 0 && !f.bad; n-- {
@@ -77,10 +91,15 @@ func (s *Store) apply(kind byte, f *fields) error {
 		g := s.create(id)
 		for _, o := range offsets {
 			s.commit(g, o)
+			supersede(g.pending[o.Part()])
 		}
+	case kindPending:
+		s.applyPending(id, txn, offsets)
+	case kindMarker:
+		s.applyMarker(marker)
 	case kindMembership:
 		s.become(s.create(id), m)
-	case kindConsumer:
+	case kindConsumer, kindShare:
 		s.updateConsumers(s.create(id), update)
 	case kindDeleted:
 		s.delete(id)
@@ -135,8 +154,9 @@ func (s *Store) delete(id string) {
 	if g == nil {
 		return
 	}
-	for _, o := range g.sorted() {
-		s.forget(g, o.Part())
+	for _, p := range g.parts() {
+		s.forget(g, p)
+		s.removePending(id, p, anyPending)
 	}
 	s.become(g, nil)
 	delete(s.groups, id)
@@ -151,8 +171,9 @@ func (s *Store) drop(id string, parts []Part) {
 	}
 	for _, p := range parts {
 		s.forget(g, p)
+		s.removePending(id, p, anyPending)
 	}
-	if len(g.offsets) == 0 && g.membership == nil && g.consumers == nil {
+	if len(g.offsets)+len(g.pending) == 0 && g.membership == nil && g.consumers == nil {
 		s.delete(id)
 	}
 }
@@ -171,7 +192,7 @@ func (s *Store) Groups() []string {
 func (s *Store) Topics() []Part {
 	var topics []Part
 	for _, g := range s.groups {
-		for part := range g.offsets {
+		for _, part := range g.parts() {
 			topics = append(topics, Part{Topic: part.Topic, TopicID: part.TopicID})
 		}
 	}
@@ -212,7 +233,8 @@ func (g *stored) sorted() []Offset {
 
 const (
 	storeMagic   = "wGST"
-	storeVersion = 3
+	storeVersion = 4
+	storeElastic = 3 // written if there are no transactions or share groups, which feature level 4 cannot read
 	storeClassic = 2 // written whenever it can hold the state, because feature levels below 4 read nothing newer
 	storeNamed   = 1 // topics without their ids
 	storeHead    = 8 // magic, version, zero
@@ -223,6 +245,7 @@ const (
 	typeNone     = 0 // it has only offsets
 	typeClassic  = 1
 	typeConsumer = 2
+	typeShare    = 3
 )
 
 // Size is how long a snapshot is at most. It is kept with every record, so that asking costs nothing.
@@ -232,7 +255,10 @@ func (s *Store) Size() int { return storeHead + most32 + s.size + recordTail }
 func (s *Store) Snapshot() []byte {
 	ids := s.Groups()
 	version := byte(storeClassic)
-	if slices.ContainsFunc(ids, func(id string) bool { return s.groups[id].needsNewestVersion() }) {
+	for _, id := range ids {
+		version = max(version, s.groups[id].version())
+	}
+	if len(s.open)+len(s.markers) > 0 {
 		version = storeVersion
 	}
 	p := append([]byte(storeMagic), version, 0, 0, 0)
@@ -243,6 +269,8 @@ func (s *Store) Snapshot() []byte {
 		switch {
 		case g.membership != nil:
 			p = appendMembership(append(p, typeClassic), g.membership)
+		case g.isShare():
+			p = appendConsumers(append(p, typeShare), g.consumers.whole())
 		case g.consumers != nil:
 			p = appendConsumers(append(p, typeConsumer), g.consumers.whole())
 		default:
@@ -257,10 +285,24 @@ func (s *Store) Snapshot() []byte {
 		p = appendOffsets(p, slices.DeleteFunc(offsets, hasExpiry), false)
 		p = appendOffsets(p, expiring, true)
 	}
+	if version == storeVersion {
+		p = s.appendTransactions(p, ids)
+	}
 	return binary.BigEndian.AppendUint32(p, crc32.Checksum(p, castagnoli))
 }
 
-func (g *stored) needsNewestVersion() bool { return g.expiring > 0 || g.consumers != nil }
+// version is the oldest snapshot version that can hold g, apart from its pending offsets.
+func (g *stored) version() byte {
+	switch {
+	case g.isShare():
+		return storeVersion
+	case g.expiring > 0 || g.consumers != nil:
+		return storeElastic
+	}
+	return storeClassic
+}
+
+func (g *stored) isShare() bool { return g.consumers != nil && g.consumers.share }
 
 // Restore decodes a snapshot.
 func Restore(p []byte) (*Store, error) {
@@ -281,19 +323,22 @@ func Restore(p []byte) (*Store, error) {
 		switch groupType := f.uvarint(); {
 		case groupType == typeClassic:
 			s.become(g, f.membership())
-		case groupType == typeConsumer && p[4] == storeVersion:
-			s.updateConsumers(g, f.consumers())
+		case groupType == typeConsumer && p[4] >= storeElastic, groupType == typeShare && p[4] >= storeVersion:
+			s.updateConsumers(g, f.consumers(groupType == typeShare))
 		case groupType != typeNone:
 			f.bad = true
 		}
 		for k := f.count(); k > 0 && !f.bad; k-- {
 			s.commit(g, f.offset(p[4] == storeNamed))
 		}
-		if p[4] == storeVersion {
+		if p[4] >= storeElastic {
 			for _, o := range f.expiringOffsets() {
 				s.commit(g, o)
 			}
 		}
+	}
+	if p[4] >= storeVersion {
+		s.restoreTransactions(f)
 	}
 	if f.bad || len(f.p) > 0 {
 		return nil, fmt.Errorf("restore groups: malformed fields: %w", ErrDamaged)

@@ -42,9 +42,17 @@ func (g *groupPart) Serve() {
 	absent := gs.absent(store)
 	gs.refreshCatalog()
 	g.restored = nil
+	ids := store.Groups()
+	overrides := make([]group.Overrides, len(ids))
+	for i, id := range ids {
+		overrides[i] = gs.Overrides(id)
+	}
 	g.Begin(func() {
 		g.coord, g.effects = group.NewCoordinator(gs.now(), gs.groupConfig(), store, g.effects[:0])
 		g.coord.SetCatalog(gs.cached.Load().catalog)
+		for i, id := range ids {
+			g.effects = g.coord.Override(gs.now(), id, overrides[i], g.effects)
+		}
 		for _, t := range absent {
 			g.effects = g.coord.DropTopic(gs.now(), t.Topic, t.TopicID, g.effects)
 		}

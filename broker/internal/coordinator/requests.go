@@ -77,19 +77,25 @@ func (gs *Groups) List() (list []group.Listed, err error) {
 }
 
 // Offsets reads a group's committed offsets, unless the broker could not learn what has become of their topics.
-func (gs *Groups) Offsets(sc *host.Scope, id string, stale bool) ([]group.Offset, error) {
+// unstable lists the partitions that have offsets in open transactions. Both are sorted by topic and partition.
+func (gs *Groups) Offsets(
+	sc *host.Scope, id string, stale bool,
+) (offsets []group.Offset, unstable []group.Part, err error) {
 	g, err := gs.coordinatorOf(id)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	if stale {
-		return nil, ErrLoading
+		return nil, nil, ErrLoading
 	}
-	offsets, ok := g.offsets(id)
-	if !ok || !gs.storage.HoldsFence(sc) {
-		return nil, ErrNotCoordinator
+	err = g.Do(func() { offsets, unstable = g.coord.Store().Offsets(id), g.coord.Store().Unstable(id) })
+	if err != nil || !gs.storage.HoldsFence(sc) {
+		return nil, nil, ErrNotCoordinator
 	}
-	return gs.counting(offsets), nil
+	return gs.counting(offsets), slices.DeleteFunc(unstable, func(p group.Part) bool {
+		t := gs.topics.Live(p.Topic)
+		return t == nil || t.ID != p.TopicID
+	}), nil
 }
 
 // counting keeps those of a group's offsets that were committed for topics that are there now, one a partition. offsets
@@ -112,14 +118,4 @@ func (gs *Groups) counting(offsets []group.Offset) (kept []group.Offset) {
 		kept = append(kept, *o)
 	}
 	return kept
-}
-
-// offsets returns what is durable of a group's offsets, false if the part has stopped.
-func (g *groupPart) offsets(id string) ([]group.Offset, bool) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if g.stopped {
-		return nil, false
-	}
-	return g.coord.Store().Offsets(id), true
 }

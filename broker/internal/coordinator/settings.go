@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/broker/group"
+	"github.com/weirmq/weir/broker/internal/groupconfig"
 	"github.com/weirmq/weir/metadata"
 )
 
@@ -35,4 +36,20 @@ func (s Settings) config() group.Config {
 func (gs *Groups) HasNewestFormat() (ok bool) {
 	gs.member.Meta.Read(func(s *metadata.State) { ok = s.Level() >= metadata.LevelElastic })
 	return ok
+}
+
+// HasTransactionLevel reports whether the cluster's feature level allows transactions and share groups.
+func (gs *Groups) HasTransactionLevel() (ok bool) {
+	gs.member.Meta.Read(func(s *metadata.State) { ok = s.Level() >= metadata.LevelTransactions })
+	return ok
+}
+
+// Overrides returns the timeouts that are set for one group. Call it without a partition's mutex.
+func (gs *Groups) Overrides(id string) group.Overrides {
+	var c groupconfig.Config
+	gs.member.Meta.Read(func(s *metadata.State) { c = groupconfig.Lookup(s, id) })
+	return group.Overrides{
+		ConsumerSession: c.ConsumerSession, ConsumerHeartbeat: c.ConsumerHeartbeat,
+		ShareSession: c.ShareSession, ShareHeartbeat: c.ShareHeartbeat,
+	}
 }

@@ -27,17 +27,29 @@ import (
 func handleOffsetCommit(s *Server, sc *host.Scope, c *call) (reply, error) {
 	req := c.req.(*kmsg.OffsetCommitRequest)
 	resp := req.ResponseKind().(*kmsg.OffsetCommitResponse)
-	byID := c.version >= 10
-	ev := group.Commit{MemberID: req.MemberID, InstanceID: deref(req.InstanceID), Generation: req.Generation,
-		MemberEpochs: c.version >= 9}
+	topics, offsets, asked := s.resolveOffsets(sc, req)
+	if resp.Topics = topics; len(asked) > 0 {
+		s.commitOffsets(sc, req.Group, group.Commit{
+			MemberID: req.MemberID, InstanceID: deref(req.InstanceID), Generation: req.Generation, Offsets: offsets,
+			MemberEpochs: c.version >= 9,
+		}, asked)
+	}
+	return encode(c, resp), nil
+}
+
+// resolveOffsets returns the response's topics, with errors for the partitions that do not exist. asked points at the
+// other partitions, in the order of their offsets.
+func (s *Server) resolveOffsets(sc *host.Scope, req *kmsg.OffsetCommitRequest) (
+	topics []kmsg.OffsetCommitResponseTopic, offsets []group.Offset, asked []*kmsg.OffsetCommitResponseTopicPartition,
+) {
+	byID := req.Version >= 10
 	// In a cluster a name may be another topic's by now, and what is kept for the one before is not found.
 	stale := !byID && s.Topics.CatchUp(sc) != nil
 	late, expires := !byID, s.offsetExpiry(req)
-	var asked []*kmsg.OffsetCommitResponseTopicPartition // that the group answers for, in its order
-	resp.Topics = make([]kmsg.OffsetCommitResponseTopic, len(req.Topics))
+	topics = make([]kmsg.OffsetCommitResponseTopic, len(req.Topics))
 	for i := range req.Topics {
 		rt := &req.Topics[i]
-		out := &resp.Topics[i]
+		out := &topics[i]
 		*out = kmsg.NewOffsetCommitResponseTopic()
 		out.Topic, out.TopicID = rt.Topic, rt.TopicID
 		t, code := s.commitsTo(rt, byID)
@@ -65,18 +77,15 @@ func handleOffsetCommit(s *Server, sc *host.Scope, c *call) (reply, error) {
 			if code == codeNone {
 				asked = append(asked, &out.Partitions[j])
 				epoch := int32(-1)
-				if c.version >= 6 {
+				if req.Version >= 6 {
 					epoch = rp.LeaderEpoch
 				}
-				ev.Offsets = append(ev.Offsets, group.Offset{Topic: t.Name, TopicID: t.ID, Partition: rp.Partition,
+				offsets = append(offsets, group.Offset{Topic: t.Name, TopicID: t.ID, Partition: rp.Partition,
 					Offset: rp.Offset, LeaderEpoch: epoch, Metadata: deref(rp.Metadata), Expires: expires})
 			}
 		}
 	}
-	if len(asked) > 0 {
-		s.commitOffsets(sc, req.Group, ev, asked)
-	}
-	return encode(c, resp), nil
+	return topics, offsets, asked
 }
 
 // offsetExpiry is the value of group.Offset.Expires for the offsets of a request.

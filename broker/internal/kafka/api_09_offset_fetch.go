@@ -18,8 +18,8 @@ import (
 // by then which topics are gone, because their offsets are as well: an offset counts for the topic that it was
 // committed for, not for the next of its name.
 //
-// Version notes: v2 top-level error, all topics; v5 leader epoch; v7 require stable (no transactions are
-// open here, so every offset is); v8 many groups (KIP-709); v9 member id and epoch; v10 topic ids.
+// Version notes: v2 top-level error, all topics; v5 leader epoch; v7 require stable: a partition with an offset in an
+// open transaction is UNSTABLE_OFFSET_COMMIT; v8 many groups (KIP-709); v9 member id and epoch; v10 topic ids.
 func handleOffsetFetch(s *Server, sc *host.Scope, c *call) (reply, error) {
 	req := c.req.(*kmsg.OffsetFetchRequest)
 	resp := req.ResponseKind().(*kmsg.OffsetFetchResponse)
@@ -27,12 +27,11 @@ func handleOffsetFetch(s *Server, sc *host.Scope, c *call) (reply, error) {
 	if c.version >= 8 {
 		req.Groups = once(req.Groups, func(g *kmsg.OffsetFetchRequestGroup) string { return g.Group })
 		for i := range req.Groups {
-			resp.Groups = append(resp.Groups, s.fetchGroupOffsets(sc, &req.Groups[i], c.version >= 10, stale))
+			resp.Groups = append(resp.Groups, s.fetchGroupOffsets(sc, req, &req.Groups[i], stale))
 		}
 		return encode(c, resp), nil
 	}
-	offsets, err := s.Groups.Offsets(sc, req.Group, stale)
-	read, code := committed(offsets), codeOf(err)
+	read, code := s.readOffsets(sc, req.Group, req.RequireStable, stale)
 	resp.ErrorCode = int16(code)
 	want := req.Topics
 	if want == nil && c.version >= 2 {
@@ -50,9 +49,9 @@ func handleOffsetFetch(s *Server, sc *host.Scope, c *call) (reply, error) {
 		out.Topic = want[i].Topic
 		for _, n := range want[i].Partitions {
 			p := kmsg.NewOffsetFetchResponseTopicPartition()
-			o := read.at(want[i].Topic, n)
+			o, unstable := read.at(want[i].Topic, n)
 			p.Partition, p.Offset, p.LeaderEpoch, p.Metadata = n, o.Offset, o.LeaderEpoch, kmsg.StringPtr(o.Metadata)
-			p.ErrorCode = int16(code)
+			p.ErrorCode = int16(cmp.Or(code, unstable))
 			out.Partitions = append(out.Partitions, p)
 		}
 		resp.Topics = append(resp.Topics, out)
@@ -61,12 +60,12 @@ func handleOffsetFetch(s *Server, sc *host.Scope, c *call) (reply, error) {
 }
 
 func (s *Server) fetchGroupOffsets(
-	sc *host.Scope, want *kmsg.OffsetFetchRequestGroup, byID, stale bool,
+	sc *host.Scope, req *kmsg.OffsetFetchRequest, want *kmsg.OffsetFetchRequestGroup, stale bool,
 ) kmsg.OffsetFetchResponseGroup {
 	out := kmsg.NewOffsetFetchResponseGroup()
 	out.Group = want.Group
-	offsets, err := s.Groups.Offsets(sc, want.Group, stale)
-	read, code := committed(offsets), codeOf(err)
+	byID := req.Version >= 10
+	read, code := s.readOffsets(sc, want.Group, req.RequireStable, stale)
 	if code == codeNone && (want.MemberID != nil || want.MemberEpoch >= 0) {
 		code = resultCode(s.Groups.ValidateFetch(want.Group, deref(want.MemberID), want.MemberEpoch))
 	}
@@ -100,7 +99,7 @@ func (s *Server) fetchGroupOffsets(
 		name, tc := s.committedName(rt.Topic, rt.TopicID, byID)
 		t.Partitions = read.answer(name, rt.Partitions)
 		for j := range t.Partitions {
-			t.Partitions[j].ErrorCode = int16(tc)
+			t.Partitions[j].ErrorCode = cmp.Or(int16(tc), t.Partitions[j].ErrorCode)
 		}
 		out.Topics = append(out.Topics, t)
 	}
@@ -132,13 +131,24 @@ func eachPartOnce[T any](list []T, parts func(*T) (topicRef, *[]int32)) []T {
 }
 
 // committed are a group's committed offsets, sorted by topic and partition.
-type committed []group.Offset
+type committed struct {
+	offsets  []group.Offset
+	unstable []group.Part // empty unless the request requires stable offsets
+}
+
+func (s *Server) readOffsets(sc *host.Scope, id string, stable, stale bool) (committed, Code) {
+	offsets, unstable, err := s.Groups.Offsets(sc, id, stale)
+	if !stable {
+		unstable = nil
+	}
+	return committed{offsets, unstable}, codeOf(err)
+}
 
 func (c committed) topics() []string {
 	var out []string
-	for i := range c {
-		if i == 0 || c[i].Topic != c[i-1].Topic {
-			out = append(out, c[i].Topic)
+	for i, o := range c.offsets {
+		if i == 0 || o.Topic != c.offsets[i-1].Topic {
+			out = append(out, o.Topic)
 		}
 	}
 	return out
@@ -146,7 +156,7 @@ func (c committed) topics() []string {
 
 func (c committed) partitions(topic string) []int32 {
 	var out []int32
-	for _, o := range c {
+	for _, o := range c.offsets {
 		if o.Topic == topic {
 			out = append(out, o.Partition)
 		}
@@ -154,24 +164,30 @@ func (c committed) partitions(topic string) []int32 {
 	return out
 }
 
-// at returns what is committed for a partition: offset and epoch -1 if nothing is.
-func (c committed) at(topic string, partition int32) group.Offset {
-	i, found := slices.BinarySearchFunc(c, partition, func(o group.Offset, n int32) int {
+// at returns what is committed for a partition: offset and epoch -1 if nothing is, or if it is unstable.
+func (c committed) at(topic string, partition int32) (group.Offset, Code) {
+	none := group.Offset{Offset: -1, LeaderEpoch: -1}
+	if _, found := slices.BinarySearchFunc(c.unstable, partition, func(p group.Part, n int32) int {
+		return cmp.Or(cmp.Compare(p.Topic, topic), cmp.Compare(p.Partition, n))
+	}); found {
+		return none, codeUnstableOffsetCommit
+	}
+	i, found := slices.BinarySearchFunc(c.offsets, partition, func(o group.Offset, n int32) int {
 		return cmp.Or(cmp.Compare(o.Topic, topic), cmp.Compare(o.Partition, n))
 	})
 	if !found {
-		return group.Offset{Offset: -1, LeaderEpoch: -1}
+		return none, codeNone
 	}
-	return c[i]
+	return c.offsets[i], codeNone
 }
 
 func (c committed) answer(topic string, partitions []int32) []kmsg.OffsetFetchResponseGroupTopicPartition {
 	out := make([]kmsg.OffsetFetchResponseGroupTopicPartition, len(partitions))
 	for i, n := range partitions {
-		o := c.at(topic, n)
+		o, code := c.at(topic, n)
 		out[i] = kmsg.NewOffsetFetchResponseGroupTopicPartition()
 		out[i].Partition, out[i].Offset, out[i].LeaderEpoch = n, o.Offset, o.LeaderEpoch
-		out[i].Metadata = kmsg.StringPtr(o.Metadata)
+		out[i].Metadata, out[i].ErrorCode = kmsg.StringPtr(o.Metadata), int16(code)
 	}
 	return out
 }

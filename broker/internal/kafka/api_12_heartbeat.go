@@ -16,6 +16,10 @@ import (
 func handleHeartbeat(s *Server, sc *host.Scope, c *call) (reply, error) {
 	req := c.req.(*kmsg.HeartbeatRequest)
 	resp := req.ResponseKind().(*kmsg.HeartbeatResponse)
+	if req.Group == "" {
+		resp.ErrorCode = int16(codeInvalidGroupID)
+		return encode(c, resp), nil
+	}
 	r, err := coordinator.Ask[group.HeartbeatResult](sc, s.Groups, req.Group, func(t group.Token) group.Event {
 		return group.Heartbeat{
 			Token: t, MemberID: req.MemberID, InstanceID: deref(req.InstanceID), Generation: req.Generation,

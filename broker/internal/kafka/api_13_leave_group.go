@@ -16,6 +16,10 @@ import (
 func handleLeaveGroup(s *Server, sc *host.Scope, c *call) (reply, error) {
 	req := c.req.(*kmsg.LeaveGroupRequest)
 	resp := req.ResponseKind().(*kmsg.LeaveGroupResponse)
+	if req.Group == "" {
+		resp.ErrorCode = int16(codeInvalidGroupID)
+		return encode(c, resp), nil
+	}
 	leavers := []group.Leaver{{MemberID: req.MemberID}}
 	if c.version >= 3 {
 		leavers = leavers[:0]

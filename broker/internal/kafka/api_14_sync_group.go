@@ -16,6 +16,10 @@ import (
 func handleSyncGroup(s *Server, sc *host.Scope, c *call) (reply, error) {
 	req := c.req.(*kmsg.SyncGroupRequest)
 	resp := req.ResponseKind().(*kmsg.SyncGroupResponse)
+	if req.Group == "" {
+		resp.ErrorCode = int16(codeInvalidGroupID)
+		return encode(c, resp), nil
+	}
 	ev := group.Sync{MemberID: req.MemberID, InstanceID: deref(req.InstanceID), Generation: req.Generation,
 		ProtocolType: deref(req.ProtocolType), Protocol: deref(req.Protocol)}
 	for i := range req.GroupAssignment {

@@ -13,8 +13,8 @@ const groupOperations int32 = 1<<kmsg.ACLOperationRead | 1<<kmsg.ACLOperationDel
 // DescribeGroups (key 15), v0–6.
 //
 // Behavior: state, protocol and members of each group. A group that does not exist is Dead without an
-// error; from v6 on it is GROUP_ID_NOT_FOUND (KIP-1043). So is a consumer group, which ConsumerGroupDescribe
-// describes. One that another broker coordinates is NOT_COORDINATOR.
+// error; from v6 on it is GROUP_ID_NOT_FOUND (KIP-1043). So is a consumer or share group, which has its own
+// API. One that another broker coordinates is NOT_COORDINATOR.
 //
 // Version notes: v3 authorized operations; v4 instance ids; v6 error message.
 func handleDescribeGroups(s *Server, _ *host.Scope, c *call) (reply, error) {

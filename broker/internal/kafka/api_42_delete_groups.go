@@ -8,20 +8,34 @@ import (
 	"github.com/weirmq/weir/host"
 )
 
-// DeleteGroups (key 42), v0–2.
+// DeleteGroups (key 42), v0–3.
 //
 // Behavior: deletes empty groups with their offsets; NON_EMPTY_GROUP for one with members,
-// GROUP_ID_NOT_FOUND for one that does not exist. Answered when the deletion is durable.
+// GROUP_ID_NOT_FOUND for one that does not exist. Answered when the deletion is durable. A share group loses its
+// delivery state first, so that a deletion that fails can be retried.
+//
+// Version notes: v3 error message.
 func handleDeleteGroups(s *Server, sc *host.Scope, c *call) (reply, error) {
 	req := c.req.(*kmsg.DeleteGroupsRequest)
 	resp := req.ResponseKind().(*kmsg.DeleteGroupsResponse)
 	for _, id := range req.Groups {
 		r := kmsg.NewDeleteGroupsResponseGroup()
 		r.Group = id
-		d, err := coordinator.Ask[group.DeleteResult](sc, s.Groups, id,
-			func(t group.Token) group.Event { return group.Delete{Token: t} })
-		r.ErrorCode = int16(resultCode(d.Kind, err))
+		r.ErrorCode = int16(s.deleteGroup(sc, id))
 		resp.Groups = append(resp.Groups, r)
 	}
 	return encode(c, resp), nil
+}
+
+func (s *Server) deleteGroup(sc *host.Scope, id string) Code {
+	share, err := s.Groups.CheckShareGroup(id)
+	if err != nil || share == group.NonEmpty {
+		return resultCode(share, err)
+	}
+	if share == group.OK && s.Shares.DeleteGroup(sc, id) != nil {
+		return codeCoordinatorNotAvailable
+	}
+	d, err := coordinator.Ask[group.DeleteResult](sc, s.Groups, id,
+		func(t group.Token) group.Event { return group.Delete{Token: t} })
+	return resultCode(d.Kind, err)
 }

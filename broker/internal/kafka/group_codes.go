@@ -43,6 +43,9 @@ var groupCodes = map[group.Kind]Code{
 	group.UnsupportedAssignor:   codeUnsupportedAssignor,
 	group.InvalidRegex:          codeInvalidRegularExpression,
 	group.UnsupportedVersion:    codeUnsupportedVersion,
+	group.FencedProducer:        codeInvalidProducerEpoch,
+	group.FencedCoordinator:     codeTxnCoordinatorFenced,
+	group.TransactionEnded:      codeInvalidTxnState,
 }
 
 // groupCode returns the code for k; an unknown kind is a bug and shows as one.

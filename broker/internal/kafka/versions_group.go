@@ -11,8 +11,11 @@ var groupAPIs = []api{
 	{key: 14, min: 0, max: 5, advertise: 0, finish: handleSyncGroup},
 	{key: 15, min: 0, max: 6, advertise: 0, finish: handleDescribeGroups},
 	{key: 16, min: 0, max: 5, advertise: 0, finish: handleListGroups},
-	{key: 42, min: 0, max: 2, advertise: 0, finish: handleDeleteGroups},
+	{key: 28, min: 0, max: 6, advertise: 0, finish: handleTxnOffsetCommit},
+	{key: 42, min: 0, max: 3, advertise: 0, finish: handleDeleteGroups},
 	{key: 47, min: 0, max: 0, advertise: 0, finish: handleOffsetDelete},
 	{key: 68, min: 0, max: 1, advertise: 0, finish: handleConsumerGroupHeartbeat},
 	{key: 69, min: 0, max: 1, advertise: 0, finish: handleConsumerGroupDescribe},
+	{key: 76, min: 1, max: 1, advertise: 1, finish: handleShareGroupHeartbeat},
+	{key: 77, min: 1, max: 1, advertise: 1, finish: handleShareGroupDescribe},
 }

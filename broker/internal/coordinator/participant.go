@@ -1,0 +1,71 @@
+package coordinator
+
+import (
+	"github.com/weirmq/weir/broker/group"
+	"github.com/weirmq/weir/broker/internal/replica"
+	"github.com/weirmq/weir/broker/partition"
+	"github.com/weirmq/weir/host"
+)
+
+var _ replica.Participant = (*groupPart)(nil)
+
+// WriteMarker implements replica.Participant.
+func (g *groupPart) WriteMarker(_ *host.Scope, _ host.Time, m partition.Marker, done func(error)) {
+	if !g.gs.HasTransactionLevel() {
+		done(ErrNotAvailable)
+		return
+	}
+	err := g.Do(func() {
+		token := g.Expect(func(r group.Result, err error) {
+			if err == nil {
+				err = markerError(r.(group.EndTxnResult).Kind)
+			}
+			done(err)
+		})
+		g.step("", group.EndTxn{Token: group.Token(token), Marker: group.Marker(m)})
+	})
+	if err != nil {
+		done(err)
+	}
+}
+
+func markerError(k group.Kind) error {
+	switch k {
+	case group.OK:
+		return nil
+	case group.FencedProducer:
+		return partition.ErrProducerEpoch
+	case group.FencedCoordinator:
+		return partition.ErrCoordinatorFenced
+	case group.NotCoordinator:
+		return ErrNotCoordinator
+	}
+	return ErrNotAvailable
+}
+
+// TxnGuard ties a transactional commit to the state that its coordinator had before the transaction was verified.
+type TxnGuard struct {
+	part  *groupPart
+	group string
+	guard uint64
+}
+
+// GuardTxn starts a transactional commit to a group. The caller then verifies the transaction, and calls Commit.
+func (gs *Groups) GuardTxn(id string) (t TxnGuard, err error) {
+	if t.part, err = gs.coordinatorOf(id); err == nil {
+		err = t.part.Do(func() { t.group, t.guard = id, t.part.coord.Guard() })
+	}
+	return t, err
+}
+
+// Commit adds offsets to a verified transaction, and waits until they are durable.
+func (t TxnGuard) Commit(sc *host.Scope, txn group.Transaction, commit group.Commit) (group.CommitResult, error) {
+	res, err := t.part.ask(sc, t.group, func(token group.Token) group.Event {
+		commit.Token = token
+		return group.TxnCommit{Commit: commit, Transaction: txn, Guard: t.guard}
+	})
+	if r, ok := res.(group.CommitResult); ok && err == nil {
+		return r, nil
+	}
+	return group.CommitResult{}, ErrNotCoordinator
+}

@@ -1,0 +1,79 @@
+package kafka
+
+import (
+	"cmp"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/weirmq/weir/broker/group"
+	"github.com/weirmq/weir/broker/internal/coordinator"
+	"github.com/weirmq/weir/host"
+)
+
+// ShareGroupHeartbeat (key 76), v1.
+//
+// Behavior: joins, leaves and assigns partitions to a member of a share group (KIP-932); see broker/group. The response
+// waits until what it says is durable. Below feature level 5 it is UNSUPPORTED_VERSION.
+func handleShareGroupHeartbeat(s *Server, sc *host.Scope, c *call) (reply, error) {
+	req := c.req.(*kmsg.ShareGroupHeartbeatRequest)
+	resp := req.ResponseKind().(*kmsg.ShareGroupHeartbeatResponse)
+	refuse := func(code Code, message string) (reply, error) {
+		resp.ErrorCode, resp.ErrorMessage = int16(code), nullIfEmpty(message)
+		return encode(c, resp), nil
+	}
+	if problem := checkShareHeartbeat(req); problem != "" {
+		return refuse(codeInvalidRequest, problem)
+	}
+	if req.MemberEpoch == group.JoinEpoch { // only a join can create a share group
+		if s.Topics.CatchUp(sc) != nil {
+			return refuse(codeCoordinatorLoadInProgress, "")
+		}
+		if !s.Groups.HasTransactionLevel() {
+			return refuse(codeUnsupportedVersion,
+				"share groups need feature level 5; upgrade every node, then run weir cluster upgrade")
+		}
+	}
+	ev := group.ShareHeartbeat{
+		MemberID: req.MemberID, Epoch: req.MemberEpoch, Rack: deref(req.RackID), Topics: req.SubscribedTopicNames,
+		ClientID: c.clientID, ClientHost: "/" + hostOf(c.conn.nc.Peer().Addr), Overrides: s.Groups.Overrides(req.GroupID),
+	}
+	r, err := coordinator.Ask[group.ConsumerHeartbeatResult](sc, s.Groups, req.GroupID,
+		func(t group.Token) group.Event { ev.Token = t; return ev })
+	if code := resultCode(r.Kind, err); code != codeNone {
+		return refuse(code, cmp.Or(r.Message, shareMessages[r.Kind], consumerMessages[r.Kind]))
+	}
+	resp.MemberID, resp.MemberEpoch = &ev.MemberID, r.Epoch
+	resp.HeartbeatIntervalMillis = int32(r.Interval.Milliseconds())
+	if r.Assignment != nil {
+		resp.Assignment = &kmsg.ShareGroupHeartbeatResponseAssignment{}
+		for _, t := range r.Assignment {
+			resp.Assignment.TopicPartitions = append(resp.Assignment.TopicPartitions,
+				kmsg.ShareGroupHeartbeatResponseAssignmentTopicPartition{TopicID: t.TopicID, Partitions: t.Partitions})
+		}
+	}
+	return encode(c, resp), nil
+}
+
+// shareMessages replaces some of consumerMessages.
+var shareMessages = map[group.Kind]string{
+	group.NotFound:       "the share group does not exist",
+	group.RecordTooLarge: "the subscription is too large to store; subscribe to fewer topics",
+}
+
+// checkShareHeartbeat returns what is wrong with a request, or "".
+func checkShareHeartbeat(req *kmsg.ShareGroupHeartbeatRequest) string {
+	switch {
+	case strings.TrimSpace(req.MemberID) == "":
+		return "MemberId must not be empty"
+	case strings.TrimSpace(req.GroupID) == "":
+		return "GroupId must not be empty"
+	case req.RackID != nil && strings.TrimSpace(*req.RackID) == "":
+		return "RackId must not be empty"
+	case req.MemberEpoch == group.JoinEpoch && len(req.SubscribedTopicNames) == 0:
+		return "a joining member must send SubscribedTopicNames"
+	case req.MemberEpoch < group.LeaveEpoch:
+		return "MemberEpoch must be at least -1"
+	}
+	return ""
+}
