@@ -12,42 +12,68 @@ import (
 	"github.com/weirmq/weir/metadata"
 )
 
-const manifestConcurrency = 32
+const (
+	manifestConcurrency = 32                      // reads in flight
+	manifestBatch       = 8 * manifestConcurrency // manifests of one level whose children are in memory together
+)
 
-// deleteDescendants deletes everything below manifest m. A manifest goes only after its children, so an interrupted
-// call can be repeated. What a corrupt manifest owned is left to the sweep.
-func (c *Collector) deleteDescendants(sc *host.Scope, cluster metadata.UUID, m manifest.Child) error {
+// deleteDescendants deletes everything below the manifests, one level of all their trees at a time. It returns the
+// manifests that have no descendant left, and the first error. What a corrupt manifest owned is left to the sweep.
+func (c *Collector) deleteDescendants(
+	sc *host.Scope, cluster metadata.UUID, manifests []manifest.Child,
+) (empty []manifest.Child, first error) {
 	probe.Hit(probe.CollectorTree)
-	children, err := manifest.NewReader(c.h, c.store, cluster, 0).Children(sc, m)
-	if errors.Is(err, manifest.ErrCorrupt) {
-		return nil
-	} else if err != nil {
-		return err
+	reader := manifest.NewReader(c.h, c.store, cluster, 0)
+	children, errs := make([][]manifest.Child, len(manifests)), make([]error, len(manifests))
+	err := fanout.Each(sc, c.h, len(manifests), manifestConcurrency, func(sc *host.Scope, i int) error {
+		if children[i], errs[i] = reader.Children(sc, manifests[i]); errors.Is(errs[i], manifest.ErrCorrupt) {
+			errs[i] = nil
+		}
+		return nil // an unreadable manifest must not hold up the others
+	})
+	if err != nil {
+		return nil, err
 	}
-	_, err = c.deleteTrees(sc, cluster, children)
-	return err
+	deleted, err := c.deleteTrees(sc, cluster, slices.Concat(children...))
+	gone := idSet{}
+	for _, id := range deleted {
+		gone.add(id)
+	}
+	for i, m := range manifests {
+		if errs[i] == nil && !slices.ContainsFunc(children[i], func(o manifest.Child) bool { return !gone.has(o.ID) }) {
+			empty = append(empty, m)
+		}
+	}
+	return empty, cmp.Or(err, cmp.Or(errs...))
 }
 
-// deleteTrees deletes objects with their descendants. It returns those that are gone and the first error.
+// deleteTrees deletes objects with their descendants. It returns those that are gone and the first error. A manifest
+// goes only after its children, so an interrupted call can be repeated.
 func (c *Collector) deleteTrees(
 	sc *host.Scope, cluster metadata.UUID, objects []manifest.Child,
 ) (deleted []metadata.ObjectID, first error) {
-	var ids []metadata.ObjectID
-	var keys []string
+	var manifests, due []manifest.Child
 	for _, o := range objects {
 		if o.Manifest {
-			if err := c.deleteDescendants(sc, cluster, o); errors.Is(err, ErrOver) {
-				return nil, err
-			} else if err != nil {
-				first = cmp.Or(first, err)
-				continue
-			}
+			manifests = append(manifests, o)
+		} else {
+			due = append(due, o)
 		}
-		ids, keys = append(ids, o.ID), append(keys, o.ID.Key(cluster))
+	}
+	for batch := range slices.Chunk(manifests, manifestBatch) {
+		empty, err := c.deleteDescendants(sc, cluster, batch)
+		if errors.Is(err, ErrOver) {
+			return nil, err
+		}
+		due, first = append(due, empty...), cmp.Or(first, err)
+	}
+	keys := make([]string, len(due))
+	for i, o := range due {
+		keys[i] = o.ID.Key(cluster)
 	}
 	gone, err := c.deleteKeys(sc, keys)
 	for _, i := range gone {
-		deleted = append(deleted, ids[i])
+		deleted = append(deleted, due[i].ID)
 	}
 	return deleted, cmp.Or(err, first)
 }
@@ -104,7 +130,7 @@ func (c *Collector) takeCensus(sc *host.Scope) (census, error) {
 
 // addDescendants walks the trees below manifests. Those that are destroyed may be partly deleted already.
 func (c *Collector) addDescendants(sc *host.Scope, n census, manifests []manifest.Child, destroyed bool) error {
-	for batch := range slices.Chunk(manifests, 8*manifestConcurrency) {
+	for batch := range slices.Chunk(manifests, manifestBatch) {
 		cluster, _ := n.state.Cluster()
 		reader, children := manifest.NewReader(c.h, c.store, cluster, 0), make([][]manifest.Child, len(batch))
 		err := fanout.Each(sc, c.h, len(batch), manifestConcurrency, func(sc *host.Scope, i int) (err error) {
