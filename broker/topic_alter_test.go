@@ -115,7 +115,7 @@ func TestAlteredSettingsReachOpenPartitionsOnOtherBrokers(t *testing.T) {
 		o := batch.Plain()
 		o.Codec = batch.Zstd
 		b, err := batch.Build(o, batch.Record{Timestamp: now, Key: []byte("k")},
-			batch.Record{Timestamp: 1, Value: make([]byte, 500)}, batch.Record{Timestamp: 2 * now})
+			batch.Record{Timestamp: 1, Value: make([]byte, 500)}, batch.Record{Timestamp: now + 120_000})
 		c.must(err)
 		for _, x := range []struct {
 			name, value string

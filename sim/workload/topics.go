@@ -1,6 +1,9 @@
 package workload
 
 import (
+	"math"
+	"strconv"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirmq/weir/check"
@@ -73,13 +76,17 @@ func (a *actor) admin(sc *host.Scope, o *Op) {
 }
 
 // create creates a topic and returns the answer's error code.
-func (a *actor) create(sc *host.Scope, name string, partitions int32) (int16, error) {
+func (a *actor) create(
+	sc *host.Scope, name string, partitions int32, configs ...kmsg.CreateTopicsRequestTopicConfig,
+) (int16, error) {
 	defer a.c.asks()()
 	req := kmsg.NewPtrCreateTopicsRequest()
 	req.SetVersion(5)
 	req.TimeoutMillis = 2000
 	t := kmsg.NewCreateTopicsRequestTopic()
 	t.Topic, t.NumPartitions, t.ReplicationFactor = name, partitions, -1
+	// Clock faults set a broker's clock back by days.
+	t.Configs = append(configs, setting("message.timestamp.after.max.ms", strconv.FormatInt(math.MaxInt64, 10)))
 	req.Topics = append(req.Topics, t)
 	resp, err := a.wire.do(sc, req)
 	if err != nil {
@@ -90,6 +97,10 @@ func (a *actor) create(sc *host.Scope, name string, partitions int32) (int16, er
 		return 0, errNoAnswer
 	}
 	return topics[0].ErrorCode, nil
+}
+
+func setting(name, value string) kmsg.CreateTopicsRequestTopicConfig {
+	return kmsg.CreateTopicsRequestTopicConfig{Name: name, Value: &value}
 }
 
 // grow asks for more partitions of a topic and returns the answer's error code.

@@ -128,6 +128,7 @@ func (o Overrides) NeedsUpgrade() (name string, found bool) {
 		switch {
 		case c.Key == timestampType:
 		case c.Key == CleanupPolicy && c.Value == "delete":
+		case c.Key == timestampAfter && c.Value == maxLong: // they ignore the key and have no bound
 		case c.Key == maxMessageBytes && o.number(maxMessageBytes) <= batchBytesLimit:
 		default:
 			return c.Key, true

@@ -74,7 +74,7 @@ var Settings = []Setting{
 		"The largest record in a compressed batch, in bytes after decompression."},
 	{maxMessageBytes, "message.max.bytes", "1048588", intFrom(0),
 		"The largest record batch in bytes, header included. Values above 15 MiB act as 15 MiB."},
-	{timestampAfter, "log." + timestampAfter, maxLong, longFrom(0),
+	{timestampAfter, "log." + timestampAfter, "3600000", longFrom(0),
 		"How far a CreateTime timestamp may be ahead of the broker's clock."},
 	{timestampBefore, "log." + timestampBefore, maxLong, longFrom(0),
 		"How far a CreateTime timestamp may be behind the broker's clock."},

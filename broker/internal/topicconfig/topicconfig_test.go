@@ -18,7 +18,7 @@ func TestSettingsMatchKafka(t *testing.T) {
 	lines := strings.Split(strings.TrimSpace(string(raw)), "\n")
 	types := map[string]Type{"BOOLEAN": Boolean, "STRING": String, "INT": Int, "LONG": Long,
 		"DOUBLE": Double, "LIST": List}
-	ownDefaults := map[string]string{RetentionMs: "-1", timestampAfter: maxLong, "internal.segment.bytes": ""}
+	ownDefaults := map[string]string{RetentionMs: "-1", "internal.segment.bytes": ""}
 	require.Len(t, Settings, len(lines)-1)
 	for i, line := range lines[1:] {
 		s, want := Settings[i], strings.Split(line, "\t")
@@ -104,4 +104,19 @@ func FuzzApply(f *testing.F) {
 			require.Equal(t, first, second)
 		}
 	})
+}
+
+func TestTimestampsMayBeOneHourAheadByDefault(t *testing.T) {
+	const now, hour = 1_800_000_000_000, 3_600_000
+	c := Resolve(nil, nil)
+	require.NoError(t, c.CheckRecord(&batch.Record{Timestamp: now + hour}, 0, now))
+	require.ErrorIs(t, c.CheckRecord(&batch.Record{Timestamp: now + hour + 1}, 0, now), ErrTimestamp)
+
+	unlimited := Overrides{{Key: timestampAfter, Value: maxLong}}
+	c = Resolve(unlimited, nil)
+	require.NoError(t, c.CheckRecord(&batch.Record{Timestamp: now * 1000}, 0, now))
+	_, gated := unlimited.NeedsUpgrade()
+	require.False(t, gated, "the bound can be lifted at every feature level")
+	_, gated = Overrides{{Key: timestampAfter, Value: "1"}}.NeedsUpgrade()
+	require.True(t, gated)
 }
