@@ -57,6 +57,7 @@ UNTIMED = -skip $(call names,$(TIMED_TESTS))
 INTEGRATION = PATH="$(CURDIR)/bin:$$PATH" $(GO) test -tags integration -count=1 -timeout 20m
 CLIENTS = cd clients && PYTHONPATH="$(CURDIR)/bin/python" WEIR_JAVA_CLIENT="$(CURDIR)/bin/java" \
 	$(GO) test -tags integration -count=1 -parallel 6 -timeout 10m
+CONFORMANCE = cd clients && $(GO) test -tags integration,kafka -count=1 -timeout 15m ./conformance
 SERIAL = ./crashtest ./jepsen
 INTEGRATION_PKGS = $(filter-out $(SERIAL),$(shell grep -rl --include='*_test.go' --exclude-dir=clients '^//go:build integration' . | \
 	xargs -n1 dirname | sort -u))
@@ -72,11 +73,11 @@ SMOKE_TESTS = TestKillUnderLoadWithEverythingInTheWAL TestACleanStopLeavesEveryt
 	TestDeleteAllSendsBatchesThroughTheWrappers \
 	TestConformsOnARealServer TestAnInterruptedPutLeavesNothing TestWrongSettingsAreTerminalAndNamed
 
-VERIFY = timed mutants verify-integration verify-kafka verify-crash verify-cluster verify-fuzz
+VERIFY = timed mutants verify-integration verify-kafka verify-ecosystem verify-crash verify-cluster verify-fuzz
 
 .DEFAULT_GOAL := help
 .PHONY: help build test race stalled sim sweep clusters mutants evidence report fuzz bench real jepsen integration clients tools lint vet generate clean
-.PHONY: api-table overlay soak stores aws smoke golangci apidiff baseline verify $(VERIFY)
+.PHONY: bench-transactions api-table overlay soak stores aws smoke golangci apidiff baseline verify $(VERIFY)
 
 help: ## list these targets
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | awk -F':.*## ' '{printf "  %-19s %s\n", $$1, $$2}'
@@ -174,7 +175,13 @@ verify-integration: bin/versitygw bin/azurite-blob bin/moto_server ## verify: ob
 	$(INTEGRATION) -p 2 -run $(INTEGRATION_TESTS) -skip $(call names,$(SMOKE_TESTS)) $(INTEGRATION_PKGS)
 
 verify-kafka: bin/kafka/pom.xml ## verify: compare responses with Apache Kafka's, and run its tools against weir (needs Java 17)
-	cd clients && $(GO) test -tags integration,kafka -count=1 -timeout 10m ./conformance
+	$(CONFORMANCE) -skip UnderFaults
+
+verify-ecosystem: bin/kafka/pom.xml bin/connect/pom.xml ## verify: Kafka Connect, MirrorMaker 2 and Kafka Streams on a cluster under faults
+	$(CONFORMANCE) -run UnderFaults
+
+bench-transactions: bin/kafka/pom.xml ## measure transactions per second on weir and on Apache Kafka
+	$(CONFORMANCE) -run '^$$' -bench Transactions -benchtime 1x $(BENCH)
 
 verify-crash: bin/versitygw ## verify: crashes, corruption and full disks on a real broker process
 	$(INTEGRATION) -parallel 6 -skip $(call names,$(SMOKE_TESTS)) ./crashtest
@@ -233,8 +240,10 @@ bin/java/pom.xml: clients/testdata/java/pom.xml
 	cp $< $@
 
 bin/kafka/pom.xml: clients/conformance/testdata/pom.xml
-	rm -rf bin/kafka
-	mvn -q -B -f $< dependency:copy-dependencies -DoutputDirectory="$(CURDIR)/bin/kafka"
+bin/connect/pom.xml: clients/conformance/testdata/connect.pom.xml
+bin/kafka/pom.xml bin/connect/pom.xml:
+	rm -rf $(@D)
+	mvn -q -B -f $< dependency:copy-dependencies -DoutputDirectory="$(CURDIR)/$(@D)"
 	cp $< $@
 
 lint: vet golangci apidiff overlay ## run gofmt, vet, golangci-lint, apidiff and the repository rules; compile the mutants

@@ -149,7 +149,7 @@ func (s *State) dispatchStorage(cmd *metadatapb.Command) *metadatapb.Result {
 	case *metadatapb.Command_CompactStreams:
 		return s.compactStreams(b.CompactStreams, cmd.GetWallMs())
 	case *metadatapb.Command_AlterEntities:
-		return s.entities.alter(b.AlterEntities)
+		return s.entities.alter(b.AlterEntities, s.index)
 	}
 	return invalid("unknown command type")
 }

@@ -39,7 +39,7 @@ type entity struct {
 // Entities returns the entity table. Like s, it is valid only during Service.Read.
 func (s *State) Entities() *Entities { return &s.entities }
 
-// Version rises with every change of the table. Readers cache by it, and AlterEntities names the one it was based on.
+// Version is the log index of the table's last change. Readers cache by it, and AlterEntities names the one it read.
 func (t *Entities) Version() uint64 { return t.version }
 
 // Get returns an entity's settings sorted by key, or nil. The caller may keep them but must not change them.
@@ -103,7 +103,7 @@ func parseEntity(e *metadatapb.Entity) (entityKey, []Config, *metadatapb.Result)
 
 // alter applies all of c or nothing. It refuses to change an entity that may have changed since the proposer read the
 // table, so a delayed retry never undoes a later command. An entity that is already as requested is no conflict.
-func (t *Entities) alter(c *metadatapb.AlterEntities) *metadatapb.Result {
+func (t *Entities) alter(c *metadatapb.AlterEntities, index uint64) *metadatapb.Result {
 	var changed []entityKey
 	next := map[entityKey][]Config{}
 	growth := map[metadatapb.EntityKind]int{}
@@ -133,11 +133,9 @@ func (t *Entities) alter(c *metadatapb.AlterEntities) *metadatapb.Result {
 				"entries of this kind would take %d bytes; the limit is %d, so delete unused ones", total, MaxEntityKindBytes)
 		}
 	}
-	if len(changed) > 0 {
-		t.version++
-	}
 	for _, key := range changed {
-		t.put(key, entity{next[key], t.version})
+		t.version = index
+		t.put(key, entity{next[key], index})
 	}
 	return &metadatapb.Result{}
 }
@@ -187,5 +185,6 @@ func (t *Entities) load(snapshot *metadatapb.Snapshot) bool {
 		t.put(key, entity{configs, e.GetVersion()})
 	}
 	return Level(snapshot.GetLevel()) >= LevelTransactions && t.version > 0 && t.lastRemoval <= t.version &&
+		t.version <= snapshot.GetIndex() &&
 		rising(p.GetEntities(), func(a, b *metadatapb.Entity) int { return entityKeyOf(a).compare(entityKeyOf(b)) })
 }

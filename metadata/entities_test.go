@@ -36,23 +36,23 @@ func TestEntitiesChangeAtomicallyAndRetriesUndoNothing(t *testing.T) {
 	const stale = metadatapb.Refusal_REFUSAL_CONFIG_VERSION
 	w := newEntityWorld(t)
 	create := setGroups(0, "a", "1", "b", "1")
+	first := w.ok(create).GetIndex()
 	w.ok(create)
-	w.ok(create)
-	require.Equal(t, uint64(1), w.s.Entities().Version(), "a retry changes nothing")
+	require.Equal(t, first, w.s.Entities().Version(), "a retry changes nothing")
 	w.ok(setGroups(0, "c", "1"))
 	w.no(stale, setGroups(0, "d", "1", "a", "2"))
 	before := w.s.Clone()
-	w.ok(setGroups(1, "a", ""))
+	w.ok(setGroups(first, "a", ""))
 	w.reload()
 	w.no(stale, create)
-	w.no(stale, setGroups(1, "c", ""))
-	w.ok(setGroups(1, "b", "2"))
+	w.no(stale, setGroups(first, "c", ""))
+	w.ok(setGroups(first, "b", "2"))
 	require.Equal(t, []string{"b", "c"}, w.s.Entities().Names(groupKind))
 	require.Equal(t, []Config{{"k", "2"}}, w.s.Entities().Get(groupKind, "b"))
 	require.Equal(t, []Config{{"k", "1"}}, before.Entities().Get(groupKind, "a"))
 
 	for _, c := range []*metadatapb.AlterEntities{
-		setGroups(4, "", "1"), setGroups(4, "x", "1", "x", "2"),
+		setGroups(0, "", "1"), setGroups(0, "x", "1", "x", "2"),
 		{Entities: []*metadatapb.Entity{NewEntity(99, "x", nil)}},
 		{Entities: []*metadatapb.Entity{NewEntity(groupKind, "x", []Config{{"k", "1"}, {"k", "2"}})}},
 	} {
@@ -68,16 +68,16 @@ func TestEntityLimits(t *testing.T) {
 	for i := range MaxEntityKindBytes / MaxEntityBytes {
 		pairs = append(pairs, strconv.Itoa(1000+i), value)
 	}
-	w.ok(setGroups(0, pairs...))
+	first := w.ok(setGroups(0, pairs...)).GetIndex()
 	w.reload()
-	w.no(metadatapb.Refusal_REFUSAL_FULL, setGroups(1, "x", "1"))
-	w.ok(setGroups(1, "x", "1", "1000", ""))
+	w.no(metadatapb.Refusal_REFUSAL_FULL, setGroups(first, "x", "1"))
+	w.ok(setGroups(first, "x", "1", "1000", ""))
 }
 
 func TestEntitiesSurviveSnapshotsAndRebuilds(t *testing.T) {
 	w := newEntityWorld(t)
-	w.ok(setGroups(0, "\xff", "1", "a", "2", "gone", "3"))
-	w.ok(setGroups(1, "gone", ""))
+	first := w.ok(setGroups(0, "\xff", "1", "a", "2", "gone", "3")).GetIndex()
+	w.ok(setGroups(first, "gone", ""))
 	s, err := Restore(golden(t, "testdata/snapshot-entities.v5", w.s.Snapshot()))
 	require.NoError(t, err)
 	s, err = s.Rebuild(Salvage{Epoch: 9, Nonce: id(7), Disk: id(8)})
@@ -87,7 +87,7 @@ func TestEntitiesSurviveSnapshotsAndRebuilds(t *testing.T) {
 	for name, spoil := range map[string]func(*metadatapb.Snapshot, *metadatapb.EntityTable){
 		"low level":      func(p *metadatapb.Snapshot, _ *metadatapb.EntityTable) { p.Level-- },
 		"future removal": func(_ *metadatapb.Snapshot, e *metadatapb.EntityTable) { e.LastRemoval++ },
-		"future entity":  func(_ *metadatapb.Snapshot, e *metadatapb.EntityTable) { e.Entities[0].Version = 3 },
+		"future entity":  func(_ *metadatapb.Snapshot, e *metadatapb.EntityTable) { e.Entities[0].Version = 99 },
 		"no settings":    func(_ *metadatapb.Snapshot, e *metadatapb.EntityTable) { e.Entities[0].Configs = nil },
 		"duplicate":      func(_ *metadatapb.Snapshot, e *metadatapb.EntityTable) { e.Entities[0] = e.Entities[1] },
 	} {

@@ -41,7 +41,7 @@ type broker struct {
 }
 
 // connect waits until the server responds, and learns its API versions and cluster id.
-func connect(t *testing.T, s *launch.Server, addr, logDir string) *broker {
+func connect(t testing.TB, s *launch.Server, addr, logDir string) *broker {
 	t.Helper()
 	b := &broker{
 		addr: addr, names: map[string]string{logDirAlias: logDir}, topicIDs: map[[16]byte][16]byte{},

@@ -47,7 +47,7 @@ var scenarios = map[kmsg.Key]func(*run){
 
 func TestDifferential(t *testing.T) {
 	weirServer, weirAddr := startWeir(t)
-	kafkaServer, kafkaAddr, logDir := startKafka(t)
+	kafkaServer, kafkaAddr, logDir := startKafka(t, smallJVM)
 	p := &pair{
 		kafka: connect(t, kafkaServer, kafkaAddr, logDir), weir: connect(t, weirServer, weirAddr, "/weir"),
 		kafkaProcess: kafkaServer.Process, matched: map[string]bool{},

@@ -7,6 +7,8 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -20,33 +22,46 @@ var weirBinary string
 
 func TestMain(m *testing.M) { os.Exit(launch.WithWeir("../..", &weirBinary, m.Run)) }
 
-func check(t *testing.T, err error) {
+func check(t testing.TB, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
 	}
 }
 
-func freeAddr(t *testing.T) string {
+func freeAddr(t testing.TB) string {
 	t.Helper()
 	addr, err := launch.FreeAddr()
 	check(t, err)
 	return addr
 }
 
-// java returns a command for a small, quickly starting JVM with Kafka's jars.
-func java(t *testing.T, args ...string) *exec.Cmd {
+// smallJVM starts quickly and needs little memory.
+var smallJVM = []string{"-Xmx384m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"}
+
+// java returns a command for a small JVM with Kafka's jars that logs nothing.
+func java(t testing.TB, args ...string) *exec.Cmd { return jvm(t, smallJVM, "kafka", "off", args...) }
+
+// jvm returns a command for a JVM with the jars of a directory in bin.
+func jvm(t testing.TB, flags []string, jars, logLevel string, args ...string) *exec.Cmd {
 	t.Helper()
-	const jars = "../../bin/kafka"
+	jars = "../../bin/" + jars
 	if _, err := os.Stat(jars); err != nil {
-		t.Fatalf("%v: run make verify-kafka", err)
+		t.Fatalf("%v: run make verify-kafka or make verify-ecosystem", err)
 	}
-	flags := []string{"-Xmx384m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xshare:auto", "-cp", jars + "/*"}
-	return exec.Command("java", append(flags, args...)...)
+	own := []string{"-Dorg.slf4j.simpleLogger.defaultLogLevel=" + logLevel, "-cp", jars + "/*"}
+	return exec.Command("java", slices.Concat(flags, own, args)...)
+}
+
+// tempFile writes a file that is removed with the test, and returns its path.
+func tempFile(t testing.TB, format string, args ...any) string {
+	path := filepath.Join(t.TempDir(), "file")
+	check(t, os.WriteFile(path, fmt.Appendf(nil, format, args...), 0o600))
+	return path
 }
 
 // stopWithTest kills a server when the test ends, and shows its output if it had exited.
-func stopWithTest(t *testing.T, s *launch.Server) {
+func stopWithTest(t testing.TB, s *launch.Server) {
 	t.Cleanup(func() {
 		if t.Failed() && !s.Running() {
 			t.Logf("server output:\n%s", s.Output.All())
@@ -56,7 +71,7 @@ func stopWithTest(t *testing.T, s *launch.Server) {
 }
 
 // startWeir starts a server with node id 1, unless flags give another, and returns its Kafka address.
-func startWeir(t *testing.T, flags ...string) (*launch.Server, string) {
+func startWeir(t testing.TB, flags ...string) (*launch.Server, string) {
 	t.Helper()
 	s, addr := &launch.Server{}, freeAddr(t)
 	check(t, s.Launch(exec.Command(weirBinary, append([]string{
@@ -78,21 +93,28 @@ log.retention.ms=-1
 log.cleaner.dedupe.buffer.size=2097152
 offsets.topic.replication.factor=1
 offsets.topic.num.partitions=8
+transaction.state.log.replication.factor=1
+transaction.state.log.min.isr=1
+transaction.state.log.num.partitions=8
+share.coordinator.state.topic.replication.factor=1
+share.coordinator.state.topic.min.isr=1
+share.coordinator.state.topic.num.partitions=1
+share.coordinator.append.linger.ms=0
+group.share.assignment.interval.ms=0
 group.coordinator.append.linger.ms=0
 group.initial.rebalance.delay.ms=0
 `
 
 // startKafka starts a broker with node id 1 and returns its address and its log directory.
-func startKafka(t *testing.T) (s *launch.Server, addr, logDir string) {
+func startKafka(t testing.TB, jvmFlags []string, extra ...string) (s *launch.Server, addr, logDir string) {
 	t.Helper()
 	s, addr, logDir = &launch.Server{}, freeAddr(t), t.TempDir()
-	settings := filepath.Join(t.TempDir(), "server.properties")
-	check(t, os.WriteFile(settings, fmt.Appendf(nil, kafkaSettings, addr, freeAddr(t), logDir), 0o600))
+	settings := tempFile(t, kafkaSettings+"%s\n", addr, freeAddr(t), logDir, strings.Join(extra, "\n"))
 	format := java(t, "kafka.tools.StorageTool", "format", "-t", "AAAAAAAAAAAAAAAAAAAAAg", "-c", settings)
 	if out, err := format.CombinedOutput(); err != nil {
 		t.Fatalf("format Kafka's storage: %v\n%s", err, out)
 	}
-	check(t, s.Launch(java(t, "kafka.Kafka", settings)))
+	check(t, s.Launch(jvm(t, jvmFlags, "kafka", "off", "kafka.Kafka", settings)))
 	stopWithTest(t, s)
 	return s, addr, logDir
 }

@@ -128,7 +128,7 @@ func (p *Publisher) due() bool {
 		switch index, _ := s.Index(); {
 		case index <= p.covered:
 			c = changedNothing
-		case s.Shape() > p.saved.Index:
+		case max(s.Shape(), s.Entities().Version()) > p.saved.Index:
 			c = changedShape
 		case due(deletionsWait) && now >= p.scanAt: // the scan visits every object under the controller's lock
 			p.scanAt = now.Add(p.Period / 2)

@@ -1,0 +1,50 @@
+//go:build integration && kafka
+
+package conformance
+
+import (
+	"fmt"
+	"maps"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// TestStreamsUnderFaults counts words under exactly_once_v2. The application emits every update, so the committed
+// counts of each word must be 1, 2, 3 and so on. A second process then restores the counts from the changelog.
+func TestStreamsUnderFaults(t *testing.T) {
+	c := startFaultyCluster(t)
+	createTopic(t, c.client, "text", clusterNodes, nil)
+	createTopic(t, c.client, "counts", clusterNodes, nil)
+	start := func() {
+		c.launch(jvm(t, smallJVM, "kafka", "warn", "testdata/WordCount.java", c.servers(), t.TempDir()))
+	}
+	start()
+	want, words, updates := map[string]int{}, 0, c.follow("counts")
+	feed := func(i int) {
+		line := []string{"the", fmt.Sprint("a", i%7), fmt.Sprint("b", i%31)}
+		for _, word := range line {
+			want[word]++
+			words++
+		}
+		c.send(c.client, &kgo.Record{Topic: "text", Key: fmt.Append(nil, i), Value: []byte(strings.Join(line, " "))})
+	}
+	fed := c.underFaults(feed, func() int { return len(updates()) })
+	start()
+	for i := range 31 {
+		feed(fed + i)
+	}
+	c.await("all counts", func() bool { return len(updates()) >= words })
+	got := map[string]int{}
+	for _, r := range updates() {
+		if got[string(r.Key)]++; string(r.Value) != strconv.Itoa(got[string(r.Key)]) {
+			t.Fatalf("update %d of %q has the count %s", got[string(r.Key)], r.Key, r.Value)
+		}
+	}
+	if !maps.Equal(got, want) {
+		t.Fatalf("counted %v, want %v", got, want)
+	}
+	t.Logf("counted %d words", words)
+}

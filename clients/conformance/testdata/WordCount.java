@@ -1,0 +1,38 @@
+import java.util.List;
+import java.util.Properties;
+import org.apache.kafka.common.serialization.Serdes;
+import org.apache.kafka.streams.KafkaStreams;
+import org.apache.kafka.streams.StreamsBuilder;
+
+/** Counts the words of topic text into topic counts. Arguments: the bootstrap servers and a state directory. */
+public class WordCount {
+    public static void main(String[] args) {
+        Properties config = new Properties();
+        config.put("application.id", "wordcount");
+        config.put("bootstrap.servers", args[0]);
+        config.put("state.dir", args[1]);
+        config.put("processing.guarantee", "exactly_once_v2");
+        config.put("statestore.cache.max.bytes", 0);
+        config.put("default.key.serde", Serdes.StringSerde.class);
+        config.put("default.value.serde", Serdes.StringSerde.class);
+        config.put("repartition.purge.interval.ms", 1000);
+        config.put("session.timeout.ms", 6000);
+        config.put("heartbeat.interval.ms", 1000);
+
+        StreamsBuilder builder = new StreamsBuilder();
+        builder.<String, String>stream("text")
+            .flatMapValues(line -> List.of(line.split(" ")))
+            .groupBy((key, word) -> word)
+            .count()
+            .toStream()
+            .mapValues(count -> count.toString())
+            .to("counts");
+        KafkaStreams streams = new KafkaStreams(builder.build(), config);
+        streams.setStateListener((state, previous) -> {
+            if (state == KafkaStreams.State.ERROR) {
+                Runtime.getRuntime().halt(1);
+            }
+        });
+        streams.start();
+    }
+}
