@@ -52,7 +52,7 @@ func TestEntitiesChangeAtomicallyAndRetriesUndoNothing(t *testing.T) {
 	require.Equal(t, []Config{{"k", "1"}}, before.Entities().Get(groupKind, "a"))
 
 	for _, c := range []*metadatapb.AlterEntities{
-		setGroups(0, "", "1"), setGroups(0, "x", "1", "x", "2"),
+		setGroups(0, "", "1"), setGroups(w.index, "x", "1", "x", "2"),
 		{Entities: []*metadatapb.Entity{NewEntity(99, "x", nil)}},
 		{Entities: []*metadatapb.Entity{NewEntity(groupKind, "x", []Config{{"k", "1"}, {"k", "2"}})}},
 	} {
