@@ -77,6 +77,9 @@ func (rt *Runtime[K, R]) Begin(load func()) {
 	defer rt.mu.Unlock()
 	rt.next = rt.replica.Start
 	load()
+	if rt.stopped { // closed while it was opening
+		rt.state.Stopped()
+	}
 	rt.wake = rt.sup.Host.Parker()
 	rt.sup.Host.Go(rt.sup.Root, rt.task, rt.run)
 }

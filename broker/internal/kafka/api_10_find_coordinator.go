@@ -1,72 +1,79 @@
 package kafka
 
 import (
+	"errors"
+	"regexp"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/weirmq/weir/broker/internal/admin"
+	"github.com/weirmq/weir/broker/internal/coordinator"
+	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/broker/internal/session"
 	"github.com/weirmq/weir/host"
 )
 
-// Kinds of coordinator that FindCoordinator asks for.
-const (
-	coordinatorGroup       = 0
-	coordinatorTransaction = 1
-)
+// coordinatorTopics holds the internal topic of each key type: group, transaction and share.
+var coordinatorTopics = []string{coordinator.OffsetsTopic, coordinator.TransactionsTopic, coordinator.ShareStateTopic}
+
+const coordinatorShare = 2
+
+// shareKeyPattern matches group:topic id:partition.
+var shareKeyPattern = regexp.MustCompile(`^.*\S.*:[\w-]{22}:-?\d{1,10}$`)
 
 // FindCoordinator (key 10), v0–6.
 //
-// Behavior: a group's coordinator is the owner of the partition of the offsets topic that the group belongs to; that
-// topic is created with the first question. A coordinator that is not live for the moment is
-// COORDINATOR_NOT_AVAILABLE. A transaction key is refused with CLUSTER_AUTHORIZATION_FAILED: both librdkafka and the
-// Java client treat that code as fatal and show its message. Other key types get INVALID_REQUEST.
+// Behavior: a key's coordinator leads the key's partition of an internal topic, which the first request creates. A
+// coordinator that is not live for the moment is COORDINATOR_NOT_AVAILABLE. If the feature level is too low for the
+// topic, or an ordinary topic has its name, the code is CLUSTER_AUTHORIZATION_FAILED: both librdkafka and the Java
+// client treat that as fatal and show its message. Unknown key types and malformed share keys are INVALID_REQUEST.
 //
-// Version notes: v1 key type; v4 many keys at once (KIP-699).
+// Version notes: v1 key type; v4 many keys at once (KIP-699); v6 share keys.
 func handleFindCoordinator(s *Server, sc *host.Scope, c *call) (reply, error) {
 	req := c.req.(*kmsg.FindCoordinatorRequest)
 	resp := req.ResponseKind().(*kmsg.FindCoordinatorResponse)
-	code, text := codeNone, ""
-	switch {
-	case req.CoordinatorType == coordinatorTransaction:
-		code, text = codeClusterAuthFailed, "weir does not support transactions; remove transactional.id"
-	case req.CoordinatorType != coordinatorGroup:
-		code, text = codeInvalidRequest, "weir has no coordinator for this key type; only consumer groups are supported"
-	default:
-		sc, cancel := s.within(sc, 0)
-		defer cancel()
-		code = codeOf(s.Admin.EnsureOffsetsTopic(sc))
+	router := coordinator.Router[replica.Machine]{Member: s.Member, Topics: s.Topics}
+	keyType := int(req.CoordinatorType)
+	code, text := codeInvalidRequest, "unknown coordinator key type"
+	if keyType >= 0 && keyType < len(coordinatorTopics) && (keyType != coordinatorShare || c.version >= 6) {
+		router.Name = coordinatorTopics[keyType]
+		code, text = ensureCoordinatorTopic(s, sc, router.Name)
 	}
 	live := s.Member.Brokers()
-	if c.version < 4 {
-		n, code := s.coordinatorFor(live, req.CoordinatorKey, code)
-		resp.ErrorCode, resp.NodeID, resp.Host, resp.Port = int16(code), n.ID, n.Host, n.Port
-		if text != "" {
-			resp.ErrorMessage = kmsg.StringPtr(text)
+	find := func(key string) kmsg.FindCoordinatorResponseCoordinator {
+		r := kmsg.FindCoordinatorResponseCoordinator{Key: key, NodeID: -1, Port: -1, ErrorCode: int16(code)}
+		switch n, found := session.FindEndpoint(live, router.Locate(key)); {
+		case text != "":
+			r.ErrorMessage = &text
+		case keyType == coordinatorShare && !shareKeyPattern.MatchString(key):
+			r.ErrorCode, r.ErrorMessage = int16(codeInvalidRequest), new("a share key has the form group:topicId:partition")
+		case code != codeNone || !found:
+			r.ErrorCode = int16(codeCoordinatorNotAvailable)
+		default:
+			r.NodeID, r.Host, r.Port = n.ID, n.Host, n.Port
 		}
-		return encode(c, resp), nil
+		return r
+	}
+	if c.version < 4 {
+		r := find(req.CoordinatorKey)
+		resp.ErrorCode, resp.ErrorMessage = r.ErrorCode, r.ErrorMessage
+		resp.NodeID, resp.Host, resp.Port = r.NodeID, r.Host, r.Port
 	}
 	for _, key := range once(req.CoordinatorKeys, func(key *string) string { return *key }) {
-		n, code := s.coordinatorFor(live, key, code)
-		r := kmsg.NewFindCoordinatorResponseCoordinator()
-		r.Key, r.ErrorCode, r.NodeID, r.Host, r.Port = key, int16(code), n.ID, n.Host, n.Port
-		if text != "" {
-			r.ErrorMessage = kmsg.StringPtr(text)
-		}
-		resp.Coordinators = append(resp.Coordinators, r)
+		resp.Coordinators = append(resp.Coordinators, find(key))
 	}
 	return encode(c, resp), nil
 }
 
-// coordinatorFor finds a group's coordinator among the live brokers, unless the request has failed with code.
-func (s *Server) coordinatorFor(live []session.Endpoint, group string, code Code) (session.Endpoint, Code) {
-	nobody := session.Endpoint{ID: -1, Port: -1}
-	if code == codeInvalidRequest || code == codeClusterAuthFailed {
-		return nobody, code
+// ensureCoordinatorTopic creates an internal topic if necessary. Only a final error has a text.
+func ensureCoordinatorTopic(s *Server, sc *host.Scope, name string) (code Code, text string) {
+	sc, cancel := s.within(sc, 0)
+	defer cancel()
+	switch err := s.Admin.EnsureInternalTopic(sc, name); {
+	case errors.Is(err, admin.ErrUnusable):
+		return codeClusterAuthFailed, err.Error()
+	case err != nil:
+		return codeCoordinatorNotAvailable, ""
 	}
-	if code != codeNone {
-		return nobody, codeCoordinatorNotAvailable
-	}
-	if n, there := session.FindEndpoint(live, s.Groups.Locate(group)); there {
-		return n, codeNone
-	}
-	return nobody, codeCoordinatorNotAvailable
+	return codeNone, ""
 }

@@ -3,34 +3,46 @@ package kafka
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/weirmq/weir/broker/internal/coordinator"
+	"github.com/weirmq/weir/broker/internal/txn"
 	"github.com/weirmq/weir/host"
 )
 
 // InitProducerId (key 22), v0–5.
 //
-// Behavior: a producer id nobody ever had, at epoch 0, for idempotent producers. Ids come in blocks from
-// the controller, so they survive restarts without a command each. A request with a producer id of its
-// own (v3+, an idempotent producer that lost its sequence) gets a fresh id. A transactional id is refused
-// with TRANSACTIONAL_ID_AUTHORIZATION_FAILED. An empty one, or only one of producer id and epoch, is INVALID_REQUEST.
+// Behavior: an idempotent producer gets an id nobody ever had, at epoch 0, also if it presents one. Ids come in blocks
+// from the controller, so they survive restarts without a command each. A transactional producer gets the id of its
+// transactional id at a higher epoch, after any open transaction is aborted. Where FindCoordinator explains that
+// transactions are unavailable, it is TRANSACTIONAL_ID_AUTHORIZATION_FAILED. An empty transactional id, or only one of
+// producer id and epoch, is INVALID_REQUEST.
+//
+// Version notes: v3 the producer's current id and epoch (KIP-360); v4 PRODUCER_FENCED.
 func handleInitProducerID(s *Server, sc *host.Scope, c *call) (reply, error) {
 	req := c.req.(*kmsg.InitProducerIDRequest)
 	resp := req.ResponseKind().(*kmsg.InitProducerIDResponse)
-	resp.ProducerID, resp.ProducerEpoch = -1, -1
-	if req.TransactionalID != nil && *req.TransactionalID == "" || (req.ProducerID == -1) != (req.ProducerEpoch == -1) {
-		resp.ErrorCode = int16(codeInvalidRequest)
-		return encode(c, resp), nil
-	}
-	if req.TransactionalID != nil {
-		resp.ErrorCode = int16(codeTransactionalIDAuthFailed)
-		return encode(c, resp), nil
-	}
 	sc, cancel := s.within(sc, 0)
 	defer cancel()
-	id, err := s.producer.Next(sc)
-	if err != nil {
-		resp.ErrorCode = int16(codeCoordinatorLoadInProgress) // the other one has Java clients look for a coordinator
-		return encode(c, resp), nil
-	}
-	resp.ProducerID, resp.ProducerEpoch = id, 0
+	producer, code := initProducer(s, sc, req)
+	resp.ProducerID, resp.ProducerEpoch, resp.ErrorCode = producer.ID, producer.Epoch, int16(code)
 	return encode(c, resp), nil
+}
+
+func initProducer(s *Server, sc *host.Scope, req *kmsg.InitProducerIDRequest) (txn.Producer, Code) {
+	id := req.TransactionalID
+	if id != nil && txn.CheckID(*id) != nil || (req.ProducerID == -1) != (req.ProducerEpoch == -1) {
+		return txn.NoProducer, codeInvalidRequest
+	}
+	if id == nil {
+		fresh, err := s.producer.Next(sc)
+		if err != nil {
+			return txn.NoProducer, codeCoordinatorLoadInProgress // the other one has Java clients look for a coordinator
+		}
+		return txn.Producer{ID: fresh}, codeNone
+	}
+	if code, _ := ensureCoordinatorTopic(s, sc, coordinator.TransactionsTopic); code == codeClusterAuthFailed {
+		return txn.NoProducer, codeTransactionalIDAuthFailed
+	}
+	current := txn.Producer{ID: req.ProducerID, Epoch: req.ProducerEpoch}
+	producer, err := s.Transactions.InitProducer(sc, *id, current, req.TransactionTimeoutMillis)
+	return producer, transactionCode(err, req.Version >= 4)
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/coordinator"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/broker/internal/topicconfig"
+	"github.com/weirmq/weir/broker/internal/txn"
 	"github.com/weirmq/weir/broker/partition"
 )
 
@@ -51,6 +52,15 @@ var errorCodes = []struct {
 	{coordinator.ErrLoading, codeCoordinatorLoadInProgress},
 	{coordinator.ErrNotAvailable, codeCoordinatorNotAvailable},
 
+	{txn.ErrInvalidID, codeInvalidRequest},
+	{txn.ErrTimeoutRange, codeInvalidTransactionTimeout},
+	{txn.ErrProducerID, codeInvalidProducerIDMapping},
+	{txn.ErrNotEnrolled, codeTransactionAbortable},
+	{txn.ErrState, codeInvalidTxnState},
+	{txn.ErrConcurrent, codeConcurrentTransactions},
+	{txn.ErrTooLarge, codePolicyViolation},
+	{txn.ErrFull, codePolicyViolation},
+
 	{admin.ErrTopicExists, codeTopicAlreadyExists},
 	{admin.ErrTopicName, codeInvalidTopic},
 	{admin.ErrPartitions, codeInvalidPartitions},
@@ -83,3 +93,12 @@ func describeError(err error) (Code, string) {
 
 // resultCode is the code for the outcome of coordinator.Ask.
 func resultCode(kind group.Kind, err error) Code { return cmp.Or(codeOf(err), groupCode(kind)) }
+
+// transactionCode is the code for an error of the transaction coordinator. Request versions that predate
+// PRODUCER_FENCED get INVALID_PRODUCER_EPOCH.
+func transactionCode(err error, knowsFenced bool) Code {
+	if errors.Is(err, txn.ErrFenced) && knowsFenced {
+		return codeProducerFenced
+	}
+	return codeOf(err)
+}

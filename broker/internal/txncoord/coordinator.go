@@ -1,7 +1,7 @@
 package txncoord
 
 import (
-	"slices"
+	"time"
 
 	"github.com/weirmq/weir/broker/internal/admin"
 	"github.com/weirmq/weir/broker/internal/coordinator"
@@ -9,8 +9,11 @@ import (
 	"github.com/weirmq/weir/broker/internal/session"
 	"github.com/weirmq/weir/broker/internal/storage"
 	"github.com/weirmq/weir/broker/internal/supervisor"
+	"github.com/weirmq/weir/broker/internal/txn"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/invariant"
 	"github.com/weirmq/weir/rpc"
+	"github.com/weirmq/weir/stream"
 )
 
 // Deps are the parts of the broker that a Coordinator uses.
@@ -24,22 +27,81 @@ type Deps struct {
 	Admin      *admin.Admin
 }
 
-// Coordinator is wired into the broker.
-type Coordinator struct{ Deps }
+// Coordinator serves the transactional ids of this broker. It is the replica.Kind of the transaction log.
+type Coordinator struct {
+	Deps
+	h           host.Host
+	router      coordinator.Router[*logPart]
+	producerIDs session.ProducerIDs
+	markers     *markerSender
+	enrollCalls callLimit
+}
 
 // New returns a Coordinator that Start brings up.
-func New(deps Deps) *Coordinator { return &Coordinator{Deps: deps} }
+func New(deps Deps) *Coordinator {
+	c := &Coordinator{Deps: deps, h: deps.Supervisor.Host, markers: newMarkerSender(deps)}
+	c.router = coordinator.Router[*logPart]{
+		Name: coordinator.TransactionsTopic, Member: deps.Member, Storage: deps.Storage, Topics: deps.Topics,
+	}
+	c.producerIDs.Init(deps.Member)
+	c.enrollCalls.init(c.h)
+	return c
+}
 
-// AddKind adds its internal topic to kinds.
-func (*Coordinator) AddKind(map[string]replica.Kind) {}
+// AddKind adds the transaction log to kinds.
+func (c *Coordinator) AddKind(kinds map[string]replica.Kind) { kinds[c.router.Name] = c }
 
 // Register makes a server respond to other brokers.
-func (*Coordinator) Register(*rpc.Server) {}
+func (c *Coordinator) Register(s *rpc.Server) {
+	s.Handle(c.enrollEndpoint())
+	s.Handle(c.markers.endpoint())
+}
 
-// Start begins its background tasks.
-func (*Coordinator) Start() {}
+// Start begins the background tasks.
+func (c *Coordinator) Start() {
+	c.Supervisor.Go("broker.txn.route", c.markers.run)
+	c.Supervisor.Go("broker.txn.clean", c.clean)
+}
 
-// Enroll implements replica.Enroller.
-func (*Coordinator) Enroll(_ *host.Scope, _ host.Time, list []replica.Enrollment) (int64, []error) {
-	return -1, slices.Repeat([]error{coordinator.ErrNotAvailable}, len(list))
+const cleanEvery = time.Minute
+
+// clean expires idle ids and trims the log, until sc ends.
+func (c *Coordinator) clean(sc *host.Scope) error {
+	for c.h.Sleep(sc, cleanEvery) == nil {
+		for _, p := range c.router.Open() {
+			p.update(func() { p.machine.ExpireIdle(c.now()) })
+		}
+		c.router.Trim(sc, c.h)
+	}
+	return nil
+}
+
+func (c *Coordinator) now() txn.Now { return txn.Now{Time: c.h.Now(), Wall: c.h.Wall().UnixMilli()} }
+
+// NewMachine implements replica.Kind.
+func (c *Coordinator) NewMachine(_ *replica.Topic, r *replica.Replica) replica.Machine {
+	p := &logPart{c: c, replica: r, pending: map[string]int{}, completions: map[string]*supervisor.Gate{}}
+	p.Init(c.Supervisor, r, "broker.txn", p)
+	return p
+}
+
+// ForgetTopic implements replica.Kind. Transactions name topics by id, and skip the markers of deleted ones.
+func (*Coordinator) ForgetTopic(*host.Scope, *replica.Topic) error { return nil }
+
+// NewShadow implements replica.Kind.
+func (*Coordinator) NewShadow(_ int64, state []byte) (stream.Shadow, error) {
+	store, err := txn.Restore(state)
+	if err != nil {
+		return nil, err
+	}
+	return shadow{store}, nil
+}
+
+// shadow follows the log as it is uploaded. It implements stream.Shadow.
+type shadow struct{ *txn.Store }
+
+func (s shadow) Apply(base int64, _ uint32, data []byte) {
+	if err := s.Store.Apply(data); err != nil {
+		invariant.Fail(invariant.StateMatchesLog, "replay the transaction log at offset %d: %v", base, err)
+	}
 }

@@ -1,0 +1,83 @@
+package txn
+
+import (
+	"bytes"
+	"cmp"
+	"math"
+
+	"github.com/weirmq/weir/broker/partition"
+)
+
+// Status is the state of a transactional id. The numbers are stored.
+type Status uint8
+
+// The statuses.
+const (
+	Empty Status = iota
+	Ongoing
+	PrepareCommit
+	PrepareAbort
+	CompleteCommit
+	CompleteAbort
+	Dead // in the record that removes an expired id
+)
+
+// StatusNames holds Kafka's name for each Status, and then that of a transient state which this machine skips.
+var StatusNames = []string{
+	"Empty", "Ongoing", "PrepareCommit", "PrepareAbort", "CompleteCommit", "CompleteAbort", "Dead", "PrepareEpochFence",
+}
+
+func (s Status) String() string { return StatusNames[s] }
+
+// Decided reports whether the outcome is recorded and markers are outstanding.
+func (s Status) Decided() bool { return s == PrepareCommit || s == PrepareAbort }
+
+func (s Status) open() bool      { return s == Ongoing || s.Decided() }
+func (s Status) committed() bool { return s == PrepareCommit || s == CompleteCommit }
+
+// Producer is a producer id with an epoch.
+type Producer struct {
+	ID    int64
+	Epoch int16
+}
+
+// NoProducer stands for an absent Producer, as on the wire.
+var NoProducer = Producer{-1, -1}
+
+// exhausted is the last epoch. It appears in markers only: no client is given it, so a producer can always be fenced.
+const exhausted = math.MaxInt16
+
+func (p Producer) bumped() Producer { return Producer{p.ID, min(p.Epoch, exhausted-1) + 1} }
+
+// Partition is a participant of a transaction.
+type Partition struct {
+	Topic [16]byte // id
+	Index int32
+}
+
+func comparePartitions(a, b Partition) int {
+	return cmp.Or(bytes.Compare(a.Topic[:], b.Topic[:]), cmp.Compare(a.Index, b.Index))
+}
+
+// Entry is the state of one transactional id. As a record, its Partitions are those that the record adds.
+type Entry struct {
+	ID       string
+	Status   Status
+	Producer Producer
+	// Previous is what the producer presents if it missed the response with the last epoch bump. It is NoProducer if
+	// the bump fenced it, and once the next transaction has begun.
+	Previous  Producer
+	TimeoutMs int32
+	Ordinal   int64 // of the latest transaction, counting from 1
+	// StartMs is when the latest transaction began, or -1. UpdateMs is the last change. Both are Unix milliseconds.
+	StartMs, UpdateMs int64
+	Partitions        []Partition // sorted
+}
+
+// Marker returns the marker of a decided transaction.
+func (e *Entry) Marker(coordinatorEpoch int32) partition.Marker {
+	return partition.Marker{
+		ProducerID: e.Producer.ID, ProducerEpoch: e.Producer.Epoch, Commit: e.Status.committed(),
+		CoordinatorEpoch: coordinatorEpoch, Ordinal: e.Ordinal,
+	}
+}

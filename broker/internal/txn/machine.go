@@ -1,0 +1,266 @@
+package txn
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/weirmq/weir/host"
+)
+
+// Limits. The durations are Kafka's defaults.
+const (
+	MaxIDBytes    = 1<<15 - 1
+	MaxPartitions = 1 << 15            // of one transaction
+	MaxTimeout    = 15 * time.Minute   // transaction.max.timeout.ms
+	IDExpiration  = 7 * 24 * time.Hour // transactional.id.expiration.ms
+)
+
+// Now is the time of an event.
+type Now struct {
+	Time host.Time
+	Wall int64 // Unix milliseconds
+}
+
+// Request holds what every request has.
+type Request struct {
+	Now
+	ID       string
+	Producer Producer
+	FreshID  int64 // a producer id that was never used, or -1
+}
+
+// Record is an encoded record with its transactional id.
+type Record struct {
+	ID   string
+	Data []byte
+}
+
+// Machine coordinates the transactional ids of one partition of the transaction log.
+type Machine struct {
+	store     *Store // includes records that are not durable yet
+	maxBytes  int
+	records   []Record
+	deadlines map[string]host.Time // of the Ongoing transactions
+	due       host.Time            // no deadline is earlier; 0 if there is none
+}
+
+// NewMachine takes over store, whose snapshot it keeps within maxBytes.
+func NewMachine(now Now, store *Store, maxBytes int) *Machine {
+	m := &Machine{store: store, maxBytes: maxBytes, deadlines: map[string]host.Time{}}
+	for _, e := range store.Entries() {
+		if e.Status == Ongoing {
+			m.setDeadline(now, e)
+		}
+	}
+	return m
+}
+
+// TakeRecords returns the records queued since the last call.
+func (m *Machine) TakeRecords() (records []Record) {
+	records, m.records = m.records, nil
+	return records
+}
+
+// write queues and applies a record that changes an id to e and adds partitions.
+func (m *Machine) write(now Now, e Entry, added ...Partition) {
+	e.UpdateMs, e.Partitions = now.Wall, added
+	m.records = append(m.records, Record{e.ID, e.appendTo(make([]byte, 0, e.size()))})
+	m.store.apply(e)
+}
+
+// CheckID validates a transactional id.
+func CheckID(id string) error {
+	if id == "" || len(id) > MaxIDBytes {
+		return ErrInvalidID
+	}
+	return nil
+}
+
+// Init is InitProducerId. Without r.Producer it fences the id's producer; with it, it continues that producer at a
+// higher epoch (KIP-360). Either way it aborts an open transaction first.
+func (m *Machine) Init(r Request, timeoutMs int32) (Producer, error) {
+	if timeoutMs <= 0 || int64(timeoutMs) > MaxTimeout.Milliseconds() {
+		return NoProducer, ErrTimeoutRange
+	}
+	e := Entry{ID: r.ID, Producer: Producer{-1, exhausted}, Previous: r.Producer}
+	switch old := m.store.Get(r.ID); {
+	case old == nil:
+		if m.store.size+e.size() > m.maxBytes/4*3 { // the rest is for the partitions of open transactions
+			return NoProducer, ErrFull
+		}
+	case r.Producer != NoProducer && r.Producer != old.Previous && old.check(r.Producer) != nil:
+		return NoProducer, ErrFenced
+	case old.Status.Decided():
+		return NoProducer, ErrConcurrent
+	case old.Status == Ongoing:
+		m.decide(r.Now, *old, PrepareAbort, old.Producer.bumped(), r.Producer)
+		return NoProducer, ErrConcurrent
+	case r.Producer != NoProducer && r.Producer == old.Previous:
+		e.Producer, e.Ordinal = old.Producer, old.Ordinal
+	default:
+		e.Producer, e.Ordinal = old.Producer.bumped(), old.Ordinal
+	}
+	e.TimeoutMs, e.StartMs = timeoutMs, -1
+	return m.grant(r, e)
+}
+
+// grant writes e and returns its producer, which gets a new id if the epoch is exhausted.
+func (m *Machine) grant(r Request, e Entry) (Producer, error) {
+	if e.Producer.Epoch == exhausted {
+		if r.FreshID < 0 {
+			return NoProducer, ErrNeedProducerID
+		}
+		e.Producer = Producer{r.FreshID, 0}
+	}
+	m.write(r.Now, e)
+	return e.Producer, nil
+}
+
+// check returns nil if p is the id's current producer. e may be nil.
+func (e *Entry) check(p Producer) error {
+	switch {
+	case e == nil || p.ID != e.Producer.ID:
+		return ErrProducerID
+	case p.Epoch != e.Producer.Epoch || p.Epoch == exhausted:
+		return ErrFenced
+	}
+	return nil
+}
+
+func (e *Entry) has(x Partition) bool {
+	_, found := slices.BinarySearchFunc(e.Partitions, x, comparePartitions)
+	return found
+}
+
+// Add enrolls partitions, and begins a transaction if none is open. It returns the transaction's ordinal.
+func (m *Machine) Add(r Request, partitions []Partition) (ordinal int64, err error) {
+	old := m.store.Get(r.ID)
+	if err := old.check(r.Producer); err != nil {
+		return -1, err
+	}
+	if old.Status.Decided() {
+		return -1, ErrConcurrent
+	}
+	added := slices.DeleteFunc(slices.Clone(partitions), old.has)
+	slices.SortFunc(added, comparePartitions)
+	added = slices.Compact(added)
+	e := *old
+	switch {
+	case len(e.Partitions)+len(added) > MaxPartitions:
+		return -1, ErrTooLarge
+	case m.store.size+len(added)*partitionBytes > m.maxBytes:
+		return -1, ErrFull
+	case e.Status != Ongoing:
+		e.Status, e.Previous, e.Ordinal, e.StartMs = Ongoing, NoProducer, e.Ordinal+1, r.Wall
+		m.setDeadline(r.Now, &e)
+	case len(added) == 0:
+		return e.Ordinal, nil
+	}
+	m.write(r.Now, e, added...)
+	return e.Ordinal, nil
+}
+
+// Verify reports for each partition whether it belongs to the producer's ongoing transaction.
+func (m *Machine) Verify(r Request, partitions []Partition) (ordinal int64, enrolled []bool, err error) {
+	e := m.store.Get(r.ID)
+	if err := e.check(r.Producer); err != nil {
+		return -1, nil, err
+	}
+	for _, x := range partitions {
+		enrolled = append(enrolled, e.Status == Ongoing && e.has(x))
+	}
+	return e.Ordinal, enrolled, nil
+}
+
+// End is EndTxn. It returns the producer for the next transaction, which with bump (transaction version 2) has a
+// higher epoch.
+func (m *Machine) End(r Request, commit, bump bool) (Producer, error) {
+	e := m.store.Get(r.ID)
+	retry := bump && e != nil && e.Status != Empty && r.Producer == e.Previous && r.Producer != NoProducer
+	if err := e.check(r.Producer); err != nil && !retry {
+		return NoProducer, err
+	}
+	decision := PrepareAbort
+	if commit {
+		decision = PrepareCommit
+	}
+	switch {
+	case e.Status == Ongoing && bump:
+		m.decide(r.Now, *e, decision, e.Producer.bumped(), e.Producer)
+	case e.Status == Ongoing:
+		m.decide(r.Now, *e, decision, e.Producer, NoProducer)
+	case retry || !bump:
+		if e.Status == Empty || e.Status.committed() != commit {
+			return NoProducer, ErrState
+		}
+	case commit:
+		return NoProducer, ErrState
+	case e.Status.Decided():
+		return NoProducer, ErrConcurrent
+	default: // an abort without partitions: the bump fences a Produce that is still in flight
+		next := *e
+		next.Status, next.Producer, next.Previous, next.StartMs = CompleteAbort, e.Producer.bumped(), e.Producer, r.Wall
+		return m.grant(r, next)
+	}
+	switch e = m.store.Get(r.ID); {
+	case e.Producer.Epoch != exhausted:
+		return e.Producer, nil
+	case e.Status.Decided(): // the markers need the old producer id
+		return NoProducer, ErrConcurrent
+	}
+	return m.grant(r, *e)
+}
+
+func (m *Machine) decide(now Now, e Entry, decision Status, producer, previous Producer) {
+	e.Status, e.Producer, e.Previous = decision, producer, previous
+	delete(m.deadlines, e.ID)
+	m.write(now, e)
+}
+
+// Complete ends a decided transaction whose markers are all durable.
+func (m *Machine) Complete(now Now, id string) {
+	e := *m.store.Get(id)
+	if e.Status == PrepareCommit {
+		e.Status = CompleteCommit
+	} else {
+		e.Status = CompleteAbort
+	}
+	m.write(now, e)
+}
+
+// setDeadline carries a transaction's remaining time over to the monotonic clock. However wrong the wall clocks are,
+// that is at most the timeout.
+func (m *Machine) setDeadline(now Now, e *Entry) {
+	elapsed := min(max(now.Wall-e.StartMs, 0), int64(e.TimeoutMs))
+	at := now.Time.Add(time.Duration(int64(e.TimeoutMs)-elapsed+1) * time.Millisecond)
+	m.deadlines[e.ID] = at
+	if m.due == 0 || at < m.due {
+		m.due = at
+	}
+}
+
+// Due returns when to call AbortTimedOut next, or 0.
+func (m *Machine) Due() host.Time { return m.due }
+
+// AbortTimedOut aborts the transactions past their timeout. Their producers may continue after Init or an abort.
+func (m *Machine) AbortTimedOut(now Now) {
+	m.due = 0
+	for _, id := range slices.Sorted(maps.Keys(m.deadlines)) {
+		if at := m.deadlines[id]; at <= now.Time {
+			e := m.store.Get(id)
+			m.decide(now, *e, PrepareAbort, e.Producer.bumped(), e.Producer)
+		} else if m.due == 0 || at < m.due {
+			m.due = at
+		}
+	}
+}
+
+// ExpireIdle removes the ids that have had no transaction for IDExpiration.
+func (m *Machine) ExpireIdle(now Now) {
+	for _, e := range m.store.Entries() {
+		if !e.Status.open() && now.Wall-e.UpdateMs >= IDExpiration.Milliseconds() {
+			m.write(now, Entry{ID: e.ID, Status: Dead})
+		}
+	}
+}

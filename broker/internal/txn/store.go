@@ -1,0 +1,100 @@
+package txn
+
+import (
+	"encoding/binary"
+	"fmt"
+	"maps"
+	"slices"
+)
+
+const (
+	snapshotMagic  = "wTXS\x01" // with the version
+	snapshotHeader = len(snapshotMagic) + 4
+)
+
+// Store is the state that a sequence of records leads to. The entries that it returns are read-only, and valid until
+// the next record.
+type Store struct {
+	entries map[string]*Entry
+	size    int // of the snapshot
+}
+
+// Restore decodes a snapshot. An empty one is the initial state.
+func Restore(p []byte) (*Store, error) {
+	s := &Store{entries: map[string]*Entry{}, size: snapshotHeader}
+	if len(p) == 0 {
+		return s, nil
+	}
+	if len(p) < snapshotHeader || string(p[:len(snapshotMagic)]) != snapshotMagic {
+		return nil, fmt.Errorf("%w: unknown snapshot header", ErrCorrupt)
+	}
+	for rest := p[snapshotHeader:]; len(rest) > 0; {
+		e, next, err := decodeRecord(rest)
+		if err != nil {
+			return nil, err
+		}
+		s.apply(e)
+		rest = next
+	}
+	if count := binary.BigEndian.Uint32(p[len(snapshotMagic):]); int(count) != len(s.entries) || s.size != len(p) {
+		return nil, fmt.Errorf("%w: a snapshot of %d ids holds %d", ErrCorrupt, count, len(s.entries))
+	}
+	return s, nil
+}
+
+// Snapshot encodes the state.
+func (s *Store) Snapshot() []byte {
+	p := append(make([]byte, 0, s.size), snapshotMagic...)
+	p = binary.BigEndian.AppendUint32(p, uint32(len(s.entries)))
+	for _, e := range s.Entries() {
+		p = e.appendTo(p)
+	}
+	return p
+}
+
+// Apply applies one record.
+func (s *Store) Apply(record []byte) error {
+	e, rest, err := decodeRecord(record)
+	if err != nil {
+		return err
+	}
+	if len(rest) > 0 {
+		return fmt.Errorf("%w: %d bytes follow a record", ErrCorrupt, len(rest))
+	}
+	s.apply(e)
+	return nil
+}
+
+func (s *Store) apply(e Entry) {
+	var kept []Partition
+	if old := s.entries[e.ID]; old != nil {
+		s.size -= old.size()
+		if old.Ordinal == e.Ordinal && e.Status.open() {
+			kept = old.Partitions
+		}
+	}
+	if e.Status == Dead {
+		delete(s.entries, e.ID)
+		return
+	}
+	for _, x := range e.Partitions {
+		if i, found := slices.BinarySearchFunc(kept, x, comparePartitions); !found {
+			kept = slices.Insert(kept, i, x)
+		}
+	}
+	e.Partitions = kept
+	s.entries[e.ID] = &e
+	s.size += e.size()
+}
+
+// Get returns the entry of a transactional id, or nil.
+func (s *Store) Get(id string) *Entry { return s.entries[id] }
+
+// Entries returns all entries, ordered by id.
+func (s *Store) Entries() []*Entry {
+	list := make([]*Entry, 0, len(s.entries))
+	for _, id := range slices.Sorted(maps.Keys(s.entries)) {
+		list = append(list, s.entries[id])
+	}
+	return list
+}

@@ -1,0 +1,153 @@
+package txncoord
+
+import (
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/weirmq/weir/broker/internal/coordinator"
+	"github.com/weirmq/weir/broker/internal/replica"
+	"github.com/weirmq/weir/broker/internal/txn"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/backoff"
+	"github.com/weirmq/weir/rpc"
+)
+
+const (
+	// enrollRetryFor is how long an enrollment follows a coordinator that is moving or loading.
+	enrollRetryFor = time.Second
+	enrollCallMax  = 5 * time.Second
+	// enrollCallsMax bounds the enrollments in flight to one broker. Held ones must leave room on the connection for the
+	// markers that release them, and for heartbeats.
+	enrollCallsMax = 512
+)
+
+// Enroll implements replica.Enroller. The errors are those of package txn, replica.ErrUnknownPartition, and
+// coordinator.ErrNotAvailable if the coordinator did not respond. The first enrollment decides between add and verify.
+func (c *Coordinator) Enroll(sc *host.Scope, until host.Time, list []replica.Enrollment) (int64, []error) {
+	if len(list) == 0 {
+		return -1, nil
+	}
+	first := &list[0]
+	e := Enrollment{
+		ID: first.TransactionalID, Producer: txn.Producer{ID: first.ProducerID, Epoch: first.ProducerEpoch}, Add: first.Add,
+	}
+	errs := make([]error, len(list))
+	for i := range list {
+		if t := c.Topics.Live(list[i].Topic); t != nil && t.Has(list[i].Partition) {
+			e.Partitions = append(e.Partitions, txn.Partition{Topic: t.ID, Index: list[i].Partition})
+		} else {
+			errs[i] = replica.ErrUnknownPartition
+		}
+	}
+	if len(e.Partitions) == 0 {
+		return -1, errs
+	}
+	sc, cancel := sc.Child(until)
+	defer cancel()
+	ordinal, results := c.enrollWithRetry(sc, e)
+	for i := range errs {
+		if errs[i] == nil {
+			errs[i], results = results[0], results[1:]
+		}
+	}
+	return ordinal, errs
+}
+
+func (c *Coordinator) enrollWithRetry(sc *host.Scope, e Enrollment) (int64, []error) {
+	if err := c.checkEnrollment(sc, e); err != nil {
+		return e.fail(err)
+	}
+	retry := backoff.Exponential{Min: retryMin, Max: retryMax}
+	for giveUp := c.h.Now().Add(enrollRetryFor); ; {
+		ordinal, errs := c.enrollAt(sc, c.router.Locate(e.ID), e)
+		if err := errs[0]; !errors.Is(err, coordinator.ErrNotAvailable) && !errors.Is(err, coordinator.ErrLoading) &&
+			!errors.Is(err, coordinator.ErrNotCoordinator) {
+			return ordinal, errs
+		}
+		if c.h.Now() >= giveUp || retry.Wait(sc, c.h) != nil {
+			return e.fail(coordinator.ErrNotAvailable)
+		}
+	}
+}
+
+// checkEnrollment refuses what no coordinator can accept.
+func (c *Coordinator) checkEnrollment(sc *host.Scope, e Enrollment) error {
+	if c.router.Topic() == nil && c.Topics.CatchUp(sc) != nil {
+		return coordinator.ErrNotAvailable
+	}
+	switch {
+	case c.router.Topic() == nil:
+		return txn.ErrProducerID
+	case len(e.Partitions) > txn.MaxPartitions:
+		return txn.ErrTooLarge
+	}
+	return txn.CheckID(e.ID)
+}
+
+func (e *Enrollment) fail(err error) (int64, []error) {
+	return -1, slices.Repeat([]error{err}, len(e.Partitions))
+}
+
+func (c *Coordinator) enrollAt(sc *host.Scope, broker int32, e Enrollment) (int64, []error) {
+	until := c.h.Now().Add(enrollCallMax)
+	sc, cancel := sc.Child(until)
+	defer cancel()
+	if broker == c.Member.NodeID {
+		return c.EnrollLocal(sc, e)
+	}
+	slots := c.enrollCalls.of(broker)
+	if slots.Acquire(sc, 1) != nil {
+		return e.fail(coordinator.ErrNotAvailable)
+	}
+	defer slots.Release(1)
+	response, err := c.Member.Call(sc, until, broker, c.enrollEndpoint(), encodeEnrollment(e))
+	if err != nil {
+		return e.fail(coordinator.ErrNotAvailable)
+	}
+	ordinal, errs, err := decodeEnrolled(response, len(e.Partitions))
+	if err != nil {
+		return e.fail(coordinator.ErrNotAvailable)
+	}
+	return ordinal, errs
+}
+
+func (c *Coordinator) enrollEndpoint() rpc.Endpoint {
+	return rpc.Endpoint{
+		Method: methodEnroll, Name: "broker.txn.enroll", Handler: c.serveEnroll,
+		RequestMax: enrollRequestMax, Concurrency: 8 * enrollCallsMax,
+	}
+}
+
+func (c *Coordinator) serveEnroll(sc *host.Scope, _ *rpc.Peer, request []byte) ([]byte, error) {
+	if err := c.Storage.CheckReady(); err != nil {
+		return nil, err
+	}
+	e, err := decodeEnrollment(request)
+	if err != nil {
+		return nil, err
+	}
+	return encodeEnrolled(c.EnrollLocal(sc, e)), nil
+}
+
+// callLimit holds one semaphore of enrollCallsMax for each broker.
+type callLimit struct {
+	h       host.Host
+	mu      host.Mutex
+	brokers map[int32]*host.Semaphore
+}
+
+func (l *callLimit) init(h host.Host) {
+	l.h, l.brokers = h, map[int32]*host.Semaphore{}
+	l.mu.Init(h)
+}
+
+func (l *callLimit) of(broker int32) *host.Semaphore {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.brokers[broker] == nil {
+		l.brokers[broker] = &host.Semaphore{}
+		l.brokers[broker].Init(l.h, enrollCallsMax)
+	}
+	return l.brokers[broker]
+}

@@ -1,0 +1,193 @@
+package txncoord
+
+import (
+	"errors"
+	"maps"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/weirmq/weir/broker/internal/coordinator"
+	"github.com/weirmq/weir/broker/internal/replica"
+	"github.com/weirmq/weir/broker/internal/supervisor"
+	"github.com/weirmq/weir/broker/internal/txn"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/invariant"
+)
+
+const (
+	// timeoutSlack bounds how often the open transactions are scanned for timeouts.
+	timeoutSlack  = 100 * time.Millisecond
+	warnFullEvery = 10 * time.Minute
+	// maxStateBytes bounds the snapshot of one partition, which every upload of it includes.
+	maxStateBytes = 16 << 20
+)
+
+// logPart is one partition of the transaction log. It implements replica.Machine and coordinator.State.
+type logPart struct {
+	coordinator.Runtime[string, struct{}]
+	c       *Coordinator
+	replica *replica.Replica
+	stopped atomic.Bool
+
+	// Guarded by the runtime's mutex.
+	machine     *txn.Machine
+	durable     *txn.Store
+	pending     map[string]int              // by id: records that are not durable yet
+	completions map[string]*supervisor.Gate // by id: opens when its decided transaction completes
+	timerAt     host.Time                   // of the earliest timer; 0 if there is none
+	warnFullAt  host.Time
+}
+
+// Restore implements replica.Machine.
+func (p *logPart) Restore(snapshot []byte) (_ []byte, err error) {
+	if p.durable, err = txn.Restore(snapshot); err != nil {
+		return nil, err
+	}
+	snapshot = p.durable.Snapshot()
+	live, err := txn.Restore(snapshot)
+	if err == nil {
+		p.machine = txn.NewMachine(p.c.now(), live, min(maxStateBytes, p.c.Storage.Log.MaxEntry()))
+	}
+	return snapshot, err
+}
+
+// Serve implements replica.Machine. It resumes the transactions that an earlier coordinator decided.
+func (p *logPart) Serve() {
+	p.Begin(func() {
+		for _, e := range p.durable.Entries() {
+			p.sendMarkers(e)
+		}
+		p.flush()
+	})
+}
+
+// sendMarkers starts the second phase if e, which is durable, is a decision.
+func (p *logPart) sendMarkers(e *txn.Entry) {
+	if e == nil || !e.Status.Decided() {
+		return
+	}
+	if len(e.Partitions) == 0 {
+		p.complete(e.ID)
+		return
+	}
+	p.c.markers.send(&delivery{part: p, id: e.ID, marker: e.Marker(p.replica.Epoch)}, e.Partitions)
+}
+
+// complete ends a decided transaction and releases the requests that wait for it; the mutex is held.
+func (p *logPart) complete(id string) {
+	p.machine.Complete(p.c.now(), id)
+	if gate := p.completions[id]; gate != nil {
+		delete(p.completions, id)
+		gate.Open(nil)
+	}
+}
+
+// update changes the machine, unless the partition has stopped.
+func (p *logPart) update(change func()) {
+	_ = p.Do(func() {
+		change()
+		p.flush()
+	})
+}
+
+// flush appends the machine's records and sets its timer; the mutex is held. It reports whether there were records.
+func (p *logPart) flush() bool {
+	records := p.machine.TakeRecords()
+	for _, r := range records {
+		p.pending[r.ID]++
+		p.Append(r.ID, 0, r.Data)
+	}
+	if due := p.machine.Due(); due != 0 && (p.timerAt == 0 || due.Add(timeoutSlack) < p.timerAt) {
+		p.timerAt = due.Add(timeoutSlack)
+		p.SetTimer(p.timerAt, "")
+	}
+	return len(records) > 0
+}
+
+// attempt runs a request on the machine and waits until its outcome may be reported: the id's records are durable, and
+// no other coordinator has taken over (rules 28 and 29). With txn.ErrConcurrent it returns the gate to wait at.
+func (p *logPart) attempt(sc *host.Scope, id string, request func(*txn.Machine) error) (*supervisor.Gate, error) {
+	var gate *supervisor.Gate
+	var outcome error
+	var wrote bool
+	_, err := p.Ask(sc, func(token uint64) {
+		outcome = request(p.machine)
+		wrote = p.flush()
+		switch {
+		case errors.Is(outcome, txn.ErrConcurrent):
+			gate = p.completion(id)
+		case errors.Is(outcome, txn.ErrFull):
+			p.warnFull()
+		}
+		if gate != nil || p.pending[id] == 0 {
+			p.Reply(token, struct{}{})
+			return
+		}
+		p.AfterDurable(func(err error) {
+			if err == nil {
+				p.Reply(token, struct{}{})
+			}
+		})
+	})
+	switch {
+	case errors.Is(err, coordinator.ErrNotCoordinator):
+		return nil, err
+	case err != nil:
+		return nil, coordinator.ErrNotAvailable
+	case gate == nil && !wrote && !errors.Is(outcome, txn.ErrNeedProducerID) && !p.c.Storage.HoldsFence(sc):
+		return nil, coordinator.ErrNotCoordinator
+	}
+	return gate, outcome
+}
+
+func (p *logPart) completion(id string) *supervisor.Gate {
+	if p.completions[id] == nil {
+		p.completions[id] = &supervisor.Gate{}
+		p.completions[id].Init(p.c.h)
+	}
+	return p.completions[id]
+}
+
+func (p *logPart) warnFull() {
+	if now := p.c.h.Now(); now >= p.warnFullAt {
+		p.warnFullAt = now.Add(warnFullEvery)
+		p.c.h.Log().Warn("transaction state is full: reuse transactional ids, or wait until idle ones expire",
+			"topic", coordinator.TransactionsTopic, "partition", p.replica.Index)
+	}
+}
+
+// TimerFired implements coordinator.State.
+func (p *logPart) TimerFired(string) {
+	if now := p.c.now(); p.timerAt != 0 && p.timerAt <= now.Time { // otherwise an earlier timer replaced this one
+		p.timerAt = 0
+		p.machine.AbortTimedOut(now)
+		p.flush()
+	}
+}
+
+// Persisted implements coordinator.State. Markers leave here, after the decision is durable.
+func (p *logPart) Persisted(id string, _ uint64, record []byte) {
+	if err := p.durable.Apply(record); err != nil {
+		invariant.Fail(invariant.StateMatchesLog, "transactional id %q: our own record: %v", id, err)
+	}
+	if p.pending[id]--; p.pending[id] == 0 {
+		delete(p.pending, id)
+	}
+	p.sendMarkers(p.durable.Get(id))
+	p.flush()
+}
+
+// Stopped implements coordinator.State.
+func (p *logPart) Stopped() {
+	p.stopped.Store(true)
+	for _, id := range slices.Sorted(maps.Keys(p.completions)) {
+		p.completions[id].Open(nil)
+	}
+}
+
+// Replay implements coordinator.State.
+func (p *logPart) Replay(record []byte) error { return p.durable.Apply(record) }
+
+// DurableState implements coordinator.State.
+func (p *logPart) DurableState() []byte { return p.durable.Snapshot() }

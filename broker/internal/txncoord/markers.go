@@ -1,0 +1,279 @@
+package txncoord
+
+import (
+	"errors"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/weirmq/weir/broker/internal/coordinator"
+	"github.com/weirmq/weir/broker/internal/replica"
+	"github.com/weirmq/weir/broker/internal/txn"
+	"github.com/weirmq/weir/broker/partition"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/backoff"
+	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/rpc"
+)
+
+const (
+	markerBatchMax = 1024 // markers in one request
+	// markerCallsMax bounds the requests in flight to one broker. With only one, a marker would wait for the previous
+	// batch's WAL write before its own.
+	markerCallsMax = 8
+	markerCallMax  = 2 * time.Second
+	retryMin       = 10 * time.Millisecond
+	retryMax       = 500 * time.Millisecond
+	// warnAfter is the failed attempt, some 30 s after the first, that is logged.
+	warnAfter = 64
+	// noBroker queues the markers whose partition has no known leader.
+	noBroker = -1
+)
+
+// delivery is the second phase of one transaction.
+type delivery struct {
+	part      *logPart
+	id        string
+	marker    partition.Marker
+	remaining atomic.Int32 // partitions without the marker
+	warned    atomic.Bool
+}
+
+// markerJob is a delivery's marker for one partition.
+type markerJob struct {
+	*delivery
+	target   txn.Partition
+	failures int
+	retryAt  host.Time
+}
+
+// brokerQueue holds the markers for one broker.
+type brokerQueue struct {
+	jobs  []markerJob
+	tasks int
+}
+
+// markerSender delivers markers, batched by broker, until each is durable, its topic is deleted, or its coordinator
+// has stopped.
+type markerSender struct {
+	Deps
+	h host.Host
+
+	mu       host.Mutex // guards the fields below
+	wake     host.Cond
+	incoming []markerJob
+	retries  []markerJob
+	retryAt  host.Time // the earliest of retries; 0 if there are none
+	queues   map[int32]*brokerQueue
+}
+
+func newMarkerSender(deps Deps) *markerSender {
+	s := &markerSender{Deps: deps, h: deps.Supervisor.Host, queues: map[int32]*brokerQueue{}}
+	s.mu.Init(s.h)
+	s.wake.Init(s.h, &s.mu)
+	return s
+}
+
+// send begins a delivery. It does not block.
+func (s *markerSender) send(d *delivery, targets []txn.Partition) {
+	d.remaining.Store(int32(len(targets)))
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, target := range targets {
+		s.incoming = append(s.incoming, markerJob{delivery: d, target: target})
+	}
+	s.wake.Broadcast()
+}
+
+// run routes markers to the leaders of their partitions, until sc ends.
+func (s *markerSender) run(sc *host.Scope) error {
+	for {
+		jobs, err := s.awaitDue(sc)
+		if err != nil {
+			return nil
+		}
+		s.Supervisor.InjectDelay(sc, "broker.txn.markers.late")
+		jobs = slices.DeleteFunc(jobs, func(j markerJob) bool { return j.part.stopped.Load() })
+		leaders := make([]int32, len(jobs))
+		for i, j := range jobs {
+			leaders[i] = noBroker
+			if t := s.Topics.ByID(j.target.Topic); t != nil && !t.Deleting && t.Has(j.target.Index) {
+				leaders[i] = t.Partitions[j.target.Index].Leader
+			}
+		}
+		s.enqueue(sc, jobs, leaders)
+	}
+}
+
+// awaitDue returns the markers that are new or due for a retry.
+func (s *markerSender) awaitDue(sc *host.Scope) (jobs []markerJob, err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for len(s.incoming) == 0 && (s.retryAt == 0 || s.h.Now() < s.retryAt) {
+		if err := s.wake.Wait(sc, s.retryAt); err != nil && (sc.Err() != nil || !errors.Is(err, host.ErrTimeout)) {
+			return nil, err
+		}
+	}
+	jobs, s.incoming = s.incoming, nil
+	if now := s.h.Now(); s.retryAt != 0 && s.retryAt <= now {
+		waiting := s.retries
+		s.retries, s.retryAt = nil, 0
+		for _, j := range waiting {
+			if j.retryAt <= now.Add(retryMin/2) { // early rather than in a batch of its own
+				jobs = append(jobs, j)
+			} else {
+				s.postpone(j)
+			}
+		}
+	}
+	return jobs, sc.Err()
+}
+
+// postpone keeps a job until its retryAt; s.mu is held.
+func (s *markerSender) postpone(j markerJob) {
+	s.retries = append(s.retries, j)
+	if s.retryAt == 0 || j.retryAt < s.retryAt {
+		s.retryAt = j.retryAt
+		s.wake.Broadcast()
+	}
+}
+
+func (s *markerSender) enqueue(sc *host.Scope, jobs []markerJob, leaders []int32) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for i, broker := range leaders {
+		if s.queues[broker] == nil {
+			s.queues[broker] = &brokerQueue{}
+		}
+		q := s.queues[broker]
+		if len(q.jobs)%markerBatchMax == 0 && q.tasks < markerCallsMax {
+			q.tasks++
+			s.h.Go(sc, "broker.txn.send", func(sc *host.Scope) { s.drain(sc, broker, q) })
+		}
+		q.jobs = append(q.jobs, jobs[i])
+	}
+}
+
+// drain sends batches to a broker until its queue is empty.
+func (s *markerSender) drain(sc *host.Scope, broker int32, q *brokerQueue) {
+	for batch := s.take(q); len(batch) > 0 && sc.Err() == nil; batch = s.take(q) {
+		var errs []error
+		if broker == noBroker {
+			errs = s.skipDeleted(sc, batch)
+		} else {
+			errs = s.call(sc, broker, batch)
+		}
+		for i, j := range batch {
+			s.settle(j, errs[i])
+		}
+	}
+}
+
+func (s *markerSender) take(q *brokerQueue) (batch []markerJob) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	n := min(len(q.jobs), markerBatchMax)
+	batch, q.jobs = q.jobs[:n], q.jobs[n:]
+	if n == 0 {
+		q.jobs = nil
+		q.tasks--
+	}
+	return batch
+}
+
+func (s *markerSender) call(sc *host.Scope, broker int32, batch []markerJob) (errs []error) {
+	request := make([]byte, 0, len(batch)*markerBytes)
+	for _, j := range batch {
+		request = markerWrite{j.target, j.marker}.appendTo(request)
+	}
+	response, err := s.Member.Call(sc, s.h.Now().Add(markerCallMax), broker, s.endpoint(), request)
+	if err == nil {
+		errs, err = decodeOutcomes(response, len(batch))
+	}
+	if err != nil {
+		return slices.Repeat([]error{err}, len(batch))
+	}
+	return errs
+}
+
+// skipDeleted returns nil for the markers whose topic is deleted. Another broker may have enrolled a topic that is too
+// new for this one, so only current metadata can tell.
+func (s *markerSender) skipDeleted(sc *host.Scope, batch []markerJob) []error {
+	errs := slices.Repeat([]error{replica.ErrNotLeader}, len(batch))
+	if _, err := s.Member.SyncUntil(sc, s.h.Now().Add(markerCallMax)); err != nil {
+		return errs
+	}
+	s.Member.Meta.Read(func(state *metadata.State) {
+		for i, j := range batch {
+			if t, exists := state.Topic(j.target.Topic); !exists || t.Deleting {
+				errs[i] = nil
+			}
+		}
+	})
+	return errs
+}
+
+// settle retries a marker, or completes the transaction after its last one. A fenced coordinator may do that too: its
+// record never becomes durable, and its successor sends every marker again.
+func (s *markerSender) settle(j markerJob, err error) {
+	final := errors.Is(err, partition.ErrProducerEpoch) || errors.Is(err, partition.ErrCoordinatorFenced)
+	if j.failures++; (final || err != nil && j.failures == warnAfter) && !j.warned.Swap(true) {
+		topic := metadata.UUID(j.target.Topic).String()
+		if t := s.Topics.ByID(j.target.Topic); t != nil {
+			topic = t.Name
+		}
+		s.h.Log().Warn("failed to write a transaction marker", "transactional_id", j.id, "topic", topic,
+			"partition", j.target.Index, "retrying", !final, "error", err)
+	}
+	if err != nil && !final {
+		j.retryAt = s.h.Now().Add(backoff.Exponential{Min: retryMin, Max: retryMax}.Delay(j.failures))
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.postpone(j)
+	} else if j.remaining.Add(-1) == 0 {
+		j.part.update(func() { j.part.complete(j.id) })
+	}
+}
+
+func (s *markerSender) endpoint() rpc.Endpoint {
+	return rpc.Endpoint{
+		Method: methodWriteMarkers, Name: "broker.txn.markers", Handler: s.serve, RequestMax: markerBatchMax * markerBytes,
+	}
+}
+
+// serve writes markers to this broker's partitions, and responds when each is durable or has failed.
+func (s *markerSender) serve(sc *host.Scope, _ *rpc.Peer, request []byte) ([]byte, error) {
+	if err := s.Storage.CheckReady(); err != nil {
+		return nil, err
+	}
+	writes, err := decodeMarkerWrites(request)
+	if err != nil {
+		return nil, err
+	}
+	until := s.h.Now().Add(markerCallMax)
+	results := make([]host.Future[struct{}], len(writes))
+	for i, w := range writes {
+		results[i].Init(s.h)
+		done := func(err error) { results[i].Complete(struct{}{}, err) }
+		if p := s.participant(w.target); p != nil {
+			p.WriteMarker(sc, until, w.marker, done)
+		} else {
+			done(coordinator.ErrNotAvailable)
+		}
+	}
+	errs := make([]error, len(writes))
+	for i := range results {
+		_, errs[i] = results[i].Wait(sc, until)
+	}
+	return appendOutcomes(nil, errs), nil
+}
+
+// participant returns a partition that is open on this broker, or nil.
+func (s *markerSender) participant(x txn.Partition) (p replica.Participant) {
+	if t := s.Topics.ByID(x.Topic); t != nil && t.Has(x.Index) {
+		if ref := &t.Partitions[x.Index]; ref.Offline == "" && ref.Replica != nil && ref.Replica.IsOpen() {
+			p, _ = ref.Replica.Machine.(replica.Participant)
+		}
+	}
+	return p
+}

@@ -1,0 +1,148 @@
+package txncoord
+
+import (
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/weirmq/weir/broker/internal/coordinator"
+	"github.com/weirmq/weir/broker/internal/txn"
+	"github.com/weirmq/weir/host"
+)
+
+// holdMax is how long a request waits for the previous transaction to complete. Clients back off for 20 to 100 ms
+// after txn.ErrConcurrent, which is far longer than markers usually take.
+const holdMax = time.Second
+
+// execute runs a request on the coordinator of id, and repeats it when the machine asks for that.
+func (c *Coordinator) execute(
+	sc *host.Scope, id string, producer txn.Producer, request func(*txn.Machine, txn.Request) error,
+) error {
+	if err := txn.CheckID(id); err != nil {
+		return err
+	}
+	p, err := c.router.Route(id)
+	if err != nil {
+		return err
+	}
+	r := txn.Request{ID: id, Producer: producer, FreshID: -1}
+	for holdUntil := c.h.Now().Add(holdMax); ; {
+		completion, err := p.attempt(sc, id, func(m *txn.Machine) error {
+			r.Now = c.now()
+			return request(m, r)
+		})
+		switch {
+		case completion != nil:
+			held, cancel := sc.Child(holdUntil)
+			timedOut := completion.Wait(held) != nil
+			cancel()
+			if timedOut {
+				return err
+			}
+		case errors.Is(err, txn.ErrNeedProducerID):
+			if r.FreshID, err = c.producerIDs.Next(sc); err != nil {
+				return coordinator.ErrLoading
+			}
+		default:
+			return err
+		}
+	}
+}
+
+// InitProducer is txn.Machine.Init.
+func (c *Coordinator) InitProducer(sc *host.Scope, id string, p txn.Producer, timeoutMs int32) (txn.Producer, error) {
+	return c.grant(sc, id, p, func(m *txn.Machine, r txn.Request) (txn.Producer, error) { return m.Init(r, timeoutMs) })
+}
+
+// End is txn.Machine.End. It returns once the decision is durable, before the markers are.
+func (c *Coordinator) End(sc *host.Scope, id string, p txn.Producer, commit, bump bool) (txn.Producer, error) {
+	return c.grant(sc, id, p, func(m *txn.Machine, r txn.Request) (txn.Producer, error) { return m.End(r, commit, bump) })
+}
+
+// grant executes a request that returns a producer.
+func (c *Coordinator) grant(
+	sc *host.Scope, id string, p txn.Producer, request func(*txn.Machine, txn.Request) (txn.Producer, error),
+) (next txn.Producer, err error) {
+	err = c.execute(sc, id, p, func(m *txn.Machine, r txn.Request) (err error) {
+		next, err = request(m, r)
+		return err
+	})
+	if err != nil {
+		return txn.NoProducer, err
+	}
+	return next, nil
+}
+
+// Enrollment adds partitions to a producer's transaction, or verifies that they are in it.
+type Enrollment struct {
+	ID         string
+	Producer   txn.Producer
+	Add        bool
+	Partitions []txn.Partition
+}
+
+// EnrollLocal serves an enrollment as the id's coordinator. It returns the ordinal and one error for each partition.
+func (c *Coordinator) EnrollLocal(sc *host.Scope, e Enrollment) (ordinal int64, errs []error) {
+	var enrolled []bool
+	err := c.execute(sc, e.ID, e.Producer, func(m *txn.Machine, r txn.Request) (err error) {
+		if e.Add {
+			ordinal, err = m.Add(r, e.Partitions)
+		} else {
+			ordinal, enrolled, err = m.Verify(r, e.Partitions)
+		}
+		return err
+	})
+	errs = slices.Repeat([]error{err}, len(e.Partitions))
+	if err != nil {
+		return -1, errs
+	}
+	for i, ok := range enrolled {
+		if !ok {
+			errs[i] = txn.ErrNotEnrolled
+		}
+	}
+	return ordinal, errs
+}
+
+// Describe returns the durable state of a transactional id, or nil if it is unknown.
+func (c *Coordinator) Describe(id string) (entry *txn.Entry, err error) {
+	if err := txn.CheckID(id); err != nil {
+		return nil, err
+	}
+	p, err := c.router.Route(id)
+	if err != nil {
+		return nil, err
+	}
+	if !c.Storage.CanServeReads() {
+		return nil, coordinator.ErrNotCoordinator
+	}
+	err = p.Do(func() {
+		if e := p.durable.Get(id); e != nil {
+			entry = new(*e)
+			entry.Partitions = slices.Clone(e.Partitions)
+		}
+	})
+	return entry, err
+}
+
+// List returns the durable state, without partitions, of every id that this broker coordinates.
+func (c *Coordinator) List() (list []txn.Entry, err error) {
+	if !c.Storage.CanServeReads() {
+		return nil, coordinator.ErrNotAvailable
+	}
+	if c.router.Loading() {
+		return nil, coordinator.ErrLoading
+	}
+	for _, p := range c.router.Open() {
+		err := p.Do(func() {
+			for _, e := range p.durable.Entries() {
+				list = append(list, *e)
+				list[len(list)-1].Partitions = nil
+			}
+		})
+		if err != nil { // it is moving, and no other broker lists it yet
+			return nil, coordinator.ErrLoading
+		}
+	}
+	return list, nil
+}
