@@ -31,6 +31,7 @@ type batchInfo struct {
 	sequence int32
 	txn      bool
 	control  bool
+	marker   *markerInfo // nil unless it is a control batch with its record
 }
 
 func (b *batchInfo) end() int64 { return b.base + int64(b.count) }
@@ -68,6 +69,11 @@ func decodeBatch(p []byte) (b batchInfo, epoch int32, size int, err error) {
 	b.records = int32(be.Uint32(p[57:]))
 	if last < 0 || last == math.MaxInt32 || b.records < 0 || b.records > b.count || attrs&attrsCodec > codecMax {
 		return b, 0, 0, fmt.Errorf("last offset delta %d with %d records, attributes %#x", last, b.records, attrs)
+	}
+	if b.control && b.records > 0 {
+		if b.marker, err = decodeMarker(&b, p[batchHead:]); err != nil {
+			return b, 0, 0, err
+		}
 	}
 	return b, int32(be.Uint32(p[12:])), size, nil
 }

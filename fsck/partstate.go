@@ -1,6 +1,7 @@
 package fsck
 
 import (
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"maps"
@@ -22,6 +23,7 @@ type partState struct {
 	stampBase int64
 	epochs    []epochStart
 	producers []producerState
+	aborts    [abortLevels][]abortSpan
 }
 
 type epochStart struct {
@@ -35,6 +37,10 @@ type producerState struct {
 	epoch   int16
 	last    int64
 	batches []batchInfo // oldest first; sequence, count, base and stamp
+
+	ordinal     int64 // of the last marker; -1
+	coordinator int32 // epoch in that marker; -1
+	open        int64 // first offset of its open transaction; -1
 }
 
 // decodeState reads a partition's state.
@@ -42,8 +48,8 @@ func decodeState(p []byte) (*partState, error) {
 	if len(p) < 8+4 || string(p[:4]) != stateMagic {
 		return nil, fmt.Errorf("it does not begin with %s", stateMagic)
 	}
-	if p[4] != 1 {
-		return nil, fmt.Errorf("it has version %d, this build supports 1", p[4])
+	if p[4] != 1 && p[4] != 2 {
+		return nil, fmt.Errorf("it has version %d, this build supports 1 and 2", p[4])
 	}
 	body := p[:len(p)-4]
 	if crc(body) != binary.BigEndian.Uint32(p[len(body):]) {
@@ -64,24 +70,30 @@ func decodeState(p []byte) (*partState, error) {
 		s.epochs = append(s.epochs, e)
 	}
 	for i := uint32(0); i < np && !r.bad; i++ {
-		x := r.producer()
+		x := r.producer(p[4])
 		n := len(s.producers)
 		r.bad = r.bad || n > 0 && x.last <= s.producers[n-1].last || x.last >= s.end
 		s.producers = append(s.producers, x)
 	}
-	r.take(uint64(na) * 32)
+	r.bad = r.bad || p[4] == 1 && na > 0
+	r.abortIndex(s, na)
 	if r.bad || len(r.p) > 0 {
 		return nil, fmt.Errorf("its %d bytes for offset %d are inconsistent", len(p), s.end)
 	}
 	return s, nil
 }
 
-func (r *fields) producer() producerState {
-	x := producerState{id: r.i64(), epoch: int16(r.u16())}
+func (r *fields) producer(version byte) producerState {
+	x := producerState{id: r.i64(), epoch: int16(r.u16()), coordinator: -1}
 	n := int(r.u8())
-	r.bad = r.bad || r.u8() != 0 || n > windowBatches
+	flags := r.u8()
 	x.last = r.i64()
-	r.take(3 * 8) // timestamp, marker, open transaction
+	r.take(8) // timestamp
+	if x.ordinal, x.open = r.i64(), r.i64(); version > 1 {
+		x.coordinator = r.i32()
+	}
+	r.bad = r.bad || n > windowBatches || flags > 1 || flags == 1 && x.open < 0 || x.open < -1 || x.open > x.last ||
+		x.ordinal < -1 || version == 1 && (x.ordinal >= 0 || x.open >= 0)
 	if n > 0 && n <= windowBatches {
 		x.batches = make([]batchInfo, 0, n)
 	}
@@ -100,6 +112,7 @@ type tracker struct {
 	epochs    []epochStart
 	stamp     int64
 	stampBase int64
+	aborts    abortTracker
 }
 
 func newTracker(whole bool) *tracker {
@@ -114,15 +127,21 @@ func (t *tracker) add(b *batchInfo, epoch int32) string {
 	if b.stamp > t.stamp {
 		t.stamp, t.stampBase = b.stamp, b.base
 	}
-	if b.producer == noProducer || b.control {
+	if b.producer == noProducer || b.control && b.marker == nil {
 		return ""
 	}
 	p := t.producers[b.producer]
 	if p == nil {
-		p = &producerState{id: b.producer, epoch: b.pepoch}
+		p = &producerState{id: b.producer, epoch: b.pepoch, ordinal: -1, coordinator: -1, open: -1}
 		t.producers[b.producer] = p
 	}
-	why := p.judge(b)
+	if b.control {
+		return t.addMarker(p, b)
+	}
+	why := cmp.Or(p.judge(b), p.judgeTransaction(b))
+	if b.txn && p.open < 0 {
+		p.open = b.base
+	}
 	if p.epoch != b.pepoch || why != "" {
 		p.batches = nil
 	}
@@ -160,6 +179,9 @@ func (p *producerState) judge(b *batchInfo) string {
 
 // differs says what of the log a state at this offset has forgotten or has otherwise, "" if nothing.
 func (t *tracker) differs(s *partState) string {
+	if why := t.aborts.differs(s, t.whole); why != "" {
+		return why
+	}
 	if len(s.producers) >= producersMax || len(t.producers) >= producersMax {
 		return "" // the oldest were forgotten, and rightly
 	}
@@ -217,7 +239,7 @@ func (p *producerState) missingIn(s *producerState, whole bool) string {
 				b.sequence, p.id, b.base, a.sequence, a.base)
 		}
 	}
-	return ""
+	return p.transactionDiffers(s, whole)
 }
 
 // full reports whether no producer can have been forgotten for want of room.
@@ -225,6 +247,6 @@ func (t *tracker) full() bool { return len(t.producers) < producersMax }
 
 // skip goes on behind offsets that cannot be read: what was written there is not known.
 func (t *tracker) skip() {
-	t.whole, t.epochs = false, nil
+	t.whole, t.epochs, t.aborts = false, nil, abortTracker{}
 	clear(t.producers)
 }

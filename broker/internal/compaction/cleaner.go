@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"github.com/weirmq/weir/broker/batch"
+	"github.com/weirmq/weir/broker/partition"
 	"github.com/weirmq/weir/metadata"
 )
 
@@ -12,6 +13,8 @@ type Entry struct {
 	Base, End    int64
 	MaxTimestamp int64
 	Data         []byte
+	// Aborted says that its transaction was aborted. Below Plan.Cleaned it need not be set: those batches are gone.
+	Aborted bool
 }
 
 // Log is a partition's stored batches and the destination of those that stay.
@@ -25,7 +28,7 @@ type Log interface {
 
 // Plan describes one cleaning.
 type Plan struct {
-	// Spans are the offsets that may be rewritten, from the log start offset on.
+	// Spans are the offsets that may be rewritten, from the log start offset on, below the last stable offset.
 	Spans []metadata.Span
 	// Cleaned is the offset up to which earlier cleanings have come.
 	Cleaned int64
@@ -33,7 +36,7 @@ type Plan struct {
 	MapUntil int64
 	// NewestTimestamp ends the cleaning before the first uncompacted batch with a later timestamp.
 	NewestTimestamp int64
-	// TombstoneHorizon is the offset below which tombstones have expired. It is at most Cleaned.
+	// TombstoneHorizon is the offset below which tombstones and markers have expired. It is at most Cleaned.
 	TombstoneHorizon int64
 }
 
@@ -42,7 +45,7 @@ type Result struct {
 	Cleaned       int64
 	Rewritten     bool // false if there was nothing to do; Keep was then never called
 	MapFull       bool // another cleaning has to continue at Cleaned
-	NewTombstones bool // it kept a tombstone at or above Plan.Cleaned
+	NewTombstones bool // it kept a tombstone or a marker at or above Plan.Cleaned
 	ReadBytes     uint64
 }
 
@@ -65,6 +68,8 @@ type cleaning struct {
 	filter *batch.Filter
 	keys   *keyMap
 	end    int64 // of the last batch that was mapped
+
+	unmarked map[int64]bool // producers that have records in the output after their last marker
 }
 
 // Clean writes the compacted form of a prefix of log.
@@ -96,7 +101,7 @@ func (c *Cleaner) Clean(log Log, p Plan) (Result, error) {
 func (r *cleaning) open(e Entry) bool {
 	b, err := batch.Parse(e.Data)
 	return err == nil && len(b) == len(e.Data) && b.BaseOffset() == e.Base && b.NextOffset() == e.End &&
-		!b.Transactional() && !b.Control() && b.ComputeCRC() == b.CRC() && r.filter.Open(b) == nil
+		b.ComputeCRC() == b.CRC() && r.filter.Open(b) == nil
 }
 
 func (r *cleaning) mapKeys() error {
@@ -116,7 +121,7 @@ func (r *cleaning) mapEntry(e Entry, from int64) error {
 	if e.MaxTimestamp > r.NewestTimestamp {
 		return errStop
 	}
-	if r.open(e) {
+	if !e.Aborted && r.open(e) && !batch.Batch(e.Data).Control() {
 		for rec := range r.filter.Records {
 			if rec.Offset < from || rec.Key == nil {
 				continue
@@ -133,19 +138,19 @@ func (r *cleaning) mapEntry(e Entry, from int64) error {
 
 func (r *cleaning) rewrite() error {
 	horizon := r.TombstoneHorizon
+	r.unmarked = map[int64]bool{}
 	for _, s := range r.Spans {
 		to := min(s.End, r.end)
 		if s.Start >= to {
 			break
 		}
-		keep := func(rec batch.KeyedRecord) bool { return rec.Offset >= s.Start && r.keeps(rec, horizon) }
 		err := r.log.Scan(s.Start, to, func(e Entry) error {
 			r.Rewritten, r.ReadBytes = true, r.ReadBytes+uint64(len(e.Data))
 			if !r.open(e) {
-				horizon = 0 // it may hold an older value for any later tombstone
+				horizon = 0 // it may hold an older value for any later tombstone, or need a later marker
 				return r.log.Keep(s, e)
 			}
-			b, err := r.filter.Retain(keep)
+			b, err := r.retain(e, s.Start, horizon)
 			if err != nil || b.Count() == 0 && e.End < to {
 				return err
 			}
@@ -157,6 +162,30 @@ func (r *cleaning) rewrite() error {
 		}
 	}
 	return nil
+}
+
+// retain returns what stays of the open batch.
+func (r *cleaning) retain(e Entry, start, horizon int64) (batch.Batch, error) {
+	b := batch.Batch(e.Data)
+	if b.Control() {
+		keep := r.keepsMarker(b, horizon)
+		return r.filter.Retain(func(batch.KeyedRecord) bool { return keep })
+	}
+	b, err := r.filter.Retain(func(rec batch.KeyedRecord) bool {
+		return !e.Aborted && rec.Offset >= start && r.keeps(rec, horizon)
+	})
+	if err == nil && b.Transactional() && b.Count() > 0 {
+		r.unmarked[b.ProducerID()] = true
+	}
+	return b, err
+}
+
+// keepsMarker keeps a marker while its transaction has records, and otherwise expires it like a tombstone.
+func (r *cleaning) keepsMarker(b batch.Batch, horizon int64) bool {
+	needed := r.unmarked[b.ProducerID()] || partition.CarriesAbortPage(b)
+	delete(r.unmarked, b.ProducerID())
+	r.NewTombstones = r.NewTombstones || b.BaseOffset() >= r.Plan.Cleaned
+	return needed || b.BaseOffset() >= horizon
 }
 
 func (r *cleaning) keeps(rec batch.KeyedRecord, horizon int64) bool {

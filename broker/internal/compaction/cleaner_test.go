@@ -45,7 +45,7 @@ func (l *memoryLog) end() int64 { return l.spans[len(l.spans)-1].End }
 
 func (l *memoryLog) append(b batch.Batch) {
 	b.SetBaseOffset(l.end())
-	l.entries = append(l.entries, Entry{l.end(), b.NextOffset(), b.MaxTimestamp(), b})
+	l.entries = append(l.entries, Entry{l.end(), b.NextOffset(), b.MaxTimestamp(), b, false})
 	l.spans[len(l.spans)-1].End = b.NextOffset()
 }
 
@@ -66,7 +66,7 @@ func (l *memoryLog) clean(t require.TestingT, c *Cleaner, newest, horizon int64)
 
 type modelRecord struct {
 	batch.KeyedRecord
-	opaque bool // in a transactional or corrupt batch
+	opaque bool // in a corrupt batch
 }
 
 // tableModel appends random batches to a log and remembers every record.
@@ -91,7 +91,7 @@ func (m *tableModel) appendBatch(t *rapid.T) {
 		w.Add(rec)
 		m.records = append(m.records, modelRecord{batch.KeyedRecord{
 			Offset: m.end() + i, Timestamp: rec.Timestamp, Key: rec.Key, NullValue: rec.Value == nil,
-		}, kind < 2})
+		}, kind == 1})
 	}
 	b, err := w.Append(nil)
 	require.NoError(t, err)
@@ -99,7 +99,7 @@ func (m *tableModel) appendBatch(t *rapid.T) {
 		b[60]--
 		binary.BigEndian.PutUint32(b[17:], crc32.Checksum(b[21:], crc32.MakeTable(crc32.Castagnoli)))
 	}
-	if m.append(b); kind < 2 {
+	if m.append(b); kind == 1 {
 		m.opaque[batch.Batch(b).BaseOffset()] = bytes.Clone(b)
 	}
 }

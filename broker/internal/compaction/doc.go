@@ -6,8 +6,9 @@
 //
 // # Invariants
 //
-// A record is removed only if it is below the log start offset, a later record has its key, or it is an expired
-// tombstone with no older value left. Batches that cannot be decoded, and those of transactions, stay as they are and
+// A record is removed only if it is below the log start offset, its transaction was aborted, a later committed record
+// has its key, or it is an expired tombstone with no older value left. A transaction marker is removed only after its
+// records, and never if it carries a page of the abort index. Batches that cannot be decoded stay as they are and
 // supersede nothing. Every span of the output ends with a batch, even an empty one.
 //
 // # Concurrency

@@ -8,6 +8,7 @@ import (
 
 	"github.com/weirmq/weir/broker/batch"
 	"github.com/weirmq/weir/broker/internal/replica"
+	"github.com/weirmq/weir/broker/internal/session"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/backoff"
 	"github.com/weirmq/weir/metadata"
@@ -24,19 +25,12 @@ const (
 	enrollTimeout = 5 * time.Second
 	// enrollRetryFor is how long the broker waits for the previous transaction to complete before the client has to.
 	enrollRetryFor = 100 * time.Millisecond
-
-	transactionsNeedUpgrade = "transactions need feature level 5; run weir cluster upgrade"
 )
 
 // isTransactional reports whether records are an intact batch of a transaction.
 func isTransactional(records []byte) bool {
 	b, err := batch.Parse(records)
 	return err == nil && b.Transactional() && !b.Control() && b.ProducerID() >= 0 && b.ComputeCRC() == b.CRC()
-}
-
-func (s *Server) storesTransactions() (ok bool) {
-	s.Member.Meta.Read(func(state *metadata.State) { ok = state.Level() >= metadata.LevelTransactions })
-	return ok
 }
 
 // enroll asks the coordinator about the prepared batches that would open a transaction, and fails those that it does
@@ -74,8 +68,8 @@ func (p *produceCall) enroll(s *Server, sc *host.Scope, transactionalID string, 
 }
 
 func (s *Server) checkEnrollments(list []replica.Enrollment) (Code, string) {
-	if !s.storesTransactions() {
-		return codeTransactionalIDAuthFailed, transactionsNeedUpgrade
+	if !s.Member.HasLevel(metadata.LevelTransactions) {
+		return codeTransactionalIDAuthFailed, session.NeedsLevel("a transactional producer", metadata.LevelTransactions)
 	}
 	for _, e := range list {
 		if e.ProducerID != list[0].ProducerID || e.ProducerEpoch != list[0].ProducerEpoch {

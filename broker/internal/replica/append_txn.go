@@ -13,7 +13,8 @@ func (a *Append) Enrollment() (e Enrollment, needed bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	a.permit.Since = p.log.LogEnd()
-	e = Enrollment{ProducerID: a.data.ProducerID(), ProducerEpoch: a.data.ProducerEpoch(), Topic: p.name, Partition: p.Index}
+	e = Enrollment{Topic: p.name, Partition: p.Index}
+	e.ProducerID, e.ProducerEpoch = a.data.ProducerID(), a.data.ProducerEpoch()
 	return e, p.log.NeedsPermit(a.data)
 }
 

@@ -97,6 +97,7 @@ type partCleaning struct {
 	entry  *metadatapb.CompactedStream
 	plan   compaction.Plan
 	result compaction.Result
+	aborts abortWindow
 }
 
 // compactionSettings returns the settings and the last stable offset, if the partition may be compacted now.
@@ -194,6 +195,9 @@ func (c *partCleaning) Scan(from, to int64, visit func(compaction.Entry) error) 
 		if config, _, ok := c.p.compactionSettings(); !ok || config.version != c.entry.ConfigVersion {
 			return errCompactionStale
 		}
+		if err := c.aborts.cover(c.sc, c.p, max(from, c.plan.Cleaned), limit); err != nil {
+			return err
+		}
 		read, err := c.p.Stream.ReadStored(c.sc, from, limit, compactionReadBytes)
 		if trim, ok := errors.AsType[*stream.OutOfRangeError](err); ok && trim.LogStart < to {
 			from = trim.LogStart // starting over would never finish beside steady retention
@@ -206,6 +210,11 @@ func (c *partCleaning) Scan(from, to int64, visit func(compaction.Entry) error) 
 		}
 		for i := 0; i < len(read.Chunks) && from < to && err == nil; i++ {
 			e := entryOf(&read.Chunks[i])
+			if e.Base >= c.aborts.set.Known {
+				from = e.Base
+				break
+			}
+			e.Aborted = c.aborts.holds(&read.Chunks[i])
 			from, err = e.End, visit(e)
 		}
 		if read.Release(); err != nil {

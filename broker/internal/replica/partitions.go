@@ -27,6 +27,7 @@ type Partitions struct {
 	records  recordChecker
 	trimmer  trimmer
 	pages    loadingCache[pageKey, []partition.AbortSpan]
+	remains  loadingCache[remainsKey, *remainsState]
 }
 
 // NewPartitions returns the service for the record partitions among topics.
@@ -39,6 +40,7 @@ func NewPartitions(
 	ps.skipped.init(ps.h)
 	ps.trimmer.init(ps)
 	ps.pages.init(ps, abortPagesCached, ps.readAbortPage)
+	ps.remains.init(ps, remainsCached, ps.readRemainsState)
 	return ps
 }
 

@@ -18,7 +18,8 @@ func (f *Fetch) resolveAborts(id stream.ID, out *ReadResult) error {
 		return nil
 	}
 	var failure error
-	set := f.aborts.Find(chunks[first].Base, chunks[len(chunks)-1].Base+1, func(ref partition.AbortSpan) []partition.AbortSpan {
+	from, to := chunks[first].Base, chunks[len(chunks)-1].Base+1
+	set := f.aborts.Find(from, to, func(ref partition.AbortSpan) []partition.AbortSpan {
 		if ref.Ref >= out.HighWatermark { // the page's marker is in flight, and wakes the fetch
 			return nil
 		}
@@ -28,6 +29,11 @@ func (f *Fetch) resolveAborts(id stream.ID, out *ReadResult) error {
 	})
 	var keep int
 	out.Aborted, keep = listAborted(chunks, set)
+	return f.cutUnresolved(out, keep, failure)
+}
+
+// cutUnresolved keeps the first chunks of out.Records. If there are none, the fetch fails or waits for a load.
+func (f *Fetch) cutUnresolved(out *ReadResult, keep int, failure error) error {
 	if f.cutRead(out, keep); keep > 0 {
 		return nil
 	}

@@ -75,7 +75,7 @@ func (c *loadingCache[K, V]) fill(root *host.Scope, key K, e *cached[V]) {
 	defer cancel()
 	value, err := c.load(sc, key)
 	if err != nil && root.Err() == nil {
-		c.ps.h.Log().Error("failed to read transaction outcomes; read_committed fetches of these records fail", "error", err)
+		c.ps.h.Log().Error("failed to read transaction outcomes for a read_committed fetch", "error", err)
 	}
 	for _, consumer := range c.settle(e, value, err) {
 		consumer.wake()

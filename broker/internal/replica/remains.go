@@ -1,7 +1,12 @@
 package replica
 
 import (
+	"fmt"
+	"math"
+	"sort"
+
 	"github.com/weirmq/weir/broker/partition"
+	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/probe"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/stream"
@@ -50,20 +55,63 @@ func (f *Fetch) readRemains(t *Topic, want *ReadRequest, out *ReadResult) error 
 	if want.NoRecords {
 		return nil
 	}
-	read, err := f.readRecords(t.Name, stream.ID(t.Partitions[want.Partition].stream), want, r.end)
+	id := stream.ID(t.Partitions[want.Partition].stream)
+	read, err := f.readRecords(t.Name, id, want, r.end)
 	if read != nil && read.Bytes == 0 && !want.Strict { // below the hole and yet not there
 		read.Release()
 		return ErrStorage
 	}
 	if out.Records = read; want.Committed && read != nil {
-		for i := range read.Chunks {
-			if _, ok := transactionalData(&read.Chunks[i]); ok {
-				f.cutRead(out, 0)
-				return ErrStorage
-			}
-		}
+		return f.resolveRemains(remainsKey{id, r.end}, out)
 	}
 	return err
+}
+
+// remainsCached is the size of a generation of the cache of remainsState.
+const remainsCached = 256
+
+// remainsKey names the state of a stream at its hole.
+type remainsKey struct {
+	id  stream.ID
+	end int64
+}
+
+// remainsState is what is known about the transactions below a hole.
+type remainsState struct {
+	lastStable int64
+	aborts     partition.AbortIndex
+}
+
+func (ps *Partitions) readRemainsState(sc *host.Scope, key remainsKey) (*remainsState, error) {
+	snapshot, err := ps.storage.Engine.StateAt(sc, key.id, math.MaxInt32, key.end)
+	if err != nil {
+		return nil, err
+	}
+	state, err := partition.Restore(snapshot)
+	if err != nil {
+		return nil, fmt.Errorf("stream %d at offset %d: %w", key.id, key.end, err)
+	}
+	return &remainsState{state.LastStable(), state.Aborts()}, nil
+}
+
+// resolveRemains is resolveAborts for an offline partition. Its records end at the first transaction whose marker is not
+// below the hole.
+func (f *Fetch) resolveRemains(key remainsKey, out *ReadResult) error {
+	chunks := out.Records.Chunks
+	keep := firstTransactional(chunks)
+	if keep == len(chunks) {
+		return nil
+	}
+	state, err := f.consumer.ps.remains.get(key, f.consumer)
+	if state == nil {
+		return f.cutUnresolved(out, keep, err)
+	}
+	out.LastStable, f.aborts = max(state.lastStable, out.LogStart), state.aborts
+	keep = sort.Search(len(chunks), func(i int) bool { return chunks[i].Base >= state.lastStable })
+	if f.cutRead(out, keep); keep == 0 {
+		return ErrStorage
+	}
+	return f.resolveAborts(key.id, out)
 }
 
 // ReadOnly reports whether partition n is offline but has records below its hole, which any broker can read.

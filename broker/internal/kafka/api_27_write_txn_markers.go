@@ -1,0 +1,79 @@
+package kafka
+
+import (
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/weirmq/weir/broker/internal/replica"
+	"github.com/weirmq/weir/broker/internal/session"
+	"github.com/weirmq/weir/broker/partition"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/metadata"
+)
+
+// markersTimeout bounds a WriteTxnMarkers request, which has no timeout of its own.
+const markersTimeout = 20 * time.Second
+
+// WriteTxnMarkers (key 27), v1–2.
+//
+// Behavior: an operator's abort of whatever transaction a producer has open on a partition, as kafka-transactions abort
+// sends it. The response waits until the markers are durable. Coordinators do not use this API, so a commit is
+// INVALID_REQUEST.
+func handleWriteTxnMarkers(s *Server, sc *host.Scope, c *call) (reply, error) {
+	req := c.req.(*kmsg.WriteTxnMarkersRequest)
+	resp := req.ResponseKind().(*kmsg.WriteTxnMarkersResponse)
+	supported := s.Member.HasLevel(metadata.LevelTransactions)
+	if !supported {
+		s.h.Log().Warn(session.NeedsLevel("WriteTxnMarkers", metadata.LevelTransactions)) // the response has no message
+	}
+	for _, rm := range req.Markers {
+		m := partition.Marker{
+			ProducerID: rm.ProducerID, ProducerEpoch: rm.ProducerEpoch, CoordinatorEpoch: rm.CoordinatorEpoch,
+			Ordinal: partition.OperatorOrdinal,
+		}
+		out := kmsg.WriteTxnMarkersResponseMarker{ProducerID: rm.ProducerID}
+		for _, rt := range rm.Topics {
+			topic := kmsg.WriteTxnMarkersResponseMarkerTopic{Topic: rt.Topic}
+			for _, n := range rt.Partitions {
+				code := codeInvalidRequest
+				if !supported {
+					code = codeUnsupportedVersion
+				} else if !rm.Committed && m.ProducerID >= 0 && m.ProducerEpoch >= 0 {
+					code = codeOf(s.abortTransaction(sc, c.received, partitionRef{rt.Topic, n}, m))
+				}
+				topic.Partitions = append(topic.Partitions,
+					kmsg.WriteTxnMarkersResponseMarkerTopicPartition{Partition: n, ErrorCode: int16(code)})
+			}
+			out.Topics = append(out.Topics, topic)
+		}
+		resp.Markers = append(resp.Markers, out)
+	}
+	return encode(c, resp), nil
+}
+
+// abortTransaction writes one marker and waits for it.
+func (s *Server) abortTransaction(sc *host.Scope, received host.Time, ref partitionRef, m partition.Marker) error {
+	machine, err := s.machineOf(sc, ref, received.Add(replica.ArrivalWait))
+	if err != nil {
+		return err
+	}
+	participant, ok := machine.(replica.Participant)
+	if !ok {
+		return replica.ErrInternalTopic
+	}
+	until := received.Add(markersTimeout)
+	if s.h.Now() >= until {
+		return replica.ErrTimeout
+	}
+	var done host.Future[error]
+	done.Init(s.h)
+	participant.WriteMarker(sc, until, m, func(err error) { done.Complete(err, nil) })
+	outcome, err := done.Wait(sc, until)
+	if err != nil {
+		return replica.ErrTimeout
+	}
+	s.h.Log().Info("operator requested a transaction abort", "topic", ref.topic, "partition", ref.partition,
+		"producer", m.ProducerID, "epoch", m.ProducerEpoch, "error", outcome)
+	return outcome
+}

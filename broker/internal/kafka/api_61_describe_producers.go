@@ -1,0 +1,88 @@
+package kafka
+
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/weirmq/weir/broker/internal/replica"
+	"github.com/weirmq/weir/broker/partition"
+	"github.com/weirmq/weir/host"
+)
+
+// describedProducersMax bounds the producers in one response, beyond its last partition.
+const describedProducersMax = 1 << 20
+
+// DescribeProducers (key 61), v0.
+//
+// Behavior: the producers that each partition's leader remembers, with the first offset of an open transaction. A
+// repeated partition is described once.
+func handleDescribeProducers(s *Server, sc *host.Scope, c *call) (reply, error) {
+	req := c.req.(*kmsg.DescribeProducersRequest)
+	resp := req.ResponseKind().(*kmsg.DescribeProducersResponse)
+	seen, room := map[partitionRef]bool{}, describedProducersMax
+	for _, rt := range req.Topics {
+		out := kmsg.DescribeProducersResponseTopic{Topic: rt.Topic}
+		for _, n := range rt.Partitions {
+			ref := partitionRef{rt.Topic, n}
+			if seen[ref] {
+				continue
+			}
+			seen[ref] = true
+			list, err := []partition.Producer(nil), replica.Explain(replica.ErrPolicy,
+				"the response would list too many producers; describe fewer partitions at a time")
+			if room > 0 {
+				list, err = s.producersOf(sc, ref, c.received.Add(replica.ArrivalWait))
+			}
+			room -= len(list)
+			out.Partitions = append(out.Partitions, describedProducers(n, list, err))
+		}
+		resp.Topics = append(resp.Topics, out)
+	}
+	return encode(c, resp), nil
+}
+
+// producerLister is a replica.Machine that can describe its producers.
+type producerLister interface {
+	Producers() ([]partition.Producer, error)
+}
+
+func (s *Server) producersOf(sc *host.Scope, ref partitionRef, until host.Time) ([]partition.Producer, error) {
+	machine, err := s.machineOf(sc, ref, until)
+	if lister, ok := machine.(producerLister); ok {
+		return lister.Producers()
+	}
+	return nil, err
+}
+
+// machineOf returns the machine of a partition that is open here, of an internal topic too.
+func (s *Server) machineOf(sc *host.Scope, ref partitionRef, until host.Time) (replica.Machine, error) {
+	t, err := s.lookup(ref.topic, [16]byte{}, false)
+	if err != nil {
+		return nil, err
+	}
+	if t.Internal && t.Has(ref.partition) {
+		if r := t.Partitions[ref.partition].Replica; r != nil && r.IsOpen() {
+			return r.Machine, nil
+		}
+		return nil, replica.ErrNotLeader
+	}
+	p, err := s.Topics.Await(sc, t, ref.partition, until)
+	if err != nil {
+		return nil, err
+	}
+	return p, nil
+}
+
+func describedProducers(n int32, list []partition.Producer, err error) kmsg.DescribeProducersResponseTopicPartition {
+	code, text := describeError(err)
+	out := kmsg.DescribeProducersResponseTopicPartition{Partition: n, ErrorCode: int16(code)}
+	if text != "" {
+		out.ErrorMessage = &text
+	}
+	for _, p := range list {
+		out.ActiveProducers = append(out.ActiveProducers, kmsg.DescribeProducersResponseTopicPartitionActiveProducer{
+			ProducerID: p.ID, ProducerEpoch: int32(p.Epoch), LastSequence: p.LastSequence, LastTimestamp: p.LastTimestamp,
+			CoordinatorEpoch: p.CoordinatorEpoch, CurrentTxnStartOffset: p.TxnFirst,
+		})
+	}
+	return out
+}

@@ -1,0 +1,188 @@
+package fsck
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"slices"
+)
+
+// Transactions in a partition's log and state, as docs/format/partition-state.md draws them.
+const (
+	abortLevels      = 6
+	operatorsOrdinal = -1
+)
+
+// abortSpan is an entry of the abort index: ref is a producer id at level 0, and the offset of a page above.
+type abortSpan struct{ ref, first, last int64 }
+
+// markerInfo is the record of a control batch.
+type markerInfo struct {
+	commit      bool
+	coordinator int32
+	ordinal     int64
+	pageLevel   int
+	page        []abortSpan
+}
+
+var errMarker = errors.New("the control batch is not a transaction marker")
+
+// decodeMarker reads the uncompressed records of a control batch.
+func decodeMarker(b *batchInfo, records []byte) (*markerInfo, error) {
+	record, rest := varintBytes(records)
+	if b.count != 1 || !b.txn || b.producer < 0 || len(rest) > 0 || len(record) < 3 {
+		return nil, errMarker
+	}
+	key, rest := varintBytes(record[3:]) // after the attributes and two deltas of 0
+	value, rest := varintBytes(rest)
+	if len(key) != 4 || binary.BigEndian.Uint32(key) > 1 || len(rest) != 1 || !blank(rest) || !blank(record[:3]) {
+		return nil, errMarker
+	}
+	r := &fields{p: value, order: binary.BigEndian}
+	version := r.u16()
+	m := &markerInfo{commit: key[3] == 1, coordinator: r.i32(), ordinal: r.i64()}
+	if len(r.p) > 0 {
+		m.pageLevel = int(r.u8())
+		for ok := true; ok; ok = len(r.p) > 0 && !r.bad {
+			m.page = r.abortSpan(m.page, b.base)
+		}
+	}
+	if r.bad || version != 0 || m.ordinal < operatorsOrdinal || m.pageLevel >= abortLevels-1 {
+		return nil, errMarker
+	}
+	return m, nil
+}
+
+// varintBytes splits off a field with a zigzag length. Both results are nil if it does not fit.
+func varintBytes(p []byte) (field, rest []byte) {
+	n, size := binary.Varint(p)
+	if size <= 0 || n < 0 || n > int64(len(p)-size) {
+		return nil, nil
+	}
+	return p[size : size+int(n)], p[size+int(n):]
+}
+
+// abortSpan appends the next span, which must end below offset end.
+func (r *fields) abortSpan(list []abortSpan, end int64) []abortSpan {
+	s := abortSpan{r.i64(), r.i64(), r.i64()}
+	r.bad = r.bad || s.ref < 0 || s.first < 0 || s.first >= s.last || s.last >= end ||
+		len(list) > 0 && s.last <= list[len(list)-1].last
+	return append(list, s)
+}
+
+func (r *fields) abortIndex(s *partState, spans uint32) {
+	for previous := 0; spans > 0 && !r.bad; spans-- {
+		level := int(r.u8())
+		if r.bad = r.bad || level < previous || level >= abortLevels; !r.bad {
+			s.aborts[level], previous = r.abortSpan(s.aborts[level], s.end), level
+		}
+	}
+}
+
+// judgeTransaction says why a data batch may not follow the producer's open transaction or marker.
+func (p *producerState) judgeTransaction(b *batchInfo) string {
+	switch {
+	case b.pepoch < p.epoch:
+		return fmt.Sprintf("producer %d wrote at epoch %d after epoch %d", p.id, b.pepoch, p.epoch)
+	case p.open >= 0 && (!b.txn || b.pepoch != p.epoch):
+		return fmt.Sprintf("producer %d wrote outside its transaction, which is open since offset %d", p.id, p.open)
+	}
+	return ""
+}
+
+// addMarker ends the producer's transaction. It returns why the marker may not stand here, or "".
+func (t *tracker) addMarker(p *producerState, b *batchInfo) (why string) {
+	m := b.marker
+	if b.pepoch < p.epoch || m.coordinator < p.coordinator || m.ordinal != operatorsOrdinal && m.ordinal <= p.ordinal {
+		why = fmt.Sprintf("producer %d has a marker of epoch %d, coordinator epoch %d and ordinal %d after %d, %d and %d",
+			p.id, b.pepoch, m.coordinator, m.ordinal, p.epoch, p.coordinator, p.ordinal)
+	}
+	t.aborts.add(b, p.open)
+	if p.epoch != b.pepoch {
+		p.batches = nil
+	}
+	if p.epoch, p.last, p.open = b.pepoch, b.base, -1; m.ordinal != operatorsOrdinal {
+		p.ordinal, p.coordinator = m.ordinal, max(m.coordinator, -1)
+	}
+	return why
+}
+
+// transactionDiffers compares p, as the log shows it, with a state's entry. Unless the log was read whole, the last
+// marker and the beginning of the open transaction may lie below what was read.
+func (p *producerState) transactionDiffers(s *producerState, whole bool) string {
+	switch {
+	case (whole || p.ordinal >= 0) && (s.ordinal != p.ordinal || s.coordinator != p.coordinator):
+		return fmt.Sprintf("its last marker of producer %d has ordinal %d and coordinator epoch %d, the log's %d and %d",
+			p.id, s.ordinal, s.coordinator, p.ordinal, p.coordinator)
+	case s.open != p.open && (whole || p.ordinal >= 0 || s.open < 0 || s.open > p.open):
+		return fmt.Sprintf("it has a transaction of producer %d open since offset %d, the log since %d", p.id, s.open, p.open)
+	}
+	return ""
+}
+
+// abortTracker collects what an abort index must hold.
+type abortTracker struct {
+	markers []abortSpan // aborts; first is -1 if no record of the transaction was seen
+	pages   map[int64]*markerInfo
+	seen    bool  // any marker
+	since   int64 // offset of the first
+}
+
+func (t *abortTracker) add(b *batchInfo, first int64) {
+	if !t.seen {
+		t.seen, t.since, t.pages = true, b.base, map[int64]*markerInfo{}
+	}
+	if !b.marker.commit {
+		t.markers = append(t.markers, abortSpan{b.producer, first, b.base})
+	}
+	if len(b.marker.page) > 0 {
+		t.pages[b.base] = b.marker
+	}
+}
+
+// expand appends the transactions below spans to list, leaving out pages that lie below what was read.
+func (t *abortTracker) expand(list []abortSpan, level int, spans []abortSpan, whole bool) (_ []abortSpan, why string) {
+	if level == 0 {
+		return append(list, spans...), ""
+	}
+	for _, s := range spans {
+		if !whole && (!t.seen || s.ref < t.since) {
+			continue
+		}
+		m := t.pages[s.ref]
+		if m == nil || m.pageLevel != level-1 || m.page[len(m.page)-1].last != s.last ||
+			slices.ContainsFunc(m.page, func(x abortSpan) bool { return x.first < s.first }) {
+			return nil, fmt.Sprintf("it expects the aborts of offsets %d to %d in the marker at offset %d, which lacks them",
+				s.first, s.last, s.ref)
+		}
+		if list, why = t.expand(list, level-1, m.page, whole); why != "" {
+			return nil, why
+		}
+	}
+	return list, ""
+}
+
+// differs says where the abort index of a state contradicts the log, "" if nowhere.
+func (t *abortTracker) differs(s *partState, whole bool) (why string) {
+	var listed []abortSpan
+	for level := abortLevels - 1; level >= 0; level-- {
+		if listed, why = t.expand(listed, level, s.aborts[level], whole); why != "" {
+			return why
+		}
+	}
+	listed = slices.DeleteFunc(listed, func(x abortSpan) bool { return !whole && (!t.seen || x.last < t.since) })
+	for _, m := range t.markers {
+		found := len(listed) > 0 && listed[0].ref == m.ref && listed[0].last == m.last &&
+			(listed[0].first == m.first || !whole && (m.first < 0 || listed[0].first < m.first))
+		if found {
+			listed = listed[1:]
+		} else if m.first >= 0 {
+			return fmt.Sprintf("it lacks the aborted transaction of producer %d at offsets %d to %d", m.ref, m.first, m.last)
+		}
+	}
+	if len(listed) > 0 {
+		return fmt.Sprintf("it lists a transaction of producer %d at offsets %d to %d that the log does not abort",
+			listed[0].ref, listed[0].first, listed[0].last)
+	}
+	return ""
+}
