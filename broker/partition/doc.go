@@ -18,6 +18,12 @@
 // depends on a clock: a producer is forgotten when [MaxProducers] others have written after it, not after
 // a time.
 //
+// # Transactions
+//
+// A batch opens a transaction only with a [Permit] from the coordinator, and the control batch of a [Marker] ends it.
+// The last stable offset passes a transaction once that marker is durable. Readers find aborted transactions in the
+// [AbortIndex].
+//
 // # The caller's part
 //
 //  1. Check and Append under one lock, in the order of the log's bytes; a [Decision] with Duplicate set

@@ -24,6 +24,8 @@ import (
 // those that are unchanged. An offset below the log start offset or above the high watermark is
 // OFFSET_OUT_OF_RANGE; at the high watermark the answer is empty. So it is for records that are still loading.
 //
+// With read_committed it ends at the last stable offset and lists the aborted transactions that have records in it.
+//
 // Version notes: v5 log start offset; v7 sessions; v9 current leader epoch (74, 75); v12 flexible; v13 topic ids;
 // v15 replica state; from v12 on the current leader, from v16 on node endpoints (KIP-951).
 //
