@@ -1,12 +1,21 @@
 package share
 
 import (
+	"errors"
+	"fmt"
+	"sync/atomic"
+	"time"
+
 	"github.com/weirmq/weir/broker/internal/admin"
 	"github.com/weirmq/weir/broker/internal/coordinator"
+	"github.com/weirmq/weir/broker/internal/groupconfig"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/broker/internal/session"
 	"github.com/weirmq/weir/broker/internal/storage"
 	"github.com/weirmq/weir/broker/internal/supervisor"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/backoff"
+	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/rpc"
 )
 
@@ -21,17 +30,105 @@ type Deps struct {
 	Admin      *admin.Admin
 }
 
-// Service is wired into the broker.
-type Service struct{ Deps }
+// Service is one broker's part in the delivery to share groups.
+type Service struct {
+	Deps
+	h           host.Host
+	router      coordinator.Router[*statePartition]
+	state, ends rpc.Endpoint
+	maintaining atomic.Bool
 
-// New returns a Service that Start brings up.
-func New(deps Deps) *Service { return &Service{Deps: deps} }
+	mu         host.Mutex // guards the fields below, and every group, session and share-partition
+	groups     map[string]*group
+	sessions   int
+	subscribed int // partitions of all sessions
+}
 
-// AddKind adds its internal topic to kinds.
-func (*Service) AddKind(map[string]replica.Kind) {}
+const (
+	methodState = rpc.BulkMethod | 80 // a command; results
+	methodEnds  = rpc.BulkMethod | 81 // a query for partitions; results with their end offsets
+
+	// commandEntriesMax and commandBytesMax end a command that is being filled.
+	commandEntriesMax = 1000
+	commandBytesMax   = 256 << 10
+	requestBytesMax   = 1 << 20
+
+	// callTimeout bounds one call to another broker, and stateTimeout how long a client's request waits for the state.
+	callTimeout  = 5 * time.Second
+	stateTimeout = 15 * time.Second
+)
+
+// New returns a Service without sessions.
+func New(deps Deps) *Service {
+	s := &Service{Deps: deps, h: deps.Supervisor.Host, groups: map[string]*group{}}
+	s.mu.Init(s.h)
+	s.router = coordinator.Router[*statePartition]{
+		Name: coordinator.ShareStateTopic, Member: s.Member, Storage: s.Storage, Topics: s.Topics,
+	}
+	s.state = rpc.Endpoint{
+		Method: methodState, Name: "broker.share.command", Handler: s.serveState, RequestMax: requestBytesMax,
+		Concurrency: 1024, // each waits for the WAL
+	}
+	s.ends = rpc.Endpoint{Method: methodEnds, Name: "broker.share.ends", Handler: s.serveEnds}
+	return s
+}
+
+// AddKind adds the state topic to kinds.
+func (s *Service) AddKind(kinds map[string]replica.Kind) {
+	kinds[coordinator.ShareStateTopic] = stateKind{s}
+}
 
 // Register makes a server respond to other brokers.
-func (*Service) Register(*rpc.Server) {}
+func (s *Service) Register(server *rpc.Server) {
+	server.Handle(s.state)
+	server.Handle(s.ends)
+}
 
-// Start begins its background tasks.
+// Start does nothing: tasks start with the first session or partition of the state topic.
 func (*Service) Start() {}
+
+func (s *Service) settings(group string) (c groupconfig.Config) {
+	s.Member.Meta.Read(func(state *metadata.State) { c = groupconfig.Lookup(state, group) })
+	return c
+}
+
+func (s *Service) call(sc *host.Scope, broker int32, e rpc.Endpoint, c *command) ([]result, error) {
+	response, err := s.Member.Call(sc, s.h.Now().Add(callTimeout), broker, e, c.encode())
+	if err != nil {
+		return nil, err
+	}
+	results, err := decodeResults(response)
+	if err == nil && len(c.entries) > 0 && len(results) != len(c.entries) {
+		err = fmt.Errorf("%w: %d results for %d entries", errCorrupt, len(results), len(c.entries))
+	}
+	return results, err
+}
+
+// send makes one attempt to have the owner of the group's state execute c.
+func (s *Service) send(sc *host.Scope, c *command) ([]result, error) {
+	sc, cancel := sc.Child(s.h.Now().Add(stateTimeout))
+	defer cancel()
+	if err := s.Admin.EnsureInternalTopic(sc, coordinator.ShareStateTopic); err != nil {
+		return nil, err
+	}
+	return s.call(sc, s.router.Locate(c.group), s.state, c)
+}
+
+func retryDelays() backoff.Exponential {
+	return backoff.Exponential{Min: 5 * time.Millisecond, Max: 500 * time.Millisecond}
+}
+
+// sendWithRetry fails with admin.ErrUnusable or coordinator.ErrNotAvailable. After the latter, c may have been executed.
+func (s *Service) sendWithRetry(sc *host.Scope, c *command) ([]result, error) {
+	sc, cancel := sc.Child(s.h.Now().Add(stateTimeout))
+	defer cancel()
+	for delays := retryDelays(); ; {
+		results, err := s.send(sc, c)
+		if err == nil || errors.Is(err, admin.ErrUnusable) {
+			return results, err
+		}
+		if delays.Wait(sc, s.h) != nil {
+			return nil, replica.Explain(coordinator.ErrNotAvailable, "the share group's state is unavailable: "+err.Error())
+		}
+	}
+}

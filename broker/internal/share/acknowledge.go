@@ -1,0 +1,80 @@
+package share
+
+import (
+	"slices"
+
+	"github.com/weirmq/weir/broker/internal/queue"
+	"github.com/weirmq/weir/broker/internal/replica"
+	"github.com/weirmq/weir/host"
+)
+
+var errNotDurable = replica.Explain(replica.ErrTimeout,
+	"the share group's state is unavailable; the acknowledgement may still take effect")
+
+// Acknowledgement is what a member says about its records of one partition. It applies as a whole or not at all.
+type Acknowledgement struct {
+	Key
+	Acks []queue.Ack
+	Err  error // the outcome; one that already has an error is skipped
+
+	leaderEpoch int32
+	partition   *sharePartition
+	sequence    uint64
+}
+
+// leaderEpoch returns the epoch in which this broker leads a partition.
+func (s *Service) leaderEpoch(key Key) (int32, error) {
+	t, err := s.topic(key.Topic)
+	if err != nil {
+		return 0, err
+	}
+	p, _, err := s.Topics.Lookup(t, key.Partition)
+	if err != nil {
+		return 0, err
+	}
+	return p.Epoch, nil
+}
+
+// Acknowledge sets Err of each acknowledgement. It is nil only if the outcome is durable.
+func (m *Session) Acknowledge(sc *host.Scope, list []Acknowledgement) {
+	s := m.g.s
+	for i := range list {
+		if a := &list[i]; a.Err == nil {
+			if a.leaderEpoch, a.Err = s.leaderEpoch(a.Key); a.Err == nil && !s.Storage.CanServeReads() {
+				a.Err = replica.ErrNotLeader
+			}
+		}
+	}
+	until := s.h.Now().Add(stateTimeout)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for i := range list {
+		if a := &list[i]; a.Err == nil {
+			a.Err = m.apply(a)
+		}
+	}
+	for i := range list {
+		for a := &list[i]; a.Err == nil && a.partition.durable < a.sequence; {
+			if a.Err = a.partition.err; a.Err == nil && m.g.stored.Wait(sc, until) != nil {
+				a.Err = errNotDurable
+			}
+		}
+	}
+}
+
+func (m *Session) apply(a *Acknowledgement) (err error) {
+	g := m.g
+	p := g.partitions[a.Key]
+	switch {
+	case !p.isOpen() || p.leaderEpoch != a.leaderEpoch:
+		return queue.ErrNotHeld
+	case m.settings.RenewDisabled && slices.ContainsFunc(a.Acks, isRenewal):
+		return ErrRenewDisabled
+	}
+	p.usedAt = g.s.h.Now()
+	g.modify(p, func(q *queue.Queue) { err = q.Acknowledge(m.member, a.Acks, p.usedAt.Add(m.lockDuration())) })
+	a.partition, a.sequence = p, p.sequence
+	return err
+}
+
+func isRenewal(a queue.Ack) bool { return a.Outcome == queue.Renew }

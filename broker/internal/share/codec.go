@@ -1,0 +1,233 @@
+package share
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"math"
+
+	"github.com/weirmq/weir/broker/internal/queue"
+)
+
+// Key names a topic partition.
+type Key struct {
+	Topic     [16]byte
+	Partition int32
+}
+
+func (k Key) compare(other Key) int {
+	return cmp.Or(bytes.Compare(k.Topic[:], other.Topic[:]), cmp.Compare(k.Partition, other.Partition))
+}
+
+// entry is the stored state of a share-partition, or a change to it.
+type entry struct {
+	Key
+	leaderEpoch int32
+	stateEpoch  uint64
+	sequence    uint64 // orders the writes within a state epoch
+	queue.Progress
+}
+
+// kind is the type of a frame.
+type kind uint8
+
+const (
+	kindUpdate       kind = 1 // loads the entries without a state epoch, and writes the others
+	kindReset        kind = 2
+	kindDeleteTopics kind = 3 // from one group
+	kindDeleteGroup  kind = 4
+	kindForgetTopics kind = 5 // in all groups
+
+	// These are never in the log.
+	kindSnapshot kind = 16
+	kindQuery    kind = 17
+	kindResults  kind = 18
+)
+
+// command is a record of the log, and a request to its owner.
+type command struct {
+	kind    kind
+	group   string
+	limit   uint64 // of the store's size; the owner sets it, so that replay does not depend on configuration
+	entries []entry
+}
+
+// verdict is what became of an entry of a command.
+type verdict uint8
+
+const (
+	applied verdict = iota
+	fenced
+	full
+	absent
+)
+
+type result struct {
+	verdict verdict
+	entry
+}
+
+const (
+	frameMagic   = 'S'
+	frameVersion = 1
+	frameHead    = 8
+	frameTail    = 4
+)
+
+var (
+	castagnoli = crc32.MakeTable(crc32.Castagnoli)
+	errCorrupt = errors.New("corrupt share group state")
+)
+
+func beginFrame(k kind) []byte { return []byte{frameMagic, frameVersion, byte(k), 0, 0, 0, 0, 0} }
+
+func endFrame(p []byte) []byte {
+	binary.BigEndian.PutUint32(p[4:], uint32(len(p)-frameHead))
+	return binary.BigEndian.AppendUint32(p, crc32.Checksum(p, castagnoli))
+}
+
+// openFrame checks the frame that p consists of.
+func openFrame(p []byte) (kind, *reader, error) {
+	if len(p) < frameHead+frameTail || p[0] != frameMagic || p[3] != 0 {
+		return 0, nil, fmt.Errorf("%w: no frame header", errCorrupt)
+	}
+	if p[1] != frameVersion {
+		return 0, nil, fmt.Errorf("%w: it has version %d, this build supports %d", errCorrupt, p[1], frameVersion)
+	}
+	end := len(p) - frameTail
+	if int64(binary.BigEndian.Uint32(p[4:])) != int64(end-frameHead) ||
+		crc32.Checksum(p[:end], castagnoli) != binary.BigEndian.Uint32(p[end:]) {
+		return 0, nil, fmt.Errorf("%w: wrong length or checksum", errCorrupt)
+	}
+	return kind(p[2]), &reader{p: p[frameHead:end]}, nil
+}
+
+func appendString(p []byte, s string) []byte {
+	return append(binary.AppendUvarint(p, uint64(len(s))), s...)
+}
+
+func (e *entry) appendTo(p []byte) []byte {
+	p = append(p, e.Topic[:]...)
+	for _, n := range [...]uint64{
+		uint64(e.Partition), uint64(e.leaderEpoch), e.stateEpoch, e.sequence, uint64(e.Floor), uint64(len(e.Runs)),
+	} {
+		p = binary.AppendUvarint(p, n)
+	}
+	for _, r := range e.Runs {
+		p = binary.AppendVarint(binary.AppendUvarint(p, uint64(r.Length)), int64(r.Deliveries))
+	}
+	return p
+}
+
+// size is an upper bound of the encoding that does not grow with offsets and epochs, so that a share-partition without
+// runs can always be written.
+func (e *entry) size() uint64 {
+	const fixed = 16 + 2*binary.MaxVarintLen32 + 4*binary.MaxVarintLen64
+	var buf [2 * binary.MaxVarintLen64]byte
+	n := fixed
+	for _, r := range e.Runs {
+		n += len(binary.AppendVarint(binary.AppendUvarint(buf[:0], uint64(r.Length)), int64(r.Deliveries)))
+	}
+	return uint64(n)
+}
+
+func appendEntries(p []byte, entries []entry) []byte {
+	p = binary.AppendUvarint(p, uint64(len(entries)))
+	for i := range entries {
+		p = entries[i].appendTo(p)
+	}
+	return p
+}
+
+func (c *command) encode() []byte {
+	p := binary.AppendUvarint(appendString(beginFrame(c.kind), c.group), c.limit)
+	return endFrame(appendEntries(p, c.entries))
+}
+
+func decodeCommand(p []byte) (command, error) {
+	k, r, err := openFrame(p)
+	if err != nil {
+		return command{}, err
+	}
+	r.bad = (k < kindUpdate || k > kindForgetTopics) && k != kindQuery
+	c := command{kind: k, group: r.string(), limit: r.number(math.MaxUint64), entries: r.entries()}
+	return c, r.finish()
+}
+
+func encodeResults(results []result) []byte {
+	p := beginFrame(kindResults)
+	for i := range results {
+		p = results[i].appendTo(append(p, byte(results[i].verdict)))
+	}
+	return endFrame(p)
+}
+
+func decodeResults(p []byte) (results []result, _ error) {
+	k, r, err := openFrame(p)
+	if err != nil {
+		return nil, err
+	}
+	for r.bad = k != kindResults; len(r.p) > 0 && !r.bad; {
+		results = append(results, result{verdict(r.number(uint64(absent))), r.entry()})
+	}
+	return results, r.finish()
+}
+
+// reader takes fields off a frame's body. After a bad field its results mean nothing.
+type reader struct {
+	p   []byte
+	bad bool
+}
+
+func (r *reader) number(most uint64) uint64 {
+	v, n := binary.Uvarint(r.p)
+	if n <= 0 || v > most {
+		r.bad = true
+		return 0
+	}
+	r.p = r.p[n:]
+	return v
+}
+
+func (r *reader) count() int { return int(r.number(uint64(len(r.p)))) }
+
+func (r *reader) bytes(n int) []byte {
+	if n > len(r.p) {
+		r.bad, n = true, 0
+	}
+	p := r.p[:n]
+	r.p = r.p[n:]
+	return p
+}
+
+func (r *reader) string() string { return string(r.bytes(r.count())) }
+
+func (r *reader) entry() (e entry) {
+	copy(e.Topic[:], r.bytes(len(e.Topic)))
+	e.Partition, e.leaderEpoch = int32(r.number(math.MaxInt32)), int32(r.number(math.MaxInt32))
+	e.stateEpoch, e.sequence = r.number(math.MaxUint64), r.number(math.MaxUint64)
+	e.Floor = int64(r.number(queue.MaxOffset))
+	for n := r.count(); n > 0 && !r.bad; n-- {
+		length, zigzag := r.number(queue.MaxOffset), r.number(math.MaxUint16)
+		e.Runs = append(e.Runs, queue.Run{Length: int64(length), Deliveries: int16(zigzag>>1) ^ -int16(zigzag&1)})
+	}
+	r.bad = r.bad || !e.Valid()
+	return e
+}
+
+func (r *reader) entries() (list []entry) {
+	for n := r.count(); n > 0 && !r.bad; n-- {
+		list = append(list, r.entry())
+	}
+	return list
+}
+
+func (r *reader) finish() error {
+	if r.bad || len(r.p) > 0 {
+		return fmt.Errorf("%w: malformed body", errCorrupt)
+	}
+	return nil
+}

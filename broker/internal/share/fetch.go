@@ -1,0 +1,261 @@
+package share
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/weirmq/weir/broker/internal/queue"
+	"github.com/weirmq/weir/broker/internal/replica"
+	"github.com/weirmq/weir/broker/partition"
+	"github.com/weirmq/weir/host"
+)
+
+// partitionBytesMax bounds one read of a partition, except for its first batch.
+const partitionBytesMax = 1 << 20
+
+// FetchRequest asks for records from the partitions of a session.
+type FetchRequest struct {
+	MaxRecords int64
+	MaxBytes   int       // the first batch may exceed it
+	Exact      bool      // do not exceed MaxRecords to complete a batch
+	Until      host.Time // how long to wait for the first record
+
+	Consumer *replica.Consumer
+	// Hurry reports whether the wait should end. Waiting is told which parker to wake for that, and nil afterwards.
+	Hurry   func() bool
+	Waiting func(host.Parker)
+}
+
+// Fetched is the records acquired from a partition, or its error.
+type Fetched struct {
+	Key
+	Err         error
+	LeaderEpoch int32
+	Records     []byte // whole batches, which may include records that were not acquired
+	Deliveries  []queue.Delivery
+
+	partition *sharePartition
+}
+
+// fetch is one call of Session.Fetch.
+type fetch struct {
+	*FetchRequest
+	m         *Session
+	s         *Service
+	reads     replica.Fetch
+	keys      []Key
+	committed bool
+
+	// Of the latest pass. Only the last one acquires records.
+	out     []Fetched
+	records int64
+	bytes   int
+	urgent  bool // the client should hear of an error at once
+	again   bool // another pass may find records without waiting
+}
+
+// Fetch acquires records, and waits until there are some. It returns the partitions that have records or an error, and
+// fails only if sc ends.
+func (m *Session) Fetch(sc *host.Scope, req *FetchRequest) ([]Fetched, error) {
+	s := m.g.s
+	f := &fetch{FetchRequest: req, m: m, s: s}
+	parker := s.h.Parker()
+	f.begin(parker)
+	err := req.Consumer.Fetch(&f.reads, min(req.Until, s.h.Now().Add(replica.ArrivalWait)), func() (int, error) {
+		err := f.poll(sc, parker)
+		return f.bytes, err
+	})
+	f.end(parker)
+	// A leader that was replaced unawares may offer records that were acknowledged since (rule 28).
+	if err == nil && f.records > 0 && !s.Storage.HoldsFence(sc) {
+		err = replica.ErrNotLeader
+	}
+	if err == nil {
+		return f.out, nil
+	}
+	f.giveBack()
+	if !errors.Is(err, replica.ErrNotLeader) {
+		return nil, err
+	}
+	out := make([]Fetched, len(f.keys))
+	for i, key := range f.keys {
+		out[i] = Fetched{Key: key, Err: err}
+	}
+	return out, nil
+}
+
+func (f *fetch) begin(parker host.Parker) {
+	f.Waiting(parker)
+	m := f.m
+	f.s.mu.Lock()
+	defer f.s.mu.Unlock()
+	m.wake() // an earlier fetch gives way
+	m.poll, f.committed = parker, m.settings.ReadCommitted
+	if n := len(m.keys); n > 0 { // the first partition may fill the response, so they take turns
+		first := int(m.epoch) % n
+		f.keys = slices.Concat(m.keys[first:], m.keys[:first])
+	}
+}
+
+func (f *fetch) end(parker host.Parker) {
+	f.Waiting(nil)
+	f.s.mu.Lock()
+	defer f.s.mu.Unlock()
+	if f.m.poll == parker {
+		f.m.poll = nil
+	}
+	parker.Release()
+}
+
+// giveBack undoes the acquisitions of a response that is not sent.
+func (f *fetch) giveBack() {
+	f.s.mu.Lock()
+	defer f.s.mu.Unlock()
+	for _, out := range f.out {
+		if !out.partition.isOpen() || f.m.g.partitions[out.Key] != out.partition {
+			continue
+		}
+		acks := make([]queue.Ack, len(out.Deliveries))
+		for i, d := range out.Deliveries {
+			acks[i] = queue.Ack{Range: d.Range, Outcome: queue.Return}
+		}
+		// It fails if the locks have ended otherwise.
+		f.m.g.modify(out.partition, func(q *queue.Queue) { _ = q.Acknowledge(f.m.member, acks, 0) })
+	}
+}
+
+func (f *fetch) poll(sc *host.Scope, parker host.Parker) error {
+	for !f.pass(parker) && sc.Err() == nil {
+		if f.again {
+			continue
+		}
+		f.reads.Watch(parker)
+		done := f.pass(parker) // an append before Watch woke nobody
+		var err error
+		if !done && !f.again {
+			until := min(f.Until, f.s.h.Now().Add(replica.ColdRetry))
+			if f.reads.MovesUntil != 0 {
+				until = min(until, f.reads.MovesUntil)
+			}
+			err = parker.Park(sc, until)
+		}
+		f.reads.Unwatch()
+		if done || err != nil && !errors.Is(err, host.ErrTimeout) {
+			return err
+		}
+	}
+	return sc.Err()
+}
+
+// pass visits every partition, and reports whether the response is complete.
+func (f *fetch) pass(parker host.Parker) bool {
+	f.reads.BeginPass(len(f.keys))
+	f.out, f.urgent, f.again = f.out[:0], false, false
+	for _, key := range f.keys {
+		out := Fetched{Key: key}
+		if out.Err = f.visit(&out); out.Err != nil || len(out.Deliveries) > 0 {
+			f.out = append(f.out, out)
+		}
+		// Errors that only an operator can end wait, or the client would retry without a pause.
+		f.urgent = f.urgent || errors.Is(out.Err, ErrUnknownTopic) ||
+			errors.Is(out.Err, replica.ErrNotLeader) && !errors.Is(out.Err, replica.ErrMoving)
+	}
+	f.reads.EndPass()
+	now, moved := f.s.h.Now(), f.reads.MovesUntil
+	if f.records > 0 || f.urgent || len(f.keys) == 0 || now >= f.Until || moved != 0 && now >= moved || f.Hurry() {
+		return true
+	}
+	f.s.mu.Lock()
+	defer f.s.mu.Unlock()
+	return f.m.closed || f.m.poll != parker
+}
+
+// visit acquires what it can from one partition.
+func (f *fetch) visit(out *Fetched) error {
+	t, err := f.s.topic(out.Topic)
+	if err != nil {
+		return err
+	}
+	want := replica.ReadRequest{Partition: out.Partition, LeaderEpoch: -1, NoRecords: true}
+	leader, arriving, err := f.s.Topics.Lookup(t, out.Partition)
+	switch {
+	case arriving != 0:
+		_, _ = f.reads.Read(t, &want) // so that Watch covers its arrival
+		return replica.ErrMoving
+	case errors.Is(err, replica.ErrInternalTopic): // empty, as for Fetch
+		return nil
+	case err != nil:
+		return err
+	}
+	out.LeaderEpoch = leader.Epoch
+	from, err := f.position(out)
+	if from < 0 || f.records >= f.MaxRecords || f.bytes > 0 && f.bytes >= f.MaxBytes {
+		return err
+	}
+	want = replica.ReadRequest{
+		Partition: out.Partition, LeaderEpoch: -1, Offset: from, Committed: f.committed,
+		MaxBytes: max(1, min(f.MaxBytes-f.bytes, partitionBytesMax)), Strict: f.bytes > 0,
+	}
+	got, err := f.reads.Read(t, &want)
+	if err != nil && !errors.Is(err, partition.ErrOffsetOutOfRange) { // a start beyond the end waits for the log
+		return err
+	}
+	if got.Records == nil {
+		f.acquire(out, from, got.LogStart, nil)
+		return nil
+	}
+	defer got.Records.Release()
+	batches, err := batchesOf(&got, from, f.MaxRecords+defaultInFlight)
+	if err != nil {
+		f.s.h.Log().Error("failed to read partition", "topic", t.Name, "partition", out.Partition, "error", err)
+		return replica.ErrStorage
+	}
+	f.acquire(out, from, got.LogStart, batches)
+	f.take(out, got.Records, batches)
+	return nil
+}
+
+// position returns the offset to read from, or -1 if nothing can be acquired now.
+func (f *fetch) position(out *Fetched) (int64, error) {
+	f.s.mu.Lock()
+	defer f.s.mu.Unlock()
+	m := f.m
+	sub, subscribed := m.subscriptions[out.Key]
+	if !subscribed {
+		return -1, nil
+	}
+	p := m.g.partition(out.Key, out.LeaderEpoch)
+	switch {
+	case p == nil:
+		return -1, replica.ErrNotLeader
+	case !p.isOpen():
+		return -1, p.err
+	case m.g.stalled || sub.partition == p && p.durable < sub.sequence:
+		return -1, nil
+	}
+	out.partition, p.queue.Limits = p, limitsOf(m.settings)
+	if from, ok := p.queue.Next(); ok {
+		return from, nil
+	}
+	return -1, nil
+}
+
+func (f *fetch) acquire(out *Fetched, from, logStart int64, batches []queue.Batch) {
+	if len(batches) == 0 && logStart <= from {
+		return
+	}
+	f.s.mu.Lock()
+	defer f.s.mu.Unlock()
+	m, p := f.m, out.partition
+	if m.closed || m.g.partitions[out.Key] != p {
+		return
+	}
+	m.g.modify(p, func(q *queue.Queue) {
+		q.Trim(logStart)
+		out.Deliveries = q.Acquire(queue.Request{
+			Holder: m.member, Until: f.s.h.Now().Add(m.lockDuration()), Max: f.MaxRecords - f.records, Exact: f.Exact,
+		}, batches)
+	})
+	next, ok := p.queue.Next()
+	f.again = f.again || ok && next != from
+}

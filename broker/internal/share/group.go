@@ -1,0 +1,228 @@
+package share
+
+import (
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/weirmq/weir/broker/internal/admin"
+	"github.com/weirmq/weir/broker/internal/groupconfig"
+	"github.com/weirmq/weir/broker/internal/queue"
+	"github.com/weirmq/weir/broker/internal/replica"
+	"github.com/weirmq/weir/host"
+)
+
+const (
+	// sweepInterval is how often locks and sessions are checked for expiry.
+	sweepInterval = 500 * time.Millisecond
+	// partitionIdleMax is how long a share-partition without locks stays in memory after its last use.
+	partitionIdleMax = time.Minute
+	// warningInterval spaces a group's log messages.
+	warningInterval = time.Minute
+)
+
+// group is what one broker has in memory for a share group. It exists, with its task, while it is in use.
+type group struct {
+	s  *Service
+	id string
+
+	sessions   map[string]*Session // by member id
+	members    []*Session          // the same, oldest first
+	partitions map[Key]*sharePartition
+	all        []*sharePartition // the same and those they replaced, oldest first
+	pending    []*sharePartition // to load or write
+	// stalled means that the last command failed. Nothing is delivered meanwhile, because it could not be acknowledged.
+	stalled bool
+	work    host.Cond // signaled when pending grows
+	stored  host.Cond // broadcast after a command
+
+	warnAt host.Time // used by the task only
+}
+
+// group returns the group, and starts it if it is new. s.mu is held.
+func (s *Service) group(id string) *group {
+	g := s.groups[id]
+	if g == nil {
+		g = &group{s: s, id: id, sessions: map[string]*Session{}, partitions: map[Key]*sharePartition{}}
+		g.work.Init(s.h, &s.mu)
+		g.stored.Init(s.h, &s.mu)
+		s.groups[id] = g
+		s.h.Go(s.Supervisor.Root, "broker.share.group", g.run)
+	}
+	return g
+}
+
+func (g *group) wakePolls(key Key) {
+	for _, m := range g.members {
+		if _, subscribed := m.subscriptions[key]; subscribed {
+			m.wake()
+		}
+	}
+}
+
+// run sends one command at a time, with whatever has become pending during the previous one.
+func (g *group) run(sc *host.Scope) {
+	h, delays := g.s.h, retryDelays()
+	for sweepAt := h.Now().Add(sweepInterval); sc.Err() == nil; {
+		if batch := g.awaitPending(sc, sweepAt); len(batch) > 0 {
+			if err := g.flush(sc, batch); err == nil {
+				delays.Reset()
+			} else if delay := delays.Next(); h.Sleep(sc, delay) == nil && delay == delays.Max {
+				g.warn("share group state is unavailable; retrying", err)
+			}
+		}
+		if h.Now() >= sweepAt {
+			if sweepAt = h.Now().Add(sweepInterval); !g.sweep() {
+				return
+			}
+		}
+	}
+}
+
+func (g *group) warn(message string, err error) {
+	if now := g.s.h.Now(); now >= g.warnAt {
+		g.warnAt = now.Add(warningInterval)
+		g.s.h.Log().Warn(message, "group", g.id, "error", err)
+	}
+}
+
+func (g *group) awaitPending(sc *host.Scope, until host.Time) []*sharePartition {
+	g.s.mu.Lock()
+	defer g.s.mu.Unlock()
+	for len(g.pending) == 0 && g.work.Wait(sc, until) == nil {
+	}
+	n := min(len(g.pending), commandEntriesMax)
+	batch := slices.Clone(g.pending[:n])
+	g.pending = slices.Delete(g.pending, 0, n)
+	return batch
+}
+
+// flush loads or writes a batch of share-partitions. After an error they are pending again.
+func (g *group) flush(sc *host.Scope, batch []*sharePartition) error {
+	settings := g.s.settings(g.id)
+	batch, c := g.prepare(g.findInitialOffsets(sc, batch, settings))
+	if len(batch) == 0 {
+		return nil
+	}
+	results, err := g.s.send(sc, &c)
+	unusable := errors.Is(err, admin.ErrUnusable)
+	if unusable {
+		g.warn("share group state cannot be stored", err)
+	} else if slices.ContainsFunc(results, func(r result) bool { return r.verdict == full }) {
+		g.warn("share group state cannot be stored", ErrFull)
+	}
+	g.s.mu.Lock()
+	defer g.s.mu.Unlock()
+	defer g.stored.Broadcast()
+	for i, p := range batch {
+		switch {
+		case err == nil:
+			g.complete(p, &c.entries[i], results[i], limitsOf(settings))
+		case unusable:
+			g.fail(p, replica.Explain(replica.ErrPolicy, err.Error()))
+		default:
+			g.pending = append(g.pending, p)
+		}
+	}
+	resumed := g.stalled && err == nil
+	if g.stalled = err != nil && !unusable; resumed {
+		for _, m := range g.members {
+			m.wake()
+		}
+	}
+	return err
+}
+
+// prepare returns the command for as much of batch as fits.
+func (g *group) prepare(batch []*sharePartition) ([]*sharePartition, command) {
+	room := uint64(min(commandBytesMax, g.s.Storage.Log.MaxEntry()/2))
+	g.s.mu.Lock()
+	defer g.s.mu.Unlock()
+	c, size := command{kind: kindUpdate, group: g.id}, groupSize(g.id)
+	for i, p := range batch {
+		e := p.entry()
+		if size += e.size(); i > 0 && size > room {
+			g.pending = slices.Insert(g.pending, 0, batch[i:]...)
+			return batch[:i], c
+		}
+		c.entries = append(c.entries, e)
+	}
+	return batch, c
+}
+
+// findInitialOffsets applies share.auto.offset.reset to the new share-partitions, and returns batch without those for
+// which that failed. It comes before the load, so that "latest" does not move on while the state is unavailable.
+func (g *group) findInitialOffsets(sc *host.Scope, batch []*sharePartition, c groupconfig.Config) []*sharePartition {
+	s := g.s
+	sc, cancel := sc.Child(s.h.Now().Add(stateTimeout))
+	defer cancel()
+	targets := []int64{replica.Latest}
+	switch c.Reset {
+	case groupconfig.Earliest:
+		targets = []int64{replica.Earliest}
+	case groupconfig.ByDuration: // the end counts if no record is that young
+		targets = append(targets, max(0, s.h.Wall().UnixMilli()-c.ResetAge.Milliseconds()))
+	case groupconfig.Latest:
+	}
+	var queries []replica.OffsetQuery
+	for _, p := range batch {
+		for _, target := range targets {
+			if p.initial < 0 {
+				queries = append(queries, s.offsetQuery(p.key, target))
+				queries[len(queries)-1].Committed = c.ReadCommitted
+			}
+		}
+	}
+	if len(queries) == 0 {
+		return batch
+	}
+	timedOut := s.Partitions.FindOffsets(sc, s.h.Now(), queries) != nil
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.DeleteFunc(batch, func(p *sharePartition) bool {
+		if p.initial >= 0 {
+			return false
+		}
+		for _, q := range queries[:len(targets)] {
+			switch {
+			case timedOut:
+				g.fail(p, replica.ErrStorage)
+			case q.Err != nil:
+				g.fail(p, q.Err)
+			case q.Found.Offset >= 0:
+				p.initial = q.Found.Offset
+			}
+		}
+		queries = queries[len(targets):]
+		return p.err != nil
+	})
+}
+
+// sweep expires sessions, locks and idle share-partitions. It reports false if that was the end of the group.
+func (g *group) sweep() bool {
+	s := g.s
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	now := s.h.Now()
+	for _, m := range slices.Clone(g.members) {
+		if m.expired(now) {
+			m.close()
+		}
+	}
+	g.all = slices.DeleteFunc(g.all, func(p *sharePartition) bool {
+		current := g.partitions[p.key] == p
+		if current && p.isOpen() {
+			g.modify(p, func(*queue.Queue) {})
+		}
+		if p.pending || current && p.isOpen() && (p.queue.Deadline() != 0 || now.Sub(p.usedAt) < partitionIdleMax) {
+			return false
+		}
+		g.drop(p)
+		return true
+	})
+	if len(g.members)+len(g.all) > 0 {
+		return true
+	}
+	delete(s.groups, g.id)
+	return false
+}

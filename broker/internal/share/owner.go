@@ -1,0 +1,142 @@
+package share
+
+import (
+	"slices"
+	"time"
+
+	"github.com/weirmq/weir/broker/internal/coordinator"
+	"github.com/weirmq/weir/broker/internal/replica"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/invariant"
+	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/rpc"
+	"github.com/weirmq/weir/stream"
+)
+
+// maintenanceInterval is how often the owner trims its log and drops the state of deleted topics.
+const maintenanceInterval = 30 * time.Second
+
+// stateKind is the replica.Kind of the state topic.
+type stateKind struct{ s *Service }
+
+// NewMachine implements replica.Kind.
+func (k stateKind) NewMachine(_ *replica.Topic, r *replica.Replica) replica.Machine {
+	p := &statePartition{s: k.s}
+	p.Init(k.s.Supervisor, r, "broker.share.state", p)
+	return p
+}
+
+// NewShadow implements replica.Kind.
+func (stateKind) NewShadow(_ int64, state []byte) (stream.Shadow, error) {
+	if state == nil {
+		return newStore(), nil
+	}
+	return restoreStore(state)
+}
+
+// ForgetTopic implements replica.Kind. State is keyed by topic id, so a deletion need not wait for maintain to drop it.
+func (stateKind) ForgetTopic(*host.Scope, *replica.Topic) error { return nil }
+
+// statePartition is one partition of the state topic. It executes a command when that is durable.
+type statePartition struct {
+	coordinator.Runtime[string, []result]
+	s     *Service
+	store *store // guarded by the runtime's mutex
+}
+
+// Restore implements replica.Machine.
+func (p *statePartition) Restore(snapshot []byte) (_ []byte, err error) {
+	p.store, err = restoreStore(snapshot)
+	return snapshot, err
+}
+
+// Serve implements replica.Machine.
+func (p *statePartition) Serve() {
+	p.Begin(func() {})
+	if p.s.maintaining.CompareAndSwap(false, true) {
+		p.s.h.Go(p.s.Supervisor.Root, "broker.share.maintain", p.s.maintain)
+	}
+}
+
+// TimerFired implements coordinator.State. There are no timers.
+func (*statePartition) TimerFired(string) {}
+
+// Stopped implements coordinator.State.
+func (*statePartition) Stopped() {}
+
+// Persisted implements coordinator.State.
+func (p *statePartition) Persisted(group string, token uint64, record []byte) {
+	results, err := p.store.replay(record)
+	invariant.Check(err == nil, invariant.StateMatchesLog, "share group %q: our own record: %v", group, err)
+	p.Reply(token, results)
+}
+
+// Replay implements coordinator.State.
+func (p *statePartition) Replay(record []byte) error {
+	_, err := p.store.replay(record)
+	return err
+}
+
+// DurableState implements coordinator.State.
+func (p *statePartition) DurableState() []byte { return p.store.Snapshot() }
+
+func (p *statePartition) submit(sc *host.Scope, c *command) ([]result, error) {
+	limit := p.s.Storage.Log.MaxEntry() // the next range begins with the snapshot
+	c.limit = uint64(limit)
+	record := c.encode()
+	if len(record) > limit {
+		return slices.Repeat([]result{{verdict: full}}, len(c.entries)), nil
+	}
+	return p.Ask(sc, func(token uint64) { p.Append(c.group, token, record) })
+}
+
+func (p *statePartition) describe(sc *host.Scope, group string) (results []result, err error) {
+	if err = p.Do(func() { results = p.store.describe(group) }); err == nil && !p.s.Storage.HoldsFence(sc) {
+		err = coordinator.ErrNotCoordinator
+	}
+	return results, err
+}
+
+// serveState responds to a command for a group whose state is here.
+func (s *Service) serveState(sc *host.Scope, _ *rpc.Peer, request []byte) ([]byte, error) {
+	c, err := decodeCommand(request)
+	if err != nil {
+		return nil, err
+	}
+	p, err := s.router.Route(c.group)
+	if err != nil {
+		return nil, err
+	}
+	var results []result
+	if c.kind == kindQuery {
+		results, err = p.describe(sc, c.group)
+	} else {
+		results, err = p.submit(sc, &c)
+	}
+	return encodeResults(results), err
+}
+
+func (s *Service) maintain(sc *host.Scope) {
+	for s.h.Sleep(sc, maintenanceInterval) == nil {
+		s.router.Trim(sc, s.h)
+		for _, p := range s.router.Open() {
+			p.forgetDeletedTopics(sc)
+		}
+	}
+}
+
+// forgetDeletedTopics leaves what fails to the next round.
+func (p *statePartition) forgetDeletedTopics(sc *host.Scope) {
+	var topics []entry
+	_ = p.Do(func() { topics = p.store.topics() })
+	keepMissing := func() bool {
+		p.s.Member.Meta.Read(func(s *metadata.State) {
+			topics = slices.DeleteFunc(topics, func(e entry) bool { return s.TopicName(e.Topic) != "" })
+		})
+		return len(topics) > 0
+	}
+	// A partition's leader may know of a new topic before this broker does.
+	if keepMissing() && p.s.Topics.CatchUp(sc) == nil && keepMissing() {
+		_, _ = p.submit(sc, &command{kind: kindForgetTopics, entries: topics[:min(len(topics), commandEntriesMax)]})
+	}
+}

@@ -1,0 +1,136 @@
+package share
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/weirmq/weir/broker/internal/groupconfig"
+	"github.com/weirmq/weir/broker/internal/queue"
+	"github.com/weirmq/weir/broker/internal/replica"
+	"github.com/weirmq/weir/host"
+)
+
+// Kafka's defaults for the group settings.
+const (
+	defaultLock       = 30 * time.Second
+	defaultDeliveries = 5
+	defaultInFlight   = 2000
+)
+
+// errFenced ends a share-partition whose state another leader has loaded, or an operator has reset.
+var errFenced = replica.Explain(replica.ErrNotLeader, "the share-partition has a new leader or was reset")
+
+func limitsOf(c groupconfig.Config) queue.Limits {
+	return queue.Limits{
+		Deliveries: int16(cmp.Or(c.DeliveryLimit, defaultDeliveries)),
+		InFlight:   int64(cmp.Or(c.MaxRecordLocks, defaultInFlight)),
+	}
+}
+
+// sharePartition is the delivery state of one partition for one group, during one leader epoch and one state epoch.
+type sharePartition struct {
+	key         Key
+	leaderEpoch int32
+	initial     int64 // where it starts if nothing is stored; -1 until that is known. Used by the group's task only.
+
+	queue      *queue.Queue // nil until it is loaded
+	stateEpoch uint64
+	err        error // why it has ended
+	usedAt     host.Time
+
+	version  uint64 // of the queue, when sequence last grew
+	sequence uint64 // of the next write
+	durable  uint64 // the sequence that is stored
+	awaited  uint64 // the highest sequence that a subscription waits for
+	pending  bool   // it is in group.pending, or being written
+}
+
+// partition returns the share-partition for a leader epoch, and starts to load it if it is new. It returns nil if a
+// later leader epoch is known.
+func (g *group) partition(key Key, leaderEpoch int32) *sharePartition {
+	p := g.partitions[key]
+	if p != nil && p.leaderEpoch > leaderEpoch {
+		return nil
+	}
+	if p == nil || p.leaderEpoch < leaderEpoch {
+		p = &sharePartition{key: key, leaderEpoch: leaderEpoch, initial: -1}
+		g.partitions[key], g.all = p, append(g.all, p)
+		g.schedule(p)
+	}
+	p.usedAt = g.s.h.Now()
+	return p
+}
+
+// modify changes the queue of a loaded share-partition. It has changed progress written, and wakes the long polls if
+// other records can be acquired than before.
+func (g *group) modify(p *sharePartition, change func(*queue.Queue)) {
+	before, could := p.queue.Next()
+	p.queue.Expire(g.s.h.Now())
+	change(p.queue)
+	if p.version != p.queue.Version() {
+		g.write(p)
+	}
+	if after, can := p.queue.Next(); can && (!could || after < before) {
+		g.wakePolls(p.key)
+	}
+}
+
+// write has the current progress stored.
+func (g *group) write(p *sharePartition) {
+	p.version = p.queue.Version()
+	p.sequence++
+	g.schedule(p)
+}
+
+func (g *group) schedule(p *sharePartition) {
+	if !p.pending {
+		p.pending, g.pending = true, append(g.pending, p)
+		g.work.Signal()
+	}
+}
+
+func (p *sharePartition) isOpen() bool { return p != nil && p.queue != nil && p.err == nil }
+
+// entry returns the load or the write that p needs.
+func (p *sharePartition) entry() entry {
+	e := startingAt(p.key, p.initial)
+	if e.leaderEpoch = p.leaderEpoch; p.queue != nil {
+		e.stateEpoch, e.sequence, e.Progress = p.stateEpoch, p.sequence, p.queue.Progress()
+	}
+	return e
+}
+
+// complete handles the result of p's entry.
+func (g *group) complete(p *sharePartition, sent *entry, r result, limits queue.Limits) {
+	confirms := p.durable < p.awaited
+	switch {
+	case r.verdict != applied:
+		g.fail(p, r.verdict.err())
+		return
+	case p.queue == nil:
+		p.queue, p.stateEpoch = queue.Restore(r.Progress, limits), r.stateEpoch
+	default:
+		p.durable = sent.sequence
+	}
+	if p.pending = false; p.durable < p.sequence {
+		g.schedule(p)
+	}
+	if sent.stateEpoch == 0 || confirms {
+		g.wakePolls(p.key)
+	}
+}
+
+// fail ends p. One that was loaded is replaced by the next fetch. One that could not be loaded reports err until the
+// next sweep, which spaces the attempts.
+func (g *group) fail(p *sharePartition, err error) {
+	if p.err, p.pending = err, false; p.queue != nil {
+		g.drop(p)
+	}
+	g.wakePolls(p.key)
+}
+
+func (g *group) drop(p *sharePartition) {
+	if g.partitions[p.key] == p {
+		delete(g.partitions, p.key)
+	}
+}

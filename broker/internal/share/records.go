@@ -1,0 +1,67 @@
+package share
+
+import (
+	"slices"
+
+	"github.com/weirmq/weir/broker/batch"
+	"github.com/weirmq/weir/broker/internal/queue"
+	"github.com/weirmq/weir/broker/internal/replica"
+	"github.com/weirmq/weir/stream"
+)
+
+// batchesOf describes a read from an offset on, until it has enough records. Markers, aborted records and the offsets
+// that compaction left between batches are gaps. Clients report the gaps inside a batch themselves.
+func batchesOf(read *replica.ReadResult, from, enough int64) ([]queue.Batch, error) {
+	var list []queue.Batch
+	for _, chunk := range read.Records.Chunks {
+		if enough <= 0 {
+			break
+		}
+		b, err := batch.Parse(chunk.Data)
+		if err != nil {
+			return nil, err
+		}
+		if from < b.BaseOffset() {
+			list = append(list, queue.Batch{Range: queue.Range{Start: from, End: b.BaseOffset()}, Gap: true})
+		}
+		from = b.NextOffset()
+		gap := b.Control() || b.Count() == 0
+		list = append(list, queue.Batch{Range: queue.Range{Start: b.BaseOffset(), End: from}, Gap: gap})
+		if !gap {
+			enough -= int64(b.Count())
+		}
+	}
+	return list, nil
+}
+
+// take copies the batches with acquired records into the response, and moves the read-ahead past those that are used up.
+func (f *fetch) take(out *Fetched, read *stream.Read, offered []queue.Batch) {
+	if len(offered) == 0 {
+		return
+	}
+	deliveries, usedEnd, usedBytes := out.Deliveries, offered[len(offered)-1].End, 0
+	for _, d := range deliveries {
+		f.records, usedEnd = f.records+d.Len(), d.End
+	}
+	var parts [][]byte
+	for _, chunk := range read.Chunks {
+		if chunk.Base >= usedEnd {
+			break
+		}
+		b := batch.Batch(chunk.Data)
+		for len(deliveries) > 0 && deliveries[0].End <= b.BaseOffset() {
+			deliveries = deliveries[1:]
+		}
+		if len(deliveries) > 0 && deliveries[0].Start < b.NextOffset() {
+			parts = append(parts, b)
+		}
+		if b.NextOffset() <= usedEnd {
+			usedBytes += len(b)
+		}
+	}
+	out.Records = slices.Concat(parts...)
+	if f.bytes += len(out.Records); usedBytes > 0 {
+		read.Cut(usedBytes)
+		f.reads.Took(read)
+	}
+}

@@ -1,0 +1,183 @@
+package share
+
+import (
+	"cmp"
+	"errors"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/weirmq/weir/broker/internal/groupconfig"
+	"github.com/weirmq/weir/broker/internal/queue"
+	"github.com/weirmq/weir/host"
+)
+
+// Errors of requests that are not carried out.
+var (
+	ErrSessionNotFound = errors.New("the share session was not found")
+	ErrSessionEpoch    = errors.New("the share session has another epoch")
+	ErrSessionLimit    = errors.New("the broker has too many share sessions, or partitions in them")
+	ErrUnknownTopic    = errors.New("unknown topic id")
+	ErrRenewDisabled   = errors.New("the group does not allow renewing locks (share.renew.acknowledge.enable)")
+)
+
+// The session epochs that open and close a session.
+const (
+	OpenEpoch  = 0
+	CloseEpoch = -1
+)
+
+// Limits of one broker.
+const (
+	sessionsMax      = 10_000
+	subscriptionsMax = 1_000_000
+	// sessionIdleMax is how long a session outlives its last request, unless its group's locks last longer.
+	sessionIdleMax = 10 * time.Minute
+)
+
+// SessionRequest opens, continues or closes a session.
+type SessionRequest struct {
+	Group, Member string
+	Epoch         int32
+	Add, Forget   []Key
+	Connection    *host.Scope // a session ends with the connection that opened it
+}
+
+// Session is the partitions that one member reads from this broker.
+type Session struct {
+	g          *group
+	member     string
+	connection *host.Scope
+
+	epoch         int32 // of the next request
+	keys          []Key
+	subscriptions map[Key]subscription
+	settings      groupconfig.Config // at its last request
+	usedAt        host.Time
+	poll          host.Parker // of the fetch that waits
+	closed        bool
+}
+
+// subscription keeps a new reader from a share-partition that was already in memory until a write has succeeded. The
+// stored state may have been reset while the group was empty, and then that write is fenced.
+type subscription struct {
+	partition *sharePartition
+	sequence  uint64
+}
+
+// Session returns the session for a request and applies the request's changes. For CloseEpoch the caller closes it
+// after the acknowledgements.
+func (s *Service) Session(req *SessionRequest) (*Session, error) {
+	settings := s.settings(req.Group)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	var m *Session
+	if g := s.groups[req.Group]; g != nil {
+		m = g.sessions[req.Member]
+	}
+	switch {
+	case req.Epoch == OpenEpoch && m == nil && s.sessions >= sessionsMax:
+		return nil, ErrSessionLimit
+	case req.Epoch == OpenEpoch:
+		if m != nil {
+			m.remove() // the member keeps its locks
+		}
+		m = s.group(req.Group).open(req)
+	case m == nil:
+		return nil, ErrSessionNotFound
+	case req.Epoch != CloseEpoch && req.Epoch != m.epoch:
+		return nil, ErrSessionEpoch
+	}
+	if m.settings, m.usedAt = settings, s.h.Now(); req.Epoch == CloseEpoch {
+		return m, nil
+	}
+	m.epoch = m.epoch%math.MaxInt32 + 1
+	if !m.subscribe(req.Add, req.Forget) {
+		m.close()
+		return nil, ErrSessionLimit
+	}
+	return m, nil
+}
+
+func (g *group) open(req *SessionRequest) *Session {
+	m := &Session{g: g, member: req.Member, connection: req.Connection, subscriptions: map[Key]subscription{}}
+	g.sessions[m.member], g.members = m, append(g.members, m)
+	g.s.sessions++
+	return m
+}
+
+// subscribe reports false if the broker's limit is reached.
+func (m *Session) subscribe(add, forget []Key) bool {
+	s := m.g.s
+	for _, key := range add {
+		if _, known := m.subscriptions[key]; known {
+			continue
+		}
+		if s.subscribed >= subscriptionsMax {
+			return false
+		}
+		var sub subscription
+		if p := m.g.partitions[key]; p.isOpen() {
+			m.g.write(p)
+			sub, p.awaited = subscription{p, p.sequence}, p.sequence
+		}
+		m.subscriptions[key], m.keys = sub, append(m.keys, key)
+		s.subscribed++
+	}
+	for _, key := range forget {
+		delete(m.subscriptions, key)
+	}
+	if gone := len(m.keys) - len(m.subscriptions); gone > 0 {
+		s.subscribed -= gone
+		m.keys = slices.DeleteFunc(m.keys, func(key Key) bool { _, kept := m.subscriptions[key]; return !kept })
+	}
+	return true
+}
+
+// LockDuration returns how long the member may hold a record.
+func (m *Session) LockDuration() time.Duration {
+	m.g.s.mu.Lock()
+	defer m.g.s.mu.Unlock()
+	return m.lockDuration()
+}
+
+func (m *Session) lockDuration() time.Duration { return cmp.Or(m.settings.RecordLock, defaultLock) }
+
+func (m *Session) expired(now host.Time) bool {
+	return m.connection.Err() != nil || now.Sub(m.usedAt) > max(sessionIdleMax, m.lockDuration())
+}
+
+func (m *Session) wake() {
+	if m.poll != nil {
+		m.poll.Unpark()
+	}
+}
+
+// Close ends the session and releases the member's records.
+func (m *Session) Close() {
+	m.g.s.mu.Lock()
+	defer m.g.s.mu.Unlock()
+	m.close()
+}
+
+func (m *Session) close() {
+	if m.closed {
+		return
+	}
+	m.remove()
+	for _, p := range m.g.all {
+		if p.isOpen() && m.g.partitions[p.key] == p {
+			m.g.modify(p, func(q *queue.Queue) { q.SettleAll(m.member, queue.Release) })
+		}
+	}
+}
+
+func (m *Session) remove() {
+	g := m.g
+	delete(g.sessions, m.member)
+	g.members = slices.DeleteFunc(g.members, func(other *Session) bool { return other == m })
+	g.s.sessions--
+	g.s.subscribed -= len(m.keys)
+	m.closed, m.keys, m.subscriptions = true, nil, nil
+	m.wake()
+}
