@@ -63,6 +63,7 @@ const (
 	fenced
 	full
 	absent
+	noGroup
 )
 
 type result struct {
@@ -171,7 +172,7 @@ func decodeResults(p []byte) (results []result, _ error) {
 		return nil, err
 	}
 	for r.bad = k != kindResults; len(r.p) > 0 && !r.bad; {
-		results = append(results, result{verdict(r.number(uint64(absent))), r.entry()})
+		results = append(results, result{verdict(r.number(uint64(noGroup))), r.entry()})
 	}
 	return results, r.finish()
 }

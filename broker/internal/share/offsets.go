@@ -79,7 +79,7 @@ func (s *Service) administer(sc *host.Scope, k kind, group string, entries []ent
 }
 
 func (v verdict) err() error {
-	return [...]error{applied: nil, fenced: errFenced, full: ErrFull, absent: ErrNoState}[v]
+	return [...]error{applied: nil, fenced: errFenced, full: ErrFull, absent: ErrNoState, noGroup: errNoGroup}[v]
 }
 
 // Offsets returns a group's durable progress, sorted by key. It may include deleted topics.

@@ -108,12 +108,46 @@ func (s *Service) serveState(sc *host.Scope, _ *rpc.Peer, request []byte) ([]byt
 		return nil, err
 	}
 	var results []result
-	if c.kind == kindQuery {
+	switch c.kind {
+	case kindQuery:
 		results, err = p.describe(sc, c.group)
-	} else {
+	case kindUpdate:
+		results, err = p.update(sc, &c)
+	default:
 		results, err = p.submit(sc, &c)
 	}
 	return encodeResults(results), err
+}
+
+// update stores the first state of a group only if the group exists. Otherwise no DeleteGroups could remove it.
+func (p *statePartition) update(sc *host.Scope, c *command) ([]result, error) {
+	s, known := p.s, false
+	if err := p.Do(func() { known = len(p.store.groups[c.group]) > 0 }); err != nil {
+		return nil, err
+	}
+	if !known {
+		found, err := s.call(sc, s.Groups.Locate(c.group), s.exists, &command{kind: kindQuery, group: c.group})
+		if err != nil {
+			return nil, err
+		}
+		if len(found) == 0 {
+			return slices.Repeat([]result{{verdict: noGroup}}, len(c.entries)), nil
+		}
+	}
+	return p.submit(sc, c)
+}
+
+// serveExists responds with one result if this broker coordinates the share group, and none if it does not exist.
+func (s *Service) serveExists(_ *host.Scope, _ *rpc.Peer, request []byte) ([]byte, error) {
+	c, err := decodeCommand(request)
+	if err != nil {
+		return nil, err
+	}
+	_, found, err := s.Groups.DescribeShare(c.group)
+	if !found {
+		return encodeResults(nil), err
+	}
+	return encodeResults(make([]result, 1)), nil
 }
 
 func (s *Service) maintain(sc *host.Scope) {

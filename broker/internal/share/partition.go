@@ -20,6 +20,9 @@ const (
 // errFenced ends a share-partition whose state another leader has loaded, or an operator has reset.
 var errFenced = replica.Explain(replica.ErrNotLeader, "the share-partition has a new leader or was reset")
 
+// errNoGroup refuses state for a group that was never joined, or was deleted.
+var errNoGroup = replica.Explain(replica.ErrUnknownPartition, "the share group does not exist; join it first")
+
 func limitsOf(c groupconfig.Config) queue.Limits {
 	return queue.Limits{
 		Deliveries: int16(cmp.Or(c.DeliveryLimit, defaultDeliveries)),

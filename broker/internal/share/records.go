@@ -2,10 +2,12 @@ package share
 
 import (
 	"slices"
+	"sort"
 
 	"github.com/weirmq/weir/broker/batch"
 	"github.com/weirmq/weir/broker/internal/queue"
 	"github.com/weirmq/weir/broker/internal/replica"
+	"github.com/weirmq/weir/broker/partition"
 	"github.com/weirmq/weir/stream"
 )
 
@@ -13,6 +15,10 @@ import (
 // that compaction left between batches are gaps. Clients report the gaps inside a batch themselves.
 func batchesOf(read *replica.ReadResult, from, enough int64) ([]queue.Batch, error) {
 	var list []queue.Batch
+	aborted := map[int64][]partition.Aborted{}
+	for _, a := range read.Aborted {
+		aborted[a.ProducerID] = append(aborted[a.ProducerID], a)
+	}
 	for _, chunk := range read.Records.Chunks {
 		if enough <= 0 {
 			break
@@ -25,13 +31,19 @@ func batchesOf(read *replica.ReadResult, from, enough int64) ([]queue.Batch, err
 			list = append(list, queue.Batch{Range: queue.Range{Start: from, End: b.BaseOffset()}, Gap: true})
 		}
 		from = b.NextOffset()
-		gap := b.Control() || b.Count() == 0
+		gap := b.Control() || b.Count() == 0 || b.Transactional() && isAborted(aborted[b.ProducerID()], b.BaseOffset())
 		list = append(list, queue.Batch{Range: queue.Range{Start: b.BaseOffset(), End: from}, Gap: gap})
 		if !gap {
 			enough -= int64(b.Count())
 		}
 	}
 	return list, nil
+}
+
+// isAborted searches one producer's aborted transactions, which are in order.
+func isAborted(list []partition.Aborted, offset int64) bool {
+	i := sort.Search(len(list), func(i int) bool { return list[i].Last >= offset })
+	return i < len(list) && list[i].First <= offset
 }
 
 // take copies the batches with acquired records into the response, and moves the read-ahead past those that are used up.

@@ -35,8 +35,9 @@ type Service struct {
 	Deps
 	h           host.Host
 	router      coordinator.Router[*statePartition]
-	state, ends rpc.Endpoint
 	maintaining atomic.Bool
+
+	state, ends, exists rpc.Endpoint
 
 	mu         host.Mutex // guards the fields below, and every group, session and share-partition
 	groups     map[string]*group
@@ -47,6 +48,7 @@ type Service struct {
 const (
 	methodState = rpc.BulkMethod | 80 // a command; results
 	methodEnds  = rpc.BulkMethod | 81 // a query for partitions; results with their end offsets
+	methodExists = rpc.BulkMethod | 82 // a query for a group; a result if it exists
 
 	// commandEntriesMax and commandBytesMax end a command that is being filled.
 	commandEntriesMax = 1000
@@ -70,6 +72,7 @@ func New(deps Deps) *Service {
 		Concurrency: 1024, // each waits for the WAL
 	}
 	s.ends = rpc.Endpoint{Method: methodEnds, Name: "broker.share.ends", Handler: s.serveEnds}
+	s.exists = rpc.Endpoint{Method: methodExists, Name: "broker.share.exists", Handler: s.serveExists}
 	return s
 }
 
@@ -82,6 +85,7 @@ func (s *Service) AddKind(kinds map[string]replica.Kind) {
 func (s *Service) Register(server *rpc.Server) {
 	server.Handle(s.state)
 	server.Handle(s.ends)
+	server.Handle(s.exists)
 }
 
 // Start does nothing: tasks start with the first session or partition of the state topic.

@@ -1,0 +1,72 @@
+package kafka
+
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/weirmq/weir/broker/group"
+	"github.com/weirmq/weir/broker/internal/queue"
+	"github.com/weirmq/weir/broker/internal/replica"
+	"github.com/weirmq/weir/broker/internal/share"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/metadata"
+)
+
+// AlterShareGroupOffsets (key 91), v0.
+//
+// Behavior: restarts share-partitions at the given offsets, forgetting acknowledgements and delivery counts, and
+// responds when that is durable. It creates a group that does not exist. A group with members is NON_EMPTY_GROUP.
+func handleAlterShareGroupOffsets(s *Server, sc *host.Scope, c *call) (reply, error) {
+	req := c.req.(*kmsg.AlterShareGroupOffsetsRequest)
+	resp := req.ResponseKind().(*kmsg.AlterShareGroupOffsetsResponse)
+	resp.ErrorCode, resp.ErrorMessage = s.requireEmptyShareGroup(sc, req.GroupID,
+		func(id string) (group.Kind, error) { return s.Groups.CreateShareGroup(sc, id) })
+	if resp.ErrorCode != 0 {
+		return encode(c, resp), nil
+	}
+	var offsets []share.Offset
+	var outcomes []*kmsg.AlterShareGroupOffsetsResponseTopicPartition // of offsets
+	for _, rt := range req.Topics {
+		out := kmsg.AlterShareGroupOffsetsResponseTopic{
+			Topic: rt.Topic, Partitions: make([]kmsg.AlterShareGroupOffsetsResponseTopicPartition, len(rt.Partitions)),
+		}
+		t := s.Topics.Live(rt.Topic)
+		if t != nil {
+			out.TopicID = t.ID
+		}
+		for i, rp := range rt.Partitions {
+			p := &out.Partitions[i]
+			switch p.Partition = rp.Partition; {
+			case t == nil || !t.Has(rp.Partition):
+				p.ErrorCode, p.ErrorMessage = shareError(replica.ErrUnknownPartition)
+			case rp.StartOffset < 0 || rp.StartOffset > queue.MaxOffset:
+				p.ErrorCode, p.ErrorMessage = shareError(invalidShareRequest("%d is not an offset", rp.StartOffset))
+			default:
+				key := share.Key{Topic: t.ID, Partition: rp.Partition}
+				offsets, outcomes = append(offsets, share.Offset{Key: key, Start: rp.StartOffset}), append(outcomes, p)
+			}
+		}
+		resp.Topics = append(resp.Topics, out)
+	}
+	errs, err := s.Shares.ResetOffsets(sc, req.GroupID, offsets)
+	if resp.ErrorCode, resp.ErrorMessage = shareError(err); err != nil {
+		resp.Topics = nil
+	}
+	for i, err := range errs {
+		outcomes[i].ErrorCode, outcomes[i].ErrorMessage = shareError(err)
+	}
+	return encode(c, resp), nil
+}
+
+// requireEmptyShareGroup returns the error fields of a request that changes a share group's offsets.
+func (s *Server) requireEmptyShareGroup(sc *host.Scope, id string,
+	check func(id string) (group.Kind, error)) (int16, *string) {
+	switch {
+	case id == "" || len(id) > shareGroupIDMax:
+		return int16(codeInvalidGroupID), nil
+	case s.Topics.CatchUp(sc) != nil:
+		return int16(codeCoordinatorLoadInProgress), nil
+	case !s.Member.HasLevel(metadata.LevelTransactions):
+		return shareError(errShareLevel)
+	}
+	return int16(resultCode(check(id))), nil
+}

@@ -1,0 +1,86 @@
+package fsck
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"math"
+)
+
+// The share group state, as docs/format/share-state.md describes it.
+const (
+	shareTopic       = "__share_group_state"
+	shareMagic       = 'S'
+	shareHead        = 8
+	shareLastCommand = 5
+	shareSnapshot    = 16
+)
+
+// shareFrame checks a frame and returns its kind and body.
+func shareFrame(p []byte) (byte, *varints, error) {
+	if len(p) < shareHead+4 || p[0] != shareMagic {
+		return 0, nil, fmt.Errorf("it does not begin with %c", shareMagic)
+	}
+	end := len(p) - 4
+	if n := binary.BigEndian.Uint32(p[4:]); p[1] != 1 || p[3] != 0 || uint64(n) != uint64(end-shareHead) {
+		return 0, nil, fmt.Errorf("version %d, a body of %d bytes in %d", p[1], n, len(p))
+	}
+	if crc(p[:end]) != binary.BigEndian.Uint32(p[end:]) {
+		return 0, nil, errors.New("its checksum is wrong")
+	}
+	return p[2], &varints{p: p[shareHead:end]}, nil
+}
+
+// decodeShareEntry reads an entry of the log, which is one command.
+func decodeShareEntry(p []byte) (uint32, error) {
+	kind, r, err := shareFrame(p)
+	if err != nil {
+		return 0, fmt.Errorf("share group command: %w", err)
+	}
+	r.str() // group
+	r.u()   // size limit
+	for n := r.count(); n > 0 && !r.bad; n-- {
+		r.sharePartition()
+	}
+	if kind < 1 || kind > shareLastCommand || r.bad || len(r.p) > 0 {
+		return 0, fmt.Errorf("share group command: its %d bytes of kind %d cannot be read", len(p), kind)
+	}
+	return 1, nil
+}
+
+// decodeShareState reads a snapshot and returns how many groups it has.
+func decodeShareState(p []byte) (int, error) {
+	kind, r, err := shareFrame(p)
+	if err != nil {
+		return 0, err
+	}
+	lastEpoch, groups, lastGroup := r.u(), r.count(), ""
+	for i := uint64(0); i < groups && !r.bad; i++ {
+		id, n, lastKey := r.str(), r.count(), ""
+		r.bad = r.bad || n == 0 || i > 0 && id <= lastGroup
+		for lastGroup = id; n > 0 && !r.bad; n-- {
+			key, epoch := r.sharePartition()
+			r.bad, lastKey = r.bad || key <= lastKey || epoch == 0 || epoch > lastEpoch, key
+		}
+	}
+	if kind != shareSnapshot || r.bad || len(r.p) > 0 {
+		return 0, fmt.Errorf("its %d bytes of kind %d cannot be read", len(p), kind)
+	}
+	return int(groups), nil
+}
+
+// sharePartition reads a share-partition, and returns its sort key and its state epoch.
+func (r *varints) sharePartition() (key string, stateEpoch uint64) {
+	topic := string(r.p[:min(16, len(r.p))])
+	r.topicID()
+	partition, leaderEpoch, stateEpoch := r.u(), r.u(), r.u()
+	r.u() // sequence
+	at := r.u()
+	r.bad = r.bad || partition > math.MaxInt32 || leaderEpoch > math.MaxInt32 || at >= math.MaxInt64
+	for n := r.count(); n > 0 && !r.bad; n-- {
+		length, deliveries := r.u(), r.v()
+		r.bad = r.bad || length == 0 || length >= math.MaxInt64-at || deliveries < -1 || deliveries > math.MaxInt16
+		at += length
+	}
+	return fmt.Sprintf("%s%010d", topic, partition), stateEpoch
+}
