@@ -46,8 +46,8 @@ type Service struct {
 }
 
 const (
-	methodState = rpc.BulkMethod | 80 // a command; results
-	methodEnds  = rpc.BulkMethod | 81 // a query for partitions; results with their end offsets
+	methodState  = rpc.BulkMethod | 80 // a command; results
+	methodEnds   = rpc.BulkMethod | 81 // a query for partitions; results with their end offsets
 	methodExists = rpc.BulkMethod | 82 // a query for a group; a result if it exists
 
 	// commandEntriesMax and commandBytesMax end a command that is being filled.
