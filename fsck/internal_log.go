@@ -19,6 +19,7 @@ type logDecoder struct {
 // logDecoders has one row for each internal topic.
 var logDecoders = map[string]*logDecoder{
 	groupTopic: {decodeGroupEntry, decodeGroupState},
+	txnTopic:   {decodeTxnEntry, decodeTxnState},
 }
 
 // decoderOf returns the decoder of an internal topic, and nil for a topic of record batches.
