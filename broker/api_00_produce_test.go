@@ -210,14 +210,9 @@ func TestAGapIsNotToldByABrokerThatHasLostItsFence(t *testing.T) {
 	}
 }
 
-func TestTransactionsAreRefusedByName(t *testing.T) {
+func TestATransactionalBatchNeedsATransactionalID(t *testing.T) {
 	newWorld(t).do(func(c *wire) {
 		c.topic(wireTopic, 1)
-		name := "tx"
-		req := kmsg.NewPtrInitProducerIDRequest()
-		req.SetVersion(4)
-		req.TransactionalID = &name
-		c.expect(ask[*kmsg.InitProducerIDResponse](c, req).ErrorCode == 53, "InitProducerId")
 		p := produceOf(batchOf(batch.Options{ProducerID: 1, Transactional: true}, "a")) // without a transactional id
 		c.expect(c.produced(p).ErrorCode == 53, "Produce")
 	})

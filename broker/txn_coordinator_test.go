@@ -13,6 +13,7 @@ import (
 
 	"github.com/weirmq/weir/broker/batch"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/metadata"
 )
 
 func TestCoordinatorErrorCodesFollowTheRequestVersion(t *testing.T) {
@@ -188,10 +189,40 @@ func TestATransactionTimesOutAfterItsCoordinatorFailed(t *testing.T) {
 	})
 }
 
+func TestAFencedCoordinatorConfirmsNoEnrollment(t *testing.T) {
+	r, s := newTxnCluster(t, 1), newTxnSession("tx")
+	stale := r.beginTxn(s)
+	r.w.Partition([]string{stale.m.Name()}, []string{r.control.Name()})
+	r.until(time.Minute, "the coordinator is fenced", func() (fenced bool) {
+		r.state(func(state *metadata.State) {
+			b, _ := state.Broker(stale.id)
+			fenced = !b.Live
+		})
+		return fenced
+	})
+	r.do(stale, func(c *wire) {
+		assert.Equal(t, []int16{16}, s.add(c, 3, wireTopic, 0), "although the partition is in the transaction")
+	})
+}
+
+func TestARequestIsHeldForALimitedTimeWhileMarkersAreOutstanding(t *testing.T) {
+	r, s := newTxnCluster(t, 1), newTxnSession("tx")
+	m := r.beginTxn(s)
+	r.w.Partition([]string{m.m.Name()}, []string{r.other(m).m.Name()})
+	r.do(m, func(c *wire) {
+		assert.EqualValues(t, 0, s.end(c, 5, true))
+		assert.Equal(t, []int16{51}, s.add(c, 3, wireTopic, 0))
+		assert.Equal(t, "PrepareCommit", s.describe(c).State)
+	})
+	r.w.Heal()
+	r.coordinatorOf(s, "CompleteCommit")
+	r.requireOutcome(true)
+}
+
 func TestACommitIsAtomicWheneverABrokerCrashesOrMoves(t *testing.T) {
 	outcomes := map[string]int{}
 	for _, event := range []string{"coordinator crashes", "participant crashes", "coordinator moves"} {
-		for steps := 0; steps < 130; steps += 13 {
+		for steps := 0; steps < 64; steps += 1 + steps/8 {
 			r, s := newTxnCluster(t, uint64(steps)), newTxnSession("tx")
 			victim, acknowledged := r.beginTxn(s), false
 			addr := victim.kafka()

@@ -221,7 +221,8 @@ func (rt *Runtime[K, R]) run(sc *host.Scope) {
 func (rt *Runtime[K, R]) due() (drafts []*recordDraft[K, R], until host.Time, stopped bool) {
 	rt.mu.Lock()
 	defer rt.mu.Unlock()
-	for now := rt.sup.Host.Now(); len(rt.timers) > 0 && rt.timers[0].at <= now && !rt.stopped; {
+	now := rt.sup.Host.Now()
+	for len(rt.timers) > 0 && rt.timers[0].at <= now && !rt.stopped {
 		key := rt.timers[0].key
 		rt.timers = rt.timers[1:]
 		rt.state.TimerFired(key)

@@ -258,9 +258,14 @@ func (m *Machine) AbortTimedOut(now Now) {
 
 // ExpireIdle removes the ids that have had no transaction for IDExpiration.
 func (m *Machine) ExpireIdle(now Now) {
-	for _, e := range m.store.Entries() {
+	var idle []string
+	for id, e := range m.store.entries {
 		if !e.Status.open() && now.Wall-e.UpdateMs >= IDExpiration.Milliseconds() {
-			m.write(now, Entry{ID: e.ID, Status: Dead})
+			idle = append(idle, id)
 		}
+	}
+	slices.Sort(idle)
+	for _, id := range idle {
+		m.write(now, Entry{ID: id, Status: Dead})
 	}
 }

@@ -22,6 +22,8 @@ const (
 	// batch's WAL write before its own.
 	markerCallsMax = 8
 	markerCallMax  = 2 * time.Second
+	// markerWriteMax is shorter, so that one slow partition does not fail the rest of its batch.
+	markerWriteMax = markerCallMax - 500*time.Millisecond
 	retryMin       = 10 * time.Millisecond
 	retryMax       = 500 * time.Millisecond
 	// warnAfter is the failed attempt, some 30 s after the first, that is logged.
@@ -250,7 +252,7 @@ func (s *markerSender) serve(sc *host.Scope, _ *rpc.Peer, request []byte) ([]byt
 	if err != nil {
 		return nil, err
 	}
-	until := s.h.Now().Add(markerCallMax)
+	until := s.h.Now().Add(markerWriteMax)
 	results := make([]host.Future[struct{}], len(writes))
 	for i, w := range writes {
 		results[i].Init(s.h)

@@ -31,7 +31,7 @@ var be = binary.BigEndian
 // stands before those that it wraps.
 var outcomes = []error{
 	nil, coordinator.ErrNotAvailable, txn.ErrProducerID, txn.ErrFenced, txn.ErrNotEnrolled, txn.ErrConcurrent,
-	txn.ErrTooLarge, txn.ErrFull, partition.ErrProducerEpoch, partition.ErrCoordinatorFenced,
+	txn.ErrTooLarge, txn.ErrFull, partition.ErrProducerEpoch, partition.ErrCoordinatorFenced, partition.ErrTransaction,
 }
 
 const outcomeRetry = 1
