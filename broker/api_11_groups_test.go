@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirmq/weir/broker/batch"
+	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/sim"
 )
 
@@ -287,10 +288,10 @@ func TestACommitOfAPartitionThatIsNotThereIsRefused(t *testing.T) {
 	})
 }
 
-// TestACoordinatorBeginsAgainHoweverMuchWasCommitted: its state must fit an entry of the log, which is short here.
+// TestACoordinatorBeginsAgainHoweverMuchWasCommitted: below level 5 its state must fit a WAL entry, short here.
 func TestACoordinatorBeginsAgainHoweverMuchWasCommitted(t *testing.T) {
 	const partitions, refused = 100, 28 // INVALID_COMMIT_OFFSET_SIZE
-	w := newWorld(t)
+	w := newWorldAt(t, sim.Config{Seed: 1}, metadata.LevelElastic)
 	kept := 0
 	w.do(func(c *wire) {
 		c.topic(wireTopic, partitions)

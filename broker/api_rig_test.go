@@ -14,6 +14,7 @@ import (
 	"github.com/weirmq/weir/broker/batch"
 	"github.com/weirmq/weir/fault"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/node"
 	"github.com/weirmq/weir/sim"
 )
@@ -30,12 +31,13 @@ const (
 
 // world is a node, and a machine for its clients.
 type world struct {
-	t       *testing.T
-	w       *sim.World
-	m       *sim.Machine
-	clients *sim.Machine
-	node    *node.Node
-	ended   error // why the node ended by itself, or did not start
+	maxLevel metadata.Level // 0: the newest
+	t        *testing.T
+	w        *sim.World
+	m        *sim.Machine
+	clients  *sim.Machine
+	node     *node.Node
+	ended    error // why the node ended by itself, or did not start
 
 	bandwidth int64 // of the next boot; 0 = unlimited
 }
@@ -48,11 +50,13 @@ func newWorldUnder(t *testing.T, plan fault.Plan) *world {
 	return newWorldOf(t, sim.Config{Seed: 1, Plan: plan})
 }
 
-func newWorldOf(t *testing.T, cfg sim.Config) *world {
+func newWorldOf(t *testing.T, cfg sim.Config) *world { return newWorldAt(t, cfg, 0) }
+
+func newWorldAt(t *testing.T, cfg sim.Config, maxLevel metadata.Level) *world {
 	t.Helper()
 	w := sim.New(cfg)
 	t.Cleanup(func() { require.NoError(t, w.Close()) })
-	r := &world{t: t, w: w, m: w.Machine("weir"), clients: w.Machine("clients")}
+	r := &world{t: t, w: w, m: w.Machine("weir"), clients: w.Machine("clients"), maxLevel: maxLevel}
 	r.clients.Boot(func(h host.Host, sc *host.Scope) { _ = h.Sleep(sc, 24*time.Hour) }) // until the world ends
 	r.boot()
 	return r
@@ -67,6 +71,7 @@ func (r *world) boot() {
 		cfg := node.Default(8 << 20)
 		cfg.Listen, cfg.Store, cfg.Bandwidth = wireAddr, r.w.Store(h), r.bandwidth
 		cfg.SlabBytes, cfg.WALCapacity, cfg.MetaBytes = 256<<10, 2<<20, 1<<20
+		cfg.MaxLevel = r.maxLevel
 		n, err := node.Start(sc, h, cfg)
 		if err == nil {
 			r.node = n

@@ -128,6 +128,8 @@ func FuzzState(f *testing.F) {
 func FuzzGroupLog(f *testing.F) {
 	f.Add(goldenGroups(f))
 	f.Add(goldenRecords(f))
+	f.Add(dump(f, transactionalSnapshotFile))
+	f.Add(dump(f, transactionalRecordsFile))
 	f.Fuzz(func(_ *testing.T, b []byte) {
 		signed(b, len(b), binary.BigEndian)
 		_, _ = decodeGroupState(b)

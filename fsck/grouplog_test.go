@@ -9,6 +9,9 @@ import (
 const (
 	consumerSnapshotFile = "../broker/group/testdata/snapshot-v3.hex"
 	consumerRecordsFile  = "../broker/group/testdata/records-v3.hex"
+
+	transactionalSnapshotFile = "../broker/group/testdata/snapshot-v4.hex"
+	transactionalRecordsFile  = "../broker/group/testdata/records-v4.hex"
 )
 
 func TestGoldenConsumerGroups(t *testing.T) {
@@ -18,4 +21,13 @@ func TestGoldenConsumerGroups(t *testing.T) {
 	records, err := decodeGroupEntry(dump(t, consumerRecordsFile))
 	require.NoError(t, err)
 	require.EqualValues(t, 3, records)
+}
+
+func TestGoldenTransactionalOffsetsAndShareGroups(t *testing.T) {
+	groups, err := decodeGroupState(dump(t, transactionalSnapshotFile))
+	require.NoError(t, err)
+	require.Equal(t, 5, groups)
+	records, err := decodeGroupEntry(dump(t, transactionalRecordsFile))
+	require.NoError(t, err)
+	require.EqualValues(t, 6, records)
 }

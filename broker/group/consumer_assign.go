@@ -2,10 +2,6 @@ package group
 
 import (
 	"cmp"
-	"errors"
-	"fmt"
-	"regexp"
-	"regexp/syntax"
 	"slices"
 
 	"github.com/weirmq/weir/broker/internal/assignor"
@@ -17,59 +13,20 @@ const (
 	rangeAssignor   = "range"
 )
 
-// regexMax bounds a subscription's regular expression, which is matched against every topic name.
-const regexMax = 16 << 10
-
-// compileRegex returns a test for the names that match expr as a whole. An empty expr matches none.
-func compileRegex(expr string) (func(name string) bool, error) {
-	none := func(string) bool { return false }
-	if expr == "" {
-		return none, nil
-	}
-	if len(expr) > regexMax {
-		return none, fmt.Errorf("it has %d bytes, and the limit is %d", len(expr), regexMax)
-	}
-	if parsed, err := syntax.Parse(expr, syntax.Perl); err == nil && expandedSize(parsed) > 2*regexMax {
-		return none, errors.New("its counted repetitions are too large; use * or + instead")
-	}
-	re, err := regexp.Compile(expr)
-	if err != nil {
-		return none, err
-	}
-	re.Longest()
-	return func(name string) bool { return len(re.FindString(name)) == len(name) }, nil
-}
-
-// expandedSize estimates the number of instructions that re compiles to.
-func expandedSize(re *syntax.Regexp) int {
-	n := 1
-	if re.Op == syntax.OpLiteral {
-		n = len(re.Rune)
-	}
-	for _, sub := range re.Sub {
-		n += expandedSize(sub)
-	}
-	return n * max(1, re.Min, re.Max)
-}
-
 // subscriptionKey appends bytes that are equal for members with the same subscription.
 func (m *memberState) subscriptionKey(p []byte) []byte {
 	return appendStrings(appendString(p, m.regex), m.topics)
 }
 
 // subscribedTopics returns the existing topics that m subscribes to.
-func (m *memberState) subscribedTopics(c *Catalog) (topics []assignor.Topic) {
+func (cg *consumerGroup) subscribedTopics(m *consumerMember) (topics []assignor.Topic) {
 	for _, name := range m.topics {
-		if t, ok := c.find(name); ok {
+		if t, ok := cg.catalog.find(name); ok {
 			topics = append(topics, assignor.Topic{ID: t.ID, Partitions: t.Partitions})
 		}
 	}
-	if m.regex == "" {
-		return topics
-	}
-	matches, _ := compileRegex(m.regex) // it compiled when the member sent it
-	for _, t := range c.topics {
-		if _, named := slices.BinarySearch(m.topics, t.Name); !named && matches(t.Name) {
+	for _, t := range cg.matchedTopics(m.regex) {
+		if _, named := slices.BinarySearch(m.topics, t.Name); !named {
 			topics = append(topics, assignor.Topic{ID: t.ID, Partitions: t.Partitions})
 		}
 	}
@@ -98,11 +55,12 @@ func (cg *consumerGroup) assignorName() string {
 
 // updateTargets runs the assignor if the group or the topics have changed. A new target always has a new epoch.
 func (cg *consumerGroup) updateTargets() {
-	if catalog := cg.g.coord.catalog; catalog != cg.catalog {
+	if catalog := cg.g.coord.catalog; catalog != cg.catalog || cg.matching {
 		cg.catalog, cg.subscriptions = catalog, nil
 	} else if cg.targetEpoch == cg.epoch {
 		return
 	}
+	cg.matching = !cg.matchPatterns()
 	members, assign := cg.members, assignor.Uniform
 	switch cg.assignorName() {
 	case shareAssignor:
@@ -132,7 +90,7 @@ func (cg *consumerGroup) assignorInput(members []*consumerMember) (in assignor.G
 		if !seen {
 			topics, cached := cg.subscriptions[string(key)]
 			if !cached {
-				topics = m.subscribedTopics(cg.catalog)
+				topics = cg.subscribedTopics(m)
 			}
 			at = len(in.Subscriptions)
 			index[string(key)], resolved[string(key)] = at, topics
@@ -177,32 +135,5 @@ func (cg *consumerGroup) reconcile(m *consumerMember, owned partitionSet) {
 	}
 	if next.epoch != m.epoch || len(m.revoking) > 0 || !slices.Equal(next.assigned, m.assigned) {
 		cg.put(m, next).deadline = 0
-	}
-}
-
-// subscription returns a test for the topics that any member subscribes to.
-func (cg *consumerGroup) subscription() func(topic string) bool {
-	names, expressions := map[string]bool{}, map[string]bool{}
-	var matchers []func(string) bool
-	for _, m := range cg.members {
-		for _, t := range m.topics {
-			names[t] = true
-		}
-		if !expressions[m.regex] {
-			matches, _ := compileRegex(m.regex) // it compiled when the member sent it
-			expressions[m.regex], matchers = true, append(matchers, matches)
-		}
-	}
-	return matchAny(names, matchers)
-}
-
-// matchAny returns a test for the topics that are in known or pass a matcher. It adds each result to known, because
-// callers ask once per partition and a match can take milliseconds.
-func matchAny(known map[string]bool, matchers []func(string) bool) func(topic string) bool {
-	return func(topic string) bool {
-		if _, ok := known[topic]; !ok {
-			known[topic] = slices.ContainsFunc(matchers, func(matches func(string) bool) bool { return matches(topic) })
-		}
-		return known[topic]
 	}
 }

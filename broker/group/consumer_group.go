@@ -25,6 +25,8 @@ type consumerGroup struct {
 
 	catalog       *Catalog                    // that the targets were computed from
 	subscriptions map[string][]assignor.Topic // resolved in catalog, by subscriptionKey
+	patterns      map[string]*pattern         // by regular expression
+	matching      bool                        // the targets were computed before every topic was tested
 
 	// The changes of the current step, which flush turns into one record.
 	changed bool
@@ -134,7 +136,7 @@ func (cg *consumerGroup) admit(m *consumerMember, next *memberState) Kind {
 	more, limit := cg.growth+next.size(), g.room.offsetsLimit()
 	record := recordHead + recordTail + groupSize(g.id) + consumersSize + max(0, cg.growth) + next.size()
 	if m != nil {
-		more, limit, record = more-m.size(), g.cfg.MaxState, record+most32+len(m.id)
+		more, limit, record = more-m.size(), g.room.limit(), record+most32+len(m.id)
 	}
 	for _, id := range cg.removed {
 		record += most32 + len(id)

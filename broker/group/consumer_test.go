@@ -234,16 +234,3 @@ func TestARecordThatReplacesAStaticMemberStaysWithinTheLimit(t *testing.T) {
 		require.LessOrEqual(t, len(record), r.c.cfg.MaxRecordBytes)
 	}
 }
-
-func TestPatternsAreMatchedOncePerTopic(t *testing.T) {
-	calls := 0
-	subscribed := matchAny(map[string]bool{"named": true}, []func(string) bool{
-		func(topic string) bool { calls++; return topic == "matched" },
-	})
-	for range 3 {
-		require.True(t, subscribed("named"))
-		require.True(t, subscribed("matched"))
-		require.False(t, subscribed("other"))
-	}
-	require.Equal(t, 2, calls)
-}

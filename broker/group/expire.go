@@ -21,15 +21,11 @@ func (c *Coordinator) Expire(now Now, out []Effect) []Effect {
 		} else if g == nil && s.consumers != nil {
 			emptySince = s.consumers.since
 		}
-		var old []Part
-		for _, o := range s.sorted() {
-			if len(s.pending[o.Part()]) > 0 {
-				continue
-			}
-			if hasExpiry(o) && o.Expires <= now.Wall || !hasExpiry(o) && max(o.Committed, emptySince) <= horizon {
-				old = append(old, o.Part())
-			}
-		}
+		old := s.parts(func(p Part) bool {
+			o := s.offsets[p]
+			due := hasExpiry(o) && o.Expires <= now.Wall || !hasExpiry(o) && max(o.Committed, emptySince) <= horizon
+			return due && len(s.pending[p]) == 0
+		})
 		if g != nil && len(old) > 0 {
 			subscribed, pending := subscriptionOf(g), c.pendingOffsets(id)
 			old = slices.DeleteFunc(old, func(p Part) bool { return subscribed(p.Topic) || pending(p) })
@@ -51,12 +47,9 @@ func (c *Coordinator) Expire(now Now, out []Effect) []Effect {
 // for its name alone.
 func (c *Coordinator) DropTopic(now Now, name string, topic [16]byte, out []Effect) []Effect {
 	for _, id := range c.store.Groups() {
-		var parts []Part
-		for _, p := range c.store.groups[id].parts() {
-			if p.Topic == name && (p.TopicID == topic || p.TopicID == [16]byte{}) {
-				parts = append(parts, p)
-			}
-		}
+		parts := c.store.groups[id].parts(func(p Part) bool {
+			return p.Topic == name && (p.TopicID == topic || p.TopicID == [16]byte{})
+		})
 		if len(parts) > 0 {
 			out = c.Step(now, id, expired{parts}, out)
 		}
@@ -73,7 +66,7 @@ func (g *machine) onExpired(e expired) {
 	switch {
 	case g.state == Dead:
 	case len(e.parts) > 0:
-		g.persist(encodeDropped(g.id, e.parts), 0, nil, nil)
+		dropOffsets(g, e.parts, nil, nil)
 	case g.state == Empty:
 		g.die(nil, nil)
 	}

@@ -34,7 +34,32 @@ func deleteOffsets(g *machine, e DeleteOffsets) {
 		g.reply(e.Token, result)
 		return
 	}
-	g.persist(encodeDropped(g.id, parts), 0, func() { g.reply(e.Token, result) }, func() { refuse(NotCoordinator) })
+	dropOffsets(g, parts, func() { g.reply(e.Token, result) }, func() { refuse(NotCoordinator) })
+}
+
+// dropOffsets deletes offsets, in as many records as that takes. then and abort are those of the last one.
+func dropOffsets(g *machine, parts []Part, then, abort func()) {
+	keepSimpleGroup(g, len(parts))
+	start, empty := 0, recordHead+recordTail+groupSize(g.id)
+	size := empty
+	for i, p := range parts {
+		n := 2*most32 + len(p.Topic) + len(p.TopicID)
+		if size += n; size > g.cfg.MaxRecordBytes && i > start {
+			g.persist(encodeDropped(g.id, parts[start:i]), 0, nil, nil)
+			start, size = i, empty+n
+		}
+	}
+	g.persist(encodeDropped(g.id, parts[start:]), 0, then, abort)
+}
+
+// keepSimpleGroup stores an empty membership for a group that never had members and is about to lose all its offsets.
+// The store would forget such a group, whereas Kafka keeps it until the next expiry.
+func keepSimpleGroup(g *machine, dropped int) {
+	s, m := g.room.store.groups[g.id], &Membership{}
+	simple := s != nil && s.membership == nil && s.consumers == nil && g.consumer == nil && g.protocolType == ""
+	if simple && dropped >= len(s.offsets) && g.room.admit(m.size(), g.room.limit()) == OK {
+		g.persist(encodeMembership(g.id, m), m.size(), nil, nil)
+	}
 }
 
 // pendingOffsets returns a test for the partitions that a group has a commit in flight or in a transaction for.

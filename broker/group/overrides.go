@@ -33,5 +33,9 @@ func (cg *consumerGroup) heartbeatInterval() time.Duration {
 	if cg.share {
 		return cmp.Or(cg.overrides.ShareHeartbeat, cg.g.cfg.ShareHeartbeat)
 	}
-	return cmp.Or(cg.overrides.ConsumerHeartbeat, cg.g.cfg.ConsumerHeartbeat)
+	interval := cmp.Or(cg.overrides.ConsumerHeartbeat, cg.g.cfg.ConsumerHeartbeat)
+	if cg.matching {
+		return min(interval, matchingInterval)
+	}
+	return interval
 }

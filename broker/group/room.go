@@ -2,8 +2,8 @@ package group
 
 import "encoding/binary"
 
-// A coordinator begins with the state of all its groups in one entry of the log, so one that has outgrown an entry
-// could begin nowhere any more. What would make the state too large is therefore refused before it is asked for.
+// A coordinator begins with the state of all its groups, which below feature level 5 must fit one entry of the log.
+// What would make the state too large is therefore refused before it is asked for.
 // What replaces something that took as much is not, nor are deletions: consumers go on, and there is a way out.
 
 // room is what the groups of a coordinator share: the place that their state may take.
@@ -13,7 +13,15 @@ type room struct {
 	waiting int // bytes that the state may grow by with records that are asked for and not durable yet
 	queued  int // bytes of memory that these records take, about
 	live    int // bytes of memory that members take, and ids that were promised
+	raised  int // see Coordinator.RaiseMaxState
 }
+
+// RaiseMaxState lets the state grow to n bytes if that exceeds Config.MaxState, which still bounds the records that
+// wait for the log and the memory of classic members.
+func (c *Coordinator) RaiseMaxState(n int) { c.room.raised = max(c.room.raised, n) }
+
+// limit bounds the state.
+func (r *room) limit() int { return max(r.cfg.MaxState, r.raised) }
 
 // recordCost is what a record that waits takes in memory besides its bytes, about.
 const recordCost = 512
@@ -24,7 +32,7 @@ func (r *room) crowded() bool { return r.queued >= r.cfg.MaxState }
 
 // offsetsLimit bounds the state for offsets and new groups. The rest is for groups that are there: their next
 // generations may take more than those before.
-func (r *room) offsetsLimit() int { return r.cfg.MaxState / 4 * 3 }
+func (r *room) offsetsLimit() int { return r.limit() / 4 * 3 }
 
 // admit says whether the state may grow by more bytes, up to limit.
 func (r *room) admit(more, limit int) Kind {
@@ -70,9 +78,9 @@ func (g *machine) admitMembers(m *Membership) Kind {
 	if s := g.room.store.groups[g.id]; s != nil && s.membership != nil {
 		more -= s.membership.size()
 	}
-	k := g.room.admit(more, g.cfg.MaxState)
+	k := g.room.admit(more, g.room.limit())
 	if k == StateFull {
-		g.tellFull(g.cfg.MaxState)
+		g.tellFull(g.room.limit())
 	}
 	return k
 }

@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"hash/crc32"
+	"maps"
 	"slices"
 )
 
@@ -154,7 +155,7 @@ func (s *Store) delete(id string) {
 	if g == nil {
 		return
 	}
-	for _, p := range g.parts() {
+	for _, p := range g.parts(func(Part) bool { return true }) {
 		s.forget(g, p)
 		s.removePending(id, p, anyPending)
 	}
@@ -190,14 +191,16 @@ func (s *Store) Groups() []string {
 
 // Topics lists the topics that anything is committed for, by name and id: the Part of each has no partition.
 func (s *Store) Topics() []Part {
-	var topics []Part
+	topics := map[Part]bool{}
 	for _, g := range s.groups {
-		for _, part := range g.parts() {
-			topics = append(topics, Part{Topic: part.Topic, TopicID: part.TopicID})
+		for part := range g.offsets {
+			topics[Part{Topic: part.Topic, TopicID: part.TopicID}] = true
+		}
+		for part := range g.pending {
+			topics[Part{Topic: part.Topic, TopicID: part.TopicID}] = true
 		}
 	}
-	slices.SortFunc(topics, compareParts)
-	return slices.Compact(topics)
+	return slices.SortedFunc(maps.Keys(topics), compareParts)
 }
 
 func compareParts(a, b Part) int {

@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 	"hash/crc32"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -207,7 +208,7 @@ func TestARecordDurableOutOfOrderPanics(t *testing.T) {
 
 // FuzzApply: any bytes are refused or leave a store whose snapshot reads back.
 func FuzzApply(f *testing.F) {
-	for _, r := range append(sampleRecords(), newestRecords()...) {
+	for _, r := range slices.Concat(sampleRecords(), newestRecords(), version4Records()) {
 		f.Add(r)
 	}
 	f.Fuzz(func(t *testing.T, p []byte) {
@@ -228,6 +229,7 @@ func FuzzRestore(f *testing.F) {
 	f.Add(NewStore().Snapshot())
 	f.Add(sampleStore(f).Snapshot())
 	f.Add(newestStore(f).Snapshot())
+	f.Add(version4Store(f).Snapshot())
 	f.Fuzz(func(t *testing.T, p []byte) {
 		p = append([]byte(nil), p...)
 		if n := len(p) - recordTail; n >= storeHead {

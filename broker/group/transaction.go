@@ -54,7 +54,7 @@ func (c *Coordinator) stepMarker(now Now, ev Event, out []Effect) ([]Effect, boo
 		if c.room.crowded() {
 			return append(out, Reply{e.Token, EndTxnResult{NotAvailable}}), true
 		}
-		record := encodeMarker(markerRecord{e.Marker, now.Wall, c.room.admit(lastMarkerSize, c.cfg.MaxState) != OK})
+		record := encodeMarker(markerRecord{e.Marker, now.Wall, c.room.admit(lastMarkerSize, c.room.limit()) != OK})
 		c.lastID++
 		c.markers = append(c.markers, pendingMarker{e, c.lastID, record})
 		c.room.waiting += lastMarkerSize
@@ -86,7 +86,7 @@ func commitInTransaction(g *machine, e TxnCommit) {
 	}
 	var good []Offset
 	more := g.room.founding(g.id) + transactionSize
-	limit := g.cfg.MaxState // consumers that have committed before go on when new offsets are refused
+	limit := g.room.limit() // consumers that have committed before go on when new offsets are refused
 	for i, o := range e.Offsets {
 		if len(o.Metadata) > g.cfg.MaxMetadata {
 			kinds[i] = MetadataTooLarge

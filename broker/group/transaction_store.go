@@ -193,9 +193,14 @@ func (s *Store) remember(m lastMarker) {
 
 func (g *stored) pendingParts() []Part { return slices.SortedFunc(maps.Keys(g.pending), compareParts) }
 
-// parts lists the partitions that have a committed or a pending offset.
-func (g *stored) parts() []Part {
-	parts := slices.AppendSeq(g.pendingParts(), maps.Keys(g.offsets))
+// parts lists the partitions that have a committed or a pending offset and pass a test, sorted.
+func (g *stored) parts(test func(Part) bool) []Part {
+	parts := slices.DeleteFunc(g.pendingParts(), func(p Part) bool { return !test(p) })
+	for p := range g.offsets {
+		if test(p) {
+			parts = append(parts, p)
+		}
+	}
 	slices.SortFunc(parts, compareParts)
 	return slices.Compact(parts)
 }

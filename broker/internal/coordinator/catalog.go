@@ -22,7 +22,7 @@ func (gs *Groups) refreshCatalog() {
 		}
 		topics := make([]group.Topic, 0, len(all))
 		for _, t := range all {
-			if !t.Internal && !t.Deleting {
+			if !t.Deleting {
 				topics = append(topics, group.Topic{Name: t.Name, ID: t.ID, Partitions: int32(len(t.Partitions))})
 			}
 		}

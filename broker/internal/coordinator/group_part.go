@@ -23,6 +23,10 @@ type groupPart struct {
 	effects []group.Effect
 }
 
+// stateMax bounds one partition's state from feature level 5 on. Every checkpoint holds all of it, and its maps take
+// several times as much memory.
+const stateMax = 128 << 20
+
 // fullAgain is how long it is not said again that a coordinator's state is full.
 const fullAgain = 10 * time.Minute
 
@@ -67,6 +71,9 @@ func (gs *Groups) groupConfig() group.Config {
 	return c
 }
 
+// maxState rises with the feature level. It reads the metadata, so a partition's mutex must not be held.
+func (gs *Groups) maxState() int { return min(gs.storage.MaxState(), stateMax) }
+
 // ask lets an event happen to a group and waits for the reply. A coordinator that others may have replaced does not
 // say what it takes for true, such as that a member is unknown: applications hear of that as a failed commit.
 func (g *groupPart) ask(sc *host.Scope, id string, ev func(group.Token) group.Event) (group.Result, error) {
@@ -74,7 +81,9 @@ func (g *groupPart) ask(sc *host.Scope, id string, ev func(group.Token) group.Ev
 	if host.Buggify(g.gs.h, "broker.group.tick") {
 		g.tickAll()
 	}
+	maxState := g.gs.maxState()
 	res, err := g.Ask(sc, func(token uint64) {
+		g.coord.RaiseMaxState(maxState)
 		g.coord.SetCatalog(g.gs.cached.Load().catalog)
 		g.step(id, ev(group.Token(token)))
 	})

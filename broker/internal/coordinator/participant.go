@@ -15,7 +15,9 @@ func (g *groupPart) WriteMarker(_ *host.Scope, _ host.Time, m partition.Marker, 
 		done(ErrNotAvailable)
 		return
 	}
+	maxState := g.gs.maxState()
 	err := g.Do(func() {
+		g.coord.RaiseMaxState(maxState)
 		token := g.Expect(func(r group.Result, err error) {
 			if err == nil {
 				err = markerError(r.(group.EndTxnResult).Kind)

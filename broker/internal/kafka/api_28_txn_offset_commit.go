@@ -99,12 +99,11 @@ func (s *Server) commitTxnOffsets(
 // COORDINATOR_LOAD_IN_PROGRESS, which every client retries without looking for another group coordinator.
 var finalEnrollCodes = map[Code]Code{
 	codeInvalidProducerEpoch:     codeInvalidProducerEpoch,
-	codeProducerFenced:           codeInvalidProducerEpoch,
 	codeInvalidProducerIDMapping: codeInvalidProducerIDMapping,
 	codeInvalidTxnState:          codeInvalidTxnState,
 	codeTransactionAbortable:     codeTransactionAbortable,
 	codeInvalidRequest:           codeInvalidRequest,
-	codeUnsupportedVersion:       codeUnsupportedVersion,
+	codePolicyViolation:          codePolicyViolation,
 }
 
 // txnCommitCode replaces the codes that a version does not have.
