@@ -176,7 +176,7 @@ func TestATooLargeBatchIsToldItsLimit(t *testing.T) {
 		for topic, k := range map[string]struct {
 			size int
 			text string
-		}{wireTopic: {20 << 20, "15 MiB"}, "default": {2 << 20, "max.message.bytes=1048588"}} {
+		}{wireTopic: {20 << 20, "--wal-size to at least 84 MiB"}, "default": {2 << 20, "max.message.bytes=1048588"}} {
 			req := produceOf(c.build(batch.None, batch.Record{Value: make([]byte, k.size)}))
 			req.Topics[0].Topic = topic
 			if got := c.produced(req); assert.EqualValues(t, 10, got.ErrorCode) {

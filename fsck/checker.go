@@ -130,6 +130,7 @@ type rangeCheck struct {
 	scanned bool    // its WAL was read
 	damaged bool    // a part of its WAL is spoilt
 	covers  []metadata.Coverage
+	partial partial // the split entry whose fragments were seen last
 }
 
 // gather collects every stream of the metadata.

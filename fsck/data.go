@@ -181,7 +181,10 @@ func (c *checker) takeEntry(where string, m *metadata.WAL, e *entry) {
 		return
 	}
 	x := *e
-	x.sum = crc(e.data)
+	if x.split != 0 && !c.join(s, r, &x) {
+		return
+	}
+	x.sum = crc(x.data)
 	if e.kind == kindState {
 		if e.base != r.Start || e.count != 0 || r.state != nil || len(r.entries) > 0 {
 			c.stray(where, e, fmt.Sprintf("a state at offset %d is not the first record of %s, leader epoch %d from %d",
@@ -221,6 +224,8 @@ func (c *checker) whoIsHit(id metadata.UUID, d *damage) string {
 			e := &d.lost[i]
 			if s := c.streams[e.stream]; s != nil && e.kind == kindData {
 				add(fmt.Sprintf("%s offsets %d to %d", s.name(), e.base, e.end()))
+			} else if s != nil && e.kind == kindFragment {
+				add(fmt.Sprintf("%s a part of a large batch", s.name()))
 			} else if s != nil {
 				add(fmt.Sprintf("%s the state at offset %d", s.name(), e.base))
 			}

@@ -86,6 +86,7 @@ type entry struct {
 	at     uint32 // of its bytes in the frame
 	length uint32
 	kind   byte
+	split  uint32 // joins a data entry with its fragments; 0 if it has none
 	frame  uint64 // position
 	data   []byte // nil if it was not kept
 	sum    uint32 // CRC of data
@@ -142,10 +143,10 @@ func (f *frame) table(b []byte) ([]entry, error) {
 			stream: le.Uint64(p), base: int64(le.Uint64(p[8:])), stamp: int64(le.Uint64(p[16:])),
 			epoch: int32(le.Uint32(p[24:])), count: le.Uint32(p[28:]), at: le.Uint32(p[32:]),
 			length: le.Uint32(p[36:]),
-			kind:   p[40], frame: f.pos,
+			kind:   p[40], split: le.Uint32(p[44:]), frame: f.pos,
 		}
-		if uint64(e.at) != at || uint64(e.at)+uint64(e.length) > uint64(f.place) || !blank(p[41:]) ||
-			e.kind != kindData && e.kind != kindState || e.base < 0 || e.base > 1<<62 {
+		if uint64(e.at) != at || uint64(e.at)+uint64(e.length) > uint64(f.place) || !blank(p[41:44]) ||
+			!e.knownKind() || e.base < 0 || e.base > 1<<62 {
 			return nil, fmt.Errorf("entry %d of its table is malformed", i)
 		}
 		at += uint64(e.length)

@@ -148,7 +148,7 @@ func (x *block) before(y *block) bool {
 	case x.epoch != y.epoch:
 		return x.epoch < y.epoch
 	}
-	return x.kind != blockCheckpoint && x.end <= y.first
+	return x.kind != blockCheckpoint && (x.end <= y.first || y.kind == blockCheckpoint)
 }
 
 func (x *block) parse(b []byte) error {

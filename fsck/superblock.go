@@ -27,6 +27,7 @@ const (
 	fenceReserved  = 40
 	kindData       = 1
 	kindState      = 2
+	kindFragment   = 3
 	positionsLimit = 1 << 62
 )
 

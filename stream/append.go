@@ -30,7 +30,10 @@ func (s *Stream) Append(sc *host.Scope, until host.Time, d Draft) error {
 	if host.Buggify(e.h, "stream.evict.early") {
 		e.Evict()
 	}
-	if err := e.log.Append(sc, until, w); err != nil {
+	if err = e.log.Append(sc, until, w); err != nil && errors.Is(err, wal.ErrTooLarge) {
+		err = e.appendSplit(sc, until, w, err)
+	}
+	if err != nil {
 		e.mu.Lock()
 		e.recycle(w) // it was never placed: nobody else knows it
 		e.mu.Unlock()
@@ -113,9 +116,16 @@ type appendDraft struct {
 	end  int64
 	slab *cacheSlab
 	next *appendDraft
+
+	split *splitAppend // set if this is the head of a split entry
 }
 
-func (w *appendDraft) Size() int { return w.d.Size() }
+func (w *appendDraft) Size() int {
+	if w.split != nil {
+		return SplitHead
+	}
+	return w.d.Size()
+}
 
 // Place runs under the log's lock.
 func (w *appendDraft) Place(dst []byte, at wal.Extent) (wal.Entry, error) {
@@ -123,7 +133,14 @@ func (w *appendDraft) Place(dst []byte, at wal.Extent) (wal.Entry, error) {
 	if !e.place(r) {
 		return wal.Entry{}, ErrClosed
 	}
-	m, err := w.d.Place(dst)
+	whole, splitID := dst, uint32(0)
+	if w.split != nil {
+		whole, splitID = w.split.data, w.split.id
+	}
+	m, err := w.d.Place(whole)
+	if w.split != nil {
+		copy(dst, whole)
+	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.placed(r)
@@ -144,6 +161,10 @@ func (w *appendDraft) Place(dst []byte, at wal.Extent) (wal.Entry, error) {
 	w.slab = e.hold(r, at.Slab)
 	if !r.st.gone {
 		r.entries = append(r.entries, entry{base: m.Base, count: m.Count, maxTs: m.MaxTimestamp, at: at})
+		if w.split != nil {
+			r.addSplit(w.split.fragments)
+			w.split.fragments = nil
+		}
 		e.entries++
 		now, n := e.h.Now(), r.load(&r.entries[len(r.entries)-1])
 		e.ring.add(at.Frame, n, now)
@@ -156,9 +177,9 @@ func (w *appendDraft) Place(dst []byte, at wal.Extent) (wal.Entry, error) {
 	}
 	r.end, e.newest = w.end, at.Frame
 	e.stats.Appends++
-	e.stats.AppendBytes += uint64(at.Len)
+	e.stats.AppendBytes += uint64(len(whole))
 	return wal.Entry{Stream: r.st.id, Epoch: r.epoch, Kind: wal.KindData, Base: m.Base, Count: m.Count,
-		MaxTimestamp: m.MaxTimestamp}, nil
+		Split: splitID, MaxTimestamp: m.MaxTimestamp}, nil
 }
 
 // place begins an append of r; not of a closed one.

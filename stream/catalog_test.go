@@ -197,7 +197,9 @@ func (c *catalog) judge(com stream.Commit, e stream.CommitEntry) stream.Verdict 
 			r.refs = append(r.refs, mRef{max(e.Start, r.committed), e.End, e.MaxTimestamp, com.Key, com.Size})
 		}
 		r.committed = e.End
-		checkpoint()
+		if !e.NoCheckpoint {
+			checkpoint()
+		}
 		return stream.Accepted
 	case e.Start == e.End && e.End == r.committed && !r.hasCheckpoint:
 		checkpoint()

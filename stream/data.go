@@ -35,7 +35,7 @@ func (e *Engine) withEntry(sc *host.Scope, r *rangeLog, en *entry, hold *slabRun
 		hold.release()
 		e.holdRun(r, en.base, hold)
 	}
-	if hold.slab != nil {
+	if hold.slab != nil && !en.split {
 		fn(hold.slab.Bytes(en.at.Off, en.at.Len))
 		return nil
 	}
@@ -43,7 +43,7 @@ func (e *Engine) withEntry(sc *host.Scope, r *rangeLog, en *entry, hold *slabRun
 		hold.scratch = make([]byte, en.at.Len)
 	}
 	p := hold.scratch[:en.at.Len]
-	if err := e.readLog(sc, r, en.base, en.end(), en.place(), p, false); err != nil {
+	if err := e.readEntry(sc, r, en, p); err != nil {
 		return e.miss(r, err)
 	}
 	fn(p)
@@ -88,10 +88,15 @@ func (e *Engine) readLog(sc *host.Scope, r *rangeLog, from, to int64, at wal.Ext
 	if !have {
 		err = e.readPatiently(sc, at, dst)
 	}
+	return e.judgeRead(r, from, to, at, len(dst), err)
+}
+
+// judgeRead turns the outcome of reading n bytes from the log into readLog's result.
+func (e *Engine) judgeRead(r *rangeLog, from, to int64, at wal.Extent, n int, err error) error {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.stats.LogReads++
-	e.stats.LogReadBytes += uint64(len(dst))
+	e.stats.LogReadBytes += uint64(n)
 	if e.trimmed > at.Frame || errors.Is(err, wal.ErrTrimmed) {
 		return errMoved
 	}

@@ -25,6 +25,8 @@ type Engine struct {
 
 	tasks     *host.Group
 	uploading host.Semaphore // one unit: who drives uploads
+	splitting host.Semaphore // one unit: who appends a split entry
+	splitID   uint32         // of the latest one; guarded by splitting
 	uploads   pipeline
 	pressure  backpressure
 	cold      host.Semaphore // bytes of Config.ColdBytes
@@ -76,6 +78,7 @@ func NewEngine(h host.Host, cfg Config, log Log, store objectstore.Store, cat Ca
 	e.room.Init(h, &e.mu)
 	e.seals.Init(h, &e.mu)
 	e.uploading.Init(h, 1)
+	e.splitting.Init(h, 1)
 	e.uploads.e, e.pressure = e, backpressure{e: e, uploadTime: time.Second}
 	e.uploads.changed.Init(h, &e.mu)
 	e.cold.Init(h, cfg.ColdBytes)
@@ -297,6 +300,9 @@ func (e *Engine) letGoBelow(st *streamLog) bool {
 
 // unload takes entries of r off the frames that carry them.
 func (e *Engine) unload(r *rangeLog, entries []entry) {
+	if len(r.splits) > 0 && len(entries) > 0 {
+		e.unloadSplits(r, entries[0].base, entries[len(entries)-1].end())
+	}
 	for i := 0; i < len(entries); {
 		frame, n, bytes := entries[i].at.Frame, uint32(0), uint32(0)
 		for ; i < len(entries) && entries[i].at.Frame == frame; i++ {

@@ -263,7 +263,7 @@ func (b block) before(c block) bool {
 	if b.epoch != c.epoch {
 		return b.epoch < c.epoch
 	}
-	return b.end <= c.start && b.kind.holdsRecords()
+	return b.kind.holdsRecords() && (b.end <= c.start || c.kind == blockCheckpoint)
 }
 
 // footer is the last footerSize bytes of an object.

@@ -16,6 +16,7 @@ type entry struct {
 	maxTs int64
 	at    wal.Extent
 	count uint32
+	split bool // at is its head, but at.Len counts all its bytes; see rangeLog.splits
 }
 
 func (en *entry) end() int64 { return en.base + int64(en.count) }
@@ -58,6 +59,8 @@ type rangeLog struct {
 	pending    int64   // bytes of entries that wait for upload
 	entries    []entry // tile their offsets; from the first one still owed or held in a slab
 
+	splits []split // of the split entries that are owed
+
 	heads []head // of recovered entries, until the owner's state was built from them
 
 	state    wal.Extent // of the opening state's entry
@@ -85,6 +88,9 @@ type rangeLog struct {
 	shadow   Shadow
 	shadowAt int64
 	later    host.Time // no checkpoint could be made of it; until then others do not wait for it
+
+	deferred      int   // uploads since the last checkpoint
+	deferredBytes int64 // of entries in them
 }
 
 // find returns the index of the first entry that ends past offset.

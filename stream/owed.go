@@ -115,7 +115,8 @@ var ErrNotSealed = errors.New("stream: the range is not sealed on this broker")
 // ReadOwed returns durable entries of one closed range of this log, from the one that holds offset from on, none that
 // ends past limit, at most entriesMax, and at most maxBytes of them but at least one. It never looks into objects and
 // never asks Config.Owed: who asks is answered with what this log has, or with nothing if it has let go of the offset.
-// The entries' bytes belong to the Read, which is to be released.
+// A split entry is ErrNotNow: others read it from an object. The entries' bytes belong to the Read, which is to be
+// released.
 func (e *Engine) ReadOwed(
 	sc *host.Scope, id ID, epoch Epoch, from, limit int64, maxBytes, entriesMax int,
 ) (*Read, []OwedEntry, error) {
@@ -159,7 +160,10 @@ func (e *Engine) ownsOwed(c *cursor, epoch Epoch, entriesMax int) (stamps []int6
 	}
 	i := r.find(c.pos)
 	c.limit = min(c.limit, r.durable)
-	for ; i < len(r.entries) && len(stamps) < entriesMax && r.entries[i].end() <= c.limit; i++ {
+	if i < len(r.entries) && r.entries[i].split && r.entries[i].end() <= c.limit {
+		return nil, ErrNotNow
+	}
+	for ; i < len(r.entries) && len(stamps) < entriesMax && r.entries[i].end() <= c.limit && !r.entries[i].split; i++ {
 		stamps = append(stamps, r.entries[i].maxTs)
 	}
 	if i < len(r.entries) {

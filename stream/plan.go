@@ -35,7 +35,7 @@ type part struct {
 	r          *rangeLog
 	start, end int64
 	entries    []entry // the range's own, not a copy: their slabs are looked up again, under the mutex
-	state      []byte  // checkpoint at end
+	state      []byte  // checkpoint at end; nil if it is deferred
 }
 
 // scope tells what a plan takes.
@@ -262,7 +262,11 @@ func (e *Engine) checkpoint(sc *host.Scope, pt *part, hold *slabRun) error {
 		}
 		r.shadowAt = en.end()
 	}
+	if pt.state = nil; e.deferCheckpoint(pt) {
+		return nil
+	}
 	pt.state = r.shadow.Snapshot()
+	r.stateBytes, r.deferred, r.deferredBytes = int64(len(pt.state)), 0, 0
 	if pt.state == nil {
 		pt.state = []byte{}
 	}

@@ -33,7 +33,7 @@ func (e *Engine) Holed() []Holed {
 		h := Holed{Hole: *r.hole, From: noPin}
 		take := func(from, to wal.Position) { h.From, h.To = min(h.From, from), max(h.To, min(to, limit)) }
 		if i := r.find(r.discharged); i < len(r.entries) {
-			take(r.entries[i].at.Frame, e.ring.after(r.entries[len(r.entries)-1].at.Frame, limit))
+			take(min(r.entries[i].at.Frame, r.firstFragment()), e.ring.after(r.entries[len(r.entries)-1].at.Frame, limit))
 		}
 		for _, d := range e.damaged {
 			take(d.From, d.To)
@@ -99,7 +99,7 @@ func (e *Engine) giveUpPinning() {
 func (e *Engine) firstOwed(r *rangeLog) wal.Position {
 	first := noPin
 	if i := r.find(r.discharged); i < len(r.entries) {
-		first = r.entries[i].at.Frame
+		first = min(r.entries[i].at.Frame, r.firstFragment())
 	}
 	if r.stateDue {
 		first = min(first, r.state.Frame)

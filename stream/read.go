@@ -280,6 +280,12 @@ func (e *Engine) fromSlabs(c *cursor) (run loggedRun, more bool, err error) {
 			if !c.fits(int(en.at.Len), en.end()) {
 				return run, false, nil
 			}
+			if en.split { // the slab has only its head: the log has all of it, and later an object does
+				if en.end() > r.discharged {
+					run = loggedRun{r: r, entries: []entry{*en}}
+				}
+				return run, true, nil
+			}
 			c.rd.hold(en.at.Slab)
 			c.append(Chunk{Base: en.base, Count: en.count, off: en.at.Off, slab: en.at.Slab,
 				Data: en.at.Slab.Bytes(en.at.Off, en.at.Len)})
@@ -376,7 +382,13 @@ func (e *Engine) fromLog(sc *host.Scope, c *cursor, run loggedRun) (bool, error)
 			at, n = rest[0].place(), 1 // one by one: damage is for the entry that has it
 			p = p[:at.Len]
 		}
-		if err := e.readLog(sc, run.r, rest[0].base, rest[n-1].end(), at, p, n > 1); err != nil {
+		var err error
+		if n > 1 {
+			err = e.readLog(sc, run.r, rest[0].base, rest[n-1].end(), at, p, true)
+		} else {
+			err = e.readEntry(sc, run.r, &rest[0], p)
+		}
+		if err != nil {
 			return false, err
 		}
 		for _, en := range rest[:n] {
@@ -395,7 +407,7 @@ const maxLogRead = 1 << 20
 func neighbours(entries []entry) (wal.Extent, int) {
 	at := entries[0].place()
 	n := 1
-	for ; n < len(entries); n++ {
+	for ; n < len(entries) && !entries[0].split && !entries[n].split; n++ {
 		next := entries[n].place()
 		if next.Frame != at.Frame || next.FrameOff != at.FrameOff+at.Len || at.Len+next.Len > maxLogRead {
 			break

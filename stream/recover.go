@@ -59,16 +59,11 @@ func (e *Engine) Recover(rec *wal.Recovery, ranges []RangeInfo) ([]Recovered, er
 		}
 		scans[key] = newScan(info)
 	}
-	kept := make([]*scan, len(rec.Entries))
-	for i := range rec.Entries {
-		if s := scans[rangeKey{rec.Entries[i].Stream, rec.Entries[i].Epoch}]; s != nil && s.take(&rec.Entries[i]) {
-			kept[i] = s
-		}
-	}
+	kept := takeAll(rec.Entries, scans)
 	for i := range rec.Damage {
 		d := &rec.Damage[i]
 		for j := range d.Lost {
-			if s := scans[rangeKey{d.Lost[j].Stream, d.Lost[j].Epoch}]; s != nil {
+			if s := scans[rangeKey{d.Lost[j].Stream, d.Lost[j].Epoch}]; s != nil && d.Lost[j].Kind != wal.KindFragment {
 				s.lose(&d.Lost[j])
 			}
 		}
@@ -76,6 +71,36 @@ func (e *Engine) Recover(rec *wal.Recovery, ranges []RangeInfo) ([]Recovered, er
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	return e.takeOver(rec, ranges, scans, kept), nil
+}
+
+// takeAll shows each scan its entries and returns, for each entry, the scan that keeps it, if any. The first fragment
+// of a split entry is kept with its head.
+func takeAll(found []wal.Found, scans map[rangeKey]*scan) []*scan {
+	kept, fragments := make([]*scan, len(found)), fragmentsOf(found)
+	for i := range found {
+		f := &found[i]
+		s := scans[rangeKey{f.Stream, f.Epoch}]
+		switch {
+		case s == nil || f.Kind == wal.KindFragment:
+		case f.Split != 0 && fragments[i] == nil:
+			s.lose(f)
+			if s.next >= 0 && f.Base+int64(f.Count) <= s.floor { // rightly trimmed, so nothing before it is owed either
+				s.next = -1
+				for j := range kept[:i] {
+					if kept[j] == s && found[j].Kind != wal.KindState {
+						kept[j] = nil
+					}
+				}
+			}
+		case s.take(f):
+			kept[i] = s
+			for _, j := range fragments[i] {
+				kept[fragments[i][0]] = s
+				s.fragments[f.Base] = append(s.fragments[f.Base], found[j].Extent)
+			}
+		}
+	}
+	return kept
 }
 
 type rangeKey struct {
@@ -117,7 +142,7 @@ func (e *Engine) takeOver(rec *wal.Recovery, ranges []RangeInfo, scans map[range
 			e.stats.RecoveredDone++
 			continue
 		}
-		e.keep(s.r, &rec.Entries[i])
+		e.keep(s, &rec.Entries[i])
 	}
 	if holed {
 		e.damaged = slices.Clone(rec.Damage)
@@ -134,15 +159,23 @@ func (e *Engine) takeOver(rec *wal.Recovery, ranges []RangeInfo, scans map[range
 }
 
 // keep puts one entry in the index, in log order.
-func (e *Engine) keep(r *rangeLog, f *wal.Found) {
+func (e *Engine) keep(s *scan, f *wal.Found) {
+	if f.Kind == wal.KindFragment {
+		e.ring.add(f.Frame, 0, 0)
+		return
+	}
+	r := s.r
 	e.stats.Recovered++
 	if f.Kind == wal.KindState {
 		r.state, r.stated, r.stateDue = f.Extent, true, true
 		e.ring.add(f.Frame, 0, 0)
 	} else {
 		r.entries = append(r.entries, entry{base: f.Base, count: f.Count, maxTs: f.MaxTimestamp, at: f.Extent})
-		if f.Head != nil {
-			r.heads = append(r.heads, head{base: f.Base, count: f.Count, size: f.Length, bytes: f.Head})
+		if f.Split != 0 {
+			r.addSplit(s.fragments[f.Base])
+		}
+		if size := r.entries[len(r.entries)-1].at.Len; f.Head != nil {
+			r.heads = append(r.heads, head{base: f.Base, count: f.Count, size: size, bytes: f.Head})
 		}
 		e.entries++
 		n := r.load(&r.entries[len(r.entries)-1])
@@ -160,6 +193,8 @@ type scan struct {
 	next    int64        // where the next entry is expected; -1 before the first
 	newest  wal.Position // frame of the newest entry of the range or of one before it, kept or not; 0 = there is none
 	overlap bool
+
+	fragments map[int64][]wal.Extent // of the split entries that are kept, by base offset
 }
 
 func newScan(info RangeInfo) *scan {
@@ -171,7 +206,7 @@ func newScan(info RangeInfo) *scan {
 		hole := *info.Hole
 		r.hole = &hole
 	}
-	return &scan{info: info, floor: max(at, info.LogStart), next: -1, r: r}
+	return &scan{info: info, floor: max(at, info.LogStart), next: -1, r: r, fragments: map[int64][]wal.Extent{}}
 }
 
 // take judges the next entry of the range and reports whether it is kept.

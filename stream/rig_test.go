@@ -125,6 +125,7 @@ type rig struct {
 	slab    int
 	rng     *rand.Rand
 	ts      int64
+	padding int // bytes that every state ends with
 	wrap    func(host.Host, objectstore.Store) objectstore.Store // nil: the engine has the store itself
 	tasks   *host.Scope                                          // the engine's; a store with deadlines needs one
 
@@ -275,7 +276,7 @@ func (r *rig) state(sc *host.Scope, x *expected, end int64) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if want := x.shadowAt(end).Snapshot(); !bytes.Equal(want, state) {
+	if want := (paddedShadow{x.shadowAt(end), r.padding}).Snapshot(); !bytes.Equal(want, state) {
 		return nil, fmt.Errorf("StateAtStart: stream %d at %d: rebuilt %x, replay from 0 gives %x", x.id, end, state, want)
 	}
 	return state, nil

@@ -110,7 +110,7 @@ type Commit struct {
 }
 
 // CommitEntry is one range's part of an object. Start = End is a checkpoint alone. Every entry has a
-// checkpoint at End.
+// checkpoint at End, unless Config.SparseCheckpoints allows otherwise.
 type CommitEntry struct {
 	ID           ID
 	Epoch        Epoch
@@ -120,6 +120,7 @@ type CommitEntry struct {
 
 	CheckpointBytes int64
 	Compacted       bool // set by DescribeObject for a run that compaction wrote
+	NoCheckpoint    bool // the range keeps its earlier checkpoint
 }
 
 // Verdict is the applied answer to one CommitEntry.
@@ -183,6 +184,12 @@ type Config struct {
 	// lost. It blocks, until the scope ends or for as long as the owner finds right. The entries follow each other, and
 	// the first holds the offset asked for. nil: there is no other log.
 	Owed func(sc *host.Scope, q OwedRead) ([]OwedEntry, error)
+	// SparseCheckpoints reports whether commits of a stream with a large state may go without a checkpoint. Its owner
+	// must not trim past the newest one. It must not block. nil: never.
+	SparseCheckpoints func(id ID) bool
+	// AdmitSplit returns nil if a SplitDraft of size bytes may take several log entries, or else the error for Append.
+	// It must refuse more than a quarter of the log, and must not block. nil: none may.
+	AdmitSplit func(size int) error
 	// Fatal is called once when the engine can commit no more (ErrFenced). It must not block. May be nil.
 	Fatal func(error)
 }

@@ -224,7 +224,7 @@ func (e *Engine) commitOf(p *plan) Commit {
 	for i := range p.parts {
 		pt := &p.parts[i]
 		ce := CommitEntry{ID: pt.r.st.id, Epoch: pt.r.epoch, Start: pt.start, End: pt.end, MaxTimestamp: minTimestamp}
-		ce.CheckpointBytes = int64(len(pt.state))
+		ce.CheckpointBytes, ce.NoCheckpoint = int64(len(pt.state)), pt.state == nil
 		for j := range pt.entries {
 			ce.Bytes += int64(pt.entries[j].at.Len)
 			ce.MaxTimestamp = max(ce.MaxTimestamp, pt.entries[j].maxTs)

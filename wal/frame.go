@@ -124,7 +124,8 @@ func (p *placed) encode(b []byte) {
 	le.PutUint32(b[28:], p.Count)
 	le.PutUint32(b[32:], p.off)
 	le.PutUint32(b[36:], p.Length)
-	le.PutUint64(b[40:], uint64(p.Kind))
+	le.PutUint32(b[40:], uint32(p.Kind))
+	le.PutUint32(b[44:], p.Split)
 }
 
 func decodePlaced(b []byte) placed {
@@ -137,7 +138,8 @@ func decodePlaced(b []byte) placed {
 			Epoch:        Epoch(le.Uint32(b[24:])),
 			Count:        le.Uint32(b[28:]),
 			Length:       le.Uint32(b[36:]),
-			Kind:         Kind(le.Uint64(b[40:])),
+			Kind:         Kind(b[40]),
+			Split:        le.Uint32(b[44:]),
 		},
 		off: le.Uint32(b[32:]),
 	}

@@ -29,6 +29,9 @@ const (
 	KindData Kind = 1
 	// KindState is the owner's state at offset Base; its Count is 0.
 	KindState Kind = 2
+	// KindFragment is the part from byte Base on of a later data entry with the same Split, which has MaxTimestamp
+	// bytes in all. Its Count is 0.
+	KindFragment Kind = 3
 )
 
 // Entry describes one entry's bytes; it is what the table of a frame says of it.
@@ -38,6 +41,7 @@ type Entry struct {
 	Kind         Kind
 	Base         int64  // offset of the first record in the stream
 	Count        uint32 // offsets the entry covers: [Base, Base+Count)
+	Split        uint32 // joins a data entry with its fragments; 0 if it has none
 	MaxTimestamp int64  // milliseconds, the owner's affair
 	Length       uint32 // bytes; set by the log
 }

@@ -20,7 +20,7 @@ const (
 	CodeNotReady  = rpc.CodeFirst + iota // the broker does not serve yet, or has left: ask again, or look who does
 	CodeNotHolder                        // the WAL is not this broker's: look in metadata who holds it
 	CodeNotSealed                        // the range is not closed here, or not at that end
-	CodeFull                             // no room to keep or send a state: it is asked for, or replayed
+	CodeFull                             // too large to keep or send: the state is replayed, the batch read from an object
 	CodeLost                             // the offset is lost, or its bytes are damaged: nobody has them
 	CodeInvalid                          // the request makes no sense
 )

@@ -26,7 +26,7 @@ type (
 // buffers recycles request bodies by power-of-two size, so that an idle connection keeps none. Content
 // does not matter: a buffer is overwritten whole before it is read.
 type buffers struct {
-	classes [27]sync.Pool // class i holds *[]byte of 1<<i bytes
+	classes [28]sync.Pool // class i holds *[]byte of 1<<i bytes
 
 	// Request memory admits only one request above hugeBytes at a time (0 = no such size). They all share one buffer:
 	// the pools would keep several, each up to twice the size needed.

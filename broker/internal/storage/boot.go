@@ -220,6 +220,7 @@ func (own *Storage) streamConfig(w *heldWAL) stream.Config {
 		cfg.UploadBytes = min(cfg.UploadBytes, cfg.ObjectBytes, cfg.MaxPendingBytes/4)
 	}
 	cfg.NewShadow, cfg.Fatal = own.streams.NewShadow, own.sup.Fail
+	cfg.SparseCheckpoints, cfg.AdmitSplit = own.sparseCheckpoints, own.admitSplit
 	own.deployment.readPeers(&cfg, w)
 	cfg.Writer = own.writerID()
 	return cfg

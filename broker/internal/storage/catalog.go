@@ -119,7 +119,7 @@ func (c *catalog) Commit(sc *host.Scope, com stream.Commit) ([]stream.Verdict, e
 	for _, e := range com.Entries {
 		entry := &metadatapb.CommitEntry{
 			Stream: uint64(e.ID), LeaderEpoch: int32(e.Epoch), Start: e.Start, End: e.End,
-			MaxTimestamp: e.MaxTimestamp, Checkpoint: true,
+			MaxTimestamp: e.MaxTimestamp, Checkpoint: !e.NoCheckpoint,
 		}
 		if level >= metadata.LevelStorage {
 			entry.Bytes, entry.CheckpointBytes = uint64(e.Bytes), uint64(e.CheckpointBytes)

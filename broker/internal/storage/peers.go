@@ -117,6 +117,8 @@ func (ps *peers) owed(sc *host.Scope, q peer.ReadOwed) ([]byte, error) {
 	}
 	rd, entries, err := e.ReadOwed(sc, id, stream.Epoch(q.LeaderEpoch), q.From, q.Limit, q.MaxBytes, peer.EntriesMax)
 	switch {
+	case errors.Is(err, stream.ErrNotNow):
+		return nil, peer.Refuse(peer.CodeFull, "the batch at offset %d is too large to send; wait for its upload", q.From)
 	case errors.Is(err, stream.ErrNotSealed):
 		return nil, peer.Refuse(peer.CodeNotSealed, "%v", err)
 	case errors.Is(err, stream.ErrHole), errors.Is(err, stream.ErrDamaged):

@@ -89,7 +89,7 @@ func (ps *peers) askOwed(
 	case peer.Refused(err, peer.CodeLost):
 		return nil, 0, &stream.HoleError{ID: q.ID, Epoch: stream.Epoch(o.r.LeaderEpoch), From: q.From, To: stream.Unknown,
 			Why: fmt.Sprintf("broker %d, which holds WAL %s: %v", o.wal.Holder, o.r.WAL, err)}
-	case peer.Refused(err, peer.CodeNotHolder):
+	case peer.Refused(err, peer.CodeNotHolder), peer.Refused(err, peer.CodeFull):
 		return nil, o.index, nil
 	default:
 		probe.Hit(probe.BrokerOwedUnanswered)

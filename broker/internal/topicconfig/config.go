@@ -10,7 +10,7 @@ import (
 	"github.com/weirmq/weir/broker/batch"
 )
 
-// batchBytesLimit is the largest batch that fits one WAL frame (rule 11).
+// batchBytesLimit is the largest batch that brokers at metadata.LevelBase accept.
 const batchBytesLimit = 15 << 20
 
 // Config holds the effective values of the settings that the broker acts on.
@@ -39,7 +39,7 @@ func Resolve(topic, server Overrides) Config {
 	o := slices.Concat(topic, server)
 	policy := splitList(o.value(CleanupPolicy))
 	c := Config{
-		MaxBatchBytes:  int(min(o.number(maxMessageBytes), batchBytesLimit)),
+		MaxBatchBytes:  int(min(o.number(maxMessageBytes), maxBatchBytes)),
 		LogAppendTime:  o.value(timestampType) == "LogAppendTime",
 		Compact:        slices.Contains(policy, "compact"),
 		Delete:         slices.Contains(policy, "delete"),
