@@ -37,6 +37,7 @@ func FuzzFence(f *testing.F) {
 
 func FuzzFrame(f *testing.F) {
 	f.Add(dump(f, "../wal/testdata/frame.hex"))
+	f.Add(dump(f, "../wal/testdata/frame-split.hex"))
 	f.Fuzz(func(_ *testing.T, b []byte) {
 		h, err := decodeFrame(signed(b, frameHeader, binary.LittleEndian))
 		if err == nil && int(h.length) <= len(b) {

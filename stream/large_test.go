@@ -26,7 +26,9 @@ type paddedShadow struct {
 	padding int
 }
 
-func (s paddedShadow) Snapshot() []byte { return append(s.Shadow.Snapshot(), make([]byte, s.padding)...) }
+func (s paddedShadow) Snapshot() []byte {
+	return append(s.Shadow.Snapshot(), make([]byte, s.padding)...)
+}
 
 func (d *draft) Bytes() []byte { return d.data }
 

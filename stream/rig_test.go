@@ -125,7 +125,7 @@ type rig struct {
 	slab    int
 	rng     *rand.Rand
 	ts      int64
-	padding int // bytes that every state ends with
+	padding int                                                  // bytes that every state ends with
 	wrap    func(host.Host, objectstore.Store) objectstore.Store // nil: the engine has the store itself
 	tasks   *host.Scope                                          // the engine's; a store with deadlines needs one
 

@@ -212,17 +212,25 @@ func fragmentsOf(found []wal.Found) map[int][]int {
 			open[key] = append(open[key], i)
 			continue
 		}
-		next, size := int64(f.Len), int64(-1)
-		for _, j := range open[key] {
-			if size = found[j].MaxTimestamp; found[j].Base != next {
-				break
-			}
-			next += int64(found[j].Len)
-		}
-		if next == size {
+		if tiles(found, open[key], int64(f.Len)) {
 			complete[i] = open[key]
 		}
 		delete(open, key)
 	}
 	return complete
+}
+
+// tiles reports whether fragments hold all of an entry from byte next on.
+func tiles(found []wal.Found, fragments []int, next int64) bool {
+	if len(fragments) == 0 {
+		return false
+	}
+	size := found[fragments[0]].MaxTimestamp
+	for _, i := range fragments {
+		if found[i].Base != next || found[i].MaxTimestamp != size {
+			return false
+		}
+		next += int64(found[i].Len)
+	}
+	return next == size
 }
