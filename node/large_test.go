@@ -128,21 +128,22 @@ func TestALargeCoordinatorStateSurvivesMergingAndFailover(t *testing.T) {
 			return answered(resp.(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode)
 		})
 	}
-	resize := func(r *tableRig, slabBytes int) {
+	resize := func(r *tableRig, slabBytes int, objectWAL bool) {
 		for i, p := range r.list {
-			p.cfg.SlabBytes, p.cfg.MetaBytes, p.cfg.WALCapacity = slabBytes, 4<<20, 4<<20
+			p.cfg.SlabBytes, p.cfg.MetaBytes, p.cfg.ObjectWAL = slabBytes, 4<<20, objectWAL
 			p.cfg.Merge = broker.Merge{FanIn: 2, SmallRunBytes: 1 << 20}
 			r.crash(i)
 		}
 	}
 	eachDeployment(t, func(t *testing.T, r *tableRig) {
-		resize(r, 1<<20)
+		objectWAL := r.list[0].cfg.ObjectWAL
+		resize(r, 1<<20, true)
 		r.atCoordinator(func(k *client) error { return k.createTopic("wide", partitions) })
 		r.atCoordinator(func(k *client) error { return k.coordinator("g") })
 		for p := range int32(partitions) {
 			commit(r, p, 0)
 		}
-		resize(r, 256<<10)
+		resize(r, 256<<10, objectWAL) // the state exceeds an entry from here on
 		for offset := range int64(6) {
 			for range 4 { // uploads without a checkpoint
 				commit(r, 0, offset)
@@ -158,5 +159,38 @@ func TestALargeCoordinatorStateSurvivesMergingAndFailover(t *testing.T) {
 				return err
 			})
 		}
+	})
+}
+
+func TestRestoreReplaysFromASparseCheckpoint(t *testing.T) {
+	r := groupRig(t, func(c *node.Config) {
+		c.SlabBytes, c.WALCapacity, c.MetaBytes = 1<<20, 4<<20, 4<<20
+		c.Merge = broker.Merge{FanIn: 2, SmallRunBytes: 1 << 20}
+	})
+	r.client(func(c *client) error { return c.createTopic("wide", 150) })
+	for i := range int32(160) {
+		req := commitRequest("g", "wide", int64(i))
+		p := &req.Topics[0].Partitions[0]
+		if p.Metadata = new(strings.Repeat("m", 4000)); i < 150 {
+			p.Partition = i
+		}
+		require.Zero(t, roundTrip[*kmsg.OffsetCommitResponse](r, req).Topics[0].Partitions[0].ErrorCode)
+		if i >= 149 {
+			require.NoError(t, r.w.RunUntil(r.w.Now().Add(2*time.Second)))
+		}
+	}
+	lagging := false
+	r.node.Metadata().Read(func(s *metadata.State) {
+		for _, id := range s.StreamIDs() {
+			st, _ := s.Stream(id)
+			lagging = lagging || st.Ranges[0].CheckpointAt > 0 && st.Ranges[0].CheckpointAt < st.Ranges[0].Committed
+		}
+	})
+	require.True(t, lagging)
+	r.loseDisksAndRestore()
+	r.client(func(c *client) error {
+		got, err := c.committed("g", "wide")
+		require.EqualValues(t, 159, got)
+		return err
 	})
 }

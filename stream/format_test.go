@@ -215,7 +215,7 @@ func TestIndexThatDoesNotTileIsRefused(t *testing.T) {
 		"a checkpoint with records": func(b []block) { b[1].end++ },
 		"streams out of order":      func(b []block) { b[3].stream = 2 },
 		"epochs out of order":       func(b []block) { b[2].epoch = 0 },
-		"overlapping offsets":       func(b []block) { b[0].end = 16 },
+		"overlapping offsets":       func(b []block) { b[0].end, b[1].kind, b[1].end = 16, blockData, 16 },
 		"an unknown kind":           func(b []block) { b[0].kind = 4 },
 		"a negative offset":         func(b []block) { b[0].start = -1 },
 	} {

@@ -236,3 +236,28 @@ func TestASplitNeedsAdmission(t *testing.T) {
 		return r.stop(sc)
 	})
 }
+
+func TestAMergedObjectHoldsDataAboveItsCheckpoint(t *testing.T) {
+	r := largeRig(t, 1, 100<<10)
+	x := r.streams[0]
+	r.do(func(h host.Host, sc *host.Scope) error {
+		require.NoError(r, r.boot(h, sc))
+		require.NoError(r, r.append(sc, x, largeEntry, true))
+		require.NoError(r, r.e.Flush(sc))
+		data, err := r.cat.Lookup(x.id, 0)
+		require.NoError(r, err)
+		checkpoint, err := r.cat.Checkpoint(x.id, x.next)
+		require.NoError(r, err)
+		w := stream.Rewriter{Host: h, Store: r.w.Store(h), ObjectBytes: 1 << 20,
+			NextKey: func() (uint64, string) { return 1, "merged" }}
+		_, err = w.Copy(sc, []stream.Run{{ID: x.id, Location: data}, {ID: x.id, Location: checkpoint}})
+		require.NoError(r, err)
+		return r.stop(sc)
+	})
+	merged, _ := r.w.Object("merged")
+	runs, err := stream.DescribeObject(merged)
+	require.NoError(t, err)
+	require.Len(t, runs, 2)
+	require.Equal(t, [2]int64{x.next, 0}, [2]int64{runs[0].End, runs[1].End})
+	require.Positive(t, runs[1].CheckpointBytes)
+}
