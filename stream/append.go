@@ -22,7 +22,14 @@ type Stream struct {
 // Durable will be called, or was already.
 func (s *Stream) Append(sc *host.Scope, until host.Time, d Draft) error {
 	e := s.e
-	w, err := e.draft(sc, until, s.r, d.Size())
+	size := d.Size()
+	oversized := size > e.maxEntry
+	if oversized {
+		if err := e.admitSplit(d); err != nil {
+			return err
+		}
+	}
+	w, err := e.draft(sc, until, s.r, size)
 	if err != nil {
 		return err
 	}
@@ -30,8 +37,10 @@ func (s *Stream) Append(sc *host.Scope, until host.Time, d Draft) error {
 	if host.Buggify(e.h, "stream.evict.early") {
 		e.Evict()
 	}
-	if err = e.log.Append(sc, until, w); err != nil && errors.Is(err, wal.ErrTooLarge) {
-		err = e.appendSplit(sc, until, w, err)
+	if oversized {
+		err = e.appendSplit(sc, until, w)
+	} else {
+		err = e.log.Append(sc, until, w)
 	}
 	if err != nil {
 		e.mu.Lock()

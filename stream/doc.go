@@ -11,7 +11,8 @@
 // is tracked on its own: recovered on its own, committed on its own, holed on its own. Only the last one
 // takes appends, and not once it has a hole: nothing behind one is ever committed. A range's first entry
 // is its opening state; each commit carries a checkpoint, the owner's state at the committed end, which
-// discharges that entry.
+// discharges that entry. A state that exceeds an entry is committed as a checkpoint instead, and
+// [Config.SparseCheckpoints] lets commits go without one. A [SplitDraft] may take several entries.
 //
 // # An entry's life
 //

@@ -19,6 +19,7 @@ type Engine struct {
 	cfg       Config
 	log       Log
 	ringBytes wal.Position // the log's capacity
+	maxEntry  int
 	store     objectstore.Store
 	cat       Catalog
 	objects   *objectCache
@@ -73,6 +74,7 @@ func NewEngine(h host.Host, cfg Config, log Log, store objectstore.Store, cat Ca
 	e := &Engine{h: h, cfg: cfg, log: log, store: store, cat: cat, streams: map[ID]*streamLog{}, pin: noPin}
 	e.ringBytes, e.trimmed = wal.Position(log.Stats().Capacity), log.Trimmed()
 	e.newest, e.planned, e.looked = log.End(), e.trimmed, e.trimmed
+	e.maxEntry = largestEntry(log)
 	e.mu.Init(h)
 	e.work.Init(h, &e.mu)
 	e.room.Init(h, &e.mu)

@@ -2,6 +2,8 @@ package stream
 
 import (
 	"errors"
+	"fmt"
+	"math"
 	"slices"
 	"time"
 
@@ -44,16 +46,24 @@ type splitAppend struct {
 	fragments []wal.Extent // guarded by Engine.mu; nil once the range's index has them
 }
 
-// appendSplit appends w, which the log has refused with tooLarge.
-func (e *Engine) appendSplit(sc *host.Scope, until host.Time, w *appendDraft, tooLarge error) error {
-	d, splittable := w.d.(SplitDraft)
-	log, bounded := e.log.(interface{ MaxEntry() int })
-	if !splittable || !bounded || e.cfg.AdmitSplit == nil {
-		return tooLarge
+// largestEntry returns the limit of a log that tells it.
+func largestEntry(log Log) int {
+	if bounded, ok := log.(interface{ MaxEntry() int }); ok {
+		return bounded.MaxEntry()
 	}
-	if err := e.cfg.AdmitSplit(d.Size()); err != nil {
-		return err
+	return math.MaxInt
+}
+
+// admitSplit returns why d, which exceeds the log's largest entry, may not be split.
+func (e *Engine) admitSplit(d Draft) error {
+	if _, ok := d.(SplitDraft); !ok || e.cfg.AdmitSplit == nil {
+		return fmt.Errorf("%w: %d bytes, at most %d", wal.ErrTooLarge, d.Size(), e.maxEntry)
 	}
+	return e.cfg.AdmitSplit(d.Size())
+}
+
+// appendSplit appends a draft that admitSplit has admitted.
+func (e *Engine) appendSplit(sc *host.Scope, until host.Time, w *appendDraft) error {
 	wait, cancel := sc.Child(until)
 	defer cancel()
 	if err := e.splitting.Acquire(wait, 1); err != nil {
@@ -61,10 +71,10 @@ func (e *Engine) appendSplit(sc *host.Scope, until host.Time, w *appendDraft, to
 	}
 	defer e.splitting.Release(1)
 	e.splitID = max(e.splitID+1, 1)
-	s := &splitAppend{e: e, r: w.r, id: e.splitID, data: d.Bytes()}
+	s := &splitAppend{e: e, r: w.r, id: e.splitID, data: w.d.(SplitDraft).Bytes()}
 	defer s.abandon()
 	for s.from = SplitHead; s.from < len(s.data); s.from = s.to {
-		s.to = min(s.from+log.MaxEntry(), len(s.data))
+		s.to = min(s.from+e.maxEntry, len(s.data))
 		if err := s.append(sc, until, s); err != nil {
 			return err
 		}
