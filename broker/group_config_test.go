@@ -4,7 +4,11 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/metadata"
 )
 
 const groupResource kmsg.ConfigResourceType = 32
@@ -22,6 +26,10 @@ func TestConcurrentChangesOfGroupSettingsAreAllKept(t *testing.T) {
 		setting("consumer.session.timeout.ms", "9000"),
 	}
 	r := upgradedCluster(t, 3)
+	r.do(r.broker(1), func(c *wire) { assert.EqualValues(t, 35, c.altered(alterOfGroup(group, want...)).ErrorCode) })
+	require.NoError(t, r.w.Do(r.control, func(_ host.Host, sc *host.Scope) error {
+		return r.up.Upgrade(sc, metadata.LevelTransactions)
+	}))
 	r.do(r.broker(1), func(c *wire) {
 		var conns []*wire
 		for i, change := range want {

@@ -38,6 +38,8 @@ type broker struct {
 	names    map[string]string // by alias: the cluster id, the log directory and member ids
 	topicIDs map[[16]byte][16]byte
 	versions map[int16]kmsg.ApiVersionsResponseApiKey
+
+	producers producerAliases
 }
 
 // connect waits until the server responds, and learns its API versions and cluster id.
@@ -45,7 +47,7 @@ func connect(t testing.TB, s *launch.Server, addr, logDir string) *broker {
 	t.Helper()
 	b := &broker{
 		addr: addr, names: map[string]string{logDirAlias: logDir}, topicIDs: map[[16]byte][16]byte{},
-		versions: map[int16]kmsg.ApiVersionsResponseApiKey{},
+		versions: map[int16]kmsg.ApiVersionsResponseApiKey{}, producers: producerAliases{},
 	}
 	t.Cleanup(b.close)
 	check(t, s.Await(t.Context(), timeout, func() bool {
@@ -111,6 +113,7 @@ func (b *broker) ask(t *testing.T, req kmsg.Request, step int) kmsg.Response {
 	own.SetVersion(req.GetVersion())
 	check(t, own.ReadFrom(req.AppendTo(nil)))
 	eachField(reflect.ValueOf(own), b.resolve)
+	b.producers.resolveBatches(own)
 	resp, err := b.roundTrip(own)
 	if _, closed := errors.AsType[*net.OpError](err); errors.Is(err, io.EOF) ||
 		closed && !errors.Is(err, os.ErrDeadlineExceeded) {
@@ -119,6 +122,7 @@ func (b *broker) ask(t *testing.T, req kmsg.Request, step int) kmsg.Response {
 	if err != nil {
 		t.Fatalf("%v after %+v", err, own)
 	}
+	b.producers.learn(own, resp, step)
 	eachField(reflect.ValueOf(resp), func(parent reflect.Value, name string, v reflect.Value) {
 		b.normalize(parent, name, v, step)
 	})
@@ -146,11 +150,15 @@ func eachField(v reflect.Value, visit func(parent reflect.Value, name string, fi
 }
 
 // resolve replaces an alias in a request.
-func (b *broker) resolve(_ reflect.Value, _ string, v reflect.Value) {
+func (b *broker) resolve(_ reflect.Value, field string, v reflect.Value) {
 	switch alias := v.Interface().(type) {
 	case string:
 		if name, ok := b.names[alias]; ok {
 			v.SetString(name)
+		}
+	case int64:
+		if id, ok := b.producers[alias]; ok && field == "ProducerID" {
+			v.SetInt(id)
 		}
 	case [16]byte:
 		if id, ok := b.topicIDs[alias]; ok {
@@ -185,8 +193,11 @@ func (b *broker) normalize(parent reflect.Value, field string, v reflect.Value, 
 		}
 	case int32, int64:
 		switch field {
-		case "Port", "ProducerID", "LogAppendTime", "LastFetchTimestamp", "LastCaughtUpTimestamp", "SessionID":
-			if v.Int() > 0 || field == "ProducerID" && v.Int() == 0 {
+		case "ProducerID":
+			v.SetInt(b.producers.alias(v.Int()))
+		case "Port", "LogAppendTime", "LastFetchTimestamp", "LastCaughtUpTimestamp", "SessionID", "StartTimestamp",
+			"LastTimestamp":
+			if v.Int() > 0 {
 				v.SetInt(1)
 			}
 		}

@@ -18,6 +18,10 @@ type resource struct {
 
 func topicResource(name string) resource { return resource{kmsg.ConfigResourceTypeTopic, name} }
 
+func groupResource(name string) resource { return resource{32, name} }
+
+const offsetReset = "share.auto.offset.reset"
+
 func describeConfigs(of resource, names ...string) *kmsg.DescribeConfigsRequest {
 	return &kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{
 		{ResourceType: of.kind, ResourceName: of.name, ConfigNames: names},
@@ -50,7 +54,7 @@ func describeConfigsCases(r *run) {
 	r.ask("other broker", describeConfigs(resource{4, "7"}))
 	r.ask("broker name", describeConfigs(resource{4, "x"}))
 	r.ask("other logger", describeConfigs(resource{8, "7"}))
-	r.ask("group", describeConfigs(resource{32, "g"}, "consumer.session.timeout.ms"))
+	r.ask("group", describeConfigs(resource{32, "g"}))
 	r.ask("unnamed group", describeConfigs(resource{32, ""}))
 	r.ask("unnamed subscription", describeConfigs(resource{16, ""}))
 	r.ask("unknown type", describeConfigs(resource{3, "x"}))
@@ -73,6 +77,9 @@ func alterConfigsCases(r *run) {
 	replace("unknown type", resource{3, "x"}, false, valid)
 	replace("valid", t, false, valid)
 	replace("nothing", t, false)
+	g := groupResource(r.prefix + "g")
+	replace("group", g, false, kmsg.AlterConfigsRequestResourceConfig{Name: offsetReset, Value: new("earliest")})
+	r.ask("after group", describeConfigs(g, offsetReset))
 }
 
 func incrementalAlterConfigsCases(r *run) {
@@ -102,6 +109,32 @@ func incrementalAlterConfigsCases(r *run) {
 	req = alterConfig(resource{4, "1"}, change(opSet, "leader.replication.throttled.rate", new("1000")))
 	req.ValidateOnly = true
 	r.ask("broker setting", req)
+	groupConfigCases(r)
+}
+
+func groupConfigCases(r *run) {
+	const session = "consumer.session.timeout.ms"
+	g := groupResource(r.prefix + "g")
+	describe := describeConfigs(g, offsetReset, session)
+	describe.IncludeSynonyms = true
+	alter := func(name string, changes ...configChange) {
+		r.ask("group: "+name, alterConfig(g, changes...))
+		r.ask("after "+name, describe)
+	}
+	alter("set", change(opSet, session, new("50000")), change(opSet, offsetReset, new("by_duration:P1DT2H")))
+	alter("invalid duration", change(opSet, offsetReset, new("by_duration:-PT1H")))
+	alter("invalid reset", change(opSet, offsetReset, new("none")))
+	alter("invalid number", change(opSet, session, new("0")))
+	alter("heartbeat above the session", change(opSet, "consumer.heartbeat.interval.ms", new("50000")))
+	alter("unknown setting", change(opSet, "retention.ms", new("1")))
+	alter("append to a string", change(opAppend, offsetReset, new("latest")))
+	alter("delete", change(opDelete, session, nil))
+	r.ask("unnamed group", alterConfig(groupResource(""), change(opSet, session, new("50000"))))
+	req := alterConfig(g, change(opSet, session, new("6000")))
+	req.ValidateOnly = true
+	r.ask("short session", req)
+	req.Resources[0].Configs[0] = change(opSet, "errors.deadletterqueue.topic.name", new("dlq.t"))
+	r.ask("dead letters", req)
 }
 
 func listConfigResourcesCases(r *run) {

@@ -19,6 +19,7 @@ type node struct {
 // keyFields identify an element of a list, because brokers may order lists differently.
 var keyFields = []string{
 	"ResourceType", "Type", "ResourceName", "Topic", "Name", "Partition", "Group", "Key", "ApiKey", "Feature",
+	"TransactionalID", "GroupID", "ProducerID",
 }
 
 func treeOf(v reflect.Value) node {

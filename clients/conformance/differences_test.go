@@ -31,10 +31,14 @@ var deliberate = []difference{
 		`Configs\[message.timestamp.after.max.ms\].Value: kafka "3600000"`,
 		`Configs\[(retention.ms|min.insync.replicas)\].Source: kafka [34], weir 5`,
 	}},
-	{"Broker and group settings", []string{
+	{"Broker settings", []string{
 		`^DescribeConfigs .*\(broker\) .*(ReadOnly: kafka false|\[num.partitions\].Source: kafka 5)`,
-		`^DescribeConfigs .*\((cluster defaults|group)\) .*Configs\[[^]]*\]: kafka present, weir absent`,
+		`^DescribeConfigs .*\(cluster defaults\) .*Configs\[[^]]*\]: kafka present, weir absent`,
 		`^IncrementalAlterConfigs .*\(broker setting\) .*ErrorCode: kafka 0, weir 42`,
+	}},
+	{"Group settings", []string{
+		`^IncrementalAlterConfigs .*\(short session\) .*ErrorCode: kafka 40, weir 0`,
+		`^IncrementalAlterConfigs .*\(dead letters\) .*ErrorCode: kafka 0, weir 40`,
 	}},
 	{"Metadata", []string{
 		`^Metadata .*\(automatic creation\) .*ErrorCode: kafka 3, weir 0`,

@@ -43,6 +43,16 @@ var scenarios = map[kmsg.Key]func(*run){
 	kmsg.OffsetFetch: offsetFetchCases, kmsg.DescribeGroups: describeGroupsCases, kmsg.ListGroups: listGroupsCases,
 	kmsg.DeleteGroups: deleteGroupsCases, kmsg.OffsetDelete: offsetDeleteCases,
 	kmsg.ConsumerGroupHeartbeat: consumerHeartbeatCases, kmsg.ConsumerGroupDescribe: consumerDescribeCases,
+
+	kmsg.AddPartitionsToTxn: addPartitionsCases, kmsg.AddOffsetsToTxn: addOffsetsCases, kmsg.EndTxn: endTxnCases,
+	kmsg.TxnOffsetCommit: txnOffsetCommitCases, kmsg.WriteTxnMarkers: writeMarkersCases,
+	kmsg.DescribeProducers: describeProducersCases, kmsg.DescribeTransactions: describeTransactionsCases,
+	kmsg.ListTransactions: listTransactionsCases,
+
+	kmsg.ShareGroupHeartbeat: shareHeartbeatCases, kmsg.ShareGroupDescribe: shareDescribeCases,
+	kmsg.ShareFetch: shareFetchCases, kmsg.ShareAcknowledge: shareAcknowledgeCases,
+	kmsg.DescribeShareGroupOffsets: describeShareOffsetsCases, kmsg.AlterShareGroupOffsets: alterShareOffsetsCases,
+	kmsg.DeleteShareGroupOffsets: deleteShareOffsetsCases,
 }
 
 func TestDifferential(t *testing.T) {
@@ -117,6 +127,13 @@ func (r *run) ask(name string, req kmsg.Request) kmsg.Response {
 	if key == r.key {
 		version = r.version
 	}
+	return r.askAt(name, version, req)
+}
+
+// askAt is ask at the given version.
+func (r *run) askAt(name string, version int16, req kmsg.Request) kmsg.Response {
+	r.t.Helper()
+	key := kmsg.Key(req.Key())
 	req.SetVersion(version)
 	r.steps++
 	want, got := r.kafka.ask(r.t, req, r.steps), r.weir.ask(r.t, req, r.steps)
@@ -164,7 +181,17 @@ func (r *run) await(done func() bool) {
 	check(r.t, r.kafkaProcess.Await(r.t.Context(), timeout, done))
 }
 
-// prepare creates the barrier topic and waits for both group coordinators.
+// awaitBoth repeats a request at each broker until done accepts the response.
+func awaitBoth[R kmsg.Response](r *run, req kmsg.Request, done func(R) bool) {
+	r.t.Helper()
+	_, version := r.versions(kmsg.Key(req.Key()))
+	req.SetVersion(version)
+	for _, b := range []*broker{r.kafka, r.weir} {
+		r.await(func() bool { return done(b.ask(r.t, req, 0).(R)) })
+	}
+}
+
+// prepare creates the barrier topic and waits for the coordinators of both brokers.
 func (r *run) prepare() {
 	r.key = -1
 	r.ask("setup", createTopics(newTopic(barrierTopic, 1)))
@@ -180,6 +207,7 @@ func (r *run) prepare() {
 			return found.ErrorCode == 0
 		})
 	}
+	awaitTransactionCoordinators(r)
 }
 
 // topic creates a topic on both brokers and returns its name. settings alternate between names and values.

@@ -39,7 +39,7 @@ func startFaultyCluster(t *testing.T) *faultyCluster {
 	ctx, cancel := context.WithTimeout(t.Context(), 5*timeout)
 	t.Cleanup(cancel)
 	nodes, err := localcluster.New(localcluster.Spec{
-		Binary: weirBinary, Dir: t.TempDir(), Controllers: clusterNodes, Brokers: clusterNodes,
+		Binary: weirBinary, Dir: t.TempDir(), Controllers: clusterNodes, Brokers: clusterNodes, NoGossip: true,
 		Set: map[string]string{"memory": "256MiB", "wal-size": "64MiB", "lease": "3s", "balance": "false"},
 	}, t.Logf)
 	check(t, err)

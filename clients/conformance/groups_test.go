@@ -15,6 +15,7 @@ func findCoordinatorCases(r *run) {
 		r.ask(name, &kmsg.FindCoordinatorRequest{CoordinatorType: kind, CoordinatorKey: key, CoordinatorKeys: []string{key}})
 	}
 	find("group", 0, "g")
+	find("transaction", 1, "x")
 	find("empty key", 0, "")
 	find("unknown type", 9, "g")
 }

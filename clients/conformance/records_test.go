@@ -6,7 +6,6 @@ import (
 	"bytes"
 	"compress/gzip"
 	"encoding/binary"
-	"hash/crc32"
 	"slices"
 	"strings"
 
@@ -34,7 +33,7 @@ func newBatch(first int64, values ...string) batch {
 func (b batch) encode() []byte {
 	raw := b.AppendTo(nil)
 	binary.BigEndian.PutUint32(raw[8:], uint32(len(raw)-12))
-	binary.BigEndian.PutUint32(raw[17:], crc32.Checksum(raw[21:], crc32.MakeTable(crc32.Castagnoli)))
+	setCRC(raw)
 	return raw
 }
 
@@ -88,6 +87,7 @@ func produceCases(r *run) {
 	r.ask("setup", produce(t, 1, b.encode()))
 	r.ask("overtaking a rejected batch", produce(t, 1, b.from(5002, 0, 3)))
 	malformedCases(r, b)
+	transactionalProduceCases(r)
 }
 
 // malformedCases gives each batch its own partition, so that one that is wrongly stored affects no other case. Null
@@ -216,13 +216,11 @@ func initProducerIDCases(r *run) {
 	initialize := func(name string, transactionalID *string, id int64, epoch int16) {
 		r.ask(name, &kmsg.InitProducerIDRequest{TransactionalID: transactionalID, ProducerID: id, ProducerEpoch: epoch})
 	}
-	r.await(func() bool { // Kafka fetches its first block of ids on demand
-		return r.kafka.ask(r.t, kmsg.NewPtrInitProducerIDRequest(), 0).(*kmsg.InitProducerIDResponse).ErrorCode == 0
-	})
 	initialize("new", nil, -1, -1)
 	initialize("existing", nil, 5, 0)
 	initialize("id without epoch", nil, 5, -1)
 	initialize("empty transactional id", new(""), -1, -1)
+	initTransactionsCases(r)
 }
 
 func leaderEpoch(topic string, partition, current, epoch int32) *kmsg.OffsetForLeaderEpochRequest {

@@ -49,7 +49,10 @@ func jvm(t testing.TB, flags []string, jars, logLevel string, args ...string) *e
 	if _, err := os.Stat(jars); err != nil {
 		t.Fatalf("%v: run make verify-kafka or make verify-ecosystem", err)
 	}
-	own := []string{"-Dorg.slf4j.simpleLogger.defaultLogLevel=" + logLevel, "-cp", jars + "/*"}
+	own := []string{
+		"-Dorg.slf4j.simpleLogger.defaultLogLevel=" + logLevel, "-cp", jars + "/*",
+		"-Dorg.slf4j.simpleLogger.log.org.apache.kafka.clients.NetworkClient=off",
+	}
 	return exec.Command("java", slices.Concat(flags, own, args)...)
 }
 

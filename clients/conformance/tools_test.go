@@ -14,6 +14,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/weirmq/weir/internal/launch"
 )
 
@@ -24,6 +26,8 @@ var toolClasses = map[string]string{
 	"delete-records": "DeleteRecordsCommand", "features": "FeatureCommand", "cluster": "ClusterTool",
 	"metadata-quorum": "MetadataQuorumCommand", "get-offsets": "GetOffsetShell",
 	"leader-election": "LeaderElectionCommand", "broker-api-versions": "BrokerApiVersionsCommand",
+	"transactions": "TransactionsCommand", "share-groups": "consumer.group.ShareGroupCommand", "groups": "GroupsCommand",
+	"console-share-consumer": "consumer.ConsoleShareConsumer",
 }
 
 // tools runs Kafka's tools against one weir server, through testdata/Tools.java.
@@ -198,6 +202,42 @@ func everyTool(k tools, first *broker) {
 	k.fails("metadata-quorum remove-controller --controller-id 1 --controller-directory-id AAAAAAAAAAAAAAAAAAAAAg",
 		"weir cluster remove")
 	k.succeeds("broker-api-versions", `DescribeLogDirs\(35\): 1 to 5`)
+	transactionTools(k)
+	shareTools(k)
+}
+
+// transactionTools inspects an open transaction and terminates it.
+func transactionTools(k tools) {
+	k.succeeds("topics --create --topic payments", "Created topic")
+	producer := newClient(k.t, k.addr, kgo.TransactionalID("payer"), kgo.TransactionTimeout(10*time.Minute))
+	check(k.t, producer.BeginTransaction())
+	check(k.t, producer.ProduceSync(k.t.Context(), &kgo.Record{Topic: "payments"}).FirstErr())
+	k.succeeds("transactions list", `payer \d \d+ Ongoing`)
+	k.succeeds("transactions describe --transactional-id payer", `payer \d+ 0 Ongoing 600000 \d+ \d+ payments-0`)
+	k.succeeds("transactions describe-producers --topic payments --partition 0", `Offset \d+ 0 -1 0 \d+ 0$`)
+	k.succeeds("transactions find-hanging --topic payments --max-transaction-timeout 0", `Duration\(min\)$`)
+	k.succeeds("transactions forceTerminateTransaction --transactionalId payer", "")
+	k.eventually("transactions describe-producers --topic payments --partition 0", `None$`)
+	if err := producer.EndTransaction(k.t.Context(), kgo.TryCommit); err == nil {
+		k.t.Error("a terminated transaction was committed")
+	}
+}
+
+// shareTools reads the two records that remain in orders with a Java KafkaShareConsumer, and administers its group.
+func shareTools(k tools) {
+	k.succeeds("configs --alter --group workers --add-config share.auto.offset.reset=earliest", "Completed")
+	k.succeeds("configs --describe --entity-type groups", "workers .*share.auto.offset.reset=earliest")
+	const consume = "console-share-consumer --group workers --topic orders --timeout-ms 40000 --max-messages "
+	k.succeeds(consume+"2", `^b c Processed a total of 2`)
+	k.succeeds("groups --list", "workers Share share")
+	k.succeeds("share-groups --list --state", "workers Empty")
+	k.eventually("share-groups --describe --group workers", `workers orders 0 3 0`)
+	k.succeeds("share-groups --reset-offsets --group workers --topic orders --to-earliest --execute", "workers orders 0 1")
+	k.succeeds("share-groups --describe --group workers", `workers orders 0 1 2`)
+	k.succeeds(consume+"2", `^b c Processed a total of 2`)
+	k.succeeds("share-groups --delete-offsets --group workers --topic orders", "orders Successful")
+	k.succeeds("share-groups --delete --group workers", "successful")
+	k.succeeds("share-groups --list", "^$")
 }
 
 // reassignmentTools places and moves partitions among brokers 1 to 3.

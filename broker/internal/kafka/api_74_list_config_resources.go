@@ -17,7 +17,7 @@ import (
 // subscriptions. An unknown resource type is UNSUPPORTED_VERSION.
 //
 // Version notes: v0 lists client metrics subscriptions only; v1 resource types, where none means all.
-func handleListConfigResources(s *Server, _ *host.Scope, c *call) (reply, error) {
+func handleListConfigResources(s *Server, sc *host.Scope, c *call) (reply, error) {
 	req := c.req.(*kmsg.ListConfigResourcesRequest)
 	resp := req.ResponseKind().(*kmsg.ListConfigResourcesResponse)
 	known := []int8{resourceTopic, resourceBroker, resourceBrokerLogger, resourceClientMetrics, resourceGroup}
@@ -29,6 +29,9 @@ func handleListConfigResources(s *Server, _ *host.Scope, c *call) (reply, error)
 	if len(kinds) == 0 && c.version >= 1 {
 		kinds = known
 	}
+	sc, cancel := s.within(sc, describeSyncMs)
+	defer cancel()
+	_ = s.Topics.CatchUp(sc) // without a controller quorum, list what this broker knows
 	kinds = once(kinds, func(kind *int8) int8 { return *kind })
 	add := func(kind int8, name string) {
 		resp.ConfigResources = append(resp.ConfigResources,
