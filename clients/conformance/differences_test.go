@@ -23,12 +23,10 @@ var deliberate = []difference{
 	{"APIs and features", []string{
 		`^ApiVersions .* .(ApiKeys|SupportedFeatures|FinalizedFeatures)\[[^]]*\]: kafka present, weir absent`,
 		`^ApiVersions .*Features\[weir.version\]: kafka absent`,
-		`^ApiVersions .* .ApiKeys\[42\].MaxVersion: kafka 3, weir 2`,
 		`^ApiVersions .* .FinalizedFeaturesEpoch: kafka \d+, weir \d+`,
 	}},
 	{"Replication", []string{`^CreateTopics .*\(replication factor 3\) .*ErrorCode: kafka 38, weir 0`}},
 	{"Topic defaults", []string{
-		`Configs\[message.timestamp.after.max.ms\].Value: kafka "3600000"`,
 		`Configs\[(retention.ms|min.insync.replicas)\].Source: kafka [34], weir 5`,
 	}},
 	{"Broker settings", []string{
@@ -48,6 +46,8 @@ var deliberate = []difference{
 	{"Batch order", []string{`^Produce .*\(overtaking a rejected batch\) .*ErrorCode: kafka 0, weir 45`}},
 	{"Duplicate batches", []string{`^Produce .*LogAppendTime: kafka 1, weir -1`}},
 	{"Offset out of range", []string{`^Fetch .*(HighWatermark|LastStableOffset|LogStartOffset): kafka -1, weir \d`}},
+	{"Transactions", []string{`^InitProducerID .*\(takeover\) .ErrorCode: kafka 51, weir 0`}},
+	{"Share groups", []string{`^ShareGroupDescribe .*(Group|Assignment|Member)Epoch: kafka [1-9]\d*, weir [1-9]`}},
 	{"Log directories", []string{`^DescribeLogDirs .*(Total|Usable)Bytes: kafka \d+, weir -1`}},
 	{"Controller quorum", []string{
 		`^DescribeQuorum .*\(valid\) .*(LogEndOffset|HighWatermark): kafka \d+, weir \d`,
@@ -57,10 +57,12 @@ var deliberate = []difference{
 
 // pending has the differences that are bugs in weir. Remove a pattern with its fix.
 var pending = []difference{
-	{"Rejected batches", []string{`^Produce .*\(malformed: .*LogStartOffset: kafka 0, weir -1`}},
+	{"Rejected batches", []string{
+		`^Produce .*\(malformed: .*LogStartOffset: kafka 0, weir -1`,
+		`^Produce .*\((fenced|late write)\) .*LogStartOffset: kafka -1, weir 0`,
+	}},
+	{"Invalid topic", []string{`^DescribeProducers .*\(invalid topic\) .*ErrorCode: kafka 17, weir 3`}},
 	{"Group errors", []string{
-		`^(Heartbeat|LeaveGroup|SyncGroup) .*\(empty group\) .ErrorCode: kafka 24`,
-		`^OffsetCommit .*\(unknown group\) .*ErrorCode: kafka 69, weir 22`,
 		`^DeleteGroups .*\((its only topic was deleted|step \d+)\) .*ErrorCode: kafka 0, weir 69`,
 	}},
 }

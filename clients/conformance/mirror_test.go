@@ -23,6 +23,7 @@ listeners=http://%s
 sync.topic.configs.interval.seconds=1
 sync.group.offsets.interval.seconds=1
 emit.checkpoints.interval.seconds=1
+refresh.topics.interval.seconds=1
 refresh.groups.interval.seconds=1
 weir.offset.flush.interval.ms=500
 weir.offset.storage.partitions=3

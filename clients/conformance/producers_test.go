@@ -11,9 +11,11 @@ import (
 
 // Positions in a record batch.
 const (
-	crcAt, attributesAt, timestampsAt, producerAt, batchHeader = 17, 21, 27, 43, 61
+	crcAt, attributesAt, producerAt, batchHeader = 17, 21, 43, 61
 
 	transactionalBit, controlBit = 0x10, 0x20
+
+	markerValue = 6 // the bytes of a version and a coordinator epoch
 )
 
 // firstAlias is far above the ids that a broker issues or a scenario chooses.
@@ -61,24 +63,30 @@ func (p producerAliases) learn(req kmsg.Request, resp kmsg.Response, step int) {
 		}
 	case *kmsg.FetchResponse:
 		for _, topic := range resp.Topics {
-			for _, partition := range topic.Partitions {
-				p.normalizeBatches(partition.RecordBatches)
+			for i, partition := range topic.Partitions {
+				topic.Partitions[i].RecordBatches = p.normalizeBatches(partition.RecordBatches)
 			}
 		}
 	}
 }
 
-// normalizeBatches replaces the producer ids of transactional batches, and the times of markers.
-func (p producerAliases) normalizeBatches(raw []byte) {
-	for len(raw) >= batchHeader {
-		size := min(len(raw), 12+int(binary.BigEndian.Uint32(raw[8:])))
-		if raw[attributesAt+1]&controlBit != 0 {
-			clear(raw[timestampsAt:producerAt])
+// normalizeBatches replaces the producer ids of transactional batches. Of a marker, it drops the time and whatever
+// follows the fields that Kafka defines.
+func (p producerAliases) normalizeBatches(raw []byte) []byte {
+	out := raw[:0:0]
+	for len(raw) > 0 {
+		var b batch
+		if b.ReadFrom(raw) != nil || b.Attributes&transactionalBit == 0 {
+			size := min(len(raw), max(batchHeader, 12+int(b.Length)))
+			out, raw = append(out, raw[:size]...), raw[size:]
+			continue
 		}
-		if raw[attributesAt+1]&transactionalBit != 0 {
-			binary.BigEndian.PutUint64(raw[producerAt:], uint64(p.alias(int64(binary.BigEndian.Uint64(raw[producerAt:])))))
-			setCRC(raw[:size])
+		raw, b.ProducerID = raw[12+b.Length:], p.alias(b.ProducerID)
+		if marker := (kmsg.Record{}); b.Attributes&controlBit != 0 && marker.ReadFrom(b.Records) == nil {
+			marker.Length, marker.Value = 0, marker.Value[:markerValue]
+			b.FirstTimestamp, b.MaxTimestamp, b.Records = 0, 0, marker.AppendTo(nil)
 		}
-		raw = raw[size:]
+		out = append(out, b.encode()...)
 	}
+	return out
 }

@@ -103,7 +103,6 @@ share.coordinator.state.topic.replication.factor=1
 share.coordinator.state.topic.min.isr=1
 share.coordinator.state.topic.num.partitions=1
 share.coordinator.append.linger.ms=0
-group.share.assignment.interval.ms=0
 group.coordinator.append.linger.ms=0
 group.initial.rebalance.delay.ms=0
 `

@@ -5,6 +5,7 @@ package conformance
 import (
 	"cmp"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -16,6 +17,9 @@ const (
 
 	maxTransactionMs = 900_000
 )
+
+// started stamps transactional records. With an old timestamp, each marker would make Kafka roll a segment.
+var started = time.Now().UnixMilli()
 
 // awaitTransactionCoordinators waits until every partition of the transaction log has been loaded.
 func awaitTransactionCoordinators(r *run) {
@@ -84,7 +88,7 @@ func (p producer) add(topic string, partitions ...int32) *kmsg.AddPartitionsToTx
 }
 
 func (p producer) produce(topic string, partition, sequence int32) *kmsg.ProduceRequest {
-	b := newBatch(1000, "a")
+	b := newBatch(started, "a")
 	b.Attributes = transactionalBit
 	req := produce(topic, partition, b.from(p.id, p.epoch, sequence))
 	req.TransactionID = &p.name
@@ -149,8 +153,9 @@ func initTransactionsCases(r *run) {
 	}
 	p = r.producer("open")
 	p.write(true, t, 0)
-	r.producer("open") // aborts the transaction, and asks the client to retry
-	p.settle()
+	takeover := producer{r, p.name, -1, -1}.init()
+	r.ask("takeover", takeover)
+	r.await(func() bool { return r.kafka.ask(r.t, takeover, 0).(*kmsg.InitProducerIDResponse).ErrorCode == 0 })
 	r.ask("after the takeover", p.describe())
 	compareLog(r, "after the takeover", t)
 	p.end("fenced", classicEndTxn, true)
@@ -298,7 +303,7 @@ func describeProducersCases(r *run) {
 			Topics: []kmsg.DescribeProducersRequestTopic{{Topic: topic, Partitions: []int32{0, 1, 5}}},
 		})
 	}
-	r.ask("setup", produce(t, 0, newBatch(1000, "a", "b").from(5000, 3, 0)))
+	r.ask("setup", produce(t, 0, newBatch(started, "a", "b").from(5000, 3, 0)))
 	p.write(true, t, 0)
 	describe("open", t)
 	p = p.end("commit", classicEndTxn, true)

@@ -60,7 +60,7 @@ var Settings = []topicconfig.Setting{
 	own(renewEnable, "true", topicconfig.Flag(), "Whether members may renew their record locks."),
 	inherited(shareSession, "45000", sessionRange, "How long a share group keeps a member without a heartbeat."),
 	inherited("streams.assignment.interval.ms", "1000", natural, noStreams),
-	own("streams.assignor.name", "", text(topicconfig.String), noStreams),
+	own("streams.assignor.name", "sticky", text(topicconfig.String), noStreams),
 	inherited("streams.heartbeat.interval.ms", "5000", heartbeatRange, noStreams),
 	inherited("streams.initial.rebalance.delay.ms", "3000", natural, noStreams),
 	inherited("streams.num.standby.replicas", "0", natural, noStreams),
@@ -69,7 +69,7 @@ var Settings = []topicconfig.Setting{
 }
 
 func own(name, value string, domain topicconfig.Domain, doc string) topicconfig.Setting {
-	return topicconfig.Setting{Name: name, Default: value, Domain: domain, Doc: doc}
+	return topicconfig.Setting{Name: name, Synonym: name, Default: value, Domain: domain, Doc: doc}
 }
 
 // inherited returns a setting whose default Kafka takes from a broker setting.
