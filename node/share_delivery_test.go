@@ -1,0 +1,267 @@
+package node_test
+
+import (
+	"fmt"
+	"math"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/weirmq/weir/broker/batch"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/node"
+)
+
+func maxRecords(n int32, mode int8) func(*kmsg.ShareFetchRequest) {
+	return func(req *kmsg.ShareFetchRequest) { req.MaxRecords, req.ShareAcquireMode = n, mode }
+}
+
+func TestShareFetchAcquiresWholeBatchesOrAnExactNumber(t *testing.T) {
+	r := newDeliveryRig(t, 1, 1, false)
+	r.fill(4, 4, 4, 4)
+	a, b := r.reader("a"), r.reader("b")
+	r.requireAcquired(a.fetch(maxRecords(5, 0)), [3]int64{0, 7, 1})
+	p := b.try(maxRecords(2, 1)).Topics[0].Partitions[0]
+	r.requireAcquired(p.AcquiredRecords, [3]int64{8, 9, 1})
+	require.Len(t, p.Records, batch.Batch(p.Records).Size(), "only the batch with the acquired records is sent")
+	r.requireAcquired(a.fetch(func(req *kmsg.ShareFetchRequest) { req.Version, req.MaxBytes = 1, 1 }), [3]int64{10, 11, 1})
+}
+
+func TestShareAcknowledgementsSurviveARestart(t *testing.T) {
+	r := newDeliveryRig(t, 1, 1, false)
+	r.fill(6)
+	a := r.reader("a")
+	a.fetch(nil)
+	require.EqualValues(t, 121, a.acknowledge(ackOf(0, 6, ackAccept)), "one offset is not held, so nothing applies")
+	require.Zero(t, a.acknowledge(ackOf(0, 3, ackAccept, ackRelease, ackReject, ackAccept)))
+	require.EqualValues(t, 121, a.acknowledge(ackOf(0, 0, ackAccept)))
+	r.kill(r.list[0])
+	r.revive()
+	o := r.offsets()[0]
+	require.Equal(t, [2]int64{1, 3}, [2]int64{o.StartOffset, o.Lag})
+	r.requireAcquired(r.reader("b").fetch(nil), [3]int64{1, 1, 2}, [3]int64{4, 5, 1})
+}
+
+func TestShareLocksEndWithTheirTimeOrTheirSession(t *testing.T) {
+	for name, end := range map[string]func(r *deliveryRig, a *shareClient){
+		"timeout":    func(r *deliveryRig, _ *shareClient) { r.pass(deliveryLock) },
+		"disconnect": func(_ *deliveryRig, a *shareClient) { a.k.close() },
+		"close":      func(_ *deliveryRig, a *shareClient) { a.epoch = -1; a.fetch(nil) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newDeliveryRig(t, 1, 1, false)
+			r.fill(2)
+			a, b := r.reader("a"), r.reader("b")
+			a.fetch(nil)
+			require.Empty(t, b.fetch(nil))
+			end(r, a)
+			r.requireAcquired(b.fetch(func(req *kmsg.ShareFetchRequest) { req.MaxWaitMillis = 1500 }), [3]int64{0, 1, 2})
+		})
+	}
+}
+
+func TestARenewedShareLockLastsLonger(t *testing.T) {
+	r := newDeliveryRig(t, 1, 1, false)
+	r.fill(2)
+	a := r.reader("a")
+	a.fetch(nil)
+	r.pass(deliveryLock * 3 / 4)
+	require.Zero(t, a.acknowledge(ackOf(0, 0, ackRenew)))
+	r.pass(deliveryLock / 2)
+	r.requireAcquired(r.reader("b").fetch(nil), [3]int64{1, 1, 2})
+	r.configureGroup("share.renew.acknowledge.enable", "false")
+	require.EqualValues(t, 121, a.acknowledge(ackOf(0, 0, ackRenew)))
+	require.Zero(t, a.acknowledge(ackOf(0, 0, ackAccept)))
+}
+
+func TestAShareLongPollEndsWhenRecordsCanBeAcquired(t *testing.T) {
+	r := newDeliveryRig(t, 1, 1, false)
+	r.configureGroup("share.partition.max.record.locks", "100")
+	a, b := r.reader("a"), r.reader("b")
+	poll := func(c *shareClient, meanwhile func()) (got []acquiredRange) {
+		req := c.fetchRequest(1, nil)
+		req.MaxWaitMillis = 5000
+		r.clients.Host().Go(nil, "test.poll", func(sc *host.Scope) {
+			c.k.sc = sc
+			if resp, err := c.k.do(req); err == nil {
+				got = resp.(*kmsg.ShareFetchResponse).Topics[0].Partitions[0].AcquiredRecords
+			}
+		})
+		r.pass(1100 * time.Millisecond)
+		require.Empty(t, got)
+		meanwhile()
+		r.pass(100 * time.Millisecond)
+		return got
+	}
+	r.requireAcquired(poll(a, func() { r.fill(100, 1) }), [3]int64{0, 99, 1})
+	r.requireAcquired(poll(b, func() { a.acknowledge(ackOf(7, 7, ackAccept)) }), [3]int64{100, 100, 1})
+}
+
+func TestShareAutoOffsetReset(t *testing.T) {
+	for reset, first := range map[string]int64{
+		"earliest": 0, "latest": 4, "by_duration:PT30S": 2, "by_duration:PT0S": 4, "by_duration:P99999D": 0,
+	} {
+		t.Run(reset, func(t *testing.T) {
+			r := newDeliveryRig(t, 1, 1, false)
+			r.fill(2)
+			r.pass(time.Minute)
+			r.fill(2)
+			r.configureGroup("share.auto.offset.reset", reset)
+			r.reader("a").fetch(nil)
+			require.Equal(t, first, r.offsets()[0].StartOffset)
+		})
+	}
+}
+
+func TestShareDeliverySkipsDeletedAndCompactedRecords(t *testing.T) {
+	r := newDeliveryRig(t, 1, 1, false)
+	r.overwrite(10)
+	a := r.reader("a")
+	r.requireAcquired(a.fetch(maxRecords(2, 1)), [3]int64{0, 1, 1})
+	r.trim(0, 4)
+	r.requireAcquired(a.fetch(maxRecords(1, 1)), [3]int64{4, 4, 1})
+	require.Zero(t, a.acknowledge(ackOf(0, 1, ackRelease)))
+	r.compactEagerly()
+	r.pass(time.Minute)
+	r.requireAcquired(a.fetch(nil), [3]int64{9, 9, 1})
+	require.Zero(t, a.acknowledge(ackOf(9, 9, ackAccept)))
+	require.EqualValues(t, 10, r.offsets()[0].StartOffset)
+}
+
+func resetTo(offsets ...int64) kmsg.AlterShareGroupOffsetsRequestTopic {
+	t := kmsg.AlterShareGroupOffsetsRequestTopic{Topic: testTopic}
+	for p, offset := range offsets {
+		t.Partitions = append(t.Partitions,
+			kmsg.AlterShareGroupOffsetsRequestTopicPartition{Partition: int32(p), StartOffset: offset})
+	}
+	return t
+}
+
+func TestAShareOffsetResetFencesWhatTheLeaderHasInMemory(t *testing.T) {
+	r := newDeliveryRig(t, 1, 3, false)
+	r.fill(6)
+	a := r.reader("a")
+	a.fetch(func(req *kmsg.ShareFetchRequest) { req.MaxWaitMillis = 10_000 })
+	require.Zero(t, a.acknowledge(ackOf(0, 5, ackAccept)))
+	var codes []int16
+	for _, p := range r.alter(resetTo(2, -1, math.MaxInt64, 0)).Topics[0].Partitions {
+		codes = append(codes, p.ErrorCode)
+	}
+	require.Equal(t, []int16{0, 42, 42, 3}, codes)
+	b := r.reader("b")
+	r.requireAcquired(b.fetch(nil), [3]int64{2, 5, 1})
+	r.alter(resetTo(4))
+	require.EqualValues(t, 6, b.acknowledge(ackOf(2, 5, ackAccept)))
+	r.requireAcquired(b.fetch(nil), [3]int64{4, 5, 1})
+
+	join := &kmsg.ShareGroupHeartbeatRequest{
+		Version: 1, GroupID: deliveryGroup, MemberID: "b", SubscribedTopicNames: []string{testTopic},
+	}
+	require.Zero(t, atCoordinator(r, join, func(x *kmsg.ShareGroupHeartbeatResponse) int16 { return x.ErrorCode }).ErrorCode)
+	require.EqualValues(t, 68, r.alter(resetTo(0)).ErrorCode)
+	require.EqualValues(t, 68, r.deleteOffsets().ErrorCode)
+}
+
+func (r *deliveryRig) deleteOffsets() *kmsg.DeleteShareGroupOffsetsResponse {
+	return atCoordinator(r, &kmsg.DeleteShareGroupOffsetsRequest{
+		GroupID: deliveryGroup, Topics: []kmsg.DeleteShareGroupOffsetsRequestTopic{{Topic: testTopic}},
+	}, func(resp *kmsg.DeleteShareGroupOffsetsResponse) int16 { return resp.ErrorCode })
+}
+
+func TestShareStateIsDeletedWithItsOffsetsOrItsGroup(t *testing.T) {
+	r := newDeliveryRig(t, 1, 1, false)
+	r.alter(resetTo(1, 2))
+	require.Len(t, r.offsets(), 2)
+	require.Zero(t, r.deleteOffsets().Topics[0].ErrorCode)
+	require.Empty(t, r.offsets())
+	require.EqualValues(t, 3, r.deleteOffsets().Topics[0].ErrorCode)
+
+	r.alter(resetTo(1))
+	a := r.reader("a")
+	require.Zero(t, a.do(&kmsg.DeleteGroupsRequest{Groups: []string{deliveryGroup}}).(*kmsg.DeleteGroupsResponse).
+		Groups[0].ErrorCode)
+	require.EqualValues(t, 69, r.deleteOffsets().ErrorCode)
+	p := a.try(func(req *kmsg.ShareFetchRequest) { req.MaxWaitMillis = 100 }).Topics[0].Partitions[0]
+	require.EqualValues(t, 3, p.ErrorCode)
+	require.Empty(t, r.offsets(), "a fetch does not bring back the state of a deleted group")
+	r.requireConsistent()
+}
+
+func TestShareStateOfADeletedTopicIsDropped(t *testing.T) {
+	r := newDeliveryRig(t, 1, 1, false)
+	r.fill(1)
+	a := r.reader("a")
+	a.fetch(nil)
+	stored := func() int {
+		return (&mergeRig{rig: &rig{w: r.w}}).stored(deliveryGroup + "\x01" + string(r.topicID[:]))
+	}
+	r.pass(3 * time.Minute)
+	require.Positive(t, stored(), "the checkpoint has the share-partition")
+	require.NoError(t, r.client(r.list[0], func(k *client) error { return k.deleteTopic(testTopic) }))
+	require.EqualValues(t, 100, a.try(nil).Topics[0].Partitions[0].ErrorCode)
+	require.Empty(t, r.offsets())
+	r.pass(10 * time.Minute)
+	require.Zero(t, stored())
+	r.requireConsistent()
+}
+
+func TestInvalidShareRequests(t *testing.T) {
+	type request = kmsg.ShareFetchRequest
+	r := newDeliveryRig(t, 1, 1, false)
+	r.fill(4)
+	a := r.reader("a")
+	a.fetch(nil)
+	for name, c := range map[string]struct {
+		edit func(*request)
+		code int16
+	}{
+		"no group":         {func(q *request) { q.GroupID = nil }, 42},
+		"no member":        {func(q *request) { q.MemberID = kmsg.StringPtr("") }, 42},
+		"unknown member":   {func(q *request) { q.MemberID = kmsg.StringPtr("z") }, 122},
+		"wrong epoch":      {func(q *request) { q.ShareSessionEpoch = 7 }, 123},
+		"acks at epoch 0":  {func(q *request) { q.ShareSessionEpoch = 0 }, 42},
+		"renew with fetch": {func(q *request) { q.IsRenewAck = true }, 42},
+		"acquire mode":     {func(q *request) { q.ShareAcquireMode = 2 }, 42},
+	} {
+		require.Equal(t, c.code, a.try(c.edit, ackOf(0, 3, ackAccept)).ErrorCode, name)
+		a.epoch--
+	}
+	for _, acks := range [][]ackBatch{
+		{ackOf(1, 0, ackAccept)}, {ackOf(0, 0)}, {ackOf(0, 2, ackAccept, ackAccept)}, {ackOf(0, 0, 5)}, {ackOf(0, 0, -1)},
+		{ackOf(0, 0, ackRenew)}, {ackOf(-1, 0, ackAccept)}, {ackOf(0, math.MaxInt64, ackAccept)},
+		{ackOf(0, 1, ackAccept), ackOf(1, 2, ackAccept)},
+	} {
+		require.EqualValues(t, 42, a.try(maxRecords(0, 0), acks...).Topics[0].Partitions[0].AcknowledgeErrorCode, "%v", acks)
+	}
+	require.Zero(t, a.acknowledge(ackOf(0, 3, ackAccept)), "no refused request had an effect")
+}
+
+func TestShareSessionsAreBoundedAndExpire(t *testing.T) {
+	r := newDeliveryRig(t, 1, 1, false)
+	a := r.reader("a")
+	open := func(member string) *kmsg.ShareFetchRequest {
+		return &kmsg.ShareFetchRequest{Version: 2, GroupID: kmsg.StringPtr(deliveryGroup), MemberID: &member}
+	}
+	code := func(member string) int16 { return a.do(open(member)).(*kmsg.ShareFetchResponse).ErrorCode }
+	for i := range 10_000 {
+		require.Zero(t, code(fmt.Sprint(i)))
+	}
+	require.EqualValues(t, 133, code("one more"))
+	r.pass(6 * time.Minute)
+	require.Zero(t, code("0"), "a member may replace its own session")
+	r.pass(6 * time.Minute)
+	require.Zero(t, code("one more"))
+}
+
+func TestShareDeliveryNeedsFeatureLevel5(t *testing.T) {
+	r := groupRig(t, func(c *node.Config) { c.MaxLevel = metadata.LevelElastic })
+	id := kmsg.StringPtr("x")
+	fetched := roundTrip[*kmsg.ShareFetchResponse](r, &kmsg.ShareFetchRequest{Version: 2, GroupID: id, MemberID: id})
+	require.EqualValues(t, 35, fetched.ErrorCode)
+	require.Contains(t, *fetched.ErrorMessage, "weir cluster upgrade")
+	altered := roundTrip[*kmsg.AlterShareGroupOffsetsResponse](r, &kmsg.AlterShareGroupOffsetsRequest{GroupID: "x"})
+	require.EqualValues(t, 35, altered.ErrorCode)
+}
