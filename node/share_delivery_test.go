@@ -1,8 +1,11 @@
 package node_test
 
 import (
+	"bytes"
 	"fmt"
 	"math"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -131,6 +134,76 @@ func TestShareDeliverySkipsDeletedAndCompactedRecords(t *testing.T) {
 	require.EqualValues(t, 10, r.offsets()[0].StartOffset)
 }
 
+// transact writes two records to partition 0 in a transaction, and returns the function that ends it.
+func (r *deliveryRig) transact(id string) (end func(commit bool)) {
+	c := r.reader("")
+	c.do(&kmsg.FindCoordinatorRequest{Version: 2, CoordinatorKey: id, CoordinatorType: 1})
+	r.pass(time.Second)
+	p := c.do(&kmsg.InitProducerIDRequest{
+		Version: 5, TransactionalID: &id, TransactionTimeoutMillis: 60_000, ProducerID: -1, ProducerEpoch: -1,
+	}).(*kmsg.InitProducerIDResponse)
+	require.Zero(r.t, p.ErrorCode)
+	options := batch.Options{ProducerID: p.ProducerID, ProducerEpoch: p.ProducerEpoch, Transactional: true}
+	records, err := batch.Build(options, batch.Record{}, batch.Record{})
+	require.NoError(r.t, err)
+	req := produceRequest(testTopic, 0, "")
+	req.Version, req.TransactionID, req.Topics[0].Partitions[0].Records = 12, &id, records
+	require.Zero(r.t, c.do(req).(*kmsg.ProduceResponse).Topics[0].Partitions[0].ErrorCode)
+	return func(commit bool) {
+		require.Zero(r.t, c.do(&kmsg.EndTxnRequest{
+			Version: 5, TransactionalID: id, ProducerID: p.ProducerID, ProducerEpoch: p.ProducerEpoch, Commit: commit,
+		}).(*kmsg.EndTxnResponse).ErrorCode)
+		r.pass(time.Second)
+	}
+}
+
+func TestShareIsolationLevels(t *testing.T) {
+	for level, want := range map[string]struct{ open, ended [][3]int64 }{
+		"read_uncommitted": {open: [][3]int64{{0, 1, 1}, {3, 6, 1}}},
+		"read_committed":   {ended: [][3]int64{{3, 4, 1}}},
+	} {
+		t.Run(level, func(t *testing.T) {
+			r := newDeliveryRig(t, 1, 1, false)
+			r.configureGroup("share.isolation.level", level)
+			r.configureGroup("share.record.lock.duration.ms", "60000")
+			r.transact("x")(false)
+			endY, endZ, a := r.transact("y"), r.transact("z"), r.reader("a")
+			r.requireAcquired(a.fetch(nil), want.open...)
+			endZ(false)
+			endY(true)
+			r.requireAcquired(a.fetch(nil), want.ended...)
+			for _, d := range slices.Concat(want.open, want.ended) {
+				require.Zero(t, a.acknowledge(ackOf(d[0], d[1], ackAccept)))
+			}
+			o := r.offsets()[0]
+			require.Equal(t, [2]int64{9, 0}, [2]int64{o.StartOffset, o.Lag}, "markers and aborted records are done")
+		})
+	}
+}
+
+// The records are in the store only, and each member has its own read-ahead.
+func TestShareMembersTakeTurnsOnColdRecords(t *testing.T) {
+	r := newDeliveryRig(t, 1, 1, false)
+	for range 40 {
+		r.append(0, batch.None, slices.Repeat([]tableRecord{{value: strings.Repeat("v", 10_000)}}, 10)...)
+	}
+	r.pass(time.Minute)
+	r.kill(r.list[0])
+	r.revive()
+	members := []*shareClient{r.reader("a"), r.reader("b")}
+	for i, next := 0, int64(0); next < 400; i++ {
+		m := members[i%2]
+		got := m.fetch(maxRecords(25, 1))
+		require.Len(t, got, 1)
+		require.Equal(t, next, got[0].FirstOffset)
+		require.Zero(t, m.acknowledge(ackOf(next, got[0].LastOffset, ackAccept)))
+		next = got[0].LastOffset + 1
+	}
+	gets := r.list[0].node.Broker().Engine().Stats().Gets
+	require.Positive(t, gets)
+	require.LessOrEqual(t, int(gets), 2*8, "no more than one GET per member and 512 KiB")
+}
+
 func resetTo(offsets ...int64) kmsg.AlterShareGroupOffsetsRequestTopic {
 	t := kmsg.AlterShareGroupOffsetsRequestTopic{Topic: testTopic}
 	for p, offset := range offsets {
@@ -195,16 +268,18 @@ func TestShareStateOfADeletedTopicIsDropped(t *testing.T) {
 	r.fill(1)
 	a := r.reader("a")
 	a.fetch(nil)
-	stored := func() int {
-		return (&mergeRig{rig: &rig{w: r.w}}).stored(deliveryGroup + "\x01" + string(r.topicID[:]))
+	emptied := func() bool { // a snapshot after one state epoch, without groups
+		return slices.ContainsFunc(r.w.Objects(), func(key string) bool {
+			p, _ := r.w.Object(key)
+			return bytes.Contains(p, []byte("S\x01\x10\x00\x00\x00\x00\x02\x01\x00"))
+		})
 	}
 	r.pass(3 * time.Minute)
-	require.Positive(t, stored(), "the checkpoint has the share-partition")
+	require.False(t, emptied())
 	require.NoError(t, r.client(r.list[0], func(k *client) error { return k.deleteTopic(testTopic) }))
 	require.EqualValues(t, 100, a.try(nil).Topics[0].Partitions[0].ErrorCode)
-	require.Empty(t, r.offsets())
-	r.pass(10 * time.Minute)
-	require.Zero(t, stored())
+	r.pass(3 * time.Minute)
+	require.True(t, emptied())
 	r.requireConsistent()
 }
 

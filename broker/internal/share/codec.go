@@ -174,7 +174,10 @@ func decodeResults(p []byte) (results []result, _ error) {
 	for r.bad = k != kindResults; len(r.p) > 0 && !r.bad; {
 		results = append(results, result{verdict(r.number(uint64(noGroup))), r.entry()})
 	}
-	return results, r.finish()
+	if err := r.finish(); err != nil {
+		return nil, err
+	}
+	return results, nil
 }
 
 // reader takes fields off a frame's body. After a bad field its results mean nothing.

@@ -1,0 +1,63 @@
+package fsck
+
+import (
+	"encoding/binary"
+	"encoding/hex"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+// goldenShareFrames returns commands, and a snapshot last.
+func goldenShareFrames(t testing.TB) (frames [][]byte) {
+	raw, err := os.ReadFile("../broker/internal/share/testdata/frames-v1.hex")
+	require.NoError(t, err)
+	for _, line := range strings.Fields(string(raw)) {
+		frame, err := hex.DecodeString(line)
+		require.NoError(t, err)
+		frames = append(frames, frame)
+	}
+	return frames
+}
+
+func shareFrameOf(kind byte, body []byte) []byte {
+	p := append(binary.BigEndian.AppendUint32([]byte{shareMagic, 1, kind, 0}, uint32(len(body))), body...)
+	return binary.BigEndian.AppendUint32(p, crc(p))
+}
+
+func TestShareStateGoldenFrames(t *testing.T) {
+	frames := goldenShareFrames(t)
+	for i, frame := range frames {
+		decode, want := func(p []byte) (int, error) { n, err := decodeShareEntry(p); return int(n), err }, 1
+		if i == len(frames)-1 {
+			decode, want = decodeShareState, 2
+		}
+		n, err := decode(frame)
+		require.NoError(t, err)
+		require.Equal(t, want, n)
+		for at := range frame {
+			corrupt := slices.Clone(frame)
+			corrupt[at] ^= 1
+			_, err = decode(corrupt)
+			require.Error(t, err)
+		}
+		for end := shareHead; end < len(frame)-4; end++ {
+			_, err = decode(shareFrameOf(frame[2], frame[shareHead:end]))
+			require.Error(t, err)
+		}
+	}
+}
+
+func FuzzShareState(f *testing.F) {
+	for _, frame := range goldenShareFrames(f) {
+		f.Add(frame[2], frame[shareHead:len(frame)-4])
+	}
+	f.Fuzz(func(t *testing.T, kind byte, body []byte) {
+		_, asCommand := decodeShareEntry(shareFrameOf(kind, body))
+		_, asState := decodeShareState(shareFrameOf(kind, body))
+		require.False(t, asCommand == nil && asState == nil)
+	})
+}
