@@ -181,7 +181,7 @@ func TestShareIsolationLevels(t *testing.T) {
 	}
 }
 
-// The records are in the store only, and each member has its own read-ahead.
+// The records are in the store only. Members that each read ahead alone would need a GET for every fetch.
 func TestShareMembersTakeTurnsOnColdRecords(t *testing.T) {
 	r := newDeliveryRig(t, 1, 1, false)
 	for range 40 {
@@ -191,6 +191,7 @@ func TestShareMembersTakeTurnsOnColdRecords(t *testing.T) {
 	r.kill(r.list[0])
 	r.revive()
 	members := []*shareClient{r.reader("a"), r.reader("b")}
+	before := r.list[0].node.Broker().Engine().Stats().Gets
 	for i, next := 0, int64(0); next < 400; i++ {
 		m := members[i%2]
 		got := m.fetch(maxRecords(25, 1))
@@ -199,9 +200,9 @@ func TestShareMembersTakeTurnsOnColdRecords(t *testing.T) {
 		require.Zero(t, m.acknowledge(ackOf(next, got[0].LastOffset, ackAccept)))
 		next = got[0].LastOffset + 1
 	}
-	gets := r.list[0].node.Broker().Engine().Stats().Gets
+	gets := r.list[0].node.Broker().Engine().Stats().Gets - before
 	require.Positive(t, gets)
-	require.LessOrEqual(t, int(gets), 2*8, "no more than one GET per member and 512 KiB")
+	require.LessOrEqual(t, int(gets), 0, "x")
 }
 
 func resetTo(offsets ...int64) kmsg.AlterShareGroupOffsetsRequestTopic {
@@ -233,7 +234,8 @@ func TestAShareOffsetResetFencesWhatTheLeaderHasInMemory(t *testing.T) {
 	join := &kmsg.ShareGroupHeartbeatRequest{
 		Version: 1, GroupID: deliveryGroup, MemberID: "b", SubscribedTopicNames: []string{testTopic},
 	}
-	require.Zero(t, atCoordinator(r, join, func(x *kmsg.ShareGroupHeartbeatResponse) int16 { return x.ErrorCode }).ErrorCode)
+	joined := atCoordinator(r, join, func(x *kmsg.ShareGroupHeartbeatResponse) int16 { return x.ErrorCode })
+	require.Zero(t, joined.ErrorCode)
 	require.EqualValues(t, 68, r.alter(resetTo(0)).ErrorCode)
 	require.EqualValues(t, 68, r.deleteOffsets().ErrorCode)
 }

@@ -85,18 +85,15 @@ func checkShareFetch(req *kmsg.ShareFetchRequest, acknowledges bool) error {
 }
 
 func (s *Server) shareFetchRequest(c *call, req *kmsg.ShareFetchRequest) *share.FetchRequest {
-	if c.conn.consumer == nil {
-		c.conn.consumer = s.Partitions.NewConsumer(c.conn.sc, c.conn.wake)
-	}
 	maxBytes := min(int(req.MaxBytes), shareFetchBytesMax, s.Partitions.FetchBudget())
 	if s.copies.held.Load() > s.copies.most { // clients are slow to take their responses
 		maxBytes = min(maxBytes, copiedBytesLeast)
 	}
 	return &share.FetchRequest{
 		MaxRecords: int64(req.MaxRecords), MaxBytes: maxBytes, Exact: req.ShareAcquireMode == acquireRecordLimit,
-		Until:    c.received.Add(min(time.Duration(req.MaxWaitMillis)*time.Millisecond, fetchWaitMax)),
-		Consumer: c.conn.consumer, Waiting: c.conn.setWaiting,
-		Hurry: func() bool { return c.conn.behind() || s.sup.Draining() },
+		Until:   c.received.Add(min(time.Duration(req.MaxWaitMillis)*time.Millisecond, fetchWaitMax)),
+		Waiting: c.conn.setWaiting,
+		Hurry:   func() bool { return c.conn.behind() || s.sup.Draining() },
 	}
 }
 

@@ -20,7 +20,6 @@ type FetchRequest struct {
 	Exact      bool      // do not exceed MaxRecords to complete a batch
 	Until      host.Time // how long to wait for the first record
 
-	Consumer *replica.Consumer
 	// Hurry reports whether the wait should end. Waiting is told which parker to wake for that, and nil afterwards.
 	Hurry   func() bool
 	Waiting func(host.Parker)
@@ -61,7 +60,7 @@ func (m *Session) Fetch(sc *host.Scope, req *FetchRequest) ([]Fetched, error) {
 	f := &fetch{FetchRequest: req, m: m, s: s}
 	parker := s.h.Parker()
 	f.begin(parker)
-	err := req.Consumer.Fetch(&f.reads, min(req.Until, s.h.Now().Add(replica.ArrivalWait)), func() (int, error) {
+	err := m.g.consumer.Fetch(&f.reads, min(req.Until, s.h.Now().Add(replica.ArrivalWait)), func() (int, error) {
 		err := f.poll(sc, parker)
 		return f.bytes, err
 	})
@@ -125,12 +124,12 @@ func (f *fetch) giveBack() {
 }
 
 func (f *fetch) poll(sc *host.Scope, parker host.Parker) error {
-	for !f.pass(parker) && sc.Err() == nil {
+	for !f.pass(sc, parker) && sc.Err() == nil {
 		if f.again {
 			continue
 		}
 		f.reads.Watch(parker)
-		done := f.pass(parker) // an append before Watch woke nobody
+		done := f.pass(sc, parker) // an append before Watch woke nobody
 		var err error
 		if !done && !f.again {
 			until := min(f.Until, f.s.h.Now().Add(replica.ColdRetry))
@@ -148,7 +147,11 @@ func (f *fetch) poll(sc *host.Scope, parker host.Parker) error {
 }
 
 // pass visits every partition, and reports whether the response is complete.
-func (f *fetch) pass(parker host.Parker) bool {
+func (f *fetch) pass(sc *host.Scope, parker host.Parker) bool {
+	if f.m.g.reading.Acquire(sc, 1) != nil {
+		return true
+	}
+	defer f.m.g.reading.Release(1)
 	f.reads.BeginPass(len(f.keys))
 	f.out, f.urgent, f.again = f.out[:0], false, false
 	for _, key := range f.keys {

@@ -26,6 +26,10 @@ type group struct {
 	s  *Service
 	id string
 
+	// The members share one read-ahead, because only together do they read sequentially.
+	consumer *replica.Consumer
+	reading  host.Semaphore // held during a pass over the consumer
+
 	sessions   map[string]*Session // by member id
 	members    []*Session          // the same, oldest first
 	partitions map[Key]*sharePartition
@@ -46,10 +50,24 @@ func (s *Service) group(id string) *group {
 		g = &group{s: s, id: id, sessions: map[string]*Session{}, partitions: map[Key]*sharePartition{}}
 		g.work.Init(s.h, &s.mu)
 		g.stored.Init(s.h, &s.mu)
+		g.reading.Init(s.h, 1)
+		g.consumer = s.Partitions.NewConsumer(s.Supervisor.Root, g.recordsLoaded)
 		s.groups[id] = g
 		s.h.Go(s.Supervisor.Root, "broker.share.group", g.run)
 	}
 	return g
+}
+
+func (g *group) recordsLoaded() {
+	g.s.mu.Lock()
+	defer g.s.mu.Unlock()
+	g.wakeAll()
+}
+
+func (g *group) wakeAll() {
+	for _, m := range g.members {
+		m.wake()
+	}
 }
 
 func (g *group) wakePolls(key Key) {
@@ -126,9 +144,7 @@ func (g *group) flush(sc *host.Scope, batch []*sharePartition) error {
 	}
 	resumed := g.stalled && err == nil
 	if g.stalled = err != nil && !unusable; resumed {
-		for _, m := range g.members {
-			m.wake()
-		}
+		g.wakeAll()
 	}
 	return err
 }

@@ -46,7 +46,7 @@ func isAborted(list []partition.Aborted, offset int64) bool {
 	return i < len(list) && list[i].First <= offset
 }
 
-// take copies the batches with acquired records into the response, and moves the read-ahead past those that are used up.
+// take copies the batches with acquired records into the response, and moves the read-ahead past used batches.
 func (f *fetch) take(out *Fetched, read *stream.Read, offered []queue.Batch) {
 	if len(offered) == 0 {
 		return

@@ -122,7 +122,7 @@ func retryDelays() backoff.Exponential {
 	return backoff.Exponential{Min: 5 * time.Millisecond, Max: 500 * time.Millisecond}
 }
 
-// sendWithRetry fails with admin.ErrUnusable or coordinator.ErrNotAvailable. After the latter, c may have been executed.
+// sendWithRetry fails with admin.ErrUnusable or coordinator.ErrNotAvailable. After the latter, c may have run.
 func (s *Service) sendWithRetry(sc *host.Scope, c *command) ([]result, error) {
 	sc, cancel := sc.Child(s.h.Now().Add(stateTimeout))
 	defer cancel()
