@@ -181,28 +181,37 @@ func TestShareIsolationLevels(t *testing.T) {
 	}
 }
 
-// The records are in the store only. Members that each read ahead alone would need a GET for every fetch.
-func TestShareMembersTakeTurnsOnColdRecords(t *testing.T) {
+func TestShareMembersReadColdRecordsAsCheaplyAsOneConsumer(t *testing.T) {
 	r := newDeliveryRig(t, 1, 1, false)
-	for range 40 {
+	for range 60 {
 		r.append(0, batch.None, slices.Repeat([]tableRecord{{value: strings.Repeat("v", 10_000)}}, 10)...)
 	}
 	r.pass(time.Minute)
-	r.kill(r.list[0])
-	r.revive()
-	members := []*shareClient{r.reader("a"), r.reader("b")}
-	before := r.list[0].node.Broker().Engine().Stats().Gets
-	for i, next := 0, int64(0); next < 400; i++ {
-		m := members[i%2]
-		got := m.fetch(maxRecords(25, 1))
-		require.Len(t, got, 1)
-		require.Equal(t, next, got[0].FirstOffset)
-		require.Zero(t, m.acknowledge(ackOf(next, got[0].LastOffset, ackAccept)))
-		next = got[0].LastOffset + 1
+	cost := func(members int) (gets uint64, took time.Duration) {
+		r.alter(resetTo(0))
+		r.kill(r.list[0])
+		r.revive()
+		var list []*shareClient
+		for i := range members {
+			list = append(list, r.reader(fmt.Sprint(i)))
+		}
+		engine := r.list[0].node.Broker().Engine()
+		before, began := engine.Stats().Gets, r.w.Now()
+		for i, next := 0, int64(0); next < 600; i++ {
+			got := list[i%members].fetch(maxRecords(25, 1))
+			require.Len(t, got, 1)
+			require.Equal(t, next, got[0].FirstOffset)
+			require.Zero(t, list[i%members].acknowledge(ackOf(next, got[0].LastOffset, ackAccept)))
+			next = got[0].LastOffset + 1
+		}
+		return engine.Stats().Gets - before, r.w.Now().Sub(began)
 	}
-	gets := r.list[0].node.Broker().Engine().Stats().Gets - before
+	gets, took := cost(1)
+	sharedGets, sharedTook := cost(8)
+	t.Logf("one member: %d GETs in %v; eight: %d in %v", gets, took, sharedGets, sharedTook)
 	require.Positive(t, gets)
-	require.LessOrEqual(t, int(gets), 0, "x")
+	require.LessOrEqual(t, sharedGets, gets+gets/10)
+	require.Less(t, sharedTook, 2*took, "simulated time")
 }
 
 func resetTo(offsets ...int64) kmsg.AlterShareGroupOffsetsRequestTopic {
