@@ -15,5 +15,6 @@
 //
 // # Concurrency
 //
-// One mutex guards all sessions and share-partitions. No other lock is taken under it.
+// One mutex guards all sessions and share-partitions. No other package's lock is taken under it. A group's fetches
+// also take turns on its replica.Consumer.
 package share
