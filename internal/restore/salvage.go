@@ -146,7 +146,9 @@ func (r *run) readWALs(sc *host.Scope, keys map[metadata.UUID][]uint64) error {
 			start = max(start, d.To)
 		}
 		r.found.WALStarts[w.ID] = uint64(start)
-		entries := slices.DeleteFunc(rec.Entries, func(e wal.Found) bool { return e.Frame < start || e.Kind == wal.KindFragment })
+		entries := slices.DeleteFunc(rec.Entries, func(e wal.Found) bool {
+			return e.Frame < start || e.Kind == wal.KindFragment
+		})
 		r.found.Pieces = append(r.found.Pieces, walPieces(w.ID, entries)...)
 	}
 	return nil
