@@ -58,8 +58,11 @@ type Config struct {
 	Registered func(*host.Scope) error
 	Bandwidth  int64 // bytes per second for fetches and the object store; 0 = unlimited
 	// NoCollector stops a standalone broker from deleting garbage objects, for an owner that runs the collector itself.
-	NoCollector bool
-	Groups      GroupTimeouts
+	NoCollector   bool
+	Groups        GroupTimeouts
+	Listeners     Listeners
+	Authorization Authorization
+	Telemetry     Telemetry
 }
 
 // GroupTimeouts are the time limits of consumer groups. A zero field means Kafka's default.
@@ -125,6 +128,7 @@ func New(h host.Host, cfg Config, meta metadata.Service, store objectstore.Store
 	b.server = kafka.NewServer(b.sup, kafka.Config{
 		Listen: cfg.Listen, AutoCreate: cfg.AutoCreate, Partitions: cfg.Partitions,
 		RequestMemory: cfg.RequestMemory, Slabs: cfg.Slabs,
+		Listeners: cfg.Listeners, Authorization: cfg.Authorization, Telemetry: cfg.Telemetry,
 	}, kafka.Backend{
 		Member: b.member, Topics: topics, Partitions: b.partitions, Groups: b.groups,
 		Admin: admins, Transactions: b.txns, Shares: b.shares,

@@ -107,6 +107,9 @@ type Config struct {
 	// DefaultPartitions is the partition count of a topic that is created without one; 0 = 1.
 	DefaultPartitions int32
 	Groups            broker.GroupTimeouts
+	Listeners         broker.Listeners
+	Authorization     broker.Authorization
+	Telemetry         broker.Telemetry
 }
 
 // Both is what a node does that nothing else is said of.
@@ -149,6 +152,7 @@ func (c *Config) broker() broker.Config {
 		Listen: c.Listen, AdvertiseHost: c.AdvertiseHost, AdvertisePort: c.AdvertisePort,
 		DataLabel: c.DataLabel, AutoCreate: c.AutoCreate, Partitions: cmp.Or(c.DefaultPartitions, 1),
 		GroupInitialDelay: c.GroupInitialDelay, Groups: c.Groups,
+		Listeners: c.Listeners, Authorization: c.Authorization, Telemetry: c.Telemetry,
 		Collect:       c.Collect,
 		Merge:         c.Merge,
 		Retention:     c.Retention,

@@ -42,9 +42,13 @@ type serverConfig struct {
 	AdoptStore bool // on the command line only, because it is meant for one start
 
 	clusterSettings
-	uploads uploadSettings
-	elastic elasticSettings
-	groups  groupSettings
+	uploads   uploadSettings
+	elastic   elasticSettings
+	groups    groupSettings
+	listeners listenerSettings
+	acls      aclSettings
+	tracing   tracingSettings
+	security  clusterSecuritySettings
 
 	FaultPlan   string // file with the faults to inject; "" = none
 	AllowFaults bool   // on the command line only: nobody inherits it from a file or an environment
@@ -91,6 +95,9 @@ func (c *serverConfig) flags(f *pflag.FlagSet) {
 	c.uploads.flags(f)
 	c.elastic.flags(f)
 	c.groups.flags(f)
+	for _, s := range c.sections() {
+		s.flags(f)
+	}
 	f.StringVar(&c.FaultPlan, "fault-plan", "", "FILE listing faults to inject, for testing; requires --allow-faults")
 	f.BoolVar(&c.AllowFaults, "allow-faults", false, "enable --fault-plan; accepted only on the command line")
 	f.StringVar(&c.file, "config", "", "YAML configuration FILE; keys are the flag names")
@@ -187,6 +194,11 @@ func (c *serverConfig) validate() error {
 	}
 	if err := c.elastic.validate(c); err != nil {
 		return err
+	}
+	for _, s := range c.sections() {
+		if err := s.validate(c); err != nil {
+			return err
+		}
 	}
 	if err := c.groups.validate(); err != nil {
 		return err

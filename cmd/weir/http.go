@@ -36,8 +36,10 @@ func startHTTP(addr string, current func() *node.Node) (*httpSide, error) {
 	s.listener = l
 	reg := prometheus.NewRegistry()
 	reg.MustRegister(&nodeCollector{current: current})
+	registerRequestMetrics(reg, current)
 	mux := http.NewServeMux()
-	mux.HandleFunc("/readyz", s.readyz)
+	addHealthRoutes(mux, s.ready.Load, current)
+	addConsole(mux, current)
 	mux.Handle("/metrics", promhttp.HandlerFor(reg, promhttp.HandlerOpts{}))
 	mux.Handle("GET "+usagePath, usageHandler(current))
 	mux.HandleFunc("/debug/pprof/", pprof.Index)
@@ -48,14 +50,6 @@ func startHTTP(addr string, current func() *node.Node) (*httpSide, error) {
 	s.server = &http.Server{Handler: mux, ReadHeaderTimeout: 5 * time.Second, MaxHeaderBytes: 64 << 10}
 	go s.server.Serve(l)
 	return s, nil
-}
-
-func (s *httpSide) readyz(w http.ResponseWriter, _ *http.Request) {
-	if !s.ready.Load() {
-		http.Error(w, "not ready", http.StatusServiceUnavailable)
-		return
-	}
-	fmt.Fprintln(w, "ready")
 }
 
 func (s *httpSide) stop() {

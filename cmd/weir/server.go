@@ -95,6 +95,12 @@ func runServer(c *serverConfig) error {
 	if cfg.Store, err = c.openStoreUnder(h, faults); err != nil {
 		return err
 	}
+	for _, s := range c.sections() {
+		if err := s.apply(h, c, &cfg); err != nil {
+			return err
+		}
+	}
+	defer c.tracing.close()
 	var current atomic.Pointer[node.Node]
 	side, err := startHTTP(c.HTTP, current.Load)
 	if err != nil {

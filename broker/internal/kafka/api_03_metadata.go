@@ -26,7 +26,7 @@ func handleMetadata(s *Server, sc *host.Scope, c *call) (reply, error) {
 	req := c.req.(*kmsg.MetadataRequest)
 	resp := req.ResponseKind().(*kmsg.MetadataResponse)
 	resp.ClusterID = kmsg.StringPtr(s.Member.ClusterID.Base64())
-	live := s.Member.Brokers()
+	live := s.brokersFor(c)
 	resp.ControllerID = session.ControllerID(live)
 	for _, n := range live {
 		broker := kmsg.NewMetadataResponseBroker()

@@ -39,7 +39,7 @@ func handleFindCoordinator(s *Server, sc *host.Scope, c *call) (reply, error) {
 		router.Name = coordinatorTopics[keyType]
 		code, text = ensureCoordinatorTopic(s, sc, router.Name)
 	}
-	live := s.Member.Brokers()
+	live := s.brokersFor(c)
 	find := func(key string) kmsg.FindCoordinatorResponseCoordinator {
 		r := kmsg.FindCoordinatorResponseCoordinator{Key: key, NodeID: -1, Port: -1, ErrorCode: int16(code)}
 		switch n, found := session.FindEndpoint(live, router.Locate(key)); {

@@ -32,7 +32,7 @@ func handleElectLeaders(s *Server, _ *host.Scope, c *call) (reply, error) {
 		resp.ErrorCode = int16(codeInvalidRequest)
 		return encode(c, resp), nil
 	}
-	live := s.Member.Brokers()
+	live := s.brokersFor(c)
 	if req.Topics == nil {
 		for _, t := range s.Topics.All() {
 			out := kmsg.NewElectLeadersResponseTopic()

@@ -28,11 +28,11 @@ func handleDescribeCluster(s *Server, _ *host.Scope, c *call) (reply, error) {
 	if req.IncludeClusterAuthorizedOperations {
 		resp.ClusterAuthorizedOperations = clusterOperations
 	}
-	brokers := s.Member.Brokers()
+	brokers := s.brokersFor(c)
 	live := len(brokers)
 	resp.ControllerID = session.ControllerID(brokers)
 	if req.IncludeFencedBrokers {
-		brokers = once(append(brokers, s.Member.FencedBrokers()...), func(n *session.Endpoint) int32 { return n.ID })
+		brokers = once(append(brokers, s.fencedBrokersFor(c)...), func(n *session.Endpoint) int32 { return n.ID })
 	}
 	for i, n := range brokers {
 		resp.Brokers = append(resp.Brokers, kmsg.DescribeClusterResponseBroker{

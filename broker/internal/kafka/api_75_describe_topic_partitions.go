@@ -42,7 +42,7 @@ func handleDescribeTopicPartitions(s *Server, sc *host.Scope, c *call) (reply, e
 	slices.Sort(names)
 	sc, cancel := s.within(sc, 0)
 	defer cancel()
-	topics := topicDescriber{s: s, live: s.Member.Brokers()}
+	topics := topicDescriber{s: s, live: s.brokersFor(c)}
 	room := int(min(max(req.ResponsePartitionLimit, 1), partitionsPerPage))
 	for _, name := range slices.Compact(names) {
 		if name < from.Topic || all && s.Topics.Live(name) == nil {

@@ -73,7 +73,7 @@ func brokerConfigEntries(s *Server) (entries []configEntry) {
 		layer := configLayer{name, value, kmsg.ConfigSourceStaticBrokerConfig}
 		entries = append(entries, configEntry{layer, []configLayer{layer}, kind, doc, true})
 	}
-	static("advertised.listeners", "PLAINTEXT://"+s.Member.Advertised(), topicconfig.String,
+	static("advertised.listeners", s.advertisedListeners(), topicconfig.String,
 		"The address given to clients.")
 	static("auto.create.topics.enable", strconv.FormatBool(s.cfg.AutoCreate), topicconfig.Boolean,
 		"Whether unknown topics are created when clients request them.")

@@ -32,6 +32,8 @@ type conn struct {
 	sc      *host.Scope
 	cancel  func()
 	answers host.Queue[*call]
+	client  client
+	meter   connMeter
 
 	answered atomic.Bool       // a responder has the connection, or who ends it; the fields of out are its own
 	over     atomic.Bool       // the reader has ended

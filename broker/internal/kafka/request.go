@@ -40,9 +40,10 @@ type call struct {
 
 	produce *produceCall // what beginProduce left for finishProduce
 	refused reply        // an answer that is ready before the request was decoded
-	done    bool         // refused holds the answer
-	one     [1][]byte    // for a reply of one buffer
-	own     *ownCall     // what it is part of, nil for most
+	meter   callMeter
+	done    bool      // refused holds the answer
+	one     [1][]byte // for a reply of one buffer
+	own     *ownCall  // what it is part of, nil for most
 }
 
 // newCall is for every request but Produce, which is pooled.

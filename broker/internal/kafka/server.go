@@ -26,6 +26,9 @@ type Config struct {
 	Partitions    int32
 	RequestMemory int64
 	Slabs         *wal.SlabPool
+	Listeners     Listeners
+	Authorization Authorization
+	Telemetry     Telemetry
 }
 
 // Backend holds the services that handlers call.
@@ -56,6 +59,8 @@ type Server struct {
 	responders    responders
 	copies        copyMemory
 	fetchSessions sessionCache
+	authorizer    authorizer
+	quotas        quotas
 
 	mu     host.Mutex // guards the fields below
 	conns  map[uint64]*conn
@@ -84,6 +89,8 @@ func NewServer(sup *supervisor.Supervisor, cfg Config, backend Backend, counters
 	s.copies.most = max(cfg.RequestMemory/4, copiedBytesMax)
 	s.producer.Init(s.Member)
 	s.responders.init(h)
+	s.authorizer.init(s)
+	s.quotas.init(s)
 	s.fetchSessions.init(h, sessionsMax, int(cfg.RequestMemory/memoryPerSessionPartition))
 	return s
 }

@@ -29,7 +29,7 @@ type api struct {
 }
 
 // apis lists every key this broker serves, by key. It is read only.
-var apis = laidOut(byKey(groupAPIs, producerAPIs, transactionAPIs, shareAPIs, []api{
+var apis = laidOut(byKey(groupAPIs, producerAPIs, transactionAPIs, shareAPIs, saslAPIs, quotaAPIs, []api{
 	{key: 0, min: 3, max: 13, advertise: 0, begin: beginProduce, finish: finishProduce},
 	{key: 1, min: 4, max: 18, advertise: 4, finish: handleFetch},
 	{key: 2, min: 1, max: 11, advertise: 1, finish: handleListOffsets},

@@ -1,0 +1,15 @@
+package kafka
+
+// Telemetry configures request tracing.
+type Telemetry struct{}
+
+type (
+	quotas    struct{}
+	connMeter struct{}
+	callMeter struct{}
+)
+
+func (*quotas) init(*Server) {}
+
+// admit runs in the reader task, between decoding a request and beginning it.
+func (*connMeter) admit(*conn, *call) error { return nil }
