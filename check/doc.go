@@ -41,6 +41,15 @@
 //	Vacuous           too few operations of a kind to have proved anything
 //	Malformed         a history that contradicts itself before any log is looked at
 //
+// History.Transactions is checked on its own. A commit with an unknown outcome counts as committed if any of its
+// records or its offset became visible. Besides aborted-read and the kinds above, it can have:
+//
+//	NotAtomic     a part of a committed transaction is visible, and another record or its offset is not
+//	ZombieCommit  a transaction committed after its producer was fenced
+//	Reprocessed   committed transactions did not consume their input exactly once
+//	UnstableRead  a last stable offset passed an open transaction
+//	Hanging       the last stable offset did not reach the high watermark after the faults
+//
 // And by Jepsen's names, over the order of versions that the final log and all
 // answers give, holes left out:
 //

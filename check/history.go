@@ -181,6 +181,8 @@ type History struct {
 	// OldMarks declares that nothing but a lease vouched for a broker's reads while its clock ran badly: the marks of a
 	// fetch may be old then. Records are judged as ever.
 	OldMarks bool
+	// Transactions is the transactional workload, if the run had one.
+	Transactions *TxnHistory
 }
 
 // end is the offset after the last one that a fetch saw.

@@ -51,6 +51,11 @@ func Encode(w io.Writer, h *History) error {
 			return fmt.Errorf("write durable values: %w", err)
 		}
 	}
+	if h.Transactions != nil {
+		if err := enc.Encode(txnLine{h.Transactions}); err != nil {
+			return fmt.Errorf("write transactions: %w", err)
+		}
+	}
 	return out.Flush()
 }
 
@@ -105,12 +110,13 @@ func (d *decoder) line(line []byte) error {
 		Log     json.RawMessage `json:"log"`
 		Run     json.RawMessage `json:"run"`
 		Durable json.RawMessage `json:"durable"`
+		Txns    json.RawMessage `json:"transactions"`
 	}
 	if err := json.Unmarshal(line, &kind); err != nil {
 		return err
 	}
 	kinds := 0
-	for _, is := range []bool{kind.Op != nil, kind.Log != nil, kind.Run != nil, kind.Durable != nil} {
+	for _, is := range []bool{kind.Op != nil, kind.Log != nil, kind.Run != nil, kind.Durable != nil, kind.Txns != nil} {
 		if is {
 			kinds++
 		}
@@ -122,6 +128,11 @@ func (d *decoder) line(line []byte) error {
 		return d.op(line)
 	case kind.Log != nil:
 		return d.log(line)
+	case kind.Txns != nil:
+		var in txnLine
+		err := strictly(line, &in)
+		d.h.Transactions = in.Transactions
+		return err
 	case kind.Durable != nil:
 		var durable durableLine
 		err := strictly(line, &durable)

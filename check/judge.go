@@ -23,6 +23,7 @@ func Judge(h *History, least Counts) *Verdict {
 	rest.Wait()
 	anomalies.report(v)
 	v.merge(registers)
+	transactions(h, v)
 	if v.Total == 0 {
 		v.demand(least)
 	}

@@ -118,3 +118,8 @@ type run struct {
 type durableLine struct {
 	Durable []Durable `json:"durable"`
 }
+
+// txnLine is History.Transactions.
+type txnLine struct {
+	Transactions *TxnHistory `json:"transactions"`
+}

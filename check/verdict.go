@@ -115,6 +115,13 @@ type Counts struct {
 	Topics         int `json:"topics"`          // topics whose register was judged
 	MetadataOps    int `json:"metadata_ops"`    // operations on registers of metadata that porcupine put in order
 	Transactions   int `json:"transactions"`    //
+
+	// These count History.Transactions.
+	TxnsCommitted  int `json:"txns_committed,omitempty"`
+	TxnsAborted    int `json:"txns_aborted,omitempty"`
+	TxnsUnknown    int `json:"txns_unknown,omitempty"`    // of those two, commits that got no definite response
+	CommittedReads int `json:"committed_reads,omitempty"` // read_committed fetches and last stable offsets listed
+	Compacted      int `json:"compacted,omitempty"`       // times that a read lacked a superseded record
 }
 
 // Verdict is what the checkers found.
@@ -174,7 +181,9 @@ func (c *Counts) columns() []column {
 		{"durable checked", &c.DurableChecked}, {"recoveries", &c.Recoveries}, {"recovered", &c.Recovered},
 		{"sequences", &c.Sequences}, {"deletes", &c.Deletes}, {"trimmed", &c.Trimmed}, {"offline", &c.Offline},
 		{"producers", &c.Producers}, {"topics", &c.Topics}, {"metadata ops", &c.MetadataOps},
-		{"transactions", &c.Transactions},
+		{"transactions", &c.Transactions}, {"transactions committed", &c.TxnsCommitted},
+		{"transactions aborted", &c.TxnsAborted}, {"transactions unknown", &c.TxnsUnknown},
+		{"committed reads", &c.CommittedReads}, {"compacted", &c.Compacted},
 	}
 }
 

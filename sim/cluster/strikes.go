@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"time"
@@ -79,7 +80,7 @@ func (r *run) strike(s *workload.Strike, n *node) {
 			r.crowd.Reassign(s.Partition, n.ID, func() { r.counts.Moves++ })
 			return
 		}
-		r.move(n, s.Partition)
+		r.move(n, cmp.Or(s.Topic, workload.Topic), s.Partition)
 	case workload.StrikeDrain:
 		r.drain(n)
 	}
@@ -173,15 +174,15 @@ func (r *run) spares(n *node) bool {
 func (n *node) isMember(m api.Member) bool { return n.up != nil && m.ID == n.up.Controller().Member() }
 
 // move asks the controllers to move a partition of the judged topic to a node, as an operator does.
-func (r *run) move(n *node, partition int32) {
+func (r *run) move(n *node, topic string, partition int32) {
 	asker := r.best()
 	if asker == nil {
 		return
 	}
 	var cmd *metadatapb.Command
 	asker.Metadata().Read(func(s *metadata.State) {
-		t, _ := s.TopicByName(workload.Topic)
-		if p, ok := s.Partition(t.ID, partition); ok && p.Owned && p.Owner != n.ID {
+		t, _ := s.TopicByName(topic)
+		if p, ok := s.Partition(t.ID, partition%int32(max(1, len(t.Streams)))); ok && p.Owned && p.Owner != n.ID {
 			cmd = &metadatapb.Command{Body: &metadatapb.Command_BeginMove{BeginMove: &metadatapb.BeginMove{
 				Stream: p.Stream, LeaderEpoch: p.LeaderEpoch, To: &n.ID,
 			}}}

@@ -54,6 +54,8 @@ type actor struct {
 	first      int64           // sequence of each partition
 	both       bool            // some of its fetches ask for the admin's topic as well
 	positions  map[int32]int64 // next offset to fetch by partition
+
+	txn *transactor // created by its first transaction
 }
 
 // loop does the client's operations, each at its time or as soon as the one before is over.
@@ -113,6 +115,12 @@ func (a *actor) do(sc *host.Scope, op *Op) {
 		a.deleteRecords(sc, op)
 	case OpSetRetention:
 		_ = a.setRetention(sc, op.RetentionMs, op.RetentionBytes) // the oracle allows for an unknown outcome
+	case OpTransact:
+		if a.createTxnTopics(sc) {
+			a.transactor().transact(sc, op)
+		}
+	case OpReadCommitted, OpListStable:
+		a.readCommitted(sc, op)
 	case OpInitAgain:
 		a.initAgain(sc)
 	case OpEpochBump:

@@ -99,6 +99,10 @@ func (d *drawer) one() Op {
 		return d.admin()
 	case RoleTrimmer:
 		return d.trim()
+	case RoleTransactor, RoleTransformer:
+		return d.transact()
+	case RoleCommittedReader:
+		return d.readCommitted()
 	}
 	panic("workload: a client of role " + string(d.c.Role))
 }

@@ -51,8 +51,8 @@ func (c *wireClient) lead(sc *host.Scope, req kmsg.Request) string {
 	if len(partitionsOf(req, nil)) > 0 {
 		return c.leaderOf(sc, req)
 	}
-	if group := groupOf(req); group != "" {
-		return c.coordinatorOf(sc, group)
+	if groupOf(req) != "" || transactionalIDOf(req) != "" {
+		return c.coordinatorOf(sc, findCoordinatorOf(req))
 	}
 	return c.guide.first[c.guide.home]
 }
@@ -100,14 +100,11 @@ func (c *wireClient) ask(sc *host.Scope, req kmsg.Request) {
 	}
 }
 
-func (c *wireClient) coordinatorOf(sc *host.Scope, group string) string {
-	if c.guide.groups[group] == "" {
-		req := kmsg.NewPtrFindCoordinatorRequest()
-		req.SetVersion(3)
-		req.CoordinatorKey = group
-		c.ask(sc, req)
+func (c *wireClient) coordinatorOf(sc *host.Scope, find *kmsg.FindCoordinatorRequest) string {
+	if c.guide.groups[find.CoordinatorKey] == "" {
+		c.ask(sc, find)
 	}
-	if addr := c.guide.groups[group]; addr != "" {
+	if addr := c.guide.groups[find.CoordinatorKey]; addr != "" {
 		return addr
 	}
 	return c.guide.first[c.guide.home]
@@ -166,6 +163,8 @@ func groupOf(req kmsg.Request) string {
 	case *kmsg.OffsetCommitRequest:
 		return r.Group
 	case *kmsg.OffsetFetchRequest:
+		return r.Group
+	case *kmsg.TxnOffsetCommitRequest:
 		return r.Group
 	}
 	return ""

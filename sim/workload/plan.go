@@ -47,6 +47,9 @@ const (
 	OpEpochBump      OpKind = "epoch-bump"
 	OpDeleteRecords  OpKind = "delete-records"
 	OpSetRetention   OpKind = "set-retention"
+	OpTransact       OpKind = "transact"
+	OpReadCommitted  OpKind = "read-committed"
+	OpListStable     OpKind = "list-stable"
 )
 
 // Op is one operation of one client, with everything that its client decides. What is left to draw is noise.
@@ -79,6 +82,9 @@ type Op struct {
 	Keep           int64 `json:"keep,omitempty"`            // of a delete-records: how many records stay
 	RetentionMs    int64 `json:"retention_ms,omitempty"`    // of a set-retention; -1 = unlimited
 	RetentionBytes int64 `json:"retention_bytes,omitempty"` // likewise
+
+	// Ending is how a transaction ends, Pause after its last batch. With Late, its requests arrive again afterwards.
+	Ending TxnEnding `json:"ending,omitempty"`
 }
 
 // Batch is one batch of a produce: how many bytes of padding each record has.

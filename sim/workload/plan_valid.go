@@ -49,6 +49,9 @@ func (o *Op) validate(s *Settings) error {
 	if !slices.ContainsFunc(s.Clients, func(c Client) bool { return c.ID == o.Client }) {
 		return fmt.Errorf("the settings have no client %d", o.Client)
 	}
+	if err := o.validateTxn(s); err != nil {
+		return err
+	}
 	trims := o.Kind == OpDeleteRecords || o.Kind == OpSetRetention
 	if trims && (o.Keep < 0 || o.RetentionMs < -1 ||
 		!slices.ContainsFunc(s.Clients, func(c Client) bool { return c.ID == o.Client && c.Role == RoleTrimmer })) {

@@ -113,11 +113,20 @@ func (r *Runner) finish() error {
 	if err := c.ReadBack(""); err != nil {
 		return fmt.Errorf("read back: %w", err)
 	}
+	if err := c.readBackTransactions(); err != nil {
+		return err
+	}
+	if err := c.commitTransactions(); err != nil { // the kill may catch their markers in flight
+		return err
+	}
 	if err := r.topology.Restart(); err != nil {
 		return err
 	}
 	if err := c.ReadBack("kill -9"); err != nil {
 		return fmt.Errorf("read back after kill -9: %w", err)
+	}
+	if err := c.readBackTransactions(); err != nil {
+		return fmt.Errorf("after kill -9: %w", err)
 	}
 	if err := r.topology.AwaitQuiescence(); err != nil {
 		return err

@@ -76,6 +76,10 @@ const (
 	RoleMember    Role = "member"    // is in a group, commits with its generation, sleeps through rebalances
 	RoleAdmin     Role = "admin"     // creates, fills and deletes a topic of its own
 	RoleTrimmer   Role = "trimmer"   // deletes records of the judged topic and changes its retention
+
+	RoleTransactor      Role = "transactor"       // a transactional producer
+	RoleTransformer     Role = "transformer"      // consumes, produces and commits its offset in transactions
+	RoleCommittedReader Role = "committed-reader" // reads the transactional topics at read_committed
 )
 
 // Client is one client of a run.
@@ -97,6 +101,9 @@ type Client struct {
 	Restless bool  `json:"restless,omitempty"`       // it asks for a new producer id every few batches
 	Timeless bool  `json:"timeless,omitempty"`       // its batches lack their largest timestamp, as old clients' do
 	First    int64 `json:"first_sequence,omitempty"` // of each partition, for an idempotent producer; it wraps at 1<<31
+
+	TxnV2      bool          `json:"txn_v2,omitempty"` // it uses transaction version 2 (KIP-890)
+	TxnTimeout time.Duration `json:"txn_timeout_ns,omitempty"`
 }
 
 // CrashSettings say how often and where the node is killed.

@@ -24,11 +24,15 @@ const (
 // DrawTrimmer adds, in some runs, a client that deletes records and changes the retention of the judged topic. Runs
 // that destroy the only copy of records get none: their oracles expect every log to start at offset 0.
 func (s *Settings) DrawTrimmer(rng *rand.Rand) {
-	rots := s.Cluster != nil && slices.ContainsFunc(s.Cluster.Strikes, func(x Strike) bool { return x.Kind == StrikeRot })
-	if rng.IntN(3) == 0 && s.Beyond == nil && len(s.Ring) == 0 && !rots {
+	if rng.IntN(3) == 0 && !s.corruptsOnlyCopy() {
 		s.Clients = append(s.Clients, Client{ID: trimmerID, Role: RoleTrimmer, Machine: coreClients,
 			Think: between(rng, 200*time.Millisecond, 2*time.Second), Hasty: rng.IntN(2)})
 	}
+}
+
+func (s *Settings) corruptsOnlyCopy() bool {
+	rots := s.Cluster != nil && slices.ContainsFunc(s.Cluster.Strikes, func(x Strike) bool { return x.Kind == StrikeRot })
+	return s.Beyond != nil || len(s.Ring) > 0 || rots
 }
 
 func (d *drawer) trim() Op {

@@ -1,0 +1,143 @@
+package workload
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/weirmq/weir/broker/batch"
+	"github.com/weirmq/weir/check"
+	"github.com/weirmq/weir/host"
+)
+
+// abortMarkerKey is the key of a control record of version 0 and type abort.
+var abortMarkerKey = []byte{0, 0, 0, 0}
+
+// readCommitted runs an operation of a read_committed consumer.
+func (a *actor) readCommitted(sc *host.Scope, op *Op) {
+	if a.c.history.Transactions == nil {
+		return
+	}
+	p := txnPartitions[op.Partition]
+	if op.Kind == OpListStable {
+		a.listStable(sc, p)
+		for i := range a.c.settings.Clients {
+			if c := &a.c.settings.Clients[i]; c.Role == RoleTransformer && inputOf(c).Partition == p {
+				a.fetchTxnOffset(sc, inputOf(c), a.id%2 == 0, 0)
+			}
+		}
+		return
+	}
+	if op.Rewind {
+		a.positions[op.Partition] = 0
+	}
+	if read, _, ok := a.fetchCommittedRecords(sc, p, a.positions[op.Partition], op.MaxBytes, op.Wait); ok {
+		a.positions[op.Partition] = read.To
+	}
+}
+
+func (a *actor) listStable(sc *host.Scope, p check.Partition) {
+	call := a.now()
+	x := a.call(sc, &kmsg.ListOffsetsRequest{
+		Version: 5 + int16(a.id%3), ReplicaID: -1, IsolationLevel: readCommittedLevel,
+		Topics: []kmsg.ListOffsetsRequestTopic{{Topic: p.Topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{
+			{Partition: p.Index, CurrentLeaderEpoch: -1, Timestamp: -1},
+		}}},
+	}, 0)
+	if h := a.c.history.Transactions; a.succeeded(x) {
+		h.Reads = append(h.Reads, check.CommittedRead{Partition: p, Call: call, Return: a.now(), HighWatermark: check.NoMark,
+			LastStable: x.resp.(*kmsg.ListOffsetsResponse).Topics[0].Partitions[0].Offset})
+	}
+}
+
+// fetchTxnOffset reads a transformer's committed offset.
+func (a *actor) fetchTxnOffset(sc *host.Scope, p check.GroupPartition, stable bool, retries int) (int64, bool) {
+	read := check.OffsetRead{GroupPartition: p, Call: a.now(), Stable: stable, Txn: -1}
+	x := a.call(sc, &kmsg.OffsetFetchRequest{Version: 7, Group: p.Group, RequireStable: stable,
+		Topics: []kmsg.OffsetFetchRequestTopic{{Topic: p.Topic, Partitions: []int32{p.Index}}}}, retries)
+	if !a.succeeded(x) {
+		return 0, false
+	}
+	got := &x.resp.(*kmsg.OffsetFetchResponse).Topics[0].Partitions[0]
+	if got.Metadata != nil {
+		if txn, err := strconv.Atoi(*got.Metadata); err == nil {
+			read.Txn = txn
+		}
+	}
+	read.Return, read.Offset = a.now(), got.Offset
+	h := a.c.history.Transactions
+	h.Offsets = append(h.Offsets, read)
+	return read.Offset, true
+}
+
+// fetchCommittedRecords fetches at read_committed and adds the result to the history.
+func (a *actor) fetchCommittedRecords(
+	sc *host.Scope, p check.Partition, from int64, maxBytes int32, wait host.Time,
+) (read check.CommittedRead, markers []check.TxnMarker, ok bool) {
+	read = check.CommittedRead{Partition: p, Call: a.now(), From: from, To: from}
+	req, part := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
+	req.Version, req.IsolationLevel, req.SessionEpoch = 7+int16(a.id%6), readCommittedLevel, -1
+	req.MinBytes, req.MaxBytes, req.MaxWaitMillis = 1, maxBytes, int32(wait.Sub(0).Milliseconds())
+	part.Partition, part.FetchOffset, part.PartitionMaxBytes = p.Index, from, maxBytes
+	req.Topics = []kmsg.FetchRequestTopic{{Topic: p.Topic, Partitions: []kmsg.FetchRequestTopicPartition{part}}}
+	x := a.call(sc, req, a.wire.leaderRetries)
+	if x.code == codeOutOfRange && a.c.history.OldMarks || !a.succeeded(x) {
+		return read, nil, false
+	}
+	got := &x.resp.(*kmsg.FetchResponse).Topics[0].Partitions[0]
+	read.Return, read.LastStable, read.HighWatermark = a.now(), got.LastStableOffset, got.HighWatermark
+	markers, err := a.c.batches.dropAborted(got, &read)
+	if err != nil {
+		a.c.fail(oracleAnswer, "read_committed fetch of client %d from %s at offset %d: %w", a.id, p, from, err)
+		return read, nil, false
+	}
+	h := a.c.history.Transactions
+	h.Reads = append(h.Reads, read)
+	return read, markers, true
+}
+
+// dropAborted fills in what Kafka's consumer would deliver from a response, and returns the markers in it.
+func (r *batchReader) dropAborted(
+	got *kmsg.FetchResponseTopicPartition, read *check.CommittedRead,
+) (markers []check.TxnMarker, err error) {
+	if r.dec == nil {
+		r.dec = batch.NewDecoder(8 << 20)
+	}
+	pending, aborting := got.AbortedTransactions, map[int64]bool{}
+	slices.SortFunc(pending, func(a, b kmsg.FetchResponseTopicPartitionAbortedTransaction) int {
+		return cmp.Compare(a.FirstOffset, b.FirstOffset)
+	})
+	for data := got.RecordBatches; len(data) > 0; {
+		b, err := batch.Parse(data)
+		if err != nil {
+			return nil, err
+		}
+		if b.ComputeCRC() != b.CRC() {
+			return nil, fmt.Errorf("batch at offset %d fails its CRC", b.BaseOffset())
+		}
+		for ; len(pending) > 0 && pending[0].FirstOffset < b.NextOffset(); pending = pending[1:] {
+			aborting[pending[0].ProducerID] = true
+		}
+		if err := r.dec.Open(b); err != nil {
+			return nil, err
+		}
+		for rec := (batch.Record{}); r.dec.Next(&rec); {
+			if b.Control() {
+				markers = append(markers, check.TxnMarker{Offset: rec.Offset, ProducerID: b.ProducerID()})
+				aborting[b.ProducerID()] = aborting[b.ProducerID()] && !bytes.Equal(rec.Key, abortMarkerKey)
+			} else if rec.Offset >= read.To && (!b.Transactional() || !aborting[b.ProducerID()]) {
+				value, _ := parseToken(rec.Value) // the checker reports a value that nobody produced
+				read.Records = append(read.Records, check.Record{Offset: rec.Offset, Value: value})
+			}
+		}
+		if err := r.dec.Err(); err != nil {
+			return nil, err
+		}
+		read.To, data = max(read.To, b.NextOffset()), data[b.Size():]
+	}
+	return markers, nil
+}

@@ -1,0 +1,106 @@
+package workload
+
+import (
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/weirmq/weir/check"
+)
+
+// The topics of the transactional workload.
+const (
+	PaymentsTopic = "payments"
+	BalancesTopic = "balances" // compacted
+
+	txnTopicPartitions = 2
+)
+
+// txnPartitions are the partitions that the Partition of a transactional operation or batch indexes.
+var txnPartitions = []check.Partition{
+	{Topic: PaymentsTopic}, {Topic: PaymentsTopic, Index: 1}, {Topic: BalancesTopic}, {Topic: BalancesTopic, Index: 1},
+}
+
+// TxnEnding is what a producer does after the writes of a transaction.
+type TxnEnding string
+
+// The endings. They are stored in plans.
+const (
+	EndCommit   TxnEnding = "commit"
+	EndAbort    TxnEnding = "abort"
+	EndCrash    TxnEnding = "crash"    // the producer restarts without ending the transaction
+	EndStall    TxnEnding = "stall"    // it waits past the timeout, then writes and commits
+	EndZombie   TxnEnding = "zombie"   // a new instance starts, then the old one writes and commits
+	EndWithhold TxnEnding = "withhold" // it aborts, and one more batch arrives after the abort
+)
+
+var txnEndings = []TxnEnding{EndCommit, EndAbort, EndCrash, EndStall, EndZombie, EndWithhold}
+
+// DrawTransactions adds transactional producers and read_committed consumers to two in five runs, and reports whether
+// it did. Runs that corrupt the only copy of data get none.
+func (s *Settings) DrawTransactions(rng *rand.Rand) bool {
+	if rng.IntN(5) >= 2 || s.corruptsOnlyCopy() {
+		return false
+	}
+	add := func(role Role, firstID int32, n int, think time.Duration) {
+		for i := range int32(n) {
+			c := Client{ID: firstID + i, Role: role, Machine: coreClients, Think: think, Records: 3,
+				Bytes: pick(rng, 10, 500), Wait: 300 * time.Millisecond, Hasty: rng.IntN(2), Rewinds: 6}
+			if role != RoleCommittedReader {
+				c.TxnV2, c.TxnTimeout = rng.IntN(2) == 0, pick(rng, time.Second, 2*time.Second, 8*time.Second)
+			}
+			s.Clients = append(s.Clients, c)
+		}
+	}
+	add(RoleTransactor, 41, 2+rng.IntN(2), 400*time.Millisecond)
+	add(RoleTransformer, 46, 1+rng.IntN(2), 500*time.Millisecond)
+	add(RoleCommittedReader, 51, 2, 120*time.Millisecond)
+	return true
+}
+
+func (d *drawer) transact() Op {
+	op := Op{Kind: OpTransact, Patience: d.patience(), Pause: d.pause(), Retries: pick(d.rng, 1, retriesMax, retriesMax),
+		Late: d.oneIn(4), Ending: pick(d.rng, EndCommit, EndCommit, EndAbort)}
+	if d.oneIn(4) {
+		op.Ending = pick(d.rng, txnEndings...)
+	}
+	for range 1 + d.rng.IntN(4) {
+		op.Batches = append(op.Batches, d.batch(d.rng.Int32N(int32(len(txnPartitions)))))
+	}
+	return op
+}
+
+func (d *drawer) readCommitted() Op {
+	op := d.read()
+	op.Partition, op.Slow = d.rng.Int32N(int32(len(txnPartitions))), 0
+	if op.Kind == OpListEnd {
+		op.Kind = OpListStable
+	} else {
+		op.Kind = OpReadCommitted
+	}
+	return op
+}
+
+func (o *Op) validateTxn(s *Settings) error {
+	if o.Kind != OpTransact && o.Kind != OpReadCommitted && o.Kind != OpListStable {
+		return nil
+	}
+	outside := func(p int32) bool { return p < 0 || int(p) >= len(txnPartitions) }
+	switch {
+	case outside(o.Partition) || slices.ContainsFunc(o.Batches, func(b Batch) bool { return outside(b.Partition) }):
+		return fmt.Errorf("partitions must be from 0 to %d", len(txnPartitions)-1)
+	case o.Kind != OpTransact:
+		return nil
+	case len(o.Batches) == 0 || !slices.Contains(txnEndings, o.Ending):
+		return fmt.Errorf("expected a batch and one of the endings %v", txnEndings)
+	case s.client(o.Client).TxnTimeout < time.Millisecond:
+		return errors.New("its client needs a txn_timeout_ns of at least 1 ms")
+	}
+	return nil
+}
+
+func (s *Settings) client(id int32) *Client {
+	return &s.Clients[slices.IndexFunc(s.Clients, func(c Client) bool { return c.ID == id })]
+}

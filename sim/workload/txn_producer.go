@@ -1,0 +1,287 @@
+package workload
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/weirmq/weir/broker/batch"
+	"github.com/weirmq/weir/check"
+	"github.com/weirmq/weir/host"
+)
+
+// balanceKeys is the number of keys in a partition of the compacted topic.
+const balanceKeys = 11
+
+// transactor runs the transactions of one transactional id, one at a time.
+type transactor struct {
+	*actor
+	client  *Client
+	name    string // the transactional id
+	current producerSession
+	retries int
+	delayed []kmsg.Request // of an earlier producer epoch; they arrive during the next transaction
+}
+
+// producerSession is one instance of a producer, from one InitProducerId to the next.
+type producerSession struct {
+	id        int64 // -1: none
+	epoch     int16
+	sequences map[check.Partition]int32
+	// usable is false if the next transaction needs a new epoch. Before transaction version 2, nothing else keeps a
+	// request that is still in flight out of that transaction.
+	usable bool
+}
+
+// transaction is an open transaction.
+type transaction struct {
+	*transactor
+	session  *producerSession
+	index    int // in the history
+	enrolled []check.Partition
+	sent     []kmsg.Request
+}
+
+func (a *actor) transactor() *transactor {
+	if a.txn == nil {
+		a.txn = newTransactor(a, a.c.settings.client(a.id))
+	}
+	return a.txn
+}
+
+func newTransactor(a *actor, c *Client) *transactor {
+	return &transactor{actor: a, client: c, name: fmt.Sprint("txn-", c.ID), current: producerSession{id: -1, epoch: -1}}
+}
+
+// initSession gets a new producer epoch. A session that has an id presents it, as in KIP-360.
+func (t *transactor) initSession(sc *host.Scope, s *producerSession) bool {
+	x := t.call(sc, &kmsg.InitProducerIDRequest{
+		Version: 3 + int16(t.client.ID%3), TransactionalID: &t.name, ProducerID: s.id, ProducerEpoch: s.epoch,
+		TransactionTimeoutMillis: int32(t.client.TxnTimeout.Milliseconds()),
+	}, t.retries)
+	if slices.Contains(fatalCodes, x.code) && s.id >= 0 {
+		*s = producerSession{id: -1, epoch: -1}
+		return t.initSession(sc, s)
+	}
+	if x.code != 0 && t.c.mayLackTransactions() || !t.succeeded(x, fatalCodes...) {
+		return false
+	}
+	r := x.resp.(*kmsg.InitProducerIDResponse)
+	*s = producerSession{r.ProducerID, r.ProducerEpoch, map[check.Partition]int32{}, true}
+	return true
+}
+
+// transact runs one transaction and reports whether its commit was acknowledged.
+func (t *transactor) transact(sc *host.Scope, op *Op) bool {
+	t.retries = op.Retries
+	if !t.current.usable && !t.initSession(sc, &t.current) {
+		return false
+	}
+	h := t.c.history.Transactions
+	record := check.Txn{ID: t.name, ProducerID: t.current.id, ProducerEpoch: t.current.epoch}
+	if t.client.Role == RoleTransformer {
+		record.Input = t.consume(sc)
+	}
+	x := &transaction{transactor: t, session: &t.current, index: len(h.Txns)}
+	h.Txns = append(h.Txns, record)
+
+	ok := true
+	for _, b := range op.Batches {
+		ok = ok && x.write(sc, b)
+	}
+	ok = ok && (record.Input == nil || x.sendOffset(sc, record.Input))
+	t.deliver(sc, t.delayed)
+	t.delayed = nil
+	if ok && t.h.Sleep(sc, op.Pause.Sub(0)) == nil {
+		x.finish(sc, op)
+	} else {
+		x.end(sc, false)
+	}
+	if op.Late || op.Ending == EndWithhold {
+		x.deliverLate(sc, op.Late)
+	}
+	return x.record().Commit == check.OK
+}
+
+func (x *transaction) record() *check.Txn { return &x.c.history.Transactions.Txns[x.index] }
+
+func (x *transaction) finish(sc *host.Scope, op *Op) {
+	last := op.Batches[len(op.Batches)-1]
+	switch op.Ending {
+	case EndCommit, EndAbort:
+		x.end(sc, op.Ending == EndCommit)
+	case EndCrash:
+		x.current = producerSession{id: -1, epoch: -1}
+	case EndWithhold:
+		withheld := x.buildProduce(last)
+		x.end(sc, false)
+		x.sent = append(x.sent, withheld)
+		x.session.usable = x.session.usable && x.client.TxnV2
+	case EndStall:
+		_ = x.h.Sleep(sc, min(x.client.TxnTimeout, 2*time.Second)+4*op.Pause.Sub(0)) // the next request notices a stop
+		x.end(sc, op.Late || x.write(sc, last))
+	case EndZombie:
+		zombie := x.current
+		x.session, x.current = &zombie, producerSession{id: -1, epoch: -1}
+		fenced := x.initSession(sc, &x.current)
+		x.record().Fenced = fenced
+		x.end(sc, op.Late || x.write(sc, last))
+	}
+}
+
+// deliverLate sends the last request of a finished transaction, or all of them, as a slow network would. They arrive
+// during the next transaction if its epoch will differ.
+func (x *transaction) deliverLate(sc *host.Scope, all bool) {
+	late := x.sent
+	if !all {
+		late = late[max(0, len(late)-1):]
+	}
+	if newEpoch := x.client.TxnV2 || !x.session.usable; newEpoch && x.index%2 == 0 {
+		x.delayed = late
+	} else if inFlight := x.deliver(sc, late); inFlight && !x.client.TxnV2 {
+		x.current.usable = false
+	}
+}
+
+// deliver sends requests whose responses nobody waits for any more.
+func (t *transactor) deliver(sc *host.Scope, requests []kmsg.Request) (inFlight bool) {
+	for _, req := range requests {
+		inFlight = t.call(sc, req, 0).inFlight || inFlight
+	}
+	return inFlight
+}
+
+// request sends a request of the transaction.
+func (x *transaction) request(sc *host.Scope, req kmsg.Request) (exchange, bool) {
+	result := x.call(sc, req, x.retries)
+	ok := x.succeeded(result, fatalCodes...)
+	if !x.client.TxnV2 && (!ok || result.inFlight) {
+		x.session.usable = false
+	}
+	return result, ok
+}
+
+// version picks a request version for the client's transaction version.
+func (x *transaction) version(v1, v2 int16) int16 {
+	if x.client.TxnV2 {
+		return v2
+	}
+	return v1 - int16(x.client.ID%2)
+}
+
+func (x *transaction) write(sc *host.Scope, b Batch) bool {
+	p := txnPartitions[b.Partition]
+	if !x.client.TxnV2 && !slices.Contains(x.enrolled, p) {
+		if _, ok := x.request(sc, &kmsg.AddPartitionsToTxnRequest{
+			Version: 3, TransactionalID: x.name, ProducerID: x.session.id, ProducerEpoch: x.session.epoch,
+			Topics: []kmsg.AddPartitionsToTxnRequestTopic{{Topic: p.Topic, Partitions: []int32{p.Index}}},
+		}); !ok {
+			return false
+		}
+		x.enrolled = append(x.enrolled, p)
+	}
+	req := x.buildProduce(b)
+	x.sent = append(x.sent, req)
+	result, ok := x.request(sc, req)
+	if ok {
+		w := &x.record().Writes[len(x.record().Writes)-1]
+		w.Offset = result.resp.(*kmsg.ProduceResponse).Topics[0].Partitions[0].BaseOffset
+		x.c.answerer = x.wire.line.addr
+		x.c.acked(&check.Op{Partition: p, Offset: w.Offset, Values: w.Values})
+	}
+	return ok
+}
+
+// buildProduce adds a write to the history and returns its request.
+func (x *transaction) buildProduce(b Batch) *kmsg.ProduceRequest {
+	w := check.TxnWrite{Partition: txnPartitions[b.Partition], Offset: -1}
+	var records []batch.Record
+	for _, pad := range b.Records {
+		x.seq++
+		value := check.ValueOf(x.id, x.seq)
+		r := batch.Record{Value: appendToken(nil, value, pad), Timestamp: x.h.Wall().UnixMilli()}
+		if w.Topic == BalancesTopic {
+			r.Key = strconv.AppendUint(nil, uint64(tokenHash(value)%balanceKeys), 10)
+			w.Keys = append(w.Keys, string(r.Key))
+		}
+		records, w.Values = append(records, r), append(w.Values, value)
+	}
+	x.record().Writes = append(x.record().Writes, w)
+	data, err := batch.Build(batch.Options{Transactional: true, ProducerID: x.session.id, ProducerEpoch: x.session.epoch,
+		BaseSequence: x.session.sequences[w.Partition]}, records...)
+	if err != nil {
+		x.c.w.Fail(fmt.Errorf("build a batch: %w", err))
+	}
+	x.session.sequences[w.Partition] += int32(len(records))
+	return &kmsg.ProduceRequest{
+		Version: x.version(11, 12), TransactionID: &x.name, Acks: -1, TimeoutMillis: 2000,
+		Topics: []kmsg.ProduceRequestTopic{{Topic: w.Topic,
+			Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: w.Index, Records: data}}}},
+	}
+}
+
+// sendOffset adds the consumer's offset to the transaction. Its metadata names the transaction for the checker.
+func (x *transaction) sendOffset(sc *host.Scope, in *check.TxnInput) bool {
+	if !x.client.TxnV2 {
+		if _, ok := x.request(sc, &kmsg.AddOffsetsToTxnRequest{
+			Version: 3, TransactionalID: x.name, ProducerID: x.session.id, ProducerEpoch: x.session.epoch, Group: in.Group,
+		}); !ok {
+			return false
+		}
+	}
+	req := &kmsg.TxnOffsetCommitRequest{
+		Version: x.version(4, 5), TransactionalID: x.name, ProducerID: x.session.id, ProducerEpoch: x.session.epoch,
+		Group: in.Group, Generation: -1,
+		Topics: []kmsg.TxnOffsetCommitRequestTopic{{Topic: in.Topic, Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{
+			{Partition: in.Index, Offset: in.To, LeaderEpoch: -1, Metadata: kmsg.StringPtr(strconv.Itoa(x.index))},
+		}}},
+	}
+	x.sent = append(x.sent, req)
+	_, ok := x.request(sc, req)
+	return ok
+}
+
+func (x *transaction) end(sc *host.Scope, commit bool) {
+	req := &kmsg.EndTxnRequest{Version: x.version(4, 5), TransactionalID: x.name, ProducerID: x.session.id,
+		ProducerEpoch: x.session.epoch, Commit: commit}
+	x.sent = append(x.sent, req)
+	if commit {
+		x.record().Commit, x.record().CommitCall = check.Unknown, x.now()
+	}
+	result, ok := x.request(sc, req)
+	switch {
+	case commit && ok:
+		x.record().Commit, x.record().CommitReturn = check.OK, x.now()
+	case commit && result.attempts == 1 && slices.Contains(fatalCodes, result.code):
+		x.record().Commit = check.Failed
+	}
+	if !ok {
+		x.session.usable = false
+	} else if x.client.TxnV2 {
+		r := result.resp.(*kmsg.EndTxnResponse)
+		*x.session = producerSession{r.ProducerID, r.ProducerEpoch, map[check.Partition]int32{}, true}
+	}
+}
+
+// inputOf returns the partition that a transformer consumes. Pairs of transformers share a group.
+func inputOf(c *Client) check.GroupPartition {
+	return check.GroupPartition{Group: fmt.Sprint("transform-", c.ID/txnTopicPartitions),
+		Partition: check.Partition{Topic: PaymentsTopic, Index: int32(uint32(c.ID) % txnTopicPartitions)}}
+}
+
+// consume reads on from the group's stable offset. It returns nil if there is nothing new.
+func (t *transactor) consume(sc *host.Scope) *check.TxnInput {
+	input := inputOf(t.client)
+	from, ok := t.fetchTxnOffset(sc, input, true, t.retries)
+	if !ok {
+		return nil
+	}
+	from = max(from, 0)
+	if read, _, ok := t.fetchCommittedRecords(sc, input.Partition, from, 2<<10, 0); ok && read.To > from {
+		return &check.TxnInput{GroupPartition: input, From: from, To: read.To}
+	}
+	return nil
+}

@@ -1,0 +1,110 @@
+package workload
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/weirmq/weir/check"
+	"github.com/weirmq/weir/host"
+)
+
+// mayLackTransactions reports whether the cluster may still be below the feature level of transactions.
+func (c *Crowd) mayLackTransactions() bool {
+	h := c.history.Transactions
+	return c.settings.Cluster != nil && c.settings.Cluster.UpgradeAt > 0 && (h == nil || len(h.Txns) == 0)
+}
+
+// createTxnTopics reports whether the transactional topics exist. Producers create them on the way, because a
+// cluster accepts the compacted one only after its upgrade.
+func (a *actor) createTxnTopics(sc *host.Scope) bool {
+	exists := func(name string, configs ...kmsg.CreateTopicsRequestTopicConfig) bool {
+		code, err := a.create(sc, name, txnTopicPartitions, configs...)
+		return err == nil && (code == 0 || code == codeTopicExists)
+	}
+	h := &a.c.history
+	created := h.Transactions != nil || exists(PaymentsTopic) && exists(BalancesTopic,
+		setting("cleanup.policy", "compact"), setting("min.cleanable.dirty.ratio", "0.01"), setting("segment.ms", "200"),
+		setting("delete.retention.ms", "1000"))
+	if created && h.Transactions == nil {
+		h.Transactions = &check.TxnHistory{}
+	}
+	return created
+}
+
+// commitTransactions requires that every transactional id can commit on every partition.
+func (c *Crowd) commitTransactions() error {
+	op := Op{Ending: EndCommit, Retries: retriesMax}
+	for p := range txnPartitions {
+		op.Batches = append(op.Batches, Batch{Partition: int32(p), Records: []int{20}})
+	}
+	for _, client := range c.settings.Clients {
+		if client.TxnTimeout == 0 || c.mayLackTransactions() {
+			continue
+		}
+		client.TxnTimeout = patientTimeout.Sub(0)
+		what := fmt.Sprint("commit a transaction of client ", client.ID)
+		if err := c.eventually(what, func(a *actor, sc *host.Scope) error {
+			if !a.createTxnTopics(sc) || !newTransactor(a, &client).transact(sc, &op) {
+				return errors.New("not committed")
+			}
+			return nil
+		}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// readBackTransactions reads the transactional topics and offsets. It waits for open transactions to time out, and
+// leaves one that does not to the checker.
+func (c *Crowd) readBackTransactions() error {
+	h := c.history.Transactions
+	if h == nil {
+		return nil
+	}
+	h.Logs = make([]check.TxnLog, len(txnPartitions))
+	hangsAt := c.w.Now() + settleTime*3/4
+	for i, p := range txnPartitions {
+		if err := c.eventually("read "+p.String()+" at read_committed", func(a *actor, sc *host.Scope) error {
+			return a.readTxnLog(sc, p, &h.Logs[i], hangsAt)
+		}); err != nil {
+			return err
+		}
+	}
+	for i := range c.settings.Clients {
+		if client := &c.settings.Clients[i]; client.Role == RoleTransformer {
+			input := inputOf(client)
+			if err := c.eventually("read a stable offset of "+input.Group, func(a *actor, sc *host.Scope) error {
+				if _, ok := a.fetchTxnOffset(sc, input, true, retriesMax); !ok {
+					return errors.New("the offset is unstable or has no coordinator")
+				}
+				return nil
+			}); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (a *actor) readTxnLog(sc *host.Scope, p check.Partition, log *check.TxnLog, hangsAt host.Time) error {
+	*log = check.TxnLog{Partition: p, Compacted: p.Topic == BalancesTopic}
+	a.wire.leaderRetries = 1
+	for at := int64(0); ; {
+		read, markers, ok := a.fetchCommittedRecords(sc, p, at, readBackBytes, requestTimeout/10)
+		if !ok {
+			return fmt.Errorf("the fetch at offset %d failed", at)
+		}
+		log.Records, log.Markers = append(log.Records, read.Records...), append(log.Markers, markers...)
+		log.LastStable, log.HighWatermark = read.LastStable, read.HighWatermark
+		switch {
+		case read.To >= read.HighWatermark, read.To >= read.LastStable && a.c.w.Now() > hangsAt:
+			return nil
+		case read.To == at && at < read.LastStable && a.c.w.Now() > hangsAt:
+			return fmt.Errorf("the fetch at offset %d of %d returned nothing", at, read.LastStable)
+		}
+		at = read.To
+	}
+}
