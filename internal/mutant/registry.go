@@ -1,5 +1,7 @@
 package mutant
 
+import "slices"
+
 // ID names a planted bug.
 type ID string
 
@@ -138,5 +140,5 @@ func All() []Bug {
 		{TrimPastUndischarged, "stream", "rule 33", "the trim position passes the first frame that still needs the WAL"},
 		{UnreadStateIsEmpty, "stream", "rule 26", "an unreadable checkpoint is treated as empty"},
 		{OffsetsOutliveTopic, "broker", "rule 29", "committed offsets survive deleting and recreating a topic"},
-	}, append(protocol(), autoscaler()...)...)
+	}, slices.Concat(protocol(), autoscaler(), transactions())...)
 }

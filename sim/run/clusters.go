@@ -55,6 +55,7 @@ func (s *Summary) idle() (list []string) {
 	had := []happening{
 		{"produces with an unknown outcome", s.Counts.Unknown}, {"commits rejected for a stale generation", s.Counts.Fenced},
 		{"records restored by recovery", s.Counts.Recovered},
+		{"committed transactions", s.Counts.TxnsCommitted}, {"aborted transactions", s.Counts.TxnsAborted},
 	}
 	if c := s.Cluster; c != nil {
 		had = append(had, []happening{

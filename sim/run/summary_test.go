@@ -124,6 +124,7 @@ func TestProgressOnATerminalAndElsewhere(t *testing.T) {
 func everyFault(seed, n uint64) *Result {
 	r := passed(seed, Hash(seed+1), 2000)
 	r.Counts.Unknown, r.Counts.Fenced, r.Counts.Recovered = 1, 1, 1
+	r.Counts.TxnsCommitted, r.Counts.TxnsAborted = 1, 1
 	r.Fired = nil
 	for _, k := range fault.Kinds() {
 		r.Fired = append(r.Fired, Fired{k.String(), n})

@@ -83,6 +83,29 @@ var claims = []claim{{
 	faults:  []faultClass{crashes, network, clocks},
 	mutants: []mutant.ID{mutant.StaleGeneration},
 }, {
+	ID: "atomic", Title: "Transactions are atomic", Checker: "Transaction ledger",
+	Method: "All records and offsets of a transaction must be visible, or none, also if the outcome of its commit is " +
+		"unknown. A fenced producer must not commit, and input must be consumed exactly once.",
+	Checkers: []string{"history:NotAtomic", "history:ZombieCommit", "history:Reprocessed", "history:Lost"},
+	Unit:     "commits", checked: func(r *run.Result) int { return r.Counts.TxnsCommitted },
+	faults:  []faultClass{crashes, network, pauses, store},
+	mutants: []mutant.ID{mutant.DecisionForgotten},
+}, {
+	ID: "isolation", Title: "Aborted records are never delivered", Checker: "Transaction ledger",
+	Method:   "A read_committed consumer must see no record or offset of a transaction that has not committed.",
+	Checkers: []string{"history:aborted-read"},
+	Unit:     "aborts", checked: func(r *run.Result) int { return r.Counts.TxnsAborted },
+	faults:  []faultClass{crashes, network, pauses, store},
+	mutants: []mutant.ID{mutant.AbortsForgotten},
+}, {
+	ID: "stable", Title: "The last stable offset is safe and advances", Checker: "Markers, real-time order",
+	Method: "The last stable offset must never go back or pass an open transaction, " +
+		"and must reach the high watermark after the faults end.",
+	Checkers: []string{"history:UnstableRead", "history:MarkRegressed", "history:Hanging"},
+	Unit:     "reads", checked: func(r *run.Result) int { return r.Counts.CommittedReads },
+	faults:  []faultClass{crashes, network, pauses, store},
+	mutants: []mutant.ID{mutant.StableBeforeMarker},
+}, {
 	ID: "store", Title: "Object store errors lose no data", Checker: "fsck of WAL and bucket",
 	Method: "At crashes and at random times, fsck must find every acknowledged record in the WAL or the bucket. " +
 		"No orphan object may remain.",

@@ -71,7 +71,8 @@ func TestClaimsNameExistingCheckersFaultsAndMutants(t *testing.T) {
 // passing returns the least evidence that supports every claim.
 func passing() *Evidence {
 	seed := run.Result{
-		Audits: 4, Counts: check.Counts{Recovered: 1200, Sequences: 5, Fetches: 6, OffsetsChecked: 7},
+		Audits: 4, Counts: check.Counts{Recovered: 1200, Sequences: 5, Fetches: 6, OffsetsChecked: 7,
+			TxnsCommitted: 8, TxnsAborted: 9, CommittedReads: 10},
 		Fired: []run.Fired{
 			{Fault: "P1.crash", Count: 3}, {Fault: "D7.sync-error", Count: 2}, {Fault: "N1.drop", Count: 10},
 			{Fault: "O1.throttle", Count: 20}, {Fault: "P7.buggify", Count: 1000}, {Fault: "D9.slow"},
@@ -140,7 +141,7 @@ var verdictCases = []struct {
 	verdict    string
 	claim, row string // a claim, and a pattern for its row
 }{
-	{"complete", func(*Evidence) {}, "PASS: All 11 claims held in 2 standalone and 1 cluster runs", "moves", "^pass"},
+	{"complete", func(*Evidence) {}, "PASS: All 14 claims held in 2 standalone and 1 cluster runs", "moves", "^pass"},
 	{"failed seed", func(e *Evidence) { e.Sweep.Failed = []run.Brief{{Oracle: "history:Duplicated"}} },
 		"FAIL: Failed seeds: 1.", "idempotent", "^fail .* history:Duplicated violated in 1 seed"},
 	{"failed standalone seed", func(e *Evidence) { e.Sweep.Failed = []run.Brief{{Oracle: "history:Lost"}} },
@@ -161,7 +162,7 @@ var verdictCases = []struct {
 	{"contradicted model", func(e *Evidence) { e.Models = &run.ModelsFile{Wrong: 2} },
 		"FAIL: Contradicted model claims: 2.", "moves", "^pass"},
 	{"no move", func(e *Evidence) { e.ClusterSeeds[0].Cluster.Moves = 0 },
-		"INCOMPLETE: Claims that lack evidence: 1 of 11.", "moves", "^incomplete .* nothing checked no evidence"},
+		"INCOMPLETE: Claims that lack evidence: 1 of 14.", "moves", "^incomplete .* nothing checked no evidence"},
 	{"no fault", func(e *Evidence) { e.Seeds[1].Fired = nil },
 		"INCOMPLETE", "corruption", "^incomplete .* 1 corrupted runs checked no evidence"},
 	{"no mutants", func(e *Evidence) { e.Mutants = nil }, "INCOMPLETE: No mutants", "reads", "^incomplete .* none run"},
