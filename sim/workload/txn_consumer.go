@@ -3,6 +3,7 @@ package workload
 import (
 	"bytes"
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -90,7 +91,7 @@ func (a *actor) fetchCommittedRecords(
 	}
 	got := &x.resp.(*kmsg.FetchResponse).Topics[0].Partitions[0]
 	read.Return, read.LastStable, read.HighWatermark = a.now(), got.LastStableOffset, got.HighWatermark
-	markers, err := a.c.batches.dropAborted(got, &read)
+	markers, err := dropAborted(got, &read)
 	if err != nil {
 		a.c.fail(oracleAnswer, "read_committed fetch of client %d from %s at offset %d: %w", a.id, p, from, err)
 		return read, nil, false
@@ -101,12 +102,8 @@ func (a *actor) fetchCommittedRecords(
 }
 
 // dropAborted fills in what Kafka's consumer would deliver from a response, and returns the markers in it.
-func (r *batchReader) dropAborted(
-	got *kmsg.FetchResponseTopicPartition, read *check.CommittedRead,
-) (markers []check.TxnMarker, err error) {
-	if r.dec == nil {
-		r.dec = batch.NewDecoder(8 << 20)
-	}
+func dropAborted(got *kmsg.FetchResponseTopicPartition, read *check.CommittedRead) ([]check.TxnMarker, error) {
+	var markers []check.TxnMarker
 	pending, aborting := got.AbortedTransactions, map[int64]bool{}
 	slices.SortFunc(pending, func(a, b kmsg.FetchResponseTopicPartitionAbortedTransaction) int {
 		return cmp.Compare(a.FirstOffset, b.FirstOffset)
@@ -116,28 +113,42 @@ func (r *batchReader) dropAborted(
 		if err != nil {
 			return nil, err
 		}
-		if b.ComputeCRC() != b.CRC() {
-			return nil, fmt.Errorf("batch at offset %d fails its CRC", b.BaseOffset())
+		records, err := decodeSparse(b)
+		if err != nil {
+			return nil, fmt.Errorf("batch at offset %d: %w", b.BaseOffset(), err)
 		}
 		for ; len(pending) > 0 && pending[0].FirstOffset < b.NextOffset(); pending = pending[1:] {
 			aborting[pending[0].ProducerID] = true
 		}
-		if err := r.dec.Open(b); err != nil {
-			return nil, err
-		}
-		for rec := (batch.Record{}); r.dec.Next(&rec); {
+		for _, rec := range records {
+			offset := b.BaseOffset() + int64(rec.OffsetDelta)
 			if b.Control() {
-				markers = append(markers, check.TxnMarker{Offset: rec.Offset, ProducerID: b.ProducerID()})
+				markers = append(markers, check.TxnMarker{Offset: offset, ProducerID: b.ProducerID()})
 				aborting[b.ProducerID()] = aborting[b.ProducerID()] && !bytes.Equal(rec.Key, abortMarkerKey)
-			} else if rec.Offset >= read.To && (!b.Transactional() || !aborting[b.ProducerID()]) {
+			} else if offset >= read.To && (!b.Transactional() || !aborting[b.ProducerID()]) {
 				value, _ := parseToken(rec.Value) // the checker reports a value that nobody produced
-				read.Records = append(read.Records, check.Record{Offset: rec.Offset, Value: value})
+				read.Records = append(read.Records, check.Record{Offset: offset, Value: value})
 			}
-		}
-		if err := r.dec.Err(); err != nil {
-			return nil, err
 		}
 		read.To, data = max(read.To, b.NextOffset()), data[b.Size():]
 	}
 	return markers, nil
+}
+
+// decodeSparse returns the records of an uncompressed batch. Unlike batch.Decoder, it accepts the gaps of compaction.
+func decodeSparse(b batch.Batch) (records []kmsg.Record, err error) {
+	if b.ComputeCRC() != b.CRC() {
+		return nil, errors.New("checksum mismatch")
+	}
+	for rest := b.Payload(); len(rest) > 0; {
+		var rec kmsg.Record
+		if err := rec.ReadFrom(rest); err != nil {
+			return nil, err
+		}
+		records, rest = append(records, rec), rest[min(len(rest), len(rec.AppendTo(nil))):]
+	}
+	if len(records) != int(b.Count()) {
+		return nil, fmt.Errorf("it has %d records and declares %d", len(records), b.Count())
+	}
+	return records, nil
 }
