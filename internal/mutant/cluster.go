@@ -7,7 +7,7 @@ var inCluster = []ID{
 	RecovererWrites, ScanBeforeFence, SealsOnlyFound, ReleaseWrongWAL, EndBelowCommitted, SealInFlight, SealNotFinal,
 	ProducersStay, StateBeforeEnd,
 	OpensOnTheAnswer, ForcedSeal, RemovedUnreleased, NoticeIgnored,
-	TerminatesUndrained, NodeIDKept,
+	TerminatesUndrained, NodeIDKept, DecisionForgotten,
 }
 
 // InCluster tells whether it takes a world of several nodes to find the bug.

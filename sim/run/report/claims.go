@@ -96,7 +96,7 @@ var claims = []claim{{
 	Checkers: []string{"history:aborted-read"},
 	Unit:     "aborts", checked: func(r *run.Result) int { return r.Counts.TxnsAborted },
 	faults:  []faultClass{crashes, network, pauses, store},
-	mutants: []mutant.ID{mutant.AbortsForgotten},
+	mutants: []mutant.ID{mutant.EarlierAbortOmitted},
 }, {
 	ID: "stable", Title: "The last stable offset is safe and advances", Checker: "Markers, real-time order",
 	Method: "The last stable offset must never go back or pass an open transaction, " +
