@@ -160,7 +160,7 @@ func (c *txnChecker) checkFinalLog(l *TxnLog) {
 			l.LastStable, l.HighWatermark)
 		end = l.LastStable
 	}
-	for _, r := range c.omitted(l.Partition, 0, end, l.Records, c.committed) {
+	for _, r := range c.omitted(l.Partition, min(l.Start, l.Deleted), end, l.Records, c.committed) {
 		if c.visible[r.txn] {
 			c.v.add(NotAtomic, l.Partition, nil, "%s at offset %d is missing, but other parts of %s are visible",
 				r.Value, r.Offset, c.name(r.txn))

@@ -1,7 +1,7 @@
 package check
 
 // TxnHistory is what transactional producers and read_committed consumers did. Its partitions are separate from those
-// of History.Ops, start at offset 0, and hold only the records of its transactions.
+// of History.Ops and hold only the records of its transactions.
 type TxnHistory struct {
 	Txns    []Txn           `json:"txns"`
 	Reads   []CommittedRead `json:"reads,omitempty"`
@@ -73,6 +73,8 @@ type OffsetRead struct {
 // TxnLog is a partition as a read_committed consumer read it after faults had ended and transactions had timed out.
 type TxnLog struct {
 	Partition
+	Start         int64       `json:"start,omitempty"`   // the log start offset
+	Deleted       int64       `json:"deleted,omitempty"` // the highest offset that a DeleteRecords request named
 	Compacted     bool        `json:"compacted,omitempty"`
 	Records       []Record    `json:"records,omitempty"`
 	Markers       []TxnMarker `json:"markers,omitempty"` // ascending

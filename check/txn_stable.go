@@ -19,7 +19,7 @@ func (c *txnChecker) checkLastStable(l *TxnLog) {
 			c.v.add(BeyondMark, l.Partition, nil, "a fetch up to offset %d has last stable offset %d and high watermark %d",
 				r.To, r.LastStable, r.HighWatermark)
 		}
-		c.checkEnded(r, markers)
+		c.checkEnded(r, l.Start, markers)
 	}
 	if !c.oldMarks {
 		c.checkMonotonic(reads)
@@ -40,15 +40,16 @@ func (c *txnChecker) markerOffsets(l *TxnLog) []int64 {
 	return offsets
 }
 
-// checkEnded requires that every transaction with a record below the last stable offset had ended.
-func (c *txnChecker) checkEnded(read *CommittedRead, markers []int64) {
+// checkEnded requires that every transaction with a record below the last stable offset had ended. Records
+// below start prove nothing: they may have been deleted by then, and their marker too.
+func (c *txnChecker) checkEnded(read *CommittedRead, start int64, markers []int64) {
 	for i, r := range c.acked[read.Partition] {
 		if r.Offset >= read.LastStable {
 			return
 		}
 		beforeCommit := c.committed(r.txn) && !c.mayHaveCommitted(r.txn, read.Return)
 		beforeMarker := read.HighWatermark != NoMark && markers[i] >= read.HighWatermark
-		if beforeCommit || beforeMarker {
+		if r.Offset >= start && (beforeCommit || beforeMarker) {
 			c.v.add(UnstableRead, read.Partition, nil, "the last stable offset is %d at %d (high watermark %d), while %s "+
 				"is open at offset %d", read.LastStable, read.Return, read.HighWatermark, c.name(r.txn), r.Offset)
 			return

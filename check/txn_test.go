@@ -62,6 +62,14 @@ func TestValidTransactionsPassAndSurviveEncoding(t *testing.T) {
 	require.Equal(t, h, back)
 }
 
+func TestDeletedRecordsOfTransactionsAreNotLost(t *testing.T) {
+	h := validTxnHistory()
+	l := &h.Logs[0]
+	l.Start, l.Deleted, l.Records, l.Markers = 4, 4, l.Records[1:], l.Markers[2:]
+	v := Judge(&History{Transactions: h}, Counts{})
+	require.True(t, v.OK(), "%s", v)
+}
+
 func TestTransactionViolations(t *testing.T) {
 	for _, x := range []struct {
 		name   string
@@ -74,6 +82,9 @@ func TestTransactionViolations(t *testing.T) {
 		{"records without their offset", NotAtomic, func(h *TxnHistory) { h.Offsets[2].Offset, h.Offsets[2].Txn = 10, 0 }},
 		{"stable offset misses a commit", NotAtomic, func(h *TxnHistory) { h.Offsets[0].Stable = true }},
 		{"aborted value supersedes a key", NotAtomic, func(h *TxnHistory) { h.Logs[1].Records = nil }},
+		{"log starts past what was deleted", NotAtomic, func(h *TxnHistory) {
+			h.Logs[0].Start, h.Logs[0].Deleted, h.Logs[0].Records = 6, 2, nil
+		}},
 		{"acknowledged commit vanishes", Lost, func(h *TxnHistory) { h.Txns[3].Commit = OK }},
 		{"aborted record is fetched", AbortedRead, func(h *TxnHistory) { h.Reads[3].Records = []Record{{2, 3}, {4, 5}} }},
 		{"aborted record at the end", AbortedRead, func(h *TxnHistory) { h.Logs[1].Records = []Record{{2, 4}, {4, 6}} }},

@@ -121,6 +121,8 @@ func (a *actor) do(sc *host.Scope, op *Op) {
 		}
 	case OpReadCommitted, OpListStable:
 		a.readCommitted(sc, op)
+	case OpTrimPayments:
+		a.trimPayments(sc, op)
 	case OpInitAgain:
 		a.initAgain(sc)
 	case OpEpochBump:

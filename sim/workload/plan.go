@@ -50,6 +50,7 @@ const (
 	OpTransact       OpKind = "transact"
 	OpReadCommitted  OpKind = "read-committed"
 	OpListStable     OpKind = "list-stable"
+	OpTrimPayments   OpKind = "trim-payments" // DeleteRecords on a transactional partition
 )
 
 // Op is one operation of one client, with everything that its client decides. What is left to draw is noise.

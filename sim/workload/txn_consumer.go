@@ -43,16 +43,41 @@ func (a *actor) readCommitted(sc *host.Scope, op *Op) {
 
 func (a *actor) listStable(sc *host.Scope, p check.Partition) {
 	call := a.now()
-	x := a.call(sc, &kmsg.ListOffsetsRequest{
-		Version: 5 + int16(a.id%3), ReplicaID: -1, IsolationLevel: readCommittedLevel,
-		Topics: []kmsg.ListOffsetsRequestTopic{{Topic: p.Topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{
-			{Partition: p.Index, CurrentLeaderEpoch: -1, Timestamp: -1},
-		}}},
-	}, 0)
-	if h := a.c.history.Transactions; a.succeeded(x) {
-		h.Reads = append(h.Reads, check.CommittedRead{Partition: p, Call: call, Return: a.now(), HighWatermark: check.NoMark,
-			LastStable: x.resp.(*kmsg.ListOffsetsResponse).Topics[0].Partitions[0].Offset})
+	if stable, ok := a.listOffset(sc, p, -1, readCommittedLevel); ok {
+		h := a.c.history.Transactions
+		h.Reads = append(h.Reads, check.CommittedRead{Partition: p, Call: call, Return: a.now(), LastStable: stable,
+			HighWatermark: check.NoMark})
 	}
+}
+
+func (a *actor) listOffset(sc *host.Scope, p check.Partition, timestamp int64, isolation int8) (int64, bool) {
+	x := a.call(sc, &kmsg.ListOffsetsRequest{
+		Version: 5 + int16(a.id%3), ReplicaID: -1, IsolationLevel: isolation,
+		Topics: []kmsg.ListOffsetsRequestTopic{{Topic: p.Topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{
+			{Partition: p.Index, CurrentLeaderEpoch: -1, Timestamp: timestamp},
+		}}},
+	}, a.wire.leaderRetries)
+	if !a.succeeded(x) {
+		return 0, false
+	}
+	return x.resp.(*kmsg.ListOffsetsResponse).Topics[0].Partitions[0].Offset, true
+}
+
+// trimPayments deletes all but the last op.Keep offsets of a partition.
+func (a *actor) trimPayments(sc *host.Scope, op *Op) {
+	h, p := a.c.history.Transactions, txnPartitions[op.Partition]
+	if h == nil {
+		return
+	}
+	end, ok := a.listOffset(sc, p, -1, 0)
+	if !ok || end <= op.Keep {
+		return
+	}
+	h.Logs[op.Partition].Deleted = max(h.Logs[op.Partition].Deleted, end-op.Keep)
+	a.succeeded(a.call(sc, &kmsg.DeleteRecordsRequest{Version: 2, TimeoutMillis: 2000,
+		Topics: []kmsg.DeleteRecordsRequestTopic{{Topic: p.Topic,
+			Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Partition: p.Index, Offset: end - op.Keep}}}},
+	}, 0))
 }
 
 // fetchTxnOffset reads a transformer's committed offset.
@@ -75,7 +100,8 @@ func (a *actor) fetchTxnOffset(sc *host.Scope, p check.GroupPartition, stable bo
 	return read.Offset, true
 }
 
-// fetchCommittedRecords fetches at read_committed and adds the result to the history.
+// fetchCommittedRecords fetches at read_committed and adds the result to the history. If from was deleted, it fetches
+// from the log start offset.
 func (a *actor) fetchCommittedRecords(
 	sc *host.Scope, p check.Partition, from int64, maxBytes int32, wait host.Time,
 ) (read check.CommittedRead, markers []check.TxnMarker, ok bool) {
@@ -86,7 +112,15 @@ func (a *actor) fetchCommittedRecords(
 	part.Partition, part.FetchOffset, part.PartitionMaxBytes = p.Index, from, maxBytes
 	req.Topics = []kmsg.FetchRequestTopic{{Topic: p.Topic, Partitions: []kmsg.FetchRequestTopicPartition{part}}}
 	x := a.call(sc, req, a.wire.leaderRetries)
-	if x.code == codeOutOfRange && a.c.history.OldMarks || !a.succeeded(x) {
+	if x.code == codeOutOfRange {
+		start, ok := a.listOffset(sc, p, earliestTime, readCommittedLevel)
+		if ok && start > from {
+			return a.fetchCommittedRecords(sc, p, start, maxBytes, wait)
+		} else if !ok || a.c.history.OldMarks {
+			return read, nil, false
+		}
+	}
+	if !a.succeeded(x) {
 		return read, nil, false
 	}
 	got := &x.resp.(*kmsg.FetchResponse).Topics[0].Partitions[0]

@@ -57,6 +57,7 @@ func (s *Settings) DrawTransactions(rng *rand.Rand) bool {
 	add(RoleTransactor, 41, 2+rng.IntN(2), 400*time.Millisecond)
 	add(RoleTransformer, 46, 1+rng.IntN(2), 500*time.Millisecond)
 	add(RoleCommittedReader, 51, 2, 120*time.Millisecond)
+	s.Clients[len(s.Clients)-1].Trims = rng.IntN(3) == 0
 	return true
 }
 
@@ -73,6 +74,10 @@ func (d *drawer) transact() Op {
 }
 
 func (d *drawer) readCommitted() Op {
+	if d.c.Trims && d.oneIn(20) {
+		return Op{Kind: OpTrimPayments, Partition: d.rng.Int32N(txnTopicPartitions), Patience: requestTimeout,
+			Keep: d.rng.Int64N(20)}
+	}
 	op := d.read()
 	op.Partition, op.Slow = d.rng.Int32N(int32(len(txnPartitions))), 0
 	if op.Kind == OpListEnd {
@@ -84,13 +89,15 @@ func (d *drawer) readCommitted() Op {
 }
 
 func (o *Op) validateTxn(s *Settings) error {
-	if o.Kind != OpTransact && o.Kind != OpReadCommitted && o.Kind != OpListStable {
+	if !slices.Contains([]OpKind{OpTransact, OpReadCommitted, OpListStable, OpTrimPayments}, o.Kind) {
 		return nil
 	}
 	outside := func(p int32) bool { return p < 0 || int(p) >= len(txnPartitions) }
 	switch {
 	case outside(o.Partition) || slices.ContainsFunc(o.Batches, func(b Batch) bool { return outside(b.Partition) }):
 		return fmt.Errorf("partitions must be from 0 to %d", len(txnPartitions)-1)
+	case o.Kind == OpTrimPayments && (o.Partition >= txnTopicPartitions || o.Keep < 0):
+		return fmt.Errorf("expected a partition below %d and keep of at least 0", txnTopicPartitions)
 	case o.Kind != OpTransact:
 		return nil
 	case len(o.Batches) == 0 || !slices.Contains(txnEndings, o.Ending):

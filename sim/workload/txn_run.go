@@ -29,6 +29,9 @@ func (a *actor) createTxnTopics(sc *host.Scope) bool {
 		setting("delete.retention.ms", "1000"))
 	if created && h.Transactions == nil {
 		h.Transactions = &check.TxnHistory{}
+		for _, p := range txnPartitions {
+			h.Transactions.Logs = append(h.Transactions.Logs, check.TxnLog{Partition: p, Compacted: p.Topic == BalancesTopic})
+		}
 	}
 	return created
 }
@@ -64,11 +67,10 @@ func (c *Crowd) readBackTransactions() error {
 	if h == nil {
 		return nil
 	}
-	h.Logs = make([]check.TxnLog, len(txnPartitions))
 	hangsAt := c.w.Now() + settleTime*3/4
 	for i, p := range txnPartitions {
 		if err := c.eventually("read "+p.String()+" at read_committed", func(a *actor, sc *host.Scope) error {
-			return a.readTxnLog(sc, p, &h.Logs[i], hangsAt)
+			return a.readTxnLog(sc, &h.Logs[i], hangsAt)
 		}); err != nil {
 			return err
 		}
@@ -89,13 +91,15 @@ func (c *Crowd) readBackTransactions() error {
 	return nil
 }
 
-func (a *actor) readTxnLog(sc *host.Scope, p check.Partition, log *check.TxnLog, hangsAt host.Time) error {
-	*log = check.TxnLog{Partition: p, Compacted: p.Topic == BalancesTopic}
+func (a *actor) readTxnLog(sc *host.Scope, log *check.TxnLog, hangsAt host.Time) error {
 	a.wire.leaderRetries = 1
 	for at := int64(0); ; {
-		read, markers, ok := a.fetchCommittedRecords(sc, p, at, readBackBytes, requestTimeout/10)
+		read, markers, ok := a.fetchCommittedRecords(sc, log.Partition, at, readBackBytes, requestTimeout/10)
 		if !ok {
 			return fmt.Errorf("the fetch at offset %d failed", at)
+		}
+		if at == 0 || read.From > at {
+			log.Start, log.Records, log.Markers = read.From, nil, nil
 		}
 		log.Records, log.Markers = append(log.Records, read.Records...), append(log.Markers, markers...)
 		log.LastStable, log.HighWatermark = read.LastStable, read.HighWatermark

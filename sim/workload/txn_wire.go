@@ -114,6 +114,8 @@ func errorCodeOf(resp kmsg.Response) int16 {
 		return r.Topics[0].Partitions[0].ErrorCode
 	case *kmsg.FetchResponse:
 		return r.Topics[0].Partitions[0].ErrorCode
+	case *kmsg.DeleteRecordsResponse:
+		return r.Topics[0].Partitions[0].ErrorCode
 	case *kmsg.ListOffsetsResponse:
 		return r.Topics[0].Partitions[0].ErrorCode
 	case *kmsg.OffsetFetchResponse:
