@@ -86,6 +86,8 @@ type Op struct {
 
 	// Ending is how a transaction ends, Pause after its last batch. With Late, its requests arrive again afterwards.
 	Ending TxnEnding `json:"ending,omitempty"`
+	// Retire makes a transactor change its transactional id afterwards, so that nobody cleans up after the old one.
+	Retire bool `json:"retire,omitempty"`
 }
 
 // Batch is one batch of a produce: how many bytes of padding each record has.

@@ -66,6 +66,7 @@ func (d *drawer) transact() Op {
 		Late: d.oneIn(4), Ending: pick(d.rng, EndCommit, EndCommit, EndAbort)}
 	if d.oneIn(4) {
 		op.Ending = pick(d.rng, txnEndings...)
+		op.Retire = op.Ending == EndWithhold || d.oneIn(4)
 	}
 	for range 1 + d.rng.IntN(4) {
 		op.Batches = append(op.Batches, d.batch(d.rng.Int32N(int32(len(txnPartitions)))))

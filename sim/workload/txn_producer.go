@@ -36,6 +36,8 @@ type producerSession struct {
 	usable bool
 }
 
+var noSession = producerSession{id: -1, epoch: -1}
+
 // transaction is an open transaction.
 type transaction struct {
 	*transactor
@@ -53,17 +55,17 @@ func (a *actor) transactor() *transactor {
 }
 
 func newTransactor(a *actor, c *Client) *transactor {
-	return &transactor{actor: a, client: c, name: fmt.Sprint("txn-", c.ID), current: producerSession{id: -1, epoch: -1}}
+	return &transactor{actor: a, client: c, name: fmt.Sprint("txn-", c.ID), current: noSession}
 }
 
 // initSession gets a new producer epoch. A session that has an id presents it, as in KIP-360.
 func (t *transactor) initSession(sc *host.Scope, s *producerSession) bool {
 	x := t.call(sc, &kmsg.InitProducerIDRequest{
-		Version: 3 + int16(t.client.ID%3), TransactionalID: &t.name, ProducerID: s.id, ProducerEpoch: s.epoch,
+		Version: 3 + int16(t.client.ID%3), TransactionalID: new(t.name), ProducerID: s.id, ProducerEpoch: s.epoch,
 		TransactionTimeoutMillis: int32(t.client.TxnTimeout.Milliseconds()),
 	}, t.retries)
 	if slices.Contains(fatalCodes, x.code) && s.id >= 0 {
-		*s = producerSession{id: -1, epoch: -1}
+		*s = noSession
 		return t.initSession(sc, s)
 	}
 	if x.code != 0 && t.c.mayLackTransactions() || !t.succeeded(x, fatalCodes...) {
@@ -101,7 +103,11 @@ func (t *transactor) transact(sc *host.Scope, op *Op) bool {
 		x.end(sc, false)
 	}
 	if op.Late || op.Ending == EndWithhold {
+		_ = t.h.Sleep(sc, op.Pause.Sub(0)/4) // before or after the markers
 		x.deliverLate(sc, op.Late)
+	}
+	if op.Retire && t.client.Role == RoleTransactor {
+		t.name, t.current = fmt.Sprint("txn-", t.client.ID, "-", x.index), noSession
 	}
 	return x.record().Commit == check.OK
 }
@@ -114,7 +120,7 @@ func (x *transaction) finish(sc *host.Scope, op *Op) {
 	case EndCommit, EndAbort:
 		x.end(sc, op.Ending == EndCommit)
 	case EndCrash:
-		x.current = producerSession{id: -1, epoch: -1}
+		x.current = noSession
 	case EndWithhold:
 		withheld := x.buildProduce(last)
 		x.end(sc, false)
@@ -125,7 +131,7 @@ func (x *transaction) finish(sc *host.Scope, op *Op) {
 		x.end(sc, op.Late || x.write(sc, last))
 	case EndZombie:
 		zombie := x.current
-		x.session, x.current = &zombie, producerSession{id: -1, epoch: -1}
+		x.session, x.current = &zombie, noSession
 		fenced := x.initSession(sc, &x.current)
 		x.record().Fenced = fenced
 		x.end(sc, op.Late || x.write(sc, last))
@@ -217,7 +223,7 @@ func (x *transaction) buildProduce(b Batch) *kmsg.ProduceRequest {
 	}
 	x.session.sequences[w.Partition] += int32(len(records))
 	return &kmsg.ProduceRequest{
-		Version: x.version(11, 12), TransactionID: &x.name, Acks: -1, TimeoutMillis: 2000,
+		Version: x.version(11, 12), TransactionID: new(x.name), Acks: -1, TimeoutMillis: 2000,
 		Topics: []kmsg.ProduceRequestTopic{{Topic: w.Topic,
 			Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: w.Index, Records: data}}}},
 	}
