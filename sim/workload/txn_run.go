@@ -3,6 +3,7 @@ package workload
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -38,6 +39,10 @@ func (a *actor) createTxnTopics(sc *host.Scope) bool {
 
 // commitTransactions requires that every transactional id can commit on every partition.
 func (c *Crowd) commitTransactions() error {
+	hangs := func(l check.TxnLog) bool { return l.LastStable < l.HighWatermark }
+	if h := c.history.Transactions; h != nil && slices.ContainsFunc(h.Logs, hangs) {
+		return nil // a new producer could end the hanging transaction before the checker sees it
+	}
 	op := Op{Ending: EndCommit, Retries: retriesMax}
 	for p := range txnPartitions {
 		op.Batches = append(op.Batches, Batch{Partition: int32(p), Records: []int{20}})

@@ -104,7 +104,7 @@ var claims = []claim{{
 	Checkers: []string{"history:UnstableRead", "history:MarkRegressed", "history:Hanging"},
 	Unit:     "reads", checked: func(r *run.Result) int { return r.Counts.CommittedReads },
 	faults:  []faultClass{crashes, network, pauses, store},
-	mutants: []mutant.ID{mutant.StableBeforeMarker},
+	mutants: []mutant.ID{mutant.StableBeforeMarker, mutant.EnrollmentSkipped},
 }, {
 	ID: "store", Title: "Object store errors lose no data", Checker: "fsck of WAL and bucket",
 	Method: "At crashes and at random times, fsck must find every acknowledged record in the WAL or the bucket. " +
