@@ -67,7 +67,7 @@ func writeCounts(b *strings.Builder, ops int, c check.Counts) {
 		"read: %d records in %d fetches, %d end offsets listed, %d records at the end, %d operations linearized\n",
 		c.ReadRecords, c.Fetches, c.ListEnds, c.FinalRecords, c.Linearized+c.OffsetsChecked)
 	if c.CommittedReads > 0 {
-		fmt.Fprintf(b, "transactions: %d committed, %d aborted, %d of those with an unknown outcome, %d read_committed reads\n",
+		fmt.Fprintf(b, "transactions: %d committed, %d aborted, %d unknown to their producer, %d read_committed reads\n",
 			c.TxnsCommitted, c.TxnsAborted, c.TxnsUnknown, c.CommittedReads)
 	}
 }
