@@ -25,6 +25,7 @@ type restoreDrill struct {
 	keys    []string
 	objects [][]byte
 	acked   []ackedBatch
+	history *check.History // complete by the time the drill runs
 
 	w      *sim.World
 	m      *sim.Machine
@@ -32,7 +33,7 @@ type restoreDrill struct {
 }
 
 func newRestoreDrill(c *Crowd, ledger *Ledger) *restoreDrill {
-	d := &restoreDrill{plan: c.plan, keys: c.w.Objects(), acked: slices.Clone(ledger.acked)}
+	d := &restoreDrill{plan: c.plan, keys: c.w.Objects(), acked: slices.Clone(ledger.acked), history: &c.history}
 	for _, key := range d.keys {
 		b, _ := c.w.Object(key)
 		d.objects = append(d.objects, b)
@@ -65,7 +66,7 @@ func (d *restoreDrill) run(stopped bool) (err error) {
 	if report := d.check(fsck.Options{Crashed: true}); !report.OK() {
 		return blame(oracleRestore, "fsck before the first start: %w", report.Err())
 	}
-	if hasTopic, err := d.serve(); err != nil || !hasTopic && !stopped {
+	if hasTopic, err := d.serve(stopped); err != nil || !hasTopic && !stopped {
 		return err
 	}
 	return d.audit(stopped)
@@ -96,7 +97,7 @@ func (d *restoreDrill) restore() (err error) {
 }
 
 // serve starts the restored server, has every partition and the group coordinator take a write, and stops it.
-func (d *restoreDrill) serve() (hasTopic bool, err error) {
+func (d *restoreDrill) serve(stopped bool) (hasTopic bool, err error) {
 	var n *node.Node
 	err = d.w.Do(d.m, func(h host.Host, sc *host.Scope) (err error) {
 		n, err = node.Start(sc, h, d.config(h))
@@ -112,13 +113,16 @@ func (d *restoreDrill) serve() (hasTopic bool, err error) {
 	clients := NewCrowd(d.plan)
 	clients.w, clients.damaged = d.w, true // the drill does not track when values become durable
 	clients.acked = func(op *check.Op) {
-		if slices.ContainsFunc(d.acked, func(b ackedBatch) bool {
+		if op.Topic == topicName && slices.ContainsFunc(d.acked, func(b ackedBatch) bool {
 			return b.partition == op.Index && b.offset+int64(len(b.values)) > op.Offset
 		}) {
 			clients.fail(oracleRestore, "offset %d of partition %d was reused", op.Offset, op.Index)
 		}
 	}
 	if err := clients.progress(); err != nil {
+		return true, err
+	}
+	if err := clients.checkRestoredTransactions(d.history, stopped && len(d.report.Gaps) == 0); err != nil {
 		return true, err
 	}
 	return true, d.w.Do(d.m, func(_ host.Host, sc *host.Scope) error { return n.Stop(sc) })

@@ -68,17 +68,11 @@ func (c *Crowd) commitTransactions() error {
 // readBackTransactions reads the transactional topics and offsets. It waits for open transactions to time out, and
 // leaves one that does not to the checker.
 func (c *Crowd) readBackTransactions() error {
-	h := c.history.Transactions
-	if h == nil {
+	if c.history.Transactions == nil {
 		return nil
 	}
-	hangsAt := c.w.Now() + settleTime*3/4
-	for i, p := range txnPartitions {
-		if err := c.eventually("read "+p.String()+" at read_committed", func(a *actor, sc *host.Scope) error {
-			return a.readTxnLog(sc, &h.Logs[i], hangsAt)
-		}); err != nil {
-			return err
-		}
+	if err := c.readTxnLogs(c.w.Now() + settleTime*3/4); err != nil {
+		return err
 	}
 	for i := range c.settings.Clients {
 		if client := &c.settings.Clients[i]; client.Role == RoleTransformer {
@@ -91,6 +85,18 @@ func (c *Crowd) readBackTransactions() error {
 			}); err != nil {
 				return err
 			}
+		}
+	}
+	return nil
+}
+
+// readTxnLogs reads each partition to its high watermark, or from hangsAt on to its last stable offset.
+func (c *Crowd) readTxnLogs(hangsAt host.Time) error {
+	for i, p := range txnPartitions {
+		if err := c.eventually("read "+p.String()+" at read_committed", func(a *actor, sc *host.Scope) error {
+			return a.readTxnLog(sc, &c.history.Transactions.Logs[i], hangsAt)
+		}); err != nil {
+			return err
 		}
 	}
 	return nil
