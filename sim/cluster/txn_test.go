@@ -20,6 +20,7 @@ func TestTransactionsSurviveKills(t *testing.T) {
 		s.Cluster.Strikes = append(s.Cluster.Strikes, workload.Strike{At: time.Duration(3+4*i) * time.Second,
 			Kind: workload.StrikeKill, Nodes: []string{n.Name}, Back: time.Second})
 	}
+	s.Mistakes.RestoreAt = 9 * time.Second
 	res := run(t, workload.Options{Seed: 1, Settings: &s, Record: true})
 	counts, h := res.Verdict.Counts, res.History.Transactions
 	require.Greater(t, counts.TxnsCommitted, 20)

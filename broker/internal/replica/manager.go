@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/weirmq/weir/broker/internal/session"
 	"github.com/weirmq/weir/broker/internal/storage"
@@ -103,6 +104,9 @@ func (mgr *Manager) serveReady(*host.Scope, *rpc.Peer, []byte) ([]byte, error) {
 	return nil, mgr.storage.CheckReady()
 }
 
+// closeSyncMax bounds how long a stop waits for appends in flight, which cannot finish without a lease.
+const closeSyncMax = time.Second
+
 // Close stops every replica, so that nothing is appended or acknowledged after the storage's last upload.
 func (mgr *Manager) Close(sc *host.Scope) {
 	all := mgr.allReplicas()
@@ -112,6 +116,14 @@ func (mgr *Manager) Close(sc *host.Scope) {
 	for _, r := range all {
 		if r.IsOpen() && r.Machine.Wait(sc) != nil {
 			return
+		}
+	}
+	// No client waits for a transaction marker, so some may still be in flight. The last upload has to include them.
+	sc, cancel := sc.Child(mgr.h.Now().Add(closeSyncMax))
+	defer cancel()
+	for _, r := range all {
+		if r.IsOpen() {
+			_, _ = r.Stream.Seal(sc) // after a timeout they stay unacknowledged
 		}
 	}
 }
