@@ -42,6 +42,7 @@ func Covered() []Guarded {
 		}},
 		{"node", "TestAPartitionHasOneOwnerWhileTheCoordinatorFails", inConsumerGroups()},
 		{"node", "TestCompactionKeepsTheLatestValueOfEveryKey", InCompaction()},
+		{"node", "TestAnAcknowledgedRecordIsNeverRedelivered", InShareDelivery()},
 		{"metadata", "TestCounterexamplesOfTheModels", inMetadata()},
 		{"stream", "TestWhatAnotherLogOwesIsReadFromItsHolder", []Bug{
 			{OwedSkipped, "stream", "rule 27", "records pending upload are skipped when their broker is unreachable"},
