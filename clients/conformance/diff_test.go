@@ -33,7 +33,7 @@ func treeOf(v reflect.Value) node {
 	switch v = reflect.Indirect(v); {
 	case v.Kind() == reflect.Struct:
 		for i := range v.NumField() {
-			if name := v.Type().Field(i).Name; name != "ErrorMessage" && name != "UnknownTags" {
+			if name := v.Type().Field(i).Name; !strings.HasSuffix(name, "ErrorMessage") && name != "UnknownTags" {
 				n.children["."+name] = treeOf(v.Field(i))
 			}
 		}

@@ -47,7 +47,13 @@ var deliberate = []difference{
 	{"Duplicate batches", []string{`^Produce .*LogAppendTime: kafka 1, weir -1`}},
 	{"Offset out of range", []string{`^Fetch .*(HighWatermark|LastStableOffset|LogStartOffset): kafka -1, weir \d`}},
 	{"Transactions", []string{`^InitProducerID .*\(takeover\) .ErrorCode: kafka 51, weir 0`}},
-	{"Share groups", []string{`^ShareGroupDescribe .*(Group|Assignment|Member)Epoch: kafka [1-9]\d*, weir [1-9]`}},
+	{"Share groups", []string{
+		`^ApiVersions .*Features\[share.version\].*: kafka 2, weir 1`,
+		`^ShareGroupDescribe .*(Group|Assignment|Member)Epoch: kafka [1-9]\d*, weir [1-9]`,
+		`^Share(Fetch|Acknowledge) .*CurrentLeader.Leader(ID|Epoch): kafka 0, weir -?1$`,
+		`^ShareFetch .*\(empty group\) .ErrorCode: kafka 0, weir 42`,
+		`^DescribeShareGroupOffsets .*\(all\) .*Partitions\[1\]: kafka present, weir absent`,
+	}},
 	{"Log directories", []string{`^DescribeLogDirs .*(Total|Usable)Bytes: kafka \d+, weir -1`}},
 	{"Controller quorum", []string{
 		`^DescribeQuorum .*\(valid\) .*(LogEndOffset|HighWatermark): kafka \d+, weir \d`,
@@ -62,8 +68,9 @@ var pending = []difference{
 		`^Produce .*\((fenced|late write)\) .*LogStartOffset: kafka -1, weir 0`,
 	}},
 	{"Invalid topic", []string{`^DescribeProducers .*\(invalid topic\) .*ErrorCode: kafka 17, weir 3`}},
-	{"Group errors", []string{
-		`^DeleteGroups .*\((its only topic was deleted|step \d+)\) .*ErrorCode: kafka 0, weir 69`,
+	{"Share errors", []string{
+		`^ShareAcknowledge .*\(past the acquired records\) .*ErrorCode: kafka 42, weir 121`,
+		`^DeleteShareGroupOffsets .*\(topic without offsets\) .*TopicID: kafka 0x0+,`,
 	}},
 }
 

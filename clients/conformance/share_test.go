@@ -139,7 +139,7 @@ func shareFetchCases(r *run) {
 	r.ask("accept", w.fetch(1, false, ack(0, 2, accept)))
 	r.ask("release", w.acknowledge(2, ack(3, 4, release)))
 	r.ask("redelivery", other.fetch(2, true))
-	r.ask("close", other.fetch(-1, false, ack(3, 4, reject)))
+	r.ask("close", other.fetch(-1, false, ack(3, 4, accept)))
 	r.ask("afterwards", shareOffsets(w.group, w.topic, 0))
 
 	req := other.fetch(0, false)
