@@ -177,7 +177,7 @@ verify-integration: bin/versitygw bin/azurite-blob bin/moto_server ## verify: ob
 verify-kafka: bin/kafka/pom.xml ## verify: compare responses with Apache Kafka's, and run its tools against weir (needs Java 17)
 	$(CONFORMANCE) -skip UnderFaults
 
-verify-ecosystem: bin/kafka/pom.xml bin/connect/pom.xml ## verify: Kafka Connect, MirrorMaker 2 and Kafka Streams on a cluster under faults
+verify-ecosystem: bin/kafka/pom.xml bin/connect/pom.xml ## verify: Kafka Connect, MirrorMaker 2, Streams and a share consumer on a cluster under faults
 	$(CONFORMANCE) -run UnderFaults
 
 bench-transactions: bin/kafka/pom.xml ## measure transactions per second on weir and on Apache Kafka

@@ -7,6 +7,6 @@
 // and compares every field of the responses except error messages. Ids, addresses and times are normalized first. A
 // difference fails the test unless differences_test.go lists it.
 //
-// The tests named UnderFaults run Kafka Connect, MirrorMaker 2 and Kafka Streams against a three-node cluster whose
-// nodes are killed and whose partitions move. `make verify-ecosystem` runs them.
+// The tests named UnderFaults run Kafka Connect, MirrorMaker 2, Kafka Streams and a share consumer against a three-node
+// cluster whose nodes are killed and whose partitions move. `make verify-ecosystem` runs them.
 package conformance
