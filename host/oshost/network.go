@@ -165,6 +165,12 @@ func (c *conn) speak() {
 	}
 }
 
+// RestartWriteCount makes an accepted connection count towards host.OrderlyAfter from zero, after a TLS handshake.
+func (c *conn) RestartWriteCount() {
+	c.mute = host.OrderlyAfter
+	_ = c.c.SetLinger(0) // an error means that it is closed
+}
+
 func (c *conn) Write(p []byte) (int, error) {
 	c.speak()
 	n, err := c.c.Write(p)

@@ -1,0 +1,2 @@
+// Package tlstest generates certificate authorities and certificates for tests.
+package tlstest
