@@ -35,7 +35,8 @@ func (c *wire) untilAccepted(send func() int16) {
 
 func (c *wire) newTxnWriter(name string) *txnWriter {
 	w := &txnWriter{name: name}
-	ask[*kmsg.FindCoordinatorResponse](c, &kmsg.FindCoordinatorRequest{Version: 3, CoordinatorKey: name, CoordinatorType: 1})
+	ask[*kmsg.FindCoordinatorResponse](c,
+		&kmsg.FindCoordinatorRequest{Version: 3, CoordinatorKey: name, CoordinatorType: 1})
 	c.untilAccepted(func() int16 {
 		got := ask[*kmsg.InitProducerIDResponse](c,
 			&kmsg.InitProducerIDRequest{Version: 2, TransactionalID: &name, TransactionTimeoutMillis: 900_000})
@@ -121,7 +122,8 @@ func TestReadCommittedWaitsAtTheLastStableOffset(t *testing.T) {
 		open.SessionEpoch = 0
 		session := consumer.fetch(open)
 		first := session.Topics[0].Partitions[0]
-		assert.Equal(t, []int64{5, 1, 0}, []int64{first.HighWatermark, first.LastStableOffset, int64(len(first.RecordBatches))})
+		assert.Equal(t, []int64{5, 1}, []int64{first.HighWatermark, first.LastStableOffset})
+		assert.Empty(t, first.RecordBatches)
 		consumer.send(&kmsg.FetchRequest{
 			Version: 12, IsolationLevel: 1, SessionID: session.SessionID, SessionEpoch: 1, MinBytes: 1, MaxWaitMillis: 60_000,
 		})

@@ -72,7 +72,7 @@ func TestGoldenTransactionState(t *testing.T) {
 func FuzzMarker(f *testing.F) {
 	batches, _ := transactionLog(f)
 	for _, b := range batches {
-		if b.BaseOffset() == 1 || len(b) > partition.HeadSize {
+		if b.BaseOffset() == 1 || len(b) > batch.MarkerSize {
 			f.Add(b.Payload())
 		}
 	}

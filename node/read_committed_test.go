@@ -116,7 +116,9 @@ func (r *changelogRig) finish(w *changelogWriter, commit bool) {
 	if w.open == nil {
 		return
 	}
-	req := &kmsg.EndTxnRequest{Version: 3, TransactionalID: w.name, ProducerID: w.id, ProducerEpoch: w.epoch, Commit: commit}
+	req := &kmsg.EndTxnRequest{
+		Version: 3, TransactionalID: w.name, ProducerID: w.id, ProducerEpoch: w.epoch, Commit: commit,
+	}
 	if w.version2 {
 		req.Version, w.epoch, w.sequence = 5, w.epoch+1, 0
 	}

@@ -35,9 +35,6 @@ const (
 
 	markerKeySize   = 2 + 2
 	markerValueSize = 2 + 4 + 8
-
-	// HeadSize is how many leading bytes of a batch Shadow.ApplyHead needs. It covers a marker without an abort page.
-	HeadSize = batch.HeaderSize + 7 + markerKeySize + markerValueSize
 )
 
 // markerRecord is the content of a control batch.
@@ -77,10 +74,4 @@ func decodeMarker(b batch.Batch) (m markerRecord, ok bool) {
 	}
 	m.page, ok = decodeAbortPage(value[markerValueSize:])
 	return m, ok && be.Uint32(key) <= controlCommit && m.Ordinal >= OperatorOrdinal
-}
-
-// CarriesAbortPage reports whether b is a marker that holds a page of the abort index. Compaction must keep it.
-func CarriesAbortPage(b batch.Batch) bool {
-	m, ok := decodeMarker(b)
-	return ok && len(m.page.spans) > 0
 }

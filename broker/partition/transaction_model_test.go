@@ -97,8 +97,8 @@ func (m *txnModel) durable(t *rapid.T) { m.l.Durable(rapid.Int64Range(0, m.l.Log
 func (m *txnModel) move(t *rapid.T) {
 	shadow := &Shadow{state: NewState()}
 	for i, b := range m.log {
-		if !shadow.ApplyHead(int64(i), 1, b[:min(len(b), HeadSize)], len(b)) {
-			require.True(t, CarriesAbortPage(b))
+		if !shadow.ApplyHead(int64(i), 1, b[:min(len(b), batch.MarkerSize)], len(b)) {
+			require.Greater(t, len(b), batch.MarkerSize+abortSpanSize, "it carries a page")
 			shadow.Apply(int64(i), 1, b)
 		}
 	}

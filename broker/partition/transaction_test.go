@@ -170,7 +170,7 @@ func TestTheStateStaysSmallOverAMillionAborts(t *testing.T) {
 		if err = errors.Join(err, l.State().Apply(b), l.State().Apply(m)); err != nil {
 			t.Fatal(err)
 		}
-		if len(m) > HeadSize {
+		if len(m) > batch.MarkerSize {
 			pages[m.BaseOffset()] = m
 		}
 		if i%1021 == 0 {
@@ -196,8 +196,9 @@ func TestTheStateStaysSmallOverAMillionAborts(t *testing.T) {
 func TestMarkerBytesAreGolden(t *testing.T) {
 	l := empty(t)
 	b := marker(t, l, Marker{ProducerID: 1, ProducerEpoch: 2, Commit: true, CoordinatorEpoch: 3, Ordinal: 4})
-	require.Len(t, b, HeadSize)
-	require.Equal(t, "30000000"+"0800000001"+"1c"+"0000"+"00000003"+"0000000000000004"+"00", hex.EncodeToString(b.Payload()))
+	require.Len(t, b, batch.MarkerSize)
+	require.Equal(t, "30000000"+"0800000001"+"1c"+"0000"+"00000003"+"0000000000000004"+"00",
+		hex.EncodeToString(b.Payload()))
 }
 
 // FuzzMarker: whatever a control batch holds, the state after it can be stored and restored.

@@ -4,7 +4,6 @@ import (
 	"errors"
 
 	"github.com/weirmq/weir/broker/batch"
-	"github.com/weirmq/weir/broker/partition"
 	"github.com/weirmq/weir/metadata"
 )
 
@@ -182,7 +181,7 @@ func (r *cleaning) retain(e Entry, start, horizon int64) (batch.Batch, error) {
 
 // keepsMarker keeps a marker while its transaction has records, and otherwise expires it like a tombstone.
 func (r *cleaning) keepsMarker(b batch.Batch, horizon int64) bool {
-	needed := r.unmarked[b.ProducerID()] || partition.CarriesAbortPage(b)
+	needed := r.unmarked[b.ProducerID()] || len(b) > batch.MarkerSize // it carries an abort page
 	delete(r.unmarked, b.ProducerID())
 	r.NewTombstones = r.NewTombstones || b.BaseOffset() >= r.Plan.Cleaned
 	return needed || b.BaseOffset() >= horizon

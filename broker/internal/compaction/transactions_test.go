@@ -124,7 +124,7 @@ func TestMarkersWithAbortPagesNeverExpire(t *testing.T) {
 		marker := markerOf(t, p, partition.Marker{ProducerID: id})
 		_, err = p.Append(marker)
 		require.NoError(t, err)
-		if l.append(marker); len(marker) > partition.HeadSize {
+		if l.append(marker); len(marker) > batch.MarkerSize {
 			pages = append(pages, marker.BaseOffset())
 		}
 	}

@@ -23,7 +23,8 @@ func (w *abortWindow) cover(sc *host.Scope, p *Partition, from, limit int64) (er
 	}
 	index, durable := p.abortIndex()
 	pages := 0
-	w.from, w.set = from, index.Find(from, max(limit, from+1), func(ref partition.AbortSpan) (page []partition.AbortSpan) {
+	w.from = from
+	w.set = index.Find(from, max(limit, from+1), func(ref partition.AbortSpan) (page []partition.AbortSpan) {
 		switch pages++; {
 		case err != nil, pages > abortWindowPages && ref.First > from:
 		case ref.Ref >= durable:

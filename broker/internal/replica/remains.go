@@ -94,8 +94,8 @@ func (ps *Partitions) readRemainsState(sc *host.Scope, key remainsKey) (*remains
 	return &remainsState{state.LastStable(), state.Aborts()}, nil
 }
 
-// resolveRemains is resolveAborts for an offline partition. Its records end at the first transaction whose marker is not
-// below the hole.
+// resolveRemains is resolveAborts for an offline partition. Its records end at the first transaction whose marker is
+// not below the hole.
 func (f *Fetch) resolveRemains(key remainsKey, out *ReadResult) error {
 	chunks := out.Records.Chunks
 	keep := firstTransactional(chunks)

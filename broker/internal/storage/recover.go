@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/weirmq/weir/broker/batch"
 	"github.com/weirmq/weir/broker/internal/session"
 	"github.com/weirmq/weir/broker/internal/supervisor"
-	"github.com/weirmq/weir/broker/partition"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/backoff"
 	"github.com/weirmq/weir/internal/probe"
@@ -360,7 +360,7 @@ func (r *recovery) scan(sc *host.Scope, name string) (*wal.Recovery, error) {
 	if err != nil {
 		return nil, err
 	}
-	cfg := wal.ReadConfig{Reading: reading, Slabs: rc.cfg.Slabs, Heads: partition.HeadSize}
+	cfg := wal.ReadConfig{Reading: reading, Slabs: rc.cfg.Slabs, Heads: batch.MarkerSize}
 	rc.meta.Read(func(s *metadata.State) { cfg.Whole = s.Pinned(r.w.ID) })
 	if r.fence != nil {
 		cfg.Fence = r.fence.Check
@@ -447,7 +447,7 @@ func (r *recovery) takeOverObjects(sc *host.Scope) (*wal.Recovery, error) {
 	if err := r.lookAgain(); err != nil {
 		return nil, err
 	}
-	cfg := objectwal.ReadConfig{Store: rc.storage.traffic.wal, Heads: partition.HeadSize, Keep: rc.recoveredCold()}
+	cfg := objectwal.ReadConfig{Store: rc.storage.traffic.wal, Heads: batch.MarkerSize, Keep: rc.recoveredCold()}
 	log, rec, err := objectwal.Fence(sc, rc.h, cfg,
 		objectwal.Expect{WAL: wal.UUID(r.w.ID), Trim: wal.Position(r.w.Trim), Durable: wal.Position(r.w.Durable),
 			Broker: rc.member.NodeID, BrokerEpoch: rc.member.Epoch, Generation: r.w.Generation})
