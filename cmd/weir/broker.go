@@ -4,8 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"log/slog"
-	"os"
 	"strconv"
 	"text/tabwriter"
 	"time"
@@ -15,14 +13,13 @@ import (
 	"github.com/weirmq/weir/controller/api"
 	"github.com/weirmq/weir/controller/remote"
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/host/oshost"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/metadata/metadatapb"
 	"github.com/weirmq/weir/rpc"
 )
 
 func brokerCommand() *cobra.Command {
-	var addr string
+	var target adminTarget
 	var drainWait, fenceWait time.Duration
 	cmd := &cobra.Command{Use: "broker", Short: "List, drain and fence the brokers of a cluster"}
 	list := &cobra.Command{
@@ -34,7 +31,7 @@ OWES        pending uploads: ranges and records still only in its WALs, for part
 RECOVERS    WALs of failed brokers that it is recovering`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return withCluster(addr, func(_ *host.Scope, c *clusterClient) error {
+			return withCluster(target, func(_ *host.Scope, c *clusterClient) error {
 				return printBrokers(cmd.OutOrStdout(), c.brokers())
 			})
 		},
@@ -48,7 +45,7 @@ can take the partitions, they stay in place.
 A server drains automatically on SIGTERM or a termination notice (--notice-file).`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return withBroker(addr, args[0], func(sc *host.Scope, c *clusterClient, id int32) error {
+			return withBroker(target, args[0], func(sc *host.Scope, c *clusterClient, id int32) error {
 				return c.drain(sc, cmd.OutOrStdout(), id, drainWait)
 			})
 		},
@@ -62,15 +59,14 @@ brokers recover its WAL from its volume. The broker exits as soon as it learns t
 If the broker is still reachable, drain or stop it instead.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return withBroker(addr, args[0], func(sc *host.Scope, c *clusterClient, id int32) error {
+			return withBroker(target, args[0], func(sc *host.Scope, c *clusterClient, id int32) error {
 				return c.fence(sc, cmd.OutOrStdout(), id, fenceWait)
 			})
 		},
 	}
 	fence.Flags().DurationVar(&fenceWait, "timeout", time.Minute, "how long to wait")
 	cmd.AddCommand(list, drain, fence)
-	cmd.PersistentFlags().StringVar(&addr, "cluster", "127.0.0.1:9192",
-		"--cluster-listen address of any controller")
+	target.flags(cmd.PersistentFlags(), defaultClusterAddr)
 	return cmd
 }
 
@@ -82,18 +78,13 @@ type clusterClient struct {
 	meta *remote.Client
 }
 
-// withCluster runs fn with the metadata of the cluster that the controller at addr is of, as it is now.
-func withCluster(addr string, fn func(*host.Scope, *clusterClient) error) error {
-	h, err := oshost.New(oshost.Config{Data: os.TempDir(), Log: slog.DiscardHandler})
-	if err != nil {
-		return err
-	}
-	defer h.Close(nil)
-	_, err = onHost(h, func(sc *host.Scope) (struct{}, error) {
+// withCluster runs fn with the metadata of the cluster that the target controller is of, as it is now.
+func withCluster(target adminTarget, fn func(*host.Scope, *clusterClient) error) error {
+	addr := target.addr
+	_, err := withControllers(target, func(sc *host.Scope, h host.Host) (struct{}, error) {
 		status, err := askStatus(sc, rpc.NewPool(sc, h, rpc.PoolConfig{Identity: rpc.Identity{Node: -1}}), addr)
 		if err != nil {
-			return struct{}{}, fmt.Errorf(
-				"contact the controller at %s: %w; set --cluster to the --cluster-listen address of a controller", addr, err)
+			return struct{}{}, contactError(addr, err)
 		}
 		addrs := []string{addr}
 		for _, m := range status.Members {
@@ -122,12 +113,12 @@ func askStatus(sc *host.Scope, pool *rpc.Pool, addr string) (api.StatusAnswer, e
 }
 
 // withBroker is withCluster for a broker that lives.
-func withBroker(addr, arg string, fn func(*host.Scope, *clusterClient, int32) error) error {
+func withBroker(target adminTarget, arg string, fn func(*host.Scope, *clusterClient, int32) error) error {
 	id, err := strconv.ParseInt(arg, 10, 32)
 	if err != nil {
 		return fmt.Errorf("invalid broker id %q: expected a number; see `weir broker list`", arg)
 	}
-	return withCluster(addr, func(sc *host.Scope, c *clusterClient) error {
+	return withCluster(target, func(sc *host.Scope, c *clusterClient) error {
 		for _, b := range c.brokers() {
 			if b.id == int32(id) && b.state != "fenced" && b.state != "left" {
 				return fn(sc, c, b.id)

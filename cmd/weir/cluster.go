@@ -5,8 +5,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"log/slog"
-	"os"
 	"slices"
 	"strings"
 	"text/tabwriter"
@@ -17,13 +15,12 @@ import (
 	"github.com/weirmq/weir/controller/api"
 	"github.com/weirmq/weir/gossip"
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/host/oshost"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/rpc"
 )
 
 func clusterCommand() *cobra.Command {
-	var addr string
+	var target adminTarget
 	var asJSON bool
 	cmd := &cobra.Command{Use: "cluster", Short: "Inspect and manage a multi-node cluster"}
 	status := &cobra.Command{
@@ -36,7 +33,7 @@ LEASE (time remaining). GOSSIP is advisory.
 --json adds maxFeatureLevel, the highest feature level that each node supports.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			view, err := lookAtCluster(addr)
+			view, err := lookAtCluster(target)
 			if err != nil {
 				return err
 			}
@@ -48,7 +45,7 @@ LEASE (time remaining). GOSSIP is advisory.
 			return view.print(cmd.OutOrStdout())
 		},
 	}
-	status.Flags().StringVar(&addr, "cluster", "127.0.0.1:9192", "--cluster-listen address of any controller")
+	target.flags(status.Flags(), defaultClusterAddr)
 	status.Flags().BoolVar(&asJSON, "json", false, "print JSON")
 	cmd.AddCommand(status, clusterRemoveCommand(), clusterUpgradeCommand(), clusterExplainCommand(), clusterUnpinCommand())
 	return cmd
@@ -91,26 +88,15 @@ type nodeView struct {
 
 const clusterAsk = 2 * time.Second
 
-// lookAtCluster asks the controller at addr, the one that leads, and each of the others.
-func lookAtCluster(addr string) (*clusterView, error) {
-	return withControllers(func(sc *host.Scope, h host.Host) (*clusterView, error) {
-		first, answers, err := askAll(sc, h, addr)
+// lookAtCluster asks the target controller, the one that leads, and each of the others.
+func lookAtCluster(target adminTarget) (*clusterView, error) {
+	return withControllers(target, func(sc *host.Scope, h host.Host) (*clusterView, error) {
+		first, answers, err := askAll(sc, h, target.addr)
 		if err != nil {
 			return nil, err
 		}
 		return viewOf(first, answers), nil
 	})
-}
-
-// withControllers runs fn on a host that keeps nothing.
-func withControllers[T any](fn func(*host.Scope, host.Host) (T, error)) (T, error) {
-	h, err := oshost.New(oshost.Config{Data: os.TempDir(), Log: slog.DiscardHandler})
-	if err != nil {
-		var none T
-		return none, err
-	}
-	defer h.Close(nil)
-	return onHost(h, func(sc *host.Scope) (T, error) { return fn(sc, h) })
 }
 
 // askAll asks the controller at addr for its status, and then each controller that it names: nil stands for one that
@@ -126,8 +112,7 @@ func askAll(sc *host.Scope, h host.Host, addr string) (*api.StatusAnswer, []*api
 	}
 	first, err := ask(sc, addr)
 	if err != nil {
-		return nil, nil, fmt.Errorf(
-			"contact the controller at %s: %w; set --cluster to the --cluster-listen address of a controller", addr, err)
+		return nil, nil, contactError(addr, err)
 	}
 	answers := make([]*api.StatusAnswer, len(first.Members))
 	g := host.NewGroup(h, sc)

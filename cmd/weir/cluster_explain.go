@@ -21,7 +21,7 @@ import (
 )
 
 func clusterExplainCommand() *cobra.Command {
-	var addr string
+	var target adminTarget
 	var asJSON bool
 	var last uint
 	cmd := &cobra.Command{
@@ -36,7 +36,7 @@ The history is that of the current controller leader since it started, up to 10,
 			if err != nil {
 				return err
 			}
-			response, err := callLeader(addr, api.Explain, nil)
+			response, err := callLeader(target, api.Explain, nil)
 			if err != nil {
 				return fmt.Errorf("explain: %w", err)
 			}
@@ -55,7 +55,7 @@ The history is that of the current controller leader since it started, up to 10,
 			return enc.Encode(e)
 		},
 	}
-	cmd.Flags().StringVar(&addr, "cluster", "127.0.0.1:9192", "--cluster-listen address of any controller")
+	target.flags(cmd.Flags(), defaultClusterAddr)
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON, with the whole history")
 	cmd.Flags().UintVar(&last, "last", 50, "how many of the latest moves, pins and scaling decisions to list")
 	return cmd

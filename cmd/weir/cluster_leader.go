@@ -18,12 +18,12 @@ var errNoLeader = errors.New("no controller leader; check the quorum with weir c
 // leaderCall sends a request to the controller leader.
 type leaderCall func(method rpc.Method, request []byte) ([]byte, error)
 
-// withLeader finds the leader of the cluster that has a controller at addr, and calls fn. It waits out an election,
+// withLeader finds the leader of the target cluster, and calls fn. It waits out an election,
 // calling fn again if that returns errNoLeader.
-func withLeader(addr string, fn func(*clusterView, leaderCall) error) error {
-	_, err := withControllers(func(sc *host.Scope, h host.Host) (struct{}, error) {
+func withLeader(target adminTarget, fn func(*clusterView, leaderCall) error) error {
+	_, err := withControllers(target, func(sc *host.Scope, h host.Host) (struct{}, error) {
 		for until := h.Now().Add(leaderWait); ; {
-			err := tryLeader(sc, h, addr, fn)
+			err := tryLeader(sc, h, target.addr, fn)
 			if !errors.Is(err, errNoLeader) || h.Now() >= until || h.Sleep(sc, 500*time.Millisecond) != nil {
 				return struct{}{}, err
 			}
@@ -50,8 +50,8 @@ func tryLeader(sc *host.Scope, h host.Host, addr string, fn func(*clusterView, l
 }
 
 // callLeader sends one request to the controller leader and returns the response.
-func callLeader(addr string, method rpc.Method, request []byte) (response []byte, _ error) {
-	err := withLeader(addr, func(_ *clusterView, call leaderCall) (err error) {
+func callLeader(target adminTarget, method rpc.Method, request []byte) (response []byte, _ error) {
+	err := withLeader(target, func(_ *clusterView, call leaderCall) (err error) {
 		response, err = call(method, request)
 		var status *rpc.Status
 		switch {

@@ -17,7 +17,7 @@ import (
 const removeWait = 10 * time.Second
 
 func clusterRemoveCommand() *cobra.Command {
-	var addr string
+	var target adminTarget
 	cmd := &cobra.Command{
 		Use: "remove NODE", Short: "Remove a permanently lost controller from the quorum",
 		Long: `Remove a permanently lost controller from the Raft quorum.
@@ -31,8 +31,8 @@ still reachable cannot be removed: stop its node first.`,
 			if err != nil {
 				return fmt.Errorf("invalid node id %q", args[0])
 			}
-			removed, err := withControllers(func(sc *host.Scope, h host.Host) ([]api.Member, error) {
-				return removeLost(sc, h, addr, int32(node))
+			removed, err := withControllers(target, func(sc *host.Scope, h host.Host) ([]api.Member, error) {
+				return removeLost(sc, h, target.addr, int32(node))
 			})
 			for _, m := range removed {
 				fmt.Fprintf(cmd.OutOrStdout(), "removed the controller of node %d at %s\n", m.Node, m.Addr)
@@ -40,7 +40,7 @@ still reachable cannot be removed: stop its node first.`,
 			return err
 		},
 	}
-	cmd.Flags().StringVar(&addr, "cluster", "127.0.0.1:9192", "--cluster-listen address of any controller")
+	target.flags(cmd.Flags(), defaultClusterAddr)
 	return cmd
 }
 

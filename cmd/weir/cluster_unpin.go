@@ -12,7 +12,7 @@ import (
 )
 
 func clusterUnpinCommand() *cobra.Command {
-	var addr string
+	var target adminTarget
 	cmd := &cobra.Command{
 		Use: "unpin TOPIC [PARTITION...]", Short: "Let the balancer move partitions that an operator placed",
 		Long: `weir topic move and Kafka's reassignment tools pin a partition to its new broker. This command
@@ -23,7 +23,7 @@ removes the pins of the given partitions, or of the whole topic. weir cluster ex
 			if err != nil {
 				return err
 			}
-			changed, err := unpin(addr, args[0], partitions)
+			changed, err := unpin(target, args[0], partitions)
 			if err != nil {
 				return fmt.Errorf("unpin: %w", err)
 			}
@@ -31,16 +31,16 @@ removes the pins of the given partitions, or of the whole topic. weir cluster ex
 			return err
 		},
 	}
-	cmd.Flags().StringVar(&addr, "cluster", "127.0.0.1:9192", "--cluster-listen address of any controller")
+	target.flags(cmd.Flags(), defaultClusterAddr)
 	return cmd
 }
 
-func unpin(addr, topic string, partitions []int32) (changed int32, _ error) {
+func unpin(target adminTarget, topic string, partitions []int32) (changed int32, _ error) {
 	if why := metadata.ValidTopicName(topic); why != "" {
 		return 0, errors.New(why)
 	}
 	command := metadata.EncodeCommand(metadata.NewCommand(&metadatapb.SetPins{Topic: topic, Partitions: partitions}))
-	response, err := callLeader(addr, api.Propose, api.ProposeRequest{Command: command}.Encode())
+	response, err := callLeader(target, api.Propose, api.ProposeRequest{Command: command}.Encode())
 	if err != nil {
 		return 0, err
 	}

@@ -13,7 +13,7 @@ import (
 )
 
 func clusterUpgradeCommand() *cobra.Command {
-	var addr string
+	var target adminTarget
 	cmd := &cobra.Command{
 		Use: "upgrade", Short: "Raise the cluster's feature level after upgrading every node",
 		Long: `Raise the cluster's feature level to the newest one that this binary supports.
@@ -25,7 +25,7 @@ This cannot be undone: older releases can no longer join the cluster or read its
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			var before uint32
-			err := withLeader(addr, func(view *clusterView, call leaderCall) error {
+			err := withLeader(target, func(view *clusterView, call leaderCall) error {
 				before = view.Level
 				_, err := call(api.Upgrade, api.UpgradeRequest{Level: uint32(metadata.LevelNewest)}.Encode())
 				return explainUpgrade(err, view)
@@ -41,7 +41,7 @@ This cannot be undone: older releases can no longer join the cluster or read its
 			return err
 		},
 	}
-	cmd.Flags().StringVar(&addr, "cluster", "127.0.0.1:9192", "--cluster-listen address of any controller")
+	target.flags(cmd.Flags(), defaultClusterAddr)
 	return cmd
 }
 

@@ -62,9 +62,10 @@ func flagBetween[T ~int | ~int64 | ~float64](name string, value, low, high T) er
 // meterFlags configure `weir cost`.
 type meterFlags struct {
 	pricingFlags
-	http, cluster string
-	duration      time.Duration
-	zones, top    int
+	http       httpTarget
+	cluster    adminTarget
+	duration   time.Duration
+	zones, top int
 }
 
 func costCommand() *cobra.Command {
@@ -84,8 +85,8 @@ not measure, such as an unreachable node, is listed under the bill. See docs/cos
 	}
 	f := cmd.Flags()
 	c.flags(f)
-	f.StringVar(&c.http, "http", "127.0.0.1:9644", "--http address of a standalone server, or of any node of a cluster")
-	f.StringVar(&c.cluster, "cluster", "127.0.0.1:9192", "--cluster-listen address of any controller")
+	c.http.flags(f)
+	c.cluster.flags(f, defaultClusterAddr)
 	f.DurationVar(&c.duration, "duration", 10*time.Second, "how long to measure")
 	f.IntVar(&c.zones, "zones", 0, "zones over which brokers and clients are spread (default: the brokers' racks)")
 	f.IntVar(&c.top, "top", 20, "number of topics to list; 0 lists all, as --json always does")
@@ -108,9 +109,9 @@ func (c *meterFlags) run(cmd *cobra.Command, _ []string) error {
 		return err
 	}
 	if cmd.Flags().Changed("http") {
-		c.cluster = ""
+		c.cluster.addr = ""
 	} else if cmd.Flags().Changed("cluster") {
-		c.http = ""
+		c.http.addr = ""
 	}
 	var report *meterReport
 	err = withUsageSource(cmd.Context(), c.http, c.cluster, func(source usageSource) error {

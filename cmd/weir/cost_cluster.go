@@ -25,11 +25,11 @@ type clusterSource struct {
 }
 
 // withClusterSource runs fn on the cluster of the first controller that responds.
-func withClusterSource(addrs []string, fn func(usageSource) error) error {
+func withClusterSource(addrs []string, tls clusterTLS, fn func(usageSource) error) error {
 	err := errors.New("the node knows no controller; set --cluster to the --cluster-listen address of one")
 	for _, addr := range addrs {
 		reached := false
-		err = withCluster(addr, func(sc *host.Scope, c *clusterClient) error {
+		err = withCluster(adminTarget{addr: addr, tls: tls}, func(sc *host.Scope, c *clusterClient) error {
 			status, err := askStatus(sc, c.pool, addr)
 			if err != nil {
 				return fmt.Errorf("contact the controller at %s: %w", addr, err)

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"strings"
 	"time"
 
 	"github.com/weirmq/weir/internal/cost"
@@ -47,21 +46,13 @@ func usageHandler(current func() *node.Node) http.HandlerFunc {
 	}
 }
 
-var errNoUsageServer = errors.New("no response")
-
-// getUsage calls GET /usage. An error wraps errNoUsageServer if no HTTP server responded.
-func getUsage(ctx context.Context, addr string) (*usageResponse, error) {
+// getUsage calls GET /usage. An error wraps errNoHTTPServer if no HTTP server responded.
+func getUsage(ctx context.Context, server httpTarget) (*usageResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, usageTimeout)
 	defer cancel()
-	url := "http://" + strings.TrimSuffix(strings.TrimPrefix(addr, "http://"), "/") + usagePath
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
+	resp, err := server.get(ctx, usagePath)
 	if err != nil {
-		return nil, fmt.Errorf("invalid address: %w", errors.Unwrap(err))
-	}
-	// A bare transport follows no redirect and, like the other commands, uses no proxy.
-	resp, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(req)
-	if err != nil {
-		return nil, fmt.Errorf("%w: %w", errNoUsageServer, err)
+		return nil, err
 	}
 	defer func() { _ = resp.Body.Close() }()
 	switch resp.StatusCode {
@@ -83,19 +74,20 @@ func getUsage(ctx context.Context, addr string) (*usageResponse, error) {
 	return &usage, nil
 }
 
-// withUsageSource runs fn on the node at httpAddr, or on its cluster if it has one. If httpAddr is empty or does not
-// respond, it runs fn on the cluster of the controller at clusterAddr.
-func withUsageSource(ctx context.Context, httpAddr, clusterAddr string, fn func(usageSource) error) error {
+// withUsageSource runs fn on the node at server, or on its cluster if it has one. If server has no address or does not
+// respond, it runs fn on cluster.
+func withUsageSource(ctx context.Context, server httpTarget, cluster adminTarget, fn func(usageSource) error) error {
+	httpAddr, clusterAddr := server.addr, cluster.addr
 	if httpAddr == "" {
-		return withClusterSource([]string{clusterAddr}, fn)
+		return withClusterSource([]string{clusterAddr}, cluster.tls, fn)
 	}
-	first, err := getUsage(ctx, httpAddr)
+	first, err := getUsage(ctx, server)
 	switch {
 	case err == nil && first.Standalone:
-		return fn(&standaloneSource{addr: httpAddr, last: first})
+		return fn(&standaloneSource{server: server, last: first})
 	case err == nil:
-		return withClusterSource(first.Controllers, fn)
-	case !errors.Is(err, errNoUsageServer):
+		return withClusterSource(first.Controllers, cluster.tls, fn)
+	case !errors.Is(err, errNoHTTPServer):
 		return fmt.Errorf("meter the server at %s: %w", httpAddr, err)
 	}
 	err = fmt.Errorf("meter the server at %s: %w; set --http to the --http address of a running `weir server`",
@@ -103,7 +95,7 @@ func withUsageSource(ctx context.Context, httpAddr, clusterAddr string, fn func(
 	if clusterAddr == "" {
 		return err
 	}
-	if clusterErr := withClusterSource([]string{clusterAddr}, fn); clusterErr != nil {
+	if clusterErr := withClusterSource([]string{clusterAddr}, cluster.tls, fn); clusterErr != nil {
 		return errors.Join(err, clusterErr)
 	}
 	return nil
@@ -111,15 +103,15 @@ func withUsageSource(ctx context.Context, httpAddr, clusterAddr string, fn func(
 
 // standaloneSource samples a standalone server over HTTP.
 type standaloneSource struct {
-	addr string
-	last *usageResponse
+	server httpTarget
+	last   *usageResponse
 }
 
 func (s *standaloneSource) annotate(r *meterReport) { r.Cluster = s.last.Cluster }
 
 func (s *standaloneSource) sample() cost.Sample {
 	server := cost.NodeSample{Node: s.last.Reading.Node}
-	switch usage, err := getUsage(context.Background(), s.addr); {
+	switch usage, err := getUsage(context.Background(), s.server); {
 	case err != nil:
 		server.Problem = err.Error()
 	case usage.Cluster != s.last.Cluster:

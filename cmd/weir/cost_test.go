@@ -93,7 +93,8 @@ func requireMetersTraffic(t *testing.T, n *node.Node, httpAddr, clusterAddr stri
 	require.NoError(t, err)
 	defer client.Close()
 	var meter cost.Meter
-	require.NoError(t, withUsageSource(t.Context(), httpAddr, clusterAddr, func(s usageSource) error {
+	server, cluster := httpTarget{addr: httpAddr}, adminTarget{addr: clusterAddr}
+	require.NoError(t, withUsageSource(t.Context(), server, cluster, func(s usageSource) error {
 		meter.Add(0, s.sample())
 		err := client.ProduceSync(t.Context(), &kgo.Record{Topic: "orders", Value: make([]byte, 100_000)}).FirstErr()
 		s.annotate(&meterReport{}) // brings a replica of the metadata up to date

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"os"
 	"os/user"
 	"slices"
 	"strconv"
@@ -27,8 +26,9 @@ import (
 
 // recoverFlags is what `weir recover` is told.
 type recoverFlags struct {
-	data, abandon, cluster, accept, operator string
-	json, withoutCopy                        bool
+	data, abandon, accept, operator string
+	target                          adminTarget
+	json, withoutCopy               bool
 }
 
 func recoverCommand() *cobra.Command {
@@ -54,7 +54,7 @@ of failed brokers that are not fully recovered. Recovery is automatic and leaves
 	flags := cmd.Flags()
 	flags.StringVar(&f.data, "data", "./weir-data", "data directory of a standalone server")
 	flags.StringVar(&f.abandon, "abandon-wal", "", "UUID of the WAL to abandon")
-	flags.StringVar(&f.cluster, "cluster", "", "--cluster-listen address of any controller")
+	f.target.flags(flags, "")
 	flags.StringVar(&f.accept, "accept-loss", "", "TOPIC or TOPIC/PARTITION whose data loss to accept")
 	flags.BoolVar(&f.withoutCopy, "without-copy", false, "accept the loss even if no quarantine copy exists yet")
 	flags.StringVar(&f.operator, "operator", "", "operator name to record (default: the current user)")
@@ -74,7 +74,7 @@ func (f *recoverFlags) run(cmd *cobra.Command) error {
 		}
 	}
 	out := cmd.OutOrStdout()
-	if f.cluster == "" {
+	if f.target.addr == "" {
 		return f.onStopped(func(sc *host.Scope, h host.Host) error {
 			if f.abandon != "" {
 				return f.abandonStopped(sc, h, out, id)
@@ -108,26 +108,20 @@ const recoverPatience = 20 * time.Second
 
 // onCluster runs fn with the metadata of a cluster as it is now.
 func (f *recoverFlags) onCluster(fn func(*host.Scope, node.Operator) error) error {
-	h, err := oshost.New(oshost.Config{Data: os.TempDir(), Log: slog.DiscardHandler})
-	if err != nil {
-		return err
-	}
-	defer h.Close(nil)
-	_, err = onHost(h, func(sc *host.Scope) (struct{}, error) {
+	_, err := withControllers(f.target, func(sc *host.Scope, h host.Host) (struct{}, error) {
 		sc, cancel := sc.Child(h.Now().Add(recoverPatience))
 		defer cancel()
 		nobody := rpc.NewPool(sc, h, rpc.PoolConfig{Identity: rpc.Identity{Node: -1}})
-		known, err := remote.Learn(sc, h, nobody, []string{f.cluster})
+		known, err := remote.Learn(sc, h, nobody, []string{f.target.addr})
 		if err != nil {
-			return struct{}{}, fmt.Errorf(
-				"contact the controller at %s: %w; set --cluster to the --cluster-listen address of a controller", f.cluster, err)
+			return struct{}{}, contactError(f.target.addr, err)
 		}
 		pool := rpc.NewPool(sc, h, rpc.PoolConfig{Identity: rpc.Identity{Node: -1, Cluster: rpc.Cluster(known.Cluster)}})
 		leases := lease.Config{}
 		if err := leases.Fill(); err != nil {
 			return struct{}{}, err
 		}
-		client, err := remote.Open(sc, h, remote.Config{Pool: pool, Addresses: []string{f.cluster},
+		client, err := remote.Open(sc, h, remote.Config{Pool: pool, Addresses: []string{f.target.addr},
 			Cluster: metadata.UUID(known.Cluster), Lease: leases})
 		if err != nil {
 			return struct{}{}, err
@@ -152,7 +146,7 @@ func (f *recoverFlags) show(out io.Writer, o node.Operator) error {
 		}{append([]node.Offline{}, holes...), append([]node.Waiting{}, waiting...)})
 	}
 	if len(holes) == 0 && len(waiting) == 0 {
-		if f.cluster == "" {
+		if f.target.addr == "" {
 			fmt.Fprintln(out, "no known data loss; a missing or corrupt WAL is detected at the next start or by weir fsck")
 			return nil
 		}

@@ -76,7 +76,7 @@ func deploy(t *testing.T, binary string, nodes int, settings map[string]string) 
 }
 
 func (d *deployment) allVote() bool {
-	view, err := lookAtCluster(d.Nodes()[0].Cluster)
+	view, err := lookAtCluster(adminTarget{addr: d.Nodes()[0].Cluster})
 	return err == nil && len(view.Nodes) == len(d.Nodes()) &&
 		!slices.ContainsFunc(view.Nodes, func(n nodeView) bool { return n.Raft == "" || n.Raft == "learner" })
 }
@@ -243,7 +243,7 @@ func recoverFull(d *deployment, current string) {
 		case <-time.After(patience):
 			blocked = true
 		}
-		if view, err := lookAtCluster(d.Nodes()[0].Cluster); err == nil && view.Metadata >= view.MetadataMax*7/8 {
+		if view, err := lookAtCluster(adminTarget{addr: d.Nodes()[0].Cluster}); err == nil && view.Metadata >= view.MetadataMax*7/8 {
 			size = large
 		}
 	}
@@ -253,7 +253,7 @@ func recoverFull(d *deployment, current string) {
 		require.NoError(d.t, d.Kill(n.ID)) // it cannot drain
 		require.NoError(d.t, d.Launch(n.ID))
 		require.Eventually(d.t, func() bool { // a broker whose WAL is full may not become ready
-			view, err := lookAtCluster(n.Cluster)
+			view, err := lookAtCluster(adminTarget{addr: n.Cluster})
 			return err == nil && view.Leader >= 0
 		}, time.Minute, 200*time.Millisecond)
 	}
@@ -271,7 +271,7 @@ func recoverFull(d *deployment, current string) {
 		require.Equal(d.t, rounds, ends["wide"][p].Offset, "partition %d", p)
 	}
 	require.Eventually(d.t, func() bool {
-		view, err := lookAtCluster(d.Nodes()[0].Cluster)
+		view, err := lookAtCluster(adminTarget{addr: d.Nodes()[0].Cluster})
 		if err == nil {
 			d.t.Logf("%d bytes of metadata, room for %d", view.Metadata, view.MetadataMax)
 		}
