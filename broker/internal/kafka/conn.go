@@ -32,8 +32,11 @@ type conn struct {
 	sc      *host.Scope
 	cancel  func()
 	answers host.Queue[*call]
-	client  client
 	meter   connMeter
+
+	listener *Listener
+	identity *identity   // reader task only; nil before the first request
+	session  saslSession // reader task only
 
 	answered atomic.Bool       // a responder has the connection, or who ends it; the fields of out are its own
 	over     atomic.Bool       // the reader has ended
@@ -55,14 +58,20 @@ type conn struct {
 }
 
 // serve runs a connection until it ends and closes it.
-func (s *Server) serve(_ *host.Scope, nc host.Conn) {
-	c := &conn{srv: s, nc: nc}
+func (s *Server) serve(_ *host.Scope, nc host.Conn, l *Listener) {
+	c := &conn{srv: s, nc: nc, listener: l}
+	if c.usesSASL() {
+		c.session.loginBy = s.h.Now().Add(loginTimeout)
+	}
 	c.open()
 	defer c.end()
 	if s.sup.Draining() {
 		return // Stop may not have seen it
 	}
 	err := c.read()
+	if errors.Is(err, errLoginFailed) {
+		return // the pending responses are still written
+	}
 	if err != nil && !errors.Is(err, io.EOF) && !errors.Is(err, host.ErrReset) &&
 		!errors.Is(err, host.ErrClosed) && c.sc.Err() == nil && !s.sup.Draining() {
 		s.counters.BadRequests.Add(1)
@@ -185,7 +194,7 @@ func (c *conn) extendIdle() bool {
 	if c.inFlight.Load() == 0 {
 		until = host.Time(c.respondedAt.Load()) + idleMax
 	}
-	if until <= now || c.srv.sup.Draining() {
+	if until <= now || c.session.loginBy != 0 || c.srv.sup.Draining() {
 		return false
 	}
 	c.boundReads(until)
@@ -193,6 +202,9 @@ func (c *conn) extendIdle() bool {
 }
 
 func (c *conn) boundReads(t host.Time) {
+	if c.session.loginBy != 0 {
+		t = min(t, c.session.loginBy)
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.readBy = t

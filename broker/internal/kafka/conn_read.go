@@ -26,6 +26,12 @@ const (
 	readStallSlack = host.Time(1e9)
 )
 
+// The first two bytes of a TLS connection.
+const (
+	tlsHandshakeRecord = 22
+	tlsMajorVersion    = 3
+)
+
 // errIdle ends a connection without a warning.
 var errIdle = errors.New("broker: connection is idle")
 
@@ -164,6 +170,17 @@ func (c *conn) read() error {
 		}
 		size := int64(int32(binary.BigEndian.Uint32(head)))
 		key := int16(binary.BigEndian.Uint16(head[4:]))
+		if head[0] == tlsHandshakeRecord && head[1] == tlsMajorVersion {
+			return hangUp("TLS handshake on listener %s, which is %s", c.listener.Name, c.listener.Security.Protocol())
+		}
+		if c.identity == nil {
+			c.identify()
+		}
+		if consumed, err := c.checkSession(key); err != nil {
+			return err
+		} else if consumed {
+			continue
+		}
 		limit := int64(requestBytesMax)
 		if key == 0 {
 			limit = produceRequestBytesMax
@@ -234,6 +251,7 @@ func (c *conn) take(key int16, size int) error {
 		call = newCall()
 	}
 	call.conn, call.bytes, call.received = c, c.charge(int64(size)), c.srv.h.Now()
+	call.identity = c.identity
 	var frame []byte
 	switch {
 	case key != 0:

@@ -29,6 +29,7 @@ func hangUp(format string, args ...any) error {
 // call is one request on its way through a connection.
 type call struct {
 	conn        *conn
+	identity    *identity
 	api         *api
 	key         int16
 	version     int16

@@ -3,13 +3,13 @@ package kafka
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"slices"
 	"time"
 
 	"github.com/weirmq/weir/broker/internal/admin"
 	"github.com/weirmq/weir/broker/internal/coordinator"
 	"github.com/weirmq/weir/broker/internal/replica"
+	"github.com/weirmq/weir/broker/internal/sasl"
 	"github.com/weirmq/weir/broker/internal/session"
 	"github.com/weirmq/weir/broker/internal/share"
 	"github.com/weirmq/weir/broker/internal/stats"
@@ -50,8 +50,11 @@ type Server struct {
 	sup      *supervisor.Supervisor
 	counters *stats.Counters
 	apis     []api // what is served; the handlers reach the table through it
-	listener host.Listener
 	producer session.ProducerIDs
+
+	listeners     []listener // the first is Config.Listen
+	authenticator *sasl.Authenticator
+	loginMemory   host.Semaphore
 
 	requestMemory host.Semaphore
 	largeRequests host.Semaphore // half of requestMemory, for those that are still read
@@ -95,22 +98,30 @@ func NewServer(sup *supervisor.Supervisor, cfg Config, backend Backend, counters
 	return s
 }
 
-// Listen binds the listener. Clients that connect wait until Accept runs.
-func (s *Server) Listen() (err error) {
+// Listen binds the listeners. Clients that connect wait until Accept runs.
+func (s *Server) Listen() error {
 	s.Partitions.SetDecompressionMemory(s.cfg.RequestMemory / 2)
-	if s.listener, err = s.h.Network().Listen(s.cfg.Listen); err != nil {
-		return fmt.Errorf("listen for Kafka clients on %s: %w; is another server running? (--listen)", s.cfg.Listen, err)
-	}
-	return nil
+	return s.bind()
 }
 
 // Addr is where the broker listens.
-func (s *Server) Addr() string { return s.listener.Addr() }
+func (s *Server) Addr() string { return s.listeners[0].socket.Addr() }
 
-// Accept serves new connections until the listener closes.
+// Accept serves new connections until the listeners close.
 func (s *Server) Accept(sc *host.Scope) error {
+	if err := s.startSASL(); err != nil {
+		s.sup.Fail(err)
+		return nil
+	}
+	for _, l := range s.listeners[1:] {
+		s.sup.Go("broker.accept", func(sc *host.Scope) error { return s.acceptOn(sc, &l) })
+	}
+	return s.acceptOn(sc, &s.listeners[0])
+}
+
+func (s *Server) acceptOn(sc *host.Scope, l *listener) error {
 	for {
-		nc, err := s.listener.Accept(sc)
+		nc, err := l.socket.Accept(sc)
 		if err != nil {
 			if s.sup.Draining() || sc.Err() != nil || errors.Is(err, host.ErrClosed) {
 				return nil
@@ -128,7 +139,7 @@ func (s *Server) Accept(sc *host.Scope) error {
 			continue
 		}
 		s.counters.Connections.Add(1)
-		s.h.Go(s.sup.Root, "broker.read", func(sc *host.Scope) { s.serve(sc, nc) })
+		s.h.Go(s.sup.Root, "broker.read", func(sc *host.Scope) { s.serve(sc, nc, &l.Listener) })
 	}
 }
 
@@ -154,7 +165,7 @@ func (s *Server) dropConn(c *conn) {
 
 // Drain ends every connection's reading, waits for the answers in work, and cuts off the rest.
 func (s *Server) Drain(sc *host.Scope) {
-	_ = s.listener.Close()
+	s.closeListeners()
 	until := s.h.Now().Add(drainMax)
 	for _, c := range s.openConns() {
 		c.drain(until)
@@ -190,8 +201,8 @@ func (s *Server) awaitIdle(sc *host.Scope, until host.Time) {
 	}
 }
 
-// Close closes the listener and every connection without waiting.
+// Close closes the listeners and every connection without waiting.
 func (s *Server) Close() {
-	_ = s.listener.Close()
+	s.closeListeners()
 	s.cutConns()
 }

@@ -1,14 +1,9 @@
 package session
 
 import (
-	"fmt"
 	"slices"
-	"strconv"
-	"strings"
 
-	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/metadata"
-	"github.com/weirmq/weir/metadata/metadatapb"
 )
 
 // Endpoint is a live broker as clients reach it.
@@ -38,13 +33,19 @@ func ControllerID(list []Endpoint) int32 {
 	return list[0].ID
 }
 
-// Brokers returns the live brokers that clients may be sent to, by id.
-func (m *Member) Brokers() []Endpoint {
-	return m.brokers(m.Meta, Endpoint{ID: m.NodeID, Host: m.advertised.Host, Port: m.advertised.Port})
+// Brokers returns the live brokers by id, each with the address of its first listener.
+func (m *Member) Brokers() []Endpoint { return m.BrokersOn("") }
+
+// BrokersOn returns by id the live brokers that have the named listener, with its address.
+func (m *Member) BrokersOn(listener string) []Endpoint {
+	self, _ := endpointOn(m.NodeID, m.advertised, listener)
+	return m.brokers(m.Meta, self, listener)
 }
 
-// FencedBrokers returns by id the brokers that are not live and did not deregister.
-func (m *Member) FencedBrokers() []Endpoint { return registered(m.Meta, false) }
+// FencedBrokersOn is BrokersOn for the brokers that are not live and did not deregister.
+func (m *Member) FencedBrokersOn(listener string) []Endpoint {
+	return registered(m.Meta, false, listener)
+}
 
 // Owners names who is to lead n new partitions: alone this broker, else whoever the controllers choose (place).
 func (m *Member) Owners(n int32) (owners []int32, place bool) {
@@ -60,37 +61,4 @@ func (m *Member) IsFirstLive(s *metadata.State) bool {
 		}
 	}
 	return false
-}
-
-// endpoint is what clients are told, given where the listener is bound.
-func (m *Member) endpoint(bound string) (metadata.Endpoint, error) {
-	e := metadata.Endpoint{Listener: "PLAINTEXT", Host: m.cfg.AdvertiseHost, Port: m.cfg.AdvertisePort}
-	i := strings.LastIndexByte(bound, ':')
-	if i < 0 {
-		return e, fmt.Errorf("the listener is bound to %q, which has no port", bound)
-	}
-	if e.Host == "" {
-		e.Host = strings.Trim(bound[:i], "[]")
-	}
-	if e.Port == 0 {
-		port, err := strconv.ParseUint(bound[i+1:], 10, 16)
-		if err != nil {
-			return e, fmt.Errorf("the listener is bound to %q: %w", bound, err)
-		}
-		e.Port = int32(port)
-	}
-	return e, nil
-}
-
-// Announce records where clients reach this broker.
-func (m *Member) Announce(sc *host.Scope) error {
-	cmd := &metadatapb.SetEndpoint{Broker: m.NodeID, Epoch: m.Epoch, Endpoints: []*metadatapb.Endpoint{
-		{Listener: m.advertised.Listener, Host: m.advertised.Host, Port: m.advertised.Port}}}
-	_, err := m.Apply(sc, "announce the listener", cmd)
-	return err
-}
-
-// Advertised is the address that clients are told.
-func (m *Member) Advertised() string {
-	return fmt.Sprintf("%s:%d", m.advertised.Host, m.advertised.Port)
 }

@@ -23,8 +23,8 @@ type Controllers interface {
 	// Retry calls do, and repeats it for as long as a failure may be a temporary loss of the controllers.
 	Retry(sc *host.Scope, doing string, do func() error) error
 
-	// brokers lists the live brokers that clients can reach, by id.
-	brokers(meta metadata.Service, self Endpoint) []Endpoint
+	// brokers lists the live brokers that have the listener, by id.
+	brokers(meta metadata.Service, self Endpoint, listener string) []Endpoint
 	// owner returns the leader of new partitions, or -1 if the controllers choose.
 	owner(self int32) int32
 	// quorum describes the controllers.
@@ -45,7 +45,9 @@ func (standalone) StartSession(*host.Scope, int64, SessionHooks) Session { retur
 func (standalone) SyncUntil(*host.Scope, host.Time) (uint64, error)      { return 0, nil }
 func (standalone) Retry(_ *host.Scope, _ string, do func() error) error  { return do() }
 
-func (standalone) brokers(_ metadata.Service, self Endpoint) []Endpoint { return []Endpoint{self} }
+func (standalone) brokers(_ metadata.Service, self Endpoint, _ string) []Endpoint {
+	return []Endpoint{self}
+}
 
 // noLease is the session of a broker that needs no lease.
 type noLease struct{}
@@ -91,19 +93,19 @@ func (c clustered) Retry(sc *host.Scope, doing string, do func() error) error {
 	}
 }
 
-func (clustered) brokers(meta metadata.Service, _ Endpoint) []Endpoint {
-	return registered(meta, true)
+func (clustered) brokers(meta metadata.Service, _ Endpoint, listener string) []Endpoint {
+	return registered(meta, true, listener)
 }
 
-// registered lists by id the brokers that have announced a listener: the live ones, or else the fenced ones.
-func registered(meta metadata.Service, live bool) []Endpoint {
+// registered lists by id the brokers that have announced the listener: the live ones, or else the fenced ones.
+func registered(meta metadata.Service, live bool, listener string) []Endpoint {
 	var list []Endpoint
 	meta.Read(func(s *metadata.State) {
 		for _, x := range s.Brokers() {
-			if x.Live != live || x.Deregistered || len(x.Endpoints) == 0 {
+			n, announced := endpointOn(x.ID, x.Endpoints, listener)
+			if x.Live != live || x.Deregistered || !announced {
 				continue
 			}
-			n := Endpoint{ID: x.ID, Host: x.Endpoints[0].Host, Port: x.Endpoints[0].Port}
 			if x.Rack != "" {
 				n.Rack = &x.Rack
 			}

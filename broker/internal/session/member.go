@@ -32,7 +32,11 @@ type Member struct {
 	// Set by Join.
 	ClusterID  metadata.UUID
 	Epoch      int64
-	advertised metadata.Endpoint
+	advertised []metadata.Endpoint
+
+	// Set by SetListeners.
+	listenerName  string
+	moreListeners []Listener
 
 	h     host.Host
 	sup   *supervisor.Supervisor
@@ -48,7 +52,7 @@ func New(sup *supervisor.Supervisor, nodeID int32, cfg Config, meta metadata.Ser
 
 // Join reads the current metadata and registers a new epoch of the broker, whose listener is bound to bound.
 func (m *Member) Join(sc *host.Scope, bound string) (err error) {
-	if m.advertised, err = m.endpoint(bound); err != nil {
+	if err = m.resolveListeners(bound); err != nil {
 		return err
 	}
 	if err := m.Retry(sc, "read the metadata", func() error { return m.Sync(sc) }); err != nil {

@@ -1,0 +1,53 @@
+package kafka
+
+import (
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/weirmq/weir/broker/internal/sasl"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/metadata"
+)
+
+// scramMechanisms is indexed by the protocol's number for a mechanism; 0 is unknown.
+var scramMechanisms = []sasl.Mechanism{1: sasl.ScramSHA256, 2: sasl.ScramSHA512}
+
+// DescribeUserScramCredentials (key 50), v0.
+//
+// Behavior: the mechanisms and iteration counts of the named users, or of all users if none is named. An unknown user
+// is RESOURCE_NOT_FOUND, and one that is named twice DUPLICATE_RESOURCE.
+func handleDescribeUserScramCredentials(s *Server, sc *host.Scope, c *call) (reply, error) {
+	req := c.req.(*kmsg.DescribeUserSCRAMCredentialsRequest)
+	resp := req.ResponseKind().(*kmsg.DescribeUserSCRAMCredentialsResponse)
+	s.Topics.CatchUp(sc)
+	var names []string
+	mentions := map[string]int{}
+	for _, user := range req.Users {
+		if mentions[user.Name]++; mentions[user.Name] == 1 {
+			names = append(names, user.Name)
+		}
+	}
+	if len(names) == 0 {
+		s.Member.Meta.Read(func(state *metadata.State) { names = state.Entities().Names(sasl.UserKind) })
+	}
+	for _, name := range names {
+		r := kmsg.DescribeUserSCRAMCredentialsResponseResult{User: name}
+		credentials := sasl.Credentials(s.userSettings(name))
+		switch {
+		case mentions[name] > 1:
+			r.ErrorCode, r.ErrorMessage = int16(codeDuplicateResource), kmsg.StringPtr("the request names the user twice")
+		case len(credentials) == 0:
+			r.ErrorCode, r.ErrorMessage = int16(codeResourceNotFound), kmsg.StringPtr("the user has no SCRAM credential")
+		default:
+			for _, credential := range credentials {
+				r.CredentialInfos = append(r.CredentialInfos, kmsg.DescribeUserSCRAMCredentialsResponseResultCredentialInfo{
+					Mechanism:  int8(slices.Index(scramMechanisms, credential.Mechanism)),
+					Iterations: int32(credential.Iterations),
+				})
+			}
+		}
+		resp.Results = append(resp.Results, r)
+	}
+	return encode(c, resp), nil
+}

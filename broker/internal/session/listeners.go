@@ -1,0 +1,77 @@
+package session
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/metadata/metadatapb"
+)
+
+// Listener is a bound listener for Kafka clients. An empty AdvertiseHost or AdvertisePort is taken from Bound.
+type Listener struct {
+	Name, Bound   string
+	AdvertiseHost string
+	AdvertisePort int32
+}
+
+// SetListeners names the listener that Join is given, and adds more. It must precede Join.
+func (m *Member) SetListeners(firstName string, more []Listener) {
+	m.listenerName, m.moreListeners = firstName, more
+}
+
+// resolveListeners derives the advertised endpoints, given where the first listener is bound.
+func (m *Member) resolveListeners(bound string) error {
+	first := Listener{m.listenerName, bound, m.cfg.AdvertiseHost, m.cfg.AdvertisePort}
+	m.advertised = nil
+	for _, l := range append([]Listener{first}, m.moreListeners...) {
+		e := metadata.Endpoint{Listener: l.Name, Host: l.AdvertiseHost, Port: l.AdvertisePort}
+		i := strings.LastIndexByte(l.Bound, ':')
+		if i < 0 {
+			return fmt.Errorf("the listener is bound to %q, which has no port", l.Bound)
+		}
+		if e.Host == "" {
+			e.Host = strings.Trim(l.Bound[:i], "[]")
+		}
+		if e.Port == 0 {
+			port, err := strconv.ParseUint(l.Bound[i+1:], 10, 16)
+			if err != nil {
+				return fmt.Errorf("the listener is bound to %q: %w", l.Bound, err)
+			}
+			e.Port = int32(port)
+		}
+		m.advertised = append(m.advertised, e)
+	}
+	return nil
+}
+
+// endpointOn returns a broker's address on the named listener, or on its first if the name is empty.
+func endpointOn(broker int32, endpoints []metadata.Endpoint, listener string) (Endpoint, bool) {
+	for _, e := range endpoints {
+		if listener == "" || e.Listener == listener {
+			return Endpoint{ID: broker, Host: e.Host, Port: e.Port}, true
+		}
+	}
+	return Endpoint{ID: broker}, false
+}
+
+// Announce records where clients reach this broker.
+func (m *Member) Announce(sc *host.Scope) error {
+	cmd := &metadatapb.SetEndpoint{Broker: m.NodeID, Epoch: m.Epoch}
+	for _, e := range m.advertised {
+		cmd.Endpoints = append(cmd.Endpoints, &metadatapb.Endpoint{Listener: e.Listener, Host: e.Host, Port: e.Port})
+	}
+	_, err := m.Apply(sc, "announce the listener", cmd)
+	return err
+}
+
+// Endpoints returns the advertised addresses of this broker. The caller must not change them.
+func (m *Member) Endpoints() []metadata.Endpoint { return m.advertised }
+
+// Advertised is the advertised address of the first listener.
+func (m *Member) Advertised() string {
+	e, _ := endpointOn(m.NodeID, m.advertised, "")
+	return fmt.Sprintf("%s:%d", e.Host, e.Port)
+}
