@@ -20,7 +20,7 @@ var scramMechanisms = []sasl.Mechanism{1: sasl.ScramSHA256, 2: sasl.ScramSHA512}
 func handleDescribeUserScramCredentials(s *Server, sc *host.Scope, c *call) (reply, error) {
 	req := c.req.(*kmsg.DescribeUserSCRAMCredentialsRequest)
 	resp := req.ResponseKind().(*kmsg.DescribeUserSCRAMCredentialsResponse)
-	s.Topics.CatchUp(sc)
+	_ = s.Topics.CatchUp(sc) // without a quorum, the local metadata will do
 	var names []string
 	mentions := map[string]int{}
 	for _, user := range req.Users {

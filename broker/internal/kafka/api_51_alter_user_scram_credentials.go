@@ -29,7 +29,7 @@ func handleAlterUserScramCredentials(s *Server, sc *host.Scope, c *call) (reply,
 	resp := req.ResponseKind().(*kmsg.AlterUserSCRAMCredentialsResponse)
 	sc, cancel := s.within(sc, 0)
 	defer cancel()
-	s.Topics.CatchUp(sc)
+	_ = s.Topics.CatchUp(sc) // without a quorum, the local metadata will do
 	for users := range slices.Chunk(userChanges(req), usersPerCommand) {
 		code, text := s.alterUsers(sc, users)
 		for _, u := range users {

@@ -1,0 +1,95 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/pflag"
+
+	"github.com/weirmq/weir/broker"
+	"github.com/weirmq/weir/internal/jwtauth"
+)
+
+// bootstrapPasswordEnv has no flag, because other users can read a command line.
+const bootstrapPasswordEnv = "WEIR_SASL_BOOTSTRAP_PASSWORD"
+
+var serverMechanisms = []broker.Mechanism{broker.Plain, broker.ScramSHA256, broker.ScramSHA512, broker.OAuthBearer}
+
+// saslSettings configures SASL for all listeners.
+type saslSettings struct {
+	bootstrapUser, passwordFile string
+	maxSession                  time.Duration
+	oauth                       jwtauth.Config
+}
+
+func (s *saslSettings) flags(f *pflag.FlagSet) {
+	f.StringVar(&s.bootstrapUser, "sasl-bootstrap-user", "",
+		"user who can log in with PLAIN or SCRAM until a credential is stored for that name")
+	f.StringVar(&s.passwordFile, "sasl-bootstrap-password-file", "",
+		"FILE with the password of --sasl-bootstrap-user (default: $"+bootstrapPasswordEnv+")")
+	f.DurationVar(&s.maxSession, "sasl-max-session", 0,
+		"time after which a SASL connection must authenticate again (default: when its token expires, or never)")
+	f.StringVar(&s.oauth.JWKS, "sasl-oauth-jwks", "", "URL or FILE of the keys that sign OAUTHBEARER tokens")
+	f.StringVar(&s.oauth.Issuer, "sasl-oauth-issuer", "", "required iss claim of OAUTHBEARER tokens")
+	f.StringSliceVar(&s.oauth.Audiences, "sasl-oauth-audience", nil, "accepted aud claims of OAUTHBEARER tokens")
+	f.StringVar(&s.oauth.UserClaim, "sasl-oauth-user-claim", "sub", "claim of OAUTHBEARER tokens that names the user")
+}
+
+func (s *saslSettings) validate(listeners []listenerSpec) error {
+	offered := func(mechanisms ...broker.Mechanism) bool {
+		return slices.ContainsFunc(listeners, func(l listenerSpec) bool { return l.offers(mechanisms...) })
+	}
+	switch oauth := offered(broker.OAuthBearer); {
+	case oauth && (s.oauth.JWKS == "" || s.oauth.Issuer == "" || len(s.oauth.Audiences) == 0):
+		return errors.New("OAUTHBEARER needs --sasl-oauth-jwks, --sasl-oauth-issuer and --sasl-oauth-audience")
+	case !oauth && s.oauth.JWKS != "":
+		return errors.New("--sasl-oauth-jwks is set, but no listener offers OAUTHBEARER; add it to --sasl-mechanisms")
+	case s.bootstrapUser != "" && !offered(broker.Plain, broker.ScramSHA256, broker.ScramSHA512):
+		return errors.New("--sasl-bootstrap-user is set, but no listener offers PLAIN or SCRAM; set --sasl-mechanisms")
+	case s.bootstrapUser == "" && s.passwordFile != "":
+		return errors.New("--sasl-bootstrap-password-file needs --sasl-bootstrap-user")
+	case s.maxSession != 0 && s.maxSession < time.Second:
+		return fmt.Errorf("--sasl-max-session %s: must be at least 1s, or 0 for no limit", s.maxSession)
+	}
+	return nil
+}
+
+func (s *saslSettings) open(log *slog.Logger) (cfg broker.SASL, err error) {
+	cfg = broker.SASL{BootstrapUser: s.bootstrapUser, MaxSession: s.maxSession}
+	if s.bootstrapUser != "" {
+		if cfg.BootstrapPassword, err = s.bootstrapPassword(); err != nil {
+			return cfg, err
+		}
+	}
+	if s.oauth.JWKS == "" {
+		return cfg, nil
+	}
+	if strings.HasPrefix(s.oauth.JWKS, "http://") {
+		log.Warn("--sasl-oauth-jwks uses plain HTTP, so anyone on the network path can forge tokens; use https")
+	}
+	if cfg.Tokens, err = jwtauth.New(s.oauth, log); err != nil {
+		return cfg, fmt.Errorf("--sasl-oauth-jwks: %w", err)
+	}
+	return cfg, nil
+}
+
+func (s *saslSettings) bootstrapPassword() (string, error) {
+	password := os.Getenv(bootstrapPasswordEnv)
+	if s.passwordFile != "" {
+		data, err := os.ReadFile(s.passwordFile)
+		if err != nil { // without the path, which may be the password itself
+			return "", fmt.Errorf("read --sasl-bootstrap-password-file: %w", errors.Unwrap(err))
+		}
+		password = string(data)
+	}
+	if password = strings.TrimRight(password, "\r\n"); password == "" {
+		return "", errors.New("--sasl-bootstrap-user needs a password in --sasl-bootstrap-password-file or " +
+			bootstrapPasswordEnv)
+	}
+	return password, nil
+}
