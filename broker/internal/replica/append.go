@@ -214,6 +214,10 @@ func (a *Append) Durable(err error) {
 	p.log.Durable(a.end)
 	p.appended += int64(a.size)
 	p.wakeLocked()
+	if _, marker := a.Done.(markerDone); marker && p.closed != nil { // a stop may have sealed the range below it
+		a.fail(classify(ErrUnknownOutcome, p.closed))
+		return
+	}
 	a.succeed(p.log.LogStart())
 	kept := p.dups[:0]
 	for _, d := range p.dups {
