@@ -47,7 +47,7 @@ func (p *produceCall) enroll(s *Server, sc *host.Scope, transactionalID string, 
 	if len(list) == 0 {
 		return
 	}
-	if code, text := s.checkEnrollments(list); code != codeNone {
+	if code, text := s.checkEnrollments(sc, list); code != codeNone {
 		for _, it := range items {
 			it.prepared = false
 			it.settleWith(code, text)
@@ -67,7 +67,10 @@ func (p *produceCall) enroll(s *Server, sc *host.Scope, transactionalID string, 
 	}
 }
 
-func (s *Server) checkEnrollments(list []replica.Enrollment) (Code, string) {
+func (s *Server) checkEnrollments(sc *host.Scope, list []replica.Enrollment) (Code, string) {
+	if !s.Member.HasLevel(metadata.LevelTransactions) && s.Topics.CatchUp(sc) != nil { // it may just have been raised
+		return codeRetryProduce, "waiting for the controllers to confirm the feature level"
+	}
 	if !s.Member.HasLevel(metadata.LevelTransactions) {
 		return codeTransactionalIDAuthFailed, session.NeedsLevel("a transactional producer", metadata.LevelTransactions)
 	}
