@@ -123,21 +123,27 @@ func (a *audits) audit(when string, stopped bool) {
 	a.judge(report, when)
 }
 
-// waits tells whether metadata has let go of a key and it is only not time yet to delete it. The time is the wall
-// clock's: one that was set back by a day delays it by a day, and that is all it does.
-func (a *audits) waits(key string) bool {
+// waits returns a test of whether metadata has let go of a key and it is only not time yet to delete it. The time is
+// the wall clock's: one that was set back by a day delays it by a day, and that is all it does.
+func (a *audits) waits() func(key string) bool {
 	clocks := a.r.fired(fault.ClockStep) + a.r.fired(fault.ClockSkew) + a.r.fired(fault.ClockStrobe)
-	if clocks == 0 {
-		return false
+	var report *fsck.Report
+	return func(key string) bool {
+		if clocks == 0 {
+			return false
+		}
+		if report == nil {
+			report = a.look(fsck.Options{Cache: &a.cache})
+		}
+		return slices.ContainsFunc(report.Notes, func(f fsck.Finding) bool {
+			return f.Kind == fsck.Destroyed && slices.Contains(f.Keys, key)
+		})
 	}
-	return slices.ContainsFunc(a.look(fsck.Options{Cache: &a.cache}).Notes, func(f fsck.Finding) bool {
-		return f.Kind == fsck.Destroyed && slices.Contains(f.Keys, key)
-	})
 }
 
 // leaks are the keys that are in the store for nothing, as fsck has it.
 func (a *audits) leaks() []string {
-	return slices.DeleteFunc(a.look(fsck.Options{Cache: &a.cache, NoLeaks: true}).Leaks(), a.waits)
+	return slices.DeleteFunc(a.look(fsck.Options{Cache: &a.cache, NoLeaks: true}).Leaks(), a.waits())
 }
 
 // say is what fsck finds now, for the report of a failure.

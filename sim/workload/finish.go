@@ -79,7 +79,7 @@ func (r *run) AwaitQuiescence() error {
 		if len(missing) > 0 {
 			break
 		}
-		leaked = slices.DeleteFunc(leaked, r.audits.waits)
+		leaked = slices.DeleteFunc(leaked, r.audits.waits())
 		if len(leaked) == 0 && r.node.Broker().Engine().Stats().PendingBytes == 0 {
 			if leaked = r.audits.leaks(); len(leaked) == 0 { // the node and fsck must agree
 				return nil
