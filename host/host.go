@@ -73,7 +73,7 @@ type Parker interface {
 type Network interface {
 	// Dial connects to addr ("host:port"). Errors: ErrRefused, ErrTimeout, ErrReset, sc.Err().
 	Dial(sc *Scope, addr string) (Conn, error)
-	// Listen binds addr; port 0 picks a free one, see Listener.Addr. TLS ends inside oshost.
+	// Listen binds addr; port 0 picks a free one, see Listener.Addr.
 	Listen(addr string) (Listener, error)
 }
 

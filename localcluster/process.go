@@ -3,6 +3,7 @@ package localcluster
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"net/http"
@@ -157,7 +158,7 @@ func (p *process) awaitReady(ctx context.Context) error {
 			return fmt.Errorf("node %d exited before it was ready: %s", p.id(), p.lastWords())
 		case <-time.After(pollEvery):
 		}
-		if !readyz(ctx, p.node.HTTP) {
+		if !readyz(ctx, p.node) {
 			continue
 		}
 		p.mu.Lock()
@@ -169,14 +170,23 @@ func (p *process) awaitReady(ctx context.Context) error {
 	}
 }
 
-func readyz(ctx context.Context, addr string) bool {
+// probeClient verifies no certificate: a probe goes to a child process on loopback and carries no secret.
+var probeClient = &http.Client{Transport: &http.Transport{
+	DisableKeepAlives: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: true},
+}}
+
+func readyz(ctx context.Context, n *Node) bool {
+	scheme := "http://"
+	if n.https {
+		scheme = "https://"
+	}
 	ctx, cancel := context.WithTimeout(ctx, pollMax)
 	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+addr+"/readyz", nil)
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, scheme+n.HTTP+"/readyz", nil)
 	if err != nil {
 		return false
 	}
-	resp, err := http.DefaultClient.Do(req)
+	resp, err := probeClient.Do(req)
 	if err != nil {
 		return false
 	}

@@ -58,6 +58,7 @@ type Node struct {
 	gossip                     string // where it gossips, by TCP and UDP, "" if it does not
 	instance                   string // id of a fleet broker, whose ID is 0; "" for other nodes
 	spot                       bool
+	https                      bool // its HTTP port uses TLS
 }
 
 // Roles is "controller, broker" and so on.
@@ -289,13 +290,14 @@ func (s *Spec) write(nodes []*Node) error {
 // writeNode writes the configuration files of one node.
 func (s *Spec) writeNode(n *Node, nodes []*Node) error {
 	dir, set := filepath.Dir(n.Data), s.settings(n, nodes)
+	n.https = set["http-tls-cert"] != ""
 	var b strings.Builder
 	fmt.Fprintf(&b, "# Node %s of the cluster in %s: %s. Regenerated at every start.\n",
 		cmp.Or(n.instance, strconv.Itoa(n.ID)), dir, n.Roles())
 	for _, name := range slices.Sorted(maps.Keys(set)) {
 		fmt.Fprintf(&b, "%s: %s\n", name, scalar(set[name]))
 	}
-	if err := os.WriteFile(n.Config, []byte(b.String()), 0o644); err != nil {
+	if err := os.WriteFile(n.Config, []byte(b.String()), 0o600); err != nil {
 		return err
 	}
 	text := fmt.Sprintf("type: FILESYSTEM\nconfig:\n  directory: %s\n", filepath.Join(dir, "store"))

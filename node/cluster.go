@@ -44,6 +44,9 @@ func (n clusterMode) open(sc *host.Scope) (_ broker.Cluster, err error) {
 	}, nil
 }
 
+// clusterHost is the host for every rpc pool and server of the node.
+func (n *Node) clusterHost() host.Host { return host.WithNetwork(n.h, n.cfg.ClusterNetwork) }
+
 // join opens the connections, the store and the controller, and stores the node's identity.
 func (n clusterMode) join(sc *host.Scope) error {
 	if err := n.openGuard(sc, true); err != nil {
@@ -54,13 +57,14 @@ func (n clusterMode) join(sc *host.Scope) error {
 	}
 	self := rpc.Identity{Cluster: rpc.Cluster(n.cluster), Node: n.id(), Roles: n.cfg.roles()}
 	var member atomic.Pointer[controller.Controller]
-	n.pool = rpc.NewPool(sc, n.h, rpc.PoolConfig{Identity: self, Down: func(addr string, _ rpc.Class, _ error) {
+	h := n.clusterHost()
+	n.pool = rpc.NewPool(sc, h, rpc.PoolConfig{Identity: self, Down: func(addr string, _ rpc.Class, _ error) {
 		if c := member.Load(); c != nil {
 			c.LinkDown(addr)
 		}
 	}})
-	n.peers = rpc.NewPool(sc, n.h, rpc.PoolConfig{Identity: self})
-	n.server = rpc.NewServer(n.h, rpc.ServerConfig{Identity: self, Listen: n.cfg.ClusterListen})
+	n.peers = rpc.NewPool(sc, h, rpc.PoolConfig{Identity: self})
+	n.server = rpc.NewServer(h, rpc.ServerConfig{Identity: self, Listen: n.cfg.ClusterListen})
 	n.registerLoad()
 	n.registerUsage()
 	if n.has(rpc.RoleController) {

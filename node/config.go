@@ -101,6 +101,8 @@ type Config struct {
 	GossipMembers Lookup
 	// GossipAdvertise is where other nodes reach GossipListen; "" lets Gossip decide.
 	GossipAdvertise string
+	// ClusterNetwork carries the connections between nodes, such as with TLS; nil = the host's network.
+	ClusterNetwork host.Network
 	// GossipOptional keeps the node running if gossip cannot start.
 	GossipOptional bool
 

@@ -73,7 +73,8 @@ func (n *Node) place(sc *host.Scope) error {
 	if err := n.refuseAlone(sc); err != nil {
 		return err
 	}
-	stranger := rpc.NewPool(sc, n.h, rpc.PoolConfig{Identity: rpc.Identity{Node: n.id(), Roles: n.cfg.roles()}})
+	self := rpc.Identity{Node: n.id(), Roles: n.cfg.roles()}
+	stranger := rpc.NewPool(sc, n.clusterHost(), rpc.PoolConfig{Identity: self})
 	err := n.placeWith(sc, stranger)
 	return errors.Join(err, stranger.Close(sc))
 }

@@ -32,7 +32,8 @@ func (n *Node) chooseID(sc *host.Scope) error {
 	if err != nil || !needed {
 		return err
 	}
-	pool := rpc.NewPool(sc, n.h, rpc.PoolConfig{Identity: rpc.Identity{Cluster: rpc.Cluster(n.cluster), Node: -1}})
+	self := rpc.Identity{Cluster: rpc.Cluster(n.cluster), Node: -1}
+	pool := rpc.NewPool(sc, n.clusterHost(), rpc.PoolConfig{Identity: self})
 	client, err := remote.Open(sc, n.h, remote.Config{
 		Pool: pool, Addresses: n.seeds, Cluster: n.cluster, Lease: n.leases(),
 	})

@@ -31,7 +31,7 @@ const (
 	RoleController
 )
 
-// Identity is who a node says it is. It is believed: whoever reaches the port may say anything.
+// Identity is who a node says it is. It is believed: only the transport, such as mutual TLS, authenticates.
 type Identity struct {
 	Cluster Cluster // zero for a node that has joined none yet: it may call methods marked Stranger alone
 	Node    int32
@@ -85,6 +85,15 @@ func (o *hello) append(p []byte) []byte {
 
 // errNoHello explains a connection that begins with anything else; the peer is not worth an answer.
 var errNoHello = fmt.Errorf("%w: the connection did not start with a handshake; is the peer a weir node?", ErrProtocol)
+
+// tlsMismatch returns an error if a connection starts with a TLS alert or handshake record instead of a hello.
+func tlsMismatch(p []byte) error {
+	const alert, handshake, majorVersion = 0x15, 0x16, 0x03
+	if len(p) < 2 || p[0] != alert && p[0] != handshake || p[1] != majorVersion {
+		return nil
+	}
+	return fmt.Errorf("%w: the peer uses cluster TLS and this end does not", ErrProtocol)
+}
 
 // decodeHello reads the helloSize bytes of p.
 func decodeHello(p []byte) (hello, error) {

@@ -107,12 +107,18 @@ func (w *wire) sendHello(o *hello, until host.Time) error {
 func (w *wire) takeHello(until host.Time) (hello, error) {
 	w.boundReads(until)
 	for w.hi < helloSize {
+		if err := tlsMismatch(w.buf[:w.hi]); err != nil {
+			return hello{}, err
+		}
 		if w.hi >= len(magic) && string(w.buf[:len(magic)]) != magic {
 			return hello{}, errNoHello
 		}
 		if err := w.more(); err != nil {
 			return hello{}, err
 		}
+	}
+	if err := tlsMismatch(w.buf[:w.hi]); err != nil {
+		return hello{}, err
 	}
 	w.lo = helloSize
 	return decodeHello(w.buf[:helloSize])

@@ -35,6 +35,7 @@ type clusterSettings struct {
 	GossipListen     string // "" = no gossip; see gossipAuto
 	GossipAdvertise  string // "" = derived from GossipListen or ClusterAdvertise
 	GossipKey        string
+	gossipKeyFile    string
 	Volumes          string        // directory that the brokers of this machine share; "" = below Data
 	VolumesExec      string        // program that attaches and detaches volumes; "" = Volumes
 	VolumesTimeout   time.Duration // of one call of it
@@ -78,6 +79,7 @@ func (c *clusterSettings) flags(f *pflag.FlagSet) {
 		"host:port of gossip advertised to other nodes (default: the gossip-listen ip, or the cluster-advertise host)")
 	f.StringVar(&c.GossipKey, "gossip-key", "",
 		"gossip encryption key: 16, 24 or 32 bytes in base64; must match on all nodes")
+	f.StringVar(&c.gossipKeyFile, "gossip-key-file", "", "FILE with the --gossip-key, which keeps it out of ps")
 	f.StringVar(&c.Volumes, "volumes", "",
 		"WAL directory shared by all brokers on this machine (default: volumes under --data)")
 	f.StringVar(&c.VolumesExec, "volumes-exec", "",
@@ -153,9 +155,24 @@ func (c *clusterSettings) validate(s *serverConfig) error {
 			"machine, use `type: FILESYSTEM` with a shared directory (to keep the data of a standalone server: %s)",
 			filepath.Join(s.Data, "store"))
 	}
+	return c.loadGossipKey()
+}
+
+// loadGossipKey reads --gossip-key-file into GossipKey, and checks the key.
+func (c *clusterSettings) loadGossipKey() (err error) {
+	flag := "gossip-key"
+	if c.gossipKeyFile != "" {
+		if c.GossipKey != "" {
+			return errors.New("--gossip-key and --gossip-key-file are mutually exclusive")
+		}
+		flag = "gossip-key-file"
+		if c.GossipKey, err = readSecret(flag, c.gossipKeyFile); err != nil {
+			return err
+		}
+	}
 	if c.GossipKey != "" {
 		if _, err := listgossip.ParseKey(c.GossipKey); err != nil {
-			return fmt.Errorf("--gossip-key: %w", err)
+			return fmt.Errorf("--%s: %w", flag, err)
 		}
 	}
 	return nil
@@ -171,6 +188,7 @@ func (c *clusterSettings) alone() error {
 		{"gossip-listen", c.GossipListen != "" && c.GossipListen != gossipAuto},
 		{"gossip-advertise", c.GossipAdvertise != ""}, {"volumes", c.Volumes != ""},
 		{"volumes-exec", c.VolumesExec != ""}, {"rack", c.Rack != ""}, {"gossip-key", c.GossipKey != ""},
+		{"gossip-key-file", c.gossipKeyFile != ""},
 		{"lease", c.Lease != leaseDefault}, {"roles", !slices.Equal(c.Roles, bothRoles)},
 	} {
 		if s.set {

@@ -80,7 +80,7 @@ func startMeteredNode(t *testing.T, change func(*node.Config)) (*node.Node, stri
 	n, err := node.Start(h.Root(), h, cfg)
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, n.Leave(h.Root(), time.Millisecond)) })
-	side, err := startHTTP("127.0.0.1:0", func() *node.Node { return n })
+	side, err := startHTTP("127.0.0.1:0", httpSecuritySettings{}, h.Log(), func() *node.Node { return n })
 	require.NoError(t, err)
 	t.Cleanup(side.stop)
 	return n, side.listener.Addr().String()

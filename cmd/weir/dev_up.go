@@ -81,10 +81,10 @@ func settle(spec *localcluster.Spec, settings []string) error {
 		return fmt.Errorf("locate the weir executable: %w", err)
 	}
 	spec.Set = map[string]string{}
-	for _, s := range settings {
+	for i, s := range settings {
 		name, value, ok := strings.Cut(s, "=")
 		if !ok {
-			return fmt.Errorf("--set %q: expected name=value", s)
+			return fmt.Errorf("--set number %d: expected name=value", i+1) // the text may hold a secret
 		}
 		spec.Set[name] = value
 	}

@@ -2,11 +2,14 @@ package main
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net"
 	"net/http"
 	"net/http/pprof"
+	"os"
 	"sync/atomic"
 	"time"
 
@@ -24,16 +27,13 @@ type httpSide struct {
 }
 
 // startHTTP listens on addr; an empty addr gives a side that does nothing.
-func startHTTP(addr string, current func() *node.Node) (*httpSide, error) {
+func startHTTP(
+	addr string, security httpSecuritySettings, log *slog.Logger, current func() *node.Node,
+) (*httpSide, error) {
 	s := &httpSide{}
 	if addr == "" {
 		return s, nil
 	}
-	l, err := net.Listen("tcp", addr)
-	if err != nil {
-		return nil, fmt.Errorf("listen for HTTP on %s: %w (--http)", addr, err)
-	}
-	s.listener = l
 	reg := prometheus.NewRegistry()
 	reg.MustRegister(&nodeCollector{current: current})
 	registerRequestMetrics(reg, current)
@@ -43,11 +43,24 @@ func startHTTP(addr string, current func() *node.Node) (*httpSide, error) {
 	mux.Handle("/metrics", promhttp.HandlerFor(reg, promhttp.HandlerOpts{}))
 	mux.Handle("GET "+usagePath, usageHandler(current))
 	mux.HandleFunc("/debug/pprof/", pprof.Index)
-	mux.HandleFunc("/debug/pprof/cmdline", pprof.Cmdline)
+	mux.HandleFunc("/debug/pprof/cmdline", cmdlineHandler(os.Args))
 	mux.HandleFunc("/debug/pprof/profile", pprof.Profile)
 	mux.HandleFunc("/debug/pprof/symbol", pprof.Symbol)
 	mux.HandleFunc("/debug/pprof/trace", pprof.Trace)
-	s.server = &http.Server{Handler: mux, ReadHeaderTimeout: 5 * time.Second, MaxHeaderBytes: 64 << 10}
+	s.server = &http.Server{
+		Handler: mux, ReadHeaderTimeout: 5 * time.Second, IdleTimeout: 10 * time.Minute, MaxHeaderBytes: 64 << 10,
+	}
+	if err := security.secure(s.server, log); err != nil {
+		return nil, err
+	}
+	l, err := net.Listen("tcp", addr)
+	if err != nil {
+		return nil, fmt.Errorf("listen for HTTP on %s: %w (--http)", addr, err)
+	}
+	if s.server.TLSConfig != nil {
+		l = tls.NewListener(l, s.server.TLSConfig)
+	}
+	s.listener = l
 	go s.server.Serve(l)
 	return s, nil
 }

@@ -38,7 +38,7 @@ start needs no recovery. A second signal stops it immediately without losing ack
 
 For testing, --fault-plan FILE injects disk, clock, network and object store faults on the schedule in
 FILE (see docs/format/fault-plan.md). It requires --allow-faults.`,
-		Args: cobra.NoArgs,
+		Args: noServerArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := c.load(cmd.Flags()); err != nil {
 				return err
@@ -47,6 +47,7 @@ FILE (see docs/format/fault-plan.md). It requires --allow-faults.`,
 		},
 	}
 	c.flags(cmd.Flags())
+	cmd.SetFlagErrorFunc(redactFlagError)
 	return cmd
 }
 
@@ -102,7 +103,7 @@ func runServer(c *serverConfig) error {
 	}
 	defer c.tracing.close()
 	var current atomic.Pointer[node.Node]
-	side, err := startHTTP(c.HTTP, current.Load)
+	side, err := startHTTP(c.HTTP, c.security.http, h.Log(), current.Load)
 	if err != nil {
 		return err
 	}

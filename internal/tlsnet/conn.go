@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"os"
 
 	"github.com/weirmq/weir/host"
@@ -95,5 +96,14 @@ func hostError(err error) error {
 			return err
 		}
 	}
+	if isAlert(err) { // unlike a reset, callers report it: the peer rejected this end's certificate
+		return fmt.Errorf("%w: %w", host.ErrRefused, err)
+	}
 	return fmt.Errorf("%w: %w", host.ErrReset, err)
+}
+
+// isAlert reports whether the peer ended the connection with a TLS alert.
+func isAlert(err error) bool {
+	op, ok := errors.AsType[*net.OpError](err)
+	return ok && op.Op == "remote error"
 }

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -16,6 +17,9 @@ import (
 
 // reloadInterval is how often, at most, a handshake checks the files for changes.
 const reloadInterval = time.Second
+
+// pathEchoMax is the longest path that an error repeats.
+const pathEchoMax = 150
 
 // Files names PEM files. Cert and Key go together, and may be the same file.
 type Files struct {
@@ -125,11 +129,14 @@ func (f Files) read() (*material, error) {
 		if file.path == "" {
 			continue
 		}
-		if bytes.Contains([]byte(file.path), []byte("-----BEGIN")) { // the error below would print the key
+		if strings.Contains(file.path, "-----BEGIN") { // the error below would print the key
 			return nil, fmt.Errorf("the TLS %s setting holds PEM data; set it to the path of a file", file.what)
 		}
 		var err error
 		if *file.into, err = os.ReadFile(file.path); err != nil {
+			if len(file.path) > pathEchoMax { // more likely a key in base64 than a path
+				err = errors.Unwrap(err)
+			}
 			return nil, fmt.Errorf("read the TLS %s: %w", file.what, err)
 		}
 	}

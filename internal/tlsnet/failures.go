@@ -4,7 +4,6 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
-	"net"
 	"os"
 	"strings"
 	"sync"
@@ -78,7 +77,6 @@ func failureReason(err error) string {
 	var (
 		unknown x509.UnknownAuthorityError
 		invalid x509.CertificateInvalidError
-		alert   *net.OpError
 	)
 	switch {
 	case errors.Is(err, errPlaintext), errors.Is(err, errUnexpectedTLS), errors.Is(err, errTooManyHandshakes):
@@ -91,7 +89,7 @@ func failureReason(err error) string {
 		return "the client certificate is not valid for client authentication"
 	case strings.Contains(err.Error(), "didn't provide a certificate"): // crypto/tls has no type for it
 		return "the client sent no certificate"
-	case errors.As(err, &alert) && alert.Op == "remote error":
+	case isAlert(err):
 		return "the client aborted the handshake; check that it trusts this server's certificate"
 	case errors.Is(err, os.ErrDeadlineExceeded), errors.Is(err, host.ErrTimeout):
 		return "the handshake timed out"
