@@ -109,6 +109,7 @@ func (u *pipeline) add(sc *host.Scope, what scope) (bool, error) {
 	if p == nil {
 		return false, err
 	}
+	p.added = u.e.h.Now()
 	u.setQueue(append(u.queue, p))
 	u.start(sc, p)
 	return true, nil

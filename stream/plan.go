@@ -20,6 +20,7 @@ type plan struct {
 	bytes int64  // of records
 	left  error  // why some ranges are not in it; nil = none was left out
 	body  *body
+	added host.Time    // when it joined the pipeline
 	pin   wal.Position // the body reads the log from here on
 
 	// Guarded by Engine.mu while a PUT is in flight.

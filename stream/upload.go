@@ -191,9 +191,13 @@ func (e *Engine) commit(sc *host.Scope, p *plan) ([]Verdict, error) {
 			return nil, err
 		}
 	}
-	verdicts, err := e.cat.Commit(sc, e.commitOf(p))
+	c := e.commitOf(p)
+	verdicts, err := e.cat.Commit(sc, c)
 	if err == nil && host.Buggify(e.h, "stream.commit.again") {
 		return nil, errUnheard
+	}
+	if err == nil && e.cfg.Uploaded != nil {
+		e.cfg.Uploaded(p.added, c)
 	}
 	return verdicts, err
 }

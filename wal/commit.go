@@ -94,12 +94,16 @@ func (l *Log) commit(sc *host.Scope, f *frame) error {
 	if err := l.claim(f); err != nil {
 		return err
 	}
-	l.syncing.Store(int64(l.h.Now()))
+	began := l.h.Now()
+	l.syncing.Store(int64(began))
 	if err := l.ring.write(f.buf(), f.pos); err != nil {
 		return err
 	}
 	if err := l.sync(sc, f); err != nil {
 		return err
+	}
+	if l.cfg.Committed != nil {
+		l.cfg.Committed(began, f.size)
 	}
 	return l.finish(f)
 }

@@ -118,6 +118,9 @@ type Config struct {
 	// Dead is called once, by the task that found out, after the drafts in flight were told. It must not
 	// block.
 	Dead func(error)
+	// Committed is called by the commit task for each durable frame, before its drafts are told, with the time at which
+	// its write began and its size. It must not block. May be nil.
+	Committed func(began host.Time, bytes int)
 	// Heads is how many first bytes of each data entry recovery keeps, in Found.Head; 0 = none. The scan has
 	// read them anyway, and an owner whose state follows from them need not read the ring a second time.
 	Heads int

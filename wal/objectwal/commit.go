@@ -121,6 +121,9 @@ func (l *Log) settle(sc *host.Scope, b *batch) error {
 		}
 	}
 	l.advance(b)
+	if l.cfg.Committed != nil {
+		l.cfg.Committed(b.began, b.size)
+	}
 	b.tell(nil)
 	b.slab.Release(wal.HolderLog)
 	l.wake() // a cache may let go of the slab now

@@ -37,6 +37,8 @@ type Config struct {
 	Lease func(sc *host.Scope) (parked bool, err error)
 	// Dead is called once, by the task that found out, after the drafts in flight were told. It must not block.
 	Dead func(error)
+	// Committed is wal.Config.Committed, for each object.
+	Committed func(began host.Time, bytes int)
 }
 
 func (c *Config) setDefaults() error {

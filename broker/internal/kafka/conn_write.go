@@ -97,7 +97,9 @@ func (c *conn) answer(call *call) bool {
 	r := call.refused
 	if !call.done {
 		var err error
-		if r, err = call.api.finish(c.srv, c.sc, call); err != nil {
+		r, err = call.api.finish(c.srv, c.sc, call)
+		countPartitionErrors(c.srv.counters, call, err != nil)
+		if err != nil {
 			if errors.Is(err, errHangUp) {
 				c.srv.h.Log().Warn("client connection closed", "client", c.nc.Peer().Addr, "error", err)
 			}
@@ -209,5 +211,6 @@ func countResponse(c *stats.Counters, call *call, now host.Time) {
 	if call.key >= 0 && int(call.key) < len(c.Requests) {
 		c.Requests[call.key].Add(1)
 		c.RequestNanos[call.key].Add(int64(now - call.received))
+		c.RequestLatency[call.key].Observe(now.Sub(call.received))
 	}
 }

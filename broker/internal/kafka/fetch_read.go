@@ -12,6 +12,7 @@ import (
 
 // gather reads what every requested partition has in memory, and starts to load the rest.
 func (f *fetchCall) gather(sc *host.Scope) error {
+	f.c.meter.fetch = f
 	parts := f.reserve()
 	f.fetch.BeginPass(len(parts))
 	defer f.fetch.EndPass()

@@ -6,8 +6,12 @@ type Telemetry struct{}
 type (
 	quotas    struct{}
 	connMeter struct{}
-	callMeter struct{}
 )
+
+// callMeter is what is measured of one request.
+type callMeter struct {
+	fetch *fetchCall // set once a Fetch reads
+}
 
 func (*quotas) init(*Server) {}
 

@@ -15,6 +15,9 @@ type reply struct {
 
 // encode frames a response of c.
 func encode(c *call, resp kmsg.Response) reply {
+	if c.conn != nil {
+		countResponseErrors(c.conn.srv.counters, resp)
+	}
 	return encodeAs(c.correlation, c.req.IsFlexible() && c.key != keyAPIVersions, resp)
 }
 

@@ -109,6 +109,7 @@ func (a *Append) Submit(sc *host.Scope, until host.Time) {
 		ps.counters.ProduceBatch.Add(1)
 		ps.counters.ProduceBytes.Add(size)
 		traffic.count(&traffic.in, size)
+		a.part.topicCounters().in.add(size, a.end-a.base)
 	case errors.Is(err, errNotAppended): // Place settled it, or a duplicate waits
 		if a.refused != nil {
 			a.refuse(ps, sc)

@@ -22,6 +22,7 @@ type Topics struct {
 
 	mu       host.Mutex // guards the fields below
 	index    topicIndex
+	traffic  trafficTable
 	applied  uint64       // metadata index that the view reflects
 	follows  host.Cond    // broadcast when applied moves, and when a partition has opened
 	arrivals fetchWaiters // long polls to wake when a partition has opened
@@ -43,6 +44,7 @@ func NewTopics(
 	ts.comingMu.Init(h)
 	ts.follows.Init(h, &ts.mu)
 	ts.index.init()
+	ts.traffic.tracked = map[metadata.UUID]*topicCounters{}
 	return ts
 }
 
@@ -101,6 +103,7 @@ func (ts *Topics) install(next, gone []*Topic, index uint64) {
 	}
 	ts.counters.Partitions.Add(ts.index.served(next, gone))
 	ts.index.change(next, gone)
+	ts.traffic.forget(gone)
 	ts.applied = max(ts.applied, index)
 	ts.followedLocked()
 }

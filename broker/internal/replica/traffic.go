@@ -8,7 +8,10 @@ import (
 )
 
 // traffic counts a partition's record bytes and requests since it opened.
-type traffic struct{ in, out, requests atomic.Uint64 }
+type traffic struct {
+	in, out, requests atomic.Uint64
+	topic             atomic.Pointer[topicCounters] // nil until there is traffic
+}
 
 func (t *traffic) count(direction *atomic.Uint64, bytes int64) {
 	direction.Add(uint64(bytes))
@@ -17,15 +20,20 @@ func (t *traffic) count(direction *atomic.Uint64, bytes int64) {
 
 // partitionRead is a partition of a fetch pass, with the bytes that the response took from it.
 type partitionRead struct {
-	p     *Partition
-	bytes int
+	p       *Partition
+	bytes   int
+	records int64
 }
 
 // Took records that the response includes read, which the latest call of Read returned.
 func (f *Fetch) Took(read *stream.Read) {
 	f.coldFetch.Took(read)
 	if read == f.latest {
-		f.parts[len(f.parts)-1].bytes = read.Bytes
+		part := &f.parts[len(f.parts)-1]
+		part.bytes, part.records = read.Bytes, 0
+		for i := range read.Chunks {
+			part.records += int64(read.Chunks[i].Count)
+		}
 	}
 }
 
@@ -34,6 +42,7 @@ func (f *Fetch) countTraffic() {
 	for _, read := range f.parts {
 		if t := &read.p.traffic; read.bytes > 0 {
 			t.count(&t.out, int64(read.bytes))
+			read.p.topicCounters().out.add(int64(read.bytes), read.records)
 		}
 	}
 }

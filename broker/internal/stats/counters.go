@@ -28,4 +28,10 @@ type Counters struct {
 	Compactions      atomic.Int64 // committed, counted per partition
 	CompactionErrors atomic.Int64
 	CompactedBytes   atomic.Int64 // written by committed compactions
+
+	RequestLatency   [128]Buckets // by API key; the sum is RequestNanos
+	Errors           [128]ErrorCounts
+	WALCommitLatency Histogram
+	UploadLatency    Histogram
+	StoreReadLatency Histogram
 }

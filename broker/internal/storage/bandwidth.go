@@ -13,11 +13,11 @@ type traffic struct {
 	background objectstore.Store
 }
 
-func newTraffic(l *bandwidth.Limiter, store objectstore.Store) traffic {
+func newTraffic(l *bandwidth.Limiter, store objectstore.Store, o *observer) traffic {
 	return traffic{
 		limiter:    l,
 		wal:        l.SplitStore(store, bandwidth.Tail, bandwidth.Upload),
-		streams:    l.SplitStore(store, bandwidth.Upload, bandwidth.CatchUp),
+		streams:    l.SplitStore(observedStore{store, o}, bandwidth.Upload, bandwidth.CatchUp),
 		background: l.Store(store, bandwidth.Background),
 	}
 }

@@ -132,7 +132,7 @@ func (own *Storage) openRing(sc *host.Scope, vol host.Volume, w metadata.WAL) (*
 	}
 	cfg := wal.Config{Capacity: int64(w.Capacity), Slabs: own.cfg.Slabs, Fence: own.fence.Check,
 		Dead: own.walDied, Heads: batch.HeaderSize, Lease: own.member.LeaseCheck(),
-		Index: own.member.Failover()}
+		Index: own.member.Failover(), Committed: own.observer.walCommitted}
 	if w.State == metadatapb.WalState_WAL_STATE_FRESH {
 		id := wal.Identity{Cluster: wal.UUID(own.member.ClusterID), Volume: wal.UUID(w.Volume), WAL: own.WALID,
 			Broker: own.member.NodeID, BrokerEpoch: own.member.Epoch, Generation: w.Generation}
@@ -221,6 +221,7 @@ func (own *Storage) streamConfig(w *heldWAL) stream.Config {
 	}
 	cfg.NewShadow, cfg.Fatal = own.streams.NewShadow, own.sup.Fail
 	cfg.SparseCheckpoints, cfg.AdmitSplit = own.sparseCheckpoints, own.admitSplit
+	cfg.Uploaded = own.observer.uploaded
 	own.deployment.readPeers(&cfg, w)
 	cfg.Writer = own.writerID()
 	return cfg

@@ -67,6 +67,7 @@ type Storage struct {
 	member     *session.Member
 	meta       metadata.Service
 	counters   *stats.Counters
+	observer   observer
 	traffic    traffic
 	keys       keyring
 	held       *heldWALs
@@ -89,9 +90,10 @@ func New(
 	}
 	own := &Storage{
 		Handovers: newHandovers(h), h: h, cfg: &cfg, sup: sup, member: member, meta: meta, counters: counters, held: held,
-		traffic: newTraffic(bandwidth.New(h, cfg.Bandwidth), store),
 		volumes: &volumes{h: h, cfg: &cfg, member: member, meta: meta},
 	}
+	own.observer = observer{clock: h, counters: counters}
+	own.traffic = newTraffic(bandwidth.New(h, cfg.Bandwidth), store, &own.observer)
 	own.keys.init(h)
 	own.peers = &peers{h: h, member: member, meta: meta, storage: own, held: held, handovers: own.Handovers}
 	own.deployment = standalone{own, newRecoverer(own)}
