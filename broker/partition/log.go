@@ -107,7 +107,7 @@ func (l *Log) CheckPermitted(b batch.Batch, permit Permit) (Decision, error) {
 		return d, nil
 	}
 	p := l.state.producers.get(b.ProducerID())
-	d.Unknown = p == nil
+	d.Unknown = p.unknown()
 	if dup, ok := p.find(b); ok {
 		d.Duplicate, d.Base, d.End = true, dup.base, dup.base+int64(dup.count)
 		if b.LogAppendTime() {

@@ -75,3 +75,18 @@ func decodeMarker(b batch.Batch) (m markerRecord, ok bool) {
 	m.page, ok = decodeAbortPage(value[markerValueSize:])
 	return m, ok && be.Uint32(key) <= controlCommit && m.Ordinal >= OperatorOrdinal
 }
+
+// noCoordinator is the CoordinatorEpoch of a fence.
+const noCoordinator = -1
+
+// Fence returns the marker that must precede b, if b would open a transaction of a producer that may have been evicted.
+// It ends nothing, and restores the producer's ordinal, so that a duplicate of an earlier marker stays a duplicate.
+func (l *Log) Fence(b batch.Batch, permit Permit) (m Marker, needed bool) {
+	m = Marker{
+		ProducerID: b.ProducerID(), ProducerEpoch: b.ProducerEpoch(), CoordinatorEpoch: noCoordinator,
+		Ordinal: permit.Ordinal - 1,
+	}
+	t := &l.state.producers
+	p, full := t.get(m.ProducerID), len(t.byID) >= t.limit // a table that has evicted stays full
+	return m, full && permit.Granted && permit.Ordinal > 1 && (p == nil || p.marker < 0 && p.txnFirst == noOffset)
+}

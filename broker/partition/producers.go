@@ -57,10 +57,15 @@ func (p *producer) find(b batch.Batch) (appended, bool) {
 	return appended{}, false
 }
 
+// unknown reports whether the log has none of the producer's sequences: p is nil, or only a fence has restored it.
+func (p *producer) unknown() bool {
+	return p == nil || p.n == 0 && p.marker >= 0 && p.coordinator == noCoordinator
+}
+
 // admits says whether b, which repeats nothing, may follow. A producer that the log does not know, or
 // has forgotten, may begin with any sequence, as in Kafka.
 func (p *producer) admits(b batch.Batch) error {
-	if p == nil {
+	if p == nil || p.unknown() && b.ProducerEpoch() == p.epoch {
 		return nil
 	}
 	epoch, seq := b.ProducerEpoch(), b.BaseSequence()

@@ -54,12 +54,15 @@ func (l *Log) checkTransaction(p *producer, b batch.Batch, permit Permit) error 
 		return nil
 	case !permit.Granted || p != nil && p.marker >= permit.Ordinal:
 		return ErrTransaction
-	case p == nil && permit.FromZero && b.BaseSequence() != 0:
+	case p.unknown() && permit.FromZero && b.BaseSequence() != 0:
 		return fmt.Errorf("%w: the transaction begins with sequence %d", ErrOutOfOrderSequence, b.BaseSequence())
 	case t.forgotten >= permit.Since:
 		return fmt.Errorf("%w: a producer that may have had its marker was evicted meanwhile", ErrTransactionRetry)
 	case len(t.open) >= t.openLimit:
 		return fmt.Errorf("%w: it has %d open transactions, which is the limit", ErrTransactionRetry, len(t.open))
+	}
+	if _, needed := l.Fence(b, permit); needed {
+		return fmt.Errorf("%w: the producer's last marker may have been evicted", ErrTransactionRetry)
 	}
 	return nil
 }
@@ -72,10 +75,12 @@ func (l *Log) checkMarker(b batch.Batch, d Decision) (Decision, error) {
 	}
 	var err error
 	switch p := l.state.producers.get(m.ProducerID); {
+	case p == nil && m.Ordinal == OperatorOrdinal: // nothing is open, and the id may be mistyped
+		d.Duplicate, d.Base, d.End = true, noOffset, 0
 	case p == nil:
 	case m.Ordinal != OperatorOrdinal && m.Ordinal <= p.marker:
 		d.Duplicate, d.Base, d.End = true, p.last, p.last+1 // the original is at or below it
-	case m.ProducerEpoch < p.epoch:
+	case m.ProducerEpoch < p.epoch, m.Ordinal == OperatorOrdinal && m.ProducerEpoch != p.epoch:
 		probe.Hit(probe.PartitionOldEpoch)
 		err = fmt.Errorf("epoch %d, last was %d: %w", m.ProducerEpoch, p.epoch, ErrProducerEpoch)
 	case m.CoordinatorEpoch < p.coordinator:

@@ -101,6 +101,9 @@ func verifyProduced(records []byte, rules batch.Rules) (batch.Batch, error) {
 // Submit deduplicates the batch, assigns its offsets and copies it into the WAL. It blocks while the WAL has no room,
 // but not past until, and does not wait for durability.
 func (a *Append) Submit(sc *host.Scope, until host.Time) {
+	if a.permit.Granted {
+		a.writeFence(sc, until)
+	}
 	ps, traffic, size := a.part.ps, &a.part.traffic, int64(len(a.data))
 	err := a.part.Stream.Append(sc, until, a)
 	defer func() { a.data = nil }() // the request's buffer is reused

@@ -29,6 +29,17 @@ func (a *Append) Defer() {
 	ps.skipped.note(a.part.destination(), a.data, ps.h.Now())
 }
 
+// writeFence appends the marker that the batch may need before it. If that fails, the log refuses the batch.
+func (a *Append) writeFence(sc *host.Scope, until host.Time) {
+	p := a.part
+	p.mu.Lock()
+	fence, needed := p.log.Fence(a.data, a.permit)
+	p.mu.Unlock()
+	if needed {
+		p.WriteMarker(sc, until, fence, func(error) {})
+	}
+}
+
 // markerDone is the Completion of a marker.
 type markerDone func(error)
 
