@@ -16,6 +16,9 @@ const (
 	IDExpiration  = 7 * 24 * time.Hour // transactional.id.expiration.ms
 )
 
+// recordPartitions bounds the partitions that one record adds, so that it fits a WAL entry of 64 KiB.
+const recordPartitions = 1024
+
 // Now is the time of an event.
 type Now struct {
 	Time host.Time
@@ -156,6 +159,9 @@ func (m *Machine) Add(r Request, partitions []Partition) (ordinal int64, err err
 		m.setDeadline(r.Now, &e)
 	case len(added) == 0:
 		return e.Ordinal, nil
+	}
+	for ; len(added) > recordPartitions; added = added[recordPartitions:] {
+		m.write(r.Now, e, added[:recordPartitions]...)
 	}
 	m.write(r.Now, e, added...)
 	return e.Ordinal, nil

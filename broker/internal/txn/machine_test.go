@@ -203,3 +203,24 @@ func TestOnlyTheProducerThatAbortedContinues(t *testing.T) {
 		require.ErrorIs(t, err, want)
 	}
 }
+
+func TestTheLargestEnrollmentIsSplitIntoSmallRecords(t *testing.T) {
+	live, _ := Restore(nil)
+	replayed, _ := Restore(nil)
+	m, r := NewMachine(at(0), live, 1<<20), request(NoProducer)
+	r.ID = strings.Repeat("x", MaxIDBytes)
+	var err error
+	r.Producer, err = m.Init(r, testTimeoutMs)
+	require.NoError(t, err)
+	partitions := make([]Partition, MaxPartitions)
+	for i := range partitions {
+		partitions[i].Index = int32(i)
+	}
+	_, err = m.Add(r, partitions)
+	require.NoError(t, err)
+	for _, record := range m.TakeRecords() {
+		require.Less(t, len(record.Data), 56<<10)
+		require.NoError(t, replayed.Apply(record.Data))
+	}
+	require.Equal(t, partitions, replayed.Get(r.ID).Partitions)
+}

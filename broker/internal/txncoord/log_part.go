@@ -13,14 +13,15 @@ import (
 	"github.com/weirmq/weir/broker/internal/txn"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/invariant"
+	"github.com/weirmq/weir/stream"
 )
 
 const (
 	// timeoutSlack bounds how often the open transactions are scanned for timeouts.
 	timeoutSlack  = 100 * time.Millisecond
 	warnFullEvery = 10 * time.Minute
-	// maxStateBytes bounds the snapshot of one partition, which every upload of it includes.
-	maxStateBytes = 16 << 20
+	// maxStateBytes bounds the snapshot of one partition. Its three stores each take several times as much memory.
+	maxStateBytes = 64 << 20
 )
 
 // logPart is one partition of the transaction log. It implements replica.Machine and coordinator.State.
@@ -47,7 +48,7 @@ func (p *logPart) Restore(snapshot []byte) (_ []byte, err error) {
 	snapshot = p.durable.Snapshot()
 	live, err := txn.Restore(snapshot)
 	if err == nil {
-		p.machine = txn.NewMachine(p.c.now(), live, min(maxStateBytes, p.c.Storage.Log.MaxEntry()))
+		p.machine = txn.NewMachine(p.c.now(), live, min(maxStateBytes, stream.MaxState))
 	}
 	return snapshot, err
 }
