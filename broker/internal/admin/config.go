@@ -11,15 +11,27 @@ import (
 	"github.com/weirmq/weir/metadata/metadatapb"
 )
 
-// offsetsPolicy is the cleanup.policy of the offsets topic, whose checkpoints keep the latest offset of every key.
-const offsetsPolicy = "compact"
+// internalPolicy is the cleanup.policy of internal topics, whose checkpoints keep the latest value of every key.
+const internalPolicy = "compact"
 
 // TopicOverrides returns a topic's stored settings together with those that are fixed for it.
 func TopicOverrides(name string, stored []metadata.Config) topicconfig.Overrides {
 	if name != coordinator.OffsetsTopic {
 		return stored
 	}
-	o := topicconfig.Overrides{{Key: topicconfig.CleanupPolicy, Value: offsetsPolicy}}
+	return withInternalPolicy(stored)
+}
+
+// settingsToStore adds the policy of an internal topic whose name alone does not tell that it is one.
+func settingsToStore(name string, id metadata.UUID, settings []metadata.Config) topicconfig.Overrides {
+	if name == coordinator.OffsetsTopic || !replica.IsInternal(name, id) {
+		return settings
+	}
+	return withInternalPolicy(settings)
+}
+
+func withInternalPolicy(stored []metadata.Config) topicconfig.Overrides {
+	o := topicconfig.Overrides{{Key: topicconfig.CleanupPolicy, Value: internalPolicy}}
 	for _, c := range stored {
 		if c.Key != topicconfig.CleanupPolicy {
 			o = append(o, c)
@@ -73,8 +85,8 @@ func (c ConfigChange) prepare(meta metadata.Service) (t metadata.Topic, next top
 		err = replica.Explain(ErrConfig, err.Error())
 	case !found || t.Deleting:
 		err = replica.Explain(replica.ErrUnknownPartition, fmt.Sprintf("topic %s does not exist", c.Topic))
-	case c.Topic == coordinator.OffsetsTopic && set && policy != offsetsPolicy:
-		err = replica.Explain(ErrConfig, "the cleanup.policy of "+coordinator.OffsetsTopic+" is always "+offsetsPolicy)
+	case replica.IsInternal(t.Name, t.ID) && set && policy != internalPolicy:
+		err = replica.Explain(ErrConfig, "the cleanup.policy of "+t.Name+" is always "+internalPolicy)
 	}
-	return t, next, err
+	return t, settingsToStore(t.Name, t.ID, next), err
 }

@@ -71,7 +71,7 @@ func (a *Admin) CreateTopic(sc *host.Scope, want *TopicSpec) (*replica.Topic, er
 		return nil, err
 	}
 	cmd := &metadatapb.CreateTopic{Name: name, Id: id, Nonce: a.member.NewID()}
-	for _, s := range want.Configs {
+	for _, s := range settingsToStore(name, metadata.UUID(id), want.Configs) {
 		cmd.Configs = append(cmd.Configs, &metadatapb.Config{Key: s.Key, Value: s.Value})
 	}
 	if cmd.Owners, cmd.Place, err = a.owners(want.Partitions, want.Assignment); err != nil {

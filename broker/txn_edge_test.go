@@ -1,0 +1,133 @@
+package broker_test
+
+import (
+	"bytes"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/weirmq/weir/broker/batch"
+	"github.com/weirmq/weir/broker/partition"
+)
+
+func TestAnEvictedProducerContinuesItsTransactions(t *testing.T) {
+	r, w := newWorld(t), &txnWriter{}
+	r.do(func(c *wire) {
+		c.topic(wireTopic, 1)
+		w = c.newTxnWriter("w")
+		w.write(c, "evicted")
+		w.end(c, true)
+		const pipeline = 64
+		for id := int64(0); id < partition.MaxProducers; id += pipeline {
+			for i := range int64(pipeline) {
+				c.send(produceOf(batchOf(batch.Options{ProducerID: 1<<20 + id + i}, "other")))
+			}
+			for range pipeline {
+				_, err := c.receive()
+				c.must(err)
+			}
+		}
+		w.write(c, "first")
+	})
+	r.kill()
+	r.do(func(c *wire) {
+		const fence = 2 + partition.MaxProducers
+		assert.Equal(t, fence+1, c.committedOffsetAt(-1))
+		w.write(c, "second")
+		w.end(c, true)
+		assert.Equal(t, fence+4, c.committedOffsetAt(-1))
+		assert.Contains(t, committedValues(c.fetched(committedFetchOf(fence))), "first")
+		assert.Equal(t, []string{"second"}, committedValues(c.fetched(committedFetchOf(fence+2))))
+	})
+}
+
+func TestAnUnreadableAbortPageFailsReadCommitted(t *testing.T) {
+	const aborts = 385 // the last marker carries the first page
+	r := newWorld(t)
+	var page []byte
+	r.do(func(c *wire) {
+		c.topic(wireTopic, 1)
+		w := c.newTxnWriter("w")
+		c.values("plain")
+		for i := range aborts {
+			if i == aborts-1 {
+				c.idle(20 * time.Second) // the page gets an object of its own
+			}
+			w.write(c, "aborted")
+			w.end(c, false)
+		}
+		page = c.fetched(fetchOf(2 * aborts)).RecordBatches
+		c.idle(20 * time.Second)
+		c.values("behind")
+		c.idle(20 * time.Second)
+	})
+	require.Greater(t, len(page), batch.MarkerSize)
+	var key string
+	var at int
+	for _, k := range r.w.Objects() {
+		if data, _ := r.w.Object(k); bytes.Contains(data, page) {
+			key, at = k, bytes.Index(data, page)+len(page)/2
+		}
+	}
+	require.True(t, r.w.FlipObject(key, at, 1))
+	r.kill()
+	fetch := func(c *wire, offset int64) kmsg.FetchResponseTopicPartition {
+		req := committedFetchOf(offset)
+		req.MinBytes, req.MaxWaitMillis, req.Topics[0].Partitions[0].PartitionMaxBytes = 1, 10_000, 1024
+		return c.fetched(req)
+	}
+	r.do(func(c *wire) {
+		assert.Equal(t, []string{"plain"}, committedValues(fetch(c, 0)))
+		got := fetch(c, 1)
+		assert.EqualValues(t, 56, got.ErrorCode)
+		assert.Empty(t, got.RecordBatches)
+		assert.NotEmpty(t, fetch(c, 601).AbortedTransactions, "the state holds the newer aborts")
+	})
+	require.True(t, r.w.FlipObject(key, at, 1))
+	r.do(func(c *wire) {
+		c.idle(time.Minute)
+		got := fetch(c, 1)
+		assert.NotEmpty(t, got.RecordBatches, "the object is repaired")
+		assert.Empty(t, committedValues(got))
+	})
+}
+
+func TestInternalTopicsAreAlwaysCompacted(t *testing.T) {
+	newWorld(t).do(func(c *wire) {
+		for _, name := range []string{transactionLog, "__share_group_state"} {
+			c.topic(name, 1)
+			alter := alterOf(setting("cleanup.policy", "delete"))
+			alter.Resources[0].ResourceName = name
+			assert.EqualValues(t, 40, c.altered(alter).ErrorCode, name)
+			assert.Zero(t, ask[*kmsg.AlterConfigsResponse](c, &kmsg.AlterConfigsRequest{
+				Resources: []kmsg.AlterConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name}},
+			}).Resources[0].ErrorCode)
+			assert.Contains(t, c.synonyms(name, "cleanup.policy")[0], "=compact", name)
+		}
+	})
+}
+
+func TestTheTransactionStateOutgrowsAWALEntry(t *testing.T) {
+	r := newWorld(t)
+	var writers []*txnWriter
+	r.do(func(c *wire) {
+		c.topic(wireTopic, 1)
+		c.topic(transactionLog, 1)
+		for i := range 20 { // 600 KB, with slabs of 256 KiB
+			writers = append(writers, c.newTxnWriter(fmt.Sprint(i, strings.Repeat("x", 30_000))))
+		}
+		c.idle(20 * time.Second)
+		writers[19].write(c, "committed")
+	})
+	r.kill()
+	r.do(func(c *wire) {
+		writers[0].write(c, "open")
+		writers[19].end(c, true)
+		assert.Equal(t, []string{"committed"}, committedValues(c.fetched(committedFetchOf(0))))
+	})
+}
