@@ -131,3 +131,39 @@ func TestTheTransactionStateOutgrowsAWALEntry(t *testing.T) {
 		assert.Equal(t, []string{"committed"}, committedValues(c.fetched(committedFetchOf(0))))
 	})
 }
+
+func TestAnOperatorFindsAndAbortsPendingOffsets(t *testing.T) {
+	const offsetsTopic = "__consumer_offsets"
+	newWorld(t).do(func(c *wire) {
+		c.topic(wireTopic, 1)
+		c.topic(offsetsTopic, 1)
+		w := c.newTxnWriter("w")
+		c.untilAccepted(func() int16 {
+			return ask[*kmsg.TxnOffsetCommitResponse](c, &kmsg.TxnOffsetCommitRequest{
+				Version: 5, TransactionalID: w.name, ProducerID: w.ProducerID, ProducerEpoch: w.ProducerEpoch,
+				Group: "g", Generation: -1, Topics: []kmsg.TxnOffsetCommitRequestTopic{{
+					Topic: wireTopic, Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Offset: 7}},
+				}},
+			}).Topics[0].Partitions[0].ErrorCode
+		})
+		describe := func() []kmsg.DescribeProducersResponseTopicPartitionActiveProducer {
+			return ask[*kmsg.DescribeProducersResponse](c, &kmsg.DescribeProducersRequest{
+				Topics: []kmsg.DescribeProducersRequestTopic{{Topic: offsetsTopic, Partitions: []int32{0}}},
+			}).Topics[0].Partitions[0].ActiveProducers
+		}
+		open := describe()
+		if !assert.Len(t, open, 1) {
+			return
+		}
+		p := open[0]
+		assert.Equal(t, []int64{w.ProducerID, w.ProducerID}, []int64{p.ProducerID, p.CurrentTxnStartOffset})
+		assert.InDelta(t, c.h.Wall().UnixMilli(), p.LastTimestamp, 1000)
+		assert.Zero(t, ask[*kmsg.WriteTxnMarkersResponse](c, &kmsg.WriteTxnMarkersRequest{
+			Version: 1, Markers: []kmsg.WriteTxnMarkersRequestMarker{{
+				ProducerID: p.ProducerID, ProducerEpoch: int16(p.ProducerEpoch), CoordinatorEpoch: p.CoordinatorEpoch,
+				Topics: []kmsg.WriteTxnMarkersRequestMarkerTopic{{Topic: offsetsTopic, Partitions: []int32{0}}},
+			}},
+		}).Markers[0].Topics[0].Partitions[0].ErrorCode)
+		assert.Empty(t, describe())
+	})
+}

@@ -134,6 +134,9 @@ func (s *Store) applyPending(id string, t Transaction, offsets []Offset) {
 	if s.checkTransaction(t) != OK {
 		return
 	}
+	if open := s.open[t.ProducerID]; open != nil && open.Ordinal < t.Ordinal { // its marker was lost
+		s.end(open, false)
+	}
 	s.begin(t)
 	for _, o := range offsets {
 		s.addPending(id, pendingOffset{Offset: o, producer: t.ProducerID})
@@ -145,11 +148,7 @@ func (s *Store) applyMarker(m markerRecord) {
 		return
 	}
 	if open := s.open[m.ProducerID]; open != nil {
-		for _, id := range slices.Sorted(maps.Keys(open.groups)) {
-			s.resolve(id, m.ProducerID, m.Commit)
-		}
-		delete(s.open, m.ProducerID)
-		s.size -= transactionSize
+		s.end(open, m.Commit && m.Ordinal == open.Ordinal)
 	}
 	switch _, known := s.markers[m.ProducerID]; {
 	case m.Ordinal < 0: // the coordinator's own marker follows an operator's abort
@@ -158,6 +157,43 @@ func (s *Store) applyMarker(m markerRecord) {
 	default:
 		s.remember(lastMarker{Transaction{m.ProducerID, m.ProducerEpoch, m.Ordinal}, m.CoordinatorEpoch, m.at})
 	}
+}
+
+// end commits or discards the pending offsets of a transaction.
+func (s *Store) end(t *openTransaction, commit bool) {
+	for _, id := range slices.Sorted(maps.Keys(t.groups)) {
+		s.resolve(id, t.ProducerID, commit)
+	}
+	delete(s.open, t.ProducerID)
+	s.size -= transactionSize
+}
+
+// OpenTransaction describes a transaction that has no marker yet.
+type OpenTransaction struct {
+	Transaction
+	CoordinatorEpoch int32 // in the producer's last marker, or -1
+	Committed        int64 // when its newest pending offset arrived, in Unix milliseconds, or -1
+}
+
+// OpenTransactions lists the open transactions by producer id.
+func (s *Store) OpenTransactions() (list []OpenTransaction) {
+	newest := map[int64]int64{}
+	for _, id := range s.Groups() {
+		g := s.groups[id]
+		for _, part := range g.pendingParts() {
+			for _, o := range g.pending[part] {
+				newest[o.producer] = max(newest[o.producer], o.Committed)
+			}
+		}
+	}
+	for _, producer := range slices.Sorted(maps.Keys(s.open)) {
+		t := OpenTransaction{s.open[producer].Transaction, -1, cmp.Or(newest[producer], -1)}
+		if last, known := s.markers[producer]; known {
+			t.CoordinatorEpoch = last.coordinatorEpoch
+		}
+		list = append(list, t)
+	}
+	return list
 }
 
 // resolve commits or discards a producer's pending offsets in one group.

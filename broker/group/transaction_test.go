@@ -52,6 +52,8 @@ func (a *asker) outcome() Kind {
 func TestTransactionalOffsets(t *testing.T) {
 	plain := Commit{Generation: -1, Offsets: offsetsAt(0, 9)}
 	first, commit, abort := txnCommit(1, 1, 5), endTxn(1, 1, true), endTxn(1, 1, false)
+	elsewhere := txnCommit(1, 2, 6)
+	elsewhere.Offsets = offsetsAt(1, 6)
 	marker := func(epoch int16, coordinator int32, ordinal int64) EndTxn {
 		return EndTxn{Marker: Marker{1, epoch, ordinal >= 0, coordinator, ordinal}}
 	}
@@ -72,6 +74,8 @@ func TestTransactionalOffsets(t *testing.T) {
 		"late, in the next":     {[]Event{txnCommit(1, 2, 6), first, endTxn(1, 2, true)}, OK, 6, false},
 		"duplicate marker":      {[]Event{first, commit, txnCommit(1, 2, 6), commit}, OK, 5, true},
 		"old unknown marker":    {[]Event{txnCommit(1, 2, 6), commit}, OK, 0, true},
+		"lost marker":           {[]Event{plain, first, endTxn(1, 2, true)}, OK, 9, false},
+		"lost, next has others": {[]Event{plain, first, elsewhere, endTxn(1, 2, true)}, OK, 9, false},
 		"fenced commit":         {[]Event{marker(2, 1, 0), first}, FencedProducer, 0, false},
 		"fenced marker":         {[]Event{first, marker(0, 1, 1)}, FencedProducer, 0, true},
 		"fenced coordinator":    {[]Event{marker(1, 2, 0), first, commit}, FencedCoordinator, 0, true},

@@ -31,6 +31,22 @@ func (g *groupPart) WriteMarker(_ *host.Scope, _ host.Time, m partition.Marker, 
 	}
 }
 
+// Producers lists the producers that have an open transaction. Pending offsets have no position that a client can
+// read, so TxnFirst repeats the producer id, which lets kafka-transactions abort select the transaction.
+func (g *groupPart) Producers() (list []partition.Producer, err error) {
+	if g.Do(func() {
+		for _, t := range g.coord.Store().OpenTransactions() {
+			list = append(list, partition.Producer{
+				ID: t.ProducerID, Epoch: t.ProducerEpoch, LastSequence: -1, LastOffset: -1, LastTimestamp: t.Committed,
+				TxnFirst: t.ProducerID, CoordinatorEpoch: t.CoordinatorEpoch,
+			})
+		}
+	}) != nil {
+		return nil, replica.ErrNotLeader
+	}
+	return list, nil
+}
+
 func markerError(k group.Kind) error {
 	switch k {
 	case group.OK:
