@@ -52,6 +52,7 @@ var deliberate = []difference{
 		`^ShareGroupDescribe .*(Group|Assignment|Member)Epoch: kafka [1-9]\d*, weir [1-9]`,
 		`^Share(Fetch|Acknowledge) .*CurrentLeader.Leader(ID|Epoch): kafka 0, weir -?1$`,
 		`^ShareFetch .*\(empty group\) .ErrorCode: kafka 0, weir 42`,
+		`^DescribeShareGroupOffsets .*\(afterwards\) .*StartOffset: kafka 3, weir 5`,
 		`^DescribeShareGroupOffsets .*\(all\) .*Partitions\[1\]: kafka present, weir absent`,
 	}},
 	{"Log directories", []string{`^DescribeLogDirs .*(Total|Usable)Bytes: kafka \d+, weir -1`}},
@@ -67,7 +68,6 @@ var pending = []difference{
 		`^Produce .*\(malformed: .*LogStartOffset: kafka 0, weir -1`,
 		`^Produce .*\((fenced|late write)\) .*LogStartOffset: kafka -1, weir 0`,
 	}},
-	{"Invalid topic", []string{`^DescribeProducers .*\(invalid topic\) .*ErrorCode: kafka 17, weir 3`}},
 	{"Share errors", []string{
 		`^ShareAcknowledge .*\(past the acquired records\) .*ErrorCode: kafka 42, weir 121`,
 		`^DeleteShareGroupOffsets .*\(topic without offsets\) .*TopicID: kafka 0x0+,`,

@@ -3,6 +3,7 @@ package kafka
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/weirmq/weir/broker/internal/admin"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/broker/partition"
 	"github.com/weirmq/weir/host"
@@ -46,6 +47,9 @@ type producerLister interface {
 }
 
 func (s *Server) producersOf(sc *host.Scope, ref partitionRef, until host.Time) ([]partition.Producer, error) {
+	if err := admin.CheckTopicName(ref.topic); err != nil {
+		return nil, replica.Explain(admin.ErrTopicName, err.Error())
+	}
 	machine, err := s.machineOf(sc, ref, until)
 	if lister, ok := machine.(producerLister); ok {
 		return lister.Producers()
