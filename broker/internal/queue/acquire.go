@@ -91,7 +91,8 @@ func (a *acquisition) offer(r Range, delivered int16, gap bool) {
 	if n > 0 {
 		a.take(Range{r.Start, r.Start + n}, delivered+1)
 	}
-	a.stopped = n < r.Len()
+	// Records that fill the window may lie above undelivered ones, and only their redelivery makes room.
+	a.stopped = n < r.Len() && a.taken > 0
 }
 
 // suspectCap returns how many records an acquisition may have if one of them was delivered so many times before.

@@ -83,6 +83,9 @@ func (m *model) take(req queue.Request, batches []queue.Batch) map[int64]int16 {
 				most = min(most, max(1, min(req.Max, limits.InFlight)>>(r.count-half+1)))
 			}
 			if int64(len(got)) >= most || r.count == 0 && room <= 0 && !completes {
+				if len(got) == 0 {
+					continue
+				}
 				return got
 			}
 			if r.count == 0 {
@@ -101,7 +104,8 @@ func (m *model) acquire(t *rapid.T) {
 		Max: rapid.Int64Range(1, 12).Draw(t, "max"), Exact: rapid.Bool().Draw(t, "exact"),
 	}
 	from := rapid.IntRange(0, len(m.batches)).Draw(t, "from")
-	got := map[int64]int16{}
+	got, version := map[int64]int16{}, m.q.Version()
+	next, offered := m.q.Next()
 	for _, d := range m.q.Acquire(req, m.batches[from:]) {
 		require.LessOrEqual(t, d.Count, m.q.Limits.Deliveries)
 		for o := d.Start; o < d.End; o++ {
@@ -109,6 +113,9 @@ func (m *model) acquire(t *rapid.T) {
 		}
 	}
 	require.Equal(t, m.take(req, m.batches[from:]), got)
+	if offered && next < logEnd && from == 0 && len(got) == 0 {
+		require.NotEqual(t, version, m.q.Version(), "offset %d is available, but the queue is stuck", next)
+	}
 }
 
 func (m *model) acknowledge(t *rapid.T) {
