@@ -158,7 +158,6 @@ func (b *Broker) Start(sc *host.Scope) error {
 	}
 	b.replicas.Start()
 	b.txns.Start()
-	b.shares.Start()
 	b.sup.Go("broker.accept", b.server.Accept)
 	b.sup.Go("broker.collect", b.collect)
 	b.sup.Go("broker.merge", b.storage.RunMerger)

@@ -16,8 +16,6 @@ const (
 	shareSnapshot    = 16
 )
 
-func init() { logDecoders[shareTopic] = &logDecoder{decodeShareEntry, decodeShareState} }
-
 // shareFrame checks a frame and returns its kind and body.
 func shareFrame(p []byte) (byte, *varints, error) {
 	if len(p) < shareHead+4 || p[0] != shareMagic {

@@ -88,9 +88,6 @@ func (s *Service) Register(server *rpc.Server) {
 	server.Handle(s.exists)
 }
 
-// Start does nothing: tasks start with the first session or partition of the state topic.
-func (*Service) Start() {}
-
 func (s *Service) settings(group string) (c groupconfig.Config) {
 	s.Member.Meta.Read(func(state *metadata.State) { c = groupconfig.Lookup(state, group) })
 	return c
