@@ -14,7 +14,8 @@ const (
 )
 
 // subscriptionKey appends bytes that are equal for members with the same subscription.
-func (m *memberState) subscriptionKey(p []byte) []byte {
+func (m *consumerMember) subscriptionKey(p []byte) []byte {
+	p = appendString(p, m.filter.Key)
 	return appendStrings(appendString(p, m.regex), m.topics)
 }
 
@@ -26,7 +27,7 @@ func (cg *consumerGroup) subscribedTopics(m *consumerMember) (topics []assignor.
 		}
 	}
 	for _, t := range cg.matchedTopics(m.regex) {
-		if _, named := slices.BinarySearch(m.topics, t.Name); !named {
+		if _, named := slices.BinarySearch(m.topics, t.Name); !named && m.filter.allows(t.Name) {
 			topics = append(topics, assignor.Topic{ID: t.ID, Partitions: t.Partitions})
 		}
 	}

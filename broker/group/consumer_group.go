@@ -41,8 +41,9 @@ type consumerGroup struct {
 type consumerMember struct {
 	memberState
 	target   partitionSet
-	expires  host.Time // end of the session
-	deadline host.Time // for a revocation, or a classic member's next join or sync; 0 = none
+	filter   TopicFilter // of its latest heartbeat to this coordinator
+	expires  host.Time   // end of the session
+	deadline host.Time   // for a revocation, or a classic member's next join or sync; 0 = none
 	// acquired is the member's epoch when this coordinator first saw it own each partition.
 	acquired map[assignor.Partition]int32
 }

@@ -29,6 +29,7 @@ type ConsumerHeartbeat struct {
 	Assignor             string
 	Owned                []TopicPartitions
 	Overrides            Overrides
+	Filter               TopicFilter
 }
 
 // ConsumerHeartbeatResult answers ConsumerHeartbeat.
@@ -83,6 +84,7 @@ func (cg *consumerGroup) heartbeat(e ConsumerHeartbeat) ConsumerHeartbeatResult 
 	if e.Epoch == JoinEpoch {
 		owned, m.deadline = partitionSet{}, 0
 	}
+	cg.setFilter(m, e.Filter)
 	cg.updateTargets()
 	cg.reconcile(m, owned)
 	cg.heard(m)

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirmq/weir/broker/batch"
+	"github.com/weirmq/weir/broker/internal/acl"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/broker/internal/session"
 	"github.com/weirmq/weir/broker/partition"
@@ -91,7 +92,7 @@ func beginProduce(s *Server, sc *host.Scope, c *call) error {
 	for i := range req.Topics {
 		p.pending += len(req.Topics[i].Partitions)
 	}
-	opening := p.shape(s, sc, req, c.version)
+	opening := p.shape(s, sc, c)
 	s.sup.InjectDelay(sc, "broker.produce.delay")
 	p.submit(s, sc, c)
 	if opening {
@@ -133,9 +134,11 @@ func (p *produceCall) lessLocked() {
 
 // shape lays out the answer and settles what can be judged without the partitions. It reports whether some are about to
 // open; those are late.
-func (p *produceCall) shape(s *Server, sc *host.Scope, req *kmsg.ProduceRequest, version int16) (opening bool) {
-	byID := version >= produceTopicID
-	rules := batch.Rules{Zstd: version >= zstdFrom}
+func (p *produceCall) shape(s *Server, sc *host.Scope, c *call) (opening bool) {
+	req, sender := c.req.(*kmsg.ProduceRequest), permissionsOf(s, c)
+	byID := c.version >= produceTopicID
+	rules := batch.Rules{Zstd: c.version >= zstdFrom}
+	denied := checkTransactionalProduce(sender, req)
 	single := len(req.Topics) == 1 && len(req.Topics[0].Partitions) == 1
 	if single {
 		p.topics, p.oneTopic[0].items = p.oneTopic[:], p.oneItem[:]
@@ -149,13 +152,15 @@ func (p *produceCall) shape(s *Server, sc *host.Scope, req *kmsg.ProduceRequest,
 		if !single {
 			t.items = make([]produceItem, len(rt.Partitions))
 		}
-		topic, topicCode := s.find(rt.Topic, rt.TopicID, byID)
+		topic, topicCode := sender.findTopic(acl.Write, rt.Topic, rt.TopicID, byID)
 		for j := range rt.Partitions {
 			it := &t.items[j]
 			it.call, it.partition, it.base, it.appendTime, it.logStart = p, rt.Partitions[j].Partition, -1, -1, -1
 			var to *replica.Partition
 			code := topicCode
 			switch {
+			case denied != codeNone:
+				code = denied
 			case p.acks < -1 || p.acks > 1:
 				code = codeInvalidRequiredAcks
 			case req.TransactionID == nil && isTransactional(rt.Partitions[j].Records):
@@ -184,7 +189,7 @@ func (p *produceCall) appendLate(s *Server, sc *host.Scope, c *call) {
 	rules := batch.Rules{Zstd: c.version >= zstdFrom}
 	for i := range req.Topics {
 		rt := &req.Topics[i]
-		topic, topicCode := s.find(rt.Topic, rt.TopicID, c.version >= produceTopicID)
+		topic, topicCode := permissionsOf(s, c).findTopic(acl.Write, rt.Topic, rt.TopicID, c.version >= produceTopicID)
 		for j := range rt.Partitions {
 			it, code := &p.topics[i].items[j], topicCode
 			if !it.late {
@@ -232,7 +237,7 @@ func finishProduce(s *Server, sc *host.Scope, c *call) (reply, error) {
 	} else if err != nil {
 		return reply{}, err
 	}
-	leaders := p.leaders(s, c.version) // before the lock, which comes last of all
+	leaders := p.leaders(s, c) // before the lock, which comes last of all
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.unknown != nil {
@@ -244,8 +249,8 @@ func finishProduce(s *Server, sc *host.Scope, c *call) (reply, error) {
 
 // leaders names who leads the partitions that were asked for here and are led elsewhere. Every item has
 // its outcome by now.
-func (p *produceCall) leaders(s *Server, version int16) []session.Endpoint {
-	if version < produceHint {
+func (p *produceCall) leaders(s *Server, c *call) []session.Endpoint {
+	if c.version < produceHint {
 		return nil
 	}
 	var hints []*hint
@@ -256,12 +261,12 @@ func (p *produceCall) leaders(s *Server, version int16) []session.Endpoint {
 			if it.code != codeNotLeaderOrFollower && it.code != codeFencedLeaderEpoch {
 				continue
 			}
-			found, _ := s.find(t.name, t.id, version >= produceTopicID)
+			found, _ := s.find(t.name, t.id, c.version >= produceTopicID)
 			it.hint = s.hintFor(found, it.partition, it.code)
 			hints = append(hints, &it.hint)
 		}
 	}
-	return s.endpoints(hints)
+	return s.endpoints(c, hints)
 }
 
 // hangUpUnheard closes the connection when an acks=0 request failed, the only way to say so.

@@ -61,7 +61,7 @@ type fetchCall struct {
 
 func handleFetch(s *Server, sc *host.Scope, c *call) (reply, error) {
 	req := c.req.(*kmsg.FetchRequest)
-	use, code := s.fetchSessions.begin(req)
+	use, code := s.fetchSessions.begin(req, c.principal())
 	if code != codeNone {
 		return sessionError(c, code, 0), nil
 	}
@@ -134,7 +134,7 @@ func (f *fetchCall) leaders() []session.Endpoint {
 			hints = append(hints, &p.hint)
 		}
 	}
-	list := f.srv.endpoints(hints)
+	list := f.srv.endpoints(f.c, hints)
 	if f.version < fetchEndpoints {
 		return nil
 	}

@@ -3,6 +3,7 @@ package kafka
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/weirmq/weir/broker/internal/acl"
 	"github.com/weirmq/weir/broker/internal/admin"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/broker/internal/session"
@@ -26,7 +27,7 @@ func handleMetadata(s *Server, sc *host.Scope, c *call) (reply, error) {
 	req := c.req.(*kmsg.MetadataRequest)
 	resp := req.ResponseKind().(*kmsg.MetadataResponse)
 	resp.ClusterID = kmsg.StringPtr(s.Member.ClusterID.Base64())
-	live := s.brokersFor(c)
+	live, sender := s.brokersFor(c), permissionsOf(s, c)
 	resp.ControllerID = session.ControllerID(live)
 	for _, n := range live {
 		broker := kmsg.NewMetadataResponseBroker()
@@ -36,13 +37,15 @@ func handleMetadata(s *Server, sc *host.Scope, c *call) (reply, error) {
 
 	if req.Topics == nil || c.version == 0 && len(req.Topics) == 0 {
 		for _, t := range s.Topics.All() {
-			if !t.Deleting { // nobody asked for it, and it is as good as gone
+			if !t.Deleting && sender.may(acl.Describe, acl.Topic, t.Name) {
 				resp.Topics = append(resp.Topics, describeTopic(live, t))
 			}
 		}
-		return encode(c, withOperations(req, resp)), nil
+		return encode(c, withOperations(sender, req, resp)), nil
 	}
-	topics := topicDescriber{s: s, live: live, create: s.cfg.AutoCreate && (c.version < 4 || req.AllowAutoTopicCreation)}
+	topics := topicDescriber{
+		s: s, sender: sender, live: live, create: s.cfg.AutoCreate && (c.version < 4 || req.AllowAutoTopicCreation),
+	}
 	sc, cancel := s.within(sc, 0)
 	defer cancel()
 	for i := range req.Topics {
@@ -54,22 +57,23 @@ func handleMetadata(s *Server, sc *host.Scope, c *call) (reply, error) {
 	for i := range req.Topics {
 		resp.Topics = append(resp.Topics, topics.describe(sc, &req.Topics[i]))
 	}
-	return encode(c, withOperations(req, resp)), nil
+	return encode(c, withOperations(sender, req, resp)), nil
 }
 
 // topicDescriber describes the topics of one request, and catches up with the controllers at most once.
 type topicDescriber struct {
 	s           *Server
+	sender      permissions
 	live        []session.Endpoint
 	create      bool
 	asked, late bool
 }
 
 func (d *topicDescriber) describe(sc *host.Scope, want *kmsg.MetadataRequestTopic) kmsg.MetadataResponseTopic {
-	t := d.s.metadataTopic(sc, d.live, want, d.create)
+	t := d.metadataTopic(sc, want)
 	if unknownTopic(t.ErrorCode) && !d.asked { // here: it may have been created through another broker
 		d.asked, d.late = true, d.s.Topics.CatchUp(sc) != nil
-		t = d.s.metadataTopic(sc, d.live, want, d.create)
+		t = d.metadataTopic(sc, want)
 	}
 	if unknownTopic(t.ErrorCode) && d.late {
 		t.ErrorCode = int16(codeLeaderNotAvailable)
@@ -78,13 +82,14 @@ func (d *topicDescriber) describe(sc *host.Scope, want *kmsg.MetadataRequestTopi
 }
 
 // withOperations adds the authorized operations that req asks for.
-func withOperations(req *kmsg.MetadataRequest, resp *kmsg.MetadataResponse) *kmsg.MetadataResponse {
+func withOperations(sender permissions, req *kmsg.MetadataRequest, resp *kmsg.MetadataResponse) *kmsg.MetadataResponse {
 	if req.IncludeClusterAuthorizedOperations {
-		resp.AuthorizedOperations = clusterOperations
+		resp.AuthorizedOperations = sender.clusterOperations()
 	}
 	for i := range resp.Topics {
-		if t := &resp.Topics[i]; req.IncludeTopicAuthorizedOperations && t.Topic != nil {
-			t.AuthorizedOperations = topicOperations
+		if t := &resp.Topics[i]; req.IncludeTopicAuthorizedOperations && t.Topic != nil &&
+			t.ErrorCode != int16(codeTopicAuthFailed) {
+			t.AuthorizedOperations = topicOperations & sender.operations(acl.Topic, *t.Topic)
 		}
 	}
 	return resp
@@ -95,21 +100,18 @@ func unknownTopic(code int16) bool {
 }
 
 // metadataTopic answers for one requested topic, creating it if allowed.
-func (s *Server) metadataTopic(
-	sc *host.Scope, live []session.Endpoint, want *kmsg.MetadataRequestTopic, create bool,
-) kmsg.MetadataResponseTopic {
-	byID := want.Topic == nil
+func (d *topicDescriber) metadataTopic(sc *host.Scope, want *kmsg.MetadataRequestTopic) kmsg.MetadataResponseTopic {
+	s, byID := d.s, want.Topic == nil
 	var name string
 	if !byID {
 		name = *want.Topic
 	}
-	t, code := s.find(name, want.TopicID, byID)
-	if code == codeUnknownTopicOrPartition && create {
-		created, err := s.Admin.AutoCreate(sc, name, s.cfg.Partitions)
-		t, code = created, codeOf(err)
+	t, code := d.sender.findTopic(acl.Describe, name, want.TopicID, byID)
+	if code == codeUnknownTopicOrPartition && d.create {
+		t, code = d.autoCreate(sc, name)
 	}
 	if t != nil {
-		return describeTopic(live, t)
+		return describeTopic(d.live, t)
 	}
 	if code == codeUnknownTopicOrPartition {
 		if _, soon := s.Topics.PendingID(name); soon {
@@ -124,6 +126,19 @@ func (s *Server) metadataTopic(
 	}
 	resp.ErrorCode = int16(code)
 	return resp
+}
+
+// autoCreate needs Create on the cluster or on the topic. Before a denial, which clients treat as final, it makes sure
+// that the topic has not just been created through another broker.
+func (d *topicDescriber) autoCreate(sc *host.Scope, name string) (*replica.Topic, Code) {
+	if d.sender.mayOnCluster(acl.Create) || d.sender.may(acl.Create, acl.Topic, name) {
+		created, err := d.s.Admin.AutoCreate(sc, name, d.s.cfg.Partitions)
+		return created, codeOf(err)
+	}
+	if _, pending := d.s.Topics.PendingID(name); pending || !d.asked || d.late {
+		return nil, codeUnknownTopicOrPartition
+	}
+	return nil, d.sender.check(acl.Create, acl.Topic, name)
 }
 
 func describeTopic(live []session.Endpoint, t *replica.Topic) kmsg.MetadataResponseTopic {

@@ -16,7 +16,11 @@ import (
 // coordinatorTopics holds the internal topic of each key type: group, transaction and share.
 var coordinatorTopics = []string{coordinator.OffsetsTopic, coordinator.TransactionsTopic, coordinator.ShareStateTopic}
 
-const coordinatorShare = 2
+const (
+	coordinatorGroup = iota
+	coordinatorTransaction
+	coordinatorShare
+)
 
 // shareKeyPattern matches group:topic id:partition.
 var shareKeyPattern = regexp.MustCompile(`^.*\S.*:[\w-]{22}:-?\d{1,10}$`)

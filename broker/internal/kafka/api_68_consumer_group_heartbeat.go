@@ -100,7 +100,7 @@ func (s *Server) consumerHeartbeatEvent(c *call, req *kmsg.ConsumerGroupHeartbea
 		ClientID: c.clientID, ClientHost: "/" + hostOf(c.conn.nc.Peer().Addr),
 		RebalanceTimeout: time.Duration(req.RebalanceTimeoutMillis) * time.Millisecond,
 		Topics:           req.SubscribedTopicNames, Regex: req.SubscribedTopicRegex, Assignor: deref(req.ServerAssignor),
-		Overrides: s.Groups.Overrides(req.Group),
+		Overrides: s.Groups.Overrides(req.Group), Filter: permissionsOf(s, c).topicFilter(),
 	}
 	if ev.MemberID == "" {
 		ev.MemberID = base64.RawURLEncoding.EncodeToString(s.Member.NewID())

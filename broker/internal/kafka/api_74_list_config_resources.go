@@ -40,7 +40,7 @@ func handleListConfigResources(s *Server, sc *host.Scope, c *call) (reply, error
 	for _, kind := range kinds {
 		switch kind {
 		case resourceBroker, resourceBrokerLogger:
-			for _, b := range s.Member.Brokers() {
+			for _, b := range s.brokersFor(c) {
 				add(kind, strconv.Itoa(int(b.ID)))
 			}
 		case resourceGroup:

@@ -1,10 +1,12 @@
 package kafka
 
 import (
+	"math"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/weirmq/weir/broker/internal/acl"
 	"github.com/weirmq/weir/host"
 )
 
@@ -22,7 +24,7 @@ func handleDescribeTopicPartitions(s *Server, sc *host.Scope, c *call) (reply, e
 	for _, t := range req.Topics {
 		names = append(names, t.Topic)
 	}
-	all := len(names) == 0
+	all, sender := len(names) == 0, permissionsOf(s, c)
 	var from kmsg.DescribeTopicPartitionsRequestCursor
 	if req.Cursor != nil {
 		if from = *req.Cursor; from.Partition < 0 || !all && !slices.Contains(names, from.Topic) {
@@ -42,10 +44,10 @@ func handleDescribeTopicPartitions(s *Server, sc *host.Scope, c *call) (reply, e
 	slices.Sort(names)
 	sc, cancel := s.within(sc, 0)
 	defer cancel()
-	topics := topicDescriber{s: s, live: s.brokersFor(c)}
+	topics := topicDescriber{s: s, sender: sender, live: s.brokersFor(c)}
 	room := int(min(max(req.ResponsePartitionLimit, 1), partitionsPerPage))
 	for _, name := range slices.Compact(names) {
-		if name < from.Topic || all && s.Topics.Live(name) == nil {
+		if name < from.Topic || all && (s.Topics.Live(name) == nil || !sender.may(acl.Describe, acl.Topic, name)) {
 			continue
 		}
 		if room == 0 {
@@ -63,17 +65,20 @@ func handleDescribeTopicPartitions(s *Server, sc *host.Scope, c *call) (reply, e
 			t.Partitions = t.Partitions[:room]
 		}
 		room -= len(t.Partitions)
-		if resp.Topics = append(resp.Topics, pageOf(&t)); resp.NextCursor != nil {
+		if resp.Topics = append(resp.Topics, pageOf(sender, &t)); resp.NextCursor != nil {
 			break
 		}
 	}
 	return encode(c, resp), nil
 }
 
-func pageOf(t *kmsg.MetadataResponseTopic) kmsg.DescribeTopicPartitionsResponseTopic {
+func pageOf(sender permissions, t *kmsg.MetadataResponseTopic) kmsg.DescribeTopicPartitionsResponseTopic {
 	out := kmsg.DescribeTopicPartitionsResponseTopic{
 		ErrorCode: t.ErrorCode, Topic: t.Topic, TopicID: t.TopicID, IsInternal: t.IsInternal,
-		AuthorizedOperations: topicOperations,
+		AuthorizedOperations: math.MinInt32, // not provided
+	}
+	if t.ErrorCode != int16(codeTopicAuthFailed) {
+		out.AuthorizedOperations = topicOperations & sender.operations(acl.Topic, *t.Topic)
 	}
 	for _, p := range t.Partitions { // a partition without a leader has no error here, only leader -1
 		out.Partitions = append(out.Partitions, kmsg.DescribeTopicPartitionsResponseTopicPartition{

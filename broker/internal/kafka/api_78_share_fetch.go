@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/weirmq/weir/broker/internal/acl"
 	"github.com/weirmq/weir/broker/internal/share"
 	"github.com/weirmq/weir/host"
 )
@@ -35,6 +36,7 @@ func handleShareFetch(s *Server, sc *host.Scope, c *call) (reply, error) {
 		resp.ErrorCode, resp.ErrorMessage = shareError(err)
 		return encode(c, resp), nil
 	}
+	acks.authorize(permissionsOf(s, c))
 	m.Acknowledge(sc, acks.list)
 	var fetched []share.Fetched
 	if req.ShareSessionEpoch == share.CloseEpoch {
@@ -45,7 +47,7 @@ func handleShareFetch(s *Server, sc *host.Scope, c *call) (reply, error) {
 		}
 	}
 	resp.AcquisitionLockTimeoutMillis = int32(m.LockDuration().Milliseconds())
-	bytes := s.fillShareFetch(resp, changes.Add, &acks, fetched)
+	bytes := s.fillShareFetch(c, resp, changes.Add, &acks, fetched)
 	s.counters.FetchBytes.Add(bytes)
 	r := encode(c, resp)
 	s.copies.held.Add(bytes)
@@ -93,12 +95,13 @@ func (s *Server) shareFetchRequest(c *call, req *kmsg.ShareFetchRequest) *share.
 		MaxRecords: int64(req.MaxRecords), MaxBytes: maxBytes, Exact: req.ShareAcquireMode == acquireRecordLimit,
 		Until:   c.received.Add(min(time.Duration(req.MaxWaitMillis)*time.Millisecond, fetchWaitMax)),
 		Waiting: c.conn.setWaiting,
+		Denied:  func(topic string) bool { return permissionsOf(s, c).check(acl.Read, acl.Topic, topic) != codeNone },
 		Hurry:   func() bool { return c.conn.behind() || s.sup.Draining() },
 	}
 }
 
 // fillShareFetch adds the partitions to resp and returns the size of their records.
-func (s *Server) fillShareFetch(resp *kmsg.ShareFetchResponse, keys []share.Key, acks *shareAcks,
+func (s *Server) fillShareFetch(c *call, resp *kmsg.ShareFetchResponse, keys []share.Key, acks *shareAcks,
 	fetched []share.Fetched) (bytes int64) {
 	results := make(map[share.Key]share.Fetched, len(fetched))
 	for _, f := range fetched {
@@ -121,7 +124,7 @@ func (s *Server) fillShareFetch(resp *kmsg.ShareFetchResponse, keys []share.Key,
 			})
 		}
 	}
-	hints, endpoints := s.shareLeaders(keys,
+	hints, endpoints := s.shareLeaders(c, keys,
 		func(i int) int16 { return cmp.Or(parts[i].ErrorCode, parts[i].AcknowledgeErrorCode) })
 	groupByTopic(keys, func(topic, i int) {
 		if topic == len(resp.Topics) {

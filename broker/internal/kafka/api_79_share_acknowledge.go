@@ -36,6 +36,7 @@ func handleShareAcknowledge(s *Server, sc *host.Scope, c *call) (reply, error) {
 			}
 		}
 	}
+	acks.authorize(permissionsOf(s, c))
 	m.Acknowledge(sc, acks.list)
 	if req.ShareSessionEpoch == share.CloseEpoch {
 		m.Close()
@@ -47,7 +48,7 @@ func handleShareAcknowledge(s *Server, sc *host.Scope, c *call) (reply, error) {
 			parts[i].ErrorCode, parts[i].ErrorMessage = shareError(acks.list[at].Err)
 		}
 	}
-	hints, endpoints := s.shareLeaders(keys, func(i int) int16 { return parts[i].ErrorCode })
+	hints, endpoints := s.shareLeaders(c, keys, func(i int) int16 { return parts[i].ErrorCode })
 	groupByTopic(keys, func(topic, i int) {
 		if topic == len(resp.Topics) {
 			resp.Topics = append(resp.Topics, kmsg.ShareAcknowledgeResponseTopic{TopicID: keys[i].Topic})

@@ -1,8 +1,149 @@
 package kafka
 
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/weirmq/weir/broker/internal/acl"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/metadata/metadatapb"
+)
+
 // Authorization configures Kafka ACLs.
-type Authorization struct{}
+type Authorization struct {
+	// Enabled makes the broker enforce ACLs. A broker also enforces them while its cluster stores any, so that one that
+	// was started without this setting does not expose the cluster's data.
+	Enabled bool
+	// IgnoreStored lets a broker without Enabled allow everything although its cluster stores ACLs.
+	IgnoreStored bool
+	// SuperUsers lists the principals that may do everything, separated by semicolons.
+	SuperUsers string
+	// AllowIfNoACL opens the resources that no ACL matches to everyone.
+	AllowIfNoACL bool
+}
 
-type authorizer struct{}
+// SuperUserList returns the elements of SuperUsers. Commas do not separate them, because distinguished names have some.
+func (a Authorization) SuperUserList() (principals []string) {
+	for p := range strings.SplitSeq(a.SuperUsers, ";") {
+		if p = strings.TrimSpace(p); p != "" {
+			principals = append(principals, p)
+		}
+	}
+	return principals
+}
 
-func (*authorizer) init(*Server) {}
+const aclKind = metadatapb.EntityKind_ENTITY_KIND_ACL
+
+// authorizer keeps an index of the cluster's ACLs up to date.
+type authorizer struct {
+	s          *Server
+	superUsers []string
+	current    atomic.Pointer[aclSnapshot] // nil before the first request
+	denials    denialLog
+
+	mu      host.Mutex // serializes refresh, and guards the fields below
+	version uint64     // of the entity table
+	names   []string   // of the entities in current
+}
+
+// aclSnapshot is the ACLs at one version of the entity table.
+type aclSnapshot struct {
+	*acl.Authorizer
+	version  uint64
+	enforced bool
+}
+
+func (a *authorizer) init(s *Server) {
+	a.s, a.superUsers = s, s.cfg.Authorization.SuperUserList()
+	a.mu.Init(s.h)
+}
+
+// snapshot returns the current ACLs. The first request loads them, so none is served without them: a broker accepts
+// connections only after it has caught up with the controllers.
+func (a *authorizer) snapshot() *aclSnapshot {
+	if current := a.current.Load(); current != nil {
+		return current
+	}
+	return a.refresh()
+}
+
+// refresh returns a snapshot that is as recent as this broker's metadata. The first call starts follow.
+func (a *authorizer) refresh() *aclSnapshot {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	previous, names := a.current.Load(), a.names
+	a.s.Member.Meta.Read(func(state *metadata.State) {
+		if table := state.Entities(); table.Version() != a.version {
+			a.version, names = table.Version(), table.Names(aclKind)
+		}
+	})
+	if previous != nil && slices.Equal(names, a.names) {
+		return previous
+	}
+	cfg, log := a.s.cfg.Authorization, a.s.h.Log()
+	bindings := make([]acl.Binding, 0, len(names))
+	for _, name := range names {
+		if b, err := acl.Decode(name); err != nil {
+			log.Error("ignoring a stored ACL", "entity", fmt.Sprintf("%.200q", name), "error", err)
+		} else {
+			bindings = append(bindings, b)
+		}
+	}
+	next := &aclSnapshot{Authorizer: acl.New(bindings, cfg.AllowIfNoACL), version: a.version}
+	next.enforced = cfg.Enabled || len(names) > 0 && !cfg.IgnoreStored
+	switch {
+	case cfg.Enabled || len(names) == 0 || len(a.names) > 0:
+	case next.enforced:
+		log.Error("enforcing the cluster's ACLs although this broker was started without --acls; " +
+			"restart it with the ACL flags of the other brokers, or with --acl-ignore-stored")
+	default:
+		log.Warn("ignoring the cluster's ACLs: every client of this broker has full access (--acl-ignore-stored)")
+	}
+	a.names = names
+	a.current.Store(next)
+	if previous == nil {
+		a.s.h.Go(a.s.sup.Root, "broker.acls", a.follow)
+	}
+	return next
+}
+
+// follow applies changes in the background until the broker stops.
+func (a *authorizer) follow(sc *host.Scope) {
+	for seen := uint64(0); ; {
+		index, err := a.s.Member.Meta.Wait(sc, seen, 0)
+		if err != nil {
+			return
+		}
+		seen = index
+		a.refresh()
+	}
+}
+
+// A broker logs at most denialsPerInterval denials in each denialInterval.
+const (
+	denialsPerInterval = 20
+	denialInterval     = 10 * time.Second
+)
+
+// denialLog limits the rate of log lines without a lock.
+type denialLog struct {
+	until   atomic.Int64 // the host.Time at which the interval ends
+	count   atomic.Int64 // denials in the interval
+	omitted atomic.Int64 // denials since the last line
+}
+
+// admit reports whether to log a denial, and how many were omitted before it.
+func (l *denialLog) admit(now host.Time) (omitted int64, ok bool) {
+	if until := l.until.Load(); int64(now) >= until && l.until.CompareAndSwap(until, int64(now.Add(denialInterval))) {
+		l.count.Store(0)
+	}
+	if l.count.Add(1) > denialsPerInterval {
+		l.omitted.Add(1)
+		return 0, false
+	}
+	return l.omitted.Swap(0), true
+}

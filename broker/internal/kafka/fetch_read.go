@@ -5,10 +5,14 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/weirmq/weir/broker/internal/acl"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/probe"
 )
+
+// fetchReplicaState is the first version that has the replica id in ReplicaState.
+const fetchReplicaState = 15
 
 // gather reads what every requested partition has in memory, and starts to load the rest.
 func (f *fetchCall) gather(sc *host.Scope) error {
@@ -31,7 +35,7 @@ func (f *fetchCall) gather(sc *host.Scope) error {
 	}
 	for i := range f.req.Topics {
 		rt := &f.req.Topics[i]
-		topic, code := f.srv.find(rt.Topic, rt.TopicID, f.version >= fetchTopicID)
+		topic, code := f.findTopic(rt)
 		n := len(rt.Partitions)
 		out := fetchedTopic{name: rt.Topic, id: rt.TopicID, parts: parts[:n:n]}
 		parts = parts[n:]
@@ -44,6 +48,22 @@ func (f *fetchCall) gather(sc *host.Scope) error {
 		f.topics = append(f.topics, out)
 	}
 	return nil
+}
+
+// findTopic authorizes on every pass, so that a revocation reaches sessions and long polls. As in Kafka, a request with
+// a replica id needs ClusterAction instead of Read.
+func (f *fetchCall) findTopic(rt *kmsg.FetchRequestTopic) (*replica.Topic, Code) {
+	sender, byID, replicaID := permissionsOf(f.srv, f.c), f.version >= fetchTopicID, f.req.ReplicaID
+	if f.version >= fetchReplicaState {
+		replicaID = f.req.ReplicaState.ID
+	}
+	switch {
+	case replicaID < 0:
+		return sender.findTopic(acl.Read, rt.Topic, rt.TopicID, byID)
+	case sender.check(acl.ClusterAction, acl.Cluster, acl.ClusterName) != codeNone:
+		return nil, codeTopicAuthFailed
+	}
+	return f.srv.find(rt.Topic, rt.TopicID, byID)
 }
 
 // fetchPart answers for one partition with at most budget bytes, but one batch if nothing was found yet.

@@ -37,8 +37,9 @@ type watermarks struct{ high, lastStable, logStart int64 }
 
 // incrementalSession is one fetch session. It belongs to no connection.
 type incrementalSession struct {
-	slot sessionSlot // guarded by the cache's mutex
-	byID bool
+	slot  sessionSlot // guarded by the cache's mutex
+	byID  bool
+	owner string // the principal that opened it; for any other it does not exist
 
 	mu    host.Mutex // guards the fields below; taken before the cache's
 	epoch int32      // of the next request

@@ -55,16 +55,18 @@ func (c *sessionCache) init(h host.Host, maxSessions, maxPartitions int) {
 }
 
 // begin opens, advances or closes the request's session, and replaces req.Topics with all partitions of that session.
-func (c *sessionCache) begin(req *kmsg.FetchRequest) (sessionUse, Code) {
+func (c *sessionCache) begin(req *kmsg.FetchRequest, principal string) (sessionUse, Code) {
 	var s *incrementalSession
 	if req.Version < fetchSession {
 		return sessionUse{}, codeNone
 	} else if req.SessionEpoch == openSessionEpoch || req.SessionEpoch == closeSessionEpoch {
-		c.close(req.SessionID)
-		if s = c.open(req); s == nil {
+		if req.SessionID != 0 && c.find(req.SessionID, principal) != nil {
+			c.close(req.SessionID)
+		}
+		if s = c.open(req, principal); s == nil {
 			return sessionUse{}, codeNone
 		}
-	} else if s = c.find(req.SessionID); s == nil {
+	} else if s = c.find(req.SessionID, principal); s == nil {
 		return sessionUse{}, codeFetchSessionIDNotFound
 	}
 	s.mu.Lock()
@@ -95,7 +97,7 @@ func hasOverlongTopic(req *kmsg.FetchRequest) bool {
 }
 
 // open returns an empty session with room for the partitions of req, or nil if req gets none.
-func (c *sessionCache) open(req *kmsg.FetchRequest) *incrementalSession {
+func (c *sessionCache) open(req *kmsg.FetchRequest, principal string) *incrementalSession {
 	partitions := countPartitions(req)
 	if req.SessionEpoch != openSessionEpoch || partitions == 0 || hasOverlongTopic(req) {
 		return nil
@@ -105,7 +107,9 @@ func (c *sessionCache) open(req *kmsg.FetchRequest) *incrementalSession {
 	if !c.makeRoomLocked(1, partitions) {
 		return nil
 	}
-	s := &incrementalSession{byID: req.Version >= fetchTopicID, index: map[partitionKey]*sessionPartition{}}
+	s := &incrementalSession{
+		byID: req.Version >= fetchTopicID, owner: principal, index: map[partitionKey]*sessionPartition{},
+	}
 	s.mu.Init(c.h)
 	s.slot = sessionSlot{element: c.lru.PushBack(s), partitions: partitions, used: c.h.Now()}
 	// Ids are random, so that one from before a restart does not name another client's session.
@@ -119,10 +123,13 @@ func (c *sessionCache) open(req *kmsg.FetchRequest) *incrementalSession {
 	return s
 }
 
-func (c *sessionCache) find(id int32) *incrementalSession {
+func (c *sessionCache) find(id int32, principal string) *incrementalSession {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.sessions[id]
+	if s := c.sessions[id]; s != nil && s.owner == principal {
+		return s
+	}
+	return nil
 }
 
 // touch marks s as used and sets its size. It reports false if s was removed or does not fit.
@@ -158,9 +165,6 @@ func (c *sessionCache) makeRoomLocked(sessions, partitions int) bool {
 }
 
 func (c *sessionCache) close(id int32) {
-	if id == 0 {
-		return
-	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if s := c.sessions[id]; s != nil {

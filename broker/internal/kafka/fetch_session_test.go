@@ -29,12 +29,12 @@ func TestSessionCacheLimits(t *testing.T) {
 		var c sessionCache
 		c.init(h, 2, 10)
 		open := func(topic string, partitions int) *incrementalSession {
-			use, code := c.begin(sessionRequest(0, 0, topic, partitions))
+			use, code := c.begin(sessionRequest(0, 0, topic, partitions), anonymousPrincipal)
 			assert.Zero(t, code)
 			return use.session
 		}
 		add := func(s *incrementalSession, topic string, partitions int) Code {
-			_, code := c.begin(sessionRequest(s.slot.id, s.epoch, topic, partitions))
+			_, code := c.begin(sessionRequest(s.slot.id, s.epoch, topic, partitions), anonymousPrincipal)
 			return code
 		}
 		assert.Nil(t, open("t", 11), "larger than the cache")

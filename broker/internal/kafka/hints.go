@@ -30,11 +30,11 @@ func (s *Server) hintFor(t *replica.Topic, partition int32, code Code) hint {
 }
 
 // endpoints returns where the leaders are that an answer names. Hints of those that are not live are taken back.
-func (s *Server) endpoints(hints []*hint) []session.Endpoint {
+func (s *Server) endpoints(c *call, hints []*hint) []session.Endpoint {
 	if !slices.ContainsFunc(hints, func(h *hint) bool { return h.known }) {
 		return nil
 	}
-	live := s.Member.Brokers()
+	live := s.brokersFor(c)
 	var list []session.Endpoint
 	for _, h := range hints {
 		if !h.known {

@@ -3,9 +3,12 @@ package kafka
 import (
 	"errors"
 	"fmt"
+	"strconv"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/weirmq/weir/broker/internal/acl"
 	"github.com/weirmq/weir/broker/internal/admin"
 	"github.com/weirmq/weir/broker/internal/queue"
 	"github.com/weirmq/weir/broker/internal/replica"
@@ -47,6 +50,7 @@ var shareErrorCodes = []struct {
 	{share.ErrSessionNotFound, codeShareSessionNotFound},
 	{share.ErrSessionEpoch, codeInvalidShareSessionEpoch},
 	{share.ErrSessionLimit, codeShareSessionLimitReached},
+	{share.ErrDenied, codeTopicAuthFailed},
 	{share.ErrUnknownTopic, codeUnknownTopicID},
 }
 
@@ -79,6 +83,12 @@ func (s *Server) shareSession(c *call, group, member *string, req share.SessionR
 		return nil, invalidShareRequest("the member id must have 1 to %d bytes", shareMemberIDMax)
 	}
 	req.Group, req.Member, req.Connection = *group, *member, c.conn.sc
+	if principal := c.principal(); principal != anonymousPrincipal {
+		// Any client that may describe the group sees its member ids, so sessions and locks belong to the principal too.
+		req.Member = strconv.Quote(principal) + *member
+	} else if strings.HasPrefix(*member, `"`) {
+		req.Member = `""` + *member
+	}
 	return s.Shares.Session(&req)
 }
 
@@ -120,17 +130,29 @@ func (x *shareAcks) add(key share.Key, first, last int64, types []int8) {
 	}
 }
 
+// authorize fails the acknowledgements for topics that the sender may not read.
+func (x *shareAcks) authorize(sender permissions) {
+	for i := 0; i < len(x.list) && !sender.unrestricted(); i++ {
+		switch _, code := sender.findTopic(acl.Read, "", x.list[i].Topic, true); code {
+		case codeTopicAuthFailed:
+			x.list[i].Err = share.ErrDenied
+		case codeUnknownTopicID:
+			x.list[i].Err = share.ErrUnknownTopic
+		}
+	}
+}
+
 // shareLeaders returns the hints for partitions that were refused with the given codes, and the endpoints they name.
-func (s *Server) shareLeaders(keys []share.Key, code func(i int) int16) ([]hint, []session.Endpoint) {
+func (s *Server) shareLeaders(c *call, keys []share.Key, codeAt func(i int) int16) ([]hint, []session.Endpoint) {
 	hints := make([]hint, len(keys))
 	var known []*hint
 	for i, key := range keys {
-		if c := Code(code(i)); c != codeNone {
-			hints[i] = s.hintFor(s.Topics.ByID(key.Topic), key.Partition, c)
+		if code := Code(codeAt(i)); code != codeNone {
+			hints[i] = s.hintFor(s.Topics.ByID(key.Topic), key.Partition, code)
 			known = append(known, &hints[i])
 		}
 	}
-	return hints, s.endpoints(known)
+	return hints, s.endpoints(c, known)
 }
 
 // fields returns the leader id and epoch, which are -1 if unknown.

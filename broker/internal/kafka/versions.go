@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/weirmq/weir/broker/internal/acl"
 	"github.com/weirmq/weir/host"
 )
 
@@ -25,39 +26,57 @@ type api struct {
 	advertise int16 // lowest version in the ApiVersions answer: min, but 0 for Produce (KAFKA-18659)
 	begin     begin // nil for all but Produce
 	finish    finish
+	access    access
 	layouts   [][]field // of requests, from min on
 }
 
 // apis lists every key this broker serves, by key. It is read only.
-var apis = laidOut(byKey(groupAPIs, producerAPIs, transactionAPIs, shareAPIs, saslAPIs, quotaAPIs, []api{
-	{key: 0, min: 3, max: 13, advertise: 0, begin: beginProduce, finish: finishProduce},
-	{key: 1, min: 4, max: 18, advertise: 4, finish: handleFetch},
-	{key: 2, min: 1, max: 11, advertise: 1, finish: handleListOffsets},
-	{key: 3, min: 0, max: 13, advertise: 0, finish: handleMetadata},
-	{key: 18, min: 0, max: 5, advertise: 0, finish: handleAPIVersions},
-	{key: 19, min: 2, max: 7, advertise: 2, finish: handleCreateTopics},
-	{key: 20, min: 1, max: 6, advertise: 1, finish: handleDeleteTopics},
-	{key: 21, min: 0, max: 2, advertise: 0, finish: handleDeleteRecords},
-	{key: 23, min: 2, max: 4, advertise: 2, finish: handleOffsetForLeaderEpoch},
-	{key: 32, min: 1, max: 4, advertise: 1, finish: handleDescribeConfigs},
-	{key: 33, min: 0, max: 2, advertise: 0, finish: handleAlterConfigs},
-	{key: 34, min: 1, max: 2, advertise: 1, finish: handleAlterReplicaLogDirs},
-	{key: 35, min: 1, max: 5, advertise: 1, finish: handleDescribeLogDirs},
-	{key: 37, min: 0, max: 3, advertise: 0, finish: handleCreatePartitions},
-	{key: 43, min: 0, max: 2, advertise: 0, finish: handleElectLeaders},
-	{key: 44, min: 0, max: 1, advertise: 0, finish: handleIncrementalAlterConfigs},
-	{key: 45, min: 0, max: 1, advertise: 0, finish: handleAlterReassignments},
-	{key: 46, min: 0, max: 0, advertise: 0, finish: handleListReassignments},
-	{key: 55, min: 0, max: 2, advertise: 0, finish: handleDescribeQuorum},
-	{key: 57, min: 0, max: 2, advertise: 0, finish: handleUpdateFeatures},
-	{key: 60, min: 0, max: 2, advertise: 0, finish: handleDescribeCluster},
-	{key: 64, min: 0, max: 0, advertise: 0, finish: handleUnregisterBroker},
-	{key: 74, min: 0, max: 1, advertise: 0, finish: handleListConfigResources},
-	{key: 75, min: 0, max: 0, advertise: 0, finish: handleDescribeTopicPartitions},
-	{key: 80, min: 0, max: 1, advertise: 0, finish: handleAddRaftVoter},
-	{key: 81, min: 0, max: 0, advertise: 0, finish: handleRemoveRaftVoter},
-	{key: 94, min: 0, max: 0, advertise: 0, finish: handleUnregisterController},
-}))
+var apis = laidOut(guarded(byKey(groupAPIs, producerAPIs, transactionAPIs, shareAPIs, securityAPIs, []api{
+	{key: 0, min: 3, max: 13, advertise: 0, begin: beginProduce, finish: finishProduce, access: byHandler},
+	{key: 1, min: 4, max: 18, advertise: 4, finish: handleFetch, access: byHandler},
+	{key: 2, min: 1, max: 11, advertise: 1, finish: handleListOffsets, access: needs(onTopics(acl.Describe))},
+	{key: 3, min: 0, max: 13, advertise: 0, finish: handleMetadata, access: byHandler},
+	{key: 18, min: 0, max: 5, advertise: 0, finish: handleAPIVersions, access: public},
+	{key: 19, min: 2, max: 7, advertise: 2, finish: handleCreateTopics, access: createTopicsAccess},
+	{key: 20, min: 1, max: 6, advertise: 1, finish: handleDeleteTopics, access: deleteTopicsAccess},
+	{key: 21, min: 0, max: 2, advertise: 0, finish: handleDeleteRecords, access: needs(onTopics(acl.Delete))},
+	{key: 23, min: 2, max: 4, advertise: 2, finish: handleOffsetForLeaderEpoch, access: leaderEpochAccess},
+	{key: 32, min: 1, max: 4, advertise: 1, finish: handleDescribeConfigs, access: describeConfigsAccess},
+	{key: 33, min: 0, max: 2, advertise: 0, finish: handleAlterConfigs, access: alterConfigsAccess},
+	{key: 34, min: 1, max: 2, advertise: 1, finish: handleAlterReplicaLogDirs, access: alterCluster},
+	{key: 35, min: 1, max: 5, advertise: 1, finish: handleDescribeLogDirs, access: describeCluster},
+	{key: 37, min: 0, max: 3, advertise: 0, finish: handleCreatePartitions, access: needs(onTopics(acl.Alter))},
+	{key: 43, min: 0, max: 2, advertise: 0, finish: handleElectLeaders, access: alterCluster},
+	{key: 44, min: 0, max: 1, advertise: 0, finish: handleIncrementalAlterConfigs, access: alterConfigsAccess},
+	{key: 45, min: 0, max: 1, advertise: 0, finish: handleAlterReassignments, access: alterCluster},
+	{key: 46, min: 0, max: 0, advertise: 0, finish: handleListReassignments, access: describeCluster},
+	{key: 55, min: 0, max: 2, advertise: 0, finish: handleDescribeQuorum, access: describeCluster},
+	{key: 57, min: 0, max: 2, advertise: 0, finish: handleUpdateFeatures, access: alterCluster},
+	{key: 60, min: 0, max: 2, advertise: 0, finish: handleDescribeCluster, access: needs(limitClusterOperations)},
+	{key: 64, min: 0, max: 0, advertise: 0, finish: handleUnregisterBroker, access: alterCluster},
+	{key: 74, min: 0, max: 1, advertise: 0, finish: handleListConfigResources, access: describeClusterConfigs},
+	{key: 75, min: 0, max: 0, advertise: 0, finish: handleDescribeTopicPartitions, access: byHandler},
+	{key: 80, min: 0, max: 1, advertise: 0, finish: handleAddRaftVoter, access: alterCluster},
+	{key: 81, min: 0, max: 0, advertise: 0, finish: handleRemoveRaftVoter, access: alterCluster},
+	{key: 94, min: 0, max: 0, advertise: 0, finish: handleUnregisterController, access: alterCluster},
+})))
+
+// securityAPIs is the part of apis that authenticates clients and manages their credentials, ACLs and quotas.
+var securityAPIs = append(withAccess(slices.Concat(saslAPIs, quotaAPIs), map[int16]access{
+	17: public, 36: public, 48: describeClusterConfigs, 49: needs(onCluster(acl.AlterConfigs)),
+	50: describeCluster, 51: alterCluster,
+}), []api{
+	{key: 29, min: 1, max: 3, advertise: 1, finish: handleDescribeACLs, access: describeCluster},
+	{key: 30, min: 1, max: 3, advertise: 1, finish: handleCreateACLs, access: alterCluster},
+	{key: 31, min: 1, max: 3, advertise: 1, finish: handleDeleteACLs, access: alterCluster},
+}...)
+
+func withAccess(table []api, byKey map[int16]access) []api {
+	for i := range table {
+		table[i].access = byKey[table[i].key]
+	}
+	return table
+}
 
 func byKey(tables ...[]api) []api {
 	all := slices.Concat(tables...)

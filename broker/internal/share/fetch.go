@@ -23,6 +23,9 @@ type FetchRequest struct {
 	// Hurry reports whether the wait should end. Waiting is told which parker to wake for that, and nil afterwards.
 	Hurry   func() bool
 	Waiting func(host.Parker)
+
+	// Denied, if set, reports whether the client may not read a topic. Every pass asks again.
+	Denied func(topic string) bool
 }
 
 // Fetched is the records acquired from a partition, or its error.
@@ -160,7 +163,7 @@ func (f *fetch) pass(sc *host.Scope, parker host.Parker) bool {
 			f.out = append(f.out, out)
 		}
 		// Errors that only an operator can end wait, or the client would retry without a pause.
-		f.urgent = f.urgent || errors.Is(out.Err, ErrUnknownTopic) ||
+		f.urgent = f.urgent || errors.Is(out.Err, ErrUnknownTopic) || errors.Is(out.Err, ErrDenied) ||
 			errors.Is(out.Err, replica.ErrNotLeader) && !errors.Is(out.Err, replica.ErrMoving)
 	}
 	f.reads.EndPass()
@@ -178,6 +181,9 @@ func (f *fetch) visit(out *Fetched) error {
 	t, err := f.s.topic(out.Topic)
 	if err != nil {
 		return err
+	}
+	if f.Denied != nil && f.Denied(t.Name) {
+		return ErrDenied
 	}
 	want := replica.ReadRequest{Partition: out.Partition, LeaderEpoch: -1, NoRecords: true}
 	leader, arriving, err := f.s.Topics.Lookup(t, out.Partition)

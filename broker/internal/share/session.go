@@ -18,6 +18,7 @@ var (
 	ErrSessionEpoch    = errors.New("the share session has another epoch")
 	ErrSessionLimit    = errors.New("the broker has too many share sessions, or partitions in them")
 	ErrUnknownTopic    = errors.New("unknown topic id")
+	ErrDenied          = errors.New("not authorized to read the topic")
 	ErrRenewDisabled   = errors.New("the group does not allow renewing locks (share.renew.acknowledge.enable)")
 )
 

@@ -1,0 +1,21 @@
+package group
+
+// TopicFilter limits the topics that a member's regular expression matches. The zero value allows all.
+//
+// It is not stored. A member's assignment changes only during its own heartbeats, and each brings its filter.
+type TopicFilter struct {
+	Key    string // equal for filters that allow the same topics
+	Allows func(topic string) bool
+}
+
+func (f TopicFilter) allows(topic string) bool { return f.Allows == nil || f.Allows(topic) }
+
+// setFilter makes updateTargets run the assignor again if the filter of a pattern subscriber has changed.
+func (cg *consumerGroup) setFilter(m *consumerMember, f TopicFilter) {
+	if m.regex == "" {
+		f = TopicFilter{}
+	}
+	if f.Key != m.filter.Key {
+		m.filter, cg.catalog = f, nil
+	}
+}

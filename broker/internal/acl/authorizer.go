@@ -1,0 +1,156 @@
+package acl
+
+import (
+	"net/netip"
+	"slices"
+)
+
+// Operations is a set with one bit for each Operation, as in the authorized-operations fields of responses.
+type Operations int32
+
+// AllOperations includes every operation.
+const AllOperations Operations = -1
+
+// Has reports whether op is in the set.
+func (s Operations) Has(op Operation) bool { return s&(1<<op) != 0 }
+
+// Client is who asks for access.
+type Client struct {
+	Principal string
+	Host      string // its IP address
+}
+
+// Authorizer is an immutable index of ACLs. The cost of a decision depends on the length of the resource name and on
+// the hosts listed for the principal, not on the number of ACLs.
+type Authorizer struct {
+	bindings      []Binding
+	allowIfNoACL  bool
+	patterns      map[Pattern]struct{}
+	grants        map[grantKey][]grant
+	prefixLengths [User + 1][]int      // of the prefixed patterns of each type, ascending
+	allowed       map[string][]Pattern // by principal
+}
+
+type grantKey struct {
+	Pattern
+	principal string
+}
+
+// grant is what the ACLs of one pattern, principal and host say.
+type grant struct {
+	host        string
+	network     netip.Prefix
+	allow, deny Operations
+}
+
+// New indexes valid bindings, and keeps the slice. With allowIfNoACL, everyone may access a resource that no pattern
+// matches.
+func New(bindings []Binding, allowIfNoACL bool) *Authorizer {
+	a := &Authorizer{
+		bindings: bindings, allowIfNoACL: allowIfNoACL, patterns: map[Pattern]struct{}{},
+		grants: make(map[grantKey][]grant, len(bindings)), allowed: map[string][]Pattern{},
+	}
+	for i := range bindings {
+		a.add(&bindings[i])
+	}
+	return a
+}
+
+func (a *Authorizer) add(b *Binding) {
+	a.patterns[b.Pattern] = struct{}{}
+	if at, known := slices.BinarySearch(a.prefixLengths[b.Type], len(b.Name)); b.Kind == Prefixed && !known {
+		a.prefixLengths[b.Type] = slices.Insert(a.prefixLengths[b.Type], at, len(b.Name))
+	}
+	key := grantKey{b.Pattern, b.Principal}
+	grants := a.grants[key]
+	if len(grants) == 0 || grants[len(grants)-1].host != b.Host {
+		g := grant{host: b.Host}
+		if b.Host != Wildcard {
+			g.network = networkOf(b.Host)
+		}
+		grants = append(grants, g)
+		a.grants[key] = grants
+	}
+	g, ops := &grants[len(grants)-1], Operations(1)<<b.Operation
+	if b.Operation == All {
+		ops = AllOperations
+	}
+	if b.Permission == Deny {
+		g.deny |= ops
+		return
+	}
+	switch b.Operation { // only an allowed operation implies another
+	case Read, Write, Delete, Alter:
+		ops |= 1 << Describe
+	case AlterConfigs:
+		ops |= 1 << DescribeConfigs
+	}
+	g.allow |= ops
+	a.allowed[b.Principal] = append(a.allowed[b.Principal], b.Pattern)
+}
+
+// Bindings returns all ACLs. The caller must not change them.
+func (a *Authorizer) Bindings() []Binding { return a.bindings }
+
+// Allowed returns what c may do with a resource. It does not allocate.
+func (a *Authorizer) Allowed(c Client, t ResourceType, name string) Operations {
+	d := a.decide(c, Pattern{t, Literal, name})
+	if !d.covered && a.allowIfNoACL {
+		return AllOperations
+	}
+	return d.allow &^ d.deny
+}
+
+// AllowsAny reports whether c may perform op on at least one resource of a type, which need not exist.
+func (a *Authorizer) AllowsAny(c Client, op Operation, t ResourceType) bool {
+	if a.Allowed(c, t, "").Has(op) { // only the wildcard and allowIfNoACL apply to the empty name
+		return true
+	}
+	usable := func(p Pattern) bool {
+		if p.Type != t {
+			return false
+		}
+		d := a.decide(c, p)
+		return (d.allow &^ d.deny).Has(op)
+	}
+	return slices.ContainsFunc(a.allowed[c.Principal], usable) || slices.ContainsFunc(a.allowed[WildcardPrincipal], usable)
+}
+
+// decision accumulates the ACLs that apply to a client.
+type decision struct {
+	covered     bool // a pattern matches, whichever principals it lists
+	allow, deny Operations
+}
+
+// decide combines the ACLs of all patterns that include p.
+func (a *Authorizer) decide(c Client, p Pattern) (d decision) {
+	a.apply(&d, c, Pattern{p.Type, Literal, Wildcard})
+	if p.Kind == Literal {
+		a.apply(&d, c, p)
+	}
+	for _, n := range a.prefixLengths[p.Type] {
+		if n > len(p.Name) {
+			break
+		}
+		a.apply(&d, c, Pattern{p.Type, Prefixed, p.Name[:n]})
+	}
+	return d
+}
+
+func (a *Authorizer) apply(d *decision, c Client, p Pattern) {
+	if _, exists := a.patterns[p]; !exists {
+		return
+	}
+	d.covered = true
+	var ip netip.Addr // parsed on first use
+	for _, principal := range [...]string{c.Principal, WildcardPrincipal} {
+		for _, g := range a.grants[grantKey{p, principal}] {
+			if g.network.IsValid() && !ip.IsValid() {
+				ip = addressOf(c.Host)
+			}
+			if g.host == Wildcard || g.host == c.Host || g.network.Contains(ip) {
+				d.allow, d.deny = d.allow|g.allow, d.deny|g.deny
+			}
+		}
+	}
+}

@@ -1,0 +1,196 @@
+package kafka
+
+import (
+	"reflect"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/weirmq/weir/broker/internal/acl"
+	"github.com/weirmq/weir/host"
+)
+
+// rule is an API's declaration of what its sender must be authorized for. It runs before the handler, and may refuse
+// the request, withhold resources from the handler, and amend the response.
+type rule func(*gate)
+
+// gate is one request of a sender whom ACLs restrict.
+type gate struct {
+	permissions
+	sc         *host.Scope
+	req        kmsg.Request
+	refusal    kmsg.Response // if set, the handler does not run
+	amendments []func(kmsg.Response)
+	caughtUp   bool
+}
+
+// guarded puts each API's rule in front of its handler. An API without a rule serves only unrestricted senders.
+func guarded(table []api) []api {
+	for i := range table {
+		access, handler := table[i].access, table[i].finish
+		if access.direct {
+			continue
+		}
+		table[i].finish = func(s *Server, sc *host.Scope, c *call) (reply, error) {
+			p := permissionsOf(s, c)
+			switch {
+			case p.unrestricted():
+				return handler(s, sc, c)
+			case access.rules == nil:
+				return reply{}, hangUp("%s declares no authorization", kmsg.NameForKey(c.key))
+			}
+			g := &gate{permissions: p, sc: sc, req: c.req}
+			for _, r := range access.rules {
+				if r(g); g.refusal != nil {
+					return encode(c, g.refusal), nil
+				}
+			}
+			if len(g.amendments) == 0 {
+				return handler(s, sc, c)
+			}
+			return g.handleAndAmend(handler, c)
+		}
+	}
+	return table
+}
+
+// access is the authorization of an API.
+type access struct {
+	rules []rule
+	// direct skips the gate. It is for public APIs, and for handlers that call permissionsOf themselves: the data path,
+	// and those that page or create topics on the way.
+	direct bool
+}
+
+var (
+	public    = access{direct: true}
+	byHandler = access{direct: true}
+)
+
+// needs applies rules in order, up to the first that refuses the request.
+func needs(rules ...rule) access { return access{rules: rules} }
+
+// handleAndAmend runs the handler, and applies the amendments to its encoded response.
+func (g *gate) handleAndAmend(handler finish, c *call) (reply, error) {
+	draft := *c
+	draft.conn = nil // so that only the final response is counted
+	r, err := handler(g.s, g.sc, &draft)
+	if err != nil {
+		return reply{}, err
+	}
+	header := 8 // length and correlation id
+	if c.req.IsFlexible() {
+		header++
+	}
+	resp := c.req.ResponseKind()
+	if err := resp.ReadFrom(slices.Concat(r.bufs...)[header:]); err != nil {
+		return reply{}, hangUp("%s response cannot be decoded: %v", kmsg.NameForKey(c.key), err)
+	}
+	return encode(c, g.applyAmendments(resp)), nil
+}
+
+func (g *gate) applyAmendments(resp kmsg.Response) kmsg.Response {
+	for _, change := range g.amendments {
+		change(resp)
+	}
+	return resp
+}
+
+// amend changes the response after the handler has run.
+func amend[R kmsg.Response](g *gate, change func(R)) {
+	g.amendments = append(g.amendments, func(resp kmsg.Response) { change(resp.(R)) })
+}
+
+// require refuses the whole request unless the sender may perform op on the resource.
+func (g *gate) require(op acl.Operation, t acl.ResourceType, name string) {
+	if code := g.check(op, t, name); code != codeNone {
+		g.refusal = errorResponse(g.req, code)
+	}
+}
+
+// withhold removes the elements that check rejects from a list of the request. It adds their errors to the response's
+// list of the given name.
+func (g *gate) withhold(list reflect.Value, results string, check func(element reflect.Value) Code) {
+	denied := reflect.New(fieldOf(g.req.ResponseKind(), results).Type()).Elem()
+	kept := 0
+	for i := range list.Len() {
+		if code := check(list.Index(i)); code != codeNone {
+			appendError(denied, list.Index(i), code)
+		} else {
+			list.Index(kept).Set(list.Index(i))
+			kept++
+		}
+	}
+	if list.SetLen(kept); denied.Len() > 0 {
+		amend(g, func(resp kmsg.Response) {
+			all := fieldOf(resp, results)
+			all.Set(reflect.AppendSlice(all, denied))
+		})
+	}
+}
+
+// topicName resolves an element that names a topic by Topic or by TopicID. An unknown id must not reach the handler,
+// which might know it a moment later.
+func (g *gate) topicName(element reflect.Value) (string, Code) {
+	name, field := textOf(element.FieldByName("Topic")), element.FieldByName("TopicID")
+	if name != "" || !field.IsValid() || field.IsZero() {
+		return name, codeNone
+	}
+	id := field.Interface().([16]byte)
+	if g.s.Topics.ByID(id) == nil && !g.caughtUp {
+		g.caughtUp = true
+		_ = g.s.Topics.CatchUp(g.sc) // without a controller quorum the id stays unknown, which clients retry
+	}
+	if t := g.s.Topics.ByID(id); t != nil {
+		return t.Name, codeNone
+	}
+	return "", codeUnknownTopicID
+}
+
+func (g *gate) checkTopic(op acl.Operation, element reflect.Value) Code {
+	name, code := g.topicName(element)
+	if code != codeNone {
+		return code
+	}
+	return g.check(op, acl.Topic, name)
+}
+
+// onCluster refuses the request without op on the cluster.
+func onCluster(op acl.Operation) rule {
+	return func(g *gate) { g.require(op, acl.Cluster, acl.ClusterName) }
+}
+
+// onGroup refuses the request without op on its group.
+func onGroup(op acl.Operation) rule {
+	return func(g *gate) { g.require(op, acl.Group, textOf(fieldOf(g.req, "Group", "GroupID"))) }
+}
+
+// onTransactionalID refuses the request without Write on its transactional id.
+func onTransactionalID(g *gate) {
+	g.require(acl.Write, acl.TransactionalID, textOf(fieldOf(g.req, "TransactionalID")))
+}
+
+// onTopics withholds the request's topics that lack op.
+func onTopics(op acl.Operation) rule {
+	return func(g *gate) {
+		g.withhold(fieldOf(g.req, "Topics"), "Topics", func(t reflect.Value) Code { return g.checkTopic(op, t) })
+	}
+}
+
+// onGroups withholds the request's groups that lack op.
+func onGroups(op acl.Operation) rule {
+	return func(g *gate) {
+		g.withhold(fieldOf(g.req, "Groups", "GroupIDs"), "Groups", func(element reflect.Value) Code {
+			return g.check(op, acl.Group, groupOf(element))
+		})
+	}
+}
+
+// unlessCluster skips r for a sender who has op on the cluster.
+func unlessCluster(op acl.Operation, r rule) rule {
+	return func(g *gate) {
+		if !g.mayOnCluster(op) {
+			r(g)
+		}
+	}
+}
