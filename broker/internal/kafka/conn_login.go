@@ -22,7 +22,8 @@ const (
 	loginFreeBytes   = 1 << 10
 	loginMemoryBytes = 32 << 20
 	// loginFailureDelay is the least time that a failure takes. It slows guessing and hides the time spent on hashing.
-	loginFailureDelay = 100 * time.Millisecond
+	loginFailureDelay  = 100 * time.Millisecond
+	loginLogsPerSecond = 10
 )
 
 // errLoginFailed ends a connection after its responses have been written. The reason has been logged.
@@ -60,15 +61,40 @@ func (c *conn) checkSession(key int16) (consumed bool, err error) {
 }
 
 func (c *conn) failLogin(reason error) error {
-	c.srv.h.Log().Warn("authentication failed", "client", c.nc.Peer().Addr, "listener", c.listener.Name, "reason", reason)
+	if suppressed, ok := c.srv.loginLog.admit(c.srv.h.Now()); ok {
+		c.srv.h.Log().Warn("authentication failed", "client", c.nc.Peer().Addr, "listener", c.listener.Name,
+			"reason", reason, "suppressed", suppressed)
+	}
 	return errLoginFailed
+}
+
+// logLimiter limits the log lines about failed logins, which anyone on the network can cause.
+type logLimiter struct {
+	mu                host.Mutex
+	windowEnd         host.Time
+	lines, suppressed int
+}
+
+// admit reports whether to log a line, and how many were suppressed since the last one.
+func (l *logLimiter) admit(now host.Time) (suppressed int, ok bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if now >= l.windowEnd {
+		l.windowEnd, l.lines = now.Add(time.Second), 0
+	}
+	if l.lines++; l.lines > loginLogsPerSecond {
+		l.suppressed++
+		return 0, false
+	}
+	suppressed, l.suppressed = l.suppressed, 0
+	return suppressed, true
 }
 
 func (l *login) run() error {
 	c := l.c
 	for range loginRequestsMax {
 		if err := l.next(); errors.Is(err, errIdle) || errors.Is(err, host.ErrTimeout) {
-			return hangUp("timed out waiting for SASL authentication")
+			return c.failLogin(errors.New("timed out waiting for SASL authentication"))
 		} else if err != nil {
 			return err
 		}
@@ -78,7 +104,7 @@ func (l *login) run() error {
 			return nil
 		}
 	}
-	return hangUp("%d requests did not complete SASL authentication", loginRequestsMax)
+	return c.failLogin(fmt.Errorf("%d requests did not complete SASL authentication", loginRequestsMax))
 }
 
 // next reads and processes one message.
@@ -145,7 +171,7 @@ func (l *login) peekSize() (int64, error) {
 		}
 	}
 	if size < int64(least) || size > loginBytesMax {
-		return 0, hangUp("request of %d bytes during SASL authentication; the limit is %d", size, loginBytesMax)
+		return 0, l.c.failLogin(fmt.Errorf("SASL message of %d bytes; the limit is %d", size, loginBytesMax))
 	}
 	return size, nil
 }

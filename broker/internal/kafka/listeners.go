@@ -105,6 +105,7 @@ func (s *Server) startSASL() (err error) {
 		return nil
 	}
 	s.loginMemory.Init(s.h, loginMemoryBytes)
+	s.loginLog.mu.Init(s.h)
 	s.authenticator, err = sasl.New(s.h, s.cfg.Listeners.SASL, s.Member.ClusterID[:], s.userSettings)
 	return err
 }

@@ -55,6 +55,7 @@ type Server struct {
 	listeners     []listener // the first is Config.Listen
 	authenticator *sasl.Authenticator
 	loginMemory   host.Semaphore
+	loginLog      logLimiter
 
 	requestMemory host.Semaphore
 	largeRequests host.Semaphore // half of requestMemory, for those that are still read

@@ -2,7 +2,7 @@ package sasl
 
 import (
 	"encoding/hex"
-	"fmt"
+	"errors"
 
 	"github.com/xdg-go/scram"
 
@@ -25,7 +25,7 @@ func (a *Authenticator) startScram(m Mechanism) Exchange {
 		case response == scram.ErrInvalidProof:
 			return nil, nil, mismatch
 		case err != nil: // its text quotes the message
-			return nil, nil, fmt.Errorf("invalid %s message (librdkafka needs version 2.6.1 or later)", m)
+			return nil, nil, errors.New("invalid SCRAM message (librdkafka needs version 2.6.1 or later)")
 		case as != "" && as != conversation.Username():
 			return nil, nil, errAuthorizationID
 		case conversation.Valid():

@@ -1,0 +1,324 @@
+package broker_test
+
+import (
+	"context"
+	"crypto/pbkdf2"
+	"crypto/sha256"
+	"encoding/binary"
+	"fmt"
+	"io"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/weirmq/weir/broker"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/objectstore"
+)
+
+const maxSession = time.Hour
+
+// minuteTokens accepts any token as the name of its user, for a minute. The token "down" cannot be verified.
+type minuteTokens struct{ h host.Host }
+
+type providerDown struct{ error }
+
+func (providerDown) Temporary() bool { return true }
+
+func (m minuteTokens) Verify(_ context.Context, token string) (string, time.Time, error) {
+	if token == "down" {
+		return "", time.Time{}, providerDown{io.EOF}
+	}
+	return token, m.h.Wall().Add(time.Minute), nil
+}
+
+// saslCluster has a plaintext first listener on every broker. Brokers 1 and 2 also have the SASL listener EXTERNAL.
+func saslCluster(t *testing.T, brokers int) *cluster {
+	r := newCluster(t, 0)
+	for range brokers {
+		m := r.add()
+		m.shape = func(h host.Host, c *broker.Config, s objectstore.Store) objectstore.Store {
+			c.Listeners.SASL = broker.SASL{
+				BootstrapUser: "admin", BootstrapPassword: "secret", MaxSession: maxSession, Tokens: minuteTokens{h},
+			}
+			if m.id <= 2 {
+				c.Listeners.More = []broker.Listener{{
+					Name: "EXTERNAL", Listen: fmt.Sprintf("b%d:9094", m.id), AdvertiseHost: fmt.Sprint("public", m.id),
+					Security: broker.Security{Mechanisms: []broker.Mechanism{broker.Plain, broker.OAuthBearer}},
+				}}
+			}
+			return s
+		}
+		r.begin(m)
+		r.serves(m)
+	}
+	return r
+}
+
+// external returns a new connection to the SASL listener of the same broker.
+func (c *wire) external() *wire {
+	return &wire{t: c.t, h: c.h, sc: c.sc, addr: strings.Replace(c.addr, "9092", "9094", 1)}
+}
+
+func saslHandshake(version int16, mechanism string) *kmsg.SASLHandshakeRequest {
+	return &kmsg.SASLHandshakeRequest{Version: version, Mechanism: mechanism}
+}
+
+func saslPlain(version int16, user, password string) *kmsg.SASLAuthenticateRequest {
+	return &kmsg.SASLAuthenticateRequest{Version: version, SASLAuthBytes: []byte("\x00" + user + "\x00" + password)}
+}
+
+func saslBearer(token string) *kmsg.SASLAuthenticateRequest {
+	return &kmsg.SASLAuthenticateRequest{Version: 2, SASLAuthBytes: []byte("n,,\x01auth=Bearer " + token + "\x01\x01")}
+}
+
+func (c *wire) logIn(mechanism string, req *kmsg.SASLAuthenticateRequest) *kmsg.SASLAuthenticateResponse {
+	assert.Zero(c.t, ask[*kmsg.SASLHandshakeResponse](c, saslHandshake(1, mechanism)).ErrorCode)
+	return ask[*kmsg.SASLAuthenticateResponse](c, req)
+}
+
+// isDisconnected waits for the next byte, and reports whether the broker closed the connection instead.
+func (c *wire) isDisconnected() bool {
+	c.conn.SetDeadlines(c.h.Now()+wireWait, 0)
+	_, err := c.conn.Read(make([]byte, 1))
+	return err == io.EOF || err == host.ErrReset
+}
+
+func (c *wire) brokerAddresses() (list []string) {
+	for _, b := range ask[*kmsg.MetadataResponse](c, metadataOf(12, false)).Brokers {
+		list = append(list, fmt.Sprintf("%s:%d", b.Host, b.Port))
+	}
+	return list
+}
+
+func TestResponsesNameTheBrokersOfTheRequestsListener(t *testing.T) {
+	r := saslCluster(t, 3)
+	r.do(r.broker(1), func(plain *wire) {
+		plain.must(plain.h.Sleep(plain.sc, time.Second))
+		assert.Equal(t, []string{"b1:9092", "b2:9092", "b3:9092"}, plain.brokerAddresses())
+		c := plain.external()
+		c.logIn("PLAIN", saslPlain(2, "admin", "secret"))
+		assert.Equal(t, []string{"public1:9094", "public2:9094"}, c.brokerAddresses())
+		described := ask[*kmsg.DescribeClusterResponse](c, kmsg.NewPtrDescribeClusterRequest()).Brokers
+		assert.Len(t, described, 2)
+		assert.Equal(t, "public2", described[1].Host)
+		hosts := map[string]bool{}
+		for i := range 30 {
+			req := &kmsg.FindCoordinatorRequest{Version: 2, CoordinatorKey: fmt.Sprint("group", i)}
+			hosts[ask[*kmsg.FindCoordinatorResponse](c, req).Host] = true
+		}
+		assert.Equal(t, map[string]bool{"public1": true, "public2": true, "": true}, hosts)
+
+		plain.topic(wireTopic, 3)
+		plain.must(plain.h.Sleep(plain.sc, time.Second))
+		var hinted []string
+		for partition := range int32(3) {
+			req := produceOf(nil)
+			req.Version, req.Topics[0].Partitions[0].Partition = 11, partition
+			for _, b := range ask[*kmsg.ProduceResponse](c, req).Brokers {
+				hinted = append(hinted, b.Host)
+			}
+		}
+		assert.Equal(t, []string{"public2"}, hinted)
+	})
+}
+
+func TestLoginOfEveryVersion(t *testing.T) {
+	r := saslCluster(t, 1)
+	r.do(r.broker(1), func(plain *wire) {
+		for version, lifetime := range []time.Duration{0, maxSession, maxSession} {
+			c := plain.external()
+			assert.Zero(t, ask[*kmsg.ApiVersionsResponse](c, kmsg.NewPtrApiVersionsRequest()).ErrorCode)
+			resp := c.logIn("PLAIN", saslPlain(int16(version), "admin", "secret"))
+			assert.Zero(t, resp.ErrorCode)
+			assert.Equal(t, lifetime.Milliseconds(), resp.SessionLifetimeMillis)
+			c.must(c.h.Sleep(c.sc, time.Minute)) // past the login deadline
+			assert.Len(t, c.brokerAddresses(), 1)
+		}
+		for _, password := range []string{"secret", "wrong"} {
+			c := plain.external()
+			ask[*kmsg.SASLHandshakeResponse](c, saslHandshake(0, "PLAIN"))
+			c.sendRaw(append(make([]byte, 4), "\x00admin\x00"+password...))
+			if password == "wrong" {
+				assert.True(t, c.isDisconnected())
+				continue
+			}
+			var size int32
+			c.must(binary.Read(c.conn, binary.BigEndian, &size))
+			assert.Zero(t, size)
+			assert.Len(t, c.brokerAddresses(), 1)
+		}
+		assert.EqualValues(t, 34, ask[*kmsg.SASLHandshakeResponse](plain, saslHandshake(1, "PLAIN")).ErrorCode)
+		assert.EqualValues(t, 34, ask[*kmsg.SASLAuthenticateResponse](plain, saslPlain(2, "admin", "secret")).ErrorCode)
+	})
+}
+
+func TestNothingIsServedWithoutALogin(t *testing.T) {
+	r := saslCluster(t, 1)
+	r.do(r.broker(1), func(plain *wire) {
+		create := metadataOf(12, true, "forbidden")
+		assert.True(t, plain.external().hangsUp(create))
+
+		c := plain.external()
+		ask[*kmsg.SASLHandshakeResponse](c, saslHandshake(1, "PLAIN"))
+		assert.True(t, c.hangsUp(create))
+
+		c = plain.external()
+		refused := ask[*kmsg.SASLHandshakeResponse](c, saslHandshake(1, "GSSAPI"))
+		assert.EqualValues(t, 33, refused.ErrorCode)
+		assert.Equal(t, []string{"PLAIN", "OAUTHBEARER"}, refused.SupportedMechanisms)
+		assert.True(t, c.isDisconnected())
+
+		c = plain.external()
+		assert.EqualValues(t, 34, ask[*kmsg.SASLAuthenticateResponse](c, saslPlain(2, "admin", "secret")).ErrorCode)
+		assert.True(t, c.isDisconnected())
+
+		var messages []string
+		for _, user := range []string{"admin", "nobody"} {
+			c = plain.external()
+			ask[*kmsg.SASLHandshakeResponse](c, saslHandshake(1, "PLAIN"))
+			c.send(saslPlain(2, user, "wrong"))
+			c.send(create) // pipelined
+			resp, err := c.receive()
+			c.must(err)
+			assert.EqualValues(t, 58, resp.(*kmsg.SASLAuthenticateResponse).ErrorCode)
+			messages = append(messages, *resp.(*kmsg.SASLAuthenticateResponse).ErrorMessage)
+			assert.True(t, c.isDisconnected())
+		}
+		assert.Equal(t, messages[0], messages[1])
+
+		c = plain.external()
+		ask[*kmsg.SASLHandshakeResponse](c, saslHandshake(1, "OAUTHBEARER"))
+		assert.True(t, c.hangsUp(saslBearer("down")), "an error code would stop the client from retrying")
+
+		assert.NotZero(t, ask[*kmsg.MetadataResponse](plain, metadataOf(12, false, "forbidden")).Topics[0].ErrorCode)
+	})
+}
+
+func TestLoginLimits(t *testing.T) {
+	r := saslCluster(t, 1)
+	r.do(r.broker(1), func(plain *wire) {
+		for name, c := range map[string]struct {
+			bytes  []byte
+			closed time.Duration
+		}{
+			"silent":           {nil, 10 * time.Second},
+			"half a request":   {[]byte{0, 0, 0x80, 0, 0, 36, 0, 0, 0, 0, 0, 1}, 10 * time.Second},
+			"a large request":  {[]byte{0, 1, 0, 1, 0, 36, 0, 0, 0, 0, 0, 1}, 0},
+			"a negative size":  {[]byte{0xff, 0, 0, 1, 0, 36, 0, 0, 0, 0, 0, 1}, 0},
+			"a TLS hello":      {[]byte{22, 3, 1, 0, 200, 1, 0, 0, 196, 3, 3, 0}, 0},
+			"a produce header": {[]byte{0, 0x50, 0, 0, 0, 0, 0, 9, 0, 0, 0, 1}, 0},
+		} {
+			w, start := plain.external(), plain.h.Now()
+			w.connect()
+			_, err := w.conn.Write(c.bytes)
+			w.must(err)
+			assert.True(t, w.isDisconnected(), name)
+			assert.Equal(t, c.closed, time.Duration(w.h.Now()-start).Round(time.Second), name)
+		}
+		c, start := plain.external(), plain.h.Now()
+		for range 3 {
+			ask[*kmsg.ApiVersionsResponse](c, kmsg.NewPtrApiVersionsRequest())
+			c.must(c.h.Sleep(c.sc, 3*time.Second))
+		}
+		assert.True(t, c.isDisconnected())
+		assert.Equal(t, 10*time.Second, time.Duration(c.h.Now()-start).Round(time.Second), "requests extend nothing")
+
+		c = plain.external()
+		for range 8 {
+			ask[*kmsg.ApiVersionsResponse](c, kmsg.NewPtrApiVersionsRequest())
+		}
+		assert.True(t, c.isDisconnected())
+		assert.Zero(t, plain.external().logIn("OAUTHBEARER", saslBearer(strings.Repeat("x", 60_000))).ErrorCode)
+	})
+}
+
+func TestReauthenticationAndSessionExpiry(t *testing.T) {
+	r := saslCluster(t, 1)
+	r.do(r.broker(1), func(plain *wire) {
+		loggedIn := func() *wire {
+			c := plain.external()
+			assert.EqualValues(t, 60_000, c.logIn("OAUTHBEARER", saslBearer("alice")).SessionLifetimeMillis)
+			return c
+		}
+		renewed, lapsed := loggedIn(), loggedIn()
+		plain.must(plain.h.Sleep(plain.sc, 59*time.Second))
+		assert.Len(t, lapsed.brokerAddresses(), 1)
+		plain.must(plain.h.Sleep(plain.sc, 2*time.Second))
+		assert.True(t, lapsed.hangsUp(metadataOf(12, false)))
+		assert.Zero(t, renewed.logIn("OAUTHBEARER", saslBearer("alice")).ErrorCode)
+		assert.Len(t, renewed.brokerAddresses(), 1)
+
+		assert.EqualValues(t, 58, renewed.logIn("OAUTHBEARER", saslBearer("bob")).ErrorCode)
+		assert.True(t, renewed.isDisconnected())
+		assert.EqualValues(t, 33, ask[*kmsg.SASLHandshakeResponse](loggedIn(), saslHandshake(1, "PLAIN")).ErrorCode)
+	})
+}
+
+func scramUpsertion(c *wire, user, password string) kmsg.AlterUserSCRAMCredentialsRequestUpsertion {
+	salted, err := pbkdf2.Key(sha256.New, password, []byte("salt"), 4096, sha256.Size)
+	c.must(err)
+	return kmsg.AlterUserSCRAMCredentialsRequestUpsertion{
+		Name: user, Mechanism: 1, Iterations: 4096, Salt: []byte("salt"), SaltedPassword: salted,
+	}
+}
+
+func TestAlterAndDescribeScramCredentials(t *testing.T) {
+	type (
+		upsertion = kmsg.AlterUserSCRAMCredentialsRequestUpsertion
+		deletion  = kmsg.AlterUserSCRAMCredentialsRequestDeletion
+	)
+	r := saslCluster(t, 2)
+	r.do(r.broker(1), func(c *wire) {
+		alter := func(ups []upsertion, deletions ...deletion) map[string]int16 {
+			codes := map[string]int16{}
+			req := &kmsg.AlterUserSCRAMCredentialsRequest{Upsertions: ups, Deletions: deletions}
+			for _, result := range ask[*kmsg.AlterUserSCRAMCredentialsResponse](c, req).Results {
+				codes[result.User] = result.ErrorCode
+			}
+			return codes
+		}
+		other := c.to(r.broker(2))
+		describe := func(users ...string) (list []string) {
+			req := kmsg.NewPtrDescribeUserSCRAMCredentialsRequest()
+			for _, user := range users {
+				req.Users = append(req.Users, kmsg.DescribeUserSCRAMCredentialsRequestUser{Name: user})
+			}
+			for _, result := range ask[*kmsg.DescribeUserSCRAMCredentialsResponse](other, req).Results {
+				text := fmt.Sprintf("%s %d", result.User, result.ErrorCode)
+				for _, info := range result.CredentialInfos {
+					text += fmt.Sprintf(" %d/%d", info.Mechanism, info.Iterations)
+				}
+				list = append(list, text)
+			}
+			return list
+		}
+		var ups []upsertion
+		for _, user := range []string{"weak", "slow", "short", "mechanism", "alice", "", "twice", "twice", "partial"} {
+			ups = append(ups, scramUpsertion(c, user, "pw"))
+		}
+		ups[0].Iterations, ups[1].Iterations, ups[2].Mechanism, ups[3].Mechanism = 4095, 16385, 2, 3
+		assert.Equal(t, map[string]int16{
+			"weak": 93, "slow": 93, "short": 93, "mechanism": 33, "alice": 0, "": 93, "twice": 92, "partial": 91,
+		}, alter(ups, deletion{Name: "partial", Mechanism: 2}))
+		assert.Equal(t, []string{"alice 0 1/4096"}, describe())
+		assert.Equal(t, []string{"alice 92", "admin 91"}, describe("alice", "admin", "alice"))
+		assert.Zero(t, other.external().logIn("PLAIN", saslPlain(2, "alice", "pw")).ErrorCode)
+
+		assert.Equal(t, map[string]int16{"alice": 0}, alter(nil, deletion{Name: "alice", Mechanism: 1}))
+		assert.Empty(t, describe())
+		assert.EqualValues(t, 58, other.external().logIn("PLAIN", saslPlain(2, "alice", "pw")).ErrorCode)
+
+		ups = ups[:1]
+		ups[0].Iterations = 4096
+		for i := range 1000 {
+			ups = append(ups, ups[0])
+			ups[i].Name = fmt.Sprint("user", i)
+		}
+		alter(ups)
+		assert.Len(t, describe(), 1001)
+	})
+}
