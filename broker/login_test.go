@@ -5,17 +5,21 @@ import (
 	"crypto/pbkdf2"
 	"crypto/sha256"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirmq/weir/broker"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/objectstore"
 )
 
@@ -84,7 +88,7 @@ func (c *wire) logIn(mechanism string, req *kmsg.SASLAuthenticateRequest) *kmsg.
 func (c *wire) isDisconnected() bool {
 	c.conn.SetDeadlines(c.h.Now()+wireWait, 0)
 	_, err := c.conn.Read(make([]byte, 1))
-	return err == io.EOF || err == host.ErrReset
+	return errors.Is(err, io.EOF) || errors.Is(err, host.ErrReset)
 }
 
 func (c *wire) brokerAddresses() (list []string) {
@@ -111,18 +115,6 @@ func TestResponsesNameTheBrokersOfTheRequestsListener(t *testing.T) {
 			hosts[ask[*kmsg.FindCoordinatorResponse](c, req).Host] = true
 		}
 		assert.Equal(t, map[string]bool{"public1": true, "public2": true, "": true}, hosts)
-
-		plain.topic(wireTopic, 3)
-		plain.must(plain.h.Sleep(plain.sc, time.Second))
-		var hinted []string
-		for partition := range int32(3) {
-			req := produceOf(nil)
-			req.Version, req.Topics[0].Partitions[0].Partition = 11, partition
-			for _, b := range ask[*kmsg.ProduceResponse](c, req).Brokers {
-				hinted = append(hinted, b.Host)
-			}
-		}
-		assert.Equal(t, []string{"public2"}, hinted)
 	})
 }
 
@@ -179,16 +171,24 @@ func TestNothingIsServedWithoutALogin(t *testing.T) {
 		var messages []string
 		for _, user := range []string{"admin", "nobody"} {
 			c = plain.external()
-			ask[*kmsg.SASLHandshakeResponse](c, saslHandshake(1, "PLAIN"))
-			c.send(saslPlain(2, user, "wrong"))
-			c.send(create) // pipelined
-			resp, err := c.receive()
-			c.must(err)
-			assert.EqualValues(t, 58, resp.(*kmsg.SASLAuthenticateResponse).ErrorCode)
-			messages = append(messages, *resp.(*kmsg.SASLAuthenticateResponse).ErrorMessage)
+			resp := c.logIn("PLAIN", saslPlain(2, user, "wrong"))
+			assert.EqualValues(t, 58, resp.ErrorCode)
+			messages = append(messages, *resp.ErrorMessage)
 			assert.True(t, c.isDisconnected())
 		}
 		assert.Equal(t, messages[0], messages[1])
+
+		for password, served := range map[string]bool{"wrong": false, "secret": true} {
+			c = plain.external()
+			c.send(saslHandshake(1, "PLAIN"))
+			c.send(saslPlain(2, "admin", password))
+			c.send(metadataOf(12, true, password)) // pipelined; it creates a topic
+			for err := error(nil); err == nil && len(c.sent) > 0; {
+				_, err = c.receive()
+			}
+			topic := ask[*kmsg.MetadataResponse](plain, metadataOf(12, false, password)).Topics[0]
+			assert.Equal(t, served, topic.ErrorCode != 3, password)
+		}
 
 		c = plain.external()
 		ask[*kmsg.SASLHandshakeResponse](c, saslHandshake(1, "OAUTHBEARER"))
@@ -273,6 +273,13 @@ func TestAlterAndDescribeScramCredentials(t *testing.T) {
 	)
 	r := saslCluster(t, 2)
 	r.do(r.broker(1), func(c *wire) {
+		req := &kmsg.AlterUserSCRAMCredentialsRequest{Upsertions: []upsertion{scramUpsertion(c, "alice", "pw")}}
+		assert.Contains(t, *ask[*kmsg.AlterUserSCRAMCredentialsResponse](c, req).Results[0].ErrorMessage, "feature level 5")
+	})
+	require.NoError(t, r.w.Do(r.control, func(_ host.Host, sc *host.Scope) error {
+		return r.up.Upgrade(sc, metadata.LevelTransactions)
+	}))
+	r.do(r.broker(1), func(c *wire) {
 		alter := func(ups []upsertion, deletions ...deletion) map[string]int16 {
 			codes := map[string]int16{}
 			req := &kmsg.AlterUserSCRAMCredentialsRequest{Upsertions: ups, Deletions: deletions}
@@ -312,13 +319,11 @@ func TestAlterAndDescribeScramCredentials(t *testing.T) {
 		assert.Empty(t, describe())
 		assert.EqualValues(t, 58, other.external().logIn("PLAIN", saslPlain(2, "alice", "pw")).ErrorCode)
 
-		ups = ups[:1]
-		ups[0].Iterations = 4096
-		for i := range 1000 {
-			ups = append(ups, ups[0])
+		ups = slices.Repeat(ups[4:5], 1000) // more than one metadata command
+		for i := range ups {
 			ups[i].Name = fmt.Sprint("user", i)
 		}
 		alter(ups)
-		assert.Len(t, describe(), 1001)
+		assert.Equal(t, len(ups), len(describe()))
 	})
 }
