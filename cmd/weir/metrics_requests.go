@@ -22,6 +22,9 @@ var (
 	metricTopicBytesOut   = counter("topic_fetch_bytes_total", "Record bytes returned to consumers, by topic.", "topic")
 	metricTopicRecordsIn  = counter("topic_produce_records_total", "Records appended, by topic.", "topic")
 	metricTopicRecordsOut = counter("topic_fetch_records_total", "Records returned to consumers, by topic.", "topic")
+
+	metricThrottled    = counter("quota_throttled_requests_total", "Requests that exceeded a client quota.", "quota")
+	metricThrottleTime = counter("quota_throttle_seconds_total", "Sum of the throttle times of requests.", "quota")
 )
 
 func latencyDesc(name, help string, labels ...string) *prometheus.Desc {
@@ -60,6 +63,13 @@ func (c *requestCollector) Collect(out chan<- prometheus.Metric) {
 			emit(metricErrors, float64(count), name, errorLabel(code))
 		}
 	}
+	throttled := func(quota string, requests, nanos int64) {
+		emit(metricThrottled, float64(requests), quota)
+		emit(metricThrottleTime, float64(nanos)/1e9, quota)
+	}
+	throttled("producer_byte_rate", b.ProduceThrottled.Requests.Load(), b.ProduceThrottled.Nanos.Load())
+	throttled("consumer_byte_rate", b.FetchThrottled.Requests.Load(), b.FetchThrottled.Nanos.Load())
+	throttled("request_percentage", b.RequestThrottled.Requests.Load(), b.RequestThrottled.Nanos.Load())
 	for _, t := range n.Broker().TopicTraffic() {
 		emit(metricTopicBytesIn, float64(t.BytesIn), t.Topic)
 		emit(metricTopicBytesOut, float64(t.BytesOut), t.Topic)

@@ -94,19 +94,14 @@ func (c *call) ready() bool {
 // answer finishes one call and writes its reply, or keeps it for the next write; false means that the
 // connection is lost.
 func (c *conn) answer(call *call) bool {
-	r := call.refused
-	if !call.done {
-		var err error
-		r, err = call.api.finish(c.srv, c.sc, call)
-		countPartitionErrors(c.srv.counters, call, err != nil)
-		if err != nil {
-			if errors.Is(err, errHangUp) {
-				c.srv.h.Log().Warn("client connection closed", "client", c.nc.Peer().Addr, "error", err)
-			}
-			c.flush(nil) // what was ready before is owed
-			c.srv.requestMemory.Release(call.bytes)
-			return false
+	r, err := c.finishMetered(call)
+	if err != nil {
+		if errors.Is(err, errHangUp) {
+			c.srv.h.Log().Warn("client connection closed", "client", c.nc.Peer().Addr, "error", err)
 		}
+		c.flush(nil) // what was ready before is owed
+		c.srv.requestMemory.Release(call.bytes)
+		return false
 	}
 	c.out.calls = append(c.out.calls, call)
 	if r.release != nil {

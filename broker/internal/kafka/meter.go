@@ -1,19 +1,62 @@
 package kafka
 
+import (
+	"github.com/weirmq/weir/broker/internal/quota"
+	"github.com/weirmq/weir/host"
+)
+
 // Telemetry configures request tracing.
 type Telemetry struct{}
 
-type (
-	quotas    struct{}
-	connMeter struct{}
-)
+// connMeter is a connection's state for quotas and tracing.
+type connMeter struct {
+	throttle *throttle // reader task only; nil until the cluster has quotas
+}
 
 // callMeter is what is measured of one request.
 type callMeter struct {
 	fetch *fetchCall // set once a Fetch reads
+
+	throttle       *throttle // nil if the cluster has no quotas
+	limits         quota.Limits
+	throttledUntil host.Time // 0 within quota
+	throttledBy    quota.Kind
 }
 
-func (*quotas) init(*Server) {}
+func (q *quotas) init(s *Server) {
+	q.mu.Init(s.h)
+	q.table.Store(&quota.Table{})
+}
 
 // admit runs in the reader task, between decoding a request and beginning it.
-func (*connMeter) admit(*conn, *call) error { return nil }
+func (m *connMeter) admit(c *conn, call *call) error {
+	if m.throttle == nil {
+		if len(c.srv.quotas.current(c.srv).Entities) == 0 {
+			return nil
+		}
+		m.throttle = newThrottle(c)
+	}
+	m.throttle.admit(call)
+	return nil
+}
+
+// finishMetered finishes a call in the responder task, applies its quotas and measures it.
+func (c *conn) finishMetered(call *call) (reply, error) {
+	t := call.meter.throttle
+	if t != nil {
+		t.limitFetch(call)
+	}
+	r := call.refused
+	if !call.done {
+		var err error
+		r, err = call.api.finish(c.srv, c.sc, call)
+		countPartitionErrors(c.srv.counters, call, err != nil)
+		if err != nil {
+			return reply{}, err
+		}
+	}
+	if t != nil {
+		r = t.respond(call, r)
+	}
+	return r, nil
+}

@@ -112,6 +112,8 @@ func randomly(rng *rand.Rand, v reflect.Value) {
 		v.SetBool(rng.IntN(2) == 0)
 	case reflect.Uint8, reflect.Uint16:
 		v.SetUint(rng.Uint64N(256))
+	case reflect.Float64:
+		v.SetFloat(rng.Float64())
 	default:
 		v.SetInt(rng.Int64N(100))
 	}

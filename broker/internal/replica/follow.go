@@ -40,6 +40,7 @@ func (mgr *Manager) followOnce(sc *host.Scope, index uint64) error {
 	shape := mgr.shape
 	mgr.meta.Read(func(s *metadata.State) {
 		index, _ = s.Index()
+		mgr.topics.entities.Store(s.Entities().Version())
 		if shape = s.Shape(); shape > mgr.shape {
 			changed, moved, absent, all = look(s, mgr.shape)
 		}

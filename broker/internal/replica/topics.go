@@ -1,6 +1,8 @@
 package replica
 
 import (
+	"sync/atomic"
+
 	"github.com/weirmq/weir/broker/internal/session"
 	"github.com/weirmq/weir/broker/internal/stats"
 	"github.com/weirmq/weir/broker/internal/storage"
@@ -19,6 +21,7 @@ type Topics struct {
 	meta      metadata.Service
 	handovers *storage.Handovers
 	counters  *stats.Counters
+	entities  atomic.Uint64 // version of the entity table
 
 	mu       host.Mutex // guards the fields below
 	index    topicIndex
@@ -47,6 +50,9 @@ func NewTopics(
 	ts.traffic.tracked = map[metadata.UUID]*topicCounters{}
 	return ts
 }
+
+// EntitiesVersion returns the version of the metadata entity table without a lock. It is current after AwaitApplied.
+func (ts *Topics) EntitiesVersion() uint64 { return ts.entities.Load() }
 
 // ByName returns the topic, or nil.
 func (ts *Topics) ByName(name string) *Topic {

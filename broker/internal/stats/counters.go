@@ -34,4 +34,9 @@ type Counters struct {
 	WALCommitLatency Histogram
 	UploadLatency    Histogram
 	StoreReadLatency Histogram
+
+	ProduceThrottled, FetchThrottled, RequestThrottled Throttled // by the quota with the longest throttle
 }
+
+// Throttled counts the requests that exceeded a quota, and the sum of their throttle times.
+type Throttled struct{ Requests, Nanos atomic.Int64 }

@@ -18,12 +18,17 @@ type Supervisor struct {
 	started  atomic.Bool
 	draining atomic.Bool
 	failed   host.Future[struct{}]
+
+	drainMu    host.Mutex
+	drainBegan host.Cond
 }
 
 // New returns a supervisor without tasks.
 func New(h host.Host) *Supervisor {
 	s := &Supervisor{Host: h}
 	s.failed.Init(h)
+	s.drainMu.Init(h)
+	s.drainBegan.Init(h, &s.drainMu)
 	return s
 }
 
@@ -55,7 +60,24 @@ func (s *Supervisor) MarkStarted() { s.started.Store(true) }
 func (s *Supervisor) Draining() bool { return s.draining.Load() }
 
 // MarkDraining begins the draining phase.
-func (s *Supervisor) MarkDraining() { s.draining.Store(true) }
+func (s *Supervisor) MarkDraining() {
+	s.draining.Store(true)
+	s.drainMu.Lock()
+	defer s.drainMu.Unlock()
+	s.drainBegan.Broadcast()
+}
+
+// AwaitDraining returns nil once the broker is draining, or the error that ended the wait.
+func (s *Supervisor) AwaitDraining(sc *host.Scope, until host.Time) error {
+	s.drainMu.Lock()
+	defer s.drainMu.Unlock()
+	for !s.Draining() {
+		if err := s.drainBegan.Wait(sc, until); err != nil {
+			return err
+		}
+	}
+	return nil
+}
 
 // Fail ends the broker: nothing is acknowledged any more and every connection closes.
 func (s *Supervisor) Fail(err error) {

@@ -1,0 +1,3 @@
+// Package quota implements Kafka's client quotas without I/O: their stored form, which of them apply to a client, and
+// for how long a client that exceeds one is throttled. Callers pass in the time.
+package quota

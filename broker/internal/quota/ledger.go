@@ -1,0 +1,98 @@
+package quota
+
+import (
+	"crypto/sha256"
+	"maps"
+	"sync/atomic"
+	"time"
+
+	"github.com/weirmq/weir/host"
+)
+
+const (
+	// Burst is how much unused quota a client can save up. It equals Kafka's default measurement window.
+	Burst = 10 * time.Second
+	// ThrottleMax bounds a throttle; usage beyond it is forgiven.
+	ThrottleMax = 10 * time.Minute
+	// LimitsValid is how long the result of Ledger.Limits may be used. Buckets are kept for longer than that.
+	LimitsValid = time.Second
+	// bucketsMax bounds the ledger to about 15 MB.
+	bucketsMax = 100_000
+)
+
+// Bucket is the token bucket of one quota for the clients that share it. It is safe for concurrent use.
+type Bucket struct {
+	rate   float64
+	paidAt atomic.Int64 // the host.Time at which the rate has covered all usage so far
+	seen   host.Time    // when Limits last returned it
+}
+
+// Rate returns the quota in units per second.
+func (b *Bucket) Rate() float64 { return b.rate }
+
+// Charge records usage and returns until when the client is throttled. A time that is not after now means no throttle.
+func (b *Bucket) Charge(now host.Time, units float64) host.Time {
+	cost := time.Duration(min(units/b.rate*float64(time.Second), float64(Burst+ThrottleMax)))
+	for {
+		old := b.paidAt.Load()
+		next := min(max(host.Time(old), now.Add(-Burst)).Add(cost), now.Add(ThrottleMax))
+		if b.paidAt.CompareAndSwap(old, int64(next)) {
+			return next
+		}
+	}
+}
+
+// Limits holds the buckets of one client by kind; nil is unlimited.
+type Limits [Kinds]*Bucket
+
+// bucketKey includes the rate, so that a changed quota starts without the debt of the old one.
+type bucketKey struct {
+	kind  Kind
+	rate  float64
+	group [sha256.Size]byte // a hash, because a client id may have 32 KiB; zero for the overflow bucket
+}
+
+// Ledger holds the buckets of the clients that were recently active. The zero value is empty. It is not safe for
+// concurrent use.
+type Ledger struct {
+	buckets map[bucketKey]*Bucket
+	swept   host.Time
+}
+
+// Limits returns the buckets that apply to a client. While the ledger is full, new clients with equal quotas share one.
+func (l *Ledger) Limits(now host.Time, t *Table, c Client) (limits Limits) {
+	if now.Sub(l.swept) >= Burst {
+		l.sweep(now)
+	}
+	for k := range Kinds {
+		if rate, group := t.resolve(c, k); rate > 0 {
+			limits[k] = l.bucket(now, bucketKey{k, rate, sha256.Sum256([]byte(group.String()))})
+		}
+	}
+	return limits
+}
+
+func (l *Ledger) bucket(now host.Time, key bucketKey) *Bucket {
+	if l.buckets[key] == nil && len(l.buckets) >= bucketsMax {
+		clear(key.group[:])
+	}
+	b := l.buckets[key]
+	if b == nil {
+		if l.buckets == nil {
+			l.buckets = map[bucketKey]*Bucket{}
+		}
+		b = &Bucket{rate: key.rate}
+		b.paidAt.Store(int64(now.Add(-Burst)))
+		l.buckets[key] = b
+	}
+	b.seen = now
+	return b
+}
+
+// sweep drops the buckets that are unused and have refilled, and so equal new ones.
+func (l *Ledger) sweep(now host.Time) {
+	l.swept = now
+	maps.DeleteFunc(l.buckets, func(_ bucketKey, b *Bucket) bool {
+		return now.Sub(max(b.seen, host.Time(b.paidAt.Load()))) >= Burst
+	})
+}
