@@ -115,6 +115,18 @@ func TestResponsesNameTheBrokersOfTheRequestsListener(t *testing.T) {
 			hosts[ask[*kmsg.FindCoordinatorResponse](c, req).Host] = true
 		}
 		assert.Equal(t, map[string]bool{"public1": true, "public2": true, "": true}, hosts)
+
+		plain.topic(wireTopic, 3)
+		plain.must(plain.h.Sleep(plain.sc, time.Second))
+		var hinted []string
+		for partition := range int32(3) {
+			req := produceOf(nil)
+			req.Version, req.Topics[0].Partitions[0].Partition = 11, partition
+			for _, b := range ask[*kmsg.ProduceResponse](c, req).Brokers {
+				hinted = append(hinted, b.Host)
+			}
+		}
+		assert.Equal(t, []string{"public2"}, hinted)
 	})
 }
 

@@ -160,7 +160,8 @@ func (s *listenerSpec) usesTLS() bool  { return strings.HasSuffix(s.protocol, pr
 func (s *listenerSpec) usesSASL() bool { return strings.HasPrefix(s.protocol, "SASL_") }
 
 func (s *listenerSpec) offers(mechanisms ...broker.Mechanism) bool {
-	return slices.ContainsFunc(s.mechanisms, func(m string) bool { return slices.Contains(mechanisms, broker.Mechanism(m)) })
+	offered := func(m broker.Mechanism) bool { return slices.Contains(s.mechanisms, string(m)) }
+	return slices.ContainsFunc(mechanisms, offered)
 }
 
 // validate checks the listener, and normalizes its mechanisms and client authentication.

@@ -83,5 +83,6 @@ func (v *Verifier) check(claims jwt.Claims, user string) error {
 	case user == "":
 		return fmt.Errorf("it has no %s claim", v.cfg.UserClaim)
 	}
-	return claims.ValidateWithLeeway(jwt.Expected{Issuer: v.cfg.Issuer, AnyAudience: v.cfg.Audiences, Time: now}, clockSkew)
+	expected := jwt.Expected{Issuer: v.cfg.Issuer, AnyAudience: v.cfg.Audiences, Time: now}
+	return claims.ValidateWithLeeway(expected, clockSkew)
 }

@@ -40,7 +40,7 @@ func (l *login) handshake(c *call, req *kmsg.SASLHandshakeRequest) error {
 		resp.ErrorCode = int16(codeUnsupportedSASLMechanism)
 		failure = fmt.Errorf("the client requested mechanism %.20q; the listener offers %v", m, offered)
 	default:
-		l.mechanism, l.exchange, l.raw = m, l.c.srv.authenticator.Start(m), c.version == 0
+		l.mechanism, l.exchange, l.raw = m, l.c.srv.logins.authenticator.Start(m), c.version == 0
 	}
 	return l.respond(c, encode(c, resp), failure)
 }

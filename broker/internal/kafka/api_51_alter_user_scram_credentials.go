@@ -31,7 +31,7 @@ func handleAlterUserScramCredentials(s *Server, sc *host.Scope, c *call) (reply,
 	defer cancel()
 	_ = s.Topics.CatchUp(sc) // without a quorum, the local metadata will do
 	for users := range slices.Chunk(userChanges(req), usersPerCommand) {
-		code, text := s.alterUsers(sc, users)
+		code, text := alterUsers(s, sc, users)
 		for _, u := range users {
 			r := kmsg.AlterUserSCRAMCredentialsResponseResult{User: u.name, ErrorCode: int16(cmp.Or(u.code, code))}
 			if r.ErrorCode != 0 {
@@ -120,7 +120,7 @@ func (u *userChange) applyTo(stored []metadata.Config) []metadata.Config {
 }
 
 // alterUsers stores the changes that are not rejected, and returns their common result.
-func (s *Server) alterUsers(sc *host.Scope, users []*userChange) (Code, string) {
+func alterUsers(s *Server, sc *host.Scope, users []*userChange) (Code, string) {
 	if !s.Member.HasLevel(metadata.LevelTransactions) {
 		return codeUnsupportedVersion, session.NeedsLevel("storing SCRAM credentials", metadata.LevelTransactions)
 	}

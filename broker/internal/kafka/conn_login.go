@@ -10,6 +10,7 @@ import (
 
 	"github.com/weirmq/weir/broker/internal/sasl"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/metadata"
 )
 
 // Limits of a SASL login.
@@ -28,6 +29,27 @@ const (
 
 // errLoginFailed ends a connection after its responses have been written. The reason has been logged.
 var errLoginFailed = errors.New("broker: authentication failed")
+
+// logins is what the SASL logins of a server share.
+type logins struct {
+	authenticator *sasl.Authenticator
+	memory        host.Semaphore
+	log           logLimiter
+}
+
+// init runs once the broker has joined its cluster.
+func (l *logins) init(s *Server) (err error) {
+	l.memory.Init(s.h, loginMemoryBytes)
+	l.log.mu.Init(s.h)
+	l.authenticator, err = sasl.New(s.h, s.cfg.Listeners.SASL, s.Member.ClusterID[:],
+		func(user string) []metadata.Config { return userSettings(s.Member.Meta, user) })
+	return err
+}
+
+func userSettings(meta metadata.Service, user string) (settings []metadata.Config) {
+	meta.Read(func(state *metadata.State) { settings = state.Entities().Get(sasl.UserKind, user) })
+	return settings
+}
 
 // saslSession is the SASL state of a connection. Only the reader task uses it.
 type saslSession struct {
@@ -61,7 +83,7 @@ func (c *conn) checkSession(key int16) (consumed bool, err error) {
 }
 
 func (c *conn) failLogin(reason error) error {
-	if suppressed, ok := c.srv.loginLog.admit(c.srv.h.Now()); ok {
+	if suppressed, ok := c.srv.logins.log.admit(c.srv.h.Now()); ok {
 		c.srv.h.Log().Warn("authentication failed", "client", c.nc.Peer().Addr, "listener", c.listener.Name,
 			"reason", reason, "suppressed", suppressed)
 	}
@@ -121,10 +143,10 @@ func (l *login) next() error {
 	sc, cancel := c.sc.Child(until)
 	defer cancel()
 	if size > loginFreeBytes {
-		if err := s.loginMemory.Acquire(sc, size); err != nil {
+		if err := s.logins.memory.Acquire(sc, size); err != nil {
 			return err
 		}
-		defer s.loginMemory.Release(size)
+		defer s.logins.memory.Release(size)
 	}
 	frame := make([]byte, size)
 	c.in.skip(4)

@@ -9,7 +9,6 @@ import (
 	"github.com/weirmq/weir/broker/internal/sasl"
 	"github.com/weirmq/weir/broker/internal/session"
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/metadata"
 )
 
 // Listeners configures how clients connect and authenticate. The zero value is one plaintext listener.
@@ -56,11 +55,14 @@ type listener struct {
 	socket host.Listener
 }
 
+// listenerSet is a server's listeners. The first is Config.Listen.
+type listenerSet []listener
+
 // bind binds every listener or none, and tells the member what to advertise.
-func (s *Server) bind() (err error) {
+func (set *listenerSet) bind(s *Server) (err error) {
 	defer func() {
 		if err != nil {
-			s.closeListeners()
+			set.close()
 		}
 	}()
 	cfg := s.cfg.Listeners
@@ -83,7 +85,7 @@ func (s *Server) bind() (err error) {
 		if err != nil {
 			return fmt.Errorf("listen for Kafka clients on %s: %w; is another server running? (%s)", l.Listen, err, flag)
 		}
-		s.listeners = append(s.listeners, listener{l, socket})
+		*set = append(*set, listener{l, socket})
 		bound = append(bound, session.Listener{
 			Name: l.Name, Bound: socket.Addr(), AdvertiseHost: l.AdvertiseHost, AdvertisePort: l.AdvertisePort,
 		})
@@ -93,26 +95,14 @@ func (s *Server) bind() (err error) {
 	return nil
 }
 
-func (s *Server) closeListeners() {
-	for _, l := range s.listeners {
+func (set listenerSet) close() {
+	for _, l := range set {
 		_ = l.socket.Close()
 	}
 }
 
-// startSASL creates the authenticator, if a listener needs it. The broker has joined its cluster.
-func (s *Server) startSASL() (err error) {
-	if !slices.ContainsFunc(s.listeners, func(l listener) bool { return len(l.Security.Mechanisms) > 0 }) {
-		return nil
-	}
-	s.loginMemory.Init(s.h, loginMemoryBytes)
-	s.loginLog.mu.Init(s.h)
-	s.authenticator, err = sasl.New(s.h, s.cfg.Listeners.SASL, s.Member.ClusterID[:], s.userSettings)
-	return err
-}
-
-func (s *Server) userSettings(user string) (settings []metadata.Config) {
-	s.Member.Meta.Read(func(state *metadata.State) { settings = state.Entities().Get(sasl.UserKind, user) })
-	return settings
+func (set listenerSet) useSASL() bool {
+	return slices.ContainsFunc(set, func(l listener) bool { return len(l.Security.Mechanisms) > 0 })
 }
 
 // brokersFor returns the live brokers, with their addresses on the listener that c arrived on. It omits brokers that

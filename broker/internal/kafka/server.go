@@ -9,7 +9,6 @@ import (
 	"github.com/weirmq/weir/broker/internal/admin"
 	"github.com/weirmq/weir/broker/internal/coordinator"
 	"github.com/weirmq/weir/broker/internal/replica"
-	"github.com/weirmq/weir/broker/internal/sasl"
 	"github.com/weirmq/weir/broker/internal/session"
 	"github.com/weirmq/weir/broker/internal/share"
 	"github.com/weirmq/weir/broker/internal/stats"
@@ -52,10 +51,8 @@ type Server struct {
 	apis     []api // what is served; the handlers reach the table through it
 	producer session.ProducerIDs
 
-	listeners     []listener // the first is Config.Listen
-	authenticator *sasl.Authenticator
-	loginMemory   host.Semaphore
-	loginLog      logLimiter
+	listeners listenerSet
+	logins    logins
 
 	requestMemory host.Semaphore
 	largeRequests host.Semaphore // half of requestMemory, for those that are still read
@@ -102,7 +99,7 @@ func NewServer(sup *supervisor.Supervisor, cfg Config, backend Backend, counters
 // Listen binds the listeners. Clients that connect wait until Accept runs.
 func (s *Server) Listen() error {
 	s.Partitions.SetDecompressionMemory(s.cfg.RequestMemory / 2)
-	return s.bind()
+	return s.listeners.bind(s)
 }
 
 // Addr is where the broker listens.
@@ -110,17 +107,19 @@ func (s *Server) Addr() string { return s.listeners[0].socket.Addr() }
 
 // Accept serves new connections until the listeners close.
 func (s *Server) Accept(sc *host.Scope) error {
-	if err := s.startSASL(); err != nil {
-		s.sup.Fail(err)
-		return nil
+	if s.listeners.useSASL() {
+		if err := s.logins.init(s); err != nil {
+			s.sup.Fail(err)
+			return nil
+		}
 	}
 	for _, l := range s.listeners[1:] {
-		s.sup.Go("broker.accept", func(sc *host.Scope) error { return s.acceptOn(sc, &l) })
+		s.sup.Go("broker.accept", func(sc *host.Scope) error { return l.accept(s, sc) })
 	}
-	return s.acceptOn(sc, &s.listeners[0])
+	return s.listeners[0].accept(s, sc)
 }
 
-func (s *Server) acceptOn(sc *host.Scope, l *listener) error {
+func (l *listener) accept(s *Server, sc *host.Scope) error {
 	for {
 		nc, err := l.socket.Accept(sc)
 		if err != nil {
@@ -166,7 +165,7 @@ func (s *Server) dropConn(c *conn) {
 
 // Drain ends every connection's reading, waits for the answers in work, and cuts off the rest.
 func (s *Server) Drain(sc *host.Scope) {
-	s.closeListeners()
+	s.listeners.close()
 	until := s.h.Now().Add(drainMax)
 	for _, c := range s.openConns() {
 		c.drain(until)
@@ -204,6 +203,6 @@ func (s *Server) awaitIdle(sc *host.Scope, until host.Time) {
 
 // Close closes the listeners and every connection without waiting.
 func (s *Server) Close() {
-	s.closeListeners()
+	s.listeners.close()
 	s.cutConns()
 }
