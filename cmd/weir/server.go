@@ -19,6 +19,7 @@ import (
 	"github.com/weirmq/weir/broker"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/host/oshost"
+	"github.com/weirmq/weir/internal/storefile"
 	"github.com/weirmq/weir/node"
 	"github.com/weirmq/weir/wal"
 )
@@ -41,7 +42,7 @@ FILE (see docs/format/fault-plan.md). It requires --allow-faults.`,
 		Args: noServerArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := c.load(cmd.Flags()); err != nil {
-				return err
+				return storefile.Redact(err)
 			}
 			return runServer(&c)
 		},

@@ -41,13 +41,14 @@ type document[T any] struct {
 }
 
 // Parse reads a file and validates it, except for the `config:` section of the types declared here.
-func Parse(raw []byte) (*File, error) {
+func Parse(raw []byte) (_ *File, err error) {
+	defer func() { err = Redact(err) }()
 	var doc document[yaml.Node]
 	decoder := yaml.NewDecoder(bytes.NewReader(raw))
 	if err := decoder.Decode(&doc); err != nil && !errors.Is(err, io.EOF) {
 		return nil, fmt.Errorf("%w%s", describe(err), syntaxHint(raw))
 	}
-	f := &File{raw: raw, Ignored: unknownKeys(doc.Unknown)}
+	f := &File{raw: raw, Ignored: Redact(unknownKeys(doc.Unknown))}
 	var second map[string]yaml.Node
 	if err := decoder.Decode(&second); f.Ignored == nil && (len(second) > 0 || err != nil && !errors.Is(err, io.EOF)) {
 		f.Ignored = errors.New("the file has a second YAML document")
@@ -118,7 +119,7 @@ func Decode[T any](f *File, config *T) error {
 	decoder := yaml.NewDecoder(bytes.NewReader(f.raw))
 	decoder.KnownFields(true)
 	if err := decoder.Decode(&doc); err != nil {
-		return describe(err)
+		return Redact(describe(err))
 	}
 	*config = doc.Config
 	return nil
