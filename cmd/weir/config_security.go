@@ -70,7 +70,9 @@ func (s *clusterSecuritySettings) apply(h host.Host, c *serverConfig, cfg *node.
 		return fmt.Errorf("other nodes would reject --cluster-tls-cert %s: %w; it must chain to --cluster-tls-ca, allow "+
 			"serverAuth and clientAuth, and contain --cluster-tls-server-name if that is set", s.tls.files.Cert, err)
 	}
-	warnSharedCA(h.Log(), credentials.CAs(), c.kafkaClientCA())
+	for _, listener := range c.listeners.specs {
+		warnSharedCA(h.Log().With("listener", listener.name), credentials.CAs(), listener.files.CA)
+	}
 	network := tlsnet.Network{Host: h, Server: tlsnet.ListenerConfig{
 		TLS: credentials.ServerConfig(tls.RequireAndVerifyClientCert), AllowPlaintext: s.mode != tlsRequire,
 	}}
@@ -80,8 +82,6 @@ func (s *clusterSecuritySettings) apply(h host.Host, c *serverConfig, cfg *node.
 	cfg.ClusterNetwork = network
 	return nil
 }
-
-func (c *serverConfig) kafkaClientCA() string { return "" }
 
 // warnExposed warns of each listener that other machines can use without authenticating.
 func (s *clusterSecuritySettings) warnExposed(log *slog.Logger, c *serverConfig, gossipListen string) {
