@@ -183,6 +183,10 @@ func (s *Control) carryOut(ctx context.Context, words []string) (string, error) 
 }
 
 func (s *Control) cut(from, to string, oneWay bool) (string, error) {
+	betweenNodes := from != Clients && from != Store && to != Clients && to != Store
+	if betweenNodes && s.c.fleet.spec.Set["cluster-tls-cert"] != "" {
+		return "", errors.New("cannot cut a link between nodes under cluster TLS, which hides who dialled")
+	}
 	if err := s.c.Ends(from, to); err != nil {
 		return "", err
 	}

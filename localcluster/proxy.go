@@ -45,6 +45,9 @@ func (n *Net) Proxy(listen, to string, l Link) error {
 func (n *Net) NodeProxy(listen, to string, node int) error {
 	return n.listen(listen, fixedTarget(to), func(c net.Conn) (Link, []byte, error) {
 		from, hello, err := readHello(c)
+		if errors.Is(err, errEncrypted) {
+			return Link{encryptedEnd, NodeEnd(node)}, hello, c.SetReadDeadline(time.Time{})
+		}
 		return Link{NodeEnd(from), NodeEnd(node)}, hello, err
 	})
 }
@@ -240,6 +243,14 @@ const (
 
 var errNoHello = errors.New("the connection did not start with a node handshake")
 
+// Under cluster TLS a proxy cannot read the hello, so it attributes the connection to encryptedEnd.
+const (
+	tlsHandshake = 0x16
+	encryptedEnd = "tls"
+)
+
+var errEncrypted = errors.New("the connection uses TLS")
+
 // readHello reads a dialler's hello and returns its node id and the bytes.
 func readHello(c net.Conn) (int, []byte, error) {
 	if err := c.SetReadDeadline(time.Now().Add(helloMax)); err != nil {
@@ -250,6 +261,9 @@ func readHello(c net.Conn) (int, []byte, error) {
 		n, err := c.Read(hello[have:])
 		if have += n; err != nil {
 			return 0, nil, fmt.Errorf("%w: %w", errNoHello, err)
+		}
+		if have > 0 && hello[0] == tlsHandshake {
+			return 0, hello[:have], errEncrypted
 		}
 		if k := min(have, len(helloMagic)); string(hello[:k]) != helloMagic[:k] {
 			return 0, nil, errNoHello // at once: a joining node may be trying this as a gossip address
