@@ -36,7 +36,8 @@ type Credentials struct {
 
 	mu        sync.Mutex // held while reloading
 	checked   time.Time
-	lastError string // logged already
+	lastError string    // logged already
+	warned    time.Time // of the certificate's expiry
 }
 
 // material is one version of the files.
@@ -80,6 +81,7 @@ func (c *Credentials) Reload() {
 // reloadLocked compares contents, because a Kubernetes secret update swaps a symlink and a copy may keep the mtime.
 func (c *Credentials) reloadLocked() {
 	c.checked = time.Now()
+	defer c.warnExpiryLocked()
 	m, err := c.files.read()
 	if err == nil && m.equal(c.current.Load()) {
 		c.lastError = ""
@@ -95,6 +97,19 @@ func (c *Credentials) reloadLocked() {
 	} else if err.Error() != c.lastError {
 		c.lastError = err.Error()
 		c.log.Warn("cannot reload the TLS files; the previous ones stay in use", "error", c.lastError)
+	}
+}
+
+// warnExpiryLocked logs at most hourly once the certificate is in the last tenth of its validity period.
+func (c *Credentials) warnExpiryLocked() {
+	cert := c.current.Load().cert
+	if cert == nil || time.Since(c.warned) < time.Hour {
+		return
+	}
+	if leaf := cert.Leaf; time.Until(leaf.NotAfter) < leaf.NotAfter.Sub(leaf.NotBefore)/10 {
+		c.warned = time.Now()
+		c.log.Warn("renew the TLS certificate; new connections fail once it has expired",
+			"certificate", c.files.Cert, "expiry", leaf.NotAfter.Format(time.RFC3339))
 	}
 }
 

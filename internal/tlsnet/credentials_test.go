@@ -68,6 +68,15 @@ func TestAnInvalidPairKeepsThePreviousOneAndLogsOnce(t *testing.T) {
 	require.Equal(t, 1, r.log.count("reloaded the TLS files"))
 }
 
+func TestACertificateNearExpiryIsLoggedOnce(t *testing.T) {
+	r := newRig(t)
+	r.load(r.ca.Issue("fresh")).Reload()
+	c := r.load(r.ca.Issue("old", func(c *x509.Certificate) { c.NotAfter = time.Now().Add(time.Hour) }))
+	c.Reload()
+	c.Reload()
+	require.Equal(t, 1, r.log.count("renew the TLS certificate"))
+}
+
 // The kubelet updates a secret by renaming a new symlink over ..data.
 func TestHandshakesFollowASecretSwapToAnotherCA(t *testing.T) {
 	r, dir := newRig(t), t.TempDir()
