@@ -26,6 +26,10 @@ type Read struct {
 	Chunks []Chunk
 	Bytes  int // of all chunks
 
+	// Object and ObjectOffset locate the block of the first chunk, if a Reader served it from the object store.
+	Object       string
+	ObjectOffset int64
+
 	e     *Engine
 	slabs []*wal.Slab     // one hold each
 	cold  int64           // bytes of the cold budget …

@@ -84,6 +84,8 @@ func (r *Reader) Read(id ID, from, limit int64, maxBytes int, strictMax bool) (*
 	c.rd.cold = min(t.fill(&c), r.e.cfg.ColdBytes/2)
 	if len(c.rd.Chunks) > 0 && t.pieces[0].block != nil {
 		r.served = true
+		at := t.pieces[0].block.Key()
+		c.rd.Object, c.rd.ObjectOffset = at.key, at.position
 		r.e.mu.Lock()
 		r.e.stats.ObjectReads += uint64(len(c.rd.Chunks))
 		r.e.mu.Unlock()

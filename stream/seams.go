@@ -192,8 +192,8 @@ type Config struct {
 	AdmitSplit func(size int) error
 	// Fatal is called once when the engine can commit no more (ErrFenced). It must not block. May be nil.
 	Fatal func(error)
-	// Uploaded is called for each committed object, with the time at which its first PUT began. It must not block. May
-	// be nil.
+	// Uploaded is called for each committed object, with the time at which its first PUT began. The entries are
+	// sorted by stream. It must not block. May be nil.
 	Uploaded func(began host.Time, c Commit)
 }
 

@@ -3,14 +3,18 @@ package kafka
 import (
 	"github.com/weirmq/weir/broker/internal/quota"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/tracing"
 )
 
 // Telemetry configures request tracing.
-type Telemetry struct{}
+type Telemetry struct {
+	Traces *tracing.Recorder // nil for no tracing
+}
 
 // connMeter is a connection's state for quotas and tracing.
 type connMeter struct {
-	throttle *throttle // reader task only; nil until the cluster has quotas
+	throttle *throttle       // reader task only; nil until the cluster has quotas
+	sampler  tracing.Sampler // responder only
 }
 
 // callMeter is what is measured of one request.
@@ -23,9 +27,13 @@ type callMeter struct {
 	throttledBy    quota.Kind
 }
 
+// init prepares quotas and tracing.
 func (q *quotas) init(s *Server) {
 	q.mu.Init(s.h)
 	q.table.Store(&quota.Table{})
+	if traces := s.cfg.Telemetry.Traces; traces != nil {
+		s.Partitions.SetTraces(traces)
+	}
 }
 
 // admit runs in the reader task, between decoding a request and beginning it.
@@ -51,6 +59,9 @@ func (c *conn) finishMetered(call *call) (reply, error) {
 		var err error
 		r, err = call.api.finish(c.srv, c.sc, call)
 		countPartitionErrors(c.srv.counters, call, err != nil)
+		if traces := c.srv.cfg.Telemetry.Traces; traces != nil {
+			c.trace(traces, call, r, err)
+		}
 		if err != nil {
 			return reply{}, err
 		}

@@ -13,6 +13,13 @@ type reply struct {
 	release func() // gives back the slabs the buffers point into; nil if none
 }
 
+func (r *reply) size() (bytes int) {
+	for _, p := range r.bufs {
+		bytes += len(p)
+	}
+	return bytes
+}
+
 // encode frames a response of c.
 func encode(c *call, resp kmsg.Response) reply {
 	if c.conn != nil {

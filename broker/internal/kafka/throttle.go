@@ -179,10 +179,7 @@ func (t *throttle) limitFetch(call *call) {
 
 // respond charges a response and returns it with its throttle time.
 func (t *throttle) respond(call *call, r reply) reply {
-	now, size := t.c.srv.h.Now(), 0
-	for _, p := range r.bufs {
-		size += len(p)
-	}
+	now, size := t.c.srv.h.Now(), r.size()
 	t.charge(call, quota.Request, now, byteCost*float64(size))
 	fetch := call.key == keyFetch || call.key == int16(kmsg.ShareFetch)
 	if fetch {

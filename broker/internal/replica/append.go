@@ -9,6 +9,7 @@ import (
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/invariant"
 	"github.com/weirmq/weir/internal/probe"
+	"github.com/weirmq/weir/internal/tracing"
 	"github.com/weirmq/weir/stream"
 	"github.com/weirmq/weir/wal"
 )
@@ -30,6 +31,8 @@ type Append struct {
 	permit partition.Permit // to open a transaction
 
 	base, end, appendTime int64 // once placed or known as a duplicate
+
+	commit tracing.Operation // once durable
 }
 
 // Completion receives the outcome of an Append, once.
@@ -217,6 +220,7 @@ func (a *Append) Durable(err error) {
 	defer p.mu.Unlock()
 	p.log.Durable(a.end)
 	p.appended += int64(a.size)
+	a.commit = p.ps.storage.CurrentCommit()
 	p.wakeLocked()
 	if _, marker := a.Done.(markerDone); marker && p.closed != nil { // a stop may have sealed the range below it
 		a.fail(classify(ErrUnknownOutcome, p.closed))

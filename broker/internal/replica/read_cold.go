@@ -6,6 +6,7 @@ import (
 
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/probe"
+	"github.com/weirmq/weir/internal/tracing"
 	"github.com/weirmq/weir/stream"
 )
 
@@ -42,9 +43,10 @@ type coldFetch struct {
 
 // coldRecords is what a response holds of one stream from the Reader.
 type coldRecords struct {
-	id    stream.ID
-	next  int64
-	bytes int
+	id     stream.ID
+	next   int64
+	bytes  int
+	source tracing.Position
 }
 
 // begin starts a pass over the request's partitions.
@@ -90,7 +92,8 @@ func (c *coldFetch) skip(id stream.ID, from int64) {
 func (c *coldFetch) Took(read *stream.Read) {
 	if n := len(read.Chunks); read == c.last && n > 0 {
 		end := &read.Chunks[n-1]
-		c.taken = append(c.taken, coldRecords{c.lastID, end.Base + int64(end.Count), read.Bytes})
+		source := tracing.Position{Key: read.Object, Offset: read.ObjectOffset}
+		c.taken = append(c.taken, coldRecords{c.lastID, end.Base + int64(end.Count), read.Bytes, source})
 	}
 }
 

@@ -1,8 +1,12 @@
 package storage
 
 import (
+	"cmp"
+	"slices"
+
 	"github.com/weirmq/weir/broker/internal/stats"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/tracing"
 	"github.com/weirmq/weir/objectstore"
 	"github.com/weirmq/weir/stream"
 )
@@ -11,16 +15,43 @@ import (
 type observer struct {
 	clock    host.Clock
 	counters *stats.Counters
+	traces   *tracing.Recorder // nil without tracing
+	commit   tracing.Operation // the latest; the WAL's commit task only
+}
+
+// SetTraces reports uploads and store reads to traces. Call it before Open.
+func (own *Storage) SetTraces(traces *tracing.Recorder) { own.observer.traces = traces }
+
+// CurrentCommit returns the WAL commit that made a draft durable. Only that draft's Durable may call it.
+func (own *Storage) CurrentCommit() tracing.Operation { return own.observer.commit }
+
+func (o *observer) observe(latency *stats.Histogram, began host.Time, bytes int64) tracing.Operation {
+	op := tracing.Operation{Began: began, Ended: o.clock.Now(), Bytes: bytes}
+	latency.Observe(op.Ended.Sub(began))
+	return op
 }
 
 // walCommitted implements wal.Config.Committed.
-func (o *observer) walCommitted(began host.Time, _ int) {
-	o.counters.WALCommitLatency.Observe(o.clock.Now().Sub(began))
+func (o *observer) walCommitted(began host.Time, bytes int) {
+	o.commit = o.observe(&o.counters.WALCommitLatency, began, int64(bytes))
 }
 
 // uploaded implements stream.Config.Uploaded.
-func (o *observer) uploaded(began host.Time, _ stream.Commit) {
-	o.counters.UploadLatency.Observe(o.clock.Now().Sub(began))
+func (o *observer) uploaded(began host.Time, c stream.Commit) {
+	op := o.observe(&o.counters.UploadLatency, began, c.Size)
+	if o.traces == nil {
+		return
+	}
+	o.traces.Uploaded(c.Key, op, func(id uint64, offset int64) bool {
+		byStream := func(e stream.CommitEntry, id stream.ID) int { return cmp.Compare(e.ID, id) }
+		i, _ := slices.BinarySearchFunc(c.Entries, stream.ID(id), byStream)
+		for ; i < len(c.Entries) && c.Entries[i].ID == stream.ID(id); i++ {
+			if c.Entries[i].Start <= offset && offset < c.Entries[i].End {
+				return true
+			}
+		}
+		return false
+	})
 }
 
 // observedStore reports the reads of a store to an observer.
@@ -34,6 +65,9 @@ func (s observedStore) GetRange(sc *host.Scope, key string, off int64, dst []byt
 	o := s.observer
 	began := o.clock.Now()
 	err := s.Store.GetRange(sc, key, off, dst)
-	o.counters.StoreReadLatency.Observe(o.clock.Now().Sub(began))
+	op := o.observe(&o.counters.StoreReadLatency, began, int64(len(dst)))
+	if o.traces != nil && err == nil {
+		o.traces.StoreRead(tracing.Position{Key: key, Offset: off}, op)
+	}
 	return err
 }

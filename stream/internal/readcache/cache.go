@@ -43,6 +43,9 @@ type Entry[K comparable, V any] struct {
 	waiters    []*Signal
 }
 
+// Key returns the key that the entry was pinned under.
+func (e *Entry[K, V]) Key() K { return e.key }
+
 // New returns a cache of limit bytes.
 func New[K comparable, V any](h host.Host, limit int64) *Cache[K, V] {
 	c := &Cache[K, V]{h: h, limit: limit, entries: map[K]*Entry[K, V]{}}

@@ -1,0 +1,141 @@
+package broker_test
+
+import (
+	"fmt"
+	"maps"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/weirmq/weir/broker"
+	"github.com/weirmq/weir/broker/batch"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/tracing"
+	"github.com/weirmq/weir/node"
+	"github.com/weirmq/weir/sim"
+)
+
+func TestErrorsAreCountedAtEveryLevelOfAResponse(t *testing.T) {
+	r := newWorld(t)
+	r.do(func(c *wire) {
+		c.topic(wireTopic, 1)
+		c.values("a")
+		c.produced(produceOf([]byte("not a batch")))
+		fetch := fetchWaiting(7, time.Second)
+		fetch.Topics[0].Partitions = append(fetch.Topics[0].Partitions, fetchFrom(1, 0), fetchFrom(2, 0))
+		c.fetched(fetch)
+		ask[*kmsg.FetchResponse](c, &kmsg.FetchRequest{Version: 12, SessionID: 5, SessionEpoch: 1})
+		ask[*kmsg.ListOffsetsResponse](c, &kmsg.ListOffsetsRequest{Version: 7, Topics: []kmsg.ListOffsetsRequestTopic{
+			{Topic: "missing", Partitions: []kmsg.ListOffsetsRequestTopicPartition{{Partition: 0}, {Partition: 1}}},
+		}})
+	})
+	counters := r.node.Broker().Counters()
+	for key, want := range map[kmsg.Key]map[int16]int64{
+		kmsg.Produce: {87: 1}, kmsg.Fetch: {1: 1, 3: 2, 70: 1}, kmsg.ListOffsets: {3: 2}, kmsg.CreateTopics: {},
+	} {
+		assert.Equal(t, want, maps.Collect(counters.Errors[key].All), key.Name())
+	}
+	total, byBound := counters.RequestLatency[kmsg.Produce].Cumulative()
+	assert.EqualValues(t, 2, total)
+	assert.EqualValues(t, 1, byBound[0.0001], "only the valid batch waits for the WAL")
+}
+
+func TestTopicTrafficIsBoundedAndEndsWithItsTopic(t *testing.T) {
+	r := newWorld(t)
+	records := batchOf(batch.Plain(), "a", "b", "c")
+	size := uint64(len(records))
+	r.do(func(c *wire) {
+		c.topic(wireTopic, 1)
+		c.produced(produceOf(records))
+		c.produced(produceOf(records))
+		c.fetched(fetchOf(3))
+		assert.Equal(t, []broker.TopicTraffic{
+			{Topic: wireTopic, BytesIn: 2 * size, RecordsIn: 6, BytesOut: size, RecordsOut: 3},
+		}, r.node.Broker().TopicTraffic())
+
+		write := func(topic string) {
+			c.topic(topic, 1)
+			req := produceOf(records)
+			req.Topics[0].Topic = topic
+			assert.Zero(t, c.produced(req).ErrorCode)
+		}
+		for i := range 1001 {
+			write(fmt.Sprint("t", i))
+		}
+		other := broker.TopicTraffic{Topic: "(other)", BytesIn: 2 * size, RecordsIn: 6}
+		assert.Equal(t, []broker.TopicTraffic{other}, r.node.Broker().TopicTraffic()[1000:])
+
+		ask[*kmsg.DeleteTopicsResponse](c, &kmsg.DeleteTopicsRequest{Version: 5, TopicNames: []string{wireTopic}})
+		write("new")
+		traffic := r.node.Broker().TopicTraffic()
+		assert.Equal(t, []string{"new", "t0"}, []string{traffic[0].Topic, traffic[1].Topic})
+		assert.Equal(t, other, traffic[1000])
+	})
+}
+
+// spanLog is a tracing.Exporter. A span's id is its position, from 1.
+type spanLog []tracing.Span
+
+func (l *spanLog) Export(s tracing.Span) tracing.SpanID {
+	*l = append(*l, s)
+	return tracing.SpanID{Span: [8]byte{byte(len(*l))}}
+}
+
+// paths returns each span's name behind that of its parent.
+func (l spanLog) paths() (paths []string) {
+	for _, s := range l {
+		if parent := s.Parent.Span[0]; parent != 0 {
+			s.Name = l[parent-1].Name + "/" + s.Name
+		}
+		paths = append(paths, s.Name)
+	}
+	return paths
+}
+
+func (r *world) rebootTraced(spans *spanLog, objectWAL bool) {
+	r.m.KillWith(sim.LoseUnsynced)
+	r.node = nil
+	r.m.Boot(func(h host.Host, sc *host.Scope) {
+		cfg := node.Default(8 << 20)
+		cfg.Listen, cfg.Store, cfg.ObjectWAL = wireAddr, r.w.Store(h), objectWAL
+		cfg.SlabBytes, cfg.WALCapacity, cfg.MetaBytes = 256<<10, 2<<20, 1<<20
+		cfg.Telemetry.Traces = tracing.NewRecorder(h, spans, 1)
+		if r.node, r.ended = node.Start(sc, h, cfg); r.ended == nil {
+			r.ended = r.node.Failed(sc)
+		}
+	})
+	require.NoError(r.t, r.w.Run(func() bool { return r.node != nil || r.ended != nil }))
+	require.NoError(r.t, r.ended)
+}
+
+func TestTracesFollowRecordsFromProduceToAColdFetch(t *testing.T) {
+	for _, objectWAL := range []bool{false, true} {
+		r := newColdWorld(t, 1, true)
+		var spans spanLog
+		r.rebootTraced(&spans, objectWAL)
+		r.do(func(c *wire) {
+			c.fetched(fetchWaiting(0, time.Second))
+			c.values("b")
+			c.must(c.h.Sleep(c.sc, time.Minute))
+			c.fetched(fetchOf(9))
+		})
+		require.Equal(t, []string{
+			"Fetch", "Fetch/store.read", "Produce", "Produce/wal.commit", "Produce/upload", "Fetch",
+		}, spans.paths())
+		for _, child := range []int{1, 3} {
+			parent := spans[child-1]
+			assert.WithinRange(t, spans[child].Start, parent.Start, parent.End)
+			assert.WithinRange(t, spans[child].End, spans[child].Start.Add(1), parent.End)
+		}
+		assert.True(t, spans[4].Start.After(spans[2].End))
+		assert.Equal(t, "Kafka error code 1", spans[5].Error)
+
+		counters := r.node.Broker().Counters()
+		assert.Positive(t, counters.WALCommitLatency.Nanos.Load())
+		assert.Positive(t, counters.UploadLatency.Nanos.Load())
+		assert.Positive(t, counters.StoreReadLatency.Nanos.Load())
+	}
+}

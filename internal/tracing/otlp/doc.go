@@ -1,0 +1,3 @@
+// Package otlp exports the spans of package tracing over OTLP/HTTP, with the OpenTelemetry SDK. It runs outside the
+// simulator.
+package otlp
