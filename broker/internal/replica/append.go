@@ -32,7 +32,7 @@ type Append struct {
 
 	base, end, appendTime int64 // once placed or known as a duplicate
 
-	commit tracing.Operation // once durable
+	commit tracing.Operation // once durable, with tracing
 }
 
 // Completion receives the outcome of an Append, once.
@@ -220,7 +220,9 @@ func (a *Append) Durable(err error) {
 	defer p.mu.Unlock()
 	p.log.Durable(a.end)
 	p.appended += int64(a.size)
-	a.commit = p.ps.storage.CurrentCommit()
+	if p.commit != nil {
+		a.commit = *p.commit
+	}
 	p.wakeLocked()
 	if _, marker := a.Done.(markerDone); marker && p.closed != nil { // a stop may have sealed the range below it
 		a.fail(classify(ErrUnknownOutcome, p.closed))

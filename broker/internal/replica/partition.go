@@ -8,6 +8,7 @@ import (
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/invariant"
 	"github.com/weirmq/weir/internal/probe"
+	"github.com/weirmq/weir/internal/tracing"
 )
 
 // Partition is one topic partition that this broker leads: its rules (partition.Log), its bytes
@@ -31,6 +32,7 @@ type Partition struct {
 
 	appended int64 // bytes made durable since it opened
 	traffic  traffic
+	commit   *tracing.Operation // see Storage.TracedCommit
 }
 
 // setConfig installs the topic's settings.

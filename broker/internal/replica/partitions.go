@@ -52,7 +52,7 @@ func (ps *Partitions) Start(every time.Duration) {
 
 // NewMachine implements Kind.
 func (ps *Partitions) NewMachine(t *Topic, r *Replica) Machine {
-	p := &Partition{Replica: r, ps: ps, config: t.config}
+	p := &Partition{Replica: r, ps: ps, config: t.config, commit: ps.storage.TracedCommit()}
 	p.mu.Init(ps.h)
 	return p
 }

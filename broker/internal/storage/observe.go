@@ -22,8 +22,14 @@ type observer struct {
 // SetTraces reports uploads and store reads to traces. Call it before Open.
 func (own *Storage) SetTraces(traces *tracing.Recorder) { own.observer.traces = traces }
 
-// CurrentCommit returns the WAL commit that made a draft durable. Only that draft's Durable may call it.
-func (own *Storage) CurrentCommit() tracing.Operation { return own.observer.commit }
+// TracedCommit returns where a draft's Durable method finds its WAL commit, or nil without tracing. No other task may
+// read it.
+func (own *Storage) TracedCommit() *tracing.Operation {
+	if own.observer.traces == nil {
+		return nil
+	}
+	return &own.observer.commit
+}
 
 func (o *observer) observe(latency *stats.Histogram, began host.Time, bytes int64) tracing.Operation {
 	op := tracing.Operation{Began: began, Ended: o.clock.Now(), Bytes: bytes}
