@@ -53,6 +53,10 @@ var scenarios = map[kmsg.Key]func(*run){
 	kmsg.ShareFetch: shareFetchCases, kmsg.ShareAcknowledge: shareAcknowledgeCases,
 	kmsg.DescribeShareGroupOffsets: describeShareOffsetsCases, kmsg.AlterShareGroupOffsets: alterShareOffsetsCases,
 	kmsg.DeleteShareGroupOffsets: deleteShareOffsetsCases,
+
+	kmsg.SASLHandshake: saslHandshakeCases, kmsg.SASLAuthenticate: saslAuthenticateCases,
+	kmsg.DescribeUserSCRAMCredentials: describeCredentialsCases, kmsg.AlterUserSCRAMCredentials: alterCredentialsCases,
+	kmsg.DescribeClientQuotas: describeQuotasCases, kmsg.AlterClientQuotas: alterQuotasCases,
 }
 
 func TestDifferential(t *testing.T) {

@@ -167,7 +167,7 @@ func everyTool(k tools, first *broker) {
 	k.succeeds("configs --describe --entity-type groups", "")
 	k.succeeds("configs --describe --entity-type client-metrics", "^$")
 	k.fails("configs --alter --broker 1 --add-config log.retention.ms=5", "only topic and group settings can be altered")
-	k.fails("configs --describe --entity-type users", "UnsupportedVersionException")
+	k.succeeds("configs --describe --entity-type users", "^$")
 
 	records := newBatch(1000, "a", "b", "c").encode()
 	req := produce("orders", 0, records)
