@@ -1,5 +1,7 @@
 package group
 
+import "slices"
+
 // TopicFilter limits the topics that a member's regular expression matches. The zero value allows all.
 //
 // It is not stored. A member's assignment changes only during its own heartbeats, and each brings its filter.
@@ -10,12 +12,18 @@ type TopicFilter struct {
 
 func (f TopicFilter) allows(topic string) bool { return f.Allows == nil || f.Allows(topic) }
 
-// setFilter makes updateTargets run the assignor again if the filter of a pattern subscriber has changed.
+// setFilter makes updateTargets run the assignor again if a new filter changes the topics of a pattern subscriber.
 func (cg *consumerGroup) setFilter(m *consumerMember, f TopicFilter) {
 	if m.regex == "" {
 		f = TopicFilter{}
 	}
-	if f.Key != m.filter.Key {
-		m.filter, cg.catalog = f, nil
+	if f.Key == m.filter.Key {
+		return
+	}
+	before, resolved := cg.subscriptions[string(m.subscriptionKey(nil))]
+	if m.filter = f; resolved && slices.Equal(before, cg.subscribedTopics(m)) {
+		cg.subscriptions[string(m.subscriptionKey(nil))] = before
+	} else {
+		cg.catalog = nil
 	}
 }

@@ -49,6 +49,7 @@ func (f filler) fill(v reflect.Value, topic, owner string) {
 		"Records": newBatch(started, "a").encode(), "IncludeAuthorizedOperations": true, "MemberEpoch": int32(77),
 		"IncludeClusterAuthorizedOperations": true, "IncludeTopicAuthorizedOperations": true, "ShareSessionEpoch": int32(7),
 		"MaxWaitMillis": int32(0), "TimeoutMillis": int32(30000), "ClientSoftwareName": "a", "ClientSoftwareVersion": "1",
+		"ProtocolType": "consumer", "Protocol": "range",
 	}
 	for i := range v.NumField() {
 		field, name := v.Field(i), v.Type().Field(i).Name
@@ -81,7 +82,7 @@ func (f filler) fill(v reflect.Value, topic, owner string) {
 
 var unfilledLists = []string{
 	"ForgottenTopics", "ForgottenTopicsData", "Configs", "ReplicaAssignment", "Assignment", "Resources", "Components",
-	"AcknowledgementBatches", "Upsertions", "Users", "Ops",
+	"AcknowledgementBatches", "Upsertions", "Ops",
 }
 
 // probesOf returns the probes of one API. step makes a name unique.

@@ -25,6 +25,7 @@ type Client struct {
 type Authorizer struct {
 	bindings      []Binding
 	allowIfNoACL  bool
+	usesHosts     bool
 	patterns      map[Pattern]struct{}
 	grants        map[grantKey][]grant
 	prefixLengths [User + 1][]int      // of the prefixed patterns of each type, ascending
@@ -66,7 +67,7 @@ func (a *Authorizer) add(b *Binding) {
 	if len(grants) == 0 || grants[len(grants)-1].host != b.Host {
 		g := grant{host: b.Host}
 		if b.Host != Wildcard {
-			g.network = networkOf(b.Host)
+			g.network, a.usesHosts = networkOf(b.Host), true
 		}
 		grants = append(grants, g)
 		a.grants[key] = grants
@@ -91,6 +92,9 @@ func (a *Authorizer) add(b *Binding) {
 
 // Bindings returns all ACLs. The caller must not change them.
 func (a *Authorizer) Bindings() []Binding { return a.bindings }
+
+// UsesHosts reports whether any decision depends on the client's host.
+func (a *Authorizer) UsesHosts() bool { return a.usesHosts }
 
 // Allowed returns what c may do with a resource. It does not allocate.
 func (a *Authorizer) Allowed(c Client, t ResourceType, name string) Operations {

@@ -98,6 +98,9 @@ func (p permissions) topicFilter() group.TopicFilter {
 	if p.unrestricted() {
 		return group.TopicFilter{}
 	}
+	if !p.acls.UsesHosts() { // members with equal keys share the work of filtering
+		p.client.Host = ""
+	}
 	return group.TopicFilter{
 		Key:    fmt.Sprintf("%d %s %s", p.acls.version, p.client.Host, p.client.Principal),
 		Allows: func(topic string) bool { return p.may(acl.Describe, acl.Topic, topic) },

@@ -1,0 +1,151 @@
+package broker_test
+
+import (
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/weirmq/weir/broker"
+	"github.com/weirmq/weir/broker/batch"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/objectstore"
+)
+
+// enforcing makes the clients of the plaintext listener super users.
+var enforcing = broker.Authorization{Enabled: true, SuperUsers: "User:ANONYMOUS"}
+
+// aclCluster has a broker for each setting. Any user can log in on their second listener.
+func aclCluster(t *testing.T, settings ...broker.Authorization) *cluster {
+	r := newCluster(t, 0)
+	for _, authorization := range settings {
+		m := r.add()
+		m.shape = func(h host.Host, c *broker.Config, s objectstore.Store) objectstore.Store {
+			c.Authorization, c.AutoCreate, c.Listeners.SASL.Tokens = authorization, true, minuteTokens{h}
+			c.Listeners.More = []broker.Listener{{
+				Listen:   fmt.Sprintf("b%d:9094", m.id),
+				Security: broker.Security{Mechanisms: []broker.Mechanism{broker.OAuthBearer}},
+			}}
+			return s
+		}
+		r.begin(m)
+		r.serves(m)
+	}
+	require.NoError(t, r.w.Do(r.control, func(_ host.Host, sc *host.Scope) error {
+		return r.up.Upgrade(sc, metadata.LevelTransactions)
+	}))
+	return r
+}
+
+func (c *wire) as(user string) *wire {
+	conn := c.external()
+	assert.Zero(c.t, conn.logIn("OAUTHBEARER", saslBearer(user)).ErrorCode)
+	return conn
+}
+
+// allowing takes ACLs in the form "USER OPERATION TYPE NAME".
+func allowing(list ...string) *kmsg.CreateACLsRequest {
+	req := &kmsg.CreateACLsRequest{Version: 3}
+	for _, text := range list {
+		words := strings.Fields(text)
+		op, _ := kmsg.ParseACLOperation(words[1]) // a typo is UNKNOWN, which the broker refuses
+		kind, _ := kmsg.ParseACLResourceType(words[2])
+		req.Creations = append(req.Creations, kmsg.CreateACLsRequestCreation{
+			Principal: "User:" + words[0], Operation: op, ResourceType: kind, ResourceName: words[3], Host: "*",
+			ResourcePatternType: kmsg.ACLResourcePatternTypeLiteral, PermissionType: kmsg.ACLPermissionTypeAllow,
+		})
+	}
+	return req
+}
+
+func (c *wire) allow(list ...string) {
+	assert.Empty(c.t, errorCodesOf(ask[kmsg.Response](c, allowing(list...))))
+}
+
+// revoke deletes the ACLs of a resource name, or all for nil.
+func (c *wire) revoke(name *string) kmsg.DeleteACLsResponseResult {
+	return ask[*kmsg.DeleteACLsResponse](c, &kmsg.DeleteACLsRequest{Version: 3, Filters: []kmsg.DeleteACLsRequestFilter{
+		{ResourceType: 1, ResourceName: name, ResourcePatternType: 1, Operation: 1, PermissionType: 1},
+	}}).Results[0]
+}
+
+// errorCodesOf returns the distinct error codes anywhere in a response.
+func errorCodesOf(resp kmsg.Response) (codes []int) {
+	var walk func(v reflect.Value)
+	walk = func(v reflect.Value) {
+		for i := range v.NumField() {
+			switch f := v.Field(i); {
+			case strings.HasSuffix(v.Type().Field(i).Name, "ErrorCode") && f.Int() != 0:
+				codes = append(codes, int(f.Int()))
+			case f.Kind() == reflect.Slice && f.Type().Elem().Kind() == reflect.Struct:
+				for j := range f.Len() {
+					walk(f.Index(j))
+				}
+			}
+		}
+	}
+	walk(reflect.ValueOf(resp).Elem())
+	slices.Sort(codes)
+	return slices.Compact(codes)
+}
+
+// requestNaming returns a request of any API whose lists have one element, and whose every text is name.
+func requestNaming(key, version int16, name string, topic [16]byte) kmsg.Request {
+	var fill func(v reflect.Value, field string)
+	fill = func(v reflect.Value, field string) {
+		switch {
+		case field == "TopicID":
+			v.Set(reflect.ValueOf(topic))
+		case field == "Records":
+			v.SetBytes(batchOf(batch.Plain(), "x"))
+		case field == "Acks":
+			v.SetInt(1)
+		case field == "ResourceType" && v.Type() == reflect.TypeFor[kmsg.ConfigResourceType]():
+			v.SetInt(int64(kmsg.ConfigResourceTypeTopic))
+		case field == "UnknownTags" || field == "Cursor" || strings.HasPrefix(field, "Forgotten"):
+		case v.Kind() == reflect.String:
+			v.SetString(name)
+		case v.Kind() == reflect.Pointer:
+			v.Set(reflect.New(v.Type().Elem()))
+			fill(v.Elem(), field)
+		case v.Kind() == reflect.Slice:
+			v.Set(reflect.MakeSlice(v.Type(), 1, 1))
+			fill(v.Index(0), field)
+		case v.Kind() == reflect.Struct:
+			v.Addr().Interface().(interface{ Default() }).Default()
+			for i := range v.NumField() {
+				fill(v.Field(i), v.Type().Field(i).Name)
+			}
+		}
+	}
+	req := kmsg.RequestForKey(key)
+	fill(reflect.ValueOf(req).Elem(), "")
+	req.SetVersion(version)
+	if deletion, ok := req.(*kmsg.DeleteTopicsRequest); ok {
+		deletion.Topics[0].Topic = nil
+	}
+	return req
+}
+
+// untilNoError repeats a request while coordinators load.
+func untilNoError[R kmsg.Response](c *wire, req kmsg.Request) (resp R) {
+	for range 100 {
+		if resp = ask[R](c, req); len(errorCodesOf(resp)) == 0 {
+			return resp
+		}
+		c.must(c.h.Sleep(c.sc, 100*time.Millisecond))
+	}
+	c.t.Errorf("%s keeps failing: %+v", kmsg.NameForKey(req.Key()), resp)
+	return resp
+}
+
+func (c *wire) startGroupCoordinator() {
+	untilNoError[kmsg.Response](c, &kmsg.FindCoordinatorRequest{CoordinatorKey: "g"})
+}

@@ -1,0 +1,224 @@
+package broker_test
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/weirmq/weir/broker"
+	"github.com/weirmq/weir/broker/batch"
+)
+
+const topicDenied, groupDenied, clusterDenied, transactionalIDDenied = 29, 30, 31, 53
+
+// withoutDenial has the APIs that serve a principal who has no ACLs. The listings among them come back empty.
+var withoutDenial = []kmsg.Key{
+	kmsg.SASLHandshake, kmsg.SASLAuthenticate, kmsg.ApiVersions, kmsg.DescribeCluster,
+	kmsg.ListGroups, kmsg.ListTransactions,
+}
+
+func TestEveryAPIDeniesAPrincipalWithoutACLs(t *testing.T) {
+	r := aclCluster(t, enforcing)
+	r.do(r.broker(1), func(admin *wire) {
+		id, c := admin.topic("exists", 1), admin.as("mallory")
+		for _, api := range ask[*kmsg.ApiVersionsResponse](c, &kmsg.ApiVersionsRequest{}).ApiKeys {
+			if api.ApiKey == kmsg.Produce.Int16() {
+				api.MinVersion = 3
+			}
+			for v := api.MinVersion; v <= api.MaxVersion && !slices.Contains(withoutDenial, kmsg.Key(api.ApiKey)); v++ {
+				if api.ApiKey == kmsg.DescribeLogDirs.Int16() && v < 3 {
+					continue // it has no error code yet
+				}
+				codes := errorCodesOf(ask[kmsg.Response](c, requestNaming(api.ApiKey, v, "exists", id)))
+				if assert.Len(t, codes, 1, "%s v%d", kmsg.NameForKey(api.ApiKey), v) {
+					assert.Contains(t, []int{topicDenied, groupDenied, clusterDenied, transactionalIDDenied}, codes[0],
+						"%s v%d", kmsg.NameForKey(api.ApiKey), v)
+				}
+				assert.Equal(t, codes, errorCodesOf(ask[kmsg.Response](c, requestNaming(api.ApiKey, v, "absent", id))),
+					"%s v%d discloses whether a name exists", kmsg.NameForKey(api.ApiKey), v)
+			}
+		}
+		assert.Len(t, ask[*kmsg.MetadataResponse](admin, &kmsg.MetadataRequest{Version: 12}).Topics, 1,
+			"no topic was created or deleted")
+	})
+}
+
+func TestResponsesOmitWhatThePrincipalMayNotDescribe(t *testing.T) {
+	r := aclCluster(t, enforcing)
+	r.do(r.broker(1), func(admin *wire) {
+		id := admin.topic("secret", 1)
+		admin.startGroupCoordinator()
+		for _, group := range []string{"secret", "open"} {
+			commit := requestNaming(kmsg.OffsetCommit.Int16(), 2, "secret", id).(*kmsg.OffsetCommitRequest)
+			commit.Group, commit.MemberID = group, ""
+			untilNoError[kmsg.Response](admin, commit)
+		}
+		untilNoError[kmsg.Response](admin, &kmsg.InitProducerIDRequest{
+			TransactionalID: new("secret"), TransactionTimeoutMillis: 1000,
+		})
+		admin.allow("alice read group open")
+		alice := admin.as("alice")
+		for _, req := range []kmsg.Request{
+			&kmsg.MetadataRequest{Version: 12}, &kmsg.DescribeTopicPartitionsRequest{ResponsePartitionLimit: 1000},
+			&kmsg.MetadataRequest{Version: 12, Topics: []kmsg.MetadataRequestTopic{{TopicID: id}}},
+			&kmsg.ListGroupsRequest{}, &kmsg.ListTransactionsRequest{}, &kmsg.DescribeLogDirsRequest{Version: 1},
+			&kmsg.OffsetFetchRequest{Version: 7, Group: "open"},
+			&kmsg.OffsetFetchRequest{Version: 8, Groups: []kmsg.OffsetFetchRequestGroup{{Group: "open", MemberEpoch: -1}}},
+			&kmsg.DeleteTopicsRequest{Version: 6, Topics: []kmsg.DeleteTopicsRequestTopic{{TopicID: id}}},
+		} {
+			name := kmsg.NameForKey(req.Key())
+			assert.NotContains(t, string(ask[kmsg.Response](alice, req).AppendTo(nil)), "secret", name)
+			assert.Contains(t, string(untilNoError[kmsg.Response](admin, req).AppendTo(nil)), "secret", name)
+		}
+	})
+}
+
+func TestAutoCreationNeedsCreate(t *testing.T) {
+	r := aclCluster(t, enforcing)
+	r.do(r.broker(1), func(admin *wire) {
+		admin.allow("alice write topic new")
+		alice, req := admin.as("alice"), requestNaming(kmsg.Metadata.Int16(), 3, "new", [16]byte{})
+		assert.Equal(t, []int{topicDenied}, errorCodesOf(ask[kmsg.Response](alice, req)))
+		admin.allow("alice create topic new")
+		assert.Len(t, untilNoError[*kmsg.MetadataResponse](alice, req).Topics[0].Partitions, 1)
+	})
+}
+
+func TestFetchSessionsBelongToAPrincipalAndFollowRevocation(t *testing.T) {
+	r := aclCluster(t, enforcing)
+	r.do(r.broker(1), func(admin *wire) {
+		admin.topic(wireTopic, 1)
+		admin.allow("alice read topic orders", "bob read topic orders")
+		alice, bob, open := admin.as("alice"), admin.as("bob"), fetchOf(0)
+		open.SessionEpoch = 0
+		next := fetchOf(0)
+		next.SessionID, next.SessionEpoch, next.Topics = ask[*kmsg.FetchResponse](alice, open).SessionID, 1, nil
+		assert.EqualValues(t, 70, ask[*kmsg.FetchResponse](bob, next).ErrorCode)
+		closing := *next
+		closing.SessionEpoch = -1
+		ask[kmsg.Response](bob, &closing)
+
+		next.MaxWaitMillis = 20_000
+		alice.send(next)
+		admin.must(admin.h.Sleep(admin.sc, time.Second))
+		assert.Len(t, admin.revoke(new(wireTopic)).MatchingACLs, 2)
+		admin.values("after the revocation")
+		resp, err := alice.receive()
+		alice.must(err)
+		assert.Equal(t, []int{topicDenied}, errorCodesOf(resp))
+		assert.NotContains(t, string(resp.AppendTo(nil)), "revocation")
+	})
+}
+
+func TestShareSessionsBelongToAPrincipalAndFollowRevocation(t *testing.T) {
+	r := aclCluster(t, enforcing)
+	r.do(r.broker(1), func(admin *wire) {
+		id := admin.topic(wireTopic, 1)
+		admin.startGroupCoordinator()
+		admin.values("job")
+		untilNoError[kmsg.Response](admin, &kmsg.AlterShareGroupOffsetsRequest{GroupID: "g"}) // creates the group
+		assert.Zero(t, admin.altered(alterOfGroup("g", setting("share.auto.offset.reset", "earliest"))).ErrorCode)
+		admin.allow("alice read topic orders", "* read group g")
+		alice, bob := admin.as("alice"), admin.as("bob")
+		req := requestNaming(kmsg.ShareFetch.Int16(), 1, "g", id).(*kmsg.ShareFetchRequest)
+		req.MaxWaitMillis, req.MaxRecords, req.MaxBytes = 20_000, 10, 1<<20
+		req.Topics[0].Partitions[0].AcknowledgementBatches = nil
+		assert.Contains(t, string(ask[kmsg.Response](alice, req).AppendTo(nil)), "job")
+		assert.Equal(t, []int{topicDenied}, errorCodesOf(ask[kmsg.Response](bob, req)))
+
+		req.Topics, req.ShareSessionEpoch = nil, 1
+		assert.Equal(t, []int{122}, errorCodesOf(ask[kmsg.Response](admin, req)))
+		admin.revoke(new(wireTopic))
+		assert.Equal(t, []int{topicDenied}, errorCodesOf(ask[kmsg.Response](alice, req)))
+		ack := requestNaming(kmsg.ShareAcknowledge.Int16(), 1, "g", id).(*kmsg.ShareAcknowledgeRequest)
+		ack.ShareSessionEpoch = 2
+		assert.Equal(t, []int{topicDenied}, errorCodesOf(ask[kmsg.Response](alice, ack)))
+		admin.allow("alice read topic orders")
+		ack.ShareSessionEpoch = 3
+		assert.Empty(t, errorCodesOf(ask[kmsg.Response](alice, ack)))
+	})
+}
+
+func TestAPatternMatchesOnlyTopicsThatItsMemberMayDescribe(t *testing.T) {
+	r := aclCluster(t, enforcing)
+	r.do(r.broker(1), func(admin *wire) {
+		a, b := admin.topic("a", 1), admin.topic("b", 1)
+		admin.startGroupCoordinator()
+		admin.allow("alice read group g", "alice read topic a")
+		alice, req := admin.as("alice"), &kmsg.ConsumerGroupHeartbeatRequest{
+			Version: 1, Group: "g", MemberID: "m", RebalanceTimeoutMillis: 1000, SubscribedTopicRegex: new(".*"),
+			Topics: []kmsg.ConsumerGroupHeartbeatRequestTopic{},
+		}
+		assigned := func() (ids [][16]byte) {
+			resp := untilNoError[*kmsg.ConsumerGroupHeartbeatResponse](alice, req)
+			req.MemberEpoch = resp.MemberEpoch
+			for _, topic := range resp.Assignment.Topics {
+				ids = append(ids, topic.TopicID)
+			}
+			return ids
+		}
+		assert.Equal(t, [][16]byte{a}, assigned())
+		admin.allow("alice describe topic b")
+		assert.ElementsMatch(t, [][16]byte{a, b}, assigned())
+		admin.revoke(new("a"))
+		describe := &kmsg.ConsumerGroupDescribeRequest{Groups: []string{"g"}}
+		assert.Equal(t, []int{topicDenied}, errorCodesOf(ask[kmsg.Response](alice, describe)))
+		assert.Equal(t, [][16]byte{b}, assigned())
+	})
+}
+
+func TestATransactionalBatchNeedsItsTransactionalID(t *testing.T) {
+	r := aclCluster(t, enforcing)
+	r.do(r.broker(1), func(admin *wire) {
+		admin.topic(wireTopic, 1)
+		alice := admin.as("alice")
+		assert.Equal(t, []int{clusterDenied}, errorCodesOf(ask[kmsg.Response](alice, &kmsg.InitProducerIDRequest{})))
+		admin.allow("alice write topic orders")
+		untilNoError[kmsg.Response](alice, &kmsg.InitProducerIDRequest{})
+		alice.values("plain")
+		req := produceOf(batchOf(batch.Options{ProducerID: 7, Transactional: true}, "x"))
+		req.TransactionID = new("theirs")
+		assert.EqualValues(t, transactionalIDDenied, alice.produced(req).ErrorCode)
+	})
+}
+
+func TestABrokerWithoutTheFlagEnforcesStoredACLs(t *testing.T) {
+	r := aclCluster(t, enforcing, broker.Authorization{}, broker.Authorization{IgnoreStored: true})
+	codesAt := func(id int32) (codes []int) {
+		r.do(r.broker(id), func(c *wire) {
+			codes = errorCodesOf(ask[kmsg.Response](c.as("bob"), &kmsg.DescribeLogDirsRequest{Version: 4}))
+		})
+		return codes
+	}
+	assert.Empty(t, codesAt(2))
+	r.do(r.broker(2), func(c *wire) {
+		assert.Equal(t, []int{54}, errorCodesOf(ask[kmsg.Response](c, allowing("alice read topic t"))))
+	})
+	r.do(r.broker(1), func(admin *wire) {
+		admin.allow("alice read topic t")
+		admin.must(admin.h.Sleep(admin.sc, time.Second))
+	})
+	assert.Equal(t, []int{clusterDenied}, codesAt(2))
+	assert.Empty(t, codesAt(3))
+	r.kill(r.broker(2))
+	r.begin(r.broker(2))
+	r.serves(r.broker(2))
+	assert.Equal(t, []int{clusterDenied}, codesAt(2), "on its first request")
+}
+
+func TestACLChangesAreBounded(t *testing.T) {
+	r := aclCluster(t, enforcing)
+	r.do(r.broker(1), func(admin *wire) {
+		list := make([]string, 10_001)
+		for i := range list {
+			list[i] = fmt.Sprint("alice read topic t", i)
+		}
+		assert.Equal(t, []int{44}, errorCodesOf(ask[kmsg.Response](admin, allowing(list...))))
+		admin.allow(list[0], list[0])
+		assert.Len(t, admin.revoke(nil).MatchingACLs, 1)
+	})
+}
