@@ -133,6 +133,7 @@ func adjustProbe(req kmsg.Request, owner string, step int) {
 	case *kmsg.ShareFetchRequest:
 		req.GroupID, req.MemberID, req.ShareSessionEpoch = new(owner+"-sg"), new(firstWorker), 0
 		req.MaxRecords, req.MaxBytes, req.BatchSize = 1, 1<<20, 1
+		req.Topics = req.Topics[:2] // Kafka fails the whole request for an unknown id
 	case *kmsg.AlterShareGroupOffsetsRequest:
 		req.GroupID = owner + "-idle"
 	case *kmsg.DeleteShareGroupOffsetsRequest:
@@ -145,7 +146,8 @@ func adjustProbe(req kmsg.Request, owner string, step int) {
 		*req = *deleteACLs(new("User:nobody"))
 	case *kmsg.DescribeConfigsRequest:
 		for _, r := range resources {
-			req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{ResourceType: r.kind, ResourceName: r.name})
+			req.Resources = append(req.Resources,
+				kmsg.DescribeConfigsRequestResource{ResourceType: r.kind, ResourceName: r.name})
 		}
 	case *kmsg.AlterConfigsRequest:
 		for _, r := range resources {
@@ -168,14 +170,18 @@ type configResourceName struct {
 func moreProbes(step int) map[string]kmsg.Request {
 	f := filler{probedTopics, "app"}
 	follower := f.request(kmsg.Fetch).(*kmsg.FetchRequest)
-	follower.ReplicaID, follower.ReplicaState.ID = 5, 5
+	newFollower := *follower
+	follower.ReplicaID, newFollower.ReplicaState.ID = 5, 5
 	transactional := f.request(kmsg.FindCoordinator).(*kmsg.FindCoordinatorRequest)
 	transactional.CoordinatorType, transactional.CoordinatorKey = 1, "app-x"
 	byID := func(name string) *kmsg.DeleteTopicsRequest {
-		return &kmsg.DeleteTopicsRequest{TimeoutMillis: 30000, Topics: []kmsg.DeleteTopicsRequestTopic{{TopicID: topicID(name)}}}
+		return &kmsg.DeleteTopicsRequest{
+			TimeoutMillis: 30000, Topics: []kmsg.DeleteTopicsRequestTopic{{TopicID: topicID(name)}},
+		}
 	}
 	return map[string]kmsg.Request{
-		"follower": follower, "transaction keys": transactional, "idempotent": kmsg.NewPtrInitProducerIDRequest(),
+		"follower": follower, "v15 follower": &newFollower,
+		"transaction keys": transactional, "idempotent": kmsg.NewPtrInitProducerIDRequest(),
 		"new topic":           filler{[]string{fmt.Sprint("app-dry-", step)}, "app"}.request(kmsg.CreateTopics),
 		"one topic":           filler{probedTopics[:1], "app"}.request(kmsg.AddPartitionsToTxn),
 		"transactional batch": producer{name: "app-x", id: 987654}.produce("app-t", 0, 0),
@@ -184,7 +190,7 @@ func moreProbes(step int) map[string]kmsg.Request {
 		"list groups":     kmsg.NewPtrListGroupsRequest(), "list transactions": kmsg.NewPtrListTransactionsRequest(),
 		"list their topics": f.request(kmsg.DescribeTransactions),
 		"list share offsets": &kmsg.DescribeShareGroupOffsetsRequest{
-			Groups: []kmsg.DescribeShareGroupOffsetsRequestGroup{{GroupID: "app-sg"}},
+			Groups: []kmsg.DescribeShareGroupOffsetsRequestGroup{{GroupID: "app-idle"}},
 		},
 		"v12 by id": &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{
 			{TopicID: topicID("app-t")}, {TopicID: topicID("other-t")}, {TopicID: topicID("app-missing")},
@@ -220,7 +226,7 @@ func decisions(path string, v reflect.Value, listing bool) (lines []string) {
 	return lines
 }
 
-var listedResources = []string{"app-t", "other-t", "app-g", "other-g", "app-sg", "app-x", "other-x"}
+var listedResources = []string{"app-t", "other-t", "app-g", "other-g", "app-sg", "app-idle", "app-x", "other-x"}
 
 func resourceOf(element reflect.Value) string {
 	for _, name := range []string{"Topic", "Group", "GroupID", "TransactionalID", "Key", "ResourceName"} {

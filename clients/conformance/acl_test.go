@@ -30,7 +30,8 @@ func createACLs(list ...string) *kmsg.CreateACLsRequest {
 			words = slices.Insert(words, 0, "User:alice")
 		}
 		c := kmsg.CreateACLsRequestCreation{
-			Principal: words[0], ResourceName: words[4], Host: words[5], ResourcePatternType: kmsg.ACLResourcePatternTypeLiteral,
+			Principal: words[0], ResourceName: words[4], Host: words[5],
+			ResourcePatternType: kmsg.ACLResourcePatternTypeLiteral,
 		}
 		c.PermissionType, _ = kmsg.ParseACLPermissionType(words[1]) // a typo is UNKNOWN, which both brokers refuse
 		c.Operation, _ = kmsg.ParseACLOperation(words[2])
@@ -56,10 +57,12 @@ func deleteACLs(principal *string) *kmsg.DeleteACLsRequest {
 // aclSets returns the ACLs to compare under, by name.
 func aclSets() map[string][]string {
 	sets := map[string][]string{
-		"none":       nil,
-		"everything": {"allow all topic *", "allow all group *", "allow all transactionalid *", "allow all cluster kafka-cluster"},
-		"no topics":  {"allow all group *", "allow all transactionalid *"},
-		"no groups":  {"allow all topic *", "allow all transactionalid *"},
+		"none": nil,
+		"everything": {
+			"allow all topic *", "allow all group *", "allow all transactionalid *", "allow all cluster kafka-cluster",
+		},
+		"no topics": {"allow all group *", "allow all transactionalid *"},
+		"no groups": {"allow all topic *", "allow all transactionalid *"},
 		"deny wins": {
 			"User:* allow all topic *", "deny all topic other-", "deny read topic app-t", "allow all group app-",
 			"User:* deny describe group app-g", "allow write transactionalid *", "deny write transactionalid app-x",
@@ -72,10 +75,13 @@ func aclSets() map[string][]string {
 		"networks": {"allow all topic app-t 127.0.0.0/8", "allow all topic other-t 192.0.2.0/24"},
 	}
 	for _, op := range strings.Fields("read write create delete alter describe describeconfigs alterconfigs") {
-		sets[op] = []string{"allow " + op + " topic app-", "allow " + op + " group app-", "allow " + op + " transactionalid app-"}
+		sets[op] = []string{
+			"allow " + op + " topic app-", "allow " + op + " group app-", "allow " + op + " transactionalid app-",
+		}
 		sets["topics "+op] = append([]string{"allow " + op + " topic app-"}, sets["no topics"]...)
 	}
-	for _, op := range strings.Fields("create delete alter describe describeconfigs alterconfigs clusteraction idempotentwrite") {
+	const onCluster = "create delete alter describe describeconfigs alterconfigs clusteraction idempotentwrite"
+	for _, op := range strings.Fields(onCluster) {
 		sets["cluster "+op] = []string{"allow " + op + " cluster kafka-cluster"}
 	}
 	return sets
@@ -136,7 +142,9 @@ func (p aclPair) install(acls []string) {
 		for _, topic := range probedTopics[:2] {
 			p.both(commit(owner+"-g", topic, 0, 0))
 		}
-		p.both(&kmsg.AlterShareGroupOffsetsRequest{GroupID: owner + "-idle"})
+		idle := filler{probedTopics[:2], owner}.request(kmsg.AlterShareGroupOffsets).(*kmsg.AlterShareGroupOffsetsRequest)
+		idle.GroupID = owner + "-idle"
+		p.both(idle)
 		p.awaitMembers(owner)
 	}
 }

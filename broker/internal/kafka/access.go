@@ -109,7 +109,7 @@ func (g *gate) require(op acl.Operation, t acl.ResourceType, name string) {
 }
 
 // withhold removes the elements that check rejects from a list of the request. It adds their errors to the response's
-// list of the given name.
+// list of the given name, unless the whole request fails.
 func (g *gate) withhold(list reflect.Value, results string, check func(element reflect.Value) Code) {
 	denied := reflect.New(fieldOf(g.req.ResponseKind(), results).Type()).Elem()
 	kept := 0
@@ -123,8 +123,10 @@ func (g *gate) withhold(list reflect.Value, results string, check func(element r
 	}
 	if list.SetLen(kept); denied.Len() > 0 {
 		amend(g, func(resp kmsg.Response) {
-			all := fieldOf(resp, results)
-			all.Set(reflect.AppendSlice(all, denied))
+			if top := fieldOf(resp, "ErrorCode"); !top.IsValid() || top.IsZero() {
+				all := fieldOf(resp, results)
+				all.Set(reflect.AppendSlice(all, denied))
+			}
 		})
 	}
 }

@@ -20,6 +20,9 @@ var identifyingFields = []string{
 // unknownFields are -1 in an error result.
 var unknownFields = []string{"Offset", "EndOffset", "StartOffset", "LowWatermark", "NodeID", "Port"}
 
+// repeatsErrors lists the APIs whose top-level error also stands in each result.
+var repeatsErrors = []kmsg.Key{kmsg.ElectLeaders, kmsg.AlterPartitionAssignments, kmsg.DescribeUserSCRAMCredentials}
+
 // errorResponse refuses a whole request: with the top-level error code if its version has one, and otherwise with an
 // error for each resource.
 func errorResponse(req kmsg.Request, code Code) kmsg.Response {
@@ -27,9 +30,7 @@ func errorResponse(req kmsg.Request, code Code) kmsg.Response {
 	if top := fieldOf(resp, "ErrorCode"); top.IsValid() {
 		before := resp.AppendTo(nil)
 		top.SetInt(int64(code))
-		key := kmsg.Key(req.Key())
-		// Clients expect both kinds of error from these two.
-		if !bytes.Equal(before, resp.AppendTo(nil)) && key != kmsg.ElectLeaders && key != kmsg.AlterPartitionAssignments {
+		if !bytes.Equal(before, resp.AppendTo(nil)) && !slices.Contains(repeatsErrors, kmsg.Key(req.Key())) {
 			return resp
 		}
 	}
@@ -42,6 +43,12 @@ func errorResponse(req kmsg.Request, code Code) kmsg.Response {
 		}
 	case *kmsg.AlterUserSCRAMCredentialsRequest:
 		resp.(*kmsg.AlterUserSCRAMCredentialsResponse).Results = userErrors(req, code)
+	case *kmsg.DescribeUserSCRAMCredentialsRequest:
+		described := resp.(*kmsg.DescribeUserSCRAMCredentialsResponse)
+		for _, u := range req.Users {
+			described.Results = append(described.Results,
+				kmsg.DescribeUserSCRAMCredentialsResponseResult{User: u.Name, ErrorCode: int16(code)})
+		}
 	default:
 		fillLists(reflect.ValueOf(resp).Elem(), reflect.ValueOf(req).Elem(), code)
 	}

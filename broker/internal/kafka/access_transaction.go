@@ -35,7 +35,9 @@ func onAddedPartitions(g *gate) {
 	}
 	asked := len(req.Topics)
 	if onTopics(acl.Write)(g); len(req.Topics) < asked {
-		g.refusal = g.applyAmendments(errorResponse(req, codeOperationNotAttempted))
+		resp := req.ResponseKind()
+		appendErrors(fieldOf(resp, "Topics"), fieldOf(req, "Topics"), codeOperationNotAttempted)
+		g.refusal = g.applyAmendments(resp)
 	}
 }
 
