@@ -70,7 +70,6 @@ var pending = []difference{
 	}},
 	{"Share errors", []string{
 		`^ShareAcknowledge .*\(past the acquired records\) .*ErrorCode: kafka 42, weir 121`,
-		`^DeleteShareGroupOffsets .*\(topic without offsets\) .*TopicID: kafka 0x0+,`,
 	}},
 }
 

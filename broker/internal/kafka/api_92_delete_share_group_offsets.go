@@ -36,7 +36,9 @@ func handleDeleteShareGroupOffsets(s *Server, sc *host.Scope, c *call) (reply, e
 		resp.Topics = nil
 	}
 	for i, err := range errs {
-		outcomes[i].ErrorCode, outcomes[i].ErrorMessage = shareError(err)
+		if outcomes[i].ErrorCode, outcomes[i].ErrorMessage = shareError(err); err != nil {
+			outcomes[i].TopicID = [16]byte{}
+		}
 	}
 	return encode(c, resp), nil
 }
