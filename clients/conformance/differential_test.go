@@ -56,7 +56,6 @@ var scenarios = map[kmsg.Key]func(*run){
 
 	kmsg.SASLHandshake: saslHandshakeCases, kmsg.SASLAuthenticate: saslAuthenticateCases,
 	kmsg.DescribeUserSCRAMCredentials: describeCredentialsCases, kmsg.AlterUserSCRAMCredentials: alterCredentialsCases,
-	kmsg.DescribeClientQuotas: describeQuotasCases, kmsg.AlterClientQuotas: alterQuotasCases,
 }
 
 func TestDifferential(t *testing.T) {

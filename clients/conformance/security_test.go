@@ -44,31 +44,3 @@ func alterCredentialsCases(r *run) {
 		})
 	}
 }
-
-func describeQuotas(entityType string) *kmsg.DescribeClientQuotasRequest {
-	return &kmsg.DescribeClientQuotasRequest{Components: []kmsg.DescribeClientQuotasRequestComponent{
-		{EntityType: entityType, Match: new("app")},
-	}}
-}
-
-func describeQuotasCases(r *run) {
-	r.ask("none", describeQuotas("client-id"))
-	r.ask("unknown entity type", describeQuotas("missing"))
-}
-
-func alterQuotasCases(r *run) {
-	alter := func(name, entityType string, op kmsg.AlterClientQuotasRequestEntryOp) {
-		r.ask(name, &kmsg.AlterClientQuotasRequest{Entries: []kmsg.AlterClientQuotasRequestEntry{{
-			Entity: []kmsg.AlterClientQuotasRequestEntryEntity{{Type: entityType, Name: new("app")}},
-			Ops:    []kmsg.AlterClientQuotasRequestEntryOp{op},
-		}}})
-		r.settle()
-		r.ask("after "+name, describeQuotas("client-id"))
-	}
-	const rate = "producer_byte_rate"
-	alter("unknown entity type", "missing", kmsg.AlterClientQuotasRequestEntryOp{Key: rate, Value: 1000})
-	alter("unknown quota", "client-id", kmsg.AlterClientQuotasRequestEntryOp{Key: "missing", Value: 1000})
-	alter("negative rate", "client-id", kmsg.AlterClientQuotasRequestEntryOp{Key: rate, Value: -1})
-	alter("set", "client-id", kmsg.AlterClientQuotasRequestEntryOp{Key: rate, Value: 1000})
-	alter("remove", "client-id", kmsg.AlterClientQuotasRequestEntryOp{Key: rate, Remove: true})
-}

@@ -205,7 +205,9 @@ func alterShareOffsetsCases(r *run) {
 	classic, _ := stableGroup(r, "classic")
 	alter := func(name, group, topic string, partition int32) {
 		r.ask(name, &kmsg.AlterShareGroupOffsetsRequest{GroupID: group, Topics: []kmsg.AlterShareGroupOffsetsRequestTopic{
-			{Topic: topic, Partitions: []kmsg.AlterShareGroupOffsetsRequestTopicPartition{{Partition: partition, StartOffset: 3}}},
+			{Topic: topic, Partitions: []kmsg.AlterShareGroupOffsetsRequestTopicPartition{
+				{Partition: partition, StartOffset: 3},
+			}},
 		}})
 	}
 	alter("with a member", w.group, w.topic, 0)
