@@ -222,3 +222,16 @@ func TestACLChangesAreBounded(t *testing.T) {
 		assert.Len(t, admin.revoke(nil).MatchingACLs, 1)
 	})
 }
+
+func TestLeaderHintsUseTheClientsListenerAndNeedAuthorization(t *testing.T) {
+	r := aclCluster(t, enforcing, enforcing)
+	r.do(r.broker(1), func(admin *wire) { admin.topic(wireTopic, 1) })
+	r.do(r.other(r.owner()), func(admin *wire) {
+		alice, req := admin.as("alice"), produceOf(batchOf(batch.Plain(), "x"))
+		req.Version = 10
+		assert.Empty(t, ask[*kmsg.ProduceResponse](alice, req).Brokers)
+		admin.allow("alice write topic orders")
+		assert.EqualValues(t, 9094, ask[*kmsg.ProduceResponse](alice, req).Brokers[0].Port)
+		assert.EqualValues(t, 9092, ask[*kmsg.ProduceResponse](admin, req).Brokers[0].Port)
+	})
+}

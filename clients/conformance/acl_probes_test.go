@@ -151,7 +151,8 @@ func adjustProbe(req kmsg.Request, owner string, step int) {
 		}
 	case *kmsg.AlterConfigsRequest:
 		for _, r := range resources {
-			req.Resources = append(req.Resources, kmsg.AlterConfigsRequestResource{ResourceType: r.kind, ResourceName: r.name})
+			req.Resources = append(req.Resources,
+				kmsg.AlterConfigsRequestResource{ResourceType: r.kind, ResourceName: r.name})
 		}
 	case *kmsg.IncrementalAlterConfigsRequest:
 		for _, r := range resources {

@@ -263,7 +263,8 @@ func TestACLsThatAllowEveryoneIfNoneIsFound(t *testing.T) {
 func manageACLs(p aclPair) {
 	p.install(nil)
 	p.ask("create", createACLs("allow read topic a", "allow read topic a", "deny write topic a-", "allow all topic *",
-		"allow read topic a-b", "Team:x allow read group a 192.0.2.1", "allow alter cluster other", "bob allow read topic a",
+		"allow read topic a-b", "Team:x allow read group a 192.0.2.1", "allow alter cluster other",
+		"bob allow read topic a",
 		"allow read topic a 192.0.2.0/99"))
 	p.settle()
 	for _, name := range []*string{nil, new("a"), new("a-"), new("a-b"), new("*")} {
