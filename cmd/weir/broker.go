@@ -32,7 +32,8 @@ RECOVERS    WALs of failed brokers that it is recovering`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return withCluster(target, func(_ *host.Scope, c *clusterClient) error {
-				return printBrokers(cmd.OutOrStdout(), c.brokers())
+				rows := c.brokers()
+				return printResult(cmd, brokersJSON(rows), func(w io.Writer) error { return printBrokers(w, rows) })
 			})
 		},
 	}
@@ -65,7 +66,7 @@ If the broker is still reachable, drain or stop it instead.`,
 		},
 	}
 	fence.Flags().DurationVar(&fenceWait, "timeout", time.Minute, "how long to wait")
-	cmd.AddCommand(list, drain, fence)
+	cmd.AddCommand(withJSON(list), drain, fence)
 	target.flags(cmd.PersistentFlags(), defaultClusterAddr)
 	return cmd
 }
@@ -177,6 +178,26 @@ func stateOf(b metadata.Broker) string {
 		return "draining"
 	}
 	return "live"
+}
+
+type brokerJSON struct {
+	ID             int32  `json:"id"`
+	Epoch          int64  `json:"epoch"`
+	State          string `json:"state"`
+	Rack           string `json:"rack"`
+	Kafka          string `json:"kafka"`
+	Partitions     int    `json:"partitions"`
+	PendingRanges  int    `json:"pendingRanges"`
+	PendingRecords int64  `json:"pendingRecords"`
+	RecoveringWALs int    `json:"recoveringWals"`
+}
+
+func brokersJSON(rows []brokerRow) []brokerJSON {
+	list := []brokerJSON{}
+	for _, r := range rows {
+		list = append(list, brokerJSON{r.id, r.epoch, r.state, r.rack, r.kafka, r.partitions, r.owed, r.records, r.recovers})
+	}
+	return list
 }
 
 func printBrokers(w io.Writer, rows []brokerRow) error {

@@ -2,8 +2,10 @@ package main
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"os/signal"
 	"syscall"
@@ -11,17 +13,9 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
-
-// brokerFlag adds --broker to a client command.
-func brokerFlag(cmd *cobra.Command, addr *string) {
-	def := "127.0.0.1:9092"
-	if v := os.Getenv("WEIR_BROKER"); v != "" {
-		def = v
-	}
-	cmd.PersistentFlags().StringVar(addr, "broker", def, "address of any broker in the cluster")
-}
 
 // interrupted returns a context that ends with Ctrl-C or SIGTERM. A second one ends the process.
 func interrupted(cmd *cobra.Command) (context.Context, context.CancelFunc) {
@@ -31,9 +25,12 @@ func interrupted(cmd *cobra.Command) (context.Context, context.CancelFunc) {
 }
 
 // dial returns a client that has reached the broker, or one line that says why not.
-func dial(ctx context.Context, addr string, opts ...kgo.Opt) (*kgo.Client, error) {
-	opts = append([]kgo.Opt{kgo.SeedBrokers(addr), kgo.ClientID("weir-cli")}, opts...)
-	client, err := kgo.NewClient(opts...)
+func dial(ctx context.Context, conn *clientOptions, opts ...kgo.Opt) (*kgo.Client, error) {
+	base, err := conn.kafkaOptions()
+	if err != nil {
+		return nil, err
+	}
+	client, err := kgo.NewClient(append(base, opts...)...)
 	if err != nil {
 		return nil, err
 	}
@@ -42,23 +39,50 @@ func dial(ctx context.Context, addr string, opts ...kgo.Opt) (*kgo.Client, error
 	if err := client.Ping(ctx); err != nil {
 		client.Close()
 		if errors.Is(err, context.DeadlineExceeded) {
-			err = errors.New("no response within 5 s")
+			err = errNoResponse
 		}
-		return nil, fmt.Errorf("connect to the broker at %s: %w; is `weir server` running there? (--broker)", addr, err)
+		return nil, fmt.Errorf("connect to the broker at %s: %w; %s", conn.brokers, err, dialHint(err))
 	}
 	return client, nil
 }
 
+// dialHint names the flags that are most likely wrong after a failed connection attempt.
+func dialHint(err error) string {
+	var (
+		kafka       *kerr.Error
+		certificate *tls.CertificateVerificationError
+		network     *net.OpError
+	)
+	switch {
+	case errors.As(err, &kafka):
+		return "check --user, the password and --sasl-mechanism"
+	case errors.As(err, &certificate):
+		return "check --tls-ca and --tls-server-name"
+	case errors.As(err, &network) && network.Op == "dial", errors.Is(err, errNoResponse):
+		return "is `weir server` running there? (--broker)"
+	}
+	return "check whether the listener needs TLS (--tls), a client certificate (--tls-cert) or SASL (--user)"
+}
+
+var errNoResponse = errors.New("no response within 5 s")
+
 // withAdmin runs fn with an admin client.
-func withAdmin(cmd *cobra.Command, addr string, fn func(context.Context, *kadm.Client) error) error {
+func withAdmin(cmd *cobra.Command, conn *clientOptions, fn func(context.Context, *kadm.Client) error) error {
+	return withClient(cmd, conn, func(ctx context.Context, client *kgo.Client) error {
+		return fn(ctx, kadm.NewClient(client))
+	})
+}
+
+// withClient runs fn with a client, for at most 30 s.
+func withClient(cmd *cobra.Command, conn *clientOptions, fn func(context.Context, *kgo.Client) error) error {
 	ctx, cancel := interrupted(cmd)
 	defer cancel()
-	client, err := dial(ctx, addr)
+	client, err := dial(ctx, conn)
 	if err != nil {
 		return err
 	}
 	defer client.Close()
 	ctx, cancel2 := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel2()
-	return fn(ctx, kadm.NewClient(client))
+	return fn(ctx, client)
 }

@@ -39,7 +39,7 @@ func TestProduceEndsWhileItWaitsForALine(t *testing.T) {
 	cmd.SetIn(terminal)
 	ctx, interrupt := context.WithCancel(t.Context())
 	ended := make(chan error)
-	go func() { ended <- produceLines(ctx, cmd, client, "t", "", -1) }()
+	go func() { ended <- produceLines(ctx, cmd, client, &recordTemplate{topic: "t"}) }()
 	interrupt()
 	select {
 	case <-ended:

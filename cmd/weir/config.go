@@ -15,6 +15,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/weirmq/weir/broker"
+	"github.com/weirmq/weir/internal/units"
 	"github.com/weirmq/weir/metadata"
 )
 
@@ -101,6 +102,7 @@ func (c *serverConfig) flags(f *pflag.FlagSet) {
 	f.StringVar(&c.FaultPlan, "fault-plan", "", "FILE listing faults to inject, for testing; requires --allow-faults")
 	f.BoolVar(&c.AllowFaults, "allow-faults", false, "enable --fault-plan; accepted only on the command line")
 	f.StringVar(&c.file, "config", "", "YAML configuration FILE; keys are the flag names")
+	acceptUnits(f)
 }
 
 // load fills what no flag set from the environment and the configuration file, and checks the result.
@@ -152,9 +154,13 @@ func readSettings(file string, f *pflag.FlagSet) (map[string]string, error) {
 		return nil, fmt.Errorf("read the configuration %s: %w", file, err)
 	}
 	out := map[string]string{}
-	for name, node := range doc {
+	for key, node := range doc {
+		name := strings.ReplaceAll(key, "_", "-")
+		if _, both := doc[name]; both && name != key {
+			return nil, fmt.Errorf("%s line %d: %s repeats %s; remove one", file, node.Line, key, name)
+		}
 		if f.Lookup(name) == nil || flagOnly[name] {
-			return nil, fmt.Errorf("%s line %d: unknown setting %q; see weir server --help", file, node.Line, name)
+			return nil, fmt.Errorf("%s line %d: unknown setting %q; see weir server --help", file, node.Line, key)
 		}
 		value, ok := node.Value, node.Kind == yaml.ScalarNode
 		if node.Kind == yaml.SequenceNode && f.Lookup(name).Value.Type() == listType {
@@ -257,20 +263,11 @@ func (b byteSize) String() string {
 // Type names the flag's value in --help.
 func (b *byteSize) Type() string { return "size" }
 
-// Set reads "4GiB", "512MiB", "64KiB" or plain bytes.
+// Set reads what units.Size does.
 func (b *byteSize) Set(s string) error {
-	mult := byteSize(1)
-	num := s
-	for _, u := range byteUnits {
-		if rest, ok := strings.CutSuffix(s, u.name); ok {
-			num, mult = rest, u.n
-			break
-		}
+	n, err := units.Size(s)
+	if err == nil {
+		*b = byteSize(n)
 	}
-	n, err := strconv.ParseInt(strings.TrimSpace(num), 10, 64)
-	if err != nil || n < 0 || n > int64(1<<62/mult) {
-		return errors.New("expected a size such as 512MiB or 1GiB")
-	}
-	*b = byteSize(n) * mult
-	return nil
+	return err
 }

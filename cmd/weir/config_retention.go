@@ -2,13 +2,12 @@ package main
 
 import (
 	"errors"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/spf13/pflag"
 
 	"github.com/weirmq/weir/broker"
+	"github.com/weirmq/weir/internal/units"
 )
 
 const unlimited = "unlimited"
@@ -37,17 +36,9 @@ func (a *retentionAge) Set(s string) error {
 		*a = 0
 		return nil
 	}
-	invalid := errors.New("expected a duration from 1ms to 100000d, such as 12h, 7d or 1d12h, or unlimited")
-	if days, rest, ok := strings.Cut(s, "d"); ok {
-		n, err := strconv.ParseUint(days, 10, 32)
-		if err != nil {
-			return invalid
-		}
-		s = strconv.FormatUint(24*n, 10) + "h" + rest
-	}
-	d, err := time.ParseDuration(s)
+	d, err := units.Duration(s)
 	if err != nil || d < time.Millisecond {
-		return invalid
+		return errors.New("expected a duration from 1ms to 100000d, such as 12h, 7d or 1d12h, or unlimited")
 	}
 	*a = retentionAge(d)
 	return nil

@@ -1,11 +1,12 @@
 package main
 
 import (
-	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"sync/atomic"
+	"io"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -21,71 +22,141 @@ type consumeOptions struct {
 	exit    bool // at the end of the log
 	count   int64
 	offsets bool
+
+	from       position
+	partitions []int32
+	committed  bool
+	timeout    time.Duration
+
+	separator, format string
+	json              bool
 }
 
 func consumeCommand() *cobra.Command {
-	var addr string
+	var conn clientOptions
 	var o consumeOptions
 	cmd := &cobra.Command{
 		Use:   "consume TOPIC",
 		Short: "Print a topic's records, one per line",
 		Long: `Print a topic's records from the beginning and wait for more until Ctrl-C.
-With --group, offsets are committed and the next run resumes from them.`,
+With --group, offsets are committed and the next run resumes from them.
+
+--format takes %k (key), %v (value), %t (topic), %p (partition), %o (offset), %d (timestamp in
+milliseconds), %h{%k=%v } (each header), and escapes such as \t and \n.`,
+		Example: `  weir consume orders -e --from -10 --json
+  weir consume orders -p 0 --from 2h -f '%o %k %v\n'`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ctx, cancel := interrupted(cmd)
 			defer cancel()
-			return consume(ctx, cmd, addr, args[0], o)
+			return consume(ctx, cmd, &conn, args[0], &o)
 		},
 	}
-	brokerFlag(cmd, &addr)
-	cmd.Flags().StringVarP(&o.group, "group", "g", "", "consumer group to join")
-	cmd.Flags().BoolVar(&o.latest, "latest", false, "start at the latest offset instead of the earliest")
-	cmd.Flags().BoolVarP(&o.exit, "exit", "e", false, "exit after one second without a record")
-	cmd.Flags().Int64VarP(&o.count, "count", "c", 0, "exit after this many records (0: no limit)")
-	cmd.Flags().BoolVarP(&o.offsets, "offsets", "o", false, "print partition and offset before each record")
+	conn.flags(cmd)
+	f := cmd.Flags()
+	f.StringVarP(&o.group, "group", "g", "", "consumer group to join")
+	f.BoolVar(&o.latest, "latest", false, "start at the latest offset instead of the earliest")
+	f.Var(&o.from, "from", "where to start, unless the group has an offset: "+positionHelp)
+	f.Int32SliceVarP(&o.partitions, "partition", "p", nil, "partitions to read (default: all)")
+	f.BoolVar(&o.committed, "read-committed", false, "skip aborted transactions and stop at open ones")
+	f.BoolVarP(&o.exit, "exit", "e", false, "read up to the current high watermarks and exit, or fail")
+	f.DurationVar(&o.timeout, "timeout", time.Minute, "with --exit: fail after this long without progress")
+	f.Int64VarP(&o.count, "count", "c", 0, "exit after this many records (0: no limit)")
+	f.BoolVarP(&o.offsets, "offsets", "o", false, "print partition and offset before each record")
+	f.StringVarP(&o.separator, "key-separator", "K", "", "print the key and this SEPARATOR before each value")
+	f.StringVarP(&o.format, "format", "f", "", "print each record in this FORMAT")
+	f.BoolVar(&o.json, "json", false, "print each record as a line of JSON")
+	cmd.MarkFlagsMutuallyExclusive("latest", "from")
+	cmd.MarkFlagsMutuallyExclusive("group", "partition")
+	cmd.MarkFlagsMutuallyExclusive("json", "format", "offsets")
+	cmd.MarkFlagsMutuallyExclusive("json", "format", "key-separator")
 	return cmd
 }
 
-func consume(ctx context.Context, cmd *cobra.Command, addr, topic string, o consumeOptions) error {
-	at := kgo.NewOffset().AtStart()
-	if o.latest {
-		at = kgo.NewOffset().AtEnd()
+func consume(ctx context.Context, cmd *cobra.Command, conn *clientOptions, topic string, o *consumeOptions) error {
+	format, err := o.recordFormat()
+	if err != nil {
+		return err
 	}
+	if o.latest {
+		o.from.kind = fromEnd
+	}
+	c := consumer{consumeOptions: o, topic: topic, appendRecord: format, out: cmd.OutOrStdout()}
 	opts := []kgo.Opt{
-		kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(at), kgo.FetchMaxWait(500 * time.Millisecond),
+		kgo.ConsumeResetOffset(o.from.offset()), kgo.FetchMaxWait(500 * time.Millisecond), kgo.KeepControlRecords(),
 		kgo.KeepRetryableFetchErrors(), // among them that a partition is offline
 	}
-	var joined atomic.Bool
-	joined.Store(o.group == "")
-	if o.group != "" {
-		opts = append(opts, kgo.ConsumerGroup(o.group), kgo.DisableAutoCommit(), kgo.OnPartitionsAssigned(
-			func(context.Context, *kgo.Client, map[string][]int32) { joined.Store(true) }))
+	if o.committed {
+		opts = append(opts, kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	}
-	client, err := dial(ctx, addr, opts...)
+	err = withAdmin(cmd, conn, func(ctx context.Context, adm *kadm.Client) error {
+		selection, err := c.selectRecords(ctx, adm, cmd.ErrOrStderr())
+		opts = append(opts, selection...)
+		return err
+	})
 	if err != nil {
 		return err
 	}
-	defer client.Close()
-	topics, err := kadm.NewClient(client).ListTopics(ctx, topic)
-	if err != nil {
+	if c.client, err = dial(ctx, conn, opts...); err != nil {
 		return err
 	}
-	t := topics[topic]
-	if t.Err != nil {
-		if o.exit || !errors.Is(t.Err, kerr.UnknownTopicOrPartition) {
-			return fmt.Errorf("consume %s: %w", topic, t.Err)
-		}
-		fmt.Fprintf(cmd.ErrOrStderr(), "topic %s does not exist; waiting for it\n", topic)
+	defer c.client.Close()
+	return c.run(ctx)
+}
+
+// consumer is one run of the consume command.
+type consumer struct {
+	*consumeOptions
+	topic        string
+	client       *kgo.Client
+	end          *endTracker // nil without --exit
+	appendRecord recordFormat
+	out          io.Writer
+	printed      int64
+}
+
+// selectRecords returns the client options for the partitions and offsets to read.
+func (c *consumer) selectRecords(ctx context.Context, adm *kadm.Client, notices io.Writer) ([]kgo.Opt, error) {
+	opts := []kgo.Opt{kgo.ConsumeTopics(c.topic)}
+	if c.group != "" {
+		opts = append(opts, kgo.ConsumerGroup(c.group), kgo.DisableAutoCommit())
+	}
+	topics, err := adm.ListTopicsWithInternal(ctx, c.topic)
+	if err != nil {
+		return nil, err
+	}
+	t, follow := topics[c.topic], !c.exit && len(c.partitions) == 0
+	if follow && errors.Is(t.Err, kerr.UnknownTopicOrPartition) {
+		fmt.Fprintf(notices, "topic %s does not exist; waiting for it\n", c.topic)
+		return opts, nil
+	}
+	partitions, err := selectPartitions(t, c.partitions)
+	if err != nil {
+		return nil, fmt.Errorf("consume %w", err)
+	}
+	if follow {
+		return opts, nil
 	}
 	for _, p := range t.Partitions.Sorted() {
-		if p.Err != nil && o.exit { // what the others have is not all there is
-			return offline(topic, p.Partition, p.Err)
+		if p.Err != nil && slices.Contains(partitions, p.Partition) { // what the others have is not all there is
+			return nil, offline(c.topic, p.Partition, p.Err)
 		}
 	}
-	out := bufio.NewWriter(cmd.OutOrStdout())
-	defer out.Flush()
-	return consumeLoop(ctx, client, out, o, joined.Load)
+	ranges, err := c.from.resolve(ctx, adm, c.topic, partitions, c.committed)
+	if err != nil {
+		return nil, fmt.Errorf("consume %w", err)
+	}
+	if c.exit {
+		c.end = newEndTracker(t, ranges, c.consumeOptions)
+	}
+	if c.group != "" {
+		return append(opts, c.end.groupOptions()...), nil
+	}
+	offsets := map[int32]kgo.Offset{}
+	for partition, r := range ranges {
+		offsets[partition] = kgo.NewOffset().At(r.at)
+	}
+	return []kgo.Opt{kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{c.topic: offsets})}, nil
 }
 
 // offline says that what a partition has, or the rest of it, cannot be read.
@@ -93,69 +164,78 @@ func offline(topic string, partition int32, why error) error {
 	return fmt.Errorf("consume %s partition %d: %w; see weir topic describe %s", topic, partition, why, topic)
 }
 
-// joinMax bounds how long a consumer that exits at the end of the log waits for its group.
-const joinMax = 10 * time.Second
+// quietPoll is how long a poll waits before the consumer checks whether anything is left to read.
+const quietPoll = 250 * time.Millisecond
 
-func consumeLoop(ctx context.Context, client *kgo.Client, out *bufio.Writer, o consumeOptions,
-	joined func() bool) error {
-	var seen int64
-	start := time.Now()
-	served := start // the last poll without a partition in trouble
-	for {
-		poll, cancel := ctx, context.CancelFunc(func() {})
-		end := joined() || time.Since(start) > joinMax // a quiet second is the end of the log
-		if o.exit {
-			poll, cancel = context.WithTimeout(ctx, time.Second)
+var errJoining = errors.New("waiting for the group to assign partitions")
+
+func (c *consumer) run(ctx context.Context) error {
+	var lastError error
+	for progress := time.Now(); c.count == 0 || c.printed < c.count; {
+		if c.end != nil {
+			waiting := c.end.unfinished()
+			switch {
+			case waiting == nil:
+				return nil
+			case ctx.Err() != nil:
+				return fmt.Errorf("consume %s: interrupted before the end: %w", c.topic, waiting)
+			case time.Since(progress) > c.timeout:
+				return errors.Join(fmt.Errorf("consume %s: no progress for %s (--timeout): %w; see weir topic describe %[1]s",
+					c.topic, c.timeout, waiting), lastError)
+			}
+		} else if ctx.Err() != nil {
+			return nil
 		}
-		fetches := client.PollRecords(poll, 10_000)
-		quiet := o.exit && errors.Is(poll.Err(), context.DeadlineExceeded)
+		poll, cancel := context.WithTimeout(ctx, quietPoll)
+		fetches := c.client.PollRecords(poll, 10_000)
 		cancel()
-		if ctx.Err() != nil {
-			return nil
-		}
-		n, err := printRecords(ctx, client, out, o, fetches, seen)
-		if seen += n; err != nil || o.count > 0 && seen >= o.count {
+		advanced, err := c.print(ctx, fetches)
+		passing, final := trouble(fetches)
+		if err = cmp.Or(err, final); err != nil {
 			return err
 		}
-		passing, err := trouble(fetches)
 		switch {
-		case err != nil:
-			return err
-		case passing != nil && o.exit && time.Since(served) > joinMax:
-			return passing
+		case advanced:
+			progress, lastError = time.Now(), nil
 		case passing != nil: // the client tries again at once
+			lastError = passing
 			time.Sleep(100 * time.Millisecond)
-			continue
-		case quiet && n == 0 && end:
-			return nil
+		case c.end != nil:
+			probing, cancel := context.WithDeadline(ctx, progress.Add(c.timeout))
+			c.end.skipInvisible(probing, c.client)
+			cancel()
 		}
-		served = time.Now()
 	}
+	return nil
 }
 
-// printRecords prints what was fetched, up to the count that is wanted, commits it for a group and returns how much
-// that was.
-func printRecords(ctx context.Context, client *kgo.Client, out *bufio.Writer, o consumeOptions, fetches kgo.Fetches,
-	seen int64) (int64, error) {
-	var last []*kgo.Record
-	for iter := fetches.RecordIter(); !iter.Done() && (o.count == 0 || seen+int64(len(last)) < o.count); {
-		r := iter.Next()
-		if o.offsets {
-			fmt.Fprintf(out, "%d:%d\t", r.Partition, r.Offset)
+// print prints the fetched records, up to the count and the end, and commits them for a group. It reports whether
+// there were any.
+func (c *consumer) print(ctx context.Context, fetches kgo.Fetches) (bool, error) {
+	var read []*kgo.Record
+	var text []byte
+	for r := range fetches.RecordsAll() {
+		if c.count > 0 && c.printed == c.count {
+			break
 		}
-		out.Write(r.Value)
-		out.WriteByte('\n')
-		last = append(last, r)
-	}
-	if err := out.Flush(); err != nil {
-		return 0, err
-	}
-	if o.group != "" && len(last) > 0 {
-		if err := client.CommitRecords(ctx, last...); err != nil {
-			return 0, fmt.Errorf("commit offsets of group %s: %w", o.group, err)
+		if c.end != nil && !c.end.admit(r) {
+			continue
+		}
+		if read = append(read, r); !r.Attrs.IsControl() {
+			text = c.appendRecord(text, r)
+			c.printed++
 		}
 	}
-	return int64(len(last)), nil
+	if len(read) == 0 {
+		return false, nil
+	}
+	if _, err := c.out.Write(text); err != nil || c.group == "" {
+		return true, err
+	}
+	if err := c.client.CommitRecords(ctx, read...); err != nil {
+		return true, fmt.Errorf("commit offsets of group %s: %w", c.group, err)
+	}
+	return true, nil
 }
 
 // trouble tells what was wrong with a poll: passing if another broker may serve the partition in a moment.
@@ -163,7 +243,7 @@ func trouble(fetches kgo.Fetches) (passing, final error) {
 	for _, e := range fetches.Errors() {
 		err := fmt.Errorf("consume %s partition %d: %w", e.Topic, e.Partition, e.Err)
 		switch {
-		case errors.Is(e.Err, context.DeadlineExceeded): // nothing came
+		case errors.Is(e.Err, context.DeadlineExceeded), errors.Is(e.Err, context.Canceled): // nothing came
 		case errors.Is(e.Err, kerr.KafkaStorageError):
 			return nil, offline(e.Topic, e.Partition, e.Err)
 		case errors.Is(e.Err, kerr.UnknownTopicID), !kerr.IsRetriable(e.Err): // the topic was deleted, or the like

@@ -5,31 +5,31 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"text/tabwriter"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 )
 
 func groupCommand() *cobra.Command {
-	var addr string
-	cmd := &cobra.Command{Use: "group", Short: "List, describe and delete consumer groups"}
-	brokerFlag(cmd, &addr)
+	var conn clientOptions
+	cmd := &cobra.Command{Use: "group", Short: "List, describe, reset and delete consumer groups"}
+	conn.flags(cmd)
 	cmd.AddCommand(
-		&cobra.Command{
+		groupReset(&conn),
+		withJSON(&cobra.Command{
 			Use: "list", Short: "List consumer groups", Args: cobra.NoArgs,
-			RunE: func(cmd *cobra.Command, _ []string) error { return withAdmin(cmd, addr, groupList(cmd)) },
-		},
-		&cobra.Command{
+			RunE: func(cmd *cobra.Command, _ []string) error { return withAdmin(cmd, &conn, groupList(cmd)) },
+		}),
+		withJSON(&cobra.Command{
 			Use: "describe GROUP", Short: "Show a group's members, offsets and lag", Args: cobra.ExactArgs(1),
 			RunE: func(cmd *cobra.Command, args []string) error {
-				return withAdmin(cmd, addr, groupDescribe(cmd, args[0]))
+				return withAdmin(cmd, &conn, groupDescribe(cmd, args[0]))
 			},
-		},
+		}),
 		&cobra.Command{
 			Use: "delete GROUP...", Short: "Delete empty groups and their offsets", Args: cobra.MinimumNArgs(1),
 			RunE: func(cmd *cobra.Command, args []string) error {
-				return withAdmin(cmd, addr, groupDelete(cmd, args))
+				return withAdmin(cmd, &conn, groupDelete(cmd, args))
 			},
 		})
 	return cmd
@@ -41,21 +41,28 @@ func groupList(cmd *cobra.Command) func(context.Context, *kadm.Client) error {
 		if err != nil {
 			return err
 		}
-		out := tabwriter.NewWriter(cmd.OutOrStdout(), 0, 0, 2, ' ', 0)
-		fmt.Fprintln(out, "GROUP\tSTATE\tPROTOCOL TYPE")
+		var rows []groupRow
 		for _, g := range groups.Sorted() {
-			fmt.Fprintf(out, "%s\t%s\t%s\n", g.Group, g.State, g.ProtocolType)
+			rows = append(rows, groupRow{g.Group, g.State, g.ProtocolType})
 		}
-		return out.Flush()
+		return printListing(cmd, "GROUP\tSTATE\tPROTOCOL TYPE", rows)
 	}
 }
+
+type groupRow struct {
+	Name         string `json:"name"`
+	State        string `json:"state"`
+	ProtocolType string `json:"protocolType"`
+}
+
+func (r groupRow) cells() []string { return []string{r.Name, r.State, r.ProtocolType} }
 
 func groupDescribe(cmd *cobra.Command, name string) func(context.Context, *kadm.Client) error {
 	return func(ctx context.Context, adm *kadm.Client) error {
 		// An error here may come from a broker that predates consumer groups. Lag reports any other.
 		described, _ := adm.DescribeConsumerGroups(ctx, name)
 		if g, ok := described[name]; ok && g.Err == nil {
-			return describeConsumerGroup(ctx, cmd.OutOrStdout(), adm, g)
+			return describeConsumerGroup(ctx, cmd, adm, g)
 		}
 		lags, err := adm.Lag(ctx, name)
 		if err != nil {
@@ -68,12 +75,14 @@ func groupDescribe(cmd *cobra.Command, name string) func(context.Context, *kadm.
 		if g.State == "Dead" {
 			return fmt.Errorf("describe group %s: no such group", name)
 		}
-		return printGroup(cmd.OutOrStdout(), g)
+		return printGroup(cmd, g)
 	}
 }
 
 // describeConsumerGroup prints a KIP-848 group, which kadm's Lag does not describe.
-func describeConsumerGroup(ctx context.Context, w io.Writer, adm *kadm.Client, g kadm.DescribedConsumerGroup) error {
+func describeConsumerGroup(
+	ctx context.Context, cmd *cobra.Command, adm *kadm.Client, g kadm.DescribedConsumerGroup,
+) error {
 	commits, err := adm.FetchOffsets(ctx, g.Group)
 	if err != nil {
 		return fmt.Errorf("describe group %s: %w", g.Group, err)
@@ -90,7 +99,7 @@ func describeConsumerGroup(ctx context.Context, w io.Writer, adm *kadm.Client, g
 		m.Assignment.Each(func(topic string, p int32) { owners[topic][p] = &member })
 	}
 	if len(partitions) == 0 {
-		return printGroup(w, lag)
+		return printGroup(cmd, lag)
 	}
 	starts, startErr := adm.ListStartOffsets(ctx, partitions.Topics()...)
 	ends, endErr := adm.ListEndOffsets(ctx, partitions.Topics()...)
@@ -109,21 +118,45 @@ func describeConsumerGroup(ctx context.Context, w io.Writer, adm *kadm.Client, g
 		}
 		lag.Lag[topic][p] = l
 	})
-	return printGroup(w, lag)
+	return printGroup(cmd, lag)
 }
 
-func printGroup(w io.Writer, g kadm.DescribedGroupLag) error {
-	fmt.Fprintf(w, "group %s  state %s  protocol %s  members %d\n", g.Group, g.State, g.Protocol, len(g.Members))
-	out := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(out, "TOPIC\tPARTITION\tCOMMITTED\tHIGH WATERMARK\tLAG\tMEMBER")
-	for _, l := range g.Lag.Sorted() {
-		member := "-"
-		if l.Member != nil {
-			member = l.Member.MemberID
-		}
-		fmt.Fprintf(out, "%s\t%d\t%d\t%d\t%d\t%s\n", l.Topic, l.Partition, l.Commit.At, l.End.Offset, l.Lag, member)
+type groupDescription struct {
+	Name     string   `json:"name"`
+	State    string   `json:"state"`
+	Protocol string   `json:"protocol"`
+	Members  int      `json:"members"`
+	Offsets  []lagRow `json:"offsets"`
+}
+
+type lagRow struct {
+	Topic         string `json:"topic"`
+	Partition     int32  `json:"partition"`
+	Committed     int64  `json:"committed"`
+	HighWatermark int64  `json:"highWatermark"`
+	Lag           int64  `json:"lag"`
+	Member        string `json:"member"`
+}
+
+func (r lagRow) cells() []string {
+	return []string{
+		r.Topic, decimal(r.Partition), decimal(r.Committed), decimal(r.HighWatermark), decimal(r.Lag), dash(r.Member),
 	}
-	return out.Flush()
+}
+
+func printGroup(cmd *cobra.Command, g kadm.DescribedGroupLag) error {
+	d := groupDescription{g.Group, g.State, g.Protocol, len(g.Members), []lagRow{}}
+	for _, l := range g.Lag.Sorted() {
+		row := lagRow{l.Topic, l.Partition, l.Commit.At, l.End.Offset, l.Lag, ""}
+		if l.Member != nil {
+			row.Member = l.Member.MemberID
+		}
+		d.Offsets = append(d.Offsets, row)
+	}
+	return printResult(cmd, d, func(w io.Writer) error {
+		fmt.Fprintf(w, "group %s  state %s  protocol %s  members %d\n", d.Name, d.State, printable(d.Protocol), d.Members)
+		return printTable(w, "TOPIC\tPARTITION\tCOMMITTED\tHIGH WATERMARK\tLAG\tMEMBER", d.Offsets)
+	})
 }
 
 func groupDelete(cmd *cobra.Command, names []string) func(context.Context, *kadm.Client) error {

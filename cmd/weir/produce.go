@@ -2,6 +2,7 @@ package main
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,18 +13,18 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
-
-// lineBytesMax is the longest line that becomes one record.
-const lineBytesMax = 1 << 20
 
 // deliveryMax is how long a record waits for somebody who takes it.
 const deliveryMax = time.Minute
 
 func produceCommand() *cobra.Command {
-	var addr, separator, codec string
-	var partition int32
+	var conn clientOptions
+	var codec string
+	var headers []string
+	var t recordTemplate
 	cmd := &cobra.Command{
 		Use:   "produce TOPIC",
 		Short: "Write the lines of standard input as records",
@@ -31,25 +32,37 @@ func produceCommand() *cobra.Command {
 A topic that does not exist is created if the broker allows it.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			opts, err := produceOptions(codec, partition)
+			opts, err := produceOptions(codec, t.partition)
+			if err = cmp.Or(err, t.complete(args[0], headers)); err != nil {
+				return err
+			}
+			err = withAdmin(cmd, &conn, func(ctx context.Context, adm *kadm.Client) error {
+				t.batchMax = batchLimit(ctx, adm, t.topic)
+				return nil
+			})
 			if err != nil {
 				return err
 			}
 			ctx, cancel := interrupted(cmd)
 			defer cancel()
-			client, err := dial(ctx, addr, opts...)
+			client, err := dial(ctx, &conn, append(opts, kgo.ProducerBatchMaxBytes(int32(t.batchMax)))...)
 			if err != nil {
 				return err
 			}
 			defer client.Close()
-			return produceLines(ctx, cmd, client, args[0], separator, partition)
+			return produceLines(ctx, cmd, client, &t)
 		},
 	}
-	brokerFlag(cmd, &addr)
-	cmd.Flags().StringVarP(&separator, "key-separator", "K", "",
-		"split each line into key and value at the first SEPARATOR")
-	cmd.Flags().StringVarP(&codec, "compression", "z", "none", "none, gzip, snappy, lz4 or zstd")
-	cmd.Flags().Int32VarP(&partition, "partition", "p", -1, "partition to write to (-1: use the partitioner)")
+	conn.flags(cmd)
+	f := cmd.Flags()
+	f.StringVarP(&t.separator, "key-separator", "K", "",
+		`split each line into key and value at the first SEPARATOR, such as : or \t`)
+	f.StringVarP(&t.key, "key", "k", "", "key of every record whose line has none")
+	f.StringArrayVarP(&headers, "header", "H", nil, "header of every record as key=value (repeatable)")
+	f.Var(&t.timestamp, "timestamp", "timestamp of every record, as RFC 3339 or Unix milliseconds (default: now)")
+	f.BoolVarP(&t.tombstones, "tombstones", "Z", false, "write empty values as null, which compaction deletes")
+	f.StringVarP(&codec, "compression", "z", "none", "none, gzip, snappy, lz4 or zstd")
+	f.Int32VarP(&t.partition, "partition", "p", -1, "partition to write to (-1: use the partitioner)")
 	return cmd
 }
 
@@ -72,38 +85,37 @@ func produceOptions(codec string, partition int32) ([]kgo.Opt, error) {
 	return opts, nil
 }
 
-func produceLines(
-	ctx context.Context, cmd *cobra.Command, client *kgo.Client, topic, separator string, partition int32,
-) error {
+func produceLines(ctx context.Context, cmd *cobra.Command, client *kgo.Client, t *recordTemplate) error {
+	topic := t.topic
 	var failed atomic.Pointer[error]
 	var done atomic.Int64
 	reading, stop := context.WithCancel(ctx)
 	defer stop()
 	start := time.Now()
 	lines := linesOf(reading, cmd.InOrStdin())
-	for more := true; more; {
+	for more := true; more && failed.Load() == nil; {
 		var in line
 		select {
 		case in, more = <-lines:
 		case <-reading.Done(): // the next line may be long in coming
 			more = false
 		}
-		switch {
-		case !more:
-		case in.err != nil:
-			return fmt.Errorf("read standard input: %w", in.err)
-		case len(in.text) > lineBytesMax:
-			return fmt.Errorf("line %d has %d bytes; the record size limit is %d", in.number, len(in.text), lineBytesMax)
-		default:
-			client.Produce(ctx, lineRecord(topic, in.text, separator, partition), func(_ *kgo.Record, err error) {
-				if err != nil {
-					failed.CompareAndSwap(nil, &err)
-					stop()
-				} else {
-					done.Add(1)
-				}
-			})
+		if !more {
+			break
 		}
+		record, err := t.record(in)
+		if err != nil { // the lines before it are still delivered
+			failed.CompareAndSwap(nil, &err)
+			break
+		}
+		client.Produce(ctx, record, func(_ *kgo.Record, err error) {
+			if err != nil {
+				failed.CompareAndSwap(nil, new(fmt.Errorf("line %d: %w", in.number, err)))
+				stop()
+			} else {
+				done.Add(1)
+			}
+		})
 	}
 	if err := client.Flush(ctx); err != nil && failed.Load() == nil {
 		failed.Store(&err)
@@ -151,14 +163,4 @@ func linesOf(ctx context.Context, r io.Reader) <-chan line {
 		}
 	}()
 	return lines
-}
-
-func lineRecord(topic, line, separator string, partition int32) *kgo.Record {
-	r := &kgo.Record{Topic: topic, Value: []byte(line), Partition: max(partition, 0)}
-	if separator != "" {
-		if key, value, ok := strings.Cut(line, separator); ok {
-			r.Key, r.Value = []byte(key), []byte(value)
-		}
-	}
-	return r
 }

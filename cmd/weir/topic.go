@@ -4,23 +4,23 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"strings"
-	"text/tabwriter"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 )
 
 func topicCommand() *cobra.Command {
-	var addr string
+	var conn clientOptions
 	cmd := &cobra.Command{Use: "topic", Short: "Create, list, describe, alter, move and delete topics"}
-	brokerFlag(cmd, &addr)
-	cmd.AddCommand(topicCreate(&addr), topicList(&addr), topicDescribe(&addr), topicAlter(&addr), topicMove(&addr),
-		topicDelete(&addr))
+	conn.flags(cmd)
+	cmd.AddCommand(topicCreate(&conn), topicList(&conn), withJSON(topicDescribe(&conn)), topicAlter(&conn),
+		topicMove(&conn), topicDelete(&conn))
 	return cmd
 }
 
-func topicCreate(addr *string) *cobra.Command {
+func topicCreate(conn *clientOptions) *cobra.Command {
 	var partitions int32
 	var settings []string
 	cmd := &cobra.Command{
@@ -32,7 +32,7 @@ func topicCreate(addr *string) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return withAdmin(cmd, *addr, func(ctx context.Context, adm *kadm.Client) error {
+			return withAdmin(cmd, conn, func(ctx context.Context, adm *kadm.Client) error {
 				r, err := adm.CreateTopic(ctx, partitions, -1, configs, args[0])
 				if err != nil {
 					if r.ErrMessage != "" {
@@ -50,40 +50,87 @@ func topicCreate(addr *string) *cobra.Command {
 	return cmd
 }
 
-func topicList(addr *string) *cobra.Command {
+func topicList(conn *clientOptions) *cobra.Command {
 	var internal bool
 	cmd := &cobra.Command{
 		Use:   "list",
 		Short: "List topics",
 		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return withAdmin(cmd, *addr, func(ctx context.Context, adm *kadm.Client) error {
+			return withAdmin(cmd, conn, func(ctx context.Context, adm *kadm.Client) error {
 				topics, err := adm.ListTopicsWithInternal(ctx)
 				if err != nil {
 					return err
 				}
-				out := tabwriter.NewWriter(cmd.OutOrStdout(), 0, 0, 2, ' ', 0)
-				fmt.Fprintln(out, "TOPIC\tPARTITIONS\tID")
+				var rows []topicRow
 				for _, t := range topics.Sorted() {
 					if !t.IsInternal || internal {
-						fmt.Fprintf(out, "%s\t%d\t%s\n", t.Topic, len(t.Partitions), t.ID)
+						rows = append(rows, topicRow{t.Topic, len(t.Partitions), t.ID.String()})
 					}
 				}
-				return out.Flush()
+				return printListing(cmd, "TOPIC\tPARTITIONS\tID", rows)
 			})
 		},
 	}
 	cmd.Flags().BoolVar(&internal, "internal", false, "include internal topics")
-	return cmd
+	return withJSON(cmd)
 }
 
-func topicDescribe(addr *string) *cobra.Command {
+type topicRow struct {
+	Name       string `json:"name"`
+	Partitions int    `json:"partitions"`
+	ID         string `json:"id"`
+}
+
+func (r topicRow) cells() []string { return []string{r.Name, decimal(r.Partitions), r.ID} }
+
+type topicDescription struct {
+	Name       string           `json:"name"`
+	ID         string           `json:"id"`
+	Partitions []partitionRow   `json:"partitions"`
+	Configs    []topicConfigRow `json:"configs"`
+}
+
+// partitionRow has the offsets -1 unless the partition is online.
+type partitionRow struct {
+	Partition      int32  `json:"partition"`
+	Leader         int32  `json:"leader"`
+	LeaderEpoch    int32  `json:"leaderEpoch"`
+	LogStartOffset int64  `json:"logStartOffset"`
+	HighWatermark  int64  `json:"highWatermark"`
+	State          string `json:"state"`
+}
+
+func (r partitionRow) cells() []string {
+	start, end := decimal(r.LogStartOffset), decimal(r.HighWatermark)
+	if r.HighWatermark < 0 {
+		start, end = "-", "-"
+	}
+	return []string{decimal(r.Partition), decimal(r.Leader), decimal(r.LeaderEpoch), start, end, r.State}
+}
+
+type topicConfigRow struct {
+	Name   string `json:"name"`
+	Value  string `json:"value"`
+	Source string `json:"source"`
+}
+
+func (d *topicDescription) print(w io.Writer) error {
+	fmt.Fprintf(w, "topic %s  id %s  partitions %d\n", d.Name, d.ID, len(d.Partitions))
+	err := printTable(w, "PARTITION\tLEADER\tLEADER EPOCH\tLOG START OFFSET\tHIGH WATERMARK\tSTATE", d.Partitions)
+	for _, c := range d.Configs {
+		fmt.Fprintf(w, "%s=%s (%s)\n", c.Name, c.Value, c.Source)
+	}
+	return err
+}
+
+func topicDescribe(conn *clientOptions) *cobra.Command {
 	return &cobra.Command{
 		Use:   "describe TOPIC",
 		Short: "Show a topic's partitions and configs",
 		Args:  cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return withAdmin(cmd, *addr, func(ctx context.Context, adm *kadm.Client) error {
+			return withAdmin(cmd, conn, func(ctx context.Context, adm *kadm.Client) error {
 				return describeTopic(ctx, cmd, adm, args[0])
 			})
 		},
@@ -111,32 +158,29 @@ func describeTopic(ctx context.Context, cmd *cobra.Command, adm *kadm.Client, to
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(cmd.OutOrStdout(), "topic %s  id %s  partitions %d\n", t.Topic, t.ID, len(t.Partitions))
-	out := tabwriter.NewWriter(cmd.OutOrStdout(), 0, 0, 2, ' ', 0)
-	fmt.Fprintln(out, "PARTITION\tLEADER\tLEADER EPOCH\tLOG START OFFSET\tHIGH WATERMARK\tSTATE")
+	d := topicDescription{Name: t.Topic, ID: t.ID.String(), Configs: []topicConfigRow{}}
 	for _, p := range t.Partitions.Sorted() {
 		start, known := starts.Lookup(topic, p.Partition)
 		end, knownEnd := ends.Lookup(topic, p.Partition)
-		state, offsets := "online", fmt.Sprintf("%d\t%d", start.Offset, end.Offset)
+		row := partitionRow{p.Partition, p.Leader, p.LeaderEpoch, -1, -1, "online"}
 		switch {
 		case p.Err != nil:
-			state, offsets = "offline: "+p.Err.Error(), "-\t-"
+			row.State = "offline: " + p.Err.Error()
 		case !known || !knownEnd:
-			state, offsets = "offline", "-\t-"
+			row.State = "offline"
 		case end.Err != nil:
-			state, offsets = end.Err.Error(), "-\t-"
+			row.State = end.Err.Error()
+		default:
+			row.LogStartOffset, row.HighWatermark = start.Offset, end.Offset
 		}
-		fmt.Fprintf(out, "%d\t%d\t%d\t%s\t%s\n", p.Partition, p.Leader, p.LeaderEpoch, offsets, state)
-	}
-	if err := out.Flush(); err != nil {
-		return err
+		d.Partitions = append(d.Partitions, row)
 	}
 	for _, r := range configs {
 		for _, c := range r.Configs {
-			fmt.Fprintf(cmd.OutOrStdout(), "%s=%s (%s)\n", c.Key, c.MaybeValue(), strings.ToLower(c.Source.String()))
+			d.Configs = append(d.Configs, topicConfigRow{c.Key, c.MaybeValue(), strings.ToLower(c.Source.String())})
 		}
 	}
-	return nil
+	return printResult(cmd, d, d.print)
 }
 
 // partly tells an answer that lacks some partitions, such as those that are offline, from none.
@@ -145,13 +189,13 @@ func partly(err error) bool {
 	return errors.As(err, &some)
 }
 
-func topicDelete(addr *string) *cobra.Command {
+func topicDelete(conn *clientOptions) *cobra.Command {
 	return &cobra.Command{
 		Use:   "delete TOPIC...",
 		Short: "Delete topics and free their objects",
 		Args:  cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return withAdmin(cmd, *addr, func(ctx context.Context, adm *kadm.Client) error {
+			return withAdmin(cmd, conn, func(ctx context.Context, adm *kadm.Client) error {
 				answers, err := adm.DeleteTopics(ctx, args...)
 				if err != nil {
 					return err

@@ -1,20 +1,25 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"math"
 	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/weirmq/weir/internal/units"
 )
 
-func topicAlter(addr *string) *cobra.Command {
+func topicAlter(conn *clientOptions) *cobra.Command {
 	var settings, resets []string
+	var partitions int
 	cmd := &cobra.Command{
 		Use:     "alter TOPIC",
-		Short:   "Change a topic's settings",
-		Example: "  weir topic alter orders --config retention.ms=86400000 --reset retention.bytes",
+		Short:   "Change a topic's settings or add partitions",
+		Example: "  weir topic alter orders --config retention.ms=7d --reset retention.bytes",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			configs, err := parseTopicSettings(settings)
@@ -28,12 +33,13 @@ func topicAlter(addr *string) *cobra.Command {
 			for _, name := range resets {
 				changes = append(changes, kadm.AlterConfig{Op: kadm.DeleteConfig, Name: name})
 			}
-			return withAdmin(cmd, *addr, func(ctx context.Context, adm *kadm.Client) error {
-				results, err := adm.AlterTopicConfigs(ctx, changes, args[0])
-				for _, r := range results {
-					if r.Err != nil {
-						err = fmt.Errorf("%w: %s", r.Err, r.ErrMessage)
-					}
+			return withAdmin(cmd, conn, func(ctx context.Context, adm *kadm.Client) error {
+				var err error
+				if len(changes) > 0 {
+					err = alterTopicConfigs(ctx, adm, args[0], changes)
+				}
+				if err == nil && cmd.Flags().Changed("partitions") {
+					err = growTopic(ctx, adm, args[0], partitions)
 				}
 				if err != nil {
 					return fmt.Errorf("alter topic %s: %w", args[0], err)
@@ -45,17 +51,39 @@ func topicAlter(addr *string) *cobra.Command {
 	}
 	cmd.Flags().StringArrayVarP(&settings, "config", "c", nil, "topic config as key=value (repeatable)")
 	cmd.Flags().StringArrayVar(&resets, "reset", nil, "topic setting to return to its default, may be repeated")
-	cmd.MarkFlagsOneRequired("config", "reset")
+	cmd.Flags().IntVarP(&partitions, "partitions", "p", 0, "raise the number of partitions to this; keys map anew")
+	cmd.MarkFlagsOneRequired("config", "reset", "partitions")
 	return cmd
 }
 
-// parseTopicSettings reads the values of --config flags.
+func alterTopicConfigs(ctx context.Context, adm *kadm.Client, topic string, changes []kadm.AlterConfig) error {
+	results, err := adm.AlterTopicConfigs(ctx, changes, topic)
+	for _, r := range results {
+		err = cmp.Or(err, kafkaError(r.Err, r.ErrMessage))
+	}
+	return err
+}
+
+func growTopic(ctx context.Context, adm *kadm.Client, topic string, partitions int) error {
+	if partitions < 1 || partitions > math.MaxInt32 {
+		return fmt.Errorf("--partitions %d: must be above the current number", partitions)
+	}
+	results, err := adm.UpdatePartitions(ctx, partitions, topic)
+	return cmp.Or(err, kafkaError(results[topic].Err, results[topic].ErrMessage))
+}
+
+// parseTopicSettings reads the values of --config flags, and converts units such as 7d and 1GiB.
 func parseTopicSettings(settings []string) (map[string]*string, error) {
 	configs := map[string]*string{}
 	for _, s := range settings {
 		key, value, ok := strings.Cut(s, "=")
 		if !ok {
 			return nil, fmt.Errorf("--config %q: expected key=value", s)
+		}
+		if d, err := units.Duration(value); err == nil && strings.HasSuffix(key, ".ms") {
+			value = decimal(d.Milliseconds())
+		} else if n, err := units.Size(value); err == nil && strings.HasSuffix(key, ".bytes") {
+			value = decimal(n)
 		}
 		configs[key] = &value
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-func topicMove(addr *string) *cobra.Command {
+func topicMove(conn *clientOptions) *cobra.Command {
 	var wait time.Duration
 	cmd := &cobra.Command{
 		Use:   "move TOPIC PARTITION BROKER",
@@ -34,7 +34,7 @@ The partition is pinned to the broker: the balancer leaves it there until weir c
 			}
 			ctx, cancel := interrupted(cmd)
 			defer cancel()
-			client, err := dial(ctx, *addr, kgo.MetadataMinAge(askEvery))
+			client, err := dial(ctx, conn, kgo.MetadataMinAge(askEvery))
 			if err != nil {
 				return err
 			}

@@ -1,0 +1,68 @@
+package main
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"strconv"
+	"strings"
+	"text/tabwriter"
+
+	"github.com/spf13/cobra"
+)
+
+// withJSON adds --json to a command that prints a listing.
+func withJSON(cmd *cobra.Command) *cobra.Command {
+	cmd.Flags().Bool("json", false, "print JSON")
+	return cmd
+}
+
+// printResult prints value as JSON if the command has --json, and otherwise calls text.
+func printResult[T any](cmd *cobra.Command, value T, text func(io.Writer) error) error {
+	if wanted, _ := cmd.Flags().GetBool("json"); !wanted {
+		return text(cmd.OutOrStdout())
+	}
+	out := json.NewEncoder(cmd.OutOrStdout())
+	out.SetIndent("", "  ")
+	out.SetEscapeHTML(false)
+	return out.Encode(value)
+}
+
+// tableRow is a row of a listing.
+type tableRow interface{ cells() []string }
+
+// printListing prints rows as a JSON array or as a table. header is separated by tabs.
+func printListing[R tableRow](cmd *cobra.Command, header string, rows []R) error {
+	return printResult(cmd, append([]R{}, rows...), func(w io.Writer) error { return printTable(w, header, rows) })
+}
+
+func printTable[R tableRow](w io.Writer, header string, rows []R) error {
+	out := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(out, header)
+	for _, row := range rows {
+		cells := row.cells()
+		for i := range cells {
+			cells[i] = printable(cells[i])
+		}
+		fmt.Fprintln(out, strings.Join(cells, "\t"))
+	}
+	return out.Flush()
+}
+
+// printable quotes a name that would otherwise break a table or send commands to the terminal.
+func printable(s string) string {
+	if strings.ContainsFunc(s, func(r rune) bool { return !strconv.IsPrint(r) || r == '\uFFFD' }) {
+		return strconv.Quote(s)
+	}
+	return s
+}
+
+func decimal[N int | int32 | int64](n N) string { return strconv.FormatInt(int64(n), 10) }
+
+// kafkaError adds the broker's message to the error of one element of a response.
+func kafkaError(err error, message string) error {
+	if err == nil || message == "" {
+		return err
+	}
+	return fmt.Errorf("%w: %s", err, message)
+}

@@ -1,0 +1,137 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/weirmq/weir/internal/units"
+)
+
+const positionHelp = "start, end, an offset, -N for the last N, a time such as 2026-01-31T12:00:00Z, or an age such as 2h"
+
+// position is a flag that selects an offset in each partition. The zero value is the log start offset.
+type position struct {
+	text string
+	kind positionKind
+	n    int64
+}
+
+type positionKind uint8
+
+const (
+	fromStart positionKind = iota // n is an offset
+	fromEnd                       // n offsets before the end
+	fromTime                      // n is Unix milliseconds
+)
+
+func (p *position) String() string { return p.text }
+
+// Type names the flag's value in --help.
+func (*position) Type() string { return "position" }
+
+// Set parses the forms of positionHelp.
+func (p *position) Set(s string) error {
+	*p = position{text: s}
+	switch strings.ToLower(s) {
+	case "start", "earliest", "beginning":
+		return nil
+	case "end", "latest":
+		p.kind = fromEnd
+		return nil
+	}
+	if n, err := strconv.ParseUint(strings.TrimPrefix(s, "-"), 10, 62); err == nil {
+		if p.n = int64(n); strings.HasPrefix(s, "-") {
+			p.kind = fromEnd
+		}
+		return nil
+	}
+	p.kind = fromTime
+	if age, err := units.Duration(s); err == nil {
+		p.n = max(0, time.Now().Add(-age.Abs()).UnixMilli())
+		return nil
+	}
+	for _, layout := range []string{time.RFC3339, time.DateOnly} {
+		if t, err := time.Parse(layout, s); err == nil {
+			p.n = max(0, t.UnixMilli())
+			return nil
+		}
+	}
+	return errors.New("expected " + positionHelp)
+}
+
+// offset is the position for partitions that are not resolved in advance.
+func (p *position) offset() kgo.Offset {
+	switch {
+	case p.kind == fromEnd:
+		return kgo.NewOffset().AtEnd().Relative(-p.n)
+	case p.kind == fromTime:
+		return kgo.NewOffset().AfterMilli(p.n)
+	case p.n > 0:
+		return kgo.NewOffset().At(p.n)
+	}
+	return kgo.NewOffset().AtStart()
+}
+
+// offsetRange is a resolved position, with the bounds of its partition.
+type offsetRange struct{ start, at, end int64 }
+
+// resolve finds the position in some partitions of a topic, clamped to their logs. With committed, a log ends at its
+// last stable offset.
+func (p *position) resolve(
+	ctx context.Context, adm *kadm.Client, topic string, partitions []int32, committed bool,
+) (map[int32]offsetRange, error) {
+	listEnds := adm.ListEndOffsets
+	if committed {
+		listEnds = adm.ListCommittedOffsets
+	}
+	starts, startErr := adm.ListStartOffsets(ctx, topic)
+	ends, endErr := listEnds(ctx, topic)
+	lists, failure := []kadm.ListedOffsets{starts, ends}, errors.Join(startErr, endErr)
+	if p.kind == fromTime {
+		timed, err := adm.ListOffsetsAfterMilli(ctx, p.n, topic)
+		lists, failure = append(lists, timed), errors.Join(failure, err)
+	}
+	ranges := map[int32]offsetRange{}
+	for _, partition := range partitions {
+		var found [3]int64
+		for i, list := range lists {
+			listed, ok := list.Lookup(topic, partition)
+			if !ok {
+				listed.Err = errors.Join(errors.New("its offsets are not available"), failure)
+			}
+			if listed.Err != nil {
+				return nil, fmt.Errorf("%s partition %d: %w; see weir topic describe %[1]s", topic, partition, listed.Err)
+			}
+			found[i] = listed.Offset
+		}
+		r := offsetRange{start: found[0], end: found[1]}
+		at := [...]int64{fromStart: p.n, fromEnd: r.end - p.n, fromTime: found[2]}[p.kind]
+		r.at = max(r.start, min(at, r.end))
+		ranges[partition] = r
+	}
+	return ranges, nil
+}
+
+// selectPartitions checks that a topic has the wanted partitions, and returns all of them if none is wanted.
+func selectPartitions(t kadm.TopicDetail, wanted []int32) ([]int32, error) {
+	if t.Err != nil {
+		return nil, fmt.Errorf("%s: %w", t.Topic, t.Err)
+	}
+	for _, partition := range wanted {
+		if _, ok := t.Partitions[partition]; !ok {
+			return nil, fmt.Errorf("%s has no partition %d; its partitions are 0 to %d", t.Topic, partition,
+				len(t.Partitions)-1)
+		}
+	}
+	if len(wanted) == 0 {
+		return t.Partitions.Numbers(), nil
+	}
+	return wanted, nil
+}
