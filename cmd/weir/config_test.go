@@ -76,7 +76,7 @@ func TestSizesReadAndPrintTheSame(t *testing.T) {
 		require.NoError(t, b.Set(in), in)
 		require.Equal(t, want, b.String(), in)
 	}
-	for _, in := range []string{"", "GiB", "1GB", "9999999999TiB", "-1", "1.5GiB"} {
+	for _, in := range []string{"", "GiB", "1GX", "9999999999TiB", "-1", "1,5GiB"} {
 		var b byteSize
 		require.Error(t, b.Set(in), in)
 	}

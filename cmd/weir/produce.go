@@ -77,7 +77,7 @@ func produceOptions(codec string, partition int32) ([]kgo.Opt, error) {
 	}
 	opts := []kgo.Opt{
 		kgo.ProducerBatchCompression(c), kgo.AllowAutoTopicCreation(),
-		kgo.ProducerLinger(5 * time.Millisecond), kgo.UnknownTopicRetries(10), kgo.RecordDeliveryTimeout(deliveryMax),
+		kgo.ProducerLinger(5 * time.Millisecond), kgo.UnknownTopicRetries(10),
 	}
 	if partition >= 0 {
 		opts = append(opts, kgo.RecordPartitioner(kgo.ManualPartitioner()))
@@ -108,7 +108,10 @@ func produceLines(ctx context.Context, cmd *cobra.Command, client *kgo.Client, t
 			failed.CompareAndSwap(nil, &err)
 			break
 		}
-		client.Produce(ctx, record, func(_ *kgo.Record, err error) {
+		// The client's own delivery timeout counts from the record's timestamp, which --timestamp may put in the past.
+		delivery, delivered := context.WithTimeout(ctx, deliveryMax)
+		client.Produce(delivery, record, func(_ *kgo.Record, err error) {
+			delivered()
 			if err != nil {
 				failed.CompareAndSwap(nil, new(fmt.Errorf("line %d: %w", in.number, err)))
 				stop()
@@ -122,7 +125,7 @@ func produceLines(ctx context.Context, cmd *cobra.Command, client *kgo.Client, t
 	}
 	fmt.Fprintf(os.Stderr, "%d records acknowledged in %s\n", done.Load(), time.Since(start).Round(time.Millisecond))
 	if err := failed.Load(); err != nil {
-		if errors.Is(*err, kgo.ErrRecordTimeout) {
+		if errors.Is(*err, context.DeadlineExceeded) {
 			return fmt.Errorf("produce to %s: no record was acknowledged for %s; see weir topic describe %s", topic, deliveryMax,
 				topic)
 		}
