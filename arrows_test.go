@@ -98,7 +98,10 @@ var arrows = map[string]arrow{
 
 	"internal/jwtauth":        {level: 69},
 	"internal/tlsnet":         {level: 69, may: []string{"host"}},
-	"internal/tlsnet/tlstest": {level: 0, may: []string{"internal/tlsnet"}},
+	"internal/tlsnet/tlstest": {level: 70, may: []string{"internal/tlsnet"}},
+	"internal/units":          {level: 0},
+	"internal/tracing":        {level: 3, may: []string{"host"}},
+	"internal/tracing/otlp":   {level: 69, may: []string{"internal/tracing"}},
 	"internal/backoff":        {level: 2, may: []string{"host"}},
 	"internal/fanout":         {level: 2, may: []string{"host"}},
 	"internal/manifest":       {level: 20, may: []string{"host", "objectstore", "metadata"}},
@@ -117,21 +120,24 @@ var arrows = map[string]arrow{
 		"broker/internal/topicconfig", "metadata", "metadata/metadatapb",
 	}},
 	"broker/internal/sasl":       {level: 39, may: []string{"host", "metadata", "metadata/metadatapb"}},
+	"broker/internal/acl":        {level: 39},
+	"broker/internal/quota":      {level: 39, may: []string{"host", "metadata", "metadata/metadatapb"}},
 	"broker/internal/stats":      {level: 40, may: []string{"internal/merge"}},
 	"broker/internal/supervisor": {level: 41, may: []string{"host", "internal/fanout"}},
 	"broker/internal/session": {level: 42, may: []string{
 		"broker/internal/supervisor", "host", "metadata", "metadata/metadatapb", "rpc", "stream",
 	}},
 	"broker/internal/storage": {level: 43, may: []string{
-		"broker/batch", "broker/internal/session", "broker/internal/stats", "broker/internal/supervisor", "broker/peer",
-		"host", "internal/bandwidth", "internal/manifest", "internal/merge", "metadata", "metadata/metadatapb",
-		"objectstore", "rpc", "stream", "wal", "wal/objectwal",
+		"broker/batch", "broker/internal/session", "broker/internal/stats", "broker/internal/supervisor",
+		"broker/peer", "host", "internal/backoff", "internal/bandwidth", "internal/manifest", "internal/merge",
+		"internal/tracing", "metadata", "metadata/metadatapb", "objectstore", "rpc", "stream", "wal", "wal/objectwal",
 	}},
 	"broker/internal/replica": {level: 44, may: []string{
-		"broker/batch", "broker/internal/retention", "broker/internal/session", "broker/internal/stats",
-		"broker/internal/storage", "broker/internal/supervisor", "broker/internal/topicconfig", "broker/partition",
-		"broker/peer", "host", "internal/bandwidth", "internal/fanout", "metadata", "metadata/metadatapb", "rpc",
-		"internal/load", "stream", "wal", "broker/internal/compaction", "internal/merge",
+		"broker/batch", "broker/internal/compaction", "broker/internal/retention", "broker/internal/session",
+		"broker/internal/stats", "broker/internal/storage", "broker/internal/supervisor",
+		"broker/internal/topicconfig", "broker/partition", "broker/peer", "host", "internal/backoff",
+		"internal/bandwidth", "internal/fanout", "internal/load", "internal/merge", "internal/tracing", "metadata",
+		"metadata/metadatapb", "rpc", "stream", "wal",
 	}},
 	"broker/internal/coordinator": {level: 45, may: []string{
 		"broker/group", "broker/internal/groupconfig", "broker/internal/replica", "broker/internal/session",
@@ -156,11 +162,12 @@ var arrows = map[string]arrow{
 		"rpc", "stream",
 	}},
 	"broker/internal/kafka": {level: 48, may: []string{
-		"broker/batch", "broker/group", "broker/internal/admin", "broker/internal/coordinator",
-		"broker/internal/groupconfig", "broker/internal/queue", "broker/internal/replica", "broker/internal/sasl",
-		"broker/internal/session", "broker/internal/share", "broker/internal/stats", "broker/internal/supervisor",
-		"broker/internal/topicconfig", "broker/internal/txn", "broker/internal/txncoord", "broker/partition", "host",
-		"internal/backoff", "metadata", "metadata/metadatapb", "stream", "wal",
+		"broker/batch", "broker/group", "broker/internal/acl", "broker/internal/admin", "broker/internal/coordinator",
+		"broker/internal/groupconfig", "broker/internal/queue", "broker/internal/quota", "broker/internal/replica",
+		"broker/internal/sasl", "broker/internal/session", "broker/internal/share", "broker/internal/stats",
+		"broker/internal/supervisor", "broker/internal/topicconfig", "broker/internal/txn",
+		"broker/internal/txncoord", "broker/partition", "host", "internal/backoff", "internal/tracing", "metadata",
+		"metadata/metadatapb", "stream", "wal",
 	}},
 	"broker": {level: 49, may: []string{
 		"broker/internal/admin", "broker/internal/coordinator", "broker/internal/kafka", "broker/internal/replica",
@@ -257,6 +264,11 @@ var libraries = map[string][]string{
 	"cloud.google.com/go/storage":           {"internal/thanosstore"},
 	"google.golang.org/api":                 {"internal/thanosstore"},
 	"golang.org/x/oauth2":                   {"internal/thanosstore"},
+
+	"github.com/twmb/franz-go/pkg/sasl": {"cmd/weir"},
+	"github.com/xdg-go/scram":           {"broker/internal/sasl"},
+	"github.com/go-jose/go-jose/v4":     {"internal/jwtauth"},
+	"go.opentelemetry.io":               {"internal/tracing/otlp"},
 }
 
 // testLibraries says which packages' tests may import a library besides the
@@ -268,7 +280,10 @@ var testLibraries = map[string][]string{
 	"github.com/twmb/franz-go/pkg/kmsg": {"broker", "node", "broker/batch", "crashtest", "fsck", "jepsen"},
 	"github.com/twmb/franz-go/pkg/kgo":  {"broker", "node", "sim/workload", "crashtest", "jepsen", "weirtest"},
 	"github.com/twmb/franz-go/pkg/kadm": {"broker", "node", "sim/workload", "crashtest", "jepsen", "weirtest"},
-	"github.com/twmb/franz-go/pkg/kerr": {"crashtest", "jepsen"},
+	"github.com/twmb/franz-go/pkg/kerr": {"crashtest", "jepsen", "node"},
+	"github.com/twmb/franz-go/pkg/sasl": {"node"},
+	"google.golang.org/protobuf": {"internal/tracing/otlp"},
+	"github.com/go-jose/go-jose/v4":     {"node"},
 }
 
 // TestArrows holds the import table against the source.

@@ -22,8 +22,7 @@ type Header struct {
 	Value []byte
 }
 
-// DefaultUnpackLimit bounds what one batch may unpack to: four times the largest batch that the log
-// takes (15 MiB), which text seldom reaches and a bomb always does.
+// DefaultUnpackLimit bounds what one batch may unpack to, which text seldom reaches and a bomb always does.
 const DefaultUnpackLimit = 64 << 20
 
 // Decoder iterates over a batch's records, unpacking them first.

@@ -18,3 +18,12 @@ type configSection interface {
 func (c *serverConfig) sections() []configSection {
 	return []configSection{&c.listeners, &c.acls, &c.tracing, &c.security}
 }
+
+func (c *serverConfig) applySections(h host.Host, cfg *node.Config) error {
+	for _, s := range c.sections() {
+		if err := s.apply(h, c, cfg); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -14,7 +14,7 @@ import (
 	"github.com/weirmq/weir/internal/units"
 )
 
-const positionHelp = "start, end, an offset, -N for the last N, a time such as 2026-01-31T12:00:00Z, or an age such as 2h"
+const positionHelp = "start, end, an offset, -N for the last N, an RFC 3339 time, or an age such as 2h"
 
 // position is a flag that selects an offset in each partition. The zero value is the log start offset.
 type position struct {

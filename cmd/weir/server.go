@@ -97,10 +97,8 @@ func runServer(c *serverConfig) error {
 	if cfg.Store, err = c.openStoreUnder(h, faults); err != nil {
 		return err
 	}
-	for _, s := range c.sections() {
-		if err := s.apply(h, c, &cfg); err != nil {
-			return err
-		}
+	if err := c.applySections(h, &cfg); err != nil {
+		return err
 	}
 	defer c.tracing.close()
 	var current atomic.Pointer[node.Node]

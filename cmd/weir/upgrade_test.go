@@ -243,7 +243,8 @@ func recoverFull(d *deployment, current string) {
 		case <-time.After(patience):
 			blocked = true
 		}
-		if view, err := lookAtCluster(adminTarget{addr: d.Nodes()[0].Cluster}); err == nil && view.Metadata >= view.MetadataMax*7/8 {
+		view, err := lookAtCluster(adminTarget{addr: d.Nodes()[0].Cluster})
+		if err == nil && view.Metadata >= view.MetadataMax*7/8 {
 			size = large
 		}
 	}

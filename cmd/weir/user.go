@@ -27,8 +27,9 @@ func userCommand() *cobra.Command {
 		cmd.AddCommand(sub)
 	}
 	add(withJSON(&cobra.Command{Use: "list", Short: "List users", Args: cobra.NoArgs}), listUsers)
-	add(&cobra.Command{Use: "delete USER", Short: "Delete a user's credentials, but not its ACLs", Args: cobra.ExactArgs(1)},
-		deleteUser)
+	add(&cobra.Command{
+		Use: "delete USER", Short: "Delete a user's credentials, but not its ACLs", Args: cobra.ExactArgs(1),
+	}, deleteUser)
 	cmd.AddCommand(&cobra.Command{
 		Use: "set USER", Aliases: []string{"create"}, Short: "Create a user or change its password",
 		Long:    "Read a password from standard input and store it for SCRAM-SHA-256, SCRAM-SHA-512 and PLAIN.",

@@ -73,7 +73,7 @@ var Settings = []Setting{
 	{maxRecordBytes, maxRecordBytes, "2147483639", integer(Int, 1, maxRecordUnlimited),
 		"The largest record in a compressed batch, in bytes after decompression."},
 	{maxMessageBytes, "message.max.bytes", "1048588", intFrom(0),
-		"The largest record batch in bytes, header included. Values above 15 MiB act as 15 MiB."},
+		"The largest record batch in bytes, header included. The broker's WAL size and memory also limit it."},
 	{timestampAfter, "log." + timestampAfter, "3600000", longFrom(0),
 		"How far a CreateTime timestamp may be ahead of the broker's clock."},
 	{timestampBefore, "log." + timestampBefore, maxLong, longFrom(0),
