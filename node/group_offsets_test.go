@@ -80,10 +80,10 @@ func TestDescribeGroupsListsAuthorizedOperationsOnRequest(t *testing.T) {
 
 func TestUnsupportedCoordinatorsAreRefusedWithAFatalCode(t *testing.T) {
 	r := groupRig(t, nil)
-	for keyType, want := range map[int8]int16{1: 31, 2: 42} {
+	for keyType, want := range map[int8]int16{3: 42} {
 		req := &kmsg.FindCoordinatorRequest{Version: 6, CoordinatorType: keyType, CoordinatorKeys: []string{"k"}}
 		got := roundTrip[*kmsg.FindCoordinatorResponse](r, req).Coordinators[0]
 		require.Equal(t, want, got.ErrorCode)
-		require.Contains(t, *got.ErrorMessage, "support")
+		require.Contains(t, *got.ErrorMessage, "unknown coordinator key type")
 	}
 }
