@@ -67,6 +67,7 @@ func (n clusterMode) join(sc *host.Scope) error {
 	n.server = rpc.NewServer(h, rpc.ServerConfig{Identity: self, Listen: n.cfg.ClusterListen})
 	n.registerLoad()
 	n.registerUsage()
+	n.registerHealth()
 	if n.has(rpc.RoleController) {
 		if err := n.guard.verifyBeforeJoining(sc); err != nil {
 			return err

@@ -61,6 +61,9 @@ type Node struct {
 	monitor  *load.Monitor // nil without a controller
 	balancer *balance.Balancer
 	scaler   scalerState
+
+	health   healthState
+	samplers samplers
 }
 
 // ErrInUse is returned when another process has the data directory.
@@ -257,6 +260,7 @@ func (n *Node) openStore(sc *host.Scope) error {
 // Stop drains the node: requests in work are answered, everything is uploaded, the logs get their clean
 // marks. It takes seconds; after an error the next start recovers what stayed in the WAL. Call it, or Leave, once.
 func (n *Node) Stop(sc *host.Scope) error {
+	n.health.stopping.Store(true)
 	err := errors.Join(n.mode.stop(sc), n.lock.Close())
 	n.ended.Complete(struct{}{}, nil)
 	if err != nil {

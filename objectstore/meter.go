@@ -58,6 +58,8 @@ type Metered struct {
 	clock host.Clock
 	store Store
 	ops   [opCount]meter
+
+	writes, reads failureRun
 }
 
 type meter struct{ calls, negative, errors, bytes, nanos atomic.Int64 }
@@ -84,7 +86,14 @@ func (m *Metered) Totals() []Total {
 func (m *Metered) count(op Op, start host.Time, n int64, err error) error {
 	x := &m.ops[op]
 	x.calls.Add(1)
-	x.nanos.Add(int64(m.clock.Now().Sub(start)))
+	now := m.clock.Now()
+	x.nanos.Add(int64(now.Sub(start)))
+	switch op {
+	case OpPut, OpPutIfAbsent:
+		m.writes.record(start, now, err)
+	case OpGet, OpHead, OpList:
+		m.reads.record(start, now, err)
+	}
 	switch {
 	case err == nil:
 		x.bytes.Add(n)

@@ -1,13 +1,11 @@
 package share
 
 import (
-	"maps"
 	"slices"
 
 	"github.com/weirmq/weir/broker/internal/coordinator"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/fanout"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/rpc"
 )
@@ -100,32 +98,16 @@ func (s *Service) Offsets(sc *host.Scope, group string, withLag bool) ([]Offset,
 
 // findLags asks the leaders for the end offsets.
 func (s *Service) findLags(sc *host.Scope, states []result, offsets []Offset) {
-	byLeader := map[int32][]int{}
+	keys := make([]Key, len(offsets))
 	for i, o := range offsets {
-		if t := s.Topics.ByID(o.Topic); t != nil && t.Has(o.Partition) {
-			leader := t.Partitions[o.Partition].Leader
-			byLeader[leader] = append(byLeader[leader], i)
+		keys[i] = o.Key
+	}
+	ends := s.HighWatermarks(sc, keys)
+	for i, key := range keys {
+		if end, known := ends[key]; known {
+			offsets[i].Lag = states[i].Remaining(end)
 		}
 	}
-	leaders := slices.Sorted(maps.Keys(byLeader))
-	_ = fanout.Each(sc, s.h, len(leaders), len(leaders), func(sc *host.Scope, n int) error {
-		for chunk := range slices.Chunk(byLeader[leaders[n]], commandEntriesMax) {
-			c := command{kind: kindQuery}
-			for _, i := range chunk {
-				c.entries = append(c.entries, entry{Key: offsets[i].Key})
-			}
-			ends, err := s.call(sc, leaders[n], s.ends, &c)
-			if err != nil {
-				break // the lag stays unknown
-			}
-			for j, i := range chunk {
-				if ends[j].verdict == applied {
-					offsets[i].Lag = states[i].Remaining(ends[j].Floor)
-				}
-			}
-		}
-		return nil
-	})
 }
 
 // serveEnds responds with the high watermarks of partitions.

@@ -1,0 +1,44 @@
+package broker
+
+import (
+	"errors"
+	"time"
+
+	"github.com/weirmq/weir/internal/health"
+	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/wal"
+)
+
+// walFullLevel is the backpressure level from which the WAL counts as full. Appends are delayed so much by then that
+// the level approaches 1 only slowly.
+const walFullLevel = 0.9
+
+// HealthFacts returns the state of a started broker's WAL and uploads. OfflinePartitions counts only those that the
+// metadata shows as online, but that this broker could not open.
+func (b *Broker) HealthFacts() health.Facts {
+	s := b.Engine().Stats()
+	f := health.Facts{
+		Broker: true, ObjectWAL: b.cfg.ObjectWAL, Failed: b.sup.HasFailed(),
+		StoreFull: s.StoreFull, UploadStall: s.UploadStall,
+		WALStall: time.Duration(b.storage.Load().SyncAge), WALFull: s.Backpressure >= walFullLevel,
+	}
+	if f.Failed {
+		err := b.Failed(nil)
+		f.Fenced = errors.Is(err, ErrFenced) || errors.Is(err, wal.ErrFenced)
+	}
+	for _, t := range b.shares.Topics.All() {
+		for i := range t.Partitions {
+			if t.Partitions[i].Broken {
+				b.member.Meta.Read(func(s *metadata.State) {
+					if p, ok := s.Partition(t.ID, int32(i)); ok && !p.Deleting && !health.IsOffline(s, p) {
+						f.OfflinePartitions++
+					}
+				})
+			}
+		}
+	}
+	return f
+}
+
+// OpenTransactions counts the unfinished transactions that this broker coordinates, and returns the oldest one's age.
+func (b *Broker) OpenTransactions() (count int, oldest time.Duration) { return b.txns.Unfinished() }

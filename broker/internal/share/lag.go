@@ -1,0 +1,68 @@
+package share
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/weirmq/weir/broker/internal/queue"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/fanout"
+)
+
+// Position is a group's progress in a partition. A committed offset is a Progress with only a Floor.
+type Position struct {
+	Key
+	queue.Progress
+}
+
+// AllPositions yields the share groups whose state is on this broker. It does not check the fence, so it is for
+// monitoring only.
+func (s *Service) AllPositions(yield func(group string, positions []Position) bool) {
+	for _, p := range s.router.Open() {
+		var ids []string
+		_ = p.Do(func() { ids = p.store.groupIDs() }) // a stopped partition's groups belong to its successor
+		for _, id := range ids {
+			var positions []Position
+			_ = p.Do(func() {
+				for _, e := range p.store.groups[id] {
+					positions = append(positions, Position{e.Key, e.Progress})
+				}
+			})
+			if !yield(id, positions) {
+				return
+			}
+		}
+	}
+}
+
+// HighWatermarks asks the leaders of partitions, all at once. The result lacks those whose leader did not respond.
+func (s *Service) HighWatermarks(sc *host.Scope, keys []Key) map[Key]int64 {
+	byLeader := map[int32][]entry{}
+	for _, key := range keys {
+		if t := s.Topics.ByID(key.Topic); t != nil && t.Has(key.Partition) {
+			leader := t.Partitions[key.Partition].Leader
+			byLeader[leader] = append(byLeader[leader], entry{Key: key})
+		}
+	}
+	leaders := slices.Sorted(maps.Keys(byLeader))
+	responses := make([][]result, len(leaders))
+	_ = fanout.Each(sc, s.h, len(leaders), len(leaders), func(sc *host.Scope, n int) error {
+		for chunk := range slices.Chunk(byLeader[leaders[n]], commandEntriesMax) {
+			results, err := s.call(sc, leaders[n], s.ends, &command{kind: kindQuery, entries: chunk})
+			if err != nil {
+				break
+			}
+			responses[n] = append(responses[n], results...)
+		}
+		return nil
+	})
+	ends := make(map[Key]int64, len(keys))
+	for n, results := range responses {
+		for i, r := range results {
+			if r.verdict == applied {
+				ends[byLeader[leaders[n]][i].Key] = r.Floor
+			}
+		}
+	}
+	return ends
+}

@@ -1,0 +1,94 @@
+package broker
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/weirmq/weir/broker/internal/share"
+	"github.com/weirmq/weir/host"
+)
+
+// GroupLag is how far one group is behind in one topic. It covers the partitions for which the group has committed an
+// offset or, for a share group, has delivery state.
+type GroupLag struct {
+	Group string `json:"group"`
+	Type  string `json:"type"` // classic, consumer or share
+	Topic string `json:"topic"`
+	// Lag is the number of offsets below the high watermarks that the group has not finished. MaxLag is that of the
+	// partition that is furthest behind.
+	Lag        int64 `json:"lag"`
+	MaxLag     int64 `json:"maxLag"`
+	Partitions int   `json:"partitions"`
+	Unknown    int   `json:"unknown"` // partitions left out of Lag because their leader did not respond
+}
+
+// groupPositions is a GroupLag that waits for the high watermarks.
+type groupPositions struct {
+	GroupLag
+	positions []share.Position
+}
+
+// ConsumerLag returns the lag of the groups whose offsets this broker stores, sorted by group and topic. Together, the
+// brokers of a cluster report each group once. It asks the partitions' leaders, and waits some seconds for one that
+// does not respond. A broker without a lease reports nothing.
+func (b *Broker) ConsumerLag(sc *host.Scope) []GroupLag {
+	if b.sup.Draining() || !b.storage.CanServeReads() {
+		return nil
+	}
+	groups := b.groupPositions()
+	var keys []share.Key
+	seen := map[share.Key]bool{}
+	for _, g := range groups {
+		for _, p := range g.positions {
+			if !seen[p.Key] {
+				seen[p.Key], keys = true, append(keys, p.Key)
+			}
+		}
+	}
+	ends := b.shares.HighWatermarks(sc, keys)
+	lags := make([]GroupLag, len(groups))
+	for i, g := range groups {
+		g.Partitions = len(g.positions)
+		for _, p := range g.positions {
+			if end, known := ends[p.Key]; known {
+				lag := p.Remaining(end)
+				g.Lag, g.MaxLag = g.Lag+lag, max(g.MaxLag, lag)
+			} else {
+				g.Unknown++
+			}
+		}
+		lags[i] = g.GroupLag
+	}
+	slices.SortFunc(lags, func(a, b GroupLag) int {
+		return cmp.Or(cmp.Compare(a.Group, b.Group), cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Type, b.Type))
+	})
+	return lags
+}
+
+func (b *Broker) groupPositions() (list []groupPositions) {
+	add := func(id GroupLag, p share.Position) { // a group's positions arrive sorted by topic
+		if len(list) == 0 || list[len(list)-1].GroupLag != id {
+			list = append(list, groupPositions{GroupLag: id})
+		}
+		last := &list[len(list)-1]
+		last.positions = append(last.positions, p)
+	}
+	topics := b.shares.Topics
+	for g := range b.groups.AllCommitted {
+		for _, o := range g.Offsets {
+			if t := topics.Live(o.Topic); t != nil && o.Offset >= 0 {
+				var p share.Position
+				p.Topic, p.Partition, p.Floor = t.ID, o.Partition, o.Offset
+				add(GroupLag{Group: g.ID, Type: string(g.Type), Topic: t.Name}, p)
+			}
+		}
+	}
+	for id, positions := range b.shares.AllPositions {
+		for _, p := range positions {
+			if t := topics.ByID(p.Topic); t != nil && !t.Deleting {
+				add(GroupLag{Group: id, Type: "share", Topic: t.Name}, p)
+			}
+		}
+	}
+	return list
+}

@@ -1,0 +1,139 @@
+package health
+
+import (
+	"fmt"
+	"slices"
+	"time"
+)
+
+// Cause identifies a kind of problem in probes, JSON and metric labels.
+type Cause string
+
+// The causes.
+const (
+	Starting          Cause = "starting"
+	Draining          Cause = "draining"
+	Failed            Cause = "failed"
+	Fenced            Cause = "fenced"
+	NoQuorum          Cause = "no_quorum"
+	NoLease           Cause = "no_lease"
+	StoreUnreachable  Cause = "store_unreachable"
+	StoreDenied       Cause = "store_denied"
+	StoreFull         Cause = "store_full"
+	UploadsStalled    Cause = "uploads_stalled"
+	WALFull           Cause = "wal_full"
+	WALStalled        Cause = "wal_stalled"
+	OfflinePartitions Cause = "offline_partitions"
+	// Unreachable is reported about a node, never by it.
+	Unreachable Cause = "unreachable"
+)
+
+// Causes lists what Evaluate can report.
+var Causes = []Cause{
+	Draining, Failed, Fenced, NoQuorum, NoLease, StoreUnreachable, StoreDenied, StoreFull, UploadsStalled, WALFull,
+	WALStalled, OfflinePartitions,
+}
+
+// How long a condition must last to count as a problem.
+const (
+	storeFailingMax = 5 * time.Second
+	walStallMax     = 5 * time.Second
+	uploadStallMax  = time.Minute
+)
+
+// Facts is what a running node knows about itself. The zero value is a healthy controller.
+type Facts struct {
+	Broker, ObjectWAL        bool
+	Draining, Failed, Fenced bool
+
+	NoLeader bool // the node's controller knows of no leader
+	Forming  bool // the node has not been part of a quorum since it started
+	NoLease  bool
+
+	StoreFailing           time.Duration // how long all reads, or all writes, have failed
+	StoreDenied, StoreFull bool
+	UploadStall, WALStall  time.Duration
+	WALFull                bool
+
+	OfflinePartitions int
+}
+
+// Problem is one finding.
+type Problem struct {
+	Cause   Cause  `json:"cause"`
+	Message string `json:"message"`
+	Outage  bool   `json:"outage"` // clients are affected, or will be unless it ends
+}
+
+// Report is the health of one node.
+type Report struct {
+	// Ready is false if clients are better served elsewhere. A fault that all brokers share leaves it true while the
+	// broker can serve anything, so that a load balancer keeps its backends.
+	Ready bool `json:"ready"`
+	// Live is false only if a restart would help.
+	Live              bool      `json:"live"`
+	Problems          []Problem `json:"problems"`
+	OfflinePartitions int       `json:"offlinePartitions"`
+}
+
+// Has reports whether one of the problems has that cause.
+func (r Report) Has(c Cause) bool {
+	return slices.ContainsFunc(r.Problems, func(p Problem) bool { return p.Cause == c })
+}
+
+// Outage reports whether one of the problems is an outage.
+func (r Report) Outage() bool {
+	return slices.ContainsFunc(r.Problems, func(p Problem) bool { return p.Outage })
+}
+
+// NotStarted is the report of a node whose start has not finished.
+func NotStarted() Report {
+	return Report{Live: true, Problems: []Problem{{
+		Cause: Starting, Message: "recovering the WAL, or waiting for controller quorum or the object store; see the log",
+	}}}
+}
+
+// Offline is the problem of n offline partitions.
+func Offline(n int) Problem {
+	return Problem{OfflinePartitions, fmt.Sprintf("%d partition(s) are offline; see weir recover", n), true}
+}
+
+// Evaluate returns the report of a running node.
+func Evaluate(f Facts) Report {
+	r := Report{Live: !f.Failed && !f.Fenced, Problems: []Problem{}, OfflinePartitions: f.OfflinePartitions}
+	outage := func(holds bool, c Cause, message string) {
+		if holds {
+			r.Problems = append(r.Problems, Problem{c, message, true})
+		}
+	}
+	outage(f.Fenced, Fenced, "the broker was fenced and its partitions were reassigned; restart it")
+	outage(f.Failed && !f.Fenced, Failed, "the node has failed; see the log and restart it")
+	if f.Draining {
+		r.Problems = append(r.Problems, Problem{Cause: Draining, Message: "the node is draining"})
+	}
+	noLease := f.NoLease && r.Live && !f.Draining // a broker that stops gives up its lease
+	walStalled := f.WALStall > walStallMax
+	// A broker with a working WAL keeps asking for its lease, so only the lack of a quorum denies it.
+	outage(f.NoLeader || noLease && !walStalled, NoQuorum, "the node cannot reach a controller quorum")
+	outage(noLease, NoLease, "the broker's lease has expired; it serves no reads or writes")
+	failing := f.StoreFailing > storeFailingMax
+	outage(failing && f.StoreDenied, StoreDenied, "the object store denies access; check for expired credentials")
+	outage(failing && !f.StoreDenied && !f.StoreFull, StoreUnreachable, "object store requests are failing")
+	outage(f.StoreFull, StoreFull, "the object store is out of space")
+	outage(f.UploadStall > uploadStallMax, UploadsStalled, "pending uploads are making no progress")
+	outage(f.WALFull, WALFull, "the WAL is full; producers are blocked until uploads free space")
+	outage(walStalled, WALStalled, "a WAL write is not completing; producers are blocked")
+	if f.OfflinePartitions > 0 {
+		r.Problems = append(r.Problems, Offline(f.OfflinePartitions))
+	}
+
+	r.Ready = r.Live && !f.Draining
+	if f.Broker {
+		// The lease outlasts an election. An object WAL stalls with the store, which all brokers share.
+		r.Ready = r.Ready && !f.NoLease && (!walStalled || f.ObjectWAL)
+	} else {
+		// The rest of the quorum may be started only once this controller is ready.
+		r.Ready = r.Ready && (!f.NoLeader || f.Forming)
+	}
+	return r
+}

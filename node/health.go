@@ -1,0 +1,63 @@
+package node
+
+import (
+	"encoding/json"
+	"sync/atomic"
+
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/health"
+	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/rpc"
+)
+
+// partitionCount is the count at one metadata index.
+type partitionCount struct {
+	health.Partitions
+	index uint64
+}
+
+// healthState is what Node keeps for Health.
+type healthState struct {
+	stopping   atomic.Bool
+	partitions atomic.Pointer[partitionCount]
+}
+
+// Health reports the node's problems. It does no I/O.
+func (n *Node) Health() health.Report {
+	if !n.serves.Load() {
+		return health.NotStarted()
+	}
+	var f health.Facts
+	if n.broker != nil {
+		f = n.broker.HealthFacts()
+		_, held := n.Lease()
+		f.NoLease = !held && !n.Standalone()
+	}
+	f.Failed = f.Failed || n.failed.Done()
+	f.Draining = n.health.stopping.Load()
+	if n.controller != nil && !n.Standalone() && !f.Draining {
+		f.NoLeader, f.Forming = n.controller.Status().Leader.Member == 0, !n.guard.verified.Load()
+	}
+	f.StoreFailing, f.StoreDenied = n.store.Failing()
+	f.OfflinePartitions += n.PartitionCount().Offline
+	return health.Evaluate(f)
+}
+
+// PartitionCount counts the cluster's partitions, as this node's metadata shows them.
+func (n *Node) PartitionCount() health.Partitions {
+	count := n.health.partitions.Load()
+	n.Metadata().Read(func(s *metadata.State) {
+		if index, _ := s.Index(); count == nil || count.index != index {
+			count = &partitionCount{health.CountPartitions(s), index}
+			n.health.partitions.Store(count)
+		}
+	})
+	return count.Partitions
+}
+
+func (n *Node) registerHealth() {
+	n.server.Handle(rpc.Endpoint{
+		Method: health.Method, Name: "node.health", Concurrency: 4,
+		Handler: func(*host.Scope, *rpc.Peer, []byte) ([]byte, error) { return json.Marshal(n.Health()) },
+	})
+}
