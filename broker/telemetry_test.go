@@ -76,6 +76,19 @@ func TestTopicTrafficIsBoundedAndEndsWithItsTopic(t *testing.T) {
 	})
 }
 
+func TestTopicTrafficDoesNotDecreaseWhenAPartitionMoves(t *testing.T) {
+	r := newCluster(t, 2)
+	r.do(r.broker(1), func(c *wire) { c.topic(wireTopic, 1) })
+	first := r.owner()
+	r.leads(first, 0)
+	for _, want := range []uint64{1, 1, 2, 2} {
+		r.do(r.owner(), func(c *wire) { c.values("a") })
+		r.beginMove(r.other(r.owner()))
+		r.moved()
+		require.Equal(t, want, first.b.TopicTraffic()[0].RecordsIn)
+	}
+}
+
 // spanLog is a tracing.Exporter. A span's id is its position, from 1.
 type spanLog []tracing.Span
 

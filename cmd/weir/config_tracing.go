@@ -136,7 +136,8 @@ func (s *tracingSettings) apply(h host.Host, _ *serverConfig, cfg *node.Config) 
 	if cmp.Or(os.Getenv("OTEL_EXPORTER_OTLP_TRACES_PROTOCOL"), os.Getenv("OTEL_EXPORTER_OTLP_PROTOCOL")) == "grpc" {
 		s.log.Warn("OTLP over gRPC is not supported; using HTTP, which collectors usually serve on port 4318")
 	}
-	if s.exporter, err = otlp.New(context.Background(), otlp.Config{URL: s.url, Version: version, Log: s.log}); err != nil {
+	s.exporter, err = otlp.New(context.Background(), otlp.Config{URL: s.url, Version: version, Log: s.log})
+	if err != nil {
 		return err
 	}
 	cfg.Telemetry.Traces = tracing.NewRecorder(h, s.exporter, s.ratio)

@@ -2,7 +2,7 @@ package quota
 
 import (
 	"crypto/sha256"
-	"maps"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -16,23 +16,23 @@ const (
 	ThrottleMax = 10 * time.Minute
 	// LimitsValid is how long the result of Ledger.Limits may be used. Buckets are kept for longer than that.
 	LimitsValid = time.Second
-	// bucketsMax bounds the ledger to about 15 MB.
+	// bucketsMax bounds the ledger to about 20 MB.
 	bucketsMax = 100_000
 )
 
 // Bucket is the token bucket of one quota for the clients that share it. It is safe for concurrent use.
 type Bucket struct {
-	rate   float64
+	key    bucketKey
 	paidAt atomic.Int64 // the host.Time at which the rate has covered all usage so far
 	seen   host.Time    // when Limits last returned it
 }
 
 // Rate returns the quota in units per second.
-func (b *Bucket) Rate() float64 { return b.rate }
+func (b *Bucket) Rate() float64 { return b.key.rate }
 
 // Charge records usage and returns until when the client is throttled. A time that is not after now means no throttle.
 func (b *Bucket) Charge(now host.Time, units float64) host.Time {
-	cost := time.Duration(min(units/b.rate*float64(time.Second), float64(Burst+ThrottleMax)))
+	cost := time.Duration(min(units/b.Rate()*float64(time.Second), float64(Burst+ThrottleMax)))
 	for {
 		old := b.paidAt.Load()
 		next := min(max(host.Time(old), now.Add(-Burst)).Add(cost), now.Add(ThrottleMax))
@@ -56,6 +56,7 @@ type bucketKey struct {
 // concurrent use.
 type Ledger struct {
 	buckets map[bucketKey]*Bucket
+	list    []*Bucket // the same, in a fixed order
 	swept   host.Time
 }
 
@@ -81,9 +82,9 @@ func (l *Ledger) bucket(now host.Time, key bucketKey) *Bucket {
 		if l.buckets == nil {
 			l.buckets = map[bucketKey]*Bucket{}
 		}
-		b = &Bucket{rate: key.rate}
+		b = &Bucket{key: key}
 		b.paidAt.Store(int64(now.Add(-Burst)))
-		l.buckets[key] = b
+		l.buckets[key], l.list = b, append(l.list, b)
 	}
 	b.seen = now
 	return b
@@ -92,7 +93,11 @@ func (l *Ledger) bucket(now host.Time, key bucketKey) *Bucket {
 // sweep drops the buckets that are unused and have refilled, and so equal new ones.
 func (l *Ledger) sweep(now host.Time) {
 	l.swept = now
-	maps.DeleteFunc(l.buckets, func(_ bucketKey, b *Bucket) bool {
-		return now.Sub(max(b.seen, host.Time(b.paidAt.Load()))) >= Burst
+	l.list = slices.DeleteFunc(l.list, func(b *Bucket) bool {
+		unused := now.Sub(max(b.seen, host.Time(b.paidAt.Load()))) >= Burst
+		if unused {
+			delete(l.buckets, b.key)
+		}
+		return unused
 	})
 }
