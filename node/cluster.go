@@ -66,6 +66,7 @@ func (n clusterMode) join(sc *host.Scope) error {
 	n.peers = rpc.NewPool(sc, h, rpc.PoolConfig{Identity: self})
 	n.server = rpc.NewServer(h, rpc.ServerConfig{Identity: self, Listen: n.cfg.ClusterListen})
 	n.registerLoad()
+	n.registerConsole()
 	n.registerUsage()
 	n.registerHealth()
 	if n.has(rpc.RoleController) {

@@ -1,0 +1,81 @@
+package broker
+
+import (
+	"math"
+
+	"github.com/weirmq/weir/broker/group"
+	"github.com/weirmq/weir/internal/console"
+)
+
+const produceKey = 0 // of the Kafka API
+
+// ConsoleReport returns the load, high watermarks and groups of a started broker. It does no I/O.
+func (b *Broker) ConsoleReport() *console.BrokerReport {
+	c, w := &b.counters, b.Log().Stats()
+	r := &console.BrokerReport{
+		ObjectWAL: b.cfg.ObjectWAL, Connections: c.Connections.Load(),
+		BytesIn: c.ProduceBytes.Load(), BytesOut: c.FetchBytes.Load(),
+		Pending: int64(b.Engine().Stats().PendingBytes), WALUsed: float64(w.Used) / max(1, float64(w.Capacity)),
+		Produce:   console.NewHistogram(c.RequestLatency[produceKey].Cumulative()),
+		WALCommit: console.NewHistogram(c.WALCommitLatency.Cumulative()),
+	}
+	if r.Loading = !b.storage.CanServeReads(); !r.Loading { // without a lease, another broker may lead by now
+		r.Ends = b.DurableEnds()
+		b.reportGroups(&r.Groups)
+		b.reportOffsets(&r.Groups)
+	}
+	return r
+}
+
+func (b *Broker) reportGroups(r *console.Groups) {
+	list, err := b.groups.List()
+	r.Loading, r.Truncated = err != nil, len(list) > console.GroupsMax
+	room := console.MembersMax
+	for _, g := range list[:min(len(list), console.GroupsMax)] {
+		members := b.groupMembers(g)
+		shown := min(len(members), room)
+		room, r.Truncated = room-shown, r.Truncated || shown < len(members)
+		r.Groups = append(r.Groups, console.Group{
+			ID: console.Name(g.ID), Type: string(g.Type), State: g.State.String(), Size: len(members), Members: members[:shown],
+		})
+	}
+}
+
+// groupMembers returns no members for a group that has been deleted or has moved since it was listed.
+func (b *Broker) groupMembers(g group.Listed) (members []console.Member) {
+	add := func(id, client, host string) {
+		members = append(members, console.Member{ID: console.Name(id), Client: console.Name(client), Host: host})
+	}
+	if g.Type == group.Classic {
+		d, _, _ := b.groups.Describe(g.ID)
+		for _, m := range d.Members {
+			add(m.MemberID, m.ClientID, m.ClientHost)
+		}
+		return members
+	}
+	d, found, _ := b.groups.DescribeConsumer(g.ID)
+	if !found {
+		d, _, _ = b.groups.DescribeShare(g.ID)
+	}
+	for _, m := range d.Members {
+		add(m.MemberID, m.ClientID, m.ClientHost)
+	}
+	return members
+}
+
+func (b *Broker) reportOffsets(r *console.Groups) {
+	room := console.OffsetsMax
+	for _, g := range b.groupPositions() {
+		if room -= len(g.positions); room < 0 {
+			r.Truncated = true
+			return
+		}
+		offsets := console.GroupOffsets{Group: console.Name(g.Group), Type: g.Type, Topic: g.Topic}
+		for _, p := range g.positions {
+			finished := math.MaxInt64 - p.Floor - p.Remaining(math.MaxInt64)
+			offsets.Positions = append(offsets.Positions,
+				console.Position{Partition: p.Partition, Offset: p.Floor, Finished: finished})
+		}
+		r.Offsets = append(r.Offsets, offsets)
+	}
+}

@@ -1,0 +1,165 @@
+//go:build integration
+
+package main
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"html"
+	"net/url"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/weirmq/weir/internal/console"
+	"github.com/weirmq/weir/internal/launch"
+	"github.com/weirmq/weir/localcluster"
+)
+
+var screenshotDir = flag.String("screenshots", "", "directory for screenshots of the console's views")
+
+// renderConsole returns the document that Chromium shows for a view.
+func renderConsole(t *testing.T, addr, view, name string) string {
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	defer cancel()
+	args := []string{
+		"--headless", "--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking",
+		"--disable-component-update", "--disable-sync", "--user-data-dir=" + t.TempDir(),
+		"--window-size=1280,1000", "--virtual-time-budget=1000", "--dump-dom",
+	}
+	if os.Geteuid() == 0 {
+		args = append(args, "--no-sandbox")
+	}
+	if *screenshotDir != "" {
+		args = append(args, "--screenshot="+filepath.Join(*screenshotDir, name+".png"))
+	}
+	dom, err := exec.CommandContext(ctx, "chromium", append(args, "http://"+addr+"/#/"+view)...).Output()
+	require.NoError(t, err, "the test needs chromium on PATH")
+	require.NotContains(t, string(dom), "<img src=x")
+	require.NotContains(t, string(dom), "<title>owned")
+	return html.UnescapeString(string(dom))
+}
+
+// joinGroups starts one member of each type of group. They finish no record.
+func joinGroups(t *testing.T, seeds []string) {
+	for _, opts := range [][]kgo.Opt{
+		{kgo.ConsumerGroup(hostileName), kgo.DisableAutoCommit()},
+		{kgo.ConsumerGroup("billing"), kgo.DisableAutoCommit(), kgo.ServerSideBalancer()},
+		{kgo.ShareGroup("workers")},
+	} {
+		client, err := kgo.NewClient(append(opts,
+			kgo.SeedBrokers(seeds...), kgo.ConsumeTopics("orders"), kgo.ClientID("client "+hostileName),
+			kgo.WithContext(t.Context()))...)
+		require.NoError(t, err)
+		t.Cleanup(client.Close)
+	}
+}
+
+func TestConsoleInChromium(t *testing.T) {
+	d := &deployment{t: t, dir: t.TempDir()}
+	var err error
+	d.Cluster, err = localcluster.New(localcluster.Spec{
+		Binary: goBuild(t, ".", "."), Dir: d.dir, Controllers: 1, Brokers: 2, Separate: true, NoGossip: true,
+		Set: map[string]string{"wal-size": "64MiB", "metadata-size": "64MiB"},
+	}, t.Logf)
+	require.NoError(t, err)
+	d.down = sync.OnceFunc(func() { d.Down() })
+	t.Cleanup(d.cleanup)
+	require.NoError(t, d.StartAll(t.Context()))
+	controller, broker, other := d.Nodes()[0], d.Nodes()[1], d.Nodes()[2]
+	client := d.client()
+	client.createTopic("orders", 1)
+	for range 50 {
+		require.NoError(t, client.ProduceSync(t.Context(), &kgo.Record{Topic: "orders"}).FirstErr())
+	}
+	var offsets kadm.Offsets
+	offsets.AddOffset("orders", 0, 8, -1)
+	require.NoError(t, kadm.NewClient(client.Client).CommitAllOffsets(t.Context(), hostileName, offsets))
+	joinGroups(t, d.Bootstrap())
+	for _, to := range []int{other.ID, broker.ID} {
+		_, err = runWeir("topic", "move", "orders", "0", fmt.Sprint(to), "-b", broker.Kafka)
+		require.NoError(t, err)
+	}
+	for _, n := range d.Nodes() {
+		require.EventuallyWithT(t, func(t *assert.CollectT) {
+			var groups []string
+			for _, g := range getConsole[console.Page[console.GroupRow]](t, n.HTTP, "groups?members=1&sort=type").Rows {
+				groups = append(groups, g.Type)
+			}
+			require.Equal(t, []string{"classic", "consumer", "share"}, groups)
+			require.Equal(t, 1, getConsole[console.Page[console.GroupRow]](t, n.HTTP, "groups?lag=42").Total)
+			require.NotNil(t, getConsole[console.Summary](t, n.HTTP, "summary").Cost)
+		}, time.Minute, 500*time.Millisecond)
+	}
+
+	for i, page := range []struct {
+		name, view string
+		want       []string
+	}{
+		{"overview", "", []string{">2 of 2<", "controller (leader)", `<path class="series0" d="M`}},
+		{"topics", "topics?topics.q=ORD", []string{"<bdi>orders<", "Topics <small>1<"}},
+		{"groups", "groups", []string{hostileName, "<bdi>workers<", ">42<"}},
+		{"group", "group?name=" + url.QueryEscape(hostileName), []string{"<bdi>client " + hostileName, ">42<"}},
+		{"moves", "moves", []string{"<bdi>orders<", "Balancer: "}},
+		{"cost", "cost", []string{"on-demand instances", "<bdi>orders<"}},
+	} {
+		dom := renderConsole(t, d.Nodes()[i%3].HTTP, page.view, page.name)
+		for _, want := range page.want {
+			assert.Contains(t, dom, want, page.name)
+		}
+	}
+
+	require.NoError(t, d.Kill(controller.ID))
+	require.NoError(t, d.Pause(other.ID))
+	require.EventuallyWithT(t, func(t *assert.CollectT) {
+		require.Equal(t, 2, getConsole[console.Page[console.Node]](t, broker.HTTP, "nodes?state=unreachable").Total)
+	}, time.Minute, 500*time.Millisecond)
+	dom := renderConsole(t, broker.HTTP, "topic?name=orders", "outage")
+	for _, want := range []string{">Outage<", "No controller leader responds", "Partitions <small>1<"} {
+		assert.Contains(t, dom, want)
+	}
+}
+
+// BenchmarkConsoleLoad measures the requests for the largest table, with an expired cache, from a cluster with
+// 10,000 open partitions.
+func BenchmarkConsoleLoad(b *testing.B) {
+	dir := b.TempDir()
+	binary := filepath.Join(dir, "weir")
+	require.NoError(b, launch.Build(".", ".", binary, "-trimpath", "-buildvcs=false"))
+	cluster, err := localcluster.New(localcluster.Spec{
+		Binary: binary, Dir: dir, Controllers: 1, Brokers: 2, Separate: true, NoGossip: true,
+		Set: map[string]string{"wal-size": "64MiB", "metadata-size": "64MiB", "memory": "1GiB"},
+	}, func(string, ...any) {})
+	require.NoError(b, err)
+	defer cluster.Down()
+	require.NoError(b, cluster.StartAll(b.Context()))
+	addr := cluster.Nodes()[1].HTTP
+	for i := range 10 {
+		_, err := runWeir("topic", "create", fmt.Sprint("t", i), "-p", "1000", "-b", cluster.Bootstrap()[0])
+		require.NoError(b, err)
+	}
+	require.EventuallyWithT(b, func(t *assert.CollectT) {
+		require.Equal(t, 10_000, getConsole[console.Page[console.Partition]](t, addr, "partitions?state=online").Total)
+	}, 2*time.Minute, time.Second)
+	var took []time.Duration
+	for b.Loop() {
+		b.StopTimer()
+		time.Sleep(consoleAgeMax) // so that the first request waits for a new sample
+		b.StartTimer()
+		start := time.Now()
+		getConsole[console.Summary](b, addr, "summary")
+		getConsole[console.Page[console.Partition]](b, addr, "partitions?sort=-end")
+		took = append(took, time.Since(start))
+	}
+	b.ReportMetric(float64(slices.Max(took).Milliseconds()), "worst-ms")
+}

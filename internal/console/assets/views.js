@@ -1,0 +1,153 @@
+// Each view returns its parts. A part has a node, and show(summary) or load() to refresh it.
+import {chart} from './chart.js';
+import {badge, bytes, compact, count, dateTime, el, link, meter, money, patch, rate, seconds, text} from './format.js';
+import {get, table} from './table.js';
+
+const number = (field, heading, format = count) => [field, heading, format, 'number'];
+const topic = ['topic', 'Topic', link('topic'), 'wrap'], group = ['group', 'Group', link('group'), 'wrap'];
+const state = ['state', 'State', badge], partition = ['partition', 'Partition', text];
+const traffic = [number('in', 'In', rate), number('out', 'Out', rate)];
+const nodeLink = link('node');
+
+const tile = ([label, value, note = '']) =>
+  el('div', {class: 'card tile'}, el('span', {class: 'muted'}, label), el('strong', {}, value), el('small', {}, note));
+
+function tiles(describe) {
+  const node = el('div', {class: 'tiles'});
+  return {node, show: summary => patch(node, describe(summary).map(tile))};
+}
+
+// rowTiles describes the one row of a table that matches filter.
+function rowTiles(route, filter, missing, describe) {
+  const node = el('div', {class: 'tiles'});
+  return {node, async load() {
+    const [row] = (await get(route, filter)).rows;
+    patch(node, row ? describe(row).map(tile) : [el('p', {class: 'card empty'}, missing)]);
+  }};
+}
+
+function notes(title, list) {
+  const items = el('ul');
+  return {
+    node: el('section', {class: 'card notes'}, el('h2', {}, title), items),
+    show: summary => patch(items, list(summary).map(line => el('li', {}, line))),
+  };
+}
+
+function charts() {
+  const all = [
+    chart('Throughput', {in: 'Produced', out: 'Fetched'}, rate, {unit: 1024, least: 1024}),
+    chart('Latency', {produceP99: 'Produce p99', produceP50: 'Produce p50', walP99: 'WAL commit p99'}, seconds, {least: 0.001}),
+    chart('Upload backlog', {pending: 'Pending upload'}, bytes, {unit: 1024, least: 1024}),
+    chart('Consumer lag', {lag: 'Records, all groups'}, compact),
+  ];
+  return {node: el('div', {class: 'charts'}, ...all.map(c => c.node)), show: s => all.forEach(c => c.show(s))};
+}
+
+const nodes = size => table('nodes', 'Nodes', [
+  ['node', 'Node', nodeLink], state, ['roles', 'Roles', text], ['rack', 'Rack', text], number('partitions', 'Partitions'),
+  ...traffic, number('utilization', 'Network', meter), number('wal', 'WAL', meter),
+  number('pending', 'Backlog', bytes), number('produceP99', 'Produce p99', seconds),
+], {sort: 'node', size, empty: 'No node has registered yet.'});
+
+const partitions = (filter, first, empty) => table('partitions', 'Partitions', [
+  ...first, state, number('epoch', 'Leader epoch'), number('start', 'Log start'), number('end', 'High watermark'),
+  ...traffic, ['pin', 'Pinned to', nodeLink],
+], {sort: first[0][0], filter, empty, size: 25});
+
+const offsets = (filter, first, title, empty) => table('offsets', title, [
+  first, partition, number('offset', 'Offset'), number('end', 'High watermark'), number('lag', 'Lag'),
+], {sort: '-lag', filter, empty, size: 25});
+
+const moves = (filter, size) => table('moves', 'Partition moves', [
+  ['time', 'Time', dateTime], topic, partition, ['from', 'From', nodeLink], ['to', 'To', nodeLink],
+  ['reason', 'Reason', text, 'wrap'],
+], {sort: '-time', filter, size, empty: 'No moves to show. The controller leader records them from its start.'});
+
+function bill() {
+  const body = el('tbody');
+  const row = (tag, name, ...amounts) =>
+    el('tr', {}, el(tag, {}, name), ...amounts.map(amount => el(tag, {class: 'number'}, amount)));
+  return {
+    node: el('section', {class: 'card'}, el('div', {class: 'bar'}, el('h2', {}, 'Monthly bill')),
+      el('div', {class: 'scroll'}, el('table', {}, el('thead', {}, row('th', 'Item', 'weir', 'Kafka')), body))),
+    show: ({cost}) => patch(body, (cost?.lines ?? []).map(l => row('td', l.name, money(l.weir), money(l.kafka)))),
+  };
+}
+
+const perMonth = cost => cost ? `${cost.currency} per month` : 'measuring…';
+
+export const views = {
+  '': {title: 'Overview', parts: () => [
+    tiles(({totals, history, cost}) => [
+      ['Brokers', `${totals.liveBrokers} of ${totals.brokers}`, 'responding'],
+      ['Partitions', count(totals.partitions), `in ${count(totals.topics)} topics, ${count(totals.offline)} offline`],
+      ['Produced', rate(history.at(-1).in), `${rate(history.at(-1).out)} fetched`],
+      ['Consumer lag', compact(history.at(-1).lag), `records, in ${count(totals.groups)} groups`],
+      ['Stored', bytes(totals.stored), 'in the object store'],
+      ['Cost', money(cost?.weir), perMonth(cost)],
+    ]),
+    charts(), nodes(10),
+  ]},
+  nodes: {title: 'Nodes', parts: () => [nodes(50)]},
+  node: {parent: 'nodes', parts: name => [
+    rowTiles('nodes', {node: name}, 'The cluster has no node with this id.', n => [
+      ['State', badge(n.state), n.roles], ['Clients', count(n.connections), n.address && `connected to ${n.address}`],
+      ['Produced', rate(n.in), `${rate(n.out)} fetched`], ['Produce p99', seconds(n.produceP99)],
+      ['Upload backlog', bytes(n.pending)],
+    ]),
+    partitions({node: name}, [topic, partition], 'This node leads no partition.'),
+  ]},
+  topics: {title: 'Topics', parts: () => [table('topics', 'Topics', [
+    topic, state, number('partitions', 'Partitions'), ...traffic, number('stored', 'Stored', bytes),
+    number('groups', 'Groups'),
+  ], {sort: 'topic', empty: 'No topics yet. Create one with “weir topic create”.'})]},
+  topic: {parent: 'topics', parts: name => [
+    rowTiles('topics', {topic: name}, 'This topic does not exist.', t => [
+      ['State', badge(t.state)], ['Partitions', count(t.partitions)], ['Produced', rate(t.in)], ['Fetched', rate(t.out)],
+      ['Stored', bytes(t.stored)],
+    ]),
+    partitions({topic: name}, [partition, ['node', 'Leader', nodeLink]], 'No partitions.'),
+    offsets({topic: name}, group, 'Group offsets', 'No group has an offset in this topic.'),
+    table('configs', 'Configuration overrides', [['key', 'Key', text], ['value', 'Value', text, 'wrap']],
+      {sort: 'key', filter: {topic: name}, empty: 'The topic uses the defaults.'}),
+    moves({topic: name}, 10),
+  ]},
+  groups: {title: 'Groups', parts: () => [table('groups', 'Groups', [
+    group, ['type', 'Type', text], state, number('members', 'Members'), number('partitions', 'Partitions'),
+    number('lag', 'Lag'), number('node', 'Coordinator', nodeLink),
+  ], {sort: '-lag', empty: 'No groups to show. A group appears when a consumer joins it or commits an offset.'})]},
+  group: {parent: 'groups', parts: name => [
+    rowTiles('groups', {group: name}, 'This group does not exist, or its coordinator is unavailable.', g => [
+      ['State', badge(g.state)], ['Type', g.type], ['Members', count(g.members)], ['Lag', count(g.lag), 'records'],
+      ['Coordinator', nodeLink(g.node)],
+    ]),
+    offsets({group: name}, topic, 'Offsets', 'The group has no offsets.'),
+    table('members', 'Members', [
+      ['client', 'Client id', text, 'wrap'], ['host', 'Host', text], ['member', 'Member id', text, 'wrap'],
+    ], {sort: 'client', filter: {group: name}, size: 25, empty: 'The group has no members.'}),
+  ]},
+  moves: {title: 'Moves', parts: () => [
+    notes('Status', s => [`Balancer: ${s.balancer}`, `Autoscaler: ${s.autoscaler}`]),
+    moves({}, 25),
+    table('scaling', 'Scaling decisions', [
+      ['time', 'Time', dateTime], ['action', 'Action', text], ['reason', 'Reason', text, 'wrap'],
+    ], {sort: '-time', size: 10, empty: 'No scaling decisions to show.'}),
+  ]},
+  cost: {title: 'Cost', parts: () => [
+    tiles(({cost}) => [
+      ['weir', money(cost?.weir), perMonth(cost)], ['Kafka, same traffic', money(cost?.kafka), perMonth(cost)],
+      ['Kafka ÷ weir', cost?.weir ? `${(cost.kafka / cost.weir).toFixed(1)}×` : '–'],
+      ['Measured for', seconds(cost && Math.round(cost.seconds)), cost?.missing.length ? 'incomplete; see below' : ''],
+    ]),
+    bill(),
+    table('costs', 'Monthly cost by topic', [
+      ['topic', 'Topic', (name, row) => row.partitions ? link('topic')(name) : text(name), 'wrap'],
+      number('stored', 'Stored', bytes), number('weir', 'weir', money), number('kafka', 'Kafka', money),
+    ], {sort: '-weir', size: 25, empty: 'Measuring…'}),
+    notes('Assumptions', ({cost}) => [
+      ...cost?.missing.map(line => `Incomplete: ${line}`) ?? [], ...cost?.assumptions ?? [],
+      'For your own prices or a longer period, run “weir cost”.',
+    ]),
+  ]},
+};
