@@ -23,7 +23,8 @@ type Entities struct {
 	version     uint64
 	lastRemoval uint64 // the version that last removed an entity
 	rows        map[entityKey]entity
-	bytes       map[metadatapb.EntityKind]int // derived
+	bytes       map[metadatapb.EntityKind]int      // derived
+	names       map[metadatapb.EntityKind][]string // derived; sorted; replaced, never changed in place
 }
 
 type entityKey struct {
@@ -47,20 +48,9 @@ func (t *Entities) Get(kind metadatapb.EntityKind, name string) []Config {
 	return slices.Clip(t.rows[entityKey{kind, name}].configs)
 }
 
-// Names returns the sorted names of all entities of a kind.
-func (t *Entities) Names(kind metadatapb.EntityKind) []string {
-	var names []string
-	for _, key := range t.sortedKeys() {
-		if key.kind == kind {
-			names = append(names, key.name)
-		}
-	}
-	return names
-}
-
-func (t *Entities) sortedKeys() []entityKey {
-	return slices.SortedFunc(maps.Keys(t.rows), entityKey.compare)
-}
+// Names returns the sorted names of all entities of a kind, in constant time. The caller may keep them but must not
+// change them.
+func (t *Entities) Names(kind metadatapb.EntityKind) []string { return slices.Clip(t.names[kind]) }
 
 // NewEntity returns an element of AlterEntities. Keys and values must be valid UTF-8; the name may be any bytes.
 func NewEntity(kind metadatapb.EntityKind, name string, configs []Config) *metadatapb.Entity {
@@ -137,12 +127,36 @@ func (t *Entities) alter(c *metadatapb.AlterEntities, index uint64) *metadatapb.
 		t.version = index
 		t.put(key, entity{next[key], index})
 	}
+	slices.SortFunc(changed, entityKey.compare)
+	for len(changed) > 0 {
+		changed = t.mergeNames(changed)
+	}
 	return &metadatapb.Result{}
+}
+
+// mergeNames updates the names of the first kind among the sorted keys, and returns the keys of the other kinds.
+func (t *Entities) mergeNames(changed []entityKey) []entityKey {
+	kind := changed[0].kind
+	old := t.names[kind]
+	merged := make([]string, 0, len(old)+len(changed))
+	for ; len(changed) > 0 && changed[0].kind == kind; changed = changed[1:] {
+		at, existed := slices.BinarySearch(old, changed[0].name)
+		merged, old = append(merged, old[:at]...), old[at:]
+		if existed {
+			old = old[1:]
+		}
+		if _, exists := t.rows[changed[0]]; exists {
+			merged = append(merged, changed[0].name)
+		}
+	}
+	t.names[kind] = append(merged, old...)
+	return changed
 }
 
 func (t *Entities) put(key entityKey, e entity) {
 	if t.rows == nil {
 		t.rows, t.bytes = map[entityKey]entity{}, map[metadatapb.EntityKind]int{}
+		t.names = map[metadatapb.EntityKind][]string{}
 	}
 	t.bytes[key.kind] += key.size(e.configs) - key.size(t.rows[key].configs)
 	t.rows[key] = e
@@ -153,7 +167,7 @@ func (t *Entities) put(key entityKey, e entity) {
 }
 
 func (t *Entities) clone() Entities {
-	return Entities{t.version, t.lastRemoval, maps.Clone(t.rows), maps.Clone(t.bytes)}
+	return Entities{t.version, t.lastRemoval, maps.Clone(t.rows), maps.Clone(t.bytes), maps.Clone(t.names)}
 }
 
 // export returns nil for a table that has never changed.
@@ -162,10 +176,13 @@ func (t *Entities) export() *metadatapb.EntityTable {
 		return nil
 	}
 	p := &metadatapb.EntityTable{Version: t.version, LastRemoval: t.lastRemoval}
-	for _, key := range t.sortedKeys() {
-		e := NewEntity(key.kind, key.name, t.rows[key].configs)
-		e.Version = t.rows[key].version
-		p.Entities = append(p.Entities, e)
+	for _, kind := range slices.Sorted(maps.Keys(t.names)) {
+		for _, name := range t.names[kind] {
+			row := t.rows[entityKey{kind, name}]
+			e := NewEntity(kind, name, row.configs)
+			e.Version = row.version
+			p.Entities = append(p.Entities, e)
+		}
 	}
 	return p
 }
@@ -183,6 +200,7 @@ func (t *Entities) load(snapshot *metadatapb.Snapshot) bool {
 			return false
 		}
 		t.put(key, entity{configs, e.GetVersion()})
+		t.names[key.kind] = append(t.names[key.kind], key.name) // the order is checked below
 	}
 	return Level(snapshot.GetLevel()) >= LevelTransactions && t.version > 0 && t.lastRemoval <= t.version &&
 		t.version <= snapshot.GetIndex() &&

@@ -97,3 +97,20 @@ func TestEntitiesSurviveSnapshotsAndRebuilds(t *testing.T) {
 		require.Error(t, err, name)
 	}
 }
+
+func TestNamesFollowChangesAndCostNothing(t *testing.T) {
+	const aclKind = metadatapb.EntityKind_ENTITY_KIND_ACL
+	w := newEntityWorld(t)
+	mixed := setGroups(0, "d", "1", "b", "1", "f", "1")
+	mixed.Entities = append(mixed.Entities, NewEntity(aclKind, "c", []Config{{"v", "1"}}))
+	first := w.ok(mixed).GetIndex()
+	kept := w.s.Entities().Names(groupKind)
+	w.ok(setGroups(first, "g", "1", "b", "", "d", "2", "a", "1", "e", "1", "never", ""))
+	require.Equal(t, []string{"b", "d", "f"}, kept)
+	for range 2 {
+		require.Equal(t, []string{"a", "d", "e", "f", "g"}, w.s.Entities().Names(groupKind))
+		require.Equal(t, []string{"c"}, w.s.Entities().Names(aclKind))
+		require.Zero(t, testing.AllocsPerRun(1, func() { kept = w.s.Entities().Names(groupKind) }))
+		w.reload()
+	}
+}
