@@ -19,6 +19,9 @@ const (
 	maxPending = 4096
 	// alertLinger is how long a rejected client has to read the alert. An immediate close could reset it first.
 	alertLinger = time.Second
+	acceptRetry = 100 * time.Millisecond
+	// emptySubject names a verified client whose certificate has no subject, since "" means unauthenticated.
+	emptySubject = "EMPTY_SUBJECT"
 )
 
 // protocolVersionAlert is a fatal TLS alert. Kafka clients recognise it and report that the port requires TLS.
@@ -47,6 +50,7 @@ type listener struct {
 type pendingConn struct {
 	raw, established host.Conn
 	element          *list.Element
+	evicted          bool
 }
 
 // NewListener wraps l, and takes over accepting from it. Accept returns only connections whose handshake is complete,
@@ -60,12 +64,19 @@ func NewListener(h host.Host, l host.Listener, cfg ListenerConfig) host.Listener
 func (l *listener) run(sc *host.Scope) {
 	for {
 		raw, err := l.Listener.Accept(sc)
+		if err == nil {
+			if p := l.admit(raw); p != nil {
+				go l.establish(p)
+			}
+			continue
+		}
+		if sc.Err() == nil && !errors.Is(err, host.ErrClosed) && !errors.Is(err, host.ErrKilled) {
+			l.h.Log().Warn("failed to accept connection", "listener", l.Addr(), "error", err)
+			err = l.h.Sleep(sc, acceptRetry)
+		}
 		if err != nil {
 			l.fail(err)
 			return
-		}
-		if p := l.admit(raw); p != nil {
-			go l.establish(p)
 		}
 	}
 }
@@ -79,6 +90,10 @@ func (l *listener) admit(raw host.Conn) *pendingConn {
 	}
 	if l.pending.Len() >= maxPending {
 		oldest := l.pending.Remove(l.pending.Front()).(*pendingConn)
+		oldest.evicted = true
+		if i := slices.Index(l.ready, oldest); i >= 0 {
+			l.ready = slices.Delete(l.ready, i, i+1)
+		}
 		_ = oldest.raw.Close()
 		l.failures.report(oldest.raw.Peer().Addr, errTooManyHandshakes)
 	}
@@ -99,7 +114,7 @@ func (l *listener) establish(p *pendingConn) {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if err != nil || l.err != nil {
+	if err != nil || l.err != nil || p.evicted {
 		l.pending.Remove(p.element)
 		return
 	}
@@ -133,7 +148,7 @@ func (l *listener) handshake(raw host.Conn) (host.Conn, error) {
 	}
 	c := newConn(server, t)
 	if chains := server.ConnectionState().VerifiedChains; len(chains) > 0 {
-		c.peer.Name = Subject(chains[0][0])
+		c.peer.Name = cmp.Or(Subject(chains[0][0]), emptySubject)
 	}
 	return c, nil
 }
