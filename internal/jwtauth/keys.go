@@ -22,6 +22,7 @@ const (
 	minInterval  = time.Second     // between reloads, however many unknown keys clients present
 	fetchTimeout = 5 * time.Second
 	maxBytes     = 1 << 20
+	maxRedirects = 10
 )
 
 var errUnknownKey = errors.New("its signing key is not in the key set")
@@ -148,8 +149,18 @@ func (s *keySet) load() (keys []jose.JSONWebKey, err error) {
 	return keys, nil
 }
 
+func checkRedirect(next *http.Request, via []*http.Request) error {
+	switch {
+	case via[0].URL.Scheme == "https" && next.URL.Scheme != "https":
+		return errors.New("the provider redirects to plain HTTP; use the https address of its keys")
+	case len(via) >= maxRedirects:
+		return errors.New("too many redirects")
+	}
+	return nil
+}
+
 func fetch(address string) ([]byte, error) {
-	response, err := (&http.Client{Timeout: fetchTimeout}).Get(address)
+	response, err := (&http.Client{Timeout: fetchTimeout, CheckRedirect: checkRedirect}).Get(address)
 	if err != nil {
 		return nil, errors.Unwrap(err) // without the URL, which may hold a secret
 	}
