@@ -75,13 +75,13 @@ func (a *authorizer) snapshot() *aclSnapshot {
 func (a *authorizer) refresh() *aclSnapshot {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	previous, names := a.current.Load(), a.names
+	previous, names, version := a.current.Load(), a.names, a.version
 	a.s.Member.Meta.Read(func(state *metadata.State) {
 		if table := state.Entities(); table.Version() != a.version {
 			a.version, names = table.Version(), table.Names(aclKind)
 		}
 	})
-	if previous != nil && slices.Equal(names, a.names) {
+	if previous != nil && (version == a.version || slices.Equal(names, a.names)) {
 		return previous
 	}
 	cfg, log := a.s.cfg.Authorization, a.s.h.Log()

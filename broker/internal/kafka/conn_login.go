@@ -18,9 +18,9 @@ const (
 	loginTimeout     = 10 * time.Second
 	loginRequestsMax = 8
 	loginBytesMax    = 64 << 10 // of one request
-	// Logins take no request memory. Their requests above loginFreeBytes, which are bearer tokens, share
-	// loginMemoryBytes.
-	loginFreeBytes   = 1 << 10
+	// Logins take no request memory. Their requests above loginFreeBytes, which are unusually large bearer tokens,
+	// share loginMemoryBytes.
+	loginFreeBytes   = 4 << 10
 	loginMemoryBytes = 32 << 20
 	// loginFailureDelay is the least time that a failure takes. It slows guessing and hides the time spent on hashing.
 	loginFailureDelay  = 100 * time.Millisecond
@@ -203,7 +203,11 @@ func (l *login) step(sc *host.Scope, message []byte) (response []byte, lifetime 
 	c, h := l.c, l.c.srv.h
 	start := h.Now()
 	response, session, err := l.exchange(sc, message)
-	if session != nil && c.session.mechanism != "" && "User:"+session.User != c.identity.principal {
+	switch {
+	case session == nil:
+	case "User:"+session.User == anonymousPrincipal:
+		err = errors.New("the user name ANONYMOUS is reserved for unauthenticated clients")
+	case c.session.mechanism != "" && "User:"+session.User != c.identity.principal:
 		err = errors.New("re-authentication cannot change the principal")
 	}
 	if err != nil {

@@ -3,11 +3,15 @@ package sasl
 import (
 	"encoding/hex"
 	"errors"
+	"fmt"
 
 	"github.com/xdg-go/scram"
 
 	"github.com/weirmq/weir/host"
 )
+
+// maxScramBytes bounds a message, because the exchange keeps copies of it before the client is authenticated.
+const maxScramBytes = 4 << 10
 
 // startScram begins an exchange of RFC 5802, without channel binding.
 func (a *Authenticator) startScram(m Mechanism) Exchange {
@@ -20,6 +24,9 @@ func (a *Authenticator) startScram(m Mechanism) Exchange {
 	}) // it never fails
 	conversation := server.WithNonceGenerator(a.nonce).NewConversation()
 	return func(_ *host.Scope, message []byte) ([]byte, *Session, error) {
+		if len(message) > maxScramBytes {
+			return nil, nil, fmt.Errorf("SCRAM message of %d bytes; the limit is %d", len(message), maxScramBytes)
+		}
 		response, err := conversation.Step(string(message))
 		switch as := conversation.AuthzID(); {
 		case response == scram.ErrInvalidProof:
