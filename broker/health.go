@@ -28,6 +28,9 @@ func (b *Broker) HealthFacts() health.Facts {
 	}
 	for _, t := range b.shares.Topics.All() {
 		for i := range t.Partitions {
+			if r := t.Partitions[i].Replica; r != nil && !r.IsOpen() {
+				f.OpeningPartitions++
+			}
 			if t.Partitions[i].Broken {
 				b.member.Meta.Read(func(s *metadata.State) {
 					if p, ok := s.Partition(t.ID, int32(i)); ok && !p.Deleting && !health.IsOffline(s, p) {

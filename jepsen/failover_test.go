@@ -161,12 +161,13 @@ func (r *run) leaders(adm *kadm.Client) map[int32]int {
 func (r *run) controller() int {
 	for _, n := range r.cluster.Nodes() {
 		ctx, cancel := context.WithTimeout(r.ctx, readMax)
-		out, err := exec.CommandContext(ctx, program, "cluster", "status", "--json", "--cluster", n.Cluster).Output()
+		// The command exits with 1 in an outage, but still names the leader.
+		out, _ := exec.CommandContext(ctx, program, "cluster", "status", "--json", "--cluster", n.Cluster).Output()
 		cancel()
 		var view struct {
 			Leader int `json:"leader"`
 		}
-		if err == nil && json.Unmarshal(out, &view) == nil && view.Leader > 0 {
+		if json.Unmarshal(out, &view) == nil && view.Leader > 0 {
 			return view.Leader
 		}
 	}

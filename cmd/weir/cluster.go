@@ -2,7 +2,6 @@ package main
 
 import (
 	"cmp"
-	"encoding/json"
 	"fmt"
 	"io"
 	"slices"
@@ -30,19 +29,17 @@ func clusterCommand() *cobra.Command {
 Each controller reports its own RAFT, TERM and APPLIED; "no answer" marks an unreachable controller.
 The controller leader reports EPOCH, STATE, WALS, OPEN (partitions that the broker leads), LOAD and
 LEASE (time remaining). GOSSIP is advisory.
---json adds maxFeatureLevel, the highest feature level that each node supports.`,
+--json adds maxFeatureLevel, the highest feature level that each node supports.
+
+Problems follow the table, each with its cause. The exit status is 1 in an outage, such as a lost
+quorum, offline partitions or a failing object store. Warnings, such as a draining broker, leave it 0.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			view, err := lookAtCluster(target)
+			status, err := inspectCluster(target)
 			if err != nil {
 				return err
 			}
-			if asJSON {
-				enc := json.NewEncoder(cmd.OutOrStdout())
-				enc.SetIndent("", "  ")
-				return enc.Encode(view)
-			}
-			return view.print(cmd.OutOrStdout())
+			return status.write(cmd.OutOrStdout(), asJSON)
 		},
 	}
 	target.flags(status.Flags(), defaultClusterAddr)

@@ -79,11 +79,14 @@ func (c *nodeCollector) Collect(out chan<- prometheus.Metric) {
 		emit(metricInvariants, float64(count.Count), count.Name.String())
 	}
 	n := c.current()
+	collectHealth(n, emit)
 	if n == nil {
 		return
 	}
 	c.collectCluster(n, emit)
 	collectElastic(n, emit)
+	collectCost(n, emit)
+	collectLag(n, emit)
 	if n.Broker() == nil {
 		return
 	}

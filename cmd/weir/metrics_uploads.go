@@ -9,6 +9,7 @@ import (
 
 var (
 	metricUploadsInFlight  = gauge("uploads_in_flight", "Upload PUTs in progress.")
+	metricPendingAge       = gauge("upload_pending_age_seconds", "Age of the oldest record that is pending upload.")
 	metricUploadErrors     = counter("upload_errors_total", "Upload PUTs that failed after the store's retries.")
 	metricStoreFull        = gauge("upload_store_full", "1 while uploads wait for space in the file store.")
 	metricBackpressure     = gauge("backpressure_level", "From 0 (appends are not delayed) to 1 (the WAL is full).")
@@ -24,6 +25,7 @@ func collectUploads(b *broker.Broker, emit func(metric, float64, ...string)) {
 	emit(metricGoLimit, float64(debug.SetMemoryLimit(-1)))
 	s := b.Engine().Stats()
 	emit(metricUploadsInFlight, float64(s.PutsInFlight))
+	emit(metricPendingAge, b.Engine().PendingAge().Seconds())
 	emit(metricUploadErrors, float64(s.PutErrors))
 	emit(metricStoreFull, map[bool]float64{true: 1}[s.StoreFull])
 	emit(metricBackpressure, s.Backpressure)

@@ -28,10 +28,10 @@ const (
 	Unreachable Cause = "unreachable"
 )
 
-// Causes lists what Evaluate can report.
+// Causes lists what a node can report about itself.
 var Causes = []Cause{
-	Draining, Failed, Fenced, NoQuorum, NoLease, StoreUnreachable, StoreDenied, StoreFull, UploadsStalled, WALFull,
-	WALStalled, OfflinePartitions,
+	Starting, Draining, Failed, Fenced, NoQuorum, NoLease, StoreUnreachable, StoreDenied, StoreFull, UploadsStalled,
+	WALFull, WALStalled, OfflinePartitions,
 }
 
 // How long a condition must last to count as a problem.
@@ -56,6 +56,7 @@ type Facts struct {
 	WALFull                bool
 
 	OfflinePartitions int
+	OpeningPartitions int // assigned to this broker, which is still loading their state
 }
 
 // Problem is one finding.
@@ -100,7 +101,7 @@ func Offline(n int) Problem {
 
 // Evaluate returns the report of a running node.
 func Evaluate(f Facts) Report {
-	r := Report{Live: !f.Failed && !f.Fenced, Problems: []Problem{}, OfflinePartitions: f.OfflinePartitions}
+	r := Report{Live: !f.Failed && !f.Fenced, Problems: []Problem{}}
 	outage := func(holds bool, c Cause, message string) {
 		if holds {
 			r.Problems = append(r.Problems, Problem{c, message, true})
@@ -123,8 +124,11 @@ func Evaluate(f Facts) Report {
 	outage(f.UploadStall > uploadStallMax, UploadsStalled, "pending uploads are making no progress")
 	outage(f.WALFull, WALFull, "the WAL is full; producers are blocked until uploads free space")
 	outage(walStalled, WALStalled, "a WAL write is not completing; producers are blocked")
-	if f.OfflinePartitions > 0 {
-		r.Problems = append(r.Problems, Offline(f.OfflinePartitions))
+	if r.OfflinePartitions = f.OfflinePartitions; failing {
+		r.OfflinePartitions += f.OpeningPartitions // their state is in the store
+	}
+	if r.OfflinePartitions > 0 {
+		r.Problems = append(r.Problems, Offline(r.OfflinePartitions))
 	}
 
 	r.Ready = r.Live && !f.Draining

@@ -1,0 +1,118 @@
+# Prometheus alert rules for weir. Scrape each cluster as one job whose name contains "weir".
+groups:
+  - name: weir
+    rules:
+      - alert: WeirNodeDown
+        expr: up{job=~".*weir.*"} == 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} does not respond to scrapes"
+          runbook: Check the process, and the token and TLS settings of the scrape. Restart the node if it has exited.
+      - alert: WeirNodeNotReady
+        expr: weir_ready == 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is not ready"
+          runbook: Read the cause from its /readyz, then its log.
+      - alert: WeirNoControllerLeader
+        expr: max by (job) (weir_controller_leads) == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The controllers have no leader"
+          runbook: Run weir cluster status, and start or reconnect controllers until a majority responds.
+      - alert: WeirControllerMissing
+        expr: sum by (job) (weir_controller_has_leader) < max by (job) (weir_controller_voters)
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A voting controller is down or isolated"
+          runbook: Bring it back, or replace it after weir cluster remove. Restart no other controller meanwhile.
+      - alert: WeirBrokerWithoutLease
+        expr: weir_health_problem{cause="no_lease"} == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has no lease and serves nothing"
+          runbook: Restore the controller quorum, or the network between this broker and the controllers.
+      - alert: WeirOfflinePartitions
+        expr: max by (job) (weir_offline_partitions) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value }} partitions are offline"
+          runbook: Run weir recover --cluster ADDR to see which, and whether a WAL is missing or records are lost.
+      - alert: WeirStoreUnavailable
+        expr: weir_health_problem{cause=~"store_unreachable|store_denied|store_full"} == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} cannot use the object store ({{ $labels.cause }})"
+          runbook: Restore access, renew the credentials or free space before the WAL fills. Keep the WAL volumes.
+      - alert: WeirWALBlocked
+        expr: weir_health_problem{cause=~"wal_full|wal_stalled"} == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} blocks producers ({{ $labels.cause }})"
+          runbook: For wal_full, fix uploads. For wal_stalled, check the volume, or the store of an object WAL.
+      - alert: WeirUploadBacklog
+        expr: weir_upload_pending_age_seconds > 300
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has records that have been pending upload for {{ $value | humanizeDuration }}"
+          runbook: These records exist only in the WAL. Check store errors, store latency and the bandwidth limit.
+      - alert: WeirBackpressure
+        expr: weir_backpressure_level > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} delays producers because uploads are behind"
+          runbook: Check store latency, then add brokers or raise the bandwidth limit.
+      - alert: WeirSlowWALCommits
+        expr: histogram_quantile(0.99, rate(weir_wal_commit_duration_seconds_bucket[5m])) > 2
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The p99 WAL commit on {{ $labels.instance }} takes {{ $value | humanizeDuration }}"
+          runbook: Check the IOPS and throughput limits of the volume, or the store of an object WAL.
+      - alert: WeirStorageErrors
+        expr: sum by (job, instance) (rate(weir_kafka_errors_total{error="KAFKA_STORAGE_ERROR"}[5m])) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} returns storage errors to clients"
+          runbook: Look for offline partitions and failed object store reads in its log.
+      - alert: WeirConsumerLagGrowing
+        expr: >-
+          max by (job, group, topic) (weir_group_lag) > 10000
+          and max by (job, group, topic) (deriv(weir_group_lag[10m])) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Group {{ $labels.group }} is falling behind in {{ $labels.topic }}"
+          runbook: Run weir group describe. Restart or add consumers, or delete the group if it is unused.
+      - alert: WeirTransactionStuck
+        expr: weir_transaction_oldest_age_seconds > 1200
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A transaction on {{ $labels.instance }} has outlived the maximum timeout"
+          runbook: It blocks read_committed consumers. Bring its partitions online so that the markers can be written.
+      - alert: WeirMetadataFilling
+        expr: weir_metadata_bytes / weir_metadata_max_bytes > 0.5
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Metadata uses {{ $value | humanizePercentage }} of its capacity on {{ $labels.instance }}"
+          runbook: Restart the controllers one at a time with a larger --metadata-size.
+      - alert: WeirFleetProviderFailing
+        expr: weir_fleet_provider_failing == 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The autoscaler cannot reach its provider"
+          runbook: Run weir cluster explain to see the error.
