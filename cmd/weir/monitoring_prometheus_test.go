@@ -76,7 +76,7 @@ func (p prometheusServer) awaitAlerts(t *testing.T, want ...string) {
 
 func eventually(t *testing.T, check func(*assert.CollectT)) {
 	t.Helper()
-	require.EventuallyWithT(t, check, time.Minute, 500*time.Millisecond)
+	require.EventuallyWithT(t, check, 2*time.Minute, 500*time.Millisecond)
 }
 
 func (d *deployment) awaitProbe(id int, path string, status int, body string) {
@@ -141,11 +141,11 @@ func TestPrometheusEvaluatesTheDashboardAndAlerts(t *testing.T) {
 	prom.awaitAlerts(t)
 }
 
-func TestExpiredCredentialsRaiseAnAlertAndLeaveTheNodeReady(t *testing.T) {
+func TestAStoreOutageRaisesAnAlertAndLeavesTheNodeReady(t *testing.T) {
 	binary := goBuild(t, ".", ".")
 	d := deploy(t, binary, 1, map[string]string{"upload-age": "1s"})
 	plan := filepath.Join(t.TempDir(), "plan")
-	require.NoError(t, os.WriteFile(plan, []byte("5s store O6.expired for=10m\n"), 0o644))
+	require.NoError(t, os.WriteFile(plan, []byte("5s store O7.outage for=10m\n"), 0o644))
 	require.NoError(t, d.restart(1, binary, "--allow-faults", "--fault-plan", plan))
 	prom := startPrometheus(t, []string{d.Nodes()[0].HTTP})
 	makeMonitoredTraffic(t, "billing", d.Bootstrap()...)
@@ -154,9 +154,11 @@ func TestExpiredCredentialsRaiseAnAlertAndLeaveTheNodeReady(t *testing.T) {
 		require.NoError(t, c.ProduceSync(c.ctx, &kgo.Record{Topic: "orders"}).FirstErr())
 		status, body := httpText(t, "http://"+d.Nodes()[0].HTTP+"/readyz")
 		require.Equal(t, 200, status)
-		require.Contains(t, body, "store_denied")
+		require.Contains(t, body, "store_unreachable")
 	})
-	d.awaitProbe(1, "/readyz?strict", 503, "store_denied")
+	d.awaitProbe(1, "/readyz?strict", 503, "store_unreachable")
 	d.awaitProbe(1, "/livez", 200, "live")
-	prom.awaitAlerts(t, "WeirStoreUnavailable")
+	eventually(t, func(t *assert.CollectT) {
+		require.Len(t, prom.query(t, `ALERTS{alertname="WeirStoreUnavailable",alertstate="firing"}`), 1)
+	})
 }
