@@ -61,22 +61,12 @@ var apis = laidOut(guarded(byKey(groupAPIs, producerAPIs, transactionAPIs, share
 	{key: 94, min: 0, max: 0, advertise: 0, finish: handleUnregisterController, access: alterCluster},
 })))
 
-// securityAPIs is the part of apis that authenticates clients and manages their credentials, ACLs and quotas.
-var securityAPIs = append(withAccess(slices.Concat(saslAPIs, quotaAPIs), map[int16]access{
-	17: public, 36: public, 48: describeClusterConfigs, 49: needs(onCluster(acl.AlterConfigs)),
-	50: describeCluster, 51: alterCluster,
-}), []api{
+// securityAPIs is the part of apis that authenticates clients and manages their credentials, quotas and ACLs.
+var securityAPIs = slices.Concat(saslAPIs, quotaAPIs, []api{
 	{key: 29, min: 1, max: 3, advertise: 1, finish: handleDescribeACLs, access: describeCluster},
 	{key: 30, min: 1, max: 3, advertise: 1, finish: handleCreateACLs, access: alterCluster},
 	{key: 31, min: 1, max: 3, advertise: 1, finish: handleDeleteACLs, access: alterCluster},
-}...)
-
-func withAccess(table []api, byKey map[int16]access) []api {
-	for i := range table {
-		table[i].access = byKey[table[i].key]
-	}
-	return table
-}
+})
 
 func byKey(tables ...[]api) []api {
 	all := slices.Concat(tables...)
