@@ -238,3 +238,19 @@ func TestASessionSeesWhatASessionlessFetchSees(t *testing.T) {
 		})
 	})
 }
+
+func TestASessionPolledOverManyConnectionsIsClosed(t *testing.T) {
+	newWorld(t).do(func(c *wire) {
+		c.topic(wireTopic, 1)
+		id := c.fetch(inSession(0, 0, 0)).SessionID
+		for epoch := range int32(2) {
+			other, poll := c.another(), inSession(id, 1+epoch)
+			defer other.close()
+			poll.MaxWaitMillis = 60_000
+			other.send(poll)
+			c.must(c.h.Sleep(c.sc, time.Second))
+		}
+		assert.EqualValues(t, 70, c.fetch(inSession(id, 3)).ErrorCode)
+		assert.NotZero(t, c.fetch(inSession(0, 0, 0)).SessionID, "the client starts over")
+	})
+}

@@ -65,6 +65,12 @@ func handleFetch(s *Server, sc *host.Scope, c *call) (reply, error) {
 	if code != codeNone {
 		return sessionError(c, code, 0), nil
 	}
+	if use.session != nil {
+		if !s.fetchSessions.enter(use.session) {
+			return sessionError(c, codeFetchSessionIDNotFound, 0), nil
+		}
+		defer s.fetchSessions.leave(use.session)
+	}
 	f := &fetchCall{srv: s, c: c, req: req, version: c.version}
 	f.fetch.OneShot = req.MaxWaitMillis <= 0
 	until := c.received.Add(min(time.Duration(req.MaxWaitMillis)*time.Millisecond, fetchWaitMax))

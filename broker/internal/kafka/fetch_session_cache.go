@@ -19,6 +19,9 @@ const (
 	memoryPerSessionPartition = 1 << 10
 	// sessionTopicNameMax is the longest valid topic name. A session stores no longer one.
 	sessionTopicNameMax = 249
+	// sessionFetchesMax bounds a session's concurrent fetches, each of which copies all its partitions. A client has one,
+	// and perhaps another on a connection that it has abandoned.
+	sessionFetchesMax = 2
 
 	codeSessionTopicIDMismatch Code = 106 // FETCH_SESSION_TOPIC_ID_ERROR
 )
@@ -41,6 +44,7 @@ type sessionSlot struct {
 	element    *list.Element // nil once the session is removed
 	partitions int
 	used       host.Time
+	fetches    int // in progress
 }
 
 // sessionUse is the part that a session has in one request. The zero value is a sessionless fetch.
@@ -88,6 +92,26 @@ func (c *sessionCache) begin(req *kmsg.FetchRequest, principal string) (sessionU
 	}
 	req.Topics = s.fullRequest()
 	return sessionUse{s, s.epoch}, codeNone
+}
+
+// enter counts a fetch until leave. It removes a session that has too many, and reports false.
+func (c *sessionCache) enter(s *incrementalSession) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if s.slot.fetches < sessionFetchesMax {
+		s.slot.fetches++
+		return true
+	}
+	if s.slot.element != nil {
+		c.removeLocked(s)
+	}
+	return false
+}
+
+func (c *sessionCache) leave(s *incrementalSession) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	s.slot.fetches--
 }
 
 func hasOverlongTopic(req *kmsg.FetchRequest) bool {
