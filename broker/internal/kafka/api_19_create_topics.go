@@ -21,7 +21,7 @@ import (
 // available replica of each partition leads it, and the partition is pinned there.
 // An unknown setting is INVALID_CONFIG. After success Metadata shows the topic at once. validate_only
 // checks everything and creates nothing. The request is worked on for timeout_ms, ten seconds at most: what
-// is not done by then is REQUEST_TIMED_OUT.
+// is not done by then is REQUEST_TIMED_OUT. More than createdTopicsMax topics are all POLICY_VIOLATION, as in Kafka.
 //
 // Version notes: v4 defaults by -1; v5 the answer echoes settings; v7 topic id.
 func handleCreateTopics(s *Server, sc *host.Scope, c *call) (reply, error) {
@@ -35,15 +35,22 @@ func handleCreateTopics(s *Server, sc *host.Scope, c *call) (reply, error) {
 	}
 	name := func(t *kmsg.CreateTopicsRequestTopic) string { return t.Topic }
 	count := occurrences(req.Topics, name)
+	tooMany := fmt.Sprintf("create at most %d topics per request", createdTopicsMax)
 	for _, want := range once(req.Topics, name) {
-		if count[want.Topic] > 1 {
+		switch {
+		case len(count) > createdTopicsMax:
+			resp.Topics = append(resp.Topics, createdTopic(want.Topic, codePolicyViolation, tooMany))
+		case count[want.Topic] > 1:
 			resp.Topics = append(resp.Topics, createdTopic(want.Topic, codeInvalidRequest, duplicateTopic))
-		} else {
+		default:
 			resp.Topics = append(resp.Topics, s.createRequested(sc, &want, req.ValidateOnly))
 		}
 	}
 	return encode(c, resp), nil
 }
+
+// createdTopicsMax bounds the topics of one request. The response lists every setting of each, also with validate_only.
+const createdTopicsMax = 10_000
 
 const duplicateTopic = "duplicate topic in the request"
 

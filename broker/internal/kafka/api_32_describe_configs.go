@@ -22,12 +22,15 @@ const (
 // describeSyncMs bounds how long DescribeConfigs waits to see changes that were made through other brokers.
 const describeSyncMs = 1000
 
+// describedGroupsMax bounds the groups of one request. A group need not exist, and its description takes kilobytes.
+const describedGroupsMax = 2000
+
 // DescribeConfigs (key 32), v1–4.
 //
 // Behavior: all settings of a topic, a group or this broker, or those asked for, each with value, source,
 // default flag and, on request, synonyms and documentation (v3+). An unknown topic is
 // UNKNOWN_TOPIC_OR_PARTITION; another broker or an unknown resource type INVALID_REQUEST. Loggers and client
-// metrics subscriptions have no settings.
+// metrics subscriptions have no settings. Groups beyond describedGroupsMax are INVALID_REQUEST.
 func handleDescribeConfigs(s *Server, sc *host.Scope, c *call) (reply, error) {
 	req := c.req.(*kmsg.DescribeConfigsRequest)
 	resp := req.ResponseKind().(*kmsg.DescribeConfigsResponse)
@@ -37,11 +40,18 @@ func handleDescribeConfigs(s *Server, sc *host.Scope, c *call) (reply, error) {
 	req.Resources = once(req.Resources, func(r *kmsg.DescribeConfigsRequestResource) configResource {
 		return configResource{r.ResourceType, r.ResourceName}
 	})
+	groups, tooMany := 0, fmt.Sprintf("describe at most %d groups per request", describedGroupsMax)
 	for i := range req.Resources {
 		want := &req.Resources[i]
 		r := kmsg.NewDescribeConfigsResponseResource()
 		r.ResourceType, r.ResourceName = want.ResourceType, want.ResourceName
-		entries, code, text := s.configEntries(int8(want.ResourceType), want.ResourceName)
+		if want.ResourceType == resourceGroup {
+			groups++
+		}
+		entries, code, text := []configEntry(nil), codeInvalidRequest, tooMany
+		if want.ResourceType != resourceGroup || groups <= describedGroupsMax {
+			entries, code, text = s.configEntries(int8(want.ResourceType), want.ResourceName)
+		}
 		r.ErrorCode, r.ErrorMessage = int16(code), errorMessage(text)
 		for _, e := range entries {
 			if wanted(want.ConfigNames, e.name) {
