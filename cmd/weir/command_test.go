@@ -39,7 +39,7 @@ func TestProduceEndsWhileItWaitsForALine(t *testing.T) {
 	cmd.SetIn(terminal)
 	ctx, interrupt := context.WithCancel(t.Context())
 	ended := make(chan error)
-	go func() { ended <- produceLines(ctx, cmd, client, &recordTemplate{topic: "t"}) }()
+	go func() { ended <- produceLines(ctx, cmd, client, &recordTemplate{topic: "t"}, time.Minute) }()
 	interrupt()
 	select {
 	case <-ended:

@@ -153,6 +153,14 @@ func readSettings(file string, f *pflag.FlagSet) (map[string]string, error) {
 	if err := dec.Decode(&doc); err != nil && !errors.Is(err, io.EOF) {
 		return nil, fmt.Errorf("read the configuration %s: %w", file, err)
 	}
+	for {
+		var more map[string]yaml.Node
+		if err := dec.Decode(&more); errors.Is(err, io.EOF) {
+			break
+		} else if err != nil || len(more) > 0 {
+			return nil, fmt.Errorf("%s has more than one YAML document; remove the --- between the settings", file)
+		}
+	}
 	out := map[string]string{}
 	for key, node := range doc {
 		name := strings.ReplaceAll(key, "_", "-")

@@ -57,7 +57,7 @@ milliseconds), %h{%k=%v } (each header), and escapes such as \t and \n.`,
 	f.StringVarP(&o.group, "group", "g", "", "consumer group to join")
 	f.BoolVar(&o.latest, "latest", false, "start at the latest offset instead of the earliest")
 	f.Var(&o.from, "from", "where to start, unless the group has an offset: "+positionHelp)
-	f.Int32SliceVarP(&o.partitions, "partition", "p", nil, "partitions to read (default: all)")
+	f.Int32SliceVarP(&o.partitions, "partition", "p", nil, "read only these `partitions`, such as 0,2")
 	f.BoolVar(&o.committed, "read-committed", false, "skip aborted transactions and stop at open ones")
 	f.BoolVarP(&o.exit, "exit", "e", false, "read up to the current high watermarks and exit, or fail")
 	f.DurationVar(&o.timeout, "timeout", time.Minute, "with --exit: fail after this long without progress")
@@ -78,13 +78,21 @@ func consume(ctx context.Context, cmd *cobra.Command, conn *clientOptions, topic
 	if err != nil {
 		return err
 	}
+	if o.count < 0 || o.timeout <= 0 {
+		return errors.New("--count must not be negative, and --timeout must be above 0")
+	}
 	if o.latest {
 		o.from.kind = fromEnd
 	}
 	c := consumer{consumeOptions: o, topic: topic, appendRecord: format, out: cmd.OutOrStdout()}
 	opts := []kgo.Opt{
-		kgo.ConsumeResetOffset(o.from.offset()), kgo.FetchMaxWait(500 * time.Millisecond), kgo.KeepControlRecords(),
+		kgo.FetchMaxWait(500 * time.Millisecond), kgo.KeepControlRecords(),
 		kgo.KeepRetryableFetchErrors(), // among them that a partition is offline
+	}
+	if o.exit { // selectRecords resolves --from, and records that are deleted later must not be skipped silently
+		opts = append(opts, kgo.ConsumeStartOffset(kgo.NewOffset().AtStart()), kgo.ConsumeResetOffset(kgo.NoResetOffset()))
+	} else {
+		opts = append(opts, kgo.ConsumeResetOffset(o.from.offset()))
 	}
 	if o.committed {
 		opts = append(opts, kgo.FetchIsolationLevel(kgo.ReadCommitted()))
@@ -100,7 +108,7 @@ func consume(ctx context.Context, cmd *cobra.Command, conn *clientOptions, topic
 	if c.client, err = dial(ctx, conn, opts...); err != nil {
 		return err
 	}
-	defer c.client.Close()
+	defer c.client.CloseAllowingRebalance()
 	return c.run(ctx)
 }
 
@@ -119,7 +127,9 @@ type consumer struct {
 func (c *consumer) selectRecords(ctx context.Context, adm *kadm.Client, notices io.Writer) ([]kgo.Opt, error) {
 	opts := []kgo.Opt{kgo.ConsumeTopics(c.topic)}
 	if c.group != "" {
-		opts = append(opts, kgo.ConsumerGroup(c.group), kgo.DisableAutoCommit())
+		// Range is kcat's assignor. A cooperative one gives a new member no partitions at first, which would end --exit.
+		opts = append(opts, kgo.ConsumerGroup(c.group), kgo.DisableAutoCommit(), kgo.BlockRebalanceOnPoll(),
+			kgo.Balancers(kgo.RangeBalancer(), kgo.CooperativeStickyBalancer()))
 	}
 	topics, err := adm.ListTopicsWithInternal(ctx, c.topic)
 	if err != nil {
@@ -190,6 +200,7 @@ func (c *consumer) run(ctx context.Context) error {
 		fetches := c.client.PollRecords(poll, 10_000)
 		cancel()
 		advanced, err := c.print(ctx, fetches)
+		c.client.AllowRebalance()
 		passing, final := trouble(fetches)
 		if err = cmp.Or(err, final); err != nil {
 			return err
@@ -232,6 +243,8 @@ func (c *consumer) print(ctx context.Context, fetches kgo.Fetches) (bool, error)
 	if _, err := c.out.Write(text); err != nil || c.group == "" {
 		return true, err
 	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), c.timeout) // also commit after Ctrl-C
+	defer cancel()
 	if err := c.client.CommitRecords(ctx, read...); err != nil {
 		return true, fmt.Errorf("commit offsets of group %s: %w", c.group, err)
 	}
@@ -246,6 +259,9 @@ func trouble(fetches kgo.Fetches) (passing, final error) {
 		case errors.Is(e.Err, context.DeadlineExceeded), errors.Is(e.Err, context.Canceled): // nothing came
 		case errors.Is(e.Err, kerr.KafkaStorageError):
 			return nil, offline(e.Topic, e.Partition, e.Err)
+		case errors.Is(e.Err, kerr.OffsetOutOfRange):
+			return nil, fmt.Errorf("consume %s partition %d: records were deleted before they were read: %w",
+				e.Topic, e.Partition, e.Err)
 		case errors.Is(e.Err, kerr.UnknownTopicID), !kerr.IsRetriable(e.Err): // the topic was deleted, or the like
 			return nil, err
 		default:

@@ -19,6 +19,7 @@ func acceptUnits(f *pflag.FlagSet) {
 		switch fl.Value.Type() {
 		case "duration":
 			fl.Value = durationFlag{fl.Value}
+			fl.DefValue = zeroWithoutUnit(fl.DefValue)
 		case "bool":
 			fl.Value = boolFlag{fl.Value}
 		}
@@ -35,6 +36,16 @@ func acceptUnitsBelow(cmd *cobra.Command) {
 }
 
 type durationFlag struct{ pflag.Value }
+
+func (f durationFlag) String() string { return zeroWithoutUnit(f.Value.String()) }
+
+// zeroWithoutUnit keeps "(default 0s)" out of --help, which recognizes only "0" as the zero of an unknown type.
+func zeroWithoutUnit(duration string) string {
+	if duration == "0s" {
+		return "0"
+	}
+	return duration
+}
 
 func (f durationFlag) Set(s string) error {
 	d, err := units.Duration(s)

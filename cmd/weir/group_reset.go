@@ -53,7 +53,7 @@ func groupReset(conn *clientOptions) *cobra.Command {
 	}
 	cmd.Flags().Var(&r.to, "to", positionHelp)
 	cmd.Flags().StringSliceVarP(&r.topics, "topic", "t", nil, "topics to reset (default: all that have offsets)")
-	cmd.Flags().Int32SliceVarP(&r.partitions, "partition", "p", nil, "partitions to reset (default: all)")
+	cmd.Flags().Int32SliceVarP(&r.partitions, "partition", "p", nil, "reset only these `partitions`, such as 0,2")
 	cmd.Flags().BoolVar(&r.dryRun, "dry-run", false, "print the offsets without committing them")
 	cobra.CheckErr(cmd.MarkFlagRequired("to"))
 	return withJSON(cmd)

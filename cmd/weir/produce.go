@@ -17,14 +17,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// deliveryMax is how long a record waits for somebody who takes it.
-const deliveryMax = time.Minute
+// bufferedBytesMax bounds the records that wait for an acknowledgement. It exceeds the largest batch.
+const bufferedBytesMax = 128 << 20
 
 func produceCommand() *cobra.Command {
 	var conn clientOptions
 	var codec string
 	var headers []string
 	var t recordTemplate
+	var timeout time.Duration
 	cmd := &cobra.Command{
 		Use:   "produce TOPIC",
 		Short: "Write the lines of standard input as records",
@@ -32,6 +33,9 @@ func produceCommand() *cobra.Command {
 A topic that does not exist is created if the broker allows it.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if timeout <= 0 {
+				return errors.New("--timeout must be above 0")
+			}
 			opts, err := produceOptions(codec, t.partition)
 			if err = cmp.Or(err, t.complete(args[0], headers)); err != nil {
 				return err
@@ -50,7 +54,7 @@ A topic that does not exist is created if the broker allows it.`,
 				return err
 			}
 			defer client.Close()
-			return produceLines(ctx, cmd, client, &t)
+			return produceLines(ctx, cmd, client, &t, timeout)
 		},
 	}
 	conn.flags(cmd)
@@ -61,6 +65,7 @@ A topic that does not exist is created if the broker allows it.`,
 	f.StringArrayVarP(&headers, "header", "H", nil, "header of every record as key=value (repeatable)")
 	f.Var(&t.timestamp, "timestamp", "timestamp of every record, as RFC 3339 or Unix milliseconds (default: now)")
 	f.BoolVarP(&t.tombstones, "tombstones", "Z", false, "write empty values as null, which compaction deletes")
+	f.DurationVar(&timeout, "timeout", time.Minute, "fail if a record is not acknowledged within this time")
 	f.StringVarP(&codec, "compression", "z", "none", "none, gzip, snappy, lz4 or zstd")
 	f.Int32VarP(&t.partition, "partition", "p", -1, "partition to write to (-1: use the partitioner)")
 	return cmd
@@ -77,7 +82,7 @@ func produceOptions(codec string, partition int32) ([]kgo.Opt, error) {
 	}
 	opts := []kgo.Opt{
 		kgo.ProducerBatchCompression(c), kgo.AllowAutoTopicCreation(),
-		kgo.ProducerLinger(5 * time.Millisecond), kgo.UnknownTopicRetries(10),
+		kgo.ProducerLinger(5 * time.Millisecond), kgo.UnknownTopicRetries(10), kgo.MaxBufferedBytes(bufferedBytesMax),
 	}
 	if partition >= 0 {
 		opts = append(opts, kgo.RecordPartitioner(kgo.ManualPartitioner()))
@@ -85,8 +90,11 @@ func produceOptions(codec string, partition int32) ([]kgo.Opt, error) {
 	return opts, nil
 }
 
-func produceLines(ctx context.Context, cmd *cobra.Command, client *kgo.Client, t *recordTemplate) error {
-	topic := t.topic
+func produceLines(
+	ctx context.Context, cmd *cobra.Command, client *kgo.Client, t *recordTemplate, timeout time.Duration,
+) error {
+	ctx, abandon := context.WithCancel(ctx)
+	defer abandon()
 	var failed atomic.Pointer[error]
 	var done atomic.Int64
 	reading, stop := context.WithCancel(ctx)
@@ -108,10 +116,16 @@ func produceLines(ctx context.Context, cmd *cobra.Command, client *kgo.Client, t
 			failed.CompareAndSwap(nil, &err)
 			break
 		}
-		// The client's own delivery timeout counts from the record's timestamp, which --timestamp may put in the past.
-		delivery, delivered := context.WithTimeout(ctx, deliveryMax)
-		client.Produce(delivery, record, func(_ *kgo.Record, err error) {
-			delivered()
+		// The client's own delivery timeout counts from the record's timestamp, which --timestamp may put in the past,
+		// and never ends a record that was sent but got no response.
+		overdue := time.AfterFunc(timeout, func() {
+			failed.CompareAndSwap(nil, new(fmt.Errorf(
+				"line %d was not acknowledged within %s (--timeout) and may or may not be stored; see weir topic describe %s",
+				in.number, timeout, t.topic)))
+			abandon()
+		})
+		client.Produce(ctx, record, func(_ *kgo.Record, err error) {
+			overdue.Stop()
 			if err != nil {
 				failed.CompareAndSwap(nil, new(fmt.Errorf("line %d: %w", in.number, err)))
 				stop()
@@ -125,11 +139,7 @@ func produceLines(ctx context.Context, cmd *cobra.Command, client *kgo.Client, t
 	}
 	fmt.Fprintf(os.Stderr, "%d records acknowledged in %s\n", done.Load(), time.Since(start).Round(time.Millisecond))
 	if err := failed.Load(); err != nil {
-		if errors.Is(*err, context.DeadlineExceeded) {
-			return fmt.Errorf("produce to %s: no record was acknowledged for %s; see weir topic describe %s", topic, deliveryMax,
-				topic)
-		}
-		return fmt.Errorf("produce to %s: %w", topic, *err)
+		return fmt.Errorf("produce to %s: %w", t.topic, *err)
 	}
 	return nil
 }

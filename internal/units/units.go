@@ -12,10 +12,12 @@ import (
 var (
 	errSize     = errors.New("expected a size such as 512MiB or 1GiB")
 	errDuration = errors.New("expected a duration with a unit, such as 500ms, 30s, 12h or 7d")
+	errMonths   = errors.New("the unit M is ambiguous; write m for minutes, or days such as 30d for a month")
 	errBool     = errors.New("expected true or false")
 
-	sizePattern = regexp.MustCompile(`^(\d+\.?\d*|\.\d+)(?:([kmgt])(i?))?(b?)$`)
-	daysPattern = regexp.MustCompile(`[\d.]+[dw]`)
+	sizePattern   = regexp.MustCompile(`^(\d+\.?\d*|\.\d+)(?:([kmgt])(i?))?(b?)$`)
+	monthsPattern = regexp.MustCompile(`[\d.]\s*M([^a-zA-Z]|$)`)
+	daysPattern   = regexp.MustCompile(`[\d.]+[dw]`)
 )
 
 const sizeMax = 1 << 62
@@ -61,8 +63,12 @@ func Size(s string) (int64, error) {
 	return new(big.Int).Quo(size.Num(), size.Denom()).Int64(), nil
 }
 
-// Duration is time.ParseDuration with days (d) and weeks (w), and without regard to case.
+// Duration is time.ParseDuration with days (d) and weeks (w), and without regard to case. It refuses M, because a
+// retention of six months must not become six minutes.
 func Duration(s string) (time.Duration, error) {
+	if monthsPattern.MatchString(s) {
+		return 0, errMonths
+	}
 	d, err := time.ParseDuration(daysPattern.ReplaceAllStringFunc(normalize(s), func(term string) string {
 		n, err := strconv.ParseFloat(term[:len(term)-1], 64)
 		if err != nil {

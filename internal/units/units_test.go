@@ -27,6 +27,7 @@ func TestSize(t *testing.T) {
 func TestDuration(t *testing.T) {
 	const day = 24 * time.Hour
 	for text, want := range map[string]time.Duration{
+		"5MS": 5 * time.Millisecond, "6m": 6 * time.Minute,
 		"0": 0, "500ms": 500 * time.Millisecond, "7d": 7 * day, "7D": 7 * day, "1d12h": 36 * time.Hour,
 		"1d 12h": 36 * time.Hour, "0.5d": 12 * time.Hour, "2w": 14 * day, "30 s": 30 * time.Second, "-1d": -day,
 	} {
@@ -37,6 +38,10 @@ func TestDuration(t *testing.T) {
 	for _, text := range []string{"", "30", "d", "1..2d", "1 5s", "999999d", "7days"} {
 		_, err := Duration(text)
 		require.ErrorIs(t, err, errDuration, text)
+	}
+	for _, text := range []string{"6M", "6 M", "1M15d"} {
+		_, err := Duration(text)
+		require.ErrorIs(t, err, errMonths, text)
 	}
 }
 
