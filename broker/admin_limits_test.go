@@ -4,12 +4,12 @@ import (
 	"strconv"
 	"testing"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // Each of these names takes a few bytes in the request and kilobytes in the response, although it names nothing.
 func TestAdminRequestsLimitResourcesThatNeedNotExist(t *testing.T) {
+	const invalidRequest, policyViolation = 42, 44
 	newWorld(t).do(func(c *wire) {
 		c.topic(wireTopic, 1)
 		describe := &kmsg.DescribeConfigsRequest{Version: 4}
@@ -21,7 +21,7 @@ func TestAdminRequestsLimitResourcesThatNeedNotExist(t *testing.T) {
 			kmsg.DescribeConfigsRequestResource{ResourceType: 2, ResourceName: wireTopic})
 		got := ask[*kmsg.DescribeConfigsResponse](c, describe).Resources
 		c.expect(len(got[1999].Configs) > 0, "the last group within the limit: %+v", got[1999])
-		c.expect(got[2000].ErrorCode == kerr.InvalidRequest.Code, "the group beyond the limit: %+v", got[2000])
+		c.expect(got[2000].ErrorCode == invalidRequest, "the group beyond the limit: %+v", got[2000])
 		c.expect(len(got[2001].Configs) > 0, "a topic after it: %+v", got[2001])
 
 		create := &kmsg.CreateTopicsRequest{Version: 7, ValidateOnly: true}
@@ -30,6 +30,6 @@ func TestAdminRequestsLimitResourcesThatNeedNotExist(t *testing.T) {
 				kmsg.CreateTopicsRequestTopic{Topic: strconv.Itoa(i), NumPartitions: 1, ReplicationFactor: 1})
 		}
 		first := ask[*kmsg.CreateTopicsResponse](c, create).Topics[0]
-		c.expect(first.ErrorCode == kerr.PolicyViolation.Code, "too many topics: %+v", first)
+		c.expect(first.ErrorCode == policyViolation, "too many topics: %+v", first)
 	})
 }
