@@ -1,15 +1,22 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"runtime"
 	"runtime/debug"
+	"strings"
 
 	"github.com/spf13/cobra"
 )
 
-// version is the release this source tree is on its way to.
-const version = "0.1.0-dev"
+// devVersion is the release this source tree is on its way to.
+const devVersion = "0.1.0-dev"
+
+// stampedVersion and stampedCommit are set with -ldflags -X by builds that have no git history, such as the image's.
+var stampedVersion, stampedCommit string
+
+var version, commit = buildVersion(debug.ReadBuildInfo())
 
 func versionCommand() *cobra.Command {
 	return &cobra.Command{
@@ -23,15 +30,29 @@ func versionCommand() *cobra.Command {
 	}
 }
 
-func versionLine() string {
-	commit := "unknown commit"
-	if info, ok := debug.ReadBuildInfo(); ok {
+// buildVersion prefers the linker's stamps, then the module version that go install or a tagged checkout records.
+func buildVersion(info *debug.BuildInfo, ok bool) (version, commit string) {
+	if ok {
 		for _, s := range info.Settings {
-			if s.Key == "vcs.revision" && len(s.Value) >= 12 {
-				commit = "commit " + s.Value[:12]
+			if s.Key == "vcs.revision" {
+				commit = s.Value
 			}
 		}
+		untaggedCheckout := commit != "" && strings.HasPrefix(info.Main.Version, "v0.0.0-")
+		if info.Main.Version != "(devel)" && !untaggedCheckout {
+			version = info.Main.Version
+		}
 	}
-	return fmt.Sprintf("weir %s (%s, %s, %s/%s)", version, commit, runtime.Version(),
-		runtime.GOOS, runtime.GOARCH)
+	commit = cmp.Or(stampedCommit, commit)
+	return strings.TrimPrefix(cmp.Or(stampedVersion, version, devVersion), "v"), commit[:min(len(commit), 12)]
+}
+
+func versionLine() string {
+	source := ""
+	if commit != "" {
+		source = "commit " + commit + ", "
+	} else if version == devVersion {
+		source = "unknown commit, "
+	}
+	return fmt.Sprintf("weir %s (%s%s, %s/%s)", version, source, runtime.Version(), runtime.GOOS, runtime.GOARCH)
 }
