@@ -30,6 +30,7 @@ type clusterSettings struct {
 	ClusterAdvertise string // host:port given to other nodes; "" = ClusterListen
 	Join             []string
 	Form             bool
+	forming          formSettings
 	Rack             string
 	Lease            time.Duration
 	GossipListen     string // "" = no gossip; see gossipAuto

@@ -31,12 +31,15 @@ type elasticSettings struct {
 
 	aws   awsSettings
 	local localFleetSettings
+	kube  kubernetesSettings
 }
 
 const (
 	fleetAWS   = "aws"
 	fleetLocal = "local"
 	fleetMax   = 1000
+
+	fleetKubernetes = "kubernetes"
 )
 
 func (e *elasticSettings) flags(f *pflag.FlagSet) {
@@ -46,7 +49,8 @@ func (e *elasticSettings) flags(f *pflag.FlagSet) {
 		"(default: --bandwidth, or 100MiB)")
 	f.StringVar(&e.instance, "instance-id", "", "fleet instance that this broker runs on; the autoscaler may remove it")
 	f.BoolVar(&e.spot, "spot", false, "this machine is billed at the spot price")
-	f.StringVar(&e.provider, "fleet", "", "fleet provider for the autoscaler, aws or local; set it on every controller")
+	f.StringVar(&e.provider, "fleet", "",
+		"fleet provider for the autoscaler: aws, kubernetes or local; set it on every controller")
 	f.Var(&e.size, "scale", "minimum and maximum number of fleet instances, such as 1..6")
 	f.Float64Var(&e.scale.Target, "scale-target", 0.8, "network utilisation that the autoscaler stays below")
 	f.DurationVar(&e.scale.Lead, "scale-lead", 2*time.Minute, "time from launching an instance until its broker serves")
@@ -54,14 +58,15 @@ func (e *elasticSettings) flags(f *pflag.FlagSet) {
 		"how long a broker must be surplus before the autoscaler drains it")
 	e.aws.flags(f)
 	e.local.flags(f)
+	e.kube.flags(f)
 }
 
 func (e *elasticSettings) validate(c *serverConfig) error {
 	switch {
 	case c.ClusterListen == "" && (e.provider != "" || e.instance != ""):
 		return errors.New("--fleet and --instance-id apply only in cluster mode; also set --cluster-listen")
-	case e.provider != "" && e.provider != fleetAWS && e.provider != fleetLocal:
-		return fmt.Errorf("--fleet %q: must be %s or %s", e.provider, fleetAWS, fleetLocal)
+	case !slices.Contains([]string{"", fleetAWS, fleetKubernetes, fleetLocal}, e.provider):
+		return fmt.Errorf("--fleet %q: must be %s, %s or %s", e.provider, fleetAWS, fleetKubernetes, fleetLocal)
 	case (e.provider == "") != (e.size == scaleRange{}):
 		return errors.New("--fleet and --scale must be set together, such as --fleet aws --scale 1..6")
 	case e.interval < 100*time.Millisecond || e.interval > time.Minute:
@@ -73,7 +78,7 @@ func (e *elasticSettings) validate(c *serverConfig) error {
 	case e.scale.Lead <= 0 || e.scale.Cooldown <= 0:
 		return errors.New("--scale-lead and --scale-cooldown must be positive")
 	}
-	return cmp.Or(e.aws.validate(c), e.local.validate(c), e.checkWAL(c))
+	return cmp.Or(e.aws.validate(c), e.local.validate(c), e.kube.validate(c), e.checkWAL(c))
 }
 
 // checkWAL refuses a WAL under --data on an instance that may be taken away with its disk.
@@ -97,6 +102,8 @@ func (e *elasticSettings) apply(h *oshost.Host, cfg *node.Config) (err error) {
 		cfg.Scale.Provider, err = e.aws.provider(h)
 	case fleetLocal:
 		cfg.Scale.Provider, err = e.local.provider()
+	case fleetKubernetes:
+		cfg.Scale.Provider, err = e.kube.provider()
 	}
 	return err
 }

@@ -41,7 +41,7 @@ func (c *serverConfig) startsNewCluster() bool {
 			return false
 		}
 	}
-	return c.Form || len(c.Join) == 0
+	return c.Form || c.forming.selects(c) || len(c.Join) == 0
 }
 
 // readStoreFile reads an object store configuration and resolves its directory. Unknown top-level keys are an error

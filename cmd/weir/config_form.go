@@ -1,0 +1,70 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/spf13/pflag"
+
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/bucket"
+	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/node"
+)
+
+const (
+	noFormNode       = -1
+	formCheckTimeout = time.Minute
+)
+
+// formSettings is --form-node, a --form for deployments in which all controllers keep the same settings for good. The
+// cluster's marker in the object store records that it was formed, and outlives every data directory.
+type formSettings struct{ node int32 }
+
+func (s *formSettings) flags(f *pflag.FlagSet) {
+	f.Int32Var(&s.node, "form-node", noFormNode, "the controller with this --node-id forms the cluster, unless the "+
+		"object store already holds one; safe to leave set on all controllers")
+}
+
+func (s *formSettings) validate(c *serverConfig) error {
+	switch {
+	case s.node == noFormNode:
+		return nil
+	case s.node < 0:
+		return fmt.Errorf("--form-node %d: must be a node id", s.node)
+	case c.ClusterListen == "" || !c.nodeIDSet || !slices.Contains(c.Roles, roleController):
+		return errors.New("--form-node requires --cluster-listen, --node-id and the controller role")
+	case c.Form:
+		return errors.New("--form-node replaces --form; set only one of them")
+	}
+	return nil
+}
+
+func (s *formSettings) selects(c *serverConfig) bool { return c.nodeIDSet && s.node == c.NodeID }
+
+func (s *formSettings) apply(h host.Host, c *serverConfig, cfg *node.Config) error {
+	if !s.selects(c) {
+		return nil
+	}
+	if _, err := os.Stat(filepath.Join(c.Data, "node", "identity")); err == nil {
+		return nil // it already belongs to a cluster
+	}
+	clusters, err := onHost(h, func(sc *host.Scope) ([]metadata.UUID, error) {
+		sc, cancel := sc.Child(h.Now().Add(formCheckTimeout))
+		defer cancel()
+		return bucket.Clusters(sc, cfg.Store)
+	})
+	if err != nil {
+		return fmt.Errorf("--form-node: list the clusters in the object store: %w", err)
+	}
+	if cfg.Form = len(clusters) == 0; !cfg.Form {
+		h.Log().Warn("the object store already holds a cluster, so this node joins instead of forming one; if all "+
+			"controllers lost their data, run weir restore; for a new cluster, use another bucket or prefix",
+			"cluster", clusters[0].Base64())
+	}
+	return nil
+}
