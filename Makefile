@@ -17,6 +17,10 @@ VERSITYGW    := v1.8.0
 AZURITE      := 3.37.0
 MOTO         := 5.2.1
 KAFKA_PYTHON := 3.0.12
+KUBERNETES   := 1.34.3
+ETCD         := 3.4.16
+HELM         := 4.2.0
+PROMETHEUS   := 2.34.0
 GOLANGCI     := v2.12.2
 APIDIFF      := v0.0.0-20261211212107-2c960c75c82f
 
@@ -73,11 +77,14 @@ SMOKE_TESTS = TestKillUnderLoadWithEverythingInTheWAL TestACleanStopLeavesEveryt
 	TestDeleteAllSendsBatchesThroughTheWrappers \
 	TestConformsOnARealServer TestAnInterruptedPutLeavesNothing TestWrongSettingsAreTerminalAndNamed
 
+KUBERNETES_TOOLS  = bin/kube-apiserver bin/kube-controller-manager bin/etcd bin/helm
+INTEGRATION_TOOLS = bin/versitygw bin/azurite-blob bin/moto_server bin/prometheus bin/promtool $(KUBERNETES_TOOLS) chromium
+
 VERIFY = timed mutants verify-integration verify-kafka verify-ecosystem verify-crash verify-cluster verify-fuzz
 
 .DEFAULT_GOAL := help
 .PHONY: help build test race stalled sim sweep clusters mutants evidence report fuzz bench real jepsen integration clients tools lint vet generate clean
-.PHONY: bench-transactions api-table overlay soak stores aws smoke golangci apidiff baseline verify $(VERIFY)
+.PHONY: bench-transactions api-table overlay soak stores aws kubernetes chromium smoke golangci apidiff baseline verify $(VERIFY)
 
 help: ## list these targets
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | awk -F':.*## ' '{printf "  %-19s %s\n", $$1, $$2}'
@@ -154,12 +161,15 @@ stores: bin/versitygw bin/azurite-blob ## run the object store tests on versityg
 aws: bin/moto_server ## run the AWS tests on moto and a stub of the instance metadata service
 	$(INTEGRATION) ./internal/fleet/awsfleet
 
+kubernetes: bin/versitygw $(KUBERNETES_TOOLS) ## test the Helm chart and the fleet provider on a real API server (needs micromamba)
+	$(INTEGRATION) ./deploy/helm
+
 smoke: bin/python/kafka bin/java/pom.xml bin/versitygw ## run the short real-client and real-process tests (needs .ci/packages)
 	$(CLIENTS) -skip $(call names,$(TIMED_CLIENTS)) ./...
 	$(INTEGRATION) -p 1 -parallel 4 -run $(call names,$(SMOKE_TESTS)) $(call packages,$(SMOKE_TESTS))
 
 # One target at a time, even under -j: several of them measure time.
-verify: ## run the long and timed checks that .ci/run omits (needs an idle machine, root and .ci/packages)
+verify: ## run the long and timed checks that .ci/run omits (needs an idle machine, root, micromamba and .ci/packages verify)
 	@failed=; for target in $(VERIFY); do \
 		printf '\n=== make %s (%ss)\n' $$target $$SECONDS; \
 		$(MAKE) --no-print-directory $$target || failed+=" $$target"; \
@@ -171,7 +181,7 @@ timed: bin/python/kafka bin/java/pom.xml ## verify: unit and client tests that d
 	$(GO) test -count=1 -p 1 -race -run $(call names,$(TIMED_TESTS)) $(filter-out ./sim/%,$(call packages,$(TIMED_TESTS)))
 	$(CLIENTS) -run $(call names,$(TIMED_CLIENTS)) ./...
 
-verify-integration: bin/versitygw bin/azurite-blob bin/moto_server ## verify: object store servers, moto and the remaining integration tests
+verify-integration: $(INTEGRATION_TOOLS) ## verify: object store servers, moto, Kubernetes and the remaining integration tests
 	$(INTEGRATION) -p 2 -run $(INTEGRATION_TESTS) -skip $(call names,$(SMOKE_TESTS)) $(INTEGRATION_PKGS)
 
 verify-kafka: bin/kafka/pom.xml ## verify: compare responses with Apache Kafka's, and run its tools against weir (needs Java 17)
@@ -192,7 +202,7 @@ verify-cluster: bin/versitygw ## verify: failover, partition moves and faults on
 verify-fuzz: ## verify: every fuzz target for 20 s, four at a time
 	@GO="$(GO)" FUZZJOBS=4 .ci/fuzz 20s
 
-integration: clients bin/versitygw bin/azurite-blob bin/moto_server ## run all integration tests, short and long (needs root and .ci/packages)
+integration: clients $(INTEGRATION_TOOLS) ## run all integration tests, short and long (needs root, micromamba and .ci/packages verify)
 	$(INTEGRATION) -p 2 -run $(INTEGRATION_TESTS) $(INTEGRATION_PKGS)
 	WEIR_REAL_JSON="$(abspath $(EVIDENCE))/real.json" $(INTEGRATION) -p 1 -parallel 6 $(SERIAL)
 
@@ -224,6 +234,25 @@ $(TOOLS)/moto-$(MOTO)/moto_server:
 		--no-compile --upgrade --target "$(@D)/lib" moto==$(MOTO) flask==3.1.3 flask-cors==6.0.2
 	printf '#!/bin/sh\nPYTHONPATH="%s" exec python3 -S -m moto.server "$$@"\n' "$(@D)/lib" >$@
 	chmod +x $@
+
+# Programs from conda-forge. Each package is installed in $(TOOLS)/conda/NAME-VERSION.
+bin/kube-apiserver bin/kube-controller-manager: $(TOOLS)/conda/kubernetes-server-$(KUBERNETES)/installed
+bin/etcd: $(TOOLS)/conda/etcd-$(ETCD)/installed
+bin/helm: $(TOOLS)/conda/kubernetes-helm-$(HELM)/installed
+bin/prometheus bin/promtool: $(TOOLS)/conda/prometheus-$(PROMETHEUS)/installed
+bin/prometheus bin/promtool $(KUBERNETES_TOOLS):
+	mkdir -p bin && ln -sf $(<D)/$@ $@
+
+$(TOOLS)/conda/%/installed:
+	@command -v micromamba >/dev/null || { echo "installing $* from conda-forge needs micromamba;" \
+		"install it (https://mamba.readthedocs.io) and run make again"; exit 1; }
+	rm -rf "$(@D)"
+	micromamba create --quiet --yes --prefix "$(@D)" --override-channels --channel conda-forge \
+		"$$(sed -E 's/-([^-]+)$$/==\1/' <<<$*)"
+	touch $@
+
+chromium:
+	@command -v chromium >/dev/null || { echo "the console tests need chromium; run .ci/packages verify"; exit 1; }
 
 $(GOLANGCI_BIN):
 	GOBIN="$(@D)" $(GO) install github.com/golangci/golangci-lint/v2/cmd/golangci-lint@$(GOLANGCI)

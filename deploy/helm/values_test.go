@@ -1,0 +1,58 @@
+//go:build integration
+
+package helm_test
+
+import (
+	"os"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestChartLints(t *testing.T) {
+	for _, values := range []string{"--set=userID=null", "--values=testdata/secure.yaml"} {
+		out, err := helm(t, os.DevNull, "lint", "--strict", "weir", required, values)
+		require.NoError(t, err, out)
+	}
+}
+
+func TestChartRefusesBadValues(t *testing.T) {
+	for set, want := range map[string]string{
+		"image.repository=":             "repository",
+		"objectStore.secret=":           "secret",
+		"controller.replicas=2":         "replicas",
+		"broker.replica=2":              "replica",
+		"broker.memory=255Mi":           "memory",
+		"broker.memory=2G":              "memory",
+		"broker.replicas=0":             "raise it or set autoscaling.enabled",
+		"autoscaling.min=7":             "autoscaling.min exceeds",
+		"autoscaling.spot.enabled=true": "requires autoscaling.spot.nodeSelector",
+		"clientTLS.clientAuth=required": "requires clientTLS.secret",
+		"sasl.mechanisms={PLAIN}":       "require sasl.bootstrapSecret",
+		"sasl.bootstrapSecret=admin":    "requires sasl.mechanisms",
+		"broker.settings.wal=volume":    "remove wal from settings",
+		"settings.form=true":            "remove form from settings",
+		"broker.settings.lease=5s":      "lease must match",
+	} {
+		out, err := helm(t, os.DevNull, "template", "weir", "weir", required, "--set="+set)
+		require.Error(t, err, set)
+		require.Contains(t, out, want, set)
+	}
+}
+
+func TestChartRendersSettingsAndResources(t *testing.T) {
+	values := writeFile(t, t.TempDir(), "values.yaml", `
+settings: {upload-size: 16777216, balance: true, rack: "a: #b"}
+controller: {settings: {balance: false}}
+broker: {memory: 3Gi, drainSeconds: 100, settings: {sasl-oauth-audience: [x, z]}}`)
+	out, err := helm(t, os.DevNull, "template", "weir", "weir", required, "--values="+values)
+	require.NoError(t, err, out)
+	for _, want := range []string{
+		`"--upload-size=16777216"`, `"--balance=true"`, `"--balance=false"`, `"--rack=a: #b"`, `"--sasl-oauth-audience=x,z"`,
+		"--memory=3GiB", "limits: {memory: 4096Mi}", "--drain=100s", "terminationGracePeriodSeconds: 130",
+	} {
+		require.Contains(t, out, want)
+	}
+	require.NotContains(t, out, "kind: Role", "only the autoscaler needs the Kubernetes API")
+	require.NotContains(t, out, "automountServiceAccountToken: true")
+}

@@ -1,0 +1,77 @@
+{{/* The server's arguments. Kubernetes expands $(NAME) from the container's environment. */}}
+{{- define "weir.args" -}}
+{{- $v := .root.Values }}
+{{- $release := .root.Release.Name }}
+{{- $role := ternary "controller" "broker" (eq .role "controller") }}
+{{- $own := get $v $role }}
+{{- $host := printf "$(POD_NAME).%s" (include "weir.domain" (dict "root" .root "role" $role)) }}
+{{- $controllers := include "weir.domain" (dict "root" .root "role" "controller") }}
+{{- $join := list }}
+{{- range until (int $v.controller.replicas) }}
+  {{- $join = append $join (printf "%s-controller-%d.%s:9192" $release . $controllers) }}
+{{- end -}}
+- server
+- --roles={{ $role }}
+- --data=/var/lib/weir/data
+- --objstore-config=/etc/weir/objstore/objstore.yaml
+- --memory={{ $own.memory }}B
+- --http=:9644
+- --cluster-listen=:9192
+- --cluster-advertise={{ $host }}:9192
+- --join={{ join "," $join }}
+- --gossip-listen=
+{{- if eq .role "fleet" }}
+- --instance-id=$(POD_NAME)/$(POD_UID)
+- --spot={{ .spot }}
+{{- else }}
+- --node-id=$(POD_INDEX)
+{{- end }}
+{{- if eq $role "controller" }}
+- --form-node=0
+{{- if $v.autoscaling.enabled }}
+- --fleet=kubernetes
+- --scale={{ int $v.autoscaling.min }}..{{ int $v.autoscaling.max }}
+- --kubernetes-template={{ $release }}-fleet
+{{- if $v.autoscaling.spot.enabled }}
+- --kubernetes-spot-template={{ $release }}-spot
+{{- end }}
+{{- end }}
+{{- else }}
+- --wal=object
+- --drain={{ int $own.drainSeconds }}s
+- --listen=:9092
+- --advertise={{ $host }}:9092
+{{- if $v.clientTLS.secret }}
+- --tls-cert=/etc/weir/client-tls/tls.crt
+- --tls-key=/etc/weir/client-tls/tls.key
+{{- if ne $v.clientTLS.clientAuth "none" }}
+- --tls-client-ca=/etc/weir/client-tls/ca.crt
+- --tls-client-auth={{ $v.clientTLS.clientAuth }}
+{{- end }}
+{{- end }}
+{{- with $v.sasl.mechanisms }}
+- --sasl-mechanisms={{ join "," . }}
+{{- end }}
+{{- if $v.sasl.bootstrapSecret }}
+- {{ printf "--sasl-bootstrap-user=%s" $v.sasl.bootstrapUser | quote }}
+- --sasl-bootstrap-password-file=/etc/weir/sasl/password
+{{- end }}
+{{- end }}
+{{- if $v.clusterTLS.secret }}
+- --cluster-tls-mode={{ $v.clusterTLS.mode }}
+{{- end }}
+{{- if $v.http.tokenSecret }}
+- --http-token-file=/etc/weir/http-token/token
+{{- end }}
+{{- if $v.http.tlsSecret }}
+- --http-tls-cert=/etc/weir/http-tls/tls.crt
+- --http-tls-key=/etc/weir/http-tls/tls.key
+{{- end }}
+{{- $settings := deepCopy $v.settings }}
+{{- range $name, $value := $own.settings }}{{ $_ := set $settings $name $value }}{{ end }}
+{{- range $name, $value := $settings }}
+  {{- if kindIs "slice" $value }}{{ $value = join "," $value }}
+  {{- else if not (kindIs "string" $value) }}{{ $value = toJson $value }}{{ end }}
+- {{ printf "--%s=%s" $name $value | quote }}
+{{- end }}
+{{- end }}

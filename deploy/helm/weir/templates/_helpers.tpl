@@ -1,0 +1,61 @@
+{{/* Templates with a role take a dict of root (the chart's context) and role: controller, broker or fleet. */}}
+
+{{- define "weir.selector" -}}
+app.kubernetes.io/name: weir
+app.kubernetes.io/instance: {{ .root.Release.Name | quote }}
+{{- with .role }}
+app.kubernetes.io/component: {{ . }}
+{{- end }}
+{{- end }}
+
+{{- define "weir.metadata" -}}
+name: {{ .name | default (printf "%s-%s" .root.Release.Name .role) | quote }}
+namespace: {{ .root.Release.Namespace | quote }}
+labels:
+  {{- include "weir.selector" . | nindent 2 }}
+  app.kubernetes.io/managed-by: {{ .root.Release.Service }}
+  helm.sh/chart: {{ .root.Chart.Name }}-{{ .root.Chart.Version | replace "+" "_" }}
+{{- end }}
+
+{{- define "weir.domain" -}}
+{{ .root.Release.Name }}-{{ .role }}.{{ .root.Release.Namespace }}.svc.{{ .root.Values.clusterDomain }}
+{{- end }}
+
+{{- define "weir.mebibytes" -}}
+{{ if hasSuffix "Gi" . }}{{ mul (trimSuffix "Gi" .) 1024 }}{{ else }}{{ trimSuffix "Mi" . }}{{ end }}
+{{- end }}
+
+{{- define "weir.validate" -}}
+{{- $v := .Values }}
+{{- if not (regexMatch "^[a-z]([a-z0-9-]{0,39}[a-z0-9])?$" .Release.Name) }}
+  {{- fail "the release name is part of host names: start it with a letter, and use at most 41 letters, digits and hyphens" }}
+{{- end }}
+{{- if and (not $v.autoscaling.enabled) (eq (int $v.broker.replicas) 0) }}
+  {{- fail "broker.replicas is 0; raise it or set autoscaling.enabled" }}
+{{- end }}
+{{- if gt (int $v.autoscaling.min) (int $v.autoscaling.max) }}
+  {{- fail "autoscaling.min exceeds autoscaling.max" }}
+{{- end }}
+{{- if and $v.autoscaling.spot.enabled (not $v.autoscaling.spot.nodeSelector) }}
+  {{- fail "autoscaling.spot.enabled requires autoscaling.spot.nodeSelector, to select the spot nodes" }}
+{{- end }}
+{{- if and (ne $v.clientTLS.clientAuth "none") (not $v.clientTLS.secret) }}
+  {{- fail "clientTLS.clientAuth requires clientTLS.secret" }}
+{{- end }}
+{{- if and (without $v.sasl.mechanisms "OAUTHBEARER") (not $v.sasl.bootstrapSecret) }}
+  {{- fail "PLAIN and SCRAM require sasl.bootstrapSecret, the password of the first user" }}
+{{- end }}
+{{- if and $v.sasl.bootstrapSecret (not $v.sasl.mechanisms) }}
+  {{- fail "sasl.bootstrapSecret requires sasl.mechanisms" }}
+{{- end }}
+{{- $managed := list "roles" "node-id" "instance-id" "form" "form-node" "join" "data" "wal" "memory" "drain" "listen" "http"
+  "cluster-listen" "cluster-advertise" "objstore-config" "fleet" "scale" "adopt-store" }}
+{{- range keys $v.settings $v.controller.settings $v.broker.settings }}
+  {{- if has . $managed }}
+    {{- fail (printf "remove %s from settings: the chart manages it; see values.yaml" .) }}
+  {{- end }}
+{{- end }}
+{{- if or (hasKey $v.controller.settings "lease") (hasKey $v.broker.settings "lease") }}
+  {{- fail "lease must match on all nodes; put it in the top-level settings" }}
+{{- end }}
+{{- end }}

@@ -1,0 +1,136 @@
+{{/* A pod template. For the role fleet, the dict also has spot. */}}
+{{- define "weir.pod" -}}
+{{- $v := .root.Values }}
+{{- $role := ternary "controller" "broker" (eq .role "controller") }}
+{{- $own := get $v $role }}
+{{- $name := printf "%s-%s" .root.Release.Name $role }}
+{{- $secrets := dict "objstore" $v.objectStore.secret "cluster-tls" $v.clusterTLS.secret
+  "http-token" $v.http.tokenSecret "http-tls" $v.http.tlsSecret }}
+{{- if eq $role "broker" }}
+  {{- $secrets = merge $secrets (dict "client-tls" $v.clientTLS.secret "sasl" $v.sasl.bootstrapSecret) }}
+{{- end }}
+{{- $nodeSelector := $own.nodeSelector }}
+{{- $tolerations := $own.tolerations }}
+{{- if .spot }}
+  {{- $nodeSelector = $v.autoscaling.spot.nodeSelector }}
+  {{- $tolerations = concat $tolerations $v.autoscaling.spot.tolerations }}
+{{- end }}
+{{- $memory := printf "%dMi" (div (mul (include "weir.mebibytes" $own.memory) 4) 3) }}
+{{- $scheme := ternary "HTTP" "HTTPS" (empty $v.http.tlsSecret) -}}
+metadata:
+  labels:
+    {{- include "weir.selector" . | nindent 4 }}
+    weir-role: {{ $role }}
+    {{- with $v.podLabels }}{{ toYaml . | nindent 4 }}{{ end }}
+  annotations: {{ toJson $v.podAnnotations }}
+spec:
+  subdomain: {{ $name }}
+  serviceAccountName: {{ $name }}
+  automountServiceAccountToken: {{ and (eq $role "controller") $v.autoscaling.enabled }}
+  # A Service named weir-... would otherwise set WEIR_... variables, which the server reads as settings.
+  enableServiceLinks: false
+  terminationGracePeriodSeconds: {{ add ($own.drainSeconds | default 0) 30 }}
+  securityContext:
+    runAsNonRoot: true
+    seccompProfile: {type: RuntimeDefault}
+    {{- with $v.userID }}
+    runAsUser: {{ int . }}
+    runAsGroup: {{ int . }}
+    fsGroup: {{ int . }}
+    fsGroupChangePolicy: OnRootMismatch
+    {{- end }}
+  {{- with $v.image.pullSecrets }}
+  imagePullSecrets:
+    {{- range . }}
+    - name: {{ quote . }}
+    {{- end }}
+  {{- end }}
+  nodeSelector: {{ toJson $nodeSelector }}
+  tolerations: {{ toJson $tolerations }}
+  topologySpreadConstraints:
+    {{- with $own.topologySpreadConstraints }}
+    {{- toYaml . | nindent 4 }}
+    {{- else }}
+    {{- range list "kubernetes.io/hostname" "topology.kubernetes.io/zone" }}
+    - topologyKey: {{ . }}
+      maxSkew: 1
+      whenUnsatisfiable: ScheduleAnyway
+      labelSelector:
+        matchLabels:
+          {{- include "weir.selector" (dict "root" $.root) | nindent 10 }}
+          weir-role: {{ $role }}
+    {{- end }}
+    {{- end }}
+  containers:
+    - name: weir
+      image: {{ printf "%s:%s" $v.image.repository ($v.image.tag | default .root.Chart.AppVersion) | quote }}
+      imagePullPolicy: {{ $v.image.pullPolicy }}
+      args:
+        {{- include "weir.args" . | nindent 8 }}
+      env:
+        - name: POD_NAME
+          valueFrom: {fieldRef: {fieldPath: metadata.name}}
+        {{- if eq .role "fleet" }}
+        - name: POD_UID
+          valueFrom: {fieldRef: {fieldPath: metadata.uid}}
+        {{- else }}
+        - name: POD_INDEX
+          valueFrom: {fieldRef: {fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']"}}
+        {{- end }}
+        {{- if $v.clusterTLS.secret }}
+        # Variables, so that the admin commands find them under kubectl exec.
+        - {name: WEIR_CLUSTER_TLS_CERT, value: /etc/weir/cluster-tls/tls.crt}
+        - {name: WEIR_CLUSTER_TLS_KEY, value: /etc/weir/cluster-tls/tls.key}
+        - {name: WEIR_CLUSTER_TLS_CA, value: /etc/weir/cluster-tls/ca.crt}
+        {{- end }}
+        {{- with $v.env }}{{ toYaml . | nindent 8 }}{{ end }}
+      {{- with $v.objectStore.credentialsSecret }}
+      envFrom:
+        - secretRef: {name: {{ quote . }}}
+      {{- end }}
+      ports:
+        {{- if eq $role "broker" }}
+        - {name: kafka, containerPort: 9092}
+        {{- end }}
+        - {name: cluster, containerPort: 9192}
+        - {name: http, containerPort: 9644}
+      # The HTTP port opens after the object store check.
+      startupProbe:
+        httpGet: {path: /livez, port: http, scheme: {{ $scheme }}}
+        periodSeconds: 2
+        timeoutSeconds: 2
+        failureThreshold: 150
+      livenessProbe:
+        httpGet: {path: /livez, port: http, scheme: {{ $scheme }}}
+        timeoutSeconds: 5
+        failureThreshold: 6
+      readinessProbe:
+        httpGet: {path: /readyz, port: http, scheme: {{ $scheme }}}
+        periodSeconds: 5
+        timeoutSeconds: 3
+      resources:
+        requests: {cpu: {{ quote $own.cpu }}, memory: {{ $memory }}}
+        limits: {memory: {{ $memory }}}
+      securityContext:
+        allowPrivilegeEscalation: false
+        readOnlyRootFilesystem: true
+        capabilities: {drop: [ALL]}
+      volumeMounts:
+        - {name: data, mountPath: /var/lib/weir}
+        {{- range $volume, $secret := $secrets }}
+        {{- if $secret }}
+        - {name: {{ $volume }}, mountPath: /etc/weir/{{ $volume }}, readOnly: true}
+        {{- end }}
+        {{- end }}
+        {{- with $v.volumeMounts }}{{ toYaml . | nindent 8 }}{{ end }}
+  volumes:
+    {{- if eq $role "broker" }}
+    - {name: data, emptyDir: {}}
+    {{- end }}
+    {{- range $volume, $secret := $secrets }}
+    {{- if $secret }}
+    - {name: {{ $volume }}, secret: {secretName: {{ quote $secret }}, defaultMode: 288}} # 0440
+    {{- end }}
+    {{- end }}
+    {{- with $v.volumes }}{{ toYaml . | nindent 4 }}{{ end }}
+{{- end }}

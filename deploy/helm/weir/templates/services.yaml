@@ -1,0 +1,31 @@
+# Clients bootstrap here, and then connect to each broker's own name.
+apiVersion: v1
+kind: Service
+metadata:
+  {{- include "weir.metadata" (dict "root" . "name" .Release.Name) | nindent 2 }}
+spec:
+  selector:
+    {{- include "weir.selector" (dict "root" .) | nindent 4 }}
+    weir-role: broker
+  ports:
+    - {name: kafka, port: 9092, targetPort: kafka}
+{{- range $role := list "controller" "broker" }}
+---
+apiVersion: v1
+kind: Service
+metadata:
+  {{- include "weir.metadata" (dict "root" $ "role" $role) | nindent 2 }}
+spec:
+  clusterIP: None
+  # A pod's name must resolve while it waits for a quorum and while it drains.
+  publishNotReadyAddresses: true
+  selector:
+    {{- include "weir.selector" (dict "root" $) | nindent 4 }}
+    weir-role: {{ $role }}
+  ports:
+    {{- if eq $role "broker" }}
+    - {name: kafka, port: 9092}
+    {{- end }}
+    - {name: cluster, port: 9192}
+    - {name: http, port: 9644}
+{{- end }}

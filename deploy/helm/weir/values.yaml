@@ -1,0 +1,88 @@
+image:
+  # Required: where you pushed the image built from the Dockerfile.
+  repository: ""
+  # Default: the chart's appVersion.
+  tag: ""
+  pullPolicy: IfNotPresent
+  pullSecrets: []
+
+objectStore:
+  # Required: a Secret whose key objstore.yaml is the --objstore-config file. Give each release its own bucket or prefix.
+  secret: ""
+  # A Secret of environment variables, such as AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.
+  credentialsSecret: ""
+
+controller:
+  replicas: 3
+  # --memory. The container requests, and is limited to, 4/3 of it.
+  memory: 768Mi
+  cpu: 250m
+  storage:
+    size: 2Gi
+    # Block storage; weir refuses network file systems. Default: the cluster's default class.
+    className: ""
+  # Further server flags, without the dashes.
+  settings: {}
+  nodeSelector: {}
+  tolerations: []
+  # Default: prefer different nodes and zones.
+  topologySpreadConstraints: []
+
+broker:
+  # Brokers outside the autoscaled fleet. Their ordinals and node ids start at 100.
+  replicas: 3
+  memory: 1536Mi
+  cpu: "1"
+  # --drain. The termination grace period is 30 s longer.
+  drainSeconds: 60
+  settings: {}
+  nodeSelector: {}
+  tolerations: []
+  topologySpreadConstraints: []
+
+# The controller leader creates and deletes further broker pods.
+autoscaling:
+  enabled: false
+  min: 1
+  max: 6
+  # Prefer pods on spot nodes, and fall back to the brokers' own placement while those are unschedulable.
+  spot:
+    enabled: false
+    nodeSelector: {}
+    tolerations: []
+
+clientTLS:
+  # A Secret with tls.crt and tls.key, valid for RELEASE.NAMESPACE.svc and *.RELEASE-broker.NAMESPACE.svc.CLUSTERDOMAIN.
+  secret: ""
+  # none, or optional or required to verify client certificates against the Secret's ca.crt.
+  clientAuth: none
+
+sasl:
+  mechanisms: []
+  bootstrapUser: admin
+  # A Secret with the key password.
+  bootstrapSecret: ""
+
+clusterTLS:
+  # A Secret with tls.crt, tls.key and ca.crt, from a CA that signs nothing else.
+  secret: ""
+  mode: require
+
+http:
+  # A Secret with the key token.
+  tokenSecret: ""
+  # A Secret with tls.crt and tls.key.
+  tlsSecret: ""
+
+# Further server flags for every node. They are visible in the pods' specs, so pass secrets through env or volumes.
+settings: {}
+env: []
+volumes: []
+volumeMounts: []
+podAnnotations: {}
+podLabels: {}
+# For workload identity; applies to the controllers' and the brokers' service accounts.
+serviceAccountAnnotations: {}
+clusterDomain: cluster.local
+# The user, group and volume group of the pods; null lets the platform assign them.
+userID: 65532
