@@ -16,7 +16,8 @@ import (
 type kubernetesSettings kubefleet.Config
 
 func (k *kubernetesSettings) flags(f *pflag.FlagSet) {
-	f.StringVar(&k.OnDemandTemplate, "kubernetes-template", "", "with --fleet kubernetes: PodTemplate of on-demand brokers")
+	f.StringVar(&k.OnDemandTemplate, "kubernetes-template", "",
+		"with --fleet kubernetes: PodTemplate of on-demand brokers")
 	f.StringVar(&k.SpotTemplate, "kubernetes-spot-template", "", "with --fleet kubernetes: PodTemplate of spot brokers")
 	f.StringVar(&k.Credentials, "kubernetes-service-account", kubefleet.ServiceAccountDir,
 		"with --fleet kubernetes: DIRECTORY with the files token, ca.crt and namespace")

@@ -117,7 +117,8 @@ func (r *release) stop(pods ...string) {
 func (r *release) produceAndConsume(broker string) {
 	ctx, cancel := context.WithTimeout(r.t.Context(), waitTimeout)
 	defer cancel()
-	client, err := kgo.NewClient(kgo.SeedBrokers(r.running[broker].ip+":9092"), kgo.DialTLSConfig(trusting(r.t, r.clientCA)),
+	client, err := kgo.NewClient(kgo.SeedBrokers(r.running[broker].ip+":9092"),
+		kgo.DialTLSConfig(trusting(r.t, r.clientCA)),
 		kgo.SASL(scram.Auth{User: "admin", Pass: password}.AsSha512Mechanism()), kgo.DefaultProduceTopic("orders"),
 		kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	require.NoError(r.t, err)

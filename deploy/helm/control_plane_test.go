@@ -204,7 +204,8 @@ func (n *namespace) secret(name string, data map[string]string) {
 
 // mountServiceAccount writes a new token and the other files of a service account to dir.
 func (n *namespace) mountServiceAccount(account, dir string) {
-	issued := decode[struct{ Status struct{ Token string } }](n.t, n.call("POST", "serviceaccounts/"+account+"/token", "{}"))
+	response := n.call("POST", "serviceaccounts/"+account+"/token", "{}")
+	issued := decode[struct{ Status struct{ Token string } }](n.t, response)
 	writeFile(n.t, dir, "token", issued.Status.Token)
 	writeFile(n.t, dir, "ca.crt", readFile(n.t, n.ca.File))
 	writeFile(n.t, dir, "namespace", n.name)
