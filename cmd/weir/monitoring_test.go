@@ -232,3 +232,27 @@ func TestClusterStatusTellsOutagesFromWarnings(t *testing.T) {
 		require.Regexp(t, `(?s)^\{\n  "cluster": .*"nodes": .*"outage": .*"problems": \[`, out.String())
 	}
 }
+
+func TestMetricsOfAnOpenTransactionAndAConsumerProtocolGroup(t *testing.T) {
+	n, addr := startMeteredNode(t, func(*node.Config) {})
+	makeMonitoredTraffic(t, "billing", n.Advertised())
+	await := func(pattern string) {
+		require.EventuallyWithT(t, func(t *assert.CollectT) {
+			_, scrape := httpText(t, "http://"+addr+"/metrics")
+			require.Len(t, submatches("(?m)^("+pattern+")$", scrape), 1, pattern)
+		}, time.Minute, 20*time.Millisecond)
+	}
+	consumer := newEventsClient(t, []string{n.Advertised()}, kgo.ConsumeTopics("orders"), kgo.ConsumerGroup("next"),
+		kgo.DisableAutoCommit(), kgo.ServerSideBalancer())
+	require.NoError(t, consumer.CommitRecords(consumer.ctx, consumer.PollRecords(consumer.ctx, 1).Records()...))
+	await(`weir_group_lag\{group="next",topic="orders",type="consumer"\} 9`)
+
+	producer := newEventsClient(t, []string{n.Advertised()}, kgo.TransactionalID("payments"))
+	require.NoError(t, producer.BeginTransaction())
+	require.NoError(t, producer.ProduceSync(producer.ctx, &kgo.Record{Topic: "orders"}).FirstErr())
+	await(`weir_transactions_open 1`)
+	await(`weir_transaction_oldest_age_seconds [\d.]*[1-9][\d.]*`)
+	require.NoError(t, producer.EndTransaction(producer.ctx, kgo.TryCommit))
+	await(`weir_transactions_open 0`)
+	await(`weir_transaction_oldest_age_seconds 0`)
+}
