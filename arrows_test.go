@@ -102,9 +102,14 @@ var arrows = map[string]arrow{
 	"internal/units":          {level: 0},
 	"internal/tracing":        {level: 3, may: []string{"host"}},
 	"internal/tracing/otlp":   {level: 69, may: []string{"internal/tracing"}},
-	"internal/backoff":        {level: 2, may: []string{"host"}},
-	"internal/fanout":         {level: 2, may: []string{"host"}},
-	"internal/manifest":       {level: 20, may: []string{"host", "objectstore", "metadata"}},
+	"internal/health":         {level: 21, may: []string{"metadata", "metadata/metadatapb", "rpc"}},
+	"internal/console": {level: 48, may: []string{
+		"controller/api", "host", "internal/balance", "internal/cost", "internal/health", "internal/load",
+		"internal/scale", "metadata", "rpc",
+	}},
+	"internal/backoff":  {level: 2, may: []string{"host"}},
+	"internal/fanout":   {level: 2, may: []string{"host"}},
+	"internal/manifest": {level: 20, may: []string{"host", "objectstore", "metadata"}},
 	"internal/merge": {level: 31, may: []string{
 		"host", "objectstore", "metadata", "metadata/metadatapb", "stream", "internal/manifest", "internal/fanout",
 	}},
@@ -170,11 +175,12 @@ var arrows = map[string]arrow{
 		"metadata/metadatapb", "stream", "wal",
 	}},
 	"broker": {level: 49, may: []string{
-		"broker/internal/admin", "broker/internal/coordinator", "broker/internal/kafka", "broker/internal/replica",
-		"broker/internal/sasl", "broker/internal/session", "broker/internal/share", "broker/internal/stats",
-		"broker/internal/storage", "broker/internal/supervisor", "broker/internal/topicconfig",
-		"broker/internal/txncoord", "collector", "host", "internal/bandwidth", "internal/load", "internal/merge",
-		"metadata", "objectstore", "rpc", "stream", "wal",
+		"broker/group", "broker/internal/admin", "broker/internal/coordinator", "broker/internal/kafka",
+		"broker/internal/replica", "broker/internal/sasl", "broker/internal/session", "broker/internal/share",
+		"broker/internal/stats", "broker/internal/storage", "broker/internal/supervisor",
+		"broker/internal/topicconfig", "broker/internal/txncoord", "collector", "host", "internal/bandwidth",
+		"internal/console", "internal/health", "internal/load", "internal/merge", "metadata", "objectstore", "rpc",
+		"stream", "wal",
 	}},
 	"controller": {level: 40, may: []string{
 		"host", "objectstore", "metadata", "metadata/metadatapb", "wal", "internal/invariant",
@@ -282,7 +288,7 @@ var testLibraries = map[string][]string{
 	"github.com/twmb/franz-go/pkg/kadm": {"broker", "node", "sim/workload", "crashtest", "jepsen", "weirtest"},
 	"github.com/twmb/franz-go/pkg/kerr": {"crashtest", "jepsen", "node"},
 	"github.com/twmb/franz-go/pkg/sasl": {"node"},
-	"google.golang.org/protobuf": {"internal/tracing/otlp"},
+	"google.golang.org/protobuf":        {"internal/tracing/otlp"},
 	"github.com/go-jose/go-jose/v4":     {"node"},
 }
 

@@ -38,13 +38,13 @@ func printListing[R tableRow](cmd *cobra.Command, header string, rows []R) error
 
 func printTable[R tableRow](w io.Writer, header string, rows []R) error {
 	out := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(out, header)
+	_, _ = fmt.Fprintln(out, header) // Flush reports a failed write
 	for _, row := range rows {
 		cells := row.cells()
 		for i := range cells {
 			cells[i] = printable(cells[i])
 		}
-		fmt.Fprintln(out, strings.Join(cells, "\t"))
+		_, _ = fmt.Fprintln(out, strings.Join(cells, "\t"))
 	}
 	return out.Flush()
 }
