@@ -107,9 +107,10 @@ var arrows = map[string]arrow{
 		"controller/api", "host", "internal/balance", "internal/cost", "internal/health", "internal/load",
 		"internal/scale", "metadata", "rpc",
 	}},
-	"internal/backoff":  {level: 2, may: []string{"host"}},
-	"internal/fanout":   {level: 2, may: []string{"host"}},
-	"internal/manifest": {level: 20, may: []string{"host", "objectstore", "metadata"}},
+	"internal/fleet/kubefleet": {level: 69, may: []string{"host", "internal/fleet"}},
+	"internal/backoff":         {level: 2, may: []string{"host"}},
+	"internal/fanout":          {level: 2, may: []string{"host"}},
+	"internal/manifest":        {level: 20, may: []string{"host", "objectstore", "metadata"}},
 	"internal/merge": {level: 31, may: []string{
 		"host", "objectstore", "metadata", "metadata/metadatapb", "stream", "internal/manifest", "internal/fanout",
 	}},
