@@ -65,12 +65,23 @@ func joinGroups(t *testing.T, seeds []string) {
 	}
 }
 
+// unbalance puts a topic's partitions on one broker, so that the balancer moves some.
+func unbalance(t *testing.T, d *deployment) {
+	d.client().createTopic("spread", 8)
+	for p := range 8 {
+		_, err := runWeir("topic", "move", "spread", fmt.Sprint(p), "2", "-b", d.Bootstrap()[0])
+		require.NoError(t, err)
+	}
+	_, err := runWeir("cluster", "unpin", "spread", "--cluster", d.Nodes()[0].Cluster)
+	require.NoError(t, err)
+}
+
 func TestConsoleInChromium(t *testing.T) {
 	d := &deployment{t: t, dir: t.TempDir()}
 	var err error
 	d.Cluster, err = localcluster.New(localcluster.Spec{
 		Binary: goBuild(t, ".", "."), Dir: d.dir, Controllers: 1, Brokers: 2, Separate: true, NoGossip: true,
-		Set: map[string]string{"wal-size": "64MiB", "metadata-size": "64MiB"},
+		Set: map[string]string{"wal-size": "64MiB", "metadata-size": "64MiB", "load-interval": "1s"},
 	}, t.Logf)
 	require.NoError(t, err)
 	d.down = sync.OnceFunc(func() { d.Down() })
@@ -86,10 +97,7 @@ func TestConsoleInChromium(t *testing.T) {
 	offsets.AddOffset("orders", 0, 8, -1)
 	require.NoError(t, kadm.NewClient(client.Client).CommitAllOffsets(t.Context(), hostileName, offsets))
 	joinGroups(t, d.Bootstrap())
-	for _, to := range []int{other.ID, broker.ID} {
-		_, err = runWeir("topic", "move", "orders", "0", fmt.Sprint(to), "-b", broker.Kafka)
-		require.NoError(t, err)
-	}
+	unbalance(t, d)
 	for _, n := range d.Nodes() {
 		require.EventuallyWithT(t, func(t *assert.CollectT) {
 			var groups []string
@@ -98,6 +106,7 @@ func TestConsoleInChromium(t *testing.T) {
 			}
 			require.Equal(t, []string{"classic", "consumer", "share"}, groups)
 			require.Equal(t, 1, getConsole[console.Page[console.GroupRow]](t, n.HTTP, "groups?lag=42").Total)
+			require.NotZero(t, getConsole[console.Page[console.Move]](t, n.HTTP, "moves?q=partition+count").Total)
 			require.NotNil(t, getConsole[console.Summary](t, n.HTTP, "summary").Cost)
 		}, time.Minute, 500*time.Millisecond)
 	}
@@ -110,7 +119,7 @@ func TestConsoleInChromium(t *testing.T) {
 		{"topics", "topics?topics.q=ORD", []string{"<bdi>orders<", "Topics <small>1<"}},
 		{"groups", "groups", []string{hostileName, "<bdi>workers<", ">42<"}},
 		{"group", "group?name=" + url.QueryEscape(hostileName), []string{"<bdi>client " + hostileName, ">42<"}},
-		{"moves", "moves", []string{"<bdi>orders<", "Balancer: "}},
+		{"moves", "moves", []string{"<bdi>partition count: ", "Balancer: "}},
 		{"cost", "cost", []string{"on-demand instances", "<bdi>orders<"}},
 	} {
 		dom := renderConsole(t, d.Nodes()[i%3].HTTP, page.view, page.name)

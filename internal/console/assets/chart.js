@@ -1,6 +1,7 @@
 import {clock, el, patch, svg} from './format.js';
 
 const height = 150, top = 8, bottom = 128, left = 70;
+const gapMs = 90e3; // no line joins points that are further apart
 
 // axisMax rounds up to 1, 2 or 5 times a power of ten, in multiples of unit (1000 or 1024).
 function axisMax(value, unit) {
@@ -15,7 +16,7 @@ function line(points, key, x, y) {
   return points.map((p, i) => {
     if (p[key] == null) return '';
     const at = `${x(p.time).toFixed(1)} ${y(p[key]).toFixed(1)}`;
-    return points[i - 1]?.[key] == null ? `M${at}h0` : `L${at}`;
+    return points[i - 1]?.[key] == null || p.time - points[i - 1].time > gapMs ? `M${at}h0` : `L${at}`;
   }).join('');
 }
 

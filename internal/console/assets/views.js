@@ -52,7 +52,7 @@ const nodes = size => table('nodes', 'Nodes', [
 
 const partitions = (filter, first, empty) => table('partitions', 'Partitions', [
   ...first, state, number('epoch', 'Leader epoch'), number('start', 'Log start'), number('end', 'High watermark'),
-  ...traffic, ['pin', 'Pinned to', nodeLink],
+  ...traffic, number('pin', 'Pinned to', nodeLink),
 ], {sort: first[0][0], filter, empty, size: 25});
 
 const offsets = (filter, first, title, empty) => table('offsets', title, [
@@ -62,7 +62,7 @@ const offsets = (filter, first, title, empty) => table('offsets', title, [
 const moves = (filter, size) => table('moves', 'Partition moves', [
   ['time', 'Time', dateTime], topic, partition, ['from', 'From', nodeLink], ['to', 'To', nodeLink],
   ['reason', 'Reason', text, 'wrap'],
-], {sort: '-time', filter, size, empty: 'No moves to show. The controller leader records them from its start.'});
+], {sort: '-time', filter, size, empty: 'No moves to show. Manual moves are not listed.'});
 
 function bill() {
   const body = el('tbody');
@@ -75,16 +75,17 @@ function bill() {
   };
 }
 
+const plural = (n, noun) => `${count(n)} ${noun}${n === 1 ? '' : 's'}`;
 const perMonth = cost => cost ? `${cost.currency} per month` : 'measuring…';
 
 export const views = {
   '': {title: 'Overview', parts: () => [
     tiles(({totals, history, cost}) => [
       ['Brokers', `${totals.liveBrokers} of ${totals.brokers}`, 'responding'],
-      ['Partitions', count(totals.partitions), `in ${count(totals.topics)} topics, ${count(totals.offline)} offline`],
+      ['Partitions', count(totals.partitions), `in ${plural(totals.topics, 'topic')}, ${count(totals.offline)} offline`],
       ['Produced', rate(history.at(-1).in), `${rate(history.at(-1).out)} fetched`],
-      ['Consumer lag', compact(history.at(-1).lag), `records, in ${count(totals.groups)} groups`],
-      ['Stored', bytes(totals.stored), 'in the object store'],
+      ['Consumer lag', compact(history.at(-1).lag), `records, in ${plural(totals.groups, 'group')}`],
+      ['Stored', bytes(totals.stored), 'updated each minute'],
       ['Cost', money(cost?.weir), perMonth(cost)],
     ]),
     charts(), nodes(10),
