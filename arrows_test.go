@@ -204,6 +204,7 @@ var arrows = map[string]arrow{
 	"internal/cost":           {level: 39, may: []string{"metadata", "objectstore", "rpc"}},
 	"internal/cost/costfile":  {level: 40, may: []string{"internal/cost"}},
 	"internal/fleet/simfleet": {level: 61, may: []string{"host", "internal/fleet", "sim"}},
+	"deploy/helm":             {level: 70, below: true},
 	"internal/fleet/awsfleet": {level: 69, may: []string{"host", "host/oshost", "internal/fleet"}},
 	"internal/reference":      {level: 63, below: true},
 	"internal/reference/page": {level: 64, may: []string{"internal/reference"}},
@@ -285,10 +286,14 @@ var testLibraries = map[string][]string{
 	"pgregory.net/rapid":                {"*"},
 	"github.com/klauspost/compress":     {"broker", "broker/partition", "node", "sim/workload"},
 	"github.com/twmb/franz-go/pkg/kmsg": {"broker", "node", "broker/batch", "crashtest", "fsck", "jepsen"},
-	"github.com/twmb/franz-go/pkg/kgo":  {"broker", "node", "sim/workload", "crashtest", "jepsen", "weirtest"},
-	"github.com/twmb/franz-go/pkg/kadm": {"broker", "node", "sim/workload", "crashtest", "jepsen", "weirtest"},
+	"github.com/twmb/franz-go/pkg/kgo": {
+		"broker", "node", "sim/workload", "crashtest", "jepsen", "weirtest", "deploy/helm",
+	},
+	"github.com/twmb/franz-go/pkg/kadm": {
+		"broker", "node", "sim/workload", "crashtest", "jepsen", "weirtest", "deploy/helm",
+	},
 	"github.com/twmb/franz-go/pkg/kerr": {"crashtest", "jepsen", "node"},
-	"github.com/twmb/franz-go/pkg/sasl": {"node"},
+	"github.com/twmb/franz-go/pkg/sasl": {"node", "deploy/helm"},
 	"google.golang.org/protobuf":        {"internal/tracing/otlp"},
 	"github.com/go-jose/go-jose/v4":     {"node"},
 }
