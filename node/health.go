@@ -34,9 +34,10 @@ func (n *Node) Health() health.Report {
 		f.NoLease = !held && !n.Standalone()
 	}
 	f.Failed = f.Failed || n.failed.Done()
-	f.Draining = n.health.stopping.Load()
+	f.Draining, f.Voter = n.health.stopping.Load(), n.Standalone()
 	if n.controller != nil && !n.Standalone() && !f.Draining {
-		f.NoLeader, f.Forming = n.controller.Status().Leader.Member == 0, !n.guard.verified.Load()
+		status := n.controller.Status()
+		f.NoLeader, f.Voter, f.Forming = status.Leader.Member == 0, status.Self.Voter, !n.guard.verified.Load()
 	}
 	f.StoreFailing, f.StoreDenied = n.store.Failing()
 	f.OfflinePartitions += n.PartitionCount().Offline

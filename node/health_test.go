@@ -106,9 +106,12 @@ func TestHealthReportsALostQuorumInEveryRole(t *testing.T) {
 	c.boot(controller)
 	c.until(time.Minute, "the controller serves", c.serve)
 	c.awaitHealth(controller, health.NoQuorum, true)
+	require.False(t, c.health(controller).Voting, "a rolling restart must not go on")
 	c.boot(others[0])
 	c.awaitHealth(controller, "", true)
 	c.awaitHealth(brokerOnly, "", true)
+	require.True(t, c.health(controller).Voting)
+	require.False(t, c.health(brokerOnly).Voting)
 }
 
 func TestHealthReportsFencingAndDraining(t *testing.T) {

@@ -13,6 +13,10 @@ func addHealthRoutes(mux *http.ServeMux, serving func() bool, current func() *no
 	mux.HandleFunc("/readyz", func(w http.ResponseWriter, r *http.Request) {
 		report := nodeHealth(current())
 		ready := serving() && report.Ready && (!r.URL.Query().Has("strict") || !report.Outage())
+		if ready && r.URL.Query().Has("voter") && !report.Voting {
+			writeProbe(w, false, "voting", report.Problems)
+			return
+		}
 		writeProbe(w, ready, "ready", report.Problems)
 	})
 	mux.HandleFunc("/livez", func(w http.ResponseWriter, _ *http.Request) {

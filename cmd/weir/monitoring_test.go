@@ -162,6 +162,7 @@ func TestProbesOfAStartingAndARunningNode(t *testing.T) {
 		{nil, "/livez", "^live\n$", 200},
 		{running, "/readyz", "^ready\n$", 200},
 		{running, "/readyz?strict", "^ready\n$", 200},
+		{running, "/readyz?voter", "^ready\n$", 200},
 		{running, "/livez", "^live\n$", 200},
 	} {
 		mux, response := http.NewServeMux(), httptest.NewRecorder()

@@ -48,6 +48,7 @@ type Facts struct {
 
 	NoLeader bool // the node's controller knows of no leader
 	Forming  bool // the node has not been part of a quorum since it started
+	Voter    bool // the node's controller has a vote
 	NoLease  bool
 
 	StoreFailing           time.Duration // how long all reads, or all writes, have failed
@@ -71,6 +72,8 @@ type Report struct {
 	// Ready is false if clients are better served elsewhere. A fault that all brokers share leaves it true while the
 	// broker can serve anything, so that a load balancer keeps its backends.
 	Ready bool `json:"ready"`
+	// Voting is true if the node's controller has a vote and knows of a leader, so that the quorum can count on it.
+	Voting bool `json:"voting"`
 	// Live is false only if a restart would help.
 	Live              bool      `json:"live"`
 	Problems          []Problem `json:"problems"`
@@ -101,7 +104,7 @@ func Offline(n int) Problem {
 
 // Evaluate returns the report of a running node.
 func Evaluate(f Facts) Report {
-	r := Report{Live: !f.Failed && !f.Fenced, Problems: []Problem{}}
+	r := Report{Live: !f.Failed && !f.Fenced, Voting: f.Voter && !f.NoLeader, Problems: []Problem{}}
 	outage := func(holds bool, c Cause, message string) {
 		if holds {
 			r.Problems = append(r.Problems, Problem{c, message, true})
