@@ -179,6 +179,18 @@ func testCluster(t *testing.T, n *namespace) {
 	clear(r.held)
 	require.Equal(t, cluster, r.awaitReady("weir-broker-100"))
 	r.produceAndConsume("weir-broker-100")
+
+	// Every broker is killed, and the replacements have empty disks.
+	for name, p := range r.running {
+		if !strings.HasPrefix(name, "weir-controller-") {
+			p.Kill()
+			delete(r.running, name)
+			r.call("DELETE", "pods/"+name, "")
+			r.finishDeletion(name)
+		}
+	}
+	r.awaitReady("weir-broker-100")
+	r.produceAndConsume("weir-broker-100")
 }
 
 // loseFirstVolume restarts the forming controller with an empty volume while the others are down.
@@ -195,6 +207,9 @@ func (r *release) loseFirstVolume(cluster string) {
 	require.False(r.t, first.passes(r.probes, first.pod.Spec.Containers[0].ReadinessProbe))
 	r.held[controllers[1]], r.held[controllers[2]] = false, false
 	r.await("the first controller to join", func() bool { return clusterID.MatchString(first.Output.All()) })
+	r.awaitReady(controllers[1:]...)
+	require.False(r.t, first.passes(r.probes, first.pod.Spec.Containers[0].ReadinessProbe),
+		"a controller without a vote must block rollouts and evictions")
 	out, err := r.exec(controllers[1], "cluster", "remove", "0")
 	require.NoError(r.t, err, out)
 	require.Equal(r.t, cluster, r.awaitReady(controllers...))

@@ -61,6 +61,11 @@ func testProvider(t *testing.T, n *namespace) {
 	r.testRefusal(t)
 	r.testCredentials(t)
 
+	out, err := helm(t, n.kubeconfig, "upgrade", "weir", "weir", "--namespace="+n.name, "--reuse-values",
+		"--set=controller.replicas=1")
+	require.Error(t, err, out)
+	require.Contains(t, out, "lowering controller.replicas from 3 would lose the quorum")
+
 	before := r.pool(fleet.OnDemand)
 	n.helm("upgrade", "weir", "weir", "--reuse-values", "--set=image.tag=next")
 	require.Equal(t, before, r.pool(fleet.OnDemand), "an upgrade leaves the fleet alone")

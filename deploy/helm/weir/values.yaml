@@ -13,6 +13,7 @@ objectStore:
   credentialsSecret: ""
 
 controller:
+  # 1, 3 or 5. Read docs/deployment.md before lowering it.
   replicas: 3
   # --memory. The container requests, and is limited to, 4/3 of it.
   memory: 768Mi

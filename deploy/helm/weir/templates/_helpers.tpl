@@ -33,6 +33,12 @@ labels:
 {{- if and (not $v.autoscaling.enabled) (eq (int $v.broker.replicas) 0) }}
   {{- fail "broker.replicas is 0; raise it or set autoscaling.enabled" }}
 {{- end }}
+{{- with lookup "apps/v1" "StatefulSet" .Release.Namespace (printf "%s-controller" .Release.Name) }}
+  {{- if lt (int $v.controller.replicas) (int .spec.replicas) }}
+    {{- fail (printf "lowering controller.replicas from %d would lose the quorum; see Fewer controllers in docs/deployment.md"
+      (int .spec.replicas)) }}
+  {{- end }}
+{{- end }}
 {{- if gt (int $v.autoscaling.min) (int $v.autoscaling.max) }}
   {{- fail "autoscaling.min exceeds autoscaling.max" }}
 {{- end }}

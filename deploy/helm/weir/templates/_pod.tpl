@@ -105,7 +105,8 @@ spec:
         timeoutSeconds: 5
         failureThreshold: 6
       readinessProbe:
-        httpGet: {path: /readyz, port: http, scheme: {{ $scheme }}}
+        {{- /* Rollouts and the disruption budget must not count a controller that the quorum cannot count on. */}}
+        httpGet: {path: {{ ternary "/readyz?voter" "/readyz" (eq $role "controller") | quote }}, port: http, scheme: {{ $scheme }}}
         periodSeconds: 5
         timeoutSeconds: 3
       resources:
