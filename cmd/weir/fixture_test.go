@@ -221,6 +221,10 @@ func (c eventsClient) requireRecords(end int64) {
 
 func (c eventsClient) requireCommitted(group string, offset int64) {
 	got, err := kadm.NewClient(c.Client).FetchOffsets(c.ctx, group)
+	// franz-go does not retry FindCoordinator on an idle connection that a restart closed: at most one per address.
+	for stale := 2 * len(c.seeds); stale > 0 && errors.Is(err, io.EOF); stale-- {
+		got, err = kadm.NewClient(c.Client).FetchOffsets(c.ctx, group)
+	}
 	require.NoError(c.t, err)
 	for p := range int32(fixturePartitions) {
 		require.Equal(c.t, offset, got[fixtureTopic][p].At, "group %s, partition %d", group, p)

@@ -194,7 +194,7 @@ func rollCluster(d *deployment, released, current string) {
 	c.requireCommitted("group", 1)
 	d.roll(current)
 	d.requireOutput("upgrade", "raised the feature level from 2 to 5")
-	d.requireOutput("upgrade", "already at feature level 4")
+	d.requireOutput("upgrade", "already at feature level 5")
 	require.ErrorContains(d.t, d.restart(3, released), "newer")
 	require.NoError(d.t, d.restart(3, current))
 	finish()
