@@ -60,6 +60,8 @@ type Config struct {
 	// Dead is called once, by the raft task, when the controller dies of anything but Close. It must not
 	// block. nil = nothing is called.
 	Dead func(error)
+	// Observer is for checkers; nil = none.
+	Observer Observer
 }
 
 const (

@@ -182,6 +182,9 @@ func (c *Controller) start(sc *host.Scope, o *opened) error {
 	// Raft ignores a snapshot whose membership lacks the receiver.
 	c.st.capture = func() *raftpb.Snapshot { return c.snapshots.forMember(max(c.disk.snapIndex, c.confAt)) }
 	c.shown = membersOf(c.roll, c.st.conf)
+	if c.cfg.Observer != nil {
+		c.cfg.Observer.Recovered(c.member, describeStorage(c.st))
+	}
 	node, err := raft.NewRawNode(&raft.Config{
 		ID: c.member, ElectionTick: electionTicks, HeartbeatTick: heartbeatTicks,
 		Storage: c.st, Applied: c.applied,

@@ -29,6 +29,9 @@ type peers struct {
 // Send implements Transport. What cannot be sent at once is dropped.
 func (p *peers) Send(msgs []*raftpb.Message) {
 	for _, m := range msgs {
+		if o := p.c.cfg.Observer; o != nil {
+			o.Sending(describeMessage(m))
+		}
 		p.send(m)
 	}
 }

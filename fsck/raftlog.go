@@ -158,6 +158,7 @@ func decodeRaft(p []byte) (raftRecord, error) {
 // raftLog is what the records say when they are read in order.
 type raftLog struct {
 	term, commit uint64
+	vote         uint64
 	voters       []uint64
 	votersAt     uint64 // index of the newest membership record
 	member       bool   // a membership was read
@@ -197,7 +198,7 @@ func (l *raftLog) addBatch(x raftRecord, at uint64) error {
 	if x.term < l.term {
 		return fmt.Errorf("term %d follows term %d", x.term, l.term)
 	}
-	l.term, l.commit = x.term, max(l.commit, x.commit)
+	l.term, l.vote, l.commit = x.term, x.vote, max(l.commit, x.commit)
 	if len(x.entries) == 0 {
 		return nil
 	}

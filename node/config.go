@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/broker"
+	"github.com/weirmq/weir/controller"
 	"github.com/weirmq/weir/controller/drive"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/balance"
@@ -58,6 +59,9 @@ type Config struct {
 	// MaxLevel holds the feature level down, so that an older release can still read the data; 0 = metadata.LevelNewest.
 	// A standalone server and a new cluster raise their level to it at start. No cluster is upgraded beyond it.
 	MaxLevel metadata.Level
+
+	// RaftObserver lets a checker watch the controller of a cluster node; nil = none.
+	RaftObserver controller.Observer
 
 	// ClusterListen is the address of the node's rpc server: it is one of a cluster. "" = one process by itself, and
 	// nothing of what follows counts.

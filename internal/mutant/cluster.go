@@ -8,6 +8,7 @@ var inCluster = []ID{
 	ProducersStay, StateBeforeEnd,
 	OpensOnTheAnswer, ForcedSeal, RemovedUnreleased, NoticeIgnored,
 	TerminatesUndrained, NodeIDKept, DecisionForgotten,
+	HardStateUnsaved, VoteUnsaved, VoteNotRecovered, AppendAckedUnsynced,
 }
 
 // InCluster tells whether it takes a world of several nodes to find the bug.

@@ -273,7 +273,7 @@ func (n *node) config(h host.Host) real.Config {
 	}
 	cfg.ObjectWAL, cfg.WALLinger = n.ObjectWAL, min(s.UploadAge/4, 50*time.Millisecond)
 	cfg.ClusterListen, cfg.Lease, cfg.Rack, cfg.Roles = n.address(), c.Lease, n.Rack, n.roles()
-	cfg.Tick, cfg.MaxLevel = c.Tick, n.maxLevel()
+	cfg.Tick, cfg.MaxLevel, cfg.RaftObserver = c.Tick, n.maxLevel(), promiseObserver{n}
 	if n.r.cloud != nil {
 		cfg.Volumes = n.r.cloud.On(h)
 	}

@@ -28,6 +28,7 @@ type run struct {
 	strikes   []workload.Struck // that were carried out
 	mistakes  workload.Mistakes
 	holders   holders
+	promises  *promises
 	ledger    *workload.Ledger
 	restarts  int
 	crashes   []string // the places and moments of kills at calls
@@ -54,7 +55,7 @@ func Replay(p workload.Plan, o workload.Options) *workload.Result {
 }
 
 func newRun(o workload.Options, p *workload.Plan, replay bool) *run {
-	r := &run{crowd: workload.NewCrowd(p), plan: p, set: &p.Settings, replay: replay}
+	r := &run{crowd: workload.NewCrowd(p), plan: p, set: &p.Settings, replay: replay, promises: newPromises()}
 	r.holders.init(r)
 	r.ledger = workload.NewLedger(r.crowd.Fail)
 	s := r.set

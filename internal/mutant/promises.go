@@ -1,0 +1,18 @@
+package mutant
+
+// The mutants that let a crash undo what a node has said in a message.
+const (
+	HardStateUnsaved    ID = "hard-state-unsaved"
+	VoteUnsaved         ID = "vote-unsaved"
+	VoteNotRecovered    ID = "vote-not-recovered"
+	AppendAckedUnsynced ID = "append-acked-unsynced"
+)
+
+func promises() []Bug {
+	return []Bug{
+		{HardStateUnsaved, "controller", "Raft", "a new term and vote are persisted only with the next entry"},
+		{VoteUnsaved, "controller", "Raft", "the vote is left out of the persisted state"},
+		{VoteNotRecovered, "controller", "Raft", "a restarted controller forgets its vote"},
+		{AppendAckedUnsynced, "controller", "Raft", "a follower acknowledges entries before it syncs them"},
+	}
+}
