@@ -85,10 +85,8 @@
 // declared Beyond what is promised to be survived, and the final log has nothing at
 // them. What lies below the log start offset is excused as far as somebody deleted it.
 //
-// A group's generation is established once a SyncGroup of it was answered: it is stored
-// with its assignment. One that was only joined may be undone by a crash and come again,
-// even if offsets were committed in it while the next rebalance was prepared. Histories
-// do not tell when a coordinator changed, so a step back from such a generation always passes.
+// A group's generation is established by the first successful JoinGroup, SyncGroup or
+// commit that names it. No crash may undo it.
 // A group that was deleted begins anew: use another name.
 //
 // Concurrency: functions read their arguments only and may run side by side.

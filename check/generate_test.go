@@ -132,8 +132,6 @@ func (b *broker) member(op Op) {
 		op.Kind, op.Partition, op.Generation = Sync, Partition{}, b.generation
 		if b.r.IntN(2) == 0 {
 			op.Kind, op.Leader = Join, "m"
-			b.generation-- // undone: nobody synced
-			op.Generation = b.generation + 1
 		}
 	case 1, 2, 3:
 		op.Kind, op.Generation, op.Offset = Commit, b.generation, b.r.Int64N(b.end()+1)

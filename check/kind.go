@@ -14,7 +14,7 @@ const (
 
 	Assign Kind = "assign"     // a consumer takes partitions up by itself; begins its Session
 	Join   Kind = "join-group" // an answered JoinGroup with its Generation
-	Sync   Kind = "sync-group" // an answered SyncGroup: the Generation is established
+	Sync   Kind = "sync-group" // an answered SyncGroup with its Generation
 
 	InitProducer  Kind = "init-producer"
 	CreateTopic   Kind = "create-topic"

@@ -43,14 +43,13 @@ func tally(h *History, v *Verdict) {
 	v.Counts.Sessions, v.Counts.Transactions, v.Counts.Recoveries = len(sessions), len(txns), len(h.Recoveries)
 }
 
-// groupOps are one group's operations that name a generation.
+// groupOps are one group's successful joins, syncs and commits that name a generation.
 type groupOps struct {
-	name        string
-	established []int // syncs: the generation is theirs alone from then on
-	all         []int // and joins and commits
+	name string
+	all  []int
 }
 
-// groups judges generations: once one was established, nothing of an older one is answered, and it has one leader.
+// groups judges generations: once a response has shown one, nothing of an older one succeeds, and it has one leader.
 func groups(h *History, v *Verdict) {
 	byName := map[string]*groupOps{}
 	var order []*groupOps
@@ -66,9 +65,6 @@ func groups(h *History, v *Verdict) {
 			order = append(order, g)
 		}
 		g.all = append(g.all, i)
-		if op.Kind == Sync {
-			g.established = append(g.established, i)
-		}
 	}
 	slices.SortFunc(order, func(a, b *groupOps) int { return strings.Compare(a.name, b.name) })
 	for _, g := range order {
@@ -78,14 +74,15 @@ func groups(h *History, v *Verdict) {
 }
 
 func (g *groupOps) generations(h *History, v *Verdict) {
-	slices.SortStableFunc(g.established, func(a, b int) int { return cmp.Compare(h.Ops[a].Return, h.Ops[b].Return) })
+	established := slices.Clone(g.all)
+	slices.SortStableFunc(established, func(a, b int) int { return cmp.Compare(h.Ops[a].Return, h.Ops[b].Return) })
 	slices.SortStableFunc(g.all, func(a, b int) int { return cmp.Compare(h.Ops[a].Call, h.Ops[b].Call) })
 	newest, returned := -1, 0
 	seen := map[int32]bool{}
 	for _, i := range g.all {
 		op := &h.Ops[i]
-		for ; returned < len(g.established) && h.Ops[g.established[returned]].Return < op.Call; returned++ {
-			if e := g.established[returned]; newest < 0 || h.Ops[e].Generation > h.Ops[newest].Generation {
+		for ; returned < len(established) && h.Ops[established[returned]].Return < op.Call; returned++ {
+			if e := established[returned]; newest < 0 || h.Ops[e].Generation > h.Ops[newest].Generation {
 				newest = e
 			}
 		}
@@ -101,35 +98,21 @@ func (g *groupOps) generations(h *History, v *Verdict) {
 	v.Counts.Generations += len(seen)
 }
 
-// leaders: the members that took part in an established generation were told the same leader. A join counts
-// once its member's sync shows that its generation is the one that was established, and no other of
-// the same number that a crash undid.
+// leaders: all joins of a generation name the same leader. Otherwise its number was used twice.
 func (g *groupOps) leaders(h *History, v *Verdict) {
-	type part struct {
-		generation int32
-		member     string
-	}
-	joined := map[part]int{}
-	leader := map[int32]int{}
+	first := map[int32]int{}
 	for _, i := range g.all {
 		op := &h.Ops[i]
-		as := part{op.Generation, op.Member}
-		if op.Kind == Join {
-			joined[as] = i
+		if op.Kind != Join || op.Leader == "" {
 			continue
 		}
-		join, known := joined[as]
-		if op.Kind != Sync || !known || h.Ops[join].Leader == "" || h.Ops[join].Return > op.Call {
-			continue
-		}
-		other, told := leader[op.Generation]
-		if told && h.Ops[other].Leader != h.Ops[join].Leader {
-			v.add(TwoLeaders, Partition{}, []int{other, join}, "group %s, generation %d: led by %s and by %s", g.name,
-				op.Generation,
-				h.Ops[other].Leader, h.Ops[join].Leader)
+		if other, told := first[op.Generation]; !told {
+			first[op.Generation] = i
+		} else if h.Ops[other].Leader != op.Leader {
+			v.add(TwoLeaders, Partition{}, []int{other, i}, "group %s, generation %d: led by %s and by %s", g.name,
+				op.Generation, h.Ops[other].Leader, op.Leader)
 			return
 		}
-		leader[op.Generation] = join
 	}
 }
 

@@ -98,7 +98,7 @@ type Counts struct {
 	FinalRecords   int `json:"final_records"`   // records in the final logs
 
 	Fenced         int `json:"fenced"`          // commits refused that named a generation
-	Generations    int `json:"generations"`     // of groups that a sync established
+	Generations    int `json:"generations"`     // of groups that completed a sync
 	Joins          int `json:"joins"`           // joins answered
 	Assigned       int `json:"assigned"`        // assigns answered
 	Sessions       int `json:"sessions"`        // of consumers, with a fetch answered

@@ -59,7 +59,7 @@ func fill(kinds []Kind, k Kind) []Kind {
 // validateCommit says whether the committer may. A generation below 0 comes from a client that manages
 // its partitions itself: only while nobody is a member. Members may commit what they hold until their
 // next join is answered; between that and the assignment they hold nothing. If another rebalance begins first they
-// may commit again, in a generation that was never stored: cooperative members have kept their partitions.
+// may commit again, in a generation without an assignment: cooperative members have kept their partitions.
 func (g *machine) validateCommit(e Commit) Kind {
 	switch {
 	case g.state == Dead:

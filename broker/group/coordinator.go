@@ -17,6 +17,8 @@ type Coordinator struct {
 	room    room
 	catalog *Catalog
 	markers []pendingMarker // oldest first
+
+	leaderless bool // see AllowLeaderless
 }
 
 // NewCoordinator takes the partition's groups over, with the store at the end of its log, which it then
@@ -33,7 +35,7 @@ func NewCoordinator(now Now, cfg Config, store *Store, out []Effect) (*Coordinat
 			for _, x := range g.members {
 				g.heard(x)
 			}
-			if m.Leader == "" { // it was downgraded from a consumer group
+			if m.Leader == "" { // it was rebalancing, or downgraded from a consumer group
 				g.prepare()
 			}
 			out, g.out = g.out, nil

@@ -10,7 +10,7 @@
 //   - machine: live membership of one group. Lost at a restart except for what its records say.
 //   - consumerGroup: takes over a machine's membership while the group uses KIP-848. It computes the assignment
 //     itself, from the topics given to [Coordinator.SetCatalog]. It also runs share groups (KIP-932).
-//   - [Store]: durable state of one coordinator partition: for each group its last stable membership and
+//   - [Store]: durable state of one coordinator partition: for each group its last membership and
 //     its committed offsets, and the offsets of open transactions. A pure function of the records applied.
 //   - [Coordinator]: the machines of one coordinator partition over their Store; what the broker drives.
 //   - [Shadow]: a Store that follows the log behind the broker, for checkpoints.
@@ -37,7 +37,7 @@
 //  1. Each token gets exactly one reply: superseded and abandoned requests are answered too.
 //  2. A reply that depends on a record comes after that record is durable, and reads of committed offsets
 //     see durable records only.
-//  3. The generation of a group only grows while its Coordinator lives; the next goes on from the last one stored.
+//  3. The generation of a group only grows, and is durable before a reply announces it.
 //  4. In Stable and CompletingRebalance the leader is a member. Only members hold assignments.
 //  5. No offset is committed in a generation older than the Coordinator's, nor while an assignment is awaited.
 //     A [TxnCommit] is exempt from the latter, and in a consumer group needs only unbroken ownership.

@@ -129,6 +129,8 @@ func (g *machine) joinKnown(e Join) {
 	}
 	unchanged := m.matches(e.Protocols)
 	switch {
+	case g.state == CompletingRebalance && unchanged && g.storing != 0:
+		g.park(m, e)
 	case g.state == CompletingRebalance && unchanged:
 		// It lost the answer of this generation.
 		g.rejoinUnchanged(m, e)

@@ -28,6 +28,7 @@ type machine struct {
 	statics      map[string]string // instance id → member id
 	promised     []promise         // ids handed out with MemberIDRequired
 
+	storing   uint64        // id of the record that the generation waits for before it is announced; 0 = none
 	assigning bool          // the generation's assignment is on its way to the log
 	joinEnds  host.Time     // end of the join phase; 0 = none
 	syncEnds  host.Time     // by then every member must have synced; 0 = none

@@ -49,6 +49,8 @@ type world struct {
 	top     int32            // largest generation seen since the group was founded or loaded
 	offsets map[Part]int64   // durable, by the model
 	flying  []map[Part]int64 // of records in flight; nil if it commits nothing, empty if it deletes all
+
+	announced int32 // largest generation in a join response
 }
 
 func newWorld(t *rapid.T) *world {
@@ -170,6 +172,8 @@ func owner(id, instance string) string {
 func (w *world) joined(t *rapid.T, j Join, r JoinResult) {
 	w.known = append(w.known, client{r.MemberID, j.InstanceID, r.Generation})
 	require.LessOrEqual(t, r.Generation, w.generation(r.Generation))
+	require.LessOrEqual(t, r.Generation, w.c.Store().groups[gid].membership.Generation, "announced and not stored")
+	w.announced = max(w.announced, r.Generation)
 	if len(r.Members) == 0 {
 		return
 	}
@@ -262,7 +266,7 @@ func (w *world) durable(t *rapid.T) {
 	if m != nil && len(m) == 0 { // deleted: the next group of this name counts from the start
 		clear(w.offsets)
 		clear(w.leaders)
-		w.top = 0
+		w.top, w.announced = 0, 0
 		w.known = nil
 	}
 	maps.Copy(w.offsets, m)
@@ -296,12 +300,14 @@ func (w *world) restart(t *rapid.T) {
 		}
 	}
 	require.Equal(t, w.c.Store().Snapshot(), store.Snapshot(), "a replay of the log")
-	w.queue, w.flying, w.timers, w.top = nil, nil, nil, 0
-	clear(w.leaders)
+	w.queue, w.flying, w.timers, w.top = nil, nil, nil, w.announced
 	w.known = nil
 	w.stale(store)
 	var es []Effect
 	w.c, es = NewCoordinator(w.now, w.cfg, store, nil)
+	if rapid.Bool().Draw(t, "leaderless") {
+		w.c.AllowLeaderless()
+	}
 	w.effects(t, es, Description{})
 }
 

@@ -45,8 +45,8 @@ func (g *machine) prepare() {
 }
 
 func (g *machine) completeIfAllJoined() {
-	if g.initial || len(g.promised) > 0 && len(g.members) > 0 {
-		return // more will come
+	if g.initial || (len(g.promised) > 0 || g.storing != 0) && len(g.members) > 0 {
+		return // more will come, or the last generation is not durable yet
 	}
 	for _, m := range g.members {
 		if !m.join.on {
@@ -87,19 +87,12 @@ func (g *machine) complete() {
 		g.arm(g.joinEnds)
 		return
 	}
-	g.generation++
-	g.protocol = g.choose()
 	if len(g.members) == 0 {
+		g.generation++
+		g.protocol = ""
 		g.becomeEmpty()
-		return
-	}
-	g.state = CompletingRebalance
-	g.syncEnds = g.after(g.rebalanceTimeout())
-	g.arm(g.syncEnds)
-	for _, m := range g.members {
-		g.endJoin(m, g.joined(m))
-		m.fresh, m.mustSync = false, true
-		g.heard(m)
+	} else if !storeGeneration(g) {
+		refuseJoins(g)
 	}
 }
 

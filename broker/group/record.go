@@ -16,7 +16,7 @@ const (
 	recordTail    = 4 // CRC
 
 	kindNamedOffsets = 1  // offsets committed, of topics without their ids; read only
-	kindMembership   = 2  // a generation that became stable, or empty
+	kindMembership   = 2  // a generation that began, became stable, or is empty
 	kindDeleted      = 3  // the group and its offsets are gone
 	kindNamedDropped = 4  // single offsets of such topics are gone; read only
 	kindOffsets      = 5  // offsets committed
@@ -30,7 +30,7 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// Membership is what is stored of a group's members: the last generation that was stable or empty.
+// Membership is what is stored of a group's members: its last generation.
 type Membership struct {
 	Since        int64 // Unix milliseconds
 	Generation   int32

@@ -176,6 +176,9 @@ func TestNoStateOutgrowsItsLimit(t *testing.T) {
 			case 4:
 				w.step(id, Join{FreshID: fmt.Sprint(i), SessionTimeout: 10 * time.Second, ProtocolType: "consumer",
 					Protocols: []Protocol{{"range", nil}}})
+				if len(w.was) == 0 {
+					w.durable(len(w.log))
+				}
 				for _, e := range slices.DeleteFunc(w.was, isFull) {
 					if r, ok := e.(Reply).Result.(JoinResult); ok && r.Kind == OK {
 						member[id] = r
@@ -201,6 +204,9 @@ func heavy(id string, size int) Join {
 
 func (w *crowd) joins(group string, e Join) Kind {
 	w.step(group, e)
+	if len(w.was) == 0 {
+		w.durable(len(w.log))
+	}
 	return w.was[len(w.was)-1].(Reply).Result.(JoinResult).Kind
 }
 
@@ -251,4 +257,18 @@ func TestAMemberNamesABoundedNumberOfProtocols(t *testing.T) {
 	require.Equal(t, OK, w.joins("g", e))
 	e.Protocols = append(e.Protocols, Protocol{"one more", nil})
 	require.Equal(t, InconsistentProtocol, w.joins("h", e))
+}
+
+func TestAGenerationWithoutRoomIsNotAnnounced(t *testing.T) {
+	w := newCrowd(t, 4000)
+	w.c.AllowLeaderless()
+	require.Equal(t, OK, w.joins("g", heavy("a", 2000)))
+	w.step("g", heavy("b", 2500))
+	again := heavy("", 2000)
+	again.MemberID = "a"
+	require.Equal(t, NotAvailable, w.joins("g", again))
+	require.Equal(t, OK, w.joins("g", again), "the new member was removed")
+	stored := w.c.Store().groups["g"].membership
+	require.EqualValues(t, 2, stored.Generation)
+	require.Len(t, stored.Members, 1)
 }

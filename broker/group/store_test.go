@@ -180,6 +180,7 @@ func TestAnAssignmentThatFitsNoRecordIsRefused(t *testing.T) {
 	c, _ := NewCoordinator(now, cfg, NewStore(), nil)
 	c.Step(now, "g", Join{Token: 1, FreshID: "a", SessionTimeout: 10 * time.Second, ProtocolType: "consumer",
 		Protocols: []Protocol{{"range", nil}}}, nil)
+	c.Step(now, "g", Persisted{1}, nil)
 	out := c.Step(now, "g", Sync{Token: 2, MemberID: "a", Generation: 1,
 		Assignments: []Assignment{{"a", make([]byte, 300)}}}, nil)
 	require.Contains(t, out, Reply{2, SyncResult{Kind: RecordTooLarge}})

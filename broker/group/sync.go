@@ -38,6 +38,8 @@ func (g *machine) validateSync(e Sync) (*member, Kind) {
 		return nil, k
 	case e.Generation != g.generation:
 		return nil, IllegalGeneration
+	case g.storing != 0: // no member has been told of this generation
+		return nil, RebalanceInProgress
 	case e.ProtocolType != "" && e.ProtocolType != g.protocolType,
 		e.Protocol != "" && e.Protocol != g.protocol:
 		return nil, InconsistentProtocol

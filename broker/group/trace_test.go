@@ -25,6 +25,8 @@ var rewrite = flag.Bool("rewrite", false, "write the golden files instead of com
 //	sync m=a1 gen=1 [give.a1=x give.b1=y]   heartbeat m= gen=   leave m=a,b   leave inst=i
 //	commit [m= gen=] t/0=5 …               fetch t/0 …      delete     describe     list
 //	durable                                 the oldest record in flight is durable
+//	slow                                    the record of a new generation also waits for "durable"
+//	leaderless                              Coordinator.AllowLeaderless
 //	wait 5s                                 time passes; timers fire as they come due
 //	restart                                 the coordinator stops; another loads the durable records
 //
@@ -81,6 +83,7 @@ type tracer struct {
 	queue  []Persist // not durable yet
 	log    [][]byte  // durable
 	lines  strings.Builder
+	slow   bool // the record of a new generation waits for "durable" too
 }
 
 func newTracer(t *testing.T) *tracer {
@@ -153,6 +156,10 @@ func (tr *tracer) command(words []string) {
 		tr.queue = tr.queue[1:]
 		tr.log = append(tr.log, p.Record)
 		tr.step(p.Group, Persisted{p.ID})
+	case "slow":
+		tr.slow = true
+	case "leaderless":
+		tr.c.AllowLeaderless()
 	case "wait":
 		tr.wait(words[1])
 	case "restart":
@@ -252,6 +259,9 @@ func (tr *tracer) request(verb string, a args) Event {
 
 func (tr *tracer) step(id string, ev Event) {
 	tr.effects(tr.c.Step(tr.now, id, ev, nil))
+	if g := tr.c.groups[id]; !tr.slow && g != nil && len(tr.queue) > 0 && tr.queue[0].ID == g.storing {
+		tr.command([]string{"durable"})
+	}
 }
 
 func (tr *tracer) effects(es []Effect) {

@@ -6,6 +6,7 @@ const (
 	VoteUnsaved         ID = "vote-unsaved"
 	VoteNotRecovered    ID = "vote-not-recovered"
 	AppendAckedUnsynced ID = "append-acked-unsynced"
+	GenerationUnstored  ID = "generation-unstored"
 )
 
 func promises() []Bug {
@@ -14,5 +15,6 @@ func promises() []Bug {
 		{VoteUnsaved, "controller", "Raft", "the vote is left out of the persisted state"},
 		{VoteNotRecovered, "controller", "Raft", "a restarted controller forgets its vote"},
 		{AppendAckedUnsynced, "controller", "Raft", "a follower acknowledges entries before it syncs them"},
+		{GenerationUnstored, "broker/group", "rule 29", "a JoinGroup response announces a generation that is not stored"},
 	}
 }

@@ -25,6 +25,7 @@ func Draw(seed uint64) workload.Settings {
 	}
 	s := workload.Load(workload.Stream(seed, "load", 0))
 	s.DrawMerge(seed)
+	s.DrawSkippedSyncs(seed)
 	s.Mistakes = workload.DrawMistakes(seed, s.Duration)
 	s.Cluster = drawCluster(workload.Stream(seed, "cluster", 0))
 	drawObjects(workload.Stream(seed, "objects", 0), s.Cluster)

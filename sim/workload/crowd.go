@@ -116,6 +116,7 @@ func (c *Crowd) start() {
 					a := c.newActor(h, k.ID)
 					a.ops, a.role, a.far = ops[k.ID], k.Role, k.Machine == farClients
 					a.byID, a.first, a.timeless, a.both = k.ByID, k.First, k.Timeless, k.Role != RoleAdmin
+					a.skipsSync = k.SkipsSync
 					c.actors = append(c.actors, a)
 					h.Go(sc, "client."+string(k.Role), a.loop)
 				}

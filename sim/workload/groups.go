@@ -23,6 +23,15 @@ type membership struct {
 	generation int32 // 0 = not a member
 }
 
+// DrawSkippedSyncs makes the members of one run in three skip SyncGroup, so that crashes find generations that were
+// only joined.
+func (s *Settings) DrawSkippedSyncs(seed uint64) {
+	skips := stream(seed, "skipped syncs", 0).IntN(3) == 0
+	for i := range s.Clients {
+		s.Clients[i].SkipsSync = skips && s.Clients[i].Role == RoleMember
+	}
+}
+
 // join joins the member group and takes part in establishing the generation.
 func (a *actor) join(sc *host.Scope) {
 	if !a.coordinated && !a.findCoordinator(sc) {
@@ -48,7 +57,9 @@ func (a *actor) join(sc *host.Scope) {
 	a.member = membership{id: resp.MemberID, generation: resp.Generation}
 	op.Member, op.Generation, op.Leader = resp.MemberID, resp.Generation, resp.LeaderID
 	a.record(op, check.OK)
-	a.syncGroup(sc, resp)
+	if !a.skipsSync || resp.Generation%3 == 0 {
+		a.syncGroup(sc, resp)
+	}
 }
 
 func (a *actor) sendJoin(sc *host.Scope) *kmsg.JoinGroupResponse {

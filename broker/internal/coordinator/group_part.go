@@ -81,8 +81,11 @@ func (g *groupPart) ask(sc *host.Scope, id string, ev func(group.Token) group.Ev
 	if host.Buggify(g.gs.h, "broker.group.tick") {
 		g.tickAll()
 	}
-	maxState := g.gs.maxState()
+	maxState, elastic := g.gs.maxState(), g.gs.HasNewestFormat()
 	res, err := g.Ask(sc, func(token uint64) {
+		if elastic {
+			g.coord.AllowLeaderless()
+		}
 		g.coord.RaiseMaxState(maxState)
 		g.coord.SetCatalog(g.gs.cached.Load().catalog)
 		g.step(id, ev(group.Token(token)))
