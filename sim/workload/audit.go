@@ -102,7 +102,7 @@ func (i bucketImage) Get(key string) ([]byte, error) {
 func (a *audits) look(o fsck.Options) *fsck.Report {
 	m := a.r.m
 	o.Node, o.Crashed = diskImage{m.Volume(nodeVolume)}, !o.Stopped
-	return fsck.Check(diskImage{m.Volume(metaVolume)}, diskImage{m.Volume(walVolume)}, bucketImage{a.r.w}, o)
+	return fsck.Check(diskImage{m.Volume(metaVolume)}, diskImage{m.Volume(walVolume)}, a.r.bucket(), o)
 }
 
 // audit checks the image of this instant. stopped says that the node has ended in order.

@@ -17,7 +17,7 @@ import (
 func (r *run) config(h host.Host) node.Config {
 	n := &r.settings.Node
 	return node.Config{
-		NodeID: 1, Listen: nodeAddr, AutoCreate: true, Store: r.w.Store(h),
+		NodeID: 1, Listen: nodeAddr, AutoCreate: true, Store: r.store(h),
 		Memory: n.Memory, SlabBytes: n.SlabBytes, WALCapacity: n.WALCapacity, MetaBytes: n.MetaBytes,
 		GroupInitialDelay: n.GroupInitialDelay, StorePut: n.StorePut, StoreCall: n.StoreCall,
 		Merge: n.Merge,
@@ -60,13 +60,24 @@ func (r *run) Boot() {
 // errStoreOut wraps what a server says that cannot reach its store when it starts.
 var errStoreOut = errors.New("the store is unreachable")
 
-func (r *run) serve(h host.Host, sc *host.Scope) error {
+// probe tests a configured store, as the server's command does.
+func (r *run) probe(h host.Host, sc *host.Scope) error {
+	if r.settings.Node.FileStore {
+		return nil
+	}
 	if err := objectstore.Probe(sc, h, r.w.Store(h)); err != nil {
 		final := errors.Is(err, objectstore.ErrTerminal) && !errors.Is(err, objectstore.ErrDenied)
 		if r.lies == 0 && (final || errors.Is(err, objectstore.ErrExists)) {
 			return err
 		}
 		return fmt.Errorf("%w: %w", errStoreOut, err)
+	}
+	return nil
+}
+
+func (r *run) serve(h host.Host, sc *host.Scope) error {
+	if err := r.probe(h, sc); err != nil {
+		return err
 	}
 	r.strand()
 	n, err := node.Start(sc, h, r.config(h))

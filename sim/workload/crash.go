@@ -107,6 +107,7 @@ func (c *crashes) stop() { c.slots = nil }
 func (r *run) onCall(call sim.Call) {
 	if call.Machine == nodeMachine {
 		r.putting(call)
+		r.countFilePut(call)
 		r.strandAtRead(call)
 		r.crash.call(call)
 		r.mishaps.call(call)

@@ -96,7 +96,7 @@ func (r *run) AwaitQuiescence() error {
 
 // keys are the keys of the store, without those of a start's probe that a crash cut short.
 func (r *run) keys() []string {
-	return slices.DeleteFunc(r.w.Objects(), func(k string) bool { return strings.HasPrefix(k, "probe/") })
+	return slices.DeleteFunc(r.objectKeys(), func(k string) bool { return strings.HasPrefix(k, "probe/") })
 }
 
 // Stop ends the node in order.

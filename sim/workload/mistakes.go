@@ -60,7 +60,8 @@ var dataVolumes = [...]string{nodeVolume, metaVolume, walVolume}
 
 // Begin schedules the mistakes once the clients' work has begun.
 func (m *Mistakes) Begin(c *Crowd, ledger *Ledger, servers ...Server) {
-	*m = Mistakes{c: c, ledger: ledger, servers: servers, active: c.settings.Beyond == nil}
+	active := c.settings.Beyond == nil && !c.settings.Node.FileStore
+	*m = Mistakes{c: c, ledger: ledger, servers: servers, active: active}
 	at := func(d time.Duration, do func()) {
 		if m.active && d > 0 && d < c.settings.Duration {
 			c.w.After(host.Time(d), do)

@@ -30,6 +30,8 @@ func (s *Settings) validate() error {
 		return errors.New("node: memory, slab_bytes, wal_capacity and meta_bytes must be positive")
 	case s.Cluster != nil && !slices.ContainsFunc(s.Cluster.Nodes, func(n ClusterNode) bool { return n.Broker }):
 		return errors.New("cluster: at least one node must be a broker")
+	case n.FileStore && (s.Cluster != nil || s.Beyond != nil || len(s.Ring) > 0 || s.Mistakes != MistakeSettings{}):
+		return errors.New("node: file_store cannot be combined with cluster, beyond, ring or mistakes")
 	}
 	for i, c := range s.Clients {
 		if slices.ContainsFunc(s.Clients[:i], func(other Client) bool { return other.ID == c.ID }) {

@@ -18,6 +18,7 @@ func TestAPlanThatNoWorldCanRunIsRefused(t *testing.T) {
 	}{
 		{"duration_ns", func(p *Plan) { p.Settings = Settings{} }},
 		{"slab_bytes", func(p *Plan) { p.Settings.Node.SlabBytes = 0 }},
+		{"file_store", func(p *Plan) { p.Settings.Node.FileStore, p.Settings.Mistakes.Clone = true, true }},
 		{"a broker", func(p *Plan) { p.Settings.Cluster = &ClusterSettings{} }},
 		{`machine "moon"`, func(p *Plan) { p.Settings.Clients[0].Machine = "moon" }},
 		{"operation 1 (produce): the settings have no client 77", func(p *Plan) { p.Ops[0].Client = 77 }},

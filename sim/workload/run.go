@@ -77,6 +77,10 @@ func newRun(o Options, p *Plan, replay bool) *run {
 	cfg := sim.Config{Usurp: r.usurp, Spare: r.spare}
 	cfg.OnFault, cfg.OnCall, cfg.OnKill = r.onFault, r.onCall, r.onKill
 	cfg.OnSynced = func(v *sim.Volume, path string, off int64, b []byte) {
+		if p.Settings.Node.FileStore && v == r.m.Volume(storeVolume) {
+			r.uploaded(path, b)
+			return
+		}
 		r.durable.scanWrite(v.Name()+"/"+path, b, r.w.Now())
 		r.audits.synced(path, off, b)
 		if p.Settings.Beyond != nil {

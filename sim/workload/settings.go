@@ -61,6 +61,7 @@ type NodeSettings struct {
 	StorePut          time.Duration `json:"store_put_ns,omitempty"`  // 0 = the node's default
 	StoreCall         time.Duration `json:"store_call_ns,omitempty"` // likewise
 	ObjectWAL         bool          `json:"object_wal,omitempty"`    // the WAL is in the object store
+	FileStore         bool          `json:"file_store,omitempty"`    // the store is the default one, on the node's disk
 	Merge             broker.Merge  `json:"merge,omitzero"`
 }
 
