@@ -226,6 +226,7 @@ var arrows = map[string]arrow{
 	"jepsen":       {level: 70, below: true}, // tests of a cluster of them
 
 	"internal/launch": {level: 0},
+	"internal/omb":    {level: 69, may: []string{"internal/units"}},
 
 	// The yardstick shares no code with what it measures.
 	"bench/bare": {level: 0},
@@ -251,13 +252,13 @@ var libraries = map[string][]string{
 	"github.com/twmb/franz-go/pkg/kmsg": {
 		"broker/internal/kafka", "sim/workload", "internal/reference", "weirtest", "cmd/weir", "bench", "bench/bare",
 	},
-	"github.com/twmb/franz-go/pkg/kgo":    {"cmd/weir", "bench"},
-	"github.com/twmb/franz-go/pkg/kadm":   {"cmd/weir", "bench"},
-	"github.com/twmb/franz-go/pkg/kerr":   {"cmd/weir", "bench", "weirtest"},
+	"github.com/twmb/franz-go/pkg/kgo":    {"cmd/weir", "bench", "internal/omb"},
+	"github.com/twmb/franz-go/pkg/kadm":   {"cmd/weir", "bench", "internal/omb"},
+	"github.com/twmb/franz-go/pkg/kerr":   {"cmd/weir", "bench", "weirtest", "internal/omb"},
 	"github.com/prometheus/client_golang": {"cmd/weir"},
 	"github.com/spf13/cobra":              {"cmd/weir"},
 	"github.com/spf13/pflag":              {"cmd/weir"},
-	"go.yaml.in/yaml/v3":                  {"cmd/weir", "internal/storefile", "internal/cost/costfile"},
+	"go.yaml.in/yaml/v3":                  {"cmd/weir", "internal/storefile", "internal/cost/costfile", "internal/omb"},
 	"golang.org/x/sys":                    {"host/oshost", "bench", "bench/bare", "cmd/weir"},
 
 	"github.com/aws/aws-sdk-go-v2/config":   {"objectstore/s3store"},
@@ -272,6 +273,8 @@ var libraries = map[string][]string{
 	"cloud.google.com/go/storage":           {"internal/thanosstore"},
 	"google.golang.org/api":                 {"internal/thanosstore"},
 	"golang.org/x/oauth2":                   {"internal/thanosstore"},
+
+	"github.com/HdrHistogram/hdrhistogram-go": {"internal/omb"},
 
 	"github.com/twmb/franz-go/pkg/sasl": {"cmd/weir"},
 	"github.com/xdg-go/scram":           {"broker/internal/sasl"},

@@ -95,7 +95,7 @@ var exempt = []string{
 	"host/oshost", "objectstore/s3store", "gossip/listgossip", "sim/run", "sim/run/", "cmd/", "bench", "bench/",
 	"crashtest", "localcluster", "internal/launch", "jepsen", "internal/mutant/",
 	"internal/cost/costfile", "internal/fleet/awsfleet", "internal/reference/page", "weirtest",
-	"internal/fleet/kubefleet", "internal/jwtauth", "internal/tlsnet", "internal/tlsnet/",
+	"internal/fleet/kubefleet", "internal/jwtauth", "internal/tlsnet", "internal/tlsnet/", "internal/omb",
 }
 
 // allowance lets one package do one banned thing, for a stated reason.

@@ -29,6 +29,8 @@ type clientOptions struct {
 
 	mechanism, user, passwordFile, tokenFile string
 
+	password string // from a benchmark driver file; no flag sets it
+
 	inherited *pflag.FlagSet // the flags that have an environment variable
 }
 
@@ -103,7 +105,7 @@ func (o *clientOptions) saslMechanism() (sasl.Mechanism, error) {
 		token, err := readSecretLine("--token-file", o.tokenFile)
 		return oauth.Auth{Token: token}.AsMechanism(), err
 	}
-	password := os.Getenv(clientEnvPrefix + "PASSWORD")
+	password := cmp.Or(o.password, os.Getenv(clientEnvPrefix+"PASSWORD"))
 	if o.passwordFile != "" {
 		var err error
 		if password, err = readSecretLine("--password-file", o.passwordFile); err != nil {

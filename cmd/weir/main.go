@@ -36,7 +36,7 @@ Start with:
 	}
 	root.AddCommand(serverCommand(), topicCommand(), groupCommand(), produceCommand(), consumeCommand(), restoreCommand(),
 		recoverCommand(), fsckCommand(), simCommand(), devCommand(), clusterCommand(), brokerCommand(), versionCommand(),
-		costCommand(), userCommand(), aclCommand())
+		costCommand(), userCommand(), aclCommand(), benchCommand())
 	acceptUnitsBelow(root)
 	root.Version = versionLine()
 	root.SetVersionTemplate("{{.Version}}\n")

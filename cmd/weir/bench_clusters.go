@@ -1,0 +1,79 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"unicode"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/weirmq/weir/internal/omb"
+)
+
+// clusters returns the first cluster and those of --compare. An address shares the first cluster's driver and
+// credentials. A driver file has only its own.
+func (o *benchOptions) clusters(cmd *cobra.Command, files []string,
+) (all []omb.Cluster, conns []*clientOptions, err error) {
+	driver := omb.DefaultDriver()
+	if len(files) > 0 {
+		if driver, err = readBenchFile("driver", files[0], omb.ParseDriver); err != nil {
+			return nil, nil, err
+		}
+	}
+	if err := o.conn.readEnvironment(); err != nil {
+		return nil, nil, err
+	}
+	first := withDriverSecurity(o.conn, driver.Connection)
+	if cmd.Flags().Changed("broker") {
+		driver.Name = "" // it names the cluster at the file's address
+	} else {
+		first.brokers = cmp.Or(driver.Connection.Brokers, first.brokers)
+	}
+	drivers, conns := []omb.Driver{driver}, []*clientOptions{&first}
+	for _, target := range o.compare {
+		other, conn := driver, first
+		other.Name, other.Warnings, conn.brokers = "", nil, target
+		if _, err := os.Stat(target); err == nil || !strings.Contains(target, ":") {
+			if other, err = readBenchFile("driver", target, omb.ParseDriver); err != nil {
+				return nil, nil, fmt.Errorf("--compare takes host:port or a driver file: %w", err)
+			}
+			if other.Connection.Brokers == "" {
+				return nil, nil, fmt.Errorf("--compare %s: commonConfig has no bootstrap.servers", target)
+			}
+			conn = withDriverSecurity(clientOptions{brokers: other.Connection.Brokers}, other.Connection)
+		}
+		drivers, conns = append(drivers, other), append(conns, &conn)
+	}
+	for i, conn := range conns {
+		c := omb.Cluster{Name: conn.brokers, Driver: drivers[i]}
+		if name := strings.Join(strings.FieldsFunc(c.Driver.Name, unicode.IsControl), " "); name != "" {
+			c.Name = fmt.Sprintf("%s (%s)", name, conn.brokers)
+		}
+		if slices.ContainsFunc(all, func(earlier omb.Cluster) bool { return earlier.Name == c.Name }) {
+			c.Name += fmt.Sprintf(" #%d", i+1)
+		}
+		if c.Connect, err = conn.kafkaOptions(); err != nil {
+			return nil, nil, fmt.Errorf("%s: %w", c.Name, err)
+		}
+		all = append(all, c)
+	}
+	return all, conns, nil
+}
+
+// withDriverSecurity fills in the TLS and SASL settings that the flags have left open.
+func withDriverSecurity(conn clientOptions, file omb.Connection) clientOptions {
+	conn.inherited = &pflag.FlagSet{} // the environment is not read again
+	conn.tls = conn.tls || file.TLS
+	conn.files.CA = cmp.Or(conn.files.CA, file.TrustStore)
+	if conn.files.Cert == "" && conn.files.Key == "" {
+		conn.files.Cert, conn.files.Key = file.KeyStore, file.KeyStore
+	}
+	if conn.user == "" && conn.tokenFile == "" && file.User != "" {
+		conn.mechanism, conn.user, conn.password = file.Mechanism, file.User, file.Password
+	}
+	return conn
+}

@@ -1,0 +1,141 @@
+package omb
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/weirmq/weir/internal/units"
+)
+
+// document is the top-level mapping of a YAML file. It collects errors, and knows which fields were never read.
+type document struct {
+	unread map[string]yaml.Node
+	errs   []error
+}
+
+func parseDocument(raw []byte) (*document, error) {
+	d, decoder := &document{}, yaml.NewDecoder(bytes.NewReader(raw))
+	if err := decoder.Decode(&d.unread); errors.Is(err, io.EOF) {
+		return nil, errors.New("the file is empty")
+	} else if err != nil {
+		return nil, fmt.Errorf("%w; %s", err, syntaxHint(raw))
+	}
+	var second map[string]yaml.Node
+	if err := decoder.Decode(&second); len(second) > 0 || err != nil && !errors.Is(err, io.EOF) {
+		return nil, errors.New("the file has a second YAML document; move it to its own file")
+	}
+	return d, nil
+}
+
+func syntaxHint(raw []byte) string {
+	switch {
+	case bytes.Contains(raw, []byte("\u00a0")):
+		return "replace the file's non-breaking spaces with spaces"
+	case bytes.Contains(raw, []byte("```")):
+		return "remove the Markdown fence (```)"
+	}
+	return "expected lines of the form `field: value`, indented with spaces"
+}
+
+// take returns a field, or nil if it is absent or null.
+func (d *document) take(name string) *yaml.Node {
+	field, ok := d.unread[name]
+	delete(d.unread, name)
+	if n := resolveAlias(&field); ok && n.ShortTag() != "!!null" {
+		return n
+	}
+	return nil
+}
+
+func resolveAlias(n *yaml.Node) *yaml.Node {
+	if n.Alias != nil {
+		return n.Alias
+	}
+	return n
+}
+
+func (d *document) failf(format string, args ...any) {
+	d.errs = append(d.errs, fmt.Errorf(format, args...))
+}
+
+func (d *document) text(name string) string {
+	n := d.take(name)
+	if n == nil {
+		return ""
+	}
+	if n.Kind != yaml.ScalarNode {
+		d.failf("line %d: %s must be text; for several lines, write `%[2]s: |` and indent them", n.Line, name)
+	}
+	return n.Value
+}
+
+func (d *document) boolean(name string) bool {
+	n := d.take(name)
+	if n == nil {
+		return false
+	}
+	b, err := units.Bool(n.Value)
+	if err != nil {
+		d.failf("line %d: %s is %q, must be true or false", n.Line, name, n.Value)
+	}
+	return b
+}
+
+// required is the fallback of an integer field that has no default.
+const required = -2
+
+func (d *document) integer(name string, fallback, lowest, highest int) int {
+	n := d.take(name)
+	if n != nil {
+		return d.integerAt(n, name, lowest, highest)
+	}
+	if fallback == required {
+		d.failf("%s is missing", name)
+		return lowest
+	}
+	return fallback
+}
+
+// integerAt reads decimal digits only: YAML itself would read 010 as 8.
+func (d *document) integerAt(n *yaml.Node, name string, lowest, highest int) int {
+	n = resolveAlias(n)
+	v, err := strconv.Atoi(strings.ReplaceAll(strings.TrimSpace(n.Value), "_", ""))
+	if err != nil || v < lowest || v > highest {
+		d.failf("line %d: %s is %q, must be a whole number from %d to %d", n.Line, name, n.Value, lowest, highest)
+		return lowest
+	}
+	return v
+}
+
+func (d *document) ratio(name string, fallback float64) float64 {
+	n := d.take(name)
+	if n == nil {
+		return fallback
+	}
+	v, err := strconv.ParseFloat(n.Value, 64)
+	if err == nil && v >= 0 && v <= 1 {
+		return v
+	}
+	d.failf("line %d: %s is %q, must be a number from 0 to 1", n.Line, name, n.Value)
+	return fallback
+}
+
+// finish returns a warning for each unread field. An error includes them, because a misspelt field is often its cause.
+func (d *document) finish() (warnings []string, err error) {
+	for _, name := range slices.Sorted(maps.Keys(d.unread)) {
+		warnings = append(warnings, fmt.Sprintf("line %d: field %q is not supported and has no effect",
+			d.unread[name].Line, name))
+	}
+	if len(d.errs) > 0 && len(warnings) > 0 {
+		d.errs = append(d.errs, errors.New(strings.Join(warnings, "\n")))
+	}
+	return warnings, errors.Join(d.errs...)
+}
