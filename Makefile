@@ -141,8 +141,8 @@ report: build ## rebuild the correctness report from the results of make evidenc
 fuzz: ## run every fuzz target for FUZZTIME, FUZZJOBS at a time
 	@GO="$(GO)" FUZZJOBS=$(FUZZJOBS) .ci/fuzz $(or $(FUZZTIME),$(error FUZZTIME is empty: give a time such as 20s)) $(FUZZJSON)
 
-bench: bin/versitygw ## measure throughput and latency; BENCH='--only store' runs the delayed-store profile alone
-	PATH="$(CURDIR)/bin:$$PATH" $(GO) run ./bench $(BENCH)
+bench: bin/versitygw bin/kafka/pom.xml ## measure throughput and latency (needs Java 17); one profile: BENCH='--only store' or '--only kafka'
+	PATH="$(CURDIR)/bin:$$PATH" $(GO) run ./bench --kafka-jars bin/kafka $(BENCH)
 
 real: bin/versitygw ## run the crash tests and record their faults for the report (needs root and strace)
 	PATH="$(CURDIR)/bin:$$PATH" WEIR_REAL_JSON="$(abspath $(EVIDENCE))/real.json" \

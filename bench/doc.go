@@ -4,6 +4,7 @@
 //	go run ./bench                 about five minutes: make bench
 //	go run ./bench --short         about two minutes
 //	go run ./bench --only store    the delayed-store profile alone, about two minutes
+//	go run ./bench --only kafka --kafka-jars bin/kafka    against Apache Kafka; see docs/benchmarking.md
 //
 // The delayed-store profile runs weir on versitygw, which must be on PATH, behind a proxy that adds the latency and
 // the per-request bandwidth of a cloud store. docs/reads.md says what it measures. The rest is about the other cases.

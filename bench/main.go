@@ -28,6 +28,9 @@ type options struct {
 	rounds int
 	weir   string // extra flags of the server
 	prof   string
+
+	kafkaJars   string
+	kafkaWindow time.Duration
 }
 
 func main() {
@@ -36,12 +39,16 @@ func main() {
 	flag.BoolVar(&o.short, "short", false, "about two minutes instead of five")
 	flag.StringVar(&o.dir, "dir", "", "directory on the disk to measure; default: the system's for temporary files")
 	flag.StringVar(&o.s3Dir, "s3-dir", "", "directory for the delayed store's objects; default: on the disk of --dir")
-	flag.StringVar(&o.only, "only", "", "run only the cases whose name contains this; store selects the delayed store")
-	flag.DurationVar(&o.window, "window", 0, "length of one run; default 1s, or 400ms with --short")
+	flag.StringVar(&o.only, "only", "", "run only the cases whose name contains this; store and kafka select a profile")
+	flag.DurationVar(&o.window, "window", 0, "length of one run; default 1s (3s against Kafka), or 400ms with --short")
 	flag.IntVar(&o.rounds, "rounds", 0, "runs of a case on each server; default 3, or 2 with --short")
 	flag.StringVar(&o.weir, "weir", "", "more flags for weir server, separated by spaces")
 	flag.StringVar(&o.prof, "profile", "", "FILE for a CPU profile of weir in the last case's first run")
+	flag.StringVar(&o.kafkaJars, "kafka-jars", "", "directory of Apache Kafka's jars; without it Kafka is left out")
 	flag.Parse()
+	if o.kafkaWindow = o.window; o.window == 0 && !o.short {
+		o.kafkaWindow = 3 * time.Second
+	}
 	if o.window == 0 {
 		o.window = time.Second
 		if o.short {
@@ -71,7 +78,10 @@ func run(o options) error {
 			return err
 		}
 	}
-	return runStoreProfile(o, dir)
+	if err := runStoreProfile(o, dir); err != nil {
+		return err
+	}
+	return runKafkaProfile(o, dir)
 }
 
 // runDiskProfile runs and prints the cases that compare weir with bench/bare.

@@ -7,8 +7,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -36,8 +34,7 @@ func freeAddr(t testing.TB) string {
 	return addr
 }
 
-// smallJVM starts quickly and needs little memory.
-var smallJVM = []string{"-Xmx384m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"}
+var smallJVM = launch.SmallJVM()
 
 // java returns a command for a small JVM with Kafka's jars that logs nothing.
 func java(t testing.TB, args ...string) *exec.Cmd { return jvm(t, smallJVM, "kafka", "off", args...) }
@@ -49,11 +46,7 @@ func jvm(t testing.TB, flags []string, jars, logLevel string, args ...string) *e
 	if _, err := os.Stat(jars); err != nil {
 		t.Fatalf("%v: run make verify-kafka or make verify-ecosystem", err)
 	}
-	own := []string{
-		"-Dorg.slf4j.simpleLogger.defaultLogLevel=" + logLevel, "-cp", jars + "/*",
-		"-Dorg.slf4j.simpleLogger.log.org.apache.kafka.clients.NetworkClient=off",
-	}
-	return exec.Command("java", slices.Concat(flags, own, args)...)
+	return launch.Java(flags, jars, logLevel, args...)
 }
 
 // tempFile writes a file that is removed with the test, and returns its path.
@@ -84,39 +77,11 @@ func startWeir(t testing.TB, flags ...string) (*launch.Server, string) {
 	return s, addr
 }
 
-// kafkaSettings make Kafka a single node that responds promptly and keeps every record, as weir does by default.
-const kafkaSettings = `process.roles=broker,controller
-node.id=1
-listeners=PLAINTEXT://%s,CONTROLLER://%[2]s
-controller.listener.names=CONTROLLER
-controller.quorum.voters=1@%[2]s
-controller.quorum.append.linger.ms=0
-log.dirs=%s
-log.retention.ms=-1
-log.cleaner.dedupe.buffer.size=2097152
-offsets.topic.replication.factor=1
-offsets.topic.num.partitions=8
-transaction.state.log.replication.factor=1
-transaction.state.log.min.isr=1
-transaction.state.log.num.partitions=8
-share.coordinator.state.topic.replication.factor=1
-share.coordinator.state.topic.min.isr=1
-share.coordinator.state.topic.num.partitions=1
-share.coordinator.append.linger.ms=0
-group.coordinator.append.linger.ms=0
-group.initial.rebalance.delay.ms=0
-`
-
 // startKafka starts a broker with node id 1 and returns its address and its log directory.
 func startKafka(t testing.TB, jvmFlags []string, extra ...string) (s *launch.Server, addr, logDir string) {
 	t.Helper()
-	s, addr, logDir = &launch.Server{}, freeAddr(t), t.TempDir()
-	settings := tempFile(t, kafkaSettings+"%s\n", addr, freeAddr(t), logDir, strings.Join(extra, "\n"))
-	format := java(t, "kafka.tools.StorageTool", "format", "-t", "AAAAAAAAAAAAAAAAAAAAAg", "-c", settings)
-	if out, err := format.CombinedOutput(); err != nil {
-		t.Fatalf("format Kafka's storage: %v\n%s", err, out)
-	}
-	check(t, s.Launch(jvm(t, jvmFlags, "kafka", "off", "kafka.Kafka", settings)))
-	stopWithTest(t, s)
-	return s, addr, logDir
+	k := &launch.Kafka{Jars: "../../bin/kafka", Dir: t.TempDir(), JVMFlags: jvmFlags, Settings: extra}
+	check(t, k.Start())
+	stopWithTest(t, &k.Server)
+	return &k.Server, k.Addr, k.LogDir()
 }

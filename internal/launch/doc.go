@@ -1,5 +1,5 @@
 // Package launch builds, starts and stops the real processes that localcluster, the integration tests and the
-// benchmarks run: weir servers and an S3 gateway.
+// benchmarks run: weir servers, Apache Kafka and an S3 gateway.
 //
 // It knows a server only by its command line and its output. It imports only the standard library, so that the
 // separate clients module can use it.

@@ -1,0 +1,83 @@
+package launch
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+// SmallJVM returns the flags of a JVM that starts quickly and needs little memory.
+func SmallJVM() []string { return []string{"-Xmx384m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"} }
+
+// Java returns a command for a JVM with the jars of a directory.
+func Java(flags []string, jars, logLevel string, args ...string) *exec.Cmd {
+	own := []string{
+		"-Dorg.slf4j.simpleLogger.defaultLogLevel=" + logLevel, "-cp", jars + "/*",
+		"-Dorg.slf4j.simpleLogger.log.org.apache.kafka.clients.NetworkClient=off",
+	}
+	return exec.Command("java", slices.Concat(flags, own, args)...)
+}
+
+// kafkaSettings make Kafka a single node that responds promptly and keeps every record, as weir does by default.
+const kafkaSettings = `process.roles=broker,controller
+node.id=1
+listeners=PLAINTEXT://%s,CONTROLLER://%[2]s
+controller.listener.names=CONTROLLER
+controller.quorum.voters=1@%[2]s
+controller.quorum.append.linger.ms=0
+log.dirs=%s
+log.retention.ms=-1
+log.cleaner.dedupe.buffer.size=2097152
+offsets.topic.replication.factor=1
+offsets.topic.num.partitions=8
+transaction.state.log.replication.factor=1
+transaction.state.log.min.isr=1
+transaction.state.log.num.partitions=8
+share.coordinator.state.topic.replication.factor=1
+share.coordinator.state.topic.min.isr=1
+share.coordinator.state.topic.num.partitions=1
+share.coordinator.append.linger.ms=0
+group.coordinator.append.linger.ms=0
+group.initial.rebalance.delay.ms=0
+`
+
+// Kafka is an Apache Kafka broker with node id 1 that is its own controller.
+type Kafka struct {
+	Jars     string // the directory that make bin/kafka/pom.xml fills
+	Dir      string // an existing directory for its settings and logs
+	JVMFlags []string
+	Settings []string // more lines of server.properties
+	Addr     string   // set by Start
+	Server
+}
+
+// LogDir returns the broker's log directory.
+func (k *Kafka) LogDir() string { return filepath.Join(k.Dir, "logs") }
+
+// Start formats the storage and launches the broker on free loopback ports. It does not wait until the broker serves.
+func (k *Kafka) Start() (err error) {
+	if _, err := os.Stat(k.Jars); err != nil {
+		return fmt.Errorf("%w: run make bin/kafka/pom.xml", err)
+	}
+	if k.Addr, err = FreeAddr(); err != nil {
+		return err
+	}
+	controller, err := FreeAddr()
+	if err != nil {
+		return err
+	}
+	file := filepath.Join(k.Dir, "server.properties")
+	settings := fmt.Sprintf(kafkaSettings, k.Addr, controller, k.LogDir()) + strings.Join(k.Settings, "\n") + "\n"
+	if err := os.WriteFile(file, []byte(settings), 0o600); err != nil {
+		return err
+	}
+	format := Java(SmallJVM(), k.Jars, "off",
+		"kafka.tools.StorageTool", "format", "-t", "AAAAAAAAAAAAAAAAAAAAAg", "-c", file)
+	if out, err := format.CombinedOutput(); err != nil {
+		return fmt.Errorf("format Kafka's storage: %w\n%s", err, out)
+	}
+	return k.Launch(Java(k.JVMFlags, k.Jars, "off", "kafka.Kafka", file))
+}
