@@ -141,6 +141,9 @@ func (l kafkaLoad) compare(ctx context.Context, contenders []contender, rounds i
 	for round := range 1 + rounds {
 		for _, i := range omb.Order(round, len(contenders)) {
 			got, err := l.measure(ctx, contenders[i], contenders, window)
+			if err == nil && round > 0 && got.recordsPerSecond == 0 {
+				err = fmt.Errorf("no record was acknowledged within %s; raise --window", window)
+			}
 			if err != nil {
 				return nil, fmt.Errorf("%s on %s: %w", l.name, contenders[i].name, err)
 			}
@@ -196,9 +199,6 @@ func (l kafkaLoad) measure(ctx context.Context, c contender, all []contender, wi
 	}
 	if res.Errors > 0 {
 		return throughput{}, fmt.Errorf("%d errors, the first: %s", res.Errors, res.FirstError)
-	}
-	if res.PublishRate == 0 {
-		return throughput{}, fmt.Errorf("no record was acknowledged within %s; raise --window", window)
 	}
 	return throughput{res.PublishRate, float64(cpu.Microseconds()) / float64(res.Acknowledged)}, nil
 }
