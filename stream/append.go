@@ -63,7 +63,7 @@ func (e *Engine) draft(sc *host.Scope, until host.Time, r *rangeLog, size int) (
 		}
 		size = 0 // backpressure has charged it
 		probe.Hit(probe.StreamIndexFull)
-		if e.Evict() {
+		if e.evictUploaded() {
 			continue
 		}
 		if err := e.waitRoom(sc, until); err != nil {
@@ -105,7 +105,7 @@ func (e *Engine) waitRoom(sc *host.Scope, until host.Time) error {
 	defer e.mu.Unlock()
 	e.stats.IndexWaits++
 	e.work.Signal()
-	if e.entries < e.cfg.MaxEntries || e.closed || e.dead != nil {
+	if e.entries < e.cfg.MaxEntries || e.closed || e.dead != nil || e.evictionFreesIndex() {
 		return nil
 	}
 	return e.room.Wait(sc, until)
@@ -181,6 +181,7 @@ func (w *appendDraft) Place(dst []byte, at wal.Extent) (wal.Entry, error) {
 			e.oldest = now
 		}
 		e.pending += int64(n)
+		e.unsent++
 		r.pending += int64(n)
 		e.owe(r)
 	}
@@ -231,7 +232,7 @@ func (e *Engine) wake() {
 	if e.uploads.ready(takeData) {
 		e.uploads.changed.Broadcast()
 	}
-	if e.asleep == 0 || e.pending >= e.cfg.UploadBytes || e.entries >= e.cfg.MaxEntries ||
+	if e.asleep == 0 || e.enoughPending() || e.entries >= e.cfg.MaxEntries ||
 		e.full() && e.newest-e.looked > e.ringBytes/256 {
 		e.work.Signal()
 	}

@@ -45,6 +45,7 @@ type Engine struct {
 	damaged []wal.Damage // by position; pins the log while a hole is not quarantined
 	entries int          // in the index
 	pending int64        // bytes that can be uploaded
+	unsent  int          // entries that hold them
 	oldest  host.Time    // when the oldest of those was placed; only meaningful while pending > 0
 	tried   host.Time    // since when uploads have been tried and none has ended well; 0 = none is due
 	pin     wal.Position // the plan reads entries from here on; noPin without one
@@ -263,6 +264,7 @@ func (e *Engine) discharge(r *rangeLog, end int64) {
 	e.unload(r, r.entries[i:max(i, j)])
 	r.discharged = max(r.discharged, end)
 	e.forget(r)
+	e.room.Broadcast() // appends that wait for the index may evict these entries now
 }
 
 func (e *Engine) dischargeState(r *rangeLog) {
@@ -335,13 +337,14 @@ func (e *Engine) owe(r *rangeLog) {
 // recount brings the list of owing ranges, the pending bytes and the oldest entry up to date, and lets go of damage
 // when the last hole is quarantined, accepted, or dropped with its stream. The caller holds e.mu.
 func (e *Engine) recount() {
-	e.pending, e.oldest = 0, 0
+	e.pending, e.unsent, e.oldest = 0, 0, 0
 	holed := false
 	first := noPin
 	e.owing = slices.DeleteFunc(e.owing, func(r *rangeLog) bool {
 		i := r.find(r.discharged)
 		if r.pending > 0 {
 			e.pending += r.pending
+			e.unsent += len(r.entries) - i
 			first = min(first, r.entries[i].at.Frame)
 		}
 		pinning := r.hole != nil && !r.quarantined

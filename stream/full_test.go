@@ -350,3 +350,19 @@ func TestOneObjectTakesABoundedNumberOfRanges(t *testing.T) {
 		return r.stop(sc)
 	})
 }
+
+// An upload that reads each small entry back from the WAL would stall appends for minutes.
+func TestAFullIndexIsUploadedFromMemory(t *testing.T) {
+	r := newRig(t, sim.Config{Seed: 47}, 2)
+	r.cfg.MaxEntries, r.cfg.UploadAge, r.slabs = 200, 1<<50, 32
+	r.do(func(h host.Host, sc *host.Scope) error {
+		require.NoError(r, r.boot(h, sc))
+		for i := range 5 * r.cfg.MaxEntries {
+			require.NoError(r, r.append(sc, r.streams[i%2], 10, true))
+		}
+		require.Positive(r, r.e.Stats().Evictions)
+		require.LessOrEqual(r, r.e.Stats().LogReads, uint64(len(r.streams)), "only the opening states")
+		require.NoError(r, r.verifyStream(sc, r.streams[0]))
+		return r.stop(sc)
+	})
+}

@@ -102,7 +102,7 @@ func (e *Engine) due(now host.Time) (host.Time, bool) {
 	if e.pending > 0 && host.Buggify(e.h, "stream.upload.now") {
 		return 0, true
 	}
-	if len(e.uploads.queue) > 0 || e.pending >= e.cfg.UploadBytes || e.pending > 0 && e.entries >= e.cfg.MaxEntries {
+	if len(e.uploads.queue) > 0 || e.enoughPending() || e.pending > 0 && e.entries >= e.cfg.MaxEntries {
 		return 0, true
 	}
 	mark := host.Time(0) // when a hole is to be told, if one is
@@ -126,6 +126,12 @@ func (e *Engine) due(now host.Time) (host.Time, bool) {
 		return mark, false
 	}
 	return at, now >= at
+}
+
+// enoughPending reports whether the pending entries warrant an upload, by their size or because they take half the
+// index.
+func (e *Engine) enoughPending() bool {
+	return e.pending >= e.cfg.UploadBytes || e.pending > 0 && e.unsent > e.cfg.MaxEntries/2
 }
 
 // untold tells that metadata does not know of r's hole yet.
