@@ -59,7 +59,10 @@ type run struct {
 // measured until then, marked as interrupted. A result with Seconds > 0 is valid even if the deletion failed.
 func Run(ctx context.Context, plan Plan, cluster Cluster) (res Result, err error) {
 	admin, err := kgo.NewClient(slices.Concat(cluster.Connect,
-		[]kgo.Opt{kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.MetadataMinAge(100 * time.Millisecond)})...)
+		[]kgo.Opt{
+			kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.MetadataMinAge(100 * time.Millisecond),
+			kgo.UnknownTopicRetries(-1), // a broker may take seconds to create partitions; the setup has a timeout
+		})...)
 	if err != nil {
 		return res, err
 	}
@@ -87,7 +90,7 @@ func Run(ctx context.Context, plan Plan, cluster Cluster) (res Result, err error
 
 func (r *run) startClients(ctx context.Context) error {
 	w, driver := r.Workload, r.cluster.Driver
-	base := append(slices.Clone(r.cluster.Connect), kgo.MetadataMinAge(250*time.Millisecond))
+	base := append(slices.Clone(r.cluster.Connect), kgo.MetadataMinAge(250*time.Millisecond), kgo.UnknownTopicRetries(-1))
 	for _, topic := range r.resources.topics {
 		for range w.Producers {
 			client, err := kgo.NewClient(slices.Concat(base, driver.producerOptions(w.MessageSize),
