@@ -60,8 +60,8 @@ func (t *recordTemplate) record(in line) (*kgo.Record, error) {
 		room -= headerOverhead + len(h.Key) + len(h.Value)
 	}
 	if size := len(r.Key) + len(r.Value); size > room {
-		return nil, fmt.Errorf("line %d has %d bytes; the record size limit is %d, so raise the topic's max.message.bytes",
-			in.number, size, room)
+		return nil, fmt.Errorf("MESSAGE_TOO_LARGE: line %d has %d bytes; the record size limit is %d, so raise the topic's "+
+			"max.message.bytes", in.number, size, room)
 	}
 	return r, nil
 }
