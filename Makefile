@@ -84,7 +84,7 @@ VERIFY = timed mutants verify-integration verify-kafka verify-ecosystem verify-c
 
 .DEFAULT_GOAL := help
 .PHONY: help build test race stalled sim sweep clusters mutants evidence report fuzz bench real jepsen integration clients tools lint vet generate clean
-.PHONY: bench-transactions api-table overlay soak stores aws kubernetes chromium smoke golangci apidiff baseline verify $(VERIFY)
+.PHONY: bench-transactions api-table overlay mutation soak stores aws kubernetes chromium smoke golangci apidiff baseline verify $(VERIFY)
 
 help: ## list these targets
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | awk -F':.*## ' '{printf "  %-19s %s\n", $$1, $$2}'
@@ -128,6 +128,11 @@ mutants: bin/weir-mutants ## verify: the simulator detects every mutant within 5
 	$(GO) test $(WITH_MUTANTS) -count=1 -run TestKeptPlansPass ./sim/run
 	$(GO) test $(WITH_MUTANTS) -count=1 -run TestEachPlantedBugIsFound ./wal/objectwal
 	$(GO) test $(WITH_MUTANTS) -count=1 -run TestEachCoveredBugIsFound ./wal ./stream ./broker ./metadata ./controller ./controller/lease ./sim/cluster ./node
+
+mutation: ## measure the kill rate of sampled mechanical mutations; resumable: make mutation SEED=1 [ONLY="7 12"]
+	$(GO) run ./internal/mutant/sample -dir bin/mutation/$(SEED) -seed $(SEED) build
+	$(GO) run ./internal/mutant/sample -dir bin/mutation/$(SEED) run $(ONLY)
+	$(GO) run ./internal/mutant/sample -dir bin/mutation/$(SEED) report
 
 evidence: SEEDS = 1..1000
 evidence: CLUSTERS = 1..300

@@ -24,6 +24,8 @@ var arrows = map[string]arrow{
 	// mutanttest runs tests with planted bugs on; tests alone import it.
 	"internal/mutant/mutanttest": {level: 1, may: []string{"internal/mutant"}},
 	"internal/mutant/overlay":    {level: 0},
+	"internal/mutant/schema":     {level: 0},
+	"internal/mutant/sample":     {level: 1, may: []string{"internal/mutant/schema"}},
 
 	"check":       {level: 0},
 	"check/model": {level: 0},
