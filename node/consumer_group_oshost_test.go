@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -40,35 +41,69 @@ func TestFranzGoMigratesToTheConsumerProtocolAndBack(t *testing.T) {
 			}
 			members[i] = newGroupMember(connect, consumerProtocol[i])
 		}
-		require.Eventually(t, func() bool { return members[0].owned.Load() == 1 && members[1].owned.Load() == 1 },
+		require.EventuallyWithT(t, func(t *assert.CollectT) { requireSettled(ctx, t, adm, members) },
 			time.Minute, 10*time.Millisecond)
-		described, err := adm.DescribeConsumerGroups(ctx, "g")
-		require.NoError(t, err)
-		require.Equal(t, consumerProtocol[0] || consumerProtocol[1], described["g"].Err == nil)
 
 		require.NoError(t, producer.ProduceSync(ctx, &kgo.Record{Partition: 0}, &kgo.Record{Partition: 1}).FirstErr())
 		for _, m := range members {
-			fetches := m.PollFetches(ctx)
-			require.NoError(t, fetches.Err())
-			require.Len(t, fetches.Records(), 1)
-			require.EqualValues(t, round, fetches.Records()[0].Offset)
+			var records []*kgo.Record
+			for len(records) == 0 { // a poll may return nothing
+				fetches := m.PollFetches(ctx)
+				require.NoError(t, fetches.Err(), "round %d", round)
+				records = fetches.Records()
+			}
+			require.Len(t, records, 1)
+			require.EqualValues(t, round, records[0].Offset)
+			require.EqualValues(t, 1<<records[0].Partition, m.owned.Load())
 			require.NoError(t, m.CommitUncommittedOffsets(ctx))
 		}
 	}
 }
 
-// groupMember is a client that counts its partitions.
+// requireSettled checks that the group has the right type and that no rebalance is pending: the coordinator and the
+// members agree that each owns one partition.
+func requireSettled(ctx context.Context, t require.TestingT, adm *kadm.Client, members [2]*groupMember) {
+	consumers, err := adm.DescribeConsumerGroups(ctx, "g")
+	require.NoError(t, err)
+	group, assigned := consumers["g"], map[string]kadm.TopicsSet{}
+	require.Equal(t, members[0].consumerProtocol || members[1].consumerProtocol, group.Err == nil)
+	for _, m := range group.Members {
+		assigned[m.MemberID] = m.Assignment
+	}
+	if group.Err != nil {
+		classic, err := adm.DescribeGroups(ctx, "g")
+		require.NoError(t, err)
+		group.State = classic["g"].State
+		for _, m := range classic["g"].Members {
+			alone := kadm.DescribedGroup{Members: []kadm.DescribedGroupMember{m}}
+			assigned[m.MemberID] = alone.AssignedPartitions()
+		}
+	}
+	require.Equal(t, "Stable", group.State)
+	require.Len(t, assigned, len(members))
+	for _, m := range members {
+		id, _ := m.GroupMetadata()
+		require.Len(t, assigned[id][testTopic], 1)
+		for partition := range assigned[id][testTopic] {
+			require.EqualValues(t, 1<<partition, m.owned.Load())
+		}
+	}
+}
+
+// groupMember is a client that tracks its partitions.
 type groupMember struct {
 	*kgo.Client
 	consumerProtocol bool
-	owned            atomic.Int32
+	owned            atomic.Int32 // one bit for each partition
 }
 
 func newGroupMember(connect func(...kgo.Opt) *kgo.Client, consumerProtocol bool) *groupMember {
 	m := &groupMember{consumerProtocol: consumerProtocol}
-	count := func(sign int) func(context.Context, *kgo.Client, map[string][]int32) {
+	count := func(sign int32) func(context.Context, *kgo.Client, map[string][]int32) {
 		return func(_ context.Context, _ *kgo.Client, partitions map[string][]int32) {
-			m.owned.Add(int32(sign * len(partitions[testTopic])))
+			for _, p := range partitions[testTopic] {
+				m.owned.Add(sign << p)
+			}
 		}
 	}
 	opts := []kgo.Opt{

@@ -118,8 +118,18 @@ func convertClassic(g *machine) (*consumerGroup, error) {
 }
 
 // replaceClassic completes an upgrade. Classic members that wait for a rebalance are told to join again.
+//
+// A join that waits only for its generation to be durable still succeeds, and the member's sync tells it to rejoin.
+// Kafka has responded to such a join already, and franz-go drops its partitions if a join fails.
 func (cg *consumerGroup) replaceClassic() {
 	g := cg.g
+	var joins []heldResponse
+	for _, m := range g.members {
+		if g.state == CompletingRebalance && m.join.on && !m.fresh {
+			joins = append(joins, heldResponse{m.join.token, g.joined(m), failedJoin(NotCoordinator, m.id)})
+			m.join = parked{}
+		}
+	}
 	for _, m := range slices.Clone(g.members) {
 		if !m.fresh {
 			g.endJoin(m, failedJoin(RebalanceInProgress, m.id))
@@ -132,6 +142,9 @@ func (cg *consumerGroup) replaceClassic() {
 	g.initial, g.assigning, g.peopled = false, false, false
 	g.consumer = cg
 	cg.startTimers()
+	for _, j := range joins {
+		cg.respond(j.token, j.result, j.aborted)
+	}
 }
 
 // downgradeIfClassic turns the group into a classic one once it has only classic members, and starts a rebalance. If

@@ -209,6 +209,45 @@ func TestUpgradeAndDowngrade(t *testing.T) {
 	require.Equal(t, "old", r.answer.(JoinResult).Leader)
 }
 
+func TestAnUpgradeFailsOnlyAJoinThatWaitsForOtherMembers(t *testing.T) {
+	classic := func(id, fresh string) Join {
+		return Join{MemberID: id, FreshID: fresh, SessionTimeout: time.Minute, RebalanceTimeout: time.Minute,
+			ProtocolType: "consumer", Protocols: []Protocol{{"range", subscribing("t")}}}
+	}
+	for _, otherLeaves := range []bool{false, true} {
+		r := newConsumerRig(t)
+		r.step("g", classic("", "old"))
+		r.step("g", classic("", "other"))
+		r.step("g", classic("old", ""))
+		r.step("g", Sync{MemberID: "old", Generation: 2})
+		r.is(Classic, Stable)
+		if otherLeaves {
+			r.step("g", Leave{Members: []Leaver{{MemberID: "other"}}})
+		}
+		rejoin := classic("old", "")
+		rejoin.Token = 7
+		out := r.c.Step(r.now, "g", joining("new", ""), r.c.Step(r.now, "g", rejoin, nil))
+		if !otherLeaves {
+			require.Contains(t, out, Reply{7, failedJoin(RebalanceInProgress, "old")})
+			continue
+		}
+		var durable []Effect
+		for _, e := range out {
+			_, early := e.(Reply)
+			require.False(t, early, "no generation is announced before it is durable")
+			if p, ok := e.(Persist); ok {
+				durable = r.c.Step(r.now, "g", Persisted{p.ID}, durable)
+			}
+		}
+		require.Contains(t, durable, Reply{7, JoinResult{
+			Generation: 3, ProtocolType: "consumer", Protocol: "range", Leader: "old", MemberID: "old",
+			Members: []JoinMember{{"old", "", subscribing("t")}},
+		}})
+		r.step("g", Sync{MemberID: "old", Generation: 3})
+		require.Equal(t, SyncResult{Kind: RebalanceInProgress}, r.answer)
+	}
+}
+
 func TestAGroupWithACustomAssignorIsNotUpgraded(t *testing.T) {
 	r := newConsumerRig(t)
 	r.step("g", Join{FreshID: "old", SessionTimeout: time.Minute, ProtocolType: "consumer",
