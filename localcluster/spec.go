@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/weirmq/weir/internal/launch"
 )
 
 // Spec says which cluster is wanted.
@@ -178,7 +180,11 @@ func (s *Spec) addresses(count int, founded []string) ([][portsEach]string, erro
 	var open []net.Listener // all at once, or one port could be given twice
 	defer func() {
 		for _, l := range open {
-			_ = l.Close() // nothing came over it
+			if s.BasePort == 0 {
+				_ = launch.ReservePort(l) // if it fails, the port is merely free
+			} else {
+				_ = l.Close() // nothing came over it
+			}
 		}
 	}()
 	all := make([][portsEach]string, count)

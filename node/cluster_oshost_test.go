@@ -14,6 +14,7 @@ import (
 
 	"github.com/weirmq/weir/broker"
 	"github.com/weirmq/weir/host/oshost"
+	"github.com/weirmq/weir/internal/launch"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/node"
 	"github.com/weirmq/weir/objectstore/filestore"
@@ -28,10 +29,9 @@ type realNode struct {
 // freeAddr is an address that nobody listened at a moment ago.
 func freeAddr(t *testing.T) string {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	addr, err := launch.FreeAddr()
 	require.NoError(t, err)
-	defer l.Close()
-	return l.Addr().String()
+	return addr
 }
 
 func startReal(t *testing.T, data, volumes, store string, cfg node.Config) *realNode {

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/weirmq/weir/internal/launch"
 	"github.com/weirmq/weir/internal/tlsnet/tlstest"
 	"github.com/weirmq/weir/node"
 )
@@ -23,9 +24,16 @@ type cli struct {
 	flags []string
 }
 
+// freeAddr returns a loopback address that refuses connections until the test listens on it.
+func freeAddr(t *testing.T) string {
+	addr, err := launch.FreeAddr()
+	require.NoError(t, err)
+	return addr
+}
+
 func startCLI(t *testing.T) (cli, string) {
 	n, _ := startMeteredNode(t, func(cfg *node.Config) { cfg.GroupInitialDelay = 0 })
-	return cli{t, []string{"-b", "127.0.0.1:1," + n.Advertised()}}, n.Advertised()
+	return cli{t, []string{"-b", freeAddr(t) + "," + n.Advertised()}}, n.Advertised()
 }
 
 func (c cli) try(input string, args ...string) (string, error) {
@@ -121,7 +129,7 @@ func TestConsumeExitPassesTransactionsAtTheEnd(t *testing.T) {
 
 func TestConsumeExitFailsIfItCannotReachTheEnd(t *testing.T) {
 	t.Parallel()
-	client, err := kgo.NewClient(kgo.SeedBrokers("127.0.0.1:1"))
+	client, err := kgo.NewClient(kgo.SeedBrokers(freeAddr(t)))
 	require.NoError(t, err)
 	defer client.Close()
 	o := &consumeOptions{timeout: time.Millisecond}

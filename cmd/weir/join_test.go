@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"errors"
-	"net"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -108,9 +107,7 @@ func stubDNS(_ context.Context, name string) ([]string, error) {
 
 func (r joinRig) start(name, args string) joinedNode {
 	t := r.t
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	require.NoError(t, err)
-	n := joinedNode{cluster: listener.Addr().String()}
+	n := joinedNode{cluster: freeAddr(t)}
 	cfg, err := joinConfig(t, "", "--cluster-listen "+n.cluster+" "+args)
 	require.NoError(t, err)
 	cfg.Listen, cfg.WALCapacity, cfg.MetaBytes = "127.0.0.1:0", fixtureRingBytes, fixtureRingBytes
@@ -127,7 +124,6 @@ func (r joinRig) start(name, args string) joinedNode {
 	require.NoError(t, err)
 	cfg.Store, err = filestore.New(h, bucket, "objects", "test")
 	require.NoError(t, err)
-	require.NoError(t, listener.Close())
 	sc, cancel := h.Root().Child(h.Now().Add(time.Minute))
 	defer cancel()
 	n.Node, err = node.Start(sc, h, cfg)

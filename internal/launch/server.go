@@ -2,6 +2,7 @@ package launch
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"os/exec"
@@ -88,8 +89,22 @@ func FreeAddr() (string, error) {
 			return "", err
 		}
 		_, taken := reserved.LoadOrStore(l.Addr().String(), true)
-		if err := l.Close(); err != nil || !taken {
+		if err := ReservePort(l); err != nil || !taken {
 			return l.Addr().String(), err
 		}
 	}
+}
+
+// ReservePort closes a loopback listener and leaves its port in TIME_WAIT. For a minute the kernel then gives the port
+// to no other process that asks for a free one, while a server with SO_REUSEADDR, as in Go and Java, can listen on it.
+func ReservePort(l net.Listener) error {
+	client, err := net.Dial("tcp", l.Addr().String())
+	if err != nil {
+		return errors.Join(err, l.Close())
+	}
+	server, err := l.Accept()
+	if err == nil {
+		err = server.Close() // the side that closes first enters TIME_WAIT
+	}
+	return errors.Join(err, client.Close(), l.Close())
 }
