@@ -50,6 +50,8 @@ type Config struct {
 	ObjectWAL bool
 	WALLinger time.Duration
 	Stream    stream.Config
+	// WALCommit is the commit policy of a volume WAL; the zero value does not wait.
+	WALCommit wal.CommitPolicy
 
 	// Nonce is the nonce of the broker's registration; zero = a random one.
 	Nonce metadata.UUID
@@ -104,7 +106,7 @@ func New(h host.Host, cfg Config, meta metadata.Service, store objectstore.Store
 	}, meta, controllers)
 	b.storage = storage.New(b.sup, b.member, storage.Config{
 		DataLabel: cfg.DataLabel, Volumes: cfg.Volumes, Slabs: cfg.Slabs, WALCapacity: cfg.WALCapacity,
-		ObjectWAL: cfg.ObjectWAL, WALLinger: cfg.WALLinger, Stream: cfg.Stream, Merge: cfg.Merge,
+		ObjectWAL: cfg.ObjectWAL, WALLinger: cfg.WALLinger, WALCommit: cfg.WALCommit, Stream: cfg.Stream, Merge: cfg.Merge,
 		Bandwidth: cfg.Bandwidth, QuarantineEvery: cfg.Collect.Every, SweepEvery: cfg.Collect.Sweep,
 	}, store, &b.counters)
 	topics := replica.NewTopics(h, b.member, b.storage.Handovers, cfg.Retention.overrides(), &b.counters)

@@ -15,6 +15,7 @@ import (
 	"github.com/weirmq/weir/objectstore"
 	"github.com/weirmq/weir/rpc"
 	"github.com/weirmq/weir/stream"
+	"github.com/weirmq/weir/wal"
 )
 
 // Config is what a node is told. The caller fills in all of it; sizes are in bytes.
@@ -116,6 +117,8 @@ type Config struct {
 	Listeners         broker.Listeners
 	Authorization     broker.Authorization
 	Telemetry         broker.Telemetry
+	// WALCommit is the commit policy of the broker's volume WAL. The zero value does not wait; Default is adaptive.
+	WALCommit wal.CommitPolicy
 }
 
 // Both is what a node does that nothing else is said of.
@@ -145,6 +148,7 @@ func Default(memory int64) Config {
 		Collect:  broker.Collect{Every: 5 * time.Second, Grace: 10 * time.Second, Sweep: time.Hour, First: time.Minute},
 		StorePut: storeCall, StoreCall: storeCall,
 		UploadAge: 10 * time.Second, UploadBytes: 64 << 20, ObjectBytes: 256 << 20,
+		WALCommit: wal.CommitPolicy{Adaptive: true},
 	}
 }
 
@@ -165,7 +169,7 @@ func (c *Config) broker() broker.Config {
 		RequestMemory: memory.requests,
 		WALCapacity:   c.WALCapacity,
 		Bandwidth:     c.Bandwidth,
-		ObjectWAL:     c.ObjectWAL, WALLinger: c.WALLinger,
+		ObjectWAL:     c.ObjectWAL, WALLinger: c.WALLinger, WALCommit: c.WALCommit,
 		Stream: stream.Config{
 			UploadAge: c.UploadAge, UploadBytes: memory.uploadBytes, ObjectBytes: c.ObjectBytes,
 			IndexCacheBytes: memory.indexes, BlockCacheBytes: memory.blocks, ColdBytes: memory.cold,

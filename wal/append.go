@@ -32,11 +32,11 @@ func (l *Log) append(sc *host.Scope, until host.Time, d Draft, reserved bool) er
 	if err := l.admit(sc, until, size, reserved); err != nil {
 		return err
 	}
-	return l.place(d, size)
+	return l.place(d, size, reserved)
 }
 
 // place puts d into the fill frame, which has room.
-func (l *Log) place(d Draft, size int) error {
+func (l *Log) place(d Draft, size int, reserved bool) error {
 	f := l.fill
 	at := Extent{
 		Slab: f.slab, Off: uint32(f.off + f.end), Len: uint32(size),
@@ -55,6 +55,8 @@ func (l *Log) place(d Draft, size int) error {
 	f.entries = append(f.entries, placed{Entry: e, off: at.FrameOff})
 	f.drafts = append(f.drafts, d)
 	f.end += size
+	f.urgent = f.urgent || reserved
+	l.noteAppend()
 	l.stats.Entries++
 	l.stats.Payload += uint64(size)
 	if first {
@@ -79,6 +81,7 @@ func (l *Log) admit(sc *host.Scope, until host.Time, size int, reserved bool) er
 	defer p.Release()
 	l.line.join(p)
 	defer l.line.leave(p)
+	l.interruptDelay()
 	for {
 		if err := l.refusal(); err != nil {
 			return err
@@ -174,6 +177,7 @@ func (l *Log) fit(size int, reserved bool) room {
 		default:
 			probe.Hit(probe.WalGroupSplit)
 			l.detach()
+			l.interruptDelay()
 		}
 	}
 }
@@ -197,6 +201,7 @@ func (l *Log) fitRing(end Position, reserved bool) room {
 func (l *Log) rarely() {
 	if len(l.pending) == 0 && len(l.fill.entries) > 0 && host.Buggify(l.h, "wal.frame.full") {
 		l.detach()
+		l.interruptDelay()
 	}
 }
 

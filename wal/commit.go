@@ -15,7 +15,7 @@ import (
 const superEvery = 100 * time.Millisecond
 
 // run is the commit task. It is clocked by the sync: while one frame is written and synced the next one
-// fills, and an idle log commits at once.
+// fills, and is committed as soon as the commit policy allows.
 func (l *Log) run(sc *host.Scope) {
 	p := l.commitP
 	defer l.done[0].Complete(struct{}{}, nil)
@@ -55,14 +55,14 @@ func (l *Log) run(sc *host.Scope) {
 			l.end(ErrClosed)
 			return
 		}
-		if err := p.Park(sc, when); err != nil && sc.Err() != nil {
+		if err := p.Park(sc, l.wakeAt(when)); err != nil && sc.Err() != nil {
 			l.abandon(sc.Err())
 			return
 		}
 	}
 }
 
-// take returns the next frame to write, nil if there is none, and what the ahead task died of.
+// take returns the next frame to write, nil if none is due, and what the ahead task died of.
 func (l *Log) take() (*frame, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -70,11 +70,12 @@ func (l *Log) take() (*frame, error) {
 		return nil, l.failure
 	}
 	if len(l.pending) == 0 {
-		if len(l.fill.entries) == 0 {
+		if len(l.fill.entries) == 0 || l.delayFill() {
 			return nil, nil
 		}
 		l.detach()
 	}
+	l.beginCommit()
 	f := l.pending[0]
 	l.pending = append(l.pending[:0], l.pending[1:]...)
 	l.line.wake()
@@ -224,6 +225,7 @@ func (l *Log) settle(f *frame) error {
 	l.durable = f.after()
 	l.endMark = mark{l.durable, f.head.crc, f.head.epoch}
 	l.keepSums(f.pos, f.sums)
+	l.pacer.committed(f.backlog(), l.fill.backlog())
 	l.stats.Frames++
 	l.stats.Syncs++
 	l.stats.Bytes += uint64(f.size)

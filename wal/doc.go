@@ -1,6 +1,6 @@
 // Package wal is the volume write-ahead log: a ring of frames on one preallocated file, appended to by
 // many tasks, written and synced by one. It groups whatever waits into a frame, writes it once, syncs
-// once, and tells the drafts in order.
+// once, and tells the drafts in order. A [CommitPolicy] decides how long a frame waits for more entries.
 //
 // It is not a stream: it knows stream ids and leader epochs only as what the table of a frame says, and
 // nothing of Kafka, objects or metadata. Who holds a WAL, and when it may be trimmed, others decide.

@@ -53,6 +53,8 @@ type Log struct {
 	closing bool
 	failure error // set by the ahead task, for the commit task to die of
 	err     error // the log has ended: ErrClosed or a deadError
+	pacer   pacer
+	delay   commitDelay
 	commitP host.Parker
 	aheadP  host.Parker
 	stats   Stats

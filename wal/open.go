@@ -105,7 +105,11 @@ func Open(
 	if err := sc.Err(); err != nil {
 		return nil, nil, err
 	}
-	l, rec, err := open(sc, h, vol, name, &Log{h: h, cfg: cfg, pool: cfg.Slabs}, want)
+	if err := cfg.Commit.Validate(); err != nil {
+		return nil, nil, fmt.Errorf("wal: open %s: commit policy %s: %w", name, cfg.Commit, err)
+	}
+	l := &Log{h: h, cfg: cfg, pool: cfg.Slabs, pacer: pacer{policy: cfg.Commit, now: h.Now}}
+	l, rec, err := open(sc, h, vol, name, l, want)
 	if err != nil {
 		return nil, nil, err
 	}

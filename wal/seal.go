@@ -18,6 +18,8 @@ type frame struct {
 	drafts  []Draft
 	sums    []uint32 // of the whole blocks as written, set by seal
 	head    header
+
+	urgent bool // the commit policy must not delay it
 }
 
 // buf returns the frame's bytes.

@@ -2,6 +2,7 @@ package wal
 
 import (
 	"encoding/hex"
+	"time"
 
 	"github.com/weirmq/weir/host"
 )
@@ -132,6 +133,8 @@ type Config struct {
 	// Ahead is how far in front of the write position the ring is searched for leftovers and, on its
 	// first lap, zeroed; 0 = a quarter of the ring, at most 64 MiB.
 	Ahead int64
+	// Commit decides when a frame is written and synced; the zero value does not wait.
+	Commit CommitPolicy
 }
 
 // Found is an entry that recovery found whole.
@@ -186,4 +189,7 @@ type Stats struct {
 	Waits, Timeouts        uint64 // appends that waited for room; that gave up
 	Zeroed, Searched       uint64 // bytes zeroed and searched ahead
 	Capacity, Used         int64  // bytes of the ring; of it not yet free for reuse
+
+	Delayed   uint64        // commits that the commit policy delayed
+	DelayTime time.Duration // by how long, in total
 }

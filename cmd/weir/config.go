@@ -43,6 +43,7 @@ type serverConfig struct {
 	AdoptStore bool // on the command line only, because it is meant for one start
 
 	clusterSettings
+	walCommit walCommitSettings
 	uploads   uploadSettings
 	elastic   elasticSettings
 	groups    groupSettings

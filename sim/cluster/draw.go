@@ -25,6 +25,7 @@ func Draw(seed uint64) workload.Settings {
 	}
 	s := workload.Load(workload.Stream(seed, "load", 0))
 	s.DrawMerge(seed)
+	s.DrawCommitPolicy(seed)
 	s.DrawSkippedSyncs(seed)
 	s.Mistakes = workload.DrawMistakes(seed, s.Duration)
 	s.Cluster = drawCluster(workload.Stream(seed, "cluster", 0))

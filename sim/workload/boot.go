@@ -25,7 +25,7 @@ func (r *run) config(h host.Host) node.Config {
 			Every: n.CollectEvery, Grace: n.CollectGrace, Sweep: n.CollectSweep, First: n.CollectFirst,
 		},
 		UploadAge: n.UploadAge, UploadBytes: n.UploadBytes, ObjectBytes: n.ObjectBytes,
-		ObjectWAL: n.ObjectWAL, WALLinger: min(n.UploadAge/4, 50*time.Millisecond),
+		ObjectWAL: n.ObjectWAL, WALLinger: min(n.UploadAge/4, 50*time.Millisecond), WALCommit: n.WALCommit,
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"github.com/weirmq/weir/broker"
 	"github.com/weirmq/weir/fault"
 	"github.com/weirmq/weir/sim"
+	"github.com/weirmq/weir/wal"
 )
 
 // Settings are everything about a run that is drawn once, before it begins. They print as JSON and are part of a
@@ -63,6 +64,8 @@ type NodeSettings struct {
 	ObjectWAL         bool          `json:"object_wal,omitempty"`    // the WAL is in the object store
 	FileStore         bool          `json:"file_store,omitempty"`    // the store is the default one, on the node's disk
 	Merge             broker.Merge  `json:"merge,omitzero"`
+
+	WALCommit wal.CommitPolicy `json:"wal_commit,omitzero"`
 }
 
 // Role says what a client does.

@@ -36,6 +36,7 @@ func Draw(seed uint64) Settings {
 		s.Crash.Count = max(3, s.Crash.Count) // much happens to a disk while its machine is down
 	}
 	s.DrawMerge(seed)
+	s.DrawCommitPolicy(seed)
 	s.DrawSkippedSyncs(seed)
 	s.drawRare(stream(seed, "rare", 0))
 	s.drawHabits(stream(seed, "habits", 0))

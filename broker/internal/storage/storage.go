@@ -28,6 +28,7 @@ type Config struct {
 	Slabs       *wal.SlabPool
 	WALCapacity int64
 	ObjectWAL   bool
+	WALCommit   wal.CommitPolicy
 	WALLinger   time.Duration
 	Stream      stream.Config
 	Merge       merge.Config

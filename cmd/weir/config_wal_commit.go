@@ -1,0 +1,122 @@
+package main
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"regexp"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/pflag"
+
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/units"
+	"github.com/weirmq/weir/node"
+	"github.com/weirmq/weir/wal"
+)
+
+// walCommitSettings is the --wal-commit flag.
+type walCommitSettings struct{ policy wal.CommitPolicy }
+
+const commitSyntax = "expected adaptive, immediate, or rules such as delay=2ms,size=256KiB,rate=500"
+
+var (
+	defaultCommitPolicy = node.Default(memoryMin).WALCommit
+
+	commitRatePattern = regexp.MustCompile(`(?i)^(\d+)\s*(/\s*s(ec|econd)?|hz)?$`)
+)
+
+func (s *walCommitSettings) flags(f *pflag.FlagSet) {
+	s.policy = defaultCommitPolicy
+	f.Var(s, "wal-commit", "when a volume WAL syncs: adaptive, immediate, or rules by time, size and commits per "+
+		"second such as delay=2ms,size=256KiB,rate=500; acknowledgements always wait for the sync")
+}
+
+func (s *walCommitSettings) validate(c *serverConfig) error {
+	if c.WAL == walOfObjects && s.policy != defaultCommitPolicy {
+		return fmt.Errorf("--wal-commit %s applies only to --wal %s; remove it, and use --wal-linger to batch an "+
+			"object WAL", s, walOnVolume)
+	}
+	return nil
+}
+
+func (s *walCommitSettings) apply(_ host.Host, _ *serverConfig, cfg *node.Config) error {
+	cfg.WALCommit = s.policy
+	return nil
+}
+
+func (s *walCommitSettings) String() string { return s.policy.String() }
+
+// Type names the flag's value in --help.
+func (s *walCommitSettings) Type() string { return "policy" }
+
+// Set implements pflag.Value.
+func (s *walCommitSettings) Set(text string) error {
+	policy, err := parseCommitPolicy(text)
+	if err == nil {
+		s.policy = policy
+	}
+	return err
+}
+
+// parseCommitPolicy reads rules that are separated by commas or semicolons. Case and spaces do not matter.
+func parseCommitPolicy(text string) (wal.CommitPolicy, error) {
+	var policy wal.CommitPolicy
+	seen := map[string]bool{}
+	for rule := range strings.SplitSeq(strings.ReplaceAll(text, ";", ","), ",") {
+		if rule = strings.TrimSpace(rule); rule == "" {
+			continue
+		}
+		name, value, _ := strings.Cut(strings.Replace(rule, ":", "=", 1), "=")
+		name = strings.ToLower(strings.TrimSpace(name))
+		if seen[name] {
+			return policy, fmt.Errorf("%s is given twice; remove one", name)
+		}
+		seen[name] = true
+		if err := setCommitRule(&policy, name, strings.TrimSpace(value)); err != nil {
+			return policy, fmt.Errorf("rule %q: %w", rule, err)
+		}
+	}
+	switch {
+	case len(seen) == 0:
+		return policy, errors.New(commitSyntax)
+	case seen["immediate"] && len(seen) > 1:
+		return policy, errors.New("immediate never waits; remove it or the other rules")
+	}
+	return policy, policy.Validate()
+}
+
+// setCommitRule sets one rule. It turns a zero into -1, which Validate refuses with the rule's range: in a
+// wal.CommitPolicy, zero would mean that the rule is absent.
+func setCommitRule(policy *wal.CommitPolicy, name, value string) error {
+	switch name {
+	case "adaptive", "immediate":
+		if value != "" {
+			return fmt.Errorf("%s takes no value", name)
+		}
+		policy.Adaptive = policy.Adaptive || name == "adaptive"
+	case "delay":
+		delay, err := units.Duration(value)
+		if err != nil {
+			return errors.New("expected a duration with a unit, such as 2ms")
+		}
+		policy.Delay = cmp.Or(delay, -1)
+	case "size":
+		size, err := units.Size(value)
+		if err != nil {
+			return errors.New("expected a size such as 256KiB")
+		}
+		policy.Bytes = int(cmp.Or(min(size, wal.MaxFrame+1), -1))
+	case "rate":
+		m := commitRatePattern.FindStringSubmatch(value)
+		if m == nil {
+			return errors.New("expected a whole number of commits per second, such as 500 or 500/s")
+		}
+		rate, _ := strconv.Atoi(m[1]) // an overflow returns the largest int, which Validate refuses
+		policy.Rate = cmp.Or(rate, -1)
+	default:
+		return errors.New(commitSyntax)
+	}
+	return nil
+}

@@ -1,0 +1,64 @@
+package wal
+
+import "github.com/weirmq/weir/host"
+
+// commitDelay is the commit task's wait for the commit policy. It is guarded by Log.mu, and only the commit task
+// writes it.
+type commitDelay struct {
+	since host.Time // when the filling frame could have been committed
+	until host.Time // 0 = the commit task is not waiting for the policy
+}
+
+func (f *frame) backlog() backlog { return backlog{len(f.entries), f.end - headerSize} }
+
+// delayFill reports whether the policy delays the filling frame, which has entries. Called with l.mu held.
+func (l *Log) delayFill() bool {
+	due := l.pacer.due(l.fill.backlog())
+	if due == 0 || l.closing || l.fill.urgent || l.line.len() > 0 {
+		return false
+	}
+	now := l.h.Now()
+	if now >= due {
+		return false
+	}
+	if l.delay.until == 0 {
+		l.delay.since = now
+	}
+	l.delay.until = due
+	return true
+}
+
+// beginCommit ends the delay, if there was one. Called with l.mu held.
+func (l *Log) beginCommit() {
+	l.pacer.begin()
+	if l.delay.until != 0 {
+		l.stats.Delayed++
+		l.stats.DelayTime += l.pacer.began.Sub(l.delay.since)
+		l.delay = commitDelay{}
+	}
+}
+
+// noteAppend tells the policy of a new entry, and wakes the commit task if that shortens its delay. Called with l.mu
+// held.
+func (l *Log) noteAppend() {
+	fill := l.fill.backlog()
+	l.pacer.appended(fill)
+	if l.delay.until != 0 && (l.fill.urgent || l.pacer.due(fill) < l.delay.until) {
+		l.poke()
+	}
+}
+
+// interruptDelay has a commit task that waits for the policy decide again. Called with l.mu held.
+func (l *Log) interruptDelay() {
+	if l.delay.until != 0 {
+		l.poke()
+	}
+}
+
+// wakeAt returns when the idle commit task has work next, given when the superblock is due; 0 = never.
+func (l *Log) wakeAt(superblock host.Time) host.Time {
+	if until := l.delay.until; until != 0 && (superblock == 0 || until < superblock) {
+		return until
+	}
+	return superblock
+}
