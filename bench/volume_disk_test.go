@@ -39,16 +39,17 @@ func BenchmarkAdaptiveCommitsOnDisk(b *testing.B) {
 		return got
 	}
 	cases := []kase{
-		{name: "256 KiB batches", record: 1 << 10, full: true, parts: 4, inFlight: 4},
 		{name: "32 producers", record: 1 << 10, parts: 32, inFlight: 1},
 		{name: "4 producers", record: 1 << 10, parts: 4, inFlight: 1},
 		{name: "1 producer", record: 1 << 10, parts: 1, inFlight: 1},
+		{name: "256 KiB batches", record: 1 << 10, full: true, parts: 4, inFlight: 4},
 	}
 	for _, s := range servers {
 		for _, c := range cases {
 			require.NoError(b, createTopic(s.addr, c.topic(), c.parts))
 		}
-		turn(cases[0], s, 2*time.Second) // past the WAL's first lap
+		turn(cases[len(cases)-1], s, 2*time.Second) // past the WAL's first lap
+		turn(cases[0], s, time.Second)              // until those batches are uploaded
 	}
 	fmt.Println("\n| Load | `immediate`, requests/s | `adaptive`, requests/s | Ratio (range) | CPU per request, ratio |")
 	fmt.Println("| --- | ---: | ---: | ---: | ---: |")
