@@ -118,7 +118,7 @@ func (r *returnPredictor) allArrived(now host.Time) {
 
 func (r *returnPredictor) miss() { r.credit = max(0, r.credit-r.missCost()) }
 
-// missCost is twice what a wait in vain can last. On a fast disk that is many commits, so it takes many hits to pay for.
+// missCost is twice what a wait in vain can last. On a fast disk, many hits pay for one miss.
 func (r *returnPredictor) missCost() time.Duration { return 2 * max(r.commitTime, timerResolution) }
 
 func (r *returnPredictor) deadline() host.Time {

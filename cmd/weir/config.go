@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -94,6 +95,7 @@ func (c *serverConfig) flags(f *pflag.FlagSet) {
 	f.BoolVar(&c.AdoptStore, "adopt-store", false,
 		"accept an object store that lacks this cluster's marker and objects; only as a flag")
 	c.clusterSettings.flags(f)
+	c.walCommit.flags(f)
 	c.uploads.flags(f)
 	c.elastic.flags(f)
 	c.groups.flags(f)
@@ -215,7 +217,7 @@ func (c *serverConfig) validate() error {
 			return err
 		}
 	}
-	if err := c.groups.validate(); err != nil {
+	if err := cmp.Or(c.groups.validate(), c.walCommit.validate(c)); err != nil {
 		return err
 	}
 	switch {

@@ -16,7 +16,7 @@ type configSection interface {
 }
 
 func (c *serverConfig) sections() []configSection {
-	return []configSection{&c.listeners, &c.acls, &c.tracing, &c.security, &c.forming, &c.walCommit}
+	return []configSection{&c.listeners, &c.acls, &c.tracing, &c.security, &c.forming}
 }
 
 func (c *serverConfig) applySections(h host.Host, cfg *node.Config) error {

@@ -10,7 +10,6 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/units"
 	"github.com/weirmq/weir/node"
 	"github.com/weirmq/weir/wal"
@@ -38,11 +37,6 @@ func (s *walCommitSettings) validate(c *serverConfig) error {
 		return fmt.Errorf("--wal-commit %s applies only to --wal %s; remove it, and use --wal-linger to batch an "+
 			"object WAL", s, walOnVolume)
 	}
-	return nil
-}
-
-func (s *walCommitSettings) apply(_ host.Host, _ *serverConfig, cfg *node.Config) error {
-	cfg.WALCommit = s.policy
 	return nil
 }
 

@@ -81,7 +81,6 @@ func TestWALCommitReachesTheNode(t *testing.T) {
 		require.NoError(t, err)
 		cfg, err := s.node()
 		require.NoError(t, err)
-		require.NoError(t, s.applySections(nil, &cfg))
 		return cfg.WALCommit.String()
 	}
 	const file = "wal-commit: delay=2ms, size=64k\n"

@@ -22,6 +22,7 @@ func (c *serverConfig) node() (node.Config, error) {
 	cfg.UploadBytes = min(cfg.UploadBytes, cfg.WALCapacity/8)
 	cfg.ObjectWAL, cfg.WALLinger = c.WAL == walOfObjects, c.WALLinger
 	cfg.DefaultPartitions, cfg.GroupInitialDelay, cfg.Groups = c.DefaultPartitions, c.groups.initialDelay, c.groups.limits
+	cfg.WALCommit = c.walCommit.policy
 	cfg.AdoptStore = c.AdoptStore
 	c.clusterSettings.cluster(&cfg)
 	if err := c.uploads.apply(&cfg); err != nil {
