@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"slices"
+	"syscall"
 	"testing"
 	"time"
 
@@ -16,7 +17,7 @@ import (
 // BenchmarkAdaptiveCommitsOnDisk prints the real-time table of docs/wal-commit.md. Two servers take turns on the disk
 // of the temporary directory, and each is stopped while the other runs.
 func BenchmarkAdaptiveCommitsOnDisk(b *testing.B) {
-	const rounds, window = 9, 500 * time.Millisecond
+	const rounds, window = 41, 100 * time.Millisecond
 	runtime.LockOSThread() // the children's death signal belongs to the thread that started them
 	dir := b.TempDir()
 	weir, err := build(dir, "github.com/weirmq/weir/cmd/weir")
@@ -26,7 +27,8 @@ func BenchmarkAdaptiveCommitsOnDisk(b *testing.B) {
 		addr, err := launch.FreeAddr()
 		require.NoError(b, err)
 		s, err := start(policy, launch.WeirReady, weir, "server", "--listen", addr, "--http", "",
-			"--data", filepath.Join(dir, policy), "--memory", "512MiB", "--wal-size", "256MiB", "--wal-commit", policy)
+			"--data", filepath.Join(dir, policy), "--memory", "512MiB", "--wal-size", "256MiB", "--wal-commit", policy,
+			"--upload-age", "1m")
 		require.NoError(b, err)
 		defer s.Kill()
 		servers = append(servers, s)
@@ -48,10 +50,11 @@ func BenchmarkAdaptiveCommitsOnDisk(b *testing.B) {
 		for _, c := range cases {
 			require.NoError(b, createTopic(s.addr, c.topic(), c.parts))
 		}
-		turn(cases[len(cases)-1], s, 2*time.Second) // past the WAL's first lap
-		turn(cases[0], s, time.Second)              // until those batches are uploaded
+		turn(cases[len(cases)-1], s, time.Second) // past the WAL's first lap
+		turn(cases[0], s, time.Second)            // until those batches are uploaded
 	}
-	fmt.Println("\n| Load | `immediate`, requests/s | `adaptive`, requests/s | Ratio (range) | CPU per request, ratio |")
+	syscall.Sync()
+	fmt.Println("\n| Load | `immediate`, requests/s | `adaptive`, requests/s | Ratio (quartiles) | CPU per request, ratio |")
 	fmt.Println("| --- | ---: | ---: | ---: | ---: |")
 	for _, c := range cases {
 		var sums [2]sample
@@ -66,6 +69,6 @@ func BenchmarkAdaptiveCommitsOnDisk(b *testing.B) {
 		}
 		slices.Sort(ratios)
 		fmt.Printf("| %s | %.0f | %.0f | %.2f (%.2f-%.2f) | %.2f |\n", c.name, sums[0].perSecond(), sums[1].perSecond(),
-			ratios[rounds/2], ratios[0], ratios[rounds-1], sums[1].cpuPerRequest()/sums[0].cpuPerRequest())
+			ratios[rounds/2], ratios[rounds/4], ratios[rounds*3/4], sums[1].cpuPerRequest()/sums[0].cpuPerRequest())
 	}
 }
