@@ -14,20 +14,23 @@ import (
 	"github.com/weirmq/weir/internal/launch"
 )
 
-// BenchmarkAdaptiveCommitsOnDisk prints the real-time table of docs/wal-commit.md. Two servers take turns on the disk
-// of the temporary directory, and each is stopped while the other runs.
+// diskPolicies has immediate twice: the difference between those two servers is the noise.
+var diskPolicies = [...]string{"immediate", "adaptive", "immediate"}
+
+// BenchmarkAdaptiveCommitsOnDisk prints the real-time table of docs/wal-commit.md. The servers take turns on the disk
+// of the temporary directory, and each is stopped while another runs.
 func BenchmarkAdaptiveCommitsOnDisk(b *testing.B) {
-	const rounds, window = 41, 100 * time.Millisecond
+	const rounds, window = 45, 100 * time.Millisecond
 	runtime.LockOSThread() // the children's death signal belongs to the thread that started them
 	dir := b.TempDir()
 	weir, err := build(dir, "github.com/weirmq/weir/cmd/weir")
 	require.NoError(b, err)
 	var servers []*server
-	for _, policy := range []string{"immediate", "adaptive"} {
+	for i, policy := range diskPolicies {
 		addr, err := launch.FreeAddr()
 		require.NoError(b, err)
 		s, err := start(policy, launch.WeirReady, weir, "server", "--listen", addr, "--http", "",
-			"--data", filepath.Join(dir, policy), "--memory", "512MiB", "--wal-size", "256MiB", "--wal-commit", policy,
+			"--data", filepath.Join(dir, fmt.Sprint(i)), "--memory", "512MiB", "--wal-size", "256MiB", "--wal-commit", policy,
 			"--upload-age", "1m")
 		require.NoError(b, err)
 		defer s.Kill()
@@ -54,21 +57,26 @@ func BenchmarkAdaptiveCommitsOnDisk(b *testing.B) {
 		turn(cases[0], s, time.Second)            // until those batches are uploaded
 	}
 	syscall.Sync()
-	fmt.Println("\n| Load | `immediate`, requests/s | `adaptive`, requests/s | Ratio (quartiles) | CPU per request, ratio |")
-	fmt.Println("| --- | ---: | ---: | ---: | ---: |")
+	fmt.Println("\n| Load | Policy | Requests/s | Ratio (quartiles) | Broker CPU per request, µs |")
+	fmt.Println("| --- | --- | ---: | ---: | ---: |")
 	for _, c := range cases {
-		var sums [2]sample
-		var ratios []float64
+		var sums [len(diskPolicies)]sample
+		var ratios [len(diskPolicies)][]float64
 		for round := range rounds {
-			var pair [2]sample
-			for _, i := range []int{round % 2, 1 - round%2} {
-				pair[i] = turn(c, servers[i], window)
-				sums[i].add(pair[i])
+			var got [len(diskPolicies)]sample
+			for k := range servers {
+				i := (round + k) % len(servers)
+				got[i] = turn(c, servers[i], window)
 			}
-			ratios = append(ratios, pair[1].perSecond()/pair[0].perSecond())
+			for i := range servers {
+				sums[i].add(got[i])
+				ratios[i] = append(ratios[i], got[i].perSecond()/got[0].perSecond())
+			}
 		}
-		slices.Sort(ratios)
-		fmt.Printf("| %s | %.0f | %.0f | %.2f (%.2f-%.2f) | %.2f |\n", c.name, sums[0].perSecond(), sums[1].perSecond(),
-			ratios[rounds/2], ratios[rounds/4], ratios[rounds*3/4], sums[1].cpuPerRequest()/sums[0].cpuPerRequest())
+		for i, r := range ratios {
+			slices.Sort(r)
+			fmt.Printf("| %s | `%s` | %.0f | %.2f (%.2f-%.2f) | %.1f |\n", c.name, diskPolicies[i], sums[i].perSecond(),
+				r[rounds/2], r[rounds/4], r[rounds*3/4], sums[i].cpuPerRequest()*1e6)
+		}
 	}
 }
