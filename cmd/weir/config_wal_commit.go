@@ -110,6 +110,9 @@ func setCommitRule(policy *wal.CommitPolicy, name, value string) error {
 		rate, _ := strconv.Atoi(m[1]) // an overflow returns the largest int, which Validate refuses
 		policy.Rate = cmp.Or(rate, -1)
 	default:
+		if _, err := strconv.Atoi(name); err == nil {
+			return errors.New("a number needs a name and takes no commas, as in rate=3000")
+		}
 		return errors.New(commitSyntax)
 	}
 	return nil
