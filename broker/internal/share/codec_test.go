@@ -1,0 +1,34 @@
+package share
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestEmptyValuesDecode(t *testing.T) {
+	results, err := decodeResults(encodeResults(nil))
+	require.NoError(t, err)
+	require.Empty(t, results)
+
+	s := newStore()
+	for _, group := range []string{"", "g"} {
+		s.execute(&command{kind: kindReset, group: group, limit: 1000, entries: []entry{startingAt(key(1, 0), 0)}})
+	}
+	require.Len(t, s.groups, 2)
+	restored, err := restoreStore(s.Snapshot())
+	require.NoError(t, err)
+	require.Equal(t, s, restored)
+}
+
+func TestATruncatedBodyIsCorruptEvenWithAValidChecksum(t *testing.T) {
+	for _, frame := range sampleLog() {
+		for end := frameHead; end < len(frame)-frameTail; end++ {
+			truncated := endFrame(frame[:end:end])
+			_, err := decodeCommand(truncated)
+			require.ErrorIs(t, err, errCorrupt)
+			_, err = restoreStore(truncated)
+			require.ErrorIs(t, err, errCorrupt)
+		}
+	}
+}
