@@ -86,6 +86,13 @@ func (o *benchOptions) run(cmd *cobra.Command, args []string) error {
 	}
 	progress.println(plan.Workload.String())
 	plan.Progress = progress.update
+	plan.OnLoad = func() func() {
+		return func() {
+			if ctx.Err() != nil {
+				progress.println("interrupted; deleting the benchmark's topics, for at most 15 s")
+			}
+		}
+	}
 	report, err := omb.Compare(ctx, plan, clusters, o.rounds, func(round int, c omb.Cluster) {
 		progress.println(fmt.Sprintf("round %d of %d: %s", round+1, o.rounds, c.Name))
 	})

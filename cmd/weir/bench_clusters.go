@@ -6,7 +6,6 @@ import (
 	"os"
 	"slices"
 	"strings"
-	"unicode"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -50,8 +49,8 @@ func (o *benchOptions) clusters(cmd *cobra.Command, files []string,
 	}
 	for i, conn := range conns {
 		c := omb.Cluster{Name: conn.brokers, Driver: drivers[i]}
-		if name := strings.Join(strings.FieldsFunc(c.Driver.Name, unicode.IsControl), " "); name != "" {
-			c.Name = fmt.Sprintf("%s (%s)", name, conn.brokers)
+		if c.Driver.Name != "" {
+			c.Name = fmt.Sprintf("%s (%s)", c.Driver.Name, conn.brokers)
 		}
 		if slices.ContainsFunc(all, func(earlier omb.Cluster) bool { return earlier.Name == c.Name }) {
 			c.Name += fmt.Sprintf(" #%d", i+1)

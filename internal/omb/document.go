@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unicode"
 
 	"go.yaml.in/yaml/v3"
 
@@ -75,6 +76,11 @@ func (d *document) text(name string) string {
 		d.failf("line %d: %s must be text; for several lines, write `%[2]s: |` and indent them", n.Line, name)
 	}
 	return n.Value
+}
+
+// name returns the field "name" without control characters, which a terminal would interpret.
+func (d *document) name() string {
+	return strings.Join(strings.FieldsFunc(d.text("name"), unicode.IsControl), " ")
 }
 
 func (d *document) boolean(name string) bool {

@@ -40,7 +40,7 @@ func ParseDriver(raw []byte) (dr Driver, err error) {
 	if _, ok := d.unread["partitionsPerTopic"]; ok {
 		d.failf("this is a workload file, not a driver file")
 	}
-	dr.Name = d.text("name")
+	dr.Name = d.name()
 	class := d.text("driverClass")
 	if class != "" && !strings.HasSuffix(class, ".KafkaBenchmarkDriver") &&
 		!strings.HasSuffix(class, ".RedpandaBenchmarkDriver") {

@@ -7,19 +7,31 @@ type monitor struct {
 	run               *run
 	interval          time.Duration
 	samples           []Sample
-	sampled, reported cursor
+	sampled, reported *cursor // reported is nil without Plan.Progress
 	maxBacklog        int64
 	backlogBuilt      bool
+}
+
+func newMonitor(r *run) *monitor {
+	w := r.Workload
+	m := &monitor{
+		run: r, interval: max(min(time.Second, w.Duration/20), (w.Warmup+w.Duration)/maxSamples),
+		sampled: r.recorder.newCursor(),
+	}
+	if r.Progress != nil {
+		m.reported = r.recorder.newCursor()
+	}
+	return m
 }
 
 func (m *monitor) step() {
 	r := m.run
 	now := r.recorder.now()
 	if r.Progress != nil && now-m.reported.at >= time.Second {
-		r.Progress(m.sample(&m.reported, false))
+		r.Progress(m.sample(m.reported))
 	}
 	if now-m.sampled.at >= m.interval {
-		m.samples = append(m.samples, m.sample(&m.sampled, true))
+		m.samples = append(m.samples, m.sample(m.sampled))
 	}
 	if now < r.Workload.Warmup {
 		return
@@ -30,8 +42,8 @@ func (m *monitor) step() {
 	}
 }
 
-func (m *monitor) sample(from *cursor, reset bool) Sample {
-	s := m.run.recorder.sample(from, reset)
+func (m *monitor) sample(from *cursor) Sample {
+	s := m.run.recorder.sample(from)
 	if m.run.recorder.now() < m.run.recorder.endTime() {
 		s.TargetRate = m.run.Workload.Rate.at(s.Second)
 	}

@@ -80,13 +80,21 @@ func (r *Report) charts() []chart {
 	return []chart{
 		percentileChart("Publish latency, ms", lines(func(res Result) []point { return nines(res.Publish) })),
 		percentileChart("End-to-end latency, ms", lines(func(res Result) []point { return nines(res.EndToEnd) })),
-		timeChart("Publish latency p99, ms", overTime(func(s Sample) float64 { return s.PublishP99 })),
-		timeChart("End-to-end latency p99, ms", overTime(func(s Sample) float64 { return s.EndToEndP99 })),
+		timeChart("Publish latency p99, ms", measured(overTime(func(s Sample) float64 { return s.PublishP99 }))),
+		timeChart("End-to-end latency p99, ms", measured(overTime(func(s Sample) float64 { return s.EndToEndP99 }))),
 		timeChart("Published, records/s (dashed: target)", published),
 		timeChart("Consumed, records/s", overTime(func(s Sample) float64 { return s.ConsumeRate })),
 		timeChart("Backlog, records", overTime(func(s Sample) float64 { return float64(s.Backlog) })),
 		timeChart("Errors so far", overTime(func(s Sample) float64 { return float64(s.Errors) })),
 	}
+}
+
+// measured drops the intervals in which no record completed: a stall must not look like a latency of zero.
+func measured(lines []series) []series {
+	for i := range lines {
+		lines[i].values = slices.DeleteFunc(lines[i].values, func(p point) bool { return p.y == 0 })
+	}
+	return lines
 }
 
 // nines places a distribution on an axis where 90% is 1, 99% is 2, and so on.

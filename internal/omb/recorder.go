@@ -12,15 +12,16 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// latencies is an HDR histogram of microseconds with three significant digits, for the run and for the current sample.
-type latencies struct{ run, sample *hdrhistogram.Histogram }
+// latencies are the histograms of one latency: for the run, and for the current interval of each cursor.
+type latencies struct {
+	run       *hdrhistogram.Histogram
+	intervals []*hdrhistogram.Histogram
+}
 
 const maxLatency = 2 * maxMinutes * time.Minute
 
-func newLatencies() latencies {
-	highest := maxLatency.Microseconds()
-	return latencies{hdrhistogram.New(1, highest, 3), hdrhistogram.New(1, highest, 3)}
-}
+// newHistogram counts microseconds with three significant digits.
+func newHistogram() *hdrhistogram.Histogram { return hdrhistogram.New(1, maxLatency.Microseconds(), 3) }
 
 func record(h *hdrhistogram.Histogram, latency time.Duration, count int64) {
 	_ = h.RecordValues(min(max(latency, 0), maxLatency).Microseconds(), count) // fails only outside this range
@@ -60,6 +61,7 @@ type recorder struct {
 	acknowledged      int64 // of those scheduled after the warm-up
 	unsent            int64
 	firstError        string
+	interrupted       bool // the records that it cuts off count with the time that they have waited, but not as errors
 	closed            bool
 }
 
@@ -67,7 +69,9 @@ func (r *recorder) now() time.Duration     { return time.Since(r.epoch) - time.D
 func (r *recorder) endTime() time.Duration { return time.Duration(r.end.Load()) }
 
 func (r *recorder) observe(l latencies, scheduled, now time.Duration) {
-	record(l.sample, now-scheduled, 1)
+	for _, h := range l.intervals {
+		record(h, now-scheduled, 1)
+	}
 	if scheduled >= r.warmup {
 		record(l.run, now-scheduled, 1)
 	}
@@ -88,7 +92,9 @@ func (r *recorder) published(scheduled time.Duration, err error) {
 	if err == nil || abandoned || errors.Is(err, kgo.ErrRecordTimeout) {
 		r.observe(r.publish, scheduled, now)
 	}
-	if abandoned {
+	if abandoned && r.interrupted {
+		return
+	} else if abandoned {
 		err = errors.New("a record was not acknowledged by the end of the run")
 	}
 	if err != nil {
@@ -159,14 +165,24 @@ func (r *recorder) backlog() int64 {
 	return max(0, r.total.published*r.subscriptions-r.total.consumed)
 }
 
-// cursor is the state of a recorder at its reader's previous sample.
+// cursor is the state of a recorder at its reader's previous sample, and the latencies since then.
 type cursor struct {
 	at time.Duration
 	counts
+	publish, endToEnd *hdrhistogram.Histogram
 }
 
-// sample returns the rates since *from and advances it. The percentiles cover the time since the last reset.
-func (r *recorder) sample(from *cursor, reset bool) Sample {
+func (r *recorder) newCursor() *cursor {
+	c := &cursor{publish: newHistogram(), endToEnd: newHistogram()}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.publish.intervals = append(r.publish.intervals, c.publish)
+	r.endToEnd.intervals = append(r.endToEnd.intervals, c.endToEnd)
+	return c
+}
+
+// sample returns the interval since *from and advances it.
+func (r *recorder) sample(from *cursor) Sample {
 	backlog, now := r.backlog(), r.now()
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -175,13 +191,20 @@ func (r *recorder) sample(from *cursor, reset bool) Sample {
 		Second: now.Seconds(), Backlog: backlog, Errors: r.total.errors,
 		PublishRate: float64(r.total.published-from.published) / elapsed,
 		ConsumeRate: float64(r.total.consumed-from.consumed) / elapsed,
-		PublishP99:  millisAt(r.publish.sample, 99), EndToEndP99: millisAt(r.endToEnd.sample, 99),
+		PublishP99:  millisAt(from.publish, 99), EndToEndP99: millisAt(from.endToEnd, 99),
 	}
-	if *from = (cursor{now, r.total}); reset {
-		r.publish.sample.Reset()
-		r.endToEnd.sample.Reset()
-	}
+	from.at, from.counts = now, r.total
+	from.publish.Reset()
+	from.endToEnd.Reset()
 	return s
+}
+
+// interrupt ends the run now.
+func (r *recorder) interrupt() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.interrupted = true
+	r.end.Store(int64(min(r.now(), r.endTime())))
 }
 
 // close stops recording and returns the totals.
@@ -194,6 +217,9 @@ func (r *recorder) close(messageSize int) Result {
 		Publish: summarize(r.publish.run), EndToEnd: summarize(r.endToEnd.run),
 		Errors: r.total.errors, Unsent: r.unsent, Unconsumed: backlog,
 	}}
+	if res.Interrupted = r.interrupted; r.interrupted {
+		res.Unsent, res.Unconsumed = 0, 0
+	}
 	if measured > 0 {
 		res.PublishRate, res.ConsumeRate = float64(r.window.published)/measured, float64(r.window.consumed)/measured
 		res.PublishMiB = res.PublishRate * float64(messageSize) / (1 << 20)

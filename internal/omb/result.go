@@ -22,7 +22,7 @@ type Quantile struct {
 	Millis     float64 `json:"ms"`
 }
 
-// Sample is an interval of a run. Rates are records per second.
+// Sample is an interval of a run. Rates are records per second. A percentile is 0 if no record completed in it.
 type Sample struct {
 	Second      float64 `json:"second"` // the end of the interval, from the start of the warm-up
 	TargetRate  float64 `json:"targetRate"`
@@ -36,8 +36,14 @@ type Sample struct {
 
 // String returns the sample as a progress line.
 func (s Sample) String() string {
-	return fmt.Sprintf("%.0fs pub %.0f/s p99 %.1fms, sub %.0f/s p99 %.1fms, backlog %d, errors %d",
-		s.Second, s.PublishRate, s.PublishP99, s.ConsumeRate, s.EndToEndP99, s.Backlog, s.Errors)
+	millis := func(p99 float64) string {
+		if p99 == 0 {
+			return "-"
+		}
+		return fmt.Sprintf("%.1fms", p99)
+	}
+	return fmt.Sprintf("%.0fs pub %.0f/s p99 %s, sub %.0f/s p99 %s, backlog %d, errors %d",
+		s.Second, s.PublishRate, millis(s.PublishP99), s.ConsumeRate, millis(s.EndToEndP99), s.Backlog, s.Errors)
 }
 
 // Summary has the figures by which clusters are compared.

@@ -18,6 +18,7 @@ import (
 const (
 	tick         = 20 * time.Millisecond
 	setupTimeout = 2 * time.Minute
+	leaveTimeout = 5 * time.Second // for consumers to leave their groups
 	maxSamples   = 1000
 	never        = math.MaxInt64 / 2
 )
@@ -70,16 +71,18 @@ func Run(ctx context.Context, plan Plan, cluster Cluster) (res Result, err error
 	w := plan.Workload
 	r := &run{Plan: plan, cluster: cluster, resources: newResources(kadm.NewClient(admin)), recorder: &recorder{
 		epoch: time.Now(), warmup: w.Warmup, subscriptions: int64(w.Subscriptions),
-		publish: newLatencies(), endToEnd: newLatencies(),
+		publish: latencies{run: newHistogram()}, endToEnd: latencies{run: newHistogram()},
 	}}
 	defer func() { err = errors.Join(err, r.resources.remove(ctx)) }()
 	if err := r.resources.createTopics(ctx, w, cluster.Driver); err != nil {
 		return res, err
 	}
 	consuming, stopConsuming := context.WithCancel(ctx)
-	defer r.closeClients()
+	connected, disconnect := context.WithCancel(context.WithoutCancel(ctx))
+	defer disconnect()
+	defer r.closeClients(disconnect)
 	defer stopConsuming()
-	if err := r.startClients(consuming); err != nil {
+	if err := r.startClients(consuming, kgo.WithContext(connected)); err != nil {
 		return res, fmt.Errorf("the driver's client settings: %w", err)
 	}
 	if err := r.awaitReady(ctx, admin); err != nil {
@@ -88,9 +91,10 @@ func Run(ctx context.Context, plan Plan, cluster Cluster) (res Result, err error
 	return r.measure(ctx), nil
 }
 
-func (r *run) startClients(ctx context.Context) error {
+func (r *run) startClients(ctx context.Context, lifetime kgo.Opt) error {
 	w, driver := r.Workload, r.cluster.Driver
-	base := append(slices.Clone(r.cluster.Connect), kgo.MetadataMinAge(250*time.Millisecond), kgo.UnknownTopicRetries(-1))
+	base := append(slices.Clone(r.cluster.Connect),
+		lifetime, kgo.MetadataMinAge(250*time.Millisecond), kgo.UnknownTopicRetries(-1))
 	for _, topic := range r.resources.topics {
 		for range w.Producers {
 			client, err := kgo.NewClient(slices.Concat(base, driver.producerOptions(w.MessageSize),
@@ -121,7 +125,9 @@ func (r *run) startClients(ctx context.Context) error {
 	return nil
 }
 
-func (r *run) closeClients() {
+// closeClients calls disconnect if the cluster does not respond.
+func (r *run) closeClients(disconnect func()) {
+	defer time.AfterFunc(leaveTimeout, disconnect).Stop()
 	r.consuming.Wait()
 	var closing sync.WaitGroup
 	for _, p := range r.producers {
@@ -204,6 +210,7 @@ func (r *run) measure(ctx context.Context) Result {
 	if rec.end.Store(int64(w.Warmup + w.Duration)); w.BacklogBytes > 0 {
 		rec.end.Store(never)
 	}
+	m := newMonitor(r)
 	rec.offset.Store(int64(time.Since(rec.epoch)))
 	producing, abandon := context.WithCancel(context.WithoutCancel(ctx))
 	defer abandon()
@@ -215,25 +222,21 @@ func (r *run) measure(ctx context.Context) Result {
 			p.run(producing)
 		}()
 	}
-	m := monitor{run: r, interval: max(min(time.Second, w.Duration/20), (w.Warmup+w.Duration)/maxSamples)}
-	interrupted := !await(ctx, func() bool {
+	finished := await(ctx, func() bool {
 		m.step()
 		drained := rec.now() >= rec.endTime() && running.Load() == 0 && rec.backlog() == 0
 		return drained || rec.now() >= rec.endTime()+cmp.Or(r.Drain, 30*time.Second)
 	})
-	var res Result
-	if interrupted { // the records that the interruption cuts off are no errors
-		res = rec.close(w.MessageSize)
-		res.Unconsumed = 0
+	if !finished {
+		rec.interrupt()
 	}
 	abandon()
 	for _, p := range r.producers {
 		p.client.Close()
 	}
 	await(context.WithoutCancel(ctx), func() bool { return running.Load() == 0 && rec.pending.Load() == 0 })
-	if r.producers = nil; !interrupted {
-		res = rec.close(w.MessageSize)
-	}
-	res.Interrupted, res.Samples, res.MaxBacklog = interrupted, m.samples, m.maxBacklog
+	r.producers = nil
+	res := rec.close(w.MessageSize)
+	res.Samples, res.MaxBacklog = m.samples, m.maxBacklog
 	return res
 }

@@ -12,8 +12,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// adminTimeout bounds the creation and the deletion of topics.
-const adminTimeout = time.Minute
+const (
+	adminTimeout       = time.Minute      // bounds the creation and the deletion of topics
+	interruptedTimeout = 10 * time.Second // bounds the deletion after an interruption
+)
 
 // resources are the topics and groups that a run has created, or may have.
 type resources struct {
@@ -53,7 +55,11 @@ func withMessage(err error, message string) error {
 
 // remove deletes the topics and groups, also if ctx has ended.
 func (r *resources) remove(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), adminTimeout)
+	timeout := adminTimeout
+	if ctx.Err() != nil {
+		timeout = interruptedTimeout
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), timeout)
 	defer cancel()
 	if len(r.topics) == 0 {
 		return nil

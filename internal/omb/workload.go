@@ -2,6 +2,7 @@ package omb
 
 import (
 	"cmp"
+	"errors"
 	"slices"
 	"time"
 
@@ -56,8 +57,11 @@ func ParseWorkload(raw []byte) (w Workload, err error) {
 	if err != nil {
 		return w, err
 	}
+	if _, ok := d.unread["driverClass"]; ok {
+		return w, errors.New("this is a driver file; give the workload file first")
+	}
 	w = Workload{
-		Name:          cmp.Or(d.text("name"), "workload"),
+		Name:          cmp.Or(d.name(), "workload"),
 		Topics:        d.integer("topics", required, 1, maxClients),
 		Partitions:    d.integer("partitionsPerTopic", required, 1, maxPartitions),
 		Producers:     d.integer("producersPerTopic", required, 1, maxClients),
