@@ -67,6 +67,9 @@ func Simulate(t testing.TB, s Scenario) {
 			break
 		}
 	}
+	if first == last && s.Seeds > 1 { // a replay: a fault may need the other seeds to fire
+		return
+	}
 	if maps.DeleteFunc(fired, func(_ string, fired bool) bool { return fired }); len(fired) > 0 {
 		t.Fatalf("weirtest: these faults never fired, with any seed:\n%s\ncheck their targets, or Wait for longer",
 			strings.Join(slices.Sorted(maps.Keys(fired)), "\n"))
@@ -112,8 +115,11 @@ func (s *Scenario) runSeed(t testing.TB, seed uint64, fired map[string]bool) {
 	defer func() { // also after t.Fatal or a panic in the scenario
 		t.Helper()
 		if t.Failed() || !returned && !t.Skipped() {
-			t.Logf("weirtest: broker log:\n%s", log.String())
-			t.Logf("weirtest: seed %d failed; replay it with:\n%s", seed, replayCommand(t.Name(), seed))
+			t.Cleanup(func() { // logged here, the lines would be attributed to panic.go
+				t.Helper()
+				t.Logf("weirtest: broker log:\n%s", log.String())
+				t.Logf("weirtest: seed %d failed; replay it with:\n%s", seed, replayCommand(t.Name(), seed))
+			})
 		}
 	}()
 	o := workload.Options{Seed: seed, Settings: s.settings(), Log: &log}
