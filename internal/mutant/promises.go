@@ -7,6 +7,7 @@ const (
 	VoteNotRecovered    ID = "vote-not-recovered"
 	AppendAckedUnsynced ID = "append-acked-unsynced"
 	GenerationUnstored  ID = "generation-unstored"
+	EpochUnstored       ID = "epoch-unstored"
 )
 
 func promises() []Bug {
@@ -16,5 +17,6 @@ func promises() []Bug {
 		{VoteNotRecovered, "controller", "Raft", "a restarted controller forgets its vote"},
 		{AppendAckedUnsynced, "controller", "Raft", "a follower acknowledges entries before it syncs them"},
 		{GenerationUnstored, "broker/group", "rule 29", "a JoinGroup response announces a generation that is not stored"},
+		{EpochUnstored, "broker/internal/txn", "rule 29", "InitProducerId grants an epoch that is not stored"},
 	}
 }

@@ -28,6 +28,7 @@ type Crowd struct {
 	trims        *trimOracle
 	batches      batchReader // what clients read
 	producerIDs  map[int64]bool
+	epochs       grantedEpochs
 	began        host.Time // the clients' work
 	over         bool      // the clients' work is over
 	sealed       bool      // the history is complete
@@ -69,7 +70,7 @@ const birthTakes = 3 * time.Minute
 func (c *Crowd) init(p *Plan) {
 	c.plan, c.settings, c.durable = p, &p.Settings, newDurableSet()
 	c.producerIDs, c.between = map[int64]bool{}, map[fault.Kind]uint64{}
-	c.trims = newTrimOracle(c)
+	c.trims, c.epochs = newTrimOracle(c), grantedEpochs{}
 	n := 0
 	for i := range p.Ops {
 		n += max(1, len(p.Ops[i].Batches))

@@ -30,6 +30,7 @@
 //	online:AckedFenced   nothing is acknowledged that became durable after the WAL was taken over
 //	online:NodeEnded     the node ends by itself only after a fault that must end it; store and network never
 //	online:RetryStorm    a put that fails is not repeated without waiting
+//	online:ProducerEpoch a transactional id keeps its producer id, and each epoch that it is granted is higher
 //	online:Answer        no client gets an answer that Kafka does not allow
 //	invariant:Name       the named invariants inside the node
 //	disk:Audit, fsck:…   what a power loss would leave is right, at each crash, at drawn instants and after the stop

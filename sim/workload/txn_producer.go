@@ -60,6 +60,7 @@ func newTransactor(a *actor, c *Client) *transactor {
 
 // initSession gets a new producer epoch. A session that has an id presents it, as in KIP-360.
 func (t *transactor) initSession(sc *host.Scope, s *producerSession) bool {
+	earlier := t.c.epochs[t.name]
 	x := t.call(sc, &kmsg.InitProducerIDRequest{
 		Version: 3 + int16(t.client.ID%3), TransactionalID: new(t.name), ProducerID: s.id, ProducerEpoch: s.epoch,
 		TransactionTimeoutMillis: int32(t.client.TxnTimeout.Milliseconds()),
@@ -72,8 +73,16 @@ func (t *transactor) initSession(sc *host.Scope, s *producerSession) bool {
 		return false
 	}
 	r := x.resp.(*kmsg.InitProducerIDResponse)
-	*s = producerSession{r.ProducerID, r.ProducerEpoch, map[check.Partition]int32{}, true}
+	*s = t.granted(earlier, producerEpoch{r.ProducerID, r.ProducerEpoch})
 	return true
+}
+
+// granted checks an epoch against the latest one from before the request, and returns its session.
+func (t *transactor) granted(earlier *producerEpoch, p producerEpoch) producerSession {
+	if err := t.c.epochs.add(t.name, earlier, p); err != nil {
+		t.c.Fail(oracleEpoch, "%w", err)
+	}
+	return producerSession{p.id, p.epoch, map[check.Partition]int32{}, true}
 }
 
 // transact runs one transaction and reports whether its commit was acknowledged.
@@ -257,6 +266,7 @@ func (x *transaction) end(sc *host.Scope, commit bool) {
 	if commit {
 		x.record().Commit, x.record().CommitCall = check.Unknown, x.now()
 	}
+	earlier := x.c.epochs[x.name]
 	result, ok := x.request(sc, req)
 	switch {
 	case commit && ok:
@@ -268,7 +278,7 @@ func (x *transaction) end(sc *host.Scope, commit bool) {
 		x.session.usable = false
 	} else if x.client.TxnV2 {
 		r := result.resp.(*kmsg.EndTxnResponse)
-		*x.session = producerSession{r.ProducerID, r.ProducerEpoch, map[check.Partition]int32{}, true}
+		*x.session = x.granted(earlier, producerEpoch{r.ProducerID, r.ProducerEpoch})
 	}
 }
 
