@@ -113,6 +113,7 @@ func (o promiseObserver) Sending(m controller.RaftMessage) {
 	if r.closing || !r.promises.record(m) {
 		return
 	}
+	r.counts.RaftPromises++
 	s, err := fsck.ReadRaftState(workload.DurableImage(o.n.m.Volume("meta")))
 	if err == nil {
 		err = r.promises.check(m.From, controller.RaftState(s))

@@ -38,6 +38,7 @@ func (s *Summary) addCluster(c *workload.ClusterCounts) {
 	sum.Frozen += c.Frozen
 	sum.Fenced += c.Fenced
 	sum.Spoilt += c.Spoilt
+	sum.RaftPromises += c.RaftPromises
 	sum.Elastic.Add(c.Elastic)
 }
 

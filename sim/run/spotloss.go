@@ -71,23 +71,45 @@ const (
 )
 
 // FindSpotLoss runs cluster seeds that schedule a spot loss, the least disturbed first. It returns the first in which
-// a partition fails over through WAL recovery and producers resume; failing that, one in which they resume after a
-// drain. A candidate that fails its checkers is returned at once. It runs in this process, like Seed.
+// a partition fails over through WAL recovery, producers resume and nothing else happens; failing that, the clearest.
+// A candidate that fails its checkers is returned at once. It runs in this process, like Seed.
 func FindSpotLoss() (*SpotLoss, error) {
-	var drained *SpotLoss
+	best := &SpotLoss{}
 	for _, c := range spotCandidates() {
 		switch loss := recordSpotLoss(c); {
-		case loss.Failed != nil, loss.hasInOrder(spotTakeover, spotLeader, spotResumed):
+		case loss.Failed != nil, loss.clarity() == undisturbedFailover:
 			return loss, nil
-		case loss.hasInOrder(spotResumed) && drained == nil:
-			drained = loss
+		case loss.clarity() > best.clarity():
+			best = loss
 		}
 	}
-	if drained == nil {
+	if best.clarity() == noRecovery {
 		return nil, fmt.Errorf("no partition leader was lost after a termination notice in %d candidates among "+
 			"cluster seeds 1..%d", spotRuns, spotSeeds)
 	}
-	return drained, nil
+	return best, nil
+}
+
+// spotClarity ranks how well a timeline shows a spot loss and its recovery.
+type spotClarity int
+
+const (
+	noRecovery spotClarity = iota
+	completeDrain
+	disturbedFailover // another node event is in the picture
+	undisturbedFailover
+)
+
+func (l *SpotLoss) clarity() spotClarity {
+	switch {
+	case !l.hasInOrder(spotResumed):
+		return noRecovery
+	case !l.hasInOrder(spotTakeover, spotLeader, spotResumed):
+		return completeDrain
+	case l.hasInOrder(spotOther):
+		return disturbedFailover
+	}
+	return undisturbedFailover
 }
 
 // hasInOrder reports whether the events include these kinds, in this order.
@@ -121,13 +143,15 @@ func spotCandidates() []spotCandidate {
 	return list[:min(len(list), spotRuns)]
 }
 
-// noise counts the faults and node events within two leases of the notice.
+// noise counts the faults and node events within two leases of the notice. A node event outweighs the faults, because
+// it changes leaders in the timeline.
 func noise(s *workload.Settings, notice *workload.Strike) int {
+	const nodeEvent = 10
 	n := len(s.Rates)
 	from, to := notice.At-2*s.Cluster.Lease, notice.At+2*s.Cluster.Lease
 	for _, strike := range s.Cluster.Strikes {
 		if strike.At < to && strike.At+strike.Grace+strike.Back > from {
-			n++
+			n += nodeEvent
 		}
 	}
 	for _, step := range s.Nemesis {

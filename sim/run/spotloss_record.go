@@ -113,12 +113,16 @@ func (l *SpotLoss) describe(notice host.Time, views []clusterView, lives []Life,
 	l.crop()
 }
 
-// addOtherStrikes adds the seed's other node events within the window, since they may delay the recovery.
+// addOtherStrikes adds the seed's other node events that reach into the window, since they may delay the recovery.
 func (l *SpotLoss) addOtherStrikes(strikes []workload.Struck, notice int) {
 	for i := range strikes {
 		s := &strikes[i]
-		if at := s.At.Sub(strikes[notice].At).Seconds(); i != notice && at > l.From && at < l.To {
+		switch at := s.At.Sub(strikes[notice].At).Seconds(); {
+		case i == notice || at >= l.To:
+		case at > l.From:
 			l.event(at, spotOther, "unrelated, on %s: %s", s.Node, describeStrike(&s.Strike))
+		case at+(s.Strike.Grace+s.Strike.Back).Seconds() > l.From:
+			l.event(l.From, spotOther, "unrelated, on %s since %.3f s: %s", s.Node, at, describeStrike(&s.Strike))
 		}
 	}
 	l.sortEvents()

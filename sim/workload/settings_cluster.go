@@ -57,6 +57,8 @@ type ClusterCounts struct {
 	Fenced    int `json:"fenced"` // nodes that ended because their epoch was over
 	Spoilt    int `json:"spoilt"` // WALs of dead brokers that were damaged, beyond the promise
 
+	RaftPromises int `json:"raft_promises,omitempty"` // Raft messages that were checked against their sender's disk
+
 	Elastic ElasticCounts `json:"elastic,omitzero"`
 }
 

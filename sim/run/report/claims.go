@@ -77,8 +77,9 @@ var claims = []claim{{
 	mutants: []mutant.ID{mutant.FetchPastHighWatermark},
 }, {
 	ID: "offsets", Title: "Group offsets are linearizable and fenced", Checker: "Porcupine, generations",
-	Method:   "Offset commits and fetches must have a valid order, and a superseded generation must not commit.",
-	Checkers: []string{"history:StaleGeneration", "history:StaleOffset"},
+	Method: "Offset commits and fetches must have a valid order. A superseded generation must not commit, " +
+		"and none may be reused or rolled back.",
+	Checkers: []string{"history:StaleGeneration", "history:StaleOffset", "history:TwoLeaders"},
 	Unit:     "offset operations", checked: func(r *run.Result) int { return r.Counts.OffsetsChecked },
 	faults:  []faultClass{crashes, network, clocks},
 	mutants: []mutant.ID{mutant.StaleGeneration},
@@ -86,8 +87,10 @@ var claims = []claim{{
 	ID: "atomic", Title: "Transactions are atomic", Checker: "Transaction ledger",
 	Method: "All records and offsets of a transaction must be visible, or none, also if the outcome of its commit is " +
 		"unknown. A fenced producer must not commit, and input must be consumed exactly once.",
-	Checkers: []string{"history:NotAtomic", "history:ZombieCommit", "history:Reprocessed", "history:Lost"},
-	Unit:     "commits", checked: func(r *run.Result) int { return r.Counts.TxnsCommitted },
+	Checkers: []string{
+		"history:NotAtomic", "history:ZombieCommit", "history:Reprocessed", "history:Lost", "online:ProducerEpoch",
+	},
+	Unit: "commits", checked: func(r *run.Result) int { return r.Counts.TxnsCommitted },
 	faults:  []faultClass{crashes, network, pauses, store},
 	mutants: []mutant.ID{mutant.DecisionForgotten},
 }, {
@@ -128,6 +131,14 @@ var claims = []claim{{
 	Unit:     "WAL takeovers", checked: func(r *run.Result) int { return takeovers(r) + fired(r, fault.Usurp) },
 	faults:  []faultClass{pauses, clocks, network},
 	mutants: []mutant.ID{mutant.FenceSkipped, mutant.ScanBeforeFence},
+}, {
+	ID: "raft", Title: "Raft terms, votes and entries survive crashes", Checker: "Messages against the disk",
+	Method: "What a controller has promised in a Raft message must be in its synced log as it is sent, " +
+		"and in the state that it recovers.",
+	Checkers: []string{"online:RaftPromise"},
+	Unit:     "messages", checked: func(r *run.Result) int { return nodeEvents(r).RaftPromises }, ofClusters: true,
+	faults:  []faultClass{crashes, disks, network},
+	mutants: []mutant.ID{mutant.HardStateUnsaved, mutant.AppendAckedUnsynced},
 }, {
 	ID: "failover", Title: "A failed broker's partitions recover", Checker: "Liveness, read-back",
 	Method: "After the faults end, with lost nodes still gone, every partition must accept writes " +
