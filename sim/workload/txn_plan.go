@@ -44,6 +44,7 @@ func (s *Settings) DrawTransactions(rng *rand.Rand) bool {
 	if rng.IntN(5) >= 2 || s.corruptsOnlyCopy() {
 		return false
 	}
+	first := len(s.Clients)
 	add := func(role Role, firstID int32, n int, think time.Duration) {
 		for i := range int32(n) {
 			c := Client{ID: firstID + i, Role: role, Machine: coreClients, Think: think, Records: 3,
@@ -58,7 +59,18 @@ func (s *Settings) DrawTransactions(rng *rand.Rand) bool {
 	add(RoleTransformer, 46, 1+rng.IntN(2), 500*time.Millisecond)
 	add(RoleCommittedReader, 51, 2, 120*time.Millisecond)
 	s.Clients[len(s.Clients)-1].Trims = rng.IntN(3) == 0
+	if rng.IntN(2) == 0 {
+		contend(s.Clients[first : len(s.Clients)-1])
+	}
 	return true
+}
+
+// contend makes clients meet in one partition, so that a marker queues behind another producer's write while a
+// consumer waits at the last stable offset.
+func contend(clients []Client) {
+	for i := range clients {
+		clients[i].Contends, clients[i].Think = true, clients[i].Think/4
+	}
 }
 
 func (d *drawer) transact() Op {
@@ -71,6 +83,9 @@ func (d *drawer) transact() Op {
 	for range 1 + d.rng.IntN(4) {
 		op.Batches = append(op.Batches, d.batch(d.rng.Int32N(int32(len(txnPartitions)))))
 	}
+	if d.c.Contends {
+		op.Batches[len(op.Batches)-1].Partition = 0
+	}
 	return op
 }
 
@@ -81,6 +96,9 @@ func (d *drawer) readCommitted() Op {
 	}
 	op := d.read()
 	op.Partition, op.Slow = d.rng.Int32N(int32(len(txnPartitions))), 0
+	if d.c.Contends {
+		op.Partition, op.Rewind = 0, false
+	}
 	if op.Kind == OpListEnd {
 		op.Kind = OpListStable
 	} else {
