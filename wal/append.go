@@ -55,6 +55,7 @@ func (l *Log) place(d Draft, size int, reserved bool) error {
 	f.entries = append(f.entries, placed{Entry: e, off: at.FrameOff})
 	f.drafts = append(f.drafts, d)
 	f.end += size
+	f.sumFullBlocks()
 	f.urgent = f.urgent || reserved
 	l.noteAppend()
 	l.stats.Entries++

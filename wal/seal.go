@@ -3,6 +3,7 @@ package wal
 import (
 	"encoding/binary"
 	"hash/crc32"
+	"slices"
 )
 
 // frame is one write of the log: being filled, waiting, or in flight. Frames are recycled.
@@ -16,7 +17,7 @@ type frame struct {
 
 	entries []placed
 	drafts  []Draft
-	sums    []uint32 // of the whole blocks as written, set by seal
+	sums    []uint32 // of the whole blocks as written; complete after seal
 	head    header
 
 	urgent bool // the commit policy must not delay it
@@ -28,8 +29,17 @@ func (f *frame) buf() []byte { return f.slab.mem[f.off : f.off+f.size] }
 // after returns the position behind the frame.
 func (f *frame) after() Position { return f.pos + Position(f.size) }
 
+// sumFullBlocks checksums the blocks that entries have filled, while they are in the CPU cache. They never change again,
+// except for the first, which gets the header; seal checksums that one anew.
+func (f *frame) sumFullBlocks() {
+	b := f.slab.mem[f.off:]
+	for i := len(f.sums); i < f.end/BlockSize; i++ {
+		f.sums = append(f.sums, crc32.Checksum(b[i*BlockSize:(i+1)*BlockSize], castagnoli))
+	}
+}
+
 // seal completes the frame in memory: padding, table, block checksums and, last, the header. It runs
-// without the log's lock, and its cost is linear in the frame's bytes.
+// without the log's lock.
 func (f *frame) seal(wal UUID, epoch int64, chain uint32, durable Position) {
 	b := f.buf()
 	h := &f.head
@@ -46,11 +56,13 @@ func (f *frame) seal(wal UUID, epoch int64, chain uint32, durable Position) {
 		f.entries[i].encode(b[at : at+entrySize])
 		at += entrySize
 	}
-	f.sums = f.sums[:0]
+	summed := min(len(f.sums), f.end/BlockSize)
+	f.sums = slices.Grow(f.sums[:summed], blocks-summed)[:blocks]
 	for i := range blocks {
-		sum, _ := h.blockSum(b, i)
-		binary.LittleEndian.PutUint32(b[at+i*crcSize:], sum)
-		f.sums = append(f.sums, sum)
+		if i == 0 || i >= summed {
+			f.sums[i], _ = h.blockSum(b, i)
+		}
+		binary.LittleEndian.PutUint32(b[at+i*crcSize:], f.sums[i])
 	}
 	h.trailerCRC = crc32.Checksum(b[h.place:h.place+h.trailer], castagnoli)
 	h.encode(b)
