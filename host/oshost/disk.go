@@ -74,6 +74,10 @@ func (h *Host) directory(name string) (dir string, given bool, err error) {
 	return dir, true, nil
 }
 
+// hugePagesFrom is the size from which a mapping asks for huge pages, which make copies and direct I/O cheaper. Smaller
+// mappings would waste too much memory when little of them is used.
+const hugePagesFrom = 8 << 20
+
 // Memory implements host.Disk with an anonymous mapping. It asks for no memory before it is touched.
 func (d disk) Memory(n int) ([]byte, error) {
 	if n < 1 {
@@ -84,6 +88,9 @@ func (d disk) Memory(n int) ([]byte, error) {
 	p, err := unix.Mmap(-1, 0, size, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_ANON|unix.MAP_PRIVATE)
 	if err != nil {
 		return nil, fmt.Errorf("oshost: map %d bytes of memory: %w", n, err)
+	}
+	if size >= hugePagesFrom {
+		adviseHugePages(p)
 	}
 	d.h.mapped.Add(int64(size))
 	return p[:n:n], nil

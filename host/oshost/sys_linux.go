@@ -25,6 +25,9 @@ func directAlign(f *os.File) (int, error) {
 	return align, err
 }
 
+// adviseHugePages asks for transparent huge pages. A kernel without them refuses, and p keeps small pages.
+func adviseHugePages(p []byte) { _ = unix.Madvise(p, unix.MADV_HUGEPAGE) }
+
 // datasync is fdatasync(2).
 func datasync(f *os.File) error {
 	return control(f, func(fd int) error {

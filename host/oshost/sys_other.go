@@ -14,6 +14,8 @@ const directFlag = 0
 
 func directAlign(*os.File) (int, error) { return 0, nil }
 
+func adviseHugePages([]byte) {}
+
 func datasync(f *os.File) error { return f.Sync() }
 
 // reserve is not known here.
