@@ -93,7 +93,6 @@ func beginProduce(s *Server, sc *host.Scope, c *call) error {
 		p.pending += len(req.Topics[i].Partitions)
 	}
 	opening := p.shape(s, sc, c)
-	s.sup.InjectDelay(sc, "broker.produce.delay")
 	p.submit(s, sc, c)
 	if opening {
 		p.appendLate(s, sc, c)
@@ -110,8 +109,16 @@ func (p *produceCall) submit(s *Server, sc *host.Scope, c *call) {
 		p.enroll(s, sc, *id, c.version)
 	}
 	for it := range p.preparedItems {
+		it.submit(s, sc)
+	}
+}
+
+// submit appends the batch if it is prepared.
+func (it *produceItem) submit(s *Server, sc *host.Scope) {
+	if it.prepared {
 		it.prepared = false
-		it.append.Submit(sc, p.until)
+		s.sup.InjectDelay(sc, "broker.produce.delay")
+		it.append.Submit(sc, it.call.until)
 	}
 }
 
@@ -132,8 +139,8 @@ func (p *produceCall) lessLocked() {
 	}
 }
 
-// shape lays out the answer and settles what can be judged without the partitions. It reports whether some are about to
-// open; those are late.
+// shape lays out the response and validates each batch. Outside a transaction it appends the batch at once, while it is
+// in the CPU cache. It reports whether some partitions are about to open; those are late.
 func (p *produceCall) shape(s *Server, sc *host.Scope, c *call) (opening bool) {
 	req, sender := c.req.(*kmsg.ProduceRequest), permissionsOf(s, c)
 	byID := c.version >= produceTopicID
@@ -177,6 +184,9 @@ func (p *produceCall) shape(s *Server, sc *host.Scope, c *call) (opening bool) {
 				s.noteUnserved(topic, rt, j, rules)
 			}
 			it.prepare(sc, to, code, rt.Partitions[j].Records, rules)
+			if req.TransactionID == nil { // a transaction enrolls them in one call
+				it.submit(s, sc)
+			}
 		}
 	}
 	return opening
@@ -204,9 +214,8 @@ func (p *produceCall) appendLate(s *Server, sc *host.Scope, c *call) {
 				s.noteUnserved(topic, rt, j, rules)
 			}
 			it.prepare(sc, to, code, rt.Partitions[j].Records, rules)
-			if it.prepared && req.TransactionID == nil { // a transaction enrolls them in one call
-				it.prepared = false
-				it.append.Submit(sc, p.until)
+			if req.TransactionID == nil { // a transaction enrolls them in one call
+				it.submit(s, sc)
 			}
 		}
 	}
