@@ -52,8 +52,15 @@ type contender struct {
 	server            *server
 }
 
-// throughput is the outcome of one run.
-type throughput struct{ recordsPerSecond, cpuMicrosPerRecord float64 }
+// figures are the outcome of one run.
+type figures struct{ recordsPerSecond, cpuMicrosPerRecord, p99Millis float64 }
+
+// comparison measures weir, Kafka and Kafka with fsync, in that order.
+type comparison struct {
+	contenders []contender
+	rounds     int
+	window     time.Duration
+}
 
 // runKafkaProfile runs and prints the loads that o selects on weir, and on Kafka without and with fsync.
 func runKafkaProfile(o options, dir string) error {
@@ -76,25 +83,56 @@ func runKafkaProfile(o options, dir string) error {
 		return err
 	}
 	defer kafka.Kill()
-	contenders := []contender{{"weir", "", weir}, {"Kafka", "", kafka}, {"Kafka with fsync", "flush.messages=1", kafka}}
-	window := cmp.Or(o.kafkaWindow, o.window)
-	fmt.Printf("\n%d processors, medians of %d runs of %s.\n\n", runtime.NumCPU(), o.rounds, window)
-	fmt.Println("| Load | weir, records/s | vs Kafka, no fsync | vs `flush.messages=1` | weir CPU per record | " +
-		"Kafka CPU per record | CPU vs Kafka |\n| --- | --- | --- | --- | --- | --- | --- |")
-	for _, load := range loads {
-		medians, err := load.compare(ctx, contenders, o.rounds, window)
-		if err != nil {
-			return err
-		}
-		fmt.Println(kafkaRow(load.name, medians[0], medians[1], medians[2]))
+	c := comparison{
+		contenders: []contender{{"weir", "", weir}, {"Kafka", "", kafka}, {"Kafka with fsync", "flush.messages=1", kafka}},
+		rounds:     o.rounds, window: cmp.Or(o.kafkaWindow, o.window),
 	}
-	return nil
+	fmt.Printf("\n%d processors, medians of %d runs of %s.\n", runtime.NumCPU(), c.rounds, c.window)
+	if err := c.warmUp(ctx); err != nil {
+		return err
+	}
+	if err := c.printProduce(ctx, loads); err != nil {
+		return err
+	}
+	return c.printConsume(ctx, loads)
 }
 
-func kafkaRow(load string, weir, kafka, synced throughput) string {
-	return fmt.Sprintf("| %s | %.0f | %.2f x | %.2f x | %.2f µs | %.2f µs | %.2f x |", load, weir.recordsPerSecond,
-		weir.recordsPerSecond/kafka.recordsPerSecond, weir.recordsPerSecond/synced.recordsPerSecond,
-		weir.cpuMicrosPerRecord, kafka.cpuMicrosPerRecord, weir.cpuMicrosPerRecord/kafka.cpuMicrosPerRecord)
+// warmUp lets the JVM compile Kafka's request path, which takes some 400,000 requests, and takes weir's WAL through its
+// first lap.
+func (c comparison) warmUp(ctx context.Context) error {
+	const small, batched = 1, 3
+	weir, kafka, loads := c.contenders[0], c.contenders[1], kafkaLoads()
+	c.window *= 2
+	_, weirErr := c.produce(ctx, weir, loads[batched], 0)
+	_, kafkaErr := c.produce(ctx, kafka, loads[batched], 0)
+	c.window *= 5
+	_, jitErr := c.produce(ctx, kafka, loads[small], 0)
+	return errors.Join(weirErr, kafkaErr, jitErr)
+}
+
+// printProduce measures each load unthrottled, and then at half the rate of the slower of weir and Kafka.
+func (c comparison) printProduce(ctx context.Context, loads []kafkaLoad) error {
+	fmt.Println("\n| Produce | weir, records/s | vs Kafka, no fsync | vs `flush.messages=1` | weir CPU per record | " +
+		"CPU vs Kafka | p99 at half load, weir / Kafka |\n| --- | --- | --- | --- | --- | --- | --- |")
+	for _, load := range loads {
+		peak, err := c.medians(c.contenders, func(on contender) (figures, error) { return c.produce(ctx, on, load, 0) })
+		if err != nil {
+			return fmt.Errorf("%s: %w", load.name, err)
+		}
+		weir, kafka, synced := peak[0], peak[1], peak[2]
+		rate := int(min(weir.recordsPerSecond, kafka.recordsPerSecond)/2) + 1
+		half, err := c.medians(c.contenders[:2], func(on contender) (figures, error) {
+			return c.produce(ctx, on, load, rate)
+		})
+		if err != nil {
+			return fmt.Errorf("%s at %d records/s: %w", load.name, rate, err)
+		}
+		fmt.Printf("| %s | %.0f | %.2f x | %.2f x | %.2f µs | %.2f x | %.1f / %.1f ms |\n", load.name,
+			weir.recordsPerSecond, weir.recordsPerSecond/kafka.recordsPerSecond,
+			weir.recordsPerSecond/synced.recordsPerSecond, weir.cpuMicrosPerRecord,
+			weir.cpuMicrosPerRecord/kafka.cpuMicrosPerRecord, half[0].p99Millis, half[1].p99Millis)
+	}
+	return nil
 }
 
 func startWeirBesideKafka(o options, dir string) (*server, error) {
@@ -134,39 +172,40 @@ func startKafka(ctx context.Context, jars, dir string) (*server, error) {
 	return &server{Server: launch.Server{Process: k.Process}, name: "Kafka", addr: k.Addr}, nil
 }
 
-// compare returns each contender's medians. A first round, which is discarded, warms up the JIT compiler and memory.
-func (l kafkaLoad) compare(ctx context.Context, contenders []contender, rounds int, window time.Duration,
-) (medians []throughput, err error) {
-	runs := make([][]throughput, len(contenders))
-	for round := range 1 + rounds {
+// medians measures the contenders in turn. A first round, which is discarded, warms up the JIT compiler and memory.
+func (c comparison) medians(contenders []contender, measure func(contender) (figures, error)) ([]figures, error) {
+	runs := make([][]figures, len(contenders))
+	for round := range 1 + c.rounds {
 		for _, i := range omb.Order(round, len(contenders)) {
-			got, err := l.measure(ctx, contenders[i], contenders, window)
+			got, err := measure(contenders[i])
 			if err == nil && round > 0 && got.recordsPerSecond == 0 {
-				err = fmt.Errorf("no record was acknowledged within %s; raise --window", window)
+				err = fmt.Errorf("no record was acknowledged within %s; raise --window", c.window)
 			}
 			if err != nil {
-				return nil, fmt.Errorf("%s on %s: %w", l.name, contenders[i].name, err)
+				return nil, fmt.Errorf("%s: %w", contenders[i].name, err)
 			}
 			runs[i] = append(runs[i], got)
 		}
 	}
+	var medians []figures
 	for _, r := range runs {
-		medians = append(medians, throughput{
-			omb.Median(r[1:], func(t throughput) float64 { return t.recordsPerSecond }),
-			omb.Median(r[1:], func(t throughput) float64 { return t.cpuMicrosPerRecord }),
+		medians = append(medians, figures{
+			omb.Median(r[1:], func(f figures) float64 { return f.recordsPerSecond }),
+			omb.Median(r[1:], func(f figures) float64 { return f.cpuMicrosPerRecord }),
+			omb.Median(r[1:], func(f figures) float64 { return f.p99Millis }),
 		})
 	}
 	return medians, nil
 }
 
 // awaitIdle waits, for at most 10 s, until the servers have finished creating this run's topic and deleting the last.
-func awaitIdle(contenders []contender) {
+func (c comparison) awaitIdle() {
 	const interval, idle = 200 * time.Millisecond, 20 * time.Millisecond
-	previous := make([]time.Duration, len(contenders))
+	previous := make([]time.Duration, len(c.contenders))
 	for deadline := time.Now().Add(10 * time.Second); time.Now().Before(deadline); time.Sleep(interval) {
 		busy := false
-		for i, c := range contenders {
-			used, _ := c.server.cpu() // the run reports a dead server
+		for i, on := range c.contenders {
+			used, _ := on.server.cpu() // the run reports a dead server
 			busy, previous[i] = busy || used-previous[i] > idle, used
 		}
 		if !busy {
@@ -175,30 +214,33 @@ func awaitIdle(contenders []contender) {
 	}
 }
 
-func (l kafkaLoad) measure(ctx context.Context, c contender, all []contender, window time.Duration,
-) (throughput, error) {
-	driver, driverErr := omb.ParseDriver(fmt.Appendf(nil, kafkaDriver, c.topicConfig))
-	w := omb.Workload{Topics: 1, Partitions: l.partitions, Producers: l.producers, MessageSize: l.size, Duration: window}
+// produce runs l at a rate in records per second, or unthrottled at 0.
+func (c comparison) produce(ctx context.Context, on contender, l kafkaLoad, rate int) (figures, error) {
+	driver, driverErr := omb.ParseDriver(fmt.Appendf(nil, kafkaDriver, on.topicConfig))
+	w := omb.Workload{
+		Topics: 1, Partitions: l.partitions, Producers: l.producers, MessageSize: l.size, Duration: c.window,
+		Rate: omb.FixedRate(rate),
+	}
 	payloads, err := w.Payloads("")
 	if err := errors.Join(driverErr, err); err != nil {
-		return throughput{}, err
+		return figures{}, err
 	}
 	var cpu time.Duration
 	var cpuErr error
 	plan := omb.Plan{Workload: w, Payloads: payloads, InFlight: l.inFlight, OnLoad: func() func() {
-		awaitIdle(all)
-		before, beforeErr := c.server.cpu()
+		c.awaitIdle()
+		before, beforeErr := on.server.cpu()
 		return func() {
-			after, afterErr := c.server.cpu()
+			after, afterErr := on.server.cpu()
 			cpu, cpuErr = after-before, errors.Join(beforeErr, afterErr)
 		}
 	}}
-	res, err := omb.Run(ctx, plan, omb.Cluster{Driver: driver, Connect: []kgo.Opt{kgo.SeedBrokers(c.server.addr)}})
+	res, err := omb.Run(ctx, plan, omb.Cluster{Driver: driver, Connect: []kgo.Opt{kgo.SeedBrokers(on.server.addr)}})
 	if err := errors.Join(err, cpuErr, ctx.Err()); err != nil {
-		return throughput{}, err
+		return figures{}, err
 	}
 	if res.Errors > 0 {
-		return throughput{}, fmt.Errorf("%d errors, the first: %s", res.Errors, res.FirstError)
+		return figures{}, fmt.Errorf("%d errors, the first: %s", res.Errors, res.FirstError)
 	}
-	return throughput{res.PublishRate, float64(cpu.Microseconds()) / float64(res.Acknowledged)}, nil
+	return figures{res.PublishRate, float64(cpu.Microseconds()) / float64(res.Acknowledged), res.Publish.P99}, nil
 }

@@ -1,0 +1,107 @@
+package main
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+const (
+	// backlogBytes is weir's whole memory, so at least half of a backlog comes from the object store.
+	backlogBytes   = 1 << 30
+	backlogTimeout = 5 * time.Minute
+)
+
+// printConsume measures how fast one consumer reads a backlog that each batched load has written.
+func (c comparison) printConsume(ctx context.Context, loads []kafkaLoad) error {
+	fmt.Println("\n| Consume 1 GiB | weir, MiB/s | vs Kafka | CPU vs Kafka |\n| --- | --- | --- | --- |")
+	for _, load := range loads {
+		if load.inFlight != 0 {
+			continue
+		}
+		weir, kafka, err := c.compareConsume(ctx, load)
+		if err != nil {
+			return fmt.Errorf("consume %s: %w", load.name, err)
+		}
+		fmt.Printf("| %s | %.0f | %.2f x | %.2f x |\n", load.name, weir.recordsPerSecond*float64(load.size)/(1<<20),
+			weir.recordsPerSecond/kafka.recordsPerSecond, weir.cpuMicrosPerRecord/kafka.cpuMicrosPerRecord)
+	}
+	return nil
+}
+
+func (c comparison) compareConsume(ctx context.Context, load kafkaLoad) (weir, kafka figures, err error) {
+	ctx, cancel := context.WithTimeout(ctx, backlogTimeout)
+	defer cancel()
+	b := backlog{fmt.Sprint("backlog-", load.partitions), load}
+	contenders := c.contenders[:2]
+	for _, on := range contenders {
+		producer, err := kgo.NewClient(kgo.SeedBrokers(on.server.addr), kgo.UnknownTopicRetries(-1),
+			kgo.MetadataMinAge(100*time.Millisecond), kgo.ProducerBatchCompression(kgo.NoCompression()),
+			kgo.ProducerLinger(0), kgo.MaxBufferedRecords(1<<19), kgo.MaxBufferedBytes(32<<20))
+		if err != nil {
+			return weir, kafka, err
+		}
+		defer producer.Close()
+		defer kadm.NewClient(producer).DeleteTopic(ctx, b.topic) //nolint:errcheck // it only frees disk space early
+		if err := b.write(ctx, producer); err != nil {
+			return weir, kafka, fmt.Errorf("%s: %w", on.name, err)
+		}
+	}
+	medians, err := c.medians(contenders, func(on contender) (figures, error) {
+		c.awaitIdle()
+		return b.read(ctx, on.server)
+	})
+	if err != nil {
+		return weir, kafka, err
+	}
+	return medians[0], medians[1], nil
+}
+
+// backlog is a topic with backlogBytes of a load's records.
+type backlog struct {
+	topic string
+	load  kafkaLoad
+}
+
+func (b backlog) records() int { return backlogBytes / b.load.size }
+
+func (b backlog) write(ctx context.Context, producer *kgo.Client) error {
+	if _, err := kadm.NewClient(producer).CreateTopic(ctx, int32(b.load.partitions), 1, nil, b.topic); err != nil {
+		return err
+	}
+	value := make([]byte, b.load.size)
+	rand.Read(value)
+	outcome := kgo.AbortingFirstErrPromise(producer)
+	for range b.records() {
+		producer.Produce(ctx, &kgo.Record{Topic: b.topic, Value: value}, outcome.Promise())
+	}
+	return outcome.Err()
+}
+
+// read consumes the whole backlog with a new client that has franz-go's default fetch sizes.
+func (b backlog) read(ctx context.Context, s *server) (figures, error) {
+	consumer, err := kgo.NewClient(kgo.SeedBrokers(s.addr), kgo.ConsumeTopics(b.topic))
+	if err != nil {
+		return figures{}, err
+	}
+	defer consumer.Close()
+	before, beforeErr := s.cpu()
+	began := time.Now()
+	for left := b.records(); left > 0; {
+		fetches := consumer.PollFetches(ctx)
+		if err := fetches.Err(); err != nil {
+			return figures{}, err
+		}
+		left -= fetches.NumRecords()
+	}
+	elapsed, records := time.Since(began), float64(b.records())
+	after, afterErr := s.cpu()
+	return figures{
+		recordsPerSecond: records / elapsed.Seconds(), cpuMicrosPerRecord: float64((after - before).Microseconds()) / records,
+	}, errors.Join(beforeErr, afterErr)
+}
