@@ -115,11 +115,8 @@ func (s *Scenario) runSeed(t testing.TB, seed uint64, fired map[string]bool) {
 	defer func() { // also after t.Fatal or a panic in the scenario
 		t.Helper()
 		if t.Failed() || !returned && !t.Skipped() {
-			t.Cleanup(func() { // logged here, the lines would be attributed to panic.go
-				t.Helper()
-				t.Logf("weirtest: broker log:\n%s", log.String())
-				t.Logf("weirtest: seed %d failed; replay it with:\n%s", seed, replayCommand(t.Name(), seed))
-			})
+			t.Logf("weirtest: broker log:\n%s", log.String())
+			t.Logf("weirtest: seed %d failed; replay it with:\n%s", seed, replayCommand(t.Name(), seed))
 		}
 	}()
 	o := workload.Options{Seed: seed, Settings: s.settings(), Log: &log}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	hdrhistogram "github.com/HdrHistogram/hdrhistogram-go"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
@@ -79,7 +80,7 @@ func (r *recorder) observe(l latencies, scheduled, now time.Duration) {
 
 func (r *recorder) inWindow(now time.Duration) bool { return now >= r.warmup && now < r.endTime() }
 
-// published records the outcome of a send. A record that timed out counts with the time that it waited.
+// published records the outcome of a send. A record that got no response counts with the time that it waited.
 func (r *recorder) published(scheduled time.Duration, err error) {
 	defer r.pending.Add(-1)
 	now := r.now()
@@ -88,13 +89,14 @@ func (r *recorder) published(scheduled time.Duration, err error) {
 	if r.closed {
 		return
 	}
-	abandoned := errors.Is(err, kgo.ErrClientClosed) || errors.Is(err, context.Canceled)
-	if err == nil || abandoned || errors.Is(err, kgo.ErrRecordTimeout) {
+	// The client may fail an abandoned record with its last network error.
+	if _, rejected := errors.AsType[*kerr.Error](err); !rejected {
 		r.observe(r.publish, scheduled, now)
 	}
-	if abandoned && r.interrupted {
+	if err != nil && r.interrupted {
 		return
-	} else if abandoned {
+	}
+	if errors.Is(err, kgo.ErrClientClosed) || errors.Is(err, context.Canceled) {
 		err = errors.New("a record was not acknowledged by the end of the run")
 	}
 	if err != nil {

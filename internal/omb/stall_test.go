@@ -3,10 +3,13 @@ package omb
 import (
 	"context"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 // The server never responds, and the run is interrupted after a second. Only 40 records were sent by then.
@@ -28,6 +31,17 @@ func TestAnInterruptionDoesNotHideAStall(t *testing.T) {
 	require.InDelta(t, 1000*res.Seconds, res.Publish.Count, 5, "every record that was due")
 	require.GreaterOrEqual(t, res.Publish.Max, 990.0)
 	require.Zero(t, res.Errors+res.Unsent+res.Acknowledged)
+}
+
+func TestARecordWithoutAResponseCountsInTheLatency(t *testing.T) {
+	for err, count := range map[error]int64{
+		syscall.ECONNREFUSED: 1, kgo.ErrRecordTimeout: 1, context.Canceled: 1, kerr.MessageTooLarge: 0,
+	} {
+		rec := &recorder{epoch: time.Now(), publish: latencies{run: newHistogram()}}
+		rec.published(0, err)
+		require.Equal(t, count, rec.publish.run.TotalCount(), err)
+		require.EqualValues(t, 1, rec.total.errors)
+	}
 }
 
 func TestEachCursorHasTheLatenciesOfItsOwnInterval(t *testing.T) {
