@@ -56,7 +56,7 @@ func (l *Log) place(d Draft, size int, reserved bool) error {
 	f.drafts = append(f.drafts, d)
 	f.end += size
 	f.sumFullBlocks()
-	f.urgent = f.urgent || reserved
+	f.urgent = f.urgent || reserved || e.Kind == KindState // a partition serves nothing until its state is durable
 	l.noteAppend()
 	l.stats.Entries++
 	l.stats.Payload += uint64(size)

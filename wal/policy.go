@@ -18,8 +18,8 @@ const (
 // commit has ended.
 //
 // A policy changes latency and the number of syncs, never durability: an entry is acknowledged after its sync. No
-// policy delays a full frame, a frame with an entry from AppendReserved, a superblock write or Close, or any frame
-// while an append waits for space.
+// policy delays a full frame, a frame with an entry of KindState or from AppendReserved, a superblock write or Close,
+// or any frame while an append waits for space.
 type CommitPolicy struct {
 	// Adaptive waits, for less than one sync time, for the producers that the previous commit acknowledged, as long as
 	// they have been returning that quickly. It excludes Delay and Bytes.

@@ -84,12 +84,24 @@ func TestCommitDelayIsNotAHungDiskAndAcknowledgesNothing(t *testing.T) {
 	require.Equal(t, 50*time.Millisecond, stats.DelayTime)
 }
 
+// stateRecord is the entry with which a partition opens.
+type stateRecord struct{ *record }
+
+func (r stateRecord) Place(dst []byte, at wal.Extent) (wal.Entry, error) {
+	e, err := r.record.Place(dst, at)
+	e.Kind, e.Count = wal.KindState, 0
+	return e, err
+}
+
 func TestCommitDelayIsInterrupted(t *testing.T) {
 	slowest := wal.CommitPolicy{Delay: wal.MaxCommitDelay, Rate: wal.MinCommitRate}
 	for name, interrupt := range map[string]func(l *policyLog) error{
 		"close":      func(l *policyLog) error { return l.Close(l.sc) },
 		"full frame": func(l *policyLog) error { return l.add(l.MaxEntry(), 0) },
 		"reserved":   func(l *policyLog) error { return l.AppendReserved(l.sc, 0, newRecord(l.h, 1, 1, payload(1, 10))) },
+		"state": func(l *policyLog) error {
+			return l.Append(l.sc, 0, stateRecord{newRecord(l.h, 2, 0, payload(0, 10))})
+		},
 	} {
 		l := withPolicy(t, slowest, func(l *policyLog) error {
 			return errors.Join(l.add(5000, 5*time.Millisecond), interrupt(l), l.h.Sleep(l.sc, time.Second))
