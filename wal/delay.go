@@ -1,6 +1,9 @@
 package wal
 
-import "github.com/weirmq/weir/host"
+import (
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/probe"
+)
 
 // commitDelay is the commit task's wait for the commit policy. It is guarded by Log.mu, and only the commit task
 // writes it.
@@ -23,9 +26,22 @@ func (l *Log) delayFill() bool {
 	}
 	if l.delay.until == 0 {
 		l.delay.since = now
+		l.probeDelay(due)
 	}
 	l.delay.until = due
 	return true
+}
+
+// probeDelay records which rule delays the filling frame until due.
+func (l *Log) probeDelay(due host.Time) {
+	switch {
+	case due == l.pacer.rateDue():
+		probe.Hit(probe.WalDelayedByRate)
+	case l.pacer.policy.Adaptive:
+		probe.Hit(probe.WalDelayedAdaptively)
+	default:
+		probe.Hit(probe.WalDelayedByTime)
+	}
 }
 
 // beginCommit ends the delay, if there was one. Called with l.mu held.

@@ -94,7 +94,7 @@ func (m *model) recovered(rec *wal.Recovery) error {
 
 // life is one incarnation: recover, check, then append and trim until killed.
 func (m *model) life(h host.Host, sc *host.Scope, draw *lifePlan) error {
-	l, rec, err := open(h, sc, nil)
+	l, rec, err := open(h, sc, func(c *wal.Config, _ *wal.Expect) { c.Commit = draw.policy })
 	if err != nil {
 		if draw.faulty {
 			return nil // the next life tries again
@@ -153,6 +153,7 @@ type lifePlan struct {
 	burst, size int
 	live        time.Duration
 	fate        sim.Fate
+	policy      wal.CommitPolicy
 	faulty      bool // disk errors are injected
 }
 
@@ -173,6 +174,8 @@ func TestWhateverCrashesTheModelHolds(t *testing.T) {
 				size:  rapid.SampledFrom([]int{50, 3000, 20000}).Draw(t, "size"),
 				live:  time.Duration(rapid.IntRange(1, 400).Draw(t, "ms")) * time.Millisecond,
 				fate:  rapid.SampledFrom([]sim.Fate{sim.MixUnsynced, sim.LoseUnsynced, sim.KeepUnsynced}).Draw(t, "fate"),
+
+				policy: drawPolicy(t),
 			}
 		}), 1, 8).Draw(t, "lives")
 		if err := runModel(cfg, lives, &total); err != nil {

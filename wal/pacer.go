@@ -38,10 +38,15 @@ func (p *pacer) due(fill backlog) host.Time {
 	case p.policy.Delay > 0 && (p.policy.Bytes == 0 || fill.bytes < p.policy.Bytes):
 		due = p.oldest.Add(p.policy.Delay)
 	}
-	if p.policy.Rate > 0 && p.began != 0 {
-		due = max(due, p.began.Add(time.Second/time.Duration(p.policy.Rate)))
+	return max(due, p.rateDue())
+}
+
+// rateDue returns the time from which the rate limit allows the next commit; 0 = at once.
+func (p *pacer) rateDue() host.Time {
+	if p.policy.Rate == 0 || p.began == 0 {
+		return 0
 	}
-	return due
+	return p.began.Add(time.Second / time.Duration(p.policy.Rate))
 }
 
 // begin records the start of a commit.

@@ -29,8 +29,8 @@ func (f *frame) buf() []byte { return f.slab.mem[f.off : f.off+f.size] }
 // after returns the position behind the frame.
 func (f *frame) after() Position { return f.pos + Position(f.size) }
 
-// sumFullBlocks checksums the blocks that entries have filled, while they are in the CPU cache. They never change again,
-// except for the first, which gets the header; seal checksums that one anew.
+// sumFullBlocks checksums the blocks that entries have filled, while they are in the CPU cache. They never change
+// again, except for the first, which gets the header; seal checksums that one anew.
 func (f *frame) sumFullBlocks() {
 	b := f.slab.mem[f.off:]
 	for i := len(f.sums); i < f.end/BlockSize; i++ {

@@ -32,6 +32,11 @@ var (
 	WalAppendGaveUp      = define("wal.append gave up waiting")
 	WalSuperblockHurried = define("wal.superblock written early to free space")
 
+	// Commit policies.
+	WalDelayedAdaptively = define("wal.commit delayed by the adaptive policy")
+	WalDelayedByTime     = define("wal.commit delayed by a time rule")
+	WalDelayedByRate     = define("wal.commit delayed by a rate limit")
+
 	// Ends.
 	WalWriteFailed      = define("wal.write failed")
 	WalDiedOfSync       = define("wal.died of a sync")
