@@ -184,7 +184,7 @@ func (p *produceCall) shape(s *Server, sc *host.Scope, c *call) (opening bool) {
 				s.noteUnserved(topic, rt, j, rules)
 			}
 			it.prepare(sc, to, code, rt.Partitions[j].Records, rules)
-			if req.TransactionID == nil { // a transaction enrolls them in one call
+			if req.TransactionID == nil && !opening { // a transaction enrolls them in one call
 				it.submit(s, sc)
 			}
 		}
