@@ -151,8 +151,12 @@ func startWeirBesideKafka(o options, dir string) (*server, error) {
 
 // startKafka returns a broker that is ready to create topics. It frees the space of deleted topics promptly.
 func startKafka(ctx context.Context, jars, dir string) (*server, error) {
+	startScriptFlags := []string{
+		"-Xms1g", "-Xmx1g", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20", "-XX:InitiatingHeapOccupancyPercent=35",
+		"-XX:+ExplicitGCInvokesConcurrent", "-XX:MaxInlineLevel=15",
+	}
 	k := &launch.Kafka{
-		Jars: jars, Dir: dir, JVMFlags: []string{"-Xms1g", "-Xmx1g"}, Settings: []string{"log.segment.delete.delay.ms=100"},
+		Jars: jars, Dir: dir, JVMFlags: startScriptFlags, Settings: []string{"log.segment.delete.delay.ms=100"},
 	}
 	if err := k.Start(); err != nil {
 		return nil, err

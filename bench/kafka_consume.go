@@ -52,6 +52,11 @@ func (c comparison) compareConsume(ctx context.Context, load kafkaLoad) (weir, k
 			return weir, kafka, fmt.Errorf("%s: %w", on.name, err)
 		}
 	}
+	for range c.rounds { // one read has too few requests to warm up the JIT compiler
+		if _, err := b.read(ctx, contenders[1].server); err != nil {
+			return weir, kafka, fmt.Errorf("%s: %w", contenders[1].name, err)
+		}
+	}
 	medians, err := c.medians(contenders, func(on contender) (figures, error) {
 		c.awaitIdle()
 		return b.read(ctx, on.server)
