@@ -156,6 +156,7 @@ func (b *Broker) Start(sc *host.Scope) error {
 		}
 		b.sup.Cancel()
 		b.server.Close()
+		b.storage.DeleteLateVolume(sc)
 		return err
 	}
 	b.replicas.Start()

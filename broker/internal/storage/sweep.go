@@ -1,6 +1,8 @@
 package storage
 
 import (
+	"time"
+
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/probe"
 	"github.com/weirmq/weir/metadata"
@@ -53,6 +55,32 @@ func (vs *volumes) sweepReleased(sc *host.Scope, before map[metadata.UUID]bool) 
 		vs.forgetWAL(sc, &w)
 	}
 	return left
+}
+
+// lateDeleteTimeout bounds how long a failed start tries to delete its volume.
+const lateDeleteTimeout = 30 * time.Second
+
+// DeleteLateVolume deletes, after a failed start, the volume that the start created if its WAL is released by now. A
+// broker that stalled may have created the volume after a sweep had found nothing and forgotten the WAL.
+func (own *Storage) DeleteLateVolume(sc *host.Scope) {
+	vs := own.volumes
+	if vs.created == nil {
+		return
+	}
+	released := false
+	vs.meta.Read(func(s *metadata.State) {
+		w, known := s.WAL(vs.created.ID)
+		released = !known || w.State == metadatapb.WalState_WAL_STATE_RELEASED && !w.Lost
+	})
+	if !released {
+		return
+	}
+	sc, cancel := sc.Child(vs.h.Now().Add(lateDeleteTimeout))
+	defer cancel()
+	if _, err := vs.removeWAL(sc, *vs.created); err != nil {
+		vs.h.Log().Warn("failed to delete the unused volume of a released WAL; delete it by hand",
+			"volume", vs.created.Volume.String(), "error", err)
+	}
 }
 
 // forgetWAL tells metadata that a released WAL's volume is deleted. Whoever dies before that, or gets no answer, leaves

@@ -31,6 +31,8 @@ type volumes struct {
 	member *session.Member
 	meta   metadata.Service
 	home   host.Volume // the only volume of a standalone broker; nil in a cluster
+
+	created *metadata.WAL // whose volume this start asked the provider to create; nil if none
 }
 
 // walVolumeName is the volume that a WAL lies on.
@@ -83,6 +85,7 @@ func (vs *volumes) ownVolume(sc *host.Scope, w metadata.WAL) (host.Volume, error
 
 func (vs *volumes) bring(sc *host.Scope, w metadata.WAL) (host.Volume, error) {
 	if w.State == metadatapb.WalState_WAL_STATE_FRESH && vs.home == nil {
+		vs.created = &w
 		if err := vs.cfg.Volumes.Create(sc, vs.volumeUse(w), int64(w.Capacity)); err != nil {
 			return nil, fmt.Errorf("create volume %s: %w", w.Volume, err)
 		}
