@@ -183,6 +183,8 @@ type History struct {
 	OldMarks bool
 	// Transactions is the transactional workload, if the run had one.
 	Transactions *TxnHistory
+	// Features are the other workloads that the run had.
+	Features Features
 }
 
 // end is the offset after the last one that a fetch saw.

@@ -56,6 +56,11 @@ func Encode(w io.Writer, h *History) error {
 			return fmt.Errorf("write transactions: %w", err)
 		}
 	}
+	if h.Features != (Features{}) {
+		if err := enc.Encode(featuresLine{h.Features}); err != nil {
+			return fmt.Errorf("write features: %w", err)
+		}
+	}
 	return out.Flush()
 }
 
@@ -106,17 +111,20 @@ func (d *decoder) header(line []byte) error {
 
 func (d *decoder) line(line []byte) error {
 	var kind struct {
-		Op      *Kind           `json:"op"`
-		Log     json.RawMessage `json:"log"`
-		Run     json.RawMessage `json:"run"`
-		Durable json.RawMessage `json:"durable"`
-		Txns    json.RawMessage `json:"transactions"`
+		Op       *Kind           `json:"op"`
+		Log      json.RawMessage `json:"log"`
+		Run      json.RawMessage `json:"run"`
+		Durable  json.RawMessage `json:"durable"`
+		Txns     json.RawMessage `json:"transactions"`
+		Features json.RawMessage `json:"features"`
 	}
 	if err := json.Unmarshal(line, &kind); err != nil {
 		return err
 	}
 	kinds := 0
-	for _, is := range []bool{kind.Op != nil, kind.Log != nil, kind.Run != nil, kind.Durable != nil, kind.Txns != nil} {
+	for _, is := range []bool{
+		kind.Op != nil, kind.Log != nil, kind.Run != nil, kind.Durable != nil, kind.Txns != nil, kind.Features != nil,
+	} {
 		if is {
 			kinds++
 		}
@@ -132,6 +140,11 @@ func (d *decoder) line(line []byte) error {
 		var in txnLine
 		err := strictly(line, &in)
 		d.h.Transactions = in.Transactions
+		return err
+	case kind.Features != nil:
+		var in featuresLine
+		err := strictly(line, &in)
+		d.h.Features = in.Features
 		return err
 	case kind.Durable != nil:
 		var durable durableLine

@@ -24,6 +24,7 @@ func Judge(h *History, least Counts) *Verdict {
 	anomalies.report(v)
 	v.merge(registers)
 	transactions(h, v)
+	features(h, v)
 	if v.Total == 0 {
 		v.demand(least)
 	}

@@ -119,6 +119,11 @@ type durableLine struct {
 	Durable []Durable `json:"durable"`
 }
 
+// featuresLine is History.Features.
+type featuresLine struct {
+	Features Features `json:"features"`
+}
+
 // txnLine is History.Transactions.
 type txnLine struct {
 	Transactions *TxnHistory `json:"transactions"`

@@ -129,6 +129,7 @@ type Verdict struct {
 	Counts     Counts
 	Violations []Violation // the first violationsMax, in the order found
 	Total      int         // all violations
+	Work       Work        // that the checkers of History.Features saw
 
 	Anomalies *Anomalies // what the Jepsen pass found, allowed or not; nil if it did not run
 }

@@ -6,8 +6,7 @@ const (
 	TombstoneEarly    ID = "tombstone-early"
 )
 
-// InCompaction returns the mutants that TestCompactionKeepsTheLatestValueOfEveryKey detects.
-func InCompaction() []Bug {
+func compaction() []Bug {
 	const dir = "broker/internal/compaction"
 	return []Bug{
 		{TombstoneUnmapped, dir, "rule 53", "a tombstone expires without having removed the older values of its key"},

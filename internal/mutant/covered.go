@@ -40,9 +40,6 @@ func Covered() []Guarded {
 		{"controller", "TestWhoLeadsHasAppliedTheFirstEntryOfItsTerm", []Bug{
 			{LeadsTooEarly, "controller", "rule 2", "a leader grants before it has applied the first entry of its term"},
 		}},
-		{"node", "TestAPartitionHasOneOwnerWhileTheCoordinatorFails", inConsumerGroups()},
-		{"node", "TestCompactionKeepsTheLatestValueOfEveryKey", InCompaction()},
-		{"node", "TestAnAcknowledgedRecordIsNeverRedelivered", InShareDelivery()},
 		{"metadata", "TestCounterexamplesOfTheModels", inMetadata()},
 		{"stream", "TestWhatAnotherLogOwesIsReadFromItsHolder", []Bug{
 			{OwedSkipped, "stream", "rule 27", "records pending upload are skipped when their broker is unreachable"},

@@ -140,5 +140,6 @@ func All() []Bug {
 		{TrimPastUndischarged, "stream", "rule 33", "the trim position passes the first frame that still needs the WAL"},
 		{UnreadStateIsEmpty, "stream", "rule 26", "an unreadable checkpoint is treated as empty"},
 		{OffsetsOutliveTopic, "broker", "rule 29", "committed offsets survive deleting and recreating a topic"},
-	}, slices.Concat(protocol(), autoscaler(), transactions(), promises(), fileStore())...)
+	}, slices.Concat(protocol(), autoscaler(), transactions(), promises(), fileStore(), compaction(), shareGroups(),
+		consumerGroups(), clients(), access(), recovery())...)
 }

@@ -6,8 +6,7 @@ const (
 	ShareRunsForgotten    ID = "share-runs-forgotten"
 )
 
-// InShareDelivery returns the mutants that TestAnAcknowledgedRecordIsNeverRedelivered detects.
-func InShareDelivery() []Bug {
+func shareGroups() []Bug {
 	return []Bug{
 		{ShareAckBeforeDurable, "broker/internal/share", "rule 29", "an acknowledgement succeeds before it is durable"},
 		{ShareRunsForgotten, "broker/internal/share", "KIP-932", "a new leader loads only a share-partition's start offset"},

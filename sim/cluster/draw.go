@@ -61,6 +61,7 @@ func Draw(seed uint64) workload.Settings {
 	drawNotice(workload.Stream(seed, "notice", 0), &s)
 	s.DrawTrimmer(workload.Stream(seed, "trimmer", 0))
 	drawTransactions(workload.Stream(seed, "transactions", 0), &s)
+	drawTopicMoves(workload.Stream(seed, "feature moves", 0), &s, s.DrawFeatures(seed))
 	drawUpgrade(workload.Stream(seed, "upgrade", 0), &s)
 	drawElastic(workload.Stream(seed, "elastic", 0), &s)
 	strikes := s.Cluster.Strikes

@@ -1,7 +1,6 @@
 package workload
 
 import (
-	"fmt"
 	"time"
 
 	"github.com/weirmq/weir/broker/batch"
@@ -133,7 +132,7 @@ func (a *actor) do(sc *host.Scope, op *Op) {
 	case OpCreateTopic, OpFillTopic, OpDeleteTopic, OpDescribeTopic, OpOldTopic, OpReadTopic, OpGrowTopic:
 		a.admin(sc, op)
 	default:
-		a.c.w.Fail(fmt.Errorf("the plan has an operation %q", op.Kind))
+		a.doFeature(sc, op)
 	}
 }
 

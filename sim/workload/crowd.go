@@ -29,11 +29,14 @@ type Crowd struct {
 	batches      batchReader // what clients read
 	producerIDs  map[int64]bool
 	epochs       grantedEpochs
-	began        host.Time // the clients' work
-	over         bool      // the clients' work is over
-	sealed       bool      // the history is complete
-	running      int       // clients at work that must come to an end
-	away         int       // those at work that may be in trouble for ever
+	features     []activeFeature
+	exercised    check.Work           // that the workload and its online oracles saw
+	removable    map[check.Value]bool // acknowledged records that the broker may remove by now
+	began        host.Time            // the clients' work
+	over         bool                 // the clients' work is over
+	sealed       bool                 // the history is complete
+	running      int                  // clients at work that must come to an end
+	away         int                  // those at work that may be in trouble for ever
 	actors       []*actor
 	progressSeq  uint32 // of the values of those that look for progress
 	between      map[fault.Kind]uint64
@@ -71,6 +74,8 @@ func (c *Crowd) init(p *Plan) {
 	c.plan, c.settings, c.durable = p, &p.Settings, newDurableSet()
 	c.producerIDs, c.between = map[int64]bool{}, map[fault.Kind]uint64{}
 	c.trims, c.epochs = newTrimOracle(c), grantedEpochs{}
+	c.removable = map[check.Value]bool{}
+	c.startFeatures()
 	n := 0
 	for i := range p.Ops {
 		n += max(1, len(p.Ops[i].Batches))

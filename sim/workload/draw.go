@@ -104,6 +104,9 @@ func (d *drawer) one() Op {
 	case RoleCommittedReader:
 		return d.readCommitted()
 	}
+	if f := featureOfRole(d.c.Role); f != nil {
+		return f.drawOp(d)
+	}
 	panic("workload: a client of role " + string(d.c.Role))
 }
 

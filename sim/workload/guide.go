@@ -137,6 +137,10 @@ func partitionsOf(req kmsg.Request, names map[[16]byte]string) (list []check.Par
 				add(r.Topics[i].Topic, [16]byte{}, r.Topics[i].Partitions[j].Partition)
 			}
 		}
+	case *routedRequest:
+		if r.partition.Topic != "" {
+			list = append(list, r.partition)
+		}
 	case *kmsg.DeleteRecordsRequest:
 		add(r.Topics[0].Topic, [16]byte{}, r.Topics[0].Partitions[0].Partition)
 	case *kmsg.OffsetForLeaderEpochRequest:
@@ -166,6 +170,8 @@ func groupOf(req kmsg.Request) string {
 		return r.Group
 	case *kmsg.TxnOffsetCommitRequest:
 		return r.Group
+	case *routedRequest:
+		return r.group
 	}
 	return ""
 }

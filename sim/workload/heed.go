@@ -11,6 +11,9 @@ func (g *guide) heed(req kmsg.Request, resp kmsg.Response) {
 	if g == nil {
 		return
 	}
+	if r, ok := req.(*routedRequest); ok && r.partition.Topic != "" {
+		g.wrong(r.partition, r.code(resp), -1)
+	}
 	switch r := resp.(type) {
 	case *kmsg.MetadataResponse:
 		g.heedMetadata(r)

@@ -88,6 +88,9 @@ type Op struct {
 	Ending TxnEnding `json:"ending,omitempty"`
 	// Retire makes a transactor change its transactional id afterwards, so that nobody cleans up after the old one.
 	Retire bool `json:"retire,omitempty"`
+
+	// Pick seeds the choices that depend on what the client has seen, such as which acquired records it releases.
+	Pick uint64 `json:"pick,omitempty"`
 }
 
 // Batch is one batch of a produce: how many bytes of padding each record has.

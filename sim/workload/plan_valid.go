@@ -54,6 +54,9 @@ func (o *Op) validate(s *Settings) error {
 	if err := o.validateTxn(s); err != nil {
 		return err
 	}
+	if err := o.validateFeature(s); err != nil {
+		return err
+	}
 	trims := o.Kind == OpDeleteRecords || o.Kind == OpSetRetention
 	if trims && (o.Keep < 0 || o.RetentionMs < -1 ||
 		!slices.ContainsFunc(s.Clients, func(c Client) bool { return c.ID == o.Client && c.Role == RoleTrimmer })) {

@@ -109,11 +109,17 @@ func (r *Runner) finish() error {
 	if err := c.Progress(); err != nil {
 		return err
 	}
+	if err := c.settleFeatures(); err != nil {
+		return err
+	}
 	c.Flush()
 	if err := c.ReadBack(""); err != nil {
 		return fmt.Errorf("read back: %w", err)
 	}
 	if err := c.readBackTransactions(); err != nil {
+		return err
+	}
+	if err := c.readBackFeatures(); err != nil {
 		return err
 	}
 	if err := c.commitTransactions(); err != nil { // the kill may catch their markers in flight
@@ -126,6 +132,9 @@ func (r *Runner) finish() error {
 		return fmt.Errorf("read back after kill -9: %w", err)
 	}
 	if err := c.readBackTransactions(); err != nil {
+		return fmt.Errorf("after kill -9: %w", err)
+	}
+	if err := c.readBackFeatures(); err != nil {
 		return fmt.Errorf("after kill -9: %w", err)
 	}
 	if err := r.topology.AwaitQuiescence(); err != nil {

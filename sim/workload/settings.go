@@ -113,6 +113,8 @@ type Client struct {
 	Trims      bool          `json:"trims,omitempty"` // a committed-reader also deletes records, even of open transactions
 
 	Contends bool `json:"contends,omitempty"` // every transaction or read uses the first transactional partition
+
+	Pick uint64 `json:"pick,omitempty"` // seeds the settings of a feature's client and of its topics
 }
 
 // CrashSettings say how often and where the node is killed.

@@ -200,6 +200,8 @@ func (c *Crowd) Result(err error, least check.Counts, before []probe.Count) *Res
 	if err == nil {
 		c.trims.prepare(&c.history, &least)
 		res.Verdict = check.Judge(&c.history, least)
+		res.Work.Merge(c.exercised)
+		res.Work.Merge(res.Verdict.Work)
 		if !res.Verdict.OK() {
 			kind := check.Undecided
 			if len(res.Verdict.Violations) > 0 {

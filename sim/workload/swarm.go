@@ -44,6 +44,7 @@ func Draw(seed uint64) Settings {
 	s.drawPlatform(stream(seed, "platform", 0))
 	s.DrawTrimmer(stream(seed, "trimmer", 0))
 	s.DrawTransactions(stream(seed, "transactions", 0))
+	s.DrawFeatures(seed)
 	s.Mistakes = DrawMistakes(seed, s.Duration)
 	ringless := s.Beyond == nil && len(s.Ring)+len(s.Crash.Usurps) == 0 // which spoil a ring, or take it over
 	s.Node.ObjectWAL = stream(seed, "objects", 0).IntN(2) == 0 && ringless

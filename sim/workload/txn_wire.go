@@ -50,7 +50,7 @@ func (a *actor) call(sc *host.Scope, req kmsg.Request, retries int) (x exchange)
 		resp, err := a.wire.do(sc, req)
 		x.attempts++
 		if x.resp, x.code = resp, codeNoResponse; err == nil {
-			x.code = errorCodeOf(resp)
+			x.code = errorCodeOf(req, resp)
 		} else {
 			x.inFlight, a.wire.timeout = true, max(a.wire.timeout, min(2*a.wire.timeout, requestTimeout))
 		}
@@ -98,7 +98,10 @@ func transactionalIDOf(req kmsg.Request) string {
 	return ""
 }
 
-func errorCodeOf(resp kmsg.Response) int16 {
+func errorCodeOf(req kmsg.Request, resp kmsg.Response) int16 {
+	if r, ok := req.(*routedRequest); ok {
+		return r.code(resp)
+	}
 	switch r := resp.(type) {
 	case *kmsg.InitProducerIDResponse:
 		return r.ErrorCode

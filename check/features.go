@@ -1,0 +1,68 @@
+package check
+
+import "slices"
+
+// Features are the histories of workloads that have their own topics and their own checker. A workload that did not
+// run is nil.
+type Features struct {
+	Keyed       *KeyedHistory        `json:"keyed,omitempty"`
+	Shares      *ShareHistory        `json:"shares,omitempty"`
+	Assignments *AssignmentHistory   `json:"assignments,omitempty"`
+	Sessions    *FetchSessionHistory `json:"fetch_sessions,omitempty"`
+	Access      *AccessHistory       `json:"access,omitempty"`
+}
+
+// features runs the checker of each workload in h.Features.
+func features(h *History, v *Verdict) {
+	f := &h.Features
+	if f.Keyed != nil {
+		checkKeyed(h, v)
+	}
+	if f.Shares != nil {
+		checkShares(h, v)
+	}
+	if f.Assignments != nil {
+		checkAssignments(h, v)
+	}
+	if f.Sessions != nil {
+		checkFetchSessions(h, v)
+	}
+	if f.Access != nil {
+		checkAccess(h, v)
+	}
+}
+
+// Work counts, by name, how often a feature was seen to do its job.
+type Work map[string]int
+
+// Add adds n to one count.
+func (w *Work) Add(name string, n int) {
+	if n == 0 {
+		return
+	}
+	if *w == nil {
+		*w = Work{}
+	}
+	(*w)[name] += n
+}
+
+// Merge adds every count of other.
+func (w *Work) Merge(other Work) {
+	for name, n := range other {
+		w.Add(name, n)
+	}
+}
+
+// Falsification changes a valid history into one that a checker must reject. It shows that a workload records enough
+// for that checker to fail.
+type Falsification struct {
+	Name  string
+	Finds ViolationKind       // must be among the violations afterwards
+	Apply func(*History) bool // reports false, and changes nothing, if the history has nothing to falsify
+}
+
+// Falsifications returns at least one falsification for each checker.
+func Falsifications() []Falsification {
+	return slices.Concat(logFalsifications(), keyedFalsifications(), shareFalsifications(), assignmentFalsifications(),
+		fetchSessionFalsifications(), accessFalsifications())
+}

@@ -1,0 +1,3 @@
+package mutant
+
+func access() []Bug { return nil }

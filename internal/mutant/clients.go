@@ -1,0 +1,3 @@
+package mutant
+
+func clients() []Bug { return nil }

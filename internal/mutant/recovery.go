@@ -1,0 +1,3 @@
+package mutant
+
+func recovery() []Bug { return nil }
