@@ -57,7 +57,7 @@ func Replay(p workload.Plan, o workload.Options) *workload.Result {
 func newRun(o workload.Options, p *workload.Plan, replay bool) *run {
 	r := &run{crowd: workload.NewCrowd(p), plan: p, set: &p.Settings, replay: replay, promises: newPromises()}
 	r.holders.init(r)
-	r.ledger = workload.NewLedger(r.crowd.Fail)
+	r.ledger = r.crowd.NewLedger()
 	s := r.set
 	cfg := sim.Config{Spare: func(string, string, int64, int64) bool { return false }}
 	cfg.OnFault, cfg.OnKill, cfg.OnSynced, cfg.OnCall = r.onFault, r.onKill, r.onSynced, r.onCall

@@ -55,6 +55,8 @@ type actor struct {
 	both       bool            // some of its fetches ask for the admin's topic as well
 	positions  map[int32]int64 // next offset to fetch by partition
 
+	deletionLags bool // an earlier deletion of the admin's topic may remove records that are acknowledged now
+
 	txn *transactor // created by its first transaction
 }
 

@@ -27,7 +27,7 @@ const auditsDrawn = 3
 
 func (a *audits) init(r *run) {
 	a.r, a.limits = r, ringLimits{}
-	a.Ledger.init(r.fail)
+	a.Ledger.init(r.fail, &r.Crowd)
 }
 
 // plan sets the instants of the audits that are drawn.

@@ -1,43 +1,59 @@
 package workload
 
 import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/weirmq/weir/broker/batch"
 	"github.com/weirmq/weir/check"
 	"github.com/weirmq/weir/fsck"
 	"github.com/weirmq/weir/sim"
 )
 
-// Ledger is every batch of the judged topic that was acknowledged. Each audit holds it against what fsck finds.
+// Ledger is every batch that was acknowledged, on any topic. Each audit holds it against what fsck finds.
 type Ledger struct {
 	fail    func(oracle, format string, args ...any)
+	crowd   *Crowd // whose requests excuse a missing record
 	acked   []ackedBatch
 	cache   fsck.Cache
-	logs    map[int32]*auditLog // by partition of the judged topic
+	logs    map[check.Partition]*auditLog
+	streams map[check.Partition]uint64 // as of the last audit; a recreated topic has new ones
 	n       int32
-	batches batchReader
+	scanner logScanner
 }
 
 type ackedBatch struct {
-	partition int32
+	partition check.Partition
 	offset    int64
 	values    []check.Value
 }
 
 // auditLog is what was found of a partition.
 type auditLog struct {
-	values []check.Value // at each offset
+	values []check.Value // at each offset; 0 where compaction left no record
 	last   []int32       // in which audit each was last there
 	read   []*byte       // where the batch of an object begins that was read, at its first offset
 }
 
-// NewLedger returns a ledger that calls fail with what an audit finds.
+// NewLedger returns a ledger that calls fail with what an audit finds. It excuses no missing record.
 func NewLedger(fail func(oracle, format string, args ...any)) *Ledger {
 	l := &Ledger{}
-	l.init(fail)
+	l.init(fail, &Crowd{})
 	return l
 }
 
-func (l *Ledger) init(fail func(oracle, format string, args ...any)) {
-	l.fail, l.logs = fail, map[int32]*auditLog{}
+// NewLedger returns a ledger that excuses the records that the clients have allowed the broker to remove.
+func (c *Crowd) NewLedger() *Ledger {
+	l := &Ledger{}
+	l.init(c.fail, c)
+	return l
+}
+
+func (l *Ledger) init(fail func(oracle, format string, args ...any), c *Crowd) {
+	l.fail, l.crowd, l.logs = fail, c, map[check.Partition]*auditLog{}
 }
 
 // DurableImage is what of a volume a power loss would leave now.
@@ -48,9 +64,7 @@ func BucketImage(w *sim.World) fsck.Bucket { return bucketImage{w} }
 
 // Acked notes a batch that a client heard is in the log.
 func (l *Ledger) Acked(op *check.Op) {
-	if op.Topic == topicName {
-		l.acked = append(roomFor(l.acked, 1), ackedBatch{op.Index, op.Offset, op.Values})
-	}
+	l.acked = append(roomFor(l.acked, 1), ackedBatch{op.Partition, op.Offset, op.Values})
 }
 
 // Audits is how many audits there were.
@@ -64,46 +78,59 @@ func (l *Ledger) Audit(when string, look func(fsck.Options) *fsck.Report) {
 
 func (l *Ledger) begin() { l.n++ }
 
-// judge wants no finding, and every acknowledged value at its offset.
+// judge wants no finding, and every acknowledged value at its offset unless a client has allowed its removal.
 func (l *Ledger) judge(report *fsck.Report, when string) {
 	if !report.OK() {
 		l.fail("fsck:"+string(report.Findings[0].Kind), "audit %d, %s: %w", l.n, when, report.Err())
 		return
 	}
-	starts := map[int32]int64{} // the history checker decides whether a log may start there
+	l.streams = map[check.Partition]uint64{}
 	for i := range report.Streams {
-		if s := &report.Streams[i]; s.Topic == topicName {
-			starts[s.Partition] = s.LogStart
+		s := &report.Streams[i]
+		l.streams[check.Partition{Topic: s.Topic, Index: s.Partition}] = s.ID
+		if s.Topic == topicName && l.crowd.trims != nil {
+			l.crowd.trims.observe(s.Partition, s.LogStart) // checks it against the retention limits
 		}
 	}
+	removed := l.crowd.removals()
 	for _, b := range l.acked {
-		log, start := l.logs[b.partition], starts[b.partition]
+		log := l.logs[b.partition]
 		for i, v := range b.values {
 			at := b.offset + int64(i)
+			found := log.at(at, l.n)
 			switch {
-			case at < start:
-			case log == nil || at >= int64(len(log.last)) || log.last[at] != l.n:
-				l.fail(oracleAudit, "audit %d, %s: %s of %s/%d was acknowledged at offset %d, which is in no object and no WAL: "+
-					"%+v, %v", l.n, when, v, topicName, b.partition, at, report.Stream(topicName, b.partition), report.Notes)
+			case found == v || removed.allow(b.partition, at, v):
+			case found == 0:
+				l.fail(oracleAudit, "audit %d, %s: %s of %s was acknowledged at offset %d, which is in no object and no WAL: "+
+					"%+v, %v", l.n, when, v, b.partition, at, report.Stream(b.partition.Topic, b.partition.Index), report.Notes)
 				return
-			case log.values[at] != v:
-				l.fail(oracleAudit, "audit %d, %s: %s of %s/%d was acknowledged at offset %d, where %s is", l.n, when, v,
-					topicName, b.partition, at, log.values[at])
+			default:
+				l.fail(oracleAudit, "audit %d, %s: %s of %s was acknowledged at offset %d, where %s is", l.n, when, v,
+					b.partition, at, found)
 				return
 			}
 		}
 	}
 }
 
+// at returns the value that an audit found at an offset, or 0.
+func (log *auditLog) at(offset int64, audit int32) check.Value {
+	if log == nil || offset >= int64(len(log.last)) || log.last[offset] != audit {
+		return 0
+	}
+	return log.values[offset]
+}
+
 // batch takes one batch that an audit found. What is in objects never changes and is read once.
 func (l *Ledger) batch(b fsck.Batch) {
-	if b.Topic != topicName {
+	if b.Topic == "" || isInternal(b.Topic) {
 		return
 	}
-	log := l.logs[b.Partition]
+	p := check.Partition{Topic: b.Topic, Index: b.Partition}
+	log := l.logs[p]
 	if log == nil {
 		log = &auditLog{}
-		l.logs[b.Partition] = log
+		l.logs[p] = log
 	}
 	end := b.Base + int64(b.Count)
 	if more := int(end) - len(log.last); more > 0 {
@@ -114,21 +141,139 @@ func (l *Ledger) batch(b fsck.Batch) {
 	for at := b.Base; at < end; at++ {
 		log.last[at] = l.n
 	}
-	if b.Place.Key != "" && len(b.Data) > 0 {
-		if log.read[b.Base] == &b.Data[0] {
-			return
-		}
-		log.read[b.Base] = &b.Data[0]
-	}
-	records, err := l.batches.readOne(b.Data)
-	if err != nil {
-		l.fail(oracleAudit, "audit %d: a batch of %s/%d at offset %d, %s: %w", l.n, b.Topic, b.Partition, b.Base,
-			b.Place, err)
+	inObject := b.Place.Key != "" && len(b.Data) > 0
+	if inObject && log.read[b.Base] == &b.Data[0] {
 		return
 	}
-	for _, rec := range records {
-		if b.Base <= rec.Offset && rec.Offset < end { // fsck shows each offset once
-			log.values[rec.Offset] = rec.Value
+	clear(log.values[b.Base:end])
+	clear(log.read[b.Base:end])
+	if inObject {
+		log.read[b.Base] = &b.Data[0]
+	}
+	err := l.scanner.scan(b.Data, func(_ batch.Batch, records []check.Record) {
+		for _, rec := range records {
+			if b.Base <= rec.Offset && rec.Offset < end { // fsck shows each offset once
+				log.values[rec.Offset] = rec.Value
+			}
 		}
+	})
+	if err != nil {
+		l.fail(oracleAudit, "audit %d: a batch of %s at offset %d, %s: %w", l.n, p, b.Base, b.Place, err)
+	}
+}
+
+// isInternal reports whether a topic is a coordinator's log, which holds no record batches.
+func isInternal(topic string) bool { return strings.HasPrefix(topic, "__") }
+
+// removals are the acknowledged records that the broker was allowed to remove at some time.
+type removals struct {
+	below  map[check.Partition]int64 // by DeleteRecords or a retention limit
+	values map[check.Value]bool
+}
+
+func (r removals) allow(p check.Partition, offset int64, v check.Value) bool {
+	return offset < r.below[p] || r.values[v]
+}
+
+// removals returns what the clients have allowed so far. Later requests do not change the result.
+func (c *Crowd) removals() removals {
+	r := removals{map[check.Partition]int64{}, map[check.Value]bool{}}
+	maps.Copy(r.values, c.removable)
+	if c.trims != nil {
+		for p := range c.settings.Partitions {
+			r.below[check.Partition{Topic: topicName, Index: p}] = c.trims.log(p).allowed
+		}
+	}
+	if h := c.history.Transactions; h != nil {
+		for i := range h.Logs {
+			r.below[h.Logs[i].Partition] = h.Logs[i].Deleted
+		}
+		r.addCompactable(h.Txns)
+	}
+	return r
+}
+
+// addCompactable adds the keyed records that may have been aborted, or superseded by a committed record.
+func (r removals) addCompactable(txns []check.Txn) {
+	type key struct {
+		check.Partition
+		name string
+	}
+	newest := map[key]int64{}
+	each := func(visit func(t *check.Txn, k key, offset int64, v check.Value)) {
+		for i := range txns {
+			for _, w := range txns[i].Writes {
+				for j, name := range w.Keys {
+					visit(&txns[i], key{w.Partition, name}, w.Offset+int64(j), w.Values[j])
+				}
+			}
+		}
+	}
+	each(func(t *check.Txn, k key, offset int64, _ check.Value) {
+		if mayHaveCommitted(t) {
+			newest[k] = max(newest[k], offset)
+		}
+	})
+	each(func(t *check.Txn, k key, offset int64, v check.Value) {
+		if t.Commit != check.OK || offset < newest[k] {
+			r.values[v] = true
+		}
+	})
+}
+
+func mayHaveCommitted(t *check.Txn) bool { return t.Commit == check.OK || t.Commit == check.Unknown }
+
+// logScanner reads the batches of any topic, including compacted batches and transaction markers.
+type logScanner struct {
+	decoder *batch.Decoder
+	records []check.Record
+}
+
+// scan calls visit with each batch in data and its records, which last until visit returns.
+func (s *logScanner) scan(data []byte, visit func(batch.Batch, []check.Record)) error {
+	for len(data) > 0 {
+		b, err := batch.Parse(data)
+		if err != nil {
+			return err
+		}
+		if err := s.decode(b); err != nil {
+			return fmt.Errorf("batch at offset %d: %w", b.BaseOffset(), err)
+		}
+		visit(b, s.records)
+		data = data[b.Size():]
+	}
+	return nil
+}
+
+func (s *logScanner) decode(b batch.Batch) error {
+	s.records = s.records[:0]
+	switch {
+	case b.Count() <= b.LastOffsetDelta():
+		records, err := decodeSparse(b)
+		for i := range records {
+			s.add(b.BaseOffset()+int64(records[i].OffsetDelta), records[i].Key, records[i].Value)
+		}
+		return err
+	case b.ComputeCRC() != b.CRC():
+		return errors.New("checksum mismatch")
+	case s.decoder == nil:
+		s.decoder = batch.NewDecoder(8 << 20)
+	}
+	if err := s.decoder.Open(b); err != nil {
+		return err
+	}
+	var rec batch.Record
+	for s.decoder.Next(&rec) {
+		s.add(rec.Offset, rec.Key, rec.Value)
+	}
+	return s.decoder.Err()
+}
+
+// add keeps a record that has a token. A tombstone can have one only in its key.
+func (s *logScanner) add(offset int64, key, value []byte) {
+	if v, ok := parseToken(value); ok {
+		s.records = append(s.records, check.Record{Offset: offset, Value: v})
+	} else if inKey := slices.Collect(tokens(key)); len(inKey) > 0 {
+		s.records = append(s.records, check.Record{Offset: offset, Value: inKey[0]})
 	}
 }

@@ -33,7 +33,10 @@ type restoreDrill struct {
 }
 
 func newRestoreDrill(c *Crowd, ledger *Ledger) *restoreDrill {
-	d := &restoreDrill{plan: c.plan, keys: c.w.Objects(), acked: slices.Clone(ledger.acked), history: &c.history}
+	d := &restoreDrill{plan: c.plan, keys: c.w.Objects(), history: &c.history}
+	d.acked = slices.DeleteFunc(slices.Clone(ledger.acked), func(b ackedBatch) bool {
+		return b.partition.Topic != topicName
+	})
 	for _, key := range d.keys {
 		b, _ := c.w.Object(key)
 		d.objects = append(d.objects, b)
@@ -114,7 +117,7 @@ func (d *restoreDrill) serve(stopped bool) (hasTopic bool, err error) {
 	clients.w, clients.damaged = d.w, true // the drill does not track when values become durable
 	clients.acked = func(op *check.Op) {
 		if op.Topic == topicName && slices.ContainsFunc(d.acked, func(b ackedBatch) bool {
-			return b.partition == op.Index && b.offset+int64(len(b.values)) > op.Offset
+			return b.partition.Index == op.Index && b.offset+int64(len(b.values)) > op.Offset
 		}) {
 			clients.fail(oracleRestore, "offset %d of partition %d was reused", op.Offset, op.Index)
 		}
@@ -155,14 +158,14 @@ func (d *restoreDrill) audit(stopped bool) error {
 	}
 	uploaded := d.uploadedValues()
 	for _, b := range d.acked {
-		log := report.Stream(topicName, b.partition)
+		log := report.Stream(topicName, b.partition.Index)
 		for i, want := range b.values {
 			at := b.offset + int64(i)
-			got, ok := found[position{b.partition, at}]
-			excused := log != nil && at < log.LogStart || !stopped && !uploaded[want] && d.reportsMissing(b.partition, at)
+			got, ok := found[position{b.partition.Index, at}]
+			excused := log != nil && at < log.LogStart || !stopped && !uploaded[want] && d.reportsMissing(b.partition.Index, at)
 			if ok && got != want || !ok && !excused {
 				return blame(oracleRestore, "%s was acknowledged at offset %d of partition %d, which now has %s; %+v",
-					want, at, b.partition, got, d.report)
+					want, at, b.partition.Index, got, d.report)
 			}
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/weirmq/weir/check"
 	"github.com/weirmq/weir/fsck"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/sim"
@@ -120,7 +121,8 @@ func (l *Ledger) owedFrames(look func(fsck.Options) *fsck.Report, want func(fsck
 // wasAcknowledged tells whether a client knows of records at these offsets.
 func (l *Ledger) wasAcknowledged(partition int32, base, end int64) bool {
 	return slices.ContainsFunc(l.acked, func(b ackedBatch) bool {
-		return b.partition == partition && b.offset < end && b.offset+int64(len(b.values)) > base
+		return b.partition == check.Partition{Topic: topicName, Index: partition} && b.offset < end &&
+			b.offset+int64(len(b.values)) > base
 	})
 }
 

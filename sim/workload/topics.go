@@ -43,7 +43,7 @@ func (a *actor) admin(sc *host.Scope, o *Op) {
 		a.remember(sc)
 		a.leaveBehind(sc)
 		op.Call = a.now()
-		code, err = a.deleteTopic(sc, adminTopic)
+		code, err = a.deleteOwnTopic(sc)
 	case OpDescribeTopic:
 		op.Kind = check.DescribeTopic
 		var t *kmsg.MetadataResponseTopic
@@ -137,8 +137,23 @@ func (a *actor) fill(sc *host.Scope, op *Op) {
 	for _, t := range resp.(*kmsg.ProduceResponse).Topics {
 		if len(t.Partitions) == 1 && t.Partitions[0].ErrorCode == 0 {
 			a.filled = append(a.filled, batches[0].Values...)
+			if !a.deletionLags {
+				batches[0].Offset, a.c.answerer = t.Partitions[0].BaseOffset, a.wire.line.addr
+				a.c.acked(&batches[0].Op)
+			}
 		}
 	}
+}
+
+// deleteOwnTopic deletes the admin's topic, whose records the audits then no longer require.
+func (a *actor) deleteOwnTopic(sc *host.Scope) (int16, error) {
+	for _, v := range a.filled {
+		a.c.removable[v] = true
+	}
+	code, err := a.deleteTopic(sc, adminTopic)
+	// A request with an unknown outcome may arrive later, and in a cluster a partition's leader may hear of it later.
+	a.deletionLags = a.deletionLags || err != nil || code != 0 && code != codeUnknownTopic || a.c.lead != nil
+	return code, err
 }
 
 // readTopic reads the admin's own topic from its start, of which objects may be deleted meanwhile: what comes must be
