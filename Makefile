@@ -29,8 +29,9 @@ TOOLS ?= $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/weir/tools
 GOLANGCI_BIN := $(TOOLS)/golangci-lint-$(GOLANGCI)/golangci-lint
 APIDIFF_BIN  := $(TOOLS)/apidiff-$(APIDIFF)/apidiff
 
-# The released commit: the Go API stays compatible with it, and its files are exempt from golangci-lint.
+# The Go API stays compatible with every released commit. The files of the first are exempt from golangci-lint.
 BASELINE := 452693c
+RELEASES := $(BASELINE) 4b0234f
 
 # The tests in some files, as -run takes them.
 tests = '^($(shell grep -hoE '^func Test[A-Za-z0-9_]+' $(1) | cut -c6- | paste -sd'|'))$$'
@@ -286,14 +287,16 @@ lint: vet golangci apidiff overlay ## run gofmt, vet, golangci-lint, apidiff and
 	cd clients && $(GO) vet -tags integration,kafka ./...
 	$(GO) test -count=1 .
 
-golangci: baseline $(GOLANGCI_BIN) ## lint the Go files added since the release: make golangci DIRS="broker stream"
+golangci: baseline $(GOLANGCI_BIN) ## lint the Go files added since the first release: make golangci DIRS="broker stream"
 	@.ci/golangci $(GOLANGCI_BIN) $(BASELINE) $(DIRS)
 
-apidiff: baseline $(APIDIFF_BIN) ## check that the exported Go API is compatible with the release
-	@GO="$(GO)" .ci/apidiff $(APIDIFF_BIN) $(BASELINE)
+apidiff: baseline $(APIDIFF_BIN) ## check that the exported Go API is compatible with every release
+	@GO="$(GO)" .ci/apidiff $(APIDIFF_BIN) $(RELEASES)
 
 baseline:
-	@git cat-file -e $(BASELINE) || { echo "commit $(BASELINE) is not in this clone; run git fetch --unshallow"; exit 1; }
+	@for commit in $(RELEASES); do \
+		git cat-file -e $$commit || { echo "commit $$commit is not in this clone; run git fetch --unshallow"; exit 1; }; \
+	done
 
 vet: ## run go vet, including on integration tests
 	$(GO) vet -tags integration,soak,fixtures ./...
