@@ -301,6 +301,8 @@ var testLibraries = map[string][]string{
 	"github.com/twmb/franz-go/pkg/sasl": {"node", "deploy/helm"},
 	"google.golang.org/protobuf":        {"internal/tracing/otlp"},
 	"github.com/go-jose/go-jose/v4":     {"node"},
+
+	"github.com/twmb/franz-go/pkg/kversion": {"cmd/weir"},
 }
 
 // TestArrows holds the import table against the source.

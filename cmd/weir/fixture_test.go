@@ -21,6 +21,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/weirmq/weir/broker"
 	"github.com/weirmq/weir/controller"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/host/oshost"
@@ -30,8 +31,6 @@ import (
 )
 
 const (
-	releasedCommit = "452693c"
-
 	fixtureTopic      = "events"
 	fixturePartitions = 3
 	fixtureRecords    = 40 // per partition; a crashed fixture has the second half only in its WALs
@@ -45,17 +44,36 @@ const (
 // fixtureGroups are the committed offsets, on every partition. Each group committed after producing up to its offset.
 var fixtureGroups = map[string]int64{"early": fixtureRecords / 2, "late": fixtureRecords}
 
-// fixture is a frozen copy of everything the released binary stored: node-N/, volumes/ and store/.
+// release is a released commit, with the newest feature level that it supports.
+type release struct {
+	commit string
+	level  metadata.Level
+}
+
+var releases = []release{{"452693c", metadata.LevelBase}, {"4b0234f", metadata.LevelTransactions}}
+
+// hasFeatures reports whether the release has what a featureState describes.
+func (r release) hasFeatures() bool { return r.level >= metadata.LevelTransactions }
+
+// fixture is a frozen copy of everything a released binary stored: node-N/, volumes/ and store/.
 type fixture struct {
+	release
 	nodes   int
 	wal     string
 	crashed bool
 }
 
 func fixtures() (all []fixture) {
+	for _, r := range releases {
+		all = append(all, r.fixtures()...)
+	}
+	return all
+}
+
+func (r release) fixtures() (all []fixture) {
 	for _, nodes := range []int{1, 3} {
 		for _, wal := range []string{walOnVolume, walOfObjects} {
-			all = append(all, fixture{nodes, wal, false}, fixture{nodes, wal, true})
+			all = append(all, fixture{r, nodes, wal, false}, fixture{r, nodes, wal, true})
 		}
 	}
 	return all
@@ -69,11 +87,11 @@ func (f fixture) name() string {
 	if f.crashed {
 		end = "crashed"
 	}
-	return shape + "-" + f.wal + "-" + end
+	return f.commit + "/" + shape + "-" + f.wal + "-" + end
 }
 
 func (f fixture) file(ext string) string {
-	return filepath.Join("testdata", releasedCommit, f.name()+ext)
+	return filepath.Join("testdata", f.name()+ext)
 }
 
 func nodeDir(dir string, id int) string { return filepath.Join(dir, fmt.Sprint("node-", id)) }
@@ -107,8 +125,11 @@ func (f fixture) unpack(t *testing.T) string {
 // aliasedHost serves the cluster addresses recorded in a fixture on free ports, and dials no other address.
 type aliasedHost struct {
 	host.Host
-	actual *sync.Map // by recorded address
+	actual *sync.Map     // by recorded address
+	shift  time.Duration // of the wall clock
 }
+
+func (a aliasedHost) Wall() time.Time { return a.Host.Wall().Add(a.shift) }
 
 func (a aliasedHost) Network() host.Network { return a }
 
@@ -134,15 +155,27 @@ func fixtureHost(t *testing.T, data, volumes string) *oshost.Host {
 	return h
 }
 
-// start runs the fixture's nodes in this process, and returns them with a function that stops them.
-func (f fixture) start(t *testing.T, dir string) (nodes []*node.Node, stop func()) {
+// openFixture is a fixture whose nodes run in this process.
+type openFixture struct {
+	nodes []*node.Node
+	stop  func()
+	shift time.Duration // of the nodes' wall clocks
+	want  *featureState // nil if the release has none
+}
+
+// start runs the fixture's nodes, and waits until they give clients their new endpoints.
+func (f fixture) start(t *testing.T, dir string) (o openFixture) {
+	if f.hasFeatures() {
+		o.want = readFeatureState(t, dir)
+		o.shift = time.Until(o.want.Written) // on today's clock its open transactions have timed out
+	}
 	recorded, err := os.ReadFile(filepath.Join(dir, "addresses"))
 	require.NoError(t, err)
 	bucket, err := fixtureHost(t, dir, "").Disk().Volume(nil, "store")
 	require.NoError(t, err)
 	var actual sync.Map
 	var wg sync.WaitGroup
-	nodes = make([]*node.Node, f.nodes)
+	nodes := make([]*node.Node, f.nodes)
 	errs, scopes := make([]error, f.nodes), make([]*host.Scope, f.nodes)
 	for i := range nodes {
 		h := fixtureHost(t, nodeDir(dir, i+1), filepath.Join(dir, "volumes"))
@@ -150,23 +183,40 @@ func (f fixture) start(t *testing.T, dir string) (nodes []*node.Node, stop func(
 		cfg := node.Default(memoryMin)
 		cfg.Listen, cfg.ObjectWAL = "127.0.0.1:0", f.wal == walOfObjects
 		cfg.WALCapacity, cfg.MetaBytes = fixtureRingBytes, fixtureRingBytes
+		cfg.Collect.First = time.Hour // or old group offsets would expire during a slow test
 		if f.nodes > 1 {
 			cfg.Join, cfg.Tick = strings.Fields(string(recorded)), 30*time.Millisecond
 			cfg.ClusterListen, cfg.NodeID = cfg.Join[i], int32(i+1)
 		}
+		if f.hasFeatures() {
+			cfg.Authorization = broker.Authorization{Enabled: true, SuperUsers: fixtureSuperUser}
+			cfg.Listeners.More = []broker.Listener{{Name: loginListener, Listen: "127.0.0.1:0",
+				Security: broker.Security{Mechanisms: []broker.Mechanism{broker.ScramSHA256, broker.ScramSHA512}}}}
+		}
 		cfg.Store, err = filestore.New(h, bucket, "objects", "fixture")
 		require.NoError(t, err)
-		wg.Go(func() { nodes[i], errs[i] = node.Start(h.Root(), aliasedHost{h, &actual}, cfg) })
+		wg.Go(func() { nodes[i], errs[i] = node.Start(h.Root(), aliasedHost{h, &actual, o.shift}, cfg) })
 	}
 	wg.Wait()
 	require.NoError(t, errors.Join(errs...))
-	return nodes, func() {
+	for _, n := range nodes {
+		require.Eventually(t, func() bool { return knowsEndpoints(n, nodes) }, upgradeTimeout, 10*time.Millisecond)
+	}
+	o.nodes = nodes
+	o.stop = func() {
 		for i, n := range nodes {
 			wg.Go(func() { errs[i] = n.Stop(scopes[i]) })
 		}
 		wg.Wait()
 		require.NoError(t, errors.Join(errs...))
 	}
+	return o
+}
+
+func (o openFixture) client(t *testing.T, seed *node.Node) eventsClient {
+	c := newEventsClient(t, []string{seed.Advertised()})
+	c.shift = o.shift
+	return c
 }
 
 // eventsClient writes and checks fixtureTopic, in which each record's value names its partition and offset.
@@ -175,6 +225,7 @@ type eventsClient struct {
 	t     *testing.T
 	ctx   context.Context
 	seeds []string
+	shift time.Duration // of record timestamps, to match the brokers' clocks
 }
 
 func newEventsClient(t *testing.T, seeds []string, opts ...kgo.Opt) eventsClient {
@@ -185,7 +236,7 @@ func newEventsClient(t *testing.T, seeds []string, opts ...kgo.Opt) eventsClient
 	ctx, cancel := context.WithTimeout(t.Context(), upgradeTimeout)
 	t.Cleanup(cancel)
 	t.Cleanup(cl.Close)
-	return eventsClient{cl, t, ctx, seeds}
+	return eventsClient{Client: cl, t: t, ctx: ctx, seeds: seeds}
 }
 
 func eventValue(partition int32, offset int64) string { return fmt.Sprintf("%d/%d", partition, offset) }
@@ -195,7 +246,9 @@ func (c eventsClient) produce(from, to int64) error {
 	var records []*kgo.Record
 	for offset := from; offset < to; offset++ {
 		for p := range int32(fixturePartitions) {
-			records = append(records, &kgo.Record{Topic: fixtureTopic, Partition: p, Value: []byte(eventValue(p, offset))})
+			records = append(records, &kgo.Record{
+				Topic: fixtureTopic, Partition: p, Value: []byte(eventValue(p, offset)), Timestamp: time.Now().Add(c.shift),
+			})
 		}
 	}
 	return c.ProduceSync(c.ctx, records...).FirstErr()
@@ -277,7 +330,7 @@ func writeStoreConfig(t *testing.T, dir string) string {
 	return path
 }
 
-func requireCleanFsck(t *testing.T, dir string, nodes int) {
+func fsckArgs(t *testing.T, dir string, nodes int) []string {
 	args := []string{"--data", nodeDir(dir, 1)}
 	if nodes > 1 {
 		args = []string{"--volumes", filepath.Join(dir, "volumes")}
@@ -285,7 +338,11 @@ func requireCleanFsck(t *testing.T, dir string, nodes int) {
 			args = append(args, nodeDir(dir, id))
 		}
 	}
-	out, err := runWeir(append([]string{"fsck", "--objstore-config", writeStoreConfig(t, dir)}, args...)...)
+	return append([]string{"fsck", "--objstore-config", writeStoreConfig(t, dir)}, args...)
+}
+
+func requireCleanFsck(t *testing.T, dir string, nodes int) {
+	out, err := runWeir(fsckArgs(t, dir, nodes)...)
 	require.NoError(t, err, out)
 }
 
@@ -301,11 +358,9 @@ func TestReleasedDataOpensWhole(t *testing.T) {
 		t.Run(f.name(), func(t *testing.T) {
 			t.Parallel()
 			dir := f.unpack(t)
-			nodes, stop := f.start(t, dir)
-			for _, n := range nodes { // until then clients may be told the fixture's endpoints
-				require.Eventually(t, func() bool { return knowsEndpoints(n, nodes) }, upgradeTimeout, 10*time.Millisecond)
-			}
-			c := newEventsClient(t, []string{nodes[0].Advertised()})
+			o := f.start(t, dir)
+			nodes := o.nodes
+			c := o.client(t, nodes[0])
 			c.requireRecords(fixtureRecords)
 			for group, offset := range fixtureGroups {
 				c.requireCommitted(group, offset)
@@ -314,7 +369,7 @@ func TestReleasedDataOpensWhole(t *testing.T) {
 				c.requireDeduplicated(p)
 			}
 			if f.nodes > 1 {
-				requireLevel(t, nodes[0], metadata.LevelBase)
+				requireLevel(t, nodes[0], f.level)
 				sc, next := fixtureHost(t, dir, "").Root(), 0
 				require.Eventually(t, func() bool {
 					next++
@@ -324,8 +379,9 @@ func TestReleasedDataOpensWhole(t *testing.T) {
 			requireLevel(t, nodes[0], metadata.LevelNewest)
 			require.NoError(t, c.produce(fixtureRecords, fixtureRecords+5))
 			c.requireRecords(fixtureRecords + 5)
+			o.requireFeatures(c)
 			c.Close()
-			stop()
+			o.stop()
 			requireCleanFsck(t, dir, f.nodes)
 		})
 	}
@@ -345,7 +401,7 @@ func knowsEndpoints(n *node.Node, nodes []*node.Node) bool {
 	return known == len(nodes)
 }
 
-// Replicas of a mixed cluster diverge unless both releases apply a log to the same state.
+// Replicas of a mixed cluster diverge unless all releases apply a log to the same state.
 func TestReleasedLogReplaysToTheIdenticalSnapshot(t *testing.T) {
 	for _, f := range fixtures() {
 		t.Run(f.name(), func(t *testing.T) {

@@ -6,6 +6,7 @@ import (
 	"archive/tar"
 	"bytes"
 	"compress/gzip"
+	"encoding/json"
 	"errors"
 	"os"
 	"os/exec"
@@ -16,40 +17,82 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/weirmq/weir/fsck"
 )
 
-// TestWriteFixtures rewrites the frozen fixtures with the released binary.
+// TestWriteFixtures writes the fixtures of each release that has none, with that release's binary.
 func TestWriteFixtures(t *testing.T) {
-	source := releasedSource(t)
-	require.NoError(t, os.CopyFS(filepath.Join(source, "replay"), os.DirFS("testdata/replay")))
-	released, replay := goBuild(t, source, "./cmd/weir"), goBuild(t, source, "./replay")
-	for _, f := range fixtures() {
-		t.Run(f.name(), func(t *testing.T) {
-			t.Parallel()
-			d := deploy(t, released, f.nodes, map[string]string{"wal": f.wal, "upload-age": "1h"})
-			c := d.client()
-			c.createTopic(fixtureTopic, fixturePartitions)
-			c.createTopic("deleted", 1)
-			c.produceAndCommit("early", 0)
-			_, err := kadm.NewClient(c.Client).DeleteTopic(c.ctx, "deleted")
-			require.NoError(t, err)
-			d.roll(released) // uploads everything and moves every partition
-			c.produceAndCommit("late", fixtureRecords/2)
-			c.Close()
-			var addresses []string
-			for _, n := range d.Nodes() {
-				addresses = append(addresses, n.Cluster)
-				if f.crashed {
-					require.NoError(t, d.Kill(n.ID))
-				}
-			}
-			d.down()
-			require.NoError(t, os.WriteFile(filepath.Join(d.dir, "addresses"), []byte(strings.Join(addresses, "\n")), 0o644))
-			f.pack(t, d.dir)
-			snapshot, err := exec.Command(replay, nodeDir(f.unpack(t), 1)).Output()
-			require.NoError(t, err)
-			require.NoError(t, os.WriteFile(f.file(".snapshot"), snapshot, 0o644))
-		})
+	for _, r := range releases {
+		if _, err := os.Stat(filepath.Join("testdata", r.commit)); err == nil {
+			t.Logf("the fixtures of %s are frozen", r.commit)
+			continue
+		}
+		source := r.source(t)
+		require.NoError(t, os.CopyFS(filepath.Join(source, "replay"), os.DirFS("testdata/replay")))
+		released, replay := goBuild(t, source, "./cmd/weir"), goBuild(t, source, "./replay")
+		for _, f := range r.fixtures() {
+			t.Run(f.name(), func(t *testing.T) {
+				t.Parallel()
+				f.pack(t, f.write(t, released))
+				snapshot, err := exec.Command(replay, nodeDir(f.unpack(t), 1)).Output()
+				require.NoError(t, err)
+				require.NoError(t, os.WriteFile(f.file(".snapshot"), snapshot, 0o644))
+			})
+		}
+	}
+}
+
+// write runs the released binary, and returns the directory with what it stored.
+func (f fixture) write(t *testing.T, released string) string {
+	settings := map[string]string{"wal": f.wal, "upload-age": "1h"}
+	if f.hasFeatures() {
+		settings["acls"], settings["acl-super-users"] = "true", fixtureSuperUser
+	}
+	d := deploy(t, released, f.nodes, settings)
+	c := d.client()
+	c.createTopic(fixtureTopic, fixturePartitions)
+	c.createTopic("deleted", 1)
+	c.produceAndCommit("early", 0)
+	_, err := kadm.NewClient(c.Client).DeleteTopic(c.ctx, "deleted")
+	require.NoError(t, err)
+	features := &featureWriter{eventsClient: c}
+	if f.hasFeatures() {
+		features.writeEarly()
+	}
+	d.roll(released) // uploads everything and moves every partition
+	c.produceAndCommit("late", fixtureRecords/2)
+	if f.hasFeatures() {
+		features.writeLate()
+		features.save(d.dir)
+	}
+	c.Close()
+	var addresses []string
+	for _, n := range d.Nodes() {
+		addresses = append(addresses, n.Cluster)
+		if f.crashed {
+			require.NoError(t, d.Kill(n.ID))
+		}
+	}
+	d.down()
+	require.NoError(t, os.WriteFile(filepath.Join(d.dir, "addresses"), []byte(strings.Join(addresses, "\n")), 0o644))
+	f.requireWALContent(t, d.dir)
+	return d.dir
+}
+
+// requireWALContent checks that every topic of a crashed fixture has records only in the WAL, and none of a clean one.
+func (f fixture) requireWALContent(t *testing.T, dir string) {
+	out, err := runWeir(append(fsckArgs(t, dir, f.nodes), "--json")...)
+	require.NoError(t, err, out)
+	var report fsck.Report
+	require.NoError(t, json.Unmarshal([]byte(out), &report))
+	onlyInWAL := map[string]int64{}
+	for _, s := range report.Streams {
+		onlyInWAL[s.Topic] += s.Owed
+	}
+	require.Contains(t, onlyInWAL, fixtureTopic)
+	for topic, offsets := range onlyInWAL {
+		require.Equal(t, f.crashed, offsets > 0, "offsets only in the WAL, of %s: %v", topic, onlyInWAL)
 	}
 }
 
@@ -66,7 +109,7 @@ func (f fixture) pack(t *testing.T, dir string) {
 	zipped := gzip.NewWriter(&packed)
 	archive := tar.NewWriter(zipped)
 	for _, name := range dirImage(dir).Files() {
-		if !strings.Contains(name, "/") && name != "addresses" {
+		if !strings.Contains(name, "/") && name != "addresses" && name != featureStateFile {
 			continue // logs and configuration
 		}
 		data, err := dirImage(dir).Read(name)

@@ -4,7 +4,6 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -21,13 +20,11 @@ func TestReleasedStandaloneDataGrowsIntoACluster(t *testing.T) {
 			dir := f.unpack(t)
 			f.nodes = 2
 			require.NoError(t, os.WriteFile(filepath.Join(dir, "addresses"), []byte("first:1 second:1"), 0o644))
-			nodes, stop := f.start(t, dir)
-			for _, n := range nodes {
-				require.Eventually(t, func() bool { return knowsEndpoints(n, nodes) }, upgradeTimeout, 10*time.Millisecond)
-			}
+			o := f.start(t, dir)
+			nodes := o.nodes
 			h := fixtureHost(t, dir, "")
 			require.NoError(t, nodes[0].Broker().Drain(h.Root(), h.Now().Add(upgradeTimeout)))
-			c := newEventsClient(t, []string{nodes[1].Advertised()})
+			c := o.client(t, nodes[1])
 			c.requireRecords(fixtureRecords)
 			for group, offset := range fixtureGroups {
 				c.requireCommitted(group, offset)
@@ -35,8 +32,9 @@ func TestReleasedStandaloneDataGrowsIntoACluster(t *testing.T) {
 			requireLevel(t, nodes[1], metadata.LevelNewest)
 			require.NoError(t, c.produce(fixtureRecords, fixtureRecords+5))
 			c.requireRecords(fixtureRecords + 5)
+			o.requireFeatures(c)
 			c.Close()
-			stop()
+			o.stop()
 			requireCleanFsck(t, dir, f.nodes)
 		})
 	}

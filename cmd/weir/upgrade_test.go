@@ -20,6 +20,7 @@ import (
 
 	"github.com/weirmq/weir/internal/launch"
 	"github.com/weirmq/weir/localcluster"
+	"github.com/weirmq/weir/metadata"
 )
 
 func runIn(t *testing.T, dir string, args ...string) {
@@ -29,10 +30,10 @@ func runIn(t *testing.T, dir string, args ...string) {
 	require.NoError(t, err, "%v: %s", args, out)
 }
 
-// releasedSource extracts the released commit from the repository's history.
-func releasedSource(t *testing.T) string {
+// source extracts the released commit from the repository's history.
+func (r release) source(t *testing.T) string {
 	dir := t.TempDir()
-	runIn(t, "../..", "git", "archive", "-o", filepath.Join(dir, "source.tar"), releasedCommit)
+	runIn(t, "../..", "git", "archive", "-o", filepath.Join(dir, "source.tar"), r.commit)
 	runIn(t, dir, "tar", "xf", "source.tar")
 	return dir
 }
@@ -170,47 +171,66 @@ func (c eventsClient) load() (finish func()) {
 }
 
 func TestUpgradeFromTheRelease(t *testing.T) {
-	released, current := goBuild(t, releasedSource(t), "./cmd/weir"), goBuild(t, ".", ".")
-	for _, wal := range []string{walOnVolume, walOfObjects} {
-		settings := map[string]string{"wal": wal, "upload-age": "200ms"}
-		t.Run("cluster-"+wal, func(t *testing.T) { rollCluster(deploy(t, released, 3, settings), released, current) })
-		t.Run("standalone-"+wal, func(t *testing.T) { rollServer(deploy(t, released, 1, settings), released, current) })
+	current := goBuild(t, ".", ".")
+	for _, r := range releases {
+		t.Run(r.commit, func(t *testing.T) { r.upgradeTo(t, current) })
 	}
-	t.Run("full-metadata", func(t *testing.T) {
-		recoverFull(deploy(t, released, 3, map[string]string{"upload-age": "10ms", "memory": "1GiB"}), current)
-	})
 }
 
-func rollCluster(d *deployment, released, current string) {
+func (r release) upgradeTo(t *testing.T, current string) {
+	released := goBuild(t, r.source(t), "./cmd/weir")
+	for _, wal := range []string{walOnVolume, walOfObjects} {
+		settings := map[string]string{"wal": wal, "upload-age": "200ms"}
+		t.Run("cluster-"+wal, func(t *testing.T) { r.rollCluster(deploy(t, released, 3, settings), released, current) })
+		t.Run("standalone-"+wal, func(t *testing.T) { r.rollServer(deploy(t, released, 1, settings), released, current) })
+	}
+	if r.level == metadata.LevelBase { // later levels merge objects, so uploads do not fill their metadata
+		t.Run("full-metadata", func(t *testing.T) {
+			recoverFull(deploy(t, released, 3, map[string]string{"upload-age": "10ms", "memory": "1GiB"}), current)
+		})
+	}
+}
+
+func (r release) rollCluster(d *deployment, released, current string) {
 	c := d.client()
 	finish := c.load()
-	d.requireOutput("upgrade", "controller 1 supports only level 2; controller 2 supports only level 2")
+	raises := r.level < metadata.LevelNewest
+	if raises {
+		d.requireOutput("upgrade",
+			fmt.Sprintf("controller 1 supports only level %d; controller 2 supports only level %[1]d", r.level))
+	}
 	d.roll(current)
 	c.commit("group", 1)
-	d.requireOutput("status", "feature level 2")
+	d.requireOutput("status", fmt.Sprintf("feature level %d", r.level))
 	require.NoError(d.t, d.restart(3, released))
-	d.requireOutput("upgrade", "controller 3 supports only level 2")
+	if raises {
+		d.requireOutput("upgrade", fmt.Sprintf("controller 3 supports only level %d", r.level))
+	}
 	d.roll(released)
 	c.requireCommitted("group", 1)
 	d.roll(current)
-	d.requireOutput("upgrade", "raised the feature level from 2 to 5")
-	d.requireOutput("upgrade", "already at feature level 5")
-	require.ErrorContains(d.t, d.restart(3, released), "newer")
-	require.NoError(d.t, d.restart(3, current))
+	if raises {
+		d.requireOutput("upgrade", fmt.Sprintf("raised the feature level from %d to %d", r.level, metadata.LevelNewest))
+		require.ErrorContains(d.t, d.restart(3, released), "newer")
+		require.NoError(d.t, d.restart(3, current))
+	}
+	d.requireOutput("upgrade", fmt.Sprintf("already at feature level %d", metadata.LevelNewest))
 	finish()
 	c.requireCommitted("group", 1)
 	d.down()
 	requireCleanFsck(d.t, d.dir, 3)
 }
 
-func rollServer(d *deployment, released, current string) {
+func (r release) rollServer(d *deployment, released, current string) {
 	finish := d.client().load()
-	d.roll(current, "--max-feature-level", "2")
+	d.roll(current, "--max-feature-level", fmt.Sprintf("%d", r.level))
 	require.NoError(d.t, d.Kill(1))
 	d.roll(released)
 	d.roll(current)
-	require.ErrorContains(d.t, d.restart(1, released), "newer")
-	d.roll(current)
+	if r.level < metadata.LevelNewest {
+		require.ErrorContains(d.t, d.restart(1, released), "newer")
+		d.roll(current)
+	}
 	finish()
 	d.down()
 	requireCleanFsck(d.t, d.dir, 1)
