@@ -31,6 +31,8 @@ var arrows = map[string]arrow{
 	"check/model": {level: 0},
 	"host":        {level: 1, may: []string{"internal/invariant"}},
 
+	"internal/window": {level: 2, may: []string{"host"}},
+
 	"host/hosttest":         {level: 10, may: []string{"host", "internal/invariant"}},
 	"host/oshost":           {level: 10, may: []string{"host", "internal/invariant"}},
 	"objectstore":           {level: 10, may: []string{"host", "internal/invariant"}},
@@ -237,7 +239,7 @@ var arrows = map[string]arrow{
 
 // marks are the packages that any package above level 0 may import: they mark places in the code.
 // internal/backoff is listed too, as an extension of the host clock.
-var marks = []string{"internal/backoff", "internal/invariant", "internal/probe"}
+var marks = []string{"internal/backoff", "internal/invariant", "internal/probe", "internal/window"}
 
 // libraries says which packages may import a library in production. Nothing
 // else may: a library has one home, and leaves it through our own types.

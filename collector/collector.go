@@ -10,6 +10,7 @@ import (
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/manifest"
 	"github.com/weirmq/weir/internal/probe"
+	"github.com/weirmq/weir/internal/window"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/metadata/metadatapb"
 	"github.com/weirmq/weir/objectstore"
@@ -62,9 +63,13 @@ const (
 // deleteKeys returns the indexes of the keys that it deleted and the first error. A key that cannot be deleted does
 // not hold up the others.
 func (c *Collector) deleteKeys(sc *host.Scope, keys []string) (gone []int, first error) {
-	if len(keys) > 0 && !c.may() {
+	if len(keys) == 0 {
+		return nil, nil
+	}
+	if !c.may() {
 		return nil, ErrOver
 	}
+	window.Enter(c.h, window.GarbageChosen)
 	for i, err := range objectstore.DeleteAll(sc, c.h, c.store, keys) {
 		if err == nil {
 			gone = append(gone, i)
@@ -115,6 +120,7 @@ func (c *Collector) forget(sc *host.Scope, done []*metadatapb.ObjectID) error {
 	if len(done) == 0 {
 		return nil
 	}
+	window.Enter(c.h, window.GarbageDeleted)
 	r, err := c.books.Propose(sc, metadata.NewCommand(&metadatapb.Forget{Objects: done}))
 	switch {
 	case err != nil:

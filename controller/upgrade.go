@@ -12,6 +12,7 @@ import (
 	"github.com/weirmq/weir/controller/api"
 	"github.com/weirmq/weir/controller/lease"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/window"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/metadata/metadatapb"
 )
@@ -60,6 +61,7 @@ func (c *Controller) Upgrade(sc *host.Scope, level metadata.Level) error {
 	if faults := append(c.controllersBelow(sc, checked), c.brokersBelow(checked)...); len(faults) > 0 {
 		return fmt.Errorf("%w: %s", ErrLevel, strings.Join(faults, "; "))
 	}
+	window.Enter(c.h, window.UpgradeChecked)
 	cmd := metadata.NewCommand(&metadatapb.RaiseLevel{Level: uint32(level)})
 	cmd.WallMs = c.h.Wall().UnixMilli()
 	p := c.newProposal(metadata.EncodeCommand(cmd), term)

@@ -23,6 +23,20 @@ func (h *simHost) Buggify(name string) bool {
 	return w.hit(&s.target, &r, fault.Buggify) != nil
 }
 
+// EnterWindow implements window.Observer.
+func (h *simHost) EnterWindow(name string) {
+	w := h.inc.w
+	if w.cfg.OnWindow == nil || h.inc.dead {
+		return
+	}
+	t := w.self("window")
+	t.checkHeld("window " + name)
+	stall := w.cfg.OnWindow(h.inc.m, name)
+	if h.inc.gate() == nil && stall > 0 {
+		t.io.wait(t, w.now.Add(stall), "stall", name)
+	}
+}
+
 // newSite draws what the world does at a site. It depends on the seed and the name alone.
 func (w *World) newSite(name string) *site {
 	s := &site{}

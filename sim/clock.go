@@ -74,6 +74,7 @@ func (m *Machine) SetDrift(ppm int64) {
 	if ppm < -MaxDrift || ppm > MaxDrift {
 		panic("sim: drift is at most half a second a second")
 	}
+	m.logClocks()
 	m.ppm = ppm
 	m.setClock()
 }
@@ -82,6 +83,7 @@ func (m *Machine) SetDrift(ppm int64) {
 // again where it stopped, across incarnations. The wall clock then shows what it would have shown. Timers that are set
 // follow.
 func (m *Machine) SetStill(still, wall bool) {
+	m.logClocks()
 	if m.still, m.wallStill = still, 0; still && wall {
 		m.wallStill = max(1, m.w.now)
 	}
@@ -104,4 +106,7 @@ func (m *Machine) setClock() {
 }
 
 // SetWall moves the machine's wall clock to d off the world's, from now on; it may jump back.
-func (m *Machine) SetWall(d time.Duration) { m.wallOffset = d }
+func (m *Machine) SetWall(d time.Duration) {
+	m.logClocks()
+	m.wallOffset = d
+}

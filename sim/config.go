@@ -42,6 +42,10 @@ type Config struct {
 	// a large one. op is OpSend, OpStorePut or OpStoreGet. nil = its length.
 	WireSize func(op Op, p []byte) int64
 
+	// OnWindow is called when a task enters a protocol window of package internal/window. It may kill the machine, and
+	// returns for how long the task is to stall there.
+	OnWindow func(m *Machine, name string) time.Duration
+
 	// Sites records, for each I/O call and each park, the function that made it. It costs about a
 	// microsecond a call; it does not change the run.
 	Sites bool

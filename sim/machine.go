@@ -28,6 +28,7 @@ type Machine struct {
 	wallStill  host.Time // since when the wall clock does; 0 = it does not
 	wallOffset time.Duration
 	strobe     strobe
+	clockLog   clockLog
 	paused     bool
 	frozen     []*task // runnable tasks of a paused machine
 

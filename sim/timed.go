@@ -204,16 +204,18 @@ func (m *Machine) begin(step fault.Step, rng *rand.Rand) (undo func(), ok bool) 
 	switch step.Kind {
 	case fault.ClockSkew:
 		d := amount(24 * time.Hour)
-		m.wallOffset += d
-		return func() { m.wallOffset -= d }, true
+		m.SetWall(m.wallOffset + d)
+		return func() { m.SetWall(m.wallOffset - d) }, true
 	case fault.ClockStep:
-		m.wallOffset += amount(24 * time.Hour)
+		m.SetWall(m.wallOffset + amount(24*time.Hour))
 		return nil, true
 	case fault.ClockStrobe:
 		s := strobe{m.w.now, host.Time(between(rng, time.Millisecond, 200*time.Millisecond)), amount(time.Minute)}
+		m.logClocks()
 		m.strobe = s
 		return func() {
 			if m.strobe == s {
+				m.logClocks()
 				m.strobe = strobe{}
 			}
 		}, true

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/window"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/metadata/metadatapb"
 )
@@ -152,6 +153,7 @@ func (p *Publisher) snapshot(sc *host.Scope) error {
 	// A single failure may be a short outage.
 	full := errors.Is(putErr, host.ErrNoSpace) || p.failures > 0
 	if err == nil && s.Level() >= metadata.LevelStorage && (putErr == nil || full && holdsBackDeletions(s)) {
+		window.Enter(p.Guard.Host, window.SnapshotStored)
 		recorded, err = p.record(sc, &metadatapb.RecordBackup{Index: id.Index, Failed: putErr != nil})
 	}
 	if err = cmp.Or(err, putErr); err != nil {

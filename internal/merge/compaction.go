@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/window"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/metadata/metadatapb"
 	"github.com/weirmq/weir/objectstore"
@@ -108,7 +109,11 @@ func (c *Compaction) Commit(sc *host.Scope) error {
 		c.Keys.Release(sc, c.issued, false)
 		return c.err
 	}
+	window.Enter(c.Host, window.CompactionStored)
 	err := c.propose(sc, metadata.NewCommand(&c.cmd))
+	if err == nil {
+		window.Enter(c.Host, window.CompactionCommitted)
+	}
 	c.Keys.Release(sc, c.issued, err == nil)
 	return err
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/manifest"
+	"github.com/weirmq/weir/internal/window"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/metadata/metadatapb"
 	"github.com/weirmq/weir/objectstore"
@@ -46,8 +47,10 @@ func (j *job) run(sc *host.Scope, build func(*host.Scope) error) error {
 	if len(j.view.extents) == 0 {
 		return errStale
 	}
+	window.Enter(j.Host, window.MergePlanned)
 	err := build(sc)
 	if err == nil {
+		window.Enter(j.Host, window.MergeStored)
 		err = j.propose(sc, metadata.NewCommand(j.cmd))
 	} else {
 		// Nothing was proposed, so nothing can refer to these. The sweep gets any that remain, but a full disk needs

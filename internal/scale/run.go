@@ -11,6 +11,7 @@ import (
 	"github.com/weirmq/weir/internal/fleet"
 	"github.com/weirmq/weir/internal/load"
 	"github.com/weirmq/weir/internal/probe"
+	"github.com/weirmq/weir/internal/window"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/metadata/metadatapb"
 )
@@ -201,6 +202,7 @@ func (s *Scaler) perform(sc *host.Scope, term uint64, a Action) (done bool, err 
 		probe.Hit(probe.ScaleOvertaken)
 		return false, nil
 	}
+	window.Enter(s.h, window.ScaleConfirmed)
 	switch a.Kind {
 	case Resize:
 		err = s.cfg.Provider.Resize(sc, a.Market, a.To)

@@ -7,6 +7,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/broker/internal/topicconfig"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/window"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/metadata/metadatapb"
 )
@@ -58,6 +59,7 @@ func (a *Admin) AlterConfig(sc *host.Scope, c ConfigChange, validateOnly bool) e
 		for _, c := range next {
 			cmd.Configs = append(cmd.Configs, &metadatapb.Config{Key: c.Key, Value: c.Value})
 		}
+		window.Enter(a.h, window.SettingsRead)
 		res, err := a.meta.Propose(sc, metadata.NewCommand(cmd))
 		switch {
 		case err != nil || a.topics.AwaitApplied(sc, res.GetIndex()) != nil:

@@ -7,6 +7,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/broker/internal/topicconfig"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/window"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/metadata/metadatapb"
 )
@@ -24,6 +25,7 @@ func (a *Admin) AlterEntities(sc *host.Scope, plan func(*metadata.Entities) ([]*
 		if err != nil || len(cmd.Entities) == 0 {
 			return err
 		}
+		window.Enter(a.h, window.EntitiesRead)
 		res, err := a.meta.Propose(sc, metadata.NewCommand(cmd))
 		if err != nil || a.topics.AwaitApplied(sc, res.GetIndex()) != nil {
 			return replica.Explain(replica.ErrTimeout, "the controllers did not respond in time; the change may have been made")

@@ -11,6 +11,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/storage"
 	"github.com/weirmq/weir/broker/internal/supervisor"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/window"
 	"github.com/weirmq/weir/stream"
 )
 
@@ -53,7 +54,8 @@ func NewGroups(
 // NewMachine implements replica.Kind.
 func (gs *Groups) NewMachine(_ *replica.Topic, r *replica.Replica) replica.Machine {
 	g := &groupPart{Replica: r, gs: gs}
-	g.Init(gs.sup, r, "broker.group", g)
+	windows := Windows{Decided: window.GroupDecided, Durable: window.GroupDurable}
+	g.Init(gs.sup, r, "broker.group", windows, g)
 	return g
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/supervisor"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/invariant"
+	"github.com/weirmq/weir/internal/window"
 	"github.com/weirmq/weir/stream"
 )
 
@@ -35,6 +36,7 @@ type Runtime[K, R any] struct {
 	sup      *supervisor.Supervisor
 	replica  *replica.Replica
 	task     string
+	windows  Windows
 	state    State[K]
 	next     int64 // offset of the next record; used by Place only, which the WAL's lock serializes
 	finished supervisor.Gate
@@ -63,9 +65,12 @@ type barrier struct {
 	done  func(error)
 }
 
+// Windows are a coordinator's names for the time before a record is appended, and for that after it is durable.
+type Windows struct{ Decided, Durable window.ID }
+
 // Init prepares the runtime of r, in replica.Kind.NewMachine. task names its task.
-func (rt *Runtime[K, R]) Init(sup *supervisor.Supervisor, r *replica.Replica, task string, state State[K]) {
-	rt.sup, rt.replica, rt.task, rt.state = sup, r, task, state
+func (rt *Runtime[K, R]) Init(sup *supervisor.Supervisor, r *replica.Replica, task string, w Windows, state State[K]) {
+	rt.sup, rt.replica, rt.task, rt.windows, rt.state = sup, r, task, w, state
 	rt.waiting = map[uint64]func(R, error){}
 	rt.mu.Init(sup.Host)
 	rt.finished.Init(sup.Host)
@@ -203,6 +208,7 @@ func (rt *Runtime[K, R]) run(sc *host.Scope) {
 			return
 		}
 		for _, d := range drafts {
+			window.Enter(rt.sup.Host, rt.windows.Decided)
 			if err := rt.replica.Stream.Append(sc, 0, d); err != nil {
 				rt.stop()
 				return
@@ -286,6 +292,7 @@ func (d *recordDraft[K, R]) Durable(err error) {
 		rt.stop()
 		return
 	}
+	window.Enter(rt.sup.Host, rt.windows.Durable)
 	rt.mu.Lock()
 	defer rt.mu.Unlock()
 	rt.durable++

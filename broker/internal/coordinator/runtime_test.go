@@ -52,7 +52,7 @@ func TestAFailedAppendStopsTheRuntime(t *testing.T) {
 		defer cancel()
 		sup, s := supervisor.New(h), &echoState{}
 		sup.Start(sc, func() {})
-		s.Init(sup, &replica.Replica{Stream: openStream(t, h, sc)}, "test.runtime", s)
+		s.Init(sup, &replica.Replica{Stream: openStream(t, h, sc)}, "test.runtime", Windows{}, s)
 		s.Begin(func() {})
 		write := func(record []byte) (string, error) {
 			return s.Ask(sc, func(token uint64) { s.Append("key", token, record) })

@@ -11,6 +11,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/session"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/backoff"
+	"github.com/weirmq/weir/internal/window"
 	"github.com/weirmq/weir/metadata"
 )
 
@@ -55,6 +56,7 @@ func (p *produceCall) enroll(s *Server, sc *host.Scope, transactionalID string, 
 		return
 	}
 	ordinal, errs := s.enrollWithRetry(sc, min(p.until, s.h.Now().Add(enrollTimeout)), list)
+	window.Enter(s.h, window.TxnEnrolled)
 	for i, it := range items {
 		if errs[i] == nil {
 			it.append.Permit(list[i], ordinal)

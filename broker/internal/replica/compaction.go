@@ -12,6 +12,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/compaction"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/merge"
+	"github.com/weirmq/weir/internal/window"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/metadata/metadatapb"
 	"github.com/weirmq/weir/stream"
@@ -147,6 +148,7 @@ func (c *partCleaning) run(cleaner *compaction.Cleaner, extents *[]metadata.Exte
 	if c.plan, ok = tracker.Plan(v); !ok {
 		return nil
 	}
+	window.Enter(p.ps.h, window.CompactionPlanned)
 	c.plan.Spans = spans
 	c.entry = &metadatapb.CompactedStream{
 		Stream: id, LeaderEpoch: p.Epoch, ConfigVersion: config.version, Version: v.Version,

@@ -11,6 +11,7 @@ import (
 	"github.com/weirmq/weir/internal/backoff"
 	"github.com/weirmq/weir/internal/invariant"
 	"github.com/weirmq/weir/internal/probe"
+	"github.com/weirmq/weir/internal/window"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/metadata/metadatapb"
 	"github.com/weirmq/weir/stream"
@@ -120,6 +121,7 @@ func (mv *mover) move(sc *host.Scope, m metadata.Move) {
 		return // this run ends: who recovers the WAL closes the range
 	}
 	probe.Hit(probe.BrokerMoveSealed)
+	window.Enter(mv.h, window.MoveSealed)
 	mv.sup.InjectDelay(sc, "broker.move.handover")
 	told := int32(-1)
 	retry := backoff.Exponential{Min: movePauseMin, Max: movePauseMax}

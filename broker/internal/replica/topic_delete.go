@@ -6,6 +6,7 @@ import (
 
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/probe"
+	"github.com/weirmq/weir/internal/window"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/metadata/metadatapb"
 	"github.com/weirmq/weir/stream"
@@ -124,6 +125,7 @@ func (mgr *Manager) deletion(id metadata.UUID) (d deletion) {
 func (mgr *Manager) confirmDeleted(sc *host.Scope, id metadata.UUID) error {
 	confirmed := []*metadatapb.Confirmation{{Broker: mgr.member.NodeID, Epoch: mgr.member.Epoch}}
 	del := &metadatapb.DeleteTopic{Id: id[:], Confirmed: confirmed}
+	window.Enter(mgr.h, window.TopicEmptied)
 	_, err := mgr.meta.Propose(sc, metadata.NewCommand(del))
 	return err
 }

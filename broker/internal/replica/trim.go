@@ -6,6 +6,7 @@ import (
 
 	"github.com/weirmq/weir/broker/internal/session"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/window"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/metadata/metadatapb"
 )
@@ -54,9 +55,11 @@ func (t *trimmer) apply(sc *host.Scope, trims []trim) (needsUpload bool, err err
 		})
 		if len(cmd.Entries) > 0 {
 			doing := fmt.Sprintf("trim %d partitions", len(cmd.Entries))
+			window.Enter(t.ps.h, window.TrimDecided)
 			if _, err := session.Propose(sc, t.ps.meta, doing, metadata.NewCommand(cmd)); err != nil {
 				return needsUpload, err
 			}
+			window.Enter(t.ps.h, window.TrimCommitted)
 		}
 		for _, x := range chunk {
 			x.part.syncLogStart()

@@ -2,6 +2,7 @@ package session
 
 import (
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/window"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/metadata/metadatapb"
 )
@@ -42,6 +43,7 @@ func (p *ProducerIDs) Next(sc *host.Scope) (int64, error) {
 		if res.GetRefusal() != metadatapb.Refusal_REFUSAL_NONE {
 			return 0, RefusedError("allocate producer ids", res)
 		}
+		window.Enter(p.member.h, window.ProducerIDsGranted)
 		got := res.GetProducerIds()
 		p.first, p.end = got.GetFirst(), got.GetFirst()+int64(got.GetCount())
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/invariant"
+	"github.com/weirmq/weir/internal/window"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/rpc"
 	"github.com/weirmq/weir/stream"
@@ -22,7 +23,8 @@ type stateKind struct{ s *Service }
 // NewMachine implements replica.Kind.
 func (k stateKind) NewMachine(_ *replica.Topic, r *replica.Replica) replica.Machine {
 	p := &statePartition{s: k.s}
-	p.Init(k.s.Supervisor, r, "broker.share.state", p)
+	windows := coordinator.Windows{Decided: window.ShareDecided, Durable: window.ShareDurable}
+	p.Init(k.s.Supervisor, r, "broker.share.state", windows, p)
 	return p
 }
 

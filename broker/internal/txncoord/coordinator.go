@@ -12,6 +12,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/txn"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/invariant"
+	"github.com/weirmq/weir/internal/window"
 	"github.com/weirmq/weir/rpc"
 	"github.com/weirmq/weir/stream"
 )
@@ -81,7 +82,8 @@ func (c *Coordinator) now() txn.Now { return txn.Now{Time: c.h.Now(), Wall: c.h.
 // NewMachine implements replica.Kind.
 func (c *Coordinator) NewMachine(_ *replica.Topic, r *replica.Replica) replica.Machine {
 	p := &logPart{c: c, replica: r, pending: map[string]int{}, completions: map[string]*supervisor.Gate{}}
-	p.Init(c.Supervisor, r, "broker.txn", p)
+	windows := coordinator.Windows{Decided: window.TxnDecided, Durable: window.TxnDurable}
+	p.Init(c.Supervisor, r, "broker.txn", windows, p)
 	return p
 }
 

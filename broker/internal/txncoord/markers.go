@@ -12,6 +12,7 @@ import (
 	"github.com/weirmq/weir/broker/partition"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/backoff"
+	"github.com/weirmq/weir/internal/window"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/rpc"
 )
@@ -159,6 +160,7 @@ func (s *markerSender) enqueue(sc *host.Scope, jobs []markerJob, leaders []int32
 // drain sends batches to a broker until its queue is empty.
 func (s *markerSender) drain(sc *host.Scope, broker int32, q *brokerQueue) {
 	for batch := s.take(q); len(batch) > 0 && sc.Err() == nil; batch = s.take(q) {
+		window.Enter(s.h, window.TxnMarkersDue)
 		var errs []error
 		if broker == noBroker {
 			errs = s.skipDeleted(sc, batch)
@@ -166,6 +168,9 @@ func (s *markerSender) drain(sc *host.Scope, broker int32, q *brokerQueue) {
 			errs = s.call(sc, broker, batch)
 		}
 		for i, j := range batch {
+			if errs[i] == nil {
+				window.Enter(s.h, window.TxnMarkerWritten)
+			}
 			s.settle(j, errs[i])
 		}
 	}

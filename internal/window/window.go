@@ -1,0 +1,61 @@
+// Package window names the short windows of each protocol: between a decision and its effects, or between a read and
+// a deletion that depends on it. Faults drawn by time or by I/O call seldom land in them, so the simulator aims at
+// these marks. On a real host a mark costs one type assertion.
+//
+// Concurrency: everything may be called from anywhere.
+package window
+
+import "github.com/weirmq/weir/host"
+
+// ID names a window. The names are stored in plans.
+type ID string
+
+// The windows. Each comment says what has happened, and what has not yet.
+const (
+	GroupDecided ID = "group.decided" // the group coordinator changed its state; the record is not in the WAL
+	GroupDurable ID = "group.durable" // the record is durable; the client has no response
+	TxnDecided   ID = "txn.decided"   // likewise, for the transaction coordinator
+	TxnDurable   ID = "txn.durable"
+	ShareDecided ID = "share.decided" // likewise, for share state
+	ShareDurable ID = "share.durable"
+
+	TxnEnrolled      ID = "txn.enrolled"       // the coordinator confirmed a partition; the batch is not appended
+	TxnMarkersDue    ID = "txn.markers-due"    // a commit or abort is durable; its markers are not sent
+	TxnMarkerWritten ID = "txn.marker-written" // some markers are durable; the transaction is not complete
+
+	TrimDecided   ID = "trim.decided"   // the limits were read; the new log start offset is not proposed
+	TrimCommitted ID = "trim.committed" // metadata has it; the partition still serves the deleted records
+
+	CompactionPlanned   ID = "compaction.planned"   // the settings and last stable offset were read; the records were not
+	CompactionStored    ID = "compaction.stored"    // the output is stored; it is not proposed
+	CompactionCommitted ID = "compaction.committed" // metadata has it; the tail cache still has the old records
+
+	MergePlanned ID = "merge.planned" // the inputs are chosen; they are not read
+	MergeStored  ID = "merge.stored"  // the outputs are stored; they are not proposed
+
+	GarbageChosen  ID = "collector.chosen"  // keys were found unreferenced; they are not deleted
+	GarbageDeleted ID = "collector.deleted" // they are deleted; metadata still lists them
+	SnapshotStored ID = "snapshot.stored"   // the bucket has a snapshot; metadata still holds back deletions for it
+
+	ProducerIDsGranted ID = "producer-ids.granted" // metadata granted a block; no client has one of its ids
+	SettingsRead       ID = "settings.read"        // a topic's settings were read; their change is not proposed
+	EntitiesRead       ID = "entities.read"        // users, ACLs, quotas or group settings were read; likewise
+	TopicEmptied       ID = "topic.emptied"        // a deleted topic's replicas have ended; its name is not free
+
+	MoveSealed     ID = "move.sealed"     // the old leader accepts no appends; the new one has no state
+	UpgradeChecked ID = "upgrade.checked" // every node confirmed the feature level; it is not proposed
+	ScaleConfirmed ID = "scale.confirmed" // the autoscaler checked an action against metadata; it has not acted
+)
+
+// Observer is implemented by the simulator's host.
+type Observer interface {
+	// EnterWindow may block, or end the process.
+	EnterWindow(name string)
+}
+
+// Enter marks that the calling task is inside a window. It must hold no mutex.
+func Enter(h host.Host, id ID) {
+	if o, ok := h.(Observer); ok {
+		o.EnterWindow(string(id))
+	}
+}
