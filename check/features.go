@@ -61,7 +61,8 @@ type Falsification struct {
 	Apply func(*History) bool // reports false, and changes nothing, if the history has nothing to falsify
 }
 
-// Falsifications returns at least one falsification for each checker.
+// Falsifications returns at least one falsification for each checker. The first applies to any history with an
+// acknowledged produce.
 func Falsifications() []Falsification {
 	return slices.Concat(logFalsifications(), keyedFalsifications(), shareFalsifications(), assignmentFalsifications(),
 		fetchSessionFalsifications(), accessFalsifications())

@@ -62,6 +62,7 @@ func transactions(h *History, v *Verdict) {
 	}
 	c.checkOffsetsCurrent()
 	c.checkOutcomes()
+	c.checkDependencies()
 }
 
 func (c *txnChecker) index() error {

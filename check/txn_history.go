@@ -16,6 +16,7 @@ type Txn struct {
 	ProducerEpoch int16      `json:"producer_epoch"`
 	Writes        []TxnWrite `json:"writes,omitempty"`
 	Input         *TxnInput  `json:"input,omitempty"`
+	Client        int32      `json:"client,omitempty"` // runs one transaction at a time; 0: unknown
 
 	// Commit is the outcome of the commit request. It is empty if none was sent.
 	Commit       Outcome `json:"commit,omitempty"`
@@ -31,6 +32,9 @@ type TxnWrite struct {
 	Offset int64    `json:"offset"` // -1 if it was not acknowledged
 	Values []Value  `json:"values"`
 	Keys   []string `json:"keys,omitempty"` // one per value on a compacted partition, and otherwise none
+	// Call and Return are optional. Without them, the write takes no part in the search for cycles.
+	Call   int64 `json:"call,omitempty"`
+	Return int64 `json:"return,omitempty"`
 }
 
 // GroupPartition names one committed offset.
@@ -58,6 +62,8 @@ type CommittedRead struct {
 	Records       []Record `json:"records,omitempty"`
 	LastStable    int64    `json:"last_stable"`
 	HighWatermark int64    `json:"high_watermark"` // NoMark for ListOffsets
+	// Txn is one more than the index in Txns of the transaction that this read is a part of; 0: none.
+	Txn int64 `json:"txn,omitempty"`
 }
 
 // OffsetRead is a successful OffsetFetch.

@@ -1,7 +1,6 @@
 package node_test
 
 import (
-	"flag"
 	"fmt"
 	"maps"
 	"slices"
@@ -14,77 +13,7 @@ import (
 	"github.com/weirmq/weir/broker"
 	"github.com/weirmq/weir/broker/batch"
 	"github.com/weirmq/weir/metadata"
-	"github.com/weirmq/weir/sim"
 )
-
-var compactionSeeds = flag.Uint64("compaction-seeds", 6, "seeds of TestCompactionKeepsTheLatestValueOfEveryKey")
-
-func TestCompactionKeepsTheLatestValueOfEveryKey(t *testing.T) {
-	for seed := range *compactionSeeds {
-		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
-			r := newTableRig(t, seed, 1+2*int(seed&1), seed&2 != 0, broker.Merge{
-				FanIn: 2 + int(seed%3), SmallRunBytes: 1 + seed&4*2000, ObjectBytes: 2000 << (seed % 5),
-				ReclaimDelay: time.Second, KeyMapBytes: 200 << (seed % 7), Interval: 300 * time.Millisecond,
-			})
-			r.keys = 5 << r.rng.IntN(5)
-			for part := range int32(tablePartitions) {
-				r.append(part, batch.None, tableRecord{value: "without a key"})
-			}
-			r.compactEagerly()
-			const rare = sim.Rate(10_000)
-			r.w.SetFaults(sim.Faults{StoreError: rare, StoreAppliedError: rare, StoreLate: rare, StoreSlow: rare,
-				StoreTruncated: rare, BodyFlipped: rare, StoreThrottle: rare})
-			for range 200 {
-				r.step()
-			}
-			r.w.Calm()
-			r.revive()
-			r.requireConsistent()
-			r.configure("min.compaction.lag.ms", "0")
-			r.compactEagerly()
-			r.pass(30 * time.Second)
-			failures := r.backgroundFailures()
-			r.pass(time.Minute)
-			require.Equal(t, failures, r.backgroundFailures(), "merging or compaction fails without a fault")
-			r.requireCompacted()
-			r.requireConsistent()
-		})
-	}
-}
-
-func (r *tableRig) backgroundFailures() (n int64) {
-	for _, p := range r.list {
-		c := p.node.Broker().Counters()
-		n += int64(c.Merge.Failures.Load()) + c.CompactionErrors.Load()
-	}
-	return n
-}
-
-// step writes to a random partition, and sometimes does something else to it.
-func (r *tableRig) step() {
-	part := r.rng.Int32N(tablePartitions)
-	l := &r.ledgers[part]
-	r.write(part)
-	r.pass(time.Duration(r.rng.IntN(400)) * time.Millisecond)
-	switch n := r.rng.IntN(100); {
-	case n < 20:
-		r.read(part)
-	case n < 35 && len(r.list) > 1:
-		r.move(part)
-	case n >= 35 && n < 38:
-		r.revive()
-		r.kill(r.list[r.rng.IntN(len(r.list))])
-		r.sendLast(part)
-	case n == 38:
-		r.trim(part, l.logStart+r.rng.Int64N(int64(len(l.records))-l.logStart)/2)
-	case n == 39:
-		r.configure("cleanup.policy", "delete")
-	case n >= 40 && n < 43:
-		r.configure("cleanup.policy", "compact,delete", "min.compaction.lag.ms", fmt.Sprint(r.rng.IntN(3)*5000))
-	case n == 43:
-		r.requireConsistent()
-	}
-}
 
 func (r *tableRig) compactions() int64 { return r.list[0].node.Broker().Counters().Compactions.Load() }
 

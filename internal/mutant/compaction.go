@@ -1,15 +1,27 @@
 package mutant
 
-// The mutants of log compaction.
+// The mutants of log compaction, retention and merging.
 const (
-	TombstoneUnmapped ID = "tombstone-unmapped"
-	TombstoneEarly    ID = "tombstone-early"
+	TombstoneUnmapped  ID = "tombstone-unmapped"
+	TombstoneEarly     ID = "tombstone-early"
+	AbortedSupersedes  ID = "aborted-supersedes"
+	CompactionNeverDue ID = "compaction-never-due"
+	RetentionTooEager  ID = "retention-too-eager"
+	RetentionNeverDue  ID = "retention-never-due"
+	TrimUnderOldLimit  ID = "trim-under-old-limit"
+	MergeTrimsLive     ID = "merge-trims-live"
 )
 
 func compaction() []Bug {
-	const dir = "broker/internal/compaction"
+	const cleaner, retention = "broker/internal/compaction", "broker/internal/retention"
 	return []Bug{
-		{TombstoneUnmapped, dir, "rule 53", "a tombstone expires without having removed the older values of its key"},
-		{TombstoneEarly, dir, "rule 53", "a tombstone is removed before delete.retention.ms has passed"},
+		{TombstoneUnmapped, cleaner, "rule 53", "a tombstone expires without having removed the older values of its key"},
+		{TombstoneEarly, cleaner, "rule 53", "a tombstone is removed before delete.retention.ms has passed"},
+		{AbortedSupersedes, cleaner, "rule 53", "an aborted record removes the committed value of its key"},
+		{CompactionNeverDue, cleaner, "progress", "segment.ms never starts a compaction"},
+		{RetentionTooEager, retention, "rule 36", "scheduled expiries ignore retention.ms"},
+		{RetentionNeverDue, retention, "progress", "retention.bytes is never checked"},
+		{TrimUnderOldLimit, "metadata", "rule 36", "a trim that was decided under replaced limits is applied"},
+		{MergeTrimsLive, "internal/merge", "rule 43", "a merge drops the batch at the log start offset"},
 	}
 }

@@ -64,6 +64,7 @@ func Draw(seed uint64) workload.Settings {
 	drawTopicMoves(workload.Stream(seed, "feature moves", 0), &s, s.DrawFeatures(seed))
 	drawUpgrade(workload.Stream(seed, "upgrade", 0), &s)
 	drawElastic(workload.Stream(seed, "elastic", 0), &s)
+	s.DrawAims(workload.Stream(seed, "aims", 0))
 	strikes := s.Cluster.Strikes
 	slices.SortStableFunc(strikes, func(a, b workload.Strike) int { return cmp.Compare(a.At, b.At) })
 	return s

@@ -22,7 +22,7 @@ func drawElastic(rng *rand.Rand, s *workload.Settings) {
 		Interval: pick(rng, 100*time.Millisecond, 200*time.Millisecond, 400*time.Millisecond),
 		Capacity: 1 + int64(share*pick(rng, 0.25, 0.5, 1, 2)),
 	}
-	if c.UpgradeAt == 0 && rng.IntN(2) == 0 { // a broker cannot be given an id before the upgrade
+	if rng.IntN(2) == 0 {
 		c.Fleet = drawFleet(rng, s.Duration)
 		c.Fleet.ObjectWAL = slices.ContainsFunc(c.Nodes, func(n workload.ClusterNode) bool { return n.ObjectWAL })
 	}

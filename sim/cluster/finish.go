@@ -6,7 +6,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/weirmq/weir/fault"
 	"github.com/weirmq/weir/fsck"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/metadata"
@@ -86,6 +85,7 @@ func (r *run) left() (list []string) {
 	best.Metadata().Read(func(s *metadata.State) {
 		list = append(append(append(list, unsettled(s)...), r.volumesLeft(s)...), r.astray(s)...)
 		list = append(list, r.elasticLeft(s)...)
+		list = append(list, r.upgradeLeft(s)...)
 	})
 	leaked, missing := best.Orphans(r.keys())
 	if len(list)+len(leaked) == 0 { // then fsck must say so, too
@@ -116,13 +116,7 @@ func (r *run) volumesLeft(s *metadata.State) (list []string) {
 // waits tells of a key whether metadata has let go of it and it is only not time yet to delete it. The time is the wall
 // clock's: one that was set back by a day delays it by a day, and that is all it does.
 func (r *run) waits(best *real.Node) func(key string) bool {
-	clocks := uint64(0)
-	for _, f := range r.w.Fired() {
-		if f.Fault == fault.ClockStep || f.Fault == fault.ClockSkew || f.Fault == fault.ClockStrobe {
-			clocks += f.Count
-		}
-	}
-	if clocks == 0 {
+	if !r.crowd.ClocksDelayDeletion() {
 		return func(string) bool { return false }
 	}
 	var waiting []string

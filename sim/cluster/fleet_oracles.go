@@ -107,7 +107,7 @@ func (r *run) elasticLeft(s *metadata.State) (list []string) {
 	if r.w.Now().Sub(r.movedAt) < quietPolls*b.Interval {
 		list = append(list, "partitions keep moving")
 	}
-	if r.fleet == nil {
+	if r.fleet == nil || s.Level() < metadata.LevelElastic { // no instance can be given an id
 		return list
 	}
 	running, want := r.fleet.Running(), r.set.Cluster.Fleet.Min

@@ -18,17 +18,24 @@ func (r *run) watchLeases(call sim.Call) {
 		return
 	}
 	now := r.w.Now()
-	if leads, _ := n.up.Controller().Leads(); leads && n.drifted {
+	if leads, _ := n.up.Controller().Leads(); leads && n.drifted() {
 		r.misled = now
 	}
-	if r.misled == 0 || now.Sub(r.misled) > 2*r.set.Cluster.Lease {
-		n.up.Controller().Read(r.leasesNested)
-	}
+	n.up.Controller().Read(r.leasesNested)
+}
+
+// toleratedDrift, in parts per million, is what the margin between a lease and its fence allows for.
+const toleratedDrift = 1_000
+
+// drifted reports whether the node's monotonic clock has run badly during a lease that may still be held. At half
+// speed, one lasts twice as long.
+func (n *node) drifted() bool {
+	return n.m.ClockError(n.r.w.Now().Add(-3*n.r.set.Cluster.Lease)).Drift > toleratedDrift
 }
 
 func (r *run) leasesNested(s *metadata.State) {
 	for _, n := range r.nodes {
-		if n.up == nil || !n.Broker || n.drifted {
+		if n.up == nil || !n.Broker {
 			continue
 		}
 		epoch, held := n.up.Lease()
@@ -36,9 +43,16 @@ func (r *run) leasesNested(s *metadata.State) {
 			continue
 		}
 		// Who ended its epoch itself owes nothing to anybody, and a controller may not have heard of the epoch yet.
-		if b, known := s.Broker(n.ID); known && b.Epoch >= epoch && !b.Deregistered {
+		if b, known := s.Broker(n.ID); !known || b.Epoch < epoch || b.Deregistered {
+			continue
+		}
+		misled := r.misled > 0 && r.w.Now().Sub(r.misled) <= 2*r.set.Cluster.Lease
+		switch {
+		case !misled && !n.drifted():
 			r.crowd.Fail("online:LeaseNested", "epoch %d of %s is fenced but still holds its lease", epoch, n.Name)
 			return
+		case n.ObjectWAL: // it has no fence word, so only the lease guards its reads
+			r.crowd.OldMarks()
 		}
 	}
 }

@@ -33,8 +33,9 @@ type node struct {
 
 	up       *real.Node // of the running incarnation, once it serves
 	stopping *real.Node // the last one that was told to stop
-	drifted  bool       // its clock ran fast or slow
-	excuses  int        // faults that may end this incarnation, so far
+	bootedAt host.Time
+	held     bool // this incarnation cannot go above the feature level at which the cluster began
+	excuses  int  // faults that may end this incarnation, so far
 	back     time.Duration
 	zombie   *workload.Strike // to come at the next commit
 	synced   bool             // … of which the fence word was read
@@ -75,6 +76,7 @@ func (n *node) boot() {
 		return
 	}
 	n.excuses, n.ended = 0, false
+	n.bootedAt, n.held = n.r.w.Now(), n.startsHeld()
 	if n.r.set.Tiny {
 		n.r.crowd.Count(fault.TinySettings)
 	}
@@ -107,11 +109,21 @@ func (n *node) say(err error) {
 // errStoreOut wraps what a server says that cannot reach its store when it starts.
 var errStoreOut = errors.New("the store is unreachable")
 
-// mayEnd tells whether a node may end with this error: its disk failed, its store is out of reach when it starts, or it
-// lost its epoch, which pauses, cuts and slow disks can bring about. So can they that who had its id before is not
-// fenced in time.
+// mayEnd reports whether an exit has a cause. The node's disk failed; its store was out of reach while it started; it
+// needs a feature level that the cluster lacks; or a recent fault cost it its epoch, or kept the previous holder of its
+// id from being fenced in time.
 func (n *node) mayEnd(err error) bool {
-	return n.excuses > 0 || errors.Is(err, errStoreOut) || n.r.troubled() &&
+	switch {
+	case n.excuses > 0:
+		return true
+	case errors.Is(err, errStoreOut):
+		return n.gone || n.r.storeTrouble >= n.bootedAt
+	case errors.Is(err, real.ErrNoAssignment):
+		return !n.r.upgradedBefore(n.bootedAt)
+	case errors.Is(err, real.ErrLevelRaised):
+		return n.held
+	}
+	return (n.gone || n.r.troubled()) &&
 		(fenced(err) || errors.Is(err, remote.ErrNoLeader) || n.blank && errors.Is(err, real.ErrNodeTaken) ||
 			errors.Is(err, sim.ErrNoVolume) && n.fencedWithoutWAL())
 }

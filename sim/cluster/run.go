@@ -24,23 +24,24 @@ type run struct {
 	replay bool
 	elastic
 
-	faults    fault.Plan
-	strikes   []workload.Struck // that were carried out
-	mistakes  workload.Mistakes
-	holders   holders
-	promises  *promises
-	ledger    *workload.Ledger
-	restarts  int
-	crashes   []string // the places and moments of kills at calls
-	counts    workload.ClusterCounts
-	ends      []string
-	calm      bool      // everything that goes wrong has ended
-	upgrading bool      // nodes no longer start held at the base feature level
-	closing   bool      // the world ends
-	rests     bool      // every node has stopped in order
-	outgoing  []uint64  // members that are to be taken out of the quorum
-	trouble   host.Time // until when something went wrong, as far as it is known
-	misled    host.Time // when somebody led last whose clock ran badly
+	faults   fault.Plan
+	strikes  []workload.Struck // that were carried out
+	mistakes workload.Mistakes
+	holders  holders
+	promises *promises
+	ledger   *workload.Ledger
+	restarts int
+	crashes  []string // the places and moments of kills at calls
+	counts   workload.ClusterCounts
+	ends     []string
+	calm     bool // everything that goes wrong has ended
+	upgrade
+	closing      bool      // the world ends
+	rests        bool      // every node has stopped in order
+	outgoing     []uint64  // members that are to be taken out of the quorum
+	trouble      host.Time // until when something went wrong, as far as it is known
+	storeTrouble host.Time // until when faults may have failed a call to the store
+	misled       host.Time // when somebody led last whose clock ran badly
 }
 
 // Run runs one seed: what it draws, or what the options say instead.
@@ -83,6 +84,7 @@ func (r *run) whole() *workload.Result {
 	res := r.runner.Run()
 	res.Crashes, res.Restarts, res.Ends = r.crashes, r.restarts, r.ends
 	r.countElastic()
+	r.countUpgrades(res)
 	r.counts.Takeovers = r.holders.takes
 	res.Cluster, res.Strikes, res.Audits = &r.counts, r.strikes, r.ledger.Audits()
 	if res.Plan != nil {
@@ -142,18 +144,15 @@ func (r *run) onFault(s fault.Step) {
 		r.w.After(0, r.kept) // once it has struck
 	}
 	if s.Kind.Info().On != fault.OnClient {
-		r.trouble = max(r.trouble, r.w.Now()+host.Time(s.For))
+		r.trouble = max(r.trouble, r.w.Now().Add(s.Lasts()))
+	}
+	if workload.DisturbsStore(s) {
+		r.storeTrouble = max(r.storeTrouble, r.w.Now().Add(s.Lasts()))
 	}
 	machine, _, _ := strings.Cut(s.Target, ":")
 	for _, n := range r.nodes {
 		if machine == n.Name && workload.Ends(s.Kind) {
 			n.excuses++
-		}
-		if machine == n.Name && (s.Kind == fault.ClockDrift || s.Kind == fault.ClockFreeze) {
-			n.drifted = true
-			if n.ObjectWAL { // which has no fence word
-				r.crowd.OldMarks()
-			}
 		}
 	}
 }

@@ -147,7 +147,6 @@ func (s *Script) Inject(step fault.Step) fault.Step {
 			}
 		})
 	}
-	s.r.plan.Faults = append(s.r.plan.Faults, step) // from now on a broker may lose its lease
 	s.r.w.Inject(step)
 	return step
 }

@@ -307,6 +307,7 @@ func (r *run) freeze(n *node, how workload.Freeze) {
 	}
 	n.gone = true
 	r.counts.Frozen++
+	r.trouble = max(r.trouble, r.w.Now())
 	n.expel() // if it was on its way out: the operator goes on with that
 	if how == workload.FreezePaused {
 		n.m.Pause(24 * time.Hour)
@@ -325,11 +326,13 @@ func (r *run) freeze(n *node, how workload.Freeze) {
 	}
 }
 
-// troubled tells whether something may go wrong in this run that costs a node its epoch. A plan that was made small may
-// have nothing left but its faults.
+// troubleLasts is for how many leases after a fault a node may still find out that it has lost its epoch.
+const troubleLasts = 8
+
+// troubled reports whether something has gone wrong lately that can cost a node its epoch.
 func (r *run) troubled() bool {
-	return len(r.set.Nemesis) > 0 || len(r.set.Rates) > 0 || len(r.plan.Faults) > 0 ||
-		len(r.set.Cluster.Strikes) > 0 || slowDisk(r.set) || r.fleet != nil && len(r.set.Cluster.Fleet.Events) > 0
+	last := max(r.trouble, r.crowd.StalledUntil())
+	return slowDisk(r.set) || last > 0 && r.w.Now().Sub(last) < troubleLasts*r.set.Cluster.Lease
 }
 
 // slowDisk tells whether a sync takes so long now and then that a lease runs out.

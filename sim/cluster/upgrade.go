@@ -2,61 +2,135 @@ package cluster
 
 import (
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/metadata"
+	real "github.com/weirmq/weir/node"
 	"github.com/weirmq/weir/sim/workload"
 )
 
 // upgradeRetry is how often the operator tries to raise the feature level.
 const upgradeRetry = host.Time(500 * time.Millisecond)
 
-// drawUpgrade makes one run in four start at the base feature level, held there by the founder until it is restarted.
+// upgrade is a run's state for its rolling upgrade.
+type upgrade struct {
+	released bool      // nodes that start from now on support the newest feature level
+	raisedAt host.Time // when the operator saw that level; 0 = not yet
+}
+
+// drawUpgrade starts one run in four at a lower feature level, and restarts in turn the nodes that hold it there.
 func drawUpgrade(rng *rand.Rand, s *workload.Settings) {
 	if rng.IntN(4) > 0 {
 		return
 	}
 	c := s.Cluster
-	c.UpgradeAt = 1 + time.Duration(rng.Int64N(int64(s.Duration)/2))
+	c.UpgradeAt = 1 + time.Duration(rng.Int64N(int64(s.Duration)/3))
+	c.UpgradeFrom = uint32(pick(rng, metadata.LevelBase, metadata.LevelStorage, metadata.LevelElastic,
+		metadata.LevelElastic))
 	founder := names(c, func(n *workload.ClusterNode) bool { return n.Controller })[0]
-	c.Strikes = append(c.Strikes, workload.Strike{At: c.UpgradeAt, Kind: workload.StrikeStop, Nodes: []string{founder},
-		Back: 1 + workload.Between(rng, 10*time.Millisecond, c.Lease)})
+	c.Held = names(c, func(n *workload.ClusterNode) bool { return n.Name != founder && rng.IntN(3) == 0 })
+	at := c.UpgradeAt
+	for _, name := range slices.Concat([]string{founder}, c.Held) {
+		c.Strikes = append(c.Strikes, workload.Strike{At: at, Kind: workload.StrikeStop, Nodes: []string{name},
+			Back: 1 + workload.Between(rng, 10*time.Millisecond, c.Lease)})
+		at += workload.Between(rng, 500*time.Millisecond, 3*time.Second)
+	}
 }
 
-// maxLevel is the MaxLevel that the node starts with now.
+// startsHeld reports whether the node would start as an older release now.
+func (n *node) startsHeld() bool {
+	c := n.r.set.Cluster
+	if c.UpgradeAt == 0 || n.r.released {
+		return false
+	}
+	return n == n.r.founder() || slices.Contains(c.Held, n.Name)
+}
+
 func (n *node) maxLevel() metadata.Level {
-	if n.r.set.Cluster.UpgradeAt > 0 && !n.r.upgrading && n == n.r.founder() {
-		return metadata.LevelBase
+	if n.held {
+		return max(metadata.Level(n.r.set.Cluster.UpgradeFrom), metadata.LevelBase)
 	}
 	return metadata.LevelNewest
 }
 
 func (r *run) planUpgrade() {
 	if at := r.set.Cluster.UpgradeAt; at > 0 {
-		r.w.After(host.Time(at), r.upgrade)
+		r.w.After(host.Time(at), func() { r.released = true })
+		r.w.After(host.Time(at/2), r.tryUpgrade)
 	}
 }
 
-// upgrade asks the controller leader to raise the level until it is raised or the faults end.
-func (r *run) upgrade() {
-	if r.upgrading = true; r.closing || r.calm {
+// upgradedBefore reports whether the cluster is known to have had the newest feature level at a time.
+func (r *run) upgradedBefore(t host.Time) bool {
+	return r.set.Cluster.UpgradeAt == 0 || r.raisedAt > 0 && r.raisedAt < t
+}
+
+// tryUpgrade asks the controller leader to raise the level, again and again until it is raised.
+func (r *run) tryUpgrade() {
+	if r.closing || r.retired {
 		return
 	}
 	r.newest(func(s *metadata.State) {
 		if s.Level() == metadata.LevelNewest {
-			r.counts.Upgrades++
+			r.raisedAt = r.w.Now()
 		}
 	})
-	if r.counts.Upgrades > 0 {
+	if r.raisedAt > 0 {
+		if !r.calm {
+			r.counts.Upgrades++
+		}
 		return
 	}
 	for _, name := range r.leading() {
 		leader := r.named(name)
-		c := leader.up.Controller()
-		leader.m.Host().Go(nil, "operator.upgrade", func(sc *host.Scope) {
-			_ = c.Upgrade(sc, metadata.LevelNewest) // refused while a node is down or held; the next attempt follows
-		})
+		up := leader.up
+		leader.m.Host().Go(nil, "operator.upgrade", func(sc *host.Scope) { r.raiseLevel(sc, up) })
 	}
-	r.w.After(upgradeRetry, r.upgrade)
+	r.w.After(upgradeRetry, r.tryUpgrade)
+}
+
+// raiseLevel makes one attempt. It must be refused while an older release serves as a controller or a live broker.
+func (r *run) raiseLevel(sc *host.Scope, leader *real.Node) {
+	older := map[*node]*real.Node{}
+	for _, n := range r.nodes {
+		if n.held && n.up != nil {
+			older[n] = n.up
+		}
+	}
+	if leader.Controller().Upgrade(sc, metadata.LevelNewest) != nil {
+		return
+	}
+	members := leader.Controller().Members()
+	for _, n := range r.nodes {
+		if n.up == nil || older[n] != n.up {
+			continue
+		}
+		takesPart := n.Controller && slices.ContainsFunc(members, n.isMember)
+		if n.Broker {
+			epoch, _ := n.up.Lease()
+			leader.Controller().Read(func(s *metadata.State) { takesPart = takesPart || s.Live(n.ID, epoch) })
+		}
+		if takesPart {
+			r.crowd.Fail("online:Upgrade", "the feature level was raised, but %s supports only level %d", n.Name,
+				n.maxLevel())
+		}
+	}
+}
+
+// upgradeLeft requires the upgrade to succeed in a healed cluster, unless a controller is gone and cannot confirm it.
+func (r *run) upgradeLeft(s *metadata.State) []string {
+	blocked := slices.ContainsFunc(r.nodes, func(n *node) bool { return n.Controller && n.gone })
+	if r.released && !blocked && s.Level() < metadata.LevelNewest {
+		return []string{"the feature level is not raised"}
+	}
+	return nil
+}
+
+func (r *run) countUpgrades(res *workload.Result) {
+	res.Work.Add(workload.WorkUpgrades, r.counts.Upgrades)
+	if r.fleet != nil {
+		res.Work.Add(workload.WorkFleetUpgrades, r.counts.Upgrades)
+	}
 }

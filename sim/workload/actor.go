@@ -57,7 +57,8 @@ type actor struct {
 
 	deletionLags bool // an earlier deletion of the admin's topic may remove records that are acknowledged now
 
-	txn *transactor // created by its first transaction
+	txn     *transactor // created by its first transaction
+	openTxn int64       // check.CommittedRead.Txn of its reads
 }
 
 // loop does the client's operations, each at its time or as soon as the one before is over.

@@ -126,10 +126,9 @@ func (a *audits) audit(when string, stopped bool) {
 // waits returns a test of whether metadata has let go of a key and it is only not time yet to delete it. The time is
 // the wall clock's: one that was set back by a day delays it by a day, and that is all it does.
 func (a *audits) waits() func(key string) bool {
-	clocks := a.r.fired(fault.ClockStep) + a.r.fired(fault.ClockSkew) + a.r.fired(fault.ClockStrobe)
 	var report *fsck.Report
 	return func(key string) bool {
-		if clocks == 0 {
+		if !a.r.ClocksDelayDeletion() {
 			return false
 		}
 		if report == nil {

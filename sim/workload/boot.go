@@ -33,6 +33,7 @@ func (r *run) config(h host.Host) node.Config {
 // after a fault that must end it is started again.
 func (r *run) Boot() {
 	r.crash.booted()
+	r.bootedAt = r.w.Now()
 	r.excuses, r.usurped, r.lies, r.stopping = 0, 0, 0, false
 	if r.settings.Tiny {
 		r.count(fault.TinySettings)
@@ -47,7 +48,8 @@ func (r *run) Boot() {
 		if err == nil || sc.Err() != nil || r.stopping { // it was stopped, or its machine died
 			return
 		}
-		if !errors.Is(err, errStoreOut) && r.excuses == 0 && !r.damaged {
+		storeOut := errors.Is(err, errStoreOut) && r.storeTrouble >= r.bootedAt
+		if !storeOut && r.excuses == 0 && !r.damaged {
 			r.fail(oracleEnded, "the node exited without a fault that explains it: %w", err)
 			return
 		}
@@ -138,6 +140,7 @@ func (r *run) onKill(m *sim.Machine) {
 		return
 	}
 	r.retire()
+	r.killedAt = r.w.Now()
 	if r.closing {
 		return
 	}

@@ -29,6 +29,9 @@ type Crowd struct {
 	batches      batchReader // what clients read
 	producerIDs  map[int64]bool
 	epochs       grantedEpochs
+	aimer        aimer
+	stalledUntil host.Time // when the latest aimed stall ends
+	killedAt     host.Time // when a standalone server last died
 	features     []activeFeature
 	exercised    check.Work           // that the workload and its online oracles saw
 	removable    map[check.Value]bool // acknowledged records that the broker may remove by now
@@ -229,6 +232,23 @@ func (a *actor) concerns(target string) bool {
 func (c *Crowd) count(kind fault.Kind) {
 	c.w.CountFault(kind)
 	c.struck(kind, "")
+}
+
+// brokerClockError bounds the clock errors of all machines that run weir, from a time on.
+func (c *Crowd) brokerClockError(since host.Time) (e sim.ClockError) {
+	for _, m := range c.w.Machines() {
+		if m.Name() != coreClients && m.Name() != farClients {
+			e = e.Union(m.ClockError(since))
+		}
+	}
+	return e
+}
+
+// ClocksDelayDeletion reports whether a wall clock has been off by so much that a deletion which waits for a grace
+// period may not be due by the end of the run.
+func (c *Crowd) ClocksDelayDeletion() bool {
+	clocks := c.brokerClockError(0)
+	return clocks.Ahead+clocks.Behind > progressClockError
 }
 
 // fired is how often a kind of fault happened so far.

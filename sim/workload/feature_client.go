@@ -56,15 +56,26 @@ func (a *actor) nextValue() check.Value {
 // produceOnce sends one batch without idempotence or retries, so the log holds it at most once. values are those whose
 // tokens the records contain, one each. It returns the base offset, or -1 if the outcome is unknown.
 func (a *actor) produceOnce(sc *host.Scope, p check.Partition, values []check.Value, records []batch.Record) int64 {
-	data, err := batch.Build(batch.Options{ProducerID: -1, ProducerEpoch: -1, BaseSequence: -1}, records...)
+	data, err := batch.Build(batch.Plain(), records...)
 	if err != nil {
 		a.c.w.Fail(fmt.Errorf("build a batch: %w", err))
 	}
-	x := a.call(sc, &kmsg.ProduceRequest{Version: 9, Acks: -1, TimeoutMillis: 2000,
-		Topics: []kmsg.ProduceRequestTopic{{Topic: p.Topic,
-			Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: p.Index, Records: data}}}},
-	}, 0)
-	if !a.succeeded(x) {
+	return a.sendBatch(sc, &kmsg.ProduceRequest{Version: 9}, p, values, data)
+}
+
+// sendBatch is produceOnce for a batch that is built. req has a version, and may have a transactional id.
+func (a *actor) sendBatch(
+	sc *host.Scope, req *kmsg.ProduceRequest, p check.Partition, values []check.Value, data []byte,
+) int64 {
+	req.Acks, req.TimeoutMillis = -1, 2000
+	req.Topics = []kmsg.ProduceRequestTopic{{Topic: p.Topic,
+		Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: p.Index, Records: data}}}}
+	x := a.call(sc, req, 0)
+	var allowed []int16
+	if req.TransactionID != nil {
+		allowed = fatalCodes
+	}
+	if !a.succeeded(x, allowed...) {
 		return -1
 	}
 	offset := x.resp.(*kmsg.ProduceResponse).Topics[0].Partitions[0].BaseOffset

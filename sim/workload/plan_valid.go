@@ -41,6 +41,11 @@ func (s *Settings) validate() error {
 			return fmt.Errorf("client %d is on machine %q: must be %s or %s", c.ID, c.Machine, coreClients, farClients)
 		}
 	}
+	for _, aim := range s.Aims {
+		if err := aim.validate(); err != nil {
+			return err
+		}
+	}
 	if s.Cluster != nil {
 		return s.Cluster.validateElastic()
 	}

@@ -45,7 +45,7 @@ func (a *actor) produce(sc *host.Scope, op *Op) {
 		if s.data = a.build(s, b, batches[:i]); s.data == nil {
 			return
 		}
-		a.c.trims.built(&s.Op, len(s.data))
+		a.c.trims.built(&s.Op, len(s.data), a.h.Wall())
 	}
 	if op.Broken || op.Unheard {
 		a.odd(sc, op, &batches[0])

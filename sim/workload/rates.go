@@ -2,6 +2,7 @@ package workload
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/weirmq/weir/fault"
 	"github.com/weirmq/weir/sim"
@@ -87,6 +88,15 @@ func ends(kind fault.Kind) bool {
 	return kind.Info().Promise == fault.Beyond
 }
 
+// DisturbsStore reports whether a fault can fail a call to the object store, or make it miss its deadline.
+func DisturbsStore(s fault.Step) bool {
+	switch s.Kind {
+	case fault.Pause, fault.ProcessStop, fault.ClockDrift, fault.DiskSlow, fault.DiskStall:
+		return true
+	}
+	return slices.Contains(strings.Split(s.Target, ">"), storeSide)
+}
+
 // onFault is called with each fault that is carried out.
 func (r *run) onFault(s fault.Step) {
 	r.faults = append(r.faults, s)
@@ -100,6 +110,9 @@ func (r *run) onFault(s fault.Step) {
 	}
 	if ends(s.Kind) {
 		r.excuses++
+	}
+	if DisturbsStore(s) {
+		r.storeTrouble = max(r.storeTrouble, r.w.Now().Add(s.Lasts()))
 	}
 	switch s.Kind {
 	case fault.StaleList, fault.PartialList, fault.GhostGet, fault.BodyFlipped, fault.WrongRange, fault.DeleteLost,

@@ -37,6 +37,7 @@ type Result struct {
 	Plan     *Plan          // with Options.Record: the run as a plan that Replay takes
 	History  *check.History
 	Work     check.Work // how often each feature did its job
+	Windows  Windows
 
 	Err    error     // why the run failed, sim.ErrStopped if it was stopped; nil if it passed
 	Oracle string    // what found the first failure, such as "history:Lost" or "online:AckedDurable"; "" if it passed

@@ -3,6 +3,7 @@ package workload
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/weirmq/weir/check"
@@ -46,6 +47,8 @@ func NewRunner(c *Crowd, t Topology, o Options, replay bool, cfg sim.Config) (*R
 	if cfg.Plan = c.plan.Faults; !replay {
 		cfg.Plan, cfg.Faults = s.Nemesis, s.Faults()
 	}
+	c.aimer = aimer{c: c, replay: replay, counts: Windows{}}
+	cfg.OnWindow = c.aimer.enter
 	c.w = sim.New(cfg)
 	return r, c.w
 }
@@ -61,7 +64,8 @@ func (r *Runner) Run() *Result {
 		err = errors.Join(err, r.crowd.w.Dump(r.o.Dump))
 	}
 	res := r.crowd.Result(err, r.least(), before)
-	res.Objects = r.puts
+	res.Objects, res.Windows = r.puts, r.crowd.aimer.counts
+	res.countWork()
 	if r.o.Record {
 		p := r.crowd.Recorded(res)
 		res.Plan = &p
@@ -90,9 +94,11 @@ func (r *Runner) work() error {
 	}
 	r.topology.Schedule()
 	c.Start()
+	c.aimer.pending = slices.Clone(c.settings.Aims)
 	if err := c.w.RunUntil(c.Began().Add(c.settings.Duration)); err != nil {
 		return err
 	}
+	c.aimer.pending = nil
 	if err := r.topology.Heal(); err != nil {
 		return err
 	}
@@ -136,6 +142,9 @@ func (r *Runner) finish() error {
 	}
 	if err := c.readBackFeatures(); err != nil {
 		return fmt.Errorf("after kill -9: %w", err)
+	}
+	if err := c.expireRecords(); err != nil {
+		return err
 	}
 	if err := r.topology.AwaitQuiescence(); err != nil {
 		return err

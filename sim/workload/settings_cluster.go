@@ -16,9 +16,11 @@ type ClusterSettings struct {
 	Hints   bool          `json:"hints,omitempty"` // clients go where an answer says that the leader is
 	Strikes []Strike      `json:"strikes,omitempty"`
 	Frozen  []Frozen      `json:"frozen,omitempty"`
-	// UpgradeAt, unless 0, starts the cluster at the base feature level. From then on an operator tries to raise it,
-	// which succeeds once the founder has restarted.
-	UpgradeAt time.Duration `json:"upgrade_at_ns,omitempty"`
+	// UpgradeAt, unless 0, starts the cluster at a lower feature level, which an operator keeps trying to raise. The
+	// founder and the nodes in Held support no higher one until they start after UpgradeAt.
+	UpgradeAt   time.Duration `json:"upgrade_at_ns,omitempty"`
+	UpgradeFrom uint32        `json:"upgrade_from,omitempty"` // 0: the base level
+	Held        []string      `json:"held,omitempty"`
 	// Cloud is how a provider behaves that gives each volume to one machine at a time; nil: every machine reaches all.
 	Cloud *sim.CloudConfig `json:"cloud,omitempty"`
 

@@ -1,31 +1,39 @@
 package workload
 
 import (
+	"cmp"
+	"fmt"
 	"math"
 	"slices"
 	"time"
 
 	"github.com/weirmq/weir/check"
-	"github.com/weirmq/weir/fault"
 	"github.com/weirmq/weir/host"
 )
 
 const oracleTrim = "online:TrimAllowed"
+
+// WorkExpired counts the batches of Topic that retention deleted.
+const WorkExpired = "batches deleted by retention"
 
 // trimOracle checks every log start offset that a client sees: each acknowledged record below it was covered by a
 // DeleteRecords request, or outside a retention limit while that limit may have been in force. It is nil in runs
 // without a trimmer, where the history checker accepts no log start offset but 0.
 type trimOracle struct {
 	c        *Crowd
-	policies []retentionPolicy
+	policies []*retentionPolicy
 	logs     map[int32]*trimmedLog
 	batches  map[check.Value]*sentBatch // by first value
+
+	deletionUnanswered bool // a DeleteRecords request may still take effect
 }
 
 type retentionPolicy struct {
 	ms, bytes    int64
-	acknowledged bool      // if not, it may take effect at any later time
-	until        host.Time // when a later policy was known to have replaced it
+	sent         host.Time
+	acknowledged bool
+	abandoned    host.Time // when its client gave up; the request may take effect later
+	until        host.Time // when a later policy was known to have replaced it; 0 if it never took effect
 }
 
 type trimmedLog struct {
@@ -34,9 +42,11 @@ type trimmedLog struct {
 }
 
 type sentBatch struct {
-	sent  host.Time
-	bytes int64 // the most that it can occupy in the log
-	end   int64 // offset after it; 0 unless acknowledged
+	sent    host.Time
+	stamped host.Time // its timestamp, on the world's clock
+	bytes   int64     // the most that it can occupy in the log
+	records int64
+	end     int64 // offset after it; 0 unless acknowledged
 }
 
 func newTrimOracle(c *Crowd) *trimOracle {
@@ -53,12 +63,16 @@ func (o *trimOracle) log(p int32) *trimmedLog {
 	return o.logs[p]
 }
 
-// built notes a batch whose records are stamped with the current time.
-func (o *trimOracle) built(op *check.Op, bytes int) {
-	if o != nil && op.Topic == topicName {
-		b, log := &sentBatch{sent: o.c.w.Now(), bytes: int64(bytes)}, o.log(op.Index)
-		o.batches[op.Values[0]], log.batches = b, append(log.batches, b)
+// built notes a batch whose records have the given timestamp.
+func (o *trimOracle) built(op *check.Op, bytes int, timestamp time.Time) {
+	if o == nil || op.Topic != topicName {
+		return
 	}
+	now, log := o.c.w.Now(), o.log(op.Index)
+	b := &sentBatch{sent: now, bytes: int64(bytes), records: int64(len(op.Values))}
+	b.stamped = now.Add(timestamp.Truncate(time.Millisecond).Sub(o.c.w.Wall()))
+	o.batches[op.Values[0]] = b
+	log.batches = append(log.batches, b)
 }
 
 // recorded takes note of an operation that enters the history.
@@ -78,18 +92,29 @@ func (o *trimOracle) allowDeletion(p int32, offset int64) {
 	o.log(p).allowed = max(o.log(p).allowed, offset)
 }
 
-func (o *trimOracle) allowRetention(ms, bytes int64) {
-	o.policies = append(o.policies, retentionPolicy{ms: ms, bytes: bytes, until: math.MaxInt64})
+func (o *trimOracle) allowRetention(ms, bytes int64) *retentionPolicy {
+	p := &retentionPolicy{ms: ms, bytes: bytes, sent: o.c.w.Now(), until: math.MaxInt64}
+	o.policies = append(o.policies, p)
+	return p
 }
 
-// retentionAcknowledged notes that the newest policy has replaced those acknowledged before it.
-func (o *trimOracle) retentionAcknowledged() {
-	for i := range o.policies {
-		if p := &o.policies[i]; p.acknowledged {
+// retentionAcknowledged notes that a policy has replaced those that cannot take effect after it: the acknowledged ones,
+// and those whose requests died with a standalone server.
+func (o *trimOracle) retentionAcknowledged(newest *retentionPolicy) {
+	for _, p := range o.policies {
+		died := p.abandoned > 0 && p.abandoned < o.c.killedAt && o.c.killedAt < newest.sent
+		if p.acknowledged || died {
 			p.until = min(p.until, o.c.w.Now())
 		}
 	}
-	o.policies[len(o.policies)-1].acknowledged = true
+	newest.acknowledged = true
+}
+
+// mayChangeLater reports whether a request without a response can still delete records.
+func (o *trimOracle) mayChangeLater() bool {
+	return o.deletionUnanswered || slices.ContainsFunc(o.policies, func(p *retentionPolicy) bool {
+		return !p.acknowledged && p.until == math.MaxInt64
+	})
 }
 
 // observe fails the run unless partition p may start at offset start by now.
@@ -99,22 +124,33 @@ func (o *trimOracle) observe(p int32, start int64) {
 		return
 	}
 	for _, b := range log.batches {
-		expires := func(policy retentionPolicy) bool { return o.expires(log, b, policy) }
-		if log.allowed < b.end && b.end <= start && !slices.ContainsFunc(o.policies, expires) {
+		if b.end <= log.allowed || b.end-b.records >= start {
+			continue
+		}
+		if !slices.ContainsFunc(o.policies, func(policy *retentionPolicy) bool { return o.expires(log, b, policy) }) {
 			o.c.fail(oracleTrim, "%s/%d starts at offset %d, but the batch sent at %v that ends at %d is within every "+
-				"retention limit: %+v", topicName, p, start, b.sent, b.end, o.policies)
+				"retention limit:%s", topicName, p, start, b.sent.Sub(0), b.end, o.describePolicies())
 			return
 		}
+		o.c.exercised.Add(WorkExpired, 1)
 	}
 	log.allowed = start
 }
 
-func (o *trimOracle) expires(log *trimmedLog, b *sentBatch, p retentionPolicy) bool {
+func (o *trimOracle) describePolicies() (text string) {
+	for _, p := range o.policies {
+		text += fmt.Sprintf(" %+v", *p)
+	}
+	return text
+}
+
+func (o *trimOracle) expires(log *trimmedLog, b *sentBatch, p *retentionPolicy) bool {
 	at := min(p.until, o.c.w.Now())
 	if b.sent > at {
 		return false
 	}
-	if p.ms >= 0 && (at.Sub(b.sent) >= time.Duration(p.ms)*time.Millisecond || o.clocksDisagree()) {
+	age := at.Sub(b.stamped) + o.c.brokerClockError(max(b.sent, p.sent)).Ahead
+	if p.ms >= 0 && age >= time.Duration(p.ms)*time.Millisecond {
 		return true
 	}
 	newer := int64(0)
@@ -126,9 +162,18 @@ func (o *trimOracle) expires(log *trimmedLog, b *sentBatch, p retentionPolicy) b
 	return p.bytes >= 0 && newer >= p.bytes
 }
 
-func (o *trimOracle) clocksDisagree() bool {
-	kinds := []fault.Kind{fault.ClockSkew, fault.ClockDrift, fault.ClockStep, fault.ClockStrobe, fault.ClockFreeze}
-	return slices.ContainsFunc(kinds, func(k fault.Kind) bool { return o.c.fired(k) > 0 })
+// mustExpire returns the least log start offset that a size limit requires. Without one, every record must go.
+func (o *trimOracle) mustExpire(p int32, limit int64) (start int64) {
+	batches := slices.Clone(o.log(p).batches)
+	slices.SortStableFunc(batches, func(a, b *sentBatch) int { return cmp.Compare(b.end, a.end) })
+	room := limit + limit/8 // and one batch, as docs/retention.md allows
+	for _, b := range batches {
+		if room < 0 {
+			return b.end
+		}
+		room -= b.bytes
+	}
+	return 0
 }
 
 // explain checks the start of a log that was read back, and tells the history checker what may be missing below it.

@@ -1,6 +1,7 @@
 package workload
 
 import (
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -24,7 +25,7 @@ const (
 // DrawTrimmer adds, in some runs, a client that deletes records and changes the retention of the judged topic. Runs
 // that destroy the only copy of records get none: their oracles expect every log to start at offset 0.
 func (s *Settings) DrawTrimmer(rng *rand.Rand) {
-	if rng.IntN(3) == 0 && !s.corruptsOnlyCopy() {
+	if rng.IntN(5) < 2 && !s.corruptsOnlyCopy() {
 		s.Clients = append(s.Clients, Client{ID: trimmerID, Role: RoleTrimmer, Machine: coreClients,
 			Think: between(rng, 200*time.Millisecond, 2*time.Second), Hasty: rng.IntN(2)})
 	}
@@ -40,7 +41,8 @@ func (d *drawer) trim() Op {
 		return Op{Kind: OpDeleteRecords, Partition: d.partition(), Patience: d.patience(),
 			Keep: pick(d.rng, 0, d.rng.Int64N(10), d.rng.Int64N(300))}
 	}
-	return Op{Kind: OpSetRetention, Patience: d.patience(),
+	// The limits of an unanswered request excuse deletions for long, so this one is seldom hasty.
+	return Op{Kind: OpSetRetention, Patience: pick(d.rng, requestTimeout, requestTimeout, d.patience()),
 		RetentionMs:    pick(d.rng, -1, d.rng.Int64N(500), d.rng.Int64N(8000)),
 		RetentionBytes: pick(d.rng, -1, -1, d.rng.Int64N(8<<10), d.rng.Int64N(256<<10))}
 }
@@ -54,12 +56,9 @@ func (a *actor) deleteRecords(sc *host.Scope, o *Op) {
 	op := a.begin(check.DeleteRecords, o.Partition)
 	op.Offset = max(end.Offset-o.Keep, 0)
 	a.c.trims.allowDeletion(o.Partition, op.Offset)
-	resp, err := a.wire.do(sc, &kmsg.DeleteRecordsRequest{
-		Version: int16(op.Offset % 3), TimeoutMillis: 2000,
-		Topics: []kmsg.DeleteRecordsRequestTopic{{Topic: topicName,
-			Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Partition: o.Partition, Offset: op.Offset}}}},
-	})
+	resp, err := a.wire.do(sc, deleteRecordsRequest(op.Partition, op.Offset))
 	if err != nil {
+		a.c.trims.deletionUnanswered = true
 		a.record(op, check.Unknown)
 		return
 	}
@@ -70,6 +69,7 @@ func (a *actor) deleteRecords(sc *host.Scope, o *Op) {
 		a.c.trims.observe(o.Partition, op.Offset)
 		a.record(op, check.OK)
 	case slices.Contains([]int16{codeNotLeader, codeTimedOut, codeStorage, codeUnsupportedVersion}, got.ErrorCode):
+		a.c.trims.deletionUnanswered = true
 		a.record(op, check.Unknown)
 	default:
 		a.c.fail(oracleAnswer, "DeleteRecords of %s to offset %d: code %d, low watermark %d", op.Partition, op.Offset,
@@ -77,31 +77,69 @@ func (a *actor) deleteRecords(sc *host.Scope, o *Op) {
 	}
 }
 
-// setRetention sets both limits of the judged topic.
-func (a *actor) setRetention(sc *host.Scope, ms, bytes int64) error {
-	a.c.trims.allowRetention(ms, bytes)
+func deleteRecordsRequest(p check.Partition, offset int64) *kmsg.DeleteRecordsRequest {
+	return &kmsg.DeleteRecordsRequest{Version: int16(offset % 3), TimeoutMillis: 2000,
+		Topics: []kmsg.DeleteRecordsRequestTopic{{Topic: p.Topic,
+			Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Partition: p.Index, Offset: offset}}}},
+	}
+}
+
+// alterTopic changes settings of a topic and returns the response's error code.
+func (a *actor) alterTopic(sc *host.Scope, topic string, settings ...kmsg.CreateTopicsRequestTopicConfig) (int16, error) {
+	resource := kmsg.IncrementalAlterConfigsRequestResource{
+		ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic,
+	}
+	for _, s := range settings {
+		resource.Configs = append(resource.Configs,
+			kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: s.Name, Value: s.Value})
+	}
 	resp, err := a.wire.do(sc, &kmsg.IncrementalAlterConfigsRequest{
-		Version: int16(ms & 1),
-		Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
-			ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topicName,
-			Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{
-				{Name: "retention.ms", Value: kmsg.StringPtr(strconv.FormatInt(ms, 10))},
-				{Name: "retention.bytes", Value: kmsg.StringPtr(strconv.FormatInt(bytes, 10))},
-			},
-		}},
+		Version: int16(len(*settings[0].Value) % 2), Resources: []kmsg.IncrementalAlterConfigsRequestResource{resource},
 	})
 	if err != nil {
-		return err
+		return 0, err
 	}
-	switch code := resp.(*kmsg.IncrementalAlterConfigsResponse).Resources[0].ErrorCode; code {
-	case 0, codeUnsupportedVersion:
-		a.c.trims.retentionAcknowledged()
-	case codeTimedOut:
+	return resp.(*kmsg.IncrementalAlterConfigsResponse).Resources[0].ErrorCode, nil
+}
+
+// errNoRetention is the refusal of a cluster whose feature level has not been raised yet.
+var errNoRetention = errors.New("the feature level has no retention")
+
+// setRetention sets both limits of the judged topic.
+func (a *actor) setRetention(sc *host.Scope, ms, bytes int64) error {
+	policy := a.c.trims.allowRetention(ms, bytes)
+	code, err := a.alterTopic(sc, topicName, setting("retention.ms", strconv.FormatInt(ms, 10)),
+		setting("retention.bytes", strconv.FormatInt(bytes, 10)))
+	switch {
+	case errors.Is(err, errNotSent):
+		policy.until = 0
+	case err != nil:
+		policy.abandoned = a.c.w.Now()
+	case code == 0:
+		a.c.trims.retentionAcknowledged(policy)
+	case code == codeUnsupportedVersion && a.c.startsAtBaseLevel():
+		policy.until = 0
+		return errNoRetention
+	case code == codeTimedOut:
+		policy.abandoned = a.c.w.Now()
 		return fmt.Errorf("set the retention: code %d", code)
 	default:
 		a.c.fail(oracleAnswer, "IncrementalAlterConfigs: unexpected error code %d", code)
 	}
-	return nil
+	return err
+}
+
+// requireRetention sets limits once the faults have ended, and reports whether the cluster supports them.
+func (c *Crowd) requireRetention(ms, bytes int64) (supported bool, err error) {
+	err = c.eventually("set the retention", func(a *actor, sc *host.Scope) error {
+		err := a.setRetention(sc, ms, bytes)
+		supported = !errors.Is(err, errNoRetention)
+		if !supported {
+			return nil
+		}
+		return err
+	})
+	return supported, err
 }
 
 // resetPosition moves a reader whose fetch was out of range to the log start offset, which must be above it.
@@ -125,12 +163,50 @@ func (c *Crowd) stopTrimming() error {
 	if c.trims == nil {
 		return nil
 	}
-	off := func(a *actor, sc *host.Scope) error { return a.setRetention(sc, -1, -1) }
-	if err := c.eventually("turn retention off", off); err != nil {
+	if _, err := c.requireRetention(-1, -1); err != nil {
 		return err
 	}
-	if err := c.w.RunUntil(c.w.Now().Add(trimSettle)); err != nil {
+	if c.trims.mayChangeLater() {
+		if err := c.w.RunUntil(c.w.Now().Add(trimSettle)); err != nil {
+			return err
+		}
+	}
+	_, err := c.requireRetention(-1, -1)
+	return err
+}
+
+// expireRecords requires that retention deletes what is outside a limit: in half of the runs every record by its age,
+// and in the others all but the newest by their size. It follows the last read-back, which needs them.
+func (c *Crowd) expireRecords() error {
+	if c.trims == nil {
+		return nil
+	}
+	ms, bytes := int64(-1), int64(16<<10)
+	clocks := c.brokerClockError(0).Union(c.w.Machine(coreClients).ClockError(0))
+	if c.plan.Seed%2 == 0 && clocks.Ahead+clocks.Behind <= progressClockError {
+		ms, bytes = 100, -1
+	}
+	if supported, err := c.requireRetention(ms, bytes); err != nil || !supported {
 		return err
 	}
-	return c.eventually("turn retention off again", off)
+	for p := range c.settings.Partitions {
+		want := c.trims.mustExpire(p, bytes)
+		err := c.eventually(fmt.Sprintf("expire the records of %s/%d", topicName, p), func(a *actor, sc *host.Scope) error {
+			start, err := a.sendListOffsets(sc, topicName, p, earliestTime)
+			if err != nil || start.ErrorCode != 0 {
+				return fmt.Errorf("list the log start offset: code %d, %w", code(start), err)
+			}
+			c.trims.observe(p, start.Offset)
+			if start.Offset < want {
+				return fmt.Errorf("the log starts at offset %d, not at %d (retention.ms=%d, retention.bytes=%d)",
+					start.Offset, want, ms, bytes)
+			}
+			return nil
+		})
+		if err != nil {
+			return err
+		}
+	}
+	_, err := c.requireRetention(-1, -1)
+	return err
 }

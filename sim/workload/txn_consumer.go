@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/klauspost/compress/s2"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirmq/weir/broker/batch"
@@ -74,10 +75,7 @@ func (a *actor) trimPayments(sc *host.Scope, op *Op) {
 		return
 	}
 	h.Logs[op.Partition].Deleted = max(h.Logs[op.Partition].Deleted, end-op.Keep)
-	a.succeeded(a.call(sc, &kmsg.DeleteRecordsRequest{Version: 2, TimeoutMillis: 2000,
-		Topics: []kmsg.DeleteRecordsRequestTopic{{Topic: p.Topic,
-			Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Partition: p.Index, Offset: end - op.Keep}}}},
-	}, 0))
+	a.succeeded(a.call(sc, deleteRecordsRequest(p, end-op.Keep), 0))
 }
 
 // fetchTxnOffset reads a transformer's committed offset.
@@ -100,12 +98,34 @@ func (a *actor) fetchTxnOffset(sc *host.Scope, p check.GroupPartition, stable bo
 	return read.Offset, true
 }
 
-// fetchCommittedRecords fetches at read_committed and adds the result to the history. If from was deleted, it fetches
-// from the log start offset.
+// fetchCommittedRecords fetches from a transactional topic and adds the result to the history.
 func (a *actor) fetchCommittedRecords(
 	sc *host.Scope, p check.Partition, from int64, maxBytes int32, wait host.Time,
 ) (read check.CommittedRead, markers []check.TxnMarker, ok bool) {
-	read = check.CommittedRead{Partition: p, Call: a.now(), From: from, To: from}
+	fetched, ok := a.fetchAtReadCommitted(sc, p, from, maxBytes, wait, nil)
+	if ok {
+		h := a.c.history.Transactions
+		fetched.Txn = a.openTxn
+		h.Reads = append(h.Reads, fetched.CommittedRead)
+	}
+	return fetched.CommittedRead, fetched.markers, ok
+}
+
+// committedFetch is what Kafka's consumer makes of a response at read_committed.
+type committedFetch struct {
+	check.CommittedRead
+	markers  []check.TxnMarker
+	logStart int64
+}
+
+// recordVisitor is shown each record that a consumer delivers. It may be nil.
+type recordVisitor func(batch.Batch, *kmsg.Record)
+
+// fetchAtReadCommitted fetches from an offset or, if that was deleted, from the log start offset.
+func (a *actor) fetchAtReadCommitted(
+	sc *host.Scope, p check.Partition, from int64, maxBytes int32, wait host.Time, visit recordVisitor,
+) (read committedFetch, ok bool) {
+	read.CommittedRead = check.CommittedRead{Partition: p, Call: a.now(), From: from, To: from}
 	req, part := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
 	req.Version, req.IsolationLevel, req.SessionEpoch = 7+int16(a.id%6), readCommittedLevel, -1
 	req.MinBytes, req.MaxBytes, req.MaxWaitMillis = 1, maxBytes, int32(wait.Sub(0).Milliseconds())
@@ -115,29 +135,26 @@ func (a *actor) fetchCommittedRecords(
 	if x.code == codeOutOfRange {
 		start, ok := a.listOffset(sc, p, earliestTime, readCommittedLevel)
 		if ok && start > from {
-			return a.fetchCommittedRecords(sc, p, start, maxBytes, wait)
+			return a.fetchAtReadCommitted(sc, p, start, maxBytes, wait, visit)
 		} else if !ok || a.c.history.OldMarks {
-			return read, nil, false
+			return read, false
 		}
 	}
 	if !a.succeeded(x) {
-		return read, nil, false
+		return read, false
 	}
 	got := &x.resp.(*kmsg.FetchResponse).Topics[0].Partitions[0]
 	read.Return, read.LastStable, read.HighWatermark = a.now(), got.LastStableOffset, got.HighWatermark
-	markers, err := dropAborted(got, &read)
-	if err != nil {
+	read.logStart = got.LogStartOffset
+	if err := read.dropAborted(got, visit); err != nil {
 		a.c.fail(oracleAnswer, "read_committed fetch of client %d from %s at offset %d: %w", a.id, p, from, err)
-		return read, nil, false
+		return read, false
 	}
-	h := a.c.history.Transactions
-	h.Reads = append(h.Reads, read)
-	return read, markers, true
+	return read, true
 }
 
-// dropAborted fills in what Kafka's consumer would deliver from a response, and returns the markers in it.
-func dropAborted(got *kmsg.FetchResponseTopicPartition, read *check.CommittedRead) ([]check.TxnMarker, error) {
-	var markers []check.TxnMarker
+// dropAborted fills in the markers of a response, and the records that a consumer would deliver from it.
+func (read *committedFetch) dropAborted(got *kmsg.FetchResponseTopicPartition, visit recordVisitor) error {
 	pending, aborting := got.AbortedTransactions, map[int64]bool{}
 	slices.SortFunc(pending, func(a, b kmsg.FetchResponseTopicPartitionAbortedTransaction) int {
 		return cmp.Compare(a.FirstOffset, b.FirstOffset)
@@ -145,11 +162,11 @@ func dropAborted(got *kmsg.FetchResponseTopicPartition, read *check.CommittedRea
 	for data := got.RecordBatches; len(data) > 0; {
 		b, err := batch.Parse(data)
 		if err != nil {
-			return nil, err
+			return err
 		}
 		records, err := decodeSparse(b)
 		if err != nil {
-			return nil, fmt.Errorf("batch at offset %d: %w", b.BaseOffset(), err)
+			return fmt.Errorf("batch at offset %d: %w", b.BaseOffset(), err)
 		}
 		for ; len(pending) > 0 && pending[0].FirstOffset < b.NextOffset(); pending = pending[1:] {
 			aborting[pending[0].ProducerID] = true
@@ -157,24 +174,45 @@ func dropAborted(got *kmsg.FetchResponseTopicPartition, read *check.CommittedRea
 		for _, rec := range records {
 			offset := b.BaseOffset() + int64(rec.OffsetDelta)
 			if b.Control() {
-				markers = append(markers, check.TxnMarker{Offset: offset, ProducerID: b.ProducerID()})
+				read.markers = append(read.markers, check.TxnMarker{Offset: offset, ProducerID: b.ProducerID()})
 				aborting[b.ProducerID()] = aborting[b.ProducerID()] && !bytes.Equal(rec.Key, abortMarkerKey)
 			} else if offset >= read.To && (!b.Transactional() || !aborting[b.ProducerID()]) {
-				value, _ := parseToken(rec.Value) // the checker reports a value that nobody produced
-				read.Records = append(read.Records, check.Record{Offset: offset, Value: value})
+				read.Records = append(read.Records, check.Record{Offset: offset, Value: tokenOf(&rec)})
+				if visit != nil {
+					visit(b, &rec)
+				}
 			}
 		}
 		read.To, data = max(read.To, b.NextOffset()), data[b.Size():]
 	}
-	return markers, nil
+	return nil
 }
 
-// decodeSparse returns the records of an uncompressed batch. Unlike batch.Decoder, it accepts the gaps of compaction.
+// tokenOf returns the value that a record's token names, or 0, which the checkers report as never produced.
+func tokenOf(rec *kmsg.Record) check.Value {
+	token := rec.Value
+	if token == nil && len(rec.Headers) == 1 && rec.Headers[0].Key == tokenHeader {
+		token = rec.Headers[0].Value
+	}
+	if value, ok := parseToken(token); ok {
+		return value
+	}
+	return 0
+}
+
+// decodeSparse returns the records of a batch with no codec or snappy. Unlike batch.Decoder, it accepts the gaps of
+// compaction.
 func decodeSparse(b batch.Batch) (records []kmsg.Record, err error) {
 	if b.ComputeCRC() != b.CRC() {
 		return nil, errors.New("checksum mismatch")
 	}
-	for rest := b.Payload(); len(rest) > 0; {
+	rest := b.Payload()
+	if b.Codec() == batch.Snappy {
+		if rest, err = s2.Decode(nil, rest); err != nil {
+			return nil, err
+		}
+	}
+	for len(rest) > 0 {
 		var rec kmsg.Record
 		if err := rec.ReadFrom(rest); err != nil {
 			return nil, err

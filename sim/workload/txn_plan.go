@@ -38,10 +38,10 @@ const (
 
 var txnEndings = []TxnEnding{EndCommit, EndAbort, EndCrash, EndStall, EndZombie, EndWithhold}
 
-// DrawTransactions adds transactional producers and read_committed consumers to two in five runs, and reports whether
+// DrawTransactions adds transactional producers and read_committed consumers to half of the runs, and reports whether
 // it did. Runs that corrupt the only copy of data get none.
 func (s *Settings) DrawTransactions(rng *rand.Rand) bool {
-	if rng.IntN(5) >= 2 || s.corruptsOnlyCopy() {
+	if rng.IntN(2) == 0 || s.corruptsOnlyCopy() {
 		return false
 	}
 	first := len(s.Clients)

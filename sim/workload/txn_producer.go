@@ -92,18 +92,27 @@ func (t *transactor) transact(sc *host.Scope, op *Op) bool {
 		return false
 	}
 	h := t.c.history.Transactions
-	record := check.Txn{ID: t.name, ProducerID: t.current.id, ProducerEpoch: t.current.epoch}
-	if t.client.Role == RoleTransformer {
-		record.Input = t.consume(sc)
-	}
 	x := &transaction{transactor: t, session: &t.current, index: len(h.Txns)}
-	h.Txns = append(h.Txns, record)
+	h.Txns = append(h.Txns, check.Txn{ID: t.name, ProducerID: t.current.id, ProducerEpoch: t.current.epoch, Client: t.id})
+	t.openTxn = int64(x.index + 1)
+	defer func() { t.openTxn = 0 }()
+	var input *check.TxnInput
+	if t.client.Role == RoleTransformer {
+		input = t.consume(sc)
+		x.record().Input = input
+	}
 
 	ok := true
 	for _, b := range op.Batches {
 		ok = ok && x.write(sc, b)
 	}
-	ok = ok && (record.Input == nil || x.sendOffset(sc, record.Input))
+	ok = ok && (input == nil || x.sendOffset(sc, input))
+	if ok && x.index%3 == 0 {
+		x.readOwnWrite(sc)
+	}
+	if ok && input != nil && x.index%3 == 1 {
+		x.sendOffsetAsStranger(sc, input)
+	}
 	t.deliver(sc, t.delayed)
 	t.delayed = nil
 	if ok && t.h.Sleep(sc, op.Pause.Sub(0)) == nil {
@@ -203,6 +212,7 @@ func (x *transaction) write(sc *host.Scope, b Batch) bool {
 	result, ok := x.request(sc, req)
 	if ok {
 		w := &x.record().Writes[len(x.record().Writes)-1]
+		w.Return = x.now()
 		w.Offset = result.resp.(*kmsg.ProduceResponse).Topics[0].Partitions[0].BaseOffset
 		x.c.answerer = x.wire.line.addr
 		x.c.acked(&check.Op{Partition: p, Offset: w.Offset, Values: w.Values})
@@ -210,9 +220,15 @@ func (x *transaction) write(sc *host.Scope, b Batch) bool {
 	return ok
 }
 
+// readOwnWrite fetches from the transaction's first record, which must not be delivered yet.
+func (x *transaction) readOwnWrite(sc *host.Scope) {
+	w := x.record().Writes[0]
+	x.fetchCommittedRecords(sc, w.Partition, w.Offset, 1<<10, 0)
+}
+
 // buildProduce adds a write to the history and returns its request.
 func (x *transaction) buildProduce(b Batch) *kmsg.ProduceRequest {
-	w := check.TxnWrite{Partition: txnPartitions[b.Partition], Offset: -1}
+	w := check.TxnWrite{Partition: txnPartitions[b.Partition], Offset: -1, Call: x.now()}
 	var records []batch.Record
 	for _, pad := range b.Records {
 		x.seq++
@@ -247,16 +263,32 @@ func (x *transaction) sendOffset(sc *host.Scope, in *check.TxnInput) bool {
 			return false
 		}
 	}
-	req := &kmsg.TxnOffsetCommitRequest{
+	req := x.offsetCommit(in)
+	x.sent = append(x.sent, req)
+	_, ok := x.request(sc, req)
+	return ok
+}
+
+// sendOffsetAsStranger sends an offset in the name of a member that the group does not have, as a consumer does that
+// has missed a rebalance. The checker reports the offset if it ever becomes visible.
+func (x *transaction) sendOffsetAsStranger(sc *host.Scope, in *check.TxnInput) {
+	req := x.offsetCommit(in)
+	req.Generation, req.MemberID = 7, "departed"
+	req.Topics[0].Partitions[0].Offset += 1000
+	result := x.call(sc, req, 0)
+	if x.succeeded(result, append([]int16{codeUnknownMember, codeIllegalGeneration}, fatalCodes...)...) {
+		x.c.fail(oracleAnswer, "group %s accepted a transactional offset from a member that it does not have", in.Group)
+	}
+}
+
+func (x *transaction) offsetCommit(in *check.TxnInput) *kmsg.TxnOffsetCommitRequest {
+	return &kmsg.TxnOffsetCommitRequest{
 		Version: x.version(4, 5), TransactionalID: x.name, ProducerID: x.session.id, ProducerEpoch: x.session.epoch,
 		Group: in.Group, Generation: -1,
 		Topics: []kmsg.TxnOffsetCommitRequestTopic{{Topic: in.Topic, Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{
 			{Partition: in.Index, Offset: in.To, LeaderEpoch: -1, Metadata: kmsg.StringPtr(strconv.Itoa(x.index))},
 		}}},
 	}
-	x.sent = append(x.sent, req)
-	_, ok := x.request(sc, req)
-	return ok
 }
 
 func (x *transaction) end(sc *host.Scope, commit bool) {

@@ -48,7 +48,8 @@ func (c *Crowd) commitTransactions() error {
 		op.Batches = append(op.Batches, Batch{Partition: int32(p), Records: []int{20}})
 	}
 	for _, client := range c.settings.Clients {
-		if client.TxnTimeout == 0 || c.mayLackTransactions() {
+		transacts := client.Role == RoleTransactor || client.Role == RoleTransformer
+		if !transacts || c.mayLackTransactions() {
 			continue
 		}
 		client.TxnTimeout = patientTimeout.Sub(0)

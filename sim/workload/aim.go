@@ -1,0 +1,210 @@
+package workload
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/weirmq/weir/fault"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/window"
+	"github.com/weirmq/weir/sim"
+)
+
+// Aim is a fault that waits for a task to enter a protocol window. It also fires in a replay.
+type Aim struct {
+	Window string        `json:"window"`
+	At     time.Duration `json:"at_ns"` // not before, since the clients began
+	Fault  AimedFault    `json:"fault"`
+	For    time.Duration `json:"for_ns,omitempty"`
+}
+
+// AimedFault is what happens inside a window.
+type AimedFault string
+
+// The aimed faults. They are stored in plans.
+const (
+	AimCrash       AimedFault = "crash" // the machine loses power
+	AimPause       AimedFault = "pause" // the machine stops, in a cluster often past its lease
+	AimStall       AimedFault = "stall" // only the task stops, and the rest of the process runs on
+	AimStoreOutage AimedFault = "store" // the object store stops responding
+)
+
+// AimedFaults lists the aimed faults.
+func AimedFaults() []AimedFault { return []AimedFault{AimCrash, AimPause, AimStall, AimStoreOutage} }
+
+// WindowCounts says how often tasks entered a window, and how often each fault hit them there.
+type WindowCounts struct {
+	Entered int                `json:"entered"`
+	Hits    map[AimedFault]int `json:"hits,omitempty"`
+}
+
+// TotalHits returns how often any fault hit the window.
+func (c WindowCounts) TotalHits() (total int) {
+	for _, n := range c.Hits {
+		total += n
+	}
+	return total
+}
+
+// Windows holds the counts by window.
+type Windows map[string]WindowCounts
+
+// Merge adds the counts of other.
+func (w Windows) Merge(other Windows) {
+	for name, counts := range other {
+		sum := w[name]
+		sum.Entered += counts.Entered
+		for kind, n := range counts.Hits {
+			sum.hit(kind, n)
+		}
+		w[name] = sum
+	}
+}
+
+func (c *WindowCounts) hit(kind AimedFault, n int) {
+	if c.Hits == nil {
+		c.Hits = map[AimedFault]int{}
+	}
+	c.Hits[kind] += n
+}
+
+// windowGroup is windows that the same runs can reach.
+type windowGroup struct {
+	windows     []window.ID
+	reachable   func(*Settings) bool
+	aims        int  // the most in a run; half as many on average
+	onlyCluster bool // no standalone server enters them
+}
+
+func withRole(roles ...Role) func(*Settings) bool {
+	return func(s *Settings) bool { return len(s.clientsIn(roles...)) > 0 }
+}
+
+func withFeature(features ...*feature) func(*Settings) bool {
+	return func(s *Settings) bool {
+		return slices.ContainsFunc(features, func(f *feature) bool { return withRole(f.roles...)(s) })
+	}
+}
+
+// windowGroups gives the most aims to the windows that the fewest runs reach.
+func windowGroups() []windowGroup {
+	always := func(*Settings) bool { return true }
+	return []windowGroup{
+		{windows: []window.ID{window.GroupDecided, window.GroupDurable}, reachable: always, aims: 1},
+		{windows: []window.ID{window.GroupDecided, window.GroupDurable}, reachable: withFeature(consumerGroupFeature()),
+			aims: 2},
+		{windows: []window.ID{window.TxnDecided, window.TxnDurable, window.TxnEnrolled, window.TxnMarkersDue,
+			window.TxnMarkerWritten}, reachable: withRole(RoleTransactor), aims: 6},
+		{windows: []window.ID{window.ShareDecided, window.ShareDurable}, reachable: withFeature(shareFeature()), aims: 2},
+		{windows: []window.ID{window.TrimDecided, window.TrimDecided, window.TrimCommitted, window.SettingsRead},
+			reachable: withRole(RoleTrimmer), aims: 4},
+		{windows: []window.ID{window.CompactionPlanned, window.CompactionStored, window.CompactionCommitted},
+			reachable: withFeature(keyedFeature()), aims: 3},
+		{windows: []window.ID{window.EntitiesRead}, reachable: withFeature(accessFeature()), aims: 1},
+		{windows: []window.ID{window.MergePlanned, window.MergeStored, window.GarbageChosen, window.GarbageDeleted,
+			window.SnapshotStored, window.ProducerIDsGranted, window.TopicEmptied}, reachable: always, aims: 3},
+		{windows: []window.ID{window.MoveSealed}, aims: 1, onlyCluster: true, reachable: always},
+		{windows: []window.ID{window.UpgradeChecked}, aims: 1, onlyCluster: true,
+			reachable: func(s *Settings) bool { return s.Cluster.UpgradeAt > 0 }},
+		{windows: []window.ID{window.ScaleConfirmed}, aims: 2, onlyCluster: true,
+			reachable: func(s *Settings) bool { return s.Cluster.Fleet != nil }},
+	}
+}
+
+// WindowNames lists, in order, the windows that seeds of a standalone server or of clusters aim at.
+func WindowNames(cluster bool) (names []string) {
+	for _, g := range windowGroups() {
+		for _, id := range g.windows {
+			if cluster || !g.onlyCluster {
+				names = append(names, string(id))
+			}
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// DrawAims aims faults at the windows that the run's clients can reach, in three runs of four. It follows every other
+// draw.
+func (s *Settings) DrawAims(rng *rand.Rand) {
+	if rng.IntN(4) == 0 || s.corruptsOnlyCopy() {
+		return
+	}
+	for _, g := range windowGroups() {
+		if g.onlyCluster && s.Cluster == nil || !g.reachable(s) {
+			continue
+		}
+		for range rng.IntN(g.aims + 1) {
+			aim := Aim{Window: string(pick(rng, g.windows...)), At: time.Duration(rng.Int64N(int64(s.Duration) * 3 / 4)),
+				Fault: pick(rng, AimCrash, AimCrash, AimStall, AimStall, AimPause, AimStoreOutage)}
+			if aim.Window == string(window.UpgradeChecked) || aim.Window == string(window.ProducerIDsGranted) {
+				aim.At = 0 // they are entered once, or once in each process
+			}
+			if aim.Fault != AimCrash {
+				aim.For = between(rng, 200*time.Millisecond, 5*time.Second)
+			}
+			s.Aims = append(s.Aims, aim)
+		}
+	}
+}
+
+func (a Aim) validate() error {
+	if !slices.Contains(WindowNames(true), a.Window) {
+		return fmt.Errorf("aims: unknown window %q; expected one of %v", a.Window, WindowNames(true))
+	}
+	if !slices.Contains(AimedFaults(), a.Fault) || a.Fault != AimCrash && a.For <= 0 {
+		return fmt.Errorf("aims: the fault in %s must be one of %v, with a positive for_ns unless it is a crash",
+			a.Window, AimedFaults())
+	}
+	return nil
+}
+
+// aimer carries out the aims of a run and counts the windows.
+type aimer struct {
+	c       *Crowd
+	replay  bool
+	pending []Aim // none outside the safety phase
+	counts  Windows
+}
+
+// enter is sim.Config.OnWindow.
+func (a *aimer) enter(m *sim.Machine, name string) (stall time.Duration) {
+	counts := a.counts[name]
+	counts.Entered++
+	due := slices.IndexFunc(a.pending, func(aim Aim) bool {
+		return aim.Window == name && a.c.w.Now() >= a.c.began.Add(aim.At)
+	})
+	if due < 0 {
+		a.counts[name] = counts
+		return 0
+	}
+	aim := a.pending[due]
+	a.pending = slices.Delete(a.pending, due, due+1)
+	counts.hit(aim.Fault, 1)
+	a.counts[name] = counts
+	return a.fire(m, aim)
+}
+
+func (a *aimer) fire(m *sim.Machine, aim Aim) (stall time.Duration) {
+	step := fault.Step{At: a.c.w.Now() + 1, Nth: 1, For: aim.For, Target: m.Name(), Kind: fault.Pause}
+	switch aim.Fault {
+	case AimCrash:
+		a.c.count(fault.Crash)
+		m.Kill()
+		return 0
+	case AimStall:
+		a.c.stalledUntil = max(a.c.stalledUntil, a.c.w.Now().Add(aim.For))
+		return aim.For
+	case AimStoreOutage:
+		step.Target, step.Kind = storeSide, fault.StoreOutage
+	}
+	if !a.replay { // a recorded plan has the step
+		a.c.w.Inject(step)
+	}
+	return 2 * time.Nanosecond // the task is still inside the window when the step begins
+}
+
+// StalledUntil returns when the latest stall of a task ends, or 0 if there was none.
+func (c *Crowd) StalledUntil() host.Time { return c.stalledUntil }

@@ -1,0 +1,141 @@
+package workload
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/weirmq/weir/broker/batch"
+	"github.com/weirmq/weir/check"
+	"github.com/weirmq/weir/host"
+)
+
+const (
+	oracleCompaction = "liveness:Compaction"
+	// compactionTakes allows for a backoff that has doubled with every failure during the faults.
+	compactionTakes = 3 * settleTime
+	// progressClockError is the largest clock error that is waited out. A step of hours delays expiry by hours.
+	progressClockError = 10 * time.Second
+)
+
+// fetch reads at read_committed from an offset, or from the log start offset if that is higher. It also returns the
+// high watermark.
+func (k *keyedRun) fetch(
+	a *actor, sc *host.Scope, partition int32, from int64, maxBytes int32,
+) (read check.KeyedRead, end int64, ok bool) {
+	p := keyedPartition(partition)
+	fetched, ok := a.fetchAtReadCommitted(sc, p, from, maxBytes, 0, k.checkContent)
+	clocks := k.c.brokerClockError(0)
+	return check.KeyedRead{
+		Partition: p, Call: fetched.Call, Return: fetched.Return, From: fetched.From, To: fetched.To,
+		Records: fetched.Records, LogStart: fetched.logStart,
+		ClockError: int64(clocks.Ahead + clocks.Behind + time.Millisecond),
+	}, fetched.HighWatermark, ok
+}
+
+// checkContent requires that compaction has changed nothing of a record.
+func (k *keyedRun) checkContent(b batch.Batch, rec *kmsg.Record) {
+	want, known := k.sent[tokenOf(rec)]
+	got := sentRecord{check.KeyedRecord{Key: string(rec.Key), Value: want.Value, Tombstone: rec.Value == nil},
+		b.BaseTimestamp() + rec.TimestampDelta64, len(rec.Value)}
+	if known && got != want {
+		k.c.fail(oracleAnswer, "the batch at offset %d has %+v, which was produced as %+v", b.BaseOffset(), got, want)
+	}
+}
+
+// scan reads a whole partition. It fails while a transaction is open there.
+func (k *keyedRun) scan(a *actor, sc *host.Scope, partition int32) (reads []check.KeyedRead, err error) {
+	a.wire.leaderRetries = 1
+	for at := int64(0); ; {
+		read, end, ok := k.fetch(a, sc, partition, at, readBackBytes)
+		if !ok || read.To == read.From && read.To < end {
+			return nil, fmt.Errorf("the fetch at offset %d failed or returned nothing below offset %d", at, end)
+		}
+		read.Last = read.To >= end
+		reads = append(reads, read)
+		if read.Last {
+			return reads, nil
+		}
+		at = read.To
+	}
+}
+
+// settle requires that everything which compaction and retention may remove soon leaves.
+func (k *keyedRun) settle() error {
+	if k.history == nil {
+		return nil
+	}
+	deadline := k.c.w.Now() + compactionTakes
+	for partition, attempt := int32(0), 0; partition < keyedPartitions; attempt++ {
+		var left string
+		err := k.c.eventually("read "+keyedTopic, func(a *actor, sc *host.Scope) error {
+			// A request to turn compaction off can still be on its way. Each change discards the pass in progress.
+			if k.toggled && attempt%30 == 0 && !k.setCompaction(a, sc, true) {
+				return errors.New("cleanup.policy was not altered")
+			}
+			reads, err := k.scan(a, sc, partition)
+			k.history.Reads = append(k.history.Reads, reads...)
+			left = k.leftOver(reads)
+			return err
+		})
+		switch {
+		case err != nil:
+			return err
+		case left == "" || k.c.ClocksDelayDeletion():
+			partition++
+			continue
+		case k.c.w.Now() > deadline:
+			return blame(oracleCompaction, "%v after healing, %s", compactionTakes.Sub(0), left)
+		}
+		if err := k.c.w.RunUntil(k.c.w.Now().Add(time.Second / 2)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// leftOver describes a record of a scan that should soon be removed, or returns "".
+func (k *keyedRun) leftOver(reads []check.KeyedRead) string {
+	const waitedFor = 3 * time.Second // longer limits would cost too much simulated time
+	seen := map[string]bool{}
+	for _, read := range reads {
+		for _, got := range read.Records {
+			sent, why := k.sent[got.Value], ""
+			switch {
+			case seen[sent.Key]:
+				why = "has the key of an earlier one"
+			case sent.Tombstone && k.deleteRetention < waitedFor:
+				why = "is an expired tombstone"
+			case k.deletes && k.retention > 0 && k.retention <= waitedFor:
+				why = "has expired"
+			}
+			if why != "" {
+				return fmt.Sprintf("the record at offset %d of %s %s", got.Offset, read.Partition, why)
+			}
+			seen[sent.Key] = true
+		}
+	}
+	return ""
+}
+
+func (k *keyedRun) readBack() error {
+	if k.history == nil {
+		return nil
+	}
+	for partition := range int32(keyedPartitions) {
+		err := k.c.eventually("read "+keyedTopic, func(a *actor, sc *host.Scope) error {
+			reads, err := k.scan(a, sc, partition)
+			for _, read := range reads {
+				read.Final = true
+				k.history.Reads = append(k.history.Reads, read)
+			}
+			return err
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,46 @@
+package workload
+
+import (
+	"slices"
+
+	"github.com/weirmq/weir/check"
+	"github.com/weirmq/weir/internal/probe"
+)
+
+// The work that no feature's own checker counts.
+const (
+	WorkDeleteRecords = "DeleteRecords requests"
+	WorkMerged        = "merges of objects"
+	WorkManifests     = "manifests built"
+	WorkUpgrades      = "feature levels raised under load"
+	WorkFleetUpgrades = "feature levels raised beside the autoscaler"
+)
+
+// RequiredWork lists the names in Result.Work that a sweep of 40 seeds must have counted.
+func RequiredWork(cluster bool) []string {
+	names := []string{WorkDeleteRecords, WorkExpired, WorkMerged, WorkManifests, check.WorkTxnReads}
+	if cluster {
+		names = append(names, WorkUpgrades)
+	}
+	for _, f := range allFeatures {
+		names = append(names, f.work...)
+	}
+	slices.Sort(names)
+	return names
+}
+
+// countWork adds the work that other counts of the result show.
+func (r *Result) countWork() {
+	if r.Verdict == nil {
+		return
+	}
+	r.Work.Add(WorkDeleteRecords, r.Verdict.Counts.Deletes)
+	for _, p := range r.Probes {
+		switch p.Name {
+		case probe.MergeCopy.String():
+			r.Work.Add(WorkMerged, int(p.Hits))
+		case probe.MergeIndex.String():
+			r.Work.Add(WorkManifests, int(p.Hits))
+		}
+	}
+}
