@@ -40,9 +40,10 @@ A mismatch means nondeterminism, such as map iteration order; the first differin
 The last line is the verdict, PASS or FAIL. Each failed seed is printed with the command that replays it.
 
 A sweep of 40 or more seeds must also cover a produce with unknown outcome, a fenced commit and a record
-restored by recovery. In a sweep of 1,000 or more, every fault kind must fire often enough, including
+restored by recovery, and every feature must have done its work. In one of 200 or more, a fault must have
+hit every protocol window. In one of 1,000 or more, every fault kind must fire often enough, including
 between an effect and its acknowledgement. One extra seed, the canary, runs with a falsified history;
-the sweep fails if the canary passes.
+from 40 seeds on, each checker gets one. The sweep fails if a canary passes.
 
 To measure simulation speed, run load S, which uses one simulation per CPU:
 
@@ -69,7 +70,7 @@ To measure simulation speed, run load S, which uses one simulation per CPU:
 	cmd.Flags().IntVar(&s.Jobs, "jobs", runtime.GOMAXPROCS(0), "processes to run in parallel")
 	cmd.Flags().BoolVar(&s.Double, "double", true, "run each seed in two processes and compare their hashes")
 	cmd.Flags().DurationVar(&s.Timeout, "timeout", 120*time.Second, "wall-clock timeout per process")
-	cmd.Flags().BoolVar(&f.details, "details", false, "print all counts, faults, unreached probes and the canary")
+	cmd.Flags().BoolVar(&f.details, "details", false, "print all counts, windows, faults, unreached probes and the canary")
 	cmd.Flags().BoolVar(&f.sites, "sites", false, "list the call sites where crashes were injected")
 	cmd.Flags().BoolVar(&f.table, "table", false, "list counts per fault kind: fired, seeds, between effect and response")
 	cmd.Flags().BoolVar(&f.canary, "canary", true, "also run a canary seed that must fail")

@@ -58,6 +58,7 @@ func (s *Summary) idle() (list []string) {
 		{"records restored by recovery", s.Counts.Recovered},
 		{"committed transactions", s.Counts.TxnsCommitted}, {"aborted transactions", s.Counts.TxnsAborted},
 	}
+	had = append(had, s.featureWork()...)
 	if c := s.Cluster; c != nil {
 		had = append(had, []happening{
 			{"moves", c.Moves}, {"takeovers", c.Takeovers}, {"zombies", c.Zombies}, {"splits", c.Splits},

@@ -70,6 +70,8 @@ type SweepFile struct {
 	PerSeed  PerSeed      `json:"per_seed"` // in the order of the seeds
 
 	Cluster *workload.ClusterCounts `json:"cluster,omitempty"` // of worlds of several nodes
+	Work    check.Work              `json:"work,omitempty"`
+	Windows workload.Windows        `json:"windows,omitempty"`
 }
 
 // Brief is a seed that failed.
@@ -113,6 +115,8 @@ type Canary struct {
 	Failed bool   `json:"failed"` // as it must
 	Oracle string `json:"oracle"`
 	Cause  string `json:"cause"`
+
+	Falsifications int `json:"falsifications,omitempty"` // that had to be rejected
 }
 
 // MutantsFile is what a search for the planted bugs came to.

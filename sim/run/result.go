@@ -59,6 +59,9 @@ type Result struct {
 	Fenced   int           `json:"fenced"`  // commits refused because their generation was over
 	Audits   int           `json:"audits"`  // looks at the disks by fsck
 
+	Work    check.Work       `json:"work,omitempty"` // how often each feature did its job
+	Windows workload.Windows `json:"windows,omitempty"`
+
 	Cluster  *workload.ClusterCounts `json:"cluster,omitempty"`  // of a world of several nodes
 	Settings *workload.Settings      `json:"settings,omitempty"` // what the seed drew
 	Judged   bool                    `json:"judged"`             // the checkers came to a verdict
@@ -144,6 +147,7 @@ func (r *Result) fill(from *workload.Result) {
 	}
 	r.Beyond, r.Said, r.Fenced, r.Audits = from.Beyond, from.Said, from.Fenced, from.Audits
 	r.Settings, r.Cluster = &from.Settings, from.Cluster
+	r.Work, r.Windows = from.Work, from.Windows
 	r.Oracle, r.At = from.Oracle, from.At.Sub(0)
 	if from.History != nil {
 		r.History = len(from.History.Ops)

@@ -172,6 +172,16 @@ func TestWrapKeepsEveryWordAndTheWidth(t *testing.T) {
 	}
 }
 
+func TestAFalsificationThatNoCheckerFindsIsReported(t *testing.T) {
+	harmless := check.Falsification{Name: "nothing changes", Finds: check.Lost,
+		Apply: func(*check.History) bool { return true }}
+	left, err := applyFalsifications(&check.History{}, check.Falsifications())
+	require.NoError(t, err)
+	require.Len(t, left, len(check.Falsifications()), "an empty history has nothing to falsify")
+	_, err = applyFalsifications(&check.History{}, []check.Falsification{harmless})
+	require.EqualError(t, err, "the checkers did not report Lost when nothing changes")
+}
+
 func TestTheCanaryIsFoundAfterARealRun(t *testing.T) {
 	r := Seed(WithCanary(workload.Run), SeedOptions{Seed: 1})
 	require.False(t, r.OK())

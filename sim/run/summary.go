@@ -33,6 +33,8 @@ type Summary struct {
 	Fenced   int                     // commits refused because their generation was over
 	Beyond   int                     // seeds in which more was damaged than weir promises to survive
 	Cluster  *workload.ClusterCounts // sums, of worlds of several nodes
+	Work     check.Work
+	Windows  workload.Windows
 	Least    Least
 	Fired    []Fired        // sums, in the order of the first result
 	Sites    map[string]int // crashes by call site
@@ -58,7 +60,8 @@ type Least struct {
 
 // NewSummary returns a summary of nothing.
 func NewSummary(r Range, double bool) *Summary {
-	return &Summary{Range: r, Double: double, Sites: map[string]int{}, probes: probeTable{}}
+	return &Summary{Range: r, Double: double, Sites: map[string]int{}, probes: probeTable{},
+		Windows: workload.Windows{}}
 }
 
 // Add counts a result. The combined hash depends on the order of the calls.
@@ -82,6 +85,8 @@ func (s *Summary) Add(r *Result) {
 	s.Virtual += r.Virtual
 	s.Ops += r.Ops
 	s.Counts.Add(r.Counts)
+	s.Work.Merge(r.Work)
+	s.Windows.Merge(r.Windows)
 	s.Crashes += len(r.Crashes)
 	s.Objects += r.Objects
 	s.Restarts += r.Restarts
@@ -195,6 +200,7 @@ func (s *Summary) writeDetails(b *strings.Builder, sites bool) {
 	fmt.Fprintf(b, "minimum per seed: %d operations, %d crashes, %d objects\n",
 		s.Least.Ops, s.Least.Crashes, s.Least.Objects)
 	writeCluster(b, s.Cluster)
+	s.writeWork(b)
 	writeFaults(b, s.Fired)
 	if s.Table {
 		s.writeTable(b)

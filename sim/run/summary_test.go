@@ -10,6 +10,7 @@ import (
 	"github.com/weirmq/weir/check"
 	"github.com/weirmq/weir/fault"
 	"github.com/weirmq/weir/internal/probe"
+	"github.com/weirmq/weir/sim/workload"
 )
 
 func TestParseRange(t *testing.T) {
@@ -125,6 +126,13 @@ func everyFault(seed, n uint64) *Result {
 	r := passed(seed, Hash(seed+1), 2000)
 	r.Counts.Unknown, r.Counts.Fenced, r.Counts.Recovered = 1, 1, 1
 	r.Counts.TxnsCommitted, r.Counts.TxnsAborted = 1, 1
+	r.Windows = workload.Windows{}
+	for _, name := range workload.RequiredWork(false) {
+		r.Work.Add(name, 1)
+	}
+	for _, name := range workload.WindowNames(false) {
+		r.Windows[name] = workload.WindowCounts{Entered: 2, Hits: map[workload.AimedFault]int{workload.AimCrash: 1}}
+	}
 	r.Fired = nil
 	for _, k := range fault.Kinds() {
 		r.Fired = append(r.Fired, Fired{k.String(), n})
@@ -178,6 +186,29 @@ func TestALongSweepFailsIfNothingHadToBeSurvived(t *testing.T) {
 	require.Contains(t, out.String(), "NONE of 50 seeds had any: records restored by recovery")
 	s.Load = "S"
 	require.True(t, s.OK(), "a load that is given has what it has")
+}
+
+func TestASweepFailsIfAFeatureNeverWorkedOrAWindowWasNeverHit(t *testing.T) {
+	for _, c := range []struct {
+		seeds  uint64
+		change func(*Result)
+		says   string // "": the sweep passes
+	}{
+		{40, func(r *Result) { delete(r.Work, workload.WorkExpired) }, workload.WorkExpired},
+		{40, func(r *Result) { delete(r.Work, check.WorkCompacted) }, check.WorkCompacted},
+		{39, func(r *Result) { r.Work = nil }, ""},
+		{200, func(r *Result) { delete(r.Windows, "trim.decided") }, "faults in the window trim.decided"},
+		{199, func(r *Result) { r.Windows = nil }, ""},
+	} {
+		s := NewSummary(Range{1, c.seeds}, true)
+		for i := range c.seeds {
+			r := everyFault(1+i, 5)
+			c.change(r)
+			s.Add(r)
+		}
+		require.Equal(t, c.says, strings.Join(s.idle(), ", "))
+		require.Equal(t, c.says == "", s.OK())
+	}
 }
 
 func drop(list []Fired, id string) {

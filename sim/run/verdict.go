@@ -40,6 +40,7 @@ func (s *Summary) writeTotals(b *strings.Builder, sites bool) {
 	}
 	fmt.Fprintf(b, "checked %d operations under %d faults and %d crashes (--details prints coverage)\n",
 		s.Ops, faults, s.Crashes)
+	s.writeAimed(b)
 	writeTime(b, s.Load, s.Virtual, s.Elapsed, s.Events, s.Ops)
 }
 
@@ -71,6 +72,10 @@ func (s *Summary) writeProblems(b *strings.Builder) {
 
 func (c *Canary) outcome() string {
 	switch {
+	case c.Failed && c.Falsifications > 1:
+		return fmt.Sprintf("canary: %d falsified histories failed as expected", c.Falsifications)
+	case c.Oracle == oracleCanary:
+		return "canary: the checkers are not working: " + c.Cause
 	case c.Failed:
 		return fmt.Sprintf("canary: seed %d failed as expected (%s)", c.Seed, c.Oracle)
 	case c.Cause != "":

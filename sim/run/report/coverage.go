@@ -4,7 +4,9 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/weirmq/weir/check"
 	"github.com/weirmq/weir/sim/run"
+	"github.com/weirmq/weir/sim/workload"
 )
 
 // probeCoverage says which coverage probes the seeds of both sweeps reached.
@@ -79,4 +81,54 @@ func find(rows []run.FaultRow, id string) *run.FaultRow {
 		return &rows[i]
 	}
 	return nil
+}
+
+// countRow is a named row of a table of counts.
+type countRow struct {
+	Name   string
+	Counts []int
+}
+
+// workRows has a column for each of ranSweeps.
+func workRows(e *Evidence) (rows []countRow) {
+	var all check.Work
+	for _, s := range ranSweeps(e) {
+		all.Merge(s.Work)
+	}
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		row := countRow{Name: name}
+		for _, s := range ranSweeps(e) {
+			row.Counts = append(row.Counts, s.Work[name])
+		}
+		rows = append(rows, row)
+	}
+	return rows
+}
+
+// windowRows says, for both sweeps together, how often each window was entered and then how often each fault hit it.
+func windowRows(e *Evidence) (rows []countRow) {
+	all := workload.Windows{}
+	for _, s := range ranSweeps(e) {
+		all.Merge(s.Windows)
+	}
+	if len(all) == 0 {
+		return nil
+	}
+	for _, name := range workload.WindowNames(true) {
+		row := countRow{name, []int{all[name].Entered}}
+		for _, kind := range workload.AimedFaults() {
+			row.Counts = append(row.Counts, all[name].Hits[kind])
+		}
+		rows = append(rows, row)
+	}
+	return rows
+}
+
+func hitWindows(rows []countRow) (n int) {
+	for _, row := range rows {
+		if slices.Max(row.Counts[1:]) > 0 {
+			n++
+		}
+	}
+	return n
 }

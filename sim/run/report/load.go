@@ -34,6 +34,7 @@ type Evidence struct {
 
 	Promised, NotPromised, Assumed string            // sections of docs/guarantees.md
 	Bugs                           string            // the known gaps of docs/verification.md
+	Uncovered                      string            // what it says that seeds do not cover
 	What                           map[string]string // what each fault does, by ID: docs/format/fault-plan.md
 }
 
@@ -88,6 +89,7 @@ func Load(dir, docs string) (*Evidence, error) {
 		return nil, err
 	}
 	e.Bugs = section(verification, "Known gaps")
+	e.Uncovered = section(verification, "What seeds do not cover")
 	faults, err := document(docs, filepath.Join("format", "fault-plan.md"))
 	e.What = descriptions(faults)
 	return e, err

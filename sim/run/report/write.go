@@ -43,6 +43,7 @@ func functions() template.FuncMap {
 		"verdict": judge, "assess": assess, "failedSeeds": failedSeeds, "survivors": survivors, "unmet": unmet,
 		"commits": commits, "notCovered": notCovered, "sweeps": ranSweeps, "probes": probes,
 		"faultRows": faultRows, "firedKinds": firedKinds, "caught": caught, "mutantReplay": mutantReplay,
+		"workRows": workRows, "windowRows": windowRows, "hitWindows": hitWindows,
 		"outcome": outcome, "modelClaims": modelClaims, "longestGap": longestGap,
 
 		"spotTimeline": spotTimeline, "timeline": timeline, "latencyPlot": latencyPlot, "picture": picture,

@@ -1,0 +1,65 @@
+package run
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/weirmq/weir/sim/workload"
+)
+
+// featureWork returns the work that a sweep requires of each feature, and how much of it there was.
+func (s *Summary) featureWork() (list []happening) {
+	for _, name := range workload.RequiredWork(s.Cluster != nil) {
+		list = append(list, happening{name, s.Work[name]})
+	}
+	if s.Done() < manySeeds {
+		return list
+	}
+	if s.Cluster != nil {
+		list = append(list, happening{workload.WorkFleetUpgrades, s.Work[workload.WorkFleetUpgrades]})
+	}
+	for _, name := range workload.WindowNames(s.Cluster != nil) {
+		list = append(list, happening{"faults in the window " + name, s.Windows[name].TotalHits()})
+	}
+	return list
+}
+
+// writeAimed prints one line about the protocol windows.
+func (s *Summary) writeAimed(b *strings.Builder) {
+	names := workload.WindowNames(s.Cluster != nil)
+	faults, windows := 0, 0
+	for _, name := range names {
+		hits := s.Windows[name].TotalHits()
+		faults += hits
+		windows += min(hits, 1)
+	}
+	if faults > 0 {
+		fmt.Fprintf(b, "aimed %d faults inside %d of %d protocol windows\n", faults, windows, len(names))
+	}
+}
+
+// writeWork lists what each feature did, and how often each window was entered and hit.
+func (s *Summary) writeWork(b *strings.Builder) {
+	if len(s.Work) > 0 {
+		b.WriteString("work of the features:\n")
+	}
+	for _, name := range slices.Sorted(maps.Keys(s.Work)) {
+		fmt.Fprintf(b, "  %9d  %s\n", s.Work[name], name)
+	}
+	if len(s.Windows) == 0 {
+		return
+	}
+	fmt.Fprintf(b, "%-24s %10s", "protocol window", "entered")
+	for _, kind := range workload.AimedFaults() {
+		fmt.Fprintf(b, " %6s", kind)
+	}
+	for _, name := range workload.WindowNames(s.Cluster != nil) {
+		fmt.Fprintf(b, "\n%-24s %10d", name, s.Windows[name].Entered)
+		for _, kind := range workload.AimedFaults() {
+			fmt.Fprintf(b, " %6d", s.Windows[name].Hits[kind])
+		}
+	}
+	b.WriteByte('\n')
+}
