@@ -29,7 +29,8 @@ func lastOp(h *History, kind Kind, matches func(*Op) bool) *Op {
 
 // finalLogOf returns the final log that holds the first record of a produce, or nil.
 func finalLogOf(h *History, op *Op) *Log {
-	i := slices.IndexFunc(h.Logs, func(l Log) bool { return l.Partition == op.Partition && l.at(op.Offset) == op.Values[0] })
+	holds := func(l Log) bool { return l.Partition == op.Partition && l.at(op.Offset) == op.Values[0] }
+	i := slices.IndexFunc(h.Logs, holds)
 	if i < 0 {
 		return nil
 	}

@@ -1,6 +1,9 @@
 package check
 
-import "slices"
+import (
+	"maps"
+	"slices"
+)
 
 // Features are the histories of workloads that have their own topics and their own checker. A workload that did not
 // run is nil.
@@ -48,8 +51,8 @@ func (w *Work) Add(name string, n int) {
 
 // Merge adds every count of other.
 func (w *Work) Merge(other Work) {
-	for name, n := range other {
-		w.Add(name, n)
+	for _, name := range slices.Sorted(maps.Keys(other)) {
+		w.Add(name, other[name])
 	}
 }
 

@@ -2,6 +2,7 @@ package workload
 
 import (
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -42,8 +43,8 @@ type WindowCounts struct {
 
 // TotalHits returns how often any fault hit the window.
 func (c WindowCounts) TotalHits() (total int) {
-	for _, n := range c.Hits {
-		total += n
+	for _, kind := range AimedFaults() {
+		total += c.Hits[kind]
 	}
 	return total
 }
@@ -53,11 +54,11 @@ type Windows map[string]WindowCounts
 
 // Merge adds the counts of other.
 func (w Windows) Merge(other Windows) {
-	for name, counts := range other {
-		sum := w[name]
+	for _, name := range slices.Sorted(maps.Keys(other)) {
+		sum, counts := w[name], other[name]
 		sum.Entered += counts.Entered
-		for kind, n := range counts.Hits {
-			sum.hit(kind, n)
+		for _, kind := range slices.Sorted(maps.Keys(counts.Hits)) {
+			sum.hit(kind, counts.Hits[kind])
 		}
 		w[name] = sum
 	}

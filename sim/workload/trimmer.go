@@ -85,7 +85,9 @@ func deleteRecordsRequest(p check.Partition, offset int64) *kmsg.DeleteRecordsRe
 }
 
 // alterTopic changes settings of a topic and returns the response's error code.
-func (a *actor) alterTopic(sc *host.Scope, topic string, settings ...kmsg.CreateTopicsRequestTopicConfig) (int16, error) {
+func (a *actor) alterTopic(
+	sc *host.Scope, topic string, settings ...kmsg.CreateTopicsRequestTopicConfig,
+) (int16, error) {
 	resource := kmsg.IncrementalAlterConfigsRequestResource{
 		ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic,
 	}
