@@ -8,6 +8,7 @@
 //	make jepsen                      five minutes, a fault every fifteen seconds
 //	make jepsen JEPSEN_TIME=1h
 //	go test -tags integration ./jepsen -run TestCluster -time 30s -only kill,pause
+//	go test -tags integration ./jepsen -run TestCluster -release 452693c
 //
 // Others measure, and take longer forms by flags:
 //
@@ -19,18 +20,29 @@
 //	-run TestScale                             weir dev up --scale under a load that rises and falls
 //	-run '^$' -bench 'Drain|Fill'              a broker gives up, and gets back, a third of 10,000 partitions
 //
-// A run of TestCluster goes through four parts:
+// A run of TestCluster has these parts:
 //
 //	workload   producers (idempotent, pipelined), readers that see every answer's marks, consumers, a group with
 //	           commits, offsets written and read, ends listed; at most 2,000 operations a second
+//	features   transactions that commit, abort, lose their response or are fenced by a restart of their id, some with
+//	           consumer offsets; a compacted topic with tombstones; read_committed readers of both; a share group,
+//	           whose members send plain requests so that the checker sees every fetch
 //	nemesis    one fault at a time, drawn by -seed, each ended before the next: kill -9, SIGSTOP past the lease,
 //	           cuts in one or both directions, delays, resets, the store away, slow, throttling or failing, a full disk,
 //	           clock faults by a fault plan, moves, drains, notices, rolling restarts
+//	upgrade    between faults, one node after the other is restarted from the release onto the current binary
 //	rest       every link whole, every node up; what was sent must be answered
 //	verdict    every partition read back from its start, the history judged, jepsen.json and jepsen.html written
+//
+// The run also fails if a feature did no work, or if a feature's checker accepts a falsification of the history
+// (check.Falsifications).
+//
+// The cluster starts on the commit that -release names, built from the repository's history unless WEIR_RELEASE_BIN
+// names its binary. With -release "" it starts on the current binary. If the release's feature level is too low for the
+// features, the upgrade takes an extra half of -time, and they start once `weir cluster upgrade` has raised the level.
 //
 // A run is not repeatable, a history is: it is saved in -out, and `weir sim check DIR` judges it again.
 //
 // Concurrency: each worker is one goroutine and one client of the history, with one operation at a time. The
-// recorder is safe for all of them.
+// recorder is safe for all of them, and each feature has a mutex for its own history.
 package jepsen

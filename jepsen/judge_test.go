@@ -31,12 +31,17 @@ func (f folder) Open(name string) (io.ReadCloser, error) {
 // judge reads everything back, has it judged, and leaves history, figures and page.
 func (r *run) judge(n *nemesis) {
 	h, whole := r.history()
-	least := check.Counts{Acked: 100, Fetches: 50, ReadRecords: 100, ListEnds: 20, Commits: 5, CommitsRead: 5, Sessions: 4}
+	least := check.Counts{Acked: 100, Fetches: 50, ReadRecords: 100, ListEnds: 20, Commits: 5, CommitsRead: 5, Sessions: 4,
+		TxnsCommitted: 5, TxnsAborted: 2, TxnsUnknown: 1, CommittedReads: 20}
 	v := &check.Verdict{}
 	if whole { // without its final logs a history would only be found lost
 		v = check.Judge(h, least)
 	}
 	f := simrun.NewJepsen(h)
+	if whole && v.OK() {
+		r.requireWork(h, v)
+		f.Canaries = r.requireCanaries(h)
+	}
 	build, err := simrun.BuildOf(program) // this process was built another way
 	require.NoError(r.t, err)
 	f.Build = build
@@ -51,6 +56,10 @@ func (r *run) judge(n *nemesis) {
 	if *gossip == "off" {
 		f.Command, f.Shape = f.Command+" -gossip off", f.Shape+", no gossip"
 	}
+	f.Command += fmt.Sprintf(" -release %q", *release)
+	if *release != "" {
+		f.Shape += ", rolling upgrade from " + *release
+	}
 	f.Timeline.Bands, f.Timeline.Marks = append(f.Timeline.Bands, n.bands...), append(f.Timeline.Marks, n.marks...)
 	for _, name := range slices.Sorted(maps.Keys(n.times)) {
 		f.Faults = append(f.Faults, simrun.Tally{Name: name, Count: n.times[name]})
@@ -61,6 +70,8 @@ func (r *run) judge(n *nemesis) {
 	}
 	require.NoError(r.t, r.leave(dir, h, v, f, check.Meta{Seed: n.seed, Note: f.Shape, Least: least}))
 	r.t.Logf("%s\n%s\nleft in %s", v, f.Verdict(), dir)
+	r.t.Logf("transactions: %d committed, %d aborted, %d of both unknown; work: %v; canaries rejected: %q",
+		v.Counts.TxnsCommitted, v.Counts.TxnsAborted, v.Counts.TxnsUnknown, v.Work, f.Canaries)
 	for _, k := range f.Kinds {
 		r.t.Logf("%-16s %7d answered, %5d unknown, median %.1f ms, p99 %.1f ms, slowest %.2f s", k.Op, k.OK, k.Unknown,
 			k.P50*1e3, k.P99*1e3, k.Max)

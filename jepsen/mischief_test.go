@@ -12,6 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/weirmq/weir/fault"
 	"github.com/weirmq/weir/localcluster"
 )
 
@@ -238,8 +239,27 @@ const clockPlan = `
 	6s  weir  C1.strobe  for=2s  arg=7
 `
 
+// clockPlanError returns the most by which clockPlan moves a wall clock.
+func clockPlanError() (time.Duration, error) {
+	plan, err := fault.Parse(clockPlan)
+	var sum time.Duration
+	for _, s := range plan {
+		if s.Kind == fault.ClockDrift {
+			sum += (s.Lasts() / 1e6 * time.Duration(s.Drift())).Abs()
+		} else {
+			sum += s.Shift().Abs()
+		}
+	}
+	return sum, err
+}
+
 // clock restarts a node with clocks that go wrong, and once more with good ones.
 func (n *nemesis) clock() error {
+	shift, err := clockPlanError()
+	if err != nil {
+		return err
+	}
+	n.clockError.Store(int64(shift)) // errors do not add up: each ends with its process
 	id := n.victim()
 	file := filepath.Join(n.dir, "clock.plan")
 	if err := os.WriteFile(file, []byte(clockPlan), 0o600); err != nil {

@@ -5,6 +5,7 @@ package jepsen
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -65,15 +66,28 @@ func (r *run) newNemesis() *nemesis {
 
 func (n *nemesis) seconds() float64 { return float64(n.rec.now()) / 1e9 }
 
-// rage does mischief for a while, one every so often; each kind comes once before any comes again.
-func (n *nemesis) rage(length, every time.Duration) {
+// rage does mischief for a while, one every so often; each kind comes once before any comes again. The steps
+// run between the faults, in order and evenly spaced.
+func (n *nemesis) rage(length, every time.Duration, steps []mischief) {
 	begin := time.Now()
+	done := 0
+	runSteps := func(until time.Time) {
+		for ; done < len(steps); done++ {
+			due := begin.Add(length * time.Duration(done+1) / time.Duration(len(steps)+1))
+			if due.After(until) {
+				return
+			}
+			time.Sleep(time.Until(due))
+			n.one(steps[done])
+		}
+	}
 	var left []mischief
 	for turn := 0; ; turn++ {
 		at := begin.Add(every/3 + time.Duration(turn)*every)
 		if at.After(begin.Add(length)) {
 			break
 		}
+		runSteps(at)
 		time.Sleep(time.Until(at))
 		if len(left) == 0 {
 			left = slices.Clone(n.kinds)
@@ -82,6 +96,7 @@ func (n *nemesis) rage(length, every time.Duration) {
 		n.one(left[0])
 		left = left[1:]
 	}
+	runSteps(begin.Add(length))
 	time.Sleep(time.Until(begin.Add(length)))
 }
 
@@ -121,16 +136,16 @@ func (n *nemesis) spread() {
 	ctx, cancel := context.WithTimeout(n.ctx, most)
 	defer cancel()
 	var req kadm.AlterPartitionAssignmentsReq
-	for p := range n.partitions {
-		req.Assign(topic, p, []int32{p%nodes + 1})
+	for name, partitions := range n.topics {
+		for p := range partitions {
+			req.Assign(name, p, []int32{p%nodes + 1})
+		}
 	}
 	_, _ = n.admin.AlterPartitionAssignments(ctx, req) // a cluster that is not whole yet refuses
 	for ctx.Err() == nil {
-		meta, err := n.admin.Metadata(ctx, topic)
+		meta, err := n.admin.Metadata(ctx, slices.Collect(maps.Keys(n.topics))...)
 		there := err == nil
-		for p, d := range meta.Topics[topic].Partitions {
-			there = there && d.Leader == p%nodes+1
-		}
+		meta.Topics.EachPartition(func(d kadm.PartitionDetail) { there = there && d.Leader == d.Partition%nodes+1 })
 		if there {
 			return
 		}

@@ -29,12 +29,15 @@ type fetcher struct {
 	leaders map[int32]int32
 	id      kadm.TopicID
 	topic   string
+
+	readCommitted bool // its responses include transaction markers
 }
 
 // fetched is one answer.
 type fetched struct {
 	records           []*kgo.Record
 	high, start, last int64
+	next              int64 // the offset to fetch next
 }
 
 // lead learns who leads a partition.
@@ -78,6 +81,10 @@ func (f *fetcher) fetch(ctx context.Context, partition int32, offset int64) (*fe
 	t.Topic, t.TopicID, t.Partitions = f.topic, f.id, append(t.Partitions, p)
 	req := kmsg.NewPtrFetchRequest()
 	req.MaxBytes, req.MinBytes, req.MaxWaitMillis, req.Topics = fetchMax, 1, waitRead, append(req.Topics, t)
+	how := kgo.ProcessFetchPartitionOpts{Offset: offset, Topic: f.topic, Partition: partition}
+	if f.readCommitted {
+		req.IsolationLevel, how.IsolationLevel, how.KeepControlRecords = 1, kgo.ReadCommitted(), true
+	}
 	answer, err := f.client.Broker(int(leader)).RetriableRequest(ctx, req)
 	if err != nil {
 		delete(f.leaders, partition)
@@ -95,9 +102,8 @@ func (f *fetcher) fetch(ctx context.Context, partition int32, offset int64) (*fe
 		delete(f.leaders, partition)
 		return nil, err
 	}
-	how := kgo.ProcessFetchPartitionOpts{Offset: offset, Topic: f.topic, Partition: partition}
-	part, _ := kgo.ProcessFetchPartition(how, got, kgo.DefaultDecompressor(), nil)
-	return &fetched{part.Records, got.HighWatermark, got.LogStartOffset, got.LastStableOffset}, part.Err
+	part, next := kgo.ProcessFetchPartition(how, got, kgo.DefaultDecompressor(), nil)
+	return &fetched{part.Records, got.HighWatermark, got.LogStartOffset, got.LastStableOffset, next}, part.Err
 }
 
 // reader follows some partitions from their start, and begins anew now and then.
@@ -150,7 +156,14 @@ func (r *run) read(f *fetcher, id, p int32, offset int64, session int) int64 {
 func (r *run) records(list []*kgo.Record) []check.Record {
 	var out []check.Record
 	for _, rec := range list {
-		v, err := decode(rec.Value)
+		if rec.Attrs.IsControl() {
+			continue
+		}
+		text := rec.Value
+		if text == nil && len(rec.Headers) == 1 { // a tombstone
+			text = rec.Headers[0].Value
+		}
+		v, err := decode(text)
 		if err != nil {
 			r.failf("%s/%d offset %d: %v", rec.Topic, rec.Partition, rec.Offset, err)
 		}

@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -21,6 +22,7 @@ import (
 	"github.com/weirmq/weir/check"
 	"github.com/weirmq/weir/internal/launch"
 	"github.com/weirmq/weir/localcluster"
+	"github.com/weirmq/weir/metadata"
 )
 
 var (
@@ -32,6 +34,7 @@ var (
 	gossip = flag.String("gossip", "", `"on" or "off"; "" = on in TestCluster, off in every other test`)
 	out    = flag.String("out", "", "folder for the history, jepsen.json and jepsen.html; \"\" = ../bin/jepsen")
 
+	release  = flag.String("release", "4b0234f", "commit that TestCluster upgrades from; \"\" = no upgrade")
 	evidence = flag.String("evidence", "", "folder for jepsen.json once more, for weir sim report; \"\" = none")
 )
 
@@ -64,11 +67,15 @@ type run struct {
 
 	partitions int32
 	dir        string
+	topics     map[string]int32 // partition counts
+	features   []feature
 
 	produceRate, readRate, pollRate, slowRate *pace
 
 	mu       sync.Mutex
 	failures []string
+
+	clockError atomic.Int64 // nanoseconds by which clock faults may have moved a node's wall clock so far
 }
 
 func (r *run) failf(format string, args ...any) {
@@ -85,14 +92,18 @@ func (r *run) failf(format string, args ...any) {
 // newClient is a franz-go client of the whole cluster.
 func (r *run) newClient(opts ...kgo.Opt) *kgo.Client {
 	r.t.Helper()
-	opts = append([]kgo.Opt{kgo.SeedBrokers(r.cluster.Bootstrap()...), kgo.MetadataMinAge(250 * time.Millisecond),
-		kgo.MetadataMaxAge(5 * time.Second), kgo.ConnIdleTimeout(time.Minute), kgo.DialTimeout(3 * time.Second),
-		kgo.RequestTimeoutOverhead(5 * time.Second),
-		kgo.RetryBackoffFn(func(int) time.Duration { return 50 * time.Millisecond })}, opts...)
-	c, err := kgo.NewClient(opts...)
+	c, err := kgo.NewClient(r.clientOptions(opts...)...)
 	require.NoError(r.t, err)
 	r.made = append(r.made, c)
 	return c
+}
+
+// clientOptions returns the options of every client, followed by opts.
+func (r *run) clientOptions(opts ...kgo.Opt) []kgo.Opt {
+	return append([]kgo.Opt{kgo.SeedBrokers(r.cluster.Bootstrap()...), kgo.MetadataMinAge(250 * time.Millisecond),
+		kgo.MetadataMaxAge(5 * time.Second), kgo.ConnIdleTimeout(time.Minute), kgo.DialTimeout(3 * time.Second),
+		kgo.RequestTimeoutOverhead(5 * time.Second),
+		kgo.RetryBackoffFn(func(int) time.Duration { return 50 * time.Millisecond })}, opts...)
 }
 
 // newRun starts the store and the cluster, and makes the topic. set are settings of the nodes; shape changes what else
@@ -139,6 +150,7 @@ func newRun(t *testing.T, partitions int32, set map[string]string, shape ...func
 	resp, err := adm.CreateTopic(start, partitions, -1, nil, topic)
 	require.NoError(t, err)
 	require.NoError(t, resp.Err)
+	r.topics = map[string]int32{topic: partitions}
 	return r
 }
 
@@ -250,13 +262,21 @@ func (r *run) history() (h *check.History, whole bool) {
 		}
 		h.Logs = append(h.Logs, log)
 	}
+	for _, feature := range r.features {
+		if err := feature.readBack(ctx, h); err != nil {
+			whole = false
+			r.failf("%v", err)
+		}
+	}
 	return h, whole
 }
 
 // TestCluster is the run that make jepsen does.
 func TestCluster(t *testing.T) {
 	set := map[string]string{"lease": lease.String(), "upload-age": "1s", "wal-size": fmt.Sprint(ringMiB, "MiB")}
+	first := firstBinary(t)
 	r := newRun(t, 8, set, func(s *localcluster.Spec) {
+		s.Binary = first
 		s.NoGossip = *gossip == "off"
 		smallDisk(t, filepath.Join(s.Dir, "volumes"))
 	})
@@ -264,7 +284,13 @@ func TestCluster(t *testing.T) {
 	r.work(stop)
 	n := r.newNemesis()
 	t.Logf("faults of seed %d", r.seed)
-	n.rage(*length, *every)
+	steps := upgradeSteps()
+	if r.featureLevel() < metadata.LevelTransactions {
+		n.rage(*length/2, *every, steps)
+		steps = nil
+	}
+	r.startFeatures(stop)
+	n.rage(*length, *every, steps)
 	r.rest(stop)
 	r.judge(n)
 }

@@ -195,6 +195,14 @@ func (c *Cluster) SetArgs(id int, args []string) error {
 	})
 }
 
+// SetBinary selects the program that a node runs from its next start on, in place of Spec.Binary.
+func (c *Cluster) SetBinary(id int, binary string) error {
+	return c.on(id, func(p *process) error {
+		p.binary = binary
+		return nil
+	})
+}
+
 // OnChange has fn called after each start and end of a process. It is set before anything is started.
 func (c *Cluster) OnChange(fn func()) { c.changed = fn }
 

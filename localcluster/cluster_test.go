@@ -320,3 +320,14 @@ func TestNodesThatNobodyOwnsAreFoundAndEnded(t *testing.T) {
 		cancel()
 	}
 }
+
+func TestSetBinaryAppliesToTheNextStartOfOneNode(t *testing.T) {
+	c, _ := newCluster(t, Spec{Controllers: 1, Brokers: 2})
+	require.NoError(t, c.StartAll(t.Context()))
+	require.NoError(t, c.SetBinary(1, filepath.Join(t.TempDir(), "missing")))
+	require.Equal(t, []int{1, 2}, c.Running())
+	require.NoError(t, c.Kill(1))
+	require.NoError(t, c.Kill(2))
+	require.ErrorIs(t, c.Start(t.Context(), 1), os.ErrNotExist)
+	require.NoError(t, c.Start(t.Context(), 2))
+}

@@ -27,6 +27,9 @@ type JepsenFile struct {
 	Found    int          `json:"found"`    // violations
 	Said     []string     `json:"said"`     // the first of them
 	Failures []string     `json:"failures"` // what applications or the test itself were told that must not happen
+
+	Work     check.Work `json:"work,omitempty"`
+	Canaries []string   `json:"canaries,omitempty"` // falsifications of this history that the checkers rejected
 }
 
 // Latency is how long the answered operations of one kind took that ended in each bin of the timeline, in seconds; 0
@@ -166,7 +169,7 @@ func away(h *check.History) []AwayRow {
 // Judge adds the verdict of the checkers.
 func (f *JepsenFile) Judge(v *check.Verdict) {
 	const said = 20
-	f.Counts, f.Found = v.Counts, v.Total
+	f.Counts, f.Work, f.Found = v.Counts, v.Work, v.Total
 	for _, w := range v.Violations[:min(said, len(v.Violations))] {
 		f.Said = append(f.Said, w.String())
 	}

@@ -46,4 +46,6 @@ func TestAHistoryIsSummedUp(t *testing.T) {
 	f.Judge(check.Judge(h, check.Counts{}))
 	require.Positive(t, f.Found, "there is no final log")
 	require.NotContains(t, f.Verdict(), "passed all checks")
+	f.Judge(&check.Verdict{Work: check.Work{check.WorkCompacted: 7}})
+	require.Equal(t, check.Work{check.WorkCompacted: 7}, f.Work)
 }
