@@ -300,7 +300,7 @@ func (n *node) config(h host.Host) real.Config {
 		cfg.GossipListen, cfg.Gossip = n.Name+":"+gossipPort, n.gossip
 	}
 	n.configureElastic(h, &cfg)
-	return cfg
+	return n.r.crowd.Secure(cfg)
 }
 
 // gossip starts the node's member.

@@ -16,7 +16,7 @@ import (
 // config is the node's, as the settings say.
 func (r *run) config(h host.Host) node.Config {
 	n := &r.settings.Node
-	return node.Config{
+	return r.Secure(node.Config{
 		NodeID: 1, Listen: nodeAddr, AutoCreate: true, Store: r.store(h),
 		Memory: n.Memory, SlabBytes: n.SlabBytes, WALCapacity: n.WALCapacity, MetaBytes: n.MetaBytes,
 		GroupInitialDelay: n.GroupInitialDelay, StorePut: n.StorePut, StoreCall: n.StoreCall,
@@ -26,7 +26,7 @@ func (r *run) config(h host.Host) node.Config {
 		},
 		UploadAge: n.UploadAge, UploadBytes: n.UploadBytes, ObjectBytes: n.ObjectBytes,
 		ObjectWAL: n.ObjectWAL, WALLinger: min(n.UploadAge/4, 50*time.Millisecond), WALCommit: n.WALCommit,
-	}
+	})
 }
 
 // Boot starts the node on its machine, as the server's command does. It is its supervisor too: a node that ended

@@ -1,0 +1,97 @@
+package workload
+
+import (
+	"encoding/binary"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/weirmq/weir/broker/batch"
+	"github.com/weirmq/weir/check"
+)
+
+const (
+	meteredRecordBytes = 850
+	meteredFetchBytes  = 2000 // two batches
+	// meteredRequestsMax is enough to use up the burst of the largest quota.
+	meteredRequestsMax = 11
+	meteredPatience    = 2 * requestTimeout
+)
+
+var meteredPartition = check.Partition{Topic: meteredName}
+
+// exceedQuota repeats a request until it is throttled, and then once more without waiting.
+func (k *accessClient) exceedQuota() {
+	if k.overdue() {
+		return
+	}
+	broker := k.brokerFor(destination{partition: meteredPartition})
+	if k.c.lead != nil { // the listing shows the checker how far the broker has caught up
+		if c := k.conn(broker, ""); c != nil {
+			k.describe(c, check.AccessFilter{AccessKey: check.AccessKey{Table: check.Quotas}})
+		}
+	}
+	c := k.conn(broker, pick(k.rng, meteredUsers...))
+	if c == nil {
+		return
+	}
+	c.wire.id, c.wire.timeout = pick(k.rng, meteredClientIDs...), meteredPatience
+	fetch, throttled := k.oneIn(2), false
+	for range pick(k.rng, 3, meteredRequestsMax, meteredRequestsMax) {
+		m := k.meter(c, fetch)
+		if throttled || !m.Answered || k.overdue() || m.Throttle > requestTimeout.Sub(0) {
+			break
+		}
+		throttled = m.Throttle > 0
+	}
+}
+
+// meter sends one Produce or Fetch request and records its size and throttle time.
+func (k *accessClient) meter(c *brokerConn, fetch bool) check.MeteredRequest {
+	req := k.meteredRequest(fetch)
+	m := check.MeteredRequest{
+		Connection: c.number, User: c.login.User, ClientID: c.wire.id, Fetch: fetch, ResponseBytes: 2 * meteredFetchBytes,
+		RequestBytes: len(appendRequest(nil, req, 0, c.wire.id)),
+	}
+	resp, visit := k.exchange(c, req)
+	m.Visit = visit
+	if resp != nil {
+		millis, _ := resp.(kmsg.ThrottleResponse).Throttle()
+		m.Answered, m.Throttle = true, time.Duration(millis)*time.Millisecond
+		m.ResponseBytes = len(c.wire.head) + int(binary.BigEndian.Uint32(c.wire.head[:]))
+	}
+	fetched, _ := resp.(*kmsg.FetchResponse)
+	empty := resp == nil || fetched != nil && len(fetched.Topics) == 0 // as for a fetch that arrives during a throttle
+	if !empty && !k.expect(resp, errorCodeOf(req, resp), append([]int16{codeUnknownTopicID}, retriableCodes...)...) {
+		k.a.wire.guide.lost("")
+	}
+	if !empty && fetch {
+		const batchLengthEnd = 12 // the length follows the base offset, and counts the bytes after it
+		data := fetched.Topics[0].Partitions[0].RecordBatches
+		if len(data) > batchLengthEnd && len(data) > batchLengthEnd+int(binary.BigEndian.Uint32(data[8:])) {
+			m.BatchBytes = len(data)
+		}
+	}
+	k.history.Metered = append(k.history.Metered, m)
+	return m
+}
+
+func (k *accessClient) meteredRequest(fetch bool) kmsg.Request {
+	p := &probeRequest{accessClient: k, topics: []string{meteredName}}
+	if fetch {
+		req := p.build(kmsg.Fetch).(*kmsg.FetchRequest)
+		req.MaxBytes, req.Topics[0].Partitions[0].PartitionMaxBytes = meteredFetchBytes, meteredFetchBytes
+		return req
+	}
+	req := p.build(kmsg.Produce).(*kmsg.ProduceRequest)
+	req.Topics[0].Partitions[0].Records = k.oneRecord(batch.Plain(), make([]byte, meteredRecordBytes))
+	return req
+}
+
+func (k *accessClient) oneRecord(o batch.Options, value []byte) []byte {
+	data, err := batch.Build(o, batch.Record{Timestamp: k.a.h.Wall().UnixMilli(), Value: value})
+	if err != nil {
+		k.c.w.Fail(err)
+	}
+	return data
+}
