@@ -56,7 +56,7 @@ func (r *run) countFilePut(c sim.Call) {
 
 func keysOf(paths []string) (keys []string) {
 	for _, path := range paths {
-		if key, ok := strings.CutPrefix(path, objectsDir); ok && key != ".dir" {
+		if key, ok := strings.CutPrefix(path, objectsDir); ok && !strings.HasSuffix(path, "/.dir") {
 			keys = append(keys, key)
 		}
 	}
