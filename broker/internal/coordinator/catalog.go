@@ -31,3 +31,10 @@ func (gs *Groups) refreshCatalog() {
 		}
 	}
 }
+
+// useCurrentTopics updates the coordinator's catalog; g.mu is held. A standalone server loads its coordinators before
+// it publishes any topic, so reads and timers cannot rely on an earlier request for that.
+func (g *groupPart) useCurrentTopics() {
+	g.gs.refreshCatalog()
+	g.coord.SetCatalog(g.gs.cached.Load().catalog)
+}

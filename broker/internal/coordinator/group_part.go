@@ -121,6 +121,7 @@ func (g *groupPart) step(id string, ev group.Event) {
 // coordinates next does it.
 func (g *groupPart) act(do func(*group.Coordinator, group.Now, []group.Effect) []group.Effect) {
 	_ = g.Do(func() {
+		g.useCurrentTopics()
 		g.effects = do(g.coord, g.gs.now(), g.effects[:0])
 		g.carryOut()
 	})
@@ -165,7 +166,10 @@ func (g *groupPart) tickAll() {
 }
 
 // TimerFired implements State.
-func (g *groupPart) TimerFired(id string) { g.step(id, group.Tick{}) }
+func (g *groupPart) TimerFired(id string) {
+	g.useCurrentTopics()
+	g.step(id, group.Tick{})
+}
 
 // Persisted implements State.
 func (g *groupPart) Persisted(id string, record uint64, _ []byte) {

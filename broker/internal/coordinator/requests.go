@@ -56,6 +56,7 @@ func (gs *Groups) read(id string, fn func(*group.Coordinator)) error {
 	if g.stopped {
 		return ErrNotCoordinator
 	}
+	g.useCurrentTopics()
 	fn(g.coord)
 	return nil
 }
