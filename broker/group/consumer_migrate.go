@@ -154,15 +154,16 @@ func (cg *consumerGroup) downgradeIfClassic() {
 	if len(cg.members) == 0 || slices.ContainsFunc(cg.members, func(m *consumerMember) bool { return !m.isClassic() }) {
 		return
 	}
-	// A membership without a leader makes the next coordinator start the rebalance too.
+	// A membership without a leader makes the next coordinator start the rebalance too. Members that have left may have
+	// had any epoch up to the target's, and no later generation may reuse one of those.
 	next := &Membership{
 		Since: g.now.Wall, ProtocolType: consumerProtocol, Protocol: cg.commonProtocol(cg.members[0].protocols),
+		Generation: cg.targetEpoch,
 	}
 	if next.Protocol == "" {
 		return
 	}
 	for _, m := range cg.members {
-		next.Generation = max(next.Generation, m.epoch)
 		next.Members = append(next.Members, StoredMember{
 			ID: m.id, InstanceID: m.instance, ClientID: m.clientID, ClientHost: m.clientHost,
 			Session: m.session, Rebalance: m.rebalance, Metadata: m.protocols[m.protocol(next.Protocol)].Metadata,

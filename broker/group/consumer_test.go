@@ -209,6 +209,22 @@ func TestUpgradeAndDowngrade(t *testing.T) {
 	require.Equal(t, "old", r.answer.(JoinResult).Leader)
 }
 
+func TestADowngradeReusesNoEpochOfAMemberThatLeft(t *testing.T) {
+	r := newConsumerRig(t)
+	join := Join{FreshID: "old", SessionTimeout: time.Minute, ProtocolType: "consumer",
+		Protocols: []Protocol{{"range", subscribing("t")}}}
+	r.step("g", join)
+	r.step("g", Sync{MemberID: "old", Generation: 1})
+	r.step("g", joining("new", ""))
+	shown := r.answer.(ConsumerHeartbeatResult).Epoch
+	r.step("g", beating("new", LeaveEpoch, nil))
+	r.is(Classic, PreparingRebalance)
+
+	join.MemberID = "old"
+	r.step("g", join)
+	require.Greater(t, r.answer.(JoinResult).Generation, shown)
+}
+
 func TestAnUpgradeFailsOnlyAJoinThatWaitsForOtherMembers(t *testing.T) {
 	classic := func(id, fresh string) Join {
 		return Join{MemberID: id, FreshID: fresh, SessionTimeout: time.Minute, RebalanceTimeout: time.Minute,
