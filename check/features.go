@@ -68,5 +68,5 @@ type Falsification struct {
 // acknowledged produce.
 func Falsifications() []Falsification {
 	return slices.Concat(logFalsifications(), keyedFalsifications(), shareFalsifications(), assignmentFalsifications(),
-		fetchSessionFalsifications(), accessFalsifications())
+		fetchSessionFalsifications(), churnFalsifications(), accessFalsifications())
 }

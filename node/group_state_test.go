@@ -14,11 +14,29 @@ import (
 	"github.com/weirmq/weir/node"
 )
 
+const flockGroup = "flock"
+
+// flockCoordinator waits until flockGroup has a coordinator, and returns it.
+func flockCoordinator(c *crowd) (found *peer) {
+	c.until(time.Minute, "all nodes serve", c.serve)
+	for found == nil {
+		require.NoError(c.t, c.client(c.list[0], func(k *client) error {
+			resp, err := k.do(&kmsg.FindCoordinatorRequest{Version: 2, CoordinatorKey: flockGroup})
+			if err == nil && resp.(*kmsg.FindCoordinatorResponse).ErrorCode == 0 {
+				found = c.list[resp.(*kmsg.FindCoordinatorResponse).NodeID-1]
+			}
+			return err
+		}))
+		c.pass(50 * time.Millisecond)
+	}
+	return found
+}
+
 // askCoordinator sends req to the coordinator of flockGroup until the code that it extracts is not retriable.
 func askCoordinator[R kmsg.Response](c *crowd, req kmsg.Request, code func(R) int16) (resp R) {
 	c.t.Helper()
 	for range 200 {
-		err := c.client((&flock{c: c}).coordinator(), func(k *client) error {
+		err := c.client(flockCoordinator(c), func(k *client) error {
 			r, err := k.do(req)
 			resp, _ = r.(R)
 			return err
@@ -34,19 +52,18 @@ func askCoordinator[R kmsg.Response](c *crowd, req kmsg.Request, code func(R) in
 
 // displaceCoordinator restarts, fails over and then moves the coordinator of flockGroup, and calls check after each.
 func displaceCoordinator(c *crowd, check func()) {
-	f := &flock{c: c}
-	from := f.coordinator()
+	from := flockCoordinator(c)
 	c.kill(from)
 	c.boot(from)
 	check()
 
-	from = f.coordinator()
+	from = flockCoordinator(c)
 	c.kill(from)
 	c.pass(6 * time.Second)
 	c.boot(from)
 	check()
 
-	from = f.coordinator()
+	from = flockCoordinator(c)
 	c.restart(from)
 	check()
 }

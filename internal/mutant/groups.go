@@ -2,13 +2,27 @@ package mutant
 
 // The mutants of consumer groups.
 const (
-	RevocationUnconfirmed ID = "revocation-unconfirmed"
-	AssignmentNotDurable  ID = "assignment-not-durable"
+	RevocationUnconfirmed  ID = "revocation-unconfirmed"
+	AssignmentNotDurable   ID = "assignment-not-durable"
+	StaleEpochCommits      ID = "stale-epoch-commits"
+	RevocationForgotten    ID = "revocation-forgotten"
+	LostResponseFences     ID = "lost-response-fences"
+	SessionsNotRestarted   ID = "sessions-not-restarted"
+	StaticLeaveReleases    ID = "static-leave-releases"
+	UpgradeDropsAssignment ID = "upgrade-drops-assignment"
+	GrowthUnassigned       ID = "growth-unassigned"
 )
 
 func consumerGroups() []Bug {
 	return []Bug{
 		{RevocationUnconfirmed, "broker/group", "KIP-848", "a partition is reassigned before its owner has released it"},
 		{AssignmentNotDurable, "broker/group", "rule 29", "a member is told its assignment before that is durable"},
+		{StaleEpochCommits, "broker/group", "KIP-848", "a member commits offsets with any earlier epoch"},
+		{RevocationForgotten, "broker/group", "KIP-848", "a member's record omits the partitions that it is revoking"},
+		{LostResponseFences, "broker/group", "KIP-848", "a member that missed its new epoch is fenced"},
+		{SessionsNotRestarted, "broker/group", "KIP-848", "a new coordinator never expires a silent member"},
+		{StaticLeaveReleases, "broker/group", "KIP-848", "a static member that restarts loses its partitions"},
+		{UpgradeDropsAssignment, "broker/group", "KIP-848", "an upgrade forgets what the classic members own"},
+		{GrowthUnassigned, "broker/group", "KIP-848", "a group does not notice partitions added to its topics"},
 	}
 }

@@ -24,6 +24,7 @@ type Crowd struct {
 
 	history      check.History
 	topicID      [16]byte // of the judged topic
+	added        int32    // its partitions beyond those of the settings
 	durable      *durableSet
 	trims        *trimOracle
 	batches      batchReader // what clients read

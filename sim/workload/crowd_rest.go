@@ -127,7 +127,7 @@ func (a *actor) readAll(sc *host.Scope) ([]check.Log, error) {
 	if c := a.c.settings.Cluster; c != nil && c.Balance != nil { // this very read makes the balancer move partitions
 		a.wire.leaderRetries = 40
 	}
-	for p := range a.c.settings.Partitions {
+	for p := range a.c.partitions() {
 		log, err := a.readLog(sc, p)
 		if err != nil {
 			return nil, err

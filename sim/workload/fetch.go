@@ -28,8 +28,13 @@ func (a *actor) fetch(sc *host.Scope, o *Op) {
 	if err != nil {
 		return // a read that was not answered says nothing
 	}
+	a.consume(sc, op, part)
+}
+
+// consume records one partition of the response to op, and advances the client's position.
+func (a *actor) consume(sc *host.Scope, op check.Op, part *kmsg.FetchResponseTopicPartition) {
 	if part.ErrorCode == codeOutOfRange && a.c.trims != nil {
-		a.resetPosition(sc, o.Partition)
+		a.resetPosition(sc, op.Index)
 		return
 	}
 	switch part.ErrorCode {
@@ -51,7 +56,7 @@ func (a *actor) fetch(sc *host.Scope, o *Op) {
 	if a.c.damaged { // a partition that is offline from an offset on says so by its marks too
 		op.HighWatermark, op.LastStable, op.LogStart = check.NoMark, check.NoMark, check.NoMark
 	}
-	a.positions[o.Partition] = read.next(op.Offset)
+	a.positions[op.Index] = read.next(op.Offset)
 	a.record(op, check.OK)
 }
 

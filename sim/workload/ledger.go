@@ -180,7 +180,7 @@ func (c *Crowd) removals() removals {
 	r := removals{map[check.Partition]int64{}, map[check.Value]bool{}}
 	maps.Copy(r.values, c.removable)
 	if c.trims != nil {
-		for p := range c.settings.Partitions {
+		for p := range c.partitions() {
 			r.below[check.Partition{Topic: topicName, Index: p}] = c.trims.log(p).allowed
 		}
 	}

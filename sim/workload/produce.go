@@ -382,21 +382,22 @@ func (a *actor) judgeProduce(s *sending, p *kmsg.ProduceResponseTopicPartition, 
 }
 
 // again sends an acknowledged batch once more, as a client does whose answer was lost: it must be answered with the
-// offset that it has.
-func (a *actor) again(sc *host.Scope, s *sending) {
+// offset that it has. It reports whether the broker acknowledged it.
+func (a *actor) again(sc *host.Scope, s *sending) (acknowledged bool) {
 	a.c.count(fault.SameSequence)
 	twin := *s
 	twin.ended = false
 	resp, err := a.wire.do(sc, a.produceRequest(topicName, []sending{twin}))
 	if err != nil {
-		return
+		return false
 	}
 	topics := resp.(*kmsg.ProduceResponse).Topics
 	if len(topics) != 1 || len(topics[0].Partitions) != 1 {
 		a.c.fail(oracleAnswer, "malformed response to a produce of one batch")
-		return
+		return false
 	}
-	switch p := &topics[0].Partitions[0]; p.ErrorCode {
+	p := &topics[0].Partitions[0]
+	switch p.ErrorCode {
 	case 0:
 		if p.BaseOffset != s.Offset {
 			a.c.fail(oracleAnswer, "client %d sent a batch of %s again: it is at offset %d, and was acknowledged at %d",
@@ -406,6 +407,7 @@ func (a *actor) again(sc *host.Scope, s *sending) {
 	default:
 		a.c.fail(oracleAnswer, "client %d sent a batch of %s again: error code %d", a.id, s.Partition, p.ErrorCode)
 	}
+	return p.ErrorCode == 0
 }
 
 // raiseEpoch goes on with the same producer id and the next epoch, whose sequences begin at 0, as Java's producers and

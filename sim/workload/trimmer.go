@@ -191,7 +191,7 @@ func (c *Crowd) expireRecords() error {
 	if supported, err := c.requireRetention(ms, bytes); err != nil || !supported {
 		return err
 	}
-	for p := range c.settings.Partitions {
+	for p := range c.partitions() {
 		want := c.trims.mustExpire(p, bytes)
 		err := c.eventually(fmt.Sprintf("expire the records of %s/%d", topicName, p), func(a *actor, sc *host.Scope) error {
 			start, err := a.sendListOffsets(sc, topicName, p, earliestTime)
