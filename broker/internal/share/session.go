@@ -118,8 +118,9 @@ func (m *Session) subscribe(add, forget []Key) bool {
 			return false
 		}
 		var sub subscription
-		if p := m.g.partitions[key]; p.isOpen() {
-			m.g.write(p)
+		if p := m.g.partitions[key]; p != nil && p.err == nil {
+			p.sequence++ // also during its load, which may have read the state already
+			m.g.schedule(p)
 			sub, p.awaited = subscription{p, p.sequence}, p.sequence
 		}
 		m.subscriptions[key], m.keys = sub, append(m.keys, key)
