@@ -2,6 +2,8 @@ package node_test
 
 import (
 	"errors"
+	"hash/crc32"
+	"slices"
 	"testing"
 	"time"
 
@@ -117,6 +119,27 @@ func (r *deliveryRig) fill(sizes ...int) {
 	}
 }
 
+// appendWithoutLedger appends a batch to a partition that was added to the topic.
+func (r *deliveryRig) appendWithoutLedger(part int32, records int) {
+	data, err := batch.Build(batch.Options{ProducerID: -1, ProducerEpoch: -1, BaseSequence: -1},
+		slices.Repeat([]batch.Record{{Timestamp: r.clients.Host().Wall().UnixMilli()}}, records)...)
+	require.NoError(r.t, err)
+	resp := r.readerOf(part, "producer").do(&kmsg.ProduceRequest{Version: 9, Acks: -1, TimeoutMillis: 5000,
+		Topics: []kmsg.ProduceRequestTopic{{Topic: testTopic,
+			Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: part, Records: data}}}},
+	})
+	require.Zero(r.t, resp.(*kmsg.ProduceResponse).Topics[0].Partitions[0].ErrorCode)
+}
+
+// stateOwner returns the node that has the group's state.
+func (r *deliveryRig) stateOwner() *peer {
+	topic := r.topic(stateTopic)
+	index := crc32.Checksum([]byte(deliveryGroup), crc32.MakeTable(crc32.Castagnoli)) % uint32(len(topic.Streams))
+	var v metadata.Partition
+	r.list[0].node.Metadata().Read(func(s *metadata.State) { v, _ = s.Partition(topic.ID, int32(index)) })
+	return r.list[slices.IndexFunc(r.list, func(p *peer) bool { return p.id == v.Owner })]
+}
+
 // shareClient is one member's share session with one broker.
 type shareClient struct {
 	r      *deliveryRig
@@ -142,8 +165,11 @@ func (c *shareClient) fetchRequest(partitions int32, acks map[int32][]ackBatch) 
 }
 
 // reader returns a member that a test drives step by step, on partition 0.
-func (r *deliveryRig) reader(member string) *shareClient {
-	to := r.owner(r.list[0], 0).cfg.Listen
+func (r *deliveryRig) reader(member string) *shareClient { return r.readerOf(0, member) }
+
+// readerOf returns a member that is connected to the leader of a partition.
+func (r *deliveryRig) readerOf(part int32, member string) *shareClient {
+	to := r.owner(r.list[0], part).cfg.Listen
 	return &shareClient{r: r, member: member, k: &client{h: r.clients.Host(), to: to}}
 }
 

@@ -119,6 +119,42 @@ func TestShareAutoOffsetReset(t *testing.T) {
 	}
 }
 
+func TestAShareGroupStartsAtTheBeginningOfAnAddedPartition(t *testing.T) {
+	for _, reset := range []string{"latest", "by_duration:PT1S"} {
+		t.Run(reset, func(t *testing.T) {
+			r := newDeliveryRig(t, 1, 3, false)
+			r.configureGroup("share.auto.offset.reset", reset)
+			for part := range int32(tablePartitions) {
+				r.append(part, batch.None, make([]tableRecord, 2)...)
+			}
+			r.pass(5 * time.Second)
+			r.requireAcquired(r.reader("a").fetch(nil))
+
+			const count = tablePartitions + 2
+			grow := &kmsg.CreatePartitionsRequest{
+				TimeoutMillis: 5000, Topics: []kmsg.CreatePartitionsRequestTopic{{Topic: testTopic, Count: count}},
+			}
+			require.Zero(t, r.reader("admin").do(grow).(*kmsg.CreatePartitionsResponse).Topics[0].ErrorCode)
+			r.pass(time.Second)
+			for part := int32(tablePartitions); part < count; part++ {
+				r.appendWithoutLedger(part, 10)
+			}
+			r.pass(5 * time.Second)
+			// The highest comes first, so that each of the others is below a partition that has state.
+			for part := int32(count - 1); part > 0; part-- {
+				member := r.readerOf(part, fmt.Sprint("member-", part))
+				got := member.fetch(func(req *kmsg.ShareFetchRequest) { req.Topics[0].Partitions[0].Partition = part })
+				if part < tablePartitions {
+					r.requireAcquired(got)
+				} else {
+					r.requireAcquired(got, [3]int64{0, 9, 1})
+				}
+			}
+			r.requireConsistent()
+		})
+	}
+}
+
 func TestShareDeliverySkipsDeletedAndCompactedRecords(t *testing.T) {
 	r := newDeliveryRig(t, 1, 1, false)
 	r.overwrite(10)
@@ -247,6 +283,30 @@ func TestAShareOffsetResetFencesWhatTheLeaderHasInMemory(t *testing.T) {
 	require.Zero(t, joined.ErrorCode)
 	require.EqualValues(t, 68, r.alter(resetTo(0)).ErrorCode)
 	require.EqualValues(t, 68, r.deleteOffsets().ErrorCode)
+}
+
+func TestAShareOffsetResetFencesALoadWhoseResponseIsDelayed(t *testing.T) {
+	r := newDeliveryRig(t, 1, 3, false)
+	r.fill(6)
+	r.alter(resetTo(0))
+	owner, leader := r.stateOwner(), r.owner(r.list[0], 0)
+	for ; leader == owner; leader = r.owner(r.list[0], 0) {
+		r.move(0)
+		r.pass(2 * time.Second)
+	}
+	a := r.reader("a")
+	// This connects the leader to the owner.
+	a.do(&kmsg.DescribeShareGroupOffsetsRequest{
+		Groups: []kmsg.DescribeShareGroupOffsetsRequestGroup{{GroupID: deliveryGroup}},
+	})
+	briefly := func(req *kmsg.ShareFetchRequest) { req.MaxWaitMillis = 50 }
+	r.w.Block(owner.m.Name(), leader.m.Name())
+	r.requireAcquired(a.fetch(briefly))
+	require.Zero(t, r.alter(resetTo(4)).ErrorCode)
+	b := r.reader("b")
+	r.requireAcquired(b.fetch(briefly))
+	r.w.Unblock(owner.m.Name(), leader.m.Name())
+	r.requireAcquired(b.fetch(func(req *kmsg.ShareFetchRequest) { req.MaxWaitMillis = 3000 }), [3]int64{4, 5, 1})
 }
 
 func (r *deliveryRig) deleteOffsets() *kmsg.DeleteShareGroupOffsetsResponse {

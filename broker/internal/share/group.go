@@ -149,9 +149,14 @@ func (g *group) flush(sc *host.Scope, batch []*sharePartition) error {
 	return err
 }
 
+// commandRoom returns how many bytes the entries of one command may take.
+func (s *Service) commandRoom() uint64 {
+	return uint64(min(commandBytesMax, s.Storage.Log.MaxEntry()/2))
+}
+
 // prepare returns the command for as much of batch as fits.
 func (g *group) prepare(batch []*sharePartition) ([]*sharePartition, command) {
-	room := uint64(min(commandBytesMax, g.s.Storage.Log.MaxEntry()/2))
+	room := g.s.commandRoom()
 	g.s.mu.Lock()
 	defer g.s.mu.Unlock()
 	c, size := command{kind: kindUpdate, group: g.id}, groupSize(g.id)
@@ -170,47 +175,32 @@ func (g *group) prepare(batch []*sharePartition) ([]*sharePartition, command) {
 // which that failed. It comes before the load, so that "latest" does not move on while the state is unavailable.
 func (g *group) findInitialOffsets(sc *host.Scope, batch []*sharePartition, c groupconfig.Config) []*sharePartition {
 	s := g.s
-	sc, cancel := sc.Child(s.h.Now().Add(stateTimeout))
-	defer cancel()
-	targets := []int64{replica.Latest}
-	switch c.Reset {
-	case groupconfig.Earliest:
-		targets = []int64{replica.Earliest}
-	case groupconfig.ByDuration: // the end counts if no record is that young
-		targets = append(targets, max(0, s.h.Wall().UnixMilli()-c.ResetAge.Milliseconds()))
-	case groupconfig.Latest:
-	}
-	var queries []replica.OffsetQuery
+	var keys []Key
 	for _, p := range batch {
-		for _, target := range targets {
-			if p.initial < 0 {
-				queries = append(queries, s.offsetQuery(p.key, target))
-				queries[len(queries)-1].Committed = c.ReadCommitted
-			}
+		if p.initial < 0 {
+			keys = append(keys, p.key)
 		}
 	}
-	if len(queries) == 0 {
+	if len(keys) == 0 {
 		return batch
 	}
-	timedOut := s.Partitions.FindOffsets(sc, s.h.Now(), queries) != nil
+	sc, cancel := sc.Child(s.h.Now().Add(stateTimeout))
+	defer cancel()
+	found := s.initialOffsets(sc, keys, c)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return slices.DeleteFunc(batch, func(p *sharePartition) bool {
 		if p.initial >= 0 {
 			return false
 		}
-		for _, q := range queries[:len(targets)] {
-			switch {
-			case timedOut:
-				g.fail(p, replica.ErrStorage)
-			case q.Err != nil:
-				g.fail(p, q.Err)
-			case q.Found.Offset >= 0:
-				p.initial = q.Found.Offset
-			}
+		f := found[0]
+		found = found[1:]
+		if f.err != nil {
+			g.fail(p, f.err)
+			return true
 		}
-		queries = queries[len(targets):]
-		return p.err != nil
+		p.initial = f.offset
+		return false
 	})
 }
 

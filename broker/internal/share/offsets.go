@@ -116,6 +116,9 @@ func (s *Service) serveEnds(sc *host.Scope, _ *rpc.Peer, request []byte) ([]byte
 	if err != nil {
 		return nil, err
 	}
+	if c.group != "" {
+		return s.serveInitialOffsets(sc, &c), nil
+	}
 	queries := make([]replica.OffsetQuery, len(c.entries))
 	for i, e := range c.entries {
 		queries[i] = s.offsetQuery(e.Key, replica.Latest)

@@ -25,6 +25,7 @@ func (k stateKind) NewMachine(_ *replica.Topic, r *replica.Replica) replica.Mach
 	p := &statePartition{s: k.s}
 	windows := coordinator.Windows{Decided: window.ShareDecided, Durable: window.ShareDurable}
 	p.Init(k.s.Supervisor, r, "broker.share.state", windows, p)
+	p.starting.Init(k.s.h, 1)
 	return p
 }
 
@@ -44,6 +45,8 @@ type statePartition struct {
 	coordinator.Runtime[string, []result]
 	s     *Service
 	store *store // guarded by the runtime's mutex
+
+	starting host.Semaphore // held while start offsets are chosen and stored
 }
 
 // Restore implements replica.Machine.
@@ -136,7 +139,7 @@ func (p *statePartition) update(sc *host.Scope, c *command) ([]result, error) {
 			return slices.Repeat([]result{{verdict: noGroup}}, len(c.entries)), nil
 		}
 	}
-	return p.submit(sc, c)
+	return p.startAndSubmit(sc, c)
 }
 
 // serveExists responds with one result if this broker coordinates the share group, and none if it does not exist.
