@@ -83,9 +83,22 @@ func (s *Service) AddKind(kinds map[string]replica.Kind) {
 
 // Register makes a server respond to other brokers.
 func (s *Service) Register(server *rpc.Server) {
-	server.Handle(s.state)
-	server.Handle(s.ends)
-	server.Handle(s.exists)
+	for _, e := range []rpc.Endpoint{s.state, s.ends, s.exists} {
+		server.Handle(s.onceReady(e))
+	}
+}
+
+// onceReady makes an endpoint refuse requests while the broker starts: metadata may still name it as a leader before
+// it has opened its WAL.
+func (s *Service) onceReady(e rpc.Endpoint) rpc.Endpoint {
+	serve := e.Handler
+	e.Handler = func(sc *host.Scope, peer *rpc.Peer, request []byte) ([]byte, error) {
+		if err := s.Storage.CheckReady(); err != nil {
+			return nil, err
+		}
+		return serve(sc, peer, request)
+	}
+	return e
 }
 
 func (s *Service) settings(group string) (c groupconfig.Config) {

@@ -12,6 +12,11 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/weirmq/weir/broker/internal/queue"
+	"github.com/weirmq/weir/broker/internal/session"
+	"github.com/weirmq/weir/broker/internal/storage"
+	"github.com/weirmq/weir/broker/internal/supervisor"
+	"github.com/weirmq/weir/rpc"
+	"github.com/weirmq/weir/sim"
 )
 
 var rewrite = flag.Bool("rewrite", false, "rewrite the golden files")
@@ -178,4 +183,16 @@ func FuzzFrames(f *testing.F) {
 			require.GreaterOrEqual(t, queue.Restore(r.Progress, queue.Limits{}).Floor(), r.Floor)
 		}
 	})
+}
+
+func TestABrokerWithoutAWALRefusesRequestsOfOtherBrokers(t *testing.T) {
+	w := sim.New(sim.Config{Seed: 1})
+	defer w.Close()
+	sup := supervisor.New(w.Machine("broker").Host())
+	member := session.New(sup, 1, session.Config{}, nil, session.Clustered(sup.Host, nil))
+	s := &Service{Deps: Deps{Storage: storage.New(sup, member, storage.Config{}, nil, nil)}}
+	query := &command{kind: kindQuery, entries: []entry{{}}}
+	_, err := s.onceReady(rpc.Endpoint{Handler: s.serveEnds}).Handler(nil, nil, query.encode())
+	require.Error(t, err)
+	require.Equal(t, s.Storage.CheckReady(), err)
 }
