@@ -27,16 +27,16 @@ const (
 // counts towards that client's quotas.
 type MeteredRequest struct {
 	Visit
-	Connection    int    `json:"connection"`
-	User          string `json:"user"`
-	ClientID      string `json:"client_id"`
-	Fetch         bool   `json:"fetch,omitempty"`
-	RequestBytes  int    `json:"request_bytes"`
-	ResponseBytes int    `json:"response_bytes"` // an upper bound if there was no response
-	// BatchBytes is the size of the fetched batches, if there were several.
-	BatchBytes int           `json:"batch_bytes,omitempty"`
-	Answered   bool          `json:"answered,omitempty"`
-	Throttle   time.Duration `json:"throttle_ns,omitempty"`
+	Connection     int           `json:"connection"`
+	User           string        `json:"user"`
+	ClientID       string        `json:"client_id"`
+	Fetch          bool          `json:"fetch,omitempty"`
+	RequestBytes   int           `json:"request_bytes"`
+	ResponseBytes  int           `json:"response_bytes"`        // an upper bound if there was no response
+	BatchBytes     int           `json:"batch_bytes,omitempty"` // of the fetched batches
+	SeveralBatches bool          `json:"several_batches,omitempty"`
+	Answered       bool          `json:"answered,omitempty"`
+	Throttle       time.Duration `json:"throttle_ns,omitempty"`
 }
 
 // quotaBucket is a rate and the clients that share it. The zero value is unlimited.
@@ -139,7 +139,7 @@ func (q *quotaModel) checkThrottle(r *chargedRequest, v *Verdict) {
 		v.add(WrongThrottle, Partition{}, nil, "%+v had to be throttled for %.3f to %.3f s; its quotas were %+v",
 			*r.MeteredRequest, least, most, r.buckets)
 	}
-	if float64(r.BatchBytes) > fetchRate {
+	if r.SeveralBatches && float64(r.BatchBytes) > fetchRate {
 		v.add(WrongThrottle, Partition{}, nil, "%+v fetched more than one second of its quota of %v", *r.MeteredRequest,
 			fetchRate)
 	}
@@ -196,6 +196,11 @@ func (q *quotaModel) restarted(broker string, from, to int64) bool {
 // checkMuting requires that r waited out the throttle of the request before it, unless a changed quota ended that.
 func (q *quotaModel) checkMuting(throttled, r *chargedRequest, v *Verdict) {
 	if throttled == nil || throttled.Throttle == 0 {
+		return
+	}
+	// A pipelined request may be served. A fetch then gets no records, if it was the fetch quota that was exceeded.
+	byFetchQuota := slices.Equal(throttled.buckets[slices.Index(QuotaNames[:], RequestPercentage)], []quotaBucket{{}})
+	if r.Call < throttled.Return && (r.BatchBytes == 0 || !byFetchQuota) {
 		return
 	}
 	for _, quota := range QuotaNames {

@@ -12,6 +12,7 @@ const (
 	QuotaNotShared       ID = "quota-not-shared"
 	QuotaPrecedence      ID = "quota-precedence"
 	ThrottleNotEnforced  ID = "throttle-not-enforced"
+	PipelinedFetchServed ID = "pipelined-fetch-served"
 	ThrottleNotLifted    ID = "throttle-not-lifted"
 )
 
@@ -27,6 +28,7 @@ func access() []Bug {
 		{QuotaNotShared, "broker", "KIP-55", "each client id of a user gets the user's whole quota"},
 		{QuotaPrecedence, "broker", "KIP-55", "a default client id's quota wins over that of the named one"},
 		{ThrottleNotEnforced, "broker", "KIP-219", "a throttled connection is not muted"},
+		{PipelinedFetchServed, "broker", "KIP-219", "a fetch that is pipelined behind a throttled one gets records"},
 		{ThrottleNotLifted, "broker", "KIP-219", "a connection stays muted after its quota has changed"},
 	}
 }

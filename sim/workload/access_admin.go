@@ -120,12 +120,31 @@ func (k *accessClient) alter() {
 	case n < 6:
 		k.change(c, k.deleteACLs())()
 	case n < 8:
-		k.change(c, k.alterUsers(k.drawCredentials()))()
+		k.changePasswords(c)
 	case n < 11:
 		k.change(c, k.alterQuotas(k.drawQuotas(1+k.rng.IntN(3)), k.oneIn(10)))()
 	default:
 		k.race(c)
 	}
+}
+
+// changePasswords may send the same PLAIN password before and after the change, because a broker caches matches.
+func (k *accessClient) changePasswords(c *brokerConn) {
+	users := k.drawCredentials()
+	old, tries := k.likelyLogin(users[0][0].User), k.oneIn(2)
+	old.Mechanism = check.Plain
+	tryOld := func() {
+		if !tries {
+			return
+		}
+		if other := k.dial(c.broker, saslPort); other != nil {
+			k.authenticate(other, old)
+			other.wire.drop()
+		}
+	}
+	tryOld()
+	k.change(c, k.alterUsers(users))()
+	tryOld()
 }
 
 // race changes two settings of one stored entity at once. Neither change may undo the other.

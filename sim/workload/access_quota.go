@@ -8,6 +8,7 @@ import (
 
 	"github.com/weirmq/weir/broker/batch"
 	"github.com/weirmq/weir/check"
+	"github.com/weirmq/weir/host"
 )
 
 const (
@@ -38,7 +39,12 @@ func (k *accessClient) exceedQuota() {
 	c.wire.id, c.wire.timeout = pick(k.rng, meteredClientIDs...), meteredPatience
 	fetch, throttled := k.oneIn(2), false
 	for range pick(k.rng, 3, meteredRequestsMax, meteredRequestsMax) {
-		m := k.meter(c, fetch)
+		var m check.MeteredRequest
+		if fetch && k.oneIn(2) {
+			m = k.fetchTwice(c)
+		} else {
+			m = k.meter(c, fetch)()
+		}
 		if throttled || !m.Answered || k.overdue() || m.Throttle > requestTimeout.Sub(0) {
 			break
 		}
@@ -46,34 +52,65 @@ func (k *accessClient) exceedQuota() {
 	}
 }
 
-// meter sends one Produce or Fetch request and records its size and throttle time.
-func (k *accessClient) meter(c *brokerConn, fetch bool) check.MeteredRequest {
+// corkedConn collects what is written to it.
+type corkedConn struct {
+	host.Conn
+	written []byte
+}
+
+func (c *corkedConn) Write(p []byte) (int, error) {
+	c.written = append(c.written, p...)
+	return len(p), nil
+}
+
+// fetchTwice sends two fetches in one write, so that the broker has read the second before it throttles the first.
+func (k *accessClient) fetchTwice(c *brokerConn) check.MeteredRequest {
+	corked := &corkedConn{Conn: c.wire.line.conn}
+	c.wire.line.conn = corked
+	first, second := k.meter(c, true), k.meter(c, true)
+	c.wire.line.conn = corked.Conn
+	if _, err := corked.Conn.Write(corked.written); err != nil {
+		c.wire.drop()
+	}
+	first()
+	return second()
+}
+
+// meter sends one Produce or Fetch request. The function that it returns records its size and throttle time.
+func (k *accessClient) meter(c *brokerConn, fetch bool) func() check.MeteredRequest {
 	req := k.meteredRequest(fetch)
 	m := check.MeteredRequest{
 		Connection: c.number, User: c.login.User, ClientID: c.wire.id, Fetch: fetch, ResponseBytes: 2 * meteredFetchBytes,
 		RequestBytes: len(appendRequest(nil, req, 0, c.wire.id)),
 	}
-	resp, visit := k.exchange(c, req)
-	m.Visit = visit
-	if resp != nil {
-		millis, _ := resp.(kmsg.ThrottleResponse).Throttle()
-		m.Answered, m.Throttle = true, time.Duration(millis)*time.Millisecond
-		m.ResponseBytes = len(c.wire.head) + int(binary.BigEndian.Uint32(c.wire.head[:]))
+	receive := k.send(c, req)
+	return func() check.MeteredRequest {
+		resp, visit := receive()
+		m.Visit = visit
+		if resp != nil {
+			m.ResponseBytes = len(c.wire.head) + int(binary.BigEndian.Uint32(c.wire.head[:]))
+			k.measure(&m, req, resp)
+		}
+		k.history.Metered = append(k.history.Metered, m)
+		return m
 	}
-	fetched, _ := resp.(*kmsg.FetchResponse)
-	empty := resp == nil || fetched != nil && len(fetched.Topics) == 0 // as for a fetch that arrives during a throttle
-	if !empty && !k.expect(resp, errorCodeOf(req, resp), append([]int16{codeUnknownTopicID}, retriableCodes...)...) {
-		k.a.wire.guide.lost("")
-	}
-	if !empty && fetch {
+}
+
+func (k *accessClient) measure(m *check.MeteredRequest, req kmsg.Request, resp kmsg.Response) {
+	millis, _ := resp.(kmsg.ThrottleResponse).Throttle()
+	m.Answered, m.Throttle = true, time.Duration(millis)*time.Millisecond
+	if fetched, ok := resp.(*kmsg.FetchResponse); ok {
+		if len(fetched.Topics) == 0 { // it arrived during a throttle
+			return
+		}
 		const batchLengthEnd = 12 // the length follows the base offset, and counts the bytes after it
 		data := fetched.Topics[0].Partitions[0].RecordBatches
-		if len(data) > batchLengthEnd && len(data) > batchLengthEnd+int(binary.BigEndian.Uint32(data[8:])) {
-			m.BatchBytes = len(data)
-		}
+		m.BatchBytes = len(data)
+		m.SeveralBatches = len(data) > batchLengthEnd && len(data) > batchLengthEnd+int(binary.BigEndian.Uint32(data[8:]))
 	}
-	k.history.Metered = append(k.history.Metered, m)
-	return m
+	if !k.expect(resp, errorCodeOf(req, resp), append([]int16{codeUnknownTopicID}, retriableCodes...)...) {
+		k.a.wire.guide.lost("")
+	}
 }
 
 func (k *accessClient) meteredRequest(fetch bool) kmsg.Request {

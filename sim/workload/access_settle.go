@@ -73,13 +73,13 @@ func (k *accessClient) liftThrottle() error {
 		return errors.New("the quota was not set")
 	}
 	c := k.conn(broker, check.ThrottledUser)
-	if c == nil || !k.meter(c, false).Answered {
+	if c == nil || !k.meter(c, false)().Answered {
 		return errors.New("the first request got no response")
 	}
 	if !setRate(pick(k.rng, 0, unlimitedRate)) {
 		return errors.New("the quota was not changed")
 	}
-	if !k.meter(c, false).Answered {
+	if !k.meter(c, false)().Answered {
 		return errors.New("the request after the change got no response")
 	}
 	k.c.exercised.Add(WorkThrottleLifted, 1)
@@ -106,7 +106,7 @@ func (k *accessClient) tryPrecedence(broker string, round int) bool {
 		return false
 	}
 	defer c.wire.drop()
-	return k.meter(c, false).Answered
+	return k.meter(c, false)().Answered
 }
 
 // readBack requires every live broker to enforce the marker, and records its tables and some of its decisions.
