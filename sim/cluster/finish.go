@@ -35,6 +35,9 @@ func (r *run) Restart() error {
 
 // Stop implements workload.Topology.
 func (r *run) Stop() error {
+	if err := r.mistakes.BeforeStop(); err != nil {
+		return err
+	}
 	r.retireFleet()
 	if err := r.stopAll(); err != nil {
 		return err

@@ -123,6 +123,7 @@ func (r *run) Schedule() {
 	r.planStrikes()
 	r.planAudits()
 	r.planFleetEvents()
+	r.mistakes.Audit = r.audit
 	r.mistakes.Begin(r.crowd, r.ledger, servers...)
 }
 

@@ -101,6 +101,9 @@ func (r *run) keys() []string {
 
 // Stop ends the node in order.
 func (r *run) Stop() error {
+	if err := r.mistakes.BeforeStop(); err != nil {
+		return err
+	}
 	if r.node == nil {
 		return blame(oracleLiveness, "the node does not serve at the end")
 	}

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"slices"
 	"strings"
 
 	"github.com/weirmq/weir/broker/batch"
@@ -251,7 +250,7 @@ func (s *logScanner) decode(b batch.Batch) error {
 	case b.Count() <= b.LastOffsetDelta():
 		records, err := decodeSparse(b)
 		for i := range records {
-			s.add(b.BaseOffset()+int64(records[i].OffsetDelta), records[i].Key, records[i].Value)
+			s.add(b.BaseOffset()+int64(records[i].OffsetDelta), records[i].Value)
 		}
 		return err
 	case b.ComputeCRC() != b.CRC():
@@ -264,16 +263,14 @@ func (s *logScanner) decode(b batch.Batch) error {
 	}
 	var rec batch.Record
 	for s.decoder.Next(&rec) {
-		s.add(rec.Offset, rec.Key, rec.Value)
+		s.add(rec.Offset, rec.Value)
 	}
 	return s.decoder.Err()
 }
 
-// add keeps a record that has a token. A tombstone can have one only in its key.
-func (s *logScanner) add(offset int64, key, value []byte) {
+// add keeps a record whose value has a token. Markers and tombstones have none.
+func (s *logScanner) add(offset int64, value []byte) {
 	if v, ok := parseToken(value); ok {
 		s.records = append(s.records, check.Record{Offset: offset, Value: v})
-	} else if inKey := slices.Collect(tokens(key)); len(inKey) > 0 {
-		s.records = append(s.records, check.Record{Offset: offset, Value: inKey[0]})
 	}
 }

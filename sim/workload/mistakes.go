@@ -9,6 +9,7 @@ import (
 
 	"github.com/weirmq/weir/fault"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/node"
 	"github.com/weirmq/weir/objectstore"
 	"github.com/weirmq/weir/sim"
@@ -26,7 +27,7 @@ type MistakeSettings struct {
 	CopyAt      time.Duration `json:"copy_at_ns,omitempty"`   // the data directories are copied, to be started last
 	Clone       bool          `json:"clone,omitempty"`        // a standalone server finally starts beside its clone
 	// RestoreAt is when the bucket is copied, to be restored as if every disk had been lost then. The bucket is also
-	// restored after the final stop.
+	// restored as it is just before the final stop, and after it.
 	RestoreAt time.Duration `json:"restore_at_ns,omitempty"`
 }
 
@@ -34,9 +35,11 @@ type MistakeSettings struct {
 func DrawMistakes(seed uint64, duration time.Duration) MistakeSettings {
 	rng := stream(seed, "mistakes", 0)
 	sometime := func() time.Duration { return pick(rng, 0, 0, time.Duration(rng.Int64N(int64(duration)))) }
-	return MistakeSettings{
+	s := MistakeSettings{
 		WrongBucket: pick(rng, 0, 0, 1, 2), CopyAt: sometime(), Clone: rng.IntN(3) == 0, RestoreAt: sometime(),
 	}
+	s.RestoreAt = max(s.RestoreAt, sometime()) // late copies have more merged, compacted and deleted objects
+	return s
 }
 
 // Server is a machine that runs a node.
@@ -47,13 +50,17 @@ type Server struct {
 
 // Mistakes carries out the MistakeSettings of a run.
 type Mistakes struct {
+	// Audit runs a disk audit of the ledger. Without it, no bucket is restored.
+	Audit func(when string)
+
 	c           *Crowd
 	ledger      *Ledger
 	servers     []Server
 	active      bool
 	wrongStarts int
 	copies      [][]*sim.Volume // by server, then as dataVolumes
-	disaster    *restoreDrill
+	backups     []*backup       // taken at RestoreAt, before the final stop and after it
+	last        lastWrites
 }
 
 var dataVolumes = [...]string{nodeVolume, metaVolume, walVolume}
@@ -61,7 +68,7 @@ var dataVolumes = [...]string{nodeVolume, metaVolume, walVolume}
 // Begin schedules the mistakes once the clients' work has begun.
 func (m *Mistakes) Begin(c *Crowd, ledger *Ledger, servers ...Server) {
 	active := c.settings.Beyond == nil && !c.settings.Node.FileStore
-	*m = Mistakes{c: c, ledger: ledger, servers: servers, active: active}
+	*m = Mistakes{Audit: m.Audit, c: c, ledger: ledger, servers: servers, active: active}
 	at := func(d time.Duration, do func()) {
 		if m.active && d > 0 && d < c.settings.Duration {
 			c.w.After(host.Time(d), do)
@@ -72,7 +79,44 @@ func (m *Mistakes) Begin(c *Crowd, ledger *Ledger, servers ...Server) {
 			m.copies = append(m.copies, copyData(s.Machine))
 		}
 	})
-	at(c.settings.Mistakes.RestoreAt, func() { m.disaster = newRestoreDrill(c, ledger) })
+	if m.Audit != nil {
+		at(c.settings.Mistakes.RestoreAt, m.backUp)
+	}
+}
+
+// backUp copies the bucket of the running nodes.
+func (m *Mistakes) backUp() {
+	m.Audit("when the bucket is copied")
+	m.backups = append(m.backups, newBackup(m.c, m.ledger, false))
+}
+
+// BeforeStop leaves work for the final stop, if the bucket is to be restored after it.
+func (m *Mistakes) BeforeStop() error {
+	if m.backups == nil {
+		return nil
+	}
+	if err := m.last.run(m.c); err != nil {
+		return err
+	}
+	m.backUp()
+	return nil
+}
+
+// restoreBackups restores the bucket as it was during the run, at its end, and after the stop.
+func (m *Mistakes) restoreBackups() error {
+	rng, early, late := stream(m.c.plan.Seed, "restore", 0), m.backups[0], m.backups[1]
+	if rng.IntN(4) > 0 {
+		late.fallBackTo(early)
+	}
+	early.damage(rng)
+	late.damage(rng)
+	m.backups = append(m.backups, newBackup(m.c, m.ledger, true))
+	for i, when := range []string{"a crash", "a late crash", "the stop"} {
+		if err := newRestoreDrill(m.c, m.backups[i], m.last, rng).run(); err != nil {
+			return fmt.Errorf("restore after %s: %w", when, err)
+		}
+	}
+	return nil
 }
 
 func copyData(m *sim.Machine) (volumes []*sim.Volume) {
@@ -119,12 +163,9 @@ func (m *Mistakes) Finish() error {
 	if err := m.c.w.Err(); err != nil || !m.active {
 		return err
 	}
-	if m.disaster != nil {
-		if err := m.disaster.run(false); err != nil {
-			return fmt.Errorf("restore after a crash: %w", err)
-		}
-		if err := newRestoreDrill(m.c, m.ledger).run(true); err != nil {
-			return fmt.Errorf("restore after the stop: %w", err)
+	if m.backups != nil {
+		if err := m.restoreBackups(); err != nil {
+			return err
 		}
 	}
 	if m.c.settings.Mistakes.Clone && m.c.settings.Cluster == nil {
@@ -135,7 +176,26 @@ func (m *Mistakes) Finish() error {
 	if m.copies != nil {
 		return m.startCopies()
 	}
+	if m.backups != nil && m.c.settings.Cluster == nil {
+		return m.startAfterRestore()
+	}
 	return nil
+}
+
+// startAfterRestore restores a standalone server's own bucket. The server must be refused from then on.
+func (m *Mistakes) startAfterRestore() error {
+	err := m.c.w.Do(m.c.w.Machine("successor"), func(h host.Host, sc *host.Scope) error {
+		_, err := node.Restore(sc, h, m.servers[0].Config(h), metadata.UUID{})
+		return err
+	})
+	if err != nil {
+		return blame(oracleRestore, "%w", err)
+	}
+	_, refused, err := m.startAll(m.servers)
+	if err == nil && refused == 0 {
+		return blame(oracleIdentity, "a server was not refused after its bucket had been restored")
+	}
+	return err
 }
 
 // startAll starts servers side by side, ends their processes, and counts the brokers that served and the refusals.

@@ -9,7 +9,7 @@ import (
 	"github.com/weirmq/weir/fault"
 )
 
-func TestMistakesAreMadeAndRestoresAreJudged(t *testing.T) {
+func TestMistakesAreMade(t *testing.T) {
 	s := Plain()
 	s.Duration, s.Crash.Stops = 3*time.Second, []time.Duration{time.Second}
 	s.Mistakes = MistakeSettings{WrongBucket: 1, CopyAt: time.Second, Clone: true, RestoreAt: 2900 * time.Millisecond}
@@ -20,11 +20,6 @@ func TestMistakesAreMadeAndRestoresAreJudged(t *testing.T) {
 	for _, kind := range []fault.Kind{fault.WrongBucket, fault.StaleData, fault.ClonedData} {
 		require.EqualValues(t, 1, r.fired(kind), "%s", kind)
 	}
-
-	drill := r.mistakes.disaster
-	require.NotEmpty(t, drill.report.Gaps)
-	drill.acked[0].offset++
-	require.ErrorContains(t, drill.run(false), "was acknowledged at offset")
-	drill.acked[0].offset = 1 << 60
-	require.ErrorContains(t, drill.run(false), "was reused")
+	require.Equal(t, 2, r.exercised[WorkCrashRestores])
+	require.Equal(t, 1, r.exercised[WorkCleanRestores])
 }

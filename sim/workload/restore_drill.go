@@ -1,7 +1,11 @@
 package workload
 
 import (
+	"cmp"
 	"errors"
+	"fmt"
+	"maps"
+	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -10,182 +14,253 @@ import (
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/node"
+	"github.com/weirmq/weir/rpc"
 	"github.com/weirmq/weir/sim"
+)
+
+// The names in Result.Work of what the restore drill does.
+const (
+	WorkCrashRestores   = "restores after a crash"
+	WorkCleanRestores   = "restores after a clean stop"
+	WorkClusterRestores = "restores into a cluster"
+	WorkRestoredRecords = "restored records verified"
+	WorkRestoredOffsets = "restored group offsets verified"
 )
 
 const (
 	oracleRestore  = "online:Restore"
 	faultyRestores = 3 // attempts under faults and kills, before one without
+	bothRoles      = rpc.RoleBroker | rpc.RoleController
 )
 
-// restoreDrill restores a copy of the bucket in a world of its own, and compares the result with what clients had
-// been told when the copy was taken.
-type restoreDrill struct {
-	plan    *Plan
-	keys    []string
-	objects [][]byte
-	acked   []ackedBatch
-	history *check.History // complete by the time the drill runs
-
-	w      *sim.World
-	m      *sim.Machine
-	report node.Restored
+// restoredClusters are the roles of the nodes that a bucket may be restored into. The first node is the restored one,
+// and the others join it with empty disks.
+var restoredClusters = [][]rpc.Roles{
+	{bothRoles, rpc.RoleBroker},
+	{rpc.RoleController, rpc.RoleBroker, rpc.RoleBroker},
+	{bothRoles, bothRoles, bothRoles},
 }
 
-func newRestoreDrill(c *Crowd, ledger *Ledger) *restoreDrill {
-	d := &restoreDrill{plan: c.plan, keys: c.w.Objects(), history: &c.history}
-	d.acked = slices.DeleteFunc(slices.Clone(ledger.acked), func(b ackedBatch) bool {
-		return b.partition.Topic != topicName
-	})
-	for _, key := range d.keys {
-		b, _ := c.w.Object(key)
-		d.objects = append(d.objects, b)
+// restoreDrill restores a backup in a world of its own, and sends the run's clients there.
+type restoreDrill struct {
+	*backup
+	c     *Crowd
+	seed  uint64
+	roles []rpc.Roles // by node; nil for a standalone server
+	last  lastWrites
+
+	original *sim.World
+	snapshot *metadata.State
+	topics   catalog // that must be restored
+	stored   contents
+	report   node.Restored
+	server   *node.Node // the last node that started
+}
+
+func newRestoreDrill(c *Crowd, b *backup, last lastWrites, rng *rand.Rand) *restoreDrill {
+	d := &restoreDrill{backup: b, c: c, last: last, original: c.w}
+	d.seed = rng.Uint64() // the run's seed would repeat its UUIDs
+	if rng.IntN(3) == 0 {
+		d.roles = pick(rng, restoredClusters...)
 	}
 	return d
 }
 
-// run restores, starts a standalone server, and audits it. stopped says that the cluster had stopped cleanly.
-func (d *restoreDrill) run(stopped bool) (err error) {
-	const often, rarely = 30_000, 5_000
-	seed := stream(d.plan.Seed, "restore world", 0).Uint64() // the run's own seed would repeat its UUIDs
-	d.w = sim.New(sim.Config{Seed: seed, Limit: host.Time(time.Hour), Faults: sim.Faults{
-		StoreThrottle: often, StoreError: often, StoreAppliedError: often, StoreOwnExists: often, PartialList: often,
-		BodyFlipped: often, StoreTruncated: often, DeleteLost: often, WriteError: rarely, SyncError: rarely,
-		DirError: rarely, Crash: rarely, TornSector: sim.Always / 2, LostWrites: sim.Always / 2,
-	}})
-	defer func() { err = errors.Join(err, d.w.Close()) }()
-	d.m = d.w.Machine(nodeMachine)
-	for i, key := range d.keys {
-		d.w.PutObject(key, d.objects[i])
-	}
-	if err := d.restore(); errors.Is(err, node.ErrNoSnapshot) && !stopped {
+// run restores the backup, and checks what the restored nodes serve and what they leave when they stop.
+func (d *restoreDrill) run() (err error) {
+	if d.snapshot = newestSnapshot(d.objects); d.snapshot == nil && !d.stopped {
 		return nil // the store had been unavailable since the first start
-	} else if err != nil {
-		return blame(oracleRestore, "%w", err)
+	} else if d.snapshot == nil {
+		return blame(oracleRestore, "the bucket has no intact snapshot")
 	}
-	if stopped && d.plan.Settings.Cluster == nil && (!d.report.Clean || len(d.report.Gaps) > 0) {
-		return blame(oracleRestore, "a clean stop was restored with %+v", d.report)
+	d.topics, d.stored = catalogOf(d.snapshot), d.scan(d.snapshot, d.c.topicID)
+	if d.stopped {
+		d.topics = d.last.topics
 	}
-	if report := d.check(fsck.Options{Crashed: true}); !report.OK() {
-		return blame(oracleRestore, "fsck before the first start: %w", report.Err())
-	}
-	if hasTopic, err := d.serve(stopped); err != nil || !hasTopic && !stopped {
-		return err
-	}
-	return d.audit(stopped)
-}
-
-func (d *restoreDrill) config(h host.Host) node.Config {
-	return (&run{Crowd: Crowd{w: d.w, settings: &d.plan.Settings}}).config(h)
-}
-
-func (d *restoreDrill) restore() (err error) {
-	defer d.w.Calm()
-	for attempt := 0; ; attempt++ {
-		if attempt == faultyRestores {
-			d.w.Calm()
-		}
-		err = d.w.Do(d.m, func(h host.Host, sc *host.Scope) (err error) {
-			d.report, err = node.Restore(sc, h, d.config(h), metadata.UUID{})
-			return err
-		})
-		d.m.Kill()
-		switch {
-		case errors.Is(err, node.ErrNotEmpty): // the last attempt died before it could report
-			d.m.Wipe(metaVolume)
-		case err == nil || attempt >= faultyRestores:
+	leave := d.enter()
+	defer func() { err = cmp.Or(err, leave()) }()
+	for _, step := range []func() error{d.restore, d.start, d.checkService, d.audit, d.checkKeys} {
+		if err := step(); err != nil {
 			return err
 		}
 	}
-}
-
-// serve starts the restored server, has every partition and the group coordinator take a write, and stops it.
-func (d *restoreDrill) serve(stopped bool) (hasTopic bool, err error) {
-	var n *node.Node
-	err = d.w.Do(d.m, func(h host.Host, sc *host.Scope) (err error) {
-		n, err = node.Start(sc, h, d.config(h))
-		return err
-	})
-	if err != nil {
-		return false, blame(oracleRestore, "the restored server does not start: %w", err)
+	if d.stopped {
+		d.c.exercised.Add(WorkCleanRestores, 1)
+	} else {
+		d.c.exercised.Add(WorkCrashRestores, 1)
 	}
-	n.Metadata().Read(func(s *metadata.State) { _, hasTopic = s.TopicByName(topicName) })
-	if !hasTopic {
-		return false, nil
-	}
-	clients := NewCrowd(d.plan)
-	clients.w, clients.damaged = d.w, true // the drill does not track when values become durable
-	clients.acked = func(op *check.Op) {
-		if op.Topic == topicName && slices.ContainsFunc(d.acked, func(b ackedBatch) bool {
-			return b.partition.Index == op.Index && b.offset+int64(len(b.values)) > op.Offset
-		}) {
-			clients.fail(oracleRestore, "offset %d of partition %d was reused", op.Offset, op.Index)
-		}
-	}
-	if err := clients.progress(); err != nil {
-		return true, err
-	}
-	if err := clients.checkRestoredTransactions(d.history, stopped && len(d.report.Gaps) == 0); err != nil {
-		return true, err
-	}
-	return true, d.w.Do(d.m, func(_ host.Host, sc *host.Scope) error { return n.Stop(sc) })
-}
-
-func (d *restoreDrill) check(o fsck.Options) *fsck.Report {
-	o.Node = diskImage{d.m.Volume(nodeVolume)}
-	return fsck.Check(diskImage{d.m.Volume(metaVolume)}, diskImage{d.m.Volume(walVolume)}, bucketImage{d.w}, o)
-}
-
-// audit demands a clean fsck, and every acknowledged record at its offset unless the restore reported it as missing.
-// A record that had been uploaded must not be missing.
-func (d *restoreDrill) audit(stopped bool) error {
-	type position struct {
-		partition int32
-		offset    int64
-	}
-	found := map[position]check.Value{}
-	var reader batchReader
-	report := d.check(fsck.Options{Stopped: true, Batch: func(b fsck.Batch) {
-		if b.Topic == topicName {
-			records, _ := reader.readOne(b.Data) // what it cannot read is not found
-			for _, r := range records {
-				found[position{b.Partition, r.Offset}] = r.Value
-			}
-		}
-	}})
-	if !report.OK() {
-		return blame(oracleRestore, "fsck: %w", report.Err())
-	}
-	uploaded := d.uploadedValues()
-	for _, b := range d.acked {
-		log := report.Stream(topicName, b.partition.Index)
-		for i, want := range b.values {
-			at := b.offset + int64(i)
-			got, ok := found[position{b.partition.Index, at}]
-			excused := log != nil && at < log.LogStart || !stopped && !uploaded[want] && d.reportsMissing(b.partition.Index, at)
-			if ok && got != want || !ok && !excused {
-				return blame(oracleRestore, "%s was acknowledged at offset %d of partition %d, which now has %s; %+v",
-					want, at, b.partition.Index, got, d.report)
-			}
-		}
+	if d.roles != nil {
+		d.c.exercised.Add(WorkClusterRestores, 1)
 	}
 	return nil
 }
 
-func (d *restoreDrill) reportsMissing(partition int32, offset int64) bool {
-	return slices.ContainsFunc(d.report.Gaps, func(g node.Gap) bool {
-		return g.Topic == topicName && g.Partition == partition && g.From <= offset && offset < g.To
+// enter moves the clients to a new world that has only the backup, and whose clocks continue from its time.
+func (d *restoreDrill) enter() (leave func() error) {
+	const often, rarely = 30_000, 5_000
+	w := sim.New(sim.Config{Seed: d.seed, Limit: d.at.Add(time.Hour), Faults: sim.Faults{
+		StoreThrottle: often, StoreError: often, StoreAppliedError: often, StoreOwnExists: often, PartialList: often,
+		BodyFlipped: often, StoreTruncated: often, DeleteLost: often, WriteError: rarely, SyncError: rarely,
+		DirError: rarely, Crash: rarely, TornSector: sim.Always / 2, LostWrites: sim.Always / 2,
+	}})
+	_ = w.RunUntil(d.at) // nothing runs yet
+	for _, key := range slices.Sorted(maps.Keys(d.objects)) {
+		w.PutObject(key, d.objects[key])
+	}
+	c := d.c
+	lead, hooks, told := c.lead, CrowdHooks{c.acked, c.state, c.ending}, c.told
+	var brokers []string
+	for i, roles := range d.roles {
+		if roles&rpc.RoleBroker != 0 {
+			brokers = append(brokers, restoredMachine(i)+":9092")
+		}
+	}
+	ignore := func(*check.Op) {}
+	c.Enter(w, brokers, c.hints, CrowdHooks{ignore, func() string { return "" }, func(string) bool { return false }})
+	c.told = ignore
+	return func() error {
+		c.Enter(d.original, lead, c.hints, hooks)
+		c.told = told
+		d.original.Mark("restore", w.Hash(), w.Events()) // so that the double run covers the drill
+		return w.Close()
+	}
+}
+
+func restoredMachine(i int) string {
+	if i == 0 {
+		return nodeMachine
+	}
+	return fmt.Sprint(nodeMachine, i+1)
+}
+
+// config is that of the i-th node.
+func (d *restoreDrill) config(i int, h host.Host) node.Config {
+	cfg := (&run{Crowd: Crowd{w: d.c.w, settings: &Settings{Node: d.c.settings.Node}}}).config(h)
+	if !d.stopped && d.topics.limitsRetention() {
+		// The snapshot may have a limit that was lifted later. Enforcing it would hide what the restore has lost.
+		cfg.Collect.Every = time.Hour
+	}
+	if d.roles != nil {
+		name := restoredMachine(i)
+		cfg.NodeID, cfg.Roles, cfg.Listen, cfg.ClusterListen = int32(i+1), d.roles[i], name+":9092", name+":7070"
+		cfg.Join = []string{nodeMachine + ":7070"}
+	}
+	if !d.stopped { // the run's own Crowd would add this start to its history
+		return (&Crowd{settings: d.c.settings}).Secure(cfg)
+	}
+	return d.c.Secure(cfg)
+}
+
+func (d *restoreDrill) restore() error {
+	w, m := d.c.w, d.c.w.Machine(nodeMachine)
+	defer w.Calm()
+	for attempt := 0; ; attempt++ {
+		if attempt == faultyRestores {
+			w.Calm()
+		}
+		err := w.Do(m, func(h host.Host, sc *host.Scope) (err error) {
+			d.report, err = node.Restore(sc, h, d.config(0, h), metadata.UUID{})
+			return err
+		})
+		m.Kill()
+		switch {
+		case err == nil:
+			return d.checkReport()
+		case errors.Is(err, node.ErrNotEmpty): // the last attempt died before it could report
+			m.Wipe(metaVolume)
+		case attempt >= faultyRestores:
+			return blame(oracleRestore, "%w", err)
+		}
+	}
+}
+
+func (d *restoreDrill) checkReport() error {
+	if d.stopped && (!d.report.Clean || len(d.report.Gaps) > 0) {
+		return blame(oracleRestore, "a clean stop was restored with %+v", d.report)
+	}
+	if report := d.fsckStandalone(fsck.Options{Crashed: true}); !report.OK() {
+		return blame(oracleRestore, "fsck before the first start: %w", report.Err())
+	}
+	return nil
+}
+
+// start starts all nodes at once, so that any broker may get the partitions.
+func (d *restoreDrill) start() error {
+	w, starting := d.c.w, max(1, len(d.roles))
+	for i := range starting {
+		w.Machine(restoredMachine(i)).Boot(func(h host.Host, sc *host.Scope) {
+			n, err := node.Start(sc, h, d.config(i, h))
+			if err == nil {
+				d.server = n
+				starting--
+				err = n.Failed(sc)
+			}
+			if err != nil && sc.Err() == nil {
+				d.c.fail(oracleRestore, "node %d exited: %w", i+1, err)
+			}
+		})
+	}
+	until := w.Now() + settleTime
+	return w.Run(func() bool {
+		if w.Now() > until {
+			d.c.fail(oracleRestore, "%d nodes do not start\n%s", starting, w.Tasks())
+		}
+		return starting == 0
 	})
 }
 
-func (d *restoreDrill) uploadedValues() map[check.Value]bool {
-	values := map[check.Value]bool{}
-	for i, key := range d.keys {
-		if _, _, err := metadata.ParseKey(key); err == nil {
-			for v := range tokens(d.objects[i]) {
-				values[v] = true
-			}
+// audit lets the nodes upload, merge and delete for a while, and has fsck read what they leave. A standalone server is
+// stopped first. A cluster is not, because its last node would wait long for a quorum.
+func (d *restoreDrill) audit() error {
+	w := d.c.w
+	if err := w.RunUntil(w.Now().Add(d.c.settings.Node.CollectEvery)); err != nil {
+		return err
+	}
+	look := d.fsckCluster
+	if d.roles == nil {
+		stop := func(_ host.Host, sc *host.Scope) error { return d.server.Stop(sc) }
+		if err := w.Do(w.Machine(nodeMachine), stop); err != nil {
+			return blame(oracleRestore, "the server does not stop: %w", err)
+		}
+		look = d.fsckStandalone
+	}
+	if report := look(fsck.Options{Stopped: d.roles == nil, Crashed: d.roles != nil}); !report.OK() {
+		return blame(oracleRestore, "fsck at the end: %w", report.Err())
+	}
+	return nil
+}
+
+func (d *restoreDrill) disk(i int, volume string) fsck.Image {
+	return diskImage{d.c.w.Machine(restoredMachine(i)).Volume(volume)}
+}
+
+func (d *restoreDrill) fsckStandalone(o fsck.Options) *fsck.Report {
+	o.Node = d.disk(0, nodeVolume)
+	return fsck.Check(d.disk(0, metaVolume), d.disk(0, walVolume), bucketImage{d.c.w}, o)
+}
+
+func (d *restoreDrill) fsckCluster(o fsck.Options) *fsck.Report {
+	w := d.c.w
+	x := fsck.Cluster{Volume: func(id metadata.UUID) fsck.Image { return diskImage{w.Shared(sim.Shared + id.String())} }}
+	for i := range d.roles {
+		x.Nodes = append(x.Nodes,
+			fsck.Node{Name: restoredMachine(i), Meta: d.disk(i, metaVolume), Node: d.disk(i, nodeVolume)})
+	}
+	return fsck.CheckCluster(x, bucketImage{w}, o)
+}
+
+// checkKeys requires that the restored brokers wrote with epochs that the original cluster never reached.
+func (d *restoreDrill) checkKeys() error {
+	highest := int64(0)
+	for _, key := range d.original.Objects() {
+		if _, id, err := metadata.ParseKey(key); err == nil {
+			highest = max(highest, id.Epoch)
 		}
 	}
-	return values
+	for _, key := range d.c.w.Objects() {
+		if _, id, err := metadata.ParseKey(key); err == nil && d.objects[key] == nil && id.Epoch <= highest {
+			return blame(oracleRestore, "object %s reuses a broker epoch: the original cluster reached %d", key, highest)
+		}
+	}
+	return nil
 }

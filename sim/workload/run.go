@@ -125,6 +125,7 @@ func (r *run) close() {
 // Schedule implements Topology.
 func (r *run) Schedule() {
 	r.audits.plan()
+	r.mistakes.Audit = func(when string) { r.audits.audit(when, false) }
 	r.mistakes.Begin(&r.Crowd, &r.audits.Ledger, Server{r.m, r.config})
 	if b := r.settings.Beyond; b != nil && b.At > 0 {
 		r.w.After(b.At, r.damageObject)

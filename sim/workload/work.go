@@ -18,7 +18,8 @@ const (
 
 // RequiredWork lists the names in Result.Work that a sweep of 40 seeds must have counted.
 func RequiredWork(cluster bool) []string {
-	names := []string{WorkDeleteRecords, WorkExpired, WorkMerged, WorkManifests, check.WorkTxnReads}
+	names := []string{WorkDeleteRecords, WorkExpired, WorkMerged, WorkManifests, check.WorkTxnReads,
+		WorkCrashRestores, WorkCleanRestores, WorkClusterRestores, WorkRestoredRecords, WorkRestoredOffsets}
 	if cluster {
 		names = append(names, WorkUpgrades)
 	}

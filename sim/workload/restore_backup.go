@@ -1,0 +1,126 @@
+package workload
+
+import (
+	"bytes"
+	"encoding/binary"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"strings"
+
+	"github.com/weirmq/weir/check"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/sim"
+	"github.com/weirmq/weir/wal/objectwal"
+)
+
+// manifestMagic begins a manifest, docs/format/manifest.md.
+const manifestMagic = "weir.man"
+
+// backup is a copy of the bucket, with what clients had been told and had asked for when it was taken. A restore is
+// judged by nothing else.
+type backup struct {
+	at      host.Time
+	stopped bool // every node had stopped cleanly
+	objects map[string][]byte
+	acked   []ackedBatch
+	streams map[check.Partition]uint64
+	removed removals
+}
+
+// newBackup copies the bucket. The ledger must have just been audited, which settles what retention has removed.
+func newBackup(c *Crowd, ledger *Ledger, stopped bool) *backup {
+	return &backup{at: c.w.Now(), stopped: stopped, objects: copyBucket(c.w), acked: slices.Clone(ledger.acked),
+		streams: ledger.streams, removed: c.removals()}
+}
+
+func copyBucket(w *sim.World) map[string][]byte {
+	objects := map[string][]byte{}
+	for _, key := range w.Objects() {
+		objects[key], _ = w.Object(key)
+	}
+	return objects
+}
+
+// matchingKeys returns, in order, the keys of the objects that match.
+func matchingKeys(objects map[string][]byte, match func(key string, b []byte) bool) []string {
+	keys := slices.Sorted(maps.Keys(objects))
+	return slices.DeleteFunc(keys, func(key string) bool { return !match(key, objects[key]) })
+}
+
+func isSnapshot(key string, _ []byte) bool { return strings.Contains(key, "/snapshots/0") }
+
+// damage may do two things that docs/restore.md says a restore survives: corrupt the newest of several snapshots, and
+// remove a manifest.
+func (b *backup) damage(rng *rand.Rand) {
+	if keys := matchingKeys(b.objects, isSnapshot); rng.IntN(3) == 0 && len(keys) > 1 {
+		b.corrupt(keys[len(keys)-1])
+	}
+	isManifest := func(_ string, data []byte) bool { return bytes.HasPrefix(data, []byte(manifestMagic)) }
+	if keys := matchingKeys(b.objects, isManifest); rng.IntN(2) == 0 && len(keys) > 0 {
+		delete(b.objects, pick(rng, keys...))
+	}
+}
+
+// fallBackTo adds the snapshots of an earlier backup, as if their deletion had been lost, and corrupts the newer ones.
+// The restore must then find all uploads, merges and deletions since by itself.
+func (b *backup) fallBackTo(earlier *backup) {
+	old := matchingKeys(earlier.objects, isSnapshot)
+	if len(old) == 0 {
+		return
+	}
+	for _, key := range matchingKeys(b.objects, isSnapshot) {
+		b.corrupt(key)
+	}
+	for _, key := range old {
+		b.objects[key] = earlier.objects[key]
+	}
+}
+
+func (b *backup) corrupt(key string) {
+	data := slices.Clone(b.objects[key])
+	data[len(data)/2] ^= 1
+	b.objects[key] = data
+}
+
+// newestSnapshot returns the newest intact metadata snapshot among the objects, or nil.
+func newestSnapshot(objects map[string][]byte) *metadata.State {
+	for _, key := range slices.Backward(matchingKeys(objects, isSnapshot)) {
+		if s, err := metadata.Restore(objects[key]); err == nil {
+			return s
+		}
+	}
+	return nil
+}
+
+// contents is what the bytes of a backup show to be restorable.
+type contents struct {
+	values  map[check.Value]bool
+	commits map[int64]bool // committed offsets of the judged topic; no two commits have the same one
+}
+
+// scan searches the data objects, and the object WALs that the snapshot knows.
+func (b *backup) scan(snapshot *metadata.State, topicID [16]byte) contents {
+	found := contents{map[check.Value]bool{}, map[int64]bool{}}
+	for key, data := range b.objects {
+		if id, _, isWAL := objectwal.ParseKey(key); isWAL {
+			if w, known := snapshot.WAL(metadata.UUID(id)); !known || w.Opened == 0 {
+				continue
+			}
+		} else if _, _, err := metadata.ParseKey(key); err != nil {
+			continue
+		}
+		for v := range tokens(data) {
+			found.values[v] = true
+		}
+		// In docs/format/group-log.md, a topic id is followed by the partition and the offset.
+		for _, rest := range bytes.Split(data, topicID[:])[1:] {
+			if _, n := binary.Varint(rest); n > 0 {
+				offset, _ := binary.Varint(rest[n:])
+				found.commits[offset] = true
+			}
+		}
+	}
+	return found
+}

@@ -1,0 +1,141 @@
+package workload
+
+import (
+	"maps"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/weirmq/weir/check"
+	"github.com/weirmq/weir/node"
+)
+
+// stoppedRun returns a short run that has ended, and the bucket as its stop left it.
+func stoppedRun(t *testing.T) (*run, *backup) {
+	s := Plain()
+	s.Duration, s.Crash = 2*time.Second, CrashSettings{}
+	s.Mistakes = MistakeSettings{RestoreAt: 1900 * time.Millisecond}
+	r := newRun(Options{Seed: 1}, NewPlan(1, s), false)
+	t.Cleanup(r.close)
+	require.NoError(t, r.work())
+	require.NoError(t, r.finish())
+	return r, r.mistakes.backups[2]
+}
+
+func requireVerdict(t *testing.T, want string, err error) {
+	t.Helper()
+	if want == "" {
+		require.NoError(t, err)
+	} else {
+		require.ErrorContains(t, err, want)
+	}
+}
+
+// TestRestoreDrillRejectsFalsifiedObservations changes what clients were told, and restores the same bucket.
+func TestRestoreDrillRejectsFalsifiedObservations(t *testing.T) {
+	r, final := stoppedRun(t)
+	orders := check.Partition{Topic: topicName}
+	for _, x := range []struct {
+		want    string
+		falsify func(*restoreDrill)
+	}{
+		{"", func(*restoreDrill) {}},
+		{"was acknowledged at offset", func(d *restoreDrill) { d.acked[0].offset++ }},
+		{"was reused: records", func(d *restoreDrill) {
+			d.acked = append(d.acked, ackedBatch{orders, 1 << 50, []check.Value{1}})
+			d.removed.below = map[check.Partition]int64{orders: 1 << 51}
+		}},
+		{"was reused: a client", func(d *restoreDrill) {
+			d.c.history.Ops = append(d.c.history.Ops, check.Op{Kind: check.ListEnd, Partition: orders, LeaderEpoch: 1 << 30})
+		}},
+		{"was handed out before", func(d *restoreDrill) { d.c.producerIDs = map[int64]bool{1 << 50: true} }},
+		{"the topics are", func(d *restoreDrill) { delete(d.last.topics, lastTopic) }},
+		{"was appended again", func(d *restoreDrill) { d.last.offsets = []int64{7, 7} }},
+		{"had not been committed", func(d *restoreDrill) { d.last.commit.Offset++ }},
+	} {
+		t.Run(x.want, func(t *testing.T) {
+			c, b := r.Crowd, *final
+			b.acked = slices.Clone(b.acked)
+			d := newRestoreDrill(&c, &b, r.mistakes.last, stream(1, "restore", 0))
+			d.last.topics = maps.Clone(d.last.topics)
+			x.falsify(d)
+			requireVerdict(t, x.want, d.run())
+		})
+	}
+}
+
+// TestCrashRestoreMayLoseOnlyReportedRecordsOutsideTheBucket judges a log that lacks value 1 at offset 5.
+func TestCrashRestoreMayLoseOnlyReportedRecordsOutsideTheBucket(t *testing.T) {
+	r, final := stoppedRun(t)
+	orders, gap := check.Partition{Topic: topicName}, []node.Gap{{Topic: topicName, From: 5, To: 6}}
+	for _, x := range []struct {
+		name    string
+		gaps    []node.Gap
+		stored  bool
+		start   int64
+		deleted int64
+		want    string
+	}{
+		{name: "only in the WAL", gaps: gap},
+		{name: "not reported", want: "was acknowledged"},
+		{name: "in the bucket", gaps: gap, stored: true, want: "was acknowledged"},
+		{name: "below the restored log start offset", stored: true, start: 6, want: "was acknowledged"},
+		{name: "deleted by a client", stored: true, start: 6, deleted: 6},
+	} {
+		t.Run(x.name, func(t *testing.T) {
+			d := &restoreDrill{c: &r.Crowd, snapshot: newestSnapshot(final.objects), report: node.Restored{Gaps: x.gaps},
+				stored: contents{values: map[check.Value]bool{1: x.stored}}}
+			d.backup = &backup{acked: []ackedBatch{{orders, 5, []check.Value{1}}}, streams: final.streams,
+				removed: removals{below: map[check.Partition]int64{orders: x.deleted}}}
+			requireVerdict(t, x.want, d.judgeRecords(&restoredLog{Partition: orders, start: x.start}))
+		})
+	}
+}
+
+// TestCrashRestoreKeepsTheNewestUploadedOffset judges each offset against a backup at time 50 that has offset 2.
+func TestCrashRestoreKeepsTheNewestUploadedOffset(t *testing.T) {
+	r, final := stoppedRun(t)
+	commits := []*check.Op{
+		{Offset: 1, Outcome: check.OK, Call: 10, Return: 11}, {Offset: 2, Outcome: check.OK, Call: 20, Return: 21},
+		{Offset: 3, Outcome: check.OK, Call: 30, Return: 31}, {Offset: 4, Outcome: check.Failed, Call: 40, Return: 41},
+		{Offset: 5, Outcome: check.Unknown, Call: 1, Return: check.NoReturn},
+		{Offset: 6, Outcome: check.OK, Call: 60, Return: 61},
+	}
+	d := &restoreDrill{c: &r.Crowd, backup: &backup{at: 50}, snapshot: newestSnapshot(final.objects),
+		stored: contents{commits: map[int64]bool{2: true}}}
+	const stale, phantom = "was committed later", "had not been committed"
+	verdicts := map[int64]string{-1: stale, 1: stale, 2: "", 3: "", 4: phantom, 5: "", 6: phantom, 7: phantom}
+	for offset, want := range verdicts {
+		requireVerdict(t, want, d.judgeGroupOffset(commits, offset))
+	}
+}
+
+// TestCrashRestoreShowsOnlyCommittedTransactions judges a log with value 1 at offset 0, backed up at time 50.
+func TestCrashRestoreShowsOnlyCommittedTransactions(t *testing.T) {
+	commitMarker := []restoredMarker{{check.TxnMarker{Offset: 1}, true}}
+	for _, x := range []struct {
+		name       string
+		commit     check.Outcome
+		call       int64
+		delivered  bool
+		markers    []restoredMarker
+		lastStable int64
+		want       string
+	}{
+		{"committed", check.OK, 40, true, commitMarker, 2, ""},
+		{"aborted", "", 0, true, nil, 2, "had not committed"},
+		{"committed after the backup", check.OK, 60, true, nil, 2, "had not committed"},
+		{"hidden", check.OK, 40, false, commitMarker, 2, "was not delivered"},
+		{"without its marker", check.OK, 40, false, nil, 2, ""},
+		{"behind an open transaction", check.OK, 40, false, commitMarker, 0, ""},
+	} {
+		t.Run(x.name, func(t *testing.T) {
+			d := &restoreDrill{backup: &backup{at: 50}}
+			txns := []check.Txn{{Commit: x.commit, CommitCall: x.call, Writes: []check.TxnWrite{{Values: []check.Value{1}}}}}
+			log := &restoredLog{values: map[int64]check.Value{0: 1}, markers: x.markers}
+			requireVerdict(t, x.want, d.judgeCommitted(txns, log, map[check.Value]bool{1: x.delivered}, x.lastStable))
+		})
+	}
+}
