@@ -15,6 +15,13 @@ type Features struct {
 	Access      *AccessHistory       `json:"access,omitempty"`
 }
 
+// JudgeFeatures runs only the checkers of h.Features.
+func JudgeFeatures(h *History) *Verdict {
+	v := &Verdict{}
+	features(h, v)
+	return v
+}
+
 // features runs the checker of each workload in h.Features.
 func features(h *History, v *Verdict) {
 	f := &h.Features

@@ -2,6 +2,8 @@ package run
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"time"
 
@@ -34,6 +36,20 @@ func JudgeAgain(h *check.History) (*CheckFile, string) {
 		v := check.Registers(h)
 		return v.Total, v.Counts.OffsetsChecked
 	})
+	if t := h.Transactions; t != nil {
+		row("Transactions", "atomicity, isolation and the last stable offset", func() (int, int) {
+			return check.Judge(&check.History{Transactions: t, OldMarks: h.OldMarks}, check.Counts{}).Total, len(t.Txns)
+		})
+	}
+	if h.Features != (check.Features{}) {
+		row("Features", "compaction, share and consumer groups, fetch sessions, access", func() (found, judged int) {
+			v := check.JudgeFeatures(h)
+			for _, name := range slices.Sorted(maps.Keys(v.Work)) {
+				judged += v.Work[name]
+			}
+			return v.Total, judged
+		})
+	}
 	begin := time.Now()
 	v := check.Judge(h, check.Counts{})
 	f.Counts, f.Found, f.Seconds = v.Counts, v.Total, rounded(time.Since(begin).Seconds())

@@ -44,6 +44,13 @@ func Tell(r *workload.Result, lives []Life) Story {
 		x := &r.Strikes[i]
 		s.Lines = append(s.Lines, Line{At: x.At, Node: x.Node, Event: describeStrike(&x.Strike)})
 	}
+	for _, hit := range r.Aimed {
+		event := fmt.Sprintf("%s inside the window %s", hit.Aim.Fault, hit.Aim.Window)
+		if hit.Aim.For > 0 {
+			event += " for " + hit.Aim.For.String()
+		}
+		s.Lines = append(s.Lines, Line{At: hit.At, Node: hit.Machine, Event: event})
+	}
 	for _, l := range lives {
 		if !weirRuns(r, l.Machine) {
 			continue

@@ -30,6 +30,7 @@ func Plan(p workload.Plan, failed func() host.Time, test Test[workload.Plan], o 
 		func(s *Search[workload.Plan]) { Drop(s, ring) },
 		func(s *Search[workload.Plan]) { Drop(s, strikes) },
 		func(s *Search[workload.Plan]) { Drop(s, frozen) },
+		func(s *Search[workload.Plan]) { Drop(s, aims) },
 		fewerNodes,
 		func(s *Search[workload.Plan]) { Drop(s, faults) },
 		func(s *Search[workload.Plan]) { Drop(s, clients) },
@@ -59,6 +60,16 @@ var operations = List[workload.Plan, workload.Op]{
 	Name: "operations",
 	Get:  func(p workload.Plan) []workload.Op { return p.Ops },
 	Set:  func(p workload.Plan, l []workload.Op) workload.Plan { p.Ops = l; return p },
+}
+
+// aims are the faults inside protocol windows.
+var aims = List[workload.Plan, workload.Aim]{
+	Name: "aimed faults",
+	Get:  func(p workload.Plan) []workload.Aim { return p.Settings.Aims },
+	Set: func(p workload.Plan, l []workload.Aim) workload.Plan {
+		p.Settings.Aims = l
+		return p
+	},
 }
 
 // clients takes a client away with its operations.

@@ -35,6 +35,13 @@ const (
 // AimedFaults lists the aimed faults.
 func AimedFaults() []AimedFault { return []AimedFault{AimCrash, AimPause, AimStall, AimStoreOutage} }
 
+// AimHit is an aimed fault that fired.
+type AimHit struct {
+	At      host.Time
+	Machine string
+	Aim     Aim
+}
+
 // WindowCounts says how often tasks entered a window, and how often each fault hit them there.
 type WindowCounts struct {
 	Entered int                `json:"entered"`
@@ -168,6 +175,7 @@ type aimer struct {
 	replay  bool
 	pending []Aim // none outside the safety phase
 	counts  Windows
+	hits    []AimHit
 }
 
 // enter is sim.Config.OnWindow.
@@ -185,6 +193,7 @@ func (a *aimer) enter(m *sim.Machine, name string) (stall time.Duration) {
 	a.pending = slices.Delete(a.pending, due, due+1)
 	counts.hit(aim.Fault, 1)
 	a.counts[name] = counts
+	a.hits = append(a.hits, AimHit{a.c.w.Now(), m.Name(), aim})
 	return a.fire(m, aim)
 }
 

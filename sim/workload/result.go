@@ -38,6 +38,7 @@ type Result struct {
 	History  *check.History
 	Work     check.Work // how often each feature did its job
 	Windows  Windows
+	Aimed    []AimHit
 
 	Err    error     // why the run failed, sim.ErrStopped if it was stopped; nil if it passed
 	Oracle string    // what found the first failure, such as "history:Lost" or "online:AckedDurable"; "" if it passed

@@ -64,7 +64,8 @@ func (r *Runner) Run() *Result {
 		err = errors.Join(err, r.crowd.w.Dump(r.o.Dump))
 	}
 	res := r.crowd.Result(err, r.least(), before)
-	res.Objects, res.Windows = r.puts, r.crowd.aimer.counts
+	res.Objects = r.puts
+	res.Windows, res.Aimed = r.crowd.aimer.counts, r.crowd.aimer.hits
 	res.countWork()
 	if r.o.Record {
 		p := r.crowd.Recorded(res)
