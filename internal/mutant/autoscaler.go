@@ -1,14 +1,16 @@
 package mutant
 
-// The mutants of the autoscaler.
+// The mutants of the autoscaler, and of upgrades beside it.
 const (
 	TerminatesUndrained ID = "terminates-undrained"
 	NodeIDKept          ID = "node-id-kept"
+	UpgradeUnconfirmed  ID = "upgrade-unconfirmed"
 )
 
 func autoscaler() []Bug {
 	return []Bug{
 		{TerminatesUndrained, "internal/scale", "rule 40", "a surplus instance is terminated before its broker has drained"},
 		{NodeIDKept, "internal/scale", "rule 40", "the node id of an instance that is gone is never released"},
+		{UpgradeUnconfirmed, "controller", "upgrades.md", "the feature level is raised although a node does not support it"},
 	}
 }

@@ -18,6 +18,9 @@ const (
 	TxnMarkersDue    ID = "txn.markers-due"    // a commit or abort is durable; its markers are not sent
 	TxnMarkerWritten ID = "txn.marker-written" // some markers are durable; the transaction is not complete
 
+	ShareAcquired ID = "share.acquired" // a fetch has locked records; the leader has not checked its fence
+	ShareStored   ID = "share.stored"   // the owner of the state has responded; the leader has not applied that
+
 	TrimDecided   ID = "trim.decided"   // the limits were read; the new log start offset is not proposed
 	TrimCommitted ID = "trim.committed" // metadata has it; the partition still serves the deleted records
 

@@ -80,6 +80,7 @@ func (r *run) tryUpgrade() {
 	if r.raisedAt > 0 {
 		if !r.calm {
 			r.counts.Upgrades++
+			r.crowd.Upgraded()
 		}
 		return
 	}

@@ -187,7 +187,7 @@ func (k *accessClient) change(c *brokerConn, a alteration) func() bool {
 			part.Visit, part.Acked = visit, codes[i] == 0
 			stored = stored && part.Acked
 			allowed := []int16{codeTimedOut, codeNoSuchCredential, check.ClusterDenied}
-			if k.c.startsAtBaseLevel() {
+			if k.c.mayLackFeatureLevel() {
 				allowed = append(allowed, codeLevelTooLow)
 			}
 			invalid := slices.ContainsFunc(part.Writes, isInvalidEntry)

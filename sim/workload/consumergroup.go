@@ -212,7 +212,7 @@ func (g *consumerGroupRun) topicName(id [16]byte) string {
 
 // settle keeps the members as they are, those that never release a partition too, and waits for the group to converge.
 func (g *consumerGroupRun) settle() error {
-	if !g.ready && g.c.startsAtBaseLevel() {
+	if !g.ready && g.c.mayLackFeatureLevel() {
 		return nil
 	}
 	err := g.c.eventually("create the group's topics and partitions", func(a *actor, sc *host.Scope) error {

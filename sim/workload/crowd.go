@@ -33,6 +33,9 @@ type Crowd struct {
 	aimer        aimer
 	stalledUntil host.Time // when the latest aimed stall ends
 	killedAt     host.Time // when a standalone server last died
+	upgraded     bool      // the feature level was raised under load
+	progressed   bool      // every partition has taken a record since the faults ended
+	featureOps   int       // of ops
 	features     []activeFeature
 	exercised    check.Work           // that the workload and its online oracles saw
 	removable    map[check.Value]bool // acknowledged records that the broker may remove by now
@@ -141,7 +144,7 @@ func (c *Crowd) start() {
 func (c *Crowd) finishWork() error {
 	least, limit := min(opsLeast, len(c.plan.Ops)), c.w.Now().Add(workMax)
 	return c.w.Run(func() bool {
-		enough := c.ops >= least && (c.produced >= producedLeast && c.read || c.damaged)
+		enough := c.ops-c.featureOps >= least && (c.produced >= producedLeast && c.read || c.damaged)
 		done := c.running == 0 && (c.away == 0 || c.settings.Freeze != "")
 		c.over = c.over || done || enough || c.w.Now() > limit
 		if c.w.Now() > limit.Add(time.Minute) {

@@ -33,10 +33,14 @@ func callAt[R kmsg.Response](
 	return resp, x
 }
 
-// startsAtBaseLevel reports whether the cluster refuses most features until an upgrade, which may never succeed.
-func (c *Crowd) startsAtBaseLevel() bool {
-	return c.settings.Cluster != nil && c.settings.Cluster.UpgradeAt > 0
+// mayLackFeatureLevel reports whether a broker may refuse a feature because the cluster is not upgraded yet. An upgrade
+// under load is that excuse until every partition has made progress after the faults.
+func (c *Crowd) mayLackFeatureLevel() bool {
+	return c.settings.Cluster != nil && c.settings.Cluster.UpgradeAt > 0 && (!c.upgraded || !c.progressed)
 }
+
+// Upgraded tells the clients, before the faults end, that the cluster has the newest feature level.
+func (c *Crowd) Upgraded() { c.upgraded = true }
 
 // ensureTopic tries once to create a topic, and reports whether it exists.
 func (a *actor) ensureTopic(

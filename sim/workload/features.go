@@ -118,6 +118,7 @@ func (a *actor) doFeature(sc *host.Scope, op *Op) {
 	for _, f := range a.c.features {
 		if slices.Contains(f.ops, op.Kind) {
 			f.run.do(a, sc, op)
+			a.c.featureOps++
 			return
 		}
 	}

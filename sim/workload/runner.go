@@ -116,6 +116,7 @@ func (r *Runner) finish() error {
 	if err := c.Progress(); err != nil {
 		return err
 	}
+	c.progressed = true
 	if err := c.settleFeatures(); err != nil {
 		return err
 	}

@@ -113,7 +113,7 @@ func (m *shareConsumer) sendHeartbeat(sc *host.Scope, epoch int32) (*kmsg.ShareG
 
 // lacksLevel reports whether an error code may come from a broker that has not yet seen the upgrade.
 func (r *shareRun) lacksLevel(code int16) bool {
-	return code == codeShareUnsupported && r.c.startsAtBaseLevel()
+	return code == codeShareUnsupported && r.c.mayLackFeatureLevel()
 }
 
 // heartbeat joins again after any failure, because a lost response may have had an assignment.

@@ -16,7 +16,7 @@ import (
 // settle has one member of each group accept what is left. Abandoned records come back when their locks expire or,
 // if the locks are long, because their holders disconnect.
 func (r *shareRun) settle() error {
-	if !r.ready && r.c.startsAtBaseLevel() {
+	if !r.ready && r.c.mayLackFeatureLevel() {
 		return nil
 	}
 	r.limitLocks()

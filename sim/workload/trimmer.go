@@ -15,6 +15,7 @@ import (
 )
 
 const (
+	oracleRetention        = "liveness:Retention"
 	trimmerID              = 95
 	earliestTime           = -2 // asks ListOffsets for the log start offset
 	codeUnsupportedVersion = 35 // the feature level is not raised yet
@@ -119,7 +120,7 @@ func (a *actor) setRetention(sc *host.Scope, ms, bytes int64) error {
 		policy.abandoned = a.c.w.Now()
 	case code == 0:
 		a.c.trims.retentionAcknowledged(policy)
-	case code == codeUnsupportedVersion && a.c.startsAtBaseLevel():
+	case code == codeUnsupportedVersion && a.c.mayLackFeatureLevel():
 		policy.until = 0
 		return errNoRetention
 	case code == codeTimedOut:
@@ -205,6 +206,9 @@ func (c *Crowd) expireRecords() error {
 			}
 			return nil
 		})
+		if timedOut, ok := errors.AsType[*OracleError](err); ok && timedOut.Oracle == oracleLiveness {
+			timedOut.Oracle = oracleRetention
+		}
 		if err != nil {
 			return err
 		}

@@ -14,7 +14,7 @@ import (
 // mayLackTransactions reports whether the cluster may still be below the feature level of transactions.
 func (c *Crowd) mayLackTransactions() bool {
 	h := c.history.Transactions
-	return c.settings.Cluster != nil && c.settings.Cluster.UpgradeAt > 0 && (h == nil || len(h.Txns) == 0)
+	return c.mayLackFeatureLevel() && (h == nil || len(h.Txns) == 0)
 }
 
 // createTxnTopics reports whether the transactional topics exist. Producers create them on the way, because a

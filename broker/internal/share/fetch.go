@@ -8,6 +8,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/broker/partition"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/window"
 )
 
 // partitionBytesMax bounds one read of a partition, except for its first batch.
@@ -68,6 +69,9 @@ func (m *Session) Fetch(sc *host.Scope, req *FetchRequest) ([]Fetched, error) {
 		return f.bytes, err
 	})
 	f.end(parker)
+	if f.records > 0 {
+		window.Enter(s.h, window.ShareAcquired)
+	}
 	// A leader that was replaced unawares may offer records that were acknowledged since (rule 28).
 	if err == nil && f.records > 0 && !s.Storage.HoldsFence(sc) {
 		err = replica.ErrNotLeader

@@ -10,6 +10,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/queue"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/window"
 )
 
 const (
@@ -123,6 +124,7 @@ func (g *group) flush(sc *host.Scope, batch []*sharePartition) error {
 		return nil
 	}
 	results, err := g.s.send(sc, &c)
+	window.Enter(g.s.h, window.ShareStored)
 	unusable := errors.Is(err, admin.ErrUnusable)
 	if unusable {
 		g.warn("share group state cannot be stored", err)

@@ -50,7 +50,9 @@ var (
 	corruption = faultClass{"corruption", []string{"D3.", "D4.", "D5.", "P2.", "O6.flipped", "O6.wrong-range"}}
 )
 
-var claims = []claim{{
+var claims = slices.Concat(logClaims, featureClaims)
+
+var logClaims = []claim{{
 	ID: "durable", Title: "Acknowledged records survive crashes", Checker: "Sync tracking, disk audit",
 	Method: "A record must be on synced storage when it is acknowledged, on disk after every crash, " +
 		"and at the same offset in the final log. Only records that outlived a restart are counted.",
@@ -96,7 +98,7 @@ var claims = []claim{{
 }, {
 	ID: "isolation", Title: "Aborted records are never delivered", Checker: "Transaction ledger",
 	Method:   "A read_committed consumer must see no record or offset of a transaction that has not committed.",
-	Checkers: []string{"history:aborted-read"},
+	Checkers: []string{"history:aborted-read", "history:precommitted-read", "history:G1c"},
 	Unit:     "aborts", checked: func(r *run.Result) int { return r.Counts.TxnsAborted },
 	faults:  []faultClass{crashes, network, pauses, store},
 	mutants: []mutant.ID{mutant.EarlierAbortOmitted},

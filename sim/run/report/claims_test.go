@@ -78,6 +78,9 @@ func passing() *Evidence {
 			{Fault: "O1.throttle", Count: 20}, {Fault: "P7.buggify", Count: 1000}, {Fault: "D9.slow"},
 		},
 	}
+	for _, name := range workload.RequiredWork(true) {
+		seed.Work.Add(name, 1)
+	}
 	inCluster, corrupted := seed, seed
 	inCluster.Cluster = &workload.ClusterCounts{Takeovers: 1, Moves: 2, Notices: 3, RaftPromises: 4}
 	inCluster.Cluster.Elastic = workload.ElasticCounts{Terminated: 2, Reclaimed: 1, FailedCalls: 4}

@@ -1,0 +1,117 @@
+package report
+
+import (
+	"github.com/weirmq/weir/check"
+	"github.com/weirmq/weir/internal/mutant"
+	"github.com/weirmq/weir/sim/run"
+	"github.com/weirmq/weir/sim/workload"
+)
+
+// work returns the sum of some of a seed's counts of work.
+func work(names ...string) func(*run.Result) int {
+	return func(r *run.Result) (sum int) {
+		for _, name := range names {
+			sum += r.Work[name]
+		}
+		return sum
+	}
+}
+
+// featureClaims are about what is built on the log.
+var featureClaims = []claim{{
+	ID: "compaction", Title: "Compaction keeps the latest value of each key", Checker: "Key ledger",
+	Method: "A record may be missing only for a later committed record with its key, and a tombstone only after " +
+		"delete.retention.ms. A deleted key must not return. After the faults, no superseded record may remain.",
+	Checkers: []string{
+		"history:LatestValueLost", "history:RemovedEarly", "history:DeletedKeyBack", "liveness:Compaction",
+	},
+	Unit: "removed records", checked: work(check.WorkCompacted, check.WorkTombstonesExpired),
+	faults:  []faultClass{crashes, store, pauses, clocks},
+	mutants: []mutant.ID{mutant.TombstoneUnmapped, mutant.TombstoneEarly},
+}, {
+	ID: "retention", Title: "Retention deletes what has expired, and nothing else", Checker: "Trim monitor",
+	Method: "Each batch below a log start offset must be outside a limit that was in force, or named by DeleteRecords. " +
+		"A clock fault excuses only its own size. After the faults, expired batches must leave.",
+	Checkers: []string{"online:TrimAllowed", "liveness:Retention"},
+	Unit:     "expired batches", checked: work(workload.WorkExpired),
+	faults:  []faultClass{crashes, store, pauses, clocks},
+	mutants: []mutant.ID{mutant.RetentionTooEager, mutant.RetentionNeverDue},
+}, {
+	ID: "merging", Title: "Merging objects loses no record", Checker: "Disk audit, fsck",
+	Method:   "While objects are copied and put under manifests, fsck must find every acknowledged record of every topic.",
+	Checkers: []string{"disk:Audit", "fsck:lost", "fsck:missing-object", "fsck:bad-object"},
+	Unit:     "merges", checked: work(workload.WorkMerged, workload.WorkManifests),
+	faults:  []faultClass{crashes, store, pauses},
+	mutants: []mutant.ID{mutant.MergeTrimsLive},
+}, {
+	ID: "restore", Title: "A restore has everything that reached the bucket", Checker: "Restore drill",
+	Method: "Copies of the bucket are restored into a standalone server or a cluster. Records, group offsets, " +
+		"producer ids and transactions are compared with what clients were told and what the simulator saw uploaded.",
+	Checkers: []string{"online:Restore"},
+	Unit:     "restores", checked: work(workload.WorkCrashRestores, workload.WorkCleanRestores),
+	faults:  []faultClass{crashes, store},
+	mutants: []mutant.ID{mutant.RestoreTrimsLog, mutant.RestoreLosesOffsets},
+}, {
+	ID: "upgrade", Title: "A feature level is raised only when every node supports it", Checker: "Upgrade monitor",
+	Method: "Nodes restart in turn under load, also beside the autoscaler, while an operator keeps asking for the " +
+		"upgrade. It must be refused while an older node takes part, and succeed afterwards.",
+	Checkers: []string{"online:Upgrade"},
+	Unit:     "upgrades", checked: work(workload.WorkUpgrades), ofClusters: true,
+	faults:  []faultClass{crashes, network, pauses},
+	mutants: []mutant.ID{mutant.UpgradeUnconfirmed},
+}, {
+	ID: "assignments", Title: "A partition has one owner in a KIP-848 group", Checker: "Assignment ledger",
+	Method: "No partition may be given to a member before its owner has released it. Epochs and assignments that a " +
+		"response has shown must survive crashes, and a stale member must not commit.",
+	Checkers: []string{"history:TwoOwners", "history:EpochRegressed", "history:MemberLost", "history:StaleMemberServed"},
+	Unit:     "handovers", checked: work(check.WorkHandovers),
+	faults:  []faultClass{crashes, network, pauses},
+	mutants: []mutant.ID{mutant.RevocationUnconfirmed},
+}, {
+	ID: "shares", Title: "A share group finishes each record once", Checker: "Delivery ledger",
+	Method: "An accepted or rejected record must never be delivered again, and a locked one not to another member. " +
+		"After the faults, the group must finish every record.",
+	Checkers: []string{
+		"history:ShareRedelivered", "history:ShareTwoHolders", "history:ShareNotHolder", "history:ShareCount",
+		"history:ShareSkipped", "history:ShareBeforeStart", "history:ShareOffset",
+	},
+	Unit: "finished records", checked: work(check.WorkShareFinished),
+	faults:  []faultClass{crashes, network, pauses},
+	mutants: []mutant.ID{mutant.ShareAckBeforeDurable},
+}, {
+	ID: "sessions", Title: "A fetch session omits only what has not changed", Checker: "Session model",
+	Method: "An incremental response must have every partition with new records, a new watermark or an error. " +
+		"A wrong session epoch must be refused, and no partition may starve.",
+	Checkers: []string{"history:ChangeOmitted", "history:SessionMismatch", "history:SessionEpoch", "history:Starved"},
+	Unit:     "incremental fetches", checked: work(check.WorkIncrementalFetches),
+	faults:  []faultClass{crashes, network},
+	mutants: []mutant.ID{mutant.SessionKeepsForgotten},
+}, {
+	ID: "churn", Title: "A producer that returns is still deduplicated", Checker: "Sequence ledger",
+	Method: "Among many short-lived producers, a late retry must be acknowledged at its original offset, " +
+		"and a sequence gap must be refused.",
+	Checkers: []string{"history:Duplicated", "history:OutOfSequence", "history:ReusedProducerID", "online:Answer"},
+	Unit:     "late retries", checked: work(workload.WorkLateRetries),
+	faults:  []faultClass{crashes, network, store},
+	mutants: []mutant.ID{mutant.IdleProducersDropped},
+}, {
+	ID: "growth", Title: "Added partitions serve, and keep their records", Checker: "Topic register, final log",
+	Method:   "A partition count that was acknowledged must not shrink, and each new partition is checked like the others.",
+	Checkers: []string{"history:StaleMetadata", "history:Lost", "liveness"},
+	Unit:     "added partitions", checked: work(workload.WorkPartitionsAdded),
+	faults:  []faultClass{crashes, network},
+	mutants: []mutant.ID{mutant.AddedPartitionsClosed},
+}, {
+	ID: "access", Title: "Users, ACLs and quotas are enforced as last changed", Checker: "Model of Kafka's rules",
+	Method: "Each login, authorization, listing and throttle time must follow from a state that may have been in force. " +
+		"A denied request must have no effect.",
+	Checkers: []string{
+		"history:WrongLogin", "history:WrongDecision", "history:DeniedEffect", "history:WrongListing",
+		"history:WrongThrottle", "history:NotMuted",
+	},
+	Unit: "decisions",
+	checked: work(check.WorkLoginsAccepted, check.WorkLoginsRefused, check.WorkRequestsAllowed,
+		check.WorkRequestsDenied, check.WorkThrottled),
+	faults:  []faultClass{crashes, network, pauses},
+	mutants: []mutant.ID{mutant.OldPasswordCached, mutant.ACLIndexStale, mutant.QuotaNotShared},
+}}
