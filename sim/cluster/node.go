@@ -97,6 +97,9 @@ func (n *node) boot() {
 		if fenced(err) {
 			n.r.counts.Fenced++
 		}
+		if errors.Is(err, real.ErrNoAssignment) && n.r.upgradeBlocked() {
+			n.planned, n.back = true, 0 // every later start would fail likewise
+		}
 		n.say(err)
 		n.m.KillWith(sim.KeepUnsynced) // the process exits; onKill starts it again
 	})

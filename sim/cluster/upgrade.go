@@ -120,10 +120,14 @@ func (r *run) raiseLevel(sc *host.Scope, leader *real.Node) {
 	}
 }
 
-// upgradeLeft requires the upgrade to succeed in a healed cluster, unless a controller is gone and cannot confirm it.
+// upgradeBlocked reports whether a controller is gone for good, and so cannot confirm a feature level.
+func (r *run) upgradeBlocked() bool {
+	return slices.ContainsFunc(r.nodes, func(n *node) bool { return n.Controller && n.gone })
+}
+
+// upgradeLeft requires the upgrade to succeed in a healed cluster.
 func (r *run) upgradeLeft(s *metadata.State) []string {
-	blocked := slices.ContainsFunc(r.nodes, func(n *node) bool { return n.Controller && n.gone })
-	if r.released && !blocked && s.Level() < metadata.LevelNewest {
+	if r.released && !r.upgradeBlocked() && s.Level() < metadata.LevelNewest {
 		return []string{"the feature level is not raised"}
 	}
 	return nil
