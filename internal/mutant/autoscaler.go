@@ -5,12 +5,14 @@ const (
 	TerminatesUndrained ID = "terminates-undrained"
 	NodeIDKept          ID = "node-id-kept"
 	UpgradeUnconfirmed  ID = "upgrade-unconfirmed"
+	UpgradeSkipsAbsent  ID = "upgrade-skips-absent"
 )
 
 func autoscaler() []Bug {
 	return []Bug{
 		{TerminatesUndrained, "internal/scale", "rule 40", "a surplus instance is terminated before its broker has drained"},
 		{NodeIDKept, "internal/scale", "rule 40", "the node id of an instance that is gone is never released"},
-		{UpgradeUnconfirmed, "controller", "upgrades.md", "the feature level is raised although a node does not support it"},
+		{UpgradeUnconfirmed, "controller", "upgrades.md", "the feature level is raised above what a node supports"},
+		{UpgradeSkipsAbsent, "controller", "upgrades.md", "an unreachable controller does not block an upgrade"},
 	}
 }

@@ -7,7 +7,7 @@ var inCluster = []ID{
 	RecovererWrites, ScanBeforeFence, SealsOnlyFound, ReleaseWrongWAL, EndBelowCommitted, SealInFlight, SealNotFinal,
 	ProducersStay, StateBeforeEnd,
 	OpensOnTheAnswer, ForcedSeal, RemovedUnreleased, NoticeIgnored,
-	TerminatesUndrained, NodeIDKept, UpgradeUnconfirmed, DecisionForgotten,
+	TerminatesUndrained, NodeIDKept, UpgradeUnconfirmed, UpgradeSkipsAbsent, DecisionForgotten,
 	HardStateUnsaved, VoteUnsaved, VoteNotRecovered, AppendAckedUnsynced,
 }
 

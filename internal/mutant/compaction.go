@@ -2,14 +2,15 @@ package mutant
 
 // The mutants of log compaction, retention and merging.
 const (
-	TombstoneUnmapped  ID = "tombstone-unmapped"
-	TombstoneEarly     ID = "tombstone-early"
-	AbortedSupersedes  ID = "aborted-supersedes"
-	CompactionNeverDue ID = "compaction-never-due"
-	RetentionTooEager  ID = "retention-too-eager"
-	RetentionNeverDue  ID = "retention-never-due"
-	TrimUnderOldLimit  ID = "trim-under-old-limit"
-	MergeTrimsLive     ID = "merge-trims-live"
+	TombstoneUnmapped        ID = "tombstone-unmapped"
+	TombstoneEarly           ID = "tombstone-early"
+	TombstonesExpireTogether ID = "tombstones-expire-together"
+	AbortedSupersedes        ID = "aborted-supersedes"
+	CompactionNeverDue       ID = "compaction-never-due"
+	RetentionTooEager        ID = "retention-too-eager"
+	RetentionNeverDue        ID = "retention-never-due"
+	TrimUnderOldLimit        ID = "trim-under-old-limit"
+	MergeTrimsLive           ID = "merge-trims-live"
 )
 
 func compaction() []Bug {
@@ -17,6 +18,7 @@ func compaction() []Bug {
 	return []Bug{
 		{TombstoneUnmapped, cleaner, "rule 53", "a tombstone expires without having removed the older values of its key"},
 		{TombstoneEarly, cleaner, "rule 53", "a tombstone is removed before delete.retention.ms has passed"},
+		{TombstonesExpireTogether, cleaner, "rule 53", "young tombstones expire with the oldest"},
 		{AbortedSupersedes, cleaner, "rule 53", "an aborted record removes the committed value of its key"},
 		{CompactionNeverDue, cleaner, "progress", "segment.ms never starts a compaction"},
 		{RetentionTooEager, retention, "rule 36", "scheduled expiries ignore retention.ms"},

@@ -14,6 +14,9 @@ const (
 	ShareDecided ID = "share.decided" // likewise, for share state
 	ShareDurable ID = "share.durable"
 
+	// GroupRevoking is entered by the simulated client: it was told to release a partition, and still has it.
+	GroupRevoking ID = "group.revoking"
+
 	TxnEnrolled      ID = "txn.enrolled"       // the coordinator confirmed a partition; the batch is not appended
 	TxnMarkersDue    ID = "txn.markers-due"    // a commit or abort is durable; its markers are not sent
 	TxnMarkerWritten ID = "txn.marker-written" // some markers are durable; the transaction is not complete

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/weirmq/weir/controller/api"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/metadata"
 	real "github.com/weirmq/weir/node"
@@ -34,7 +35,7 @@ func drawUpgrade(rng *rand.Rand, s *workload.Settings) {
 	at := c.UpgradeAt
 	for _, name := range slices.Concat([]string{founder}, c.Held) {
 		c.Strikes = append(c.Strikes, workload.Strike{At: at, Kind: workload.StrikeStop, Nodes: []string{name},
-			Back: 1 + workload.Between(rng, 10*time.Millisecond, c.Lease)})
+			Back: 1 + time.Duration(rng.Int64N(int64(c.Lease)))}) // the operator also asks while it is down
 		at += workload.Between(rng, 500*time.Millisecond, 3*time.Second)
 	}
 }
@@ -92,28 +93,25 @@ func (r *run) tryUpgrade() {
 	r.w.After(upgradeRetry, r.tryUpgrade)
 }
 
-// raiseLevel makes one attempt. It must be refused while an older release serves as a controller or a live broker.
+// raiseLevel makes one attempt. It must be refused while a live broker runs an older release, or a controller last did.
 func (r *run) raiseLevel(sc *host.Scope, leader *real.Node) {
-	older := map[*node]*real.Node{}
+	serving := map[*node]*real.Node{}
 	for _, n := range r.nodes {
-		if n.held && n.up != nil {
-			older[n] = n.up
-		}
+		serving[n] = n.up
 	}
+	members := leader.Controller().Members()
 	if leader.Controller().Upgrade(sc, metadata.LevelNewest) != nil {
 		return
 	}
-	members := leader.Controller().Members()
 	for _, n := range r.nodes {
-		if n.up == nil || older[n] != n.up {
-			continue
-		}
-		takesPart := n.Controller && slices.ContainsFunc(members, n.isMember)
-		if n.Broker {
+		takesPart := slices.ContainsFunc(leader.Controller().Members(), func(m api.Member) bool {
+			return m.Node == n.ID && slices.Contains(members, m)
+		})
+		if n.Broker && n.up != nil && n.up == serving[n] {
 			epoch, _ := n.up.Lease()
 			leader.Controller().Read(func(s *metadata.State) { takesPart = takesPart || s.Live(n.ID, epoch) })
 		}
-		if takesPart {
+		if n.held && takesPart {
 			r.crowd.Fail("online:Upgrade", "the feature level was raised, but %s supports only level %d", n.Name,
 				n.maxLevel())
 		}

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/weirmq/weir/fault"
@@ -101,8 +102,8 @@ func windowGroups() []windowGroup {
 	always := func(*Settings) bool { return true }
 	return []windowGroup{
 		{windows: []window.ID{window.GroupDecided, window.GroupDurable}, reachable: always, aims: 1},
-		{windows: []window.ID{window.GroupDecided, window.GroupDurable}, reachable: withFeature(consumerGroupFeature()),
-			aims: 2},
+		{windows: []window.ID{window.GroupDecided, window.GroupDurable, window.GroupRevoking, window.GroupRevoking},
+			reachable: withFeature(consumerGroupFeature()), aims: 4},
 		{windows: []window.ID{window.TxnDecided, window.TxnDurable, window.TxnEnrolled, window.TxnMarkersDue,
 			window.TxnMarkerWritten}, reachable: withRole(RoleTransactor), aims: 6},
 		{windows: []window.ID{window.ShareDecided, window.ShareDurable, window.ShareAcquired, window.ShareStored},
@@ -150,6 +151,9 @@ func (s *Settings) DrawAims(rng *rand.Rand) {
 				Fault: pick(rng, AimCrash, AimCrash, AimStall, AimStall, AimPause, AimStoreOutage)}
 			if aim.Window == string(window.UpgradeChecked) || aim.Window == string(window.ProducerIDsGranted) {
 				aim.At = 0 // they are entered once, or once in each process
+			}
+			if aim.Window == string(window.GroupRevoking) {
+				aim.Fault = AimCrash // no task of the broker is inside it
 			}
 			if aim.Fault != AimCrash {
 				aim.For = between(rng, 200*time.Millisecond, 5*time.Second)
@@ -215,6 +219,14 @@ func (a *aimer) fire(m *sim.Machine, aim Aim) (stall time.Duration) {
 		a.c.w.Inject(step)
 	}
 	return 2 * time.Nanosecond // the task is still inside the window when the step begins
+}
+
+// enterWindow aims at the broker that last responded to a client, in a window that only the client knows of.
+func (a *actor) enterWindow(id window.ID) {
+	name, _, _ := strings.Cut(a.wire.line.addr, ":")
+	if m := a.c.w.Machine(name); m.Alive() && a.c.aimer.counts != nil {
+		a.c.aimer.enter(m, string(id))
+	}
 }
 
 // StalledUntil returns when the latest stall of a task ends, or 0 if there was none.

@@ -26,7 +26,8 @@ const (
 	OpProducerResume OpKind = "producer-resume" // … or its next batch, sometimes with the next epoch
 	OpProducerSkip   OpKind = "producer-skip"   // … or one with a sequence gap or an old epoch
 	OpAddPartitions  OpKind = "add-partitions"
-	OpUseAdded       OpKind = "use-added" // produces to an added partition, reads it or counts the partitions
+	OpUseAdded       OpKind = "use-added"  // produces to an added partition, reads it or counts the partitions
+	OpRaceAdmin      OpKind = "race-admin" // sends two changes of another topic at once
 )
 
 // The work of churn.
@@ -48,8 +49,10 @@ const (
 func churnFeature() *feature {
 	return &feature{
 		name: "churn", roles: []Role{RoleChurner, RoleGrower},
-		ops:         []OpKind{OpNewProducer, OpProducerRetry, OpProducerResume, OpProducerSkip, OpAddPartitions, OpUseAdded},
-		work:        []string{WorkShortProducers, WorkLateRetries, WorkGapsRefused, WorkPartitionsAdded, WorkAddedWrites},
+		ops: []OpKind{OpNewProducer, OpProducerRetry, OpProducerResume, OpProducerSkip, OpAddPartitions, OpUseAdded,
+			OpRaceAdmin},
+		work: []string{WorkShortProducers, WorkLateRetries, WorkGapsRefused, WorkPartitionsAdded, WorkAddedWrites,
+			WorkAdminRaces},
 		drawClients: drawChurners, drawOp: drawChurnOp,
 		validate: func(op *Op, _ *Client) error {
 			if len(op.Batches) == 0 || len(op.Batches) > inFlightMax {
@@ -87,6 +90,8 @@ func drawChurnOp(d *drawer) Op {
 	switch n := d.rng.IntN(20); {
 	case d.c.Role == RoleGrower && (n < 2 || d.phase == 2):
 		op.Kind = OpAddPartitions
+	case d.c.Role == RoleGrower && n < 6:
+		op.Kind = OpRaceAdmin
 	case d.c.Role == RoleGrower:
 		op.Kind = OpUseAdded
 	case n < 4:
@@ -104,6 +109,7 @@ type churnRun struct {
 	c     *Crowd
 	idle  []*idleProducer // by age
 	topic grownTopic
+	races adminRaces
 	begun bool // the history has the topic's first partition count
 }
 
@@ -124,6 +130,8 @@ func (r *churnRun) do(a *actor, sc *host.Scope, op *Op) {
 		if r.c.added < addedPartitionsMax {
 			r.grow(a, sc, 1+rng.Int32N(2))
 		}
+	case OpRaceAdmin:
+		r.races.do(a, sc, rng)
 	case OpUseAdded:
 		r.useAdded(a, sc, op, rng)
 	case OpNewProducer:

@@ -13,6 +13,7 @@ import (
 
 	"github.com/weirmq/weir/check"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/window"
 )
 
 const (
@@ -111,6 +112,9 @@ func (m *groupConsumer) poll(a *actor, sc *host.Scope, rng *rand.Rand, misbehave
 		if call.Assigned != nil {
 			m.assigned = call.Assigned
 			m.owned = slices.Concat(m.owned, without(m.assigned, m.owned))
+		}
+		if slow := m.releaseIn == 0 || m.releaseIn > 2; slow && len(m.owned) > len(m.assigned) {
+			a.enterWindow(window.GroupRevoking)
 		}
 	case call.Code == codeFencedMemberEpoch && epoch != m.epoch:
 	case slices.Contains(rejoinCodes, call.Code):

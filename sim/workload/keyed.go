@@ -52,7 +52,7 @@ func drawKeyedClients(rng *rand.Rand, s *Settings) []Client {
 	s.Node.Merge.KeyMapBytes = pick[int64](rng, 0, 200, 800) // the small ones take several passes
 	writer := Client{ID: 81, Role: RoleKeyedWriter, Machine: coreClients, Think: 150 * time.Millisecond, Records: 4,
 		Bytes: pick(rng, 10, 400), Hasty: rng.IntN(2), Codecs: rng.IntN(2) == 0, Pick: rng.Uint64()}
-	reader := Client{ID: 83, Role: RoleKeyedReader, Machine: coreClients, Think: 200 * time.Millisecond, Rewinds: 3,
+	reader := Client{ID: 83, Role: RoleKeyedReader, Machine: coreClients, Think: 200 * time.Millisecond, Rewinds: 5,
 		Trims: rng.IntN(2) == 0}
 	clients := []Client{writer, reader}
 	if rng.IntN(2) == 0 {
@@ -77,6 +77,9 @@ func (d *drawer) keyed() Op {
 		op.Kind = OpToggleCompaction
 	default:
 		op.Kind, op.Rewind, op.MaxBytes = OpReadKeys, d.oneIn(d.c.Rewinds), 1<<(9+d.rng.IntN(8))
+		if !op.Rewind && d.oneIn(2) { // the newest records are those that a time limit protects
+			op.Keep, op.MaxBytes = d.rng.Int64N(80), 1<<16
+		}
 	}
 	return op
 }
@@ -171,6 +174,7 @@ func (k *keyedRun) do(a *actor, sc *host.Scope, op *Op) {
 		if op.Rewind {
 			a.positions[op.Partition] = 0
 		}
+		a.positions[op.Partition] = max(0, a.positions[op.Partition]-op.Keep)
 		if read, _, ok := k.fetch(a, sc, op.Partition, a.positions[op.Partition], op.MaxBytes); ok {
 			a.positions[op.Partition] = read.To
 			k.history.Reads = append(k.history.Reads, read)

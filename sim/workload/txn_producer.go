@@ -79,6 +79,10 @@ func (t *transactor) initSession(sc *host.Scope, s *producerSession) bool {
 
 // granted checks an epoch against the latest one from before the request, and returns its session.
 func (t *transactor) granted(earlier *producerEpoch, p producerEpoch) producerSession {
+	if t.c.epochs[t.name] == nil && t.c.producerIDs[p.id] {
+		t.c.fail(oracleAnswer, "producer id %d was given out twice, the second time to %s", p.id, t.name)
+	}
+	t.c.producerIDs[p.id] = true
 	if err := t.c.epochs.add(t.name, earlier, p); err != nil {
 		t.c.Fail(oracleEpoch, "%w", err)
 	}
