@@ -74,7 +74,9 @@ func newRun(o workload.Options, p *workload.Plan, replay bool) *run {
 			lead = append(lead, n.kafka())
 		}
 	}
-	r.crowd.Enter(r.w, lead, s.Cluster.Hints, workload.CrowdHooks{Acked: r.acked, State: r.state, Ending: r.ending})
+	r.crowd.Enter(r.w, lead, s.Cluster.Hints, workload.CrowdHooks{
+		Acked: r.acked, State: r.state, Ending: r.ending, Metadata: r.newest,
+	})
 	return r
 }
 

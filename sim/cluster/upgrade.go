@@ -12,8 +12,12 @@ import (
 	"github.com/weirmq/weir/sim/workload"
 )
 
-// upgradeRetry is how often the operator tries to raise the feature level.
-const upgradeRetry = host.Time(500 * time.Millisecond)
+const (
+	// upgradeRetry is how often the operator tries to raise the feature level.
+	upgradeRetry = host.Time(500 * time.Millisecond)
+	// absentFor keeps the last old node down for longer than an election and one attempt take.
+	absentFor = 4 * time.Second
+)
 
 // upgrade is a run's state for its rolling upgrade.
 type upgrade struct {
@@ -27,16 +31,21 @@ func drawUpgrade(rng *rand.Rand, s *workload.Settings) {
 		return
 	}
 	c := s.Cluster
-	c.UpgradeAt = 1 + time.Duration(rng.Int64N(int64(s.Duration)/3))
+	// In the first seconds the other controllers are often still joining.
+	c.UpgradeAt = s.Duration/4 + time.Duration(rng.Int64N(int64(s.Duration)/3))
 	c.UpgradeFrom = uint32(pick(rng, metadata.LevelBase, metadata.LevelStorage, metadata.LevelElastic,
 		metadata.LevelElastic))
 	founder := names(c, func(n *workload.ClusterNode) bool { return n.Controller })[0]
 	c.Held = names(c, func(n *workload.ClusterNode) bool { return n.Name != founder && rng.IntN(3) == 0 })
-	at := c.UpgradeAt
-	for _, name := range slices.Concat([]string{founder}, c.Held) {
-		c.Strikes = append(c.Strikes, workload.Strike{At: at, Kind: workload.StrikeStop, Nodes: []string{name},
-			Back: 1 + time.Duration(rng.Int64N(int64(c.Lease)))}) // the operator also asks while it is down
-		at += workload.Between(rng, 500*time.Millisecond, 3*time.Second)
+	order, at := slices.Concat([]string{founder}, c.Held), c.UpgradeAt
+	rng.Shuffle(len(order), func(i, j int) { order[i], order[j] = order[j], order[i] })
+	for i, name := range order {
+		back := 1 + workload.Between(rng, 10*time.Millisecond, c.Lease)
+		if i == len(order)-1 && rng.IntN(3) > 0 {
+			back += absentFor
+		}
+		c.Strikes = append(c.Strikes, workload.Strike{At: at, Kind: workload.StrikeStop, Nodes: []string{name}, Back: back})
+		at += workload.Between(rng, 500*time.Millisecond, 2*time.Second)
 	}
 }
 

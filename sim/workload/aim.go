@@ -155,8 +155,11 @@ func (s *Settings) DrawAims(rng *rand.Rand) {
 			if aim.Window == string(window.GroupRevoking) {
 				aim.Fault = AimCrash // no task of the broker is inside it
 			}
+			if aim.Window == string(window.TrimDecided) && rng.IntN(2) == 0 {
+				aim.Fault = AimStall // the limits can change meanwhile
+			}
 			if aim.Fault != AimCrash {
-				aim.For = between(rng, 200*time.Millisecond, 5*time.Second)
+				aim.For = between(rng, 400*time.Millisecond, 5*time.Second)
 			}
 			s.Aims = append(s.Aims, aim)
 		}
@@ -178,7 +181,7 @@ func (a Aim) validate() error {
 type aimer struct {
 	c       *Crowd
 	replay  bool
-	pending []Aim // none outside the safety phase
+	pending []Aim // none unless the clients are at work
 	counts  Windows
 	hits    []AimHit
 }

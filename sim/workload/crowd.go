@@ -8,6 +8,7 @@ import (
 	"github.com/weirmq/weir/check"
 	"github.com/weirmq/weir/fault"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/sim"
 )
 
@@ -56,11 +57,12 @@ type Crowd struct {
 	staleCommits int      // refused because their generation was over
 	asking       int      // requests under way that metadata must answer
 
-	answerer    string            // the address of the node that acknowledges
-	acked, told func(*check.Op)   // a client heard that its batch is in the log; what only the holder knows
-	state       func() string     // of what runs weir, for the report of a run that stands still
-	ending      func(string) bool // the node at an address is down, or has lost its log and will be
-	beforeCheck func()            // may shorten a complete history before it is checked; optional
+	answerer    string                      // the address of the node that acknowledges
+	acked, told func(*check.Op)             // a client heard that its batch is in the log; what only the holder knows
+	state       func() string               // of what runs weir, for the report of a run that stands still
+	ending      func(string) bool           // the node at an address is down, or has lost its log and will be
+	metadata    func(func(*metadata.State)) // shows the newest that any node has; optional
+	beforeCheck func()                      // may shorten a complete history before it is checked; optional
 }
 
 // opsLeast is how many operations a run carries out before its clients' work is over, if it has so many and does

@@ -50,6 +50,7 @@ func drawKeyedClients(rng *rand.Rand, s *Settings) []Client {
 		return nil
 	}
 	s.Node.Merge.KeyMapBytes = pick[int64](rng, 0, 200, 800) // the small ones take several passes
+	s.checkOften(rng)
 	writer := Client{ID: 81, Role: RoleKeyedWriter, Machine: coreClients, Think: 150 * time.Millisecond, Records: 4,
 		Bytes: pick(rng, 10, 400), Hasty: rng.IntN(2), Codecs: rng.IntN(2) == 0, Pick: rng.Uint64()}
 	reader := Client{ID: 83, Role: RoleKeyedReader, Machine: coreClients, Think: 200 * time.Millisecond, Rewinds: 5,
@@ -109,7 +110,7 @@ func drawKeyedSettings(rng *rand.Rand) keyedSettings {
 		keys:            4 << rng.IntN(4),
 		deletes:         rng.IntN(2) == 0,
 		retention:       pick(rng, 0, 3*time.Second, 8*time.Second), // it must have no effect without deletes
-		deleteRetention: pick(rng, 200*time.Millisecond, time.Second, 3*time.Second, time.Hour),
+		deleteRetention: pick(rng, 300*time.Millisecond, 2*time.Second, 6*time.Second, 6*time.Second, time.Hour),
 		minLag:          pick(rng, 0, 0, 500*time.Millisecond, 3*time.Second),
 	}
 	if rng.IntN(3) == 0 {

@@ -108,7 +108,7 @@ func (d *restoreDrill) enter() (leave func() error) {
 		w.PutObject(key, d.objects[key])
 	}
 	c := d.c
-	lead, hooks, told := c.lead, CrowdHooks{c.acked, c.state, c.ending}, c.told
+	lead, hooks, told := c.lead, CrowdHooks{c.acked, c.state, c.ending, c.metadata}, c.told
 	var brokers []string
 	for i, roles := range d.roles {
 		if roles&rpc.RoleBroker != 0 {
@@ -116,7 +116,9 @@ func (d *restoreDrill) enter() (leave func() error) {
 		}
 	}
 	ignore := func(*check.Op) {}
-	c.Enter(w, brokers, c.hints, CrowdHooks{ignore, func() string { return "" }, func(string) bool { return false }})
+	c.Enter(w, brokers, c.hints, CrowdHooks{
+		Acked: ignore, State: func() string { return "" }, Ending: func(string) bool { return false },
+	})
 	c.told = ignore
 	return func() error {
 		c.Enter(d.original, lead, c.hints, hooks)

@@ -6,6 +6,7 @@ import (
 	"github.com/weirmq/weir/fault"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/probe"
+	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/node"
 	"github.com/weirmq/weir/sim"
 )
@@ -75,6 +76,7 @@ func newRun(o Options, p *Plan, replay bool) *run {
 	r.Crowd.init(p)
 	r.acked, r.told, r.state = r.acknowledged, r.vouched, r.nodeState
 	r.ending = func(string) bool { return r.node == nil || r.node.Broker().Log().Err() != nil }
+	r.metadata = func(read func(*metadata.State)) { r.node.Metadata().Read(read) }
 	r.beforeCheck = r.leaveOutWhatIsLost
 	cfg := sim.Config{Usurp: r.usurp, Spare: r.spare}
 	cfg.OnFault, cfg.OnCall, cfg.OnKill = r.onFault, r.onCall, r.onKill

@@ -99,10 +99,11 @@ func (r *Runner) work() error {
 	if err := c.w.RunUntil(c.Began().Add(c.settings.Duration)); err != nil {
 		return err
 	}
-	c.aimer.pending = nil
 	if err := r.topology.Heal(); err != nil {
 		return err
 	}
+	// After a long outage the clients do much of their work only now, so the aims stay until they have finished.
+	defer func() { c.aimer.pending = nil }()
 	return c.FinishWork()
 }
 

@@ -111,7 +111,7 @@ type Client struct {
 
 	TxnV2      bool          `json:"txn_v2,omitempty"` // it uses transaction version 2 (KIP-890)
 	TxnTimeout time.Duration `json:"txn_timeout_ns,omitempty"`
-	Trims      bool          `json:"trims,omitempty"` // a committed-reader also deletes records, even of open transactions
+	Trims      bool          `json:"trims,omitempty"` // it also deletes records, even of open transactions
 
 	Contends bool `json:"contends,omitempty"` // every transaction or read uses the first transactional partition
 

@@ -77,6 +77,8 @@ type CrowdHooks struct {
 	Acked  func(*check.Op)   // a client heard that its batch is in the log
 	State  func() string     // of what runs weir, for the report of a run that stands still
 	Ending func(string) bool // the node at an address is down, or has lost its log and will be
+
+	Metadata func(func(*metadata.State)) // shows the newest that any node has; optional
 }
 
 // Enter puts the clients into a world. They ask the addresses first who leads what, and go where an answer says that
@@ -84,6 +86,7 @@ type CrowdHooks struct {
 func (c *Crowd) Enter(w *sim.World, addrs []string, hints bool, hooks CrowdHooks) {
 	c.w, c.lead, c.hints = w, addrs, hints
 	c.acked, c.state, c.ending = hooks.Acked, hooks.State, hooks.Ending
+	c.metadata = hooks.Metadata
 }
 
 // Repeats tells whether a message of a client may arrive twice.

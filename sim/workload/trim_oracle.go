@@ -9,6 +9,7 @@ import (
 
 	"github.com/weirmq/weir/check"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/metadata"
 )
 
 const oracleTrim = "online:TrimAllowed"
@@ -33,7 +34,7 @@ type retentionPolicy struct {
 	sent         host.Time
 	acknowledged bool
 	abandoned    host.Time // when its client gave up; the request may take effect later
-	until        host.Time // when a later policy was known to have replaced it; 0 if it never took effect
+	until        host.Time // when a later policy was known to have replaced it; 0 if it excuses nothing
 }
 
 type trimmedLog struct {
@@ -46,6 +47,8 @@ type sentBatch struct {
 	stamped host.Time // its timestamp, on the world's clock
 	bytes   int64     // the most that it can occupy in the log
 	records int64
+	first   check.Value
+	once    bool  // its outcome is unknown, and it was sent only once
 	end     int64 // offset after it; 0 unless acknowledged
 }
 
@@ -69,7 +72,7 @@ func (o *trimOracle) built(op *check.Op, bytes int, timestamp time.Time) {
 		return
 	}
 	now, log := o.c.w.Now(), o.log(op.Index)
-	b := &sentBatch{sent: now, bytes: int64(bytes), records: int64(len(op.Values))}
+	b := &sentBatch{sent: now, bytes: int64(bytes), records: int64(len(op.Values)), first: op.Values[0]}
 	b.stamped = now.Add(timestamp.Truncate(time.Millisecond).Sub(o.c.w.Wall()))
 	o.batches[op.Values[0]] = b
 	log.batches = append(log.batches, b)
@@ -85,6 +88,8 @@ func (o *trimOracle) recorded(op *check.Op) {
 		o.batches[op.Values[0]].end = op.Offset + int64(len(op.Values))
 	case op.Kind == check.Produce && op.Outcome == check.Failed:
 		o.batches[op.Values[0]].bytes = 0
+	case op.Kind == check.Produce:
+		o.batches[op.Values[0]].once = op.Attempts == 1
 	}
 }
 
@@ -108,6 +113,21 @@ func (o *trimOracle) retentionAcknowledged(newest *retentionPolicy) {
 		}
 	}
 	newest.acknowledged = true
+}
+
+// closeReplaced notes how far the logs were trimmed when a policy had just been acknowledged. Metadata orders trims and
+// settings, so from here on the policies that it replaced excuse nothing.
+func (o *trimOracle) closeReplaced(s *metadata.State) {
+	topic, _ := s.TopicByName(topicName)
+	for i := range int32(len(topic.Streams)) {
+		p, _ := s.Partition(topic.ID, i)
+		o.observe(i, p.LogStart)
+	}
+	for _, p := range o.policies {
+		if p.until != math.MaxInt64 {
+			p.until = 0
+		}
+	}
 }
 
 // mayChangeLater reports whether a request without a response can still delete records.
@@ -155,11 +175,21 @@ func (o *trimOracle) expires(log *trimmedLog, b *sentBatch, p *retentionPolicy) 
 	}
 	newer := int64(0)
 	for _, x := range log.batches {
-		if x.sent <= at && (x.end == 0 || x.end > b.end) {
+		if x.sent <= at && o.mayFollow(x, b) {
 			newer += x.bytes
 		}
 	}
 	return p.bytes >= 0 && newer >= p.bytes
+}
+
+// mayFollow reports whether x can be in the log after b. The simulated disks tell whether a batch without a response
+// was stored, and whether that was before b was sent.
+func (o *trimOracle) mayFollow(x, b *sentBatch) bool {
+	if x.end > 0 {
+		return x.end > b.end
+	}
+	stored := o.c.durable.at(x.first)
+	return stored > 0 && (!x.once || stored >= b.sent)
 }
 
 // mustExpire returns the least log start offset that a size limit requires. Without one, every record must go.

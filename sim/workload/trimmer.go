@@ -28,7 +28,15 @@ const (
 func (s *Settings) DrawTrimmer(rng *rand.Rand) {
 	if rng.IntN(5) < 2 && !s.corruptsOnlyCopy() {
 		s.Clients = append(s.Clients, Client{ID: trimmerID, Role: RoleTrimmer, Machine: coreClients,
-			Think: between(rng, 200*time.Millisecond, 2*time.Second), Hasty: rng.IntN(2)})
+			Think: between(rng, 200*time.Millisecond, 2*time.Second), Hasty: rng.IntN(2), Trims: rng.IntN(3) > 0})
+		s.checkOften(rng)
+	}
+}
+
+// checkOften makes retention and compaction run several times within one limit, in two runs of three.
+func (s *Settings) checkOften(rng *rand.Rand) {
+	if rng.IntN(3) > 0 {
+		s.Node.CollectEvery = min(s.Node.CollectEvery, 400*time.Millisecond)
 	}
 }
 
@@ -38,14 +46,18 @@ func (s *Settings) corruptsOnlyCopy() bool {
 }
 
 func (d *drawer) trim() Op {
-	if d.oneIn(2) {
+	// Limits must outlast a few checks to take effect, and DeleteRecords can hide what they do.
+	if d.upTo(3*time.Second).Sub(0) > d.c.Think {
+		if !d.c.Trims {
+			return Op{Kind: OpListEnd, Partition: d.partition(), Patience: requestTimeout}
+		}
 		return Op{Kind: OpDeleteRecords, Partition: d.partition(), Patience: d.patience(),
 			Keep: pick(d.rng, 0, d.rng.Int64N(10), d.rng.Int64N(300))}
 	}
 	// The limits of an unanswered request excuse deletions for long, so this one is seldom hasty.
 	return Op{Kind: OpSetRetention, Patience: pick(d.rng, requestTimeout, requestTimeout, d.patience()),
-		RetentionMs:    pick(d.rng, -1, d.rng.Int64N(500), d.rng.Int64N(8000)),
-		RetentionBytes: pick(d.rng, -1, -1, d.rng.Int64N(8<<10), d.rng.Int64N(256<<10))}
+		RetentionMs:    pick(d.rng, -1, d.rng.Int64N(500), d.rng.Int64N(3000), d.rng.Int64N(8000)),
+		RetentionBytes: pick(d.rng, -1, -1, -1, d.rng.Int64N(8<<10), d.rng.Int64N(256<<10))}
 }
 
 // deleteRecords deletes all but the last o.Keep records of a partition.
@@ -120,6 +132,9 @@ func (a *actor) setRetention(sc *host.Scope, ms, bytes int64) error {
 		policy.abandoned = a.c.w.Now()
 	case code == 0:
 		a.c.trims.retentionAcknowledged(policy)
+		if a.c.metadata != nil && !a.c.ending(a.wire.line.addr) { // else no running node need have the change yet
+			a.c.metadata(a.c.trims.closeReplaced)
+		}
 	case code == codeUnsupportedVersion && a.c.mayLackFeatureLevel():
 		policy.until = 0
 		return errNoRetention
