@@ -34,7 +34,7 @@ func limitsOf(c groupconfig.Config) queue.Limits {
 type sharePartition struct {
 	key         Key
 	leaderEpoch int32
-	initial     int64 // where it starts if nothing is stored; -1 until that is known. Used by the group's task only.
+	initial     int64 // where it starts if nothing is stored; -1 until that is known. Only the group's task sets it.
 
 	queue      *queue.Queue // nil until it is loaded
 	stateEpoch uint64

@@ -61,12 +61,28 @@ func (s *Service) serveInitialOffsets(sc *host.Scope, c *command) []byte {
 	}
 	results := make([]result, len(keys))
 	for i, f := range s.initialOffsets(sc, keys, s.settings(c.group)) {
+		if offset, chosen := s.chosenOffset(c.group, keys[i]); chosen {
+			f = initialOffset{offset: offset}
+		}
 		results[i].entry = startingAt(keys[i], f.offset)
 		if f.err != nil {
 			results[i].verdict = absent
 		}
 	}
 	return encodeResults(results)
+}
+
+// chosenOffset returns the initial offset of a share-partition that is waiting for its load. A member is fetching from
+// it already, so "latest" must not move on.
+func (s *Service) chosenOffset(group string, key Key) (offset int64, chosen bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if g := s.groups[group]; g != nil {
+		if p := g.partitions[key]; p != nil && p.queue == nil && p.initial >= 0 {
+			return p.initial, true
+		}
+	}
+	return 0, false
 }
 
 // highestPartition returns the highest partition of a topic for which a group has state, or -1.
@@ -84,8 +100,8 @@ func (p *statePartition) highestPartition(group string, topic metadata.UUID) (n 
 	return n, err
 }
 
-// startAndSubmit executes an update after it has stored the start offsets that its loads depend on. If that fails
-// for a topic, only the loads of that topic are refused.
+// startAndSubmit executes an update or a reset after it has stored the start offsets that its loads or resets depend
+// on. If that fails for a topic, only those of that topic are refused.
 func (p *statePartition) startAndSubmit(sc *host.Scope, c *command) ([]result, error) {
 	var unknown []entry // loads above the highest partition with state, the highest of each topic first
 	if err := p.Do(func() {
@@ -105,12 +121,14 @@ func (p *statePartition) startAndSubmit(sc *host.Scope, c *command) ([]result, e
 	if err := p.s.Topics.CatchUp(sc); err != nil {
 		return nil, err
 	}
+	// All topics share half of the caller's timeout, so that unreachable leaders cannot fail the writes in c.
+	until := p.s.h.Now().Add(callTimeout / 2)
 	refused := map[Key]verdict{}
 	outcome := applied
 	for i, e := range unknown {
 		if i == 0 || e.Topic != unknown[i-1].Topic {
 			var err error
-			if outcome, err = p.start(sc, c.group, e); err != nil {
+			if outcome, err = p.start(sc, until, c.group, e); err != nil {
 				return nil, err
 			}
 		}
@@ -123,9 +141,12 @@ func (p *statePartition) startAndSubmit(sc *host.Scope, c *command) ([]result, e
 func (p *statePartition) submitExcept(sc *host.Scope, c *command, verdicts map[Key]verdict) ([]result, error) {
 	rest := *c
 	rest.entries = slices.DeleteFunc(slices.Clone(c.entries), func(e entry) bool { return verdicts[e.Key] != applied })
-	submitted, err := p.submit(sc, &rest)
-	if err != nil {
-		return nil, err
+	var submitted []result
+	if len(rest.entries) > 0 {
+		var err error
+		if submitted, err = p.submit(sc, &rest); err != nil {
+			return nil, err
+		}
 	}
 	results := make([]result, len(c.entries))
 	for i, e := range c.entries {
@@ -138,7 +159,7 @@ func (p *statePartition) submitExcept(sc *host.Scope, c *command, verdicts map[K
 }
 
 // start gives a group state for the partition of a load, or for a higher one.
-func (p *statePartition) start(sc *host.Scope, group string, load entry) (verdict, error) {
+func (p *statePartition) start(sc *host.Scope, until host.Time, group string, load entry) (verdict, error) {
 	// Read the topic before the state, so that it has no partition that was added after the first state was stored.
 	topic := p.s.Topics.ByID(load.Topic)
 	highest, err := p.highestPartition(group, load.Topic)
@@ -147,7 +168,9 @@ func (p *statePartition) start(sc *host.Scope, group string, load entry) (verdic
 	}
 	var last *entry
 	if highest < 0 {
-		last = p.s.lastPartitionStart(sc, group, topic, load)
+		lookup, cancel := sc.Child(until)
+		last = p.s.lastPartitionStart(lookup, group, topic, load)
+		cancel()
 	}
 	// A second load of a partition would fence the leader that made the first.
 	if err := p.starting.Acquire(sc, 1); err != nil {
@@ -188,8 +211,6 @@ func (s *Service) lastPartitionStart(sc *host.Scope, group string, t *replica.To
 	if key.Partition <= load.Partition {
 		return new(startingAt(load.Key, load.Floor))
 	}
-	sc, cancel := sc.Child(s.h.Now().Add(callTimeout / 2)) // the leader of load is waiting for its own call
-	defer cancel()
 	query := &command{kind: kindQuery, group: group, entries: []entry{{Key: key}}}
 	results, err := s.call(sc, t.Partitions[key.Partition].Leader, s.ends, query)
 	if err != nil || results[0].verdict != applied {
