@@ -127,7 +127,8 @@ func (b *rebuild) rebuildStream(st *stream, pieces []Piece) {
 		highest = max(highest, p.End)
 	}
 	for _, p := range pieces {
-		if p.Compacted {
+		if p.Compacted && !st.holds(max(p.Start, st.logStart), p.End) {
+			lostCheckpoint = b.foldUnder(st, p) || lostCheckpoint
 			b.attachCompacted(st, p)
 		}
 	}
@@ -250,23 +251,49 @@ func (b *rebuild) attach(st *stream, p Piece) {
 	b.objects[p.Object] = o
 }
 
-// attachCompacted uses a compacted piece only where the records that it was made from are missing, because its commit
-// may have been rejected. It then displaces the references that begin within it: a compacted run cannot end early.
+// holds reports whether the stream's references cover [from, to). A compacted piece is used only where they do not,
+// because its commit may have been rejected.
+func (st *stream) holds(from, to int64) bool {
+	for _, r := range st.ranges {
+		for _, x := range r.refs {
+			if x.start <= from {
+				from = max(from, x.end)
+			}
+		}
+	}
+	return from >= to
+}
+
+// foldUnder folds the ranges that a compacted piece spans, as the lost cluster did before it wrote the piece. It
+// reports whether it folded any, which drops their checkpoints.
+func (b *rebuild) foldUnder(st *stream, p Piece) bool {
+	first := slices.Index(st.ranges, st.containing(p.LeaderEpoch))
+	last := slices.IndexFunc(st.ranges, func(r *rng) bool { return r.end == Open || r.end >= p.End })
+	if first < 0 || last <= first {
+		return false
+	}
+	run := st.ranges[first : last+1]
+	r, newest := run[0], run[len(run)-1]
+	if slices.ContainsFunc(st.holes, func(h *hole) bool { return h.epoch >= r.epoch && h.epoch <= newest.epoch }) {
+		return false
+	}
+	for _, later := range run[1:] {
+		r.refs = slices.Concat(r.refs, later.refs)
+	}
+	r.end, r.committed, r.folded = newest.end, newest.committed, newest.epoch+newest.folded-r.epoch
+	r.checkpoint, r.checkpointAt, r.checkpointBytes = ObjectID{}, -1, 0
+	delete(b.pending, r) // only fully uploaded ranges are folded
+	st.ranges = slices.Delete(st.ranges, first+1, last+1)
+	return true
+}
+
+// attachCompacted displaces the references that begin within a compacted piece: a compacted run cannot end early.
 func (b *rebuild) attachCompacted(st *stream, p Piece) {
 	r := b.rangeFor(st, p)
 	if r == nil {
 		return
 	}
 	from := max(p.Start, st.logStart)
-	covered := from
-	for _, x := range r.refs {
-		if x.start <= covered {
-			covered = max(covered, x.end)
-		}
-	}
-	if covered >= p.End {
-		return
-	}
 	var refs []ref
 	for _, x := range r.refs {
 		if max(x.start, st.logStart) >= from && x.start < p.End {

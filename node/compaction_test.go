@@ -154,20 +154,12 @@ func TestRestoreOfCompactedPartitions(t *testing.T) {
 				r.pass(2 * time.Minute)
 			}
 			fill()
-			old := map[string][]byte{}
-			for _, key := range snapshotKeys(r.w) {
-				old[key], _ = r.w.Object(key)
-			}
+			revertSnapshots := r.saveSnapshots()
 			r.compactEagerly()
 			fill()
 			require.NoError(t, r.stop(r.list[0])[0])
 			if stale { // the originals that it refers to have been deleted
-				for _, key := range snapshotKeys(r.w) {
-					r.w.DeleteObject(key)
-				}
-				for _, key := range slices.Sorted(maps.Keys(old)) {
-					r.w.PutObject(key, old[key])
-				}
+				revertSnapshots()
 			}
 			r.restoreFromBucket()
 			r.compactEagerly()
@@ -175,6 +167,47 @@ func TestRestoreOfCompactedPartitions(t *testing.T) {
 			r.requireCompacted()
 			r.requireConsistent()
 		})
+	}
+}
+
+func TestRestoreOfLeaderEpochsFoldedAndCompactedAfterTheSnapshot(t *testing.T) {
+	r := newTableRig(t, 1, 1, false, broker.Merge{ReclaimDelay: time.Second})
+	writeEpochs := func(n int) {
+		for range n {
+			r.append(0, batch.None, tableRecord{key: "again", value: "v"})
+			r.append(0, batch.None, tableRecord{key: fmt.Sprint(len(r.ledgers[0].records)), value: "v"})
+			r.pass(2 * time.Second)
+			r.kill(r.list[0])
+		}
+		r.revive()
+	}
+	writeEpochs(4)
+	r.pass(2 * time.Minute)
+	revertSnapshots := r.saveSnapshots()
+	writeEpochs(12)
+	r.compactEagerly()
+	r.pass(2 * time.Minute)
+	want := r.read(0)
+	require.NoError(t, r.stop(r.list[0])[0])
+	revertSnapshots()
+	r.restoreFromBucket()
+	require.Subset(t, r.read(0), want)
+	r.requireConsistent()
+}
+
+// saveSnapshots returns a function that replaces the bucket's metadata snapshots with the current ones.
+func (r *tableRig) saveSnapshots() (revert func()) {
+	saved := map[string][]byte{}
+	for _, key := range snapshotKeys(r.w) {
+		saved[key], _ = r.w.Object(key)
+	}
+	return func() {
+		for _, key := range snapshotKeys(r.w) {
+			r.w.DeleteObject(key)
+		}
+		for _, key := range slices.Sorted(maps.Keys(saved)) {
+			r.w.PutObject(key, saved[key])
+		}
 	}
 }
 
