@@ -181,6 +181,7 @@ func (a Aim) validate() error {
 type aimer struct {
 	c       *Crowd
 	replay  bool
+	healed  bool
 	pending []Aim // none unless the clients are at work
 	counts  Windows
 	hits    []AimHit
@@ -218,7 +219,7 @@ func (a *aimer) fire(m *sim.Machine, aim Aim) (stall time.Duration) {
 	case AimStoreOutage:
 		step.Target, step.Kind = storeSide, fault.StoreOutage
 	}
-	if !a.replay { // a recorded plan has the step
+	if !a.replay || a.healed { // a recorded plan has the step, but healing discards those that are still to come
 		a.c.w.Inject(step)
 	}
 	return 2 * time.Nanosecond // the task is still inside the window when the step begins

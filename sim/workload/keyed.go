@@ -189,7 +189,7 @@ func (k *keyedRun) do(a *actor, sc *host.Scope, op *Op) {
 	}
 }
 
-// createTopic reports whether the topic exists. A cluster accepts it only from feature level 4 on.
+// createTopic reports whether the topic exists.
 func (k *keyedRun) createTopic(a *actor, sc *host.Scope) bool {
 	exists := k.history != nil || a.ensureTopic(sc, keyedTopic, keyedPartitions, k.configs()...)
 	if exists && k.history == nil {

@@ -83,7 +83,7 @@ func (k *keyedRun) settle() error {
 		switch {
 		case err != nil:
 			return err
-		case left == "" || k.c.ClocksDelayDeletion():
+		case left == "" || k.c.ClocksDelayDeletion() || k.c.mayLackFeatureLevel():
 			partition++
 			continue
 		case k.c.w.Now() > deadline:

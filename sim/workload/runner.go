@@ -102,6 +102,7 @@ func (r *Runner) work() error {
 	if err := r.topology.Heal(); err != nil {
 		return err
 	}
+	c.aimer.healed = true
 	// After a long outage the clients do much of their work only now, so the aims stay until they have finished.
 	defer func() { c.aimer.pending = nil }()
 	return c.FinishWork()

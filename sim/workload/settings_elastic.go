@@ -79,8 +79,8 @@ func (c *ClusterSettings) validateElastic() error {
 		return errors.New("cluster: balance: interval_ns and capacity must be positive")
 	case f == nil:
 		return nil
-	case b == nil || c.UpgradeAt > 0:
-		return errors.New("cluster: fleet requires balance, and cannot be combined with upgrade_at_ns")
+	case b == nil:
+		return errors.New("cluster: fleet requires balance")
 	case f.Min < 0 || f.Max < max(1, f.Min) || f.Max > maxFleet:
 		return fmt.Errorf("cluster: fleet: max must be from 1 to %d, and min from 0 to max", maxFleet)
 	case min(f.Lead, f.Cooldown) <= 0 || min(f.Boot, f.Grace, f.Call) < 0:

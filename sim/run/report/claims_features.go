@@ -96,7 +96,7 @@ var featureClaims = []claim{{
 	mutants: []mutant.ID{mutant.IdleProducersDropped},
 }, {
 	ID: "growth", Title: "Added partitions serve, and keep their records", Checker: "Topic register, final log",
-	Method:   "A partition count that was acknowledged must not shrink, and each new partition is checked like the others.",
+	Method:   "A partition count that was acknowledged must not shrink, and new partitions are checked like others.",
 	Checkers: []string{"history:StaleMetadata", "history:Lost", "liveness"},
 	Unit:     "added partitions", checked: work(workload.WorkPartitionsAdded),
 	faults:  []faultClass{crashes, network},
