@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/bucket"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/node"
 	"github.com/weirmq/weir/objectstore"
@@ -62,6 +63,27 @@ func TestRestoreAfterCleanStop(t *testing.T) {
 		require.Empty(t, report.Gaps)
 		require.EqualValues(t, 2, r.appendValues("c"))
 		require.Equal(t, []string{"a", "b", "c"}, r.valuesFrom(0))
+	})
+}
+
+// A stop record lacks the partitions that the controller assigned to the broker while it was stopping.
+func TestRestoreAfterCleanStopHasNoGapInPartitionsThatNeverOpened(t *testing.T) {
+	forEachStorageMode(t, func(t *testing.T, r *rig) {
+		var cluster metadata.UUID
+		r.node.Metadata().Read(func(s *metadata.State) { cluster, _ = s.Cluster() })
+		progress, _ := r.counters()
+		require.NoError(t, r.stop())
+		require.NoError(t, r.w.Do(r.m, func(h host.Host, sc *host.Scope) error {
+			b := bucket.Bucket{Host: h, Store: r.w.Store(h), Cluster: cluster}
+			stop, err := b.Stop(sc, progress.Epoch)
+			if err != nil {
+				return err
+			}
+			clear(stop.Ends)
+			return b.PutStop(sc, progress.Epoch, stop)
+		}))
+		require.Empty(t, r.loseDisksAndRestore().Gaps)
+		require.EqualValues(t, 0, r.appendValues("a"))
 	})
 }
 

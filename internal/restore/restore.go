@@ -144,10 +144,16 @@ func (r *run) findEnds(sc *host.Scope) error {
 	r.found.Ends = map[uint64]int64{}
 	for _, t := range s.Topics() {
 		for _, id := range t.Streams {
-			if p, _ := s.PartitionOf(id); p.End != metadata.Open {
+			p, _ := s.PartitionOf(id)
+			stop, stopped := stops[p.OwnerEpoch]
+			end, opened := stop.Ends[id]
+			switch {
+			case p.End != metadata.Open:
 				r.found.Ends[id] = p.End
-			} else if end, ok := stops[p.OwnerEpoch].Ends[id]; ok {
+			case opened:
 				r.found.Ends[id] = end
+			case stopped && p.Owned && !p.Holed: // assigned to a broker that stopped before it opened the partition
+				r.found.Ends[id] = p.Start
 			}
 		}
 	}
