@@ -39,7 +39,7 @@ var featureClaims = []claim{{
 }, {
 	ID: "merging", Title: "Merging objects loses no record", Checker: "Disk audit, fsck",
 	Method:   "While objects are copied and put under manifests, fsck must find every acknowledged record of every topic.",
-	Checkers: []string{"disk:Audit", "fsck:lost", "fsck:missing-object", "fsck:bad-object"},
+	Checkers: []string{"disk:Audit", "fsck:lost", "fsck:missing-object", "fsck:object"},
 	Unit:     "merges", checked: work(workload.WorkMerged, workload.WorkManifests),
 	faults:  []faultClass{crashes, store, pauses},
 	mutants: []mutant.ID{mutant.MergeTrimsLive},

@@ -247,8 +247,9 @@ func TestReportIsShort(t *testing.T) {
 	require.NoError(t, err)
 	small := passing()
 	e.Seeds, e.ClusterSeeds, e.SpotLoss, e.Mutants = small.Seeds, small.ClusterSeeds, small.SpotLoss, small.Mutants
+	page := regexp.MustCompile(`(?s)<dl id=.*?</dl>`).ReplaceAllString(renderPage(t, e), " ") // has nested details
 	hidden := regexp.MustCompile(`(?s)<style>.*?</style>|</summary>.*?</details>|<[^>]*>`)
-	require.Less(t, len(strings.Fields(hidden.ReplaceAllString(renderPage(t, e), " "))), 2000)
+	require.Less(t, len(strings.Fields(hidden.ReplaceAllString(page, " "))), 2000)
 }
 
 func TestLoadReadsTheSeedsOfBothSweeps(t *testing.T) {
