@@ -242,7 +242,8 @@ func (g *storeGuard) stop(sc *host.Scope) {
 	}
 }
 
-// recordStop writes the stop record of a broker that has not deregistered: it is standalone or found no quorum.
+// recordStop writes the stop record of a broker that has not deregistered: it is standalone, found no quorum
+// or was fenced while it stopped.
 func (g *storeGuard) recordStop(sc *host.Scope) error {
 	if g.n.broker == nil {
 		return nil
@@ -254,7 +255,7 @@ func (g *storeGuard) recordStop(sc *host.Scope) error {
 			self, _ = s.Broker(g.n.id())
 		}
 	})
-	if !self.Live {
+	if self.Epoch == 0 || self.Deregistered {
 		return nil
 	}
 	return g.guard.PutStop(sc, self.Epoch, stop)

@@ -41,7 +41,7 @@ type Claim struct {
 	Restore bool   `json:"restore,omitempty"` // a restore took the epoch, and no broker ran with it
 }
 
-// Stop tells that a broker has stopped although its epoch is live in the metadata.
+// Stop tells that a broker has stopped although it has not deregistered.
 type Stop struct {
 	Index uint64           `json:"index"` // of the last change of topics or owners that it saw
 	Ends  map[uint64]int64 `json:"ends"`  // by stream: it acknowledged no record at or above this offset

@@ -92,8 +92,8 @@ func (b Bucket) prune(sc *host.Scope, s *metadata.State) {
 		err = cmp.Or(err, b.Store.Delete(sc, b.SnapshotKey(id)))
 	}
 	for _, epoch := range stops {
-		live := slices.ContainsFunc(s.Brokers(), func(x metadata.Broker) bool { return x.Live && x.Epoch == epoch })
-		if !live && epoch <= newest.Epoch {
+		isCurrent := func(x metadata.Broker) bool { return !x.Deregistered && x.Epoch == epoch }
+		if !slices.ContainsFunc(s.Brokers(), isCurrent) && epoch <= newest.Epoch {
 			err = cmp.Or(err, b.Store.Delete(sc, b.stopKey(epoch)))
 		}
 	}

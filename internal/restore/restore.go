@@ -127,16 +127,20 @@ func (r *run) findEnds(sc *host.Scope) error {
 	reported := r.found.Progress
 	reported.Backup = 0
 	r.Clean = r.Clean && !s.Behind(reported)
-	stops := map[int64]bucket.Stop{}
+	stops := map[int32]bucket.Stop{}
 	for _, b := range s.Brokers() {
-		if !b.Live {
+		if b.Deregistered { // a fenced broker may have a record: sessions can expire while the controllers stop
 			continue
 		}
 		stop, err := r.Stop(sc, b.Epoch)
 		if err != nil && !bucket.Unusable(err) {
 			return err
 		}
-		stops[b.Epoch], r.Clean = stop, r.Clean && err == nil && stop.Index <= index
+		if err == nil && stop.Index <= index {
+			stops[b.ID] = stop
+		} else if b.Live {
+			r.Clean = false
+		}
 	}
 	if !r.Clean {
 		return nil
@@ -145,7 +149,8 @@ func (r *run) findEnds(sc *host.Scope) error {
 	for _, t := range s.Topics() {
 		for _, id := range t.Streams {
 			p, _ := s.PartitionOf(id)
-			stop, stopped := stops[p.OwnerEpoch]
+			w, _ := s.WAL(p.WAL)
+			stop, stopped := stops[w.Broker]
 			end, opened := stop.Ends[id]
 			switch {
 			case p.End != metadata.Open:
