@@ -122,16 +122,27 @@ func (r *fetchSessionRun) settle() error {
 	return nil
 }
 
-// catchUp reads a partition up to end, through s unless that is nil. It fails at the first fetch without progress.
+// catchUp reads a partition up to end, through s unless that is nil. It fails if several fetches in a row make no
+// progress. One can be empty while records are read from the store, and a new client may first wait for dead nodes.
 func (a *actor) catchUp(sc *host.Scope, s *sessionReader, p int32, end int64) error {
+	const emptyFetches = 5
+	empty := 0
 	for from := a.positions[p]; from < end; from = a.positions[p] {
 		if s == nil {
 			a.fetch(sc, &Op{Partition: p, MaxBytes: catchUpBytes})
 		} else if err := s.advance(a, sc, p, end-from); err != nil {
 			return err
 		}
-		if a.positions[p] == from {
-			return fmt.Errorf("a fetch of %s/%d at offset %d of %d returned no record", topicName, p, from, end)
+		if a.positions[p] != from {
+			empty = 0
+			continue
+		}
+		empty++
+		if empty == emptyFetches {
+			return fmt.Errorf("fetches of %s/%d at offset %d of %d returned no record", topicName, p, from, end)
+		}
+		if err := a.h.Sleep(sc, 100*time.Millisecond); err != nil {
+			return err
 		}
 	}
 	return nil
