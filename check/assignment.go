@@ -197,7 +197,7 @@ func (k *assignmentChecker) alive(m *memberView, at int64) bool {
 	const million = 1_000_000
 	rate := million + k.h.Features.Assignments.Drift
 	session, rebalance := m.Session*million/rate, m.Rebalance*million/rate
-	return m.renewed && at < min(m.heard+session, m.settled+rebalance) && !(m.Classic && m.mayRejoin())
+	return m.renewed && at < min(m.heard+session, m.settled+rebalance) && (!m.Classic || !m.mayRejoin())
 }
 
 func (k *assignmentChecker) refused(m *memberView, c *MemberCall) {

@@ -123,7 +123,7 @@ func (r *fetchSessionRun) settle() error {
 }
 
 // catchUp reads a partition up to end, through s unless that is nil. It fails if several fetches in a row make no
-// progress. One can be empty while records are read from the store, and a new client may first wait for dead nodes.
+// progress. The first can go to the wrong broker, because a new client may ask a dead node for metadata.
 func (a *actor) catchUp(sc *host.Scope, s *sessionReader, p int32, end int64) error {
 	const emptyFetches = 5
 	empty := 0

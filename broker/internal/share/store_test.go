@@ -187,7 +187,7 @@ func FuzzFrames(f *testing.F) {
 
 func TestABrokerWithoutAWALRefusesRequestsOfOtherBrokers(t *testing.T) {
 	w := sim.New(sim.Config{Seed: 1})
-	defer w.Close()
+	defer func() { require.NoError(t, w.Close()) }()
 	sup := supervisor.New(w.Machine("broker").Host())
 	member := session.New(sup, 1, session.Config{}, nil, session.Clustered(sup.Host, nil))
 	s := &Service{Deps: Deps{Storage: storage.New(sup, member, storage.Config{}, nil, nil)}}
