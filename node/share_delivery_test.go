@@ -120,26 +120,15 @@ func TestShareAutoOffsetReset(t *testing.T) {
 }
 
 func TestAShareGroupStartsAtTheBeginningOfAnAddedPartition(t *testing.T) {
-	fetch := func(r *deliveryRig) { r.requireAcquired(r.reader("a").fetch(nil)) }
-	resetOne := func(r *deliveryRig) {
-		resp := r.alter(kmsg.AlterShareGroupOffsetsRequestTopic{Topic: testTopic,
-			Partitions: []kmsg.AlterShareGroupOffsetsRequestTopicPartition{{StartOffset: 1}}})
-		require.Zero(r.t, resp.Topics[0].Partitions[0].ErrorCode)
-	}
-	for _, tt := range []struct {
-		name, policy string
-		begin        func(*deliveryRig) // in partition 0
-	}{
-		{"latest", "latest", fetch}, {"by duration", "by_duration:PT1S", fetch}, {"after a reset", "latest", resetOne},
-	} {
-		t.Run(tt.name, func(t *testing.T) {
+	for _, reset := range []string{"latest", "by_duration:PT1S"} {
+		t.Run(reset, func(t *testing.T) {
 			r := newDeliveryRig(t, 1, 3, false)
-			r.configureGroup("share.auto.offset.reset", tt.policy)
+			r.configureGroup("share.auto.offset.reset", reset)
 			for part := range int32(tablePartitions) {
 				r.append(part, batch.None, make([]tableRecord, 2)...)
 			}
 			r.pass(5 * time.Second)
-			tt.begin(r)
+			r.requireAcquired(r.reader("a").fetch(nil))
 
 			const count = tablePartitions + 2
 			grow := &kmsg.CreatePartitionsRequest{

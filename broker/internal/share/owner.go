@@ -118,8 +118,6 @@ func (s *Service) serveState(sc *host.Scope, _ *rpc.Peer, request []byte) ([]byt
 		results, err = p.describe(sc, c.group)
 	case kindUpdate:
 		results, err = p.update(sc, &c)
-	case kindReset:
-		results, err = p.startAndSubmit(sc, &c)
 	default:
 		results, err = p.submit(sc, &c)
 	}

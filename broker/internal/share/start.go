@@ -100,8 +100,8 @@ func (p *statePartition) highestPartition(group string, topic metadata.UUID) (n 
 	return n, err
 }
 
-// startAndSubmit executes an update or a reset after it has stored the start offsets that its loads or resets depend
-// on. If that fails for a topic, only those of that topic are refused.
+// startAndSubmit executes an update after it has stored the start offsets that its loads depend on. If that fails for a
+// topic, only the loads of that topic are refused.
 func (p *statePartition) startAndSubmit(sc *host.Scope, c *command) ([]result, error) {
 	var unknown []entry // loads above the highest partition with state, the highest of each topic first
 	if err := p.Do(func() {
