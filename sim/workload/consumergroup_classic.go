@@ -38,7 +38,8 @@ func (m *groupConsumer) classicAccepted(code int16) bool {
 }
 
 func (m *groupConsumer) joinClassic(a *actor, sc *host.Scope, partitions int) {
-	if m.joinedAt = 0; !m.cooperative {
+	m.joinedAt = 0
+	if !m.cooperative {
 		m.owned, m.assigned = nil, nil
 	}
 	// The user data changes with the partition count, so that a follower's join starts a rebalance too.

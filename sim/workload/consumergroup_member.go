@@ -140,7 +140,8 @@ func (m *groupConsumer) lose() {
 func (m *groupConsumer) heartbeat(a *actor, sc *host.Scope, rng *rand.Rand, epoch int32) check.MemberCall {
 	req, call := m.heartbeatRequest(epoch), m.newCall(check.MemberHeartbeat, epoch)
 	full := epoch == 0 || epoch != m.epoch || m.resend || rng.IntN(4) == 0
-	if call.Reported = full || !slices.Equal(m.owned, m.reported); call.Reported {
+	call.Reported = full || !slices.Equal(m.owned, m.reported)
+	if call.Reported {
 		m.reported, req.Topics = m.owned, []kmsg.ConsumerGroupHeartbeatRequestTopic{}
 		for topic, indexes := range byTopic(m.owned) {
 			req.Topics = append(req.Topics,
@@ -235,7 +236,8 @@ func (m *groupConsumer) describe(a *actor, sc *host.Scope) bool {
 	req := &kmsg.ConsumerGroupDescribeRequest{Version: 1, Groups: []string{consumerGroupID}}
 	askCoordinator(m.g, a, sc, &call, req, func(r *kmsg.ConsumerGroupDescribeResponse) {
 		group := &r.Groups[0]
-		if call.Code = group.ErrorCode; call.Code != 0 {
+		call.Code = group.ErrorCode
+		if call.Code != 0 {
 			return
 		}
 		call.Code, call.GroupEpoch = codeUnknownMember, group.Epoch

@@ -68,7 +68,8 @@ func newRestoreDrill(c *Crowd, b *backup, last lastWrites, rng *rand.Rand) *rest
 
 // run restores the backup, and checks what the restored nodes serve and what they leave when they stop.
 func (d *restoreDrill) run() (err error) {
-	if d.snapshot = newestSnapshot(d.objects); d.snapshot == nil && !d.stopped {
+	d.snapshot = newestSnapshot(d.objects)
+	if d.snapshot == nil && !d.stopped {
 		return nil // the store had been unavailable since the first start
 	} else if d.snapshot == nil {
 		return blame(oracleRestore, "the bucket has no intact snapshot")
