@@ -48,7 +48,7 @@ packages = $(sort $(dir $(foreach name,$(1),$(or $(shell grep -rlw --include='*_
 SIMULATED = broker collector controller controller/drive controller/remote node objectstore rpc stream wal wal/objectwal \
 	$(addprefix broker/internal/,admin kafka replica session storage)
 RACE_PKGS = $(filter-out $(addprefix $(MODULE)/,$(SIMULATED)),$(shell $(GO) list ./... | \
-	grep -vE '^$(MODULE)($$|/sim|/bench|/check|/fsck|/metadata|/internal/reference|/internal/scale)'))
+	grep -vE '^$(MODULE)($$|/sim|/bench|/check|/fsck|/metadata|/internal/harness/reference|/internal/elastic/scale)'))
 RACE_REAL = $(call tests,$(shell grep -l host/oshost $(addsuffix /*_test.go,$(SIMULATED))))
 
 # Unit tests that bound elapsed wall-clock time, or that need something to finish within a short real timeout.
@@ -164,10 +164,10 @@ soak: bin/versitygw ## check that a real cluster's metadata and bucket level off
 	$(INTEGRATION) -tags integration,soak -timeout 0 -v ./jepsen -run '^TestSoak$$' -soak $(SOAK_TIME)
 
 stores: bin/versitygw bin/azurite-blob ## run the object store tests on versitygw, Azurite and the GCS and OSS mocks
-	$(INTEGRATION) ./objectstore/... ./internal/thanosstore
+	$(INTEGRATION) ./objectstore/... ./internal/store/thanosstore
 
 aws: bin/moto_server ## run the AWS tests on moto and a stub of the instance metadata service
-	$(INTEGRATION) ./internal/fleet/awsfleet
+	$(INTEGRATION) ./internal/elastic/fleet/awsfleet
 
 kubernetes: bin/versitygw $(KUBERNETES_TOOLS) ## test the Helm chart and the fleet provider on a real API server (needs micromamba)
 	$(INTEGRATION) ./deploy/helm

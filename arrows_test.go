@@ -2,6 +2,7 @@ package weir_test
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -17,7 +18,7 @@ type arrow struct {
 
 // arrows is the shape of the system: one row a package. A package that is not
 // here fails the test, so that its place is decided and not grown.
-var arrows = map[string]arrow{
+var arrows = withBrokerArrows(map[string]arrow{
 	"internal/invariant": {level: 0},
 	"internal/probe":     {level: 0},
 	"internal/mutant":    {level: 0},
@@ -34,32 +35,32 @@ var arrows = map[string]arrow{
 	"internal/window": {level: 2, may: []string{"host"}},
 
 	"internal/dnscache": {level: 2, may: []string{"host"}},
-	"internal/forget": {level: 39, may: []string{
-		"controller/api", "host", "metadata", "metadata/metadatapb", "objectstore", "wal", "wal/objectwal",
-		"internal/bucket",
+	"internal/elastic/forget": {level: 39, may: []string{
+		"controller/api", "host", "internal/store/bucket", "metadata", "metadata/metadatapb", "objectstore", "wal",
+		"wal/objectwal",
 	}},
-	"internal/lifetime":   {level: 3, may: []string{"host", "internal/window"}},
-	"internal/storewatch": {level: 11, may: []string{"host", "objectstore"}},
+	"internal/lifetime":         {level: 3, may: []string{"host", "internal/window"}},
+	"internal/store/storewatch": {level: 11, may: []string{"host", "objectstore"}},
 
 	"host/hosttest":         {level: 10, may: []string{"host", "internal/invariant"}},
 	"host/oshost":           {level: 10, may: []string{"host", "internal/dnscache", "internal/invariant"}},
 	"objectstore":           {level: 10, may: []string{"host", "internal/invariant"}},
 	"objectstore/filestore": {level: 11, may: []string{"host", "objectstore", "internal/invariant"}},
-	"objectstore/s3store":   {level: 12, may: []string{"host", "objectstore", "internal/storehttp"}},
+	"objectstore/s3store":   {level: 12, may: []string{"host", "objectstore", "internal/store/storehttp"}},
 	"objectstore/storetest": {level: 11, may: []string{"host", "objectstore"}},
 	"metadata/metadatapb":   {level: 10},
 	"metadata":              {level: 11, may: []string{"host", "metadata/metadatapb", "internal/invariant"}},
 	"broker/batch":          {level: 10, may: []string{"internal/invariant"}},
 
-	"internal/bandwidth": {level: 11, may: []string{"host", "objectstore"}},
+	"internal/store/bandwidth": {level: 11, may: []string{"host", "objectstore"}},
 
-	"internal/hedge": {level: 11, may: []string{"host", "objectstore"}},
+	"internal/store/hedge": {level: 11, may: []string{"host", "objectstore"}},
 
-	"internal/storefile": {level: 11, may: []string{"objectstore"}},
-	"internal/storehttp": {level: 11, may: []string{"host", "host/oshost", "objectstore"}},
+	"internal/store/storefile": {level: 11, may: []string{"objectstore"}},
+	"internal/store/storehttp": {level: 11, may: []string{"host", "host/oshost", "objectstore"}},
 	// thanosstore links the cloud SDKs; its level keeps them out of everything below the programs.
-	"internal/thanosstore": {level: 69, may: []string{
-		"host", "objectstore", "internal/storefile", "internal/storehttp",
+	"internal/store/thanosstore": {level: 69, may: []string{
+		"host", "internal/store/storefile", "internal/store/storehttp", "objectstore",
 	}},
 
 	// rpc carries bytes between nodes; what they mean, its callers know.
@@ -74,33 +75,29 @@ var arrows = map[string]arrow{
 	// fault wraps the seams; it knows nothing of what runs over them.
 	"fault": {level: 20, may: []string{"host", "internal/dnscache", "objectstore", "internal/invariant"}},
 	// fsck reads what is stored by the drawings in docs/format, never through the code that wrote it.
-	"fsck": {level: 20, may: []string{"host", "objectstore", "metadata", "metadata/metadatapb", "internal/units"}},
+	"fsck": {level: 20, may: []string{
+		"host", "internal/units", "metadata", "metadata/metadatapb", "objectstore",
+	}},
 
 	"wal": {level: 20, may: []string{"host", "internal/invariant"}},
 	// objectwal is the WAL without a disk, with the entries and extents of package wal.
-	"wal/objectwal":    {level: 21, may: []string{"host", "objectstore", "wal", "internal/fanout", "internal/hedge"}},
-	"internal/walhint": {level: 21, may: []string{"host", "wal"}},
-	"broker/partition": {level: 20, may: []string{"broker/batch", "internal/invariant"}},
+	"wal/objectwal": {level: 21, may: []string{
+		"host", "internal/fanout", "internal/store/hedge", "objectstore", "wal",
+	}},
+	"internal/store/walhint": {level: 21, may: []string{"host", "wal"}},
+	"broker/partition":       {level: 20, may: []string{"broker/batch", "internal/invariant"}},
 	// host.Time only: events carry it.
 	"broker/group": {level: 20, may: []string{
-		"host", "broker/internal/assignor", "broker/internal/streamsgroup", "internal/invariant",
+		"broker/internal/assignor", "broker/internal/streamsgroup", "host", "internal/invariant",
 	}},
-	"broker/internal/streamsgroup": {level: 19, may: []string{"host", "internal/invariant"}},
-	"broker/internal/assignor":     {level: 10},
-
-	"broker/internal/offsetlog": {level: 21, may: []string{"broker/batch", "broker/group"}},
 
 	"controller/lease": {level: 20, may: []string{"host"}}, // host.Time only
 	// What controllers say, for those who serve it and those who call it.
 	"controller/api": {level: 38, may: []string{"rpc", "metadata/metadatapb"}},
 	// controller/remote is their client, in the brokers.
 	"controller/remote": {level: 39, may: []string{
-		"host", "rpc", "metadata", "metadata/metadatapb", "controller/api", "controller/lease",
+		"controller/api", "controller/lease", "host", "metadata", "metadata/metadatapb", "rpc",
 	}},
-
-	"broker/internal/topicconfig": {level: 39, may: []string{"broker/batch", "internal/clustersettings", "metadata"}},
-	"broker/internal/compaction":  {level: 40, may: []string{"broker/batch", "broker/internal/topicconfig", "metadata"}},
-	"broker/internal/retention":   {level: 39, may: []string{"host", "stream"}},
 
 	// What brokers say to each other, for both ends of it in broker.
 	"broker/peer": {level: 39, may: []string{"rpc", "metadata/metadatapb", "internal/invariant"}},
@@ -110,169 +107,82 @@ var arrows = map[string]arrow{
 
 	// stream knows nothing of Kafka and nothing of metadata: it asks its Catalog.
 	"stream": {level: 30, may: []string{
-		"internal/fanout",
-		"host", "objectstore", "wal", "internal/invariant", "stream/internal/rangeget", "stream/internal/readcache",
+		"host", "internal/fanout", "internal/invariant", "objectstore", "stream/internal/rangeget",
+		"stream/internal/readcache", "wal",
 	}},
 	"stream/internal/rangeget":  {level: 29, may: []string{"host", "objectstore"}},
 	"stream/internal/readcache": {level: 29, may: []string{"host"}},
 
-	"internal/jwtauth":        {level: 69},
-	"internal/tlsnet":         {level: 69, may: []string{"host"}},
-	"internal/tlsnet/tlstest": {level: 70, may: []string{"internal/tlsnet"}},
-	"internal/units":          {level: 0},
-	"internal/tracing":        {level: 3, may: []string{"host"}},
-	"internal/tracing/otlp":   {level: 69, may: []string{"internal/tracing"}},
-	"internal/health":         {level: 21, may: []string{"metadata", "metadata/metadatapb", "rpc"}},
-	"internal/clustersettings": {level: 21, may: []string{
+	"internal/security/jwtauth":        {level: 69},
+	"internal/security/tlsnet":         {level: 69, may: []string{"host"}},
+	"internal/security/tlsnet/tlstest": {level: 70, may: []string{"internal/security/tlsnet"}},
+	"internal/units":                   {level: 0},
+	"internal/observe/tracing":         {level: 3, may: []string{"host"}},
+	"internal/observe/tracing/otlp":    {level: 69, may: []string{"internal/observe/tracing"}},
+	"internal/observe/health":          {level: 21, may: []string{"metadata", "metadata/metadatapb", "rpc"}},
+	"internal/config/clustersettings": {level: 21, may: []string{
 		"host", "internal/fanout", "internal/units", "metadata", "metadata/metadatapb",
 	}},
-	"internal/console": {level: 48, may: []string{
-		"controller/api", "host", "internal/balance", "internal/cost", "internal/health", "internal/load",
-		"internal/scale", "metadata", "rpc",
+	"internal/observe/console": {level: 48, may: []string{
+		"controller/api", "host", "internal/elastic/balance", "internal/elastic/cost", "internal/elastic/load",
+		"internal/elastic/scale", "internal/observe/health", "metadata", "rpc",
 	}},
-	"internal/fleet/kubefleet": {level: 69, may: []string{"host", "internal/fleet"}},
-	"internal/backoff":         {level: 2, may: []string{"host"}},
-	"internal/fanout":          {level: 2, may: []string{"host"}},
-	"internal/manifest":        {level: 20, may: []string{"host", "objectstore", "metadata"}},
-	"internal/merge": {level: 31, may: []string{
-		"host", "objectstore", "metadata", "metadata/metadatapb", "stream", "internal/manifest", "internal/fanout",
+	"internal/elastic/fleet/kubefleet": {level: 69, may: []string{"host", "internal/elastic/fleet"}},
+	"internal/backoff":                 {level: 2, may: []string{"host"}},
+	"internal/fanout":                  {level: 2, may: []string{"host"}},
+	"internal/store/manifest":          {level: 20, may: []string{"host", "objectstore", "metadata"}},
+	"internal/store/merge": {level: 31, may: []string{
+		"host", "internal/fanout", "internal/store/manifest", "metadata", "metadata/metadatapb", "objectstore",
+		"stream",
 	}},
 
-	"internal/scrub": {level: 32, may: []string{
-		"host", "objectstore", "metadata", "metadata/metadatapb", "stream", "internal/bucket", "internal/manifest",
-		"internal/fanout",
+	"internal/store/scrub": {level: 32, may: []string{
+		"host", "internal/fanout", "internal/store/bucket", "internal/store/manifest", "metadata",
+		"metadata/metadatapb", "objectstore", "stream",
 	}},
 
 	// collector deletes what metadata lets go of; a single process has it in its broker, a cluster with who leads.
 	"collector": {level: 31, may: []string{
-		"internal/manifest", "internal/fanout",
-		"host", "objectstore", "metadata", "metadata/metadatapb", "wal", "wal/objectwal",
+		"host", "internal/fanout", "internal/store/manifest", "metadata", "metadata/metadatapb", "objectstore",
+		"wal", "wal/objectwal",
 	}},
 
-	// broker and controller never import each other: they share metadata.
-	"broker/internal/brokerconfig": {level: 41, may: []string{
-		"broker/internal/groupconfig", "broker/internal/topicconfig", "internal/clustersettings", "metadata",
-	}},
-	"broker/internal/groupconfig": {level: 40, may: []string{
-		"internal/clustersettings",
-		"broker/internal/streamsgroup",
-		"broker/internal/topicconfig", "metadata", "metadata/metadatapb",
-	}},
-	"broker/internal/sasl": {level: 39, may: []string{
-		"broker/internal/clientmem", "host", "metadata", "metadata/metadatapb",
-	}},
-	"broker/internal/acl":       {level: 39},
-	"broker/internal/clientmem": {level: 37, may: []string{"wal"}},
-	"broker/internal/quota": {level: 39, may: []string{
-		"broker/internal/clientmem", "host", "metadata", "metadata/metadatapb",
-	}},
-	"broker/internal/stats":      {level: 40, may: []string{"internal/merge"}},
-	"broker/internal/supervisor": {level: 41, may: []string{"host", "internal/fanout"}},
-	"broker/internal/session": {level: 42, may: []string{
-		"broker/internal/supervisor", "host", "metadata", "metadata/metadatapb", "rpc", "stream",
-	}},
-	"broker/internal/storage": {level: 43, may: []string{
-		"broker/batch", "broker/internal/session", "broker/internal/stats", "broker/internal/supervisor",
-		"broker/peer", "host", "internal/backoff", "internal/bandwidth", "internal/manifest", "internal/merge",
-		"internal/scrub", "internal/bucket",
-		"internal/tracing", "metadata", "metadata/metadatapb", "objectstore", "rpc", "stream", "wal", "wal/objectwal",
-		"internal/walhint",
-	}},
-	"broker/internal/replica": {level: 44, may: []string{
-		"broker/internal/clientmem",
-		"internal/clustersettings",
-		"broker/batch", "broker/internal/compaction", "broker/internal/retention", "broker/internal/session",
-		"broker/internal/stats", "broker/internal/storage", "broker/internal/supervisor",
-		"broker/internal/topicconfig", "broker/partition", "broker/peer", "host", "internal/backoff",
-		"internal/bandwidth", "internal/fanout", "internal/load", "internal/merge", "internal/tracing", "metadata",
-		"metadata/metadatapb", "rpc", "stream", "wal",
-	}},
-	"broker/internal/coordinator": {level: 45, may: []string{
-		"broker/internal/clientmem",
-		"internal/clustersettings", "broker/batch", "broker/internal/offsetlog", "broker/internal/streamsgroup",
-		"broker/group", "broker/internal/groupconfig", "broker/internal/replica", "broker/internal/session",
-		"broker/internal/storage", "broker/internal/supervisor", "broker/partition", "host", "metadata", "stream",
-	}},
-	"broker/internal/admin": {level: 46, may: []string{
-		"broker/internal/coordinator", "broker/internal/groupconfig", "broker/internal/replica",
-		"internal/clustersettings",
-		"broker/internal/session", "broker/internal/stats", "broker/internal/topicconfig", "host", "metadata",
-		"metadata/metadatapb", "internal/fanout",
-	}},
-	"broker/internal/txn":   {level: 21, may: []string{"host", "broker/partition"}},
-	"broker/internal/queue": {level: 21, may: []string{"host"}},
-	"broker/internal/txncoord": {level: 47, may: []string{
-		"internal/clustersettings",
-		"broker/internal/admin", "broker/internal/coordinator", "broker/internal/replica", "broker/internal/session",
-		"broker/internal/storage", "broker/internal/supervisor", "broker/internal/txn", "broker/partition",
-		"broker/peer", "host", "internal/backoff", "metadata", "rpc", "stream",
-	}},
-	"broker/internal/txnrestore": {level: 47, may: []string{
-		"broker/batch", "broker/group", "broker/internal/coordinator", "broker/internal/replica",
-		"broker/internal/storage", "broker/internal/txn", "broker/partition", "host", "internal/fanout",
-		"internal/restore", "metadata", "stream",
-	}},
-	"broker/internal/share": {level: 47, may: []string{
-		"internal/clustersettings",
-		"broker/batch", "broker/internal/admin", "broker/internal/coordinator", "broker/internal/groupconfig",
-		"broker/internal/queue", "broker/internal/replica", "broker/internal/session", "broker/internal/storage",
-		"broker/internal/supervisor", "broker/partition", "host", "internal/backoff", "internal/fanout", "metadata",
-		"rpc", "stream",
-	}},
-	"broker/internal/kafka": {level: 48, may: []string{
-		"broker/internal/clientmem",
-		"broker/internal/brokerconfig", "internal/clustersettings",
-		"internal/health", "broker/internal/streamsgroup",
-		"broker/batch", "broker/group", "broker/internal/acl", "broker/internal/admin", "broker/internal/coordinator",
-		"broker/internal/groupconfig", "broker/internal/queue", "broker/internal/quota", "broker/internal/replica",
-		"broker/internal/sasl", "broker/internal/session", "broker/internal/share", "broker/internal/stats",
-		"broker/internal/supervisor", "broker/internal/topicconfig", "broker/internal/txn",
-		"broker/internal/txncoord", "broker/partition", "host", "internal/backoff", "internal/tracing", "metadata",
-		"metadata/metadatapb", "stream", "wal",
-	}},
-	"broker": {level: 49, may: []string{
-		"broker/internal/clientmem",
-		"internal/clustersettings",
-		"broker/internal/txnrestore", "internal/restore", "internal/bucket",
-		"broker/group", "broker/internal/admin", "broker/internal/coordinator", "broker/internal/kafka",
-		"broker/internal/replica", "broker/internal/sasl", "broker/internal/session", "broker/internal/share",
-		"broker/internal/stats", "broker/internal/storage", "broker/internal/supervisor",
-		"broker/internal/topicconfig", "broker/internal/txncoord", "collector", "host", "internal/bandwidth",
-		"internal/console", "internal/health", "internal/load", "internal/merge", "metadata", "objectstore", "rpc",
-		"stream", "wal",
-	}},
 	"controller": {level: 40, may: []string{
-		"host", "objectstore", "metadata", "metadata/metadatapb", "wal", "internal/invariant",
-		"rpc", "controller/api", "controller/lease",
+		"controller/api", "controller/lease", "host", "internal/invariant", "metadata", "metadata/metadatapb",
+		"objectstore", "rpc", "wal",
 	}},
-	"internal/bucket": {level: 31, may: []string{
-		"host", "objectstore", "metadata", "metadata/metadatapb", "wal", "wal/objectwal",
+	"internal/store/bucket": {level: 31, may: []string{
+		"host", "metadata", "metadata/metadatapb", "objectstore", "wal", "wal/objectwal",
 	}},
-	"internal/journal": {level: 39, may: []string{
-		"host", "objectstore", "metadata", "controller/api", "internal/bucket", "internal/fanout",
+	"internal/store/journal": {level: 39, may: []string{
+		"controller/api", "host", "internal/fanout", "internal/store/bucket", "metadata", "objectstore",
 	}},
-	"internal/restore": {level: 32, may: []string{
-		"host", "metadata", "metadata/metadatapb", "stream", "wal", "wal/objectwal", "internal/bucket", "internal/manifest",
-		"objectstore",
+	"internal/store/restore": {level: 32, may: []string{
+		"host", "internal/store/bucket", "internal/store/manifest", "metadata", "metadata/metadatapb",
+		"objectstore", "stream", "wal", "wal/objectwal",
 	}},
-	"internal/load":  {level: 21, may: []string{"host", "internal/fanout", "metadata"}},
-	"internal/fleet": {level: 20, may: []string{"host"}},
-	"internal/balance": {level: 39, may: []string{
-		"host", "internal/fanout", "internal/load", "internal/units", "metadata", "metadata/metadatapb",
+	"internal/elastic/load":  {level: 21, may: []string{"host", "internal/fanout", "metadata"}},
+	"internal/elastic/fleet": {level: 20, may: []string{"host"}},
+	"internal/elastic/balance": {level: 39, may: []string{
+		"host", "internal/elastic/load", "internal/fanout", "internal/units", "metadata", "metadata/metadatapb",
 	}},
-	"internal/scale": {level: 39, may: []string{
-		"host", "internal/fleet", "internal/load", "metadata", "metadata/metadatapb",
+	"internal/elastic/scale": {level: 39, may: []string{
+		"host", "internal/elastic/fleet", "internal/elastic/load", "metadata", "metadata/metadatapb",
 	}},
-	"internal/cost":           {level: 39, may: []string{"metadata", "objectstore", "rpc", "wal"}},
-	"internal/cost/costfile":  {level: 40, may: []string{"internal/cost", "internal/workloadfile", "internal/yamlfile"}},
-	"internal/workloadfile":   {level: 21, may: []string{"internal/yamlfile"}},
-	"internal/yamlfile":       {level: 20, may: []string{"internal/units"}},
-	"internal/fleet/simfleet": {level: 61, may: []string{"host", "internal/fleet", "sim"}},
-	"deploy/helm":             {level: 70, below: true},
-	"internal/fleet/awsfleet": {level: 69, may: []string{"host", "host/oshost", "internal/fleet"}},
-	"internal/reference":      {level: 63, below: true},
-	"internal/reference/page": {level: 64, may: []string{"internal/reference"}},
-	"weirtest":                {level: 70, below: true},
+	"internal/elastic/cost": {level: 39, may: []string{"metadata", "objectstore", "rpc", "wal"}},
+	"internal/elastic/cost/costfile": {level: 40, may: []string{
+		"internal/config/workloadfile", "internal/config/yamlfile", "internal/elastic/cost",
+	}},
+	"internal/config/workloadfile":    {level: 21, may: []string{"internal/config/yamlfile"}},
+	"internal/config/yamlfile":        {level: 20, may: []string{"internal/units"}},
+	"internal/elastic/fleet/simfleet": {level: 61, may: []string{"host", "internal/elastic/fleet", "sim"}},
+	"deploy/helm":                     {level: 70, below: true},
+	"internal/elastic/fleet/awsfleet": {level: 69, may: []string{
+		"host", "host/oshost", "internal/elastic/fleet",
+	}},
+	"internal/harness/reference":      {level: 63, below: true},
+	"internal/harness/reference/page": {level: 64, may: []string{"internal/harness/reference"}},
+	"weirtest":                        {level: 70, below: true},
 
 	"node": {level: 50, below: true},
 
@@ -284,18 +194,23 @@ var arrows = map[string]arrow{
 	"sim/run":        {level: 63, below: true},
 	"sim/run/report": {level: 64, below: true},
 	// localcluster runs real processes; it knows of weir what a configuration file and a socket say.
-	"localcluster": {level: 65, may: []string{"host", "internal/fleet", "internal/launch"}},
+	"localcluster": {level: 65, may: []string{"host", "internal/elastic/fleet", "internal/harness/launch"}},
 	"cmd/weir":     {level: 70, below: true},
 	"crashtest":    {level: 70, below: true}, // tests of the binary only
 	"jepsen":       {level: 70, below: true}, // tests of a cluster of them
 
-	"internal/launch": {level: 0},
-	"internal/omb":    {level: 69, may: []string{"internal/units", "internal/workloadfile"}},
+	"internal/harness/launch": {level: 0},
+	"internal/harness/omb":    {level: 69, may: []string{"internal/units", "internal/config/workloadfile"}},
 
 	// The yardstick shares no code with what it measures.
 	"bench/bare":        {level: 0},
 	"bench/controllers": {level: 70, below: true},
 	"bench":             {level: 70, below: true},
+})
+
+func withBrokerArrows(table map[string]arrow) map[string]arrow {
+	maps.Copy(table, brokerArrows)
+	return table
 }
 
 // marks are the packages that any package above level 0 may import: they mark places in the code.
@@ -318,37 +233,39 @@ var libraries = map[string][]string{
 	"github.com/google/btree": {"broker/group"},
 
 	"github.com/twmb/franz-go/pkg/kmsg": {
-		"broker/internal/kafka", "sim/workload", "internal/reference", "weirtest", "cmd/weir", "bench", "bench/bare",
+		"broker/internal/kafka", "sim/workload", "internal/harness/reference", "weirtest", "cmd/weir", "bench", "bench/bare",
 		"broker/internal/offsetlog",
 	},
-	"github.com/twmb/franz-go/pkg/kgo":    {"cmd/weir", "bench", "internal/omb"},
-	"github.com/twmb/franz-go/pkg/kadm":   {"cmd/weir", "bench", "internal/omb"},
-	"github.com/twmb/franz-go/pkg/kerr":   {"cmd/weir", "bench", "weirtest", "internal/omb"},
+	"github.com/twmb/franz-go/pkg/kgo":    {"cmd/weir", "bench", "internal/harness/omb"},
+	"github.com/twmb/franz-go/pkg/kadm":   {"cmd/weir", "bench", "internal/harness/omb"},
+	"github.com/twmb/franz-go/pkg/kerr":   {"cmd/weir", "bench", "weirtest", "internal/harness/omb"},
 	"github.com/prometheus/client_golang": {"cmd/weir"},
 	"github.com/spf13/cobra":              {"cmd/weir"},
 	"github.com/spf13/pflag":              {"cmd/weir"},
-	"go.yaml.in/yaml/v3":                  {"cmd/weir", "internal/storefile", "internal/yamlfile", "internal/omb"},
-	"golang.org/x/sys":                    {"host/oshost", "bench", "bench/bare", "cmd/weir"},
+	"go.yaml.in/yaml/v3": {
+		"cmd/weir", "internal/store/storefile", "internal/config/yamlfile", "internal/harness/omb",
+	},
+	"golang.org/x/sys": {"host/oshost", "bench", "bench/bare", "cmd/weir"},
 
 	"github.com/aws/aws-sdk-go-v2/config":   {"objectstore/s3store"},
-	"github.com/aws/aws-sdk-go-v2":          {"internal/fleet/awsfleet", "objectstore/s3store"},
-	"github.com/aws/smithy-go":              {"internal/fleet/awsfleet"},
-	"github.com/prometheus/common/model":    {"internal/storefile"},
-	"github.com/thanos-io/objstore/exthttp": {"internal/storehttp"},
-	"github.com/thanos-io/objstore":         {"internal/thanosstore"},
-	"github.com/go-kit/log":                 {"internal/thanosstore"},
-	"github.com/Azure/azure-sdk-for-go":     {"internal/thanosstore"},
-	"github.com/aliyun/aliyun-oss-go-sdk":   {"internal/thanosstore"},
-	"cloud.google.com/go/storage":           {"internal/thanosstore"},
-	"google.golang.org/api":                 {"internal/thanosstore"},
-	"golang.org/x/oauth2":                   {"internal/thanosstore"},
+	"github.com/aws/aws-sdk-go-v2":          {"internal/elastic/fleet/awsfleet", "objectstore/s3store"},
+	"github.com/aws/smithy-go":              {"internal/elastic/fleet/awsfleet"},
+	"github.com/prometheus/common/model":    {"internal/store/storefile"},
+	"github.com/thanos-io/objstore/exthttp": {"internal/store/storehttp"},
+	"github.com/thanos-io/objstore":         {"internal/store/thanosstore"},
+	"github.com/go-kit/log":                 {"internal/store/thanosstore"},
+	"github.com/Azure/azure-sdk-for-go":     {"internal/store/thanosstore"},
+	"github.com/aliyun/aliyun-oss-go-sdk":   {"internal/store/thanosstore"},
+	"cloud.google.com/go/storage":           {"internal/store/thanosstore"},
+	"google.golang.org/api":                 {"internal/store/thanosstore"},
+	"golang.org/x/oauth2":                   {"internal/store/thanosstore"},
 
-	"github.com/HdrHistogram/hdrhistogram-go": {"internal/omb"},
+	"github.com/HdrHistogram/hdrhistogram-go": {"internal/harness/omb"},
 
 	"github.com/twmb/franz-go/pkg/sasl": {"cmd/weir"},
 	"github.com/xdg-go/scram":           {"broker/internal/sasl"},
-	"github.com/go-jose/go-jose/v4":     {"internal/jwtauth"},
-	"go.opentelemetry.io":               {"internal/tracing/otlp"},
+	"github.com/go-jose/go-jose/v4":     {"internal/security/jwtauth"},
+	"go.opentelemetry.io":               {"internal/observe/tracing/otlp"},
 }
 
 // testLibraries says which packages' tests may import a library besides the
@@ -366,7 +283,7 @@ var testLibraries = map[string][]string{
 	},
 	"github.com/twmb/franz-go/pkg/kerr": {"crashtest", "jepsen", "node"},
 	"github.com/twmb/franz-go/pkg/sasl": {"node", "deploy/helm"},
-	"google.golang.org/protobuf":        {"internal/tracing/otlp"},
+	"google.golang.org/protobuf":        {"internal/observe/tracing/otlp"},
 	"github.com/go-jose/go-jose/v4":     {"node"},
 
 	"github.com/twmb/franz-go/pkg/kversion": {"cmd/weir", "broker"},

@@ -91,11 +91,12 @@ func each(b ban, names ...string) map[string]ban {
 // exempt packages are the real machine, its clouds, and programs around the node.
 // What ends in a slash covers the folders below.
 var exempt = []string{
-	"internal/storefile", "internal/storehttp", "internal/thanosstore",
-	"host/oshost", "objectstore/s3store", "gossip/listgossip", "sim/run", "sim/run/", "cmd/", "bench", "bench/",
-	"crashtest", "localcluster", "internal/launch", "jepsen", "internal/mutant/",
-	"internal/cost/costfile", "internal/fleet/awsfleet", "internal/reference/page", "weirtest", "internal/yamlfile",
-	"internal/fleet/kubefleet", "internal/jwtauth", "internal/tlsnet", "internal/tlsnet/", "internal/omb",
+	"bench", "bench/", "cmd/", "crashtest", "gossip/listgossip", "host/oshost", "internal/config/yamlfile",
+	"internal/elastic/cost/costfile", "internal/elastic/fleet/awsfleet", "internal/elastic/fleet/kubefleet",
+	"internal/harness/launch", "internal/harness/omb", "internal/harness/reference/page", "internal/mutant/",
+	"internal/security/jwtauth", "internal/security/tlsnet", "internal/security/tlsnet/",
+	"internal/store/storefile", "internal/store/storehttp", "internal/store/thanosstore", "jepsen", "localcluster",
+	"objectstore/s3store", "sim/run", "sim/run/", "weirtest",
 }
 
 // allowance lets one package do one banned thing, for a stated reason.

@@ -18,8 +18,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/weirmq/weir/internal/launch"
-	"github.com/weirmq/weir/internal/omb"
+	"github.com/weirmq/weir/internal/harness/launch"
+	"github.com/weirmq/weir/internal/harness/omb"
 )
 
 // kafkaLoad is an unthrottled produce load. With inFlight 0 the client batches as much as it can.

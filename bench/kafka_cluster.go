@@ -17,7 +17,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/weirmq/weir/internal/launch"
+	"github.com/weirmq/weir/internal/harness/launch"
 )
 
 const (

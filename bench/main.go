@@ -15,7 +15,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/weirmq/weir/internal/launch"
+	"github.com/weirmq/weir/internal/harness/launch"
 )
 
 // options are the command line.

@@ -4,7 +4,7 @@ import (
 	"math"
 
 	"github.com/weirmq/weir/broker/group"
-	"github.com/weirmq/weir/internal/console"
+	"github.com/weirmq/weir/internal/observe/console"
 )
 
 const produceKey = 0 // of the Kafka API

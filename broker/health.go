@@ -4,7 +4,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/weirmq/weir/internal/health"
+	"github.com/weirmq/weir/internal/observe/health"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/wal"
 )

@@ -3,8 +3,8 @@ package broker
 import (
 	"time"
 
-	"github.com/weirmq/weir/internal/bandwidth"
-	"github.com/weirmq/weir/internal/load"
+	"github.com/weirmq/weir/internal/elastic/load"
+	"github.com/weirmq/weir/internal/store/bandwidth"
 	"github.com/weirmq/weir/stream"
 )
 

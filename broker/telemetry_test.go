@@ -13,7 +13,7 @@ import (
 	"github.com/weirmq/weir/broker"
 	"github.com/weirmq/weir/broker/batch"
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/tracing"
+	"github.com/weirmq/weir/internal/observe/tracing"
 	"github.com/weirmq/weir/node"
 	"github.com/weirmq/weir/sim"
 )

@@ -8,7 +8,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/stats"
 	"github.com/weirmq/weir/broker/internal/storage"
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/merge"
+	"github.com/weirmq/weir/internal/store/merge"
 	"github.com/weirmq/weir/stream"
 	"github.com/weirmq/weir/wal"
 )

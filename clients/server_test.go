@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/weirmq/weir/internal/launch"
+	"github.com/weirmq/weir/internal/harness/launch"
 )
 
 // patience bounds every wait of these tests. It is far above what a healthy run needs, so that a busy

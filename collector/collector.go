@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/manifest"
 	"github.com/weirmq/weir/internal/probe"
+	"github.com/weirmq/weir/internal/store/manifest"
 	"github.com/weirmq/weir/internal/window"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/metadata/metadatapb"

@@ -7,8 +7,8 @@ import (
 
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/fanout"
-	"github.com/weirmq/weir/internal/manifest"
 	"github.com/weirmq/weir/internal/probe"
+	"github.com/weirmq/weir/internal/store/manifest"
 	"github.com/weirmq/weir/metadata"
 )
 

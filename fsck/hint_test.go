@@ -13,7 +13,7 @@ import (
 )
 
 func goldenHint(t testing.TB) []byte {
-	text, err := os.ReadFile("../internal/walhint/testdata/hint.hex")
+	text, err := os.ReadFile("../internal/store/walhint/testdata/hint.hex")
 	require.NoError(t, err)
 	b, err := hex.DecodeString(strings.Join(strings.Fields(string(text)), ""))
 	require.NoError(t, err)

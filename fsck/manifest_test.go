@@ -7,12 +7,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/weirmq/weir/internal/manifest"
+	"github.com/weirmq/weir/internal/store/manifest"
 	"github.com/weirmq/weir/metadata"
 )
 
 func goldenManifest(t testing.TB) []byte {
-	b, err := os.ReadFile("../internal/manifest/testdata/manifest.v1")
+	b, err := os.ReadFile("../internal/store/manifest/testdata/manifest.v1")
 	require.NoError(t, err)
 	return b
 }

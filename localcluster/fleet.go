@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/weirmq/weir/internal/fleet"
+	"github.com/weirmq/weir/internal/elastic/fleet"
 )
 
 // relaunchDelay is how long the fleet waits to launch again after a broker failed to start.

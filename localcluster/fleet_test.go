@@ -15,7 +15,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/weirmq/weir/internal/fleet"
+	"github.com/weirmq/weir/internal/elastic/fleet"
 )
 
 // fleetRig is a running cluster of one controller and a fleet, with the autoscaler's view of it.

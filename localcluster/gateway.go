@@ -5,7 +5,7 @@ import (
 	"sync"
 	"syscall"
 
-	"github.com/weirmq/weir/internal/launch"
+	"github.com/weirmq/weir/internal/harness/launch"
 )
 
 // Gateway is an S3 server on this machine, versitygw over a folder: an object store that can go away and come back.

@@ -15,7 +15,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/weirmq/weir/internal/launch"
+	"github.com/weirmq/weir/internal/harness/launch"
 )
 
 // Phase is what a node's process is doing.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/fleet"
+	"github.com/weirmq/weir/internal/elastic/fleet"
 )
 
 // providerTimeout bounds one call to the supervisor.

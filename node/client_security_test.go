@@ -29,9 +29,9 @@ import (
 
 	"github.com/weirmq/weir/broker"
 	"github.com/weirmq/weir/host/oshost"
-	"github.com/weirmq/weir/internal/jwtauth"
-	"github.com/weirmq/weir/internal/tlsnet"
-	"github.com/weirmq/weir/internal/tlsnet/tlstest"
+	"github.com/weirmq/weir/internal/security/jwtauth"
+	"github.com/weirmq/weir/internal/security/tlsnet"
+	"github.com/weirmq/weir/internal/security/tlsnet/tlstest"
 	"github.com/weirmq/weir/node"
 	"github.com/weirmq/weir/objectstore/filestore"
 )

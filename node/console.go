@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/console"
 	"github.com/weirmq/weir/internal/fanout"
+	"github.com/weirmq/weir/internal/observe/console"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/rpc"
 )

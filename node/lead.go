@@ -6,7 +6,7 @@ import (
 	"github.com/weirmq/weir/collector"
 	"github.com/weirmq/weir/controller/drive"
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/forget"
+	"github.com/weirmq/weir/internal/elastic/forget"
 )
 
 // prerequisite is what a leader job needs before it starts.

@@ -8,8 +8,8 @@ import (
 	"github.com/weirmq/weir/controller"
 	"github.com/weirmq/weir/controller/api"
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/balance"
-	"github.com/weirmq/weir/internal/load"
+	"github.com/weirmq/weir/internal/elastic/balance"
+	"github.com/weirmq/weir/internal/elastic/load"
 	"github.com/weirmq/weir/rpc"
 )
 

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/bucket"
+	"github.com/weirmq/weir/internal/store/bucket"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/rpc"
 )

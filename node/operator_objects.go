@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/bucket"
-	"github.com/weirmq/weir/internal/scrub"
+	"github.com/weirmq/weir/internal/store/bucket"
+	"github.com/weirmq/weir/internal/store/scrub"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/metadata/metadatapb"
 	"github.com/weirmq/weir/objectstore"

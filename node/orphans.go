@@ -4,8 +4,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/weirmq/weir/internal/bucket"
-	"github.com/weirmq/weir/internal/journal"
+	"github.com/weirmq/weir/internal/store/bucket"
+	"github.com/weirmq/weir/internal/store/journal"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/metadata/metadatapb"
 	"github.com/weirmq/weir/wal"

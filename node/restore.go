@@ -9,8 +9,8 @@ import (
 	"github.com/weirmq/weir/broker"
 	"github.com/weirmq/weir/controller"
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/bucket"
-	"github.com/weirmq/weir/internal/restore"
+	"github.com/weirmq/weir/internal/store/bucket"
+	"github.com/weirmq/weir/internal/store/restore"
 	"github.com/weirmq/weir/metadata"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"github.com/weirmq/weir/broker"
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/manifest"
+	"github.com/weirmq/weir/internal/store/manifest"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/metadata/metadatapb"
 	"github.com/weirmq/weir/node"

@@ -4,7 +4,7 @@ import (
 	"sync/atomic"
 
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/scale"
+	"github.com/weirmq/weir/internal/elastic/scale"
 )
 
 // scalerState holds the autoscaler once it runs.

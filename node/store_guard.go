@@ -10,7 +10,7 @@ import (
 
 	"github.com/weirmq/weir/controller/remote"
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/bucket"
+	"github.com/weirmq/weir/internal/store/bucket"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/objectstore"
 )

@@ -7,7 +7,7 @@ import (
 
 	"github.com/weirmq/weir/broker"
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/cost"
+	"github.com/weirmq/weir/internal/elastic/cost"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/rpc"
 )

@@ -7,9 +7,9 @@ import (
 
 	"github.com/weirmq/weir/collector"
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/bucket"
-	"github.com/weirmq/weir/internal/health"
-	"github.com/weirmq/weir/internal/storewatch"
+	"github.com/weirmq/weir/internal/observe/health"
+	"github.com/weirmq/weir/internal/store/bucket"
+	"github.com/weirmq/weir/internal/store/storewatch"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/metadata/metadatapb"
 	"github.com/weirmq/weir/objectstore"

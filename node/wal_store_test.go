@@ -11,7 +11,7 @@ import (
 
 	"github.com/weirmq/weir/fsck"
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/health"
+	"github.com/weirmq/weir/internal/observe/health"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/node"
 	"github.com/weirmq/weir/objectstore"

@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/bandwidth"
+	"github.com/weirmq/weir/internal/store/bandwidth"
 	"github.com/weirmq/weir/objectstore"
 	"github.com/weirmq/weir/sim"
 	"github.com/weirmq/weir/stream"

@@ -13,7 +13,7 @@ import (
 	leases "github.com/weirmq/weir/controller/lease"
 	"github.com/weirmq/weir/controller/remote"
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/load"
+	"github.com/weirmq/weir/internal/elastic/load"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/metadata/metadatapb"
 	"github.com/weirmq/weir/rpc"

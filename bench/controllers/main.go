@@ -26,7 +26,7 @@ import (
 	"github.com/weirmq/weir/controller/api"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/host/oshost"
-	"github.com/weirmq/weir/internal/launch"
+	"github.com/weirmq/weir/internal/harness/launch"
 )
 
 type options struct {

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/weirmq/weir/internal/launch"
+	"github.com/weirmq/weir/internal/harness/launch"
 )
 
 // lease is long, so that a busy machine fences no broker. Heartbeats and Raft ticks are those of the default lease.

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/weirmq/weir/internal/launch"
+	"github.com/weirmq/weir/internal/harness/launch"
 )
 
 // reading is a consumer's pass from an offset to the end of a partition.

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/weirmq/weir/internal/launch"
+	"github.com/weirmq/weir/internal/harness/launch"
 )
 
 // timeout bounds every wait. It is far above what a healthy run needs.

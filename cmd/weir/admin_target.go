@@ -12,8 +12,8 @@ import (
 
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/host/oshost"
-	"github.com/weirmq/weir/internal/storefile"
-	"github.com/weirmq/weir/internal/tlsnet"
+	"github.com/weirmq/weir/internal/security/tlsnet"
+	"github.com/weirmq/weir/internal/store/storefile"
 )
 
 const defaultClusterAddr = "127.0.0.1:9192"

@@ -13,7 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/weirmq/weir/internal/omb"
+	"github.com/weirmq/weir/internal/harness/omb"
 )
 
 type benchOptions struct {

@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/weirmq/weir/internal/omb"
+	"github.com/weirmq/weir/internal/harness/omb"
 )
 
 // clusters returns the first cluster and those of --compare. An address shares the first cluster's driver and

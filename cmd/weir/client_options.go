@@ -16,7 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
-	"github.com/weirmq/weir/internal/tlsnet"
+	"github.com/weirmq/weir/internal/security/tlsnet"
 )
 
 // clientOptions say how a command reaches the Kafka listener of a cluster.

@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/stretchr/testify/require"
 
-	"github.com/weirmq/weir/internal/tlsnet/tlstest"
+	"github.com/weirmq/weir/internal/security/tlsnet/tlstest"
 	"github.com/weirmq/weir/node"
 )
 

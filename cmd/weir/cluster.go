@@ -14,7 +14,7 @@ import (
 	"github.com/weirmq/weir/controller/api"
 	"github.com/weirmq/weir/gossip"
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/balance"
+	"github.com/weirmq/weir/internal/elastic/balance"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/rpc"
 )

@@ -15,8 +15,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/weirmq/weir/controller/api"
-	"github.com/weirmq/weir/internal/balance"
-	"github.com/weirmq/weir/internal/scale"
+	"github.com/weirmq/weir/internal/elastic/balance"
+	"github.com/weirmq/weir/internal/elastic/scale"
 	"github.com/weirmq/weir/node"
 )
 

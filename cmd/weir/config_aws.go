@@ -12,8 +12,8 @@ import (
 
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/host/oshost"
-	"github.com/weirmq/weir/internal/fleet"
-	"github.com/weirmq/weir/internal/fleet/awsfleet"
+	"github.com/weirmq/weir/internal/elastic/fleet"
+	"github.com/weirmq/weir/internal/elastic/fleet/awsfleet"
 )
 
 // awsSettings configure the Auto Scaling groups of --fleet aws, EBS volumes and instance metadata.

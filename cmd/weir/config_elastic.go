@@ -13,8 +13,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/weirmq/weir/host/oshost"
-	"github.com/weirmq/weir/internal/load"
-	"github.com/weirmq/weir/internal/scale"
+	"github.com/weirmq/weir/internal/elastic/load"
+	"github.com/weirmq/weir/internal/elastic/scale"
 	"github.com/weirmq/weir/node"
 )
 

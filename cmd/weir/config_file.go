@@ -15,7 +15,7 @@ import (
 	"github.com/spf13/pflag"
 	"go.yaml.in/yaml/v3"
 
-	"github.com/weirmq/weir/internal/storefile"
+	"github.com/weirmq/weir/internal/store/storefile"
 )
 
 // readSettings reads a flat YAML mapping of flag names to values.

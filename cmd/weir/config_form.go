@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/bucket"
+	"github.com/weirmq/weir/internal/store/bucket"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/node"
 )

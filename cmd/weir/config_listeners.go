@@ -15,8 +15,8 @@ import (
 
 	"github.com/weirmq/weir/broker"
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/storefile"
-	"github.com/weirmq/weir/internal/tlsnet"
+	"github.com/weirmq/weir/internal/security/tlsnet"
+	"github.com/weirmq/weir/internal/store/storefile"
 	"github.com/weirmq/weir/node"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/weirmq/weir/internal/tlsnet"
+	"github.com/weirmq/weir/internal/security/tlsnet"
 )
 
 func TestListenersFromFlagsFileAndEnvironment(t *testing.T) {

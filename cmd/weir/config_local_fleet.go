@@ -5,7 +5,7 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/weirmq/weir/internal/fleet"
+	"github.com/weirmq/weir/internal/elastic/fleet"
 	"github.com/weirmq/weir/localcluster"
 )
 

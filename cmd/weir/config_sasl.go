@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/weirmq/weir/broker"
-	"github.com/weirmq/weir/internal/jwtauth"
+	"github.com/weirmq/weir/internal/security/jwtauth"
 )
 
 // bootstrapPasswordEnv has no flag, because other users can read a command line.

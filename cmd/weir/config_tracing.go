@@ -14,8 +14,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/tracing"
-	"github.com/weirmq/weir/internal/tracing/otlp"
+	"github.com/weirmq/weir/internal/observe/tracing"
+	"github.com/weirmq/weir/internal/observe/tracing/otlp"
 	"github.com/weirmq/weir/node"
 )
 

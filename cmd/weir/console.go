@@ -9,8 +9,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/weirmq/weir/internal/console"
-	"github.com/weirmq/weir/internal/cost/costfile"
+	"github.com/weirmq/weir/internal/elastic/cost/costfile"
+	"github.com/weirmq/weir/internal/observe/console"
 	"github.com/weirmq/weir/node"
 )
 

@@ -18,7 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/weirmq/weir/internal/console"
+	"github.com/weirmq/weir/internal/observe/console"
 	"github.com/weirmq/weir/node"
 )
 

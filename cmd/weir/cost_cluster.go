@@ -10,7 +10,7 @@ import (
 
 	"github.com/weirmq/weir/controller/api"
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/cost"
+	"github.com/weirmq/weir/internal/elastic/cost"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/rpc"
 )

@@ -9,8 +9,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/weirmq/weir/internal/cost"
-	"github.com/weirmq/weir/internal/cost/costfile"
+	"github.com/weirmq/weir/internal/elastic/cost"
+	"github.com/weirmq/weir/internal/elastic/cost/costfile"
 )
 
 const estimateRetentionMax = 3650 * cost.Day

@@ -9,7 +9,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/weirmq/weir/internal/cost"
+	"github.com/weirmq/weir/internal/elastic/cost"
 	"github.com/weirmq/weir/node"
 )
 

@@ -7,7 +7,7 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"github.com/weirmq/weir/internal/cost"
+	"github.com/weirmq/weir/internal/elastic/cost"
 )
 
 // pricedUsage is the part of the output that `weir cost` and `weir cost estimate` share.

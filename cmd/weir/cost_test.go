@@ -15,14 +15,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/cost"
-	"github.com/weirmq/weir/internal/cost/costfile"
-	"github.com/weirmq/weir/internal/launch"
+	"github.com/weirmq/weir/internal/elastic/cost"
+	"github.com/weirmq/weir/internal/elastic/cost/costfile"
+	"github.com/weirmq/weir/internal/harness/launch"
 	"github.com/weirmq/weir/node"
 	"github.com/weirmq/weir/rpc"
 )
 
-const referenceWorkloadFile = "../../internal/cost/costfile/reference.yaml"
+const referenceWorkloadFile = "../../internal/elastic/cost/costfile/reference.yaml"
 
 func runCostJSON[T meterReport | estimateReport](t *testing.T, args ...string) (report T) {
 	t.Helper()

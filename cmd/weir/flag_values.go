@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/weirmq/weir/internal/storefile"
+	"github.com/weirmq/weir/internal/store/storefile"
 	"github.com/weirmq/weir/internal/units"
 )
 

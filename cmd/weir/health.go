@@ -5,7 +5,7 @@ import (
 	"net/http"
 
 	"github.com/weirmq/weir/host/oshost"
-	"github.com/weirmq/weir/internal/health"
+	"github.com/weirmq/weir/internal/observe/health"
 	"github.com/weirmq/weir/node"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/weirmq/weir/internal/tlsnet"
+	"github.com/weirmq/weir/internal/security/tlsnet"
 )
 
 var errNoHTTPServer = errors.New("no response")

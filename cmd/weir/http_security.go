@@ -14,7 +14,7 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/weirmq/weir/internal/tlsnet"
+	"github.com/weirmq/weir/internal/security/tlsnet"
 )
 
 const tokenReloadInterval = time.Second

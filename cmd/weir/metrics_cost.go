@@ -3,8 +3,8 @@ package main
 import (
 	"sync"
 
-	"github.com/weirmq/weir/internal/cost"
-	"github.com/weirmq/weir/internal/cost/costfile"
+	"github.com/weirmq/weir/internal/elastic/cost"
+	"github.com/weirmq/weir/internal/elastic/cost/costfile"
 	"github.com/weirmq/weir/node"
 )
 

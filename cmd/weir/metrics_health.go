@@ -1,7 +1,7 @@
 package main
 
 import (
-	"github.com/weirmq/weir/internal/health"
+	"github.com/weirmq/weir/internal/observe/health"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/node"
 )

@@ -7,7 +7,7 @@ import (
 	"os"
 	"time"
 
-	"github.com/weirmq/weir/internal/fleet/awsfleet"
+	"github.com/weirmq/weir/internal/elastic/fleet/awsfleet"
 )
 
 // noticeEvery is how often the notice file is looked for: a notice comes minutes before the end.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/weirmq/weir/internal/health"
+	"github.com/weirmq/weir/internal/observe/health"
 	"github.com/weirmq/weir/node"
 )
 

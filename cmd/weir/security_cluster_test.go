@@ -17,8 +17,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/weirmq/weir/internal/tlsnet"
-	"github.com/weirmq/weir/internal/tlsnet/tlstest"
+	"github.com/weirmq/weir/internal/security/tlsnet"
+	"github.com/weirmq/weir/internal/security/tlsnet/tlstest"
 	"github.com/weirmq/weir/localcluster"
 )
 

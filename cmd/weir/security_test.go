@@ -14,8 +14,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/weirmq/weir/internal/tlsnet"
-	"github.com/weirmq/weir/internal/tlsnet/tlstest"
+	"github.com/weirmq/weir/internal/security/tlsnet"
+	"github.com/weirmq/weir/internal/security/tlsnet/tlstest"
 	"github.com/weirmq/weir/node"
 )
 

@@ -6,7 +6,7 @@ import (
 	"os/signal"
 	"syscall"
 
-	"github.com/weirmq/weir/internal/tlsnet"
+	"github.com/weirmq/weir/internal/security/tlsnet"
 )
 
 // stopSignals are the signals that end a client command in good order. They include SIGHUP, which means that its

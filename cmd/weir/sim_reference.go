@@ -14,10 +14,10 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/weirmq/weir/internal/cost/costfile"
-	"github.com/weirmq/weir/internal/reference"
-	"github.com/weirmq/weir/internal/reference/page"
-	"github.com/weirmq/weir/internal/scale"
+	"github.com/weirmq/weir/internal/elastic/cost/costfile"
+	"github.com/weirmq/weir/internal/elastic/scale"
+	"github.com/weirmq/weir/internal/harness/reference"
+	"github.com/weirmq/weir/internal/harness/reference/page"
 )
 
 // referenceMemoryLimit keeps garbage from doubling the size of a run, whose object store is in memory.

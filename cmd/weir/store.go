@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/health"
+	"github.com/weirmq/weir/internal/observe/health"
 	"github.com/weirmq/weir/node"
 	"github.com/weirmq/weir/objectstore"
 )

@@ -11,9 +11,9 @@ import (
 
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/host/oshost"
-	"github.com/weirmq/weir/internal/health"
-	"github.com/weirmq/weir/internal/storefile"
-	"github.com/weirmq/weir/internal/thanosstore"
+	"github.com/weirmq/weir/internal/observe/health"
+	"github.com/weirmq/weir/internal/store/storefile"
+	"github.com/weirmq/weir/internal/store/thanosstore"
 	"github.com/weirmq/weir/objectstore"
 	"github.com/weirmq/weir/objectstore/filestore"
 	"github.com/weirmq/weir/objectstore/s3store"

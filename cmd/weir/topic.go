@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"github.com/weirmq/weir/internal/health"
+	"github.com/weirmq/weir/internal/observe/health"
 )
 
 func topicCommand() *cobra.Command {

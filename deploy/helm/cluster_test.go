@@ -20,8 +20,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
-	"github.com/weirmq/weir/internal/launch"
-	"github.com/weirmq/weir/internal/tlsnet/tlstest"
+	"github.com/weirmq/weir/internal/harness/launch"
+	"github.com/weirmq/weir/internal/security/tlsnet/tlstest"
 )
 
 const password = "test-password"

@@ -22,8 +22,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/weirmq/weir/internal/launch"
-	"github.com/weirmq/weir/internal/tlsnet/tlstest"
+	"github.com/weirmq/weir/internal/harness/launch"
+	"github.com/weirmq/weir/internal/security/tlsnet/tlstest"
 )
 
 const (

@@ -15,8 +15,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/weirmq/weir/internal/fleet/kubefleet"
-	"github.com/weirmq/weir/internal/launch"
+	"github.com/weirmq/weir/internal/elastic/fleet/kubefleet"
+	"github.com/weirmq/weir/internal/harness/launch"
 )
 
 type pod struct {

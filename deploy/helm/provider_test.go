@@ -12,8 +12,8 @@ import (
 
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/host/oshost"
-	"github.com/weirmq/weir/internal/fleet"
-	"github.com/weirmq/weir/internal/fleet/kubefleet"
+	"github.com/weirmq/weir/internal/elastic/fleet"
+	"github.com/weirmq/weir/internal/elastic/fleet/kubefleet"
 )
 
 const unschedulable = `{"status": {"conditions": [{"type": "PodScheduled", "status": "False",

@@ -10,8 +10,9 @@ const (
 
 func autoscaler() []Bug {
 	return []Bug{
-		{TerminatesUndrained, "internal/scale", "rule 40", "a surplus instance is terminated before its broker has drained"},
-		{NodeIDKept, "internal/scale", "rule 40", "the node id of an instance that is gone is never released"},
+		{TerminatesUndrained, "internal/elastic/scale", "rule 40",
+			"a surplus instance is terminated before its broker has drained"},
+		{NodeIDKept, "internal/elastic/scale", "rule 40", "the node id of an instance that is gone is never released"},
 		{UpgradeUnconfirmed, "controller", "upgrades.md", "the feature level is raised above what a node supports"},
 		{UpgradeSkipsAbsent, "controller", "upgrades.md", "an unreachable controller does not block an upgrade"},
 	}

@@ -24,6 +24,6 @@ func compaction() []Bug {
 		{RetentionTooEager, retention, "rule 36", "scheduled expiries ignore retention.ms"},
 		{RetentionNeverDue, retention, "progress", "retention.bytes is never checked"},
 		{TrimUnderOldLimit, "metadata", "rule 36", "a trim that was decided under replaced limits is applied"},
-		{MergeTrimsLive, "internal/merge", "rule 43", "a merge drops the batch at the log start offset"},
+		{MergeTrimsLive, "internal/store/merge", "rule 43", "a merge drops the batch at the log start offset"},
 	}
 }

@@ -44,7 +44,7 @@ func Covered() []Guarded {
 			{RevocationForgotten, "broker/group", "KIP-848", "a member's record omits the partitions that it is revoking"},
 		}},
 		{"node", "TestAnIntactSuspectIsNotRecordedAsLost", []Bug{
-			{LossUnchecked, "internal/scrub", "rule 59", "a suspect is recorded as lost without being read again"},
+			{LossUnchecked, "internal/store/scrub", "rule 59", "a suspect is recorded as lost without being read again"},
 		}},
 		{"metadata", "TestCounterexamplesOfTheModels", inMetadata()},
 		{"stream", "TestWhatAnotherLogOwesIsReadFromItsHolder", []Bug{

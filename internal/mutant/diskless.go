@@ -9,7 +9,7 @@ const (
 )
 
 func diskless() []Bug {
-	const dir, rule = "internal/journal", "rule 63"
+	const dir, rule = "internal/store/journal", "rule 63"
 	return []Bug{
 		{JournalAfterApply, "controller", rule, "metadata is applied before it is in the journal"},
 		{JournalIgnoresRival, dir, rule, "a record counts as stored although another server has its key"},

@@ -15,6 +15,6 @@ func failover() []Bug {
 		{DNSNeverRefreshed, "internal/dnscache", "outages.md", "a name keeps its first address"},
 		{RecovererOutOfZone, "controller/drive", "aws.md", "a recoverer in the wrong zone keeps its whole turn"},
 		{ForgottenNotFenced, "metadata", "rule 62", "the epochs of a forgotten broker do not count as fenced"},
-		{DeadBrokerKept, "internal/forget", "rule 62", "a recovered broker is never forgotten"},
+		{DeadBrokerKept, "internal/elastic/forget", "rule 62", "a recovered broker is never forgotten"},
 	}
 }

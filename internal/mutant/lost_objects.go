@@ -12,8 +12,8 @@ const (
 
 func lostObjects() []Bug {
 	return []Bug{
-		{ScrubSkipsChildren, "internal/scrub", "rule 59", "the scrub does not look below manifests"},
-		{AcceptUnchecked, "internal/scrub", "rule 60", "a loss is accepted although its object is back"},
+		{ScrubSkipsChildren, "internal/store/scrub", "rule 59", "the scrub does not look below manifests"},
+		{AcceptUnchecked, "internal/store/scrub", "rule 60", "a loss is accepted although its object is back"},
 		{GapTooWide, "metadata", "rule 60", "an accepted loss takes the intact offsets of its reference along"},
 		{RepairNotReopened, "broker", "rule 59", "a partition stays offline after the object with its state is back"},
 		{LostStateBlocks, "metadata", "rule 60", "a trimmed partition never loads once its checkpoint is given up"},

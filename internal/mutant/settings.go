@@ -8,7 +8,7 @@ const (
 )
 
 func clusterSettings() []Bug {
-	const pkg = "internal/clustersettings"
+	const pkg = "internal/config/clustersettings"
 	return []Bug{
 		{LowestFlagWins, pkg, "rule 58", "one node's lower retention becomes the cluster's"},
 		{SettingsAreFinal, pkg, "rule 58", "a stored setting survives a change of every node's flag"},

@@ -10,7 +10,7 @@ const (
 
 func walTail() []Bug {
 	return []Bug{
-		{HedgeFailureIsStored, "internal/hedge", "rule 19", "a hedge that the store rejected counts as stored"},
+		{HedgeFailureIsStored, "internal/store/hedge", "rule 19", "a hedge that the store rejected counts as stored"},
 		{HintBeforeSync, "wal", "rule 56", "the hint covers a frame before that is synced"},
 		{RingHintSkipped, "wal", "rule 56", "a frame is acknowledged without a hint"},
 		{ObjectHintSkipped, "wal/objectwal", "rule 56", "a WAL object is acknowledged without a hint or a report"},

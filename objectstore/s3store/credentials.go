@@ -10,7 +10,7 @@ import (
 	awsconfig "github.com/aws/aws-sdk-go-v2/config"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
-	"github.com/weirmq/weir/internal/storehttp"
+	"github.com/weirmq/weir/internal/store/storehttp"
 	"github.com/weirmq/weir/objectstore"
 )
 

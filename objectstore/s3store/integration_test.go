@@ -16,7 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/launch"
+	"github.com/weirmq/weir/internal/harness/launch"
 	"github.com/weirmq/weir/objectstore"
 	"github.com/weirmq/weir/objectstore/s3store"
 	"github.com/weirmq/weir/objectstore/storetest"

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/storehttp"
+	"github.com/weirmq/weir/internal/store/storehttp"
 )
 
 // later remembers how long the last refusal of a call asked to be left alone. It travels in the call's context,

@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/storehttp"
+	"github.com/weirmq/weir/internal/store/storehttp"
 	"github.com/weirmq/weir/objectstore"
 )
 

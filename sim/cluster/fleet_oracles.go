@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/fleet"
-	"github.com/weirmq/weir/internal/fleet/simfleet"
+	"github.com/weirmq/weir/internal/elastic/fleet"
+	"github.com/weirmq/weir/internal/elastic/fleet/simfleet"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/metadata/metadatapb"
 	"github.com/weirmq/weir/sim/workload"

@@ -11,7 +11,7 @@ import (
 	"github.com/weirmq/weir/gossip"
 	"github.com/weirmq/weir/gossip/simgossip"
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/fleet/simfleet"
+	"github.com/weirmq/weir/internal/elastic/fleet/simfleet"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/metadata/metadatapb"
 	real "github.com/weirmq/weir/node"

@@ -7,7 +7,7 @@ import (
 
 	"github.com/weirmq/weir/fsck"
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/journal"
+	"github.com/weirmq/weir/internal/store/journal"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/metadata/metadatapb"
 	"github.com/weirmq/weir/node"

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/hedge"
+	"github.com/weirmq/weir/internal/store/hedge"
 	"github.com/weirmq/weir/objectstore"
 	"github.com/weirmq/weir/wal"
 )

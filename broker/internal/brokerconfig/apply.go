@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/weirmq/weir/broker/internal/topicconfig"
-	"github.com/weirmq/weir/internal/clustersettings"
+	"github.com/weirmq/weir/internal/config/clustersettings"
 	"github.com/weirmq/weir/metadata"
 )
 

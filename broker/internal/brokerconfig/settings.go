@@ -8,7 +8,7 @@ import (
 
 	"github.com/weirmq/weir/broker/internal/groupconfig"
 	"github.com/weirmq/weir/broker/internal/topicconfig"
-	"github.com/weirmq/weir/internal/clustersettings"
+	"github.com/weirmq/weir/internal/config/clustersettings"
 )
 
 // Settings lists every setting that can be altered, sorted by name. It is read-only.

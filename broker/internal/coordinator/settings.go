@@ -3,7 +3,7 @@ package coordinator
 import (
 	"github.com/weirmq/weir/broker/group"
 	"github.com/weirmq/weir/broker/internal/groupconfig"
-	"github.com/weirmq/weir/internal/clustersettings"
+	"github.com/weirmq/weir/internal/config/clustersettings"
 	"github.com/weirmq/weir/metadata"
 )
 

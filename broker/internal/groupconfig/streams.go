@@ -7,7 +7,7 @@ import (
 
 	"github.com/weirmq/weir/broker/internal/streamsgroup"
 	"github.com/weirmq/weir/broker/internal/topicconfig"
-	"github.com/weirmq/weir/internal/clustersettings"
+	"github.com/weirmq/weir/internal/config/clustersettings"
 	"github.com/weirmq/weir/metadata"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"github.com/weirmq/weir/broker/internal/acl"
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/clustersettings"
+	"github.com/weirmq/weir/internal/config/clustersettings"
 )
 
 // DescribeTopicPartitions (key 75), v0.

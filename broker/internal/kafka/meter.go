@@ -4,7 +4,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/clientmem"
 	"github.com/weirmq/weir/broker/internal/quota"
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/tracing"
+	"github.com/weirmq/weir/internal/observe/tracing"
 )
 
 // Telemetry configures request tracing.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/weirmq/weir/internal/tracing"
+	"github.com/weirmq/weir/internal/observe/tracing"
 )
 
 // childSpansMax bounds the WAL commits or store reads in the trace of one request.

@@ -11,7 +11,7 @@ import (
 	"github.com/weirmq/weir/broker/batch"
 	"github.com/weirmq/weir/broker/internal/compaction"
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/merge"
+	"github.com/weirmq/weir/internal/store/merge"
 	"github.com/weirmq/weir/internal/window"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/metadata/metadatapb"

@@ -7,8 +7,8 @@ import (
 	"github.com/weirmq/weir/broker/partition"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/invariant"
+	"github.com/weirmq/weir/internal/observe/tracing"
 	"github.com/weirmq/weir/internal/probe"
-	"github.com/weirmq/weir/internal/tracing"
 )
 
 // Partition is one topic partition that this broker leads: its rules (partition.Log), its bytes

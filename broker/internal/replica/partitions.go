@@ -10,7 +10,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/supervisor"
 	"github.com/weirmq/weir/broker/partition"
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/bandwidth"
+	"github.com/weirmq/weir/internal/store/bandwidth"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/stream"
 )

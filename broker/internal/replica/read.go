@@ -7,8 +7,8 @@ import (
 
 	"github.com/weirmq/weir/broker/partition"
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/bandwidth"
 	"github.com/weirmq/weir/internal/probe"
+	"github.com/weirmq/weir/internal/store/bandwidth"
 	"github.com/weirmq/weir/stream"
 )
 

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/observe/tracing"
 	"github.com/weirmq/weir/internal/probe"
-	"github.com/weirmq/weir/internal/tracing"
 	"github.com/weirmq/weir/stream"
 )
 

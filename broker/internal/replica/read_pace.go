@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/bandwidth"
+	"github.com/weirmq/weir/internal/store/bandwidth"
 	"github.com/weirmq/weir/stream"
 )
 

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/weirmq/weir/broker/internal/topicconfig"
-	"github.com/weirmq/weir/internal/clustersettings"
+	"github.com/weirmq/weir/internal/config/clustersettings"
 	"github.com/weirmq/weir/metadata"
 )
 

@@ -1,7 +1,7 @@
 package replica
 
 import (
-	"github.com/weirmq/weir/internal/tracing"
+	"github.com/weirmq/weir/internal/observe/tracing"
 	"github.com/weirmq/weir/stream"
 )
 

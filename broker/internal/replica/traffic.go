@@ -3,7 +3,7 @@ package replica
 import (
 	"sync/atomic"
 
-	"github.com/weirmq/weir/internal/load"
+	"github.com/weirmq/weir/internal/elastic/load"
 	"github.com/weirmq/weir/stream"
 )
 

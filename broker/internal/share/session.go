@@ -9,7 +9,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/groupconfig"
 	"github.com/weirmq/weir/broker/internal/queue"
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/clustersettings"
+	"github.com/weirmq/weir/internal/config/clustersettings"
 )
 
 // Errors of requests that are not carried out.

@@ -1,8 +1,8 @@
 package storage
 
 import (
-	"github.com/weirmq/weir/internal/bandwidth"
-	"github.com/weirmq/weir/internal/bucket"
+	"github.com/weirmq/weir/internal/store/bandwidth"
+	"github.com/weirmq/weir/internal/store/bucket"
 	"github.com/weirmq/weir/objectstore"
 )
 

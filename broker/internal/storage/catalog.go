@@ -6,9 +6,9 @@ import (
 
 	"github.com/weirmq/weir/broker/internal/session"
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/manifest"
 	"github.com/weirmq/weir/internal/probe"
-	"github.com/weirmq/weir/internal/scrub"
+	"github.com/weirmq/weir/internal/store/manifest"
+	"github.com/weirmq/weir/internal/store/scrub"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/metadata/metadatapb"
 	"github.com/weirmq/weir/stream"

@@ -6,8 +6,8 @@ import (
 	"fmt"
 
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/manifest"
-	"github.com/weirmq/weir/internal/merge"
+	"github.com/weirmq/weir/internal/store/manifest"
+	"github.com/weirmq/weir/internal/store/merge"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/stream"
 )

@@ -7,7 +7,7 @@ import (
 
 	"github.com/weirmq/weir/broker/internal/stats"
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/tracing"
+	"github.com/weirmq/weir/internal/observe/tracing"
 	"github.com/weirmq/weir/objectstore"
 	"github.com/weirmq/weir/stream"
 )

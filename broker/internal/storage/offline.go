@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/manifest"
+	"github.com/weirmq/weir/internal/store/manifest"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/objectstore"
 	"github.com/weirmq/weir/stream"

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/bandwidth"
+	"github.com/weirmq/weir/internal/store/bandwidth"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/metadata/metadatapb"
 	"github.com/weirmq/weir/objectstore"

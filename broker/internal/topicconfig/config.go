@@ -8,7 +8,7 @@ import (
 	"strconv"
 
 	"github.com/weirmq/weir/broker/batch"
-	"github.com/weirmq/weir/internal/clustersettings"
+	"github.com/weirmq/weir/internal/config/clustersettings"
 	"github.com/weirmq/weir/metadata"
 )
 

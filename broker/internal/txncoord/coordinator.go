@@ -11,7 +11,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/supervisor"
 	"github.com/weirmq/weir/broker/internal/txn"
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/clustersettings"
+	"github.com/weirmq/weir/internal/config/clustersettings"
 	"github.com/weirmq/weir/internal/window"
 	"github.com/weirmq/weir/rpc"
 	"github.com/weirmq/weir/stream"

@@ -14,7 +14,7 @@ import (
 	"github.com/weirmq/weir/broker/partition"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/fanout"
-	"github.com/weirmq/weir/internal/restore"
+	"github.com/weirmq/weir/internal/store/restore"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/stream"
 )

@@ -8,7 +8,7 @@ import (
 
 	"github.com/weirmq/weir/broker/internal/txn"
 	"github.com/weirmq/weir/broker/partition"
-	"github.com/weirmq/weir/internal/restore"
+	"github.com/weirmq/weir/internal/store/restore"
 )
 
 // plan is how all transactions end.

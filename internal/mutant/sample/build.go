@@ -27,7 +27,7 @@ var areas = []struct {
 
 // dependents are the packages whose tests run in addition to those of the areas.
 var dependents = []string{
-	"./broker", "./broker/internal/storage", "./collector", "./fsck", "./internal/merge",
+	"./broker", "./broker/internal/storage", "./collector", "./fsck", "./internal/store/merge",
 	"./node", "./sim/cluster", "./sim/workload",
 }
 

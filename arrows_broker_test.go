@@ -1,0 +1,126 @@
+package weir_test
+
+// brokerArrows are the rows of package broker and its parts, by level. broker and controller never import each other:
+// they share metadata.
+var brokerArrows = map[string]arrow{
+	"broker/internal/assignor": {level: 10},
+
+	"broker/internal/streamsgroup": {level: 19, may: []string{"host", "internal/invariant"}},
+
+	"broker/internal/offsetlog": {level: 21, may: []string{"broker/batch", "broker/group"}},
+
+	"broker/internal/queue": {level: 21, may: []string{"host"}},
+
+	"broker/internal/txn": {level: 21, may: []string{"host", "broker/partition"}},
+
+	"broker/internal/clientmem": {level: 37, may: []string{"wal"}},
+
+	"broker/internal/acl": {level: 39},
+
+	"broker/internal/quota": {level: 39, may: []string{
+		"broker/internal/clientmem", "host", "metadata", "metadata/metadatapb",
+	}},
+
+	"broker/internal/retention": {level: 39, may: []string{"host", "stream"}},
+
+	"broker/internal/sasl": {level: 39, may: []string{
+		"broker/internal/clientmem", "host", "metadata", "metadata/metadatapb",
+	}},
+
+	"broker/internal/topicconfig": {level: 39, may: []string{
+		"broker/batch", "internal/config/clustersettings", "metadata",
+	}},
+
+	"broker/internal/compaction": {level: 40, may: []string{
+		"broker/batch", "broker/internal/topicconfig", "metadata",
+	}},
+
+	"broker/internal/groupconfig": {level: 40, may: []string{
+		"broker/internal/streamsgroup", "broker/internal/topicconfig", "internal/config/clustersettings",
+		"metadata", "metadata/metadatapb",
+	}},
+
+	"broker/internal/stats": {level: 40, may: []string{"internal/store/merge"}},
+
+	"broker/internal/brokerconfig": {level: 41, may: []string{
+		"broker/internal/groupconfig", "broker/internal/topicconfig", "internal/config/clustersettings",
+		"metadata",
+	}},
+
+	"broker/internal/supervisor": {level: 41, may: []string{"host", "internal/fanout"}},
+
+	"broker/internal/session": {level: 42, may: []string{
+		"broker/internal/supervisor", "host", "metadata", "metadata/metadatapb", "rpc", "stream",
+	}},
+
+	"broker/internal/storage": {level: 43, may: []string{
+		"broker/batch", "broker/internal/session", "broker/internal/stats", "broker/internal/supervisor",
+		"broker/peer", "host", "internal/backoff", "internal/observe/tracing", "internal/store/bandwidth",
+		"internal/store/bucket", "internal/store/manifest", "internal/store/merge", "internal/store/scrub",
+		"internal/store/walhint", "metadata", "metadata/metadatapb", "objectstore", "rpc", "stream", "wal",
+		"wal/objectwal",
+	}},
+
+	"broker/internal/replica": {level: 44, may: []string{
+		"broker/batch", "broker/internal/clientmem", "broker/internal/compaction", "broker/internal/retention",
+		"broker/internal/session", "broker/internal/stats", "broker/internal/storage",
+		"broker/internal/supervisor", "broker/internal/topicconfig", "broker/partition", "broker/peer", "host",
+		"internal/backoff", "internal/config/clustersettings", "internal/elastic/load", "internal/fanout",
+		"internal/observe/tracing", "internal/store/bandwidth", "internal/store/merge", "metadata",
+		"metadata/metadatapb", "rpc", "stream", "wal",
+	}},
+
+	"broker/internal/coordinator": {level: 45, may: []string{
+		"broker/batch", "broker/group", "broker/internal/clientmem", "broker/internal/groupconfig",
+		"broker/internal/offsetlog", "broker/internal/replica", "broker/internal/session",
+		"broker/internal/storage", "broker/internal/streamsgroup", "broker/internal/supervisor",
+		"broker/partition", "host", "internal/config/clustersettings", "metadata", "stream",
+	}},
+
+	"broker/internal/admin": {level: 46, may: []string{
+		"broker/internal/coordinator", "broker/internal/groupconfig", "broker/internal/replica",
+		"broker/internal/session", "broker/internal/stats", "broker/internal/topicconfig", "host",
+		"internal/config/clustersettings", "internal/fanout", "metadata", "metadata/metadatapb",
+	}},
+
+	"broker/internal/share": {level: 47, may: []string{
+		"broker/batch", "broker/internal/admin", "broker/internal/coordinator", "broker/internal/groupconfig",
+		"broker/internal/queue", "broker/internal/replica", "broker/internal/session", "broker/internal/storage",
+		"broker/internal/supervisor", "broker/partition", "host", "internal/backoff",
+		"internal/config/clustersettings", "internal/fanout", "metadata", "rpc", "stream",
+	}},
+
+	"broker/internal/txncoord": {level: 47, may: []string{
+		"broker/internal/admin", "broker/internal/coordinator", "broker/internal/replica",
+		"broker/internal/session", "broker/internal/storage", "broker/internal/supervisor", "broker/internal/txn",
+		"broker/partition", "broker/peer", "host", "internal/backoff", "internal/config/clustersettings",
+		"metadata", "rpc", "stream",
+	}},
+
+	"broker/internal/txnrestore": {level: 47, may: []string{
+		"broker/batch", "broker/group", "broker/internal/coordinator", "broker/internal/replica",
+		"broker/internal/storage", "broker/internal/txn", "broker/partition", "host", "internal/fanout",
+		"internal/store/restore", "metadata", "stream",
+	}},
+
+	"broker/internal/kafka": {level: 48, may: []string{
+		"broker/batch", "broker/group", "broker/internal/acl", "broker/internal/admin",
+		"broker/internal/brokerconfig", "broker/internal/clientmem", "broker/internal/coordinator",
+		"broker/internal/groupconfig", "broker/internal/queue", "broker/internal/quota", "broker/internal/replica",
+		"broker/internal/sasl", "broker/internal/session", "broker/internal/share", "broker/internal/stats",
+		"broker/internal/streamsgroup", "broker/internal/supervisor", "broker/internal/topicconfig",
+		"broker/internal/txn", "broker/internal/txncoord", "broker/partition", "host", "internal/backoff",
+		"internal/config/clustersettings", "internal/observe/health", "internal/observe/tracing", "metadata",
+		"metadata/metadatapb", "stream", "wal",
+	}},
+
+	"broker": {level: 49, may: []string{
+		"broker/group", "broker/internal/admin", "broker/internal/clientmem", "broker/internal/coordinator",
+		"broker/internal/kafka", "broker/internal/replica", "broker/internal/sasl", "broker/internal/session",
+		"broker/internal/share", "broker/internal/stats", "broker/internal/storage", "broker/internal/supervisor",
+		"broker/internal/topicconfig", "broker/internal/txncoord", "broker/internal/txnrestore", "collector",
+		"host", "internal/config/clustersettings", "internal/elastic/load", "internal/observe/console",
+		"internal/observe/health", "internal/store/bandwidth", "internal/store/bucket", "internal/store/merge",
+		"internal/store/restore", "metadata", "objectstore", "rpc", "stream", "wal",
+	}},
+}

@@ -1,0 +1,83 @@
+package balance
+
+import (
+	"math"
+	"slices"
+
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/elastic/load"
+)
+
+// partitionsPerPoll is how many partitions a poll may model on average while the brokers' loads stay as they are.
+const partitionsPerPoll = 4096
+
+// verdict is a view that needed no move. It saves modelling every partition again while little changes.
+type verdict struct {
+	state   string // empty if there is no verdict
+	at      host.Time
+	brokers []load.Broker
+	totals  map[int32]*total // nil for a cluster that is modelled at every poll
+	polls   int              // that it has covered
+}
+
+// total is what one broker leads.
+type total struct {
+	partitions int
+	irregular  int // moving, or away from their pin
+	rates      load.Rates
+}
+
+func newVerdict(view *load.Cluster, state string) verdict {
+	v := verdict{state: state, at: view.At, brokers: view.Brokers}
+	if len(view.Partitions) > partitionsPerPoll {
+		v.totals = totalsOf(view)
+	}
+	return v
+}
+
+func totalsOf(view *load.Cluster) map[int32]*total {
+	totals := map[int32]*total{}
+	for _, b := range view.Brokers {
+		totals[b.ID] = &total{}
+	}
+	for i := range view.Partitions {
+		p := &view.Partitions[i]
+		t := totals[p.Broker]
+		if t == nil {
+			continue
+		}
+		t.partitions++
+		t.rates = t.rates.Add(p.Rates)
+		if p.Moving || p.Pinned && p.PinnedTo != p.Broker {
+			t.irregular++
+		}
+	}
+	return totals
+}
+
+// covers reports whether the verdict stands for a later view.
+func (v *verdict) covers(view *load.Cluster) bool {
+	switch {
+	case v.state == "":
+		return false
+	case view.SameSince != 0 && view.SameSince <= v.at:
+		return true
+	case v.totals == nil || view.Recovering || !slices.Equal(view.Brokers, v.brokers):
+		return false
+	}
+	v.polls++
+	if v.polls*partitionsPerPoll >= len(view.Partitions) {
+		return false
+	}
+	totals := totalsOf(view)
+	return !slices.ContainsFunc(view.Brokers, func(b load.Broker) bool { return !totals[b.ID].near(v.totals[b.ID], &b) })
+}
+
+// near reports whether two totals of b differ by less than a move would be worth.
+func (t *total) near(o *total, b *load.Broker) bool {
+	within := func(x, y, floor float64) bool { return math.Abs(x-y) <= max(floor, tolerance*y) }
+	bytes := idleLevel * b.Capacity
+	return t.irregular == o.irregular && within(float64(t.partitions), float64(o.partitions), 0) &&
+		within(t.rates.In, o.rates.In, bytes) && within(t.rates.Out, o.rates.Out, bytes) &&
+		within(t.rates.Requests, o.rates.Requests, idleLevel*requestCapacity)
+}

@@ -1,0 +1,144 @@
+package costfile
+
+import (
+	_ "embed"
+	"errors"
+	"fmt"
+	"io/fs"
+	"regexp"
+	"strings"
+
+	"github.com/weirmq/weir/internal/config/yamlfile"
+	"github.com/weirmq/weir/internal/elastic/cost"
+)
+
+// DefaultPricesYAML is the text of the built-in price table.
+//
+//go:embed prices.yaml
+var DefaultPricesYAML string
+
+// USDPricesYAML is the text of the built-in table in US dollars.
+//
+//go:embed prices-usd.yaml
+var USDPricesYAML string
+
+const (
+	// priceMax and priceMin leave room for currencies with very small and very large units.
+	priceMax = 1e9
+	priceMin = 1e-12
+)
+
+var currencyCode = regexp.MustCompile(`^[A-Z]{3}$`)
+
+// DefaultPrices returns the built-in price table: AWS cn-northwest-1 on 2023-10-31, in CNY.
+func DefaultPrices() cost.Prices {
+	p, err := ParsePrices("prices.yaml", []byte(DefaultPricesYAML))
+	if err != nil {
+		panic(err)
+	}
+	return p
+}
+
+// BuiltInPrices returns the text of the built-in table in a currency, cny or usd, in either case.
+func BuiltInPrices(name string) (text string, ok bool) {
+	text, ok = map[string]string{"cny": DefaultPricesYAML, "usd": USDPricesYAML}[strings.ToLower(name)]
+	return text, ok
+}
+
+// LoadPrices reads a price table. An empty path means the default one. If no file has the path, it may name a built-in
+// table.
+func LoadPrices(path string) (cost.Prices, error) {
+	if path == "" {
+		return DefaultPrices(), nil
+	}
+	data, err := yamlfile.ReadFile(path)
+	if text, ok := BuiltInPrices(path); ok && errors.Is(err, fs.ErrNotExist) {
+		return ParsePrices(path, []byte(text))
+	}
+	if err != nil {
+		return cost.Prices{}, fmt.Errorf("reading the price table: %w", err)
+	}
+	return ParsePrices(path, data)
+}
+
+// ParsePrices parses a price table. file names it in errors, and names a table that has no name.
+func ParsePrices(file string, data []byte) (cost.Prices, error) {
+	d, err := yamlfile.Parse(file, "price table", data)
+	if err != nil {
+		return cost.Prices{}, err
+	}
+	p := cost.Prices{
+		Name:       d.Label(d.Optional("name")),
+		Note:       d.Label(d.Optional("note")),
+		Currency:   currency(d, d.Required("currency")),
+		MonthHours: 730,
+	}
+	if p.Name == "" {
+		p.Name = file
+	}
+	if v := d.Optional("hours-per-month"); v.Present() {
+		p.MonthHours = d.Number(v, 28*24, 31*24)
+	}
+	readInstancePrices(d, &p)
+	p.Network = d.Number(d.Required("network-mib-per-second"), 1, 1e6) * (1 << 20)
+	p.Volume = price(d, d.Required("volume-per-gib-month"))
+	p.Storage = price(d, d.Required("storage-per-gib-month"))
+	p.Put = price(d, d.Required("put-per-1000"))
+	p.Get = price(d, d.Required("get-per-1000"))
+	p.Delete = price(d, d.Required("delete-per-1000"))
+	p.CrossZone = price(d, d.Required("cross-zone-per-gib"))
+	readWALStorePrices(d, &p)
+	if err := d.Err(); err != nil {
+		return cost.Prices{}, err
+	}
+	return p, nil
+}
+
+// readInstancePrices reads one price per role. Without a controller's price, controllers cost as much as brokers.
+func readInstancePrices(d *yamlfile.Document, p *cost.Prices) {
+	before := d.Errors()
+	p.OnDemand = price(d, d.Required("on-demand-per-hour"))
+	spot := d.Required("spot-per-hour")
+	p.Spot = price(d, spot)
+	if d.Errors() == before && p.Spot > p.OnDemand {
+		d.Fail(spot, fmt.Sprintf("%v is above on-demand-per-hour (%v)", p.Spot, p.OnDemand))
+	}
+	p.Controller = p.OnDemand
+	if v := d.Optional("controller-per-hour"); v.Present() {
+		p.Controller = price(d, v)
+	}
+}
+
+// readWALStorePrices reads the optional prices of a separate WAL store. A missing one is as in the data store.
+func readWALStorePrices(d *yamlfile.Document, p *cost.Prices) {
+	w := cost.WALStorePrices{Put: p.Put, Get: p.Get}
+	read := func(key string, into *float64) {
+		if v := d.Optional("wal-store-" + key); v.Present() {
+			*into, w.Given = price(d, v), true
+		}
+	}
+	read("put-per-1000", &w.Put)
+	read("get-per-1000", &w.Get)
+	read("upload-per-gib", &w.Upload)
+	read("retrieval-per-gib", &w.Retrieval)
+	if w.Given {
+		p.WALStore = w
+	}
+}
+
+func price(d *yamlfile.Document, v yamlfile.Value) float64 {
+	x := d.Number(v, 0, priceMax)
+	if x > 0 && x < priceMin {
+		d.Fail(v, fmt.Sprintf("%s is below %v; write 0 for a free item", v, priceMin))
+	}
+	return x
+}
+
+func currency(d *yamlfile.Document, v yamlfile.Value) string {
+	before := d.Errors()
+	code := strings.ToUpper(d.Label(v))
+	if v.Present() && d.Errors() == before && !currencyCode.MatchString(code) {
+		d.Fail(v, fmt.Sprintf("expected a three-letter code such as USD, found %s", v))
+	}
+	return code
+}

@@ -1,0 +1,233 @@
+package awsfleet
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	as "github.com/aws/aws-sdk-go-v2/service/autoscaling"
+	"github.com/aws/aws-sdk-go-v2/service/autoscaling/types"
+
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/elastic/fleet"
+)
+
+const (
+	protectBatch  = 50               // instances in one SetInstanceProtection request
+	refusalWindow = 30 * time.Minute // after which a failed launch no longer explains a shortfall
+)
+
+// Groups is a fleet.Provider with one Auto Scaling group per market.
+type Groups struct {
+	groups  []*group
+	timeout time.Duration
+	self    string // the controller's own instance, if known
+
+	describe   operation[as.DescribeAutoScalingGroupsInput, as.DescribeAutoScalingGroupsOutput, as.Options]
+	activities operation[as.DescribeScalingActivitiesInput, as.DescribeScalingActivitiesOutput, as.Options]
+	setDesired operation[as.SetDesiredCapacityInput, as.SetDesiredCapacityOutput, as.Options]
+	protect    operation[as.SetInstanceProtectionInput, as.SetInstanceProtectionOutput, as.Options]
+	terminate  operation[
+		as.TerminateInstanceInAutoScalingGroupInput, as.TerminateInstanceInAutoScalingGroupOutput, as.Options,
+	]
+}
+
+var _ fleet.Provider = (*Groups)(nil)
+
+type group struct {
+	name   string
+	market fleet.Market
+	// fullAt is when the group last had all its desired instances. Launches that failed earlier are history.
+	fullAt time.Time
+	// terminated holds the instances that this process terminated and that AWS still lists.
+	terminated []string
+}
+
+// Groups returns the provider for the named groups. An empty name leaves its market out.
+func (s *Session) Groups(spot, onDemand string) *Groups {
+	c := as.NewFromConfig(s.cfg)
+	p := &Groups{
+		timeout: callTimeout, describe: c.DescribeAutoScalingGroups, activities: c.DescribeScalingActivities,
+		setDesired: c.SetDesiredCapacity, protect: c.SetInstanceProtection,
+		terminate: c.TerminateInstanceInAutoScalingGroup,
+	}
+	if s.Metadata != nil {
+		p.self = s.Metadata.Instance
+	}
+	for _, g := range []*group{{name: spot, market: fleet.Spot}, {name: onDemand, market: fleet.OnDemand}} {
+		if g.name != "" {
+			p.groups = append(p.groups, g)
+		}
+	}
+	return p
+}
+
+// Describe implements fleet.Provider.
+func (p *Groups) Describe(sc *host.Scope) ([]fleet.Pool, error) {
+	ctx, cancel := context.WithTimeout(sc, p.timeout)
+	defer cancel()
+	var pools []fleet.Pool
+	for _, g := range p.groups {
+		state, err := p.load(ctx, g)
+		if err != nil {
+			return nil, err
+		}
+		pool := fleet.Pool{Market: g.market, Desired: state.desired(), Instances: state.instances()}
+		if slices.ContainsFunc(pool.Instances, func(i fleet.Instance) bool { return i.ID == p.self }) {
+			return nil, g.errorf("contains this controller's instance %s, which the autoscaler would terminate; "+
+				"run controllers outside the fleet's groups", p.self)
+		}
+		if state.active() < pool.Desired {
+			if pool.Refused, err = p.refusal(ctx, g, state); err != nil {
+				return nil, err
+			}
+		}
+		pools = append(pools, pool)
+	}
+	return pools, nil
+}
+
+// Resize implements fleet.Provider. Above the group's maximum it resizes to the maximum and returns an error.
+func (p *Groups) Resize(sc *host.Scope, market fleet.Market, desired int) error {
+	i := slices.IndexFunc(p.groups, func(g *group) bool { return g.market == market })
+	if i < 0 {
+		return fmt.Errorf("no Auto Scaling group is configured for %s instances", market)
+	}
+	g := p.groups[i]
+	ctx, cancel := context.WithTimeout(sc, p.timeout)
+	defer cancel()
+	state, err := p.load(ctx, g)
+	if err != nil {
+		return err
+	}
+	if err := p.protectAll(ctx, g, state); err != nil {
+		return err
+	}
+	limit := int(aws.ToInt32(state.MaxSize))
+	size := min(desired, limit)
+	if state.launching() { // protection starts at InService, but a pending instance may already run a broker
+		size = max(size, min(state.active(), state.desired()))
+	}
+	if size != state.desired() {
+		in := &as.SetDesiredCapacityInput{AutoScalingGroupName: &g.name, DesiredCapacity: new(int32(size))}
+		if _, err := p.setDesired(ctx, in); err != nil {
+			return g.errorf("resize to %d: %w", size, err)
+		}
+	}
+	if desired > limit {
+		return g.errorf("%d instances are needed but its maximum size is %d; raise that or lower --scale", desired, limit)
+	}
+	return nil
+}
+
+// Terminate implements fleet.Provider. It never terminates an instance outside the configured groups.
+func (p *Groups) Terminate(sc *host.Scope, instance string) error {
+	ctx, cancel := context.WithTimeout(sc, p.timeout)
+	defer cancel()
+	for _, g := range p.groups {
+		state, err := p.load(ctx, g)
+		if err != nil {
+			return err
+		}
+		if !state.runs(instance) || slices.Contains(g.terminated, instance) {
+			continue
+		}
+		in := &as.TerminateInstanceInAutoScalingGroupInput{
+			InstanceId: &instance, ShouldDecrementDesiredCapacity: new(state.desired() > 0),
+		}
+		// The SDK must not retry: after a lost response it could lower the desired size twice.
+		if _, err = p.terminate(ctx, in, func(o *as.Options) { o.RetryMaxAttempts = 1 }); err == nil {
+			g.terminated = append(g.terminated, instance)
+		} else if state, errLoad := p.load(ctx, g); errLoad != nil || state.runs(instance) {
+			return g.errorf("terminate %s: %w", instance, err)
+		}
+		return nil
+	}
+	return nil
+}
+
+// load returns the state of a group that weir can safely manage.
+func (p *Groups) load(ctx context.Context, g *group) (groupState, error) {
+	in := &as.DescribeAutoScalingGroupsInput{AutoScalingGroupNames: []string{g.name}}
+	for {
+		asked := time.Now()
+		out, err := p.describe(ctx, in)
+		if err != nil {
+			return groupState{}, g.errorf("%w", err)
+		}
+		if len(out.AutoScalingGroups) > 0 {
+			state := groupState{&out.AutoScalingGroups[0]}
+			if err := state.check(); err != nil {
+				return groupState{}, g.errorf("%w", err)
+			}
+			if state.active() >= state.desired() {
+				g.fullAt = asked
+			}
+			g.terminated = slices.DeleteFunc(g.terminated, func(id string) bool { return !state.lists(id) })
+			return state, nil
+		}
+		if in.NextToken = out.NextToken; aws.ToString(in.NextToken) == "" {
+			return groupState{}, g.errorf("not found; check its name, the region and the account")
+		}
+	}
+}
+
+// protectAll protects the instances that predate the group's scale-in protection or had theirs removed.
+func (p *Groups) protectAll(ctx context.Context, g *group, state groupState) error {
+	var exposed []string
+	for _, i := range state.Instances {
+		if i.LifecycleState == types.LifecycleStateInService && !aws.ToBool(i.ProtectedFromScaleIn) {
+			exposed = append(exposed, aws.ToString(i.InstanceId))
+		}
+	}
+	for ids := range slices.Chunk(exposed, protectBatch) {
+		in := &as.SetInstanceProtectionInput{AutoScalingGroupName: &g.name, InstanceIds: ids, ProtectedFromScaleIn: new(true)}
+		if _, err := p.protect(ctx, in); err != nil {
+			return g.errorf("protect instances from scale-in: %w", err)
+		}
+	}
+	return nil
+}
+
+// refusal returns why a group is short of instances, or "" if its latest launch has not failed.
+func (p *Groups) refusal(ctx context.Context, g *group, state groupState) (string, error) {
+	for _, process := range state.SuspendedProcesses {
+		if aws.ToString(process.ProcessName) == "Launch" {
+			return "the Launch process of Auto Scaling group " + g.name + " is suspended", nil
+		}
+	}
+	since := time.Now().Add(-refusalWindow)
+	if g.fullAt.After(since) {
+		since = g.fullAt
+	}
+	in := &as.DescribeScalingActivitiesInput{AutoScalingGroupName: &g.name}
+	for {
+		out, err := p.activities(ctx, in)
+		if err != nil {
+			return "", g.errorf("%w", err)
+		}
+		for _, a := range out.Activities { // unfinished ones first, then newest first
+			start := aws.ToTime(a.StartTime)
+			switch {
+			case start.Before(since) && a.EndTime != nil:
+				return "", nil
+			case start.Before(since) || !strings.HasPrefix(aws.ToString(a.Description), "Launching"):
+			case a.StatusCode == types.ScalingActivityStatusCodeFailed:
+				return cmp.Or(aws.ToString(a.StatusMessage), "a launch failed"), nil
+			default:
+				since = start // only a failure that is at least as recent counts
+			}
+		}
+		if in.NextToken = out.NextToken; aws.ToString(in.NextToken) == "" {
+			return "", nil
+		}
+	}
+}
+
+func (g *group) errorf(format string, args ...any) error {
+	return fmt.Errorf("autoscaling group %q: %w", g.name, fmt.Errorf(format, args...))
+}

@@ -1,0 +1,177 @@
+package kubefleet
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/http"
+	"regexp"
+	"slices"
+
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/elastic/fleet"
+)
+
+// ServiceAccountDir is where Kubernetes mounts a pod's credentials.
+const ServiceAccountDir = "/var/run/secrets/kubernetes.io/serviceaccount"
+
+// templateName leaves room for a pod's number in a host name of 63 characters.
+var templateName = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]{0,56}[a-z0-9])?$`)
+
+// Config configures a Provider.
+type Config struct {
+	Addr        string // host:port of the API server
+	Credentials string // directory with the files token, ca.crt and namespace
+	// The names of the PodTemplates. An empty name leaves its market out.
+	SpotTemplate, OnDemandTemplate string
+}
+
+// Provider runs brokers as pods in the service account's namespace.
+type Provider struct {
+	api   *client
+	pools []pool
+}
+
+var _ fleet.Provider = (*Provider)(nil)
+
+type pool struct {
+	market   fleet.Market
+	template string
+}
+
+// Open reads the credentials. It does not contact the API server.
+func Open(cfg Config) (_ *Provider, err error) {
+	p := &Provider{}
+	for _, pool := range []pool{{fleet.Spot, cfg.SpotTemplate}, {fleet.OnDemand, cfg.OnDemandTemplate}} {
+		if pool.template == "" {
+			continue
+		}
+		if !templateName.MatchString(pool.template) {
+			return nil, fmt.Errorf("PodTemplate name %q: use at most 58 lowercase letters, digits and hyphens", pool.template)
+		}
+		p.pools = append(p.pools, pool)
+	}
+	if p.api, err = newClient(cfg.Addr, cfg.Credentials); err != nil {
+		return nil, err
+	}
+	return p, nil
+}
+
+// Describe implements fleet.Provider. An unschedulable pod is a refused launch: it is desired, but not an instance.
+func (p *Provider) Describe(sc *host.Scope) ([]fleet.Pool, error) {
+	var described []fleet.Pool
+	for _, pool := range p.pools {
+		pods, err := p.list(sc, pool)
+		if err != nil {
+			return nil, err
+		}
+		d := fleet.Pool{Market: pool.market}
+		for _, pod := range pods {
+			if pod.live() {
+				d.Desired++
+			}
+			if refusal := pod.refusal(); pod.live() && refusal != "" {
+				d.Refused = cmp.Or(d.Refused, refusal)
+			} else if !pod.finished() {
+				d.Instances = append(d.Instances, fleet.Instance{ID: pod.id(), Terminating: pod.terminating()})
+			}
+		}
+		described = append(described, d)
+	}
+	return described, nil
+}
+
+// Resize implements fleet.Provider. The desired size never falls below the number of instances. Resize also deletes
+// finished pods.
+func (p *Provider) Resize(sc *host.Scope, market fleet.Market, desired int) error {
+	at := slices.IndexFunc(p.pools, func(pool pool) bool { return pool.market == market })
+	if at < 0 {
+		return fmt.Errorf("no PodTemplate is configured for %s instances", market)
+	}
+	pods, err := p.list(sc, p.pools[at])
+	if err != nil {
+		return err
+	}
+	missing, taken := desired, map[string]bool{}
+	for _, pod := range pods {
+		taken[pod.Metadata.Name] = true
+		if pod.live() {
+			missing--
+		}
+	}
+	if missing > 0 {
+		err = p.launch(sc, p.pools[at], missing, taken)
+	}
+	for _, pod := range slices.Backward(pods) {
+		cancel := missing < 0 && pod.live() && pod.refusal() != ""
+		if cancel {
+			missing++
+		}
+		if cancel || pod.finished() && !pod.terminating() {
+			// The resource version spares a pod that has been scheduled since the listing.
+			err = cmp.Or(err, p.remove(sc, pod.Metadata.Name, preconditions{pod.Metadata.UID, pod.Metadata.ResourceVersion}))
+		}
+	}
+	return err
+}
+
+// Terminate implements fleet.Provider. It never deletes a pod outside the pools.
+func (p *Provider) Terminate(sc *host.Scope, instance string) error {
+	for _, pool := range p.pools {
+		pods, err := p.list(sc, pool)
+		if err != nil {
+			return err
+		}
+		for _, pod := range pods {
+			if pod.id() == instance && !pod.terminating() {
+				return p.remove(sc, pod.Metadata.Name, preconditions{UID: pod.Metadata.UID})
+			}
+		}
+	}
+	return nil
+}
+
+// list is a consistent read: it reflects every earlier call.
+func (p *Provider) list(ctx context.Context, pool pool) ([]pod, error) {
+	list, err := get[struct{ Items []pod }](ctx, p.api, "pods?labelSelector="+poolLabel+"%3D"+pool.template)
+	if err != nil {
+		return nil, fmt.Errorf("list the pods of PodTemplate %s: %w", pool.template, err)
+	}
+	return list.Items, nil
+}
+
+// launch creates count pods under the lowest numbers that are not taken.
+func (p *Provider) launch(ctx context.Context, pool pool, count int, taken map[string]bool) error {
+	template, err := get[podTemplate](ctx, p.api, "podtemplates/"+pool.template)
+	if err != nil {
+		return fmt.Errorf("read PodTemplate %s: %w", pool.template, err)
+	}
+	for number := 0; count > 0; number++ {
+		name := fmt.Sprintf("%s-%d", pool.template, number)
+		if taken[name] {
+			continue
+		}
+		err := send(ctx, p.api, http.MethodPost, "pods", template.instantiate(name))
+		if hasStatus(err, http.StatusConflict) {
+			var other pod
+			other, err = get[pod](ctx, p.api, "pods/"+name)
+			if err == nil && other.Metadata.Labels[poolLabel] != pool.template {
+				continue // not another leader's launch: an operator took this pod out of the pool
+			}
+		}
+		if err != nil {
+			return fmt.Errorf("create pod %s: %w", name, err)
+		}
+		count--
+	}
+	return nil
+}
+
+// remove deletes a pod with its own grace period, unless it is gone or no longer matches.
+func (p *Provider) remove(ctx context.Context, name string, only preconditions) error {
+	err := send(ctx, p.api, http.MethodDelete, "pods/"+name, deleteOptions{only})
+	if err != nil && !hasStatus(err, http.StatusNotFound) && !hasStatus(err, http.StatusConflict) {
+		return fmt.Errorf("delete pod %s: %w", name, err)
+	}
+	return nil
+}

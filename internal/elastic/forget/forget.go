@@ -1,0 +1,169 @@
+package forget
+
+import (
+	"cmp"
+	"errors"
+	"path"
+	"slices"
+	"time"
+
+	"github.com/weirmq/weir/controller/api"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/store/bucket"
+	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/metadata/metadatapb"
+	"github.com/weirmq/weir/objectstore"
+	"github.com/weirmq/weir/wal"
+	"github.com/weirmq/weir/wal/objectwal"
+)
+
+const (
+	assignedDelay = 10 * time.Second // for a broker whose id the cluster assigned
+	chosenDelay   = time.Hour        // an operator who chose the id expects the broker back, and is warned meanwhile
+	walDelay      = time.Hour        // for late PUTs of the WAL's writer to land, and to be collected
+	pollEvery     = time.Second
+	callTimeout   = 30 * time.Second
+	walsPerPoll   = 16 // each costs a listing
+)
+
+// Leader is this node's controller.
+type Leader interface {
+	Leads() (leads bool, term uint64)
+	ProposeIn(sc *host.Scope, cmd *metadatapb.Command, term uint64) (*metadatapb.Result, error)
+	Read(fn func(*metadata.State))
+	Members() []api.Member
+}
+
+// Config configures Run.
+type Config struct {
+	Store objectstore.Store
+	// WALStores finds the store of a WAL that is not in Store.
+	WALStores *bucket.WALStores
+	// Delay, unless 0, replaces both delays between a broker's recovery and its removal.
+	Delay time.Duration
+	// Autoscaled keeps the brokers of fleet instances until the autoscaler has released their ids.
+	Autoscaled bool
+}
+
+// job is the state of one leadership.
+type job struct {
+	h       host.Host
+	leader  Leader
+	cfg     Config
+	term    uint64
+	brokers map[epoch]host.Time // when each is due
+	wals    map[metadata.UUID]host.Time
+}
+
+type epoch struct {
+	broker int32
+	epoch  int64
+}
+
+// Run works whenever the controller leads, until sc ends.
+func Run(sc *host.Scope, h host.Host, leader Leader, cfg Config) error {
+	j := &job{}
+	for {
+		if err := h.Sleep(sc, pollEvery); err != nil {
+			return err
+		}
+		leads, term := leader.Leads()
+		if !leads {
+			continue
+		}
+		if term != j.term {
+			j = &job{h: h, leader: leader, cfg: cfg, term: term}
+		}
+		j.poll(sc)
+	}
+}
+
+func (j *job) poll(sc *host.Scope) {
+	sc, cancel := sc.Child(j.h.Now().Add(callTimeout))
+	defer cancel()
+	members := j.leader.Members()
+	var brokers []epoch
+	var wals []metadata.UUID
+	j.leader.Read(func(s *metadata.State) {
+		if s.Level() >= metadata.LevelRecovery {
+			brokers, wals = j.dueBrokers(s, members), j.dueWALs(s)
+		}
+	})
+	for _, e := range brokers {
+		if j.propose(sc, metadata.NewCommand(&metadatapb.ForgetBroker{Broker: e.broker, Epoch: e.epoch})) {
+			j.h.Log().Info("forgot a stopped broker whose WALs are recovered", "broker", e.broker, "epoch", e.epoch)
+		}
+	}
+	for _, id := range wals[:min(len(wals), walsPerPoll)] {
+		j.wals[id] = j.h.Now().Add(walDelay)
+		if j.swept(sc, id) {
+			j.propose(sc, metadata.NewCommand(&metadatapb.ForgetWal{Wal: id[:], Swept: true}))
+		}
+	}
+}
+
+// dueBrokers never includes a controller's node, which status lists for as long as it is a member.
+func (j *job) dueBrokers(s *metadata.State, members []api.Member) (due []epoch) {
+	now, seen := j.h.Now(), map[epoch]host.Time{}
+	instances := map[int32]bool{}
+	for _, a := range s.NodeAssignments() {
+		instances[a.ID] = a.Instance != ""
+	}
+	for _, b := range s.RecoveredBrokers() {
+		if j.cfg.Autoscaled && instances[b.ID] ||
+			slices.ContainsFunc(members, func(m api.Member) bool { return m.Node == b.ID }) {
+			continue
+		}
+		delay := chosenDelay
+		if s.NodeIDWasAssigned(b.ID) {
+			delay = assignedDelay
+		}
+		e := epoch{b.ID, b.Epoch}
+		seen[e] = cmp.Or(j.brokers[e], now.Add(cmp.Or(j.cfg.Delay, delay)))
+		if now >= seen[e] {
+			due = append(due, e)
+		}
+	}
+	j.brokers = seen
+	return due
+}
+
+func (j *job) dueWALs(s *metadata.State) (due []metadata.UUID) {
+	now, seen := j.h.Now(), map[metadata.UUID]host.Time{}
+	for _, id := range s.UnusedObjectWALs() {
+		seen[id] = cmp.Or(j.wals[id], now.Add(walDelay))
+		if now >= seen[id] {
+			due = append(due, id)
+		}
+	}
+	j.wals = seen
+	return due
+}
+
+// swept reports whether a WAL has nothing but tombstones left. The collector ignores the keys of unknown WALs.
+func (j *job) swept(sc *host.Scope, id metadata.UUID) bool {
+	const page = 100
+	released := func(wal.UUID) (wal.Position, bool) { return objectwal.Everything, true }
+	var w metadata.WAL
+	var current metadata.WALStore
+	j.leader.Read(func(s *metadata.State) {
+		w, _ = s.WAL(id)
+		current = s.WALStore()
+	})
+	store := j.cfg.Store
+	if w.Store.Separate() {
+		var err error
+		if store, err = j.cfg.WALStores.Find(sc, w.Store); err != nil {
+			// Nobody sweeps a store that the cluster has left and the node no longer has.
+			return errors.Is(err, bucket.ErrWrongWALStore) && w.Store.ID != current.ID
+		}
+	}
+	keys, err := store.List(sc, path.Dir(objectwal.Key(wal.UUID(id), 0))+"/", "", page)
+	return err == nil && len(keys) < page &&
+		!slices.ContainsFunc(keys, func(key objectstore.Info) bool { return objectwal.Garbage(key, released) })
+}
+
+func (j *job) propose(sc *host.Scope, cmd *metadatapb.Command) bool {
+	result, err := j.leader.ProposeIn(sc, cmd, j.term)
+	return err == nil && result.GetRefusal() == metadatapb.Refusal_REFUSAL_NONE
+}

@@ -1,0 +1,89 @@
+package scale
+
+import (
+	"slices"
+	"sort"
+
+	"github.com/weirmq/weir/internal/elastic/load"
+)
+
+// packing tells how many fleet brokers a set of partitions needs.
+type packing struct {
+	target     float64
+	model      load.Broker   // what a new instance's broker is like
+	outside    []load.Broker // available brokers that the autoscaler does not manage
+	fleet      []load.Broker // available fleet brokers, the last to be drained first
+	partitions []load.Partition
+}
+
+// size returns the fewest fleet brokers, up to limit, that keep every broker within the target when the partitions'
+// traffic is scaled to the given total. Brokers beyond p.fleet are new ones. It returns limit+1 if none suffice.
+func (p *packing) size(traffic float64, limit int) int {
+	brokers := slices.Concat(p.outside, p.fleet)
+	weights, rooms := p.weigh(traffic, brokers)
+	room := p.model.Capacity * p.target
+	for len(rooms) < len(p.outside)+limit {
+		rooms = append(rooms, room)
+	}
+	// Placing tiny partitions one by one would cost time and change nothing.
+	tiny, _ := slices.BinarySearch(weights, room/200)
+	rest := 0.0
+	for _, w := range weights[:tiny] {
+		rest += w
+	}
+	return sort.Search(limit+1, func(n int) bool {
+		return fits(slices.Clone(rooms[:len(p.outside)+n]), weights[tiny:], rest, room)
+	})
+}
+
+// weigh returns the egress of each partition that is free to move, ascending, and each broker's room for those. Both
+// are in the model broker's terms.
+func (p *packing) weigh(traffic float64, brokers []load.Broker) (weights, rooms []float64) {
+	var total load.Rates
+	for i := range p.partitions {
+		total = total.Add(p.partitions[i].Rates)
+	}
+	rooms = make([]float64, len(brokers))
+	if total.In+total.Out <= 0 {
+		return nil, rooms
+	}
+	index := map[int32]int{}
+	for i := range brokers {
+		b := &brokers[i]
+		index[b.ID], rooms[i] = i, b.Capacity*p.target*p.model.Egress(total)/b.Egress(total)
+	}
+	for i := range p.partitions {
+		x := &p.partitions[i]
+		weight := p.model.Egress(x.Rates) * traffic / (total.In + total.Out)
+		if at, available := index[x.PinnedTo]; x.Pinned && available {
+			rooms[at] = max(0, rooms[at]-weight)
+		} else {
+			weights = append(weights, weight)
+		}
+	}
+	slices.Sort(weights)
+	return weights, rooms
+}
+
+// fits places the heaviest partition on the broker with the most room, and so on, as a balancer would; rest can be
+// split freely. A partition heavier than a whole new broker takes one for itself: more brokers would not help it.
+func fits(rooms, weights []float64, rest, whole float64) bool {
+	if len(rooms) == 0 {
+		return false
+	}
+	slack := whole * 1e-9 // rounding
+	slices.Sort(rooms)
+	for _, w := range slices.Backward(weights) {
+		most := rooms[len(rooms)-1]
+		if most+slack < min(w, whole) {
+			return false
+		}
+		left := max(0, most-w)
+		at, _ := slices.BinarySearch(rooms[:len(rooms)-1], left)
+		rooms = slices.Insert(rooms[:len(rooms)-1], at, left)
+	}
+	for _, room := range rooms {
+		rest -= room
+	}
+	return rest <= slack
+}

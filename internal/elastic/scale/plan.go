@@ -1,0 +1,260 @@
+package scale
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/elastic/fleet"
+	"github.com/weirmq/weir/internal/elastic/load"
+	"github.com/weirmq/weir/metadata"
+)
+
+// Kind is what an Action does.
+type Kind uint8
+
+// The kinds of actions.
+const (
+	Resize    Kind = iota // the pool of Market, From one desired size To another
+	Drain                 // Node's broker
+	Terminate             // Instance, unless its broker has changed from Node
+	Release               // Node's id
+)
+
+// Action is one step of a plan.
+type Action struct {
+	Kind     Kind
+	Market   fleet.Market
+	From, To int
+	Instance string
+	Node     Node
+	Reason   string
+}
+
+func (a Action) String() string {
+	switch a.Kind {
+	case Resize:
+		return fmt.Sprintf("resize the %s pool from %d to %d", a.Market, a.From, a.To)
+	case Drain:
+		return fmt.Sprintf("drain broker %d on %s instance %s", a.Node.ID, a.Market, a.Instance)
+	case Terminate:
+		return fmt.Sprintf("terminate %s instance %s", a.Market, a.Instance)
+	}
+	return fmt.Sprintf("release node id %d", a.Node.ID)
+}
+
+// Plan is what to do now.
+type Plan struct {
+	// Actions are to be taken in order. No pool may grow after another has failed to shrink.
+	Actions []Action
+	Summary string
+}
+
+// Planner makes the plans of one leadership.
+type Planner struct {
+	cfg    Config
+	view   *load.Cluster
+	demand demand
+	roster roster
+	last   host.Time // of the last plan
+
+	model      load.Broker // the smallest fleet broker when there last was one
+	surplus    []host.Time // element k is since when more than k brokers have been surplus
+	spot       spotState
+	unlisted   map[metadata.UUID]time.Duration // by nonce, since when a node's instance is gone, on the roster's clock
+	nextExpiry time.Duration                   // when the next unresponsive broker's instance may be terminated
+}
+
+// NewPlanner returns the planner for a new leadership.
+func NewPlanner(cfg Config) *Planner {
+	cfg.fill()
+	return &Planner{
+		cfg: cfg, demand: demand{cfg: cfg, offered: offeredLoad{cfg: cfg}}, roster: roster{lead: cfg.Lead, joinFactor: 1},
+	}
+}
+
+// Observe takes the next view of the cluster's load.
+func (p *Planner) Observe(c *load.Cluster) {
+	p.demand.observe(c, p.view != nil && failedOver(p.view, c))
+	p.view = c
+	if p.uncertain() != "" {
+		p.surplus = nil
+	}
+}
+
+// failedOver reports whether a failover began or ended between two views.
+func failedOver(before, after *load.Cluster) bool {
+	return before.Recovering != after.Recovering || slices.ContainsFunc(before.Brokers, func(b load.Broker) bool {
+		now := brokerOf(after, b.ID)
+		return !b.Empty && !b.Draining && (now == nil || now.Epoch != b.Epoch)
+	})
+}
+
+// uncertain returns why the load may be higher than it seems, or "".
+func (p *Planner) uncertain() string {
+	for _, b := range p.view.Brokers {
+		switch {
+		case b.Stalled:
+			return fmt.Sprintf("the uploads of broker %d are stalled", b.ID)
+		case !b.Reported && !b.Empty:
+			return fmt.Sprintf("broker %d has not reported its load", b.ID)
+		}
+	}
+	switch {
+	case p.view.Recovering:
+		return "a failover is in progress"
+	case p.demand.paused:
+		return "clients may be catching up after a failover or an overload"
+	case !p.demand.settled(), unmeasuredShare(p.view) > maxUnmeasuredShare:
+		return "load is still being measured"
+	}
+	return ""
+}
+
+// maxUnmeasuredShare lets the fleet shrink while topics are being created. It is within scaleInMargin.
+const maxUnmeasuredShare = 0.04
+
+func unmeasuredShare(c *load.Cluster) float64 {
+	unmeasured := 0
+	for i := range c.Partitions {
+		if !c.Partitions[i].Measured {
+			unmeasured++
+		}
+	}
+	return float64(unmeasured) / float64(max(1, len(c.Partitions)))
+}
+
+// Decide returns what to do at now, given the last observed view, of which there must be one. nodes must reflect the
+// commands of earlier plans; pools may be stale.
+func (p *Planner) Decide(now host.Time, pools []fleet.Pool, nodes []Node) Plan {
+	if p.last == 0 {
+		p.last = now
+	}
+	p.roster.update(now.Sub(p.last), p.view, pools, nodes)
+	p.last = now
+	size := p.size(nodes)
+	return Plan{
+		Actions: slices.Concat(p.resize(size, pools), p.scaleIn(now, size), p.terminate(), p.release(nodes)),
+		Summary: p.summary(size),
+	}
+}
+
+// Terminated records that the provider accepted a Terminate action.
+func (p *Planner) Terminated(instance string) {
+	if m := p.roster.known[instance]; m != nil {
+		m.terminated = true
+	}
+}
+
+// scaleIn drains the brokers that have been surplus for the whole cooldown.
+func (p *Planner) scaleIn(now host.Time, size sizing) (actions []Action) {
+	surplus := max(0, len(size.serving)-size.keep)
+	if p.uncertain() != "" {
+		surplus = 0
+	}
+	p.surplus = p.surplus[:min(surplus, len(p.surplus))]
+	for len(p.surplus) < surplus {
+		p.surplus = append(p.surplus, now)
+	}
+	if slices.ContainsFunc(p.view.Partitions, func(x load.Partition) bool { return x.Moving }) {
+		return nil
+	}
+	due := 0
+	for due < len(p.surplus) && now.Sub(p.surplus[due]) >= p.cfg.Cooldown {
+		due++
+	}
+	// Brokers that leave together pass no partitions to each other, but half of the fleet at once is enough. The last
+	// two of a zone count as half.
+	zones, half := zonesOf(p.view), (len(size.serving)+1)/2
+	if len(zones) > 1 {
+		half = max(half, 2)
+	}
+	for _, m := range zones.choose(size.serving, min(due, half)) {
+		p.surplus = p.surplus[1:]
+		reason := fmt.Sprintf("%d of %d brokers suffice for %s", size.keep, len(size.serving), rate(size.kept))
+		actions = append(actions, Action{Kind: Drain, Market: m.market, Instance: m.id, Node: m.node, Reason: reason})
+	}
+	return actions
+}
+
+// terminate ends the instances that have drained, and those that have had no broker for too long.
+func (p *Planner) terminate() (actions []Action) {
+	r := &p.roster
+	failedLaunch := false
+	for _, m := range r.members {
+		a := Action{Kind: Terminate, Market: m.market, Instance: m.id, Node: m.node}
+		switch absent := r.absent(m).Round(time.Second); {
+		case m.phase == leaving && m.broker.Draining && m.broker.Empty:
+			a.Reason = fmt.Sprintf("broker %d has drained and has no pending uploads", m.node.ID)
+		case m.node.Live || m.node.Unrecovered:
+			continue
+		case m.phase == leaving:
+			a.Reason = fmt.Sprintf("broker %d has left the cluster", m.node.ID)
+		// One at a time: many silent instances suggest a network fault, or brokers that lack --instance-id.
+		case !r.expired(m) || r.clock < p.nextExpiry:
+			continue
+		case !m.joined:
+			p.nextExpiry, failedLaunch = r.clock+r.lead, true
+			a.Reason = fmt.Sprintf("no broker has joined with its instance id in %s", absent)
+		default:
+			p.nextExpiry = r.clock + r.lead
+			a.Reason = fmt.Sprintf("broker %d has been down for %s and its WAL is recovered", m.node.ID, absent)
+		}
+		actions = append(actions, a)
+	}
+	if failedLaunch { // perhaps Config.Lead is too short
+		r.joinFactor = min(2*r.joinFactor, maxJoinFactor)
+	}
+	return actions
+}
+
+// release frees the node ids of instances that are gone. It waits, because a stale pool may lack a new instance.
+func (p *Planner) release(nodes []Node) (actions []Action) {
+	r := &p.roster
+	unlisted := map[metadata.UUID]time.Duration{}
+	for _, n := range nodes {
+		if n.Live || r.listed[n.Instance] {
+			continue
+		}
+		since, found := p.unlisted[n.Nonce]
+		if !found {
+			since = r.clock
+		}
+		unlisted[n.Nonce] = since
+		if !n.Unrecovered && r.clock-since > r.lead {
+			actions = append(actions, Action{Kind: Release, Node: n, Reason: "instance " + n.Instance + " is gone"})
+		}
+	}
+	p.unlisted = unlisted
+	return actions
+}
+
+func (p *Planner) summary(size sizing) string {
+	r := &p.roster
+	s := fmt.Sprintf("%d serving (%d spot)", len(size.serving), count(size.serving, fleet.Spot))
+	for _, x := range []struct {
+		phase phase
+		name  string
+	}{{starting, "starting"}, {leaving, "draining"}, {missing, "without a broker"}} {
+		if n := len(r.in(x.phase)); n > 0 {
+			s += fmt.Sprintf(", %d %s", n, x.name)
+		}
+	}
+	s += fmt.Sprintf("; %d wanted: %s", size.want, size.reason)
+	if p.spot.trouble != "" {
+		s += "; " + p.spot.trouble
+	}
+	if why := p.uncertain(); why != "" && len(size.serving) > size.want {
+		s += "; no scale-in while " + why
+	}
+	return s
+}
+
+// rate formats bytes per second.
+func rate(r float64) string {
+	if r < 1<<20 {
+		return fmt.Sprintf("%.1f KiB/s", r/(1<<10))
+	}
+	return fmt.Sprintf("%.1f MiB/s", r/(1<<20))
+}

@@ -1,0 +1,209 @@
+package reference
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/weirmq/weir/broker"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/elastic/fleet"
+	"github.com/weirmq/weir/internal/elastic/fleet/simfleet"
+	"github.com/weirmq/weir/internal/elastic/scale"
+	"github.com/weirmq/weir/node"
+	"github.com/weirmq/weir/rpc"
+	"github.com/weirmq/weir/sim"
+)
+
+// The cluster at full scale.
+const (
+	controllers       = 3
+	targetUtilisation = 0.8
+	fleetMin          = 2 // without the controllers' brokers, so that one can recover the other's WAL
+
+	walSize       = 3 << 30 // --wal-size
+	walVolumeGiB  = 4
+	bootVolumeGiB = 16
+	tailCache     = 1536 << 20       // of --memory 4GiB
+	uploadSize    = 256 << 20        // --upload-size
+	uploadAge     = 30 * time.Second // --upload-age
+
+	// initialMargin is the growth that the first brokers have room for, as after the autoscaler's scale-in.
+	initialMargin = 1.05
+
+	noticePeriod = 2 * time.Minute
+	noticeDrain  = 100 * time.Second // the default of --notice-drain
+	restartDelay = time.Second
+
+	kafkaPort, clusterPort = ":9092", ":7070"
+)
+
+// cluster runs weir on three controller machines and on the instances that the autoscaler launches.
+type cluster struct {
+	w       *sim.World
+	o       *Options
+	scale   byteScale
+	volumes *sim.Cloud
+	fleet   *simfleet.Fleet
+	store   *storeMeter
+
+	servers []*server // on machines that are powered on, controllers first
+	exits   []string  // why processes ended by themselves
+}
+
+// server is a machine and the weir process on it.
+type server struct {
+	machine  *sim.Machine
+	id       int32              // of a controller
+	instance *simfleet.Instance // nil for a controller
+	node     *node.Node         // nil unless it serves
+	stopping bool
+}
+
+func newCluster(w *sim.World, o *Options, store *storeMeter) *cluster {
+	c := &cluster{w: w, o: o, scale: byteScale(o.ByteScale), store: store}
+	c.volumes = w.Cloud(sim.CloudConfig{Attach: o.Cloud.Attach, Detach: o.Cloud.Detach})
+	c.fleet = simfleet.New(w,
+		simfleet.Config{Boot: o.Cloud.Boot, Jitter: bootJitter, Grace: time.Minute, Call: time.Second, Silent: true},
+		simfleet.Hooks{
+			Boot:     func(i *simfleet.Instance) { c.add(&server{machine: i.Machine, instance: i}) },
+			Shutdown: c.shutDown,
+			PowerOff: c.remove,
+		})
+	for id := range int32(controllers) {
+		c.add(&server{machine: w.Machine(controllerName(id + 1)), id: id + 1})
+	}
+	c.fleet.Prelaunch(fleet.Spot, o.spotBrokers(o.From, initialMargin))
+	return c
+}
+
+func controllerName(id int32) string { return fmt.Sprint("controller-", id) }
+
+func controllerAddrs() (addrs []string) {
+	for id := range int32(controllers) {
+		addrs = append(addrs, controllerName(id+1)+clusterPort)
+	}
+	return addrs
+}
+
+func (c *cluster) add(s *server) {
+	c.servers = append(c.servers, s)
+	s.machine.SetBandwidth(int64(c.o.Prices.Network))
+	c.boot(s)
+}
+
+func (c *cluster) remove(i *simfleet.Instance) {
+	c.servers = slices.DeleteFunc(c.servers, func(s *server) bool {
+		s.stopping = s.stopping || s.instance == i
+		return s.instance == i
+	})
+}
+
+// boot starts the process, and restarts it when it exits unasked.
+func (c *cluster) boot(s *server) {
+	if s.stopping {
+		return
+	}
+	s.machine.Boot(func(h host.Host, sc *host.Scope) {
+		n, err := node.Start(sc, h, c.config(s, h))
+		if err == nil {
+			s.node = n
+			err = n.Failed(sc)
+		}
+		if s.stopping || sc.Err() != nil {
+			return
+		}
+		s.node = nil
+		c.exits = append(c.exits, fmt.Sprintf("%s at %s: %v", s.machine.Name(), h.Wall().Format(time.TimeOnly), err))
+		c.w.After(host.Time(restartDelay), func() { c.boot(s) })
+		s.machine.KillWith(sim.KeepUnsynced)
+	})
+}
+
+// shutDown handles SIGTERM or a spot interruption notice as weir server does.
+func (c *cluster) shutDown(i *simfleet.Instance, _ time.Duration) {
+	s := c.servers[slices.IndexFunc(c.servers, func(s *server) bool { return s.instance == i })]
+	exit := func() {
+		s.node = nil
+		if !i.Reclaimed { // a reclaimed instance is billed until its notice period ends
+			c.fleet.PowerOff(i)
+		}
+		s.machine.KillWith(sim.KeepUnsynced)
+	}
+	if s.stopping = true; s.node == nil {
+		exit()
+		return
+	}
+	h := s.machine.Host()
+	h.Go(nil, "shutdown", func(sc *host.Scope) {
+		var err error
+		if i.Reclaimed {
+			err = s.node.Leave(sc, noticeDrain)
+		} else {
+			err = s.node.Stop(sc)
+		}
+		if err != nil {
+			h.Log().Warn("shutdown failed", "error", err)
+		}
+		exit()
+	})
+}
+
+// config returns weir's defaults and the settings above, with every size converted to the byte scale.
+func (c *cluster) config(s *server, h host.Host) node.Config {
+	cfg := node.Default(2 * c.scale.frames(tailCache)) // a node this small gives half its memory to the tail cache
+	cfg.Listen, cfg.ClusterListen = s.machine.Name()+kafkaPort, s.machine.Name()+clusterPort
+	cfg.Join, cfg.AutoCreate = controllerAddrs(), false
+	cfg.Store, cfg.Volumes = c.store.wrap(c.w.Store(h)), c.volumes.On(h)
+	cfg.SlabBytes, cfg.WALCapacity, cfg.MetaBytes = 64<<10, c.scale.frames(walSize), 32<<20
+	cfg.UploadAge, cfg.UploadBytes = uploadAge, c.scale.down(uploadSize)
+	cfg.ObjectBytes = c.scale.down(float64(max(cfg.ObjectBytes, uploadSize)))
+	cfg.Merge = broker.Merge{
+		SmallRunBytes: uint64(c.scale.down(32 << 10)),
+		// Superseded checkpoints are most of a scaled object, but a negligible part of a real one. They must not make
+		// it look worth rewriting, and nothing else expires in the run.
+		ReclaimDelay: 100 * 24 * time.Hour,
+	}
+	if i := s.instance; i != nil {
+		cfg.Roles, cfg.Instance, cfg.Spot = rpc.RoleBroker, i.ID, i.Market == fleet.Spot
+		cfg.Capacity = c.scale.down(c.o.Prices.Network)
+		return cfg
+	}
+	cfg.NodeID, cfg.Form = s.id, s.id == 1
+	cfg.Scale = scale.Config{
+		Provider: c.fleet.On(h), Min: c.o.fleetMin(), Max: FleetMax, Target: targetUtilisation,
+		Lead: c.o.Cloud.lead(), Headroom: c.o.Headroom, Schedule: c.o.Schedule,
+	}
+	if c.o.smallControllers() {
+		cfg.Roles = rpc.RoleController
+	} else {
+		cfg.Capacity = c.scale.down(c.o.Prices.Network * c.o.ControllerCapacity)
+	}
+	return cfg
+}
+
+// brokers returns the servers whose broker is up.
+func (c *cluster) brokers() (list []*server) {
+	for _, s := range c.servers {
+		if s.node != nil && c.isBroker(s) {
+			list = append(list, s)
+		}
+	}
+	return list
+}
+
+func (c *cluster) isBroker(s *server) bool { return s.instance != nil || !c.o.smallControllers() }
+
+// started reports whether every process is up.
+func (c *cluster) started() bool {
+	return !slices.ContainsFunc(c.servers, func(s *server) bool { return s.node == nil })
+}
+
+// bootstrap returns the address of a broker that is up, as a load balancer with health checks would, or "".
+func (c *cluster) bootstrap(attempt int) string {
+	up := c.brokers()
+	if len(up) == 0 {
+		return ""
+	}
+	return up[attempt%len(up)].machine.Name() + kafkaPort
+}

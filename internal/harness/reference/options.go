@@ -1,0 +1,193 @@
+package reference
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"math/bits"
+	"slices"
+	"time"
+
+	"github.com/weirmq/weir/internal/elastic/cost"
+	"github.com/weirmq/weir/internal/elastic/cost/costfile"
+	"github.com/weirmq/weir/internal/elastic/scale"
+)
+
+// Options describe a run. Start from Day or Short.
+type Options struct {
+	Seed     uint64
+	Workload cost.Workload // its topics are run as one, with all their partitions and clients
+	From, To time.Duration // the part of the day that is run, in whole minutes since 00:00
+	Prices   cost.Prices   // also gives each node's bandwidth
+	Cloud    Cloud
+	Bounds   Bounds
+
+	SpotLosses int // every other one comes without notice
+	// ControllerCapacity is 0 for small controller-only nodes. Otherwise the controllers are brokers too, and this is the
+	// share of their bandwidth that the balancer and autoscaler may plan with.
+	ControllerCapacity float64
+	Headroom           scale.Headroom
+	Schedule           *scale.Schedule
+	SingleThreaded     bool  // see producer
+	ByteScale          int64 // real bytes per simulated byte
+
+	Progress func(Sample) // called after each simulated minute, if set
+	Log      io.Writer    // for the nodes' logs, if set
+}
+
+// FleetMax is the most instances that the autoscaler may run.
+const FleetMax = 200
+
+const (
+	byteScaleMin = 1 << 13 // memory and run time double with each halving
+	byteScaleMax = 1 << 16 // a producer's buffer holds four records
+
+	// Limits that keep a run within hours and some tens of GiB. recordsMax counts each subscription's copy.
+	partitionsMax, clientsMax, recordsMax, lossesMax = 4096, 256, 20_000_000, 1000
+
+	dayLosses, shortLosses = 20, 6
+	shortRamp, shortMargin = 30 * time.Minute, 5 * time.Minute
+	shortLength            = 2*shortRamp + 2*shortMargin
+)
+
+// Day returns the options of the whole reference day.
+func Day() Options {
+	return Options{
+		Seed: 1, Workload: costfile.ReferenceWorkload(), To: cost.Day, Prices: costfile.DefaultPrices(),
+		Cloud: quickCloud(), Bounds: Bounds{LagP99: 5 * time.Second, Lag: deliveryTimeout, Wait: deliveryTimeout},
+		SpotLosses: dayLosses, ByteScale: 1 << 15,
+	}
+}
+
+// Short returns the options of one lower peak: the first half hour of the day's first ramp, and the same way down.
+func Short() Options {
+	const start = 5 * time.Hour
+	o := Day()
+	base, top := o.Workload.Rate(start), o.Workload.Rate(start+shortRamp)
+	o.Workload.Rates = []cost.RatePoint{
+		{At: start, Messages: base}, {At: start + shortRamp, Messages: top}, {At: start + 2*shortRamp, Messages: base},
+	}
+	o.From, o.SpotLosses, o.ByteScale = start-shortMargin, shortLosses, byteScaleMax
+	o.To = o.From + shortLength
+	return o
+}
+
+// ShortOf returns the options of as long a part of a workload's day, from just before its steepest rise.
+func ShortOf(w cost.Workload) Options {
+	o := Short()
+	var start time.Duration
+	var steepest float64
+	for _, p := range w.Rates {
+		if rise := w.Rate(p.At+time.Minute) - p.Messages; rise > steepest {
+			start, steepest = p.At.Truncate(time.Minute), rise
+		}
+	}
+	o.Workload, o.From = w, min(max(0, start-shortMargin), cost.Day-shortLength)
+	o.To = o.From + shortLength
+	return o
+}
+
+// SetPeriod selects a part of the day, with its share of the day's spot losses and the short form's byte scale.
+func (o *Options) SetPeriod(from, to time.Duration) {
+	o.From, o.To, o.SpotLosses = from, to, int(max(0, to-from)*dayLosses/cost.Day)
+	if to-from < cost.Day {
+		o.ByteScale = byteScaleMax
+	}
+}
+
+func (o *Options) fleetMin() int {
+	if o.smallControllers() {
+		return fleetMin
+	}
+	return 0
+}
+
+func (o *Options) smallControllers() bool { return o.ControllerCapacity == 0 }
+func (o *Options) partitions() int        { return int(o.Workload.Partitions()) }
+func (o *Options) producers() int         { return o.Workload.Topics * max(1, o.Workload.Producers) }
+
+// consumers returns the number in each subscription that have a partition.
+func (o *Options) consumers() int {
+	return min(o.Workload.Topics*max(1, o.Workload.Consumers), o.partitions())
+}
+
+// egress returns what brokers send for a produce rate: a copy to each subscription and one to the object store.
+func (o *Options) egress(produced float64) float64 {
+	return produced * float64(1+o.Workload.Subscriptions)
+}
+
+// spotBrokers returns how many instances carry a multiple of the traffic at a time of day, at the target utilisation.
+func (o *Options) spotBrokers(at time.Duration, factor float64) int {
+	nodes := factor * o.egress(o.Workload.ByteRate(at)) / (targetUtilisation * o.Prices.Network)
+	return max(o.fleetMin(), int(math.Ceil(nodes-controllers*o.ControllerCapacity)))
+}
+
+// isReference reports whether the traffic is that of the published comparison.
+func (o *Options) isReference() bool {
+	w, published := &o.Workload, costfile.ReferenceWorkload()
+	return slices.Equal(w.Rates, published.Rates) && w.MessageSize == published.MessageSize && w.Subscriptions == 1
+}
+
+// Validate checks the options that a user can set. Its errors name the flags of weir sim reference.
+func (o *Options) Validate() error {
+	between := func(flag string, d, limit time.Duration) error {
+		if d < 0 || d > limit {
+			return fmt.Errorf("--%s %v: must be between 0s and %v", flag, d, limit)
+		}
+		return nil
+	}
+	switch {
+	case !o.smallControllers() && !(o.ControllerCapacity >= 0.1 && o.ControllerCapacity <= 1):
+		return fmt.Errorf("--controller-capacity %v: must be between 0.1 and 1, or 0 for controller-only nodes",
+			o.ControllerCapacity)
+	case o.ByteScale < byteScaleMin || o.ByteScale > byteScaleMax || bits.OnesCount64(uint64(o.ByteScale)) != 1:
+		return fmt.Errorf("--byte-scale %d: must be a power of two from %d to %d", o.ByteScale, byteScaleMin, byteScaleMax)
+	case o.From >= o.To:
+		return fmt.Errorf("--from %s: must be before --to %s; a run does not pass midnight",
+			Clock(int(o.From.Minutes())), Clock(int(o.To.Minutes())))
+	case o.SpotLosses < 0 || o.SpotLosses > lossesMax:
+		return fmt.Errorf("--spot-losses %d: must be between 0 and %d", o.SpotLosses, lossesMax)
+	case o.SpotLosses > 0 && o.To-o.From <= lossMargin:
+		return fmt.Errorf("--spot-losses %d: none falls in the last %v, so run for longer", o.SpotLosses, lossMargin)
+	case o.Headroom.Brokers > FleetMax:
+		return fmt.Errorf("--scale-headroom %s: a run has at most %d instances", &o.Headroom, FleetMax)
+	case o.Bounds.Expired < 0:
+		return errors.New("--max-expired must not be negative")
+	}
+	return cmp.Or(
+		between("boot", o.Cloud.Boot, 30*time.Minute), between("attach", o.Cloud.Attach, time.Minute),
+		between("detach", o.Cloud.Detach, 10*time.Minute), between("max-lag-p99", o.Bounds.LagP99, cost.Day),
+		between("max-lag", o.Bounds.Lag, cost.Day), between("max-wait", o.Bounds.Wait, cost.Day), o.validateWorkload())
+}
+
+func (o *Options) validateWorkload() error {
+	w := &o.Workload
+	if w.Partitions() > partitionsMax {
+		return fmt.Errorf("--workload: %d partitions in all; a run has at most %d", w.Partitions(), partitionsMax)
+	}
+	var peak float64
+	for at := o.From; at <= o.To; at += time.Minute {
+		peak = max(peak, o.egress(w.ByteRate(at)))
+	}
+	room, recordBytes := targetUtilisation*o.Prices.Network, float64(byteScale(o.ByteScale).recordBytes())
+	busiest, records := peak*cumulativeShares(o.partitions(), w.Skew)[0], w.Bytes(o.From, o.To)/recordBytes
+	switch clients := o.producers() + w.Subscriptions*o.consumers(); {
+	case clients > clientsMax:
+		return fmt.Errorf("--workload: %d producers and consumers in all; a run has at most %d", clients, clientsMax)
+	case busiest > room:
+		return fmt.Errorf("the busiest partition needs a bandwidth of %.4g MiB/s at the peak, but network-mib-per-second "+
+			"is %.4g; raise that in --prices, or give --workload more partitions or less skew",
+			busiest/targetUtilisation/mib, o.Prices.Network/mib)
+	case peak > FleetMax*room:
+		return fmt.Errorf("--workload: the peak needs %.0f brokers; a run has at most %d", peak/room, FleetMax)
+	case records < 2:
+		return fmt.Errorf("--workload: the period has less traffic than two simulated records of %g MiB; "+
+			"choose another with --from and --to, or raise the rate", recordBytes/mib)
+	case records*float64(max(1, w.Subscriptions)) > recordsMax:
+		return fmt.Errorf("the run would deliver more than %d simulated records; raise --byte-scale, up to %d, "+
+			"or run a part of the day with --from and --to", recordsMax, byteScaleMax)
+	}
+	return nil
+}

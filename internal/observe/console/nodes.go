@@ -1,0 +1,127 @@
+package console
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/weirmq/weir/controller/api"
+	"github.com/weirmq/weir/internal/elastic/cost"
+	"github.com/weirmq/weir/internal/elastic/load"
+	"github.com/weirmq/weir/internal/observe/health"
+	"github.com/weirmq/weir/metadata"
+)
+
+// roles is what the metadata and the controllers know of a node id.
+type roles struct {
+	broker     *metadata.Broker
+	controller *api.Member
+}
+
+func (b *builder) addNodes(controllers []api.Member) {
+	nodes := map[int32]roles{}
+	for i, broker := range b.sample.Brokers {
+		if !broker.Deregistered {
+			nodes[broker.ID] = roles{broker: &b.sample.Brokers[i]}
+		}
+	}
+	for i, c := range controllers {
+		nodes[c.Node] = roles{nodes[c.Node].broker, &controllers[i]}
+	}
+	var produce, wal Histogram
+	var down findings
+	for _, id := range slices.Sorted(maps.Keys(nodes)) {
+		n, r := nodes[id], b.reports[id]
+		row := Node{Node: id, State: n.state(r), Roles: n.describe(r)}
+		live := n.broker != nil && n.broker.Live
+		if n.broker != nil {
+			row.Rack, row.Address, row.Partitions = n.broker.Rack, clientAddress(*n.broker), new(int64)
+			b.out.Summary.Totals.Brokers++
+		}
+		switch {
+		case r != nil:
+			b.billed = append(b.billed, cost.NodeSample{Node: id, Reading: &r.Usage})
+		case live || n.controller != nil:
+			why := cmp.Or(b.sample.Failures[n.address()], "no response")
+			b.billed = append(b.billed, cost.NodeSample{Node: id, Problem: why})
+			down.add(id, false, why+"; load, offsets and groups from there are missing")
+		default:
+			down.add(id, false, "fenced after a failure, and not restarted")
+		}
+		if r != nil && r.Broker != nil {
+			b.addLoad(&row, r, &produce, &wal)
+		}
+		if live && row.Pending != nil {
+			b.out.Summary.Totals.LiveBrokers++
+		}
+		b.point.Partial = b.point.Partial || live && (row.Pending == nil || b.previous != nil && row.In == nil)
+		b.out.Nodes = append(b.out.Nodes, row)
+	}
+	b.report(down)
+	b.point.ProduceP50, b.point.ProduceP99 = produce.quantile(0.5), produce.quantile(0.99)
+	b.point.WALP99 = wal.quantile(0.99)
+}
+
+// addLoad fills in a broker's load, and adds it to the cluster's.
+func (b *builder) addLoad(row *Node, r *Report, produce, wal *Histogram) {
+	now := r.Broker
+	row.Pending, row.WAL, row.Connections = ptr(now.Pending), ptr(now.WALUsed), ptr(now.Connections)
+	b.point.Pending = sum(b.point.Pending, row.Pending)
+	previous := b.before(r)
+	if previous == nil {
+		return
+	}
+	was := previous.Broker
+	row.Traffic = b.traffic(now.BytesIn-was.BytesIn, now.BytesOut-was.BytesOut)
+	b.point.add(row.Traffic)
+	if now.Capacity > 0 {
+		egress := (&load.Broker{ObjectWAL: now.ObjectWAL}).Egress(load.Rates{In: *row.In, Out: *row.Out})
+		row.Utilization = ptr(egress / now.Capacity)
+	}
+	var own Histogram
+	own.addChange(was.Produce, now.Produce)
+	row.ProduceP99 = own.quantile(0.99)
+	produce.addChange(was.Produce, now.Produce)
+	wal.addChange(was.WALCommit, now.WALCommit)
+}
+
+func (n roles) address() string {
+	if n.controller != nil {
+		return n.controller.Addr
+	}
+	return n.broker.Address
+}
+
+func (n roles) state(r *Report) string {
+	switch {
+	case r != nil && r.Health.Has(health.Starting):
+		return "starting"
+	case n.broker != nil && !n.broker.Live && (r != nil || n.controller == nil):
+		return "fenced"
+	case r == nil:
+		return "unreachable"
+	case r.Health.Has(health.Draining) || n.broker != nil && n.broker.Draining:
+		return "draining"
+	case !r.Health.Ready:
+		return "not ready"
+	}
+	return "live"
+}
+
+func (n roles) describe(r *Report) string {
+	var list []string
+	if n.broker != nil {
+		list = append(list, "broker")
+	}
+	switch {
+	case n.controller == nil:
+	case r != nil && r.Leader != nil:
+		list = append(list, "controller (leader)")
+	case !n.controller.Voter:
+		list = append(list, "controller (learner)")
+	default:
+		list = append(list, "controller")
+	}
+	return strings.Join(list, ", ")
+}

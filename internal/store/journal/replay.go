@@ -1,0 +1,203 @@
+package journal
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/fanout"
+	"github.com/weirmq/weir/internal/store/bucket"
+	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/objectstore"
+)
+
+const (
+	readAheadMax = 64 // records that a replay reads in parallel
+
+	// A listing can lag and the writer can prune during a replay, so a missing object is believed only after this long.
+	replayTries = 20
+	replayPause = 500 * time.Millisecond
+)
+
+// ErrDamaged is returned when a snapshot or record that the journal needs is missing or corrupt.
+var ErrDamaged = errors.New("the metadata journal in the object store is incomplete")
+
+// errPruned means that records which a replay needed may have been deleted. It counts as a missing object.
+var errPruned = fmt.Errorf("the records after the snapshot were pruned: %w", objectstore.ErrNotFound)
+
+// replay is the state of a journal up to some record.
+type replay struct {
+	b     bucket.Bucket
+	head  Head
+	state *metadata.State
+	base  uint64 // the sequence of the snapshot that it started from
+	next  uint64 // of the first record that state lacks
+}
+
+// Load returns the newest state in the journal. It writes nothing, so a running server may be further on.
+func Load(sc *host.Scope, b bucket.Bucket, head Head) (*metadata.State, error) {
+	r, err := replayThen(sc, b, head, func(*replay) error { return nil })
+	if err != nil {
+		return nil, err
+	}
+	return r.state, nil
+}
+
+// replayThen replays the journal to its end and calls finish. It starts over if records were pruned meanwhile.
+func replayThen(sc *host.Scope, b bucket.Bucket, head Head, finish func(*replay) error) (*replay, error) {
+	for try := 1; ; try++ {
+		r := &replay{b: b, head: head}
+		err := r.run(sc, finish)
+		if !bucket.Unusable(err) {
+			return r, err
+		}
+		if try == replayTries {
+			return nil, fmt.Errorf("%w: %w", ErrDamaged, err)
+		}
+		if err := b.Host.Sleep(sc, replayPause); err != nil {
+			return nil, err
+		}
+	}
+}
+
+func (r *replay) run(sc *host.Scope, finish func(*replay) error) error {
+	if err := r.loadSnapshot(sc); err != nil {
+		return err
+	}
+	if err := r.readToEnd(sc); err != nil {
+		return err
+	}
+	if err := finish(r); err != nil {
+		return err
+	}
+	// Segments are marked in ascending order, so this check covers every key that the replay read or wrote.
+	if pruned, err := r.b.Has(sc, r.head.key(prunedDir, r.head.segmentOf(r.base))); err != nil || !pruned {
+		return err
+	}
+	return errPruned
+}
+
+// loadSnapshot reads the newest intact snapshot.
+func (r *replay) loadSnapshot(sc *host.Scope) error {
+	sequences, err := list(sc, r.b, r.head.dir(snapshotsDir))
+	if err != nil {
+		return err
+	}
+	if len(sequences) == 0 { // the listing may lag behind a new journal
+		sequences = []uint64{0}
+	}
+	var newest error
+	for _, r.base = range slices.Backward(sequences) {
+		r.next = r.base
+		r.state, err = bucket.Read(sc, r.b, r.head.key(snapshotsDir, r.base), decodeSnapshot)
+		if !bucket.Unusable(err) {
+			return err
+		}
+		if errors.Is(err, metadata.ErrNewer) {
+			return fmt.Errorf("read %s: %w", r.head.key(snapshotsDir, r.base), metadata.ErrNewer)
+		}
+		newest = cmp.Or(newest, err)
+	}
+	return newest
+}
+
+// decodeSnapshot reports a newer version as corruption too, so that it is read again: no checksum covers the version.
+func decodeSnapshot(raw []byte) (*metadata.State, error) {
+	s, err := metadata.Restore(raw)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", bucket.ErrCorrupt, err)
+	}
+	return s, nil
+}
+
+// readToEnd applies records up to the first missing one, which must be the end.
+func (r *replay) readToEnd(sc *host.Scope) error {
+	for {
+		readAhead := min(readAheadMax, int(r.head.SegmentRecords))
+		applied, err := r.readBatch(sc, readAhead)
+		if err != nil {
+			return err
+		}
+		if applied == readAhead {
+			continue
+		}
+		later, err := r.b.Store.List(sc, r.head.dir(recordsDir), r.head.key(recordsDir, r.next), 1)
+		if err != nil || len(later) == 0 {
+			return err
+		}
+		if err := r.readNext(sc); err != nil { // a running server has just written it, or it is lost
+			return err
+		}
+	}
+}
+
+// readBatch applies up to readAhead records and returns how many.
+func (r *replay) readBatch(sc *host.Scope, readAhead int) (int, error) {
+	records := make([]*record, readAhead)
+	err := fanout.Each(sc, r.b.Host, readAhead, readAhead, func(sc *host.Scope, i int) error {
+		rec, err := readRecord(sc, r.b, r.head, r.next+uint64(i))
+		if errors.Is(err, objectstore.ErrNotFound) {
+			return nil
+		}
+		records[i] = &rec
+		return err
+	})
+	if err != nil {
+		return 0, err
+	}
+	for i, rec := range records {
+		if rec == nil {
+			return i, nil
+		}
+		if err := r.apply(*rec); err != nil {
+			return 0, err
+		}
+	}
+	return readAhead, nil
+}
+
+// readNext applies the next record, which must exist.
+func (r *replay) readNext(sc *host.Scope) error {
+	rec, err := readRecord(sc, r.b, r.head, r.next)
+	if err != nil {
+		return err
+	}
+	return r.apply(rec)
+}
+
+func (r *replay) apply(rec record) error {
+	if err := rec.applyTo(r.state); err != nil {
+		return fmt.Errorf("apply %s: %w", r.head.key(recordsDir, r.next), err)
+	}
+	r.next++
+	return nil
+}
+
+func readRecord(sc *host.Scope, b bucket.Bucket, head Head, sequence uint64) (record, error) {
+	return bucket.Read(sc, b, head.key(recordsDir, sequence), func(raw []byte) (record, error) {
+		rec, err := decodeRecord(raw)
+		if err == nil && rec.Sequence != sequence {
+			err = fmt.Errorf("%w: it holds record %d", bucket.ErrCorrupt, rec.Sequence)
+		}
+		return rec, err
+	})
+}
+
+// list returns the numbers that end the keys in dir, ascending.
+func list(sc *host.Scope, b bucket.Bucket, dir string) ([]uint64, error) {
+	var numbers []uint64
+	for info, err := range b.List(sc, dir, "") {
+		if err != nil {
+			return nil, err
+		}
+		if n, err := strconv.ParseUint(strings.TrimPrefix(info.Key, dir), 16, 64); err == nil {
+			numbers = append(numbers, n)
+		}
+	}
+	return numbers, nil
+}

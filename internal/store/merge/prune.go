@@ -1,0 +1,169 @@
+package merge
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/probe"
+	"github.com/weirmq/weir/internal/store/manifest"
+	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/metadata/metadatapb"
+	"github.com/weirmq/weir/stream"
+)
+
+// releasedPerJob keeps a prune's command well below the size limit of a Raft proposal.
+const releasedPerJob = 8192
+
+// pruner rewrites the manifests of one tree that lead to dead data. Other subtrees are shared with the old version.
+type pruner struct {
+	*job
+	policy      *policy
+	checkpoints map[checkpointID]bool // live ones in the tree
+	gaps        []metadata.Extent     // accepted losses, which manifests still list
+	unfinished  bool                  // the job's limits left work for another one
+}
+
+type checkpointID struct {
+	stream uint64
+	epoch  int32
+	offset int64
+}
+
+func (p *pruner) build(sc *host.Scope) error {
+	p.checkpoints = map[checkpointID]bool{}
+	for _, x := range p.view.extents {
+		if x.IsCheckpoint() {
+			p.checkpoints[checkpointID{x.Stream, x.LeaderEpoch, x.Start}] = true
+		}
+	}
+	p.Meta.Read(func(s *metadata.State) { p.gaps = s.GapsAround(p.inputs[0].ID) })
+	root := manifest.ChildOf(p.inputs[0])
+	out, err := p.prune(sc, root, p.view, p.view.liveByObject(p.view.extents)[root.ID])
+	if err != nil {
+		return err
+	}
+	p.addOutput(out, p.view.extents[0])
+	p.cmd.Descendants = p.issued[:len(p.issued)-1] // the root is written last
+	if !out.Purge {
+		p.cmd.PurgedIndex = p.view.index
+	}
+	return nil
+}
+
+// loadLive reads a manifest, drops its dead extents and flags the children that hold a deleted topic.
+func (p *pruner) loadLive(sc *host.Scope, node manifest.Child, parent, v *view) (manifest.Manifest, error) {
+	wanted := manifest.In(parent.extents, node.ID)
+	m, err := manifest.NewReader(p.Host, p.Store, p.Cluster, 0).LoadFor(sc, node, wanted)
+	if errors.Is(err, manifest.ErrCorrupt) {
+		err = &stream.DamageError{Key: node.ID.Key(p.Cluster), Why: "the manifest cannot be pruned", Err: err}
+		p.reportDamage(err, wanted)
+	}
+	m.Extents = manifest.Subtract(m.Extents, p.gaps)
+	deleted := map[metadata.ObjectID]bool{}
+	p.Meta.Read(func(s *metadata.State) {
+		for _, x := range m.Extents {
+			if _, live := p.view.logStart[x.Stream]; !live && s.Deleted(x.Stream) {
+				deleted[x.Object] = true
+			}
+		}
+	})
+	m.Extents = slices.DeleteFunc(m.Extents, func(x metadata.Extent) bool {
+		_, live := p.view.logStart[x.Stream]
+		switch {
+		case !live:
+			return true
+		case x.IsCheckpoint():
+			return !p.checkpoints[checkpointID{x.Stream, x.LeaderEpoch, x.Start}]
+		}
+		start, referenced := v.logStart[x.Stream]
+		return !referenced || x.End <= start
+	})
+	for i, c := range m.Children {
+		m.Children[i].Purge = p.purge && (c.Purge || deleted[c.ID])
+	}
+	if err == nil && len(m.Extents) == 0 {
+		err = errStale
+	}
+	return m, err
+}
+
+// prune stores a new version of node. Its parent has the given view, and counts nodeLive bytes for it.
+func (p *pruner) prune(sc *host.Scope, node manifest.Child, parent *view, nodeLive uint64) (manifest.Child, error) {
+	v := parent.within(node.ID)
+	m, err := p.loadLive(sc, node, parent, v)
+	if err != nil {
+		return manifest.Child{}, err
+	}
+	v.extents = m.Extents
+	live := v.liveByObject(m.Extents)
+	var next, evacuated manifest.Manifest
+	var evacuatedBytes, postponed uint64
+	purgePostponed := false
+	renamed := map[metadata.ObjectID]metadata.ObjectID{}
+	for _, old := range m.Children {
+		child, bytes := old, live[old.ID]
+		switch {
+		case bytes == 0:
+			p.release(old, old.Manifest)
+			continue
+		case !p.wants(old, bytes):
+		case p.storedBytes+evacuatedBytes >= p.policy.budget || len(p.cmd.Released) >= releasedPerJob:
+			p.unfinished = true
+		case old.Manifest:
+			probe.Hit(probe.MergeNestedPrune)
+			if child, err = p.prune(sc, old, v, bytes); err != nil {
+				return manifest.Child{}, err
+			}
+			p.release(old, false)
+		default:
+			evacuated.Children, evacuatedBytes = append(evacuated.Children, old), evacuatedBytes+bytes
+			p.release(old, false)
+			continue
+		}
+		if p.wants(child, bytes) {
+			postponed, purgePostponed = postponed+deadBytes(child, bytes), purgePostponed || child.Purge
+		}
+		renamed[old.ID], next.Children = child.ID, append(next.Children, child)
+	}
+	for _, x := range m.Extents {
+		if id, kept := renamed[x.Object]; kept {
+			x.Object = id
+			next.Extents = append(next.Extents, x)
+		} else {
+			evacuated.Extents = append(evacuated.Extents, x)
+		}
+	}
+	if err := p.evacuate(sc, v, evacuated, &next); err != nil {
+		return manifest.Child{}, err
+	}
+	out, err := p.putManifest(sc, next)
+	out.Payload, out.Purge = nodeLive+postponed, purgePostponed
+	return out, err
+}
+
+func (p *pruner) wants(c manifest.Child, live uint64) bool {
+	return (c.Purge || worthRewriting(c, live)) && !p.policy.isCorrupt(c.ID)
+}
+
+func (p *pruner) release(c manifest.Child, subtree bool) {
+	p.cmd.Released = append(p.cmd.Released, &metadatapb.ReleasedObject{Id: protoID(c.ID), Size: c.Size, Subtree: subtree})
+}
+
+// evacuate copies the extents of src and adds the copies to dst.
+func (p *pruner) evacuate(sc *host.Scope, v *view, src manifest.Manifest, dst *manifest.Manifest) error {
+	if len(src.Extents) == 0 {
+		return nil
+	}
+	probe.Hit(probe.MergeChildEvacuated)
+	copies, err := p.copyExtents(sc, v, src)
+	for _, c := range copies {
+		dst.Children, dst.Extents = append(dst.Children, c.Child), append(dst.Extents, c.extents...)
+	}
+	slices.SortFunc(dst.Extents, func(a, b metadata.Extent) int {
+		return cmp.Or(cmp.Compare(a.Stream, b.Stream), cmp.Compare(a.LeaderEpoch, b.LeaderEpoch),
+			cmp.Compare(a.SortOffset(), b.SortOffset()))
+	})
+	return err
+}

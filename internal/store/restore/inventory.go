@@ -1,0 +1,103 @@
+package restore
+
+import (
+	"fmt"
+
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/store/bucket"
+	"github.com/weirmq/weir/internal/store/manifest"
+	"github.com/weirmq/weir/metadata"
+)
+
+// inventory finds out which objects of a snapshot have been deleted since, including those below its manifests.
+type inventory struct {
+	bucket.Bucket
+	unreferenced map[metadata.ObjectID]bool // listed, and not checked yet
+	missing      map[metadata.ObjectID]bool
+	incomplete   map[metadata.ObjectID]bool // manifests with a missing descendant
+	survivors    []metadata.Piece           // in the intact children of those
+}
+
+func newInventory(b bucket.Bucket) *inventory {
+	return &inventory{
+		Bucket: b, unreferenced: map[metadata.ObjectID]bool{}, missing: map[metadata.ObjectID]bool{},
+		incomplete: map[metadata.ObjectID]bool{},
+	}
+}
+
+// checkBelow is check for an object whose parent has the given extents. It drops the survivors that the parent does not
+// refer to, because compaction has replaced them.
+func (v *inventory) checkBelow(
+	sc *host.Scope, id metadata.ObjectID, isManifest bool, parent func() []metadata.Extent,
+) error {
+	known := len(v.survivors)
+	if err := v.check(sc, id, isManifest); err != nil || len(v.survivors) == known {
+		return err
+	}
+	liveFrom, found := manifest.LiveFrom(parent(), id), v.survivors[known:]
+	v.survivors = v.survivors[:known]
+	for _, p := range found {
+		if from, referenced := liveFrom[p.Stream]; p.Checkpoint {
+			v.survivors = append(v.survivors, p)
+		} else if referenced && p.End > from {
+			p.Start = max(p.Start, from)
+			v.survivors = append(v.survivors, p)
+		}
+	}
+	return nil
+}
+
+// check looks for an object and its descendants.
+func (v *inventory) check(sc *host.Scope, id metadata.ObjectID, isManifest bool) error {
+	key := id.Key(v.Cluster)
+	if !v.unreferenced[id] { // the listing may lag
+		if found, err := v.Has(sc, key); !found {
+			v.missing[id] = true
+			return err
+		}
+	}
+	delete(v.unreferenced, id)
+	if !isManifest {
+		return nil
+	}
+	m, err := bucket.Read(sc, v.Bucket, key, func(raw []byte) (m manifest.Manifest, err error) {
+		if m, err = manifest.Decode(id, raw); err != nil {
+			err = fmt.Errorf("%w: %w", bucket.ErrCorrupt, err)
+		}
+		return m, err
+	})
+	if bucket.Unusable(err) {
+		v.missing[id] = true
+		return nil
+	} else if err != nil {
+		return err
+	}
+	intact := map[metadata.ObjectID]manifest.Child{}
+	for _, child := range m.Children {
+		if err := v.checkBelow(sc, child.ID, child.Manifest, func() []metadata.Extent { return m.Extents }); err != nil {
+			return err
+		}
+		if v.intact(child.ID) {
+			intact[child.ID] = child
+		}
+	}
+	if len(intact) == len(m.Children) {
+		return nil
+	}
+	v.incomplete[id] = true
+	for _, x := range m.Extents {
+		if c, ok := intact[x.Object]; ok {
+			v.survivors = append(v.survivors, metadata.Piece{
+				Stream: x.Stream, Checkpoint: x.IsCheckpoint(), Payload: c.Payload,
+				Coverage: metadata.Coverage{
+					Start: x.Start, End: x.End, LeaderEpoch: x.LeaderEpoch, MaxTimestamp: x.MaxTimestamp, Bytes: x.Bytes,
+					Object: c.ID, Size: c.Size, CRC: c.CRC, Manifest: c.Manifest,
+				},
+			})
+		}
+	}
+	return nil
+}
+
+// intact implements metadata.Salvage.Intact.
+func (v *inventory) intact(id metadata.ObjectID) bool { return !v.missing[id] && !v.incomplete[id] }

@@ -1,0 +1,202 @@
+package restore
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/store/bucket"
+	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/objectstore"
+	"github.com/weirmq/weir/wal/objectwal"
+)
+
+const (
+	// skippedEpochs covers brokers that registered and never reached the store.
+	skippedEpochs = 1000
+	saveTimeout   = 2 * time.Minute
+)
+
+// ErrNoSnapshot is returned when the bucket has nothing to restore from.
+var ErrNoSnapshot = errors.New("no metadata snapshot to restore from")
+
+// Result is a rebuilt state and how it came about.
+type Result struct {
+	State    *metadata.State
+	Snapshot string   // key
+	Clean    bool     // every broker had stopped by the time of the snapshot, and none started later
+	Objects  int      // data objects written after the snapshot
+	Warnings []string // for the operator
+	Whole    bool     // the object WALs had every acknowledged record that was not uploaded
+	Transactions
+}
+
+type run struct {
+	bucket.Bucket
+	Result
+	base  *metadata.State
+	found metadata.Salvage
+	// ranEpoch is the highest epoch with which a broker is known to have run.
+	ranEpoch int64
+	// abandoned has the epochs of earlier restores that failed before they stored their snapshot.
+	abandoned map[int64]bool
+	listing   listing
+	damaged   bool // a snapshot, an object or a part of a WAL is missing or corrupt
+	end       EndFunc
+	wals      []*objectwal.Log
+	pending   map[rangeID]*pendingRange
+
+	walStores *bucket.WALStores
+	sources   map[metadata.UUID]objectstore.Store // by WAL store id: those that are read; zero is the data store
+}
+
+// Run restores the cluster of stores.Data for the node with the given disk. From then on earlier data directories are
+// refused.
+func Run(sc *host.Scope, stores *bucket.WALStores, disk metadata.UUID, end EndFunc) (_ Result, err error) {
+	b := stores.Data
+	r := &run{
+		Bucket: b, walStores: stores, found: metadata.Salvage{Disk: disk}, end: end,
+		abandoned: map[int64]bool{}, pending: map[rangeID]*pendingRange{},
+	}
+	b.Host.Secret(r.found.Nonce[:])
+	r.found.Nonce = metadata.VerifiedNonce(b.Cluster, r.found.Nonce)
+	defer func() {
+		for _, log := range r.wals {
+			err = errors.Join(err, log.Close(sc))
+		}
+	}()
+	for _, step := range []func(*host.Scope) error{r.load, r.findWALStores, r.fence, r.salvage, r.findEnds} {
+		if err := step(sc); err != nil {
+			return Result{}, err
+		}
+	}
+	r.Whole = !r.Clean && r.walsAreWhole()
+	r.found.Whole, r.found.Epoch = r.Whole, max(r.found.Epoch, r.ranEpoch)+skippedEpochs
+	// The claim comes before the objects that end transactions, whose keys have its epoch.
+	for _, step := range []func(*host.Scope) error{r.rebuild, r.claim, r.endTransactions} {
+		if err := step(sc); err != nil {
+			return Result{}, err
+		}
+	}
+	return r.Result, r.Save(sc, r.State, saveTimeout)
+}
+
+func (r *run) rebuild(*host.Scope) (err error) {
+	if r.State, err = r.base.Rebuild(r.found); err != nil {
+		return fmt.Errorf("rebuild the metadata from %s: %w", r.Result.Snapshot, err)
+	}
+	return nil
+}
+
+// warnf reports something that the bucket should have, and does not.
+func (r *run) warnf(format string, args ...any) {
+	r.Warnings, r.damaged = append(r.Warnings, fmt.Sprintf(format, args...)), true
+}
+
+// load reads the marker and the newest intact snapshot.
+func (r *run) load(sc *host.Scope) error {
+	marker, err := r.Marker(sc)
+	if err != nil && !bucket.Unusable(err) {
+		return err
+	}
+	r.found.Progress = marker.Progress
+	ids, _, err := r.Snapshots(sc)
+	if err != nil {
+		return err
+	}
+	if marker.Snapshot.Index != 0 && !slices.Contains(ids, marker.Snapshot) {
+		ids = append(ids, marker.Snapshot)
+		slices.SortFunc(ids, bucket.SnapshotID.Compare)
+	}
+	for _, id := range slices.Backward(ids) {
+		if r.base, err = r.Bucket.Snapshot(sc, id); !bucket.Unusable(err) {
+			r.Result.Snapshot, r.Clean = r.SnapshotKey(id), len(r.Warnings) == 0
+			return err
+		}
+		r.warnf("skipped a snapshot: %v", err)
+	}
+	return errors.Join(fmt.Errorf("%w: %s has no intact snapshot of cluster %s; check --objstore-config and --cluster-id",
+		ErrNoSnapshot, r.Store.Name(), r.Cluster.Base64()), err)
+}
+
+// fence claims the first free epoch, which also stops a cluster that is still running.
+func (r *run) fence(sc *host.Scope) error {
+	r.found.Epoch = r.base.Progress().Epoch
+	epochs, err := r.ClaimsAfter(sc, r.found.Epoch)
+	if err != nil {
+		return err
+	}
+	for _, epoch := range epochs {
+		c, err := r.Claim(sc, epoch)
+		if err != nil && !bucket.Unusable(err) {
+			return err
+		}
+		r.found.Epoch = epoch
+		if c.Restore {
+			r.abandoned[epoch] = true
+		} else {
+			r.ranEpoch = epoch
+			clear(r.abandoned)
+		}
+	}
+	r.found.Epoch = max(r.found.Epoch, r.found.Progress.Epoch) + 1
+	return r.claim(sc)
+}
+
+func (r *run) claim(sc *host.Scope) error {
+	err := r.PutClaim(sc, r.found.Epoch, bucket.Claim{Nonce: r.found.Nonce.String(), Restore: true})
+	if errors.Is(err, bucket.ErrStale) {
+		return fmt.Errorf("a broker or another restore claimed epoch %d meanwhile; stop it and run weir restore again",
+			r.found.Epoch)
+	}
+	return err
+}
+
+// findEnds determines whether the cluster had stopped, and if so where its streams end.
+func (r *run) findEnds(sc *host.Scope) error {
+	s := r.base
+	index, _ := s.Index()
+	r.Clean = r.Clean && r.ranEpoch <= s.Progress().Epoch
+	// The record of a snapshot always comes after it.
+	reported := r.found.Progress
+	reported.Backup = 0
+	r.Clean = r.Clean && !s.Behind(reported)
+	stops := map[int32]bucket.Stop{}
+	for _, b := range s.Brokers() {
+		if b.Deregistered { // a fenced broker may have a record: sessions can expire while the controllers stop
+			continue
+		}
+		stop, err := r.Stop(sc, b.Epoch)
+		if err != nil && !bucket.Unusable(err) {
+			return err
+		}
+		if err == nil && stop.Index <= index {
+			stops[b.ID] = stop
+		} else if b.Live {
+			r.Clean = false
+		}
+	}
+	if !r.Clean {
+		return nil
+	}
+	r.found.Ends = map[uint64]int64{}
+	for _, t := range s.Topics() {
+		for _, id := range t.Streams {
+			p, _ := s.PartitionOf(id)
+			w, _ := s.WAL(p.WAL)
+			stop, stopped := stops[w.Broker]
+			end, opened := stop.Ends[id]
+			switch {
+			case p.End != metadata.Open:
+				r.found.Ends[id] = p.End
+			case opened:
+				r.found.Ends[id] = end
+			case stopped && p.Owned && !p.Holed: // assigned to a broker that stopped before it opened the partition
+				r.found.Ends[id] = p.Start
+			}
+		}
+	}
+	return nil
+}

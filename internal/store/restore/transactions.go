@@ -1,0 +1,143 @@
+package restore
+
+import (
+	"fmt"
+	"sort"
+	"time"
+
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/store/bucket"
+	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/stream"
+	"github.com/weirmq/weir/wal"
+	"github.com/weirmq/weir/wal/objectwal"
+)
+
+// Logs is the streams of a rebuilt cluster.
+type Logs struct {
+	bucket.Bucket
+	State *metadata.State
+	// Consistent says that all streams were cut off at the same moment, or not at all.
+	Consistent bool
+	// PartitionsLost says that partitions were created after the snapshot.
+	PartitionsLost bool
+	// FirstObject is the first of the keys that new objects may take. Its epoch is the restore's.
+	FirstObject metadata.ObjectID
+
+	pending map[rangeID]*pendingRange
+}
+
+type rangeID struct {
+	stream stream.ID
+	epoch  stream.Epoch
+}
+
+// pendingRange is what an object WAL holds of a range.
+type pendingRange struct {
+	log     *objectwal.Log
+	entries []wal.Found // by offset
+}
+
+// Transactions is how a restore has ended the unfinished transactions.
+type Transactions struct {
+	Committed, Aborted int
+	Partial            []Partial // by transactional id
+}
+
+// Partial is a producer's committed transactions of which consumers may get only a part.
+type Partial struct {
+	TransactionalID string // empty if the coordinator's record of it is lost
+	ProducerID      int64
+	Count           int
+	Since           time.Time // about when the first one ran; zero if that is unknown
+	// Partitions may lack records or offsets of the transactions. Each is written as TOPIC-PARTITION.
+	Partitions []string
+	// Elsewhere says that other partitions may too, because the list of those that took part is lost.
+	Elsewhere bool
+}
+
+// Ending is the result of an EndFunc.
+type Ending struct {
+	Transactions
+	Appended []metadata.Piece // as metadata.Salvage.Appended
+	Warnings []string
+}
+
+// EndFunc ends the transactions of a rebuilt cluster (rule 61). It stores the records that do so in new objects.
+type EndFunc func(*host.Scope, *Logs) (Ending, error)
+
+// ReadPending implements stream.Config.Owed. An entry is cut to its first headBytes unless needsAll wants the rest.
+func (l *Logs) ReadPending(sc *host.Scope, q stream.OwedRead, needsAll func([]byte) bool) ([]stream.OwedEntry, error) {
+	st, _ := l.State.Stream(uint64(q.ID))
+	for _, r := range st.Ranges {
+		if p := l.pending[rangeID{q.ID, stream.Epoch(r.LeaderEpoch)}]; p != nil && r.Frontier <= q.From && q.From < r.End {
+			q.Limit = min(q.Limit, r.End)
+			return p.read(sc, q, needsAll)
+		}
+	}
+	return nil, stream.ErrNoObject
+}
+
+func (p *pendingRange) read(sc *host.Scope, q stream.OwedRead, needsAll func([]byte) bool) ([]stream.OwedEntry, error) {
+	var list []stream.OwedEntry
+	first := sort.Search(len(p.entries), func(i int) bool { return p.entries[i].Base+int64(p.entries[i].Count) > q.From })
+	for _, e := range p.entries[first:] {
+		if e.Base+int64(e.Count) > q.Limit || q.MaxBytes <= 0 {
+			break
+		}
+		data := e.Head
+		if len(data) < int(e.Len) && needsAll(data) {
+			data = make([]byte, e.Len)
+			if err := p.log.ReadAt(sc, e.Extent, data); err != nil {
+				return nil, err
+			}
+		}
+		list = append(list, stream.OwedEntry{Base: e.Base, Count: e.Count, MaxTimestamp: e.MaxTimestamp, Data: data})
+		q.MaxBytes -= len(data)
+	}
+	if len(list) == 0 {
+		return nil, stream.ErrNoObject
+	}
+	return list, nil
+}
+
+// notePending indexes the records of an object WAL.
+func (r *run) notePending(log *objectwal.Log, entries []wal.Found) {
+	for _, e := range entries {
+		if e.Count == 0 {
+			continue
+		}
+		id := rangeID{e.Stream, e.Epoch}
+		if r.pending[id] == nil {
+			r.pending[id] = &pendingRange{log: log}
+		}
+		r.pending[id].entries = append(r.pending[id].entries, e)
+	}
+}
+
+// endTransactions has end append to the streams of r.State, and rebuilds that with the result.
+func (r *run) endTransactions(sc *host.Scope) error {
+	brokers := r.State.Brokers()
+	if len(brokers) == 0 { // the feature level says nothing: it may have been raised after the snapshot
+		return nil
+	}
+	lost := r.found.Progress.Streams > r.base.Progress().Streams
+	ending, err := r.end(sc, &Logs{
+		Bucket: r.Bucket, State: r.State, Consistent: r.consistent() && !lost, PartitionsLost: lost, pending: r.pending,
+		FirstObject: metadata.ObjectID{Broker: brokers[0].ID, Epoch: r.found.Epoch},
+	})
+	if err != nil {
+		return fmt.Errorf("end the transactions: %w", err)
+	}
+	r.Transactions, r.Warnings = ending.Transactions, append(r.Warnings, ending.Warnings...)
+	// Once the snapshot is stored, a repeated restore finds these transactions ended and cannot list them again.
+	for _, p := range r.Partial {
+		r.Host.Log().Warn("committed transactions may be partial", "transactional_id", p.TransactionalID,
+			"producer", p.ProducerID, "count", p.Count, "partitions", p.Partitions)
+	}
+	if len(ending.Appended) == 0 {
+		return nil
+	}
+	r.found.Appended = ending.Appended
+	return r.rebuild(sc)
+}

@@ -1,0 +1,170 @@
+package scrub
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/store/manifest"
+	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/objectstore"
+	"github.com/weirmq/weir/stream"
+)
+
+const (
+	// extentsMax keeps a RecordLoss about as small as the largest commit. The rest is found once these are settled.
+	extentsMax = 20_000
+	// searchCacheBytes is for the manifest pages of one search.
+	searchCacheBytes = 1 << 20
+)
+
+// locate returns an object with all its live extents, as if it were lost. It has none if nothing needs the object.
+func (s *Scrubber) locate(sc *host.Scope, id metadata.ObjectID, hints []metadata.Extent) (metadata.Loss, error) {
+	reader := manifest.NewReader(s.cfg.Host, s.cfg.Store, s.cluster(), searchCacheBytes)
+	path, err := s.pathTo(sc, reader, id, hints)
+	var live []metadata.Extent
+	if len(path) > 0 {
+		s.cfg.Meta.Read(func(state *metadata.State) { live = state.ExtentsIn(path[0].ID) })
+		live, err = reader.Descend(sc, path, live)
+	}
+	if errors.Is(err, manifest.ErrCorrupt) { // a manifest above it is the one that is lost, or was replaced
+		return metadata.Loss{}, nil
+	}
+	if err != nil || len(live) == 0 {
+		return metadata.Loss{}, err
+	}
+	last := path[len(path)-1]
+	return withExtents(metadata.Loss{Object: id, Root: path[0].ID, Size: last.Size, Manifest: last.Manifest}, live), nil
+}
+
+// pathTo returns the objects from a root down to id, or nil if no hint leads there.
+func (s *Scrubber) pathTo(
+	sc *host.Scope, reader *manifest.Reader, id metadata.ObjectID, hints []metadata.Extent,
+) (path []manifest.Child, err error) {
+	s.cfg.Meta.Read(func(state *metadata.State) {
+		if root, live := state.Root(id); live {
+			path = []manifest.Child{manifest.ChildOf(root)}
+		}
+	})
+	for i := 0; i < len(hints) && path == nil && err == nil; i++ {
+		if root, found := s.rootOf(hints[i]); found {
+			path, err = search(sc, reader, manifest.ChildOf(root), id, hints[i])
+		}
+	}
+	return path, err
+}
+
+// rootOf returns the root that holds a hint.
+func (s *Scrubber) rootOf(hint metadata.Extent) (root metadata.Root, found bool) {
+	s.cfg.Meta.Read(func(state *metadata.State) {
+		extents, logStart := state.AppendExtents(nil, hint.Stream)
+		i := slices.IndexFunc(extents, func(x metadata.Extent) bool { return holds(x, hint) })
+		if i >= 0 && (hint.IsCheckpoint() || hint.End > logStart) {
+			root, found = state.Root(extents[i].Object)
+		}
+	})
+	return root, found
+}
+
+// holds reports whether x is the hint's checkpoint, or has its last offset, which is the last to be trimmed.
+func holds(x, hint metadata.Extent) bool {
+	if hint.IsCheckpoint() {
+		return x.IsCheckpoint() && x.Start == hint.Start && x.LeaderEpoch == hint.LeaderEpoch
+	}
+	return x.Start < hint.End && hint.End <= x.End
+}
+
+// search follows a hint from a root, and returns the path if it passes through id.
+func search(
+	sc *host.Scope, reader *manifest.Reader, node manifest.Child, id metadata.ObjectID, hint metadata.Extent,
+) ([]manifest.Child, error) {
+	path := []manifest.Child{node}
+	for node.ID != id {
+		if !node.Manifest {
+			return nil, nil
+		}
+		placements, err := reader.Stream(sc, node, hint.Stream)
+		i := slices.IndexFunc(placements, func(p manifest.Placement) bool { return holds(p.Extent, hint) })
+		if i < 0 {
+			return nil, err
+		}
+		node = placements[i].Child
+		path = append(path, node)
+	}
+	return path, nil
+}
+
+// check reads the extents of l, and returns it with those that are unreadable.
+func (s *Scrubber) check(sc *host.Scope, l metadata.Loss) (metadata.Loss, error) {
+	read := s.checkData
+	if l.Manifest {
+		read = s.checkManifest
+	}
+	unreadable, missing, err := read(sc, l, extentsOf(l))
+	if err == nil && len(unreadable) > 0 && !missing { // a bad link can corrupt several responses in a row
+		unreadable, missing, err = read(sc, l, unreadable)
+	}
+	l.Missing = missing
+	l = withExtents(l, unreadable)
+	l.Extents = l.Extents[:min(len(l.Extents), extentsMax)]
+	return l, err
+}
+
+func (s *Scrubber) checkManifest(
+	sc *host.Scope, l metadata.Loss, extents []metadata.Extent,
+) (unreadable []metadata.Extent, missing bool, err error) {
+	reader := manifest.NewReader(s.cfg.Host, s.cfg.Store, s.cluster(), 0)
+	m, err := reader.LoadFor(sc, manifest.Child{ID: l.Object, Size: l.Size}, extents)
+	if !errors.Is(err, manifest.ErrCorrupt) {
+		return nil, false, err
+	}
+	return manifest.Subtract(extents, m.Extents), errors.Is(err, objectstore.ErrNotFound), nil
+}
+
+func (s *Scrubber) checkData(
+	sc *host.Scope, l metadata.Loss, extents []metadata.Extent,
+) (unreadable []metadata.Extent, missing bool, err error) {
+	key, runs := l.Object.Key(s.cluster()), make([]stream.Run, len(extents))
+	for i, x := range extents {
+		runs[i] = stream.Run{ID: stream.ID(x.Stream), Location: stream.Location{
+			Key: key, Size: int64(l.Size), Epoch: stream.Epoch(x.LeaderEpoch), Start: x.Start, End: x.End,
+		}}
+	}
+	w := stream.Rewriter{Host: s.cfg.Host, Store: s.cfg.Store}
+	runs, missing, err = w.Verify(sc, runs)
+	for _, r := range runs {
+		x := metadata.Extent{Stream: uint64(r.ID), LeaderEpoch: int32(r.Epoch), Start: r.Start, End: r.End}
+		if n := len(unreadable); n > 0 && continues(unreadable[n-1], x) {
+			unreadable[n-1].End = x.End
+		} else {
+			unreadable = append(unreadable, x)
+		}
+	}
+	return unreadable, missing, err
+}
+
+func continues(x, next metadata.Extent) bool {
+	return x.Stream == next.Stream && x.LeaderEpoch == next.LeaderEpoch && x.End == next.Start &&
+		!x.IsCheckpoint() && !next.IsCheckpoint()
+}
+
+func extentsOf(l metadata.Loss) []metadata.Extent {
+	extents := make([]metadata.Extent, len(l.Extents))
+	for i, x := range l.Extents {
+		extents[i] = x.Extent
+	}
+	return extents
+}
+
+func withExtents(l metadata.Loss, extents []metadata.Extent) metadata.Loss {
+	l.Extents = nil
+	for _, x := range extents {
+		place := metadata.Extent{Stream: x.Stream, LeaderEpoch: x.LeaderEpoch, Start: x.Start, End: x.End}
+		l.Extents = append(l.Extents, metadata.LostExtent{Extent: place})
+	}
+	slices.SortStableFunc(l.Extents, func(a, b metadata.LostExtent) int {
+		return cmp.Or(metadata.CompareLost(a, b), cmp.Compare(a.Start, b.Start))
+	})
+	return l
+}

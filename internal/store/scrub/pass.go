@@ -1,0 +1,340 @@
+package scrub
+
+import (
+	"errors"
+	"hash/crc32"
+	"hash/fnv"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/store/manifest"
+	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/objectstore"
+)
+
+const (
+	// firstPass leaves the store to the partitions that load after a start or a failover.
+	firstPass = 5 * time.Second
+	// passEvery is the shortest time from the start of one pass to the start of the next.
+	passEvery = 30 * time.Second
+	// burst is how much unused rate is saved up, so that a pass over a small cluster is over at once.
+	burst = time.Minute
+
+	readBytes = 1 << 20
+	// listPage is large because a file store reads its whole directory for each page. S3 takes a request for 1,000 keys,
+	// and charges as much for it as for listCost reads.
+	listPage       = 5000
+	keysPerRequest = 1000
+	listCost       = 12
+
+	// backlogMax makes a pass wait for the checks, so that the suspects of reads find room.
+	backlogMax = suspectsMax / 4
+
+	// roundsMax ends a pass in a cluster that replaces a manifest during every round.
+	roundsMax = 4
+)
+
+var (
+	errDeposed = errors.New("scrub: another broker makes the passes")
+	errEnough  = errors.New("scrub: the pass has read all that it may")
+)
+
+// pass goes over every live object, in random order: a broker that restarts before the end of a pass does not check
+// the same objects again and again.
+type pass struct {
+	*Scrubber
+	random  *rand.Rand
+	perCall time.Duration // the time that one request uses up
+	paidTo  host.Time     // requests so far have used up the time until then
+	budget  int64         // bytes that findCorrupt may read; negative = all
+	// await returns when the suspects so far are being checked.
+	await func(*host.Scope) error
+
+	skipped int                        // manifests whose children this round has not reached
+	covered map[metadata.ObjectID]bool // manifests whose descendants this pass has all reached
+}
+
+// repeat makes passes at half of the rate while this broker leads, until sc ends.
+func (s *Scrubber) repeat(sc *host.Scope, run func(*pass, *host.Scope) error) error {
+	h := s.cfg.Host
+	p := &pass{
+		Scrubber: s, random: h.Rand("scrub"), perCall: 2 * time.Second / time.Duration(s.cfg.Rate), budget: -1,
+		paidTo: h.Now().Add(-burst), await: func(sc *host.Scope) error { return h.Sleep(sc, tendEvery) },
+	}
+	for pause := firstPass; h.Sleep(sc, pause) == nil; {
+		pause = firstPass
+		if began := h.Now(); s.leads() {
+			_ = run(p, sc) // the store's failures are reported by its meter
+			pause = max(began.Add(passEvery).Sub(h.Now()), tendEvery)
+		}
+	}
+	return nil
+}
+
+// Inspect looks for every live object at once and checks what it finds, on a server that is stopped. It also reads
+// objects, up to about readMax bytes.
+func (s *Scrubber) Inspect(sc *host.Scope, readMax int64) error {
+	p := &pass{Scrubber: s, random: s.cfg.Host.Rand("scrub"), budget: readMax, await: s.Tend}
+	if err := p.findMissing(sc); err != nil {
+		return err
+	}
+	if err := p.findCorrupt(sc); err != nil && !errors.Is(err, errEnough) {
+		return err
+	}
+	return s.Tend(sc)
+}
+
+// pace waits until n more requests are allowed.
+func (p *pass) pace(sc *host.Scope, n int) error {
+	p.charge(n)
+	if wait := p.paidTo.Sub(p.cfg.Host.Now()); wait > 0 {
+		if err := p.cfg.Host.Sleep(sc, wait); err != nil {
+			return err
+		}
+	}
+	if !p.leads() {
+		return errDeposed
+	}
+	return nil
+}
+
+func (p *pass) charge(n int) {
+	p.paidTo = max(p.paidTo, p.cfg.Host.Now().Add(-burst)).Add(time.Duration(n) * p.perCall)
+}
+
+func (p *pass) roots() (roots []manifest.Child) {
+	p.cfg.Meta.Read(func(s *metadata.State) {
+		for _, r := range s.Roots() {
+			roots = append(roots, manifest.ChildOf(r))
+		}
+	})
+	return roots
+}
+
+// cover repeats a walk from the current roots until it skips no manifest. A merge can replace and delete a manifest
+// before the walk gets to it, and its children are then below a root that the walk does not have.
+func (p *pass) cover(round func() error) error {
+	p.covered = map[metadata.ObjectID]bool{}
+	for range roundsMax {
+		p.skipped = 0
+		if err := round(); err != nil || p.skipped == 0 {
+			return err
+		}
+	}
+	return nil
+}
+
+// findMissing suspects the objects that a listing lacks, or shows with another size.
+func (p *pass) findMissing(sc *host.Scope) error {
+	if len(p.roots()) == 0 {
+		return nil
+	}
+	// The price of the listings delays the next pass and not this one, whose findings would come hours later.
+	price := 0
+	defer func() { p.charge(price) }()
+	err := p.cover(func() error {
+		roots, cluster := p.roots(), p.cluster() // before the listing, which cannot have later objects
+		listed, err := p.list(sc)
+		price += (listCost - 1) * (len(listed)/keysPerRequest + 1)
+		if err != nil {
+			return err
+		}
+		return p.walk(sc, nil, roots, func(o manifest.Child) (bool, error) {
+			_, found := slices.BinarySearch(listed, fingerprint(o.ID.Key(cluster), int64(o.Size)))
+			return found, nil
+		})
+	})
+	if err == nil {
+		p.Counters.Passes.Add(1)
+	}
+	return err
+}
+
+// list returns the sorted fingerprints of all keys, which take 8 MB for a million.
+func (p *pass) list(sc *host.Scope) (listed []uint64, err error) {
+	for after := ""; ; {
+		if err := p.pace(sc, 0); err != nil {
+			return listed, err
+		}
+		page, err := p.cfg.Store.List(sc, "", after, listPage)
+		if err != nil {
+			return listed, err
+		}
+		p.charge(max(1, len(page)/keysPerRequest))
+		for _, info := range page {
+			listed, after = append(listed, fingerprint(info.Key, info.Size)), info.Key
+		}
+		if len(page) < listPage {
+			slices.Sort(listed)
+			return listed, nil
+		}
+	}
+}
+
+func fingerprint(key string, size int64) uint64 {
+	h := fnv.New64a()
+	_, _ = h.Write(strconv.AppendInt([]byte(key+" "), size, 10)) // a hash takes everything
+	return h.Sum64()
+}
+
+// findCorrupt suspects the objects whose checksum differs from the one that they were committed with.
+func (p *pass) findCorrupt(sc *host.Scope) error {
+	cluster, table := p.cluster(), crc32.MakeTable(crc32.Castagnoli)
+	var buffer []byte
+	verify := func(o manifest.Child) (bool, error) {
+		if p.known(o.ID) {
+			return false, nil
+		}
+		var sum uint32
+		for at := uint64(0); at < o.Size; at += readBytes {
+			n := int(min(readBytes, o.Size-at))
+			if err := p.allow(sc, n); err != nil {
+				return false, err
+			}
+			buffer = slices.Grow(buffer[:0], n)[:n]
+			err := p.cfg.Store.GetRange(sc, o.ID.Key(cluster), int64(at), buffer)
+			if err != nil { // one object that is denied must not end the pass
+				return !errors.Is(err, objectstore.ErrNotFound) && !errors.Is(err, objectstore.ErrRange), sc.Err()
+			}
+			sum = crc32.Update(sum, table, buffer)
+			p.Counters.VerifiedBytes.Add(uint64(n))
+		}
+		return sum == o.CRC, nil
+	}
+	return p.cover(func() error { return p.walk(sc, nil, p.roots(), verify) })
+}
+
+// allow waits until a read of n bytes is allowed.
+func (p *pass) allow(sc *host.Scope, n int) error {
+	if p.budget == 0 {
+		return errEnough
+	}
+	if p.budget > 0 {
+		p.budget = max(p.budget-int64(n), 0)
+	}
+	return p.pace(sc, 1)
+}
+
+// walk suspects those of the objects and their descendants that do not seem intact. parent is nil for roots.
+func (p *pass) walk(
+	sc *host.Scope, parent *manifest.Child, objects []manifest.Child, seemsIntact func(manifest.Child) (bool, error),
+) error {
+	reader := manifest.NewReader(p.cfg.Host, p.cfg.Store, p.cluster(), 0)
+	p.random.Shuffle(len(objects), func(i, j int) { objects[i], objects[j] = objects[j], objects[i] })
+	var suspects []metadata.ObjectID
+	for _, o := range objects {
+		if p.covered[o.ID] {
+			continue
+		}
+		intact, err := seemsIntact(o)
+		if err == nil && intact && o.Manifest {
+			intact, err = p.descend(sc, reader, o, seemsIntact)
+		}
+		if err != nil {
+			return err
+		}
+		if o.Manifest && !intact && !p.known(o.ID) {
+			p.skipped++
+		}
+		if intact && !host.Buggify(p.cfg.Host, "scrub.false-alarm") || p.known(o.ID) {
+			continue
+		}
+		if parent != nil {
+			suspects = append(suspects, o.ID)
+		} else if err := p.suspectRoot(sc, o.ID); err != nil {
+			return err
+		}
+	}
+	if len(suspects) == 0 {
+		return nil
+	}
+	return p.suspectChildren(sc, reader, *parent, suspects)
+}
+
+// descend walks the children of a manifest, and reports whether its header is intact.
+func (p *pass) descend(
+	sc *host.Scope, reader *manifest.Reader, m manifest.Child, seemsIntact func(manifest.Child) (bool, error),
+) (bool, error) {
+	if err := p.pace(sc, 1); err != nil {
+		return false, err
+	}
+	children, err := reader.Children(sc, m)
+	if errors.Is(err, manifest.ErrCorrupt) {
+		return false, sc.Err()
+	}
+	if err != nil {
+		p.skipped++
+		return true, sc.Err()
+	}
+	before := p.skipped
+	err = p.walk(sc, &m, children, seemsIntact)
+	p.covered[m.ID] = p.skipped == before
+	return true, err
+}
+
+func (p *pass) suspectRoot(sc *host.Scope, id metadata.ObjectID) error {
+	var hints []metadata.Extent // in case it is merged into a manifest before the check
+	p.cfg.Meta.Read(func(s *metadata.State) { hints = s.ExtentsIn(id) })
+	if len(hints) == 0 {
+		return nil
+	}
+	return p.submit(sc, id, hints)
+}
+
+// suspectChildren names children by their extents, because the root that the pass began with may be gone by now.
+func (p *pass) suspectChildren(
+	sc *host.Scope, reader *manifest.Reader, parent manifest.Child, ids []metadata.ObjectID,
+) error {
+	if err := p.pace(sc, 1); err != nil {
+		return err
+	}
+	m, _ := reader.LoadFor(sc, parent, nil) // if that fails, the next pass tries again
+	for _, id := range ids {
+		hints := manifest.In(m.Extents, id)
+		if len(hints) == 0 {
+			continue
+		}
+		if !slices.ContainsFunc(hints, p.mayBeLive) {
+			p.noteHarmless(id)
+		} else if err := p.submit(sc, id, hints); err != nil {
+			return err
+		}
+	}
+	return sc.Err()
+}
+
+// mayBeLive reports whether a stream still has any part of an extent, in whichever object.
+func (p *pass) mayBeLive(x metadata.Extent) (live bool) {
+	if x.IsCheckpoint() {
+		_, live = p.rootOf(x)
+		return live
+	}
+	p.cfg.Meta.Read(func(s *metadata.State) {
+		c, found := s.Covering(x.Stream, x.Start)
+		live = found && c.Start < x.End
+	})
+	return live
+}
+
+func (p *pass) submit(sc *host.Scope, id metadata.ObjectID, hints []metadata.Extent) error {
+	for p.backlog() >= backlogMax {
+		if err := p.await(sc); err != nil {
+			return err
+		}
+	}
+	p.Suspect(id, hints)
+	return nil
+}
+
+// backlog counts the suspects that have not had their first check.
+func (p *pass) backlog() (n int) {
+	for _, x := range p.all() {
+		if x.due == 0 {
+			n++
+		}
+	}
+	return n
+}

@@ -1,0 +1,165 @@
+package thanosstore
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"sync/atomic"
+
+	"github.com/Azure/azure-sdk-for-go/sdk/azcore"
+	"github.com/Azure/azure-sdk-for-go/sdk/azcore/policy"
+	"github.com/Azure/azure-sdk-for-go/sdk/azidentity"
+	"github.com/Azure/azure-sdk-for-go/sdk/storage/azblob/bloberror"
+	"github.com/Azure/azure-sdk-for-go/sdk/storage/azblob/container"
+	"github.com/Azure/azure-sdk-for-go/sdk/storage/azblob/service"
+	"github.com/go-kit/log"
+	"github.com/thanos-io/objstore"
+	"github.com/thanos-io/objstore/providers/azure"
+
+	"github.com/weirmq/weir/internal/store/storefile"
+	"github.com/weirmq/weir/objectstore"
+)
+
+type azureBucket struct {
+	*azure.Bucket
+	account   *service.Client
+	container *container.Client
+	create    atomic.Bool // the next upload creates a missing container
+	markers   markerCache
+}
+
+func withoutAzureRetries(ctx context.Context) context.Context {
+	return policy.WithRetryOptions(ctx, policy.RetryOptions{MaxRetries: -1})
+}
+
+func openAzure(file *storefile.File) (*Store, error) {
+	cfg := azure.Config{StorageCreateContainer: azure.DefaultConfig.StorageCreateContainer}
+	if err := storefile.Decode(file, &cfg); err != nil {
+		return nil, err
+	}
+	if cfg.Endpoint == "" {
+		cfg.Endpoint = azure.DefaultConfig.Endpoint
+	}
+	transport, err := newTransport(cfg.HTTPConfig)
+	if err != nil {
+		return nil, err
+	}
+	b := &azureBucket{}
+	b.create.Store(cfg.StorageCreateContainer)
+	cfg.HTTPConfig.Transport, cfg.StorageCreateContainer = transport, false
+	if b.Bucket, err = azure.NewBucketWithConfig(log.NewNopLogger(), cfg, component, nil); err != nil {
+		return nil, err
+	}
+	if b.account, err = newAccountClient(cfg); err != nil {
+		return nil, err
+	}
+	b.container = b.account.NewContainerClient(cfg.ContainerName)
+	name := fmt.Sprintf("azure container %s in account %s", cfg.ContainerName, cfg.StorageAccountName)
+	return &Store{bucket: b, name: name, transport: transport}, nil
+}
+
+// newAccountClient selects credentials in the same order as Thanos, which does not expose its client.
+func newAccountClient(cfg azure.Config) (*service.Client, error) {
+	var opts service.ClientOptions
+	opts.Transport = &http.Client{Transport: cfg.HTTPConfig.Transport}
+	address := fmt.Sprintf("https://%s.%s/", cfg.StorageAccountName, cfg.Endpoint)
+	var token azcore.TokenCredential
+	var err error
+	switch {
+	case cfg.StorageConnectionString != "":
+		return service.NewClientFromConnectionString(cfg.StorageConnectionString, &opts)
+	case cfg.StorageAccountKey != "":
+		key, err := service.NewSharedKeyCredential(cfg.StorageAccountName, cfg.StorageAccountKey)
+		if err != nil {
+			return nil, err
+		}
+		return service.NewClientWithSharedKeyCredential(address, key, &opts)
+	case cfg.ClientSecret != "":
+		token, err = azidentity.NewClientSecretCredential(cfg.AzTenantID, cfg.ClientID, cfg.ClientSecret, nil)
+	case cfg.UserAssignedID != "":
+		token, err = azidentity.NewManagedIdentityCredential(
+			&azidentity.ManagedIdentityCredentialOptions{ID: azidentity.ClientID(cfg.UserAssignedID)})
+	default:
+		token, err = azidentity.NewDefaultAzureCredential(nil)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return service.NewClient(address, token, &opts)
+}
+
+// Upload creates a missing container before the first upload. Thanos does that on opening, with no deadline and also
+// for read-only callers such as fsck.
+func (b *azureBucket) Upload(ctx context.Context, key string, r io.Reader, opts ...objstore.ObjectUploadOption) error {
+	if b.create.Load() {
+		_, _ = b.container.Create(ctx, nil) // fails if it exists; the upload reports a container that is still missing
+	}
+	err := b.Bucket.Upload(ctx, key, r, opts...)
+	if err == nil {
+		b.create.Store(false)
+	}
+	return err
+}
+
+// IsObjNotFoundErr excludes InvalidUri, which Thanos counts as a missing blob.
+func (*azureBucket) IsObjNotFoundErr(err error) bool {
+	return bloberror.HasCode(err, bloberror.BlobNotFound)
+}
+
+func (b *azureBucket) list(
+	ctx context.Context, prefix, after string, want int, visit func(objectstore.Info) bool,
+) error {
+	opts := container.ListBlobsFlatOptions{Prefix: &prefix, MaxResults: new(int32(want))}
+	if after != "" { // an unknown number of keys must be skipped
+		opts.Marker, opts.MaxResults = b.markers.take(prefix, after), new(int32(pageSize))
+	}
+	resume := pageMarker{prefix: prefix}
+	defer func() { b.markers.add(resume) }()
+	for {
+		page, err := b.container.NewListBlobsFlatPager(&opts).NextPage(ctx)
+		if err != nil {
+			return err
+		}
+		if page.Segment == nil {
+			return errors.New("the list response has no Blobs element")
+		}
+		for i, blob := range page.Segment.BlobItems {
+			if blob.Name == nil || blob.Properties == nil || blob.Properties.ContentLength == nil {
+				return errors.New("the list response has a blob without a name or size")
+			}
+			if i == 0 {
+				resume.firstKey, resume.marker = *blob.Name, opts.Marker
+			}
+			if !visit(objectstore.Info{Key: *blob.Name, Size: *blob.Properties.ContentLength}) {
+				return nil
+			}
+		}
+		if opts.Marker = page.NextMarker; opts.Marker == nil || *opts.Marker == "" {
+			return nil
+		}
+	}
+}
+
+func (b *azureBucket) warning(ctx context.Context) string {
+	properties, err := b.account.GetProperties(ctx, nil)
+	if err != nil {
+		return ""
+	}
+	retention := properties.DeleteRetentionPolicy
+	if retention == nil || retention.Enabled == nil || !*retention.Enabled || retention.Days == nil {
+		return ""
+	}
+	// The policy covers the account's other containers too.
+	return fmt.Sprintf(softDeleteWarning, *retention.Days, "az storage account blob-service-properties update "+
+		"--enable-delete-retention false --account-name ACCOUNT (if the account holds only weir's data)")
+}
+
+func (*azureBucket) response(err error) response {
+	e, ok := errors.AsType[*azcore.ResponseError](err)
+	if !ok {
+		return response{}
+	}
+	return response{e.StatusCode, e.ErrorCode, bloberror.HasCode(err, bloberror.ContainerNotFound)}
+}

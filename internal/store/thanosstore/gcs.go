@@ -1,0 +1,105 @@
+package thanosstore
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+
+	"cloud.google.com/go/storage"
+	"github.com/go-kit/log"
+	"github.com/thanos-io/objstore"
+	"github.com/thanos-io/objstore/exthttp"
+	"github.com/thanos-io/objstore/providers/gcs"
+	"golang.org/x/oauth2"
+	"google.golang.org/api/googleapi"
+	"google.golang.org/api/iterator"
+
+	"github.com/weirmq/weir/internal/store/storefile"
+	"github.com/weirmq/weir/internal/store/storehttp"
+	"github.com/weirmq/weir/objectstore"
+)
+
+type gcsBucket struct{ *gcs.Bucket }
+
+func openGCS(file *storefile.File) (*Store, error) {
+	var cfg gcs.Config
+	if err := storefile.Decode(file, &cfg); err != nil {
+		return nil, err
+	}
+	transport, err := newTransport(cfg.HTTPConfig)
+	if err != nil {
+		return nil, err
+	}
+	// Replaced whole: Thanos would use idle_conn_timeout as the time limit of every request.
+	cfg.HTTPConfig = exthttp.HTTPConfig{Transport: transport}
+	cfg.UseGRPC, cfg.MaxRetries = false, 1
+	// Token requests use this context, not the calling request's, so they need a timeout of their own.
+	tokens := &http.Transport{Proxy: http.ProxyFromEnvironment, DialContext: storehttp.Dial, DisableKeepAlives: true}
+	ctx := context.WithValue(context.Background(), oauth2.HTTPClient,
+		&http.Client{Transport: tokens, Timeout: storehttp.ResponseTimeout})
+	bucket, err := gcs.NewBucketWithConfig(ctx, log.NewNopLogger(), cfg, component, nil)
+	if err != nil {
+		return nil, err
+	}
+	name := "gcs bucket " + cfg.Bucket
+	return &Store{bucket: gcsBucket{bucket}, name: name, transport: transport, needsCRC32C: true}, nil
+}
+
+// Upload streams the object in one request. Thanos' Upload allocates a 16 MiB buffer even for a small WAL object.
+func (b gcsBucket) Upload(ctx context.Context, key string, r io.Reader, opts ...objstore.ObjectUploadOption) error {
+	params := objstore.ApplyObjectUploadOptions(opts...)
+	object := b.Handle().Object(key).Retryer(storage.WithPolicy(storage.RetryNever))
+	if params.IfNotExists {
+		object = object.If(storage.Conditions{DoesNotExist: true})
+	}
+	ctx, abort := context.WithCancel(ctx)
+	defer abort()
+	w := object.NewWriter(ctx)
+	w.ChunkSize, w.ContentType = 0, params.ContentType
+	// The SDK writes the closing multipart boundary even after a failed read; the checksum makes GCS reject that body.
+	w.CRC32C, w.SendCRC32C = r.(uploadBody).crc32c, true
+	if _, err := io.Copy(w, r); err != nil {
+		return err // Close would commit the partial object
+	}
+	return w.Close()
+}
+
+func (b gcsBucket) list(ctx context.Context, prefix, after string, want int, visit func(objectstore.Info) bool) error {
+	query := &storage.Query{Prefix: prefix, StartOffset: after}
+	if err := query.SetAttrSelection([]string{"Name", "Size"}); err != nil {
+		return err
+	}
+	objects := b.Handle().Objects(ctx, query)
+	objects.PageInfo().MaxSize = want + 1 // StartOffset is inclusive
+	for {
+		attrs, err := objects.Next()
+		if errors.Is(err, iterator.Done) {
+			return nil
+		}
+		if err != nil || !visit(objectstore.Info{Key: attrs.Name, Size: attrs.Size}) {
+			return err
+		}
+	}
+}
+
+func (b gcsBucket) warning(ctx context.Context) string {
+	attrs, err := b.Handle().Retryer(storage.WithPolicy(storage.RetryNever)).Attrs(ctx)
+	if err != nil || attrs.SoftDeletePolicy == nil || attrs.SoftDeletePolicy.RetentionDuration == 0 {
+		return ""
+	}
+	return fmt.Sprintf(softDeleteWarning, int(attrs.SoftDeletePolicy.RetentionDuration.Hours()/24),
+		"gcloud storage buckets update --clear-soft-delete gs://"+b.Name())
+}
+
+func (b gcsBucket) response(err error) response {
+	if e, ok := errors.AsType[*googleapi.Error](err); ok {
+		return response{
+			status: e.Code, detail: cmp.Or(e.Message, e.Body),
+			noBucket: e.Code == http.StatusNotFound && e.Message != "" && !b.IsObjNotFoundErr(err),
+		}
+	}
+	return response{noBucket: errors.Is(err, storage.ErrBucketNotExist)}
+}

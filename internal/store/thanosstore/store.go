@@ -1,0 +1,209 @@
+package thanosstore
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io"
+
+	"github.com/thanos-io/objstore"
+
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/store/storehttp"
+	"github.com/weirmq/weir/objectstore"
+)
+
+// pageSize is the most keys requested in one list call.
+const pageSize = 1000
+
+// provider is a Thanos bucket plus the operations that its interface lacks.
+type provider interface {
+	objstore.Bucket
+	// list visits the objects under prefix in key order until visit returns false. It starts at or before the first
+	// key greater than after. want is a page size hint.
+	list(ctx context.Context, prefix, after string, want int, visit func(objectstore.Info) bool) error
+	// response extracts the service's response from an SDK error; it is zero if there was none.
+	response(err error) response
+	// warning implements Store.Warning.
+	warning(ctx context.Context) string
+}
+
+// Store keeps objects in a Thanos bucket.
+type Store struct {
+	bucket      provider
+	name        string
+	transport   *storehttp.Pool
+	needsCRC32C bool // uploads read the body twice, first for its checksum
+}
+
+// uploadBody is the reader that a provider's Upload receives.
+type uploadBody struct {
+	*storehttp.Body
+	crc32c uint32 // set if the Store needs it
+}
+
+// Name implements objectstore.Store.
+func (s *Store) Name() string { return s.name }
+
+// Close releases the client and its idle connections.
+func (s *Store) Close() error {
+	s.transport.CloseIdleConnections()
+	return s.bucket.Close()
+}
+
+// Warning describes a setting of the bucket that is costly or obsolete, and how to change it. It returns "" if there is
+// none, or if the credentials may not read the settings. It sends at most one request.
+func (s *Store) Warning(ctx context.Context) string {
+	return s.bucket.warning(withoutAzureRetries(ctx))
+}
+
+// softDeleteWarning takes the number of days and the command that disables soft delete.
+const softDeleteWarning = "soft delete keeps and bills every object that weir deletes for %d more days; " +
+	"unless you want that, run: %s"
+
+// call runs one operation and classifies its error.
+func (s *Store) call(sc *host.Scope, op objectstore.Op, key string, do func(context.Context) error) error {
+	if op != objectstore.OpList {
+		if err := objectstore.CheckKey(key); err != nil {
+			return err
+		}
+	}
+	err := sc.Err()
+	if err == nil {
+		ctx, cancel := context.WithCancel(withoutAzureRetries(storehttp.Context(sc)))
+		defer cancel() // aborts an unfinished upload
+		if err = do(ctx); err == nil {
+			return nil
+		}
+		if end := sc.Err(); end != nil {
+			err = fmt.Errorf("%w: %w", end, err)
+		} else {
+			err = classify(s.bucket, op, err)
+		}
+	}
+	return fmt.Errorf("%s %s in %s: %w", op, key, s.name, redacted{err})
+}
+
+// Put implements objectstore.Store.
+func (s *Store) Put(sc *host.Scope, key string, body objectstore.Body) error {
+	return s.put(sc, objectstore.OpPut, key, body)
+}
+
+// PutIfAbsent implements objectstore.Store.
+func (s *Store) PutIfAbsent(sc *host.Scope, key string, body objectstore.Body) error {
+	return s.put(sc, objectstore.OpPutIfAbsent, key, body, objstore.WithIfNotExists())
+}
+
+func (s *Store) put(
+	sc *host.Scope, op objectstore.Op, key string, body objectstore.Body, opts ...objstore.ObjectUploadOption,
+) error {
+	return s.call(sc, op, key, func(ctx context.Context) error {
+		sum := crc32.New(crc32.MakeTable(crc32.Castagnoli))
+		if s.needsCRC32C {
+			if err := storehttp.Checksum(sc, body, sum); err != nil {
+				return err
+			}
+		}
+		r, err := storehttp.OpenBody(sc, body)
+		if err != nil {
+			return err
+		}
+		opts = append(opts, objstore.WithContentType("application/octet-stream"))
+		return r.Stop(s.bucket.Upload(ctx, key, uploadBody{r, sum.Sum32()}, opts...))
+	})
+}
+
+// GetRange implements objectstore.Store. A suffix read costs an extra request for the object's size.
+func (s *Store) GetRange(sc *host.Scope, key string, off int64, dst []byte) error {
+	return s.StreamRange(sc, key, off, int64(len(dst)), objectstore.Fill(dst))
+}
+
+// StreamRange implements objectstore.RangeStreamer.
+func (s *Store) StreamRange(sc *host.Scope, key string, off, n int64, read func(io.Reader) error) error {
+	return s.call(sc, objectstore.OpGet, key, func(ctx context.Context) (err error) {
+		if off < 0 || n == 0 {
+			if off, err = s.span(ctx, key, off, int(n)); err != nil || n == 0 {
+				return err
+			}
+		}
+		r, err := s.bucket.GetRange(ctx, key, off, n)
+		if err != nil {
+			return err
+		}
+		defer func() { _ = r.Close() }() // the result is decided by then
+		if err := read(io.LimitReader(r, n)); err != nil {
+			// Only the object's size tells a short object from a broken connection.
+			if _, spanErr := s.span(ctx, key, off, int(n)); errors.Is(spanErr, objectstore.ErrRange) {
+				return spanErr
+			}
+			return fmt.Errorf("read the response: %w", err)
+		}
+		if extra, _ := r.Read(make([]byte, 1)); extra > 0 {
+			return errRangeIgnored
+		}
+		return nil
+	})
+}
+
+// span resolves a range against the object's size.
+func (s *Store) span(ctx context.Context, key string, off int64, n int) (int64, error) {
+	attrs, err := s.bucket.Attributes(ctx, key)
+	if err != nil {
+		return 0, err
+	}
+	return objectstore.Span(off, n, attrs.Size)
+}
+
+// Head implements objectstore.Store.
+func (s *Store) Head(sc *host.Scope, key string) (info objectstore.Info, err error) {
+	err = s.call(sc, objectstore.OpHead, key, func(ctx context.Context) error {
+		attrs, err := s.bucket.Attributes(ctx, key)
+		info = objectstore.Info{Key: key, Size: attrs.Size}
+		return err
+	})
+	return info, err
+}
+
+// List implements objectstore.Store.
+func (s *Store) List(sc *host.Scope, prefix, after string, limit int) ([]objectstore.Info, error) {
+	if err := objectstore.CheckList(prefix, after, limit); err != nil {
+		return nil, err
+	}
+	var page []objectstore.Info
+	err := s.call(sc, objectstore.OpList, prefix, func(ctx context.Context) error {
+		var previous string
+		var unordered error
+		err := s.bucket.list(ctx, prefix, after, min(limit, pageSize), func(info objectstore.Info) bool {
+			if objectstore.CheckKey(info.Key) != nil {
+				return true // another program's object
+			}
+			if info.Key <= previous {
+				unordered = objectstore.Terminal(fmt.Errorf("the server lists %q after %q, not in key order; "+
+					"use a bucket without a hierarchical namespace", info.Key, previous))
+				return false
+			}
+			if previous = info.Key; info.Key > after {
+				page = append(page, info)
+			}
+			return len(page) < limit
+		})
+		if err != nil {
+			return err
+		}
+		return unordered
+	})
+	if err != nil {
+		return nil, err
+	}
+	return page, nil
+}
+
+// Delete implements objectstore.Store.
+func (s *Store) Delete(sc *host.Scope, key string) error {
+	err := s.call(sc, objectstore.OpDelete, key, func(ctx context.Context) error { return s.bucket.Delete(ctx, key) })
+	if errors.Is(err, objectstore.ErrNotFound) {
+		return nil
+	}
+	return err
+}
