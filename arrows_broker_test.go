@@ -71,14 +71,19 @@ var brokerArrows = map[string]arrow{
 	}},
 
 	"broker/internal/coordinator": {level: 45, may: []string{
-		"broker/batch", "broker/group", "broker/internal/clientmem", "broker/internal/groupconfig",
+		"broker/internal/clientmem", "broker/internal/replica", "broker/internal/session",
+		"broker/internal/storage", "broker/internal/supervisor", "host", "stream",
+	}},
+
+	"broker/internal/groupcoord": {level: 46, may: []string{
+		"broker/batch", "broker/group", "broker/internal/coordinator", "broker/internal/groupconfig",
 		"broker/internal/offsetlog", "broker/internal/replica", "broker/internal/session",
 		"broker/internal/storage", "broker/internal/streamsgroup", "broker/internal/supervisor",
 		"broker/partition", "host", "internal/config/clustersettings", "metadata", "stream",
 	}},
 
 	"broker/internal/admin": {level: 46, may: []string{
-		"broker/internal/coordinator", "broker/internal/groupconfig", "broker/internal/replica",
+		"broker/internal/groupconfig", "broker/internal/replica",
 		"broker/internal/session", "broker/internal/stats", "broker/internal/topicconfig", "host",
 		"internal/config/clustersettings", "internal/fanout", "metadata", "metadata/metadatapb",
 	}},
@@ -88,6 +93,7 @@ var brokerArrows = map[string]arrow{
 		"broker/internal/queue", "broker/internal/replica", "broker/internal/session", "broker/internal/storage",
 		"broker/internal/supervisor", "broker/partition", "host", "internal/backoff",
 		"internal/config/clustersettings", "internal/fanout", "metadata", "rpc", "stream",
+		"broker/internal/groupcoord",
 	}},
 
 	"broker/internal/txncoord": {level: 47, may: []string{
@@ -95,10 +101,11 @@ var brokerArrows = map[string]arrow{
 		"broker/internal/session", "broker/internal/storage", "broker/internal/supervisor", "broker/internal/txn",
 		"broker/partition", "broker/peer", "host", "internal/backoff", "internal/config/clustersettings",
 		"metadata", "rpc", "stream",
+		"broker/internal/groupcoord",
 	}},
 
 	"broker/internal/txnrestore": {level: 47, may: []string{
-		"broker/batch", "broker/group", "broker/internal/coordinator", "broker/internal/replica",
+		"broker/batch", "broker/group", "broker/internal/replica",
 		"broker/internal/storage", "broker/internal/txn", "broker/partition", "host", "internal/fanout",
 		"internal/store/restore", "metadata", "stream",
 	}},
@@ -112,6 +119,7 @@ var brokerArrows = map[string]arrow{
 		"broker/internal/txn", "broker/internal/txncoord", "broker/partition", "host", "internal/backoff",
 		"internal/config/clustersettings", "internal/observe/health", "internal/observe/tracing", "metadata",
 		"metadata/metadatapb", "stream", "wal",
+		"broker/internal/groupcoord",
 	}},
 
 	"broker": {level: 49, may: []string{
@@ -122,5 +130,6 @@ var brokerArrows = map[string]arrow{
 		"host", "internal/config/clustersettings", "internal/elastic/load", "internal/observe/console",
 		"internal/observe/health", "internal/store/bandwidth", "internal/store/bucket", "internal/store/merge",
 		"internal/store/restore", "metadata", "objectstore", "rpc", "stream", "wal",
+		"broker/internal/groupcoord",
 	}},
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/admin"
 	"github.com/weirmq/weir/broker/internal/clientmem"
 	"github.com/weirmq/weir/broker/internal/coordinator"
+	"github.com/weirmq/weir/broker/internal/groupcoord"
 	"github.com/weirmq/weir/broker/internal/kafka"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/broker/internal/session"
@@ -104,7 +105,7 @@ type Broker struct {
 	member     *session.Member
 	storage    *storage.Storage
 	partitions *replica.Partitions
-	groups     *coordinator.Groups
+	groups     *groupcoord.Groups
 	txns       *txncoord.Coordinator
 	shares     *share.Service
 	replicas   *replica.Manager
@@ -133,8 +134,8 @@ func New(h host.Host, cfg Config, meta metadata.Service, store objectstore.Store
 	topics := replica.NewTopics(h, b.member, b.storage.Handovers, cfg.settings(), &b.counters)
 	b.partitions = replica.NewPartitions(b.sup, b.member, b.storage, topics, &b.counters,
 		b.clients.Share(clientmem.Producers, cfg.ProducerMemory))
-	b.groups = coordinator.NewGroups(b.sup, b.member, b.storage, topics,
-		coordinator.NewMemory(b.clients.Share(clientmem.Coordinators, 0)))
+	memory := coordinator.NewMemory(b.clients.Share(clientmem.Coordinators, 0))
+	b.groups = groupcoord.NewGroups(b.sup, b.member, b.storage, topics, memory)
 	admins := admin.New(h, b.member, topics, &b.counters)
 	b.txns = txncoord.New(txncoord.Deps{
 		Supervisor: b.sup, Member: b.member, Storage: b.storage, Topics: topics, Partitions: b.partitions,
@@ -144,10 +145,7 @@ func New(h host.Host, cfg Config, meta metadata.Service, store objectstore.Store
 		Supervisor: b.sup, Member: b.member, Storage: b.storage, Topics: topics, Partitions: b.partitions,
 		Groups: b.groups, Admin: admins,
 	})
-	kinds := map[string]replica.Kind{coordinator.OffsetsTopic: b.groups}
-	b.txns.AddKind(kinds)
-	b.shares.AddKind(kinds)
-	b.replicas = replica.NewManager(b.partitions, kinds)
+	b.replicas = replica.NewManager(b.partitions)
 	b.server = kafka.NewServer(b.sup, kafka.Config{
 		Listen: cfg.Listen, RequestMemory: cfg.RequestMemory, Slabs: cfg.Slabs, ClientMemory: b.clients,
 		Listeners: cfg.Listeners, Authorization: cfg.Authorization, Telemetry: cfg.Telemetry,

@@ -9,7 +9,8 @@
 //	share        delivery to share groups, and their stored state
 //	txncoord     the transaction coordinator and its markers
 //	admin        creating, altering, reassigning and deleting topics
-//	coordinator  the runtime of all coordinators, and consumer groups on it
+//	groupcoord   the group coordinator
+//	coordinator  the runtime of all coordinators
 //	replica      partitions: append, read and watch; the lifecycle of every kind of stream
 //	storage      the WAL, its fence, and the recovery of other WALs
 //	session      registration, the lease and commands to the controllers
@@ -37,6 +38,6 @@
 // Each part owns its locks. No mutex is held across anything that blocks, and mutexes nest only from left to right:
 //
 //	the WAL's lock → replica.Partition.mu → kafka.produceCall.mu or replica.skipped.mu
-//	the WAL's lock → coordinator.groupPart.mu
+//	the WAL's lock → coordinator.Runtime.mu
 //	replica.Topics.mu → replica.Topics.comingMu, replica.Replica.openMu or storage.Handovers.mu
 package broker

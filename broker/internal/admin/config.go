@@ -3,7 +3,6 @@ package admin
 import (
 	"fmt"
 
-	"github.com/weirmq/weir/broker/internal/coordinator"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/broker/internal/topicconfig"
 	"github.com/weirmq/weir/host"
@@ -12,20 +11,20 @@ import (
 	"github.com/weirmq/weir/metadata/metadatapb"
 )
 
-// internalPolicy is the cleanup.policy of internal topics, whose checkpoints keep the latest value of every key.
+// internalPolicy is the cleanup.policy of coordinators' topics, whose checkpoints keep the latest value of every key.
 const internalPolicy = "compact"
 
 // TopicOverrides returns a topic's stored settings together with those that are fixed for it.
 func TopicOverrides(name string, stored []metadata.Config) topicconfig.Overrides {
-	if name != coordinator.OffsetsTopic {
+	if name != replica.OffsetsTopic {
 		return stored
 	}
 	return withInternalPolicy(stored)
 }
 
-// settingsToStore adds the policy of an internal topic whose name alone does not tell that it is one.
-func settingsToStore(name string, id metadata.UUID, settings []metadata.Config) topicconfig.Overrides {
-	if name == coordinator.OffsetsTopic || !replica.IsInternal(name, id) {
+// settingsToStore adds the policy of a coordinator's topic whose name alone does not tell that it is one.
+func (a *Admin) settingsToStore(name string, id metadata.UUID, settings []metadata.Config) topicconfig.Overrides {
+	if name == replica.OffsetsTopic || !replica.IsInternal(name, id) || a.isBrokerOnly(name, id) {
 		return settings
 	}
 	return withInternalPolicy(settings)
@@ -51,7 +50,7 @@ type ConfigChange struct {
 // AlterConfig applies changes to the topic's current settings, and starts over if another request changes them first.
 func (a *Admin) AlterConfig(sc *host.Scope, c ConfigChange, validateOnly bool) error {
 	for {
-		t, next, err := c.prepare(a.meta)
+		t, next, err := c.prepare(a)
 		if err != nil || validateOnly {
 			return err
 		}
@@ -75,9 +74,9 @@ func (a *Admin) AlterConfig(sc *host.Scope, c ConfigChange, validateOnly bool) e
 }
 
 // prepare returns the topic and its settings after the changes, or why they are invalid.
-func (c ConfigChange) prepare(meta metadata.Service) (t metadata.Topic, next topicconfig.Overrides, err error) {
+func (c ConfigChange) prepare(a *Admin) (t metadata.Topic, next topicconfig.Overrides, err error) {
 	found := false
-	meta.Read(func(s *metadata.State) { t, found = s.TopicByName(c.Topic) })
+	a.meta.Read(func(s *metadata.State) { t, found = s.TopicByName(c.Topic) })
 	if !c.Replace {
 		next = TopicOverrides(c.Topic, t.Configs)
 	}
@@ -87,8 +86,10 @@ func (c ConfigChange) prepare(meta metadata.Service) (t metadata.Topic, next top
 		err = replica.Explain(ErrConfig, err.Error())
 	case !found || t.Deleting:
 		err = replica.Explain(replica.ErrUnknownPartition, fmt.Sprintf("topic %s does not exist", c.Topic))
+	case a.isBrokerOnly(t.Name, t.ID):
+		err = replica.Explain(replica.ErrInternalTopic, "the settings of the internal topic "+t.Name+" cannot be changed")
 	case replica.IsInternal(t.Name, t.ID) && set && policy != internalPolicy:
 		err = replica.Explain(ErrConfig, "the cleanup.policy of "+t.Name+" is always "+internalPolicy)
 	}
-	return t, settingsToStore(t.Name, t.ID, next), err
+	return t, a.settingsToStore(t.Name, t.ID, next), err
 }

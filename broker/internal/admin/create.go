@@ -49,10 +49,15 @@ type TopicSpec struct {
 	AwaitDeletion bool // waits for the end of a topic on its way out whose name this is, or collides with it
 
 	ReplicationFactor int32 // not above 0: the default
+
+	internal bool // the broker asks for it, not a client
 }
 
 // CheckTopic returns why CreateTopic would reject the topic, as far as this broker knows.
 func (a *Admin) CheckTopic(sc *host.Scope, want *TopicSpec) error {
+	if want.internal {
+		return a.checkNameFree(want.Name)
+	}
 	if err := a.CheckNewName(want.Name); err != nil {
 		return err
 	}
@@ -82,7 +87,7 @@ func (a *Admin) CheckNewName(name string) error {
 	if name == MetadataLog {
 		return replica.Explain(ErrReservedName, "the name "+MetadataLog+" is reserved")
 	}
-	return a.checkNameFree(name)
+	return cmp.Or(a.checkNameFree(name), a.checkNotReserved(name))
 }
 
 // NameKey is equal for names that collide. Of such names in one request, the first is created.
@@ -117,7 +122,7 @@ func (a *Admin) CreateTopic(sc *host.Scope, want *TopicSpec) (*replica.Topic, er
 	}
 	cmd := &metadatapb.CreateTopic{Name: name, Id: id, Nonce: a.member.NewID()}
 	cmd.Replicas = a.requestedReplicas(want.factor(a.topics.Settings()), 0, want.Assignment)
-	for _, s := range settingsToStore(name, metadata.UUID(id), want.Configs) {
+	for _, s := range a.settingsToStore(name, metadata.UUID(id), want.Configs) {
 		cmd.Configs = append(cmd.Configs, &metadatapb.Config{Key: s.Key, Value: s.Value})
 	}
 	if cmd.Owners, cmd.Place, err = a.owners(want.Partitions, want.Assignment); err != nil {
@@ -220,11 +225,11 @@ func (a *Admin) AutoCreate(sc *host.Scope, names []string, partitions int32) Aut
 }
 
 func (a *Admin) autoCreate(sc *host.Scope, name string, partitions int32) (*replica.Topic, error) {
-	if spec, internal := internalTopics[name]; internal {
-		if !a.member.HasLevel(spec.level) {
+	if spec, reserved := a.topics.Reserved(name); reserved && spec.Kind != nil {
+		if !a.member.HasLevel(spec.Level) {
 			return nil, replica.ErrUnknownPartition // an ordinary topic would block the feature after the upgrade
 		}
-		partitions = spec.partitions
+		partitions = spec.Partitions
 	}
 	t, err := a.CreateTopic(sc, &TopicSpec{Name: name, Partitions: partitions})
 	switch {

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/weirmq/weir/broker/internal/coordinator"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/broker/internal/session"
 	"github.com/weirmq/weir/host"
@@ -14,58 +13,54 @@ import (
 // ErrUnusable means that an internal topic cannot be created until an operator acts. Its message says how.
 var ErrUnusable = errors.New("the internal topic cannot be created")
 
-// internalTopic says how a topic with a reserved name is created.
-type internalTopic struct {
-	partitions int32          // unless CreateTopics comes first; fixed from then on
-	level      metadata.Level // below it, the name is not reserved
-	feature    string
-}
-
-var internalTopics = map[string]internalTopic{
-	coordinator.OffsetsTopic:      {partitions: coordinator.OffsetsPartitions},
-	coordinator.TransactionsTopic: {8, metadata.LevelTransactions, "a transaction"},
-	coordinator.ShareStateTopic:   {8, metadata.LevelTransactions, "a share group"},
-}
-
 // reserves reports whether a topic created under that name is internal.
 func (a *Admin) reserves(sc *host.Scope, name string) (bool, error) {
-	spec, known := internalTopics[name]
-	if !known || a.member.HasLevel(spec.level) {
+	spec, known := a.topics.Reserved(name)
+	if !known || a.member.HasLevel(spec.Level) {
 		return known, nil
 	}
 	if a.topics.CatchUp(sc) != nil {
 		return false, replica.Explain(replica.ErrTimeout, "the controllers did not respond; nothing was created")
 	}
-	return a.member.HasLevel(spec.level), nil
+	return a.member.HasLevel(spec.Level), nil
 }
 
 // newTopicID returns the id for a topic, which records whether it is internal.
 func (a *Admin) newTopicID(sc *host.Scope, name string) ([]byte, error) {
 	id := a.member.NewID()
 	reserved, err := a.reserves(sc, name)
-	if reserved && name != coordinator.OffsetsTopic {
+	if reserved && name != replica.OffsetsTopic {
 		replica.MarkInternal(id)
 	}
 	return id, err
 }
 
-// EnsureOffsetsTopic creates the offsets topic if there is none yet.
-func (a *Admin) EnsureOffsetsTopic(sc *host.Scope) error {
-	return a.EnsureInternalTopic(sc, coordinator.OffsetsTopic)
+// isBrokerOnly reports whether a topic is a replica.Topic.BrokerOnly one.
+func (a *Admin) isBrokerOnly(name string, id metadata.UUID) bool {
+	spec, _ := a.topics.Reserved(name)
+	return replica.IsInternal(name, id) && spec.Kind == nil
 }
 
-// EnsureInternalTopic creates an internal topic if there is none yet. Errors other than ErrUnusable are temporary.
+// checkNotReserved refuses a name that would take the place of an internal topic of records, at any feature level.
+func (a *Admin) checkNotReserved(name string) error {
+	if spec, known := a.topics.Reserved(NameKey(name)); known && spec.Kind == nil {
+		return replica.Explain(ErrReservedName, "the name "+spec.Name+" is reserved for an internal topic")
+	}
+	return nil
+}
+
+// EnsureInternalTopic creates a reserved topic if there is none yet. Errors other than ErrUnusable are temporary.
 func (a *Admin) EnsureInternalTopic(sc *host.Scope, name string) error {
 	if t := a.topics.ByName(name); t != nil && t.Internal {
 		return nil
 	}
-	spec := internalTopics[name]
+	spec, _ := a.topics.Reserved(name)
 	if reserved, err := a.reserves(sc, name); err != nil {
 		return err
 	} else if !reserved {
-		return replica.Explain(ErrUnusable, session.NeedsLevel(spec.feature, spec.level))
+		return replica.Explain(ErrUnusable, session.NeedsLevel(spec.Feature, spec.Level))
 	}
-	_, err := a.CreateTopic(sc, &TopicSpec{Name: name, Partitions: spec.partitions})
+	_, err := a.CreateTopic(sc, &TopicSpec{Name: name, Partitions: spec.Partitions, Configs: spec.Configs, internal: true})
 	if !errors.Is(err, ErrTopicExists) && !errors.Is(err, ErrTopicName) {
 		return err
 	}

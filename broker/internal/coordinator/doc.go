@@ -1,6 +1,6 @@
-// Package coordinator runs the I/O-free state machines of package group on the partitions of the offsets topic. It
-// routes requests, appends the machines' records, fires their timers, and holds each response until its records are
-// durable or the fence is confirmed. Package replica opens, moves and closes the partitions.
+// Package coordinator runs an I/O-free state machine on each partition of an internal topic. A coordinator reserves its
+// topic with replica.Topics.Reserve, and package replica opens, moves and closes the partitions.
 //
-// Any task may call [Groups]. Each partition has one mutex and one task.
+// [Router] finds the partition that holds a key. [Runtime] gives a partition one mutex and one task, appends its
+// records and fires its timers. [Shadow] builds its checkpoints, and [Memory] is the heap that all coordinators share.
 package coordinator

@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"errors"
 	"hash/crc32"
 	"slices"
 
@@ -10,10 +11,11 @@ import (
 	"github.com/weirmq/weir/host"
 )
 
-// The internal topics of metadata.LevelTransactions.
-const (
-	TransactionsTopic = "__transaction_state"
-	ShareStateTopic   = "__share_group_state"
+// Errors of requests that do not reach a state machine.
+var (
+	ErrNotCoordinator = errors.New("this broker does not coordinate the group")
+	ErrLoading        = errors.New("the group's coordinator is loading")
+	ErrNotAvailable   = errors.New("the group has no coordinator")
 )
 
 // KeyPartition returns the partition of an internal topic that holds a key. Stored records depend on it.

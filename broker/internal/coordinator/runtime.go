@@ -31,7 +31,7 @@ type State[K any] interface {
 // Runtime runs a State on one partition of an internal topic, one record to an offset. Its task appends the records
 // and fires the timers. A type that embeds it and adds Restore and Serve is a replica.Machine. R is a response.
 //
-// Append, SetTimer, Expect, Reply and AfterDurable need the mutex: call them from State, Begin, Do or Ask.
+// Append, SetTimer, Expect, Pending, Reply and AfterDurable need the mutex: call them from State, Begin, Do or Ask.
 type Runtime[K, R any] struct {
 	sup      *supervisor.Supervisor
 	replica  *replica.Replica
@@ -121,6 +121,16 @@ func (rt *Runtime[K, R]) Do(fn func()) error {
 	fn()
 	return nil
 }
+
+// Locked calls fn with the mutex held, even if the runtime has stopped. fn must not append.
+func (rt *Runtime[K, R]) Locked(fn func()) {
+	rt.mu.Lock()
+	defer rt.mu.Unlock()
+	fn()
+}
+
+// Pending returns how many requests wait for their Reply.
+func (rt *Runtime[K, R]) Pending() int { return len(rt.waiting) }
 
 // Ask is Do for a request, and waits for the Reply with its token. Before it reports something that wrote no record,
 // the caller checks the fence (rule 28).

@@ -7,7 +7,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirmq/weir/broker/batch"
-	"github.com/weirmq/weir/broker/internal/acl"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/broker/internal/session"
 	"github.com/weirmq/weir/broker/partition"
@@ -159,7 +158,7 @@ func (p *produceCall) shape(s *Server, sc *host.Scope, c *call) (opening bool) {
 		if !single {
 			t.items = make([]produceItem, len(rt.Partitions))
 		}
-		topic, topicCode := sender.findTopic(acl.Write, rt.Topic, rt.TopicID, byID)
+		topic, topicCode := findWritable(sender, rt.Topic, rt.TopicID, byID)
 		for j := range rt.Partitions {
 			it := &t.items[j]
 			it.call, it.partition, it.base, it.appendTime, it.logStart = p, rt.Partitions[j].Partition, -1, -1, -1
@@ -203,7 +202,7 @@ func (p *produceCall) appendLate(s *Server, sc *host.Scope, c *call) {
 	rules := batch.Rules{Zstd: c.version >= zstdFrom}
 	for i := range req.Topics {
 		rt := &req.Topics[i]
-		topic, topicCode := permissionsOf(s, c).findTopic(acl.Write, rt.Topic, rt.TopicID, c.version >= produceTopicID)
+		topic, topicCode := findWritable(permissionsOf(s, c), rt.Topic, rt.TopicID, c.version >= produceTopicID)
 		for j := range rt.Partitions {
 			it, code := &p.topics[i].items[j], topicCode
 			if !it.late {

@@ -51,10 +51,9 @@ type fetchCall struct {
 	bytes   int
 	asked   int // partitions
 	fetch   replica.Fetch
-	crowded bool      // copy what is read: answers hold too many slabs
-	cut     bool      // read no more: answers hold too much of what is cold
-	failed  bool      // a partition has an error: answer at once
-	soon    host.Time // when to say that a partition has not opened
+	crowded bool // copy what is read: answers hold too many slabs
+	cut     bool // read no more: answers hold too much of what is cold
+	failed  bool // a partition has an error: answer at once
 	version int16
 
 	available int             // bytes that count towards min_bytes
@@ -83,17 +82,10 @@ func handleFetch(s *Server, sc *host.Scope, c *call) (reply, error) {
 	f := &fetchCall{srv: s, c: c, req: req, version: c.version}
 	f.fetch.OneShot, f.fetch.Pace = req.MaxWaitMillis <= 0, &c.conn.pace
 	until := c.received.Add(min(time.Duration(req.MaxWaitMillis)*time.Millisecond, fetchWaitMax))
-	f.soon = min(until, c.received.Add(replica.ArrivalWait))
 	if c.conn.consumer == nil {
 		c.conn.consumer = s.Partitions.NewConsumer(c.conn.sc, c.conn.wake)
 	}
-	err := c.conn.consumer.Fetch(&f.fetch, f.soon, func() (int, error) {
-		err := f.gather(sc)
-		if err == nil && !f.enough(until) && (f.fetch.Loading > 0 || !host.Buggify(s.h, "broker.fetch.early")) {
-			err = f.longPoll(sc, until)
-		}
-		return f.bytes, err
-	})
+	err := c.conn.consumer.Poll(sc, &f.fetch, f, replica.Wait{Since: c.received, Until: until})
 	if errors.Is(err, replica.ErrNotLeader) {
 		f.disown()
 	} else if err != nil {
@@ -180,89 +172,27 @@ func (f *fetchCall) disown() {
 	}
 }
 
-// enough reports whether the answer can leave as it is.
-func (f *fetchCall) enough(until host.Time) bool {
-	if f.failed || f.asked == 0 { // a client closes its session with a request for nothing
-		return true
-	}
-	hurry := func() bool { return f.c.conn.behind() || f.srv.sup.Draining() }
-	if f.fetch.MovesUntil != 0 && f.srv.h.Now() < f.fetch.MovesUntil && !hurry() {
-		return false
-	}
-	if f.fetch.Arriving > 0 && f.srv.h.Now() >= f.soon {
-		return true
-	}
-	if f.fetch.Arriving > 0 && f.bytes == 0 && !hurry() { // who hears at once that it is not open asks again at once
-		return false
-	}
-	if f.srv.h.Now() < f.fetch.WaitUntil(f.bytes, f.asked) && !hurry() {
-		return false
-	}
-	if f.fetch.HasCold() { // the read-ahead window may never hold min_bytes
-		return true
-	}
+// Pass implements replica.Poller.
+func (f *fetchCall) Pass(sc *host.Scope) (replica.Progress, error) {
+	err := f.gather(sc)
 	minBytes := int(f.req.MinBytes)
 	if f.req.MaxBytes > 0 {
 		minBytes = min(minBytes, f.maxBytes())
 	}
-	return f.available >= minBytes || !f.fetch.CanWatch() && f.bytes > 0 || hurry() || f.srv.h.Now() >= until
+	// A client closes its session with a request for nothing.
+	return replica.Progress{Bytes: f.bytes, Final: f.failed || f.asked == 0, Enough: f.available >= minBytes}, err
 }
 
-// longPoll waits until there is enough.
-func (f *fetchCall) longPoll(sc *host.Scope, until host.Time) error {
-	for {
-		if done, err := f.poll(sc, until); done || err != nil {
-			return err
-		}
-	}
-}
+// Discard implements replica.Poller.
+func (f *fetchCall) Discard() { f.release() }
 
-// poll waits on every partition's list and gathers again until there is enough, or other partitions are to be watched.
-func (f *fetchCall) poll(sc *host.Scope, until host.Time) (done bool, err error) {
-	parker, arriving := f.srv.h.Parker(), f.fetch.Arriving
-	defer parker.Release()
-	f.fetch.Watch(parker)
-	defer f.fetch.Unwatch()
-	f.c.conn.setWaiting(parker)
-	defer f.c.conn.setWaiting(nil)
-	for {
-		// Again after the lists are joined: an append between gather and watch woke nobody. Who waits holds nothing that
-		// others could read with.
-		f.release()
-		if err := f.gather(sc); err != nil {
-			return false, err
-		}
-		looked := f.srv.h.Now()
-		if f.enough(until) {
-			f.notePoll()
-			return true, nil
-		}
-		if f.fetch.Arriving != arriving { // nobody watches one that has opened
-			return false, nil
-		}
-		f.release()
-		next := until
-		if loaded := f.fetch.WaitUntil(f.bytes, f.asked); looked < loaded {
-			next = loaded
-		}
-		if f.srv.h.Now() < f.fetch.MovesUntil { // and then what the others have need not wait any longer
-			next = f.fetch.MovesUntil
-		}
-		if f.fetch.Arriving > 0 && f.srv.h.Now() < f.soon {
-			next = min(next, f.soon)
-		}
-		if f.fetch.Missed { // a store that is back wakes nobody
-			next = min(next, f.srv.h.Now().Add(replica.ColdRetry))
-		}
-		if err := parker.Park(sc, next); err != nil && !errors.Is(err, host.ErrTimeout) {
-			return false, err
-		}
-	}
-}
+// Interrupted implements replica.Poller.
+func (f *fetchCall) Interrupted() bool { return f.c.conn.behind() || f.srv.sup.Draining() }
 
-// notePoll marks a long poll that ended because another request has come.
-func (f *fetchCall) notePoll() {
-	if f.bytes == 0 && f.c.conn.behind() {
+// WakeWith implements replica.Poller.
+func (f *fetchCall) WakeWith(p host.Parker) {
+	f.c.conn.setWaiting(p)
+	if p == nil && f.bytes == 0 && f.c.conn.behind() {
 		probe.Hit(probe.BrokerFetchParkedBehind)
 	}
 }

@@ -72,7 +72,7 @@ const GapsTag = 0x7765
 
 func addGaps(s *Server, q *replica.OffsetQuery, asked, response *kmsg.Tags) {
 	asked.Each(func(tag uint32, _ []byte) {
-		if tag != GapsTag || q.Topic.Internal {
+		if tag != GapsTag || q.Topic.Coordinator {
 			return
 		}
 		var p []byte

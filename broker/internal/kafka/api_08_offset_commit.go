@@ -8,10 +8,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirmq/weir/broker/group"
-	"github.com/weirmq/weir/broker/internal/coordinator"
+	"github.com/weirmq/weir/broker/internal/groupcoord"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/probe"
+	"github.com/weirmq/weir/metadata"
 )
 
 // OffsetCommit (key 8), v2–10.
@@ -90,7 +91,7 @@ func (s *Server) resolveOffsets(sc *host.Scope, req *kmsg.OffsetCommitRequest) (
 
 // offsetExpiry is the value of group.Offset.Expires for the offsets of a request.
 func (s *Server) offsetExpiry(req *kmsg.OffsetCommitRequest) int64 {
-	if req.Version > 4 || req.RetentionTimeMillis == -1 || !s.Groups.HasNewestFormat() {
+	if req.Version > 4 || req.RetentionTimeMillis == -1 || !s.Member.HasLevel(metadata.LevelElastic) {
 		return 0
 	}
 	now := s.h.Wall().UnixMilli()
@@ -130,7 +131,7 @@ func (s *Server) committedName(name string, id [16]byte, byID bool) (string, Cod
 func (s *Server) commitOffsets(
 	sc *host.Scope, id string, ev group.Commit, asked []*kmsg.OffsetCommitResponseTopicPartition,
 ) {
-	r, err := coordinator.Ask[group.CommitResult](sc, s.Groups, id,
+	r, err := groupcoord.Ask[group.CommitResult](sc, s.Groups, id,
 		func(t group.Token) group.Event { ev.Token = t; return ev })
 	for i, p := range asked {
 		code := cmp.Or(codeOf(err), codeNotCoordinator)

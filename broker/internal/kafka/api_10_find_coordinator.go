@@ -10,11 +10,13 @@ import (
 	"github.com/weirmq/weir/broker/internal/coordinator"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/broker/internal/session"
+	"github.com/weirmq/weir/broker/internal/share"
+	"github.com/weirmq/weir/broker/internal/txn"
 	"github.com/weirmq/weir/host"
 )
 
 // coordinatorTopics holds the internal topic of each key type: group, transaction and share.
-var coordinatorTopics = []string{coordinator.OffsetsTopic, coordinator.TransactionsTopic, coordinator.ShareStateTopic}
+var coordinatorTopics = []string{replica.OffsetsTopic, txn.LogTopic, share.StateTopic}
 
 const (
 	coordinatorGroup = iota

@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirmq/weir/broker/group"
-	"github.com/weirmq/weir/broker/internal/coordinator"
+	"github.com/weirmq/weir/broker/internal/groupcoord"
 	"github.com/weirmq/weir/host"
 )
 
@@ -56,7 +56,7 @@ func (s *Server) joinGroup(sc *host.Scope, c *call, req *kmsg.JoinGroupRequest) 
 	for i := range req.Protocols {
 		ev.Protocols = append(ev.Protocols, group.Protocol{Name: req.Protocols[i].Name, Metadata: req.Protocols[i].Metadata})
 	}
-	r, err := coordinator.Ask[group.JoinResult](sc, s.Groups, req.Group,
+	r, err := groupcoord.Ask[group.JoinResult](sc, s.Groups, req.Group,
 		func(t group.Token) group.Event { ev.Token = t; return ev })
 	if err == nil {
 		return r

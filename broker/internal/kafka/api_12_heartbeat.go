@@ -4,7 +4,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirmq/weir/broker/group"
-	"github.com/weirmq/weir/broker/internal/coordinator"
+	"github.com/weirmq/weir/broker/internal/groupcoord"
 	"github.com/weirmq/weir/host"
 )
 
@@ -20,7 +20,7 @@ func handleHeartbeat(s *Server, sc *host.Scope, c *call) (reply, error) {
 		resp.ErrorCode = int16(codeInvalidGroupID)
 		return encode(c, resp), nil
 	}
-	r, err := coordinator.Ask[group.HeartbeatResult](sc, s.Groups, req.Group, func(t group.Token) group.Event {
+	r, err := groupcoord.Ask[group.HeartbeatResult](sc, s.Groups, req.Group, func(t group.Token) group.Event {
 		return group.Heartbeat{
 			Token: t, MemberID: req.MemberID, InstanceID: deref(req.InstanceID), Generation: req.Generation,
 		}

@@ -4,7 +4,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirmq/weir/broker/group"
-	"github.com/weirmq/weir/broker/internal/coordinator"
+	"github.com/weirmq/weir/broker/internal/groupcoord"
 	"github.com/weirmq/weir/host"
 )
 
@@ -28,7 +28,7 @@ func handleLeaveGroup(s *Server, sc *host.Scope, c *call) (reply, error) {
 			leavers = append(leavers, group.Leaver{MemberID: m.MemberID, InstanceID: deref(m.InstanceID)})
 		}
 	}
-	r, err := coordinator.Ask[group.LeaveResult](sc, s.Groups, req.Group,
+	r, err := groupcoord.Ask[group.LeaveResult](sc, s.Groups, req.Group,
 		func(t group.Token) group.Event { return group.Leave{Token: t, Members: leavers} })
 	code := resultCode(r.Kind, err)
 	if c.version < 3 {

@@ -4,7 +4,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirmq/weir/broker/group"
-	"github.com/weirmq/weir/broker/internal/coordinator"
+	"github.com/weirmq/weir/broker/internal/groupcoord"
 	"github.com/weirmq/weir/host"
 )
 
@@ -26,7 +26,7 @@ func handleSyncGroup(s *Server, sc *host.Scope, c *call) (reply, error) {
 		a := &req.GroupAssignment[i]
 		ev.Assignments = append(ev.Assignments, group.Assignment{MemberID: a.MemberID, Data: a.MemberAssignment})
 	}
-	r, err := coordinator.Ask[group.SyncResult](sc, s.Groups, req.Group,
+	r, err := groupcoord.Ask[group.SyncResult](sc, s.Groups, req.Group,
 		func(t group.Token) group.Event { ev.Token = t; return ev })
 	resp.ErrorCode, resp.MemberAssignment = int16(resultCode(r.Kind, err)), orEmpty(r.Assignment)
 	if r.ProtocolType != "" {

@@ -30,6 +30,9 @@ func handleDeleteRecords(s *Server, sc *host.Scope, c *call) (reply, error) {
 	var deletions []replica.RecordDeletion
 	for _, rt := range req.Topics {
 		t, err := s.lookup(rt.Topic, [16]byte{}, false)
+		if err == nil && t.BrokerOnly() {
+			err = replica.ErrInternalTopic
+		}
 		for _, want := range rt.Partitions {
 			d := replica.RecordDeletion{Offset: want.Offset, LogStart: -1, Err: err}
 			if err == nil && refusal == codeNone {

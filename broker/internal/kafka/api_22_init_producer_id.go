@@ -3,7 +3,6 @@ package kafka
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/weirmq/weir/broker/internal/coordinator"
 	"github.com/weirmq/weir/broker/internal/txn"
 	"github.com/weirmq/weir/host"
 )
@@ -39,7 +38,7 @@ func initProducer(s *Server, sc *host.Scope, req *kmsg.InitProducerIDRequest) (t
 		}
 		return txn.Producer{ID: fresh}, codeNone
 	}
-	if code, _ := ensureCoordinatorTopic(s, sc, coordinator.TransactionsTopic); code == codeClusterAuthFailed {
+	if code, _ := ensureCoordinatorTopic(s, sc, txn.LogTopic); code == codeClusterAuthFailed {
 		return txn.NoProducer, codeTransactionalIDAuthFailed
 	}
 	current := txn.Producer{ID: req.ProducerID, Epoch: req.ProducerEpoch}

@@ -5,7 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/weirmq/weir/broker/internal/coordinator"
+	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/broker/internal/txn"
 	"github.com/weirmq/weir/broker/internal/txncoord"
 	"github.com/weirmq/weir/host"
@@ -88,7 +88,7 @@ func resolveTxnPartitions(
 			switch {
 			case t == nil || !t.Has(p):
 				codes = append(codes, codeUnknownTopicOrPartition)
-			case t.Internal && (version < 4 || t.Name != coordinator.OffsetsTopic):
+			case t.Internal && (version < 4 || t.Name != replica.OffsetsTopic):
 				codes = append(codes, codeTopicAuthFailed)
 			default:
 				codes = append(codes, codeOperationNotAttempted)

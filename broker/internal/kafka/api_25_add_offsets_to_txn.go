@@ -3,7 +3,7 @@ package kafka
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/weirmq/weir/broker/internal/coordinator"
+	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/broker/internal/txn"
 	"github.com/weirmq/weir/broker/internal/txncoord"
 	"github.com/weirmq/weir/host"
@@ -19,8 +19,8 @@ func handleAddOffsetsToTxn(s *Server, sc *host.Scope, c *call) (reply, error) {
 	resp := req.ResponseKind().(*kmsg.AddOffsetsToTxnResponse)
 	sc, cancel := s.within(sc, 0)
 	defer cancel()
-	err := s.Admin.EnsureOffsetsTopic(sc)
-	offsets := s.Topics.ByName(coordinator.OffsetsTopic)
+	err := s.Admin.EnsureInternalTopic(sc, replica.OffsetsTopic)
+	offsets := s.Topics.ByName(replica.OffsetsTopic)
 	if err != nil || offsets == nil {
 		resp.ErrorCode = int16(codeCoordinatorNotAvailable)
 		return encode(c, resp), nil

@@ -54,6 +54,9 @@ func handleWriteTxnMarkers(s *Server, sc *host.Scope, c *call) (reply, error) {
 
 // abortTransaction writes one marker and waits for it.
 func (s *Server) abortTransaction(sc *host.Scope, received host.Time, ref partitionRef, m partition.Marker) error {
+	if t := s.Topics.Live(ref.topic); t != nil && t.BrokerOnly() {
+		return replica.ErrInternalTopic
+	}
 	machine, err := s.machineOf(sc, ref, received.Add(replica.ArrivalWait))
 	if err != nil {
 		return err

@@ -7,9 +7,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirmq/weir/broker/group"
-	"github.com/weirmq/weir/broker/internal/coordinator"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/metadata"
 )
 
 // offsetsEnrollTimeout bounds the wait for the transaction coordinator, like Kafka's offsets.commit.timeout.ms.
@@ -82,7 +82,7 @@ func (s *Server) commitTxnOffsets(
 	}
 	ordinal, errs := s.Transactions.Enroll(sc, s.h.Now().Add(offsetsEnrollTimeout), []replica.Enrollment{{
 		TransactionalID: req.TransactionalID, ProducerID: req.ProducerID, ProducerEpoch: req.ProducerEpoch,
-		Topic: coordinator.OffsetsTopic, Partition: s.Groups.PartitionOf(req.Group), Add: req.Version >= 5,
+		Topic: replica.OffsetsTopic, Partition: s.Groups.PartitionOf(req.Group), Add: req.Version >= 5,
 	}})
 	if errs[0] != nil {
 		return nil, txnCommitCode(cmp.Or(finalEnrollCodes[codeOf(errs[0])], codeCoordinatorLoadInProgress), req.Version)
@@ -120,10 +120,10 @@ func txnCommitCode(code Code, version int16) Code {
 // requireTransactionLevel returns UNSUPPORTED_VERSION only if current metadata shows a feature level below 5.
 func (s *Server) requireTransactionLevel(sc *host.Scope) Code {
 	switch {
-	case s.Groups.HasTransactionLevel():
+	case s.Member.HasLevel(metadata.LevelTransactions):
 	case s.Topics.CatchUp(sc) != nil:
 		return codeCoordinatorLoadInProgress
-	case !s.Groups.HasTransactionLevel():
+	case !s.Member.HasLevel(metadata.LevelTransactions):
 		return codeUnsupportedVersion
 	}
 	return codeNone

@@ -5,7 +5,7 @@ import (
 
 	"github.com/weirmq/weir/broker/group"
 	"github.com/weirmq/weir/broker/internal/admin"
-	"github.com/weirmq/weir/broker/internal/coordinator"
+	"github.com/weirmq/weir/broker/internal/groupcoord"
 	"github.com/weirmq/weir/host"
 )
 
@@ -37,7 +37,7 @@ func (s *Server) deleteGroup(sc *host.Scope, id string) Code {
 	if share == group.OK && s.Shares.DeleteGroup(sc, id) != nil {
 		return codeCoordinatorNotAvailable
 	}
-	d, err := coordinator.Ask[group.DeleteResult](sc, s.Groups, id,
+	d, err := groupcoord.Ask[group.DeleteResult](sc, s.Groups, id,
 		func(t group.Token) group.Event { return group.Delete{Token: t} })
 	return resultCode(d.Kind, err)
 }

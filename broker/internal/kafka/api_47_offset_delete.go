@@ -4,7 +4,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirmq/weir/broker/group"
-	"github.com/weirmq/weir/broker/internal/coordinator"
+	"github.com/weirmq/weir/broker/internal/groupcoord"
 	"github.com/weirmq/weir/host"
 )
 
@@ -40,7 +40,7 @@ func handleOffsetDelete(s *Server, sc *host.Scope, c *call) (reply, error) {
 		}
 		resp.Topics = append(resp.Topics, out)
 	}
-	r, err := coordinator.Ask[group.DeleteOffsetsResult](sc, s.Groups, req.Group,
+	r, err := groupcoord.Ask[group.DeleteOffsetsResult](sc, s.Groups, req.Group,
 		func(t group.Token) group.Event { return group.DeleteOffsets{Token: t, Parts: parts} })
 	if code := resultCode(r.Kind, err); code != codeNone {
 		resp.ErrorCode, resp.Topics = int16(code), nil

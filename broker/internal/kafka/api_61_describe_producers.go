@@ -63,7 +63,7 @@ func (s *Server) machineOf(sc *host.Scope, ref partitionRef, until host.Time) (r
 	if err != nil {
 		return nil, err
 	}
-	if t.Internal && t.Has(ref.partition) {
+	if t.Coordinator && t.Has(ref.partition) {
 		if r := t.Partitions[ref.partition].Replica; r != nil && r.IsOpen() {
 			return r.Machine, nil
 		}

@@ -9,8 +9,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirmq/weir/broker/group"
-	"github.com/weirmq/weir/broker/internal/coordinator"
+	"github.com/weirmq/weir/broker/internal/groupcoord"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/metadata"
 )
 
 // ConsumerGroupHeartbeat (key 68), v0–1.
@@ -33,13 +34,13 @@ func handleConsumerGroupHeartbeat(s *Server, sc *host.Scope, c *call) (reply, er
 		if s.Topics.CatchUp(sc) != nil {
 			return refuse(codeCoordinatorLoadInProgress, "")
 		}
-		if !s.Groups.HasNewestFormat() {
+		if !s.Member.HasLevel(metadata.LevelElastic) {
 			return refuse(codeUnsupportedVersion,
 				"group.protocol=consumer needs feature level 4; upgrade every node, then run weir cluster upgrade")
 		}
 	}
 	ev := s.consumerHeartbeatEvent(c, req)
-	r, err := coordinator.Ask[group.ConsumerHeartbeatResult](sc, s.Groups, req.Group,
+	r, err := groupcoord.Ask[group.ConsumerHeartbeatResult](sc, s.Groups, req.Group,
 		func(t group.Token) group.Event { ev.Token = t; return ev })
 	if code := resultCode(r.Kind, err); code != codeNone {
 		return refuse(code, cmp.Or(r.Message, consumerMessages[r.Kind]))

@@ -7,8 +7,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirmq/weir/broker/group"
-	"github.com/weirmq/weir/broker/internal/coordinator"
+	"github.com/weirmq/weir/broker/internal/groupcoord"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/metadata"
 )
 
 // ShareGroupHeartbeat (key 76), v1.
@@ -30,7 +31,7 @@ func handleShareGroupHeartbeat(s *Server, sc *host.Scope, c *call) (reply, error
 		if s.Topics.CatchUp(sc) != nil {
 			return refuse(codeCoordinatorLoadInProgress, "")
 		}
-		if !s.Groups.HasTransactionLevel() {
+		if !s.Member.HasLevel(metadata.LevelTransactions) {
 			return refuse(codeUnsupportedVersion,
 				"share groups need feature level 5; upgrade every node, then run weir cluster upgrade")
 		}
@@ -39,7 +40,7 @@ func handleShareGroupHeartbeat(s *Server, sc *host.Scope, c *call) (reply, error
 		MemberID: req.MemberID, Epoch: req.MemberEpoch, Rack: deref(req.RackID), Topics: req.SubscribedTopicNames,
 		ClientID: c.clientID, ClientHost: "/" + hostOf(c.conn.nc.Peer().Addr), Overrides: s.Groups.Overrides(req.GroupID),
 	}
-	r, err := coordinator.Ask[group.ConsumerHeartbeatResult](sc, s.Groups, req.GroupID,
+	r, err := groupcoord.Ask[group.ConsumerHeartbeatResult](sc, s.Groups, req.GroupID,
 		func(t group.Token) group.Event { ev.Token = t; return ev })
 	if code := resultCode(r.Kind, err); code != codeNone {
 		return refuse(code, cmp.Or(r.Message, shareMessages[r.Kind], consumerMessages[r.Kind]))

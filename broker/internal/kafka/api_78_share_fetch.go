@@ -6,7 +6,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/weirmq/weir/broker/internal/acl"
 	"github.com/weirmq/weir/broker/internal/share"
 	"github.com/weirmq/weir/host"
 )
@@ -99,8 +98,11 @@ func (s *Server) shareFetchRequest(c *call, req *kmsg.ShareFetchRequest) *share.
 		Until:   c.received.Add(min(time.Duration(req.MaxWaitMillis)*time.Millisecond, fetchWaitMax)),
 		Waiting: c.conn.setWaiting,
 		Pace:    &c.conn.pace,
-		Denied:  func(topic string) bool { return permissionsOf(s, c).check(acl.Read, acl.Topic, topic) != codeNone },
-		Hurry:   func() bool { return c.conn.behind() || s.sup.Draining() },
+		Denied: func(topic string) bool {
+			_, code := findReadable(permissionsOf(s, c), topic, [16]byte{}, false)
+			return code == codeTopicAuthFailed
+		},
+		Hurry: func() bool { return c.conn.behind() || s.sup.Draining() },
 	}
 }
 

@@ -12,7 +12,7 @@ import (
 	"github.com/weirmq/weir/broker/group"
 	"github.com/weirmq/weir/broker/internal/acl"
 	"github.com/weirmq/weir/broker/internal/admin"
-	"github.com/weirmq/weir/broker/internal/coordinator"
+	"github.com/weirmq/weir/broker/internal/groupcoord"
 	"github.com/weirmq/weir/broker/internal/session"
 	"github.com/weirmq/weir/broker/internal/streamsgroup"
 	"github.com/weirmq/weir/host"
@@ -54,7 +54,7 @@ func handleStreamsGroupHeartbeat(s *Server, sc *host.Scope, c *call) (reply, err
 		}
 	}
 	h.Settings = s.Groups.StreamsSettings(req.Group)
-	r, err := coordinator.Ask[group.StreamsHeartbeatResult](sc, s.Groups, req.Group,
+	r, err := groupcoord.Ask[group.StreamsHeartbeatResult](sc, s.Groups, req.Group,
 		func(t group.Token) group.Event { return group.StreamsHeartbeat{Token: t, Request: h} })
 	if code := resultCode(r.Kind, err); code != codeNone {
 		return refuse(code, r.Message)
@@ -128,12 +128,12 @@ func admitStreamsJoin(
 	if h.Topology, err = streamsgroup.NewTopology(wire.Epoch, convertAll(wire.Subtopologies, subtopologyOf)); err != nil {
 		return codeStreamsInvalidTopology, err.Error()
 	}
-	brokers := []string{coordinator.OffsetsTopic, coordinator.TransactionsTopic, coordinator.ShareStateTopic}
 	for _, name := range h.Topology.Topics() {
 		if err := admin.CheckTopicName(name); err != nil {
 			return codeStreamsInvalidTopology, err.Error()
 		}
-		if slices.Contains(brokers, name) {
+		_, reserved := sender.s.Topics.Reserved(name)
+		if t := sender.s.Topics.Live(name); reserved && (t == nil || t.Internal) {
 			return codeStreamsInvalidTopology, "a topology cannot use the broker's internal topic " + name
 		}
 	}

@@ -93,7 +93,7 @@ func describeError(err error) (Code, string) {
 	return codeOf(err), ""
 }
 
-// resultCode is the code for the outcome of coordinator.Ask.
+// resultCode is the code for the outcome of groupcoord.Ask.
 func resultCode(kind group.Kind, err error) Code { return cmp.Or(codeOf(err), groupCode(kind)) }
 
 // transactionCode is the code for an error of the transaction coordinator. Request versions that predate

@@ -89,7 +89,7 @@ func (f *fetchCall) findTopic(rt *kmsg.FetchRequestTopic) (*replica.Topic, Code)
 	}
 	switch {
 	case replicaID < 0:
-		return sender.findTopic(acl.Read, rt.Topic, rt.TopicID, byID)
+		return findReadable(sender, rt.Topic, rt.TopicID, byID)
 	case sender.check(acl.ClusterAction, acl.Cluster, acl.ClusterName) != codeNone:
 		return nil, codeTopicAuthFailed
 	}

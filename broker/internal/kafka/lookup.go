@@ -1,6 +1,9 @@
 package kafka
 
-import "github.com/weirmq/weir/broker/internal/replica"
+import (
+	"github.com/weirmq/weir/broker/internal/acl"
+	"github.com/weirmq/weir/broker/internal/replica"
+)
 
 // lookup finds a topic by id where the request's version names topics so, else by name.
 func (s *Server) lookup(name string, id [16]byte, byID bool) (*replica.Topic, error) {
@@ -20,4 +23,23 @@ func (s *Server) lookup(name string, id [16]byte, byID bool) (*replica.Topic, er
 func (s *Server) find(name string, id [16]byte, byID bool) (*replica.Topic, Code) {
 	t, err := s.lookup(name, id, byID)
 	return t, codeOf(err)
+}
+
+// findWritable finds a topic that the sender may append to.
+func findWritable(sender permissions, name string, id [16]byte, byID bool) (*replica.Topic, Code) {
+	t, code := sender.findTopic(acl.Write, name, id, byID)
+	if t != nil && t.BrokerOnly() {
+		return nil, codeOf(replica.ErrInternalTopic)
+	}
+	return t, code
+}
+
+// findReadable finds a topic whose records the sender may read. An internal topic of records holds those of every
+// user, so an ACL on all topics is not enough for it.
+func findReadable(sender permissions, name string, id [16]byte, byID bool) (*replica.Topic, Code) {
+	t, code := sender.findTopic(acl.Read, name, id, byID)
+	if t != nil && t.BrokerOnly() && sender.check(acl.ClusterAction, acl.Cluster, acl.ClusterName) != codeNone {
+		return nil, codeTopicAuthFailed
+	}
+	return t, code
 }

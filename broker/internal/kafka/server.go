@@ -8,7 +8,7 @@ import (
 
 	"github.com/weirmq/weir/broker/internal/admin"
 	"github.com/weirmq/weir/broker/internal/clientmem"
-	"github.com/weirmq/weir/broker/internal/coordinator"
+	"github.com/weirmq/weir/broker/internal/groupcoord"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/broker/internal/session"
 	"github.com/weirmq/weir/broker/internal/share"
@@ -36,7 +36,7 @@ type Backend struct {
 	Member       *session.Member
 	Topics       *replica.Topics
 	Partitions   *replica.Partitions
-	Groups       *coordinator.Groups
+	Groups       *groupcoord.Groups
 	Admin        *admin.Admin
 	Transactions *txncoord.Coordinator
 	Shares       *share.Service

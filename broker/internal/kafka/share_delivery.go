@@ -8,7 +8,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/weirmq/weir/broker/internal/acl"
 	"github.com/weirmq/weir/broker/internal/admin"
 	"github.com/weirmq/weir/broker/internal/queue"
 	"github.com/weirmq/weir/broker/internal/replica"
@@ -133,7 +132,7 @@ func (x *shareAcks) add(key share.Key, first, last int64, types []int8) {
 // authorize fails the acknowledgements for topics that the sender may not read.
 func (x *shareAcks) authorize(sender permissions) {
 	for i := 0; i < len(x.list) && !sender.unrestricted(); i++ {
-		switch _, code := sender.findTopic(acl.Read, "", x.list[i].Topic, true); code {
+		switch _, code := findReadable(sender, "", x.list[i].Topic, true); code {
 		case codeTopicAuthFailed:
 			x.list[i].Err = share.ErrDenied
 		case codeUnknownTopicID:

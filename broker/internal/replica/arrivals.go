@@ -52,7 +52,7 @@ func (ts *Topics) Await(sc *host.Scope, t *Topic, n int32, until host.Time) (*Pa
 
 // arrives returns since when partition n of t is being opened here, or about to be; 0 if it is not.
 func (ts *Topics) arrives(t *Topic, n int32) host.Time {
-	if !t.Has(n) || t.Internal {
+	if !t.Has(n) || t.Coordinator {
 		return 0
 	}
 	ref := &t.Partitions[n]

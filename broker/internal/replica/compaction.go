@@ -45,7 +45,7 @@ func newCompactionTask(ps *Partitions, every time.Duration) *compactionTask {
 	return t
 }
 
-func (t *Topic) compacted() bool { return t.config.Compact && !t.Internal && !t.Deleting }
+func (t *Topic) compacted() bool { return t.config.Compact && !t.Coordinator && !t.Deleting }
 
 func (t *compactionTask) run(sc *host.Scope) error {
 	ps, warned := t.ps, false

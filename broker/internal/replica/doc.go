@@ -3,8 +3,8 @@
 // # For front ends
 //
 // [Topics] finds topics and partitions. [Append] deduplicates a batch, assigns its offsets and reports when it is
-// durable. [Consumer.Fetch] runs [Fetch.Read] and [Fetch.Watch]. [Partitions] finds offsets and deletes records.
-// These operations check the fence themselves and return the errors in errors.go.
+// durable. [Consumer.Fetch] runs [Fetch.Read], and [Consumer.Poll] also waits for records. [Partitions] finds offsets
+// and deletes records. These operations check the fence themselves and return the errors in errors.go.
 //
 // # Lifecycle
 //
@@ -14,7 +14,8 @@
 //	   └──▶ broken: the stream is unreadable
 //
 // A replica can close in any phase. The topic's [Kind] supplies the [Machine] that holds the state: a [Partition] for
-// records, or a coordinator. A new coordinator implements these two interfaces and gets failover, moves and shutdown.
+// records, or a coordinator. A new coordinator implements these two interfaces, calls [Topics.Reserve], and gets
+// failover, moves and shutdown.
 //
 // # Concurrency
 //

@@ -13,10 +13,41 @@ const OffsetsTopic = "__consumer_offsets"
 // ordinary topic with it before it was reserved.
 const internalIDPrefix = "weir-int"
 
+// InternalTopic describes a topic that only brokers write. admin.Admin.EnsureInternalTopic creates it.
+type InternalTopic struct {
+	Name       string
+	Partitions int32          // fixed once the topic exists; a client that creates a coordinator's topic may choose
+	Level      metadata.Level // below it, the topic cannot be created
+	Feature    string         // completes "... needs feature level 6"
+
+	// Kind is the coordinator whose log the topic holds. Without one it holds ordinary records: see Topic.BrokerOnly.
+	Kind Kind
+	// Configs are the settings of a topic without a Kind. The cluster's defaults apply to the others.
+	Configs []metadata.Config
+}
+
+// Reserve registers an internal topic. Call it while the broker is constructed, before NewManager, and whether or not
+// the feature is enabled: any broker may come to lead one of the partitions.
+func (ts *Topics) Reserve(spec InternalTopic) { ts.reserved = append(ts.reserved, spec) }
+
+// Reserved returns the registration for a name. A topic of that name may still be an ordinary one; see IsInternal.
+func (ts *Topics) Reserved(name string) (InternalTopic, bool) {
+	for _, spec := range ts.reserved {
+		if spec.Name == name {
+			return spec, true
+		}
+	}
+	return InternalTopic{}, false
+}
+
+// BrokerOnly reports whether t is an internal topic of ordinary records. This package treats it like any topic, so
+// front ends must refuse their clients' appends and deletions, and reads without ClusterAction on the cluster.
+func (t *Topic) BrokerOnly() bool { return t.Internal && !t.Coordinator }
+
 // MarkInternal turns a random topic id into that of an internal topic.
 func MarkInternal(id []byte) { copy(id, internalIDPrefix) }
 
-// IsInternal reports whether a topic holds the log of a state machine rather than records.
+// IsInternal reports whether a topic was created as an InternalTopic.
 func IsInternal(name string, id metadata.UUID) bool {
 	return name == OffsetsTopic || strings.HasPrefix(string(id[:]), internalIDPrefix)
 }

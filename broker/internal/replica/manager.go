@@ -39,15 +39,17 @@ type Manager struct {
 	unconfigured *topicConfig // of every topic that has only those defaults
 }
 
-// NewManager returns a manager whose topics hold records, except for the internal ones, which are given by name.
-func NewManager(records *Partitions, internal map[string]Kind) *Manager {
+// NewManager returns a manager whose topics hold records, except for those that were reserved with a Kind.
+func NewManager(records *Partitions) *Manager {
 	mgr := &Manager{
 		h: records.h, sup: records.sup, member: records.member, meta: records.meta, storage: records.storage,
 		topics: records.topics, records: newStreamKind(records.h, records),
 		internal: map[string]*streamKind{}, deleting: map[metadata.UUID]*topicNews{},
 	}
-	for _, name := range slices.Sorted(maps.Keys(internal)) {
-		mgr.internal[name] = newStreamKind(mgr.h, internal[name])
+	for _, spec := range mgr.topics.reserved {
+		if spec.Kind != nil {
+			mgr.internal[spec.Name] = newStreamKind(mgr.h, spec.Kind)
+		}
 	}
 	mgr.mover, mgr.schedule = newMover(mgr), standalone{mgr}
 	if mgr.member.Failover() {

@@ -27,16 +27,17 @@ func (ps *Partitions) NewConsumer(sc *host.Scope, wake func()) *Consumer {
 	return &Consumer{ps: ps, sc: sc, wake: wake}
 }
 
-// Fetch collects one response from many partitions, in one or more passes. It is usable only inside Consumer.Fetch,
-// which checks the fence once for all its reads.
+// Fetch collects one response from many partitions, in one or more passes. It is usable only inside Consumer.Fetch or
+// Consumer.Poll, which check the fence once for all its reads.
 type Fetch struct {
 	coldFetch
 	// Pace is the state of the client's connection, which Consumer.Fetch updates.
 	Pace *Pace
 
 	// Of the latest pass.
-	Arriving   int             // partitions that are about to open here
-	MovesUntil host.Time       // until then it is worth waiting for the outcome of a move
+	partitions int             // that it was to read
+	arriving   int             // partitions that are about to open here
+	movesUntil host.Time       // until then it is worth waiting for the outcome of a move
 	parts      []partitionRead // those that can be watched
 	logs       []Readable      // … and those of the offsets topic
 	latest     *stream.Read    // what was read of the last of parts
@@ -82,8 +83,8 @@ func (c *Consumer) Fetch(f *Fetch, leaseBy host.Time, gather func() (int, error)
 // BeginPass forgets the previous pass and prepares to read n partitions. EndPass must follow.
 func (f *Fetch) BeginPass(n int) {
 	f.begin()
-	f.logs, f.truncated = f.logs[:0], false
-	f.parts, f.Arriving, f.MovesUntil, f.outOfRange = slices.Grow(f.parts[:0], n), 0, 0, false
+	f.partitions, f.logs, f.truncated = n, f.logs[:0], false
+	f.parts, f.arriving, f.movesUntil, f.outOfRange = slices.Grow(f.parts[:0], n), 0, 0, false
 }
 
 // ReadRequest asks for whole batches of a partition, from the one that holds Offset.
@@ -117,7 +118,7 @@ func (f *Fetch) Read(t *Topic, want *ReadRequest) (ReadResult, error) {
 		f.truncated = f.truncated || out.Truncated
 		return out, err
 	}
-	if t.Internal && t.Has(want.Partition) { // empty, for clients that subscribe to all topics
+	if t.Coordinator && t.Has(want.Partition) { // empty, for clients that subscribe to all topics
 		return ReadResult{}, nil
 	}
 	f.latest, f.aborts = nil, partition.AbortIndex{}
@@ -129,8 +130,8 @@ func (f *Fetch) Read(t *Topic, want *ReadRequest) (ReadResult, error) {
 	case errors.Is(err, ErrStorage):
 		err = f.readRemains(t, want, &out)
 	case since != 0: // most open within milliseconds, and a rejected client backs off for far longer
-		f.Arriving++
-		f.MovesUntil, err = max(f.MovesUntil, since.Add(hintWait)), ErrMoving
+		f.arriving++
+		f.movesUntil, err = max(f.movesUntil, since.Add(hintWait)), ErrMoving
 	}
 	f.consumer.ps.stalls.observe(t, want, &out, err)
 	f.truncated = f.truncated || out.Truncated
@@ -187,7 +188,7 @@ func (f *Fetch) place(p *Partition, want *ReadRequest, out *ReadResult) error {
 	}
 	if p.given != 0 {
 		probe.Hit(probe.BrokerFetchGiven)
-		f.MovesUntil = max(f.MovesUntil, p.given.Add(hintWait))
+		f.movesUntil = max(f.movesUntil, p.given.Add(hintWait))
 		return ErrMoving
 	}
 	out.HighWatermark, out.LastStable, out.LogStart = p.log.HighWatermark(), p.log.LastStable(), p.log.LogStart()

@@ -18,8 +18,8 @@ const (
 	coldOnlyWait = 5 * time.Second
 	// slowConsumerWait applies to a consumer whose loads expire between its requests, even if the response has records.
 	slowConsumerWait = 500 * time.Millisecond
-	// ColdRetry is how often a long poll asks again for records that it did not get.
-	ColdRetry = time.Second
+	// coldRetry is how often a long poll asks again for records that it did not get.
+	coldRetry = time.Second
 )
 
 // coldFetch is one Fetch's use of its connection's stream.Reader. A Fetch never reads the WAL, the store or another
@@ -33,9 +33,9 @@ type coldFetch struct {
 	OneShot bool
 
 	// Of the latest pass over the request's partitions.
-	Loading int  // partitions
+	loading int  // partitions
 	first   bool // one of them is the first partition with records of a OneShot request
-	Missed  bool // a partition has records that the response lacks
+	missed  bool // a partition has records that the response lacks
 	taken   []coldRecords
 	last    *stream.Read // the latest read, if the Reader served it
 	lastID  stream.ID
@@ -50,7 +50,7 @@ type coldRecords struct {
 }
 
 // begin starts a pass over the request's partitions.
-func (c *coldFetch) begin() { c.Loading, c.first, c.Missed, c.taken = 0, false, false, c.taken[:0] }
+func (c *coldFetch) begin() { c.loading, c.first, c.missed, c.taken = 0, false, false, c.taken[:0] }
 
 // EndPass ends a pass over the request's partitions.
 func (c *coldFetch) EndPass() {
@@ -72,13 +72,13 @@ func (c *coldFetch) read(id stream.ID, from, limit int64, maxBytes int, strictMa
 	}
 	read, err = c.consumer.cold.Read(id, from, limit, maxBytes, strictMax)
 	if errors.Is(err, stream.ErrNotAtHand) {
-		if c.Loading++; c.OneShot && !strictMax && !c.Missed {
+		if c.loading++; c.OneShot && !strictMax && !c.missed {
 			c.first = true
 			c.consumer.cold.Expedite(id)
 		}
 		err = stream.ErrNotNow
 	}
-	c.last, c.lastID, c.Missed = read, id, c.Missed || errors.Is(err, stream.ErrNotNow)
+	c.last, c.lastID, c.missed = read, id, c.missed || errors.Is(err, stream.ErrNotNow)
 	return read, err
 }
 
@@ -98,12 +98,12 @@ func (c *coldFetch) Took(read *stream.Read) {
 	}
 }
 
-// WaitUntil returns until when a response of so many bytes and partitions waits for loads; 0 if it does not.
-func (c *coldFetch) WaitUntil(bytes, partitions int) host.Time {
+// waitUntil returns until when a response of so many bytes and partitions waits for loads; 0 if it does not.
+func (c *coldFetch) waitUntil(bytes, partitions int) host.Time {
 	switch {
-	case c.Loading == 0:
+	case c.loading == 0:
 		return 0
-	case c.Loading == partitions, c.first:
+	case c.loading == partitions, c.first:
 		return c.began.Add(coldOnlyWait)
 	case bytes == 0:
 		return c.began.Add(coldWait)
@@ -116,10 +116,10 @@ func (c *coldFetch) WaitUntil(bytes, partitions int) host.Time {
 // finish moves the Reader past the response, so that it loads more while the client works. It returns how many of
 // the response's bytes are cold.
 func (c *coldFetch) finish() (bytes int) {
-	if c.Missed {
+	if c.missed {
 		probe.Hit(probe.BrokerFetchNotNow)
 	}
-	if c.Loading > 0 && c.consumer.ps.h.Now().Sub(c.began) >= coldWait {
+	if c.loading > 0 && c.consumer.ps.h.Now().Sub(c.began) >= coldWait {
 		probe.Hit(probe.BrokerFetchTooSlow)
 	}
 	for _, t := range c.taken {
@@ -129,5 +129,5 @@ func (c *coldFetch) finish() (bytes int) {
 	return bytes
 }
 
-// HasCold reports whether the latest pass took records from the read-ahead window.
-func (c *coldFetch) HasCold() bool { return len(c.taken) > 0 }
+// hasCold reports whether the latest pass took records from the read-ahead window.
+func (c *coldFetch) hasCold() bool { return len(c.taken) > 0 }

@@ -60,7 +60,7 @@ func (f *Fetch) cutUnresolved(out *ReadResult, keep int, failure error) error {
 	if failure != nil {
 		return ErrStorage
 	}
-	f.Loading, f.Missed = f.Loading+1, true
+	f.loading, f.missed = f.loading+1, true
 	return nil
 }
 

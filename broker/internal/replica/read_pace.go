@@ -35,11 +35,11 @@ func (p *Pace) Budget(partitions int) int { return p.pacer.Budget(&p.flow, p.h.N
 
 // sent books the latest pass of f, which has bytes of records.
 func (p *Pace) sent(f *Fetch, bytes int) {
-	if !f.CanWatch() && bytes == 0 { // it says nothing about the consumer's position
+	if !f.canWatch() && bytes == 0 { // it says nothing about the consumer's position
 		return
 	}
 	now := p.h.Now()
-	response := bandwidth.Response{Bytes: int64(bytes), CaughtUp: !f.truncated && !f.Missed}
+	response := bandwidth.Response{Bytes: int64(bytes), CaughtUp: !f.truncated && !f.missed}
 	if response.CaughtUp || !p.pacer.Active(now) {
 		p.produced = nil
 	} else {

@@ -32,7 +32,7 @@ func belowHole(st *metadata.Stream) remains {
 
 // remains returns what is left of partition n, nil unless it is offline and something is.
 func (t *Topic) remains(n int32) *remains {
-	if n < 0 || int(n) >= len(t.Partitions) || t.Internal {
+	if n < 0 || int(n) >= len(t.Partitions) || t.Coordinator {
 		return nil
 	}
 	if ref := &t.Partitions[n]; ref.Offline != "" && ref.remains.end > ref.remains.logStart {

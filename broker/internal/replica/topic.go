@@ -15,14 +15,15 @@ import (
 // Topic is one topic as this broker serves it, copied from metadata. It is replaced whole when metadata
 // changes and never written afterwards; its partitions' state lives in their replicas.
 type Topic struct {
-	Name       string
-	ID         metadata.UUID
-	Internal   bool // its Kind is not Partitions, so clients cannot write it
-	Deleting   bool
-	config     *topicConfig      // never written
-	Configs    []metadata.Config // as given by the creator
-	Partitions []Assignment
-	requested  metadata.Replicas
+	Name        string
+	ID          metadata.UUID
+	Internal    bool // only brokers write it
+	Coordinator bool // it is Internal and holds the log of a state machine: its Kind is not Partitions
+	Deleting    bool
+	config      *topicConfig      // never written
+	Configs     []metadata.Config // as given by the creator
+	Partitions  []Assignment
+	requested   metadata.Replicas
 }
 
 // Assignment is one partition of a topic: who leads it, and the replica if that is this broker.
@@ -142,7 +143,7 @@ func (x *topicIndex) served(next, gone []*Topic) (more int64) {
 
 // servedCount is len(t.served(nil)) without visiting the replicas; 0 for a nil topic.
 func (t *Topic) servedCount() (n int64) {
-	if t == nil || t.Internal {
+	if t == nil || t.Coordinator {
 		return 0
 	}
 	for i := range t.Partitions {
@@ -222,7 +223,7 @@ func (t *Topic) partition(n int32) (*Partition, error) {
 	}
 	ref := &t.Partitions[n]
 	switch {
-	case t.Internal:
+	case t.Coordinator:
 		return nil, ErrInternalTopic // not written over the wire; see readable for reads
 	case ref.Offline != "": // also while the range is still here: what lies behind its hole is taken away
 		return nil, ErrStorage
@@ -259,7 +260,7 @@ func (t *Topic) dropBroken() {
 		if r := ref.Replica; r != nil && r.IsBroken() {
 			ref.remains = remains{logStart: r.logStart, end: r.Start}
 			ref.Broken, ref.givenUp, ref.needsObject, ref.Replica = true, r.givenUp, r.needsObject, nil
-			if !t.Internal { // a coordinator reports it to its own clients
+			if !t.Coordinator { // a coordinator reports it to its own clients
 				ref.Offline = r.broken
 			}
 		}

@@ -25,6 +25,7 @@ type Topics struct {
 	entities  atomic.Uint64 // version of the entity table
 	cluster   atomic.Pointer[clustersettings.Effective]
 	activity  activity
+	reserved  []InternalTopic // constant once the broker starts
 
 	mu       host.Mutex // guards the fields below
 	index    topicIndex

@@ -8,7 +8,7 @@
 //
 // # On the owner of the state
 //
-// All progress of a group is in one partition of coordinator.ShareStateTopic, whose log holds commands and whose
+// All progress of a group is in one partition of StateTopic, whose log holds commands and whose
 // checkpoint is a store (docs/format/share-state.md). Every load and reset assigns a new state epoch, and a write must
 // name the current one. A load with an older leader epoch is refused. So once a new leader has read the progress, no
 // earlier leader can change it.

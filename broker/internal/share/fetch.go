@@ -3,6 +3,7 @@ package share
 import (
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/weirmq/weir/broker/internal/queue"
 	"github.com/weirmq/weir/broker/internal/replica"
@@ -16,6 +17,9 @@ const partitionBytesMax = 1 << 20
 
 // lookAhead is how many records beyond its limit a fetch considers, because others may be in flight or finished.
 const lookAhead = 2000
+
+// recheckEvery bounds how late a fetch notices what does not wake it, such as a revoked permission.
+const recheckEvery = time.Second
 
 // FetchRequest asks for records from the partitions of a session.
 type FetchRequest struct {
@@ -52,6 +56,7 @@ type fetch struct {
 	reads     replica.Fetch
 	keys      []Key
 	committed bool
+	parker    host.Parker // while it waits; guarded by the service's mutex
 
 	// Of the latest pass. Only the last one acquires records.
 	out     []Fetched
@@ -66,13 +71,9 @@ type fetch struct {
 func (m *Session) Fetch(sc *host.Scope, req *FetchRequest) ([]Fetched, error) {
 	s := m.g.s
 	f := &fetch{FetchRequest: req, m: m, s: s, reads: replica.Fetch{Pace: req.Pace}}
-	parker := s.h.Parker()
-	f.begin(parker)
-	err := m.g.consumer.Fetch(&f.reads, min(req.Until, s.h.Now().Add(replica.ArrivalWait)), func() (int, error) {
-		err := f.poll(sc, parker)
-		return f.bytes, err
-	})
-	f.end(parker)
+	f.begin()
+	err := m.g.consumer.Poll(sc, &f.reads, f, replica.Wait{Since: s.h.Now(), Until: req.Until, Prompt: true})
+	f.end()
 	if f.records > 0 {
 		window.Enter(s.h, window.ShareAcquired)
 	}
@@ -94,27 +95,24 @@ func (m *Session) Fetch(sc *host.Scope, req *FetchRequest) ([]Fetched, error) {
 	return out, nil
 }
 
-func (f *fetch) begin(parker host.Parker) {
-	f.Waiting(parker)
+func (f *fetch) begin() {
 	m := f.m
 	f.s.mu.Lock()
 	defer f.s.mu.Unlock()
 	m.wake() // an earlier fetch gives way
-	m.poll, f.committed = parker, m.settings.ReadCommitted
+	m.poll, f.committed = f, m.settings.ReadCommitted
 	if n := len(m.keys); n > 0 { // the first partition may fill the response, so they take turns
 		first := int(m.epoch) % n
 		f.keys = slices.Concat(m.keys[first:], m.keys[:first])
 	}
 }
 
-func (f *fetch) end(parker host.Parker) {
-	f.Waiting(nil)
+func (f *fetch) end() {
 	f.s.mu.Lock()
 	defer f.s.mu.Unlock()
-	if f.m.poll == parker {
+	if f.m.poll == f {
 		f.m.poll = nil
 	}
-	parker.Release()
 }
 
 // giveBack undoes the acquisitions of a response that is not sent.
@@ -134,33 +132,31 @@ func (f *fetch) giveBack() {
 	}
 }
 
-func (f *fetch) poll(sc *host.Scope, parker host.Parker) error {
-	for !f.pass(sc, parker) && sc.Err() == nil {
-		if f.again {
-			continue
-		}
-		f.reads.Watch(parker)
-		done := f.pass(sc, parker) // an append before Watch woke nobody
-		var err error
-		if !done && !f.again {
-			until := min(f.Until, f.s.h.Now().Add(replica.ColdRetry))
-			if f.reads.MovesUntil != 0 {
-				until = min(until, f.reads.MovesUntil)
-			}
-			err = parker.Park(sc, until)
-		}
-		f.reads.Unwatch()
-		if done || err != nil && !errors.Is(err, host.ErrTimeout) {
-			return err
-		}
-	}
-	return sc.Err()
+// WakeWith implements replica.Poller.
+func (f *fetch) WakeWith(p host.Parker) {
+	f.Waiting(p)
+	f.s.mu.Lock()
+	defer f.s.mu.Unlock()
+	f.parker = p
 }
 
-// pass visits every partition, and reports whether the response is complete.
-func (f *fetch) pass(sc *host.Scope, parker host.Parker) bool {
-	if f.m.g.reading.Acquire(sc, 1) != nil {
+// Interrupted implements replica.Poller.
+func (f *fetch) Interrupted() bool {
+	if f.Hurry() {
 		return true
+	}
+	f.s.mu.Lock()
+	defer f.s.mu.Unlock()
+	return f.m.closed || f.m.poll != f
+}
+
+// Discard implements replica.Poller. A pass that acquires records is final, and the others hold nothing.
+func (*fetch) Discard() {}
+
+// Pass implements replica.Poller: it visits every partition.
+func (f *fetch) Pass(sc *host.Scope) (replica.Progress, error) {
+	if err := f.m.g.reading.Acquire(sc, 1); err != nil {
+		return replica.Progress{}, err
 	}
 	defer f.m.g.reading.Release(1)
 	f.reads.BeginPass(len(f.keys))
@@ -175,13 +171,10 @@ func (f *fetch) pass(sc *host.Scope, parker host.Parker) bool {
 			errors.Is(out.Err, replica.ErrNotLeader) && !errors.Is(out.Err, replica.ErrMoving)
 	}
 	f.reads.EndPass()
-	now, moved := f.s.h.Now(), f.reads.MovesUntil
-	if f.records > 0 || f.urgent || len(f.keys) == 0 || now >= f.Until || moved != 0 && now >= moved || f.Hurry() {
-		return true
-	}
-	f.s.mu.Lock()
-	defer f.s.mu.Unlock()
-	return f.m.closed || f.m.poll != parker
+	return replica.Progress{
+		Bytes: f.bytes, Final: f.records > 0 || f.urgent || len(f.keys) == 0, Again: f.again,
+		WakeAt: f.s.h.Now().Add(recheckEvery),
+	}, sc.Err()
 }
 
 // visit acquires what it can from one partition.
@@ -197,7 +190,7 @@ func (f *fetch) visit(out *Fetched) error {
 	leader, arriving, err := f.s.Topics.Lookup(t, out.Partition)
 	switch {
 	case arriving != 0:
-		_, _ = f.reads.Read(t, &want) // so that Watch covers its arrival
+		_, _ = f.reads.Read(t, &want) // so that the poll watches for its arrival
 		return replica.ErrMoving
 	case errors.Is(err, replica.ErrInternalTopic): // share groups see it as empty
 		return nil

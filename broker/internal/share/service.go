@@ -9,6 +9,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/admin"
 	"github.com/weirmq/weir/broker/internal/coordinator"
 	"github.com/weirmq/weir/broker/internal/groupconfig"
+	"github.com/weirmq/weir/broker/internal/groupcoord"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/broker/internal/session"
 	"github.com/weirmq/weir/broker/internal/storage"
@@ -19,6 +20,9 @@ import (
 	"github.com/weirmq/weir/rpc"
 )
 
+// StateTopic is the internal topic that holds the progress of share groups.
+const StateTopic = "__share_group_state"
+
 // Deps are the parts of the broker that a Service uses.
 type Deps struct {
 	Supervisor *supervisor.Supervisor
@@ -26,7 +30,7 @@ type Deps struct {
 	Storage    *storage.Storage
 	Topics     *replica.Topics
 	Partitions *replica.Partitions
-	Groups     *coordinator.Groups
+	Groups     *groupcoord.Groups
 	Admin      *admin.Admin
 }
 
@@ -69,8 +73,11 @@ func New(deps Deps) *Service {
 	s.mu.Init(s.h)
 	s.account = s.Groups.Memory().Account(coordinator.ShareState)
 	s.router = coordinator.Router[*statePartition]{
-		Name: coordinator.ShareStateTopic, Member: s.Member, Storage: s.Storage, Topics: s.Topics,
+		Name: StateTopic, Member: s.Member, Storage: s.Storage, Topics: s.Topics,
 	}
+	s.Topics.Reserve(replica.InternalTopic{
+		Name: StateTopic, Partitions: 8, Level: metadata.LevelTransactions, Feature: "a share group", Kind: stateKind{s},
+	})
 	s.state = rpc.Endpoint{
 		Method: methodState, Name: "broker.share.command", Handler: s.serveState, RequestMax: requestBytesMax,
 		Concurrency: 1024, // each waits for the WAL
@@ -78,11 +85,6 @@ func New(deps Deps) *Service {
 	s.ends = rpc.Endpoint{Method: methodEnds, Name: "broker.share.ends", Handler: s.serveEnds}
 	s.exists = rpc.Endpoint{Method: methodExists, Name: "broker.share.exists", Handler: s.serveExists}
 	return s
-}
-
-// AddKind adds the state topic to kinds.
-func (s *Service) AddKind(kinds map[string]replica.Kind) {
-	kinds[coordinator.ShareStateTopic] = stateKind{s}
 }
 
 // Register makes a server respond to other brokers.
@@ -126,7 +128,7 @@ func (s *Service) call(sc *host.Scope, broker int32, e rpc.Endpoint, c *command)
 func (s *Service) send(sc *host.Scope, c *command) ([]result, error) {
 	sc, cancel := sc.Child(s.h.Now().Add(stateTimeout))
 	defer cancel()
-	if err := s.Admin.EnsureInternalTopic(sc, coordinator.ShareStateTopic); err != nil {
+	if err := s.Admin.EnsureInternalTopic(sc, StateTopic); err != nil {
 		return nil, err
 	}
 	return s.call(sc, s.router.Locate(c.group), s.state, c)

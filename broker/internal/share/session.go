@@ -73,7 +73,7 @@ type Session struct {
 	subscriptions map[Key]subscription
 	settings      groupconfig.Config // at its last request
 	usedAt        host.Time
-	poll          host.Parker // of the fetch that waits
+	poll          *fetch // of the fetch that waits
 	closed        bool
 }
 
@@ -168,8 +168,8 @@ func (m *Session) expired(now host.Time) bool {
 }
 
 func (m *Session) wake() {
-	if m.poll != nil {
-		m.poll.Unpark()
+	if m.poll != nil && m.poll.parker != nil {
+		m.poll.parker.Unpark()
 	}
 }
 

@@ -7,6 +7,9 @@ import (
 	"hash/crc32"
 )
 
+// LogTopic is the internal topic that holds the records.
+const LogTopic = "__transaction_state"
+
 // ErrCorrupt is wrapped by the error for a record or snapshot that cannot be decoded.
 var ErrCorrupt = errors.New("transaction log is corrupt")
 

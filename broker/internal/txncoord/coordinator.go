@@ -5,6 +5,7 @@ import (
 
 	"github.com/weirmq/weir/broker/internal/admin"
 	"github.com/weirmq/weir/broker/internal/coordinator"
+	"github.com/weirmq/weir/broker/internal/groupcoord"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/broker/internal/session"
 	"github.com/weirmq/weir/broker/internal/storage"
@@ -13,6 +14,7 @@ import (
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/config/clustersettings"
 	"github.com/weirmq/weir/internal/window"
+	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/rpc"
 	"github.com/weirmq/weir/stream"
 )
@@ -24,7 +26,7 @@ type Deps struct {
 	Storage    *storage.Storage
 	Topics     *replica.Topics
 	Partitions *replica.Partitions
-	Groups     *coordinator.Groups
+	Groups     *groupcoord.Groups
 	Admin      *admin.Admin
 }
 
@@ -43,16 +45,16 @@ type Coordinator struct {
 func New(deps Deps) *Coordinator {
 	c := &Coordinator{Deps: deps, h: deps.Supervisor.Host, markers: newMarkerSender(deps)}
 	c.router = coordinator.Router[*logPart]{
-		Name: coordinator.TransactionsTopic, Member: deps.Member, Storage: deps.Storage, Topics: deps.Topics,
+		Name: txn.LogTopic, Member: deps.Member, Storage: deps.Storage, Topics: deps.Topics,
 	}
+	c.Topics.Reserve(replica.InternalTopic{
+		Name: txn.LogTopic, Partitions: 8, Level: metadata.LevelTransactions, Feature: "a transaction", Kind: c,
+	})
 	c.orphans.c = c
 	c.producerIDs.Init(deps.Member)
 	c.enrollCalls.init(c.h)
 	return c
 }
-
-// AddKind adds the transaction log to kinds.
-func (c *Coordinator) AddKind(kinds map[string]replica.Kind) { kinds[c.router.Name] = c }
 
 // Register makes a server respond to other brokers.
 func (c *Coordinator) Register(s *rpc.Server) {

@@ -202,7 +202,7 @@ func (p *logPart) warnFull() {
 		return
 	}
 	p.c.h.Log().Warn("transaction state is full: reuse transactional ids, or wait until idle ones expire",
-		"topic", coordinator.TransactionsTopic, "partition", p.replica.Index)
+		"topic", txn.LogTopic, "partition", p.replica.Index)
 }
 
 // TimerFired implements coordinator.State.

@@ -73,7 +73,7 @@ func (o *orphanSweep) noteFailure(w markerWrite) time.Duration {
 func (o *orphanSweep) findSuspects() (suspects []markerWrite) {
 	now, seen := o.c.h.Now(), map[markerWrite]sighting{}
 	replicas := o.c.Partitions.Transacting()
-	if t := o.c.Topics.ByName(coordinator.OffsetsTopic); t != nil {
+	if t := o.c.Topics.ByName(replica.OffsetsTopic); t != nil {
 		replicas = t.Replicas(replicas)
 	}
 	for _, r := range replicas {

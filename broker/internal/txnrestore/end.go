@@ -7,7 +7,6 @@ import (
 
 	"github.com/weirmq/weir/broker/batch"
 	"github.com/weirmq/weir/broker/group"
-	"github.com/weirmq/weir/broker/internal/coordinator"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/broker/internal/storage"
 	"github.com/weirmq/weir/broker/internal/txn"
@@ -58,7 +57,7 @@ func listLogs(s *metadata.State) (logs []*streamLog) {
 	for _, t := range s.Topics() {
 		kind := recordLog
 		switch internal := replica.IsInternal(t.Name, t.ID); {
-		case internal && t.Name == coordinator.TransactionsTopic:
+		case internal && t.Name == txn.LogTopic:
 			kind = transactionLog
 		case internal && t.Name == replica.OffsetsTopic:
 			kind = offsetsLog

@@ -20,7 +20,9 @@ var areas = []struct {
 	{"stream", []string{"./stream/..."}},
 	{"metadata", []string{"./metadata"}},
 	{"controller", []string{"./controller/..."}},
-	{"groups", []string{"./broker/group", "./broker/internal/coordinator", "./broker/internal/assignor"}},
+	{"groups", []string{
+		"./broker/group", "./broker/internal/coordinator", "./broker/internal/groupcoord", "./broker/internal/assignor",
+	}},
 	{"transactions", []string{"./broker/internal/txn", "./broker/internal/txncoord"}},
 	{"share groups", []string{"./broker/internal/queue", "./broker/internal/share"}},
 }

@@ -1,9 +1,10 @@
-package coordinator
+package groupcoord
 
 import (
 	"slices"
 
 	"github.com/weirmq/weir/broker/group"
+	"github.com/weirmq/weir/broker/internal/coordinator"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/host"
 )
@@ -19,7 +20,7 @@ func Ask[R group.Result](sc *host.Scope, gs *Groups, id string, event func(group
 	if r, ok := res.(R); ok && err == nil {
 		return r, nil
 	}
-	return none, ErrNotCoordinator
+	return none, coordinator.ErrNotCoordinator
 }
 
 // Describe returns the state and the members of a group.
@@ -49,30 +50,24 @@ func (gs *Groups) read(id string, fn func(*group.Coordinator)) error {
 		return err
 	}
 	if !gs.storage.CanServeReads() {
-		return ErrNotCoordinator
+		return coordinator.ErrNotCoordinator
 	}
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if g.stopped {
-		return ErrNotCoordinator
-	}
-	g.useCurrentTopics()
-	fn(g.coord)
-	return nil
+	return g.Do(func() {
+		g.useCurrentTopics()
+		fn(g.coord)
+	})
 }
 
-// List returns all groups that this broker coordinates, or ErrLoading if some are not loaded yet.
+// List returns all groups that this broker coordinates, or coordinator.ErrLoading if some are not loaded yet.
 func (gs *Groups) List() (list []group.Listed, err error) {
 	if !gs.storage.CanServeReads() {
-		return nil, ErrNotAvailable
+		return nil, coordinator.ErrNotAvailable
 	}
-	if slices.ContainsFunc(gs.offsetReplicas(), func(r *replica.Replica) bool { return !r.IsOpen() && !r.IsBroken() }) {
-		return nil, ErrLoading
+	if gs.router().Loading() {
+		return nil, coordinator.ErrLoading
 	}
 	for _, g := range gs.coordinatorParts() {
-		g.mu.Lock()
-		list = append(list, g.coord.List()...)
-		g.mu.Unlock()
+		g.Locked(func() { list = append(list, g.coord.List()...) })
 	}
 	return list, nil
 }
@@ -87,11 +82,11 @@ func (gs *Groups) Offsets(
 		return nil, nil, err
 	}
 	if stale {
-		return nil, nil, ErrLoading
+		return nil, nil, coordinator.ErrLoading
 	}
 	err = g.Do(func() { offsets, unstable = g.coord.Store().Offsets(id), g.coord.Store().Unstable(id) })
 	if err != nil || !gs.storage.HoldsFence(sc) {
-		return nil, nil, ErrNotCoordinator
+		return nil, nil, coordinator.ErrNotCoordinator
 	}
 	return gs.counting(offsets), slices.DeleteFunc(unstable, func(p group.Part) bool {
 		t := gs.topics.Live(p.Topic)

@@ -1,4 +1,4 @@
-package coordinator
+package groupcoord
 
 import (
 	"slices"
@@ -51,16 +51,12 @@ func (l *groupLog) wake() {
 
 // Watch implements replica.Readable.
 func (l *groupLog) Watch(p host.Parker) {
-	l.part.mu.Lock()
-	defer l.part.mu.Unlock()
-	l.waiters = append(l.waiters, p)
+	l.part.Locked(func() { l.waiters = append(l.waiters, p) })
 }
 
 // Unwatch implements replica.Readable.
 func (l *groupLog) Unwatch(p host.Parker) {
-	l.part.mu.Lock()
-	defer l.part.mu.Unlock()
-	l.waiters = slices.DeleteFunc(l.waiters, func(other host.Parker) bool { return other == p })
+	l.part.Locked(func() { l.waiters = slices.DeleteFunc(l.waiters, func(other host.Parker) bool { return other == p }) })
 }
 
 // Read implements replica.Readable.

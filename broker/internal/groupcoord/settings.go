@@ -1,4 +1,4 @@
-package coordinator
+package groupcoord
 
 import (
 	"github.com/weirmq/weir/broker/group"
@@ -21,18 +21,6 @@ func (gs *Groups) timeouts() group.Timeouts {
 		MaxMembers: v.Int(clustersettings.ClassicSize), MaxConsumerMembers: v.Int(clustersettings.ConsumerSize),
 		MaxShareMembers: v.Int(clustersettings.ShareSize), MaxMetadata: v.Int(clustersettings.OffsetMetadata),
 	}
-}
-
-// HasNewestFormat reports whether the cluster's feature level allows the records that need snapshot version 3.
-func (gs *Groups) HasNewestFormat() (ok bool) {
-	gs.member.Meta.Read(func(s *metadata.State) { ok = s.Level() >= metadata.LevelElastic })
-	return ok
-}
-
-// HasTransactionLevel reports whether the cluster's feature level allows transactions and share groups.
-func (gs *Groups) HasTransactionLevel() (ok bool) {
-	gs.member.Meta.Read(func(s *metadata.State) { ok = s.Level() >= metadata.LevelTransactions })
-	return ok
 }
 
 // Overrides returns the timeouts that are set for one group. Call it without a partition's mutex.

@@ -1,4 +1,4 @@
-package coordinator
+package groupcoord
 
 import (
 	"github.com/weirmq/weir/broker/group"

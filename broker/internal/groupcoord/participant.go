@@ -1,18 +1,20 @@
-package coordinator
+package groupcoord
 
 import (
 	"github.com/weirmq/weir/broker/group"
+	"github.com/weirmq/weir/broker/internal/coordinator"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/broker/partition"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/metadata"
 )
 
 var _ replica.Participant = (*groupPart)(nil)
 
 // WriteMarker implements replica.Participant.
 func (g *groupPart) WriteMarker(_ *host.Scope, _ host.Time, m partition.Marker, done func(error)) {
-	if !g.gs.HasTransactionLevel() {
-		done(ErrNotAvailable)
+	if !g.gs.member.HasLevel(metadata.LevelTransactions) {
+		done(coordinator.ErrNotAvailable)
 		return
 	}
 	maxState := g.gs.maxState()
@@ -66,9 +68,9 @@ func markerError(k group.Kind) error {
 	case group.FencedCoordinator:
 		return partition.ErrCoordinatorFenced
 	case group.NotCoordinator:
-		return ErrNotCoordinator
+		return coordinator.ErrNotCoordinator
 	}
-	return ErrNotAvailable
+	return coordinator.ErrNotAvailable
 }
 
 // TxnGuard ties a transactional commit to the state that its coordinator had before the transaction was verified.
@@ -95,5 +97,5 @@ func (t TxnGuard) Commit(sc *host.Scope, txn group.Transaction, commit group.Com
 	if r, ok := res.(group.CommitResult); ok && err == nil {
 		return r, nil
 	}
-	return group.CommitResult{}, ErrNotCoordinator
+	return group.CommitResult{}, coordinator.ErrNotCoordinator
 }

@@ -1,4 +1,4 @@
-package coordinator
+package groupcoord
 
 import "github.com/weirmq/weir/broker/group"
 
@@ -24,6 +24,6 @@ func (gs *Groups) currentCatalog() *group.Catalog {
 	return gs.catalog
 }
 
-// useCurrentTopics updates the coordinator's catalog; g.mu is held. A standalone server loads its coordinators before
-// it publishes any topic, so reads and timers cannot rely on an earlier request for that.
+// useCurrentTopics updates the coordinator's catalog, under the runtime's mutex. A standalone server loads its
+// coordinators before it publishes any topic, so reads and timers cannot rely on an earlier request for that.
 func (g *groupPart) useCurrentTopics() { g.coord.SetCatalog(g.gs.currentCatalog()) }

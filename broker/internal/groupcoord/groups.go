@@ -1,4 +1,4 @@
-package coordinator
+package groupcoord
 
 import (
 	"errors"
@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/broker/group"
+	"github.com/weirmq/weir/broker/internal/coordinator"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/broker/internal/session"
 	"github.com/weirmq/weir/broker/internal/storage"
@@ -15,29 +16,19 @@ import (
 	"github.com/weirmq/weir/stream"
 )
 
-const (
-	// OffsetsTopic holds the groups' records, in an encoding of our own (docs/format/group-log.md). Clients cannot
-	// write it, and read it in Kafka's encoding, from package offsetlog.
-	OffsetsTopic = replica.OffsetsTopic
-	// OffsetsPartitions is how many coordinator partitions there are; fixed when the topic is created.
-	OffsetsPartitions = 8
-)
+// offsetsPartitions is how many coordinator partitions there are; fixed when the topic is created.
+const offsetsPartitions = 8
 
-// Errors of requests that do not reach a group.
-var (
-	ErrNotCoordinator = errors.New("this broker does not coordinate the group")
-	ErrLoading        = errors.New("the group's coordinator is loading")
-	ErrNotAvailable   = errors.New("the group has no coordinator")
-)
-
-// Groups routes requests to the consumer groups that this broker coordinates. It is the replica.Kind of OffsetsTopic.
+// Groups routes requests to the consumer groups that this broker coordinates. It is the replica.Kind of the offsets
+// topic, which holds the groups' records in an encoding of our own (docs/format/group-log.md). Clients cannot write it,
+// and read it in Kafka's encoding, from package offsetlog.
 type Groups struct {
 	h       host.Host
 	sup     *supervisor.Supervisor
 	member  *session.Member
 	storage *storage.Storage
 	topics  *replica.Topics
-	memory  *Memory
+	memory  *coordinator.Memory
 
 	catalogMu host.Mutex // taken after a partition's mutex and before that of the topics
 	catalog   *group.Catalog
@@ -45,35 +36,39 @@ type Groups struct {
 
 // NewGroups returns the group coordinator.
 func NewGroups(
-	sup *supervisor.Supervisor, member *session.Member, store *storage.Storage, topics *replica.Topics, memory *Memory,
+	sup *supervisor.Supervisor, member *session.Member, store *storage.Storage, topics *replica.Topics,
+	memory *coordinator.Memory,
 ) *Groups {
 	gs := &Groups{h: sup.Host, sup: sup, member: member, storage: store, topics: topics, memory: memory}
 	gs.catalogMu.Init(gs.h)
 	gs.catalog = group.NewCatalog(nil, nil)
+	topics.Reserve(replica.InternalTopic{
+		Name: replica.OffsetsTopic, Partitions: offsetsPartitions, Feature: "a consumer group", Kind: gs,
+	})
 	return gs
 }
 
 // NewMachine implements replica.Kind.
 func (gs *Groups) NewMachine(t *replica.Topic, r *replica.Replica) replica.Machine {
-	g := &groupPart{Replica: r, gs: gs, account: gs.memory.Account(GroupState)}
+	g := &groupPart{Replica: r, gs: gs, account: gs.memory.Account(coordinator.GroupState)}
 	g.readers = groupLog{part: g, partitions: len(t.Partitions)}
-	windows := Windows{Decided: window.GroupDecided, Durable: window.GroupDurable}
+	windows := coordinator.Windows{Decided: window.GroupDecided, Durable: window.GroupDurable}
 	g.Init(gs.sup, r, "broker.group", windows, g)
 	return g
 }
 
 // NewShadow implements replica.Kind.
 func (*Groups) NewShadow(at int64, state []byte) (stream.Shadow, error) {
-	return NewShadow(at, state, restoreGroups)
+	return coordinator.NewShadow(at, state, restoreGroups)
 }
 
-// groupStore implements Store.
+// groupStore implements coordinator.Store.
 type groupStore struct{ *group.Store }
 
 // Outdate has nothing to do, because the coordinator skips generations after a loss.
 func (groupStore) Outdate() {}
 
-func restoreGroups(snapshot []byte) (Store, error) {
+func restoreGroups(snapshot []byte) (coordinator.Store, error) {
 	if snapshot == nil {
 		return groupStore{group.NewStore()}, nil
 	}
@@ -82,19 +77,21 @@ func restoreGroups(snapshot []byte) (Store, error) {
 }
 
 // Memory returns the budget that the broker's coordinators share.
-func (gs *Groups) Memory() *Memory { return gs.memory }
+func (gs *Groups) Memory() *coordinator.Memory { return gs.memory }
 
-func (gs *Groups) router() Router[*groupPart] {
-	return Router[*groupPart]{OffsetsTopic, gs.member, gs.storage, gs.topics}
+func (gs *Groups) router() coordinator.Router[*groupPart] {
+	return coordinator.Router[*groupPart]{
+		Name: replica.OffsetsTopic, Member: gs.member, Storage: gs.storage, Topics: gs.topics,
+	}
 }
 
-// PartitionOf returns the partition of OffsetsTopic that holds a group. The topic need not exist yet.
+// PartitionOf returns the partition of replica.OffsetsTopic that holds a group. The topic need not exist yet.
 func (gs *Groups) PartitionOf(id string) int32 {
-	partitions := OffsetsPartitions
-	if t := gs.topics.ByName(OffsetsTopic); t != nil {
+	partitions := offsetsPartitions
+	if t := gs.topics.ByName(replica.OffsetsTopic); t != nil {
 		partitions = len(t.Partitions)
 	}
-	return int32(KeyPartition(id, partitions))
+	return int32(coordinator.KeyPartition(id, partitions))
 }
 
 // coordinatorOf returns the part that coordinates a group on this broker.
@@ -134,13 +131,12 @@ func (gs *Groups) ForgetTopic(sc *host.Scope, topics ...*replica.Topic) error {
 // damage in its log.
 func (gs *Groups) settled(sc *host.Scope, g *groupPart) error {
 	err := g.settle(sc)
-	if errors.Is(err, ErrNotCoordinator) && (gs.member.Failover() || !gs.sup.Draining()) && gs.storage.Log.Err() == nil {
+	stopped := errors.Is(err, coordinator.ErrNotCoordinator)
+	if stopped && (gs.member.Failover() || !gs.sup.Draining()) && gs.storage.Log.Err() == nil {
 		return nil
 	}
 	return err
 }
-
-func (gs *Groups) offsetReplicas() []*replica.Replica { return gs.router().replicas() }
 
 // absent returns which topics that offsets are kept for are not there any more: they may have been deleted while nobody
 // coordinated. None of them is yet to come: metadata here is as new as the range that is opened, and so newer than all

@@ -1,8 +1,9 @@
-package coordinator
+package groupcoord
 
 import (
 	"github.com/weirmq/weir/broker/group"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/metadata"
 )
 
 // DescribeShare is Describe for share groups.
@@ -27,7 +28,7 @@ func (gs *Groups) CheckShareGroup(id string) (group.Kind, error) {
 // CreateShareGroup is CheckShareGroup, but first creates an empty share group, durably, if the id is unused. It returns
 // group.UnsupportedVersion below metadata.LevelTransactions.
 func (gs *Groups) CreateShareGroup(sc *host.Scope, id string) (group.Kind, error) {
-	if !gs.HasTransactionLevel() {
+	if !gs.member.HasLevel(metadata.LevelTransactions) {
 		return group.UnsupportedVersion, nil
 	}
 	r, err := Ask[group.CreateShareResult](sc, gs, id,

@@ -1,10 +1,11 @@
-package coordinator
+package groupcoord
 
 import (
 	"slices"
 	"time"
 
 	"github.com/weirmq/weir/broker/group"
+	"github.com/weirmq/weir/broker/internal/coordinator"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/probe"
@@ -14,14 +15,14 @@ import (
 // groupPart is one partition of the offsets topic: it runs the groups that hash to it (group.Coordinator).
 type groupPart struct {
 	*replica.Replica
-	Runtime[string, group.Result]
+	coordinator.Runtime[string, group.Result]
 	gs       *Groups
 	restored *group.Store // from Restore to Serve
 	readers  groupLog
 
 	// Guarded by the runtime's mutex.
 	coord   *group.Coordinator
-	account Account
+	account coordinator.Account
 	tellAt  host.Time // that the state is full is not said again before
 	effects []group.Effect
 }
@@ -93,7 +94,7 @@ func (g *groupPart) ask(sc *host.Scope, id string, ev func(group.Token) group.Ev
 	if host.Buggify(g.gs.h, "broker.group.tick") {
 		g.tickAll()
 	}
-	maxState, elastic, timeouts := g.gs.maxState(), g.gs.HasNewestFormat(), g.gs.timeouts()
+	maxState, elastic, timeouts := g.gs.maxState(), g.gs.member.HasLevel(metadata.LevelElastic), g.gs.timeouts()
 	storeEpochs := g.gs.member.HasLevel(metadata.LevelRecovery)
 	res, err := g.Ask(sc, func(token uint64) {
 		if elastic {
@@ -109,7 +110,7 @@ func (g *groupPart) ask(sc *host.Scope, id string, ev func(group.Token) group.Ev
 	})
 	if err == nil && !durableAnswer(res) && !g.gs.storage.CanServeReads() {
 		probe.Hit(probe.BrokerGroupUnvouched)
-		return nil, ErrNotCoordinator
+		return nil, coordinator.ErrNotCoordinator
 	}
 	return res, err
 }
@@ -128,7 +129,7 @@ func durableAnswer(r group.Result) bool {
 	return false
 }
 
-// step delivers an event to a group; g.mu is held.
+// step delivers an event to a group; the runtime's mutex is held.
 func (g *groupPart) step(id string, ev group.Event) {
 	g.coord.LimitMemory(g.account.Free())
 	g.effects = g.coord.Step(g.gs.now(), id, ev, g.effects[:0])
@@ -145,7 +146,7 @@ func (g *groupPart) act(do func(*group.Coordinator, group.Now, []group.Effect) [
 	})
 }
 
-// carryOut does what the coordinator asked for, in order; g.mu is held.
+// carryOut does what the coordinator asked for, in order; the runtime's mutex is held.
 func (g *groupPart) carryOut() {
 	for _, e := range g.effects {
 		switch e := e.(type) {
@@ -169,13 +170,13 @@ const (
 	indexOffsetCost = 24
 )
 
-// memory estimates the heap that the partition takes; g.mu is held.
+// memory estimates the heap that the partition takes; the runtime's mutex is held.
 func (g *groupPart) memory() int {
 	groups, offsets := g.coord.Store().Counts()
 	return g.coord.Memory() + groups*indexGroupCost + offsets*indexOffsetCost
 }
 
-// tellFull says what an operator can do; g.mu is held.
+// tellFull says what an operator can do; the runtime's mutex is held.
 func (g *groupPart) tellFull(e group.Full) {
 	now := g.gs.h.Now()
 	if now < g.tellAt {
@@ -187,7 +188,7 @@ func (g *groupPart) tellFull(e group.Full) {
 		return
 	}
 	g.gs.h.Log().Warn("committed offset storage is full: delete unused groups or their offsets",
-		"topic", OffsetsTopic, "partition", g.Index, "bytes", e.Size, "limit", e.Limit)
+		"topic", replica.OffsetsTopic, "partition", g.Index, "bytes", e.Size, "limit", e.Limit)
 }
 
 // tickAll lets every group look at its time limits, which is right at any moment.
@@ -200,20 +201,20 @@ func (g *groupPart) tickAll() {
 	})
 }
 
-// TimerFired implements State.
+// TimerFired implements coordinator.State.
 func (g *groupPart) TimerFired(id string) {
 	g.useCurrentTopics()
 	g.step(id, group.Tick{})
 }
 
-// Persisted implements State.
+// Persisted implements coordinator.State.
 func (g *groupPart) Persisted(id string, record uint64, _ []byte) {
 	g.step(id, group.Persisted{ID: record})
 }
 
-// Stopped implements State.
+// Stopped implements coordinator.State.
 func (g *groupPart) Stopped() {
-	if len(g.waiting) > 0 {
+	if g.Pending() > 0 {
 		probe.Hit(probe.BrokerGroupStopped)
 	}
 	g.readers.wake()
@@ -222,10 +223,10 @@ func (g *groupPart) Stopped() {
 	g.account.Set(0)
 }
 
-// Replay implements State.
+// Replay implements coordinator.State.
 func (g *groupPart) Replay(record []byte) error { return g.coord.Store().Apply(record) }
 
-// DurableState implements State.
+// DurableState implements coordinator.State.
 func (g *groupPart) DurableState() []byte { return g.coord.Store().Snapshot() }
 
 // settle waits until every record that was asked for so far is durable, and fails if the part has stopped.
