@@ -40,7 +40,7 @@ var brokerArrows = map[string]arrow{
 		"metadata", "metadata/metadatapb",
 	}},
 
-	"broker/internal/stats": {level: 40, may: []string{"internal/store/merge"}},
+	"broker/internal/stats": {level: 40, may: []string{"host", "internal/store/merge"}},
 
 	"broker/internal/brokerconfig": {level: 41, may: []string{
 		"broker/internal/groupconfig", "broker/internal/topicconfig", "internal/config/clustersettings",
@@ -68,6 +68,11 @@ var brokerArrows = map[string]arrow{
 		"internal/backoff", "internal/config/clustersettings", "internal/elastic/load", "internal/fanout",
 		"internal/observe/tracing", "internal/store/bandwidth", "internal/store/merge", "metadata",
 		"metadata/metadatapb", "rpc", "stream", "wal",
+	}},
+
+	"broker/internal/forward": {level: 45, may: []string{
+		"broker/batch", "broker/internal/replica", "broker/internal/session", "broker/internal/storage",
+		"broker/internal/supervisor", "broker/partition", "host", "metadata", "rpc",
 	}},
 
 	"broker/internal/coordinator": {level: 45, may: []string{
@@ -110,7 +115,19 @@ var brokerArrows = map[string]arrow{
 		"internal/store/restore", "metadata", "stream",
 	}},
 
-	"broker/internal/kafka": {level: 48, may: []string{
+	"broker/internal/access": {level: 47, may: []string{
+		"broker/internal/acl", "broker/internal/admin", "broker/internal/clientmem", "broker/internal/quota",
+		"broker/internal/replica", "broker/internal/sasl", "broker/internal/session", "broker/internal/stats",
+		"broker/internal/supervisor", "host", "metadata", "metadata/metadatapb",
+	}},
+
+	"broker/internal/frontend": {level: 48, may: []string{
+		"broker/internal/access", "broker/internal/clientmem", "broker/internal/replica", "broker/internal/sasl",
+		"broker/internal/stats", "broker/internal/supervisor", "host", "internal/config/clustersettings",
+	}},
+
+	"broker/internal/kafka": {level: 55, may: []string{
+		"broker/internal/access", "broker/internal/frontend",
 		"broker/batch", "broker/group", "broker/internal/acl", "broker/internal/admin",
 		"broker/internal/brokerconfig", "broker/internal/clientmem", "broker/internal/coordinator",
 		"broker/internal/groupconfig", "broker/internal/queue", "broker/internal/quota", "broker/internal/replica",
@@ -122,7 +139,8 @@ var brokerArrows = map[string]arrow{
 		"broker/internal/groupcoord",
 	}},
 
-	"broker": {level: 49, may: []string{
+	"broker": {level: 58, may: []string{
+		"broker/internal/access", "broker/internal/forward", "broker/internal/frontend",
 		"broker/group", "broker/internal/admin", "broker/internal/clientmem", "broker/internal/coordinator",
 		"broker/internal/kafka", "broker/internal/replica", "broker/internal/sasl", "broker/internal/session",
 		"broker/internal/share", "broker/internal/stats", "broker/internal/storage", "broker/internal/supervisor",

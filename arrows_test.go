@@ -184,7 +184,7 @@ var arrows = withBrokerArrows(map[string]arrow{
 	"internal/harness/reference/page": {level: 64, may: []string{"internal/harness/reference"}},
 	"weirtest":                        {level: 70, below: true},
 
-	"node": {level: 50, below: true},
+	"node": {level: 59, below: true},
 
 	// The simulated machine stays small, so that every package's tests may use it.
 	"sim":            {level: 60, may: []string{"host", "internal/dnscache", "objectstore", "fault"}},

@@ -7,6 +7,8 @@ import (
 	"github.com/weirmq/weir/broker/internal/admin"
 	"github.com/weirmq/weir/broker/internal/clientmem"
 	"github.com/weirmq/weir/broker/internal/coordinator"
+	"github.com/weirmq/weir/broker/internal/forward"
+	"github.com/weirmq/weir/broker/internal/frontend"
 	"github.com/weirmq/weir/broker/internal/groupcoord"
 	"github.com/weirmq/weir/broker/internal/kafka"
 	"github.com/weirmq/weir/broker/internal/replica"
@@ -109,7 +111,10 @@ type Broker struct {
 	txns       *txncoord.Coordinator
 	shares     *share.Service
 	replicas   *replica.Manager
-	server     *kafka.Server
+	forwarder  *forward.Forwarder
+	gateway    *frontend.Gateway
+	frontends  []frontend.Frontend
+	server     *kafka.Server // the first of frontends
 }
 
 // New returns a broker that Start brings up.
@@ -134,6 +139,13 @@ func New(h host.Host, cfg Config, meta metadata.Service, store objectstore.Store
 	topics := replica.NewTopics(h, b.member, b.storage.Handovers, cfg.settings(), &b.counters)
 	b.partitions = replica.NewPartitions(b.sup, b.member, b.storage, topics, &b.counters,
 		b.clients.Share(clientmem.Producers, cfg.ProducerMemory))
+	b.partitions.SetDecompressionMemory(cfg.RequestMemory / 2)
+	if cfg.Telemetry.Traces != nil {
+		b.partitions.SetTraces(cfg.Telemetry.Traces)
+	}
+	b.forwarder = forward.New(forward.Deps{
+		Supervisor: b.sup, Member: b.member, Storage: b.storage, Topics: topics, Partitions: b.partitions,
+	})
 	memory := coordinator.NewMemory(b.clients.Share(clientmem.Coordinators, 0))
 	b.groups = groupcoord.NewGroups(b.sup, b.member, b.storage, topics, memory)
 	admins := admin.New(h, b.member, topics, &b.counters)
@@ -146,13 +158,7 @@ func New(h host.Host, cfg Config, meta metadata.Service, store objectstore.Store
 		Groups: b.groups, Admin: admins,
 	})
 	b.replicas = replica.NewManager(b.partitions)
-	b.server = kafka.NewServer(b.sup, kafka.Config{
-		Listen: cfg.Listen, RequestMemory: cfg.RequestMemory, Slabs: cfg.Slabs, ClientMemory: b.clients,
-		Listeners: cfg.Listeners, Authorization: cfg.Authorization, Telemetry: cfg.Telemetry,
-	}, kafka.Backend{
-		Member: b.member, Topics: topics, Partitions: b.partitions, Groups: b.groups,
-		Admin: admins, Transactions: b.txns, Shares: b.shares,
-	}, &b.counters)
+	b.addFrontends(topics, admins)
 	return b
 }
 
@@ -160,10 +166,10 @@ func New(h host.Host, cfg Config, meta metadata.Service, store objectstore.Store
 // who connects meanwhile waits. When it returns nil the broker serves; after an error it cannot be used again.
 func (b *Broker) Start(sc *host.Scope) error {
 	// First, because a start that fails later has used up an epoch of the broker and one of each partition.
-	if err := b.server.Listen(); err != nil {
+	if err := b.listen(); err != nil {
 		return err
 	}
-	b.sup.Start(sc, b.server.Close)
+	b.sup.Start(sc, b.gateway.Close)
 	b.sup.Go("broker.watch", b.member.WatchController)
 	began := b.h.Now()
 	if err := b.start(b.sup.Root); err != nil {
@@ -173,13 +179,16 @@ func (b *Broker) Start(sc *host.Scope) error {
 			b.member.StartFailed(began, err)
 		}
 		b.sup.Cancel()
-		b.server.Close()
+		b.gateway.Close()
 		b.storage.DeleteLateVolume(sc)
 		return err
 	}
 	b.replicas.Start()
 	b.txns.Start()
-	b.sup.Go("broker.accept", b.server.Accept)
+	for _, f := range b.frontends {
+		f.Start()
+	}
+	b.sup.Go("broker.accept", b.gateway.Accept)
 	b.sup.Go("broker.collect", b.collect)
 	b.sup.Go("broker.merge", b.storage.RunMerger)
 	b.sup.Go("broker.scrub", b.storage.Repairs.RunScrub)
@@ -224,7 +233,7 @@ func (b *Broker) Failed(sc *host.Scope) error { return b.sup.AwaitFailure(sc, 0)
 // left in the WAL is quarantined.
 func (b *Broker) Stop(sc *host.Scope) error {
 	b.sup.MarkDraining()
-	b.server.Drain(sc)
+	b.gateway.Drain(sc)
 	b.replicas.Close(sc)
 	err := b.storage.Close(sc)
 	b.member.StopLease()
@@ -245,7 +254,7 @@ func (b *Broker) Abort(err error) {
 // are cancelled and its heartbeats stop. It does not wait for the tasks or close the WAL's files.
 func (b *Broker) Discard() {
 	b.sup.MarkDraining()
-	b.server.Close()
+	b.gateway.Close()
 	if b.sup.Root != nil { // nil if it could not listen
 		b.sup.Cancel()
 	}
@@ -259,6 +268,7 @@ func (b *Broker) Register(s *rpc.Server) {
 	b.storage.Register(s)
 	b.txns.Register(s)
 	b.shares.Register(s)
+	b.forwarder.Register(s)
 }
 
 // Drain has this broker's partitions taken over by others, and uploads what it owes, while it serves. It returns nil

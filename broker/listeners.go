@@ -1,17 +1,22 @@
 package broker
 
 import (
-	"github.com/weirmq/weir/broker/internal/kafka"
+	"github.com/weirmq/weir/broker/internal/access"
+	"github.com/weirmq/weir/broker/internal/frontend"
 	"github.com/weirmq/weir/broker/internal/sasl"
 )
 
 type (
-	// Listeners configures how clients connect and authenticate. The zero value is one plaintext listener.
-	Listeners = kafka.Listeners
-	// Listener is a further address for Kafka clients.
-	Listener = kafka.Listener
+	// Listeners configures how clients connect and authenticate. The zero value is one plaintext Kafka listener.
+	Listeners = frontend.Listeners
+	// Listener is an address for the clients of one protocol.
+	Listener = frontend.Listener
 	// Security is how a listener encrypts and authenticates.
-	Security = kafka.Security
+	Security = frontend.Security
+	// Endpoint is a bound listener.
+	Endpoint = frontend.Endpoint
+	// Authorization configures ACLs.
+	Authorization = access.Authorization
 	// SASL configures SASL for all listeners.
 	SASL = sasl.Config
 	// Mechanism is the name of a SASL mechanism.

@@ -16,6 +16,9 @@ import (
 	"github.com/weirmq/weir/rpc"
 )
 
+// peerCallsMax bounds the calls in flight between two nodes. Forwarded requests and long polls take half at most.
+const peerCallsMax = 16384
+
 // clusterMode runs a node that talks to other nodes: its broker follows the controllers over RPC and holds a lease.
 type clusterMode struct{ *Node }
 
@@ -63,8 +66,8 @@ func (n clusterMode) join(sc *host.Scope) error {
 			c.LinkDown(addr)
 		}
 	}})
-	n.peers = rpc.NewPool(sc, h, rpc.PoolConfig{Identity: self})
-	n.server = rpc.NewServer(h, rpc.ServerConfig{Identity: self, Listen: n.cfg.ClusterListen})
+	n.peers = rpc.NewPool(sc, h, rpc.PoolConfig{Identity: self, Calls: peerCallsMax})
+	n.server = rpc.NewServer(h, rpc.ServerConfig{Identity: self, Listen: n.cfg.ClusterListen, InFlight: peerCallsMax})
 	n.registerLoad()
 	n.registerConsole()
 	n.registerUsage()

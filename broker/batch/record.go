@@ -35,7 +35,8 @@ type Decoder struct {
 	rest  []byte // what is not read yet
 	batch Batch
 	index int32
-	size  int // of the last record read
+	size  int  // of the last record read
+	gaps  bool // offsets may be missing
 	err   error
 }
 
@@ -50,7 +51,7 @@ func NewDecoder(limit int) *Decoder {
 
 // Open unpacks b and starts before its first record. The decoder refers to b until the next Open.
 func (d *Decoder) Open(b Batch) error {
-	d.batch, d.index, d.rest, d.err = b, 0, nil, nil
+	d.batch, d.index, d.rest, d.gaps, d.err = b, 0, nil, false, nil
 	p, err := d.un.unpack(d.buf, b.Codec(), b.Payload())
 	if err != nil {
 		d.err = err
@@ -61,6 +62,13 @@ func (d *Decoder) Open(b Batch) error {
 	}
 	d.rest = p
 	return nil
+}
+
+// OpenCompacted is Open for a batch of a log, from which compaction may have removed records.
+func (d *Decoder) OpenCompacted(b Batch) error {
+	err := d.Open(b)
+	d.gaps = true
+	return err
 }
 
 // Next reads the next record into rec, reusing rec.Headers' memory. It returns false at the end and on
@@ -103,7 +111,8 @@ func (d *Decoder) read(c *cursor, rec *Record) bool {
 	rec.Value = c.nullable()
 	rec.Headers = rec.Headers[:0]
 	headers := c.varint()
-	if c.bad || headers < 0 || delta != int64(d.index) {
+	inGap := d.gaps && delta > int64(d.index) && delta <= int64(d.batch.LastOffsetDelta())
+	if c.bad || headers < 0 || delta != int64(d.index) && !inGap {
 		return false
 	}
 	for range headers {

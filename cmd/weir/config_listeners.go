@@ -36,11 +36,13 @@ var (
 	listenerName      = regexp.MustCompile(`^[A-Z0-9_-]{1,64}$`)
 )
 
-// listenerSettings configures the listeners for Kafka clients.
+// listenerSettings configures the listeners for clients.
 type listenerSettings struct {
 	first listenerSpec // --listen; also the defaults of the others
 	more  []string
-	sasl  saslSettings
+	// others has the values of the flag of each of clientProtocols.
+	others [][]string
+	sasl   saslSettings
 
 	specs []listenerSpec // all of them; set by validate
 }
@@ -48,6 +50,7 @@ type listenerSettings struct {
 // listenerSpec is one listener as the operator described it.
 type listenerSpec struct {
 	name, listen, advertise, protocol string
+	serves                            *clientProtocol // nil for Kafka
 
 	files      tlsnet.Files
 	clientAuth string
@@ -67,6 +70,10 @@ func (l *listenerSettings) flags(f *pflag.FlagSet) {
 		"name of the --listen listener (default: its security protocol, such as SASL_SSL)")
 	f.StringSliceVar(&l.more, "listener", nil, "add a listener, NAME://host:port[?option=value&…], with the options "+
 		"protocol, advertise, mechanisms (joined by +), cert, key, client-ca and client-auth; repeatable")
+	l.others = make([][]string, len(clientProtocols))
+	for i, p := range clientProtocols {
+		f.StringSliceVar(&l.others[i], p.flag(), nil, p.usage())
+	}
 	l.sasl.flags(f)
 }
 
@@ -94,6 +101,16 @@ func (l *listenerSettings) validate(c *serverConfig) error {
 			return fmt.Errorf("--listener %q: %w", address, err)
 		}
 		l.specs = append(l.specs, spec)
+	}
+	kafka := l.specs
+	for i, values := range l.others {
+		for j, text := range values {
+			spec, err := clientProtocols[i].parse(text, j, kafka)
+			if err != nil {
+				return err
+			}
+			l.specs = append(l.specs, spec)
+		}
 	}
 	return l.sasl.validate(l.specs)
 }
@@ -218,10 +235,14 @@ func (l *listenerSettings) apply(h host.Host, c *serverConfig, cfg *node.Config)
 			return fmt.Errorf("listener %s: %w", spec.name, err)
 		}
 		spec.warn(h.Log())
-		if i == 0 {
+		switch {
+		case i == 0:
 			cfg.Listeners = broker.Listeners{Name: listener.Name, Security: listener.Security}
-		} else {
+		case spec.serves == nil:
 			cfg.Listeners.More = append(cfg.Listeners.More, listener)
+		default:
+			list := spec.serves.listeners(&cfg.Listeners)
+			*list = append(*list, listener)
 		}
 	}
 	cfg.Listeners.SASL, err = l.sasl.open(h.Log())
@@ -254,13 +275,17 @@ func (s *listenerSpec) open(h host.Host) (broker.Listener, error) {
 // warn logs what other machines can do on a listener that is not on loopback.
 func (s *listenerSpec) warn(log *slog.Logger) {
 	name, _, _ := net.SplitHostPort(s.listen)
+	clients := "Kafka"
+	if s.serves != nil {
+		clients = s.serves.name
+	}
 	switch {
 	case name == "localhost" || net.ParseIP(name).IsLoopback():
 	case !s.usesSASL() && s.clientAuth != clientAuthRequired:
-		log.Warn("Kafka listener accepts unauthenticated clients from the network; require SASL or client certificates",
+		log.Warn(clients+" listener accepts unauthenticated clients from the network; require SASL or client certificates",
 			"listener", s.name, "address", s.listen)
-	case !s.usesTLS() && s.offers(broker.Plain, broker.OAuthBearer):
-		log.Warn("Kafka listener receives passwords or tokens without encryption; enable TLS",
+	case !s.usesTLS() && (s.offers(broker.Plain, broker.OAuthBearer) || s.serves != nil && s.serves.clearPasswords):
+		log.Warn(clients+" listener receives passwords or tokens without encryption; enable TLS",
 			"listener", s.name, "address", s.listen)
 	}
 }

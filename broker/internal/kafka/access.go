@@ -27,8 +27,8 @@ type gate struct {
 // guarded puts each API's rule in front of its handler. An API without a rule serves only unrestricted senders.
 func guarded(table []api) []api {
 	for i := range table {
-		access, handler := table[i].access, table[i].finish
-		if access.direct {
+		declared, handler := table[i].access, table[i].finish
+		if declared.direct {
 			continue
 		}
 		table[i].finish = func(s *Server, sc *host.Scope, c *call) (reply, error) {
@@ -36,11 +36,11 @@ func guarded(table []api) []api {
 			switch {
 			case p.unrestricted():
 				return handler(s, sc, c)
-			case access.rules == nil:
+			case declared.rules == nil:
 				return reply{}, hangUp("%s declares no authorization", kmsg.NameForKey(c.key))
 			}
 			g := &gate{permissions: p, sc: sc, req: c.req}
-			for _, r := range access.rules {
+			for _, r := range declared.rules {
 				if r(g); g.refusal != nil {
 					return encode(c, g.refusal), nil
 				}
@@ -54,8 +54,8 @@ func guarded(table []api) []api {
 	return table
 }
 
-// access is the authorization of an API.
-type access struct {
+// apiAccess is the authorization of an API.
+type apiAccess struct {
 	rules []rule
 	// direct skips the gate. It is for public APIs, and for handlers that call permissionsOf themselves: the data path,
 	// and those that page or create topics on the way.
@@ -63,12 +63,12 @@ type access struct {
 }
 
 var (
-	public    = access{direct: true}
-	byHandler = access{direct: true}
+	public    = apiAccess{direct: true}
+	byHandler = apiAccess{direct: true}
 )
 
 // needs applies rules in order, up to the first that refuses the request.
-func needs(rules ...rule) access { return access{rules: rules} }
+func needs(rules ...rule) apiAccess { return apiAccess{rules: rules} }
 
 // handleAndAmend runs the handler, and applies the amendments to its encoded response.
 func (g *gate) handleAndAmend(handler finish, c *call) (reply, error) {

@@ -7,8 +7,13 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/weirmq/weir/broker/internal/access"
 	"github.com/weirmq/weir/broker/internal/acl"
+	"github.com/weirmq/weir/broker/internal/session"
+	"github.com/weirmq/weir/broker/internal/supervisor"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/sim"
 )
 
 // TestEveryAPIDeclaresItsAuthorization has a counterpart in package broker, which checks that each API enforces it.
@@ -19,35 +24,44 @@ func TestEveryAPIDeclaresItsAuthorization(t *testing.T) {
 	}
 }
 
-func serverEnforcing(list ...acl.Binding) *Server {
-	s := &Server{}
-	s.authorizer.superUsers = []string{"User:admin"}
-	s.authorizer.current.Store(&aclSnapshot{Authorizer: acl.New(list, false), enforced: true})
-	return s
+// storedACLs is metadata that never changes.
+type storedACLs struct {
+	metadata.Service
+	state *metadata.State
+}
+
+func (m storedACLs) Read(fn func(*metadata.State)) { fn(m.state) }
+
+func (storedACLs) Wait(*host.Scope, uint64, host.Time) (uint64, error) { return 0, host.ErrClosed }
+
+// withRestrictedClient runs test with an anonymous client whom ACLs restrict, on resources that have none.
+func withRestrictedClient(t *testing.T, test func(*access.Client)) {
+	t.Helper()
+	w := sim.New(sim.Config{Seed: 1})
+	defer func() { require.NoError(t, w.Close()) }()
+	require.NoError(t, w.Do(w.Machine("m"), func(h host.Host, sc *host.Scope) error {
+		sup := supervisor.New(h)
+		sup.Start(sc, nil)
+		member := &session.Member{Meta: storedACLs{state: metadata.NewState()}}
+		control := access.New(access.Deps{Supervisor: sup, Member: member},
+			access.Config{Authorization: access.Authorization{Enabled: true, AllowIfNoACL: true}})
+		test(control.Unauthenticated("10.0.0.1:1", ""))
+		return nil
+	}))
 }
 
 func TestAnAPIWithoutADeclarationIsNotServed(t *testing.T) {
-	_, err := guarded([]api{{key: 12, finish: handleHeartbeat}})[0].finish(serverEnforcing(), nil, &call{key: 12})
-	require.ErrorIs(t, err, errHangUp)
+	withRestrictedClient(t, func(client *access.Client) {
+		finish := guarded([]api{{key: 12, finish: handleHeartbeat}})[0].finish
+		_, err := finish(&Server{}, nil, &call{key: 12, identity: client})
+		assert.ErrorIs(t, err, errHangUp)
+	})
 }
 
 func TestAuthorizingATopicDoesNotAllocate(t *testing.T) {
-	s := serverEnforcing(acl.Binding{
-		Pattern:   acl.Pattern{Type: acl.Topic, Kind: acl.Prefixed, Name: "app-"},
-		Principal: anonymousPrincipal, Host: acl.Wildcard, Operation: acl.Write, Permission: acl.Allow,
+	withRestrictedClient(t, func(client *access.Client) {
+		s, c, code := &Server{}, &call{identity: client}, codeUnknownServerError
+		assert.Zero(t, testing.AllocsPerRun(10, func() { code = permissionsOf(s, c).check(acl.Write, acl.Topic, "app-1") }))
+		assert.Equal(t, codeNone, code)
 	})
-	c, code := &call{}, codeUnknownServerError
-	require.Zero(t, testing.AllocsPerRun(10, func() { code = permissionsOf(s, c).check(acl.Write, acl.Topic, "app-1") }))
-	require.Equal(t, codeNone, code)
-}
-
-func TestTheDenialLogIsRateLimited(t *testing.T) {
-	var l denialLog
-	for i := range denialsPerInterval + 5 {
-		_, ok := l.admit(1)
-		require.Equal(t, i < denialsPerInterval, ok)
-	}
-	omitted, ok := l.admit(host.Time(1).Add(denialInterval))
-	require.True(t, ok)
-	require.EqualValues(t, 5, omitted)
 }

@@ -18,7 +18,7 @@ var (
 func onProducer(g *gate) {
 	if g.req.(*kmsg.InitProducerIDRequest).TransactionalID != nil {
 		onTransactionalID(g)
-	} else if !g.acls.AllowsAny(g.client, acl.Write, acl.Topic) {
+	} else if !g.MayOnAny(acl.Write, acl.Topic) {
 		g.require(acl.IdempotentWrite, acl.Cluster, acl.ClusterName)
 	}
 }

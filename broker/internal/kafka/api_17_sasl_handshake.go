@@ -25,7 +25,7 @@ func handleSASLHandshake(_ *Server, _ *host.Scope, c *call) (reply, error) {
 
 func (l *login) handshake(c *call, req *kmsg.SASLHandshakeRequest) error {
 	resp := req.ResponseKind().(*kmsg.SASLHandshakeResponse)
-	offered := l.c.listener.Security.Mechanisms
+	offered := l.c.client.Listener.Security.Mechanisms
 	if previous := l.c.session.mechanism; previous != "" {
 		offered = []sasl.Mechanism{previous}
 	}
@@ -40,7 +40,7 @@ func (l *login) handshake(c *call, req *kmsg.SASLHandshakeRequest) error {
 		resp.ErrorCode = int16(codeUnsupportedSASLMechanism)
 		failure = fmt.Errorf("the client requested mechanism %.20q; the listener offers %v", m, offered)
 	default:
-		l.mechanism, l.exchange, l.raw = m, l.c.srv.logins.authenticator.Start(m), c.version == 0
+		l.mechanism, l.exchange, l.raw = m, l.c.identity.StartLogin(m), c.version == 0
 	}
 	return l.respond(c, encode(c, resp), failure)
 }

@@ -7,8 +7,6 @@ import (
 	"github.com/weirmq/weir/host"
 )
 
-const aclsDisabled = "this broker does not enforce ACLs; start every broker with --acls"
-
 // DescribeAcls (key 29), v1–3.
 //
 // Behavior: the ACLs that match the filter, grouped by resource pattern. A broker that does not enforce ACLs responds
@@ -19,13 +17,13 @@ func handleDescribeACLs(s *Server, sc *host.Scope, c *call) (reply, error) {
 	sc, cancel := s.within(sc, describeSyncMs)
 	defer cancel()
 	_ = s.Topics.CatchUp(sc) // without a controller quorum, describe what this broker enforces
-	acls := s.authorizer.refresh()
+	acls, err := s.access.ACLs.List()
 	filter := aclFilter(kmsg.DeleteACLsRequestFilter{
 		ResourceType: req.ResourceType, ResourceName: req.ResourceName, ResourcePatternType: req.ResourcePatternType,
 		Principal: req.Principal, Host: req.Host, Operation: req.Operation, PermissionType: req.PermissionType,
 	})
-	if !acls.enforced {
-		resp.ErrorCode, resp.ErrorMessage = int16(codeSecurityDisabled), new(aclsDisabled)
+	if err != nil {
+		resp.ErrorCode, resp.ErrorMessage = int16(codeOf(err)), new(err.Error())
 		return encode(c, resp), nil
 	}
 	if err := filter.Validate(); err != nil {
@@ -33,7 +31,7 @@ func handleDescribeACLs(s *Server, sc *host.Scope, c *call) (reply, error) {
 		return encode(c, resp), nil
 	}
 	var last acl.Pattern
-	for _, b := range acls.Bindings() {
+	for _, b := range acls {
 		if !filter.Matches(&b) {
 			continue
 		}

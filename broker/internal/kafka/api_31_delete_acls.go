@@ -5,6 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/weirmq/weir/broker/internal/access"
 	"github.com/weirmq/weir/broker/internal/acl"
 	"github.com/weirmq/weir/host"
 )
@@ -18,9 +19,9 @@ func handleDeleteACLs(s *Server, sc *host.Scope, c *call) (reply, error) {
 	resp := req.ResponseKind().(*kmsg.DeleteACLsResponse)
 	sc, cancel := s.within(sc, 0)
 	defer cancel()
-	code, text := prepareACLChange(s, sc, len(req.Filters))
+	change, err := s.access.ACLs.BeginChange(sc, c.identity, len(req.Filters))
+	code, text := describeError(err)
 	resp.Results = make([]kmsg.DeleteACLsResponseResult, len(req.Filters))
-	stored := s.authorizer.snapshot().Bindings()
 	var matched []acl.Binding
 	for i := 0; i < len(req.Filters) && code == codeNone; i++ {
 		filter, r := aclFilter(req.Filters[i]), &resp.Results[i]
@@ -28,17 +29,18 @@ func handleDeleteACLs(s *Server, sc *host.Scope, c *call) (reply, error) {
 			r.ErrorCode, r.ErrorMessage = int16(codeInvalidRequest), new(err.Error())
 			continue
 		}
-		for j := range stored {
-			if b := &stored[j]; filter.Matches(b) {
+		for j := range change.Stored {
+			if b := &change.Stored[j]; filter.Matches(b) {
 				matched, r.MatchingACLs = append(matched, *b), append(r.MatchingACLs, deletedACL(b))
 			}
 		}
-		if len(matched) > aclChangesMax {
-			code, text = codeInvalidRequest, fmt.Sprintf("the filters match more than %d ACLs; narrow them", aclChangesMax)
+		if len(matched) > access.ACLChangesMax {
+			code = codeInvalidRequest
+			text = fmt.Sprintf("the filters match more than %d ACLs; narrow them", access.ACLChangesMax)
 		}
 	}
 	if code == codeNone {
-		code, text = storeACLs(s, sc, c, matched, false)
+		code, text = describeError(change.Delete(sc, matched))
 	}
 	for i := 0; i < len(resp.Results) && code != codeNone; i++ {
 		resp.Results[i] = kmsg.DeleteACLsResponseResult{ErrorCode: int16(code), ErrorMessage: errorMessage(text)}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/weirmq/weir/broker/internal/access"
 	"github.com/weirmq/weir/broker/internal/acl"
 	"github.com/weirmq/weir/host"
 )
@@ -64,7 +65,7 @@ func handleDelegationTokens(_ *Server, _ *host.Scope, c *call) (reply, error) {
 }
 
 func tokenRefusal(c *call) Code {
-	if c.principal() == anonymousPrincipal {
+	if c.principal() == access.Anonymous {
 		return codeTokenRequestNotAllowed
 	}
 	return codeTokenAuthDisabled

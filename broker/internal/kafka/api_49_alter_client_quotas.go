@@ -7,15 +7,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/weirmq/weir/broker/internal/access"
 	"github.com/weirmq/weir/broker/internal/quota"
-	"github.com/weirmq/weir/broker/internal/session"
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/metadata"
-	"github.com/weirmq/weir/metadata/metadatapb"
 )
-
-// quotasPerCommand keeps a metadata command below 1 MiB.
-const quotasPerCommand = 128
 
 // AlterClientQuotas (key 49), v0–1.
 //
@@ -27,8 +22,8 @@ func handleAlterClientQuotas(s *Server, sc *host.Scope, c *call) (reply, error) 
 	sc, cancel := s.within(sc, 0)
 	defer cancel()
 	_ = s.Topics.CatchUp(sc) // without a quorum, the change fails below
-	for changes := range slices.Chunk(quotaChanges(req), quotasPerCommand) {
-		code, text := s.alterQuotas(sc, changes, req.ValidateOnly)
+	for changes := range slices.Chunk(quotaChanges(req), access.QuotaChangesMax) {
+		code, text := describeError(s.access.Quotas.Alter(sc, c.identity, validQuotaChanges(changes, req.ValidateOnly)))
 		for _, change := range changes {
 			var r kmsg.AlterClientQuotasResponseEntry
 			for _, part := range change.Entity {
@@ -39,8 +34,6 @@ func handleAlterClientQuotas(s *Server, sc *host.Scope, c *call) (reply, error) 
 				r.ErrorCode, r.ErrorMessage = int16(codeInvalidRequest), new(change.err.Error())
 			case code != codeNone:
 				r.ErrorCode, r.ErrorMessage = int16(code), &text
-			case !req.ValidateOnly:
-				s.h.Log().Info("client quotas changed", "entity", change.entity.String(), "by", c.principal())
 			}
 			resp.Entries = append(resp.Entries, r)
 		}
@@ -101,19 +94,16 @@ func (c *quotaChange) applyTo(rates quota.Rates) (quota.Rates, error) {
 	return rates, nil
 }
 
-// alterQuotas stores the valid changes, and returns their common result.
-func (s *Server) alterQuotas(sc *host.Scope, changes []*quotaChange, validateOnly bool) (Code, string) {
-	if !s.Member.HasLevel(metadata.LevelTransactions) {
-		return codeUnsupportedVersion, session.NeedsLevel("storing client quotas", metadata.LevelTransactions)
-	}
-	return describeError(s.Admin.AlterEntities(sc, func(table *metadata.Entities) (list []*metadatapb.Entity, _ error) {
-		for _, c := range changes {
-			if c.err == nil && !validateOnly {
-				name := c.entity.String()
-				rates, _ := c.applyTo(quota.ParseRates(table.Get(quota.EntityKind, name)))
-				list = append(list, metadata.NewEntity(quota.EntityKind, name, rates.Settings()))
-			}
+// validQuotaChanges returns the changes to store.
+func validQuotaChanges(changes []*quotaChange, validateOnly bool) (valid []access.QuotaChange) {
+	for _, c := range changes {
+		if c.err != nil || validateOnly {
+			continue
 		}
-		return list, nil
-	}))
+		valid = append(valid, access.QuotaChange{Entity: c.entity, Apply: func(rates quota.Rates) quota.Rates {
+			rates, _ = c.applyTo(rates) // it was validated
+			return rates
+		}})
+	}
+	return valid
 }

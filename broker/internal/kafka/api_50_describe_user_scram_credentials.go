@@ -33,7 +33,7 @@ func handleDescribeUserScramCredentials(s *Server, sc *host.Scope, c *call) (rep
 	}
 	for _, name := range names {
 		r := kmsg.DescribeUserSCRAMCredentialsResponseResult{User: name}
-		credentials := sasl.Credentials(userSettings(s.Member.Meta, name))
+		credentials := sasl.Credentials(s.access.Users.Settings(name))
 		switch {
 		case mentions[name] > 1:
 			r.ErrorCode, r.ErrorMessage = int16(codeDuplicateResource), kmsg.StringPtr("the request names the user twice")

@@ -8,6 +8,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/weirmq/weir/broker/internal/access"
+	"github.com/weirmq/weir/broker/internal/frontend"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/config/clustersettings"
@@ -27,18 +29,15 @@ const idleForever = 365 * 24 * time.Hour
 //	reader:    header ─ body ─ decode ─ begin (Produce appends) ─▶ answers ─▶ next request
 //	responder:                                          answers ─▶ finish (waits) ─ writev of all that are ready
 type conn struct {
-	id      uint64 // in the order of arrival
 	srv     *Server
-	nc      host.Conn
+	client  *frontend.Conn
+	nc      host.Conn // client's socket
 	sc      *host.Scope
-	cancel  func()
 	answers host.Queue[*call]
 	meter   connMeter
 
-	listener *Listener
-	slot     connSlot
-	identity *identity   // reader task only; nil before the first request
-	session  saslSession // reader task only
+	identity *access.Client // reader task only; nil before the first request
+	session  saslSession    // reader task only
 
 	answered atomic.Bool       // a responder has the connection, or who ends it; the fields of out are its own
 	over     atomic.Bool       // the reader has ended
@@ -62,10 +61,11 @@ type conn struct {
 }
 
 // serve runs a connection until it ends and closes it.
-func (s *Server) serve(_ *host.Scope, nc host.Conn, l *Listener, slot connSlot) {
-	c := &conn{srv: s, nc: nc, listener: l, slot: slot, pace: s.Partitions.NewPace()}
+func (s *Server) serve(client *frontend.Conn) {
+	c := &conn{srv: s, pace: s.Partitions.NewPace()}
+	c.client, c.nc, c.sc = client, client.Conn, client.Scope
 	if c.usesSASL() {
-		c.session.loginBy = s.h.Now().Add(loginTimeout)
+		c.session.loginBy = s.h.Now().Add(access.LoginTimeout)
 	}
 	c.open()
 	defer c.end()
@@ -79,20 +79,19 @@ func (s *Server) serve(_ *host.Scope, nc host.Conn, l *Listener, slot connSlot) 
 	if err != nil && !errors.Is(err, io.EOF) && !errors.Is(err, host.ErrReset) &&
 		!errors.Is(err, host.ErrClosed) && c.sc.Err() == nil && !s.sup.Draining() {
 		s.counters.BadRequests.Add(1)
-		s.h.Log().Warn("client connection closed", "client", nc.Peer().Addr, "error", err)
+		s.h.Log().Warn("client connection closed", "client", c.nc.Peer().Addr, "error", err)
 	}
 	if err != nil && !s.sup.Draining() {
-		c.cancel() // nobody is there to hear the answers
+		client.Cancel() // nobody is there to hear the answers
 	}
 }
 
 func (c *conn) open() {
 	c.mu.Init(c.srv.h)
-	c.answers.Init(c.srv.h, answersMax/2)    // as many again are in the responder's hands
-	c.sc, c.cancel = c.srv.sup.Root.Child(0) // not of the reader's, which ends before the last answers have left
+	c.answers.Init(c.srv.h, answersMax/2) // as many again are in the responder's hands
 	c.in.init(c.srv.h, c.nc, &c.srv.buffers, c.arm, c.disarm, c.extendIdle)
 	c.boundReads(c.srv.h.Now() + c.idleMax())
-	c.srv.addConn(c)
+	c.client.OnDrain(c.drain)
 }
 
 // end comes when nothing is read any more. Whoever answers for the connection then ends it: if nobody does, the reader,
@@ -110,11 +109,7 @@ func (c *conn) end() {
 }
 
 // shut ends the connection for good.
-func (c *conn) shut() {
-	c.cancel()
-	c.nc.Close()
-	c.srv.dropConn(c)
-}
+func (c *conn) shut() { _ = c.client.Close() }
 
 const keyFetch = int16(kmsg.Fetch)
 

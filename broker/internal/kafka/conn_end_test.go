@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/weirmq/weir/broker/internal/frontend"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/broker/internal/session"
 	"github.com/weirmq/weir/broker/internal/stats"
@@ -20,31 +21,36 @@ func TestWhatWasReadLastIsAnsweredByTheReader(t *testing.T) {
 	w := sim.New(sim.Config{Seed: 1})
 	defer func() { require.NoError(t, w.Close()) }()
 	require.NoError(t, w.Do(w.Machine("m"), func(h host.Host, sc *host.Scope) error {
-		l, err := h.Network().Listen("m:1")
-		if err != nil {
-			return err
-		}
-		client, err := h.Network().Dial(sc, "m:1")
-		if err != nil {
-			return err
-		}
-		nc, err := l.Accept(sc)
-		if err != nil {
-			return err
-		}
 		sup := supervisor.New(h)
 		sup.Start(sc, nil)
 		member := session.New(sup, 1, session.Config{}, nil, session.Standalone())
 		topics := replica.NewTopics(h, member, nil, nil, nil)
-		s := NewServer(sup, Config{RequestMemory: 100}, Backend{Member: member, Topics: topics}, &stats.Counters{})
-		c := &conn{srv: s, nc: nc}
+		counters := &stats.Counters{}
+		gateway := frontend.NewGateway(sup, frontend.Config{RequestMemory: 100}, nil, topics, counters)
+		var accepted host.Future[*frontend.Conn]
+		accepted.Init(h)
+		protocol := frontend.Protocol{Serve: func(c *frontend.Conn) { accepted.Complete(c, nil) }}
+		if _, err := gateway.Bind(protocol, frontend.Listener{Listen: "m:1"}, ""); err != nil {
+			return err
+		}
+		sup.Go("accept", gateway.Accept)
+		client, err := h.Network().Dial(sc, "m:1")
+		if err != nil {
+			return err
+		}
+		nc, err := accepted.Wait(sc, 0)
+		if err != nil {
+			return err
+		}
+		s := NewServer(gateway, Config{}, Backend{Member: member, Topics: topics}, counters)
+		c := &conn{srv: s, client: nc, nc: nc.Conn, sc: nc.Scope}
 		c.open()
 		require.True(t, s.requestMemory.TryAcquire(60))
 		last := &call{conn: c, key: -1, bytes: 60, done: true, refused: reply{bufs: [][]byte{[]byte("answer")}}}
 		require.True(t, c.answers.TryPush(last))
 		c.end()
 		require.True(t, s.requestMemory.TryAcquire(100), "its memory is free")
-		require.Empty(t, s.conns)
+		require.Zero(t, counters.Connections.Load())
 		got, err := io.ReadAll(client)
 		require.Equal(t, "answer", string(got))
 		require.ErrorIs(t, err, host.ErrReset, "one answer is too few for an end in order")

@@ -172,10 +172,11 @@ func (c *conn) read() error {
 		size := int64(int32(binary.BigEndian.Uint32(head)))
 		key := int16(binary.BigEndian.Uint16(head[4:]))
 		if head[0] == tlsHandshakeRecord && head[1] == tlsMajorVersion {
-			return hangUp("TLS handshake on listener %s, which is %s", c.listener.Name, c.listener.Security.Protocol())
+			l := c.client.Listener
+			return hangUp("TLS handshake on listener %s, which is %s", l.Name, l.Security.Protocol())
 		}
 		if c.identity == nil {
-			c.identify()
+			c.identity = c.client.Identify()
 		}
 		if consumed, err := c.checkSession(key); err != nil {
 			return err
@@ -205,35 +206,25 @@ func (c *conn) requestLimit(key int16) int64 {
 	if key != 0 {
 		return min(limit, requestBytesMax)
 	}
-	return min(limit, max(produceRequestBytesMax, c.srv.cfg.RequestMemory/2))
+	return min(limit, max(produceRequestBytesMax, c.srv.requestMemory.Size()/2))
 }
 
-// admitted takes a request that has its memory. Large ones that are not begun have half of all memory at most: however
-// slowly they come, the others go on.
+// admitted takes a request once it has its memory.
 func (c *conn) admitted(key int16, size int64) error {
-	charge := c.charge(size)
+	memory := c.srv.requestMemory
+	charge := memory.Charge(size)
 	if size > requestBytesMax {
-		if err := c.srv.largeRequests.Acquire(c.sc, charge); err != nil {
-			return err
-		}
-		defer c.srv.largeRequests.Release(charge)
+		return memory.AcquireAndRead(c.sc, charge, func() error { return c.take(key, int(size)) })
 	}
-	if !c.srv.requestMemory.TryAcquire(charge) {
-		probe.Hit(probe.BrokerMemoryWaited)
-		if err := c.srv.requestMemory.Acquire(c.sc, charge); err != nil {
-			return err
-		}
+	if err := memory.Acquire(c.sc, charge); err != nil {
+		return err
 	}
 	err := c.take(key, int(size))
 	if err != nil {
-		c.srv.requestMemory.Release(charge)
+		memory.Release(charge)
 	}
 	return err
 }
-
-// charge is the request memory that a request of size bytes takes. One that exceeds the share of large requests takes
-// that whole share, and so is read alone.
-func (c *conn) charge(size int64) int64 { return min(size, c.srv.cfg.RequestMemory/2) }
 
 // halfRead explains a connection that ended in the middle of a request of size bytes.
 func halfRead(err error, size int64) error {
@@ -257,7 +248,7 @@ func (c *conn) take(key int16, size int) error {
 	} else {
 		call = newCall()
 	}
-	call.conn, call.bytes, call.received = c, c.charge(int64(size)), c.srv.h.Now()
+	call.conn, call.bytes, call.received = c, c.srv.requestMemory.Charge(int64(size)), c.srv.h.Now()
 	call.identity = c.identity
 	var frame []byte
 	switch {

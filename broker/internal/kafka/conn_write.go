@@ -66,7 +66,7 @@ func (c *conn) respond() {
 func (c *conn) heard(ok bool) {
 	if !ok && !c.out.lost {
 		c.out.lost = true
-		c.cancel()
+		c.client.Cancel()
 		c.nc.Close()
 	}
 }

@@ -1,5 +1,6 @@
 // Package kafka speaks the Kafka wire protocol. It decodes requests, calls the [Backend], and translates Go errors to
-// error codes (errors.go). It assigns no offsets and checks no fence.
+// error codes (errors.go). It assigns no offsets and checks no fence. Package frontend owns its connections, and
+// package access its clients' logins, ACLs and quotas.
 //
 // Each API is one file, api_NN_name.go, and one row in versions.go.
 //

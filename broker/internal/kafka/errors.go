@@ -6,6 +6,7 @@ import (
 
 	"github.com/weirmq/weir/broker/batch"
 	"github.com/weirmq/weir/broker/group"
+	"github.com/weirmq/weir/broker/internal/access"
 	"github.com/weirmq/weir/broker/internal/admin"
 	"github.com/weirmq/weir/broker/internal/coordinator"
 	"github.com/weirmq/weir/broker/internal/replica"
@@ -61,6 +62,13 @@ var errorCodes = []struct {
 	{txn.ErrConcurrent, codeConcurrentTransactions},
 	{txn.ErrTooLarge, codePolicyViolation},
 	{txn.ErrFull, codePolicyViolation},
+
+	{access.ErrACLsDisabled, codeSecurityDisabled},
+	{access.ErrFeatureLevel, codeUnsupportedVersion},
+	{access.ErrCredential, codeUnacceptableCredential},
+	{access.ErrDuplicateCredential, codeDuplicateResource},
+	{access.ErrNoCredential, codeResourceNotFound},
+	{errUnknownMechanism, codeUnsupportedSASLMechanism},
 
 	{admin.ErrTopicExists, codeTopicAlreadyExists},
 	{admin.ErrTopicName, codeInvalidTopic},

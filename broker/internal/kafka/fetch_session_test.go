@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/weirmq/weir/broker/internal/access"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/sim"
 )
@@ -29,12 +30,12 @@ func TestSessionCacheLimits(t *testing.T) {
 		var c sessionCache
 		c.init(h, func() int { return 2 }, 10)
 		open := func(topic string, partitions int) *incrementalSession {
-			use, code := c.begin(sessionRequest(0, 0, topic, partitions), anonymousPrincipal)
+			use, code := c.begin(sessionRequest(0, 0, topic, partitions), access.Anonymous)
 			assert.Zero(t, code)
 			return use.session
 		}
 		add := func(s *incrementalSession, topic string, partitions int) Code {
-			_, code := c.begin(sessionRequest(s.slot.id, s.epoch, topic, partitions), anonymousPrincipal)
+			_, code := c.begin(sessionRequest(s.slot.id, s.epoch, topic, partitions), access.Anonymous)
 			return code
 		}
 		assert.Nil(t, open("t", 11), "larger than the cache")

@@ -1,7 +1,6 @@
 package kafka
 
 import (
-	"github.com/weirmq/weir/broker/internal/clientmem"
 	"github.com/weirmq/weir/broker/internal/quota"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/observe/tracing"
@@ -30,21 +29,10 @@ type callMeter struct {
 	hasTurn        bool // a fetch that is served even if its quota is overdrawn
 }
 
-// init prepares quotas and tracing.
-func (q *quotas) init(s *Server) {
-	q.mu.Init(s.h)
-	q.held.Init(s.h, s.cfg.RequestMemory/4)
-	q.ledger.Memory = s.cfg.ClientMemory.Share(clientmem.Quotas, 0)
-	q.table.Store(&quota.Table{})
-	if traces := s.cfg.Telemetry.Traces; traces != nil {
-		s.Partitions.SetTraces(traces)
-	}
-}
-
 // admit runs in the reader task, between decoding a request and beginning it.
 func (m *connMeter) admit(c *conn, call *call) error {
 	if m.throttle == nil {
-		if len(c.srv.quotas.current(c.srv).Entities) == 0 {
+		if len(c.srv.access.Quotas.Table().Entities) == 0 {
 			return nil
 		}
 		m.throttle = newThrottle(c)

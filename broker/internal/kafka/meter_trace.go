@@ -25,7 +25,7 @@ func (c *conn) trace(traces *tracing.Recorder, call *call, r reply, err error) {
 	}
 	attributes := []slog.Attr{
 		slog.String("messaging.system", "kafka"), slog.String("messaging.client.id", call.clientID),
-		slog.String("client.address", call.clientIP()), slog.Int("weir.node.id", int(c.srv.Member.NodeID)),
+		slog.String("client.address", call.identity.Host), slog.Int("weir.node.id", int(c.srv.Member.NodeID)),
 		slog.Int("weir.api.version", int(call.version)),
 	}
 	outcome, failure := outcomeOf(c.srv, call), ""

@@ -1,12 +1,10 @@
 package kafka
 
 import (
-	"fmt"
-	"slices"
-
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirmq/weir/broker/group"
+	"github.com/weirmq/weir/broker/internal/access"
 	"github.com/weirmq/weir/broker/internal/acl"
 	"github.com/weirmq/weir/broker/internal/replica"
 )
@@ -23,50 +21,41 @@ var denialCodes = [...]Code{
 	acl.TransactionalID: codeTransactionalIDAuthFailed,
 }
 
-// permissions is what the sender of a request may do. Obtaining it and asking it take no lock and do not allocate.
+// principal returns the authenticated principal of the request's connection, such as "User:alice".
+func (c *call) principal() string { return c.identity.Principal }
+
+// permissions is what the sender of a request may do, in Kafka's error codes. Obtaining it and asking it take no lock
+// and do not allocate.
 type permissions struct {
-	s      *Server
-	acls   *aclSnapshot // nil if the sender may do everything
-	client acl.Client
-	key    int16 // of the request
+	access.Permissions
+	s   *Server
+	key int16 // of the request
 }
 
 func permissionsOf(s *Server, c *call) permissions {
-	p := permissions{s: s, key: c.key}
-	if acls := s.authorizer.snapshot(); acls.enforced && !slices.Contains(s.authorizer.superUsers, c.principal()) {
-		p.acls, p.client = acls, acl.Client{Principal: c.principal(), Host: c.clientIP()}
-	}
-	return p
+	return permissions{Permissions: c.identity.Permissions(), s: s, key: c.key}
 }
 
-func (p permissions) unrestricted() bool { return p.acls == nil }
+func (p permissions) unrestricted() bool { return p.Unrestricted() }
 
 func (p permissions) operations(t acl.ResourceType, name string) int32 {
-	if p.unrestricted() {
-		return int32(acl.AllOperations)
-	}
-	return int32(p.acls.Allowed(p.client, t, name))
+	return int32(p.Operations(t, name))
 }
 
-// may is for filtering listings and trying alternatives, where a denial is not worth logging.
 func (p permissions) may(op acl.Operation, t acl.ResourceType, name string) bool {
-	return acl.Operations(p.operations(t, name)).Has(op)
+	return p.May(op, t, name)
 }
 
 func (p permissions) mayOnCluster(op acl.Operation) bool {
-	return p.may(op, acl.Cluster, acl.ClusterName)
+	return p.May(op, acl.Cluster, acl.ClusterName)
 }
 
 // check returns codeNone, or logs the denial and returns its code.
 func (p permissions) check(op acl.Operation, t acl.ResourceType, name string) Code {
-	if p.may(op, t, name) {
+	if p.May(op, t, name) {
 		return codeNone
 	}
-	if omitted, ok := p.s.authorizer.denials.admit(p.s.h.Now()); ok {
-		p.s.h.Log().Warn("authorization denied", "principal", p.client.Principal, "client", p.client.Host,
-			"api", kmsg.NameForKey(p.key), "operation", op.String(), "resource", fmt.Sprintf("%s:%.260s", t, name),
-			"omitted", omitted)
-	}
+	p.LogDenial(kmsg.NameForKey(p.key), op, t, name)
 	return denialCodes[t]
 }
 
@@ -98,11 +87,8 @@ func (p permissions) topicFilter() group.TopicFilter {
 	if p.unrestricted() {
 		return group.TopicFilter{}
 	}
-	if !p.acls.UsesHosts() { // members with equal keys share the work of filtering
-		p.client.Host = ""
-	}
 	return group.TopicFilter{
-		Key:    fmt.Sprintf("%d %s %s", p.acls.version, p.client.Host, p.client.Principal),
+		Key:    p.Key(), // members with equal keys share the work of filtering
 		Allows: func(topic string) bool { return p.may(acl.Describe, acl.Topic, topic) },
 	}
 }

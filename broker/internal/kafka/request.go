@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/weirmq/weir/broker/internal/access"
 	"github.com/weirmq/weir/host"
 )
 
@@ -29,7 +30,7 @@ func hangUp(format string, args ...any) error {
 // call is one request on its way through a connection.
 type call struct {
 	conn        *conn
-	identity    *identity
+	identity    *access.Client
 	api         *api
 	key         int16
 	version     int16

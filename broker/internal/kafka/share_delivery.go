@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/weirmq/weir/broker/internal/access"
 	"github.com/weirmq/weir/broker/internal/admin"
 	"github.com/weirmq/weir/broker/internal/queue"
 	"github.com/weirmq/weir/broker/internal/replica"
@@ -82,7 +83,7 @@ func (s *Server) shareSession(c *call, group, member *string, req share.SessionR
 		return nil, invalidShareRequest("the member id must have 1 to %d bytes", shareMemberIDMax)
 	}
 	req.Group, req.Member, req.Connection = *group, *member, c.conn.sc
-	if principal := c.principal(); principal != anonymousPrincipal {
+	if principal := c.principal(); principal != access.Anonymous {
 		// Any client that may describe the group sees its member ids, so sessions and locks belong to the principal too.
 		req.Member = strconv.Quote(principal) + *member
 	} else if strings.HasPrefix(*member, `"`) {

@@ -2,25 +2,15 @@ package kafka
 
 import (
 	"encoding/binary"
-	"errors"
 	"slices"
-	"strings"
 	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/weirmq/weir/broker/internal/access"
 	"github.com/weirmq/weir/broker/internal/quota"
-	"github.com/weirmq/weir/broker/internal/stats"
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/metadata"
-)
-
-// What request_percentage charges, in percent of one core-second. Handlers share their threads and mostly wait, so
-// their CPU time is estimated: 50 µs for a request, and 1 ns for each byte of it and its response.
-const (
-	requestCost = 100 * 50e-6
-	byteCost    = 100 * 1e-9
 )
 
 // How long the first request of a connection may wait for an overdrawn quota.
@@ -32,29 +22,6 @@ const (
 )
 
 const overQuotaText = "the client's quota is used up; nothing was appended; retry after the throttle time"
-
-// quotas is the server's view of client quotas, and their usage on this broker.
-type quotas struct {
-	table atomic.Pointer[quota.Table]
-	held  host.Semaphore // the part of the request memory that requests may keep while they wait for a quota
-
-	mu     host.Mutex // guards ledger, and serializes reloading table
-	ledger quota.Ledger
-}
-
-// current returns the quotas as of the metadata that requests see. It takes no lock unless they may have changed.
-func (q *quotas) current(s *Server) *quota.Table {
-	version := s.Topics.EntitiesVersion()
-	if t := q.table.Load(); t.Version >= version {
-		return t
-	}
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	if q.table.Load().Version < version {
-		s.Member.Meta.Read(func(state *metadata.State) { q.table.Store(quota.Load(state.Entities())) })
-	}
-	return q.table.Load()
-}
 
 // throttle enforces quotas on one connection as in KIP-219: a request over quota is served, its response has the
 // throttle time, and the connection is muted for that long. Muting does not restrain a client that opens another
@@ -85,14 +52,12 @@ func newThrottle(c *conn) *throttle {
 
 // resolve updates the limits for a client. It takes the ledger's lock once per quota.LimitsValid.
 func (t *throttle) resolve(now host.Time, client quota.Client) {
-	q := &t.c.srv.quotas
-	table := q.current(t.c.srv)
+	q := &t.c.srv.access.Quotas
+	table := q.Table()
 	if table == t.table && client == t.client && now.Sub(t.resolved) < quota.LimitsValid {
 		return
 	}
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	limits := q.ledger.Limits(now, table, client)
+	limits := q.Limits(now, table, client)
 	for k := range limits {
 		if table != t.table && limits[k] != t.limits[k] {
 			t.mutedUntil[k].Store(0) // the quota was changed or removed
@@ -106,7 +71,7 @@ func (t *throttle) resolve(now host.Time, client quota.Client) {
 func (t *throttle) admit(call *call) error {
 	s := t.c.srv
 	now := s.h.Now()
-	_, user, _ := strings.Cut(call.principal(), ":")
+	user := call.identity.User()
 	t.resolve(now, quota.Client{User: user, ID: call.clientID})
 	call.meter.throttle, call.meter.limits = t, t.limits
 	produce := call.key == int16(kmsg.Produce)
@@ -117,19 +82,19 @@ func (t *throttle) admit(call *call) error {
 	}
 	turn := slices.Max(turns[:])
 	behindRefused := now < t.refusing[quota.Request] || produce && now < t.refusing[quota.Produce]
-	if behindRefused || turn > now && (turn.Sub(now) > patience(call) || !s.quotas.held.TryAcquire(call.bytes)) {
+	if behindRefused || turn > now && (turn.Sub(now) > patience(call) || !s.quotaWaits.TryAcquire(call.bytes)) {
 		call.meter.refused = true
 		for k := range turns {
 			t.refusing[k] = max(t.refusing[k], turns[k])
 		}
 	}
-	t.charge(call, quota.Request, now, requestCost+byteCost*float64(call.bytes))
+	t.charge(call, quota.Request, now, access.RequestCost+access.ByteCost*float64(call.bytes))
 	if produce {
 		t.charge(call, quota.Produce, now, float64(call.bytes))
 	}
 	switch {
 	case !call.meter.refused && turn > now:
-		defer s.quotas.held.Release(call.bytes)
+		defer s.quotaWaits.Release(call.bytes)
 		return t.hold(call, turns)
 	case !call.meter.refused || produce || call.key == keyFetch:
 		return nil
@@ -230,10 +195,7 @@ func (t *throttle) awaitUnmuted() error {
 // pause waits until a time, but no longer than the limits are valid, and then updates them.
 func (t *throttle) pause(until host.Time) error {
 	s := t.c.srv
-	switch err := s.sup.AwaitDraining(t.c.sc, min(until, s.h.Now().Add(quota.LimitsValid))); {
-	case err == nil:
-		return host.ErrClosed
-	case !errors.Is(err, host.ErrTimeout) || t.c.sc.Err() != nil:
+	if err := s.access.Quotas.Pause(t.c.sc, until); err != nil {
 		return err
 	}
 	t.resolve(s.h.Now(), t.client)
@@ -297,7 +259,7 @@ func throttledFetch(call *call, use sessionUse) reply {
 // respond charges a response and returns it with its throttle time.
 func (t *throttle) respond(call *call, r reply) reply {
 	now, size := t.c.srv.h.Now(), r.size()
-	t.charge(call, quota.Request, now, byteCost*float64(size))
+	t.charge(call, quota.Request, now, access.ByteCost*float64(size))
 	fetch := call.key == keyFetch || call.key == int16(kmsg.ShareFetch)
 	if fetch {
 		t.charge(call, quota.Fetch, now, float64(size))
@@ -306,7 +268,7 @@ func (t *throttle) respond(call *call, r reply) reply {
 	if call.meter.throttledUntil == 0 || wait <= 0 {
 		return r
 	}
-	countThrottle(t.c.srv.counters, call.meter.throttledBy, wait)
+	t.c.srv.access.Quotas.CountThrottle(call.meter.throttledBy, wait)
 	if size == 0 { // acks=0
 		return r
 	}
@@ -325,12 +287,4 @@ func (t *throttle) respond(call *call, r reply) reply {
 		r.bufs = encodeAs(call.correlation, flexible, resp).bufs
 	}
 	return r
-}
-
-func countThrottle(c *stats.Counters, k quota.Kind, wait time.Duration) {
-	throttled := [...]*stats.Throttled{
-		quota.Fetch: &c.FetchThrottled, quota.Produce: &c.ProduceThrottled, quota.Request: &c.RequestThrottled,
-	}[k]
-	throttled.Requests.Add(1)
-	throttled.Nanos.Add(int64(wait))
 }

@@ -26,7 +26,7 @@ type api struct {
 	advertise int16 // lowest version in the ApiVersions answer: min, but 0 for Produce (KAFKA-18659)
 	begin     begin // nil for all but Produce
 	finish    finish
-	access    access
+	access    apiAccess
 	layouts   [][]field // of requests, from min on
 }
 

@@ -243,6 +243,12 @@ type topicConfig struct {
 	cluster *clustersettings.Effective // supplied the defaults
 }
 
+// Config returns the topic's effective settings. The caller must not change them.
+func (t *Topic) Config() *topicconfig.Config { return &t.config.Config }
+
+// Config returns the effective settings of the partition's topic. The caller must not change them.
+func (p *Partition) Config() *topicconfig.Config { return &p.limits().Config }
+
 // Replicas appends this broker's replicas of t, open or not, to list.
 func (t *Topic) Replicas(list []*Replica) []*Replica {
 	for i := range t.Partitions {

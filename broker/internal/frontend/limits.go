@@ -1,4 +1,4 @@
-package kafka
+package frontend
 
 import (
 	"fmt"
@@ -10,9 +10,8 @@ import (
 )
 
 const (
-	// The memory of a connection between requests: mostly its reader's stack, and the record buffers of TLS.
-	plainConnBytes = 8 << 10
-	tlsConnBytes   = 48 << 10
+	// tlsBytes is what the record buffers of TLS add to Protocol.ConnBytes.
+	tlsBytes = 40 << 10
 	// connsAlwaysAdmitted need no room in the client memory. Otherwise a small broker whose caches are idle would
 	// refuse an ordinary number of clients, and state that is stored could lock out its owners.
 	connsAlwaysAdmitted = 10_000
@@ -24,7 +23,6 @@ const (
 // connLimits admits connections by their number, their address and their memory.
 type connLimits struct {
 	memory clientmem.Share
-	log    logLimiter
 
 	mu    host.Mutex // guards the fields below
 	open  int64
@@ -41,13 +39,12 @@ type connSlot struct {
 func (l *connLimits) init(h host.Host, memory clientmem.Share) {
 	l.memory, l.byIP = memory, map[string]int64{}
 	l.mu.Init(h)
-	l.log.mu.Init(h)
 }
 
-func slotOf(addr string, security Security) connSlot {
-	slot := connSlot{ip: addr[:max(0, strings.LastIndexByte(addr, ':'))], bytes: plainConnBytes}
-	if security.TLS != nil {
-		slot.bytes = tlsConnBytes
+func slotOf(addr string, s *socket) connSlot {
+	slot := connSlot{ip: addr[:max(0, strings.LastIndexByte(addr, ':'))], bytes: s.protocol.ConnBytes}
+	if s.Security.TLS != nil {
+		slot.bytes += tlsBytes
 	}
 	return slot
 }

@@ -1,4 +1,4 @@
-package kafka
+package frontend
 
 import (
 	"testing"
@@ -15,12 +15,13 @@ func TestConnectionsAreAdmittedByAddressAndMemory(t *testing.T) {
 	w := sim.New(sim.Config{Seed: 1})
 	require.NoError(t, w.Do(w.Machine("m"), func(h host.Host, _ *host.Scope) error {
 		pool, settings := clientmem.NewPool(1<<20), clustersettings.Defaults()
+		plain := &socket{protocol: Protocol{ConnBytes: 8 << 10}}
 		var l connLimits
 		l.init(h, pool.Share(clientmem.Connections, 0))
-		first, other := slotOf("[::1]:1", Security{}), slotOf("[::2]:1", Security{})
+		first, other := slotOf("[::1]:1", plain), slotOf("[::2]:1", plain)
 		settings[clustersettings.ConnectionsPerIP] = 1
 		require.NoError(t, l.admit(first, &settings))
-		require.ErrorContains(t, l.admit(slotOf("[::1]:2", Security{}), &settings), "max.connections.per.ip")
+		require.ErrorContains(t, l.admit(slotOf("[::1]:2", plain), &settings), "max.connections.per.ip")
 		require.NoError(t, l.admit(other, &settings))
 		l.release(first)
 		l.release(other)
@@ -40,7 +41,7 @@ func TestConnectionsAreAdmittedByAddressAndMemory(t *testing.T) {
 		for range connsAlwaysAdmitted + 1 {
 			require.NoError(t, roomy.admit(first, &settings))
 		}
-		require.EqualValues(t, (connsAlwaysAdmitted+1)*plainConnBytes, pool.Used())
+		require.EqualValues(t, (connsAlwaysAdmitted+1)*plain.protocol.ConnBytes, pool.Used())
 		for range connsAlwaysAdmitted + 1 {
 			roomy.release(first)
 		}

@@ -1,19 +1,19 @@
-package kafka
+package access
 
 import (
 	"fmt"
 	"slices"
 	"strings"
 	"sync/atomic"
-	"time"
 
 	"github.com/weirmq/weir/broker/internal/acl"
+	"github.com/weirmq/weir/broker/internal/stats"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/metadata/metadatapb"
 )
 
-// Authorization configures Kafka ACLs.
+// Authorization configures ACLs.
 type Authorization struct {
 	// Enabled makes the broker enforce ACLs. A broker also enforces them while its cluster stores any, so that one that
 	// was started without this setting does not expose the cluster's data.
@@ -38,12 +38,13 @@ func (a Authorization) SuperUserList() (principals []string) {
 
 const aclKind = metadatapb.EntityKind_ENTITY_KIND_ACL
 
-// authorizer keeps an index of the cluster's ACLs up to date.
-type authorizer struct {
-	s          *Server
+// ACLs keeps an index of the cluster's ACLs up to date, and stores changes to them.
+type ACLs struct {
+	deps       Deps
+	cfg        Authorization
 	superUsers []string
 	current    atomic.Pointer[aclSnapshot] // nil before the first request
-	denials    denialLog
+	denials    stats.LogLimiter
 
 	mu      host.Mutex // serializes refresh, and guards the fields below
 	version uint64     // of the entity table
@@ -57,14 +58,18 @@ type aclSnapshot struct {
 	enforced bool
 }
 
-func (a *authorizer) init(s *Server) {
-	a.s, a.superUsers = s, s.cfg.Authorization.SuperUserList()
-	a.mu.Init(s.h)
+// List returns the ACLs as of this broker's metadata, or ErrACLsDisabled. The caller must not change them.
+func (a *ACLs) List() ([]acl.Binding, error) {
+	acls := a.refresh()
+	if !acls.enforced {
+		return nil, errACLsDisabled
+	}
+	return acls.Bindings(), nil
 }
 
 // snapshot returns the current ACLs. The first request loads them, so none is served without them: a broker accepts
 // connections only after it has caught up with the controllers.
-func (a *authorizer) snapshot() *aclSnapshot {
+func (a *ACLs) snapshot() *aclSnapshot {
 	if current := a.current.Load(); current != nil {
 		return current
 	}
@@ -72,11 +77,11 @@ func (a *authorizer) snapshot() *aclSnapshot {
 }
 
 // refresh returns a snapshot that is as recent as this broker's metadata. The first call starts follow.
-func (a *authorizer) refresh() *aclSnapshot {
+func (a *ACLs) refresh() *aclSnapshot {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	previous, names, version := a.current.Load(), a.names, a.version
-	a.s.Member.Meta.Read(func(state *metadata.State) {
+	a.deps.Member.Meta.Read(func(state *metadata.State) {
 		if table := state.Entities(); table.Version() != a.version {
 			a.version, names = table.Version(), table.Names(aclKind)
 		}
@@ -84,7 +89,7 @@ func (a *authorizer) refresh() *aclSnapshot {
 	if previous != nil && (version == a.version || slices.Equal(names, a.names)) {
 		return previous
 	}
-	cfg, log := a.s.cfg.Authorization, a.s.h.Log()
+	cfg, log := a.cfg, a.deps.Supervisor.Host.Log()
 	bindings := make([]acl.Binding, 0, len(names))
 	for _, name := range names {
 		if b, err := acl.Decode(name); err != nil {
@@ -106,44 +111,19 @@ func (a *authorizer) refresh() *aclSnapshot {
 	a.names = names
 	a.current.Store(next)
 	if previous == nil {
-		a.s.h.Go(a.s.sup.Root, "broker.acls", a.follow)
+		a.deps.Supervisor.Host.Go(a.deps.Supervisor.Root, "broker.acls", a.follow)
 	}
 	return next
 }
 
 // follow applies changes in the background until the broker stops.
-func (a *authorizer) follow(sc *host.Scope) {
+func (a *ACLs) follow(sc *host.Scope) {
 	for seen := uint64(0); ; {
-		index, err := a.s.Member.Meta.Wait(sc, seen, 0)
+		index, err := a.deps.Member.Meta.Wait(sc, seen, 0)
 		if err != nil {
 			return
 		}
 		seen = index
 		a.refresh()
 	}
-}
-
-// A broker logs at most denialsPerInterval denials in each denialInterval.
-const (
-	denialsPerInterval = 20
-	denialInterval     = 10 * time.Second
-)
-
-// denialLog limits the rate of log lines without a lock.
-type denialLog struct {
-	until   atomic.Int64 // the host.Time at which the interval ends
-	count   atomic.Int64 // denials in the interval
-	omitted atomic.Int64 // denials since the last line
-}
-
-// admit reports whether to log a denial, and how many were omitted before it.
-func (l *denialLog) admit(now host.Time) (omitted int64, ok bool) {
-	if until := l.until.Load(); int64(now) >= until && l.until.CompareAndSwap(until, int64(now.Add(denialInterval))) {
-		l.count.Store(0)
-	}
-	if l.count.Add(1) > denialsPerInterval {
-		l.omitted.Add(1)
-		return 0, false
-	}
-	return l.omitted.Swap(0), true
 }

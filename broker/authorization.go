@@ -1,6 +1,0 @@
-package broker
-
-import "github.com/weirmq/weir/broker/internal/kafka"
-
-// Authorization configures Kafka ACLs.
-type Authorization = kafka.Authorization

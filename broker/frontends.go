@@ -1,0 +1,40 @@
+package broker
+
+import (
+	"github.com/weirmq/weir/broker/internal/access"
+	"github.com/weirmq/weir/broker/internal/admin"
+	"github.com/weirmq/weir/broker/internal/frontend"
+	"github.com/weirmq/weir/broker/internal/kafka"
+	"github.com/weirmq/weir/broker/internal/replica"
+)
+
+// addFrontends creates the client layer, and the server of each protocol on it.
+func (b *Broker) addFrontends(topics *replica.Topics, admins *admin.Admin) {
+	cfg := &b.cfg
+	control := access.New(
+		access.Deps{Supervisor: b.sup, Member: b.member, Topics: topics, Admin: admins, Counters: &b.counters},
+		access.Config{Authorization: cfg.Authorization, SASL: cfg.Listeners.SASL, ClientMemory: b.clients})
+	b.gateway = frontend.NewGateway(b.sup, frontend.Config{RequestMemory: cfg.RequestMemory, ClientMemory: b.clients},
+		control, topics, &b.counters)
+	b.server = kafka.NewServer(b.gateway, kafka.Config{
+		Listen: cfg.Listen, Slabs: cfg.Slabs, ClientMemory: b.clients, Listeners: cfg.Listeners, Telemetry: cfg.Telemetry,
+	}, kafka.Backend{
+		Member: b.member, Topics: topics, Partitions: b.partitions, Groups: b.groups,
+		Admin: admins, Transactions: b.txns, Shares: b.shares,
+	}, &b.counters)
+	b.frontends = append(b.frontends, b.server)
+}
+
+// listen binds every listener or none.
+func (b *Broker) listen() error {
+	for _, f := range b.frontends {
+		if err := f.Listen(); err != nil {
+			b.gateway.Close()
+			return err
+		}
+	}
+	return nil
+}
+
+// Endpoints returns the bound listeners of all protocols, Kafka's first. Call it after Start.
+func (b *Broker) Endpoints() []Endpoint { return b.gateway.Endpoints() }

@@ -1,0 +1,106 @@
+package access
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/weirmq/weir/broker/internal/acl"
+	"github.com/weirmq/weir/broker/internal/replica"
+	"github.com/weirmq/weir/broker/internal/session"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/metadata/metadatapb"
+)
+
+const (
+	// ACLChangesMax bounds the ACLs that one request creates or deletes, as in Kafka.
+	ACLChangesMax = 10_000
+	// aclCommandBytes is the size at which a change continues in another metadata command.
+	aclCommandBytes = 512 << 10
+	// aclChangesLogged bounds the ACLs of one request that the log lists.
+	aclChangesLogged = 100
+)
+
+// ACLChange is the permission to change ACLs, for one request.
+type ACLChange struct {
+	Stored []acl.Binding // as of the controllers' latest acknowledgement; read-only
+	acls   *ACLs
+	by     *Client
+}
+
+// BeginChange catches up with the controllers, or returns why a request with so many ACLs or filters cannot proceed.
+// It does not authorize the client.
+func (a *ACLs) BeginChange(sc *host.Scope, by *Client, elements int) (*ACLChange, error) {
+	stale := a.deps.Topics.CatchUp(sc) != nil
+	stored, err := a.List()
+	switch {
+	case err != nil:
+		return nil, err
+	case elements > ACLChangesMax:
+		return nil, replica.Explain(replica.ErrPolicy,
+			fmt.Sprintf("a request may have at most %d ACLs or filters", ACLChangesMax))
+	case stale:
+		return nil, replica.Explain(replica.ErrTimeout, "the controllers did not respond; nothing was changed")
+	}
+	if err := a.deps.requireLevel("storing ACLs"); err != nil {
+		return nil, err
+	}
+	return &ACLChange{Stored: stored, acls: a, by: by}, nil
+}
+
+// requireLevel refuses to store users, ACLs and quotas before every node can read them.
+func (d *Deps) requireLevel(feature string) error {
+	if d.Member.HasLevel(metadata.LevelTransactions) {
+		return nil
+	}
+	return replica.Explain(ErrFeatureLevel, session.NeedsLevel(feature, metadata.LevelTransactions))
+}
+
+// Create stores valid ACLs. A large change takes several commands, so denials come first.
+func (c *ACLChange) Create(sc *host.Scope, bindings []acl.Binding) error {
+	return c.store(sc, denialsFirst(bindings), []metadata.Config{{Key: "v", Value: "1"}}, "ACL created")
+}
+
+// Delete removes ACLs, denials last.
+func (c *ACLChange) Delete(sc *host.Scope, bindings []acl.Binding) error {
+	bindings = denialsFirst(bindings)
+	slices.Reverse(bindings)
+	return c.store(sc, bindings, nil, "ACL deleted")
+}
+
+// denialsFirst also drops repetitions.
+func denialsFirst(bindings []acl.Binding) (list []acl.Binding) {
+	seen := make(map[acl.Binding]bool, len(bindings))
+	for _, b := range bindings {
+		if !seen[b] {
+			seen[b] = true
+			list = append(list, b)
+		}
+	}
+	slices.SortStableFunc(list, func(a, b acl.Binding) int { return cmp.Compare(a.Permission, b.Permission) })
+	return list
+}
+
+func (c *ACLChange) store(sc *host.Scope, bindings []acl.Binding, settings []metadata.Config, message string) error {
+	defer c.acls.refresh()
+	deps := &c.acls.deps
+	for done := 0; done < len(bindings); {
+		var entities []*metadatapb.Entity
+		for size := 0; size < aclCommandBytes && done+len(entities) < len(bindings); {
+			name := bindings[done+len(entities)].Encode()
+			entities = append(entities, metadata.NewEntity(aclKind, name, settings))
+			size += len(name)
+		}
+		plan := func(*metadata.Entities) ([]*metadatapb.Entity, error) { return entities, nil }
+		if err := deps.Admin.AlterEntities(sc, plan); err != nil {
+			return err
+		}
+		for i := done; i < min(done+len(entities), aclChangesLogged); i++ {
+			deps.Supervisor.Host.Log().Info(message, "acl", bindings[i].String(), "by", c.by.Principal,
+				"batch", len(bindings))
+		}
+		done += len(entities)
+	}
+	return nil
+}

@@ -1,0 +1,115 @@
+// Package access decides who a client is, what it may do and how fast, in the same way for every protocol.
+//
+// A front end obtains a [Client] for each connection from [Control.Unauthenticated], and replaces it with the result of
+// a login if its listener requires one. It then calls [Client.Authorize] before each operation and [Client.Charge] for
+// the bytes that the operation moved. Decisions are Go errors and durations; the front end reports them in its
+// protocol's terms.
+//
+// The rules themselves are in packages acl, quota and sasl, which do no I/O. This package keeps their tables current
+// and stores changes to them. Everything is safe for concurrent use, except a [Login].
+package access
+
+import (
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/weirmq/weir/broker/internal/admin"
+	"github.com/weirmq/weir/broker/internal/clientmem"
+	"github.com/weirmq/weir/broker/internal/quota"
+	"github.com/weirmq/weir/broker/internal/replica"
+	"github.com/weirmq/weir/broker/internal/sasl"
+	"github.com/weirmq/weir/broker/internal/session"
+	"github.com/weirmq/weir/broker/internal/stats"
+	"github.com/weirmq/weir/broker/internal/supervisor"
+)
+
+// Anonymous is the principal of a client that has not authenticated.
+const Anonymous = "User:ANONYMOUS"
+
+// Config is the access part of broker.Config.
+type Config struct {
+	Authorization Authorization
+	SASL          sasl.Config
+	ClientMemory  *clientmem.Pool // nil = no limit
+}
+
+// Deps are the parts of the broker that a Control uses.
+type Deps struct {
+	Supervisor *supervisor.Supervisor
+	Member     *session.Member
+	Topics     *replica.Topics
+	Admin      *admin.Admin
+	Counters   *stats.Counters
+}
+
+// Control is one broker's access control.
+type Control struct {
+	ACLs   ACLs
+	Quotas Quotas
+	Users  Users
+}
+
+// New returns a Control. Logins need Users.Start first.
+func New(deps Deps, cfg Config) *Control {
+	h := deps.Supervisor.Host
+	c := &Control{
+		ACLs: ACLs{
+			deps: deps, cfg: cfg.Authorization, superUsers: cfg.Authorization.SuperUserList(),
+			denials: stats.LogLimiter{Lines: 20, Interval: 10 * time.Second},
+		},
+		Quotas: Quotas{deps: deps},
+		Users:  Users{deps: deps, cfg: cfg, failures: stats.LogLimiter{Lines: 10, Interval: time.Second}},
+	}
+	c.ACLs.mu.Init(h)
+	c.Quotas.mu.Init(h)
+	c.Quotas.ledger.Memory = cfg.ClientMemory.Share(clientmem.Quotas, 0)
+	c.Quotas.table.Store(&quota.Table{})
+	c.Users.Memory.Init(h, loginMemoryBytes)
+	return c
+}
+
+// Identity says who sent a request, and to which listener.
+type Identity struct {
+	Principal string // such as "User:alice"
+	Host      string // the IP address, without a port or brackets
+	Listener  string
+	ID        string // the name that the client gives itself, for quotas by client id; may be empty
+}
+
+// User returns the principal without its type, as quotas name it.
+func (id Identity) User() string {
+	_, user, _ := strings.Cut(id.Principal, ":")
+	return user
+}
+
+// Client is an Identity under one broker's access control. The Identity is immutable: a login returns another Client,
+// so that each request keeps the one that it was read under.
+type Client struct {
+	Identity
+	control *Control
+	limits  atomic.Pointer[resolvedLimits]
+}
+
+// Client returns the client with an identity that the caller has verified.
+func (c *Control) Client(id Identity) *Client { return &Client{Identity: id, control: c} }
+
+// Unauthenticated returns the anonymous client at an address, which is "host:port".
+func (c *Control) Unauthenticated(addr, listener string) *Client {
+	ip := addr[:max(strings.LastIndexByte(addr, ':'), 0)]
+	return c.Client(Identity{Principal: Anonymous, Host: strings.Trim(ip, "[]"), Listener: listener})
+}
+
+// As returns the same client as a user whom the caller has authenticated.
+func (c *Client) As(user string) *Client {
+	id := c.Identity
+	id.Principal = "User:" + user
+	return c.control.Client(id)
+}
+
+// WithID returns the same client with the name that it gives itself.
+func (c *Client) WithID(name string) *Client {
+	id := c.Identity
+	id.ID = name
+	return c.control.Client(id)
+}

@@ -1,0 +1,21 @@
+package access
+
+import (
+	"errors"
+
+	"github.com/weirmq/weir/broker/internal/replica"
+)
+
+// Errors of this package, besides those of packages admin and sasl. Each comes as a replica.ClientError.
+var (
+	ErrDenied       = errors.New("access denied")
+	ErrACLsDisabled = errors.New("ACLs are not enforced")
+	ErrFeatureLevel = errors.New("the cluster's feature level is too low")
+
+	ErrCredential          = errors.New("unacceptable credential")
+	ErrDuplicateCredential = errors.New("duplicate credential")
+	ErrNoCredential        = errors.New("no such credential")
+)
+
+var errACLsDisabled = replica.Explain(ErrACLsDisabled,
+	"this broker does not enforce ACLs; start every broker with --acls")

@@ -1,0 +1,68 @@
+package forward
+
+import (
+	"slices"
+
+	"github.com/weirmq/weir/broker/batch"
+	"github.com/weirmq/weir/broker/internal/replica"
+	"github.com/weirmq/weir/host"
+)
+
+// Append stores a batch that the caller has built, and returns its base offset once it is durable. A batch with a
+// producer id is retried after an unknown outcome; the caller then owes that producer's part of rule 70.
+func (f *Forwarder) Append(sc *host.Scope, to Partition, b batch.Batch) (int64, error) {
+	return f.send(sc, to, append(to.appendTo(make([]byte, 0, partitionBytes+len(b))), b...))
+}
+
+// send is Append for an encoded request.
+func (f *Forwarder) send(sc *host.Scope, to Partition, request []byte) (base int64, _ error) {
+	idempotent := batch.Batch(request[partitionBytes:]).ProducerID() != batch.NoProducer
+	response, err := f.Call(sc, Request{To: to, Endpoint: f.appends, Body: request, Idempotent: idempotent})
+	if err != nil {
+		return -1, err
+	}
+	if _, err := cutNumbers(response, &base); err != nil {
+		return -1, replica.Explain(replica.ErrUnknownOutcome, err.Error())
+	}
+	return base, nil
+}
+
+// leaderAppend is a forwarded batch at the leader.
+type leaderAppend struct {
+	append replica.Append
+	done   host.Future[int64]
+}
+
+// Complete implements replica.Completion.
+func (a *leaderAppend) Complete(at replica.Appended, err error) { a.done.Complete(at.Base, err) }
+
+func (f *Forwarder) serveAppend(sc *host.Scope, request []byte) ([]byte, error) {
+	to, records, err := cutPartition(request)
+	if err != nil {
+		return nil, err
+	}
+	t, err := f.topic(sc, to)
+	if err != nil {
+		return nil, err
+	}
+	until := f.h.Now().Add(attemptTimeout)
+	p, err := f.deps.Topics.Await(sc, t, to.Index, until)
+	if err != nil {
+		return nil, err
+	}
+	if p.Config().LogAppendTime { // Prepare stamps the batch in place, and a local caller may send it again
+		records = slices.Clone(records)
+	}
+	a := &leaderAppend{}
+	a.done.Init(f.h)
+	a.append.Done = a
+	if a.append.Prepare(sc, until, p, records, batch.Rules{Zstd: true}) {
+		f.deps.Supervisor.InjectDelay(sc, "broker.forward.delay")
+		a.append.Submit(sc, until)
+	}
+	base, err := a.done.Wait(sc, 0) // an error of sc is an unknown outcome to the caller
+	if err != nil {
+		return nil, err
+	}
+	return appendNumbers(nil, base), nil
+}

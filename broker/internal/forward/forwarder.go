@@ -1,0 +1,272 @@
+// Package forward lets any broker append to and read from any partition, for clients that cannot follow redirects. It
+// acts with the broker's authority: callers authorize their clients and account for the memory of what they pass in.
+//
+// [Forwarder.Publish] batches records as an idempotent producer, a [Reader] long-polls for decoded, committed records,
+// and [Forwarder.Call] runs another package's handler at a partition's leader. All of them retry across moves and
+// failovers under rule 70, and do not use the network for a partition that this broker leads.
+//
+// # Outcomes
+//
+// An error that matches replica.ErrUnknownOutcome leaves open whether the operation took effect. After any other, it
+// did not and never will.
+package forward
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/weirmq/weir/broker/batch"
+	"github.com/weirmq/weir/broker/internal/replica"
+	"github.com/weirmq/weir/broker/internal/session"
+	"github.com/weirmq/weir/broker/internal/storage"
+	"github.com/weirmq/weir/broker/internal/supervisor"
+	"github.com/weirmq/weir/broker/partition"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/backoff"
+	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/rpc"
+)
+
+const (
+	methodAppend  = rpc.BulkMethod | 96
+	methodRead    = rpc.BulkMethod | 97
+	methodOffsets = rpc.BulkMethod | 98
+
+	// Timeout is how long an operation is retried. It outlasts a failover, and is far below the ten minutes for which a
+	// partition remembers a producer (rule 64).
+	Timeout = 30 * time.Second
+	// attemptTimeout bounds one call, besides its long poll, so that a silent leader does not use up Timeout.
+	attemptTimeout = 5 * time.Second
+
+	// CallsMax bounds this broker's calls in flight to other brokers, and separately its long polls, so that idle
+	// consumers cannot keep acknowledgements waiting. Together they stay below what an rpc connection admits.
+	CallsMax = 4096
+)
+
+// ErrUnavailable means that no leader served an operation in time. It had no effect.
+var ErrUnavailable = errors.New("the partition is unavailable")
+
+// Partition names a partition by its topic's id, so that nothing reaches a new topic of the same name.
+type Partition struct {
+	Topic metadata.UUID
+	Index int32
+}
+
+// Deps are the parts of the broker that a Forwarder uses.
+type Deps struct {
+	Supervisor *supervisor.Supervisor
+	Member     *session.Member
+	Storage    *storage.Storage
+	Topics     *replica.Topics
+	Partitions *replica.Partitions
+}
+
+// Forwarder is one broker's access to all partitions. It is safe for concurrent use.
+type Forwarder struct {
+	deps         Deps
+	h            host.Host
+	calls, polls host.Semaphore
+
+	appends, reads, offsets *Endpoint
+
+	publisher publisher
+	cursors   cursors
+}
+
+// New returns a Forwarder without tasks.
+func New(deps Deps) *Forwarder {
+	f := &Forwarder{deps: deps, h: deps.Supervisor.Host}
+	f.calls.Init(f.h, CallsMax)
+	f.polls.Init(f.h, CallsMax)
+	f.appends = f.NewEndpoint(methodAppend, "broker.forward.append", f.serveAppend)
+	f.reads = f.NewEndpoint(methodRead, "broker.forward.read", f.serveRead)
+	f.offsets = f.NewEndpoint(methodOffsets, "broker.forward.offsets", f.serveOffsets)
+	f.publisher.init(f)
+	f.cursors.init(f)
+	return f
+}
+
+// Register makes a server respond to other brokers.
+func (f *Forwarder) Register(server *rpc.Server) {
+	for _, e := range []*Endpoint{f.appends, f.reads, f.offsets} {
+		e.Register(server)
+	}
+}
+
+// CheckLevel returns an error for the client unless all brokers serve forwarded requests. Front ends refuse their
+// clients until then.
+func (f *Forwarder) CheckLevel(feature string) error {
+	if f.deps.Member.HasLevel(metadata.LevelRecovery) {
+		return nil
+	}
+	return replica.Explain(ErrUnavailable, session.NeedsLevel(feature, metadata.LevelRecovery))
+}
+
+// Endpoint is a handler that runs at the leader of a partition.
+type Endpoint struct {
+	rpc    rpc.Endpoint
+	errors []error
+}
+
+// commonErrors are recognized by the caller of any Endpoint. Their positions are rpc status codes, so add to the end,
+// up to ownErrorsFrom. The first match counts.
+var commonErrors = []error{
+	replica.ErrUnknownOutcome, replica.ErrNotLeader, replica.ErrUnknownPartition, replica.ErrTimeout,
+	replica.ErrStorage, replica.ErrProducerLimit, replica.ErrPolicy, replica.ErrInternalTopic, ErrUnavailable,
+	batch.ErrTooLarge, partition.ErrOutOfOrderSequence, partition.ErrProducerEpoch, replica.ErrInvalidRecords,
+}
+
+const ownErrorsFrom = rpc.CodeFirst + 32
+
+// NewEndpoint returns an Endpoint for a bulk method. The handler must check that this broker leads the partition, and
+// return replica.ErrNotLeader only if it did nothing. Its errors reach the caller with their text. They still match
+// those of package replica, and those in own, whose order must never change. Any other is an unknown outcome.
+func (f *Forwarder) NewEndpoint(
+	method rpc.Method, name string, handler func(sc *host.Scope, request []byte) ([]byte, error), own ...error,
+) *Endpoint {
+	e := &Endpoint{errors: own}
+	e.rpc = rpc.Endpoint{
+		Method: method, Name: name, RequestMax: rpc.Bulk.PayloadMax(),
+		Concurrency: 16 * CallsMax, // each waits for the WAL or for records
+		Handler: func(sc *host.Scope, _ *rpc.Peer, request []byte) ([]byte, error) {
+			// Metadata may name this broker as a leader before it has opened its WAL.
+			if f.deps.Storage.CheckReady() != nil {
+				return nil, e.status(replica.ErrNotLeader)
+			}
+			response, err := handler(sc, request)
+			return response, e.status(err)
+		},
+	}
+	return e
+}
+
+// Register makes a server respond to other brokers.
+func (e *Endpoint) Register(server *rpc.Server) { server.Handle(e.rpc) }
+
+// status returns what the caller receives for a handler's error.
+func (e *Endpoint) status(err error) error {
+	if err == nil {
+		return nil
+	}
+	for i, known := range e.errors {
+		if errors.Is(err, known) {
+			return &rpc.Status{Code: ownErrorsFrom + rpc.Code(i), Text: err.Error()}
+		}
+	}
+	for i, known := range commonErrors {
+		if errors.Is(err, known) {
+			return &rpc.Status{Code: rpc.CodeFirst + rpc.Code(i), Text: err.Error()}
+		}
+	}
+	return err
+}
+
+// outcome classifies the error of one attempt.
+func (e *Endpoint) outcome(err error) error {
+	status, refused := errors.AsType[*rpc.Status](err)
+	switch {
+	case errors.Is(err, rpc.ErrUnreachable), refused && status.NeverRan():
+		return replica.Explain(ErrUnavailable, err.Error())
+	case !refused || status.Code < rpc.CodeFirst:
+	case int(status.Code-rpc.CodeFirst) < len(commonErrors):
+		return replica.Explain(commonErrors[status.Code-rpc.CodeFirst], status.Text)
+	case status.Code >= ownErrorsFrom && int(status.Code-ownErrorsFrom) < len(e.errors):
+		return replica.Explain(e.errors[status.Code-ownErrorsFrom], status.Text)
+	}
+	return replica.Explain(replica.ErrUnknownOutcome, err.Error())
+}
+
+// Request is one operation at the leader of a partition, which may belong to an internal topic.
+type Request struct {
+	To       Partition
+	Endpoint *Endpoint
+	Body     []byte // the handler must not change it
+	// Idempotent allows another attempt after one whose outcome is unknown.
+	Idempotent bool
+	// Wait is how long the handler may long-poll in each attempt. Keep it to seconds: a leader that goes silent is not
+	// noticed sooner.
+	Wait time.Duration
+}
+
+// Call repeats a request until a leader responds, sc ends or Timeout passes. It fails with the handler's error, with
+// ErrUnavailable, or with replica.ErrUnknownOutcome if any attempt may have taken effect.
+func (f *Forwarder) Call(sc *host.Scope, r Request) ([]byte, error) {
+	until := f.h.Now().Add(Timeout + r.Wait)
+	unknown := false
+	delays := backoff.Exponential{Min: 2 * time.Millisecond, Max: 250 * time.Millisecond}
+	for {
+		response, err := f.attempt(sc, &r)
+		if err == nil {
+			return response, nil
+		}
+		unknown = unknown || errors.Is(err, replica.ErrUnknownOutcome)
+		temporary := isTemporary(err)
+		if temporary && (r.Idempotent || !unknown) && f.h.Now() < until && delays.Wait(sc, f.h) == nil {
+			continue
+		}
+		switch {
+		case unknown:
+			// A refusal proves nothing about the earlier attempt, so it must not be matched.
+			return nil, replica.Explain(replica.ErrUnknownOutcome, "the operation may have taken effect: "+err.Error())
+		case temporary:
+			return nil, replica.Explain(ErrUnavailable, "waiting for the partition's leader: "+err.Error())
+		}
+		return nil, err
+	}
+}
+
+func isTemporary(err error) bool {
+	for _, temporary := range [...]error{
+		ErrUnavailable, replica.ErrNotLeader, replica.ErrUnknownOutcome, replica.ErrTimeout, replica.ErrProducerLimit,
+		replica.ErrStorage,
+	} {
+		if errors.Is(err, temporary) {
+			return true
+		}
+	}
+	return false
+}
+
+func (f *Forwarder) attempt(sc *host.Scope, r *Request) ([]byte, error) {
+	t, err := f.topic(sc, r.To)
+	if err != nil {
+		return nil, err
+	}
+	leader := f.deps.Member.NodeID
+	if f.deps.Member.Failover() {
+		leader = t.Partitions[r.To.Index].Leader
+	}
+	if leader != f.deps.Member.NodeID {
+		slots := &f.calls
+		if r.Wait > 0 {
+			slots = &f.polls
+		}
+		if err := slots.Acquire(sc, 1); err != nil {
+			return nil, replica.Explain(ErrUnavailable, "too many requests are waiting for other brokers")
+		}
+		defer slots.Release(1)
+	}
+	response, err := f.deps.Member.Call(sc, f.h.Now().Add(attemptTimeout+r.Wait), leader, r.Endpoint.rpc, r.Body)
+	if err != nil {
+		return nil, r.Endpoint.outcome(err)
+	}
+	return response, nil
+}
+
+// topic finds the topic of a partition. Another broker may have created it a moment ago, so it reports
+// replica.ErrUnknownPartition only after catching up with the controllers.
+func (f *Forwarder) topic(sc *host.Scope, p Partition) (*replica.Topic, error) {
+	t := f.deps.Topics.ByID(p.Topic)
+	if t == nil || !t.Has(p.Index) {
+		if err := f.deps.Topics.CatchUp(sc); err != nil {
+			return nil, replica.Explain(ErrUnavailable, "waiting for controller quorum")
+		}
+		t = f.deps.Topics.ByID(p.Topic)
+	}
+	if t == nil || t.Deleting || !t.Has(p.Index) {
+		return nil, replica.Explain(replica.ErrUnknownPartition,
+			fmt.Sprintf("the topic was deleted or has no partition %d", p.Index))
+	}
+	return t, nil
+}

@@ -1,0 +1,110 @@
+package forward
+
+import (
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/weirmq/weir/broker/batch"
+	"github.com/weirmq/weir/broker/internal/replica"
+	"github.com/weirmq/weir/host"
+)
+
+// pollMax bounds the long poll of one call.
+const pollMax = 10 * time.Second
+
+// Reader reads the committed records of partitions. One task uses it at a time. Leaders read ahead for it while it
+// reads in order, and forget it by themselves, so it needs no closing.
+type Reader struct {
+	f  *Forwarder
+	id int64
+}
+
+// NewReader returns a Reader.
+func (f *Forwarder) NewReader() *Reader {
+	r := &Reader{f: f}
+	_, _ = cutNumbers(f.deps.Member.NewID(), &r.id) // an id has 16 random bytes
+	return r
+}
+
+// Fetched is a part of a partition. Markers, aborted records and what compaction or retention removed are left out.
+type Fetched struct {
+	Records []batch.Record // ascending, from the requested offset on; they belong to the caller
+	Next    int64          // where to continue; it may advance although there are no records
+	// Start is the log start offset, and End the last stable offset. End is below Next only after the log has lost its
+	// end; reading then waits until it has grown past Next again.
+	Start, End int64
+}
+
+// Read returns the whole batches from an offset on that fit maxBytes, and at least one. At the end of the log it waits,
+// but it may return without records before wait has passed. It skips and logs a batch that it cannot decompress
+// within batch.DefaultUnpackLimit or that is too large to forward, because no retry could get past it.
+func (r *Reader) Read(sc *host.Scope, from Partition, offset int64, maxBytes int, wait time.Duration) (Fetched, error) {
+	wait = min(max(wait, 0), pollMax)
+	response, err := r.f.Call(sc, Request{
+		To: from, Endpoint: r.f.reads, Idempotent: true, Wait: wait,
+		Body: appendNumbers(from.appendTo(nil), r.id, offset, int64(maxBytes), int64(wait)),
+	})
+	if err != nil {
+		return Fetched{}, readError(err)
+	}
+	got, skipped, err := decodeFetched(response, offset, maxBytes)
+	if skipped != nil {
+		r.f.h.Log().Error("skipping a record batch that cannot be decoded", "topic_id", from.Topic, "partition", from.Index,
+			"next_offset", got.Next, "error", skipped)
+	}
+	return got, err
+}
+
+// readError is the error of a Call that changes nothing, whatever its outcome.
+func readError(err error) error {
+	if errors.Is(err, replica.ErrUnknownOutcome) {
+		return replica.Explain(ErrUnavailable, "the partition's leader did not respond")
+	}
+	return err
+}
+
+// decodeFetched decodes batches until the records have maxBytes. skipped is why the last of them was left out.
+func decodeFetched(response []byte, offset int64, maxBytes int) (got Fetched, skipped, err error) {
+	rest, err := cutNumbers(response, &got.Next, &got.Start, &got.End)
+	if err != nil {
+		return Fetched{}, nil, err
+	}
+	for size := 0; len(rest) > 0; {
+		b, err := batch.Parse(rest)
+		if err != nil {
+			return Fetched{}, nil, err
+		}
+		rest = rest[b.Size():]
+		decoder := batch.NewDecoder(0) // the records refer to its buffer
+		before := len(got.Records)
+		_ = decoder.OpenCompacted(b) // Err repeats it
+		for record := (batch.Record{}); decoder.Next(&record); {
+			size += decoder.RecordSize()
+			if record.Offset >= offset {
+				got.Records = append(got.Records, record)
+				record.Headers = nil // Next would reuse them
+			}
+		}
+		if decoder.Err() != nil {
+			got.Records, got.Next = slices.Clip(got.Records[:before]), b.NextOffset()
+			return got, decoder.Err(), nil
+		}
+		if size >= maxBytes && len(rest) > 0 {
+			got.Next = b.NextOffset()
+			break
+		}
+	}
+	return got, nil, nil
+}
+
+// Offsets returns a partition's log start offset and its end. Every record that was acknowledged before the call is
+// below the end (rule 28).
+func (f *Forwarder) Offsets(sc *host.Scope, of Partition) (start, end int64, _ error) {
+	response, err := f.Call(sc, Request{To: of, Endpoint: f.offsets, Body: of.appendTo(nil), Idempotent: true})
+	if err != nil {
+		return 0, 0, readError(err)
+	}
+	_, err = cutNumbers(response, &start, &end)
+	return start, end, err
+}

@@ -1,0 +1,89 @@
+package frontend
+
+import (
+	"sync/atomic"
+
+	"github.com/weirmq/weir/broker/internal/access"
+	"github.com/weirmq/weir/host"
+)
+
+// Conn is an admitted client connection. It counts towards the broker's limits until Close.
+type Conn struct {
+	host.Conn
+	Listener *Listener
+	Counters *Counters
+	// Scope ends when the connection is canceled, aborted or closed, or the broker ends.
+	Scope *host.Scope
+
+	gateway *Gateway
+	id      uint64 // in the order of arrival
+	slot    connSlot
+	cancel  func()
+	onDrain atomic.Pointer[func(until host.Time)]
+}
+
+// Identify returns the client before any login: the subject of its certificate, unless the listener requires a login,
+// or else access.Anonymous. Call it after the first successful read, which completes a TLS handshake.
+func (c *Conn) Identify() *access.Client {
+	peer := c.Peer()
+	client := c.gateway.Access.Unauthenticated(peer.Addr, c.Listener.Name)
+	if peer.Name != "" && !c.Listener.Security.RequiresLogin() {
+		return client.As(peer.Name)
+	}
+	return client
+}
+
+// LogLoginFailure logs why the client was not authenticated, at a limited rate.
+func (c *Conn) LogLoginFailure(reason error) {
+	c.gateway.Access.Users.LogLoginFailure(c.Peer().Addr, c.Listener.Name, reason)
+}
+
+// OnDrain replaces what the Gateway does when the broker stops, which is to end reads at once and writes at until. The
+// function must not block. A drain may have begun before this call, so check Supervisor.Draining afterwards.
+func (c *Conn) OnDrain(drain func(until host.Time)) { c.onDrain.Store(&drain) }
+
+func (c *Conn) drain(until host.Time) {
+	if drain := c.onDrain.Load(); drain != nil {
+		(*drain)(until)
+		return
+	}
+	c.SetDeadlines(c.gateway.h.Now(), until)
+}
+
+// Cancel ends Scope, and leaves the socket open.
+func (c *Conn) Cancel() { c.cancel() }
+
+// Abort ends Scope and closes the socket. Drain still waits for Close, so the front end can finish what the client left
+// behind. Any task may call it.
+func (c *Conn) Abort() {
+	c.cancel()
+	_ = c.Conn.Close()
+}
+
+// Close is Abort, and gives the connection's slot back. It may be called repeatedly.
+func (c *Conn) Close() error {
+	c.Abort()
+	c.gateway.remove(c)
+	return nil
+}
+
+// Read implements host.Conn.
+func (c *Conn) Read(p []byte) (int, error) {
+	n, err := c.Conn.Read(p)
+	c.Counters.BytesIn.Add(int64(n))
+	return n, err
+}
+
+// Write implements host.Conn.
+func (c *Conn) Write(p []byte) (int, error) {
+	n, err := c.Conn.Write(p)
+	c.Counters.BytesOut.Add(int64(n))
+	return n, err
+}
+
+// Writev implements host.Conn.
+func (c *Conn) Writev(bufs [][]byte) (int64, error) {
+	n, err := c.Conn.Writev(bufs)
+	c.Counters.BytesOut.Add(n)
+	return n, err
+}

@@ -1,0 +1,275 @@
+// Package frontend is what the servers of all client protocols share: listeners, one connection limit, one budget of
+// request memory, and one shutdown.
+//
+// A protocol implements [Frontend]. In Listen it passes its listeners to [Gateway.Bind], with a function that serves
+// one [Conn] in a task of its own. The [Gateway] accepts connections once the broker serves. When the broker stops, it
+// ends their reading, gives the requests in progress two seconds, and closes what is left.
+package frontend
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/weirmq/weir/broker/internal/access"
+	"github.com/weirmq/weir/broker/internal/clientmem"
+	"github.com/weirmq/weir/broker/internal/replica"
+	"github.com/weirmq/weir/broker/internal/sasl"
+	"github.com/weirmq/weir/broker/internal/stats"
+	"github.com/weirmq/weir/broker/internal/supervisor"
+	"github.com/weirmq/weir/host"
+)
+
+const (
+	acceptRetry = 100 * time.Millisecond
+	// drainMax bounds how long Drain waits for clients that have requests in progress.
+	drainMax = 2 * time.Second
+)
+
+// Frontend is the server of one client protocol.
+type Frontend interface {
+	// Listen binds the protocol's listeners, if it has any. It runs before the broker registers, so it must not start
+	// tasks or read metadata.
+	Listen() error
+	// Start starts background tasks. It runs once the broker serves, before the first connection, and must not block.
+	Start()
+}
+
+// Protocol describes the connections of a listener to the Gateway.
+type Protocol struct {
+	Name string // such as "MQTT", for messages and metrics
+	// ConnBytes is the memory of an idle connection without TLS, mostly the stacks of its tasks.
+	ConnBytes int64
+	// Serve runs in a task for each connection. It must close the connection, or see to it that another task does.
+	Serve func(*Conn)
+}
+
+// Config is the part of broker.Config that front ends share.
+type Config struct {
+	RequestMemory int64
+	ClientMemory  *clientmem.Pool // nil = no limit
+}
+
+// Gateway owns the listeners and connections of a broker.
+type Gateway struct {
+	Supervisor *supervisor.Supervisor
+	Access     *access.Control
+	Memory     RequestMemory
+
+	h        host.Host
+	topics   *replica.Topics
+	counters *stats.Counters
+	sockets  []*socket // not changed after Accept
+	limits   connLimits
+	refusals stats.LogLimiter
+
+	mu     host.Mutex // guards the fields below
+	conns  map[uint64]*Conn
+	lastID uint64
+	idle   host.Cond // signaled when conns becomes empty
+}
+
+// socket is a bound listener.
+type socket struct {
+	Listener
+	host     host.Listener
+	protocol Protocol
+	counters Counters
+}
+
+// Counters are the metrics of one listener. The Gateway counts connections, and a Conn the bytes of its own methods.
+// The front end counts the rest.
+type Counters struct {
+	Connections, BytesIn, BytesOut atomic.Int64
+	// Errors are the requests that got an error or ended their connection.
+	Requests, Errors atomic.Int64
+	// MessagesIn were accepted from clients, and MessagesOut delivered to them.
+	MessagesIn, MessagesOut atomic.Int64
+}
+
+// NewGateway returns a Gateway without listeners.
+func NewGateway(
+	sup *supervisor.Supervisor, cfg Config, control *access.Control, topics *replica.Topics, counters *stats.Counters,
+) *Gateway {
+	g := &Gateway{
+		Supervisor: sup, Access: control, h: sup.Host, topics: topics, counters: counters, conns: map[uint64]*Conn{},
+		refusals: stats.LogLimiter{Lines: 10, Interval: time.Second},
+	}
+	g.mu.Init(g.h)
+	g.idle.Init(g.h, &g.mu)
+	g.Memory.init(g.h, cfg.RequestMemory)
+	g.limits.init(g.h, cfg.ClientMemory.Share(clientmem.Connections, 0))
+	return g
+}
+
+// Bind binds a listener, and returns its address. Clients that connect wait until Accept. Errors name flag, with which
+// the operator configures it.
+func (g *Gateway) Bind(p Protocol, l Listener, flag string) (addr string, _ error) {
+	l.Name = cmp.Or(l.Name, p.Name)
+	if slices.Contains(l.Security.Mechanisms, sasl.OAuthBearer) && !g.Access.Users.VerifiesTokens() {
+		return "", fmt.Errorf("listener %s offers OAUTHBEARER without a token verifier (--sasl-oauth-jwks)", l.Name)
+	}
+	network := l.Security.TLS
+	if network == nil {
+		network = g.h.Network()
+	}
+	bound, err := network.Listen(l.Listen)
+	if err != nil {
+		return "", fmt.Errorf("listen for %s clients on %s: %w; is another server running? (%s)",
+			p.Name, l.Listen, err, flag)
+	}
+	g.sockets = append(g.sockets, &socket{Listener: l, host: bound, protocol: p})
+	return bound.Addr(), nil
+}
+
+// Endpoint is a bound listener.
+type Endpoint struct {
+	Protocol, Listener string
+	Addr               string
+	Counters           *Counters
+}
+
+// Endpoints returns the listeners in the order in which they were bound.
+func (g *Gateway) Endpoints() []Endpoint {
+	list := make([]Endpoint, len(g.sockets))
+	for i, s := range g.sockets {
+		list[i] = Endpoint{Protocol: s.protocol.Name, Listener: s.Name, Addr: s.host.Addr(), Counters: &s.counters}
+	}
+	return list
+}
+
+// Accept serves new connections until the listeners close. At least one must be bound.
+func (g *Gateway) Accept(sc *host.Scope) error {
+	if slices.ContainsFunc(g.sockets, func(s *socket) bool { return s.Security.RequiresLogin() }) {
+		if err := g.Access.Users.Start(); err != nil {
+			g.Supervisor.Fail(err)
+			return nil
+		}
+	}
+	for _, s := range g.sockets[1:] {
+		g.Supervisor.Go("broker.accept", func(sc *host.Scope) error {
+			g.accept(sc, s)
+			return nil
+		})
+	}
+	g.accept(sc, g.sockets[0])
+	return nil
+}
+
+func (g *Gateway) accept(sc *host.Scope, s *socket) {
+	for {
+		nc, err := s.host.Accept(sc)
+		if err == nil {
+			g.admit(nc, s)
+			continue
+		}
+		if g.Supervisor.Draining() || sc.Err() != nil || errors.Is(err, host.ErrClosed) {
+			return
+		}
+		g.h.Log().Warn("failed to accept connection", "error", err)
+		if g.h.Sleep(sc, acceptRetry) != nil {
+			return
+		}
+	}
+}
+
+// admit starts to serve a connection, or closes it if it exceeds a limit.
+func (g *Gateway) admit(nc host.Conn, s *socket) {
+	slot := slotOf(nc.Peer().Addr, s)
+	if err := g.limits.admit(slot, &g.topics.AppliedSettings().Values); err != nil {
+		if suppressed, ok := g.refusals.Admit(g.h.Now()); ok {
+			g.h.Log().Warn("connection refused", "client", nc.Peer().Addr, "reason", err, "suppressed", suppressed)
+		}
+		_ = nc.Close()
+		return
+	}
+	c := &Conn{Conn: nc, Listener: &s.Listener, Counters: &s.counters, gateway: g, slot: slot}
+	c.Scope, c.cancel = g.Supervisor.Root.Child(0) // not the task's, which may end before the last response has left
+	g.add(c)
+	g.h.Go(g.Supervisor.Root, "broker.read", func(*host.Scope) {
+		if g.Supervisor.Draining() { // Drain may not have seen it
+			_ = c.Close()
+			return
+		}
+		s.protocol.Serve(c)
+	})
+}
+
+func (g *Gateway) add(c *Conn) {
+	g.counters.Connections.Add(1)
+	c.Counters.Connections.Add(1)
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.lastID++
+	c.id = g.lastID
+	g.conns[c.id] = c
+}
+
+func (g *Gateway) remove(c *Conn) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if _, open := g.conns[c.id]; !open {
+		return
+	}
+	delete(g.conns, c.id)
+	g.counters.Connections.Add(-1)
+	c.Counters.Connections.Add(-1)
+	g.limits.release(c.slot)
+	if len(g.conns) == 0 {
+		g.idle.Broadcast()
+	}
+}
+
+// Drain ends every connection's reading, waits for the responses in progress, and cuts off the rest.
+func (g *Gateway) Drain(sc *host.Scope) {
+	g.closeListeners()
+	until := g.h.Now().Add(drainMax)
+	for _, c := range g.openConns() {
+		c.drain(until)
+	}
+	g.awaitIdle(sc, until)
+	g.abortConns()
+}
+
+// Close closes the listeners and every connection without waiting.
+func (g *Gateway) Close() {
+	g.closeListeners()
+	g.abortConns()
+}
+
+func (g *Gateway) closeListeners() {
+	for _, s := range g.sockets {
+		_ = s.host.Close()
+	}
+}
+
+func (g *Gateway) abortConns() {
+	for _, c := range g.openConns() {
+		c.Abort()
+	}
+}
+
+// openConns returns the open connections, oldest first.
+func (g *Gateway) openConns() []*Conn {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	list := make([]*Conn, 0, len(g.conns))
+	for _, c := range g.conns {
+		list = append(list, c)
+	}
+	slices.SortFunc(list, func(x, y *Conn) int { return cmp.Compare(x.id, y.id) })
+	return list
+}
+
+func (g *Gateway) awaitIdle(sc *host.Scope, until host.Time) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for len(g.conns) > 0 {
+		if g.idle.Wait(sc, until) != nil {
+			return
+		}
+	}
+}

@@ -1,0 +1,51 @@
+package frontend
+
+import (
+	"github.com/weirmq/weir/broker/internal/sasl"
+	"github.com/weirmq/weir/host"
+)
+
+// Listeners configures how clients connect and authenticate. The zero value is one plaintext Kafka listener.
+type Listeners struct {
+	// Name and Security belong to the first Kafka listener, whose addresses are in the broker's Config.
+	Name     string
+	Security Security
+	More     []Listener // for Kafka clients
+	SASL     sasl.Config
+	// The listeners of the other protocols, each of which is off without any.
+	SQS, MNS, MQTT []Listener
+}
+
+// Listener is an address for the clients of one protocol.
+type Listener struct {
+	// Name identifies the listener across brokers: Kafka clients are sent to the listeners of the same name. The
+	// default is the name of the security protocol for Kafka, and otherwise that of the client protocol.
+	Name          string
+	Listen        string
+	AdvertiseHost string // "" = the host that it is bound to
+	AdvertisePort int32  // 0 = the port that it is bound to
+	Security      Security
+}
+
+// Security is how a listener encrypts and authenticates.
+type Security struct {
+	TLS host.Network // listens with TLS; nil for plaintext
+	// Kafka clients must authenticate with one of Mechanisms; empty for no SASL. With any mechanism, the clients of
+	// other protocols must authenticate in their protocol's way.
+	Mechanisms []sasl.Mechanism
+}
+
+// RequiresLogin reports whether clients must present credentials.
+func (s Security) RequiresLogin() bool { return len(s.Mechanisms) > 0 }
+
+// Protocol returns Kafka's name for the security protocol.
+func (s Security) Protocol() string {
+	protocol := "PLAINTEXT"
+	if s.TLS != nil {
+		protocol = "SSL"
+	}
+	if s.RequiresLogin() {
+		return "SASL_" + protocol
+	}
+	return protocol
+}
