@@ -5,12 +5,15 @@
 //
 // Each part imports only parts that are listed below it, and none refers to the Broker.
 //
-//	kafka        connections, request decoding, one handler for each API
+//	kafka        request decoding, one handler for each API
+//	frontend     the listeners, connections and request memory of all protocols
+//	access       login, ACLs and quotas for all protocols
 //	share        delivery to share groups, and their stored state
 //	txncoord     the transaction coordinator and its markers
 //	admin        creating, altering, reassigning and deleting topics
 //	groupcoord   the group coordinator
 //	coordinator  the runtime of all coordinators
+//	forward      appends, reads and calls at any partition's leader
 //	replica      partitions: append, read and watch; the lifecycle of every kind of stream
 //	storage      the WAL, its fence, and the recovery of other WALs
 //	session      registration, the lease and commands to the controllers

@@ -68,7 +68,9 @@ func (s *Spec) addFleetSettings(set map[string]string, n *Node) {
 
 // newInstance plans a fleet broker that joins nodes, on any free ports and without proxies, and writes its files.
 func (s *Spec) newInstance(nodes []*Node, spot bool) (*Node, error) {
-	free, err := (&Spec{}).addresses(1, nil)
+	held := reservations{anyFree: true}
+	free, err := (&Spec{}).addresses(&held, 1, nil)
+	held.release()
 	if err != nil {
 		return nil, err
 	}

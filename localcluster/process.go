@@ -264,6 +264,7 @@ type Status struct {
 	// Instance is the id of a fleet broker's instance. Its node id is 0 until it is ready.
 	Instance string `json:"instance,omitempty"`
 	Spot     bool   `json:"spot,omitempty"`
+	Listeners
 }
 
 func (p *process) status() Status {
@@ -271,7 +272,7 @@ func (p *process) status() Status {
 	defer p.mu.Unlock()
 	n := p.node
 	s := Status{ID: p.id(), Roles: n.Roles(), Cluster: n.Cluster, HTTP: n.HTTP, Data: n.Data, Log: n.Log,
-		Phase: p.phase, How: p.how, Took: p.took.Seconds(), Instance: n.instance, Spot: n.spot}
+		Phase: p.phase, How: p.how, Took: p.took.Seconds(), Instance: n.instance, Spot: n.spot, Listeners: n.Listeners}
 	if n.Broker {
 		s.Kafka = n.Kafka
 	}

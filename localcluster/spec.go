@@ -54,6 +54,7 @@ type Node struct {
 	Config     string // file
 	Log        string // file: what its processes print
 	NoticeFile string
+	Listeners
 
 	kafkaBehind, clusterBehind string // where the process itself listens
 	store                      string // address of its proxy to the store, "" if there is none
@@ -139,7 +140,12 @@ func (s *Spec) plan() ([]*Node, error) {
 			Data: base, Config: base + ".yaml", Log: base + ".log", NoticeFile: base + ".notice",
 		})
 	}
-	addrs, err := s.addresses(count, founded(dir))
+	held := reservations{anyFree: s.BasePort == 0}
+	defer held.release()
+	if err := s.planListeners(nodes, held.take); err != nil {
+		return nil, err
+	}
+	addrs, err := s.addresses(&held, count, founded(dir))
 	if err != nil {
 		return nil, err
 	}
@@ -175,26 +181,42 @@ func founded(dir string) []string {
 	return list
 }
 
+// reservations holds the ports of a plan all at once, or one could be given twice.
+type reservations struct {
+	anyFree       bool // the plan has no base port
+	chosen, named []net.Listener
+}
+
+// take returns addr, with a free port in place of 0.
+func (r *reservations) take(addr string) (string, error) {
+	l, err := net.Listen("tcp", addr)
+	if err != nil {
+		return "", err
+	}
+	if r.anyFree || strings.HasSuffix(addr, ":0") {
+		r.chosen = append(r.chosen, l)
+	} else {
+		r.named = append(r.named, l)
+	}
+	return l.Addr().String(), nil
+}
+
+func (r *reservations) release() {
+	for _, l := range r.chosen {
+		_ = launch.ReservePort(l) // if it fails, the port is merely free
+	}
+	for _, l := range r.named {
+		_ = l.Close() // nothing came over it
+	}
+}
+
 // addresses chooses portsEach addresses for each of count nodes, and sees to it that they are free.
-func (s *Spec) addresses(count int, founded []string) ([][portsEach]string, error) {
-	var open []net.Listener // all at once, or one port could be given twice
-	defer func() {
-		for _, l := range open {
-			if s.BasePort == 0 {
-				_ = launch.ReservePort(l) // if it fails, the port is merely free
-			} else {
-				_ = l.Close() // nothing came over it
-			}
-		}
-	}()
+func (s *Spec) addresses(held *reservations, count int, founded []string) ([][portsEach]string, error) {
 	all := make([][portsEach]string, count)
-	take := func(i, k int, addr string) error {
-		l, err := net.Listen("tcp", addr)
-		if err != nil {
+	take := func(i, k int, addr string) (err error) {
+		if all[i][k], err = held.take(addr); err != nil {
 			return fmt.Errorf("%s is needed for node %d: %w; choose another base port", addr, i+1, err)
 		}
-		open = append(open, l)
-		all[i][k] = l.Addr().String()
 		return nil
 	}
 	for i := range min(count, len(founded)) {
@@ -226,6 +248,7 @@ func (s *Spec) settings(n *Node, nodes []*Node) map[string]string {
 		"memory": "256MiB", "wal-size": "256MiB", // several share one machine
 	}
 	maps.Copy(set, s.Set)
+	n.setListeners(set)
 	var roles, join []string
 	if n.Controller {
 		roles = append(roles, "controller")

@@ -21,9 +21,10 @@ const (
 type Option func(*options)
 
 type options struct {
-	brokers int
-	plans   []*faultPlan
-	wal     walOptions
+	brokers   int
+	plans     []*faultPlan
+	wal       walOptions
+	protocols []Protocol
 }
 
 // WithBrokers runs n brokers, at most 32, with the ids 1 to n. The default is one standalone server. Several brokers
@@ -52,6 +53,7 @@ type Cluster struct {
 	admin      adminDialer
 	plans      []*faultPlan
 	wal        walOptions
+	protocols  []Protocol
 	began      time.Time // time 0 of the plans
 	controller *server   // nil with a standalone server
 	brokers    []*server // by id, from 1
@@ -68,7 +70,8 @@ func Start(t testing.TB, opts ...Option) *Cluster {
 	for _, opt := range opts {
 		opt(&o)
 	}
-	c := &Cluster{t: t, plans: o.plans, wal: o.wal}
+	c := &Cluster{t: t, plans: o.plans, wal: o.wal, protocols: o.protocols}
+	c.must("WithProtocols", checkProtocols(o.protocols))
 	c.must("WithWALCommit", o.wal.validate())
 	c.must("Start", checkBrokerCount(o.brokers))
 	for _, p := range c.plans {

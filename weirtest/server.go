@@ -26,6 +26,7 @@ type server struct {
 	name       string
 	dir        string // of the whole cluster
 	kafka, rpc *port
+	others     map[Protocol]*port
 	plan       fault.Plan
 	watchers   sync.WaitGroup
 
@@ -57,6 +58,9 @@ func newServer(c *Cluster, dir string, id int32) (s *server, err error) {
 	if s.rpc, err = reservePort(); err != nil {
 		return nil, errors.Join(err, s.kafka.release())
 	}
+	if err := s.reserveProtocolPorts(); err != nil {
+		return nil, errors.Join(err, s.releasePorts())
+	}
 	return s, nil
 }
 
@@ -73,6 +77,7 @@ func (s *server) config() node.Config {
 	cfg.NodeID, cfg.Listen, cfg.StoreLabel = s.id, s.kafka.addr, filepath.Join(s.dir, storeVolume)
 	cfg.SlabBytes, cfg.WALCapacity, cfg.MetaBytes = 4<<20, 32<<20, 16<<20
 	cfg.UploadAge, cfg.UploadBytes, cfg.GroupInitialDelay = 250*time.Millisecond, 4<<20, 10*time.Millisecond
+	cfg.Listeners = s.protocolListeners()
 	s.c.wal.apply(&cfg)
 	switch controller := s.c.controller; controller {
 	case nil:
@@ -221,5 +226,13 @@ func (s *server) errDown() error { return fmt.Errorf("broker %d is not running",
 func (s *server) close() error {
 	s.stop(func(*process) {})
 	s.watchers.Wait()
-	return errors.Join(s.failure, s.kafka.release(), s.rpc.release())
+	return errors.Join(s.failure, s.releasePorts())
+}
+
+func (s *server) releasePorts() error {
+	errs := []error{s.kafka.release(), s.rpc.release()}
+	for _, p := range s.others {
+		errs = append(errs, p.release())
+	}
+	return errors.Join(errs...)
 }

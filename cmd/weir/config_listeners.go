@@ -50,11 +50,12 @@ type listenerSettings struct {
 // listenerSpec is one listener as the operator described it.
 type listenerSpec struct {
 	name, listen, advertise, protocol string
-	serves                            *clientProtocol // nil for Kafka
 
 	files      tlsnet.Files
 	clientAuth string
 	mechanisms []string
+
+	serves *clientProtocol // nil for Kafka
 }
 
 func (l *listenerSettings) flags(f *pflag.FlagSet) {

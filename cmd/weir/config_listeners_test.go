@@ -20,10 +20,12 @@ func TestListenersFromFlagsFileAndEnvironment(t *testing.T) {
 		common   = "advertise: b1.example:9092\ntls-cert: c\ntls-key: k\ntls-client-ca: ca\nlistener-name: apps\n"
 	)
 	want := []listenerSpec{
-		{"APPS", "127.0.0.1:9092", "b1.example:9092", "SSL", tlsnet.Files{Cert: "c", Key: "k", CA: "ca"}, "required", nil},
+		{"APPS", "127.0.0.1:9092", "b1.example:9092", "SSL", tlsnet.Files{Cert: "c", Key: "k", CA: "ca"}, "required",
+			nil, nil},
 		{"EXTERNAL", "0.0.0.0:9094", "b1.example:9094", "SASL_SSL", tlsnet.Files{Cert: "c", Key: "k"}, "none",
-			[]string{"PLAIN", "SCRAM-SHA-512"}},
-		{"SSL", "10.0.0.1:9095", "b1:19095", "SSL", tlsnet.Files{Cert: "c2", Key: "k2", CA: "ca"}, "required", []string{}},
+			[]string{"PLAIN", "SCRAM-SHA-512"}, nil},
+		{"SSL", "10.0.0.1:9095", "b1:19095", "SSL", tlsnet.Files{Cert: "c2", Key: "k2", CA: "ca"}, "required",
+			[]string{}, nil},
 	}
 	check := func(c serverConfig, err error) {
 		t.Helper()

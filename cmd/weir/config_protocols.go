@@ -58,3 +58,15 @@ func (p *clientProtocol) parse(text string, index int, kafka []listenerSpec) (li
 	spec.serves = p
 	return spec, nil
 }
+
+// printProtocolListeners prints the bound addresses that the ready line lacks. b is nil on a dedicated controller.
+func printProtocolListeners(b *broker.Broker) {
+	if b == nil {
+		return
+	}
+	for _, e := range b.Endpoints() {
+		if slices.ContainsFunc(clientProtocols, func(p clientProtocol) bool { return p.name == e.Protocol }) {
+			fmt.Printf("weir listening: %s %s\n", strings.ToLower(e.Protocol), e.Addr)
+		}
+	}
+}

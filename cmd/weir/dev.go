@@ -173,7 +173,29 @@ func devTable(w io.Writer, nodes []localcluster.Status) error {
 			id, n.Roles, state, pid, none(n.Kafka), n.Cluster, n.HTTP, n.Data,
 		}, "\t"))
 	}
-	return t.Flush()
+	if err := t.Flush(); err != nil {
+		return err
+	}
+	return devListeners(w, nodes)
+}
+
+// devListeners prints the addresses of the protocols besides Kafka's.
+func devListeners(w io.Writer, nodes []localcluster.Status) error {
+	for _, protocol := range localcluster.Protocols() {
+		var addrs []string
+		for _, n := range nodes {
+			if addr := n.Addr(protocol); addr != "" {
+				addrs = append(addrs, addr)
+			}
+		}
+		if len(addrs) == 0 {
+			continue
+		}
+		if _, err := fmt.Fprintf(w, "%s: %s\n", protocol, strings.Join(addrs, ", ")); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func none(s string) string {

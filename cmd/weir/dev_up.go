@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/weirmq/weir/localcluster"
 )
@@ -47,6 +48,11 @@ load-interval=1s, scale-lead=5s and scale-cooldown=15s; --set overrides these.`,
 			if err := settle(&spec, settings); err != nil {
 				return err
 			}
+			for _, protocol := range localcluster.Protocols() {
+				if flag := cmd.Flag(localcluster.ListenSetting(protocol)); flag.Changed {
+					spec.Set[flag.Name] = flag.Value.String()
+				}
+			}
 			if upIn(cmd.Context(), *dir) {
 				return fmt.Errorf("a cluster is already running in %s; see `weir dev status --dir %s`", *dir, *dir)
 			}
@@ -61,17 +67,25 @@ load-interval=1s, scale-lead=5s and scale-cooldown=15s; --set overrides these.`,
 		},
 	}
 	f := cmd.Flags()
+	devSpecFlags(f, &spec)
+	f.Var(&size, "scale", "let the autoscaler run between MIN and MAX brokers, such as 1..6")
+	f.StringArrayVar(&settings, "set", nil, "name=value setting for all nodes (repeatable)")
+	f.BoolVar(&detach, "detach", false, "run in the background until \"weir dev down\"")
+	return cmd
+}
+
+func devSpecFlags(f *pflag.FlagSet, spec *localcluster.Spec) {
 	f.IntVar(&spec.Controllers, "controllers", 3, "number of controllers: 1, 3 or 5")
 	f.IntVar(&spec.Brokers, "brokers", 3, "number of brokers")
-	f.Var(&size, "scale", "let the autoscaler run between MIN and MAX brokers, such as 1..6")
 	f.BoolVar(&spec.Separate, "separate", false, "run controllers and brokers on separate nodes")
 	f.IntVar(&spec.BasePort, "base-port", 9092, "Kafka port of node 1; uses up to 600 ports above it (0: any free ports)")
-	f.StringArrayVar(&settings, "set", nil, "name=value setting for all nodes (repeatable)")
 	f.BoolVar(&spec.ClientProxies, "client-proxies", false,
 		`proxy each Kafka listener so that "cut" can block "clients"`)
 	f.BoolVar(&spec.NoGossip, "no-gossip", false, "disable gossip, which is optional")
-	f.BoolVar(&detach, "detach", false, "run in the background until \"weir dev down\"")
-	return cmd
+	for _, protocol := range localcluster.Protocols() {
+		f.String(localcluster.ListenSetting(protocol), "",
+			"serve "+protocol+" clients on this host:port of the first broker, and the following ports of the others")
+	}
 }
 
 // settle completes a spec from what flags cannot say directly.

@@ -136,6 +136,7 @@ func (c *nodeCollector) Collect(out chan<- prometheus.Metric) {
 	c.collectStorage(n, emit)
 	collectReads(n.Broker().Engine().Stats(), emit)
 	collectUploads(n.Broker(), emit)
+	collectListeners(n.Broker().Endpoints(), emit)
 }
 
 // collectCluster tells what the node is in its cluster; a server by itself leads it.

@@ -131,6 +131,7 @@ func runServer(c *serverConfig) error {
 }
 
 func (c *serverConfig) printReady(n *node.Node, start time.Time) {
+	printProtocolListeners(n.Broker())
 	fmt.Printf("weir ready: kafka %s, http %s, data %s, cluster %s, node %d, %s%s in %s\n",
 		orNone(n.Advertised()), orNone(c.HTTP), c.Data, n.ClusterID(), n.ID(), c.clusterLine(), n.RecoveredLine(),
 		time.Since(start).Round(time.Millisecond))

@@ -17,6 +17,15 @@ func TestChartLints(t *testing.T) {
 	}
 }
 
+func TestChartServesOtherProtocols(t *testing.T) {
+	out, err := helm(t, os.DevNull, "template", "weir", "weir", required, "--set=protocols.mqtt=1883")
+	require.NoError(t, err, out)
+	for _, want := range []string{"--mqtt-listen=:1883", "containerPort: 1883", "port: 1883, targetPort: mqtt"} {
+		require.Contains(t, out, want)
+	}
+	require.NotContains(t, out, "sqs")
+}
+
 func TestChartRefusesBadValues(t *testing.T) {
 	for set, want := range map[string]string{
 		"image.repository=":                   "repository",
@@ -39,6 +48,7 @@ func TestChartRefusesBadValues(t *testing.T) {
 		"settings.form=true":                  "remove form from settings",
 		"broker.settings.lease=5s":            "lease must match",
 		"settings.adopt-store=true":           "remove adopt-store from settings",
+		"protocols.mqtt=9092":                 "mqtt",
 		"adoptStore=once":                     "adoptStore",
 		"settings.wal-objstore-config=/a":     "remove wal-objstore-config from settings",
 

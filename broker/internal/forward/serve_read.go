@@ -197,7 +197,9 @@ func (r *leaderRead) Pass(*host.Scope) (replica.Progress, error) {
 }
 
 // visibleBatches returns the batches that have records for a consumer, and the offset after all that were read.
-func (r *leaderRead) visibleBatches(t *replica.Topic, got *replica.ReadResult, next int64) ([]batch.Batch, int64, error) {
+func (r *leaderRead) visibleBatches(
+	t *replica.Topic, got *replica.ReadResult, next int64,
+) ([]batch.Batch, int64, error) {
 	var list []batch.Batch
 	for _, chunk := range got.Records.Chunks {
 		b, err := batch.Parse(chunk.Data)

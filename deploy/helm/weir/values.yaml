@@ -97,6 +97,13 @@ http:
   # A Secret with tls.crt and tls.key.
   tlsSecret: ""
 
+# The ports on which brokers and the bootstrap Service serve other protocols, with the TLS and authentication of
+# Kafka's; 0 is off. Usual values: sqs 9324, mns 9424, mqtt 1883 or 8883 with TLS.
+protocols:
+  sqs: 0
+  mns: 0
+  mqtt: 0
+
 # Further server flags for every node. They are visible in the pods' specs, so pass secrets through env or volumes.
 # For example: {transaction-max-timeout: 1h, message-max-bytes: 4MiB}. A value set with weir config takes precedence.
 settings: {}

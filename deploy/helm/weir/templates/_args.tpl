@@ -57,6 +57,11 @@
 - --drain={{ int $own.drainSeconds }}s
 - --listen=:9092
 - --advertise={{ $host }}:9092
+{{- range $name, $port := $v.protocols }}
+{{- if $port }}
+- --{{ $name }}-listen=:{{ int $port }}
+{{- end }}
+{{- end }}
 {{- if $v.clientTLS.secret }}
 - --tls-cert=/etc/weir/client-tls/tls.crt
 - --tls-key=/etc/weir/client-tls/tls.key

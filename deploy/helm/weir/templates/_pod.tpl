@@ -97,6 +97,11 @@ spec:
       ports:
         {{- if eq $role "broker" }}
         - {name: kafka, containerPort: 9092}
+        {{- range $name, $port := $v.protocols }}
+        {{- if $port }}
+        - {name: {{ $name }}, containerPort: {{ int $port }}}
+        {{- end }}
+        {{- end }}
         {{- end }}
         - {name: cluster, containerPort: 9192}
         - {name: http, containerPort: 9644}

@@ -9,6 +9,11 @@ spec:
     weir-role: broker
   ports:
     - {name: kafka, port: 9092, targetPort: kafka}
+    {{- range $name, $port := .Values.protocols }}
+    {{- if $port }}
+    - {name: {{ $name }}, port: {{ int $port }}, targetPort: {{ $name }}}
+    {{- end }}
+    {{- end }}
 {{- range $role := list "controller" "broker" }}
 ---
 apiVersion: v1

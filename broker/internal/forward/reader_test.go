@@ -1,0 +1,45 @@
+package forward
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/weirmq/weir/broker/batch"
+)
+
+// compactedResponse has one batch with the offsets 0 and 3.
+func compactedResponse(t testing.TB) []byte {
+	t.Helper()
+	var w batch.Builder
+	w.Add(batch.Record{Value: []byte("a"), Headers: []batch.Header{{Key: "first"}}})
+	w.Skip(2)
+	w.Add(batch.Record{Value: []byte("b"), Headers: []batch.Header{{Key: "second"}}})
+	response, err := w.Append(appendNumbers(nil, 4, 0, 4))
+	require.NoError(t, err)
+	return response
+}
+
+func TestACompactedBatchIsDecodedFromAnOffset(t *testing.T) {
+	for from, want := range [][]string{{"first", "second"}, {"second"}} {
+		got, skipped, err := decodeFetched(compactedResponse(t), int64(from), 1)
+		require.NoError(t, err)
+		require.NoError(t, skipped)
+		var headers []string
+		for _, r := range got.Records {
+			headers = append(headers, r.Headers[0].Key)
+		}
+		require.Equal(t, want, headers)
+		require.EqualValues(t, 3, got.Records[len(got.Records)-1].Offset)
+	}
+}
+
+func FuzzDecodeFetched(f *testing.F) {
+	f.Add(compactedResponse(f), int64(1))
+	f.Fuzz(func(t *testing.T, response []byte, from int64) {
+		got, _, _ := decodeFetched(response, from, 1<<10)
+		for _, r := range got.Records {
+			require.GreaterOrEqual(t, r.Offset, from)
+		}
+	})
+}

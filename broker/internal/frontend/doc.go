@@ -1,0 +1,7 @@
+// Package frontend is what the servers of all client protocols share: listeners, one connection limit, one budget of
+// request memory, and one shutdown.
+//
+// A protocol implements [Frontend]. In Listen it passes its listeners to [Gateway.Bind], with a function that serves
+// one [Conn] in a task of its own. The [Gateway] accepts connections once the broker serves. When the broker stops, it
+// ends their reading, gives the requests in progress two seconds, and closes what is left.
+package frontend

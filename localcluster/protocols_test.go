@@ -1,0 +1,23 @@
+package localcluster
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestEachBrokerGetsItsOwnProtocolAddress(t *testing.T) {
+	spec := Spec{Dir: t.TempDir(), Controllers: 1, Brokers: 2, Separate: true}
+	spec.Set = map[string]string{"mqtt-listen": "127.0.0.1:1883?protocol=PLAINTEXT"}
+	nodes := []*Node{{ID: 1, Controller: true}, {ID: 2, Broker: true}, {ID: 3, Broker: true}}
+	require.NoError(t, spec.planListeners(nodes, func(addr string) (string, error) { return addr, nil }))
+	for i, want := range []string{"", "127.0.0.1:1883?protocol=PLAINTEXT", "127.0.0.1:1884?protocol=PLAINTEXT"} {
+		set := spec.settings(nodes[i], nodes)
+		require.Equal(t, want, set["mqtt-listen"])
+		require.NotContains(t, set, "sqs-listen")
+	}
+
+	spec.Set["sqs-listen"] = "9324"
+	_, err := spec.plan()
+	require.ErrorContains(t, err, `sqs-listen "9324": expected the host:port of the first broker`)
+}
