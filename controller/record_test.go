@@ -272,13 +272,44 @@ func TestEntriesAreVoidWhoseBeginningWasWrittenAnewAndTrimmed(t *testing.T) {
 	require.NoError(t, step(r, entries(416, 4, 1), 60))
 	require.NoError(t, step(r, entries(420, 1, 1), 61))
 	require.ErrorIs(t, r.whole(), ErrDamaged, "415 is missing")
-	require.ErrorIs(t, step(r, wholeSnapshot(418), 62), ErrDamaged, "it is missing for good")
 	require.NoError(t, step(r, entries(415, 2, 2), 70))
 	require.NoError(t, r.finish())
 	require.Equal(t, []uint64{414, 416}, []uint64{r.st.base, r.st.last()})
 	term, err := r.st.Term(416)
 	require.NoError(t, err)
 	require.EqualValues(t, 2, term)
+}
+
+// A snapshot is written in the background, so the next batch may share its frame. When a later snapshot trims the log
+// to that batch, the older one stays in front of it, without the entries between the two.
+func TestALogTrimmedToTheFrameOfAnOlderSnapshotIsWhole(t *testing.T) {
+	for name, tc := range map[string]struct {
+		later []uint64 // snapshots
+		whole bool
+	}{
+		"the next snapshot ends where the entries begin": {[]uint64{47}, true},
+		"it covers some of them":                         {[]uint64{49}, true},
+		"one between them covers too little":             {[]uint64{46, 48}, true},
+		"none covers the gap":                            {[]uint64{46}, false},
+		"none follows":                                   {nil, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := fresh()
+			require.NoError(t, step(r, wholeSnapshot(45), 50))
+			require.NoError(t, step(r, entries(48, 3, 1), 50))
+			for _, index := range tc.later {
+				require.NoError(t, step(r, wholeSnapshot(index), 60))
+			}
+			if !tc.whole {
+				require.ErrorIs(t, r.finish(), ErrDamaged)
+				return
+			}
+			require.NoError(t, r.finish())
+			newest := tc.later[len(tc.later)-1]
+			require.Equal(t, []uint64{newest, 1, 50}, []uint64{r.st.base, r.st.baseTerm, r.st.last()})
+			require.Equal(t, wal.Position(50), r.st.places[0], "the next trim keeps the entries")
+		})
+	}
 }
 
 func TestWhoJoinsIsAVoterOnceTheJointMembershipIsLeft(t *testing.T) {

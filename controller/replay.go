@@ -31,7 +31,6 @@ type replay struct {
 	from wal.Position // where it begins: its members, or its first chunk
 	hind bool         // the hard state is in the log behind it
 	seen bool         // a record of any kind was read
-	void bool         // entries were passed over that were written anew: that follows
 
 	born   *raftpb.ConfState // as of index 0
 	rollOf record            // the newest roll
@@ -97,26 +96,26 @@ func (r *replay) takeBatch(b *batch, at wal.Position) error {
 	if len(b.entries) == 0 {
 		return nil
 	}
-	if len(r.st.entries) == 0 && r.snap == nil && b.first > r.st.last()+1 {
+	// The trim may have cut off the entries before these. A later snapshot then covers them, or a new leader wrote them
+	// anew. Which it is shows only further on, so the entries are kept and finish checks for the gap.
+	startsLater := len(r.st.entries) == 0 && b.first > r.st.last()+1
+	replacesAll := b.first <= r.st.base && b.first > r.disk.snapIndex
+	if startsLater {
 		probe.Hit(probe.ControllerLogBeginsLater)
-		// The frames before were trimmed: the snapshot that allowed it follows.
-		r.st.base = b.first - 1
 	}
-	if r.snap != nil && b.first > r.st.last()+1 {
-		// What stood between lay before the snapshot, and was trimmed when a new leader had written it anew behind these:
-		// they count no more. If that does not follow, something is missing.
+	if replacesAll {
 		probe.Hit(probe.ControllerEntriesVoid)
-		r.void = true
-		return nil
 	}
-	r.void = false
+	if startsLater || replacesAll {
+		r.st.base, r.st.entries, r.st.places = b.first-1, nil, nil
+	}
 	return r.st.append(b.entries, at)
 }
 
-// whole tells of entries that are missing.
+// whole reports a gap between the newest snapshot and the entries.
 func (r *replay) whole() error {
-	if r.void {
-		return fmt.Errorf("entry %d is missing before later ones: %w", r.st.last()+1, ErrDamaged)
+	if r.snap != nil && r.st.base > r.snap.index {
+		return fmt.Errorf("entry %d is missing before later ones: %w", r.snap.index+1, ErrDamaged)
 	}
 	return nil
 }
@@ -138,10 +137,7 @@ func (r *replay) takeChunk(c *chunk, at wal.Position) error {
 	if uint64(len(p.data)) < p.total {
 		return nil
 	}
-	if err := r.whole(); err != nil {
-		return err
-	}
-	if r.snap == nil && p.index < r.st.base {
+	if p.index >= r.disk.snapIndex && p.index < r.st.base {
 		// Entries behind it lay before it, and so did those behind the next snapshot: the log was trimmed to the oldest
 		// of these, which may be later than where this one stands. The next one follows, or finish refuses the log.
 		probe.Hit(probe.ControllerSnapshotOutlived)

@@ -169,7 +169,6 @@ type raftLog struct {
 	agreed       uint64 // what the logs of other members say of this one: up to here it counts
 	snap         []byte // the newest whole snapshot
 	seen         bool
-	hole         bool // later entries stood before the next one, which was trimmed and must be written anew
 
 	part      raftRecord // a snapshot of which some chunks were read
 	partOpen  bool
@@ -203,11 +202,9 @@ func (l *raftLog) addBatch(x raftRecord, at uint64) error {
 		return nil
 	}
 	first := x.entries[0].index
-	if len(l.entries) == 0 && l.snap == nil && first > l.last()+1 {
-		l.base = first - 1 // what lay before was trimmed: a snapshot follows
-	}
-	if l.hole = l.snap != nil && first > l.last()+1; l.hole {
-		return nil
+	// The trim may have cut off the entries before these: a later snapshot covers them, or a later batch replaces them.
+	if len(l.entries) == 0 && first > l.last()+1 || first <= l.base && first > l.snapIndex {
+		l.base, l.entries = first-1, nil
 	}
 	if first <= l.base || first > l.last()+1 {
 		return fmt.Errorf("entry %d follows entries %d to %d", first, l.base+1, l.last())
@@ -239,10 +236,7 @@ func (l *raftLog) addChunk(x raftRecord) error {
 		return nil
 	}
 	l.partOpen = false
-	if err := l.missing(); err != nil {
-		return err
-	}
-	if l.snap == nil && x.index < l.base {
+	if x.index >= l.snapIndex && x.index < l.base {
 		return nil // the log was trimmed to entries behind a newer snapshot, which follows
 	}
 	l.snap, l.snapIndex, l.snapTerm = l.partBytes, x.index, x.term
@@ -260,12 +254,15 @@ func (l *raftLog) addChunk(x raftRecord) error {
 	return nil
 }
 
-// missing tells of an entry that was not written anew.
+// missing reports a gap before the entries that no snapshot covers. It applies once all records are read.
 func (l *raftLog) missing() error {
-	if l.hole {
-		return fmt.Errorf("entry %d is missing, but later entries exist", l.last()+1)
+	switch {
+	case l.base == l.snapIndex:
+		return nil
+	case l.snap == nil:
+		return fmt.Errorf("the entries begin at %d and there is no snapshot", l.base+1)
 	}
-	return nil
+	return fmt.Errorf("entry %d is missing, but later entries exist", l.snapIndex+1)
 }
 
 // upTo is the last entry that counts: with one voter every entry that is durable, else what is known committed, here or
@@ -293,8 +290,6 @@ func (l *raftLog) apply(state *metadata.State, each func(*metadata.State, raftEn
 			if index, _ := state.Index(); index != l.snapIndex {
 				return nil, fmt.Errorf("snapshot %d holds the state of %d", l.snapIndex, index)
 			}
-		} else if l.base > 0 {
-			return nil, fmt.Errorf("the entries begin at %d and there is no snapshot", l.base+1)
 		}
 	}
 	at, _ := state.Index()

@@ -31,3 +31,19 @@ func TestEntriesAreVoidWhoseBeginningWasWrittenAnewAndTrimmed(t *testing.T) {
 	require.NoError(t, l.missing())
 	require.Equal(t, []uint64{414, 415}, []uint64{l.base, l.last()})
 }
+
+// A batch may share the frame of a snapshot, which then outlives the trim for a later one.
+func TestALogTrimmedToTheFrameOfAnOlderSnapshotIsWhole(t *testing.T) {
+	var l raftLog
+	snapshot := func(index uint64) raftRecord {
+		return raftRecord{kind: raftChunk, index: index, term: 1, total: 4, data: []byte("snap")}
+	}
+	require.NoError(t, l.add(snapshot(45), 50))
+	later := []raftEntry{{index: 48, term: 1}, {index: 49, term: 1}}
+	require.NoError(t, l.add(raftRecord{kind: raftBatch, term: 1, entries: later}, 50))
+	require.NoError(t, l.add(snapshot(46), 60))
+	require.ErrorContains(t, l.missing(), "is missing")
+	require.NoError(t, l.add(snapshot(47), 70))
+	require.NoError(t, l.missing())
+	require.Equal(t, []uint64{47, 49}, []uint64{l.base, l.last()})
+}

@@ -30,6 +30,9 @@ func ReadRaftState(meta Image) (RaftState, error) {
 	if !ok || len(w.scan.damages) > 0 {
 		return RaftState{}, fmt.Errorf("read %s: it is unreadable or corrupt", raftFile)
 	}
+	if err := l.missing(); err != nil {
+		return RaftState{}, fmt.Errorf("read %s: %w", raftFile, err)
+	}
 	s := RaftState{Term: l.term, Vote: l.vote, Base: l.base}
 	for _, e := range l.entries {
 		s.Terms = append(s.Terms, e.term)
