@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/weirmq/weir/fault"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/sim"
 )
@@ -26,6 +27,30 @@ func TestMachinesClocksBeginAnywhereAndDrift(t *testing.T) {
 	}
 	if d := a.Host().Now().Sub(a0); d != 110*time.Hour {
 		t.Errorf("a: %v", d)
+	}
+}
+
+func TestOverlappingDriftsEndInAnyOrder(t *testing.T) {
+	const second = host.Time(time.Second)
+	for _, lasts := range []time.Duration{time.Second, time.Minute} { // the later one ends first, or last
+		w := newWorld(t, sim.Config{Seed: 1, Plan: fault.Plan{
+			{At: second, Target: "a", Kind: fault.ClockDrift, For: 10 * time.Second, Arg: 12},
+			{At: 2 * second, Target: "a", Kind: fault.ClockDrift, For: lasts, Arg: 12},
+		}})
+		a := w.Machine("a")
+		a.Boot(nil)
+		drifts := func(from, to host.Time) bool {
+			must(t, w.RunUntil(from))
+			before := a.Host().Now()
+			must(t, w.RunUntil(to))
+			return (a.Host().Now().Sub(before) - to.Sub(from)).Abs() > time.Nanosecond
+		}
+		if !drifts(4*second, 10*second) || drifts(20*second, 60*second) != (lasts == time.Minute) {
+			t.Errorf("%v: the clock drifts while a fault lasts, and only then", lasts)
+		}
+		if drifts(100*second, 200*second) {
+			t.Errorf("%v: the clock drifts after both faults", lasts)
+		}
 	}
 }
 

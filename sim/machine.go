@@ -26,6 +26,7 @@ type Machine struct {
 	secrets *rand.Rand // goes on across incarnations: no uuid is drawn twice
 
 	ppm        int64     // drift of the monotonic clock
+	drifts     []int64   // ppm without faults, then that of each drift fault that lasts
 	still      bool      // that clock stands still
 	wallStill  host.Time // since when the wall clock does; 0 = it does not
 	wallOffset time.Duration

@@ -222,12 +222,11 @@ func (m *Machine) begin(step fault.Step, rng *rand.Rand) (undo func(), ok bool) 
 			}
 		}, true
 	case fault.ClockDrift:
-		before, ppm := m.ppm, rng.Int64N(MaxDrift)>>rng.IntN(16)
+		ppm := rng.Int64N(MaxDrift) >> rng.IntN(16)
 		if rng.IntN(2) == 0 {
 			ppm = -ppm
 		}
-		m.SetDrift(ppm)
-		return func() { m.SetDrift(before) }, true
+		return m.beginDrift(ppm), true
 	case fault.ClockFreeze:
 		if m.still {
 			return nil, false
@@ -241,6 +240,21 @@ func (m *Machine) begin(step fault.Step, rng *rand.Rand) (undo func(), ok bool) 
 		return m.stop(), true
 	}
 	return nil, false
+}
+
+// beginDrift makes the clock drift until undo is called. Faults may overlap and end in any order: the newest one that
+// still lasts applies.
+func (m *Machine) beginDrift(ppm int64) (undo func()) {
+	if len(m.drifts) <= 1 {
+		m.drifts = []int64{m.ppm}
+	}
+	m.drifts = append(m.drifts, ppm)
+	m.SetDrift(ppm)
+	return func() {
+		i := 1 + slices.Index(m.drifts[1:], ppm)
+		m.drifts = slices.Delete(m.drifts, i, i+1)
+		m.SetDrift(m.drifts[len(m.drifts)-1])
+	}
 }
 
 // Calm ends everything that goes wrong: rates are zero from now on, for every machine, what lasts is over, cuts are
