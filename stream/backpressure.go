@@ -34,7 +34,7 @@ func (b *backpressure) level() (level, span float64) {
 	if e.full() {
 		level = (float64(e.newest-e.trimmed) - capacity/2) / span
 	}
-	if half := float64(e.cfg.MaxPendingBytes) / 2; half > 0 && float64(e.pending)/half-1 > level {
+	if half := float64(e.cfg.maxPending()) / 2; half > 0 && float64(e.pending)/half-1 > level {
 		level, span = float64(e.pending)/half-1, half
 	}
 	return min(level, 1), span

@@ -84,7 +84,7 @@ func NewEngine(h host.Host, cfg Config, log Log, store objectstore.Store, cat Ca
 	e.uploading.Init(h, 1)
 	e.splitting.Init(h, 1)
 	e.uploads.e, e.pressure = e, backpressure{e: e, uploadTime: time.Second}
-	e.uploads.limit = newPutLimit(&cfg, int64(e.ringBytes))
+	e.uploads.limit = newPutLimit(&e.cfg, int64(e.ringBytes))
 	e.uploads.changed.Init(h, &e.mu)
 	e.cold.Init(h, cfg.ColdBytes)
 	e.lent.Init(h, cfg.ColdBytes/4)

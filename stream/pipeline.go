@@ -95,7 +95,7 @@ func (u *pipeline) ready(what scope) bool {
 
 // depth is how many PUTs may overlap. The caller must hold Engine.mu.
 func (u *pipeline) depth() int {
-	if limit := u.e.cfg.MaxPendingBytes; limit > 0 && u.e.pending > limit {
+	if limit := u.e.cfg.maxPending(); limit > 0 && u.e.pending > limit {
 		return 1 // the records are read back from an object WAL, whose cache has room for one plan
 	}
 	return u.limit.puts

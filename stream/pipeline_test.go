@@ -191,13 +191,22 @@ func TestAnUploadNeverOverwrites(t *testing.T) {
 
 // TestAnObjectWALIsUploadedFromMemory uses the sizes of a broker with 1 GiB of memory.
 func TestAnObjectWALIsUploadedFromMemory(t *testing.T) {
-	r := modelRig(t, 128, 80)
+	t.Run("all slabs", func(t *testing.T) { uploadObjectWAL(t, 80, 0, 200) })
+	t.Run("a slow store, and a quarter of the slabs lent", func(t *testing.T) { uploadObjectWAL(t, 20, 5, 50) })
+}
+
+func uploadObjectWAL(t *testing.T, storeMB int64, lentSlabs int, wantMB float64) {
+	r := modelRig(t, 128, storeMB)
+	r.cfg.LentSlabBytes = func() int64 { return int64(lentSlabs * r.slab) }
 	r.cfg.UploadBytes, r.cfg.ObjectBytes = 32<<20/modelScale, 32<<20/modelScale
 	r.cfg.MaxPendingBytes = int64(r.slabs*r.slab) / 4 * 3
 	r.do(func(h host.Host, sc *host.Scope) error {
 		r.h, r.cat.h = h, h
 		pool, err := wal.NewSlabPool(h, r.slabs, r.slab)
 		require.NoError(r, err)
+		for range lentSlabs {
+			pool.Take()
+		}
 		log, err := objectwal.Create(nil, h, objectwal.Config{Store: r.w.Store(h), Slabs: pool,
 			Bytes: 4 << 20 / modelScale, Parallel: 8}, wal.Identity{WAL: wal.UUID{1}})
 		require.NoError(r, err)
@@ -211,8 +220,9 @@ func TestAnObjectWALIsUploadedFromMemory(t *testing.T) {
 		r.offerLoad(sc, 1000, 4*time.Second)
 		mb, longest := r.offerLoad(sc, 1000, 8*time.Second)
 		t.Logf("%.0f MB/s, longest append %v, level %.2f", mb, longest, r.e.Stats().Backpressure)
-		require.Greater(r, mb, 200.0)
-		require.Less(r, longest, 100*time.Millisecond)
+		require.Greater(r, mb, wantMB)
+		require.Less(r, longest, 8*time.Second/time.Duration(storeMB), "100 ms at 80 MB/s")
+		require.LessOrEqual(r, int64(r.e.Stats().PendingBytes), int64((r.slabs-lentSlabs)*r.slab)/4*3)
 		require.Zero(r, r.e.Stats().LogReads)
 		return errors.Join(r.e.Close(), log.Close(sc))
 	})

@@ -20,14 +20,13 @@ const (
 type putLimit struct {
 	puts        int
 	least, most int
-	budget      int64   // bytes that the objects of all those PUTs may hold together, once puts exceeds least
+	cfg         *Config
+	walBytes    int64
 	speed       float64 // bytes per second of a PUT among at most least; 0 = unknown
 }
 
 func newPutLimit(cfg *Config, walBytes int64) putLimit {
-	// The limit includes putHeadroom, so the bytes in flight stay below half of the WAL, where backpressure starts.
-	budget := min(walBytes, cmp.Or(cfg.MaxPendingBytes, walBytes)) / 3 * 2
-	l := putLimit{least: basePuts, most: maxPuts, budget: min(budget, cmp.Or(cfg.SlabPoolBytes, budget))}
+	l := putLimit{least: basePuts, most: maxPuts, cfg: cfg, walBytes: walBytes}
 	if cfg.UploadConcurrency > 0 {
 		l.least, l.most = cfg.UploadConcurrency, cfg.UploadConcurrency
 	}
@@ -57,5 +56,19 @@ func (l *putLimit) objectBytes() int64 {
 	if l.puts == l.least {
 		return math.MaxInt64
 	}
-	return l.budget / int64(l.puts)
+	// The limit includes putHeadroom, so the bytes in flight stay below half of the WAL, where backpressure starts.
+	budget := min(l.walBytes, cmp.Or(l.cfg.maxPending(), l.walBytes)) / 3 * 2
+	return min(budget, cmp.Or(l.cfg.lessLent(l.cfg.SlabPoolBytes), budget)) / int64(l.puts)
+}
+
+// maxPending is MaxPendingBytes for the slabs that the log has now.
+func (c *Config) maxPending() int64 { return c.lessLent(c.MaxPendingBytes) }
+
+// lessLent reduces a limit that was sized for the whole slab pool by the share that is lent.
+func (c *Config) lessLent(limit int64) int64 {
+	if c.LentSlabBytes == nil || c.SlabPoolBytes == 0 {
+		return limit
+	}
+	share := float64(c.LentSlabBytes()) / float64(c.SlabPoolBytes)
+	return limit - int64(float64(limit)*share)
 }

@@ -177,6 +177,9 @@ type Config struct {
 	// SlabPoolBytes is the size of the log's slabs together. Uploads in flight are kept within it, so that they are not
 	// read back from the log. 0 = unknown.
 	SlabPoolBytes int64
+	// LentSlabBytes returns how much of SlabPoolBytes is lent to others now. SlabPoolBytes and MaxPendingBytes shrink
+	// by that share. It must not block, and may be nil.
+	LentSlabBytes func() int64
 	// MaxPendingBytes is set for an object WAL, which is slow to read back: backpressure keeps the records that wait for
 	// upload below it, and stops appends while the store is full. 0 = only the log's capacity counts.
 	MaxPendingBytes int64

@@ -228,6 +228,7 @@ func (own *Storage) streamConfig(w *heldWAL) stream.Config {
 		cfg.UploadBytes = min(cfg.UploadBytes, cfg.ObjectBytes, cfg.MaxPendingBytes/4)
 	}
 	cfg.SlabPoolBytes = int64(own.cfg.Slabs.Slabs()) * int64(own.cfg.Slabs.SlabBytes())
+	cfg.LentSlabBytes = own.counters.ClientMemoryBorrowed.Load
 	cfg.NewShadow, cfg.Fatal = own.streams.NewShadow, own.sup.Fail
 	cfg.SparseCheckpoints, cfg.AdmitSplit = own.sparseCheckpoints, own.admitSplit
 	cfg.Uploaded = own.observer.uploaded

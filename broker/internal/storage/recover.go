@@ -401,7 +401,8 @@ func (rc *recoverer) recoveredConfig(held *heldWAL) stream.Config {
 		if _, objects := held.log.(*objectLog); objects {
 			cfg.ObjectBytes = min(cfg.ObjectBytes, cfg.ColdBytes/2)
 			cfg.MaxPendingBytes = cfg.ColdBytes // none of it is in the slabs
-			cfg.UseHeadroom = true              // releasing the WAL frees as much, and a standalone broker cannot start before
+			cfg.LentSlabBytes = nil
+			cfg.UseHeadroom = true // releasing the WAL frees as much, and a standalone broker cannot start before
 		}
 	}
 	return cfg
