@@ -55,7 +55,9 @@ type member struct {
 	disk   metadata.UUID
 	ended  error // why it did not start, or ended by itself
 	onSync func()
-	load   uint64 // bytes of records a second, as its heartbeats say
+	// onPropose fails a command of its broker, which is not sent then, by returning an error; may be nil.
+	onPropose func(*metadatapb.Command) error
+	load      uint64 // bytes of records a second, as its heartbeats say
 	// shape changes its configuration and its store before it starts; may be nil.
 	shape func(h host.Host, c *broker.Config, s objectstore.Store) objectstore.Store
 }
@@ -191,12 +193,27 @@ func (r *cluster) member(h host.Host, sc *host.Scope, m *member) (*broker.Broker
 	if m.shape != nil {
 		store = m.shape(h, &cfg, store)
 	}
-	b := broker.New(h, cfg, m.client, store)
+	b := broker.New(h, cfg, proposer{m.client, m}, store)
 	b.Register(server)
 	if err := server.Start(sc); err != nil {
 		return nil, err
 	}
 	return b, b.Start(sc)
+}
+
+// proposer is a member's metadata.Service.
+type proposer struct {
+	*remote.Client
+	m *member
+}
+
+func (p proposer) Propose(sc *host.Scope, cmd *metadatapb.Command) (*metadatapb.Result, error) {
+	if p.m.onPropose != nil {
+		if err := p.m.onPropose(cmd); err != nil {
+			return nil, err
+		}
+	}
+	return p.Client.Propose(sc, cmd)
 }
 
 // link is a member's broker.Cluster over its client of the controllers.

@@ -1,13 +1,20 @@
 package broker_test
 
 import (
+	"errors"
 	"fmt"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirmq/weir/broker/batch"
+	"github.com/weirmq/weir/controller/remote"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/metadata/metadatapb"
 )
 
 // keyedNow writes a record with the key "k" and the current time to a partition.
@@ -64,4 +71,77 @@ func TestAnIdlePartitionIsCompactedOnTime(t *testing.T) {
 			assert.EqualValues(t, 2, compactions.Load(), "the tombstone has expired")
 		})
 	}
+}
+
+func TestAPartitionIsIdleAgainAfterAFailedTrim(t *testing.T) {
+	for name, tc := range map[string]struct {
+		err          error
+		reconfigured bool
+		logStart     int
+	}{
+		"it was never proposed":     {metadata.ErrNoLeader, false, 0},
+		"its outcome is unknown":    {remote.ErrUnknown, false, 2},
+		"and its settings outdated": {remote.ErrUnknown, true, 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := upgradedCluster(t, 1)
+			m := r.owner()
+			var lost *metadatapb.TrimStreams
+			m.onPropose = func(cmd *metadatapb.Command) error {
+				if cmd.GetTrimStreams() == nil {
+					return nil
+				}
+				lost = cmd.GetTrimStreams()
+				return tc.err
+			}
+			r.do(m, func(c *wire) {
+				c.values("a", "b", "c")
+				assert.Equal(t, [2]int64{7, -1}, c.deleteTo(wireTopic, 2), "REQUEST_TIMED_OUT")
+				c.idle(retentionPass)
+				if tc.reconfigured {
+					c.setConfig("retention.bytes", "1000000")
+				}
+				m.onPropose = nil
+				c.idle(2 * retentionPass)
+				before := m.b.PartitionVisits()
+				c.idle(time.Minute)
+				assert.Equal(t, before, m.b.PartitionVisits())
+				assert.EqualValues(t, tc.logStart, c.fetched(fetchOf(2)).LogStartOffset)
+			})
+			if errors.Is(tc.err, remote.ErrUnknown) {
+				r.propose(m, lost)
+			}
+			assert.EqualValues(t, tc.logStart, r.partition(wireTopic, 0).LogStart, "a late copy changes nothing")
+		})
+	}
+}
+
+func TestCompactionKeepsNoPartitionUntilTheFeatureLevelAllowsIt(t *testing.T) {
+	visitsAfterDeleting := func(partitions int32) uint64 {
+		r := upgradedCluster(t, 1)
+		r.drive()
+		m := r.owner()
+		var before uint64
+		r.do(m, func(c *wire) {
+			c.topic("deleted", partitions, "cleanup.policy", "compact")
+			c.setConfig("cleanup.policy", "compact")
+			c.setConfig("max.compaction.lag.ms", "1000")
+			assert.Zero(t, c.produceStamped(1)+c.produceStamped(2)+c.produceStamped(3))
+			c.idle(3 * retentionPass)
+			deleted := ask[*kmsg.DeleteTopicsResponse](c,
+				&kmsg.DeleteTopicsRequest{Version: 4, TopicNames: []string{"deleted"}, TimeoutMillis: 10_000})
+			assert.Zero(t, deleted.Topics[0].ErrorCode)
+			c.idle(retentionPass)
+			before = m.b.PartitionVisits()
+			c.idle(time.Minute)
+			assert.Equal(t, before, m.b.PartitionVisits(), "an idle partition waits without visits")
+		})
+		require.NoError(t, r.w.Do(r.control, func(_ host.Host, sc *host.Scope) error {
+			return r.up.Upgrade(sc, metadata.LevelElastic)
+		}))
+		r.do(m, func(c *wire) { c.idle(time.Minute) })
+		assert.Positive(t, m.b.Counters().Compactions.Load())
+		return m.b.PartitionVisits() - before
+	}
+	assert.Equal(t, visitsAfterDeleting(1), visitsAfterDeleting(20))
 }

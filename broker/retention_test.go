@@ -15,6 +15,7 @@ import (
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/objectstore"
+	"github.com/weirmq/weir/sim"
 )
 
 // retentionPass is longer than two retention checks: one may request an upload, and the next trims.
@@ -182,6 +183,34 @@ func TestRetentionBySize(t *testing.T) {
 		assert.Equal(t, 15, c.offsetAt(-2))
 		write(c)
 		assert.Equal(t, 35, c.offsetAt(-2))
+	})
+}
+
+// New settings are published together with the partitions that were created at the same time, which wait for WAL space.
+// In a full store only retention frees that.
+func TestRetentionGoesOnWhileNewSettingsWaitForWALSpace(t *testing.T) {
+	const syncTime = 20 * time.Millisecond
+	r := newWorldOf(t, sim.Config{Seed: 1, Disk: sim.DiskConfig{Sync: sim.Latency{Min: syncTime, Max: syncTime}}})
+	r.do(func(c *wire) {
+		c.topic(wireTopic, 1)
+		c.topic("expiring", 1, "retention.ms", "120000")
+		c.keyedNow("expiring", 0, []byte("v"))
+		c.idle(time.Minute)
+		r.fillLog(c)
+		first, settings, creator := c.another(), c.another(), c.another()
+		first.send(alterOfBrokers(setting("message.max.bytes", "100000")))
+		c.must(c.h.Sleep(c.sc, syncTime/2)) // the controller syncs that, and then applies the next two together
+		settings.send(alterOfBrokers(setting("message.max.bytes", "200000")))
+		creator.send(&kmsg.CreateTopicsRequest{Version: 7, TimeoutMillis: 10_000,
+			Topics: []kmsg.CreateTopicsRequestTopic{{Topic: "waiting", NumPartitions: 3000, ReplicationFactor: 1}}})
+		counters := r.node.Broker().Counters()
+		assert.Zero(t, counters.TrimmedRecords.Load())
+		c.idle(90 * time.Second)
+		assert.Less(t, counters.Partitions.Load(), int64(3000), "the new partitions wait")
+		assert.EqualValues(t, 1, counters.TrimmedRecords.Load())
+		for _, x := range []*wire{first, settings, creator} {
+			x.close()
+		}
 	})
 }
 

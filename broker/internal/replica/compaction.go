@@ -56,8 +56,12 @@ func (t *compactionTask) run(sc *host.Scope) error {
 				ps.h.Log().Warn("log compaction needs feature level 4; run weir cluster upgrade")
 			}
 			warned = true
-			t.forgetClosed()
+			ps.agendas[compactionAgenda].take(ps.h.Wall().UnixMilli()) // or it would keep closed partitions in memory
 			continue
+		}
+		if warned {
+			warned = false
+			ps.wakeAll() // the agenda was dropped
 		}
 		parts := t.candidates(sc, ps.agendas[compactionAgenda].take(ps.h.Wall().UnixMilli()))
 		for _, p := range parts {
@@ -68,15 +72,6 @@ func (t *compactionTask) run(sc *host.Scope) error {
 		}
 	}
 	return nil
-}
-
-// forgetClosed keeps the agenda from holding closed partitions in memory while the task cannot work.
-func (t *compactionTask) forgetClosed() {
-	for _, p := range t.ps.agendas[compactionAgenda].take(t.ps.h.Wall().UnixMilli()) {
-		if !p.isClosed() {
-			p.wakeTask(compactionAgenda)
-		}
-	}
 }
 
 // view returns a partition as it is now, without a plan, or nil if it has nothing to compact. The View's extents are

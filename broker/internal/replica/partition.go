@@ -35,10 +35,10 @@ type Partition struct {
 
 	producers producerAccount
 
-	appended        int64 // bytes made durable since it opened
-	unconfirmedTrim int64 // the highest offset of a trim whose outcome is unknown
-	traffic         traffic
-	commit          *tracing.Operation // see Storage.TracedCommit
+	appended    int64 // bytes made durable since it opened
+	unconfirmed []unconfirmedTrim
+	traffic     traffic
+	commit      *tracing.Operation // see Storage.TracedCommit
 }
 
 // setConfig installs the topic's settings.

@@ -78,8 +78,13 @@ func (r *retentionTask) adopt(settings *clustersettings.Effective, enforcing boo
 		return
 	}
 	r.settings, r.enforcing = settings, enforcing
+	r.ps.wakeAll()
+}
+
+// wakeAll has retention visit every partition, and pass the compacted ones on to compaction.
+func (ps *Partitions) wakeAll() {
 	var parts []*Partition
-	for _, t := range r.ps.topics.All() {
+	for _, t := range ps.topics.All() {
 		parts = t.served(parts[:0])
 		for _, p := range parts {
 			p.wakeTask(retentionAgenda)
@@ -89,14 +94,26 @@ func (r *retentionTask) adopt(settings *clustersettings.Effective, enforcing boo
 
 func (r *retentionTask) pass(sc *host.Scope) {
 	now := r.ps.h.Wall().UnixMilli()
-	due := slices.DeleteFunc(r.ps.agendas[retentionAgenda].take(now), func(p *Partition) bool { return !r.visit(p, now) })
+	due := r.ps.agendas[retentionAgenda].take(now)
+	r.report(sc, r.confirmTrims(sc, due))
+	due = slices.DeleteFunc(due, func(p *Partition) bool { return !r.visit(p, now) })
 	for parts := range slices.Chunk(due, trimsPerCommand) {
-		if err := errors.Join(r.scan(sc, parts), r.trim(sc, parts, r.settings.Version)); err != nil && sc.Err() == nil {
-			r.ps.counters.RetentionErrors.Add(1)
-			r.ps.h.Log().Warn("retention check failed; retrying", "error", err)
-		}
+		r.report(sc, errors.Join(r.scan(sc, parts), r.trim(sc, parts, r.settings.Version)))
 	}
 	r.log.flush()
+}
+
+func (r *retentionTask) report(sc *host.Scope, err error) {
+	if err != nil && sc.Err() == nil {
+		r.ps.counters.RetentionErrors.Add(1)
+		r.ps.h.Log().Warn("retention check failed; retrying", "error", err)
+	}
+}
+
+func (r *retentionTask) confirmTrims(sc *host.Scope, parts []*Partition) error {
+	sc, cancel := sc.Child(r.ps.h.Now().Add(retentionTimeout))
+	defer cancel()
+	return r.ps.trimmer.confirm(sc, parts)
 }
 
 // visit reports whether p needs a scan or a trim, and arranges its next visit.
@@ -142,9 +159,6 @@ func (p *Partition) retentionDue(now int64, limits retentionLimits) bool {
 	}
 	agenda := &p.ps.agendas[retentionAgenda]
 	view := retention.View{Start: p.log.LogStart(), End: p.log.HighWatermark(), Appended: p.appended, Now: now}
-	if view.Start < p.unconfirmedTrim {
-		agenda.wake(p)
-	}
 	if view.Start == view.End || limits.ms < 0 && limits.bytes < 0 {
 		p.retention = nil
 		agenda.deferLocked(p, never)

@@ -1,7 +1,9 @@
 package replica
 
 import (
+	"errors"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/weirmq/weir/broker/internal/session"
@@ -65,7 +67,9 @@ func (t *trimmer) apply(sc *host.Scope, trims []trim, settingsVersion uint64) (n
 			doing := fmt.Sprintf("trim %d partitions", len(cmd.Entries))
 			window.Enter(t.ps.h, window.TrimDecided)
 			if _, err := session.Propose(sc, t.ps.meta, doing, metadata.NewCommand(cmd)); err != nil {
-				noteUnconfirmed(chunk, cmd.Entries)
+				if !errors.Is(err, metadata.ErrNoLeader) && !errors.Is(err, session.ErrRefused) {
+					noteUnconfirmed(chunk, cmd)
+				}
 				return needsUpload, err
 			}
 			window.Enter(t.ps.h, window.TrimCommitted)
@@ -77,22 +81,69 @@ func (t *trimmer) apply(sc *host.Scope, trims []trim, settingsVersion uint64) (n
 	return needsUpload, nil
 }
 
-// noteUnconfirmed has retention watch for the entries of a command that may still be applied. They are in the order
-// of the trims that they were made for.
-func noteUnconfirmed(trims []trim, entries []*metadatapb.TrimEntry) {
+// unconfirmedTrim is a trim whose outcome is unknown: metadata may still apply it, at any time.
+type unconfirmedTrim struct {
+	trim
+	settingsVersion uint64
+}
+
+// noteUnconfirmed has retention repeat the entries of cmd. They are in the order of the trims that they were made for.
+func noteUnconfirmed(trims []trim, cmd *metadatapb.TrimStreams) {
+	entries := cmd.GetEntries()
 	for _, x := range trims {
 		if len(entries) > 0 && entries[0].GetStream() == uint64(x.part.ID) {
-			x.part.awaitTrim(entries[0].GetOffset())
+			x.offset = entries[0].GetOffset()
+			x.part.addUnconfirmed(unconfirmedTrim{x, cmd.GetSettingsVersion()})
 			entries = entries[1:]
 		}
 	}
 }
 
-func (p *Partition) awaitTrim(offset int64) {
+// addUnconfirmed keeps the highest offset for each version of the settings.
+func (p *Partition) addUnconfirmed(x unconfirmedTrim) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.unconfirmedTrim = max(p.unconfirmedTrim, offset)
 	p.wakeTask(retentionAgenda)
+	for i := range p.unconfirmed {
+		if u := &p.unconfirmed[i]; u.configVersion == x.configVersion && u.settingsVersion == x.settingsVersion {
+			u.offset = max(u.offset, x.offset)
+			return
+		}
+	}
+	p.unconfirmed = append(p.unconfirmed, x)
+}
+
+func (p *Partition) takeUnconfirmed() []unconfirmedTrim {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	taken := p.unconfirmed
+	p.unconfirmed = nil
+	if p.closed != nil {
+		return nil
+	}
+	return taken
+}
+
+// confirm proposes the unconfirmed trims of parts again. Once metadata has answered, the first copy can change nothing:
+// the trim is applied, or its settings are outdated for good. So the partition need not watch for it.
+func (t *trimmer) confirm(sc *host.Scope, parts []*Partition) (err error) {
+	bySettings := map[uint64][]trim{}
+	for _, p := range parts {
+		for _, x := range p.takeUnconfirmed() {
+			bySettings[x.settingsVersion] = append(bySettings[x.settingsVersion], x.trim)
+		}
+	}
+	for _, version := range slices.Sorted(maps.Keys(bySettings)) {
+		if err == nil {
+			_, err = t.apply(sc, bySettings[version], version)
+		}
+		if err != nil {
+			for _, x := range bySettings[version] {
+				x.part.addUnconfirmed(unconfirmedTrim{x, version})
+			}
+		}
+	}
+	return err
 }
 
 // requestUpload starts an upload of everything that is durable now. It does not wait.
