@@ -6,7 +6,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/weirmq/weir/broker/batch"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/sim"
 )
 
 // TestAStopEndsAlthoughACommitWaitsForTheLog: the object store is away, and nothing else makes room.
@@ -35,4 +37,23 @@ func TestAStopEndsAlthoughACommitWaitsForTheLog(t *testing.T) {
 		offset, _, code := c.offsetOf(7, "team", [16]byte{})
 		c.expect(offset == 5 && code == 0, "what was acknowledged is there, and no more: %d, code %d", offset, code)
 	})
+}
+
+func TestAStopWithoutControllersEndsAlthoughACommitWaitsForTheLease(t *testing.T) {
+	r := upgradedCluster(t, 1)
+	m := r.owner()
+	r.do(m, func(c *wire) { c.values("acknowledged") })
+	r.control.KillWith(sim.LoseUnsynced)
+	r.do(m, func(c *wire) {
+		req := produceOf(batchOf(batch.Plain(), "until the lease has expired"))
+		req.TimeoutMillis = 1000
+		c.must(c.h.Sleep(c.sc, clusterLease/2))
+		for c.produced(req).ErrorCode == 0 {
+			continue
+		}
+	})
+	began := r.w.Now()
+	err := r.w.Do(m.m, func(_ host.Host, sc *host.Scope) error { return m.b.Stop(sc) })
+	require.ErrorContains(t, err, "the records stay in the WAL")
+	require.InDelta(t, 31, r.w.Now().Sub(began).Seconds(), 2, "the seal, the upload and the WAL time out")
 }

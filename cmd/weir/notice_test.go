@@ -1,6 +1,7 @@
 package main
 
 import (
+	"log/slog"
 	"os"
 	"path/filepath"
 	"testing"
@@ -29,4 +30,9 @@ func TestANoticeIsAFileThatAppears(t *testing.T) {
 	none, err := watchNotice("")
 	require.NoError(t, err)
 	require.Nil(t, none)
+}
+
+func TestAStopThatHangsEndsTheProcess(t *testing.T) {
+	err := awaitStop(slog.Default(), make(chan error), nil, false, time.Millisecond)
+	require.ErrorContains(t, err, "did not stop within 1ms")
 }

@@ -127,7 +127,7 @@ func runServer(c *serverConfig) error {
 	current.Store(n)
 	side.ready.Store(true)
 	c.printReady(n, start)
-	return waitForEnd(real, n, side, signals, &noticed{notice, c.elastic.aws.watchNotice(real), c.NoticeDrain})
+	return waitForEnd(real, n, side, signals, c.Drain, &noticed{notice, c.elastic.aws.watchNotice(real), c.NoticeDrain})
 }
 
 func (c *serverConfig) printReady(n *node.Node, start time.Time) {
@@ -244,7 +244,7 @@ func orNone(s string) string {
 
 // waitForEnd returns when the node has drained after a signal, or ended by itself.
 func waitForEnd(
-	h *oshost.Host, n *node.Node, side *httpSide, signals <-chan os.Signal, notice *noticed,
+	h *oshost.Host, n *node.Node, side *httpSide, signals <-chan os.Signal, drain time.Duration, notice *noticed,
 ) error {
 	failed := make(chan error, 1)
 	h.Go(nil, "server.failed", func(sc *host.Scope) { failed <- n.Failed(sc) })
@@ -258,10 +258,11 @@ func waitForEnd(
 	case sig := <-signals:
 		slog.New(slog.NewTextHandler(os.Stderr, nil)).Info("draining", "signal", sig.String())
 	case <-notice.seen:
-		stop, announced = func(sc *host.Scope) error { return n.Leave(sc, notice.drain) }, true
+		drain = notice.drain
+		stop, announced = func(sc *host.Scope) error { return n.Leave(sc, drain) }, true
 		slog.New(slog.NewTextHandler(os.Stderr, nil)).Info("draining", "reason", "termination notice received")
 	case got := <-notice.aws:
-		drain := notice.drainBefore(got.Deadline, time.Now())
+		drain = notice.drainBefore(got.Deadline, time.Now())
 		stop, announced = func(sc *host.Scope) error { return n.Leave(sc, drain) }, true
 		slog.New(slog.NewTextHandler(os.Stderr, nil)).Info("draining", "reason", got.Reason,
 			"within", drain.Round(time.Second))
@@ -269,20 +270,35 @@ func waitForEnd(
 	side.ready.Store(false)
 	stopped := make(chan error, 1)
 	h.Go(nil, "server.stop", func(sc *host.Scope) { stopped <- stop(sc) })
+	if err := awaitStop(h.Log(), stopped, signals, announced, drain+stopOverrun); err != nil {
+		return err
+	}
+	h.Close(nil)
+	return nil
+}
+
+// stopOverrun is how long a stop may take beyond its drain time. Its waits for the store and the controllers add up to
+// less, but a disk call has no deadline.
+const stopOverrun = 2 * time.Minute
+
+// awaitStop returns the result of a stop, unless a further signal or the limit comes first.
+func awaitStop(
+	log *slog.Logger, stopped <-chan error, signals <-chan os.Signal, announced bool, limit time.Duration,
+) error {
+	overdue := time.After(limit)
 	for {
 		select {
 		case err := <-stopped:
-			if err != nil {
-				return err
-			}
-			h.Close(nil)
-			return nil
+			return err
+		case <-overdue:
+			return fmt.Errorf("the node did not stop within %s; check its disks. The next start recovers from the WAL",
+				limit)
 		case sig := <-signals:
 			if !announced || sig != syscall.SIGTERM {
 				return errors.New("stopped by a second signal; the next start recovers from the WAL")
 			}
 			announced = false // the shutdown that the notice announced must not cut the drain short
-			h.Log().Info("already draining; another signal stops the node immediately", "signal", sig.String())
+			log.Info("already draining; another signal stops the node immediately", "signal", sig.String())
 		}
 	}
 }
