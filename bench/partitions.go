@@ -25,11 +25,26 @@ const (
 	churnTopics = 200
 )
 
+// topicShape is what each topic of a run is created with.
+type topicShape struct {
+	width    int // partitions
+	settings map[string]*string
+}
+
+func topicShapes() []topicShape {
+	settings := map[string]*string{
+		"retention.ms": new("345600000"), "retention.bytes": new("1073741824"),
+		"max.message.bytes": new("262144"), "message.timestamp.type": new("LogAppendTime"),
+	}
+	return []topicShape{{width: 1}, {width: 1, settings: settings}, {width: 100}}
+}
+
 // partitionsRun is the partition-count profile at one size, on a standalone server of its own.
 type partitionsRun struct {
-	partitions, width int // in all, and of one topic
-	argv              []string
-	weir              *server
+	topicShape
+	partitions int // in all
+	argv       []string
+	weir       *server
 
 	create, churn, restart time.Duration // of CPU
 	idle                   float64       // share of a core
@@ -39,9 +54,10 @@ type partitionsRun struct {
 // runPartitionsProfile runs and prints the cases of the partition-count profile that o selects.
 func runPartitionsProfile(o options, dir string) error {
 	var rows []string
-	for _, width := range []int{1, 100} {
+	for _, shape := range topicShapes() {
 		for _, partitions := range []int{10_000, 100_000} {
-			name := fmt.Sprintf("idle partitions, %d in topics of %s", partitions, count(width, "partition"))
+			name := fmt.Sprintf("idle partitions, %d in topics of %s and %s", partitions,
+				count(shape.width, "partition"), count(len(shape.settings), "setting"))
 			if !strings.Contains(name, o.only) {
 				continue
 			}
@@ -49,7 +65,7 @@ func runPartitionsProfile(o options, dir string) error {
 			if err != nil {
 				return err
 			}
-			r, data := &partitionsRun{partitions: partitions, width: width}, filepath.Join(dir, "partitions")
+			r, data := &partitionsRun{topicShape: shape, partitions: partitions}, filepath.Join(dir, "partitions")
 			r.argv = append([]string{weir, "server", "--data", data, "--memory", "2GiB"}, strings.Fields(o.weir)...)
 			if err := errors.Join(r.run(), os.RemoveAll(data)); err != nil {
 				return fmt.Errorf("%s: %w", name, err)
@@ -58,17 +74,18 @@ func runPartitionsProfile(o options, dir string) error {
 		}
 	}
 	if len(rows) > 0 {
-		fmt.Println("| Partitions | Per topic | CPU to create | Idle CPU | Idle memory | CPU per short-lived topic | " +
-			"CPU to restart |")
-		fmt.Println(strings.Repeat("| --- ", 7) + "|")
+		fmt.Println("| Partitions | Per topic | Settings | CPU to create | Idle CPU | Idle memory | " +
+			"CPU per short-lived topic | CPU to restart |")
+		fmt.Println(strings.Repeat("| --- ", 8) + "|")
 		fmt.Println(strings.Join(rows, "\n"))
 	}
 	return nil
 }
 
 func (r *partitionsRun) row() string {
-	return fmt.Sprintf("| %d | %d | %.2f s | %.1f%% | %d MiB | %.1f ms | %.2f s |", r.partitions, r.width,
-		r.create.Seconds(), 100*r.idle, r.residentMiB, r.churn.Seconds()*1000/churnTopics, r.restart.Seconds())
+	return fmt.Sprintf("| %d | %d | %d | %.2f s | %.1f%% | %d MiB | %.1f ms | %.2f s |",
+		r.partitions, r.width, len(r.settings), r.create.Seconds(), 100*r.idle, r.residentMiB,
+		r.churn.Seconds()*1000/churnTopics, r.restart.Seconds())
 }
 
 func (r *partitionsRun) run() (err error) {
@@ -142,7 +159,7 @@ func (r *partitionsRun) createAll(ctx context.Context, admin *kadm.Client) error
 		names[i] = fmt.Sprintf("idle-%06d", i)
 	}
 	for some := range slices.Chunk(names, topicsPerRequest) {
-		created, err := admin.CreateTopics(ctx, int32(r.width), -1, nil, some...)
+		created, err := admin.CreateTopics(ctx, int32(r.width), -1, r.settings, some...)
 		if err := errors.Join(err, created.Error()); err != nil {
 			return err
 		}

@@ -176,8 +176,9 @@ func (c *Controller) start(sc *host.Scope, o *opened) error {
 	c.h.Secret(incarnation[:])
 	c.incarnation = binary.LittleEndian.Uint64(incarnation[:])
 	c.applied = c.st.base
-	c.size = sizeEstimate{measured: c.disk.snapBytes, index: c.applied}
+	c.size = sizeEstimate{measured: c.disk.snapBytes, index: c.applied, loadedAt: c.h.Now()}
 	c.snapshots = snapshotter{h: c.h, disk: c.disk, st: c.st, size: &c.size, wake: func() { c.queue.TryPush(event{}) }}
+	c.snapshots.serves = c.cfg.Pool != nil || c.cfg.Transport != nil
 	if o.replay.snap != nil {
 		c.snapshots.offer(*o.replay.snap)
 	}

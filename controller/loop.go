@@ -338,7 +338,7 @@ func (c *Controller) install(sc *host.Scope, s *raftpb.Snapshot, hard *raftpb.Ha
 		return err
 	}
 	c.snapshots.offer(snap)
-	c.size = sizeEstimate{measured: int64(len(data)), index: snap.index}
+	c.size = sizeEstimate{measured: int64(len(data)), index: snap.index, loadedAt: c.h.Now()}
 	probe.Hit(probe.ControllerInstalled)
 	c.roll, c.confAt, c.changeAt = roll, max(c.confAt, m.GetIndex()), 0
 	c.mu.Lock()

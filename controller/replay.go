@@ -123,6 +123,7 @@ func (r *replay) whole() error {
 func (r *replay) takeChunk(c *chunk, at wal.Position) error {
 	if c.offset == 0 {
 		r.part, r.at = &chunk{index: c.index, term: c.term, conf: c.conf, total: c.total}, at
+		r.part.data = make([]byte, 0, min(c.total, uint64(r.disk.capacity)))
 	}
 	p := r.part
 	if p == nil {

@@ -13,6 +13,7 @@ type sizeEstimate struct {
 	measured int64
 	index    uint64        // of the state that was measured
 	at       host.Time     // when; 0 if the size is that of a snapshot from the log or the leader
+	loadedAt host.Time     // when such a snapshot was loaded
 	took     time.Duration // to encode it
 	grown    int64
 	shrunkAt uint64 // index of the last command that may have freed a large part
@@ -58,7 +59,11 @@ func (e *sizeEstimate) due(now host.Time, applied uint64, most int64) bool {
 	tight := room{e.bytes(), most}.eighths() >= warnEighths
 	// Waiting for the state to double keeps the total cost of its growth linear.
 	grown := e.grown > most/16 && (tight || e.grown > e.measured)
-	return applied > e.index && (e.at == 0 || grown || now >= e.at.Add(lasts) || e.shrunkAt > e.index && tight)
+	if e.at == 0 {
+		// Recovery is about to change every partition, so a large state is not measured while the estimate is harmless.
+		return applied > e.index && (e.measured < most/16 || grown || tight || now >= e.loadedAt.Add(time.Minute))
+	}
+	return applied > e.index && (grown || now >= e.at.Add(lasts) || e.shrunkAt > e.index && tight)
 }
 
 // fresh reports whether the measurement is recent enough to refuse a command by. It keeps the retries of brokers

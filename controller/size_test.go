@@ -9,6 +9,24 @@ import (
 	"github.com/weirmq/weir/host"
 )
 
+func TestARestartDoesNotMeasureLargeMetadataBeforeRecovery(t *testing.T) {
+	const mib, most = 1 << 20, 48 << 20
+	for name, c := range map[string]struct {
+		measured, grown int64
+		age             time.Duration
+		due             bool
+	}{
+		"small":          {mib, 0, 0, true},
+		"large":          {8 * mib, mib, time.Second, false},
+		"a minute later": {8 * mib, mib, time.Minute, true},
+		"twice the size": {8 * mib, 9 * mib, time.Second, true},
+		"little room":    {24 * mib, 0, time.Second, true},
+	} {
+		e := sizeEstimate{measured: c.measured, grown: c.grown, index: 1}
+		require.Equal(t, c.due, e.due(host.Time(c.age), 2, most), name)
+	}
+}
+
 func TestLargeMetadataIsMeasuredInProportionToItsChanges(t *testing.T) {
 	const mib, most = 1 << 20, 48 << 20
 	for name, c := range map[string]struct {

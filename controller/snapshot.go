@@ -20,6 +20,8 @@ type snapshotter struct {
 	st   *storage
 	size *sizeEstimate
 	wake func() // makes the raft task call advance; does not block
+	// serves says that other nodes can ask for snapshots. Otherwise none is kept in memory.
+	serves bool
 
 	job       *snapshotJob     // the snapshot in progress, or nil
 	latest    *raftpb.Snapshot // the newest encoded snapshot, or nil
@@ -38,8 +40,8 @@ type snapshotJob struct {
 }
 
 type encodedSnapshot struct {
-	message []byte // the members, then the state
-	state   []byte // a suffix of message
+	message []byte // the members, then the state; nil unless the snapshotter serves
+	state   []byte // a suffix of message, if there is one
 	took    time.Duration
 }
 
@@ -54,9 +56,12 @@ func (s *snapshotter) start(sc *host.Scope, state *metadata.State, roll []member
 	s.job = job
 	s.h.Go(sc, "controller.encode", func(sc *host.Scope) {
 		began := s.h.Now()
-		data := state.Snapshot()
-		message := joinSnapshot(roll, data)
-		result := encodedSnapshot{message, message[len(message)-len(data):], s.h.Now().Sub(began)}
+		result := encodedSnapshot{state: state.Snapshot()}
+		if s.serves {
+			result.message = joinSnapshot(roll, result.state)
+			result.state = result.message[len(result.message)-len(result.state):]
+		}
+		result.took = s.h.Now().Sub(began)
 		var err error
 		if host.Buggify(s.h, "controller.encode.slow") {
 			err = s.h.Sleep(sc, 20*time.Millisecond)
@@ -104,10 +109,13 @@ func (s *snapshotter) collect(sc *host.Scope) error {
 	}
 	snap := job.header
 	snap.data = result.state
-	s.latest, s.requested = &raftpb.Snapshot{
-		Data:     result.message,
-		Metadata: &raftpb.SnapshotMetadata{ConfState: snap.conf, Index: &snap.index, Term: &snap.term},
-	}, false
+	s.requested = false
+	if s.serves {
+		s.latest = &raftpb.Snapshot{
+			Data:     result.message,
+			Metadata: &raftpb.SnapshotMetadata{ConfState: snap.conf, Index: &snap.index, Term: &snap.term},
+		}
+	}
 	s.offer(snap)
 	s.size.measured, s.size.index = int64(len(snap.data)), snap.index
 	s.size.grown -= job.grown
@@ -131,7 +139,9 @@ func (s *snapshotter) collect(sc *host.Scope) error {
 
 // offer makes an encoded state available to brokers, which saves encoding another for them.
 func (s *snapshotter) offer(snap chunk) {
-	s.state = api.Part{Index: snap.index, Total: uint64(len(snap.data)), Data: snap.data}
+	if s.serves {
+		s.state = api.Part{Index: snap.index, Total: uint64(len(snap.data)), Data: snap.data}
+	}
 }
 
 // outOfSpace reports whether more entries would crowd this snapshot, or the next one, out of the ring.

@@ -19,7 +19,7 @@ func (s *State) alterTopicConfig(c *metadatapb.AlterTopicConfig) *metadatapb.Res
 	case t.deleting:
 		return refuse(metadatapb.Refusal_REFUSAL_DELETING, "topic %s is being deleted", t.name)
 	case t.configVersion == c.GetVersion():
-		t.configs = configs
+		t.configs = s.configs.intern(configs)
 		t.configVersion++
 	case t.configVersion != c.GetVersion()+1 || !slices.Equal(t.configs, configs): // not a retry
 		return refuse(metadatapb.Refusal_REFUSAL_CONFIG_VERSION, "the settings of topic %s are at version %d, not %d",

@@ -58,7 +58,7 @@ func (s *State) createTopic(c *metadatapb.CreateTopic) *metadatapb.Result {
 	if refused != nil {
 		return refused
 	}
-	t := &topic{id: id, name: c.GetName(), nonce: nonce, configs: configs, replicas: replicas}
+	t := &topic{id: id, name: c.GetName(), nonce: nonce, configs: s.configs.intern(configs), replicas: replicas}
 	if refused := s.grow(t, c.GetOwners(), c.GetPlace()); refused != nil {
 		return refused
 	}
@@ -78,6 +78,26 @@ func configsOf(list []*metadatapb.Config) ([]Config, *metadatapb.Result) {
 		}
 	}
 	return out, nil
+}
+
+// configCache remembers recent lists of settings, so that the many topics that were created alike share one.
+type configCache struct {
+	lists [16][]Config
+	next  int
+}
+
+func (c *configCache) intern(configs []Config) []Config {
+	if len(configs) == 0 {
+		return nil
+	}
+	for _, known := range &c.lists {
+		if slices.Equal(known, configs) {
+			return known
+		}
+	}
+	c.lists[c.next] = configs
+	c.next = (c.next + 1) % len(c.lists)
+	return configs
 }
 
 // grow gives t a partition for each owner, with its first range on that broker's open WAL; all or none. With

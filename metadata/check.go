@@ -2,6 +2,7 @@ package metadata
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/weirmq/weir/internal/invariant"
@@ -20,7 +21,7 @@ func (s *State) Check() error {
 	}
 	walUse := map[UUID]*wal{}
 	for _, w := range s.sortedWals() {
-		walUse[w.id] = &wal{streams: map[uint64]int{}}
+		walUse[w.id] = &wal{streams: make(map[uint64]int, len(w.streams))}
 		if err := s.checkWal(w); err != nil {
 			return err
 		}
@@ -33,7 +34,7 @@ func (s *State) Check() error {
 	}
 	for _, w := range s.sortedWals() {
 		u := walUse[w.id]
-		if u.open != w.open || u.old != w.old || !sameCounts(u.streams, w.streams) {
+		if u.open != w.open || u.old != w.old || !maps.Equal(u.streams, w.streams) {
 			return broken(invariant.OneHolder, "WAL %s counts %d open and %d old ranges, there are %d and %d",
 				w.id, w.open, w.old, u.open, u.old)
 		}
@@ -52,19 +53,6 @@ func (s *State) Check() error {
 
 func broken(name invariant.Name, format string, args ...any) error {
 	return fmt.Errorf("invariant %s: %s", name, fmt.Sprintf(format, args...))
-}
-
-func sameCounts(a, b map[uint64]int) bool {
-	same := len(a) == len(b)
-	keys := make([]uint64, 0, len(a))
-	for k := range a {
-		keys = append(keys, k)
-	}
-	slices.Sort(keys)
-	for _, k := range keys {
-		same = same && a[k] == b[k]
-	}
-	return same
 }
 
 func (s *State) sortedStreams() []uint64 {
@@ -247,14 +235,14 @@ func (s *State) checkObjects(counts map[ObjectID]map[uint64]uint32) error {
 
 func (s *State) checkTopics() error {
 	streams, named := 0, 0
-	for _, t := range s.Topics() {
-		if s.names[fold(t.Name)] == t.ID {
+	for _, t := range topicsByID(s) {
+		if s.names[fold(t.name)] == t.id {
 			named++
 		}
-		for p, id := range t.Streams {
+		for p, id := range t.streams {
 			st := s.streams[id]
-			if st == nil || st.topic != t.ID || int(st.partition) != p {
-				return broken(invariant.IDNeverReused, "topic %s partition %d is not stream %d", t.Name, p, id)
+			if st == nil || st.topic != t.id || int(st.partition) != p {
+				return broken(invariant.IDNeverReused, "topic %s partition %d is not stream %d", t.name, p, id)
 			}
 			streams++
 		}

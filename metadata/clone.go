@@ -21,8 +21,10 @@ func (s *State) Clone() *State {
 		t.streams = slices.Clip(t.streams) // shared: streams are only appended, and configs only replaced
 	})
 	c.objects = cloneMap(s.objects, func(o *object) { o.live = slices.Clone(o.live) })
+	var ranges arena[rng]
+	var holes arena[hole]
 	c.streams = cloneMap(s.streams, func(st *stream) {
-		st.ranges, st.holes = clonePointers(st.ranges), clonePointers(st.holes)
+		st.ranges, st.holes = ranges.clone(st.ranges), holes.clone(st.holes)
 		for _, r := range st.ranges {
 			r.refs = slices.Clip(r.refs) // shared: references are appended or replaced, never changed in place
 		}
@@ -33,22 +35,45 @@ func (s *State) Clone() *State {
 // cloneMap copies m and its values. detach replaces whatever a copied value still shares with the original.
 func cloneMap[K comparable, V any](m map[K]*V, detach func(*V)) map[K]*V {
 	c := make(map[K]*V, len(m))
+	var values arena[V]
 	for key, value := range m {
-		c[key] = cloneValue(value, detach)
+		c[key] = values.copyOf(value, detach)
 	}
 	return c
 }
 
-func cloneValue[V any](value *V, detach func(*V)) *V {
-	c := *value
-	detach(&c)
-	return &c
+// arena allocates copies in blocks. One by one, the short-lived objects of a clone would share spans of the heap with
+// the long-lived ones of the state, and leave those mostly empty.
+type arena[V any] struct {
+	values   []V
+	pointers []*V
 }
 
-func clonePointers[V any](list []*V) []*V {
-	c := slices.Clone(list)
-	for i, value := range c {
-		c[i] = new(*value)
+// reserve returns block, or a new one if n more elements do not fit. Blocks start small, as most states are.
+func reserve[T any](block []T, n int) []T {
+	const blockMax = 1024
+	if cap(block)-len(block) >= n {
+		return block
 	}
+	return make([]T, 0, max(n, min(2*cap(block), blockMax)))
+}
+
+func (a *arena[V]) copyOf(value *V, detach func(*V)) *V {
+	a.values = append(reserve(a.values, 1), *value)
+	c := &a.values[len(a.values)-1]
+	detach(c)
 	return c
+}
+
+// clone copies a list and its elements.
+func (a *arena[V]) clone(list []*V) []*V {
+	if len(list) == 0 {
+		return nil
+	}
+	a.pointers = reserve(a.pointers, len(list))
+	first := len(a.pointers)
+	for _, value := range list {
+		a.pointers = append(a.pointers, a.copyOf(value, func(*V) {}))
+	}
+	return slices.Clip(a.pointers[first:])
 }

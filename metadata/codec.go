@@ -102,7 +102,7 @@ const (
 
 // Snapshot returns the whole state as bytes. The same state gives the same bytes.
 func (s *State) Snapshot() []byte {
-	const partitionBytes = 160 // about what a topic with one partition takes
+	const partitionBytes = 240 // about what a topic with one partition takes, after a restart
 	p, ordinals := s.export()
 	format := snapshotFormat(p)
 	if len(s.moves) > 0 { // p lacks the streams

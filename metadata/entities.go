@@ -23,9 +23,21 @@ type Entities struct {
 	version     uint64
 	lastRemoval uint64 // the version that last removed an entity
 	rows        map[entityKey]entity
-	bytes       map[metadatapb.EntityKind]int      // derived
-	names       map[metadatapb.EntityKind][]string // derived; sorted; replaced, never changed in place
+	kinds       map[metadatapb.EntityKind]kindIndex // derived
+	loaded      uint64                              // the version of the snapshot that the table was read from
 }
+
+// kindIndex is what the table derives for the entities of one kind.
+type kindIndex struct {
+	bytes   int
+	version uint64   // the table version that last changed one of them
+	names   []string // sorted; replaced, never changed in place
+	// unmerged are the names that were added or removed since names was built. A change would otherwise copy them all.
+	unmerged []string
+}
+
+// A kind with n names may have n/unmergedShare unmerged ones, so a change copies that many names on average.
+const unmergedShare = 64
 
 type entityKey struct {
 	kind metadatapb.EntityKind
@@ -43,14 +55,37 @@ func (s *State) Entities() *Entities { return &s.entities }
 // Version is the log index of the table's last change. Readers cache by it, and AlterEntities names the one it read.
 func (t *Entities) Version() uint64 { return t.version }
 
+// VersionOf is at least the version that last changed an entity of a kind. Changes of other kinds do not move it, so
+// a reader that has seen it need not load the kind again.
+func (t *Entities) VersionOf(kind metadatapb.EntityKind) uint64 {
+	return max(t.loaded, t.kinds[kind].version)
+}
+
 // Get returns an entity's settings sorted by key, or nil. The caller may keep them but must not change them.
 func (t *Entities) Get(kind metadatapb.EntityKind, name string) []Config {
 	return slices.Clip(t.rows[entityKey{kind, name}].configs)
 }
 
-// Names returns the sorted names of all entities of a kind, in constant time. The caller may keep them but must not
-// change them.
-func (t *Entities) Names(kind metadatapb.EntityKind) []string { return slices.Clip(t.names[kind]) }
+// Names returns the sorted names of all entities of a kind. It may have to copy them, so readers cache by VersionOf.
+// The caller may keep them but must not change them.
+func (t *Entities) Names(kind metadatapb.EntityKind) []string {
+	old, unmerged := t.kinds[kind].names, t.kinds[kind].unmerged
+	if len(unmerged) == 0 {
+		return slices.Clip(old)
+	}
+	merged := make([]string, 0, len(old)+len(unmerged))
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(unmerged))) {
+		at, existed := slices.BinarySearch(old, name)
+		merged, old = append(merged, old[:at]...), old[at:]
+		if existed {
+			old = old[1:]
+		}
+		if _, exists := t.rows[entityKey{kind, name}]; exists {
+			merged = append(merged, name)
+		}
+	}
+	return slices.Clip(append(merged, old...))
+}
 
 // NewEntity returns an element of AlterEntities. Keys and values must be valid UTF-8; the name may be any bytes.
 func NewEntity(kind metadatapb.EntityKind, name string, configs []Config) *metadatapb.Entity {
@@ -118,7 +153,7 @@ func (t *Entities) alter(c *metadatapb.AlterEntities, index uint64) *metadatapb.
 		changed = append(changed, key)
 	}
 	for _, key := range changed {
-		if total := t.bytes[key.kind] + growth[key.kind]; total > MaxEntityKindBytes {
+		if total := t.kinds[key.kind].bytes + growth[key.kind]; total > MaxEntityKindBytes {
 			return refuse(metadatapb.Refusal_REFUSAL_FULL,
 				"entries of this kind would take %d bytes; the limit is %d, so delete unused ones", total, MaxEntityKindBytes)
 		}
@@ -127,39 +162,27 @@ func (t *Entities) alter(c *metadatapb.AlterEntities, index uint64) *metadatapb.
 		t.version = index
 		t.put(key, entity{next[key], index})
 	}
-	slices.SortFunc(changed, entityKey.compare)
-	for len(changed) > 0 {
-		changed = t.mergeNames(changed)
+	for _, key := range changed {
+		if k := t.kinds[key.kind]; len(k.unmerged) > len(k.names)/unmergedShare {
+			k.names, k.unmerged = t.Names(key.kind), nil
+			t.kinds[key.kind] = k
+		}
 	}
 	return &metadatapb.Result{}
 }
 
-// mergeNames updates the names of the first kind among the sorted keys, and returns the keys of the other kinds.
-func (t *Entities) mergeNames(changed []entityKey) []entityKey {
-	kind := changed[0].kind
-	old := t.names[kind]
-	merged := make([]string, 0, len(old)+len(changed))
-	for ; len(changed) > 0 && changed[0].kind == kind; changed = changed[1:] {
-		at, existed := slices.BinarySearch(old, changed[0].name)
-		merged, old = append(merged, old[:at]...), old[at:]
-		if existed {
-			old = old[1:]
-		}
-		if _, exists := t.rows[changed[0]]; exists {
-			merged = append(merged, changed[0].name)
-		}
-	}
-	t.names[kind] = append(merged, old...)
-	return changed
-}
-
 func (t *Entities) put(key entityKey, e entity) {
 	if t.rows == nil {
-		t.rows, t.bytes = map[entityKey]entity{}, map[metadatapb.EntityKind]int{}
-		t.names = map[metadatapb.EntityKind][]string{}
+		t.rows, t.kinds = map[entityKey]entity{}, map[metadatapb.EntityKind]kindIndex{}
 	}
-	t.bytes[key.kind] += key.size(e.configs) - key.size(t.rows[key].configs)
-	t.rows[key] = e
+	k := t.kinds[key.kind]
+	old, existed := t.rows[key]
+	k.bytes += key.size(e.configs) - key.size(old.configs)
+	k.version = t.version
+	if !existed || len(e.configs) == 0 {
+		k.unmerged = append(k.unmerged, key.name)
+	}
+	t.kinds[key.kind], t.rows[key] = k, e
 	if len(e.configs) == 0 {
 		delete(t.rows, key)
 		t.lastRemoval = e.version
@@ -167,7 +190,14 @@ func (t *Entities) put(key entityKey, e entity) {
 }
 
 func (t *Entities) clone() Entities {
-	return Entities{t.version, t.lastRemoval, maps.Clone(t.rows), maps.Clone(t.bytes), maps.Clone(t.names)}
+	c := *t
+	c.rows, c.kinds = maps.Clone(t.rows), maps.Clone(t.kinds)
+	for _, kind := range slices.Sorted(maps.Keys(c.kinds)) {
+		k := c.kinds[kind]
+		k.unmerged = slices.Clip(k.unmerged) // both append
+		c.kinds[kind] = k
+	}
+	return c
 }
 
 // export returns nil for a table that has never changed.
@@ -176,8 +206,8 @@ func (t *Entities) export() *metadatapb.EntityTable {
 		return nil
 	}
 	p := &metadatapb.EntityTable{Version: t.version, LastRemoval: t.lastRemoval}
-	for _, kind := range slices.Sorted(maps.Keys(t.names)) {
-		for _, name := range t.names[kind] {
+	for _, kind := range slices.Sorted(maps.Keys(t.kinds)) {
+		for _, name := range t.Names(kind) {
 			row := t.rows[entityKey{kind, name}]
 			e := NewEntity(kind, name, row.configs)
 			e.Version = row.version
@@ -193,14 +223,18 @@ func (t *Entities) load(snapshot *metadatapb.Snapshot) bool {
 	if p == nil {
 		return true
 	}
-	t.version, t.lastRemoval = p.GetVersion(), p.GetLastRemoval()
+	t.version, t.loaded, t.lastRemoval = p.GetVersion(), p.GetVersion(), p.GetLastRemoval()
 	for _, e := range p.GetEntities() {
 		key, configs, refused := parseEntity(e)
 		if refused != nil || len(configs) == 0 || e.GetVersion() == 0 || e.GetVersion() > t.version {
 			return false
 		}
 		t.put(key, entity{configs, e.GetVersion()})
-		t.names[key.kind] = append(t.names[key.kind], key.name) // the order is checked below
+	}
+	for _, kind := range slices.Sorted(maps.Keys(t.kinds)) {
+		k := t.kinds[kind]
+		k.names, k.unmerged = k.unmerged, nil // the order is checked below
+		t.kinds[kind] = k
 	}
 	return Level(snapshot.GetLevel()) >= levelOfEntities(p.GetEntities()) &&
 		t.version > 0 && t.lastRemoval <= t.version && t.version <= snapshot.GetIndex() &&

@@ -82,7 +82,7 @@ func TestEntitiesSurviveSnapshotsAndRebuilds(t *testing.T) {
 	require.NoError(t, err)
 	s, err = s.Rebuild(Salvage{Epoch: 9, Nonce: id(7), Disk: id(8)})
 	require.NoError(t, err)
-	require.Equal(t, w.s.Entities(), s.Entities())
+	require.Equal(t, marshal(w.s.entities.export()), marshal(s.entities.export()))
 
 	for name, spoil := range map[string]func(*metadatapb.Snapshot, *metadatapb.EntityTable){
 		"low level":      func(p *metadatapb.Snapshot, _ *metadatapb.EntityTable) { p.Level-- },

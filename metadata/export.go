@@ -1,6 +1,8 @@
 package metadata
 
 import (
+	"cmp"
+	"encoding/binary"
 	"slices"
 
 	"google.golang.org/protobuf/encoding/protowire"
@@ -56,13 +58,8 @@ const (
 // appendPartitions appends the topics and streams of a Snapshot message. One message serves each list, because a
 // message for every partition would take more memory than the state.
 func appendPartitions(b []byte, s *State, ordinals map[ObjectID]int) []byte {
-	topics := make([]*topic, 0, len(s.topics))
-	for _, t := range s.topics {
-		topics = append(topics, t)
-	}
-	slices.SortFunc(topics, func(a, b *topic) int { return a.id.compare(b.id) })
 	var topicState metadatapb.TopicState
-	for _, t := range topics {
+	for _, t := range topicsByID(s) {
 		t.exportTo(&topicState)
 		b = appendField(b, topicsField, &topicState)
 	}
@@ -76,6 +73,28 @@ func appendPartitions(b []byte, s *State, ordinals map[ObjectID]int) []byte {
 		b = appendField(b, streamsField, &streamState)
 	}
 	return b
+}
+
+func topicsByID(s *State) []*topic {
+	type keyed struct { // with the start of the id, most comparisons need not load the topic
+		prefix uint64
+		topic  *topic
+	}
+	sorted := make([]keyed, 0, len(s.topics))
+	for id, t := range s.topics {
+		sorted = append(sorted, keyed{binary.BigEndian.Uint64(id[:]), t})
+	}
+	slices.SortFunc(sorted, func(a, b keyed) int {
+		if a.prefix != b.prefix {
+			return cmp.Compare(a.prefix, b.prefix)
+		}
+		return a.topic.id.compare(b.topic.id)
+	})
+	topics := make([]*topic, len(sorted))
+	for i, x := range sorted {
+		topics[i] = x.topic
+	}
+	return topics
 }
 
 func appendField(b []byte, number protowire.Number, m proto.Message) []byte {
@@ -133,15 +152,19 @@ func (w *wal) export() *metadatapb.WalRecord {
 	}
 }
 
-// exportTo overwrites p, which then shares memory with t.
+// exportTo overwrites p, which then shares memory with t. It reuses the settings that p has had.
 func (t *topic) exportTo(p *metadatapb.TopicState) {
+	configs := slices.Grow(p.GetConfigs()[:0], len(t.configs))[:len(t.configs)]
 	*p = metadatapb.TopicState{
 		Id: t.id[:], Name: t.name, Nonce: t.nonce[:], Streams: t.streams,
 		Deleting: t.deleting, GrowNonce: bytesOf(t.growNonce), ConfigVersion: t.configVersion,
-		Replicas: t.replicas.export(),
+		Replicas: t.replicas.export(), Configs: configs,
 	}
-	for _, c := range t.configs {
-		p.Configs = append(p.Configs, &metadatapb.Config{Key: c.Key, Value: c.Value})
+	for i, c := range t.configs {
+		if configs[i] == nil {
+			configs[i] = &metadatapb.Config{}
+		}
+		*configs[i] = metadatapb.Config{Key: c.Key, Value: c.Value}
 	}
 }
 

@@ -65,7 +65,7 @@ func bytesOf(u UUID) []byte {
 	if u.IsZero() {
 		return nil
 	}
-	return u[:]
+	return new(u)[:] // u itself would be allocated even when it is zero
 }
 
 // ObjectID names an object for ever: who wrote it, at which broker epoch, and that epoch's sequence.

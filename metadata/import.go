@@ -116,6 +116,7 @@ func (s *State) importDisk(w *wal, said []byte) bool {
 }
 
 func (s *State) importTopics(p *metadatapb.Snapshot) bool {
+	s.topics, s.names = make(map[UUID]*topic, len(p.GetTopics())), make(map[string]UUID, len(p.GetTopics()))
 	for _, x := range p.GetTopics() {
 		t := &topic{name: x.GetName(), streams: slices.Clone(x.GetStreams()), deleting: x.GetDeleting()}
 		var ok1, ok2 bool
@@ -126,6 +127,7 @@ func (s *State) importTopics(p *metadatapb.Snapshot) bool {
 		for _, c := range x.GetConfigs() {
 			t.configs = append(t.configs, Config{Key: c.GetKey(), Value: c.GetValue()})
 		}
+		t.configs = s.configs.intern(t.configs)
 		replicas, refused := Replicas{}.with(x.GetReplicas(), len(t.streams))
 		if refused != nil || x.GetReplicas() != nil && Level(p.GetLevel()) < LevelRecovery {
 			return false
@@ -143,6 +145,7 @@ func (s *State) importTopics(p *metadatapb.Snapshot) bool {
 }
 
 func (s *State) importStreams(p *metadatapb.Snapshot) bool {
+	s.streams = make(map[uint64]*stream, len(p.GetStreams()))
 	for _, x := range p.GetStreams() {
 		st := &stream{
 			id: x.GetId(), partition: x.GetPartition(), logStart: x.GetLogStart(), epoch: x.GetLeaderEpoch(),

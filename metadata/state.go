@@ -50,6 +50,7 @@ type State struct {
 
 	entities Entities
 	losses   lossTable
+	configs  configCache // of topics; not part of the state
 
 	shape    uint64        // index of the last command that may have changed the shape; see Shape
 	reshaped uint64        // … up to which nobody knows of which topics; it counts as all
@@ -135,7 +136,7 @@ type topic struct {
 	id        UUID
 	name      string
 	nonce     UUID
-	configs   []Config
+	configs   []Config // shared between topics: replaced, never changed in place
 	streams   []uint64 // by partition
 	deleting  bool
 	growNonce UUID // of the last CreatePartitions
@@ -149,8 +150,8 @@ type stream struct {
 	id        uint64
 	topic     UUID
 	partition int32
-	logStart  int64
 	epoch     int32 // highest leader epoch issued
+	logStart  int64
 	ranges    []*rng
 	holes     []*hole // by from
 

@@ -3,6 +3,7 @@ package metadata
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"github.com/weirmq/weir/metadata/metadatapb"
 )
@@ -267,11 +268,19 @@ func (s *State) TopicInTheWay(name string) (Topic, bool) {
 
 // Topics returns all topics by name, those marked for deletion included.
 func (s *State) Topics() []Topic {
-	list := make([]Topic, 0, len(s.topics))
-	for _, t := range s.topics {
-		list = append(list, t.view())
+	type named struct { // much cheaper to sort than a Topic
+		name  string
+		topic *topic
 	}
-	slices.SortFunc(list, func(a, b Topic) int { return cmp.Compare(a.Name, b.Name) })
+	sorted := make([]named, 0, len(s.topics))
+	for _, t := range s.topics {
+		sorted = append(sorted, named{t.name, t})
+	}
+	slices.SortFunc(sorted, func(a, b named) int { return strings.Compare(a.name, b.name) })
+	list := make([]Topic, len(sorted))
+	for i, x := range sorted {
+		list[i] = x.topic.view()
+	}
 	return list
 }
 

@@ -41,12 +41,13 @@ type streamLog struct {
 type rangeLog struct {
 	st     *streamLog
 	epoch  Epoch
+	closed bool // takes no more appends
+	lost   bool // the log died with appends of it in flight
+	queued bool // a queued plan has a part of it
 	start  int64
 	end    int64 // offset the next entry gets
-	closed bool  // takes no more appends
 
 	placing  int          // appends that are between the look at closed and their entry
-	lost     bool         // the log died with appends of it in flight
 	sealedAt host.Time    // when Seal gave its answer; 0 = it has not
 	sealing  atomic.Bool  // Seal waits, or has answered
 	telling  atomic.Int32 // appends that are durable, or lost, and whose owners are being told
@@ -55,7 +56,6 @@ type rangeLog struct {
 	committed  int64   // below it objects hold the range, by applied answers
 	discharged int64   // below it the log owes nothing: committed, or gone
 	sent       int64   // below it plans have the entries
-	queued     bool    // a queued plan has a part of it
 	pending    int64   // bytes of entries that wait for upload
 	entries    []entry // tile their offsets; from the first one still owed or held in a slab
 

@@ -11,11 +11,11 @@ import (
 // Log is one partition as its leader sees it, at one leader epoch.
 type Log struct {
 	epoch    int32
+	closed   bool   // an append failed
 	start    int64  // where this epoch began
 	logStart int64  // oldest offset that may be read
 	hw       int64  // everything below is durable and acknowledged; moved by Durable
 	state    *State // at the log end offset
-	closed   bool   // an append failed
 	gapEnd   int64  // where the last run of lost offsets ends; 0 if there is none
 
 	stable int64    // every transaction that begins below has a durable marker

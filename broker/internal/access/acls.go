@@ -82,7 +82,7 @@ func (a *ACLs) refresh() *aclSnapshot {
 	defer a.mu.Unlock()
 	previous, names, version := a.current.Load(), a.names, a.version
 	a.deps.Member.Meta.Read(func(state *metadata.State) {
-		if table := state.Entities(); table.Version() != a.version {
+		if table := state.Entities(); table.VersionOf(aclKind) > a.version {
 			a.version, names = table.Version(), table.Names(aclKind)
 		}
 	})

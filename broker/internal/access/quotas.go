@@ -40,7 +40,7 @@ func (q *Quotas) Table() *quota.Table {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.table.Load().Version < version {
-		q.deps.Member.Meta.Read(func(state *metadata.State) { q.table.Store(quota.Load(state.Entities())) })
+		q.deps.Member.Meta.Read(func(state *metadata.State) { q.table.Store(q.table.Load().Reload(state.Entities())) })
 	}
 	return q.table.Load()
 }

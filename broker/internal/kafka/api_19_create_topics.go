@@ -11,6 +11,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/admin"
 	"github.com/weirmq/weir/broker/internal/topicconfig"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/config/clustersettings"
 )
 
 // CreateTopics (key 19), v2–7.
@@ -37,6 +38,7 @@ func handleCreateTopics(s *Server, sc *host.Scope, c *call) (reply, error) {
 	tooMany := fmt.Sprintf("create at most %d topics per request", admin.CreatedTopicsMax)
 	topics := once(req.Topics, name)
 	resp.Topics = make([]kmsg.CreateTopicsResponseTopic, len(topics))
+	overrides := make([]topicconfig.Overrides, len(topics))
 	admin.Each(sc, s.h, len(topics), func(i int) string { return admin.NameKey(topics[i].Topic) }, func(i int) {
 		switch want := &topics[i]; {
 		case len(count) > admin.CreatedTopicsMax: // the response would list every setting of each, also with validate_only
@@ -44,10 +46,36 @@ func handleCreateTopics(s *Server, sc *host.Scope, c *call) (reply, error) {
 		case count[want.Topic] > 1:
 			resp.Topics[i] = createdTopic(want.Topic, codeInvalidRequest, duplicateTopic)
 		default:
-			resp.Topics[i] = s.createRequested(sc, want, req.ValidateOnly)
+			resp.Topics[i], overrides[i] = s.createRequested(sc, want, req.ValidateOnly)
 		}
 	})
+	echoSettings(resp.Topics, overrides, topicDefaults(s))
 	return encode(c, resp), nil
+}
+
+// echoSettings lists the settings of each created topic. A list costs more than the rest of a creation, so consecutive
+// topics with the same overrides share one.
+func echoSettings(
+	topics []kmsg.CreateTopicsResponseTopic, overrides []topicconfig.Overrides, cluster *clustersettings.Effective,
+) {
+	var list []kmsg.CreateTopicsResponseTopicConfig
+	var listed topicconfig.Overrides
+	for i := range topics {
+		if Code(topics[i].ErrorCode) != codeNone {
+			continue
+		}
+		if list == nil || !slices.Equal(overrides[i], listed) {
+			listed = overrides[i]
+			entries := topicConfigEntries(listed, cluster)
+			list = make([]kmsg.CreateTopicsResponseTopicConfig, len(entries))
+			for j := range entries {
+				e, rc := &entries[j], &list[j]
+				rc.Default()
+				rc.Name, rc.Value, rc.Source = e.name, &e.value, int8(e.source)
+			}
+		}
+		topics[i].Configs = list
+	}
 }
 
 const duplicateTopic = "duplicate topic in the request"
@@ -62,38 +90,31 @@ func createdTopic(name string, code Code, text string) kmsg.CreateTopicsResponse
 	return r
 }
 
-// createRequested checks one topic of the request and creates it.
+// createRequested checks one topic of the request and creates it. It also returns the topic's own settings.
 func (s *Server) createRequested(
 	sc *host.Scope, want *kmsg.CreateTopicsRequestTopic, validateOnly bool,
-) kmsg.CreateTopicsResponseTopic {
+) (kmsg.CreateTopicsResponseTopic, topicconfig.Overrides) {
 	wish := admin.TopicSpec{Name: want.Topic, AwaitDeletion: true, ReplicationFactor: int32(want.ReplicationFactor)}
 	code, text := s.checkCreate(want, &wish)
 	set := wish.Configs
 	if code != codeNone {
-		return createdTopic(want.Topic, code, text)
+		return createdTopic(want.Topic, code, text), nil
 	}
 	r := createdTopic(want.Topic, codeNone, "")
 	if validateOnly {
 		if code, text := describeError(s.Admin.CheckTopic(sc, &wish)); code != codeNone {
-			return createdTopic(want.Topic, code, text)
+			return createdTopic(want.Topic, code, text), nil
 		}
 		r.TopicID = [16]byte(s.Member.NewID()) // as in Kafka, an id that no topic will have
 	} else {
 		t, err := s.Admin.CreateTopic(sc, &wish)
 		if code, text := describeError(err); code != codeNone {
-			return createdTopic(want.Topic, code, text)
+			return createdTopic(want.Topic, code, text), nil
 		}
 		r.TopicID = t.ID
 	}
 	r.NumPartitions, r.ReplicationFactor = wish.Partitions, int16(s.Admin.ReplicationFactor(&wish, topicDefaults(s)))
-	entries := topicConfigEntries(admin.TopicOverrides(want.Topic, set), topicDefaults(s))
-	r.Configs = make([]kmsg.CreateTopicsResponseTopicConfig, len(entries))
-	for i := range entries {
-		e, rc := &entries[i], &r.Configs[i]
-		rc.Default()
-		rc.Name, rc.Value, rc.Source = e.name, &e.value, int8(e.source)
-	}
-	return r
+	return r, admin.TopicOverrides(want.Topic, set)
 }
 
 // checkCreate completes spec from a requested topic, with errors in Kafka's order. The text explains an error code.

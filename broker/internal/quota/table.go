@@ -20,6 +20,14 @@ func Load(entities *metadata.Entities) *Table {
 	return t
 }
 
+// Reload returns the quotas as of a later entity table. It parses them again only if one has changed.
+func (t *Table) Reload(entities *metadata.Entities) *Table {
+	if entities.VersionOf(EntityKind) > t.Version {
+		return Load(entities)
+	}
+	return &Table{entities.Version(), t.Entities, t.Rates}
+}
+
 // Client is who sent a request.
 type Client struct{ User, ID string }
 

@@ -82,7 +82,7 @@ func (t *compactionTask) view(p *Partition) (*partCleaning, *compaction.View) {
 	if !ok {
 		return nil, nil
 	}
-	if p.cleaning.Waiting(v.Now) {
+	if p.tracker().Waiting(v.Now) {
 		p.wakeTask(compactionAgenda)
 		return nil, nil
 	}
@@ -124,18 +124,18 @@ func (t *compactionTask) candidates(sc *host.Scope, parts []*Partition) (found [
 		if c == nil {
 			continue
 		}
-		if !p.cleaning.NeedsTimestamp(v) {
-			if _, due := p.cleaning.Plan(v); due {
+		if !p.tracker().NeedsTimestamp(v) {
+			if _, due := p.tracker().Plan(v); due {
 				found = append(found, p)
 			} else {
-				p.deferTask(compactionAgenda, p.cleaning.NextCheck(v))
+				p.deferTask(compactionAgenda, p.tracker().NextCheck(v))
 			}
 			continue
 		}
 		found = append(found, p)
 		from := firstStored(c.plan.Spans, v.FirstDirty())
 		if read, err := t.ps.storage.Engine.ReadAtHand(p.ID, from, v.Limit, 1, false); err == nil {
-			p.cleaning.SetTimestamp(v, firstTimestamp(read))
+			p.tracker().SetTimestamp(v, firstTimestamp(read))
 		} else {
 			cold = append(cold, undated{p, v})
 			ranges = append(ranges, stream.ScanRange{ID: p.ID, From: from, To: from + 1})
@@ -145,7 +145,7 @@ func (t *compactionTask) candidates(sc *host.Scope, parts []*Partition) (found [
 	defer scanner.Close()
 	for i, u := range cold {
 		if read, err := scanner.Read(sc, u.p.ID, ranges[i].From, u.view.Limit, 1); err == nil {
-			u.p.cleaning.SetTimestamp(u.view, firstTimestamp(read))
+			u.p.tracker().SetTimestamp(u.view, firstTimestamp(read))
 		} else {
 			u.p.compactionFailed(sc, err)
 		}
@@ -171,10 +171,10 @@ func firstTimestamp(read *stream.Read) int64 {
 // plan returns the cleaning of a partition, or nil if none is due.
 func (t *compactionTask) plan(p *Partition) *partCleaning {
 	c, v := t.view(p)
-	if c == nil || p.cleaning.NeedsTimestamp(v) {
+	if c == nil || p.tracker().NeedsTimestamp(v) {
 		return nil
 	}
-	plan, due := p.cleaning.Plan(v)
+	plan, due := p.tracker().Plan(v)
 	if !due {
 		return nil
 	}
@@ -325,7 +325,7 @@ func (c *partCleaning) finish(err error) {
 		c.p.compactionFailed(c.sc, cmp.Or(err, errCompactionStale))
 		return
 	}
-	c.p.cleaning.Committed(c.plan, c.result)
+	c.p.tracker().Committed(c.plan, c.result)
 	c.p.ps.counters.Compactions.Add(1)
 	for _, run := range c.entry.Runs {
 		c.p.ps.counters.CompactedBytes.Add(int64(run.Bytes))
@@ -334,11 +334,19 @@ func (c *partCleaning) finish(err error) {
 
 // compactionFailed makes the partition back off, and reports an error that is not part of normal operation.
 func (p *Partition) compactionFailed(sc *host.Scope, err error) {
-	p.cleaning.Failed(p.ps.h.Wall().UnixMilli())
+	p.tracker().Failed(p.ps.h.Wall().UnixMilli())
 	if sc.Err() != nil || errors.Is(err, errCompactionStale) || errors.Is(err, stream.ErrGone) ||
 		errors.Is(err, stream.ErrOutOfRange) {
 		return
 	}
 	p.ps.counters.CompactionErrors.Add(1)
 	p.ps.h.Log().Warn("log compaction failed; retrying", "topic", p.name, "partition", p.Index, "error", err)
+}
+
+// tracker returns the state of p's compaction. Most partitions never need one.
+func (p *Partition) tracker() *compaction.Tracker {
+	if p.cleaning == nil {
+		p.cleaning = &compaction.Tracker{}
+	}
+	return p.cleaning
 }

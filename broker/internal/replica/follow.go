@@ -5,7 +5,6 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/weirmq/weir/broker/internal/topicconfig"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/stream"
@@ -84,8 +83,7 @@ func (mgr *Manager) adoptSettings(s *metadata.State) bool {
 	if mgr.topics.cluster.Swap(settings) == settings {
 		return false
 	}
-	mgr.defaults = topicconfig.ServerDefaults(settings)
-	mgr.unconfigured = &topicConfig{topicconfig.Resolve(nil, mgr.defaults), 0, settings}
+	mgr.configs = newConfigCache(settings)
 	return true
 }
 
@@ -171,27 +169,15 @@ func (mgr *Manager) buildTopic(seen *seenTopic, c *change) {
 	t := &Topic{
 		Name: seen.Name, ID: seen.ID, Deleting: seen.Deleting,
 		Internal: IsInternal(seen.Name, seen.ID), Coordinator: mgr.kindOf(seen.Name, seen.ID) != mgr.records,
-		Configs: seen.Configs, Partitions: make([]Assignment, len(seen.parts)), requested: seen.Replicas,
+		Partitions: make([]Assignment, len(seen.parts)), requested: seen.Replicas,
 	}
 	before := mgr.topics.ByID(seen.ID)
-	t.config = mgr.configOf(&seen.Topic, before)
+	t.config = mgr.configs.of(&seen.Topic, before)
+	t.Configs = t.config.overrides
 	for i := range seen.parts {
 		mgr.assign(t, before, &seen.parts[i], c)
 	}
 	c.next = append(c.next, t)
-}
-
-// configOf returns the settings of a topic. They are the same object as before unless they have changed, and topics
-// without settings of their own share one.
-func (mgr *Manager) configOf(t *metadata.Topic, before *Topic) *topicConfig {
-	cluster := mgr.topics.AppliedSettings()
-	switch {
-	case before != nil && before.config.version == t.ConfigVersion && before.config.cluster == cluster:
-		return before.config
-	case len(t.Configs) == 0 && t.ConfigVersion == 0:
-		return mgr.unconfigured
-	}
-	return &topicConfig{topicconfig.Resolve(t.Configs, mgr.defaults), t.ConfigVersion, cluster}
 }
 
 // patchTopics adds to c copies of the topics of moved, which is ordered by topic, with only those partitions rebuilt.

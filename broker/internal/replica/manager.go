@@ -9,7 +9,6 @@ import (
 	"github.com/weirmq/weir/broker/internal/session"
 	"github.com/weirmq/weir/broker/internal/storage"
 	"github.com/weirmq/weir/broker/internal/supervisor"
-	"github.com/weirmq/weir/broker/internal/topicconfig"
 	"github.com/weirmq/weir/broker/peer"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/metadata"
@@ -32,11 +31,9 @@ type Manager struct {
 	internal map[string]*streamKind // by topic name
 
 	// Used by the follow task only.
-	shape    uint64                       // of metadata, that topics reflects
-	defaults topicconfig.Overrides        // of topics, from the cluster's settings
+	shape    uint64 // of metadata, that topics reflects
+	configs  configCache
 	deleting map[metadata.UUID]*topicNews // topics that a task deletes
-
-	unconfigured *topicConfig // of every topic that has only those defaults
 }
 
 // NewManager returns a manager whose topics hold records, except for those that were reserved with a Kind.

@@ -18,9 +18,9 @@ type Partition struct {
 	*Replica
 	ps             *Partitions
 	agendas        [agendaCount]agendaEntry
-	retention      *partRetention     // used by the retention task only; nil until it has records to expire
-	cleaning       compaction.Tracker // used by the compaction task only
-	checkpointWait checkpointWait     // used by the retention task only
+	retention      *partRetention      // used by the retention task only; nil until it has records to expire
+	cleaning       *compaction.Tracker // used by the compaction task only, through tracker
+	checkpointWait checkpointWait      // used by the retention task only
 
 	mu      host.Mutex        // guards the fields below
 	log     *partition.Log    // offsets, producers, epochs

@@ -15,8 +15,8 @@ import (
 // Replica is one range of a stream that this broker leads, from opening to closing, whatever the stream holds.
 type Replica struct {
 	Index   int32 // of the partition
-	ID      stream.ID
 	Epoch   int32
+	ID      stream.ID
 	Start   int64
 	Stream  *stream.Stream // set before Machine.Serve
 	Machine Machine
@@ -28,15 +28,40 @@ type Replica struct {
 	givenUp  int       // accepted losses of the stream, when the replica was created
 	since    host.Time // when this broker saw that it is to serve it
 
-	needsObject bool // it is broken for lack of an object
-
-	broken string          // why the stream cannot be opened
-	opened supervisor.Gate // open has ended, with its error
-	phase  atomic.Uint32   // a partPhase; what open sets may be read once it is not partOpening
+	opened      openGate      // open has ended, with its error
+	phase       atomic.Uint32 // a partPhase; what open sets may be read once it is not partOpening
+	needsObject bool          // it is broken for lack of an object
+	broken      string        // why the stream cannot be opened
 
 	openMu host.Mutex // guards the fields below
 	cancel func()     // ends the opening; nil unless one is under way
 	ended  bool
+}
+
+// openGate is a supervisor.Gate that frees its memory once it has opened without an error.
+type openGate struct {
+	gate atomic.Pointer[supervisor.Gate]
+}
+
+func (g *openGate) Init(h host.Host) {
+	gate := &supervisor.Gate{}
+	gate.Init(h)
+	g.gate.Store(gate)
+}
+
+// Open must be called only once.
+func (g *openGate) Open(err error) {
+	g.gate.Load().Open(err)
+	if err == nil {
+		g.gate.Store(nil)
+	}
+}
+
+func (g *openGate) Wait(sc *host.Scope) error {
+	if gate := g.gate.Load(); gate != nil {
+		return gate.Wait(sc)
+	}
+	return nil
 }
 
 // partPhase is how far the opening of a part has come.

@@ -32,11 +32,11 @@ type Assignment struct {
 	Leader      int32 // -1: nobody
 	LeaderEpoch int32
 	Home        int32    // the broker whose WAL its last range is on
+	Broken      bool     // offline because it could not be opened; it is not tried again before a loss is accepted
+	needsObject bool     // … or, if it is Broken for lack of an object, before that is back
+	givenUp     int      // losses of it that were accepted
 	Offline     string   // why it is not served anywhere; "" if it is
 	remains     remains  // what can be read although it is offline
-	Broken      bool     // offline because it could not be opened; it is not tried again before a loss is accepted
-	givenUp     int      // losses of it that were
-	needsObject bool     // … or, if it is Broken for lack of an object, before that is back
 	Replica     *Replica // nil unless this broker serves it
 }
 
@@ -241,6 +241,36 @@ type topicConfig struct {
 	topicconfig.Config
 	version uint64
 	cluster *clustersettings.Effective // supplied the defaults
+
+	overrides topicconfig.Overrides // of the topic
+}
+
+// configCache remembers recent settings, so that the many topics that were created alike share one topicConfig.
+type configCache struct {
+	cluster  *clustersettings.Effective
+	defaults topicconfig.Overrides // of topics, from cluster
+	recent   [16]*topicConfig
+	next     int
+}
+
+func newConfigCache(cluster *clustersettings.Effective) configCache {
+	return configCache{cluster: cluster, defaults: topicconfig.ServerDefaults(cluster)}
+}
+
+// of returns the settings of a topic. They are the same object as before unless they have changed.
+func (c *configCache) of(t *metadata.Topic, before *Topic) *topicConfig {
+	if before != nil && before.config.version == t.ConfigVersion && before.config.cluster == c.cluster {
+		return before.config
+	}
+	for _, known := range &c.recent {
+		if known != nil && known.version == t.ConfigVersion && slices.Equal(known.overrides, t.Configs) {
+			return known
+		}
+	}
+	config := &topicConfig{topicconfig.Resolve(t.Configs, c.defaults), t.ConfigVersion, c.cluster, t.Configs}
+	c.recent[c.next] = config
+	c.next = (c.next + 1) % len(c.recent)
+	return config
 }
 
 // Config returns the topic's effective settings. The caller must not change them.

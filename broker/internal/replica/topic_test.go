@@ -8,6 +8,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
+
+	"github.com/weirmq/weir/internal/config/clustersettings"
+	"github.com/weirmq/weir/metadata"
 )
 
 func indexOf(n int) *topicIndex {
@@ -53,6 +56,22 @@ func TestAChangeCostsTheSameHoweverManyTopicsThereAre(t *testing.T) {
 		return testing.AllocsPerRun(100, func() { x.change(next, nil) })
 	}
 	require.Equal(t, cost(10), cost(10_000))
+}
+
+func TestTopicsShareEqualSettings(t *testing.T) {
+	cache := newConfigCache(clustersettings.Derive(clustersettings.Defaults(), nil))
+	configOf := func(retention string, version uint64, before *Topic) *topicConfig {
+		configs := []metadata.Config{{Key: "retention.ms", Value: retention}}
+		return cache.of(&metadata.Topic{Configs: configs, ConfigVersion: version}, before)
+	}
+	first := configOf("1000", 0, nil)
+	require.EqualValues(t, 2000, configOf("2000", 0, nil).RetentionMs)
+	require.Same(t, first, configOf("1000", 0, nil))
+	require.EqualValues(t, 2, configOf("1000", 2, &Topic{config: first}).version)
+	for i := range 2 * len(cache.recent) {
+		require.EqualValues(t, 3000+i, configOf(fmt.Sprint(3000+i), 0, nil).RetentionMs)
+	}
+	require.Same(t, first, configOf("1000", 0, &Topic{config: first}), "a topic keeps what the cache has dropped")
 }
 
 func TestTheListFollowsAnyChanges(t *testing.T) {

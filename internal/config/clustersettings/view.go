@@ -99,10 +99,13 @@ func (e *Effective) Changed(name string) (text string, ok bool) {
 		return text, ok
 	}
 	s := Table[id]
-	if value, valid := s.ParseText(text); ok && valid && value == e.Values[id] && value != Unlimited {
+	if !ok {
+		return s.Text(e.Values[id]), e.Values[id] != s.Default
+	}
+	if value, valid := s.ParseText(text); valid && value == e.Values[id] && value != Unlimited {
 		return text, true // as the client spelled it
 	}
-	return s.Text(e.Values[id]), ok || e.Values[id] != s.Default
+	return s.Text(e.Values[id]), true
 }
 
 // View gives a broker the effective values. It is safe for concurrent use.
