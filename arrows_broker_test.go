@@ -88,7 +88,7 @@ var brokerArrows = map[string]arrow{
 	}},
 
 	"broker/internal/admin": {level: 46, may: []string{
-		"broker/internal/groupconfig", "broker/internal/replica",
+		"broker/internal/brokerconfig", "broker/internal/groupconfig", "broker/internal/replica",
 		"broker/internal/session", "broker/internal/stats", "broker/internal/topicconfig", "host",
 		"internal/config/clustersettings", "internal/fanout", "metadata", "metadata/metadatapb",
 	}},
@@ -98,7 +98,7 @@ var brokerArrows = map[string]arrow{
 		"broker/internal/queue", "broker/internal/replica", "broker/internal/session", "broker/internal/storage",
 		"broker/internal/supervisor", "broker/partition", "host", "internal/backoff",
 		"internal/config/clustersettings", "internal/fanout", "metadata", "rpc", "stream",
-		"broker/internal/groupcoord",
+		"broker/internal/groupcoord", "broker/group",
 	}},
 
 	"broker/internal/txncoord": {level: 47, may: []string{

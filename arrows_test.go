@@ -169,7 +169,9 @@ var arrows = withBrokerArrows(map[string]arrow{
 	"internal/elastic/scale": {level: 39, may: []string{
 		"host", "internal/elastic/fleet", "internal/elastic/load", "metadata", "metadata/metadatapb",
 	}},
-	"internal/elastic/cost": {level: 39, may: []string{"metadata", "objectstore", "rpc", "wal"}},
+	"internal/elastic/cost": {level: 39, may: []string{
+		"controller/api", "host", "metadata", "objectstore", "rpc", "wal",
+	}},
 	"internal/elastic/cost/costfile": {level: 40, may: []string{
 		"internal/config/workloadfile", "internal/config/yamlfile", "internal/elastic/cost",
 	}},

@@ -148,7 +148,7 @@ func New(h host.Host, cfg Config, meta metadata.Service, store objectstore.Store
 	})
 	memory := coordinator.NewMemory(b.clients.Share(clientmem.Coordinators, 0))
 	b.groups = groupcoord.NewGroups(b.sup, b.member, b.storage, topics, memory)
-	admins := admin.New(h, b.member, topics, &b.counters)
+	admins := admin.New(h, b.member, topics, b.partitions, &b.counters)
 	b.txns = txncoord.New(txncoord.Deps{
 		Supervisor: b.sup, Member: b.member, Storage: b.storage, Topics: topics, Partitions: b.partitions,
 		Groups: b.groups, Admin: admins,

@@ -10,7 +10,7 @@
 //	access       login, ACLs and quotas for all protocols
 //	share        delivery to share groups, and their stored state
 //	txncoord     the transaction coordinator and its markers
-//	admin        creating, altering, reassigning and deleting topics
+//	admin        the rules and operations for topics, record deletion and settings
 //	groupcoord   the group coordinator
 //	coordinator  the runtime of all coordinators
 //	forward      appends, reads and calls at any partition's leader

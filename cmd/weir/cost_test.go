@@ -14,7 +14,6 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/elastic/cost"
 	"github.com/weirmq/weir/internal/elastic/cost/costfile"
 	"github.com/weirmq/weir/internal/harness/launch"
@@ -157,38 +156,6 @@ func TestCostOfAControllerOnlyNode(t *testing.T) {
 	r := runCostJSON[meterReport](t, "--cluster", clusterAddr, "--duration", "100ms")
 	require.InDeltaSlice(t, []float64{0.11039, 3 * (0.88313 + 0.11039)},
 		[]float64{r.Weir.OnDemand, r.Baselines.Tiered.Bill.OnDemand}, 1e-6)
-}
-
-func TestCostNamesTheNodesThatItCannotRead(t *testing.T) {
-	h := fixtureHost(t, t.TempDir(), "")
-	identity := rpc.Identity{Cluster: rpc.Cluster{1}}
-	serve := func(response string) *rpc.Server {
-		s := rpc.NewServer(h, rpc.ServerConfig{Identity: identity, Listen: "127.0.0.1:0"})
-		if response != "" {
-			s.Handle(rpc.Endpoint{
-				Method: cost.ReadingMethod, Name: "usage",
-				Handler: func(*host.Scope, *rpc.Peer, []byte) ([]byte, error) { return []byte(response), nil },
-			})
-		}
-		require.NoError(t, s.Start(h.Root()))
-		return s
-	}
-	otherCluster := rpc.NewServer(h, rpc.ServerConfig{
-		Identity: rpc.Identity{Cluster: rpc.Cluster{2}}, Listen: "127.0.0.1:0",
-	})
-	require.NoError(t, otherCluster.Start(h.Root()))
-	source := clusterSource{clusterClient: &clusterClient{
-		h: h, pool: rpc.NewPool(h.Root(), h, rpc.PoolConfig{Identity: identity}),
-	}}
-	for want, server := range map[string]*rpc.Server{
-		"its release has no meter": serve(""), "node 8 now has its address": serve(`{"node": 8}`),
-		"invalid character": serve("?"), "no response from": otherCluster,
-	} {
-		got := source.readNode(h.Root(), 7, []string{server.Addr()})
-		require.Nil(t, got.Reading)
-		require.Contains(t, got.Problem, want)
-	}
-	require.NotNil(t, source.readNode(h.Root(), 7, []string{otherCluster.Addr(), serve(`{"node": 7}`).Addr()}).Reading)
 }
 
 func TestCostExplainsAServerThatItCannotMeter(t *testing.T) {

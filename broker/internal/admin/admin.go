@@ -13,29 +13,36 @@ import (
 
 // Errors of this package, besides ErrUnknownPartition, ErrInternalTopic, ErrPolicy and ErrTimeout of package replica.
 var (
-	ErrTopicExists    = errors.New("the topic already exists")
-	ErrTopicName      = errors.New("invalid topic name")
-	ErrReservedName   = errors.New("the topic name is reserved")
-	ErrPartitions     = errors.New("invalid partition count")
-	ErrAssignment     = errors.New("invalid replica assignment")
-	ErrConfig         = errors.New("invalid topic setting")
-	ErrNoLeader       = errors.New("no leader is available")
-	ErrReassigning    = errors.New("a reassignment is in progress")
-	ErrNotReassigning = errors.New("no reassignment is in progress")
+	ErrTopicExists      = errors.New("the topic already exists")
+	ErrTopicName        = errors.New("invalid topic name")
+	ErrReservedName     = errors.New("the topic name is reserved")
+	ErrPartitions       = errors.New("invalid partition count")
+	ErrAssignment       = errors.New("invalid replica assignment")
+	ErrConfig           = errors.New("invalid topic setting")
+	ErrNoLeader         = errors.New("no leader is available")
+	ErrReassigning      = errors.New("a reassignment is in progress")
+	ErrNotReassigning   = errors.New("no reassignment is in progress")
+	ErrInvalid          = errors.New("invalid request")
+	ErrLevel            = errors.New("the cluster's feature level is too low")
+	ErrDeletionDisabled = errors.New("topic deletion is disabled")
 )
 
 // Admin changes topics through the controllers.
 type Admin struct {
-	h        host.Host
-	member   *session.Member
-	meta     metadata.Service
-	topics   *replica.Topics
-	counters *stats.Counters
+	h          host.Host
+	member     *session.Member
+	meta       metadata.Service
+	topics     *replica.Topics
+	partitions *replica.Partitions
+	counters   *stats.Counters
 }
 
 // New returns an Admin that waits for its changes to appear in topics.
-func New(h host.Host, member *session.Member, topics *replica.Topics, counters *stats.Counters) *Admin {
-	return &Admin{h: h, member: member, meta: member.Meta, topics: topics, counters: counters}
+func New(
+	h host.Host, member *session.Member, topics *replica.Topics, partitions *replica.Partitions,
+	counters *stats.Counters,
+) *Admin {
+	return &Admin{h: h, member: member, meta: member.Meta, topics: topics, partitions: partitions, counters: counters}
 }
 
 // refusal returns the error for a command that the controllers refused, or nil.

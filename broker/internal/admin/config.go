@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/weirmq/weir/broker/internal/replica"
+	"github.com/weirmq/weir/broker/internal/session"
 	"github.com/weirmq/weir/broker/internal/topicconfig"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/window"
@@ -49,6 +50,12 @@ type ConfigChange struct {
 
 // AlterConfig applies changes to the topic's current settings, and starts over if another request changes them first.
 func (a *Admin) AlterConfig(sc *host.Scope, c ConfigChange, validateOnly bool) error {
+	if err := CheckTopicName(c.Topic); err != nil {
+		return replica.Explain(ErrTopicName, err.Error())
+	}
+	if !a.member.HasStorageLevel() {
+		return replica.Explain(ErrLevel, session.NeedsUpgrade("altering topic settings"))
+	}
 	for {
 		t, next, err := c.prepare(a)
 		if err != nil || validateOnly {

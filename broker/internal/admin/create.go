@@ -10,6 +10,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/session"
 	"github.com/weirmq/weir/broker/internal/topicconfig"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/config/clustersettings"
 	"github.com/weirmq/weir/internal/probe"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/metadata/metadatapb"
@@ -40,10 +41,13 @@ func CheckTopicName(name string) error {
 	return nil
 }
 
+// DefaultPartitions stands for the cluster's num.partitions.
+const DefaultPartitions = -1
+
 // TopicSpec is a topic to create.
 type TopicSpec struct {
 	Name          string
-	Partitions    int32
+	Partitions    int32      // or DefaultPartitions
 	Assignment    Assignment // nil: the controllers place the partitions
 	Configs       []metadata.Config
 	AwaitDeletion bool // waits for the end of a topic on its way out whose name this is, or collides with it
@@ -53,13 +57,23 @@ type TopicSpec struct {
 	internal bool // the broker asks for it, not a client
 }
 
-// CheckTopic returns why CreateTopic would reject the topic, as far as this broker knows.
+// CheckTopic returns why CreateTopic would reject the topic, as far as this broker knows. It replaces DefaultPartitions
+// in want, and puts its settings in canonical form.
 func (a *Admin) CheckTopic(sc *host.Scope, want *TopicSpec) error {
+	checkName := a.CheckNewName
 	if want.internal {
-		return a.checkNameFree(want.Name)
+		checkName = a.checkNameFree
 	}
-	if err := a.CheckNewName(want.Name); err != nil {
+	if err := checkName(want.Name); err != nil {
 		return err
+	}
+	configs, err := CheckConfigs(want.Configs)
+	if err != nil {
+		return err
+	}
+	want.Configs = configs
+	if want.Partitions == DefaultPartitions {
+		want.Partitions = int32(a.topics.Settings().Values[clustersettings.Partitions])
 	}
 	if want.Partitions < 1 {
 		return replica.Explain(ErrPartitions, "the partition count must be at least 1, or -1")
@@ -77,6 +91,22 @@ func (a *Admin) CheckTopic(sc *host.Scope, want *TopicSpec) error {
 		}
 	}
 	return nil
+}
+
+// CheckConfigs validates the settings of a new topic, and returns them in canonical form. The last of a name counts.
+func CheckConfigs(configs []metadata.Config) (topicconfig.Overrides, error) {
+	if len(configs) == 0 {
+		return nil, nil
+	}
+	changes := make([]topicconfig.Change, len(configs))
+	for i, c := range configs {
+		changes[i] = topicconfig.Change{Op: topicconfig.Set, Name: c.Key, Value: c.Value}
+	}
+	canonical, err := topicconfig.Overrides{}.Apply(changes)
+	if err != nil {
+		return nil, replica.Explain(ErrConfig, err.Error())
+	}
+	return canonical, nil
 }
 
 // CheckNewName returns why no topic can be created with that name.
@@ -209,6 +239,11 @@ func (c AutoCreated) Topic(name string) (*replica.Topic, error) {
 	return nil, ErrNoLeader
 }
 
+// AutoCreates returns the cluster's auto.create.topics.enable. Without it, AutoCreate finds every topic unknown.
+func (a *Admin) AutoCreates() bool {
+	return a.topics.Settings().Values[clustersettings.AutoCreate] != 0
+}
+
 // AutoCreate creates the topics that a client asked for by name, the first CreatedTopicsMax of them, or finds those
 // that another client created. Whoever asks asks again, so nothing is waited for that another request has to finish.
 func (a *Admin) AutoCreate(sc *host.Scope, names []string, partitions int32) AutoCreated {
@@ -225,6 +260,9 @@ func (a *Admin) AutoCreate(sc *host.Scope, names []string, partitions int32) Aut
 }
 
 func (a *Admin) autoCreate(sc *host.Scope, name string, partitions int32) (*replica.Topic, error) {
+	if !a.AutoCreates() {
+		return nil, replica.ErrUnknownPartition
+	}
 	if spec, reserved := a.topics.Reserved(name); reserved && spec.Kind != nil {
 		if !a.member.HasLevel(spec.Level) {
 			return nil, replica.ErrUnknownPartition // an ordinary topic would block the feature after the upgrade

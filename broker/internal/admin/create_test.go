@@ -35,7 +35,7 @@ func TestATopicThatVanishesBetweenTheRefusalAndTheLookDoesNotExist(t *testing.T)
 	require.NoError(t, err)
 	for refusals := range 4 {
 		member := session.New(supervisor.New(h), 1, session.Config{}, &vanishing{refusals: refusals}, session.Standalone())
-		a := New(h, member, nil, nil)
+		a := New(h, member, nil, nil, nil)
 		res, err := a.proposeTopic(nil, &metadatapb.CreateTopic{Name: "orders"}, true)
 		require.NoError(t, err)
 		require.Zero(t, res.GetRefusal(), "%d refusals", refusals)

@@ -2,14 +2,39 @@ package admin
 
 import (
 	"github.com/weirmq/weir/broker/internal/replica"
+	"github.com/weirmq/weir/broker/internal/session"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/config/clustersettings"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/metadata/metadatapb"
 )
 
+// CheckDeletionEnabled returns ErrDeletionDisabled while the cluster's delete.topic.enable is false.
+func (a *Admin) CheckDeletionEnabled() error {
+	if a.topics.AppliedSettings().Values[clustersettings.DeleteTopics] != 0 {
+		return nil
+	}
+	return replica.Explain(ErrDeletionDisabled,
+		"Topic deletion is disabled: the broker setting delete.topic.enable is false.")
+}
+
+// FindDeletable returns the id of the topic to delete under a name. That includes one that is not served yet.
+func (a *Admin) FindDeletable(name string) (metadata.UUID, error) {
+	if t := a.topics.Live(name); t != nil {
+		return t.ID, nil
+	}
+	if id, found := a.topics.PendingID(name); found {
+		return id, nil
+	}
+	return metadata.UUID{}, replica.ErrUnknownPartition
+}
+
 // MarkDeleting begins the deletion of a topic and returns the metadata index of the mark. The leaders of its partitions
-// finish it (rule 37); replica.Topics.AwaitGone waits for that.
+// finish it (rule 37); AwaitDeleted waits for that.
 func (a *Admin) MarkDeleting(sc *host.Scope, name string, id metadata.UUID) (uint64, error) {
+	if err := a.CheckDeletionEnabled(); err != nil {
+		return 0, err
+	}
 	if replica.IsInternal(name, id) {
 		return 0, replica.ErrInternalTopic
 	}
@@ -21,4 +46,54 @@ func (a *Admin) MarkDeleting(sc *host.Scope, name string, id metadata.UUID) (uin
 		return 0, replica.ErrTimeout
 	}
 	return res.GetIndex(), refusal(res)
+}
+
+// AwaitDeleted waits until a topic that MarkDeleting has marked is gone. After ErrTimeout the deletion goes on.
+func (a *Admin) AwaitDeleted(sc *host.Scope, id metadata.UUID, mark uint64) error {
+	// First the mark, because a topic that requests do not see yet is not gone.
+	if a.topics.AwaitApplied(sc, mark) != nil || a.topics.AwaitGone(sc, id) != nil {
+		return replica.ErrTimeout
+	}
+	return nil
+}
+
+// RecordDeletion asks to delete the records of a partition below Offset.
+type RecordDeletion struct {
+	Topic     string
+	Partition int32
+	Offset    int64 // or replica.Latest
+
+	LogStart int64 // afterwards; -1 with an error
+	Err      error
+}
+
+// DeleteRecords raises the log start offsets of partitions that this broker leads, for a client, and sets LogStart and
+// Err of each deletion. It waits until openBy for a partition that is about to open.
+func (a *Admin) DeleteRecords(sc *host.Scope, deletions []RecordDeletion, openBy host.Time) {
+	var refused error
+	if a.CatchUp(sc) != nil {
+		refused = replica.ErrTimeout
+	} else if !a.member.HasStorageLevel() {
+		refused = replica.Explain(ErrLevel, session.NeedsUpgrade("DeleteRecords"))
+		a.h.Log().Warn(refused.Error()) // Kafka's response has no field for a message
+	}
+	local := make([]replica.RecordDeletion, len(deletions))
+	for i, want := range deletions {
+		d := &local[i]
+		d.Offset = want.Offset
+		switch t := a.topics.Live(want.Topic); {
+		case refused != nil:
+			d.Err = refused
+		case t == nil:
+			d.Err = replica.ErrUnknownPartition
+		case t.BrokerOnly():
+			d.Err = replica.ErrInternalTopic
+		default:
+			d.Partition, d.Err = a.topics.Await(sc, t, want.Partition, openBy)
+		}
+	}
+	a.partitions.DeleteRecords(sc, local)
+	for i, d := range local {
+		deletions[i].LogStart, deletions[i].Err = d.LogStart, d.Err
+	}
 }

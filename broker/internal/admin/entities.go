@@ -1,12 +1,17 @@
 package admin
 
 import (
+	"errors"
 	"fmt"
+	"math"
+	"slices"
 
+	"github.com/weirmq/weir/broker/internal/brokerconfig"
 	"github.com/weirmq/weir/broker/internal/groupconfig"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/broker/internal/topicconfig"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/config/clustersettings"
 	"github.com/weirmq/weir/internal/window"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/metadata/metadatapb"
@@ -40,18 +45,33 @@ func (a *Admin) AlterEntities(sc *host.Scope, plan func(*metadata.Entities) ([]*
 type GroupConfigChange struct {
 	Group   string
 	Changes []topicconfig.Change
-	Replace bool                  // the changes start from the defaults
-	Server  topicconfig.Overrides // see groupconfig.ServerDefaults
+	Replace bool // the changes start from the defaults
+}
+
+// CheckGroupID returns why a group of that id cannot have settings.
+func CheckGroupID(id string) error {
+	if id == "" || len(id) > math.MaxInt16 {
+		return replica.Explain(ErrInvalid, fmt.Sprintf("a group id must have 1 to %d bytes", math.MaxInt16))
+	}
+	return nil
 }
 
 // AlterGroupConfig applies changes to the group's current settings.
 func (a *Admin) AlterGroupConfig(sc *host.Scope, c GroupConfigChange, validateOnly bool) error {
+	if err := CheckGroupID(c.Group); err != nil {
+		return err
+	}
+	if !a.member.HasLevel(metadata.LevelTransactions) {
+		return replica.Explain(ErrLevel, fmt.Sprintf("group settings need feature level %d; "+
+			"upgrade every node, then run weir cluster upgrade", metadata.LevelTransactions))
+	}
+	server := groupconfig.ServerDefaults(a.topics.Settings())
 	var next topicconfig.Overrides
 	err := a.AlterEntities(sc, func(table *metadata.Entities) (_ []*metadatapb.Entity, err error) {
 		if next = nil; !c.Replace {
 			next = table.Get(groupconfig.Kind, c.Group)
 		}
-		if next, err = groupconfig.Apply(next, c.Server, c.Changes); err != nil {
+		if next, err = groupconfig.Apply(next, server, c.Changes); err != nil {
 			return nil, replica.Explain(ErrConfig, err.Error())
 		}
 		if validateOnly {
@@ -61,6 +81,50 @@ func (a *Admin) AlterGroupConfig(sc *host.Scope, c GroupConfigChange, validateOn
 	})
 	if err == nil && !validateOnly {
 		a.h.Log().Info("group settings changed", "group", c.Group, "settings", fmt.Sprintf("%.200v", next))
+	}
+	return err
+}
+
+// BrokerConfigChange alters the settings that all brokers share.
+type BrokerConfigChange struct {
+	Changes []topicconfig.Change
+	Replace bool // the changes start from the flags' values
+}
+
+// OnlyDeletes reports whether the changes would leave a broker without settings as it is.
+func (c BrokerConfigChange) OnlyDeletes() bool {
+	return !slices.ContainsFunc(c.Changes, func(c topicconfig.Change) bool { return c.Op != topicconfig.Delete })
+}
+
+// AlterBrokerConfig applies changes to the cluster's dynamic settings. As in Kafka, an invalid setting is ErrInvalid.
+func (a *Admin) AlterBrokerConfig(sc *host.Scope, c BrokerConfigChange, validateOnly bool) error {
+	if !a.member.HasLevel(metadata.LevelRecovery) {
+		if c.OnlyDeletes() {
+			return nil
+		}
+		return replica.Explain(ErrLevel, fmt.Sprintf("broker settings need feature level %d; upgrade every node and run "+
+			"weir cluster upgrade, or restart the brokers with the setting's flag", metadata.LevelRecovery))
+	}
+	var next clustersettings.Dynamic
+	static := &a.topics.Settings().Static
+	err := a.AlterEntities(sc, func(table *metadata.Entities) (_ []*metadatapb.Entity, err error) {
+		var current clustersettings.Dynamic
+		if !c.Replace {
+			current = clustersettings.LoadDynamic(table)
+		}
+		next, err = brokerconfig.Apply(current, static, c.Changes)
+		switch {
+		case errors.Is(err, topicconfig.ErrNotList):
+			return nil, replica.Explain(ErrConfig, err.Error())
+		case err != nil:
+			return nil, replica.Explain(ErrInvalid, err.Error())
+		case validateOnly:
+			return nil, nil
+		}
+		return []*metadatapb.Entity{next.Entity()}, nil
+	})
+	if err == nil && !validateOnly {
+		a.h.Log().Info("broker settings changed", "settings", fmt.Sprintf("%.200v", next))
 	}
 	return err
 }

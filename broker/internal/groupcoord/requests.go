@@ -1,6 +1,7 @@
 package groupcoord
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/weirmq/weir/broker/group"
@@ -21,6 +22,19 @@ func Ask[R group.Result](sc *host.Scope, gs *Groups, id string, event func(group
 		return r, nil
 	}
 	return none, coordinator.ErrNotCoordinator
+}
+
+// RefusalError is a result other than group.OK, as an error.
+type RefusalError struct{ Kind group.Kind }
+
+func (e RefusalError) Error() string { return fmt.Sprintf("the group coordinator refused: %v", e.Kind) }
+
+// AsError combines the outcome of a request into one error, which is nil for group.OK.
+func AsError(kind group.Kind, err error) error {
+	if err != nil || kind == group.OK {
+		return err
+	}
+	return RefusalError{kind}
 }
 
 // Describe returns the state and the members of a group.

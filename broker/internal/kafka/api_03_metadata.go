@@ -8,7 +8,6 @@ import (
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/broker/internal/session"
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/config/clustersettings"
 	"github.com/weirmq/weir/internal/probe"
 )
 
@@ -46,7 +45,7 @@ func handleMetadata(s *Server, sc *host.Scope, c *call) (reply, error) {
 		}
 		return encode(c, withOperations(sender, req, resp)), nil
 	}
-	autoCreate := s.Topics.Settings().Values[clustersettings.AutoCreate] != 0
+	autoCreate := s.Admin.AutoCreates()
 	topics := topicDescriber{
 		s: s, sender: sender, sets: replicaSets{live: live},
 		create: autoCreate && (c.version < 4 || req.AllowAutoTopicCreation),

@@ -12,6 +12,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/topicconfig"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/config/clustersettings"
+	"github.com/weirmq/weir/metadata"
 )
 
 // CreateTopics (key 19), v2–7.
@@ -96,7 +97,6 @@ func (s *Server) createRequested(
 ) (kmsg.CreateTopicsResponseTopic, topicconfig.Overrides) {
 	wish := admin.TopicSpec{Name: want.Topic, AwaitDeletion: true, ReplicationFactor: int32(want.ReplicationFactor)}
 	code, text := s.checkCreate(want, &wish)
-	set := wish.Configs
 	if code != codeNone {
 		return createdTopic(want.Topic, code, text), nil
 	}
@@ -114,7 +114,7 @@ func (s *Server) createRequested(
 		r.TopicID = t.ID
 	}
 	r.NumPartitions, r.ReplicationFactor = wish.Partitions, int16(s.Admin.ReplicationFactor(&wish, topicDefaults(s)))
-	return r, admin.TopicOverrides(want.Topic, set)
+	return r, admin.TopicOverrides(want.Topic, wish.Configs)
 }
 
 // checkCreate completes spec from a requested topic, with errors in Kafka's order. The text explains an error code.
@@ -122,16 +122,14 @@ func (s *Server) checkCreate(want *kmsg.CreateTopicsRequestTopic, spec *admin.To
 	if err := s.Admin.CheckNewName(want.Topic); err != nil {
 		return describeError(err)
 	}
-	var changes []topicconfig.Change
 	for _, cfg := range want.Configs {
 		if cfg.Value == nil {
 			return codeInvalidConfig, fmt.Sprintf("setting %.100q has a null value; omit it to get the default", cfg.Name)
 		}
-		changes = append(changes, topicconfig.Change{Op: topicconfig.Set, Name: cfg.Name, Value: *cfg.Value})
+		spec.Configs = append(spec.Configs, metadata.Config{Key: cfg.Name, Value: *cfg.Value})
 	}
-	var err error
-	if spec.Configs, err = (topicconfig.Overrides{}).Apply(changes); err != nil {
-		return codeInvalidConfig, err.Error()
+	if _, err := admin.CheckConfigs(spec.Configs); err != nil {
+		return describeError(err)
 	}
 	spec.Partitions = want.NumPartitions
 	switch assigned := len(want.ReplicaAssignment); {
@@ -145,7 +143,7 @@ func (s *Server) checkCreate(want *kmsg.CreateTopicsRequestTopic, spec *admin.To
 	case want.ReplicationFactor != -1 && want.ReplicationFactor < 1:
 		return codeInvalidReplicationFactor, "the replication factor must be at least 1, or -1"
 	case want.NumPartitions == -1:
-		spec.Partitions = defaultPartitions(s)
+		spec.Partitions = admin.DefaultPartitions
 	}
 	return codeNone, ""
 }
@@ -164,7 +162,7 @@ func autoCreateTopics(sc *host.Scope, sender permissions, topics []kmsg.Metadata
 	if len(names) == 0 {
 		return nil
 	}
-	return sender.s.Admin.AutoCreate(sc, names, defaultPartitions(sender.s))
+	return sender.s.Admin.AutoCreate(sc, names, admin.DefaultPartitions)
 }
 
 func mayCreate(sender permissions, topic string) bool {

@@ -6,7 +6,6 @@ import (
 	"github.com/weirmq/weir/broker/internal/admin"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/config/clustersettings"
 )
 
 // DeleteTopics (key 20), v1–6.
@@ -68,10 +67,8 @@ func handleDeleteTopics(s *Server, sc *host.Scope, c *call) (reply, error) {
 		resp.Topics[i] = r
 	})
 	for i := range resp.Topics {
-		// The replica.Manager stops the partitions. A topic that requests do not see yet is not gone.
-		r := &resp.Topics[i]
-		if r.ErrorCode == 0 && (s.Topics.AwaitApplied(sc, marks[i]) != nil || s.Topics.AwaitGone(sc, r.TopicID) != nil) {
-			r.ErrorCode = int16(codeRequestTimedOut)
+		if r := &resp.Topics[i]; r.ErrorCode == 0 {
+			r.ErrorCode = int16(codeOf(s.Admin.AwaitDeleted(sc, r.TopicID, marks[i])))
 		}
 	}
 	return encode(c, resp), nil
@@ -79,15 +76,14 @@ func handleDeleteTopics(s *Server, sc *host.Scope, c *call) (reply, error) {
 
 // refuseDisabledDeletion returns the response to a request while delete.topic.enable is false, and otherwise nil.
 func refuseDisabledDeletion(s *Server, req *kmsg.DeleteTopicsRequest) kmsg.Response {
-	if s.Topics.AppliedSettings().Values[clustersettings.DeleteTopics] != 0 {
+	code, message := describeError(s.Admin.CheckDeletionEnabled())
+	if code == codeNone {
 		return nil
 	}
-	code := codeTopicDeletionDisabled
 	if req.Version < 3 {
 		code = codeInvalidRequest
 	}
 	resp := req.ResponseKind().(*kmsg.DeleteTopicsResponse)
-	message := "Topic deletion is disabled: the broker setting delete.topic.enable is false."
 	refuse := func(name *string, id [16]byte) {
 		resp.Topics = append(resp.Topics,
 			kmsg.DeleteTopicsResponseTopic{Topic: name, TopicID: id, ErrorCode: int16(code), ErrorMessage: &message})
@@ -112,23 +108,22 @@ func (s *Server) markRequested(
 	sc *host.Scope, name string, id [16]byte, byID bool,
 ) (kmsg.DeleteTopicsResponseTopic, uint64) {
 	r := kmsg.NewDeleteTopicsResponseTopic()
-	t, code := s.find(name, id, byID)
-	if code == codeUnknownTopicOrPartition {
-		if soon, found := s.Topics.PendingID(name); found {
-			t, code = &replica.Topic{Name: name, ID: soon}, codeNone
-		}
-	}
 	r.TopicID = id
-	if t != nil {
-		r.Topic, r.TopicID = kmsg.StringPtr(t.Name), t.ID
-	} else if !byID {
-		r.Topic = kmsg.StringPtr(name)
+	var err error
+	if byID {
+		var t *replica.Topic
+		t, err = s.lookup("", id, true)
+		if err == nil {
+			r.Topic = &t.Name
+		}
+	} else {
+		r.Topic = &name
+		r.TopicID, err = s.Admin.FindDeletable(name)
 	}
 	var index uint64
-	if code == codeNone {
-		marked, err := s.Admin.MarkDeleting(sc, t.Name, t.ID)
-		index, code = marked, codeOf(err)
+	if err == nil {
+		index, err = s.Admin.MarkDeleting(sc, *r.Topic, r.TopicID)
 	}
-	r.ErrorCode = int16(code)
+	r.ErrorCode = int16(codeOf(err))
 	return r, index
 }

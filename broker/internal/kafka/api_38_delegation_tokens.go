@@ -17,15 +17,6 @@ const (
 	codeTokenAuthFailed        Code = 65
 )
 
-// tokenAPIs is the part of apis for delegation tokens. weir issues none, but clients infer a broker's Kafka version
-// from the keys that it lists.
-var tokenAPIs = []api{
-	{key: 38, min: 1, max: 3, advertise: 1, finish: handleCreateDelegationToken, access: byHandler},
-	{key: 39, min: 1, max: 2, advertise: 1, finish: handleDelegationTokens, access: public},
-	{key: 40, min: 1, max: 2, advertise: 1, finish: handleDelegationTokens, access: public},
-	{key: 41, min: 1, max: 3, advertise: 1, finish: handleDelegationTokens, access: public},
-}
-
 // CreateDelegationToken (key 38), v1–3.
 //
 // Behavior: that of a Kafka broker without delegation.token.secret.key. An unauthenticated connection gets

@@ -3,17 +3,14 @@ package kafka
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/weirmq/weir/broker/group"
 	"github.com/weirmq/weir/broker/internal/admin"
-	"github.com/weirmq/weir/broker/internal/groupcoord"
 	"github.com/weirmq/weir/host"
 )
 
 // DeleteGroups (key 42), v0–3.
 //
 // Behavior: deletes empty groups with their offsets; NON_EMPTY_GROUP for one with members,
-// GROUP_ID_NOT_FOUND for one that does not exist. Answered when the deletion is durable. A share group loses its
-// delivery state first, so that a deletion that fails can be retried.
+// GROUP_ID_NOT_FOUND for one that does not exist. Answered when the deletion is durable.
 //
 // Version notes: v3 error message.
 func handleDeleteGroups(s *Server, sc *host.Scope, c *call) (reply, error) {
@@ -23,21 +20,8 @@ func handleDeleteGroups(s *Server, sc *host.Scope, c *call) (reply, error) {
 	admin.Each(sc, s.h, len(req.Groups), func(i int) string { return req.Groups[i] }, func(i int) {
 		r := kmsg.NewDeleteGroupsResponseGroup()
 		r.Group = req.Groups[i]
-		r.ErrorCode = int16(s.deleteGroup(sc, r.Group))
+		r.ErrorCode = int16(codeOf(s.Shares.DeleteGroupAndState(sc, r.Group)))
 		resp.Groups[i] = r
 	})
 	return encode(c, resp), nil
-}
-
-func (s *Server) deleteGroup(sc *host.Scope, id string) Code {
-	share, err := s.Groups.CheckShareGroup(id)
-	if err != nil || share == group.NonEmpty {
-		return resultCode(share, err)
-	}
-	if share == group.OK && s.Shares.DeleteGroup(sc, id) != nil {
-		return codeCoordinatorNotAvailable
-	}
-	d, err := groupcoord.Ask[group.DeleteResult](sc, s.Groups, id,
-		func(t group.Token) group.Event { return group.Delete{Token: t} })
-	return resultCode(d.Kind, err)
 }

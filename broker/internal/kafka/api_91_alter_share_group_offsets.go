@@ -3,12 +3,10 @@ package kafka
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/weirmq/weir/broker/group"
 	"github.com/weirmq/weir/broker/internal/queue"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/broker/internal/share"
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/metadata"
 )
 
 // AlterShareGroupOffsets (key 91), v0.
@@ -18,8 +16,7 @@ import (
 func handleAlterShareGroupOffsets(s *Server, sc *host.Scope, c *call) (reply, error) {
 	req := c.req.(*kmsg.AlterShareGroupOffsetsRequest)
 	resp := req.ResponseKind().(*kmsg.AlterShareGroupOffsetsResponse)
-	resp.ErrorCode, resp.ErrorMessage = s.requireEmptyShareGroup(sc, req.GroupID,
-		func(id string) (group.Kind, error) { return s.Groups.CreateShareGroup(sc, id) })
+	resp.ErrorCode, resp.ErrorMessage = shareError(s.Shares.RequireEmptyGroup(sc, req.GroupID, true))
 	if resp.ErrorCode != 0 {
 		return encode(c, resp), nil
 	}
@@ -55,18 +52,4 @@ func handleAlterShareGroupOffsets(s *Server, sc *host.Scope, c *call) (reply, er
 		outcomes[i].ErrorCode, outcomes[i].ErrorMessage = shareError(err)
 	}
 	return encode(c, resp), nil
-}
-
-// requireEmptyShareGroup returns the error fields of a request that changes a share group's offsets.
-func (s *Server) requireEmptyShareGroup(sc *host.Scope, id string,
-	check func(id string) (group.Kind, error)) (int16, *string) {
-	switch {
-	case id == "" || len(id) > shareGroupIDMax:
-		return int16(codeInvalidGroupID), nil
-	case s.Topics.CatchUp(sc) != nil:
-		return int16(codeCoordinatorLoadInProgress), nil
-	case !s.Member.HasLevel(metadata.LevelTransactions):
-		return shareError(errShareLevel)
-	}
-	return int16(resultCode(check(id))), nil
 }

@@ -14,7 +14,7 @@ import (
 func handleDeleteShareGroupOffsets(s *Server, sc *host.Scope, c *call) (reply, error) {
 	req := c.req.(*kmsg.DeleteShareGroupOffsetsRequest)
 	resp := req.ResponseKind().(*kmsg.DeleteShareGroupOffsetsResponse)
-	resp.ErrorCode, resp.ErrorMessage = s.requireEmptyShareGroup(sc, req.GroupID, s.Groups.CheckShareGroup)
+	resp.ErrorCode, resp.ErrorMessage = shareError(s.Shares.RequireEmptyGroup(sc, req.GroupID, false))
 	if resp.ErrorCode != 0 {
 		return encode(c, resp), nil
 	}

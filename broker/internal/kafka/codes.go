@@ -31,6 +31,8 @@ const (
 	codeRebalanceInProgress         Code = 27
 	codeInvalidCommitOffsetSize     Code = 28
 	codeInvalidTimestamp            Code = 32
+	codeUnsupportedSASLMechanism    Code = 33
+	codeIllegalSASLState            Code = 34
 	codeUnsupportedVersion          Code = 35
 	codeTopicAlreadyExists          Code = 36
 	codeInvalidPartitions           Code = 37
@@ -52,6 +54,7 @@ const (
 	codeOperationNotAttempted       Code = 55
 	codeKafkaStorageError           Code = 56
 	codeLogDirNotFound              Code = 57
+	codeSASLAuthenticationFailed    Code = 58
 	codeUnknownProducerID           Code = 59
 	codeReassignmentInProgress      Code = 60
 	codeNonEmptyGroup               Code = 68
@@ -72,6 +75,9 @@ const (
 	codeInvalidRecord               Code = 87
 	codeUnstableOffsetCommit        Code = 88
 	codeProducerFenced              Code = 90
+	codeResourceNotFound            Code = 91
+	codeDuplicateResource           Code = 92
+	codeUnacceptableCredential      Code = 93
 	codeInvalidUpdateVersion        Code = 95
 	codeUnknownTopicID              Code = 100
 	codeBrokerIDNotRegistered       Code = 102

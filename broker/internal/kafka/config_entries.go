@@ -75,10 +75,6 @@ func appendBrokerLayers(layers []configLayer, name, builtIn string, cluster *clu
 
 func topicDefaults(s *Server) *clustersettings.Effective { return s.Topics.Settings() }
 
-func defaultPartitions(s *Server) int32 {
-	return int32(s.Topics.Settings().Values[clustersettings.Partitions])
-}
-
 // topicConfigEntries lists every setting of a topic.
 func topicConfigEntries(topic topicconfig.Overrides, cluster *clustersettings.Effective) []configEntry {
 	entries := make([]configEntry, 0, len(topicconfig.Settings))

@@ -9,6 +9,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/access"
 	"github.com/weirmq/weir/broker/internal/admin"
 	"github.com/weirmq/weir/broker/internal/coordinator"
+	"github.com/weirmq/weir/broker/internal/groupcoord"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/broker/internal/topicconfig"
 	"github.com/weirmq/weir/broker/internal/txn"
@@ -74,6 +75,9 @@ var errorCodes = []struct {
 	{admin.ErrTopicName, codeInvalidTopic},
 	{admin.ErrReservedName, codeInvalidRequest},
 	{admin.ErrPartitions, codeInvalidPartitions},
+	{admin.ErrInvalid, codeInvalidRequest},
+	{admin.ErrLevel, codeUnsupportedVersion},
+	{admin.ErrDeletionDisabled, codeTopicDeletionDisabled},
 	{admin.ErrAssignment, codeInvalidReplicaAssignment},
 	{admin.ErrConfig, codeInvalidConfig},
 	{admin.ErrNoLeader, codeLeaderNotAvailable},
@@ -89,6 +93,9 @@ func codeOf(err error) Code {
 		if errors.Is(err, row.err) {
 			return row.code
 		}
+	}
+	if refusal, ok := errors.AsType[groupcoord.RefusalError](err); ok {
+		return groupCode(refusal.Kind)
 	}
 	return codeUnknownServerError
 }

@@ -43,3 +43,14 @@ func findReadable(sender permissions, name string, id [16]byte, byID bool) (*rep
 	}
 	return t, code
 }
+
+// matchesPatterns reports whether the sender's subscription patterns cover a topic. They skip one that findReadable
+// would refuse whatever its ACLs, or a consumer of all topics would fail as soon as the brokers create it.
+func matchesPatterns(sender permissions, name string) bool {
+	if _, reserved := sender.s.Topics.Reserved(name); reserved && !sender.mayOnCluster(acl.ClusterAction) {
+		if t := sender.s.Topics.Live(name); t == nil || t.BrokerOnly() {
+			return false
+		}
+	}
+	return sender.may(acl.Describe, acl.Topic, name)
+}

@@ -89,6 +89,6 @@ func (p permissions) topicFilter() group.TopicFilter {
 	}
 	return group.TopicFilter{
 		Key:    p.Key(), // members with equal keys share the work of filtering
-		Allows: func(topic string) bool { return p.may(acl.Describe, acl.Topic, topic) },
+		Allows: func(topic string) bool { return matchesPatterns(p, topic) },
 	}
 }

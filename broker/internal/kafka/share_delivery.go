@@ -27,7 +27,7 @@ const (
 
 // Limits of the names in a share session, in bytes.
 const (
-	shareGroupIDMax  = 4096
+	shareGroupIDMax  = share.GroupIDMax
 	shareMemberIDMax = 255
 )
 

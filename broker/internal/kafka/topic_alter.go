@@ -2,17 +2,13 @@ package kafka
 
 import (
 	"fmt"
-	"math"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirmq/weir/broker/internal/admin"
-	"github.com/weirmq/weir/broker/internal/groupconfig"
-	"github.com/weirmq/weir/broker/internal/session"
 	"github.com/weirmq/weir/broker/internal/topicconfig"
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/metadata"
 )
 
 // configResource names a topic, a broker or another holder of settings in a request.
@@ -51,14 +47,13 @@ func alterConfigs(s *Server, sc *host.Scope, list []alteration, validateOnly boo
 	sc, cancel := s.within(sc, 0)
 	defer cancel()
 	stale := s.Topics.CatchUp(sc) != nil
-	var level metadata.Level
-	s.Member.Meta.Read(func(state *metadata.State) { level = state.Level() })
 	count := occurrences(list, func(a *alteration) configResource { return a.configResource })
 	var valid []*alteration
 	for i := range list {
 		a := &list[i]
 		distinct := once(slices.Clone(a.changes), func(c *topicconfig.Change) string { return c.Name })
-		switch nameErr := admin.CheckTopicName(a.name); {
+		nameErr, groupErr := admin.CheckTopicName(a.name), admin.CheckGroupID(a.name)
+		switch {
 		case a.code != codeNone:
 		case count[a.configResource] > 1:
 			a.fail(codeInvalidRequest, "the request names this resource more than once")
@@ -68,17 +63,12 @@ func alterConfigs(s *Server, sc *host.Scope, list []alteration, validateOnly boo
 			a.alterBroker(s, sc, stale, validateOnly)
 		case a.kind != resourceTopic && a.kind != resourceGroup:
 			a.fail(codeInvalidRequest, "only topic, group and broker settings can be altered")
-		case a.kind == resourceGroup && (a.name == "" || len(a.name) > math.MaxInt16):
-			a.fail(codeInvalidRequest, fmt.Sprintf("a group id must have 1 to %d bytes", math.MaxInt16))
+		case a.kind == resourceGroup && groupErr != nil:
+			a.fail(describeError(groupErr))
 		case a.kind == resourceTopic && nameErr != nil:
 			a.fail(codeInvalidTopic, nameErr.Error())
 		case stale:
 			a.fail(codeRequestTimedOut, "the controllers did not respond; nothing was changed")
-		case a.kind == resourceGroup && level < metadata.LevelTransactions:
-			a.fail(codeUnsupportedVersion, fmt.Sprintf("group settings need feature level %d; "+
-				"upgrade every node, then run weir cluster upgrade", metadata.LevelTransactions))
-		case level < metadata.LevelStorage:
-			a.fail(codeUnsupportedVersion, session.NeedsUpgrade("altering topic settings"))
 		default:
 			a.fail(codeRequestTimedOut, "the request timed out; nothing was changed") // until its turn comes
 			valid = append(valid, a)
@@ -98,7 +88,6 @@ func (a *alteration) apply(s *Server, sc *host.Scope, validateOnly bool) error {
 	if a.kind == resourceGroup {
 		return s.Admin.AlterGroupConfig(sc, admin.GroupConfigChange{
 			Group: a.name, Changes: a.changes, Replace: a.replace,
-			Server: groupconfig.ServerDefaults(s.Topics.Settings()),
 		}, validateOnly)
 	}
 	return s.Admin.AlterConfig(sc, admin.ConfigChange{Topic: a.name, Changes: a.changes, Replace: a.replace}, validateOnly)

@@ -35,6 +35,8 @@ type Append struct {
 	commit tracing.Operation // once durable, with tracing
 }
 
+var _ stream.SplitDraft = (*Append)(nil)
+
 // Completion receives the outcome of an Append, once.
 type Completion interface {
 	// Complete may run under the locks of the WAL and the partition. It must not block or call into this package.
@@ -165,6 +167,9 @@ func (a *Append) refuse(ps *Partitions, sc *host.Scope) {
 
 // Size implements stream.Draft.
 func (a *Append) Size() int { return len(a.data) }
+
+// Bytes implements stream.SplitDraft. Place changes only the batch header.
+func (a *Append) Bytes() []byte { return a.data }
 
 // Place implements stream.Draft: it judges the batch, gives it its offsets and copies it. It runs under
 // the WAL's lock.

@@ -1,0 +1,184 @@
+package broker_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/weirmq/weir/broker/batch"
+	"github.com/weirmq/weir/broker/internal/admin"
+	"github.com/weirmq/weir/broker/internal/replica"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/metadata"
+)
+
+// reserveWireTopic makes wireTopic the name of an internal topic of records on broker 1.
+func reserveWireTopic(r *cluster, level metadata.Level) {
+	topics, _, _ := r.broker(1).b.Parts()
+	topics.Reserve(replica.InternalTopic{
+		Name: wireTopic, Partitions: 2, Level: level, Feature: "an order",
+		Configs: []metadata.Config{{Key: "retention.ms", Value: "-1"}},
+	})
+}
+
+// ensureWireTopic creates the reserved topic as its service would.
+func ensureWireTopic(r *cluster) error {
+	_, _, admins := r.broker(1).b.Parts()
+	return r.w.Do(r.broker(1).m, func(_ host.Host, sc *host.Scope) error {
+		return admins.EnsureInternalTopic(sc, wireTopic)
+	})
+}
+
+func createWireTopic() *kmsg.CreateTopicsRequest {
+	return &kmsg.CreateTopicsRequest{Version: 7, TimeoutMillis: 9000, Topics: []kmsg.CreateTopicsRequestTopic{
+		{Topic: wireTopic, NumPartitions: 1, ReplicationFactor: -1},
+	}}
+}
+
+// awaitedAppend implements replica.Completion.
+type awaitedAppend struct{ host.Future[replica.Appended] }
+
+func (a *awaitedAppend) Complete(at replica.Appended, err error) { a.Future.Complete(at, err) }
+
+// appendAndTrim has the broker append two records to partition 0 of wireTopic and delete the first.
+func appendAndTrim(r *cluster) error {
+	topics, partitions, _ := r.broker(1).b.Parts()
+	return r.w.Do(r.broker(1).m, func(h host.Host, sc *host.Scope) error {
+		until := h.Now().Add(time.Minute)
+		p, err := topics.Await(sc, topics.Live(wireTopic), 0, until)
+		if err != nil {
+			return err
+		}
+		var done awaitedAppend
+		done.Init(h)
+		a := replica.Append{Done: &done}
+		if a.Prepare(sc, until, p, batchOf(batch.Plain(), "a", "b"), batch.Rules{}) {
+			a.Submit(sc, until)
+		}
+		if _, err := done.Wait(sc, until); err != nil {
+			return err
+		}
+		deletions := []replica.RecordDeletion{{Partition: p, Offset: 1}}
+		partitions.DeleteRecords(sc, deletions)
+		return deletions[0].Err
+	})
+}
+
+func TestOnlyBrokersChangeAnInternalTopicOfRecords(t *testing.T) {
+	const invalidTopic, invalidRequest = 17, 42
+	r := aclCluster(t, enforcing)
+	reserveWireTopic(r, metadata.LevelTransactions)
+	r.do(r.broker(1), func(c *wire) { // a super user
+		assert.Equal(t, []int{invalidRequest}, errorCodesOf(ask[kmsg.Response](c, createWireTopic())))
+		assert.Equal(t, []int{invalidTopic}, errorCodesOf(ask[kmsg.Response](c, metadataOf(12, true, wireTopic))))
+	})
+	require.NoError(t, ensureWireTopic(r))
+	require.NoError(t, appendAndTrim(r))
+	r.do(r.broker(1), func(c *wire) {
+		listed := c.metadataOf(wireTopic).Topics[0]
+		assert.True(t, listed.IsInternal)
+		assert.Len(t, listed.Partitions, 2)
+		assert.EqualValues(t, invalidTopic, c.grown())
+		assert.EqualValues(t, invalidTopic, c.deleted())
+		assert.EqualValues(t, invalidTopic, c.altered(alterOf(setting("retention.ms", "1"))).ErrorCode)
+		for _, api := range []struct {
+			key     kmsg.Key
+			version int16
+		}{{kmsg.Produce, 9}, {kmsg.Produce, 13}, {kmsg.DeleteRecords, 2}, {kmsg.WriteTxnMarkers, 1}} {
+			req := requestNaming(api.key.Int16(), api.version, wireTopic, listed.TopicID)
+			assert.Equal(t, []int{invalidTopic}, errorCodesOf(ask[kmsg.Response](c, req)), "%+v", api)
+		}
+		got := c.fetched(fetchOf(1))
+		assert.Equal(t, [2]int64{1, 2}, [2]int64{got.LogStartOffset, got.HighWatermark})
+	})
+	topics, _, _ := r.broker(1).b.Parts()
+	assert.Equal(t, []metadata.Config{{Key: "retention.ms", Value: "-1"}}, topics.Live(wireTopic).Configs)
+}
+
+// assignedToPattern returns the topics that the only member of a new group gets for a pattern of all topics.
+func assignedToPattern(c *wire, group string) (ids [][16]byte) {
+	req := kmsg.NewPtrConsumerGroupHeartbeatRequest()
+	req.Version, req.Group, req.MemberID, req.RebalanceTimeoutMillis = 1, group, "member", 30_000
+	req.SubscribedTopicRegex, req.Topics = new(".*"), []kmsg.ConsumerGroupHeartbeatRequestTopic{}
+	resp := untilNoError[*kmsg.ConsumerGroupHeartbeatResponse](c, req)
+	c.expect(resp.Assignment != nil, "the member gets an assignment: %+v", resp)
+	for _, t := range resp.Assignment.Topics {
+		ids = append(ids, t.TopicID)
+	}
+	return ids
+}
+
+func TestReadingAnInternalTopicOfRecordsNeedsClusterAction(t *testing.T) {
+	const topicAuthorizationFailed = 29
+	r := aclCluster(t, enforcing)
+	reserveWireTopic(r, metadata.LevelTransactions)
+	require.NoError(t, ensureWireTopic(r))
+	require.NoError(t, appendAndTrim(r))
+	r.do(r.broker(1), func(c *wire) {
+		c.allow("app all topic *", "operator read topic *", "operator cluster_action cluster kafka-cluster")
+		denied := c.as("app").fetched(fetchOf(1))
+		assert.EqualValues(t, topicAuthorizationFailed, denied.ErrorCode)
+		assert.Empty(t, denied.RecordBatches)
+		assert.NotEmpty(t, c.as("operator").fetched(fetchOf(1)).RecordBatches)
+
+		c.allow("app read group *", "operator read group *")
+		c.startGroupCoordinator()
+		id := c.metadataOf(wireTopic).Topics[0].TopicID
+		assert.NotContains(t, assignedToPattern(c.as("app"), "apps"), id)
+		assert.Contains(t, assignedToPattern(c.as("operator"), "operators"), id)
+	})
+}
+
+func TestAnOrdinaryTopicKeepsANameThatIsReservedLater(t *testing.T) {
+	const topicExists = 36
+	r := aclCluster(t, enforcing)
+	r.do(r.broker(1), func(c *wire) { c.topic(wireTopic, 1) })
+	reserveWireTopic(r, metadata.LevelTransactions)
+	err := ensureWireTopic(r)
+	require.ErrorIs(t, err, admin.ErrUnusable)
+	require.ErrorContains(t, err, "copy its records elsewhere")
+	r.do(r.broker(1), func(c *wire) {
+		assert.False(t, c.metadataOf(wireTopic).Topics[0].IsInternal)
+		assert.Equal(t, []int{topicExists}, errorCodesOf(ask[kmsg.Response](c, createWireTopic())))
+		c.values("a")
+		c.setConfig("retention.ms", "1000")
+		assert.Zero(t, c.grown())
+		assert.Zero(t, c.deleted())
+	})
+	require.NoError(t, ensureWireTopic(r))
+}
+
+func TestAnInternalTopicWaitsForItsFeatureLevel(t *testing.T) {
+	r := aclCluster(t, enforcing)
+	reserveWireTopic(r, metadata.LevelRecovery)
+	err := ensureWireTopic(r)
+	require.ErrorIs(t, err, admin.ErrUnusable)
+	require.ErrorContains(t, err, "an order needs feature level 6")
+}
+
+// A front end that calls admin directly gets the rules that Kafka's clients get.
+func TestAdminAppliesItsRulesWithoutAFrontEnd(t *testing.T) {
+	r := aclCluster(t, enforcing)
+	require.NoError(t, r.w.Do(r.control, func(_ host.Host, sc *host.Scope) error {
+		return r.up.Upgrade(sc, metadata.LevelRecovery)
+	}))
+	r.do(r.broker(1), func(c *wire) { c.setDefault("num.partitions", "3") })
+	_, _, admins := r.broker(1).b.Parts()
+	require.NoError(t, r.w.Do(r.broker(1).m, func(_ host.Host, sc *host.Scope) error {
+		spec := admin.TopicSpec{Name: wireTopic, Partitions: admin.DefaultPartitions}
+		spec.Configs = []metadata.Config{{Key: "retention.ms", Value: "soon"}}
+		_, err := admins.CreateTopic(sc, &spec)
+		assert.ErrorIs(t, err, admin.ErrConfig)
+		assert.ErrorIs(t, admins.AlterConfig(sc, admin.ConfigChange{Topic: "a b"}, false), admin.ErrTopicName)
+		assert.ErrorIs(t, admins.AlterGroupConfig(sc, admin.GroupConfigChange{}, false), admin.ErrInvalid)
+
+		topic, err := admins.AutoCreate(sc, []string{wireTopic}, admin.DefaultPartitions).Topic(wireTopic)
+		if err == nil {
+			assert.Len(t, topic.Partitions, 3)
+		}
+		return err
+	}))
+}
