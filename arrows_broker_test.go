@@ -126,6 +126,16 @@ var brokerArrows = map[string]arrow{
 		"broker/internal/stats", "broker/internal/supervisor", "host", "internal/config/clustersettings",
 	}},
 
+	"broker/internal/mqttproto":   {level: 40},
+	"broker/internal/mqttsession": {level: 41, may: []string{"broker/batch", "metadata"}},
+	"broker/internal/mqtt": {level: 53, may: []string{
+		"broker/batch", "broker/internal/access", "broker/internal/acl", "broker/internal/admin",
+		"broker/internal/clientmem", "broker/internal/coordinator", "broker/internal/forward",
+		"broker/internal/frontend", "broker/internal/mqttproto", "broker/internal/mqttsession", "broker/internal/quota",
+		"broker/internal/replica", "broker/internal/sasl", "broker/internal/session", "broker/internal/stats",
+		"broker/internal/storage", "broker/partition", "host", "internal/backoff", "metadata", "rpc", "stream",
+	}},
+
 	"broker/internal/kafka": {level: 55, may: []string{
 		"broker/internal/access", "broker/internal/frontend",
 		"broker/batch", "broker/group", "broker/internal/acl", "broker/internal/admin",
@@ -140,6 +150,7 @@ var brokerArrows = map[string]arrow{
 	}},
 
 	"broker": {level: 58, may: []string{
+		"broker/internal/mqtt",
 		"broker/internal/access", "broker/internal/forward", "broker/internal/frontend",
 		"broker/group", "broker/internal/admin", "broker/internal/clientmem", "broker/internal/coordinator",
 		"broker/internal/kafka", "broker/internal/replica", "broker/internal/sasl", "broker/internal/session",

@@ -11,6 +11,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/frontend"
 	"github.com/weirmq/weir/broker/internal/groupcoord"
 	"github.com/weirmq/weir/broker/internal/kafka"
+	"github.com/weirmq/weir/broker/internal/mqtt"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/broker/internal/session"
 	"github.com/weirmq/weir/broker/internal/share"
@@ -113,6 +114,7 @@ type Broker struct {
 	replicas   *replica.Manager
 	forwarder  *forward.Forwarder
 	gateway    *frontend.Gateway
+	mqtt       *mqtt.Server
 	frontends  []frontend.Frontend
 	server     *kafka.Server // the first of frontends
 }
@@ -157,8 +159,8 @@ func New(h host.Host, cfg Config, meta metadata.Service, store objectstore.Store
 		Supervisor: b.sup, Member: b.member, Storage: b.storage, Topics: topics, Partitions: b.partitions,
 		Groups: b.groups, Admin: admins,
 	})
-	b.replicas = replica.NewManager(b.partitions)
 	b.addFrontends(topics, admins)
+	b.replicas = replica.NewManager(b.partitions)
 	return b
 }
 
@@ -269,6 +271,7 @@ func (b *Broker) Register(s *rpc.Server) {
 	b.txns.Register(s)
 	b.shares.Register(s)
 	b.forwarder.Register(s)
+	b.mqtt.Register(s)
 }
 
 // Drain has this broker's partitions taken over by others, and uploads what it owes, while it serves. It returns nil

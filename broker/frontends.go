@@ -5,6 +5,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/admin"
 	"github.com/weirmq/weir/broker/internal/frontend"
 	"github.com/weirmq/weir/broker/internal/kafka"
+	"github.com/weirmq/weir/broker/internal/mqtt"
 	"github.com/weirmq/weir/broker/internal/replica"
 )
 
@@ -22,7 +23,11 @@ func (b *Broker) addFrontends(topics *replica.Topics, admins *admin.Admin) {
 		Member: b.member, Topics: topics, Partitions: b.partitions, Groups: b.groups,
 		Admin: admins, Transactions: b.txns, Shares: b.shares,
 	}, &b.counters)
-	b.frontends = append(b.frontends, b.server)
+	b.mqtt = mqtt.NewServer(mqtt.Deps{
+		Gateway: b.gateway, Member: b.member, Storage: b.storage, Topics: topics, Admin: admins, Forwarder: b.forwarder,
+		ClientMemory: b.clients, Coordinators: b.groups.Memory(),
+	}, cfg.Listeners.MQTT)
+	b.frontends = append(b.frontends, b.server, b.mqtt)
 }
 
 // listen binds every listener or none.

@@ -19,6 +19,7 @@ type logDecoder struct {
 // logDecoders has one row for each internal topic.
 var logDecoders = map[string]*logDecoder{
 	groupTopic: {decodeGroupEntry, decodeGroupState},
+	mqttTopic:  {decodeMQTTEntry, decodeMQTTState},
 	shareTopic: {decodeShareEntry, decodeShareState},
 	txnTopic:   {decodeTxnEntry, decodeTxnState},
 }

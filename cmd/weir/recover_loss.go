@@ -286,6 +286,7 @@ var lostState = map[string]string{
 	"__consumer_offsets": "its groups return to earlier commits, or follow auto.offset.reset if none is left; " +
 		"members join again",
 	"__transaction_state": "its open transactions are aborted, and its transactional producers must initialize again",
+	"__mqtt_sessions":     "its MQTT sessions return to an earlier state or end, and their wills are dropped",
 	"__share_group_state": "its share groups may get records again, or follow share.auto.offset.reset if no state is left",
 }
 

@@ -13,6 +13,10 @@ const (
 	TxnDurable   ID = "txn.durable"
 	ShareDecided ID = "share.decided" // likewise, for share state
 	ShareDurable ID = "share.durable"
+	MQTTDecided  ID = "mqtt.decided" // likewise, for MQTT sessions
+	MQTTDurable  ID = "mqtt.durable"
+
+	MQTTForwarded ID = "mqtt.forwarded" // a batch of the outbox is in its topic; the session log does not say so
 
 	// GroupRevoking is entered by the simulated client: it was told to release a partition, and still has it.
 	GroupRevoking ID = "group.revoking"

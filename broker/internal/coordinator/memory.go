@@ -15,6 +15,7 @@ const (
 	GroupState User = iota
 	TransactionState
 	ShareState
+	SessionState // of MQTT
 	users
 )
 
@@ -44,7 +45,8 @@ func (m *Memory) Used() (n int64) {
 func (m *Memory) WarnFull(log *slog.Logger, refused string) {
 	log.Warn("coordinator memory is full: raise --memory, delete unused groups, or reuse transactional ids",
 		"refused", refused, "limit", m.share.Limit(), "group_bytes", m.used[GroupState].Load(),
-		"transaction_bytes", m.used[TransactionState].Load(), "share_bytes", m.used[ShareState].Load())
+		"transaction_bytes", m.used[TransactionState].Load(), "share_bytes", m.used[ShareState].Load(),
+		"mqtt_bytes", m.used[SessionState].Load())
 }
 
 // Account returns an empty account.

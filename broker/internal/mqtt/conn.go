@@ -1,0 +1,374 @@
+package mqtt
+
+import (
+	"errors"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"github.com/weirmq/weir/broker/internal/access"
+	"github.com/weirmq/weir/broker/internal/frontend"
+	"github.com/weirmq/weir/broker/internal/mqttproto"
+	"github.com/weirmq/weir/broker/internal/mqttsession"
+	"github.com/weirmq/weir/broker/internal/quota"
+	"github.com/weirmq/weir/host"
+)
+
+const (
+	// endGrace is for how long a connection that the broker ends still reads. A client that reconnects at once has sent
+	// its last acknowledgements and its DISCONNECT already.
+	endGrace = 100 * time.Millisecond
+	// closeTimeout bounds the wait for the last responses, and again their sending.
+	closeTimeout = 750 * time.Millisecond
+	// bodyTimeout is how long a large packet may take to arrive, because it holds request memory meanwhile.
+	bodyTimeout = time.Minute
+	// stallTimeout is how long a client may leave so many responses unread that its packets are not read either.
+	stallTimeout = 2 * time.Minute
+	// requestBytesMax bounds the packets other than PUBLISH and CONNECT.
+	requestBytesMax = 256 << 10
+)
+
+var (
+	errShuttingDown = mqttproto.Errorf(mqttproto.ShuttingDown, "the broker is stopping; connect again")
+	errLoginExpired = mqttproto.Errorf(mqttproto.ConnectTimeMax, "the token has expired; connect with a new one")
+	errSilent       = mqttproto.Errorf(mqttproto.KeepAliveTimeout, "the client was silent for too long")
+	errStalled      = mqttproto.Errorf(mqttproto.QuotaExceeded, "the client does not read its acknowledgements")
+	// errDisconnected ends the reading after a DISCONNECT.
+	errDisconnected = errors.New("the client has disconnected")
+)
+
+// conn is one client connection. Its parts share its mutex.
+type conn struct {
+	*frontend.Conn
+	s         *Server
+	transport transport
+	index     int // in Server.conns; -1 before it is there
+
+	// Set before Server.add.
+	hub        *hub
+	client     *access.Client
+	clientID   string
+	holder     mqttsession.Holder
+	encoder    mqttproto.Encoder
+	packetMax  int       // of what the client sends
+	terse      bool      // acknowledgements have no reason string
+	loginUntil host.Time // 0 = no limit
+	persistent bool      // the session outlives the connection
+
+	accepted atomic.Bool // CONNACK is queued
+
+	// Used by the reading task only.
+	expiry      uint32
+	discardWill bool
+	stateBytes  int // taken from Server.state
+
+	mu                          host.Mutex // guards the fields below
+	changed                     host.Cond
+	reason                      *mqttproto.Error // why the broker ends the connection
+	readDeadline, writeDeadline host.Time
+	serving                     bool // it is accepted and not closing
+	closed                      bool // it has given up its session
+	in                          inbox
+	out                         sender
+	feed                        feed
+	saver                       saver
+}
+
+// serve implements frontend.Protocol.Serve.
+func (s *Server) serve(accepted *frontend.Conn) {
+	c := &conn{Conn: accepted, s: s, index: -1, discardWill: true}
+	c.transport.c, c.in.c, c.out.c, c.feed.c, c.saver.c = c, c, c, c, c
+	c.mu.Init(s.h)
+	c.changed.Init(s.h, &c.mu)
+	c.OnDrain(func(host.Time) { c.end(errShuttingDown) })
+	if s.deps.Gateway.Supervisor.Draining() {
+		c.end(errShuttingDown)
+	}
+	if err := c.connect(); err != nil {
+		c.close(err)
+		return
+	}
+	// In a new task, because logging in and taking the session have grown the stack of this one.
+	s.spawn("broker.mqtt.read", func(*host.Scope) { c.close(c.read()) })
+}
+
+// unavailable turns any failure into a refusal after which the client should connect again.
+func unavailable(err error) *mqttproto.Error {
+	if refusal, ok := errors.AsType[*mqttproto.Error](err); ok {
+		return refusal
+	}
+	return &mqttproto.Error{Code: mqttproto.Unavailable, Reason: err.Error()}
+}
+
+func (c *conn) setReadDeadline(at host.Time) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.reason == nil {
+		c.readDeadline = at
+		c.SetDeadlines(c.readDeadline, c.writeDeadline)
+	}
+}
+
+func (c *conn) setWriteDeadline(at host.Time) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.writeDeadline = at
+	c.SetDeadlines(c.readDeadline, c.writeDeadline)
+}
+
+// end makes the reading task close the connection. The first reason counts.
+func (c *conn) end(reason *mqttproto.Error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.endLocked(reason)
+}
+
+func (c *conn) endLocked(reason *mqttproto.Error) {
+	if c.reason != nil {
+		return
+	}
+	c.reason, c.readDeadline = reason, c.s.h.Now().Add(endGrace)
+	c.SetDeadlines(c.readDeadline, c.writeDeadline)
+	c.changed.Broadcast()
+}
+
+func (c *conn) ended() *mqttproto.Error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.reason
+}
+
+// await waits until a condition holds, which it tests with the mutex held.
+func (c *conn) await(sc *host.Scope, until host.Time, condition func() bool) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for !condition() {
+		if err := c.changed.Wait(sc, until); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// evict ends the connection for another of the same client, and waits for it to save its session.
+func (c *conn) evict(sc *host.Scope) {
+	c.end(errTakenOver)
+	if c.await(sc, c.s.h.Now().Add(evictWait), func() bool { return c.closed }) != nil {
+		c.Abort() // it may be waiting for a quota or a leader
+	}
+}
+
+func (c *conn) tick(now host.Time) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	switch {
+	case !c.serving:
+	case c.hub.scope.Err() != nil:
+		c.endLocked(errTopicsChanged)
+	case c.loginUntil != 0 && now >= c.loginUntil:
+		c.endLocked(errLoginExpired)
+	default:
+		c.saver.saveProgress(now)
+	}
+}
+
+// reserve takes memory for subscriptions or aliases until the connection ends, or gives some back.
+func (c *conn) reserve(bytes int) {
+	c.stateBytes += bytes
+	c.s.state.Add(int64(bytes))
+}
+
+// read serves packets until the connection ends, and returns why it does.
+func (c *conn) read() error {
+	for {
+		h, err := mqttproto.ReadHeader(c.transport.packets)
+		if err != nil {
+			return err
+		}
+		c.Counters.Requests.Add(1)
+		if err := c.awaitRoom(); err != nil {
+			return err
+		}
+		if h.Type == mqttproto.TypePublish {
+			err = c.in.read(h)
+		} else {
+			err = c.readRequest(h)
+		}
+		if err != nil {
+			return err
+		}
+	}
+}
+
+// awaitRoom holds the reading up while too much of the client's earlier packets is unfinished.
+func (c *conn) awaitRoom() error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	var until host.Time
+	for c.in.full() || c.out.full() {
+		if c.reason != nil {
+			return c.reason
+		}
+		if until == 0 {
+			until = c.s.h.Now().Add(stallTimeout)
+		}
+		if err := c.changed.Wait(c.Scope, until); err != nil {
+			return errStalled
+		}
+	}
+	return nil
+}
+
+// readBody reads the rest of a packet, and returns the request memory that it holds.
+func (c *conn) readBody(h mqttproto.Header, limit int) (body []byte, charge int64, err error) {
+	if h.Size() > limit {
+		return nil, 0, mqttproto.Errorf(mqttproto.TooLarge, "the packet has %d bytes, and the limit is %d", h.Size(), limit)
+	}
+	memory, t := &c.s.deps.Gateway.Memory, &c.transport
+	charge = memory.Charge(int64(messageBytes + h.Length))
+	if h.Length > readBufferMax {
+		err = memory.AcquireAndRead(c.Scope, charge, func() (err error) {
+			t.limit = c.s.h.Now().Add(bodyTimeout)
+			body, err = t.readBody(h.Length)
+			t.limit = 0
+			return err
+		})
+		return body, charge, err
+	}
+	body, err = t.readBody(h.Length)
+	if err != nil || h.Type != mqttproto.TypePublish { // acknowledgements and pings never wait for memory
+		return body, 0, err
+	}
+	return body, charge, memory.Acquire(c.Scope, charge)
+}
+
+// readRequest reads and serves any packet but PUBLISH.
+func (c *conn) readRequest(h mqttproto.Header) error {
+	body, charge, err := c.readBody(h, requestBytesMax)
+	if err != nil {
+		return err
+	}
+	if charge > 0 {
+		defer c.s.deps.Gateway.Memory.Release(charge)
+	}
+	switch h.Type {
+	case mqttproto.TypePuback, mqttproto.TypePubrec, mqttproto.TypePubrel, mqttproto.TypePubcomp:
+		return c.acknowledge(h.Type, body)
+	case mqttproto.TypeSubscribe, mqttproto.TypeUnsubscribe:
+		c.client.ChargeRequest(h.Size())
+		if err := c.client.AwaitQuota(c.Scope, quota.Request); err != nil {
+			return err
+		}
+		return c.changeSubscriptions(h.Type, body)
+	case mqttproto.TypePingreq:
+		return c.ping(body)
+	case mqttproto.TypeDisconnect:
+		return c.disconnect(body)
+	}
+	return mqttproto.Errorf(mqttproto.ProtocolError, "a connected client must not send a packet of type %d", h.Type)
+}
+
+func (c *conn) acknowledge(t mqttproto.Type, body []byte) error {
+	ack, err := mqttproto.DecodeAck(c.encoder.Version, t, body)
+	if err != nil {
+		return err
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if t == mqttproto.TypePubrel {
+		c.in.release(ack.ID)
+	} else {
+		c.out.acknowledged(ack)
+	}
+	return nil
+}
+
+func (c *conn) ping(body []byte) error {
+	if len(body) > 0 {
+		return mqttproto.Errorf(mqttproto.Malformed, "PINGREQ has a body")
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.out.responses = c.encoder.AppendPingresp(c.out.responses)
+	c.out.wake()
+	return nil
+}
+
+func (c *conn) disconnect(body []byte) error {
+	d, err := mqttproto.DecodeDisconnect(c.encoder.Version, body)
+	if err != nil {
+		return err
+	}
+	if d.SetsExpiry {
+		if !c.persistent && d.SessionExpiry != 0 {
+			return mqttproto.Errorf(mqttproto.ProtocolError, "DISCONNECT cannot raise a session expiry interval of 0")
+		}
+		c.expiry = min(d.SessionExpiry, sessionExpiryMax)
+	}
+	c.discardWill = d.Code == mqttproto.Success
+	return errDisconnected
+}
+
+// close ends the connection and then its part in the session.
+func (c *conn) close(cause error) {
+	accepted := c.accepted.Load()
+	c.mu.Lock()
+	c.serving = false
+	c.mu.Unlock()
+	why := c.explain(cause, accepted)
+	if accepted {
+		_ = c.await(c.Scope, c.s.h.Now().Add(closeTimeout), c.isSettled) // what is later goes unacknowledged
+	}
+	c.setWriteDeadline(c.s.h.Now().Add(closeTimeout))
+	intact := c.out.stop()
+	var last []byte
+	switch {
+	case why != nil && accepted:
+		last = c.encoder.AppendDisconnect(nil, why)
+	case why != nil && c.encoder.Version != 0:
+		last = c.encoder.AppendRefusal(nil, why)
+	}
+	if intact {
+		c.transport.writeLast(last)
+	}
+	if intact && len(last) > 0 && why != errTakenOver {
+		c.transport.discard(c.s.h.Now().Add(closeTimeout / 3))
+	}
+	c.Abort()
+	// The will follows what the client has published. The forwarder completes each record in bounded time.
+	_ = c.await(c.s.root(), 0, c.isSettled)
+	c.saver.disconnect(c.feed.detach(accepted))
+	c.reserve(-c.stateBytes)
+	c.s.remove(c)
+	c.mu.Lock()
+	c.closed = true
+	c.changed.Broadcast()
+	c.mu.Unlock()
+	_ = c.Close()
+}
+
+func (c *conn) isSettled() bool { return len(c.in.pending) == 0 && !c.saver.running }
+
+// explain returns what to tell the client about the end of its connection, or nil if it has left. It logs that too,
+// because 3.1.1 cannot carry it.
+func (c *conn) explain(cause error, accepted bool) *mqttproto.Error {
+	why, _ := errors.AsType[*mqttproto.Error](cause)
+	switch {
+	case errors.Is(cause, errDisconnected):
+		return nil
+	case c.ended() != nil:
+		why = c.ended()
+	case why == nil && accepted && errors.Is(cause, host.ErrTimeout):
+		why = errSilent
+	}
+	switch why {
+	case nil, errShuttingDown:
+	case errSilent, errTakenOver:
+		c.s.h.Log().Debug("closing an MQTT connection", "client", c.Peer().Addr, "reason", why)
+	default:
+		c.Counters.Errors.Add(1)
+		c.s.warn("closing an MQTT connection", "client", c.Peer().Addr, "client_id", fmt.Sprintf("%.100s", c.clientID),
+			"reason", why)
+	}
+	return why
+}

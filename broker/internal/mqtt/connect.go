@@ -1,0 +1,223 @@
+package mqtt
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/hex"
+	"errors"
+	"io"
+	"slices"
+	"time"
+
+	"github.com/weirmq/weir/broker/internal/access"
+	"github.com/weirmq/weir/broker/internal/acl"
+	"github.com/weirmq/weir/broker/internal/mqttproto"
+	"github.com/weirmq/weir/broker/internal/mqttsession"
+	"github.com/weirmq/weir/broker/internal/sasl"
+	"github.com/weirmq/weir/host"
+)
+
+const (
+	// connectTimeout is how long a client waits for CONNACK at most. Clients give up soon, and a connection that took
+	// the session much later would take it from their next one.
+	connectTimeout   = 15 * time.Second
+	clientIDBytesMax = 1024
+	// sessionExpiryMax, in seconds, also ends the sessions of 3.1.1, so that those of retired devices do not pile up.
+	sessionExpiryMax = 30 * 24 * 60 * 60
+	// resourcePrefix begins the ACL resource of an MQTT topic, and that of a client identifier.
+	resourcePrefix = "mqtt:"
+)
+
+// connect serves the CONNECT packet.
+func (c *conn) connect() error {
+	c.transport.limit = c.s.h.Now().Add(access.LoginTimeout)
+	if err := c.transport.open(); err != nil {
+		return err
+	}
+	p, err := c.readConnect()
+	if err != nil {
+		return err
+	}
+	c.transport.limit, c.transport.patience = 0, time.Duration(p.KeepAlive)*1500*time.Millisecond
+	ack, err := c.negotiate(&p)
+	if err != nil {
+		return err
+	}
+	sc, cancel := c.Scope.Child(c.s.h.Now().Add(connectTimeout))
+	defer cancel()
+	if ack.SessionPresent, err = c.openSession(sc, &p); err != nil {
+		return unavailable(err)
+	}
+	ack.PacketMax = uint32(c.packetMax)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.reason != nil {
+		return c.reason
+	}
+	c.accepted.Store(true)
+	c.serving, c.discardWill = true, false
+	c.out.responses = c.encoder.AppendConnack(c.out.responses, ack)
+	c.out.wake()
+	return nil
+}
+
+// readConnect reads the first packet and authenticates the client.
+func (c *conn) readConnect() (p mqttproto.Connect, _ error) {
+	t := &c.transport
+	h, err := mqttproto.ReadHeader(t.packets)
+	if err != nil {
+		return p, err
+	}
+	c.Counters.Requests.Add(1)
+	if h.Type != mqttproto.TypeConnect {
+		return p, mqttproto.Errorf(mqttproto.ProtocolError, "the first packet is not an MQTT CONNECT")
+	}
+	prefix, err := t.readBody(min(h.Length, len("..MQTT5")))
+	if err != nil {
+		return p, err
+	}
+	c.encoder = mqttproto.Encoder{Version: mqttproto.ConnectVersion(prefix), PacketMax: mqttproto.PacketBytesMax}
+	if h.Length > access.LoginBytesMax {
+		return p, mqttproto.Errorf(mqttproto.TooLarge, "CONNECT has more than %d bytes", access.LoginBytesMax)
+	}
+	if h.Length > access.LoginFreeBytes {
+		memory := &c.s.deps.Gateway.Access.Users.Memory
+		sc, cancel := c.Scope.Child(t.limit)
+		defer cancel()
+		if memory.Acquire(sc, int64(h.Length)) != nil {
+			return p, unavailable(sasl.ErrBusy)
+		}
+		defer memory.Release(int64(h.Length))
+	}
+	body := append(prefix, make([]byte, h.Length-len(prefix))...)
+	if _, err := io.ReadFull(t.packets, body[len(prefix):]); err != nil {
+		return p, err
+	}
+	if p, err = mqttproto.DecodeConnect(body); err != nil {
+		return p, err
+	}
+	return p, c.login(&p)
+}
+
+// login sets c.client. A listener that requires no login ignores the credentials.
+func (c *conn) login(p *mqttproto.Connect) error {
+	c.client = c.Identify()
+	mechanisms := c.Listener.Security.Mechanisms
+	if len(mechanisms) == 0 {
+		return nil
+	}
+	if len(p.Password) == 0 {
+		return mqttproto.Errorf(mqttproto.NotAuthorized, "this listener requires a user name and password, or a token")
+	}
+	isJWT := bytes.HasPrefix(p.Password, []byte("eyJ")) && bytes.Count(p.Password, []byte(".")) == 2
+	var session *access.Session
+	var err error
+	if slices.Contains(mechanisms, sasl.OAuthBearer) && (isJWT || len(mechanisms) == 1) {
+		session, err = c.client.LoginWithToken(c.Scope, string(p.Password))
+	} else {
+		session, err = c.client.LoginWithPassword(c.Scope, p.User, string(p.Password))
+	}
+	if err == nil && session == nil { // OAUTHBEARER reports a rejected token in a further step
+		err = sasl.ErrCredentials
+	}
+	if err != nil {
+		c.LogLoginFailure(err)
+		if errors.Is(err, sasl.ErrBusy) {
+			return unavailable(sasl.ErrBusy)
+		}
+		return mqttproto.Errorf(mqttproto.BadCredentials, "invalid user name, password or token")
+	}
+	c.client = session.Client
+	if session.Lifetime > 0 {
+		c.loginUntil = c.s.h.Now().Add(session.Lifetime)
+	}
+	return nil
+}
+
+// negotiate applies the client's parameters and authorizes it.
+func (c *conn) negotiate(p *mqttproto.Connect) (mqttproto.Connack, error) {
+	ack := mqttproto.Connack{ReceiveMax: receiveMax, AliasMax: aliasesMax}
+	c.encoder.PacketMax = int(min(cmp.Or(p.PacketMax, mqttproto.PacketBytesMax), mqttproto.PacketBytesMax))
+	c.terse = p.NoProblemInfo
+	c.out.window = int(min(cmp.Or(p.ReceiveMax, flightsMax), flightsMax))
+	c.expiry = min(p.SessionExpiry, sessionExpiryMax)
+	if p.SessionExpiry > sessionExpiryMax {
+		ack.SessionExpiry = sessionExpiryMax
+	}
+	if p.Version == mqttproto.V311 && !p.CleanStart {
+		c.expiry = sessionExpiryMax
+	}
+	c.persistent = c.expiry > 0
+	switch {
+	case len(p.ClientID) > clientIDBytesMax:
+		return ack, mqttproto.Errorf(mqttproto.BadClientID, "the client identifier exceeds %d bytes", clientIDBytesMax)
+	case p.ClientID == "" && p.Version == mqttproto.V311 && !p.CleanStart:
+		return ack, mqttproto.Errorf(mqttproto.BadClientID, "a persistent session needs a client identifier")
+	case p.ClientID == "":
+		ack.AssignedID = "weir-" + hex.EncodeToString(c.s.deps.Member.NewID())
+	}
+	c.clientID = cmp.Or(p.ClientID, ack.AssignedID)
+	c.client = c.client.WithID(c.clientID)
+	// A session that nobody else can name and that ends with the connection needs no permission.
+	if p.ClientID != "" || c.persistent {
+		if err := c.client.Authorize("MQTT CONNECT", acl.Read, acl.Group, resourcePrefix+c.clientID); err != nil {
+			return ack, &mqttproto.Error{Code: mqttproto.NotAuthorized, Reason: err.Error()}
+		}
+	}
+	if p.Will != nil {
+		if refusal := c.checkTopic(p.Will.Topic); refusal != nil {
+			return ack, refusal
+		}
+	}
+	return ack, nil
+}
+
+// openSession takes the session from any other connection, and reports whether it existed.
+func (c *conn) openSession(sc *host.Scope, p *mqttproto.Connect) (present bool, err error) {
+	s := c.s
+	if err := s.deps.Forwarder.CheckLevel("MQTT"); err != nil {
+		return false, err
+	}
+	if c.hub, err = s.openHub(sc); err != nil {
+		return false, err
+	}
+	c.packetMax = s.logs.packetBytesMax(c.hub.layout)
+	command, err := c.connectCommand(sc, p)
+	if err != nil {
+		return false, err
+	}
+	if previous := s.add(c); previous != nil {
+		previous.evict(sc)
+	}
+	if p.ClientID == "" && !c.persistent && p.Will == nil {
+		return false, nil
+	}
+	stored, err := c.saver.connect(sc, command)
+	if err != nil || stored == nil || !stored.Resumed {
+		return false, err
+	}
+	c.in.resume(stored.Received)
+	return true, c.feed.resume(sc, stored)
+}
+
+func (c *conn) connectCommand(sc *host.Scope, p *mqttproto.Connect) (*mqttsession.Command, error) {
+	member := c.s.deps.Member
+	c.holder.ID, c.holder.Epoch, c.holder.Conn = member.NodeID, member.Epoch, c.s.lastConn.Add(1)
+	command := &mqttsession.Command{
+		Kind: mqttsession.Connect, Client: c.clientID, Holder: c.holder, Clean: p.CleanStart, Expiry: c.expiry,
+	}
+	if p.Will == nil {
+		return command, nil
+	}
+	if size := len(p.Will.Topic) + len(p.Will.Payload); size > c.packetMax {
+		return nil, mqttproto.Errorf(mqttproto.TooLarge, "the will has %d bytes, and the limit is %d", size, c.packetMax)
+	}
+	if p.Will.Retain {
+		if refusal := c.hub.retained.admit(sc, p.Will); refusal != nil {
+			return nil, refusal
+		}
+	}
+	command.Will = &mqttsession.Will{Delay: p.WillDelay}
+	command.Will.Record, command.Will.Retain = newRecord(p.Will, c.clientID), p.Will.Retain
+	return command, nil
+}

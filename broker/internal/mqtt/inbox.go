@@ -1,0 +1,300 @@
+package mqtt
+
+import (
+	"strings"
+
+	"github.com/weirmq/weir/broker/batch"
+	"github.com/weirmq/weir/broker/internal/acl"
+	"github.com/weirmq/weir/broker/internal/forward"
+	"github.com/weirmq/weir/broker/internal/mqttproto"
+	"github.com/weirmq/weir/broker/internal/mqttsession"
+	"github.com/weirmq/weir/broker/internal/quota"
+)
+
+const (
+	// receiveMax is the Receive Maximum of MQTT 5: how many QoS 2 messages a client may leave unreleased.
+	receiveMax = 1024
+	// pendingMax and pendingBytesMax bound a connection's messages that are not stored yet. Reading pauses there.
+	pendingMax      = 4096
+	pendingBytesMax = 4 << 20
+	aliasesMax      = 64
+	// systemPrefix begins the topics in which other servers publish their statistics.
+	systemPrefix = "$SYS/"
+)
+
+// inbox stores what a client publishes, and acknowledges it in order. c.mu guards it.
+type inbox struct {
+	c     *conn
+	chain forward.Chain
+
+	pending []*inbound // not acknowledged yet
+	bytes   int64      // of pending
+	// staged are the messages from the first one on whose retained copy is not stored yet. That copy goes first, so
+	// that a subscriber who is too late for the message finds it, and no later message may overtake.
+	staged   []*inbound
+	received map[uint16]struct{} // identifiers of QoS 2 messages, until PUBREL
+	failed   bool                // a message was neither stored nor refused, so no later one is acknowledged
+
+	aliases map[uint16]string // used by the reading task only
+}
+
+// inbound is a PUBLISH from the client.
+type inbound struct {
+	record [1]batch.Record
+	id     uint16
+	qos    byte
+	charge int64 // of request memory
+	ready  bool  // it needs no retained copy, or has it
+	done   bool
+	err    *mqttproto.Error
+}
+
+func (in *inbox) resume(received []uint16) {
+	in.received = make(map[uint16]struct{}, len(received))
+	for _, id := range received {
+		in.received[id] = struct{}{}
+	}
+}
+
+func (in *inbox) full() bool { return len(in.pending) >= pendingMax || in.bytes >= pendingBytesMax }
+
+// read reads a PUBLISH and begins to store it.
+func (in *inbox) read(h mqttproto.Header) error {
+	c := in.c
+	if err := c.client.AwaitQuota(c.Scope, quota.Produce); err != nil {
+		return err
+	}
+	body, charge, err := c.readBody(h, c.packetMax)
+	if err != nil {
+		return err
+	}
+	c.client.Charge(quota.Produce, float64(h.Size()))
+	p, err := mqttproto.DecodePublish(c.encoder.Version, h.Flags, body)
+	if err == nil && p.Alias != 0 {
+		err = in.resolveAlias(&p)
+	}
+	if err == nil {
+		err = in.accept(&p, charge)
+	}
+	if err != nil {
+		c.s.deps.Gateway.Memory.Release(charge)
+	}
+	return err
+}
+
+func (in *inbox) resolveAlias(p *mqttproto.Publish) error {
+	c, old := in.c, in.aliases[p.Alias]
+	switch {
+	case p.Alias > aliasesMax:
+		return mqttproto.Errorf(mqttproto.BadTopicAlias, "the topic alias exceeds %d", aliasesMax)
+	case p.Topic == "" && old == "":
+		return mqttproto.Errorf(mqttproto.ProtocolError, "the topic alias %d was not set on this connection", p.Alias)
+	case p.Topic == "":
+		p.Topic = old
+		return nil
+	case len(p.Topic) > len(old) && !c.s.state.Fits(int64(len(p.Topic)-len(old))):
+		return errMemoryFull
+	}
+	if in.aliases == nil {
+		in.aliases = map[uint16]string{}
+	}
+	in.aliases[p.Alias] = p.Topic
+	c.reserve(len(p.Topic) - len(old))
+	return nil
+}
+
+// checkTopic returns why the client cannot publish to a topic.
+func (c *conn) checkTopic(topic string) *mqttproto.Error {
+	if strings.HasPrefix(topic, systemPrefix) || strings.HasPrefix(topic, mqttproto.SharePrefix) {
+		return mqttproto.Errorf(mqttproto.BadTopic, "topics under $SYS/ and $share/ are reserved")
+	}
+	if c.client.Permissions().Unrestricted() {
+		return nil
+	}
+	if err := c.client.Authorize("MQTT PUBLISH", acl.Write, acl.Topic, resourcePrefix+topic); err != nil {
+		return &mqttproto.Error{Code: mqttproto.NotAuthorized, Reason: err.Error()}
+	}
+	return nil
+}
+
+// accept takes over a message with its request memory, unless it returns an error.
+func (in *inbox) accept(p *mqttproto.Publish, charge int64) error {
+	c := in.c
+	refusal := c.checkTopic(p.Topic)
+	if refusal == nil && p.Retain {
+		refusal = c.hub.retained.admit(c.Scope, &p.Message)
+	}
+	m := &inbound{id: p.ID, qos: p.QoS, charge: charge, ready: !p.Retain}
+	m.record[0] = newRecord(&p.Message, c.clientID)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	_, repeated := in.received[p.ID]
+	repeated = repeated && p.QoS == 2
+	switch {
+	case in.failed:
+		return c.reason
+	case repeated:
+		refusal = nil
+	case refusal != nil && !in.canRefuse(m, refusal):
+		return refusal
+	case p.QoS == 2 && c.encoder.Version == mqttproto.V5 && len(in.received) >= receiveMax:
+		return mqttproto.Errorf(mqttproto.ReceiveMaxExceeded, "more than %d QoS 2 messages await PUBREL", receiveMax)
+	}
+	in.pending = append(in.pending, m)
+	in.bytes += charge
+	if repeated || refusal != nil {
+		in.complete(m, refusal)
+		return nil
+	}
+	c.Counters.MessagesIn.Add(1)
+	in.store(m)
+	return nil
+}
+
+// canRefuse reports whether an acknowledgement can carry the error. Otherwise the connection has to end.
+func (in *inbox) canRefuse(m *inbound, err *mqttproto.Error) bool {
+	return m.qos > 0 && in.c.encoder.Version == mqttproto.V5 && (err.Code == mqttproto.NotAuthorized ||
+		err.Code == mqttproto.BadTopic || err.Code == mqttproto.Unsupported || err == errRetainedFull)
+}
+
+func (in *inbox) store(m *inbound) {
+	c := in.c
+	if m.qos == 2 {
+		if in.received == nil {
+			in.received = map[uint16]struct{}{}
+		}
+		in.received[m.id] = struct{}{}
+	}
+	if m.qos == 2 && c.persistent {
+		// The identifier and the message are one command, so that a crash keeps both or neither.
+		stored := mqttsession.Message{Record: m.record[0], Retain: !m.ready}
+		u := c.saver.next(stored.Size())
+		u.changes.Receive = append(u.changes.Receive, m.id)
+		u.changes.Publish = append(u.changes.Publish, stored)
+		u.waiting = append(u.waiting, m)
+		return
+	}
+	if m.ready && len(in.staged) == 0 {
+		in.publish(m)
+		return
+	}
+	in.staged = append(in.staged, m)
+	if !m.ready {
+		c.s.deps.Forwarder.Publish(&forward.Publication{
+			To: c.hub.partition(mqttsession.RetainedPartition), Records: []batch.Record{retainedCopy(m.record[0])},
+			Chain: &in.chain, Done: func(_ int, _ int64, err error) { in.retained(m, err) },
+		})
+	}
+}
+
+func (in *inbox) publish(m *inbound) {
+	c := in.c
+	c.s.deps.Forwarder.Publish(&forward.Publication{
+		To: c.hub.partition(c.hub.partitionOf(m.record[0].Key)), Records: m.record[:], Chain: &in.chain,
+		Done: func(_ int, _ int64, err error) {
+			c.mu.Lock()
+			defer c.mu.Unlock()
+			in.complete(m, storeError(err))
+		},
+	})
+}
+
+// retained receives the outcome of a retained copy, and publishes what has waited for it.
+func (in *inbox) retained(m *inbound, err error) {
+	in.c.mu.Lock()
+	defer in.c.mu.Unlock()
+	m.ready = true
+	if err != nil {
+		in.complete(m, storeError(err))
+	}
+	for len(in.staged) > 0 && in.staged[0].ready {
+		if first := pop(&in.staged); !first.done {
+			in.publish(first)
+		}
+	}
+}
+
+func storeError(err error) *mqttproto.Error {
+	switch {
+	case err == nil:
+		return nil
+	case isRefusal(err):
+		return mqttproto.Errorf(mqttproto.Unsupported, "the topic %s refuses the message: %v", MessageTopic, err)
+	}
+	return unavailable(err)
+}
+
+// pop removes the first element of a queue. An empty queue keeps no memory.
+func pop[E any](queue *[]E) E {
+	first := (*queue)[0]
+	clear((*queue)[:1])
+	*queue = (*queue)[1:]
+	if len(*queue) == 0 {
+		*queue = nil
+	}
+	return first
+}
+
+// complete records the outcome of a message, and acknowledges those whose turn has come.
+func (in *inbox) complete(m *inbound, err *mqttproto.Error) {
+	c := in.c
+	m.done, m.err = true, err
+	c.s.deps.Gateway.Memory.Release(m.charge)
+	wasFull := in.full()
+	for len(in.pending) > 0 && in.pending[0].done {
+		first := pop(&in.pending)
+		in.bytes -= first.charge
+		in.acknowledge(first)
+	}
+	if wasFull || len(in.pending) == 0 {
+		c.changed.Broadcast()
+	}
+}
+
+func (in *inbox) acknowledge(m *inbound) {
+	c := in.c
+	if m.err != nil && !in.canRefuse(m, m.err) {
+		in.failed = true
+		c.endLocked(m.err)
+	}
+	if in.failed || m.qos == 0 {
+		return
+	}
+	ack := mqttproto.Ack{Type: mqttproto.TypePuback, ID: m.id}
+	if m.qos == 2 {
+		ack.Type = mqttproto.TypePubrec
+	}
+	if m.err != nil {
+		c.Counters.Errors.Add(1)
+		ack.Code, ack.Reason = m.err.Code, c.problem(m.err)
+		if m.qos == 2 {
+			delete(in.received, m.id)
+		}
+	}
+	c.out.responses = c.encoder.AppendAck(c.out.responses, ack)
+	c.out.wake()
+}
+
+// problem returns the reason string for an acknowledgement. err may be nil.
+func (c *conn) problem(err *mqttproto.Error) string {
+	if err == nil || c.terse {
+		return ""
+	}
+	return err.Reason
+}
+
+// release serves PUBREL. PUBCOMP lets the client use the identifier again, so the session must have forgotten it.
+func (in *inbox) release(id uint16) {
+	c := in.c
+	response := outgoing{ack: mqttproto.Ack{Type: mqttproto.TypePubcomp, ID: id}}
+	_, known := in.received[id]
+	delete(in.received, id)
+	if !known {
+		response.ack.Code = mqttproto.UnknownPacketID
+	} else if c.persistent {
+		u := c.saver.next(0)
+		u.changes.Release = append(u.changes.Release, id)
+		response.after = u.sequence
+	}
+	c.out.enqueue(response)
+}

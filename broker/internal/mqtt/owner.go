@@ -1,0 +1,342 @@
+package mqtt
+
+import (
+	"errors"
+	"maps"
+	"sync/atomic"
+	"time"
+
+	"github.com/weirmq/weir/broker/internal/coordinator"
+	"github.com/weirmq/weir/broker/internal/forward"
+	"github.com/weirmq/weir/broker/internal/mqttsession"
+	"github.com/weirmq/weir/broker/internal/replica"
+	"github.com/weirmq/weir/broker/internal/session"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/invariant"
+	"github.com/weirmq/weir/internal/window"
+	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/stream"
+)
+
+const (
+	sessionPartitions = 8
+	// maintenanceInterval is how often an owner trims its log and drops unused tickets.
+	maintenanceInterval = 30 * time.Second
+	// loggingBytesMax bounds the commands of a partition that wait for the WAL, and outboxBytesMax its outbox.
+	loggingBytesMax = 16 << 20
+	outboxBytesMax  = 32 << 20
+)
+
+var errOwnerBusy = replica.Explain(forward.ErrUnavailable, "too many MQTT session changes are waiting to be stored")
+
+// owner runs the partitions of SessionTopic that this broker leads, and calls those of any broker. It implements
+// replica.Kind.
+type owner struct {
+	s           *Server
+	router      coordinator.Router[*sessionPartition]
+	endpoint    *forward.Endpoint
+	producerIDs session.ProducerIDs
+	maintaining atomic.Bool
+}
+
+func (o *owner) init(s *Server) {
+	d := &s.deps
+	o.s = s
+	o.router = coordinator.Router[*sessionPartition]{
+		Name: SessionTopic, Member: d.Member, Storage: d.Storage, Topics: d.Topics,
+	}
+	o.endpoint = d.Forwarder.NewEndpoint(methodSession, "broker.mqtt.session", o.serve)
+	o.producerIDs.Init(d.Member)
+	d.Topics.Reserve(replica.InternalTopic{
+		Name: SessionTopic, Partitions: sessionPartitions, Level: metadata.LevelRecovery, Feature: "MQTT", Kind: o,
+	})
+}
+
+// call has the owner of a session execute a command.
+func (o *owner) call(sc *host.Scope, c *mqttsession.Command) (mqttsession.Result, error) {
+	t := o.router.Topic()
+	if t == nil {
+		return mqttsession.Result{}, replica.Explain(forward.ErrUnavailable, "waiting for the topic "+SessionTopic)
+	}
+	to := forward.Partition{Topic: t.ID, Index: int32(coordinator.KeyPartition(c.Client, len(t.Partitions)))}
+	response, err := o.s.deps.Forwarder.Call(sc,
+		forward.Request{To: to, Endpoint: o.endpoint, Body: c.Encode(), Idempotent: true})
+	if err != nil {
+		return mqttsession.Result{}, err
+	}
+	return mqttsession.DecodeResult(response)
+}
+
+func (o *owner) serve(sc *host.Scope, request []byte) ([]byte, error) {
+	c, err := mqttsession.DecodeCommand(request)
+	if err != nil {
+		return nil, err
+	}
+	p, err := o.router.Route(c.Client)
+	if err != nil {
+		return nil, replica.Explain(replica.ErrNotLeader, "waiting for the broker that stores the MQTT session")
+	}
+	if c.Kind == mqttsession.Prepare {
+		return p.prepare(c)
+	}
+	response, err := p.submit(sc, c)
+	if err == nil && (c.Kind == mqttsession.Connect || len(c.Changes.Publish) > 0) {
+		// So PUBREC follows the append, and nothing that a client publishes overtakes its previous will.
+		err = p.awaitOutbox(sc, c.Client)
+	}
+	return response, err
+}
+
+// hasEnded reports whether this broker's metadata shows that an epoch of a broker is over.
+func (o *owner) hasEnded(b mqttsession.Broker) (ended bool) {
+	o.s.deps.Member.Meta.Read(func(s *metadata.State) {
+		newest, known := s.Broker(b.ID)
+		ended = known && (newest.Epoch > b.Epoch || newest.Epoch == b.Epoch && !newest.Live)
+	})
+	return ended
+}
+
+// isLive is not the opposite of hasEnded: this broker's metadata may not have the epoch yet, or no longer.
+func (o *owner) isLive(b mqttsession.Broker) (live bool) {
+	o.s.deps.Member.Meta.Read(func(s *metadata.State) {
+		newest, known := s.Broker(b.ID)
+		live = known && newest.Epoch == b.Epoch && newest.Live
+	})
+	return live
+}
+
+// NewMachine implements replica.Kind.
+func (o *owner) NewMachine(_ *replica.Topic, r *replica.Replica) replica.Machine {
+	p := &sessionPartition{
+		s: o.s, account: o.s.deps.Coordinators.Account(coordinator.SessionState), tickets: map[string]ticket{},
+		lastTicket: uint64(r.Epoch) << 40,
+	}
+	windows := coordinator.Windows{Decided: window.MQTTDecided, Durable: window.MQTTDurable}
+	p.Init(o.s.deps.Gateway.Supervisor, r, "broker.mqtt.sessions", windows, p)
+	p.changed.init(o.s.h)
+	p.forwarded.init(o.s.h)
+	return p
+}
+
+// NewShadow implements replica.Kind.
+func (*owner) NewShadow(at int64, state []byte) (stream.Shadow, error) {
+	return coordinator.NewShadow(at, state, func(snapshot []byte) (coordinator.Store, error) {
+		return mqttsession.Restore(snapshot)
+	})
+}
+
+// ForgetTopic implements replica.Kind. A session notices a new message topic when it resumes.
+func (*owner) ForgetTopic(*host.Scope, ...*replica.Topic) error { return nil }
+
+func (o *owner) maintain(sc *host.Scope) {
+	for o.s.h.Sleep(sc, maintenanceInterval) == nil {
+		o.router.Trim(sc, o.s.h)
+		now := o.s.h.Now()
+		for _, p := range o.router.Open() {
+			p.Locked(func() {
+				maps.DeleteFunc(p.tickets, func(_ string, t ticket) bool { return now.Sub(t.at) > maintenanceInterval })
+			})
+		}
+	}
+}
+
+// sessionPartition is one partition of SessionTopic. It executes a command when that is durable.
+type sessionPartition struct {
+	coordinator.Runtime[struct{}, []byte]
+	s                  *Server
+	changed, forwarded signal // after any command; after one that may have emptied the outbox
+
+	// Guarded by the runtime's mutex.
+	store      *mqttsession.Store
+	account    coordinator.Account
+	logging    int // bytes of the commands that are not durable yet
+	tickets    map[string]ticket
+	lastTicket uint64
+	stopKeeper func()
+}
+
+// ticket lets a connection log one Connect. Tickets are not stored: after a move the connection asks again.
+type ticket struct {
+	holder mqttsession.Holder
+	number uint64
+	at     host.Time
+}
+
+// Restore implements replica.Machine.
+func (p *sessionPartition) Restore(snapshot []byte) (_ []byte, err error) {
+	p.store, err = mqttsession.Restore(snapshot)
+	return snapshot, err
+}
+
+// Serve implements replica.Machine.
+func (p *sessionPartition) Serve() {
+	var sc *host.Scope
+	p.Begin(func() {
+		p.account.Load(p.store.Memory())
+		sc, p.stopKeeper = p.s.root().Child(0)
+	})
+	p.s.h.Go(sc, "broker.mqtt.keep", (&keeper{p: p, s: p.s}).run)
+	if p.s.owner.maintaining.CompareAndSwap(false, true) {
+		p.s.spawn("broker.mqtt.maintain", p.s.owner.maintain)
+	}
+}
+
+// TimerFired implements coordinator.State. The keeper has the timers.
+func (*sessionPartition) TimerFired(struct{}) {}
+
+// Stopped implements coordinator.State.
+func (p *sessionPartition) Stopped() {
+	p.account.Set(0)
+	p.stopKeeper()
+	p.forwarded.fire()
+}
+
+// Persisted implements coordinator.State.
+func (p *sessionPartition) Persisted(_ struct{}, token uint64, record []byte) {
+	c, err := mqttsession.DecodeCommand(record)
+	invariant.Check(err == nil, invariant.StateMatchesLog, "MQTT sessions: our own record: %v", err)
+	result := p.store.Execute(c)
+	p.logging -= len(record)
+	p.account.Set(p.store.Memory() + p.logging)
+	p.Reply(token, result.Encode())
+	p.changed.fire()
+	if c.Kind == mqttsession.Forwarded {
+		p.forwarded.fire()
+	}
+}
+
+// Replay implements coordinator.State.
+func (p *sessionPartition) Replay(record []byte) error { return p.store.Apply(record) }
+
+// DurableState implements coordinator.State.
+func (p *sessionPartition) DurableState() []byte { return p.store.Snapshot() }
+
+// prepare issues a ticket, and names the connection to close first. Nothing depends on that name being current, so it
+// needs no fence check. c.Clean says that the connection has no will and a session that ends with it.
+func (p *sessionPartition) prepare(c *mqttsession.Command) ([]byte, error) {
+	var result mqttsession.Result
+	alone := !p.s.deps.Member.Failover()
+	err := p.Do(func() {
+		stored := p.store.Session(c.Client)
+		delete(p.tickets, c.Client)
+		if alone && c.Clean && stored == nil && !p.store.HasUnsent(c.Client) {
+			result.Verdict = mqttsession.Unlogged // the only broker sees every takeover itself
+			return
+		}
+		if stored != nil && stored.Holder != c.Holder {
+			result.Previous = stored.Holder
+		}
+		p.lastTicket++
+		result.Ticket = p.lastTicket
+		p.tickets[c.Client] = ticket{holder: c.Holder, number: p.lastTicket, at: p.s.h.Now()}
+	})
+	return result.Encode(), err
+}
+
+// submit logs a connection's command, and returns its encoded result.
+func (p *sessionPartition) submit(sc *host.Scope, c *mqttsession.Command) ([]byte, error) {
+	c.Now = p.s.h.Wall().UnixMilli()
+	record := c.Encode()
+	stateMax := p.s.deps.Storage.MaxState()
+	response, err := p.Ask(sc, func(token uint64) {
+		if p.logging > loggingBytesMax {
+			p.Reply(token, nil)
+			return
+		}
+		if refusal := p.admit(c, len(record), stateMax); refusal.Verdict != mqttsession.Done {
+			p.Reply(token, refusal.Encode())
+			return
+		}
+		p.append(token, record)
+	})
+	switch {
+	case errors.Is(err, coordinator.ErrNotCoordinator):
+		return nil, replica.Explain(replica.ErrUnknownOutcome, "the MQTT session has moved to another broker")
+	case err == nil && response == nil:
+		return nil, errOwnerBusy
+	}
+	return response, err
+}
+
+func (p *sessionPartition) append(token uint64, record []byte) {
+	p.logging += len(record)
+	p.Append(struct{}{}, token, record)
+}
+
+// admit decides whether a command of that size is logged.
+func (p *sessionPartition) admit(c *mqttsession.Command, size, stateMax int) (r mqttsession.Result) {
+	if c.Kind != mqttsession.Update {
+		t := p.tickets[c.Client]
+		if c.Kind == mqttsession.Connect && (t.holder != c.Holder || t.number != c.Sequence) {
+			return mqttsession.Result{Verdict: mqttsession.NoTicket}
+		}
+		if t.holder == c.Holder {
+			delete(p.tickets, c.Client)
+		}
+	}
+	newcomers, growth := p.account.Free()
+	isNew := c.Kind == mqttsession.Connect && p.store.Session(c.Client) == nil
+	grows := isNew || c.Will != nil || len(c.Changes.Subscribe)+len(c.Changes.Publish) > 0
+	// A quarter of the snapshot is left for progress, which is never refused.
+	room := min(growth, stateMax-stateMax/4-p.store.Memory()-p.logging)
+	if isNew {
+		room = min(room, newcomers)
+	}
+	if len(c.Changes.Publish) > 0 {
+		room = min(room, outboxBytesMax-p.store.OutboxBytes())
+	}
+	if grows && size > room || size > p.s.deps.Storage.Log.MaxEntry() {
+		r.Verdict = mqttsession.Full
+	}
+	return r
+}
+
+// awaitOutbox waits until the outbox has no message of a client.
+func (p *sessionPartition) awaitOutbox(sc *host.Scope, client string) error {
+	for {
+		seen, unsent := p.forwarded.count(), false
+		if err := p.Do(func() { unsent = p.store.HasUnsent(client) }); err != nil || !unsent {
+			return err
+		}
+		if err := p.forwarded.wait(sc, seen, 0); err != nil {
+			return replica.Explain(replica.ErrUnknownOutcome, "waiting for the leader of the topic "+MessageTopic)
+		}
+	}
+}
+
+// signal lets tasks wait for an event under a mutex that they cannot wait with.
+type signal struct {
+	mu    host.Mutex
+	cond  host.Cond
+	fired uint64
+}
+
+func (s *signal) init(h host.Host) {
+	s.mu.Init(h)
+	s.cond.Init(h, &s.mu)
+}
+
+func (s *signal) fire() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.fired++
+	s.cond.Broadcast()
+}
+
+func (s *signal) count() uint64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.fired
+}
+
+// wait returns once the count is no longer seen.
+func (s *signal) wait(sc *host.Scope, seen uint64, until host.Time) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for s.fired == seen {
+		if err := s.cond.Wait(sc, until); err != nil {
+			return err
+		}
+	}
+	return nil
+}

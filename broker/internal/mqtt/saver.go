@@ -1,0 +1,231 @@
+package mqtt
+
+import (
+	"errors"
+	"time"
+
+	"github.com/weirmq/weir/broker/internal/admin"
+	"github.com/weirmq/weir/broker/internal/mqttproto"
+	"github.com/weirmq/weir/broker/internal/mqttsession"
+	"github.com/weirmq/weir/host"
+)
+
+const (
+	// updateBytes ends an Update, unless its first message alone is larger.
+	updateBytes = 256 << 10
+	// idleSaveInterval is how often a session saves cursors that have only passed the messages of others. It bounds
+	// what the session reads again after a crash.
+	idleSaveInterval = time.Minute
+)
+
+var errSessionsFull = mqttproto.Errorf(mqttproto.QuotaExceeded,
+	"the broker that stores the session has no room for it; raise --memory or add brokers")
+
+// saver keeps the stored session of a connection up to date, with one Update in flight. c.mu guards it.
+type saver struct {
+	c *conn
+	// claimed says that a Connect may have been logged. The reading task alone uses it.
+	claimed bool
+
+	queue    []*update // not sent yet
+	issued   uint64    // sequence of the newest update
+	durable  uint64
+	running  bool
+	failure  *mqttproto.Error // after which nothing is sent
+	dirty    bool             // deliveries were begun or completed since the last update
+	savedAt  host.Time
+	savedSum int64 // of the cursors in the last update
+}
+
+// update is an Update command on its way.
+type update struct {
+	sequence uint64
+	changes  mqttsession.Changes
+	bytes    int
+	waiting  []*inbound // for changes.Publish
+}
+
+// connect makes the connection the holder of its session. It returns nil if none has to be stored.
+func (sv *saver) connect(sc *host.Scope, command *mqttsession.Command) (*mqttsession.Session, error) {
+	c, s := sv.c, sv.c.s
+	for delays := retryDelays(); ; {
+		if c.ended() != nil {
+			return nil, c.ended()
+		}
+		result, err := sv.tryConnect(sc, command)
+		switch {
+		case errors.Is(err, admin.ErrUnusable):
+			return nil, err
+		case err != nil:
+		case result.Verdict == mqttsession.Full:
+			return nil, errSessionsFull
+		case result.Verdict == mqttsession.NoTicket:
+			err = errors.New("another connection is taking the session")
+		default:
+			s.evictLater(c.clientID, result.Previous)
+			return result.Session, nil
+		}
+		if delays.Wait(sc, s.h) != nil {
+			return nil, err
+		}
+	}
+}
+
+func (sv *saver) tryConnect(sc *host.Scope, command *mqttsession.Command) (mqttsession.Result, error) {
+	c, s := sv.c, sv.c.s
+	if err := s.deps.Admin.EnsureInternalTopic(sc, SessionTopic); err != nil {
+		return mqttsession.Result{}, err
+	}
+	prepared, err := s.owner.call(sc, &mqttsession.Command{
+		Kind: mqttsession.Prepare, Client: c.clientID, Holder: c.holder,
+		Clean: !c.persistent && command.Will == nil,
+	})
+	if err != nil || prepared.Verdict != mqttsession.Done {
+		return prepared, err
+	}
+	if s.evict(sc, c.clientID, prepared.Previous) != nil {
+		// Now, because the response that names it again may be lost.
+		s.evictLater(c.clientID, prepared.Previous)
+	}
+	if c.ended() != nil {
+		return prepared, c.ended()
+	}
+	command.Sequence, sv.claimed = prepared.Ticket, true
+	return s.owner.call(sc, command)
+}
+
+// next returns the update that takes a further change of so many bytes, and sees to it that it is sent. It will carry
+// the progress as of then.
+func (sv *saver) next(bytes int) *update {
+	last := len(sv.queue) - 1
+	if last < 0 || bytes > 0 && sv.queue[last].bytes+bytes > updateBytes {
+		sv.issued++
+		sv.queue = append(sv.queue, &update{sequence: sv.issued})
+		last++
+	}
+	if !sv.running {
+		sv.running = true
+		sv.c.s.spawn("broker.mqtt.save", func(*host.Scope) { sv.run() })
+	}
+	sv.queue[last].bytes += bytes
+	return sv.queue[last]
+}
+
+// barrier returns the sequence after which the progress as of now is durable; 0 if the session needs none.
+func (sv *saver) barrier() uint64 {
+	if !sv.c.persistent {
+		return 0
+	}
+	return sv.next(0).sequence
+}
+
+func (sv *saver) saveProgress(now host.Time) {
+	c := sv.c
+	if !c.persistent || sv.running || c.feed.cursors == nil {
+		return
+	}
+	if sv.dirty {
+		sv.next(0)
+	} else if now.Sub(sv.savedAt) >= idleSaveInterval {
+		sv.savedAt = now
+		if sum(c.feed.progress().Next) != sv.savedSum {
+			sv.next(0)
+		}
+	}
+}
+
+func sum(offsets []int64) (total int64) {
+	for _, offset := range offsets {
+		total += offset
+	}
+	return total
+}
+
+func (sv *saver) run() {
+	c := sv.c
+	for {
+		u, command, failure := sv.take()
+		if u == nil {
+			return
+		}
+		if failure == nil {
+			failure = sv.send(command)
+		}
+		c.mu.Lock()
+		sv.failure = failure
+		if failure == nil {
+			sv.durable = u.sequence
+			c.out.wake()
+		} else {
+			c.endLocked(failure)
+		}
+		for _, m := range u.waiting {
+			c.in.complete(m, failure)
+		}
+		c.changed.Broadcast()
+		c.mu.Unlock()
+	}
+}
+
+// take returns the oldest update. If there is none, the task must end.
+func (sv *saver) take() (*update, *mqttsession.Command, *mqttproto.Error) {
+	c := sv.c
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if len(sv.queue) == 0 {
+		sv.queue, sv.running = nil, false
+		c.changed.Broadcast()
+		return nil, nil, nil
+	}
+	u := sv.queue[0]
+	sv.queue[0] = nil
+	sv.queue = sv.queue[1:]
+	progress := c.feed.progress()
+	if progress != nil {
+		sv.dirty, sv.savedAt, sv.savedSum = false, c.s.h.Now(), sum(progress.Next)
+	}
+	return u, &mqttsession.Command{
+		Kind: mqttsession.Update, Client: c.clientID, Holder: c.holder, Sequence: u.sequence, Changes: u.changes,
+		Progress: progress,
+	}, sv.failure
+}
+
+func (sv *saver) send(command *mqttsession.Command) *mqttproto.Error {
+	result, err := sv.c.s.owner.call(sv.c.Scope, command)
+	switch {
+	case err != nil:
+		return unavailable(err)
+	case result.Verdict == mqttsession.Fenced:
+		return errTakenOver
+	case result.Verdict != mqttsession.Done:
+		return errSessionsFull
+	}
+	return nil
+}
+
+// disconnect gives up the session. It does not stop trying while the broker serves: nobody else would start the
+// session's expiry or publish its will. The connection keeps its slot meanwhile, which bounds the number that wait.
+func (sv *saver) disconnect(progress *mqttsession.Progress) {
+	c, s := sv.c, sv.c.s
+	if !sv.claimed {
+		return
+	}
+	command := &mqttsession.Command{
+		Kind: mqttsession.Disconnect, Client: c.clientID, Holder: c.holder, Clean: c.discardWill, Expiry: c.expiry,
+	}
+	if c.expiry > 0 {
+		command.Progress = progress
+	}
+	for delays := retryDelays(); ; {
+		result, err := s.owner.call(s.root(), command)
+		if err == nil && result.Verdict != mqttsession.Full {
+			return
+		}
+		if err == nil {
+			command.Progress = nil // it exceeds an entry of the WAL
+		}
+		if s.deps.Gateway.Supervisor.Draining() || delays.Wait(s.root(), s.h) != nil {
+			return
+		}
+	}
+}

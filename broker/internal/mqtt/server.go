@@ -1,0 +1,252 @@
+// Package mqtt serves MQTT 3.1.1 and 5, over TCP and WebSocket on the same port. The broker that accepts a connection
+// serves it, and reaches the leaders of partitions through package forward.
+//
+// Every message is a record of [MessageTopic]. A broker with subscribers tails that topic once and matches locally (see
+// hub). A subscriber that is slow or resumes reads the log by itself until it reaches the tail (see feed). Sessions
+// are stored in [SessionTopic], whose leaders also publish wills and the QoS 2 messages of persistent sessions (see
+// owner).
+//
+// A connection has one task that reads. Those that write, save the session and catch up run only while they have work.
+//
+// Lock order: Server.mu, hub.mu, conn.mu, retainedStore.mu.
+package mqtt
+
+import (
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/weirmq/weir/broker/internal/admin"
+	"github.com/weirmq/weir/broker/internal/clientmem"
+	"github.com/weirmq/weir/broker/internal/coordinator"
+	"github.com/weirmq/weir/broker/internal/forward"
+	"github.com/weirmq/weir/broker/internal/frontend"
+	"github.com/weirmq/weir/broker/internal/mqttproto"
+	"github.com/weirmq/weir/broker/internal/mqttsession"
+	"github.com/weirmq/weir/broker/internal/replica"
+	"github.com/weirmq/weir/broker/internal/session"
+	"github.com/weirmq/weir/broker/internal/stats"
+	"github.com/weirmq/weir/broker/internal/storage"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/backoff"
+	"github.com/weirmq/weir/rpc"
+)
+
+const (
+	methodSession = rpc.BulkMethod | 112 // a command; its result
+	methodEvict   = rpc.BulkMethod | 113 // an Evict command; nothing
+
+	// connBytes is the memory of an idle connection: the reader's stack and buffer, and the conn.
+	connBytes = 16 << 10
+	// tickInterval is how often connections save their progress.
+	tickInterval = time.Second
+	// evictWait is how long a new connection waits for the old one to save its session. After that it takes the session
+	// as it was last saved.
+	evictWait = 3 * time.Second
+	// evictTimeout is how long a broker tries to close a connection that has lost its session.
+	evictTimeout = 5 * time.Minute
+	// backlogReadsMax bounds the reads of subscribers that are behind, and so their memory.
+	backlogReadsMax = 16
+)
+
+// Deps are the parts of the broker that a Server uses.
+type Deps struct {
+	Gateway      *frontend.Gateway
+	Member       *session.Member
+	Storage      *storage.Storage
+	Topics       *replica.Topics
+	Admin        *admin.Admin
+	Forwarder    *forward.Forwarder
+	ClientMemory *clientmem.Pool
+	Coordinators *coordinator.Memory
+}
+
+// Server is one broker's MQTT front end. Without listeners it still stores sessions for other brokers.
+type Server struct {
+	deps      Deps
+	h         host.Host
+	listeners []frontend.Listener
+	logs      logs
+	owner     owner
+	evictions rpc.Endpoint
+
+	state      clientmem.Share // subscriptions, topic aliases and retained messages
+	deliveries deliveryMemory
+	backlog    host.Semaphore
+	buffers    sync.Pool // of *[]byte, for writing
+	warnings   stats.LogLimiter
+	lastConn   atomic.Uint64
+
+	mu       host.Mutex // guards the fields below, and index of every conn
+	hub      *hub
+	conns    []*conn
+	byClient map[string]*conn // the newest connection of each client identifier
+}
+
+// NewServer reserves the session topic, so it must precede replica.NewManager.
+func NewServer(deps Deps, listeners []frontend.Listener) *Server {
+	s := &Server{
+		deps: deps, h: deps.Gateway.Supervisor.Host, listeners: listeners, byClient: map[string]*conn{},
+		state:    deps.ClientMemory.Share(clientmem.Subscriptions, 0),
+		warnings: stats.LogLimiter{Lines: 10, Interval: 10 * time.Second},
+	}
+	s.deliveries.share = deps.ClientMemory.Share(clientmem.Deliveries, deliveryBytesMax)
+	s.buffers.New = func() any { return new([]byte) }
+	s.mu.Init(s.h)
+	s.backlog.Init(s.h, backlogReadsMax)
+	s.logs.init(s)
+	s.owner.init(s)
+	s.evictions = rpc.Endpoint{
+		Method: methodEvict, Name: "broker.mqtt.evict", Handler: s.serveEvict, Concurrency: forward.CallsMax,
+	}
+	return s
+}
+
+// Register makes a server respond to other brokers.
+func (s *Server) Register(server *rpc.Server) {
+	s.owner.endpoint.Register(server)
+	server.Handle(s.evictions)
+}
+
+// Listen implements frontend.Frontend.
+func (s *Server) Listen() error {
+	protocol := frontend.Protocol{Name: "MQTT", ConnBytes: connBytes, Serve: s.serve}
+	for _, l := range s.listeners {
+		if _, err := s.deps.Gateway.Bind(protocol, l, "--mqtt-listen"); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Start implements frontend.Frontend.
+func (s *Server) Start() {
+	if len(s.listeners) > 0 {
+		s.spawn("broker.mqtt.tick", s.tick)
+	}
+}
+
+func (s *Server) root() *host.Scope { return s.deps.Gateway.Supervisor.Root }
+
+func (s *Server) spawn(name string, task func(*host.Scope)) { s.h.Go(s.root(), name, task) }
+
+func (s *Server) warn(message string, args ...any) {
+	if suppressed, ok := s.warnings.Admit(s.h.Now()); ok {
+		s.h.Log().Warn(message, append(args, "suppressed", suppressed)...)
+	}
+}
+
+func retryDelays() backoff.Exponential {
+	return backoff.Exponential{Min: 10 * time.Millisecond, Max: time.Second}
+}
+
+func (s *Server) tick(sc *host.Scope) {
+	var conns []*conn
+	for s.h.Sleep(sc, tickInterval) == nil {
+		s.mu.Lock()
+		s.dropStaleHub()
+		conns = append(conns[:0], s.conns...)
+		s.mu.Unlock()
+		now := s.h.Now()
+		for _, c := range conns {
+			c.tick(now)
+		}
+		clear(conns)
+	}
+}
+
+// dropStaleHub ends the hub if one of its topics was deleted or has grown. s.mu is held.
+func (s *Server) dropStaleHub() {
+	if s.hub != nil && s.hub.layout != s.logs.current() {
+		s.hub.cancel()
+		s.hub = nil
+	}
+}
+
+// openHub returns the hub, and creates the topics that it needs.
+func (s *Server) openHub(sc *host.Scope) (*hub, error) {
+	if _, err := s.logs.open(sc); err != nil {
+		return nil, err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.dropStaleHub()
+	if s.hub == nil {
+		l := s.logs.current()
+		if l == (layout{}) {
+			return nil, errTopicsChanged
+		}
+		s.hub = newHub(s, l)
+	}
+	return s.hub, nil
+}
+
+// add registers a connection, and returns the one that had its client identifier on this broker, or nil.
+func (s *Server) add(c *conn) (previous *conn) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	c.index = len(s.conns)
+	s.conns = append(s.conns, c)
+	previous = s.byClient[c.clientID]
+	s.byClient[c.clientID] = c
+	return previous
+}
+
+func (s *Server) remove(c *conn) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if c.index < 0 {
+		return
+	}
+	last := len(s.conns) - 1
+	s.conns[c.index] = s.conns[last]
+	s.conns[c.index].index = c.index
+	s.conns[last] = nil
+	s.conns = s.conns[:last]
+	if s.byClient[c.clientID] == c {
+		delete(s.byClient, c.clientID)
+	}
+}
+
+var errTakenOver = mqttproto.Errorf(mqttproto.TakenOver, "another connection uses this client identifier")
+
+// serveEvict closes a connection of this broker, and waits until it has saved its session.
+func (s *Server) serveEvict(sc *host.Scope, _ *rpc.Peer, request []byte) ([]byte, error) {
+	command, err := mqttsession.DecodeCommand(request)
+	if err != nil {
+		return nil, err
+	}
+	s.mu.Lock()
+	c := s.byClient[command.Client] // an older one is closing already
+	s.mu.Unlock()
+	if c != nil && c.holder == command.Holder {
+		c.evict(sc)
+	}
+	return nil, nil
+}
+
+// evict makes one attempt to close the connection that holds a session, on any broker.
+func (s *Server) evict(sc *host.Scope, client string, holder mqttsession.Holder) error {
+	if holder == (mqttsession.Holder{}) || s.owner.hasEnded(holder.Broker) {
+		return nil
+	}
+	command := mqttsession.Command{Kind: mqttsession.Evict, Client: client, Holder: holder}
+	_, err := s.deps.Member.Call(sc, s.h.Now().Add(evictWait), holder.ID, s.evictions, command.Encode())
+	return err
+}
+
+// evictLater closes a connection that has lost its session without noticing.
+func (s *Server) evictLater(client string, holder mqttsession.Holder) {
+	if holder == (mqttsession.Holder{}) {
+		return
+	}
+	s.spawn("broker.mqtt.evict", func(sc *host.Scope) {
+		sc, cancel := sc.Child(s.h.Now().Add(evictTimeout))
+		defer cancel()
+		for delays := retryDelays(); s.evict(sc, client, holder) != nil; {
+			if delays.Wait(sc, s.h) != nil {
+				return
+			}
+		}
+	})
+}

@@ -1,0 +1,227 @@
+package mqtt
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/weirmq/weir/broker/internal/acl"
+	"github.com/weirmq/weir/broker/internal/forward"
+	"github.com/weirmq/weir/broker/internal/mqttproto"
+	"github.com/weirmq/weir/broker/internal/mqttsession"
+	"github.com/weirmq/weir/host"
+)
+
+const (
+	// subscriptionsMax and filterBytesMax bound the subscriptions of one session.
+	subscriptionsMax = 10_000
+	filterBytesMax   = 1 << 20
+	// levelBytes is the memory of a node in the hub's tree.
+	levelBytes = 160
+)
+
+var errMemoryFull = mqttproto.Errorf(mqttproto.QuotaExceeded,
+	"the broker's client memory is full; raise --memory or add brokers")
+
+// subscriptionBytes estimates the memory of a subscription, as if it shared no level with another.
+func subscriptionBytes(filter string, partitions int) int {
+	return levelBytes*(1+mqttproto.Levels(filter)) + 2*len(filter) + 8*partitions
+}
+
+// subscribeRequest is a SUBSCRIBE or UNSUBSCRIBE in progress.
+type subscribeRequest struct {
+	mqttproto.Subscribe
+	c       *conn
+	codes   []mqttproto.Code
+	problem *mqttproto.Error // of the first filter that was refused
+	changes mqttsession.Changes
+	scans   []string // the filters that get retained messages
+}
+
+// changeSubscriptions serves SUBSCRIBE and UNSUBSCRIBE.
+func (c *conn) changeSubscriptions(t mqttproto.Type, body []byte) error {
+	packet, err := mqttproto.DecodeSubscribe(c.encoder.Version, t, body)
+	if err != nil {
+		return err
+	}
+	r := &subscribeRequest{Subscribe: packet, c: c, codes: make([]mqttproto.Code, len(packet.Filters))}
+	if err := r.checkSyntax(); err != nil {
+		return err
+	}
+	sc, cancel := c.Scope.Child(c.s.h.Now().Add(forward.Timeout))
+	defer cancel()
+	// Packets take effect in order: a new subscription finds what the client has just retained.
+	if err := c.await(sc, 0, func() bool { return len(c.in.pending) == 0 }); err != nil {
+		return unavailable(err)
+	}
+	if t == mqttproto.TypeSubscribe {
+		err = r.subscribe(sc)
+	} else {
+		r.unsubscribe()
+	}
+	if err == nil {
+		err = r.save(sc)
+	}
+	if err != nil {
+		return unavailable(err)
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.feed.paused = false
+	c.out.responses = c.encoder.AppendSuback(c.out.responses, t+1, r.ID, r.codes, c.problem(r.problem))
+	c.out.wake()
+	return nil
+}
+
+func (r *subscribeRequest) checkSyntax() error {
+	for i, filter := range r.Filters {
+		_, rest, shared := mqttproto.CutShare(filter)
+		if !mqttproto.ValidFilter(rest) {
+			return mqttproto.Errorf(mqttproto.BadFilter,
+				"the topic filter %.200q is invalid or has more than %d levels", filter, mqttproto.FilterLevelsMax)
+		}
+		if shared && r.Options != nil && r.Options[i].NoLocal() {
+			return mqttproto.Errorf(mqttproto.ProtocolError, "a shared subscription cannot have the No Local option")
+		}
+	}
+	return nil
+}
+
+func (r *subscribeRequest) refuse(i int, why *mqttproto.Error) {
+	r.codes[i] = why.Code
+	if r.problem == nil {
+		r.problem = why
+		r.c.Counters.Errors.Add(1)
+	}
+}
+
+// check returns why the client cannot subscribe to a filter.
+func (r *subscribeRequest) check(filter string) *mqttproto.Error {
+	_, filter, shared := mqttproto.CutShare(filter)
+	if shared {
+		return mqttproto.Errorf(mqttproto.Unsupported, "shared subscriptions are not supported")
+	}
+	if strings.HasPrefix(filter, systemPrefix) {
+		return mqttproto.Errorf(mqttproto.Unsupported, "there are no $SYS topics; use the broker's metrics")
+	}
+	// With a wildcard, each message is authorized when it is delivered.
+	if mqttproto.HasWildcard(filter) && r.c.client.Permissions().MayOnAny(acl.Read, acl.Topic) {
+		return nil
+	}
+	if err := r.c.client.Authorize("MQTT SUBSCRIBE", acl.Read, acl.Topic, resourcePrefix+filter); err != nil {
+		return &mqttproto.Error{Code: mqttproto.NotAuthorized, Reason: err.Error()}
+	}
+	return nil
+}
+
+// subscribe adds the subscriptions to the tail, and only then looks at the retained messages. A publisher stores the
+// retained copy first, so the subscriber gets each value one way or the other.
+func (r *subscribeRequest) subscribe(sc *host.Scope) error {
+	c, f := r.c, &r.c.feed
+	for i, filter := range r.Filters {
+		if refusal := r.check(filter); refusal != nil {
+			r.refuse(i, refusal)
+		}
+	}
+	ends, err := c.hub.ends.get(sc)
+	if err != nil {
+		return err
+	}
+	f.locked(func() {
+		f.paused = true // so that no retained message follows a newer one
+		if f.cursors == nil {
+			c.hub.attach(ends)
+			f.cursors = make([]cursor, len(ends))
+		}
+		from := make([]int64, len(ends))
+		for i := range from {
+			from[i] = max(ends[i], f.position(i))
+		}
+		for i := range r.Filters {
+			if !r.codes[i].Failed() {
+				r.add(i, from)
+			}
+		}
+	})
+	if len(r.scans) == 0 {
+		return nil
+	}
+	below, err := c.hub.retained.catchUp(sc)
+	if err != nil {
+		return err
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	f.endScans(r.scans)
+	for _, filter := range r.scans {
+		f.scans = append(f.scans, mqttsession.Scan{Filter: filter, Below: below})
+	}
+	return nil
+}
+
+// add makes one subscription. Both locks are held.
+func (r *subscribeRequest) add(i int, from []int64) {
+	c, f := r.c, &r.c.feed
+	options := r.Options[i]
+	sub := mqttsession.Subscription{Filter: r.Filters[i], Options: byte(options), ID: r.SubscriptionID, From: from}
+	old := f.subscriptions[sub.Filter]
+	switch {
+	case old != nil:
+		sub.From = old.From // its messages flow without a gap
+	case len(f.subscriptions) >= subscriptionsMax || f.filterBytes+len(sub.Filter) > filterBytesMax:
+		r.refuse(i, mqttproto.Errorf(mqttproto.QuotaExceeded,
+			"a session may have %d subscriptions, with %d bytes of filters", subscriptionsMax, filterBytesMax))
+		return
+	case !c.s.state.Fits(int64(subscriptionBytes(sub.Filter, len(from)))):
+		r.refuse(i, errMemoryFull)
+		return
+	}
+	f.put(sub)
+	r.codes[i] = mqttproto.Code(options.QoS())
+	r.changes.Subscribe = append(r.changes.Subscribe, sub)
+	if options.SendsRetained(old == nil) {
+		r.scans = append(r.scans, sub.Filter)
+	}
+}
+
+func (f *feed) endScans(filters []string) {
+	sorted := slices.Sorted(slices.Values(filters))
+	f.scans = slices.DeleteFunc(f.scans, func(s mqttsession.Scan) bool {
+		_, found := slices.BinarySearch(sorted, s.Filter)
+		return found
+	})
+}
+
+func (r *subscribeRequest) unsubscribe() {
+	f := &r.c.feed
+	f.locked(func() {
+		f.endScans(r.Filters)
+		for i, filter := range r.Filters {
+			if f.drop(filter) {
+				r.changes.Unsubscribe = append(r.changes.Unsubscribe, filter)
+			} else {
+				r.codes[i] = mqttproto.NoSubscription
+			}
+		}
+	})
+}
+
+// save waits until a persistent session has the changes.
+func (r *subscribeRequest) save(sc *host.Scope) error {
+	c, sv := r.c, &r.c.saver
+	if !c.persistent || len(r.changes.Subscribe)+len(r.changes.Unsubscribe) == 0 {
+		return nil
+	}
+	c.mu.Lock()
+	u := sv.next(updateBytes) // the packet may be as large
+	u.changes.Subscribe, u.changes.Unsubscribe = r.changes.Subscribe, r.changes.Unsubscribe
+	c.mu.Unlock()
+	var failure *mqttproto.Error
+	err := c.await(sc, 0, func() bool {
+		failure = sv.failure
+		return sv.durable >= u.sequence || failure != nil
+	})
+	if failure != nil {
+		return failure
+	}
+	return err
+}

@@ -1,0 +1,218 @@
+// Package mqttsession is the state machine of one partition of MQTT sessions, without I/O or clocks. Its log consists
+// of [Command]s, and a [Store] executes each once it is durable. docs/format/mqtt.md describes the encoding.
+//
+//	absent ──Connect──▶ held ──Disconnect──▶ offline ──Expire──▶ absent
+//	                     ▲ │ Update             │
+//	                     └─┴──────Connect───────┘
+//
+// A session holds no messages for its client, only positions in the message log. What it publishes on the client's
+// behalf, which is its will and messages of QoS 2, enters the store's outbox in the command that decides it.
+//
+// The caller has three obligations:
+//
+//  1. It logs a Connect at most once for each time that its connection asked, so that a late copy cannot take the
+//     session from a newer connection. Every other command may be repeated or delayed.
+//  2. A connection has one Update in flight, and repeats it unchanged.
+//  3. It appends the outbox only as the batch that [Store.Sealed] describes, with that batch's producer.
+package mqttsession
+
+import (
+	"github.com/weirmq/weir/broker/batch"
+	"github.com/weirmq/weir/metadata"
+)
+
+// Broker is one epoch of a broker.
+type Broker struct {
+	ID    int32
+	Epoch int64
+}
+
+// Holder names a connection, and fences the commands of all others. The zero value is none.
+type Holder struct {
+	Broker
+	Conn uint64 // from 1, within the broker's epoch
+}
+
+// Message is a record to publish. Key is its MQTT topic.
+type Message struct {
+	batch.Record
+	Retain bool // its retained copy has yet to be stored
+}
+
+// Will is the message that a session publishes if its connection is lost.
+type Will struct {
+	Message
+	Delay uint32 // seconds
+}
+
+// Subscription is a topic filter of a session.
+type Subscription struct {
+	Filter  string
+	Options byte   // as in MQTT 5
+	ID      uint32 // 0 = none
+	// From has the first offset that it covers in each partition. It covers all of a partition that was added later.
+	From []int64
+}
+
+// RetainedPartition stands for the log of retained messages in a Flight.
+const RetainedPartition = -1
+
+// Flight is a delivery that the client has not completed.
+type Flight struct {
+	ID        uint16 // the packet identifier
+	QoS       byte
+	Retain    bool
+	Released  bool // the client has received it: PUBREL is repeated, never PUBLISH
+	Partition int32
+	Offset    int64
+}
+
+// Scan is the retained messages that a subscription has yet to get: those with a topic after After and an offset below
+// Below.
+type Scan struct {
+	Filter, After string
+	Below         int64
+}
+
+// Progress is how far a session has got with its deliveries.
+type Progress struct {
+	Topic metadata.UUID // of the message log, which offsets refer to
+	// Next has an offset for each partition. Every matching message below it was completed or is in Flights.
+	Next    []int64
+	Flights []Flight // in the order in which they were sent
+	Scans   []Scan
+}
+
+// Session is the stored state of one client identifier.
+type Session struct {
+	Holder   Holder
+	Sequence uint64 // of the holder's latest Update
+	Resumed  bool   // it existed before the holder connected
+	Expiry   uint32 // seconds for which it outlives its connection
+	// OfflineAt is when its connection ended, in Unix milliseconds; 0 while it has a holder.
+	OfflineAt int64
+	Will      *Will
+
+	Subscriptions []Subscription // by filter
+	Received      []uint16       // ascending identifiers of QoS 2 messages that were published and not released
+	Progress      Progress
+}
+
+// Kind is the type of a command.
+type Kind byte
+
+// The kinds. Each comment lists the fields that it uses besides Now.
+const (
+	// Connect makes a connection the holder: Client, Holder, Clean, Expiry, Will.
+	Connect Kind = iota + 1
+	// Update stores the holder's changes: Client, Holder, Sequence, Changes, Progress.
+	Update
+	// Disconnect ends a connection: Client, Holder, Clean (which discards the will), Expiry, Progress.
+	Disconnect
+	// Expire publishes a delayed will and removes an offline session, as far as each is due: Client.
+	Expire
+	// Seal fixes the next batch of the outbox, in place of any other: Batch.
+	Seal
+	// Forwarded takes the sealed batch out of the outbox: Batch.
+	Forwarded
+	// Prepare and Evict pass between brokers and are never logged: Client, Holder, Clean.
+	Prepare
+	Evict
+)
+
+// Changes are what an Update adds to a session and takes from it. Removals come first.
+type Changes struct {
+	Unsubscribe []string
+	Subscribe   []Subscription
+	Release     []uint16
+	Receive     []uint16
+	Publish     []Message
+}
+
+// Batch is messages of the outbox that are appended to one partition together, at sequence 0 of their producer.
+type Batch struct {
+	Retained      bool // the retained copies are appended, and the messages stay in the outbox
+	Topic         metadata.UUID
+	Partition     int32
+	ProducerID    int64
+	ProducerEpoch int16
+	Numbers       []uint64 // ascending
+}
+
+// Command is an entry of the log.
+type Command struct {
+	Kind   Kind
+	Now    int64 // Unix milliseconds
+	Client string
+	Holder Holder
+	// Sequence numbers a holder's Updates from 1. In a Connect it is the ticket from Prepare, which the Store ignores.
+	Sequence uint64
+	Clean    bool
+	Expiry   uint32
+	Will     *Will
+	Changes  Changes
+	Progress *Progress // nil = unchanged
+	Batch    *Batch
+}
+
+// Verdict is the outcome of a command.
+type Verdict byte
+
+// The verdicts. The Store returns only the first two.
+const (
+	Done     Verdict = iota
+	Fenced           // the connection does not hold the session
+	Full             // there is no room for what the command adds
+	NoTicket         // the Connect has to be prepared again
+	Unlogged         // the connection needs no stored session
+)
+
+// Result is the response to a command.
+type Result struct {
+	Verdict  Verdict
+	Ticket   uint64   // after Prepare
+	Previous Holder   // after Prepare and Connect: the connection that has to be closed
+	Session  *Session // after Connect; valid until the next command
+}
+
+// Estimates of heap, which also exceed the encoded sizes.
+const (
+	sessionBytes = 384
+	elementBytes = 80
+	offsetBytes  = 10
+)
+
+// Size estimates the memory of a message.
+func (m *Message) Size() int {
+	n := 2*elementBytes + len(m.Key) + len(m.Value)
+	for _, h := range m.Headers {
+		n += elementBytes + len(h.Key) + len(h.Value)
+	}
+	return n
+}
+
+func (s *Subscription) size() int { return elementBytes + len(s.Filter) + offsetBytes*len(s.From) }
+
+func (s *Session) size() int {
+	p := &s.Progress
+	n := sessionBytes + 3*len(s.Received) + offsetBytes*(len(p.Next)+2*len(p.Flights))
+	if s.Will != nil {
+		n += s.Will.Size()
+	}
+	for i := range s.Subscriptions {
+		n += s.Subscriptions[i].size()
+	}
+	for _, scan := range p.Scans {
+		n += elementBytes + len(scan.Filter) + len(scan.After)
+	}
+	return n
+}
+
+// dueAt returns when an offline session needs an Expire.
+func (s *Session) dueAt() int64 {
+	seconds := s.Expiry
+	if s.Will != nil {
+		seconds = min(seconds, s.Will.Delay)
+	}
+	return s.OfflineAt + 1000*int64(seconds)
+}
