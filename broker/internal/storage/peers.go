@@ -20,6 +20,7 @@ type peers struct {
 	storage   *Storage
 	held      *heldWALs
 	handovers *Handovers
+	reads     *readLimiter
 }
 
 // Handlers that run at a time. Each may hold an entry, which is 16 MiB at most.

@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	// owedPatience bounds one read of what another broker's WAL owes; a fetch is answered with what there is then.
+	// owedPatience is for how long a read of another broker's pending uploads sends requests.
 	owedPatience = time.Second
 	owedPause    = 20 * time.Millisecond // before who did not answer is asked again
 	stateWait    = 2 * time.Second       // for the answer to a StateAt
@@ -80,7 +80,9 @@ func (ps *peers) askOwed(
 	case o.address == "":
 		return nil, o.index, nil // nobody holds it
 	default:
-		p, err = ps.member.Pool().Call(sc, o.address, peer.MethodReadOwed, ask.Encode(), until.Sub(ps.h.Now()))
+		p, err = ps.reads.do(sc, holderEpoch{o.wal.Holder, o.wal.HolderEpoch}, until, func() ([]byte, error) {
+			return ps.member.Pool().Call(sc, o.address, peer.MethodReadOwed, ask.Encode(), peerReadTimeout)
+		})
 	}
 	switch {
 	case err == nil:

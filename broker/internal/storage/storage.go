@@ -117,7 +117,9 @@ func New(
 	own.Repairs = Repairs{own}
 	own.keys.init(h)
 	own.stall.own = own
-	own.peers = &peers{h: h, member: member, meta: meta, storage: own, held: held, handovers: own.Handovers}
+	own.peers = &peers{
+		h: h, member: member, meta: meta, storage: own, held: held, handovers: own.Handovers, reads: newReadLimiter(h),
+	}
 	own.deployment = standalone{own, newRecoverer(own)}
 	if member.Failover() {
 		own.deployment = clustered{own, newRecoverer(own)}

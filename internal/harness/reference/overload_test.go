@@ -19,7 +19,8 @@ func TestRebalancingAnOverloadedClusterFencesNoBroker(t *testing.T) {
 	require.True(t, r.ok(), r.String())
 	require.Empty(t, r.Exits)
 	require.Greater(t, r.Backlog, 60)
-	require.LessOrEqual(t, r.Launched, 8, "six brokers suffice, and a trend adds at most two")
+	require.Less(t, r.Samples[len(r.Samples)-1].Lag, 5.0, "the backlog is gone")
+	require.LessOrEqual(t, r.Launched, 8, "six brokers suffice, and a trend or a backlog adds at most two")
 }
 
 // The lost broker's volume takes minutes to detach.
