@@ -46,14 +46,20 @@ type reading struct {
 // the carried rate divided by the pace at which timestamps advance. Consumers will read what is produced as often as
 // they did before the overload.
 type offeredLoad struct {
-	cfg      Config
-	last     host.Time // of the last view, like the next three
-	lastIn   float64
-	capacity float64
-	topics   map[metadata.UUID]*topicFlow
+	cfg Config
+
+	// Of the last view.
+	last      host.Time
+	lastIn    float64
+	capacity  float64
+	topics    map[metadata.UUID]*topicFlow
+	unread    float64 // of all topics
+	uploading bool    // some broker is busy with pending uploads
 
 	began            host.Time // of the overload; 0 = there is none
-	calm             int
+	calm             int       // polls since lastBusy
+	lastBusy         host.Time
+	widespread       bool          // most brokers have been busy at once in it
 	behind, furthest time.Duration // by how much producers have fallen behind in it, now and at most
 	drift            float64       // the smoothed pace less 1
 	polls            []sample      // its last few
@@ -112,7 +118,7 @@ func (o *offeredLoad) observe(c *load.Cluster) (r reading, measured bool) {
 		limited := t.stamped == 0 || o.behind > heldBack || t.ingressFull || extra > expected/10
 		r.capped = (t.egressFull || t.ingressFull) && limited && !told
 	}
-	o.last, o.lastIn, o.capacity = c.At, t.recent.In, t.capacity
+	o.last, o.lastIn, o.capacity, o.uploading = c.At, t.recent.In, t.capacity, t.uploading
 	return r, t.measured
 }
 
@@ -126,7 +132,8 @@ type totals struct {
 	pace     float64 // record time per clock time of that part; 1 if there is none
 
 	capacity                float64
-	saturated               bool // some broker is
+	brokers, busy           int  // a busy one is saturated or has a backlog of uploads
+	saturated, uploading    bool // some broker is
 	egressFull, ingressFull bool // the cluster's
 }
 
@@ -167,7 +174,12 @@ func (t *totals) judge(c *load.Cluster, traffic map[int32]load.Rates, full float
 		if b := &c.Brokers[i]; b.Available && b.Reported {
 			sent := b.Egress(traffic[b.ID])
 			egress, t.capacity = egress+sent, t.capacity+b.Capacity
-			t.saturated = t.saturated || sent > full*b.Capacity
+			saturated := sent > full*b.Capacity
+			t.saturated, t.uploading = t.saturated || saturated, t.uploading || b.Backlogged
+			t.brokers++
+			if saturated || b.Backlogged {
+				t.busy++
+			}
 		}
 	}
 	// Traffic well above the declared capacity is not limited by it.
@@ -181,11 +193,14 @@ func (o *offeredLoad) advance(now host.Time, elapsed time.Duration, t *totals) {
 	// Brokers can be too busy with pending uploads to carry much, so producers that are far behind count too, unless
 	// they have stopped.
 	if t.saturated || o.farBehind() && t.smoothed > o.proven/(2*maxFactor) {
-		o.calm, o.began = 0, cmp.Or(o.began, now)
+		o.calm, o.lastBusy, o.began = 0, now, cmp.Or(o.began, now)
 	}
+	// Consumers can be waiting behind pending uploads, and their later reads would look like new demand. They may also
+	// have left, so they get only a lead time.
+	awaited := (t.uploading || o.significant(o.unread, t.smoothed)) && now.Sub(o.lastBusy) < o.cfg.Lead
 	expired := o.overloaded() && now.Sub(o.began) > overloadLeads*o.cfg.Lead
-	if !o.overloaded() || o.calm >= calmPolls || expired {
-		o.began, o.behind, o.furthest, o.drift = 0, 0, 0, 0
+	if !o.overloaded() || o.calm >= calmPolls && !awaited || expired {
+		o.began, o.behind, o.furthest, o.drift, o.widespread = 0, 0, 0, 0, false
 		o.discard()
 		for _, f := range t.flows {
 			f.behind, f.unread = 0, 0
@@ -195,6 +210,7 @@ func (o *offeredLoad) advance(now host.Time, elapsed time.Duration, t *totals) {
 		}
 		return
 	}
+	o.widespread = o.widespread || 2*t.busy > t.brokers
 	if o.behind <= 0 { // there is no backlog to catch up on, so a faster pace is that of a replay
 		t.pace = min(t.pace, 1)
 	}
@@ -211,6 +227,11 @@ func (o *offeredLoad) advance(now host.Time, elapsed time.Duration, t *totals) {
 // farBehind reports whether producers have a backlog that neither noise nor a full buffer explains.
 func (o *offeredLoad) farBehind() bool { return o.behind > max(o.cfg.Lead/proofsPerLead, o.furthest/5) }
 
+// significant reports whether a backlog of so many bytes is more than the noise of this traffic.
+func (o *offeredLoad) significant(bytes, traffic float64) bool {
+	return bytes > traffic*(o.cfg.Lead/proofsPerLead).Seconds()
+}
+
 // factor returns the ratio of the offered to the carried produce rate.
 func (o *offeredLoad) factor(t *totals) float64 {
 	if t.stamped == 0 {
@@ -225,6 +246,7 @@ func (o *offeredLoad) factor(t *totals) float64 {
 // consume follows each topic's consumers. It returns the traffic that the produced bytes cause, in and out, if they are
 // read as often as usual, and the reads beyond that which no backlog explains.
 func (o *offeredLoad) consume(flows []*topicFlow, elapsed time.Duration) (expected, extra float64) {
+	o.unread = 0
 	for _, f := range flows {
 		if !o.overloaded() {
 			f.usual.In += (f.recent.In - f.usual.In) / usualPolls
@@ -242,6 +264,7 @@ func (o *offeredLoad) consume(flows []*topicFlow, elapsed time.Duration) (expect
 		if f.unread < 0 {
 			extra, f.unread = extra-f.unread/elapsed.Seconds(), 0
 		}
+		o.unread += f.unread
 	}
 	return expected, extra
 }

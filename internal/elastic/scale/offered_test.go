@@ -2,6 +2,7 @@ package scale
 
 import (
 	"math"
+	"slices"
 	"testing"
 	"time"
 
@@ -34,6 +35,8 @@ func TestOfferedLoad(t *testing.T) {
 		"the oldest records expire":       {[]stretch{calm, {16, 50, 50, 0.25}, {12, 50, 50, 1}}, 400, false},
 		"producers catch up":              {[]stretch{calm, {8, 50, 50, 0.25}, {6, 50, 50, 2}}, 50, false},
 		"consumers catch up":              {[]stretch{calm, {8, 80, 50, 1}, {4, 30, 70, 1}}, 60, false},
+		"consumers wait for uploads":      {[]stretch{calm, {8, 80, 50, 1}, {6, 30, 30, 1}, {4, 30, 70, 1}}, 60, false},
+		"consumers left in the overload":  {[]stretch{calm, {8, 80, 50, 1}, {25, 30, 0, 1}}, 30, false},
 		"a replay is no backlog":          {[]stretch{calm, {8, 50, 50, 5}}, 100, false},
 		"frozen timestamps":               {[]stretch{calm, {4, 50, 50, 1e-9}}, 1000, false},
 		"a new reader of the backlog":     {[]stretch{calm, {8, 20, 80, 1}}, 100, true},
@@ -112,21 +115,38 @@ func TestPropertyRiseIsMetInOneRound(t *testing.T) {
 		} else if ramp > 15*time.Second {
 			most = max(most, top*saturatedBoost*1.05)
 		}
+		withBacklog := need(top*1.05) * 4 / 3
 		for end := m.now + 2*m.cfg.Lead + time.Minute; m.now < end; m.run(poll) {
-			require.LessOrEqual(t, m.size(), need(most)+1, m.summary)
+			require.LessOrEqual(t, m.size(), max(need(most), withBacklog)+1, m.summary)
 		}
 		require.GreaterOrEqual(t, m.size(), need(top*0.9), m.summary)
 	})
 }
 
-func TestStepAndItsBacklogCauseNoOvershoot(t *testing.T) {
+func TestStepLaunchesAThirdMoreUntilItsBacklogIsGone(t *testing.T) {
 	m := settled(t, Config{Max: 100}, 70, 2)
 	m.stamps, m.traffic = true, steady(560)
 	m.run(25 * time.Second)
-	require.Equal(t, 15, m.size(), "four of the 60 partitions fit a broker: %s", m.summary)
+	require.Equal(t, 15+5, m.size(), "four of the 60 partitions fit a broker: %s", m.summary)
 	require.Contains(t, m.summary, "behind, and clients offer 1120.0 MiB/s")
+	require.Contains(t, m.summary, "plus 5 to clear the backlog")
+	m.run(m.boot + 75*time.Second)
+	require.Zero(t, slices.Max(m.backlog), m.summary)
+	m.run(5 * time.Minute)
+	require.Equal(t, 15, m.size(), m.summary)
+	require.Equal(t, 18, m.launches(), m.summary)
+}
+
+func TestFleetStaysWhileABrokerUploadsTheBacklog(t *testing.T) {
+	m := settled(t, Config{Max: 100, Lead: 10 * time.Minute}, 70, 2)
+	m.stamps, m.traffic = true, steady(220)
+	m.edit = func(c *load.Cluster) { c.Brokers[0].Backlogged = true }
+	m.run(10 * time.Minute)
+	require.Equal(t, 6+2, m.size(), m.summary)
+	require.Zero(t, m.actions[Drain], m.summary)
+	m.edit = nil
 	m.run(20 * time.Minute)
-	require.Equal(t, 13, m.launches(), m.summary)
+	require.Equal(t, 6, m.size(), m.summary)
 }
 
 func TestHeadroom(t *testing.T) {

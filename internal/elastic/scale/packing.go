@@ -36,13 +36,27 @@ func (p *packing) size(traffic float64, limit int) int {
 	})
 }
 
-// weigh returns the egress of each partition that is free to move, ascending, and each broker's room for those. Both
-// are in the model broker's terms.
-func (p *packing) weigh(traffic float64, brokers []load.Broker) (weights, rooms []float64) {
-	var total load.Rates
+// total returns the sum of the partitions' traffic.
+func (p *packing) total() (total load.Rates) {
 	for i := range p.partitions {
 		total = total.Add(p.partitions[i].Rates)
 	}
+	return total
+}
+
+// trafficOf returns the traffic, in and out, for which the model broker sends this much.
+func (p *packing) trafficOf(egress float64) float64 {
+	total := p.total()
+	if total.In+total.Out <= 0 {
+		return egress
+	}
+	return egress * (total.In + total.Out) / p.model.Egress(total)
+}
+
+// weigh returns the egress of each partition that is free to move, ascending, and each broker's room for those. Both
+// are in the model broker's terms.
+func (p *packing) weigh(traffic float64, brokers []load.Broker) (weights, rooms []float64) {
+	total := p.total()
 	rooms = make([]float64, len(brokers))
 	if total.In+total.Out <= 0 {
 		return nil, rooms

@@ -30,6 +30,11 @@ func (p *Planner) size(nodes []Node) sizing {
 	launch, keep := f.traffic(pack.model.Capacity * p.cfg.Target)
 	s := sizing{serving: serving, want: p.cfg.Headroom.size(pack, launch, limit), kept: keep}
 	s.reason = p.describe(f, launch)
+	catchUp, catchingUp := p.sizeForBacklog(pack)
+	if catchUp > s.want {
+		s.reason += fmt.Sprintf(", plus %d to clear the backlog", catchUp-s.want)
+		s.want = catchUp
+	}
 	if p.model.Capacity == 0 && s.want > maxUnmeasured+p.cfg.Headroom.Brokers {
 		s.want = maxUnmeasured + p.cfg.Headroom.Brokers
 	}
@@ -39,7 +44,7 @@ func (p *Planner) size(nodes []Node) sizing {
 	case s.want < least:
 		s.want, s.reason = least, why
 	}
-	s.keep = max(s.want, held, min(limit, p.cfg.Headroom.size(pack, keep, limit)))
+	s.keep = max(s.want, held, min(limit, max(catchingUp, p.cfg.Headroom.size(pack, keep, limit))))
 	if len(pack.outside) == 0 {
 		s.keep = max(s.keep, 1)
 	}
