@@ -12,6 +12,8 @@ type Guarded struct {
 // others need a sequence that chance seldom brings: that of the model which shows the rule's use (docs/protocol.md).
 func Covered() []Guarded {
 	list := []Guarded{
+		{Bug{PutTimeoutIsFailure, "stream", "#12", "a timed-out put is treated as failed and its key is reused"},
+			"stream", "TestOverlappingUploadsCommitInOrder"},
 		{Bug{LeaseSkipped, "wal", "rule 6", "a response is sent without a lease"}, "wal",
 			"TestAnAcknowledgementWaitsForTheLease"},
 		{Bug{ParkedUnfenced, "wal", "rule 6", "the fence word is not reread after waiting for the lease"}, "wal",

@@ -97,7 +97,6 @@ func All() []Bug {
 		{RecoveryAcceptsTorn, "wal", "#9", "the scan accepts a torn frame"},
 		{RecoveryNextOffset, "stream", "#10", "recovery returns a next offset that is off by one"},
 		{CleanMarkKept, "wal", "#11", "the clean shutdown marker is trusted despite later frames"},
-		{PutTimeoutIsFailure, "stream", "#12", "a timed-out put is treated as failed and its key is reused"},
 		{OwnRetryIsFenced, "objectstore", "#13", "a conflict with the broker's own retry is attributed to another writer"},
 		{DeleteBeforeCommit, "collector", "#14", "an object that is stored and not yet committed is deleted as garbage"},
 		{CommitOutOfOrder, "stream", "#15", "after a failed put later records are committed before earlier ones"},
