@@ -19,6 +19,12 @@ func (b *Broker) ConsoleReport() *console.BrokerReport {
 		Produce:   console.NewHistogram(c.RequestLatency[produceKey].Cumulative()),
 		WALCommit: console.NewHistogram(c.WALCommitLatency.Cumulative()),
 	}
+	for _, e := range b.Endpoints() {
+		r.Listeners = append(r.Listeners, console.ListenerReport{
+			Protocol: e.Protocol, Address: e.Addr, Connections: e.Counters.Connections.Load(),
+			MessagesIn: e.Counters.MessagesIn.Load(), MessagesOut: e.Counters.MessagesOut.Load(),
+		})
+	}
 	if r.Loading = !b.storage.CanServeReads(); !r.Loading { // without a lease, another broker may lead by now
 		r.Ends = b.DurableEnds()
 		b.reportGroups(&r.Groups)

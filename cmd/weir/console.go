@@ -57,6 +57,7 @@ func serveConsole(mux *http.ServeMux, cache *consoleCache) {
 	for name, route := range map[string]consoleRoute{
 		"summary":    consoleSummary,
 		"nodes":      consoleTable(func(s *snapshot) []console.Node { return s.Nodes }),
+		"listeners":  consoleTable(func(s *snapshot) []console.Listener { return s.Listeners }),
 		"topics":     consoleTable(func(s *snapshot) []console.Topic { return s.Topics }),
 		"partitions": consoleTable(func(s *snapshot) []console.Partition { return s.Partitions }),
 		"configs":    consoleTable(func(s *snapshot) []console.Config { return s.Configs }),

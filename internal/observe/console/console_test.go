@@ -31,6 +31,7 @@ func sampleAt(second int64) *Sample {
 		}}
 		r.Usage = cost.Reading{Node: id, Partitions: []cost.PartitionReading{{Stream: stream, In: uint64(1000 * second)}}}
 		r.Health.Ready = true
+		r.Broker.Listeners = []ListenerReport{{Protocol: "MQTT", Connections: 7, MessagesIn: 50 * second}}
 		s.Reports = append(s.Reports, r)
 	}
 	first := s.Reports[0]
@@ -60,6 +61,7 @@ func TestSnapshotCombinesTheReports(t *testing.T) {
 	}, 1e-6)
 	require.Equal(t, []GroupRow{{"g", "share", "Stable", ptr(int32(2)), ptr(int64(3)), 2, ptr(int64(36))}}, s.Groups)
 	require.EqualValues(t, 36, *point.Lag)
+	require.Equal(t, Listener{2, "MQTT", "", 7, Traffic{ptr(50.0), ptr(0.0)}}, s.Listeners[1])
 }
 
 func TestWhatAnUnreachableNodeHoldsIsUnknown(t *testing.T) {

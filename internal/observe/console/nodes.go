@@ -51,6 +51,7 @@ func (b *builder) addNodes(controllers []api.Member) {
 		}
 		if r != nil && r.Broker != nil {
 			b.addLoad(&row, r, &produce, &wal)
+			b.addListeners(id, r)
 		}
 		if live && row.Pending != nil {
 			b.out.Summary.Totals.LiveBrokers++
@@ -84,6 +85,18 @@ func (b *builder) addLoad(row *Node, r *Report, produce, wal *Histogram) {
 	row.ProduceP99 = own.quantile(0.99)
 	produce.addChange(was.Produce, now.Produce)
 	wal.addChange(was.WALCommit, now.WALCommit)
+}
+
+func (b *builder) addListeners(node int32, r *Report) {
+	previous := b.before(r)
+	for i, l := range r.Broker.Listeners {
+		row := Listener{Node: node, Protocol: l.Protocol, Address: l.Address, Connections: l.Connections}
+		if l.Protocol != "Kafka" && previous != nil && i < len(previous.Broker.Listeners) {
+			was := previous.Broker.Listeners[i]
+			row.Traffic = b.traffic(l.MessagesIn-was.MessagesIn, l.MessagesOut-was.MessagesOut)
+		}
+		b.out.Listeners = append(b.out.Listeners, row)
+	}
 }
 
 func (n roles) address() string {

@@ -54,7 +54,17 @@ type BrokerReport struct {
 	Produce     Histogram        `json:"produce"`
 	WALCommit   Histogram        `json:"walCommit"`
 	Ends        map[uint64]int64 `json:"ends"` // high watermarks, by stream
+	Listeners   []ListenerReport `json:"listeners,omitempty"`
 	Groups
+}
+
+// ListenerReport is one of a broker's client listeners. Messages are not counted for Kafka's.
+type ListenerReport struct {
+	Protocol    string `json:"protocol"`
+	Address     string `json:"address"`
+	Connections int64  `json:"connections"`
+	MessagesIn  int64  `json:"messagesIn"`
+	MessagesOut int64  `json:"messagesOut"`
 }
 
 // Groups is the groups that a broker coordinates, and the offsets that it stores.

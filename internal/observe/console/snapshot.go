@@ -14,6 +14,7 @@ const (
 type Snapshot struct {
 	Summary    Summary
 	Nodes      []Node
+	Listeners  []Listener
 	Topics     []Topic
 	Partitions []Partition
 	Configs    []Config
@@ -90,6 +91,15 @@ type Node struct {
 	Pending     *int64   `json:"pending"`
 	ProduceP99  *float64 `json:"produceP99"`
 	Connections *int64   `json:"connections"`
+}
+
+// Listener is a broker's address for the clients of one protocol. Its rates are messages per second.
+type Listener struct {
+	Node        int32  `json:"node"`
+	Protocol    string `json:"protocol"`
+	Address     string `json:"address"`
+	Connections int64  `json:"connections"`
+	Traffic
 }
 
 // Topic has the worst state of its partitions.

@@ -50,6 +50,11 @@ const nodes = size => table('nodes', 'Nodes', [
   number('pending', 'Backlog', bytes), number('produceP99', 'Produce p99', seconds),
 ], {sort: 'node', size, empty: 'No node has registered yet.'});
 
+const listeners = filter => table('listeners', 'Client listeners', [
+  ['node', 'Node', nodeLink], ['protocol', 'Protocol', text], ['address', 'Address', text],
+  number('connections', 'Connections'), number('in', 'Messages in/s', compact), number('out', 'Messages out/s', compact),
+], {sort: 'node', filter, size: 25, empty: 'No broker has reported its listeners.'});
+
 const partitions = (filter, first, empty) => table('partitions', 'Partitions', [
   ...first, state, number('epoch', 'Leader epoch'), number('start', 'Log start'), number('end', 'High watermark'),
   ...traffic, number('pin', 'Pinned to', nodeLink),
@@ -94,7 +99,7 @@ export const views = {
     ]),
     charts(), nodes(10),
   ]},
-  nodes: {title: 'Nodes', parts: () => [nodes(50)]},
+  nodes: {title: 'Nodes', parts: () => [nodes(50), listeners({})]},
   node: {parent: 'nodes', parts: name => [
     rowTiles('nodes', {node: name}, 'The cluster has no node with this id.', n => [
       ['State', badge(n.state), n.roles], ['Clients', count(n.connections), n.address && `connected to ${n.address}`],
@@ -102,6 +107,7 @@ export const views = {
       ['Upload backlog', bytes(n.pending)],
     ]),
     partitions({node: name}, [topic, partition], 'This node leads no partition.'),
+    listeners({node: name}),
   ]},
   topics: {title: 'Topics', parts: () => [table('topics', 'Topics', [
     topic, state, number('partitions', 'Partitions'), ...traffic, number('stored', 'Stored', bytes),
