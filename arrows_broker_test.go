@@ -136,6 +136,18 @@ var brokerArrows = map[string]arrow{
 		"broker/internal/storage", "broker/partition", "host", "internal/backoff", "metadata", "rpc", "stream",
 	}},
 
+	"broker/internal/queueing": {level: 49, may: []string{
+		"broker/batch", "broker/internal/admin", "broker/internal/clientmem", "broker/internal/coordinator",
+		"broker/internal/forward", "broker/internal/queue", "broker/internal/replica", "broker/internal/session",
+		"broker/internal/share", "broker/internal/storage", "broker/internal/supervisor",
+		"broker/internal/topicconfig", "host", "internal/fanout", "metadata", "metadata/metadatapb", "rpc",
+	}},
+
+	"broker/internal/bus": {level: 50, may: []string{
+		"broker/batch", "broker/internal/access", "broker/internal/acl", "broker/internal/forward",
+		"broker/internal/queueing", "broker/internal/quota", "broker/internal/replica", "host",
+	}},
+
 	"broker/internal/kafka": {level: 55, may: []string{
 		"broker/internal/access", "broker/internal/frontend",
 		"broker/batch", "broker/group", "broker/internal/acl", "broker/internal/admin",
@@ -151,6 +163,7 @@ var brokerArrows = map[string]arrow{
 
 	"broker": {level: 58, may: []string{
 		"broker/internal/mqtt",
+		"broker/internal/bus", "broker/internal/queueing",
 		"broker/internal/access", "broker/internal/forward", "broker/internal/frontend",
 		"broker/group", "broker/internal/admin", "broker/internal/clientmem", "broker/internal/coordinator",
 		"broker/internal/kafka", "broker/internal/replica", "broker/internal/sasl", "broker/internal/session",

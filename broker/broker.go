@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/broker/internal/admin"
+	"github.com/weirmq/weir/broker/internal/bus"
 	"github.com/weirmq/weir/broker/internal/clientmem"
 	"github.com/weirmq/weir/broker/internal/coordinator"
 	"github.com/weirmq/weir/broker/internal/forward"
@@ -12,6 +13,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/groupcoord"
 	"github.com/weirmq/weir/broker/internal/kafka"
 	"github.com/weirmq/weir/broker/internal/mqtt"
+	"github.com/weirmq/weir/broker/internal/queueing"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/broker/internal/session"
 	"github.com/weirmq/weir/broker/internal/share"
@@ -113,6 +115,8 @@ type Broker struct {
 	shares     *share.Service
 	replicas   *replica.Manager
 	forwarder  *forward.Forwarder
+	queues     *queueing.Service
+	bus        *bus.Bus
 	gateway    *frontend.Gateway
 	mqtt       *mqtt.Server
 	frontends  []frontend.Frontend
@@ -187,6 +191,7 @@ func (b *Broker) Start(sc *host.Scope) error {
 	}
 	b.replicas.Start()
 	b.txns.Start()
+	b.queues.Start()
 	for _, f := range b.frontends {
 		f.Start()
 	}
@@ -272,6 +277,7 @@ func (b *Broker) Register(s *rpc.Server) {
 	b.shares.Register(s)
 	b.forwarder.Register(s)
 	b.mqtt.Register(s)
+	b.queues.Register(s)
 }
 
 // Drain has this broker's partitions taken over by others, and uploads what it owes, while it serves. It returns nil

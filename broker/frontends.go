@@ -3,9 +3,12 @@ package broker
 import (
 	"github.com/weirmq/weir/broker/internal/access"
 	"github.com/weirmq/weir/broker/internal/admin"
+	"github.com/weirmq/weir/broker/internal/bus"
+	"github.com/weirmq/weir/broker/internal/clientmem"
 	"github.com/weirmq/weir/broker/internal/frontend"
 	"github.com/weirmq/weir/broker/internal/kafka"
 	"github.com/weirmq/weir/broker/internal/mqtt"
+	"github.com/weirmq/weir/broker/internal/queueing"
 	"github.com/weirmq/weir/broker/internal/replica"
 )
 
@@ -15,6 +18,13 @@ func (b *Broker) addFrontends(topics *replica.Topics, admins *admin.Admin) {
 	control := access.New(
 		access.Deps{Supervisor: b.sup, Member: b.member, Topics: topics, Admin: admins, Counters: &b.counters},
 		access.Config{Authorization: cfg.Authorization, SASL: cfg.Listeners.SASL, ClientMemory: b.clients})
+	const checksPerSweep = 4 // each sweep may write metadata and search logs by time
+	b.queues = queueing.New(queueing.Deps{
+		Supervisor: b.sup, Member: b.member, Storage: b.storage, Topics: topics, Partitions: b.partitions, Admin: admins,
+		Forwarder: b.forwarder, State: b.shares.Queues(), SweepEvery: checksPerSweep * cfg.Collect.Every,
+		Memory: b.clients.Share(clientmem.Queues, cfg.ClientMemory.Size(cfg.Slabs)/2),
+	})
+	b.bus = bus.New(b.queues)
 	b.gateway = frontend.NewGateway(b.sup, frontend.Config{RequestMemory: cfg.RequestMemory, ClientMemory: b.clients},
 		control, topics, &b.counters)
 	b.server = kafka.NewServer(b.gateway, kafka.Config{

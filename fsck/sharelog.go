@@ -9,11 +9,13 @@ import (
 
 // The share group state, as docs/format/share-state.md describes it.
 const (
-	shareTopic       = "__share_group_state"
-	shareMagic       = 'S'
-	shareHead        = 8
-	shareLastCommand = 6
-	shareSnapshot    = 16
+	shareTopic        = "__share_group_state"
+	shareMagic        = 'S'
+	shareHead         = 8
+	shareLastCommand  = 6
+	queueFirstCommand = 7
+	queueLastCommand  = 10
+	shareSnapshot     = 16
 )
 
 // shareFrame checks a frame and returns its kind and body.
@@ -36,6 +38,12 @@ func decodeShareEntry(p []byte) (uint32, error) {
 	kind, r, err := shareFrame(p)
 	if err != nil {
 		return 0, fmt.Errorf("share group command: %w", err)
+	}
+	if kind >= queueFirstCommand && kind <= queueLastCommand {
+		if r.queueCommand(); r.bad || len(r.p) > 0 {
+			return 0, fmt.Errorf("queue command: its %d bytes of kind %d cannot be read", len(p), kind)
+		}
+		return 1, nil
 	}
 	r.str() // group
 	r.u()   // size limit
@@ -63,6 +71,7 @@ func decodeShareState(p []byte) (int, error) {
 			r.bad, lastKey = r.bad || key <= lastKey || epoch > lastEpoch, key
 		}
 	}
+	groups += r.queueGroups(lastEpoch)
 	if kind != shareSnapshot || r.bad || len(r.p) > 0 {
 		return 0, fmt.Errorf("its %d bytes of kind %d cannot be read", len(p), kind)
 	}
@@ -83,4 +92,55 @@ func (r *varints) sharePartition() (key string, stateEpoch uint64) {
 		at += length
 	}
 	return fmt.Sprintf("%s%010d", topic, partition), stateEpoch
+}
+
+func (r *varints) queueCommand() {
+	r.queueGroup()
+	r.numbers(4) // partition, leader epoch, state epoch, sequence
+	r.list(func() { r.queueEntry() })
+	r.u() // expiry
+	r.list(func() { r.u() })
+}
+
+// queueGroup reads the name of a queue group, and returns its sort key.
+func (r *varints) queueGroup() string {
+	topic := string(r.p[:min(16, len(r.p))])
+	r.topicID()
+	return topic + r.str()
+}
+
+// queueEntry reads a range of offsets with their lease. A state below 2 finishes them.
+func (r *varints) queueEntry() (start, end, state uint64) {
+	start, length, state := r.u(), r.u(), r.u()
+	r.numbers(2) // end of the lease, first delivery
+	r.bad = r.bad || start >= math.MaxInt64 || length == 0 || length >= math.MaxInt64-start || state > math.MaxInt32+2
+	return start, start + length, state
+}
+
+// queueGroups reads the rest of a snapshot, and returns how many queue groups it has.
+func (r *varints) queueGroups(lastEpoch uint64) (groups uint64) {
+	for lastKey := ""; len(r.p) > 0 && !r.bad; groups++ {
+		key := r.queueGroup()
+		r.bad = r.bad || key <= lastKey
+		lastKey = key
+		r.u() // expiry
+		lowest := uint64(0)
+		r.list(func() {
+			partition, _, stateEpoch, _ := r.u(), r.u(), r.u(), r.u()
+			r.bad = r.bad || partition < lowest || partition > math.MaxInt32 || stateEpoch > lastEpoch
+			lowest = partition + 1
+			r.queueLedger()
+		})
+	}
+	return groups
+}
+
+func (r *varints) queueLedger() {
+	next, purged, at := r.u(), r.u(), uint64(0)
+	r.list(func() {
+		start, end, state := r.queueEntry()
+		r.bad = r.bad || start < at || state < 2
+		at = end
+	})
+	r.bad = r.bad || at > next || purged > next || next >= math.MaxInt64
 }

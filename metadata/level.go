@@ -81,7 +81,7 @@ func levelOf(cmd *metadatapb.Command) Level {
 // levelOfEntities returns the lowest level that knows the kinds of all the entities.
 func levelOfEntities(entities []*metadatapb.Entity) Level {
 	for _, e := range entities {
-		if e.GetKind() == metadatapb.EntityKind_ENTITY_KIND_CLUSTER {
+		if e.GetKind() >= metadatapb.EntityKind_ENTITY_KIND_CLUSTER {
 			return LevelRecovery
 		}
 	}

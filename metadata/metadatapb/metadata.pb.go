@@ -28,12 +28,13 @@ const (
 type EntityKind int32
 
 const (
-	EntityKind_ENTITY_KIND_NONE    EntityKind = 0
-	EntityKind_ENTITY_KIND_GROUP   EntityKind = 1 // named by the group id
-	EntityKind_ENTITY_KIND_USER    EntityKind = 2 // SCRAM credentials, named by the user
-	EntityKind_ENTITY_KIND_ACL     EntityKind = 3
-	EntityKind_ENTITY_KIND_QUOTA   EntityKind = 4
-	EntityKind_ENTITY_KIND_CLUSTER EntityKind = 5 // format 6: settings that all nodes share
+	EntityKind_ENTITY_KIND_NONE     EntityKind = 0
+	EntityKind_ENTITY_KIND_GROUP    EntityKind = 1 // named by the group id
+	EntityKind_ENTITY_KIND_USER     EntityKind = 2 // SCRAM credentials, named by the user
+	EntityKind_ENTITY_KIND_ACL      EntityKind = 3
+	EntityKind_ENTITY_KIND_QUOTA    EntityKind = 4
+	EntityKind_ENTITY_KIND_CLUSTER  EntityKind = 5 // format 6: settings that all nodes share
+	EntityKind_ENTITY_KIND_EXCHANGE EntityKind = 6 // format 6: an exchange with its bindings
 )
 
 // Enum value maps for EntityKind.
@@ -45,14 +46,16 @@ var (
 		3: "ENTITY_KIND_ACL",
 		4: "ENTITY_KIND_QUOTA",
 		5: "ENTITY_KIND_CLUSTER",
+		6: "ENTITY_KIND_EXCHANGE",
 	}
 	EntityKind_value = map[string]int32{
-		"ENTITY_KIND_NONE":    0,
-		"ENTITY_KIND_GROUP":   1,
-		"ENTITY_KIND_USER":    2,
-		"ENTITY_KIND_ACL":     3,
-		"ENTITY_KIND_QUOTA":   4,
-		"ENTITY_KIND_CLUSTER": 5,
+		"ENTITY_KIND_NONE":     0,
+		"ENTITY_KIND_GROUP":    1,
+		"ENTITY_KIND_USER":     2,
+		"ENTITY_KIND_ACL":      3,
+		"ENTITY_KIND_QUOTA":    4,
+		"ENTITY_KIND_CLUSTER":  5,
+		"ENTITY_KIND_EXCHANGE": 6,
 	}
 )
 
@@ -8759,7 +8762,7 @@ const file_metadata_proto_rawDesc = "" +
 	"\bmanifest\x18\f \x01(\bR\bmanifest\x12\x1a\n" +
 	"\breplaced\x18\r \x01(\bR\breplaced\x12\x1f\n" +
 	"\vpurge_index\x18\x0e \x01(\x04R\n" +
-	"purgeIndex*\x94\x01\n" +
+	"purgeIndex*\xae\x01\n" +
 	"\n" +
 	"EntityKind\x12\x14\n" +
 	"\x10ENTITY_KIND_NONE\x10\x00\x12\x15\n" +
@@ -8767,7 +8770,8 @@ const file_metadata_proto_rawDesc = "" +
 	"\x10ENTITY_KIND_USER\x10\x02\x12\x13\n" +
 	"\x0fENTITY_KIND_ACL\x10\x03\x12\x15\n" +
 	"\x11ENTITY_KIND_QUOTA\x10\x04\x12\x17\n" +
-	"\x13ENTITY_KIND_CLUSTER\x10\x05*V\n" +
+	"\x13ENTITY_KIND_CLUSTER\x10\x05\x12\x18\n" +
+	"\x14ENTITY_KIND_EXCHANGE\x10\x06*V\n" +
 	"\n" +
 	"MoveOrigin\x12\x14\n" +
 	"\x10MOVE_ORIGIN_NONE\x10\x00\x12\x18\n" +

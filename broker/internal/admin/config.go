@@ -61,23 +61,53 @@ func (a *Admin) AlterConfig(sc *host.Scope, c ConfigChange, validateOnly bool) e
 		if err != nil || validateOnly {
 			return err
 		}
-		cmd := &metadatapb.AlterTopicConfig{Id: t.ID[:], Version: t.ConfigVersion}
-		for _, c := range next {
-			cmd.Configs = append(cmd.Configs, &metadatapb.Config{Key: c.Key, Value: c.Value})
+		if stale, err := a.replaceConfig(sc, &t, next); !stale {
+			return err
 		}
-		window.Enter(a.h, window.SettingsRead)
-		res, err := a.member.ProposeBulk(sc, metadata.NewCommand(cmd))
-		switch {
-		case err != nil || a.topics.AwaitApplied(sc, res.GetIndex()) != nil:
-			return replica.Explain(replica.ErrTimeout, "the controllers did not respond in time; the settings may have changed")
-		case res.GetRefusal() == metadatapb.Refusal_REFUSAL_CONFIG_VERSION:
-			continue
-		case res.GetRefusal() != metadatapb.Refusal_REFUSAL_NONE:
-			return refusal(res)
-		}
-		a.h.Log().Info("topic settings changed", "topic", c.Topic, "settings", fmt.Sprintf("%.200v", next))
-		return nil
 	}
+}
+
+// RewriteConfig replaces the stored settings of a topic with what rewrite makes of them, unchecked. It starts over if
+// another request changes them first.
+func (a *Admin) RewriteConfig(
+	sc *host.Scope, id metadata.UUID, rewrite func(topicconfig.Overrides) (topicconfig.Overrides, error),
+) error {
+	for {
+		var t metadata.Topic
+		found := false
+		a.meta.Read(func(s *metadata.State) { t, found = s.Topic(id) })
+		if !found || t.Deleting {
+			return replica.Explain(replica.ErrUnknownPartition, "the topic was deleted")
+		}
+		next, err := rewrite(t.Configs)
+		if err != nil {
+			return err
+		}
+		if stale, err := a.replaceConfig(sc, &t, next); !stale {
+			return err
+		}
+	}
+}
+
+// replaceConfig stores the settings of t, unless they have changed since t was read.
+func (a *Admin) replaceConfig(sc *host.Scope, t *metadata.Topic, next topicconfig.Overrides) (stale bool, _ error) {
+	cmd := &metadatapb.AlterTopicConfig{Id: t.ID[:], Version: t.ConfigVersion}
+	for _, c := range next {
+		cmd.Configs = append(cmd.Configs, &metadatapb.Config{Key: c.Key, Value: c.Value})
+	}
+	window.Enter(a.h, window.SettingsRead)
+	res, err := a.member.ProposeBulk(sc, metadata.NewCommand(cmd))
+	switch {
+	case err != nil || a.topics.AwaitApplied(sc, res.GetIndex()) != nil:
+		return false,
+			replica.Explain(replica.ErrTimeout, "the controllers did not respond in time; the settings may have changed")
+	case res.GetRefusal() == metadatapb.Refusal_REFUSAL_CONFIG_VERSION:
+		return true, nil
+	case res.GetRefusal() != metadatapb.Refusal_REFUSAL_NONE:
+		return false, refusal(res)
+	}
+	a.h.Log().Info("topic settings changed", "topic", t.Name, "settings", fmt.Sprintf("%.200v", next))
+	return false, nil
 }
 
 // prepare returns the topic and its settings after the changes, or why they are invalid.
@@ -88,6 +118,9 @@ func (c ConfigChange) prepare(a *Admin) (t metadata.Topic, next topicconfig.Over
 		next = TopicOverrides(c.Topic, t.Configs)
 	}
 	next, err = next.Apply(c.Changes)
+	if err == nil {
+		next, err = topicconfig.Overrides(t.Configs).KeepQueue(next, c.Changes)
+	}
 	switch policy, set := next.Get(topicconfig.CleanupPolicy); {
 	case err != nil:
 		err = replica.Explain(ErrConfig, err.Error())

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/weirmq/weir/broker/internal/replica"
@@ -53,6 +54,9 @@ type TopicSpec struct {
 	AwaitDeletion bool // waits for the end of a topic on its way out whose name this is, or collides with it
 
 	ReplicationFactor int32 // not above 0: the default
+
+	// Queue is the settings that make the topic a queue. They come from the broker, and are not checked.
+	Queue []metadata.Config
 
 	internal bool // the broker asks for it, not a client
 }
@@ -152,7 +156,7 @@ func (a *Admin) CreateTopic(sc *host.Scope, want *TopicSpec) (*replica.Topic, er
 	}
 	cmd := &metadatapb.CreateTopic{Name: name, Id: id, Nonce: a.member.NewID()}
 	cmd.Replicas = a.requestedReplicas(want.factor(a.topics.Settings()), 0, want.Assignment)
-	for _, s := range a.settingsToStore(name, metadata.UUID(id), want.Configs) {
+	for _, s := range a.settingsToStore(name, metadata.UUID(id), slices.Concat(want.Configs, want.Queue)) {
 		cmd.Configs = append(cmd.Configs, &metadatapb.Config{Key: s.Key, Value: s.Value})
 	}
 	if cmd.Owners, cmd.Place, err = a.owners(want.Partitions, want.Assignment); err != nil {

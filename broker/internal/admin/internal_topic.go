@@ -60,7 +60,9 @@ func (a *Admin) EnsureInternalTopic(sc *host.Scope, name string) error {
 	} else if !reserved {
 		return replica.Explain(ErrUnusable, session.NeedsLevel(spec.Feature, spec.Level))
 	}
-	_, err := a.CreateTopic(sc, &TopicSpec{Name: name, Partitions: spec.Partitions, Configs: spec.Configs, internal: true})
+	_, err := a.CreateTopic(sc, &TopicSpec{
+		Name: name, Partitions: spec.Partitions, Configs: spec.Configs, Queue: spec.Queue, internal: true,
+	})
 	if !errors.Is(err, ErrTopicExists) && !errors.Is(err, ErrTopicName) {
 		return err
 	}

@@ -13,6 +13,7 @@ type Kind int
 const (
 	Coordinators Kind = iota
 	Producers
+	Queues
 	Connections
 	ReadBuffers
 	FetchSessions

@@ -1,6 +1,10 @@
 // Package queue tracks the delivery of a log's records to competing consumers. It does no I/O, reads no clock and
 // knows no wire protocol.
 //
+// # Locks
+//
+// A [Queue] serves consumers that have a session, as the members of a Kafka share group do.
+//
 //	available ── Acquire ─▶ held ── Accept, Reject ─▶ done
 //	    ▲                    │
 //	    └────────────────────┴── Release, lock timeout (done instead, at the delivery limit)
@@ -12,5 +16,18 @@
 // whenever [Queue.Version] has changed, and confirms an acknowledgement only when that is durable. Locks are not
 // stored: after [Restore], the records that were held are available, and their last delivery does not count.
 //
-// A Queue is not safe for concurrent use.
+// # Leases
+//
+// A [Dispatcher] serves consumers that have only a receipt. Its leases are stored, end at a time of the wall clock,
+// and are fenced by the delivery count. It never gives a record up for its count alone.
+//
+//	visible ── Scan ─▶ leased ── Accept ─▶ done ◀── Moved ── moving ◀── Scan: exhausted, expired or long delayed
+//	   ▲                 │
+//	   └─────────────────┴── the lease ends; Hide changes when
+//
+// Its state is a [Ledger], and every change of that is an [Entry]. The caller stores [Dispatcher.TakeChanges] in order,
+// and hands out a delivery, confirms an acknowledgement or begins a move only when the changes before it are durable.
+// Applying any prefix of the changes to the stored Ledger gives a state that is safe to continue from.
+//
+// Nothing here is safe for concurrent use.
 package queue

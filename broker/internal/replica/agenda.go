@@ -15,6 +15,7 @@ const (
 	retentionAgenda = iota
 	compactionAgenda
 	transactionAgenda
+	queueAgenda
 	agendaCount
 )
 

@@ -243,6 +243,7 @@ func (a *Append) Durable(err error) {
 	p.log.Durable(a.end)
 	p.appended += int64(a.size)
 	p.wakeTask(retentionAgenda)
+	p.noteQueueAppendLocked()
 	if p.commit != nil {
 		a.commit = *p.commit
 	}

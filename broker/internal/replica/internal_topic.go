@@ -24,6 +24,7 @@ type InternalTopic struct {
 	Kind Kind
 	// Configs are the settings of a topic without a Kind. The cluster's defaults apply to the others.
 	Configs []metadata.Config
+	Queue   []metadata.Config // see admin.TopicSpec
 }
 
 // Reserve registers an internal topic. Call it while the broker is constructed, before NewManager, and whether or not

@@ -37,6 +37,7 @@ type Partition struct {
 
 	appended    int64 // bytes made durable since it opened
 	unconfirmed []unconfirmedTrim
+	queueVisit  int64 // its deadline in the queue agenda; 0 if it has none
 	traffic     traffic
 	commit      *tracing.Operation // see Storage.TracedCommit
 }
@@ -45,7 +46,11 @@ type Partition struct {
 func (p *Partition) setConfig(c *topicConfig) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	changed := p.config.version != c.version
 	p.config = c
+	if changed {
+		p.reviewQueueLocked()
+	}
 	p.wakeTask(retentionAgenda)
 }
 
@@ -124,6 +129,7 @@ func (p *Partition) Serve() {
 	if p.log.LogStart() < p.log.LogEnd() {
 		p.wakeTask(retentionAgenda)
 	}
+	p.reviewQueueLocked()
 	if p.log.State().LastStable() < p.log.LogEnd() {
 		p.wakeTask(transactionAgenda)
 	}
@@ -164,6 +170,7 @@ func (p *Partition) Close(reason error) {
 	p.ps.producers.releaseLocked(p)
 	p.ps.agendas[retentionAgenda].deferLocked(p, never)
 	p.ps.agendas[compactionAgenda].deferLocked(p, never)
+	p.ps.agendas[queueAgenda].deferLocked(p, never)
 	p.wakeLocked()
 	for _, d := range p.dups {
 		probe.Hit(probe.BrokerDuplicateLost)

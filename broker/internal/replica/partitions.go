@@ -30,6 +30,7 @@ type Partitions struct {
 	stalls    stalls
 	producers producerKeeper
 	agendas   [agendaCount]agenda
+	queueWake host.Parker // of AwaitQueues
 	pages     loadingCache[pageKey, []partition.AbortSpan]
 	remains   loadingCache[remainsKey, *remainsState]
 }
@@ -45,6 +46,7 @@ func NewPartitions(
 	for task := range ps.agendas {
 		ps.agendas[task].init(ps.h, task)
 	}
+	ps.queueWake = ps.h.Parker()
 	ps.skipped.init(ps.h)
 	ps.trimmer.init(ps)
 	ps.stalls.init(ps.h)

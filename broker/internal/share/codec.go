@@ -45,10 +45,17 @@ const (
 	kindForgetTopics kind = 5 // in all groups
 	kindSubscribe    kind = 6 // from feature level 6; see start.go
 
+	// From feature level 6; see queue_store.go.
+	kindQueueLoad   kind = 7
+	kindQueueWrite  kind = 8
+	kindQueueCreate kind = 9
+	kindQueueDelete kind = 10
+
 	// These are never in the log.
-	kindSnapshot kind = 16
-	kindQuery    kind = 17
-	kindResults  kind = 18
+	kindSnapshot    kind = 16
+	kindQuery       kind = 17
+	kindResults     kind = 18
+	kindQueueResult kind = 19
 )
 
 // command is a record of the log, and a request to its owner.
@@ -73,6 +80,7 @@ const (
 type result struct {
 	verdict verdict
 	entry
+	ledger *queue.Ledger // of a kindQueueLoad
 }
 
 const (
@@ -176,7 +184,7 @@ func decodeResults(p []byte) (results []result, _ error) {
 		return nil, err
 	}
 	for r.bad = k != kindResults; len(r.p) > 0 && !r.bad; {
-		results = append(results, result{verdict(r.number(uint64(noGroup))), r.entry()})
+		results = append(results, result{verdict: verdict(r.number(uint64(noGroup))), entry: r.entry()})
 	}
 	if err := r.finish(); err != nil {
 		return nil, err

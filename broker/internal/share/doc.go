@@ -13,6 +13,9 @@
 // name the current one. A load with an older leader epoch is refused. So once a new leader has read the progress, no
 // earlier leader can change it.
 //
+// [Queues] keeps a second table in the same log, for package queueing, under the same fencing. Its groups have no
+// members, settings or sessions, and its writes are changes instead of whole states.
+//
 // # Concurrency
 //
 // One mutex guards all sessions and share-partitions. No other package's lock is taken under it. A group's fetches

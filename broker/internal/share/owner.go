@@ -200,6 +200,7 @@ func (s *Service) maintain(sc *host.Scope) {
 		s.router.Trim(sc, s.h)
 		for _, p := range s.router.Open() {
 			p.forgetDeletedTopics(sc)
+			p.dropExpiredQueueGroups()
 		}
 	}
 }

@@ -41,7 +41,8 @@ type Service struct {
 	router      coordinator.Router[*statePartition]
 	maintaining atomic.Bool
 
-	state, ends, exists rpc.Endpoint
+	state, ends, exists, queueState rpc.Endpoint
+	queues                          Queues
 
 	mu         host.Mutex // guards the fields below, and every group, session and share-partition
 	groups     map[string]*group
@@ -51,9 +52,10 @@ type Service struct {
 }
 
 const (
-	methodState  = rpc.BulkMethod | 80 // a command; results
-	methodEnds   = rpc.BulkMethod | 81 // a query for partitions; results with their end offsets
-	methodExists = rpc.BulkMethod | 82 // a query for a group; a result if it exists
+	methodState      = rpc.BulkMethod | 80  // a command; results
+	methodEnds       = rpc.BulkMethod | 81  // a query for partitions; results with their end offsets
+	methodExists     = rpc.BulkMethod | 82  // a query for a group; a result if it exists
+	methodQueueState = rpc.BulkMethod | 100 // a queueCommand; a queueResult
 
 	// commandEntriesMax and commandBytesMax end a command that is being filled.
 	commandEntriesMax = 1000
@@ -84,12 +86,18 @@ func New(deps Deps) *Service {
 	}
 	s.ends = rpc.Endpoint{Method: methodEnds, Name: "broker.share.ends", Handler: s.serveEnds}
 	s.exists = rpc.Endpoint{Method: methodExists, Name: "broker.share.exists", Handler: s.serveExists}
+	s.queueState = rpc.Endpoint{
+		Method: methodQueueState, Name: "broker.share.queue", Handler: s.serveQueueState, RequestMax: requestBytesMax,
+		Concurrency: 16 * queueCallsMax,
+	}
+	s.queues.s = s
+	s.queues.calls.Init(s.h, queueCallsMax)
 	return s
 }
 
 // Register makes a server respond to other brokers.
 func (s *Service) Register(server *rpc.Server) {
-	for _, e := range []rpc.Endpoint{s.state, s.ends, s.exists} {
+	for _, e := range []rpc.Endpoint{s.state, s.ends, s.exists, s.queueState} {
 		server.Handle(s.onceReady(e))
 	}
 }

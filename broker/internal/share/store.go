@@ -15,6 +15,7 @@ type store struct {
 	lastEpoch uint64             // state epochs are never reused, not even after a deletion
 	size      uint64             // an upper bound of the snapshot's
 	runs      int                // of all entries
+	queues    queueTable         // not part of size and runs
 }
 
 // emptySize is store.size without groups.
@@ -54,6 +55,7 @@ func (s *store) execute(c *command) []result {
 		for _, id := range s.groupIDs() {
 			s.deleteWhere(id, match)
 		}
+		s.queues.forget(match)
 	}
 	return results
 }
@@ -179,11 +181,23 @@ func (s *store) topics() (list []entry) {
 			}
 		}
 	}
+	for _, id := range s.queues.ids() {
+		if !seen[id.Topic] {
+			seen[id.Topic], list = true, append(list, entry{Key: Key{Topic: id.Topic}})
+		}
+	}
 	return list
 }
 
 // replay applies a record of the log.
 func (s *store) replay(record []byte) ([]result, error) {
+	if isQueueCommand(record) {
+		c, err := decodeQueueCommand(record)
+		if err != nil {
+			return nil, err
+		}
+		return []result{s.executeQueue(&c)}, nil
+	}
 	c, err := decodeCommand(record)
 	if err != nil {
 		return nil, err
@@ -198,7 +212,7 @@ func (s *store) Apply(record []byte) error {
 }
 
 // memory estimates the bytes of heap that the state takes, with the copy that checkpoints are made from.
-func (s *store) memory() int { return int(s.size)*3 + len(s.groups)*64 + s.runs*16 }
+func (s *store) memory() int { return int(s.size)*3 + len(s.groups)*64 + s.runs*16 + s.queues.memory() }
 
 // Outdate implements coordinator.Store. It skips the state epochs that the lost records may have issued.
 func (s *store) Outdate() { s.lastEpoch += 1 << 32 }
@@ -210,7 +224,7 @@ func (s *store) Snapshot() []byte {
 	for _, id := range s.groupIDs() {
 		p = appendEntries(appendString(p, id), s.groups[id])
 	}
-	return endFrame(p)
+	return endFrame(s.queues.appendTo(p))
 }
 
 func restoreStore(snapshot []byte) (*store, error) {
@@ -231,6 +245,7 @@ func restoreStore(snapshot []byte) (*store, error) {
 			s.runs += len(e.Runs)
 		}
 	}
+	s.queues.restore(r, s.lastEpoch)
 	return s, r.finish()
 }
 

@@ -23,7 +23,8 @@ type Config struct {
 	// RetentionMs and RetentionBytes are negative if unlimited, which they always are without Delete.
 	RetentionMs, RetentionBytes int64
 	Compaction                  Compaction
-	MinInsyncReplicas           int // only for the replicas that are reported
+	MinInsyncReplicas           int    // only for the replicas that are reported
+	Queue                       *Queue // nil unless the topic has queue settings
 
 	maxRecordBytes    int64
 	beforeMs, afterMs int64 // how far timestamps may be from the broker's clock
@@ -65,6 +66,7 @@ func Resolve(topic, server Overrides) Config {
 		RetentionMs:    -1, RetentionBytes: -1,
 		beforeMs: math.MaxInt64, afterMs: math.MaxInt64,
 	}
+	c.Queue = topic.Queue()
 	c.MinInsyncReplicas = int(o.number(minInsyncReplicas))
 	if c.Delete {
 		c.RetentionMs, c.RetentionBytes = o.number(RetentionMs), o.number(RetentionBytes)
@@ -76,7 +78,7 @@ func Resolve(topic, server Overrides) Config {
 		}
 		c.Compaction.MinDirtyRatio, _ = strconv.ParseFloat(o.value(minDirtyRatio), 64) // validated when it was set
 	}
-	if !c.LogAppendTime {
+	if !c.LogAppendTime && !c.Queue.Declared() { // a queue's records are stamped by any broker's clock
 		c.beforeMs, c.afterMs = o.number(timestampBefore), o.number(timestampAfter)
 	}
 	return c

@@ -60,7 +60,7 @@ var Settings = []Setting{
 	{"compression.zstd.level", "compression.zstd.level", "3", integer(Int, -131072, 22), noCompression},
 	{deleteRetention, "log.cleaner.delete.retention.ms", "86400000", longFrom(0),
 		"How long a tombstone is kept at least after it was first compacted."},
-	{"errors.deadletterqueue.group.enable", "", "false", boolean, "No effect: weir has no dead-letter queues."},
+	{"errors.deadletterqueue.group.enable", "", "false", boolean, "No effect: share groups have no dead-letter queues."},
 	{"file.delete.delay.ms", "log.segment.delete.delay.ms", "60000", longFrom(0), noSegments},
 	{"flush.messages", "log.flush.interval.messages", maxLong, longFrom(1), noFlush},
 	{"flush.ms", "log.flush.interval.ms", maxLong, longFrom(0), noFlush},

@@ -1,0 +1,139 @@
+package queueing
+
+import (
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/fanout"
+)
+
+const (
+	// awaitMax bounds one long poll at a leader, and so how late a silent leader is noticed.
+	awaitMax = 10 * time.Second
+	// awaitRetry spaces the attempts while a leader refuses long polls.
+	awaitRetry = 250 * time.Millisecond
+)
+
+// The ends of a round of long polls.
+var (
+	errReady    = errors.New("a message is visible")
+	errNotReady = errors.New("no message is visible")
+)
+
+// turns lets one of this broker's receivers long-poll for each queue, so that a message wakes one and not all.
+type turns struct {
+	h        host.Host
+	mu       host.Mutex // guards the fields below, and users and interrupt of every turn
+	byQueue  map[string]*turn
+	watching bool // a task waits for the broker to drain
+}
+
+type turn struct {
+	held      host.Semaphore
+	users     int
+	interrupt func() // ends the holder's long poll
+}
+
+func (ts *turns) init(h host.Host) {
+	ts.h, ts.byQueue = h, map[string]*turn{}
+	ts.mu.Init(h)
+}
+
+// join returns the turn of a queue, and whether this is the first use of any.
+func (ts *turns) join(key string) (_ *turn, first bool) {
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
+	t := ts.byQueue[key]
+	if t == nil {
+		t = &turn{}
+		t.held.Init(ts.h, 1)
+		ts.byQueue[key] = t
+	}
+	t.users++
+	first, ts.watching = !ts.watching, true
+	return t, first
+}
+
+func (ts *turns) leave(key string, t *turn) {
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
+	t.users--
+	if t.users == 0 {
+		delete(ts.byQueue, key)
+	}
+}
+
+func (ts *turns) setInterrupt(t *turn, interrupt func()) {
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
+	t.interrupt = interrupt
+}
+
+func (ts *turns) interrupts() (list []func()) {
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
+	for _, key := range slices.Sorted(maps.Keys(ts.byQueue)) {
+		if interrupt := ts.byQueue[key].interrupt; interrupt != nil {
+			list = append(list, interrupt)
+		}
+	}
+	return list
+}
+
+// endPollsOnDrain interrupts the holders of turns. Their successors see for themselves that the broker drains.
+func (s *Service) endPollsOnDrain(sc *host.Scope) {
+	if s.deps.Supervisor.AwaitDraining(sc, 0) == nil {
+		for _, interrupt := range s.turns.interrupts() {
+			interrupt()
+		}
+	}
+}
+
+// await reports whether another receive is worth trying, as soon as it is, and false at until.
+func (s *Service) await(sc *host.Scope, r request, until host.Time) bool {
+	if s.h.Now() >= until {
+		return false
+	}
+	sc, cancel := sc.Child(until)
+	defer cancel()
+	key := string(r.topic[:]) + r.group
+	t, first := s.turns.join(key)
+	defer s.turns.leave(key, t)
+	if first {
+		s.h.Go(s.deps.Supervisor.Root, "broker.queue.drain", s.endPollsOnDrain)
+	}
+	if t.held.Acquire(sc, 1) != nil {
+		return false
+	}
+	defer t.held.Release(1)
+	s.turns.setInterrupt(t, cancel)
+	defer s.turns.setInterrupt(t, nil)
+	r.op, r.waitMs = opAwait, awaitMax.Milliseconds()
+	for sc.Err() == nil && !s.deps.Supervisor.Draining() {
+		switch err := s.pollLeaders(sc, r); {
+		case errors.Is(err, errReady):
+			return true
+		case !errors.Is(err, errNotReady): // the receive reports it
+			return s.h.Sleep(sc, awaitRetry) == nil
+		}
+	}
+	return false
+}
+
+// pollLeaders returns what the first leader responds.
+func (s *Service) pollLeaders(sc *host.Scope, r request) error {
+	groups := s.byLeader(&r)
+	return fanout.Each(sc, s.h, len(groups), len(groups), func(sc *host.Scope, i int) error {
+		got, err := s.call(sc, r, groups[i]...)
+		switch {
+		case err != nil:
+			return err
+		case got.ready:
+			return errReady
+		}
+		return errNotReady
+	})
+}

@@ -1,0 +1,320 @@
+package queueing
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/weirmq/weir/broker/internal/coordinator"
+	"github.com/weirmq/weir/broker/internal/forward"
+	"github.com/weirmq/weir/broker/internal/replica"
+	"github.com/weirmq/weir/broker/internal/share"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/fanout"
+)
+
+const (
+	receiveBytesMax = 4 << 20
+	// groupBytesMax bounds a group's name and its filter each, at the longest string of MQTT.
+	groupBytesMax = 1<<16 - 1
+	// leaderTimeout is how long a receive waits for one of several leaders before it tries the next.
+	leaderTimeout = 6 * time.Second
+)
+
+// address returns the topic of a queue, and a request for it.
+func (s *Service) address(sc *host.Scope, q Queue, op operation) (*replica.Topic, request, error) {
+	t, err := s.find(sc, q.Name)
+	switch {
+	case err != nil:
+		return nil, request{}, err
+	case q.Group == "" && q.Filter == Filter{}:
+		return t, request{op: op, topic: t.ID}, nil
+	case q.Group == "":
+		err = invalid("a filter needs a group")
+	case len(q.Group) > groupBytesMax || len(q.Filter.Expression) > groupBytesMax:
+		err = invalid("a group's name and its filter have at most %d bytes each", groupBytesMax)
+	case t.Config().Queue.Declared():
+		err = invalid("%s is a queue, which deletes what its own consumers accept; groups need a Kafka topic", t.Name)
+	}
+	sum := sha256.Sum256(fmt.Appendf(nil, "%q %q %q", q.Group, q.Filter.Kind, q.Filter.Expression))
+	return t, request{op: op, topic: t.ID, group: string(sum[:16]), filter: q.Filter}, err
+}
+
+// call runs a request at the leader of the first of partitions. Every operation may be repeated: at worst a receive
+// leaves a lease that nobody holds.
+func (s *Service) call(sc *host.Scope, r request, partitions ...int32) (*response, error) {
+	r.partitions = partitions
+	call := forward.Request{
+		To: forward.Partition{Topic: r.topic, Index: partitions[0]}, Endpoint: s.operate, Body: r.encode(), Idempotent: true,
+	}
+	if r.op == opAwait {
+		call.Endpoint, call.Wait = s.poll, time.Duration(r.waitMs)*time.Millisecond
+	}
+	body, err := s.deps.Forwarder.Call(sc, call)
+	if err != nil {
+		return nil, translate(err)
+	}
+	got, err := decodeResponse(body)
+	if err != nil {
+		return nil, replica.Explain(replica.ErrUnknownOutcome, err.Error())
+	}
+	return got, nil
+}
+
+// byLeader groups the partitions that can be served. It begins anywhere, so that none is starved by another's backlog.
+func (s *Service) byLeader(r *request) [][]int32 {
+	t := s.deps.Topics.ByID(r.topic)
+	if t == nil || len(t.Partitions) == 1 {
+		return [][]int32{{0}}
+	}
+	var groups [][]int32
+	places := map[int32]int{}
+	first := s.pick(len(t.Partitions))
+	for i := range t.Partitions {
+		n := (first + i) % len(t.Partitions)
+		ref := &t.Partitions[n]
+		if ref.Leader < 0 || ref.Offline != "" {
+			continue
+		}
+		if _, known := places[ref.Leader]; !known {
+			places[ref.Leader], groups = len(groups), append(groups, nil)
+		}
+		groups[places[ref.Leader]] = append(groups[places[ref.Leader]], int32(n))
+	}
+	if len(groups) == 0 { // the call waits for a leader, or says why there is none
+		return [][]int32{{int32(first)}}
+	}
+	return groups
+}
+
+// Receive leases messages, and returns once the leases are durable. It returns none when the wait is over or the broker
+// drains.
+func (s *Service) Receive(sc *host.Scope, q Queue, want Receive) ([]Delivery, error) {
+	t, r, err := s.address(sc, q, opReceive)
+	if err != nil {
+		return nil, err
+	}
+	defaults := infoOf(t.Name, t.ID, queueOf(t))
+	lease, wait := *cmp.Or(want.Lease, &defaults.Lease), *cmp.Or(want.Wait, &defaults.Wait)
+	err = cmp.Or(checkMax(want.Max), checkDuration("lease", lease, LeaseMax), checkDuration("wait", wait, WaitMax))
+	if err != nil {
+		return nil, err
+	}
+	r.max, r.maxBytes, r.leaseMs = want.Max, receiveBytesMax, atLeastMs(lease)
+	if want.MaxBytes > 0 {
+		r.maxBytes = min(want.MaxBytes, receiveBytesMax)
+	}
+	for until := s.h.Now().Add(wait); ; {
+		deliveries, err := s.collect(sc, r)
+		if len(deliveries) > 0 || err != nil {
+			return deliveries, err
+		}
+		if !s.await(sc, r, until) {
+			return nil, sc.Err()
+		}
+	}
+}
+
+func checkMax(n int) error {
+	if n < 1 || n > BatchMax {
+		return invalid("a call returns 1 to %d messages, not %d", BatchMax, n)
+	}
+	return nil
+}
+
+// Peek returns up to limit messages that Receive would, without leasing them.
+func (s *Service) Peek(sc *host.Scope, q Queue, limit int) ([]Delivery, error) {
+	_, r, err := s.address(sc, q, opPeek)
+	if err := cmp.Or(err, checkMax(limit)); err != nil {
+		return nil, err
+	}
+	r.max, r.maxBytes = limit, receiveBytesMax
+	return s.collect(sc, r)
+}
+
+// collect returns the messages of the first leader that has some. A leader that is unavailable fails the call only if
+// all are.
+func (s *Service) collect(sc *host.Scope, r request) ([]Delivery, error) {
+	groups := s.byLeader(&r)
+	var last error
+	answered := false
+	for _, partitions := range groups {
+		got, err := s.askLeader(sc, r, partitions, len(groups) > 1)
+		switch {
+		case err == nil && len(got.deliveries) > 0:
+			for i := range got.deliveries {
+				got.deliveries[i].Topic = r.topic
+			}
+			return got.deliveries, nil
+		case err == nil:
+			answered = true
+		case sc.Err() != nil:
+			return nil, sc.Err()
+		case errors.Is(err, replica.ErrUnknownOutcome), errors.Is(err, forward.ErrUnavailable):
+			last = replica.Explain(forward.ErrUnavailable, err.Error())
+		default:
+			return nil, err
+		}
+	}
+	if answered {
+		return nil, nil
+	}
+	return nil, last
+}
+
+func (s *Service) askLeader(sc *host.Scope, r request, partitions []int32, oneOfSeveral bool) (*response, error) {
+	if oneOfSeveral {
+		var cancel func()
+		sc, cancel = sc.Child(s.h.Now().Add(leaderTimeout))
+		defer cancel()
+	}
+	return s.call(sc, r, partitions...)
+}
+
+// Settle applies acknowledgements in order, and returns an error for each, which is nil once its effect is durable.
+func (s *Service) Settle(sc *host.Scope, q Queue, acks []Ack) ([]error, error) {
+	if len(acks) > BatchMax {
+		return nil, invalid("a batch has at most %d acknowledgements", BatchMax)
+	}
+	t, r, err := s.address(sc, q, opSettle)
+	if err != nil {
+		return nil, err
+	}
+	errs := make([]error, len(acks))
+	byPartition := map[int32][]int{}
+	for i, a := range acks {
+		if errs[i] = s.checkAck(sc, q.Name, t, a); errs[i] == nil {
+			byPartition[a.Partition] = append(byPartition[a.Partition], i)
+			errs[i] = forward.ErrUnavailable // until it is tried
+		}
+	}
+	partitions := slices.Sorted(maps.Keys(byPartition))
+	_ = fanout.Each(sc, s.h, len(partitions), callsAtOnce, func(sc *host.Scope, n int) error {
+		r, indexes := r, byPartition[partitions[n]]
+		for _, i := range indexes {
+			r.acks = append(r.acks, acks[i])
+		}
+		got, err := s.call(sc, r, partitions[n])
+		for k, i := range indexes {
+			errs[i] = err
+			if err == nil {
+				errs[i] = got.outcome(k)
+			}
+		}
+		return nil
+	})
+	return errs, nil
+}
+
+func (s *Service) checkAck(sc *host.Scope, name string, t *replica.Topic, a Ack) error {
+	if a.Topic == t.ID && a.Partition >= 0 && !t.Has(a.Partition) { // it may have been added a moment ago
+		if err := s.catchUp(sc); err != nil {
+			return err
+		}
+		t = cmp.Or(s.deps.Topics.ByID(t.ID), t)
+	}
+	if a.Topic != t.ID || !t.Has(a.Partition) {
+		return replica.Explain(ErrReceipt, fmt.Sprintf("the receipt is of no delivery from the queue %.260q", name))
+	}
+	return checkDuration("lease", a.Hide, LeaseMax)
+}
+
+// outcome returns the error of an acknowledgement.
+func (r *response) outcome(i int) error {
+	if i >= len(r.verdicts) || r.verdicts[i] > notInFlight {
+		return replica.Explain(replica.ErrUnknownOutcome, errMalformed.Error())
+	}
+	return [...]error{settled: nil, badReceipt: ErrReceipt, notInFlight: ErrNotInFlight}[r.verdicts[i]]
+}
+
+// everywhere runs an operation for each partition of a queue.
+func (s *Service) everywhere(sc *host.Scope, q Queue, op operation) ([]*response, error) {
+	t, r, err := s.address(sc, q, op)
+	if err != nil {
+		return nil, err
+	}
+	responses := make([]*response, len(t.Partitions))
+	return responses, fanout.Each(sc, s.h, len(responses), callsAtOnce, func(sc *host.Scope, n int) (err error) {
+		responses[n], err = s.call(sc, r, int32(n))
+		return err
+	})
+}
+
+// Stats asks the leaders of a queue for its numbers.
+func (s *Service) Stats(sc *host.Scope, q Queue) (sum Stats, _ error) {
+	responses, err := s.everywhere(sc, q, opStats)
+	if errors.Is(err, replica.ErrUnknownOutcome) {
+		err = replica.Explain(forward.ErrUnavailable, "the queue's leader did not respond")
+	}
+	if err != nil {
+		return Stats{}, err
+	}
+	for _, r := range responses {
+		sum.Visible += r.stats.Visible
+		sum.InFlight += r.stats.InFlight
+		sum.Delayed += r.stats.Delayed
+	}
+	return sum, nil
+}
+
+// Purge accepts every message that was confirmed before.
+func (s *Service) Purge(sc *host.Scope, q Queue) error {
+	responses, err := s.everywhere(sc, q, opPurge)
+	if err != nil && slices.ContainsFunc(responses, func(r *response) bool { return r != nil }) {
+		return replica.Explain(replica.ErrUnknownOutcome, "only some partitions were purged: "+err.Error())
+	}
+	return err
+}
+
+// CreateGroup makes a group that receives the records appended from now on, unless it exists. With keep above 0 the
+// group is deleted once nobody has called CreateGroup for so long.
+func (s *Service) CreateGroup(sc *host.Scope, q Queue, keep time.Duration) error {
+	t, group, err := s.namedGroup(sc, q)
+	if err != nil {
+		return err
+	}
+	if _, err := s.matcher(q.Filter); err != nil {
+		return err
+	}
+	starts := make([]int64, len(t.Partitions))
+	if err := fanout.Each(sc, s.h, len(starts), callsAtOnce, func(sc *host.Scope, n int) (err error) {
+		_, starts[n], err = s.deps.Forwarder.Offsets(sc, forward.Partition{Topic: t.ID, Index: int32(n)})
+		return err
+	}); err != nil {
+		return translate(err)
+	}
+	expires := int64(0)
+	if keep > 0 {
+		expires = s.wall() + keep.Milliseconds()
+	}
+	return stateError(s.deps.State.CreateGroup(sc, group, starts, expires))
+}
+
+// DeleteGroup removes a group, if it exists.
+func (s *Service) DeleteGroup(sc *host.Scope, q Queue) error {
+	_, group, err := s.namedGroup(sc, q)
+	if err != nil {
+		return err
+	}
+	return stateError(s.deps.State.DeleteGroup(sc, group))
+}
+
+func (s *Service) namedGroup(sc *host.Scope, q Queue) (*replica.Topic, share.QueueGroup, error) {
+	if q.Group == "" {
+		return nil, share.QueueGroup{}, invalid("the group needs a name")
+	}
+	t, r, err := s.address(sc, q, 0)
+	return t, share.QueueGroup{Topic: r.topic, Name: r.group}, err
+}
+
+// stateError translates the error of a command that changes the state of a group.
+func stateError(err error) error {
+	if errors.Is(err, coordinator.ErrNotAvailable) {
+		return replica.Explain(replica.ErrUnknownOutcome, err.Error())
+	}
+	return translate(err)
+}

@@ -1,0 +1,365 @@
+package queueing
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"github.com/weirmq/weir/broker/internal/admin"
+	"github.com/weirmq/weir/broker/internal/forward"
+	"github.com/weirmq/weir/broker/internal/replica"
+	"github.com/weirmq/weir/broker/internal/topicconfig"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/metadata"
+)
+
+// adminTimeout bounds a change of metadata.
+const adminTimeout = 20 * time.Second
+
+// ttlMax keeps every expiry far from an overflow.
+const ttlMax = 100 * 365 * 24 * time.Hour
+
+// plainQueue is the settings of a topic that has none.
+var plainQueue = configOf(DefaultSettings())
+
+// TopicName returns the topic of a queue. A name that no topic may have is shortened, and gets a hash.
+func TopicName(queue string) string {
+	if queue == "" || admin.CheckTopicName(queue) == nil {
+		return queue
+	}
+	const kept = 200
+	legal := []byte(queue[:min(len(queue), kept)])
+	for i, c := range legal {
+		if admin.CheckTopicName(string(rune(c))) != nil {
+			legal[i] = '-'
+		}
+	}
+	sum := sha256.Sum256([]byte(queue))
+	return fmt.Sprintf("%s-%x", legal, sum[:16])
+}
+
+func checkName(kind, name string) error {
+	if name == "" || len(name) > NameMax || !utf8.ValidString(name) {
+		return invalid("the name of the %s must be 1 to %d bytes of UTF-8", kind, NameMax)
+	}
+	return nil
+}
+
+// queueOf returns the queue settings of a topic.
+func queueOf(t *replica.Topic) *topicconfig.Queue { return cmp.Or(t.Config().Queue, plainQueue) }
+
+// find returns the topic of a queue. Another broker may have created it a moment ago, so it reports ErrNotFound only
+// after catching up with the controllers.
+func (s *Service) find(sc *host.Scope, name string) (*replica.Topic, error) {
+	topic := TopicName(name)
+	t := s.deps.Topics.Live(topic)
+	if t == nil {
+		if err := s.catchUp(sc); err != nil {
+			return nil, err
+		}
+		t = s.deps.Topics.Live(topic)
+	}
+	switch {
+	case t == nil:
+		if _, pending := s.deps.Topics.PendingID(topic); pending {
+			return nil, replica.Explain(forward.ErrUnavailable, "the queue is still being created")
+		}
+		return nil, notFound("queue", name)
+	case t.Internal:
+		return nil, invalid("%s is an internal topic, not a queue", t.Name)
+	}
+	return t, nil
+}
+
+func (s *Service) catchUp(sc *host.Scope) error {
+	if s.deps.Topics.CatchUp(sc) != nil {
+		return replica.Explain(forward.ErrUnavailable, "waiting for controller quorum")
+	}
+	return nil
+}
+
+// exists reports whether a topic is in this broker's metadata, and not being deleted.
+func (s *Service) exists(id metadata.UUID) (exists bool) {
+	if t := s.deps.Topics.ByID(id); t != nil {
+		return !t.Deleting
+	}
+	s.deps.Member.Meta.Read(func(state *metadata.State) { exists = state.TopicName(id) != "" })
+	return exists
+}
+
+func configOf(set Settings) *topicconfig.Queue {
+	return &topicconfig.Queue{
+		Lease: set.Lease.Milliseconds(), Wait: set.Wait.Milliseconds(), Delay: set.Delay.Milliseconds(),
+		TTL: set.TTL.Milliseconds(), MaxBytes: set.MaxBytes, FIFO: set.FIFO, Attributes: set.Attributes,
+		DeadLetter: set.DeadLetter.Queue, MaxReceives: set.DeadLetter.MaxReceives, MoveExpired: set.DeadLetter.Expired,
+	}
+}
+
+// infoOf has no Tags, and shares the Attributes of q.
+func infoOf(topic string, id metadata.UUID, q *topicconfig.Queue) Info {
+	ms := func(n int64) time.Duration { return time.Duration(n) * time.Millisecond }
+	return Info{
+		Name: cmp.Or(q.Name, topic), ID: id, Plain: !q.Declared(), Created: q.Created, Modified: q.Modified,
+		Settings: Settings{
+			Lease: ms(q.Lease), Wait: ms(q.Wait), Delay: ms(q.Delay), TTL: ms(q.TTL), MaxBytes: q.MaxBytes, FIFO: q.FIFO,
+			DeadLetter: DeadLetter{q.DeadLetter, q.MaxReceives, q.MoveExpired}, Attributes: q.Attributes,
+		},
+	}
+}
+
+// describe returns everything about a topic, in maps of its own.
+func describe(topic string, id metadata.UUID, configs topicconfig.Overrides) Info {
+	info := infoOf(topic, id, cmp.Or(configs.Queue(), plainQueue))
+	info.Tags = configs.QueueTags()
+	if info.Attributes == nil {
+		info.Attributes = map[string]string{}
+	}
+	return info
+}
+
+func checkDuration(what string, d, most time.Duration) error {
+	if d < 0 || d > most {
+		return invalid("the %s is %v; it must be from 0 to %v", what, d, most)
+	}
+	return nil
+}
+
+func (set *Settings) check(name string) error {
+	dead := set.DeadLetter
+	switch {
+	case set.MaxBytes < 1 || set.MaxBytes > BodyMax:
+		return invalid("the size limit of messages is %d; it must be from 1 to %d bytes", set.MaxBytes, BodyMax)
+	case set.TTL > 0 && set.TTL < time.Millisecond:
+		return invalid("a TTL must be at least a millisecond")
+	case dead.MaxReceives < 0:
+		return invalid("the number of receives before a dead letter must not be negative")
+	case dead.Queue == "" && dead != DeadLetter{}:
+		return invalid("dead letters need a queue")
+	case TopicName(dead.Queue) == TopicName(name):
+		return invalid("a queue cannot be its own dead-letter queue")
+	}
+	return cmp.Or(checkDuration("lease", set.Lease, LeaseMax), checkDuration("wait", set.Wait, WaitMax),
+		checkDuration("delay", set.Delay, DelayMax), checkDuration("TTL", set.TTL, ttlMax),
+		checkLabels(set.Tags, set.Attributes))
+}
+
+func checkLabels(sets ...map[string]string) error {
+	size := 0
+	for _, labels := range sets {
+		for _, key := range slices.Sorted(maps.Keys(labels)) {
+			if !utf8.ValidString(key) || !utf8.ValidString(labels[key]) {
+				return invalid("the tag or attribute %.100q is not UTF-8", key)
+			}
+			size += len(key) + len(labels[key])
+		}
+	}
+	if size > LabelsMax {
+		return invalid("the tags and attributes have %d bytes; the limit is %d", size, LabelsMax)
+	}
+	return nil
+}
+
+// sameSettings ignores tags, and parts of a millisecond.
+func sameSettings(a, b Settings) bool {
+	x, y := configOf(a), configOf(b)
+	return x.Lease == y.Lease && x.Wait == y.Wait && sameStorage(x, y) && a.DeadLetter == b.DeadLetter &&
+		maps.Equal(a.Attributes, b.Attributes)
+}
+
+// sameStorage compares the settings that a plain topic cannot change.
+func sameStorage(x, y *topicconfig.Queue) bool {
+	return x.Delay == y.Delay && x.TTL == y.TTL && x.MaxBytes == y.MaxBytes && x.FIFO == y.FIFO
+}
+
+// findTarget returns the topic id of a dead-letter queue.
+func (s *Service) findTarget(sc *host.Scope, name string) ([]byte, error) {
+	if name == "" {
+		return nil, nil
+	}
+	t, err := s.find(sc, name)
+	switch {
+	case errors.Is(err, ErrNotFound):
+		return nil, invalid("the dead-letter queue %.260q does not exist", name)
+	case err != nil:
+		return nil, err
+	case t.Config().Compact:
+		return nil, invalid("the topic %s is compacted, so it cannot keep dead letters", t.Name)
+	}
+	return t.ID[:], nil
+}
+
+// Declare creates a queue, and reports whether it did. If the name is taken it returns what exists: with ErrConflict
+// if that is a plain topic or has other settings.
+func (s *Service) Declare(sc *host.Scope, name string, set Settings) (_ Info, created bool, _ error) {
+	if err := cmp.Or(checkName("queue", name), set.check(name)); err != nil {
+		return Info{}, false, err
+	}
+	topic := TopicName(name)
+	if _, reserved := s.deps.Topics.Reserved(admin.NameKey(topic)); reserved {
+		return Info{}, false, invalid("the name %s is reserved for an internal topic", name)
+	}
+	sc, cancel := sc.Child(s.h.Now().Add(adminTimeout))
+	defer cancel()
+	for {
+		switch info, err := s.Describe(sc, name); {
+		case errors.Is(err, ErrNotFound):
+		case err != nil:
+			return Info{}, false, err
+		case info.Plain:
+			return info, false, replica.Explain(ErrConflict, fmt.Sprintf("%s exists as a Kafka topic", topic))
+		case !sameSettings(info.Settings, set):
+			return info, false, replica.Explain(ErrConflict, fmt.Sprintf("the queue %q exists with other settings", name))
+		default:
+			return info, false, nil
+		}
+		t, err := s.create(sc, name, set)
+		if err == nil {
+			return describe(t.Name, t.ID, t.Configs), true, nil
+		}
+		if !errors.Is(err, admin.ErrTopicExists) {
+			return Info{}, false, translate(err)
+		}
+	}
+}
+
+func (s *Service) create(sc *host.Scope, name string, set Settings) (_ *replica.Topic, err error) {
+	q := configOf(set)
+	q.Created = max(1, s.wall())
+	q.Modified = q.Created
+	topic := TopicName(name)
+	if topic != name {
+		q.Name = name
+	}
+	if q.DeadLetterID, err = s.findTarget(sc, q.DeadLetter); err != nil {
+		return nil, err
+	}
+	return s.deps.Admin.CreateTopic(sc, &admin.TopicSpec{
+		Name: topic, Partitions: 1, AwaitDeletion: true,
+		Configs: topicconfig.QueueTopic(), Queue: topicconfig.Overrides{}.WithQueue(q, set.Tags),
+	})
+}
+
+// Describe returns a queue or a plain topic. While the controllers respond, it has every change that was confirmed.
+func (s *Service) Describe(sc *host.Scope, name string) (Info, error) {
+	if s.deps.Topics.Live(TopicName(name)) != nil { // otherwise find catches up
+		_ = s.catchUp(sc)
+	}
+	t, err := s.find(sc, name)
+	if err != nil {
+		return Info{}, err
+	}
+	return describe(t.Name, t.ID, t.Configs), nil
+}
+
+// Cached is Describe from what this broker knows, without Tags. The caller must not change the Attributes.
+func (s *Service) Cached(sc *host.Scope, name string) (Info, error) {
+	t, err := s.find(sc, name)
+	if err != nil {
+		return Info{}, err
+	}
+	return infoOf(t.Name, t.ID, queueOf(t)), nil
+}
+
+// List returns by name the declared queues that begin with prefix, as Cached does.
+func (s *Service) List(sc *host.Scope, prefix string) (list []Info) {
+	_ = s.catchUp(sc) // without the controllers, nothing has changed
+	for _, t := range s.deps.Topics.All() {
+		q := t.Config().Queue
+		if q.Declared() && !t.Internal && !t.Deleting && strings.HasPrefix(cmp.Or(q.Name, t.Name), prefix) {
+			list = append(list, infoOf(t.Name, t.ID, q))
+		}
+	}
+	slices.SortFunc(list, func(a, b Info) int { return strings.Compare(a.Name, b.Name) })
+	return list
+}
+
+// Alter changes settings atomically. mayTarget is asked before dead letters go elsewhere, or under other conditions.
+// The errors of both functions are returned unchanged.
+func (s *Service) Alter(
+	sc *host.Scope, name string, change func(*Settings) error, mayTarget func(DeadLetter) error,
+) (info Info, _ error) {
+	sc, cancel := sc.Child(s.h.Now().Add(adminTimeout))
+	defer cancel()
+	if err := s.catchUp(sc); err != nil {
+		return Info{}, err
+	}
+	t, err := s.find(sc, name)
+	if err != nil {
+		return Info{}, err
+	}
+	var refused error
+	err = s.deps.Admin.RewriteConfig(sc, t.ID, func(stored topicconfig.Overrides) (topicconfig.Overrides, error) {
+		set := describe(t.Name, t.ID, stored).Settings
+		if refused = change(&set); refused != nil {
+			return nil, refused
+		}
+		var q *topicconfig.Queue
+		if q, refused = s.altered(sc, name, cmp.Or(stored.Queue(), plainQueue), set, mayTarget); refused != nil {
+			return nil, refused
+		}
+		next := stored.WithQueue(q, set.Tags)
+		info = describe(t.Name, t.ID, next)
+		return next, nil
+	})
+	if err != nil {
+		return Info{}, cmp.Or(refused, translate(err))
+	}
+	return info, nil
+}
+
+// altered returns what to store for a queue that had old.
+func (s *Service) altered(
+	sc *host.Scope, name string, old *topicconfig.Queue, set Settings, mayTarget func(DeadLetter) error,
+) (_ *topicconfig.Queue, err error) {
+	q := configOf(set)
+	q.Name, q.Created, q.Modified, q.DeadLetterID = old.Name, old.Created, s.wall(), old.DeadLetterID
+	switch {
+	case q.FIFO != old.FIFO:
+		return nil, invalid("whether a queue is FIFO is fixed when it is created")
+	case !old.Declared() && !sameStorage(q, old):
+		return nil, invalid("%s is a Kafka topic: it has no delay, and its own retention and size limit", name)
+	}
+	if err := set.check(name); err != nil {
+		return nil, err
+	}
+	if set.DeadLetter != (DeadLetter{old.DeadLetter, old.MaxReceives, old.MoveExpired}) {
+		if err := mayTarget(set.DeadLetter); err != nil {
+			return nil, err
+		}
+		q.DeadLetterID, err = s.findTarget(sc, q.DeadLetter)
+		return q, err
+	}
+	// Setting the same dead-letter queue again must reach one that was deleted and created anew.
+	if id, err := s.findTarget(sc, q.DeadLetter); err == nil && !slices.Equal(id, q.DeadLetterID) &&
+		mayTarget(set.DeadLetter) == nil {
+		q.DeadLetterID = id
+	}
+	return q, nil
+}
+
+// Delete removes a declared queue with its messages.
+func (s *Service) Delete(sc *host.Scope, name string) error {
+	sc, cancel := sc.Child(s.h.Now().Add(adminTimeout))
+	defer cancel()
+	if err := s.catchUp(sc); err != nil {
+		return err
+	}
+	t, err := s.find(sc, name)
+	if err != nil {
+		return err
+	}
+	if !t.Config().Queue.Declared() {
+		return invalid("%s is a Kafka topic, which cannot be deleted as a queue; use weir topic delete", t.Name)
+	}
+	mark, err := s.deps.Admin.MarkDeleting(sc, t.Name, t.ID)
+	if err != nil {
+		return translate(err)
+	}
+	return translate(s.deps.Admin.AwaitDeleted(sc, t.ID, mark))
+}

@@ -1,0 +1,23 @@
+// Package queueing serves topics as queues, through any broker. It acts with the broker's authority; clients reach it
+// through package bus.
+//
+// A queue is a topic with queue settings, and a queue group in package share that holds its progress. The broker that
+// accepts a call checks it and forwards it to the leaders of the topic's partitions.
+//
+// # On a partition's leader
+//
+// A unit is one group's queue.Dispatcher for one partition, in one leader epoch. It is loaded on first use, which
+// fences its predecessors, and unloaded when idle. Its task stores all changes that have gathered in one write, and
+// every response that depends on them waits for it. After a failed write the unit ends, and the next call
+// loads another.
+//
+// A long poll leases nothing: it only waits until a receive would find a message. Each broker has one per queue in
+// flight, and its other receivers wait their turn.
+//
+// Queues without consumers are visited when a message expires or runs out of deliveries (chores.go). Such messages, and
+// delayed ones that are too many to list, move to another topic (moves.go).
+//
+// # Concurrency
+//
+// Service.mu comes before the mutex of a unit or a dedupTable. No other package's lock is taken under them.
+package queueing

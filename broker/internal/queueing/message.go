@@ -1,0 +1,102 @@
+package queueing
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+	"encoding/hex"
+	"hash/fnv"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/weirmq/weir/broker/batch"
+	"github.com/weirmq/weir/broker/internal/forward"
+)
+
+// The headers of this package (docs/format/queues.md). Their values are text, for the sake of Kafka's consumers.
+const (
+	headerPrefix = "weir.queue."
+
+	headerDue   = headerPrefix + "due"   // Unix milliseconds
+	headerDedup = headerPrefix + "dedup" // the deduplication id
+
+	// Of a record that has moved.
+	headerID      = headerPrefix + "id"      // in hexadecimal
+	headerSent    = headerPrefix + "sent"    // the first record's timestamp
+	headerSource  = headerPrefix + "source"  // the queue that gave it up
+	headerSpilled = headerPrefix + "spilled" // its offset before it went to the delay topic
+	headerTarget  = headerPrefix + "target"  // in the delay topic: topic id and partition, in hexadecimal
+)
+
+func isOwnHeader(h batch.Header) bool { return strings.HasPrefix(h.Key, headerPrefix) }
+
+// header returns nil for one that the record lacks.
+func header(r *batch.Record, key string) []byte {
+	for _, h := range r.Headers {
+		if h.Key == key {
+			return h.Value
+		}
+	}
+	return nil
+}
+
+// numberHeader returns missing unless the header holds a number that sums with durations can take.
+func numberHeader(r *batch.Record, key string, missing int64) int64 {
+	const bits = 62
+	value := header(r, key)
+	if value == nil {
+		return missing
+	}
+	n, err := strconv.ParseInt(string(value), 10, bits)
+	if err != nil {
+		return missing
+	}
+	return n
+}
+
+func newNumberHeader(key string, n int64) batch.Header {
+	return batch.Header{Key: key, Value: strconv.AppendInt(nil, n, 10)}
+}
+
+// usersHeaders returns the headers that are not this package's. They may be the record's own slice.
+func usersHeaders(r *batch.Record) []batch.Header {
+	if !slices.ContainsFunc(r.Headers, isOwnHeader) {
+		return slices.Clip(r.Headers)
+	}
+	return slices.DeleteFunc(slices.Clone(r.Headers), isOwnHeader)
+}
+
+func partitionBytes(p forward.Partition) []byte {
+	return binary.BigEndian.AppendUint32(p.Topic[:], uint32(p.Index))
+}
+
+// idAt returns the id of a message that was first stored at an offset.
+func idAt(p forward.Partition, offset int64) MessageID {
+	sum := sha256.Sum256(binary.BigEndian.AppendUint64(partitionBytes(p), uint64(offset)))
+	return MessageID(sum[:len(MessageID{})])
+}
+
+func idOf(p forward.Partition, r *batch.Record) (id MessageID) {
+	if value := header(r, headerID); len(value) == hex.EncodedLen(len(id)) {
+		if _, err := hex.Decode(id[:], value); err == nil {
+			return id
+		}
+	}
+	return idAt(p, r.Offset)
+}
+
+func sizeOf(r *batch.Record) int {
+	const overhead = 32 // of a record, and of a header
+	n := overhead + len(r.Key) + len(r.Value)
+	for _, h := range r.Headers {
+		n += overhead + len(h.Key) + len(h.Value)
+	}
+	return n
+}
+
+// hashKey identifies a FIFO group. Two groups with the same hash only wait for each other.
+func hashKey(key []byte) uint64 {
+	h := fnv.New64a()
+	_, _ = h.Write(key) // it cannot fail
+	return h.Sum64()
+}

@@ -1,0 +1,143 @@
+package queueing
+
+import (
+	"encoding/binary"
+	"encoding/hex"
+	"errors"
+	"math/bits"
+	"slices"
+
+	"github.com/weirmq/weir/broker/batch"
+	"github.com/weirmq/weir/broker/internal/forward"
+	"github.com/weirmq/weir/broker/internal/queue"
+	"github.com/weirmq/weir/broker/internal/replica"
+	"github.com/weirmq/weir/broker/internal/topicconfig"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/metadata"
+)
+
+// A delayed message waits in its own queue, as an entry of the ledger. When a ledger has too many entries, further
+// ones wait in DelayTopic instead. Its partition k keeps a record for 2^k seconds at most, so each partition is a queue
+// whose records expire in order. A record enters the highest partition that fits its remaining delay, and then moves
+// down, or back to the end of its queue.
+
+// DelayTopic is the internal topic of delayed messages.
+const DelayTopic = "__delay"
+
+// delayLevels is enough for DelayMax.
+const delayLevels = 20
+
+func delayTopicSpec() replica.InternalTopic {
+	return replica.InternalTopic{
+		Name: DelayTopic, Partitions: delayLevels, Level: metadata.LevelRecovery, Feature: "a delayed message",
+		Configs: topicconfig.QueueTopic(),
+		Queue:   topicconfig.Overrides{}.WithQueue(&topicconfig.Queue{Created: 1, TTL: 1}, nil), // appends cause visits
+	}
+}
+
+// delayLevel returns the partition for a record that is due in so many milliseconds, which are above 0.
+func delayLevel(remaining int64) int32 {
+	seconds := (remaining + 999) / 1000
+	return int32(min(bits.Len64(uint64(seconds)), delayLevels) - 1)
+}
+
+// releaseTime returns when a record leaves a partition of the delay topic. One that was stamped by a clock far ahead
+// leaves at once, and is stamped anew: it would hold up those behind it.
+func releaseTime(r *batch.Record, level int32, now int64) int64 {
+	const aheadMs = 10_000
+	if r.Timestamp > now+aheadMs {
+		return now
+	}
+	return max(1, min(numberHeader(r, headerDue, 0), r.Timestamp+1000<<level))
+}
+
+func (l *leader) createDelayTopic() {
+	if !l.creatingDelayTopic.CompareAndSwap(false, true) {
+		return
+	}
+	l.h.Go(l.deps.Supervisor.Root, "broker.queue.delays", func(sc *host.Scope) {
+		defer l.creatingDelayTopic.Store(false)
+		sc, cancel := sc.Child(l.h.Now().Add(adminTimeout))
+		defer cancel()
+		if err := l.deps.Admin.EnsureInternalTopic(sc, DelayTopic); err != nil && !l.deps.Supervisor.Draining() {
+			l.h.Log().Warn("failed to create the topic of delayed messages; their queues wait for it", "error", err)
+			_ = l.h.Sleep(sc, adminTimeout) // spaces the attempts
+		}
+	})
+}
+
+// move is a record on its way to another partition. It is finished here only when the copy is durable there.
+type move struct {
+	offset int64
+	to     forward.Partition
+	copy   batch.Record
+	dead   bool // it is a dead letter
+	home   bool // it returns from the delay topic
+}
+
+// planMove makes the copy of a record, which keeps its id and its time of sending.
+func (u *unit) planMove(p *policy, r *batch.Record, reason queue.Reason, now int64) move {
+	if p.relay {
+		return u.planRelay(r, now)
+	}
+	id := idOf(u.address(), r)
+	m := move{offset: r.Offset, copy: batch.Record{Key: r.Key, Value: r.Value, Headers: usersHeaders(r)}}
+	m.copy.Headers = append(m.copy.Headers, batch.Header{Key: headerID, Value: hex.AppendEncode(nil, id[:])},
+		newNumberHeader(headerSent, numberHeader(r, headerSent, r.Timestamp)))
+	if reason == queue.Delayed {
+		due := numberHeader(r, headerDue, 0)
+		m.to = forward.Partition{Topic: p.delays, Index: delayLevel(due - now)}
+		m.copy.Headers = append(m.copy.Headers, newNumberHeader(headerDue, due), newNumberHeader(headerSpilled, r.Offset),
+			batch.Header{Key: headerTarget, Value: hex.AppendEncode(nil, partitionBytes(u.address()))})
+		return m
+	}
+	m.dead = true
+	m.to = forward.Partition{Topic: p.deadLetters, Index: forward.PartitionOf(r.Key, p.deadLetterPartitions)}
+	m.copy.Headers = append(m.copy.Headers, batch.Header{Key: headerSource, Value: []byte(p.name)})
+	return m
+}
+
+// planRelay moves a record of the delay topic down, or home once it is due.
+func (u *unit) planRelay(r *batch.Record, now int64) move {
+	m := move{offset: r.Offset, copy: batch.Record{Key: r.Key, Value: r.Value, Headers: r.Headers}}
+	if due := numberHeader(r, headerDue, 0); due > now {
+		m.to = forward.Partition{Topic: u.partition.TopicID(), Index: delayLevel(due - now)}
+		return m
+	}
+	m.home = true
+	m.copy.Headers = slices.DeleteFunc(slices.Clone(r.Headers), func(h batch.Header) bool { return h.Key == headerTarget })
+	target, _ := hex.DecodeString(string(header(r, headerTarget)))
+	if n := len(m.to.Topic); len(target) == n+4 { // otherwise it has no queue, as if that was deleted
+		m.to = forward.Partition{Topic: metadata.UUID(target[:n]), Index: int32(binary.BigEndian.Uint32(target[n:]))}
+	}
+	return m
+}
+
+// beginMove follows a write, so that a leader that was replaced cannot copy a message that was accepted since.
+func (u *unit) beginMove(m move) {
+	done := func(_ int, _ int64, err error) {
+		if m.home && errors.Is(err, replica.ErrUnknownPartition) && !u.exists(m.to.Topic) {
+			err = nil // it goes with its queue
+		}
+		if err == nil && m.dead {
+			u.Counters.DeadLettered.Add(1)
+		}
+		if u.endMove(m.offset, err == nil) && !u.deps.Supervisor.Draining() {
+			u.h.Log().Warn("failed to move a dead or delayed message; it stays in its queue, and is tried again",
+				"topic_id", u.partition.TopicID(), "offset", m.offset, "to_topic_id", m.to.Topic, "error", err)
+		}
+		u.partition.VisitQueueBy(u.wall() + promptVisitMs)
+	}
+	u.deps.Forwarder.Publish(&forward.Publication{To: m.to, Records: []batch.Record{m.copy}, Done: done})
+}
+
+// endMove reports whether this is the first of a series of failures.
+func (u *unit) endMove(offset int64, durable bool) (firstFailure bool) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	firstFailure, u.moveFailed = !durable && !u.moveFailed, !durable
+	u.d.Moved(offset, durable, u.wall())
+	u.commitLocked()
+	u.announce()
+	return firstFailure
+}

@@ -1,0 +1,157 @@
+package queueing
+
+import (
+	"encoding/hex"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/weirmq/weir/broker/batch"
+	"github.com/weirmq/weir/broker/internal/forward"
+	"github.com/weirmq/weir/broker/internal/replica"
+	"github.com/weirmq/weir/broker/internal/topicconfig"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/fanout"
+)
+
+const (
+	// fifoBatchBytes ends a batch for a FIFO queue, unless its first message alone is larger.
+	fifoBatchBytes = 1 << 20
+	// callsAtOnce bounds the partitions or queues that one call addresses at a time.
+	callsAtOnce = 128
+)
+
+var errBehindFailure = replica.Explain(forward.ErrUnavailable, "an earlier message could not be stored")
+
+// Send stores messages in order, and returns an outcome for each. After an error none was stored.
+func (s *Service) Send(sc *host.Scope, name string, messages []Message) ([]Sent, error) {
+	if len(messages) > BatchMax {
+		return nil, invalid("a batch has at most %d messages", BatchMax)
+	}
+	t, err := s.find(sc, name)
+	if err != nil {
+		return nil, err
+	}
+	return s.send(sc, t, messages), nil
+}
+
+// outgoing is the messages of one call for one partition.
+type outgoing struct {
+	records []batch.Record
+	results []*Sent
+}
+
+func (s *Service) send(sc *host.Scope, t *replica.Topic, messages []Message) []Sent {
+	q := queueOf(t)
+	results := make([]Sent, len(messages))
+	byPartition := map[int32]*outgoing{}
+	unkeyed := int32(s.pick(len(t.Partitions)))
+	for i := range messages {
+		m, sent := &messages[i], &results[i]
+		sent.Offset, sent.Partition = -1, unkeyed
+		if sent.Err = checkMessage(q, m); sent.Err != nil {
+			continue
+		}
+		record := s.recordOf(q, m)
+		if m.Key != nil || q.FIFO {
+			sent.Partition = forward.PartitionOf(m.Key, len(t.Partitions))
+		}
+		out := byPartition[sent.Partition]
+		if out == nil {
+			out = &outgoing{}
+			byPartition[sent.Partition] = out
+		}
+		out.records, out.results = append(out.records, record), append(out.results, sent)
+		sent.Err = errBehindFailure // until it is tried
+	}
+	partitions := slices.Sorted(maps.Keys(byPartition))
+	_ = fanout.Each(sc, s.h, len(partitions), callsAtOnce, func(sc *host.Scope, i int) error {
+		s.sendTo(sc, forward.Partition{Topic: t.ID, Index: partitions[i]}, q.FIFO, byPartition[partitions[i]])
+		return nil
+	})
+	return results
+}
+
+func checkMessage(q *topicconfig.Queue, m *Message) error {
+	extras := sizeOf(&batch.Record{Key: m.Key, Headers: m.Headers})
+	switch {
+	case len(m.Body) > q.MaxBytes:
+		return replica.Explain(batch.ErrTooLarge,
+			fmt.Sprintf("the message has %d bytes; the queue's limit is %d", len(m.Body), q.MaxBytes))
+	case extras > ExtrasMax:
+		return replica.Explain(batch.ErrTooLarge,
+			fmt.Sprintf("the message's key and headers take %d bytes; the limit is %d", extras, ExtrasMax))
+	case slices.ContainsFunc(m.Headers, isOwnHeader):
+		return invalid("the names of headers that begin with %s are reserved", headerPrefix)
+	case m.DedupID != "" && !q.FIFO:
+		return invalid("only FIFO queues deduplicate messages")
+	case len(m.DedupID) > NameMax:
+		return invalid("a deduplication id has at most %d bytes", NameMax)
+	case m.Delay == nil:
+		return nil
+	case *m.Delay > 0 && q.FIFO:
+		return invalid("a FIFO queue has no delay per message; set the queue's")
+	case *m.Delay > 0 && !q.Declared():
+		return invalid("a Kafka topic cannot delay messages; create a queue")
+	}
+	return checkDuration("delay", *m.Delay, DelayMax)
+}
+
+func (s *Service) recordOf(q *topicconfig.Queue, m *Message) batch.Record {
+	r := batch.Record{Key: m.Key, Value: m.Body, Headers: slices.Clip(m.Headers)}
+	delay := q.Delay + min(q.Delay, 1) // as atLeastMs
+	if m.Delay != nil && !q.FIFO {
+		delay = atLeastMs(*m.Delay)
+	}
+	if delay > 0 {
+		r.Headers = append(r.Headers, newNumberHeader(headerDue, s.wall()+delay))
+	}
+	if q.FIFO {
+		id := []byte(m.DedupID)
+		if len(id) == 0 { // retries between brokers depend on it
+			id = hex.AppendEncode(nil, s.deps.Member.NewID())
+		}
+		r.Headers = append(r.Headers, batch.Header{Key: headerDedup, Value: id})
+	}
+	return r
+}
+
+func (s *Service) sendTo(sc *host.Scope, to forward.Partition, fifo bool, out *outgoing) {
+	if fifo {
+		s.sendFIFO(sc, to, out)
+	} else {
+		for i, p := range s.deps.Forwarder.PublishAndWait(sc, to, out.records...) {
+			out.results[i].Offset, out.results[i].Err = p.Offset, translate(p.Err)
+		}
+	}
+	for _, sent := range out.results {
+		if sent.Err == nil {
+			sent.ID = idAt(to, sent.Offset)
+			s.Counters.Sent.Add(1)
+		}
+	}
+}
+
+// sendFIFO stops at the first failure, so that no message overtakes one that its client will send again.
+func (s *Service) sendFIFO(sc *host.Scope, to forward.Partition, out *outgoing) {
+	for records, results := out.records, out.results; len(records) > 0; {
+		n := 1
+		for size := sizeOf(&records[0]); n < len(records) && size+sizeOf(&records[n]) <= fifoBatchBytes; n++ {
+			size += sizeOf(&records[n])
+		}
+		got, err := s.call(sc, request{op: opSendFIFO, topic: to.Topic, records: records[:n]}, to.Index)
+		if err == nil && len(got.sent) != n {
+			err = replica.Explain(replica.ErrUnknownOutcome, errMalformed.Error())
+		}
+		for i, sent := range results[:n] {
+			sent.Err = err
+			if err == nil {
+				sent.Offset, sent.Duplicate = got.sent[i].Offset, got.sent[i].Duplicate
+			}
+		}
+		if err != nil {
+			return
+		}
+		records, results = records[n:], results[n:]
+	}
+}

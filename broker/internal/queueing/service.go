@@ -1,0 +1,162 @@
+package queueing
+
+import (
+	"errors"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"github.com/weirmq/weir/broker/batch"
+	"github.com/weirmq/weir/broker/internal/admin"
+	"github.com/weirmq/weir/broker/internal/clientmem"
+	"github.com/weirmq/weir/broker/internal/forward"
+	"github.com/weirmq/weir/broker/internal/replica"
+	"github.com/weirmq/weir/broker/internal/session"
+	"github.com/weirmq/weir/broker/internal/share"
+	"github.com/weirmq/weir/broker/internal/storage"
+	"github.com/weirmq/weir/broker/internal/supervisor"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/rpc"
+)
+
+const (
+	methodOperate = rpc.BulkMethod | 101
+	methodAwait   = rpc.BulkMethod | 102 // apart, so that idle consumers cannot keep the others waiting
+)
+
+// Deps are the parts of the broker that a Service uses.
+type Deps struct {
+	Supervisor *supervisor.Supervisor
+	Member     *session.Member
+	Storage    *storage.Storage
+	Topics     *replica.Topics
+	Partitions *replica.Partitions
+	Admin      *admin.Admin
+	Forwarder  *forward.Forwarder
+	State      *share.Queues
+	Memory     clientmem.Share
+	// SweepEvery is how often consumed and expired records are deleted, and idle queues unloaded.
+	SweepEvery time.Duration
+}
+
+// Counters count messages since the broker started: Sent where they are accepted, the others at the leader.
+type Counters struct {
+	Sent, Received, Accepted, Expired, DeadLettered atomic.Int64
+}
+
+// Service is one broker's part in serving queues. It is safe for concurrent use.
+type Service struct {
+	Counters Counters
+
+	deps          Deps
+	h             host.Host
+	operate, poll *forward.Endpoint
+	filters       map[string]func(string) (Matcher, error) // constant once the broker starts
+	leveled       atomic.Bool                              // the cluster has the feature level
+	rotation      atomic.Uint64
+
+	turns  turns
+	leader leader
+}
+
+// New returns a Service without tasks. Call it before replica.NewManager.
+func New(deps Deps) *Service {
+	s := &Service{deps: deps, h: deps.Supervisor.Host, filters: map[string]func(string) (Matcher, error){}}
+	s.turns.init(s.h)
+	s.leader.init(s)
+	own := []error{ErrNotFound, ErrInvalid, ErrLimit}
+	s.operate = deps.Forwarder.NewEndpoint(methodOperate, "broker.queue.operate", s.leader.serve, own...)
+	s.poll = deps.Forwarder.NewEndpoint(methodAwait, "broker.queue.await", s.leader.serve, own...)
+	deps.Topics.Reserve(delayTopicSpec())
+	return s
+}
+
+// RegisterFilter defines a Filter.Kind. Call it while the broker is constructed.
+func (s *Service) RegisterFilter(kind string, compile func(expression string) (Matcher, error)) {
+	s.filters[kind] = compile
+}
+
+// Register makes a server respond to other brokers.
+func (s *Service) Register(server *rpc.Server) {
+	s.operate.Register(server)
+	s.poll.Register(server)
+}
+
+// Start begins the work that needs no consumer, once the broker serves.
+func (s *Service) Start() { s.deps.Supervisor.Go("broker.queue.chores", s.leader.runChores) }
+
+// CheckLevel fails until the cluster's feature level allows queues. No other call may be made before it succeeds.
+func (s *Service) CheckLevel() error {
+	if s.leveled.Load() {
+		return nil
+	}
+	err := s.deps.Forwarder.CheckLevel("a queue")
+	s.leveled.Store(err == nil)
+	return err
+}
+
+// Loaded returns how many partitions of queue groups this broker holds in memory.
+func (s *Service) Loaded() int { return len(s.leader.allUnits()) }
+
+func (s *Service) matcher(f Filter) (Matcher, error) {
+	if f == (Filter{}) {
+		return nil, nil
+	}
+	compile := s.filters[f.Kind]
+	if compile == nil {
+		return nil, invalid("unknown kind of filter %.100q", f.Kind)
+	}
+	match, err := compile(f.Expression)
+	if err != nil {
+		return nil, invalid("invalid filter %.100q: %v", f.Expression, err)
+	}
+	return match, nil
+}
+
+// pick returns a number below n. It scrambles a counter, so that queues that take turns do not each get the same.
+func (s *Service) pick(n int) int {
+	const golden = 0x9E3779B97F4A7C15
+	return int((s.rotation.Add(1) * golden >> 33) % uint64(n))
+}
+
+func (s *Service) wall() int64 { return s.h.Wall().UnixMilli() }
+
+// atLeastMs converts a duration that begins now. One more makes up for the part of this millisecond that has passed.
+func atLeastMs(d time.Duration) int64 {
+	if d <= 0 {
+		return 0
+	}
+	return (d + time.Millisecond - 1).Milliseconds() + 1
+}
+
+func invalid(format string, args ...any) error {
+	return replica.Explain(ErrInvalid, fmt.Sprintf(format, args...))
+}
+
+func notFound(kind, name string) error {
+	return replica.Explain(ErrNotFound, fmt.Sprintf("the %s %.260q does not exist", kind, name))
+}
+
+// translations turn the errors of other packages into those that callers know. The first match counts.
+var translations = []struct{ from, to error }{
+	{replica.ErrUnknownOutcome, replica.ErrUnknownOutcome}, {batch.ErrTooLarge, batch.ErrTooLarge},
+	{ErrNotFound, ErrNotFound}, {ErrConflict, ErrConflict}, {ErrInvalid, ErrInvalid}, {ErrLimit, ErrLimit},
+	{replica.ErrUnknownPartition, ErrNotFound}, {share.ErrNoQueueGroup, ErrNotFound},
+	{replica.ErrInvalidRecords, ErrInvalid}, {admin.ErrTopicName, ErrInvalid}, {admin.ErrReservedName, ErrInvalid},
+	{replica.ErrPolicy, ErrLimit}, {admin.ErrUnusable, ErrLimit}, {admin.ErrDeletionDisabled, ErrLimit},
+	{share.ErrQueuesFull, ErrLimit},
+	{replica.ErrTimeout, replica.ErrUnknownOutcome},
+}
+
+// translate keeps the text of err. What no translation matches had no effect, and is temporary.
+func translate(err error) error {
+	if err == nil {
+		return nil
+	}
+	for _, t := range translations {
+		if errors.Is(err, t.from) {
+			return replica.Explain(t.to, err.Error())
+		}
+	}
+	return replica.Explain(forward.ErrUnavailable, err.Error())
+}

@@ -1,0 +1,180 @@
+package queueing
+
+import (
+	"errors"
+	"time"
+
+	"github.com/weirmq/weir/broker/batch"
+	"github.com/weirmq/weir/broker/internal/queue"
+	"github.com/weirmq/weir/metadata"
+)
+
+// Limits. Those of the protocols are at or below them.
+const (
+	LeaseMax = 12 * time.Hour
+	DelayMax = 7 * 24 * time.Hour
+	WaitMax  = 5 * time.Minute
+	// DedupWindow is how long a FIFO queue remembers a deduplication id.
+	DedupWindow = 5 * time.Minute
+
+	// BodyMax bounds a message's body, and ExtrasMax its key, headers and deduplication id together. Headers may hold
+	// what a protocol counts as part of the body.
+	BodyMax   = 1 << 20
+	ExtrasMax = 1<<20 + 64<<10
+	// BatchMax bounds the messages or acknowledgements of one call.
+	BatchMax = 1000
+	// NameMax bounds the names of queues, groups, exchanges and bindings, and a deduplication id.
+	NameMax = 512
+	// LabelsMax bounds the tags and attributes of a queue together.
+	LabelsMax = 30_000
+)
+
+// Errors, besides replica.ErrUnknownOutcome and forward.ErrUnavailable. Each comes with a text for the client.
+var (
+	ErrNotFound = errors.New("no such queue, group, exchange or binding")
+	ErrConflict = errors.New("it exists with other settings")
+	ErrInvalid  = errors.New("invalid request")
+	ErrLimit    = errors.New("a limit or a setting of the cluster forbids it")
+
+	ErrReceipt     = queue.ErrReceipt
+	ErrNotInFlight = queue.ErrNotInFlight
+)
+
+// Settings define a queue. Zero values mean zero: start from DefaultSettings.
+type Settings struct {
+	Lease time.Duration // for a Receive that names none
+	Wait  time.Duration // likewise
+
+	// A plain topic cannot change these.
+	Delay    time.Duration // for a Message that names none
+	TTL      time.Duration // from when a message is first due in this queue; 0 is forever
+	MaxBytes int           // of a body
+	FIFO     bool          // fixed at creation
+
+	DeadLetter DeadLetter
+
+	// Tags belong to users, and Attributes to front ends. Neither is interpreted.
+	Tags, Attributes map[string]string
+}
+
+// DeadLetter says where the messages go that a queue gives up. If that queue is deleted, messages stay however often
+// they are received, and expired ones are dropped.
+type DeadLetter struct {
+	Queue       string // "" for none
+	MaxReceives int32  // a message moves when so many leases have ended; 0 is never
+	Expired     bool   // a message moves when its TTL ends, instead of being dropped
+}
+
+// DefaultSettings are those of a plain topic that nobody has altered.
+func DefaultSettings() Settings { return Settings{Lease: 30 * time.Second, MaxBytes: BodyMax} }
+
+// Info describes a queue.
+type Info struct {
+	Settings
+	Name string
+	ID   metadata.UUID // of its topic
+	// Plain is a Kafka topic, which was not declared as a queue. It is never trimmed or deleted through this package.
+	Plain             bool
+	Created, Modified int64 // Unix milliseconds; 0 if unknown
+}
+
+// Queue names what a set of competing consumers reads. With only a Name it is the queue, or plain topic, of that name.
+// With a Group it is an independent queue over a plain topic, which exists from CreateGroup on.
+type Queue struct {
+	Name   string
+	Group  string
+	Filter Filter // part of a group's identity: the same Group with another Filter is another queue
+}
+
+// Filter selects the records of a group. The zero value selects all.
+type Filter struct {
+	Kind       string // as registered with Service.RegisterFilter
+	Expression string
+}
+
+// Matcher reports whether a record belongs to a group. It must be a pure function of the record.
+type Matcher func(*batch.Record) bool
+
+// Message is what a producer sends.
+type Message struct {
+	Key     []byte // a FIFO queue's message group; for a plain topic it chooses the partition as Kafka's clients do
+	Body    []byte
+	Headers []batch.Header // none may begin with "weir.queue."
+	// Delay, unless nil, replaces the queue's. FIFO queues and plain topics refuse one above 0.
+	Delay *time.Duration
+	// DedupID is for FIFO queues. A message whose id was accepted within DedupWindow is confirmed and not stored.
+	DedupID string
+}
+
+// MessageID identifies a message. It stays the same through redeliveries, delays and dead-letter queues.
+type MessageID [16]byte
+
+// Sent is the outcome of one Message. For a duplicate it describes the original.
+type Sent struct {
+	Err       error // nil: the message is durable
+	ID        MessageID
+	Partition int32
+	Offset    int64 // ascends within a key, so it serves as a FIFO sequence number
+	Duplicate bool
+}
+
+// Receive asks for messages.
+type Receive struct {
+	Max      int            // 1 to BatchMax
+	MaxBytes int            // the first message may exceed it; 0 or more than 4 MiB is 4 MiB
+	Lease    *time.Duration // nil is the queue's; with 0 the messages stay visible, and the delivery counts
+	Wait     *time.Duration // for the first message; nil is the queue's
+}
+
+// Delivery is a received message. Its slices are the caller's. Times are Unix milliseconds.
+type Delivery struct {
+	Receipt
+	ID        MessageID
+	Key, Body []byte
+	Headers   []batch.Header
+	DedupID   string
+	Source    string // the queue that gave it up, if it is a dead letter
+
+	SentAt          int64 // to its first queue
+	FirstReceivedAt int64 // from this queue, to within 100 ms; 0 if Peek finds that it never was
+	LeasedUntil     int64 // at least the lease that was asked for, and at most 1% or a second more
+}
+
+// Receipt names one delivery. It is valid on every broker, and after moves and restarts.
+type Receipt struct {
+	Topic     metadata.UUID
+	Partition int32
+	Offset    int64
+	Count     int32 // of deliveries from this queue, this one included
+}
+
+// Ack settles a delivery.
+type Ack struct {
+	Receipt
+	// Accept removes the message for good. The receipt of any delivery will do, and repeating it succeeds.
+	Accept bool
+	// Hide, without Accept, ends the lease so long from now: 0 releases the message. It needs the latest receipt, and
+	// above 0 a lease that has not ended.
+	Hide time.Duration
+}
+
+// Stats are approximate numbers of messages. For a plain topic, Visible includes transaction markers and the records
+// that a filter has yet to look at.
+type Stats struct{ Visible, InFlight, Delayed int64 }
+
+// Exchange copies each message to the queues that are bound to it.
+type Exchange struct {
+	Name              string
+	Attributes        map[string]string // of front ends; not interpreted
+	Bindings          []Binding         // by name
+	Created, Modified int64             // Unix milliseconds
+}
+
+// Binding subscribes a queue to an exchange. It outlives its queue, but never reaches a new queue of the same name.
+type Binding struct {
+	Name              string
+	Queue             string
+	Key               string            // for the front end to match, such as a filter tag
+	Attributes        map[string]string // of front ends; not interpreted
+	Created, Modified int64             // Unix milliseconds; set by Bind
+}

@@ -1,0 +1,116 @@
+package replica
+
+import (
+	"errors"
+	"time"
+
+	"github.com/weirmq/weir/host"
+)
+
+// This file serves the queue service, which keeps state beside the partitions that this broker leads.
+
+const (
+	// queueVisitDelayMs lets one visit serve many appends.
+	queueVisitDelayMs = 50
+	// queueClockCheck bounds how late a step of the wall clock is noticed while a visit is scheduled.
+	queueClockCheck = time.Minute
+)
+
+// Bounds returns the log start offset and the last stable offset. It fails once the partition moves or is closed, but
+// does not check the fence.
+func (p *Partition) Bounds() (start, end int64, _ error) {
+	m, err := p.marks(-1, true)
+	return m.logStart, m.end, err
+}
+
+// Watch unparks parker whenever the partition grows, is trimmed or closes, until stop is called.
+func (p *Partition) Watch(parker host.Parker) (stop func()) {
+	w := &fetchWaiter{parker}
+	p.watch(w)
+	return func() { p.unwatch(w) }
+}
+
+// VisitQueueBy has AwaitQueues return the partition at a time in Unix milliseconds, or before.
+func (p *Partition) VisitQueueBy(deadline int64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.visitQueueLocked(deadline)
+}
+
+func (p *Partition) visitQueueLocked(deadline int64) {
+	if p.closed == nil && (p.queueVisit == 0 || deadline < p.queueVisit) {
+		p.queueVisit = deadline
+		p.ps.agendas[queueAgenda].deferLocked(p, deadline)
+		p.ps.queueWake.Unpark()
+	}
+}
+
+// reviewQueueLocked schedules a visit of a queue that has opened with records, or whose settings have changed.
+func (p *Partition) reviewQueueLocked() {
+	if p.config.Queue != nil && p.log != nil && p.log.LogStart() < p.log.LogEnd() {
+		p.visitQueueLocked(p.ps.h.Wall().UnixMilli() + queueVisitDelayMs)
+	}
+}
+
+// noteQueueAppendLocked schedules a visit for when the records that were just appended may expire.
+func (p *Partition) noteQueueAppendLocked() {
+	if q := p.config.Queue; q != nil && q.TTL > 0 {
+		p.visitQueueLocked(p.ps.h.Wall().UnixMilli() + max(q.TTL, queueVisitDelayMs))
+	}
+}
+
+// AwaitQueues returns the partitions whose visit is due, once there are any. Some may be opening or closed. A visit
+// must schedule the next, because all earlier calls of VisitQueueBy are forgotten. Only one task may call it.
+func (ps *Partitions) AwaitQueues(sc *host.Scope) ([]*Partition, error) {
+	agenda := &ps.agendas[queueAgenda]
+	for sc.Err() == nil {
+		now := ps.h.Wall().UnixMilli()
+		if due := agenda.take(now); len(due) > 0 {
+			for _, p := range due {
+				p.forgetQueueVisit()
+			}
+			return due, nil
+		}
+		until := host.Time(0)
+		if next := agenda.next(); next != never {
+			until = ps.h.Now().Add(time.Duration(min(next-now, queueClockCheck.Milliseconds())) * time.Millisecond)
+		}
+		if err := ps.queueWake.Park(sc, until); err != nil && !errors.Is(err, host.ErrTimeout) {
+			return nil, err
+		}
+	}
+	return nil, sc.Err()
+}
+
+func (p *Partition) forgetQueueVisit() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.queueVisit = 0
+}
+
+// next returns the earliest deadline, or never.
+func (a *agenda) next() int64 {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if len(a.deferred.parts) == 0 {
+		return never
+	}
+	return a.deferred.entry(a.deferred.parts[0]).deadline
+}
+
+// Consumed says that no consumer needs the records of a partition below Offset.
+type Consumed struct {
+	Partition *Partition
+	Offset    int64
+}
+
+// TrimConsumed deletes those of the records that are uploaded. Unlike DeleteRecords it starts no upload for the rest,
+// so that queues cost no more store requests than topics.
+func (ps *Partitions) TrimConsumed(sc *host.Scope, list []Consumed) error {
+	trims := make([]trim, len(list))
+	for i, c := range list {
+		trims[i] = trim{c.Partition, c.Offset, c.Partition.limits().version}
+	}
+	_, err := ps.trimmer.apply(sc, trims, 0)
+	return err
+}

@@ -1,0 +1,200 @@
+package share
+
+import (
+	"errors"
+	"math"
+
+	"github.com/weirmq/weir/broker/internal/admin"
+	"github.com/weirmq/weir/broker/internal/coordinator"
+	"github.com/weirmq/weir/broker/internal/queue"
+	"github.com/weirmq/weir/broker/internal/replica"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/window"
+	"github.com/weirmq/weir/rpc"
+)
+
+// Errors of Queues, besides admin.ErrUnusable, and coordinator.ErrNotAvailable, after which a command may have run.
+var (
+	ErrQueueFenced  = errors.New("the queue's state was loaded again or deleted")
+	ErrNoQueueGroup = errors.New("the queue group does not exist")
+	ErrQueuesFull   = errors.New("the memory for the state of queues is full: raise --memory, or delete unused queues")
+)
+
+// queueCallsMax bounds a broker's commands in flight. It is below what the owners' endpoint admits.
+const queueCallsMax = 1024
+
+// Queues stores the delivery state of queue groups, beside that of Kafka's share groups. It needs feature level 6,
+// and may be called on any broker.
+type Queues struct {
+	s     *Service
+	calls host.Semaphore
+}
+
+// Queues returns the access to the state of queue groups.
+func (s *Service) Queues() *Queues { return &s.queues }
+
+// QueueWriter stores the changes of one partition of a queue group, until another loads it. One task uses it at a time.
+type QueueWriter struct {
+	q       *Queues
+	command queueCommand
+	// Crowded is whether the owner of the state was short of memory at the latest load or write.
+	Crowded bool
+}
+
+// Load returns the durable state of a partition, which no earlier QueueWriter can change any more.
+func (q *Queues) Load(sc *host.Scope, g QueueGroup, partition, leaderEpoch int32) (*QueueWriter, queue.Ledger, error) {
+	r, err := q.send(sc, &queueCommand{kind: kindQueueLoad, group: g, partition: partition, leaderEpoch: leaderEpoch})
+	if err != nil {
+		return nil, queue.Ledger{}, err
+	}
+	write := queueCommand{kind: kindQueueWrite, group: g, partition: partition, stateEpoch: r.stateEpoch}
+	return &QueueWriter{q: q, command: write, Crowded: r.crowded}, r.ledger, nil
+}
+
+// Write durably applies changes in order. Without any it still proves that w is the latest writer. After an error any
+// prefix of them may be stored, and w must not be used again.
+func (w *QueueWriter) Write(sc *host.Scope, changes []queue.Entry) error {
+	room := max(1, (int(w.q.s.commandRoom())-len(w.command.group.Name))/queueEntryBytesMax)
+	for {
+		n := min(len(changes), room)
+		w.command.sequence++
+		c := w.command
+		c.changes, changes = changes[:n], changes[n:]
+		r, err := w.q.send(sc, &c)
+		w.Crowded = r.crowded
+		if err != nil || len(changes) == 0 {
+			return err
+		}
+	}
+}
+
+// CreateGroup makes a named group whose partitions begin at starts, unless it exists. Later partitions begin at 0. The
+// group is deleted after the latest expiry that any call gave it, in Unix milliseconds; 0 is never.
+func (q *Queues) CreateGroup(sc *host.Scope, g QueueGroup, starts []int64, expires int64) error {
+	if expires <= 0 {
+		expires = neverExpires
+	}
+	_, err := q.send(sc, &queueCommand{kind: kindQueueCreate, group: g, starts: starts, expires: expires})
+	return err
+}
+
+// DeleteGroup drops a named group, if it exists.
+func (q *Queues) DeleteGroup(sc *host.Scope, g QueueGroup) error {
+	_, err := q.send(sc, &queueCommand{kind: kindQueueDelete, group: g, expires: neverExpires})
+	return err
+}
+
+// queueResult is the owner's response.
+type queueResult struct {
+	verdict    verdict
+	crowded    bool
+	stateEpoch uint64
+	ledger     queue.Ledger
+}
+
+func (q *Queues) send(sc *host.Scope, c *queueCommand) (queueResult, error) {
+	s := q.s
+	sc, cancel := sc.Child(s.h.Now().Add(stateTimeout))
+	defer cancel()
+	request := c.encode()
+	for delays := retryDelays(); ; {
+		r, err := q.attempt(sc, c.group, request)
+		switch {
+		case err == nil:
+			return r, [...]error{fenced: ErrQueueFenced, full: ErrQueuesFull, noGroup: ErrNoQueueGroup}[r.verdict]
+		case errors.Is(err, admin.ErrUnusable):
+			return r, err
+		case delays.Wait(sc, s.h) != nil:
+			return r, replica.Explain(coordinator.ErrNotAvailable, "the queue's state is unavailable: "+err.Error())
+		}
+	}
+}
+
+func (q *Queues) attempt(sc *host.Scope, g QueueGroup, request []byte) (queueResult, error) {
+	s := q.s
+	if err := q.calls.Acquire(sc, 1); err != nil {
+		return queueResult{}, err
+	}
+	defer q.calls.Release(1)
+	if err := s.Admin.EnsureInternalTopic(sc, StateTopic); err != nil {
+		return queueResult{}, err
+	}
+	response, err := s.Member.Call(sc, s.h.Now().Add(callTimeout), s.router.Locate(g.key()), s.queueState, request)
+	if err != nil {
+		return queueResult{}, err
+	}
+	window.Enter(s.h, window.ShareStored)
+	return decodeQueueResult(response)
+}
+
+func (r *queueResult) encode() []byte {
+	crowded := uint64(0)
+	if r.crowded {
+		crowded = 1
+	}
+	p := appendNumbers(beginFrame(kindQueueResult), uint64(r.verdict), crowded, r.stateEpoch)
+	return endFrame(appendLedger(p, &r.ledger))
+}
+
+func decodeQueueResult(p []byte) (queueResult, error) {
+	k, r, err := openFrame(p)
+	if err != nil {
+		return queueResult{}, err
+	}
+	r.bad = k != kindQueueResult
+	out := queueResult{
+		verdict: verdict(r.number(uint64(noGroup))), crowded: r.number(1) == 1, stateEpoch: r.number(math.MaxUint64),
+		ledger: r.ledger(),
+	}
+	return out, r.finish()
+}
+
+// serveQueueState responds to a command for a queue group whose state is here.
+func (s *Service) serveQueueState(sc *host.Scope, _ *rpc.Peer, request []byte) ([]byte, error) {
+	c, err := decodeQueueCommand(request)
+	if err != nil {
+		return nil, err
+	}
+	p, err := s.router.Route(c.group.key())
+	if err != nil {
+		return nil, err
+	}
+	r, err := p.submitQueue(sc, &c, request)
+	return r.encode(), err
+}
+
+// submitQueue logs the record of c, and returns its result once it is durable. While memory is short, it refuses new
+// groups and partitions; the leaders of the others then lease fewer records, and can still finish theirs.
+func (p *statePartition) submitQueue(sc *host.Scope, c *queueCommand, record []byte) (out queueResult, _ error) {
+	limit := p.s.Storage.MaxState() / 2
+	fits := len(record) <= p.s.Storage.Log.MaxEntry()
+	results, err := p.Ask(sc, func(token uint64) {
+		newcomers, growth := p.account.Free()
+		large := p.store.queues.memory() > limit
+		out.crowded = large || growth == 0
+		if !fits || (large || newcomers == 0) && p.store.queues.adds(c) {
+			p.Reply(token, []result{{verdict: full}})
+			return
+		}
+		p.Append(c.group.Name, token, record)
+	})
+	if err != nil {
+		return out, err
+	}
+	out.verdict, out.stateEpoch = results[0].verdict, results[0].stateEpoch
+	if results[0].ledger != nil {
+		out.ledger = *results[0].ledger
+	}
+	return out, nil
+}
+
+// dropExpiredQueueGroups leaves what fails to the next round.
+func (p *statePartition) dropExpiredQueueGroups() {
+	now := p.s.h.Wall().UnixMilli()
+	_ = p.Do(func() {
+		for _, id := range p.store.queues.expired(now) {
+			c := queueCommand{kind: kindQueueDelete, group: id, expires: now}
+			p.Append(id.Name, 0, c.encode())
+		}
+	})
+}

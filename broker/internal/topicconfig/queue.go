@@ -1,0 +1,111 @@
+package topicconfig
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/weirmq/weir/metadata"
+)
+
+// A queue is defined by two settings of its topic, so that it appears and vanishes with it. Their values are JSON
+// (docs/format/queues.md). They are not in Settings, so Kafka's requests can neither see nor set them.
+const (
+	queuePrefix   = "queue."
+	queueSettings = queuePrefix + "settings"
+	queueTags     = queuePrefix + "tags"
+)
+
+// Queue is how a topic is served as a queue. Times are in milliseconds. It is immutable once it is in a Config.
+type Queue struct {
+	Name     string `json:"name,omitempty"`    // if it is not the topic's
+	Created  int64  `json:"created,omitempty"` // only if the topic was created as a queue
+	Modified int64  `json:"modified,omitempty"`
+
+	Lease    int64 `json:"lease,omitempty"`
+	Wait     int64 `json:"wait,omitempty"`
+	Delay    int64 `json:"delay,omitempty"`
+	TTL      int64 `json:"ttl,omitempty"`
+	MaxBytes int   `json:"bytes,omitempty"`
+	FIFO     bool  `json:"fifo,omitempty"`
+
+	DeadLetter   string `json:"dead,omitempty"`
+	DeadLetterID []byte `json:"deadId,omitempty"` // of its topic
+	MaxReceives  int32  `json:"receives,omitempty"`
+	MoveExpired  bool   `json:"moveExpired,omitempty"`
+
+	Attributes map[string]string `json:"attributes,omitempty"`
+}
+
+// Declared reports whether the topic was created as a queue, so that its consumed records may be deleted. q may be nil.
+func (q *Queue) Declared() bool { return q != nil && q.Created != 0 }
+
+// QueueTopic returns the other settings of a declared queue. The queue deletes its own records, so no default of the
+// cluster may. A batch holds the largest message with the headers that delays and dead letters add.
+func QueueTopic() Overrides {
+	return Overrides{
+		{Key: CleanupPolicy, Value: "delete"}, {Key: maxMessageBytes, Value: "3145728"},
+		{Key: RetentionBytes, Value: "-1"}, {Key: RetentionMs, Value: "-1"},
+	}
+}
+
+// Queue returns nil for a topic without queue settings.
+func (o Overrides) Queue() *Queue {
+	value, set := o.Get(queueSettings)
+	if !set {
+		return nil
+	}
+	q := &Queue{}
+	if json.Unmarshal([]byte(value), q) != nil {
+		return nil
+	}
+	return q
+}
+
+// QueueTags returns a new map.
+func (o Overrides) QueueTags() map[string]string {
+	tags := map[string]string{}
+	if value, set := o.Get(queueTags); set {
+		_ = json.Unmarshal([]byte(value), &tags) // WithQueue wrote it
+	}
+	return tags
+}
+
+// WithQueue returns o with other queue settings, and leaves o unchanged.
+func (o Overrides) WithQueue(q *Queue, tags map[string]string) Overrides {
+	ofQueue := func(c metadata.Config) bool { return strings.HasPrefix(c.Key, queuePrefix) }
+	next := slices.DeleteFunc(slices.Clone(o), ofQueue)
+	value, _ := json.Marshal(q) // it has only strings and numbers
+	next = append(next, metadata.Config{Key: queueSettings, Value: string(value)})
+	if len(tags) > 0 {
+		value, _ = json.Marshal(tags)
+		next = append(next, metadata.Config{Key: queueTags, Value: string(value)})
+	}
+	return next
+}
+
+// KeepQueue returns next, which a client's changes made of o, with the settings that belong to o's queue. It refuses
+// changes of those.
+func (o Overrides) KeepQueue(next Overrides, changes []Change) (Overrides, error) {
+	q := o.Queue()
+	if q == nil {
+		return next, nil
+	}
+	fixed := func(name string) bool {
+		_, ofTopic := QueueTopic().Get(name)
+		return strings.HasPrefix(name, queuePrefix) || ofTopic && q.Declared()
+	}
+	for _, c := range changes {
+		if old, _ := o.Get(c.Name); fixed(c.Name) && (c.Op != Set || c.Value != old) {
+			return nil, fmt.Errorf("the topic is a queue, so %.100s is fixed; change the queue's attributes instead", c.Name)
+		}
+	}
+	next = slices.DeleteFunc(slices.Clone(next), func(c metadata.Config) bool { return fixed(c.Key) })
+	for _, c := range o {
+		if fixed(c.Key) {
+			next = append(next, c)
+		}
+	}
+	return next, nil
+}
