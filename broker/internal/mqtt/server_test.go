@@ -1,0 +1,247 @@
+package mqtt_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/weirmq/weir/broker"
+	"github.com/weirmq/weir/broker/batch"
+	"github.com/weirmq/weir/broker/internal/mqtt"
+	"github.com/weirmq/weir/broker/internal/mqttproto"
+	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/node"
+)
+
+var (
+	device = hello{id: "device", expiry: 3600}
+	reader = hello{id: "reader", expiry: 3600}
+)
+
+func TestQoS2IsExactAcrossCrashes(t *testing.T) {
+	r := newRig(t, nil)
+	r.do(func(u *user) {
+		sub, pub := u.connect(reader), u.connect(device)
+		sub.subscribe("a/#", 2)
+		pub.publish(qos2, 7, "a/1", "x")
+		pub.publish(qos2, 8, "a/2", "y")
+		pub.expect("PUBREC 7", "PUBREC 8")
+		pub.ack(mqttproto.TypePubrel, 8)
+		pub.expect("PUBCOMP 8")
+		sub.expect("a/1=x q2 #1", "a/2=y q2 #2")
+		sub.ack(mqttproto.TypePubrec, 1)
+		sub.expect("PUBREL 1")
+	})
+	r.crash()
+	r.do(func(u *user) {
+		sub, pub := u.resume(reader), u.resume(device)
+		pub.publish(qos2|dup, 7, "a/1", "x")
+		pub.publish(qos2, 8, "a/3", "z")
+		pub.expect("PUBREC 7", "PUBREC 8")
+		sub.expect("PUBREL 1", "a/2=y q2 #2 dup", "a/3=z q2 #3", "nothing")
+	})
+}
+
+func TestResumedSessionGetsWhatItMissed(t *testing.T) {
+	newRig(t, nil).do(func(u *user) {
+		sub, pub := u.connect(reader), u.connect(hello{})
+		pub.store(0, "a", "before the subscription")
+		sub.subscribe("a", 1)
+		pub.store(0, "a", "1")
+		pub.store(0, "a", "2")
+		sub.expect("a=1 q1 #1", "a=2 q1 #2")
+		sub.ack(mqttproto.TypePuback, 1)
+		sub.disconnect()
+		pub.publish(0, 0, "a", "QoS 0")
+		pub.store(0, "b", "another topic")
+		pub.store(0, "a", "3")
+		sub = u.resume(hello{id: reader.id, expiry: 5, window: 1})
+		sub.expect("a=2 q1 #2 dup", "nothing")
+		sub.ack(mqttproto.TypePuback, 2)
+		sub.expect("a=3 q1 #3")
+		sub.hangUp()
+		u.sleep(6 * time.Second)
+		u.connect(reader).expect("nothing")
+	})
+}
+
+func TestSlowSubscriberLosesNothing(t *testing.T) {
+	const messages = 120 // three times what its queue holds
+	newRig(t, nil).do(func(u *user) {
+		slow, fast, pub := u.connect(hello{window: 2}), u.connect(hello{}), u.connect(hello{})
+		slow.subscribe("a", 1)
+		fast.subscribe("a", 0)
+		for i := range messages {
+			pub.store(0, "a", fmt.Sprintf("%-50000d", i))
+			fast.expect(fmt.Sprintf("a=%d q0 #0", i))
+		}
+		for i := 0; i < messages && slow.expect(fmt.Sprintf("a=%d q1 #%d", i, i+1)); i++ {
+			slow.ack(mqttproto.TypePuback, i+1)
+		}
+		pub.store(0, "a", "live")
+		slow.expect(fmt.Sprintf("a=live q1 #%d", messages+1), "nothing")
+	})
+}
+
+func TestRetainedMessagesSurviveAndResume(t *testing.T) {
+	r := newRig(t, nil)
+	narrow := hello{id: reader.id, expiry: 3600, window: 1}
+	r.do(func(u *user) {
+		pub := u.connect(hello{})
+		for _, m := range []string{"a/3=z", "a/1=old", "a/1=x", "a/2=y", "a/4=deleted", "a/4=", "b=other"} {
+			topic, payload, _ := strings.Cut(m, "=")
+			pub.store(retain, topic, payload)
+		}
+		sub := u.connect(narrow)
+		sub.subscribe("a/+", 1)
+		sub.expect("a/1=x q1 #1 retained", "nothing")
+	})
+	r.crash()
+	r.do(func(u *user) {
+		u.connect(hello{}).store(retain, "a/2", "new")
+		u.resume(reader).expect("a/1=x q1 #1 retained dup", "a/3=z q1 #2 retained", "a/2=new q1 #3", "nothing")
+	})
+}
+
+func TestWills(t *testing.T) {
+	r := newRig(t, nil)
+	r.do(func(u *user) {
+		sub := u.connect(reader)
+		sub.subscribe("will/+", 1)
+		u.connect(hello{id: "polite", will: "will/polite"}).disconnect()
+		lost := u.connect(hello{id: "lost", will: "will/lost"})
+		lost.publish(qos1, 1, "will/lost", "last words")
+		lost.expect("PUBACK 1")
+		lost.hangUp()
+		sub.expect("will/lost=last words q1 #1", "will/lost=gone q1 #2")
+		old := u.connect(hello{id: "twice", will: "will/twice"})
+		u.connect(hello{id: "twice", will: "will/crashed"}).store(0, "will/twice", "back")
+		old.expect("DISCONNECT 8e", "closed")
+		sub.expect("will/twice=gone q1 #3", "will/twice=back q1 #4")
+		for id := range 4 {
+			sub.ack(mqttproto.TypePuback, id+1)
+		}
+		u.sleep(2 * time.Second) // for the acknowledgements to be saved
+	})
+	r.crash()
+	r.do(func(u *user) {
+		u.resume(reader).expect("will/crashed=gone q1 #1", "nothing")
+		late := u.connect(hello{})
+		late.subscribe("will/crashed", 0)
+		late.expect("will/crashed=gone q0 #0 retained")
+	})
+}
+
+func TestBadInputEndsOnlyItsConnection(t *testing.T) {
+	newRig(t, nil).do(func(u *user) {
+		sub := u.connect(hello{})
+		sub.subscribe("#", 0)
+		for packet, want := range map[string]string{
+			"\x30\xff\xff\xff\x7f":                             "DISCONNECT 95",
+			"\x36\x00":                                         "DISCONNECT 81",
+			"\x30\x04\x00\x01#\x00":                            "DISCONNECT 90",
+			"\x30\x09\x00\x06$SYS/a\x00":                       "DISCONNECT 90",
+			"\x30\x06\x00\x00\x03\x23\x00\x01":                 "DISCONNECT 82",
+			"\x30\x07\x00\x01a\x03\x23\xff\xff":                "DISCONNECT 94",
+			"\x82\x08\x00\x01\x00\x00\x02a#\x00":               "DISCONNECT 8f",
+			"\xe0\x07\x00\x05\x11\x00\x00\x00\x01":             "DISCONNECT 82",
+			"\xf0\x00":                                         "DISCONNECT 82",
+			"\x10\x0d\x00\x04MQTT\x05\x02\x00\x00\x00\x00\x00": "DISCONNECT 82",
+		} {
+			c := u.connect(hello{})
+			c.write(packet)
+			c.expect(want, "closed")
+		}
+		u.open(hello{id: strings.Repeat("x", 1025)}).expect("CONNACK 00 85", "closed")
+		u.open(hello{id: strings.Repeat("x", 65535)}).expect("CONNACK 00 95", "closed")
+		u.dial(openAddr).expect("closed")
+		u.connect(hello{}).store(0, "a", "fine")
+		sub.expect("a=fine q0 #0")
+	})
+}
+
+func TestOlderFeatureLevelRefusesClients(t *testing.T) {
+	newRig(t, func(c *node.Config) { c.MaxLevel = metadata.LevelRecovery - 1 }).do(func(u *user) {
+		u.open(device).expect("CONNACK 00 88", "closed")
+		assert.Empty(t, u.kafka(&kmsg.MetadataRequest{Version: 4}).(*kmsg.MetadataResponse).Topics)
+	})
+}
+
+func TestEveryDeliveryIsAuthorized(t *testing.T) {
+	newRig(t, func(c *node.Config) {
+		c.Authorization = broker.Authorization{Enabled: true, SuperUsers: "User:ANONYMOUS"}
+	}).do(func(u *user) {
+		rule := func(op kmsg.ACLOperation, kind kmsg.ACLResourceType, prefix string, p kmsg.ACLPermissionType) {
+			u.kafka(&kmsg.CreateACLsRequest{Version: 1, Creations: []kmsg.CreateACLsRequestCreation{{
+				Principal: "User:ann", Host: "*", Operation: op, ResourceType: kind, ResourceName: prefix,
+				ResourcePatternType: kmsg.ACLResourcePatternTypePrefixed, PermissionType: p,
+			}}})
+		}
+		rule(kmsg.ACLOperationRead, kmsg.ACLResourceTypeGroup, "mqtt:ann", kmsg.ACLPermissionTypeAllow)
+		rule(kmsg.ACLOperationRead, kmsg.ACLResourceTypeTopic, "mqtt:a/", kmsg.ACLPermissionTypeAllow)
+		rule(kmsg.ACLOperationRead, kmsg.ACLResourceTypeTopic, "mqtt:a/secret", kmsg.ACLPermissionTypeDeny)
+		rule(kmsg.ACLOperationWrite, kmsg.ACLResourceTypeTopic, "mqtt:a/ann", kmsg.ACLPermissionTypeAllow)
+		u.open(hello{id: "ann", token: "invalid"}).expect("CONNACK 00 86")
+		u.open(hello{id: "bob", token: "ann"}).expect("CONNACK 00 87")
+		u.open(hello{id: "ann", token: "ann", will: "b"}).expect("CONNACK 00 87")
+		ann, admin := u.connect(hello{id: "ann", token: "ann"}), u.connect(hello{})
+		admin.store(retain, "a/secret", "retained")
+		ann.requestSubscription("a/secret", 0)
+		ann.expect("SUBACK 87")
+		ann.subscribe("#", 0)
+		for _, topic := range []string{"a/secret", "b", "a/open"} {
+			admin.store(0, topic, "x")
+		}
+		ann.expect("a/open=x q0 #0")
+		ann.publish(qos1, 1, "a/open", "denied")
+		ann.expect("PUBACK 1 87")
+		ann.publish(0, 0, "a/ann", "x")
+		ann.expect("a/ann=x q0 #0")
+		u.sleep(time.Minute)
+		ann.expect("DISCONNECT a0")
+	})
+}
+
+// produce appends one record to the message topic over Kafka.
+func (u *user) produce(partition int32, r batch.Record) {
+	var w batch.Builder
+	r.Timestamp = u.h.Wall().UnixMilli()
+	w.Add(r)
+	records, err := w.Append(nil)
+	assert.NoError(u.t, err)
+	response := u.kafka(&kmsg.ProduceRequest{Version: 7, Acks: -1, TimeoutMillis: 5000, Topics: []kmsg.ProduceRequestTopic{
+		{Topic: mqtt.MessageTopic, Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: partition, Records: records}}},
+	}})
+	assert.Zero(u.t, response.(*kmsg.ProduceResponse).Topics[0].Partitions[0].ErrorCode)
+}
+
+func TestSessionFollowsItsTopic(t *testing.T) {
+	newRig(t, nil).do(func(u *user) {
+		sub := u.connect(reader)
+		sub.subscribe("#", 2)
+		u.produce(0, batch.Record{Value: []byte("no key")})
+		u.produce(0, batch.Record{Key: []byte("a/+"), Value: []byte("no topic")})
+		u.produce(0, batch.Record{Key: []byte("a"), Value: []byte("Kafka"), Headers: []batch.Header{
+			{Key: "weir.mqtt", Value: []byte{0xff}}, {Key: "binary", Value: []byte{0}},
+		}})
+		sub.expect("a=Kafka q1 #1")
+		sub.ack(mqttproto.TypePuback, 1)
+
+		u.kafka(&kmsg.CreatePartitionsRequest{TimeoutMillis: 5000, Topics: []kmsg.CreatePartitionsRequestTopic{
+			{Topic: mqtt.MessageTopic, Count: 3},
+		}})
+		sub.expect("DISCONNECT 98")
+		u.produce(2, batch.Record{Key: []byte("b"), Value: []byte("new partition")})
+		sub = u.resume(reader)
+		sub.expect("b=new partition q1 #1")
+
+		u.kafka(&kmsg.DeleteTopicsRequest{Version: 3, TimeoutMillis: 5000, TopicNames: []string{mqtt.MessageTopic}})
+		sub.expect("DISCONNECT 98")
+		u.connect(hello{}).store(0, "c", "new topic")
+		u.resume(reader).expect("c=new topic q1 #1", "nothing")
+	})
+}
