@@ -129,7 +129,7 @@ var brokerArrows = map[string]arrow{
 	"broker/internal/mqttproto":   {level: 40},
 	"broker/internal/mqttsession": {level: 41, may: []string{"broker/batch", "metadata"}},
 	"broker/internal/mqtt": {level: 53, may: []string{
-		"broker/batch", "broker/internal/access", "broker/internal/acl", "broker/internal/admin",
+		"broker/batch", "broker/internal/access", "broker/internal/acl", "broker/internal/admin", "broker/internal/bus",
 		"broker/internal/clientmem", "broker/internal/coordinator", "broker/internal/forward",
 		"broker/internal/frontend", "broker/internal/mqttproto", "broker/internal/mqttsession", "broker/internal/quota",
 		"broker/internal/replica", "broker/internal/sasl", "broker/internal/session", "broker/internal/stats",

@@ -112,7 +112,9 @@ func (b *backlog) take(from place, got forward.Fetched) (advanced bool) {
 	defer c.out.wake()
 	var tree mqttproto.Tree[*subscription]
 	for _, filter := range slices.Sorted(maps.Keys(f.subscriptions)) {
-		tree.Add(filter, f.subscriptions[filter])
+		if sub := f.subscriptions[filter]; !sub.shared {
+			tree.Add(filter, sub)
+		}
 	}
 	if c.out.firstRepeat() != nil {
 		return c.out.loadRepeats(from, got, &tree)

@@ -3,6 +3,7 @@ package mqtt
 import (
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/weirmq/weir/broker/internal/mqttproto"
 	"github.com/weirmq/weir/broker/internal/mqttsession"
@@ -26,6 +27,7 @@ type feed struct {
 	cursors []cursor // by partition; nil unless the hub counts the feed
 	queue   []delivery
 	bytes   int                // of the messages in queue and in the sender
+	leases  int                // shared messages that are not completed
 	scans   []mqttsession.Scan // go before queue, which has the newer values
 	paused  bool               // a SUBSCRIBE is in progress
 	reading bool               // a backlog task runs
@@ -47,6 +49,7 @@ type delivery struct {
 	qos     byte
 	retain  bool
 	ids     []uint32 // subscription identifiers
+	lease   *lease   // of a shared message, which its queue group keeps track of instead of the session
 }
 
 // covers reports whether a subscription whose filter matches gets a message.
@@ -171,7 +174,9 @@ func (f *feed) progress() *mqttsession.Progress {
 		p.Next[i] = f.position(i)
 	}
 	for _, d := range f.queue {
-		p.Next[d.message.partition] = min(p.Next[d.message.partition], d.message.offset)
+		if d.lease == nil {
+			p.Next[d.message.partition] = min(p.Next[d.message.partition], d.message.offset)
+		}
 	}
 	return p
 }
@@ -191,11 +196,19 @@ func (f *feed) put(stored mqttsession.Subscription) {
 	if f.subscriptions == nil {
 		f.subscriptions = map[string]*subscription{}
 	}
-	sub := &subscription{Subscription: stored, feed: f}
+	sub := &subscription{Subscription: stored, feed: f, shared: isShared(stored), expiry: f.c.expiry}
 	f.subscriptions[sub.Filter] = sub
 	f.filterBytes += len(sub.Filter)
 	f.c.reserve(subscriptionBytes(sub.Filter, len(f.cursors)))
-	f.c.hub.tree.Add(sub.Filter, sub)
+	if sub.shared {
+		f.c.hub.join(sub)
+	} else {
+		f.c.hub.tree.Add(sub.Filter, sub)
+	}
+}
+
+func isShared(sub mqttsession.Subscription) bool {
+	return strings.HasPrefix(sub.Filter, mqttproto.SharePrefix)
 }
 
 // drop removes a subscription, and reports whether there was one. Both locks are held.
@@ -207,7 +220,11 @@ func (f *feed) drop(filter string) bool {
 	delete(f.subscriptions, filter)
 	f.filterBytes -= len(filter)
 	f.c.reserve(-subscriptionBytes(filter, len(f.cursors)))
-	f.c.hub.tree.Remove(filter, sub)
+	if sub.shared {
+		f.c.hub.leave(sub)
+	} else {
+		f.c.hub.tree.Remove(filter, sub)
+	}
 	return true
 }
 
@@ -228,12 +245,15 @@ func (f *feed) resume(sc *host.Scope, stored *mqttsession.Session) error {
 		return errTopicsChanged // this broker has yet to learn of new partitions
 	}
 	sameLog := p.Topic == c.hub.messages
+	needsBacklog := slices.ContainsFunc(stored.Subscriptions, func(s mqttsession.Subscription) bool { return !isShared(s) })
 	f.locked(func() {
 		c.hub.attach(ends)
 		f.cursors = make([]cursor, len(ends))
 		for i := range f.cursors {
 			at := &f.cursors[i]
-			if sameLog && i < len(p.Next) {
+			if !needsBacklog {
+				at.next = max(ends[i], c.hub.tails[i].next.Load())
+			} else if sameLog && i < len(p.Next) {
 				at.next = min(p.Next[i], ends[i]) // after a restore the log may end earlier
 			}
 			at.behind, at.resumedAt = at.next < c.hub.tails[i].next.Load(), ends[i]
@@ -272,6 +292,7 @@ func (f *feed) detach(accepted bool) (last *mqttsession.Progress) {
 		}
 		for _, d := range f.queue {
 			f.release(d.message)
+			f.endLease(d.lease, false)
 		}
 		f.c.out.releaseAll()
 		f.c.hub.attached--

@@ -19,6 +19,7 @@ type flight struct {
 	mqttsession.Flight
 	repeat   bool     // it has yet to be sent on this connection
 	delivery delivery // of a repeat, once it has been read
+	lease    *lease   // of a shared message
 }
 
 func (s *sender) find(id uint16) int {
@@ -37,10 +38,12 @@ func (s *sender) begin(d delivery) {
 			s.lastID++
 		}
 		p.ack.ID = s.lastID
-		s.flights = append(s.flights, &flight{Flight: mqttsession.Flight{
+		s.flights = append(s.flights, &flight{lease: d.lease, Flight: mqttsession.Flight{
 			ID: s.lastID, QoS: d.qos, Retain: d.retain, Partition: d.message.partition, Offset: d.message.offset,
 		}})
-		s.c.saver.dirty = true
+		s.c.saver.dirty = s.c.saver.dirty || d.lease == nil
+	} else {
+		s.c.feed.endLease(d.lease, true)
 	}
 	if d.qos == 2 {
 		// The client recognizes a repetition only by its identifier, so that must survive a crash.
@@ -73,6 +76,7 @@ func (s *sender) acknowledged(ack mqttproto.Ack) {
 
 func (s *sender) finish(i int) {
 	s.endRepeat(s.flights[i])
+	s.c.feed.endLease(s.flights[i].lease, true)
 	s.flights = slices.Delete(s.flights, i, i+1)
 	if len(s.flights) == 0 {
 		s.flights = nil
@@ -93,9 +97,11 @@ func (s *sender) release(f *flight) {
 }
 
 func (s *sender) storedFlights() []mqttsession.Flight {
-	stored := make([]mqttsession.Flight, len(s.flights))
-	for i, f := range s.flights {
-		stored[i] = f.Flight
+	stored := make([]mqttsession.Flight, 0, len(s.flights))
+	for _, f := range s.flights {
+		if f.lease == nil {
+			stored = append(stored, f.Flight)
+		}
 	}
 	return stored
 }

@@ -30,7 +30,8 @@ type hub struct {
 
 	mu       host.Mutex // guards the fields below
 	tree     mqttproto.Tree[*subscription]
-	attached int // feeds
+	shares   map[string]*share // by filter; their members are not in tree
+	attached int               // feeds
 	tails    []tail
 	matches  []*subscription // for dispatch
 	feeds    []*feed         // for dispatch
@@ -46,11 +47,13 @@ type tail struct {
 // subscription is immutable.
 type subscription struct {
 	mqttsession.Subscription
-	feed *feed
+	feed   *feed
+	shared bool
+	expiry uint32 // of its session
 }
 
 func newHub(s *Server, l layout) *hub {
-	h := &hub{layout: l, s: s, tails: make([]tail, l.partitions)}
+	h := &hub{layout: l, s: s, tails: make([]tail, l.partitions), shares: map[string]*share{}}
 	h.scope, h.cancel = s.root().Child(0)
 	h.mu.Init(s.h)
 	partitions := make([]forward.Partition, l.partitions)

@@ -1,7 +1,6 @@
 package mqtt
 
 import (
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"strconv"
@@ -49,29 +48,7 @@ func (l layout) partition(index int32) forward.Partition {
 }
 
 // partitionOf places a key as Kafka's default partitioner does, so that both protocols keep one order for a topic.
-func (l layout) partitionOf(key []byte) int32 {
-	if l.partitions == 1 {
-		return 0
-	}
-	return int32(murmur2(key)&0x7fffffff) % l.partitions
-}
-
-func murmur2(data []byte) uint32 {
-	const seed, m = 0x9747b28c, 0x5bd1e995
-	h := seed ^ uint32(len(data))
-	for ; len(data) >= 4; data = data[4:] {
-		k := binary.LittleEndian.Uint32(data) * m
-		h = h*m ^ (k^k>>24)*m
-	}
-	for i, b := range data {
-		h ^= uint32(b) << (8 * i)
-	}
-	if len(data) > 0 {
-		h *= m
-	}
-	h = (h ^ h>>13) * m
-	return h ^ h>>15
-}
+func (l layout) partitionOf(key []byte) int32 { return forward.PartitionOf(key, int(l.partitions)) }
 
 // logs finds and creates the topics.
 type logs struct {

@@ -224,6 +224,7 @@ func (s *sender) beginNext(filter *deliveryFilter) bool {
 		return more
 	case filter.expired(d.message) || !filter.allows(d):
 		s.c.feed.release(d.message)
+		s.c.feed.endLease(d.lease, true)
 	default:
 		s.begin(d)
 	}
@@ -261,6 +262,7 @@ func (s *sender) releaseAll() {
 	}
 	for _, f := range s.flights {
 		s.endRepeat(f)
+		s.c.feed.endLease(f.lease, false)
 	}
 	s.queue, s.flights = nil, nil
 }

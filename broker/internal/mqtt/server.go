@@ -8,7 +8,7 @@
 //
 // A connection has one task that reads. Those that write, save the session and catch up run only while they have work.
 //
-// Lock order: Server.mu, hub.mu, conn.mu, retainedStore.mu.
+// Lock order: Server.mu, hub.mu, conn.mu, then retainedStore.mu or share.mu.
 package mqtt
 
 import (
@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/broker/internal/admin"
+	"github.com/weirmq/weir/broker/internal/bus"
 	"github.com/weirmq/weir/broker/internal/clientmem"
 	"github.com/weirmq/weir/broker/internal/coordinator"
 	"github.com/weirmq/weir/broker/internal/forward"
@@ -57,6 +58,7 @@ type Deps struct {
 	Topics       *replica.Topics
 	Admin        *admin.Admin
 	Forwarder    *forward.Forwarder
+	Bus          *bus.Bus
 	ClientMemory *clientmem.Pool
 	Coordinators *coordinator.Memory
 }
@@ -96,6 +98,7 @@ func NewServer(deps Deps, listeners []frontend.Listener) *Server {
 	s.backlog.Init(s.h, backlogReadsMax)
 	s.logs.init(s)
 	s.owner.init(s)
+	deps.Bus.RegisterFilter(filterKind, compileFilter)
 	s.evictions = rpc.Endpoint{
 		Method: methodEvict, Name: "broker.mqtt.evict", Handler: s.serveEvict, Concurrency: forward.CallsMax,
 	}

@@ -245,3 +245,30 @@ func TestSessionFollowsItsTopic(t *testing.T) {
 		u.resume(reader).expect("c=new topic q1 #1", "nothing")
 	})
 }
+
+func TestSharedSubscriptionDeliversEachMessageToOneMember(t *testing.T) {
+	const filter = "$share/workers/jobs/+"
+	r := newRig(t, nil)
+	r.do(func(u *user) {
+		first, second, pub := u.connect(hello{window: 1}), u.connect(reader), u.connect(hello{})
+		pub.store(retain, "jobs/0", "before the group")
+		first.requestSubscription(filter, 2)
+		first.expect("SUBACK 01")
+		pub.store(0, "other", "x")
+		pub.store(0, "jobs/1", "a")
+		first.expect("jobs/1=a q1 #1")
+		second.subscribe(filter, 1)
+		pub.store(0, "jobs/2", "b")
+		second.expect("jobs/2=b q1 #1")
+		second.ack(mqttproto.TypePuback, 1)
+		second.expect("nothing", "nothing", "nothing") // the first member's lease is renewed
+		first.hangUp()
+		second.expect("jobs/1=a q1 #2")
+		second.ack(mqttproto.TypePuback, 2)
+		second.disconnect()
+		u.sleep(10 * time.Minute)
+		pub.store(0, "jobs/3", "offline")
+	})
+	r.crash()
+	r.do(func(u *user) { u.resume(reader).expect("jobs/3=offline q1 #1", "nothing") })
+}

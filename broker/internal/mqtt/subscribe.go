@@ -1,10 +1,12 @@
 package mqtt
 
 import (
+	"errors"
 	"slices"
 	"strings"
 
 	"github.com/weirmq/weir/broker/internal/acl"
+	"github.com/weirmq/weir/broker/internal/bus"
 	"github.com/weirmq/weir/broker/internal/forward"
 	"github.com/weirmq/weir/broker/internal/mqttproto"
 	"github.com/weirmq/weir/broker/internal/mqttsession"
@@ -17,13 +19,18 @@ const (
 	filterBytesMax   = 1 << 20
 	// levelBytes is the memory of a node in the hub's tree.
 	levelBytes = 160
+	// shareBytes is the memory of a share, mostly the stacks of its tasks.
+	shareBytes = 32 << 10
 )
 
 var errMemoryFull = mqttproto.Errorf(mqttproto.QuotaExceeded,
 	"the broker's client memory is full; raise --memory or add brokers")
 
-// subscriptionBytes estimates the memory of a subscription, as if it shared no level with another.
+// subscriptionBytes estimates the memory of a subscription, as if it had nothing in common with another.
 func subscriptionBytes(filter string, partitions int) int {
+	if strings.HasPrefix(filter, mqttproto.SharePrefix) {
+		return shareBytes + 2*len(filter)
+	}
 	return levelBytes*(1+mqttproto.Levels(filter)) + 2*len(filter) + 8*partitions
 }
 
@@ -96,9 +103,12 @@ func (r *subscribeRequest) refuse(i int, why *mqttproto.Error) {
 
 // check returns why the client cannot subscribe to a filter.
 func (r *subscribeRequest) check(filter string) *mqttproto.Error {
-	_, filter, shared := mqttproto.CutShare(filter)
-	if shared {
-		return mqttproto.Errorf(mqttproto.Unsupported, "shared subscriptions are not supported")
+	name, filter, shared := mqttproto.CutShare(filter)
+	if shared { // a member takes messages from the others
+		group := resourcePrefix + mqttproto.SharePrefix + name
+		if err := r.c.client.Authorize("MQTT SUBSCRIBE", acl.Read, acl.Group, group); err != nil {
+			return &mqttproto.Error{Code: mqttproto.NotAuthorized, Reason: err.Error()}
+		}
 	}
 	if strings.HasPrefix(filter, systemPrefix) {
 		return mqttproto.Errorf(mqttproto.Unsupported, "there are no $SYS topics; use the broker's metrics")
@@ -120,6 +130,8 @@ func (r *subscribeRequest) subscribe(sc *host.Scope) error {
 	for i, filter := range r.Filters {
 		if refusal := r.check(filter); refusal != nil {
 			r.refuse(i, refusal)
+		} else if err := r.createShare(sc, i); err != nil {
+			return err
 		}
 	}
 	ends, err := c.hub.ends.get(sc)
@@ -158,11 +170,33 @@ func (r *subscribeRequest) subscribe(sc *host.Scope) error {
 	return nil
 }
 
+// createShare makes the queue group of a shared subscription exist, and does nothing for another.
+func (r *subscribeRequest) createShare(sc *host.Scope, i int) error {
+	c, filter := r.c, r.Filters[i]
+	if !strings.HasPrefix(filter, mqttproto.SharePrefix) {
+		return nil
+	}
+	if !c.s.state.Fits(int64(subscriptionBytes(filter, 0))) {
+		r.refuse(i, errMemoryFull)
+		return nil
+	}
+	err := c.s.createShare(sc, shareQueue(filter), c.expiry)
+	if errors.Is(err, bus.ErrLimit) || errors.Is(err, bus.ErrInvalid) {
+		r.refuse(i, &mqttproto.Error{Code: mqttproto.QuotaExceeded, Reason: err.Error()})
+		return nil
+	}
+	return err
+}
+
 // add makes one subscription. Both locks are held.
 func (r *subscribeRequest) add(i int, from []int64) {
 	c, f := r.c, &r.c.feed
 	options := r.Options[i]
 	sub := mqttsession.Subscription{Filter: r.Filters[i], Options: byte(options), ID: r.SubscriptionID, From: from}
+	if isShared(sub) {
+		options = options.WithQoS(min(options.QoS(), 1)) // a queue delivers at least once
+		sub.Options, sub.From = byte(options), nil
+	}
 	old := f.subscriptions[sub.Filter]
 	switch {
 	case old != nil:
@@ -178,7 +212,7 @@ func (r *subscribeRequest) add(i int, from []int64) {
 	f.put(sub)
 	r.codes[i] = mqttproto.Code(options.QoS())
 	r.changes.Subscribe = append(r.changes.Subscribe, sub)
-	if options.SendsRetained(old == nil) {
+	if options.SendsRetained(old == nil) && !isShared(sub) {
 		r.scans = append(r.scans, sub.Filter)
 	}
 }
