@@ -132,6 +132,7 @@ var brokerArrows = map[string]arrow{
 		"broker/batch", "broker/internal/access", "broker/internal/acl", "broker/internal/admin", "broker/internal/bus",
 		"broker/internal/clientmem", "broker/internal/coordinator", "broker/internal/forward",
 		"broker/internal/frontend", "broker/internal/mqttproto", "broker/internal/mqttsession", "broker/internal/quota",
+		"broker/internal/queueing",
 		"broker/internal/replica", "broker/internal/sasl", "broker/internal/session", "broker/internal/stats",
 		"broker/internal/storage", "broker/partition", "host", "internal/backoff", "metadata", "rpc", "stream",
 	}},

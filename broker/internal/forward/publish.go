@@ -43,6 +43,9 @@ type Publication struct {
 // for a reason other than its own content, all that are not yet sent fail with ErrUnavailable. The zero value is ready.
 type Chain struct{ broken atomic.Bool }
 
+// Break fails the records of the chain that are not yet sent.
+func (c *Chain) Break() { c.broken.Store(true) }
+
 // Publish queues records and returns at once. Records that arrive while a partition has a batch in flight form its
 // next batch. One that the topic refuses fails alone.
 func (f *Forwarder) Publish(p *Publication) { f.publisher.enqueue(p) }

@@ -1,17 +1,15 @@
 package mqtt
 
 import (
+	"fmt"
 	"maps"
 	"slices"
-	"time"
 
+	"github.com/weirmq/weir/broker/batch"
 	"github.com/weirmq/weir/broker/internal/forward"
 	"github.com/weirmq/weir/broker/internal/mqttproto"
 	"github.com/weirmq/weir/host"
 )
-
-// memoryRetry is how long a subscriber with nothing to send waits when others hold the memory for deliveries.
-const memoryRetry = 100 * time.Millisecond
 
 // backlog is the task that reads the log for one feed: first the deliveries that a resumed session repeats, then the
 // partitions in which it is behind.
@@ -34,7 +32,7 @@ func (f *feed) wantedRead() (place, bool) {
 	if repeat := f.c.out.firstRepeat(); repeat != nil {
 		return place{repeat.Partition, repeat.Offset}, repeat.delivery.message == nil
 	}
-	if f.bytes > queueBytesMax/2 {
+	if f.stalled || f.bytes > queueBytesMax/2 {
 		return place{}, false
 	}
 	for range f.cursors {
@@ -62,20 +60,10 @@ func (f *feed) refill() {
 func (b *backlog) run(sc *host.Scope, from place) {
 	c, s := b.c, b.c.s
 	b.reader = s.deps.Forwarder.NewReader()
-	for wanted := true; wanted; {
-		advanced := b.rejoin(from)
-		if !advanced {
-			if s.backlog.Acquire(sc, 1) != nil {
-				return
-			}
-			got, err := b.reader.Read(sc, c.hub.partition(from.partition), from.offset, readBytes, 0)
-			advanced = err == nil && b.take(from, got)
-			s.backlog.Release(1)
-			if err != nil && sc.Err() == nil {
-				s.warn("failed to read messages for an MQTT subscriber; retrying", "error", err)
-			}
-		}
-		if !advanced && s.h.Sleep(sc, memoryRetry) != nil {
+	for wanted, delays := true, retryDelays(); wanted; {
+		if b.rejoin(from) || b.read(sc, from) {
+			delays = retryDelays()
+		} else if delays.Wait(sc, s.h) != nil {
 			return
 		}
 		c.mu.Lock()
@@ -83,6 +71,74 @@ func (b *backlog) run(sc *host.Scope, from place) {
 		c.feed.reading = wanted
 		c.mu.Unlock()
 	}
+}
+
+// read reports whether it got the feed any further.
+func (b *backlog) read(sc *host.Scope, from place) bool {
+	c, s := b.c, b.c.s
+	if s.backlog.Acquire(sc, 1) != nil {
+		return false
+	}
+	defer s.backlog.Release(1)
+	got, err := b.reader.Read(sc, c.hub.partition(from.partition), from.offset, readBytes, 0)
+	if err != nil {
+		if sc.Err() == nil {
+			s.warn("failed to read messages for an MQTT subscriber; retrying", "error", err)
+		}
+		return false
+	}
+	if got.Start > from.offset {
+		s.warn("retention has deleted messages that an MQTT subscriber had not read; raise retention.ms of the topic "+
+			MessageTopic, "client_id", fmt.Sprintf("%.100s", c.clientID), "records", got.Start-from.offset)
+	}
+	tree := b.tree()
+	return b.take(from, got, tree, match(tree, got.Records, from.partition))
+}
+
+// tree returns the feed's subscriptions. Building and matching hold no lock: the hub and the forwarder wait for c.mu.
+func (b *backlog) tree() *mqttproto.Tree[*subscription] {
+	c, f := b.c, &b.c.feed
+	c.mu.Lock()
+	tree, changes := f.tree, f.changes
+	var subscriptions map[string]*subscription
+	if tree == nil {
+		subscriptions = maps.Clone(f.subscriptions)
+	}
+	c.mu.Unlock()
+	if tree != nil {
+		return tree
+	}
+	tree = &mqttproto.Tree[*subscription]{}
+	for _, filter := range slices.Sorted(maps.Keys(subscriptions)) {
+		if sub := subscriptions[filter]; !sub.shared {
+			tree.Add(filter, sub)
+		}
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if f.changes == changes {
+		f.tree = tree
+	}
+	return tree
+}
+
+// matched is a message with the subscriptions whose filters match it.
+type matched struct {
+	message       *message
+	subscriptions []*subscription
+}
+
+func match(tree *mqttproto.Tree[*subscription], records []batch.Record, partition int32) (found []matched) {
+	for i := range records {
+		topic, valid := topicOf(&records[i])
+		if !valid {
+			continue
+		}
+		if subscriptions := tree.AppendMatches(nil, topic); len(subscriptions) > 0 {
+			found = append(found, matched{newMessage(topic, &records[i], partition), subscriptions})
+		}
+	}
+	return found
 }
 
 // rejoin makes the feed live in a partition if the tail has not passed its cursor, which is at from.
@@ -95,46 +151,33 @@ func (b *backlog) rejoin(from place) (live bool) {
 		at := &f.cursors[from.partition]
 		live = at.next >= b.c.hub.tails[from.partition].next.Load()
 		if live {
-			at.behind = false
+			at.behind, f.tree = false, nil
 		}
 	})
 	return live
 }
 
 // take uses the result of a read, and reports whether that got the feed any further.
-func (b *backlog) take(from place, got forward.Fetched) (advanced bool) {
+func (b *backlog) take(from place, got forward.Fetched, tree *mqttproto.Tree[*subscription], found []matched) bool {
 	c, f := b.c, &b.c.feed
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !c.serving {
+	if !c.serving || f.tree != tree {
 		return true
 	}
 	defer c.out.wake()
-	var tree mqttproto.Tree[*subscription]
-	for _, filter := range slices.Sorted(maps.Keys(f.subscriptions)) {
-		if sub := f.subscriptions[filter]; !sub.shared {
-			tree.Add(filter, sub)
-		}
-	}
 	if c.out.firstRepeat() != nil {
-		return c.out.loadRepeats(from, got, &tree)
+		return c.out.loadRepeats(from, got, tree)
 	}
 	if from.partition < 0 {
 		return true
 	}
 	at := &f.cursors[from.partition]
-	if !at.behind || at.next != from.offset { // it was read for a delivery that has been acknowledged meanwhile
+	if !at.behind || at.next != from.offset { // the client has acknowledged the repeat, or the queue was dropped
 		return true
 	}
-	var matches []*subscription
-	for i := range got.Records {
-		r := &got.Records[i]
-		topic, valid := topicOf(r)
-		if !valid {
-			continue
-		}
-		matches = tree.AppendMatches(matches[:0], topic)
-		if len(matches) > 0 && !f.offer(newMessage(topic, r, from.partition), matches) {
+	for _, m := range found {
+		if !f.offer(m.message, m.subscriptions) {
 			return at.next > from.offset
 		}
 	}

@@ -32,7 +32,7 @@ var (
 	errShuttingDown = mqttproto.Errorf(mqttproto.ShuttingDown, "the broker is stopping; connect again")
 	errLoginExpired = mqttproto.Errorf(mqttproto.ConnectTimeMax, "the token has expired; connect with a new one")
 	errSilent       = mqttproto.Errorf(mqttproto.KeepAliveTimeout, "the client was silent for too long")
-	errStalled      = mqttproto.Errorf(mqttproto.QuotaExceeded, "the client does not read its acknowledgements")
+	errStalled      = mqttproto.Errorf(mqttproto.QuotaExceeded, "the client does not read what it is sent")
 	// errDisconnected ends the reading after a DISCONNECT.
 	errDisconnected = errors.New("the client has disconnected")
 )
@@ -154,6 +154,7 @@ func (c *conn) await(sc *host.Scope, until host.Time, condition func() bool) err
 func (c *conn) evict(sc *host.Scope) {
 	c.end(errTakenOver)
 	if c.await(sc, c.s.h.Now().Add(evictWait), func() bool { return c.closed }) != nil {
+		c.in.chain.Break()
 		c.Abort() // it may be waiting for a quota or a leader
 	}
 }
@@ -168,6 +169,7 @@ func (c *conn) tick(now host.Time) {
 	case c.loginUntil != 0 && now >= c.loginUntil:
 		c.endLocked(errLoginExpired)
 	default:
+		c.feed.tick(now)
 		c.saver.saveProgress(now)
 	}
 }
@@ -319,6 +321,9 @@ func (c *conn) close(cause error) {
 	if accepted {
 		_ = c.await(c.Scope, c.s.h.Now().Add(closeTimeout), c.isSettled) // what is later goes unacknowledged
 	}
+	if why == errTakenOver {
+		c.in.chain.Break() // or it could overwrite what the next connection publishes
+	}
 	c.setWriteDeadline(c.s.h.Now().Add(closeTimeout))
 	intact := c.out.stop()
 	var last []byte
@@ -335,8 +340,9 @@ func (c *conn) close(cause error) {
 		c.transport.discard(c.s.h.Now().Add(closeTimeout / 3))
 	}
 	c.Abort()
-	// The will follows what the client has published. The forwarder completes each record in bounded time.
-	_ = c.await(c.s.root(), 0, c.isSettled)
+	// The will follows what the client has published, which the forwarder completes in bounded time. One that is
+	// discarded must not wait: the client's next connection would publish it.
+	_ = c.await(c.s.root(), 0, func() bool { return !c.saver.running && (c.discardWill || len(c.in.pending) == 0) })
 	c.saver.disconnect(c.feed.detach(accepted))
 	c.reserve(-c.stateBytes)
 	c.s.remove(c)

@@ -209,15 +209,15 @@ func (c *conn) connectCommand(sc *host.Scope, p *mqttproto.Connect) (*mqttsessio
 	if p.Will == nil {
 		return command, nil
 	}
-	if size := len(p.Will.Topic) + len(p.Will.Payload); size > c.packetMax {
-		return nil, mqttproto.Errorf(mqttproto.TooLarge, "the will has %d bytes, and the limit is %d", size, c.packetMax)
-	}
 	if p.Will.Retain {
-		if refusal := c.hub.retained.admit(sc, p.Will); refusal != nil {
+		if refusal := c.hub.retained.admit(sc, p.Will, c.clientID); refusal != nil {
 			return nil, refusal
 		}
 	}
 	command.Will = &mqttsession.Will{Delay: p.WillDelay}
 	command.Will.Record, command.Will.Retain = newRecord(p.Will, c.clientID), p.Will.Retain
+	if refusal := c.s.logs.checkSize(c.hub.layout, &command.Will.Message); refusal != nil {
+		return nil, refusal
+	}
 	return command, nil
 }

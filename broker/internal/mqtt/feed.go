@@ -4,14 +4,22 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/weirmq/weir/broker/internal/mqttproto"
 	"github.com/weirmq/weir/broker/internal/mqttsession"
 	"github.com/weirmq/weir/host"
 )
 
-// queueBytesMax bounds the messages that wait in memory for one subscriber. The rest wait in the log.
-const queueBytesMax = 2 << 20
+const (
+	// queueBytesMax bounds the messages that wait in memory for one subscriber. The rest wait in the log.
+	queueBytesMax = 2 << 20
+	// shedAfter is for how long a subscriber may take nothing before its queue is dropped, to be read again later.
+	shedAfter = 3 * time.Second
+	// resumeFreeBytes of subscriptions resume even if the memory is full, so that others cannot lock ordinary devices
+	// out of their sessions. The limit on connections bounds them.
+	resumeFreeBytes = 8 << 10
+)
 
 // feed is the messages that a connection's subscriptions have yet to be sent. c.mu guards it. Only the reading task
 // changes the subscriptions, and it holds hub.mu too.
@@ -32,6 +40,13 @@ type feed struct {
 	paused  bool               // a SUBSCRIBE is in progress
 	reading bool               // a backlog task runs
 	turn    int                // the partition whose backlog was read last
+
+	// tree has the subscriptions for the backlog task. It is nil when they have changed, and while the feed is live.
+	tree    *mqttproto.Tree[*subscription]
+	changes int // of the subscriptions
+
+	waitingSince host.Time // the first tick at which the feed held messages and had sent none since; or 0
+	stalled      bool      // its queue was dropped, and the client has taken nothing since
 }
 
 // cursor is the position of a feed in one partition.
@@ -39,7 +54,8 @@ type cursor struct {
 	// next is the first offset that the feed has not looked at. While it is live, the tail may be further.
 	next   int64
 	behind bool
-	// resumedAt was the end of the log when the session resumed. QoS 0 messages below it are not delivered.
+	// resumedAt was the end of the log when the session resumed. QoS 0 messages below it are not delivered,
+	// unless they are retained: the client would be left with an older value.
 	resumedAt int64
 }
 
@@ -93,7 +109,7 @@ func (f *feed) offerLive(m *message) {
 func (f *feed) offer(m *message, matches []*subscription) bool {
 	at := &f.cursors[m.partition]
 	at.next = m.offset
-	if d, covered := newDelivery(m, matches...); covered && (d.qos > 0 || m.offset >= at.resumedAt) {
+	if d, covered := newDelivery(m, matches...); covered && (d.qos > 0 || m.Retain || m.offset >= at.resumedAt) {
 		if !f.hasRoom(m) {
 			return false
 		}
@@ -136,6 +152,8 @@ func (f *feed) next(take func(qos byte) bool) (d delivery, more bool) {
 		return f.nextRetained(take)
 	case len(f.queue) > 0 && take(f.queue[0].qos):
 		return pop(&f.queue), false
+	case take(1):
+		f.stalled = false
 	}
 	return delivery{}, false
 }
@@ -159,6 +177,35 @@ func (f *feed) nextRetained(take func(qos byte) bool) (d delivery, more bool) {
 	}
 	f.c.saver.dirty = true
 	return d, true
+}
+
+// tick keeps a client that takes no messages from holding the memory that others need.
+func (f *feed) tick(now host.Time) {
+	switch {
+	case f.bytes == 0:
+		f.waitingSince = 0
+	case f.waitingSince == 0:
+		f.waitingSince = now
+	case now.Sub(f.waitingSince) < shedAfter:
+	case len(f.queue) > 0:
+		f.shed()
+	case now.Sub(f.waitingSince) >= stallTimeout && !f.c.s.deliveries.share.Fits(readBytes):
+		f.c.endLocked(errStalled) // what is left is being written
+	}
+}
+
+// shed drops the queue, and falls behind at its first messages.
+func (f *feed) shed() {
+	for _, d := range slices.Backward(f.queue) {
+		if d.lease == nil {
+			at := &f.cursors[d.message.partition]
+			at.next, at.behind = d.message.offset, true
+		}
+		f.release(d.message)
+		f.endLease(d.lease, false)
+	}
+	f.queue, f.stalled = nil, true
+	f.c.out.wake() // it may have been the broker that was slow
 }
 
 // progress returns what a session has to store to resume here, or nil if the feed has no position.
@@ -198,6 +245,7 @@ func (f *feed) put(stored mqttsession.Subscription) {
 	}
 	sub := &subscription{Subscription: stored, feed: f, shared: isShared(stored), expiry: f.c.expiry}
 	f.subscriptions[sub.Filter] = sub
+	f.tree, f.changes = nil, f.changes+1
 	f.filterBytes += len(sub.Filter)
 	f.c.reserve(subscriptionBytes(sub.Filter, len(f.cursors)))
 	if sub.shared {
@@ -218,6 +266,7 @@ func (f *feed) drop(filter string) bool {
 		return false
 	}
 	delete(f.subscriptions, filter)
+	f.tree, f.changes = nil, f.changes+1
 	f.filterBytes -= len(filter)
 	f.c.reserve(-subscriptionBytes(filter, len(f.cursors)))
 	if sub.shared {
@@ -244,8 +293,17 @@ func (f *feed) resume(sc *host.Scope, stored *mqttsession.Session) error {
 	if p.Topic == c.hub.messages && len(p.Next) > len(ends) {
 		return errTopicsChanged // this broker has yet to learn of new partitions
 	}
+	needed := 0
+	for _, sub := range stored.Subscriptions {
+		needed += subscriptionBytes(sub.Filter, len(ends))
+	}
+	if needed > resumeFreeBytes && !c.s.state.Fits(int64(needed)) {
+		return errMemoryFull
+	}
 	sameLog := p.Topic == c.hub.messages
-	needsBacklog := slices.ContainsFunc(stored.Subscriptions, func(s mqttsession.Subscription) bool { return !isShared(s) })
+	needsBacklog := slices.ContainsFunc(stored.Subscriptions, func(s mqttsession.Subscription) bool {
+		return !isShared(s)
+	})
 	f.locked(func() {
 		c.hub.attach(ends)
 		f.cursors = make([]cursor, len(ends))

@@ -82,7 +82,7 @@ func (s *sender) finish(i int) {
 		s.flights = nil
 	}
 	s.c.saver.dirty = true
-	if f := &s.c.feed; len(f.queue)+len(f.scans)+s.repeats > 0 {
+	if f := &s.c.feed; len(f.queue)+len(f.scans)+s.repeats > 0 || f.stalled {
 		s.wake()
 	} else {
 		f.refill()

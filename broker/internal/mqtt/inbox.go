@@ -35,7 +35,9 @@ type inbox struct {
 	received map[uint16]struct{} // identifiers of QoS 2 messages, until PUBREL
 	failed   bool                // a message was neither stored nor refused, so no later one is acknowledged
 
-	aliases map[uint16]string // used by the reading task only
+	// Used by the reading task only.
+	aliases          map[uint16]string
+	retainsViaOutbox bool // of the latest retained message
 }
 
 // inbound is a PUBLISH from the client.
@@ -68,16 +70,27 @@ func (in *inbox) read(h mqttproto.Header) error {
 	if err != nil {
 		return err
 	}
-	c.client.Charge(quota.Produce, float64(h.Size()))
+	memory := &c.s.deps.Gateway.Memory
 	p, err := mqttproto.DecodePublish(c.encoder.Version, h.Flags, body)
+	size := h.Size() - len(p.Topic)
 	if err == nil && p.Alias != 0 {
 		err = in.resolveAlias(&p)
+	}
+	c.client.Charge(quota.Produce, float64(size+len(p.Topic)))
+	// An alias or many properties make a message much larger than its packet. To wait for the rest while holding a part
+	// could deadlock.
+	if needed := memory.Charge(int64(sizeOf(&p.Message, c.clientID))); err == nil && needed > charge+messageBytes {
+		memory.Release(charge)
+		charge = needed
+		if err := memory.Acquire(c.Scope, charge); err != nil {
+			return err
+		}
 	}
 	if err == nil {
 		err = in.accept(&p, charge)
 	}
 	if err != nil {
-		c.s.deps.Gateway.Memory.Release(charge)
+		memory.Release(charge)
 	}
 	return err
 }
@@ -120,12 +133,15 @@ func (c *conn) checkTopic(topic string) *mqttproto.Error {
 // accept takes over a message with its request memory, unless it returns an error.
 func (in *inbox) accept(p *mqttproto.Publish, charge int64) error {
 	c := in.c
-	refusal := c.checkTopic(p.Topic)
-	if refusal == nil && p.Retain {
-		refusal = c.hub.retained.admit(c.Scope, &p.Message)
-	}
 	m := &inbound{id: p.ID, qos: p.QoS, charge: charge, ready: !p.Retain}
 	m.record[0] = newRecord(&p.Message, c.clientID)
+	refusal := c.checkTopic(p.Topic)
+	if refusal == nil && p.Retain {
+		refusal = in.admitRetained(m, &p.Message)
+	}
+	if refusal == nil && in.usesOutbox(m) {
+		refusal = c.s.logs.checkSize(c.hub.layout, &mqttsession.Message{Record: m.record[0], Retain: p.Retain})
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	_, repeated := in.received[p.ID]
@@ -151,6 +167,21 @@ func (in *inbox) accept(p *mqttproto.Publish, charge int64) error {
 	return nil
 }
 
+// usesOutbox reports whether the session's owner appends a message, and not this broker.
+func (in *inbox) usesOutbox(m *inbound) bool { return m.qos == 2 && in.c.persistent }
+
+// admitRetained also keeps retained messages in order, whichever broker appends them.
+func (in *inbox) admitRetained(m *inbound, content *mqttproto.Message) *mqttproto.Error {
+	c := in.c
+	if in.usesOutbox(m) != in.retainsViaOutbox {
+		if err := c.await(c.Scope, 0, func() bool { return len(in.pending) == 0 }); err != nil {
+			return unavailable(err)
+		}
+		in.retainsViaOutbox = in.usesOutbox(m)
+	}
+	return c.hub.retained.admit(c.Scope, content, c.clientID)
+}
+
 // canRefuse reports whether an acknowledgement can carry the error. Otherwise the connection has to end.
 func (in *inbox) canRefuse(m *inbound, err *mqttproto.Error) bool {
 	return m.qos > 0 && in.c.encoder.Version == mqttproto.V5 && (err.Code == mqttproto.NotAuthorized ||
@@ -165,7 +196,7 @@ func (in *inbox) store(m *inbound) {
 		}
 		in.received[m.id] = struct{}{}
 	}
-	if m.qos == 2 && c.persistent {
+	if in.usesOutbox(m) {
 		// The identifier and the message are one command, so that a crash keeps both or neither.
 		stored := mqttsession.Message{Record: m.record[0], Retain: !m.ready}
 		u := c.saver.next(stored.Size())

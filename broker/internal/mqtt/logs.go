@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strconv"
 
+	"github.com/weirmq/weir/broker/batch"
 	"github.com/weirmq/weir/broker/internal/admin"
 	"github.com/weirmq/weir/broker/internal/forward"
 	"github.com/weirmq/weir/broker/internal/mqttproto"
@@ -82,6 +83,23 @@ func (l *logs) batchBytesMax(topic metadata.UUID) int {
 func (l *logs) packetBytesMax(of layout) int {
 	limit := l.batchBytesMax(of.messages)
 	return min(packetBytesMax, max(limit-recordOverhead, limit/2, 1))
+}
+
+// checkSize returns why the topics would refuse a message for the outbox, where nobody could tell its client.
+func (l *logs) checkSize(of layout, m *mqttsession.Message) *mqttproto.Error {
+	name, limit := MessageTopic, l.batchBytesMax(of.messages)
+	if retained := l.batchBytesMax(of.retained); m.Retain && retained < limit {
+		name, limit = RetainedTopic, retained
+	}
+	if m.Size() <= limit { // which overestimates
+		return nil
+	}
+	var w batch.Builder
+	w.Add(m.Record)
+	if encoded, err := w.Append(nil); err == nil && len(encoded) <= limit {
+		return nil
+	}
+	return mqttproto.Errorf(mqttproto.Unsupported, "the topic %s accepts at most %d bytes", name, limit)
 }
 
 // open returns the current layout, after creating what is missing of it.

@@ -25,7 +25,7 @@ const (
 const (
 	// messageBytes is the memory of a message besides its contents, and propertyBytes that of a user property.
 	messageBytes  = 256
-	propertyBytes = 32
+	propertyBytes = 64
 	// deliveryBytesMax bounds the messages that wait in memory for all subscribers of a broker.
 	deliveryBytesMax = 256 << 20
 	// A subscriber with an empty queue gets a message up to smallMessageBytes whatever the others hold, and any message
@@ -87,10 +87,8 @@ func topicOf(r *batch.Record) (string, bool) {
 // newMessage copies a record. One from a Kafka producer has QoS 1, and loses the headers that MQTT cannot carry.
 func newMessage(topic string, r *batch.Record, partition int32) *message {
 	m := &message{timestamp: r.Timestamp, partition: partition, offset: r.Offset}
-	m.size = messageBytes + len(topic) + len(r.Value)
 	headers := r.Headers
 	if len(headers) > 0 && headers[0].Key == propertiesHeader && m.parseProperties(headers[0].Value) {
-		m.size += len(headers[0].Value)
 		headers = headers[1:]
 	} else {
 		m.QoS = 1
@@ -100,10 +98,20 @@ func newMessage(topic string, r *batch.Record, partition int32) *message {
 		u := mqttproto.UserProperty{Name: h.Key, Value: string(h.Value)}
 		if mqttproto.ValidString(u.Name) && mqttproto.ValidString(u.Value) {
 			m.User = append(m.User, u)
-			m.size += propertyBytes + len(u.Name) + len(u.Value)
 		}
 	}
+	m.size = sizeOf(&m.Message, m.publisher)
 	return m
+}
+
+// sizeOf estimates the memory of a message.
+func sizeOf(m *mqttproto.Message, publisher string) int {
+	n := messageBytes + len(publisher) + len(m.Topic) + len(m.Payload) +
+		len(m.ContentType) + len(m.ResponseTopic) + len(m.Correlation)
+	for _, u := range m.User {
+		n += propertyBytes + len(u.Name) + len(u.Value)
+	}
+	return n
 }
 
 // parseProperties changes nothing unless the value is valid: any Kafka producer can write it.

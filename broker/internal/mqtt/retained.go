@@ -22,8 +22,12 @@ const (
 	retainedSweepInterval = time.Minute
 )
 
-var errRetainedFull = mqttproto.Errorf(mqttproto.QuotaExceeded,
-	"there is no room for more retained messages; delete some, or raise --memory")
+var (
+	errRetainedFull = mqttproto.Errorf(mqttproto.QuotaExceeded,
+		"there is no room for more retained messages; delete some, or raise --memory")
+	errNotCompacted = mqttproto.Errorf(mqttproto.Unsupported,
+		"retention would delete the retained message; set cleanup.policy=compact on the topic %s", RetainedTopic)
+)
 
 // retainedStore is RetainedTopic in memory. It loads on first use, and follows the log from then on.
 type retainedStore struct {
@@ -149,9 +153,12 @@ func (r *retainedStore) removeWhere(condition func(*message) bool) {
 }
 
 // admit returns why a message cannot be retained. One that deletes or shrinks another always can.
-func (r *retainedStore) admit(sc *host.Scope, m *mqttproto.Message) *mqttproto.Error {
+func (r *retainedStore) admit(sc *host.Scope, m *mqttproto.Message, publisher string) *mqttproto.Error {
 	if len(m.Payload) == 0 {
 		return nil
+	}
+	if t := r.hub.s.deps.Topics.ByID(r.hub.layout.retained); t != nil && t.Config().Delete {
+		return errNotCompacted
 	}
 	r.mu.Lock()
 	loaded := r.loaded
@@ -163,7 +170,7 @@ func (r *retainedStore) admit(sc *host.Scope, m *mqttproto.Message) *mqttproto.E
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	growth := int64(messageBytes + len(m.Topic) + len(m.Payload))
+	growth := int64(sizeOf(m, publisher))
 	if old, found := r.byTopic.Get(retainedEntry{topic: m.Topic}); found {
 		growth -= int64(old.message.size)
 	}

@@ -243,6 +243,7 @@ func (s *sender) encode(w *write, p outgoing, filter *deliveryFilter) {
 		packet.Expiry = m.remaining(filter.now())
 	}
 	w.packets = c.encoder.AppendPublishHead(w.packets, &packet)
+	c.feed.waitingSince = 0
 	w.deliveries++
 	w.payload += len(m.Topic) + len(m.Payload)
 	if len(m.Payload) > copiedBytesMax {

@@ -1,14 +1,3 @@
-// Package mqtt serves MQTT 3.1.1 and 5, over TCP and WebSocket on the same port. The broker that accepts a connection
-// serves it, and reaches the leaders of partitions through package forward.
-//
-// Every message is a record of [MessageTopic]. A broker with subscribers tails that topic once and matches locally (see
-// hub). A subscriber that is slow or resumes reads the log by itself until it reaches the tail (see feed). Sessions
-// are stored in [SessionTopic], whose leaders also publish wills and the QoS 2 messages of persistent sessions (see
-// owner).
-//
-// A connection has one task that reads. Those that write, save the session and catch up run only while they have work.
-//
-// Lock order: Server.mu, hub.mu, conn.mu, then retainedStore.mu or share.mu.
 package mqtt
 
 import (
@@ -180,6 +169,10 @@ func (s *Server) openHub(sc *host.Scope) (*hub, error) {
 			return nil, errTopicsChanged
 		}
 		s.hub = newHub(s, l)
+		if t := s.deps.Topics.ByID(l.messages); t != nil && t.Config().Compact {
+			s.warn("the topic " + MessageTopic + " is compacted, so MQTT subscribers that are offline or slow may get " +
+				"only the newest message of each MQTT topic; set cleanup.policy=delete")
+		}
 	}
 	return s.hub, nil
 }

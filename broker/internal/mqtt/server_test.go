@@ -79,6 +79,7 @@ func TestSlowSubscriberLosesNothing(t *testing.T) {
 			pub.store(0, "a", fmt.Sprintf("%-50000d", i))
 			fast.expect(fmt.Sprintf("a=%d q0 #0", i))
 		}
+		u.sleep(10 * time.Second) // its queue is dropped
 		for i := 0; i < messages && slow.expect(fmt.Sprintf("a=%d q1 #%d", i, i+1)); i++ {
 			slow.ack(mqttproto.TypePuback, i+1)
 		}
@@ -271,4 +272,58 @@ func TestSharedSubscriptionDeliversEachMessageToOneMember(t *testing.T) {
 	})
 	r.crash()
 	r.do(func(u *user) { u.resume(reader).expect("jobs/3=offline q1 #1", "nothing") })
+}
+
+func TestStalledSubscribersDoNotStopOthers(t *testing.T) {
+	newRig(t, nil).do(func(u *user) {
+		pub := u.connect(hello{})
+		for i := range 12 { // together they queue more than the client memory
+			topic := fmt.Sprint("stalled/", i)
+			u.connect(hello{window: 1}).subscribe(topic, 1)
+			for range 10 {
+				pub.store(0, topic, strings.Repeat(" ", 200_000))
+			}
+		}
+		sub := u.connect(hello{})
+		sub.subscribe("a", 0)
+		pub.store(0, "a", fmt.Sprintf("%-200000s", "large"))
+		sub.expect("a=large q0 #0")
+	})
+}
+
+func TestResumedSubscriberEndsOnTheRetainedValue(t *testing.T) {
+	newRig(t, nil).do(func(u *user) {
+		sub, pub := u.connect(reader), u.connect(device)
+		sub.subscribe("status", 1)
+		sub.disconnect()
+		pub.publish(qos2|retain, 1, "status", "offline")
+		pub.publish(retain, 0, "status", "online")
+		pub.expect("PUBREC 1")
+		pub.subscribe("status", 0)
+		pub.expect("status=online q0 #0 retained")
+		u.resume(reader).expect("status=offline q1 #1", "status=online q0 #0", "nothing")
+	})
+}
+
+func (u *user) configure(topic, key, value string) {
+	u.kafka(&kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
+		ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic,
+		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: key, Value: &value}},
+	}}})
+}
+
+func TestWhatTheTopicsWouldLoseIsRefused(t *testing.T) {
+	newRig(t, nil).do(func(u *user) {
+		pub, large := u.connect(device), strings.Repeat("x", 2000)
+		u.configure(mqtt.RetainedTopic, "max.message.bytes", "1000")
+		pub.publish(qos2|retain, 1, "a", large)
+		pub.publish(qos1|retain, 2, "a", large)
+		pub.publish(qos2, 3, "a", large)
+		pub.expect("PUBREC 1 83", "PUBACK 2 83", "PUBREC 3")
+		u.configure(mqtt.MessageTopic, "max.message.bytes", "1000")
+		u.configure(mqtt.RetainedTopic, "cleanup.policy", "delete")
+		pub.publish(qos2, 4, "a", large)
+		pub.publish(qos1|retain, 5, "a", "small")
+		pub.expect("PUBREC 4 83", "PUBACK 5 83")
+	})
 }

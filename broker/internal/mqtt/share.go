@@ -5,11 +5,13 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/weirmq/weir/broker/batch"
 	"github.com/weirmq/weir/broker/internal/bus"
 	"github.com/weirmq/weir/broker/internal/mqttproto"
+	"github.com/weirmq/weir/broker/internal/queueing"
 	"github.com/weirmq/weir/host"
 )
 
@@ -22,10 +24,10 @@ const (
 	// shareLinger is how long a queue group outlives the sessions of its members. It outlasts a failover, during which
 	// nobody can renew it.
 	shareLinger = time.Minute
+	// sharePause is how soon a share whose members are all busy looks again.
+	sharePause = 100 * time.Millisecond
 	// leasesMax bounds the shared messages of one connection, so that a slow member leaves the rest to the others.
 	leasesMax = 64
-	// shareBatchMax bounds the messages or acknowledgements of one call.
-	shareBatchMax = 1000
 )
 
 // compileFilter runs at the leaders of the message topic.
@@ -54,7 +56,8 @@ func (s *Server) createShare(sc *host.Scope, q bus.Queue, expiry uint32) error {
 type share struct {
 	s     *Server
 	queue bus.Queue
-	turn  int // used by the receiving task only
+	turn  int           // used by the receiving task only
+	ended atomic.Uint64 // leases
 
 	mu        host.Mutex // guards the fields below; taken after conn.mu
 	changed   host.Cond
@@ -123,7 +126,7 @@ func (sh *share) receive(sc *host.Scope) {
 	s := sh.s
 	leaseTime, wait := shareLease, tailWait
 	for delays := retryDelays(); sc.Err() == nil && !s.deps.Gateway.Supervisor.Draining(); {
-		members := sh.currentMembers()
+		ended, members := sh.ended.Load(), sh.currentMembers()
 		if len(members) == 0 {
 			break
 		}
@@ -132,11 +135,11 @@ func (sh *share) receive(sc *host.Scope) {
 			room += member.feed.leaseRoom()
 		}
 		if room == 0 {
-			sh.pause(sc)
+			sh.pause(sc, ended)
 			continue
 		}
 		deliveries, err := s.deps.Bus.Authorized(nil).Receive(sc, sh.queue,
-			bus.Receive{Max: min(room, shareBatchMax), MaxBytes: readBytes, Lease: &leaseTime, Wait: &wait})
+			bus.Receive{Max: min(room, queueing.BatchMax), MaxBytes: readBytes, Lease: &leaseTime, Wait: &wait})
 		sh.deal(deliveries)
 		if errors.Is(err, bus.ErrNotFound) {
 			err = sh.renew(sc)
@@ -152,10 +155,12 @@ func (sh *share) receive(sc *host.Scope) {
 }
 
 // pause waits for a member to complete a message. Room can also come from a write, which the share does not see.
-func (sh *share) pause(sc *host.Scope) {
+func (sh *share) pause(sc *host.Scope, ended uint64) {
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
-	_ = sh.changed.Wait(sc, sh.s.h.Now().Add(memoryRetry)) // the caller looks again either way
+	if sh.ended.Load() == ended {
+		_ = sh.changed.Wait(sc, sh.s.h.Now().Add(sharePause)) // the caller looks again either way
+	}
 }
 
 // deal gives each message to the next member that has room, or back to the queue.
@@ -186,6 +191,7 @@ func (l *lease) end(accept bool) {
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
 	delete(sh.leases, l)
+	sh.ended.Add(1)
 	sh.acks = append(sh.acks, bus.Ack{Receipt: l.receipt, Accept: accept})
 	sh.changed.Broadcast()
 }
@@ -203,7 +209,7 @@ func (sh *share) settle(sc *host.Scope) {
 			renewAt = s.h.Now().Add(shareRenewal)
 			err = sh.renew(sc)
 		}
-		for chunk := range slices.Chunk(acks, shareBatchMax) {
+		for chunk := range slices.Chunk(acks, queueing.BatchMax) {
 			_, failure := s.deps.Bus.Authorized(nil).Settle(sc, sh.queue, chunk)
 			err = cmp.Or(err, failure)
 		}
@@ -242,7 +248,7 @@ func (f *feed) leaseRoom() int {
 	c := f.c
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !c.serving || f.bytes > queueBytesMax/2 || f.bytes > 0 && !c.s.deliveries.share.Fits(readBytes) {
+	if !c.serving || f.stalled || f.bytes > queueBytesMax/2 || f.bytes > 0 && !c.s.deliveries.share.Fits(readBytes) {
 		return 0
 	}
 	return min(leasesMax, c.out.window) - f.leases
@@ -253,7 +259,7 @@ func (f *feed) offerShared(member *subscription, m *message, l *lease) bool {
 	c := f.c
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !c.serving || f.subscriptions[member.Filter] != member || f.leases >= min(leasesMax, c.out.window) {
+	if !c.serving || f.stalled || f.subscriptions[member.Filter] != member || f.leases >= min(leasesMax, c.out.window) {
 		return false
 	}
 	d, _ := newDelivery(m, member) // it has no start offsets and no No Local option

@@ -64,9 +64,13 @@ func (e Encoder) AppendConnack(dst []byte, c Connack) []byte {
 
 // AppendRefusal refuses a connection. It appends nothing where 3.1.1 has the server close without a CONNACK.
 func (e Encoder) AppendRefusal(dst []byte, why *Error) []byte {
-	code := byte(why.Code)
+	cause := why.Code
+	if cause == ShuttingDown || cause == TakenOver || cause == Administrative { // which only DISCONNECT has
+		cause = Unavailable
+	}
+	code := byte(cause)
 	if e.Version != V5 {
-		switch why.Code {
+		switch cause {
 		case BadVersion:
 			code = 1
 		case BadClientID:

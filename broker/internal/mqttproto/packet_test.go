@@ -78,6 +78,13 @@ func TestInvalidPacketsGetTheirCode(t *testing.T) {
 	}
 }
 
+func TestRefusalsUseTheCodesOfCONNACK(t *testing.T) {
+	for _, code := range []Code{Unavailable, ShuttingDown, TakenOver, Administrative} {
+		require.Equal(t, "\x20\x03\x00\x88\x00", string(Encoder{Version: V5}.AppendRefusal(nil, &Error{Code: code})))
+		require.Equal(t, "\x20\x02\x00\x03", string(Encoder{Version: V311}.AppendRefusal(nil, &Error{Code: code})))
+	}
+}
+
 func FuzzDecode(f *testing.F) {
 	for _, c := range refusals {
 		f.Add([]byte(c.packet[:min(len(c.packet), 100)]))
