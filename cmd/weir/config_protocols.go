@@ -40,7 +40,7 @@ func (p *clientProtocol) parse(text string, index int, kafka []listenerSpec) (li
 	defaults := kafka[0]
 	if i := slices.IndexFunc(kafka, func(s listenerSpec) bool { return s.usesSASL() }); i > 0 {
 		defaults.mechanisms = kafka[i].mechanisms
-		if defaults.clientAuth != clientAuthRequired {
+		if defaults.clientAuth != clientAuthRequired || strings.Contains("&"+options, "&client-auth=") {
 			defaults.protocol = "SASL_" + defaults.protocol
 		}
 	}

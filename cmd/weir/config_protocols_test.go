@@ -15,10 +15,11 @@ func TestOtherProtocolsInheritKafkasSecurity(t *testing.T) {
 		mqtt + " --sasl-mechanisms PLAIN": "MQTT SASL_PLAINTEXT",
 		mqtt + tls + external:             "MQTT SASL_SSL",
 
-		mqtt + tls + external + " --tls-client-ca ca":                   "MQTT SSL",
-		mqtt + "?protocol=plaintext" + tls + " --sasl-mechanisms PLAIN": "MQTT PLAINTEXT",
-		mqtt + " --mqtt-listen :8883?protocol=SSL&cert=c&key=k":         "MQTT-2 SSL",
-		"--sqs-listen :9324 --mns-listen :9424":                         "MNS PLAINTEXT",
+		mqtt + tls + external + " --tls-client-ca ca":                       "MQTT SSL",
+		mqtt + "?protocol=plaintext" + tls + " --sasl-mechanisms PLAIN":     "MQTT PLAINTEXT",
+		mqtt + " --mqtt-listen :8883?protocol=SSL&cert=c&key=k":             "MQTT-2 SSL",
+		mqtt + "?client-auth=none" + tls + external + " --tls-client-ca ca": "MQTT SASL_SSL",
+		"--sqs-listen :9324 --mns-listen :9424":                             "MNS PLAINTEXT",
 	} {
 		c, err := settings(t, "", strings.Fields(args)...)
 		require.NoError(t, err, args)

@@ -1,6 +1,7 @@
 package forward
 
 import (
+	"errors"
 	"slices"
 
 	"github.com/weirmq/weir/broker/batch"
@@ -34,7 +35,12 @@ type leaderAppend struct {
 }
 
 // Complete implements replica.Completion.
-func (a *leaderAppend) Complete(at replica.Appended, err error) { a.done.Complete(at.Base, err) }
+func (a *leaderAppend) Complete(at replica.Appended, err error) {
+	if errors.Is(err, replica.ErrTimeout) { // an append times out only before it reaches the WAL
+		err = replica.Explain(ErrUnavailable, err.Error())
+	}
+	a.done.Complete(at.Base, err)
+}
 
 func (f *Forwarder) serveAppend(sc *host.Scope, request []byte) ([]byte, error) {
 	to, records, err := cutPartition(request)

@@ -110,7 +110,8 @@ const ownErrorsFrom = rpc.CodeFirst + 32
 
 // NewEndpoint returns an Endpoint for a bulk method. The handler must check that this broker leads the partition, and
 // return replica.ErrNotLeader only if it did nothing. Its errors reach the caller with their text. They still match
-// those of package replica, and those in own, whose order must never change. Any other is an unknown outcome.
+// those of package replica, and those in own, whose order must never change. Any other is an unknown outcome, as
+// is replica.ErrTimeout.
 func (f *Forwarder) NewEndpoint(
 	method rpc.Method, name string, handler func(sc *host.Scope, request []byte) ([]byte, error), own ...error,
 ) *Endpoint {
@@ -189,7 +190,7 @@ func (f *Forwarder) Call(sc *host.Scope, r Request) ([]byte, error) {
 		if err == nil {
 			return response, nil
 		}
-		unknown = unknown || errors.Is(err, replica.ErrUnknownOutcome)
+		unknown = unknown || errors.Is(err, replica.ErrUnknownOutcome) || errors.Is(err, replica.ErrTimeout)
 		temporary := isTemporary(err)
 		if temporary && (r.Idempotent || !unknown) && f.h.Now() < until && delays.Wait(sc, f.h) == nil {
 			continue
@@ -231,7 +232,7 @@ func (f *Forwarder) attempt(sc *host.Scope, r *Request) ([]byte, error) {
 		if r.Wait > 0 {
 			slots = &f.polls
 		}
-		if err := slots.Acquire(sc, 1); err != nil {
+		if !f.takeSlot(sc, slots) {
 			return nil, replica.Explain(ErrUnavailable, "too many requests are waiting for other brokers")
 		}
 		defer slots.Release(1)
@@ -241,6 +242,16 @@ func (f *Forwarder) attempt(sc *host.Scope, r *Request) ([]byte, error) {
 		return nil, r.Endpoint.outcome(err)
 	}
 	return response, nil
+}
+
+// takeSlot waits no longer than an attempt, because the leader may change meanwhile.
+func (f *Forwarder) takeSlot(sc *host.Scope, slots *host.Semaphore) bool {
+	if slots.TryAcquire(1) {
+		return true
+	}
+	sc, cancel := sc.Child(f.h.Now().Add(attemptTimeout))
+	defer cancel()
+	return slots.Acquire(sc, 1) == nil
 }
 
 // topic finds the topic of a partition. Another broker may have created it a moment ago, so it reports

@@ -108,6 +108,7 @@ type outbox struct {
 	// Used by the task only.
 	producer producer
 	sequence int32
+	narrowed int // records per batch since one was refused; 0 is no limit
 }
 
 // entry is one record of a publication.
@@ -244,10 +245,21 @@ func (p *publisher) sendFirst(sc *host.Scope, o *outbox, entries []entry) []entr
 	if i := slices.IndexFunc(entries[:n], func(e entry) bool { return e.abandoned(now) != nil }); i >= 0 {
 		n = i
 	}
+	if o.narrowed > 0 {
+		n = min(n, o.narrowed)
+	}
 	base, err := p.send(sc, o, entries[:n])
 	for n > 1 && isRefusal(err) { // find the record that is at fault, so that it fails no other client's
 		n /= 2
 		base, err = p.send(sc, o, entries[:n])
+	}
+	switch { // so that a run of refused records costs one call each
+	case isRefusal(err):
+		o.narrowed = 1
+	case n == len(entries):
+		o.narrowed = 0
+	default:
+		o.narrowed *= 2
 	}
 	for i, e := range entries[:n] {
 		if err != nil {
