@@ -95,7 +95,7 @@ func NewGateway(
 	g.mu.Init(g.h)
 	g.idle.Init(g.h, &g.mu)
 	g.Memory.init(g.h, cfg.RequestMemory)
-	g.limits.init(g.h, cfg.ClientMemory.Share(clientmem.Connections, 0))
+	g.limits.init(g.h, cfg.ClientMemory.Share(clientmem.Connections, 0), cfg.RequestMemory)
 	return g
 }
 

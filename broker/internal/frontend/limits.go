@@ -12,9 +12,12 @@ import (
 const (
 	// tlsBytes is what the record buffers of TLS add to Protocol.ConnBytes.
 	tlsBytes = 40 << 10
-	// connsAlwaysAdmitted need no room in the client memory. Otherwise a small broker whose caches are idle would
-	// refuse an ordinary number of clients, and state that is stored could lock out its owners.
-	connsAlwaysAdmitted = 10_000
+	// So many connections need no room in the client memory: one for each requestBytesPerConn of the request memory,
+	// within these bounds. Otherwise a broker whose caches are idle would refuse an ordinary number of clients, and state
+	// that is stored could lock out its owners. The least leaves room for working clients beside 10,000 idle ones.
+	connsAdmittedMin    = 11_000
+	connsAdmittedMax    = 16_000
+	requestBytesPerConn = 8 << 10
 	// Those connections count for at most this multiple of their reserved part, which makes a quarter of the client
 	// memory. Otherwise idle connections, even before login, could lock out new producers and groups.
 	connsCountedMax = 4
@@ -22,7 +25,8 @@ const (
 
 // connLimits admits connections by their number, their address and their memory.
 type connLimits struct {
-	memory clientmem.Share
+	memory         clientmem.Share
+	alwaysAdmitted int64
 
 	mu    host.Mutex // guards the fields below
 	open  int64
@@ -36,7 +40,8 @@ type connSlot struct {
 	bytes int64
 }
 
-func (l *connLimits) init(h host.Host, memory clientmem.Share) {
+func (l *connLimits) init(h host.Host, memory clientmem.Share, requestMemory int64) {
+	l.alwaysAdmitted = min(max(requestMemory/requestBytesPerConn, connsAdmittedMin), connsAdmittedMax)
 	l.memory, l.byIP = memory, map[string]int64{}
 	l.mu.Init(h)
 }
@@ -51,7 +56,7 @@ func slotOf(addr string, s *socket) connSlot {
 
 // counted returns what so many connections, which take so many bytes, count for in the client memory.
 func (l *connLimits) counted(open, bytes int64) int64 {
-	if open > connsAlwaysAdmitted {
+	if open > l.alwaysAdmitted {
 		return bytes
 	}
 	return min(bytes/connsCountedMax, l.memory.Reserved()) * connsCountedMax
@@ -67,7 +72,7 @@ func (l *connLimits) admit(slot connSlot, settings *clustersettings.Values) erro
 		return fmt.Errorf("too many connections; raise max.connections, which is %d", all)
 	case l.byIP[slot.ip] >= perIP:
 		return fmt.Errorf("too many connections from this address; raise max.connections.per.ip, which is %d", perIP)
-	case l.open >= connsAlwaysAdmitted && !l.memory.Fits(growth):
+	case l.open >= l.alwaysAdmitted && !l.memory.Fits(growth):
 		return fmt.Errorf("client memory is full with %d connections; raise --memory, or add brokers", l.open)
 	}
 	l.open++

@@ -17,7 +17,7 @@ func TestConnectionsAreAdmittedByAddressAndMemory(t *testing.T) {
 		pool, settings := clientmem.NewPool(1<<20), clustersettings.Defaults()
 		plain := &socket{protocol: Protocol{ConnBytes: 8 << 10}}
 		var l connLimits
-		l.init(h, pool.Share(clientmem.Connections, 0))
+		l.init(h, pool.Share(clientmem.Connections, 0), 32<<20)
 		first, other := slotOf("[::1]:1", plain), slotOf("[::2]:1", plain)
 		settings[clustersettings.ConnectionsPerIP] = 1
 		require.NoError(t, l.admit(first, &settings))
@@ -29,20 +29,27 @@ func TestConnectionsAreAdmittedByAddressAndMemory(t *testing.T) {
 		require.Zero(t, pool.Used())
 
 		settings = clustersettings.Defaults()
-		for range connsAlwaysAdmitted {
+		for range connsAdmittedMin {
 			require.NoError(t, l.admit(first, &settings))
 		}
 		require.ErrorContains(t, l.admit(first, &settings), "--memory")
 		require.EqualValues(t, 1<<20/4, pool.Used(), "idle connections leave room for other state")
 
+		var larger connLimits
+		larger.init(h, clientmem.NewPool(1<<20).Share(clientmem.Connections, 0), 128<<20)
+		for range connsAdmittedMax {
+			require.NoError(t, larger.admit(first, &settings))
+		}
+		require.ErrorContains(t, larger.admit(first, &settings), "--memory")
+
 		pool = clientmem.NewPool(1 << 30)
 		var roomy connLimits
-		roomy.init(h, pool.Share(clientmem.Connections, 0))
-		for range connsAlwaysAdmitted + 1 {
+		roomy.init(h, pool.Share(clientmem.Connections, 0), 32<<20)
+		for range connsAdmittedMin + 1 {
 			require.NoError(t, roomy.admit(first, &settings))
 		}
-		require.EqualValues(t, (connsAlwaysAdmitted+1)*plain.protocol.ConnBytes, pool.Used())
-		for range connsAlwaysAdmitted + 1 {
+		require.EqualValues(t, (connsAdmittedMin+1)*plain.protocol.ConnBytes, pool.Used())
+		for range connsAdmittedMin + 1 {
 			roomy.release(first)
 		}
 		require.Zero(t, pool.Used())
