@@ -17,6 +17,8 @@ VERSITYGW    := v1.8.0
 AZURITE      := 3.37.0
 MOTO         := 5.2.1
 KAFKA_PYTHON := 3.0.12
+BOTO3        := 1.45.8
+ALIYUN_MNS   := 1.3.0
 KAFKAJS      := 2.2.4
 KUBERNETES   := 1.34.3
 ETCD         := 3.4.16
@@ -82,7 +84,7 @@ SMOKE_TESTS = TestKillUnderLoadWithEverythingInTheWAL TestACleanStopLeavesEveryt
 KUBERNETES_TOOLS  = bin/kube-apiserver bin/kube-controller-manager bin/etcd bin/helm
 INTEGRATION_TOOLS = bin/versitygw bin/azurite-blob bin/moto_server bin/prometheus bin/promtool $(KUBERNETES_TOOLS) chromium
 
-VERIFY = timed mutants verify-integration verify-kafka verify-ecosystem verify-crash verify-cluster verify-fuzz
+VERIFY = timed mutants verify-integration verify-kafka verify-ecosystem verify-sqs verify-crash verify-cluster verify-fuzz
 
 .DEFAULT_GOAL := help
 .PHONY: help build test race stalled sim sweep clusters mutants evidence report fuzz bench real jepsen integration clients tools lint vet generate clean
@@ -172,7 +174,7 @@ aws: bin/moto_server ## run the AWS tests on moto and a stub of the instance met
 kubernetes: bin/versitygw $(KUBERNETES_TOOLS) ## test the Helm chart and the fleet provider on a real API server (needs micromamba)
 	$(INTEGRATION) ./deploy/helm
 
-smoke: bin/python/kafka bin/java/pom.xml bin/versitygw ## run the short real-client and real-process tests (needs .ci/packages)
+smoke: bin/python/kafka bin/python/mns bin/java/pom.xml bin/versitygw ## run the short real-client and real-process tests (needs .ci/packages)
 	$(CLIENTS) -skip $(call names,$(TIMED_CLIENTS)) ./...
 	$(INTEGRATION) -p 1 -parallel 4 -run $(call names,$(SMOKE_TESTS)) $(call packages,$(SMOKE_TESTS))
 
@@ -198,6 +200,9 @@ verify-kafka: bin/kafka/pom.xml bin/python/kafka bin/node/node_modules/kafkajs #
 verify-ecosystem: bin/kafka/pom.xml bin/connect/pom.xml ## verify: Kafka Connect, MirrorMaker 2, Streams and a share consumer on a cluster under faults
 	$(CONFORMANCE) -run UnderFaults
 
+verify-sqs: bin/moto_server bin/mns/pom.xml ## verify: compare SQS responses with moto's, and run Alibaba's Java SDK for MNS
+	cd clients && PATH="$(CURDIR)/bin:$$PATH" $(GO) test -tags integration,sqspeers -count=1 -run 'TestSQSAgreesWithMoto|TestMNSJava' .
+
 bench-transactions: bin/kafka/pom.xml ## measure transactions per second on weir and on Apache Kafka
 	$(CONFORMANCE) -run '^$$' -bench Transactions -benchtime 1x $(BENCH)
 
@@ -214,10 +219,10 @@ integration: clients $(INTEGRATION_TOOLS) ## run all integration tests, short an
 	$(INTEGRATION) -p 2 -run $(INTEGRATION_TESTS) $(INTEGRATION_PKGS)
 	WEIR_REAL_JSON="$(abspath $(EVIDENCE))/real.json" $(INTEGRATION) -p 1 -parallel 6 $(SERIAL)
 
-clients: bin/python/kafka bin/java/pom.xml ## test every client library against a real broker process
+clients: bin/python/kafka bin/python/mns bin/java/pom.xml ## test every client library against a real broker process
 	$(CLIENTS) ./...
 
-tools: bin/python/kafka bin/java/pom.xml bin/versitygw $(GOLANGCI_BIN) $(APIDIFF_BIN) ## install the pinned test clients, S3 server and linters that .ci/run needs
+tools: bin/python/kafka bin/python/mns bin/java/pom.xml bin/versitygw $(GOLANGCI_BIN) $(APIDIFF_BIN) ## install the pinned test clients, S3 server and linters that .ci/run needs
 
 bin/versitygw: $(TOOLS)/versitygw-$(VERSITYGW)/versitygw
 	mkdir -p bin && ln -sf $< $@
@@ -272,6 +277,10 @@ bin/python/kafka:
 	python3 -m pip install --quiet --disable-pip-version-check --root-user-action ignore \
 		--target bin/python 'kafka-python[snappy,lz4,zstd]==$(KAFKA_PYTHON)'
 
+bin/python/mns:
+	python3 -m pip install --quiet --disable-pip-version-check --root-user-action ignore --no-warn-conflicts --upgrade \
+		--target bin/python boto3==$(BOTO3) botocore==$(BOTO3) aliyun-mns-sdk==$(ALIYUN_MNS)
+
 # KafkaJS has no dependencies, so its version pins everything.
 bin/node/node_modules/kafkajs:
 	npm install --prefix bin/node --loglevel error --ignore-scripts --no-audit --no-fund --no-package-lock kafkajs@$(KAFKAJS)
@@ -282,7 +291,8 @@ bin/java/pom.xml: clients/testdata/java/pom.xml
 
 bin/kafka/pom.xml: clients/conformance/testdata/pom.xml
 bin/connect/pom.xml: clients/conformance/testdata/connect.pom.xml
-bin/kafka/pom.xml bin/connect/pom.xml:
+bin/mns/pom.xml: clients/testdata/mns/pom.xml
+bin/kafka/pom.xml bin/connect/pom.xml bin/mns/pom.xml:
 	rm -rf $(@D)
 	mvn -q -B -f $< dependency:copy-dependencies -DoutputDirectory="$(CURDIR)/$(@D)"
 	cp $< $@
@@ -290,7 +300,7 @@ bin/kafka/pom.xml bin/connect/pom.xml:
 lint: vet golangci apidiff overlay ## run gofmt, vet, golangci-lint, apidiff and the repository rules; compile the mutants
 	$(GO) build $(WITH_MUTANTS) $(sort $(shell sed -n 's|^package |./|p' internal/mutant/edits/*.diff))
 	@test -z "$$(gofmt -l .)" || { gofmt -l .; echo "run gofmt -w on the files above"; exit 1; }
-	cd clients && $(GO) vet -tags integration,kafka ./...
+	cd clients && $(GO) vet -tags integration,kafka,sqspeers ./...
 	$(GO) test -count=1 .
 
 golangci: baseline $(GOLANGCI_BIN) ## lint the Go files added since the first release: make golangci DIRS="broker stream"

@@ -124,6 +124,13 @@ var brokerArrows = map[string]arrow{
 	"broker/internal/frontend": {level: 48, may: []string{
 		"broker/internal/access", "broker/internal/clientmem", "broker/internal/replica", "broker/internal/sasl",
 		"broker/internal/stats", "broker/internal/supervisor", "host", "internal/config/clustersettings",
+		"internal/httpwire",
+	}},
+
+	"broker/internal/sqs": {level: 52, may: []string{
+		"broker/batch", "broker/internal/access", "broker/internal/bus", "broker/internal/frontend",
+		"broker/internal/quota", "broker/internal/replica", "host", "internal/config/clustersettings",
+		"internal/httpwire",
 	}},
 
 	"broker/internal/mqttproto":   {level: 40},
@@ -165,6 +172,7 @@ var brokerArrows = map[string]arrow{
 	"broker": {level: 58, may: []string{
 		"broker/internal/mqtt",
 		"broker/internal/bus", "broker/internal/queueing",
+		"broker/internal/sqs",
 		"broker/internal/access", "broker/internal/forward", "broker/internal/frontend",
 		"broker/group", "broker/internal/admin", "broker/internal/clientmem", "broker/internal/coordinator",
 		"broker/internal/kafka", "broker/internal/replica", "broker/internal/sasl", "broker/internal/session",

@@ -32,6 +32,10 @@ var arrows = withBrokerArrows(map[string]arrow{
 	"check/model": {level: 0},
 	"host":        {level: 1, may: []string{"internal/invariant"}},
 
+	"internal/httpwire":         {level: 1},
+	"internal/httpwire/simhttp": {level: 2, may: []string{"internal/httpwire"}},
+	"internal/httpwire/nethttp": {level: 69, may: []string{"internal/httpwire"}},
+
 	"internal/window": {level: 2, may: []string{"host"}},
 
 	"internal/dnscache": {level: 2, may: []string{"host"}},
@@ -287,6 +291,7 @@ var testLibraries = map[string][]string{
 	"github.com/twmb/franz-go/pkg/sasl": {"node", "deploy/helm"},
 	"google.golang.org/protobuf":        {"internal/observe/tracing/otlp"},
 	"github.com/go-jose/go-jose/v4":     {"node"},
+	"github.com/aws/aws-sdk-go-v2":      {"broker/internal/sqs"},
 
 	"github.com/twmb/franz-go/pkg/kversion": {"cmd/weir", "broker"},
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/mqtt"
 	"github.com/weirmq/weir/broker/internal/queueing"
 	"github.com/weirmq/weir/broker/internal/replica"
+	"github.com/weirmq/weir/broker/internal/sqs"
 )
 
 // addFrontends creates the client layer, and the server of each protocol on it.
@@ -38,6 +39,7 @@ func (b *Broker) addFrontends(topics *replica.Topics, admins *admin.Admin) {
 		Bus: b.bus, ClientMemory: b.clients, Coordinators: b.groups.Memory(),
 	}, cfg.Listeners.MQTT)
 	b.frontends = append(b.frontends, b.server, b.mqtt)
+	b.frontends = append(b.frontends, sqs.NewServer(b.gateway, cfg.Listeners, topics, b.bus))
 }
 
 // listen binds every listener or none.

@@ -3,6 +3,7 @@ package broker
 import (
 	"github.com/weirmq/weir/broker/internal/access"
 	"github.com/weirmq/weir/broker/internal/frontend"
+	"github.com/weirmq/weir/broker/internal/kafka"
 	"github.com/weirmq/weir/broker/internal/sasl"
 )
 
@@ -32,3 +33,7 @@ const (
 	ScramSHA512 = sasl.ScramSHA512
 	OAuthBearer = sasl.OAuthBearer
 )
+
+// AccessKeyTag is a tagged field of AlterUserScramCredentials and DescribeUserScramCredentials, with which a client
+// manages access keys; see docs/format/users.md.
+const AccessKeyTag = kafka.AccessKeyTag

@@ -12,6 +12,7 @@
 //	groups             two members, rebalance, commit, resume after kill -9
 //	admin              topics, partitions, settings, groups, offsets, leader epochs
 //	wire               answers that a client library would hide, request by request
+//	queues             boto3, the AWS SDK for Go and Alibaba's SDKs, with and without access keys
 //	commands           weir topic, group, produce and consume
 //
 // # How

@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -51,6 +52,9 @@ func startServer(t *testing.T, flags ...string) *server {
 	return s
 }
 
+// otherListeners matches the lines that precede the ready line, one for each listener of another protocol.
+var otherListeners = regexp.MustCompile(`^(weir listening: .*\n)*`)
+
 // start runs the process and returns when it has printed that it is ready.
 func (s *server) start(flags ...string) {
 	s.t.Helper()
@@ -60,7 +64,8 @@ func (s *server) start(flags ...string) {
 	cmd := exec.Command(program, args...)
 	cmd.Stderr = &s.log
 	addr, err := s.Start(cmd, launch.WeirReady, patience)
-	if out := s.Output.Current(); err != nil || !strings.HasPrefix(out, launch.WeirReady) {
+	if out := otherListeners.ReplaceAllString(s.Output.Current(), ""); err != nil ||
+		!strings.HasPrefix(out, launch.WeirReady) {
 		s.t.Fatalf("standard output %q does not begin with the ready line: %v", out, err)
 	}
 	s.addr = addr

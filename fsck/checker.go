@@ -85,6 +85,7 @@ func (c *checker) checkAll() {
 	c.reportUnverified()
 	c.checkKeys()
 	c.checkBackup()
+	checkAccessKeys(c)
 	c.cache.objects = c.kept
 }
 

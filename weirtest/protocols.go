@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/weirmq/weir/broker"
+	"github.com/weirmq/weir/internal/httpwire/nethttp"
 )
 
 // Protocol is a client protocol besides Kafka's, which is always served.
@@ -67,6 +68,7 @@ func (s *server) reserveProtocolPorts() error {
 }
 
 func (s *server) protocolListeners() (l broker.Listeners) {
+	l.HTTP = nethttp.Framing{}
 	for p, reserved := range s.others {
 		*listenersOf(&l, p) = []broker.Listener{{Listen: reserved.addr}}
 	}

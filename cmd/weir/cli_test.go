@@ -181,6 +181,7 @@ func TestUsersAndACLsOverTLSAndSASL(t *testing.T) {
 		"--listen", "127.0.0.1:0", "--tls-cert", files.Cert, "--tls-key", files.Key, "--acls=yes",
 		"--acl-super-users", "User:admin", "--sasl-mechanisms", "SCRAM-SHA-256,SCRAM-SHA-512,PLAIN",
 		"--sasl-bootstrap-user", "admin", "--sasl-bootstrap-password-file", password("first"),
+		"--access-key-file", password(strings.Repeat("k", accessKeyRootMin)),
 	}))
 	require.NoError(t, server.load(f))
 	dir := t.TempDir()
@@ -207,7 +208,9 @@ func TestUsersAndACLsOverTLSAndSASL(t *testing.T) {
 	admin.fails("acl delete", "specify --principal")
 	admin.fails("acl delete --principal alice --operation write --topic ord", "no such ACL")
 
+	manageAccessKeys(t, admin, alice)
 	admin.run("user delete alice")
+	require.JSONEq(t, "[]", admin.run("user key list --json"))
 	alice.fails("topic list", "check --user, the password")
 	cli{t, []string{"-b", n.Advertised(), "--tls"}}.fails("topic list", "check --tls-ca")
 	cli{t, []string{"-b", n.Advertised()}}.fails("topic list", "needs TLS (--tls)")

@@ -15,6 +15,7 @@ import (
 
 	"github.com/weirmq/weir/broker"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/httpwire/nethttp"
 	"github.com/weirmq/weir/internal/security/tlsnet"
 	"github.com/weirmq/weir/internal/store/storefile"
 	"github.com/weirmq/weir/node"
@@ -246,6 +247,7 @@ func (l *listenerSettings) apply(h host.Host, c *serverConfig, cfg *node.Config)
 			*list = append(*list, listener)
 		}
 	}
+	cfg.Listeners.HTTP = nethttp.Framing{}
 	cfg.Listeners.SASL, err = l.sasl.open(h.Log())
 	return err
 }

@@ -15,11 +15,13 @@ type clientProtocol struct {
 	listeners func(*broker.Listeners) *[]broker.Listener
 	// clearPasswords means that a login sends the password itself, so that only TLS protects it.
 	clearPasswords bool
+	// accessKeys means that a login is a signature, which needs --access-key-file.
+	accessKeys bool
 }
 
 var clientProtocols = []clientProtocol{
-	{name: "SQS", listeners: func(l *broker.Listeners) *[]broker.Listener { return &l.SQS }},
-	{name: "MNS", listeners: func(l *broker.Listeners) *[]broker.Listener { return &l.MNS }},
+	{name: "SQS", accessKeys: true, listeners: func(l *broker.Listeners) *[]broker.Listener { return &l.SQS }},
+	{name: "MNS", accessKeys: true, listeners: func(l *broker.Listeners) *[]broker.Listener { return &l.MNS }},
 	{name: "MQTT", clearPasswords: true, listeners: func(l *broker.Listeners) *[]broker.Listener { return &l.MQTT }},
 }
 

@@ -18,11 +18,15 @@ import (
 // bootstrapPasswordEnv has no flag, because other users can read a command line.
 const bootstrapPasswordEnv = "WEIR_SASL_BOOTSTRAP_PASSWORD"
 
+// accessKeyRootMin keeps the holder of one access key from guessing the root, and with it every other key.
+const accessKeyRootMin = 32
+
 var serverMechanisms = []broker.Mechanism{broker.Plain, broker.ScramSHA256, broker.ScramSHA512, broker.OAuthBearer}
 
 // saslSettings configures SASL for all listeners.
 type saslSettings struct {
 	bootstrapUser, passwordFile string
+	accessKeyFile               string
 	maxSession                  time.Duration
 	oauth                       jwtauth.Config
 }
@@ -32,6 +36,8 @@ func (s *saslSettings) flags(f *pflag.FlagSet) {
 		"user who can log in with PLAIN or SCRAM until a credential is stored for that name")
 	f.StringVar(&s.passwordFile, "sasl-bootstrap-password-file", "",
 		"FILE with the password of --sasl-bootstrap-user (default: $"+bootstrapPasswordEnv+")")
+	f.StringVar(&s.accessKeyFile, "access-key-file", "",
+		"FILE with at least 32 random characters, the same on every broker, from which the secrets of access keys derive")
 	f.DurationVar(&s.maxSession, "sasl-max-session", 0,
 		"time after which a SASL connection must authenticate again (default: when its token expires, or never)")
 	f.StringVar(&s.oauth.JWKS, "sasl-oauth-jwks", "", "URL or FILE of the keys that sign OAUTHBEARER tokens")
@@ -46,7 +52,13 @@ func (s *saslSettings) validate(listeners []listenerSpec) error {
 	offered := func(mechanisms ...broker.Mechanism) bool {
 		return slices.ContainsFunc(listeners, func(l listenerSpec) bool { return l.offers(mechanisms...) })
 	}
+	signed := slices.IndexFunc(listeners, func(l listenerSpec) bool {
+		return l.serves != nil && l.serves.accessKeys && l.usesSASL()
+	})
 	switch oauth := offered(broker.OAuthBearer); {
+	case signed >= 0 && s.accessKeyFile == "":
+		return fmt.Errorf("--%s requires a login, for which it needs --access-key-file; create that file with "+
+			"openssl rand -base64 32, and give every broker the same one", listeners[signed].serves.flag())
 	case oauth && (s.oauth.JWKS == "" || s.oauth.Issuer == "" || len(s.oauth.Audiences) == 0):
 		return errors.New("OAUTHBEARER needs --sasl-oauth-jwks, --sasl-oauth-issuer and --sasl-oauth-audience")
 	case !oauth && s.oauth.JWKS != "":
@@ -68,6 +80,11 @@ func (s *saslSettings) open(log *slog.Logger) (cfg broker.SASL, err error) {
 			return cfg, err
 		}
 	}
+	if s.accessKeyFile != "" {
+		if cfg.AccessKeyRoot, err = s.accessKeyRoot(); err != nil {
+			return cfg, err
+		}
+	}
 	if s.oauth.JWKS == "" {
 		return cfg, nil
 	}
@@ -81,6 +98,15 @@ func (s *saslSettings) open(log *slog.Logger) (cfg broker.SASL, err error) {
 	onHangup(verifier.Reload)
 	cfg.Tokens = verifier
 	return cfg, nil
+}
+
+func (s *saslSettings) accessKeyRoot() (string, error) {
+	root, err := readSecret("access-key-file", s.accessKeyFile)
+	if err == nil && len(root) < accessKeyRootMin {
+		err = fmt.Errorf("--access-key-file: the file has %d characters, and needs at least %d; create it with "+
+			"openssl rand -base64 32", len(root), accessKeyRootMin)
+	}
+	return root, err
 }
 
 func (s *saslSettings) bootstrapPassword() (string, error) {

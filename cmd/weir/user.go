@@ -18,8 +18,9 @@ const scramIterations = 4096
 
 func userCommand() *cobra.Command {
 	var conn clientOptions
-	cmd := &cobra.Command{Use: "user", Short: "Set, list and delete SASL users"}
+	cmd := &cobra.Command{Use: "user", Short: "Set, list and delete SASL users and their access keys"}
 	conn.flags(cmd)
+	cmd.AddCommand(userKeyCommand(&conn))
 	add := func(sub *cobra.Command, run func(context.Context, *kadm.Client, *cobra.Command, []string) error) {
 		sub.RunE = func(sub *cobra.Command, args []string) error {
 			return withAdmin(sub, &conn, func(ctx context.Context, adm *kadm.Client) error { return run(ctx, adm, sub, args) })
@@ -28,7 +29,7 @@ func userCommand() *cobra.Command {
 	}
 	add(withJSON(&cobra.Command{Use: "list", Short: "List users", Args: cobra.NoArgs}), listUsers)
 	add(&cobra.Command{
-		Use: "delete USER", Short: "Delete a user's credentials, but not its ACLs", Args: cobra.ExactArgs(1),
+		Use: "delete USER", Short: "Delete a user's password and access keys, but not its ACLs", Args: cobra.ExactArgs(1),
 	}, deleteUser)
 	cmd.AddCommand(&cobra.Command{
 		Use: "set USER", Aliases: []string{"create"}, Short: "Create a user or change its password",

@@ -26,6 +26,17 @@ func TestChartServesOtherProtocols(t *testing.T) {
 	require.NotContains(t, out, "sqs")
 }
 
+func TestChartMountsTheAccessKeyFile(t *testing.T) {
+	const signed = "--set=protocols.sqs=9324,sasl.mechanisms={PLAIN},sasl.bootstrapSecret=first"
+	out, err := helm(t, os.DevNull, "template", "weir", "weir", required, signed)
+	require.Error(t, err)
+	require.Contains(t, out, "require sasl.accessKeySecret")
+	out, err = helm(t, os.DevNull, "template", "weir", "weir", required, signed+",sasl.accessKeySecret=root")
+	require.NoError(t, err, out)
+	require.Contains(t, out, "--access-key-file=/etc/weir/access-key/key")
+	require.Contains(t, out, "mountPath: /etc/weir/access-key")
+}
+
 func TestChartRefusesBadValues(t *testing.T) {
 	for set, want := range map[string]string{
 		"image.repository=":                   "repository",

@@ -39,6 +39,7 @@ type Control struct {
 	ACLs   ACLs
 	Quotas Quotas
 	Users  Users
+	Keys   Keys
 }
 
 // New returns a Control. Logins need Users.Start first.
@@ -51,7 +52,10 @@ func New(deps Deps, cfg Config) *Control {
 		},
 		Quotas: Quotas{deps: deps},
 		Users:  Users{deps: deps, cfg: cfg, failures: stats.LogLimiter{Lines: 10, Interval: time.Second}},
+		Keys:   Keys{deps: deps, root: cfg.SASL.AccessKeyRoot},
 	}
+	c.Keys.mu.Init(h)
+	c.Keys.index.Store(&keyIndex{})
 	c.ACLs.mu.Init(h)
 	c.Quotas.mu.Init(h)
 	c.Quotas.ledger.Memory = cfg.ClientMemory.Share(clientmem.Quotas, 0)

@@ -56,6 +56,7 @@ type UserChange struct {
 	Err  error // the first problem, or the outcome after Users.Alter
 
 	settings []metadata.Config // an empty value deletes the credential
+	addsKey  bool
 }
 
 // NewUserChange returns an empty change, which has an error if no user can have that name.
@@ -109,7 +110,7 @@ func (c *UserChange) applyTo(stored []metadata.Config) []metadata.Config {
 		}
 	}
 	slices.SortFunc(next, func(a, b metadata.Config) int { return cmp.Compare(a.Key, b.Key) })
-	return next
+	return c.limitKeys(next)
 }
 
 // Alter stores the changes that have no error in one command, and sets the outcome of each. Open connections keep

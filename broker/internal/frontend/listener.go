@@ -3,6 +3,7 @@ package frontend
 import (
 	"github.com/weirmq/weir/broker/internal/sasl"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/httpwire"
 )
 
 // Listeners configures how clients connect and authenticate. The zero value is one plaintext Kafka listener.
@@ -14,6 +15,8 @@ type Listeners struct {
 	SASL     sasl.Config
 	// The listeners of the other protocols, each of which is off without any.
 	SQS, MNS, MQTT []Listener
+	// HTTP frames the requests of SQS and MNS, which require it.
+	HTTP httpwire.Framing
 }
 
 // Listener is an address for the clients of one protocol.

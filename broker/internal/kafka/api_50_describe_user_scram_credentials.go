@@ -1,10 +1,12 @@
 package kafka
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/weirmq/weir/broker/internal/access"
 	"github.com/weirmq/weir/broker/internal/sasl"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/metadata"
@@ -31,9 +33,14 @@ func handleDescribeUserScramCredentials(s *Server, sc *host.Scope, c *call) (rep
 	if len(names) == 0 {
 		s.Member.Meta.Read(func(state *metadata.State) { names = state.Entities().Names(sasl.UserKind) })
 	}
+	_, wantsKeys := accessKeyTag(&req.UnknownTags)
 	for _, name := range names {
 		r := kmsg.DescribeUserSCRAMCredentialsResponseResult{User: name}
-		credentials := sasl.Credentials(s.access.Users.Settings(name))
+		settings := s.access.Users.Settings(name)
+		credentials := sasl.Credentials(settings)
+		if wantsKeys {
+			r.UnknownTags.Set(AccessKeyTag, listKeys(settings))
+		}
 		switch {
 		case mentions[name] > 1:
 			r.ErrorCode, r.ErrorMessage = int16(codeDuplicateResource), kmsg.StringPtr("the request names the user twice")
@@ -50,4 +57,11 @@ func handleDescribeUserScramCredentials(s *Server, sc *host.Scope, c *call) (rep
 		resp.Results = append(resp.Results, r)
 	}
 	return encode(c, resp), nil
+}
+
+func listKeys(settings []metadata.Config) (lines []byte) {
+	for _, key := range access.KeysOf(settings) {
+		lines = fmt.Appendf(lines, "%s %d\n", key.ID, key.CreatedMillis)
+	}
+	return lines
 }

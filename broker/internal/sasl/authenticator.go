@@ -32,6 +32,8 @@ type Config struct {
 	Tokens TokenVerifier
 	// MaxSession is the time after which a connection must authenticate again; 0 is no limit.
 	MaxSession time.Duration
+	// AccessKeyRoot is the secret from which those of access keys are derived. It must be the same on all brokers.
+	AccessKeyRoot string
 }
 
 // Session is the result of a successful exchange.

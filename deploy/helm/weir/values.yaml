@@ -85,6 +85,8 @@ sasl:
   bootstrapUser: admin
   # A Secret with the key password.
   bootstrapSecret: ""
+  # A Secret whose key "key" has at least 32 random characters. SQS and MNS need it for access keys.
+  accessKeySecret: ""
 
 clusterTLS:
   # A Secret with tls.crt, tls.key and ca.crt, from a CA that signs nothing else.

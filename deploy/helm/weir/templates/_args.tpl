@@ -77,6 +77,9 @@
 - {{ printf "--sasl-bootstrap-user=%s" $v.sasl.bootstrapUser | quote }}
 - --sasl-bootstrap-password-file=/etc/weir/sasl/password
 {{- end }}
+{{- if $v.sasl.accessKeySecret }}
+- --access-key-file=/etc/weir/access-key/key
+{{- end }}
 {{- end }}
 {{- if $v.clusterTLS.secret }}
 - --cluster-tls-mode={{ $v.clusterTLS.mode }}

@@ -8,7 +8,8 @@
   "wal-objstore" ($v.walStore).secret "previous-wal-objstore" ($v.walStore).previousSecret
   "http-token" $v.http.tokenSecret "http-tls" $v.http.tlsSecret }}
 {{- if eq $role "broker" }}
-  {{- $secrets = merge $secrets (dict "client-tls" $v.clientTLS.secret "sasl" $v.sasl.bootstrapSecret) }}
+  {{- $secrets = merge $secrets (dict "client-tls" $v.clientTLS.secret "sasl" $v.sasl.bootstrapSecret
+    "access-key" $v.sasl.accessKeySecret) }}
 {{- end }}
 {{- $nodeSelector := $own.nodeSelector }}
 {{- $tolerations := $own.tolerations }}

@@ -1,0 +1,281 @@
+package sqs
+
+import (
+	"errors"
+	"io"
+	"strings"
+	"time"
+
+	"github.com/weirmq/weir/broker/internal/bus"
+	"github.com/weirmq/weir/broker/internal/quota"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/httpwire"
+)
+
+// call is one request.
+type call struct {
+	*conn
+	*httpwire.Request
+	id        string
+	body      []byte
+	read      bool // the request has been read to its end
+	continued bool // the client has been asked for the body
+	// What the call holds of the request memory, and of the memory for logins.
+	charge, loginCharge int64
+
+	// Once the request is authenticated:
+	sc     *host.Scope
+	queues bus.Client
+	// leased releases what the call has received from the queue leasedFrom.
+	leased     []bus.Ack
+	leasedFrom string
+}
+
+// run reads, authenticates and performs the request.
+func (k *call) run() (*httpwire.Response, error) {
+	k.allow(stallMax, stallMax)
+	req, err := k.cfg.HTTP.ReadRequest(k.in)
+	if err != nil {
+		return nil, readError(err)
+	}
+	k.Request, k.read = req, req.Length == 0
+	if k.client == nil {
+		k.client = k.nc.Identify()
+	}
+	signed, err := k.admit()
+	if err != nil {
+		k.discard()
+		return nil, err
+	}
+	if err := k.readBody(); err != nil {
+		return nil, err
+	}
+	if err := k.logIn(signed); err != nil {
+		return nil, err
+	}
+	if err := k.awaitQuota(quota.Request); err != nil {
+		return nil, err
+	}
+	if err := k.holdFor(copies*len(k.body) + headBytes); err != nil {
+		return nil, err
+	}
+	sc, cancel := k.nc.Scope.Child(k.h.Now().Add(callMax))
+	defer cancel()
+	k.sc, k.queues = sc, k.bus.For(k.client)
+	return k.proto.handle(k)
+}
+
+// admit checks what can be checked before the body is read. It returns nil if the listener requires no signature.
+func (k *call) admit() (*signature, error) {
+	if !isName(k.Host, "-._:[]%", hostBytesMax) { // URLs and Location headers repeat it
+		k.Host = ""
+		return nil, codeBadRequest.errorf("the Host header is missing or malformed")
+	}
+	if k.Length > k.proto.bodyBytesMax {
+		return nil, k.tooLarge()
+	}
+	if !k.nc.Listener.Security.RequiresLogin() {
+		return nil, nil
+	}
+	return k.findSigner()
+}
+
+const hostBytesMax = 300
+
+func (k *call) tooLarge() error {
+	return codeRequestTooLarge.errorf("the request body exceeds %d bytes", k.proto.bodyBytesMax)
+}
+
+// expectsContinue reports whether the client holds back the body until it is asked for.
+func (k *call) expectsContinue() bool {
+	return !k.read && !k.continued && strings.EqualFold(k.Header.Get("Expect"), "100-continue")
+}
+
+// discard reads the body of a refused request. Most clients read no response until they have sent all of it.
+func (k *call) discard() {
+	if k.read || k.expectsContinue() {
+		return
+	}
+	k.allow(stallMax, stallMax)
+	n, err := io.CopyN(io.Discard, k.Body, discardBytesMax)
+	k.read = errors.Is(err, io.EOF) && n >= k.Length
+}
+
+func (k *call) readBody() error {
+	if k.expectsContinue() {
+		if err := k.write(k.cfg.HTTP.AppendHead(nil, &httpwire.Response{Status: statusContinue}), nil); err != nil {
+			return readError(err)
+		}
+		k.continued = true
+	}
+	size := k.Length
+	if size < 0 {
+		size = k.proto.bodyBytesMax + 1
+	}
+	// Memory is not held for what is only promised.
+	if err := k.fill(min(size, smallBytes)); err != nil || k.read {
+		return err
+	}
+	err := k.readRest(size)
+	if errors.Is(err, errBusy) || errors.Is(err, errThrottled) {
+		k.discard()
+	}
+	return err
+}
+
+// readRest reads a large body of at most size bytes.
+func (k *call) readRest(size int64) error {
+	fill := func() error {
+		if err := k.fill(size); err != nil || k.read {
+			return err
+		}
+		k.body = nil
+		k.discard()
+		return k.tooLarge()
+	}
+	if k.loggedIn {
+		if err := k.awaitQuota(quota.Produce); err != nil {
+			return err
+		}
+		return k.transfer(size, fill)
+	}
+	// The signature covers the body, so its sender is still a stranger who only knows a key's id.
+	sc, cancel := k.nc.Scope.Child(k.h.Now().Add(memoryWaitMax))
+	defer cancel()
+	if k.gateway.Access.Users.Memory.Acquire(sc, size) != nil {
+		return errBusy
+	}
+	k.loginCharge = size
+	return fill()
+}
+
+// awaitQuota keeps a throttled client from waiting in the bus with memory that others need.
+func (k *call) awaitQuota(kind quota.Kind) error {
+	wait := k.client.Overdrawn(kind)
+	if wait > quotaWaitMax || wait > 0 && k.client.AwaitQuota(k.nc.Scope, kind) != nil {
+		return errThrottled
+	}
+	return nil
+}
+
+// transfer takes request memory for a read or write whose pace the client sets. The call keeps it on success.
+func (k *call) transfer(bytes int64, move func() error) error {
+	sc, cancel := k.nc.Scope.Child(k.h.Now().Add(memoryWaitMax))
+	defer cancel()
+	charge, began := k.gateway.Memory.Charge(bytes), false
+	err := k.gateway.Memory.AcquireAndRead(sc, charge, func() error {
+		began = true
+		return move()
+	})
+	if !began {
+		return errBusy
+	}
+	if err == nil {
+		k.charge = charge
+	}
+	return err
+}
+
+// fill reads until the body has size bytes or ends.
+func (k *call) fill(size int64) error {
+	k.body = append(make([]byte, 0, size), k.body...)
+	for !k.read && len(k.body) < cap(k.body) {
+		k.allow(stallMax, stallMax)
+		step := k.body[len(k.body):min(len(k.body)+stepBytes, cap(k.body))]
+		for len(step) > 0 && !k.read {
+			n, err := k.Body.Read(step)
+			step, k.body = step[n:], k.body[:len(k.body)+n]
+			k.read = int64(len(k.body)) == k.Length || k.Length < 0 && errors.Is(err, io.EOF)
+			if err != nil && !k.read {
+				return readError(err)
+			}
+		}
+	}
+	return nil
+}
+
+func readError(err error) error {
+	if errors.Is(err, host.ErrTimeout) {
+		return codeSlowRequest.errorf("the request did not arrive in time: its headers, and each %d KiB of its body, "+
+			"have %s", stepBytes>>10, stallMax)
+	}
+	return codeBadRequest.errorf("malformed HTTP request: %.200s", err)
+}
+
+// holdFor makes sure that the call holds request memory for so many bytes.
+func (k *call) holdFor(bytes int) error {
+	memory := &k.gateway.Memory
+	charge := memory.Charge(int64(bytes))
+	if charge <= k.charge {
+		return nil
+	}
+	if k.charge > 0 { // calls that each waited with a part could block one another
+		memory.Release(k.charge)
+		k.charge = 0
+	}
+	if !memory.TryAcquire(charge) {
+		sc, cancel := k.nc.Scope.Child(k.h.Now().Add(memoryWaitMax))
+		defer cancel()
+		if memory.Acquire(sc, charge) != nil {
+			return errBusy
+		}
+	}
+	k.releaseLogin()
+	k.charge = charge
+	return nil
+}
+
+func (k *call) releaseLogin() {
+	if k.loginCharge > 0 {
+		k.gateway.Access.Users.Memory.Release(k.loginCharge)
+		k.loginCharge = 0
+	}
+}
+
+// release gives back the memory of the request.
+func (k *call) release() {
+	k.releaseLogin()
+	if k.charge > 0 {
+		k.gateway.Memory.Release(k.charge)
+	}
+	k.charge, k.body = 0, nil
+}
+
+// refuse returns the response to a request of so many bytes that has failed.
+func (k *call) refuse(r *refusal, bytes int) *httpwire.Response {
+	if r.code != codeNoMessage {
+		k.nc.Counters.Errors.Add(1)
+		if k.sc != nil && r.code != codeThrottled {
+			k.client.ChargeRequest(bytes) // most fail before the bus charges them, and could be repeated without limit
+		}
+	}
+	return k.proto.refuse(k, r)
+}
+
+// respond reports whether the connection is good for another request.
+func (k *call) respond(resp *httpwire.Response) bool {
+	resp.Close = k.Close || !k.read || !k.loggedIn || k.gateway.Supervisor.Draining()
+	resp.Header = append(resp.Header, httpwire.Field{Name: k.proto.requestIDHeader, Value: k.id})
+	head := k.cfg.HTTP.AppendHead(make([]byte, 0, 256), resp)
+	if k.Method == "HEAD" {
+		resp.Body = nil
+	}
+	if k.write(head, resp.Body) != nil {
+		return false
+	}
+	if !k.read {
+		// Closing with unread input resets the connection, which may overtake the response.
+		k.allow(time.Second, stallMax)
+		_, _ = io.CopyN(io.Discard, k.in, discardBytesMax) // it ends either way
+	}
+	return !resp.Close
+}
+
+// origin returns the scheme and authority under which the client reached the broker. URLs that begin with it work
+// through whichever load balancer the client uses.
+func (k *call) origin() string {
+	if k.nc.Listener.Security.TLS != nil || strings.HasPrefix(k.Header.Get("X-Forwarded-Proto"), "https") {
+		return "https://" + k.Host
+	}
+	return "http://" + k.Host
+}

@@ -1,0 +1,157 @@
+package sqs
+
+import (
+	"bufio"
+	"errors"
+	"time"
+
+	"github.com/weirmq/weir/broker/internal/access"
+	"github.com/weirmq/weir/broker/internal/frontend"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/config/clustersettings"
+	"github.com/weirmq/weir/internal/httpwire"
+)
+
+const (
+	// headBytes holds the request line and headers. A signed request with a session token has about 2 KiB.
+	headBytes = 8 << 10
+	// smallBytes is the largest body that a connection reads or writes without request memory. So an ordinary request
+	// never waits for large ones that are slow.
+	smallBytes = 32 << 10
+	// connBytes is the memory of a connection: its buffer, a small body and the stacks of two tasks.
+	connBytes = headBytes + smallBytes + 16<<10
+	// copies is how often a body is in memory while it is served: on the wire, decoded, and in a record batch.
+	copies = 3
+
+	// A head has stallMax to arrive. A body has as long for each stepBytes, in either direction.
+	stallMax  = 10 * time.Second
+	stepBytes = 256 << 10
+	// memoryWaitMax is well below the SDKs' timeouts, so that they see a refusal and back off.
+	memoryWaitMax = 10 * time.Second
+	// callMax bounds an operation besides its long poll. It outlasts a failover, and ends before an SDK gives up.
+	callMax = 35 * time.Second
+	// quotaWaitMax is how long a request waits for its client's quota before it is refused.
+	quotaWaitMax = 5 * time.Second
+	// discardBytesMax is how much of a refused body is read, so that its sender gets to read the response.
+	discardBytesMax = 64 << 20
+	// idleMax stands for no limit. A deadline this far away does not overflow.
+	idleMax = 365 * 24 * time.Hour
+)
+
+// conn serves the requests of one connection in turn.
+type conn struct {
+	*Server
+	nc    *frontend.Conn
+	proto *protocol
+	in    *bufio.Reader
+	// client sent the last request. On a listener that requires a login, each request is verified by itself.
+	client   *access.Client
+	loggedIn bool // a signature has been verified, or none is needed
+	answered bool // a response has been written
+
+	// polls ends when the client goes away during a long poll.
+	polls    *host.Scope
+	endPolls func()
+	// watcher is the task that owns in since a long poll began, until it sees the next request or the end.
+	watcher *host.Future[struct{}]
+}
+
+func (s *Server) serve(nc *frontend.Conn, proto *protocol) {
+	defer func() { _ = nc.Close() }()
+	c := &conn{Server: s, nc: nc, proto: proto, in: bufio.NewReaderSize(nc, headBytes)}
+	c.loggedIn = !nc.Listener.Security.RequiresLogin()
+	c.polls, c.endPolls = nc.Scope.Child(0)
+	for c.awaitRequest() == nil && c.exchange() {
+	}
+}
+
+// allow sets the deadline of reads and writes, but never undoes a drain's.
+func (c *conn) allow(read, write time.Duration) {
+	now := c.h.Now()
+	c.nc.SetDeadlines(now.Add(read), now.Add(write))
+	if c.gateway.Supervisor.Draining() {
+		c.nc.SetDeadlines(now, now.Add(write))
+	}
+}
+
+func (c *conn) awaitRequest() error {
+	idle := min(c.topics.AppliedSettings().Duration(clustersettings.ConnectionIdle), idleMax)
+	if !c.loggedIn {
+		idle = min(idle, access.LoginTimeout)
+	}
+	c.allow(idle, idle) // a TLS handshake writes
+	if watcher := c.watcher; watcher != nil {
+		c.watcher = nil
+		_, err := watcher.Wait(c.nc.Scope, 0)
+		return err
+	}
+	_, err := c.in.Peek(1)
+	return err
+}
+
+// watch ends polls if the client goes away before its next request.
+func (c *conn) watch() {
+	c.allow(idleMax, stallMax)
+	watcher := &host.Future[struct{}]{}
+	watcher.Init(c.h)
+	c.watcher = watcher
+	c.h.Go(c.nc.Scope, "sqs.watch", func(*host.Scope) {
+		_, err := c.in.Peek(1)
+		// A timeout is the broker's drain, at which the bus ends a poll without abandoning leases.
+		if err != nil && !errors.Is(err, host.ErrTimeout) {
+			c.endPolls()
+		}
+		watcher.Complete(struct{}{}, err)
+	})
+}
+
+// exchange reads a request and responds to it. It reports whether the connection is good for another.
+func (c *conn) exchange() bool {
+	c.nc.Counters.Requests.Add(1)
+	k := &call{conn: c, Request: &httpwire.Request{}, id: c.newID()}
+	resp, err := k.run()
+	bytes := len(k.body)
+	k.release()
+	if err != nil {
+		resp = k.refuse(refusalOf(err), bytes)
+	}
+	if len(resp.Body) <= smallBytes {
+		return k.respond(resp)
+	}
+	size, usable := int64(len(resp.Body)), false
+	c.unsent.Add(size)
+	err = k.transfer(size, func() error {
+		c.unsent.Add(-size)
+		usable = k.respond(resp)
+		return nil
+	})
+	k.release()
+	if err != nil {
+		c.unsent.Add(-size)
+		k.unreceive()
+		return k.respond(k.refuse(refusalOf(err), 0))
+	}
+	return usable
+}
+
+// write sends the parts of a response, in steps that each have their own deadline.
+func (c *conn) write(head, body []byte) error {
+	c.allow(idleMax, stallMax)
+	if !c.answered {
+		// Closing a connection after a single write would reset it (host.OrderlyAfter), and lose the response.
+		c.answered = true
+		if _, err := c.nc.Write(head[:1]); err != nil {
+			return err
+		}
+		head = head[1:]
+	}
+	for {
+		step := body[:min(len(body), stepBytes)]
+		body = body[len(step):]
+		if _, err := c.nc.Writev([][]byte{head, step}); err != nil || len(body) == 0 {
+			return err
+		}
+		head = nil
+		c.allow(idleMax, stallMax)
+	}
+}
