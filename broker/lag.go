@@ -17,7 +17,7 @@ const GapsTag = kafka.GapsTag
 // offset or, for a share group, has delivery state.
 type GroupLag struct {
 	Group string `json:"group"`
-	Type  string `json:"type"` // classic, consumer, share or streams
+	Type  string `json:"type"` // classic, consumer, share, streams or queue
 	Topic string `json:"topic"`
 	// Lag is the number of offsets below the high watermarks that the group has not finished, without those that were
 	// lost. MaxLag is that of the partition that is furthest behind.
@@ -94,6 +94,11 @@ func (b *Broker) groupPositions() (list []groupPositions) {
 			if t := topics.ByID(p.Topic); t != nil && !t.Deleting {
 				add(GroupLag{Group: id, Type: "share", Topic: t.Name}, p)
 			}
+		}
+	}
+	for _, q := range b.queues.Positions() {
+		for _, p := range q.Partitions {
+			add(GroupLag{Group: q.Queue, Type: "queue", Topic: q.Topic}, p)
 		}
 	}
 	return list

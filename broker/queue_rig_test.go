@@ -18,12 +18,18 @@ type queues struct {
 	*cluster
 	via   *member
 	queue bus.Queue
+	user  string // "" is the broker itself
 }
 
 func newQueues(t *testing.T, brokers int) *queues {
 	t.Helper()
-	q := &queues{cluster: newCluster(t, brokers), queue: bus.Queue{Name: wireTopic}}
-	require.NoError(t, q.w.Do(q.control, func(_ host.Host, sc *host.Scope) error {
+	return queuesOn(newCluster(t, brokers))
+}
+
+func queuesOn(r *cluster) *queues {
+	r.t.Helper()
+	q := &queues{cluster: r, queue: bus.Queue{Name: wireTopic}}
+	require.NoError(r.t, q.w.Do(q.control, func(_ host.Host, sc *host.Scope) error {
 		return q.up.Upgrade(sc, metadata.LevelRecovery)
 	}))
 	q.pass(100 * time.Millisecond)
@@ -40,7 +46,11 @@ func (q *queues) pass(d time.Duration) {
 func (q *queues) try(fn func(bus.Client, *host.Scope) error) (err error) {
 	q.t.Helper()
 	require.NoError(q.t, q.w.Do(q.via.m, func(_ host.Host, sc *host.Scope) error {
-		err = fn(q.via.b.Bus().Authorized(nil), sc)
+		client := q.via.b.Bus().Authorized(nil)
+		if q.user != "" {
+			client = q.via.b.BusFor(q.user)
+		}
+		err = fn(client, sc)
 		return nil
 	}))
 	return err

@@ -1,6 +1,7 @@
 package broker_test
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 	"time"
@@ -8,8 +9,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/weirmq/weir/broker/internal/bus"
+	"github.com/weirmq/weir/broker/internal/coordinator"
 	"github.com/weirmq/weir/broker/internal/queue"
 	"github.com/weirmq/weir/broker/internal/queueing"
+	"github.com/weirmq/weir/broker/internal/share"
 	"github.com/weirmq/weir/host"
 )
 
@@ -41,6 +44,30 @@ func TestQueueLeasesOutliveTheirLeader(t *testing.T) {
 			q.receive(10, 0, "held")
 		})
 	}
+}
+
+func TestASlowWriteNeitherSharesNorCountsADelivery(t *testing.T) {
+	q := newQueues(t, 2)
+	q.declare(wireTopic, func(s *bus.Settings) { s.Lease = time.Second })
+	q.sendBodies("a")
+	q.stats() // loads it
+	id := get(q, func(c bus.Client, sc *host.Scope) (bus.Info, error) { return c.Describe(sc, wireTopic) }).ID
+	owner := q.broker(q.partition(share.StateTopic, int32(coordinator.KeyPartition(string(id[:]), 8))).Owner)
+	q.via = q.other(owner)
+	if q.owner() != q.via {
+		q.moveTo(q.via)
+		q.stats()
+	}
+	q.w.Block(fmt.Sprint("b", owner.id), fmt.Sprint("b", q.via.id))
+	var got []bus.Delivery
+	q.poll(q.queue, time.Minute, &got)
+	q.pass(2 * time.Second)
+	q.poll(q.queue, time.Minute, &got)
+	q.pass(6 * time.Second)
+	q.w.Heal()
+	q.until(time.Minute, "a poll returns", func() bool { return len(got) > 0 })
+	require.Len(t, got, 1)
+	require.EqualValues(t, 1, got[0].Count)
 }
 
 func TestQueueReceiptsMustBeOfADelivery(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/weirmq/weir/broker"
 	"github.com/weirmq/weir/broker/batch"
 	"github.com/weirmq/weir/broker/internal/bus"
 	"github.com/weirmq/weir/host"
@@ -61,7 +62,7 @@ func TestQueueDeclarations(t *testing.T) {
 
 func TestKafkaCannotChangeAQueue(t *testing.T) {
 	q := newQueues(t, 1)
-	q.declare(wireTopic, func(s *bus.Settings) { s.Lease = time.Hour })
+	q.declare(wireTopic, func(s *bus.Settings) { s.FIFO = true })
 	describe := func(c bus.Client, sc *host.Scope) (bus.Info, error) { return c.Describe(sc, wireTopic) }
 	before := get(q, describe)
 	var codes []int16
@@ -72,8 +73,9 @@ func TestKafkaCannotChangeAQueue(t *testing.T) {
 		} {
 			codes = append(codes, c.altered(alterOf(change)).ErrorCode)
 		}
+		codes = append(codes, c.grown())
 	})
-	require.Equal(t, []int16{40, 40, 40, 40, 40, 0}, codes)
+	require.Equal(t, []int16{40, 40, 40, 40, 40, 0, 37}, codes)
 	require.Equal(t, before, get(q, describe))
 }
 
@@ -196,4 +198,72 @@ func TestQueuesNeedTheirFeatureLevel(t *testing.T) {
 	})
 	require.ErrorIs(t, err, bus.ErrUnavailable)
 	require.ErrorContains(t, err, "weir cluster upgrade")
+}
+
+func TestQueueCallsNeedTheirACLs(t *testing.T) {
+	q := queuesOn(aclCluster(t, enforcing))
+	q.declare("dead", nil)
+	set := bus.DefaultSettings()
+	set.DeadLetter = bus.DeadLetter{Queue: "dead", MaxReceives: 1}
+	for i, call := range []struct {
+		needs string
+		do    func(bus.Client, *host.Scope) error
+	}{
+		{"CREATE TOPIC orders,WRITE TOPIC dead", func(c bus.Client, sc *host.Scope) error {
+			_, _, err := c.Declare(sc, wireTopic, set)
+			return err
+		}},
+		{"WRITE TOPIC orders", func(c bus.Client, sc *host.Scope) error {
+			return errorOf(c.Send(sc, wireTopic, messages("a")))
+		}},
+		{"READ TOPIC orders", func(c bus.Client, sc *host.Scope) error {
+			return errorOf(c.Receive(sc, q.queue, bus.Receive{Max: 1}))
+		}},
+		{"READ TOPIC orders", func(c bus.Client, sc *host.Scope) error { return errorOf(c.Settle(sc, q.queue, nil)) }},
+		{"ALTER_CONFIGS TOPIC orders,READ TOPIC orders,WRITE TOPIC dead", func(c bus.Client, sc *host.Scope) error {
+			return errorOf(c.Alter(sc, wireTopic, func(s *bus.Settings) error { s.DeadLetter.MaxReceives++; return nil }))
+		}},
+		{"CREATE TOPIC exchange:x", func(c bus.Client, sc *host.Scope) error {
+			_, _, err := c.DeclareExchange(sc, "x", nil)
+			return err
+		}},
+		{"READ TOPIC exchange:x,WRITE TOPIC orders", func(c bus.Client, sc *host.Scope) error {
+			return errorOf(c.Bind(sc, "x", bus.Binding{Name: "b", Queue: wireTopic}))
+		}},
+		{"WRITE TOPIC exchange:x", func(c bus.Client, sc *host.Scope) error {
+			return c.Publish(sc, "x", func(*bus.Binding) (bus.Message, bool) { return bus.Message{}, true })
+		}},
+		{"DELETE TOPIC orders", func(c bus.Client, sc *host.Scope) error { return c.Purge(sc, q.queue) }},
+		{"DELETE TOPIC orders", func(c bus.Client, sc *host.Scope) error { return c.Delete(sc, wireTopic) }},
+	} {
+		q.user = fmt.Sprint("user", i)
+		for need := range strings.SplitSeq(call.needs, ",") {
+			require.ErrorIs(t, q.try(call.do), bus.ErrDenied, "call %d without %s", i, need)
+			q.do(q.via, func(c *wire) { c.allow(q.user + " " + need) })
+		}
+		require.NoError(t, q.try(call.do), "call %d", i)
+	}
+	require.Empty(t, get(q, func(c bus.Client, sc *host.Scope) ([]bus.Info, error) { return c.List(sc, "") }))
+}
+
+func errorOf[T any](_ T, err error) error { return err }
+
+func TestQueuesAreReportedOnceAsLag(t *testing.T) {
+	q := newQueues(t, 3)
+	q.declare(wireTopic, nil)
+	q.sendBodies("a", "b", "c")
+	lags := func() (all []broker.GroupLag) {
+		for _, m := range q.members {
+			require.NoError(t, q.w.Do(m.m, func(_ host.Host, sc *host.Scope) error {
+				all = append(all, m.b.ConsumerLag(sc)...)
+				return nil
+			}))
+		}
+		return all
+	}
+	want := broker.GroupLag{Group: wireTopic, Type: "queue", Topic: wireTopic, Lag: 3, MaxLag: 3, Partitions: 1}
+	require.Equal(t, []broker.GroupLag{want}, lags())
+	q.accept(q.receive(2, time.Hour, "a", "b")[1])
+	want.Lag, want.MaxLag = 2, 2
+	require.Equal(t, []broker.GroupLag{want}, lags())
 }

@@ -72,3 +72,14 @@ func FuzzShareState(f *testing.F) {
 		require.False(t, asCommand == nil && asState == nil)
 	})
 }
+
+func TestQueueGoldenFrames(t *testing.T) {
+	frames := readShareFrames(t, "queues-v1.hex")
+	for _, frame := range frames[:len(frames)-1] {
+		_, err := decodeShareEntry(frame)
+		require.NoError(t, err)
+	}
+	groups, err := decodeShareState(frames[len(frames)-1])
+	require.NoError(t, err)
+	require.Equal(t, 2, groups)
+}

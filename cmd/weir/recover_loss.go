@@ -287,7 +287,8 @@ var lostState = map[string]string{
 		"members join again",
 	"__transaction_state": "its open transactions are aborted, and its transactional producers must initialize again",
 	"__mqtt_sessions":     "its MQTT sessions return to an earlier state or end, and their wills are dropped",
-	"__share_group_state": "its share groups may get records again, or follow share.auto.offset.reset if no state is left",
+	"__share_group_state": "its share groups may get records again, or follow share.auto.offset.reset if no state is " +
+		"left; its queues may deliver accepted and leased messages again",
 }
 
 const outcomePoll = 100 * time.Millisecond

@@ -307,6 +307,8 @@ func (a *Admin) AddPartitions(sc *host.Scope, want Growth, validateOnly bool) er
 		return replica.ErrUnknownPartition
 	case t.Internal:
 		return replica.Explain(replica.ErrInternalTopic, "the partition count of an internal topic cannot be changed")
+	case t.Config().Queue != nil && t.Config().Queue.FIFO:
+		return replica.Explain(ErrPartitions, "topic "+t.Name+" is a FIFO queue, whose order needs a single partition")
 	case want.Count <= int32(len(t.Partitions)) || want.Count > metadata.MaxPartitions:
 		return replica.Explain(ErrPartitions,
 			fmt.Sprintf("topic %s has %d partitions; the new count must be higher and at most %d",

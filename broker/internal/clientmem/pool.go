@@ -30,7 +30,7 @@ const unlimited = math.MaxInt / 2
 // reserved is what each kind can get whatever the others hold, in 64ths of the pool.
 var reserved = [kinds]int64{
 	Coordinators: 16, Producers: 4, Connections: 4, ReadBuffers: 2, FetchSessions: 1, Quotas: 1, Passwords: 1,
-	Subscriptions: 2, Deliveries: 1,
+	Subscriptions: 2, Deliveries: 1, Queues: 1,
 }
 
 // Pool counts estimated bytes of heap. Any task may use it. It refuses nothing: each user compares with its share's

@@ -112,6 +112,13 @@ func (d *Dispatcher) Hide(offset int64, count int32, ms, now int64) error {
 	return nil
 }
 
+// Return undoes a delivery whose receipt has reached no consumer, unless there has been another.
+func (d *Dispatcher) Return(offset int64, count int32) {
+	if lease, open := d.lease(offset); open && count > 0 && lease.Count == count {
+		d.set(Entry{one(offset), Lease{Count: count - 1, First: lease.First}})
+	}
+}
+
 // deadline returns the time ms after now, or 0 for none. It rounds up by at most 1% and a second, so that entries
 // merge.
 func deadline(now, ms int64) int64 {

@@ -137,3 +137,16 @@ func (l *Ledger) NextExhausted(count int32) (at int64, found bool) {
 	}
 	return at, found
 }
+
+// Progress returns which offsets are finished, for monitoring.
+func (l *Ledger) Progress() Progress {
+	p := Progress{Floor: l.Floor()}
+	at := p.Floor
+	for _, e := range append(slices.Clip(l.Open), Entry{Range: Range{l.Next, l.Next + 1}}) {
+		if at < e.Start {
+			p.Runs = append(p.Runs, Run{e.Start - at, Done})
+		}
+		p.Runs, at = append(p.Runs, Run{Length: e.Len()}), e.End
+	}
+	return p
+}

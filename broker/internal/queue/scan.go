@@ -1,6 +1,9 @@
 package queue
 
-import "math"
+import (
+	"cmp"
+	"math"
+)
 
 // These bound a Dispatcher's memory, whatever the backlog.
 const (
@@ -10,10 +13,10 @@ const (
 	KeysMax = 20_000
 	// DelayRunsMax is the size of Ledger.Open from which delayed records are moved out of the log instead of listed.
 	DelayRunsMax = 2048
-	// runsMax is the size of Ledger.Open from which no further records are looked at, and crowdedRunsMax replaces it
-	// with Policy.Crowded.
-	runsMax        = 32_768
-	crowdedRunsMax = 64
+	// runsMax is the size of Ledger.Open from which no further records are looked at.
+	runsMax = 32_768
+	// crowdedShare divides the first three with Policy.Crowded.
+	crowdedShare = 64
 
 	movingMax      = 1000
 	movingBytesMax = 1 << 20
@@ -36,6 +39,13 @@ type Policy struct {
 	MoveDelayed bool  // there is a place for delayed records to wait
 	MoveEagerly bool  // delayed records go there however few they are; for simulations
 	Crowded     bool  // memory is short
+}
+
+func (p *Policy) limit(n int) int {
+	if p.Crowded {
+		return n / crowdedShare
+	}
+	return n
 }
 
 // Record is what a Scan needs to know of the log at an offset.
@@ -82,6 +92,9 @@ type Scan struct {
 	Max      int   // records to find
 	MaxBytes int   // the first record may exceed it
 	LeaseMs  int64
+	// Unconfirmed, unless 0, is when the oldest lease was taken that is not durable yet. No lease ends after that, so
+	// that a slow write does not hand a record to two consumers at once.
+	Unconfirmed int64
 
 	// Found and Moves are the results of the latest call of Advance. Each entry is one record.
 	Found []Entry
@@ -111,15 +124,16 @@ func (s *Scan) wakeBy(at int64) {
 // Advance continues a Scan until it is over, or log lacks a record. Then the caller reads that offset and calls again.
 func (d *Dispatcher) Advance(s *Scan, log func(offset int64) (Record, bool), now int64) (missing int64, more bool) {
 	s.Found, s.Moves = s.Found[:0], s.Moves[:0]
+	asOf := min(now, cmp.Or(s.Unconfirmed, now))
 	if s.FIFO && s.blocked == nil {
 		if offset, lacks := d.indexKeys(log); lacks {
 			return offset, true
 		}
-		s.blocked = d.leasedKeys(now)
+		s.blocked = d.leasedKeys(asOf)
 	}
 	s.inFlight = d.delivered()
 	for !s.stopped {
-		offset, lease, ok := d.candidate(s, now)
+		offset, lease, ok := d.candidate(s, asOf)
 		if !ok {
 			break
 		}
@@ -169,7 +183,7 @@ func (d *Dispatcher) leasedKeys(now int64) map[uint64]bool {
 
 // candidate returns the next record that is visible, and that the Scan has room and use for.
 func (d *Dispatcher) candidate(s *Scan, now int64) (offset int64, _ Lease, ok bool) {
-	room := s.inFlight < InFlightMax
+	room := s.inFlight < int64(s.limit(InFlightMax))
 	for _, e := range d.Open[d.search(s.at):] {
 		switch {
 		case e.Until > now:
@@ -180,12 +194,8 @@ func (d *Dispatcher) candidate(s *Scan, now int64) (offset int64, _ Lease, ok bo
 		}
 		s.at = e.End
 	}
-	runs := runsMax
-	if s.Crowded {
-		runs = crowdedRunsMax
-	}
 	offset = max(s.at, d.Next)
-	return offset, Lease{}, offset < s.End && room && !s.tidied && len(d.Open) < runs
+	return offset, Lease{}, offset < s.End && room && !s.tidied && len(d.Open) < runsMax
 }
 
 // blockKeys covers records that were hidden after the Scan began.
@@ -205,7 +215,7 @@ func (d *Dispatcher) passes(s *Scan, offset int64) bool {
 	}
 	key, known := d.keys[offset]
 	if !known {
-		s.stopped = len(d.keys) >= KeysMax
+		s.stopped = len(d.keys) >= s.limit(KeysMax) || s.Mode == Tidy && len(s.blocked) > 0
 		return s.stopped
 	}
 	if moving {
@@ -224,13 +234,13 @@ func (d *Dispatcher) decide(s *Scan, e Entry, r Record, now int64) {
 	}
 	switch expired := r.Expires != 0 && r.Expires <= now; {
 	case s.blocked[r.Key]:
-	case s.exhausts(e.Lease):
-		d.move(s, Move{e.Start, Exhausted}, r)
-	case expired && s.MoveExpired:
-		d.move(s, Move{e.Start, Expired}, r)
-	case expired:
+	case expired && !s.MoveExpired:
 		s.Dropped++
 		d.finish(e.Range)
+	case s.exhausts(e.Lease):
+		d.move(s, Move{e.Start, Exhausted}, r)
+	case expired:
+		d.move(s, Move{e.Start, Expired}, r)
 	case r.Due > now && e.Count == 0:
 		d.delay(s, e, r, now)
 	default:
@@ -255,7 +265,7 @@ func (d *Dispatcher) move(s *Scan, m Move, r Record) {
 }
 
 func (d *Dispatcher) delay(s *Scan, e Entry, r Record, now int64) {
-	room := len(d.Open) < DelayRunsMax && (!s.Crowded || len(d.Open) < crowdedRunsMax/2)
+	room := len(d.Open) < s.limit(DelayRunsMax)
 	switch {
 	case s.FIFO: // all its records have the same delay
 		s.wakeBy(r.Due)

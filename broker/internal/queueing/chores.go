@@ -1,8 +1,10 @@
 package queueing
 
 import (
+	"cmp"
 	"errors"
 	"maps"
+	"math"
 	"slices"
 	"time"
 
@@ -18,6 +20,7 @@ const (
 	// The least time to the next visit, when messages are waiting to move and after a failure.
 	promptVisitMs = 100
 	choreRetryMs  = 2000
+	never         = math.MaxInt64
 
 	// idleSweeps is for how many sweeps an unused unit stays loaded. A load costs a write.
 	idleSweeps = 3
@@ -105,15 +108,16 @@ func (l *leader) visit(sc *host.Scope, p *replica.Partition) error {
 		}
 		p.VisitQueueBy(max(s.wakeAt, l.wall()+pause))
 	}
-	u.scheduleDeadLetters(s.policy)
+	u.scheduleDeadLetters(s.policy, cmp.Or(s.wakeAt, never))
 	if u.review(start, s.settings.Declared()).ended {
 		l.forget(u)
 	}
 	return nil
 }
 
-// scheduleDeadLetters has u visited when the last lease of a message ends.
-func (u *unit) scheduleDeadLetters(p *policy) {
+// scheduleDeadLetters has u visited when the last lease of a message ends. If one has ended already, the visit
+// is at retryAt: after a scan, such a message waits for its key or for a move.
+func (u *unit) scheduleDeadLetters(p *policy, retryAt int64) {
 	if p.MaxCount == 0 {
 		return
 	}
@@ -125,8 +129,12 @@ func (u *unit) scheduleDeadLetters(p *policy) {
 		}
 		return nil
 	})
-	if found {
-		u.partition.VisitQueueBy(max(at, u.wall()+promptVisitMs))
+	now := u.wall()
+	if at <= now {
+		at = retryAt
+	}
+	if found && at != never {
+		u.partition.VisitQueueBy(max(at, now+promptVisitMs))
 	}
 }
 

@@ -40,8 +40,25 @@ func (s *Service) address(sc *host.Scope, q Queue, op operation) (*replica.Topic
 	case t.Config().Queue.Declared():
 		err = invalid("%s is a queue, which deletes what its own consumers accept; groups need a Kafka topic", t.Name)
 	}
+	return t, request{op: op, topic: t.ID, group: q.storedName(), filter: q.Filter}, err
+}
+
+// groupHashBytes begin the stored name of a group. The start of its own name follows, for monitoring.
+const groupHashBytes = 16
+
+func (q Queue) storedName() string {
 	sum := sha256.Sum256(fmt.Appendf(nil, "%q %q %q", q.Group, q.Filter.Kind, q.Filter.Expression))
-	return t, request{op: op, topic: t.ID, group: string(sum[:16]), filter: q.Filter}, err
+	return fmt.Sprintf("%s%.100s", sum[:groupHashBytes], q.Group)
+}
+
+// replaced reports whether a call has failed only because this broker did not know yet that its queue was deleted and
+// created anew. It knows now, so the call can be repeated.
+func (s *Service) replaced(sc *host.Scope, t *replica.Topic, err error) bool {
+	if t == nil || !errors.Is(err, ErrNotFound) || s.catchUp(sc) != nil {
+		return false
+	}
+	now := s.deps.Topics.Live(t.Name)
+	return now != nil && now.ID != t.ID
 }
 
 // call runs a request at the leader of the first of partitions. Every operation may be repeated: at worst a receive
@@ -108,8 +125,11 @@ func (s *Service) Receive(sc *host.Scope, q Queue, want Receive) ([]Delivery, er
 	if want.MaxBytes > 0 {
 		r.maxBytes = min(want.MaxBytes, receiveBytesMax)
 	}
-	for until := s.h.Now().Add(wait); ; {
+	for until, first := s.h.Now().Add(wait), true; ; first = false {
 		deliveries, err := s.collect(sc, r)
+		if first && s.replaced(sc, t, err) {
+			return s.Receive(sc, q, want)
+		}
 		if len(deliveries) > 0 || err != nil {
 			return deliveries, err
 		}
@@ -128,12 +148,16 @@ func checkMax(n int) error {
 
 // Peek returns up to limit messages that Receive would, without leasing them.
 func (s *Service) Peek(sc *host.Scope, q Queue, limit int) ([]Delivery, error) {
-	_, r, err := s.address(sc, q, opPeek)
+	t, r, err := s.address(sc, q, opPeek)
 	if err := cmp.Or(err, checkMax(limit)); err != nil {
 		return nil, err
 	}
 	r.max, r.maxBytes = limit, receiveBytesMax
-	return s.collect(sc, r)
+	deliveries, err := s.collect(sc, r)
+	if s.replaced(sc, t, err) {
+		return s.Peek(sc, q, limit)
+	}
+	return deliveries, err
 }
 
 // collect returns the messages of the first leader that has some. A leader that is unavailable fails the call only if
@@ -181,13 +205,18 @@ func (s *Service) Settle(sc *host.Scope, q Queue, acks []Ack) ([]error, error) {
 		return nil, invalid("a batch has at most %d acknowledgements", BatchMax)
 	}
 	t, r, err := s.address(sc, q, opSettle)
+	if err == nil && slices.ContainsFunc(acks, func(a Ack) bool { return !a.isOf(t) }) {
+		if err = s.catchUp(sc); err == nil { // the queue or the partition may be a moment old
+			t, r, err = s.address(sc, q, opSettle)
+		}
+	}
 	if err != nil {
 		return nil, err
 	}
 	errs := make([]error, len(acks))
 	byPartition := map[int32][]int{}
 	for i, a := range acks {
-		if errs[i] = s.checkAck(sc, q.Name, t, a); errs[i] == nil {
+		if errs[i] = a.check(q.Name, t); errs[i] == nil {
 			byPartition[a.Partition] = append(byPartition[a.Partition], i)
 			errs[i] = forward.ErrUnavailable // until it is tried
 		}
@@ -210,14 +239,10 @@ func (s *Service) Settle(sc *host.Scope, q Queue, acks []Ack) ([]error, error) {
 	return errs, nil
 }
 
-func (s *Service) checkAck(sc *host.Scope, name string, t *replica.Topic, a Ack) error {
-	if a.Topic == t.ID && a.Partition >= 0 && !t.Has(a.Partition) { // it may have been added a moment ago
-		if err := s.catchUp(sc); err != nil {
-			return err
-		}
-		t = cmp.Or(s.deps.Topics.ByID(t.ID), t)
-	}
-	if a.Topic != t.ID || !t.Has(a.Partition) {
+func (r Receipt) isOf(t *replica.Topic) bool { return r.Topic == t.ID && t.Has(r.Partition) }
+
+func (a Ack) check(name string, t *replica.Topic) error {
+	if !a.isOf(t) {
 		return replica.Explain(ErrReceipt, fmt.Sprintf("the receipt is of no delivery from the queue %.260q", name))
 	}
 	return checkDuration("lease", a.Hide, LeaseMax)
@@ -238,10 +263,20 @@ func (s *Service) everywhere(sc *host.Scope, q Queue, op operation) ([]*response
 		return nil, err
 	}
 	responses := make([]*response, len(t.Partitions))
-	return responses, fanout.Each(sc, s.h, len(responses), callsAtOnce, func(sc *host.Scope, n int) (err error) {
+	err = fanout.Each(sc, s.h, len(responses), callsAtOnce, func(sc *host.Scope, n int) (err error) {
+		r := r
+		if op == opPurge { // a repetition that arrives late must not take later messages
+			if _, r.end, err = s.deps.Forwarder.Offsets(sc, forward.Partition{Topic: t.ID, Index: int32(n)}); err != nil {
+				return translate(err)
+			}
+		}
 		responses[n], err = s.call(sc, r, int32(n))
 		return err
 	})
+	if s.replaced(sc, t, err) {
+		return s.everywhere(sc, q, op)
+	}
+	return responses, err
 }
 
 // Stats asks the leaders of a queue for its numbers.

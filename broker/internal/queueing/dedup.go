@@ -14,6 +14,8 @@ import (
 const (
 	// dedupBytes estimates the heap of one id.
 	dedupBytes = 80
+	// dedupIDsGranted is how many ids a partition may have whatever the memory.
+	dedupIDsGranted = 256
 	// appending is the offset of an id whose message is not durable yet.
 	appending = -1
 )
@@ -169,10 +171,8 @@ func (d *dedupTable) send(sc *host.Scope, records []batch.Record) ([]Sent, error
 	}
 	var fresh []batch.Record
 	var freshIDs []dedupID
-	now := d.wall()
 	for i, r := range records {
 		if !sent[i].Duplicate {
-			r.Timestamp = now
 			fresh, freshIDs = append(fresh, r), append(freshIDs, ids[i])
 		}
 	}
@@ -206,7 +206,9 @@ func (d *dedupTable) reserve(sc *host.Scope, ids []dedupID) ([]Sent, error) {
 	d.expire()
 	d.announce()
 	isNew := func(id dedupID) bool { _, known := d.offsets[id]; return !known }
-	if !d.deps.Memory.Fits(int64(len(ids)*dedupBytes)) && slices.ContainsFunc(ids, isNew) {
+	// A quarter of the memory stays for leases, and a busy queue does not stop the quiet ones.
+	full := len(d.offsets) >= dedupIDsGranted && !d.deps.Memory.Fits(d.deps.Memory.Limit()/4+int64(len(ids)*dedupBytes))
+	if full && slices.ContainsFunc(ids, isNew) {
 		return nil, errDedupFull
 	}
 	sent := make([]Sent, len(ids))

@@ -11,6 +11,7 @@ import (
 
 	"github.com/weirmq/weir/broker/internal/forward"
 	"github.com/weirmq/weir/broker/internal/replica"
+	"github.com/weirmq/weir/broker/internal/topicconfig"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/fanout"
 	"github.com/weirmq/weir/metadata"
@@ -278,12 +279,13 @@ func (e Exchanges) Unbind(sc *host.Scope, exchange, binding string, mayWrite fun
 // routed is one copy of a published message.
 type routed struct {
 	to      *replica.Topic
+	as      *topicconfig.Queue
 	message Message
 	err     error
 }
 
-// Publish sends what route returns to the queue of each binding, and returns nil once all copies are durable. If a
-// queue would refuse its copy, none is sent.
+// Publish sends what route returns to the queue of each binding, and returns nil once all copies are durable. If any
+// copy is invalid, none is sent.
 func (e Exchanges) Publish(sc *host.Scope, exchange string, route func(*Binding) (Message, bool)) error {
 	copies, err := e.route(sc, exchange, route)
 	if err != nil {
@@ -291,7 +293,7 @@ func (e Exchanges) Publish(sc *host.Scope, exchange string, route func(*Binding)
 	}
 	_ = fanout.Each(sc, e.s.h, len(copies), callsAtOnce, func(sc *host.Scope, i int) error {
 		c := &copies[i]
-		c.err = e.s.send(sc, c.to, []Message{c.message})[0].Err
+		c.err = e.s.send(sc, c.to, c.as, []Message{c.message})[0].Err
 		return nil
 	})
 	stored := false
@@ -326,10 +328,12 @@ func (e Exchanges) route(sc *host.Scope, name string, route func(*Binding) (Mess
 		if t == nil {
 			return nil, replica.Explain(forward.ErrUnavailable, fmt.Sprintf("the queue %q is still being created", b.Queue))
 		}
-		if err := checkMessage(queueOf(t), &m); err != nil {
+		as := *queueOf(t)
+		as.MaxBytes = BodyMax // one subscriber's limit must not fail the others
+		if err := checkMessage(&as, &m); err != nil {
 			return nil, fmt.Errorf("queue %q: %w", b.Queue, err)
 		}
-		copies = append(copies, routed{t, m, forward.ErrUnavailable})
+		copies = append(copies, routed{t, &as, m, forward.ErrUnavailable})
 	}
 	return copies, nil
 }

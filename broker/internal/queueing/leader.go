@@ -25,6 +25,8 @@ const (
 	moveWait = time.Second
 	// regroupAfter ends a long poll that names partitions which are not served here.
 	regroupAfter = time.Second
+	// unconfirmedRetryMs spaces the searches of a long poll while queue.Scan.Unconfirmed holds a message back.
+	unconfirmedRetryMs = 20
 )
 
 // leader serves the queues of the partitions that this broker leads.
@@ -111,7 +113,7 @@ func (l *leader) serve(sc *host.Scope, body []byte) ([]byte, error) {
 	case opStats:
 		out.stats, err = c.stats(sc)
 	case opPurge:
-		err = c.unitOf(c.first).purge(sc)
+		err = c.unitOf(c.first).modify(sc, func(d *queue.Dispatcher, _ int64) { d.Purge(r.end) })
 	case opSendFIFO:
 		out.sent, err = l.dedupTable(c.t, c.first).send(sc, r.records)
 	default:
@@ -225,7 +227,7 @@ func (c *leaderCall) confirm(sc *host.Scope, s *search, sources []*unit) (err er
 		if err != nil {
 			u.giveBack(s.found)
 		}
-		u.scheduleDeadLetters(s.policy)
+		u.scheduleDeadLetters(s.policy, 0)
 	}
 	if err != nil { // nothing was delivered, whatever became of the leases
 		return replica.Explain(forward.ErrUnavailable, err.Error())
@@ -279,7 +281,10 @@ func (c *leaderCall) watch(sc *host.Scope, w *watch, partitions []*replica.Parti
 			return false, nil
 		}
 		if s.wakeAt != 0 {
-			ms := min(max(s.wakeAt-c.wall(), 1), awaitMax.Milliseconds())
+			ms := min(s.wakeAt-c.wall(), awaitMax.Milliseconds())
+			if ms <= 0 { // the lease ends once a write has
+				ms = unconfirmedRetryMs
+			}
 			next = min(next, now.Add(time.Duration(ms)*time.Millisecond))
 		}
 		_ = w.parker.Park(sc, next) // the scope's deadline looks like any other

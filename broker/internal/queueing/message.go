@@ -17,7 +17,7 @@ import (
 const (
 	headerPrefix = "weir.queue."
 
-	headerDue   = headerPrefix + "due"   // Unix milliseconds
+	headerDelay = headerPrefix + "delay" // milliseconds from the timestamp, so that only the leader's clock counts
 	headerDedup = headerPrefix + "dedup" // the deduplication id
 
 	// Of a record that has moved.
@@ -25,6 +25,7 @@ const (
 	headerSent    = headerPrefix + "sent"    // the first record's timestamp
 	headerSource  = headerPrefix + "source"  // the queue that gave it up
 	headerSpilled = headerPrefix + "spilled" // its offset before it went to the delay topic
+	headerDue     = headerPrefix + "due"     // in the delay topic: Unix milliseconds
 	headerTarget  = headerPrefix + "target"  // in the delay topic: topic id and partition, in hexadecimal
 )
 
@@ -52,6 +53,15 @@ func numberHeader(r *batch.Record, key string, missing int64) int64 {
 		return missing
 	}
 	return n
+}
+
+// dueOf returns when a record of a declared queue is due, or 0. Kafka's producers may have written its header.
+func dueOf(r *batch.Record) int64 {
+	delay := numberHeader(r, headerDelay, 0)
+	if delay <= 0 {
+		return 0
+	}
+	return r.Timestamp + min(delay, atLeastMs(DelayMax))
 }
 
 func newNumberHeader(key string, n int64) batch.Header {

@@ -85,7 +85,7 @@ func (u *unit) planMove(p *policy, r *batch.Record, reason queue.Reason, now int
 	m.copy.Headers = append(m.copy.Headers, batch.Header{Key: headerID, Value: hex.AppendEncode(nil, id[:])},
 		newNumberHeader(headerSent, numberHeader(r, headerSent, r.Timestamp)))
 	if reason == queue.Delayed {
-		due := numberHeader(r, headerDue, 0)
+		due := dueOf(r)
 		m.to = forward.Partition{Topic: p.delays, Index: delayLevel(due - now)}
 		m.copy.Headers = append(m.copy.Headers, newNumberHeader(headerDue, due), newNumberHeader(headerSpilled, r.Offset),
 			batch.Header{Key: headerTarget, Value: hex.AppendEncode(nil, partitionBytes(u.address()))})
@@ -127,6 +127,11 @@ func (u *unit) beginMove(m move) {
 				"topic_id", u.partition.TopicID(), "offset", m.offset, "to_topic_id", m.to.Topic, "error", err)
 		}
 		u.partition.VisitQueueBy(u.wall() + promptVisitMs)
+	}
+	// Waiting for the timeout would use up the room for moves, which all queues share in the delay topic.
+	if t := u.deps.Topics.ByID(m.to.Topic); t != nil && t.Has(m.to.Index) && t.Partitions[m.to.Index].Offline != "" {
+		done(0, -1, replica.Explain(replica.ErrStorage, t.Partitions[m.to.Index].Offline))
+		return
 	}
 	u.deps.Forwarder.Publish(&forward.Publication{To: m.to, Records: []batch.Record{m.copy}, Done: done})
 }

@@ -176,8 +176,12 @@ func (u *unit) advance(s *search, scan *queue.Scan, logStart int64) (missing int
 	now := u.wall()
 	u.d.Trim(logStart)
 	scan.Crowded = u.crowded || !u.deps.Memory.Fits(0)
+	scan.Unconfirmed = cmp.Or(u.writingLeasedAt, u.leasedAt)
 	inspect := func(offset int64) (queue.Record, bool) { return u.inspect(s.policy, offset, now) }
 	missing, more := u.d.Advance(scan, inspect, now)
+	if len(scan.Found) > 0 && s.mode == queue.Take {
+		u.leasedAt = cmp.Or(u.leasedAt, now)
+	}
 	if len(scan.Found) > 0 && len(s.found) == 0 {
 		s.until = min(s.until, u.h.Now().Add(fillTimeout))
 	}
@@ -218,12 +222,12 @@ func (u *unit) inspect(p *policy, offset, now int64) (queue.Record, bool) {
 	case numberHeader(r, headerSpilled, queue.MaxOffset) < u.d.Purged: // it was away during the purge
 		return queue.Record{Gap: 1}, true
 	}
-	out := queue.Record{Size: sizeOf(r), Due: numberHeader(r, headerDue, 0)}
+	out := queue.Record{Size: sizeOf(r), Due: dueOf(r)}
 	if p.FIFO {
 		out.Key = hashKey(r.Key)
 	}
-	if p.settings.TTL > 0 && r.Timestamp >= 0 {
-		out.Expires = max(min(r.Timestamp, queue.MaxOffset/2), out.Due) + p.settings.TTL
+	if p.settings.TTL > 0 {
+		out.Expires = max(r.Timestamp, out.Due) + p.settings.TTL
 	}
 	return out, true
 }
@@ -305,7 +309,7 @@ func (u *unit) countDelayed(sc *host.Scope, until host.Time, from, end int64) (n
 	for reads := 0; from < end && reads < sampleReads && u.read(sc, until, &w, from, aheadBytes) == nil; reads++ {
 		now := u.wall()
 		for i := range w.records {
-			if r := &w.records[i]; r.Offset < end && numberHeader(r, headerDue, 0) > now {
+			if r := &w.records[i]; r.Offset < end && dueOf(r) > now {
 				n++
 			}
 		}

@@ -2,6 +2,7 @@ package queueing
 
 import (
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -32,7 +33,13 @@ func (s *Service) Send(sc *host.Scope, name string, messages []Message) ([]Sent,
 	if err != nil {
 		return nil, err
 	}
-	return s.send(sc, t, messages), nil
+	results := s.send(sc, t, queueOf(t), messages)
+	mayBeStored := func(m Sent) bool { return m.Err == nil || errors.Is(m.Err, replica.ErrUnknownOutcome) }
+	lost := slices.IndexFunc(results, func(m Sent) bool { return errors.Is(m.Err, ErrNotFound) })
+	if lost >= 0 && !slices.ContainsFunc(results, mayBeStored) && s.replaced(sc, t, results[lost].Err) {
+		return s.Send(sc, name, messages)
+	}
+	return results, nil
 }
 
 // outgoing is the messages of one call for one partition.
@@ -41,8 +48,7 @@ type outgoing struct {
 	results []*Sent
 }
 
-func (s *Service) send(sc *host.Scope, t *replica.Topic, messages []Message) []Sent {
-	q := queueOf(t)
+func (s *Service) send(sc *host.Scope, t *replica.Topic, q *topicconfig.Queue, messages []Message) []Sent {
 	results := make([]Sent, len(messages))
 	byPartition := map[int32]*outgoing{}
 	unkeyed := int32(s.pick(len(t.Partitions)))
@@ -104,7 +110,7 @@ func (s *Service) recordOf(q *topicconfig.Queue, m *Message) batch.Record {
 		delay = atLeastMs(*m.Delay)
 	}
 	if delay > 0 {
-		r.Headers = append(r.Headers, newNumberHeader(headerDue, s.wall()+delay))
+		r.Headers = append(r.Headers, newNumberHeader(headerDelay, delay))
 	}
 	if q.FIFO {
 		id := []byte(m.DedupID)
@@ -140,6 +146,9 @@ func (s *Service) sendFIFO(sc *host.Scope, to forward.Partition, out *outgoing) 
 			size += sizeOf(&records[n])
 		}
 		got, err := s.call(sc, request{op: opSendFIFO, topic: to.Topic, records: records[:n]}, to.Index)
+		if errors.Is(err, ErrLimit) { // it ends by itself, so clients should retry
+			err = replica.Explain(forward.ErrUnavailable, err.Error())
+		}
 		if err == nil && len(got.sent) != n {
 			err = replica.Explain(replica.ErrUnknownOutcome, errMalformed.Error())
 		}

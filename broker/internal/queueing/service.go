@@ -1,8 +1,10 @@
 package queueing
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -16,6 +18,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/storage"
 	"github.com/weirmq/weir/broker/internal/supervisor"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/rpc"
 )
 
@@ -159,4 +162,36 @@ func translate(err error) error {
 		}
 	}
 	return replica.Explain(forward.ErrUnavailable, err.Error())
+}
+
+// Position is how far a queue or a group has come in a topic.
+type Position struct {
+	Queue, Topic string
+	Partitions   []share.Position
+}
+
+// Positions returns the queues and groups that this broker reports. Together, the brokers report each once. It does not
+// check the fence, so it is for monitoring only.
+func (s *Service) Positions() (list []Position) {
+	stored := map[metadata.UUID]bool{}
+	for id, partitions := range s.deps.State.AllPositions {
+		t := s.deps.Topics.ByID(id.Topic)
+		if t == nil || t.Deleting || t.Internal {
+			continue
+		}
+		name := cmp.Or(queueOf(t).Name, t.Name)
+		if id.Name != "" { // groups of one name may differ in their filters
+			hash := id.Name[:min(groupHashBytes, len(id.Name))]
+			name = fmt.Sprintf("%s#%.4x", strings.ToValidUTF8(id.Name[len(hash):], "?"), hash)
+		}
+		stored[t.ID] = true
+		list = append(list, Position{name, t.Name, partitions})
+	}
+	for _, t := range s.deps.Topics.All() {
+		q := queueOf(t)
+		if q.Declared() && !t.Deleting && !t.Internal && !stored[t.ID] && s.deps.State.Reports(t, "") {
+			list = append(list, Position{cmp.Or(q.Name, t.Name), t.Name, []share.Position{{Key: share.Key{Topic: t.ID}}}})
+		}
+	}
+	return list
 }

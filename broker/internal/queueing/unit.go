@@ -40,13 +40,15 @@ type unit struct {
 	wanted      uint64
 	stored      uint64
 	storedFloor int64
-	crowded     bool
-	moves       []move // to begin after the next write
-	moveFailed  bool   // the latest one
-	watchers    []host.Parker
-	usedAt      host.Time // 0 if only chores have used it
-	cached      int       // bytes in the windows
-	charged     int       // to the broker's memory
+	// When the first lease was taken that the next write stores, and that the current one does; 0 if none was.
+	leasedAt, writingLeasedAt int64
+	crowded                   bool
+	moves                     []move // to begin after the next write
+	moveFailed                bool   // the latest one
+	watchers                  []host.Parker
+	usedAt                    host.Time // 0 if only chores have used it
+	cached                    int       // bytes in the windows
+	charged                   int       // to the broker's memory
 }
 
 func newUnit(l *leader, key unitKey, match Matcher, used bool) *unit {
@@ -197,7 +199,7 @@ func (u *unit) beginWrite() (w stateWrite, more bool) {
 	}
 	u.begun++
 	w = stateWrite{u.d.TakeChanges(), u.d.Floor(), u.moves}
-	u.moves = nil
+	u.moves, u.writingLeasedAt, u.leasedAt = nil, u.leasedAt, 0
 	return w, true
 }
 
@@ -212,6 +214,7 @@ func (u *unit) endWrite(w *stateWrite, err error) bool {
 		return false
 	}
 	u.stored, u.storedFloor, u.crowded = u.begun, w.floor, u.writer.Crowded
+	u.writingLeasedAt = 0
 	u.changed.Broadcast()
 	return true
 }
@@ -262,8 +265,8 @@ func (u *unit) settle(sc *host.Scope, p *policy, acks []Ack) ([]verdict, error) 
 			}
 		}
 	})
-	if hidden {
-		u.scheduleDeadLetters(p)
+	if hidden || p.FIFO { // an acceptance frees a key
+		u.scheduleDeadLetters(p, 0)
 	}
 	if err == nil {
 		u.Counters.Accepted.Add(accepted)
@@ -271,27 +274,16 @@ func (u *unit) settle(sc *host.Scope, p *policy, acks []Ack) ([]verdict, error) 
 	return verdicts, err
 }
 
-// giveBack ends the leases of deliveries that will not reach their client.
+// giveBack undoes deliveries that will not reach their client.
 func (u *unit) giveBack(deliveries []Delivery) {
 	// The unit is loaded, so this does not wait. If it has ended, the leases run out.
-	_, _ = u.apply(nil, func(d *queue.Dispatcher, now int64) {
+	_, _ = u.apply(nil, func(d *queue.Dispatcher, _ int64) {
 		for i := range deliveries {
 			if r := deliveries[i].Receipt; r.Partition == u.partition.Index {
-				_ = d.Hide(r.Offset, r.Count, 0, now)
+				d.Return(r.Offset, r.Count)
 			}
 		}
 	})
-}
-
-func (u *unit) purge(sc *host.Scope) error {
-	_, end, err := u.partition.Bounds()
-	if err != nil {
-		return err
-	}
-	if !u.deps.Storage.HoldsFence(sc) { // the end must cover every confirmed message (rule 28)
-		return replica.ErrNotLeader
-	}
-	return u.modify(sc, func(d *queue.Dispatcher, _ int64) { d.Purge(end) })
 }
 
 // awaitMoves reports whether any record was moving.

@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/weirmq/weir/broker/batch"
+	"github.com/weirmq/weir/broker/internal/queue"
 	"github.com/weirmq/weir/metadata"
 )
 
@@ -33,6 +34,7 @@ type request struct {
 
 	max, maxBytes   int
 	leaseMs, waitMs int64
+	end             int64 // of a purge
 	acks            []Ack
 	records         []batch.Record
 }
@@ -194,6 +196,7 @@ func (c *codec) request(r *request) {
 	number(c, &r.maxBytes)
 	number(c, &r.leaseMs)
 	number(c, &r.waitMs)
+	number(c, &r.end)
 	list(c, &r.acks, (*codec).ack)
 	list(c, &r.records, (*codec).record)
 }
@@ -231,7 +234,7 @@ func (r *request) encode() []byte {
 func decodeRequest(p []byte) (*request, error) {
 	c, r := codec{p: p, reading: true}, &request{}
 	c.request(r)
-	c.bad = c.bad || len(r.partitions) == 0
+	c.bad = c.bad || len(r.partitions) == 0 || r.end > queue.MaxOffset
 	return r, c.finish()
 }
 

@@ -77,3 +77,37 @@ func (s *Service) HighWatermarks(sc *host.Scope, keys []Key) map[Key]int64 {
 	}
 	return ends
 }
+
+// AllPositions is Service.AllPositions for queue groups.
+func (q *Queues) AllPositions(yield func(QueueGroup, []Position) bool) {
+	for _, p := range q.s.router.Open() {
+		var ids []QueueGroup
+		_ = p.Do(func() { ids = p.store.queues.ids() })
+		for _, id := range ids {
+			var positions []Position
+			_ = p.Do(func() { positions = p.store.queues.positions(id) })
+			if !yield(id, positions) {
+				return
+			}
+		}
+	}
+}
+
+func (t *queueTable) positions(id QueueGroup) (list []Position) {
+	if g := t.groups[id]; g != nil {
+		for i := range g.partitions {
+			list = append(list, Position{Key: Key{id.Topic, g.partitions[i].index}, Progress: g.partitions[i].Progress()})
+		}
+	}
+	return list
+}
+
+// Reports tells whether AllPositions would yield a group on this broker if it had state. Until there is a state topic,
+// the leader of the first partition of t stands in.
+func (q *Queues) Reports(t *replica.Topic, name string) bool {
+	if q.s.router.Topic() == nil {
+		return t.Partitions[0].Replica != nil
+	}
+	_, err := q.s.router.Route(QueueGroup{t.ID, name}.key())
+	return err == nil
+}

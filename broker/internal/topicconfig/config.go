@@ -78,7 +78,7 @@ func Resolve(topic, server Overrides) Config {
 		}
 		c.Compaction.MinDirtyRatio, _ = strconv.ParseFloat(o.value(minDirtyRatio), 64) // validated when it was set
 	}
-	if !c.LogAppendTime && !c.Queue.Declared() { // a queue's records are stamped by any broker's clock
+	if !c.LogAppendTime {
 		c.beforeMs, c.afterMs = o.number(timestampBefore), o.number(timestampAfter)
 	}
 	return c

@@ -42,10 +42,12 @@ type Queue struct {
 func (q *Queue) Declared() bool { return q != nil && q.Created != 0 }
 
 // QueueTopic returns the other settings of a declared queue. The queue deletes its own records, so no default of the
-// cluster may. A batch holds the largest message with the headers that delays and dead letters add.
+// cluster may. A batch holds the largest message with the headers that delays and dead letters add. Delays and
+// TTLs count from timestamps, so the leader sets those.
 func QueueTopic() Overrides {
 	return Overrides{
 		{Key: CleanupPolicy, Value: "delete"}, {Key: maxMessageBytes, Value: "3145728"},
+		{Key: timestampType, Value: "LogAppendTime"},
 		{Key: RetentionBytes, Value: "-1"}, {Key: RetentionMs, Value: "-1"},
 	}
 }

@@ -1,0 +1,76 @@
+package queueing
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"pgregory.net/rapid"
+
+	"github.com/weirmq/weir/broker/batch"
+	"github.com/weirmq/weir/broker/internal/admin"
+)
+
+var (
+	sampleHeaders = []batch.Header{{Key: "null"}, {Key: "empty", Value: []byte{}}}
+	sampleRequest = &request{
+		op: opSettle, topic: [16]byte{1}, partitions: []int32{2, 3}, group: "g", filter: Filter{"kind", "a/#"},
+		max: 4, maxBytes: 5, leaseMs: 6, waitMs: 7,
+		acks:    []Ack{{Receipt: Receipt{Partition: 2, Offset: 8, Count: 9}, Accept: true, Hide: 10}},
+		records: []batch.Record{{Value: []byte("v"), Headers: sampleHeaders}},
+	}
+	sampleResponse = &response{
+		ready: true, verdicts: []verdict{notInFlight}, stats: Stats{1, 2, 3}, sent: []Sent{{Offset: 4, Duplicate: true}},
+		deliveries: []Delivery{{
+			Receipt: Receipt{Partition: 1, Offset: 2, Count: 3}, ID: MessageID{4}, Key: []byte{}, Body: []byte("b"),
+			Headers: sampleHeaders, DedupID: "d", Source: "s", SentAt: 5, FirstReceivedAt: 6, LeasedUntil: 7,
+		}},
+	}
+)
+
+func TestMessagesSurviveTheWire(t *testing.T) {
+	request, err := decodeRequest(sampleRequest.encode())
+	require.NoError(t, err)
+	require.Equal(t, sampleRequest, request)
+	response, err := decodeResponse(sampleResponse.encode())
+	require.NoError(t, err)
+	require.Equal(t, sampleResponse, response)
+}
+
+func FuzzWire(f *testing.F) {
+	f.Add(sampleRequest.encode())
+	f.Add(sampleResponse.encode())
+	f.Fuzz(func(t *testing.T, p []byte) {
+		if r, err := decodeRequest(p); err == nil {
+			again, err := decodeRequest(r.encode())
+			require.NoError(t, err)
+			require.Equal(t, r, again)
+		}
+		if r, err := decodeResponse(p); err == nil {
+			again, err := decodeResponse(r.encode())
+			require.NoError(t, err)
+			require.Equal(t, r, again)
+		}
+	})
+}
+
+func TestEveryQueueNameHasALegalTopic(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		name := strings.Repeat(rapid.StringN(1, 20, -1).Draw(t, "name"), rapid.IntRange(1, 30).Draw(t, "repeats"))
+		require.NoError(t, admin.CheckTopicName(TopicName(name)))
+		require.NotEqual(t, TopicName(name), TopicName(name+" "))
+	})
+}
+
+func TestADelayedRecordComesHomeOnTimeInFewMoves(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		now := int64(1)
+		due := now + rapid.Int64Range(1, DelayMax.Milliseconds()+1).Draw(t, "delay")
+		for moves := 0; now < due; moves++ {
+			require.Less(t, moves, delayLevels)
+			r := &batch.Record{Timestamp: now, Headers: []batch.Header{newNumberHeader(headerDue, due)}}
+			now = releaseTime(r, delayLevel(due-now), now)
+		}
+		require.Equal(t, due, now)
+	})
+}
