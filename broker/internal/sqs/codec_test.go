@@ -203,3 +203,23 @@ func FuzzSignature(f *testing.F) {
 		}
 	})
 }
+
+// BenchmarkBatchOfTen is what SQS adds to sending and receiving ten messages of 1 KiB.
+func BenchmarkBatchOfTen(b *testing.B) {
+	entry := `{"Id":"a","MessageBody":"` + strings.Repeat("x", 1024) + `"}`
+	request := []byte(`{"QueueUrl":"q","Entries":[` + strings.Repeat(entry+",", 9) + entry + `]}`)
+	b.ReportAllocs()
+	for b.Loop() {
+		var in batchRequest[sendEntry]
+		require.NoError(b, decodeJSON(request, &in))
+		out := receiveResult{Messages: make([]receivedMessage, len(in.Entries))}
+		for i := range in.Entries {
+			m := in.Entries[i].message(&bus.Info{})
+			require.NoError(b, m.check(messageBytesMax))
+			md5Hex(m.body) // for the sender
+			m = messageOf(&bus.Delivery{Body: m.record().Body})
+			out.Messages[i] = receivedMessage{Body: m.body, MD5OfBody: md5Hex(m.body), ReceiptHandle: handleOf(bus.Receipt{})}
+		}
+		jsonResponse(statusOK, &out)
+	}
+}

@@ -56,8 +56,8 @@ public class Walk {
         try {
             queue.batchDeleteMessage(handles);
             throw new AssertionError("a bad handle was accepted");
-        } catch (BatchDeleteException e) {
-            same(e.getErrorMessages().keySet(), Set.of("bad"));
+        } catch (ServiceHandlingRequiredException e) {
+            same(((BatchDeleteException) e.getCause()).getErrorMessages().keySet(), Set.of("bad"));
         }
         same(queue.getAttributes().getInactiveMessages(), 0L);
         return queue;

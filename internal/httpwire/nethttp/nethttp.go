@@ -1,4 +1,3 @@
-// Package nethttp is the httpwire.Framing of HTTP/1.1.
 package nethttp
 
 import (

@@ -1,5 +1,3 @@
-// Package simhttp is the httpwire.Framing of the simulator, with its client. A head is one line of JSON, and the body
-// follows it.
 package simhttp
 
 import (
