@@ -106,7 +106,11 @@ func (lp *longPoll) watch(sc *host.Scope, parker host.Parker) (done bool, err er
 			return done, err
 		}
 		lp.poller.Discard() // a poll that waits holds no memory that other readers need
-		if err := parker.Park(sc, lp.nextPass()); err != nil && !errors.Is(err, host.ErrTimeout) {
+		err = parker.Park(sc, lp.nextPass())
+		if errors.Is(err, host.ErrTimeout) { // the scope's deadline looks the same, and no later Park would wait
+			err = sc.Err()
+		}
+		if err != nil {
 			return true, err
 		}
 	}
