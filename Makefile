@@ -19,6 +19,7 @@ MOTO         := 5.2.1
 KAFKA_PYTHON := 3.0.12
 BOTO3        := 1.45.8
 ALIYUN_MNS   := 1.3.0
+PAHO_PYTHON  := 2.2.0
 KAFKAJS      := 2.2.4
 KUBERNETES   := 1.34.3
 ETCD         := 3.4.16
@@ -174,7 +175,7 @@ aws: bin/moto_server ## run the AWS tests on moto and a stub of the instance met
 kubernetes: bin/versitygw $(KUBERNETES_TOOLS) ## test the Helm chart and the fleet provider on a real API server (needs micromamba)
 	$(INTEGRATION) ./deploy/helm
 
-smoke: bin/python/kafka bin/python/mns bin/java/pom.xml bin/versitygw ## run the short real-client and real-process tests (needs .ci/packages)
+smoke: bin/python/kafka bin/python/paho bin/python/mns bin/java/pom.xml bin/versitygw ## run the short real-client and real-process tests (needs .ci/packages)
 	$(CLIENTS) -skip $(call names,$(TIMED_CLIENTS)) ./...
 	$(INTEGRATION) -p 1 -parallel 4 -run $(call names,$(SMOKE_TESTS)) $(call packages,$(SMOKE_TESTS))
 
@@ -219,10 +220,10 @@ integration: clients $(INTEGRATION_TOOLS) ## run all integration tests, short an
 	$(INTEGRATION) -p 2 -run $(INTEGRATION_TESTS) $(INTEGRATION_PKGS)
 	WEIR_REAL_JSON="$(abspath $(EVIDENCE))/real.json" $(INTEGRATION) -p 1 -parallel 6 $(SERIAL)
 
-clients: bin/python/kafka bin/python/mns bin/java/pom.xml ## test every client library against a real broker process
+clients: bin/python/kafka bin/python/paho bin/python/mns bin/java/pom.xml ## test every client library against a real broker process
 	$(CLIENTS) ./...
 
-tools: bin/python/kafka bin/python/mns bin/java/pom.xml bin/versitygw $(GOLANGCI_BIN) $(APIDIFF_BIN) ## install the pinned test clients, S3 server and linters that .ci/run needs
+tools: bin/python/kafka bin/python/paho bin/python/mns bin/java/pom.xml bin/versitygw $(GOLANGCI_BIN) $(APIDIFF_BIN) ## install the pinned test clients, S3 server and linters that .ci/run needs
 
 bin/versitygw: $(TOOLS)/versitygw-$(VERSITYGW)/versitygw
 	mkdir -p bin && ln -sf $< $@
@@ -280,6 +281,10 @@ bin/python/kafka:
 bin/python/mns:
 	python3 -m pip install --quiet --disable-pip-version-check --root-user-action ignore --no-warn-conflicts --upgrade \
 		--target bin/python boto3==$(BOTO3) botocore==$(BOTO3) aliyun-mns-sdk==$(ALIYUN_MNS)
+
+bin/python/paho:
+	python3 -m pip install --quiet --disable-pip-version-check --root-user-action ignore \
+		--target bin/python paho-mqtt==$(PAHO_PYTHON)
 
 # KafkaJS has no dependencies, so its version pins everything.
 bin/node/node_modules/kafkajs:
