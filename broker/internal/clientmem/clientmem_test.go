@@ -32,7 +32,7 @@ func TestAdmittedStateFitsThePoolAndLeavesEachKindItsPart(t *testing.T) {
 func TestLimits(t *testing.T) {
 	pool := NewPool(6400)
 	producers := pool.Share(Producers, 1000)
-	require.EqualValues(t, 4700, pool.Share(Coordinators, 0).Limit())
+	require.EqualValues(t, 5000, pool.Share(Coordinators, 0).Limit())
 	require.EqualValues(t, 1000, producers.Limit(), "its ceiling")
 	pool.Share(Coordinators, 0).Add(9000) // as stored state may
 	require.EqualValues(t, 400, producers.Limit())

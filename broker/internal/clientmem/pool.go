@@ -27,10 +27,11 @@ const (
 // unlimited is the limit of a share without one. Callers can add to it without overflow.
 const unlimited = math.MaxInt / 2
 
-// reserved is what each kind can get whatever the others hold, in 64ths of the pool.
+// reserved is what each kind can get whatever the others hold, in 64ths of the pool. MQTT's kinds have no part,
+// which every broker would lose whether it serves MQTT or not: each of its connections gets a little without asking.
 var reserved = [kinds]int64{
 	Coordinators: 16, Producers: 4, Connections: 4, ReadBuffers: 2, FetchSessions: 1, Quotas: 1, Passwords: 1,
-	Subscriptions: 2, Deliveries: 1, Queues: 1,
+	Queues: 1,
 }
 
 // Pool counts estimated bytes of heap. Any task may use it. It refuses nothing: each user compares with its share's

@@ -26,6 +26,9 @@ const (
 	stallTimeout = 2 * time.Minute
 	// requestBytesMax bounds the packets other than PUBLISH and CONNECT.
 	requestBytesMax = 256 << 10
+	// freeStateBytes of subscriptions and aliases need no room in the client memory, so that others cannot lock ordinary
+	// devices out. The limit on connections bounds them.
+	freeStateBytes = 8 << 10
 )
 
 var (
@@ -172,6 +175,10 @@ func (c *conn) tick(now host.Time) {
 		c.feed.tick(now)
 		c.saver.saveProgress(now)
 	}
+}
+
+func (c *conn) mayReserve(bytes int) bool {
+	return bytes <= 0 || c.stateBytes+bytes <= freeStateBytes || c.s.state.Fits(int64(bytes))
 }
 
 // reserve takes memory for subscriptions or aliases until the connection ends, or gives some back.

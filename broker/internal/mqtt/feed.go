@@ -16,9 +16,6 @@ const (
 	queueBytesMax = 2 << 20
 	// shedAfter is for how long a subscriber may take nothing before its queue is dropped, to be read again later.
 	shedAfter = 3 * time.Second
-	// resumeFreeBytes of subscriptions resume even if the memory is full, so that others cannot lock ordinary devices
-	// out of their sessions. The limit on connections bounds them.
-	resumeFreeBytes = 8 << 10
 )
 
 // feed is the messages that a connection's subscriptions have yet to be sent. c.mu guards it. Only the reading task
@@ -297,7 +294,7 @@ func (f *feed) resume(sc *host.Scope, stored *mqttsession.Session) error {
 	for _, sub := range stored.Subscriptions {
 		needed += subscriptionBytes(sub.Filter, len(ends))
 	}
-	if needed > resumeFreeBytes && !c.s.state.Fits(int64(needed)) {
+	if !c.mayReserve(needed) {
 		return errMemoryFull
 	}
 	sameLog := p.Topic == c.hub.messages

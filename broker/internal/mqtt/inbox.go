@@ -105,7 +105,7 @@ func (in *inbox) resolveAlias(p *mqttproto.Publish) error {
 	case p.Topic == "":
 		p.Topic = old
 		return nil
-	case len(p.Topic) > len(old) && !c.s.state.Fits(int64(len(p.Topic)-len(old))):
+	case !c.mayReserve(len(p.Topic) - len(old)):
 		return errMemoryFull
 	}
 	if in.aliases == nil {

@@ -176,7 +176,7 @@ func (r *subscribeRequest) createShare(sc *host.Scope, i int) error {
 	if !strings.HasPrefix(filter, mqttproto.SharePrefix) {
 		return nil
 	}
-	if !c.s.state.Fits(int64(subscriptionBytes(filter, 0))) {
+	if !c.mayReserve(subscriptionBytes(filter, 0)) {
 		r.refuse(i, errMemoryFull)
 		return nil
 	}
@@ -205,7 +205,7 @@ func (r *subscribeRequest) add(i int, from []int64) {
 		r.refuse(i, mqttproto.Errorf(mqttproto.QuotaExceeded,
 			"a session may have %d subscriptions, with %d bytes of filters", subscriptionsMax, filterBytesMax))
 		return
-	case !c.s.state.Fits(int64(subscriptionBytes(sub.Filter, len(from)))):
+	case !c.mayReserve(subscriptionBytes(sub.Filter, len(from))):
 		r.refuse(i, errMemoryFull)
 		return
 	}
