@@ -262,6 +262,10 @@ func (f *Forwarder) topic(sc *host.Scope, p Partition) (*replica.Topic, error) {
 		if err := f.deps.Topics.CatchUp(sc); err != nil {
 			return nil, replica.Explain(ErrUnavailable, "waiting for controller quorum")
 		}
+		f.deps.Topics.Refresh(sc) // a standalone server opens its partitions before requests see any topic
+		if sc.Err() != nil {
+			return nil, replica.Explain(ErrUnavailable, "waiting for this broker to open its partitions")
+		}
 		t = f.deps.Topics.ByID(p.Topic)
 	}
 	if t == nil || t.Deleting || !t.Has(p.Index) {
