@@ -18,7 +18,7 @@ var brokerArrows = map[string]arrow{
 	"broker/internal/acl": {level: 39},
 
 	"broker/internal/quota": {level: 39, may: []string{
-		"broker/internal/clientmem", "host", "metadata", "metadata/metadatapb",
+		"broker/internal/clientmem", "host", "metadata", "metadata/metadatapb", "internal/tenant",
 	}},
 
 	"broker/internal/retention": {level: 39, may: []string{"host", "stream"}},
@@ -90,7 +90,7 @@ var brokerArrows = map[string]arrow{
 	"broker/internal/admin": {level: 46, may: []string{
 		"broker/internal/brokerconfig", "broker/internal/groupconfig", "broker/internal/replica",
 		"broker/internal/session", "broker/internal/stats", "broker/internal/topicconfig", "host",
-		"internal/config/clustersettings", "internal/fanout", "metadata", "metadata/metadatapb",
+		"internal/config/clustersettings", "internal/fanout", "metadata", "metadata/metadatapb", "internal/tenant",
 	}},
 
 	"broker/internal/share": {level: 47, may: []string{
@@ -118,13 +118,13 @@ var brokerArrows = map[string]arrow{
 	"broker/internal/access": {level: 47, may: []string{
 		"broker/internal/acl", "broker/internal/admin", "broker/internal/clientmem", "broker/internal/quota",
 		"broker/internal/replica", "broker/internal/sasl", "broker/internal/session", "broker/internal/stats",
-		"broker/internal/supervisor", "host", "metadata", "metadata/metadatapb",
+		"broker/internal/supervisor", "host", "metadata", "metadata/metadatapb", "internal/tenant",
 	}},
 
 	"broker/internal/frontend": {level: 48, may: []string{
 		"broker/internal/access", "broker/internal/clientmem", "broker/internal/replica", "broker/internal/sasl",
 		"broker/internal/stats", "broker/internal/supervisor", "host", "internal/config/clustersettings",
-		"internal/httpwire",
+		"internal/httpwire", "internal/tenant",
 	}},
 
 	"broker/internal/sqs": {level: 52, may: []string{
@@ -153,7 +153,7 @@ var brokerArrows = map[string]arrow{
 
 	"broker/internal/bus": {level: 50, may: []string{
 		"broker/batch", "broker/internal/access", "broker/internal/acl", "broker/internal/forward",
-		"broker/internal/queueing", "broker/internal/quota", "broker/internal/replica", "host",
+		"broker/internal/queueing", "broker/internal/quota", "broker/internal/replica", "host", "internal/tenant",
 	}},
 
 	"broker/internal/kafka": {level: 55, may: []string{

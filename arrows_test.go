@@ -124,6 +124,7 @@ var arrows = withBrokerArrows(map[string]arrow{
 	"internal/observe/tracing":         {level: 3, may: []string{"host"}},
 	"internal/observe/tracing/otlp":    {level: 69, may: []string{"internal/observe/tracing"}},
 	"internal/observe/health":          {level: 21, may: []string{"metadata", "metadata/metadatapb", "rpc"}},
+	"internal/tenant":                  {level: 21, may: []string{"metadata", "metadata/metadatapb"}},
 	"internal/config/clustersettings": {level: 21, may: []string{
 		"host", "internal/fanout", "internal/units", "metadata", "metadata/metadatapb",
 	}},

@@ -28,6 +28,7 @@ func (b *Broker) addFrontends(topics *replica.Topics, admins *admin.Admin) {
 	b.bus = bus.New(b.queues)
 	b.gateway = frontend.NewGateway(b.sup, frontend.Config{RequestMemory: cfg.RequestMemory, ClientMemory: b.clients},
 		control, topics, &b.counters)
+	control.Tenants.OnChange(b.gateway.AbortRevoked)
 	b.server = kafka.NewServer(b.gateway, kafka.Config{
 		Listen: cfg.Listen, Slabs: cfg.Slabs, ClientMemory: b.clients, Listeners: cfg.Listeners, Telemetry: cfg.Telemetry,
 	}, kafka.Backend{

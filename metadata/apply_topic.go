@@ -58,6 +58,9 @@ func (s *State) createTopic(c *metadatapb.CreateTopic) *metadatapb.Result {
 	if refused != nil {
 		return refused
 	}
+	if refused := checkPartitionLimit(s, c.GetLimit(), len(c.GetOwners())); refused != nil {
+		return refused
+	}
 	t := &topic{id: id, name: c.GetName(), nonce: nonce, configs: s.configs.intern(configs), replicas: replicas}
 	if refused := s.grow(t, c.GetOwners(), c.GetPlace()); refused != nil {
 		return refused
@@ -157,6 +160,9 @@ func (s *State) createPartitions(c *metadatapb.CreatePartitions) *metadatapb.Res
 	}
 	replicas, refused := t.replicas.with(c.GetReplicas(), int(c.GetTotal()))
 	if refused != nil {
+		return refused
+	}
+	if refused := checkPartitionLimit(s, c.GetLimit(), len(c.GetOwners())); refused != nil {
 		return refused
 	}
 	if refused := s.grow(t, c.GetOwners(), c.GetPlace()); refused != nil {

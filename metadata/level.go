@@ -47,6 +47,9 @@ func levelOf(cmd *metadatapb.Command) Level {
 		if cmd.GetCreateTopic().GetReplicas() != nil || cmd.GetCreatePartitions().GetReplicas() != nil {
 			return LevelRecovery
 		}
+		if cmd.GetCreateTopic().GetLimit() != nil || cmd.GetCreatePartitions().GetLimit() != nil {
+			return LevelRecovery
+		}
 	case *metadatapb.Command_CreateWal:
 		if b.CreateWal.GetStore() != nil || len(b.CreateWal.GetReplaces()) > 0 {
 			return LevelRecovery

@@ -33,20 +33,22 @@ const (
 	EntityKind_ENTITY_KIND_USER     EntityKind = 2 // SCRAM credentials, named by the user
 	EntityKind_ENTITY_KIND_ACL      EntityKind = 3
 	EntityKind_ENTITY_KIND_QUOTA    EntityKind = 4
-	EntityKind_ENTITY_KIND_CLUSTER  EntityKind = 5 // format 6: settings that all nodes share
-	EntityKind_ENTITY_KIND_EXCHANGE EntityKind = 6 // format 6: an exchange with its bindings
+	EntityKind_ENTITY_KIND_CLUSTER  EntityKind = 5  // format 6: settings that all nodes share
+	EntityKind_ENTITY_KIND_EXCHANGE EntityKind = 6  // format 6: an exchange with its bindings
+	EntityKind_ENTITY_KIND_TENANT   EntityKind = 10 // format 6: a tenant, or the principal of one of its users
 )
 
 // Enum value maps for EntityKind.
 var (
 	EntityKind_name = map[int32]string{
-		0: "ENTITY_KIND_NONE",
-		1: "ENTITY_KIND_GROUP",
-		2: "ENTITY_KIND_USER",
-		3: "ENTITY_KIND_ACL",
-		4: "ENTITY_KIND_QUOTA",
-		5: "ENTITY_KIND_CLUSTER",
-		6: "ENTITY_KIND_EXCHANGE",
+		0:  "ENTITY_KIND_NONE",
+		1:  "ENTITY_KIND_GROUP",
+		2:  "ENTITY_KIND_USER",
+		3:  "ENTITY_KIND_ACL",
+		4:  "ENTITY_KIND_QUOTA",
+		5:  "ENTITY_KIND_CLUSTER",
+		6:  "ENTITY_KIND_EXCHANGE",
+		10: "ENTITY_KIND_TENANT",
 	}
 	EntityKind_value = map[string]int32{
 		"ENTITY_KIND_NONE":     0,
@@ -56,6 +58,7 @@ var (
 		"ENTITY_KIND_QUOTA":    4,
 		"ENTITY_KIND_CLUSTER":  5,
 		"ENTITY_KIND_EXCHANGE": 6,
+		"ENTITY_KIND_TENANT":   10,
 	}
 )
 
@@ -3255,6 +3258,7 @@ type CreateTopic struct {
 	Owners        []int32                `protobuf:"varint,5,rep,packed,name=owners,proto3" json:"owners,omitempty"` // one broker a partition
 	Place         bool                   `protobuf:"varint,6,opt,name=place,proto3" json:"place,omitempty"`          // format 2: an owner that cannot take its partition (-1: none wanted) is replaced
 	Replicas      *Replicas              `protobuf:"bytes,105,opt,name=replicas,proto3" json:"replicas,omitempty"`   // format 6
+	Limit         *PartitionLimit        `protobuf:"bytes,145,opt,name=limit,proto3" json:"limit,omitempty"`         // format 6
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3338,6 +3342,13 @@ func (x *CreateTopic) GetReplicas() *Replicas {
 	return nil
 }
 
+func (x *CreateTopic) GetLimit() *PartitionLimit {
+	if x != nil {
+		return x.Limit
+	}
+	return nil
+}
+
 type CreatePartitions struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            []byte                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
@@ -3346,6 +3357,7 @@ type CreatePartitions struct {
 	Owners        []int32                `protobuf:"varint,4,rep,packed,name=owners,proto3" json:"owners,omitempty"` // one broker a new partition
 	Place         bool                   `protobuf:"varint,5,opt,name=place,proto3" json:"place,omitempty"`          // format 2, as in CreateTopic
 	Replicas      *Replicas              `protobuf:"bytes,105,opt,name=replicas,proto3" json:"replicas,omitempty"`   // format 6
+	Limit         *PartitionLimit        `protobuf:"bytes,145,opt,name=limit,proto3" json:"limit,omitempty"`         // format 6
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3422,6 +3434,74 @@ func (x *CreatePartitions) GetReplicas() *Replicas {
 	return nil
 }
 
+func (x *CreatePartitions) GetLimit() *PartitionLimit {
+	if x != nil {
+		return x.Limit
+	}
+	return nil
+}
+
+// PartitionLimit refuses a command after which the topics under a prefix would have more partitions.
+type PartitionLimit struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Prefix        string                 `protobuf:"bytes,1,opt,name=prefix,proto3" json:"prefix,omitempty"`
+	Max           int64                  `protobuf:"varint,2,opt,name=max,proto3" json:"max,omitempty"`
+	Refusal       string                 `protobuf:"bytes,3,opt,name=refusal,proto3" json:"refusal,omitempty"` // the detail of REFUSAL_FULL
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PartitionLimit) Reset() {
+	*x = PartitionLimit{}
+	mi := &file_metadata_proto_msgTypes[31]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PartitionLimit) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PartitionLimit) ProtoMessage() {}
+
+func (x *PartitionLimit) ProtoReflect() protoreflect.Message {
+	mi := &file_metadata_proto_msgTypes[31]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PartitionLimit.ProtoReflect.Descriptor instead.
+func (*PartitionLimit) Descriptor() ([]byte, []int) {
+	return file_metadata_proto_rawDescGZIP(), []int{31}
+}
+
+func (x *PartitionLimit) GetPrefix() string {
+	if x != nil {
+		return x.Prefix
+	}
+	return ""
+}
+
+func (x *PartitionLimit) GetMax() int64 {
+	if x != nil {
+		return x.Max
+	}
+	return 0
+}
+
+func (x *PartitionLimit) GetRefusal() string {
+	if x != nil {
+		return x.Refusal
+	}
+	return ""
+}
+
 // Replicas is what clients have asked for as a topic's replicas. It is only reported, and places no data.
 type Replicas struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -3433,7 +3513,7 @@ type Replicas struct {
 
 func (x *Replicas) Reset() {
 	*x = Replicas{}
-	mi := &file_metadata_proto_msgTypes[31]
+	mi := &file_metadata_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3445,7 +3525,7 @@ func (x *Replicas) String() string {
 func (*Replicas) ProtoMessage() {}
 
 func (x *Replicas) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[31]
+	mi := &file_metadata_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3458,7 +3538,7 @@ func (x *Replicas) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Replicas.ProtoReflect.Descriptor instead.
 func (*Replicas) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{31}
+	return file_metadata_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Replicas) GetFactor() int32 {
@@ -3485,7 +3565,7 @@ type PartitionReplicas struct {
 
 func (x *PartitionReplicas) Reset() {
 	*x = PartitionReplicas{}
-	mi := &file_metadata_proto_msgTypes[32]
+	mi := &file_metadata_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3497,7 +3577,7 @@ func (x *PartitionReplicas) String() string {
 func (*PartitionReplicas) ProtoMessage() {}
 
 func (x *PartitionReplicas) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[32]
+	mi := &file_metadata_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3510,7 +3590,7 @@ func (x *PartitionReplicas) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartitionReplicas.ProtoReflect.Descriptor instead.
 func (*PartitionReplicas) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{32}
+	return file_metadata_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *PartitionReplicas) GetPartition() int32 {
@@ -3537,7 +3617,7 @@ type SetReplicas struct {
 
 func (x *SetReplicas) Reset() {
 	*x = SetReplicas{}
-	mi := &file_metadata_proto_msgTypes[33]
+	mi := &file_metadata_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3549,7 +3629,7 @@ func (x *SetReplicas) String() string {
 func (*SetReplicas) ProtoMessage() {}
 
 func (x *SetReplicas) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[33]
+	mi := &file_metadata_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3562,7 +3642,7 @@ func (x *SetReplicas) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetReplicas.ProtoReflect.Descriptor instead.
 func (*SetReplicas) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{33}
+	return file_metadata_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *SetReplicas) GetTopics() []*TopicReplicas {
@@ -3582,7 +3662,7 @@ type TopicReplicas struct {
 
 func (x *TopicReplicas) Reset() {
 	*x = TopicReplicas{}
-	mi := &file_metadata_proto_msgTypes[34]
+	mi := &file_metadata_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3594,7 +3674,7 @@ func (x *TopicReplicas) String() string {
 func (*TopicReplicas) ProtoMessage() {}
 
 func (x *TopicReplicas) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[34]
+	mi := &file_metadata_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3607,7 +3687,7 @@ func (x *TopicReplicas) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopicReplicas.ProtoReflect.Descriptor instead.
 func (*TopicReplicas) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{34}
+	return file_metadata_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *TopicReplicas) GetId() []byte {
@@ -3633,7 +3713,7 @@ type MarkDeleting struct {
 
 func (x *MarkDeleting) Reset() {
 	*x = MarkDeleting{}
-	mi := &file_metadata_proto_msgTypes[35]
+	mi := &file_metadata_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3645,7 +3725,7 @@ func (x *MarkDeleting) String() string {
 func (*MarkDeleting) ProtoMessage() {}
 
 func (x *MarkDeleting) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[35]
+	mi := &file_metadata_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3658,7 +3738,7 @@ func (x *MarkDeleting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MarkDeleting.ProtoReflect.Descriptor instead.
 func (*MarkDeleting) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{35}
+	return file_metadata_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *MarkDeleting) GetId() []byte {
@@ -3678,7 +3758,7 @@ type Confirmation struct {
 
 func (x *Confirmation) Reset() {
 	*x = Confirmation{}
-	mi := &file_metadata_proto_msgTypes[36]
+	mi := &file_metadata_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3690,7 +3770,7 @@ func (x *Confirmation) String() string {
 func (*Confirmation) ProtoMessage() {}
 
 func (x *Confirmation) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[36]
+	mi := &file_metadata_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3703,7 +3783,7 @@ func (x *Confirmation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Confirmation.ProtoReflect.Descriptor instead.
 func (*Confirmation) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{36}
+	return file_metadata_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Confirmation) GetBroker() int32 {
@@ -3730,7 +3810,7 @@ type DeleteTopic struct {
 
 func (x *DeleteTopic) Reset() {
 	*x = DeleteTopic{}
-	mi := &file_metadata_proto_msgTypes[37]
+	mi := &file_metadata_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3742,7 +3822,7 @@ func (x *DeleteTopic) String() string {
 func (*DeleteTopic) ProtoMessage() {}
 
 func (x *DeleteTopic) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[37]
+	mi := &file_metadata_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3755,7 +3835,7 @@ func (x *DeleteTopic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteTopic.ProtoReflect.Descriptor instead.
 func (*DeleteTopic) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{37}
+	return file_metadata_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *DeleteTopic) GetId() []byte {
@@ -3781,7 +3861,7 @@ type Forget struct {
 
 func (x *Forget) Reset() {
 	*x = Forget{}
-	mi := &file_metadata_proto_msgTypes[38]
+	mi := &file_metadata_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3793,7 +3873,7 @@ func (x *Forget) String() string {
 func (*Forget) ProtoMessage() {}
 
 func (x *Forget) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[38]
+	mi := &file_metadata_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3806,7 +3886,7 @@ func (x *Forget) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Forget.ProtoReflect.Descriptor instead.
 func (*Forget) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{38}
+	return file_metadata_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Forget) GetObjects() []*ObjectID {
@@ -3826,7 +3906,7 @@ type ReleaseWal struct {
 
 func (x *ReleaseWal) Reset() {
 	*x = ReleaseWal{}
-	mi := &file_metadata_proto_msgTypes[39]
+	mi := &file_metadata_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3838,7 +3918,7 @@ func (x *ReleaseWal) String() string {
 func (*ReleaseWal) ProtoMessage() {}
 
 func (x *ReleaseWal) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[39]
+	mi := &file_metadata_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3851,7 +3931,7 @@ func (x *ReleaseWal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseWal.ProtoReflect.Descriptor instead.
 func (*ReleaseWal) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{39}
+	return file_metadata_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *ReleaseWal) GetWal() []byte {
@@ -3879,7 +3959,7 @@ type AbandonWal struct {
 
 func (x *AbandonWal) Reset() {
 	*x = AbandonWal{}
-	mi := &file_metadata_proto_msgTypes[40]
+	mi := &file_metadata_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3891,7 +3971,7 @@ func (x *AbandonWal) String() string {
 func (*AbandonWal) ProtoMessage() {}
 
 func (x *AbandonWal) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[40]
+	mi := &file_metadata_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3904,7 +3984,7 @@ func (x *AbandonWal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbandonWal.ProtoReflect.Descriptor instead.
 func (*AbandonWal) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{40}
+	return file_metadata_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *AbandonWal) GetWal() []byte {
@@ -3933,7 +4013,7 @@ type AllocateProducerIds struct {
 
 func (x *AllocateProducerIds) Reset() {
 	*x = AllocateProducerIds{}
-	mi := &file_metadata_proto_msgTypes[41]
+	mi := &file_metadata_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3945,7 +4025,7 @@ func (x *AllocateProducerIds) String() string {
 func (*AllocateProducerIds) ProtoMessage() {}
 
 func (x *AllocateProducerIds) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[41]
+	mi := &file_metadata_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3958,7 +4038,7 @@ func (x *AllocateProducerIds) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AllocateProducerIds.ProtoReflect.Descriptor instead.
 func (*AllocateProducerIds) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{41}
+	return file_metadata_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *AllocateProducerIds) GetBroker() int32 {
@@ -4003,7 +4083,7 @@ type BeginMove struct {
 
 func (x *BeginMove) Reset() {
 	*x = BeginMove{}
-	mi := &file_metadata_proto_msgTypes[42]
+	mi := &file_metadata_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4015,7 +4095,7 @@ func (x *BeginMove) String() string {
 func (*BeginMove) ProtoMessage() {}
 
 func (x *BeginMove) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[42]
+	mi := &file_metadata_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4028,7 +4108,7 @@ func (x *BeginMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginMove.ProtoReflect.Descriptor instead.
 func (*BeginMove) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{42}
+	return file_metadata_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *BeginMove) GetStream() uint64 {
@@ -4071,7 +4151,7 @@ type SetPins struct {
 
 func (x *SetPins) Reset() {
 	*x = SetPins{}
-	mi := &file_metadata_proto_msgTypes[43]
+	mi := &file_metadata_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4083,7 +4163,7 @@ func (x *SetPins) String() string {
 func (*SetPins) ProtoMessage() {}
 
 func (x *SetPins) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[43]
+	mi := &file_metadata_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4096,7 +4176,7 @@ func (x *SetPins) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPins.ProtoReflect.Descriptor instead.
 func (*SetPins) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{43}
+	return file_metadata_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *SetPins) GetTopic() string {
@@ -4132,7 +4212,7 @@ type AssignNodeId struct {
 
 func (x *AssignNodeId) Reset() {
 	*x = AssignNodeId{}
-	mi := &file_metadata_proto_msgTypes[44]
+	mi := &file_metadata_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4144,7 +4224,7 @@ func (x *AssignNodeId) String() string {
 func (*AssignNodeId) ProtoMessage() {}
 
 func (x *AssignNodeId) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[44]
+	mi := &file_metadata_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4157,7 +4237,7 @@ func (x *AssignNodeId) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AssignNodeId.ProtoReflect.Descriptor instead.
 func (*AssignNodeId) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{44}
+	return file_metadata_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *AssignNodeId) GetNonce() []byte {
@@ -4192,7 +4272,7 @@ type ReleaseNodeId struct {
 
 func (x *ReleaseNodeId) Reset() {
 	*x = ReleaseNodeId{}
-	mi := &file_metadata_proto_msgTypes[45]
+	mi := &file_metadata_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4204,7 +4284,7 @@ func (x *ReleaseNodeId) String() string {
 func (*ReleaseNodeId) ProtoMessage() {}
 
 func (x *ReleaseNodeId) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[45]
+	mi := &file_metadata_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4217,7 +4297,7 @@ func (x *ReleaseNodeId) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseNodeId.ProtoReflect.Descriptor instead.
 func (*ReleaseNodeId) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{45}
+	return file_metadata_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *ReleaseNodeId) GetId() int32 {
@@ -4245,7 +4325,7 @@ type Drain struct {
 
 func (x *Drain) Reset() {
 	*x = Drain{}
-	mi := &file_metadata_proto_msgTypes[46]
+	mi := &file_metadata_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4257,7 +4337,7 @@ func (x *Drain) String() string {
 func (*Drain) ProtoMessage() {}
 
 func (x *Drain) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[46]
+	mi := &file_metadata_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4270,7 +4350,7 @@ func (x *Drain) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Drain.ProtoReflect.Descriptor instead.
 func (*Drain) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{46}
+	return file_metadata_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *Drain) GetBroker() int32 {
@@ -4298,7 +4378,7 @@ type Deregister struct {
 
 func (x *Deregister) Reset() {
 	*x = Deregister{}
-	mi := &file_metadata_proto_msgTypes[47]
+	mi := &file_metadata_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4310,7 +4390,7 @@ func (x *Deregister) String() string {
 func (*Deregister) ProtoMessage() {}
 
 func (x *Deregister) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[47]
+	mi := &file_metadata_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4323,7 +4403,7 @@ func (x *Deregister) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Deregister.ProtoReflect.Descriptor instead.
 func (*Deregister) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{47}
+	return file_metadata_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *Deregister) GetBroker() int32 {
@@ -4351,7 +4431,7 @@ type ForgetWal struct {
 
 func (x *ForgetWal) Reset() {
 	*x = ForgetWal{}
-	mi := &file_metadata_proto_msgTypes[48]
+	mi := &file_metadata_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4363,7 +4443,7 @@ func (x *ForgetWal) String() string {
 func (*ForgetWal) ProtoMessage() {}
 
 func (x *ForgetWal) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[48]
+	mi := &file_metadata_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4376,7 +4456,7 @@ func (x *ForgetWal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetWal.ProtoReflect.Descriptor instead.
 func (*ForgetWal) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{48}
+	return file_metadata_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *ForgetWal) GetWal() []byte {
@@ -4404,7 +4484,7 @@ type ForgetBroker struct {
 
 func (x *ForgetBroker) Reset() {
 	*x = ForgetBroker{}
-	mi := &file_metadata_proto_msgTypes[49]
+	mi := &file_metadata_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4416,7 +4496,7 @@ func (x *ForgetBroker) String() string {
 func (*ForgetBroker) ProtoMessage() {}
 
 func (x *ForgetBroker) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[49]
+	mi := &file_metadata_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4429,7 +4509,7 @@ func (x *ForgetBroker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetBroker.ProtoReflect.Descriptor instead.
 func (*ForgetBroker) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{49}
+	return file_metadata_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *ForgetBroker) GetBroker() int32 {
@@ -4456,7 +4536,7 @@ type RaiseLevel struct {
 
 func (x *RaiseLevel) Reset() {
 	*x = RaiseLevel{}
-	mi := &file_metadata_proto_msgTypes[50]
+	mi := &file_metadata_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4468,7 +4548,7 @@ func (x *RaiseLevel) String() string {
 func (*RaiseLevel) ProtoMessage() {}
 
 func (x *RaiseLevel) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[50]
+	mi := &file_metadata_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4481,7 +4561,7 @@ func (x *RaiseLevel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RaiseLevel.ProtoReflect.Descriptor instead.
 func (*RaiseLevel) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{50}
+	return file_metadata_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *RaiseLevel) GetLevel() uint32 {
@@ -4507,7 +4587,7 @@ type MergedObject struct {
 
 func (x *MergedObject) Reset() {
 	*x = MergedObject{}
-	mi := &file_metadata_proto_msgTypes[51]
+	mi := &file_metadata_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4519,7 +4599,7 @@ func (x *MergedObject) String() string {
 func (*MergedObject) ProtoMessage() {}
 
 func (x *MergedObject) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[51]
+	mi := &file_metadata_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4532,7 +4612,7 @@ func (x *MergedObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MergedObject.ProtoReflect.Descriptor instead.
 func (*MergedObject) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{51}
+	return file_metadata_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *MergedObject) GetSeq() uint64 {
@@ -4596,7 +4676,7 @@ type ReleasedObject struct {
 
 func (x *ReleasedObject) Reset() {
 	*x = ReleasedObject{}
-	mi := &file_metadata_proto_msgTypes[52]
+	mi := &file_metadata_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4608,7 +4688,7 @@ func (x *ReleasedObject) String() string {
 func (*ReleasedObject) ProtoMessage() {}
 
 func (x *ReleasedObject) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[52]
+	mi := &file_metadata_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4621,7 +4701,7 @@ func (x *ReleasedObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleasedObject.ProtoReflect.Descriptor instead.
 func (*ReleasedObject) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{52}
+	return file_metadata_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *ReleasedObject) GetId() *ObjectID {
@@ -4663,7 +4743,7 @@ type ReplaceObjects struct {
 
 func (x *ReplaceObjects) Reset() {
 	*x = ReplaceObjects{}
-	mi := &file_metadata_proto_msgTypes[53]
+	mi := &file_metadata_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4675,7 +4755,7 @@ func (x *ReplaceObjects) String() string {
 func (*ReplaceObjects) ProtoMessage() {}
 
 func (x *ReplaceObjects) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[53]
+	mi := &file_metadata_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4688,7 +4768,7 @@ func (x *ReplaceObjects) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceObjects.ProtoReflect.Descriptor instead.
 func (*ReplaceObjects) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{53}
+	return file_metadata_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *ReplaceObjects) GetBroker() int32 {
@@ -4767,7 +4847,7 @@ type CompactStreams struct {
 
 func (x *CompactStreams) Reset() {
 	*x = CompactStreams{}
-	mi := &file_metadata_proto_msgTypes[54]
+	mi := &file_metadata_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4779,7 +4859,7 @@ func (x *CompactStreams) String() string {
 func (*CompactStreams) ProtoMessage() {}
 
 func (x *CompactStreams) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[54]
+	mi := &file_metadata_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4792,7 +4872,7 @@ func (x *CompactStreams) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompactStreams.ProtoReflect.Descriptor instead.
 func (*CompactStreams) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{54}
+	return file_metadata_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *CompactStreams) GetBroker() int32 {
@@ -4841,7 +4921,7 @@ type CompactedStream struct {
 
 func (x *CompactedStream) Reset() {
 	*x = CompactedStream{}
-	mi := &file_metadata_proto_msgTypes[55]
+	mi := &file_metadata_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4853,7 +4933,7 @@ func (x *CompactedStream) String() string {
 func (*CompactedStream) ProtoMessage() {}
 
 func (x *CompactedStream) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[55]
+	mi := &file_metadata_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4866,7 +4946,7 @@ func (x *CompactedStream) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompactedStream.ProtoReflect.Descriptor instead.
 func (*CompactedStream) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{55}
+	return file_metadata_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *CompactedStream) GetStream() uint64 {
@@ -4953,7 +5033,7 @@ type CompactedRun struct {
 
 func (x *CompactedRun) Reset() {
 	*x = CompactedRun{}
-	mi := &file_metadata_proto_msgTypes[56]
+	mi := &file_metadata_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4965,7 +5045,7 @@ func (x *CompactedRun) String() string {
 func (*CompactedRun) ProtoMessage() {}
 
 func (x *CompactedRun) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[56]
+	mi := &file_metadata_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4978,7 +5058,7 @@ func (x *CompactedRun) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompactedRun.ProtoReflect.Descriptor instead.
 func (*CompactedRun) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{56}
+	return file_metadata_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *CompactedRun) GetOutput() uint32 {
@@ -5033,7 +5113,7 @@ type MeasuredObject struct {
 
 func (x *MeasuredObject) Reset() {
 	*x = MeasuredObject{}
-	mi := &file_metadata_proto_msgTypes[57]
+	mi := &file_metadata_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5045,7 +5125,7 @@ func (x *MeasuredObject) String() string {
 func (*MeasuredObject) ProtoMessage() {}
 
 func (x *MeasuredObject) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[57]
+	mi := &file_metadata_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5058,7 +5138,7 @@ func (x *MeasuredObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MeasuredObject.ProtoReflect.Descriptor instead.
 func (*MeasuredObject) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{57}
+	return file_metadata_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *MeasuredObject) GetId() *ObjectID {
@@ -5085,7 +5165,7 @@ type MeasureObjects struct {
 
 func (x *MeasureObjects) Reset() {
 	*x = MeasureObjects{}
-	mi := &file_metadata_proto_msgTypes[58]
+	mi := &file_metadata_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5097,7 +5177,7 @@ func (x *MeasureObjects) String() string {
 func (*MeasureObjects) ProtoMessage() {}
 
 func (x *MeasureObjects) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[58]
+	mi := &file_metadata_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5110,7 +5190,7 @@ func (x *MeasureObjects) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MeasureObjects.ProtoReflect.Descriptor instead.
 func (*MeasureObjects) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{58}
+	return file_metadata_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *MeasureObjects) GetObjects() []*MeasuredObject {
@@ -5131,7 +5211,7 @@ type RecordBackup struct {
 
 func (x *RecordBackup) Reset() {
 	*x = RecordBackup{}
-	mi := &file_metadata_proto_msgTypes[59]
+	mi := &file_metadata_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5143,7 +5223,7 @@ func (x *RecordBackup) String() string {
 func (*RecordBackup) ProtoMessage() {}
 
 func (x *RecordBackup) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[59]
+	mi := &file_metadata_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5156,7 +5236,7 @@ func (x *RecordBackup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordBackup.ProtoReflect.Descriptor instead.
 func (*RecordBackup) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{59}
+	return file_metadata_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *RecordBackup) GetIndex() uint64 {
@@ -5185,7 +5265,7 @@ type RecordLoss struct {
 
 func (x *RecordLoss) Reset() {
 	*x = RecordLoss{}
-	mi := &file_metadata_proto_msgTypes[60]
+	mi := &file_metadata_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5197,7 +5277,7 @@ func (x *RecordLoss) String() string {
 func (*RecordLoss) ProtoMessage() {}
 
 func (x *RecordLoss) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[60]
+	mi := &file_metadata_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5210,7 +5290,7 @@ func (x *RecordLoss) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordLoss.ProtoReflect.Descriptor instead.
 func (*RecordLoss) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{60}
+	return file_metadata_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *RecordLoss) GetLoss() *LostObject {
@@ -5239,7 +5319,7 @@ type RequestAcceptance struct {
 
 func (x *RequestAcceptance) Reset() {
 	*x = RequestAcceptance{}
-	mi := &file_metadata_proto_msgTypes[61]
+	mi := &file_metadata_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5251,7 +5331,7 @@ func (x *RequestAcceptance) String() string {
 func (*RequestAcceptance) ProtoMessage() {}
 
 func (x *RequestAcceptance) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[61]
+	mi := &file_metadata_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5264,7 +5344,7 @@ func (x *RequestAcceptance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestAcceptance.ProtoReflect.Descriptor instead.
 func (*RequestAcceptance) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{61}
+	return file_metadata_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *RequestAcceptance) GetObjects() []*ObjectID {
@@ -5302,7 +5382,7 @@ type LostObject struct {
 
 func (x *LostObject) Reset() {
 	*x = LostObject{}
-	mi := &file_metadata_proto_msgTypes[62]
+	mi := &file_metadata_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5314,7 +5394,7 @@ func (x *LostObject) String() string {
 func (*LostObject) ProtoMessage() {}
 
 func (x *LostObject) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[62]
+	mi := &file_metadata_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5327,7 +5407,7 @@ func (x *LostObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LostObject.ProtoReflect.Descriptor instead.
 func (*LostObject) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{62}
+	return file_metadata_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *LostObject) GetId() *ObjectID {
@@ -5387,7 +5467,7 @@ type LostExtent struct {
 
 func (x *LostExtent) Reset() {
 	*x = LostExtent{}
-	mi := &file_metadata_proto_msgTypes[63]
+	mi := &file_metadata_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5399,7 +5479,7 @@ func (x *LostExtent) String() string {
 func (*LostExtent) ProtoMessage() {}
 
 func (x *LostExtent) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[63]
+	mi := &file_metadata_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5412,7 +5492,7 @@ func (x *LostExtent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LostExtent.ProtoReflect.Descriptor instead.
 func (*LostExtent) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{63}
+	return file_metadata_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *LostExtent) GetStream() uint64 {
@@ -5482,7 +5562,7 @@ type Result struct {
 
 func (x *Result) Reset() {
 	*x = Result{}
-	mi := &file_metadata_proto_msgTypes[64]
+	mi := &file_metadata_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5494,7 +5574,7 @@ func (x *Result) String() string {
 func (*Result) ProtoMessage() {}
 
 func (x *Result) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[64]
+	mi := &file_metadata_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5507,7 +5587,7 @@ func (x *Result) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Result.ProtoReflect.Descriptor instead.
 func (*Result) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{64}
+	return file_metadata_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *Result) GetIndex() uint64 {
@@ -5716,7 +5796,7 @@ type NodeIdResult struct {
 
 func (x *NodeIdResult) Reset() {
 	*x = NodeIdResult{}
-	mi := &file_metadata_proto_msgTypes[65]
+	mi := &file_metadata_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5728,7 +5808,7 @@ func (x *NodeIdResult) String() string {
 func (*NodeIdResult) ProtoMessage() {}
 
 func (x *NodeIdResult) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[65]
+	mi := &file_metadata_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5741,7 +5821,7 @@ func (x *NodeIdResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeIdResult.ProtoReflect.Descriptor instead.
 func (*NodeIdResult) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{65}
+	return file_metadata_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *NodeIdResult) GetId() int32 {
@@ -5760,7 +5840,7 @@ type PinsResult struct {
 
 func (x *PinsResult) Reset() {
 	*x = PinsResult{}
-	mi := &file_metadata_proto_msgTypes[66]
+	mi := &file_metadata_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5772,7 +5852,7 @@ func (x *PinsResult) String() string {
 func (*PinsResult) ProtoMessage() {}
 
 func (x *PinsResult) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[66]
+	mi := &file_metadata_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5785,7 +5865,7 @@ func (x *PinsResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PinsResult.ProtoReflect.Descriptor instead.
 func (*PinsResult) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{66}
+	return file_metadata_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *PinsResult) GetChanged() int32 {
@@ -5806,7 +5886,7 @@ type WalResult struct {
 
 func (x *WalResult) Reset() {
 	*x = WalResult{}
-	mi := &file_metadata_proto_msgTypes[67]
+	mi := &file_metadata_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5818,7 +5898,7 @@ func (x *WalResult) String() string {
 func (*WalResult) ProtoMessage() {}
 
 func (x *WalResult) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[67]
+	mi := &file_metadata_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5831,7 +5911,7 @@ func (x *WalResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WalResult.ProtoReflect.Descriptor instead.
 func (*WalResult) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{67}
+	return file_metadata_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *WalResult) GetWal() []byte {
@@ -5865,7 +5945,7 @@ type RegisterResult struct {
 
 func (x *RegisterResult) Reset() {
 	*x = RegisterResult{}
-	mi := &file_metadata_proto_msgTypes[68]
+	mi := &file_metadata_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5877,7 +5957,7 @@ func (x *RegisterResult) String() string {
 func (*RegisterResult) ProtoMessage() {}
 
 func (x *RegisterResult) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[68]
+	mi := &file_metadata_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5890,7 +5970,7 @@ func (x *RegisterResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterResult.ProtoReflect.Descriptor instead.
 func (*RegisterResult) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{68}
+	return file_metadata_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *RegisterResult) GetEpoch() int64 {
@@ -5920,7 +6000,7 @@ type RangeResult struct {
 
 func (x *RangeResult) Reset() {
 	*x = RangeResult{}
-	mi := &file_metadata_proto_msgTypes[69]
+	mi := &file_metadata_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5932,7 +6012,7 @@ func (x *RangeResult) String() string {
 func (*RangeResult) ProtoMessage() {}
 
 func (x *RangeResult) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[69]
+	mi := &file_metadata_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5945,7 +6025,7 @@ func (x *RangeResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RangeResult.ProtoReflect.Descriptor instead.
 func (*RangeResult) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{69}
+	return file_metadata_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *RangeResult) GetStream() uint64 {
@@ -5997,7 +6077,7 @@ type SealedEntry struct {
 
 func (x *SealedEntry) Reset() {
 	*x = SealedEntry{}
-	mi := &file_metadata_proto_msgTypes[70]
+	mi := &file_metadata_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6009,7 +6089,7 @@ func (x *SealedEntry) String() string {
 func (*SealedEntry) ProtoMessage() {}
 
 func (x *SealedEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[70]
+	mi := &file_metadata_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6022,7 +6102,7 @@ func (x *SealedEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SealedEntry.ProtoReflect.Descriptor instead.
 func (*SealedEntry) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{70}
+	return file_metadata_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *SealedEntry) GetStream() uint64 {
@@ -6077,7 +6157,7 @@ type SealRecoveredResult struct {
 
 func (x *SealRecoveredResult) Reset() {
 	*x = SealRecoveredResult{}
-	mi := &file_metadata_proto_msgTypes[71]
+	mi := &file_metadata_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6089,7 +6169,7 @@ func (x *SealRecoveredResult) String() string {
 func (*SealRecoveredResult) ProtoMessage() {}
 
 func (x *SealRecoveredResult) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[71]
+	mi := &file_metadata_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6102,7 +6182,7 @@ func (x *SealRecoveredResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SealRecoveredResult.ProtoReflect.Descriptor instead.
 func (*SealRecoveredResult) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{71}
+	return file_metadata_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *SealRecoveredResult) GetEntries() []*SealedEntry {
@@ -6128,7 +6208,7 @@ type CommitResult struct {
 
 func (x *CommitResult) Reset() {
 	*x = CommitResult{}
-	mi := &file_metadata_proto_msgTypes[72]
+	mi := &file_metadata_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6140,7 +6220,7 @@ func (x *CommitResult) String() string {
 func (*CommitResult) ProtoMessage() {}
 
 func (x *CommitResult) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[72]
+	mi := &file_metadata_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6153,7 +6233,7 @@ func (x *CommitResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitResult.ProtoReflect.Descriptor instead.
 func (*CommitResult) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{72}
+	return file_metadata_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *CommitResult) GetVerdicts() []Verdict {
@@ -6172,7 +6252,7 @@ type TrimResult struct {
 
 func (x *TrimResult) Reset() {
 	*x = TrimResult{}
-	mi := &file_metadata_proto_msgTypes[73]
+	mi := &file_metadata_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6184,7 +6264,7 @@ func (x *TrimResult) String() string {
 func (*TrimResult) ProtoMessage() {}
 
 func (x *TrimResult) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[73]
+	mi := &file_metadata_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6197,7 +6277,7 @@ func (x *TrimResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrimResult.ProtoReflect.Descriptor instead.
 func (*TrimResult) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{73}
+	return file_metadata_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *TrimResult) GetLogStart() int64 {
@@ -6217,7 +6297,7 @@ type TopicResult struct {
 
 func (x *TopicResult) Reset() {
 	*x = TopicResult{}
-	mi := &file_metadata_proto_msgTypes[74]
+	mi := &file_metadata_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6229,7 +6309,7 @@ func (x *TopicResult) String() string {
 func (*TopicResult) ProtoMessage() {}
 
 func (x *TopicResult) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[74]
+	mi := &file_metadata_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6242,7 +6322,7 @@ func (x *TopicResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopicResult.ProtoReflect.Descriptor instead.
 func (*TopicResult) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{74}
+	return file_metadata_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *TopicResult) GetId() []byte {
@@ -6271,7 +6351,7 @@ type MoveResult struct {
 
 func (x *MoveResult) Reset() {
 	*x = MoveResult{}
-	mi := &file_metadata_proto_msgTypes[75]
+	mi := &file_metadata_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6283,7 +6363,7 @@ func (x *MoveResult) String() string {
 func (*MoveResult) ProtoMessage() {}
 
 func (x *MoveResult) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[75]
+	mi := &file_metadata_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6296,7 +6376,7 @@ func (x *MoveResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveResult.ProtoReflect.Descriptor instead.
 func (*MoveResult) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{75}
+	return file_metadata_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *MoveResult) GetStream() uint64 {
@@ -6337,7 +6417,7 @@ type ProducerIdsResult struct {
 
 func (x *ProducerIdsResult) Reset() {
 	*x = ProducerIdsResult{}
-	mi := &file_metadata_proto_msgTypes[76]
+	mi := &file_metadata_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6349,7 +6429,7 @@ func (x *ProducerIdsResult) String() string {
 func (*ProducerIdsResult) ProtoMessage() {}
 
 func (x *ProducerIdsResult) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[76]
+	mi := &file_metadata_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6362,7 +6442,7 @@ func (x *ProducerIdsResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProducerIdsResult.ProtoReflect.Descriptor instead.
 func (*ProducerIdsResult) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{76}
+	return file_metadata_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *ProducerIdsResult) GetFirst() int64 {
@@ -6407,7 +6487,7 @@ type Snapshot struct {
 
 func (x *Snapshot) Reset() {
 	*x = Snapshot{}
-	mi := &file_metadata_proto_msgTypes[77]
+	mi := &file_metadata_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6419,7 +6499,7 @@ func (x *Snapshot) String() string {
 func (*Snapshot) ProtoMessage() {}
 
 func (x *Snapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[77]
+	mi := &file_metadata_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6432,7 +6512,7 @@ func (x *Snapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Snapshot.ProtoReflect.Descriptor instead.
 func (*Snapshot) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{77}
+	return file_metadata_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *Snapshot) GetIndex() uint64 {
@@ -6586,7 +6666,7 @@ type EntityTable struct {
 
 func (x *EntityTable) Reset() {
 	*x = EntityTable{}
-	mi := &file_metadata_proto_msgTypes[78]
+	mi := &file_metadata_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6598,7 +6678,7 @@ func (x *EntityTable) String() string {
 func (*EntityTable) ProtoMessage() {}
 
 func (x *EntityTable) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[78]
+	mi := &file_metadata_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6611,7 +6691,7 @@ func (x *EntityTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EntityTable.ProtoReflect.Descriptor instead.
 func (*EntityTable) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{78}
+	return file_metadata_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *EntityTable) GetVersion() uint64 {
@@ -6646,7 +6726,7 @@ type ForgottenBrokers struct {
 
 func (x *ForgottenBrokers) Reset() {
 	*x = ForgottenBrokers{}
-	mi := &file_metadata_proto_msgTypes[79]
+	mi := &file_metadata_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6658,7 +6738,7 @@ func (x *ForgottenBrokers) String() string {
 func (*ForgottenBrokers) ProtoMessage() {}
 
 func (x *ForgottenBrokers) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[79]
+	mi := &file_metadata_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6671,7 +6751,7 @@ func (x *ForgottenBrokers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgottenBrokers.ProtoReflect.Descriptor instead.
 func (*ForgottenBrokers) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{79}
+	return file_metadata_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *ForgottenBrokers) GetEpoch() int64 {
@@ -6706,7 +6786,7 @@ type NodeIdState struct {
 
 func (x *NodeIdState) Reset() {
 	*x = NodeIdState{}
-	mi := &file_metadata_proto_msgTypes[80]
+	mi := &file_metadata_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6718,7 +6798,7 @@ func (x *NodeIdState) String() string {
 func (*NodeIdState) ProtoMessage() {}
 
 func (x *NodeIdState) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[80]
+	mi := &file_metadata_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6731,7 +6811,7 @@ func (x *NodeIdState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeIdState.ProtoReflect.Descriptor instead.
 func (*NodeIdState) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{80}
+	return file_metadata_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *NodeIdState) GetId() int32 {
@@ -6765,7 +6845,7 @@ type Span struct {
 
 func (x *Span) Reset() {
 	*x = Span{}
-	mi := &file_metadata_proto_msgTypes[81]
+	mi := &file_metadata_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6777,7 +6857,7 @@ func (x *Span) String() string {
 func (*Span) ProtoMessage() {}
 
 func (x *Span) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[81]
+	mi := &file_metadata_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6790,7 +6870,7 @@ func (x *Span) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Span.ProtoReflect.Descriptor instead.
 func (*Span) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{81}
+	return file_metadata_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *Span) GetFrom() uint64 {
@@ -6832,7 +6912,7 @@ type BrokerState struct {
 
 func (x *BrokerState) Reset() {
 	*x = BrokerState{}
-	mi := &file_metadata_proto_msgTypes[82]
+	mi := &file_metadata_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6844,7 +6924,7 @@ func (x *BrokerState) String() string {
 func (*BrokerState) ProtoMessage() {}
 
 func (x *BrokerState) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[82]
+	mi := &file_metadata_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6857,7 +6937,7 @@ func (x *BrokerState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BrokerState.ProtoReflect.Descriptor instead.
 func (*BrokerState) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{82}
+	return file_metadata_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *BrokerState) GetId() int32 {
@@ -7000,7 +7080,7 @@ type WalRecord struct {
 
 func (x *WalRecord) Reset() {
 	*x = WalRecord{}
-	mi := &file_metadata_proto_msgTypes[83]
+	mi := &file_metadata_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7012,7 +7092,7 @@ func (x *WalRecord) String() string {
 func (*WalRecord) ProtoMessage() {}
 
 func (x *WalRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[83]
+	mi := &file_metadata_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7025,7 +7105,7 @@ func (x *WalRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WalRecord.ProtoReflect.Descriptor instead.
 func (*WalRecord) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{83}
+	return file_metadata_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *WalRecord) GetId() []byte {
@@ -7185,7 +7265,7 @@ type TopicState struct {
 
 func (x *TopicState) Reset() {
 	*x = TopicState{}
-	mi := &file_metadata_proto_msgTypes[84]
+	mi := &file_metadata_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7197,7 +7277,7 @@ func (x *TopicState) String() string {
 func (*TopicState) ProtoMessage() {}
 
 func (x *TopicState) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[84]
+	mi := &file_metadata_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7210,7 +7290,7 @@ func (x *TopicState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopicState.ProtoReflect.Descriptor instead.
 func (*TopicState) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{84}
+	return file_metadata_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *TopicState) GetId() []byte {
@@ -7288,7 +7368,7 @@ type ObjectRef struct {
 
 func (x *ObjectRef) Reset() {
 	*x = ObjectRef{}
-	mi := &file_metadata_proto_msgTypes[85]
+	mi := &file_metadata_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7300,7 +7380,7 @@ func (x *ObjectRef) String() string {
 func (*ObjectRef) ProtoMessage() {}
 
 func (x *ObjectRef) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[85]
+	mi := &file_metadata_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7313,7 +7393,7 @@ func (x *ObjectRef) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ObjectRef.ProtoReflect.Descriptor instead.
 func (*ObjectRef) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{85}
+	return file_metadata_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *ObjectRef) GetStart() int64 {
@@ -7366,7 +7446,7 @@ type RangeState struct {
 
 func (x *RangeState) Reset() {
 	*x = RangeState{}
-	mi := &file_metadata_proto_msgTypes[86]
+	mi := &file_metadata_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7378,7 +7458,7 @@ func (x *RangeState) String() string {
 func (*RangeState) ProtoMessage() {}
 
 func (x *RangeState) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[86]
+	mi := &file_metadata_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7391,7 +7471,7 @@ func (x *RangeState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RangeState.ProtoReflect.Descriptor instead.
 func (*RangeState) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{86}
+	return file_metadata_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *RangeState) GetLeaderEpoch() int32 {
@@ -7501,7 +7581,7 @@ type HoleState struct {
 
 func (x *HoleState) Reset() {
 	*x = HoleState{}
-	mi := &file_metadata_proto_msgTypes[87]
+	mi := &file_metadata_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7513,7 +7593,7 @@ func (x *HoleState) String() string {
 func (*HoleState) ProtoMessage() {}
 
 func (x *HoleState) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[87]
+	mi := &file_metadata_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7526,7 +7606,7 @@ func (x *HoleState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoleState.ProtoReflect.Descriptor instead.
 func (*HoleState) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{87}
+	return file_metadata_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *HoleState) GetLeaderEpoch() int32 {
@@ -7604,7 +7684,7 @@ type StreamState struct {
 
 func (x *StreamState) Reset() {
 	*x = StreamState{}
-	mi := &file_metadata_proto_msgTypes[88]
+	mi := &file_metadata_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7616,7 +7696,7 @@ func (x *StreamState) String() string {
 func (*StreamState) ProtoMessage() {}
 
 func (x *StreamState) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[88]
+	mi := &file_metadata_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7629,7 +7709,7 @@ func (x *StreamState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StreamState.ProtoReflect.Descriptor instead.
 func (*StreamState) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{88}
+	return file_metadata_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *StreamState) GetId() uint64 {
@@ -7721,7 +7801,7 @@ type CompactionState struct {
 
 func (x *CompactionState) Reset() {
 	*x = CompactionState{}
-	mi := &file_metadata_proto_msgTypes[89]
+	mi := &file_metadata_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7733,7 +7813,7 @@ func (x *CompactionState) String() string {
 func (*CompactionState) ProtoMessage() {}
 
 func (x *CompactionState) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[89]
+	mi := &file_metadata_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7746,7 +7826,7 @@ func (x *CompactionState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompactionState.ProtoReflect.Descriptor instead.
 func (*CompactionState) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{89}
+	return file_metadata_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *CompactionState) GetVersion() uint64 {
@@ -7788,7 +7868,7 @@ type TombstoneMark struct {
 
 func (x *TombstoneMark) Reset() {
 	*x = TombstoneMark{}
-	mi := &file_metadata_proto_msgTypes[90]
+	mi := &file_metadata_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7800,7 +7880,7 @@ func (x *TombstoneMark) String() string {
 func (*TombstoneMark) ProtoMessage() {}
 
 func (x *TombstoneMark) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[90]
+	mi := &file_metadata_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7813,7 +7893,7 @@ func (x *TombstoneMark) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TombstoneMark.ProtoReflect.Descriptor instead.
 func (*TombstoneMark) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{90}
+	return file_metadata_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *TombstoneMark) GetEnd() int64 {
@@ -7844,7 +7924,7 @@ type MoveState struct {
 
 func (x *MoveState) Reset() {
 	*x = MoveState{}
-	mi := &file_metadata_proto_msgTypes[91]
+	mi := &file_metadata_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7856,7 +7936,7 @@ func (x *MoveState) String() string {
 func (*MoveState) ProtoMessage() {}
 
 func (x *MoveState) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[91]
+	mi := &file_metadata_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7869,7 +7949,7 @@ func (x *MoveState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveState.ProtoReflect.Descriptor instead.
 func (*MoveState) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{91}
+	return file_metadata_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *MoveState) GetFrom() int32 {
@@ -7917,7 +7997,7 @@ type StreamCount struct {
 
 func (x *StreamCount) Reset() {
 	*x = StreamCount{}
-	mi := &file_metadata_proto_msgTypes[92]
+	mi := &file_metadata_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7929,7 +8009,7 @@ func (x *StreamCount) String() string {
 func (*StreamCount) ProtoMessage() {}
 
 func (x *StreamCount) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[92]
+	mi := &file_metadata_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7942,7 +8022,7 @@ func (x *StreamCount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StreamCount.ProtoReflect.Descriptor instead.
 func (*StreamCount) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{92}
+	return file_metadata_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *StreamCount) GetStream() uint64 {
@@ -7982,7 +8062,7 @@ type ObjectState struct {
 
 func (x *ObjectState) Reset() {
 	*x = ObjectState{}
-	mi := &file_metadata_proto_msgTypes[93]
+	mi := &file_metadata_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7994,7 +8074,7 @@ func (x *ObjectState) String() string {
 func (*ObjectState) ProtoMessage() {}
 
 func (x *ObjectState) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[93]
+	mi := &file_metadata_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8007,7 +8087,7 @@ func (x *ObjectState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ObjectState.ProtoReflect.Descriptor instead.
 func (*ObjectState) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{93}
+	return file_metadata_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *ObjectState) GetId() *ObjectID {
@@ -8345,7 +8425,7 @@ const file_metadata_proto_rawDesc = "" +
 	"\x10AlterTopicConfig\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\x122\n" +
-	"\aconfigs\x18\x03 \x03(\v2\x18.weir.metadata.v1.ConfigR\aconfigs\"\xe1\x01\n" +
+	"\aconfigs\x18\x03 \x03(\v2\x18.weir.metadata.v1.ConfigR\aconfigs\"\x9a\x02\n" +
 	"\vCreateTopic\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\fR\x02id\x12\x14\n" +
@@ -8353,14 +8433,20 @@ const file_metadata_proto_rawDesc = "" +
 	"\aconfigs\x18\x04 \x03(\v2\x18.weir.metadata.v1.ConfigR\aconfigs\x12\x16\n" +
 	"\x06owners\x18\x05 \x03(\x05R\x06owners\x12\x14\n" +
 	"\x05place\x18\x06 \x01(\bR\x05place\x126\n" +
-	"\breplicas\x18i \x01(\v2\x1a.weir.metadata.v1.ReplicasR\breplicas\"\xb4\x01\n" +
+	"\breplicas\x18i \x01(\v2\x1a.weir.metadata.v1.ReplicasR\breplicas\x127\n" +
+	"\x05limit\x18\x91\x01 \x01(\v2 .weir.metadata.v1.PartitionLimitR\x05limit\"\xed\x01\n" +
 	"\x10CreatePartitions\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x14\n" +
 	"\x05nonce\x18\x02 \x01(\fR\x05nonce\x12\x14\n" +
 	"\x05total\x18\x03 \x01(\x05R\x05total\x12\x16\n" +
 	"\x06owners\x18\x04 \x03(\x05R\x06owners\x12\x14\n" +
 	"\x05place\x18\x05 \x01(\bR\x05place\x126\n" +
-	"\breplicas\x18i \x01(\v2\x1a.weir.metadata.v1.ReplicasR\breplicas\"c\n" +
+	"\breplicas\x18i \x01(\v2\x1a.weir.metadata.v1.ReplicasR\breplicas\x127\n" +
+	"\x05limit\x18\x91\x01 \x01(\v2 .weir.metadata.v1.PartitionLimitR\x05limit\"T\n" +
+	"\x0ePartitionLimit\x12\x16\n" +
+	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x10\n" +
+	"\x03max\x18\x02 \x01(\x03R\x03max\x12\x18\n" +
+	"\arefusal\x18\x03 \x01(\tR\arefusal\"c\n" +
 	"\bReplicas\x12\x16\n" +
 	"\x06factor\x18\x01 \x01(\x05R\x06factor\x12?\n" +
 	"\bassigned\x18\x02 \x03(\v2#.weir.metadata.v1.PartitionReplicasR\bassigned\"K\n" +
@@ -8762,7 +8848,7 @@ const file_metadata_proto_rawDesc = "" +
 	"\bmanifest\x18\f \x01(\bR\bmanifest\x12\x1a\n" +
 	"\breplaced\x18\r \x01(\bR\breplaced\x12\x1f\n" +
 	"\vpurge_index\x18\x0e \x01(\x04R\n" +
-	"purgeIndex*\xae\x01\n" +
+	"purgeIndex*\xc6\x01\n" +
 	"\n" +
 	"EntityKind\x12\x14\n" +
 	"\x10ENTITY_KIND_NONE\x10\x00\x12\x15\n" +
@@ -8771,7 +8857,9 @@ const file_metadata_proto_rawDesc = "" +
 	"\x0fENTITY_KIND_ACL\x10\x03\x12\x15\n" +
 	"\x11ENTITY_KIND_QUOTA\x10\x04\x12\x17\n" +
 	"\x13ENTITY_KIND_CLUSTER\x10\x05\x12\x18\n" +
-	"\x14ENTITY_KIND_EXCHANGE\x10\x06*V\n" +
+	"\x14ENTITY_KIND_EXCHANGE\x10\x06\x12\x16\n" +
+	"\x12ENTITY_KIND_TENANT\x10\n" +
+	"*V\n" +
 	"\n" +
 	"MoveOrigin\x12\x14\n" +
 	"\x10MOVE_ORIGIN_NONE\x10\x00\x12\x18\n" +
@@ -8856,7 +8944,7 @@ func file_metadata_proto_rawDescGZIP() []byte {
 }
 
 var file_metadata_proto_enumTypes = make([]protoimpl.EnumInfo, 7)
-var file_metadata_proto_msgTypes = make([]protoimpl.MessageInfo, 94)
+var file_metadata_proto_msgTypes = make([]protoimpl.MessageInfo, 95)
 var file_metadata_proto_goTypes = []any{
 	(EntityKind)(0),             // 0: weir.metadata.v1.EntityKind
 	(MoveOrigin)(0),             // 1: weir.metadata.v1.MoveOrigin
@@ -8896,69 +8984,70 @@ var file_metadata_proto_goTypes = []any{
 	(*AlterTopicConfig)(nil),    // 35: weir.metadata.v1.AlterTopicConfig
 	(*CreateTopic)(nil),         // 36: weir.metadata.v1.CreateTopic
 	(*CreatePartitions)(nil),    // 37: weir.metadata.v1.CreatePartitions
-	(*Replicas)(nil),            // 38: weir.metadata.v1.Replicas
-	(*PartitionReplicas)(nil),   // 39: weir.metadata.v1.PartitionReplicas
-	(*SetReplicas)(nil),         // 40: weir.metadata.v1.SetReplicas
-	(*TopicReplicas)(nil),       // 41: weir.metadata.v1.TopicReplicas
-	(*MarkDeleting)(nil),        // 42: weir.metadata.v1.MarkDeleting
-	(*Confirmation)(nil),        // 43: weir.metadata.v1.Confirmation
-	(*DeleteTopic)(nil),         // 44: weir.metadata.v1.DeleteTopic
-	(*Forget)(nil),              // 45: weir.metadata.v1.Forget
-	(*ReleaseWal)(nil),          // 46: weir.metadata.v1.ReleaseWal
-	(*AbandonWal)(nil),          // 47: weir.metadata.v1.AbandonWal
-	(*AllocateProducerIds)(nil), // 48: weir.metadata.v1.AllocateProducerIds
-	(*BeginMove)(nil),           // 49: weir.metadata.v1.BeginMove
-	(*SetPins)(nil),             // 50: weir.metadata.v1.SetPins
-	(*AssignNodeId)(nil),        // 51: weir.metadata.v1.AssignNodeId
-	(*ReleaseNodeId)(nil),       // 52: weir.metadata.v1.ReleaseNodeId
-	(*Drain)(nil),               // 53: weir.metadata.v1.Drain
-	(*Deregister)(nil),          // 54: weir.metadata.v1.Deregister
-	(*ForgetWal)(nil),           // 55: weir.metadata.v1.ForgetWal
-	(*ForgetBroker)(nil),        // 56: weir.metadata.v1.ForgetBroker
-	(*RaiseLevel)(nil),          // 57: weir.metadata.v1.RaiseLevel
-	(*MergedObject)(nil),        // 58: weir.metadata.v1.MergedObject
-	(*ReleasedObject)(nil),      // 59: weir.metadata.v1.ReleasedObject
-	(*ReplaceObjects)(nil),      // 60: weir.metadata.v1.ReplaceObjects
-	(*CompactStreams)(nil),      // 61: weir.metadata.v1.CompactStreams
-	(*CompactedStream)(nil),     // 62: weir.metadata.v1.CompactedStream
-	(*CompactedRun)(nil),        // 63: weir.metadata.v1.CompactedRun
-	(*MeasuredObject)(nil),      // 64: weir.metadata.v1.MeasuredObject
-	(*MeasureObjects)(nil),      // 65: weir.metadata.v1.MeasureObjects
-	(*RecordBackup)(nil),        // 66: weir.metadata.v1.RecordBackup
-	(*RecordLoss)(nil),          // 67: weir.metadata.v1.RecordLoss
-	(*RequestAcceptance)(nil),   // 68: weir.metadata.v1.RequestAcceptance
-	(*LostObject)(nil),          // 69: weir.metadata.v1.LostObject
-	(*LostExtent)(nil),          // 70: weir.metadata.v1.LostExtent
-	(*Result)(nil),              // 71: weir.metadata.v1.Result
-	(*NodeIdResult)(nil),        // 72: weir.metadata.v1.NodeIdResult
-	(*PinsResult)(nil),          // 73: weir.metadata.v1.PinsResult
-	(*WalResult)(nil),           // 74: weir.metadata.v1.WalResult
-	(*RegisterResult)(nil),      // 75: weir.metadata.v1.RegisterResult
-	(*RangeResult)(nil),         // 76: weir.metadata.v1.RangeResult
-	(*SealedEntry)(nil),         // 77: weir.metadata.v1.SealedEntry
-	(*SealRecoveredResult)(nil), // 78: weir.metadata.v1.SealRecoveredResult
-	(*CommitResult)(nil),        // 79: weir.metadata.v1.CommitResult
-	(*TrimResult)(nil),          // 80: weir.metadata.v1.TrimResult
-	(*TopicResult)(nil),         // 81: weir.metadata.v1.TopicResult
-	(*MoveResult)(nil),          // 82: weir.metadata.v1.MoveResult
-	(*ProducerIdsResult)(nil),   // 83: weir.metadata.v1.ProducerIdsResult
-	(*Snapshot)(nil),            // 84: weir.metadata.v1.Snapshot
-	(*EntityTable)(nil),         // 85: weir.metadata.v1.EntityTable
-	(*ForgottenBrokers)(nil),    // 86: weir.metadata.v1.ForgottenBrokers
-	(*NodeIdState)(nil),         // 87: weir.metadata.v1.NodeIdState
-	(*Span)(nil),                // 88: weir.metadata.v1.Span
-	(*BrokerState)(nil),         // 89: weir.metadata.v1.BrokerState
-	(*WalRecord)(nil),           // 90: weir.metadata.v1.WalRecord
-	(*TopicState)(nil),          // 91: weir.metadata.v1.TopicState
-	(*ObjectRef)(nil),           // 92: weir.metadata.v1.ObjectRef
-	(*RangeState)(nil),          // 93: weir.metadata.v1.RangeState
-	(*HoleState)(nil),           // 94: weir.metadata.v1.HoleState
-	(*StreamState)(nil),         // 95: weir.metadata.v1.StreamState
-	(*CompactionState)(nil),     // 96: weir.metadata.v1.CompactionState
-	(*TombstoneMark)(nil),       // 97: weir.metadata.v1.TombstoneMark
-	(*MoveState)(nil),           // 98: weir.metadata.v1.MoveState
-	(*StreamCount)(nil),         // 99: weir.metadata.v1.StreamCount
-	(*ObjectState)(nil),         // 100: weir.metadata.v1.ObjectState
+	(*PartitionLimit)(nil),      // 38: weir.metadata.v1.PartitionLimit
+	(*Replicas)(nil),            // 39: weir.metadata.v1.Replicas
+	(*PartitionReplicas)(nil),   // 40: weir.metadata.v1.PartitionReplicas
+	(*SetReplicas)(nil),         // 41: weir.metadata.v1.SetReplicas
+	(*TopicReplicas)(nil),       // 42: weir.metadata.v1.TopicReplicas
+	(*MarkDeleting)(nil),        // 43: weir.metadata.v1.MarkDeleting
+	(*Confirmation)(nil),        // 44: weir.metadata.v1.Confirmation
+	(*DeleteTopic)(nil),         // 45: weir.metadata.v1.DeleteTopic
+	(*Forget)(nil),              // 46: weir.metadata.v1.Forget
+	(*ReleaseWal)(nil),          // 47: weir.metadata.v1.ReleaseWal
+	(*AbandonWal)(nil),          // 48: weir.metadata.v1.AbandonWal
+	(*AllocateProducerIds)(nil), // 49: weir.metadata.v1.AllocateProducerIds
+	(*BeginMove)(nil),           // 50: weir.metadata.v1.BeginMove
+	(*SetPins)(nil),             // 51: weir.metadata.v1.SetPins
+	(*AssignNodeId)(nil),        // 52: weir.metadata.v1.AssignNodeId
+	(*ReleaseNodeId)(nil),       // 53: weir.metadata.v1.ReleaseNodeId
+	(*Drain)(nil),               // 54: weir.metadata.v1.Drain
+	(*Deregister)(nil),          // 55: weir.metadata.v1.Deregister
+	(*ForgetWal)(nil),           // 56: weir.metadata.v1.ForgetWal
+	(*ForgetBroker)(nil),        // 57: weir.metadata.v1.ForgetBroker
+	(*RaiseLevel)(nil),          // 58: weir.metadata.v1.RaiseLevel
+	(*MergedObject)(nil),        // 59: weir.metadata.v1.MergedObject
+	(*ReleasedObject)(nil),      // 60: weir.metadata.v1.ReleasedObject
+	(*ReplaceObjects)(nil),      // 61: weir.metadata.v1.ReplaceObjects
+	(*CompactStreams)(nil),      // 62: weir.metadata.v1.CompactStreams
+	(*CompactedStream)(nil),     // 63: weir.metadata.v1.CompactedStream
+	(*CompactedRun)(nil),        // 64: weir.metadata.v1.CompactedRun
+	(*MeasuredObject)(nil),      // 65: weir.metadata.v1.MeasuredObject
+	(*MeasureObjects)(nil),      // 66: weir.metadata.v1.MeasureObjects
+	(*RecordBackup)(nil),        // 67: weir.metadata.v1.RecordBackup
+	(*RecordLoss)(nil),          // 68: weir.metadata.v1.RecordLoss
+	(*RequestAcceptance)(nil),   // 69: weir.metadata.v1.RequestAcceptance
+	(*LostObject)(nil),          // 70: weir.metadata.v1.LostObject
+	(*LostExtent)(nil),          // 71: weir.metadata.v1.LostExtent
+	(*Result)(nil),              // 72: weir.metadata.v1.Result
+	(*NodeIdResult)(nil),        // 73: weir.metadata.v1.NodeIdResult
+	(*PinsResult)(nil),          // 74: weir.metadata.v1.PinsResult
+	(*WalResult)(nil),           // 75: weir.metadata.v1.WalResult
+	(*RegisterResult)(nil),      // 76: weir.metadata.v1.RegisterResult
+	(*RangeResult)(nil),         // 77: weir.metadata.v1.RangeResult
+	(*SealedEntry)(nil),         // 78: weir.metadata.v1.SealedEntry
+	(*SealRecoveredResult)(nil), // 79: weir.metadata.v1.SealRecoveredResult
+	(*CommitResult)(nil),        // 80: weir.metadata.v1.CommitResult
+	(*TrimResult)(nil),          // 81: weir.metadata.v1.TrimResult
+	(*TopicResult)(nil),         // 82: weir.metadata.v1.TopicResult
+	(*MoveResult)(nil),          // 83: weir.metadata.v1.MoveResult
+	(*ProducerIdsResult)(nil),   // 84: weir.metadata.v1.ProducerIdsResult
+	(*Snapshot)(nil),            // 85: weir.metadata.v1.Snapshot
+	(*EntityTable)(nil),         // 86: weir.metadata.v1.EntityTable
+	(*ForgottenBrokers)(nil),    // 87: weir.metadata.v1.ForgottenBrokers
+	(*NodeIdState)(nil),         // 88: weir.metadata.v1.NodeIdState
+	(*Span)(nil),                // 89: weir.metadata.v1.Span
+	(*BrokerState)(nil),         // 90: weir.metadata.v1.BrokerState
+	(*WalRecord)(nil),           // 91: weir.metadata.v1.WalRecord
+	(*TopicState)(nil),          // 92: weir.metadata.v1.TopicState
+	(*ObjectRef)(nil),           // 93: weir.metadata.v1.ObjectRef
+	(*RangeState)(nil),          // 94: weir.metadata.v1.RangeState
+	(*HoleState)(nil),           // 95: weir.metadata.v1.HoleState
+	(*StreamState)(nil),         // 96: weir.metadata.v1.StreamState
+	(*CompactionState)(nil),     // 97: weir.metadata.v1.CompactionState
+	(*TombstoneMark)(nil),       // 98: weir.metadata.v1.TombstoneMark
+	(*MoveState)(nil),           // 99: weir.metadata.v1.MoveState
+	(*StreamCount)(nil),         // 100: weir.metadata.v1.StreamCount
+	(*ObjectState)(nil),         // 101: weir.metadata.v1.ObjectState
 }
 var file_metadata_proto_depIdxs = []int32{
 	9,   // 0: weir.metadata.v1.Command.init_cluster:type_name -> weir.metadata.v1.InitCluster
@@ -8980,31 +9069,31 @@ var file_metadata_proto_depIdxs = []int32{
 	29,  // 16: weir.metadata.v1.Command.trim_stream:type_name -> weir.metadata.v1.TrimStream
 	36,  // 17: weir.metadata.v1.Command.create_topic:type_name -> weir.metadata.v1.CreateTopic
 	37,  // 18: weir.metadata.v1.Command.create_partitions:type_name -> weir.metadata.v1.CreatePartitions
-	42,  // 19: weir.metadata.v1.Command.mark_deleting:type_name -> weir.metadata.v1.MarkDeleting
-	44,  // 20: weir.metadata.v1.Command.delete_topic:type_name -> weir.metadata.v1.DeleteTopic
-	45,  // 21: weir.metadata.v1.Command.forget:type_name -> weir.metadata.v1.Forget
-	46,  // 22: weir.metadata.v1.Command.release_wal:type_name -> weir.metadata.v1.ReleaseWal
-	48,  // 23: weir.metadata.v1.Command.allocate_producer_ids:type_name -> weir.metadata.v1.AllocateProducerIds
-	47,  // 24: weir.metadata.v1.Command.abandon_wal:type_name -> weir.metadata.v1.AbandonWal
-	49,  // 25: weir.metadata.v1.Command.begin_move:type_name -> weir.metadata.v1.BeginMove
-	53,  // 26: weir.metadata.v1.Command.drain:type_name -> weir.metadata.v1.Drain
-	54,  // 27: weir.metadata.v1.Command.deregister:type_name -> weir.metadata.v1.Deregister
-	55,  // 28: weir.metadata.v1.Command.forget_wal:type_name -> weir.metadata.v1.ForgetWal
-	57,  // 29: weir.metadata.v1.Command.raise_level:type_name -> weir.metadata.v1.RaiseLevel
-	60,  // 30: weir.metadata.v1.Command.replace_objects:type_name -> weir.metadata.v1.ReplaceObjects
-	65,  // 31: weir.metadata.v1.Command.measure_objects:type_name -> weir.metadata.v1.MeasureObjects
+	43,  // 19: weir.metadata.v1.Command.mark_deleting:type_name -> weir.metadata.v1.MarkDeleting
+	45,  // 20: weir.metadata.v1.Command.delete_topic:type_name -> weir.metadata.v1.DeleteTopic
+	46,  // 21: weir.metadata.v1.Command.forget:type_name -> weir.metadata.v1.Forget
+	47,  // 22: weir.metadata.v1.Command.release_wal:type_name -> weir.metadata.v1.ReleaseWal
+	49,  // 23: weir.metadata.v1.Command.allocate_producer_ids:type_name -> weir.metadata.v1.AllocateProducerIds
+	48,  // 24: weir.metadata.v1.Command.abandon_wal:type_name -> weir.metadata.v1.AbandonWal
+	50,  // 25: weir.metadata.v1.Command.begin_move:type_name -> weir.metadata.v1.BeginMove
+	54,  // 26: weir.metadata.v1.Command.drain:type_name -> weir.metadata.v1.Drain
+	55,  // 27: weir.metadata.v1.Command.deregister:type_name -> weir.metadata.v1.Deregister
+	56,  // 28: weir.metadata.v1.Command.forget_wal:type_name -> weir.metadata.v1.ForgetWal
+	58,  // 29: weir.metadata.v1.Command.raise_level:type_name -> weir.metadata.v1.RaiseLevel
+	61,  // 30: weir.metadata.v1.Command.replace_objects:type_name -> weir.metadata.v1.ReplaceObjects
+	66,  // 31: weir.metadata.v1.Command.measure_objects:type_name -> weir.metadata.v1.MeasureObjects
 	35,  // 32: weir.metadata.v1.Command.alter_topic_config:type_name -> weir.metadata.v1.AlterTopicConfig
 	33,  // 33: weir.metadata.v1.Command.trim_streams:type_name -> weir.metadata.v1.TrimStreams
-	66,  // 34: weir.metadata.v1.Command.record_backup:type_name -> weir.metadata.v1.RecordBackup
-	51,  // 35: weir.metadata.v1.Command.assign_node_id:type_name -> weir.metadata.v1.AssignNodeId
-	52,  // 36: weir.metadata.v1.Command.release_node_id:type_name -> weir.metadata.v1.ReleaseNodeId
-	50,  // 37: weir.metadata.v1.Command.set_pins:type_name -> weir.metadata.v1.SetPins
-	61,  // 38: weir.metadata.v1.Command.compact_streams:type_name -> weir.metadata.v1.CompactStreams
+	67,  // 34: weir.metadata.v1.Command.record_backup:type_name -> weir.metadata.v1.RecordBackup
+	52,  // 35: weir.metadata.v1.Command.assign_node_id:type_name -> weir.metadata.v1.AssignNodeId
+	53,  // 36: weir.metadata.v1.Command.release_node_id:type_name -> weir.metadata.v1.ReleaseNodeId
+	51,  // 37: weir.metadata.v1.Command.set_pins:type_name -> weir.metadata.v1.SetPins
+	62,  // 38: weir.metadata.v1.Command.compact_streams:type_name -> weir.metadata.v1.CompactStreams
 	31,  // 39: weir.metadata.v1.Command.alter_entities:type_name -> weir.metadata.v1.AlterEntities
-	67,  // 40: weir.metadata.v1.Command.record_loss:type_name -> weir.metadata.v1.RecordLoss
-	68,  // 41: weir.metadata.v1.Command.request_acceptance:type_name -> weir.metadata.v1.RequestAcceptance
-	56,  // 42: weir.metadata.v1.Command.forget_broker:type_name -> weir.metadata.v1.ForgetBroker
-	40,  // 43: weir.metadata.v1.Command.set_replicas:type_name -> weir.metadata.v1.SetReplicas
+	68,  // 40: weir.metadata.v1.Command.record_loss:type_name -> weir.metadata.v1.RecordLoss
+	69,  // 41: weir.metadata.v1.Command.request_acceptance:type_name -> weir.metadata.v1.RequestAcceptance
+	57,  // 42: weir.metadata.v1.Command.forget_broker:type_name -> weir.metadata.v1.ForgetBroker
+	41,  // 43: weir.metadata.v1.Command.set_replicas:type_name -> weir.metadata.v1.SetReplicas
 	11,  // 44: weir.metadata.v1.SetEndpoint.endpoints:type_name -> weir.metadata.v1.Endpoint
 	5,   // 45: weir.metadata.v1.CreateWal.kind:type_name -> weir.metadata.v1.WalKind
 	14,  // 46: weir.metadata.v1.CreateWal.store:type_name -> weir.metadata.v1.WalStore
@@ -9016,84 +9105,86 @@ var file_metadata_proto_depIdxs = []int32{
 	34,  // 52: weir.metadata.v1.TrimStreams.entries:type_name -> weir.metadata.v1.TrimEntry
 	30,  // 53: weir.metadata.v1.AlterTopicConfig.configs:type_name -> weir.metadata.v1.Config
 	30,  // 54: weir.metadata.v1.CreateTopic.configs:type_name -> weir.metadata.v1.Config
-	38,  // 55: weir.metadata.v1.CreateTopic.replicas:type_name -> weir.metadata.v1.Replicas
-	38,  // 56: weir.metadata.v1.CreatePartitions.replicas:type_name -> weir.metadata.v1.Replicas
-	39,  // 57: weir.metadata.v1.Replicas.assigned:type_name -> weir.metadata.v1.PartitionReplicas
-	41,  // 58: weir.metadata.v1.SetReplicas.topics:type_name -> weir.metadata.v1.TopicReplicas
-	38,  // 59: weir.metadata.v1.TopicReplicas.replicas:type_name -> weir.metadata.v1.Replicas
-	43,  // 60: weir.metadata.v1.DeleteTopic.confirmed:type_name -> weir.metadata.v1.Confirmation
-	8,   // 61: weir.metadata.v1.Forget.objects:type_name -> weir.metadata.v1.ObjectID
-	1,   // 62: weir.metadata.v1.BeginMove.origin:type_name -> weir.metadata.v1.MoveOrigin
-	8,   // 63: weir.metadata.v1.ReleasedObject.id:type_name -> weir.metadata.v1.ObjectID
-	2,   // 64: weir.metadata.v1.ReplaceObjects.kind:type_name -> weir.metadata.v1.ReplaceKind
-	8,   // 65: weir.metadata.v1.ReplaceObjects.inputs:type_name -> weir.metadata.v1.ObjectID
-	58,  // 66: weir.metadata.v1.ReplaceObjects.outputs:type_name -> weir.metadata.v1.MergedObject
-	59,  // 67: weir.metadata.v1.ReplaceObjects.released:type_name -> weir.metadata.v1.ReleasedObject
-	58,  // 68: weir.metadata.v1.CompactStreams.outputs:type_name -> weir.metadata.v1.MergedObject
-	62,  // 69: weir.metadata.v1.CompactStreams.streams:type_name -> weir.metadata.v1.CompactedStream
-	63,  // 70: weir.metadata.v1.CompactedStream.runs:type_name -> weir.metadata.v1.CompactedRun
-	8,   // 71: weir.metadata.v1.MeasuredObject.id:type_name -> weir.metadata.v1.ObjectID
-	26,  // 72: weir.metadata.v1.MeasuredObject.entries:type_name -> weir.metadata.v1.CommitEntry
-	64,  // 73: weir.metadata.v1.MeasureObjects.objects:type_name -> weir.metadata.v1.MeasuredObject
-	69,  // 74: weir.metadata.v1.RecordLoss.loss:type_name -> weir.metadata.v1.LostObject
-	8,   // 75: weir.metadata.v1.RequestAcceptance.objects:type_name -> weir.metadata.v1.ObjectID
-	8,   // 76: weir.metadata.v1.LostObject.id:type_name -> weir.metadata.v1.ObjectID
-	8,   // 77: weir.metadata.v1.LostObject.root:type_name -> weir.metadata.v1.ObjectID
-	70,  // 78: weir.metadata.v1.LostObject.extents:type_name -> weir.metadata.v1.LostExtent
-	3,   // 79: weir.metadata.v1.Result.refusal:type_name -> weir.metadata.v1.Refusal
-	75,  // 80: weir.metadata.v1.Result.register:type_name -> weir.metadata.v1.RegisterResult
-	74,  // 81: weir.metadata.v1.Result.wal:type_name -> weir.metadata.v1.WalResult
-	78,  // 82: weir.metadata.v1.Result.seal_recovered:type_name -> weir.metadata.v1.SealRecoveredResult
-	76,  // 83: weir.metadata.v1.Result.range:type_name -> weir.metadata.v1.RangeResult
-	79,  // 84: weir.metadata.v1.Result.commit:type_name -> weir.metadata.v1.CommitResult
-	80,  // 85: weir.metadata.v1.Result.trim:type_name -> weir.metadata.v1.TrimResult
-	81,  // 86: weir.metadata.v1.Result.topic:type_name -> weir.metadata.v1.TopicResult
-	83,  // 87: weir.metadata.v1.Result.producer_ids:type_name -> weir.metadata.v1.ProducerIdsResult
-	82,  // 88: weir.metadata.v1.Result.move:type_name -> weir.metadata.v1.MoveResult
-	72,  // 89: weir.metadata.v1.Result.node_id:type_name -> weir.metadata.v1.NodeIdResult
-	73,  // 90: weir.metadata.v1.Result.pins:type_name -> weir.metadata.v1.PinsResult
-	6,   // 91: weir.metadata.v1.WalResult.state:type_name -> weir.metadata.v1.WalState
-	74,  // 92: weir.metadata.v1.RegisterResult.wals:type_name -> weir.metadata.v1.WalResult
-	3,   // 93: weir.metadata.v1.SealedEntry.skipped:type_name -> weir.metadata.v1.Refusal
-	76,  // 94: weir.metadata.v1.SealedEntry.next:type_name -> weir.metadata.v1.RangeResult
-	3,   // 95: weir.metadata.v1.SealedEntry.unopened:type_name -> weir.metadata.v1.Refusal
-	77,  // 96: weir.metadata.v1.SealRecoveredResult.entries:type_name -> weir.metadata.v1.SealedEntry
-	6,   // 97: weir.metadata.v1.SealRecoveredResult.state:type_name -> weir.metadata.v1.WalState
-	4,   // 98: weir.metadata.v1.CommitResult.verdicts:type_name -> weir.metadata.v1.Verdict
-	89,  // 99: weir.metadata.v1.Snapshot.brokers:type_name -> weir.metadata.v1.BrokerState
-	90,  // 100: weir.metadata.v1.Snapshot.wals:type_name -> weir.metadata.v1.WalRecord
-	91,  // 101: weir.metadata.v1.Snapshot.topics:type_name -> weir.metadata.v1.TopicState
-	95,  // 102: weir.metadata.v1.Snapshot.streams:type_name -> weir.metadata.v1.StreamState
-	100, // 103: weir.metadata.v1.Snapshot.objects:type_name -> weir.metadata.v1.ObjectState
-	87,  // 104: weir.metadata.v1.Snapshot.node_ids:type_name -> weir.metadata.v1.NodeIdState
-	85,  // 105: weir.metadata.v1.Snapshot.entities:type_name -> weir.metadata.v1.EntityTable
-	69,  // 106: weir.metadata.v1.Snapshot.losses:type_name -> weir.metadata.v1.LostObject
-	86,  // 107: weir.metadata.v1.Snapshot.forgotten:type_name -> weir.metadata.v1.ForgottenBrokers
-	14,  // 108: weir.metadata.v1.Snapshot.wal_store:type_name -> weir.metadata.v1.WalStore
-	32,  // 109: weir.metadata.v1.EntityTable.entities:type_name -> weir.metadata.v1.Entity
-	11,  // 110: weir.metadata.v1.BrokerState.endpoints:type_name -> weir.metadata.v1.Endpoint
-	88,  // 111: weir.metadata.v1.BrokerState.spent:type_name -> weir.metadata.v1.Span
-	6,   // 112: weir.metadata.v1.WalRecord.state:type_name -> weir.metadata.v1.WalState
-	5,   // 113: weir.metadata.v1.WalRecord.kind:type_name -> weir.metadata.v1.WalKind
-	14,  // 114: weir.metadata.v1.WalRecord.store:type_name -> weir.metadata.v1.WalStore
-	30,  // 115: weir.metadata.v1.TopicState.configs:type_name -> weir.metadata.v1.Config
-	38,  // 116: weir.metadata.v1.TopicState.replicas:type_name -> weir.metadata.v1.Replicas
-	8,   // 117: weir.metadata.v1.ObjectRef.object:type_name -> weir.metadata.v1.ObjectID
-	8,   // 118: weir.metadata.v1.RangeState.checkpoint:type_name -> weir.metadata.v1.ObjectID
-	92,  // 119: weir.metadata.v1.RangeState.objects:type_name -> weir.metadata.v1.ObjectRef
-	8,   // 120: weir.metadata.v1.HoleState.quarantine:type_name -> weir.metadata.v1.ObjectID
-	93,  // 121: weir.metadata.v1.StreamState.ranges:type_name -> weir.metadata.v1.RangeState
-	94,  // 122: weir.metadata.v1.StreamState.holes:type_name -> weir.metadata.v1.HoleState
-	98,  // 123: weir.metadata.v1.StreamState.move:type_name -> weir.metadata.v1.MoveState
-	96,  // 124: weir.metadata.v1.StreamState.compaction:type_name -> weir.metadata.v1.CompactionState
-	97,  // 125: weir.metadata.v1.CompactionState.marks:type_name -> weir.metadata.v1.TombstoneMark
-	8,   // 126: weir.metadata.v1.ObjectState.id:type_name -> weir.metadata.v1.ObjectID
-	99,  // 127: weir.metadata.v1.ObjectState.live:type_name -> weir.metadata.v1.StreamCount
-	128, // [128:128] is the sub-list for method output_type
-	128, // [128:128] is the sub-list for method input_type
-	128, // [128:128] is the sub-list for extension type_name
-	128, // [128:128] is the sub-list for extension extendee
-	0,   // [0:128] is the sub-list for field type_name
+	39,  // 55: weir.metadata.v1.CreateTopic.replicas:type_name -> weir.metadata.v1.Replicas
+	38,  // 56: weir.metadata.v1.CreateTopic.limit:type_name -> weir.metadata.v1.PartitionLimit
+	39,  // 57: weir.metadata.v1.CreatePartitions.replicas:type_name -> weir.metadata.v1.Replicas
+	38,  // 58: weir.metadata.v1.CreatePartitions.limit:type_name -> weir.metadata.v1.PartitionLimit
+	40,  // 59: weir.metadata.v1.Replicas.assigned:type_name -> weir.metadata.v1.PartitionReplicas
+	42,  // 60: weir.metadata.v1.SetReplicas.topics:type_name -> weir.metadata.v1.TopicReplicas
+	39,  // 61: weir.metadata.v1.TopicReplicas.replicas:type_name -> weir.metadata.v1.Replicas
+	44,  // 62: weir.metadata.v1.DeleteTopic.confirmed:type_name -> weir.metadata.v1.Confirmation
+	8,   // 63: weir.metadata.v1.Forget.objects:type_name -> weir.metadata.v1.ObjectID
+	1,   // 64: weir.metadata.v1.BeginMove.origin:type_name -> weir.metadata.v1.MoveOrigin
+	8,   // 65: weir.metadata.v1.ReleasedObject.id:type_name -> weir.metadata.v1.ObjectID
+	2,   // 66: weir.metadata.v1.ReplaceObjects.kind:type_name -> weir.metadata.v1.ReplaceKind
+	8,   // 67: weir.metadata.v1.ReplaceObjects.inputs:type_name -> weir.metadata.v1.ObjectID
+	59,  // 68: weir.metadata.v1.ReplaceObjects.outputs:type_name -> weir.metadata.v1.MergedObject
+	60,  // 69: weir.metadata.v1.ReplaceObjects.released:type_name -> weir.metadata.v1.ReleasedObject
+	59,  // 70: weir.metadata.v1.CompactStreams.outputs:type_name -> weir.metadata.v1.MergedObject
+	63,  // 71: weir.metadata.v1.CompactStreams.streams:type_name -> weir.metadata.v1.CompactedStream
+	64,  // 72: weir.metadata.v1.CompactedStream.runs:type_name -> weir.metadata.v1.CompactedRun
+	8,   // 73: weir.metadata.v1.MeasuredObject.id:type_name -> weir.metadata.v1.ObjectID
+	26,  // 74: weir.metadata.v1.MeasuredObject.entries:type_name -> weir.metadata.v1.CommitEntry
+	65,  // 75: weir.metadata.v1.MeasureObjects.objects:type_name -> weir.metadata.v1.MeasuredObject
+	70,  // 76: weir.metadata.v1.RecordLoss.loss:type_name -> weir.metadata.v1.LostObject
+	8,   // 77: weir.metadata.v1.RequestAcceptance.objects:type_name -> weir.metadata.v1.ObjectID
+	8,   // 78: weir.metadata.v1.LostObject.id:type_name -> weir.metadata.v1.ObjectID
+	8,   // 79: weir.metadata.v1.LostObject.root:type_name -> weir.metadata.v1.ObjectID
+	71,  // 80: weir.metadata.v1.LostObject.extents:type_name -> weir.metadata.v1.LostExtent
+	3,   // 81: weir.metadata.v1.Result.refusal:type_name -> weir.metadata.v1.Refusal
+	76,  // 82: weir.metadata.v1.Result.register:type_name -> weir.metadata.v1.RegisterResult
+	75,  // 83: weir.metadata.v1.Result.wal:type_name -> weir.metadata.v1.WalResult
+	79,  // 84: weir.metadata.v1.Result.seal_recovered:type_name -> weir.metadata.v1.SealRecoveredResult
+	77,  // 85: weir.metadata.v1.Result.range:type_name -> weir.metadata.v1.RangeResult
+	80,  // 86: weir.metadata.v1.Result.commit:type_name -> weir.metadata.v1.CommitResult
+	81,  // 87: weir.metadata.v1.Result.trim:type_name -> weir.metadata.v1.TrimResult
+	82,  // 88: weir.metadata.v1.Result.topic:type_name -> weir.metadata.v1.TopicResult
+	84,  // 89: weir.metadata.v1.Result.producer_ids:type_name -> weir.metadata.v1.ProducerIdsResult
+	83,  // 90: weir.metadata.v1.Result.move:type_name -> weir.metadata.v1.MoveResult
+	73,  // 91: weir.metadata.v1.Result.node_id:type_name -> weir.metadata.v1.NodeIdResult
+	74,  // 92: weir.metadata.v1.Result.pins:type_name -> weir.metadata.v1.PinsResult
+	6,   // 93: weir.metadata.v1.WalResult.state:type_name -> weir.metadata.v1.WalState
+	75,  // 94: weir.metadata.v1.RegisterResult.wals:type_name -> weir.metadata.v1.WalResult
+	3,   // 95: weir.metadata.v1.SealedEntry.skipped:type_name -> weir.metadata.v1.Refusal
+	77,  // 96: weir.metadata.v1.SealedEntry.next:type_name -> weir.metadata.v1.RangeResult
+	3,   // 97: weir.metadata.v1.SealedEntry.unopened:type_name -> weir.metadata.v1.Refusal
+	78,  // 98: weir.metadata.v1.SealRecoveredResult.entries:type_name -> weir.metadata.v1.SealedEntry
+	6,   // 99: weir.metadata.v1.SealRecoveredResult.state:type_name -> weir.metadata.v1.WalState
+	4,   // 100: weir.metadata.v1.CommitResult.verdicts:type_name -> weir.metadata.v1.Verdict
+	90,  // 101: weir.metadata.v1.Snapshot.brokers:type_name -> weir.metadata.v1.BrokerState
+	91,  // 102: weir.metadata.v1.Snapshot.wals:type_name -> weir.metadata.v1.WalRecord
+	92,  // 103: weir.metadata.v1.Snapshot.topics:type_name -> weir.metadata.v1.TopicState
+	96,  // 104: weir.metadata.v1.Snapshot.streams:type_name -> weir.metadata.v1.StreamState
+	101, // 105: weir.metadata.v1.Snapshot.objects:type_name -> weir.metadata.v1.ObjectState
+	88,  // 106: weir.metadata.v1.Snapshot.node_ids:type_name -> weir.metadata.v1.NodeIdState
+	86,  // 107: weir.metadata.v1.Snapshot.entities:type_name -> weir.metadata.v1.EntityTable
+	70,  // 108: weir.metadata.v1.Snapshot.losses:type_name -> weir.metadata.v1.LostObject
+	87,  // 109: weir.metadata.v1.Snapshot.forgotten:type_name -> weir.metadata.v1.ForgottenBrokers
+	14,  // 110: weir.metadata.v1.Snapshot.wal_store:type_name -> weir.metadata.v1.WalStore
+	32,  // 111: weir.metadata.v1.EntityTable.entities:type_name -> weir.metadata.v1.Entity
+	11,  // 112: weir.metadata.v1.BrokerState.endpoints:type_name -> weir.metadata.v1.Endpoint
+	89,  // 113: weir.metadata.v1.BrokerState.spent:type_name -> weir.metadata.v1.Span
+	6,   // 114: weir.metadata.v1.WalRecord.state:type_name -> weir.metadata.v1.WalState
+	5,   // 115: weir.metadata.v1.WalRecord.kind:type_name -> weir.metadata.v1.WalKind
+	14,  // 116: weir.metadata.v1.WalRecord.store:type_name -> weir.metadata.v1.WalStore
+	30,  // 117: weir.metadata.v1.TopicState.configs:type_name -> weir.metadata.v1.Config
+	39,  // 118: weir.metadata.v1.TopicState.replicas:type_name -> weir.metadata.v1.Replicas
+	8,   // 119: weir.metadata.v1.ObjectRef.object:type_name -> weir.metadata.v1.ObjectID
+	8,   // 120: weir.metadata.v1.RangeState.checkpoint:type_name -> weir.metadata.v1.ObjectID
+	93,  // 121: weir.metadata.v1.RangeState.objects:type_name -> weir.metadata.v1.ObjectRef
+	8,   // 122: weir.metadata.v1.HoleState.quarantine:type_name -> weir.metadata.v1.ObjectID
+	94,  // 123: weir.metadata.v1.StreamState.ranges:type_name -> weir.metadata.v1.RangeState
+	95,  // 124: weir.metadata.v1.StreamState.holes:type_name -> weir.metadata.v1.HoleState
+	99,  // 125: weir.metadata.v1.StreamState.move:type_name -> weir.metadata.v1.MoveState
+	97,  // 126: weir.metadata.v1.StreamState.compaction:type_name -> weir.metadata.v1.CompactionState
+	98,  // 127: weir.metadata.v1.CompactionState.marks:type_name -> weir.metadata.v1.TombstoneMark
+	8,   // 128: weir.metadata.v1.ObjectState.id:type_name -> weir.metadata.v1.ObjectID
+	100, // 129: weir.metadata.v1.ObjectState.live:type_name -> weir.metadata.v1.StreamCount
+	130, // [130:130] is the sub-list for method output_type
+	130, // [130:130] is the sub-list for method input_type
+	130, // [130:130] is the sub-list for extension type_name
+	130, // [130:130] is the sub-list for extension extendee
+	0,   // [0:130] is the sub-list for field type_name
 }
 
 func init() { file_metadata_proto_init() }
@@ -9151,9 +9242,9 @@ func file_metadata_proto_init() {
 	file_metadata_proto_msgTypes[16].OneofWrappers = []any{}
 	file_metadata_proto_msgTypes[17].OneofWrappers = []any{}
 	file_metadata_proto_msgTypes[22].OneofWrappers = []any{}
-	file_metadata_proto_msgTypes[42].OneofWrappers = []any{}
 	file_metadata_proto_msgTypes[43].OneofWrappers = []any{}
-	file_metadata_proto_msgTypes[64].OneofWrappers = []any{
+	file_metadata_proto_msgTypes[44].OneofWrappers = []any{}
+	file_metadata_proto_msgTypes[65].OneofWrappers = []any{
 		(*Result_Register)(nil),
 		(*Result_Wal)(nil),
 		(*Result_SealRecovered)(nil),
@@ -9166,16 +9257,16 @@ func file_metadata_proto_init() {
 		(*Result_NodeId)(nil),
 		(*Result_Pins)(nil),
 	}
-	file_metadata_proto_msgTypes[75].OneofWrappers = []any{}
-	file_metadata_proto_msgTypes[88].OneofWrappers = []any{}
-	file_metadata_proto_msgTypes[91].OneofWrappers = []any{}
+	file_metadata_proto_msgTypes[76].OneofWrappers = []any{}
+	file_metadata_proto_msgTypes[89].OneofWrappers = []any{}
+	file_metadata_proto_msgTypes[92].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_metadata_proto_rawDesc), len(file_metadata_proto_rawDesc)),
 			NumEnums:      7,
-			NumMessages:   94,
+			NumMessages:   95,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -9,14 +9,15 @@ import (
 	"github.com/weirmq/weir/broker/internal/acl"
 	"github.com/weirmq/weir/broker/internal/stats"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/tenant"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/metadata/metadatapb"
 )
 
 // Authorization configures ACLs.
 type Authorization struct {
-	// Enabled makes the broker enforce ACLs. A broker also enforces them while its cluster stores any, so that one that
-	// was started without this setting does not expose the cluster's data.
+	// Enabled makes the broker enforce ACLs. A broker also enforces them while its cluster stores any or has
+	// tenants, so that one that was started without this setting does not expose the cluster's data.
 	Enabled bool
 	// IgnoreStored lets a broker without Enabled allow everything although its cluster stores ACLs.
 	IgnoreStored bool
@@ -45,17 +46,19 @@ type ACLs struct {
 	superUsers []string
 	current    atomic.Pointer[aclSnapshot] // nil before the first request
 	denials    stats.LogLimiter
+	tenants    *Tenants
 
 	mu      host.Mutex // serializes refresh, and guards the fields below
 	version uint64     // of the entity table
 	names   []string   // of the entities in current
 }
 
-// aclSnapshot is the ACLs at one version of the entity table.
+// aclSnapshot is the ACLs and tenants at one version of the entity table.
 type aclSnapshot struct {
 	*acl.Authorizer
 	version  uint64
 	enforced bool
+	tenants  *tenant.Table
 }
 
 // List returns the ACLs as of this broker's metadata, or ErrACLsDisabled. The caller must not change them.
@@ -81,13 +84,21 @@ func (a *ACLs) refresh() *aclSnapshot {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	previous, names, version := a.current.Load(), a.names, a.version
+	var tenants *tenant.Table // nil if they are unchanged
 	a.deps.Member.Meta.Read(func(state *metadata.State) {
-		if table := state.Entities(); table.VersionOf(aclKind) > a.version {
+		table := state.Entities()
+		if table.VersionOf(aclKind) > version {
 			a.version, names = table.Version(), table.Names(aclKind)
 		}
+		if previous == nil || table.VersionOf(tenant.EntityKind) > version {
+			a.version, tenants = table.Version(), tenant.Load(table)
+		}
 	})
-	if previous != nil && (version == a.version || slices.Equal(names, a.names)) {
-		return previous
+	if tenants == nil {
+		if version == a.version || slices.Equal(names, a.names) {
+			return previous
+		}
+		tenants = previous.tenants
 	}
 	cfg, log := a.cfg, a.deps.Supervisor.Host.Log()
 	bindings := make([]acl.Binding, 0, len(names))
@@ -98,10 +109,17 @@ func (a *ACLs) refresh() *aclSnapshot {
 			bindings = append(bindings, b)
 		}
 	}
-	next := &aclSnapshot{Authorizer: acl.New(bindings, cfg.AllowIfNoACL), version: a.version}
-	next.enforced = cfg.Enabled || len(names) > 0 && !cfg.IgnoreStored
+	// No ACL protects a tenant's names, so nothing is open by default while there are tenants.
+	next := &aclSnapshot{
+		Authorizer: acl.New(bindings, cfg.AllowIfNoACL && tenants.Active == 0), version: a.version, tenants: tenants,
+	}
+	if cfg.AllowIfNoACL && tenants.Active > 0 && (previous == nil || previous.tenants.Active == 0) {
+		log.Error("ignoring --acl-allow-if-no-acl, because the cluster has tenants; remove the flag")
+	}
+	protected := len(names) > 0 || tenants.Active > 0
+	next.enforced = cfg.Enabled || protected && !cfg.IgnoreStored
 	switch {
-	case cfg.Enabled || len(names) == 0 || len(a.names) > 0:
+	case cfg.Enabled || !protected || len(a.names) > 0 || previous != nil && previous.tenants.Active > 0:
 	case next.enforced:
 		log.Error("enforcing the cluster's ACLs although this broker was started without --acls; " +
 			"restart it with the ACL flags of the other brokers, or with --acl-ignore-stored")
@@ -124,6 +142,6 @@ func (a *ACLs) follow(sc *host.Scope) {
 			return
 		}
 		seen = index
-		a.refresh()
+		a.tenants.follow(a.refresh().tenants)
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/session"
 	"github.com/weirmq/weir/broker/internal/stats"
 	"github.com/weirmq/weir/broker/internal/supervisor"
+	"github.com/weirmq/weir/internal/tenant"
 )
 
 // Anonymous is the principal of a client that has not authenticated.
@@ -36,10 +37,11 @@ type Deps struct {
 
 // Control is one broker's access control.
 type Control struct {
-	ACLs   ACLs
-	Quotas Quotas
-	Users  Users
-	Keys   Keys
+	ACLs    ACLs
+	Quotas  Quotas
+	Users   Users
+	Keys    Keys
+	Tenants Tenants
 }
 
 // New returns a Control. Logins need Users.Start first.
@@ -54,6 +56,7 @@ func New(deps Deps, cfg Config) *Control {
 		Users:  Users{deps: deps, cfg: cfg, failures: stats.LogLimiter{Lines: 10, Interval: time.Second}},
 		Keys:   Keys{deps: deps, root: cfg.SASL.AccessKeyRoot},
 	}
+	c.Tenants.deps, c.Tenants.acls, c.ACLs.tenants = deps, &c.ACLs, &c.Tenants
 	c.Keys.mu.Init(h)
 	c.Keys.index.Store(&keyIndex{})
 	c.ACLs.mu.Init(h)
@@ -70,6 +73,8 @@ type Identity struct {
 	Host      string // the IP address, without a port or brackets
 	Listener  string
 	ID        string // the name that the client gives itself, for quotas by client id; may be empty
+	// Namespace is that of the user's tenant when it logged in. Front ends pass stored names to Permissions.
+	Namespace tenant.Namespace
 }
 
 // User returns the principal without its type, as quotas name it.
@@ -99,6 +104,7 @@ func (c *Control) Unauthenticated(addr, listener string) *Client {
 func (c *Client) As(user string) *Client {
 	id := c.Identity
 	id.Principal = "User:" + user
+	id.Namespace = c.control.Tenants.Current().Member(id.Principal).Namespace()
 	return c.control.Client(id)
 }
 

@@ -5,6 +5,6 @@
 // the bytes that the operation moved. Decisions are Go errors and durations; the front end reports them in its
 // protocol's terms.
 //
-// The rules themselves are in packages acl, quota and sasl, which do no I/O. This package keeps their tables current
-// and stores changes to them. Everything is safe for concurrent use, except a [Login].
+// The rules themselves are in packages acl, quota, sasl and tenant, which do no I/O. This package keeps their tables
+// current and stores changes to them. Everything is safe for concurrent use, except a [Login].
 package access

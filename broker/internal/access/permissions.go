@@ -6,6 +6,7 @@ import (
 
 	"github.com/weirmq/weir/broker/internal/acl"
 	"github.com/weirmq/weir/broker/internal/replica"
+	"github.com/weirmq/weir/internal/tenant"
 )
 
 // Permissions is what a client may do at one moment. Obtaining it and asking it take no lock, and only a denial
@@ -14,16 +15,25 @@ type Permissions struct {
 	from   *ACLs
 	acls   *aclSnapshot // nil if the client may do everything
 	client acl.Client
+
+	namespace tenant.Namespace // nothing outside it is allowed, whatever ACLs say
+	revoked   bool             // nothing is allowed
+	full      bool             // what ACLs do not deny is allowed
 }
 
 // Permissions returns what the client may do now. Obtain it anew for each operation, so that changes take effect.
 func (c *Client) Permissions() Permissions {
 	a := &c.control.ACLs
 	acls := a.snapshot()
-	if !acls.enforced || slices.Contains(a.superUsers, c.Principal) {
+	member := acls.tenants.Member(c.Principal)
+	confined := member.Tenant != nil || c.Namespace != ""
+	if !confined && (!acls.enforced || slices.Contains(a.superUsers, c.Principal)) {
 		return Permissions{}
 	}
-	return Permissions{from: a, acls: acls, client: acl.Client{Principal: c.Principal, Host: c.Host}}
+	return Permissions{
+		from: a, acls: acls, client: acl.Client{Principal: c.Principal, Host: c.Host},
+		namespace: c.Namespace, revoked: c.revoked(member), full: member.Access == tenant.FullAccess,
+	}
 }
 
 // Authorize returns nil if the client may perform op on a resource now. Otherwise it logs the denial with the name of
@@ -34,7 +44,8 @@ func (c *Client) Authorize(request string, op acl.Operation, t acl.ResourceType,
 		return nil
 	}
 	p.LogDenial(request, op, t, name)
-	return replica.Explain(ErrDenied, fmt.Sprintf("%.260s lacks %s on %s %.260s", c.Principal, op, t, name))
+	return replica.Explain(ErrDenied,
+		fmt.Sprintf("%.260s lacks %s on %s %.260s", c.Principal, op, t, c.Namespace.Strip(name)))
 }
 
 // Unrestricted reports whether the client may do everything.
@@ -42,11 +53,35 @@ func (p Permissions) Unrestricted() bool { return p.acls == nil }
 
 // Operations returns what the client may do with a resource.
 func (p Permissions) Operations(t acl.ResourceType, name string) acl.Operations {
-	if p.Unrestricted() {
+	switch {
+	case p.Unrestricted():
 		return acl.AllOperations
+	case p.revoked || !p.contains(t, name):
+		return 0
+	case p.full:
+		return ^p.acls.Denied(p.client, t, name)
 	}
 	return p.acls.Allowed(p.client, t, name)
 }
+
+// contains reports whether a resource is in the client's namespace. So are the names that no topic can have, which get
+// their usual errors that way.
+func (p Permissions) contains(t acl.ResourceType, name string) bool {
+	switch t {
+	case acl.Topic:
+		return p.namespace.Owns(name) || NamesNoTopic(name)
+	case acl.Group, acl.TransactionalID:
+		return p.namespace.Owns(name)
+	default:
+		return p.namespace == ""
+	}
+}
+
+// NamesNoTopic reports whether a name is invalid for a topic although it would be valid behind a tenant's prefix.
+func NamesNoTopic(name string) bool { return name == "" || name == "." || name == ".." }
+
+// Namespace returns that of the client's tenant, or none.
+func (p Permissions) Namespace() tenant.Namespace { return p.namespace }
 
 // May is for filtering listings and trying alternatives, where a denial is not worth logging.
 func (p Permissions) May(op acl.Operation, t acl.ResourceType, name string) bool {
@@ -55,7 +90,7 @@ func (p Permissions) May(op acl.Operation, t acl.ResourceType, name string) bool
 
 // MayOnAny reports whether the client may perform op on at least one resource of a type, which need not exist.
 func (p Permissions) MayOnAny(op acl.Operation, t acl.ResourceType) bool {
-	return p.Unrestricted() || p.acls.AllowsAny(p.client, op, t)
+	return p.Unrestricted() || !p.revoked && (p.full || p.acls.AllowsAny(p.client, op, t))
 }
 
 // LogDenial logs that May refused a request, at a limited rate.
@@ -75,5 +110,5 @@ func (p Permissions) Key() string {
 	if !p.acls.UsesHosts() {
 		p.client.Host = ""
 	}
-	return fmt.Sprintf("%d %s %s", p.acls.version, p.client.Host, p.client.Principal)
+	return fmt.Sprintf("%d %s %s %s", p.acls.version, p.namespace, p.client.Host, p.client.Principal)
 }

@@ -113,13 +113,14 @@ type resolvedLimits struct {
 func (c *Client) bucket(k quota.Kind) (_ *quota.Bucket, now host.Time) {
 	q := &c.control.Quotas
 	table := q.Table()
-	if len(table.Entities) == 0 {
+	if table.Empty() {
 		return nil, 0
 	}
 	now = q.deps.Supervisor.Host.Now()
 	limits := c.limits.Load()
 	if limits == nil || limits.table != table || now.Sub(limits.at) >= quota.LimitsValid {
-		limits = &resolvedLimits{q.Limits(now, table, quota.Client{User: c.User(), ID: c.ID}), table, now}
+		client := quota.Client{User: c.User(), ID: c.ID, Namespace: c.Namespace}
+		limits = &resolvedLimits{q.Limits(now, table, client), table, now}
 		c.limits.Store(limits)
 	}
 	return limits.Limits[k], now

@@ -105,6 +105,11 @@ func (a *Authorizer) Allowed(c Client, t ResourceType, name string) Operations {
 	return d.allow &^ d.deny
 }
 
+// Denied returns what ACLs forbid c to do with a resource. It does not allocate.
+func (a *Authorizer) Denied(c Client, t ResourceType, name string) Operations {
+	return a.decide(c, Pattern{t, Literal, name}).deny
+}
+
 // AllowsAny reports whether c may perform op on at least one resource of a type, which need not exist.
 func (a *Authorizer) AllowsAny(c Client, op Operation, t ResourceType) bool {
 	if a.Allowed(c, t, "").Has(op) { // only the wildcard and allowIfNoACL apply to the empty name

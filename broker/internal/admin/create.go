@@ -13,6 +13,7 @@ import (
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/config/clustersettings"
 	"github.com/weirmq/weir/internal/probe"
+	"github.com/weirmq/weir/internal/tenant"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/metadata/metadatapb"
 )
@@ -30,6 +31,10 @@ func CheckTopicName(name string) error {
 		return errors.New("the topic name is empty")
 	case name == "." || name == "..":
 		return fmt.Errorf("the topic name cannot be %q", name)
+	case len(name) > metadata.MaxTopicName && tenant.Of(name) != "":
+		prefix := len(tenant.Of(name))
+		return fmt.Errorf("the topic name has %d characters; at most %d are allowed besides the tenant's prefix",
+			len(name)-prefix, metadata.MaxTopicName-prefix)
 	case len(name) > metadata.MaxTopicName:
 		return fmt.Errorf("the topic name has %d characters; at most %d are allowed", len(name), metadata.MaxTopicName)
 	}
@@ -94,7 +99,7 @@ func (a *Admin) CheckTopic(sc *host.Scope, want *TopicSpec) error {
 			return replica.Explain(ErrConfig, session.NeedsUpgrade("this value of "+name))
 		}
 	}
-	return nil
+	return a.checkTenant(sc, want)
 }
 
 // CheckConfigs validates the settings of a new topic, and returns them in canonical form. The last of a name counts.
@@ -160,6 +165,9 @@ func (a *Admin) CreateTopic(sc *host.Scope, want *TopicSpec) (*replica.Topic, er
 		cmd.Configs = append(cmd.Configs, &metadatapb.Config{Key: s.Key, Value: s.Value})
 	}
 	if cmd.Owners, cmd.Place, err = a.owners(want.Partitions, want.Assignment); err != nil {
+		return nil, err
+	}
+	if cmd.Limit, err = a.partitionLimit(name, 0); err != nil {
 		return nil, err
 	}
 	res, err := a.proposeTopic(sc, cmd, want.AwaitDeletion)
@@ -315,13 +323,17 @@ func (a *Admin) AddPartitions(sc *host.Scope, want Growth, validateOnly bool) er
 				t.Name, len(t.Partitions), metadata.MaxPartitions))
 	}
 	first := int32(len(t.Partitions))
+	limit, err := a.partitionLimit(t.Name, want.Count-first)
+	if err != nil {
+		return err
+	}
 	owners, place, err := a.owners(want.Count-first, want.Assignment)
 	if err != nil || validateOnly {
 		return err
 	}
 	cmd := &metadatapb.CreatePartitions{
 		Id: t.ID[:], Nonce: a.member.NewID(), Total: want.Count, Owners: owners, Place: place,
-		Replicas: a.requestedReplicas(0, first, want.Assignment),
+		Replicas: a.requestedReplicas(0, first, want.Assignment), Limit: limit,
 	}
 	res, err := a.member.ProposeBulk(sc, metadata.NewCommand(cmd))
 	if err != nil {

@@ -4,6 +4,8 @@
 // A queue's ACL resource is its topic, and an exchange's is the topic "exchange:NAME". Sending needs Write, and
 // receiving and settling need Read. The Kafka operation that corresponds to each other call is in its comment.
 //
+// The clients of a tenant pass and get names without its prefix.
+//
 // Every call works on any broker, and is safe for concurrent use. An error matches one of this package's, or that of
 // the scope, and has a text for the client. Only ErrUnknownOutcome leaves open whether the call took effect.
 package bus

@@ -14,13 +14,15 @@ import (
 // if that is a plain topic or has other settings, tags aside. It needs Create, and Write on the dead-letter queue. Any
 // name of up to queueing.NameMax bytes is allowed; see queueing.TopicName.
 func (c Client) Declare(sc *host.Scope, name string, s Settings) (_ Info, created bool, _ error) {
+	name, s.DeadLetter = c.stored(name), c.storedTarget(s.DeadLetter)
 	if err := c.beginCreation(sc, "DeclareQueue", queueing.TopicName(name)); err != nil {
 		return Info{}, false, err
 	}
 	if err := c.authorizeTarget("DeclareQueue", s.DeadLetter); err != nil {
 		return Info{}, false, err
 	}
-	return c.service.Declare(sc, name, s)
+	info, created, err := c.service.Declare(sc, name, s)
+	return c.visibleInfo(info), created, c.hide(err)
 }
 
 // authorizeTarget keeps a client from writing to a dead-letter queue with the broker's authority.
@@ -33,53 +35,71 @@ func (c Client) authorizeTarget(call string, target DeadLetter) error {
 
 // Describe returns a queue or a plain topic, with every change that was confirmed before. It needs Describe.
 func (c Client) Describe(sc *host.Scope, name string) (Info, error) {
+	name = c.stored(name)
 	if err := c.begin(sc, "DescribeQueue", acl.Describe, queueing.TopicName(name)); err != nil {
 		return Info{}, err
 	}
-	return c.service.Describe(sc, name)
+	info, err := c.service.Describe(sc, name)
+	return c.visibleInfo(info), c.hide(err)
 }
 
 // Cached is Describe from what this broker knows, which may be milliseconds old. It is cheap enough for every Send,
 // charges no quota, and leaves out Tags.
 func (c Client) Cached(sc *host.Scope, name string) (Info, error) {
+	name = c.stored(name)
 	if err := c.service.CheckLevel(); err != nil {
 		return Info{}, err
 	}
 	if err := c.authorize("DescribeQueue", acl.Describe, queueing.TopicName(name)); err != nil {
 		return Info{}, err
 	}
-	return c.service.Cached(sc, name)
+	info, err := c.service.Cached(sc, name)
+	return c.visibleInfo(info), c.hide(err)
 }
 
 // Alter changes settings atomically. change may be called repeatedly, gets maps that are not nil, and its error is
 // returned. It needs AlterConfigs. Changing DeadLetter also needs Read, and Write on the dead-letter queue.
 func (c Client) Alter(sc *host.Scope, name string, change func(*Settings) error) (Info, error) {
+	name = c.stored(name)
 	topic := queueing.TopicName(name)
 	if err := c.begin(sc, "AlterQueue", acl.AlterConfigs, topic); err != nil {
 		return Info{}, err
 	}
-	return c.service.Alter(sc, name, change, func(target DeadLetter) error {
+	changeStored := func(s *Settings) error {
+		stored, shown := s.DeadLetter, c.visibleTarget(s.DeadLetter)
+		s.DeadLetter = shown
+		err := change(s)
+		if s.DeadLetter != shown {
+			stored = c.storedTarget(s.DeadLetter)
+		}
+		s.DeadLetter = stored
+		return err
+	}
+	info, err := c.service.Alter(sc, name, changeStored, func(target DeadLetter) error {
 		if err := c.authorize("AlterQueue", acl.Read, topic); err != nil {
 			return err
 		}
 		return c.authorizeTarget("AlterQueue", target)
 	})
+	return c.visibleInfo(info), c.hide(err)
 }
 
 // Delete removes a queue with its messages. It refuses a plain topic with ErrInvalid. It needs Delete.
 func (c Client) Delete(sc *host.Scope, name string) error {
+	name = c.stored(name)
 	if err := c.begin(sc, "DeleteQueue", acl.Delete, queueing.TopicName(name)); err != nil {
 		return err
 	}
-	return c.service.Delete(sc, name)
+	return c.hide(c.service.Delete(sc, name))
 }
 
 // Purge accepts every message, leased and delayed ones included. A plain topic keeps its records. It needs Delete.
 func (c Client) Purge(sc *host.Scope, q Queue) error {
+	q = c.storedQueue(q)
 	if err := c.beginOn(sc, "PurgeQueue", acl.Delete, q); err != nil {
 		return err
 	}
-	return c.service.Purge(sc, q)
+	return c.hide(c.service.Purge(sc, q))
 }
 
 // List returns by name the queues that begin with prefix and that the client may describe, without plain topics and
@@ -88,17 +108,23 @@ func (c Client) List(sc *host.Scope, prefix string) ([]Info, error) {
 	if err := c.admit(sc); err != nil {
 		return nil, err
 	}
-	return slices.DeleteFunc(c.service.List(sc, prefix), func(q Info) bool {
+	list := slices.DeleteFunc(c.service.List(sc, c.storedPrefix(prefix)), func(q Info) bool {
 		return !c.mayDescribe(queueing.TopicName(q.Name))
-	}), nil
+	})
+	for i := range list {
+		list[i] = c.visibleInfo(list[i])
+	}
+	return list, nil
 }
 
 // Stats asks the leaders of a queue for its numbers. It needs Describe.
 func (c Client) Stats(sc *host.Scope, q Queue) (Stats, error) {
+	q = c.storedQueue(q)
 	if err := c.beginOn(sc, "QueueStats", acl.Describe, q); err != nil {
 		return Stats{}, err
 	}
-	return c.service.Stats(sc, q)
+	stats, err := c.service.Stats(sc, q)
+	return stats, c.hide(err)
 }
 
 // beginOn is begin for a Queue. As in Kafka, a group also needs Read on the group.
@@ -115,28 +141,31 @@ func (c Client) beginOn(sc *host.Scope, call string, op acl.Operation, q Queue) 
 // CreateGroup makes a group that receives the records appended from now on, unless it exists. With keep above 0 the
 // group is deleted once nobody has called CreateGroup for so long, so its users repeat the call. It needs Read.
 func (c Client) CreateGroup(sc *host.Scope, q Queue, keep time.Duration) error {
+	q = c.storedQueue(q)
 	if err := c.beginOn(sc, "CreateQueueGroup", acl.Read, q); err != nil {
 		return err
 	}
-	return c.service.CreateGroup(sc, q, keep)
+	return c.hide(c.service.CreateGroup(sc, q, keep))
 }
 
 // DeleteGroup removes a group, if it exists. Calls for it then fail with ErrNotFound, at the latest when they would
 // have delivered a message. It needs Read.
 func (c Client) DeleteGroup(sc *host.Scope, q Queue) error {
+	q = c.storedQueue(q)
 	if err := c.beginOn(sc, "DeleteQueueGroup", acl.Read, q); err != nil {
 		return err
 	}
-	return c.service.DeleteGroup(sc, q)
+	return c.hide(c.service.DeleteGroup(sc, q))
 }
 
 // Send stores messages in order, with one wait for all, and returns an outcome for each. After an error none was
 // stored. After ErrUnknownOutcome for a message, its memory must not be reused.
 func (c Client) Send(sc *host.Scope, name string, messages []Message) ([]Sent, error) {
+	name = c.stored(name)
 	if err := c.begin(sc, "Send", acl.Write, queueing.TopicName(name)); err != nil {
 		return nil, err
 	}
-	if err := c.awaitQuota(sc, quota.Produce); err != nil {
+	if err := c.beginWrite(sc); err != nil {
 		return nil, err
 	}
 	bytes := 0
@@ -144,29 +173,35 @@ func (c Client) Send(sc *host.Scope, name string, messages []Message) ([]Sent, e
 		bytes += sizeOf(m.Key, m.Body, m.Headers)
 	}
 	c.charge(quota.Produce, bytes)
-	return c.service.Send(sc, name, messages)
+	results, err := c.service.Send(sc, name, messages)
+	for i := range results {
+		results[i].Err = c.hide(results[i].Err)
+	}
+	return results, c.hide(err)
 }
 
 // Receive leases messages, and returns once the leases are durable. It returns none when the wait is over or the broker
 // drains, and at once when sc ends. A call that is waiting holds no lease.
 func (c Client) Receive(sc *host.Scope, q Queue, want Receive) ([]Delivery, error) {
+	q = c.storedQueue(q)
 	if err := c.beginRead(sc, "Receive", q); err != nil {
 		return nil, err
 	}
 	deliveries, err := c.service.Receive(sc, q, want)
 	c.chargeDeliveries(deliveries)
-	return deliveries, err
+	return deliveries, c.hide(err)
 }
 
 // Peek returns up to limit messages that Receive would, without leasing them. Their Count is that of the deliveries so
 // far.
 func (c Client) Peek(sc *host.Scope, q Queue, limit int) ([]Delivery, error) {
+	q = c.storedQueue(q)
 	if err := c.beginRead(sc, "Peek", q); err != nil {
 		return nil, err
 	}
 	deliveries, err := c.service.Peek(sc, q, limit)
 	c.chargeDeliveries(deliveries)
-	return deliveries, err
+	return deliveries, c.hide(err)
 }
 
 func (c Client) beginRead(sc *host.Scope, call string, q Queue) error {
@@ -188,8 +223,13 @@ func (c Client) chargeDeliveries(deliveries []Delivery) {
 // Settle applies acknowledgements in order, and returns an error for each, which is nil once its effect is durable.
 // After an error of its own none was applied.
 func (c Client) Settle(sc *host.Scope, q Queue, acks []Ack) ([]error, error) {
+	q = c.storedQueue(q)
 	if err := c.beginOn(sc, "Settle", acl.Read, q); err != nil {
 		return nil, err
 	}
-	return c.service.Settle(sc, q, acks)
+	errs, err := c.service.Settle(sc, q, acks)
+	for i := range errs {
+		errs[i] = c.hide(errs[i])
+	}
+	return errs, c.hide(err)
 }

@@ -20,6 +20,7 @@ type Conn struct {
 	slot    connSlot
 	cancel  func()
 	onDrain atomic.Pointer[func(until host.Time)]
+	client  atomic.Pointer[access.Client] // see Admit
 }
 
 // Identify returns the client before any login: the subject of its certificate, unless the listener requires a login,

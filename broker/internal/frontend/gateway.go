@@ -15,6 +15,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/stats"
 	"github.com/weirmq/weir/broker/internal/supervisor"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/tenant"
 )
 
 const (
@@ -60,10 +61,11 @@ type Gateway struct {
 	limits   connLimits
 	refusals stats.LogLimiter
 
-	mu     host.Mutex // guards the fields below
-	conns  map[uint64]*Conn
-	lastID uint64
-	idle   host.Cond // signaled when conns becomes empty
+	mu       host.Mutex // guards the fields below
+	conns    map[uint64]*Conn
+	byTenant map[tenant.Namespace]int64 // admitted connections
+	lastID   uint64
+	idle     host.Cond // signaled when conns becomes empty
 }
 
 // socket is a bound listener.
@@ -90,7 +92,7 @@ func NewGateway(
 ) *Gateway {
 	g := &Gateway{
 		Supervisor: sup, Access: control, h: sup.Host, topics: topics, counters: counters, conns: map[uint64]*Conn{},
-		refusals: stats.LogLimiter{Lines: 10, Interval: time.Second},
+		refusals: stats.LogLimiter{Lines: 10, Interval: time.Second}, byTenant: map[tenant.Namespace]int64{},
 	}
 	g.mu.Init(g.h)
 	g.idle.Init(g.h, &g.mu)
@@ -209,6 +211,7 @@ func (g *Gateway) remove(c *Conn) {
 		return
 	}
 	delete(g.conns, c.id)
+	g.countForTenant(c.Client(), -1)
 	g.counters.Connections.Add(-1)
 	c.Counters.Connections.Add(-1)
 	g.limits.release(c.slot)

@@ -36,6 +36,15 @@ type login struct {
 	done      bool
 }
 
+// identify runs before the first request. A client with a certificate cannot be told why it is refused.
+func (c *conn) identify() error {
+	c.identity = c.client.Identify()
+	if err := c.client.Admit(c.identity); err != nil {
+		return c.failLogin(err)
+	}
+	return nil
+}
+
 func (c *conn) usesSASL() bool { return c.client.Listener.Security.RequiresLogin() }
 
 // checkSession runs before a request with that key is read. It reports whether it consumed the request for a login.
@@ -148,6 +157,9 @@ func (l *login) step(sc *host.Scope, message []byte) (response []byte, lifetime 
 		return response, 0, err
 	}
 	c := l.c
+	if err := c.client.Admit(session.Client); err != nil {
+		return nil, 0, err
+	}
 	l.done, c.identity, c.session.expires = true, session.Client, 0
 	if session.Lifetime > 0 {
 		c.session.expires = c.srv.h.Now().Add(session.Lifetime)

@@ -176,7 +176,9 @@ func (c *conn) read() error {
 			return hangUp("TLS handshake on listener %s, which is %s", l.Name, l.Security.Protocol())
 		}
 		if c.identity == nil {
-			c.identity = c.client.Identify()
+			if err := c.identify(); err != nil {
+				return err
+			}
 		}
 		if consumed, err := c.checkSession(key); err != nil {
 			return err

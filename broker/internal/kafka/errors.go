@@ -64,6 +64,7 @@ var errorCodes = []struct {
 	{txn.ErrTooLarge, codePolicyViolation},
 	{txn.ErrFull, codePolicyViolation},
 
+	{access.ErrTenantLimit, codePolicyViolation},
 	{access.ErrACLsDisabled, codeSecurityDisabled},
 	{access.ErrFeatureLevel, codeUnsupportedVersion},
 	{access.ErrCredential, codeUnacceptableCredential},

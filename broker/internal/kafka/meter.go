@@ -32,7 +32,7 @@ type callMeter struct {
 // admit runs in the reader task, between decoding a request and beginning it.
 func (m *connMeter) admit(c *conn, call *call) error {
 	if m.throttle == nil {
-		if len(c.srv.access.Quotas.Table().Entities) == 0 {
+		if c.srv.access.Quotas.Table().Empty() {
 			return nil
 		}
 		m.throttle = newThrottle(c)

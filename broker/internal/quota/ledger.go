@@ -8,6 +8,7 @@ import (
 
 	"github.com/weirmq/weir/broker/internal/clientmem"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/tenant"
 )
 
 const (
@@ -20,7 +21,7 @@ const (
 	// bucketsMax bounds the time that a sweep takes.
 	bucketsMax = 100_000
 	// bucketBytes is the memory of a bucket with its entries in the ledger.
-	bucketBytes = 200
+	bucketBytes = 280
 )
 
 // Bucket is the token bucket of one quota for the clients that share it. It is safe for concurrent use.
@@ -28,17 +29,36 @@ type Bucket struct {
 	key    bucketKey
 	paidAt atomic.Int64 // the host.Time at which the rate has covered all usage so far
 	seen   host.Time    // when Limits last returned it
+	// outer is the bucket of the clients' tenant, if both have a quota. Usage counts for both, and the stricter decides.
+	outer atomic.Pointer[Bucket]
 }
 
 // Rate returns the quota in units per second.
-func (b *Bucket) Rate() float64 { return b.key.rate }
+func (b *Bucket) Rate() float64 {
+	if outer := b.outer.Load(); outer != nil {
+		return min(b.key.rate, outer.Rate())
+	}
+	return b.key.rate
+}
 
 // PaidAt returns when the rate has covered all usage so far. Until then the bucket is overdrawn.
-func (b *Bucket) PaidAt() host.Time { return host.Time(b.paidAt.Load()) }
+func (b *Bucket) PaidAt() host.Time {
+	if outer := b.outer.Load(); outer != nil {
+		return max(host.Time(b.paidAt.Load()), outer.PaidAt())
+	}
+	return host.Time(b.paidAt.Load())
+}
 
 // Charge records usage and returns until when the client is throttled. A time that is not after now means no throttle.
 func (b *Bucket) Charge(now host.Time, units float64) host.Time {
-	cost := time.Duration(min(units/b.Rate()*float64(time.Second), float64(Burst+ThrottleMax)))
+	if outer := b.outer.Load(); outer != nil {
+		return max(b.charge(now, units), outer.charge(now, units))
+	}
+	return b.charge(now, units)
+}
+
+func (b *Bucket) charge(now host.Time, units float64) host.Time {
+	cost := time.Duration(min(units/b.key.rate*float64(time.Second), float64(Burst+ThrottleMax)))
 	for {
 		old := b.paidAt.Load()
 		next := min(max(host.Time(old), now.Add(-Burst)).Add(cost), now.Add(ThrottleMax))
@@ -56,6 +76,10 @@ type bucketKey struct {
 	kind  Kind
 	rate  float64
 	group [sha256.Size]byte // a hash, because a client id may have 32 KiB; zero for the overflow bucket
+	// namespace keeps tenants apart that use the same client id, or overflow. A tenant's own bucket has no group.
+	namespace tenant.Namespace
+	ofTenant  bool
+	outerRate float64
 }
 
 // Ledger holds the buckets of the clients that were recently active. The zero value is empty. It is not safe for
@@ -74,8 +98,16 @@ func (l *Ledger) Limits(now host.Time, t *Table, c Client) (limits Limits) {
 		l.sweep(now)
 	}
 	for k := range Kinds {
+		shared := t.tenants[c.Namespace][k]
+		if shared > 0 {
+			limits[k] = l.bucket(now, bucketKey{kind: k, rate: shared, namespace: c.Namespace, ofTenant: true})
+		}
 		if rate, group := t.resolve(c, k); rate > 0 {
-			limits[k] = l.bucket(now, bucketKey{k, rate, sha256.Sum256([]byte(group.String()))})
+			own := l.bucket(now, bucketKey{
+				kind: k, rate: rate, group: sha256.Sum256([]byte(group.String())), namespace: c.Namespace, outerRate: shared,
+			})
+			own.outer.Store(limits[k])
+			limits[k] = own
 		}
 	}
 	return limits

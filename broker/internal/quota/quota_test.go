@@ -66,7 +66,7 @@ func TestPrecedenceAndSharing(t *testing.T) {
 		{"client-id=c", "client-id=c"},
 		{"client-id=<default>", "client-id=c"},
 	}
-	table, client := &Table{Rates: map[Entity]Rates{}}, Client{"u", "c"}
+	table, client := &Table{Rates: map[Entity]Rates{}}, Client{User: "u", ID: "c"}
 	for i, level := range levels {
 		table.Rates[entity(t, level.entity)] = Rates{Produce: float64(i + 1)}
 	}

@@ -1,17 +1,27 @@
 package quota
 
-import "github.com/weirmq/weir/metadata"
+import (
+	"github.com/weirmq/weir/internal/tenant"
+	"github.com/weirmq/weir/metadata"
+)
 
 // Table is an immutable copy of all quotas.
 type Table struct {
 	Version  uint64   // of the entity table
 	Entities []Entity // sorted by stored name
 	Rates    map[Entity]Rates
+
+	tenants map[tenant.Namespace]Rates // of those that have any
 }
 
 // Load copies the quotas out of the entity table.
 func Load(entities *metadata.Entities) *Table {
-	t := &Table{Version: entities.Version(), Rates: map[Entity]Rates{}}
+	t := &Table{Version: entities.Version(), Rates: map[Entity]Rates{}, tenants: map[tenant.Namespace]Rates{}}
+	for _, name := range entities.Names(tenant.EntityKind) {
+		if rates := ParseRates(entities.Get(tenant.EntityKind, name)); rates != (Rates{}) {
+			t.tenants[tenant.NamespaceOf(name)] = rates
+		}
+	}
 	for _, name := range entities.Names(EntityKind) {
 		if e, ok := ParseEntity(name); ok {
 			t.Entities, t.Rates[e] = append(t.Entities, e), ParseRates(entities.Get(EntityKind, name))
@@ -22,14 +32,20 @@ func Load(entities *metadata.Entities) *Table {
 
 // Reload returns the quotas as of a later entity table. It parses them again only if one has changed.
 func (t *Table) Reload(entities *metadata.Entities) *Table {
-	if entities.VersionOf(EntityKind) > t.Version {
+	if max(entities.VersionOf(EntityKind), entities.VersionOf(tenant.EntityKind)) > t.Version {
 		return Load(entities)
 	}
-	return &Table{entities.Version(), t.Entities, t.Rates}
+	return &Table{entities.Version(), t.Entities, t.Rates, t.tenants}
 }
 
+// Empty reports whether no client has a quota.
+func (t *Table) Empty() bool { return len(t.Entities) == 0 && len(t.tenants) == 0 }
+
 // Client is who sent a request.
-type Client struct{ User, ID string }
+type Client struct {
+	User, ID  string
+	Namespace tenant.Namespace
+}
 
 // resolve returns the client's quota of a kind by Kafka's precedence, or 0. All clients for which it returns the same
 // group share that quota.

@@ -65,7 +65,7 @@ func (k *call) receiveAttempt(q *bus.Info, want bus.Receive, id string) ([]bus.D
 	if id == "" || !q.FIFO {
 		return k.receive(q, want)
 	}
-	key := attemptKey{k.client.Principal, q.Name, id}
+	key := attemptKey{k.client.Principal, k.client.Namespace.Add(q.Name), id}
 	if made := k.attempts.find(key); k.h.Now() < made.until {
 		renewals := hiding(made.deliveries, *cmp.Or(want.Lease, &q.Lease))
 		outcomes, err := k.queues.Settle(k.sc, bus.Queue{Name: q.Name}, renewals)

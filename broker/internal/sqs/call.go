@@ -53,6 +53,10 @@ func (k *call) run() (*httpwire.Response, error) {
 	if err := k.logIn(signed); err != nil {
 		return nil, err
 	}
+	if err := k.nc.Admit(k.client); err != nil {
+		k.Close = true // so that a connection over its tenant's limit does not stay
+		return nil, err
+	}
 	if err := k.awaitQuota(quota.Request); err != nil {
 		return nil, err
 	}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/weirmq/weir/broker/internal/access"
 	"github.com/weirmq/weir/broker/internal/bus"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/host"
@@ -111,6 +112,7 @@ var busCodes = []struct {
 	{bus.ErrInvalid, codeInvalid},
 	{bus.ErrTooLarge, codeInvalid},
 	{bus.ErrLimit, codeLimit},
+	{access.ErrTenantLimit, codeLimit},
 	{bus.ErrReceipt, codeReceipt},
 	{bus.ErrNotInFlight, codeNotInFlight},
 	{bus.ErrDenied, codeDenied},

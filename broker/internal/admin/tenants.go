@@ -1,0 +1,50 @@
+package admin
+
+import (
+	"cmp"
+	"fmt"
+
+	"github.com/weirmq/weir/broker/internal/replica"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/tenant"
+	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/metadata/metadatapb"
+)
+
+// partitionLimit returns why the tenant of a topic cannot have so many more partitions, as far as this broker knows.
+// Otherwise it returns the limit that the controllers have to check, or nil. With 0 more it counts nothing.
+func (a *Admin) partitionLimit(topic string, more int32) (limit *metadatapb.PartitionLimit, err error) {
+	if tenant.Of(topic) == "" {
+		return nil, nil
+	}
+	a.meta.Read(func(s *metadata.State) {
+		switch t := tenant.Owner(s.Entities(), topic); {
+		case t == nil:
+		case t.Deleted:
+			err = replica.Explain(replica.ErrPolicy,
+				fmt.Sprintf("tenant %s was deleted, so its prefix takes no new partitions; choose another name", t.Name))
+		case t.Limits[tenant.Partitions] > 0:
+			limit = &metadatapb.PartitionLimit{
+				Prefix: string(t.Namespace), Max: t.Limits[tenant.Partitions],
+				Refusal: t.Refusal(tenant.Partitions, "partitions", "delete unused topics or queues"),
+			}
+			if more > 0 && metadata.PartitionsUnder(s, limit.GetPrefix())+int64(more) > limit.GetMax() {
+				err = replica.Explain(replica.ErrPolicy, limit.GetRefusal())
+			}
+		}
+	})
+	return limit, err
+}
+
+// checkTenant is partitionLimit for a new topic. It refuses only after catching up, because another broker may just
+// have deleted a topic, raised the limit, or created this very topic.
+func (a *Admin) checkTenant(sc *host.Scope, want *TopicSpec) error {
+	if _, err := a.partitionLimit(want.Name, want.Partitions); err == nil {
+		return nil
+	}
+	if a.topics.CatchUp(sc) != nil {
+		return replica.Explain(replica.ErrTimeout, "waiting for controller quorum to count the tenant's partitions")
+	}
+	_, err := a.partitionLimit(want.Name, want.Partitions)
+	return cmp.Or(a.checkNameFree(want.Name), err)
+}
