@@ -148,7 +148,7 @@ var brokerArrows = map[string]arrow{
 		"broker/batch", "broker/internal/admin", "broker/internal/clientmem", "broker/internal/coordinator",
 		"broker/internal/forward", "broker/internal/queue", "broker/internal/replica", "broker/internal/session",
 		"broker/internal/share", "broker/internal/storage", "broker/internal/supervisor",
-		"broker/internal/topicconfig", "host", "internal/fanout", "metadata", "metadata/metadatapb", "rpc",
+		"broker/internal/topicconfig", "host", "internal/fanout", "internal/tenant", "metadata", "metadata/metadatapb", "rpc",
 	}},
 
 	"broker/internal/bus": {level: 50, may: []string{

@@ -33,6 +33,12 @@ type (
 	Stats      = queueing.Stats
 	Exchange   = queueing.Exchange
 	Binding    = queueing.Binding
+
+	DeadRoute = queueing.DeadRoute
+	Lifetime  = queueing.Lifetime
+	Owner     = queueing.Owner
+	Routing   = queueing.Routing
+	Use       = queueing.Use
 )
 
 // The errors.

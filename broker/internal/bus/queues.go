@@ -21,6 +21,9 @@ func (c Client) Declare(sc *host.Scope, name string, s Settings) (_ Info, create
 	if err := c.authorizeTarget("DeclareQueue", s.DeadLetter); err != nil {
 		return Info{}, false, err
 	}
+	if err := c.authorizeDeadRoute(name, s.DeadRoute); err != nil {
+		return Info{}, false, err
+	}
 	info, created, err := c.service.Declare(sc, name, s)
 	return c.visibleInfo(info), created, c.hide(err)
 }

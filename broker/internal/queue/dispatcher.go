@@ -3,6 +3,7 @@ package queue
 import (
 	"errors"
 	"maps"
+	"math"
 	"math/bits"
 	"slices"
 )
@@ -55,23 +56,12 @@ func (d *Dispatcher) Memory() int {
 func (d *Dispatcher) set(change Entry) {
 	d.Apply(change)
 	d.changes = appendEntry(d.changes, change)
-	if change.Count < 0 {
-		d.forgetKeys(change.Range)
-	}
-}
-
-// forgetKeys visits the smaller of the range and the table: a purge finishes millions of offsets at once.
-func (d *Dispatcher) forgetKeys(r Range) {
-	if r.Len() <= int64(len(d.keys)) {
-		for offset := r.Start; offset < r.End; offset++ {
-			delete(d.keys, offset)
-		}
-		return
-	}
-	for _, offset := range slices.Sorted(maps.Keys(d.keys)) {
-		if r.Start <= offset && offset < r.End {
-			delete(d.keys, offset)
-		}
+	switch {
+	case change.Count >= 0:
+	case change.Len() == 1:
+		delete(d.keys, change.Start)
+	default:
+		maps.DeleteFunc(d.keys, func(offset int64, _ uint64) bool { return change.Start <= offset && offset < change.End })
 	}
 }
 
@@ -90,6 +80,18 @@ func (d *Dispatcher) Trim(start int64) {
 func (d *Dispatcher) Purge(end int64) {
 	if end > 0 {
 		d.set(Entry{Range{0, end}, Lease{Count: Purged}})
+	}
+}
+
+// PurgeUnleased is Purge for the records that no consumer holds.
+func (d *Dispatcher) PurgeUnleased(end, now int64) {
+	for _, e := range slices.Clone(d.Open) {
+		if e.Start < end && (e.Count == 0 || e.Until <= now) {
+			d.finish(Range{e.Start, min(e.End, end)})
+		}
+	}
+	if d.Next < end {
+		d.finish(Range{d.Next, end})
 	}
 }
 
@@ -121,6 +123,22 @@ func (d *Dispatcher) Hide(offset int64, count int32, ms, now int64) error {
 	}
 	lease.Until = deadline(now, ms)
 	d.set(Entry{one(offset), lease})
+	return nil
+}
+
+// Rejected is the Lease.Count of a record that a consumer has given up. It is above every Policy.MaxCount.
+const Rejected = math.MaxInt32
+
+// Reject gives up a record's latest delivery. With keep the next Scan moves it, and otherwise it is finished.
+func (d *Dispatcher) Reject(offset int64, count int32, keep bool, now int64) error {
+	if err := d.Hide(offset, count, 0, now); err != nil {
+		return err
+	}
+	if !keep {
+		d.finish(one(offset))
+		return nil
+	}
+	d.set(Entry{one(offset), Lease{Count: Rejected}})
 	return nil
 }
 

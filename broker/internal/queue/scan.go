@@ -75,6 +75,7 @@ const (
 	Exhausted Reason = iota
 	Expired
 	Delayed
+	Refused // by Dispatcher.Reject
 )
 
 // Move asks the caller to append a copy of a record elsewhere, and then to call Dispatcher.Moved.
@@ -237,6 +238,8 @@ func (d *Dispatcher) decide(s *Scan, e Entry, r Record, now int64) {
 	case expired && !s.MoveExpired:
 		s.Dropped++
 		d.finish(e.Range)
+	case s.exhausts(e.Lease) && e.Count == Rejected:
+		d.move(s, Move{e.Start, Refused}, r)
 	case s.exhausts(e.Lease):
 		d.move(s, Move{e.Start, Exhausted}, r)
 	case expired:

@@ -114,7 +114,7 @@ func (s *Service) await(sc *host.Scope, r request, until host.Time) bool {
 	r.op, r.waitMs = opAwait, awaitMax.Milliseconds()
 	for sc.Err() == nil && !s.deps.Supervisor.Draining() {
 		switch err := s.pollLeaders(sc, r); {
-		case errors.Is(err, errReady):
+		case errors.Is(err, errReady), errors.Is(err, ErrNotFound):
 			return true
 		case !errors.Is(err, errNotReady): // the receive reports it
 			return s.h.Sleep(sc, awaitRetry) == nil

@@ -83,12 +83,17 @@ func (l *leader) visit(sc *host.Scope, p *replica.Partition) error {
 	if t == nil || !p.IsOpen() || t.Config() != p.Config() { // what has caused the visit is not published yet
 		return errSlow
 	}
+	if t.Config().Queue.Temporary() {
+		if deleted, err := l.reviewLifetime(sc, t, p); deleted || err != nil {
+			return err
+		}
+	}
 	start, end, err := p.Bounds()
 	if err != nil || start == end {
 		return err
 	}
 	s := &search{policy: l.policyOf(t, ""), mode: queue.Tidy, max: 1, until: l.h.Now().Add(searchTimeout)}
-	expires := s.settings.TTL > 0
+	expires := s.settings.TTL > 0 || s.settings.DeadRoute.Enabled
 	if !s.settings.Declared() && s.MaxCount == 0 {
 		return nil
 	}
@@ -138,6 +143,13 @@ func (u *unit) scheduleDeadLetters(p *policy, retryAt int64) {
 	}
 }
 
+// scheduleNewHead has u visited when another message is its first, which may have a TTL of its own.
+func (u *unit) scheduleNewHead(p *policy) {
+	if p.settings.DeadRoute.Enabled {
+		u.partition.VisitQueueBy(u.wall() + promptVisitMs)
+	}
+}
+
 // review is the outcome of unit.review.
 type review struct {
 	ended  bool
@@ -170,7 +182,7 @@ func (l *leader) forget(u *unit) {
 	}
 }
 
-// startSweeping follows the creation of a unit or a dedupTable. l.mu is held.
+// startSweeping follows the creation of a unit, a dedupTable or a usage. l.mu is held.
 func (l *leader) startSweeping() {
 	if !l.sweeping {
 		l.sweeping = true
@@ -182,6 +194,7 @@ func (l *leader) startSweeping() {
 func (l *leader) sweep(sc *host.Scope) {
 	for l.h.Sleep(sc, l.deps.SweepEvery) == nil && !l.deps.Supervisor.Draining() {
 		l.sweepUnits(sc)
+		l.sweepUsages()
 		if !l.sweepDedupTables() {
 			return
 		}
@@ -235,7 +248,7 @@ func (l *leader) sweepDedupTables() bool {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.sweeping = len(l.units)+len(l.dedups) > 0
+	l.sweeping = len(l.units)+len(l.dedups)+len(l.usages) > 0
 	return l.sweeping
 }
 

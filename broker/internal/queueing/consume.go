@@ -15,6 +15,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/share"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/fanout"
+	"github.com/weirmq/weir/metadata"
 )
 
 const (
@@ -31,6 +32,8 @@ func (s *Service) address(sc *host.Scope, q Queue, op operation) (*replica.Topic
 	switch {
 	case err != nil:
 		return nil, request{}, err
+	case q.ID != metadata.UUID{} && q.ID != t.ID:
+		return nil, request{}, notFound("queue", q.Name)
 	case q.Group == "" && q.Filter == Filter{}:
 		return t, request{op: op, topic: t.ID}, nil
 	case q.Group == "":
@@ -137,6 +140,13 @@ func (s *Service) Receive(sc *host.Scope, q Queue, want Receive) ([]Delivery, er
 			return nil, sc.Err()
 		}
 	}
+}
+
+// Await reports whether a Receive is worth trying, as soon as it is, and false at until. It leases nothing, so unlike
+// a Receive it can be canceled without hiding a message.
+func (s *Service) Await(sc *host.Scope, q Queue, until host.Time) bool {
+	_, r, err := s.address(sc, q, opAwait)
+	return err != nil || s.await(sc, r, until)
 }
 
 func checkMax(n int) error {
@@ -265,7 +275,7 @@ func (s *Service) everywhere(sc *host.Scope, q Queue, op operation) ([]*response
 	responses := make([]*response, len(t.Partitions))
 	err = fanout.Each(sc, s.h, len(responses), callsAtOnce, func(sc *host.Scope, n int) (err error) {
 		r := r
-		if op == opPurge { // a repetition that arrives late must not take later messages
+		if op == opPurge || op == opPurgeUnleased { // a repetition that arrives late must not take later messages
 			if _, r.end, err = s.deps.Forwarder.Offsets(sc, forward.Partition{Topic: t.ID, Index: int32(n)}); err != nil {
 				return translate(err)
 			}
@@ -297,8 +307,15 @@ func (s *Service) Stats(sc *host.Scope, q Queue) (sum Stats, _ error) {
 }
 
 // Purge accepts every message that was confirmed before.
-func (s *Service) Purge(sc *host.Scope, q Queue) error {
-	responses, err := s.everywhere(sc, q, opPurge)
+func (s *Service) Purge(sc *host.Scope, q Queue) error { return s.purge(sc, q, opPurge) }
+
+// PurgeUnleased is Purge for the messages that no consumer holds.
+func (s *Service) PurgeUnleased(sc *host.Scope, q Queue) error {
+	return s.purge(sc, q, opPurgeUnleased)
+}
+
+func (s *Service) purge(sc *host.Scope, q Queue, op operation) error {
+	responses, err := s.everywhere(sc, q, op)
 	if err != nil && slices.ContainsFunc(responses, func(r *response) bool { return r != nil }) {
 		return replica.Explain(replica.ErrUnknownOutcome, "only some partitions were purged: "+err.Error())
 	}

@@ -98,6 +98,7 @@ func configOf(set Settings) *topicconfig.Queue {
 		Lease: set.Lease.Milliseconds(), Wait: set.Wait.Milliseconds(), Delay: set.Delay.Milliseconds(),
 		TTL: set.TTL.Milliseconds(), MaxBytes: set.MaxBytes, FIFO: set.FIFO, Attributes: set.Attributes,
 		DeadLetter: set.DeadLetter.Queue, MaxReceives: set.DeadLetter.MaxReceives, MoveExpired: set.DeadLetter.Expired,
+		DeadRoute: set.DeadRoute, Lifetime: set.Lifetime,
 	}
 }
 
@@ -109,6 +110,7 @@ func infoOf(topic string, id metadata.UUID, q *topicconfig.Queue) Info {
 		Settings: Settings{
 			Lease: ms(q.Lease), Wait: ms(q.Wait), Delay: ms(q.Delay), TTL: ms(q.TTL), MaxBytes: q.MaxBytes, FIFO: q.FIFO,
 			DeadLetter: DeadLetter{q.DeadLetter, q.MaxReceives, q.MoveExpired}, Attributes: q.Attributes,
+			DeadRoute: q.DeadRoute, Lifetime: q.Lifetime,
 		},
 	}
 }
@@ -141,6 +143,12 @@ func (set *Settings) check(name string) error {
 		return invalid("the number of receives before a dead letter must not be negative")
 	case dead.Queue == "" && dead != DeadLetter{}:
 		return invalid("dead letters need a queue")
+	case dead.Queue != "" && set.DeadRoute.Enabled:
+		return invalid("the queue has a dead-letter exchange, so it cannot have a dead-letter queue")
+	case !utf8.ValidString(set.DeadRoute.Exchange) || !utf8.ValidString(set.DeadRoute.Key):
+		return invalid("the dead-letter exchange and its routing key must be UTF-8")
+	case set.Lifetime.Expires < 0 || set.Lifetime.Expires > ttlMax.Milliseconds():
+		return invalid("a queue expires after at most %v", ttlMax)
 	case TopicName(dead.Queue) == TopicName(name):
 		return invalid("a queue cannot be its own dead-letter queue")
 	}
@@ -169,7 +177,7 @@ func checkLabels(sets ...map[string]string) error {
 func sameSettings(a, b Settings) bool {
 	x, y := configOf(a), configOf(b)
 	return x.Lease == y.Lease && x.Wait == y.Wait && sameStorage(x, y) && a.DeadLetter == b.DeadLetter &&
-		maps.Equal(a.Attributes, b.Attributes)
+		a.DeadRoute == b.DeadRoute && a.Lifetime == b.Lifetime && maps.Equal(a.Attributes, b.Attributes)
 }
 
 // sameStorage compares the settings that a plain topic cannot change.
@@ -230,6 +238,9 @@ func (s *Service) Declare(sc *host.Scope, name string, set Settings) (_ Info, cr
 
 func (s *Service) create(sc *host.Scope, name string, set Settings) (_ *replica.Topic, err error) {
 	q := configOf(set)
+	if q.Temporary() && s.deps.Admin.CheckDeletionEnabled() != nil {
+		return nil, replica.Explain(ErrLimit, "a temporary queue needs the broker setting delete.topic.enable")
+	}
 	q.Created = max(1, s.wall())
 	q.Modified = q.Created
 	topic := TopicName(name)
@@ -253,6 +264,9 @@ func (s *Service) Describe(sc *host.Scope, name string) (Info, error) {
 	t, err := s.find(sc, name)
 	if err != nil {
 		return Info{}, err
+	}
+	if s.isOrphan(queueOf(t)) { // its leader may not have noticed, and the owner's next session wants the name
+		return Info{}, cmp.Or(s.drop(sc, t), notFound("queue", name))
 	}
 	return describe(t.Name, t.ID, t.Configs), nil
 }
@@ -319,6 +333,7 @@ func (s *Service) altered(
 ) (_ *topicconfig.Queue, err error) {
 	q := configOf(set)
 	q.Name, q.Created, q.Modified, q.DeadLetterID = old.Name, old.Created, s.wall(), old.DeadLetterID
+	q.Consumed, q.Bindings = old.Consumed, old.Bindings
 	switch {
 	case q.FIFO != old.FIFO:
 		return nil, invalid("whether a queue is FIFO is fixed when it is created")
@@ -357,9 +372,19 @@ func (s *Service) Delete(sc *host.Scope, name string) error {
 	if !t.Config().Queue.Declared() {
 		return invalid("%s is a Kafka topic, which cannot be deleted as a queue; use weir topic delete", t.Name)
 	}
+	return s.drop(sc, t)
+}
+
+// drop deletes the topic of a declared queue, and the exchanges that existed only for it.
+func (s *Service) drop(sc *host.Scope, t *replica.Topic) error {
+	sc, cancel := sc.Child(s.h.Now().Add(adminTimeout))
+	defer cancel()
 	mark, err := s.deps.Admin.MarkDeleting(sc, t.Name, t.ID)
-	if err != nil {
-		return translate(err)
+	if err == nil {
+		err = s.deps.Admin.AwaitDeleted(sc, t.ID, mark)
 	}
-	return translate(s.deps.Admin.AwaitDeleted(sc, t.ID, mark))
+	if err == nil {
+		s.routes.deleteAbandoned(sc, queueOf(t).Bindings)
+	}
+	return translate(err)
 }

@@ -17,6 +17,11 @@
 // Queues without consumers are visited when a message expires or runs out of deliveries (chores.go). Such messages, and
 // delayed ones that are too many to list, move to another topic (moves.go).
 //
+// # Temporary queues and routing
+//
+// The leader of a queue's first partition knows its consumers, and deletes the queue when its Lifetime is over
+// (lifetime.go). [Routes] are exchanges that match routing keys, and [Leases] keep deliveries for a connection.
+//
 // # Concurrency
 //
 // Service.mu comes before the mutex of a unit or a dedupTable. No other package's lock is taken under them.

@@ -29,6 +29,10 @@ type storedExchange struct {
 	Modified   int64             `json:"modified"`
 	Attributes map[string]string `json:"attributes,omitempty"`
 	Bindings   []storedBinding   `json:"bindings,omitempty"` // by name
+
+	// Only an exchange of Routes has these. Its queues store its bindings.
+	ID      string  `json:"id,omitempty"`
+	Routing Routing `json:"routing,omitzero"`
 }
 
 type storedBinding struct {
@@ -73,19 +77,29 @@ func merged(old, changes map[string]string) (map[string]string, error) {
 }
 
 // Exchanges stores exchanges with their bindings, and routes messages through them.
-type Exchanges struct{ s *Service }
+type Exchanges struct {
+	s      *Service
+	routed bool // it serves Routes. Both share one space of names, and neither sees the other's exchanges
+}
+
+func (e Exchanges) owns(x *storedExchange) bool { return x != nil && (x.ID != "") == e.routed }
 
 // Exchanges returns the exchanges of the cluster.
-func (s *Service) Exchanges() Exchanges { return Exchanges{s} }
+func (s *Service) Exchanges() Exchanges { return Exchanges{s: s} }
 
 // read returns an exchange with every change that was confirmed before, so that no message misses a new binding.
 func (e Exchanges) read(sc *host.Scope, name string) (*storedExchange, error) {
 	if err := e.s.catchUp(sc); err != nil {
 		return nil, err
 	}
+	return e.known(name)
+}
+
+// known is read from this broker's metadata.
+func (e Exchanges) known(name string) (*storedExchange, error) {
 	var configs []metadata.Config
 	e.s.deps.Member.Meta.Read(func(s *metadata.State) { configs = s.Entities().Get(exchangeKind, name) })
-	if x := decodeExchange(configs); x != nil {
+	if x := decodeExchange(configs); e.owns(x) {
 		return x, nil
 	}
 	return nil, notFound("exchange", name)
@@ -102,8 +116,12 @@ func (e Exchanges) store(sc *host.Scope, name string, change func(*storedExchang
 	var refused error
 	err := e.s.deps.Admin.AlterEntities(sc, func(table *metadata.Entities) ([]*metadatapb.Entity, error) {
 		old := table.Get(exchangeKind, name)
-		var x *storedExchange
-		if x, refused = change(decodeExchange(old)); refused != nil {
+		x := decodeExchange(old)
+		if x != nil && !e.owns(x) {
+			refused = replica.Explain(ErrConflict, fmt.Sprintf("the exchange %q belongs to another protocol", name))
+			return nil, refused
+		}
+		if x, refused = change(x); refused != nil {
 			return nil, refused
 		}
 		var next []metadata.Config
@@ -192,7 +210,7 @@ func (e Exchanges) List(sc *host.Scope, prefix string) (list []Exchange) {
 		}
 	})
 	for i, name := range names {
-		if x := decodeExchange(rows[i]); x != nil {
+		if x := decodeExchange(rows[i]); e.owns(x) {
 			x.Bindings = nil
 			list = append(list, x.public(name))
 		}

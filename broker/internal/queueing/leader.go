@@ -37,6 +37,7 @@ type leader struct {
 	mu       host.Mutex // guards the fields below
 	units    map[unitKey]*unit
 	dedups   map[*replica.Partition]*dedupTable
+	usages   map[*replica.Partition]*usage
 	sweeping bool
 	due      []*replica.Partition // for runChores; the last is served first
 	workers  int
@@ -53,6 +54,7 @@ func comparePartitions(a, b *replica.Partition) int {
 
 func (l *leader) init(s *Service) {
 	l.Service, l.units, l.dedups = s, map[unitKey]*unit{}, map[*replica.Partition]*dedupTable{}
+	l.usages = map[*replica.Partition]*usage{}
 	l.mu.Init(s.h)
 }
 
@@ -116,6 +118,10 @@ func (l *leader) serve(sc *host.Scope, body []byte) ([]byte, error) {
 		err = c.unitOf(c.first).modify(sc, func(d *queue.Dispatcher, _ int64) { d.Purge(r.end) })
 	case opSendFIFO:
 		out.sent, err = l.dedupTable(c.t, c.first).send(sc, r.records)
+	case opUse:
+		out.consumers, err = c.use(sc)
+	case opPurgeUnleased:
+		err = c.unitOf(c.first).modify(sc, func(d *queue.Dispatcher, now int64) { d.PurgeUnleased(r.end, now) })
 	default:
 		err = invalid("unknown queue operation %d", r.op)
 	}
@@ -228,6 +234,7 @@ func (c *leaderCall) confirm(sc *host.Scope, s *search, sources []*unit) (err er
 			u.giveBack(s.found)
 		}
 		u.scheduleDeadLetters(s.policy, 0)
+		u.scheduleNewHead(s.policy)
 	}
 	if err != nil { // nothing was delivered, whatever became of the leases
 		return replica.Explain(forward.ErrUnavailable, err.Error())

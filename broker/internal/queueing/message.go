@@ -19,6 +19,7 @@ const (
 
 	headerDelay = headerPrefix + "delay" // milliseconds from the timestamp, so that only the leader's clock counts
 	headerDedup = headerPrefix + "dedup" // the deduplication id
+	headerTTL   = headerPrefix + "ttl"   // milliseconds
 
 	// Of a record that has moved.
 	headerID      = headerPrefix + "id"      // in hexadecimal

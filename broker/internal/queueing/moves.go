@@ -71,8 +71,9 @@ type move struct {
 	offset int64
 	to     forward.Partition
 	copy   batch.Record
-	dead   bool // it is a dead letter
-	home   bool // it returns from the delay topic
+	dead   bool       // it is a dead letter
+	home   bool       // it returns from the delay topic
+	route  *deadRoute // instead of to
 }
 
 // planMove makes the copy of a record, which keeps its id and its time of sending.
@@ -92,6 +93,10 @@ func (u *unit) planMove(p *policy, r *batch.Record, reason queue.Reason, now int
 		return m
 	}
 	m.dead = true
+	if p.settings.DeadRoute.Enabled {
+		m.route = planDeadRoute(p, r, &m.copy, reason, now)
+		return m
+	}
 	m.to = forward.Partition{Topic: p.deadLetters, Index: forward.PartitionOf(r.Key, p.deadLetterPartitions)}
 	m.copy.Headers = append(m.copy.Headers, batch.Header{Key: headerSource, Value: []byte(p.name)})
 	return m
@@ -113,8 +118,18 @@ func (u *unit) planRelay(r *batch.Record, now int64) move {
 	return m
 }
 
-// beginMove follows a write, so that a leader that was replaced cannot copy a message that was accepted since.
-func (u *unit) beginMove(m move) {
+// beginMoves follows a write, so that a leader that was replaced cannot copy a message that was accepted since.
+func (u *unit) beginMoves(sc *host.Scope, moves []move) {
+	var synced error
+	if slices.ContainsFunc(moves, func(m move) bool { return m.route != nil }) {
+		synced = u.routes.Sync(sc)
+	}
+	for _, m := range moves {
+		u.beginMove(m, synced)
+	}
+}
+
+func (u *unit) beginMove(m move, synced error) {
 	done := func(_ int, _ int64, err error) {
 		if m.home && errors.Is(err, replica.ErrUnknownPartition) && !u.exists(m.to.Topic) {
 			err = nil // it goes with its queue
@@ -127,6 +142,10 @@ func (u *unit) beginMove(m move) {
 				"topic_id", u.partition.TopicID(), "offset", m.offset, "to_topic_id", m.to.Topic, "error", err)
 		}
 		u.partition.VisitQueueBy(u.wall() + promptVisitMs)
+	}
+	if m.route != nil {
+		u.routes.sendDeadLetter(m.route, &m.copy, synced, func(err error) { done(0, -1, err) })
+		return
 	}
 	// Waiting for the timeout would use up the room for moves, which all queues share in the delay topic.
 	if t := u.deps.Topics.ByID(m.to.Topic); t != nil && t.Has(m.to.Index) && t.Partitions[m.to.Index].Offline != "" {

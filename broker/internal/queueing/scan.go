@@ -53,6 +53,9 @@ func (l *leader) policyOf(t *replica.Topic, group string) *policy {
 			p.deadLetterPartitions = len(target.Partitions)
 		}
 	}
+	if q.DeadRoute.Enabled {
+		p.MaxCount, p.MoveExpired = cmp.Or(q.DeadRoute.MaxReceives, queue.Rejected), true
+	}
 	if delays := l.deps.Topics.ByName(DelayTopic); delays != nil && delays.Internal {
 		p.MoveDelayed, p.delays = true, delays.ID
 	}
@@ -226,8 +229,12 @@ func (u *unit) inspect(p *policy, offset, now int64) (queue.Record, bool) {
 	if p.FIFO {
 		out.Key = hashKey(r.Key)
 	}
-	if p.settings.TTL > 0 {
-		out.Expires = max(r.Timestamp, out.Due) + p.settings.TTL
+	ttl := p.settings.TTL
+	if own := numberHeader(r, headerTTL, 0); own > 0 {
+		ttl = min(own, cmp.Or(ttl, own))
+	}
+	if ttl > 0 {
+		out.Expires = max(r.Timestamp, out.Due) + ttl
 	}
 	return out, true
 }

@@ -112,6 +112,9 @@ func (s *Service) recordOf(q *topicconfig.Queue, m *Message) batch.Record {
 	if delay > 0 {
 		r.Headers = append(r.Headers, newNumberHeader(headerDelay, delay))
 	}
+	if m.TTL > 0 {
+		r.Headers = append(r.Headers, newNumberHeader(headerTTL, min(m.TTL, ttlMax).Milliseconds()))
+	}
 	if q.FIFO {
 		id := []byte(m.DedupID)
 		if len(id) == 0 { // retries between brokers depend on it

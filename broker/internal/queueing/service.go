@@ -60,6 +60,7 @@ type Service struct {
 
 	turns  turns
 	leader leader
+	routes Routes
 }
 
 // New returns a Service without tasks. Call it before replica.NewManager.
@@ -67,7 +68,8 @@ func New(deps Deps) *Service {
 	s := &Service{deps: deps, h: deps.Supervisor.Host, filters: map[string]func(string) (Matcher, error){}}
 	s.turns.init(s.h)
 	s.leader.init(s)
-	own := []error{ErrNotFound, ErrInvalid, ErrLimit}
+	s.routes.init(s)
+	own := []error{ErrNotFound, ErrInvalid, ErrLimit, ErrConflict}
 	s.operate = deps.Forwarder.NewEndpoint(methodOperate, "broker.queue.operate", s.leader.serve, own...)
 	s.poll = deps.Forwarder.NewEndpoint(methodAwait, "broker.queue.await", s.leader.serve, own...)
 	deps.Topics.Reserve(delayTopicSpec())

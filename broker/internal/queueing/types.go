@@ -6,6 +6,7 @@ import (
 
 	"github.com/weirmq/weir/broker/batch"
 	"github.com/weirmq/weir/broker/internal/queue"
+	"github.com/weirmq/weir/broker/internal/topicconfig"
 	"github.com/weirmq/weir/metadata"
 )
 
@@ -52,10 +53,19 @@ type Settings struct {
 	FIFO     bool          // fixed at creation
 
 	DeadLetter DeadLetter
+	DeadRoute  DeadRoute // instead of DeadLetter
+	Lifetime   Lifetime
 
 	// Tags belong to users, and Attributes to front ends. Neither is interpreted.
 	Tags, Attributes map[string]string
 }
+
+// Settings that are stored as they are.
+type (
+	DeadRoute = topicconfig.DeadRoute
+	Lifetime  = topicconfig.Lifetime
+	Owner     = topicconfig.Owner
+)
 
 // DeadLetter says where the messages go that a queue gives up. If that queue is deleted, messages stay however often
 // they are received, and expired ones are dropped.
@@ -82,6 +92,7 @@ type Info struct {
 // With a Group it is an independent queue over a plain topic, which exists from CreateGroup on.
 type Queue struct {
 	Name   string
+	ID     metadata.UUID // unless zero, a new queue of the same name is ErrNotFound
 	Group  string
 	Filter Filter // part of a group's identity: the same Group with another Filter is another queue
 }
@@ -104,6 +115,8 @@ type Message struct {
 	Delay *time.Duration
 	// DedupID is for FIFO queues. A message whose id was accepted within DedupWindow is confirmed and not stored.
 	DedupID string
+	// TTL, unless 0, shortens the queue's. A plain topic keeps the record regardless.
+	TTL time.Duration
 }
 
 // MessageID identifies a message. It stays the same through redeliveries, delays and dead-letter queues.
@@ -156,6 +169,8 @@ type Ack struct {
 	// Hide, without Accept, ends the lease so long from now: 0 releases the message. It needs the latest receipt, and
 	// above 0 a lease that has not ended.
 	Hide time.Duration
+	// Reject, instead of both, makes the message a dead letter, or else drops it. It needs the latest receipt.
+	Reject bool
 }
 
 // Stats are approximate numbers of messages. For a plain topic, Visible includes transaction markers and the records

@@ -183,9 +183,7 @@ type stateWrite struct {
 func (u *unit) write(sc *host.Scope) {
 	for w, more := u.beginWrite(); more; w, more = u.beginWrite() {
 		if u.endWrite(&w, u.writer.Write(sc, w.changes)) {
-			for _, m := range w.moves {
-				u.beginMove(m)
-			}
+			u.beginMoves(sc, w.moves)
 		}
 	}
 }
@@ -250,9 +248,12 @@ func (u *unit) settle(sc *host.Scope, p *policy, acks []Ack) ([]verdict, error) 
 		for i, a := range acks {
 			var err error
 			finished := false
-			if a.Accept {
+			switch {
+			case a.Reject:
+				hidden, err = true, d.Reject(a.Offset, a.Count, p.MaxCount > 0, now)
+			case a.Accept:
 				finished, err = d.Accept(a.Offset, a.Count)
-			} else {
+			default:
 				hidden, err = true, d.Hide(a.Offset, a.Count, atLeastMs(a.Hide), now)
 			}
 			switch {
@@ -267,6 +268,7 @@ func (u *unit) settle(sc *host.Scope, p *policy, acks []Ack) ([]verdict, error) 
 	})
 	if hidden || p.FIFO { // an acceptance frees a key
 		u.scheduleDeadLetters(p, 0)
+		u.scheduleNewHead(p)
 	}
 	if err == nil {
 		u.Counters.Accepted.Add(accepted)

@@ -22,6 +22,11 @@ const (
 	opSendFIFO
 )
 
+const (
+	opUse operation = iota + 16
+	opPurgeUnleased
+)
+
 // request is a call at a leader. Each operation leaves the fields of the others zero.
 type request struct {
 	op    operation
@@ -37,6 +42,7 @@ type request struct {
 	end             int64 // of a purge
 	acks            []Ack
 	records         []batch.Record
+	usage           Use
 }
 
 type response struct {
@@ -45,6 +51,7 @@ type response struct {
 	verdicts   []verdict
 	stats      Stats
 	sent       []Sent // only Offset and Duplicate
+	consumers  int
 }
 
 // verdict is the outcome of an Ack.
@@ -165,6 +172,7 @@ func (c *codec) ack(a *Ack) {
 	c.receipt(&a.Receipt)
 	c.flag(&a.Accept)
 	number(c, &a.Hide)
+	c.flag(&a.Reject)
 }
 
 func (c *codec) delivery(d *Delivery) {
@@ -199,6 +207,9 @@ func (c *codec) request(r *request) {
 	number(c, &r.end)
 	list(c, &r.acks, (*codec).ack)
 	list(c, &r.records, (*codec).record)
+	number(c, &r.usage.Action)
+	number(c, &r.usage.Consumer)
+	c.flag(&r.usage.Exclusive)
 }
 
 func (c *codec) response(r *response) {
@@ -209,6 +220,7 @@ func (c *codec) response(r *response) {
 	number(c, &r.stats.InFlight)
 	number(c, &r.stats.Delayed)
 	list(c, &r.sent, (*codec).sent)
+	number(c, &r.consumers)
 }
 
 func (c *codec) finish() error {

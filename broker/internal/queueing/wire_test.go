@@ -15,12 +15,13 @@ var (
 	sampleHeaders = []batch.Header{{Key: "null"}, {Key: "empty", Value: []byte{}}}
 	sampleRequest = &request{
 		op: opSettle, topic: [16]byte{1}, partitions: []int32{2, 3}, group: "g", filter: Filter{"kind", "a/#"},
-		max: 4, maxBytes: 5, leaseMs: 6, waitMs: 7,
-		acks:    []Ack{{Receipt: Receipt{Partition: 2, Offset: 8, Count: 9}, Accept: true, Hide: 10}},
+		max: 4, maxBytes: 5, leaseMs: 6, waitMs: 7, usage: Use{Renew, 11, true},
+		acks:    []Ack{{Receipt: Receipt{Partition: 2, Offset: 8, Count: 9}, Accept: true, Hide: 10, Reject: true}},
 		records: []batch.Record{{Value: []byte("v"), Headers: sampleHeaders}},
 	}
 	sampleResponse = &response{
 		ready: true, verdicts: []verdict{notInFlight}, stats: Stats{1, 2, 3}, sent: []Sent{{Offset: 4, Duplicate: true}},
+		consumers: 8,
 		deliveries: []Delivery{{
 			Receipt: Receipt{Partition: 1, Offset: 2, Count: 3}, ID: MessageID{4}, Key: []byte{}, Body: []byte("b"),
 			Headers: sampleHeaders, DedupID: "d", Source: "s", SentAt: 5, FirstReceivedAt: 6, LeasedUntil: 7,

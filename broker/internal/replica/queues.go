@@ -45,16 +45,20 @@ func (p *Partition) visitQueueLocked(deadline int64) {
 	}
 }
 
-// reviewQueueLocked schedules a visit of a queue that has opened with records, or whose settings have changed.
+// reviewQueueLocked schedules a visit of a queue that has opened, or whose settings have changed.
 func (p *Partition) reviewQueueLocked() {
-	if p.config.Queue != nil && p.log != nil && p.log.LogStart() < p.log.LogEnd() {
+	if q := p.config.Queue; q.Temporary() || q != nil && p.log != nil && p.log.LogStart() < p.log.LogEnd() {
 		p.visitQueueLocked(p.ps.h.Wall().UnixMilli() + queueVisitDelayMs)
 	}
 }
 
 // noteQueueAppendLocked schedules a visit for when the records that were just appended may expire.
 func (p *Partition) noteQueueAppendLocked() {
-	if q := p.config.Queue; q != nil && q.TTL > 0 {
+	switch q := p.config.Queue; {
+	case q == nil:
+	case q.DeadRoute.Enabled: // each message may have a TTL of its own
+		p.visitQueueLocked(p.ps.h.Wall().UnixMilli() + queueVisitDelayMs)
+	case q.TTL > 0:
 		p.visitQueueLocked(p.ps.h.Wall().UnixMilli() + max(q.TTL, queueVisitDelayMs))
 	}
 }

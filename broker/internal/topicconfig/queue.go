@@ -36,7 +36,45 @@ type Queue struct {
 	MoveExpired  bool   `json:"moveExpired,omitempty"`
 
 	Attributes map[string]string `json:"attributes,omitempty"`
+
+	DeadRoute DeadRoute `json:"deadRoute,omitzero"`
+	Lifetime  Lifetime  `json:"lifetime,omitzero"`
+	Consumed  bool      `json:"consumed,omitempty"` // it has had a consumer, and its Lifetime depends on consumers
+	Bindings  []Binding `json:"bindings,omitempty"`
 }
+
+// DeadRoute sends rejected and expired messages through an exchange. Its names are those that the queue's tenant uses.
+type DeadRoute struct {
+	Enabled     bool   `json:"enabled,omitempty"`
+	Exchange    string `json:"exchange,omitempty"` // "" routes to the queue that the key names
+	ReplaceKey  bool   `json:"replaceKey,omitempty"`
+	Key         string `json:"key,omitempty"`
+	MaxReceives int32  `json:"receives,omitempty"` // a message also leaves when so many leases have ended; 0 is never
+}
+
+// Lifetime says when the brokers delete a queue with its messages. The zero value is never.
+type Lifetime struct {
+	Owner      Owner `json:"owner,omitzero"`       // when this session or its broker's epoch ends
+	AutoDelete bool  `json:"autoDelete,omitempty"` // when its last consumer leaves
+	Expires    int64 `json:"expires,omitempty"`    // when it has been unused for so long
+}
+
+// Owner is a client's session on one broker.
+type Owner struct {
+	Broker  int32 `json:"broker"`
+	Epoch   int64 `json:"epoch"`
+	Session int64 `json:"session"`
+}
+
+// Binding subscribes a queue to the messages of an exchange that match a key.
+type Binding struct {
+	Exchange   string `json:"exchange"`
+	ExchangeID string `json:"id"`
+	Key        string `json:"key,omitempty"`
+}
+
+// Temporary reports whether the queue has a Lifetime. q may be nil.
+func (q *Queue) Temporary() bool { return q != nil && q.Lifetime != Lifetime{} }
 
 // Declared reports whether the topic was created as a queue, so that its consumed records may be deleted. q may be nil.
 func (q *Queue) Declared() bool { return q != nil && q.Created != 0 }

@@ -1,0 +1,69 @@
+package bus
+
+import (
+	"github.com/weirmq/weir/broker/internal/acl"
+	"github.com/weirmq/weir/broker/internal/queueing"
+	"github.com/weirmq/weir/host"
+)
+
+// The timing of Leases and of a consumer's Use.
+const (
+	RenewedLease = queueing.RenewedLease
+	RenewEvery   = queueing.RenewEvery
+)
+
+// Leases are queueing.Leases for one client. They need no permission and charge no quota: give them only the receipts
+// that the client's Receive has returned.
+type Leases struct {
+	*queueing.Leases
+	c Client
+}
+
+// NewLeases returns Leases that hold nothing.
+func (c Client) NewLeases() Leases { return Leases{c.service.NewLeases(), c} }
+
+// Hold is queueing.Leases.Hold for the client's name of a queue.
+func (l Leases) Hold(q Queue, deliveries []Delivery) { l.Leases.Hold(l.c.storedQueue(q), deliveries) }
+
+// Settle is queueing.Leases.Settle for the client's name of a queue.
+func (l Leases) Settle(q Queue, acks ...Ack) { l.Leases.Settle(l.c.storedQueue(q), acks...) }
+
+// Await reports whether a Receive is worth trying, as soon as it is, and false at until or when the broker drains. That
+// Receive checks the client's permissions.
+func (c Client) Await(sc *host.Scope, q Queue, until host.Time) bool {
+	return c.service.Await(sc, c.storedQueue(q), until)
+}
+
+// NewSession returns a new Owner on this broker.
+func (c Client) NewSession() Owner { return c.service.NewSession() }
+
+// Use tells a queue's leader about a client, and returns the number of consumers. Subscribing needs Read, and touching
+// Describe. Only those two charge the quota, and a consumer can always leave.
+func (c Client) Use(sc *host.Scope, q Queue, use Use) (consumers int, err error) {
+	q = c.storedQueue(q)
+	switch use.Action {
+	case queueing.Touch:
+		err = c.beginOn(sc, "DescribeQueue", acl.Describe, q)
+	case queueing.Subscribe:
+		err = c.beginOn(sc, "Consume", acl.Read, q)
+	case queueing.Renew:
+		err = c.authorize("Consume", acl.Read, queueing.TopicName(q.Name))
+	}
+	if err != nil {
+		return 0, err
+	}
+	consumers, err = c.service.Use(sc, q, use)
+	return consumers, c.hide(err)
+}
+
+// Disown deletes the queues of an owner. It needs no permission.
+func (c Client) Disown(sc *host.Scope, owner Owner) error { return c.service.Disown(sc, owner) }
+
+// PurgeUnleased is Purge for the messages that no consumer holds.
+func (c Client) PurgeUnleased(sc *host.Scope, q Queue) error {
+	q = c.storedQueue(q)
+	if err := c.beginOn(sc, "PurgeQueue", acl.Delete, q); err != nil {
+		return err
+	}
+	return c.hide(c.service.PurgeUnleased(sc, q))
+}

@@ -1,0 +1,135 @@
+package queueing
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"slices"
+
+	"github.com/weirmq/weir/broker/batch"
+	"github.com/weirmq/weir/broker/internal/queue"
+	"github.com/weirmq/weir/broker/internal/replica"
+	"github.com/weirmq/weir/internal/tenant"
+)
+
+// Headers of routed messages, which consumers receive.
+const (
+	HeaderExchange = "weir.exchange" // the exchange that routed the record's key, as the tenant names it
+	HeaderDeaths   = "weir.deaths"   // see Deaths
+)
+
+// RoutedBy returns the exchange of a record. Without one, the record counts as sent to its queue by name.
+func RoutedBy(key []byte, headers []batch.Header) (exchange string, routed bool) {
+	const keyMax = 255 // as in AMQP; only Kafka's producers can exceed it
+	i := slices.IndexFunc(headers, func(h batch.Header) bool { return h.Key == HeaderExchange })
+	if i < 0 || len(key) > keyMax || len(headers[i].Value) > keyMax {
+		return "", false
+	}
+	return string(headers[i].Value), true
+}
+
+// deathsMax bounds the history of a message. Beyond it the oldest entry is forgotten.
+const deathsMax = 32
+
+// Death says how often a queue gave a message up for one reason. The other fields are of the first time.
+type Death struct {
+	Queue    string `json:"queue"`
+	Reason   string `json:"reason"` // rejected, expired or delivery_limit
+	Count    int64  `json:"count"`
+	Time     int64  `json:"time"` // Unix milliseconds
+	Exchange string `json:"exchange"`
+	Key      string `json:"key"`
+	TTL      int64  `json:"ttl,omitempty"`   // the message's own, which a dead letter loses
+	First    bool   `json:"first,omitempty"` // of all entries
+}
+
+const reasonRejected = "rejected"
+
+// Deaths decodes the value of HeaderDeaths, latest first. Kafka's producers may have written it.
+func Deaths(value []byte) (deaths []Death) {
+	const bytesMax = deathsMax * 3 * 6 * NameMax // each byte of three names may be escaped
+	if len(value) == 0 || len(value) > bytesMax || json.Unmarshal(value, &deaths) != nil {
+		return nil
+	}
+	return deaths[:min(len(deaths), deathsMax)]
+}
+
+// deadRoute is where a dead letter goes.
+type deadRoute struct {
+	names         tenant.Namespace // of the other fields
+	exchange, key string
+	deaths        []Death
+}
+
+// planDeadRoute adds the death of r to its copy, and addresses that.
+func planDeadRoute(p *policy, r, copied *batch.Record, reason queue.Reason, now int64) *deadRoute {
+	names := tenant.Of(p.name)
+	name := names.Strip(p.name)
+	death := Death{Queue: name, Reason: "delivery_limit", Time: now, Key: name, TTL: numberHeader(r, headerTTL, 0)}
+	switch reason {
+	case queue.Refused:
+		death.Reason = reasonRejected
+	case queue.Expired:
+		death.Reason = "expired"
+	}
+	if exchange, routed := RoutedBy(r.Key, r.Headers); routed {
+		death.Exchange, death.Key = exchange, string(r.Key)
+	}
+	settings := p.settings.DeadRoute
+	route := &deadRoute{names, settings.Exchange, death.Key, withDeath(Deaths(header(r, HeaderDeaths)), death)}
+	if settings.ReplaceKey {
+		route.key = settings.Key
+	}
+	history, _ := json.Marshal(route.deaths) // it has only strings and numbers
+	copied.Key = []byte(route.key)
+	replaced := func(h batch.Header) bool { return h.Key == HeaderExchange || h.Key == HeaderDeaths }
+	copied.Headers = append(slices.DeleteFunc(copied.Headers, replaced),
+		batch.Header{Key: HeaderExchange, Value: []byte(settings.Exchange)}, batch.Header{Key: HeaderDeaths, Value: history},
+		batch.Header{Key: headerSource, Value: []byte(p.name)})
+	return route
+}
+
+func withDeath(deaths []Death, latest Death) []Death {
+	latest.First = len(deaths) == 0
+	i := slices.IndexFunc(deaths, func(d Death) bool { return d.Queue == latest.Queue && d.Reason == latest.Reason })
+	if i >= 0 {
+		latest = deaths[i]
+		deaths = slices.Delete(deaths, i, i+1)
+	}
+	latest.Count++
+	return slices.Insert(deaths[:min(len(deaths), deathsMax-1)], 0, latest)
+}
+
+// closesCycle reports whether a message would return to a queue with no consumer's rejection on its way since.
+func closesCycle(deaths []Death, queue string) bool {
+	for _, d := range deaths {
+		if d.Reason == reasonRejected {
+			return false
+		}
+		if d.Queue == queue {
+			return true
+		}
+	}
+	return false
+}
+
+// sendDeadLetter follows a Sync, whose outcome is synced. A message that no queue takes is dropped.
+func (r *Routes) sendDeadLetter(route *deadRoute, record *batch.Record, synced error, done func(error)) {
+	key := route.key
+	if route.exchange == "" {
+		key = route.names.Add(key)
+	}
+	targets, err := r.targets(route.names.Add(route.exchange), key, false)
+	if errors.Is(err, ErrNotFound) {
+		err = nil
+	}
+	targets = slices.DeleteFunc(targets, func(t *replica.Topic) bool {
+		return closesCycle(route.deaths, route.names.Strip(cmp.Or(queueOf(t).Name, t.Name)))
+	})
+	err = cmp.Or(synced, err)
+	if err != nil || len(targets) == 0 {
+		done(err)
+		return
+	}
+	r.scatter(targets, func(*replica.Topic) batch.Record { return *record }, done)
+}

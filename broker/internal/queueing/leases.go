@@ -1,0 +1,188 @@
+package queueing
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/weirmq/weir/host"
+)
+
+const (
+	// RenewedLease is how long the messages of a broker that has failed stay hidden, and its consumers registered.
+	RenewedLease = 30 * time.Second
+	// RenewEvery leaves room for a failover of the queue's leader between two renewals.
+	RenewEvery = 10 * time.Second
+)
+
+// Leases keeps deliveries for a client that holds them for as long as it is connected. It renews their leases, and
+// sends their acknowledgements in batches. It has a task for each queue with work, and is safe for concurrent use.
+type Leases struct {
+	s *Service
+
+	mu      host.Mutex // guards the fields below, and those of every lane
+	settled host.Cond
+	lanes   map[Queue]*lane
+	opened  uint64 // lanes so far
+	failure error  // of any acknowledgement
+}
+
+// lane is the leases of one queue. It has one call in flight, so a renewal never overtakes a release.
+type lane struct {
+	queue        Queue
+	number       uint64
+	wake         host.Cond
+	held         map[Receipt]struct{}
+	acks         []Ack
+	queued, done int // acknowledgements so far
+}
+
+// NewLeases returns Leases that hold nothing.
+func (s *Service) NewLeases() *Leases {
+	l := &Leases{s: s, lanes: map[Queue]*lane{}}
+	l.mu.Init(s.h)
+	l.settled.Init(s.h, &l.mu)
+	return l
+}
+
+// laneOf starts a lane if the queue has none. l.mu is held.
+func (l *Leases) laneOf(q Queue) *lane {
+	n := l.lanes[q]
+	if n == nil {
+		l.opened++
+		n = &lane{queue: q, number: l.opened, held: map[Receipt]struct{}{}}
+		n.wake.Init(l.s.h, &l.mu)
+		l.lanes[q] = n
+		l.s.h.Go(l.s.deps.Supervisor.Root, "broker.queue.leases", func(sc *host.Scope) { l.run(sc, n) })
+	}
+	return n
+}
+
+func (l *Leases) sortedLanes() []*lane {
+	return slices.SortedFunc(maps.Values(l.lanes), func(a, b *lane) int { return cmp.Compare(a.number, b.number) })
+}
+
+// Hold renews deliveries that were just received with RenewedLease, until they are settled here or elsewhere.
+func (l *Leases) Hold(q Queue, deliveries []Delivery) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	n := l.laneOf(q)
+	for i := range deliveries {
+		n.held[deliveries[i].Receipt] = struct{}{}
+	}
+}
+
+// Settle stops renewing deliveries, and applies their acknowledgements in the background.
+func (l *Leases) Settle(q Queue, acks ...Ack) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.laneOf(q).add(acks)
+}
+
+func (n *lane) add(acks []Ack) {
+	for _, a := range acks {
+		delete(n.held, a.Receipt)
+	}
+	n.acks = append(n.acks, acks...)
+	n.queued += len(acks)
+	n.wake.Signal()
+}
+
+// ReleaseAll settles every delivery that is held, so that others can receive it.
+func (l *Leases) ReleaseAll() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, n := range l.sortedLanes() {
+		n.add(n.hideAll(0))
+	}
+}
+
+// hideAll is in the order of the log, so that released messages come back in it.
+func (n *lane) hideAll(d time.Duration) (acks []Ack) {
+	for _, r := range slices.SortedFunc(maps.Keys(n.held), compareReceipts) {
+		acks = append(acks, Ack{Receipt: r, Hide: d})
+	}
+	return acks
+}
+
+func compareReceipts(a, b Receipt) int {
+	return cmp.Or(cmp.Compare(a.Partition, b.Partition), cmp.Compare(a.Offset, b.Offset), cmp.Compare(a.Count, b.Count),
+		bytes.Compare(a.Topic[:], b.Topic[:]))
+}
+
+// Flush waits for the acknowledgements so far. It fails, from then on, if one may not be durable: its message is
+// delivered again. One whose queue is gone, or whose message another consumer has by now, is no failure.
+func (l *Leases) Flush(sc *host.Scope) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, n := range l.sortedLanes() {
+		for queued := n.queued; n.done < queued; {
+			if err := l.settled.Wait(sc, 0); err != nil {
+				return err
+			}
+		}
+	}
+	return l.failure
+}
+
+func (l *Leases) run(sc *host.Scope, n *lane) {
+	for renewAt := l.s.h.Now().Add(RenewEvery); ; {
+		acks, renewals, more := l.next(sc, n, renewAt)
+		if !more {
+			return
+		}
+		if len(renewals) > 0 {
+			renewAt = l.s.h.Now().Add(RenewEvery)
+		}
+		for chunk := range slices.Chunk(renewals, BatchMax) {
+			l.send(sc, n, chunk, true)
+		}
+		if len(acks) > 0 {
+			l.send(sc, n, acks, false)
+		}
+	}
+}
+
+// next waits for a batch of acknowledgements or for renewAt. When the lane has no work left, it removes it.
+func (l *Leases) next(sc *host.Scope, n *lane, renewAt host.Time) (acks, renewals []Ack, more bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for len(n.acks) == 0 && len(n.held) > 0 && l.s.h.Now() < renewAt && sc.Err() == nil {
+		_ = n.wake.Wait(sc, renewAt) // the loop tests every reason
+	}
+	if len(n.acks) == 0 && (len(n.held) == 0 || sc.Err() != nil) {
+		delete(l.lanes, n.queue)
+		return nil, nil, false
+	}
+	if l.s.h.Now() >= renewAt {
+		renewals = n.hideAll(RenewedLease)
+	}
+	size := min(len(n.acks), BatchMax)
+	acks, n.acks = n.acks[:size], n.acks[size:]
+	return acks, renewals, true
+}
+
+func (l *Leases) send(sc *host.Scope, n *lane, acks []Ack, renewal bool) {
+	errs, err := l.s.Settle(sc, n.queue, acks)
+	if err != nil {
+		errs = slices.Repeat([]error{err}, len(acks))
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for i, err := range errs {
+		switch {
+		case err == nil:
+		case errors.Is(err, ErrNotFound), errors.Is(err, ErrReceipt), errors.Is(err, ErrNotInFlight):
+			delete(n.held, acks[i].Receipt)
+		case !renewal:
+			l.failure = err
+		}
+	}
+	if !renewal {
+		n.done += len(acks)
+		l.settled.Broadcast()
+	}
+}

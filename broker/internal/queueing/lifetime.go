@@ -1,0 +1,246 @@
+package queueing
+
+import (
+	"cmp"
+	"encoding/binary"
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/weirmq/weir/broker/internal/replica"
+	"github.com/weirmq/weir/broker/internal/topicconfig"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/fanout"
+	"github.com/weirmq/weir/metadata"
+)
+
+// lifetimeCheck is how often a leader looks whether the owner or the consumers of a temporary queue have vanished.
+const lifetimeCheck = 5 * time.Second
+
+// Action is what a Use does besides counting as a use of the queue.
+type Action uint8
+
+// The actions.
+const (
+	Touch     Action = iota
+	Subscribe        // fails with ErrConflict if this consumer or another is exclusive
+	Renew            // due every RenewEvery; a new leader learns of the consumer this way
+	Unsubscribe
+)
+
+// Use tells a queue's leader about a client. It keeps that in memory only.
+type Use struct {
+	Action    Action
+	Consumer  int64 // from NewSession
+	Exclusive bool
+}
+
+// NewSession returns an Owner on this broker. Its Session is unique in the cluster.
+func (s *Service) NewSession() Owner {
+	m := s.deps.Member
+	return Owner{Broker: m.NodeID, Epoch: m.Epoch, Session: int64(binary.BigEndian.Uint64(m.NewID()))}
+}
+
+// Use returns how many consumers the queue has afterwards. If that ends its Lifetime, it is deleted first.
+func (s *Service) Use(sc *host.Scope, q Queue, use Use) (consumers int, _ error) {
+	_, r, err := s.address(sc, q, opUse)
+	if err != nil {
+		return 0, err
+	}
+	r.usage = use
+	got, err := s.call(sc, r, 0)
+	if err != nil {
+		return 0, err
+	}
+	return got.consumers, nil
+}
+
+// Disown deletes the queues of an owner.
+func (s *Service) Disown(sc *host.Scope, owner Owner) error {
+	if err := s.routes.Sync(sc); err != nil {
+		return err
+	}
+	owned := s.routes.match(ownerKey(owner), Fanout, "")
+	return fanout.Each(sc, s.h, len(owned), callsAtOnce, func(sc *host.Scope, i int) error {
+		if err := s.drop(sc, owned[i]); !errors.Is(err, ErrNotFound) {
+			return err
+		}
+		return nil
+	})
+}
+
+// isOrphan reports whether a queue's owner has ended with its broker. Metadata that has the queue has had that epoch.
+func (s *Service) isOrphan(q *topicconfig.Queue) (orphan bool) {
+	owner := q.Lifetime.Owner
+	if owner == (Owner{}) {
+		return false
+	}
+	s.deps.Member.Meta.Read(func(state *metadata.State) {
+		b, known := state.Broker(owner.Broker)
+		orphan = !known || !b.Live || b.Epoch != owner.Epoch
+	})
+	return orphan
+}
+
+// usage is what a leader knows of a queue's clients. It does no I/O.
+type usage struct {
+	consumers  map[int64]registration
+	usedAt     host.Time
+	completeAt host.Time // until then, consumers that an earlier leader knew may be missing
+	consumed   bool
+	deleting   bool
+}
+
+type registration struct {
+	until     host.Time
+	exclusive bool
+}
+
+func newUsage(q *topicconfig.Queue, now host.Time) *usage {
+	u := &usage{consumers: map[int64]registration{}, usedAt: now, completeAt: now, consumed: q.Consumed}
+	if q.Consumed {
+		u.completeAt = now.Add(RenewedLease)
+	}
+	return u
+}
+
+// expire forgets the consumers whose brokers have fallen silent, and counts the exclusive ones that are left.
+func (u *usage) expire(now host.Time) (exclusive int) {
+	maps.DeleteFunc(u.consumers, func(_ int64, r registration) bool {
+		if r.until > now && r.exclusive {
+			exclusive++
+		}
+		return r.until <= now
+	})
+	return exclusive
+}
+
+func (u *usage) apply(use Use, now host.Time) error {
+	if u.deleting {
+		return replica.Explain(ErrNotFound, "the queue is being deleted")
+	}
+	u.usedAt = now
+	delete(u.consumers, use.Consumer) // a request may be repeated
+	if use.Action != Renew {
+		exclusive := u.expire(now)
+		if use.Action == Subscribe && (exclusive > 0 || use.Exclusive && len(u.consumers) > 0) {
+			return replica.Explain(ErrConflict, "the queue is in exclusive use")
+		}
+	}
+	if use.Action == Subscribe || use.Action == Renew {
+		u.consumers[use.Consumer] = registration{now.Add(RenewedLease), use.Exclusive}
+		u.consumed = true
+	}
+	return nil
+}
+
+// endsAt returns when a queue is to be deleted unless it is used before, or 0.
+func (u *usage) endsAt(life Lifetime, now host.Time) host.Time {
+	u.expire(now)
+	switch {
+	case len(u.consumers) > 0:
+		u.usedAt = now
+	case life.AutoDelete && u.consumed:
+		return u.completeAt
+	case life.Expires > 0:
+		return max(u.completeAt, u.usedAt.Add(time.Duration(life.Expires)*time.Millisecond))
+	}
+	return 0
+}
+
+// withUsage calls do under the leader's mutex.
+func (l *leader) withUsage(t *replica.Topic, p *replica.Partition, do func(u *usage, now host.Time)) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	now := l.h.Now()
+	if l.usages[p] == nil {
+		l.usages[p] = newUsage(queueOf(t), now)
+		l.startSweeping()
+	}
+	do(l.usages[p], now)
+}
+
+func dependsOnUse(life Lifetime) bool { return life.AutoDelete || life.Expires > 0 }
+
+func (c *leaderCall) use(sc *host.Scope) (consumers int, err error) {
+	if !c.deps.Storage.CanServeReads() {
+		return 0, replica.ErrNotLeader
+	}
+	c.withUsage(c.t, c.first, func(u *usage, now host.Time) {
+		err = u.apply(c.usage, now)
+		consumers = len(u.consumers)
+	})
+	switch q := queueOf(c.t); {
+	case err != nil || !dependsOnUse(q.Lifetime):
+	case c.usage.Action == Subscribe && !q.Consumed: // so that the next leader waits for the consumer, but not for ever
+		err = c.rewrite(sc, c.t, func(q *topicconfig.Queue) error {
+			q.Consumed = true
+			return nil
+		})
+	case c.usage.Action == Unsubscribe:
+		_, err = c.reviewLifetime(sc, c.t, c.first)
+	}
+	return consumers, err
+}
+
+// reviewLifetime deletes a temporary queue whose time has come, and otherwise schedules its next visit.
+func (l *leader) reviewLifetime(sc *host.Scope, t *replica.Topic, p *replica.Partition) (deleted bool, _ error) {
+	if p.Index != 0 || t.Deleting {
+		return false, nil
+	}
+	q := queueOf(t)
+	due, wait := l.isOrphan(q), lifetimeCheck
+	serving := l.deps.Storage.CanServeReads()
+	if !due && dependsOnUse(q.Lifetime) {
+		l.withUsage(t, p, func(u *usage, now host.Time) {
+			if !serving { // renewals are refused too
+				u.completeAt = now.Add(RenewedLease)
+			}
+			if at := u.endsAt(q.Lifetime, now); at != 0 {
+				due, wait = at <= now, min(wait, at.Sub(now))
+				u.deleting = due
+			}
+		})
+	}
+	if !due {
+		p.VisitQueueBy(l.wall() + atLeastMs(wait))
+		return false, nil
+	}
+	err := l.drop(sc, t)
+	if err != nil {
+		l.withUsage(t, p, func(u *usage, now host.Time) { u.deleting, u.completeAt = false, now.Add(RenewedLease) })
+		p.VisitQueueBy(l.wall() + choreRetryMs)
+	}
+	return err == nil, err
+}
+
+// sweepUsages drops the usages of partitions that have closed, and those that say nothing.
+func (l *leader) sweepUsages() {
+	l.mu.Lock()
+	partitions := slices.SortedFunc(maps.Keys(l.usages), comparePartitions)
+	l.mu.Unlock()
+	for _, p := range partitions {
+		_, _, closed := p.Bounds()
+		temporary := p.Config().Queue.Temporary()
+		l.mu.Lock()
+		u := l.usages[p]
+		u.expire(l.h.Now())
+		if closed != nil || !temporary && len(u.consumers) == 0 {
+			delete(l.usages, p)
+		}
+		l.mu.Unlock()
+	}
+}
+
+// rewrite changes what a queue stores besides its Settings. change may be called repeatedly.
+func (s *Service) rewrite(sc *host.Scope, t *replica.Topic, change func(*topicconfig.Queue) error) error {
+	sc, cancel := sc.Child(s.h.Now().Add(adminTimeout))
+	defer cancel()
+	err := s.deps.Admin.RewriteConfig(sc, t.ID, func(stored topicconfig.Overrides) (topicconfig.Overrides, error) {
+		q := *cmp.Or(stored.Queue(), plainQueue)
+		err := change(&q)
+		return stored.WithQueue(&q, stored.QueueTags()), err
+	})
+	return translate(err)
+}
