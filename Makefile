@@ -24,6 +24,7 @@ KAFKAJS      := 2.2.4
 KUBERNETES   := 1.34.3
 ETCD         := 3.4.16
 HELM         := 4.2.0
+MOSQUITTO    := 2.0.20
 PROMETHEUS   := 2.34.0
 GOLANGCI     := v2.12.2
 APIDIFF      := v0.0.0-20261211212107-2c960c75c82f
@@ -67,6 +68,7 @@ INTEGRATION = PATH="$(CURDIR)/bin:$$PATH" $(GO) test -tags integration -count=1 
 CLIENTS = cd clients && PYTHONPATH="$(CURDIR)/bin/python" WEIR_JAVA_CLIENT="$(CURDIR)/bin/java" \
 	$(GO) test -tags integration -count=1 -parallel 6 -timeout 10m
 CONFORMANCE = cd clients && $(GO) test -tags integration,kafka -count=1 -timeout 15m ./conformance
+MESSAGING = cd clients && $(GO) test -tags integration,kafka -count=1 -timeout 30m ./messaging
 SERIAL = ./crashtest ./jepsen
 INTEGRATION_PKGS = $(filter-out $(SERIAL),$(shell grep -rl --include='*_test.go' --exclude-dir=clients '^//go:build integration' . | \
 	xargs -n1 dirname | sort -u))
@@ -85,11 +87,12 @@ SMOKE_TESTS = TestKillUnderLoadWithEverythingInTheWAL TestACleanStopLeavesEveryt
 KUBERNETES_TOOLS  = bin/kube-apiserver bin/kube-controller-manager bin/etcd bin/helm
 INTEGRATION_TOOLS = bin/versitygw bin/azurite-blob bin/moto_server bin/prometheus bin/promtool $(KUBERNETES_TOOLS) chromium
 
-VERIFY = timed mutants verify-integration verify-kafka verify-ecosystem verify-sqs verify-crash verify-cluster verify-fuzz
+VERIFY = timed mutants verify-integration verify-kafka verify-ecosystem verify-sqs verify-messaging \
+	verify-crash verify-cluster verify-fuzz
 
 .DEFAULT_GOAL := help
 .PHONY: help build test race stalled sim sweep clusters mutants evidence report fuzz bench real jepsen integration clients tools lint vet generate clean
-.PHONY: bench-transactions api-table reference overlay mutation soak stores aws kubernetes chromium smoke golangci apidiff baseline verify $(VERIFY)
+.PHONY: bench-transactions bench-messaging api-table reference overlay mutation soak stores aws kubernetes chromium smoke golangci apidiff baseline verify $(VERIFY)
 
 help: ## list these targets
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | awk -F':.*## ' '{printf "  %-19s %s\n", $$1, $$2}'
@@ -204,6 +207,12 @@ verify-ecosystem: bin/kafka/pom.xml bin/connect/pom.xml ## verify: Kafka Connect
 verify-sqs: bin/moto_server bin/mns/pom.xml ## verify: compare SQS responses with moto's, and run Alibaba's Java SDK for MNS
 	cd clients && PATH="$(CURDIR)/bin:$$PATH" $(GO) test -tags integration,sqspeers -count=1 -run 'TestSQSAgreesWithMoto|TestMNSJava' .
 
+verify-messaging: ## verify: real clients of the other protocols on a cluster whose nodes are killed
+	$(MESSAGING)
+
+bench-messaging: bin/mosquitto bin/elasticmq/pom.xml ## measure the other protocols beside their usual servers; one of them: BENCH='-bench SQS'
+	$(MESSAGING) -run '^$$' -bench . -benchtime 1x $(BENCH)
+
 bench-transactions: bin/kafka/pom.xml ## measure transactions per second on weir and on Apache Kafka
 	$(CONFORMANCE) -run '^$$' -bench Transactions -benchtime 1x $(BENCH)
 
@@ -257,6 +266,9 @@ bin/prometheus bin/promtool: $(TOOLS)/conda/prometheus-$(PROMETHEUS)/installed
 bin/prometheus bin/promtool $(KUBERNETES_TOOLS):
 	mkdir -p bin && ln -sf $(<D)/$@ $@
 
+bin/mosquitto: $(TOOLS)/conda/mosquitto-$(MOSQUITTO)/installed
+	mkdir -p bin && ln -sf $(<D)/sbin/mosquitto $@
+
 $(TOOLS)/conda/%/installed:
 	@command -v micromamba >/dev/null || { echo "installing $* from conda-forge needs micromamba;" \
 		"install it (https://mamba.readthedocs.io) and run make again"; exit 1; }
@@ -297,7 +309,8 @@ bin/java/pom.xml: clients/testdata/java/pom.xml
 bin/kafka/pom.xml: clients/conformance/testdata/pom.xml
 bin/connect/pom.xml: clients/conformance/testdata/connect.pom.xml
 bin/mns/pom.xml: clients/testdata/mns/pom.xml
-bin/kafka/pom.xml bin/connect/pom.xml bin/mns/pom.xml:
+bin/elasticmq/pom.xml: clients/messaging/testdata/elasticmq.pom.xml
+bin/kafka/pom.xml bin/connect/pom.xml bin/mns/pom.xml bin/elasticmq/pom.xml:
 	rm -rf $(@D)
 	mvn -q -B -f $< dependency:copy-dependencies -DoutputDirectory="$(CURDIR)/$(@D)"
 	cp $< $@
