@@ -152,8 +152,8 @@ var brokerArrows = map[string]arrow{
 	}},
 
 	"broker/internal/bus": {level: 50, may: []string{
-		"broker/batch", "broker/internal/access", "broker/internal/acl", "broker/internal/forward",
-		"broker/internal/queueing", "broker/internal/quota", "broker/internal/replica", "host",
+		"broker/batch", "broker/internal/access", "broker/internal/acl", "broker/internal/admin",
+		"broker/internal/forward", "broker/internal/queueing", "broker/internal/quota", "broker/internal/replica", "host",
 	}},
 
 	"broker/internal/kafka": {level: 55, may: []string{

@@ -2,7 +2,10 @@ package broker
 
 import (
 	"github.com/weirmq/weir/broker/internal/bus"
+	"github.com/weirmq/weir/broker/internal/queue"
 	"github.com/weirmq/weir/broker/internal/queueing"
+	"github.com/weirmq/weir/broker/internal/share"
+	"github.com/weirmq/weir/host"
 )
 
 // Bus returns what the broker's front ends reach queues through.
@@ -15,3 +18,18 @@ func (b *Broker) BusFor(user string) bus.Client {
 
 // QueueService returns the service behind the bus.
 func (b *Broker) QueueService() *queueing.Service { return b.queues }
+
+// FinishInQueueState marks offsets of a queue that this broker leads as accepted, whether or not its log has them.
+func (b *Broker) FinishInQueueState(sc *host.Scope, topic string, start, end int64) error {
+	t := b.shares.Topics.Live(topic)
+	p, _, err := b.shares.Topics.Lookup(t, 0)
+	if err != nil {
+		return err
+	}
+	writer, _, err := b.shares.Queues().Load(sc, share.QueueGroup{Topic: t.ID}, p)
+	if err != nil {
+		return err
+	}
+	finished := queue.Entry{Range: queue.Range{Start: start, End: end}, Lease: queue.Lease{Count: queue.Done}}
+	return writer.Write(sc, []queue.Entry{finished})
+}

@@ -208,6 +208,51 @@ func TestAMessageStaysWhenItsDeadLetterQueueIsGone(t *testing.T) {
 		return c.Alter(sc, wireTopic, func(*bus.Settings) error { return nil })
 	})
 	require.Equal(t, []string{"b"}, bodiesOf(q.receiveFrom(bus.Queue{Name: "dead"}, 1, 0, time.Second)))
+
+	require.NoError(t, q.try(func(c bus.Client, sc *host.Scope) error { return c.Delete(sc, "dead") }))
+	q.declare("dead", nil)
+	require.NoError(t, q.try(func(c bus.Client, sc *host.Scope) error { // as a startup script does
+		set := bus.DefaultSettings()
+		set.DeadLetter = bus.DeadLetter{Queue: "dead", MaxReceives: 1}
+		_, _, err := c.Declare(sc, wireTopic, set)
+		return err
+	}))
+	q.sendBodies("c")
+	q.receive(1, 0, "c")
+	require.Equal(t, []string{"c"}, bodiesOf(q.receiveFrom(bus.Queue{Name: "dead"}, 1, 0, time.Second)))
+}
+
+func TestANewDelayAppliesToTheMessagesThatWaitInAFIFOQueue(t *testing.T) {
+	q := newQueues(t, 1)
+	q.declare(wireTopic, func(s *bus.Settings) { s.FIFO, s.Delay = true, 15*time.Minute })
+	q.sendBodies("a=1")
+	q.receive(10, time.Hour)
+	get(q, func(c bus.Client, sc *host.Scope) (bus.Info, error) {
+		return c.Alter(sc, wireTopic, func(s *bus.Settings) error {
+			s.Delay = 0
+			return nil
+		})
+	})
+	q.sendBodies("b=1")
+	q.receive(10, time.Hour, "a=1", "b=1")
+}
+
+func TestMessagesAtReusedOffsetsAreDelivered(t *testing.T) {
+	for _, disturbance := range disturbances {
+		t.Run(disturbance.name, func(t *testing.T) {
+			q := newQueues(t, 3)
+			q.declare(wireTopic, nil)
+			q.sendBodies("accepted", "held")
+			q.accept(q.receive(2, time.Hour, "accepted", "held")[0])
+			// The state is as if two more messages had been accepted, which the log then lost.
+			require.NoError(t, q.w.Do(q.owner().m, func(_ host.Host, sc *host.Scope) error {
+				return q.owner().b.FinishInQueueState(sc, wireTopic, 2, 4)
+			}))
+			disturbance.do(q)
+			q.sendBodies("a", "b", "c")
+			q.receive(10, time.Hour, "a", "b", "c")
+		})
+	}
 }
 
 func TestFIFOKeysAndDeduplicationOutliveTheirLeader(t *testing.T) {

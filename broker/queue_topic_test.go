@@ -47,6 +47,7 @@ func TestQueueDeclarations(t *testing.T) {
 	for name, want := range map[string]error{
 		wireTopic: bus.ErrConflict, "plain": bus.ErrConflict, "a_fifo": bus.ErrInvalid, "": bus.ErrInvalid,
 		"__delay": bus.ErrInvalid, "__share_group_state": bus.ErrInvalid, "__consumer_offsets": bus.ErrInvalid,
+		"mqtt": bus.ErrInvalid, "mqtt_retained": bus.ErrInvalid,
 	} {
 		_, _, err := declare(name, other)
 		require.ErrorIs(t, err, want, name)

@@ -149,12 +149,16 @@ func (k *Keys) current() *keyIndex {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if k.index.Load().version < version {
-		k.deps.Member.Meta.Read(func(state *metadata.State) { k.index.Store(indexKeys(state.Entities())) })
+		k.deps.Member.Meta.Read(func(state *metadata.State) { k.index.Store(k.index.Load().update(state.Entities())) })
 	}
 	return k.index.Load()
 }
 
-func indexKeys(table *metadata.Entities) *keyIndex {
+// update reads the users again only if one has changed.
+func (old *keyIndex) update(table *metadata.Entities) *keyIndex {
+	if table.VersionOf(sasl.UserKind) <= old.version {
+		return &keyIndex{version: table.Version(), users: old.users}
+	}
 	index := &keyIndex{version: table.Version(), users: map[string]string{}}
 	for _, user := range table.Names(sasl.UserKind) {
 		for _, key := range KeysOf(table.Get(sasl.UserKind, user)) {

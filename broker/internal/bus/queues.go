@@ -1,13 +1,22 @@
 package bus
 
 import (
+	"fmt"
 	"slices"
 	"time"
 
 	"github.com/weirmq/weir/broker/internal/acl"
+	"github.com/weirmq/weir/broker/internal/admin"
 	"github.com/weirmq/weir/broker/internal/queueing"
 	"github.com/weirmq/weir/broker/internal/quota"
+	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/host"
+)
+
+// MQTT's topics. They cannot be declared, because a queue would delete records that MQTT's sessions still need.
+const (
+	MQTTTopic         = "mqtt"
+	MQTTRetainedTopic = "mqtt.retained"
 )
 
 // Declare creates a queue, and reports whether it did. If the name is taken it returns what exists: with ErrConflict
@@ -19,6 +28,10 @@ func (c Client) Declare(sc *host.Scope, name string, s Settings) (_ Info, create
 	}
 	if err := c.authorizeTarget("DeclareQueue", s.DeadLetter); err != nil {
 		return Info{}, false, err
+	}
+	if key := admin.NameKey(name); key == admin.NameKey(MQTTTopic) || key == admin.NameKey(MQTTRetainedTopic) {
+		return Info{}, false, replica.Explain(ErrInvalid, fmt.Sprintf(
+			"the name %s is reserved for MQTT's messages; choose another, or receive from it without creating it", name))
 	}
 	return c.service.Declare(sc, name, s)
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/weirmq/weir/broker/batch"
 	"github.com/weirmq/weir/broker/internal/admin"
+	"github.com/weirmq/weir/broker/internal/bus"
 	"github.com/weirmq/weir/broker/internal/forward"
 	"github.com/weirmq/weir/broker/internal/mqttproto"
 	"github.com/weirmq/weir/broker/internal/mqttsession"
@@ -18,9 +19,9 @@ import (
 // The topics of MQTT. Each is created on first use.
 const (
 	// MessageTopic has a record for each message, whose key is its MQTT topic.
-	MessageTopic = "mqtt"
+	MessageTopic = bus.MQTTTopic
 	// RetainedTopic is compacted, and has a copy of each retained message in partition 0.
-	RetainedTopic = "mqtt.retained"
+	RetainedTopic = bus.MQTTRetainedTopic
 	// SessionTopic is internal.
 	SessionTopic = "__mqtt_sessions"
 )

@@ -81,6 +81,15 @@ func (l *Ledger) Apply(change Entry) {
 	}
 }
 
+// Truncate forgets the offsets from end on, which the log has lost and will give to other records.
+func (l *Ledger) Truncate(end int64) {
+	if end >= l.Next {
+		return
+	}
+	l.Apply(Entry{Range{end, l.Next}, Lease{Count: Done}})
+	l.Next, l.Purged = end, min(l.Purged, end)
+}
+
 // appendEntry merges e with an equal predecessor.
 func appendEntry(list []Entry, e Entry) []Entry {
 	if n := len(list); n > 0 && list[n-1].End == e.Start && list[n-1].Lease == e.Lease {

@@ -216,7 +216,7 @@ func (s *Service) Declare(sc *host.Scope, name string, set Settings) (_ Info, cr
 		case !sameSettings(info.Settings, set):
 			return info, false, replica.Explain(ErrConflict, fmt.Sprintf("the queue %q exists with other settings", name))
 		default:
-			return info, false, nil
+			return info, false, s.reconnectDeadLetters(sc, name, set.DeadLetter.Queue)
 		}
 		t, err := s.create(sc, name, set)
 		if err == nil {
@@ -226,6 +226,21 @@ func (s *Service) Declare(sc *host.Scope, name string, set Settings) (_ Info, cr
 			return Info{}, false, translate(err)
 		}
 	}
+}
+
+// reconnectDeadLetters makes a repeated declaration reach a dead-letter queue that was deleted and created anew.
+func (s *Service) reconnectDeadLetters(sc *host.Scope, name, deadLetters string) error {
+	source, target := s.deps.Topics.Live(TopicName(name)), s.deps.Topics.Live(TopicName(deadLetters))
+	if source == nil || target == nil || slices.Equal(queueOf(source).DeadLetterID, target.ID[:]) {
+		return nil
+	}
+	_, err := s.Alter(sc, name, func(*Settings) error { return nil }, func(current DeadLetter) error {
+		if current.Queue != deadLetters { // the caller may write only to the one that it named
+			return ErrConflict
+		}
+		return nil
+	})
+	return err
 }
 
 func (s *Service) create(sc *host.Scope, name string, set Settings) (_ *replica.Topic, err error) {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/weirmq/weir/broker/batch"
 	"github.com/weirmq/weir/broker/internal/forward"
+	"github.com/weirmq/weir/broker/internal/topicconfig"
 )
 
 // The headers of this package (docs/format/queues.md). Their values are text, for the sake of Kafka's consumers.
@@ -56,13 +57,19 @@ func numberHeader(r *batch.Record, key string, missing int64) int64 {
 }
 
 // dueOf returns when a record of a declared queue is due, or 0. Kafka's producers may have written its header.
-func dueOf(r *batch.Record) int64 {
+func dueOf(q *topicconfig.Queue, r *batch.Record) int64 {
 	delay := numberHeader(r, headerDelay, 0)
+	if q.FIFO { // as in SQS, a new delay applies to the messages that wait, so none is due before an earlier one
+		delay = delayOf(q)
+	}
 	if delay <= 0 {
 		return 0
 	}
 	return r.Timestamp + min(delay, atLeastMs(DelayMax))
 }
+
+// delayOf rounds a queue's delay up, as atLeastMs does.
+func delayOf(q *topicconfig.Queue) int64 { return q.Delay + min(q.Delay, 1) }
 
 func newNumberHeader(key string, n int64) batch.Header {
 	return batch.Header{Key: key, Value: strconv.AppendInt(nil, n, 10)}

@@ -85,7 +85,7 @@ func (u *unit) planMove(p *policy, r *batch.Record, reason queue.Reason, now int
 	m.copy.Headers = append(m.copy.Headers, batch.Header{Key: headerID, Value: hex.AppendEncode(nil, id[:])},
 		newNumberHeader(headerSent, numberHeader(r, headerSent, r.Timestamp)))
 	if reason == queue.Delayed {
-		due := dueOf(r)
+		due := dueOf(p.settings, r)
 		m.to = forward.Partition{Topic: p.delays, Index: delayLevel(due - now)}
 		m.copy.Headers = append(m.copy.Headers, newNumberHeader(headerDue, due), newNumberHeader(headerSpilled, r.Offset),
 			batch.Header{Key: headerTarget, Value: hex.AppendEncode(nil, partitionBytes(u.address()))})

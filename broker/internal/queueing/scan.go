@@ -222,7 +222,7 @@ func (u *unit) inspect(p *policy, offset, now int64) (queue.Record, bool) {
 	case numberHeader(r, headerSpilled, queue.MaxOffset) < u.d.Purged: // it was away during the purge
 		return queue.Record{Gap: 1}, true
 	}
-	out := queue.Record{Size: sizeOf(r), Due: dueOf(r)}
+	out := queue.Record{Size: sizeOf(r), Due: dueOf(p.settings, r)}
 	if p.FIFO {
 		out.Key = hashKey(r.Key)
 	}
@@ -296,7 +296,7 @@ func (u *unit) stats(sc *host.Scope, s *search) (stats Stats, _ error) {
 	}
 	delayed := int64(0)
 	if s.settings.Declared() {
-		delayed = u.countDelayed(sc, s.until, max(next, end-sampleRecords), end)
+		delayed = u.countDelayed(sc, s, max(next, end-sampleRecords), end)
 	}
 	stats.Visible += unseen - delayed
 	stats.Delayed += delayed
@@ -304,12 +304,12 @@ func (u *unit) stats(sc *host.Scope, s *search) (stats Stats, _ error) {
 }
 
 // countDelayed returns how many records of a range are not due, as far as a few reads show.
-func (u *unit) countDelayed(sc *host.Scope, until host.Time, from, end int64) (n int64) {
+func (u *unit) countDelayed(sc *host.Scope, s *search, from, end int64) (n int64) {
 	var w window
-	for reads := 0; from < end && reads < sampleReads && u.read(sc, until, &w, from, aheadBytes) == nil; reads++ {
+	for reads := 0; from < end && reads < sampleReads && u.read(sc, s.until, &w, from, aheadBytes) == nil; reads++ {
 		now := u.wall()
 		for i := range w.records {
-			if r := &w.records[i]; r.Offset < end && dueOf(r) > now {
+			if r := &w.records[i]; r.Offset < end && dueOf(s.settings, r) > now {
 				n++
 			}
 		}

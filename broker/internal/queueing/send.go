@@ -105,11 +105,11 @@ func checkMessage(q *topicconfig.Queue, m *Message) error {
 
 func (s *Service) recordOf(q *topicconfig.Queue, m *Message) batch.Record {
 	r := batch.Record{Key: m.Key, Value: m.Body, Headers: slices.Clip(m.Headers)}
-	delay := q.Delay + min(q.Delay, 1) // as atLeastMs
-	if m.Delay != nil && !q.FIFO {
+	delay := delayOf(q)
+	if m.Delay != nil {
 		delay = atLeastMs(*m.Delay)
 	}
-	if delay > 0 {
+	if delay > 0 && !q.FIFO {
 		r.Headers = append(r.Headers, newNumberHeader(headerDelay, delay))
 	}
 	if q.FIFO {

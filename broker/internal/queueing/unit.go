@@ -117,7 +117,7 @@ func (u *unit) watch(parker host.Parker) (stop func()) {
 
 func (u *unit) load(sc *host.Scope) {
 	p := u.partition
-	writer, ledger, err := u.deps.State.Load(sc, share.QueueGroup{Topic: p.TopicID(), Name: u.group}, p.Index, p.Epoch)
+	writer, ledger, err := u.deps.State.Load(sc, share.QueueGroup{Topic: p.TopicID(), Name: u.group}, p)
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	u.running = false

@@ -2,8 +2,10 @@ package replica
 
 import (
 	"errors"
+	"slices"
 	"time"
 
+	"github.com/weirmq/weir/broker/partition"
 	"github.com/weirmq/weir/host"
 )
 
@@ -21,6 +23,18 @@ const (
 func (p *Partition) Bounds() (start, end int64, _ error) {
 	m, err := p.marks(-1, true)
 	return m.logStart, m.end, err
+}
+
+// LatestEpochs returns where up to n earlier leader epochs with records begin, and where this one does.
+func (p *Partition) LatestEpochs(n int) []partition.EpochStart {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	epochs := p.log.State().Epochs()
+	epochs = slices.Clone(epochs[max(0, len(epochs)-n):])
+	if p.log.State().LeaderEpoch() < p.Epoch {
+		epochs = append(epochs, partition.EpochStart{Epoch: p.Epoch, Start: p.log.LogEnd()})
+	}
+	return epochs
 }
 
 // Watch unparks parker whenever the partition grows, is trimmed or closes, until stop is called.

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/weirmq/weir/broker/internal/queue"
+	"github.com/weirmq/weir/broker/partition"
 )
 
 // QueueGroup names the consumers of a topic that is read as a queue. These groups have a table of their own, so no
@@ -31,13 +32,14 @@ type queueCommand struct {
 	kind  kind
 	group QueueGroup
 
-	partition   int32         // load, write
-	leaderEpoch int32         // load
-	stateEpoch  uint64        // write
-	sequence    uint64        // write
-	changes     []queue.Entry // write
-	expires     int64         // create, delete
-	starts      []int64       // create: by partition
+	partition   int32                  // load, write
+	leaderEpoch int32                  // load
+	epochs      []partition.EpochStart // load: the log's latest, ascending
+	stateEpoch  uint64                 // write
+	sequence    uint64                 // write
+	changes     []queue.Entry          // write
+	expires     int64                  // create, delete
+	starts      []int64                // create: by partition
 }
 
 // queueTable is the part of a store that holds queue groups.
@@ -152,11 +154,26 @@ func (s *store) loadQueue(c *queueCommand) result {
 	if c.leaderEpoch < p.leaderEpoch {
 		return result{verdict: fenced}
 	}
+	if p.stateEpoch != 0 {
+		t.truncate(p, c.epochs)
+	}
 	s.lastEpoch++
 	p.leaderEpoch, p.stateEpoch, p.sequence = c.leaderEpoch, s.lastEpoch, 0
 	ledger := p.Ledger
 	ledger.Open = slices.Clone(ledger.Open)
 	return result{entry: entry{stateEpoch: p.stateEpoch}, ledger: &ledger}
+}
+
+// truncate cuts a ledger back to where the epoch of its last writer ends. That changes nothing unless recovery has
+// dropped the log's tail, whose offsets then belong to new records (rule 77).
+func (t *queueTable) truncate(p *queuePartition, epochs []partition.EpochStart) {
+	next := slices.IndexFunc(epochs, func(e partition.EpochStart) bool { return e.Epoch > p.leaderEpoch })
+	if next < 0 {
+		return
+	}
+	t.entries -= len(p.Open)
+	p.Truncate(epochs[next].Start)
+	t.entries += len(p.Open)
 }
 
 func (t *queueTable) write(c *queueCommand) verdict {
@@ -264,6 +281,10 @@ func (c *queueCommand) encode() []byte {
 	for _, start := range c.starts {
 		p = binary.AppendUvarint(p, uint64(start))
 	}
+	p = binary.AppendUvarint(p, uint64(len(c.epochs)))
+	for _, e := range c.epochs {
+		p = appendNumbers(p, uint64(e.Epoch), uint64(e.Start))
+	}
 	return endFrame(p)
 }
 
@@ -284,6 +305,9 @@ func decodeQueueCommand(p []byte) (queueCommand, error) {
 	}
 	for n := r.count(); n > 0 && !r.bad; n-- {
 		c.starts = append(c.starts, r.offset())
+	}
+	for n := r.count(); n > 0 && !r.bad; n-- {
+		c.epochs = append(c.epochs, partition.EpochStart{Epoch: r.index(), Start: r.offset()})
 	}
 	return c, r.finish()
 }

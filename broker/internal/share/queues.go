@@ -23,6 +23,10 @@ var (
 // queueCallsMax bounds a broker's commands in flight. It is below what the owners' endpoint admits.
 const queueCallsMax = 1024
 
+// queueEpochsMax is how many leader epochs with records may follow a lost tail before the queue is next loaded. A declared
+// queue with records is loaded in each epoch.
+const queueEpochsMax = 16
+
 // Queues stores the delivery state of queue groups, beside that of Kafka's share groups. It needs feature level 6,
 // and may be called on any broker.
 type Queues struct {
@@ -41,13 +45,15 @@ type QueueWriter struct {
 	Crowded bool
 }
 
-// Load returns the durable state of a partition, which no earlier QueueWriter can change any more.
-func (q *Queues) Load(sc *host.Scope, g QueueGroup, partition, leaderEpoch int32) (*QueueWriter, queue.Ledger, error) {
-	r, err := q.send(sc, &queueCommand{kind: kindQueueLoad, group: g, partition: partition, leaderEpoch: leaderEpoch})
+// Load returns the durable state of a partition that this broker leads. No earlier QueueWriter can change it any more.
+func (q *Queues) Load(sc *host.Scope, g QueueGroup, p *replica.Partition) (*QueueWriter, queue.Ledger, error) {
+	r, err := q.send(sc, &queueCommand{
+		kind: kindQueueLoad, group: g, partition: p.Index, leaderEpoch: p.Epoch, epochs: p.LatestEpochs(queueEpochsMax),
+	})
 	if err != nil {
 		return nil, queue.Ledger{}, err
 	}
-	write := queueCommand{kind: kindQueueWrite, group: g, partition: partition, stateEpoch: r.stateEpoch}
+	write := queueCommand{kind: kindQueueWrite, group: g, partition: p.Index, stateEpoch: r.stateEpoch}
 	return &QueueWriter{q: q, command: write, Crowded: r.crowded}, r.ledger, nil
 }
 

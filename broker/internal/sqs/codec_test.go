@@ -223,3 +223,21 @@ func BenchmarkBatchOfTen(b *testing.B) {
 		jsonResponse(statusOK, &out)
 	}
 }
+
+func TestABatchFailsAsAWholeOnlyIfTheBrokerFailedEveryEntry(t *testing.T) {
+	for name, c := range map[string]struct {
+		entries []error
+		want    error
+	}{
+		"all unavailable": {[]error{errBusy, errBusy}, errBusy},
+		"one stored":      {[]error{errBusy, nil}, nil},
+		"one invalid":     {[]error{errBusy, bus.ErrInvalid}, nil},
+		"all invalid":     {[]error{bus.ErrInvalid}, nil},
+	} {
+		out := newBatchResult[entryID](len(c.entries))
+		for _, err := range c.entries {
+			out.add(entryID{}, entryID{}, err)
+		}
+		require.Equal(t, c.want, out.err(), name)
+	}
+}

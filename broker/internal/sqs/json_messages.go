@@ -215,10 +215,13 @@ type failedEntry struct {
 type batchResult[Result sendResult | entryID] struct {
 	Successful []Result
 	Failed     []failedEntry
+
+	serverFaults int
+	lastFault    error
 }
 
 func newBatchResult[Result sendResult | entryID](entries int) *batchResult[Result] {
-	return &batchResult[Result]{make([]Result, 0, entries), []failedEntry{}}
+	return &batchResult[Result]{Successful: make([]Result, 0, entries), Failed: []failedEntry{}}
 }
 
 func (b *batchResult[Result]) add(id entryID, result Result, err error) {
@@ -228,6 +231,18 @@ func (b *batchResult[Result]) add(id entryID, result Result, err error) {
 	}
 	r := refusalOf(err)
 	b.Failed = append(b.Failed, failedEntry{id, r.isSendersFault(), r.sqs, r.message})
+	if !r.isSendersFault() {
+		b.serverFaults++
+		b.lastFault = err
+	}
+}
+
+// err fails the whole request if the broker has failed every entry, because SDKs retry a request but not an entry.
+func (b *batchResult[Result]) err() error {
+	if b.serverFaults < len(b.Successful)+len(b.Failed) {
+		return nil
+	}
+	return b.lastFault
 }
 
 func sendMessageBatch(k *call, in *batchRequest[sendEntry]) (*batchResult[sendResult], error) {
@@ -239,7 +254,7 @@ func sendMessageBatch(k *call, in *batchRequest[sendEntry]) (*batchResult[sendRe
 	for i, result := range results {
 		out.add(result.entryID, result, outcomes[i].Err)
 	}
-	return out, err
+	return out, cmp.Or(err, out.err())
 }
 
 type receiveRequest struct {
@@ -419,5 +434,5 @@ func settleBatch(
 	for i, e := range in.Entries {
 		out.add(e.entryID, e.entryID, list[i].err)
 	}
-	return out, nil
+	return out, out.err()
 }
