@@ -13,6 +13,7 @@ type Features struct {
 	Assignments *AssignmentHistory   `json:"assignments,omitempty"`
 	Sessions    *FetchSessionHistory `json:"fetch_sessions,omitempty"`
 	Access      *AccessHistory       `json:"access,omitempty"`
+	Queues      *QueueHistory        `json:"queues,omitempty"`
 	// Tasks is the history of a streams group. An active task is its input partition; a standby task is a partition of
 	// a made-up topic for its process.
 	Tasks *AssignmentHistory `json:"tasks,omitempty"`
@@ -33,6 +34,9 @@ func features(h *History, v *Verdict) {
 	}
 	if f.Shares != nil {
 		checkShares(h, v)
+	}
+	if f.Queues != nil {
+		checkQueues(f.Queues, v)
 	}
 	if f.Assignments != nil {
 		checkAssignments(h, f.Assignments, v, assignmentWork{WorkHandovers, WorkMembersExpired, WorkStaleRefused})
@@ -81,5 +85,6 @@ type Falsification struct {
 // acknowledged produce.
 func Falsifications() []Falsification {
 	return slices.Concat(logFalsifications(), keyedFalsifications(), shareFalsifications(), assignmentFalsifications(),
+		queueFalsifications(),
 		fetchSessionFalsifications(), churnFalsifications(), accessFalsifications())
 }
