@@ -193,7 +193,10 @@ var arrows = withBrokerArrows(map[string]arrow{
 	"node": {level: 59, below: true},
 
 	// The simulated machine stays small, so that every package's tests may use it.
-	"sim":            {level: 60, may: []string{"host", "internal/dnscache", "objectstore", "fault"}},
+	"sim": {level: 60, may: []string{"host", "internal/dnscache", "objectstore", "fault"}},
+	"sim/internal/queueclient": {level: 60, may: []string{
+		"check", "host", "internal/httpwire", "internal/httpwire/simhttp",
+	}},
 	"sim/workload":   {level: 61, below: true},
 	"sim/cluster":    {level: 62, below: true},
 	"sim/shrink":     {level: 62, below: true},

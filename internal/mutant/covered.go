@@ -31,6 +31,7 @@ func Covered() []Guarded {
 		{Bug{RecoveryNotRenewed, "broker", "#22", "a reassigned WAL recovery resumes its previous attempt"}, "broker",
 			"TestWhoIsAskedForAWALAgainBeginsAnew"},
 	}
+	list = append(list, coveredQueues()...)
 	for _, by := range []struct {
 		in, test string
 		bugs     []Bug

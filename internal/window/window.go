@@ -28,6 +28,9 @@ const (
 	ShareAcquired ID = "share.acquired" // a fetch has locked records; the leader has not checked its fence
 	ShareStored   ID = "share.stored"   // the owner of the state has responded; the leader has not applied that
 
+	QueueDecided ID = "queue.decided"  // a leader has changed leases or accepted messages; that is not stored
+	QueueMoveDue ID = "queue.move-due" // the state before a dead or delayed message's move is stored; its copy is not
+
 	TrimDecided   ID = "trim.decided"   // the limits were read; the new log start offset is not proposed
 	TrimCommitted ID = "trim.committed" // metadata has it; the partition still serves the deleted records
 

@@ -75,6 +75,7 @@ func Draw(seed uint64) workload.Settings {
 	drawOutage(workload.Stream(seed, "outage", 0), &s)
 	s.DrawProducerExpiration(seed)
 	s.DrawWALStore(seed)
+	drawTopicMoves(workload.Stream(seed, "queue moves", 0), &s, s.QueueTopics())
 	strikes := s.Cluster.Strikes
 	slices.SortStableFunc(strikes, func(a, b workload.Strike) int { return cmp.Compare(a.At, b.At) })
 	return s

@@ -118,9 +118,10 @@ func (s *Settings) securityFlags() (flags securityFlags, enabled bool) {
 	return flags, true
 }
 
-// Secure returns the configuration of a node that is about to start, with ACLs and a SASL listener if the run has
-// access control. The clients of other features stay on the plaintext listener, where they are super users.
+// Secure returns the configuration of a node that is about to start, with the listeners of the run's features, and with
+// ACLs if it has access control. The clients of other features do not log in, and are super users.
 func (c *Crowd) Secure(cfg node.Config) node.Config {
+	c.settings.serveQueues(&cfg)
 	flags, enabled := c.settings.securityFlags()
 	if !enabled {
 		return cfg

@@ -120,6 +120,7 @@ func windowGroups() []windowGroup {
 			reachable: func(s *Settings) bool { return s.Cluster.UpgradeAt > 0 }},
 		{windows: []window.ID{window.ScaleConfirmed}, aims: 2, onlyCluster: true,
 			reachable: func(s *Settings) bool { return s.Cluster.Fleet != nil }},
+		{windows: []window.ID{window.QueueDecided, window.QueueMoveDue}, reachable: withFeature(queueFeature()), aims: 3},
 	}
 }
 

@@ -17,10 +17,12 @@ type durableSet struct {
 	n     int                   // that are durable
 	edge  map[string][]byte     // by file: the bytes just before the next write, should a token span two
 	first func(check.Value)     // is called with each that becomes durable; nil = nobody wants to know
+	// writes counts, for the values that are its keys, how often each has become durable.
+	writes map[check.Value]int
 }
 
 func newDurableSet() *durableSet {
-	return &durableSet{since: map[int32][]host.Time{}, edge: map[string][]byte{}}
+	return &durableSet{since: map[int32][]host.Time{}, edge: map[string][]byte{}, writes: map[check.Value]int{}}
 }
 
 // at returns when the value was first durable, 0 for never.
@@ -33,6 +35,9 @@ func (s *durableSet) at(v check.Value) host.Time {
 }
 
 func (s *durableSet) add(v check.Value, now host.Time) {
+	if _, counted := s.writes[v]; counted {
+		s.writes[v]++
+	}
 	if s.at(v) != 0 {
 		return
 	}

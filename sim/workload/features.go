@@ -50,6 +50,7 @@ func init() {
 		offsetsTopicFeature(),
 		brokerDefaultsFeature(),
 		streamsGroupFeature(),
+		queueFeature(),
 	}
 }
 

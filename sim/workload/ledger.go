@@ -10,6 +10,7 @@ import (
 	"github.com/weirmq/weir/check"
 	"github.com/weirmq/weir/fsck"
 	"github.com/weirmq/weir/sim"
+	"github.com/weirmq/weir/sim/internal/queueclient"
 )
 
 // Ledger is every batch that was acknowledged, on any topic. Each audit holds it against what fsck finds.
@@ -63,6 +64,9 @@ func BucketImage(w *sim.World) fsck.Bucket { return bucketImage{w} }
 
 // Acked notes a batch that a client heard is in the log.
 func (l *Ledger) Acked(op *check.Op) {
+	if op.Offset == unknownOffset {
+		return
+	}
 	l.acked = append(roomFor(l.acked, 1), ackedBatch{op.Partition, op.Offset, op.Values})
 }
 
@@ -94,6 +98,7 @@ func (l *Ledger) judge(report *fsck.Report, when string) {
 			l.crowd.trims.observe(s.Partition, s.LogStart) // checks it against the retention limits
 		}
 	}
+	l.judgeQueues(report.Streams, when)
 	removed := l.crowd.removals()
 	for _, b := range l.acked {
 		log := l.logs[b.partition]
@@ -126,7 +131,7 @@ func (log *auditLog) at(offset int64, audit int32) check.Value {
 
 // batch takes one batch that an audit found. What is in objects never changes and is read once.
 func (l *Ledger) batch(b fsck.Batch) {
-	if b.Topic == "" || isInternal(b.Topic) {
+	if b.Topic == "" || isStateLog(b.Topic) {
 		return
 	}
 	p := check.Partition{Topic: b.Topic, Index: b.Partition}
@@ -165,8 +170,11 @@ func (l *Ledger) batch(b fsck.Batch) {
 	}
 }
 
-// isInternal reports whether a topic is a coordinator's log, which holds no record batches.
+// isInternal reports whether only brokers write to a topic.
 func isInternal(topic string) bool { return strings.HasPrefix(topic, "__") }
+
+// isStateLog reports whether a topic is a coordinator's log, which holds no record batches.
+func isStateLog(topic string) bool { return isInternal(topic) && topic != queueclient.DelayTopic }
 
 // removals are the acknowledged records that the broker was allowed to remove at some time.
 type removals struct {

@@ -144,7 +144,7 @@ type storedBatch struct {
 
 func (d *lossDrill) survey() (batches []storedBatch, report *fsck.Report) {
 	report = d.t.Look(fsck.Options{Batch: func(b fsck.Batch) {
-		if b.Topic != "" && !isInternal(b.Topic) {
+		if b.Topic != "" && !isStateLog(b.Topic) {
 			header := batch.Batch(b.Data)
 			batches = append(batches, storedBatch{
 				check.Partition{Topic: b.Topic, Index: b.Partition}, b.Base, b.Base + int64(b.Count), header.ProducerID(),

@@ -9,6 +9,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/weirmq/weir/check"
 	"github.com/weirmq/weir/host"
@@ -16,6 +17,7 @@ import (
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/metadata/metadatapb"
 	"github.com/weirmq/weir/sim"
+	"github.com/weirmq/weir/sim/internal/queueclient"
 	"github.com/weirmq/weir/wal/objectwal"
 )
 
@@ -32,12 +34,14 @@ type backup struct {
 	acked   []ackedBatch
 	streams map[check.Partition]uint64
 	removed removals
+	// messages must be in their queues for as long as a drill can take.
+	messages []queueclient.Stored
 }
 
 // newBackup copies the bucket. The ledger must have just been audited, which settles what retention has removed.
 func newBackup(c *Crowd, ledger *Ledger, stopped bool) *backup {
 	return &backup{at: c.w.Now(), stopped: stopped, objects: copyBucket(c.w), acked: slices.Clone(ledger.acked),
-		streams: ledger.streams, removed: c.removals()}
+		streams: ledger.streams, removed: c.removals(), messages: storedMessages(c, time.Hour)}
 }
 
 func copyBucket(w *sim.World) map[string][]byte {

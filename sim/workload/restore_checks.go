@@ -44,6 +44,9 @@ func (d *restoreDrill) checkService() error {
 	if err := d.onEachLog("read", logs, d.checkRecords); err != nil {
 		return err
 	}
+	if err := d.judgeQueues(logs); err != nil {
+		return err
+	}
 	if err := d.checkGroupOffsets(); err != nil {
 		return err
 	}

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"reflect"
 	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -33,7 +34,9 @@ func catalogOf(s *metadata.State) catalog {
 		}
 		topics[t.Name] = catalogEntry{t.ID, int32(len(t.Streams)), map[string]string{}}
 		for _, c := range t.Configs {
-			topics[t.Name].settings[c.Key] = c.Value
+			if !strings.HasPrefix(c.Key, "queue.") { // which Kafka clients cannot see
+				topics[t.Name].settings[c.Key] = c.Value
+			}
 		}
 	}
 	return topics

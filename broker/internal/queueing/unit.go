@@ -9,6 +9,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/broker/internal/share"
 	"github.com/weirmq/weir/host"
+	protocol "github.com/weirmq/weir/internal/window" // window is a type here
 )
 
 // unitBytes estimates the heap of a unit that holds nothing.
@@ -182,8 +183,10 @@ type stateWrite struct {
 // write is the unit's task while writes are wanted.
 func (u *unit) write(sc *host.Scope) {
 	for w, more := u.beginWrite(); more; w, more = u.beginWrite() {
+		protocol.Enter(u.h, protocol.QueueDecided)
 		if u.endWrite(&w, u.writer.Write(sc, w.changes)) {
 			for _, m := range w.moves {
+				protocol.Enter(u.h, protocol.QueueMoveDue)
 				u.beginMove(m)
 			}
 		}

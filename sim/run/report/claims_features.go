@@ -110,6 +110,17 @@ var featureClaims = []claim{{
 	faults:  []faultClass{crashes, network, pauses},
 	mutants: []mutant.ID{mutant.ShareAckBeforeDurable},
 }, {
+	ID: "queues", Title: "A queue keeps each confirmed message until it is deleted", Checker: "Message ledger",
+	Method: "SQS and MNS clients use any broker. A confirmed message must be delivered, dead-lettered or expired, and " +
+		"never come early, within another's lease, out of FIFO order or after its deletion.",
+	Checkers: []string{
+		"history:QueueLost", "history:QueueReturned", "history:QueueTwoHolders", "history:QueueDuplicated",
+		"history:QueueOrder", "history:QueueEarly", "history:QueueOverdue", "history:QueueReceipt",
+	},
+	Unit: "deleted messages", checked: work(check.WorkQueueDeleted),
+	faults:  []faultClass{crashes, network, pauses, clocks},
+	mutants: []mutant.ID{mutant.QueueLeaseUnstored},
+}, {
 	ID: "sessions", Title: "A fetch session omits only what has not changed", Checker: "Session model",
 	Method: "An incremental response must have every partition with new records, a new watermark or an error. " +
 		"A wrong session epoch must be refused, and no partition may starve.",

@@ -1,0 +1,74 @@
+package mutant
+
+// The mutants of queues, and of forwarding to a partition's leader.
+const (
+	ForwardRetryResequenced ID = "forward-retry-resequenced"
+	ForwardEpochKept        ID = "forward-epoch-kept"
+	ForwardBatchRefused     ID = "forward-batch-refused"
+	ForwardUnknownIsFailure ID = "forward-unknown-is-failure"
+	ForwardPollsShareCalls  ID = "forward-polls-share-calls"
+
+	QueueFanOutEarly        ID = "queue-fan-out-early"
+	QueueLeaseUnstored      ID = "queue-lease-unstored"
+	QueueReplyBeforeDurable ID = "queue-reply-before-durable"
+	QueueStaleReceipt       ID = "queue-stale-receipt"
+	QueueDiscardsAtCount    ID = "queue-discards-at-count"
+	QueueAcceptsBeforeMove  ID = "queue-accepts-before-move"
+	QueueStartsAtLatest     ID = "queue-starts-at-latest"
+	QueueInheritsRetention  ID = "queue-inherits-retention"
+	QueueTrimsKafkaTopic    ID = "queue-trims-kafka-topic"
+	QueueTrimsLeased        ID = "queue-trims-leased"
+	QueueBindingsStale      ID = "queue-bindings-stale"
+	QueueReceiptOfAnyTopic  ID = "queue-receipt-of-any-topic"
+	QueueKeyUnblocked       ID = "queue-key-unblocked"
+	QueueDedupForgotten     ID = "queue-dedup-forgotten"
+	QueueDelayShort         ID = "queue-delay-short"
+	QueueAlteredByKafka     ID = "queue-altered-by-kafka"
+	QueueTargetUnchecked    ID = "queue-target-unchecked"
+)
+
+const (
+	inForward  = "broker/internal/forward"
+	inQueue    = "broker/internal/queue"
+	inQueueing = "broker/internal/queueing"
+)
+
+func queues() []Bug {
+	return []Bug{
+		{ForwardBatchRefused, inForward, "rule 70", "an oversized record fails the others of its batch"},
+		{QueueFanOutEarly, inQueueing, "rule 82", "a publication is confirmed when its first copy is durable"},
+		{QueueLeaseUnstored, inQueue, "rule 77", "a new leader finds every lease ended"},
+		{QueueReplyBeforeDurable, inQueueing, "rule 77", "a lease or a deletion is confirmed before it is durable"},
+		{QueueStaleReceipt, inQueue, "rule 78", "the receipt of an earlier delivery changes a lease"},
+		{QueueDiscardsAtCount, inQueue, "rule 78", "a message is dropped after five deliveries"},
+		{QueueAcceptsBeforeMove, inQueue, "rule 79", "a dead letter is finished in its queue before its copy is stored"},
+		{QueueStartsAtLatest, inQueueing, "rule 81", "a queue without state starts at the end of its log"},
+		{QueueTrimsKafkaTopic, inQueueing, "rule 81", "the consumed records of a Kafka topic are deleted"},
+		{QueueTrimsLeased, inQueueing, "rule 81", "a queue deletes records that are delivered and not accepted"},
+		{QueueBindingsStale, inQueueing, "rule 82", "a broker routes by the bindings of its previous publication"},
+		{QueueReceiptOfAnyTopic, inQueueing, "rule 79", "a receipt works in another queue, or a recreated one"},
+		{QueueKeyUnblocked, inQueue, "rule 77", "a FIFO message is delivered while its predecessor is leased"},
+		{QueueDedupForgotten, inQueueing, "rule 80", "a new leader does not read the deduplication ids"},
+		{QueueDelayShort, inQueue, "rule 79", "a delayed message is delivered a second early"},
+	}
+}
+
+// coveredQueues need a lost response between brokers, thousands of clients, or a configuration that seeds do not have.
+func coveredQueues() []Guarded {
+	return []Guarded{
+		{Bug{ForwardRetryResequenced, inForward, "rule 70", "a forwarded batch is retried under a new producer epoch"},
+			"broker", "TestForwardedRecordsAreStoredOnceAndInOrder"},
+		{Bug{ForwardEpochKept, inForward, "rule 70", "the batch after an abandoned one reuses its sequence"},
+			"broker", "TestAnAbandonedBatchHidesNoOther"},
+		{Bug{ForwardUnknownIsFailure, inForward, "rule 71", "a request that may have run is reported as failed"},
+			"broker", "TestAnAbandonedBatchHidesNoOther"},
+		{Bug{ForwardPollsShareCalls, inForward, "rule 71", "long polls count against the limit of other calls"},
+			"broker", "TestIdleReadersKeepNoAppendWaiting"},
+		{Bug{QueueInheritsRetention, "broker/internal/topicconfig", "rule 81", "the default retention applies to queues"},
+			"broker", "TestTheDefaultRetentionSparesQueues"},
+		{Bug{QueueAlteredByKafka, "broker/internal/topicconfig", "rule 81", "AlterConfigs replaces a queue's settings"},
+			"broker", "TestKafkaCannotChangeAQueue"},
+		{Bug{QueueTargetUnchecked, "broker/internal/bus", "rule 81", "a dead-letter queue needs no Write permission"},
+			"broker", "TestQueueCallsNeedTheirACLs"},
+	}
+}

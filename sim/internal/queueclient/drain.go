@@ -1,0 +1,128 @@
+package queueclient
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/weirmq/weir/check"
+)
+
+const (
+	drainPause = 500 * time.Millisecond
+	// drainQuiet exceeds the longest lease or delay of the clients, and the clock error that a run waits out.
+	drainQuiet = 20 * time.Second
+	// shortDelayMax separates the delays that a run waits out from those that it does not.
+	shortDelayMax = time.Minute
+	// longLease, in seconds, is the longest that SQS allows.
+	longLease = 12 * 60 * 60
+)
+
+var errRequest = errors.New("a request failed")
+
+// ExpiryAt returns when the first message of Expiring is past its TTL, or 0 if there is none.
+func (r *Run) ExpiryAt() int64 {
+	for _, s := range r.history.Sends {
+		if s.Queue == Expiring && s.Outcome == check.OK {
+			return s.Return + int64(shortTTL+3*time.Second)
+		}
+	}
+	return 0
+}
+
+// Sweep deletes what each queue delivers now, and returns how many messages that were.
+func (c *Client) Sweep() (n int, _ error) {
+	for _, q := range c.queues {
+		for full := true; full; {
+			if !c.ensure(q) {
+				return n, fmt.Errorf("create %s: %w", q.Name, errRequest)
+			}
+			deliveries, ok := c.receive(q, batchMax, 2, 0)
+			if !ok || !c.delete(q, deliveries...) {
+				return n, fmt.Errorf("consume %s: %w", q.Name, errRequest)
+			}
+			n += len(deliveries)
+			full = len(deliveries) == batchMax
+		}
+	}
+	return n, nil
+}
+
+// Drain deletes messages until the brokers count none that is visible or in flight. It waits some time for confirmed
+// messages that are not counted, and leaves it to the checker to call those lost.
+func (c *Client) Drain() error {
+	for quietSince := c.now(); ; {
+		n, err := c.Sweep()
+		if err != nil {
+			return err
+		}
+		if n > 0 {
+			quietSince = c.now()
+			continue
+		}
+		overdue := c.now()-quietSince > int64(drainQuiet)
+		due := func(s check.QueueSend) bool { return s.Delay <= int64(shortDelayMax) }
+		if overdue || !slices.ContainsFunc(c.history.Pending(c.now()), due) {
+			err := c.requireEmpty()
+			if err == nil {
+				c.history.DrainedAt = c.now()
+			}
+			if err == nil || overdue {
+				return err
+			}
+		}
+		if err := c.Host.Sleep(c.Scope, drainPause); err != nil {
+			return err
+		}
+	}
+}
+
+func (c *Client) requireEmpty() error {
+	const visible, leased = "ApproximateNumberOfMessages", "ApproximateNumberOfMessagesNotVisible"
+	for _, q := range c.queues {
+		resp, res := c.sqs("GetQueueAttributes", q, &request{AttributeNames: []string{visible, leased}})
+		if !c.expect("counting the messages of "+q.Name, res) {
+			return fmt.Errorf("count the messages of %s: %w", q.Name, errRequest)
+		}
+		if resp.Attributes[visible] != "0" || resp.Attributes[leased] != "0" {
+			return fmt.Errorf("%s delivers nothing, and has %v", q.Name, resp.Attributes)
+		}
+	}
+	return nil
+}
+
+// LeaveMessages puts a leased message into one drained queue and a visible one into another, for ReadBack.
+func (c *Client) LeaveMessages() error {
+	leased, kept := message{value: c.NextValue()}, message{value: c.NextValue()}
+	if len(c.send(c.queue(Delayed), []message{leased})) > 0 {
+		return errRequest
+	}
+	if _, ok := c.receive(c.queue(Delayed), batchMax, longLease, 0); !ok {
+		return errRequest
+	}
+	if len(c.send(c.queue(Standard), []message{kept})) > 0 {
+		return errRequest
+	}
+	c.kept = kept.value
+	return nil
+}
+
+// ReadBack looks into every queue, so that the checker sees a deleted or leased message that has come back. It requires
+// the visible message of LeaveMessages.
+func (c *Client) ReadBack() error {
+	for _, q := range c.queues {
+		if !c.ensure(q) {
+			return fmt.Errorf("create %s: %w", q.Name, errRequest)
+		}
+		deliveries, ok := c.receive(q, batchMax, 0, 0)
+		if !ok {
+			return fmt.Errorf("receive from %s: %w", q.Name, errRequest)
+		}
+		isKept := func(d int) bool { return c.history.Deliveries[d].Value == c.kept }
+		if q.Name == Standard && c.kept != 0 && !slices.ContainsFunc(deliveries, isKept) {
+			return fmt.Errorf("%s does not deliver %s", q.Name, c.kept)
+		}
+	}
+	return nil
+}

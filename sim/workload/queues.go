@@ -1,0 +1,283 @@
+package workload
+
+import (
+	"errors"
+	"math/rand/v2"
+	"strconv"
+	"time"
+
+	"github.com/weirmq/weir/broker"
+	"github.com/weirmq/weir/broker/batch"
+	"github.com/weirmq/weir/check"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/httpwire/simhttp"
+	"github.com/weirmq/weir/node"
+	"github.com/weirmq/weir/sim/internal/queueclient"
+)
+
+// The roles of the queue workload, whose clients are in package queueclient.
+const (
+	RoleQueueSender   Role = "queue-sender"
+	RoleQueueReceiver Role = "queue-receiver"
+	RoleQueueOperator Role = "queue-operator" // also the only client of the MNS topic
+)
+
+// The operations of the queue workload. They are stored in plans, and Pick decides their details.
+const (
+	OpQueueSend    OpKind = "queue-send"
+	OpQueueProduce OpKind = "queue-produce" // a Kafka produce to the topic that is consumed as a queue
+	OpQueueReceive OpKind = "queue-receive"
+	OpQueueRequeue OpKind = "queue-requeue" // receives one message many times
+	OpQueueMisuse  OpKind = "queue-misuse"  // of an old receipt, or that of another queue
+	OpQueuePublish OpKind = "queue-publish" // to an MNS topic
+	OpQueueClear   OpKind = "queue-clear"   // purges a queue, or deletes and recreates it
+)
+
+// WorkQueueLevelRefusals counts the requests that a cluster refused before its upgrade.
+const WorkQueueLevelRefusals = "queue requests refused before the upgrade"
+
+const (
+	plainQueuePartitions = 2
+	shareStateTopic      = "__share_group_state"
+)
+
+func queueFeature() *feature {
+	return &feature{
+		name:  "queues",
+		roles: []Role{RoleQueueSender, RoleQueueReceiver, RoleQueueOperator},
+		ops: []OpKind{
+			OpQueueSend, OpQueueProduce, OpQueueReceive, OpQueueRequeue, OpQueueMisuse, OpQueuePublish, OpQueueClear,
+		},
+		work: []string{
+			check.WorkQueueDeleted, check.WorkQueueRedelivered, check.WorkQueueDelayed, check.WorkQueueDeadLetters,
+			check.WorkQueueOrdered, check.WorkQueueDeduplicated, check.WorkQueueReceipts, check.WorkQueueCleared,
+			queueclient.WorkFannedOut, queueclient.WorkOversized,
+		},
+		drawClients: drawQueueClients, drawOp: (*drawer).queueOp, start: newQueueRun,
+	}
+}
+
+// drawQueueClients gives every client the same Pick, so that any of them can stand for the settings.
+func drawQueueClients(rng *rand.Rand, _ *Settings) (clients []Client) {
+	if rng.IntN(5) >= 2 { // a third of all seeds, since some get no features
+		return nil
+	}
+	settings := rng.Uint64()
+	add := func(role Role, think time.Duration, ids ...int32) {
+		for _, id := range ids {
+			clients = append(clients,
+				Client{ID: id, Role: role, Machine: coreClients, Think: think, Hasty: rng.IntN(4) / 3, Pick: settings})
+		}
+	}
+	add(RoleQueueSender, 350*time.Millisecond, 121, 122)
+	add(RoleQueueReceiver, 350*time.Millisecond, 123, 124, 125)
+	add(RoleQueueOperator, 900*time.Millisecond, 126)
+	return clients
+}
+
+func (d *drawer) queueOp() Op {
+	op := Op{Kind: OpQueueReceive, Patience: d.patience(), Pick: d.rng.Uint64()}
+	switch n := d.rng.IntN(20); {
+	case d.c.Role == RoleQueueOperator: // a deletion without a response excuses every later loss
+		op.Kind, op.Patience = pick(d.rng, OpQueuePublish, OpQueuePublish, OpQueuePublish, OpQueueClear), requestTimeout
+	case d.c.Role == RoleQueueSender && n < 2:
+		op.Kind = OpQueueProduce
+	case d.c.Role == RoleQueueSender:
+		op.Kind = OpQueueSend
+	case n < 1:
+		op.Kind = OpQueueRequeue
+	case n < 3:
+		op.Kind = OpQueueMisuse
+	}
+	return op
+}
+
+func (s *Settings) queueClients() []*Client {
+	return s.clientsIn(RoleQueueSender, RoleQueueReceiver, RoleQueueOperator)
+}
+
+// QueueTopics returns the topics whose partitions a cluster run moves for its queues, if it has any.
+func (s *Settings) QueueTopics() []string {
+	if len(s.queueClients()) == 0 {
+		return nil
+	}
+	return []string{
+		queueclient.Standard, queueclient.FIFO, queueclient.FIFO, queueclient.Delayed, queueclient.Retried,
+		queueclient.Dead, queueclient.Plain, shareStateTopic, shareStateTopic,
+	}
+}
+
+// serveQueues adds the SQS and MNS listeners, if the run has queues.
+func (s *Settings) serveQueues(cfg *node.Config) {
+	if len(s.queueClients()) > 0 {
+		cfg.Listeners.HTTP = simhttp.Framing{}
+		cfg.Listeners.SQS = []broker.Listener{{Listen: ":" + queueclient.SQSPort}}
+		cfg.Listeners.MNS = []broker.Listener{{Listen: ":" + queueclient.MNSPort}}
+	}
+}
+
+// queueRun connects the queue clients with the run. It is their queueclient.World.
+type queueRun struct {
+	c        *Crowd
+	queues   *queueclient.Run
+	clients  map[int32]*queueclient.Client
+	hasPlain bool // the Kafka topic exists
+	served   bool // a broker has served a request, so the cluster has the feature level
+}
+
+func newQueueRun(c *Crowd) featureRun {
+	r := &queueRun{c: c, clients: map[int32]*queueclient.Client{}}
+	r.queues = queueclient.NewRun(r, c.settings.queueClients()[0].choices())
+	c.queues = r.queues
+	return r
+}
+
+// client returns the queue client of an actor, ready for an operation.
+func (r *queueRun) client(a *actor, sc *host.Scope, rng *rand.Rand) *queueclient.Client {
+	if r.clients[a.id] == nil {
+		r.clients[a.id] = r.queues.NewClient(int(a.id))
+		r.c.history.Features.Queues = r.queues.History()
+	}
+	k := r.clients[a.id]
+	k.Task = queueclient.Task{Host: a.h, Scope: sc, Rand: rng, Patience: a.wire.timeout.Sub(0), NextValue: a.nextValue}
+	return k
+}
+
+func (r *queueRun) do(a *actor, sc *host.Scope, op *Op) {
+	k := r.client(a, sc, op.choices())
+	switch op.Kind {
+	case OpQueueSend:
+		k.Send()
+	case OpQueueProduce:
+		r.produce(a, sc, op.choices().Int32N(plainQueuePartitions))
+	case OpQueueReceive:
+		k.Receive()
+	case OpQueueRequeue:
+		k.Requeue()
+	case OpQueueMisuse:
+		k.Misuse()
+	case OpQueuePublish:
+		if r.ensurePlain(a, sc) {
+			k.Publish()
+		}
+	case OpQueueClear:
+		k.Clear()
+	}
+}
+
+func (r *queueRun) ensurePlain(a *actor, sc *host.Scope) bool {
+	limit := setting("max.message.bytes", strconv.Itoa(queueclient.PlainBatchBytes))
+	if !r.hasPlain && a.ensureTopic(sc, queueclient.Plain, plainQueuePartitions, limit) {
+		r.hasPlain = true
+		r.queues.PlainCreated()
+	}
+	return r.hasPlain
+}
+
+func (r *queueRun) produce(a *actor, sc *host.Scope, index int32) {
+	if !r.ensurePlain(a, sc) {
+		return
+	}
+	v := a.nextValue()
+	record := batch.Record{Value: []byte(r.Body(v, 0)), Timestamp: a.h.Wall().UnixMilli()}
+	done, p := r.queues.Produce(v), check.Partition{Topic: queueclient.Plain, Index: index}
+	if a.produceOnce(sc, p, []check.Value{v}, []batch.Record{record}) >= 0 {
+		done()
+	}
+}
+
+// eventually repeats a step of a patient client until it succeeds.
+func (r *queueRun) eventually(what string, step func(*queueclient.Client) error) error {
+	return r.c.eventually(what, func(a *actor, sc *host.Scope) error {
+		if !r.ensurePlain(a, sc) {
+			return errors.New("the Kafka topic was not created")
+		}
+		k := r.client(a, sc, stream(r.c.plan.Seed, what, int32(a.seq)))
+		defer k.Close()
+		return step(k)
+	})
+}
+
+// settle drains the queues. A lease or a delay that began on a clock that was hours ahead may last for hours, so a run
+// with such a fault only consumes what it can get, and the audits look for the rest.
+func (r *queueRun) settle() error {
+	if !r.served && r.c.mayLackFeatureLevel() {
+		return nil
+	}
+	if r.c.ClocksDelayDeletion() {
+		return r.eventually("consume the queues", func(k *queueclient.Client) error {
+			_, err := k.Sweep()
+			return err
+		})
+	}
+	if at := host.Time(r.queues.ExpiryAt()); at > r.c.w.Now() {
+		if err := r.c.w.RunUntil(at); err != nil {
+			return err
+		}
+	}
+	if err := r.eventually("drain the queues", (*queueclient.Client).Drain); err != nil {
+		return err
+	}
+	return r.eventually("leave messages in the queues", (*queueclient.Client).LeaveMessages)
+}
+
+func (r *queueRun) readBack() error {
+	if !r.served {
+		return nil
+	}
+	return r.eventually("look into the queues", (*queueclient.Client).ReadBack)
+}
+
+func (r *queueRun) Now() int64 { return int64(r.c.w.Now()) }
+
+func (r *queueRun) Brokers() (names []string) {
+	if r.c.lead == nil {
+		return []string{nodeMachine}
+	}
+	for _, addr := range r.c.lead {
+		names = append(names, machineOf(addr))
+	}
+	return names
+}
+
+func (r *queueRun) ClockError(since int64) (ahead, behind time.Duration) {
+	e := r.c.brokerClockError(host.Time(since))
+	return e.Ahead, e.Behind
+}
+
+func (r *queueRun) Body(v check.Value, padding int) string { return textToken(v, padding) }
+
+func (r *queueRun) ValueIn(body string) (check.Value, bool) { return parseToken([]byte(body)) }
+
+// Confirmed has the online checkers look for the message on the disks. The client cannot know which broker stored it.
+func (r *queueRun) Confirmed(queue string, v check.Value) {
+	r.c.answerer = ""
+	r.c.acked(&check.Op{Partition: check.Partition{Topic: queue}, Offset: unknownOffset, Values: []check.Value{v}})
+}
+
+// FansOut counts the durable copies of a message, because all of them have the same token.
+func (r *queueRun) FansOut(v check.Value, queues int) (confirmed func()) {
+	r.c.durable.writes[v] = 0
+	return func() {
+		if n := r.c.durable.writes[v]; n < queues {
+			r.c.fail(oracleAcked, "%s was confirmed for %d queues, and is durable %d times", v, queues, n)
+		}
+	}
+}
+
+// Responded requires refusals for as long as the founder of a cluster runs an older release.
+func (r *queueRun) Responded(status int) {
+	cluster, ok := r.c.settings.Cluster, status < 300
+	r.served = r.served || ok
+	switch {
+	case cluster == nil || r.c.w.Now() >= r.c.began.Add(cluster.UpgradeAt):
+	case ok:
+		r.c.fail("online:Upgrade", "a queue request was served below the feature level that queues need")
+	default:
+		r.Count(WorkQueueLevelRefusals)
+	}
+}
+
+func (r *queueRun) Count(work string) { r.c.exercised.Add(work, 1) }
+
+func (r *queueRun) Fail(format string, args ...any) { r.c.fail(oracleAnswer, format, args...) }

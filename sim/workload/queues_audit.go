@@ -1,0 +1,85 @@
+package workload
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/weirmq/weir/check"
+	"github.com/weirmq/weir/fsck"
+	"github.com/weirmq/weir/node"
+	"github.com/weirmq/weir/sim/internal/queueclient"
+)
+
+// unknownOffset is the offset of a confirmed queue message. Audits look for those by value.
+const unknownOffset = -1
+
+// storedMessages returns the queue messages that must still be stored some time from now.
+func storedMessages(c *Crowd, after time.Duration) []queueclient.Stored {
+	if c.queues == nil {
+		return nil
+	}
+	return c.queues.MustBeStored(int64(c.w.Now().Add(after)))
+}
+
+// judgeQueues requires every confirmed message at or above the log start offset of a topic that may have it, until a
+// client has asked for its removal.
+func (l *Ledger) judgeQueues(streams []fsck.Stream, when string) {
+	stored := storedMessages(l.crowd, 0)
+	if len(stored) == 0 {
+		return
+	}
+	type place struct {
+		topic string
+		value check.Value
+	}
+	found := map[place]bool{}
+	for _, s := range streams {
+		p := check.Partition{Topic: s.Topic, Index: s.Partition}
+		log := l.logs[p]
+		if log == nil || !queueclient.MayHoldMessages(s.Topic) {
+			continue
+		}
+		for at, v := range log.values {
+			lost := l.crowd.lostOffsets != nil && l.crowd.lostOffsets(p, int64(at))
+			if lost || log.last[at] == l.n && int64(at) >= s.LogStart {
+				found[place{s.Topic, v}] = true
+			}
+		}
+	}
+	for _, m := range stored {
+		if !slices.ContainsFunc(m.Topics, func(topic string) bool { return found[place{topic, m.Value}] }) {
+			l.fail(oracleAudit, "audit %d, %s: the queue message %s was confirmed and not deleted, and is in none of %v",
+				l.n, when, m.Value, m.Topics)
+			return
+		}
+	}
+}
+
+// judgeQueues requires the messages that the queues had at the backup. After a crash, one may be missing from topics
+// with a reported gap, unless the bucket has the only copy that it ever had.
+func (d *restoreDrill) judgeQueues(logs []*restoredLog) error {
+	for _, m := range d.messages {
+		restored := slices.ContainsFunc(logs, func(log *restoredLog) bool {
+			return slices.Contains(m.Topics, log.Topic) && slices.Contains(slices.Sorted(maps.Values(log.values)), m.Value)
+		})
+		if restored || slices.Contains(m.Topics, queueclient.DelayTopic) { // which clients cannot read
+			continue
+		}
+		inBucket := d.stored.values[m.Value] && len(m.Topics) == 1 && !m.Copied
+		reported := slices.ContainsFunc(m.Topics, func(topic string) bool {
+			hasGap := slices.ContainsFunc(d.report.Gaps, func(g node.Gap) bool { return g.Topic == topic })
+			return hasGap && !inBucket || d.topics[topic].partitions == 0 || d.hasEarlierTopic(topic)
+		})
+		if d.stopped || !reported {
+			return blame(oracleRestore, "the queue message %s is in none of %v; %+v", m.Value, m.Topics, d.report)
+		}
+	}
+	return nil
+}
+
+// hasEarlierTopic reports whether the snapshot has a topic of that name which was deleted before the backup.
+func (d *restoreDrill) hasEarlierTopic(name string) bool {
+	t, _ := d.snapshot.TopicByName(name)
+	return len(t.Streams) > 0 && t.Streams[0] != d.streams[check.Partition{Topic: name}]
+}
