@@ -10,7 +10,6 @@ import (
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/sim"
-	"github.com/weirmq/weir/sim/internal/queueclient"
 )
 
 // Crowd is the clients of a world: what they have to do, what they share, and what they saw. It knows nothing of what
@@ -41,7 +40,7 @@ type Crowd struct {
 	progressed   bool      // every partition has taken a record since the faults ended
 	featureOps   int       // of ops
 	features     []activeFeature
-	queues       *queueclient.Run     // nil without that feature
+	queues       *queueRun            // nil without that feature
 	exercised    check.Work           // that the workload and its online oracles saw
 	removable    map[check.Value]bool // acknowledged records that the broker may remove by now
 	began        host.Time            // the clients' work

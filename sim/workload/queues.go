@@ -1,6 +1,7 @@
 package workload
 
 import (
+	"bytes"
 	"errors"
 	"math/rand/v2"
 	"strconv"
@@ -33,8 +34,12 @@ const (
 	OpQueueClear   OpKind = "queue-clear"   // purges a queue, or deletes and recreates it
 )
 
-// WorkQueueLevelRefusals counts the requests that a cluster refused before its upgrade.
-const WorkQueueLevelRefusals = "queue requests refused before the upgrade"
+// The names in Result.Work of what the queue workload sees beside its checker.
+const (
+	WorkQueueLevelRefusals = "queue requests refused before the upgrade"
+	WorkQueueSpilled       = "queue messages found in the delay topic"
+	WorkQueueRestored      = "restored queue messages verified"
+)
 
 const (
 	plainQueuePartitions = 2
@@ -58,8 +63,9 @@ func queueFeature() *feature {
 }
 
 // drawQueueClients gives every client the same Pick, so that any of them can stand for the settings.
-func drawQueueClients(rng *rand.Rand, _ *Settings) (clients []Client) {
-	if rng.IntN(5) >= 2 { // a third of all seeds, since some get no features
+func drawQueueClients(rng *rand.Rand, s *Settings) (clients []Client) {
+	// Both leave a third of all seeds, because more standalone ones corrupt data and so get no features.
+	if n := rng.IntN(5); n < 2 || n < 3 && s.Cluster != nil {
 		return nil
 	}
 	settings := rng.Uint64()
@@ -123,12 +129,13 @@ type queueRun struct {
 	clients  map[int32]*queueclient.Client
 	hasPlain bool // the Kafka topic exists
 	served   bool // a broker has served a request, so the cluster has the feature level
+	spilled  map[check.Value]bool
 }
 
 func newQueueRun(c *Crowd) featureRun {
-	r := &queueRun{c: c, clients: map[int32]*queueclient.Client{}}
+	r := &queueRun{c: c, clients: map[int32]*queueclient.Client{}, spilled: map[check.Value]bool{}}
 	r.queues = queueclient.NewRun(r, c.settings.queueClients()[0].choices())
-	c.queues = r.queues
+	c.queues = r
 	return r
 }
 
@@ -266,14 +273,14 @@ func (r *queueRun) FansOut(v check.Value, queues int) (confirmed func()) {
 }
 
 // Responded requires refusals for as long as the founder of a cluster runs an older release.
-func (r *queueRun) Responded(status int) {
+func (r *queueRun) Responded(status int, body []byte) {
 	cluster, ok := r.c.settings.Cluster, status < 300
 	r.served = r.served || ok
 	switch {
 	case cluster == nil || r.c.w.Now() >= r.c.began.Add(cluster.UpgradeAt):
 	case ok:
 		r.c.fail("online:Upgrade", "a queue request was served below the feature level that queues need")
-	default:
+	case bytes.Contains(body, []byte("weir cluster upgrade")):
 		r.Count(WorkQueueLevelRefusals)
 	}
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/weirmq/weir/check"
 	"github.com/weirmq/weir/fsck"
+	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/node"
 	"github.com/weirmq/weir/sim/internal/queueclient"
 )
@@ -19,7 +20,7 @@ func storedMessages(c *Crowd, after time.Duration) []queueclient.Stored {
 	if c.queues == nil {
 		return nil
 	}
-	return c.queues.MustBeStored(int64(c.w.Now().Add(after)))
+	return c.queues.queues.MustBeStored(int64(c.w.Now().Add(after)))
 }
 
 // judgeQueues requires every confirmed message at or above the log start offset of a topic that may have it, until a
@@ -48,6 +49,10 @@ func (l *Ledger) judgeQueues(streams []fsck.Stream, when string) {
 		}
 	}
 	for _, m := range stored {
+		if r := l.crowd.queues; found[place{queueclient.DelayTopic, m.Value}] && !r.spilled[m.Value] {
+			r.spilled[m.Value] = true
+			r.Count(WorkQueueSpilled)
+		}
 		if !slices.ContainsFunc(m.Topics, func(topic string) bool { return found[place{topic, m.Value}] }) {
 			l.fail(oracleAudit, "audit %d, %s: the queue message %s was confirmed and not deleted, and is in none of %v",
 				l.n, when, m.Value, m.Topics)
@@ -56,20 +61,51 @@ func (l *Ledger) judgeQueues(streams []fsck.Stream, when string) {
 	}
 }
 
-// judgeQueues requires the messages that the queues had at the backup. After a crash, one may be missing from topics
-// with a reported gap, unless the bucket has the only copy that it ever had.
-func (d *restoreDrill) judgeQueues(logs []*restoredLog) error {
+// noteDelayed takes a batch of the restored bucket, before the first start. Consumers cannot read the delay topic, and
+// a delayed message may move there at any time after the start.
+func (d *restoreDrill) noteDelayed(b fsck.Batch) {
+	if b.Topic == queueclient.Delayed || b.Topic == queueclient.DelayTopic {
+		for v := range tokens(b.Data) {
+			d.delayed[v] = true
+		}
+	}
+}
+
+// checkQueues requires the queues' settings, which Kafka clients cannot see, and their messages.
+func (d *restoreDrill) checkQueues(logs []*restoredLog) error {
+	r := d.c.queues
+	if r == nil {
+		return nil
+	}
+	if err := d.judgeMessages(logs); err != nil {
+		return err
+	}
+	return d.c.eventually("describe the restored queues", func(a *actor, sc *host.Scope) error {
+		k := r.client(a, sc, nil)
+		defer k.Close()
+		return k.CheckAttributes(func(name string) bool { return d.topics[name].partitions > 0 })
+	})
+}
+
+// judgeMessages requires the messages that the queues had at the backup. After a crash, one may be missing with its
+// topic, or from a topic with a reported gap, unless the bucket has the only copy that it ever had.
+func (d *restoreDrill) judgeMessages(logs []*restoredLog) error {
 	for _, m := range d.messages {
 		restored := slices.ContainsFunc(logs, func(log *restoredLog) bool {
 			return slices.Contains(m.Topics, log.Topic) && slices.Contains(slices.Sorted(maps.Values(log.values)), m.Value)
 		})
-		if restored || slices.Contains(m.Topics, queueclient.DelayTopic) { // which clients cannot read
+		if restored || slices.Contains(m.Topics, queueclient.DelayTopic) && d.delayed[m.Value] {
+			d.c.exercised.Add(WorkQueueRestored, 1)
 			continue
 		}
-		inBucket := d.stored.values[m.Value] && len(m.Topics) == 1 && !m.Copied
-		reported := slices.ContainsFunc(m.Topics, func(topic string) bool {
+		topics := slices.DeleteFunc(slices.Clone(m.Topics), func(topic string) bool {
+			_, existed := d.streams[check.Partition{Topic: topic}]
+			return !existed
+		})
+		inBucket := d.stored.values[m.Value] && len(topics) == 1 && !m.Copied
+		reported := slices.ContainsFunc(topics, func(topic string) bool {
 			hasGap := slices.ContainsFunc(d.report.Gaps, func(g node.Gap) bool { return g.Topic == topic })
-			return hasGap && !inBucket || d.topics[topic].partitions == 0 || d.hasEarlierTopic(topic)
+			return hasGap && !inBucket || d.isNewerThanSnapshot(topic)
 		})
 		if d.stopped || !reported {
 			return blame(oracleRestore, "the queue message %s is in none of %v; %+v", m.Value, m.Topics, d.report)
@@ -78,8 +114,8 @@ func (d *restoreDrill) judgeQueues(logs []*restoredLog) error {
 	return nil
 }
 
-// hasEarlierTopic reports whether the snapshot has a topic of that name which was deleted before the backup.
-func (d *restoreDrill) hasEarlierTopic(name string) bool {
+// isNewerThanSnapshot reports whether the snapshot has no topic of that name, or one that was deleted since.
+func (d *restoreDrill) isNewerThanSnapshot(name string) bool {
 	t, _ := d.snapshot.TopicByName(name)
-	return len(t.Streams) > 0 && t.Streams[0] != d.streams[check.Partition{Topic: name}]
+	return len(t.Streams) == 0 || t.Streams[0] != d.streams[check.Partition{Topic: name}]
 }

@@ -55,12 +55,13 @@ type restoreDrill struct {
 	snapshot *metadata.State
 	topics   catalog // that must be restored
 	stored   contents
+	delayed  map[check.Value]bool // the queue messages in the restored topics that may hold delayed ones
 	report   node.Restored
 	server   *node.Node // the last node that started
 }
 
 func newRestoreDrill(c *Crowd, b *backup, last lastWrites, rng *rand.Rand) *restoreDrill {
-	d := &restoreDrill{backup: b, c: c, last: last, original: c.w}
+	d := &restoreDrill{backup: b, c: c, last: last, original: c.w, delayed: map[check.Value]bool{}}
 	d.seed = rng.Uint64() // the run's seed would repeat its UUIDs
 	if rng.IntN(3) == 0 {
 		d.roles = pick(rng, restoredClusters...)
@@ -193,7 +194,7 @@ func (d *restoreDrill) checkReport() error {
 		}
 		d.c.exercised.Add(WorkWholeRestores, 1)
 	}
-	if report := d.fsckStandalone(fsck.Options{Crashed: true}); !report.OK() {
+	if report := d.fsckStandalone(fsck.Options{Crashed: true, Batch: d.noteDelayed}); !report.OK() {
 		return blame(oracleRestore, "fsck before the first start: %w", report.Err())
 	}
 	return nil

@@ -34,7 +34,7 @@ func catalogOf(s *metadata.State) catalog {
 		}
 		topics[t.Name] = catalogEntry{t.ID, int32(len(t.Streams)), map[string]string{}}
 		for _, c := range t.Configs {
-			if !strings.HasPrefix(c.Key, "queue.") { // which Kafka clients cannot see
+			if !strings.HasPrefix(c.Key, "queue.") { // Kafka clients cannot see those; checkQueues does
 				topics[t.Name].settings[c.Key] = c.Value
 			}
 		}

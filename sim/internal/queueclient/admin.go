@@ -2,6 +2,7 @@ package queueclient
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"time"
@@ -9,12 +10,8 @@ import (
 	"github.com/weirmq/weir/check"
 )
 
-// ensure creates a queue unless it is known to exist, and reports whether it does. The next request goes to another
-// broker, which must know of it too.
-func (c *Client) ensure(q *queue) bool {
-	if q.created || q.Name == Plain {
-		return q.created
-	}
+// attributes returns those with which the queue is created.
+func (q *queue) attributes() map[string]string {
 	attributes := map[string]string{
 		"MessageRetentionPeriod": fmt.Sprint(q.TTL / int64(time.Second)), "MaximumMessageSize": strconv.Itoa(bodyBytesMax),
 	}
@@ -22,15 +19,42 @@ func (c *Client) ensure(q *queue) bool {
 		attributes["FifoQueue"] = "true"
 	}
 	if q.DeadLetter != "" {
-		if !c.ensure(c.queue(q.DeadLetter)) {
-			return false
-		}
 		attributes["RedrivePolicy"] = fmt.Sprintf(
 			`{"deadLetterTargetArn":"arn:aws:sqs:us-east-1:000000000000:%s","maxReceiveCount":%d}`,
 			q.DeadLetter, q.MaxReceives)
 	}
+	return attributes
+}
+
+// CheckAttributes requires that the queues which exist have the attributes of their creation.
+func (c *Client) CheckAttributes(exists func(queue string) bool) error {
+	for _, q := range c.queues {
+		if q.Name == Plain || !exists(q.Name) {
+			continue
+		}
+		want := q.attributes()
+		resp, res := c.sqs("GetQueueAttributes", q, &request{AttributeNames: slices.Sorted(maps.Keys(want))})
+		if !c.expect("describing "+q.Name, res) {
+			return fmt.Errorf("describe %s: %w", q.Name, errRequest)
+		}
+		if !maps.Equal(resp.Attributes, want) {
+			c.w.Fail("%s has the attributes %v, and was created with %v", q.Name, resp.Attributes, want)
+		}
+	}
+	return nil
+}
+
+// ensure creates a queue unless it is known to exist, and reports whether it does. The next request goes to another
+// broker, which must know of it too.
+func (c *Client) ensure(q *queue) bool {
+	if q.created || q.Name == Plain {
+		return q.created
+	}
+	if q.DeadLetter != "" && !c.ensure(c.queue(q.DeadLetter)) {
+		return false
+	}
 	call := c.now()
-	_, res := c.sqs("CreateQueue", q, &request{QueueName: q.Name, Attributes: attributes})
+	_, res := c.sqs("CreateQueue", q, &request{QueueName: q.Name, Attributes: q.attributes()})
 	var allowed []string
 	if q.Name == Temporary {
 		allowed = []string{"QueueDeletedRecently"}

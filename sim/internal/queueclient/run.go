@@ -63,8 +63,8 @@ type World interface {
 	Confirmed(queue string, v check.Value)
 	// FansOut is told of a message for several queues before it is sent, and returns what to call if it is confirmed.
 	FansOut(v check.Value, queues int) (confirmed func())
-	// Responded is told the HTTP status of each response.
-	Responded(status int)
+	// Responded is told the HTTP status and the body of each response.
+	Responded(status int, body []byte)
 	Count(work string)
 	// Fail ends the run because of a response that no fault explains.
 	Fail(format string, args ...any)
