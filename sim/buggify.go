@@ -1,6 +1,10 @@
 package sim
 
-import "github.com/weirmq/weir/fault"
+import (
+	"slices"
+
+	"github.com/weirmq/weir/fault"
+)
 
 // site is a place in the code that asks host.Buggify.
 type site struct {
@@ -12,6 +16,9 @@ type site struct {
 // rate of its own up to Faults.Buggify; a plan strikes any site.
 func (h *simHost) Buggify(name string) bool {
 	w, most := h.inc.w, h.inc.m.rates[fault.Buggify]
+	if slices.Contains(w.cfg.AlwaysBuggify, name) {
+		return true
+	}
 	if h.inc.dead || most == 0 && !w.planned[fault.Buggify] {
 		return false
 	}

@@ -46,6 +46,9 @@ type Config struct {
 	// returns for how long the task is to stall there.
 	OnWindow func(m *Machine, name string) time.Duration
 
+	// AlwaysBuggify names the sites at which host.Buggify is always true. That is a setting, and counts as no fault.
+	AlwaysBuggify []string
+
 	// Sites records, for each I/O call and each park, the function that made it. It costs about a
 	// microsecond a call; it does not change the run.
 	Sites bool

@@ -56,7 +56,7 @@ func queueFeature() *feature {
 		work: []string{
 			check.WorkQueueDeleted, check.WorkQueueRedelivered, check.WorkQueueDelayed, check.WorkQueueDeadLetters,
 			check.WorkQueueOrdered, check.WorkQueueDeduplicated, check.WorkQueueReceipts, check.WorkQueueCleared,
-			queueclient.WorkFannedOut, queueclient.WorkOversized,
+			queueclient.WorkFannedOut, queueclient.WorkOversized, WorkQueueSpilled,
 		},
 		drawClients: drawQueueClients, drawOp: (*drawer).queueOp, start: newQueueRun,
 	}
@@ -120,6 +120,15 @@ func (s *Settings) serveQueues(cfg *node.Config) {
 		cfg.Listeners.SQS = []broker.Listener{{Listen: ":" + queueclient.SQSPort}}
 		cfg.Listeners.MNS = []broker.Listener{{Listen: ":" + queueclient.MNSPort}}
 	}
+}
+
+// queueSites makes brokers move delayed messages to the delay topic at once, in half of the runs with queues. Otherwise
+// that takes thousands of due times.
+func (s *Settings) queueSites() []string {
+	if clients := s.queueClients(); len(clients) > 0 && clients[0].Pick%2 == 0 {
+		return []string{"broker.queue.spill"}
+	}
+	return nil
 }
 
 // queueRun connects the queue clients with the run. It is their queueclient.World.
@@ -205,24 +214,17 @@ func (r *queueRun) eventually(what string, step func(*queueclient.Client) error)
 	})
 }
 
-// settle drains the queues. A lease or a delay that began on a clock that was hours ahead may last for hours, so a run
-// with such a fault only consumes what it can get, and the audits look for the rest.
 func (r *queueRun) settle() error {
 	if !r.served && r.c.mayLackFeatureLevel() {
 		return nil
-	}
-	if r.c.ClocksDelayDeletion() {
-		return r.eventually("consume the queues", func(k *queueclient.Client) error {
-			_, err := k.Sweep()
-			return err
-		})
 	}
 	if at := host.Time(r.queues.ExpiryAt()); at > r.c.w.Now() {
 		if err := r.c.w.RunUntil(at); err != nil {
 			return err
 		}
 	}
-	if err := r.eventually("drain the queues", (*queueclient.Client).Drain); err != nil {
+	drain := func(k *queueclient.Client) error { return k.Drain(r.c.ClocksDelayDeletion()) }
+	if err := r.eventually("drain the queues", drain); err != nil || r.queues.History().DrainedAt == 0 {
 		return err
 	}
 	return r.eventually("leave messages in the queues", (*queueclient.Client).LeaveMessages)

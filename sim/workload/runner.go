@@ -53,6 +53,7 @@ func NewRunner(c *Crowd, t Topology, o Options, replay bool, cfg sim.Config) (*R
 	}
 	c.aimer = aimer{c: c, replay: replay, counts: Windows{}}
 	cfg.OnWindow = c.aimer.enter
+	cfg.AlwaysBuggify = c.settings.queueSites()
 	c.w = sim.New(cfg)
 	return r, c.w
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/weirmq/weir/check"
@@ -31,8 +32,8 @@ func (r *Run) ExpiryAt() int64 {
 	return 0
 }
 
-// Sweep deletes what each queue delivers now, and returns how many messages that were.
-func (c *Client) Sweep() (n int, _ error) {
+// sweep deletes what each queue delivers now, and returns how many messages that were.
+func (c *Client) sweep() (n int, _ error) {
 	for _, q := range c.queues {
 		for full := true; full; {
 			if !c.ensure(q) {
@@ -51,9 +52,12 @@ func (c *Client) Sweep() (n int, _ error) {
 
 // Drain deletes messages until the brokers count none that is visible or in flight. It waits some time for confirmed
 // messages that are not counted, and leaves it to the checker to call those lost.
-func (c *Client) Drain() error {
+//
+// A lease or a delay that began on a clock that was hours ahead may last for hours. If the caller reports such a fault
+// with wrongClocks, messages that the brokers count may stay, and the history is then not marked as drained.
+func (c *Client) Drain(wrongClocks bool) error {
 	for quietSince := c.now(); ; {
-		n, err := c.Sweep()
+		n, err := c.sweep()
 		if err != nil {
 			return err
 		}
@@ -63,6 +67,9 @@ func (c *Client) Drain() error {
 		}
 		overdue := c.now()-quietSince > int64(drainQuiet)
 		due := func(s check.QueueSend) bool { return s.Delay <= int64(shortDelayMax) }
+		if overdue && wrongClocks {
+			return c.requireCounted()
+		}
 		if overdue || !slices.ContainsFunc(c.history.Pending(c.now()), due) {
 			err := c.requireEmpty()
 			if err == nil {
@@ -78,15 +85,54 @@ func (c *Client) Drain() error {
 	}
 }
 
-func (c *Client) requireEmpty() error {
-	const visible, leased = "ApproximateNumberOfMessages", "ApproximateNumberOfMessagesNotVisible"
-	for _, q := range c.queues {
-		resp, res := c.sqs("GetQueueAttributes", q, &request{AttributeNames: []string{visible, leased}})
-		if !c.expect("counting the messages of "+q.Name, res) {
-			return fmt.Errorf("count the messages of %s: %w", q.Name, errRequest)
+// count returns how many messages of a queue are visible or in flight.
+func (c *Client) count(q *queue) (n int, _ error) {
+	names := []string{"ApproximateNumberOfMessages", "ApproximateNumberOfMessagesNotVisible"}
+	resp, res := c.sqs("GetQueueAttributes", q, &request{AttributeNames: names})
+	if !c.expect("counting the messages of "+q.Name, res) {
+		return 0, fmt.Errorf("count the messages of %s: %w", q.Name, errRequest)
+	}
+	for _, name := range names {
+		count, err := strconv.Atoi(resp.Attributes[name])
+		if err != nil {
+			return 0, fmt.Errorf("%s of %s: %w", name, q.Name, err)
 		}
-		if resp.Attributes[visible] != "0" || resp.Attributes[leased] != "0" {
-			return fmt.Errorf("%s delivers nothing, and has %v", q.Name, resp.Attributes)
+		n += count
+	}
+	return n, nil
+}
+
+func (c *Client) requireEmpty() error {
+	for _, q := range c.queues {
+		n, err := c.count(q)
+		if err != nil {
+			return err
+		}
+		if n > 0 {
+			return fmt.Errorf("%s delivers nothing, and counts %d messages", q.Name, n)
+		}
+	}
+	return nil
+}
+
+// requireCounted requires that the queues count their confirmed messages without a delay that nobody has deleted.
+func (c *Client) requireCounted() error {
+	counted := map[string]int{}
+	for _, q := range c.queues { // a dead-letter queue follows its source, so a message that moves is not missed
+		n, err := c.count(q)
+		if err != nil {
+			return err
+		}
+		counted[q.Name] = n
+	}
+	counted[Retried] += counted[Dead]
+	for _, s := range c.history.Pending(c.now()) {
+		if s.Delay > 0 {
+			continue
+		}
+		counted[s.Queue]--
+		if counted[s.Queue] < 0 {
+			return fmt.Errorf("%s neither delivers nor counts all its confirmed messages, such as %s", s.Queue, s.Value)
 		}
 	}
 	return nil
