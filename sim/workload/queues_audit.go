@@ -41,6 +41,9 @@ func (l *Ledger) judgeQueues(streams []fsck.Stream, when string) {
 		if log == nil || !queueclient.MayHoldMessages(s.Topic) {
 			continue
 		}
+		if s.Topic == queueclient.DelayTopic {
+			l.crowd.queues.countSpilled(log.values)
+		}
 		for at, v := range log.values {
 			lost := l.crowd.lostOffsets != nil && l.crowd.lostOffsets(p, int64(at))
 			if lost || log.last[at] == l.n && int64(at) >= s.LogStart {
@@ -49,14 +52,20 @@ func (l *Ledger) judgeQueues(streams []fsck.Stream, when string) {
 		}
 	}
 	for _, m := range stored {
-		if r := l.crowd.queues; found[place{queueclient.DelayTopic, m.Value}] && !r.spilled[m.Value] {
-			r.spilled[m.Value] = true
-			r.Count(WorkQueueSpilled)
-		}
 		if !slices.ContainsFunc(m.Topics, func(topic string) bool { return found[place{topic, m.Value}] }) {
 			l.fail(oracleAudit, "audit %d, %s: the queue message %s was confirmed and not deleted, and is in none of %v",
 				l.n, when, m.Value, m.Topics)
 			return
+		}
+	}
+}
+
+// countSpilled counts each message that an audit finds in the delay topic once.
+func (r *queueRun) countSpilled(values []check.Value) {
+	for _, v := range values {
+		if v != 0 && !r.spilled[v] {
+			r.spilled[v] = true
+			r.Count(WorkQueueSpilled)
 		}
 	}
 }
