@@ -155,7 +155,10 @@ func (r *queueRun) client(a *actor, sc *host.Scope, rng *rand.Rand) *queueclient
 		r.c.history.Features.Queues = r.queues.History()
 	}
 	k := r.clients[a.id]
-	k.Task = queueclient.Task{Host: a.h, Scope: sc, Rand: rng, Patience: a.wire.timeout.Sub(0), NextValue: a.nextValue}
+	k.Task = queueclient.Task{
+		Host: a.h, Scope: sc, Rand: rng, Patience: a.wire.timeout.Sub(0),
+		NextValue: a.nextValue, Body: textToken, ValueIn: parseToken,
+	}
 	return k
 }
 
@@ -195,7 +198,7 @@ func (r *queueRun) produce(a *actor, sc *host.Scope, index int32) {
 		return
 	}
 	v := a.nextValue()
-	record := batch.Record{Value: []byte(r.Body(v, 0)), Timestamp: a.h.Wall().UnixMilli()}
+	record := batch.Record{Value: []byte(textToken(v, 0)), Timestamp: a.h.Wall().UnixMilli()}
 	done, p := r.queues.Produce(v), check.Partition{Topic: queueclient.Plain, Index: index}
 	if a.produceOnce(sc, p, []check.Value{v}, []batch.Record{record}) >= 0 {
 		done()
@@ -253,10 +256,6 @@ func (r *queueRun) ClockError(since int64) (ahead, behind time.Duration) {
 	e := r.c.brokerClockError(host.Time(since))
 	return e.Ahead, e.Behind
 }
-
-func (r *queueRun) Body(v check.Value, padding int) string { return textToken(v, padding) }
-
-func (r *queueRun) ValueIn(body string) (check.Value, bool) { return parseToken([]byte(body)) }
 
 // Confirmed has the online checkers look for the message on the disks. The client cannot know which broker stored it.
 func (r *queueRun) Confirmed(queue string, v check.Value) {

@@ -43,6 +43,9 @@ type Task struct {
 	Rand      *rand.Rand
 	Patience  time.Duration // for a response, besides a long poll
 	NextValue func() check.Value
+	// Body returns a text that contains a value, and ValueIn finds that again.
+	Body    func(v check.Value, padding int) string
+	ValueIn func(body []byte) (check.Value, bool)
 }
 
 // NewClient returns a client that begins at the n-th broker. The caller sets its Task.

@@ -98,7 +98,7 @@ func (c *Client) receive(q *queue, limit, lease, wait int) (deliveries []int, ok
 	}
 	c.requests++
 	for _, m := range resp.Messages {
-		v, known := c.w.ValueIn(m.Body)
+		v, known := c.ValueIn([]byte(m.Body))
 		if !known {
 			c.w.Fail("%s delivered %q, which nobody sent", q.Name, m.Body)
 		}

@@ -1,7 +1,3 @@
-// Package queueclient is the simulator's SQS and MNS clients. They send their requests to any broker, and record in a
-// check.QueueHistory what they were told. They share no code with the broker but the simulator's HTTP framing.
-//
-// Everything is used by the tasks of one simulated world, one at a time.
 package queueclient
 
 import (
@@ -56,9 +52,6 @@ type World interface {
 	Brokers() []string
 	// ClockError bounds the brokers' wall clocks from a time until now.
 	ClockError(since int64) (ahead, behind time.Duration)
-	// Body returns a text that contains a value, and ValueIn finds that again.
-	Body(v check.Value, padding int) string
-	ValueIn(body string) (check.Value, bool)
 	// Confirmed is told of each message that a broker has confirmed.
 	Confirmed(queue string, v check.Value)
 	// FansOut is told of a message for several queues before it is sent, and returns what to call if it is confirmed.

@@ -70,7 +70,7 @@ func (c *Client) drawMessages(q *queue) []message {
 func (c *Client) send(q *queue, messages []message) (again []message) {
 	entries := make([]entry, len(messages))
 	for i, m := range messages {
-		entries[i] = entry{MessageBody: c.w.Body(m.value, m.padding), DelaySeconds: int(m.delay / time.Second)}
+		entries[i] = entry{MessageBody: c.Body(m.value, m.padding), DelaySeconds: int(m.delay / time.Second)}
 		if q.Name == FIFO {
 			entries[i].MessageGroupID, entries[i].DeduplicationID = m.key, fmt.Sprint(uint64(m.value))
 		}
@@ -110,7 +110,7 @@ func (c *Client) sendFarAhead(q *queue) {
 	i := c.beginSends(q.Name, []message{m})
 	res := c.mns("POST", "/queues/"+q.Name+"/messages", "Message",
 		fmt.Sprintf("<MessageBody>%s</MessageBody><DelaySeconds>%d</DelaySeconds>",
-			c.w.Body(m.value, 0), m.delay/time.Second))
+			c.Body(m.value, 0), m.delay/time.Second))
 	c.endSend(i, res.Outcome)
 	c.expect("a long delay", res)
 }
@@ -154,7 +154,7 @@ func (c *Client) Publish() {
 	confirmed := c.w.FansOut(m[0].value, 2)
 	first, second := c.beginSends(Standard, m), c.beginSends(Delayed, m)
 	res := c.mns("POST", topicPath+"/messages", "Message",
-		fmt.Sprintf("<MessageBody>%s</MessageBody><MessageTag>t%d</MessageTag>", c.w.Body(m[0].value, 0), t.tag))
+		fmt.Sprintf("<MessageBody>%s</MessageBody><MessageTag>t%d</MessageTag>", c.Body(m[0].value, 0), t.tag))
 	c.endSend(first, res.Outcome)
 	c.endSend(second, res.Outcome)
 	if c.expect("publishing", res) {
