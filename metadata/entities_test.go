@@ -51,6 +51,7 @@ func TestEntitiesChangeAtomicallyAndRetriesUndoNothing(t *testing.T) {
 	require.Equal(t, []Config{{"k", "2"}}, w.s.Entities().Get(groupKind, "b"))
 	require.Equal(t, []Config{{"k", "1"}}, before.Entities().Get(groupKind, "a"))
 
+	w.ok(&metadatapb.RaiseLevel{Level: uint32(LevelNewest)}) // below it, a later kind is refused for its level
 	for _, c := range []*metadatapb.AlterEntities{
 		setGroups(0, "", "1"), setGroups(w.index, "x", "1", "x", "2"),
 		{Entities: []*metadatapb.Entity{NewEntity(99, "x", nil)}},
