@@ -42,7 +42,7 @@ func (s *Settings) drawTailLoss(rng *rand.Rand) (objectWAL bool) {
 // planTailLoss is called at each acknowledgement.
 func (r *run) planTailLoss() {
 	now := r.w.Now()
-	if !r.ringDue(true) || r.node == nil || r.stopping || !r.replay && now < r.crash.ringNext || r.hintDisturbed() {
+	if !r.ringDue(true) || r.node == nil || r.stopping || now < r.crash.ringNext || r.hintDisturbed() {
 		return
 	}
 	r.crash.ringNext = now.Add(ringEvery)
