@@ -99,7 +99,8 @@ func (r *varints) queueCommand() {
 	r.numbers(4) // partition, leader epoch, state epoch, sequence
 	r.list(func() { r.queueEntry() })
 	r.u() // expiry
-	r.list(func() { r.u() })
+	r.list(func() { r.u() })        // start offsets
+	r.list(func() { r.numbers(2) }) // leader epochs, with their first offsets
 }
 
 // queueGroup reads the name of a queue group, and returns its sort key.
