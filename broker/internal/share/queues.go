@@ -23,8 +23,8 @@ var (
 // queueCallsMax bounds a broker's commands in flight. It is below what the owners' endpoint admits.
 const queueCallsMax = 1024
 
-// queueEpochsMax is how many leader epochs with records may follow a lost tail before the queue is next loaded. A declared
-// queue with records is loaded in each epoch.
+// queueEpochsMax is how many leader epochs with records may follow a lost tail before the queue is next loaded. A
+// declared queue with records is loaded in each epoch.
 const queueEpochsMax = 16
 
 // Queues stores the delivery state of queue groups, beside that of Kafka's share groups. It needs feature level 6,
