@@ -88,6 +88,9 @@ type Config struct {
 	ClientMemory ClientMemory
 	// WALStores, unless nil, are the separate stores of object WALs. They must be verified and marked before Start.
 	WALStores *bucket.WALStores
+	// Bound has the addresses of the Endpoints of a broker that this one replaces, with the same listeners. Those with
+	// port 0 bind them again.
+	Bound []string
 }
 
 // GroupTimeouts are the time limits of consumer groups. A zero field means Kafka's default.

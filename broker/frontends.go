@@ -26,7 +26,8 @@ func (b *Broker) addFrontends(topics *replica.Topics, admins *admin.Admin) {
 		Memory: b.clients.Share(clientmem.Queues, cfg.ClientMemory.Size(cfg.Slabs)/2),
 	})
 	b.bus = bus.New(b.queues)
-	b.gateway = frontend.NewGateway(b.sup, frontend.Config{RequestMemory: cfg.RequestMemory, ClientMemory: b.clients},
+	b.gateway = frontend.NewGateway(b.sup,
+		frontend.Config{RequestMemory: cfg.RequestMemory, ClientMemory: b.clients, Bound: cfg.Bound},
 		control, topics, &b.counters)
 	b.server = kafka.NewServer(b.gateway, kafka.Config{
 		Listen: cfg.Listen, Slabs: cfg.Slabs, ClientMemory: b.clients, Listeners: cfg.Listeners, Telemetry: cfg.Telemetry,

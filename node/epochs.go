@@ -3,7 +3,6 @@ package node
 import (
 	"errors"
 	"fmt"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -64,7 +63,7 @@ func (e *brokerEpochs) start(sc *host.Scope, n *Node, cluster broker.Cluster) er
 	e.scope, e.cancel = n.guard.tasks.Child(0)
 	e.mu.Init(n.h)
 	e.watched.Init(n.h)
-	run, err := e.prepare(n.guard.nonce, n.cfg.Listen)
+	run, err := e.prepare(n.guard.nonce, nil)
 	if err != nil {
 		return err
 	}
@@ -80,10 +79,10 @@ func (e *brokerEpochs) start(sc *host.Scope, n *Node, cluster broker.Cluster) er
 	return nil
 }
 
-// prepare constructs the next run.
-func (e *brokerEpochs) prepare(nonce metadata.UUID, listen string) (*brokerRun, error) {
+// prepare constructs the next run. bound is broker.Config.Bound.
+func (e *brokerEpochs) prepare(nonce metadata.UUID, bound []string) (*brokerRun, error) {
 	run := &brokerRun{life: lifetime.New(e.scope, e.n.h, e.spare), store: e.n.patient(), nonce: nonce}
-	if err := e.n.newBroker(run, listen, e.cluster); err != nil {
+	if err := e.n.newBroker(run, bound, e.cluster); err != nil {
 		return nil, err
 	}
 	run.handlers = map[rpc.Method]rpc.Handler{}
@@ -172,12 +171,12 @@ func (e *brokerEpochs) rejoin(sc *host.Scope, run *brokerRun, cause error) error
 		}
 		var nonce metadata.UUID
 		n.h.Secret(nonce[:])
-		listen := n.cfg.Listen
-		if strings.HasSuffix(listen, ":0") { // clients know the port that the first run was given
-			listen = run.Addr()
+		var bound []string
+		for _, endpoint := range run.Endpoints() {
+			bound = append(bound, endpoint.Addr)
 		}
 		var err error
-		if run, err = e.prepare(metadata.VerifiedNonce(n.cluster, nonce), listen); err != nil {
+		if run, err = e.prepare(metadata.VerifiedNonce(n.cluster, nonce), bound); err != nil {
 			return err
 		}
 	}

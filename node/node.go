@@ -137,14 +137,14 @@ func (n *Node) start(sc *host.Scope) error {
 }
 
 // newBroker makes the broker of a run. cluster is nil if it is alone.
-func (n *Node) newBroker(run *brokerRun, listen string, cluster broker.Cluster) error {
+func (n *Node) newBroker(run *brokerRun, bound []string, cluster broker.Cluster) error {
 	h := run.life.Host()
 	slabs, err := wal.NewSlabPool(h, n.cfg.memoryBudget().slabs, n.cfg.SlabBytes)
 	if err != nil {
 		return fmt.Errorf("allocate memory for slabs: %w", err)
 	}
 	cfg := n.cfg.broker()
-	cfg.NodeID, cfg.Disk, cfg.Slabs, cfg.Listen = n.identity.Node, n.identity.Disk, slabs, listen
+	cfg.NodeID, cfg.Disk, cfg.Slabs, cfg.Bound = n.identity.Node, n.identity.Disk, slabs, bound
 	cfg.Nonce, cfg.Registered, cfg.NoCollector = run.nonce, n.guard.claimEpoch, true
 	cfg.WALStores = &n.wals.WALStores
 	cfg.Stream.RetryMax = storeRetryMax

@@ -1,6 +1,7 @@
 package node_test
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/weirmq/weir/broker"
 	"github.com/weirmq/weir/fault"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/observe/health"
@@ -238,6 +240,36 @@ func TestAStopEndsARejoinThatWaits(t *testing.T) {
 	began := c.w.Now()
 	require.NoError(t, c.stop(cut)[0])
 	require.Less(t, c.w.Now().Sub(began), 10*time.Second)
+}
+
+func TestAFencedBrokerKeepsThePortsThatItWasGiven(t *testing.T) {
+	c := newCrowd(t, 1, 3)
+	cut, anyPort := c.list[2], []broker.Listener{{Name: "OTHER", Listen: "n3:0"}}
+	cut.cfg.Listen, cut.cfg.Listeners.More, cut.cfg.Listeners.MQTT = "n3:0", anyPort, anyPort
+	for _, p := range c.list {
+		c.boot(p)
+	}
+	// Port 0 takes the lowest free port, so that is busy only during the first start.
+	require.NoError(t, c.w.Do(cut.m, func(h host.Host, sc *host.Scope) error {
+		lowest, err := h.Network().Listen("n3:0")
+		if err != nil {
+			return err
+		}
+		return errors.Join(h.Sleep(sc, 10*time.Second), lowest.Close())
+	}))
+	require.True(t, c.serve() && c.voters())
+	addresses := func() (list []string) {
+		for _, e := range cut.node.Broker().Endpoints() {
+			list = append(list, e.Addr)
+		}
+		return list
+	}
+	before, epoch := addresses(), c.epochs()[2]
+	require.Len(t, before, 3)
+	c.fenceByPartition()
+	c.w.Heal()
+	c.until(30*time.Second, "it rejoins", func() bool { return c.epochs()[2] > epoch && c.healthy() })
+	require.Equal(t, before, addresses())
 }
 
 // The store and the quorum fail after the broker has registered, and for longer than a store call may take.

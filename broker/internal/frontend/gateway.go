@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -45,6 +46,7 @@ type Protocol struct {
 type Config struct {
 	RequestMemory int64
 	ClientMemory  *clientmem.Pool // nil = no limit
+	Bound         []string        // the addresses of an earlier Gateway's Endpoints
 }
 
 // Gateway owns the listeners and connections of a broker.
@@ -57,6 +59,7 @@ type Gateway struct {
 	topics   *replica.Topics
 	counters *stats.Counters
 	sockets  []*socket // not changed after Accept
+	bound    []string  // see Config
 	limits   connLimits
 	refusals stats.LogLimiter
 
@@ -90,7 +93,7 @@ func NewGateway(
 ) *Gateway {
 	g := &Gateway{
 		Supervisor: sup, Access: control, h: sup.Host, topics: topics, counters: counters, conns: map[uint64]*Conn{},
-		refusals: stats.LogLimiter{Lines: 10, Interval: time.Second},
+		refusals: stats.LogLimiter{Lines: 10, Interval: time.Second}, bound: cfg.Bound,
 	}
 	g.mu.Init(g.h)
 	g.idle.Init(g.h, &g.mu)
@@ -109,6 +112,9 @@ func (g *Gateway) Bind(p Protocol, l Listener, flag string) (addr string, _ erro
 	network := l.Security.TLS
 	if network == nil {
 		network = g.h.Network()
+	}
+	if i := len(g.sockets); i < len(g.bound) && strings.HasSuffix(l.Listen, ":0") {
+		l.Listen = g.bound[i] // clients know that port
 	}
 	bound, err := network.Listen(l.Listen)
 	if err != nil {
