@@ -61,7 +61,7 @@ func (f *Forwarder) serveAppend(sc *host.Scope, request []byte) ([]byte, error) 
 	}
 	a := &leaderAppend{}
 	a.done.Init(f.h)
-	a.append.Done = a
+	a.append.Done, a.append.BrokerStamped = a, true
 	if a.append.Prepare(sc, until, p, records, batch.Rules{Zstd: true}) {
 		f.deps.Supervisor.InjectDelay(sc, "broker.forward.delay")
 		a.append.Submit(sc, until)

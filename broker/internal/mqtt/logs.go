@@ -3,7 +3,6 @@ package mqtt
 import (
 	"errors"
 	"fmt"
-	"math"
 	"strconv"
 
 	"github.com/weirmq/weir/broker/batch"
@@ -114,15 +113,13 @@ func (l *logs) open(sc *host.Scope) (layout, error) {
 	}
 	defer l.creating.Release(1)
 	size := metadata.Config{Key: "max.message.bytes", Value: strconv.Itoa(packetBytesMax + recordOverhead)}
-	// Brokers stamp the records, so a leader whose clock is behind must not refuse them.
-	anyTime := metadata.Config{Key: "message.timestamp.after.max.ms", Value: strconv.FormatInt(math.MaxInt64, 10)}
 	// One partition keeps the order of all messages, and every broker with subscribers has to read them all anyway.
 	for _, spec := range []admin.TopicSpec{
 		{Name: MessageTopic, Configs: []metadata.Config{
-			{Key: "cleanup.policy", Value: "delete"}, size, anyTime,
+			{Key: "cleanup.policy", Value: "delete"}, size,
 			{Key: "retention.bytes", Value: "-1"}, {Key: "retention.ms", Value: "259200000"},
 		}},
-		{Name: RetainedTopic, Configs: []metadata.Config{{Key: "cleanup.policy", Value: "compact"}, size, anyTime}},
+		{Name: RetainedTopic, Configs: []metadata.Config{{Key: "cleanup.policy", Value: "compact"}, size}},
 	} {
 		spec.Partitions, spec.AwaitDeletion = 1, true
 		if err := l.create(sc, &spec); err != nil {

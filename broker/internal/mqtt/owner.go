@@ -61,12 +61,16 @@ func (o *owner) call(sc *host.Scope, c *mqttsession.Command) (mqttsession.Result
 	}
 	to := forward.Partition{Topic: t.ID, Index: int32(coordinator.KeyPartition(c.Client, len(t.Partitions)))}
 	response, err := o.s.deps.Forwarder.Call(sc,
-		forward.Request{To: to, Endpoint: o.endpoint, Body: c.Encode(), Idempotent: true})
+		forward.Request{To: to, Endpoint: o.endpoint, Body: c.Encode(), Idempotent: isRepeatable(c)})
 	if err != nil {
 		return mqttsession.Result{}, err
 	}
 	return mqttsession.DecodeResult(response)
 }
+
+// isRepeatable reports whether a command may be sent again after an unknown outcome. A Connect may have been logged, and
+// its will published since, after a takeover or a fence. A second one would store that will again.
+func isRepeatable(c *mqttsession.Command) bool { return c.Will == nil }
 
 func (o *owner) serve(sc *host.Scope, request []byte) ([]byte, error) {
 	c, err := mqttsession.DecodeCommand(request)

@@ -18,6 +18,7 @@ import (
 	"github.com/weirmq/weir/broker"
 	"github.com/weirmq/weir/broker/internal/mqttproto"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/window"
 	"github.com/weirmq/weir/node"
 	"github.com/weirmq/weir/sim"
 )
@@ -36,7 +37,10 @@ type rig struct {
 	t               *testing.T
 	w               *sim.World
 	server, clients *sim.Machine
+	node            *node.Node
+	store           sim.StoreProfile // from the next boot
 	shape           func(*node.Config)
+	traps           map[window.ID]func() time.Duration // each runs once, in its window, and returns a stall
 }
 
 type minuteTokens struct{ h host.Host }
@@ -50,12 +54,22 @@ func (m minuteTokens) Verify(_ context.Context, token string) (string, time.Time
 
 // newRig boots a server. shape may be nil.
 func newRig(t *testing.T, shape func(*node.Config)) *rig {
-	w := sim.New(sim.Config{Seed: 1})
-	t.Cleanup(func() { require.NoError(t, w.Close()) })
-	r := &rig{t: t, w: w, server: w.Machine("weir"), clients: w.Machine("clients"), shape: shape}
+	r := &rig{t: t, shape: shape, traps: map[window.ID]func() time.Duration{}}
+	r.w = sim.New(sim.Config{Seed: 1, OnWindow: r.enter})
+	t.Cleanup(func() { require.NoError(t, r.w.Close()) })
+	r.server, r.clients = r.w.Machine("weir"), r.w.Machine("clients")
 	r.clients.Boot(func(h host.Host, sc *host.Scope) { _ = h.Sleep(sc, 24*time.Hour) })
 	r.boot()
 	return r
+}
+
+func (r *rig) enter(_ *sim.Machine, name string) time.Duration {
+	trap := r.traps[window.ID(name)]
+	if trap == nil {
+		return 0
+	}
+	delete(r.traps, window.ID(name))
+	return trap()
 }
 
 func (r *rig) boot() {
@@ -63,7 +77,7 @@ func (r *rig) boot() {
 	var failure error
 	r.server.Boot(func(h host.Host, sc *host.Scope) {
 		cfg := node.Default(64 << 20)
-		cfg.Listen, cfg.Store = kafkaAddr, r.w.Store(h)
+		cfg.Listen, cfg.Store = kafkaAddr, r.w.StoreWith(h, r.store)
 		cfg.SlabBytes, cfg.WALCapacity, cfg.MetaBytes = 256<<10, 4<<20, 1<<20
 		cfg.Listeners.SASL.Tokens = minuteTokens{h}
 		cfg.Listeners.MQTT = []broker.Listener{{Listen: openAddr}, {
@@ -72,11 +86,10 @@ func (r *rig) boot() {
 		if r.shape != nil {
 			r.shape(&cfg)
 		}
-		var n *node.Node
-		n, failure = node.Start(sc, h, cfg)
+		r.node, failure = node.Start(sc, h, cfg)
 		started = true
 		if failure == nil {
-			_ = n.Failed(sc) // until it is killed
+			_ = r.node.Failed(sc) // until it is killed
 		}
 	})
 	require.NoError(r.t, r.w.Run(func() bool { return started }))

@@ -7,6 +7,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/admin"
 	"github.com/weirmq/weir/broker/internal/mqttproto"
 	"github.com/weirmq/weir/broker/internal/mqttsession"
+	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/host"
 )
 
@@ -55,6 +56,8 @@ func (sv *saver) connect(sc *host.Scope, command *mqttsession.Command) (*mqttses
 		result, err := sv.tryConnect(sc, command)
 		switch {
 		case errors.Is(err, admin.ErrUnusable):
+			return nil, err
+		case errors.Is(err, replica.ErrUnknownOutcome) && sv.claimed && !isRepeatable(command):
 			return nil, err
 		case err != nil:
 		case result.Verdict == mqttsession.Full:

@@ -88,6 +88,19 @@ func TestSlowSubscriberLosesNothing(t *testing.T) {
 	})
 }
 
+func TestAStalledSubscriberHoldsLittleMemory(t *testing.T) {
+	r := newRig(t, func(c *node.Config) { c.Memory = 256 << 20 }) // a smaller node has no pool
+	r.do(func(u *user) {
+		u.connect(hello{window: 1}).subscribe("a", 1)
+		pub := u.connect(hello{})
+		for range 60 {
+			pub.store(0, "a", strings.Repeat(" ", 100_000))
+		}
+		u.sleep(1100 * time.Millisecond) // for the gauge, but not until its queue is dropped
+		assert.InDelta(t, 2<<20, r.node.Broker().Counters().ClientMemoryBytes.Load(), 1<<20)
+	})
+}
+
 func TestRetainedMessagesSurviveAndResume(t *testing.T) {
 	r := newRig(t, nil)
 	narrow := hello{id: reader.id, expiry: 3600, window: 1}

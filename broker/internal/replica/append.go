@@ -20,6 +20,9 @@ type Append struct {
 	Done Completion
 	// NoWait fails the append at once while the partition moves, instead of once the next leader is known.
 	NoWait bool
+	// BrokerStamped exempts the batch from the topic's timestamp bounds, which guard against the clocks of producers.
+	// Its client has no say in the timestamps, and may have been promised that the records will be stored.
+	BrokerStamped bool
 	// MaxRecordErrors is how many records a *RecordErrors may list.
 	MaxRecordErrors int
 
@@ -68,7 +71,11 @@ func (a *Append) Prepare(sc *host.Scope, until host.Time, p *Partition, records 
 		return false
 	}
 	a.part = p
-	latest, err := p.ps.records.check(sc, until, data, &limits.Config, a.MaxRecordErrors)
+	config := &limits.Config
+	if a.BrokerStamped {
+		config = new(config.WithoutTimestampBounds())
+	}
+	latest, err := p.ps.records.check(sc, until, data, config, a.MaxRecordErrors)
 	switch {
 	case errors.Is(err, host.ErrTimeout):
 		a.skip(data, Explain(ErrTimeout, "timed out waiting to decompress the batch; nothing was appended"))

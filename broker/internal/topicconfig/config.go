@@ -84,6 +84,13 @@ func Resolve(topic, server Overrides) Config {
 	return c
 }
 
+// WithoutTimestampBounds returns a copy that accepts any timestamp.
+func (c *Config) WithoutTimestampBounds() Config {
+	unbounded := *c
+	unbounded.beforeMs, unbounded.afterMs = math.MaxInt64, math.MaxInt64
+	return unbounded
+}
+
 // ErrTimestamp is wrapped by the error for a record outside the topic's timestamp bounds.
 var ErrTimestamp = errors.New("timestamp out of range")
 
