@@ -202,6 +202,9 @@ var arrows = withBrokerArrows(map[string]arrow{
 	"sim/shrink":     {level: 62, below: true},
 	"sim/run":        {level: 63, below: true},
 	"sim/run/report": {level: 64, below: true},
+
+	"sim/internal/mqttclient": {level: 60, may: []string{"check", "host"}},
+
 	// localcluster runs real processes; it knows of weir what a configuration file and a socket say.
 	"localcluster": {level: 65, may: []string{"host", "internal/elastic/fleet", "internal/harness/launch"}},
 	"cmd/weir":     {level: 70, below: true},

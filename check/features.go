@@ -14,6 +14,7 @@ type Features struct {
 	Sessions    *FetchSessionHistory `json:"fetch_sessions,omitempty"`
 	Access      *AccessHistory       `json:"access,omitempty"`
 	Queues      *QueueHistory        `json:"queues,omitempty"`
+	MQTT        *MQTTHistory         `json:"mqtt,omitempty"`
 	// Tasks is the history of a streams group. An active task is its input partition; a standby task is a partition of
 	// a made-up topic for its process.
 	Tasks *AssignmentHistory `json:"tasks,omitempty"`
@@ -50,6 +51,9 @@ func features(h *History, v *Verdict) {
 	if f.Access != nil {
 		checkAccess(h, v)
 	}
+	if f.MQTT != nil {
+		checkMQTT(f.MQTT, v)
+	}
 }
 
 // Work counts, by name, how often a feature was seen to do its job.
@@ -85,6 +89,6 @@ type Falsification struct {
 // acknowledged produce.
 func Falsifications() []Falsification {
 	return slices.Concat(logFalsifications(), keyedFalsifications(), shareFalsifications(), assignmentFalsifications(),
-		queueFalsifications(),
+		queueFalsifications(), mqttFalsifications(),
 		fetchSessionFalsifications(), churnFalsifications(), accessFalsifications())
 }

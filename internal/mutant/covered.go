@@ -61,5 +61,5 @@ func Covered() []Guarded {
 			list = append(list, Guarded{b, by.in, by.test})
 		}
 	}
-	return list
+	return append(list, coveredMQTT()...)
 }

@@ -35,6 +35,7 @@ func (k *accessClient) prepare() bool {
 		func() bool { return k.createGuardedTopic(guardedName) },
 		func() bool { return k.createGuardedTopic(meteredName) },
 		func() bool { return stores(k.alterQuotas(exemptions(), false)) },
+		func() bool { return guardMQTT(k, stores) },
 		func() bool { return stores(k.alterUsers(firstCredentials())) },
 	}
 	for k.prepared < len(steps) && steps[k.prepared]() {

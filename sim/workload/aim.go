@@ -121,6 +121,8 @@ func windowGroups() []windowGroup {
 		{windows: []window.ID{window.ScaleConfirmed}, aims: 2, onlyCluster: true,
 			reachable: func(s *Settings) bool { return s.Cluster.Fleet != nil }},
 		{windows: []window.ID{window.QueueDecided, window.QueueMoveDue}, reachable: withFeature(queueFeature()), aims: 3},
+		{windows: []window.ID{window.MQTTDecided, window.MQTTDurable, window.MQTTForwarded},
+			reachable: withFeature(mqttFeature()), aims: 4},
 	}
 }
 

@@ -51,6 +51,7 @@ func init() {
 		brokerDefaultsFeature(),
 		streamsGroupFeature(),
 		queueFeature(),
+		mqttFeature(),
 	}
 }
 

@@ -68,8 +68,8 @@ func (o *owner) call(sc *host.Scope, c *mqttsession.Command) (mqttsession.Result
 	return mqttsession.DecodeResult(response)
 }
 
-// isRepeatable reports whether a command may be sent again after an unknown outcome. A Connect may have been logged, and
-// its will published since, after a takeover or a fence. A second one would store that will again.
+// isRepeatable reports whether a command may be sent again after an unknown outcome. A Connect may have been logged,
+// and its will published since, after a takeover or a fence. A second one would store that will again.
 func isRepeatable(c *mqttsession.Command) bool { return c.Will == nil }
 
 func (o *owner) serve(sc *host.Scope, request []byte) ([]byte, error) {

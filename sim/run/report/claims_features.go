@@ -121,6 +121,17 @@ var featureClaims = []claim{{
 	faults:  []faultClass{crashes, network, pauses, clocks},
 	mutants: []mutant.ID{mutant.QueueLeaseUnstored},
 }, {
+	ID: "mqtt", Title: "An MQTT session gets every message, once at QoS 2", Checker: "Session ledger",
+	Method: "An acknowledged message must reach the log and every session that had subscribed, in order. " +
+		"Retained values must be current, and each will needs a cause.",
+	Checkers: []string{
+		"history:MQTTLost", "history:MQTTDuplicated", "history:MQTTOrder", "history:MQTTUnwanted", "history:MQTTDenied",
+		"history:MQTTSession", "history:MQTTStale", "history:MQTTWill",
+	},
+	Unit: "deliveries", checked: work(check.WorkMQTTDelivered),
+	faults:  []faultClass{crashes, network, pauses},
+	mutants: []mutant.ID{mutant.MQTTFlightsForgotten, mutant.MQTTReceivedForgotten},
+}, {
 	ID: "sessions", Title: "A fetch session omits only what has not changed", Checker: "Session model",
 	Method: "An incremental response must have every partition with new records, a new watermark or an error. " +
 		"A wrong session epoch must be refused, and no partition may starve.",

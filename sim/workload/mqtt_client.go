@@ -1,0 +1,202 @@
+package workload
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/weirmq/weir/check"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/sim/internal/mqttclient"
+)
+
+// Seconds that no clock fault makes pass.
+const (
+	longSessionExpiry = 30 * 24 * 60 * 60 // also that of MQTT 3.1.1
+	longWillDelay     = longSessionExpiry / 2
+)
+
+// mqttClient is a client of the plan with its device.
+type mqttClient struct {
+	*mqttRun
+	client *Client
+	device *mqttclient.Device
+	// restless says that it may discard its session. The others keep theirs, so that they are owed every message.
+	restless    bool
+	offlineTill host.Time
+	generation  int // of its client identifier
+
+	// Of RoleMQTTRetainer.
+	visitor *mqttclient.Device
+	topic   int           // see retainedTopic
+	latency time.Duration // of the last retained message
+
+	// Of the operation under way.
+	a   *actor
+	sc  *host.Scope
+	rng *rand.Rand
+}
+
+func newMQTTClient(r *mqttRun, client *Client, shares bool) *mqttClient {
+	rng := client.choices()
+	p := mqttclient.Profile{
+		ID: fmt.Sprint("device-", client.ID), Version: pick(rng, mqttclient.V311, mqttclient.V5),
+		Expiry: longSessionExpiry, Window: pick[uint16](rng, 0, 0, 2),
+	}
+	k := &mqttClient{mqttRun: r, client: client}
+	switch {
+	case client.Role == RoleMQTTRetainer:
+		k.visitor = mqttclient.New(mqttclient.Profile{ID: fmt.Sprint("visitor-", client.ID), Version: p.Version}, r)
+	case client.Role == RoleMQTTGuarded:
+		p.User, p.Password, p.Denied = auditorUser, passwordText(stablePassword), deniedPath
+		p.Filters = []mqttclient.Filter{{Pattern: "#", QoS: 1}}
+	case client.ID%3 == 0:
+		p.Version = mqttclient.V311
+		p.Filters = []mqttclient.Filter{{Pattern: "plant/#", QoS: 2}, {Pattern: "state/+", QoS: 1}}
+	case client.ID%3 == 1:
+		p.Version = mqttclient.V5
+		p.Filters = []mqttclient.Filter{{Pattern: "+/a/#", QoS: 2}, {Pattern: "plant/+/heat", QoS: 1},
+			{Pattern: "will/+", QoS: pick[byte](rng, 1, 2)}}
+	default:
+		k.restless, shares = true, false
+		p.Expiry = pick[uint32](rng, 0, longSessionExpiry)
+		p.Filters = []mqttclient.Filter{{Pattern: "#", QoS: 1}}
+		if p.Version == mqttclient.V5 && rng.IntN(2) == 0 {
+			p.Expiry = 2
+		}
+	}
+	if shares && client.Role == RoleMQTTDevice {
+		p.Filters = append(p.Filters, mqttclient.Filter{Pattern: "$share/crew/jobs/+", QoS: 1})
+	}
+	k.device = mqttclient.New(p, r)
+	return k
+}
+
+func (k *mqttClient) oneIn(n int) bool { return k.rng.IntN(n) == 0 }
+
+func (k *mqttClient) do(op *Op) {
+	if k.c.w.Now() < k.offlineTill {
+		return
+	}
+	if op.Kind == OpMQTTTakeOver {
+		k.connect()
+	}
+	for until := k.a.h.Now() + op.Patience; !k.device.Connected() && !k.connect(); {
+		if k.a.h.Now() > until || k.c.over || k.a.h.Sleep(k.sc, 2*redialPause) != nil {
+			return
+		}
+	}
+	d := k.device
+	d.HoldsAcks = k.oneIn(3)
+	switch op.Kind {
+	case OpMQTTPublish:
+		k.publish()
+	case OpMQTTSubscribe:
+		k.subscribe()
+	case OpMQTTLeave:
+		k.leave()
+	case OpMQTTRetain:
+		k.retain()
+	}
+	d.Poll(op.Wait.Sub(0), nil)
+}
+
+// connect tries any broker, mostly with a will.
+func (k *mqttClient) connect() bool {
+	d, port := k.device, mqttPort
+	var will *mqttclient.Will
+	if d.User != "" {
+		port = mqttLoginPort
+	} else if !k.oneIn(3) {
+		will = &mqttclient.Will{Message: mqttMessage(k.a, "will/"+d.ID, byte(k.rng.IntN(3)), 0)}
+	}
+	if will != nil && d.Version == mqttclient.V5 {
+		will.Delay = pick[uint32](k.rng, 0, 0, 1, longWillDelay)
+	}
+	clean := k.restless && d.Version == mqttclient.V5 && k.oneIn(5)
+	refusals := d.Refusals
+	connected := d.Connect(k.a.h, k.sc, k.anyBroker(k.rng)+":"+port, clean, will)
+	if cluster := k.c.settings.Cluster; cluster != nil && k.c.w.Now() < k.c.began.Add(cluster.UpgradeAt) {
+		k.c.exercised.Add(WorkMQTTTooEarly, d.Refusals-refusals)
+		if connected {
+			k.c.fail(oracleAnswer, "MQTT client %s was accepted at feature level %d", d.ID, cluster.UpgradeFrom)
+		}
+	}
+	if clean && !connected { // that CONNECT can still discard the session
+		k.generation++
+		p := d.Profile
+		p.ID = fmt.Sprintf("device-%d.%d", k.client.ID, k.generation)
+		k.device = mqttclient.New(p, k.mqttRun)
+	}
+	return connected
+}
+
+// publish sends a few messages at once, mostly with one topic and QoS, so that their order is defined.
+func (k *mqttClient) publish() {
+	var topic string
+	var qos byte
+	for i := range 1 + k.rng.IntN(3) {
+		if i == 0 || k.oneIn(4) {
+			topic = pick(k.rng, "plant/a/heat", "plant/a/heat", "plant/a", "plant/b/heat", "jobs/new", deniedPath+"a/key")
+			qos = pick[byte](k.rng, 0, 1, 1, 2, 2)
+		}
+		k.device.Publish(mqttMessage(k.a, topic, qos, k.rng.IntN(200)))
+	}
+}
+
+// subscribe repeats a subscription, or adds or removes one that overlaps the lasting ones.
+func (k *mqttClient) subscribe() {
+	extra := pick(k.rng, mqttclient.Filter{Pattern: "plant/a/+", QoS: 1}, mqttclient.Filter{Pattern: deniedPath + "#"})
+	if k.oneIn(4) && len(k.device.Filters) > 0 {
+		k.device.Subscribe(pick(k.rng, k.device.Filters...), false)
+	} else {
+		k.device.Subscribe(extra, k.oneIn(2))
+	}
+}
+
+// leave ends the connection in the middle of publishing, and may stay away for a while.
+func (k *mqttClient) leave() {
+	k.publish()
+	k.device.Poll(between(k.rng, 50*time.Microsecond, 100*time.Millisecond), nil)
+	if k.oneIn(3) {
+		k.device.Disconnect(k.oneIn(3))
+	}
+	k.device.Drop()
+	if k.oneIn(2) {
+		k.offlineTill = k.c.w.Now().Add(between(k.rng, 100*time.Millisecond, 3*time.Second))
+	}
+}
+
+// retain sets or clears a retained message while a new client subscribes to it. A plain message on the same topic then
+// shows that the subscriber has all that it will get.
+func (k *mqttClient) retain() {
+	writer, visitor, h := k.device, k.visitor, k.a.h
+	if visitor == nil || !visitor.Connect(h, k.sc, k.anyBroker(k.rng)+":"+mqttPort, true, nil) {
+		return
+	}
+	defer visitor.Drop()
+	if !writer.Idle() || k.oneIn(4) { // after a message that was sent twice, the topic's value stays open
+		k.topic++
+	}
+	topic, qos := retainedTopic(k.topic), pick[byte](stream(uint64(k.topic), "mqtt", 0), 1, 1, 2)
+	m := mqttclient.Message{Topic: topic, QoS: qos}
+	if !k.oneIn(5) {
+		m = mqttMessage(k.a, topic, qos, k.rng.IntN(200))
+	}
+	m.Retain = true
+	began := h.Now()
+	writer.Publish(m)
+	writer.Poll(time.Duration(k.rng.Int64N(1+int64(k.latency)*5/4)), writer.Idle)
+	visitor.Subscribe(mqttclient.Filter{Pattern: topic, QoS: 1}, false)
+	writer.Poll(time.Second, writer.Idle)
+	k.latency = h.Now().Sub(began)
+	visitor.Poll(time.Second, visitor.Idle)
+	marker, from := mqttMessage(k.a, topic, qos, 0), len(k.history.Deliveries)
+	writer.Publish(marker)
+	visitor.Poll(time.Second, func() bool {
+		return slices.ContainsFunc(k.history.Deliveries[from:], func(d check.MQTTDelivery) bool {
+			return d.Value == marker.Value && d.Connection == visitor.Connection()
+		})
+	})
+}

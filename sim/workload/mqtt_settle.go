@@ -1,0 +1,290 @@
+package workload
+
+import (
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/weirmq/weir/broker/batch"
+	"github.com/weirmq/weir/check"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/sim/internal/mqttclient"
+)
+
+const (
+	// mqttDrainTime is how long sessions have for their messages after the faults. It exceeds the lease of a message of
+	// a shared subscription.
+	mqttDrainTime = 45 * time.Second
+	mqttPollTime  = 50 * time.Millisecond
+)
+
+// mqttConsumer reads the messages through the Kafka protocol.
+type mqttConsumer struct {
+	*mqttRun
+	next    []int64 // by partition
+	decoder *batch.Decoder
+}
+
+// refresh finds the brokers, and returns the number of partitions.
+func (r *mqttRun) refresh(a *actor, sc *host.Scope) (int, error) {
+	resp, err := a.wire.do(sc, &kmsg.MetadataRequest{
+		Version: 10, Topics: []kmsg.MetadataRequestTopic{{Topic: new(mqttTopic)}},
+	})
+	if err != nil {
+		return 0, err
+	}
+	m := resp.(*kmsg.MetadataResponse)
+	r.brokers = r.brokers[:0]
+	for _, b := range m.Brokers {
+		r.brokers = append(r.brokers, b.Host)
+	}
+	return len(m.Topics[0].Partitions), nil
+}
+
+// read calls visit with each new record that has a value, up to the end of each partition.
+func (k *mqttConsumer) read(a *actor, sc *host.Scope, visit func(check.MQTTRecord, check.Partition, int64)) error {
+	partitions, err := k.refresh(a, sc)
+	if err != nil {
+		return err
+	}
+	if partitions == 0 {
+		return errors.New("the topic " + mqttTopic + " was not found")
+	}
+	k.next = append(k.next, make([]int64, max(0, partitions-len(k.next)))...)
+	for index := range int32(len(k.next)) {
+		for more := true; more; {
+			from := k.next[index]
+			got, err := a.sendFetch(sc, mqttTopic, index, from, restoredFetchBytes, 0)
+			if err != nil {
+				return err
+			}
+			if err := k.scan(index, got.RecordBatches, visit); err != nil {
+				k.c.fail(oracleAnswer, "fetch from %s/%d at offset %d: %w", mqttTopic, index, from, err)
+			}
+			more = k.next[index] < got.HighWatermark
+			if got.ErrorCode != 0 || more && k.next[index] == from {
+				return fmt.Errorf("the fetch from partition %d at offset %d got nothing: code %d", index, from, got.ErrorCode)
+			}
+		}
+	}
+	return nil
+}
+
+func (k *mqttConsumer) scan(index int32, data []byte, visit func(check.MQTTRecord, check.Partition, int64)) error {
+	if k.decoder == nil {
+		k.decoder = batch.NewDecoder(restoredFetchBytes)
+	}
+	for len(data) > 0 {
+		b, err := batch.Parse(data)
+		if err != nil {
+			return err
+		}
+		if err := k.decoder.Open(b); err != nil {
+			return err
+		}
+		for rec := (batch.Record{}); k.decoder.Next(&rec); {
+			value, known := parseToken(rec.Value)
+			if known && rec.Offset >= k.next[index] {
+				visit(check.MQTTRecord{Value: value, Topic: string(rec.Key), At: k.Stamp()},
+					check.Partition{Topic: mqttTopic, Index: index}, rec.Offset)
+			}
+		}
+		if err := k.decoder.Err(); err != nil {
+			return err
+		}
+		k.next[index], data = max(k.next[index], b.NextOffset()), data[b.Size():]
+	}
+	return nil
+}
+
+// follow adds new records to the history. MQTT's acknowledgements have no offsets, so it also tells the audits where
+// messages are. A restore must return each of those that is anywhere in the bucket, so that leaves out the messages
+// with a second copy: in the log, among the retained ones or in a session.
+func (k *mqttConsumer) follow(a *actor, sc *host.Scope) error {
+	return k.read(a, sc, func(r check.MQTTRecord, p check.Partition, offset int64) {
+		k.history.Tail = append(k.history.Tail, r)
+		if slices.ContainsFunc(k.history.Publishes, func(m check.MQTTPublish) bool {
+			sentOnce := m.QoS == 0 || m.QoS == 1 && m.Return != 0 && len(m.Connections) == 1
+			return m.Value == r.Value && sentOnce && !m.Retain && !m.Will
+		}) {
+			k.c.answerer = "" // whoever acknowledged it
+			k.c.acked(&check.Op{Partition: p, Offset: offset, Values: []check.Value{r.Value}})
+		}
+	})
+}
+
+// unavailable reports whether the cluster may never have had the feature level of MQTT.
+func (r *mqttRun) unavailable() bool {
+	accepted := func(c check.MQTTConnection) bool { return c.Return != 0 }
+	return r.c.mayLackFeatureLevel() && !slices.ContainsFunc(r.history.Connections, accepted)
+}
+
+// eventually is Crowd.eventually for a client that knows the live brokers.
+func (r *mqttRun) eventually(what string, attempt func(*actor, *host.Scope, *rand.Rand) error) error {
+	rng := stream(r.c.plan.Seed, "mqtt check", int32(len(r.history.Connections)))
+	return r.c.eventually(what, func(a *actor, sc *host.Scope) error {
+		if _, err := r.refresh(a, sc); err != nil {
+			return err
+		}
+		if !r.setUp(a, sc) {
+			return errors.New("the topic " + mqttTopic + " was not created")
+		}
+		return attempt(a, sc, rng)
+	})
+}
+
+// persistent returns the devices whose sessions outlive their connections, and that no ACL restricts.
+func (r *mqttRun) persistent() (devices []*mqttclient.Device) {
+	for _, k := range r.clients {
+		k.device.HoldsAcks = false
+		if k.device.Expiry > 0 && k.device.User == "" {
+			devices = append(devices, k.device)
+		}
+	}
+	return devices
+}
+
+// settle ends all connections, and requires that the unfinished messages, some new ones and the wills are published.
+func (r *mqttRun) settle() error {
+	if err := r.c.w.Do(r.c.w.Machine(coreClients), func(host.Host, *host.Scope) error {
+		for _, k := range r.clients {
+			k.device.Drop()
+		}
+		return nil
+	}); err != nil || r.unavailable() {
+		return err
+	}
+	for _, d := range r.persistent() {
+		if err := r.eventually("finish the messages of "+d.ID, func(a *actor, sc *host.Scope, rng *rand.Rand) error {
+			d.Connect(a.h, sc, r.anyBroker(rng)+":"+mqttPort, false, nil)
+			defer d.Disconnect(false)
+			d.Publish(mqttMessage(a, "plant/a/heat", 2, 0))
+			d.Publish(mqttMessage(a, "jobs/last", 1, 0))
+			d.Poll(mqttclient.Patience, d.Idle)
+			if !d.Idle() {
+				return errors.New("it was not accepted, or a request got no response")
+			}
+			return nil
+		}); err != nil {
+			return err
+		}
+	}
+	if err := r.eventually("disconnect with a will", r.disconnectInOrder); err != nil {
+		return err
+	}
+	return r.c.eventually("publish the wills", func(a *actor, sc *host.Scope) error {
+		if err := r.tail.follow(a, sc); err != nil || !r.history.AwaitsWill() {
+			return err
+		}
+		return errors.Join(errors.New("a connection has ended without DISCONNECT, and its will is not in the log"),
+			a.h.Sleep(sc, time.Second))
+	})
+}
+
+func (r *mqttRun) newBystander(filters ...mqttclient.Filter) *mqttclient.Device {
+	r.bystanders++
+	return mqttclient.New(
+		mqttclient.Profile{ID: fmt.Sprint("bystander-", r.bystanders), Version: mqttclient.V5, Filters: filters}, r)
+}
+
+// disconnectInOrder discards a will where the broker has no excuse for publishing it: the broker closes the connection,
+// accepts the client's next one at once, and neither restarts nor is fenced meanwhile.
+func (r *mqttRun) disconnectInOrder(a *actor, sc *host.Scope, rng *rand.Rand) error {
+	d, machine := r.newBystander(), r.anyBroker(rng)
+	before := r.brokerLives(machine)
+	if !d.Connect(a.h, sc, machine+":"+mqttPort, true, &mqttclient.Will{Message: mqttMessage(a, "will/"+d.ID, 1, 0)}) {
+		return errors.New("the client was not accepted")
+	}
+	index, began := d.Connection(), a.h.Now()
+	returned := d.Disconnect(false) && d.Connect(a.h, sc, machine+":"+mqttPort, true, nil)
+	d.Drop()
+	r.history.Connections[index].Undisturbed = returned && a.h.Now().Sub(began) < 2*time.Second &&
+		slices.Equal(before, r.brokerLives(machine))
+	return nil
+}
+
+// brokerLives changes when a machine restarts or any broker is fenced.
+func (r *mqttRun) brokerLives(machine string) []int64 {
+	lives := []int64{int64(r.c.w.Machine(machine).Incarnation())}
+	if r.c.metadata != nil {
+		r.c.metadata(func(s *metadata.State) {
+			for _, b := range s.Brokers() {
+				if b.Live {
+					lives = append(lives, b.Epoch)
+				}
+			}
+		})
+	}
+	return lives
+}
+
+// readBack resumes every session, has a new client fetch the retained messages, and reads the whole log.
+func (r *mqttRun) readBack() error {
+	if r.unavailable() {
+		return nil
+	}
+	for _, p := range r.history.Publishes {
+		if r.ClockError(p.Call) > int64(progressClockError) {
+			r.history.LeasesOverrun = p.Call
+		}
+	}
+	if err := r.eventually("drain the MQTT sessions", r.drain); err != nil {
+		return err
+	}
+	return r.c.eventually("read "+mqttTopic, func(a *actor, sc *host.Scope) error {
+		var log []check.MQTTRecord
+		reader := mqttConsumer{mqttRun: r, decoder: r.tail.decoder}
+		err := reader.read(a, sc, func(rec check.MQTTRecord, _ check.Partition, _ int64) { log = append(log, rec) })
+		if err == nil {
+			r.history.Logs = append(r.history.Logs, log)
+		}
+		return err
+	})
+}
+
+// drain connects all sessions at once, because any of them may get a shared subscription's messages. It ends when they
+// have what the checker requires, or have had their time.
+func (r *mqttRun) drain(a *actor, sc *host.Scope, rng *rand.Rand) error {
+	devices := append(r.persistent(), r.newBystander(mqttclient.Filter{Pattern: "state/#", QoS: 1}))
+	var connections []int
+	defer func() {
+		for _, d := range devices {
+			d.Disconnect(false)
+		}
+	}()
+	for _, d := range devices {
+		for attempt := 0; !d.Connect(a.h, sc, r.anyBroker(rng)+":"+mqttPort, false, nil); attempt++ {
+			if attempt == 2 {
+				return fmt.Errorf("%s was not accepted", d.ID)
+			}
+		}
+		connections = append(connections, d.Connection())
+	}
+	markDrained := func(at int64) {
+		for _, i := range connections {
+			r.history.Connections[i].Drained = at
+		}
+	}
+	for until := a.h.Now().Add(mqttDrainTime); ; {
+		for _, d := range devices {
+			d.Poll(mqttPollTime, nil)
+		}
+		if slices.ContainsFunc(devices, func(d *mqttclient.Device) bool { return !d.Connected() }) {
+			return errors.New("a connection has ended")
+		}
+		idle := !slices.ContainsFunc(devices, func(d *mqttclient.Device) bool { return !d.Idle() })
+		markDrained(r.Stamp())
+		if idle && (!r.history.Undelivered() || a.h.Now() > until) {
+			return nil
+		}
+		markDrained(0)
+		if a.h.Now() > until {
+			return errors.New("a SUBSCRIBE got no response")
+		}
+	}
+}
