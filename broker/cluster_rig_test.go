@@ -166,8 +166,9 @@ func (r *cluster) begin(m *member) {
 // member brings a broker up as a node of a cluster does.
 func (r *cluster) member(h host.Host, sc *host.Scope, m *member) (*broker.Broker, error) {
 	self := rpc.Identity{Cluster: rpc.Cluster(clusterID), Node: m.id, Roles: rpc.RoleBroker}
-	m.pool = rpc.NewPool(sc, h, rpc.PoolConfig{Identity: self})
-	server := rpc.NewServer(h, rpc.ServerConfig{Identity: self, Listen: m.cluster()})
+	const callsMax = 1 << 14 // as in a node: above the calls and long polls that a broker forwards
+	m.pool = rpc.NewPool(sc, h, rpc.PoolConfig{Identity: self, Calls: callsMax})
+	server := rpc.NewServer(h, rpc.ServerConfig{Identity: self, Listen: m.cluster(), InFlight: callsMax})
 	var err error
 	m.client, err = remote.Open(sc, h, remote.Config{
 		Pool: m.pool, Addresses: []string{controlAddr}, Cluster: clusterID, Lease: clusterLeases(),

@@ -98,7 +98,7 @@ func (r *varints) queueCommand() {
 	r.queueGroup()
 	r.numbers(4) // partition, leader epoch, state epoch, sequence
 	r.list(func() { r.queueEntry() })
-	r.u() // expiry
+	r.u()                           // expiry
 	r.list(func() { r.u() })        // start offsets
 	r.list(func() { r.numbers(2) }) // leader epochs, with their first offsets
 }

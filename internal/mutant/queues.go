@@ -25,6 +25,7 @@ const (
 	QueueDelayShort         ID = "queue-delay-short"
 	QueueAlteredByKafka     ID = "queue-altered-by-kafka"
 	QueueTargetUnchecked    ID = "queue-target-unchecked"
+	QueueKeepsLostTail      ID = "queue-keeps-lost-tail"
 )
 
 const (
@@ -53,7 +54,7 @@ func queues() []Bug {
 	}
 }
 
-// coveredQueues need a lost response between brokers, thousands of clients, or a configuration that seeds do not have.
+// coveredQueues need a lost response between brokers, thousands of clients, a lost tail, or settings that seeds lack.
 func coveredQueues() []Guarded {
 	return []Guarded{
 		{Bug{ForwardRetryResequenced, inForward, "rule 70", "a forwarded batch is retried under a new producer epoch"},
@@ -64,6 +65,8 @@ func coveredQueues() []Guarded {
 			"broker", "TestAnAbandonedBatchHidesNoOther"},
 		{Bug{ForwardPollsShareCalls, inForward, "rule 71", "long polls count against the limit of other calls"},
 			"broker", "TestIdleReadersKeepNoAppendWaiting"},
+		{Bug{QueueKeepsLostTail, inQueue, "rule 77", "a queue keeps its state of offsets that the log has lost"},
+			"broker", "TestMessagesAtReusedOffsetsAreDelivered"},
 		{Bug{QueueInheritsRetention, "broker/internal/topicconfig", "rule 81", "the default retention applies to queues"},
 			"broker", "TestTheDefaultRetentionSparesQueues"},
 		{Bug{QueueAlteredByKafka, "broker/internal/topicconfig", "rule 81", "AlterConfigs replaces a queue's settings"},
