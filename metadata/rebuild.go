@@ -146,6 +146,7 @@ func (b *rebuild) rebuildStream(st *stream, pieces []Piece) {
 	}
 	lostCheckpoint := b.dropMissing(st)
 	highest := max(finalEnd, st.logStart)
+	pieces = st.withoutAbandonedEntries(pieces)
 	for _, p := range pieces {
 		if p.LeaderEpoch > st.epoch { // the epoch may begin in a WAL or a compacted piece, below its first upload
 			b.rangeFor(st, firstOfEpoch(pieces, p))
@@ -178,6 +179,32 @@ func (b *rebuild) rebuildStream(st *stream, pieces []Piece) {
 		b.appendRange(st, st.epoch+skippedLeaderEpochs, from, from)
 	}
 	slices.SortStableFunc(st.holes, func(a, b *hole) int { return cmp.Compare(a.from, b.from) })
+}
+
+// withoutAbandonedEntries cuts sorted WAL pieces back to where their leader epoch ended, as recovery does. Appends
+// that failed during a stall may have reached the WAL anyway, and their offsets belong to the next epoch.
+func (st *stream) withoutAbandonedEntries(pieces []Piece) []Piece {
+	var kept []Piece
+	laterStart, lowestStart := int64(math.MaxInt64), int64(math.MaxInt64)
+	for i, p := range slices.Backward(pieces) {
+		if i+1 < len(pieces) && pieces[i+1].LeaderEpoch > p.LeaderEpoch {
+			laterStart = lowestStart
+		}
+		lowestStart = min(lowestStart, p.Start)
+		end := laterStart
+		if r := st.containing(p.LeaderEpoch); r != nil && r.end != Open {
+			end = min(end, r.end)
+		}
+		switch {
+		case !p.Object.IsZero() || p.End <= end:
+			kept = append(kept, p)
+		case p.Start < end:
+			p.End = end
+			kept = append(kept, p)
+		}
+	}
+	slices.Reverse(kept)
+	return kept
 }
 
 // dropMissing removes the references to what has been deleted, and reports whether a checkpoint was among them.

@@ -91,6 +91,29 @@ func TestRebuildBeginsAnEpochInTheWALBelowAnOvertakingUpload(t *testing.T) {
 	require.Equal(t, wal, r.wal)
 }
 
+func TestRebuildIgnoresWALEntriesPastTheEndOfTheirEpoch(t *testing.T) {
+	for _, closedInSnapshot := range []bool{true, false} {
+		w := newWorld(t)
+		w.broker(1, 1)
+		w.topic("a", 10, 1)
+		b := rebuild{State: w.s.Clone(), found: Salvage{Whole: true}, pending: map[*rng]int64{}}
+		st, wal := b.streams[b.sortedStreams()[0]], b.sortedWals()[0].id
+		pieces := []Piece{{Stream: st.id, Coverage: Coverage{LeaderEpoch: 0, Start: 0, End: 50}, WAL: wal}}
+		next := int64(37)
+		if closedInSnapshot {
+			st.last().end = 37
+		} else {
+			next = 40
+			pieces = append(pieces,
+				Piece{Stream: st.id, Coverage: Coverage{LeaderEpoch: 1, Start: 37, End: next, Object: ObjectID{1, 1, 1}}})
+		}
+		b.rebuildStream(st, pieces)
+		require.Empty(t, st.holes)
+		require.EqualValues(t, 37, st.containing(0).end)
+		require.Equal(t, next, st.nextStart())
+	}
+}
+
 func salvageOf(snapshot, final *State) Salvage {
 	found := Salvage{Epoch: final.nextBrokerEpoch, Nonce: UUID{9, 9}, Intact: func(id ObjectID) bool {
 		_, _, live := final.Object(id)
