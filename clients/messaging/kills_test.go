@@ -3,8 +3,11 @@
 package messaging
 
 import (
+	"bytes"
 	"context"
 	"fmt"
+	"net"
+	"net/url"
 	"strconv"
 	"strings"
 	"sync"
@@ -14,6 +17,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/sqs"
 	mqtt "github.com/eclipse/paho.mqtt.golang"
+	"github.com/eclipse/paho.mqtt.golang/packets"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
@@ -159,6 +163,14 @@ func (f *flows) connectMQTT(id string, first int, handler mqtt.MessageHandler) m
 	options := mqtt.NewClientOptions().SetClientID(id).SetCleanSession(false).SetProtocolVersion(4).
 		SetConnectRetry(true).SetConnectRetryInterval(100 * time.Millisecond).
 		SetMaxReconnectInterval(time.Second).SetDefaultPublishHandler(handler)
+	store := mqtt.NewMemoryStore()
+	options.SetStore(store).SetCustomOpenConnectionFn(func(broker *url.URL, _ mqtt.ClientOptions) (net.Conn, error) {
+		conn, err := net.Dial("tcp", broker.Host)
+		if err != nil {
+			return nil, err
+		}
+		return releaseRecorder{conn, store}, nil
+	})
 	nodes := f.Nodes()
 	for i := range nodes {
 		options.AddBroker("tcp://" + nodes[(first+i)%len(nodes)].MQTT)
@@ -167,6 +179,22 @@ func (f *flows) connectMQTT(id string, first int, handler mqtt.MessageHandler) m
 	check(f.t, outcome(client.Connect()))
 	f.t.Cleanup(func() { client.Disconnect(100) })
 	return client
+}
+
+// releaseRecorder stores each PUBREL in place of its PUBLISH, as MQTT requires. This client does not, so after a lost
+// PUBCOMP it would publish the message again under an identifier that the server has released.
+type releaseRecorder struct {
+	net.Conn
+	store mqtt.Store
+}
+
+func (r releaseRecorder) Write(packet []byte) (int, error) {
+	if p, err := packets.ReadPacket(bytes.NewReader(packet)); err == nil {
+		if release, ok := p.(*packets.PubrelPacket); ok {
+			r.store.Put(fmt.Sprint("o.", release.MessageID), release)
+		}
+	}
+	return r.Conn.Write(packet)
 }
 
 func outcome(token mqtt.Token) error {
