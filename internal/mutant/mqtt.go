@@ -37,7 +37,6 @@ func mqtt() []Bug {
 		{MQTTIdentifierUnlogged, inMQTT, "rule 73", "a QoS 2 delivery is sent before its packet identifier is durable"},
 		{MQTTOutboxResealed, inMQTT, "rule 74", "a new owner appends the outbox's batch under a new producer"},
 		{MQTTRetainedCopyLast, inMQTT, "rule 75", "a message is stored before its retained copy"},
-		{MQTTRetainedBeforeTail, inMQTT, "rule 75", "a subscription looks at retained messages before it joins the tail"},
 		{MQTTDeliveryUnauthorized, inMQTT, "rule 76", "a wildcard subscription gets messages that an ACL denies"},
 		{MQTTWillDiesWithBroker, inMQTTSession, "rule 72", "the wills of a broker that is gone are discarded"},
 		{MQTTWillDelayIgnored, inMQTTSession, "rule 72", "a delayed will is published although its session was resumed"},
@@ -54,6 +53,8 @@ func coveredMQTT() []Guarded {
 			inMQTT, "TestAnAppendedBatchIsStoredOnceAcrossARestart"},
 		{Bug{MQTTTimestampRefused, "broker/internal/replica", "rule 74", "timestamp limits refuse a confirmed message"},
 			inMQTT, "TestTimestampLimitsDropNoMessage"},
+		{Bug{MQTTRetainedBeforeTail, inMQTT, "rule 75", "a subscription reads retained messages before it joins the tail"},
+			inMQTT, "TestAValueRetainedDuringASubscribeArrives"},
 		{Bug{MQTTQueueUnbounded, inMQTT, "rule 73", "a subscriber that takes nothing has its whole backlog in memory"},
 			inMQTT, "TestAStalledSubscriberHoldsLittleMemory"},
 	}

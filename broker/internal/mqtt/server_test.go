@@ -15,6 +15,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/mqttproto"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/node"
+	"github.com/weirmq/weir/sim"
 )
 
 var (
@@ -121,6 +122,32 @@ func TestRetainedMessagesSurviveAndResume(t *testing.T) {
 	})
 }
 
+func TestAValueRetainedDuringASubscribeArrives(t *testing.T) {
+	const latency = 200 * time.Millisecond
+	r := newRig(t, nil)
+	r.do(func(u *user) {
+		u.connect(hello{}).store(retain, "a", "old")
+		u.sleep(time.Minute) // until only the object store has it
+	})
+	r.store.Latency = sim.Latency{Min: latency, Max: latency}
+	r.crash()
+	r.do(func(u *user) {
+		sub := u.connect(hello{})
+		sub.requestSubscription("a", 0)
+		u.sleep(latency / 4) // the broker is loading the retained messages
+		// These stand for a publisher on another broker. One on this broker would wait for the same load.
+		for _, topic := range []string{mqtt.RetainedTopic, mqtt.MessageTopic} {
+			u.produce(topic, 0, batch.Record{Key: []byte("a"), Value: []byte("new")})
+		}
+		sub.expect("SUBACK 00")
+		var last string
+		for packet := sub.next(); packet != "nothing" && packet != "closed"; packet = sub.next() {
+			last = packet
+		}
+		assert.Equal(t, "a=new q0 #0", last)
+	})
+}
+
 func TestWills(t *testing.T) {
 	r := newRig(t, nil)
 	r.do(func(u *user) {
@@ -220,15 +247,15 @@ func TestEveryDeliveryIsAuthorized(t *testing.T) {
 	})
 }
 
-// produce appends one record to the message topic over Kafka.
-func (u *user) produce(partition int32, r batch.Record) {
+// produce appends one record over Kafka.
+func (u *user) produce(topic string, partition int32, r batch.Record) {
 	var w batch.Builder
 	r.Timestamp = u.h.Wall().UnixMilli()
 	w.Add(r)
 	records, err := w.Append(nil)
 	assert.NoError(u.t, err)
 	response := u.kafka(&kmsg.ProduceRequest{Version: 7, Acks: -1, TimeoutMillis: 5000, Topics: []kmsg.ProduceRequestTopic{
-		{Topic: mqtt.MessageTopic, Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: partition, Records: records}}},
+		{Topic: topic, Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: partition, Records: records}}},
 	}})
 	assert.Zero(u.t, response.(*kmsg.ProduceResponse).Topics[0].Partitions[0].ErrorCode)
 }
@@ -237,9 +264,9 @@ func TestSessionFollowsItsTopic(t *testing.T) {
 	newRig(t, nil).do(func(u *user) {
 		sub := u.connect(reader)
 		sub.subscribe("#", 2)
-		u.produce(0, batch.Record{Value: []byte("no key")})
-		u.produce(0, batch.Record{Key: []byte("a/+"), Value: []byte("no topic")})
-		u.produce(0, batch.Record{Key: []byte("a"), Value: []byte("Kafka"), Headers: []batch.Header{
+		u.produce(mqtt.MessageTopic, 0, batch.Record{Value: []byte("no key")})
+		u.produce(mqtt.MessageTopic, 0, batch.Record{Key: []byte("a/+"), Value: []byte("no topic")})
+		u.produce(mqtt.MessageTopic, 0, batch.Record{Key: []byte("a"), Value: []byte("Kafka"), Headers: []batch.Header{
 			{Key: "weir.mqtt", Value: []byte{0xff}}, {Key: "binary", Value: []byte{0}},
 		}})
 		sub.expect("a=Kafka q1 #1")
@@ -249,7 +276,7 @@ func TestSessionFollowsItsTopic(t *testing.T) {
 			{Topic: mqtt.MessageTopic, Count: 3},
 		}})
 		sub.expect("DISCONNECT 98")
-		u.produce(2, batch.Record{Key: []byte("b"), Value: []byte("new partition")})
+		u.produce(mqtt.MessageTopic, 2, batch.Record{Key: []byte("b"), Value: []byte("new partition")})
 		sub = u.resume(reader)
 		sub.expect("b=new partition q1 #1")
 
