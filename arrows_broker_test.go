@@ -152,8 +152,9 @@ var brokerArrows = map[string]arrow{
 	}},
 
 	"broker/internal/bus": {level: 50, may: []string{
-		"broker/batch", "broker/internal/access", "broker/internal/acl", "broker/internal/forward",
-		"broker/internal/queueing", "broker/internal/quota", "broker/internal/replica", "host", "internal/tenant",
+		"broker/batch", "broker/internal/access", "broker/internal/acl", "broker/internal/admin",
+		"broker/internal/forward", "broker/internal/queueing", "broker/internal/quota", "broker/internal/replica", "host",
+		"internal/tenant",
 	}},
 
 	"broker/internal/kafka": {level: 55, may: []string{

@@ -194,12 +194,18 @@ var arrows = withBrokerArrows(map[string]arrow{
 	"node": {level: 59, below: true},
 
 	// The simulated machine stays small, so that every package's tests may use it.
-	"sim":            {level: 60, may: []string{"host", "internal/dnscache", "objectstore", "fault"}},
+	"sim": {level: 60, may: []string{"host", "internal/dnscache", "objectstore", "fault"}},
+	"sim/internal/queueclient": {level: 60, may: []string{
+		"check", "host", "internal/httpwire", "internal/httpwire/simhttp",
+	}},
 	"sim/workload":   {level: 61, below: true},
 	"sim/cluster":    {level: 62, below: true},
 	"sim/shrink":     {level: 62, below: true},
 	"sim/run":        {level: 63, below: true},
 	"sim/run/report": {level: 64, below: true},
+
+	"sim/internal/mqttclient": {level: 60, may: []string{"check", "host"}},
+
 	// localcluster runs real processes; it knows of weir what a configuration file and a socket say.
 	"localcluster": {level: 65, may: []string{"host", "internal/elastic/fleet", "internal/harness/launch"}},
 	"cmd/weir":     {level: 70, below: true},

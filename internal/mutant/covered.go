@@ -31,6 +31,7 @@ func Covered() []Guarded {
 		{Bug{RecoveryNotRenewed, "broker", "#22", "a reassigned WAL recovery resumes its previous attempt"}, "broker",
 			"TestWhoIsAskedForAWALAgainBeginsAnew"},
 	}
+	list = append(list, coveredQueues()...)
 	for _, by := range []struct {
 		in, test string
 		bugs     []Bug
@@ -60,5 +61,5 @@ func Covered() []Guarded {
 			list = append(list, Guarded{b, by.in, by.test})
 		}
 	}
-	return list
+	return append(list, coveredMQTT()...)
 }

@@ -50,6 +50,8 @@ func init() {
 		offsetsTopicFeature(),
 		brokerDefaultsFeature(),
 		streamsGroupFeature(),
+		queueFeature(),
+		mqttFeature(),
 	}
 }
 

@@ -1,19 +1,32 @@
 package bus
 
 import (
+	"fmt"
 	"slices"
 	"time"
 
 	"github.com/weirmq/weir/broker/internal/acl"
+	"github.com/weirmq/weir/broker/internal/admin"
 	"github.com/weirmq/weir/broker/internal/queueing"
 	"github.com/weirmq/weir/broker/internal/quota"
+	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/host"
+)
+
+// MQTT's topics. They cannot be declared, because a queue would delete records that MQTT's sessions still need.
+const (
+	MQTTTopic         = "mqtt"
+	MQTTRetainedTopic = "mqtt.retained"
 )
 
 // Declare creates a queue, and reports whether it did. If the name is taken it returns what exists: with ErrConflict
 // if that is a plain topic or has other settings, tags aside. It needs Create, and Write on the dead-letter queue. Any
 // name of up to queueing.NameMax bytes is allowed; see queueing.TopicName.
 func (c Client) Declare(sc *host.Scope, name string, s Settings) (_ Info, created bool, _ error) {
+	if key := admin.NameKey(name); key == admin.NameKey(MQTTTopic) || key == admin.NameKey(MQTTRetainedTopic) {
+		return Info{}, false, replica.Explain(ErrInvalid, fmt.Sprintf(
+			"the name %s is reserved for MQTT's messages; choose another, or receive from it without creating it", name))
+	}
 	name, s.DeadLetter = c.stored(name), c.storedTarget(s.DeadLetter)
 	if err := c.beginCreation(sc, "DeclareQueue", queueing.TopicName(name)); err != nil {
 		return Info{}, false, err

@@ -13,6 +13,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/broker/internal/topicconfig"
 	"github.com/weirmq/weir/host"
+	protocol "github.com/weirmq/weir/internal/window" // window is a type here
 	"github.com/weirmq/weir/metadata"
 )
 
@@ -86,7 +87,7 @@ func (u *unit) planMove(p *policy, r *batch.Record, reason queue.Reason, now int
 	m.copy.Headers = append(m.copy.Headers, batch.Header{Key: headerID, Value: hex.AppendEncode(nil, id[:])},
 		newNumberHeader(headerSent, numberHeader(r, headerSent, r.Timestamp)))
 	if reason == queue.Delayed {
-		due := dueOf(r)
+		due := dueOf(p.settings, r)
 		m.to = forward.Partition{Topic: p.delays, Index: delayLevel(due - now)}
 		m.copy.Headers = append(m.copy.Headers, newNumberHeader(headerDue, due), newNumberHeader(headerSpilled, r.Offset),
 			batch.Header{Key: headerTarget, Value: hex.AppendEncode(nil, partitionBytes(u.address()))})
@@ -125,6 +126,7 @@ func (u *unit) beginMoves(sc *host.Scope, moves []move) {
 		synced = u.routes.Sync(sc)
 	}
 	for _, m := range moves {
+		protocol.Enter(u.h, protocol.QueueMoveDue)
 		u.beginMove(m, synced)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/broker/internal/share"
 	"github.com/weirmq/weir/host"
+	protocol "github.com/weirmq/weir/internal/window" // window is a type here
 )
 
 // unitBytes estimates the heap of a unit that holds nothing.
@@ -117,7 +118,7 @@ func (u *unit) watch(parker host.Parker) (stop func()) {
 
 func (u *unit) load(sc *host.Scope) {
 	p := u.partition
-	writer, ledger, err := u.deps.State.Load(sc, share.QueueGroup{Topic: p.TopicID(), Name: u.group}, p.Index, p.Epoch)
+	writer, ledger, err := u.deps.State.Load(sc, share.QueueGroup{Topic: p.TopicID(), Name: u.group}, p)
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	u.running = false
@@ -182,6 +183,7 @@ type stateWrite struct {
 // write is the unit's task while writes are wanted.
 func (u *unit) write(sc *host.Scope) {
 	for w, more := u.beginWrite(); more; w, more = u.beginWrite() {
+		protocol.Enter(u.h, protocol.QueueDecided)
 		if u.endWrite(&w, u.writer.Write(sc, w.changes)) {
 			u.beginMoves(sc, w.moves)
 		}
