@@ -20,6 +20,8 @@ KAFKA_PYTHON := 3.0.12
 BOTO3        := 1.45.8
 ALIYUN_MNS   := 1.3.0
 PAHO_PYTHON  := 2.2.0
+ROCKETMQ_PY  := 5.1.2
+GRPCIO       := 1.86.1
 KAFKAJS      := 2.2.4
 KUBERNETES   := 1.34.3
 ETCD         := 3.4.16
@@ -87,12 +89,12 @@ SMOKE_TESTS = TestKillUnderLoadWithEverythingInTheWAL TestACleanStopLeavesEveryt
 KUBERNETES_TOOLS  = bin/kube-apiserver bin/kube-controller-manager bin/etcd bin/helm
 INTEGRATION_TOOLS = bin/versitygw bin/azurite-blob bin/moto_server bin/prometheus bin/promtool $(KUBERNETES_TOOLS) chromium
 
-VERIFY = timed mutants verify-integration verify-kafka verify-ecosystem verify-sqs verify-messaging \
+VERIFY = timed mutants verify-integration verify-kafka verify-ecosystem verify-sqs verify-rocketmq verify-messaging \
 	verify-crash verify-cluster verify-fuzz
 
 .DEFAULT_GOAL := help
 .PHONY: help build test race stalled sim sweep clusters mutants evidence report fuzz bench real jepsen integration clients tools lint vet generate clean
-.PHONY: bench-transactions bench-messaging api-table reference overlay mutation soak stores aws kubernetes chromium smoke golangci apidiff baseline verify $(VERIFY)
+.PHONY: bench-rocketmq bench-transactions bench-messaging api-table reference overlay mutation soak stores aws kubernetes chromium smoke golangci apidiff baseline verify $(VERIFY)
 
 help: ## list these targets
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | awk -F':.*## ' '{printf "  %-19s %s\n", $$1, $$2}'
@@ -178,7 +180,7 @@ aws: bin/moto_server ## run the AWS tests on moto and a stub of the instance met
 kubernetes: bin/versitygw $(KUBERNETES_TOOLS) ## test the Helm chart and the fleet provider on a real API server (needs micromamba)
 	$(INTEGRATION) ./deploy/helm
 
-smoke: bin/python/kafka bin/python/paho bin/python/mns bin/java/pom.xml bin/versitygw ## run the short real-client and real-process tests (needs .ci/packages)
+smoke: bin/python/kafka bin/python/paho bin/python/mns bin/python-rocketmq/rocketmq bin/java/pom.xml bin/versitygw ## run the short real-client and real-process tests (needs .ci/packages)
 	$(CLIENTS) -skip $(call names,$(TIMED_CLIENTS)) ./...
 	$(INTEGRATION) -p 1 -parallel 4 -run $(call names,$(SMOKE_TESTS)) $(call packages,$(SMOKE_TESTS))
 
@@ -207,11 +209,20 @@ verify-ecosystem: bin/kafka/pom.xml bin/connect/pom.xml ## verify: Kafka Connect
 verify-sqs: bin/moto_server bin/mns/pom.xml ## verify: compare SQS responses with moto's, and run Alibaba's Java SDK for MNS
 	cd clients && PATH="$(CURDIR)/bin:$$PATH" $(GO) test -tags integration,sqspeers -count=1 -run 'TestSQSAgreesWithMoto|TestMNSJava' .
 
-verify-messaging: ## verify: real clients of the other protocols on a cluster whose nodes are killed
+verify-messaging: bin/python-rocketmq/rocketmq ## verify: real clients of the other protocols on a cluster whose nodes are killed
 	$(MESSAGING)
 
 bench-messaging: bin/mosquitto bin/elasticmq/pom.xml ## measure the other protocols beside their usual servers; one of them: BENCH='-bench SQS'
 	$(MESSAGING) -run '^$$' -bench . -benchtime 1x $(BENCH)
+
+verify-rocketmq: bin/rocketmq/pom.xml ## verify: RocketMQ's Java client
+	cd clients && $(GO) test -tags integration,kafka -count=1 -run TestJava ./rocketmq
+
+# RocketMQ listens on every interface, so it gets a network namespace that has only loopback.
+bench-rocketmq: build bin/rocketmq-server/pom.xml ## measure RocketMQ's protocol on weir and on RocketMQ (needs unshare and ip)
+	cd clients && $(GO) test -tags integration,kafka -c -o ../bin/messaging.test ./messaging
+	cd clients/messaging && WEIR_BIN="$(CURDIR)/bin/weir" unshare --map-root-user --net sh -c \
+		'ip link set lo up && ../../bin/messaging.test -test.run "^$$" -test.bench RocketMQ -test.benchtime 1x'
 
 bench-transactions: bin/kafka/pom.xml ## measure transactions per second on weir and on Apache Kafka
 	$(CONFORMANCE) -run '^$$' -bench Transactions -benchtime 1x $(BENCH)
@@ -229,10 +240,10 @@ integration: clients $(INTEGRATION_TOOLS) ## run all integration tests, short an
 	$(INTEGRATION) -p 2 -run $(INTEGRATION_TESTS) $(INTEGRATION_PKGS)
 	WEIR_REAL_JSON="$(abspath $(EVIDENCE))/real.json" $(INTEGRATION) -p 1 -parallel 6 $(SERIAL)
 
-clients: bin/python/kafka bin/python/paho bin/python/mns bin/java/pom.xml ## test every client library against a real broker process
+clients: bin/python/kafka bin/python/paho bin/python/mns bin/python-rocketmq/rocketmq bin/java/pom.xml ## test every client library against a real broker process
 	$(CLIENTS) ./...
 
-tools: bin/python/kafka bin/python/paho bin/python/mns bin/java/pom.xml bin/versitygw $(GOLANGCI_BIN) $(APIDIFF_BIN) ## install the pinned test clients, S3 server and linters that .ci/run needs
+tools: bin/python/kafka bin/python/paho bin/python/mns bin/python-rocketmq/rocketmq bin/java/pom.xml bin/versitygw $(GOLANGCI_BIN) $(APIDIFF_BIN) ## install the pinned test clients, S3 server and linters that .ci/run needs
 
 bin/versitygw: $(TOOLS)/versitygw-$(VERSITYGW)/versitygw
 	mkdir -p bin && ln -sf $< $@
@@ -294,6 +305,11 @@ bin/python/mns:
 	python3 -m pip install --quiet --disable-pip-version-check --root-user-action ignore --no-warn-conflicts --upgrade \
 		--target bin/python boto3==$(BOTO3) botocore==$(BOTO3) aliyun-mns-sdk==$(ALIYUN_MNS)
 
+# In a directory of its own, because it brings many packages.
+bin/python-rocketmq/rocketmq:
+	python3 -m pip install --quiet --disable-pip-version-check --root-user-action ignore --no-warn-conflicts \
+		--target $(@D) rocketmq-python-client==$(ROCKETMQ_PY) grpcio==$(GRPCIO)
+
 bin/python/paho:
 	python3 -m pip install --quiet --disable-pip-version-check --root-user-action ignore \
 		--target bin/python paho-mqtt==$(PAHO_PYTHON)
@@ -310,6 +326,9 @@ bin/kafka/pom.xml: clients/conformance/testdata/pom.xml
 bin/connect/pom.xml: clients/conformance/testdata/connect.pom.xml
 bin/mns/pom.xml: clients/testdata/mns/pom.xml
 bin/elasticmq/pom.xml: clients/messaging/testdata/elasticmq.pom.xml
+bin/rocketmq/pom.xml: clients/rocketmq/testdata/pom.xml
+bin/rocketmq-server/pom.xml: clients/messaging/testdata/rocketmq.pom.xml
+bin/rocketmq/pom.xml bin/rocketmq-server/pom.xml \
 bin/kafka/pom.xml bin/connect/pom.xml bin/mns/pom.xml bin/elasticmq/pom.xml:
 	rm -rf $(@D)
 	mvn -q -B -f $< dependency:copy-dependencies -DoutputDirectory="$(CURDIR)/$(@D)"

@@ -124,7 +124,13 @@ var brokerArrows = map[string]arrow{
 	"broker/internal/frontend": {level: 48, may: []string{
 		"broker/internal/access", "broker/internal/clientmem", "broker/internal/replica", "broker/internal/sasl",
 		"broker/internal/stats", "broker/internal/supervisor", "host", "internal/config/clustersettings",
-		"internal/httpwire", "internal/tenant",
+		"internal/httpwire", "internal/tenant", "internal/grpcwire",
+	}},
+
+	"broker/internal/rocketmq": {level: 52, may: []string{
+		"broker/batch", "broker/internal/access", "broker/internal/bus", "broker/internal/clientmem",
+		"broker/internal/frontend", "broker/internal/quota", "broker/internal/replica", "broker/internal/stats", "host",
+		"internal/config/clustersettings", "internal/grpcwire", "internal/rocketmqpb",
 	}},
 
 	"broker/internal/sqs": {level: 52, may: []string{
@@ -145,6 +151,7 @@ var brokerArrows = map[string]arrow{
 	}},
 
 	"broker/internal/queueing": {level: 49, may: []string{
+		"broker/internal/groupconfig", "internal/config/clustersettings", "internal/tenant",
 		"broker/batch", "broker/internal/admin", "broker/internal/clientmem", "broker/internal/coordinator",
 		"broker/internal/forward", "broker/internal/queue", "broker/internal/replica", "broker/internal/session",
 		"broker/internal/share", "broker/internal/storage", "broker/internal/supervisor",
@@ -173,7 +180,7 @@ var brokerArrows = map[string]arrow{
 	"broker": {level: 58, may: []string{
 		"broker/internal/mqtt",
 		"broker/internal/bus", "broker/internal/queueing",
-		"broker/internal/sqs",
+		"broker/internal/sqs", "broker/internal/rocketmq",
 		"broker/internal/access", "broker/internal/forward", "broker/internal/frontend",
 		"broker/group", "broker/internal/admin", "broker/internal/clientmem", "broker/internal/coordinator",
 		"broker/internal/kafka", "broker/internal/replica", "broker/internal/sasl", "broker/internal/session",

@@ -36,6 +36,11 @@ var arrows = withBrokerArrows(map[string]arrow{
 	"internal/httpwire/simhttp": {level: 2, may: []string{"internal/httpwire"}},
 	"internal/httpwire/nethttp": {level: 69, may: []string{"internal/httpwire"}},
 
+	"internal/grpcwire":         {level: 2, may: []string{"host"}},
+	"internal/grpcwire/simgrpc": {level: 3, may: []string{"host", "internal/grpcwire"}},
+	"internal/grpcwire/h2grpc":  {level: 69, may: []string{"host", "internal/grpcwire"}},
+	"internal/rocketmqpb":       {level: 1},
+
 	"internal/window": {level: 2, may: []string{"host"}},
 
 	"internal/dnscache": {level: 2, may: []string{"host"}},
@@ -240,6 +245,7 @@ var libraries = map[string][]string{
 	"github.com/hashicorp/memberlist":   {"gossip/listgossip"},
 	"google.golang.org/protobuf": {
 		"metadata", "metadata/metadatapb", "controller", "controller/api", "broker/peer",
+		"internal/rocketmqpb", "broker/internal/rocketmq",
 	},
 	"go.etcd.io/raft/v3": {"controller"},
 
@@ -298,7 +304,7 @@ var testLibraries = map[string][]string{
 	},
 	"github.com/twmb/franz-go/pkg/kerr": {"crashtest", "jepsen", "node"},
 	"github.com/twmb/franz-go/pkg/sasl": {"node", "deploy/helm"},
-	"google.golang.org/protobuf":        {"internal/observe/tracing/otlp"},
+	"google.golang.org/protobuf":        {"internal/observe/tracing/otlp", "broker"},
 	"github.com/go-jose/go-jose/v4":     {"node"},
 	"github.com/aws/aws-sdk-go-v2":      {"broker/internal/sqs"},
 

@@ -94,7 +94,7 @@ var exempt = []string{
 	"bench", "bench/", "cmd/", "crashtest", "gossip/listgossip", "host/oshost", "internal/config/yamlfile",
 	"internal/elastic/cost/costfile", "internal/elastic/fleet/awsfleet", "internal/elastic/fleet/kubefleet",
 	"internal/harness/launch", "internal/harness/omb", "internal/harness/reference/page", "internal/mutant/",
-	"internal/httpwire/nethttp",
+	"internal/grpcwire/h2grpc", "internal/httpwire/nethttp",
 	"internal/security/jwtauth", "internal/security/tlsnet", "internal/security/tlsnet/",
 	"internal/store/storefile", "internal/store/storehttp", "internal/store/thanosstore", "jepsen", "localcluster",
 	"objectstore/s3store", "sim/run", "sim/run/", "weirtest",

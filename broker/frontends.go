@@ -10,6 +10,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/mqtt"
 	"github.com/weirmq/weir/broker/internal/queueing"
 	"github.com/weirmq/weir/broker/internal/replica"
+	"github.com/weirmq/weir/broker/internal/rocketmq"
 	"github.com/weirmq/weir/broker/internal/sqs"
 )
 
@@ -42,6 +43,7 @@ func (b *Broker) addFrontends(topics *replica.Topics, admins *admin.Admin) {
 	}, cfg.Listeners.MQTT)
 	b.frontends = append(b.frontends, b.server, b.mqtt)
 	b.frontends = append(b.frontends, sqs.NewServer(b.gateway, cfg.Listeners, topics, b.bus))
+	b.frontends = append(b.frontends, rocketmq.NewServer(b.gateway, cfg.Listeners, topics, b.bus, b.clients))
 }
 
 // listen binds every listener or none.

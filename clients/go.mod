@@ -13,6 +13,7 @@ require (
 	github.com/twmb/franz-go/pkg/kadm v1.19.0
 	github.com/twmb/franz-go/pkg/kmsg v1.15.0
 	github.com/weirmq/weir v0.0.0
+	google.golang.org/protobuf v1.36.12
 )
 
 replace github.com/weirmq/weir => ../

@@ -12,10 +12,12 @@ type Listeners struct {
 	SQS  string `json:"sqs,omitempty"`
 	MNS  string `json:"mns,omitempty"`
 	MQTT string `json:"mqtt,omitempty"`
+
+	RocketMQ string `json:"rocketmq,omitempty"`
 }
 
 // Protocols returns the names of the protocols in Listeners.
-func Protocols() []string { return []string{"SQS", "MNS", "MQTT"} }
+func Protocols() []string { return []string{"SQS", "MNS", "MQTT", "RocketMQ"} }
 
 // ListenSetting returns the server setting that enables one of Protocols. In Spec.Set it is the address of the first
 // broker; the others take the following ports, or any free ones if its port is 0. Fleet brokers do not listen.
@@ -25,7 +27,7 @@ func ListenSetting(protocol string) string { return strings.ToLower(protocol) + 
 func (l Listeners) Addr(protocol string) string { return *l.field(protocol) }
 
 func (l *Listeners) field(protocol string) *string {
-	return map[string]*string{"SQS": &l.SQS, "MNS": &l.MNS, "MQTT": &l.MQTT}[protocol]
+	return map[string]*string{"SQS": &l.SQS, "MNS": &l.MNS, "MQTT": &l.MQTT, "RocketMQ": &l.RocketMQ}[protocol]
 }
 
 // planListeners gives each broker its Listeners. reserve returns the address that it has found free.

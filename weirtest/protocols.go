@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/weirmq/weir/broker"
+	"github.com/weirmq/weir/internal/grpcwire/h2grpc"
 	"github.com/weirmq/weir/internal/httpwire/nethttp"
 )
 
@@ -16,6 +17,8 @@ const (
 	SQS  Protocol = "SQS"
 	MNS  Protocol = "MNS"
 	MQTT Protocol = "MQTT"
+
+	RocketMQ Protocol = "RocketMQ" // its gRPC protocol
 )
 
 // WithProtocols makes every broker serve more protocols, without TLS or authentication. See [Cluster.ProtocolAddrs].
@@ -39,13 +42,13 @@ func (c *Cluster) ProtocolAddrs(p Protocol) []string {
 
 // listenersOf returns where the listeners of a protocol are configured, or nil if it is unknown.
 func listenersOf(l *broker.Listeners, p Protocol) *[]broker.Listener {
-	return map[Protocol]*[]broker.Listener{SQS: &l.SQS, MNS: &l.MNS, MQTT: &l.MQTT}[p]
+	return map[Protocol]*[]broker.Listener{SQS: &l.SQS, MNS: &l.MNS, MQTT: &l.MQTT, RocketMQ: &l.RocketMQ}[p]
 }
 
 func checkProtocols(protocols []Protocol) error {
 	for _, p := range protocols {
 		if listenersOf(&broker.Listeners{}, p) == nil {
-			return fmt.Errorf("unknown protocol %q; use weirtest.SQS, MNS or MQTT", p)
+			return fmt.Errorf("unknown protocol %q; use weirtest.SQS, MNS, MQTT or RocketMQ", p)
 		}
 	}
 	return nil
@@ -68,7 +71,7 @@ func (s *server) reserveProtocolPorts() error {
 }
 
 func (s *server) protocolListeners() (l broker.Listeners) {
-	l.HTTP = nethttp.Framing{}
+	l.HTTP, l.GRPC = nethttp.Framing{}, h2grpc.Transport{}
 	for p, reserved := range s.others {
 		*listenersOf(&l, p) = []broker.Listener{{Listen: reserved.addr}}
 	}

@@ -108,6 +108,7 @@ func TestNothingConfirmedIsLostUnderKills(t *testing.T) {
 	f.startKafka()
 	f.startQueue("jobs")
 	f.startQueue("jobs.fifo")
+	f.startRocketMQ()
 	for _, leader := range []int{1, 2, 3, 1} {
 		f.awaitProgress()
 		f.moveAllTo(leader)

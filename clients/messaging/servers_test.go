@@ -58,8 +58,13 @@ func startServer(t testing.TB, command func(host, port string) *exec.Cmd) server
 	addr, err := launch.FreeAddr()
 	check(t, err)
 	host, port, _ := strings.Cut(addr, ":")
+	return startServerAt(t, addr, command(host, port))
+}
+
+func startServerAt(t testing.TB, addr string, cmd *exec.Cmd) server {
+	t.Helper()
 	var s launch.Server
-	check(t, s.Launch(command(host, port)))
+	check(t, s.Launch(cmd))
 	t.Cleanup(s.Kill)
 	await(t, "the server listens", func() bool {
 		if !s.Running() {
@@ -124,6 +129,7 @@ func startCluster(t testing.TB, controllers, brokers int, memory string) *cluste
 		Set: map[string]string{
 			"memory": memory, "wal-size": memory, "lease": "3s", "balance": "false",
 			"mqtt-listen": "127.0.0.1:0", "sqs-listen": "127.0.0.1:0",
+			"rocketmq-listen": "127.0.0.1:0",
 		},
 	}, func(string, ...any) {})
 	check(t, err)

@@ -15,6 +15,7 @@ import (
 
 	"github.com/weirmq/weir/broker"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/grpcwire/h2grpc"
 	"github.com/weirmq/weir/internal/httpwire/nethttp"
 	"github.com/weirmq/weir/internal/security/tlsnet"
 	"github.com/weirmq/weir/internal/store/storefile"
@@ -247,7 +248,7 @@ func (l *listenerSettings) apply(h host.Host, c *serverConfig, cfg *node.Config)
 			*list = append(*list, listener)
 		}
 	}
-	cfg.Listeners.HTTP = nethttp.Framing{}
+	cfg.Listeners.HTTP, cfg.Listeners.GRPC = nethttp.Framing{}, h2grpc.Transport{}
 	cfg.Listeners.SASL, err = l.sasl.open(h.Log())
 	return err
 }
@@ -270,7 +271,11 @@ func (s *listenerSpec) open(h host.Host) (broker.Listener, error) {
 		h.Log().Warn("the TLS certificate does not cover the advertised host, so clients that verify it will fail",
 			"listener", s.name, "error", err)
 	}
-	server := tlsnet.ListenerConfig{TLS: credentials.ServerConfig(clientAuthTypes[s.clientAuth])}
+	var alpn []string
+	if s.serves != nil {
+		alpn = s.serves.alpn
+	}
+	server := tlsnet.ListenerConfig{TLS: credentials.ServerConfig(clientAuthTypes[s.clientAuth], alpn...)}
 	l.Security.TLS = tlsnet.Network{Host: h, Server: server}
 	return l, nil
 }

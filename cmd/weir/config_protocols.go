@@ -17,11 +17,17 @@ type clientProtocol struct {
 	clearPasswords bool
 	// accessKeys means that a login is a signature, which needs --access-key-file.
 	accessKeys bool
+	// alpn is what TLS must negotiate, if anything.
+	alpn []string
 }
 
 var clientProtocols = []clientProtocol{
 	{name: "SQS", accessKeys: true, listeners: func(l *broker.Listeners) *[]broker.Listener { return &l.SQS }},
 	{name: "MNS", accessKeys: true, listeners: func(l *broker.Listeners) *[]broker.Listener { return &l.MNS }},
+	{
+		name: "RocketMQ", accessKeys: true, clearPasswords: true, alpn: []string{"h2"}, // a signature can be replayed
+		listeners: func(l *broker.Listeners) *[]broker.Listener { return &l.RocketMQ },
+	},
 	{name: "MQTT", clearPasswords: true, listeners: func(l *broker.Listeners) *[]broker.Listener { return &l.MQTT }},
 }
 

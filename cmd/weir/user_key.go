@@ -21,7 +21,7 @@ import (
 var errNoAccessKeys = errors.New("the broker does not support access keys; upgrade every broker to this release")
 
 func userKeyCommand(conn *clientOptions) *cobra.Command {
-	cmd := &cobra.Command{Use: "key", Short: "Create, list and delete the access keys of SQS and MNS clients"}
+	cmd := &cobra.Command{Use: "key", Short: "Create, list and delete the access keys of SQS, MNS and RocketMQ clients"}
 	add := func(sub *cobra.Command, run func(context.Context, *kgo.Client, *cobra.Command, []string) error) {
 		sub.RunE = func(sub *cobra.Command, args []string) error {
 			return withClient(sub, conn, func(ctx context.Context, client *kgo.Client) error {

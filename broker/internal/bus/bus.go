@@ -34,11 +34,12 @@ type (
 	Exchange   = queueing.Exchange
 	Binding    = queueing.Binding
 
-	DeadRoute = queueing.DeadRoute
-	Lifetime  = queueing.Lifetime
-	Owner     = queueing.Owner
-	Routing   = queueing.Routing
-	Use       = queueing.Use
+	DeadRoute  = queueing.DeadRoute
+	Lifetime   = queueing.Lifetime
+	Owner      = queueing.Owner
+	Routing    = queueing.Routing
+	Use        = queueing.Use
+	GroupRules = queueing.GroupRules
 )
 
 // The errors.

@@ -28,6 +28,11 @@ func (l Leases) Hold(q Queue, deliveries []Delivery) { l.Leases.Hold(l.c.storedQ
 // Settle is queueing.Leases.Settle for the client's name of a queue.
 func (l Leases) Settle(q Queue, acks ...Ack) { l.Leases.Settle(l.c.storedQueue(q), acks...) }
 
+// Forget is queueing.Leases.Forget for the client's name of a queue.
+func (l Leases) Forget(sc *host.Scope, q Queue, receipts ...Receipt) error {
+	return l.Leases.Forget(sc, l.c.storedQueue(q), receipts...)
+}
+
 // Await reports whether a Receive is worth trying, as soon as it is, and false at until or when the broker drains. That
 // Receive checks the client's permissions.
 func (c Client) Await(sc *host.Scope, q Queue, until host.Time) bool {

@@ -154,8 +154,9 @@ func (c Client) beginOn(sc *host.Scope, call string, op acl.Operation, q Queue) 
 	return c.client.Authorize(call, acl.Read, acl.Group, q.Group)
 }
 
-// CreateGroup makes a group that receives the records appended from now on, unless it exists. With keep above 0 the
-// group is deleted once nobody has called CreateGroup for so long, so its users repeat the call. It needs Read.
+// CreateGroup makes a group that receives the records appended from now on, unless it exists; a consumer group starts
+// where its GroupRules say. With keep above 0 the group is deleted once nobody has called CreateGroup for so long, so
+// its users repeat the call. It needs Read.
 func (c Client) CreateGroup(sc *host.Scope, q Queue, keep time.Duration) error {
 	q = c.storedQueue(q)
 	if err := c.beginOn(sc, "CreateQueueGroup", acl.Read, q); err != nil {

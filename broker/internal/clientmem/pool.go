@@ -21,6 +21,7 @@ const (
 	Passwords
 	Subscriptions // of MQTT, with retained messages
 	Deliveries    // messages that wait for MQTT subscribers
+	Calls         // of RocketMQ's clients, in progress
 	kinds
 )
 

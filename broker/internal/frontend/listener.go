@@ -3,6 +3,7 @@ package frontend
 import (
 	"github.com/weirmq/weir/broker/internal/sasl"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/grpcwire"
 	"github.com/weirmq/weir/internal/httpwire"
 )
 
@@ -17,6 +18,9 @@ type Listeners struct {
 	SQS, MNS, MQTT []Listener
 	// HTTP frames the requests of SQS and MNS, which require it.
 	HTTP httpwire.Framing
+	// RocketMQ's listeners require GRPC.
+	RocketMQ []Listener
+	GRPC     grpcwire.Transport
 }
 
 // Listener is an address for the clients of one protocol.

@@ -43,6 +43,12 @@ type Config struct {
 // need no cache.
 func Lookup(s *metadata.State, group string) Config { return resolve(s.Entities().Get(Kind, group)) }
 
+// AsksForLatest reports whether a group has set share.auto.offset.reset to latest, for those whose default differs.
+func AsksForLatest(s *metadata.State, group string) bool {
+	value, _ := topicconfig.Overrides(s.Entities().Get(Kind, group)).Get(offsetReset)
+	return value == "latest"
+}
+
 func resolve(o topicconfig.Overrides) (c Config) {
 	for _, entry := range o {
 		switch v := entry.Value; entry.Key {

@@ -34,6 +34,7 @@ type Policy struct {
 	// FIFO withholds a record while another with its key is leased, or an earlier one is unfinished, unless the same
 	// Scan delivers both. It must never change.
 	FIFO        bool
+	OnePerKey   bool  // with FIFO, not even the same Scan delivers both
 	MaxCount    int32 // a record moves when so many of its leases have ended; 0 is never
 	MoveExpired bool  // otherwise expired records are dropped
 	MoveDelayed bool  // there is a place for delayed records to wait
@@ -303,6 +304,9 @@ func (d *Dispatcher) offer(s *Scan, e Entry, r Record, now int64) {
 		e.Count = min(e.Count, math.MaxInt32-1) + 1
 		e.Until = deadline(now, s.LeaseMs)
 		d.set(e)
+	}
+	if s.FIFO && s.OnePerKey {
+		s.blocked[r.Key] = true
 	}
 	s.Found = append(s.Found, e)
 	s.found++

@@ -97,7 +97,7 @@ func (l *leader) visit(sc *host.Scope, p *replica.Partition) error {
 	if !s.settings.Declared() && s.MaxCount == 0 {
 		return nil
 	}
-	u := l.unit(p, "", nil, s.relay)
+	u := l.unit(p, "", s.relay)
 	if expires || s.MaxCount > 0 {
 		err = u.scan(sc, s)
 	} else { // only the load matters: the last leader may have left records to trim
@@ -123,7 +123,7 @@ func (l *leader) visit(sc *host.Scope, p *replica.Partition) error {
 // scheduleDeadLetters has u visited when the last lease of a message ends. If one has ended already, the visit
 // is at retryAt: after a scan, such a message waits for its key or for a move.
 func (u *unit) scheduleDeadLetters(p *policy, retryAt int64) {
-	if p.MaxCount == 0 {
+	if p.MaxCount == 0 || u.group != "" { // the receives of a named group move its dead letters
 		return
 	}
 	var at int64

@@ -34,16 +34,16 @@ func (s *Service) address(sc *host.Scope, q Queue, op operation) (*replica.Topic
 		return nil, request{}, err
 	case q.ID != metadata.UUID{} && q.ID != t.ID:
 		return nil, request{}, notFound("queue", q.Name)
-	case q.Group == "" && q.Filter == Filter{}:
+	case q.Group == "" && q.Filter == Filter{} && !q.Consumer:
 		return t, request{op: op, topic: t.ID}, nil
 	case q.Group == "":
-		err = invalid("a filter needs a group")
+		err = invalid("a filter or a consumer group needs the group's name")
 	case len(q.Group) > groupBytesMax || len(q.Filter.Expression) > groupBytesMax:
 		err = invalid("a group's name and its filter have at most %d bytes each", groupBytesMax)
 	case t.Config().Queue.Declared():
 		err = invalid("%s is a queue, which deletes what its own consumers accept; groups need a Kafka topic", t.Name)
 	}
-	return t, request{op: op, topic: t.ID, group: q.storedName(), filter: q.Filter}, err
+	return t, request{op: op, topic: t.ID, group: q.storedName(), filter: q.Filter, consumer: s.rulesOf(q)}, err
 }
 
 // groupHashBytes begin the stored name of a group. The start of its own name follows, for monitoring.
@@ -51,6 +51,9 @@ const groupHashBytes = 16
 
 func (q Queue) storedName() string {
 	sum := sha256.Sum256(fmt.Appendf(nil, "%q %q %q", q.Group, q.Filter.Kind, q.Filter.Expression))
+	if q.Consumer {
+		sum = sha256.Sum256(fmt.Appendf(nil, "%q", q.Group))
+	}
 	return fmt.Sprintf("%s%.100s", sum[:groupHashBytes], q.Group)
 }
 
@@ -125,6 +128,7 @@ func (s *Service) Receive(sc *host.Scope, q Queue, want Receive) ([]Delivery, er
 		return nil, err
 	}
 	r.max, r.maxBytes, r.leaseMs = want.Max, receiveBytesMax, atLeastMs(lease)
+	r.consumer.onePerKey = want.OnePerKey
 	if want.MaxBytes > 0 {
 		r.maxBytes = min(want.MaxBytes, receiveBytesMax)
 	}
@@ -322,8 +326,8 @@ func (s *Service) purge(sc *host.Scope, q Queue, op operation) error {
 	return err
 }
 
-// CreateGroup makes a group that receives the records appended from now on, unless it exists. With keep above 0 the
-// group is deleted once nobody has called CreateGroup for so long.
+// CreateGroup makes a group that receives the records appended from now on, unless it exists; a consumer group starts
+// where its GroupRules say. With keep above 0 the group is deleted once nobody has called CreateGroup for so long.
 func (s *Service) CreateGroup(sc *host.Scope, q Queue, keep time.Duration) error {
 	t, group, err := s.namedGroup(sc, q)
 	if err != nil {
@@ -333,6 +337,9 @@ func (s *Service) CreateGroup(sc *host.Scope, q Queue, keep time.Duration) error
 		return err
 	}
 	starts := make([]int64, len(t.Partitions))
+	if q.Consumer && !s.GroupRules(q.Group).FromLatest {
+		starts = nil
+	}
 	if err := fanout.Each(sc, s.h, len(starts), callsAtOnce, func(sc *host.Scope, n int) (err error) {
 		_, starts[n], err = s.deps.Forwarder.Offsets(sc, forward.Partition{Topic: t.ID, Index: int32(n)})
 		return err

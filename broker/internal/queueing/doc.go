@@ -4,6 +4,8 @@
 // A queue is a topic with queue settings, and a queue group in package share that holds its progress. The broker that
 // accepts a call checks it and forwards it to the leaders of the topic's partitions.
 //
+// Named groups are further queues on a plain topic. Consumer groups among them have their own rules (groups.go).
+//
 // # On a partition's leader
 //
 // A unit is one group's queue.Dispatcher for one partition, in one leader epoch. It is loaded on first use, which

@@ -33,6 +33,7 @@ const (
 type leader struct {
 	*Service
 	creatingDelayTopic atomic.Bool
+	creating           host.Semaphore // held to create a dead-letter topic
 
 	mu       host.Mutex // guards the fields below
 	units    map[unitKey]*unit
@@ -56,16 +57,17 @@ func (l *leader) init(s *Service) {
 	l.Service, l.units, l.dedups = s, map[unitKey]*unit{}, map[*replica.Partition]*dedupTable{}
 	l.usages = map[*replica.Partition]*usage{}
 	l.mu.Init(s.h)
+	l.creating.Init(s.h, 1)
 }
 
 // unit returns the unit of a group, and starts to load it if there is none. A use by a client keeps it in memory.
-func (l *leader) unit(p *replica.Partition, group string, match Matcher, used bool) *unit {
+func (l *leader) unit(p *replica.Partition, group string, used bool) *unit {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	key := unitKey{p, group}
 	u := l.units[key]
 	if u == nil || !u.touch(used) {
-		u = newUnit(l, key, match, used)
+		u = newUnit(l, key, used)
 		l.units[key] = u
 		l.startSweeping()
 	}
@@ -111,7 +113,7 @@ func (l *leader) serve(sc *host.Scope, body []byte) ([]byte, error) {
 	case opAwait:
 		out.ready, err = c.awaitMessage(sc)
 	case opSettle:
-		out.verdicts, err = c.unitOf(c.first).settle(sc, l.policyOf(c.t, r.group), r.acks)
+		out.verdicts, err = c.unitOf(c.first).settle(sc, c.policy(), r.acks)
 	case opStats:
 		out.stats, err = c.stats(sc)
 	case opPurge:
@@ -131,7 +133,7 @@ func (l *leader) serve(sc *host.Scope, body []byte) ([]byte, error) {
 	return out.encode(), nil
 }
 
-func (c *leaderCall) unitOf(p *replica.Partition) *unit { return c.unit(p, c.group, c.match, true) }
+func (c *leaderCall) unitOf(p *replica.Partition) *unit { return c.unit(p, c.group, true) }
 
 // served returns the request's partitions that are open here.
 func (c *leaderCall) served() []*replica.Partition {
@@ -173,7 +175,7 @@ type search struct {
 
 func (c *leaderCall) newSearch(mode queue.Mode, limit int) *search {
 	return &search{
-		policy: c.policyOf(c.t, c.group), mode: mode, max: limit, maxBytes: c.maxBytes, leaseMs: c.leaseMs,
+		policy: c.policy(), mode: mode, max: limit, maxBytes: c.maxBytes, leaseMs: c.leaseMs,
 		until: c.h.Now().Add(searchTimeout),
 	}
 }

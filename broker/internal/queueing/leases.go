@@ -21,6 +21,9 @@ const (
 // Leases keeps deliveries for a client that holds them for as long as it is connected. It renews their leases, and
 // sends their acknowledgements in batches. It has a task for each queue with work, and is safe for concurrent use.
 type Leases struct {
+	// AgeMax, unless 0, is for how long a delivery is renewed. Set it before the first Hold.
+	AgeMax time.Duration
+
 	s *Service
 
 	mu      host.Mutex // guards the fields below, and those of every lane
@@ -35,9 +38,10 @@ type lane struct {
 	queue        Queue
 	number       uint64
 	wake         host.Cond
-	held         map[Receipt]struct{}
+	held         map[Receipt]host.Time // since when
 	acks         []Ack
 	queued, done int // acknowledgements so far
+	renewals     int // counts the beginnings and ends of renewals, so it is odd during one
 }
 
 // NewLeases returns Leases that hold nothing.
@@ -53,7 +57,7 @@ func (l *Leases) laneOf(q Queue) *lane {
 	n := l.lanes[q]
 	if n == nil {
 		l.opened++
-		n = &lane{queue: q, number: l.opened, held: map[Receipt]struct{}{}}
+		n = &lane{queue: q, number: l.opened, held: map[Receipt]host.Time{}}
 		n.wake.Init(l.s.h, &l.mu)
 		l.lanes[q] = n
 		l.s.h.Go(l.s.deps.Supervisor.Root, "broker.queue.leases", func(sc *host.Scope) { l.run(sc, n) })
@@ -71,7 +75,7 @@ func (l *Leases) Hold(q Queue, deliveries []Delivery) {
 	defer l.mu.Unlock()
 	n := l.laneOf(q)
 	for i := range deliveries {
-		n.held[deliveries[i].Receipt] = struct{}{}
+		n.held[deliveries[i].Receipt] = l.s.h.Now()
 	}
 }
 
@@ -97,6 +101,35 @@ func (l *Leases) ReleaseAll() {
 	defer l.mu.Unlock()
 	for _, n := range l.sortedLanes() {
 		n.add(n.hideAll(0))
+	}
+}
+
+// Forget stops renewing deliveries that the caller will settle itself. It returns when no renewal can overtake that.
+func (l *Leases) Forget(sc *host.Scope, q Queue, receipts ...Receipt) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	n := l.lanes[q]
+	if n == nil {
+		return nil
+	}
+	for _, r := range receipts {
+		delete(n.held, r)
+	}
+	for current := n.renewals; current%2 == 1 && n.renewals == current; {
+		if err := l.settled.Wait(sc, 0); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Abandon stops renewing every delivery, so that its lease runs out.
+func (l *Leases) Abandon() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, n := range l.sortedLanes() {
+		clear(n.held)
+		n.wake.Signal()
 	}
 }
 
@@ -140,6 +173,9 @@ func (l *Leases) run(sc *host.Scope, n *lane) {
 		for chunk := range slices.Chunk(renewals, BatchMax) {
 			l.send(sc, n, chunk, true)
 		}
+		if len(renewals) > 0 {
+			l.endRenewal(n)
+		}
 		if len(acks) > 0 {
 			l.send(sc, n, acks, false)
 		}
@@ -158,11 +194,32 @@ func (l *Leases) next(sc *host.Scope, n *lane, renewAt host.Time) (acks, renewal
 		return nil, nil, false
 	}
 	if l.s.h.Now() >= renewAt {
-		renewals = n.hideAll(RenewedLease)
+		renewals = l.beginRenewal(n)
 	}
 	size := min(len(n.acks), BatchMax)
 	acks, n.acks = n.acks[:size], n.acks[size:]
 	return acks, renewals, true
+}
+
+// beginRenewal needs l.mu. Unless it returns nothing, endRenewal must follow.
+func (l *Leases) beginRenewal(n *lane) []Ack {
+	now := l.s.h.Now()
+	for r, since := range n.held {
+		if l.AgeMax > 0 && now.Sub(since) > l.AgeMax {
+			delete(n.held, r)
+		}
+	}
+	if len(n.held) > 0 {
+		n.renewals++
+	}
+	return n.hideAll(RenewedLease)
+}
+
+func (l *Leases) endRenewal(n *lane) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	n.renewals++
+	l.settled.Broadcast()
 }
 
 func (l *Leases) send(sc *host.Scope, n *lane, acks []Ack, renewal bool) {

@@ -75,6 +75,8 @@ type move struct {
 	dead   bool       // it is a dead letter
 	home   bool       // it returns from the delay topic
 	route  *deadRoute // instead of to
+	// groupTopic stands for to, until beginMove has found or created it.
+	groupTopic string
 }
 
 // planMove makes the copy of a record, which keeps its id and its time of sending.
@@ -93,7 +95,7 @@ func (u *unit) planMove(p *policy, r *batch.Record, reason queue.Reason, now int
 			batch.Header{Key: headerTarget, Value: hex.AppendEncode(nil, partitionBytes(u.address()))})
 		return m
 	}
-	m.dead = true
+	m.dead, m.groupTopic = true, p.groupTopic
 	if p.settings.DeadRoute.Enabled {
 		m.route = planDeadRoute(p, r, &m.copy, reason, now)
 		return m
@@ -132,6 +134,10 @@ func (u *unit) beginMoves(sc *host.Scope, moves []move) {
 }
 
 func (u *unit) beginMove(m move, synced error) {
+	if m.groupTopic != "" {
+		u.h.Go(u.deps.Supervisor.Root, "broker.queue.deadletter", func(sc *host.Scope) { u.moveToGroupTopic(sc, m) })
+		return
+	}
 	done := func(_ int, _ int64, err error) {
 		if m.home && errors.Is(err, replica.ErrUnknownPartition) && !u.exists(m.to.Topic) {
 			err = nil // it goes with its queue

@@ -31,7 +31,10 @@ type policy struct {
 	queue.Policy
 	settings *topicconfig.Queue
 	name     string
-	relay    bool // it is the delay topic
+	relay    bool    // it is the delay topic
+	match    Matcher // nil for all records
+	// groupTopic is the dead-letter topic of a consumer group, which is created when the first one moves.
+	groupTopic string
 
 	deadLetters          metadata.UUID
 	deadLetterPartitions int
@@ -216,10 +219,12 @@ func (u *unit) inspect(p *policy, offset, now int64) (queue.Record, bool) {
 	switch {
 	case r == nil:
 		return queue.Record{Gap: gap}, ok
-	case u.match != nil && !u.match(r):
+	case p.match != nil && !p.match(r):
 		return queue.Record{Gap: 1}, true
 	case p.relay:
 		return queue.Record{Size: sizeOf(r), Expires: releaseTime(r, u.partition.Index, now)}, true
+	case p.groupTopic != "":
+		return queue.Record{Size: sizeOf(r), Key: orderKey(r)}, true
 	case !p.settings.Declared():
 		return queue.Record{Size: sizeOf(r)}, true
 	case numberHeader(r, headerSpilled, queue.MaxOffset) < u.d.Purged: // it was away during the purge

@@ -1,6 +1,7 @@
 package queueing
 
 import (
+	"cmp"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -51,6 +52,7 @@ type outgoing struct {
 func (s *Service) send(sc *host.Scope, t *replica.Topic, q *topicconfig.Queue, messages []Message) []Sent {
 	results := make([]Sent, len(messages))
 	byPartition := map[int32]*outgoing{}
+	var delayed []int // for a plain topic
 	unkeyed := int32(s.pick(len(t.Partitions)))
 	for i := range messages {
 		m, sent := &messages[i], &results[i]
@@ -61,6 +63,10 @@ func (s *Service) send(sc *host.Scope, t *replica.Topic, q *topicconfig.Queue, m
 		record := s.recordOf(q, m)
 		if m.Key != nil || q.FIFO {
 			sent.Partition = forward.PartitionOf(m.Key, len(t.Partitions))
+		}
+		if !q.Declared() && m.Delay != nil && *m.Delay > 0 {
+			delayed = append(delayed, i)
+			continue
 		}
 		out := byPartition[sent.Partition]
 		if out == nil {
@@ -75,13 +81,14 @@ func (s *Service) send(sc *host.Scope, t *replica.Topic, q *topicconfig.Queue, m
 		s.sendTo(sc, forward.Partition{Topic: t.ID, Index: partitions[i]}, q.FIFO, byPartition[partitions[i]])
 		return nil
 	})
+	s.sendDelayed(sc, t, delayed, messages, results)
 	return results
 }
 
 func checkMessage(q *topicconfig.Queue, m *Message) error {
 	extras := sizeOf(&batch.Record{Key: m.Key, Headers: m.Headers})
 	switch {
-	case len(m.Body) > q.MaxBytes:
+	case len(m.Body) > q.MaxBytes && q.Declared():
 		return replica.Explain(batch.ErrTooLarge,
 			fmt.Sprintf("the message has %d bytes; the queue's limit is %d", len(m.Body), q.MaxBytes))
 	case extras > ExtrasMax:
@@ -97,8 +104,6 @@ func checkMessage(q *topicconfig.Queue, m *Message) error {
 		return nil
 	case *m.Delay > 0 && q.FIFO:
 		return invalid("a FIFO queue has no delay per message; set the queue's")
-	case *m.Delay > 0 && !q.Declared():
-		return invalid("a Kafka topic cannot delay messages; create a queue")
 	}
 	return checkDuration("delay", *m.Delay, DelayMax)
 }
@@ -139,6 +144,56 @@ func (s *Service) sendTo(sc *host.Scope, to forward.Partition, fifo bool, out *o
 			s.Counters.Sent.Add(1)
 		}
 	}
+}
+
+// sendDelayed stores some messages for a plain topic in the delay topic. Its readers could not all skip them until they
+// are due.
+func (s *Service) sendDelayed(sc *host.Scope, t *replica.Topic, indexes []int, messages []Message, results []Sent) {
+	if len(indexes) == 0 {
+		return
+	}
+	now := s.wall()
+	err := s.deps.Admin.EnsureInternalTopic(sc, DelayTopic)
+	delays := s.deps.Topics.Live(DelayTopic)
+	if err != nil || delays == nil {
+		err = replica.Explain(forward.ErrUnavailable, fmt.Sprintf("waiting for the topic %s: %v", DelayTopic, err))
+	}
+	for _, i := range indexes {
+		results[i].Err = cmp.Or(err, errBehindFailure) // until it is tried
+	}
+	if err != nil {
+		return
+	}
+	_ = fanout.Each(sc, s.h, len(indexes), callsAtOnce, func(sc *host.Scope, n int) error {
+		m, sent := &messages[indexes[n]], &results[indexes[n]]
+		delay, id := atLeastMs(*m.Delay), MessageID(s.deps.Member.NewID())
+		home := forward.Partition{Topic: t.ID, Index: sent.Partition}
+		r := batch.Record{Key: m.Key, Value: m.Body, Headers: append(slices.Clip(m.Headers),
+			batch.Header{Key: headerID, Value: hex.AppendEncode(nil, id[:])}, newNumberHeader(headerSent, now),
+			newNumberHeader(headerDue, now+delay),
+			batch.Header{Key: headerTarget, Value: hex.AppendEncode(nil, partitionBytes(home))})}
+		if sent.Err = checkForLater(t, &r); sent.Err != nil {
+			return nil
+		}
+		to := forward.Partition{Topic: delays.ID, Index: delayLevel(delay)}
+		if sent.Err = translate(s.deps.Forwarder.PublishAndWait(sc, to, r)[0].Err); sent.Err == nil {
+			sent.ID = id
+			s.Counters.Sent.Add(1)
+		}
+		return nil
+	})
+}
+
+// checkForLater refuses now what a topic would refuse when the record is due and its sender is gone.
+func checkForLater(t *replica.Topic, r *batch.Record) error {
+	switch config := t.Config(); {
+	case sizeOf(r) > config.MaxBatchBytes:
+		return replica.Explain(batch.ErrTooLarge,
+			fmt.Sprintf("the message takes %d bytes; the topic's max.message.bytes is %d", sizeOf(r), config.MaxBatchBytes))
+	case config.Compact && r.Key == nil:
+		return invalid("the topic %s is compacted, so its messages need a key", t.Name)
+	}
+	return nil
 }
 
 // sendFIFO stops at the first failure, so that no message overtakes one that its client will send again.

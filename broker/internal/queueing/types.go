@@ -19,7 +19,7 @@ const (
 	DedupWindow = 5 * time.Minute
 
 	// BodyMax bounds a message's body, and ExtrasMax its key, headers and deduplication id together. Headers may hold
-	// what a protocol counts as part of the body.
+	// what a protocol counts as part of the body. In a plain topic, max.message.bytes bounds the body instead.
 	BodyMax   = 1 << 20
 	ExtrasMax = 1<<20 + 64<<10
 	// BatchMax bounds the messages or acknowledgements of one call.
@@ -95,6 +95,8 @@ type Queue struct {
 	ID     metadata.UUID // unless zero, a new queue of the same name is ErrNotFound
 	Group  string
 	Filter Filter // part of a group's identity: the same Group with another Filter is another queue
+	// Consumer makes Group a consumer group (groups.go). Its Filter is no part of its identity.
+	Consumer bool
 }
 
 // Filter selects the records of a group. The zero value selects all.
@@ -111,7 +113,8 @@ type Message struct {
 	Key     []byte // a FIFO queue's message group; for a plain topic it chooses the partition as Kafka's clients do
 	Body    []byte
 	Headers []batch.Header // none may begin with "weir.queue."
-	// Delay, unless nil, replaces the queue's. FIFO queues and plain topics refuse one above 0.
+	// Delay, unless nil, replaces the queue's. FIFO queues refuse one above 0. A plain topic gets the message when it is
+	// due, so Sent has no Offset.
 	Delay *time.Duration
 	// DedupID is for FIFO queues. A message whose id was accepted within DedupWindow is confirmed and not stored.
 	DedupID string
@@ -137,6 +140,8 @@ type Receive struct {
 	MaxBytes int            // the first message may exceed it; 0 or more than 4 MiB is 4 MiB
 	Lease    *time.Duration // nil is the queue's; with 0 the messages stay visible, and the delivery counts
 	Wait     *time.Duration // for the first message; nil is the queue's
+	// OnePerKey is for a consumer that handles the messages of a response in any order.
+	OnePerKey bool
 }
 
 // Delivery is a received message. Its slices are the caller's. Times are Unix milliseconds.

@@ -25,7 +25,6 @@ var (
 type unit struct {
 	*leader
 	unitKey
-	match Matcher // nil for all records
 
 	scanning      host.Semaphore // held for a queue.Scan; guards the windows
 	ahead, behind window         // for the first deliveries, and for the others
@@ -52,8 +51,8 @@ type unit struct {
 	charged                   int       // to the broker's memory
 }
 
-func newUnit(l *leader, key unitKey, match Matcher, used bool) *unit {
-	u := &unit{leader: l, unitKey: key, match: match, running: true}
+func newUnit(l *leader, key unitKey, used bool) *unit {
+	u := &unit{leader: l, unitKey: key, running: true}
 	u.scanning.Init(l.h, 1)
 	u.mu.Init(l.h)
 	u.changed.Init(l.h, &u.mu)

@@ -36,6 +36,7 @@ type request struct {
 	partitions []int32
 	group      string // as package share stores it
 	filter     Filter
+	consumer   consumerRules // zero for other groups
 
 	max, maxBytes   int
 	leaseMs, waitMs int64
@@ -200,6 +201,9 @@ func (c *codec) request(r *request) {
 	c.string(&r.group)
 	c.string(&r.filter.Kind)
 	c.string(&r.filter.Expression)
+	c.string(&r.consumer.deadLetters)
+	number(c, &r.consumer.maxReceives)
+	c.flag(&r.consumer.onePerKey)
 	number(c, &r.max)
 	number(c, &r.maxBytes)
 	number(c, &r.leaseMs)

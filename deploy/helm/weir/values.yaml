@@ -85,7 +85,7 @@ sasl:
   bootstrapUser: admin
   # A Secret with the key password.
   bootstrapSecret: ""
-  # A Secret whose key "key" has at least 32 random characters. SQS and MNS need it for access keys.
+  # A Secret whose key "key" has at least 32 random characters. SQS, MNS and RocketMQ need it for access keys.
   accessKeySecret: ""
 
 clusterTLS:
@@ -105,6 +105,7 @@ protocols:
   sqs: 0
   mns: 0
   mqtt: 0
+  rocketmq: 0 # usually 8081
 
 # Further server flags for every node. They are visible in the pods' specs, so pass secrets through env or volumes.
 # For example: {transaction-max-timeout: 1h, message-max-bytes: 4MiB}. A value set with weir config takes precedence.

@@ -7,8 +7,8 @@ import (
 )
 
 // ServerConfig returns a server configuration that follows the files. Client certificates are verified against the CA
-// file only, never against the system's CAs.
-func (c *Credentials) ServerConfig(auth tls.ClientAuthType) *tls.Config {
+// file only, never against the system's CAs. It negotiates one of protocols with a client that offers any (ALPN).
+func (c *Credentials) ServerConfig(auth tls.ClientAuthType, protocols ...string) *tls.Config {
 	cfg := baseConfig()
 	cfg.GetConfigForClient = func(*tls.ClientHelloInfo) (*tls.Config, error) {
 		m, current := c.fresh(), baseConfig()
@@ -16,6 +16,7 @@ func (c *Credentials) ServerConfig(auth tls.ClientAuthType) *tls.Config {
 			return nil, errors.New("no server certificate is configured")
 		}
 		current.Certificates, current.ClientAuth, current.ClientCAs = []tls.Certificate{*m.cert}, auth, m.roots
+		current.NextProtos = protocols
 		if m.roots == nil {
 			current.ClientCAs = x509.NewCertPool()
 		}

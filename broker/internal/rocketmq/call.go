@@ -1,0 +1,387 @@
+package rocketmq
+
+import (
+	"crypto/hmac"
+	"crypto/sha1"
+	"encoding/binary"
+	"encoding/hex"
+	"errors"
+	"io"
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/encoding/protowire"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"github.com/weirmq/weir/broker/internal/access"
+	"github.com/weirmq/weir/broker/internal/bus"
+	"github.com/weirmq/weir/broker/internal/quota"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/grpcwire"
+	pb "github.com/weirmq/weir/internal/rocketmqpb"
+)
+
+const (
+	service = "/apache.rocketmq.v2.MessagingService/"
+
+	// requestBytesMax holds the largest body with its properties.
+	requestBytesMax = bus.TopicBodyMax + 64<<10
+	// fieldsMax bounds the fields of a request, each of which may take fieldBytes once it is decoded, however short it is.
+	fieldsMax, fieldBytes = 50_000, 128
+	// copies is how often a request is in memory while it is served: on the wire, decoded, and in a record batch.
+	copies = 3
+	// smallBytes is what a call holds without request memory. So an ordinary one never waits for large ones that are slow.
+	smallBytes = 12 << 10
+	// callBytes is the memory of a call: that, and the stacks of two tasks.
+	callBytes = smallBytes + 12<<10
+	// callsAdmitted need no room in the client memory, on each connection. They are enough for a push consumer.
+	callsAdmitted = 8
+
+	// stallMax is how long a message may take in either direction, and as long again for each MiB.
+	stallMax = 10 * time.Second
+	// waitMax is how long a call waits for memory or for its quota. Clients time out after 3 s by default.
+	waitMax = 2 * time.Second
+	// callMax bounds an operation besides its long poll. It outlasts a failover.
+	callMax = 35 * time.Second
+	// skewMax is how far a signature's time may be from the broker's. The clients write their local time, without a zone.
+	skewMax = 14*time.Hour + 15*time.Minute
+)
+
+// operations are the methods of the service.
+var operations = map[string]func(*call) error{
+	"QueryRoute": unary((*call).queryRoute), "QueryAssignment": unary((*call).queryAssignment),
+	"Heartbeat": unary((*call).heartbeat), "NotifyClientTermination": unary((*call).terminate),
+	"SendMessage": unary((*call).sendMessage), "AckMessage": unary((*call).ackMessage),
+	"ChangeInvisibleDuration":         unary((*call).changeInvisibleDuration),
+	"ForwardMessageToDeadLetterQueue": unary((*call).forwardToDeadLetters),
+	"ReceiveMessage":                  (*call).receiveMessage, "Telemetry": (*call).telemetry,
+
+	"EndTransaction": lacks("transactions"), "RecallMessage": lacks("recalling messages"),
+	"SyncLiteSubscription": lacks("lite topics"), "PullMessage": lacks("pull consumers"),
+	"UpdateOffset": lacks("pull consumers"), "GetOffset": lacks("pull consumers"), "QueryOffset": lacks("pull consumers"),
+}
+
+func lacks(feature string) func(*call) error {
+	return func(*call) error { return unsupported(feature) }
+}
+
+// unary returns the method of an operation with one request and one response.
+func unary[Request any, P interface {
+	*Request
+	proto.Message
+}](operate func(*call, P) (proto.Message, error)) func(*call) error {
+	return func(k *call) error {
+		request := P(new(Request))
+		if err := k.read(request, stallMax); err != nil {
+			return err
+		}
+		restore := k.limit(callMax)
+		response, err := operate(k, request)
+		restore()
+		if err != nil {
+			return err
+		}
+		return k.write(response)
+	}
+}
+
+// call is one gRPC call.
+type call struct {
+	*conn
+	stream grpcwire.Stream
+	sc     *host.Scope
+	charge int64 // of the request memory
+
+	// Once the call is authenticated:
+	client *access.Client
+	queues bus.Client
+}
+
+func (c *conn) handle(sc *host.Scope, stream grpcwire.Stream) grpcwire.Status {
+	method, ours := strings.CutPrefix(stream.Method(), service)
+	operation := operations[method]
+	if !ours || operation == nil {
+		c.nc.Counters.Errors.Add(1)
+		return grpcwire.Status{Code: grpcwire.Unimplemented, Message: "this port serves the methods of " + service}
+	}
+	k := &call{conn: c, stream: stream, sc: sc}
+	admitted := c.inProgress.Add(1) <= callsAdmitted || c.calls.Fits(callBytes)
+	defer c.inProgress.Add(-1)
+	c.calls.Add(callBytes)
+	defer c.calls.Add(-callBytes)
+	err := errBusy
+	if admitted {
+		err = k.run(operation)
+	}
+	if err == nil || errors.Is(err, errGone) {
+		return grpcwire.Status{}
+	}
+	status := k.failed(err)
+	if method == "Telemetry" { // whose responses clients take for commands
+		return grpcwire.Status{Code: grpcwire.InvalidArgument, Message: status.Code.String() + ": " + status.Message}
+	}
+	_ = k.write(&pb.StatusResponse{Status: status}) // there is nobody else to tell
+	return grpcwire.Status{}
+}
+
+func (k *call) run(operation func(*call) error) error {
+	defer k.release()
+	if err := k.logIn(); err != nil {
+		return err
+	}
+	k.queues = k.bus.For(k.client)
+	return operation(k)
+}
+
+// failed counts an error, and returns its status.
+func (k *call) failed(err error) *pb.Status {
+	status := statusOf(err)
+	k.nc.Counters.Errors.Add(1)
+	if k.client != nil && status.Code != pb.Code_TOO_MANY_REQUESTS {
+		k.client.ChargeRequest(0) // most fail before the bus charges them, and could be repeated without limit
+	}
+	return status
+}
+
+// limit shortens the call's scope until restore is called.
+func (k *call) limit(d time.Duration) (restore func()) {
+	whole := k.sc
+	sc, cancel := whole.Child(k.h.Now().Add(d))
+	k.sc = sc
+	return func() {
+		cancel()
+		k.sc = whole
+	}
+}
+
+// logIn finds the call's client. On a listener that requires a login, each call is verified by itself.
+func (k *call) logIn() error {
+	client := k.nc.Client()
+	if client == nil {
+		client = k.nc.Identify()
+	}
+	if k.nc.Listener.Security.RequiresLogin() {
+		user, err := k.signer()
+		if err != nil {
+			k.nc.LogLoginFailure(err)
+			return err
+		}
+		if client.User() != user {
+			client = client.As(user)
+		}
+	}
+	if err := k.nc.Admit(client); err != nil {
+		k.stopAccepting() // so that a connection over its tenant's limit does not stay
+		return err
+	}
+	k.client = client
+	return nil
+}
+
+// signer returns the user whose access key has signed the call. The signature covers nothing but a time.
+func (k *call) signer() (string, error) {
+	id, given, ok := parseAuthorization(k.stream.Header("Authorization"))
+	stamp := k.stream.Header("X-Mq-Date-Time")
+	if !ok || stamp == "" {
+		return "", refuse(pb.Code_UNAUTHORIZED, "this listener requires calls that are signed with an access key; "+
+			"weir user key create makes one")
+	}
+	user, secret, err := k.gateway.Access.Keys.Lookup(k.sc, id)
+	if errors.Is(err, access.ErrNoCredential) {
+		return "", refuse(pb.Code_UNAUTHORIZED, "%.40q: %s", id, err)
+	}
+	if err != nil {
+		return "", err
+	}
+	mac := hmac.New(sha1.New, []byte(secret))
+	mac.Write([]byte(stamp))
+	if !hmac.Equal(given, mac.Sum(nil)) {
+		return "", refuse(pb.Code_UNAUTHORIZED, "the signature does not match access key %s; check the secret", id)
+	}
+	// The protocol prescribes no format. Only the key's holder can choose one that never expires.
+	if at, err := time.Parse("20060102T150405Z", stamp); err == nil && k.h.Wall().Sub(at).Abs() > skewMax {
+		return "", refuse(pb.Code_UNAUTHORIZED, "the signature is dated %s, which is more than %v from the broker's "+
+			"time; check the clocks", stamp, skewMax)
+	}
+	return user, nil
+}
+
+// parseAuthorization parses "MQv2-HMAC-SHA1 Credential=ID[/...], SignedHeaders=x-mq-date-time, Signature=HEX".
+func parseAuthorization(header string) (id string, signature []byte, ok bool) {
+	_, parameters, _ := strings.Cut(header, " ")
+	for parameter := range strings.SplitSeq(parameters, ",") {
+		switch name, value, _ := strings.Cut(strings.TrimSpace(parameter), "="); name {
+		case "Credential":
+			id, _, _ = strings.Cut(value, "/")
+		case "Signature":
+			signature, _ = hex.DecodeString(value) // a part of it matches nothing
+		}
+	}
+	return id, signature, id != "" && len(signature) > 0
+}
+
+var errNoRequest = refuse(pb.Code_BAD_REQUEST, "the call has no request")
+
+// read decodes the next request, which must begin within a timeout, and holds memory for it until release.
+func (k *call) read(request proto.Message, timeout time.Duration) error {
+	var prefix [grpcwire.PrefixBytes]byte
+	if err := k.stream.Read(prefix[:], timeout); err != nil {
+		return errNoRequest
+	}
+	k.nc.Counters.Requests.Add(1)
+	size := int(binary.BigEndian.Uint32(prefix[1:]))
+	switch {
+	case prefix[0] != 0:
+		return unsupported("compressed gRPC messages")
+	case size > requestBytesMax:
+		return refuse(pb.Code_PAYLOAD_TOO_LARGE, "the request has %d bytes; the limit is %d", size, requestBytesMax)
+	}
+	if err := k.awaitQuota(quota.Request); err != nil {
+		return err
+	}
+	if size > smallBytes {
+		if err := k.awaitQuota(quota.Produce); err != nil {
+			return err
+		}
+	}
+	var wire []byte
+	if err := k.transfer(size, func(timeout time.Duration) error {
+		wire = make([]byte, size)
+		return readError(k.stream.Read(wire, timeout))
+	}); err != nil {
+		return err
+	}
+	fields := countFields(wire, request.ProtoReflect().Descriptor())
+	if fields > fieldsMax {
+		return refuse(pb.Code_PAYLOAD_TOO_LARGE, "the request has more than %d fields", fieldsMax)
+	}
+	if err := k.hold(copies*size + fieldBytes*fields); err != nil {
+		return err
+	}
+	if err := (proto.UnmarshalOptions{DiscardUnknown: true}).Unmarshal(wire, request); err != nil {
+		return refuse(pb.Code_BAD_REQUEST, "malformed request: %.200s", err)
+	}
+	return nil
+}
+
+func readError(err error) error {
+	switch {
+	case err == nil:
+		return nil
+	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
+		return refuse(pb.Code_BAD_REQUEST, "the request is shorter than its prefix says")
+	}
+	return refuse(pb.Code_REQUEST_TIMEOUT, "the request did not arrive in time: it has %v, and as long for each MiB",
+		stallMax)
+}
+
+// countFields counts the fields of a message and of those in it, up to the first that is malformed. No message of the
+// service contains its own type, so the recursion is shallow.
+func countFields(wire []byte, message protoreflect.MessageDescriptor) (count int) {
+	for ; len(wire) > 0 && count <= fieldsMax; count++ {
+		number, kind, n := protowire.ConsumeTag(wire)
+		if n < 0 {
+			break
+		}
+		if kind == protowire.StartGroupType { // the service has none, and skipping them takes a deep stack
+			return fieldsMax + 1
+		}
+		size := protowire.ConsumeFieldValue(number, kind, wire[n:])
+		if size < 0 {
+			break
+		}
+		if field := message.Fields().ByNumber(number); field != nil && kind == protowire.BytesType {
+			value, _ := protowire.ConsumeBytes(wire[n:])
+			if field.Message() != nil {
+				count += countFields(value, field.Message())
+			} else if field.IsPacked() {
+				count += len(value)
+			}
+		}
+		wire = wire[n+size:]
+	}
+	return count
+}
+
+// write sends responses. The request's memory is released first: calls that each waited with a part could block one
+// another.
+func (k *call) write(responses ...proto.Message) error {
+	size := 0
+	for _, r := range responses {
+		size += grpcwire.PrefixBytes + proto.Size(r)
+	}
+	k.release()
+	defer k.release()
+	k.unsent.Add(int64(size))
+	defer k.unsent.Add(-int64(size))
+	return k.transfer(size, func(timeout time.Duration) (err error) {
+		wire := make([]byte, 0, size)
+		for _, r := range responses {
+			start := len(wire) + grpcwire.PrefixBytes
+			if wire, err = (proto.MarshalOptions{UseCachedSize: true}).MarshalAppend(wire[:start], r); err != nil {
+				return err
+			}
+			binary.BigEndian.PutUint32(wire[start-4:], uint32(len(wire)-start))
+		}
+		if k.stream.Write(wire, timeout) != nil {
+			return errGone
+		}
+		return nil
+	})
+}
+
+// awaitQuota keeps a throttled client from waiting in the bus with memory that others need.
+func (k *call) awaitQuota(kind quota.Kind) error {
+	wait := k.client.Overdrawn(kind)
+	if wait > waitMax || wait > 0 && k.client.AwaitQuota(k.sc, kind) != nil {
+		return errThrottled
+	}
+	return nil
+}
+
+// transfer runs a read or write whose pace the client sets. A large one takes request memory, which the call keeps on
+// success.
+func (k *call) transfer(bytes int, move func(timeout time.Duration) error) error {
+	timeout := stallMax * time.Duration(1+bytes>>20)
+	if bytes <= smallBytes {
+		return move(timeout)
+	}
+	sc, cancel := k.sc.Child(k.h.Now().Add(waitMax))
+	defer cancel()
+	charge, began := k.gateway.Memory.Charge(int64(bytes)), false
+	err := k.gateway.Memory.AcquireAndRead(sc, charge, func() error {
+		began = true
+		return move(timeout)
+	})
+	if !began {
+		return errBusy
+	}
+	if err == nil {
+		k.charge = charge
+	}
+	return err
+}
+
+// hold replaces what the call holds of the request memory.
+func (k *call) hold(bytes int) error {
+	k.release()
+	if bytes <= smallBytes {
+		return nil
+	}
+	sc, cancel := k.sc.Child(k.h.Now().Add(waitMax))
+	defer cancel()
+	charge := k.gateway.Memory.Charge(int64(bytes))
+	if k.gateway.Memory.Acquire(sc, charge) != nil {
+		return errBusy
+	}
+	k.charge = charge
+	return nil
+}
+
+func (k *call) release() {
+	if k.charge > 0 {
+		k.gateway.Memory.Release(k.charge)
+	}
+	k.charge = 0
+}

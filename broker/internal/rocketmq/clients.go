@@ -1,0 +1,155 @@
+package rocketmq
+
+import (
+	"errors"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/weirmq/weir/broker/internal/bus"
+	pb "github.com/weirmq/weir/internal/rocketmqpb"
+)
+
+const (
+	// assignments is how many receives a push consumer has in progress for each topic. Each waits for a WAL write, and
+	// each serves all partitions.
+	assignments = 4
+	// pushBatch is how many messages it asks for in each.
+	pushBatch = 32
+	// endpointsBytesMax bounds the addresses of a client, which routes repeat.
+	endpointsBytesMax = 16 << 10
+)
+
+// retryDelays are RocketMQ's, for a push consumer's first retry and the following.
+var retryDelays = []time.Duration{
+	10 * time.Second, 30 * time.Second, time.Minute, 2 * time.Minute, 3 * time.Minute, 4 * time.Minute, 5 * time.Minute,
+	6 * time.Minute, 7 * time.Minute, 8 * time.Minute, 9 * time.Minute, 10 * time.Minute, 20 * time.Minute,
+	30 * time.Minute, time.Hour, 2 * time.Hour,
+}
+
+// messageQueue returns what clients take for a part of a topic. It stands for all of it, at the addresses that the
+// client was given: those work through load balancers, and let it fail over.
+func messageQueue(topic *pb.Resource, id int32, endpoints *pb.Endpoints) *pb.MessageQueue {
+	return &pb.MessageQueue{
+		Topic: &pb.Resource{ResourceNamespace: topic.ResourceNamespace, Name: topic.Name}, Id: id,
+		Permission: pb.Permission_READ_WRITE, Broker: &pb.Broker{Name: "weir", Endpoints: endpoints},
+		AcceptMessageTypes: []pb.MessageType{pb.MessageType_NORMAL, pb.MessageType_FIFO, pb.MessageType_DELAY},
+	}
+}
+
+// route checks a request for the message queues of a topic.
+func (k *call) route(topic *pb.Resource, endpoints *pb.Endpoints) error {
+	name, err := topicOf(topic)
+	if err != nil {
+		return err
+	}
+	if len(endpoints.GetAddresses()) == 0 || proto.Size(endpoints) > endpointsBytesMax {
+		return refuse(pb.Code_ILLEGAL_ACCESS_POINT, "the request must have the client's endpoints, in at most %d bytes",
+			endpointsBytesMax)
+	}
+	err = k.queues.EnsureTopic(k.sc, name)
+	if errors.Is(err, bus.ErrNotFound) {
+		return refuse(pb.Code_TOPIC_NOT_FOUND, "the topic %s does not exist; create it with weir topic create %s",
+			topic.Name, name)
+	}
+	return err
+}
+
+func (k *call) queryRoute(r *pb.QueryRouteRequest) (proto.Message, error) {
+	if err := k.route(r.Topic, r.Endpoints); err != nil {
+		return nil, err
+	}
+	queues := []*pb.MessageQueue{messageQueue(r.Topic, 0, r.Endpoints)}
+	return &pb.QueryRouteResponse{Status: statusOf(nil), MessageQueues: queues}, nil
+}
+
+func (k *call) queryAssignment(r *pb.QueryAssignmentRequest) (proto.Message, error) {
+	if _, err := queueOf(r.Topic, r.Group); err != nil {
+		return nil, err
+	}
+	if err := k.route(r.Topic, r.Endpoints); err != nil {
+		return nil, err
+	}
+	response := &pb.QueryAssignmentResponse{Status: statusOf(nil)}
+	for id := range int32(assignments) {
+		queue := messageQueue(r.Topic, id, r.Endpoints)
+		response.Assignments = append(response.Assignments, &pb.Assignment{MessageQueue: queue})
+	}
+	return response, nil
+}
+
+func checkClientType(t pb.ClientType) error {
+	switch t {
+	case pb.ClientType_PULL_CONSUMER:
+		return unsupported("pull consumers")
+	case pb.ClientType_LITE_PUSH_CONSUMER, pb.ClientType_LITE_SIMPLE_CONSUMER:
+		return unsupported("lite topics")
+	}
+	return nil
+}
+
+func (k *call) heartbeat(r *pb.HeartbeatRequest) (proto.Message, error) {
+	k.client.ChargeRequest(0)
+	return &pb.StatusResponse{Status: statusOf(nil)}, checkClientType(r.ClientType)
+}
+
+// telemetry responds to each of a client's settings with the broker's, until either of them stops.
+func (k *call) telemetry() error {
+	for {
+		var command pb.TelemetryCommand
+		err := k.read(&command, 0)
+		if errors.Is(err, errNoRequest) {
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		k.client.ChargeRequest(0)
+		k.release()
+		if command.Settings == nil { // it responds to a command that weir never sends
+			continue
+		}
+		settings, err := k.settingsFor(command.Settings)
+		if err != nil {
+			return err
+		}
+		if err := k.write(&pb.TelemetryCommand{Status: statusOf(nil), Settings: settings}); err != nil {
+			return err
+		}
+	}
+}
+
+// settingsFor tells no consumer to keep messages in order by itself: the group delivers the next message of a message
+// group only when the last is finished, and then its retries survive the consumer.
+func (k *call) settingsFor(own *pb.Settings) (*pb.Settings, error) {
+	if err := checkClientType(own.ClientType); err != nil {
+		return nil, err
+	}
+	settings := &pb.Settings{ClientType: own.ClientType, Metric: &pb.Metric{}}
+	if own.Publishing != nil {
+		settings.Publishing = &pb.Publishing{MaxBodySize: bus.TopicBodyMax, ValidateMessageType: true}
+		settings.BackoffPolicy = &pb.RetryPolicy{MaxAttempts: 3, ExponentialBackoff: &pb.ExponentialBackoff{
+			Initial: timeOf(10), Max: timeOf(1000), Multiplier: 2,
+		}}
+		return settings, nil
+	}
+	if own.Subscription == nil {
+		return nil, refuse(pb.Code_UNRECOGNIZED_CLIENT_TYPE, "the settings are neither a producer's nor a consumer's")
+	}
+	group, err := groupOf(own.Subscription.Group)
+	if err != nil {
+		return nil, err
+	}
+	rules, delays, backoff := k.queues.GroupRules(group), retryDelays, &pb.CustomizedBackoff{}
+	if rules.RetryAfter > 0 {
+		delays = []time.Duration{rules.RetryAfter}
+	}
+	for _, d := range delays {
+		backoff.Next = append(backoff.Next, timeOf(d.Milliseconds()))
+	}
+	settings.BackoffPolicy = &pb.RetryPolicy{MaxAttempts: rules.MaxReceives, CustomizedBackoff: backoff}
+	settings.Subscription = &pb.Subscription{
+		Group: own.Subscription.Group, ReceiveBatchSize: pushBatch, LongPollingTimeout: timeOf(pollMax.Milliseconds()),
+	}
+	return settings, nil
+}

@@ -1,0 +1,299 @@
+package rocketmq
+
+import (
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/weirmq/weir/broker/internal/bus"
+	pb "github.com/weirmq/weir/internal/rocketmqpb"
+)
+
+const (
+	// These are the limits of RocketMQ's proxy. renewalMax ends the lease of a push consumer that is stuck.
+	pollMax                    = 20 * time.Second
+	invisibleMin, invisibleMax = 10 * time.Second, 12 * time.Hour
+	renewalMax                 = 3 * time.Hour
+
+	// pollMargin ends a long poll so long before its client's deadline, so that no lease is taken for nobody.
+	pollMargin = time.Second
+	// receiveMax and receiveBytesMax end a response. Its first message may be larger.
+	receiveMax, receiveBytesMax = 1000, 1 << 20
+	filterBytesMax              = 8 << 10
+
+	// rejoinAfter is how often a connection keeps a group from expiring, and joinedMax for how many it remembers that.
+	rejoinAfter = time.Hour
+	joinedMax   = 256
+)
+
+// membership is a client's use of a group on a topic. The principal fixes the tenant.
+type membership struct{ principal, topic, group string }
+
+// join creates a consumer group, unless the connection has done so lately.
+func (k *call) join(q bus.Queue, again bool) error {
+	key, now := membership{k.client.Principal, q.Name, q.Group}, k.h.Now()
+	k.mu.Lock()
+	at, joined := k.joined[key]
+	k.mu.Unlock()
+	if joined && !again && now.Sub(at) < rejoinAfter {
+		return nil
+	}
+	keep := min(k.queues.GroupRules(q.Group).Retention, 100*idleMax) + rejoinAfter
+	if err := k.queues.CreateGroup(k.sc, q, keep); err != nil {
+		return err
+	}
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if len(k.joined) >= joinedMax {
+		clear(k.joined)
+	}
+	k.joined[key] = now
+	return nil
+}
+
+// heldLeases returns what the connection renews for the call's client, if it has ever been a push consumer.
+func (k *call) heldLeases() (bus.Leases, bool) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	leases, ok := k.leases[k.client.Principal]
+	return leases, ok
+}
+
+// renew keeps a push consumer's deliveries hidden for as long as its connection lasts.
+func (k *call) renew(q bus.Queue, deliveries []bus.Delivery) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if k.ended {
+		return
+	}
+	leases, ok := k.leases[k.client.Principal]
+	if !ok {
+		leases = k.queues.NewLeases()
+		leases.AgeMax = renewalMax
+		k.leases[k.client.Principal] = leases
+	}
+	leases.Hold(q, deliveries)
+}
+
+// end lets the leases run out. Their consumer may be working on, and acknowledge them through another connection.
+func (c *conn) end() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.ended = true
+	for _, principal := range slices.Sorted(maps.Keys(c.leases)) {
+		c.leases[principal].Abandon()
+	}
+}
+
+// terminate releases what a push consumer has received and will not consume.
+func (k *call) terminate(*pb.NotifyClientTerminationRequest) (proto.Message, error) {
+	k.client.ChargeRequest(0)
+	if leases, ok := k.heldLeases(); ok {
+		leases.ReleaseAll()
+	}
+	return &pb.StatusResponse{Status: statusOf(nil)}, nil
+}
+
+func filterOf(f *pb.FilterExpression) (bus.Filter, error) {
+	switch expression := strings.TrimSpace(f.GetExpression()); {
+	case f.GetType() != pb.FilterType_TAG && f.GetType() != pb.FilterType_FILTER_TYPE_UNSPECIFIED:
+		return bus.Filter{}, unsupported("SQL filters; subscribe to tags")
+	case expression == "" || expression == "*":
+		return bus.Filter{}, nil
+	case len(f.Expression) > filterBytesMax:
+		return bus.Filter{}, refuse(pb.Code_ILLEGAL_FILTER_EXPRESSION, "a filter has at most %d bytes", filterBytesMax)
+	}
+	if _, err := compileTags(f.Expression); err != nil {
+		return bus.Filter{}, refuse(pb.Code_ILLEGAL_FILTER_EXPRESSION, "invalid filter %.100q: %s", f.Expression, err)
+	}
+	return bus.Filter{Kind: tagFilter, Expression: strings.TrimSpace(f.Expression)}, nil
+}
+
+func invisibleTime(t *pb.Time, least time.Duration) (time.Duration, error) {
+	ms := millisOf(t)
+	if ms < least.Milliseconds() || ms > invisibleMax.Milliseconds() {
+		return 0, refuse(pb.Code_ILLEGAL_INVISIBLE_TIME, "the invisible duration is %d ms; it must be from %v to %v", ms,
+			least, invisibleMax)
+	}
+	return time.Duration(ms) * time.Millisecond, nil
+}
+
+// wanted returns what a request asks of its group.
+func (k *call) wanted(r *pb.ReceiveMessageRequest) (_ bus.Receive, err error) {
+	if r.BatchSize < 1 {
+		return bus.Receive{}, refuse(pb.Code_BAD_REQUEST, "the batch size must be at least 1")
+	}
+	lease, wait := bus.RenewedLease, pollMax
+	if !r.AutoRenew {
+		lease, err = invisibleTime(r.InvisibleDuration, invisibleMin)
+	}
+	if r.LongPollingTimeout != nil {
+		wait = time.Duration(min(max(millisOf(r.LongPollingTimeout), 0), pollMax.Milliseconds())) * time.Millisecond
+	}
+	if until := k.sc.Until(); until != 0 {
+		wait = max(0, min(wait, until.Sub(k.h.Now())-pollMargin))
+	}
+	return bus.Receive{
+		Max: min(int(r.BatchSize), receiveMax), MaxBytes: receiveBytesMax, Lease: &lease, Wait: &wait,
+		OnePerKey: r.AutoRenew, // a push consumer gives the messages of a response to several threads
+	}, err
+}
+
+// receiveMessage responds with a status, the messages and the time.
+func (k *call) receiveMessage() error {
+	var r pb.ReceiveMessageRequest
+	if err := k.read(&r, stallMax); err != nil {
+		return err
+	}
+	q, err := queueOf(r.MessageQueue.GetTopic(), r.Group)
+	if err != nil {
+		return err
+	}
+	deliveries, err := k.receive(q, &r)
+	if err != nil {
+		return err
+	}
+	status := statusOf(nil)
+	if len(deliveries) == 0 {
+		status = &pb.Status{Code: pb.Code_MESSAGE_NOT_FOUND, Message: "no new message"}
+	}
+	responses := append(make([]proto.Message, 0, len(deliveries)+2), &pb.ReceiveMessageResponse{Status: status})
+	for i := range deliveries {
+		m := messageOf(r.MessageQueue.Topic, q.Group, &deliveries[i])
+		responses = append(responses, &pb.ReceiveMessageResponse{Message: m})
+	}
+	responses = append(responses, &pb.ReceiveMessageResponse{DeliveryTimestamp: timeOf(k.h.Wall().UnixMilli())})
+	if r.AutoRenew && len(deliveries) > 0 { // before the response, which an acknowledgement may follow at once
+		k.renew(q, deliveries)
+	}
+	if err := k.write(responses...); err != nil {
+		k.giveBack(q, deliveries)
+		return err
+	}
+	k.nc.Counters.MessagesOut.Add(int64(len(deliveries)))
+	return nil
+}
+
+func (k *call) receive(q bus.Queue, r *pb.ReceiveMessageRequest) ([]bus.Delivery, error) {
+	want, err := k.wanted(r)
+	if err != nil {
+		return nil, err
+	}
+	if q.Filter, err = filterOf(r.FilterExpression); err != nil {
+		return nil, err
+	}
+	// A long poll holds no request memory, so it keeps only the parts of its request that have been checked.
+	*r = pb.ReceiveMessageRequest{MessageQueue: &pb.MessageQueue{Topic: r.MessageQueue.Topic}, AutoRenew: r.AutoRenew}
+	k.release()
+	if k.unsent.Load() > k.gateway.Memory.Size()/2 { // further responses would wait, while their leases run
+		return nil, errBusy
+	}
+	defer k.limit(*want.Wait + callMax)()
+	for again := false; ; again = true {
+		if err := k.join(q, again); err != nil {
+			return nil, err
+		}
+		deliveries, err := k.queues.Receive(k.sc, q, want)
+		if again || !errors.Is(err, bus.ErrNotFound) { // the group goes with its topic, which may have been created anew
+			return deliveries, err
+		}
+	}
+}
+
+// giveBack releases deliveries whose response has not been sent.
+func (k *call) giveBack(q bus.Queue, deliveries []bus.Delivery) {
+	acks := make([]bus.Ack, len(deliveries))
+	for i := range deliveries {
+		acks[i].Receipt = deliveries[i].Receipt
+	}
+	leases, ok := k.heldLeases()
+	if !ok {
+		leases = k.queues.NewLeases()
+	}
+	leases.Settle(q, acks...)
+}
+
+// settle applies an acknowledgement to each receipt handle, and returns their statuses.
+func (k *call) settle(topic, group *pb.Resource, ack bus.Ack, handles ...string) ([]*pb.Status, error) {
+	q, err := queueOf(topic, group)
+	if err != nil {
+		return nil, err
+	}
+	statuses := make([]*pb.Status, len(handles))
+	var acks []bus.Ack
+	var receipts []bus.Receipt
+	for i, handle := range handles {
+		if ack.Receipt, err = receiptOf(q.Group, handle); err != nil {
+			statuses[i] = k.failed(err)
+			continue
+		}
+		acks, receipts = append(acks, ack), append(receipts, ack.Receipt)
+	}
+	if leases, ok := k.heldLeases(); ok { // a renewal must not undo a retry's delay
+		if err := leases.Forget(k.sc, q, receipts...); err != nil {
+			return nil, err
+		}
+	}
+	errs, err := k.queues.Settle(k.sc, q, acks)
+	if err != nil {
+		return nil, err
+	}
+	for i := range statuses {
+		if statuses[i] != nil {
+			continue
+		}
+		if errors.Is(errs[0], bus.ErrNotFound) { // the group has expired. Clients repeat what gets any other code
+			errs[0] = bus.ErrReceipt
+		}
+		statuses[i], errs = k.outcome(errs[0]), errs[1:]
+	}
+	return statuses, nil
+}
+
+func (k *call) ackMessage(r *pb.AckMessageRequest) (proto.Message, error) {
+	if len(r.Entries) == 0 || len(r.Entries) > receiveMax {
+		return nil, refuse(pb.Code_BAD_REQUEST, "a request has 1 to %d acknowledgements", receiveMax)
+	}
+	handles := make([]string, len(r.Entries))
+	for i, e := range r.Entries {
+		handles[i] = e.ReceiptHandle
+	}
+	statuses, err := k.settle(r.Topic, r.Group, bus.Ack{Accept: true}, handles...)
+	if err != nil {
+		return nil, err
+	}
+	response := &pb.AckMessageResponse{Status: overall(statuses)}
+	for i, e := range r.Entries {
+		response.Entries = append(response.Entries,
+			&pb.AckMessageResultEntry{MessageId: e.MessageId, ReceiptHandle: e.ReceiptHandle, Status: statuses[i]})
+	}
+	return response, nil
+}
+
+// changeInvisibleDuration extends a lease, or delays a retry. Even a refusal has the handle, because clients replace
+// theirs with the response's before they look at its status.
+func (k *call) changeInvisibleDuration(r *pb.ChangeInvisibleDurationRequest) (proto.Message, error) {
+	response := &pb.ChangeInvisibleDurationResponse{ReceiptHandle: r.ReceiptHandle}
+	var statuses []*pb.Status
+	hide, err := invisibleTime(r.InvisibleDuration, 0)
+	if err == nil {
+		statuses, err = k.settle(r.Topic, r.Group, bus.Ack{Hide: hide}, r.ReceiptHandle)
+	}
+	if err != nil {
+		statuses = []*pb.Status{k.failed(err)}
+	}
+	response.Status = statuses[0]
+	return response, nil
+}
+
+func (k *call) forwardToDeadLetters(r *pb.ForwardMessageToDeadLetterQueueRequest) (proto.Message, error) {
+	statuses, err := k.settle(r.Topic, r.Group, bus.Ack{Reject: true}, r.ReceiptHandle)
+	if err != nil {
+		return nil, err
+	}
+	return &pb.StatusResponse{Status: statuses[0]}, nil
+}

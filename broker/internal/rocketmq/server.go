@@ -1,0 +1,117 @@
+package rocketmq
+
+import (
+	"errors"
+	"sync/atomic"
+	"time"
+
+	"github.com/weirmq/weir/broker/internal/access"
+	"github.com/weirmq/weir/broker/internal/bus"
+	"github.com/weirmq/weir/broker/internal/clientmem"
+	"github.com/weirmq/weir/broker/internal/frontend"
+	"github.com/weirmq/weir/broker/internal/replica"
+	"github.com/weirmq/weir/broker/internal/stats"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/config/clustersettings"
+	"github.com/weirmq/weir/internal/grpcwire"
+)
+
+const (
+	// connBytes is the memory of a connection: the buffers and tables of HTTP/2, and the stacks of four tasks.
+	connBytes = 80 << 10
+	// idleMax stands for no limit. A deadline this far away does not overflow.
+	idleMax = 365 * 24 * time.Hour
+)
+
+// Server is the frontend.Frontend of RocketMQ.
+type Server struct {
+	h         host.Host
+	gateway   *frontend.Gateway
+	topics    *replica.Topics
+	bus       *bus.Bus
+	cfg       frontend.Listeners
+	calls     clientmem.Share
+	unsent    atomic.Int64 // bytes of the responses that are ready and not yet written
+	strangers stats.LogLimiter
+}
+
+// NewServer returns a Server for the RocketMQ listeners of cfg. Every broker needs one, because it registers the tag
+// filter.
+func NewServer(
+	gateway *frontend.Gateway, cfg frontend.Listeners, topics *replica.Topics, queues *bus.Bus, memory *clientmem.Pool,
+) *Server {
+	queues.RegisterFilter(tagFilter, compileTags)
+	return &Server{
+		h: gateway.Supervisor.Host, gateway: gateway, topics: topics, bus: queues, cfg: cfg,
+		calls: memory.Share(clientmem.Calls, 0), strangers: stats.LogLimiter{Lines: 1, Interval: 10 * time.Second},
+	}
+}
+
+// Listen implements frontend.Frontend.
+func (s *Server) Listen() error {
+	served := frontend.Protocol{Name: "RocketMQ", ConnBytes: connBytes, Serve: s.serve}
+	for _, l := range s.cfg.RocketMQ {
+		switch {
+		case s.cfg.GRPC == nil:
+			return errors.New("a RocketMQ listener needs Listeners.GRPC")
+		case l.Security.RequiresLogin() && !s.gateway.Access.Keys.Enabled():
+			return errors.New("a RocketMQ listener that requires a login needs --access-key-file")
+		}
+		if _, err := s.gateway.Bind(served, l, "--rocketmq-listen"); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Start implements frontend.Frontend.
+func (*Server) Start() {}
+
+// conn is what the calls of one connection share.
+type conn struct {
+	*Server
+	nc         *frontend.Conn
+	inProgress atomic.Int64 // calls
+	// stopAccepting has the client make its further calls on another connection.
+	stopAccepting func()
+
+	mu     host.Mutex               // guards the fields below
+	joined map[membership]host.Time // when the group was last created or kept from expiring
+	leases map[string]bus.Leases    // of push consumers, by principal
+	ended  bool
+}
+
+func (s *Server) serve(nc *frontend.Conn) {
+	defer func() { _ = nc.Close() }()
+	c := &conn{Server: s, nc: nc, joined: map[membership]host.Time{}, leases: map[string]bus.Leases{}}
+	c.mu.Init(s.h)
+	defer c.end()
+	accepting, stopAccepting := nc.Scope.Child(0)
+	c.stopAccepting = stopAccepting
+	nc.OnDrain(func(host.Time) { stopAccepting() })
+	if s.gateway.Supervisor.Draining() {
+		return
+	}
+	if nc.Listener.Security.RequiresLogin() {
+		s.h.Go(nc.Scope, "rocketmq.login", c.awaitLogin)
+	}
+	idle := min(s.topics.AppliedSettings().Duration(clustersettings.ConnectionIdle), idleMax)
+	err := s.cfg.GRPC.Serve(s.h,
+		&grpcwire.Conn{Conn: nc, Scope: nc.Scope, Accepting: accepting, Idle: idle, Handle: c.handle})
+	if !errors.Is(err, grpcwire.ErrOtherProtocol) {
+		return
+	}
+	nc.Counters.Errors.Add(1)
+	if omitted, ok := s.strangers.Admit(s.h.Now()); ok {
+		s.h.Log().Warn("a client of the RocketMQ listener does not speak gRPC. The remoting protocol of RocketMQ 4, "+
+			"rocketmq-client and rocketmq-spring-boot-starter is not served; use a RocketMQ 5 gRPC client, such as "+
+			"rocketmq-client-java", "client", nc.Peer().Addr, "listener", nc.Listener.Name, "omitted", omitted)
+	}
+}
+
+// awaitLogin closes a connection on which no signature has been verified in time.
+func (c *conn) awaitLogin(sc *host.Scope) {
+	if c.h.Sleep(sc, access.LoginTimeout) == nil && c.nc.Client() == nil {
+		c.nc.Abort()
+	}
+}

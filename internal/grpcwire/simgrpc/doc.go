@@ -1,0 +1,3 @@
+// Package simgrpc is the grpcwire.Transport of the simulator, with its client. It is not HTTP/2: a connection has one
+// call at a time, whose request and response are each one line of JSON.
+package simgrpc

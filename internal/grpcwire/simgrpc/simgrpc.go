@@ -1,0 +1,83 @@
+package simgrpc
+
+import (
+	"bytes"
+	"encoding/binary"
+	"encoding/json"
+	"io"
+	"time"
+
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/grpcwire"
+)
+
+// silenceMax stands in for HTTP/2's pings: it ends the connection of a client that has gone.
+const silenceMax = 5 * time.Second
+
+// Request is a call with its one message.
+type Request struct {
+	Method  string
+	Header  map[string]string
+	Message []byte
+}
+
+// Response is all that the server sends.
+type Response struct {
+	grpcwire.Status
+	Messages [][]byte
+}
+
+// Transport implements grpcwire.Transport.
+type Transport struct{}
+
+// Serve implements grpcwire.Transport.
+func (Transport) Serve(h host.Host, c *grpcwire.Conn) error {
+	in, out := json.NewDecoder(c), json.NewEncoder(c)
+	for c.Accepting.Err() == nil {
+		c.SetDeadlines(h.Now().Add(silenceMax), 0)
+		var s stream
+		if err := in.Decode(&s.request); err != nil {
+			return err
+		}
+		prefix := binary.BigEndian.AppendUint32([]byte{0}, uint32(len(s.request.Message)))
+		s.in = bytes.NewReader(append(prefix, s.request.Message...))
+		s.response.Status = c.Handle(c.Scope, &s)
+		c.SetDeadlines(0, h.Now().Add(silenceMax))
+		if err := out.Encode(s.response); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+type stream struct {
+	request  Request
+	in       io.Reader
+	response Response
+}
+
+func (s *stream) Method() string { return s.request.Method }
+
+func (s *stream) Header(name string) string { return s.request.Header[name] }
+
+func (s *stream) Read(p []byte, _ time.Duration) error {
+	_, err := io.ReadFull(s.in, p)
+	return err
+}
+
+func (s *stream) Write(p []byte, _ time.Duration) error {
+	for len(p) > 0 {
+		end := grpcwire.PrefixBytes + binary.BigEndian.Uint32(p[1:])
+		s.response.Messages, p = append(s.response.Messages, p[grpcwire.PrefixBytes:end]), p[end:]
+	}
+	return nil
+}
+
+// Do makes a call. The caller sets the connection's deadlines, and closes it after an error.
+func Do(conn io.ReadWriter, r Request) (response Response, _ error) {
+	if err := json.NewEncoder(conn).Encode(r); err != nil {
+		return response, err
+	}
+	err := json.NewDecoder(conn).Decode(&response)
+	return response, err
+}
