@@ -201,7 +201,7 @@ var arrows = withBrokerArrows(map[string]arrow{
 	// The simulated machine stays small, so that every package's tests may use it.
 	"sim": {level: 60, may: []string{"host", "internal/dnscache", "objectstore", "fault"}},
 	"sim/internal/queueclient": {level: 60, may: []string{
-		"check", "host", "internal/httpwire", "internal/httpwire/simhttp",
+		"check", "host", "internal/httpwire", "internal/httpwire/simhttp", "internal/grpcwire/simgrpc", "internal/rocketmqpb",
 	}},
 	"sim/workload":   {level: 61, below: true},
 	"sim/cluster":    {level: 62, below: true},
@@ -245,7 +245,7 @@ var libraries = map[string][]string{
 	"github.com/hashicorp/memberlist":   {"gossip/listgossip"},
 	"google.golang.org/protobuf": {
 		"metadata", "metadata/metadatapb", "controller", "controller/api", "broker/peer",
-		"internal/rocketmqpb", "broker/internal/rocketmq",
+		"internal/rocketmqpb", "broker/internal/rocketmq", "sim/internal/queueclient",
 	},
 	"go.etcd.io/raft/v3": {"controller"},
 

@@ -253,7 +253,7 @@ func (m *queueMessage) checkEnd(v *Verdict) {
 // in the same response.
 func checkQueueOrder(messages []*queueMessage, v *Verdict) {
 	messages = slices.DeleteFunc(slices.Clone(messages), func(m *queueMessage) bool {
-		return m.queue.DedupWindow == 0 || len(m.sends) == 0
+		return len(m.sends) == 0 || m.queue.DedupWindow == 0 && (!m.queue.Keyed || m.sends[0].Key == "")
 	})
 	for i, m := range messages {
 		for _, earlier := range messages[:i] {
@@ -264,13 +264,26 @@ func checkQueueOrder(messages []*queueMessage, v *Verdict) {
 				together := slices.ContainsFunc(earlier.leases, func(e *queueLease) bool {
 					return e.Request == l.Request && e.index < l.index
 				})
-				if !together && !earlier.mayBeGone(l.Return) {
+				if !together && !earlier.mayBeGone(l.Return) && !earlier.mayBeDead(l.Return) {
 					m.report(v, QueueOrder, "it was delivered at %d, before %s was finished", l.Return, earlier.value)
 				}
 			}
 		}
 		v.Work.Add(WorkQueueOrdered, len(m.leases))
 	}
+}
+
+// mayBeDead reports whether a message may have moved to the dead-letter queue by a time. Its last deliveries may have
+// been lost on their way, so only a later one shows that it had not, or a drain that did not find it there.
+func (m *queueMessage) mayBeDead(at int64) bool {
+	dead := m.queue.MaxReceives > 0 && m.h.DrainedAt == 0
+	for _, l := range m.leases {
+		if l.Queue == m.queue.Name && l.Call > at {
+			return false
+		}
+		dead = dead || l.Queue != m.queue.Name
+	}
+	return dead
 }
 
 // precedes reports whether a message is stored before one with the same key whose first send is later in the history.

@@ -22,6 +22,8 @@ type Queue struct {
 	TTL  int64  `json:"ttl,omitempty"` // from when a message is due; 0 is forever
 	// DedupWindow is how long a FIFO queue remembers a deduplication id. It is 0 for a standard queue.
 	DedupWindow int64 `json:"dedup_window,omitempty"`
+	// Keyed is a queue that is FIFO for the messages that have a key, and does not deduplicate.
+	Keyed bool `json:"keyed,omitempty"`
 	// DeadLetter gets the messages that were received MaxReceives times. Nobody sends to it.
 	DeadLetter  string `json:"dead_letter,omitempty"`
 	MaxReceives int    `json:"max_receives,omitempty"`

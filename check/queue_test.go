@@ -214,3 +214,27 @@ func TestQueueFalsifications(t *testing.T) {
 		})
 	}
 }
+
+func TestKeyedQueueOrder(t *testing.T) {
+	// Message 3 follows message 2, and is delivered at 10 s.
+	overtake := func(s *queueScript, key string) {
+		s.Queues[3].Keyed = true
+		s.send(3, "retried", OK, 2).Key = key
+		s.send(4, "retried", OK, 3).Key = key
+		s.remove(11, s.receive(10, "retried", 1, 3), OK)
+	}
+	runQueueCases(t, []queueCase{
+		{"without keys", "", func(s *queueScript) { overtake(s, ""); s.receive(12, "retried", 1, 2) }},
+		{"overtaken", QueueOrder, func(s *queueScript) { overtake(s, "k"); s.receive(12, "retried", 1, 2) }},
+		{"dead before", "", func(s *queueScript) {
+			overtake(s, "k")
+			s.remove(13, s.receive(12, "dead", 1, 2), OK)
+			s.drain(20)
+		}},
+		{"deleted afterwards", QueueOrder, func(s *queueScript) {
+			overtake(s, "k")
+			s.remove(13, s.receive(4, "retried", 1, 2), OK)
+			s.drain(20)
+		}},
+	})
+}

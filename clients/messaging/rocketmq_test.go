@@ -62,8 +62,8 @@ const (
 	nameServerAddr, proxyAddr = "127.0.0.1:9876", "127.0.0.1:8081"
 )
 
-// BenchmarkRocketMQ counts the messages that workers send, receive and acknowledge on one topic. As the official clients
-// do, they make a call for each send and each acknowledgement.
+// BenchmarkRocketMQ counts the messages that workers send, receive and acknowledge on one topic. As the official
+// clients do, they make a call for each send and each acknowledgement.
 func BenchmarkRocketMQ(b *testing.B) {
 	b.Run("weir", func(b *testing.B) { measure(b, startWeir(b, "RocketMQ"), nativeWarmUp, rocketLoad) })
 	b.Run("rocketmq", func(b *testing.B) { measure(b, startRocketMQServer(b), *warmUp, rocketLoad) })

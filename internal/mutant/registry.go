@@ -143,7 +143,7 @@ func All() []Bug {
 		objectCommits(),
 		fetchResponses(), identity(), walTail(), outages(), consumerGroups(), clients(), access(), recovery(), failover(),
 		walStore(),
-		queues(), mqtt(),
+		queues(), queueGroups(), mqtt(),
 		clusterSettings(), diskless(), lostObjects(), offsetsTopic(), sharedQuotas(), streamsGroups(),
 		producerState(), blockBuffers(), agendas())...)
 }

@@ -7,10 +7,13 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/weirmq/weir/broker"
 	"github.com/weirmq/weir/broker/batch"
 	"github.com/weirmq/weir/check"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/grpcwire/simgrpc"
 	"github.com/weirmq/weir/internal/httpwire/simhttp"
 	"github.com/weirmq/weir/node"
 	"github.com/weirmq/weir/sim/internal/queueclient"
@@ -21,6 +24,8 @@ const (
 	RoleQueueSender   Role = "queue-sender"
 	RoleQueueReceiver Role = "queue-receiver"
 	RoleQueueOperator Role = "queue-operator" // also the only client of the MNS topic
+	RoleGroupSender   Role = "rocketmq-sender"
+	RoleGroupReceiver Role = "rocketmq-receiver"
 )
 
 // The operations of the queue workload. They are stored in plans, and Pick decides their details.
@@ -32,6 +37,8 @@ const (
 	OpQueueMisuse  OpKind = "queue-misuse"  // of an old receipt, or that of another queue
 	OpQueuePublish OpKind = "queue-publish" // to an MNS topic
 	OpQueueClear   OpKind = "queue-clear"   // purges a queue, or deletes and recreates it
+	OpGroupSend    OpKind = "rocketmq-send"
+	OpGroupReceive OpKind = "rocketmq-receive"
 )
 
 // The names in Result.Work of what the queue workload sees beside its checker.
@@ -49,14 +56,16 @@ const (
 func queueFeature() *feature {
 	return &feature{
 		name:  "queues",
-		roles: []Role{RoleQueueSender, RoleQueueReceiver, RoleQueueOperator},
+		roles: []Role{RoleQueueSender, RoleQueueReceiver, RoleQueueOperator, RoleGroupSender, RoleGroupReceiver},
 		ops: []OpKind{
 			OpQueueSend, OpQueueProduce, OpQueueReceive, OpQueueRequeue, OpQueueMisuse, OpQueuePublish, OpQueueClear,
+			OpGroupSend, OpGroupReceive,
 		},
 		work: []string{
 			check.WorkQueueDeleted, check.WorkQueueRedelivered, check.WorkQueueDelayed, check.WorkQueueDeadLetters,
 			check.WorkQueueOrdered, check.WorkQueueDeduplicated, check.WorkQueueReceipts, check.WorkQueueCleared,
 			queueclient.WorkFannedOut, queueclient.WorkOversized, WorkQueueSpilled,
+			queueclient.WorkGroupFiltered, queueclient.WorkGroupDelayed, queueclient.WorkGroupDeadLetters,
 		},
 		drawClients: drawQueueClients, drawOp: (*drawer).queueOp, start: newQueueRun,
 	}
@@ -78,12 +87,20 @@ func drawQueueClients(rng *rand.Rand, s *Settings) (clients []Client) {
 	add(RoleQueueSender, 350*time.Millisecond, 121, 122)
 	add(RoleQueueReceiver, 350*time.Millisecond, 123, 124, 125)
 	add(RoleQueueOperator, 900*time.Millisecond, 126)
+	if rng.IntN(2) == 0 {
+		add(RoleGroupSender, 300*time.Millisecond, 171)
+		add(RoleGroupReceiver, 350*time.Millisecond, 172, 173)
+	}
 	return clients
 }
 
 func (d *drawer) queueOp() Op {
 	op := Op{Kind: OpQueueReceive, Patience: d.patience(), Pick: d.rng.Uint64()}
 	switch n := d.rng.IntN(20); {
+	case d.c.Role == RoleGroupSender:
+		op.Kind = OpGroupSend
+	case d.c.Role == RoleGroupReceiver:
+		op.Kind = OpGroupReceive
 	case d.c.Role == RoleQueueOperator: // a deletion without a response excuses every later loss
 		op.Kind, op.Patience = pick(d.rng, OpQueuePublish, OpQueuePublish, OpQueuePublish, OpQueueClear), requestTimeout
 	case d.c.Role == RoleQueueSender && n < 2:
@@ -99,7 +116,7 @@ func (d *drawer) queueOp() Op {
 }
 
 func (s *Settings) queueClients() []*Client {
-	return s.clientsIn(RoleQueueSender, RoleQueueReceiver, RoleQueueOperator)
+	return s.clientsIn(RoleQueueSender, RoleQueueReceiver, RoleQueueOperator, RoleGroupSender, RoleGroupReceiver)
 }
 
 // QueueTopics returns the topics whose partitions a cluster run moves for its queues, if it has any.
@@ -107,18 +124,24 @@ func (s *Settings) QueueTopics() []string {
 	if len(s.queueClients()) == 0 {
 		return nil
 	}
-	return []string{
+	topics := []string{
 		queueclient.Standard, queueclient.FIFO, queueclient.FIFO, queueclient.Delayed, queueclient.Retried,
 		queueclient.Dead, queueclient.Plain, shareStateTopic, shareStateTopic,
 	}
+	if len(s.clientsIn(RoleGroupSender)) > 0 {
+		topics = append(topics, queueclient.GroupTopic, queueclient.GroupTopic, queueclient.GroupTopic)
+	}
+	return topics
 }
 
-// serveQueues adds the SQS and MNS listeners, if the run has queues.
+// serveQueues adds the SQS, MNS and RocketMQ listeners, if the run has queues.
 func (s *Settings) serveQueues(cfg *node.Config) {
 	if len(s.queueClients()) > 0 {
 		cfg.Listeners.HTTP = simhttp.Framing{}
 		cfg.Listeners.SQS = []broker.Listener{{Listen: ":" + queueclient.SQSPort}}
 		cfg.Listeners.MNS = []broker.Listener{{Listen: ":" + queueclient.MNSPort}}
+		cfg.Listeners.GRPC = simgrpc.Transport{}
+		cfg.Listeners.RocketMQ = []broker.Listener{{Listen: ":" + queueclient.RocketMQPort}}
 	}
 }
 
@@ -181,7 +204,34 @@ func (r *queueRun) do(a *actor, sc *host.Scope, op *Op) {
 		}
 	case OpQueueClear:
 		k.Clear()
+	case OpGroupSend:
+		if r.ensureGroups(a, sc) {
+			k.SendToGroups()
+		}
+	case OpGroupReceive:
+		if r.ensureGroups(a, sc) {
+			k.ReceiveInGroup()
+		}
 	}
+}
+
+// ensureGroups configures a group before it creates its topic, so that a broker that knows the topic has the setting.
+func (r *queueRun) ensureGroups(a *actor, sc *host.Scope) bool {
+	if r.queues.HasGroups() {
+		return true
+	}
+	req := &kmsg.IncrementalAlterConfigsRequest{Version: 1, Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
+		ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: queueclient.GroupRetried,
+		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{
+			{Name: "share.delivery.count.limit", Value: new(strconv.Itoa(queueclient.GroupAttempts))},
+		},
+	}}}
+	code := func(resp *kmsg.IncrementalAlterConfigsResponse) int16 { return resp.Resources[0].ErrorCode }
+	_, x := callAt(a, sc, destination{}, req, code, 0)
+	if x.code == 0 && a.ensureTopic(sc, queueclient.GroupTopic, plainQueuePartitions) && !r.queues.HasGroups() {
+		r.queues.AddGroups()
+	}
+	return r.queues.HasGroups()
 }
 
 func (r *queueRun) ensurePlain(a *actor, sc *host.Scope) bool {

@@ -34,7 +34,7 @@ func (r *Run) ExpiryAt() int64 {
 
 // sweep deletes what each queue delivers now, and returns how many messages that were.
 func (c *Client) sweep() (n int, _ error) {
-	for _, q := range c.queues {
+	for _, q := range slices.Concat(c.queues, c.groups) {
 		for full := true; full; {
 			if !c.ensure(q) {
 				return n, fmt.Errorf("create %s: %w", q.Name, errRequest)
@@ -65,7 +65,7 @@ func (c *Client) Drain(wrongClocks bool) error {
 			quietSince = c.now()
 			continue
 		}
-		overdue := c.now()-quietSince > int64(drainQuiet)
+		overdue := c.now()-quietSince > int64(c.quietMax())
 		due := func(s check.QueueSend) bool { return s.Delay <= int64(shortDelayMax) }
 		if overdue && wrongClocks {
 			return c.requireCounted()
@@ -127,7 +127,7 @@ func (c *Client) requireCounted() error {
 	}
 	counted[Retried] += counted[Dead]
 	for _, s := range c.history.Pending(c.now()) {
-		if s.Delay > 0 {
+		if s.Delay > 0 || c.queue(s.Queue).group { // RocketMQ has no counts. The audits look for its messages
 			continue
 		}
 		counted[s.Queue]--
@@ -157,7 +157,7 @@ func (c *Client) LeaveMessages() error {
 // ReadBack looks into every queue, so that the checker sees a deleted or leased message that has come back. It requires
 // the visible message of LeaveMessages.
 func (c *Client) ReadBack() error {
-	for _, q := range c.queues {
+	for _, q := range slices.Concat(c.queues, c.groups) {
 		if !c.ensure(q) {
 			return fmt.Errorf("create %s: %w", q.Name, errRequest)
 		}

@@ -90,6 +90,9 @@ func (r *Run) previous(delivery int) int {
 
 // receive returns the indexes of the deliveries, and whether the request succeeded. Times are seconds.
 func (c *Client) receive(q *queue, limit, lease, wait int) (deliveries []int, ok bool) {
+	if q.group {
+		return c.receiveInGroup(q, limit, false, wait)
+	}
 	call := c.now()
 	resp, res := c.sqs("ReceiveMessage", q, &request{AttributeNames: []string{"ApproximateReceiveCount"},
 		MaxNumberOfMessages: limit, WaitTimeSeconds: wait, entry: entry{VisibilityTimeout: &lease}})
@@ -121,6 +124,9 @@ func (c *Client) hide(q *queue, delivery, seconds int) {
 
 // settle deletes messages if hide is nil, and otherwise changes their visibility. It reports whether all succeeded.
 func (c *Client) settle(action string, q *queue, hide *int, deliveries []int) bool {
+	if q.group {
+		return !slices.ContainsFunc(deliveries, func(d int) bool { return !c.settleInGroup(q, hide, d) })
+	}
 	first, entries := len(c.history.Acks), make([]entry, len(deliveries))
 	for i, d := range deliveries {
 		entries[i] = entry{ReceiptHandle: c.receipts[d], VisibilityTimeout: hide}

@@ -11,8 +11,9 @@ import (
 
 // The ports on which every broker listens.
 const (
-	SQSPort = "9324"
-	MNSPort = "9325"
+	SQSPort      = "9324"
+	MNSPort      = "9325"
+	RocketMQPort = "8081"
 )
 
 // The queues, each in the topic of its name.
@@ -68,6 +69,7 @@ type Run struct {
 	w        World
 	history  check.QueueHistory
 	queues   []*queue
+	groups   []*queue // of RocketMQ
 	receipts []string // by index of the delivery
 	requests int
 	clockAt  int64 // History.Clocks is complete up to here
@@ -82,6 +84,7 @@ type queue struct {
 	// existsSince is when a creation was confirmed that no deletion can have followed; 0 if there was none.
 	existsSince int64
 	created     bool // no client has asked for its deletion or missed it since a creation was confirmed
+	group       bool // it is a consumer group
 }
 
 // NewRun draws the settings of the queues.
@@ -138,8 +141,10 @@ func (r *Run) ended(outcome check.Outcome) int64 {
 
 // queue returns nil for a queue that this run does not have.
 func (r *Run) queue(name string) *queue {
-	if i := slices.IndexFunc(r.queues, func(q *queue) bool { return q.Name == name }); i >= 0 {
-		return r.queues[i]
+	for _, q := range slices.Concat(r.queues, r.groups) {
+		if q.Name == name {
+			return q
+		}
 	}
 	return nil
 }
@@ -189,7 +194,7 @@ type Stored struct {
 // MustBeStored returns the confirmed messages that the brokers may not have removed by a time. A Kafka topic keeps all.
 func (r *Run) MustBeStored(at int64) (list []Stored) {
 	for _, s := range r.History().Pending(at) {
-		if s.Queue == Plain {
+		if s.Queue == Plain || r.queue(s.Queue).group {
 			continue
 		}
 		stored := Stored{s.Value, []string{s.Queue}, slices.Contains(r.topic.published, s.Value)}
@@ -204,6 +209,13 @@ func (r *Run) MustBeStored(at int64) (list []Stored) {
 	for _, s := range r.history.Sends {
 		if s.Queue == Plain && s.Outcome == check.OK {
 			list = append(list, Stored{Value: s.Value, Topics: []string{Plain}})
+		}
+		if s.Queue == GroupRetried && s.Outcome == check.OK {
+			topics := []string{GroupTopic}
+			if s.Delay > 0 {
+				topics = append(topics, DelayTopic)
+			}
+			list = append(list, Stored{s.Value, topics, true}) // a dead letter is a copy
 		}
 	}
 	return list
