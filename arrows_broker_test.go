@@ -98,7 +98,7 @@ var brokerArrows = map[string]arrow{
 		"broker/internal/queue", "broker/internal/replica", "broker/internal/session", "broker/internal/storage",
 		"broker/internal/supervisor", "broker/partition", "host", "internal/backoff",
 		"internal/config/clustersettings", "internal/fanout", "metadata", "rpc", "stream",
-		"broker/internal/groupcoord", "broker/group",
+		"broker/internal/groupcoord", "broker/group", "internal/tenant",
 	}},
 
 	"broker/internal/txncoord": {level: 47, may: []string{
@@ -139,8 +139,10 @@ var brokerArrows = map[string]arrow{
 		"internal/httpwire",
 	}},
 
-	"broker/internal/mqttproto":   {level: 40},
-	"broker/internal/mqttsession": {level: 41, may: []string{"broker/batch", "metadata"}},
+	"broker/internal/mqttproto": {level: 40},
+	"broker/internal/mqttsession": {level: 41, may: []string{
+		"broker/batch", "metadata", "internal/tenant",
+	}},
 	"broker/internal/mqtt": {level: 53, may: []string{
 		"broker/batch", "broker/internal/access", "broker/internal/acl", "broker/internal/admin", "broker/internal/bus",
 		"broker/internal/clientmem", "broker/internal/coordinator", "broker/internal/forward",
@@ -148,6 +150,7 @@ var brokerArrows = map[string]arrow{
 		"broker/internal/queueing",
 		"broker/internal/replica", "broker/internal/sasl", "broker/internal/session", "broker/internal/stats",
 		"broker/internal/storage", "broker/partition", "host", "internal/backoff", "metadata", "rpc", "stream",
+		"internal/tenant",
 	}},
 
 	"broker/internal/queueing": {level: 49, may: []string{
@@ -174,7 +177,7 @@ var brokerArrows = map[string]arrow{
 		"broker/internal/txn", "broker/internal/txncoord", "broker/partition", "host", "internal/backoff",
 		"internal/config/clustersettings", "internal/observe/health", "internal/observe/tracing", "metadata",
 		"metadata/metadatapb", "stream", "wal",
-		"broker/internal/groupcoord",
+		"broker/internal/groupcoord", "internal/tenant",
 	}},
 
 	"broker": {level: 58, may: []string{

@@ -15,6 +15,7 @@ type Features struct {
 	Access      *AccessHistory       `json:"access,omitempty"`
 	Queues      *QueueHistory        `json:"queues,omitempty"`
 	MQTT        *MQTTHistory         `json:"mqtt,omitempty"`
+	Tenants     *TenantHistory       `json:"tenants,omitempty"`
 	// Tasks is the history of a streams group. An active task is its input partition; a standby task is a partition of
 	// a made-up topic for its process.
 	Tasks *AssignmentHistory `json:"tasks,omitempty"`
@@ -54,6 +55,9 @@ func features(h *History, v *Verdict) {
 	if f.MQTT != nil {
 		checkMQTT(f.MQTT, v)
 	}
+	if f.Tenants != nil {
+		checkTenants(h, v)
+	}
 }
 
 // Work counts, by name, how often a feature was seen to do its job.
@@ -90,5 +94,5 @@ type Falsification struct {
 func Falsifications() []Falsification {
 	return slices.Concat(logFalsifications(), keyedFalsifications(), shareFalsifications(), assignmentFalsifications(),
 		queueFalsifications(), mqttFalsifications(),
-		fetchSessionFalsifications(), churnFalsifications(), accessFalsifications())
+		fetchSessionFalsifications(), churnFalsifications(), accessFalsifications(), tenantFalsifications())
 }

@@ -86,6 +86,7 @@ func (c *checker) checkAll() {
 	c.checkKeys()
 	c.checkBackup()
 	checkAccessKeys(c)
+	checkTenants(c)
 	c.cache.objects = c.kept
 }
 

@@ -33,9 +33,10 @@ func (cg *consumerGroup) describe() ConsumerDescription {
 	c := cg.g.coord
 	d := ConsumerDescription{State: cg.state(), Epoch: cg.epoch, TargetEpoch: cg.targetEpoch, Assignor: cg.assignorName()}
 	for _, m := range cg.members {
+		_, regex := cutPrefix(m.regex)
 		d.Members = append(d.Members, DescribedConsumer{
 			MemberID: m.id, InstanceID: m.instance, ClientID: m.clientID, ClientHost: m.clientHost, Rack: m.rack,
-			Epoch: m.epoch, Classic: m.isClassic(), Topics: m.topics, Regex: m.regex,
+			Epoch: m.epoch, Classic: m.isClassic(), Topics: m.topics, Regex: regex,
 			Assignment: c.catalog.named(m.assigned), Target: c.catalog.named(m.target),
 		})
 	}

@@ -73,8 +73,8 @@ func (cg *consumerGroup) heartbeat(e ConsumerHeartbeat) ConsumerHeartbeatResult 
 		before = m.memberState
 	}
 	next := e.applyTo(before)
-	if next.regex != before.regex {
-		if _, err := compileRegex(next.regex); err != nil {
+	if e.Regex != nil && next.regex != before.regex {
+		if _, err := compileRegex(*e.Regex); err != nil {
 			return heartbeatError(InvalidRegex, "invalid RE2 subscription pattern: %.500v", err)
 		}
 	}
@@ -146,7 +146,7 @@ func (e *ConsumerHeartbeat) applyTo(m memberState) memberState {
 		m.topics = sortedNames(e.Topics)
 	}
 	if e.Regex != nil {
-		m.regex = *e.Regex
+		m.regex = withPrefix(e.Filter.Prefix, *e.Regex)
 	}
 	return m
 }

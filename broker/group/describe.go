@@ -1,6 +1,9 @@
 package group
 
-import "slices"
+import (
+	"slices"
+	"strings"
+)
 
 // Description is a group as tools see it.
 type Description struct {
@@ -49,6 +52,15 @@ func (c *Coordinator) look(id string) (*machine, bool) {
 		return nil, false
 	}
 	return c.fromStore(id), true
+}
+
+// Has reports whether List has a group.
+func (c *Coordinator) Has(id string) bool { return c.groups[id] != nil || c.store.groups[id] != nil }
+
+// IDs returns the groups of List that begin with prefix, in no order and some twice, without describing them.
+func (c *Coordinator) IDs(prefix string) []string {
+	foreign := func(id string) bool { return !strings.HasPrefix(id, prefix) }
+	return slices.DeleteFunc(append(c.store.Groups(), c.liveIDs()...), foreign)
 }
 
 // Listed is a group in a listing.

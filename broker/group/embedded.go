@@ -97,3 +97,56 @@ func encodeAssignment(topics []TopicPartitions) []byte {
 	}
 	return append(p, 0xff, 0xff, 0xff, 0xff) // null user data
 }
+
+// RenameSubscription returns a copy of a classic member's protocol metadata with other topic names, or metadata itself
+// if it cannot be decoded.
+func RenameSubscription(metadata []byte, rename func(topic string) string) []byte {
+	w := embeddedRenamer{r: embeddedReader{p: metadata}, from: metadata, rename: rename}
+	version := w.r.int16()
+	for n := w.r.int32(); n > 0 && !w.r.bad; n-- {
+		w.topic()
+	}
+	w.r.userData()
+	if version >= 1 && len(w.r.p) > 0 {
+		w.partitions()
+	}
+	return w.result(metadata)
+}
+
+// RenameAssignment is RenameSubscription for an assignment.
+func RenameAssignment(assignment []byte, rename func(topic string) string) []byte {
+	w := embeddedRenamer{r: embeddedReader{p: assignment}, from: assignment, rename: rename}
+	w.r.int16()
+	w.partitions()
+	w.r.userData()
+	return w.result(assignment)
+}
+
+// embeddedRenamer copies what it reads, with other topic names.
+type embeddedRenamer struct {
+	r      embeddedReader
+	from   []byte // not copied yet
+	out    []byte
+	rename func(string) string
+}
+
+func (w *embeddedRenamer) topic() {
+	w.out = append(w.out, w.from[:len(w.from)-len(w.r.p)]...)
+	name := w.rename(w.r.string())
+	w.out = append(binary.BigEndian.AppendUint16(w.out, uint16(len(name))), name...)
+	w.from = w.r.p
+}
+
+func (w *embeddedRenamer) partitions() {
+	for n := w.r.int32(); n > 0 && !w.r.bad; n-- {
+		w.topic()
+		w.r.take(4 * max(0, int(w.r.int32())))
+	}
+}
+
+func (w *embeddedRenamer) result(original []byte) []byte {
+	if w.r.bad {
+		return original
+	}
+	return append(w.out, w.from...)
+}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"regexp"
 	"regexp/syntax"
+	"strings"
 	"time"
 )
 
@@ -22,6 +23,25 @@ const (
 	// matchingInterval replaces a longer heartbeat interval while a group has names left to match.
 	matchingInterval = 500 * time.Millisecond
 )
+
+// prefixMark begins a stored expression that has a TopicFilter.Prefix. No valid expression begins that way.
+const prefixMark = "(?in "
+
+func withPrefix(prefix, expr string) string {
+	if prefix == "" || expr == "" {
+		return expr
+	}
+	return prefixMark + prefix + ")" + expr
+}
+
+// cutPrefix is the inverse of withPrefix.
+func cutPrefix(stored string) (prefix, expr string) {
+	if rest, marked := strings.CutPrefix(stored, prefixMark); marked {
+		prefix, expr, _ = strings.Cut(rest, ")")
+		return prefix, expr
+	}
+	return "", stored
+}
 
 // matcher is a compiled regular expression.
 type matcher struct {
@@ -102,10 +122,16 @@ func (p *pattern) follow(c *Catalog) {
 }
 
 // test matches names until the budget is spent, and returns the rest of it.
-func (p *pattern) test(expr string, budget int) int {
+func (p *pattern) test(stored string, budget int) int {
 	var m matcher
+	prefix, expr := cutPrefix(stored)
 	for ; p.next < len(p.verdicts); p.next++ {
 		if p.verdicts[p.next] != untested {
+			continue
+		}
+		name, within := strings.CutPrefix(p.topics[p.next].Name, prefix)
+		if !within {
+			p.verdicts[p.next] = unmatched
 			continue
 		}
 		if budget <= 0 {
@@ -115,7 +141,6 @@ func (p *pattern) test(expr string, budget int) int {
 			m, _ = compileRegex(expr) // it compiled when the member sent it
 			budget -= m.size * compileCost
 		}
-		name := p.topics[p.next].Name
 		if p.verdicts[p.next] = unmatched; m.re != nil && m.matchesWhole(name) {
 			p.verdicts[p.next] = matched
 		}

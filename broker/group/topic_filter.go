@@ -8,6 +8,9 @@ import "slices"
 type TopicFilter struct {
 	Key    string // equal for filters that allow the same topics
 	Allows func(topic string) bool
+	// Prefix limits the expression to the topics that begin with it, and is left out when they are matched. It is stored
+	// with the expression, and must not contain ")".
+	Prefix string
 }
 
 func (f TopicFilter) allows(topic string) bool { return f.Allows == nil || f.Allows(topic) }

@@ -40,14 +40,22 @@ type broker struct {
 	versions map[int16]kmsg.ApiVersionsResponseApiKey
 
 	producers producerAliases
+
+	user      string  // logs in, if it is not empty
+	neighbour *broker // is sent each request first, if it is not nil
 }
 
 // connect waits until the server responds, and learns its API versions and cluster id.
 func connect(t testing.TB, s *launch.Server, addr, logDir string) *broker {
 	t.Helper()
+	return connectAs(t, s, addr, logDir, "")
+}
+
+func connectAs(t testing.TB, s *launch.Server, addr, logDir, user string) *broker {
+	t.Helper()
 	b := &broker{
 		addr: addr, names: map[string]string{logDirAlias: logDir}, topicIDs: map[[16]byte][16]byte{},
-		versions: map[int16]kmsg.ApiVersionsResponseApiKey{}, producers: producerAliases{},
+		versions: map[int16]kmsg.ApiVersionsResponseApiKey{}, producers: producerAliases{}, user: user,
 	}
 	t.Cleanup(b.close)
 	check(t, s.Await(t.Context(), timeout, func() bool {
@@ -77,6 +85,11 @@ func (b *broker) roundTrip(req kmsg.Request) (resp kmsg.Response, err error) {
 	if b.conn == nil {
 		if b.conn, err = net.Dial("tcp", b.addr); err != nil {
 			return nil, err
+		}
+		if b.user != "" {
+			if err := b.logIn(); err != nil {
+				return nil, err
+			}
 		}
 	}
 	defer func() {
@@ -109,6 +122,9 @@ func (b *broker) roundTrip(req kmsg.Request) (resp kmsg.Response, err error) {
 // response gets its alias from step.
 func (b *broker) ask(t *testing.T, req kmsg.Request, step int) kmsg.Response {
 	t.Helper()
+	if b.neighbour != nil {
+		b.neighbour.ask(t, req, step)
+	}
 	own := kmsg.RequestForKey(req.Key())
 	own.SetVersion(req.GetVersion())
 	check(t, own.ReadFrom(req.AppendTo(nil)))

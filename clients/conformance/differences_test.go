@@ -95,8 +95,8 @@ func tolerated() []difference {
 var compiled = map[string]*regexp.Regexp{}
 
 // explain returns the pattern of the known difference that line shows.
-func explain(line string) (pattern string, known bool) {
-	for _, d := range slices.Concat(tolerated(), configured) {
+func explain(line string, more ...difference) (pattern string, known bool) {
+	for _, d := range slices.Concat(tolerated(), configured, more) {
 		for _, pattern := range d.patterns {
 			if compiled[pattern] == nil {
 				compiled[pattern] = regexp.MustCompile(pattern)

@@ -6,6 +6,7 @@ import (
 	"flag"
 	"fmt"
 	"reflect"
+	"slices"
 	"strconv"
 	"testing"
 
@@ -70,6 +71,13 @@ func TestDifferential(t *testing.T) {
 		kafka: connect(t, kafkaServer, kafkaAddr, logDir), weir: connect(t, weirServer, weirAddr, "/weir"),
 		kafkaProcess: kafkaServer.Process, matched: map[string]bool{},
 	}
+	if p.runScenarios(t, nil) {
+		reportUnmatched(t, p.matched)
+	}
+}
+
+// runScenarios runs those of all APIs but the omitted ones, and reports whether -run has selected them all.
+func (p *pair) runScenarios(t *testing.T, omitted []kmsg.Key) bool {
 	(&run{pair: p, t: t}).prepare()
 	ran, all := 0, 0
 	each := func(name string, key kmsg.Key, version int16, scenario func(*run)) {
@@ -80,7 +88,7 @@ func TestDifferential(t *testing.T) {
 		})
 	}
 	for key := range kmsg.Key(kmsg.MaxKey + 1) {
-		if _, served := p.weir.versions[key.Int16()]; !served {
+		if _, served := p.weir.versions[key.Int16()]; !served || slices.Contains(omitted, key) {
 			continue
 		}
 		if scenarios[key] == nil {
@@ -95,9 +103,7 @@ func TestDifferential(t *testing.T) {
 		each(fmt.Sprintf("random/%d", seed), -1, 0, func(r *run) { randomCases(r, seed) })
 	}
 	t.Logf("compared %d responses", p.steps)
-	if ran == all {
-		reportUnmatched(t, p.matched)
-	}
+	return ran == all
 }
 
 // pair is the two brokers.
@@ -107,6 +113,7 @@ type pair struct {
 	steps        int
 	barriers     int
 	matched      map[string]bool // the patterns of known differences that occurred
+	expected     []difference    // besides the known ones
 }
 
 // versions returns the range that both brokers serve.
@@ -147,7 +154,7 @@ func (r *run) askAt(name string, version int16, req kmsg.Request) kmsg.Response 
 	want, got := r.kafka.ask(r.t, req, r.steps), r.weir.ask(r.t, req, r.steps)
 	for _, line := range diff("", treeOf(reflect.ValueOf(want)), treeOf(reflect.ValueOf(got))) {
 		line = fmt.Sprintf("%s v%d (%s) %s", key.Name(), version, name, line)
-		if pattern, known := explain(line); known {
+		if pattern, known := explain(line, r.expected...); known {
 			r.matched[pattern] = true
 		} else {
 			r.t.Error(line)

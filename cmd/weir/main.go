@@ -47,7 +47,7 @@ Start with:
 	server.PreRun = func(*cobra.Command, []string) { reloadOnHangup() }
 	root.AddCommand(server, topicCommand(), groupCommand(), produceCommand(), consumeCommand(), restoreCommand(),
 		recoverCommand(), fsckCommand(), simCommand(), devCommand(), clusterCommand(), brokerCommand(), versionCommand(),
-		costCommand(), userCommand(), aclCommand(), benchCommand(), configCommand())
+		costCommand(), userCommand(), aclCommand(), tenantCommand(), benchCommand(), configCommand())
 	acceptUnitsBelow(root)
 	root.Version = versionLine()
 	root.SetVersionTemplate("{{.Version}}\n")

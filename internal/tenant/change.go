@@ -21,8 +21,16 @@ const (
 	Purge  Action = "purge"  // deletes the topics too
 )
 
-// ActionKey is the setting of a request that holds its Action.
-const ActionKey = "action"
+// ResourceType is weir's own type of resource in DescribeConfigs and IncrementalAlterConfigs, named by the tenant.
+const ResourceType = 0x77
+
+// The settings that are not stored: the Action of a change, and the usage in a description.
+const (
+	ActionKey      = "action"
+	TopicsKey      = "usage.topics"
+	PartitionsKey  = "usage.partitions"
+	StoredBytesKey = "usage.stored_bytes"
+)
 
 const (
 	// UsersPerChange and userBytesMax keep the metadata command of a change below 1 MiB.

@@ -124,12 +124,17 @@ func valueOf(settings []metadata.Config, key string) string {
 	return ""
 }
 
+// State returns "active" or "deleted".
+func (t *Tenant) State() string {
+	if t.Deleted {
+		return stateDeleted
+	}
+	return stateActive
+}
+
 // settings returns the stored form.
 func (t *Tenant) settings() []metadata.Config {
-	settings := []metadata.Config{{Key: stateKey, Value: stateActive}}
-	if t.Deleted {
-		settings[0].Value = stateDeleted
-	}
+	settings := []metadata.Config{{Key: stateKey, Value: t.State()}}
 	for l, value := range t.Limits {
 		if value > 0 {
 			settings = append(settings, metadata.Config{Key: Limit(l).Key(), Value: strconv.FormatInt(value, 10)})

@@ -52,6 +52,7 @@ func init() {
 		streamsGroupFeature(),
 		queueFeature(),
 		mqttFeature(),
+		tenantFeature(),
 	}
 }
 

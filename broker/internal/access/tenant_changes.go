@@ -79,7 +79,7 @@ func (ts *Tenants) checkAction(c *tenant.Change) error {
 	case exists == (c.Action == tenant.Create): // Change.Apply refuses it
 	case c.Action == tenant.Create && (!cfg.Enabled || cfg.AllowIfNoACL):
 		return invalidChange("tenants need ACLs, or other users could read their data; " +
-			"start every broker with --acls and --super-users, and without --acl-allow-if-no-acl")
+			"start every broker with --acls and --acl-super-users, and without --acl-allow-if-no-acl")
 	case c.Action == tenant.Create:
 		if name := ts.nameInUse(n); name != "" {
 			return invalidChange("the prefix %s is in use by %.260q; choose another name for the tenant", n, name)

@@ -73,7 +73,22 @@ func (gs *Groups) read(id string, fn func(*group.Coordinator)) error {
 }
 
 // List returns all groups that this broker coordinates, or coordinator.ErrLoading if some are not loaded yet.
-func (gs *Groups) List() (list []group.Listed, err error) {
+func (gs *Groups) List() ([]group.Listed, error) { return collect(gs, (*group.Coordinator).List) }
+
+// IDs is List for the ids that begin with prefix. It may repeat one.
+func (gs *Groups) IDs(prefix string) ([]string, error) {
+	return collect(gs, func(c *group.Coordinator) []string { return c.IDs(prefix) })
+}
+
+// Lacks reports whether this broker would coordinate a group that does not exist.
+func (gs *Groups) Lacks(id string) (lacks bool) {
+	if g, err := gs.coordinatorOf(id); err == nil {
+		g.Locked(func() { lacks = !g.coord.Has(id) })
+	}
+	return lacks
+}
+
+func collect[T any](gs *Groups, of func(*group.Coordinator) []T) (list []T, _ error) {
 	if !gs.storage.CanServeReads() {
 		return nil, coordinator.ErrNotAvailable
 	}
@@ -81,7 +96,7 @@ func (gs *Groups) List() (list []group.Listed, err error) {
 		return nil, coordinator.ErrLoading
 	}
 	for _, g := range gs.coordinatorParts() {
-		g.Locked(func() { list = append(list, g.coord.List()...) })
+		g.Locked(func() { list = append(list, of(g.coord)...) })
 	}
 	return list, nil
 }

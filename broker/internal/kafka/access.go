@@ -73,7 +73,7 @@ func needs(rules ...rule) apiAccess { return apiAccess{rules: rules} }
 // handleAndAmend runs the handler, and applies the amendments to its encoded response.
 func (g *gate) handleAndAmend(handler finish, c *call) (reply, error) {
 	draft := *c
-	draft.conn = nil // so that only the final response is counted
+	draft.conn, draft.namespace = nil, "" // so that only the final response is counted and renamed
 	r, err := handler(g.s, g.sc, &draft)
 	if err != nil {
 		return reply{}, err
@@ -143,7 +143,7 @@ func (g *gate) topicName(element reflect.Value) (string, Code) {
 		g.caughtUp = true
 		_ = g.s.Topics.CatchUp(g.sc) // without a controller quorum the id stays unknown, which clients retry
 	}
-	if t := g.s.Topics.ByID(id); t != nil {
+	if t := g.s.Topics.ByID(id); t != nil && g.Namespace().Owns(t.Name) {
 		return t.Name, codeNone
 	}
 	return "", codeUnknownTopicID

@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirmq/weir/broker/internal/acl"
+	"github.com/weirmq/weir/internal/tenant"
 )
 
 var (
@@ -78,6 +79,10 @@ func onConfigResources(op acl.Operation) rule {
 				return g.check(op, acl.Topic, name)
 			case resourceGroup:
 				return g.check(op, acl.Group, name)
+			case tenant.ResourceType:
+				if op == acl.AlterConfigs { // giving a user to a tenant grants access, as creating an ACL does
+					return g.check(acl.Alter, acl.Cluster, acl.ClusterName)
+				}
 			}
 			return g.check(op, acl.Cluster, acl.ClusterName)
 		})

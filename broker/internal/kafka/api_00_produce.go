@@ -144,7 +144,7 @@ func (p *produceCall) shape(s *Server, sc *host.Scope, c *call) (opening bool) {
 	req, sender := c.req.(*kmsg.ProduceRequest), permissionsOf(s, c)
 	byID := c.version >= produceTopicID
 	rules := batch.Rules{Zstd: c.version >= zstdFrom}
-	denied := checkTransactionalProduce(sender, req)
+	denied, full := checkTransactionalProduce(sender, req), c.identity.CheckStorage()
 	single := len(req.Topics) == 1 && len(req.Topics[0].Partitions) == 1
 	if single {
 		p.topics, p.oneTopic[0].items = p.oneTopic[:], p.oneItem[:]
@@ -171,8 +171,11 @@ func (p *produceCall) shape(s *Server, sc *host.Scope, c *call) (opening bool) {
 				code = codeInvalidRequiredAcks
 			case req.TransactionID == nil && isTransactional(rt.Partitions[j].Records):
 				code = codeTransactionalIDAuthFailed
+			case full != nil && code == codeNone:
+				it.settleWith(describeError(full))
+				continue
 			case c.meter.refused && (code == codeNone || unserved(code)):
-				s.noteUnserved(topic, rt, j, rules)
+				s.noteUnserved(c, topic, rt, j, rules)
 				it.settleWith(codeRequestTimedOut, overQuotaText)
 				continue
 			case code == codeNone:
@@ -184,7 +187,7 @@ func (p *produceCall) shape(s *Server, sc *host.Scope, c *call) (opening bool) {
 				to, code = found, codeOf(err)
 			}
 			if unserved(code) {
-				s.noteUnserved(topic, rt, j, rules)
+				s.noteUnserved(c, topic, rt, j, rules)
 			}
 			it.prepare(sc, to, code, rt.Partitions[j].Records, rules)
 			if req.TransactionID == nil && !opening { // a transaction enrolls them in one call
@@ -214,7 +217,7 @@ func (p *produceCall) appendLate(s *Server, sc *host.Scope, c *call) {
 				to, code = found, codeOf(err)
 			}
 			if unserved(code) {
-				s.noteUnserved(topic, rt, j, rules)
+				s.noteUnserved(c, topic, rt, j, rules)
 			}
 			it.prepare(sc, to, code, rt.Partitions[j].Records, rules)
 			if req.TransactionID == nil { // a transaction enrolls them in one call
@@ -255,7 +258,7 @@ func finishProduce(s *Server, sc *host.Scope, c *call) (reply, error) {
 	if p.unknown != nil {
 		return reply{}, hangUp("the outcome of a produce request is unknown: %v", p.unknown)
 	}
-	c.one[0] = encodeProduce(c.conn.out.room(s), c.version, c.correlation, p.topics, leaders)
+	c.one[0] = encodeProduce(c.conn.out.room(s), c.version, c.correlation, visibleProduced(c.namespace, p.topics), leaders)
 	return reply{bufs: c.one[:]}, nil
 }
 
@@ -352,7 +355,10 @@ func unserved(code Code) bool {
 
 // noteUnserved remembers the batch of partition j of rt, which is not served here; t is its topic, nil if that is not
 // known.
-func (s *Server) noteUnserved(t *replica.Topic, rt *kmsg.ProduceRequestTopic, j int, rules batch.Rules) {
+func (s *Server) noteUnserved(c *call, t *replica.Topic, rt *kmsg.ProduceRequestTopic, j int, rules batch.Rules) {
+	if c.hidesTopic(s, rt.TopicID) {
+		return // the note would hold up another tenant's producer of the same id
+	}
 	id, name := rt.TopicID, rt.Topic // a request has one of the two
 	if t != nil {
 		id, name = t.ID, ""

@@ -111,7 +111,8 @@ func handleFetch(s *Server, sc *host.Scope, c *call) (reply, error) {
 	} else {
 		c.conn.served = f.served
 	}
-	r := reply{bufs: encodeFetch(nil, c.version, c.correlation, sessionID, f.topics, f.leaders())}
+	topics := visibleFetched(c.namespace, f.topics)
+	r := reply{bufs: encodeFetch(nil, c.version, c.correlation, sessionID, topics, f.leaders())}
 	if len(f.reads)+len(f.lent) > 0 || f.copied > 0 {
 		r.release = f.release
 	}

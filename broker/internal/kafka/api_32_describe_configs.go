@@ -8,6 +8,7 @@ import (
 
 	"github.com/weirmq/weir/broker/internal/admin"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/tenant"
 )
 
 // Kafka's resource types, as DescribeConfigs numbers them.
@@ -37,6 +38,7 @@ func handleDescribeConfigs(s *Server, sc *host.Scope, c *call) (reply, error) {
 	sc, cancel := s.within(sc, describeSyncMs)
 	defer cancel()
 	_ = s.Topics.CatchUp(sc) // without a controller quorum, describe what this broker knows
+	req.Resources = expandTenants(s, req.Resources)
 	req.Resources = once(req.Resources, func(r *kmsg.DescribeConfigsRequestResource) configResource {
 		return configResource{r.ResourceType, r.ResourceName}
 	})
@@ -100,6 +102,8 @@ func (s *Server) configEntries(kind int8, name string) ([]configEntry, Code, str
 		case kind == resourceBroker:
 			return brokerConfigEntries(s), codeNone, ""
 		}
+	case tenant.ResourceType:
+		return tenantEntries(s, name)
 	case resourceGroup, resourceClientMetrics:
 		if name == "" {
 			return nil, codeInvalidRequest, "the resource name is empty"

@@ -43,7 +43,7 @@ func handleListTransactions(s *Server, _ *host.Scope, c *call) (reply, error) {
 		case len(req.ProducerIDFilters) > 0 && !wanted:
 		case len(req.StateFilters) > 0 && !slices.Contains(states, e.Status.String()):
 		case c.version >= 1 && req.DurationFilterMillis >= 0 && now-e.StartMs <= req.DurationFilterMillis:
-		case matches(e.ID):
+		case matches(c.identity.Namespace.Strip(e.ID)):
 			resp.TransactionStates = append(resp.TransactionStates, kmsg.ListTransactionsResponseTransactionState{
 				TransactionalID: e.ID, ProducerID: e.Producer.ID, TransactionState: e.Status.String(),
 			})

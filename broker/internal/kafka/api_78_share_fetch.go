@@ -117,6 +117,9 @@ func (s *Server) fillShareFetch(c *call, resp *kmsg.ShareFetchResponse, keys []s
 	parts := make([]kmsg.ShareFetchResponseTopicPartition, len(keys))
 	for i, key := range keys {
 		p, f := &parts[i], results[key]
+		if c.hidesTopic(s, key.Topic) {
+			f = share.Fetched{Err: share.ErrUnknownTopic}
+		}
 		if p.Partition, p.Records = key.Partition, f.Records; p.Records == nil {
 			p.Records = []byte{} // the field is not nullable
 		}

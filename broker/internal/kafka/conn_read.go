@@ -283,6 +283,9 @@ func (c *conn) begin(call *call, frame []byte) error {
 	if err == nil && !call.done {
 		err = c.meter.admit(c, call)
 	}
+	if err == nil && !call.done && call.identity.Namespace != "" {
+		call.enterNamespace()
+	}
 	if err == nil && !call.done && call.api.begin != nil {
 		err = call.api.begin(c.srv, c.sc, call)
 	}

@@ -60,9 +60,12 @@ func (p permissions) check(op acl.Operation, t acl.ResourceType, name string) Co
 }
 
 // findTopic is Server.find for a sender who needs op. The result for a denied name does not depend on whether the topic
-// exists.
+// exists, and a tenant knows no ids but its own.
 func (p permissions) findTopic(op acl.Operation, name string, id [16]byte, byID bool) (*replica.Topic, Code) {
 	t, code := p.s.find(name, id, byID)
+	if t != nil && byID && !p.Namespace().Owns(t.Name) {
+		return nil, codeUnknownTopicID
+	}
 	if t != nil {
 		name = t.Name
 	} else if byID {
@@ -90,5 +93,6 @@ func (p permissions) topicFilter() group.TopicFilter {
 	return group.TopicFilter{
 		Key:    p.Key(), // members with equal keys share the work of filtering
 		Allows: func(topic string) bool { return matchesPatterns(p, topic) },
+		Prefix: string(p.Namespace()),
 	}
 }

@@ -25,6 +25,9 @@ func encode(c *call, resp kmsg.Response) reply {
 	if c.conn != nil {
 		countResponseErrors(c.conn.srv.counters, resp)
 	}
+	if c.namespace != "" {
+		c.leaveNamespace(resp)
+	}
 	return encodeAs(c.correlation, c.req.IsFlexible() && c.key != keyAPIVersions, resp)
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/weirmq/weir/broker/internal/access"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/tenant"
 )
 
 // Limits on what a client may send, in bytes. A produce request carries at most a few maximal batches;
@@ -31,6 +32,7 @@ func hangUp(format string, args ...any) error {
 type call struct {
 	conn        *conn
 	identity    *access.Client
+	namespace   tenant.Namespace // that req has entered, and its response has to leave
 	api         *api
 	key         int16
 	version     int16

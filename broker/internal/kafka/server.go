@@ -56,6 +56,7 @@ type Server struct {
 	responders    responders
 	copies        copyMemory
 	fetchSessions sessionCache
+	groupLimit    groupLimit
 }
 
 // NewServer returns a server that does not listen yet.
@@ -71,6 +72,7 @@ func NewServer(gateway *frontend.Gateway, cfg Config, backend Backend, counters 
 	s.buffers.memory = cfg.ClientMemory.Share(clientmem.ReadBuffers, memory/4)
 	s.producer.Init(s.Member)
 	s.responders.init(h)
+	s.groupLimit.init(h)
 	sessionsMax := func() int { return s.Topics.AppliedSettings().Int(clustersettings.FetchSessions) }
 	s.fetchSessions.init(h, sessionsMax, int(memory/memoryPerSessionPartition))
 	s.fetchSessions.memory = cfg.ClientMemory.Share(clientmem.FetchSessions, 0)

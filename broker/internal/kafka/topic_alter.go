@@ -6,9 +6,11 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/weirmq/weir/broker/internal/access"
 	"github.com/weirmq/weir/broker/internal/admin"
 	"github.com/weirmq/weir/broker/internal/topicconfig"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/tenant"
 )
 
 // configResource names a topic, a broker or another holder of settings in a request.
@@ -21,6 +23,7 @@ type configResource struct {
 type alteration struct {
 	configResource
 	changes []topicconfig.Change
+	by      *access.Client
 	replace bool // the changes start from the defaults
 
 	code    Code
@@ -61,7 +64,7 @@ func alterConfigs(s *Server, sc *host.Scope, list []alteration, validateOnly boo
 			a.fail(codeInvalidRequest, "the request names a setting more than once")
 		case a.kind == resourceBroker:
 			a.alterBroker(s, sc, stale, validateOnly)
-		case a.kind != resourceTopic && a.kind != resourceGroup:
+		case a.kind != resourceTopic && a.kind != resourceGroup && a.kind != tenant.ResourceType:
 			a.fail(codeInvalidRequest, "only topic, group and broker settings can be altered")
 		case a.kind == resourceGroup && groupErr != nil:
 			a.fail(describeError(groupErr))
@@ -85,6 +88,9 @@ func alterConfigs(s *Server, sc *host.Scope, list []alteration, validateOnly boo
 }
 
 func (a *alteration) apply(s *Server, sc *host.Scope, validateOnly bool) error {
+	if a.kind == tenant.ResourceType {
+		return a.alterTenant(s, sc, validateOnly)
+	}
 	if a.kind == resourceGroup {
 		return s.Admin.AlterGroupConfig(sc, admin.GroupConfigChange{
 			Group: a.name, Changes: a.changes, Replace: a.replace,

@@ -24,11 +24,12 @@ type api struct {
 	begin     begin // nil for all but Produce
 	finish    finish
 	access    apiAccess
-	layouts   [][]field // of requests, from min on
+	tenant    *tenantRule // nil: tenants are refused
+	layouts   [][]field   // of requests, from min on
 }
 
 // apis lists every key this broker serves, by key. It is read only.
-var apis = laidOut(guarded([]api{
+var apis = laidOut(guarded(namespaced([]api{
 	{key: 0, min: 3, max: 13, advertise: 0, begin: beginProduce, finish: finishProduce, access: byHandler},
 	{key: 1, min: 4, max: 18, advertise: 4, finish: handleFetch, access: byHandler},
 	{key: 2, min: 1, max: 11, advertise: 1, finish: handleListOffsets, access: needs(onTopics(acl.Describe))},
@@ -101,7 +102,7 @@ var apis = laidOut(guarded([]api{
 	{key: 91, min: 0, max: 0, advertise: 0, finish: handleAlterShareGroupOffsets, access: commitAccess},
 	{key: 92, min: 0, max: 0, advertise: 0, finish: handleDeleteShareGroupOffsets, access: deleteOffsetAccess},
 	{key: 94, min: 0, max: 0, advertise: 0, finish: handleUnregisterController, access: alterCluster},
-}))
+})))
 
 // apiFor returns the served kind with that key, or nil.
 func (s *Server) apiFor(key int16) *api {

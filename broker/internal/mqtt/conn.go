@@ -51,6 +51,7 @@ type conn struct {
 	hub        *hub
 	client     *access.Client
 	clientID   string
+	sessionKey string // see mqttsession.Key
 	holder     mqttsession.Holder
 	encoder    mqttproto.Encoder
 	packetMax  int       // of what the client sends
@@ -333,6 +334,9 @@ func (c *conn) close(cause error) {
 	}
 	c.setWriteDeadline(c.s.h.Now().Add(closeTimeout))
 	intact := c.out.stop()
+	if why != nil && c.client != nil && c.client.Namespace != "" && why != errTakenOver {
+		why = &mqttproto.Error{Code: why.Code, Reason: c.client.Namespace.Hide(why.Reason)}
+	}
 	var last []byte
 	switch {
 	case why != nil && accepted:

@@ -13,6 +13,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/acl"
 	"github.com/weirmq/weir/broker/internal/mqttproto"
 	"github.com/weirmq/weir/broker/internal/mqttsession"
+	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/broker/internal/sasl"
 	"github.com/weirmq/weir/host"
 )
@@ -28,6 +29,11 @@ const (
 	resourcePrefix = "mqtt:"
 )
 
+// resource returns the ACL resource of an MQTT topic or a client identifier.
+func (c *conn) resource(name string) string {
+	return string(c.client.Namespace) + resourcePrefix + name
+}
+
 // connect serves the CONNECT packet.
 func (c *conn) connect() error {
 	c.transport.limit = c.s.h.Now().Add(access.LoginTimeout)
@@ -37,6 +43,11 @@ func (c *conn) connect() error {
 	p, err := c.readConnect()
 	if err != nil {
 		return err
+	}
+	if err := c.Admit(c.client); errors.Is(err, access.ErrTenantLimit) {
+		return &mqttproto.Error{Code: mqttproto.QuotaExceeded, Reason: err.Error()}
+	} else if err != nil {
+		return &mqttproto.Error{Code: mqttproto.NotAuthorized, Reason: err.Error()}
 	}
 	c.transport.limit, c.transport.patience = 0, time.Duration(p.KeepAlive)*1500*time.Millisecond
 	ack, err := c.negotiate(&p)
@@ -158,9 +169,10 @@ func (c *conn) negotiate(p *mqttproto.Connect) (mqttproto.Connack, error) {
 	}
 	c.clientID = cmp.Or(p.ClientID, ack.AssignedID)
 	c.client = c.client.WithID(c.clientID)
+	c.sessionKey = mqttsession.Key(c.client.Namespace, c.clientID)
 	// A session that nobody else can name and that ends with the connection needs no permission.
 	if p.ClientID != "" || c.persistent {
-		if err := c.client.Authorize("MQTT CONNECT", acl.Read, acl.Group, resourcePrefix+c.clientID); err != nil {
+		if err := c.client.Authorize("MQTT CONNECT", acl.Read, acl.Group, c.resource(c.clientID)); err != nil {
 			return ack, &mqttproto.Error{Code: mqttproto.NotAuthorized, Reason: err.Error()}
 		}
 	}
@@ -178,7 +190,11 @@ func (c *conn) openSession(sc *host.Scope, p *mqttproto.Connect) (present bool, 
 	if err := s.deps.Forwarder.CheckLevel("MQTT"); err != nil {
 		return false, err
 	}
-	if c.hub, err = s.openHub(sc); err != nil {
+	c.hub, err = s.openHub(sc, c.client.Namespace)
+	if errors.Is(err, replica.ErrPolicy) && c.client.Namespace != "" {
+		return false, &mqttproto.Error{Code: mqttproto.QuotaExceeded, Reason: err.Error()}
+	}
+	if err != nil {
 		return false, err
 	}
 	c.packetMax = s.logs.packetBytesMax(c.hub.layout)
@@ -204,7 +220,7 @@ func (c *conn) connectCommand(sc *host.Scope, p *mqttproto.Connect) (*mqttsessio
 	member := c.s.deps.Member
 	c.holder.ID, c.holder.Epoch, c.holder.Conn = member.NodeID, member.Epoch, c.s.lastConn.Add(1)
 	command := &mqttsession.Command{
-		Kind: mqttsession.Connect, Client: c.clientID, Holder: c.holder, Clean: p.CleanStart, Expiry: c.expiry,
+		Kind: mqttsession.Connect, Client: c.sessionKey, Holder: c.holder, Clean: p.CleanStart, Expiry: c.expiry,
 	}
 	if p.Will == nil {
 		return command, nil

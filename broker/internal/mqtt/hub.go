@@ -9,6 +9,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/mqttproto"
 	"github.com/weirmq/weir/broker/internal/mqttsession"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/tenant"
 )
 
 const (
@@ -22,11 +23,12 @@ const (
 // message topic and offers the records to the feeds whose subscriptions match.
 type hub struct {
 	layout
-	s        *Server
-	scope    *host.Scope // ends with the layout
-	cancel   func()
-	ends     endQuery
-	retained retainedStore
+	namespace tenant.Namespace
+	s         *Server
+	scope     *host.Scope // ends with the layout
+	cancel    func()
+	ends      endQuery
+	retained  retainedStore
 
 	mu       host.Mutex // guards the fields below
 	tree     mqttproto.Tree[*subscription]
@@ -52,8 +54,8 @@ type subscription struct {
 	expiry uint32 // of its session
 }
 
-func newHub(s *Server, l layout) *hub {
-	h := &hub{layout: l, s: s, tails: make([]tail, l.partitions), shares: map[string]*share{}}
+func newHub(s *Server, n tenant.Namespace, l layout) *hub {
+	h := &hub{layout: l, namespace: n, s: s, tails: make([]tail, l.partitions), shares: map[string]*share{}}
 	h.scope, h.cancel = s.root().Child(0)
 	h.mu.Init(s.h)
 	partitions := make([]forward.Partition, l.partitions)

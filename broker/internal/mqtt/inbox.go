@@ -124,7 +124,7 @@ func (c *conn) checkTopic(topic string) *mqttproto.Error {
 	if c.client.Permissions().Unrestricted() {
 		return nil
 	}
-	if err := c.client.Authorize("MQTT PUBLISH", acl.Write, acl.Topic, resourcePrefix+topic); err != nil {
+	if err := c.client.Authorize("MQTT PUBLISH", acl.Write, acl.Topic, c.resource(topic)); err != nil {
 		return &mqttproto.Error{Code: mqttproto.NotAuthorized, Reason: err.Error()}
 	}
 	return nil
@@ -136,6 +136,9 @@ func (in *inbox) accept(p *mqttproto.Publish, charge int64) error {
 	m := &inbound{id: p.ID, qos: p.QoS, charge: charge, ready: !p.Retain}
 	m.record[0] = newRecord(&p.Message, c.clientID)
 	refusal := c.checkTopic(p.Topic)
+	if err := c.client.CheckStorage(); err != nil && refusal == nil && (!p.Retain || len(p.Payload) > 0) {
+		refusal = &mqttproto.Error{Code: mqttproto.QuotaExceeded, Reason: err.Error()}
+	}
 	if refusal == nil && p.Retain {
 		refusal = in.admitRetained(m, &p.Message)
 	}
@@ -185,7 +188,8 @@ func (in *inbox) admitRetained(m *inbound, content *mqttproto.Message) *mqttprot
 // canRefuse reports whether an acknowledgement can carry the error. Otherwise the connection has to end.
 func (in *inbox) canRefuse(m *inbound, err *mqttproto.Error) bool {
 	return m.qos > 0 && in.c.encoder.Version == mqttproto.V5 && (err.Code == mqttproto.NotAuthorized ||
-		err.Code == mqttproto.BadTopic || err.Code == mqttproto.Unsupported || err == errRetainedFull)
+		err.Code == mqttproto.BadTopic || err.Code == mqttproto.Unsupported ||
+		err.Code == mqttproto.QuotaExceeded && err != errSessionsFull)
 }
 
 func (in *inbox) store(m *inbound) {
@@ -311,7 +315,7 @@ func (c *conn) problem(err *mqttproto.Error) string {
 	if err == nil || c.terse {
 		return ""
 	}
-	return err.Reason
+	return c.client.Namespace.Hide(err.Reason)
 }
 
 // release serves PUBREL. PUBCOMP lets the client use the identifier again, so the session must have forgotten it.

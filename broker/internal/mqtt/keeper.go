@@ -12,7 +12,9 @@ import (
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/broker/partition"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/tenant"
 	"github.com/weirmq/weir/internal/window"
+	"github.com/weirmq/weir/metadata"
 )
 
 const (
@@ -145,15 +147,18 @@ func (k *keeper) sealed() (b *mqttsession.Batch, messages []mqttsession.Message)
 // seal logs the next batch, so that any owner repeats exactly that one.
 func (k *keeper) seal(sc *host.Scope, maxBytes int) error {
 	empty := false
-	k.p.Locked(func() { empty = k.p.store.OutboxBytes() == 0 })
+	var namespace tenant.Namespace
+	k.p.Locked(func() { empty, namespace = k.p.store.OutboxBytes() == 0, k.p.store.NextNamespace() })
 	if empty {
 		return nil
 	}
 	// The Seal itself has no deadline: if it were still on its way, it could replace a batch that has been appended.
 	limited, cancel := sc.Child(k.s.h.Now().Add(forward.Timeout))
 	defer cancel()
-	l, err := k.s.logs.open(limited)
-	if err != nil {
+	l, err := k.s.logs.open(limited, namespace)
+	if errors.Is(err, replica.ErrPolicy) && namespace != "" {
+		l.partitions = 1 // the batch has no topic and is dropped, or it would hold up every other tenant
+	} else if err != nil {
 		return err
 	}
 	if !k.hasProducer || k.nextEpoch == math.MaxInt16 {
@@ -180,6 +185,9 @@ func (k *keeper) seal(sc *host.Scope, maxBytes int) error {
 func (k *keeper) append(sc *host.Scope, b *mqttsession.Batch, messages []mqttsession.Message) error {
 	if len(messages) == 0 { // after a loss of commands
 		return nil
+	}
+	if b.Topic == (metadata.UUID{}) {
+		return replica.Explain(replica.ErrInvalidRecords, "its tenant was deleted, or has no partitions left for the topic")
 	}
 	var w batch.Builder
 	w.Start(batch.Options{ProducerID: b.ProducerID, ProducerEpoch: b.ProducerEpoch})

@@ -12,10 +12,11 @@ import (
 	"github.com/weirmq/weir/broker/internal/mqttproto"
 	"github.com/weirmq/weir/broker/internal/mqttsession"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/tenant"
 	"github.com/weirmq/weir/metadata"
 )
 
-// The topics of MQTT. Each is created on first use.
+// The topics of MQTT. Each is created on first use, and the first two in every tenant's namespace.
 const (
 	// MessageTopic has a record for each message, whose key is its MQTT topic.
 	MessageTopic = bus.MQTTTopic
@@ -63,8 +64,8 @@ func (l *logs) init(s *Server) {
 	l.creating.Init(s.h, 1)
 }
 
-func (l *logs) current() layout {
-	messages, retained := l.s.deps.Topics.Live(MessageTopic), l.s.deps.Topics.Live(RetainedTopic)
+func (l *logs) current(n tenant.Namespace) layout {
+	messages, retained := l.s.deps.Topics.Live(n.Add(MessageTopic)), l.s.deps.Topics.Live(n.Add(RetainedTopic))
 	if messages == nil || retained == nil {
 		return layout{}
 	}
@@ -104,8 +105,8 @@ func (l *logs) checkSize(of layout, m *mqttsession.Message) *mqttproto.Error {
 }
 
 // open returns the current layout, after creating what is missing of it.
-func (l *logs) open(sc *host.Scope) (layout, error) {
-	if found := l.current(); found != (layout{}) {
+func (l *logs) open(sc *host.Scope, n tenant.Namespace) (layout, error) {
+	if found := l.current(n); found != (layout{}) {
 		return found, nil
 	}
 	if err := l.creating.Acquire(sc, 1); err != nil {
@@ -121,12 +122,12 @@ func (l *logs) open(sc *host.Scope) (layout, error) {
 		}},
 		{Name: RetainedTopic, Configs: []metadata.Config{{Key: "cleanup.policy", Value: "compact"}, size}},
 	} {
-		spec.Partitions, spec.AwaitDeletion = 1, true
+		spec.Name, spec.Partitions, spec.AwaitDeletion = n.Add(spec.Name), 1, true
 		if err := l.create(sc, &spec); err != nil {
 			return layout{}, fmt.Errorf("create the topic %s: %w", spec.Name, err)
 		}
 	}
-	found := l.current()
+	found := l.current(n)
 	if found == (layout{}) {
 		return found, errTopicsChanged
 	}

@@ -127,6 +127,7 @@ func (r *retainedStore) apply(records []batch.Record, next int64) {
 
 func (r *retainedStore) account(bytes int) {
 	r.bytes += int64(bytes)
+	r.hub.s.retainedBytes.Add(int64(bytes))
 	r.hub.s.state.Add(int64(bytes))
 }
 
@@ -175,7 +176,8 @@ func (r *retainedStore) admit(sc *host.Scope, m *mqttproto.Message, publisher st
 		growth -= int64(old.message.size)
 	}
 	// Half of the memory is left for subscriptions, or nobody could read the messages.
-	if growth > 0 && r.bytes+growth > min(retainedBytesMax, r.hub.s.state.Limit()/2) {
+	s := r.hub.s
+	if growth > 0 && (r.bytes+growth > retainedBytesMax || s.retainedBytes.Load()+growth > s.state.Limit()/2) {
 		return errRetainedFull
 	}
 	return nil

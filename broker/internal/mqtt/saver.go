@@ -65,7 +65,7 @@ func (sv *saver) connect(sc *host.Scope, command *mqttsession.Command) (*mqttses
 		case result.Verdict == mqttsession.NoTicket:
 			err = errors.New("another connection is taking the session")
 		default:
-			s.evictLater(c.clientID, result.Previous)
+			s.evictLater(c.sessionKey, result.Previous)
 			return result.Session, nil
 		}
 		if delays.Wait(sc, s.h) != nil {
@@ -80,15 +80,15 @@ func (sv *saver) tryConnect(sc *host.Scope, command *mqttsession.Command) (mqtts
 		return mqttsession.Result{}, err
 	}
 	prepared, err := s.owner.call(sc, &mqttsession.Command{
-		Kind: mqttsession.Prepare, Client: c.clientID, Holder: c.holder,
+		Kind: mqttsession.Prepare, Client: c.sessionKey, Holder: c.holder,
 		Clean: !c.persistent && command.Will == nil,
 	})
 	if err != nil || prepared.Verdict != mqttsession.Done {
 		return prepared, err
 	}
-	if s.evict(sc, c.clientID, prepared.Previous) != nil {
+	if s.evict(sc, c.sessionKey, prepared.Previous) != nil {
 		// Now, because the response that names it again may be lost.
-		s.evictLater(c.clientID, prepared.Previous)
+		s.evictLater(c.sessionKey, prepared.Previous)
 	}
 	if c.ended() != nil {
 		return prepared, c.ended()
@@ -188,7 +188,7 @@ func (sv *saver) take() (*update, *mqttsession.Command, *mqttproto.Error) {
 		sv.dirty, sv.savedAt, sv.savedSum = false, c.s.h.Now(), sum(progress.Next)
 	}
 	return u, &mqttsession.Command{
-		Kind: mqttsession.Update, Client: c.clientID, Holder: c.holder, Sequence: u.sequence, Changes: u.changes,
+		Kind: mqttsession.Update, Client: c.sessionKey, Holder: c.holder, Sequence: u.sequence, Changes: u.changes,
 		Progress: progress,
 	}, sv.failure
 }
@@ -214,7 +214,7 @@ func (sv *saver) disconnect(progress *mqttsession.Progress) {
 		return
 	}
 	command := &mqttsession.Command{
-		Kind: mqttsession.Disconnect, Client: c.clientID, Holder: c.holder, Clean: c.discardWill, Expiry: c.expiry,
+		Kind: mqttsession.Disconnect, Client: c.sessionKey, Holder: c.holder, Clean: c.discardWill, Expiry: c.expiry,
 	}
 	if c.expiry > 0 {
 		command.Progress = progress

@@ -292,7 +292,7 @@ func (f *deliveryFilter) expired(m *message) bool { return m.Expires && m.expire
 
 // allows authorizes each message, because a filter with a wildcard also matches the topics that are denied.
 func (f *deliveryFilter) allows(d delivery) bool {
-	if !f.permissions.Unrestricted() && !f.permissions.May(acl.Read, acl.Topic, resourcePrefix+d.message.Topic) {
+	if !f.permissions.Unrestricted() && !f.permissions.May(acl.Read, acl.Topic, f.c.resource(d.message.Topic)) {
 		return false
 	}
 	packet := d.packet()

@@ -1,6 +1,8 @@
 package mqtt
 
 import (
+	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -19,6 +21,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/storage"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/backoff"
+	"github.com/weirmq/weir/internal/tenant"
 	"github.com/weirmq/weir/rpc"
 )
 
@@ -61,23 +64,25 @@ type Server struct {
 	owner     owner
 	evictions rpc.Endpoint
 
-	state      clientmem.Share // subscriptions, topic aliases and retained messages
-	deliveries deliveryMemory
-	backlog    host.Semaphore
-	buffers    sync.Pool // of *[]byte, for writing
-	warnings   stats.LogLimiter
-	lastConn   atomic.Uint64
+	state         clientmem.Share // subscriptions, topic aliases and retained messages
+	deliveries    deliveryMemory
+	backlog       host.Semaphore
+	buffers       sync.Pool // of *[]byte, for writing
+	warnings      stats.LogLimiter
+	lastConn      atomic.Uint64
+	retainedBytes atomic.Int64 // of all hubs
 
 	mu       host.Mutex // guards the fields below, and index of every conn
-	hub      *hub
+	hubs     map[tenant.Namespace]*hub
 	conns    []*conn
-	byClient map[string]*conn // the newest connection of each client identifier
+	byClient map[string]*conn // the newest connection of each session
 }
 
 // NewServer reserves the session topic, so it must precede replica.NewManager.
 func NewServer(deps Deps, listeners []frontend.Listener) *Server {
 	s := &Server{
 		deps: deps, h: deps.Gateway.Supervisor.Host, listeners: listeners, byClient: map[string]*conn{},
+		hubs:     map[tenant.Namespace]*hub{},
 		state:    deps.ClientMemory.Share(clientmem.Subscriptions, 0),
 		warnings: stats.LogLimiter{Lines: 10, Interval: 10 * time.Second},
 	}
@@ -136,7 +141,9 @@ func (s *Server) tick(sc *host.Scope) {
 	var conns []*conn
 	for s.h.Sleep(sc, tickInterval) == nil {
 		s.mu.Lock()
-		s.dropStaleHub()
+		for _, n := range slices.Sorted(maps.Keys(s.hubs)) {
+			s.dropStaleHub(n)
+		}
 		conns = append(conns[:0], s.conns...)
 		s.mu.Unlock()
 		now := s.h.Now()
@@ -147,34 +154,34 @@ func (s *Server) tick(sc *host.Scope) {
 	}
 }
 
-// dropStaleHub ends the hub if one of its topics was deleted or has grown. s.mu is held.
-func (s *Server) dropStaleHub() {
-	if s.hub != nil && s.hub.layout != s.logs.current() {
-		s.hub.cancel()
-		s.hub = nil
+// dropStaleHub ends the hub of a namespace if one of its topics was deleted or has grown. s.mu is held.
+func (s *Server) dropStaleHub(n tenant.Namespace) {
+	if h := s.hubs[n]; h != nil && h.layout != s.logs.current(n) {
+		h.cancel()
+		delete(s.hubs, n)
 	}
 }
 
-// openHub returns the hub, and creates the topics that it needs.
-func (s *Server) openHub(sc *host.Scope) (*hub, error) {
-	if _, err := s.logs.open(sc); err != nil {
+// openHub returns the hub of a namespace, and creates the topics that it needs.
+func (s *Server) openHub(sc *host.Scope, n tenant.Namespace) (*hub, error) {
+	if _, err := s.logs.open(sc, n); err != nil {
 		return nil, err
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.dropStaleHub()
-	if s.hub == nil {
-		l := s.logs.current()
+	s.dropStaleHub(n)
+	if s.hubs[n] == nil {
+		l := s.logs.current(n)
 		if l == (layout{}) {
 			return nil, errTopicsChanged
 		}
-		s.hub = newHub(s, l)
+		s.hubs[n] = newHub(s, n, l)
 		if t := s.deps.Topics.ByID(l.messages); t != nil && t.Config().Compact {
-			s.warn("the topic " + MessageTopic + " is compacted, so MQTT subscribers that are offline or slow may get " +
+			s.warn("the topic " + t.Name + " is compacted, so MQTT subscribers that are offline or slow may get " +
 				"only the newest message of each MQTT topic; set cleanup.policy=delete")
 		}
 	}
-	return s.hub, nil
+	return s.hubs[n], nil
 }
 
 // add registers a connection, and returns the one that had its client identifier on this broker, or nil.
@@ -183,8 +190,8 @@ func (s *Server) add(c *conn) (previous *conn) {
 	defer s.mu.Unlock()
 	c.index = len(s.conns)
 	s.conns = append(s.conns, c)
-	previous = s.byClient[c.clientID]
-	s.byClient[c.clientID] = c
+	previous = s.byClient[c.sessionKey]
+	s.byClient[c.sessionKey] = c
 	return previous
 }
 
@@ -199,8 +206,8 @@ func (s *Server) remove(c *conn) {
 	s.conns[c.index].index = c.index
 	s.conns[last] = nil
 	s.conns = s.conns[:last]
-	if s.byClient[c.clientID] == c {
-		delete(s.byClient, c.clientID)
+	if s.byClient[c.sessionKey] == c {
+		delete(s.byClient, c.sessionKey)
 	}
 }
 

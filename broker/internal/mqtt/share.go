@@ -41,9 +41,11 @@ func compileFilter(filter string) (bus.Matcher, error) {
 }
 
 // shareQueue returns the queue group of $share/NAME/FILTER.
-func shareQueue(filter string) bus.Queue {
+func (h *hub) shareQueue(filter string) bus.Queue {
 	name, rest, _ := mqttproto.CutShare(filter)
-	return bus.Queue{Name: MessageTopic, Group: name, Filter: bus.Filter{Kind: filterKind, Expression: rest}}
+	return bus.Queue{
+		Name: h.namespace.Add(MessageTopic), Group: name, Filter: bus.Filter{Kind: filterKind, Expression: rest},
+	}
 }
 
 // createShare makes a queue group exist for as long as a session with that expiry interval may come back to it.
@@ -84,7 +86,7 @@ func (h *hub) join(sub *subscription) {
 		return
 	}
 	sh = &share{
-		s: h.s, queue: shareQueue(sub.Filter), members: []*subscription{sub}, leases: map[*lease]struct{}{},
+		s: h.s, queue: h.shareQueue(sub.Filter), members: []*subscription{sub}, leases: map[*lease]struct{}{},
 		receiving: true,
 	}
 	sh.mu.Init(h.s.h)

@@ -105,7 +105,7 @@ func (r *subscribeRequest) refuse(i int, why *mqttproto.Error) {
 func (r *subscribeRequest) check(filter string) *mqttproto.Error {
 	name, filter, shared := mqttproto.CutShare(filter)
 	if shared { // a member takes messages from the others
-		group := resourcePrefix + mqttproto.SharePrefix + name
+		group := r.c.resource(mqttproto.SharePrefix + name)
 		if err := r.c.client.Authorize("MQTT SUBSCRIBE", acl.Read, acl.Group, group); err != nil {
 			return &mqttproto.Error{Code: mqttproto.NotAuthorized, Reason: err.Error()}
 		}
@@ -117,7 +117,7 @@ func (r *subscribeRequest) check(filter string) *mqttproto.Error {
 	if mqttproto.HasWildcard(filter) && r.c.client.Permissions().MayOnAny(acl.Read, acl.Topic) {
 		return nil
 	}
-	if err := r.c.client.Authorize("MQTT SUBSCRIBE", acl.Read, acl.Topic, resourcePrefix+filter); err != nil {
+	if err := r.c.client.Authorize("MQTT SUBSCRIBE", acl.Read, acl.Topic, r.c.resource(filter)); err != nil {
 		return &mqttproto.Error{Code: mqttproto.NotAuthorized, Reason: err.Error()}
 	}
 	return nil
@@ -180,7 +180,7 @@ func (r *subscribeRequest) createShare(sc *host.Scope, i int) error {
 		r.refuse(i, errMemoryFull)
 		return nil
 	}
-	err := c.s.createShare(sc, shareQueue(filter), c.expiry)
+	err := c.s.createShare(sc, c.hub.shareQueue(filter), c.expiry)
 	if errors.Is(err, bus.ErrLimit) || errors.Is(err, bus.ErrInvalid) {
 		r.refuse(i, &mqttproto.Error{Code: mqttproto.QuotaExceeded, Reason: err.Error()})
 		return nil

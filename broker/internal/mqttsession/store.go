@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/google/btree"
+
+	"github.com/weirmq/weir/internal/tenant"
 )
 
 // Store is the sessions of one partition, and their outbox.
@@ -321,8 +323,12 @@ func (st *Store) NextBatch(partitionOf func(key []byte) int32, maxBytes int) *Ba
 	if !b.Retained {
 		b.Partition = partitionOf(st.outbox[0].Key)
 	}
+	namespace := st.NextNamespace()
 	for i := range st.outbox {
 		o := &st.outbox[i]
+		if tenant.Of(o.Client) != namespace {
+			continue
+		}
 		if b.Retained && !o.Retain || !b.Retained && partitionOf(o.Key) != b.Partition {
 			continue
 		}
@@ -333,6 +339,23 @@ func (st *Store) NextBatch(partitionOf func(key []byte) int32, maxBytes int) *Ba
 		b.Numbers = append(b.Numbers, o.Number)
 	}
 	return b
+}
+
+// NextNamespace returns the tenant whose topics NextBatch is for.
+func (st *Store) NextNamespace() tenant.Namespace {
+	if len(st.outbox) == 0 {
+		return ""
+	}
+	return tenant.Of(st.outbox[0].Client)
+}
+
+// Key returns the name under which the session of a client identifier is stored, and from which tenant.Of tells its
+// tenant. No identifier contains U+0000.
+func Key(n tenant.Namespace, clientID string) string {
+	if n == "" && tenant.Of(clientID) != "" {
+		return "\x00" + clientID
+	}
+	return n.Add(clientID)
 }
 
 // Sealed returns the batch that has to be appended next with its messages, or nil.

@@ -75,6 +75,7 @@ const (
 	full
 	absent
 	noGroup
+	overLimit // in a response only
 )
 
 type result struct {

@@ -30,8 +30,9 @@ const queueEpochsMax = 16
 // Queues stores the delivery state of queue groups, beside that of Kafka's share groups. It needs feature level 6,
 // and may be called on any broker.
 type Queues struct {
-	s     *Service
-	calls host.Semaphore
+	s        *Service
+	calls    host.Semaphore
+	creating host.Semaphore // see submitWithinLimit
 }
 
 // Queues returns the access to the state of queue groups.
@@ -107,7 +108,9 @@ func (q *Queues) send(sc *host.Scope, c *queueCommand) (queueResult, error) {
 		r, err := q.attempt(sc, c.group, request)
 		switch {
 		case err == nil:
-			return r, [...]error{fenced: ErrQueueFenced, full: ErrQueuesFull, noGroup: ErrNoQueueGroup}[r.verdict]
+			return r, [...]error{
+				fenced: ErrQueueFenced, full: ErrQueuesFull, noGroup: ErrNoQueueGroup, overLimit: errTenantGroups,
+			}[r.verdict]
 		case errors.Is(err, admin.ErrUnusable):
 			return r, err
 		case delays.Wait(sc, s.h) != nil:
@@ -149,7 +152,7 @@ func decodeQueueResult(p []byte) (queueResult, error) {
 	}
 	r.bad = k != kindQueueResult
 	out := queueResult{
-		verdict: verdict(r.number(uint64(noGroup))), crowded: r.number(1) == 1, stateEpoch: r.number(math.MaxUint64),
+		verdict: verdict(r.number(uint64(overLimit))), crowded: r.number(1) == 1, stateEpoch: r.number(math.MaxUint64),
 		ledger: r.ledger(),
 	}
 	return out, r.finish()
@@ -165,7 +168,7 @@ func (s *Service) serveQueueState(sc *host.Scope, _ *rpc.Peer, request []byte) (
 	if err != nil {
 		return nil, err
 	}
-	r, err := p.submitQueue(sc, &c, request)
+	r, err := s.queues.submitWithinLimit(sc, p, &c, request)
 	return r.encode(), err
 }
 

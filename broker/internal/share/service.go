@@ -92,6 +92,7 @@ func New(deps Deps) *Service {
 	}
 	s.queues.s = s
 	s.queues.calls.Init(s.h, queueCallsMax)
+	s.queues.creating.Init(s.h, 1)
 	return s
 }
 

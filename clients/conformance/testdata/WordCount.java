@@ -4,7 +4,10 @@ import org.apache.kafka.common.serialization.Serdes;
 import org.apache.kafka.streams.KafkaStreams;
 import org.apache.kafka.streams.StreamsBuilder;
 
-/** Counts the words of topic text into topic counts. Arguments: bootstrap servers, state directory, group protocol. */
+/**
+ * Counts the words of topic text into topic counts. Arguments: bootstrap servers, state directory, group protocol, and
+ * optionally a user and a password.
+ */
 public class WordCount {
     public static void main(String[] args) {
         Properties config = new Properties();
@@ -22,6 +25,12 @@ public class WordCount {
             config.put("heartbeat.interval.ms", 1000);
         }
 
+        if (args.length > 3) {
+            config.put("security.protocol", "SASL_PLAINTEXT");
+            config.put("sasl.mechanism", "PLAIN");
+            config.put("sasl.jaas.config", "org.apache.kafka.common.security.plain.PlainLoginModule required username=\""
+                + args[3] + "\" password=\"" + args[4] + "\";");
+        }
         StreamsBuilder builder = new StreamsBuilder();
         builder.<String, String>stream("text")
             .flatMapValues(line -> List.of(line.split(" ")))

@@ -167,4 +167,13 @@ var featureClaims = []claim{{
 		check.WorkRequestsDenied, check.WorkThrottled),
 	faults:  []faultClass{crashes, network, pauses},
 	mutants: []mutant.ID{mutant.OldPasswordCached, mutant.ACLIndexStale, mutant.QuotaNotShared},
+}, {
+	ID: "tenants", Title: "A tenant sees only its own names and data", Checker: "Tenant checker",
+	Method: "Two tenants use the same names. Each name, record and offset that one is shown must be its own, the " +
+		"other's topic ids must be unknown to it, and its partitions must stay within its limit.",
+	Checkers: []string{"history:NotConfined", "history:LimitExceeded"},
+	Unit:     "names, records and refusals",
+	checked:  work(check.WorkTenantNames, check.WorkTenantData, check.WorkTenantRefused),
+	faults:   []faultClass{crashes, network, pauses},
+	mutants:  []mutant.ID{mutant.TenantNotConfined, mutant.TenantPrefixInMessage, mutant.TenantLimitRacy},
 }}

@@ -1,0 +1,52 @@
+package share
+
+import (
+	"github.com/weirmq/weir/broker/internal/replica"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/tenant"
+	"github.com/weirmq/weir/metadata"
+)
+
+var errTenantGroups = replica.Explain(ErrQueuesFull, "the tenant has as many consumer groups and shared subscriptions "+
+	"as it may; delete unused ones, or ask the operator to raise --"+tenant.Groups.Flag()+" with weir tenant alter")
+
+// submitWithinLimit is submitQueue, but refuses a tenant one named group too many on this broker.
+func (q *Queues) submitWithinLimit(
+	sc *host.Scope, p *statePartition, c *queueCommand, record []byte,
+) (queueResult, error) {
+	owner := q.limitingTenant(p, c)
+	if owner == nil {
+		return p.submitQueue(sc, c, record)
+	}
+	if err := q.creating.Acquire(sc, 1); err != nil { // so that concurrent groups count each other
+		return queueResult{}, err
+	}
+	defer q.creating.Release(1)
+	var others int64
+	for id := range q.AllPositions {
+		if t := q.s.Topics.ByID(id.Topic); t != nil && id.Name != "" && id != c.group && owner.Namespace.Owns(t.Name) {
+			others++
+		}
+	}
+	if others >= owner.Limits[tenant.Groups] {
+		return queueResult{verdict: overLimit}, nil
+	}
+	return p.submitQueue(sc, c, record)
+}
+
+// limitingTenant returns the tenant of a command that creates a group, if it has a limit on those.
+func (q *Queues) limitingTenant(p *statePartition, c *queueCommand) (owner *tenant.Tenant) {
+	if c.kind != kindQueueCreate {
+		return nil
+	}
+	q.s.Member.Meta.Read(func(s *metadata.State) { owner = tenant.Owner(s.Entities(), s.TopicName(c.group.Topic)) })
+	if owner == nil || owner.Limits[tenant.Groups] == 0 {
+		return nil
+	}
+	adds := false
+	p.Locked(func() { adds = p.store.queues.adds(c) })
+	if !adds {
+		return nil
+	}
+	return owner
+}

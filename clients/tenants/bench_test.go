@@ -1,0 +1,118 @@
+//go:build integration
+
+package tenants
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+const recordBytes = 1 << 10
+
+func startForBenchmark(b *testing.B) *server {
+	return startServer(b, "--memory", "1GiB", "--wal-size", "1GiB")
+}
+
+func (s *server) producer(user string, opts ...kgo.Opt) *kgo.Client {
+	s.weir(user, "topic create load --partitions 1")
+	return s.kafkaClient(user, append(opts,
+		kgo.DefaultProduceTopic("load"), kgo.ProducerLinger(0), kgo.ProducerBatchCompression(kgo.NoCompression()))...)
+}
+
+// offer sends at a rate in bytes per second until ctx ends. It drops what the client has no room for.
+func offer(ctx context.Context, client *kgo.Client, rate int, acknowledged func(latency time.Duration)) {
+	value, start := make([]byte, recordBytes), time.Now()
+	for sent := 0; ctx.Err() == nil; time.Sleep(time.Millisecond) {
+		for due := int(time.Since(start).Seconds() * float64(rate) / recordBytes); sent < due; sent++ {
+			at := time.Now()
+			client.TryProduce(context.Background(), &kgo.Record{Value: value}, func(_ *kgo.Record, err error) {
+				if err == nil {
+					acknowledged(time.Since(at))
+				}
+			})
+		}
+	}
+}
+
+// latencies sends 500 records a second for a while.
+func latencies(b *testing.B, client *kgo.Client, duration time.Duration) (all []time.Duration) {
+	ctx, cancel := context.WithTimeout(b.Context(), duration)
+	defer cancel()
+	var mu sync.Mutex
+	offer(ctx, client, 500*recordBytes, func(latency time.Duration) {
+		mu.Lock()
+		defer mu.Unlock()
+		all = append(all, latency)
+	})
+	check(b, client.Flush(b.Context()))
+	mu.Lock()
+	defer mu.Unlock()
+	return all
+}
+
+func p99(all []time.Duration) float64 {
+	slices.Sort(all)
+	return all[len(all)*99/100].Seconds() * 1000
+}
+
+// BenchmarkNoisyNeighbour alternates between a tenant alone, and beside one that offers ten times its produce rate.
+func BenchmarkNoisyNeighbour(b *testing.B) {
+	const quota, phase = 2 << 20, 3 * time.Second
+	s := startForBenchmark(b)
+	s.createTenants()
+	s.weir("admin", fmt.Sprint("tenant alter team-b --produce-rate ", quota))
+	quiet, noisy := s.producer("team"), s.producer("team-b", kgo.MaxBufferedRecords(2000))
+	latencies(b, quiet, time.Second)
+	var alone, beside []time.Duration
+	var admitted atomic.Int64
+	for b.Loop() {
+		alone = append(alone, latencies(b, quiet, phase)...)
+		ctx, cancel := context.WithCancel(b.Context())
+		var neighbour sync.WaitGroup
+		neighbour.Go(func() { offer(ctx, noisy, 10*quota, func(time.Duration) { admitted.Add(recordBytes) }) })
+		beside = append(beside, latencies(b, quiet, phase)...)
+		cancel()
+		neighbour.Wait()
+		check(b, noisy.Flush(b.Context()))
+	}
+	b.ReportMetric(p99(alone), "alone-p99-ms")
+	b.ReportMetric(p99(beside), "beside-p99-ms")
+	b.ReportMetric(float64(admitted.Load())/(1<<20)/b.Elapsed().Seconds(), "neighbour-MiB/s")
+}
+
+// BenchmarkTenantThroughput alternates between a super user of a server without tenants, and a tenant of another that
+// has every limit. Batches of 16 KiB make the cost of a request count.
+func BenchmarkTenantThroughput(b *testing.B) {
+	const records = 50_000
+	plain, shared := startForBenchmark(b), startForBenchmark(b)
+	shared.createTenants()
+	shared.weir("admin", "tenant alter team --produce-rate 1TiB --fetch-rate 1TiB --request-percent 100000 "+
+		"--max-partitions 100 --max-groups 100 --max-connections 100 --max-storage 1TiB")
+	small := kgo.ProducerBatchMaxBytes(16 << 10)
+	clients := []*kgo.Client{plain.producer("admin", small), shared.producer("team", small)}
+	var took [2]time.Duration
+	value := make([]byte, recordBytes)
+	for round := 0; b.Loop(); round++ {
+		for _, i := range []int{round % 2, 1 - round%2} {
+			start := time.Now()
+			for range records {
+				clients[i].Produce(b.Context(), &kgo.Record{Value: value}, func(_ *kgo.Record, err error) {
+					if err != nil {
+						b.Error(err)
+					}
+				})
+			}
+			check(b, clients[i].Flush(b.Context()))
+			took[i] += time.Since(start)
+		}
+	}
+	b.ReportMetric(float64(b.N*records)/took[0].Seconds(), "plain-records/s")
+	b.ReportMetric(float64(b.N*records)/took[1].Seconds(), "tenant-records/s")
+}

@@ -1,0 +1,135 @@
+//go:build integration
+
+package tenants
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/sasl/plain"
+
+	"github.com/weirmq/weir/internal/harness/launch"
+)
+
+const (
+	// patience bounds every wait, far above what a healthy run needs.
+	patience = time.Minute
+	// password is every user's, and the root of the access keys.
+	password = "a-test-password-of-32-characters"
+)
+
+// names are the tenants. Each has a user of its name.
+var names = []string{"team", "team-b"}
+
+var program string
+
+func TestMain(m *testing.M) { os.Exit(launch.WithWeir("../..", &program, m.Run)) }
+
+func check(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func equal(t testing.TB, got, want string) {
+	t.Helper()
+	if got != want {
+		t.Fatalf("got %q, want %q", got, want)
+	}
+}
+
+func contains(t testing.TB, got, want string) {
+	t.Helper()
+	if !strings.Contains(got, want) || strings.Contains(got, "ns.team") {
+		t.Fatalf("got %q, want it with %q and without a prefix", got, want)
+	}
+}
+
+// server is a weir process. It keeps its data over a restart.
+type server struct {
+	launch.Server
+	t     testing.TB
+	dir   string
+	flags []string
+	kafka string
+}
+
+func startServer(t testing.TB, flags ...string) *server {
+	s := &server{t: t, dir: t.TempDir(), flags: flags}
+	check(t, os.WriteFile(s.passwordFile(), []byte(password), 0o600))
+	t.Cleanup(s.Kill)
+	s.start()
+	return s
+}
+
+// startTenants starts a server with the tenants, and a listener for a protocol besides Kafka.
+func startTenants(t *testing.T, protocol string) *server {
+	t.Parallel()
+	s := startServer(t, "--memory", "256MiB", "--wal-size", "64MiB", "--"+protocol+"-listen", "127.0.0.1:0")
+	s.createTenants()
+	return s
+}
+
+func (s *server) createTenants() {
+	for _, name := range names {
+		s.weir("admin", "tenant create "+name)
+		s.weir("admin", "tenant add-user "+name+" "+name)
+		s.weir("admin", "user set "+name)
+	}
+}
+
+func (s *server) passwordFile() string { return filepath.Join(s.dir, "password") }
+
+func (s *server) start() {
+	cmd := exec.Command(program, append([]string{
+		"server", "--listen", "127.0.0.1:0", "--http", "", "--data", filepath.Join(s.dir, "data"),
+		"--sasl-mechanisms", "PLAIN", "--acls", "--acl-super-users", "User:admin", "--sasl-bootstrap-user", "admin",
+		"--sasl-bootstrap-password-file", s.passwordFile(), "--access-key-file", s.passwordFile(),
+	}, s.flags...)...)
+	var err error
+	s.kafka, err = s.Start(cmd, launch.WeirReady, patience)
+	check(s.t, err)
+}
+
+func (s *server) addr(protocol string) string {
+	return regexp.MustCompile(`weir listening: ` + protocol + ` (\S+)`).FindStringSubmatch(s.Output.Current())[1]
+}
+
+// weir runs a command as a user, with the password as its input.
+func (s *server) weir(user, args string) string {
+	s.t.Helper()
+	cmd := exec.CommandContext(s.t.Context(), program, append(strings.Fields(args),
+		"--broker", s.kafka, "--user", user, "--password-file", s.passwordFile(), "--sasl-mechanism", "PLAIN")...)
+	cmd.Stdin = strings.NewReader(password)
+	out, err := cmd.CombinedOutput()
+	if err != nil {
+		s.t.Fatalf("weir %s: %v\n%s", args, err, out)
+	}
+	return string(out)
+}
+
+func (s *server) kafkaClient(user string, opts ...kgo.Opt) *kgo.Client {
+	client, err := kgo.NewClient(append(opts,
+		kgo.SeedBrokers(s.kafka), kgo.SASL(plain.Auth{User: user, Pass: password}.AsMechanism()))...)
+	check(s.t, err)
+	s.t.Cleanup(client.Close)
+	return client
+}
+
+// eventuallyFails repeats an attempt until it fails, and returns that error's text.
+func (s *server) eventuallyFails(attempt func() error) string {
+	s.t.Helper()
+	var err error
+	check(s.t, s.Await(s.t.Context(), patience, func() bool {
+		err = attempt()
+		return err != nil
+	}))
+	return err.Error()
+}
