@@ -180,8 +180,8 @@ func TestRocketMQRefusals(t *testing.T) {
 			assert.Regexp(t, "^(BAD_REQUEST|TOPIC_NOT_FOUND)", k.route())
 		}
 		k.topic = &pb.Resource{Name: wireTopic}
-		for range 12 { // more than the request memory, if any of it leaked
-			k.sendAll(strings.Repeat("x", 700<<10))
+		for range 30 { // more than the request memory, if any of it leaked
+			k.sendAll(strings.Repeat("x", 100<<10))
 			k.expect(0, strings.Repeat("x", 20)+"#1")
 		}
 	})

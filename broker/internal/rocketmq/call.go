@@ -73,7 +73,7 @@ func unary[Request any, P interface {
 }](operate func(*call, P) (proto.Message, error)) func(*call) error {
 	return func(k *call) error {
 		request := P(new(Request))
-		if err := k.read(request, stallMax); err != nil {
+		if err := k.read(request, onlyRequest); err != nil {
 			return err
 		}
 		restore := k.limit(callMax)
@@ -223,10 +223,13 @@ func parseAuthorization(header string) (id string, signature []byte, ok bool) {
 
 var errNoRequest = refuse(pb.Code_BAD_REQUEST, "the call has no request")
 
-// read decodes the next request, which must begin within a timeout, and holds memory for it until release.
-func (k *call) read(request proto.Message, timeout time.Duration) error {
+// How long a request may take to begin: the only one of its call, and the next of a stream, which has no limit.
+const onlyRequest, nextRequest = stallMax, 0
+
+// read decodes a request, and holds memory for it until release.
+func (k *call) read(request proto.Message, wait time.Duration) error {
 	var prefix [grpcwire.PrefixBytes]byte
-	if err := k.stream.Read(prefix[:], timeout); err != nil {
+	if err := k.stream.Read(prefix[:], wait); err != nil {
 		return errNoRequest
 	}
 	k.nc.Counters.Requests.Add(1)
@@ -248,7 +251,14 @@ func (k *call) read(request proto.Message, timeout time.Duration) error {
 	var wire []byte
 	if err := k.transfer(size, func(timeout time.Duration) error {
 		wire = make([]byte, size)
-		return readError(k.stream.Read(wire, timeout))
+		if err := k.stream.Read(wire, timeout); err != nil || wait == nextRequest {
+			return readError(err)
+		}
+		// What followed would stay in the transport's buffers for as long as a long poll lasts.
+		if !errors.Is(k.stream.Read(prefix[:1], stallMax), io.EOF) {
+			return refuse(pb.Code_BAD_REQUEST, "the call must end after its one request")
+		}
+		return nil
 	}); err != nil {
 		return err
 	}

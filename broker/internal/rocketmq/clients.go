@@ -97,7 +97,7 @@ func (k *call) heartbeat(r *pb.HeartbeatRequest) (proto.Message, error) {
 func (k *call) telemetry() error {
 	for {
 		var command pb.TelemetryCommand
-		err := k.read(&command, 0)
+		err := k.read(&command, nextRequest)
 		if errors.Is(err, errNoRequest) {
 			return nil
 		}

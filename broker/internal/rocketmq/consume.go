@@ -146,7 +146,7 @@ func (k *call) wanted(r *pb.ReceiveMessageRequest) (_ bus.Receive, err error) {
 // receiveMessage responds with a status, the messages and the time.
 func (k *call) receiveMessage() error {
 	var r pb.ReceiveMessageRequest
-	if err := k.read(&r, stallMax); err != nil {
+	if err := k.read(&r, onlyRequest); err != nil {
 		return err
 	}
 	q, err := queueOf(r.MessageQueue.GetTopic(), r.Group)
