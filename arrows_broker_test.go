@@ -121,7 +121,14 @@ var brokerArrows = map[string]arrow{
 		"broker/internal/supervisor", "host", "metadata", "metadata/metadatapb", "internal/tenant",
 	}},
 
+	"broker/internal/metering": {level: 47, may: []string{
+		"broker/batch", "broker/internal/admin", "broker/internal/forward", "broker/internal/replica",
+		"broker/internal/session", "broker/internal/stats", "broker/internal/supervisor", "host", "internal/tenant",
+		"internal/usage", "metadata",
+	}},
+
 	"broker/internal/frontend": {level: 48, may: []string{
+		"broker/internal/metering",
 		"broker/internal/access", "broker/internal/clientmem", "broker/internal/replica", "broker/internal/sasl",
 		"broker/internal/stats", "broker/internal/supervisor", "host", "internal/config/clustersettings",
 		"internal/httpwire", "internal/tenant", "internal/grpcwire",
@@ -134,6 +141,7 @@ var brokerArrows = map[string]arrow{
 	}},
 
 	"broker/internal/sqs": {level: 52, may: []string{
+		"internal/usage",
 		"broker/batch", "broker/internal/access", "broker/internal/bus", "broker/internal/frontend",
 		"broker/internal/quota", "broker/internal/replica", "host", "internal/config/clustersettings",
 		"internal/httpwire",
@@ -184,6 +192,7 @@ var brokerArrows = map[string]arrow{
 		"broker/internal/mqtt",
 		"broker/internal/bus", "broker/internal/queueing",
 		"broker/internal/sqs", "broker/internal/rocketmq",
+		"broker/internal/metering",
 		"broker/internal/access", "broker/internal/forward", "broker/internal/frontend",
 		"broker/group", "broker/internal/admin", "broker/internal/clientmem", "broker/internal/coordinator",
 		"broker/internal/kafka", "broker/internal/replica", "broker/internal/sasl", "broker/internal/session",

@@ -28,6 +28,8 @@ var arrows = withBrokerArrows(map[string]arrow{
 	"internal/mutant/schema":     {level: 0},
 	"internal/mutant/sample":     {level: 1, may: []string{"internal/mutant/schema"}},
 
+	"internal/usage": {level: 0},
+
 	"check":       {level: 0},
 	"check/model": {level: 0},
 	"host":        {level: 1, may: []string{"internal/invariant"}},
@@ -183,7 +185,7 @@ var arrows = withBrokerArrows(map[string]arrow{
 		"controller/api", "host", "metadata", "objectstore", "rpc", "wal",
 	}},
 	"internal/elastic/cost/costfile": {level: 40, may: []string{
-		"internal/config/workloadfile", "internal/config/yamlfile", "internal/elastic/cost",
+		"internal/config/workloadfile", "internal/config/yamlfile", "internal/elastic/cost", "internal/usage",
 	}},
 	"internal/config/workloadfile":    {level: 21, may: []string{"internal/config/yamlfile"}},
 	"internal/config/yamlfile":        {level: 20, may: []string{"internal/units"}},

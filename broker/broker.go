@@ -12,6 +12,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/frontend"
 	"github.com/weirmq/weir/broker/internal/groupcoord"
 	"github.com/weirmq/weir/broker/internal/kafka"
+	"github.com/weirmq/weir/broker/internal/metering"
 	"github.com/weirmq/weir/broker/internal/mqtt"
 	"github.com/weirmq/weir/broker/internal/queueing"
 	"github.com/weirmq/weir/broker/internal/replica"
@@ -91,6 +92,8 @@ type Config struct {
 	// Bound has the addresses of the Endpoints of a broker that this one replaces, with the same listeners. Those with
 	// port 0 bind them again.
 	Bound []string
+	// UsageEvery is how often the usage of tenants is stored; 0 = 10 s. Their storage is sampled every sixth time.
+	UsageEvery time.Duration
 }
 
 // GroupTimeouts are the time limits of consumer groups. A zero field means Kafka's default.
@@ -120,6 +123,7 @@ type Broker struct {
 	forwarder  *forward.Forwarder
 	queues     *queueing.Service
 	bus        *bus.Bus
+	meter      *metering.Meter
 	gateway    *frontend.Gateway
 	mqtt       *mqtt.Server
 	frontends  []frontend.Frontend
@@ -195,6 +199,7 @@ func (b *Broker) Start(sc *host.Scope) error {
 	b.replicas.Start()
 	b.txns.Start()
 	b.queues.Start()
+	b.meter.Start()
 	for _, f := range b.frontends {
 		f.Start()
 	}
@@ -244,6 +249,7 @@ func (b *Broker) Failed(sc *host.Scope) error { return b.sup.AwaitFailure(sc, 0)
 func (b *Broker) Stop(sc *host.Scope) error {
 	b.sup.MarkDraining()
 	b.gateway.Drain(sc)
+	b.meter.Stop(sc)
 	b.replicas.Close(sc)
 	err := b.storage.Close(sc)
 	b.member.StopLease()
@@ -285,7 +291,10 @@ func (b *Broker) Register(s *rpc.Server) {
 
 // Drain has this broker's partitions taken over by others, and uploads what it owes, while it serves. It returns nil
 // when nothing is left, or nobody is there to take it. Errors wrap ErrDrain and say what is left.
-func (b *Broker) Drain(sc *host.Scope, until host.Time) error { return b.storage.Drain(sc, until) }
+func (b *Broker) Drain(sc *host.Scope, until host.Time) error {
+	b.meter.SampleStorage(sc)
+	return b.storage.Drain(sc, until)
+}
 
 // Deregister ends this broker's epoch for good, after Stop, if it owes nothing, and releases its WAL. An error says why
 // not: the others fence it, and recover what it left.

@@ -29,8 +29,26 @@ func (b *Broker) ConsoleReport() *console.BrokerReport {
 		r.Ends = b.DurableEnds()
 		b.reportGroups(&r.Groups)
 		b.reportOffsets(&r.Groups)
+		r.Tenants = b.reportTenants()
 	}
 	return r
+}
+
+func (b *Broker) reportTenants() (rows []console.Tenant) {
+	month := b.meter.Month()
+	for _, t := range month[:min(len(month), console.TenantsMax)] {
+		stored, _ := t.Stored().Float64()
+		row := console.Tenant{
+			Tenant: t.Name, State: "active", Requests: int64(t.Requests), BytesIn: int64(t.BytesIn),
+			BytesOut: int64(t.BytesOut), ConnectionHours: float64(t.ConnectionMs) / 3_600_000,
+			StoredByteHours: stored / 3600, Stored: t.StoredBytes,
+		}
+		if t.Deleted {
+			row.State = "deleted"
+		}
+		rows = append(rows, row)
+	}
+	return rows
 }
 
 func (b *Broker) reportGroups(r *console.Groups) {

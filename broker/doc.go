@@ -7,6 +7,7 @@
 //
 //	kafka        request decoding, one handler for each API
 //	frontend     the listeners, connections and request memory of all protocols
+//	metering     what tenants use
 //	access       login, ACLs and quotas for all protocols
 //	share        delivery to share groups, and their stored state
 //	txncoord     the transaction coordinator and its markers

@@ -7,6 +7,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/clientmem"
 	"github.com/weirmq/weir/broker/internal/frontend"
 	"github.com/weirmq/weir/broker/internal/kafka"
+	"github.com/weirmq/weir/broker/internal/metering"
 	"github.com/weirmq/weir/broker/internal/mqtt"
 	"github.com/weirmq/weir/broker/internal/queueing"
 	"github.com/weirmq/weir/broker/internal/replica"
@@ -27,8 +28,12 @@ func (b *Broker) addFrontends(topics *replica.Topics, admins *admin.Admin) {
 		Memory: b.clients.Share(clientmem.Queues, cfg.ClientMemory.Size(cfg.Slabs)/2),
 	})
 	b.bus = bus.New(b.queues)
+	b.meter = metering.New(metering.Deps{
+		Supervisor: b.sup, Member: b.member, Topics: topics, Admin: admins, Forwarder: b.forwarder,
+		Tenants: &control.Tenants, Every: cfg.UsageEvery,
+	})
 	b.gateway = frontend.NewGateway(b.sup,
-		frontend.Config{RequestMemory: cfg.RequestMemory, ClientMemory: b.clients, Bound: cfg.Bound},
+		frontend.Config{RequestMemory: cfg.RequestMemory, ClientMemory: b.clients, Bound: cfg.Bound, Meter: b.meter},
 		control, topics, &b.counters)
 	control.Tenants.OnChange(b.gateway.AbortRevoked)
 	b.server = kafka.NewServer(b.gateway, kafka.Config{

@@ -16,6 +16,7 @@ type Features struct {
 	Queues      *QueueHistory        `json:"queues,omitempty"`
 	MQTT        *MQTTHistory         `json:"mqtt,omitempty"`
 	Tenants     *TenantHistory       `json:"tenants,omitempty"`
+	Usage       *UsageHistory        `json:"usage,omitempty"`
 	// Tasks is the history of a streams group. An active task is its input partition; a standby task is a partition of
 	// a made-up topic for its process.
 	Tasks *AssignmentHistory `json:"tasks,omitempty"`
@@ -58,6 +59,9 @@ func features(h *History, v *Verdict) {
 	if f.Tenants != nil {
 		checkTenants(h, v)
 	}
+	if f.Usage != nil {
+		checkUsage(h, v)
+	}
 }
 
 // Work counts, by name, how often a feature was seen to do its job.
@@ -93,6 +97,6 @@ type Falsification struct {
 // acknowledged produce.
 func Falsifications() []Falsification {
 	return slices.Concat(logFalsifications(), keyedFalsifications(), shareFalsifications(), assignmentFalsifications(),
-		queueFalsifications(), mqttFalsifications(),
+		queueFalsifications(), mqttFalsifications(), usageFalsifications(),
 		fetchSessionFalsifications(), churnFalsifications(), accessFalsifications(), tenantFalsifications())
 }

@@ -75,6 +75,8 @@ type Config struct {
 	UploadConcurrency int
 	// ScrubRate is the object store requests per second with which one broker looks for lost objects; 0 = it does not.
 	ScrubRate int
+	// UsageEvery is how often the usage of tenants is stored; 0 = 10 s.
+	UsageEvery time.Duration
 
 	// MaxLevel holds the feature level down, so that an older release can still read the data; 0 = metadata.LevelNewest.
 	// A standalone server and a new cluster raise their level to it at start. No cluster is upgraded beyond it.
@@ -207,6 +209,7 @@ func (c *Config) broker() broker.Config {
 		Bandwidth:     c.Bandwidth,
 		Processors:    c.Processors,
 		ScrubRate:     c.ScrubRate,
+		UsageEvery:    c.UsageEvery,
 		ObjectWAL:     c.ObjectWAL, WALLinger: c.WALLinger, WALCommit: c.WALCommit,
 		ClientMemory:   memory.clients,
 		ProducerMemory: max(c.Memory, processMemoryMin) / producerShare,

@@ -66,6 +66,7 @@ func serveConsole(mux *http.ServeMux, cache *consoleCache) {
 		"offsets":    consoleTable(func(s *snapshot) []console.Offset { return s.Offsets }),
 		"moves":      consoleTable(func(s *snapshot) []console.Move { return s.Moves }),
 		"scaling":    consoleTable(func(s *snapshot) []console.Scaling { return s.Scaling }),
+		"tenants":    consoleTable(func(s *snapshot) []console.Tenant { return s.Tenants }),
 		"costs":      consoleTable(func(s *snapshot) []console.TopicCost { return s.Costs }),
 	} {
 		handle("/console/api/"+name, func(w http.ResponseWriter, r *http.Request) {

@@ -48,6 +48,7 @@ Start with:
 	root.AddCommand(server, topicCommand(), groupCommand(), produceCommand(), consumeCommand(), restoreCommand(),
 		recoverCommand(), fsckCommand(), simCommand(), devCommand(), clusterCommand(), brokerCommand(), versionCommand(),
 		costCommand(), userCommand(), aclCommand(), tenantCommand(), benchCommand(), configCommand())
+	root.AddCommand(billCommand())
 	acceptUnitsBelow(root)
 	root.Version = versionLine()
 	root.SetVersionTemplate("{{.Version}}\n")

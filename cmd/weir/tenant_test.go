@@ -43,7 +43,7 @@ func startTenantServer(t *testing.T, flags ...string) *tenantServer {
 	require.NoError(t, server.load(f))
 	dir := t.TempDir()
 	n, _ := startMeteredNode(t, func(cfg *node.Config) {
-		cfg.GroupInitialDelay = 0
+		cfg.GroupInitialDelay, cfg.UsageEvery = 0, 200*time.Millisecond
 		for _, section := range []configSection{&server.listeners, &server.acls} {
 			require.NoError(t, section.apply(fixtureHost(t, dir, dir), &server, cfg))
 		}

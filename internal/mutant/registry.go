@@ -142,7 +142,7 @@ func All() []Bug {
 	}, slices.Concat(protocol(), autoscaler(), transactions(), promises(), fileStore(), compaction(), shareGroups(),
 		objectCommits(),
 		fetchResponses(), identity(), walTail(), outages(), consumerGroups(), clients(), access(), recovery(), failover(),
-		tenants(),
+		tenants(), metering(),
 		walStore(),
 		queues(), queueGroups(), mqtt(),
 		clusterSettings(), diskless(), lostObjects(), offsetsTopic(), sharedQuotas(), streamsGroups(),

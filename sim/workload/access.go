@@ -128,6 +128,7 @@ func (c *Crowd) Secure(cfg node.Config) node.Config {
 		return cfg
 	}
 	name := machineOf(cfg.Listen)
+	cfg.UsageEvery = c.settings.usageEvery()
 	cfg.Listeners.More = []broker.Listener{{Listen: ":" + saslPort, AdvertiseHost: name, Security: broker.Security{
 		Mechanisms: []broker.Mechanism{broker.Plain, broker.ScramSHA256, broker.ScramSHA512},
 	}}}

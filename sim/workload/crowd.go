@@ -41,6 +41,7 @@ type Crowd struct {
 	featureOps   int       // of ops
 	features     []activeFeature
 	queues       *queueRun            // nil without that feature
+	usage        *usageRun            // nil without that feature
 	exercised    check.Work           // that the workload and its online oracles saw
 	removable    map[check.Value]bool // acknowledged records that the broker may remove by now
 	began        host.Time            // the clients' work

@@ -53,6 +53,7 @@ func init() {
 		queueFeature(),
 		mqttFeature(),
 		tenantFeature(),
+		usageFeature(), // after tenants
 	}
 }
 

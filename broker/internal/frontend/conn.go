@@ -4,6 +4,7 @@ import (
 	"sync/atomic"
 
 	"github.com/weirmq/weir/broker/internal/access"
+	"github.com/weirmq/weir/broker/internal/metering"
 	"github.com/weirmq/weir/host"
 )
 
@@ -14,10 +15,13 @@ type Conn struct {
 	Counters *Counters
 	// Scope ends when the connection is canceled, aborted or closed, or the broker ends.
 	Scope *host.Scope
+	// Tab is what the client's tenant is charged for. Admit opens it. Read, Write, Writev and CountRequest count on it.
+	Tab metering.Tab
 
 	gateway *Gateway
 	id      uint64 // in the order of arrival
 	slot    connSlot
+	metered bool // its protocol leaves metering to Tab
 	cancel  func()
 	onDrain atomic.Pointer[func(until host.Time)]
 	client  atomic.Pointer[access.Client] // see Admit
@@ -58,6 +62,7 @@ func (c *Conn) Cancel() { c.cancel() }
 // behind. Any task may call it.
 func (c *Conn) Abort() {
 	c.cancel()
+	c.gateway.Meter.Close(&c.Tab) // first, so that no time is charged after the client has seen the end
 	_ = c.Conn.Close()
 }
 
@@ -68,10 +73,17 @@ func (c *Conn) Close() error {
 	return nil
 }
 
+// CountRequest counts a request in the listener's metrics and on Tab.
+func (c *Conn) CountRequest() {
+	c.Counters.Requests.Add(1)
+	c.Tab.Received(1, 0)
+}
+
 // Read implements host.Conn.
 func (c *Conn) Read(p []byte) (int, error) {
 	n, err := c.Conn.Read(p)
 	c.Counters.BytesIn.Add(int64(n))
+	c.Tab.Received(0, n)
 	return n, err
 }
 
@@ -79,6 +91,7 @@ func (c *Conn) Read(p []byte) (int, error) {
 func (c *Conn) Write(p []byte) (int, error) {
 	n, err := c.Conn.Write(p)
 	c.Counters.BytesOut.Add(int64(n))
+	c.Tab.Sent(int64(n))
 	return n, err
 }
 
@@ -86,5 +99,6 @@ func (c *Conn) Write(p []byte) (int, error) {
 func (c *Conn) Writev(bufs [][]byte) (int64, error) {
 	n, err := c.Conn.Writev(bufs)
 	c.Counters.BytesOut.Add(n)
+	c.Tab.Sent(n)
 	return n, err
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/weirmq/weir/broker/internal/access"
 	"github.com/weirmq/weir/broker/internal/clientmem"
+	"github.com/weirmq/weir/broker/internal/metering"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/broker/internal/sasl"
 	"github.com/weirmq/weir/broker/internal/stats"
@@ -41,6 +42,9 @@ type Protocol struct {
 	ConnBytes int64
 	// Serve runs in a task for each connection. It must close the connection, or see to it that another task does.
 	Serve func(*Conn)
+	// MetersRequests is set if each request authenticates itself, so that a proxy may mix tenants on a connection. The
+	// front end then charges requests with Gateway.Meter, and Conn.Tab is not used.
+	MetersRequests bool
 }
 
 // Config is the part of broker.Config that front ends share.
@@ -48,6 +52,7 @@ type Config struct {
 	RequestMemory int64
 	ClientMemory  *clientmem.Pool // nil = no limit
 	Bound         []string        // the addresses of an earlier Gateway's Endpoints
+	Meter         *metering.Meter
 }
 
 // Gateway owns the listeners and connections of a broker.
@@ -55,6 +60,7 @@ type Gateway struct {
 	Supervisor *supervisor.Supervisor
 	Access     *access.Control
 	Memory     RequestMemory
+	Meter      *metering.Meter
 
 	h        host.Host
 	topics   *replica.Topics
@@ -96,7 +102,7 @@ func NewGateway(
 	g := &Gateway{
 		Supervisor: sup, Access: control, h: sup.Host, topics: topics, counters: counters, conns: map[uint64]*Conn{},
 		refusals: stats.LogLimiter{Lines: 10, Interval: time.Second}, bound: cfg.Bound,
-		byTenant: map[tenant.Namespace]int64{},
+		byTenant: map[tenant.Namespace]int64{}, Meter: cfg.Meter,
 	}
 	g.mu.Init(g.h)
 	g.idle.Init(g.h, &g.mu)
@@ -190,6 +196,7 @@ func (g *Gateway) admit(nc host.Conn, s *socket) {
 		return
 	}
 	c := &Conn{Conn: nc, Listener: &s.Listener, Counters: &s.counters, gateway: g, slot: slot}
+	c.metered = !s.protocol.MetersRequests
 	c.Scope, c.cancel = g.Supervisor.Root.Child(0) // not the task's, which may end before the last response has left
 	g.add(c)
 	g.h.Go(g.Supervisor.Root, "broker.read", func(*host.Scope) {

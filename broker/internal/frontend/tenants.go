@@ -8,7 +8,8 @@ import (
 
 // Admit makes the connection that of a client, after each login or else after Identify. It counts towards the client's
 // tenant until Close, and is aborted if the client loses its standing. The error is access.ErrTenantLimit or
-// access.ErrDenied, with a text for the client. Any task may call it, and it takes no lock unless the tenant changes.
+// access.ErrDenied, with a text for the client. Any task may call it. With Protocol.MetersRequests it takes no lock
+// unless the tenant changes.
 func (c *Conn) Admit(client *access.Client) error {
 	if previous := c.client.Load(); namespaceOf(previous) != client.Namespace {
 		if err := c.gateway.changeTenant(c, client); err != nil {
@@ -17,7 +18,13 @@ func (c *Conn) Admit(client *access.Client) error {
 	} else if !c.client.CompareAndSwap(previous, client) {
 		return c.Admit(client)
 	}
-	return client.CheckStanding() // last, so that either this or AbortRevoked sees a change
+	if err := client.CheckStanding(); err != nil { // last, so that either this or AbortRevoked sees a change
+		return err
+	}
+	if c.metered && (client.Principal != access.Anonymous || !c.Listener.Security.RequiresLogin()) {
+		c.gateway.Meter.Open(&c.Tab, client.Namespace.Name())
+	}
+	return nil
 }
 
 // Client returns the latest client that was admitted, or nil.

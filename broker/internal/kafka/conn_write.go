@@ -66,8 +66,7 @@ func (c *conn) respond() {
 func (c *conn) heard(ok bool) {
 	if !ok && !c.out.lost {
 		c.out.lost = true
-		c.client.Cancel()
-		c.nc.Close()
+		c.client.Abort()
 	}
 }
 
@@ -186,13 +185,17 @@ func (c *conn) write(now host.Time, bufs [][]byte) bool {
 	}
 	var err error
 	if len(bufs) == 0 {
-		_, err = c.nc.Write(o.joined)
+		var n int
+		n, err = c.nc.Write(o.joined)
+		c.client.Tab.Sent(int64(n))
 	} else {
 		if len(o.joined) > 0 {
 			o.vec = append(append(o.vec[:0], o.joined), bufs...)
 			bufs = o.vec
 		}
-		_, err = c.nc.Writev(bufs)
+		var n int64
+		n, err = c.nc.Writev(bufs)
+		c.client.Tab.Sent(n)
 		clear(o.vec)
 	}
 	if errors.Is(err, host.ErrTimeout) {

@@ -195,7 +195,7 @@ func (c *conn) read() error {
 		if err != nil {
 			return err
 		}
-		c.Counters.Requests.Add(1)
+		c.CountRequest()
 		if err := c.awaitRoom(); err != nil {
 			return err
 		}

@@ -79,7 +79,7 @@ func (c *conn) readConnect() (p mqttproto.Connect, _ error) {
 	if err != nil {
 		return p, err
 	}
-	c.Counters.Requests.Add(1)
+	c.CountRequest()
 	if h.Type != mqttproto.TypeConnect {
 		return p, mqttproto.Errorf(mqttproto.ProtocolError, "the first packet is not an MQTT CONNECT")
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/quota"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/httpwire"
+	"github.com/weirmq/weir/internal/usage"
 )
 
 // call is one request.
@@ -24,6 +25,9 @@ type call struct {
 	charge, loginCharge int64
 
 	// Once the request is authenticated:
+	payer  string // its tenant, if it has one
+	began  host.Time
+	used   usage.Counts
 	sc     *host.Scope
 	queues bus.Client
 	// leased releases what the call has received from the queue leasedFrom.
@@ -57,6 +61,8 @@ func (k *call) run() (*httpwire.Response, error) {
 		k.Close = true // so that a connection over its tenant's limit does not stay
 		return nil, err
 	}
+	k.payer, k.began = k.client.Namespace.Name(), k.h.Now()
+	k.used = usage.Counts{Requests: 1, BytesIn: uint64(len(k.body))}
 	if err := k.awaitQuota(quota.Request); err != nil {
 		return nil, err
 	}
@@ -267,12 +273,21 @@ func (k *call) respond(resp *httpwire.Response) bool {
 	if k.write(head, resp.Body) != nil {
 		return false
 	}
+	k.used.BytesOut = uint64(len(resp.Body))
 	if !k.read {
 		// Closing with unread input resets the connection, which may overtake the response.
 		k.allow(time.Second, stallMax)
 		_, _ = io.CopyN(io.Discard, k.in, discardBytesMax) // it ends either way
 	}
 	return !resp.Close
+}
+
+// bill charges the tenant of a request that is over.
+func (k *call) bill() {
+	if k.payer != "" {
+		k.used.ConnectionMs = uint64(k.h.Now().Sub(k.began).Milliseconds())
+		k.gateway.Meter.Add(k.payer, k.used)
+	}
 }
 
 // origin returns the scheme and authority under which the client reached the broker. URLs that begin with it work

@@ -109,6 +109,7 @@ func (c *conn) watch() {
 func (c *conn) exchange() bool {
 	c.nc.Counters.Requests.Add(1)
 	k := &call{conn: c, Request: &httpwire.Request{}, id: c.newID()}
+	defer k.bill()
 	resp, err := k.run()
 	bytes := len(k.body)
 	k.release()

@@ -58,7 +58,9 @@ func (s *Server) Listen() error {
 }
 
 func (s *Server) bind(p *protocol, listeners []frontend.Listener) error {
-	served := frontend.Protocol{Name: p.name, ConnBytes: connBytes, Serve: func(nc *frontend.Conn) { s.serve(nc, p) }}
+	served := frontend.Protocol{
+		Name: p.name, ConnBytes: connBytes, MetersRequests: true, Serve: func(nc *frontend.Conn) { s.serve(nc, p) },
+	}
 	for _, l := range listeners {
 		switch {
 		case s.cfg.HTTP == nil:

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"math/big"
 	"os"
 	"regexp"
 	"slices"
@@ -242,8 +243,21 @@ func (d *Document) Required(key string) Value {
 // decimal admits no hexadecimal, NaN or infinity. A leading zero does not mean octal, so 08 is a valid hour.
 var decimal = regexp.MustCompile(`^[+-]?(\d+\.?\d*|\.\d+)([eE][+-]?\d+)?$`)
 
+func (v Value) digits() string { return strings.ReplaceAll(strings.TrimSpace(v.node.Value), "_", "") }
+
+// Exact returns a number as it is written, given what Number has returned for it.
+func (v Value) Exact(rounded float64) *big.Rat {
+	if rounded == 0 { // also a bad or absent value
+		return new(big.Rat)
+	}
+	if exact, ok := new(big.Rat).SetString(v.digits()); ok {
+		return exact
+	}
+	return new(big.Rat).SetFloat64(rounded) // it has about a million digits
+}
+
 func (v Value) float() (float64, bool) {
-	digits := strings.ReplaceAll(strings.TrimSpace(v.node.Value), "_", "")
+	digits := v.digits()
 	if v.node.Kind != yaml.ScalarNode || !decimal.MatchString(digits) {
 		return 0, false
 	}

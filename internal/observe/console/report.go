@@ -23,6 +23,7 @@ const (
 	MembersMax = 20_000
 	OffsetsMax = 100_000
 	MovesMax   = 1000
+	TenantsMax = 20_000
 	nameMax    = 256 // bytes
 )
 
@@ -55,6 +56,7 @@ type BrokerReport struct {
 	WALCommit   Histogram        `json:"walCommit"`
 	Ends        map[uint64]int64 `json:"ends"` // high watermarks, by stream
 	Listeners   []ListenerReport `json:"listeners,omitempty"`
+	Tenants     []Tenant         `json:"tenants,omitempty"` // of the whole cluster, from one broker
 	Groups
 }
 

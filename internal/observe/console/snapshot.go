@@ -24,6 +24,7 @@ type Snapshot struct {
 	Moves      []Move
 	Scaling    []Scaling
 	Costs      []TopicCost
+	Tenants    []Tenant
 }
 
 // Summary is the state of the whole cluster.
@@ -153,6 +154,18 @@ type Offset struct {
 	Offset    int64  `json:"offset"`
 	End       *int64 `json:"end"`
 	Lag       *int64 `json:"lag"`
+}
+
+// Tenant is what a tenant has used in the current month of UTC.
+type Tenant struct {
+	Tenant          string  `json:"tenant"`
+	State           string  `json:"state"` // active or deleted
+	Requests        int64   `json:"requests"`
+	BytesIn         int64   `json:"bytesIn"`
+	BytesOut        int64   `json:"bytesOut"`
+	ConnectionHours float64 `json:"connectionHours"`
+	StoredByteHours float64 `json:"storedByteHours"`
+	Stored          *int64  `json:"stored"` // bytes now
 }
 
 // Move is a past partition move.

@@ -53,6 +53,9 @@ func (t *Tracker) Add(s *Sample) *Snapshot {
 	}
 	for _, r := range s.Reports {
 		b.reports[r.Usage.Node] = r
+		if r.Broker != nil && r.Broker.Tenants != nil {
+			b.out.Tenants = r.Broker.Tenants
+		}
 	}
 	t.at, t.previous, t.controllers = s.At, b.reports, s.controllers(t.controllers)
 	b.out.Summary = Summary{Cluster: s.Cluster, Node: s.Node, Time: b.point.Time, Problems: []Problem{}}

@@ -176,4 +176,13 @@ var featureClaims = []claim{{
 	checked:  work(check.WorkTenantNames, check.WorkTenantData, check.WorkTenantRefused),
 	faults:   []faultClass{crashes, network, pauses},
 	mutants:  []mutant.ID{mutant.TenantNotConfined, mutant.TenantPrefixInMessage, mutant.TenantLimitRacy},
+}, {
+	ID: "metering", Title: "A tenant is never overcharged", Checker: "Usage checker",
+	Method: "Clients count their own requests, bytes and connection time. No broker epoch may charge more, and one " +
+		"that stopped cleanly or still runs may not charge less. Storage must stay below what the clients have sent.",
+	Checkers: []string{"history:Overcharged", "history:Undercharged"},
+	Unit:     "connections",
+	checked:  work(check.WorkConnectionsBilled),
+	faults:   []faultClass{crashes, network, pauses},
+	mutants:  []mutant.ID{mutant.UsageTotalsAdded, mutant.UsageLostAtStop, mutant.StorageRecordedByAll},
 }}

@@ -37,6 +37,8 @@ export const bytes = known(value => {
   return `${short(unit ? value : Math.round(value))} ${units[unit]}`;
 });
 export const rate = known(value => `${bytes(value)}/s`);
+export const byteHours = known(value => `${bytes(value)}-h`);
+export const hours = known(value => value < 1 ? `${short(value * 3600)} s` : `${short(value)} h`);
 export const seconds = known(value => value < 1 ? `${short(value * 1000)} ms` : `${short(value)} s`);
 export const money = known(value => value.toLocaleString('en', {
   minimumFractionDigits: value < 100 ? 2 : 0, maximumFractionDigits: value < 100 ? 2 : 0,
@@ -52,7 +54,7 @@ export const meter = known(fraction => {
 });
 
 const tones = {
-  good: ['live', 'online', 'Stable'],
+  good: ['active', 'live', 'online', 'Stable'],
   warning: ['draining', 'moving', 'starting', 'unknown', 'PreparingRebalance', 'CompletingRebalance',
     'Assigning', 'Reconciling', 'NotReady'],
   critical: ['unreachable', 'not ready', 'fenced', 'offline', 'damaged'],

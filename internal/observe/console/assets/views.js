@@ -1,6 +1,8 @@
 // Each view returns its parts. A part has a node, and show(summary) or load() to refresh it.
 import {chart} from './chart.js';
-import {badge, bytes, compact, count, dateTime, el, link, meter, money, patch, rate, seconds, text} from './format.js';
+import {
+  badge, byteHours, bytes, compact, count, dateTime, el, hours, link, meter, money, patch, rate, seconds, text,
+} from './format.js';
 import {get, table} from './table.js';
 
 const number = (field, heading, format = count) => [field, heading, format, 'number'];
@@ -144,6 +146,17 @@ export const views = {
     table('scaling', 'Scaling decisions', [
       ['time', 'Time', dateTime], ['action', 'Action', text], ['reason', 'Reason', text, 'wrap'],
     ], {sort: '-time', size: 10, empty: 'No scaling decisions to show.'}),
+  ]},
+  tenants: {title: 'Tenants', parts: () => [
+    table('tenants', 'Usage this month', [
+      ['tenant', 'Tenant', text, 'wrap'], state, number('requests', 'Requests'), number('bytesIn', 'In', bytes),
+      number('bytesOut', 'Out', bytes), number('connectionHours', 'Connected', hours),
+      number('storedByteHours', 'Storage', byteHours), number('stored', 'Stored now', bytes),
+    ], {sort: 'tenant', empty: 'No tenants yet, or their usage is being read. Create one with “weir tenant create”.'}),
+    notes('Notes', () => [
+      'The month is that of UTC. Traffic appears within about 10 seconds, and storage each minute.',
+      'For prices or another period, run “weir bill”.',
+    ]),
   ]},
   cost: {title: 'Cost', parts: () => [
     tiles(({cost}) => [

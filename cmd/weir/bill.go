@@ -1,0 +1,228 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/weirmq/weir/internal/elastic/cost/costfile"
+	"github.com/weirmq/weir/internal/usage"
+)
+
+// billPatience is how long the brokers may send nothing. A whole bill may take longer.
+const billPatience = 30 * time.Second
+
+type billFlags struct {
+	conn                         clientOptions
+	from, to, prices, tenant, by string
+	asCSV                        bool
+}
+
+func billCommand() *cobra.Command {
+	var b billFlags
+	cmd := withJSON(&cobra.Command{
+		Use: "bill", Short: "Price the usage of tenants",
+		Long: `Print each tenant's requests, bytes, connection time and storage from --from up to, but not including,
+--to, and the amount that a price file puts on them. A time is a month (2026-03), a day (2026-03-01)
+or a whole hour (2026-03-01T14:00), in UTC unless it has an offset. See docs/operate/billing.md.`,
+		Example: `  weir bill prices > prices.yaml
+  weir bill --prices prices.yaml --from 2026-03 --to 2026-04
+  weir bill --prices prices.yaml --from 2026-03-01 --to 2026-03-02 --tenant shop --by hour --csv`,
+		Args: cobra.NoArgs,
+		RunE: b.run,
+	})
+	b.conn.flags(cmd)
+	f := cmd.Flags()
+	f.StringVar(&b.prices, "prices", "", "price `FILE`; weir bill prices prints an example")
+	f.StringVar(&b.from, "from", "", "start `TIME` (default: the start of the month that the period ends in)")
+	f.StringVar(&b.to, "to", "", "end `TIME`, which is not included (default: the end of the current hour)")
+	f.StringVar(&b.tenant, "tenant", "", "list only this tenant")
+	f.StringVar(&b.by, "by", "", "give each `hour` or day its own line")
+	f.BoolVar(&b.asCSV, "csv", false, "print CSV")
+	cmd.MarkFlagsMutuallyExclusive("json", "csv")
+	cmd.AddCommand(&cobra.Command{
+		Use: "prices", Short: "Print an example price file, as a template for --prices", Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			_, err := io.WriteString(cmd.OutOrStdout(), costfile.ExampleTariffYAML)
+			return err
+		},
+	})
+	return cmd
+}
+
+func (b *billFlags) run(cmd *cobra.Command, _ []string) error {
+	now := time.Now()
+	from, to, err := billPeriod(b.from, b.to, now)
+	step, known := map[string]usage.Hour{"": 0, "hour": 1, "day": 24}[b.by]
+	switch {
+	case err != nil:
+		return err
+	case !known:
+		return fmt.Errorf("--by %.40q: expected hour or day", b.by)
+	case b.prices == "":
+		return errors.New("--prices is required; run weir bill prices > prices.yaml for an example to edit")
+	}
+	tariff, err := costfile.LoadTariff(b.prices)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := interrupted(cmd)
+	defer cancel()
+	rows, err := readUsage(ctx, &b.conn, usage.NewTally(from, to, step))
+	if err != nil {
+		return err
+	}
+	report := newBillReport(tariff, from, to, rows, b.tenant)
+	report.addWarnings(now, b.tenant)
+	for _, warning := range report.Warnings {
+		cmd.PrintErrln("warning: " + warning)
+	}
+	if b.asCSV {
+		return report.writeCSV(cmd.OutOrStdout())
+	}
+	return printResult(cmd, report, func(w io.Writer) error { return report.writeTable(w, step > 0) })
+}
+
+func billPeriod(fromText, toText string, now time.Time) (from, to usage.Hour, _ error) {
+	to, errTo := parseBillHour("to", toText, usage.HourOf(now)+1)
+	month, _ := (to - 1).Month()
+	from, errFrom := parseBillHour("from", fromText, month)
+	if err := errors.Join(errFrom, errTo); err != nil {
+		return 0, 0, err
+	}
+	if from >= to {
+		return 0, 0, fmt.Errorf("the period from %s to %s is empty; --to is not included, so it must be after --from",
+			formatHour(from), formatHour(to))
+	}
+	return from, to, nil
+}
+
+func parseBillHour(flag, text string, fallback usage.Hour) (usage.Hour, error) {
+	if text == "" {
+		return fallback, nil
+	}
+	for _, layout := range []string{
+		"2006-01", time.DateOnly, "2006-01-02T15", "2006-01-02T15Z07:00", "2006-01-02T15:04", "2006-01-02T15:04Z07:00",
+		"2006-01-02T15:04:05", time.RFC3339, "2006-01-02 15:04", time.DateTime, "2006-01-02 15:04:05Z07:00",
+	} {
+		t, err := time.Parse(layout, text)
+		if err != nil {
+			continue
+		}
+		hour := usage.HourOf(t)
+		switch {
+		case t.Unix() < 0 || t.UTC().Year() > 9999:
+			return 0, fmt.Errorf("--%s %s: must be between 1970 and 9999", flag, text)
+		case !hour.Time().Equal(t):
+			return 0, fmt.Errorf("--%s %s: usage is metered by whole hours of UTC; use %s or %s", flag, text,
+				formatHour(hour), formatHour(hour+1))
+		}
+		return hour, nil
+	}
+	return 0, fmt.Errorf("--%s %.40q: not a valid date; write a month as 2026-03, a day as 2026-03-01, or an hour as "+
+		"2026-03-01T14:00", flag, text)
+}
+
+func formatHour(h usage.Hour) string { return h.Time().Format(time.RFC3339) }
+
+// readUsage adds up the tally's partitions of the usage topic.
+func readUsage(ctx context.Context, conn *clientOptions, tally *usage.Tally) ([]usage.Row, error) {
+	client, err := dial(ctx, conn, kgo.FetchMaxWait(100*time.Millisecond), kgo.KeepRetryableFetchErrors())
+	if err != nil {
+		return nil, err
+	}
+	defer client.Close()
+	unread, err := usageToRead(ctx, client, tally.Partitions())
+	if err == nil && len(unread) > 0 {
+		client.AddConsumePartitions(map[string]map[int32]kgo.Offset{usage.Topic: unread})
+		err = consumeUsage(ctx, client, unread, tally)
+	}
+	_, denied := errors.AsType[*kadm.AuthError](err)
+	if denied || errors.Is(err, kerr.TopicAuthorizationFailed) || errors.Is(err, kerr.ClusterAuthorizationFailed) {
+		return nil, fmt.Errorf("only operators may read usage; log in as a super user, or as a user without a tenant who "+
+			"has Read on the topic %s and ClusterAction on the cluster (--user)", usage.Topic)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read the topic %s: %w", usage.Topic, err)
+	}
+	return tally.Rows()
+}
+
+// usageToRead returns those of the partitions that have records.
+func usageToRead(ctx context.Context, client *kgo.Client, partitions []int32) (map[int32]kgo.Offset, error) {
+	ctx, cancel := context.WithTimeout(ctx, billPatience)
+	defer cancel()
+	admin := kadm.NewClient(client)
+	listing, err := admin.Metadata(ctx, usage.Topic)
+	topic := listing.Topics[usage.Topic]
+	switch err := cmp.Or(err, topic.Err); {
+	case err != nil && !errors.Is(err, kerr.UnknownTopicOrPartition):
+		return nil, err
+	case !topic.IsInternal: // nothing has been metered, unless the user sees only a tenant's topics
+		if _, err := fetchTenants(ctx, client, ""); err != nil || topic.Err != nil {
+			return nil, err
+		}
+		return nil, errors.New("it is an ordinary topic, so nothing is metered; copy its records elsewhere and delete it")
+	}
+	starts, errStarts := admin.ListStartOffsets(ctx, usage.Topic)
+	ends, errEnds := admin.ListEndOffsets(ctx, usage.Topic)
+	unread := map[int32]kgo.Offset{}
+	for _, p := range partitions {
+		start, hasStart := starts.Lookup(usage.Topic, p)
+		end, hasEnd := ends.Lookup(usage.Topic, p)
+		if !hasStart || !hasEnd || start.Err != nil || end.Err != nil {
+			return nil, fmt.Errorf("partition %d: %w", p, cmp.Or(start.Err, end.Err, errStarts, errEnds, errNoOffsets))
+		}
+		if start.Offset < end.Offset {
+			unread[p] = kgo.NewOffset().AtStart()
+		}
+	}
+	return unread, nil
+}
+
+var errNoOffsets = errors.New("no broker has reported its offsets")
+
+// consumeUsage reads each partition up to its current high watermark. An end that was fixed beforehand would not do:
+// compaction may replace a record below it with one above it.
+func consumeUsage(ctx context.Context, client *kgo.Client, unread map[int32]kgo.Offset, tally *usage.Tally) error {
+	var retrying error
+	for deadline := time.Now().Add(billPatience); len(unread) > 0; {
+		poll, cancel := context.WithDeadline(ctx, deadline)
+		fetches := client.PollFetches(poll)
+		cancel()
+		for _, failed := range fetches.Errors() {
+			if errors.Is(failed.Err, context.DeadlineExceeded) {
+				return errors.Join(fmt.Errorf("no records for %v; check weir cluster health", billPatience), retrying)
+			}
+			if !kerr.IsRetriable(failed.Err) {
+				return failed.Err
+			}
+			retrying = failed.Err
+		}
+		var err error
+		fetches.EachPartition(func(p kgo.FetchTopicPartition) {
+			for _, r := range p.Records {
+				err = cmp.Or(err, tally.Add(usage.Record{Key: r.Key, Value: r.Value}))
+			}
+			if n := len(p.Records); n > 0 {
+				deadline = time.Now().Add(billPatience)
+				if p.Records[n-1].Offset+1 >= p.HighWatermark {
+					delete(unread, p.Partition)
+					client.RemoveConsumePartitions(map[string][]int32{usage.Topic: {p.Partition}})
+				}
+			}
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,115 @@
+package main
+
+import (
+	"encoding/csv"
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/weirmq/weir/internal/elastic/cost/costfile"
+	"github.com/weirmq/weir/internal/usage"
+)
+
+func TestBillPeriods(t *testing.T) {
+	now := time.Date(2026, 3, 15, 10, 30, 0, 0, time.UTC)
+	for _, c := range []struct{ from, to, want string }{
+		{"", "", "2026-03-01T00:00:00Z 2026-03-15T11:00:00Z"},
+		{"", "2026-03", "2026-02-01T00:00:00Z 2026-03-01T00:00:00Z"},
+		{"2024-02-29", "2024-02-29T05", "2024-02-29T00:00:00Z 2024-02-29T05:00:00Z"},
+		{"2026-03-01T00:00+08:00", "2026-03-01 07:00", "2026-02-28T16:00:00Z 2026-03-01T07:00:00Z"},
+		{"2026-03-01T05:30:00+05:30", "", "2026-03-01T00:00:00Z 2026-03-15T11:00:00Z"},
+		{"2026-02-29", "", `--from "2026-02-29": not a valid date`},
+		{"", "01/02/2026", `--to "01/02/2026": not a valid date`},
+		{"2026-03-01T10:15:00Z", "", "use 2026-03-01T10:00:00Z or 2026-03-01T11:00:00Z"},
+		{"2026-03-01T10:00:00.5Z", "", "whole hours"},
+		{"1969-12", "", "between 1970 and 9999"},
+		{"2026-03-01", "2026-03-01", "--to is not included"},
+		{"2026-04", "", "is empty"},
+	} {
+		from, to, err := billPeriod(c.from, c.to, now)
+		got := formatHour(from) + " " + formatHour(to)
+		if err != nil {
+			got = err.Error()
+		}
+		assert.Contains(t, got, c.want)
+	}
+}
+
+func TestNamesStayTextInASpreadsheet(t *testing.T) {
+	for _, name := range []string{"007", "1e5", "2026-03", "mar-1", "sept2", "june-1-26", "true", "=1+1", "@a", "-x"} {
+		assert.Equal(t, "'"+name, spreadsheetText(name))
+	}
+	for _, name := range []string{"shop", "market-1", "may", "truest", "e5"} {
+		assert.Equal(t, name, spreadsheetText(name))
+	}
+	assert.Equal(t, `'"a\x1b[2J"`, spreadsheetText("a\x1b[2J"))
+}
+
+func TestTheBillOfTheManual(t *testing.T) {
+	const gib = 1 << 30
+	tariff, err := costfile.ParseTariff("", []byte(costfile.ExampleTariffYAML))
+	require.NoError(t, err)
+	from, to, err := billPeriod("2026-03", "2026-04", time.Time{})
+	require.NoError(t, err)
+	rows := []usage.Row{{Tenant: "archive", From: from, To: to}, {Tenant: "shop", From: from, To: to}}
+	rows[0].StoredByteSeconds = 73_000 * gib * 3600
+	rows[1].Counts = usage.Counts{
+		Requests: 1e7, BytesIn: 100 * gib, BytesOut: 300 * gib, ConnectionMs: 36e9, StoredByteSeconds: 7300 * gib * 3600,
+	}
+	var table, sheet strings.Builder
+	require.NoError(t, newBillReport(tariff, from, to, rows, "").writeTable(&table, false))
+	manual, err := os.ReadFile("../../docs/operate/billing.md")
+	require.NoError(t, err)
+	require.Contains(t, string(manual), table.String())
+
+	require.NoError(t, newBillReport(tariff, from, to, rows, "shop").writeCSV(&sheet))
+	require.Equal(t, "tenant,from,to,requests,bytes_in,bytes_out,connection_seconds,stored_byte_seconds,amount,currency\n"+
+		"shop,2026-03-01T00:00:00Z,2026-04-01T00:00:00Z,10000000,107374182400,322122547200,36000000.000,"+
+		"28217935134720000,10.30,USD\n", sheet.String())
+}
+
+func TestBillOfAServer(t *testing.T) {
+	s := startTenantServer(t)
+	prices := filepath.Join(t.TempDir(), "prices.yaml")
+	example, err := runWeir("bill", "prices")
+	require.NoError(t, err)
+	require.NoError(t, os.WriteFile(prices, []byte(strings.Replace(example, "0.40", "1000000", 1)), 0o600))
+	bill := func(user string, flags ...string) (string, error) {
+		return s.as(user).try("", append([]string{"bill", "--prices", prices}, flags...)...)
+	}
+	out, err := bill("admin")
+	require.NoError(t, err)
+	require.Contains(t, out, "(total)")
+
+	s.create("007", "").write(strings.Repeat("x", 5000), "produce", "orders")
+	s.create("other", "")
+	s.admin.write(tenantTestPassword, "user", "set", "nobody")
+	for _, user := range []string{"other", "nobody"} {
+		_, err = bill(user)
+		require.ErrorContains(t, err, "only operators may read usage")
+	}
+	s.admin.run("tenant delete 007 --delete-data")
+
+	period := []string{"--from", "2020-01", "--to", "2999-01", "--tenant", "007"}
+	require.EventuallyWithT(t, func(t *assert.CollectT) {
+		out, err := bill("admin", append(period, "--json")...)
+		require.NoError(t, err)
+		var report billReport
+		require.NoError(t, json.Unmarshal([]byte(out), &report))
+		require.Len(t, report.Lines, 1)
+		require.Greater(t, report.Total.Requests, uint64(3))
+		require.Equal(t, decimal(int64(report.Total.Requests))+".00", report.Total.Amount)
+		require.Len(t, report.Warnings, 2)
+	}, time.Minute, 100*time.Millisecond)
+	out, err = bill("admin", append(period, "--csv", "--by", "hour")...)
+	require.NoError(t, err)
+	lines, err := csv.NewReader(strings.NewReader(out)).ReadAll()
+	require.NoError(t, err)
+	require.Equal(t, "'007", lines[1][0])
+}
