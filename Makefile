@@ -27,6 +27,9 @@ KUBERNETES   := 1.34.3
 ETCD         := 3.4.16
 HELM         := 4.2.0
 MOSQUITTO    := 2.0.20
+RABBITMQ     := 4.2.5
+PIKA         := 1.5.2
+CELERY       := 5.7.0
 PROMETHEUS   := 2.34.0
 GOLANGCI     := v2.12.2
 APIDIFF      := v0.0.0-20261211212107-2c960c75c82f
@@ -180,7 +183,7 @@ aws: bin/moto_server ## run the AWS tests on moto and a stub of the instance met
 kubernetes: bin/versitygw $(KUBERNETES_TOOLS) ## test the Helm chart and the fleet provider on a real API server (needs micromamba)
 	$(INTEGRATION) ./deploy/helm
 
-smoke: bin/python/kafka bin/python/paho bin/python/mns bin/python-rocketmq/rocketmq bin/java/pom.xml bin/versitygw ## run the short real-client and real-process tests (needs .ci/packages)
+smoke: bin/python/kafka bin/python/paho bin/python/celery bin/python/mns bin/python-rocketmq/rocketmq bin/java/pom.xml bin/versitygw ## run the short real-client and real-process tests (needs .ci/packages)
 	$(CLIENTS) -skip $(call names,$(TIMED_CLIENTS)) ./...
 	$(INTEGRATION) -p 1 -parallel 4 -run $(call names,$(SMOKE_TESTS)) $(call packages,$(SMOKE_TESTS))
 
@@ -212,7 +215,7 @@ verify-sqs: bin/moto_server bin/mns/pom.xml ## verify: compare SQS responses wit
 verify-messaging: bin/python-rocketmq/rocketmq ## verify: real clients of the other protocols on a cluster whose nodes are killed
 	$(MESSAGING)
 
-bench-messaging: bin/mosquitto bin/elasticmq/pom.xml ## measure the other protocols beside their usual servers; one of them: BENCH='-bench SQS'
+bench-messaging: bin/mosquitto bin/elasticmq/pom.xml bin/rabbitmq bin/perftest/pom.xml ## measure the other protocols beside their usual servers; one of them: BENCH='-bench SQS'
 	$(MESSAGING) -run '^$$' -bench . -benchtime 1x $(BENCH)
 
 verify-rocketmq: bin/rocketmq/pom.xml ## verify: RocketMQ's Java client
@@ -240,10 +243,10 @@ integration: clients $(INTEGRATION_TOOLS) ## run all integration tests, short an
 	$(INTEGRATION) -p 2 -run $(INTEGRATION_TESTS) $(INTEGRATION_PKGS)
 	WEIR_REAL_JSON="$(abspath $(EVIDENCE))/real.json" $(INTEGRATION) -p 1 -parallel 6 $(SERIAL)
 
-clients: bin/python/kafka bin/python/paho bin/python/mns bin/python-rocketmq/rocketmq bin/java/pom.xml ## test every client library against a real broker process
+clients: bin/python/kafka bin/python/paho bin/python/celery bin/python/mns bin/python-rocketmq/rocketmq bin/java/pom.xml ## test every client library against a real broker process
 	$(CLIENTS) ./...
 
-tools: bin/python/kafka bin/python/paho bin/python/mns bin/python-rocketmq/rocketmq bin/java/pom.xml bin/versitygw $(GOLANGCI_BIN) $(APIDIFF_BIN) ## install the pinned test clients, S3 server and linters that .ci/run needs
+tools: bin/python/kafka bin/python/paho bin/python/celery bin/python/mns bin/python-rocketmq/rocketmq bin/java/pom.xml bin/versitygw $(GOLANGCI_BIN) $(APIDIFF_BIN) ## install the pinned test clients, S3 server and linters that .ci/run needs
 
 bin/versitygw: $(TOOLS)/versitygw-$(VERSITYGW)/versitygw
 	mkdir -p bin && ln -sf $< $@
@@ -276,6 +279,9 @@ bin/helm: $(TOOLS)/conda/kubernetes-helm-$(HELM)/installed
 bin/prometheus bin/promtool: $(TOOLS)/conda/prometheus-$(PROMETHEUS)/installed
 bin/prometheus bin/promtool $(KUBERNETES_TOOLS):
 	mkdir -p bin && ln -sf $(<D)/$@ $@
+
+bin/rabbitmq: $(TOOLS)/conda/rabbitmq-server-$(RABBITMQ)/installed
+	mkdir -p bin && ln -sfn $(<D) $@
 
 bin/mosquitto: $(TOOLS)/conda/mosquitto-$(MOSQUITTO)/installed
 	mkdir -p bin && ln -sf $(<D)/sbin/mosquitto $@
@@ -310,6 +316,10 @@ bin/python-rocketmq/rocketmq:
 	python3 -m pip install --quiet --disable-pip-version-check --root-user-action ignore --no-warn-conflicts \
 		--target $(@D) rocketmq-python-client==$(ROCKETMQ_PY) grpcio==$(GRPCIO)
 
+bin/python/celery:
+	python3 -m pip install --quiet --disable-pip-version-check --root-user-action ignore --no-warn-conflicts --upgrade \
+		--target bin/python celery==$(CELERY) pika==$(PIKA)
+
 bin/python/paho:
 	python3 -m pip install --quiet --disable-pip-version-check --root-user-action ignore \
 		--target bin/python paho-mqtt==$(PAHO_PYTHON)
@@ -328,7 +338,8 @@ bin/mns/pom.xml: clients/testdata/mns/pom.xml
 bin/elasticmq/pom.xml: clients/messaging/testdata/elasticmq.pom.xml
 bin/rocketmq/pom.xml: clients/rocketmq/testdata/pom.xml
 bin/rocketmq-server/pom.xml: clients/messaging/testdata/rocketmq.pom.xml
-bin/rocketmq/pom.xml bin/rocketmq-server/pom.xml \
+bin/perftest/pom.xml: clients/messaging/testdata/perftest.pom.xml
+bin/rocketmq/pom.xml bin/rocketmq-server/pom.xml bin/perftest/pom.xml \
 bin/kafka/pom.xml bin/connect/pom.xml bin/mns/pom.xml bin/elasticmq/pom.xml:
 	rm -rf $(@D)
 	mvn -q -B -f $< dependency:copy-dependencies -DoutputDirectory="$(CURDIR)/$(@D)"

@@ -147,6 +147,12 @@ var brokerArrows = map[string]arrow{
 		"internal/httpwire",
 	}},
 
+	"broker/internal/amqp": {level: 53, may: []string{
+		"broker/batch", "broker/internal/access", "broker/internal/bus", "broker/internal/clientmem",
+		"broker/internal/forward", "broker/internal/frontend", "broker/internal/queueing", "broker/internal/quota",
+		"broker/internal/sasl", "broker/internal/stats", "host", "internal/amqpwire", "internal/backoff",
+	}},
+
 	"broker/internal/mqttproto": {level: 40},
 	"broker/internal/mqttsession": {level: 41, may: []string{
 		"broker/batch", "metadata", "internal/tenant",
@@ -189,7 +195,7 @@ var brokerArrows = map[string]arrow{
 	}},
 
 	"broker": {level: 58, may: []string{
-		"broker/internal/mqtt",
+		"broker/internal/amqp", "broker/internal/mqtt",
 		"broker/internal/bus", "broker/internal/queueing",
 		"broker/internal/sqs", "broker/internal/rocketmq",
 		"broker/internal/metering",

@@ -34,6 +34,7 @@ var arrows = withBrokerArrows(map[string]arrow{
 	"check/model": {level: 0},
 	"host":        {level: 1, may: []string{"internal/invariant"}},
 
+	"internal/amqpwire":         {level: 1},
 	"internal/httpwire":         {level: 1},
 	"internal/httpwire/simhttp": {level: 2, may: []string{"internal/httpwire"}},
 	"internal/httpwire/nethttp": {level: 69, may: []string{"internal/httpwire"}},
@@ -204,6 +205,7 @@ var arrows = withBrokerArrows(map[string]arrow{
 	"sim": {level: 60, may: []string{"host", "internal/dnscache", "objectstore", "fault"}},
 	"sim/internal/queueclient": {level: 60, may: []string{
 		"check", "host", "internal/httpwire", "internal/httpwire/simhttp", "internal/grpcwire/simgrpc", "internal/rocketmqpb",
+		"internal/amqpwire",
 	}},
 	"sim/workload":   {level: 61, below: true},
 	"sim/cluster":    {level: 62, below: true},
@@ -251,7 +253,7 @@ var libraries = map[string][]string{
 	},
 	"go.etcd.io/raft/v3": {"controller"},
 
-	"github.com/google/btree": {"broker/group", "broker/internal/mqtt", "broker/internal/mqttsession"},
+	"github.com/google/btree": {"broker/group"},
 
 	"github.com/twmb/franz-go/pkg/kmsg": {
 		"broker/internal/kafka", "sim/workload", "internal/harness/reference", "weirtest", "cmd/weir", "bench", "bench/bare",
@@ -292,14 +294,12 @@ var libraries = map[string][]string{
 // testLibraries says which packages' tests may import a library besides the
 // packages that import it in production. "*" is every package.
 var testLibraries = map[string][]string{
-	"github.com/stretchr/testify":   {"*"},
-	"pgregory.net/rapid":            {"*"},
-	"github.com/klauspost/compress": {"broker", "broker/partition", "node", "sim/workload"},
-	"github.com/twmb/franz-go/pkg/kmsg": {
-		"broker", "node", "broker/batch", "broker/internal/mqtt", "crashtest", "fsck", "jepsen",
-	},
+	"github.com/stretchr/testify":       {"*"},
+	"pgregory.net/rapid":                {"*"},
+	"github.com/klauspost/compress":     {"broker", "broker/partition", "node", "sim/workload"},
+	"github.com/twmb/franz-go/pkg/kmsg": {"broker", "node", "broker/batch", "crashtest", "fsck", "jepsen"},
 	"github.com/twmb/franz-go/pkg/kgo": {
-		"broker", "broker/internal/forward", "node", "sim/workload", "crashtest", "jepsen", "weirtest", "deploy/helm",
+		"broker", "node", "sim/workload", "crashtest", "jepsen", "weirtest", "deploy/helm",
 	},
 	"github.com/twmb/franz-go/pkg/kadm": {
 		"broker", "node", "sim/workload", "crashtest", "jepsen", "weirtest", "deploy/helm",

@@ -3,6 +3,7 @@ package broker
 import (
 	"github.com/weirmq/weir/broker/internal/access"
 	"github.com/weirmq/weir/broker/internal/admin"
+	"github.com/weirmq/weir/broker/internal/amqp"
 	"github.com/weirmq/weir/broker/internal/bus"
 	"github.com/weirmq/weir/broker/internal/clientmem"
 	"github.com/weirmq/weir/broker/internal/frontend"
@@ -47,6 +48,8 @@ func (b *Broker) addFrontends(topics *replica.Topics, admins *admin.Admin) {
 		Bus: b.bus, ClientMemory: b.clients, Coordinators: b.groups.Memory(),
 	}, cfg.Listeners.MQTT)
 	b.frontends = append(b.frontends, b.server, b.mqtt)
+	b.frontends = append(b.frontends, amqp.NewServer(
+		amqp.Deps{Gateway: b.gateway, Forwarder: b.forwarder, Bus: b.bus, ClientMemory: b.clients}, cfg.Listeners.AMQP))
 	b.frontends = append(b.frontends, sqs.NewServer(b.gateway, cfg.Listeners, topics, b.bus))
 	b.frontends = append(b.frontends, rocketmq.NewServer(b.gateway, cfg.Listeners, topics, b.bus, b.clients))
 }

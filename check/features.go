@@ -14,6 +14,7 @@ type Features struct {
 	Sessions    *FetchSessionHistory `json:"fetch_sessions,omitempty"`
 	Access      *AccessHistory       `json:"access,omitempty"`
 	Queues      *QueueHistory        `json:"queues,omitempty"`
+	AMQP        *QueueHistory        `json:"amqp,omitempty"`
 	MQTT        *MQTTHistory         `json:"mqtt,omitempty"`
 	Tenants     *TenantHistory       `json:"tenants,omitempty"`
 	Usage       *UsageHistory        `json:"usage,omitempty"`
@@ -37,6 +38,9 @@ func features(h *History, v *Verdict) {
 	}
 	if f.Shares != nil {
 		checkShares(h, v)
+	}
+	if f.AMQP != nil {
+		checkQueues(f.AMQP, v)
 	}
 	if f.Queues != nil {
 		checkQueues(f.Queues, v)

@@ -12,12 +12,13 @@ type Listeners struct {
 	SQS  string `json:"sqs,omitempty"`
 	MNS  string `json:"mns,omitempty"`
 	MQTT string `json:"mqtt,omitempty"`
+	AMQP string `json:"amqp,omitempty"`
 
 	RocketMQ string `json:"rocketmq,omitempty"`
 }
 
 // Protocols returns the names of the protocols in Listeners.
-func Protocols() []string { return []string{"SQS", "MNS", "MQTT", "RocketMQ"} }
+func Protocols() []string { return []string{"SQS", "MNS", "MQTT", "AMQP", "RocketMQ"} }
 
 // ListenSetting returns the server setting that enables one of Protocols. In Spec.Set it is the address of the first
 // broker; the others take the following ports, or any free ones if its port is 0. Fleet brokers do not listen.
@@ -27,7 +28,9 @@ func ListenSetting(protocol string) string { return strings.ToLower(protocol) + 
 func (l Listeners) Addr(protocol string) string { return *l.field(protocol) }
 
 func (l *Listeners) field(protocol string) *string {
-	return map[string]*string{"SQS": &l.SQS, "MNS": &l.MNS, "MQTT": &l.MQTT, "RocketMQ": &l.RocketMQ}[protocol]
+	return map[string]*string{
+		"SQS": &l.SQS, "MNS": &l.MNS, "MQTT": &l.MQTT, "AMQP": &l.AMQP, "RocketMQ": &l.RocketMQ,
+	}[protocol]
 }
 
 // planListeners gives each broker its Listeners. reserve returns the address that it has found free.

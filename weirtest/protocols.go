@@ -17,6 +17,7 @@ const (
 	SQS  Protocol = "SQS"
 	MNS  Protocol = "MNS"
 	MQTT Protocol = "MQTT"
+	AMQP Protocol = "AMQP" // version 0-9-1
 
 	RocketMQ Protocol = "RocketMQ" // its gRPC protocol
 )
@@ -42,13 +43,15 @@ func (c *Cluster) ProtocolAddrs(p Protocol) []string {
 
 // listenersOf returns where the listeners of a protocol are configured, or nil if it is unknown.
 func listenersOf(l *broker.Listeners, p Protocol) *[]broker.Listener {
-	return map[Protocol]*[]broker.Listener{SQS: &l.SQS, MNS: &l.MNS, MQTT: &l.MQTT, RocketMQ: &l.RocketMQ}[p]
+	return map[Protocol]*[]broker.Listener{
+		SQS: &l.SQS, MNS: &l.MNS, MQTT: &l.MQTT, AMQP: &l.AMQP, RocketMQ: &l.RocketMQ,
+	}[p]
 }
 
 func checkProtocols(protocols []Protocol) error {
 	for _, p := range protocols {
 		if listenersOf(&broker.Listeners{}, p) == nil {
-			return fmt.Errorf("unknown protocol %q; use weirtest.SQS, MNS, MQTT or RocketMQ", p)
+			return fmt.Errorf("unknown protocol %q; use weirtest.SQS, MNS, MQTT, AMQP or RocketMQ", p)
 		}
 	}
 	return nil

@@ -1,7 +1,8 @@
-// Package messaging runs real MQTT and SQS clients against weir under faults, and measures it beside other servers.
+// Package messaging runs real MQTT, SQS and AMQP clients against weir under faults, and measures it beside other
+// servers.
 //
 // It holds only tests, which have the build tags integration and kafka. All servers listen on the loopback interface.
 //
 // `make verify-messaging` sends through every node of a three-node cluster while each is killed in turn, and checks
-// that nothing confirmed is lost. `make bench-messaging` installs mosquitto and ElasticMQ and runs the benchmarks.
+// that nothing confirmed is lost. `make bench-messaging` installs the other servers and runs the benchmarks.
 package messaging

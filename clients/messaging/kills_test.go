@@ -106,6 +106,7 @@ func TestNothingConfirmedIsLostUnderKills(t *testing.T) {
 	f.startMQTT(1)
 	f.startMQTT(2)
 	f.startKafka()
+	f.startAMQP()
 	f.startQueue("jobs")
 	f.startQueue("jobs.fifo")
 	f.startRocketMQ()

@@ -115,7 +115,7 @@ rest-stats.enabled = false
 	})
 }
 
-// cluster is weir processes that are each a broker, and serve MQTT and SQS.
+// cluster is weir processes that are each a broker, and serve MQTT, SQS and AMQP.
 type cluster struct {
 	*localcluster.Cluster
 	t     testing.TB
@@ -129,7 +129,7 @@ func startCluster(t testing.TB, controllers, brokers int, memory string) *cluste
 		Set: map[string]string{
 			"memory": memory, "wal-size": memory, "lease": "3s", "balance": "false",
 			"mqtt-listen": "127.0.0.1:0", "sqs-listen": "127.0.0.1:0",
-			"rocketmq-listen": "127.0.0.1:0",
+			"amqp-listen": "127.0.0.1:0", "rocketmq-listen": "127.0.0.1:0",
 		},
 	}, func(string, ...any) {})
 	check(t, err)

@@ -28,6 +28,7 @@ var clientProtocols = []clientProtocol{
 		name: "RocketMQ", accessKeys: true, clearPasswords: true, alpn: []string{"h2"}, // a signature can be replayed
 		listeners: func(l *broker.Listeners) *[]broker.Listener { return &l.RocketMQ },
 	},
+	{name: "AMQP", clearPasswords: true, listeners: func(l *broker.Listeners) *[]broker.Listener { return &l.AMQP }},
 	{name: "MQTT", clearPasswords: true, listeners: func(l *broker.Listeners) *[]broker.Listener { return &l.MQTT }},
 }
 

@@ -4,7 +4,7 @@
 // the records of all brokers, and a [Tariff] prices the sums.
 //
 // A record holds totals, not increments, under a key that no other broker epoch uses. A record that is written twice
-// therefore counts once, and one that is never written only lowers the sum (rule 84).
+// therefore counts once, and one that is never written only lowers the sum (rule 86).
 //
 // Concurrency: the caller serializes the use of a Ledger or a Tally.
 package usage

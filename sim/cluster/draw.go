@@ -76,6 +76,7 @@ func Draw(seed uint64) workload.Settings {
 	s.DrawProducerExpiration(seed)
 	s.DrawWALStore(seed)
 	drawTopicMoves(workload.Stream(seed, "queue moves", 0), &s, s.QueueTopics())
+	drawTopicMoves(workload.Stream(seed, "amqp moves", 0), &s, s.AMQPTopics())
 	strikes := s.Cluster.Strikes
 	slices.SortStableFunc(strikes, func(a, b workload.Strike) int { return cmp.Compare(a.At, b.At) })
 	return s

@@ -122,6 +122,7 @@ func (s *Settings) securityFlags() (flags securityFlags, enabled bool) {
 // ACLs if it has access control. The clients of other features do not log in, and are super users.
 func (c *Crowd) Secure(cfg node.Config) node.Config {
 	c.settings.serveQueues(&cfg)
+	c.settings.serveAMQP(&cfg)
 	c.settings.serveMQTT(&cfg)
 	flags, enabled := c.settings.securityFlags()
 	if !enabled {

@@ -54,6 +54,7 @@ func init() {
 		mqttFeature(),
 		tenantFeature(),
 		usageFeature(), // after tenants
+		amqpFeature(),
 	}
 }
 

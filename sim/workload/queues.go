@@ -178,11 +178,15 @@ func (r *queueRun) client(a *actor, sc *host.Scope, rng *rand.Rand) *queueclient
 		r.c.history.Features.Queues = r.queues.History()
 	}
 	k := r.clients[a.id]
-	k.Task = queueclient.Task{
+	k.Task = a.queueTask(sc, rng)
+	return k
+}
+
+func (a *actor) queueTask(sc *host.Scope, rng *rand.Rand) queueclient.Task {
+	return queueclient.Task{
 		Host: a.h, Scope: sc, Rand: rng, Patience: a.wire.timeout.Sub(0),
 		NextValue: a.nextValue, Body: textToken, ValueIn: parseToken,
 	}
-	return k
 }
 
 func (r *queueRun) do(a *actor, sc *host.Scope, op *Op) {

@@ -15,6 +15,7 @@ import (
 	"github.com/weirmq/weir/check"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/sim/internal/queueclient"
 )
 
 // catalog is the topics of a cluster by name, without the internal ones.
@@ -26,10 +27,13 @@ type catalogEntry struct {
 	settings   map[string]string // that the topic overrides
 }
 
+// isCataloged leaves out exclusive queues too, which a restored broker deletes because their owners are gone.
+func isCataloged(topic string) bool { return !isInternal(topic) && !queueclient.IsExclusive(topic) }
+
 func catalogOf(s *metadata.State) catalog {
 	topics := catalog{}
 	for _, t := range s.Topics() {
-		if t.Deleting || isInternal(t.Name) {
+		if t.Deleting || !isCataloged(t.Name) {
 			continue
 		}
 		topics[t.Name] = catalogEntry{t.ID, int32(len(t.Streams)), map[string]string{}}
@@ -58,7 +62,7 @@ func (a *actor) readCatalog(sc *host.Scope) (catalog, error) {
 	}
 	topics, req := catalog{}, &kmsg.DescribeConfigsRequest{Version: 4}
 	for _, t := range resp.(*kmsg.MetadataResponse).Topics {
-		if !isInternal(*t.Topic) {
+		if isCataloged(*t.Topic) {
 			topics[*t.Topic] = catalogEntry{t.TopicID, int32(len(t.Partitions)), map[string]string{}}
 			req.Resources = append(req.Resources,
 				kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: *t.Topic})

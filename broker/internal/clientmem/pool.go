@@ -19,8 +19,8 @@ const (
 	FetchSessions
 	Quotas
 	Passwords
-	Subscriptions // of MQTT, with retained messages
-	Deliveries    // messages that wait for MQTT subscribers
+	Subscriptions // of MQTT, with retained messages; the channels and consumers of AMQP
+	Deliveries    // messages that wait for MQTT subscribers and AMQP consumers
 	Calls         // of RocketMQ's clients, in progress
 	kinds
 )

@@ -16,6 +16,7 @@ type Listeners struct {
 	SASL     sasl.Config
 	// The listeners of the other protocols, each of which is off without any.
 	SQS, MNS, MQTT []Listener
+	AMQP           []Listener
 	// HTTP frames the requests of SQS and MNS, which require it.
 	HTTP httpwire.Framing
 	// RocketMQ's listeners require GRPC.

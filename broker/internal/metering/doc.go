@@ -1,4 +1,4 @@
-// Package metering counts what tenants use at this broker, and stores it in the topic of package usage (rule 84).
+// Package metering counts what tenants use at this broker, and stores it in the topic of package usage (rule 86).
 //
 // A connection counts on its [Tab] without a lock, and the [Meter] collects from the open tabs. Only the broker that a
 // client is connected to counts, so forwarding adds nothing. Stored bytes are counted by one broker for the cluster.

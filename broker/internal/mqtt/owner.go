@@ -3,7 +3,6 @@ package mqtt
 import (
 	"errors"
 	"maps"
-	"slices"
 	"sync/atomic"
 	"time"
 
@@ -139,11 +138,7 @@ func (o *owner) maintain(sc *host.Scope) {
 		now := o.s.h.Now()
 		for _, p := range o.router.Open() {
 			p.Locked(func() {
-				for _, key := range slices.Sorted(maps.Keys(p.tickets)) {
-					if now.Sub(p.tickets[key].at) > maintenanceInterval {
-						delete(p.tickets, key)
-					}
-				}
+				maps.DeleteFunc(p.tickets, func(_ string, t ticket) bool { return now.Sub(t.at) > maintenanceInterval })
 			})
 		}
 	}

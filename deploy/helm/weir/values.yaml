@@ -100,11 +100,12 @@ http:
   tlsSecret: ""
 
 # The ports on which brokers and the bootstrap Service serve other protocols, with the TLS and authentication of
-# Kafka's; 0 is off. Usual values: sqs 9324, mns 9424, mqtt 1883 or 8883 with TLS.
+# Kafka's; 0 is off. Usual values: sqs 9324, mns 9424, mqtt 1883 or 8883 with TLS, amqp 5672 or 5671.
 protocols:
   sqs: 0
   mns: 0
   mqtt: 0
+  amqp: 0
   rocketmq: 0 # usually 8081
 
 # Further server flags for every node. They are visible in the pods' specs, so pass secrets through env or volumes.

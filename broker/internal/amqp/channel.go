@@ -1,0 +1,257 @@
+package amqp
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/weirmq/weir/broker/internal/bus"
+	"github.com/weirmq/weir/broker/internal/quota"
+	"github.com/weirmq/weir/host"
+	wire "github.com/weirmq/weir/internal/amqpwire"
+)
+
+// channel is one channel of a connection.
+type channel struct {
+	c      *conn
+	id     uint16
+	leases bus.Leases
+
+	// Used by the reading task only.
+	closing   bool      // the broker has closed it, and waits for the client to agree
+	arriving  *arriving // between basic.publish and the end of its body
+	lastQueue string    // which an empty name stands for
+
+	// Guarded by c.mu.
+	credited   host.Cond // the window may have room
+	window     window
+	consumers  map[string]*consumer
+	replyQueue string // of its consumer of direct replies
+	requeues   uint64 // acknowledgements so far that released messages
+	confirming bool
+	confirms   confirms
+	storing    int  // published messages without an outcome
+	listed     bool // in output.confirming
+}
+
+func newChannel(c *conn, id uint16) *channel {
+	ch := &channel{c: c, id: id, leases: c.bus.NewLeases(), consumers: map[string]*consumer{}}
+	ch.credited.Init(c.s.h, &c.mu)
+	return ch
+}
+
+// serveFrame returns only the errors that end the connection.
+func (ch *channel) serveFrame(f wire.Frame) error {
+	c, m := ch.c, &ch.c.method
+	var err error
+	switch isMethod := f.Type == wire.FrameMethod; {
+	case isMethod && (m.ID == wire.ChannelClose || m.ID == wire.ChannelCloseOK && ch.closing):
+		return ch.close(m)
+	case ch.closing:
+	case isMethod == (ch.arriving != nil):
+		err = wire.Errorf(wire.UnexpectedFrame, "a method and its content are out of order on channel %d", ch.id)
+	case isMethod:
+		err = ch.serveMethod(m)
+	default:
+		err = ch.serveContent(f)
+	}
+	if err == nil {
+		return nil
+	}
+	why, cause := refusal(err), wire.BasicPublish
+	if !why.Code.ClosesChannel() {
+		return why
+	}
+	if f.Type == wire.FrameMethod {
+		cause = m.ID
+	}
+	c.Counters.Errors.Add(1)
+	if err := ch.stop(); err != nil {
+		return err
+	}
+	c.send(ch.id, why.Close(wire.ChannelClose, cause))
+	return nil
+}
+
+// close serves channel.close and channel.close-ok.
+func (ch *channel) close(m *wire.Method) error {
+	if err := ch.stop(); err != nil {
+		return err
+	}
+	delete(ch.c.channels, ch.id)
+	ch.c.release(channelBytes)
+	if m.ID == wire.ChannelClose {
+		ch.c.send(ch.id, &wire.Method{ID: wire.ChannelCloseOK})
+	}
+	return nil
+}
+
+// stop ends all work of the channel. Afterwards nothing is sent on it unasked.
+func (ch *channel) stop() error {
+	ch.closing = true
+	ch.dropArriving()
+	ch.stopConsumers()
+	ch.requeueAll()
+	return ch.finish()
+}
+
+func (ch *channel) stopConsumers() {
+	ch.c.locked(func() {
+		for _, tag := range slices.Sorted(maps.Keys(ch.consumers)) {
+			ch.consumers[tag].stop()
+		}
+	})
+}
+
+// requeueAll follows stopConsumers. It waits for their receives, which would otherwise take the messages again.
+func (ch *channel) requeueAll() {
+	// Only the broker's end fails the wait, and the tag is valid.
+	_ = ch.c.await(ch.c.s.root(), 0, func() bool { return ch.window.promised == 0 })
+	_ = ch.acknowledge(0, true, bus.Ack{})
+}
+
+// finish follows requeueAll.
+func (ch *channel) finish() error {
+	root := ch.c.s.root()
+	if err := ch.c.await(root, 0, func() bool { return len(ch.consumers) == 0 }); err != nil {
+		return err
+	}
+	return ch.flush(root)
+}
+
+// flush returns once the channel's messages and acknowledgements are durable, and its confirms are queued.
+func (ch *channel) flush(sc *host.Scope) error {
+	c := ch.c
+	if err := c.await(sc, 0, func() bool { return ch.storing == 0 }); err != nil {
+		return err
+	}
+	var lost error
+	c.locked(func() {
+		ch.reportOutcomes()
+		lost = c.lost
+	})
+	if lost != nil {
+		return lost
+	}
+	return ch.flushAcks(sc)
+}
+
+func (ch *channel) flushAcks(sc *host.Scope) error {
+	if err := ch.leases.Flush(sc); err != nil {
+		return wire.Errorf(wire.InternalError, "an acknowledgement may not have been stored: %v", err)
+	}
+	return nil
+}
+
+func (ch *channel) serveMethod(m *wire.Method) error {
+	switch m.ID {
+	case wire.BasicPublish:
+		return ch.beginPublish(m)
+	case wire.BasicAck:
+		return ch.acknowledge(m.Tag, m.Multiple, bus.Ack{Accept: true})
+	case wire.BasicNack, wire.BasicReject:
+		return ch.acknowledge(m.Tag, m.Multiple, bus.Ack{Reject: !m.Requeue})
+	case wire.BasicQos: // Celery sends one for each scheduled task, so it does not wait
+		return ch.setPrefetch(m)
+	case wire.BasicCancelOK: // some clients answer the broker's basic.cancel
+		return nil
+	}
+	serve := requests[m.ID]
+	if serve == nil {
+		return wire.Errorf(wire.CommandInvalid, "unexpected method on channel %d", ch.id)
+	}
+	if err := ch.flush(ch.c.Scope); err != nil {
+		return err
+	}
+	if err := ch.c.client.AwaitQuota(ch.c.Scope, quota.Request); err != nil {
+		return err
+	}
+	return serve(ch, m)
+}
+
+// requests are the methods that wait for the channel's earlier ones.
+var requests = map[wire.MethodID]func(*channel, *wire.Method) error{
+	wire.ChannelFlow: (*channel).flow, wire.ConfirmSelect: (*channel).selectConfirms,
+	wire.ExchangeDeclare: (*channel).declareExchange, wire.ExchangeDelete: (*channel).deleteExchange,
+	wire.QueueDeclare: (*channel).declareQueue, wire.QueueDelete: (*channel).deleteQueue,
+	wire.QueueBind: (*channel).bind, wire.QueueUnbind: (*channel).unbind, wire.QueuePurge: (*channel).purge,
+	wire.BasicConsume: (*channel).consume, wire.BasicCancel: (*channel).cancel, wire.BasicGet: (*channel).get,
+	wire.BasicRecover: (*channel).requeue,
+}
+
+// reply sends the response to a request that wants one, unless err is to be returned instead.
+func (ch *channel) reply(request *wire.Method, response wire.Method, err error) error {
+	if err == nil && !request.NoWait {
+		ch.c.send(ch.id, &response)
+	}
+	return err
+}
+
+func (ch *channel) flow(m *wire.Method) error {
+	if !m.Active {
+		return unsupported("active=false")
+	}
+	return ch.reply(m, wire.Method{ID: wire.ChannelFlowOK, Active: true}, nil)
+}
+
+func (ch *channel) selectConfirms(m *wire.Method) error {
+	ch.c.locked(func() { ch.confirming = true })
+	return ch.reply(m, wire.Method{ID: wire.ConfirmSelectOK}, nil)
+}
+
+// setPrefetch also applies to the consumers that are running, as Celery needs.
+func (ch *channel) setPrefetch(m *wire.Method) error {
+	if m.PrefetchBytes != 0 {
+		return unsupported("prefetch_size")
+	}
+	ch.c.locked(func() {
+		if m.Global {
+			ch.window.shared = int(m.Prefetch)
+		} else {
+			ch.window.each = int(m.Prefetch)
+		}
+		ch.c.out.send(ch.id, &wire.Method{ID: wire.BasicQosOK})
+		ch.credited.Broadcast()
+	})
+	return nil
+}
+
+// acknowledge settles deliveries as in how.
+func (ch *channel) acknowledge(tag uint64, multiple bool, how bus.Ack) error {
+	c := ch.c
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	before := ch.window.open
+	var queue bus.Queue
+	var acks []bus.Ack // together, so that requeued messages keep their order
+	settle := func() {
+		if len(acks) > 0 {
+			ch.leases.Settle(queue, acks...)
+		}
+		acks = acks[:0]
+	}
+	known := ch.window.remove(tag, multiple, func(q bus.Queue, r bus.Receipt) {
+		if q != queue {
+			settle()
+		}
+		queue, how.Receipt = q, r
+		acks = append(acks, how)
+	})
+	if !known {
+		return precondition("unknown delivery tag %d", tag)
+	}
+	settle()
+	if !how.Accept && !how.Reject {
+		ch.requeues++
+	}
+	c.s.deliveries.Add(int64(ch.window.open-before) * unackedBytes)
+	ch.credited.Broadcast()
+	return nil
+}
+
+// requeue serves basic.recover.
+func (ch *channel) requeue(m *wire.Method) error {
+	if !m.Requeue {
+		return unsupported("requeue=false")
+	}
+	return ch.reply(m, wire.Method{ID: wire.BasicRecoverOK}, ch.acknowledge(0, true, bus.Ack{}))
+}

@@ -1,0 +1,297 @@
+package amqp
+
+import (
+	"cmp"
+	"errors"
+	"maps"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/weirmq/weir/broker/internal/access"
+	"github.com/weirmq/weir/broker/internal/bus"
+	"github.com/weirmq/weir/broker/internal/frontend"
+	"github.com/weirmq/weir/host"
+	wire "github.com/weirmq/weir/internal/amqpwire"
+)
+
+const (
+	// closeTimeout bounds each step in which the broker ends a connection: the last confirms, the writing, and the
+	// client's response. All three fit the time that a stopping broker gives.
+	closeTimeout = 400 * time.Millisecond
+	// freeStateBytes need no room in the client memory, so that others cannot lock ordinary clients out. The limit on
+	// connections bounds them. stateBytesMax keeps one connection from taking all the room.
+	freeStateBytes = 96 << 10
+	stateBytesMax  = 64 << 20
+	channelBytes   = 1 << 10
+)
+
+var (
+	errShuttingDown = wire.Errorf(wire.ConnectionForced, "the broker is stopping; connect again")
+	// errClosed ends the reading after the client's connection.close.
+	errClosed = errors.New("the client has closed the connection")
+	// errLost ends a connection that can carry no reason.
+	errLost = errors.New("the connection is lost")
+)
+
+// conn is one client connection.
+type conn struct {
+	*frontend.Conn
+	s *Server
+
+	// Set by the handshake, which holds mu for those that the writing task reads.
+	client         *access.Client
+	bus            bus.Client
+	owner          bus.Owner
+	user           string // that a message's user-id must name
+	frameMax       int
+	channelMax     uint16
+	heartbeat      time.Duration
+	notifiesCancel bool // the client accepts basic.cancel
+
+	stateBytes atomic.Int64 // taken from Server.state
+
+	// Used by the reading task only.
+	in       input
+	channels map[uint16]*channel
+	method   wire.Method // the latest
+	owns     bool        // it may have exclusive queues
+
+	mu                          host.Mutex // guards the fields below
+	changed                     host.Cond
+	reason                      error // why the broker ends the connection
+	lost                        error // why a message without a confirm may not be stored
+	readDeadline, writeDeadline host.Time
+	loginUntil                  host.Time // 0 = no limit
+	out                         output
+	storingBytes                int // of the published messages that have no outcome yet
+	receiving                   int // consumers in a receive
+}
+
+// serve implements frontend.Protocol.Serve.
+func (s *Server) serve(accepted *frontend.Conn) {
+	c := &conn{Conn: accepted, s: s, frameMax: access.LoginBytesMax, channels: map[uint16]*channel{}}
+	c.in.c, c.out.c = c, c
+	c.mu.Init(s.h)
+	c.changed.Init(s.h, &c.mu)
+	c.out.wake.Init(s.h, &c.mu)
+	c.OnDrain(func(host.Time) { c.end(errShuttingDown) })
+	if s.draining() {
+		c.end(errShuttingDown)
+	}
+	s.h.Go(c.Scope, "broker.amqp.write", c.out.run)
+	err := c.handshake()
+	for err == nil {
+		err = c.serveFrame()
+	}
+	c.close(err)
+}
+
+func (c *conn) locked(do func()) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	do()
+}
+
+func (c *conn) send(channel uint16, m *wire.Method) {
+	c.locked(func() { c.out.send(channel, m) })
+}
+
+// await waits until a condition holds, which it tests with the mutex held.
+func (c *conn) await(sc *host.Scope, until host.Time, condition func() bool) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for !condition() {
+		if err := c.changed.Wait(sc, until); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (c *conn) setReadDeadline(at host.Time) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.reason == nil && at != c.readDeadline {
+		c.readDeadline = at
+		c.SetDeadlines(c.readDeadline, c.writeDeadline)
+	}
+}
+
+// end makes the reading task close the connection. The first reason counts.
+func (c *conn) end(reason error) { c.locked(func() { c.endLocked(reason) }) }
+
+func (c *conn) endLocked(reason error) {
+	if c.reason == nil {
+		c.reason, c.readDeadline = reason, c.s.h.Now()
+		c.SetDeadlines(c.readDeadline, c.writeDeadline)
+		c.changed.Broadcast()
+	}
+}
+
+// writeFailed lets the reading go on after a reset, because a client may leave without reading its confirms.
+func (c *conn) writeFailed(err error) {
+	if errors.Is(err, host.ErrTimeout) {
+		c.end(errStalled)
+	}
+}
+
+// reserve takes client memory until the connection ends, or gives some back.
+func (c *conn) reserve(bytes int) error {
+	total := c.stateBytes.Load() + int64(bytes)
+	switch {
+	case bytes <= 0 || total <= freeStateBytes:
+	case total > stateBytesMax:
+		return wire.Errorf(wire.ResourceError,
+			"the connection's consumers and unfinished messages exceed %d bytes; use more connections", stateBytesMax)
+	case !c.s.state.Fits(int64(bytes)):
+		return wire.Errorf(wire.ResourceError, "the broker's client memory is full; raise --memory, or add brokers")
+	}
+	c.stateBytes.Add(int64(bytes))
+	c.s.state.Add(int64(bytes))
+	return nil
+}
+
+func (c *conn) release(bytes int) { _ = c.reserve(-bytes) } // giving back cannot fail
+
+func (c *conn) serveFrame() error {
+	var reason error
+	err := c.await(c.Scope, 0, func() bool {
+		reason = c.reason
+		return reason != nil || c.storingBytes < storingBytesMax && c.out.replies < outputBytesMax
+	})
+	if err := cmp.Or(reason, err); err != nil {
+		return err
+	}
+	f, err := c.in.next()
+	if err != nil {
+		return c.readFailure(err)
+	}
+	switch f.Type {
+	case wire.FrameHeartbeat:
+		return nil
+	case wire.FrameMethod:
+		c.Counters.Requests.Add(1)
+		err = c.method.Decode(f.Payload)
+	case wire.FrameHeader, wire.FrameBody:
+	default:
+		return wire.Errorf(wire.FrameError, "unknown type of frame %d", f.Type)
+	}
+	isMethod := func(id wire.MethodID) bool { return f.Type == wire.FrameMethod && c.method.ID == id }
+	switch ch := c.channels[f.Channel]; {
+	case err != nil:
+		return err
+	case f.Channel == 0 && isMethod(wire.ConnectionClose):
+		return errClosed
+	case f.Channel == 0:
+		return wire.Errorf(wire.CommandInvalid, "unexpected frame on channel 0")
+	case isMethod(wire.ChannelOpen):
+		return c.openChannel(f.Channel)
+	case ch != nil:
+		return ch.serveFrame(f)
+	case isMethod(wire.ChannelCloseOK): // both sides closed the channel at once
+		return nil
+	}
+	return wire.Errorf(wire.ChannelError, "expected 'channel.open' on channel %d", f.Channel)
+}
+
+func (c *conn) readFailure(err error) error {
+	if _, malformed := errors.AsType[*wire.Error](err); malformed {
+		return err
+	}
+	if errors.Is(err, host.ErrTimeout) && c.in.limit == 0 {
+		return errSilent
+	}
+	return errLost
+}
+
+func (c *conn) openChannel(id uint16) error {
+	switch {
+	case c.channels[id] != nil:
+		return wire.Errorf(wire.ChannelError, "second 'channel.open' seen")
+	case id > c.channelMax:
+		return wire.Errorf(wire.NotAllowed, "channel %d exceeds the negotiated channel_max of %d", id, c.channelMax)
+	}
+	if err := c.reserve(channelBytes); err != nil {
+		return err
+	}
+	c.channels[id] = newChannel(c, id)
+	c.send(id, &wire.Method{ID: wire.ChannelOpenOK})
+	return nil
+}
+
+// close ends the connection. A client that closes it is answered once all that it did is durable, and its exclusive
+// queues are gone. Otherwise the socket goes first, because the rest may take long.
+func (c *conn) close(cause error) {
+	c.locked(func() {
+		cause = cmp.Or(c.reason, cause)
+		c.reason = cause
+	})
+	channels := slices.SortedFunc(maps.Values(c.channels), func(a, b *channel) int { return cmp.Compare(a.id, b.id) })
+	for _, ch := range channels {
+		ch.stopConsumers()
+	}
+	var last *wire.Method
+	if errors.Is(cause, errClosed) {
+		cause, last = c.cleanUp(channels), &wire.Method{ID: wire.ConnectionCloseOK}
+	}
+	if cause != nil && !errors.Is(cause, errLost) {
+		last = refusal(cause).Close(wire.ConnectionClose, c.method.ID)
+		c.logFailure(cause)
+	}
+	c.hangUp(last)
+	for delays := retryDelays(); c.cleanUp(channels) != nil && c.owns && !c.s.draining(); {
+		if delays.Wait(c.s.root(), c.s.h) != nil {
+			break
+		}
+	}
+	c.release(int(c.stateBytes.Load()))
+	_ = c.Close()
+}
+
+func (c *conn) logFailure(cause error) {
+	if cause != errShuttingDown {
+		c.Counters.Errors.Add(1)
+		c.s.warn("closing an AMQP connection", "client", c.Peer().Addr, "reason", cause)
+	}
+}
+
+// hangUp sends the last method, unless that is nil, and closes the socket.
+func (c *conn) hangUp(last *wire.Method) {
+	soon := func() host.Time { return c.s.h.Now().Add(closeTimeout) }
+	if last != nil {
+		_ = c.await(c.Scope, soon(), func() bool { return c.storingBytes == 0 }) // what is later goes unconfirmed
+	}
+	c.locked(func() {
+		c.out.reportOutcomes()
+		if last != nil {
+			c.out.send(0, last)
+		}
+		c.out.seal()
+	})
+	until := soon()
+	if last != nil && last.ID == wire.ConnectionCloseOK { // the client is reading its way to it
+		until = 0
+	}
+	written := c.await(c.Scope, until, func() bool { return c.out.ended }) == nil
+	if written && last != nil && last.ID == wire.ConnectionClose {
+		c.in.awaitCloseOK(soon())
+	}
+	c.Abort()
+}
+
+// cleanUp gives back what the connection holds in the cluster. It may be repeated.
+func (c *conn) cleanUp(channels []*channel) (err error) {
+	for _, ch := range channels { // all at once, before any wait for a leader
+		ch.requeueAll()
+	}
+	for _, ch := range channels {
+		err = cmp.Or(err, ch.finish())
+	}
+	if c.owns {
+		failure := c.bus.Disown(c.s.root(), c.owner)
+		c.owns = failure != nil && !errors.Is(failure, bus.ErrLimit)
+		err = cmp.Or(err, failure)
+	}
+	return err
+}

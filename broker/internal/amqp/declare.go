@@ -1,0 +1,326 @@
+package amqp
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/weirmq/weir/broker/internal/bus"
+	"github.com/weirmq/weir/broker/internal/queueing"
+	wire "github.com/weirmq/weir/internal/amqpwire"
+)
+
+const (
+	reservedPrefix = "amq."
+	// The attributes of a queue that AMQP has declared. They only decide whether another declaration is equivalent.
+	durableAttribute = "amqp.durable"
+	typeAttribute    = "amqp.type"
+	// deletionPause spaces the attempts to declare a queue whose leader is deleting it.
+	deletionPause = 50 * time.Millisecond
+)
+
+// predefined are the types of the exchanges that always exist, besides the default one.
+var predefined = map[string]string{
+	"amq.direct": queueing.Direct, "amq.fanout": queueing.Fanout, "amq.topic": queueing.Topic,
+}
+
+// unsupportedArguments change what a queue does in RabbitMQ. It ignores unknown ones, and so does this package.
+var unsupportedArguments = []string{
+	"x-max-length", "x-max-length-bytes", "x-max-priority", "x-max-age", "x-consumer-timeout",
+}
+
+var errDefaultExchange = wire.Errorf(wire.AccessRefused, "operation not permitted on the default exchange")
+
+func errReserved(kind, name string) error {
+	return wire.Errorf(wire.AccessRefused, "%s name '%s' contains reserved prefix 'amq.*'", kind, name)
+}
+
+// argument is one part of a declaration, as text.
+type argument struct{ name, value string }
+
+func checkEquivalent(kind, name string, received, current []argument) error {
+	for i, a := range received {
+		if a != current[i] {
+			return precondition("inequivalent arg '%s' for %s '%s': received '%s' but current is '%s'",
+				a.name, kind, name, a.value, current[i].value)
+		}
+	}
+	return nil
+}
+
+func exchangeArguments(r bus.Routing) []argument {
+	return []argument{
+		{"type", r.Type}, {"durable", strconv.FormatBool(!r.Transient)},
+		{"auto_delete", strconv.FormatBool(r.AutoDelete)}, {"internal", strconv.FormatBool(r.Internal)},
+	}
+}
+
+func (ch *channel) declareExchange(m *wire.Method) (err error) {
+	routes, sc := ch.c.bus.Routes(), ch.c.Scope
+	want := bus.Routing{Type: m.Text, AutoDelete: m.AutoDelete, Internal: m.Internal, Transient: !m.Durable}
+	found := bus.Routing{Type: predefined[m.Exchange]}
+	switch {
+	case m.Exchange == "":
+		err = errDefaultExchange
+	case found.Type != "":
+	case m.Passive:
+		_, err = routes.Describe(sc, m.Exchange)
+	case strings.HasPrefix(m.Exchange, reservedPrefix):
+		err = errReserved("exchange", m.Exchange)
+	case !slices.Contains([]string{queueing.Direct, queueing.Fanout, queueing.Topic}, m.Text):
+		err = precondition("unknown exchange type '%s'; direct, fanout and topic are supported", m.Text)
+	case m.Args.Get("alternate-exchange").Kind != 0:
+		err = precondition("the argument alternate-exchange is not supported")
+	default:
+		found, err = routes.Declare(sc, m.Exchange, want)
+	}
+	if found.Type != "" && !m.Passive {
+		err = cmp.Or(checkEquivalent("exchange", m.Exchange, exchangeArguments(want), exchangeArguments(found)), err)
+	}
+	return ch.reply(m, wire.Method{ID: wire.ExchangeDeclareOK}, err)
+}
+
+func (ch *channel) deleteExchange(m *wire.Method) error {
+	switch {
+	case m.Exchange == "":
+		return errDefaultExchange
+	case strings.HasPrefix(m.Exchange, reservedPrefix):
+		return errReserved("exchange", m.Exchange)
+	}
+	err := ch.c.bus.Routes().Delete(ch.c.Scope, m.Exchange, m.IfUnused)
+	return ch.reply(m, wire.Method{ID: wire.ExchangeDeleteOK}, unlessNotFound(err))
+}
+
+func unlessNotFound(err error) error {
+	if errors.Is(err, bus.ErrNotFound) {
+		return nil
+	}
+	return err
+}
+
+func queueOf(info *bus.Info) bus.Queue { return bus.Queue{Name: info.Name, ID: info.ID} }
+
+func errLocked(name string) error {
+	return wire.Errorf(wire.ResourceLocked, "cannot obtain exclusive access to locked queue '%s'. It could be "+
+		"originally declared on another connection or the exclusive property value does not match", name)
+}
+
+// lookUp returns a queue that this connection may use.
+func (ch *channel) lookUp(name string) (bus.Info, error) {
+	name = cmp.Or(name, ch.lastQueue)
+	if name == "" {
+		return bus.Info{}, wire.Errorf(wire.NotFound, "no previously declared queue")
+	}
+	info, err := ch.c.bus.Describe(ch.c.Scope, name)
+	if owner := info.Lifetime.Owner; owner != (bus.Owner{}) && owner != ch.c.owner {
+		return info, errLocked(name)
+	}
+	return info, err
+}
+
+// settingsOf returns the settings that a queue.declare asks for.
+func (ch *channel) settingsOf(m *wire.Method) (bus.Settings, error) {
+	set := bus.DefaultSettings()
+	set.Attributes = map[string]string{durableAttribute: strconv.FormatBool(m.Durable), typeAttribute: "classic"}
+	set.Lifetime.AutoDelete = m.AutoDelete
+	if m.Exclusive {
+		set.Lifetime.Owner = ch.c.owner
+	}
+	for name, v := range m.Args.All {
+		if err := setArgument(&set, string(name), v); err != nil {
+			return set, err
+		}
+	}
+	if !set.DeadRoute.Enabled && set.DeadRoute != (bus.DeadRoute{}) {
+		return set, precondition("x-dead-letter-routing-key and x-delivery-limit need x-dead-letter-exchange")
+	}
+	return set, nil
+}
+
+func setArgument(set *bus.Settings, name string, v wire.Value) error {
+	n, isInt := v.Int()
+	text, isName := string(v.Data), v.Kind == wire.KindString && len(v.Data) <= wire.ShortMax
+	valid := true
+	switch route := &set.DeadRoute; {
+	case name == "x-message-ttl":
+		set.TTL, valid = ttlOf(n)
+		valid = valid && isInt
+	case name == "x-expires":
+		set.Lifetime.Expires, valid = n, n > 0 && n <= ttlMax
+	case name == "x-dead-letter-exchange":
+		route.Enabled, route.Exchange, valid = true, text, isName
+	case name == "x-dead-letter-routing-key":
+		route.ReplaceKey, route.Key, valid = true, text, isName
+	case name == "x-delivery-limit": // it counts the deliveries after the first; a negative one is none
+		route.MaxReceives, valid = int32(max(0, min(n, math.MaxInt32-2)+1)), isInt
+	case name == "x-queue-type":
+		set.Attributes[typeAttribute], valid = text, text == "classic" || text == "quorum"
+	case slices.Contains(unsupportedArguments, name), name == "x-single-active-consumer" && v.IsTrue():
+		return precondition("the queue argument %s is not supported", name)
+	}
+	if !valid {
+		return precondition("invalid arg '%s': its type or value is not supported", name)
+	}
+	return nil
+}
+
+func queueArguments(set *bus.Settings) []argument {
+	optional := func(value string, present bool) string {
+		if present {
+			return value
+		}
+		return "none"
+	}
+	route := set.DeadRoute
+	return []argument{
+		{"durable", cmp.Or(set.Attributes[durableAttribute], "true")},
+		{"auto_delete", strconv.FormatBool(set.Lifetime.AutoDelete)},
+		{"x-queue-type", set.Attributes[typeAttribute]},
+		{"x-message-ttl", optional(fmt.Sprint(set.TTL.Milliseconds()), set.TTL > 0)},
+		{"x-expires", optional(fmt.Sprint(set.Lifetime.Expires), set.Lifetime.Expires > 0)},
+		{"x-dead-letter-exchange", optional(route.Exchange, route.Enabled)},
+		{"x-dead-letter-routing-key", optional(route.Key, route.ReplaceKey)},
+		{"x-delivery-limit", optional(fmt.Sprint(route.MaxReceives-1), route.MaxReceives > 0)},
+	}
+}
+
+func (ch *channel) create(name string, set bus.Settings) (_ bus.Info, created bool, _ error) {
+	ch.c.owns = ch.c.owns || set.Lifetime.Owner != bus.Owner{} // even if the outcome is unknown
+	return ch.c.bus.Declare(ch.c.Scope, name, set)
+}
+
+// ensure creates a queue, or checks that the one of that name is as declared.
+func (ch *channel) ensure(m *wire.Method) (info bus.Info, created bool, _ error) {
+	want, err := ch.settingsOf(m)
+	if err != nil {
+		return info, false, err
+	}
+	if m.Queue == "" {
+		return ch.create(ch.uniqueName("amq.gen-"), want)
+	}
+	info, err = ch.lookUp(m.Queue)
+	switch {
+	case !errors.Is(err, bus.ErrNotFound):
+	case strings.HasPrefix(m.Queue, reservedPrefix):
+		err = errReserved("queue", m.Queue)
+	default:
+		info, created, err = ch.create(m.Queue, want)
+	}
+	if err != nil && !errors.Is(err, bus.ErrConflict) {
+		return info, false, err
+	}
+	if info.Lifetime.Owner != want.Lifetime.Owner {
+		return info, false, errLocked(m.Queue)
+	}
+	if info.Attributes[typeAttribute] == "" { // a Kafka topic or an SQS queue serves whoever asks for nothing special
+		info.Attributes = want.Attributes
+		want.TTL = cmp.Or(want.TTL, info.TTL)
+	}
+	return info, created, checkEquivalent("queue", m.Queue, queueArguments(&want), queueArguments(&info.Settings))
+}
+
+func (ch *channel) declareQueue(m *wire.Method) (err error) {
+	response := wire.Method{ID: wire.QueueDeclareOK, Queue: m.Queue, Consumers: 1}
+	var info bus.Info
+	created := false
+	switch {
+	case m.Queue == replyTo:
+		return ch.reply(m, response, nil)
+	case strings.HasPrefix(m.Queue, replyTo+"."): // a server asks whether its client is still there
+		_, err = ch.c.bus.Describe(ch.c.Scope, m.Queue)
+		return ch.reply(m, response, err)
+	case m.Passive:
+		info, err = ch.lookUp(m.Queue)
+	default:
+		info, created, err = ch.ensure(m)
+	}
+	if err != nil {
+		return err
+	}
+	ch.lastQueue = info.Name
+	response.Queue, response.Consumers = info.Name, 0
+	if !created {
+		response.Messages, response.Consumers, err = ch.count(queueOf(&info))
+	}
+	if errors.Is(err, bus.ErrNotFound) && !m.Passive && ch.c.s.h.Sleep(ch.c.Scope, deletionPause) == nil {
+		return ch.declareQueue(m) // its lifetime has just ended
+	}
+	return ch.reply(m, response, err)
+}
+
+// count also counts as a use of the queue.
+func (ch *channel) count(q bus.Queue) (messages, consumers uint32, _ error) {
+	n, err := ch.c.bus.Use(ch.c.Scope, q, bus.Use{})
+	if err == nil {
+		messages, err = ch.countReady(q)
+	}
+	return messages, uint32(n), err
+}
+
+func (ch *channel) countReady(q bus.Queue) (uint32, error) {
+	stats, err := ch.c.bus.Stats(ch.c.Scope, q)
+	return uint32(min(max(stats.Visible, 0), math.MaxInt32)), err
+}
+
+func (ch *channel) deleteQueue(m *wire.Method) error {
+	var messages, consumers uint32
+	info, err := ch.lookUp(m.Queue)
+	if err == nil {
+		messages, consumers, err = ch.count(queueOf(&info))
+	}
+	switch {
+	case err != nil:
+	case m.IfUnused && consumers > 0:
+		err = precondition("queue '%s' in use", info.Name)
+	case m.IfEmpty && messages > 0:
+		err = precondition("queue '%s' not empty", info.Name)
+	default:
+		err = ch.c.bus.Delete(ch.c.Scope, info.Name)
+	}
+	return ch.reply(m, wire.Method{ID: wire.QueueDeleteOK, Messages: messages}, unlessNotFound(err))
+}
+
+func (ch *channel) purge(m *wire.Method) error {
+	info, err := ch.lookUp(m.Queue)
+	if err != nil {
+		return err
+	}
+	messages, err := ch.countReady(queueOf(&info))
+	if err == nil {
+		err = ch.c.bus.PurgeUnleased(ch.c.Scope, queueOf(&info))
+	}
+	return ch.reply(m, wire.Method{ID: wire.QueuePurgeOK, Messages: messages}, err)
+}
+
+// binding returns the queue and the key of a queue.bind or queue.unbind.
+func (ch *channel) binding(m *wire.Method) (queue, key string, _ error) {
+	if m.Exchange == "" {
+		return "", "", errDefaultExchange
+	}
+	info, err := ch.lookUp(m.Queue)
+	if m.Queue == "" && m.Key == "" {
+		return info.Name, info.Name, err
+	}
+	return info.Name, m.Key, err
+}
+
+func (ch *channel) bind(m *wire.Method) error {
+	queue, key, err := ch.binding(m)
+	if err == nil {
+		err = ch.c.bus.Routes().Bind(ch.c.Scope, queue, m.Exchange, key, predefined[m.Exchange])
+	}
+	return ch.reply(m, wire.Method{ID: wire.QueueBindOK}, err)
+}
+
+func (ch *channel) unbind(m *wire.Method) error {
+	queue, key, err := ch.binding(m)
+	if err == nil {
+		err = ch.c.bus.Routes().Unbind(ch.c.Scope, queue, m.Exchange, key)
+	}
+	return ch.reply(m, wire.Method{ID: wire.QueueUnbindOK}, unlessNotFound(err))
+}

@@ -1,0 +1,142 @@
+package amqp
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"time"
+
+	"github.com/weirmq/weir/broker/internal/access"
+	"github.com/weirmq/weir/broker/internal/sasl"
+	wire "github.com/weirmq/weir/internal/amqpwire"
+)
+
+// What the broker proposes, as RabbitMQ does. A client may choose any heartbeat, and less of the others.
+const (
+	channelMax       = 2047
+	frameMax         = 128 << 10
+	heartbeatSeconds = 60
+)
+
+func serverProperties() wire.Table {
+	var capabilities wire.Table
+	for _, name := range []string{
+		"publisher_confirms", "basic.nack", "consumer_cancel_notify", "authentication_failure_close", "per_consumer_qos",
+		"direct_reply_to",
+	} {
+		capabilities = capabilities.With(name, wire.True())
+	}
+	// Clients parse the version as RabbitMQ's to decide what to use, so it is that of the behavior.
+	return wire.Table{}.With("product", wire.String("weir")).With("version", wire.String("4.2.0")).
+		With("platform", wire.String("Go")).With("capabilities", capabilities.Value())
+}
+
+func (c *conn) handshake() error {
+	c.in.limit = c.s.h.Now().Add(access.LoginTimeout)
+	header, err := c.in.peek(len(wire.ProtocolHeader))
+	if err != nil {
+		return errLost
+	}
+	c.in.unread = c.in.unread[len(header):]
+	if string(header) != wire.ProtocolHeader {
+		c.logFailure(errors.New("the client does not speak AMQP 0-9-1, or it expects TLS"))
+		c.locked(func() { c.out.queue([]byte(wire.ProtocolHeader)) })
+		return errLost
+	}
+	c.client = c.Identify()
+	mechanisms := "PLAIN AMQPLAIN"
+	if c.client.Principal != access.Anonymous {
+		mechanisms += " EXTERNAL"
+	}
+	c.send(0, &wire.Method{ID: wire.ConnectionStart, Args: serverProperties(), Data: []byte(mechanisms)})
+	if err := c.expect(wire.ConnectionStartOK, c.login); err != nil {
+		return err
+	}
+	c.send(0, &wire.Method{ID: wire.ConnectionTune, ChannelMax: channelMax, FrameMax: frameMax, Heartbeat: heartbeatSeconds})
+	if err := c.expect(wire.ConnectionTuneOK, c.tune); err != nil {
+		return err
+	}
+	return c.expect(wire.ConnectionOpen, c.open)
+}
+
+// expect serves the next method, which must be that one.
+func (c *conn) expect(id wire.MethodID, serve func(*wire.Method) error) error {
+	f := wire.Frame{Type: wire.FrameHeartbeat}
+	for f.Type == wire.FrameHeartbeat {
+		var err error
+		if f, err = c.in.next(); err != nil {
+			return c.readFailure(err)
+		}
+	}
+	switch m := &c.method; {
+	case f.Type != wire.FrameMethod || f.Channel != 0 || m.Decode(f.Payload) != nil:
+	case m.ID == id:
+		return serve(m)
+	case m.ID == wire.ConnectionClose:
+		return errClosed
+	}
+	return wire.Errorf(wire.CommandInvalid, "unexpected or malformed frame while the connection opens")
+}
+
+// login ignores the password on a listener that requires no login.
+func (c *conn) login(m *wire.Method) error {
+	if capabilities := m.Args.Get("capabilities"); capabilities.Kind == wire.KindTable {
+		c.notifiesCancel = wire.Table(capabilities.Data).Get("consumer_cancel_notify").IsTrue()
+	}
+	var user, password []byte
+	switch {
+	case m.Text == "PLAIN":
+		_, credentials, _ := bytes.Cut(m.Data, []byte{0})
+		user, password, _ = bytes.Cut(credentials, []byte{0})
+	case m.Text == "AMQPLAIN":
+		user, password = wire.Table(m.Data).Get("LOGIN").Data, wire.Table(m.Data).Get("PASSWORD").Data
+	case m.Text != "EXTERNAL" || c.client.Principal == access.Anonymous:
+		return wire.Errorf(wire.AccessRefused, "the mechanism %.40q is not offered; use PLAIN", m.Text)
+	}
+	session, err := c.Login(string(user), password)
+	switch {
+	case errors.Is(err, sasl.ErrBusy):
+		return wire.Errorf(wire.ResourceError, "%v", sasl.ErrBusy)
+	case err != nil:
+		return wire.Errorf(wire.AccessRefused, "Login was refused using authentication mechanism %s", m.Text)
+	}
+	c.client, c.user = session.Client, session.Client.User()
+	if c.client.Principal == access.Anonymous {
+		c.user = string(user[:min(len(user), wire.ShortMax)])
+	}
+	if session.Lifetime > 0 {
+		c.locked(func() { c.loginUntil = c.s.h.Now().Add(session.Lifetime) })
+	}
+	return nil
+}
+
+func (c *conn) tune(m *wire.Method) error {
+	frames := cmp.Or(m.FrameMax, frameMax)
+	switch {
+	case frames < wire.FrameMin || frames > frameMax:
+		return wire.Errorf(wire.NotAllowed, "frame_max is %d; it must be from %d to %d", frames, wire.FrameMin, frameMax)
+	case m.ChannelMax > channelMax:
+		return wire.Errorf(wire.NotAllowed, "channel_max is %d; it must be at most %d", m.ChannelMax, channelMax)
+	}
+	c.locked(func() {
+		c.frameMax, c.channelMax = int(frames), cmp.Or(m.ChannelMax, channelMax)
+		c.heartbeat = time.Duration(m.Heartbeat) * time.Second
+	})
+	return nil
+}
+
+func (c *conn) open(m *wire.Method) error {
+	if m.Text != "/" && (m.Text != c.client.Namespace.Name() || m.Text == "") {
+		return wire.Errorf(wire.NotAllowed, "vhost %.100q not found; use /", m.Text)
+	}
+	if err := c.s.deps.Forwarder.CheckLevel("AMQP"); err != nil {
+		return wire.Errorf(wire.NotAllowed, "%v", err)
+	}
+	if err := c.Admit(c.client); err != nil {
+		return wire.Errorf(wire.NotAllowed, "%v", err)
+	}
+	c.bus = c.s.deps.Bus.For(c.client)
+	c.owner, c.in.limit = c.bus.NewSession(), 0
+	c.send(0, &wire.Method{ID: wire.ConnectionOpenOK})
+	return nil
+}

@@ -1,0 +1,146 @@
+package amqp
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/weirmq/weir/broker/internal/bus"
+)
+
+// outcome is the state of a published message.
+type outcome uint8
+
+const (
+	storing outcome = iota
+	stored
+	failed
+)
+
+// confirms numbers the messages of a channel, and reports their outcomes in order. It does no I/O.
+type confirms struct {
+	reported uint64    // messages so far
+	outcomes []outcome // of the later ones
+}
+
+// add returns the number of a new message.
+func (c *confirms) add() uint64 {
+	c.outcomes = append(c.outcomes, storing)
+	return c.reported + uint64(len(c.outcomes))
+}
+
+// retract undoes the latest add.
+func (c *confirms) retract() { c.outcomes = c.outcomes[:len(c.outcomes)-1] }
+
+func (c *confirms) complete(number uint64, o outcome) { c.outcomes[number-c.reported-1] = o }
+
+// next removes the first messages that have the same outcome, and returns the number of the last. Their count is 0
+// while the first is being stored.
+func (c *confirms) next() (last uint64, count int, _ outcome) {
+	if len(c.outcomes) == 0 || c.outcomes[0] == storing {
+		return c.reported, 0, storing
+	}
+	first := c.outcomes[0]
+	for count < len(c.outcomes) && c.outcomes[count] == first {
+		count++
+	}
+	c.reported += uint64(count)
+	c.outcomes = c.outcomes[count:]
+	return c.reported, count, first
+}
+
+// source is a consumer, or one basic.get, as its deliveries refer to it.
+type source struct {
+	queue   bus.Queue
+	limited bool // the prefetch counts apply
+	unacked int
+}
+
+// unacked is a delivery that its client has yet to acknowledge.
+type unacked struct {
+	tag     uint64
+	from    *source // nil once it is acknowledged
+	receipt bus.Receipt
+}
+
+// window numbers the deliveries of a channel, and keeps them until they are acknowledged. It does no I/O.
+type window struct {
+	// Prefetch counts, of each consumer and of all together. 0 is no limit.
+	each, shared int
+
+	lastTag  uint64
+	list     []unacked // by tag
+	open     int       // entries of list that are not acknowledged
+	limited  int       // those that count towards shared
+	promised int       // to the receives in progress
+}
+
+// credit returns how many messages a source may receive now, if the channel may have so many in all.
+func (w *window) credit(from *source, most int) int {
+	n := most - w.open - w.promised
+	if from.limited && w.each > 0 {
+		n = min(n, w.each-from.unacked)
+	}
+	if from.limited && w.shared > 0 {
+		n = min(n, w.shared-w.limited-w.promised)
+	}
+	return max(n, 0)
+}
+
+// skip returns the tag of a delivery that needs no acknowledgement.
+func (w *window) skip() uint64 {
+	w.lastTag++
+	return w.lastTag
+}
+
+// add returns the tag of a delivery.
+func (w *window) add(from *source, receipt bus.Receipt) uint64 {
+	w.list = append(w.list, unacked{w.skip(), from, receipt})
+	w.count(from, 1)
+	return w.lastTag
+}
+
+func (w *window) count(from *source, n int) {
+	from.unacked += n
+	w.open += n
+	if from.limited {
+		w.limited += n
+	}
+}
+
+// remove passes a delivery to settle, after all earlier ones with multiple. Then the tag 0 stands for all. It reports
+// false, and removes nothing, if the tag is of no unacknowledged delivery.
+func (w *window) remove(tag uint64, multiple bool, settle func(bus.Queue, bus.Receipt)) bool {
+	from, to := 0, len(w.list)
+	if tag != 0 || !multiple {
+		at, found := slices.BinarySearchFunc(w.list, tag, func(u unacked, tag uint64) int { return cmp.Compare(u.tag, tag) })
+		if !found || w.list[at].from == nil {
+			return false
+		}
+		to = at + 1
+		if !multiple {
+			from = at
+		}
+	}
+	for i := from; i < to; i++ {
+		if u := &w.list[i]; u.from != nil {
+			settle(u.from.queue, u.receipt)
+			w.count(u.from, -1)
+			u.from = nil
+		}
+	}
+	w.compact()
+	return true
+}
+
+// compact keeps the list in proportion to the open entries, however long one of them stays.
+func (w *window) compact() {
+	for len(w.list) > 0 && w.list[0].from == nil {
+		w.list = w.list[1:]
+	}
+	switch {
+	case w.open == 0:
+		w.list = nil
+	case len(w.list) > 2*w.open:
+		w.list = slices.Clone(slices.DeleteFunc(w.list, func(u unacked) bool { return u.from == nil }))
+	}
+}

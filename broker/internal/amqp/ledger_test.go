@@ -1,0 +1,84 @@
+package amqp
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"pgregory.net/rapid"
+
+	"github.com/weirmq/weir/broker/batch"
+	"github.com/weirmq/weir/broker/internal/bus"
+	"github.com/weirmq/weir/broker/internal/queueing"
+	wire "github.com/weirmq/weir/internal/amqpwire"
+)
+
+func TestConfirmsReportEachOutcomeOnceAndInOrder(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		want := rapid.SliceOf(rapid.SampledFrom([]outcome{stored, stored, failed})).Draw(t, "outcomes")
+		var c confirms
+		var numbers []uint64
+		for range want {
+			numbers = append(numbers, c.add())
+		}
+		got := []outcome{}
+		for _, n := range rapid.Permutation(numbers).Draw(t, "order") {
+			c.complete(n, want[n-1])
+			for last, count, o := c.next(); count > 0; last, count, o = c.next() {
+				got = append(got, slices.Repeat([]outcome{o}, count)...)
+				require.Len(t, got, int(last))
+			}
+		}
+		require.True(t, slices.Equal(want, got))
+	})
+}
+
+func TestAWindowSettlesExactlyWhatIsAcknowledged(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		w, from := window{each: 30}, &source{limited: true}
+		var open []uint64
+		t.Repeat(map[string]func(*rapid.T){
+			"deliver": func(t *rapid.T) {
+				for range rapid.IntRange(0, w.credit(from, unackedMax)).Draw(t, "messages") {
+					open = append(open, w.add(from, bus.Receipt{Offset: int64(w.lastTag + 1)}))
+				}
+				w.skip()
+			},
+			"acknowledge": func(t *rapid.T) {
+				tag, multiple := rapid.Uint64Range(0, w.lastTag+1).Draw(t, "tag"), rapid.Bool().Draw(t, "multiple")
+				valid := slices.Contains(open, tag) || multiple && tag == 0
+				var want, got []uint64
+				open = slices.DeleteFunc(open, func(o uint64) bool {
+					taken := valid && (o == tag || multiple && (o < tag || tag == 0))
+					if taken {
+						want = append(want, o)
+					}
+					return taken
+				})
+				known := w.remove(tag, multiple, func(_ bus.Queue, r bus.Receipt) { got = append(got, uint64(r.Offset)) })
+				require.Equal(t, valid, known)
+				require.Equal(t, want, got)
+			},
+			"": func(t *rapid.T) {
+				require.Equal(t, w.each-len(open), w.credit(from, unackedMax))
+				require.LessOrEqual(t, len(w.list), 2*len(open))
+			},
+		})
+	})
+}
+
+// FuzzAnyRecordCanBeDelivered covers what Kafka's producers can write into a queue.
+func FuzzAnyRecordCanBeDelivered(f *testing.F) {
+	properties := (&wire.Properties{wire.Headers: wire.Table{}.With("x-death", wire.True())}).Append(nil)
+	f.Add(properties, []byte(`[{"queue":"q","ttl":1,"first":true}]`), "name", uint32(1))
+	f.Add([]byte{}, []byte("[]"), "", uint32(frameMax-40))
+	f.Fuzz(func(t *testing.T, properties, deaths []byte, name string, size uint32) {
+		d := bus.Delivery{Key: []byte(name), Headers: []batch.Header{
+			{Key: propertiesHeader, Value: properties}, {Key: queueing.HeaderDeaths, Value: deaths},
+			{Key: queueing.HeaderExchange, Value: []byte(name)}, {Key: name, Value: make([]byte, size%(2*frameMax))},
+		}}
+		p := describe(&wire.Method{}, "queue", &d)
+		require.LessOrEqual(t, len(wire.AppendContent(nil, 1, &p, nil, frameMax)), frameMax)
+		require.NoError(t, p.Decode(p.Append(nil)))
+	})
+}

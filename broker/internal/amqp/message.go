@@ -1,0 +1,163 @@
+package amqp
+
+import (
+	"bytes"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"github.com/weirmq/weir/broker/batch"
+	"github.com/weirmq/weir/broker/internal/bus"
+	"github.com/weirmq/weir/broker/internal/queueing"
+	wire "github.com/weirmq/weir/internal/amqpwire"
+)
+
+const (
+	// ownPrefix begins the record headers that are no message's own.
+	ownPrefix = "weir."
+	// propertiesHeader holds the encoded properties, less the headers that the record has as its own.
+	propertiesHeader = ownPrefix + "amqp"
+	// headerBytes is the memory of a record header, besides its name and value. A message has at most headersMax; further
+	// ones stay among the properties.
+	headerBytes = 48
+	headersMax  = 256
+
+	// ttlMax is RabbitMQ's limit for TTLs and x-expires, in milliseconds.
+	ttlMax = 10 * 365 * 24 * 60 * 60 * 1000
+	// zeroTTL stands for a TTL of 0, with which a message is to reach only a consumer that is waiting. That takes two
+	// writes.
+	zeroTTL = 500 * time.Millisecond
+)
+
+func ttlOf(ms int64) (_ time.Duration, ok bool) {
+	if ms == 0 {
+		return zeroTTL, true
+	}
+	return time.Duration(ms) * time.Millisecond, ms > 0 && ms <= ttlMax
+}
+
+// messageOf checks a published message, and returns it as it is stored.
+func (ch *channel) messageOf(a *arriving, p wire.Properties) (m bus.Message, err error) {
+	if user := p[wire.UserID]; user != nil && string(user) != ch.c.user {
+		return m, precondition("user_id property set to '%s' but authenticated user was '%s'", user, ch.c.user)
+	}
+	if expiration := p[wire.Expiration]; expiration != nil {
+		ms, err := strconv.ParseInt(string(expiration), 10, 64)
+		ttl, ok := ttlOf(ms)
+		if err != nil || !ok {
+			return m, precondition("invalid expiration '%s'; it must be from 0 to %d milliseconds", expiration, ttlMax)
+		}
+		m.TTL = ttl
+	}
+	if string(p[wire.ReplyTo]) == replyTo {
+		ch.c.locked(func() { p[wire.ReplyTo] = []byte(ch.replyQueue) })
+		if len(p[wire.ReplyTo]) == 0 {
+			return m, precondition("fast reply consumer does not exist")
+		}
+	}
+	m.Key, m.Body, m.Headers = []byte(a.key), a.content[a.bodyAt:], make([]batch.Header, 0, 2)
+	if p[wire.Headers] != nil {
+		if p[wire.Headers], err = splitHeaders(p[wire.Headers], &m); err != nil {
+			return m, err
+		}
+	}
+	m.Headers = append(m.Headers, batch.Header{Key: queueing.HeaderExchange, Value: []byte(a.exchange)},
+		batch.Header{Key: propertiesHeader, Value: p.Append(nil)})
+	return m, nil
+}
+
+// splitHeaders makes the strings of a table headers of the record, for the other protocols, and returns the rest.
+func splitHeaders(table wire.Table, m *bus.Message) (wire.Table, error) {
+	rest := wire.Table{}
+	for name, v := range table.All {
+		switch {
+		case v.Kind == wire.KindArray && (string(name) == "CC" || string(name) == "BCC"):
+			return nil, precondition("routing by the header %s is not supported", name)
+		case v.Kind == wire.KindString && len(m.Headers) < headersMax && utf8.Valid(name) &&
+			!bytes.HasPrefix(name, []byte(ownPrefix)):
+			m.Headers = append(m.Headers, batch.Header{Key: string(name), Value: v.Data})
+		default:
+			rest = rest.With(string(name), v)
+		}
+	}
+	return rest, nil
+}
+
+// describe sets the fields of basic.deliver and basic.get-ok that depend on the message, and returns its properties.
+// Any protocol may have written the record.
+func describe(m *wire.Method, queue string, d *bus.Delivery) (p wire.Properties) {
+	m.Redelivered, m.Key = d.Count > 1, queue
+	exchange, routed := queueing.RoutedBy(d.Key, d.Headers)
+	m.Exchange = exchange
+	if routed {
+		m.Key = string(d.Key)
+	}
+	encoded := headerOf(d, propertiesHeader)
+	if len(encoded) > frameMax || p.Decode(encoded) != nil {
+		p = wire.Properties{wire.DeliveryMode: {2}} // persistent
+	}
+	table := wire.Table(slices.Clip(p[wire.Headers]))
+	// A header frame that exceeds the limit would end the connection of every consumer in turn.
+	const contentHeaderBytes, fieldBytes = wire.FrameOverhead + 18, 6
+	room := frameMax - contentHeaderBytes - len(encoded)
+	for _, h := range d.Headers {
+		size := fieldBytes + len(h.Key) + len(h.Value)
+		if size <= room && len(h.Key) <= wire.ShortMax && !strings.HasPrefix(h.Key, ownPrefix) {
+			table = table.With(h.Key, wire.Value{Kind: wire.KindString, Data: h.Value})
+			room -= size
+		}
+	}
+	if deaths := queueing.Deaths(headerOf(d, queueing.HeaderDeaths)); len(deaths) > 0 {
+		p[wire.Expiration] = nil
+		if history := historyOf(deaths); len(history) <= room {
+			table = replaceFields(table, history)
+		}
+	}
+	p[wire.Headers] = table
+	return p
+}
+
+func headerOf(d *bus.Delivery, key string) []byte {
+	for _, h := range d.Headers {
+		if h.Key == key {
+			return h.Value
+		}
+	}
+	return nil
+}
+
+// historyOf returns the headers in which RabbitMQ describes a dead letter.
+func historyOf(deaths []queueing.Death) (table wire.Table) {
+	summarize := func(prefix string, d queueing.Death) {
+		table = table.With(prefix+"queue", wire.String(d.Queue)).With(prefix+"reason", wire.String(d.Reason)).
+			With(prefix+"exchange", wire.String(d.Exchange))
+	}
+	var entries []wire.Value
+	for _, d := range deaths {
+		entry := wire.Table{}.With("count", wire.Number(wire.KindInt, d.Count)).With("reason", wire.String(d.Reason)).
+			With("queue", wire.String(d.Queue)).With("time", wire.Number(wire.KindTime, d.Time/1000)).
+			With("exchange", wire.String(d.Exchange)).With("routing-keys", wire.Array(wire.String(d.Key)))
+		if d.TTL > 0 {
+			entry = entry.With("original-expiration", wire.String(strconv.FormatInt(d.TTL, 10)))
+		}
+		entries = append(entries, entry.Value())
+		if d.First {
+			summarize("x-first-death-", d)
+		}
+	}
+	summarize("x-last-death-", deaths[0])
+	return table.With("x-death", wire.Array(entries...))
+}
+
+// replaceFields returns fields, and those of table that have other names.
+func replaceFields(table, fields wire.Table) wire.Table {
+	merged := slices.Clip(fields)
+	for name, v := range table.All {
+		if fields.Get(string(name)).Kind == 0 {
+			merged = merged.With(string(name), v)
+		}
+	}
+	return merged
+}

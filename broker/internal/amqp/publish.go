@@ -1,0 +1,210 @@
+package amqp
+
+import (
+	"errors"
+
+	"github.com/weirmq/weir/broker/internal/bus"
+	"github.com/weirmq/weir/broker/internal/queueing"
+	wire "github.com/weirmq/weir/internal/amqpwire"
+)
+
+const (
+	// storingBytesMax bounds a connection's messages that are not stored yet. Reading pauses there.
+	storingBytesMax = 8 << 20
+	// copyBytes is the memory that a message takes on its way to one queue, besides its content.
+	copyBytes = 512
+)
+
+// arriving is a message whose frames are being read.
+type arriving struct {
+	exchange, key string
+	mandatory     bool
+	content       []byte // its encoded properties and then its body, with room for all; nil before the header
+	bodyAt        int
+}
+
+func (ch *channel) beginPublish(m *wire.Method) error {
+	if m.Immediate {
+		return unsupported("immediate=true")
+	}
+	ch.arriving = &arriving{exchange: m.Exchange, key: m.Key, mandatory: m.Mandatory}
+	return nil
+}
+
+func (ch *channel) dropArriving() {
+	if ch.arriving != nil {
+		ch.c.release(cap(ch.arriving.content))
+		ch.arriving = nil
+	}
+}
+
+// serveContent keeps a message in client memory until it is whole. The frames of channels may alternate, so waiting for
+// request memory before that could deadlock.
+func (ch *channel) serveContent(f wire.Frame) error {
+	a := ch.arriving
+	switch {
+	case (f.Type == wire.FrameHeader) != (a.content == nil):
+		return wire.Errorf(wire.UnexpectedFrame, "expected one content header, and then the body")
+	case f.Type == wire.FrameHeader:
+		size, properties, err := wire.DecodeHeader(f.Payload)
+		if err != nil {
+			return err
+		}
+		if size > queueing.BodyMax {
+			return precondition("message size %d is larger than max size %d", size, queueing.BodyMax)
+		}
+		a.bodyAt = len(properties)
+		if err := ch.c.reserve(a.bodyAt + int(size)); err != nil {
+			return err
+		}
+		a.content = append(make([]byte, 0, a.bodyAt+int(size)), properties...)
+	case len(f.Payload) > cap(a.content)-len(a.content):
+		return wire.Errorf(wire.FrameError, "the body is longer than its content header says")
+	default:
+		a.content = append(a.content, f.Payload...)
+	}
+	if len(a.content) < cap(a.content) {
+		return nil
+	}
+	defer ch.dropArriving()
+	return ch.publish(a)
+}
+
+// publication is a message on its way to its queues.
+type publication struct {
+	ch     *channel
+	charge int64 // of request memory
+
+	// Guarded by c.mu.
+	number uint64 // 0 without confirms
+	bytes  int    // in conn.storingBytes; 0 once it has an outcome
+}
+
+func (ch *channel) publish(a *arriving) error {
+	c, routes := ch.c, ch.c.bus.Routes()
+	var properties wire.Properties
+	if err := properties.Decode(a.content[:a.bodyAt]); err != nil {
+		return err
+	}
+	m, err := ch.messageOf(a, properties)
+	if err != nil {
+		return err
+	}
+	if err := routes.AwaitQuota(c.Scope); err != nil {
+		return err
+	}
+	if !c.in.synced {
+		c.in.synced, c.in.syncErr = true, routes.Sync(c.Scope)
+	}
+	p, err := ch.admit(copyBytes + len(a.content) + a.bodyAt + headerBytes*len(m.Headers))
+	if err != nil {
+		return err
+	}
+	queues, err := 0, c.in.syncErr
+	if err == nil {
+		queues, err = routes.Publish(a.exchange, &m, p.done)
+	}
+	if errors.Is(err, bus.ErrNotFound) && predefined[a.exchange] != "" { // it is stored with its first binding
+		err = nil
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	switch {
+	case queues > 0:
+		p.addCopies(queues - 1)
+		return nil
+	case err == nil && a.mandatory:
+		c.out.sendContent(ch.id, &wire.Method{
+			ID: wire.BasicReturn, Code: wire.NoRoute, Text: wire.NoRoute.Name(), Exchange: a.exchange, Key: a.key,
+		}, &properties, m.Body)
+	case err != nil && refusal(err).Code.ClosesChannel() && (p.number == 0 || !errors.Is(err, bus.ErrLimit)):
+		if p.number != 0 {
+			ch.confirms.retract()
+		}
+		p.end()
+		return err
+	}
+	p.complete(err)
+	return nil
+}
+
+// admit waits for request memory.
+func (ch *channel) admit(bytes int) (*publication, error) {
+	c, memory := ch.c, &ch.c.s.deps.Gateway.Memory
+	p := &publication{ch: ch, bytes: bytes, charge: memory.Charge(int64(bytes))}
+	if err := memory.Acquire(c.Scope, p.charge); err != nil {
+		return nil, err
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.storingBytes += bytes
+	ch.storing++
+	if ch.confirming {
+		p.number = ch.confirms.add()
+	}
+	return p, nil
+}
+
+func (p *publication) addCopies(n int) {
+	if p.bytes > 0 {
+		p.bytes += n * copyBytes
+		p.ch.c.storingBytes += n * copyBytes
+	}
+}
+
+func (p *publication) done(err error) {
+	p.ch.c.mu.Lock()
+	defer p.ch.c.mu.Unlock()
+	p.complete(err)
+}
+
+// complete records the outcome. c.mu is held.
+func (p *publication) complete(err error) {
+	ch, c := p.ch, p.ch.c
+	p.end()
+	result := stored
+	if err == nil {
+		c.Counters.MessagesIn.Add(1)
+	} else {
+		result = failed
+		c.Counters.Errors.Add(1)
+		c.s.warn("failed to store an AMQP message", "client", c.Peer().Addr, "error", err)
+	}
+	if p.number == 0 {
+		if err != nil { // there is no other way to tell the client
+			c.lost = wire.Errorf(wire.InternalError, "a message may not have been stored: %v", err)
+			c.endLocked(c.lost)
+		}
+		return
+	}
+	ch.confirms.complete(p.number, result)
+	if !ch.listed {
+		ch.listed = true
+		c.out.confirming = append(c.out.confirming, ch)
+		c.out.wake.Signal()
+	}
+}
+
+// end gives the message's memory back. c.mu is held.
+func (p *publication) end() {
+	ch, c := p.ch, p.ch.c
+	c.s.deps.Gateway.Memory.Release(p.charge)
+	wasFull := c.storingBytes >= storingBytesMax
+	c.storingBytes -= p.bytes
+	p.bytes = 0
+	ch.storing--
+	if wasFull || ch.storing == 0 {
+		c.changed.Broadcast()
+	}
+}
+
+// reportOutcomes queues the confirms whose turn has come. c.mu is held.
+func (ch *channel) reportOutcomes() {
+	for last, count, result := ch.confirms.next(); count > 0; last, count, result = ch.confirms.next() {
+		m := wire.Method{ID: wire.BasicAck, Tag: last, Multiple: count > 1}
+		if result == failed {
+			m.ID = wire.BasicNack
+		}
+		ch.c.out.send(ch.id, &m)
+	}
+}

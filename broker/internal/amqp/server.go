@@ -1,0 +1,124 @@
+// Package amqp serves AMQP 0-9-1 on the queues and routing exchanges of package bus. The broker that accepts a
+// connection serves it, and stores nothing of its own.
+//
+// A connection has a task that reads and executes methods in order, and one that writes. Publishing and acknowledging
+// do not wait; every other method first waits for those of its channel. Each consumer has a task that receives.
+// What a channel owes its client is kept without I/O, in ledger.go.
+//
+// One mutex guards a connection with its channels and consumers. It comes before that of bus.Leases.
+package amqp
+
+import (
+	"errors"
+	"time"
+
+	"github.com/weirmq/weir/broker/internal/bus"
+	"github.com/weirmq/weir/broker/internal/clientmem"
+	"github.com/weirmq/weir/broker/internal/forward"
+	"github.com/weirmq/weir/broker/internal/frontend"
+	"github.com/weirmq/weir/broker/internal/queueing"
+	"github.com/weirmq/weir/broker/internal/stats"
+	"github.com/weirmq/weir/host"
+	wire "github.com/weirmq/weir/internal/amqpwire"
+	"github.com/weirmq/weir/internal/backoff"
+)
+
+const (
+	// connBytes is the memory of an idle connection: the stacks of its two tasks, and the conn.
+	connBytes = 24 << 10
+	// deliveryBytesMax bounds what waits to be written to all consumers.
+	deliveryBytesMax = 512 << 20
+)
+
+// Deps are the parts of the broker that a Server uses.
+type Deps struct {
+	Gateway      *frontend.Gateway
+	Forwarder    *forward.Forwarder
+	Bus          *bus.Bus
+	ClientMemory *clientmem.Pool
+}
+
+// Server is one broker's AMQP front end.
+type Server struct {
+	deps      Deps
+	h         host.Host
+	listeners []frontend.Listener
+
+	state      clientmem.Share // read buffers, channels, consumers and messages that are still arriving
+	deliveries clientmem.Share // write buffers and unacknowledged deliveries
+	warnings   stats.LogLimiter
+}
+
+// NewServer returns a Server that is off without listeners.
+func NewServer(deps Deps, listeners []frontend.Listener) *Server {
+	return &Server{
+		deps: deps, h: deps.Gateway.Supervisor.Host, listeners: listeners,
+		state:      deps.ClientMemory.Share(clientmem.Subscriptions, 0),
+		deliveries: deps.ClientMemory.Share(clientmem.Deliveries, deliveryBytesMax),
+		warnings:   stats.LogLimiter{Lines: 10, Interval: 10 * time.Second},
+	}
+}
+
+// Listen implements frontend.Frontend.
+func (s *Server) Listen() error {
+	protocol := frontend.Protocol{Name: "AMQP", ConnBytes: connBytes, Serve: s.serve}
+	for _, l := range s.listeners {
+		if _, err := s.deps.Gateway.Bind(protocol, l, "--amqp-listen"); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Start implements frontend.Frontend.
+func (s *Server) Start() {}
+
+func (s *Server) root() *host.Scope { return s.deps.Gateway.Supervisor.Root }
+
+func (s *Server) draining() bool { return s.deps.Gateway.Supervisor.Draining() }
+
+// crowded reports whether consumers must make do with one message at a time. They leave half of the memory that is
+// free to publishers and new channels.
+func (s *Server) crowded() bool { return !s.deliveries.Fits(s.deliveries.Limit() / 2) }
+
+func (s *Server) warn(message string, args ...any) {
+	if suppressed, ok := s.warnings.Admit(s.h.Now()); ok {
+		s.h.Log().Warn(message, append(args, "suppressed", suppressed)...)
+	}
+}
+
+func retryDelays() backoff.Exponential {
+	return backoff.Exponential{Min: 10 * time.Millisecond, Max: time.Second}
+}
+
+// codes turn the errors of package bus into reply codes. The first match counts.
+var codes = []struct {
+	err  error
+	code wire.Code
+}{
+	{bus.ErrNotFound, wire.NotFound}, {bus.ErrDenied, wire.AccessRefused},
+	{queueing.ErrInternalExchange, wire.AccessRefused}, {bus.ErrThrottled, wire.ResourceError},
+	{bus.ErrInvalid, wire.PreconditionFailed}, {bus.ErrConflict, wire.PreconditionFailed},
+	{bus.ErrLimit, wire.PreconditionFailed}, {bus.ErrTooLarge, wire.PreconditionFailed},
+}
+
+// refusal returns what to tell a client. An error without a code closes the connection, so that the client reconnects.
+func refusal(err error) *wire.Error {
+	if known, ok := errors.AsType[*wire.Error](err); ok {
+		return known
+	}
+	for _, c := range codes {
+		if errors.Is(err, c.err) {
+			return &wire.Error{Code: c.code, Reason: err.Error()}
+		}
+	}
+	return &wire.Error{Code: wire.InternalError, Reason: err.Error()}
+}
+
+func unsupported(feature string) error {
+	return wire.Errorf(wire.NotImplemented, "%s is not supported", feature)
+}
+
+func precondition(format string, args ...any) error {
+	return wire.Errorf(wire.PreconditionFailed, format, args...)
+}

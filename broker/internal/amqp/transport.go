@@ -1,0 +1,248 @@
+package amqp
+
+import (
+	"time"
+
+	"github.com/weirmq/weir/host"
+	wire "github.com/weirmq/weir/internal/amqpwire"
+)
+
+const (
+	// The read buffer grows from readBytesMin to readBytesMax while reads fill it, and beyond for a larger frame.
+	readBytesMin = 1 << 10
+	readBytesMax = 64 << 10
+	// outputBytesMax is how much may wait to be written before consumers pause. With so many bytes of replies, reading
+	// does. They count apart, because a client may publish before it reads its deliveries.
+	outputBytesMax = 1 << 20
+	// stallTimeout is how long a client may leave a write unread.
+	stallTimeout = 2 * time.Minute
+	// bufferIdle is for how long a connection keeps its write buffers.
+	bufferIdle = time.Second
+)
+
+var (
+	errSilent       = wire.Errorf(wire.ConnectionForced, "missed heartbeats from the client")
+	errStalled      = wire.Errorf(wire.ConnectionForced, "the client does not read what it is sent")
+	errLoginExpired = wire.Errorf(wire.AccessRefused, "the token has expired; connect with a new one")
+)
+
+// input reads frames. It belongs to the reading task.
+type input struct {
+	c              *conn
+	buffer, unread []byte
+	filled         bool      // the latest read filled the buffer
+	limit          host.Time // by when the handshake must be over; 0 after it
+	// synced says that bus.Routes.Sync has run, with syncErr, since the latest bytes arrived.
+	synced  bool
+	syncErr error
+}
+
+// peek returns the next n bytes.
+func (in *input) peek(n int) ([]byte, error) {
+	for len(in.unread) < n {
+		if err := in.makeRoom(n); err != nil {
+			return nil, err
+		}
+		deadline := in.limit
+		if deadline == 0 && in.c.heartbeat > 0 {
+			deadline = in.c.s.h.Now().Add(2 * in.c.heartbeat)
+		}
+		in.c.setReadDeadline(deadline)
+		got, err := in.c.Read(in.buffer[len(in.unread):])
+		if got == 0 && err != nil {
+			return nil, err
+		}
+		in.unread = in.buffer[:len(in.unread)+got]
+		in.filled, in.synced = len(in.unread) == len(in.buffer), false
+	}
+	return in.unread[:n], nil
+}
+
+// makeRoom moves the unread bytes to the start of a buffer of at least n bytes.
+func (in *input) makeRoom(n int) error {
+	size := max(n, len(in.buffer), readBytesMin)
+	if in.filled && size < readBytesMax && !in.c.s.crowded() {
+		size = min(4*size, readBytesMax)
+	}
+	if size > len(in.buffer) {
+		if err := in.c.reserve(size - len(in.buffer)); err != nil {
+			return err
+		}
+		in.buffer = make([]byte, size)
+	}
+	in.unread = in.buffer[:copy(in.buffer, in.unread)]
+	return nil
+}
+
+// next returns a frame that is valid until the next call.
+func (in *input) next() (wire.Frame, error) {
+	prefix, err := in.peek(wire.PrefixBytes)
+	if err != nil {
+		return wire.Frame{}, err
+	}
+	size := wire.FrameSize(prefix)
+	if size > int64(in.c.frameMax+wire.FrameOverhead) { // some clients do not count the overhead, which RabbitMQ allows
+		return wire.Frame{}, wire.Errorf(wire.FrameError, "the frame has %d bytes, and the limit is %d", size, in.c.frameMax)
+	}
+	p, err := in.peek(int(size))
+	if err != nil {
+		return wire.Frame{}, err
+	}
+	in.unread = in.unread[size:]
+	return wire.DecodeFrame(p)
+}
+
+// awaitCloseOK reads until the client agrees to close, or a time passes. Closing with unread input resets the
+// connection, and a client that is still sending would then never read why.
+func (in *input) awaitCloseOK(until host.Time) {
+	in.limit = until
+	in.c.SetDeadlines(until, until)
+	for {
+		f, err := in.next()
+		if err != nil {
+			break
+		}
+		var m wire.Method
+		if f.Type == wire.FrameMethod && m.Decode(f.Payload) == nil && m.ID == wire.ConnectionCloseOK {
+			return
+		}
+	}
+	for len(in.buffer) > 0 { // the frames are out of step
+		if _, err := in.c.Read(in.buffer); err != nil {
+			return
+		}
+	}
+}
+
+// output is what waits to be written. c.mu guards it.
+type output struct {
+	c          *conn
+	wake       host.Cond // of the writing task
+	frames     []byte
+	replies    int        // bytes of frames that are no deliveries
+	confirming []*channel // those with outcomes to report
+	charged    int        // to Server.deliveries
+	sealed     bool       // the last frame is queued
+	ended      bool       // the writing task has
+}
+
+// send queues a method.
+func (out *output) send(channel uint16, m *wire.Method) {
+	before := len(out.frames)
+	out.queue(m.Append(out.frames, channel))
+	out.replies += len(out.frames) - before
+}
+
+// sendContent queues a method with its message.
+func (out *output) sendContent(channel uint16, m *wire.Method, p *wire.Properties, body []byte) {
+	before := len(out.frames)
+	out.queue(wire.AppendContent(m.Append(out.frames, channel), channel, p, body, out.c.frameMax))
+	if m.ID != wire.BasicDeliver {
+		out.replies += len(out.frames) - before
+	}
+}
+
+// queue takes frames with more appended.
+func (out *output) queue(frames []byte) {
+	if !out.sealed {
+		out.charge(cap(frames) - cap(out.frames))
+		out.frames = frames
+		out.wake.Signal()
+	}
+}
+
+func (out *output) charge(bytes int) {
+	if bytes != 0 {
+		out.charged += bytes
+		out.c.s.deliveries.Add(int64(bytes))
+	}
+}
+
+// seal makes what is queued the last.
+func (out *output) seal() {
+	out.sealed = true
+	out.wake.Signal()
+}
+
+// run is the writing task.
+func (out *output) run(sc *host.Scope) {
+	c := out.c
+	var frames []byte
+	for {
+		frames = out.swap(sc, frames[:0])
+		if len(frames) == 0 {
+			break
+		}
+		if _, err := c.Write(frames); err != nil {
+			c.writeFailed(err)
+			break
+		}
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	out.frames, out.replies, out.sealed, out.ended = nil, 0, true, true
+	out.charge(-out.charged)
+	c.changed.Broadcast()
+}
+
+// swap waits for frames, and returns them in exchange for an empty buffer. It returns none at the end.
+func (out *output) swap(sc *host.Scope, spare []byte) []byte {
+	c := out.c
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	wroteAt := c.s.h.Now()
+	for now := wroteAt; sc.Err() == nil; now = c.s.h.Now() {
+		out.reportOutcomes()
+		if c.loginUntil != 0 && now >= c.loginUntil {
+			c.loginUntil = 0
+			c.endLocked(errLoginExpired)
+		}
+		if c.heartbeat > 0 && len(out.frames) == 0 && now.Sub(wroteAt) >= c.heartbeat/2 {
+			out.queue(wire.Frame{Type: wire.FrameHeartbeat}.Append(out.frames))
+		}
+		if len(out.frames) > 0 || out.sealed {
+			frames := out.frames
+			out.frames, out.replies = spare, 0
+			c.writeDeadline = now.Add(stallTimeout)
+			c.SetDeadlines(c.readDeadline, c.writeDeadline)
+			c.changed.Broadcast()
+			return frames
+		}
+		if now.Sub(wroteAt) >= bufferIdle {
+			out.charge(-out.charged)
+			out.frames, spare = nil, nil
+		}
+		_ = out.wake.Wait(sc, out.nextChore(wroteAt)) // the loop tests every reason
+	}
+	return nil
+}
+
+// nextChore returns when an idle writer has to act, or 0.
+func (out *output) nextChore(wroteAt host.Time) host.Time {
+	at := out.c.loginUntil
+	if out.charged > 0 {
+		at = earlier(at, wroteAt.Add(bufferIdle))
+	}
+	if out.c.heartbeat > 0 {
+		at = earlier(at, wroteAt.Add(out.c.heartbeat/2))
+	}
+	return at
+}
+
+// earlier takes 0 for never.
+func earlier(a, b host.Time) host.Time {
+	if a == 0 {
+		return b
+	}
+	return min(a, b)
+}
+
+// reportOutcomes runs as late as possible, so that one confirm covers many messages.
+func (out *output) reportOutcomes() {
+	for _, ch := range out.confirming {
+		ch.reportOutcomes()
+		ch.listed = false
+	}
+	clear(out.confirming)
+	out.confirming = out.confirming[:0]
+}

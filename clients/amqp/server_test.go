@@ -1,0 +1,256 @@
+//go:build integration
+
+package amqp
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	amqp "github.com/rabbitmq/amqp091-go"
+
+	"github.com/weirmq/weir/internal/harness/launch"
+	"github.com/weirmq/weir/internal/security/tlsnet/tlstest"
+)
+
+// patience bounds every wait, far above what a healthy run needs.
+const patience = time.Minute
+
+var (
+	program string
+	peer    = flag.String("peer", "", "host:port of an empty RabbitMQ, to compare its behavior")
+)
+
+func TestMain(m *testing.M) { os.Exit(launch.WithWeir("../..", &program, m.Run)) }
+
+// server is a weir process. It keeps its data over a restart.
+type server struct {
+	launch.Server
+	t           *testing.T
+	args        []string
+	kafka, amqp string
+	log         launch.Output
+}
+
+func startServer(t *testing.T, options string, args ...string) *server {
+	s := &server{t: t, args: append([]string{
+		"server", "--listen", "127.0.0.1:0", "--http", "", "--data", filepath.Join(t.TempDir(), "data"),
+		"--memory", "256MiB", "--wal-size", "64MiB", "--amqp-listen", "127.0.0.1:0" + options,
+	}, args...)}
+	t.Cleanup(func() {
+		s.Kill()
+		if t.Failed() {
+			t.Logf("the server's log:\n%s", s.log.All())
+		}
+	})
+	s.start()
+	return s
+}
+
+// startServerOrPeer returns an address.
+func startServerOrPeer(t *testing.T) string {
+	t.Parallel()
+	if *peer != "" {
+		return *peer
+	}
+	return startServer(t, "").amqp
+}
+
+func (s *server) start() {
+	cmd := exec.Command(program, s.args...)
+	cmd.Stderr = &s.log
+	var err error
+	s.kafka, err = s.Start(cmd, launch.WeirReady, patience)
+	check(s.t, err)
+	s.amqp = regexp.MustCompile(`weir listening: amqp (\S+)`).FindStringSubmatch(s.Output.Current())[1]
+}
+
+func (s *server) weir(stdin, args string) string {
+	s.t.Helper()
+	return run(s.t, stdin, append(append([]string{program}, strings.Fields(args)...), "--broker", s.kafka)...)
+}
+
+// run returns what a command prints.
+func run(t *testing.T, stdin string, command ...string) string {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), 4*patience)
+	defer cancel()
+	cmd := exec.CommandContext(ctx, command[0], command[1:]...)
+	var stderr strings.Builder
+	cmd.Stdin, cmd.Stderr, cmd.WaitDelay = strings.NewReader(stdin), &stderr, time.Second
+	out, err := cmd.Output()
+	if err != nil {
+		t.Fatalf("%s: %v\n%s%s", strings.Join(command, " "), err, out, &stderr)
+	}
+	return string(out)
+}
+
+func check(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// equal compares how values print.
+func equal(t *testing.T, want string, got ...any) {
+	t.Helper()
+	if text := strings.TrimSpace(fmt.Sprintln(got...)); text != want {
+		t.Fatalf("got %.900q, want %.900q", text, want)
+	}
+}
+
+// codeOf returns 0 for no error.
+func codeOf(err error) int {
+	if refusal, ok := errors.AsType[*amqp.Error](err); ok {
+		return refusal.Code
+	}
+	if err != nil {
+		return -1
+	}
+	return 0
+}
+
+func next[T any](t *testing.T, from <-chan T) (v T) {
+	t.Helper()
+	select {
+	case v = <-from:
+	case <-time.After(patience):
+		t.Fatal("nothing arrived")
+	}
+	return v
+}
+
+func eventually(t *testing.T, what string, done func() bool) {
+	t.Helper()
+	for deadline := time.Now().Add(patience); !done(); time.Sleep(50 * time.Millisecond) {
+		if time.Now().After(deadline) {
+			t.Fatalf("timed out waiting until %s", what)
+		}
+	}
+}
+
+func TestPika(t *testing.T) {
+	equal(t, "unroutable\nb'21' {'n': 7, 's': 'text'}\nb'42' id-1\n404", run(t, "", "python3", "testdata/rpc.py",
+		startServerOrPeer(t)))
+}
+
+func TestCelery(t *testing.T) {
+	equal(t, "sum 5\nretries 2\nscheduled 3\nlate True True\nping [{'w@test': {'ok': 'pong'}}]\n"+
+		"revoked TaskRevokedError\nevents True", run(t, "", "python3", "testdata/tasks.py", startServerOrPeer(t)))
+}
+
+func TestAKillKeepsMessagesAndEndsExclusiveQueues(t *testing.T) {
+	t.Parallel()
+	s := startServer(t, "")
+	c := dial(t, s.amqp)
+	c.declare("jobs", nil)
+	c.bind("jobs", "amq.topic", "job.#")
+	_, err := c.QueueDeclare("private", false, false, true, false, nil)
+	check(t, err)
+	c.publish("amq.topic", "job.a", "done", "kept")
+	check(t, c.get("jobs").Ack(false))
+	equal(t, "1", c.ready("jobs"))
+	s.Kill()
+	s.start()
+	eventually(t, "the exclusive queue is gone", func() bool {
+		return !strings.Contains(s.weir("", "topic list"), "private")
+	})
+	c = dial(t, s.amqp)
+	c.publish("amq.topic", "job.b", "new")
+	equal(t, "[kept new]", c.drain("jobs"))
+}
+
+func TestKafkaSharesTheRecords(t *testing.T) {
+	t.Parallel()
+	s := startServer(t, "")
+	s.weir("", "topic create events --partitions 1")
+	s.weir("from Kafka\n", "produce events -k key")
+	c := dial(t, s.amqp)
+	c.declare("events", nil)
+	c.bind("events", "amq.fanout", "")
+	c.publish("amq.fanout", "a.b", "from AMQP")
+	first := c.get("events")
+	equal(t, "from Kafka events 2", string(first.Body), first.RoutingKey, first.DeliveryMode)
+	equal(t, "[from AMQP]", c.drain("events"))
+	_, err := c.QueueDelete("events", false, false, false)
+	equal(t, "406", codeOf(err))
+	equal(t, "key=from Kafka\na.b=from AMQP", s.weir("", "consume events -e -K ="))
+}
+
+func TestLoginOverTLS(t *testing.T) {
+	t.Parallel()
+	files := tlstest.NewCA(t, "test").Issue("broker")
+	s := startServer(t, "?protocol=SASL_SSL&mechanisms=PLAIN&cert="+files.Cert+"&key="+files.Key,
+		"--acls", "--acl-super-users", "User:ANONYMOUS;User:ann")
+	s.weir("secret\n", "user set ann")
+	s.weir("secret\n", "user set bob")
+	authority, err := os.ReadFile(files.CA)
+	check(t, err)
+	config := &tls.Config{RootCAs: x509.NewCertPool()}
+	config.RootCAs.AppendCertsFromPEM(authority)
+	for login, want := range map[string]string{
+		"ann:wrong@%s/": "403", "ann:secret@%s/other": "530", "ann:secret@%s/": "0 0", "bob:secret@%s/": "0 403",
+	} {
+		conn, err := amqp.DialTLS("amqps://"+fmt.Sprintf(login, s.amqp), config)
+		if err != nil {
+			equal(t, want, codeOf(err))
+			continue
+		}
+		_, refused := open(t, conn).QueueDeclare("q", true, false, false, false, nil)
+		equal(t, want, 0, codeOf(refused))
+		check(t, conn.Close())
+	}
+}
+
+func TestMalformedInputDisturbsNobody(t *testing.T) {
+	t.Parallel()
+	s := startServer(t, "")
+	c := dial(t, s.amqp)
+	c.declare("q", nil)
+	const header = "AMQP\x00\x00\x09\x01"
+	for input, want := range map[string]string{
+		"GET / HTTP/1.1\r\n\r\n":                          header,
+		"AMQP\x03\x01\x00\x00":                            header,
+		header + "\x01\x00\x00\xff\xff\xff\xff":           "FRAME_ERROR",
+		header + "\x01\x00\x00\x00\x00\x00\x01\x00\x00":   "FRAME_ERROR",
+		header + "\x01\x00\x00\x00\x00\x00\x01\x00\xce":   "COMMAND_INVALID",
+		header + "\x03\x00\x05\x00\x00\x00\x01\x00\xce..": "COMMAND_INVALID",
+	} {
+		conn, err := net.Dial("tcp", s.amqp)
+		check(t, err)
+		check(t, conn.SetDeadline(time.Now().Add(patience)))
+		_, err = conn.Write([]byte(input))
+		check(t, err)
+		if got, _ := io.ReadAll(conn); !strings.Contains(string(got), want) { // a reset may follow
+			t.Errorf("%q got %q, want %q", input, got, want)
+		}
+		check(t, conn.Close())
+	}
+	c.publish("", "q", strings.Repeat("x", 1<<20))
+	equal(t, "1048576", len(c.get("q").Body))
+	for name, do := range map[string]func(client) error{
+		"406 size": func(c client) error { return c.send("", "q", amqp.Publishing{Body: make([]byte, 1<<20+1)}) },
+		"406 CC": func(c client) error {
+			return c.send("", "q", amqp.Publishing{Headers: amqp.Table{"CC": []any{"other"}}})
+		},
+		"406 length":   func(c client) error { return c.tryDeclare("limited", amqp.Table{"x-max-length": 1}) },
+		"406 headers":  func(c client) error { return c.declareExchange("x", "headers") },
+		"540 tx":       func(c client) error { return c.Tx() },
+		"540 exchange": func(c client) error { return c.ExchangeBind("amq.topic", "", "amq.direct", false, nil) },
+	} {
+		equal(t, name, codeOf(do(dial(t, s.amqp))), name[4:])
+	}
+}

@@ -1,0 +1,154 @@
+//go:build integration && kafka
+
+package messaging
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	amqp "github.com/rabbitmq/amqp091-go"
+
+	"github.com/weirmq/weir/internal/harness/launch"
+)
+
+var perfTestWarmUp = flag.Duration("perftest-warm-up", 30*time.Second, "how long PerfTest runs before it is measured")
+
+// startAMQP publishes to two queues at once, and has a publisher and a consumer of each on every node.
+func (f *flows) startAMQP() {
+	queues := []string{"left", "right"}
+	var ledgers []*ledger
+	for _, queue := range queues {
+		ch, err := dialAMQP(f.Nodes()[0].AMQP)
+		check(f.t, err)
+		_, err = ch.QueueDeclare(queue, true, false, false, false, nil)
+		check(f.t, errors.Join(err, ch.QueueBind(queue, "", "amq.fanout", false, nil), ch.conn.Close()))
+		l := newLedger(f.t, false, false)
+		f.ledgers["AMQP "+queue] = l
+		ledgers = append(ledgers, l)
+		for _, n := range f.Nodes() {
+			f.receivers.Go(func() {
+				for ; f.receiving.Err() == nil; time.Sleep(10 * sendInterval) {
+					f.consumeAMQP(n.AMQP, queue, l)
+				}
+			})
+		}
+	}
+	for _, n := range f.Nodes() {
+		var ch *amqpChannel
+		f.startSender(fmt.Sprint("amqp-", n.ID), func(message string) bool {
+			if ch == nil || ch.IsClosed() {
+				ch, _ = dialAMQP(n.AMQP) // the node may be down
+				return false
+			}
+			confirm, err := ch.PublishWithDeferredConfirm("amq.fanout", "", false, false, amqp.Publishing{Body: []byte(message)})
+			return err == nil && confirm.Wait()
+		}, ledgers...)
+	}
+}
+
+// amqpChannel is in confirm mode.
+type amqpChannel struct {
+	*amqp.Channel
+	conn *amqp.Connection
+}
+
+func dialAMQP(addr string) (*amqpChannel, error) {
+	conn, err := amqp.Dial("amqp://" + addr)
+	if err != nil {
+		return nil, err
+	}
+	ch, err := conn.Channel()
+	if err != nil {
+		return nil, err
+	}
+	return &amqpChannel{ch, conn}, ch.Confirm(false)
+}
+
+// consumeAMQP returns when its connection ends. A reply on the channel shows that an acknowledgement is durable.
+func (f *flows) consumeAMQP(addr, queue string, l *ledger) {
+	ch, err := dialAMQP(addr)
+	if err != nil {
+		return
+	}
+	defer context.AfterFunc(f.receiving, func() { _ = ch.conn.Close() })()
+	if ch.Qos(10, 0, false) != nil {
+		return
+	}
+	deliveries, err := ch.Consume(queue, "", false, false, false, false, nil)
+	if err != nil {
+		return
+	}
+	for d := range deliveries {
+		l.receive(string(d.Body))
+		if d.Ack(false) == nil && ch.Flow(true) == nil {
+			l.noteDeleted(string(d.Body))
+		}
+	}
+}
+
+// BenchmarkAMQP runs PerfTest on one durable queue, which is a quorum queue in RabbitMQ, and counts what it consumes.
+func BenchmarkAMQP(b *testing.B) {
+	b.Run("weir", func(b *testing.B) { measurePerfTest(b, startWeir(b, "AMQP")) })
+	b.Run("rabbitmq", func(b *testing.B) { measurePerfTest(b, startRabbitMQ(b)) })
+}
+
+// receivedRate is in each line that PerfTest prints for a second.
+var receivedRate = regexp.MustCompile(`time:? [\d.]+ ?s,.* received: (\d+) msg/s`)
+
+func measurePerfTest(b *testing.B, s server) {
+	warm := int(perfTestWarmUp.Seconds())
+	before := cpuTime(b, s.pid)
+	out, err := launch.Java([]string{"-Xms512m", "-Xmx512m", "-XX:+UseSerialGC"}, binDir+"/perftest", "warn",
+		"com.rabbitmq.perf.PerfTest", "--uri", "amqp://guest:guest@"+s.addr, "--quorum-queue", "--queue", "bench",
+		"--size", strconv.Itoa(messageBytes), "--confirm", "500", "--qos", "500",
+		"--time", strconv.Itoa(warm+int(window.Seconds()))).CombinedOutput()
+	seconds := receivedRate.FindAllSubmatch(out, -1)
+	if err != nil || len(seconds) <= warm {
+		b.Fatalf("PerfTest: %v\n%s", err, out)
+	}
+	var all, measured float64
+	for i, line := range seconds {
+		rate, _ := strconv.ParseFloat(string(line[1]), 64) // it is digits
+		all += rate
+		if i >= warm {
+			measured += rate
+		}
+	}
+	b.ReportMetric(0, "ns/op")
+	b.ReportMetric(measured/float64(len(seconds)-warm), "messages/s")
+	b.ReportMetric(float64((cpuTime(b, s.pid)-before).Microseconds())/all, "server-cpu-µs/message")
+}
+
+// startRabbitMQ keeps every listener of the server and of Erlang's port mapper on the loopback interface.
+func startRabbitMQ(t testing.TB) server {
+	prefix, err := filepath.Abs(binDir + "/rabbitmq")
+	check(t, err)
+	mapper := startServer(t, func(host, port string) *exec.Cmd {
+		return exec.Command(prefix+"/bin/epmd", "-address", host, "-port", port)
+	})
+	distribution, err := launch.FreeAddr()
+	check(t, err)
+	portOf := func(addr string) string { return addr[strings.LastIndexByte(addr, ':')+1:] }
+	return startServer(t, func(host, port string) *exec.Cmd {
+		dir := t.TempDir()
+		cmd := exec.Command(prefix + "/bin/rabbitmq-server")
+		cmd.Env = append(os.Environ(), "PATH="+prefix+"/bin:"+os.Getenv("PATH"), "HOME="+dir,
+			"ERL_EPMD_ADDRESS="+host, "ERL_EPMD_PORT="+portOf(mapper.addr), "RABBITMQ_DIST_PORT="+portOf(distribution),
+			"ERL_AFLAGS=-kernel inet_dist_use_interface {127,0,0,1}", "RABBITMQ_NODENAME=peer@localhost",
+			"RABBITMQ_MNESIA_BASE="+dir, "RABBITMQ_LOG_BASE="+dir,
+			"RUNNING_UNDER_SYSTEMD=true", // the script then becomes the server, instead of starting a child
+			"RABBITMQ_CONFIG_FILE="+writeConfig(t, fmt.Sprintf(
+				"listeners.tcp.default = %[1]s:%[2]s\ndistribution.listener.interface = %[1]s\n", host, port)))
+		return cmd
+	})
+}

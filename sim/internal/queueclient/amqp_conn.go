@@ -1,0 +1,165 @@
+package queueclient
+
+import (
+	"io"
+	"slices"
+	"time"
+
+	"github.com/weirmq/weir/host"
+	wire "github.com/weirmq/weir/internal/amqpwire"
+)
+
+// AMQPPort is the port on which every broker listens.
+const AMQPPort = "5672"
+
+const (
+	amqpChannel = 1
+	// amqpHeartbeat, in seconds, ends the connections of clients that have vanished. The clients send no heartbeats, so
+	// it also ends those that they leave idle.
+	amqpHeartbeat = 4
+)
+
+// AMQPClient is a Client whose connection speaks AMQP, with one channel in confirm mode. After any failure it hangs up.
+type AMQPClient struct {
+	*Client
+	open      bool          // the channel is
+	published uint64        // on it
+	inbox     []amqpMessage // that arrived while the client waited for something else
+}
+
+// amqpMessage is a method, with its body if it has one.
+type amqpMessage struct {
+	wire.Method
+	body []byte
+}
+
+// NewAMQPClient returns a client that begins at the n-th broker. The caller sets its Task.
+func (r *Run) NewAMQPClient(n int) *AMQPClient { return &AMQPClient{Client: r.NewClient(n)} }
+
+// Close hangs up without a word.
+func (c *AMQPClient) Close() {
+	c.Client.Close()
+	c.open, c.published, c.inbox = false, 0, nil
+}
+
+// fail hangs up, so that the next connection goes to another broker.
+func (c *AMQPClient) fail() bool {
+	c.Close()
+	c.broker++
+	return false
+}
+
+// dial opens a connection and its channel, unless the client has them.
+func (c *AMQPClient) dial() bool {
+	if c.open {
+		return true
+	}
+	if !c.connect(AMQPPort) {
+		return false
+	}
+	tune := wire.Method{ID: wire.ConnectionTuneOK, FrameMax: wire.FrameMin, Heartbeat: amqpHeartbeat}
+	c.open = c.write([]byte(wire.ProtocolHeader)) && c.await(wire.ConnectionStart) != nil &&
+		c.post(wire.Method{ID: wire.ConnectionStartOK, Text: "PLAIN"}) && c.await(wire.ConnectionTune) != nil &&
+		c.post(tune) && c.call(wire.Method{ID: wire.ConnectionOpen, Text: "/"}) != nil &&
+		c.call(wire.Method{ID: wire.ChannelOpen}) != nil && c.call(wire.Method{ID: wire.ConfirmSelect}) != nil
+	if c.open {
+		c.w.Responded(200, nil)
+	}
+	return c.open
+}
+
+func (c *AMQPClient) write(frames []byte) bool {
+	if c.conn == nil {
+		return false
+	}
+	c.conn.SetDeadlines(0, c.Host.Now().Add(c.Patience))
+	_, err := c.conn.Write(frames)
+	return err == nil || c.fail()
+}
+
+// post sends a method without waiting.
+func (c *AMQPClient) post(m wire.Method) bool {
+	if m.ID < wire.ChannelOpen {
+		return c.write(m.Append(nil, 0))
+	}
+	return c.write(m.Append(nil, amqpChannel))
+}
+
+// call returns the response to a request, which has the next id, or nil.
+func (c *AMQPClient) call(m wire.Method) *amqpMessage {
+	if !c.post(m) {
+		return nil
+	}
+	return c.await(m.ID + 1)
+}
+
+// await returns the next of some methods, or nil. It keeps the deliveries that it passes.
+func (c *AMQPClient) await(ids ...wire.MethodID) *amqpMessage {
+	for until := c.Host.Now().Add(c.Patience); ; {
+		m := c.read(until)
+		switch {
+		case m == nil:
+		case slices.Contains(ids, m.ID):
+			return m
+		case m.ID == wire.BasicDeliver:
+			c.inbox = append(c.inbox, *m)
+			continue
+		case m.ID == wire.ConnectionClose && m.Code == wire.NotAllowed: // the feature level is too low
+			c.w.Responded(503, []byte(m.Text))
+		case m.ID != wire.ConnectionClose || m.Code != wire.ConnectionForced && m.Code != wire.InternalError:
+			c.w.Fail("%s sent the AMQP method %x with %q, instead of one of %x", c.addr, m.ID, m.Text, ids)
+		}
+		c.fail()
+		return nil
+	}
+}
+
+// read returns the next method with its body, or nil.
+func (c *AMQPClient) read(until host.Time) *amqpMessage {
+	var m amqpMessage
+	c.conn.SetDeadlines(until, until)
+	for missing := -1; missing != 0; { // bytes of the body; -1 until that is known
+		f, err := c.readFrame()
+		if err != nil {
+			return nil
+		}
+		switch f.Type {
+		case wire.FrameMethod:
+			err = m.Decode(f.Payload)
+			if !slices.Contains([]wire.MethodID{wire.BasicDeliver, wire.BasicGetOK, wire.BasicReturn}, m.ID) {
+				missing = 0
+			}
+		case wire.FrameHeader:
+			var size uint64
+			size, _, err = wire.DecodeHeader(f.Payload)
+			missing = int(size)
+		case wire.FrameBody:
+			m.body = append(m.body, f.Payload...)
+			missing -= len(f.Payload)
+		}
+		if err != nil {
+			c.w.Fail("%s sent a malformed AMQP frame: %w", c.addr, err)
+			return nil
+		}
+	}
+	return &m
+}
+
+func (c *AMQPClient) readFrame() (wire.Frame, error) {
+	p := make([]byte, wire.PrefixBytes)
+	if _, err := io.ReadFull(c.conn, p); err != nil {
+		return wire.Frame{}, err
+	}
+	p = append(p, make([]byte, wire.FrameSize(p)-wire.PrefixBytes)...)
+	if _, err := io.ReadFull(c.conn, p[wire.PrefixBytes:]); err != nil {
+		return wire.Frame{}, err
+	}
+	return wire.DecodeFrame(p)
+}
+
+// sync reports whether the channel is open, and has stored all that was sent on it.
+func (c *AMQPClient) sync() bool {
+	return c.call(wire.Method{ID: wire.ChannelFlow, Active: true}) != nil
+}
+
+func (c *AMQPClient) pause(d time.Duration) { _ = c.Host.Sleep(c.Scope, d) } // the next call fails too

@@ -1,0 +1,151 @@
+package workload
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/weirmq/weir/broker"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/node"
+	"github.com/weirmq/weir/sim/internal/queueclient"
+)
+
+// The roles of the AMQP workload, whose clients are in package queueclient.
+const (
+	RoleAMQPPublisher Role = "amqp-publisher"
+	RoleAMQPConsumer  Role = "amqp-consumer"
+)
+
+// The operations of the AMQP workload. They are stored in plans, and Pick decides their details.
+const (
+	OpAMQPPublish   OpKind = "amqp-publish"
+	OpAMQPConsume   OpKind = "amqp-consume"
+	OpAMQPExclusive OpKind = "amqp-exclusive" // declares an exclusive queue, and publishes to it through another broker
+)
+
+func amqpFeature() *feature {
+	return &feature{
+		name:  "amqp",
+		roles: []Role{RoleAMQPPublisher, RoleAMQPConsumer},
+		ops:   []OpKind{OpAMQPPublish, OpAMQPConsume, OpAMQPExclusive},
+		work:  []string{queueclient.WorkAMQPFannedOut, queueclient.WorkAMQPMultiple, queueclient.WorkAMQPExclusive},
+
+		drawClients: drawAMQPClients, drawOp: (*drawer).amqpOp, start: newAMQPRun,
+	}
+}
+
+func drawAMQPClients(rng *rand.Rand, _ *Settings) (clients []Client) {
+	if rng.IntN(3) > 0 {
+		return nil
+	}
+	for i, role := range []Role{RoleAMQPPublisher, RoleAMQPPublisher, RoleAMQPConsumer, RoleAMQPConsumer} {
+		clients = append(clients, Client{
+			ID: 141 + int32(i), Role: role, Machine: coreClients, Think: 350 * time.Millisecond, Hasty: rng.IntN(4) / 3,
+		})
+	}
+	return clients
+}
+
+func (d *drawer) amqpOp() Op {
+	op := Op{Kind: OpAMQPConsume, Patience: d.patience(), Pick: d.rng.Uint64()}
+	if d.c.Role == RoleAMQPPublisher {
+		op.Kind = pick(d.rng, OpAMQPPublish, OpAMQPPublish, OpAMQPPublish, OpAMQPExclusive)
+	}
+	return op
+}
+
+func (s *Settings) hasAMQP() bool { return len(s.clientsIn(RoleAMQPPublisher, RoleAMQPConsumer)) > 0 }
+
+// AMQPTopics returns the topics whose partitions a cluster run moves for its AMQP clients, if it has any.
+func (s *Settings) AMQPTopics() []string {
+	if !s.hasAMQP() {
+		return nil
+	}
+	return []string{queueclient.AMQPWork, queueclient.AMQPRetried, queueclient.AMQPDead}
+}
+
+// serveAMQP adds the listener, if the run has AMQP clients.
+func (s *Settings) serveAMQP(cfg *node.Config) {
+	if s.hasAMQP() {
+		cfg.Listeners.AMQP = []broker.Listener{{Listen: ":" + queueclient.AMQPPort}}
+	}
+}
+
+// amqpRun connects the AMQP clients with the run. They have a history of their own, for the checker of queues.
+type amqpRun struct {
+	world   queueRun
+	clients map[int32]*queueclient.AMQPClient
+}
+
+func newAMQPRun(c *Crowd) featureRun {
+	r := &amqpRun{world: queueRun{c: c}, clients: map[int32]*queueclient.AMQPClient{}}
+	r.world.queues = queueclient.NewAMQPRun(&r.world)
+	return r
+}
+
+func (r *amqpRun) client(a *actor, sc *host.Scope, rng *rand.Rand) *queueclient.AMQPClient {
+	if r.clients[a.id] == nil {
+		r.clients[a.id] = r.world.queues.NewAMQPClient(int(a.id))
+		a.c.history.Features.AMQP = r.world.queues.History()
+	}
+	k := r.clients[a.id]
+	k.Task = a.queueTask(sc, rng)
+	return k
+}
+
+func (r *amqpRun) do(a *actor, sc *host.Scope, op *Op) {
+	k := r.client(a, sc, op.choices())
+	switch op.Kind {
+	case OpAMQPPublish:
+		k.Publish()
+	case OpAMQPConsume:
+		k.Consume()
+	case OpAMQPExclusive:
+		k.UseExclusive()
+	}
+}
+
+// eventually repeats a step of a patient client until it succeeds, unless the cluster may lack the feature level.
+func (r *amqpRun) eventually(what string, step func(*queueclient.AMQPClient) error) error {
+	c := r.world.c
+	if !r.world.served {
+		return nil
+	}
+	return c.eventually(what, func(a *actor, sc *host.Scope) error {
+		k := r.client(a, sc, stream(c.plan.Seed, what, int32(a.seq)))
+		defer k.Close()
+		return step(k)
+	})
+}
+
+// settle leaves the connections of the other clients to their heartbeats.
+func (r *amqpRun) settle() error {
+	c := r.world.c
+	r.world.served = r.world.served || !c.mayLackFeatureLevel()
+	drain := func(k *queueclient.AMQPClient) error { return k.Drain(c.ClocksDelayDeletion()) }
+	if err := r.eventually("drain the AMQP queues", drain); err != nil {
+		return err
+	}
+	return c.eventually("delete the exclusive queues", requireNoExclusiveQueue)
+}
+
+// requireNoExclusiveQueue asks over Kafka, because a broker deletes an orphaned queue that an AMQP client names.
+func requireNoExclusiveQueue(a *actor, sc *host.Scope) error {
+	resp, err := a.wire.do(sc, &kmsg.MetadataRequest{Version: 10})
+	if err != nil {
+		return err
+	}
+	for _, t := range resp.(*kmsg.MetadataResponse).Topics {
+		if queueclient.IsExclusive(*t.Topic) {
+			return fmt.Errorf("%s has outlived its connection", *t.Topic)
+		}
+	}
+	return nil
+}
+
+func (r *amqpRun) readBack() error {
+	return r.eventually("look into the AMQP queues", (*queueclient.AMQPClient).ReadBack)
+}
