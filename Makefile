@@ -12,6 +12,8 @@ STARTS     ?= 5
 TRIES      ?= 200
 JEPSEN_TIME ?= 5m
 SOAK_TIME  ?= 30m
+VERSION    ?= $(shell sed -n 's/^const devVersion = "\(.*\)"/\1/p' cmd/weir/version.go)
+PLATFORMS  ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 
 VERSITYGW    := v1.8.0
 AZURITE      := 3.37.0
@@ -93,10 +95,10 @@ KUBERNETES_TOOLS  = bin/kube-apiserver bin/kube-controller-manager bin/etcd bin/
 INTEGRATION_TOOLS = bin/versitygw bin/azurite-blob bin/moto_server bin/prometheus bin/promtool $(KUBERNETES_TOOLS) chromium
 
 VERIFY = timed mutants verify-integration verify-kafka verify-ecosystem verify-sqs verify-rocketmq verify-messaging \
-	verify-crash verify-cluster verify-fuzz
+	verify-crash verify-cluster verify-fuzz verify-dist
 
 .DEFAULT_GOAL := help
-.PHONY: help build test race stalled sim sweep clusters mutants evidence report fuzz bench real jepsen integration clients tools lint vet generate clean
+.PHONY: help build dist test race stalled sim sweep clusters mutants evidence report fuzz bench real jepsen integration clients tools lint vet generate clean
 .PHONY: bench-rocketmq bench-transactions bench-messaging api-table reference overlay mutation soak stores aws kubernetes chromium smoke golangci apidiff baseline verify $(VERIFY)
 
 help: ## list these targets
@@ -105,6 +107,9 @@ help: ## list these targets
 # Stamped with the commit whatever GOFLAGS say: reports name it.
 build: ## build bin/weir
 	$(GO) build -buildvcs=auto -o bin/weir ./cmd/weir
+
+dist: ## build release archives and checksums in dist: make dist [VERSION=1.2.3] [PLATFORMS=linux/arm64]
+	@GO="$(GO)" .ci/dist "$(VERSION)" $(PLATFORMS)
 
 test: ## run the unit and simulation tests and the repository rules (needs only Go)
 	$(GO) test $(UNTIMED) ./...
@@ -238,6 +243,9 @@ verify-cluster: bin/versitygw ## verify: failover, partition moves and faults on
 
 verify-fuzz: ## verify: every fuzz target for 20 s, four at a time
 	@GO="$(GO)" FUZZJOBS=4 .ci/fuzz 20s
+
+verify-dist: dist ## verify: the tutorial, with a release archive and with go install from this Git repository
+	@GO="$(GO)" .ci/verify-dist
 
 integration: clients $(INTEGRATION_TOOLS) ## run all integration tests, short and long (needs root, micromamba and .ci/packages verify)
 	$(INTEGRATION) -p 2 -run $(INTEGRATION_TESTS) $(INTEGRATION_PKGS)
@@ -375,4 +383,4 @@ reference: ## regenerate the flag and metric tables in docs/reference
 	$(GO) test ./cmd/weir -run '^TestDocumented(Flags|Metrics)AreCurrent$$' -update-reference
 
 clean: ## remove build output
-	rm -rf bin
+	rm -rf bin dist

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -52,11 +53,12 @@ type tutorialShell struct {
 }
 
 // startTutorialShell starts a shell in an empty directory. Its servers use a free port and the smallest sizes.
+// WEIR_BIN names another binary to test.
 func startTutorialShell(t *testing.T) tutorialShell {
 	self, err := os.Executable()
 	require.NoError(t, err)
 	bin, addr := t.TempDir(), freeAddr(t)
-	require.NoError(t, os.Symlink(self, filepath.Join(bin, "weir")))
+	require.NoError(t, os.Symlink(cmp.Or(os.Getenv("WEIR_BIN"), self), filepath.Join(bin, "weir")))
 
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	cmd := exec.CommandContext(ctx, "sh")

@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"fmt"
+	"regexp"
 	"runtime"
 	"runtime/debug"
 	"strings"
@@ -11,10 +12,13 @@ import (
 )
 
 // devVersion is the release this source tree is on its way to.
-const devVersion = "0.1.0-dev"
+const devVersion = "0.3.0-dev"
 
 // stampedVersion and stampedCommit are set with -ldflags -X by builds that have no git history, such as the image's.
 var stampedVersion, stampedCommit string
+
+// pseudoVersion matches the time and commit that Go appends to the latest tag for a commit that has no tag itself.
+var pseudoVersion = regexp.MustCompile(`[.-][0-9]{14}-[0-9a-f]{12}`)
 
 var version, commit = buildVersion(debug.ReadBuildInfo())
 
@@ -38,7 +42,7 @@ func buildVersion(info *debug.BuildInfo, ok bool) (version, commit string) {
 				commit = s.Value
 			}
 		}
-		untaggedCheckout := commit != "" && strings.HasPrefix(info.Main.Version, "v0.0.0-")
+		untaggedCheckout := commit != "" && pseudoVersion.MatchString(info.Main.Version)
 		if info.Main.Version != "(devel)" && !untaggedCheckout {
 			version = info.Main.Version
 		}

@@ -1,7 +1,10 @@
 package main
 
 import (
+	"os"
 	"runtime/debug"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -15,6 +18,7 @@ func TestBuildVersion(t *testing.T) {
 		{pseudo, "", "", pseudo[1:]},
 		{"v1.2.3", revision, "", "1.2.3"},
 		{pseudo, revision, "", devVersion},
+		{"v0.2.1-0.20260101000000-0123456789ab+dirty", revision, "", devVersion},
 		{"(devel)", "", "", devVersion},
 		{"(devel)", "", "v2.0.0", "2.0.0"},
 	} {
@@ -25,4 +29,20 @@ func TestBuildVersion(t *testing.T) {
 		require.Equal(t, c.want, version, c)
 		require.Equal(t, c.revision[:min(12, len(c.revision))], commit, c)
 	}
+}
+
+// The upgrade tests, the API check, the changelog and the chart must agree on what is released.
+func TestEveryReleaseHasAVersionAndAChangelogEntry(t *testing.T) {
+	read := func(path string) string {
+		text, err := os.ReadFile("../../" + path)
+		require.NoError(t, err)
+		return string(text)
+	}
+	commits := submatches(`(?m)^(?:BASELINE|RELEASES) := (?:\$\(BASELINE\) )?(.*)`, read("Makefile"))
+	commits = strings.Fields(strings.Join(commits, " "))
+	slices.Reverse(commits)
+	changelog := read("CHANGELOG.md")
+	require.Equal(t, commits, submatches(`(?m)^## \d+\.\d+\.\d+ \([0-9-]{10}, commit (\w+)\)$`, changelog))
+	require.NotContains(t, changelog, "\n## "+strings.TrimSuffix(devVersion, "-dev")+" ", "raise devVersion")
+	require.Contains(t, read("deploy/helm/weir/Chart.yaml"), "\nappVersion: "+devVersion+"\n")
 }
