@@ -253,7 +253,7 @@ var libraries = map[string][]string{
 	},
 	"go.etcd.io/raft/v3": {"controller"},
 
-	"github.com/google/btree": {"broker/group"},
+	"github.com/google/btree": {"broker/group", "broker/internal/mqtt", "broker/internal/mqttsession"},
 
 	"github.com/twmb/franz-go/pkg/kmsg": {
 		"broker/internal/kafka", "sim/workload", "internal/harness/reference", "weirtest", "cmd/weir", "bench", "bench/bare",
@@ -294,12 +294,14 @@ var libraries = map[string][]string{
 // testLibraries says which packages' tests may import a library besides the
 // packages that import it in production. "*" is every package.
 var testLibraries = map[string][]string{
-	"github.com/stretchr/testify":       {"*"},
-	"pgregory.net/rapid":                {"*"},
-	"github.com/klauspost/compress":     {"broker", "broker/partition", "node", "sim/workload"},
-	"github.com/twmb/franz-go/pkg/kmsg": {"broker", "node", "broker/batch", "crashtest", "fsck", "jepsen"},
+	"github.com/stretchr/testify":   {"*"},
+	"pgregory.net/rapid":            {"*"},
+	"github.com/klauspost/compress": {"broker", "broker/partition", "node", "sim/workload"},
+	"github.com/twmb/franz-go/pkg/kmsg": {
+		"broker", "node", "broker/batch", "broker/internal/mqtt", "crashtest", "fsck", "jepsen",
+	},
 	"github.com/twmb/franz-go/pkg/kgo": {
-		"broker", "node", "sim/workload", "crashtest", "jepsen", "weirtest", "deploy/helm",
+		"broker", "broker/internal/forward", "node", "sim/workload", "crashtest", "jepsen", "weirtest", "deploy/helm",
 	},
 	"github.com/twmb/franz-go/pkg/kadm": {
 		"broker", "node", "sim/workload", "crashtest", "jepsen", "weirtest", "deploy/helm",

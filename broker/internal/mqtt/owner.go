@@ -3,6 +3,7 @@ package mqtt
 import (
 	"errors"
 	"maps"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -138,7 +139,11 @@ func (o *owner) maintain(sc *host.Scope) {
 		now := o.s.h.Now()
 		for _, p := range o.router.Open() {
 			p.Locked(func() {
-				maps.DeleteFunc(p.tickets, func(_ string, t ticket) bool { return now.Sub(t.at) > maintenanceInterval })
+				for _, key := range slices.Sorted(maps.Keys(p.tickets)) {
+					if now.Sub(p.tickets[key].at) > maintenanceInterval {
+						delete(p.tickets, key)
+					}
+				}
 			})
 		}
 	}

@@ -56,12 +56,23 @@ func (d *Dispatcher) Memory() int {
 func (d *Dispatcher) set(change Entry) {
 	d.Apply(change)
 	d.changes = appendEntry(d.changes, change)
-	switch {
-	case change.Count >= 0:
-	case change.Len() == 1:
-		delete(d.keys, change.Start)
-	default:
-		maps.DeleteFunc(d.keys, func(offset int64, _ uint64) bool { return change.Start <= offset && offset < change.End })
+	if change.Count < 0 {
+		d.forgetKeys(change.Range)
+	}
+}
+
+// forgetKeys visits the smaller of the range and the table: a purge finishes millions of offsets at once.
+func (d *Dispatcher) forgetKeys(r Range) {
+	if r.Len() <= int64(len(d.keys)) {
+		for offset := r.Start; offset < r.End; offset++ {
+			delete(d.keys, offset)
+		}
+		return
+	}
+	for _, offset := range slices.Sorted(maps.Keys(d.keys)) {
+		if r.Start <= offset && offset < r.End {
+			delete(d.keys, offset)
+		}
 	}
 }
 

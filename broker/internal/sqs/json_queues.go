@@ -356,7 +356,11 @@ func getQueueAttributes(k *call, in *attributesRequest) (out attributesResult, _
 			return out, codeSettingName.errorf("%.100q is not an attribute of this queue", name)
 		}
 	}
-	maps.DeleteFunc(values, func(name, value string) bool { return value == "" || !wanted(name) })
+	for _, name := range slices.Sorted(maps.Keys(values)) {
+		if values[name] == "" || !wanted(name) {
+			delete(values, name)
+		}
+	}
 	return attributesResult{values}, nil
 }
 
@@ -426,7 +430,9 @@ func untagQueue(k *call, in *tagsRequest) (none, error) {
 		return none{}, codeInvalid.errorf("TagKeys must name at least one tag")
 	}
 	return none{}, k.alterQueue(name, func(s *bus.Settings) error {
-		maps.DeleteFunc(s.Tags, func(key, _ string) bool { return slices.Contains(in.TagKeys, key) })
+		for _, key := range in.TagKeys {
+			delete(s.Tags, key)
+		}
 		return nil
 	})
 }

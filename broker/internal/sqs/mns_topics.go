@@ -153,7 +153,11 @@ func putSubscription(m *mnsCall) (*httpwire.Response, error) {
 	}
 	attributes := map[string]string{strategyKey: "BACKOFF_RETRY", formatKey: "XML"}
 	maps.Copy(attributes, given)
-	maps.DeleteFunc(attributes, func(_, value string) bool { return value == "" })
+	for _, name := range slices.Sorted(maps.Keys(attributes)) {
+		if attributes[name] == "" {
+			delete(attributes, name)
+		}
+	}
 	created, err := m.queues.Bind(m.sc, m.name, bus.Binding{Name: m.subscription, Queue: queue, Attributes: attributes})
 	if errors.Is(err, bus.ErrConflict) {
 		err = codeSubscriptionExists.errorf("the subscription %s exists with other attributes", m.subscription)
