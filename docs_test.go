@@ -66,16 +66,18 @@ func TestGlossaryNamesExist(t *testing.T) {
 			}
 		}
 	}
-	text, err := os.ReadFile("docs/glossary.md")
-	if err != nil {
-		t.Fatal(err)
-	}
 	seen := 0
-	for i, line := range strings.Split(string(text), "\n") {
-		if m := glossaryName.FindStringSubmatch(line); m != nil {
-			seen++
-			if !declared[m[1]+"."+m[2]] {
-				t.Errorf("docs/glossary.md:%d: there is no %s.%s", i+1, m[1], m[2])
+	for _, page := range []string{"docs/glossary.md", "docs/internals/vocabulary.md"} {
+		text, err := os.ReadFile(page)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for i, line := range strings.Split(string(text), "\n") {
+			if m := glossaryName.FindStringSubmatch(line); m != nil {
+				seen++
+				if !declared[m[1]+"."+m[2]] {
+					t.Errorf("%s:%d: there is no %s.%s", page, i+1, m[1], m[2])
+				}
 			}
 		}
 	}
