@@ -18,7 +18,7 @@ import (
 
 // ExecConfig says whom to ask for volumes.
 type ExecConfig struct {
-	Script  string        // the operator's program; see docs/operate/aws.md for what it is called with
+	Script  string        // the operator's program; docs/reference/volumes.md says how it is called
 	Timeout time.Duration // of one call; then it is killed, with what it started
 }
 
