@@ -41,8 +41,11 @@ func (b *Broker) DurableEnds() map[uint64]int64 { return b.replicas.DurableEnds(
 // Traffic returns the counters of each partition that the broker has open.
 func (b *Broker) Traffic() []load.Counters { return b.replicas.Traffic() }
 
-// TrafficVersion returns a number that changes when the result of Traffic may have. Call it before Traffic.
-func (b *Broker) TrafficVersion() uint64 { return b.replicas.TrafficVersion() }
+// ChangedTraffic returns the counters that have changed since its last call. It returns false instead if partitions may
+// have opened or closed.
+func (b *Broker) ChangedTraffic() (changed []load.Counters, ok bool) {
+	return b.replicas.ChangedTraffic()
+}
 
 // PartitionVisits counts how often the broker's periodic tasks have looked at a partition. Idle partitions add nothing.
 func (b *Broker) PartitionVisits() uint64 { return b.partitions.Visits() }

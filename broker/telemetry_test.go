@@ -43,6 +43,30 @@ func TestErrorsAreCountedAtEveryLevelOfAResponse(t *testing.T) {
 	assert.EqualValues(t, 1, byBound[0.0001], "only the valid batch waits for the WAL")
 }
 
+func TestOnlyPartitionsWithTrafficAreReportedAsChanged(t *testing.T) {
+	r := newWorld(t)
+	r.do(func(c *wire) {
+		b := r.node.Broker()
+		changes := func() int {
+			changed, ok := b.ChangedTraffic()
+			assert.True(t, ok)
+			assert.Subset(t, b.Traffic(), changed)
+			return len(changed)
+		}
+		c.topic(wireTopic, 50)
+		_, ok := b.ChangedTraffic()
+		assert.False(t, ok, "partitions have opened")
+		assert.Zero(t, changes())
+		c.values("a")
+		c.values("b")
+		assert.NoError(t, c.h.Sleep(c.sc, time.Minute)) // the commit of an upload opens and closes nothing
+		assert.Equal(t, 1, changes())
+		assert.Zero(t, changes())
+		c.fetched(fetchOf(0))
+		assert.Equal(t, 1, changes())
+	})
+}
+
 func TestTopicTrafficIsBoundedAndEndsWithItsTopic(t *testing.T) {
 	r := newWorld(t)
 	records := batchOf(batch.Plain(), "a", "b", "c")

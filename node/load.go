@@ -16,6 +16,7 @@ import (
 // registerLoad serves the broker's load report and the leader's explanation of what it does with the reports.
 func (n *Node) registerLoad() {
 	if n.has(rpc.RoleBroker) {
+		n.reporter = load.NewReporter(n.h)
 		n.server.Handle(rpc.Endpoint{Method: api.Load, Name: "node.load", Handler: n.serveLoad})
 	}
 	if n.has(rpc.RoleController) {
@@ -41,7 +42,7 @@ func (n *Node) serveLoad(_ *host.Scope, _ *rpc.Peer, request []byte) ([]byte, er
 	if stats := b.Engine().Stats(); !stats.StoreFull && n.outages.Outage() == 0 {
 		report.Backlogged = stats.Backpressure > backloggedLevel
 	}
-	return load.Respond(request, report, b.TrafficVersion(), b.Traffic), nil
+	return n.reporter.Respond(request, report, b), nil
 }
 
 // measuredLeader is a controller that implements drive.Capacities.

@@ -63,7 +63,8 @@ type Node struct {
 	rumours
 	joining
 
-	monitor  *load.Monitor // nil without a controller
+	monitor  *load.Monitor  // nil without a controller
+	reporter *load.Reporter // nil without the broker role
 	balancer *balance.Balancer
 	scaler   scalerState
 

@@ -127,7 +127,7 @@ func (a *Append) Submit(sc *host.Scope, until host.Time) {
 		traffic.stamps.Add(uint64(size * a.data.BaseTimestamp())) // log append time leaves the first timestamp alone
 		traffic.count(&traffic.in, size)
 		a.part.topicCounters().in.add(size, a.end-a.base)
-		ps.topics.activity.note()
+		ps.topics.activity.note(a.part)
 	case errors.Is(err, errNotAppended): // Place settled it, or a duplicate waits
 		if a.refused != nil {
 			a.refuse(ps, sc)

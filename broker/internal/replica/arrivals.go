@@ -104,6 +104,7 @@ type arrival struct {
 
 // arrived wakes the requests that wait for a partition to open.
 func (ts *Topics) arrived() {
+	ts.activity.reshape()
 	ts.mu.Lock()
 	defer ts.mu.Unlock()
 	ts.followedLocked()
@@ -111,7 +112,6 @@ func (ts *Topics) arrived() {
 
 // followedLocked wakes whoever waits for what requests see to change; mu is held.
 func (ts *Topics) followedLocked() {
-	ts.activity.note()
 	ts.follows.Broadcast()
 	ts.arrivals.wake()
 }

@@ -50,6 +50,7 @@ func NewTopics(
 	ts.cluster.Store(clustersettings.Derive(clustersettings.Defaults(), nil))
 	ts.mu.Init(h)
 	ts.comingMu.Init(h)
+	ts.activity.mu.Init(h)
 	ts.follows.Init(h, &ts.mu)
 	ts.index.init()
 	ts.traffic.tracked = map[metadata.UUID]*topicCounters{}
@@ -155,6 +156,9 @@ func (ts *Topics) install(next, gone []*Topic, index uint64) {
 	ts.counters.Partitions.Add(ts.index.served(next, gone))
 	ts.index.change(next, gone)
 	ts.traffic.forget(gone)
+	if len(next)+len(gone) > 0 {
+		ts.activity.reshape()
+	}
 	ts.applied = max(ts.applied, index)
 	ts.followedLocked()
 }

@@ -3,6 +3,7 @@ package replica
 import (
 	"sync/atomic"
 
+	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/elastic/load"
 	"github.com/weirmq/weir/stream"
 )
@@ -12,6 +13,7 @@ type traffic struct {
 	in, out, requests atomic.Uint64
 	stamps            atomic.Uint64                 // as in load.Counters
 	topic             atomic.Pointer[topicCounters] // nil until there is traffic
+	listed            atomic.Bool                   // the partition is in activity's list
 }
 
 func (t *traffic) count(direction *atomic.Uint64, bytes int64) {
@@ -44,7 +46,7 @@ func (f *Fetch) countTraffic() {
 		if t := &read.p.traffic; read.bytes > 0 {
 			t.count(&t.out, int64(read.bytes))
 			read.p.topicCounters().out.add(int64(read.bytes), read.records)
-			read.p.ps.topics.activity.note()
+			read.p.ps.topics.activity.note(read.p)
 		}
 	}
 }
@@ -52,37 +54,63 @@ func (f *Fetch) countTraffic() {
 // Traffic returns the counters of the open replicas. Those of internal topics are zero.
 func (mgr *Manager) Traffic() (list []load.Counters) {
 	for _, r := range mgr.allReplicas() {
-		if !r.IsOpen() {
-			continue
+		if r.IsOpen() {
+			list = append(list, r.trafficCounters())
 		}
-		c := load.Counters{Stream: uint64(r.ID), LeaderEpoch: r.Epoch}
-		if p := r.partition(); p != nil {
-			c.In, c.Out, c.Requests = p.traffic.in.Load(), p.traffic.out.Load(), p.traffic.requests.Load()
-			c.Stamps = p.traffic.stamps.Load()
-		}
-		list = append(list, c)
 	}
 	return list
 }
 
-// activity numbers the results of Manager.Traffic.
+func (r *Replica) trafficCounters() load.Counters {
+	c := load.Counters{Stream: uint64(r.ID), LeaderEpoch: r.Epoch}
+	if p := r.partition(); p != nil {
+		c.In, c.Out, c.Requests = p.traffic.in.Load(), p.traffic.out.Load(), p.traffic.requests.Load()
+		c.Stamps = p.traffic.stamps.Load()
+	}
+	return c
+}
+
+// ChangedTraffic returns the counters that have changed since its last call. It returns false instead if replicas may
+// have opened or closed.
+func (mgr *Manager) ChangedTraffic() (changed []load.Counters, ok bool) {
+	partitions, reshaped := mgr.topics.activity.restart(false)
+	for _, p := range partitions {
+		if p.IsOpen() {
+			changed = append(changed, p.trafficCounters())
+		}
+	}
+	return changed, !reshaped
+}
+
+// activity lists the partitions that have had traffic.
 type activity struct {
-	changed atomic.Bool
-	version atomic.Uint64
+	mu         host.Mutex // guards the fields below
+	partitions []*Partition
+	reshaped   bool
 }
 
-// note must follow every change of what Manager.Traffic returns. While nobody asks for a version it only reads.
-func (a *activity) note() {
-	if !a.changed.Load() {
-		a.changed.Store(true)
+// note must follow every change of p's counters. It takes the lock once per partition and poll.
+func (a *activity) note(p *Partition) {
+	if t := &p.traffic; t.listed.Load() || t.listed.Swap(true) {
+		return
 	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.partitions = append(a.partitions, p)
 }
 
-// TrafficVersion returns a number that stays the same only as long as the result of a later call of Traffic does.
-func (mgr *Manager) TrafficVersion() uint64 {
-	a := &mgr.topics.activity
-	if a.changed.Swap(false) {
-		return a.version.Add(1)
+// reshape notes that partitions have opened or closed. It empties the list, which would keep the closed ones in memory
+// on a broker that nobody polls.
+func (a *activity) reshape() { a.restart(true) }
+
+// restart returns the list and begins another. Counters that are read after it include every change that is unlisted.
+func (a *activity) restart(reshaping bool) (partitions []*Partition, reshaped bool) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	partitions, reshaped = a.partitions, a.reshaped
+	a.partitions, a.reshaped = nil, reshaping
+	for _, p := range partitions {
+		p.traffic.listed.Store(false)
 	}
-	return a.version.Load()
+	return partitions, reshaped
 }

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/elastic/load"
 	"github.com/weirmq/weir/metadata"
 )
@@ -26,7 +25,7 @@ type history struct {
 	moves   []pastMove
 	leaders map[uint64]int32 // by stream
 	brokers []load.Broker    // of the previous view
-	at      host.Time        // of that view
+	shape   uint64           // of that view
 }
 
 func (h *history) add(p *load.Partition, from, to int32, reason string, at time.Time) {
@@ -40,25 +39,25 @@ func (h *history) add(p *load.Partition, from, to int32, reason string, at time.
 func (h *history) recent() []pastMove { return h.moves[max(0, len(h.moves)-historyMax):] }
 
 // forgetPlacement is for a new leadership: the previous view is too old to compare with.
-func (h *history) forgetPlacement() { h.leaders, h.brokers, h.at = map[uint64]int32{}, nil, 0 }
+func (h *history) forgetPlacement() { h.leaders, h.brokers, h.shape = map[uint64]int32{}, nil, 0 }
 
 // observe records the moves that others have made since the previous view.
 func (h *history) observe(view *load.Cluster, at time.Time) {
-	if view.SameSince != 0 && view.SameSince <= h.at {
-		return
+	before, partitions := h.leaders, view.Partitions
+	if view.Shape == 0 || view.Shape != h.shape { // otherwise the idle partitions are where they were
+		partitions = view.All()
+		if !view.Recovering && len(before) > len(partitions) { // no partition is missing, so some were deleted
+			h.leaders = make(map[uint64]int32, len(partitions))
+		}
 	}
-	before := h.leaders
-	if !view.Recovering && len(before) > len(view.Partitions) { // no partition is missing, so some were deleted
-		h.leaders = make(map[uint64]int32, len(view.Partitions))
-	}
-	for i := range view.Partitions {
-		p := &view.Partitions[i]
+	for i := range partitions {
+		p := &partitions[i]
 		if from, known := before[p.Stream]; known && from != p.Broker {
 			h.add(p, from, p.Broker, h.infer(view, p, from), at)
 		}
 		h.leaders[p.Stream] = p.Broker
 	}
-	h.brokers, h.at = view.Brokers, view.At
+	h.brokers, h.shape = view.Brokers, view.Shape
 }
 
 func (h *history) infer(view *load.Cluster, p *load.Partition, from int32) string {

@@ -95,8 +95,9 @@ func newModel(view *load.Cluster, brokers []*load.Broker, target float64) *model
 	}
 	requestCost := capacity / float64(len(brokers)) / requestCapacity
 	topics := map[metadata.UUID]int{}
-	for i := range view.Partitions {
-		p := &view.Partitions[i]
+	all := view.All()
+	for i := range all {
+		p := &all[i]
 		b := byID[p.Broker]
 		if b == nil {
 			continue

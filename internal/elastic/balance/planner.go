@@ -168,11 +168,11 @@ func (p *Planner) noteMembers(brokers []*load.Broker) {
 
 // participants returns the brokers whose load is known and that can take partitions, and a reason to pause, if any.
 func participants(view *load.Cluster) (brokers []*load.Broker, obstacle string) {
-	led, measured, moving := map[int32]int{}, map[int32]int{}, 0
+	led, unmeasured, moving := view.Led(), map[int32]int{}, 0
 	for i := range view.Partitions {
 		p := &view.Partitions[i]
-		if led[p.Broker]++; p.Measured {
-			measured[p.Broker]++
+		if !p.Measured {
+			unmeasured[p.Broker]++
 		}
 		if p.Moving {
 			moving++
@@ -183,7 +183,7 @@ func participants(view *load.Cluster) (brokers []*load.Broker, obstacle string) 
 		case b.Draining && led[b.ID] > 0:
 			obstacle = fmt.Sprintf("broker %d is draining", b.ID)
 		case !b.Available:
-		case !b.Reported || 2*measured[b.ID] < led[b.ID]:
+		case !b.Reported || 2*unmeasured[b.ID] > led[b.ID]:
 			obstacle = cmp.Or(obstacle, fmt.Sprintf("the load of broker %d is not known", b.ID))
 		case b.Stalled:
 			obstacle = fmt.Sprintf("the WAL or the uploads of broker %d are stalled", b.ID)

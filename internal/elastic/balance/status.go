@@ -81,11 +81,10 @@ func (b *Balancer) snapshot() (state string, moves []pastMove) {
 }
 
 func brokerStatus(view *load.Cluster) []BrokerStatus {
-	rates, counts := map[int32]load.Rates{}, map[int32]int{}
+	rates, counts := map[int32]load.Rates{}, view.Led()
 	for i := range view.Partitions {
 		p := &view.Partitions[i]
 		rates[p.Broker] = rates[p.Broker].Add(p.Rates)
-		counts[p.Broker]++
 	}
 	list := make([]BrokerStatus, len(view.Brokers))
 	for i, b := range view.Brokers {

@@ -4,7 +4,6 @@ import (
 	"math"
 	"slices"
 
-	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/elastic/load"
 )
 
@@ -14,7 +13,7 @@ const partitionsPerPoll = 4096
 // verdict is a view that needed no move. It saves modelling every partition again while little changes.
 type verdict struct {
 	state   string // empty if there is no verdict
-	at      host.Time
+	idle    uint64 // the view's Shape if all its partitions were idle, and otherwise 0
 	brokers []load.Broker
 	totals  map[int32]*total // nil for a cluster that is modelled at every poll
 	polls   int              // that it has covered
@@ -28,17 +27,24 @@ type total struct {
 }
 
 func newVerdict(view *load.Cluster, state string) verdict {
-	v := verdict{state: state, at: view.At, brokers: view.Brokers}
-	if len(view.Partitions) > partitionsPerPoll {
+	v := verdict{state: state, idle: idleShape(view), brokers: view.Brokers}
+	if view.Count() > partitionsPerPoll {
 		v.totals = totalsOf(view)
 	}
 	return v
 }
 
+func idleShape(view *load.Cluster) uint64 {
+	if len(view.Partitions) > 0 {
+		return 0
+	}
+	return view.Shape
+}
+
 func totalsOf(view *load.Cluster) map[int32]*total {
 	totals := map[int32]*total{}
 	for _, b := range view.Brokers {
-		totals[b.ID] = &total{}
+		totals[b.ID] = &total{partitions: view.Idle[b.ID]}
 	}
 	for i := range view.Partitions {
 		p := &view.Partitions[i]
@@ -58,15 +64,15 @@ func totalsOf(view *load.Cluster) map[int32]*total {
 // covers reports whether the verdict stands for a later view.
 func (v *verdict) covers(view *load.Cluster) bool {
 	switch {
-	case v.state == "":
+	case v.state == "" || view.Recovering || !slices.Equal(view.Brokers, v.brokers):
 		return false
-	case view.SameSince != 0 && view.SameSince <= v.at:
+	case v.idle != 0 && v.idle == idleShape(view):
 		return true
-	case v.totals == nil || view.Recovering || !slices.Equal(view.Brokers, v.brokers):
+	case v.totals == nil:
 		return false
 	}
 	v.polls++
-	if v.polls*partitionsPerPoll >= len(view.Partitions) {
+	if v.polls*partitionsPerPoll >= view.Count() {
 		return false
 	}
 	totals := totalsOf(view)

@@ -10,11 +10,8 @@ import (
 
 func TestAnIdleClusterIsNotModelledAgain(t *testing.T) {
 	c := newCluster(2)
-	c.add(100, 1, 0, 0)
-	c.add(100, 1, 1, 0)
-	c.At = 5
+	c.Idle, c.Shape = map[int32]int{0: 100, 1: 100}, 5
 	c.poll(1)
-	c.At, c.SameSince = 10, 5
 	require.Zero(t, testing.AllocsPerRun(3, func() { c.poll(1) }))
 	require.Equal(t, "balanced", c.state)
 }

@@ -1,6 +1,7 @@
 package load
 
 import (
+	"maps"
 	"time"
 
 	"github.com/weirmq/weir/host"
@@ -78,12 +79,53 @@ type Progress struct{ Advanced, Over time.Duration }
 
 // Cluster is the state of the cluster after one poll.
 type Cluster struct {
-	At         host.Time
-	Wall       time.Time   // At on the leader's wall clock
-	Brokers    []Broker    // by ID
-	Partitions []Partition // by Stream
-	// Recovering says that a failover is in progress, so some partitions are missing from Partitions.
+	At      host.Time
+	Wall    time.Time // At on the leader's wall clock
+	Brokers []Broker  // by ID
+	// Partitions has, by Stream, those that are not idle. An idle partition is measured, has no traffic, is movable and
+	// has no pin. Idle only counts them, by broker, so that a poll takes no time for them.
+	Partitions []Partition
+	Idle       map[int32]int
+	// Recovering says that a failover is in progress, so some partitions are missing.
 	Recovering bool
-	// SameSince, unless 0, says that the views from that time on differ only in their time.
-	SameSince host.Time
+	// Shape, unless 0, stays the same only as long as the same partitions exist and have the same leaders.
+	Shape uint64
+
+	leaders []leadership // of all partitions
+}
+
+// Count returns the number of partitions, with the idle ones.
+func (c *Cluster) Count() int {
+	count := len(c.Partitions)
+	for _, idle := range c.Idle {
+		count += idle
+	}
+	return count
+}
+
+// Led returns how many partitions each broker leads or is about to.
+func (c *Cluster) Led() map[int32]int {
+	led := map[int32]int{}
+	maps.Copy(led, c.Idle)
+	for i := range c.Partitions {
+		led[c.Partitions[i].Broker]++
+	}
+	return led
+}
+
+// All returns every partition, by Stream. The caller must not change the result.
+func (c *Cluster) All() []Partition {
+	if len(c.leaders) <= len(c.Partitions) {
+		return c.Partitions
+	}
+	all, listed := make([]Partition, len(c.leaders)), c.Partitions
+	for i, l := range c.leaders {
+		if len(listed) > 0 && listed[0].Stream == l.stream {
+			all[i], listed = listed[0], listed[1:]
+			continue
+		}
+		all[i] = l.partition()
+		all[i].Measured = true
+	}
+	return all
 }

@@ -12,10 +12,9 @@ import (
 func TestTrackerKeepsRatesAcrossAMoveAndExpiresThem(t *testing.T) {
 	tr := newTracker()
 	poll := func(broker int32, second int, counters ...Counters) *Cluster {
-		tr.beginPoll(0, time.Time{})
-		tr.observe(broker, &Report{
+		tr.track(0, time.Time{}, []*polled{{broker: broker, Report: &Report{
 			Epoch: 7, At: host.Time(time.Duration(second) * time.Second), Capacity: 100, Partitions: counters,
-		})
+		}}})
 		view := &Cluster{Brokers: []Broker{{ID: 1, Epoch: 7}, {ID: 2, Epoch: 8}}, Partitions: []Partition{{Stream: 5}}}
 		tr.annotate(view)
 		return view
@@ -93,8 +92,8 @@ func TestProgressOfTimestamps(t *testing.T) {
 			stamp = none
 		}
 		counters.In, counters.Stamps = counters.In+step.bytes, counters.Stamps+step.bytes*uint64(stamp)
-		tr.beginPoll(host.Time(now), start.Add(now))
-		tr.observe(1, &Report{At: host.Time(now), Capacity: 1, Partitions: []Counters{counters}})
+		report := &Report{At: host.Time(now), Capacity: 1, Partitions: []Counters{counters}}
+		tr.track(host.Time(now), start.Add(now), []*polled{{broker: 1, Report: report}})
 		view := &Cluster{Partitions: []Partition{{Stream: 5}}}
 		tr.annotate(view)
 		require.Equal(t, step.want, view.Partitions[0].Progress, step.name)

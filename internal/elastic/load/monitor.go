@@ -86,9 +86,8 @@ func (m *Monitor) pollBrokers(sc *host.Scope, v *viewer, brokers []metadata.Brok
 		if !b.Live || b.Address == "" {
 			return nil
 		}
-		previous := v.previous(b.ID)
-		if response, err := poll(sc, b.Address, previous.request(), pollTimeout); err == nil {
-			report := decodeResponse(b.ID, response, previous) // a malformed report is a missing one
+		if response, err := poll(sc, b.Address, v.previous(b.ID).request(), pollTimeout); err == nil {
+			report := decodeResponse(b.ID, response) // a malformed report is a missing one
 			if report != nil && report.Epoch == b.Epoch {
 				reports[i] = report
 			}

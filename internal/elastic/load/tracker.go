@@ -1,7 +1,7 @@
 package load
 
 import (
-	"cmp"
+	"maps"
 	"math"
 	"slices"
 	"time"
@@ -21,13 +21,19 @@ const (
 // belong to a replay of old records.
 const stampRange = 15 * time.Minute
 
+// negligible is the rate per second below which a partition's past traffic no longer needs to decay.
+const negligible = 0.01
+
 // tracker turns one leader's polls into rates. It does no I/O.
+//
+// A partition without traffic falls asleep, and is not visited while its broker's reports are partial and omit it.
 type tracker struct {
 	poll       int
 	now        host.Time // of this poll
 	wall       time.Time
 	brokers    map[int32]brokerSample
 	partitions map[uint64]*partitionSample
+	active     []*partitionSample // those that are not asleep
 }
 
 type brokerSample struct {
@@ -35,9 +41,13 @@ type brokerSample struct {
 	epoch               int64
 	capacity            float64
 	stalled, backlogged bool
+	at                  host.Time // on its clock
+	partial             bool
 }
 
 type partitionSample struct {
+	broker   int32 // that reported it last
+	asleep   bool  // poll and at are then those of the broker's last report
 	poll     int
 	at       host.Time // on the clock of the broker that led the partition in counters.LeaderEpoch
 	counters Counters
@@ -61,8 +71,9 @@ func newTracker() *tracker {
 	return &tracker{brokers: map[int32]brokerSample{}, partitions: map[uint64]*partitionSample{}}
 }
 
-// beginPoll forgets what is too old to use.
-func (t *tracker) beginPoll(now host.Time, wall time.Time) {
+// track takes the reports of a poll, by broker. It returns the streams whose rates have become unknown.
+func (t *tracker) track(now host.Time, wall time.Time, reports []*polled) (expired []uint64) {
+	t.wakeFor(reports)
 	t.poll++
 	t.now, t.wall = now, wall
 	for id, b := range t.brokers {
@@ -70,29 +81,93 @@ func (t *tracker) beginPoll(now host.Time, wall time.Time) {
 			delete(t.brokers, id)
 		}
 	}
-	for id, p := range t.partitions {
-		if t.poll-p.poll > rateExpiry {
-			delete(t.partitions, id)
+	for _, r := range reports {
+		t.brokers[r.broker] = brokerSample{t.poll, r.Epoch, float64(r.Capacity), r.Stalled, r.Backlogged, r.At, r.partial}
+		for _, c := range r.Partitions {
+			t.observe(r.broker, r.At, c)
+		}
+	}
+	active := t.active[:0]
+	for _, p := range t.active {
+		if b := t.brokers[p.broker]; b.partial && b.poll == t.poll && p.poll == t.poll-1 {
+			t.observe(p.broker, b.at, p.counters)
+		}
+		switch {
+		case t.poll-p.poll > rateExpiry:
+			delete(t.partitions, p.counters.Stream)
+			expired = append(expired, p.counters.Stream)
+		case p.poll == t.poll && p.samples > 0 && p.smoothed.In+p.smoothed.Out+p.smoothed.Requests <= negligible:
+			p.asleep = true
+			p.smoothed, p.recent, p.variance = Rates{}, Rates{}, 0
+		default:
+			active = append(active, p)
+		}
+	}
+	clear(t.active[len(active):])
+	t.active = active
+	return expired
+}
+
+// wakeFor wakes the partitions that the reports list, and all of a broker whose report is missing or whole.
+func (t *tracker) wakeFor(reports []*polled) {
+	continued := map[int32]bool{}
+	for _, r := range reports {
+		continued[r.broker] = r.partial
+		for _, c := range r.Partitions {
+			t.wake(t.partitions[c.Stream])
+		}
+	}
+	interrupted := 0
+	for id, b := range t.brokers {
+		if b.poll == t.poll && !continued[id] {
+			interrupted++
+		}
+	}
+	if interrupted == 0 {
+		return
+	}
+	for _, stream := range slices.Sorted(maps.Keys(t.partitions)) {
+		if p := t.partitions[stream]; !continued[p.broker] {
+			t.wake(p)
 		}
 	}
 }
 
-func (t *tracker) observe(broker int32, r *Report) {
-	t.brokers[broker] = brokerSample{t.poll, r.Epoch, float64(r.Capacity), r.Stalled, r.Backlogged}
-	for _, c := range r.Partitions {
-		p := t.partitions[c.Stream]
-		switch {
-		case p == nil:
-			p = &partitionSample{}
-			t.partitions[c.Stream] = p
-		case c.LeaderEpoch < p.counters.LeaderEpoch:
-			continue // the former leader has not closed it yet
-		case c.LeaderEpoch == p.counters.LeaderEpoch && r.At > p.at:
-			p.sample(c, r.At.Sub(p.at).Seconds())
-			t.sampleStamps(p, c)
-		}
-		p.poll, p.at, p.counters = t.poll, r.At, c
+// wake accounts for the polls that p has slept through. p may be nil.
+func (t *tracker) wake(p *partitionSample) {
+	if p == nil || !p.asleep {
+		return
 	}
+	b := t.brokers[p.broker]
+	p.samples = min(p.samples+b.poll-p.poll, smoothing)
+	p.asleep, p.poll, p.at = false, b.poll, b.at
+	t.active = append(t.active, p)
+}
+
+func (t *tracker) observe(broker int32, at host.Time, c Counters) {
+	p := t.partitions[c.Stream]
+	switch {
+	case p == nil:
+		p = &partitionSample{}
+		t.partitions[c.Stream] = p
+		t.active = append(t.active, p)
+	case c.LeaderEpoch < p.counters.LeaderEpoch:
+		return // the former leader has not closed it yet
+	case c.LeaderEpoch == p.counters.LeaderEpoch && at > p.at:
+		p.sample(c, at.Sub(p.at).Seconds())
+		t.sampleStamps(p, c)
+	}
+	p.broker, p.poll, p.at, p.counters = broker, t.poll, at, c
+}
+
+func (t *tracker) has(stream uint64) bool { return t.partitions[stream] != nil }
+
+func (t *tracker) activeStreams() []uint64 {
+	streams := make([]uint64, len(t.active))
+	for i, p := range t.active {
+		streams[i] = p.counters.Stream
+	}
+	return streams
 }
 
 func (p *partitionSample) sample(c Counters, seconds float64) {
@@ -143,7 +218,6 @@ func (t *tracker) annotate(c *Cluster) {
 			}
 		}
 	}
-	slices.SortFunc(c.Partitions, func(a, b Partition) int { return cmp.Compare(a.Stream, b.Stream) })
 }
 
 // describe returns a view with the brokers, as metadata shows them.

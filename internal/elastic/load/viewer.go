@@ -2,6 +2,7 @@ package load
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"time"
 
@@ -9,20 +10,13 @@ import (
 	"github.com/weirmq/weir/metadata"
 )
 
-// negligible is the rate per second below which a partition's past traffic no longer needs to decay.
-const negligible = 0.01
-
-// viewer turns the polls of one term into views. While the cluster is idle it repeats one, and visits no partition.
+// viewer turns the polls of one term into views. It visits no idle partition unless the placement has changed, or a
+// broker's report is missing or whole.
 type viewer struct {
 	tracker   *tracker
 	placement placement
 	reports   []*polled // of the previous poll
-	polledAt  host.Time
-	wall      time.Time // when that poll ended
-
-	resting *Cluster // the view that is repeated; nil unless the cluster is idle
-	index   uint64   // of the metadata in the latest view
-	skipped bool     // the tracker has not seen reports
+	untracked []uint64  // streams that have a leader and are unknown to the tracker
 }
 
 // previous returns the last poll's report of a broker, or nil.
@@ -38,60 +32,28 @@ func (v *viewer) previous(broker int32) *polled {
 
 // view takes the reports, by broker, of a poll that began at a time. It leaves the view's time to the caller.
 func (v *viewer) view(leader Leader, reports []*polled, began host.Time, wall time.Time) *Cluster {
-	unchanged := len(reports) == len(v.reports) && !slices.ContainsFunc(reports, func(p *polled) bool {
-		return !p.unchanged
-	})
-	var index uint64
-	leader.Read(func(s *metadata.State) { index, _ = s.Index() })
-	if v.resting != nil && unchanged && index == v.index {
-		v.reports, v.polledAt, v.wall, v.skipped = reports, began, wall, true
-		view := *v.resting
-		view.SameSince = v.resting.At
-		return &view
-	}
-	if v.skipped { // new traffic began after the previous poll, not after the last that the tracker saw
-		v.track()
-	}
-	v.reports, v.polledAt, v.wall = reports, began, wall
-	v.track()
+	v.reports = reports
+	expired := v.tracker.track(began, wall, reports)
 	var view *Cluster
 	leader.Read(func(s *metadata.State) {
-		v.index, _ = s.Index()
+		if v.placement.shape != s.Shape() {
+			v.placement = readPlacement(s)
+			v.untracked = v.placement.streams()
+		}
+		v.untracked = slices.DeleteFunc(slices.Concat(v.untracked, expired), v.tracker.has)
 		view = describe(s)
-		v.placement.describe(s, view)
+		v.placement.describe(s, view, slices.Concat(v.untracked, v.tracker.activeStreams()))
 	})
 	v.tracker.annotate(view)
-	v.resting = nil
-	if unchanged && v.tracker.atRest(reports) {
-		v.resting = view
-	}
 	return view
-}
-
-func (v *viewer) track() {
-	v.skipped = false
-	v.tracker.beginPoll(v.polledAt, v.wall)
-	for _, p := range v.reports {
-		v.tracker.observe(p.broker, p.Report)
-	}
-}
-
-// atRest reports whether repeating the latest reports would leave the view as it is.
-func (t *tracker) atRest(reports []*polled) bool {
-	moving := len(t.brokers) - len(reports)
-	for _, p := range t.partitions {
-		if p.poll != t.poll || p.samples == 0 || p.smoothed.In+p.smoothed.Out+p.smoothed.Requests > negligible {
-			moving++
-		}
-	}
-	return moving == 0
 }
 
 // placement is who leads each partition. It is read from metadata again only when that may have changed.
 type placement struct {
 	shape      uint64
 	leaders    []leadership // by stream
-	offline    []int32      // brokers
+	led        map[int32]int
+	offline    []int32 // brokers
 	recovering bool
 }
 
@@ -101,8 +63,14 @@ type leadership struct {
 	index, epoch, broker int32
 }
 
+func (l leadership) partition() Partition {
+	return Partition{
+		Stream: l.stream, Topic: l.topic, Index: l.index, LeaderEpoch: l.epoch, Broker: l.broker, Movable: true,
+	}
+}
+
 func readPlacement(s *metadata.State) placement {
-	pl := placement{shape: s.Shape(), leaders: make([]leadership, 0, s.StreamCount())}
+	pl := placement{shape: s.Shape(), leaders: make([]leadership, 0, s.StreamCount()), led: map[int32]int{}}
 	for _, stream := range s.StreamIDs() {
 		switch p, _ := s.PartitionOf(stream); {
 		case p.Deleting:
@@ -114,25 +82,26 @@ func readPlacement(s *metadata.State) placement {
 			pl.recovering = true
 		default:
 			pl.leaders = append(pl.leaders, leadership{p.Stream, p.Topic, p.Partition, p.LeaderEpoch, p.Owner})
+			pl.led[p.Owner]++
 		}
 	}
 	return pl
 }
 
-// describe adds the partitions to a view that has its brokers.
-func (pl *placement) describe(s *metadata.State, c *Cluster) {
-	if pl.shape != s.Shape() {
-		*pl = readPlacement(s)
+func (pl *placement) streams() []uint64 {
+	streams := make([]uint64, len(pl.leaders))
+	for i, l := range pl.leaders {
+		streams[i] = l.stream
 	}
-	c.Recovering = pl.recovering
+	return streams
+}
+
+// describe adds the partitions to a view that has its brokers. It lists the given streams, and those that are pinned
+// or may not be movable.
+func (pl *placement) describe(s *metadata.State, c *Cluster, listed []uint64) {
+	c.Recovering, c.Shape, c.leaders, c.Idle = pl.recovering, pl.shape, pl.leaders, maps.Clone(pl.led)
 	for i := range c.Brokers {
 		c.Brokers[i].Offline = slices.Contains(pl.offline, c.Brokers[i].ID)
-	}
-	c.Partitions = make([]Partition, len(pl.leaders))
-	for i, l := range pl.leaders {
-		c.Partitions[i] = Partition{
-			Stream: l.stream, Topic: l.topic, Index: l.index, LeaderEpoch: l.epoch, Broker: l.broker, Movable: true,
-		}
 	}
 	special := metadata.PinnedStreams(s)
 	for _, m := range s.Moves() {
@@ -141,13 +110,23 @@ func (pl *placement) describe(s *metadata.State, c *Cluster) {
 	for _, w := range s.WALs() {
 		special = append(special, metadata.UnsettledOn(s, w.ID)...)
 	}
-	for _, stream := range special {
+	slices.Sort(special)
+	listed = append(listed, special...)
+	slices.Sort(listed)
+	c.Partitions = make([]Partition, 0, len(listed))
+	for _, stream := range slices.Compact(listed) {
 		i, found := slices.BinarySearchFunc(pl.leaders, stream, func(l leadership, stream uint64) int {
 			return cmp.Compare(l.stream, stream)
 		})
-		if found {
-			p, _ := s.PartitionOf(stream)
-			c.Partitions[i] = describePartition(s, &p)
+		if !found {
+			continue
 		}
+		partition := pl.leaders[i].partition()
+		c.Idle[partition.Broker]--
+		if _, isSpecial := slices.BinarySearch(special, stream); isSpecial {
+			p, _ := s.PartitionOf(stream)
+			partition = describePartition(s, &p)
+		}
+		c.Partitions = append(c.Partitions, partition)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"pgregory.net/rapid"
 
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/metadata"
@@ -17,13 +18,15 @@ type polledBroker struct {
 	state    *metadata.State
 	viewer   viewer
 	counters []Counters
-	version  uint64
+	reporter *Reporter
+	changed  []Counters
 	now      host.Time
-	listed   int // reports that had the counters
+	listed   int // whole reports
 }
 
 func newPolledBroker(t *testing.T, partitions int) *polledBroker {
 	b := &polledBroker{t: t, state: metadata.NewState(), viewer: viewer{tracker: newTracker()}}
+	b.reporter = NewReporter(nil)
 	id := append(make([]byte, 15), 1)
 	b.apply(metadata.NewCommand(&metadatapb.InitCluster{ClusterId: id, Format: metadata.FormatVersion}))
 	b.apply(metadata.NewCommand(&metadatapb.Register{Nonce: id, Disk: id}))
@@ -45,40 +48,103 @@ func (b *polledBroker) apply(cmd *metadatapb.Command) {
 func (b *polledBroker) Leads() (bool, uint64)         { return true, 1 }
 func (b *polledBroker) Read(fn func(*metadata.State)) { fn(b.state) }
 
-func (b *polledBroker) poll() *Cluster {
-	b.now = b.now.Add(time.Second)
-	previous := b.viewer.previous(0)
-	response := Respond(previous.request(), Report{Epoch: 1, At: b.now, Capacity: 1}, b.version, func() []Counters {
-		b.listed++
-		return b.counters
-	})
-	view := b.viewer.view(b, []*polled{decodeResponse(0, response, previous)}, b.now, time.Time{})
-	view.At = b.now
-	return view
+func (b *polledBroker) Traffic() []Counters {
+	b.listed++
+	return b.counters
 }
 
-func TestPollsOfAnIdleClusterVisitNoPartition(t *testing.T) {
+func (b *polledBroker) ChangedTraffic() (changed []Counters, ok bool) {
+	changed, b.changed = b.changed, nil
+	return changed, true
+}
+
+func (b *polledBroker) produce(partition int, bytes uint64) {
+	b.counters[partition].In += bytes
+	b.changed = append(b.changed, b.counters[partition])
+}
+
+func (b *polledBroker) respond(request []byte) []byte {
+	b.now = b.now.Add(time.Second)
+	return b.reporter.Respond(request, Report{Epoch: 1, At: b.now, Capacity: 1}, b)
+}
+
+func (b *polledBroker) poll() *Cluster {
+	response := b.respond(b.viewer.previous(0).request())
+	return b.viewer.view(b, []*polled{decodeResponse(0, response)}, b.now, time.Time{})
+}
+
+// losePoll has the broker respond too late.
+func (b *polledBroker) losePoll() *Cluster {
+	b.respond(b.viewer.previous(0).request())
+	return b.viewer.view(b, nil, b.now, time.Time{})
+}
+
+func TestPollsVisitNoIdlePartition(t *testing.T) {
 	b := newPolledBroker(t, 100)
-	require.False(t, b.poll().Partitions[0].Measured)
-	first := b.poll()
-	require.True(t, first.Partitions[0].Measured)
+	require.False(t, b.poll().All()[0].Measured)
 	for range 2 * rateExpiry {
 		view := b.poll()
-		require.Equal(t, first.At, view.SameSince)
-		require.Same(t, &first.Partitions[0], &view.Partitions[0])
+		require.Empty(t, view.Partitions)
+		require.Equal(t, map[int32]int{0: 100}, view.Idle)
+		require.True(t, view.All()[99].Measured)
 	}
-	require.Equal(t, 1, b.listed)
-	require.Equal(t, 2, b.viewer.tracker.poll)
 
-	b.counters[7].In, b.version = 600, 1
-	require.Equal(t, Rates{In: 600}, b.poll().Partitions[7].Recent, "the rate is that of the last interval")
+	b.produce(7, 600)
 	view := b.poll()
-	require.Zero(t, view.SameSince, "the rate still decays")
-	require.Zero(t, view.Partitions[7].Recent)
-	require.Equal(t, 2, b.listed)
+	require.Len(t, view.Partitions, 1)
+	require.Equal(t, 100, view.Count())
+	require.Equal(t, Rates{In: 600}, view.All()[7].Recent, "the rate is that of the last interval")
+	require.Equal(t, Rates{In: 600 / smoothing}, view.All()[7].Rates)
+	view = b.poll()
+	require.Zero(t, view.Partitions[0].Recent)
+	require.Len(t, b.viewer.tracker.active, 1, "the rate still decays")
+	for range 60 {
+		view = b.poll()
+	}
+	require.Empty(t, view.Partitions)
+	require.Equal(t, 1, b.listed)
 }
 
-func TestAChangeOfTheMetadataEndsTheRest(t *testing.T) {
+// A leader that asks for whole reports, as older releases do, is the oracle.
+func TestPartialReportsGiveTheViewsOfWholeOnes(t *testing.T) {
+	rapid.Check(t, func(r *rapid.T) {
+		b, whole := newPolledBroker(t, 3), viewer{tracker: newTracker()}
+		for range rapid.IntRange(1, 20).Draw(r, "phases") {
+			lost := rapid.IntRange(0, 3).Draw(r, "lost") == 0
+			if partition := rapid.IntRange(-2, 2).Draw(r, "partition"); partition >= 0 {
+				b.produce(partition, rapid.Uint64Range(1, 1000).Draw(r, "bytes"))
+			}
+			for range rapid.SampledFrom([]int{1, 2, rateExpiry + 1, 70}).Draw(r, "polls") {
+				var got *Cluster
+				var reports []*polled
+				if lost {
+					got = b.losePoll()
+				} else {
+					got = b.poll()
+					reports = []*polled{{Report: &Report{Epoch: 1, At: b.now, Capacity: 1, Partitions: b.counters}}}
+				}
+				want := whole.view(b, reports, b.now, time.Time{})
+				require.Equal(r, want.All(), got.All())
+				require.Equal(r, map[int32]int{0: 3}, got.Led())
+			}
+		}
+	})
+}
+
+func TestTheRatesOfASilentBrokersIdlePartitionsExpire(t *testing.T) {
+	b := newPolledBroker(t, 2)
+	for range 2 * rateExpiry {
+		b.poll()
+	}
+	for range rateExpiry {
+		require.True(t, b.losePoll().All()[1].Measured)
+	}
+	for range 2 {
+		require.False(t, b.losePoll().All()[1].Measured)
+	}
+}
+
+func TestAViewFollowsTheMetadataOfIdlePartitions(t *testing.T) {
 	b := newPolledBroker(t, 3)
 	for range 3 {
 		b.poll()
@@ -86,24 +152,25 @@ func TestAChangeOfTheMetadataEndsTheRest(t *testing.T) {
 	b.apply(metadata.NewCommand(&metadatapb.SealAndOpen{Stream: 2}))
 	view := b.poll()
 	require.True(t, view.Recovering)
-	require.Len(t, view.Partitions, 2)
+	require.Len(t, view.All(), 2)
 }
 
 func TestOlderReleasesExchangeWholeReports(t *testing.T) {
-	whole := Report{Epoch: 3, At: 1, Capacity: 1, Partitions: []Counters{{Stream: 1, In: 5}}}
-	counters := func() []Counters { return whole.Partitions }
-	require.Equal(t, whole.Encode(), Respond(nil, Report{Epoch: 3, At: 1, Capacity: 1}, 0, counters))
-	first := decodeResponse(1, whole.Encode(), nil)
-	second := decodeResponse(1, whole.Encode(), first)
-	require.Equal(t, &whole, second.Report)
-	require.False(t, second.unchanged)
+	b := newPolledBroker(t, 1)
+	b.poll()
+	response := b.respond(nil)
+	whole := Report{Epoch: 1, At: b.now, Capacity: 1, Partitions: b.counters}
+	require.Equal(t, whole.Encode(), response)
+	require.Equal(t, &polled{Report: &whole, broker: 1}, decodeResponse(1, response))
 }
 
 func FuzzDecodeResponse(f *testing.F) {
-	f.Add(Respond([]byte{0}, Report{Epoch: 3, Capacity: 1}, 7, func() []Counters { return []Counters{{Stream: 1}} }))
+	report := Report{Epoch: 3, Capacity: 1, Partitions: []Counters{{Stream: 1}}}
+	f.Add(append([]byte{versioned, 1, 2, 3, 7}, report.Encode()...))
 	f.Fuzz(func(t *testing.T, response []byte) {
-		if p := decodeResponse(1, response, nil); p != nil {
-			require.Equal(t, p.Report, decodeResponse(1, response, p).Report)
+		if p := decodeResponse(1, response); p != nil {
+			require.NotEmpty(t, p.request())
+			require.NotZero(t, p.Capacity)
 		}
 	})
 }

@@ -138,7 +138,7 @@ type totals struct {
 }
 
 func (o *offeredLoad) measure(c *load.Cluster) (t totals) {
-	t.measured = len(c.Partitions) == 0 && !c.Recovering
+	t.measured = c.Count() > len(c.Partitions) || len(c.Partitions) == 0 && !c.Recovering
 	brokers, topics := map[int32]load.Rates{}, make(map[metadata.UUID]*topicFlow, len(o.topics))
 	var steady progress
 	for i := range c.Partitions {

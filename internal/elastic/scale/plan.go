@@ -122,7 +122,7 @@ func unmeasuredShare(c *load.Cluster) float64 {
 			unmeasured++
 		}
 	}
-	return float64(unmeasured) / float64(max(1, len(c.Partitions)))
+	return float64(unmeasured) / float64(max(1, c.Count()))
 }
 
 // Decide returns what to do at now, given the last observed view, of which there must be one. nodes must reflect the

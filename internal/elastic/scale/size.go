@@ -84,10 +84,7 @@ func (p *Planner) minimum() (size int, reason string) {
 // servingByValue returns the serving members: first those that are held, which it counts, then spot before on-demand,
 // then those with more partitions, which would cost more moves.
 func (p *Planner) servingByValue() (serving []*member, _ int) {
-	held, partitions := map[int32]int{}, map[int32]int{}
-	for i := range p.view.Partitions {
-		partitions[p.view.Partitions[i].Broker]++
-	}
+	held, partitions := map[int32]int{}, p.view.Led()
 	serving = p.roster.in(active)
 	for _, m := range serving {
 		if m.held {
