@@ -188,6 +188,10 @@ var arrows = withBrokerArrows(map[string]arrow{
 	"internal/elastic/cost/costfile": {level: 40, may: []string{
 		"internal/config/workloadfile", "internal/config/yamlfile", "internal/elastic/cost", "internal/usage",
 	}},
+	"internal/config/clusterinit": {level: 69, may: []string{
+		"internal/config/profile", "internal/config/yamlfile", "internal/store/storefile", "objectstore",
+	}},
+	"internal/config/profile":         {level: 68, may: []string{"internal/config/yamlfile", "internal/store/storefile"}},
 	"internal/config/workloadfile":    {level: 21, may: []string{"internal/config/yamlfile"}},
 	"internal/config/yamlfile":        {level: 20, may: []string{"internal/units"}},
 	"internal/elastic/fleet/simfleet": {level: 61, may: []string{"host", "internal/elastic/fleet", "sim"}},

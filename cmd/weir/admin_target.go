@@ -12,6 +12,7 @@ import (
 
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/host/oshost"
+	"github.com/weirmq/weir/internal/config/profile"
 	"github.com/weirmq/weir/internal/security/tlsnet"
 	"github.com/weirmq/weir/internal/store/storefile"
 )
@@ -74,6 +75,7 @@ type adminTarget struct {
 
 func (a *adminTarget) flags(f *pflag.FlagSet, defaultAddr string) {
 	f.StringVar(&a.addr, "cluster", defaultAddr, "--cluster-listen address of any controller")
+	profileFlag(f, profile.Cluster)
 	a.tls.flags(f)
 }
 
@@ -82,7 +84,7 @@ func withControllers[T any](target adminTarget, fn func(*host.Scope, host.Host) 
 	var none T
 	settings := target.tls.orEnvironment()
 	if err := settings.validate(); err != nil {
-		return none, err
+		return none, connectError{err}
 	}
 	machine, err := oshost.New(oshost.Config{Data: os.TempDir(), Log: slog.DiscardHandler})
 	if err != nil {
@@ -93,7 +95,7 @@ func withControllers[T any](target adminTarget, fn func(*host.Scope, host.Host) 
 	if settings.enabled() {
 		credentials, err := tlsnet.Load(settings.files, nil)
 		if err != nil {
-			return none, fmt.Errorf("cluster TLS: %w", err)
+			return none, connectError{fmt.Errorf("cluster TLS: %w", err)}
 		}
 		h = host.WithNetwork(h, tlsnet.Network{Host: machine, Client: credentials.PeerConfig(settings.serverName)})
 	}
@@ -106,5 +108,5 @@ func contactError(addr string, err error) error {
 	if strings.Contains(strings.ToLower(err.Error()), "tls") { // crypto/tls exports no types for most of its errors
 		advice = "check --cluster-tls-cert, --cluster-tls-key and --cluster-tls-ca"
 	}
-	return fmt.Errorf("contact the controller at %s: %w; %s", addr, err, advice)
+	return connectError{fmt.Errorf("contact the controller at %s: %w; %s", addr, err, advice)}
 }

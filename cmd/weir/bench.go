@@ -18,6 +18,7 @@ import (
 
 type benchOptions struct {
 	conn             clientOptions
+	profile          profileUse
 	compare          []string
 	rounds, rate     int
 	duration, warmup time.Duration
@@ -37,6 +38,8 @@ weir-bench-RANDOM-N and deletes them afterwards. Connection flags override the d
   weir bench workload.yaml -b weir:9092 --compare kafka:9092 --duration 1m --json`,
 		Args: cobra.RangeArgs(1, 2),
 		RunE: o.run,
+		// Whether the profile applies depends on the driver file.
+		Annotations: map[string]string{ownProfileAnnotation: ""},
 	}
 	o.conn.flags(cmd)
 	f := cmd.Flags()
@@ -79,6 +82,9 @@ func (o *benchOptions) run(cmd *cobra.Command, args []string) error {
 	defer cancel()
 	for i, conn := range conns {
 		client, err := dial(ctx, conn)
+		if err != nil && i == 0 {
+			return o.profile.explain(err)
+		}
 		if err != nil {
 			return err
 		}

@@ -10,11 +10,12 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/weirmq/weir/internal/config/profile"
 	"github.com/weirmq/weir/internal/harness/omb"
 )
 
 // clusters returns the first cluster and those of --compare. An address shares the first cluster's driver and
-// credentials. A driver file has only its own.
+// credentials, but not those of a profile that lacks it. A driver file has only its own.
 func (o *benchOptions) clusters(cmd *cobra.Command, files []string,
 ) (all []omb.Cluster, conns []*clientOptions, err error) {
 	driver := omb.DefaultDriver()
@@ -26,15 +27,23 @@ func (o *benchOptions) clusters(cmd *cobra.Command, files []string,
 	if err := o.conn.readEnvironment(); err != nil {
 		return nil, nil, err
 	}
-	first := withDriverSecurity(o.conn, driver.Connection)
 	if cmd.Flags().Changed("broker") {
-		driver.Name = "" // it names the cluster at the file's address
-	} else {
-		first.brokers = cmp.Or(driver.Connection.Brokers, first.brokers)
+		driver.Name, driver.Connection.Brokers = "", "" // the name is that of the cluster at the file's address
 	}
+	withoutProfile := withDriverSecurity(o.conn, driver.Connection)
+	if !driver.Connection.TLS && driver.Connection.User == "" {
+		if o.profile, err = applyProfile(cmd, driver.Connection.Brokers); err != nil {
+			return nil, nil, err
+		}
+	}
+	first := withDriverSecurity(o.conn, driver.Connection)
+	first.brokers = cmp.Or(driver.Connection.Brokers, first.brokers)
 	drivers, conns := []omb.Driver{driver}, []*clientOptions{&first}
 	for _, target := range o.compare {
-		other, conn := driver, first
+		other, conn := driver, withoutProfile
+		if o.profile.applied() && o.profile.Lists(profile.Kafka, target) {
+			conn = first
+		}
 		other.Name, other.Warnings, conn.brokers = "", nil, target
 		if _, err := os.Stat(target); err == nil || !strings.Contains(target, ":") {
 			if other, err = readBenchFile("driver", target, omb.ParseDriver); err != nil {
@@ -56,7 +65,7 @@ func (o *benchOptions) clusters(cmd *cobra.Command, files []string,
 			c.Name += fmt.Sprintf(" #%d", i+1)
 		}
 		if c.Connect, err = conn.kafkaOptions(); err != nil {
-			return nil, nil, fmt.Errorf("%s: %w", c.Name, err)
+			return nil, nil, o.profile.explain(connectError{fmt.Errorf("%s: %w", c.Name, err)})
 		}
 		all = append(all, c)
 	}

@@ -50,6 +50,7 @@ or a whole hour (2026-03-01T14:00), in UTC unless it has an offset. See docs/ope
 	cmd.MarkFlagsMutuallyExclusive("json", "csv")
 	cmd.AddCommand(&cobra.Command{
 		Use: "prices", Short: "Print an example price file, as a template for --prices", Args: cobra.NoArgs,
+		Annotations: map[string]string{ownProfileAnnotation: ""},
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			_, err := io.WriteString(cmd.OutOrStdout(), costfile.ExampleTariffYAML)
 			return err

@@ -49,27 +49,33 @@ func dial(ctx context.Context, conn *clientOptions, opts ...kgo.Opt) (*kgo.Clien
 			return client, err
 		}
 	}
-	return nil, cmp.Or(rejected, fmt.Errorf("the broker at %s offers none of %s; use --token-file, or "+
-		"--sasl-mechanism PLAIN if the password may be sent as it is", conn.brokers, strings.Join(mechanisms, ", ")))
+	unsupported := fmt.Errorf("the broker at %s offers none of %s; use --token-file, or "+
+		"--sasl-mechanism PLAIN if the password may be sent as it is", conn.brokers, strings.Join(mechanisms, ", "))
+	return nil, connectError{cmp.Or(rejected, unsupported)}
 }
 
 func dialOnce(ctx context.Context, conn *clientOptions, opts []kgo.Opt) (*kgo.Client, error) {
 	base, err := conn.kafkaOptions()
 	if err != nil {
-		return nil, err
+		return nil, connectError{err}
+	}
+	// Ping tries the addresses in turn, and a machine that is down must not use up the time of the others.
+	seeds := len(conn.seeds())
+	if seeds > 1 {
+		base = append(base, kgo.DialTimeout(pingTimeout))
 	}
 	client, err := kgo.NewClient(append(base, opts...)...)
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+	ctx, cancel := context.WithTimeout(ctx, time.Duration(seeds)*pingTimeout)
 	defer cancel()
 	if err := client.Ping(ctx); err != nil {
 		client.Close()
 		if errors.Is(err, context.DeadlineExceeded) {
 			err = errNoResponse
 		}
-		return nil, fmt.Errorf("connect to the broker at %s: %w; %s", conn.brokers, err, dialHint(err))
+		return nil, connectError{fmt.Errorf("connect to the broker at %s: %w; %s", conn.brokers, err, dialHint(err))}
 	}
 	return client, nil
 }
@@ -91,6 +97,8 @@ func dialHint(err error) string {
 	}
 	return "check whether the listener needs TLS (--tls), a client certificate (--tls-cert) or SASL (--user)"
 }
+
+const pingTimeout = 5 * time.Second
 
 var errNoResponse = errors.New("no response within 5 s")
 

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
+	"github.com/weirmq/weir/internal/config/profile"
 	"github.com/weirmq/weir/internal/security/tlsnet"
 )
 
@@ -41,6 +42,7 @@ const clientEnvPrefix = "WEIR_CLIENT_"
 func (o *clientOptions) flags(cmd *cobra.Command) {
 	cmd.PersistentFlags().StringVarP(&o.brokers, "broker", "b", cmp.Or(os.Getenv("WEIR_BROKER"), "127.0.0.1:9092"),
 		"addresses of one or more brokers, separated by commas")
+	profileFlag(cmd.PersistentFlags(), profile.Kafka)
 	f := pflag.NewFlagSet("client", pflag.ContinueOnError)
 	f.BoolVar(&o.tls, "tls", false, "connect with TLS; the other --tls flags imply it")
 	f.StringVar(&o.files.CA, "tls-ca", "", "PEM FILE of the CAs that sign broker certificates (default: the system's)")
@@ -61,7 +63,7 @@ func (o *clientOptions) kafkaOptions() ([]kgo.Opt, error) {
 	if err := o.readEnvironment(); err != nil {
 		return nil, err
 	}
-	seeds := strings.FieldsFunc(o.brokers, func(r rune) bool { return r == ',' || r == ' ' })
+	seeds := o.seeds()
 	if len(seeds) == 0 {
 		return nil, errors.New("--broker is empty; specify host:port")
 	}
@@ -80,6 +82,10 @@ func (o *clientOptions) kafkaOptions() ([]kgo.Opt, error) {
 	}
 	mechanism, err := o.saslMechanism()
 	return append(opts, kgo.SASL(mechanism)), err
+}
+
+func (o *clientOptions) seeds() []string {
+	return strings.FieldsFunc(o.brokers, func(r rune) bool { return r == ',' || r == ' ' })
 }
 
 func (o *clientOptions) usesTLS() bool {

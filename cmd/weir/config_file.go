@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/pflag"
 	"go.yaml.in/yaml/v3"
 
+	"github.com/weirmq/weir/internal/config/clusterinit"
 	"github.com/weirmq/weir/internal/store/storefile"
 )
 
@@ -37,6 +38,11 @@ func readSettings(file string, f *pflag.FlagSet, log *slog.Logger) (map[string]s
 		if out[name], err = settingValue(&node, flag); err != nil {
 			return nil, fmt.Errorf("%s line %d: %s %w", file, node.Line, name, err)
 		}
+		if _, isPath := flag.Value.(pathFlag); isPath || flag.Value.Type() == listType {
+			if out[name], err = expandConfigDir(out[name], file); err != nil {
+				return nil, err
+			}
+		}
 		// Released files use `http:` for "", but it is also what a template with an unset variable leaves.
 		if isNull(&node) && node.Value == "" {
 			log.Warn(`a setting has no value and counts as empty; write "" if that is intended`,
@@ -44,6 +50,19 @@ func readSettings(file string, f *pflag.FlagSet, log *slog.Logger) (map[string]s
 		}
 	}
 	return out, nil
+}
+
+// expandConfigDir replaces ${CONFIG_DIR} in a value from a file by the directory of that file. Other relative paths
+// start at the working directory.
+func expandConfigDir(value, file string) (string, error) {
+	if !strings.Contains(value, clusterinit.ConfigDir) {
+		return value, nil
+	}
+	dir, err := filepath.Abs(filepath.Dir(file))
+	if err != nil {
+		return "", fmt.Errorf("find the directory of %s: %w", file, err)
+	}
+	return strings.ReplaceAll(value, clusterinit.ConfigDir, dir), nil
 }
 
 func readMapping(file string) (map[string]yaml.Node, error) {

@@ -88,12 +88,12 @@ func withUsageSource(ctx context.Context, server httpTarget, cluster adminTarget
 	case err == nil:
 		return withClusterSource(first.Controllers, cluster.tls, fn)
 	case !errors.Is(err, errNoHTTPServer):
-		return fmt.Errorf("meter the server at %s: %w", httpAddr, err)
+		return connectError{fmt.Errorf("meter the server at %s: %w", httpAddr, err)}
 	}
 	err = fmt.Errorf("meter the server at %s: %w; set --http to the --http address of a running `weir server`",
 		httpAddr, err)
 	if clusterAddr == "" {
-		return err
+		return connectError{err}
 	}
 	if clusterErr := withClusterSource([]string{clusterAddr}, cluster.tls, fn); clusterErr != nil {
 		return errors.Join(err, clusterErr)

@@ -55,7 +55,7 @@ func warnUnknownVariables(log *slog.Logger, cmd *cobra.Command, environ []string
 
 // knownVariables lists the variables of servers and clients alike, which often share an environment.
 func knownVariables(cmd *cobra.Command) []string {
-	known := []string{"WEIR_CONFIG", "WEIR_BROKER", bootstrapPasswordEnv, clientEnvPrefix + "PASSWORD"}
+	known := []string{"WEIR_CONFIG", "WEIR_BROKER", profileEnv, bootstrapPasswordEnv, clientEnvPrefix + "PASSWORD"}
 	if cmd.Flags().Lookup("objstore-config") == nil { // otherwise it takes the server's settings, and maybe more
 		cmd = serverCommand()
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"github.com/weirmq/weir/internal/config/profile"
 	"github.com/weirmq/weir/internal/security/tlsnet"
 )
 
@@ -25,6 +26,7 @@ type httpTarget struct {
 func (t *httpTarget) flags(f *pflag.FlagSet) {
 	f.StringVar(&t.addr, "http", "127.0.0.1:9644",
 		"--http address of a standalone server, or of any node of a cluster; prefix it with https:// for TLS")
+	profileFlag(f, profile.HTTP)
 	f.StringVar(&t.ca, "http-tls-ca", "", "PEM FILE of the CAs that verify the HTTP server; implies https://")
 	f.StringVar(&t.tokenFile, "http-token-file", "", "FILE with the server's HTTP token (default: $WEIR_HTTP_TOKEN)")
 }

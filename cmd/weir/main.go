@@ -34,7 +34,9 @@ and a small write-ahead log (WAL) on one volume keeps produce latency low.
 Start with:
   weir server                          # Kafka on 127.0.0.1:9092, data in ./weir-data
   echo hello | weir produce greetings  # in another terminal
-  weir consume greetings`,
+  weir consume greetings
+
+For a cluster with TLS and logins, see weir init --help.`,
 		SilenceUsage:  true,
 		SilenceErrors: true,
 		PersistentPreRun: func(cmd *cobra.Command, _ []string) {
@@ -44,11 +46,13 @@ Start with:
 		},
 	}
 	server := serverCommand()
+	server.SetUsageFunc(serverUsage)
 	server.PreRun = func(*cobra.Command, []string) { reloadOnHangup() }
 	root.AddCommand(server, topicCommand(), groupCommand(), produceCommand(), consumeCommand(), restoreCommand(),
 		recoverCommand(), fsckCommand(), simCommand(), devCommand(), clusterCommand(), brokerCommand(), versionCommand(),
 		costCommand(), userCommand(), aclCommand(), tenantCommand(), benchCommand(), configCommand())
-	root.AddCommand(billCommand())
+	root.AddCommand(billCommand(), initCommand(), quotaCommand())
+	useProfilesBelow(root)
 	acceptUnitsBelow(root)
 	root.Version = versionLine()
 	root.SetVersionTemplate("{{.Version}}\n")

@@ -84,6 +84,9 @@ func readStoreFile(h host.Host, path string, strict bool) (*storefile.File, erro
 			"file", path, "error", file.Ignored)
 	}
 	if file.Type == objectstore.TypeFilesystem {
+		if file.Filesystem.Directory, err = expandConfigDir(file.Filesystem.Directory, path); err != nil {
+			return nil, err
+		}
 		dir, legacy, err := storefile.Directory(file.Filesystem.Directory)
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", path, err)

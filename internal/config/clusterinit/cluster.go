@@ -1,0 +1,321 @@
+package clusterinit
+
+import (
+	"cmp"
+	"crypto/rand"
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"github.com/weirmq/weir/internal/config/profile"
+	"github.com/weirmq/weir/internal/config/yamlfile"
+	"github.com/weirmq/weir/internal/store/storefile"
+	"github.com/weirmq/weir/objectstore"
+)
+
+// The kinds of WAL, as --wal names them.
+const (
+	WALVolume = "volume"
+	WALObject = "object"
+)
+
+const (
+	// CADir is the directory that no node needs.
+	CADir = "ca"
+	// ConfigFile is the configuration in a node's directory.
+	ConfigFile = "weir.yaml"
+	// SharedDir lies beside the directories of nodes on one machine, and holds their store and WAL volumes.
+	SharedDir = "shared-data"
+	// ConfigDir stands for the directory of the file that contains it.
+	ConfigDir = "${CONFIG_DIR}"
+
+	adminUser     = "admin"
+	passwordFile  = "admin.password"
+	tokenFile     = "http.token"
+	gossipFile    = "gossip.key"
+	accessKeyFile = "access.key"
+	storeFile     = "store.yaml"
+	recordFile    = "cluster.json"
+)
+
+// sharedFiles are the secrets that every node has a copy of.
+var sharedFiles = []string{passwordFile, tokenFile, gossipFile, accessKeyFile, storeFile}
+
+// Options are the arguments of weir init. Errors name them by its flags.
+type Options struct {
+	Dir         string
+	Hosts       []string
+	Controllers int    // of the whole cluster; 0 for the default
+	Store       string // the object store's configuration file; "" for a directory on one machine
+	WAL         string // "" for the default
+	ValidFor    time.Duration
+	Now         time.Time
+}
+
+// Result describes what an operation wrote.
+type Result struct {
+	Dir        string
+	Nodes      []Node
+	Expires    time.Time
+	WAL        string
+	OneMachine bool
+	OwnStore   bool // the store is in SharedDir
+}
+
+// record is what a cluster's later nodes have in common with its first.
+type record struct {
+	WAL      string `json:"wal"`
+	OwnStore bool   `json:"ownStore"`
+	// Shared is the path of SharedDir in the nodes' files; "" if the cluster began on several machines.
+	Shared string `json:"shared"`
+}
+
+type cluster struct {
+	record
+	dir   string // absolute
+	ca    *authority
+	files map[string][]byte // sharedFiles
+	nodes []Node
+}
+
+// Create writes a new cluster into a directory that is empty or does not exist.
+func Create(o Options) (Result, error) {
+	c, err := plan(o)
+	if err != nil {
+		return Result{}, err
+	}
+	if entries, _ := os.ReadDir(c.dir); len(entries) > 0 { // any other problem stops the first write
+		return Result{}, fmt.Errorf("%s is not empty, and weir init overwrites nothing; choose another --dir, or use "+
+			"--add or --renew if it holds your cluster", o.Dir)
+	}
+	var t tree
+	t.missingDirs(c.dir)
+	caDir := filepath.Join(c.dir, CADir)
+	t.dir(caDir)
+	t.public(c.dir, ".gitignore", []byte("*\n"))
+	t.keyPair(caDir, "ca", c.ca.keyPair)
+	for _, name := range sharedFiles {
+		t.secret(caDir, name, c.files[name])
+	}
+	if err := errors.Join(c.addNodes(&t, c.nodes), c.addClient(&t)); err != nil {
+		return Result{}, err
+	}
+	// The record is last, so that Add refuses what a crash has left.
+	data, err := json.Marshal(c.record)
+	if err != nil {
+		return Result{}, err
+	}
+	t.public(caDir, recordFile, data)
+	return c.result(o.Dir, c.nodes), t.write()
+}
+
+func plan(o Options) (c *cluster, err error) {
+	c = &cluster{files: map[string][]byte{
+		passwordFile: randomSecret(), tokenFile: randomSecret(), accessKeyFile: randomSecret(),
+		gossipFile: []byte(base64.StdEncoding.EncodeToString(randomBytes()) + "\n"),
+	}}
+	if c.dir, err = absoluteDir(o.Dir); err != nil {
+		return nil, err
+	}
+	if c.nodes, err = place(nil, o.Hosts); err != nil {
+		return nil, err
+	}
+	quorum, wal := 3, WALObject
+	if len(c.nodes) < quorum {
+		quorum = 1
+	}
+	if err := appoint(c.nodes, 0, cmp.Or(o.Controllers, quorum)); err != nil {
+		return nil, err
+	}
+	if oneMachine(c.nodes) {
+		wal, c.Shared = WALVolume, ConfigDir+"/../"+SharedDir
+	}
+	if c.nodes[0].Loopback() { // the nodes run here, wherever their directories are put
+		c.Shared = filepath.Join(c.dir, SharedDir)
+	}
+	c.WAL, c.OwnStore = cmp.Or(o.WAL, wal), o.Store == ""
+	if c.WAL != WALVolume && c.WAL != WALObject {
+		return nil, fmt.Errorf("--wal %q: must be %s or %s", o.WAL, WALVolume, WALObject)
+	}
+	if err := c.chooseStore(o.Store); err != nil {
+		return nil, err
+	}
+	ca, err := newCA(o.Now)
+	if err != nil {
+		return nil, err
+	}
+	c.ca, err = openAuthority(ca, o.Now, o.ValidFor)
+	return c, err
+}
+
+func randomBytes() []byte {
+	b := make([]byte, 32)
+	_, _ = rand.Read(b) // it never fails
+	return b
+}
+
+// randomSecret needs no escaping in a URL, a shell or a properties file.
+func randomSecret() []byte { return fmt.Appendf(nil, "%x\n", randomBytes()) }
+
+func absoluteDir(dir string) (string, error) {
+	path, err := filepath.Abs(dir)
+	if err != nil {
+		return "", fmt.Errorf("--dir: %w", err)
+	}
+	// The path goes into configuration files, where a $ would be taken for a variable.
+	if dir == "" || !utf8.ValidString(path) || strings.ContainsAny(path, "$\r\n") {
+		return "", fmt.Errorf("--dir %q: expected a directory whose full path is UTF-8, without a $ or a line break", dir)
+	}
+	return path, nil
+}
+
+const storeAdvice = `nodes on different machines need an object store that they all reach; write a file like this ` +
+	`(docs/reference/object-stores.md), and pass it as --objstore-config:
+
+type: S3
+config:
+  bucket: weir
+  endpoint: s3.eu-west-1.amazonaws.com
+  region: eu-west-1
+
+For several nodes on one machine, repeat one name instead, such as localhost`
+
+func (c *cluster) chooseStore(path string) (err error) {
+	switch {
+	case path == "" && !oneMachine(c.nodes):
+		return errors.New(storeAdvice)
+	case path == "":
+		c.files[storeFile] = fmt.Appendf(nil, "type: FILESYSTEM\nconfig:\n  directory: %q\n", c.Shared+"/store")
+		return nil
+	}
+	if c.files[storeFile], err = yamlfile.ReadFile(path); err != nil {
+		return fmt.Errorf("--objstore-config: %w", err)
+	}
+	if err := c.checkStore(); err != nil {
+		return fmt.Errorf("--objstore-config %s: %w", path, err)
+	}
+	return nil
+}
+
+// checkStore refuses a store that some node could not use. It sends no request.
+func (c *cluster) checkStore() error {
+	if len(c.files[storeFile]) > yamlfile.BytesMax {
+		return errors.New("the file is too large for an object store configuration")
+	}
+	file, err := storefile.Parse(c.files[storeFile])
+	switch {
+	case err != nil:
+		return err
+	case file.Ignored != nil:
+		return file.Ignored
+	case file.S3.IsDirectoryBucket():
+		return errors.New("an S3 Express directory bucket can hold only the WAL; use a general purpose bucket")
+	case file.Type == objectstore.TypeFilesystem && !oneMachine(c.nodes):
+		return errors.New("a FILESYSTEM store serves one machine only; nodes on different machines need a bucket")
+	case c.OwnStore:
+		return nil
+	}
+	tls := file.S3.HTTP.TLS
+	for _, path := range []string{file.Filesystem.Directory, file.S3.SSE.KeyFile, tls.CAFile, tls.CertFile, tls.KeyFile} {
+		if expanded, _ := storefile.ExpandHome(path); path != "" && !filepath.IsAbs(expanded) {
+			return errors.New("it has a relative path, which would depend on where a node is started; make it absolute")
+		}
+	}
+	return nil
+}
+
+// Add writes the directories of more nodes for the cluster in o.Dir.
+func Add(o Options) (Result, error) {
+	c, err := open(o)
+	if err != nil {
+		return Result{}, err
+	}
+	first := len(c.nodes)
+	if c.nodes, err = place(c.nodes, o.Hosts); err != nil {
+		return Result{}, err
+	}
+	if err := appoint(c.nodes, first, cmp.Or(o.Controllers, len(controllers(c.nodes)))); err != nil {
+		return Result{}, err
+	}
+	if err := c.checkStore(); err != nil {
+		return Result{}, fmt.Errorf("%s: %w", filepath.Join(o.Dir, CADir, storeFile), err)
+	}
+	var t tree
+	if err := c.addNodes(&t, c.nodes[first:]); err != nil {
+		return Result{}, err
+	}
+	return c.result(o.Dir, c.nodes[first:]), t.write()
+}
+
+// Renew writes new certificates and keys for all nodes and the client, into a new directory that has their layout.
+func Renew(o Options) (Result, error) {
+	c, err := open(o)
+	if err != nil {
+		return Result{}, err
+	}
+	root := filepath.Join(o.Dir, o.Now.UTC().Format("renewed-20060102-150405"))
+	var t tree
+	t.dir(root)
+	for _, n := range c.nodes {
+		if err := c.addNodeKey(&t, filepath.Join(root, n.Name()), n); err != nil {
+			return Result{}, err
+		}
+	}
+	if err := c.addAdminKey(&t, filepath.Join(root, profile.ClientDir)); err != nil {
+		return Result{}, err
+	}
+	return c.result(root, c.nodes), t.write()
+}
+
+// open reads a cluster from its CADir.
+func open(o Options) (c *cluster, err error) {
+	c = &cluster{files: map[string][]byte{}}
+	if c.dir, err = absoluteDir(o.Dir); err != nil {
+		return nil, err
+	}
+	dir := filepath.Join(o.Dir, CADir)
+	if err := readJSON(filepath.Join(dir, recordFile), &c.record); err != nil {
+		return nil, fmt.Errorf("%w; set --dir to the directory that weir init wrote, with its %s directory", err, CADir)
+	}
+	for _, name := range slices.Concat(sharedFiles, []string{"ca.crt", "ca.key"}) {
+		if c.files[name], err = os.ReadFile(filepath.Join(dir, name)); err != nil {
+			return nil, err
+		}
+	}
+	for {
+		n := Node{ID: len(c.nodes) + 1}
+		err := readJSON(filepath.Join(dir, n.Name()+".json"), &n)
+		if errors.Is(err, fs.ErrNotExist) && len(c.nodes) > 0 {
+			break
+		}
+		if err != nil {
+			return nil, err
+		}
+		c.nodes = append(c.nodes, n)
+	}
+	c.ca, err = openAuthority(keyPair{c.files["ca.crt"], c.files["ca.key"]}, o.Now, o.ValidFor)
+	return c, err
+}
+
+func readJSON[T record | Node](path string, into *T) error {
+	data, err := os.ReadFile(path)
+	if err != nil {
+		return err
+	}
+	if err := json.Unmarshal(data, into); err != nil {
+		return fmt.Errorf("%s: %w", path, err)
+	}
+	return nil
+}
+
+func (c *cluster) result(dir string, nodes []Node) Result {
+	return Result{dir, nodes, c.ca.until, c.WAL, oneMachine(c.nodes), c.OwnStore}
+}
