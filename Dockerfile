@@ -1,4 +1,4 @@
-# docker build --build-arg VERSION=$(git describe --tags --always) --build-arg COMMIT=$(git rev-parse HEAD) -t weir .
+# docker build --build-arg COMMIT=$(git rev-parse HEAD) -t weir .
 FROM --platform=$BUILDPLATFORM golang:1.26 AS build
 WORKDIR /src
 COPY go.mod go.sum ./

@@ -109,7 +109,7 @@ build: ## build bin/weir
 	$(GO) build -buildvcs=auto -o bin/weir ./cmd/weir
 
 dist: ## build release archives and checksums in dist: make dist [VERSION=1.2.3] [PLATFORMS=linux/arm64]
-	@GO="$(GO)" .ci/dist "$(VERSION)" $(PLATFORMS)
+	@GO="$(GO)" .ci/dist dist "$(VERSION)" $(PLATFORMS)
 
 test: ## run the unit and simulation tests and the repository rules (needs only Go)
 	$(GO) test $(UNTIMED) ./...
@@ -244,8 +244,8 @@ verify-cluster: bin/versitygw ## verify: failover, partition moves and faults on
 verify-fuzz: ## verify: every fuzz target for 20 s, four at a time
 	@GO="$(GO)" FUZZJOBS=4 .ci/fuzz 20s
 
-verify-dist: dist ## verify: the tutorial, with a release archive and with go install from this Git repository
-	@GO="$(GO)" .ci/verify-dist
+verify-dist: ## verify: the tutorial, with a release archive and with go install from this Git repository
+	@GO="$(GO)" .ci/verify-dist "$(VERSION)" $(PLATFORMS)
 
 integration: clients $(INTEGRATION_TOOLS) ## run all integration tests, short and long (needs root, micromamba and .ci/packages verify)
 	$(INTEGRATION) -p 2 -run $(INTEGRATION_TESTS) $(INTEGRATION_PKGS)

@@ -18,7 +18,7 @@ const devVersion = "0.3.0-dev"
 var stampedVersion, stampedCommit string
 
 // pseudoVersion matches the time and commit that Go appends to the latest tag for a commit that has no tag itself.
-var pseudoVersion = regexp.MustCompile(`[.-][0-9]{14}-[0-9a-f]{12}`)
+var pseudoVersion = regexp.MustCompile(`[.-][0-9]{14}-([0-9a-f]{12})`)
 
 var version, commit = buildVersion(debug.ReadBuildInfo())
 
@@ -42,8 +42,9 @@ func buildVersion(info *debug.BuildInfo, ok bool) (version, commit string) {
 				commit = s.Value
 			}
 		}
-		untaggedCheckout := commit != "" && pseudoVersion.MatchString(info.Main.Version)
-		if info.Main.Version != "(devel)" && !untaggedCheckout {
+		if untagged := pseudoVersion.FindStringSubmatch(info.Main.Version); untagged != nil {
+			commit = cmp.Or(commit, untagged[1])
+		} else if info.Main.Version != "(devel)" {
 			version = info.Main.Version
 		}
 	}

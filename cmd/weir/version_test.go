@@ -15,7 +15,7 @@ func TestBuildVersion(t *testing.T) {
 	t.Cleanup(func() { stampedVersion = "" })
 	for _, c := range []struct{ module, revision, stamp, want string }{
 		{"v1.2.3", "", "", "1.2.3"},
-		{pseudo, "", "", pseudo[1:]},
+		{pseudo, "", "", devVersion},
 		{"v1.2.3", revision, "", "1.2.3"},
 		{pseudo, revision, "", devVersion},
 		{"v0.2.1-0.20260101000000-0123456789ab+dirty", revision, "", devVersion},
@@ -27,7 +27,11 @@ func TestBuildVersion(t *testing.T) {
 			Main: debug.Module{Version: c.module}, Settings: []debug.BuildSetting{{Key: "vcs.revision", Value: c.revision}},
 		}, true)
 		require.Equal(t, c.want, version, c)
-		require.Equal(t, c.revision[:min(12, len(c.revision))], commit, c)
+		if c.revision != "" || c.module == pseudo {
+			require.Equal(t, revision[:12], commit, c)
+		} else {
+			require.Empty(t, commit, c)
+		}
 	}
 }
 
@@ -43,6 +47,6 @@ func TestEveryReleaseHasAVersionAndAChangelogEntry(t *testing.T) {
 	slices.Reverse(commits)
 	changelog := read("CHANGELOG.md")
 	require.Equal(t, commits, submatches(`(?m)^## \d+\.\d+\.\d+ \([0-9-]{10}, commit (\w+)\)$`, changelog))
-	require.NotContains(t, changelog, "\n## "+strings.TrimSuffix(devVersion, "-dev")+" ", "raise devVersion")
+	require.NotRegexp(t, `(?m)^## `+strings.TrimSuffix(devVersion, "-dev")+` .*commit`, changelog, "raise devVersion")
 	require.Contains(t, read("deploy/helm/weir/Chart.yaml"), "\nappVersion: "+devVersion+"\n")
 }
