@@ -1,7 +1,6 @@
 package load
 
 import (
-	"maps"
 	"math"
 	"slices"
 	"time"
@@ -126,10 +125,15 @@ func (t *tracker) wakeFor(reports []*polled) {
 	if interrupted == 0 {
 		return
 	}
-	for _, stream := range slices.Sorted(maps.Keys(t.partitions)) {
-		if p := t.partitions[stream]; !continued[p.broker] {
-			t.wake(p)
+	var streams []uint64
+	for stream, p := range t.partitions {
+		if p.asleep && !continued[p.broker] {
+			streams = append(streams, stream)
 		}
+	}
+	slices.Sort(streams)
+	for _, stream := range streams {
+		t.wake(t.partitions[stream])
 	}
 }
 
