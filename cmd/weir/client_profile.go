@@ -92,22 +92,20 @@ func applyProfile(cmd *cobra.Command, brokers string) (profileUse, error) {
 	if len(ports) == 0 || recoversStandalone(cmd) {
 		return profileUse{}, nil
 	}
-	p, err := profile.Find(pathFlagOrEnv(f.Lookup("profile").Value.String(), "profile"))
-	if p == nil || err != nil {
-		return profileUse{}, err
-	}
-	use, addressed := profileUse{Profile: p}, false
+	addresses := map[profile.Port]string{}
 	for _, port := range ports {
-		address, given := givenSetting(f, port, string(port))
-		if port == profile.Kafka && brokers != "" {
-			address, given = brokers, true
+		if address, given := givenSetting(f, port, string(port)); given {
+			addresses[port] = address
 		}
-		if given && !p.Lists(port, address) {
-			use.unlisted = cmp.Or(address, "an empty address")
-			return use, nil
-		}
-		addressed = addressed || given
 	}
+	if brokers != "" {
+		addresses[profile.Kafka] = brokers
+	}
+	use, err := findProfile(cmd, addresses)
+	if !use.applied() || err != nil {
+		return use, err
+	}
+	p := use.Profile
 	for _, port := range ports {
 		values := p.Fill(port, func(name string) (string, bool) { return givenSetting(f, port, name) })
 		for name, value := range values {
@@ -116,10 +114,36 @@ func applyProfile(cmd *cobra.Command, brokers string) (profileUse, error) {
 			}
 		}
 	}
-	if addressed {
+	if len(addresses) > 0 {
 		return use, nil
 	}
 	return use, use.setAddresses(cmd, ports)
+}
+
+// findProfile returns the profile for a command that was given these addresses.
+func findProfile(cmd *cobra.Command, addresses map[profile.Port]string) (profileUse, error) {
+	f := cmd.Flags()
+	name := pathFlagOrEnv(f.Lookup("profile").Value.String(), "profile")
+	p, err := profile.Find(name)
+	if err != nil && name == "" && len(addresses) > 0 { // the command may not be meant for that cluster at all
+		cmd.PrintErrf("warning: using no profile: %v\n", err)
+		return profileUse{}, nil
+	}
+	if p == nil || err != nil {
+		return profileUse{}, err
+	}
+	for _, port := range profile.Ports {
+		address, given := addresses[port]
+		switch {
+		case !given || p.Lists(port, address):
+		case !f.Changed("profile"):
+			return profileUse{p, cmp.Or(address, "an empty address")}, nil
+		case !f.Changed(string(port)):
+			return profileUse{}, fmt.Errorf("the environment or a driver file names %s, which the profile %s does not "+
+				"list; remove that address, or --profile", address, p.Path)
+		}
+	}
+	return profileUse{Profile: p}, nil
 }
 
 // givenSetting returns a connection setting that the command line or the environment has set.

@@ -51,6 +51,9 @@ func (r resolver) startGossip(sc *host.Scope, h host.Host, cfg node.GossipConfig
 		return nil, err
 	}
 	advertise, err := r.resolveOne(ctx, cfg.Advertise)
+	if err == nil && isOwnNameOnLoopback(cfg.Advertise, advertise, listen) {
+		advertise = "" // a private address of this machine
+	}
 	if _, port, _ := net.SplitHostPort(cfg.Advertise); err != nil && port == "0" && !cfg.Optional {
 		// The name came from --cluster-advertise, which only other nodes have to resolve.
 		h.Log().Warn("gossip advertises a private address of this machine; set --gossip-advertise", "error", err)
@@ -61,6 +64,15 @@ func (r resolver) startGossip(sc *host.Scope, h host.Host, cfg node.GossipConfig
 	return listgossip.Start(sc, h, listgossip.Config{
 		Self: cfg.Self, Listen: listen, Advertise: advertise, Key: cfg.Key, Label: cfg.Label, Quiet: cfg.Optional,
 	})
+}
+
+// isOwnNameOnLoopback reports whether a node that listens on all interfaces has resolved the name in its
+// --cluster-advertise to a loopback address, as Debian's /etc/hosts makes it. Other nodes would probe themselves.
+func isOwnNameOnLoopback(advertise, resolved, listen string) bool {
+	name, port, _ := net.SplitHostPort(advertise)
+	ip, _, _ := net.SplitHostPort(resolved)
+	listenHost, _, _ := net.SplitHostPort(listen)
+	return port == "0" && unspecified(listenHost) && name != ip && name != "localhost" && net.ParseIP(ip).IsLoopback()
 }
 
 // resolveOne replaces a name in addr by one of its addresses. Like net.Listen, it prefers IPv4.

@@ -114,6 +114,9 @@ func startText(r clusterinit.Result) string {
 			clusterinit.SharedDir)
 	default:
 		text += "\nThe object store, or its prefix, must hold no other cluster.\n"
+		if r.OwnVolumes {
+			text += "The WAL volumes are beside the nodes' directories, in " + clusterinit.SharedDir + ".\n"
+		}
 	}
 	switch {
 	case r.WAL == walOfObjects:
@@ -123,6 +126,9 @@ func startText(r clusterinit.Result) string {
 	default:
 		text += "WAL: volume. While a machine is down, so are its partitions, and records not yet uploaded are lost\n" +
 			"with its disk. For failover, set wal: object in each " + clusterinit.ConfigFile + ".\n"
+	}
+	for _, warning := range r.Warnings {
+		text += "Warning: " + warning + ".\n"
 	}
 	return text + expiryText(r)
 }

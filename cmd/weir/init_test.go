@@ -179,6 +179,26 @@ func TestAProfileStaysWithItsCluster(t *testing.T) {
 	c.fails("recover", "both a profile")
 	t.Setenv("WEIR_BROKER", other)
 	c.run("topic list")
+	c.fails("topic list --profile weir-cluster", "the environment or a driver file names "+other)
+	c.fails("topic list --profile weir-cluster -b "+absent, "profile.yaml is in use")
+	require.NoError(t, os.WriteFile("weir-cluster/client/profile.yaml", []byte("borker: a:1"), 0o600))
+	c.run("topic list")
+}
+
+func TestGossipAdvertisesNoLoopbackAddressForTheMachinesName(t *testing.T) {
+	for _, c := range []struct {
+		advertise, resolved, listen string
+		want                        bool
+	}{
+		{"a.example:0", "127.0.1.1:0", "0.0.0.0:9292", true},
+		{"a.example:0", "192.0.2.1:0", "0.0.0.0:9292", false},
+		{"a.example:0", "127.0.1.1:0", "127.0.1.1:9292", false},
+		{"a.example:9292", "127.0.1.1:9292", "0.0.0.0:9292", false},
+		{"localhost:0", "127.0.0.1:0", ":9292", false},
+		{"127.0.0.1:0", "127.0.0.1:0", ":9292", false},
+	} {
+		require.Equal(t, c.want, isOwnNameOnLoopback(c.advertise, c.resolved, c.listen), c)
+	}
 }
 
 func TestQuotasAreSetListedAndDeleted(t *testing.T) {

@@ -68,13 +68,15 @@ type Result struct {
 	WAL        string
 	OneMachine bool
 	OwnStore   bool // the store is in SharedDir
+	OwnVolumes bool // so are the WAL volumes
+	Warnings   []string
 }
 
 // record is what a cluster's later nodes have in common with its first.
 type record struct {
 	WAL      string `json:"wal"`
 	OwnStore bool   `json:"ownStore"`
-	// Shared is the path of SharedDir in the nodes' files; "" if the cluster began on several machines.
+	// Shared is the path of SharedDir in the nodes' files; "" if its first nodes shared no directory.
 	Shared string `json:"shared"`
 }
 
@@ -136,10 +138,13 @@ func plan(o Options) (c *cluster, err error) {
 		return nil, err
 	}
 	if oneMachine(c.nodes) {
-		wal, c.Shared = WALVolume, ConfigDir+"/../"+SharedDir
+		wal = WALVolume
 	}
-	if c.nodes[0].Loopback() { // the nodes run here, wherever their directories are put
+	switch {
+	case c.nodes[0].Loopback(): // the nodes run here, wherever their directories are put
 		c.Shared = filepath.Join(c.dir, SharedDir)
+	case oneMachine(c.nodes) && (len(c.nodes) > 1 || o.Store == ""):
+		c.Shared = ConfigDir + "/../" + SharedDir
 	}
 	c.WAL, c.OwnStore = cmp.Or(o.WAL, wal), o.Store == ""
 	if c.WAL != WALVolume && c.WAL != WALObject {
@@ -301,6 +306,11 @@ func open(o Options) (c *cluster, err error) {
 		}
 		c.nodes = append(c.nodes, n)
 	}
+	records, _ := fs.Glob(os.DirFS(dir), "node-*.json") // the pattern is valid
+	if len(records) > len(c.nodes) {
+		return nil, fmt.Errorf("%s lacks node-%d.json; restore it from a backup, even if that node is retired",
+			dir, len(c.nodes)+1)
+	}
 	c.ca, err = openAuthority(keyPair{c.files["ca.crt"], c.files["ca.key"]}, o.Now, o.ValidFor)
 	return c, err
 }
@@ -317,5 +327,30 @@ func readJSON[T record | Node](path string, into *T) error {
 }
 
 func (c *cluster) result(dir string, nodes []Node) Result {
-	return Result{dir, nodes, c.ca.until, c.WAL, oneMachine(c.nodes), c.OwnStore}
+	return Result{
+		Dir: dir, Nodes: nodes, Expires: c.ca.until, WAL: c.WAL, OneMachine: oneMachine(c.nodes), OwnStore: c.OwnStore,
+		OwnVolumes: c.Shared != "" && c.WAL == WALVolume && nodes[0].sharesMachine(c.nodes[0]), Warnings: c.warnings(),
+	}
+}
+
+// warnings names what is valid, but seldom meant on several machines.
+func (c *cluster) warnings() (list []string) {
+	if oneMachine(c.nodes) {
+		return nil
+	}
+	voters := controllers(c.nodes)
+	for _, n := range voters {
+		if 2*len(controllers(c.neighbours(n))) >= len(voters) {
+			list = append(list, fmt.Sprintf("the cluster stops while %s is down, because controller quorum needs it; "+
+				"put three controllers on three machines", n.Host))
+			break
+		}
+	}
+	if file, err := storefile.Parse(c.files[storeFile]); err == nil {
+		if endpoint, err := parseHost(file.S3.Endpoint); err == nil && endpoint.Loopback() {
+			list = append(list, "the object store's endpoint is a loopback address; it must reach the same bucket "+
+				"on every machine")
+		}
+	}
+	return list
 }

@@ -197,3 +197,34 @@ func TestAClusterWithoutABucketStaysOnItsMachine(t *testing.T) {
 	_, err = Add(o)
 	require.ErrorContains(t, err, "one machine only")
 }
+
+func TestDoubtfulLayoutsGetAWarning(t *testing.T) {
+	remote := strings.Replace(bucket, "127.0.0.1:1", "s3.example", 1)
+	for _, c := range []struct{ hosts, store, want string }{
+		{"a b c", remote, "^$"},
+		{"a a a", bucket, "^$"},
+		{"a b", remote, "stops while a is down"},
+		{"a b b", remote, "stops while b is down"},
+		{"a b c", bucket, "loopback address"},
+	} {
+		result, err := Create(options(t, c.hosts, c.store))
+		require.NoError(t, err)
+		require.Regexp(t, c.want, strings.Join(result.Warnings, "\n"), c.hosts)
+	}
+}
+
+func TestASingleNodeWithABucketKeepsItsWALInItsDirectory(t *testing.T) {
+	o := options(t, "a", bucket)
+	_, err := Create(o)
+	require.NoError(t, err)
+	require.NotContains(t, contents(t, o.Dir)["node-1/weir.yaml"], SharedDir)
+}
+
+func TestRenewSkipsNoNode(t *testing.T) {
+	o := options(t, "a b c", bucket)
+	_, err := Create(o)
+	require.NoError(t, err)
+	require.NoError(t, os.Remove(filepath.Join(o.Dir, CADir, "node-2.json")))
+	_, err = Renew(o)
+	require.ErrorContains(t, err, "lacks node-2.json")
+}

@@ -50,14 +50,11 @@ func Find(name string) (*Profile, error) {
 
 func search() (*Profile, error) {
 	local := filepath.Join(DefaultDir, ClientDir, FileName)
-	if info, err := os.Stat(local); err == nil {
-		// A profile can send any file as a password, so one that came with a checkout or a shared directory is not trusted.
-		stat, known := info.Sys().(*syscall.Stat_t)
-		if !known || int(stat.Uid) != os.Geteuid() || info.Mode().Perm()&0o077 != 0 {
-			return nil, fmt.Errorf("%s is not private to this user; if you trust it, pass --profile %s, "+
-				"and otherwise --profile %s", local, DefaultDir, None)
-		}
-		return Load(local)
+	switch info, err := os.Stat(local); {
+	case err == nil:
+		return loadIfTrusted(local, info)
+	case !isAbsent(err): // another profile would lead to another cluster
+		return nil, fmt.Errorf("read the profile: %w; --profile %s ignores it", err, None)
 	}
 	dir := os.Getenv("XDG_CONFIG_HOME")
 	if !filepath.IsAbs(dir) {
@@ -68,10 +65,45 @@ func search() (*Profile, error) {
 		dir = filepath.Join(home, ".config")
 	}
 	path := filepath.Join(dir, "weir", FileName)
+	// A service user often inherits a home directory that it may not read.
 	if _, err := os.Stat(path); err != nil {
 		return nil, nil
 	}
 	return Load(path)
+}
+
+func isAbsent(err error) bool {
+	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR)
+}
+
+// loadIfTrusted loads a profile that nobody has named. A profile can send any file as a password, and this one may have
+// come with a checkout, an archive or a shared directory.
+func loadIfTrusted(path string, info fs.FileInfo) (*Profile, error) {
+	advice := fmt.Sprintf("if you trust it, pass --profile %s, and otherwise --profile %s", DefaultDir, None)
+	stat, known := info.Sys().(*syscall.Stat_t)
+	if !known || int(stat.Uid) != os.Geteuid() || info.Mode().Perm()&0o077 != 0 {
+		return nil, fmt.Errorf("%s is not private to this user; %s", path, advice)
+	}
+	p, err := Load(path)
+	if err != nil {
+		return nil, err
+	}
+	dir := resolved(filepath.Dir(path)) + string(filepath.Separator)
+	for _, s := range settings {
+		if file := p.values[s.name]; s.isPath && file != "" && !strings.HasPrefix(resolved(file), dir) {
+			return nil, fmt.Errorf("%s: %s is outside its directory; %s", path, s.name, advice)
+		}
+	}
+	return p, nil
+}
+
+// resolved returns an absolute path without links. That of a missing file has none in its directory.
+func resolved(path string) string {
+	path, _ = filepath.Abs(path) // it fails only without a working directory, where no profile is found
+	if target, err := filepath.EvalSymlinks(path); err == nil {
+		return target
+	}
+	return filepath.Join(resolved(filepath.Dir(path)), filepath.Base(path))
 }
 
 // Load reads a profile. Relative paths in it start at its directory.

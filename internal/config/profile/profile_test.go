@@ -98,7 +98,7 @@ func TestFindPrefersTheNameAndThenTheWorkingDirectory(t *testing.T) {
 	t.Setenv("XDG_CONFIG_HOME", "")
 	write := func(path string) string {
 		require.NoError(t, os.MkdirAll(filepath.Dir(path), 0o700))
-		require.NoError(t, os.WriteFile(path, []byte(sample), 0o600))
+		require.NoError(t, os.WriteFile(path, []byte("broker: a:1\npassword-file: secret"), 0o600))
 		return path
 	}
 	find := func(name string) string {
@@ -119,10 +119,19 @@ func TestFindPrefersTheNameAndThenTheWorkingDirectory(t *testing.T) {
 	_, err := Find("missing")
 	require.ErrorContains(t, err, "no profile at missing")
 
+	require.NoError(t, os.Symlink(home, "weir-cluster/client/secret"))
+	_, err = Find("")
+	require.ErrorContains(t, err, "password-file is outside its directory")
+
 	require.NoError(t, os.Chmod(local, 0o644)) // as Git checks it out
 	_, err = Find("")
 	require.ErrorContains(t, err, "not private")
 	require.Equal(t, local, find(DefaultDir))
+
+	require.NoError(t, os.RemoveAll(DefaultDir))
+	require.NoError(t, os.Symlink(DefaultDir, DefaultDir)) // not even root can read it
+	_, err = Find("")
+	require.ErrorContains(t, err, "read the profile")
 }
 
 func FuzzParse(f *testing.F) {
