@@ -53,6 +53,7 @@ func newMetered(t *testing.T, brokers int, tenants ...string) *metered {
 			cfg.Authorization = enforcing
 			cfg.Listeners = broker.Listeners{
 				More: on("PAYING", payingKafkaPort), MNS: on("MNS", signedPort), MQTT: on("MQTT", payingMQTTPort),
+				AMQP: on("AMQP", amqpPort),
 				HTTP: nethttp.Framing{}, SASL: broker.SASL{AccessKeyRoot: strings.Repeat("k", 32)},
 			}
 			return s

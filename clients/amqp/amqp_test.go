@@ -4,6 +4,9 @@ package amqp
 
 import (
 	"fmt"
+	"net"
+	"regexp"
+	"sync"
 	"testing"
 	"time"
 
@@ -18,9 +21,28 @@ type client struct {
 	closed chan *amqp.Error
 }
 
-func dial(t *testing.T, addr string) client {
+// prefixGuard fails its test when the broker sends a tenant's prefix.
+type prefixGuard struct {
+	net.Conn
+	t *testing.T
+}
+
+func (g prefixGuard) Read(p []byte) (int, error) {
+	n, err := g.Conn.Read(p)
+	if tenantPrefix.Match(p[:n]) {
+		g.t.Errorf("the broker sent a stored name in %q", p[:n])
+	}
+	return n, err
+}
+
+var tenantPrefix = regexp.MustCompile(`ns.(red|blue)`)
+
+func dial(t *testing.T, url string) client {
 	t.Helper()
-	conn, err := amqp.Dial("amqp://guest:guest@" + addr)
+	conn, err := amqp.DialConfig(url, amqp.Config{Dial: func(network, addr string) (net.Conn, error) {
+		conn, err := net.Dial(network, addr)
+		return prefixGuard{conn, t}, err
+	}})
 	check(t, err)
 	t.Cleanup(func() { _ = conn.Close() }) // the test may have closed it
 	return open(t, conn)
@@ -113,15 +135,19 @@ func (c client) probe(queue string) int {
 }
 
 // TestBehavior expects what RabbitMQ 4.2 does.
-func TestBehavior(t *testing.T) {
-	addr := startServerOrPeer(t)
+func TestBehavior(t *testing.T) { testBehavior(t, startServerOrPeer(t)) }
+
+func testBehavior(t *testing.T, url string) {
 	for name, test := range map[string]func(*testing.T, client, client){
 		"routing": testRouting, "acknowledgements": testAcknowledgements, "prefetch": testPrefetch,
 		"dead letters": testDeadLetters, "lifetimes": testLifetimes, "consumers": testConsumers, "errors": testErrors,
+		"transactions": testTransactions, "bound exchanges": testBoundExchanges, "direct replies": testDirectReplies,
+		"racing declarations": testRacingDeclarations, "last dead letters": testLastDeadLetters,
+		"delivery counts": testDeliveryCounts,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			test(t, dial(t, addr), dial(t, addr))
+			test(t, dial(t, url), dial(t, url))
 		})
 	}
 }
@@ -285,4 +311,104 @@ func testErrors(t *testing.T, c, _ client) {
 	} {
 		equal(t, name, codeOf(do(open(t, c.conn))), name[4:])
 	}
+}
+
+func testTransactions(t *testing.T, c, other client) {
+	c.declare("tx", nil)
+	c.publish("", "tx", "input")
+	tx, err := other.conn.Channel()
+	check(t, err)
+	check(t, tx.Tx())
+	input, _, err := tx.Get("tx", false)
+	check(t, err)
+	for _, end := range []func() error{tx.TxRollback, tx.TxCommit} {
+		check(t, input.Ack(false))
+		check(t, tx.Publish("", "tx", false, false, amqp.Publishing{Body: []byte("output")}))
+		check(t, tx.Flow(true))
+		equal(t, "0", c.ready("tx"))
+		check(t, end())
+	}
+	output, _, err := tx.Get("tx", false)
+	check(t, err)
+	check(t, output.Ack(false))
+	closed := tx.NotifyClose(make(chan *amqp.Error, 1))
+	check(t, tx.Publish("", "tx", false, false, amqp.Publishing{Body: []byte("uncommitted")}))
+	check(t, tx.Publish("none", "", false, false, amqp.Publishing{}))
+	equal(t, "404", next(t, closed).Code)
+	equal(t, "output []", string(c.get("tx").Body), c.drain("tx"))
+	equal(t, "406 406", codeOf(open(t, c.conn).Tx()), codeOf(open(t, c.conn).TxCommit()))
+}
+
+func testBoundExchanges(t *testing.T, c, _ client) {
+	check(t, c.ExchangeDeclare("front", "topic", false, true, false, false, nil))
+	check(t, c.declareExchange("middle", "fanout"))
+	c.declare("linked", nil)
+	c.bind("linked", "middle", "")
+	c.bind("linked", "amq.direct", "a.b")
+	for _, link := range [][3]string{{"middle", "a.*", "front"}, {"amq.direct", "", "middle"}, {"front", "", "middle"}} {
+		check(t, c.ExchangeBind(link[0], link[1], link[2], false, nil))
+	}
+	for _, key := range []string{"a.b", "x", "a.c"} {
+		c.publish("front", key, key)
+	}
+	first := c.get("linked")
+	equal(t, "front a.b [a.c]", first.Exchange, first.RoutingKey, c.drain("linked"))
+	equal(t, "406", codeOf(open(t, c.conn).ExchangeDelete("front", true, false)))
+	check(t, c.QueueUnbind("linked", "", "middle", nil))
+	c.publish("front", "a.b", "through three")
+	check(t, c.ExchangeUnbind("amq.direct", "", "middle", false, nil))
+	c.publish("front", "a.b", "unbound")
+	equal(t, "[through three]", c.drain("linked"))
+	check(t, c.ExchangeDelete("middle", false, false))
+	equal(t, "404", codeOf(open(t, c.conn).ExchangeDeclarePassive("front", "topic", false, true, false, false, nil)))
+}
+
+func testDirectReplies(t *testing.T, c, other client) {
+	c.declare("rpc@host", nil)
+	replies, err := c.Consume("amq.rabbitmq.reply-to", "", true, false, false, false, nil)
+	check(t, err)
+	check(t, c.send("", "rpc@host", amqp.Publishing{ReplyTo: "amq.rabbitmq.reply-to"}))
+	other.publish("", other.get("rpc@host").ReplyTo, "reply")
+	equal(t, "reply", string(next(t, replies).Body))
+}
+
+func testRacingDeclarations(t *testing.T, c, other client) {
+	for round := range 10 {
+		var racers sync.WaitGroup
+		for i, racer := range []client{c, other} {
+			racers.Go(func() {
+				time.Sleep(time.Duration(i*round) * 300 * time.Microsecond)
+				if err := racer.tryDeclare(fmt.Sprint("race-", round), nil); err != nil {
+					t.Error(err)
+				}
+			})
+		}
+		racers.Wait()
+	}
+}
+
+func testLastDeadLetters(t *testing.T, c, other client) {
+	c.declare("grave", nil)
+	args := amqp.Table{"x-dead-letter-exchange": "", "x-dead-letter-routing-key": "grave"}
+	for _, exclusive := range []bool{false, true} {
+		_, err := other.QueueDeclare("brief", !exclusive, !exclusive, exclusive, false, args)
+		check(t, err)
+		other.publish("", "brief", "last")
+		check(t, next(t, other.consume("brief", "brief")).Reject(false))
+		if exclusive {
+			check(t, other.conn.Close())
+		} else {
+			check(t, other.Cancel("brief", false))
+		}
+		equal(t, "last", string(c.get("grave").Body))
+	}
+}
+
+func testDeliveryCounts(t *testing.T, c, _ client) {
+	c.declare("counted", amqp.Table{"x-queue-type": "quorum"})
+	c.publish("", "counted", "poison")
+	for range 2 {
+		check(t, c.get("counted").Reject(true))
+	}
+	equal(t, "2", c.get("counted").Headers["x-delivery-count"])
 }

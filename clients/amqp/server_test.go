@@ -59,13 +59,15 @@ func startServer(t *testing.T, options string, args ...string) *server {
 	return s
 }
 
-// startServerOrPeer returns an address.
+func (s *server) url(user string) string { return "amqp://" + user + ":guest@" + s.amqp + "/" }
+
+// startServerOrPeer returns a URL.
 func startServerOrPeer(t *testing.T) string {
 	t.Parallel()
 	if *peer != "" {
-		return *peer
+		return "amqp://guest:guest@" + *peer + "/"
 	}
-	return startServer(t, "").amqp
+	return startServer(t, "").url("guest")
 }
 
 func (s *server) start() {
@@ -147,15 +149,56 @@ func TestPika(t *testing.T) {
 		startServerOrPeer(t)))
 }
 
+const celeryTasks = "sum 5\nretries 2\nlate True True"
+
+func TestCeleryWithQuorumQueues(t *testing.T) {
+	equal(t, celeryTasks, run(t, "", "python3", "testdata/tasks.py", startServerOrPeer(t), "quorum"))
+}
+
+// TestCelery runs as a tenant, because the names of its control queues are no topic names.
 func TestCelery(t *testing.T) {
-	equal(t, "sum 5\nretries 2\nscheduled 3\nlate True True\nping [{'w@test': {'ok': 'pong'}}]\n"+
-		"revoked TaskRevokedError\nevents True", run(t, "", "python3", "testdata/tasks.py", startServerOrPeer(t)))
+	t.Parallel()
+	equal(t, celeryTasks+"\nping [{'w@test': {'ok': 'pong'}}]\nrevoked TaskRevokedError\nevents True\n"+
+		"restarted 7 True\npurged 6", run(t, "", "python3", "testdata/tasks.py", startTenants(t).url("red"), "defaults"))
+}
+
+// startTenants has the tenants red and blue, each with a user of its name.
+func startTenants(t *testing.T) *server {
+	const login = "?protocol=SASL_PLAINTEXT&mechanisms=PLAIN"
+	s := startServer(t, login, "--acls", "--acl-super-users", "User:ANONYMOUS",
+		"--listener", "LOGIN://127.0.0.1:0"+login)
+	for _, name := range []string{"red", "blue"} {
+		s.weir("", "tenant create "+name)
+		s.weir("", "tenant add-user "+name+" "+name)
+		s.weir("guest\n", "user set "+name)
+	}
+	return s
+}
+
+func TestTenantsUseTheSameNames(t *testing.T) {
+	t.Parallel()
+	s := startTenants(t)
+	t.Run("together", func(t *testing.T) {
+		for _, name := range []string{"red", "blue"} {
+			testBehavior(t, s.url(name))
+		}
+	})
+	dead := s.weir("", "consume ns.red.grave -e --json")
+	equal(t, "true false", strings.Contains(dead, "weir.queue.source"), strings.Contains(dead, `red.brief`))
+	s.weir("", "tenant alter blue --max-connections 1")
+	eventually(t, "blue's one connection is free", func() bool {
+		_, err := amqp.Dial(s.url("blue") + "blue")
+		return err == nil
+	})
+	_, beyondLimit := amqp.Dial(s.url("blue"))
+	_, neighbor := amqp.Dial(s.url("red") + "blue")
+	equal(t, "530 530", codeOf(beyondLimit), codeOf(neighbor))
 }
 
 func TestAKillKeepsMessagesAndEndsExclusiveQueues(t *testing.T) {
 	t.Parallel()
 	s := startServer(t, "")
-	c := dial(t, s.amqp)
+	c := dial(t, s.url("guest"))
 	c.declare("jobs", nil)
 	c.bind("jobs", "amq.topic", "job.#")
 	_, err := c.QueueDeclare("private", false, false, true, false, nil)
@@ -168,7 +211,7 @@ func TestAKillKeepsMessagesAndEndsExclusiveQueues(t *testing.T) {
 	eventually(t, "the exclusive queue is gone", func() bool {
 		return !strings.Contains(s.weir("", "topic list"), "private")
 	})
-	c = dial(t, s.amqp)
+	c = dial(t, s.url("guest"))
 	c.publish("amq.topic", "job.b", "new")
 	equal(t, "[kept new]", c.drain("jobs"))
 }
@@ -178,7 +221,7 @@ func TestKafkaSharesTheRecords(t *testing.T) {
 	s := startServer(t, "")
 	s.weir("", "topic create events --partitions 1")
 	s.weir("from Kafka\n", "produce events -k key")
-	c := dial(t, s.amqp)
+	c := dial(t, s.url("guest"))
 	c.declare("events", nil)
 	c.bind("events", "amq.fanout", "")
 	c.publish("amq.fanout", "a.b", "from AMQP")
@@ -218,7 +261,7 @@ func TestLoginOverTLS(t *testing.T) {
 func TestMalformedInputDisturbsNobody(t *testing.T) {
 	t.Parallel()
 	s := startServer(t, "")
-	c := dial(t, s.amqp)
+	c := dial(t, s.url("guest"))
 	c.declare("q", nil)
 	const header = "AMQP\x00\x00\x09\x01"
 	for input, want := range map[string]string{
@@ -246,11 +289,10 @@ func TestMalformedInputDisturbsNobody(t *testing.T) {
 		"406 CC": func(c client) error {
 			return c.send("", "q", amqp.Publishing{Headers: amqp.Table{"CC": []any{"other"}}})
 		},
-		"406 length":   func(c client) error { return c.tryDeclare("limited", amqp.Table{"x-max-length": 1}) },
-		"406 headers":  func(c client) error { return c.declareExchange("x", "headers") },
-		"540 tx":       func(c client) error { return c.Tx() },
-		"540 exchange": func(c client) error { return c.ExchangeBind("amq.topic", "", "amq.direct", false, nil) },
+		"406 length":  func(c client) error { return c.tryDeclare("limited", amqp.Table{"x-max-length": 1}) },
+		"406 headers": func(c client) error { return c.declareExchange("x", "headers") },
+		"540 flow":    func(c client) error { return c.Flow(false) },
 	} {
-		equal(t, name, codeOf(do(dial(t, s.amqp))), name[4:])
+		equal(t, name, codeOf(do(dial(t, s.url("guest")))), name[4:])
 	}
 }

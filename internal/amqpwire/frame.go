@@ -1,5 +1,3 @@
-// Package amqpwire encodes and decodes AMQP 0-9-1 as RabbitMQ speaks it, for both ends of a connection. It does no I/O.
-// Decoded byte slices refer to the input, and decoding allocates only strings.
 package amqpwire
 
 import (

@@ -25,6 +25,10 @@ const (
 	ExchangeDeclareOK MethodID = 40<<16 | 11
 	ExchangeDelete    MethodID = 40<<16 | 20
 	ExchangeDeleteOK  MethodID = 40<<16 | 21
+	ExchangeBind      MethodID = 40<<16 | 30
+	ExchangeBindOK    MethodID = 40<<16 | 31
+	ExchangeUnbind    MethodID = 40<<16 | 40
+	ExchangeUnbindOK  MethodID = 40<<16 | 51
 
 	QueueDeclare   MethodID = 50<<16 | 10
 	QueueDeclareOK MethodID = 50<<16 | 11
@@ -57,20 +61,25 @@ const (
 
 	ConfirmSelect   MethodID = 85<<16 | 10
 	ConfirmSelectOK MethodID = 85<<16 | 11
+
+	TxSelect     MethodID = 90<<16 | 10
+	TxSelectOK   MethodID = 90<<16 | 11
+	TxCommit     MethodID = 90<<16 | 20
+	TxCommitOK   MethodID = 90<<16 | 21
+	TxRollback   MethodID = 90<<16 | 30
+	TxRollbackOK MethodID = 90<<16 | 31
 )
 
-// features names what the methods that are not decoded belong to.
-var features = map[MethodID]string{
-	10<<16 | 70: "connection.update-secret", 40<<16 | 30: "binding an exchange to an exchange",
-	40<<16 | 40: "binding an exchange to an exchange", 60<<16 | 100: "basic.recover-async",
-	90<<16 | 10: "a transaction", 90<<16 | 20: "a transaction", 90<<16 | 30: "a transaction",
-}
+// features names the methods that are not decoded.
+var features = map[MethodID]string{10<<16 | 70: "connection.update-secret", 60<<16 | 100: "basic.recover-async"}
 
 // Method is the fields of all methods. Each leaves those of the others zero.
 type Method struct {
 	ID MethodID
 
 	Queue, Exchange, Key, Consumer string
+	// Destination is the exchange that is bound to Exchange.
+	Destination string
 	// Text is a reply text, the type of an exchange, a mechanism or a virtual host.
 	Text string
 	// Data is the mechanisms that a server offers, or a client's response.
@@ -152,6 +161,7 @@ func (c *codec) connectionMethod(m *Method) (known bool) {
 	case ConfirmSelect:
 		c.bits(&m.NoWait)
 	case ConnectionCloseOK, ChannelCloseOK, ConfirmSelectOK:
+	case TxSelect, TxSelectOK, TxCommit, TxCommitOK, TxRollback, TxRollbackOK:
 	default:
 		return false
 	}
@@ -167,6 +177,10 @@ func (c *codec) declaration(m *Method) (known bool) {
 	case ExchangeDelete:
 		c.ticket(&m.Exchange)
 		c.bits(&m.IfUnused, &m.NoWait)
+	case ExchangeBind, ExchangeUnbind:
+		c.ticket(&m.Destination, &m.Exchange, &m.Key)
+		c.bits(&m.NoWait)
+		c.table(&m.Args)
 	case QueueDeclare:
 		c.ticket(&m.Queue)
 		c.bits(&m.Passive, &m.Durable, &m.Exclusive, &m.AutoDelete, &m.NoWait)
@@ -190,7 +204,7 @@ func (c *codec) declaration(m *Method) (known bool) {
 		c.bits(&m.IfUnused, &m.IfEmpty, &m.NoWait)
 	case QueuePurgeOK, QueueDeleteOK:
 		number(c, &m.Messages)
-	case ExchangeDeclareOK, ExchangeDeleteOK, QueueBindOK, QueueUnbindOK:
+	case ExchangeDeclareOK, ExchangeDeleteOK, ExchangeBindOK, ExchangeUnbindOK, QueueBindOK, QueueUnbindOK:
 	default:
 		return false
 	}

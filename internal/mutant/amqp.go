@@ -2,20 +2,43 @@ package mutant
 
 // The mutants of AMQP.
 const (
-	AMQPConfirmsFirstCopy ID = "amqp-confirms-first-copy"
-	AMQPCloseAccepts      ID = "amqp-close-accepts"
-	AMQPMultipleTakesAll  ID = "amqp-multiple-takes-all"
-	AMQPOrphanKept        ID = "amqp-orphan-kept"
-	AMQPBindingsStale     ID = "amqp-bindings-stale"
+	AMQPConfirmsFirstCopy  ID = "amqp-confirms-first-copy"
+	AMQPCloseAccepts       ID = "amqp-close-accepts"
+	AMQPMultipleTakesAll   ID = "amqp-multiple-takes-all"
+	AMQPOrphanKept         ID = "amqp-orphan-kept"
+	AMQPBindingsStale      ID = "amqp-bindings-stale"
+	AMQPCommitEarly        ID = "amqp-commit-early"
+	AMQPDeadLettersDeleted ID = "amqp-dead-letters-deleted"
+	AMQPSyncSkipped        ID = "amqp-sync-skipped"
+	AMQPReplyEarly         ID = "amqp-reply-early"
+	AMQPLeaseNotRenewed    ID = "amqp-lease-not-renewed"
+	AMQPConsumersForgotten ID = "amqp-consumers-forgotten"
 )
 
+const inAMQP = "broker/internal/amqp"
+
 func amqp() []Bug {
-	const inAMQP = "broker/internal/amqp"
 	return []Bug{
 		{AMQPConfirmsFirstCopy, inQueueing, "rule 82", "a message is confirmed when its first copy is durable"},
 		{AMQPCloseAccepts, inAMQP, "rule 87", "a channel that closes accepts its unacknowledged messages"},
 		{AMQPMultipleTakesAll, inAMQP, "rule 87", "a multiple acknowledgement also takes the later deliveries"},
+		{AMQPCommitEarly, inAMQP, "rule 87", "a commit is answered before its messages are durable"},
 		{AMQPOrphanKept, inQueueing, "rule 88", "an exclusive queue outlives its owner's broker"},
 		{AMQPBindingsStale, inQueueing, "rule 82", "a broker routes by the bindings that it saw first"},
+	}
+}
+
+func coveredAMQP() []Guarded {
+	return []Guarded{
+		{Bug{AMQPSyncSkipped, inAMQP, "rule 82", "a broker routes without catching up with the controllers"},
+			"broker", "TestAnAMQPMessageFindsABindingThatItsBrokerHasMissed"},
+		{Bug{AMQPReplyEarly, inAMQP, "rule 87", "a reply does not wait for earlier acknowledgements"},
+			"broker", "TestAnAMQPReplyWaitsForEarlierAcknowledgements"},
+		{Bug{AMQPLeaseNotRenewed, inQueueing, "rule 87", "the lease of an unacknowledged message runs out"},
+			"broker", "TestRenewedLeasesOutliveTheirLeader"},
+		{Bug{AMQPDeadLettersDeleted, inQueueing, "rule 88", "a temporary queue is deleted with its dead letters"},
+			"broker", "TestATemporaryQueueOutlastsItsDeadLetters"},
+		{Bug{AMQPConsumersForgotten, inQueueing, "rule 88", "a new leader does not wait for the consumers to renew"},
+			"broker", "TestATemporaryQueueEndsWithItsLastConsumerOnAnyLeader"},
 	}
 }

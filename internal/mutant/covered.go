@@ -32,6 +32,7 @@ func Covered() []Guarded {
 			"TestWhoIsAskedForAWALAgainBeginsAnew"},
 	}
 	list = append(list, coveredQueues()...)
+	list = append(list, coveredAMQP()...)
 	list = append(list, coveredQueueGroups()...)
 	for _, by := range []struct {
 		in, test string

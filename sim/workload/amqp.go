@@ -31,7 +31,10 @@ func amqpFeature() *feature {
 		name:  "amqp",
 		roles: []Role{RoleAMQPPublisher, RoleAMQPConsumer},
 		ops:   []OpKind{OpAMQPPublish, OpAMQPConsume, OpAMQPExclusive},
-		work:  []string{queueclient.WorkAMQPFannedOut, queueclient.WorkAMQPMultiple, queueclient.WorkAMQPExclusive},
+		work: []string{
+			queueclient.WorkAMQPFannedOut, queueclient.WorkAMQPMultiple, queueclient.WorkAMQPCommitted,
+			queueclient.WorkAMQPExclusive,
+		},
 
 		drawClients: drawAMQPClients, drawOp: (*drawer).amqpOp, start: newAMQPRun,
 	}

@@ -10,6 +10,8 @@ import (
 	wire "github.com/weirmq/weir/internal/amqpwire"
 )
 
+var errAckLost = wire.Errorf(wire.InternalError, "an acknowledgement may not have been stored")
+
 // channel is one channel of a connection.
 type channel struct {
 	c      *conn
@@ -17,9 +19,11 @@ type channel struct {
 	leases bus.Leases
 
 	// Used by the reading task only.
-	closing   bool      // the broker has closed it, and waits for the client to agree
-	arriving  *arriving // between basic.publish and the end of its body
-	lastQueue string    // which an empty name stands for
+	closing       bool      // the broker has closed it, and waits for the client to agree
+	arriving      *arriving // between basic.publish and the end of its body
+	lastQueue     string    // which an empty name stands for
+	transactional bool
+	postponed     []*arriving // until the commit
 
 	// Guarded by c.mu.
 	credited   host.Cond // the window may have room
@@ -36,6 +40,7 @@ type channel struct {
 func newChannel(c *conn, id uint16) *channel {
 	ch := &channel{c: c, id: id, leases: c.bus.NewLeases(), consumers: map[string]*consumer{}}
 	ch.credited.Init(c.s.h, &c.mu)
+	ch.leases.OnFailure = func() { c.end(errAckLost) }
 	return ch
 }
 
@@ -104,9 +109,9 @@ func (ch *channel) stopConsumers() {
 
 // requeueAll follows stopConsumers. It waits for their receives, which would otherwise take the messages again.
 func (ch *channel) requeueAll() {
-	// Only the broker's end fails the wait, and the tag is valid.
-	_ = ch.c.await(ch.c.s.root(), 0, func() bool { return ch.window.promised == 0 })
-	_ = ch.acknowledge(0, true, bus.Ack{})
+	_ = ch.c.await(ch.c.s.root(), 0, func() bool { return ch.window.promised == 0 }) // only the broker's end fails it
+	ch.discard()
+	ch.c.locked(func() { ch.settle(ch.window.list, undecided, requeued) })
 }
 
 // finish follows requeueAll.
@@ -137,7 +142,7 @@ func (ch *channel) flush(sc *host.Scope) error {
 
 func (ch *channel) flushAcks(sc *host.Scope) error {
 	if err := ch.leases.Flush(sc); err != nil {
-		return wire.Errorf(wire.InternalError, "an acknowledgement may not have been stored: %v", err)
+		return wire.Errorf(errAckLost.Code, "%s: %v", errAckLost.Reason, err)
 	}
 	return nil
 }
@@ -147,9 +152,12 @@ func (ch *channel) serveMethod(m *wire.Method) error {
 	case wire.BasicPublish:
 		return ch.beginPublish(m)
 	case wire.BasicAck:
-		return ch.acknowledge(m.Tag, m.Multiple, bus.Ack{Accept: true})
+		return ch.acknowledge(m.Tag, m.Multiple, accepted)
 	case wire.BasicNack, wire.BasicReject:
-		return ch.acknowledge(m.Tag, m.Multiple, bus.Ack{Reject: !m.Requeue})
+		if m.Requeue {
+			return ch.acknowledge(m.Tag, m.Multiple, requeued)
+		}
+		return ch.acknowledge(m.Tag, m.Multiple, rejected)
 	case wire.BasicQos: // Celery sends one for each scheduled task, so it does not wait
 		return ch.setPrefetch(m)
 	case wire.BasicCancelOK: // some clients answer the broker's basic.cancel
@@ -172,10 +180,13 @@ func (ch *channel) serveMethod(m *wire.Method) error {
 var requests = map[wire.MethodID]func(*channel, *wire.Method) error{
 	wire.ChannelFlow: (*channel).flow, wire.ConfirmSelect: (*channel).selectConfirms,
 	wire.ExchangeDeclare: (*channel).declareExchange, wire.ExchangeDelete: (*channel).deleteExchange,
+	wire.ExchangeBind: (*channel).bindExchange, wire.ExchangeUnbind: (*channel).unbindExchange,
 	wire.QueueDeclare: (*channel).declareQueue, wire.QueueDelete: (*channel).deleteQueue,
 	wire.QueueBind: (*channel).bind, wire.QueueUnbind: (*channel).unbind, wire.QueuePurge: (*channel).purge,
 	wire.BasicConsume: (*channel).consume, wire.BasicCancel: (*channel).cancel, wire.BasicGet: (*channel).get,
 	wire.BasicRecover: (*channel).requeue,
+	wire.TxSelect:     (*channel).selectTransactions, wire.TxCommit: (*channel).commit,
+	wire.TxRollback: (*channel).rollBack,
 }
 
 // reply sends the response to a request that wants one, unless err is to be returned instead.
@@ -194,6 +205,9 @@ func (ch *channel) flow(m *wire.Method) error {
 }
 
 func (ch *channel) selectConfirms(m *wire.Method) error {
+	if ch.transactional {
+		return precondition("cannot switch from tx to confirm mode")
+	}
 	ch.c.locked(func() { ch.confirming = true })
 	return ch.reply(m, wire.Method{ID: wire.ConfirmSelectOK}, nil)
 }
@@ -215,43 +229,52 @@ func (ch *channel) setPrefetch(m *wire.Method) error {
 	return nil
 }
 
-// acknowledge settles deliveries as in how.
-func (ch *channel) acknowledge(tag uint64, multiple bool, how bus.Ack) error {
-	c := ch.c
-	c.mu.Lock()
-	defer c.mu.Unlock()
+// acknowledge serves basic.ack, basic.nack and basic.reject.
+func (ch *channel) acknowledge(tag uint64, multiple bool, v verdict) error {
+	ch.c.mu.Lock()
+	defer ch.c.mu.Unlock()
+	switch named, known := ch.window.find(tag, multiple); {
+	case !known:
+		return precondition("unknown delivery tag %d", tag)
+	case ch.transactional:
+		postpone(named, v)
+	default:
+		ch.settle(named, undecided, v)
+	}
+	return nil
+}
+
+// settle applies v to the deliveries in a part of the window that have a postponed verdict. c.mu is held.
+func (ch *channel) settle(part []unacked, postponed, v verdict) {
 	before := ch.window.open
 	var queue bus.Queue
 	var acks []bus.Ack // together, so that requeued messages keep their order
-	settle := func() {
+	send := func() {
 		if len(acks) > 0 {
 			ch.leases.Settle(queue, acks...)
 		}
 		acks = acks[:0]
 	}
-	known := ch.window.remove(tag, multiple, func(q bus.Queue, r bus.Receipt) {
+	ch.window.remove(part, postponed, func(q bus.Queue, r bus.Receipt) {
 		if q != queue {
-			settle()
+			send()
 		}
-		queue, how.Receipt = q, r
-		acks = append(acks, how)
+		queue = q
+		acks = append(acks, bus.Ack{Receipt: r, Accept: v == accepted, Reject: v == rejected})
 	})
-	if !known {
-		return precondition("unknown delivery tag %d", tag)
-	}
-	settle()
-	if !how.Accept && !how.Reject {
+	send()
+	if v == requeued && ch.window.open < before {
 		ch.requeues++
 	}
-	c.s.deliveries.Add(int64(ch.window.open-before) * unackedBytes)
+	ch.c.s.deliveries.Add(int64(ch.window.open-before) * unackedBytes)
 	ch.credited.Broadcast()
-	return nil
 }
 
-// requeue serves basic.recover.
+// requeue serves basic.recover, which is no part of a transaction.
 func (ch *channel) requeue(m *wire.Method) error {
 	if !m.Requeue {
 		return unsupported("requeue=false")
 	}
-	return ch.reply(m, wire.Method{ID: wire.BasicRecoverOK}, ch.acknowledge(0, true, bus.Ack{}))
+	ch.c.locked(func() { ch.settle(ch.window.list, undecided, requeued) })
+	return ch.reply(m, wire.Method{ID: wire.BasicRecoverOK}, ch.flushAcks(ch.c.Scope))
 }

@@ -19,6 +19,8 @@ const (
 	// closeTimeout bounds each step in which the broker ends a connection: the last confirms, the writing, and the
 	// client's response. All three fit the time that a stopping broker gives.
 	closeTimeout = 400 * time.Millisecond
+	// lingerTimeout is how long a client has to hang up after connection.close-ok. Its other threads may still write.
+	lingerTimeout = 3 * time.Second
 	// freeStateBytes need no room in the client memory, so that others cannot lock ordinary clients out. The limit on
 	// connections bounds them. stateBytesMax keeps one connection from taking all the room.
 	freeStateBytes = 96 << 10
@@ -69,8 +71,8 @@ type conn struct {
 }
 
 // serve implements frontend.Protocol.Serve.
-func (s *Server) serve(accepted *frontend.Conn) {
-	c := &conn{Conn: accepted, s: s, frameMax: access.LoginBytesMax, channels: map[uint16]*channel{}}
+func (s *Server) serve(socket *frontend.Conn) {
+	c := &conn{Conn: socket, s: s, frameMax: access.LoginBytesMax, channels: map[uint16]*channel{}}
 	c.in.c, c.out.c = c, c
 	c.mu.Init(s.h)
 	c.changed.Init(s.h, &c.mu)
@@ -109,13 +111,20 @@ func (c *conn) await(sc *host.Scope, until host.Time, condition func() bool) err
 	return nil
 }
 
+// setReadDeadline precedes each read. A client that has sent something is alive, however slowly it reads.
 func (c *conn) setReadDeadline(at host.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.reason == nil && at != c.readDeadline {
+	if c.reason == nil {
 		c.readDeadline = at
-		c.SetDeadlines(c.readDeadline, c.writeDeadline)
+		c.extendWriteDeadline()
 	}
+}
+
+// extendWriteDeadline needs c.mu.
+func (c *conn) extendWriteDeadline() {
+	c.writeDeadline = c.s.h.Now().Add(stallTimeout)
+	c.SetDeadlines(c.readDeadline, c.writeDeadline)
 }
 
 // end makes the reading task close the connection. The first reason counts.
@@ -143,7 +152,8 @@ func (c *conn) reserve(bytes int) error {
 	case bytes <= 0 || total <= freeStateBytes:
 	case total > stateBytesMax:
 		return wire.Errorf(wire.ResourceError,
-			"the connection's consumers and unfinished messages exceed %d bytes; use more connections", stateBytesMax)
+			"the connection's consumers, unfinished messages and transactions exceed %d bytes; "+
+				"commit earlier, or use more connections", stateBytesMax)
 	case !c.s.state.Fits(int64(bytes)):
 		return wire.Errorf(wire.ResourceError, "the broker's client memory is full; raise --memory, or add brokers")
 	}
@@ -171,7 +181,7 @@ func (c *conn) serveFrame() error {
 	case wire.FrameHeartbeat:
 		return nil
 	case wire.FrameMethod:
-		c.Counters.Requests.Add(1)
+		c.CountRequest()
 		err = c.method.Decode(f.Payload)
 	case wire.FrameHeader, wire.FrameBody:
 	default:
@@ -274,8 +284,12 @@ func (c *conn) hangUp(last *wire.Method) {
 		until = 0
 	}
 	written := c.await(c.Scope, until, func() bool { return c.out.ended }) == nil
-	if written && last != nil && last.ID == wire.ConnectionClose {
+	switch {
+	case !written || last == nil:
+	case last.ID == wire.ConnectionClose:
 		c.in.awaitCloseOK(soon())
+	default:
+		c.in.discard(c.s.h.Now().Add(lingerTimeout))
 	}
 	c.Abort()
 }

@@ -1,6 +1,7 @@
 package amqp
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"time"
@@ -20,9 +21,11 @@ const (
 	unackedMax        = 1<<16 - 1
 	crowdedUnackedMax = 256
 	unackedBytes      = 192
-	consumerBytes     = 16 << 10 // mostly the stack of its task
+	consumerBytes     = 24 << 10 // mostly the stacks of its two tasks
 	// receivingMax bounds the receives of a connection, each of which may bring a message of any size.
 	receivingMax = 32
+	// creditCheck is how often a waiting consumer looks again, because nothing tells it when client memory is free.
+	creditCheck = 10 * time.Second
 )
 
 // consumer delivers the messages of a queue to a channel.
@@ -31,7 +34,7 @@ type consumer struct {
 	tag    string
 	use    bus.Use
 	noAck  bool
-	cancel func() // ends the scope of its task
+	cancel func() // ends the scope of its tasks
 
 	// Guarded by c.mu.
 	source
@@ -94,7 +97,7 @@ func (k *consumer) subscribe(m *wire.Method) (err error) {
 	if err != nil {
 		return err
 	}
-	k.queue = queueOf(&info)
+	k.queue, k.counted = queueOf(&info), isQuorum(&info)
 	k.use = bus.Use{Consumer: c.bus.NewSession().Session, Exclusive: m.Exclusive}
 	err = k.tell(c.Scope, queueing.Subscribe)
 	if errors.Is(err, bus.ErrConflict) {
@@ -104,8 +107,9 @@ func (k *consumer) subscribe(m *wire.Method) (err error) {
 }
 
 func (k *consumer) tell(sc *host.Scope, action queueing.Action) error {
-	k.use.Action = action
-	_, err := k.ch.c.bus.Use(sc, k.queue, k.use)
+	use := k.use
+	use.Action = action
+	_, err := k.ch.c.bus.Use(sc, k.queue, use)
 	return err
 }
 
@@ -128,14 +132,23 @@ func (ch *channel) cancel(m *wire.Method) error {
 
 func (k *consumer) run(sc *host.Scope) {
 	ch, c := k.ch, k.ch.c
+	var renewed host.Future[struct{}]
+	renewed.Init(c.s.h)
+	c.s.h.Go(sc, "broker.amqp.renew", func(sc *host.Scope) {
+		renewed.Complete(struct{}{}, k.renew(sc))
+		k.cancel()
+	})
 	err := k.serve(sc)
+	k.cancel()
+	_, renewErr := renewed.Wait(c.s.root(), 0)
+	err = cmp.Or(err, renewErr)
 	if !errors.Is(err, bus.ErrNotFound) {
+		_ = ch.leases.Flush(c.s.root())              // first, because the queue may end with its consumer; see OnFailure
 		_ = k.tell(c.s.root(), queueing.Unsubscribe) // otherwise it runs out
 	}
 	c.release(consumerBytes)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	k.cancel()
 	delete(ch.consumers, k.tag)
 	if ch.replyQueue == k.queue.Name {
 		ch.replyQueue = ""
@@ -150,20 +163,33 @@ func (k *consumer) run(sc *host.Scope) {
 	}
 }
 
+// renew keeps the consumer registered until sc ends, or returns the error that no retry can cure. It has its own task,
+// because a receive can take longer than a registration lasts.
+func (k *consumer) renew(sc *host.Scope) error {
+	for wait := bus.RenewEvery; k.ch.c.s.h.Sleep(sc, wait) == nil; {
+		switch err := k.tell(sc, queueing.Renew); {
+		case err == nil:
+			wait = bus.RenewEvery
+		case errors.Is(err, bus.ErrNotFound), errors.Is(err, bus.ErrDenied), errors.Is(err, bus.ErrConflict):
+			return err
+		default:
+			wait = time.Second
+		}
+	}
+	return nil
+}
+
 // serve delivers until sc ends or the broker drains, or returns the error that no retry can cure.
 func (k *consumer) serve(sc *host.Scope) error {
 	c, h := k.ch.c, k.ch.c.s.h
 	delays := retryDelays()
-	for renewAt, ready := h.Now().Add(bus.RenewEvery), false; sc.Err() == nil && !c.s.draining(); {
+	for ready := false; sc.Err() == nil && !c.s.draining(); {
 		var err error
-		switch {
-		case h.Now() >= renewAt:
-			renewAt = h.Now().Add(bus.RenewEvery)
-			err = k.tell(sc, queueing.Renew)
+		switch until := h.Now().Add(creditCheck); {
 		case ready:
-			ready, err = k.receive(sc, renewAt)
-		case k.awaitCredit(sc, renewAt): // a consumer without credit must not take the turn of others
-			ready = c.bus.Await(sc, k.queue, renewAt)
+			ready, err = k.receive(sc, until)
+		case k.awaitCredit(sc, until): // a consumer without credit must not take the turn of others
+			ready = c.bus.Await(sc, k.queue, until)
 		}
 		switch {
 		case err == nil:
@@ -209,7 +235,7 @@ func (k *consumer) credit(sc *host.Scope, until host.Time) int {
 }
 
 // promise takes the credit for one receive. It also reports whether the channel has requeued messages since the last.
-func (k *consumer) promise(sc *host.Scope, until host.Time) (most, bytes int, requeued bool) {
+func (k *consumer) promise(sc *host.Scope, until host.Time) (most, bytes int, hasRequeued bool) {
 	ch, c := k.ch, k.ch.c
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -219,18 +245,18 @@ func (k *consumer) promise(sc *host.Scope, until host.Time) (most, bytes int, re
 	}
 	ch.window.promised += most
 	c.receiving++
-	requeued, k.requeues = k.requeues != ch.requeues, ch.requeues
-	return most, outputBytesMax / c.receiving, requeued
+	hasRequeued, k.requeues = k.requeues != ch.requeues, ch.requeues
+	return most, outputBytesMax / c.receiving, hasRequeued
 }
 
 // receive delivers one batch, and reports whether the queue probably has more.
 func (k *consumer) receive(sc *host.Scope, until host.Time) (more bool, _ error) {
 	ch, c := k.ch, k.ch.c
-	most, bytes, requeued := k.promise(sc, until)
+	most, bytes, hasRequeued := k.promise(sc, until)
 	if most == 0 {
 		return false, nil
 	}
-	if requeued { // those messages come first
+	if hasRequeued { // those messages come first
 		if err := ch.flushAcks(c.s.root()); err != nil {
 			c.end(err)
 		}
@@ -287,7 +313,7 @@ func (ch *channel) deliver(m *wire.Method, from *source, noAck bool, deliveries 
 		} else {
 			m.Tag = ch.window.add(from, d.Receipt)
 		}
-		properties := describe(m, from.queue.Name, d)
+		properties := describe(m, from, d)
 		c.out.sendContent(ch.id, m, &properties, d.Body)
 	}
 	c.Counters.MessagesOut.Add(int64(len(deliveries)))
@@ -299,7 +325,7 @@ func (ch *channel) get(m *wire.Method) error {
 	if err != nil {
 		return err
 	}
-	from, credit := &source{queue: queueOf(&info)}, 0
+	from, credit := &source{queue: queueOf(&info), counted: isQuorum(&info)}, 0
 	c.locked(func() { credit = unackedMax - ch.window.open })
 	if credit <= 0 {
 		return precondition("the channel has %d unacknowledged messages; acknowledge some first", unackedMax)

@@ -17,17 +17,12 @@ import (
 
 const (
 	reservedPrefix = "amq."
-	// The attributes of a queue that AMQP has declared. They only decide whether another declaration is equivalent.
+	// The attributes of a queue that AMQP has declared. They decide whether another declaration is equivalent.
 	durableAttribute = "amqp.durable"
-	typeAttribute    = "amqp.type"
+	typeAttribute    = queueing.AMQPType
 	// deletionPause spaces the attempts to declare a queue whose leader is deleting it.
 	deletionPause = 50 * time.Millisecond
 )
-
-// predefined are the types of the exchanges that always exist, besides the default one.
-var predefined = map[string]string{
-	"amq.direct": queueing.Direct, "amq.fanout": queueing.Fanout, "amq.topic": queueing.Topic,
-}
 
 // unsupportedArguments change what a queue does in RabbitMQ. It ignores unknown ones, and so does this package.
 var unsupportedArguments = []string{
@@ -63,7 +58,7 @@ func exchangeArguments(r bus.Routing) []argument {
 func (ch *channel) declareExchange(m *wire.Method) (err error) {
 	routes, sc := ch.c.bus.Routes(), ch.c.Scope
 	want := bus.Routing{Type: m.Text, AutoDelete: m.AutoDelete, Internal: m.Internal, Transient: !m.Durable}
-	found := bus.Routing{Type: predefined[m.Exchange]}
+	found := bus.Routing{Type: bus.PredefinedType(m.Exchange)}
 	switch {
 	case m.Exchange == "":
 		err = errDefaultExchange
@@ -104,6 +99,8 @@ func unlessNotFound(err error) error {
 }
 
 func queueOf(info *bus.Info) bus.Queue { return bus.Queue{Name: info.Name, ID: info.ID} }
+
+func isQuorum(info *bus.Info) bool { return info.Attributes[typeAttribute] == "quorum" }
 
 func errLocked(name string) error {
 	return wire.Errorf(wire.ResourceLocked, "cannot obtain exclusive access to locked queue '%s'. It could be "+
@@ -263,8 +260,8 @@ func (ch *channel) count(q bus.Queue) (messages, consumers uint32, _ error) {
 }
 
 func (ch *channel) countReady(q bus.Queue) (uint32, error) {
-	stats, err := ch.c.bus.Stats(ch.c.Scope, q)
-	return uint32(min(max(stats.Visible, 0), math.MaxInt32)), err
+	n, err := ch.c.bus.CountVisible(ch.c.Scope, q)
+	return uint32(min(max(n, 0), math.MaxInt32)), err
 }
 
 func (ch *channel) deleteQueue(m *wire.Method) error {
@@ -312,7 +309,7 @@ func (ch *channel) binding(m *wire.Method) (queue, key string, _ error) {
 func (ch *channel) bind(m *wire.Method) error {
 	queue, key, err := ch.binding(m)
 	if err == nil {
-		err = ch.c.bus.Routes().Bind(ch.c.Scope, queue, m.Exchange, key, predefined[m.Exchange])
+		err = ch.c.bus.Routes().Bind(ch.c.Scope, queue, m.Exchange, key)
 	}
 	return ch.reply(m, wire.Method{ID: wire.QueueBindOK}, err)
 }
@@ -323,4 +320,20 @@ func (ch *channel) unbind(m *wire.Method) error {
 		err = ch.c.bus.Routes().Unbind(ch.c.Scope, queue, m.Exchange, key)
 	}
 	return ch.reply(m, wire.Method{ID: wire.QueueUnbindOK}, unlessNotFound(err))
+}
+
+func (ch *channel) bindExchange(m *wire.Method) error {
+	if m.Exchange == "" || m.Destination == "" {
+		return errDefaultExchange
+	}
+	err := ch.c.bus.Routes().Link(ch.c.Scope, m.Destination, m.Exchange, m.Key)
+	return ch.reply(m, wire.Method{ID: wire.ExchangeBindOK}, err)
+}
+
+func (ch *channel) unbindExchange(m *wire.Method) error {
+	if m.Exchange == "" || m.Destination == "" {
+		return errDefaultExchange
+	}
+	err := ch.c.bus.Routes().Unlink(ch.c.Scope, m.Destination, m.Exchange, m.Key)
+	return ch.reply(m, wire.Method{ID: wire.ExchangeUnbindOK}, unlessNotFound(err))
 }

@@ -22,7 +22,7 @@ func serverProperties() wire.Table {
 	var capabilities wire.Table
 	for _, name := range []string{
 		"publisher_confirms", "basic.nack", "consumer_cancel_notify", "authentication_failure_close", "per_consumer_qos",
-		"direct_reply_to",
+		"direct_reply_to", "exchange_exchange_bindings",
 	} {
 		capabilities = capabilities.With(name, wire.True())
 	}
@@ -52,7 +52,9 @@ func (c *conn) handshake() error {
 	if err := c.expect(wire.ConnectionStartOK, c.login); err != nil {
 		return err
 	}
-	c.send(0, &wire.Method{ID: wire.ConnectionTune, ChannelMax: channelMax, FrameMax: frameMax, Heartbeat: heartbeatSeconds})
+	c.send(0, &wire.Method{
+		ID: wire.ConnectionTune, ChannelMax: channelMax, FrameMax: frameMax, Heartbeat: heartbeatSeconds,
+	})
 	if err := c.expect(wire.ConnectionTuneOK, c.tune); err != nil {
 		return err
 	}
@@ -68,6 +70,7 @@ func (c *conn) expect(id wire.MethodID, serve func(*wire.Method) error) error {
 			return c.readFailure(err)
 		}
 	}
+	c.CountRequest()
 	switch m := &c.method; {
 	case f.Type != wire.FrameMethod || f.Channel != 0 || m.Decode(f.Payload) != nil:
 	case m.ID == id:

@@ -52,14 +52,26 @@ func (c *confirms) next() (last uint64, count int, _ outcome) {
 type source struct {
 	queue   bus.Queue
 	limited bool // the prefetch counts apply
+	counted bool // redeliveries have the header x-delivery-count
 	unacked int
 }
 
+// verdict is what a client wants done with a delivery.
+type verdict uint8
+
+const (
+	undecided verdict = iota
+	accepted
+	rejected
+	requeued
+)
+
 // unacked is a delivery that its client has yet to acknowledge.
 type unacked struct {
-	tag     uint64
-	from    *source // nil once it is acknowledged
-	receipt bus.Receipt
+	tag       uint64
+	from      *source // nil once it is acknowledged
+	receipt   bus.Receipt
+	postponed verdict // until the transaction commits
 }
 
 // window numbers the deliveries of a channel, and keeps them until they are acknowledged. It does no I/O.
@@ -94,7 +106,7 @@ func (w *window) skip() uint64 {
 
 // add returns the tag of a delivery.
 func (w *window) add(from *source, receipt bus.Receipt) uint64 {
-	w.list = append(w.list, unacked{w.skip(), from, receipt})
+	w.list = append(w.list, unacked{tag: w.skip(), from: from, receipt: receipt})
 	w.count(from, 1)
 	return w.lastTag
 }
@@ -107,29 +119,45 @@ func (w *window) count(from *source, n int) {
 	}
 }
 
-// remove passes a delivery to settle, after all earlier ones with multiple. Then the tag 0 stands for all. It reports
-// false, and removes nothing, if the tag is of no unacknowledged delivery.
-func (w *window) remove(tag uint64, multiple bool, settle func(bus.Queue, bus.Receipt)) bool {
-	from, to := 0, len(w.list)
-	if tag != 0 || !multiple {
-		at, found := slices.BinarySearchFunc(w.list, tag, func(u unacked, tag uint64) int { return cmp.Compare(u.tag, tag) })
-		if !found || w.list[at].from == nil {
-			return false
-		}
-		to = at + 1
-		if !multiple {
-			from = at
-		}
+// find returns the part of the list that an acknowledgement names: a delivery, and with multiple all earlier ones. Then
+// the tag 0 stands for all. It reports false if the tag is of no undecided delivery.
+func (w *window) find(tag uint64, multiple bool) (part []unacked, known bool) {
+	if tag == 0 && multiple {
+		return w.list, true
 	}
-	for i := from; i < to; i++ {
-		if u := &w.list[i]; u.from != nil {
+	at, found := slices.BinarySearchFunc(w.list, tag, func(u unacked, tag uint64) int { return cmp.Compare(u.tag, tag) })
+	switch {
+	case !found || w.list[at].from == nil || w.list[at].postponed != undecided:
+		return nil, false
+	case multiple:
+		return w.list[:at+1], true
+	}
+	return w.list[at : at+1], true
+}
+
+// postpone notes a verdict for the undecided deliveries in a part of the list. They still count as unacknowledged.
+func postpone(part []unacked, v verdict) {
+	for i := range part {
+		part[i].postponed = cmp.Or(part[i].postponed, v)
+	}
+}
+
+func (w *window) rollBack() {
+	for i := range w.list {
+		w.list[i].postponed = undecided
+	}
+}
+
+// remove passes to settle the deliveries in a part of the list that have a postponed verdict, which may be undecided.
+func (w *window) remove(part []unacked, postponed verdict, settle func(bus.Queue, bus.Receipt)) {
+	for i := range part {
+		if u := &part[i]; u.from != nil && u.postponed == postponed {
 			settle(u.from.queue, u.receipt)
 			w.count(u.from, -1)
 			u.from = nil
 		}
 	}
 	w.compact()
-	return true
 }
 
 // compact keeps the list in proportion to the open entries, however long one of them stays.

@@ -36,7 +36,11 @@ func TestConfirmsReportEachOutcomeOnceAndInOrder(t *testing.T) {
 func TestAWindowSettlesExactlyWhatIsAcknowledged(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		w, from := window{each: 30}, &source{limited: true}
-		var open []uint64
+		var open, postponed []uint64 // tags
+		remove := func(part []unacked, v verdict) (tags []uint64) {
+			w.remove(part, v, func(_ bus.Queue, r bus.Receipt) { tags = append(tags, uint64(r.Offset)) })
+			return tags
+		}
 		t.Repeat(map[string]func(*rapid.T){
 			"deliver": func(t *rapid.T) {
 				for range rapid.IntRange(0, w.credit(from, unackedMax)).Draw(t, "messages") {
@@ -47,7 +51,7 @@ func TestAWindowSettlesExactlyWhatIsAcknowledged(t *testing.T) {
 			"acknowledge": func(t *rapid.T) {
 				tag, multiple := rapid.Uint64Range(0, w.lastTag+1).Draw(t, "tag"), rapid.Bool().Draw(t, "multiple")
 				valid := slices.Contains(open, tag) || multiple && tag == 0
-				var want, got []uint64
+				var want []uint64
 				open = slices.DeleteFunc(open, func(o uint64) bool {
 					taken := valid && (o == tag || multiple && (o < tag || tag == 0))
 					if taken {
@@ -55,13 +59,28 @@ func TestAWindowSettlesExactlyWhatIsAcknowledged(t *testing.T) {
 					}
 					return taken
 				})
-				known := w.remove(tag, multiple, func(_ bus.Queue, r bus.Receipt) { got = append(got, uint64(r.Offset)) })
+				part, known := w.find(tag, multiple)
 				require.Equal(t, valid, known)
-				require.Equal(t, want, got)
+				if rapid.Bool().Draw(t, "in a transaction") {
+					postpone(part, accepted)
+					postponed = append(postponed, want...)
+					return
+				}
+				require.Equal(t, want, remove(part, undecided))
+			},
+			"commit": func(t *rapid.T) {
+				require.ElementsMatch(t, postponed, remove(w.list, accepted))
+				postponed = nil
+			},
+			"roll back": func(*rapid.T) {
+				w.rollBack()
+				open, postponed = append(open, postponed...), nil
+				slices.Sort(open)
 			},
 			"": func(t *rapid.T) {
-				require.Equal(t, w.each-len(open), w.credit(from, unackedMax))
-				require.LessOrEqual(t, len(w.list), 2*len(open))
+				held := len(open) + len(postponed)
+				require.Equal(t, w.each-held, w.credit(from, unackedMax))
+				require.LessOrEqual(t, len(w.list), 2*held)
 			},
 		})
 	})
@@ -73,11 +92,11 @@ func FuzzAnyRecordCanBeDelivered(f *testing.F) {
 	f.Add(properties, []byte(`[{"queue":"q","ttl":1,"first":true}]`), "name", uint32(1))
 	f.Add([]byte{}, []byte("[]"), "", uint32(frameMax-40))
 	f.Fuzz(func(t *testing.T, properties, deaths []byte, name string, size uint32) {
-		d := bus.Delivery{Key: []byte(name), Headers: []batch.Header{
+		d := bus.Delivery{Receipt: bus.Receipt{Count: 2}, Key: []byte(name), Headers: []batch.Header{
 			{Key: propertiesHeader, Value: properties}, {Key: queueing.HeaderDeaths, Value: deaths},
 			{Key: queueing.HeaderExchange, Value: []byte(name)}, {Key: name, Value: make([]byte, size%(2*frameMax))},
 		}}
-		p := describe(&wire.Method{}, "queue", &d)
+		p := describe(&wire.Method{}, &source{counted: true}, &d)
 		require.LessOrEqual(t, len(wire.AppendContent(nil, 1, &p, nil, frameMax)), frameMax)
 		require.NoError(t, p.Decode(p.Append(nil)))
 	})

@@ -39,7 +39,11 @@ func ttlOf(ms int64) (_ time.Duration, ok bool) {
 }
 
 // messageOf checks a published message, and returns it as it is stored.
-func (ch *channel) messageOf(a *arriving, p wire.Properties) (m bus.Message, err error) {
+func (ch *channel) messageOf(a *arriving) (m bus.Message, err error) {
+	var p wire.Properties
+	if err := p.Decode(a.content[:a.bodyAt]); err != nil {
+		return m, err
+	}
 	if user := p[wire.UserID]; user != nil && string(user) != ch.c.user {
 		return m, precondition("user_id property set to '%s' but authenticated user was '%s'", user, ch.c.user)
 	}
@@ -87,8 +91,8 @@ func splitHeaders(table wire.Table, m *bus.Message) (wire.Table, error) {
 
 // describe sets the fields of basic.deliver and basic.get-ok that depend on the message, and returns its properties.
 // Any protocol may have written the record.
-func describe(m *wire.Method, queue string, d *bus.Delivery) (p wire.Properties) {
-	m.Redelivered, m.Key = d.Count > 1, queue
+func describe(m *wire.Method, from *source, d *bus.Delivery) (p wire.Properties) {
+	m.Redelivered, m.Key = d.Count > 1, from.queue.Name
 	exchange, routed := queueing.RoutedBy(d.Key, d.Headers)
 	m.Exchange = exchange
 	if routed {
@@ -109,11 +113,15 @@ func describe(m *wire.Method, queue string, d *bus.Delivery) (p wire.Properties)
 			room -= size
 		}
 	}
+	var history wire.Table
 	if deaths := queueing.Deaths(headerOf(d, queueing.HeaderDeaths)); len(deaths) > 0 {
-		p[wire.Expiration] = nil
-		if history := historyOf(deaths); len(history) <= room {
-			table = replaceFields(table, history)
-		}
+		p[wire.Expiration], history = nil, historyOf(deaths)
+	}
+	if from.counted && m.Redelivered {
+		history = history.With("x-delivery-count", wire.Number(wire.KindInt, int64(d.Count-1)))
+	}
+	if len(history) > 0 && len(history) <= room {
+		table = replaceFields(table, history)
 	}
 	p[wire.Headers] = table
 	return p

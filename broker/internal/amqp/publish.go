@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"github.com/weirmq/weir/broker/internal/bus"
+	"github.com/weirmq/weir/broker/internal/forward"
 	"github.com/weirmq/weir/broker/internal/queueing"
 	wire "github.com/weirmq/weir/internal/amqpwire"
 )
@@ -66,8 +67,41 @@ func (ch *channel) serveContent(f wire.Frame) error {
 	if len(a.content) < cap(a.content) {
 		return nil
 	}
+	if ch.transactional {
+		return ch.postpone(a)
+	}
 	defer ch.dropArriving()
 	return ch.publish(a)
+}
+
+// sync must come between the arrival of a message and its routing. One call serves all that have been read.
+func (c *conn) sync() error {
+	if !c.in.synced {
+		c.in.synced = true
+		c.in.syncErr = c.persist(func() error { return c.bus.Routes().Sync(c.Scope) })
+	}
+	return c.in.syncErr
+}
+
+// persist repeats a step that fails without effect, for as long as a message would wait for its leader. A publisher
+// without confirms cannot send its messages again.
+func (c *conn) persist(step func() error) error {
+	until := c.s.h.Now().Add(forward.Timeout)
+	for delays := retryDelays(); ; {
+		err := step()
+		if !errors.Is(err, bus.ErrUnavailable) || c.s.h.Now() >= until || c.s.draining() ||
+			delays.Wait(c.Scope, c.s.h) != nil {
+			return err
+		}
+	}
+}
+
+// unlessPredefined drops the error for a predefined exchange that has had no binding yet.
+func unlessPredefined(exchange string, err error) error {
+	if errors.Is(err, bus.ErrNotFound) && bus.PredefinedType(exchange) != "" {
+		return nil
+	}
+	return err
 }
 
 // publication is a message on its way to its queues.
@@ -82,31 +116,26 @@ type publication struct {
 
 func (ch *channel) publish(a *arriving) error {
 	c, routes := ch.c, ch.c.bus.Routes()
-	var properties wire.Properties
-	if err := properties.Decode(a.content[:a.bodyAt]); err != nil {
-		return err
-	}
-	m, err := ch.messageOf(a, properties)
+	m, err := ch.messageOf(a)
 	if err != nil {
 		return err
 	}
 	if err := routes.AwaitQuota(c.Scope); err != nil {
 		return err
 	}
-	if !c.in.synced {
-		c.in.synced, c.in.syncErr = true, routes.Sync(c.Scope)
-	}
+	syncErr := c.sync()
 	p, err := ch.admit(copyBytes + len(a.content) + a.bodyAt + headerBytes*len(m.Headers))
 	if err != nil {
 		return err
 	}
-	queues, err := 0, c.in.syncErr
+	queues, err := 0, syncErr
 	if err == nil {
-		queues, err = routes.Publish(a.exchange, &m, p.done)
+		err = c.persist(func() (err error) {
+			queues, err = routes.Publish(a.exchange, &m, p.done)
+			return err
+		})
 	}
-	if errors.Is(err, bus.ErrNotFound) && predefined[a.exchange] != "" { // it is stored with its first binding
-		err = nil
-	}
+	err = unlessPredefined(a.exchange, err)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch {
@@ -114,6 +143,8 @@ func (ch *channel) publish(a *arriving) error {
 		p.addCopies(queues - 1)
 		return nil
 	case err == nil && a.mandatory:
+		var properties wire.Properties
+		_ = properties.Decode(a.content[:a.bodyAt]) // messageOf has checked them
 		c.out.sendContent(ch.id, &wire.Method{
 			ID: wire.BasicReturn, Code: wire.NoRoute, Text: wire.NoRoute.Name(), Exchange: a.exchange, Key: a.key,
 		}, &properties, m.Body)

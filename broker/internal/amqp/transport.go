@@ -1,6 +1,7 @@
 package amqp
 
 import (
+	"slices"
 	"time"
 
 	"github.com/weirmq/weir/host"
@@ -14,8 +15,9 @@ const (
 	// outputBytesMax is how much may wait to be written before consumers pause. With so many bytes of replies, reading
 	// does. They count apart, because a client may publish before it reads its deliveries.
 	outputBytesMax = 1 << 20
-	// stallTimeout is how long a client may leave a write unread.
-	stallTimeout = 2 * time.Minute
+	// stallTimeout is how long a client may send nothing while it leaves a write of at most writeBytesMax unread.
+	stallTimeout  = 2 * time.Minute
+	writeBytesMax = 256 << 10
 	// bufferIdle is for how long a connection keeps its write buffers.
 	bufferIdle = time.Second
 )
@@ -107,7 +109,13 @@ func (in *input) awaitCloseOK(until host.Time) {
 			return
 		}
 	}
-	for len(in.buffer) > 0 { // the frames are out of step
+	in.discard(until) // the frames are out of step
+}
+
+// discard reads until the client hangs up, or a time passes.
+func (in *input) discard(until host.Time) {
+	in.c.SetDeadlines(until, until)
+	for len(in.buffer) > 0 {
 		if _, err := in.c.Read(in.buffer); err != nil {
 			return
 		}
@@ -173,7 +181,7 @@ func (out *output) run(sc *host.Scope) {
 		if len(frames) == 0 {
 			break
 		}
-		if _, err := c.Write(frames); err != nil {
+		if err := out.write(frames); err != nil {
 			c.writeFailed(err)
 			break
 		}
@@ -185,13 +193,25 @@ func (out *output) run(sc *host.Scope) {
 	c.changed.Broadcast()
 }
 
+func (out *output) write(frames []byte) error {
+	c := out.c
+	for part := range slices.Chunk(frames, writeBytesMax) {
+		c.locked(c.extendWriteDeadline)
+		if _, err := c.Write(part); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // swap waits for frames, and returns them in exchange for an empty buffer. It returns none at the end.
 func (out *output) swap(sc *host.Scope, spare []byte) []byte {
 	c := out.c
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	wroteAt := c.s.h.Now()
-	for now := wroteAt; sc.Err() == nil; now = c.s.h.Now() {
+	for sc.Err() == nil {
+		now := c.s.h.Now()
 		out.reportOutcomes()
 		if c.loginUntil != 0 && now >= c.loginUntil {
 			c.loginUntil = 0
@@ -203,8 +223,6 @@ func (out *output) swap(sc *host.Scope, spare []byte) []byte {
 		if len(out.frames) > 0 || out.sealed {
 			frames := out.frames
 			out.frames, out.replies = spare, 0
-			c.writeDeadline = now.Add(stallTimeout)
-			c.SetDeadlines(c.readDeadline, c.writeDeadline)
 			c.changed.Broadcast()
 			return frames
 		}

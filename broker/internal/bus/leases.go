@@ -33,6 +33,9 @@ func (l Leases) Forget(sc *host.Scope, q Queue, receipts ...Receipt) error {
 	return l.Leases.Forget(sc, l.c.storedQueue(q), receipts...)
 }
 
+// Flush is queueing.Leases.Flush with the client's names in its error.
+func (l Leases) Flush(sc *host.Scope) error { return l.c.hide(l.Leases.Flush(sc)) }
+
 // Await reports whether a Receive is worth trying, as soon as it is, and false at until or when the broker drains. That
 // Receive checks the client's permissions.
 func (c Client) Await(sc *host.Scope, q Queue, until host.Time) bool {
@@ -40,7 +43,7 @@ func (c Client) Await(sc *host.Scope, q Queue, until host.Time) bool {
 }
 
 // NewSession returns a new Owner on this broker.
-func (c Client) NewSession() Owner { return c.service.NewSession() }
+func (c Client) NewSession() Owner { return c.service.Lifetimes().NewSession() }
 
 // Use tells a queue's leader about a client, and returns the number of consumers. Subscribing needs Read, and touching
 // Describe. Only those two charge the quota, and a consumer can always leave.
@@ -57,12 +60,24 @@ func (c Client) Use(sc *host.Scope, q Queue, use Use) (consumers int, err error)
 	if err != nil {
 		return 0, err
 	}
-	consumers, err = c.service.Use(sc, q, use)
+	consumers, err = c.service.Lifetimes().Use(sc, q, use)
 	return consumers, c.hide(err)
 }
 
 // Disown deletes the queues of an owner. It needs no permission.
-func (c Client) Disown(sc *host.Scope, owner Owner) error { return c.service.Disown(sc, owner) }
+func (c Client) Disown(sc *host.Scope, owner Owner) error {
+	return c.hide(c.service.Lifetimes().Disown(sc, owner))
+}
+
+// CountVisible is queueing.Service.CountVisible. It needs Describe.
+func (c Client) CountVisible(sc *host.Scope, q Queue) (int64, error) {
+	q = c.storedQueue(q)
+	if err := c.beginOn(sc, "QueueStats", acl.Describe, q); err != nil {
+		return 0, err
+	}
+	n, err := c.service.CountVisible(sc, q)
+	return n, c.hide(err)
+}
 
 // PurgeUnleased is Purge for the messages that no consumer holds.
 func (c Client) PurgeUnleased(sc *host.Scope, q Queue) error {

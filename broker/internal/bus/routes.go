@@ -8,11 +8,18 @@ import (
 	"github.com/weirmq/weir/broker/internal/quota"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/tenant"
 )
 
 // defaultExchange is the ACL resource of the exchange "", which reaches every queue.
 const defaultExchange = "amq.default"
+
+var predefined = map[string]string{
+	"amq.direct": queueing.Direct, "amq.fanout": queueing.Fanout, "amq.topic": queueing.Topic,
+}
+
+// PredefinedType returns the type of an exchange that needs no declaration, or "". It is stored with its first binding,
+// and is ErrNotFound until then.
+func PredefinedType(exchange string) string { return predefined[exchange] }
 
 // Routes is queueing.Routes for one client.
 type Routes struct {
@@ -25,13 +32,13 @@ func (c Client) Routes() Routes { return Routes{c, c.service.Routes()} }
 
 // authorizeDeadRoute keeps a client from publishing with the broker's authority.
 func (c Client) authorizeDeadRoute(stored string, route DeadRoute) error {
-	names := tenant.Of(stored) // in which the queue's leader resolves the route
-	resource := names.Add("exchange:" + cmp.Or(route.Exchange, defaultExchange))
-	if route.Exchange == "" && route.ReplaceKey {
-		resource = queueing.TopicName(names.Add(route.Key))
-	}
 	if !route.Enabled {
 		return nil
+	}
+	names := c.service.Namespace(stored) // in which the queue's leader resolves the route
+	resource := c.exchangeResource(names.Add(cmp.Or(route.Exchange, defaultExchange)))
+	if route.Exchange == "" && route.ReplaceKey && route.Key != "" {
+		resource = queueing.TopicName(names.Add(route.Key))
 	}
 	return c.authorize("DeclareQueue", acl.Write, resource)
 }
@@ -65,34 +72,64 @@ func (r Routes) Delete(sc *host.Scope, name string, ifUnused bool) error {
 	return r.c.hide(r.routes.Delete(sc, name, ifUnused))
 }
 
-func (r Routes) beginBinding(sc *host.Scope, call, queue, exchange string) error {
+// beginBinding admits a change of the bindings from an exchange to a resource.
+func (r Routes) beginBinding(sc *host.Scope, call, exchange, resource string) error {
 	if err := r.c.begin(sc, call, acl.Read, r.c.exchangeResource(exchange)); err != nil {
 		return err
 	}
-	return r.c.authorize(call, acl.Write, queueing.TopicName(queue))
+	return r.c.authorize(call, acl.Write, resource)
 }
 
-// Bind adds a binding. With a predefined type it creates the exchange too, for a protocol in which that always exists.
-// It needs Read on the exchange and Write on the queue.
-func (r Routes) Bind(sc *host.Scope, queue, exchange, key, predefined string) error {
+// Bind adds a binding. It needs Read on the exchange and Write on the queue.
+func (r Routes) Bind(sc *host.Scope, queue, exchange, key string) error {
 	queue, exchange = r.c.stored(queue), r.c.stored(exchange)
-	err := r.beginBinding(sc, "Bind", queue, exchange)
-	if err == nil && predefined != "" {
-		_, err = r.routes.Declare(sc, exchange, Routing{Type: predefined})
+	if err := r.beginBinding(sc, "Bind", exchange, queueing.TopicName(queue)); err != nil {
+		return err
 	}
-	if err == nil {
-		err = r.routes.Bind(sc, queue, exchange, key)
+	if err := r.storePredefined(sc, exchange); err != nil {
+		return err
 	}
-	return r.c.hide(err)
+	return r.c.hide(r.routes.Bind(sc, queue, exchange, key))
 }
 
 // Unbind removes a binding. It needs what Bind does.
 func (r Routes) Unbind(sc *host.Scope, queue, exchange, key string) error {
 	queue, exchange = r.c.stored(queue), r.c.stored(exchange)
-	if err := r.beginBinding(sc, "Unbind", queue, exchange); err != nil {
+	if err := r.beginBinding(sc, "Unbind", exchange, queueing.TopicName(queue)); err != nil {
 		return err
 	}
 	return r.c.hide(r.routes.Unbind(sc, queue, exchange, key))
+}
+
+// Link binds one exchange to another. It needs Read on the source and Write on the destination.
+func (r Routes) Link(sc *host.Scope, destination, source, key string) error {
+	destination, source = r.c.stored(destination), r.c.stored(source)
+	if err := r.beginBinding(sc, "Bind", source, r.c.exchangeResource(destination)); err != nil {
+		return err
+	}
+	if err := cmp.Or(r.storePredefined(sc, source), r.storePredefined(sc, destination)); err != nil {
+		return err
+	}
+	return r.c.hide(r.routes.Link(sc, destination, source, key))
+}
+
+// Unlink undoes Link, and needs the same.
+func (r Routes) Unlink(sc *host.Scope, destination, source, key string) error {
+	destination, source = r.c.stored(destination), r.c.stored(source)
+	if err := r.beginBinding(sc, "Unbind", source, r.c.exchangeResource(destination)); err != nil {
+		return err
+	}
+	return r.c.hide(r.routes.Unlink(sc, destination, source, key))
+}
+
+// storePredefined does nothing for other exchanges.
+func (r Routes) storePredefined(sc *host.Scope, stored string) error {
+	kind := PredefinedType(r.c.visible(stored))
+	if kind == "" {
+		return nil
+	}
+	_, err := r.routes.Declare(sc, stored, Routing{Type: kind})
+	return r.c.hide(err)
 }
 
 // AwaitQuota must precede each Publish. It waits however long that takes, so the caller should hold no request memory.
@@ -101,25 +138,49 @@ func (r Routes) AwaitQuota(sc *host.Scope) error { return r.c.client.AwaitQuota(
 // Sync must come between the arrival of a message and its Publish. One call serves any number of messages.
 func (r Routes) Sync(sc *host.Scope) error { return r.routes.Sync(sc) }
 
-// Publish is queueing.Routes.Publish for the message's key. It charges the produce quota for each copy.
-// It needs Write on the exchange or, if that is "", on the queue.
-func (r Routes) Publish(exchange string, m *Message, done func(error)) (queues int, _ error) {
-	exchange, key := r.c.stored(exchange), string(m.Key)
-	resource := r.c.exchangeResource(exchange)
+// address returns the stored exchange and key of a message that the client may publish. That needs Write on the
+// exchange or, if that is "", on the queue.
+func (r Routes) address(exchange string, m *Message) (stored, key string, _ error) {
+	stored, key = r.c.stored(exchange), string(m.Key)
+	resource := r.c.exchangeResource(stored)
 	if exchange == "" {
-		if key == "" {
-			return 0, nil
+		if key == "" { // no queue has that name
+			return "", "", nil
 		}
 		key = r.c.stored(key)
 		resource = queueing.TopicName(key)
 	}
 	if err := r.c.authorize("Publish", acl.Write, resource); err != nil {
-		return 0, err
+		return "", "", err
 	}
 	if err := r.c.client.CheckStorage(); err != nil {
-		return 0, replica.Explain(ErrLimit, err.Error())
+		return "", "", replica.Explain(ErrLimit, err.Error())
 	}
-	queues, err := r.routes.Publish(exchange, key, m, done)
-	r.c.charge(quota.Produce, max(queues, 1)*sizeOf(m.Key, m.Body, m.Headers))
+	return stored, key, nil
+}
+
+// Check returns the error that Publish would, and stores nothing.
+func (r Routes) Check(exchange string, m *Message) error {
+	exchange, key, err := r.address(exchange, m)
+	if err != nil {
+		return err
+	}
+	return r.c.hide(r.routes.Check(exchange, key, m))
+}
+
+// Publish is queueing.Routes.Publish for the message's key. It charges the produce quota for each copy.
+func (r Routes) Publish(exchange string, m *Message, done func(error)) (queues int, _ error) {
+	exchange, key, err := r.address(exchange, m)
+	if err != nil {
+		return 0, err
+	}
+	report := done
+	if r.c.namespace() != "" {
+		report = func(err error) { done(r.c.hide(err)) }
+	}
+	queues, err = r.routes.Publish(exchange, key, m, report)
+	if err == nil {
+		r.c.charge(quota.Produce, max(queues, 1)*sizeOf(m.Key, m.Body, m.Headers))
+	}
 	return queues, r.c.hide(err)
 }

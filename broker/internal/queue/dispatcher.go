@@ -94,10 +94,10 @@ func (d *Dispatcher) Purge(end int64) {
 	}
 }
 
-// PurgeUnleased is Purge for the records that no consumer holds.
+// PurgeUnleased is Purge for the records that no consumer holds or has rejected.
 func (d *Dispatcher) PurgeUnleased(end, now int64) {
 	for _, e := range slices.Clone(d.Open) {
-		if e.Start < end && (e.Count == 0 || e.Until <= now) {
+		if e.Start < end && e.Count != Rejected && (e.Count == 0 || e.Until <= now) {
 			d.finish(Range{e.Start, min(e.End, end)})
 		}
 	}

@@ -116,6 +116,7 @@ func (l *Ledger) lease(offset int64) (Lease, bool) {
 func (l *Ledger) Count(now int64) (visible, leased, delayed int64) {
 	for _, e := range l.Open {
 		switch {
+		case e.Count == Rejected: // it is on its way out
 		case e.Until <= now:
 			visible += e.Len()
 		case e.Count > 0:

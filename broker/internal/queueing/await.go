@@ -25,7 +25,7 @@ var (
 
 // turns lets one of this broker's receivers long-poll for each queue, so that a message wakes one and not all.
 type turns struct {
-	h        host.Host
+	s        *Service
 	mu       host.Mutex // guards the fields below, and users and interrupt of every turn
 	byQueue  map[string]*turn
 	watching bool // a task waits for the broker to drain
@@ -37,9 +37,9 @@ type turn struct {
 	interrupt func() // ends the holder's long poll
 }
 
-func (ts *turns) init(h host.Host) {
-	ts.h, ts.byQueue = h, map[string]*turn{}
-	ts.mu.Init(h)
+func (ts *turns) init(s *Service) {
+	ts.s, ts.byQueue = s, map[string]*turn{}
+	ts.mu.Init(s.h)
 }
 
 // join returns the turn of a queue, and whether this is the first use of any.
@@ -49,7 +49,7 @@ func (ts *turns) join(key string) (_ *turn, first bool) {
 	t := ts.byQueue[key]
 	if t == nil {
 		t = &turn{}
-		t.held.Init(ts.h, 1)
+		t.held.Init(ts.s.h, 1)
 		ts.byQueue[key] = t
 	}
 	t.users++
@@ -84,36 +84,37 @@ func (ts *turns) interrupts() (list []func()) {
 }
 
 // endPollsOnDrain interrupts the holders of turns. Their successors see for themselves that the broker drains.
-func (s *Service) endPollsOnDrain(sc *host.Scope) {
-	if s.deps.Supervisor.AwaitDraining(sc, 0) == nil {
-		for _, interrupt := range s.turns.interrupts() {
+func (ts *turns) endPollsOnDrain(sc *host.Scope) {
+	if ts.s.deps.Supervisor.AwaitDraining(sc, 0) == nil {
+		for _, interrupt := range ts.interrupts() {
 			interrupt()
 		}
 	}
 }
 
 // await reports whether another receive is worth trying, as soon as it is, and false at until.
-func (s *Service) await(sc *host.Scope, r request, until host.Time) bool {
+func (ts *turns) await(sc *host.Scope, r request, until host.Time) bool {
+	s := ts.s
 	if s.h.Now() >= until {
 		return false
 	}
 	sc, cancel := sc.Child(until)
 	defer cancel()
 	key := string(r.topic[:]) + r.group
-	t, first := s.turns.join(key)
-	defer s.turns.leave(key, t)
+	t, first := ts.join(key)
+	defer ts.leave(key, t)
 	if first {
-		s.h.Go(s.deps.Supervisor.Root, "broker.queue.drain", s.endPollsOnDrain)
+		s.h.Go(s.deps.Supervisor.Root, "broker.queue.drain", ts.endPollsOnDrain)
 	}
 	if t.held.Acquire(sc, 1) != nil {
 		return false
 	}
 	defer t.held.Release(1)
-	s.turns.setInterrupt(t, cancel)
-	defer s.turns.setInterrupt(t, nil)
+	ts.setInterrupt(t, cancel)
+	defer ts.setInterrupt(t, nil)
 	r.op, r.waitMs = opAwait, awaitMax.Milliseconds()
 	for sc.Err() == nil && !s.deps.Supervisor.Draining() {
-		switch err := s.pollLeaders(sc, r); {
+		switch err := ts.pollLeaders(sc, r); {
 		case errors.Is(err, errReady), errors.Is(err, ErrNotFound):
 			return true
 		case !errors.Is(err, errNotReady): // the receive reports it
@@ -124,7 +125,8 @@ func (s *Service) await(sc *host.Scope, r request, until host.Time) bool {
 }
 
 // pollLeaders returns what the first leader responds.
-func (s *Service) pollLeaders(sc *host.Scope, r request) error {
+func (ts *turns) pollLeaders(sc *host.Scope, r request) error {
+	s := ts.s
 	groups := s.byLeader(&r)
 	return fanout.Each(sc, s.h, len(groups), len(groups), func(sc *host.Scope, i int) error {
 		got, err := s.call(sc, r, groups[i]...)

@@ -102,12 +102,22 @@ func (x *bindingIndex) match(exchangeID, kind, key string) (topics []*replica.To
 		topics = append(topics, b.topic)
 	}
 	for _, b := range queues.wild {
-		if kind == Fanout || b.key == key || kind == Topic && matchesWords(b.key, key) {
+		if matches(kind, b.key, key) {
 			topics = append(topics, b.topic)
 		}
 	}
+	return distinct(topics)
+}
+
+// distinct sorts topics by name, and keeps each once.
+func distinct(topics []*replica.Topic) []*replica.Topic {
 	slices.SortFunc(topics, func(a, b *replica.Topic) int { return strings.Compare(a.Name, b.Name) })
-	return slices.Compact(topics)
+	return slices.CompactFunc(topics, func(a, b *replica.Topic) bool { return a.ID == b.ID })
+}
+
+// matches reports whether a type of exchange routes a key through a binding.
+func matches(kind, binding, key string) bool {
+	return kind == Fanout || binding == key || kind == Topic && matchesWords(binding, key)
 }
 
 // words is what is left of a routing key. The empty key has no words, but "." has two.

@@ -93,7 +93,7 @@ func (l *leader) visit(sc *host.Scope, p *replica.Partition) error {
 		return err
 	}
 	s := &search{policy: l.policyOf(t, ""), mode: queue.Tidy, max: 1, until: l.h.Now().Add(searchTimeout)}
-	expires := s.settings.TTL > 0 || s.settings.DeadRoute.Enabled
+	expires := s.settings.MayExpire()
 	if !s.settings.Declared() && s.MaxCount == 0 {
 		return nil
 	}

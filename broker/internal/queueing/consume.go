@@ -140,7 +140,7 @@ func (s *Service) Receive(sc *host.Scope, q Queue, want Receive) ([]Delivery, er
 		if len(deliveries) > 0 || err != nil {
 			return deliveries, err
 		}
-		if !s.await(sc, r, until) {
+		if !s.turns.await(sc, r, until) {
 			return nil, sc.Err()
 		}
 	}
@@ -150,7 +150,7 @@ func (s *Service) Receive(sc *host.Scope, q Queue, want Receive) ([]Delivery, er
 // a Receive it can be canceled without hiding a message.
 func (s *Service) Await(sc *host.Scope, q Queue, until host.Time) bool {
 	_, r, err := s.address(sc, q, opAwait)
-	return err != nil || s.await(sc, r, until)
+	return err != nil || s.turns.await(sc, r, until)
 }
 
 func checkMax(n int) error {
@@ -294,8 +294,17 @@ func (s *Service) everywhere(sc *host.Scope, q Queue, op operation) ([]*response
 }
 
 // Stats asks the leaders of a queue for its numbers.
-func (s *Service) Stats(sc *host.Scope, q Queue) (sum Stats, _ error) {
-	responses, err := s.everywhere(sc, q, opStats)
+func (s *Service) Stats(sc *host.Scope, q Queue) (Stats, error) {
+	return sumStats(s.everywhere(sc, q, opStats))
+}
+
+// CountVisible is Stats.Visible at a cost that does not grow with the backlog. It may include delayed messages.
+func (s *Service) CountVisible(sc *host.Scope, q Queue) (int64, error) {
+	stats, err := sumStats(s.everywhere(sc, q, opCountVisible))
+	return stats.Visible, err
+}
+
+func sumStats(responses []*response, err error) (sum Stats, _ error) {
 	if errors.Is(err, replica.ErrUnknownOutcome) {
 		err = replica.Explain(forward.ErrUnavailable, "the queue's leader did not respond")
 	}

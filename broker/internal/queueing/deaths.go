@@ -4,9 +4,11 @@ import (
 	"cmp"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"slices"
 
 	"github.com/weirmq/weir/broker/batch"
+	"github.com/weirmq/weir/broker/internal/forward"
 	"github.com/weirmq/weir/broker/internal/queue"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/internal/tenant"
@@ -63,8 +65,7 @@ type deadRoute struct {
 
 // planDeadRoute adds the death of r to its copy, and addresses that.
 func planDeadRoute(p *policy, r, copied *batch.Record, reason queue.Reason, now int64) *deadRoute {
-	names := tenant.Of(p.name)
-	name := names.Strip(p.name)
+	name := p.names.Strip(p.name)
 	death := Death{Queue: name, Reason: "delivery_limit", Time: now, Key: name, TTL: numberHeader(r, headerTTL, 0)}
 	switch reason {
 	case queue.Refused:
@@ -76,7 +77,7 @@ func planDeadRoute(p *policy, r, copied *batch.Record, reason queue.Reason, now 
 		death.Exchange, death.Key = exchange, string(r.Key)
 	}
 	settings := p.settings.DeadRoute
-	route := &deadRoute{names, settings.Exchange, death.Key, withDeath(Deaths(header(r, HeaderDeaths)), death)}
+	route := &deadRoute{p.names, settings.Exchange, death.Key, withDeath(Deaths(header(r, HeaderDeaths)), death)}
 	if settings.ReplaceKey {
 		route.key = settings.Key
 	}
@@ -85,7 +86,7 @@ func planDeadRoute(p *policy, r, copied *batch.Record, reason queue.Reason, now 
 	replaced := func(h batch.Header) bool { return h.Key == HeaderExchange || h.Key == HeaderDeaths }
 	copied.Headers = append(slices.DeleteFunc(copied.Headers, replaced),
 		batch.Header{Key: HeaderExchange, Value: []byte(settings.Exchange)}, batch.Header{Key: HeaderDeaths, Value: history},
-		batch.Header{Key: headerSource, Value: []byte(p.name)})
+		batch.Header{Key: headerSource, Value: []byte(name)})
 	return route
 }
 
@@ -126,10 +127,24 @@ func (r *Routes) sendDeadLetter(route *deadRoute, record *batch.Record, synced e
 	targets = slices.DeleteFunc(targets, func(t *replica.Topic) bool {
 		return closesCycle(route.deaths, route.names.Strip(cmp.Or(queueOf(t).Name, t.Name)))
 	})
-	err = cmp.Or(synced, err)
+	err = cmp.Or(synced, err, checkTargets(targets, record))
 	if err != nil || len(targets) == 0 {
 		done(err)
 		return
 	}
 	r.scatter(targets, func(*replica.Topic) batch.Record { return *record }, done)
+}
+
+// checkTargets finds the failures that last. Otherwise each attempt would give the other queues another copy.
+func checkTargets(targets []*replica.Topic, record *batch.Record) error {
+	for _, t := range targets {
+		if offline := t.Partitions[forward.PartitionOf(record.Key, len(t.Partitions))].Offline; offline != "" {
+			return replica.Explain(replica.ErrStorage, offline)
+		}
+		if sizeOf(record) > t.Config().MaxBatchBytes {
+			return replica.Explain(batch.ErrTooLarge,
+				fmt.Sprintf("the message is too large for the topic %s; raise its max.message.bytes", t.Name))
+		}
+	}
+	return nil
 }

@@ -14,8 +14,10 @@ import (
 	"github.com/weirmq/weir/broker/internal/admin"
 	"github.com/weirmq/weir/broker/internal/forward"
 	"github.com/weirmq/weir/broker/internal/replica"
+	"github.com/weirmq/weir/broker/internal/session"
 	"github.com/weirmq/weir/broker/internal/topicconfig"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/tenant"
 	"github.com/weirmq/weir/metadata"
 )
 
@@ -28,20 +30,36 @@ const ttlMax = 100 * 365 * 24 * time.Hour
 // plainQueue is the settings of a topic that has none.
 var plainQueue = configOf(DefaultSettings())
 
-// TopicName returns the topic of a queue. A name that no topic may have is shortened, and gets a hash.
+// TopicName returns the topic of a queue. A name that no topic may have is shortened, and gets a hash. It stays in the
+// namespace of its tenant.
 func TopicName(queue string) string {
 	if queue == "" || admin.CheckTopicName(queue) == nil {
 		return queue
 	}
 	const kept = 200
-	legal := []byte(queue[:min(len(queue), kept)])
+	prefix := tenant.Of(queue)
+	legal := []byte(queue[len(prefix):min(len(queue), kept)])
 	for i, c := range legal {
 		if admin.CheckTopicName(string(rune(c))) != nil {
 			legal[i] = '-'
 		}
 	}
 	sum := sha256.Sum256([]byte(queue))
-	return fmt.Sprintf("%s-%x", legal, sum[:16])
+	return fmt.Sprintf("%s%s-%x", prefix, legal, sum[:16])
+}
+
+// Namespace returns that of a stored name. A name may look like a tenant's while no such tenant exists.
+func (s *Service) Namespace(stored string) tenant.Namespace {
+	names, exists := tenant.Of(stored), false
+	if names != "" {
+		s.deps.Member.Meta.Read(func(state *metadata.State) {
+			exists = state.Entities().Get(tenant.EntityKind, names.Name()) != nil
+		})
+	}
+	if !exists {
+		return ""
+	}
+	return names
 }
 
 func checkName(kind, name string) error {
@@ -63,6 +81,7 @@ func (s *Service) find(sc *host.Scope, name string) (*replica.Topic, error) {
 		if err := s.catchUp(sc); err != nil {
 			return nil, err
 		}
+		s.awaitCreation(sc, topic)
 		t = s.deps.Topics.Live(topic)
 	}
 	switch {
@@ -75,6 +94,15 @@ func (s *Service) find(sc *host.Scope, name string) (*replica.Topic, error) {
 		return nil, invalid("%s is an internal topic, not a queue", t.Name)
 	}
 	return t, nil
+}
+
+// awaitCreation waits for a topic that another client is creating at this moment, which catchUp does not cover.
+func (s *Service) awaitCreation(sc *host.Scope, topic string) {
+	if _, pending := s.deps.Topics.PendingID(topic); pending {
+		sc, cancel := sc.Child(s.h.Now().Add(session.CatchUpMax))
+		defer cancel()
+		s.deps.Topics.Refresh(sc)
+	}
 }
 
 func (s *Service) catchUp(sc *host.Scope) error {
@@ -280,8 +308,8 @@ func (s *Service) Describe(sc *host.Scope, name string) (Info, error) {
 	if err != nil {
 		return Info{}, err
 	}
-	if s.isOrphan(queueOf(t)) { // its leader may not have noticed, and the owner's next session wants the name
-		return Info{}, cmp.Or(s.drop(sc, t), notFound("queue", name))
+	if s.Lifetimes().isOrphan(queueOf(t)) { // its leader may not have noticed, and its next owner wants the name
+		return Info{}, cmp.Or(s.Lifetimes().drop(sc, t), notFound("queue", name))
 	}
 	return describe(t.Name, t.ID, t.Configs), nil
 }
@@ -387,19 +415,5 @@ func (s *Service) Delete(sc *host.Scope, name string) error {
 	if !t.Config().Queue.Declared() {
 		return invalid("%s is a Kafka topic, which cannot be deleted as a queue; use weir topic delete", t.Name)
 	}
-	return s.drop(sc, t)
-}
-
-// drop deletes the topic of a declared queue, and the exchanges that existed only for it.
-func (s *Service) drop(sc *host.Scope, t *replica.Topic) error {
-	sc, cancel := sc.Child(s.h.Now().Add(adminTimeout))
-	defer cancel()
-	mark, err := s.deps.Admin.MarkDeleting(sc, t.Name, t.ID)
-	if err == nil {
-		err = s.deps.Admin.AwaitDeleted(sc, t.ID, mark)
-	}
-	if err == nil {
-		s.routes.deleteAbandoned(sc, queueOf(t).Bindings)
-	}
-	return translate(err)
+	return s.Lifetimes().drop(sc, t)
 }

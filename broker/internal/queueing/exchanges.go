@@ -30,9 +30,10 @@ type storedExchange struct {
 	Attributes map[string]string `json:"attributes,omitempty"`
 	Bindings   []storedBinding   `json:"bindings,omitempty"` // by name
 
-	// Only an exchange of Routes has these. Its queues store its bindings.
-	ID      string  `json:"id,omitempty"`
-	Routing Routing `json:"routing,omitzero"`
+	// Only an exchange of Routes has these. Its queues store their own bindings, and Links are those of exchanges.
+	ID      string                `json:"id,omitempty"`
+	Routing Routing               `json:"routing,omitzero"`
+	Links   []topicconfig.Binding `json:"links,omitempty"`
 }
 
 type storedBinding struct {

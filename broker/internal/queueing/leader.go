@@ -114,7 +114,7 @@ func (l *leader) serve(sc *host.Scope, body []byte) ([]byte, error) {
 		out.ready, err = c.awaitMessage(sc)
 	case opSettle:
 		out.verdicts, err = c.unitOf(c.first).settle(sc, c.policy(), r.acks)
-	case opStats:
+	case opStats, opCountVisible:
 		out.stats, err = c.stats(sc)
 	case opPurge:
 		err = c.unitOf(c.first).modify(sc, func(d *queue.Dispatcher, _ int64) { d.Purge(r.end) })
@@ -124,6 +124,8 @@ func (l *leader) serve(sc *host.Scope, body []byte) ([]byte, error) {
 		out.consumers, err = c.use(sc)
 	case opPurgeUnleased:
 		err = c.unitOf(c.first).modify(sc, func(d *queue.Dispatcher, now int64) { d.PurgeUnleased(r.end, now) })
+	case opMoveDeadLetters:
+		err = l.moveDeadLetters(sc, c.t, c.first)
 	default:
 		err = invalid("unknown queue operation %d", r.op)
 	}
@@ -170,6 +172,7 @@ type search struct {
 	until         host.Time
 
 	found  []Delivery
+	moves  int   // that it has begun
 	wakeAt int64 // see queue.Scan
 }
 
@@ -336,7 +339,7 @@ func (w *watch) close() {
 func (c *leaderCall) stats(sc *host.Scope) (stats Stats, _ error) {
 	units, err := c.unitsOf([]*replica.Partition{c.first})
 	if err == nil && len(units) > 0 {
-		stats, err = units[0].stats(sc, c.newSearch(queue.Tidy, 1))
+		stats, err = units[0].stats(sc, c.newSearch(queue.Tidy, 1), c.op == opStats)
 	}
 	if err == nil && !c.deps.Storage.CanServeReads() {
 		err = replica.ErrNotLeader

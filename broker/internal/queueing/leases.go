@@ -23,6 +23,8 @@ const (
 type Leases struct {
 	// AgeMax, unless 0, is for how long a delivery is renewed. Set it before the first Hold.
 	AgeMax time.Duration
+	// OnFailure, unless nil, is called as soon as Flush would fail. Set it before the first Settle.
+	OnFailure func()
 
 	s *Service
 
@@ -178,7 +180,17 @@ func (l *Leases) run(sc *host.Scope, n *lane) {
 		}
 		if len(acks) > 0 {
 			l.send(sc, n, acks, false)
+			l.reportFailure()
 		}
+	}
+}
+
+func (l *Leases) reportFailure() {
+	l.mu.Lock()
+	failed := l.failure != nil
+	l.mu.Unlock()
+	if failed && l.OnFailure != nil {
+		l.OnFailure()
 	}
 }
 

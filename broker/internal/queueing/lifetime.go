@@ -8,6 +8,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/weirmq/weir/broker/internal/forward"
+	"github.com/weirmq/weir/broker/internal/queue"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/broker/internal/topicconfig"
 	"github.com/weirmq/weir/host"
@@ -25,7 +27,7 @@ type Action uint8
 const (
 	Touch     Action = iota
 	Subscribe        // fails with ErrConflict if this consumer or another is exclusive
-	Renew            // due every RenewEvery; a new leader learns of the consumer this way
+	Renew            // due every RenewEvery; a new leader takes it as a Subscribe
 	Unsubscribe
 )
 
@@ -36,20 +38,26 @@ type Use struct {
 	Exclusive bool
 }
 
+// Lifetimes tells the leaders of queues about their clients, and deletes queues.
+type Lifetimes struct{ s *Service }
+
+// Lifetimes returns those of the cluster's queues.
+func (s *Service) Lifetimes() Lifetimes { return Lifetimes{s} }
+
 // NewSession returns an Owner on this broker. Its Session is unique in the cluster.
-func (s *Service) NewSession() Owner {
-	m := s.deps.Member
+func (l Lifetimes) NewSession() Owner {
+	m := l.s.deps.Member
 	return Owner{Broker: m.NodeID, Epoch: m.Epoch, Session: int64(binary.BigEndian.Uint64(m.NewID()))}
 }
 
 // Use returns how many consumers the queue has afterwards. If that ends its Lifetime, it is deleted first.
-func (s *Service) Use(sc *host.Scope, q Queue, use Use) (consumers int, _ error) {
-	_, r, err := s.address(sc, q, opUse)
+func (l Lifetimes) Use(sc *host.Scope, q Queue, use Use) (consumers int, _ error) {
+	_, r, err := l.s.address(sc, q, opUse)
 	if err != nil {
 		return 0, err
 	}
 	r.usage = use
-	got, err := s.call(sc, r, 0)
+	got, err := l.s.call(sc, r, 0)
 	if err != nil {
 		return 0, err
 	}
@@ -57,13 +65,14 @@ func (s *Service) Use(sc *host.Scope, q Queue, use Use) (consumers int, _ error)
 }
 
 // Disown deletes the queues of an owner.
-func (s *Service) Disown(sc *host.Scope, owner Owner) error {
+func (l Lifetimes) Disown(sc *host.Scope, owner Owner) error {
+	s := l.s
 	if err := s.routes.Sync(sc); err != nil {
 		return err
 	}
 	owned := s.routes.match(ownerKey(owner), Fanout, "")
 	return fanout.Each(sc, s.h, len(owned), callsAtOnce, func(sc *host.Scope, i int) error {
-		if err := s.drop(sc, owned[i]); !errors.Is(err, ErrNotFound) {
+		if err := l.drop(sc, owned[i]); !errors.Is(err, ErrNotFound) {
 			return err
 		}
 		return nil
@@ -71,16 +80,34 @@ func (s *Service) Disown(sc *host.Scope, owner Owner) error {
 }
 
 // isOrphan reports whether a queue's owner has ended with its broker. Metadata that has the queue has had that epoch.
-func (s *Service) isOrphan(q *topicconfig.Queue) (orphan bool) {
+func (l Lifetimes) isOrphan(q *topicconfig.Queue) (orphan bool) {
 	owner := q.Lifetime.Owner
 	if owner == (Owner{}) {
 		return false
 	}
-	s.deps.Member.Meta.Read(func(state *metadata.State) {
+	l.s.deps.Member.Meta.Read(func(state *metadata.State) {
 		b, known := state.Broker(owner.Broker)
 		orphan = !known || !b.Live || b.Epoch != owner.Epoch
 	})
 	return orphan
+}
+
+// drop deletes the topic of a declared queue, and the exchanges that existed only for it.
+func (l Lifetimes) drop(sc *host.Scope, t *replica.Topic) error {
+	s := l.s
+	sc, cancel := sc.Child(s.h.Now().Add(adminTimeout))
+	defer cancel()
+	if queueOf(t).DeadRoute.Enabled { // a failure must not make a queue impossible to delete
+		_, _ = s.askLeader(sc, request{op: opMoveDeadLetters, topic: t.ID}, []int32{0}, true)
+	}
+	mark, err := s.deps.Admin.MarkDeleting(sc, t.Name, t.ID)
+	if err == nil {
+		err = s.deps.Admin.AwaitDeleted(sc, t.ID, mark)
+	}
+	if err == nil {
+		s.routes.deleteAbandoned(sc, queueOf(t).Bindings)
+	}
+	return translate(err)
 }
 
 // usage is what a leader knows of a queue's clients. It does no I/O.
@@ -107,12 +134,13 @@ func newUsage(q *topicconfig.Queue, now host.Time) *usage {
 
 // expire forgets the consumers whose brokers have fallen silent, and counts the exclusive ones that are left.
 func (u *usage) expire(now host.Time) (exclusive int) {
-	maps.DeleteFunc(u.consumers, func(_ int64, r registration) bool {
-		if r.until > now && r.exclusive {
+	for consumer, r := range u.consumers {
+		if r.until <= now {
+			delete(u.consumers, consumer)
+		} else if r.exclusive {
 			exclusive++
 		}
-		return r.until <= now
-	})
+	}
 	return exclusive
 }
 
@@ -121,14 +149,16 @@ func (u *usage) apply(use Use, now host.Time) error {
 		return replica.Explain(ErrNotFound, "the queue is being deleted")
 	}
 	u.usedAt = now
+	_, known := u.consumers[use.Consumer]
 	delete(u.consumers, use.Consumer) // a request may be repeated
-	if use.Action != Renew {
+	registers := use.Action == Subscribe || use.Action == Renew
+	if use.Action != Renew || !known {
 		exclusive := u.expire(now)
-		if use.Action == Subscribe && (exclusive > 0 || use.Exclusive && len(u.consumers) > 0) {
+		if registers && (exclusive > 0 || use.Exclusive && len(u.consumers) > 0) {
 			return replica.Explain(ErrConflict, "the queue is in exclusive use")
 		}
 	}
-	if use.Action == Subscribe || use.Action == Renew {
+	if registers {
 		u.consumers[use.Consumer] = registration{now.Add(RenewedLease), use.Exclusive}
 		u.consumed = true
 	}
@@ -190,7 +220,8 @@ func (l *leader) reviewLifetime(sc *host.Scope, t *replica.Topic, p *replica.Par
 		return false, nil
 	}
 	q := queueOf(t)
-	due, wait := l.isOrphan(q), lifetimeCheck
+	orphan := l.Lifetimes().isOrphan(q)
+	due, wait := orphan, lifetimeCheck
 	serving := l.deps.Storage.CanServeReads()
 	if !due && dependsOnUse(q.Lifetime) {
 		l.withUsage(t, p, func(u *usage, now host.Time) {
@@ -207,13 +238,48 @@ func (l *leader) reviewLifetime(sc *host.Scope, t *replica.Topic, p *replica.Par
 		p.VisitQueueBy(l.wall() + atLeastMs(wait))
 		return false, nil
 	}
-	err := l.drop(sc, t)
+	var err error
+	if !orphan && q.DeadRoute.Enabled {
+		err = l.moveDeadLetters(sc, t, p)
+	}
+	if err == nil {
+		err = l.Lifetimes().drop(sc, t)
+	}
 	if err != nil {
 		l.withUsage(t, p, func(u *usage, now host.Time) { u.deleting, u.completeAt = false, now.Add(RenewedLease) })
 		p.VisitQueueBy(l.wall() + choreRetryMs)
 	}
 	return err == nil, err
 }
+
+// moveDeadLetters returns nil once a queue has no rejected or expired message left to pass on (rule 88).
+func (l *leader) moveDeadLetters(sc *host.Scope, t *replica.Topic, p *replica.Partition) error {
+	if start, end, err := p.Bounds(); err != nil || start == end {
+		return err
+	}
+	u := l.unit(p, "", true)
+	s := &search{policy: l.policyOf(t, ""), mode: queue.Tidy, max: 1, until: l.h.Now().Add(searchTimeout)}
+	for more := true; more; {
+		if l.h.Now() >= s.until {
+			return errDeadLettersLeft
+		}
+		s.moves = 0
+		if err := u.scan(sc, s); err != nil {
+			return err
+		}
+		more = u.awaitMoves(sc, s.until) || s.moves > 0
+	}
+	return u.locked(func() error {
+		_, rejected := u.d.NextExhausted(queue.Rejected)
+		_, _, waiting := u.d.Count(l.wall()) // as an expired message is, between the attempts to move it
+		if rejected || waiting > 0 || u.d.Moving() > 0 || u.moveFailed {
+			return errDeadLettersLeft
+		}
+		return u.err
+	})
+}
+
+var errDeadLettersLeft = replica.Explain(forward.ErrUnavailable, "the queue's dead letters have not moved yet")
 
 // sweepUsages drops the usages of partitions that have closed, and those that say nothing.
 func (l *leader) sweepUsages() {

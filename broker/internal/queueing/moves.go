@@ -13,7 +13,6 @@ import (
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/broker/internal/topicconfig"
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/tenant"
 	protocol "github.com/weirmq/weir/internal/window" // window is a type here
 	"github.com/weirmq/weir/metadata"
 )
@@ -102,7 +101,7 @@ func (u *unit) planMove(p *policy, r *batch.Record, reason queue.Reason, now int
 		return m
 	}
 	m.to = forward.Partition{Topic: p.deadLetters, Index: forward.PartitionOf(r.Key, p.deadLetterPartitions)}
-	source := tenant.Of(p.name).Strip(p.name) // the tenant's Kafka consumers see the header
+	source := p.names.Strip(p.name) // the tenant's Kafka consumers see the header
 	m.copy.Headers = append(m.copy.Headers, batch.Header{Key: headerSource, Value: []byte(source)})
 	return m
 }

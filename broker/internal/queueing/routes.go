@@ -16,6 +16,9 @@ import (
 	"github.com/weirmq/weir/host"
 )
 
+// AMQPType is topicconfig.AMQPType.
+const AMQPType = topicconfig.AMQPType
+
 // The types of a Routing.
 const (
 	Direct = "direct" // a binding's key equals the message's
@@ -114,16 +117,20 @@ func (r *Routes) Delete(sc *host.Scope, name string, ifUnused bool) error {
 	inUse := replica.Explain(ErrConflict, fmt.Sprintf("the exchange %q is in use", name))
 	if ifUnused {
 		r.s.deps.Topics.Refresh(sc) // the index must be as new as seen
-		if len(r.match(seen.ID, Fanout, "")) > 0 {
+		if len(r.match(seen.ID, Fanout, "")) > 0 || slices.ContainsFunc(seen.Links, r.stands) {
 			return inUse
 		}
 	}
-	return r.exchanges.store(sc, name, func(x *storedExchange) (*storedExchange, error) {
+	err = r.exchanges.store(sc, name, func(x *storedExchange) (*storedExchange, error) {
 		if ifUnused && x != nil && (x.ID != seen.ID || x.Modified != seen.Modified) {
 			return nil, inUse
 		}
 		return nil, nil
 	})
+	if err == nil {
+		r.deleteAbandoned(sc, r.sourcesOf(seen.ID))
+	}
+	return err
 }
 
 // deleteAbandoned follows the removal of bindings. After a failure an exchange stays, which no client can rule out.
@@ -185,7 +192,7 @@ func (r *Routes) Bind(sc *host.Scope, queue, exchange, key string) error {
 	added := topicconfig.Binding{Exchange: exchange, ExchangeID: x.ID, Key: key}
 	switch q := queueOf(t); {
 	case !utf8.ValidString(key):
-		return invalid("a binding key must be UTF-8")
+		return errBindingKey
 	case q.FIFO:
 		return errRoutedToFIFO
 	case slices.Contains(q.Bindings, added):
@@ -254,6 +261,7 @@ func (r *Routes) match(exchangeID, kind, key string) []*replica.Topic {
 }
 
 var (
+	errBindingKey   = invalid("a binding key must be UTF-8")
 	errRoutedToFIFO = invalid("a FIFO queue takes messages through SQS only")
 	// ErrInternalExchange refuses a client's message for an exchange with Routing.Internal.
 	ErrInternalExchange = errors.New("the exchange is internal")
@@ -269,7 +277,7 @@ func (r *Routes) targets(exchange, key string, byClient bool) ([]*replica.Topic,
 		if x.Routing.Internal && byClient {
 			return nil, ErrInternalExchange
 		}
-		return r.match(x.ID, x.Routing.Type, key), nil
+		return r.reach(x, key), nil
 	}
 	name := TopicName(key)
 	switch t := r.s.deps.Topics.Live(name); {
@@ -285,6 +293,12 @@ func (r *Routes) targets(exchange, key string, byClient bool) ([]*replica.Topic,
 	default:
 		return []*replica.Topic{t}, nil
 	}
+}
+
+// Check returns the error that Publish would, and stores nothing.
+func (r *Routes) Check(exchange, key string, m *Message) error {
+	_, err := r.targets(exchange, key, true)
+	return cmp.Or(checkMessage(plainQueue, m), err)
 }
 
 // Publish begins to store a message in every queue that an exchange routes key to, after the messages that were

@@ -12,6 +12,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/broker/internal/topicconfig"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/tenant"
 	"github.com/weirmq/weir/metadata"
 )
 
@@ -31,8 +32,9 @@ type policy struct {
 	queue.Policy
 	settings *topicconfig.Queue
 	name     string
-	relay    bool    // it is the delay topic
-	match    Matcher // nil for all records
+	names    tenant.Namespace // of name
+	relay    bool             // it is the delay topic
+	match    Matcher          // nil for all records
 	// groupTopic is the dead-letter topic of a consumer group, which is created when the first one moves.
 	groupTopic string
 
@@ -47,6 +49,7 @@ func (l *leader) policyOf(t *replica.Topic, group string) *policy {
 		q = plainQueue
 	}
 	p := &policy{settings: q, name: cmp.Or(q.Name, t.Name), relay: t.Internal}
+	p.names = l.Namespace(p.name)
 	p.FIFO, p.MoveExpired = q.FIFO, p.relay
 	p.MoveEagerly = q.Declared() && host.Buggify(l.h, "broker.queue.spill")
 	copy(p.deadLetters[:], q.DeadLetterID)
@@ -201,6 +204,7 @@ func (u *unit) advance(s *search, scan *queue.Scan, logStart int64) (missing int
 		r, _, _ := u.find(m.Offset)
 		u.moves = append(u.moves, u.planMove(s.policy, r, m.Reason, now))
 	}
+	s.moves += len(scan.Moves)
 	if len(scan.Moves) > 0 || u.d.Unstored() >= unstoredMax {
 		u.commitLocked()
 	}
@@ -282,8 +286,9 @@ func (u *unit) endScan(s *search, scan *queue.Scan) {
 	u.charge()
 }
 
-// stats counts messages after a queue.Tidy has dropped and delayed those at the head.
-func (u *unit) stats(sc *host.Scope, s *search) (stats Stats, _ error) {
+// stats counts messages after a queue.Tidy has dropped and delayed those at the head. With sample it also reads the
+// newest, to find those that are delayed.
+func (u *unit) stats(sc *host.Scope, s *search, sample bool) (stats Stats, _ error) {
 	if err := u.scan(sc, s); err != nil && !errors.Is(err, errSlow) { // the numbers are approximate anyway
 		return stats, err
 	}
@@ -307,7 +312,7 @@ func (u *unit) stats(sc *host.Scope, s *search) (stats Stats, _ error) {
 		unseen -= max(0, min(g.To, end)-max(g.From, next))
 	}
 	delayed := int64(0)
-	if s.settings.Declared() {
+	if sample && s.settings.Declared() {
 		delayed = u.countDelayed(sc, s, max(next, end-sampleRecords), end)
 	}
 	stats.Visible += unseen - delayed

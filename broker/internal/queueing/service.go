@@ -66,7 +66,7 @@ type Service struct {
 // New returns a Service without tasks. Call it before replica.NewManager.
 func New(deps Deps) *Service {
 	s := &Service{deps: deps, h: deps.Supervisor.Host, filters: map[string]func(string) (Matcher, error){}}
-	s.turns.init(s.h)
+	s.turns.init(s)
 	s.leader.init(s)
 	s.routes.init(s)
 	own := []error{ErrNotFound, ErrInvalid, ErrLimit, ErrConflict}

@@ -267,6 +267,9 @@ func (u *unit) settle(sc *host.Scope, p *policy, acks []Ack) ([]verdict, error) 
 			}
 		}
 	})
+	if p.settings.DeadRoute.Enabled && slices.ContainsFunc(acks, func(a Ack) bool { return a.Reject }) {
+		u.partition.VisitQueueBy(u.wall())
+	}
 	if hidden || p.FIFO { // an acceptance frees a key
 		u.scheduleDeadLetters(p, 0)
 		u.scheduleNewHead(p)

@@ -25,6 +25,8 @@ const (
 const (
 	opUse operation = iota + 16
 	opPurgeUnleased
+	opCountVisible
+	opMoveDeadLetters
 )
 
 // request is a call at a leader. Each operation leaves the fields of the others zero.

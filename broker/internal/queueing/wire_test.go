@@ -60,6 +60,9 @@ func TestEveryQueueNameHasALegalTopic(t *testing.T) {
 		name := strings.Repeat(rapid.StringN(1, 20, -1).Draw(t, "name"), rapid.IntRange(1, 30).Draw(t, "repeats"))
 		require.NoError(t, admin.CheckTopicName(TopicName(name)))
 		require.NotEqual(t, TopicName(name), TopicName(name+" "))
+		ofTenant := TopicName("ns.team." + name)
+		require.NoError(t, admin.CheckTopicName(ofTenant))
+		require.True(t, strings.HasPrefix(ofTenant, "ns.team."), ofTenant)
 	})
 }
 

@@ -14,6 +14,8 @@ import (
 const (
 	// queueVisitDelayMs lets one visit serve many appends.
 	queueVisitDelayMs = 50
+	// queueExpiryCheckMs is when a queue without a TTL is checked for messages that have their own.
+	queueExpiryCheckMs = 60_000
 	// queueClockCheck bounds how late a step of the wall clock is noticed while a visit is scheduled.
 	queueClockCheck = time.Minute
 )
@@ -74,6 +76,8 @@ func (p *Partition) noteQueueAppendLocked() {
 		p.visitQueueLocked(p.ps.h.Wall().UnixMilli() + queueVisitDelayMs)
 	case q.TTL > 0:
 		p.visitQueueLocked(p.ps.h.Wall().UnixMilli() + max(q.TTL, queueVisitDelayMs))
+	case q.MayExpire():
+		p.visitQueueLocked(p.ps.h.Wall().UnixMilli() + queueExpiryCheckMs)
 	}
 }
 

@@ -79,6 +79,14 @@ func (q *Queue) Temporary() bool { return q != nil && q.Lifetime != Lifetime{} }
 // Declared reports whether the topic was created as a queue, so that its consumed records may be deleted. q may be nil.
 func (q *Queue) Declared() bool { return q != nil && q.Created != 0 }
 
+// AMQPType is the attribute that every queue has which AMQP has declared.
+const AMQPType = "amqp.type"
+
+// MayExpire reports whether the queue's messages may have a TTL. In AMQP each can bring its own.
+func (q *Queue) MayExpire() bool {
+	return q.TTL > 0 || q.DeadRoute.Enabled || q.Attributes[AMQPType] != ""
+}
+
 // QueueTopic returns the other settings of a declared queue. The queue deletes its own records, so no default of the
 // cluster may. A batch holds the largest message with the headers that delays and dead letters add. Delays and
 // TTLs count from timestamps, so the leader sets those.

@@ -3,7 +3,7 @@ import sys
 
 import pika
 
-url = pika.URLParameters(f"amqp://guest:guest@{sys.argv[1]}/%2F?heartbeat=2")
+url = pika.URLParameters(sys.argv[1] + "?heartbeat=2")
 server, client = (pika.BlockingConnection(url).channel() for _ in range(2))
 server.queue_declare("requests", durable=True)
 client.confirm_delivery()

@@ -1,5 +1,7 @@
-"""A Celery worker with its default settings, and a client that uses retries, schedules and remote control."""
+"""Celery workers and their client. The arguments are the broker's URL, and "defaults" or "quorum"."""
 import datetime
+import os
+import signal
 import subprocess
 import sys
 import threading
@@ -7,8 +9,12 @@ import time
 
 import celery
 
-app = celery.Celery("tasks", broker=f"amqp://guest:guest@{sys.argv[1]}//", backend="rpc://")
+URL, SETTINGS = sys.argv[1:3]
 PATIENCE = 90
+app = celery.Celery("tasks", broker=URL, backend="rpc://")
+if SETTINGS == "quorum":  # scheduled tasks then wait in the broker, in a chain of 28 exchanges and queues
+    app.conf.update(task_default_queue_type="quorum", task_default_exchange_type="topic",
+                    broker_transport_options={"confirm_publish": True})
 
 
 @app.task(name="add")
@@ -19,7 +25,7 @@ def add(a, b):
 @app.task(name="flaky", bind=True)
 def flaky(self):
     if self.request.retries < 2:
-        raise self.retry(countdown=0.2)
+        raise self.retry(countdown=1.5)
     return self.request.retries
 
 
@@ -41,33 +47,60 @@ def capture(events):
         app.events.Receiver(connection, handlers={"*": lambda e: events.add(e["type"])}).capture()
 
 
-def main():
-    events = set()
-    threading.Thread(target=capture, args=[events], daemon=True).start()
+class Worker:
+    """A worker that is killed with its pool at the end."""
+
+    def __enter__(self):
+        self.process = subprocess.Popen([sys.executable, *sys.argv, "worker"], stdout=sys.stderr, start_new_session=True)
+        return self.process
+
+    def __exit__(self, *_):
+        if self.process.poll() is None:
+            os.killpg(self.process.pid, signal.SIGKILL)
+            self.process.wait()
+
+
+def scheduled():
+    return len((app.control.inspect(["w@test"], timeout=2).scheduled() or {}).get("w@test", []))
+
+
+def run_tasks():
     print("sum", add.delay(2, 3).get(PATIENCE))
     print("retries", flaky.delay().get(PATIENCE))
-
-    # These exceed the prefetch count of 1, so the worker gets later tasks only if raising it takes effect.
-    distant = [add.apply_async((1, 1), countdown=3600) for _ in range(3)]
-    inspect = app.control.inspect(["w@test"], timeout=5)
-    eventually(lambda: len((inspect.scheduled() or {}).get("w@test", [])) == len(distant))
-    print("scheduled", len(distant))
-    due = time.time() + 1
-    late = [now.apply_async(countdown=1), now.apply_async(eta=datetime.datetime.fromtimestamp(due, datetime.timezone.utc))]
+    due = time.time() + 2
+    late = [now.apply_async(countdown=2), now.apply_async(eta=datetime.datetime.fromtimestamp(due, datetime.timezone.utc))]
     print("late", *(result.get(PATIENCE) >= due for result in late))
 
+
+def control():
+    events = set()
+    threading.Thread(target=capture, args=[events], daemon=True).start()
     print("ping", app.control.ping(["w@test"], timeout=PATIENCE))
+    app.control.enable_events(["w@test"], reply=True, timeout=PATIENCE)
+    eventually(lambda: "worker-heartbeat" in events)
     app.control.revoke("doomed", destination=["w@test"], reply=True, timeout=PATIENCE)
     print("revoked", type(add.apply_async((1, 1), task_id="doomed").get(PATIENCE, propagate=False)).__name__)
-    print("events", eventually(lambda: {"task-succeeded", "task-revoked", "worker-heartbeat"} <= events))
+    print("events", eventually(lambda: "task-revoked" in events))
 
 
-if sys.argv[2:] == ["worker"]:
-    app.worker_main("worker -n w@test --concurrency 1 --prefetch-multiplier 1 --task-events --loglevel warning".split())
+def main():
+    with Worker():
+        run_tasks()
+        if SETTINGS == "quorum":
+            return
+        # These exceed the prefetch count of 4, so the worker gets later tasks only if raising it takes effect.
+        distant = [add.apply_async((1, 1), countdown=3600) for _ in range(6)]
+        eventually(lambda: scheduled() == len(distant))
+        control()
+    waiting = add.delay(3, 4)
+    with Worker() as worker:  # it takes the name, and the scheduled tasks, of the one that was killed
+        print("restarted", waiting.get(PATIENCE), eventually(lambda: scheduled() == len(distant)))
+        app.control.shutdown(["w@test"])
+        worker.wait(PATIENCE)
+    print("purged", app.control.purge())
+
+
+if sys.argv[3:] == ["worker"]:
+    app.worker_main("worker -n w@test --concurrency 1".split())
 else:
-    worker = subprocess.Popen([sys.executable, __file__, sys.argv[1], "worker"], stdout=sys.stderr)
-    try:
-        main()
-    finally:
-        worker.terminate()
-        worker.wait()
+    main()

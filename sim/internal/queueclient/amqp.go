@@ -21,11 +21,13 @@ const (
 const (
 	WorkAMQPFannedOut = "AMQP messages confirmed for two queues"
 	WorkAMQPMultiple  = "AMQP messages kept behind a multiple acknowledgement"
+	WorkAMQPCommitted = "AMQP transactions that stored messages"
 	WorkAMQPExclusive = "AMQP messages routed to a new exclusive queue"
 )
 
 const (
-	amqpExchange = "events" // a topic exchange. The key "both.*" reaches AMQPWork and AMQPRetried
+	amqpExchange = "events" // a topic exchange. The key "both.*" reaches AMQPWork, and AMQPRetried through amqpRelay
+	amqpRelay    = "relay"
 	// amqpLease is how long a broker that has vanished keeps its clients' messages at least.
 	amqpLease = 30 * time.Second
 )
@@ -45,6 +47,9 @@ func (c *AMQPClient) prepare() bool {
 	if c.oneIn(5) {
 		c.leave()
 	}
+	if !c.open {
+		c.tx = c.oneIn(4)
+	}
 	if !c.dial() {
 		return false
 	}
@@ -58,7 +63,9 @@ func (c *AMQPClient) prepare() bool {
 		{ID: wire.QueueDeclare, Queue: AMQPRetried, Durable: true, Args: deadLetters},
 		{ID: wire.QueueBind, Queue: AMQPDead, Exchange: "amq.fanout"},
 		{ID: wire.QueueBind, Queue: AMQPWork, Exchange: amqpExchange, Key: "both.*"},
-		{ID: wire.QueueBind, Queue: AMQPRetried, Exchange: amqpExchange, Key: "both.#"},
+		{ID: wire.ExchangeDeclare, Exchange: amqpRelay, Text: "fanout", Internal: true},
+		{ID: wire.ExchangeBind, Destination: amqpRelay, Exchange: amqpExchange, Key: "both.#"},
+		{ID: wire.QueueBind, Queue: AMQPRetried, Exchange: amqpRelay},
 	} {
 		if c.call(m) == nil {
 			return false
@@ -80,19 +87,19 @@ func (c *AMQPClient) leave() {
 // appendPublish appends a mandatory message, which may take several frames.
 func (c *AMQPClient) appendPublish(frames []byte, exchange, key string, v check.Value) []byte {
 	c.published++
-	frames = (&wire.Method{ID: wire.BasicPublish, Exchange: exchange, Key: key, Mandatory: true}).Append(frames, amqpChannel)
+	publish := wire.Method{ID: wire.BasicPublish, Exchange: exchange, Key: key, Mandatory: true}
+	frames = publish.Append(frames, amqpChannel)
 	body := c.Body(v, pick(c.Rand, 0, 100, 100, wire.FrameMin))
 	return wire.AppendContent(frames, amqpChannel, &wire.Properties{}, []byte(body), wire.FrameMin)
 }
 
 // Publish sends some messages at once, each to one queue or to two, and waits for their confirms.
 func (c *AMQPClient) Publish() {
-	if !c.prepare() {
+	if !c.prepare() || c.tx && c.oneIn(2) && !c.publishAndRollBack() {
 		return
 	}
 	var frames []byte
-	var confirms []func() // by number, from first on
-	first := c.published + 1
+	var confirms []func()
 	for range pick(c.Rand, 1, 2, 5) {
 		m := []message{{value: c.NextValue()}}
 		if queue := pick(c.Rand, AMQPWork, AMQPRetried, "", ""); queue != "" {
@@ -110,7 +117,29 @@ func (c *AMQPClient) Publish() {
 			c.w.Count(WorkAMQPFannedOut)
 		})
 	}
-	for next, ok := first, c.write(frames); ok && next <= c.published; {
+	switch {
+	case !c.write(frames):
+	case !c.tx:
+		c.awaitConfirms(confirms)
+	case c.commit():
+		for _, confirm := range confirms {
+			confirm()
+		}
+		c.w.Count(WorkAMQPCommitted)
+	}
+}
+
+// publishAndRollBack sends a message that nobody may receive.
+func (c *AMQPClient) publishAndRollBack() bool {
+	m := []message{{value: c.NextValue()}}
+	c.endSend(c.beginSends(AMQPWork, m), check.Failed)
+	return c.write(c.appendPublish(nil, "", AMQPWork, m[0].value)) && c.call(wire.Method{ID: wire.TxRollback}) != nil
+}
+
+// awaitConfirms has a function for each of the latest messages, and calls those whose messages are confirmed.
+func (c *AMQPClient) awaitConfirms(confirms []func()) {
+	first := c.published + 1 - uint64(len(confirms))
+	for next := first; next <= c.published; {
 		m := c.await(wire.BasicAck, wire.BasicNack)
 		if m == nil {
 			return
@@ -182,7 +211,7 @@ func (c *AMQPClient) ack(queue string, list []held) bool {
 		c.history.Acks = append(c.history.Acks, check.QueueAck{Queue: queue, Delivery: h.delivery, Delete: true,
 			Outcome: check.Unknown, Call: c.now(), Return: check.NoReturn})
 	}
-	if !c.post(wire.Method{ID: wire.BasicAck, Tag: list[len(list)-1].tag, Multiple: len(list) > 1}) || !c.sync() {
+	if !c.post(wire.Method{ID: wire.BasicAck, Tag: list[len(list)-1].tag, Multiple: len(list) > 1}) || !c.commit() {
 		return false
 	}
 	for i := range list {
@@ -198,6 +227,9 @@ func (c *AMQPClient) Consume() {
 	}
 	queue := pick(c.Rand, AMQPWork, AMQPWork, AMQPRetried, AMQPRetried, AMQPDead)
 	list, _ := c.take(queue, pick(c.Rand, 1, 4, batchMax), pick(c.Rand, 0, 300*time.Millisecond))
+	if c.tx && c.oneIn(2) && c.post(wire.Method{ID: wire.BasicAck, Multiple: true}) {
+		c.call(wire.Method{ID: wire.TxRollback})
+	}
 	n := c.Rand.IntN(len(list) + 1)
 	if !c.ack(queue, list[:n]) || n == len(list) {
 		return
@@ -210,6 +242,9 @@ func (c *AMQPClient) Consume() {
 		return
 	}
 	c.post(wire.Method{ID: wire.BasicNack, Multiple: true, Requeue: queue != AMQPRetried || c.oneIn(3)})
+	if c.tx {
+		c.commit()
+	}
 }
 
 // UseExclusive declares and binds an exclusive queue, and requires that a message which another connection publishes
@@ -234,7 +269,8 @@ func (c *AMQPClient) UseExclusive() {
 		return
 	}
 	outcome := other.await(wire.BasicAck, wire.BasicNack, wire.BasicReturn)
-	if outcome == nil || outcome.ID == wire.BasicNack || !c.post(wire.Method{ID: wire.BasicGet, Queue: queue, NoAck: true}) {
+	get := wire.Method{ID: wire.BasicGet, Queue: queue, NoAck: true}
+	if outcome == nil || outcome.ID == wire.BasicNack || !c.post(get) {
 		return
 	}
 	switch got := c.await(wire.BasicGetOK, wire.BasicGetEmpty, wire.ChannelClose); {
@@ -263,8 +299,8 @@ func (c *AMQPClient) sweep(acknowledge bool) (n int, _ error) {
 	return n, nil
 }
 
-// Drain acknowledges messages until none that was confirmed is left, or none has come for longer than a lease. It leaves
-// it to the checker to call the rest lost, unless wrongClocks may have lengthened their leases.
+// Drain acknowledges messages until none that was confirmed is left, or none has come for longer than a lease. It
+// leaves it to the checker to call the rest lost, unless wrongClocks may have lengthened their leases.
 func (c *AMQPClient) Drain(wrongClocks bool) error {
 	for quietSince := c.now(); ; c.pause(2 * drainPause) {
 		n, err := c.sweep(true)

@@ -19,10 +19,12 @@ const (
 	amqpHeartbeat = 4
 )
 
-// AMQPClient is a Client whose connection speaks AMQP, with one channel in confirm mode. After any failure it hangs up.
+// AMQPClient is a Client whose connection speaks AMQP, with one channel that has confirms or transactions. After any
+// failure it hangs up.
 type AMQPClient struct {
 	*Client
 	open      bool          // the channel is
+	tx        bool          // it has transactions
 	published uint64        // on it
 	inbox     []amqpMessage // that arrived while the client waited for something else
 }
@@ -58,10 +60,14 @@ func (c *AMQPClient) dial() bool {
 		return false
 	}
 	tune := wire.Method{ID: wire.ConnectionTuneOK, FrameMax: wire.FrameMin, Heartbeat: amqpHeartbeat}
+	mode := wire.Method{ID: wire.ConfirmSelect}
+	if c.tx {
+		mode.ID = wire.TxSelect
+	}
 	c.open = c.write([]byte(wire.ProtocolHeader)) && c.await(wire.ConnectionStart) != nil &&
 		c.post(wire.Method{ID: wire.ConnectionStartOK, Text: "PLAIN"}) && c.await(wire.ConnectionTune) != nil &&
 		c.post(tune) && c.call(wire.Method{ID: wire.ConnectionOpen, Text: "/"}) != nil &&
-		c.call(wire.Method{ID: wire.ChannelOpen}) != nil && c.call(wire.Method{ID: wire.ConfirmSelect}) != nil
+		c.call(wire.Method{ID: wire.ChannelOpen}) != nil && c.call(mode) != nil
 	if c.open {
 		c.w.Responded(200, nil)
 	}
@@ -160,6 +166,14 @@ func (c *AMQPClient) readFrame() (wire.Frame, error) {
 // sync reports whether the channel is open, and has stored all that was sent on it.
 func (c *AMQPClient) sync() bool {
 	return c.call(wire.Method{ID: wire.ChannelFlow, Active: true}) != nil
+}
+
+// commit is sync, and also ends a transaction.
+func (c *AMQPClient) commit() bool {
+	if c.tx {
+		return c.call(wire.Method{ID: wire.TxCommit}) != nil
+	}
+	return c.sync()
 }
 
 func (c *AMQPClient) pause(d time.Duration) { _ = c.Host.Sleep(c.Scope, d) } // the next call fails too

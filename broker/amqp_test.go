@@ -1,0 +1,267 @@
+package broker_test
+
+import (
+	"fmt"
+	"io"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/weirmq/weir/broker"
+	"github.com/weirmq/weir/broker/internal/bus"
+	"github.com/weirmq/weir/broker/internal/queueing"
+	"github.com/weirmq/weir/broker/internal/session"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/amqpwire"
+	"github.com/weirmq/weir/internal/usage"
+	"github.com/weirmq/weir/objectstore"
+)
+
+const amqpPort = "5672"
+
+func newAMQP(t *testing.T, brokers int) *queues {
+	c := newCluster(t, 0)
+	for range brokers {
+		m := c.add()
+		m.shape = func(_ host.Host, cfg *broker.Config, s objectstore.Store) objectstore.Store {
+			cfg.Listeners.AMQP = []broker.Listener{{Listen: m.m.Name() + ":" + amqpPort}}
+			return s
+		}
+		c.begin(m)
+		c.serves(m)
+	}
+	return queuesOn(c)
+}
+
+// amqpConn is a connection with one channel. Each method takes one write, after the one of the protocol header.
+type amqpConn struct{ *wire }
+
+func (c *wire) amqp() amqpConn { return amqpConn{c.web(amqpPort).wire}.logIn("guest") }
+
+func (c amqpConn) logIn(user string) amqpConn {
+	c.write([]byte(amqpwire.ProtocolHeader))
+	c.await(amqpwire.ConnectionStart)
+	c.post(amqpwire.Method{ID: amqpwire.ConnectionStartOK, Text: "PLAIN", Data: []byte("\x00" + user + "\x00pw")})
+	c.await(amqpwire.ConnectionTune)
+	c.post(amqpwire.Method{ID: amqpwire.ConnectionTuneOK})
+	c.call(amqpwire.Method{ID: amqpwire.ConnectionOpen, Text: "/"})
+	c.call(amqpwire.Method{ID: amqpwire.ChannelOpen})
+	return c
+}
+
+func (c amqpConn) write(frames []byte) {
+	_, err := c.conn.Write(frames)
+	c.must(err)
+}
+
+func (c amqpConn) post(m amqpwire.Method) {
+	if m.ID < amqpwire.ChannelOpen {
+		c.write(m.Append(nil, 0))
+		return
+	}
+	c.write(m.Append(nil, 1))
+}
+
+// call waits for the response, which has the next id.
+func (c amqpConn) call(m amqpwire.Method) amqpwire.Method {
+	c.post(m)
+	return c.await(m.ID + 1)
+}
+
+func (c amqpConn) publish(exchange, key string) {
+	m := amqpwire.Method{ID: amqpwire.BasicPublish, Exchange: exchange, Key: key, Mandatory: true}
+	c.write(amqpwire.AppendContent(m.Append(nil, 1), 1, &amqpwire.Properties{}, []byte("body"), amqpwire.FrameMin))
+}
+
+// await requires the next method, and skips the content of the previous one.
+func (c amqpConn) await(id amqpwire.MethodID) (m amqpwire.Method) {
+	c.conn.SetDeadlines(c.h.Now().Add(time.Minute), 0)
+	for m.ID == 0 {
+		prefix := c.take(amqpwire.PrefixBytes)
+		f, err := amqpwire.DecodeFrame(append(prefix, c.take(amqpwire.FrameSize(prefix)-amqpwire.PrefixBytes)...))
+		c.must(err)
+		if f.Type == amqpwire.FrameMethod {
+			c.must(m.Decode(f.Payload))
+		}
+	}
+	c.expect(m.ID == id, "the method is %x, and not %x with %q", id, m.ID, m.Text)
+	return m
+}
+
+func (c amqpConn) take(n int64) []byte {
+	p := make([]byte, n)
+	_, err := io.ReadFull(c.conn, p)
+	c.must(err)
+	return p
+}
+
+func TestAMQPIsMeteredAsItsClientCounts(t *testing.T) {
+	r := newMetered(t, 2, "amqp")
+	var used usage.Counts
+	for _, m := range r.members { // one of them forwards
+		r.do(m, func(c *wire) {
+			k := amqpConn{c.counted(amqpPort, &used)}.logIn("amqp")
+			used.Requests-- // the protocol header is no method
+			k.call(amqpwire.Method{ID: amqpwire.QueueDeclare, Queue: "w@host.pidbox"})
+			k.publish("", "w@host.pidbox")
+			k.call(amqpwire.Method{ID: amqpwire.BasicGet, Queue: "w@host.pidbox", NoAck: true})
+			k.write(amqpwire.Frame{Type: amqpwire.FrameHeartbeat}.Append(nil))
+			used.Requests--
+			c.must(c.h.Sleep(c.sc, 15*time.Second))
+			k.call(amqpwire.Method{ID: amqpwire.ConnectionClose})
+			used.ConnectionMs += 15_000
+			k.idle(time.Second)
+		})
+	}
+	r.pass(11 * time.Second)
+	got := r.billed("amqp", 0)
+	require.Len(t, got, 1)
+	require.InDelta(t, used.ConnectionMs, got[0].ConnectionMs, 1000, "the requests take time too")
+	got[0].ConnectionMs, got[0].StoredByteSeconds = used.ConnectionMs, 0
+	require.Equal(t, used, got[0])
+}
+
+func TestAnAMQPMessageFindsABindingThatItsBrokerHasMissed(t *testing.T) {
+	q := newAMQP(t, 2)
+	q.declare(wireTopic, nil)
+	q.do(q.owner(), func(c *wire) {
+		binder, publisher := c.amqp(), c.to(q.via).amqp()
+		publisher.call(amqpwire.Method{ID: amqpwire.ConfirmSelect})
+		q.w.Block(q.control.Name(), q.via.m.Name())
+		binder.call(amqpwire.Method{ID: amqpwire.QueueBind, Queue: wireTopic, Exchange: "amq.fanout"})
+		publisher.publish("amq.fanout", "")
+		c.must(c.h.Sleep(c.sc, clusterLease/3))
+		q.w.Heal()
+		publisher.await(amqpwire.BasicAck)
+	})
+	q.receive(2, time.Minute, "body")
+}
+
+func TestAnAMQPMessageWaitsForTheControllers(t *testing.T) {
+	q := newAMQP(t, 1)
+	q.declare(wireTopic, nil)
+	q.do(q.via, func(c *wire) {
+		k := c.amqp()
+		q.control.Pause(session.CatchUpMax + 2*time.Second)
+		k.publish("", wireTopic)
+		k.call(amqpwire.Method{ID: amqpwire.BasicGet, Queue: wireTopic})
+	})
+}
+
+func TestAnAMQPReplyWaitsForEarlierAcknowledgements(t *testing.T) {
+	q := newAMQP(t, 2)
+	q.declare(wireTopic, nil)
+	q.sendBodies("stored late", "never stored")
+	leader := q.owner().m.Name()
+	q.do(q.via, func(c *wire) {
+		k := c.amqp()
+		for range 2 {
+			k.call(amqpwire.Method{ID: amqpwire.BasicGet, Queue: wireTopic})
+		}
+		q.w.Block(q.via.m.Name(), leader)
+		const outage = 3 * time.Second
+		healsAt := c.h.Now().Add(outage)
+		q.w.After(host.Time(outage), q.w.Heal)
+		k.post(amqpwire.Method{ID: amqpwire.BasicAck, Tag: 1})
+		k.call(amqpwire.Method{ID: amqpwire.ChannelFlow, Active: true})
+		assert.GreaterOrEqual(t, c.h.Now(), healsAt)
+
+		q.w.Block(q.via.m.Name(), leader)
+		k.post(amqpwire.Method{ID: amqpwire.BasicAck, Tag: 2})
+		assert.Equal(t, amqpwire.InternalError, k.await(amqpwire.ConnectionClose).Code)
+	})
+}
+
+func TestAnAMQPClientMayWriteWhileItCloses(t *testing.T) {
+	q := newAMQP(t, 1)
+	q.do(q.via, func(c *wire) {
+		k := c.amqp()
+		k.post(amqpwire.Method{ID: amqpwire.ConnectionClose})
+		for range 3 {
+			c.must(c.h.Sleep(c.sc, 500*time.Millisecond))
+			k.post(amqpwire.Method{ID: amqpwire.BasicAck, Tag: 1})
+		}
+		k.await(amqpwire.ConnectionCloseOK)
+		_, err := k.conn.Read(make([]byte, 1))
+		assert.ErrorIs(t, err, io.EOF)
+	})
+}
+
+func TestAnAMQPClientThatSendsHeartbeatsMayReadSlowly(t *testing.T) {
+	q := newAMQP(t, 1)
+	q.declare(wireTopic, nil)
+	const count = 12
+	for range count {
+		q.sendBodies(strings.Repeat("x", 256<<10))
+	}
+	q.do(q.via, func(c *wire) {
+		k := c.amqp()
+		k.call(amqpwire.Method{ID: amqpwire.BasicConsume, Queue: wireTopic, NoAck: true})
+		for range 3 {
+			c.must(c.h.Sleep(c.sc, time.Minute))
+			k.write(amqpwire.Frame{Type: amqpwire.FrameHeartbeat}.Append(nil))
+		}
+		for range count {
+			k.await(amqpwire.BasicDeliver)
+		}
+	})
+}
+
+func TestATemporaryQueueOutlastsItsDeadLetters(t *testing.T) {
+	q := newQueues(t, 2)
+	q.queue.Name = "ns.nobody.in" // of no tenant, so the exchange's name is complete
+	q.declare(q.queue.Name, func(s *bus.Settings) {
+		s.Lifetime.Expires, s.TTL = 10_000, time.Second
+		s.DeadRoute = bus.DeadRoute{Enabled: true, Exchange: "amq.fanout"}
+	})
+	q.declare("dead", nil)
+	q.do(q.via, func(c *wire) { c.topic("small", 1, "max.message.bytes", "1000") })
+	for _, target := range []string{"dead", "small"} {
+		require.NoError(t, q.try(func(c bus.Client, sc *host.Scope) error {
+			return c.Routes().Bind(sc, target, "amq.fanout", "")
+		}))
+	}
+	body := strings.Repeat("x", 2000)
+	q.sendBodies(body)
+	q.pass(time.Minute)
+	require.NoError(t, q.try(func(c bus.Client, sc *host.Scope) error {
+		return c.Routes().Unbind(sc, "small", "amq.fanout", "")
+	}))
+	q.pass(time.Minute)
+	require.Equal(t, []string{body}, bodiesOf(q.receiveFrom(bus.Queue{Name: "dead"}, 100, 0, 0)))
+	require.ErrorIs(t, q.try(func(c bus.Client, sc *host.Scope) error {
+		return errorOf(c.Describe(sc, q.queue.Name))
+	}), bus.ErrNotFound)
+}
+
+func TestAnAMQPMessageExpiresInAQueueWithoutConsumers(t *testing.T) {
+	q := newQueues(t, 1)
+	q.declare(wireTopic, func(s *bus.Settings) { s.Attributes = map[string]string{queueing.AMQPType: "classic"} })
+	q.pass(time.Minute)
+	q.send(bus.Message{TTL: time.Second}, bus.Message{TTL: 2 * time.Minute}, bus.Message{})
+	q.pass(4 * time.Minute)
+	require.EqualValues(t, 2, q.via.b.QueueService().Counters.Expired.Load())
+}
+
+func TestANewLeaderKeepsOneOfTwoRivalConsumers(t *testing.T) {
+	for _, exclusive := range [][2]bool{{true, false}, {false, true}} {
+		t.Run(fmt.Sprint(exclusive), func(t *testing.T) {
+			q := newQueues(t, 2)
+			q.declare(wireTopic, nil)
+			use := func(action queueing.Action, consumer int) error {
+				return q.try(func(c bus.Client, sc *host.Scope) error {
+					use := bus.Use{Action: action, Consumer: int64(consumer + 1), Exclusive: exclusive[consumer]}
+					return errorOf(c.Use(sc, q.queue, use))
+				})
+			}
+			require.NoError(t, use(queueing.Subscribe, 0))
+			q.moveTo(q.via)
+			require.NoError(t, use(queueing.Subscribe, 1))
+			require.ErrorIs(t, use(queueing.Renew, 0), bus.ErrConflict)
+			require.NoError(t, use(queueing.Renew, 1))
+		})
+	}
+}

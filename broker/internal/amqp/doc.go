@@ -1,0 +1,9 @@
+// Package amqp serves AMQP 0-9-1 on the queues and routing exchanges of package bus. The broker that accepts a
+// connection serves it, and stores nothing of its own.
+//
+// A connection has a task that reads and executes methods in order, and one that writes. Publishing and acknowledging
+// do not wait; every other method first waits for those of its channel. Each consumer has a task that receives, and
+// one that renews its registration. What a channel owes its client is kept without I/O, in ledger.go.
+//
+// One mutex guards a connection with its channels and consumers. It comes before that of bus.Leases.
+package amqp
