@@ -195,6 +195,7 @@ var brokerArrows = map[string]arrow{
 	}},
 
 	"broker": {level: 58, may: []string{
+		"broker/internal/acl", "internal/fanout",
 		"broker/internal/amqp", "broker/internal/mqtt",
 		"broker/internal/bus", "broker/internal/queueing",
 		"broker/internal/sqs", "broker/internal/rocketmq",

@@ -140,6 +140,13 @@ var arrows = withBrokerArrows(map[string]arrow{
 		"controller/api", "host", "internal/elastic/balance", "internal/elastic/cost", "internal/elastic/load",
 		"internal/elastic/scale", "internal/observe/health", "metadata", "rpc",
 	}},
+	"internal/kafkaops": {level: 66, may: []string{"broker", "internal/units"}},
+	"internal/observe/console/records": {level: 67, may: []string{
+		"broker/batch", "internal/kafkaops", "internal/observe/console",
+	}},
+	"internal/observe/console/userapi": {level: 68, may: []string{
+		"broker/batch", "host", "internal/kafkaops", "internal/observe/console", "internal/observe/console/records",
+	}},
 	"internal/elastic/fleet/kubefleet": {level: 69, may: []string{"host", "internal/elastic/fleet"}},
 	"internal/backoff":                 {level: 2, may: []string{"host"}},
 	"internal/fanout":                  {level: 2, may: []string{"host"}},
@@ -262,10 +269,20 @@ var libraries = map[string][]string{
 	"github.com/twmb/franz-go/pkg/kmsg": {
 		"broker/internal/kafka", "sim/workload", "internal/harness/reference", "weirtest", "cmd/weir", "bench", "bench/bare",
 		"broker/internal/offsetlog",
+		"internal/kafkaops", "internal/observe/console/records", "internal/observe/console/userapi",
 	},
-	"github.com/twmb/franz-go/pkg/kgo":    {"cmd/weir", "bench", "internal/harness/omb"},
-	"github.com/twmb/franz-go/pkg/kadm":   {"cmd/weir", "bench", "internal/harness/omb"},
-	"github.com/twmb/franz-go/pkg/kerr":   {"cmd/weir", "bench", "weirtest", "internal/harness/omb"},
+	"github.com/twmb/franz-go/pkg/kgo": {
+		"cmd/weir", "bench", "internal/harness/omb",
+		"internal/kafkaops", "internal/observe/console/records", "internal/observe/console/userapi",
+	},
+	"github.com/twmb/franz-go/pkg/kadm": {
+		"cmd/weir", "bench", "internal/harness/omb",
+		"internal/kafkaops", "internal/observe/console/records", "internal/observe/console/userapi",
+	},
+	"github.com/twmb/franz-go/pkg/kerr": {
+		"cmd/weir", "bench", "weirtest", "internal/harness/omb",
+		"internal/kafkaops", "internal/observe/console/records", "internal/observe/console/userapi",
+	},
 	"github.com/prometheus/client_golang": {"cmd/weir"},
 	"github.com/spf13/cobra":              {"cmd/weir"},
 	"github.com/spf13/pflag":              {"cmd/weir"},
@@ -311,7 +328,7 @@ var testLibraries = map[string][]string{
 		"broker", "node", "sim/workload", "crashtest", "jepsen", "weirtest", "deploy/helm",
 	},
 	"github.com/twmb/franz-go/pkg/kerr": {"crashtest", "jepsen", "node"},
-	"github.com/twmb/franz-go/pkg/sasl": {"node", "deploy/helm"},
+	"github.com/twmb/franz-go/pkg/sasl": {"node", "deploy/helm", "internal/observe/console/userapi"},
 	"google.golang.org/protobuf":        {"internal/observe/tracing/otlp", "broker"},
 	"github.com/go-jose/go-jose/v4":     {"node"},
 	"github.com/aws/aws-sdk-go-v2":      {"broker/internal/sqs"},

@@ -96,6 +96,7 @@ var exempt = []string{
 	"internal/elastic/cost/costfile", "internal/elastic/fleet/awsfleet", "internal/elastic/fleet/kubefleet",
 	"internal/harness/launch", "internal/harness/omb", "internal/harness/reference/page", "internal/mutant/",
 	"internal/grpcwire/h2grpc", "internal/httpwire/nethttp",
+	"internal/kafkaops", "internal/observe/console/records", "internal/observe/console/userapi",
 	"internal/security/jwtauth", "internal/security/tlsnet", "internal/security/tlsnet/",
 	"internal/store/storefile", "internal/store/storehttp", "internal/store/thanosstore", "jepsen", "localcluster",
 	"objectstore/s3store", "sim/run", "sim/run/", "weirtest",

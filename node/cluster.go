@@ -70,6 +70,7 @@ func (n clusterMode) join(sc *host.Scope) error {
 	n.server = rpc.NewServer(h, rpc.ServerConfig{Identity: self, Listen: n.cfg.ClusterListen, InFlight: peerCallsMax})
 	n.registerLoad()
 	n.registerConsole()
+	NewConsoleRelay(n.Node).register()
 	n.registerUsage()
 	n.registerHealth()
 	settingsPeers{n.Node}.register()

@@ -38,6 +38,8 @@ type Decoder struct {
 	size  int  // of the last record read
 	gaps  bool // offsets may be missing
 	err   error
+
+	headers, headersMax int // of the last record read; 0 is no limit
 }
 
 // NewDecoder returns a decoder that refuses batches that unpack to more than limit bytes;
@@ -121,10 +123,19 @@ func (d *Decoder) read(c *cursor, rec *Record) bool {
 		if c.bad || key == nil {
 			return false
 		}
-		rec.Headers = append(rec.Headers, Header{Key: string(key), Value: value})
+		if d.headersMax == 0 || len(rec.Headers) < d.headersMax {
+			rec.Headers = append(rec.Headers, Header{Key: string(key), Value: value})
+		}
 	}
+	d.headers = int(headers)
 	return true
 }
+
+// LimitHeaders makes Next keep only a record's first n headers. A Header takes 20 times the bytes of an empty one.
+func (d *Decoder) LimitHeaders(n int) { d.headersMax = n }
+
+// HeaderCount is the number of headers of the record that Next read last, whether or not it kept them.
+func (d *Decoder) HeaderCount() int { return d.headers }
 
 // RecordSize is the uncompressed size of the record that Next read last, without its length prefix.
 func (d *Decoder) RecordSize() int { return d.size }

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/weirmq/weir/internal/harness/launch"
+	"github.com/weirmq/weir/internal/kafkaops"
 	"github.com/weirmq/weir/internal/security/tlsnet/tlstest"
 	"github.com/weirmq/weir/node"
 )
@@ -134,7 +135,8 @@ func TestConsumeExitFailsIfItCannotReachTheEnd(t *testing.T) {
 	defer client.Close()
 	o := &consumeOptions{timeout: time.Millisecond}
 	c := consumer{consumeOptions: o, topic: "t", client: client}
-	c.end = &endTracker{ranges: map[int32]offsetRange{3: {end: 1000}}, joined: true, next: map[int32]int64{3: 10}}
+	ranges := map[int32]kafkaops.Range{3: {End: 1000}}
+	c.end = &endTracker{ranges: ranges, joined: true, next: map[int32]int64{3: 10}}
 	require.ErrorContains(t, c.run(t.Context()), "partition 3 is at offset 10 of 1000")
 }
 

@@ -277,6 +277,8 @@ func (s *listenerSpec) open(h host.Host) (broker.Listener, error) {
 	}
 	server := tlsnet.ListenerConfig{TLS: credentials.ServerConfig(clientAuthTypes[s.clientAuth], alpn...)}
 	l.Security.TLS = tlsnet.Network{Host: h, Server: server}
+	l.Security.ClientCertificates = clientAuthTypes[s.clientAuth] != tls.NoClientCert
+	l.Security.RequiresCertificate = s.clientAuth == clientAuthRequired
 	return l, nil
 }
 

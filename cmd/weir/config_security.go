@@ -50,6 +50,8 @@ func (s *clusterSecuritySettings) validate(c *serverConfig) error {
 	if err := s.tls.validate(); err != nil {
 		return err
 	}
+	encrypted := s.tls.enabled() && s.mode != tlsAccept
+	s.http.exposesPasswords = c.controllerOnly() && !encrypted && offLoopback(c.ClusterListen)
 	return s.http.validate(c.HTTP)
 }
 

@@ -5,18 +5,23 @@ import (
 	"encoding/json"
 	"errors"
 	"io/fs"
+	"log/slog"
 	"net/http"
+	"strings"
 	"sync"
 	"time"
 
 	"github.com/weirmq/weir/internal/elastic/cost/costfile"
 	"github.com/weirmq/weir/internal/observe/console"
+	"github.com/weirmq/weir/internal/observe/console/userapi"
 	"github.com/weirmq/weir/node"
 )
 
 const (
-	consolePolicy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +
-		"base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'"
+	consolePolicy = console.Policy
+
+	// consoleLoginPath serves the page without the operator's views, and so without the HTTP token.
+	consoleLoginPath = "/login"
 
 	consoleTTL = 1500 * time.Millisecond // between the end of one sample and the start of the next
 	// A request waits consoleWait for a new snapshot. It then takes the last one, if that is under consoleAgeMax old.
@@ -33,6 +38,31 @@ func addConsole(mux *http.ServeMux, current func() *node.Node) {
 	}))
 }
 
+// addConsoleUsers adds the routes that act as a weir user.
+func addConsoleUsers(mux *http.ServeMux, security httpSecuritySettings, log *slog.Logger, current func() *node.Node) {
+	mux.Handle(userapi.Prefix, userapi.New(userapi.Config{
+		Log: log, Disabled: security.readOnly, HasToken: security.hasToken(), ExposesPasswords: security.exposesPasswords,
+		Relay: func() userapi.Relay {
+			if n := current(); n != nil {
+				return node.NewConsoleRelay(n)
+			}
+			return nil
+		},
+	}))
+}
+
+// isForConsoleUsers reports whether an escaped path is a static file that users need, or a route with its own login.
+func isForConsoleUsers(path string) bool {
+	if route, found := strings.CutPrefix(path, userapi.Prefix); found {
+		return !strings.ContainsAny(route, "/.%")
+	}
+	if name, found := strings.CutPrefix(path, "/console/"); found {
+		_, err := fs.Stat(console.Assets, "assets/"+name)
+		return err == nil
+	}
+	return path == consoleLoginPath
+}
+
 func serveConsole(mux *http.ServeMux, cache *consoleCache) {
 	handle := func(path string, handler http.HandlerFunc) {
 		mux.HandleFunc("GET "+path, func(w http.ResponseWriter, r *http.Request) {
@@ -45,13 +75,15 @@ func serveConsole(mux *http.ServeMux, cache *consoleCache) {
 	}
 	files, _ := fs.ReadDir(console.Assets, "assets") // the directory is embedded
 	for _, f := range files {
-		path := "/console/" + f.Name()
+		paths := []string{"/console/" + f.Name()}
 		if f.Name() == "index.html" {
-			path = "/{$}"
+			paths = []string{"/{$}", consoleLoginPath}
 		}
-		handle(path, func(w http.ResponseWriter, r *http.Request) {
-			http.ServeFileFS(w, r, console.Assets, "assets/"+f.Name())
-		})
+		for _, path := range paths {
+			handle(path, func(w http.ResponseWriter, r *http.Request) {
+				http.ServeFileFS(w, r, console.Assets, "assets/"+f.Name())
+			})
+		}
 	}
 	type snapshot = console.Snapshot
 	for name, route := range map[string]consoleRoute{

@@ -119,6 +119,8 @@ func TestConsoleInChromium(t *testing.T) {
 		{"topics", "topics?topics.q=ORD", []string{"<bdi>orders<", "Topics <small>1<"}},
 		{"groups", "groups", []string{hostileName, "<bdi>workers<", ">42<"}},
 		{"group", "group?name=" + url.QueryEscape(hostileName), []string{"<bdi>client " + hostileName, ">42<"}},
+		{"members", "group?name=billing", []string{"<bdi>orders: 0<"}},
+		{"records", "records?name=orders&from=48", []string{"oldest first <small>2<", ">null<"}},
 		{"moves", "moves", []string{"<bdi>partition count: ", "Balancer: "}},
 		{"cost", "cost", []string{"on-demand instances", "Kafka, tiered storage", "<bdi>orders<"}},
 	} {

@@ -13,6 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/weirmq/weir/internal/kafkaops"
 )
 
 // consumeOptions says what to read and how to print it.
@@ -23,7 +25,7 @@ type consumeOptions struct {
 	count   int64
 	offsets bool
 
-	from       position
+	from       kafkaops.Position
 	partitions []int32
 	committed  bool
 	timeout    time.Duration
@@ -56,7 +58,7 @@ milliseconds), %h{%k=%v } (each header), and escapes such as \t and \n.`,
 	f := cmd.Flags()
 	f.StringVarP(&o.group, "group", "g", "", "consumer group to join")
 	f.BoolVar(&o.latest, "latest", false, "start at the latest offset instead of the earliest")
-	f.Var(&o.from, "from", "where to start, unless the group has an offset: "+positionHelp)
+	f.Var(&o.from, "from", "where to start, unless the group has an offset: "+kafkaops.PositionHelp)
 	f.Int32SliceVarP(&o.partitions, "partition", "p", nil, "read only these `partitions`, such as 0,2")
 	f.BoolVar(&o.committed, "read-committed", false, "skip aborted transactions and stop at open ones")
 	f.BoolVarP(&o.exit, "exit", "e", false, "read up to the current high watermarks and exit, or fail")
@@ -82,7 +84,7 @@ func consume(ctx context.Context, cmd *cobra.Command, conn *clientOptions, topic
 		return errors.New("--count must not be negative, and --timeout must be above 0")
 	}
 	if o.latest {
-		o.from.kind = fromEnd
+		o.from = kafkaops.End()
 	}
 	c := consumer{consumeOptions: o, topic: topic, appendRecord: format, out: cmd.OutOrStdout()}
 	opts := []kgo.Opt{
@@ -92,7 +94,7 @@ func consume(ctx context.Context, cmd *cobra.Command, conn *clientOptions, topic
 	if o.exit { // selectRecords resolves --from, and records that are deleted later must not be skipped silently
 		opts = append(opts, kgo.ConsumeStartOffset(kgo.NewOffset().AtStart()), kgo.ConsumeResetOffset(kgo.NoResetOffset()))
 	} else {
-		opts = append(opts, kgo.ConsumeResetOffset(o.from.offset()))
+		opts = append(opts, kgo.ConsumeResetOffset(o.from.Offset()))
 	}
 	if o.committed {
 		opts = append(opts, kgo.FetchIsolationLevel(kgo.ReadCommitted()))
@@ -140,7 +142,7 @@ func (c *consumer) selectRecords(ctx context.Context, adm *kadm.Client, notices 
 		fmt.Fprintf(notices, "topic %s does not exist; waiting for it\n", c.topic)
 		return opts, nil
 	}
-	partitions, err := selectPartitions(t, c.partitions)
+	partitions, err := kafkaops.SelectPartitions(t, c.partitions)
 	if err != nil {
 		return nil, fmt.Errorf("consume %w", err)
 	}
@@ -152,7 +154,7 @@ func (c *consumer) selectRecords(ctx context.Context, adm *kadm.Client, notices 
 			return nil, offline(c.topic, p.Partition, p.Err)
 		}
 	}
-	ranges, err := c.from.resolve(ctx, adm, c.topic, partitions, c.committed)
+	ranges, err := c.from.Resolve(ctx, adm, c.topic, partitions, c.committed)
 	if err != nil {
 		return nil, fmt.Errorf("consume %w", err)
 	}
@@ -164,7 +166,7 @@ func (c *consumer) selectRecords(ctx context.Context, adm *kadm.Client, notices 
 	}
 	offsets := map[int32]kgo.Offset{}
 	for partition, r := range ranges {
-		offsets[partition] = kgo.NewOffset().At(r.at)
+		offsets[partition] = kgo.NewOffset().At(r.At)
 	}
 	return []kgo.Opt{kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{c.topic: offsets})}, nil
 }

@@ -10,25 +10,27 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/weirmq/weir/internal/kafkaops"
 )
 
 // endTracker tells consume --exit when it has read up to the end offsets that the partitions had at its start.
 type endTracker struct {
 	topic     kadm.TopicDetail
 	committed bool
-	ranges    map[int32]offsetRange
+	ranges    map[int32]kafkaops.Range
 
 	mu     sync.Mutex      // the group's callbacks run in other goroutines
 	joined bool            // next has all partitions of this consumer
 	next   map[int32]int64 // the next offset of each unfinished partition; -1 until a group's offset is known
 }
 
-func newEndTracker(topic kadm.TopicDetail, ranges map[int32]offsetRange, o *consumeOptions) *endTracker {
+func newEndTracker(topic kadm.TopicDetail, ranges map[int32]kafkaops.Range, o *consumeOptions) *endTracker {
 	e := &endTracker{topic: topic, committed: o.committed, ranges: ranges, next: map[int32]int64{}}
 	if e.joined = o.group == ""; e.joined {
 		for partition, r := range ranges {
 			e.next[partition] = -1
-			e.advanceLocked(partition, r.at)
+			e.advanceLocked(partition, r.At)
 		}
 	}
 	return e
@@ -48,8 +50,8 @@ func (e *endTracker) groupOptions() []kgo.Opt {
 	onOffsets := func(_ context.Context, committed offsets) (offsets, error) {
 		for partition, offset := range committed[e.topic.Topic] {
 			r, at := e.ranges[partition], offset.EpochOffset().Offset
-			if at < r.start {
-				at = r.at
+			if at < r.Start {
+				at = r.At
 				committed[e.topic.Topic][partition] = kgo.NewOffset().At(at)
 			}
 			e.advance(partition, at)
@@ -73,7 +75,7 @@ func (e *endTracker) groupOptions() []kgo.Opt {
 // admit notes a fetched record, and reports whether it lies before the end.
 func (e *endTracker) admit(r *kgo.Record) bool {
 	e.advance(r.Partition, r.Offset+1)
-	return r.Offset < e.ranges[r.Partition].end
+	return r.Offset < e.ranges[r.Partition].End
 }
 
 func (e *endTracker) advance(partition int32, next int64) {
@@ -86,7 +88,7 @@ func (e *endTracker) advanceLocked(partition int32, next int64) {
 	if at, ok := e.next[partition]; ok {
 		e.next[partition] = max(at, next)
 	}
-	if next >= e.ranges[partition].end {
+	if next >= e.ranges[partition].End {
 		delete(e.next, partition)
 	}
 }
@@ -102,7 +104,7 @@ func (e *endTracker) unfinished() error {
 		return nil
 	}
 	partition := slices.Min(slices.Collect(maps.Keys(e.next)))
-	return fmt.Errorf("partition %d is at offset %d of %d", partition, e.next[partition], e.ranges[partition].end)
+	return fmt.Errorf("partition %d is at offset %d of %d", partition, e.next[partition], e.ranges[partition].End)
 }
 
 // skipInvisible advances past aborted and compacted offsets at the end of a partition, which the client skips without
@@ -113,7 +115,7 @@ func (e *endTracker) skipInvisible(ctx context.Context, client *kgo.Client) {
 	e.mu.Unlock()
 	for partition, next := range waiting {
 		leader, _, err := client.PartitionLeader(e.topic.Topic, partition)
-		for err == nil && next >= 0 && next < e.ranges[partition].end {
+		for err == nil && next >= 0 && next < e.ranges[partition].End {
 			visible := e.probe(ctx, client.Broker(int(leader)), partition, next)
 			if visible == next {
 				return // records are pending, so the consumer cannot exit yet anyway

@@ -42,6 +42,7 @@ func startHTTP(
 	mux := http.NewServeMux()
 	addHealthRoutes(mux, s.ready.Load, current)
 	addConsole(mux, current)
+	addConsoleUsers(mux, security, log, current)
 	mux.Handle("/metrics", promhttp.HandlerFor(reg, promhttp.HandlerOpts{}))
 	mux.Handle("GET "+usagePath, usageHandler(current))
 	mux.HandleFunc("/debug/pprof/", pprof.Index)

@@ -6,6 +6,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"net/http"
 	"strings"
@@ -19,17 +20,25 @@ import (
 
 const tokenReloadInterval = time.Second
 
+// tokenPage is what a browser shows when its user dismisses the request for the token.
+const tokenPage = `<!doctype html><title>weir</title><link rel="stylesheet" href="console/style.css">
+<main><p class="card empty">The cluster's views need the HTTP token as the password, with any user name.<br>
+To work with topics and records, <a href="login">log in as a weir user</a>.</p></main>`
+
 // httpSecuritySettings configure TLS and the token of the HTTP port. The zero value is neither.
 type httpSecuritySettings struct {
 	files            tlsnet.Files
 	token, tokenFile string
+	readOnly         bool
+	exposesPasswords bool // see userapi.Config
 }
 
 func (s *httpSecuritySettings) flags(f *pflag.FlagSet) {
 	f.StringVar(&s.files.Cert, "http-tls-cert", "", "PEM certificate FILE; the HTTP port then serves HTTPS only")
 	f.StringVar(&s.files.Key, "http-tls-key", "", "PEM private key FILE of --http-tls-cert")
 	f.StringVar(&s.tokenFile, "http-token-file", "",
-		"FILE with the token that every HTTP route but /readyz and /livez requires; reloaded when it changes")
+		"FILE with the token for every HTTP route but /readyz, /livez and the console's /login; reloaded when it changes")
+	f.BoolVar(&s.readOnly, "http-read-only", false, "disable the console's logins, records and changes")
 	f.StringVar(&s.token, "http-token", "", "the HTTP token itself; set it as WEIR_HTTP_TOKEN, since ps shows flags")
 }
 
@@ -91,12 +100,19 @@ type tokenGuard struct {
 
 func (g *tokenGuard) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	// The escaped path is what the mux routes by.
-	if path := r.URL.EscapedPath(); path == "/readyz" || path == "/livez" || g.authorized(r) {
+	path := r.URL.EscapedPath()
+	if path == "/readyz" || path == "/livez" || isForConsoleUsers(path) || g.authorized(r) {
 		g.next.ServeHTTP(w, r)
 		return
 	}
 	w.Header().Add("WWW-Authenticate", `Basic realm="weir", charset="UTF-8"`)
 	w.Header().Add("WWW-Authenticate", `Bearer realm="weir"`)
+	if path == "/" && strings.Contains(r.Header.Get("Accept"), "text/html") {
+		w.Header().Set("Content-Type", "text/html; charset=utf-8")
+		w.WriteHeader(http.StatusUnauthorized)
+		_, _ = io.WriteString(w, tokenPage) // it fails only if the client has gone
+		return
+	}
 	http.Error(w, "send the HTTP token as a bearer token, or as the password with any user name", http.StatusUnauthorized)
 }
 

@@ -118,6 +118,8 @@ func TestHTTPToken(t *testing.T) {
 	for path, open := range map[string]bool{
 		"/readyz": true, "/livez?verbose": true, "/": false, "/metrics": false, "/usage": false,
 		"/debug/pprof/cmdline": false, "/readyz/../metrics": false,
+		"/login": true, "/console/app.js": true, "/console/user/session": true, "/console/api/topics": false,
+		"/console/user/../api/topics": false, "/console/user/%2e%2e%2fapi%2ftopics": false, "/console/": false,
 	} {
 		require.Equal(t, open, allowed(path, func(*http.Request) {}), path)
 		require.Equal(t, open, allowed(path, bearer(plantedSecret[1:])), path)

@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"github.com/weirmq/weir/internal/units"
+	"github.com/weirmq/weir/internal/kafkaops"
 )
 
 func topicAlter(conn *clientOptions) *cobra.Command {
@@ -85,11 +85,7 @@ func parseTopicSettings(settings []string) (map[string]*string, error) {
 		if !ok {
 			return nil, fmt.Errorf("--config %q: expected key=value", s)
 		}
-		if d, err := units.Duration(value); err == nil && strings.HasSuffix(key, ".ms") {
-			value = decimal(d.Milliseconds())
-		} else if n, err := units.Size(value); err == nil && strings.HasSuffix(key, ".bytes") {
-			value = decimal(n)
-		}
+		value = kafkaops.SettingValue(key, value)
 		configs[key] = &value
 	}
 	return configs, nil

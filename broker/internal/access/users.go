@@ -50,6 +50,14 @@ func (u *Users) Settings(user string) (settings []metadata.Config) {
 	return settings
 }
 
+// Credentials returns those that a user can log in with, which are none before Start.
+func (u *Users) Credentials(user string) []sasl.Credential {
+	if u.authenticator == nil {
+		return nil
+	}
+	return u.authenticator.CredentialsOf(user)
+}
+
 // UserChange is what one request does to one user: all of it, or nothing.
 type UserChange struct {
 	Name string

@@ -70,6 +70,8 @@ type Gateway struct {
 	limits   connLimits
 	refusals stats.LogLimiter
 
+	accepting atomic.Bool
+
 	mu       host.Mutex // guards the fields below
 	conns    map[uint64]*Conn
 	byTenant map[tenant.Namespace]int64 // admitted connections
@@ -158,6 +160,7 @@ func (g *Gateway) Accept(sc *host.Scope) error {
 			return nil
 		}
 	}
+	g.accepting.Store(true)
 	for _, s := range g.sockets[1:] {
 		g.Supervisor.Go("broker.accept", func(sc *host.Scope) error {
 			g.accept(sc, s)

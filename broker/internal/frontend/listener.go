@@ -41,6 +41,8 @@ type Security struct {
 	// Kafka clients must authenticate with one of Mechanisms; empty for no SASL. With any mechanism, the clients of
 	// other protocols must authenticate in their protocol's way.
 	Mechanisms []sasl.Mechanism
+	// ClientCertificates is set if TLS verifies the certificates of clients, and RequiresCertificate if each needs one.
+	ClientCertificates, RequiresCertificate bool
 }
 
 // RequiresLogin reports whether clients must present credentials.

@@ -85,14 +85,19 @@ func (a *Authenticator) Start(m Mechanism) Exchange {
 	return a.startScram(m)
 }
 
+// CredentialsOf returns the credentials that the user can log in with. The caller must not change them.
+func (a *Authenticator) CredentialsOf(user string) []Credential {
+	settings := a.settings(user)
+	if len(settings) == 0 && user == a.cfg.BootstrapUser {
+		return a.bootstrap
+	}
+	return Credentials(settings)
+}
+
 // credential returns the user's credential for m; any will do for PLAIN. If there is none, it returns a decoy that no
 // password matches, so that the exchange proceeds as for a wrong password. mismatch is the error for a failed proof.
 func (a *Authenticator) credential(m Mechanism, user string) (c Credential, mismatch error) {
-	settings := a.settings(user)
-	list := Credentials(settings)
-	if len(settings) == 0 && user == a.cfg.BootstrapUser {
-		list = a.bootstrap
-	}
+	list := a.CredentialsOf(user)
 	for _, c := range list {
 		if m == c.Mechanism || m == Plain {
 			return c, fmt.Errorf("%w: wrong password for user %.100q", ErrCredentials, user)

@@ -1,10 +1,14 @@
-import {clock, el, patch, text} from './format.js';
+import {clock, el, href, patch, text} from './format.js';
+import {accountControls, canAct, loadSession, loginPart, seesCluster, session} from './session.js';
 import {currentRoute, get} from './table.js';
+import {userViews} from './user_views.js';
 import {views} from './views.js';
 
+const sections = ['', 'nodes', 'topics', 'groups', 'queues', 'transactions', 'access', 'moves', 'tenants', 'cost'];
+const topicTabs = {topic: 'Overview', records: 'Records', settings: 'Settings'};
 const refreshMs = 2000, hiddenRefreshMs = 20e3, staleMs = 10e3;
 const $ = selector => document.querySelector(selector);
-let parts = [], summary, failure, paused = false, timer, latest = 0;
+let parts = [], summary, failure, paused = false, timer, latest = 0, started = false;
 
 function showStatus() {
   const problems = [...summary?.problems ?? []];
@@ -15,24 +19,28 @@ function showStatus() {
     status = ['critical', 'Not live'];
     const shown = summary ? ` The data below is from ${clock(summary.time)}.` : '';
     problems.unshift({severity: 'critical', text: `Cannot refresh: ${stale}.${shown} Retrying.`});
-  } else if (paused) status = ['', `Paused at ${clock(summary?.time)}`];
+  } else if (paused) status = ['', summary ? `Paused at ${clock(summary.time)}` : 'Paused'];
+  $('#status').hidden = !summary && !stale && !paused;
   document.body.classList.toggle('stale', Boolean(stale));
   $('#status').className = `badge ${status[0]}`;
   patch($('#status'), [new Text(status[1])]);
   patch($('#problems'), problems.map(p => el('p', {class: `problem ${p.severity}`}, el('strong', {}, p.severity), p.text)));
-  if (summary) {
-    $('footer').textContent = `Cluster ${summary.cluster} · seen from node ${summary.node} · updated ${clock(summary.time)}`;
-  }
+  $('footer span').textContent =
+    summary ? `Cluster ${summary.cluster} · seen from node ${summary.node} · updated ${clock(summary.time)}` : '';
 }
 
-async function refresh() {
+// With force, the parts that show a user's data load although they are not due.
+async function refresh(force) {
   const request = ++latest;
   clearTimeout(timer);
+  const checked = loadSession(); // the operator's views must not wait for a broker
   try {
-    const [fresh] = await Promise.all([get('summary'), ...parts.map(part => part.load?.())]);
+    parts.forEach(part => part.poll?.(force));
+    const [fresh] = await Promise.all([seesCluster() ? get('summary') : null, ...parts.map(part => part.load?.())]);
+    const error = seesCluster() ? null : await checked;
     if (request !== latest) return;
-    [summary, failure] = [fresh, null];
-    parts.forEach(part => part.show?.(summary));
+    [summary, failure] = [fresh, error?.message];
+    if (summary) parts.forEach(part => part.show?.(summary));
   } catch (error) {
     if (request !== latest) return;
     failure = error.name === 'Error' ? error.message : 'this node does not respond';
@@ -41,15 +49,31 @@ async function refresh() {
   if (!paused) timer = setTimeout(refresh, document.hidden ? hiddenRefreshMs : refreshMs);
 }
 
+// findView prefers the operator's view of a name to the user's.
+function findView(name) {
+  if (seesCluster() && Object.hasOwn(views, name)) return views[name];
+  if (!Object.hasOwn(userViews, name)) return undefined;
+  return canAct() ? userViews[name] : {...userViews[name], parts: () => [loginPart()]};
+}
+
+const navLink = (label, target, current) => el('a', {href: target, ...current && {'aria-current': 'page'}}, label);
+
 function navigate() {
   const route = currentRoute(), name = route.params.get('name') ?? '';
-  const view = Object.hasOwn(views, route.view) ? views[route.view] : {title: 'Page not found', parts: () => []};
-  const section = `#/${view.parent ?? route.view}`;
-  const heading = view.parent ? [el('a', {href: section}, views[view.parent].title), ' / ', text(name)] : [view.title];
-  document.title = `${view.title ?? name} · weir`;
-  for (const a of document.querySelectorAll('nav a')) a.ariaCurrent = a.hash === section ? 'page' : null;
+  if (!seesCluster() && !findView(route.view)) route.view = 'topics';
+  const view = findView(route.view) ?? {title: 'Page not found', parts: () => []};
+  const section = view.parent ?? route.view, locked = !seesCluster() && !canAct();
+  const heading = view.parent ? [el('a', {href: `#/${section}`}, findView(section).title), ' / ', text(name)] : [view.title];
+  const shown = sections.filter(s => !locked && findView(s) && (s !== 'access' || seesCluster() || session.operator));
+  const tabs = Object.entries(topicTabs).map(([tab, label]) => navLink(label, href(tab, {name}), tab === (view.tab ?? route.view)));
+  document.title = `${locked ? 'Log in' : view.title ?? name} · weir`;
+  document.querySelector('dialog')?.close();
+  $('header nav').replaceChildren(...shown.map(s => navLink(findView(s).title, `#/${s}`, s === section)));
+  $('#account').replaceChildren(...accountControls());
+  $('#pause').hidden = locked;
   parts = view.parts(name);
-  $('main').replaceChildren(el('h1', {}, ...heading), ...parts.map(part => part.node));
+  $('main').replaceChildren(...locked ? [] : [el('h1', {}, ...heading)],
+    ...view.tabs && !locked ? [el('nav', {class: 'tabs', 'aria-label': 'Topic'}, ...tabs)] : [], ...parts.map(part => part.node));
   if (summary) parts.forEach(part => part.show?.(summary));
   refresh();
 }
@@ -79,9 +103,13 @@ addEventListener('hashchange', () => {
   $('main').focus({preventScroll: true});
 });
 addEventListener('keydown', event => {
-  if (event.key !== '/' || event.target.matches('input') || !$('input')) return;
+  if (event.key !== '/' || event.target.closest('input, dialog') || !$('input')) return;
   event.preventDefault();
   $('input').focus();
 });
 document.addEventListener('visibilitychange', () => document.hidden || paused || refresh());
+addEventListener('changed', () => refresh(true));
+addEventListener('session', () => started && navigate());
+await Promise.race([loadSession(), new Promise(resolve => setTimeout(resolve, 400))]);
+started = true;
 navigate();

@@ -44,6 +44,12 @@ export const money = known(value => value.toLocaleString('en', {
   minimumFractionDigits: value < 100 ? 2 : 0, maximumFractionDigits: value < 100 ? 2 : 0,
 }));
 export const clock = known(value => new Date(value).toLocaleTimeString('en-GB'));
+export const duration = known(value => {
+  const [size, unit] = [[86400, 'd'], [3600, 'h'], [60, 'min']].find(([size]) => value >= size) ?? [];
+  return size ? `${short(value / size)} ${unit}` : seconds(value);
+});
+export const plural = (n, noun) => `${count(n)} ${noun}${n === 1 ? '' : 's'}`;
+export const sentence = message => message[0].toUpperCase() + message.slice(1) + (message.endsWith('.') ? '' : '.');
 export const dateTime = known(value => new Date(value).toLocaleString('sv'));
 
 export const meter = known(fraction => {
@@ -54,12 +60,19 @@ export const meter = known(fraction => {
 });
 
 const tones = {
-  good: ['active', 'live', 'online', 'Stable'],
+  good: ['active', 'live', 'online', 'Stable', 'Allow', 'committed', 'CompleteCommit'],
   warning: ['draining', 'moving', 'starting', 'unknown', 'PreparingRebalance', 'CompletingRebalance',
-    'Assigning', 'Reconciling', 'NotReady'],
-  critical: ['unreachable', 'not ready', 'fenced', 'offline', 'damaged'],
+    'Assigning', 'Reconciling', 'NotReady', 'Ongoing', 'PrepareCommit', 'PrepareAbort', 'undecided', 'too large'],
+  critical: ['unreachable', 'not ready', 'fenced', 'offline', 'damaged', 'Deny', 'aborted'],
 };
 export const badge = known(state =>
   el('span', {class: `badge ${Object.keys(tones).find(tone => tones[tone].includes(state)) ?? ''}`}, state));
 
-export const link = view => known(name => el('a', {href: `#/${view}?${new URLSearchParams({name})}`}, text(name)));
+export const href = (view, params) => `#/${view}?${new URLSearchParams(params)}`;
+export const link = view => known(name => el('a', {href: href(view, {name})}, text(name)));
+
+export const tile = ([label, value, note = '']) =>
+  el('div', {class: 'card tile'}, el('span', {class: 'muted'}, label), el('strong', {}, value), el('small', {}, note));
+
+// number makes a column of a table.
+export const number = (field, heading, format = count) => [field, heading, format, 'number'];

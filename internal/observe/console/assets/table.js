@@ -1,11 +1,62 @@
-import {count, el, patch} from './format.js';
+import {count, el, patch, sentence} from './format.js';
 
-// get fetches one JSON route. The URL is absolute because fetch refuses a base URL that holds a password.
-export async function get(route, query = {}) {
-  const url = new URL(`console/api/${route}?${new URLSearchParams(query)}`, location.origin + location.pathname);
-  const response = await fetch(url, {signal: AbortSignal.timeout(8000)});
-  if (!response.ok) throw new Error((await response.text()).trim().slice(0, 200) || `HTTP status ${response.status}`);
-  return response.json();
+// A route that begins with "user/" acts as the user who is logged in. The others are the operator's.
+const ofUser = route => route.startsWith('user/');
+
+// address is absolute because fetch refuses a base URL that holds a password.
+const address = (route, query) =>
+  new URL(`console/${ofUser(route) ? '' : 'api/'}${route}?${new URLSearchParams(query)}`, location.origin + location.pathname);
+
+// A session has two halves: a cookie, and a secret that only this origin can read. A browser may deny storage.
+let secret = '';
+export function keepSecret(value) {
+  secret = value;
+  try { localStorage.secret = value; } catch { /* it lasts until the next reload */ }
+}
+function currentSecret() {
+  try { return localStorage.secret ?? secret; } catch { return secret; }
+}
+
+// The referrer tells the node whether a proxy stands in front of it.
+async function request(route, query, body, timeoutMs = ofUser(route) ? 35e3 : 8000) {
+  let response;
+  try {
+    response = await fetch(address(route, query), {
+      signal: AbortSignal.timeout(timeoutMs), referrerPolicy: 'same-origin', method: body ? 'POST' : 'GET', body,
+      headers: {'X-Weir-Session': currentSecret(), ...body && {'Content-Type': 'application/json'}},
+    });
+  } catch {
+    throw new Error('this node does not respond');
+  }
+  if (response.ok) return response;
+  const error = new Error((await response.text()).trim().slice(0, 600) || `HTTP status ${response.status}`);
+  throw Object.assign(error, {status: response.status});
+}
+
+export const get = async (route, query = {}) => (await request(route, query)).json();
+export const post = async (route, query, body) => (await request(route, query, JSON.stringify(body))).json();
+
+export async function save(route, query, name) {
+  const href = URL.createObjectURL(await (await request(route, query, undefined, 150e3)).blob());
+  el('a', {href, download: name}).click();
+  setTimeout(() => URL.revokeObjectURL(href), 60e3);
+}
+
+// paced makes the loader of a user's data, whose requests count towards quotas and bills. It loads every 10 s unless it
+// is forced, and not again after a denial, which the broker would log each time. It hands errors to fail.
+export function paced(load, fail) {
+  let due = 0;
+  return async force => {
+    if (!force && Date.now() < due) return;
+    due = Infinity;
+    try {
+      await load();
+    } catch (error) {
+      fail(error);
+      if (error.status === 403) return;
+    }
+    due = Date.now() + 10e3;
+  };
 }
 
 export function currentRoute() {
@@ -13,16 +64,28 @@ export function currentRoute() {
   return {view, params: new URLSearchParams(query)};
 }
 
+// replace is patch for rows with buttons, whose handlers must not outlive their data.
+function replace(body, rows) {
+  rows.forEach((row, i) => {
+    const old = body.children[i];
+    if (!old) body.append(row);
+    else if (!old.isEqualNode(row)) old.replaceWith(row);
+  });
+  while (body.children.length > rows.length) body.lastChild.remove();
+}
+
 // table shows one page of a JSON route; the server searches, sorts and pages. The state is kept in the URL.
-// A column is [field, heading, formatter, CSS class]. A sort key that starts with "-" is descending.
-export function table(route, title, columns, {sort, filter = {}, empty, size = 50}) {
-  const state = key => currentRoute().params.get(`${route}.${key}`);
+// A column is [field, heading, formatter, CSS class]. A sort key that starts with "-" is descending. A column of the class
+// "fixed" cannot be sorted. absent replaces the text of a 404.
+export function table(route, title, columns, {sort, filter = {}, empty, absent, size = 50, actions = []}) {
+  const id = route.replace('user/', ''), state = key => currentRoute().params.get(`${id}.${key}`);
   const order = () => columns.some(([field]) => field === state('sort')?.replace(/^-/, '')) ? state('sort') : sort;
   const search = el('input', {type: 'search', placeholder: 'Search', 'aria-label': `Search ${title}`, maxlength: 200});
   const total = el('small'), body = el('tbody'), message = el('p', {class: 'empty'}, 'Loading…');
   const range = el('span', {class: 'muted'}), previous = el('button', {}, 'Previous'), next = el('button', {}, 'Next');
   const pager = el('div', {class: 'pager', hidden: ''}, range, previous, next);
   const heads = columns.map(([field, heading, , style = '']) => {
+    if (style.includes('fixed')) return el('th', {scope: 'col', class: style}, heading);
     const button = el('button', {}, heading), [first, second] = style === 'number' ? [`-${field}`, field] : [field, `-${field}`];
     button.onclick = () => change({sort: order() === first ? second : first, page: ''});
     return el('th', {scope: 'col', class: style}, button);
@@ -34,11 +97,18 @@ export function table(route, title, columns, {sort, filter = {}, empty, size = 5
   function change(values) {
     const {view, params} = currentRoute();
     for (const [key, value] of Object.entries(values)) {
-      if (value) params.set(`${route}.${key}`, value);
-      else params.delete(`${route}.${key}`);
+      if (value) params.set(`${id}.${key}`, value);
+      else params.delete(`${id}.${key}`);
     }
     history.replaceState(null, '', `#/${view}?${params}`);
-    load().catch(error => { message.textContent = `Cannot load: ${error.message}`; message.hidden = false; });
+    load().catch(fail);
+  }
+
+  function fail(error) {
+    message.textContent = error.status === 404 && absent || sentence(error.message);
+    message.hidden = false;
+    grid.hidden = pager.hidden = true;
+    total.textContent = '';
   }
 
   async function load() {
@@ -50,7 +120,7 @@ export function table(route, title, columns, {sort, filter = {}, empty, size = 5
     columns.forEach(([field], i) => {
       heads[i].ariaSort = by === field ? 'ascending' : by === `-${field}` ? 'descending' : null;
     });
-    patch(body, page.rows.map(row => el('tr', {}, ...columns.map(([field, , format, style = '']) =>
+    (ofUser(route) ? replace : patch)(body, page.rows.map(row => el('tr', {}, ...columns.map(([field, , format, style = '']) =>
       el('td', {class: style}, format(row[field], row))))));
     const first = (page.page - 1) * size;
     total.textContent = count(page.total);
@@ -67,6 +137,6 @@ export function table(route, title, columns, {sort, filter = {}, empty, size = 5
   search.oninput = () => change({q: search.value, page: ''});
   previous.onclick = () => change({page: Math.max(1, shown.page - 1)});
   next.onclick = () => change({page: Math.min(shown.pages, shown.page + 1)});
-  const bar = el('div', {class: 'bar'}, el('h2', {}, title, ' ', total), search);
-  return {node: el('section', {class: 'card'}, bar, grid, message, pager), load};
+  const bar = el('div', {class: 'bar'}, el('h2', {}, title, ' ', total), search, ...actions);
+  return {node: el('section', {class: 'card'}, bar, grid, message, pager), ...ofUser(route) ? {poll: paced(load, fail)} : {load}};
 }

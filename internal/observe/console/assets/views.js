@@ -1,18 +1,17 @@
-// Each view returns its parts. A part has a node, and show(summary) or load() to refresh it.
+// The operator's views. Each view returns its parts. A part has a node, and show(summary) or load() to refresh it.
 import {chart} from './chart.js';
 import {
-  badge, byteHours, bytes, compact, count, dateTime, el, hours, link, meter, money, patch, rate, seconds, text,
+  badge, byteHours, bytes, compact, count, dateTime, el, hours, link, meter, money, number, patch, plural, rate, seconds,
+  text, tile,
 } from './format.js';
+import {canAct} from './session.js';
 import {get, table} from './table.js';
+import {createTopicButton, members, resetButton} from './user_views.js';
 
-const number = (field, heading, format = count) => [field, heading, format, 'number'];
 const topic = ['topic', 'Topic', link('topic'), 'wrap'], group = ['group', 'Group', link('group'), 'wrap'];
 const state = ['state', 'State', badge], partition = ['partition', 'Partition', text];
 const traffic = [number('in', 'In', rate), number('out', 'Out', rate)];
 const nodeLink = link('node');
-
-const tile = ([label, value, note = '']) =>
-  el('div', {class: 'card tile'}, el('span', {class: 'muted'}, label), el('strong', {}, value), el('small', {}, note));
 
 function tiles(describe) {
   const node = el('div', {class: 'tiles'});
@@ -62,9 +61,9 @@ const partitions = (filter, first, empty) => table('partitions', 'Partitions', [
   ...traffic, number('pin', 'Pinned to', nodeLink),
 ], {sort: first[0][0], filter, empty, size: 25});
 
-const offsets = (filter, first, title, empty) => table('offsets', title, [
+const offsets = (filter, first, title, empty, actions) => table('offsets', title, [
   first, partition, number('offset', 'Offset'), number('end', 'High watermark'), number('lag', 'Lag'),
-], {sort: '-lag', filter, empty, size: 25});
+], {sort: '-lag', filter, empty, size: 25, actions});
 
 const moves = (filter, size) => table('moves', 'Partition moves', [
   ['time', 'Time', dateTime], topic, partition, ['from', 'From', nodeLink], ['to', 'To', nodeLink],
@@ -86,7 +85,6 @@ function amounts(title, headings, rows) {
   };
 }
 
-const plural = (n, noun) => `${count(n)} ${noun}${n === 1 ? '' : 's'}`;
 const perMonth = cost => cost ? `${cost.currency} per month` : 'measuring…';
 
 export const views = {
@@ -114,8 +112,8 @@ export const views = {
   topics: {title: 'Topics', parts: () => [table('topics', 'Topics', [
     topic, state, number('partitions', 'Partitions'), ...traffic, number('stored', 'Stored', bytes),
     number('groups', 'Groups'),
-  ], {sort: 'topic', empty: 'No topics yet. Create one with “weir topic create”.'})]},
-  topic: {parent: 'topics', parts: name => [
+  ], {sort: 'topic', actions: canAct() ? [createTopicButton()] : [], empty: 'No topics yet.'})]},
+  topic: {parent: 'topics', tabs: true, parts: name => [
     rowTiles('topics', {topic: name}, 'This topic does not exist.', t => [
       ['State', badge(t.state)], ['Partitions', count(t.partitions)], ['Produced', rate(t.in)], ['Fetched', rate(t.out)],
       ['Stored', bytes(t.stored)],
@@ -135,8 +133,8 @@ export const views = {
       ['State', badge(g.state)], ['Type', g.type], ['Members', count(g.members)], ['Lag', count(g.lag), 'records'],
       ['Coordinator', nodeLink(g.node)],
     ]),
-    offsets({group: name}, topic, 'Offsets', 'The group has no offsets.'),
-    table('members', 'Members', [
+    offsets({group: name}, topic, 'Offsets', 'The group has no offsets.', canAct() ? [resetButton(name)] : []),
+    canAct() ? members(name) : table('members', 'Members', [
       ['client', 'Client id', text, 'wrap'], ['host', 'Host', text], ['member', 'Member id', text, 'wrap'],
     ], {sort: 'client', filter: {group: name}, size: 25, empty: 'The group has no members.'}),
   ]},

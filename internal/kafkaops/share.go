@@ -1,14 +1,11 @@
-package main
+package kafkaops
 
 import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
-	"io"
 	"strings"
 
-	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 )
@@ -27,26 +24,26 @@ func fetchShareOffsets(ctx context.Context, adm *kadm.Client, name string) (kadm
 	return g.Offsets, cmp.Or(err, g.Err, g.Offsets.Error())
 }
 
-// describeShareGroup prints a share group like a consumer group. Its start offsets stand for committed offsets, and a
-// partition can have several members.
-func describeShareGroup(ctx context.Context, cmd *cobra.Command, adm *kadm.Client, g kadm.DescribedShareGroup) error {
+// describeShareGroup describes a share group like a consumer group. Its start offsets stand for committed offsets, and
+// a partition can have several members.
+func describeShareGroup(ctx context.Context, adm *kadm.Client, g kadm.DescribedShareGroup) (*Group, error) {
 	rows, err := shareLag(ctx, adm, g)
 	if err != nil {
-		return fmt.Errorf("describe group %s: %w", printable(g.GroupID), err)
+		return nil, err
 	}
-	d := groupDescription{g.GroupID, g.GroupState, "share", len(g.Members), rows}
-	return printResult(cmd, d, func(w io.Writer) error {
-		_, _ = fmt.Fprintf(w, "share group %s  state %s  members %d\n", printable(d.Name), d.State, d.Members)
-		return printTable(w, "TOPIC\tPARTITION\tSTART OFFSET\tHIGH WATERMARK\tLAG\tMEMBERS", d.Offsets)
-	})
+	d := &Group{Name: g.GroupID, Type: TypeShare, State: g.GroupState, Protocol: TypeShare, Offsets: rows}
+	for _, m := range g.Members {
+		d.Members = append(d.Members, Member{m.MemberID, m.ClientID, m.ClientHost, m.Assignment})
+	}
+	return d, nil
 }
 
-func shareLag(ctx context.Context, adm *kadm.Client, g kadm.DescribedShareGroup) ([]lagRow, error) {
+func shareLag(ctx context.Context, adm *kadm.Client, g kadm.DescribedShareGroup) ([]Lag, error) {
 	offsets, err := fetchShareOffsets(ctx, adm, g.GroupID)
 	if err != nil {
 		return nil, err
 	}
-	rows, partitions := []lagRow{}, g.AssignedPartitions()
+	rows, partitions := []Lag{}, g.AssignedPartitions()
 	offsets.Each(func(o kadm.ShareOffset) { partitions.Add(o.Topic, o.Partition) })
 	if len(partitions) == 0 {
 		return rows, nil // ListEndOffsets would list every topic
@@ -57,7 +54,7 @@ func shareLag(ctx context.Context, adm *kadm.Client, g kadm.DescribedShareGroup)
 	}
 	for _, t := range partitions.Sorted() {
 		for _, p := range t.Partitions {
-			row := lagRow{t.Topic, p, -1, -1, -1, shareMembers(g, t.Topic, p)}
+			row := Lag{t.Topic, p, -1, -1, -1, shareMembers(g, t.Topic, p)}
 			if o, ok := offsets.Lookup(t.Topic, p); ok {
 				row.Committed, row.Lag = o.StartOffset, o.Lag
 			}
@@ -94,7 +91,7 @@ func shareStartOffsets(ctx context.Context, adm *kadm.Client, name string) (kadm
 func resetShareGroup(ctx context.Context, adm *kadm.Client, name string, offsets kadm.Offsets) error {
 	results, err := adm.AlterShareGroupOffsets(ctx, name, offsets)
 	if errors.Is(err, kerr.NonEmptyGroup) {
-		return errGroupHasMembers
+		return ErrGroupHasMembers
 	}
 	return cmp.Or(err, results.Error())
 }

@@ -1,4 +1,4 @@
-package main
+package kafkaops
 
 import (
 	"context"
@@ -14,14 +14,18 @@ import (
 	"github.com/weirmq/weir/internal/units"
 )
 
-const positionHelp = "start, end, an offset, -N for the last N, an RFC 3339 time, or an age such as 2h"
+// PositionHelp lists the forms of a Position.
+const PositionHelp = "start, end, an offset, -N for the last N, an RFC 3339 time, or an age such as 2h"
 
-// position is a flag that selects an offset in each partition. The zero value is the log start offset.
-type position struct {
+// Position, which can be a flag, selects an offset in each partition. The zero value is the log start offset.
+type Position struct {
 	text string
 	kind positionKind
 	n    int64
 }
+
+// End returns the position after the last record.
+func End() Position { return Position{text: "end", kind: fromEnd} }
 
 type positionKind uint8
 
@@ -31,14 +35,14 @@ const (
 	fromTime                      // n is Unix milliseconds
 )
 
-func (p *position) String() string { return p.text }
+func (p *Position) String() string { return p.text }
 
 // Type names the flag's value in --help.
-func (*position) Type() string { return "position" }
+func (*Position) Type() string { return "position" }
 
-// Set parses the forms of positionHelp.
-func (p *position) Set(s string) error {
-	*p = position{text: s}
+// Set parses the forms of PositionHelp.
+func (p *Position) Set(s string) error {
+	*p = Position{text: s}
 	switch strings.ToLower(s) {
 	case "start", "earliest", "beginning":
 		return nil
@@ -47,7 +51,8 @@ func (p *position) Set(s string) error {
 		return nil
 	}
 	if n, err := strconv.ParseUint(strings.TrimPrefix(s, "-"), 10, 62); err == nil {
-		if p.n = int64(n); strings.HasPrefix(s, "-") {
+		p.n = int64(n)
+		if strings.HasPrefix(s, "-") {
 			p.kind = fromEnd
 		}
 		return nil
@@ -63,11 +68,11 @@ func (p *position) Set(s string) error {
 			return nil
 		}
 	}
-	return errors.New("expected " + positionHelp)
+	return errors.New("expected " + PositionHelp)
 }
 
-// offset is the position for partitions that are not resolved in advance.
-func (p *position) offset() kgo.Offset {
+// Offset is the position for partitions that are not resolved in advance.
+func (p *Position) Offset() kgo.Offset {
 	switch {
 	case p.kind == fromEnd:
 		return kgo.NewOffset().AtEnd().Relative(-p.n)
@@ -79,14 +84,14 @@ func (p *position) offset() kgo.Offset {
 	return kgo.NewOffset().AtStart()
 }
 
-// offsetRange is a resolved position, with the bounds of its partition.
-type offsetRange struct{ start, at, end int64 }
+// Range is a resolved position, with the bounds of its partition.
+type Range struct{ Start, At, End int64 }
 
-// resolve finds the position in some partitions of a topic, clamped to their logs. With committed, a log ends at its
+// Resolve finds the position in some partitions of a topic, clamped to their logs. With committed, a log ends at its
 // last stable offset.
-func (p *position) resolve(
+func (p *Position) Resolve(
 	ctx context.Context, adm *kadm.Client, topic string, partitions []int32, committed bool,
-) (map[int32]offsetRange, error) {
+) (map[int32]Range, error) {
 	listEnds := adm.ListEndOffsets
 	if committed {
 		listEnds = adm.ListCommittedOffsets
@@ -98,7 +103,7 @@ func (p *position) resolve(
 		timed, err := adm.ListOffsetsAfterMilli(ctx, p.n, topic)
 		lists, failure = append(lists, timed), errors.Join(failure, err)
 	}
-	ranges := map[int32]offsetRange{}
+	ranges := map[int32]Range{}
 	for _, partition := range partitions {
 		var found [3]int64
 		for i, list := range lists {
@@ -111,16 +116,22 @@ func (p *position) resolve(
 			}
 			found[i] = listed.Offset
 		}
-		r := offsetRange{start: found[0], end: found[1]}
-		at := [...]int64{fromStart: p.n, fromEnd: r.end - p.n, fromTime: found[2]}[p.kind]
-		r.at = max(r.start, min(at, r.end))
-		ranges[partition] = r
+		ranges[partition] = p.Within(found[0], found[1], found[2])
 	}
 	return ranges, nil
 }
 
-// selectPartitions checks that a topic has the wanted partitions, and returns all of them if none is wanted.
-func selectPartitions(t kadm.TopicDetail, wanted []int32) ([]int32, error) {
+// Time returns the position's Unix milliseconds, if it is a time.
+func (p *Position) Time() (ms int64, isTime bool) { return p.n, p.kind == fromTime }
+
+// Within returns the position in one log. For a time, timed is the first offset at or after it.
+func (p *Position) Within(start, end, timed int64) Range {
+	at := [...]int64{fromStart: p.n, fromEnd: end - p.n, fromTime: timed}[p.kind]
+	return Range{Start: start, At: max(start, min(at, end)), End: end}
+}
+
+// SelectPartitions checks that a topic has the wanted partitions, and returns all of them if none is wanted.
+func SelectPartitions(t kadm.TopicDetail, wanted []int32) ([]int32, error) {
 	if t.Err != nil {
 		return nil, fmt.Errorf("%s: %w", t.Topic, t.Err)
 	}

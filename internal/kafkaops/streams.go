@@ -1,10 +1,9 @@
-package main
+package kafkaops
 
 import (
 	"context"
 	"slices"
 
-	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -28,11 +27,11 @@ func findStreamsGroup(
 	return g, g.ErrorCode == 0 && g.Topology != nil
 }
 
-// describeStreamsGroup prints a streams group like a consumer group, whose members own the input partitions of their
-// active tasks.
+// describeStreamsGroup describes a streams group like a consumer group, whose members own the input partitions of
+// their active tasks.
 func describeStreamsGroup(
-	ctx context.Context, cmd *cobra.Command, client *kgo.Client, g *kmsg.StreamsGroupDescribeResponseGroup,
-) error {
+	ctx context.Context, client *kgo.Client, g *kmsg.StreamsGroupDescribeResponseGroup,
+) (*Group, error) {
 	inputs := map[string][]string{}
 	var all []string
 	for _, s := range g.Topology.Subtopologies {
@@ -44,11 +43,11 @@ func describeStreamsGroup(
 	}
 	existing, err := kadm.NewClient(client).ListTopics(ctx, all...)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	described := kadm.DescribedConsumerGroup{Group: g.Group, State: g.State, AssignorName: "streams"}
+	described := kadm.DescribedConsumerGroup{Group: g.Group, State: g.State, AssignorName: TypeStreams}
 	for _, m := range g.Members {
-		member := kadm.ConsumerGroupMember{MemberID: m.MemberID}
+		member := kadm.ConsumerGroupMember{MemberID: m.MemberID, ClientID: m.ClientID, ClientHost: m.ClientHost}
 		for _, tasks := range m.Assignment.ActiveTasks {
 			for _, topic := range inputs[tasks.SubtopologyID] {
 				// A topic may be narrower than another input of its subtopology.
@@ -58,5 +57,5 @@ func describeStreamsGroup(
 		}
 		described.Members = append(described.Members, member)
 	}
-	return describeConsumerGroup(ctx, cmd, client, described)
+	return describeConsumerGroup(ctx, client, TypeStreams, described)
 }

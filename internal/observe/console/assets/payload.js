@@ -1,0 +1,102 @@
+// Shows keys, values and headers. A field is null, or has its size and the base64 of its beginning.
+import {bytes, el} from './format.js';
+import {button} from './forms.js';
+
+const hexBytesMax = 64 << 10, colouredTokensMax = 20e3, indentMax = 40;
+
+const decode = field => Uint8Array.from(atob(field.data), c => c.charCodeAt(0));
+const hexOf = data => Array.from(data, byte => byte.toString(16).padStart(2, '0')).join(' ');
+
+// encode returns the base64 of what was typed as text or hex, or null.
+export function encode(typed, format, what) {
+  if (format === 'null') return null;
+  if (format !== 'hex') return btoa(Array.from(new TextEncoder().encode(typed), byte => String.fromCharCode(byte)).join(''));
+  const digits = typed.replace(/\s/g, '');
+  if (digits.length % 2 || /[^0-9a-f]/i.test(digits)) throw new Error(`write the ${what} as pairs of hex digits, such as 00 ff`);
+  return btoa(digits.replace(/../g, pair => String.fromCharCode(parseInt(pair, 16))));
+}
+
+// asText returns null for binary data. A shortened field may end within a character.
+function asText(data, size) {
+  try {
+    const text = new TextDecoder('utf-8', {fatal: true, ignoreBOM: true}).decode(data, {stream: data.length < size});
+    return /[\0-\x08\x0b\x0c\x0e-\x1f]/.test(text) ? null : text;
+  } catch {
+    return null;
+  }
+}
+
+// visible spells out the characters that would hide or reorder text.
+const visible = text => text.replace(/[\0-\x08\x0b\x0c\x0e-\x1f\x7f-\x9f\u061c\u200b\u200e\u200f\u202a-\u202e\u2066-\u2069\ufeff]/g,
+  c => `\\u${c.charCodeAt(0).toString(16).padStart(4, '0')}`);
+
+// brief is a field in one line.
+export function brief(field) {
+  if (!field?.size) return el('i', {class: 'muted'}, field ? 'empty' : 'null');
+  const data = decode(field), text = asText(data, field.size), more = data.length < field.size ? '…' : '';
+  if (text !== null) return el('bdi', {}, visible(text) + more);
+  return el('span', {}, el('i', {class: 'muted'}, 'hex '), hexOf(data) + more);
+}
+
+// formatJSON only moves white space, so numbers keep their digits and objects their order. It returns null unless text
+// is an object or array.
+function formatJSON(text) {
+  let tokens;
+  try {
+    if (!/^\s*[[{]/.test(text)) return null;
+    JSON.parse(text);
+    tokens = text.match(/"[^"\\]*(?:\\.[^"\\]*)*"|\{\s*\}|\[\s*\]|[{}[\],:]|[^\s{}[\],:"]+/g);
+  } catch {
+    return null;
+  }
+  let depth = 0;
+  const line = () => `\n${'  '.repeat(Math.min(depth, indentMax))}`, coloured = tokens.length <= colouredTokensMax;
+  const pieces = tokens.map((token, i) => {
+    if (token === '{' || token === '[') depth++;
+    if (token === '}' || token === ']') depth--;
+    if (token === '{' || token === '[' || token === ',') return token + line();
+    if (token === '}' || token === ']') return line() + token;
+    if (token === ':') return ': ';
+    if ('{['.includes(token[0])) return token[0] + token.at(-1);
+    const style = tokens[i + 1] === ':' ? 'name' : token[0] === '"' ? 'string' : 'literal';
+    return coloured ? el('span', {class: style}, visible(token)) : visible(token);
+  });
+  return coloured ? pieces : [pieces.join('')];
+}
+
+function hexDump(data) {
+  const lines = [];
+  for (let at = 0; at < data.length; at += 16) {
+    const row = data.subarray(at, at + 16), letters = Array.from(row, b => b >= 32 && b < 127 ? String.fromCharCode(b) : '.');
+    const columns = `${hexOf(row.subarray(0, 8))}  ${hexOf(row.subarray(8))}`;
+    lines.push(`${at.toString(16).padStart(8, '0')}  ${columns.padEnd(48)}  ${letters.join('')}`);
+  }
+  return lines.join('\n');
+}
+
+// payload shows a key or value as JSON, text or hex, whichever suits it first.
+export function payload(title, field, download) {
+  const bar = el('div', {class: 'bar'}, el('h2', {}, title, ' ', el('small', {}, field?.size ? bytes(field.size) : brief(field))));
+  const node = el('section', {class: 'card payload'}, bar);
+  if (!field?.size) return node;
+  const data = decode(field), text = asText(data, field.size), json = text && formatJSON(text);
+  const content = el('pre', {tabindex: 0}), cut = el('p');
+  const formats = {
+    ...json && {JSON: () => json},
+    Text: () => [visible(text ?? new TextDecoder().decode(data))],
+    Hex: () => [hexDump(data.subarray(0, hexBytesMax))],
+  };
+  const buttons = Object.keys(formats).map(name => button(name, () => show(name)));
+  function show(name) {
+    const shown = Math.min(data.length, name === 'Hex' ? hexBytesMax : Infinity);
+    content.className = name.toLowerCase();
+    content.replaceChildren(...formats[name]());
+    buttons.forEach(b => { b.ariaPressed = b.textContent === name; });
+    cut.textContent = `This is the first ${bytes(shown)}. Download the ${title.toLowerCase()} to see the rest.`;
+    cut.hidden = shown === field.size;
+  }
+  show(json ? 'JSON' : text === null ? 'Hex' : 'Text');
+  bar.append(...buttons, button('Download', download));
+  node.append(content, cut);
+  return node;
+}

@@ -1,0 +1,257 @@
+// Browsing, tailing and producing records.
+import {badge, count, dateTime, el, href, plural, sentence} from './format.js';
+import {button, dialog, field, input, pairs, position, positionHint, problem, select, textarea} from './forms.js';
+import {brief, encode, payload} from './payload.js';
+import {currentRoute, get, post, save} from './table.js';
+
+const tailMs = 1000, retryMs = 400, rowsMax = 1000;
+// A search goes on by itself for so many pages that find nothing.
+const emptyPagesMax = 5;
+
+const sleep = ms => new Promise(resolve => setTimeout(resolve, ms));
+
+function timestamp(ms) {
+  if (ms < 0) return '–';
+  return isNaN(new Date(ms)) ? `${ms} ms` : `${dateTime(ms)}.${String(ms % 1000).padStart(3, '0')}`;
+}
+
+const isMarker = r => r.state.endsWith('marker');
+
+function headers(r) {
+  const rows = r.headers.map(h => el('tr', {}, el('td', {}, brief(h.key)), el('td', {}, brief(h.value))));
+  return el('section', {class: 'card payload'},
+    el('div', {class: 'bar'}, el('h2', {}, 'Headers ', el('small', {}, count(r.headerCount)))),
+    el('table', {class: 'mono', 'aria-label': 'Headers'}, el('tbody', {}, ...rows)),
+    ...r.headerCount > rows.length ? [el('p', {}, `These are the first ${rows.length}. “weir consume --json” shows all.`)] : []);
+}
+
+function describe(topic, r) {
+  if (r.state === 'too large') return [problem('warning', 'this batch is too large for the console; read it with “weir consume”')];
+  const download = field => () => save('user/download', {topic, partition: r.partition, offset: r.offset, field},
+    `${topic}-${r.partition}-${r.offset}-${field}.bin`).catch(error => alert(sentence(error.message)));
+  const facts = [
+    `Partition ${r.partition}`, `offset ${r.offset}`, `${r.appendTime ? 'appended' : 'created'} ${timestamp(r.timestamp)}`,
+    ...r.codec === 'none' ? [] : [`compressed with ${r.codec}`], ...r.producerId === '-1' ? [] : [`producer ${r.producerId}`],
+  ];
+  return [
+    el('p', {}, facts.join(' · '), ' ', r.state ? badge(r.state) : ''),
+    ...isMarker(r) ? [] : [payload('Key', r.key, download('key')), payload('Value', r.value, download('value'))],
+    ...r.headerCount ? [headers(r)] : [],
+  ];
+}
+
+function detail(topic, partition, offset) {
+  const node = el('div', {class: 'detail stack'}, el('p', {}, 'Loading…'));
+  get('user/record', {topic, partition, offset}).then(r => node.replaceChildren(...describe(topic, r)))
+    .catch(error => node.replaceChildren(problem('critical', error.message)));
+  return node;
+}
+
+export function recordPage(topic) {
+  const {params} = currentRoute(), partition = params.get('partition') ?? '', offset = params.get('offset') ?? '';
+  const onward = el('a', {href: href('records', {name: topic, partition, from: offset})}, 'Browse from here');
+  return {node: el('section', {class: 'card'}, el('div', {class: 'bar'}, el('h2', {}, 'Record'), onward), detail(topic, partition, offset))};
+}
+
+function row(topic, r) {
+  const toggle = el('button', {'aria-expanded': false}, timestamp(r.timestamp)), plain = !isMarker(r) && r.state !== 'too large';
+  const target = href('record', {name: topic, partition: r.partition, offset: r.offset});
+  const node = el('tr', {class: 'record'}, el('td', {}, toggle), el('td', {class: 'number'}, String(r.partition)),
+    el('td', {class: 'number'}, el('a', {href: target, title: 'Link to this record'}, String(r.offset))),
+    el('td', {class: 'mono'}, plain ? brief(r.key) : ''),
+    el('td', {class: 'mono'}, r.state && r.state !== 'committed' ? badge(r.state) : '', plain ? brief(r.value) : ''));
+  node.onclick = event => {
+    if (event.target.closest('a') || !event.target.closest('button') && !getSelection().isCollapsed) return;
+    const open = toggle.ariaExpanded !== 'true';
+    toggle.ariaExpanded = open;
+    if (open) node.after(el('tr', {class: 'opened'}, el('td', {colspan: 5}, detail(topic, r.partition, r.offset))));
+    else node.nextSibling.remove();
+  };
+  return node;
+}
+
+function produce(topic, done) {
+  const typed = (control, format) => {
+    const formats = select(`${control.name}Format`, {text: 'Text', hex: 'Hex', null: 'Null'}, format, {'aria-label': 'Format'});
+    control.oninput = () => { if (formats.value === 'null') formats.value = 'text'; };
+    formats.onchange = () => { if (formats.value === 'null') control.value = ''; };
+    return el('div', {class: 'row'}, control, formats);
+  };
+  dialog(`Produce to ${topic}`, [
+    field('Key', typed(input('key'), 'null')),
+    field('Value', typed(textarea('value', {rows: 7, autofocus: ''}), 'text')),
+    field('Headers', textarea('headers', {rows: 2, placeholder: 'name=value'}), 'One on each line.'),
+    field('Partition', input('partition', {type: 'number', min: 0, max: 2 ** 31 - 1, placeholder: 'By the key’s hash, or any'})),
+  ], 'Produce', async v => done(await post('user/produce', {topic}, {
+    key: encode(v.key, v.keyFormat, 'key'), value: encode(v.value, v.valueFormat, 'value'),
+    headers: pairs(v.headers, 'header').map(([key, value]) => ({key, value: encode(value)})),
+    partition: v.partition === '' ? null : Number(v.partition),
+  })));
+}
+
+// filterForm keeps its values in the URL.
+function filterForm(topic, params, reload) {
+  const typed = (name, placeholder, more) => input(name, {value: params.get(name) ?? '', placeholder, maxlength: 1000, ...more});
+  const node = el('form', {class: 'card filters'},
+    field('From', typed('from', 'Newest first', {list: 'positions', title: positionHint})),
+    field('Partitions', typed('partition', 'All')),
+    field('Key', el('div', {class: 'row'}, typed('key', 'Any'),
+      select('keyFormat', {'': 'Text', hex: 'Hex'}, params.get('keyFormat'), {'aria-label': 'Format of the key'}))),
+    field('Contains', typed('contains', 'In key, value or header')),
+    field('Transactions', select('uncommitted', {'': 'Committed only', true: 'Aborted and open too'}, params.get('uncommitted'))),
+    el('button', {class: 'primary'}, 'Search'),
+    el('datalist', {id: 'positions'}, ...Object.entries({
+      start: 'the oldest record', 100: 'an offset', '15m': 'an age', [dateTime(Date.now()).slice(0, 16)]: 'a time',
+    }).map(([value, label]) => el('option', {value}, label))));
+  const target = changes => {
+    const values = Object.entries({...Object.fromEntries(new FormData(node)), ...changes}).filter(([, value]) => value);
+    return href('records', [['name', topic], ...values]);
+  };
+  const go = changes => {
+    const before = location.hash;
+    location.hash = target(changes);
+    if (location.hash === before) reload();
+  };
+  node.onsubmit = event => {
+    event.preventDefault();
+    go({});
+  };
+  return {node, go};
+}
+
+function queryOf(topic, params) {
+  const query = {topic, [params.get('keyFormat') === 'hex' ? 'keyHex' : 'key']: params.get('key') ?? ''};
+  for (const name of ['from', 'partition', 'contains', 'uncommitted']) query[name] = params.get(name) ?? '';
+  return {...query, from: position(query.from)};
+}
+
+const warnings = page => [
+  ...page.throttled ? ['your quota for fetching is used up; wait before you go on'] : [],
+  ...page.failed ? [`${plural(page.failed, 'partition')} could not be read: ${page.failures.join('; ')}`] : [],
+  ...page.unstable ? [`open transactions hold back ${plural(page.unstable, 'offset')}; choose “Aborted and open too” to see them`] : [],
+];
+
+export function recordList(topic) {
+  const {params} = currentRoute(), query = queryOf(topic, params), live = params.has('tail') && !query.from;
+  const filtered = Boolean(query.key || query.keyHex || query.contains), filters = filterForm(topic, params, restart);
+  const body = el('tbody'), total = el('small'), notes = el('div'), sent = el('div'), status = el('span', {class: 'muted'});
+  const message = el('p', {class: 'empty'}), more = button('', () => search.next ? load() : restart()), pager = el('div', {class: 'pager'}, status, more);
+  const heads = ['Time', 'Partition', 'Offset', 'Key', 'Value'].map((name, i) =>
+    el('th', {scope: 'col', class: i === 1 || i === 2 ? 'number' : ''}, name));
+  const grid = el('div', {class: 'scroll'}, el('table', {'aria-label': 'Records'}, el('thead', {}, el('tr', {}, ...heads)), body));
+  const tail = button('Tail', toggleTail, {'aria-pressed': live});
+  const node = el('section', {class: 'card records'}, el('div', {class: 'bar'},
+    el('h2', {}, query.from ? 'Records, oldest first ' : 'Records, newest first ', total), tail,
+    button('Produce', () => produce(topic, produced))), sent, notes, grid, message, pager);
+  let search; // a response to an earlier one is dropped
+
+  function toggleTail() {
+    if (tail.ariaPressed === 'false') return filters.go({from: '', tail: 'on'});
+    tail.ariaPressed = false; // the rows stay, to be read
+    params.delete('tail');
+    history.replaceState(null, '', href('records', params));
+    return show();
+  }
+
+  function produced({partition, offset}) {
+    const target = el('a', {href: href('record', {name: topic, partition, offset})}, `offset ${offset} of partition ${partition}`);
+    sent.replaceChildren(el('p', {class: 'problem good', role: 'status'}, 'The record is stored at ', target, '.'));
+    if (tail.ariaPressed !== 'true') restart();
+  }
+
+  function emptyText() {
+    if (search.busy) return filtered ? 'Searching…' : 'Loading…';
+    if (search.next) return 'Nothing found so far.';
+    if (tail.ariaPressed === 'true') return 'Waiting for records…';
+    if (filtered) return 'No record matches.';
+    return query.from ? 'There is no record from this position on.' : 'No records yet. Produce one, or tail the topic to wait for them.';
+  }
+
+  function show() {
+    const rows = body.querySelectorAll('.record').length;
+    total.textContent = rows ? count(rows) : '';
+    grid.hidden = !rows;
+    message.hidden = rows > 0 || Boolean(search.error);
+    message.textContent = emptyText();
+    notes.replaceChildren(...search.error ? [problem('critical', search.error)] : [], ...search.warnings.map(w => problem('warning', w)));
+    status.textContent = [
+      filtered && `searched about ${plural(search.scanned, 'record')}`, search.hidAborted && 'aborted records are hidden',
+      search.exhausted && 'the read stopped at its limit, so other partitions may have more for this time',
+      search.skipped && 'records arrived faster than they can be shown, and some were skipped',
+      search.trimmed && `the list keeps ${count(rowsMax)} records`,
+    ].filter(Boolean).map(sentence).join(' ');
+    more.textContent = (search.failed || search.error) && !rows ? 'Try again' : filtered ? 'Search further' : query.from ? 'Load newer' : 'Load older';
+    more.hidden = !search.next && !(search.error && !rows);
+    more.disabled = search.busy;
+    pager.hidden = more.hidden && !status.textContent;
+  }
+
+  // trim drops rows from the end that the latest ones were not added to.
+  function trim(atStart) {
+    const rows = [...body.querySelectorAll('.record')], excess = rows.length - rowsMax;
+    if (excess <= 0) return;
+    for (const dropped of atStart ? rows.slice(0, excess) : rows.slice(-excess)) {
+      if (dropped.nextSibling?.className === 'opened') dropped.nextSibling.remove();
+      dropped.remove();
+    }
+    search.trimmed = true;
+    if (!atStart) search.next = null;
+  }
+
+  // read returns null if the page is of no use.
+  async function read(s, cursors) {
+    try {
+      const page = await post('user/records', query, cursors);
+      Object.assign(s, {error: null, warnings: warnings(page), scanned: s.scanned + page.scanned});
+      s.hidAborted ||= page.hidAborted;
+      return s === search && node.isConnected ? page : null;
+    } catch (error) {
+      s.error = error.message;
+      if (error.status < 500 && error.status !== 429) s.newer = null; // asking again would not help
+      return null;
+    }
+  }
+
+  async function load() {
+    const s = search;
+    s.busy = true;
+    for (let pages = 0; pages < emptyPagesMax; pages++) {
+      show();
+      const page = await read(s, {next: s.next});
+      if (!page) break;
+      Object.assign(s, {next: page.next, newer: page.newer ?? s.newer, exhausted: page.exhausted, failed: page.failed});
+      body.append(...page.records.map(r => row(topic, r)));
+      trim(true);
+      if (page.records.length || !page.next || page.throttled) break;
+      if (page.failed) await sleep(retryMs); // as the partitions of a new topic do
+    }
+    s.busy = false;
+    show();
+  }
+
+  async function follow(s) {
+    while (s === search && s.newer && node.isConnected && tail.ariaPressed === 'true') {
+      const page = document.hidden ? null : await read(s, {newer: s.newer});
+      if (page) {
+        s.newer = page.newer;
+        s.skipped ||= page.unread;
+        const rows = page.records.map(r => row(topic, r));
+        rows.forEach(added => added.classList.add('fresh'));
+        body.prepend(...rows);
+        trim(false);
+      }
+      show();
+      await sleep(tailMs);
+    }
+  }
+
+  async function restart() {
+    const s = search = {next: null, scanned: 0, warnings: []};
+    body.replaceChildren();
+    await load();
+    follow(s);
+  }
+
+  restart();
+  return [filters, {node}];
+}

@@ -1,0 +1,168 @@
+// The steps of TestUserViewsInChromium. They run in the page, in order.
+const all = selector => [...document.querySelectorAll(selector)];
+const scope = () => document.querySelector('dialog[open]') ?? document.body;
+
+async function until(what, condition) {
+  for (const deadline = Date.now() + 60e3; !condition();) {
+    if (Date.now() > deadline) throw new Error(`waited for ${what} in: ${scope().innerText.slice(0, 1500)}`);
+    await new Promise(resolve => setTimeout(resolve, 100));
+  }
+  return condition();
+}
+
+const see = text => until(text, () => scope()?.innerText.includes(text));
+const rows = n => until(`${n} records`, () => all('.record').length === n);
+const type = (name, value) => {
+  const control = scope().querySelector(`[name=${name}]`);
+  control.value = value;
+  control.dispatchEvent(new Event('input', {bubbles: true}));
+};
+
+async function click(label) {
+  const matches = node => (node.ariaLabel ?? node.textContent) === label && !node.disabled && node.checkVisibility();
+  (await until(label, () => [...scope().querySelectorAll('button, a')].findLast(matches))).click();
+}
+
+async function open(hash) {
+  const changed = new Promise(resolve => addEventListener('hashchange', resolve, {once: true}));
+  location.hash = hash;
+  await changed;
+}
+
+async function logIn(user, password) {
+  await see('Password');
+  type('user', user);
+  type('password', password);
+  await click('Log in');
+}
+
+const expand = async text => (await until(text, () => all('.record').find(row => row.innerText.includes(text)))).click();
+
+const steps = {
+  async login() {
+    await logIn('bob', 'wrong');
+    await see('Invalid user name or password.');
+  },
+  async topics() {
+    await logIn('bob', 'bob-password');
+    await see('orders');
+    if (/ns\.shop|jobs|Nodes/.test(document.body.innerText)) throw new Error('a tenant sees more than its own');
+  },
+  async records() {
+    await click('orders');
+    await rows(50);
+    await click('Load older');
+    await rows(64);
+    await see('Aborted records are hidden.');
+    await see('\\u202e');
+    scrollTo(0, 0);
+  },
+  async json() {
+    await expand('exact');
+    await see('{\n  "z": 12345678901234567890123,\n  "2": 1.10,\n  "1": [],\n  "a": {\n    "b": [\n      true,');
+    await see('4bf92f3577b34da6');
+    scrollTo(0, 0);
+  },
+  async hex() {
+    await click('Dark theme');
+    await open('#/records?name=orders&keyFormat=hex&key=0000002a');
+    await rows(1);
+    await click('21');
+    await see('00000000  00 00 00 00 07 fe 0a 64  65 73 6b 20 6c 61 6d 70  .......desk lamp');
+    let saved;
+    URL.createObjectURL = blob => { saved = blob; return 'about:blank'; };
+    HTMLAnchorElement.prototype.click = () => { delete HTMLAnchorElement.prototype.click; }; // so that no file is written
+    await click('Download');
+    await until('the download', () => saved?.size === 18);
+  },
+  async search() {
+    await click('Light theme');
+    await open(`#/records?name=orders&from=${new Date(Date.now() - 3 * 86400e3).toLocaleString('sv')}`);
+    await rows(50);
+    await open('#/records?name=orders');
+    type('partition', '1');
+    type('from', '-4');
+    type('uncommitted', 'true');
+    await click('Search');
+    await see('abort marker');
+    await rows(4);
+    await see('rolled back');
+  },
+  async produce() {
+    await open('#/records?name=orders&contains=héllo');
+    await see('No record matches.');
+    await click('Tail');
+    await see('Waiting for records');
+    await click('Produce');
+    type('key', 'zz');
+    type('keyFormat', 'hex');
+    type('value', '{"greeting": "héllo"}');
+    type('headers', 'source=console');
+    await click('Produce');
+    await see('pairs of hex digits');
+  },
+  async tail() {
+    type('keyFormat', 'text');
+    await click('Produce');
+    await see('The record is stored at');
+    await rows(1);
+  },
+  async settings() {
+    await click('Settings');
+    await see('259200000');
+    await click('Edit retention.ms');
+    type('value', '1h');
+    await click('Save');
+    await until('the new value', () => all('td b').some(b => b.textContent === '3600000 1 h'));
+  },
+  async group() {
+    await open('#/group?name=shipping');
+    await see('orders: 0–2');
+    await click('Reset offsets');
+    type('to', 'start');
+    await click('Preview');
+    await see('stop its consumers first');
+    await click('Cancel');
+  },
+  async reset() {
+    await open('#/group?name=billing');
+    await click('Reset offsets');
+    type('to', '13');
+    type('partition', '0');
+    await click('Preview');
+    await see('New offset');
+  },
+  async created() {
+    await click('Reset 1 partition');
+    await until('the new offset', () => !all('dialog').length && all('td').some(td => td.textContent === '13'));
+    await click('Transactions');
+    await see('checkout-1');
+    await open('#/topics');
+    await click('Create topic');
+    type('topic', 'returns');
+    await click('Create');
+    await see('No records yet.');
+  },
+  async queues() {
+    await click('Log out');
+    await logIn('admin', 'admin-password');
+    await see('The topic does not exist.');
+    await click('Queues');
+    await see('jobs');
+  },
+  async access() {
+    await click('Access');
+    await see('User:ANONYMOUS');
+    await see('No quotas yet.');
+  },
+};
+
+// run returns why a step failed, or an empty string.
+async function run(name) {
+  try {
+    await steps[name]();
+    return all('main img').length || document.title === 'owned' ? 'a record became markup' : '';
+  } catch (error) {
+    return error.stack;
+  }
+}
