@@ -34,6 +34,7 @@ func Covered() []Guarded {
 	list = append(list, coveredQueues()...)
 	list = append(list, coveredAMQP()...)
 	list = append(list, coveredQueueGroups()...)
+	list = append(list, coveredMetering()...)
 	for _, by := range []struct {
 		in, test string
 		bugs     []Bug

@@ -144,7 +144,7 @@ func (n *node) serve(h host.Host, sc *host.Scope) error {
 		return err
 	}
 	n.up, n.served = up, true
-	n.r.crowd.Serving(n.m, up)
+	workload.NoteServing(n.r.crowd, n.m, up)
 	n.checkCluster()
 	n.learnID()
 	switch {
@@ -185,7 +185,7 @@ func (n *node) end(takes, back time.Duration, fn func(*host.Scope, *real.Node) e
 	n.stopping = up
 	h.Go(nil, "supervisor.stop", func(sc *host.Scope) {
 		limit, cancel := sc.Child(h.Now().Add(takes))
-		err := n.r.crowd.WatchStop(h, sc, up, func() error { return fn(limit, up) })
+		err := workload.WatchStop(n.r.crowd, h, up, func() error { return fn(limit, up) })
 		cancel()
 		if sc.Err() != nil || n.up != up {
 			return

@@ -95,7 +95,7 @@ func (r *amqpRun) client(a *actor, sc *host.Scope, rng *rand.Rand) *queueclient.
 		a.c.history.Features.AMQP = r.world.queues.History()
 	}
 	k := r.clients[a.id]
-	k.Task = a.queueTask(sc, rng)
+	k.Task = queueTask(a, sc, rng)
 	return k
 }
 

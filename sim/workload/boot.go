@@ -78,7 +78,7 @@ func (r *run) serve(h host.Host, sc *host.Scope) error {
 		return err
 	}
 	r.node, r.ahead = n, false
-	r.Serving(r.m, n)
+	NoteServing(&r.Crowd, r.m, n)
 	if r.restarts > 0 {
 		r.history.Recoveries = append(r.history.Recoveries, int64(r.w.Now()))
 	}
@@ -108,7 +108,7 @@ func (r *run) planStop(h host.Host, sc *host.Scope, n *node.Node) {
 		}
 		r.stopping = true // what it could not put in time ends its log
 		limit, cancel := sc.Child(h.Now().Add(stopTakes))
-		err := r.WatchStop(h, sc, n, func() error { return n.Stop(limit) })
+		err := WatchStop(&r.Crowd, h, n, func() error { return n.Stop(limit) })
 		cancel()
 		if err != nil {
 			r.ends = append(r.ends, "stop: "+err.Error())

@@ -178,11 +178,11 @@ func (r *queueRun) client(a *actor, sc *host.Scope, rng *rand.Rand) *queueclient
 		r.c.history.Features.Queues = r.queues.History()
 	}
 	k := r.clients[a.id]
-	k.Task = a.queueTask(sc, rng)
+	k.Task = queueTask(a, sc, rng)
 	return k
 }
 
-func (a *actor) queueTask(sc *host.Scope, rng *rand.Rand) queueclient.Task {
+func queueTask(a *actor, sc *host.Scope, rng *rand.Rand) queueclient.Task {
 	return queueclient.Task{
 		Host: a.h, Scope: sc, Rand: rng, Patience: a.wire.timeout.Sub(0),
 		NextValue: a.nextValue, Body: textToken, ValueIn: parseToken,

@@ -26,7 +26,7 @@ const OpUseNamespace OpKind = "use-namespace"
 const WorkTenantsKept = "tenants read back"
 
 const (
-	firstTenantClient = 140
+	firstTenantClient = 160
 	// tenantPartitions is the limit of each tenant. Its client asks for twice as many.
 	tenantPartitions = 3
 )
@@ -71,7 +71,7 @@ func tenantLogin(name string) (user, password string) {
 	return "user-of-" + name, passwordText(stablePassword)
 }
 
-func (c *Crowd) accessRun() *accessRun {
+func accessRunOf(c *Crowd) *accessRun {
 	for _, f := range c.features {
 		if r, ok := f.run.(*accessRun); ok {
 			return r
@@ -81,8 +81,8 @@ func (c *Crowd) accessRun() *accessRun {
 }
 
 // createTenant tries once to create a tenant with its user, who is exempt from the default quotas.
-func (a *actor) createTenant(sc *host.Scope, name string) error {
-	r := a.c.accessRun()
+func createTenant(a *actor, sc *host.Scope, name string) error {
+	r := accessRunOf(a.c)
 	k := &accessClient{r, a, sc, stream(a.c.plan.Seed, "create tenant", int32(len(r.dialedConns))), coreClients}
 	c := k.dial(k.anyBroker(), plaintextPort)
 	if c == nil {
@@ -155,12 +155,12 @@ func (r *tenantRun) do(a *actor, sc *host.Scope, op *Op) {
 	if !r.c.settings.allowsTenants() {
 		return
 	}
-	k := &accessClient{r.c.accessRun(), a, sc, op.choices(), coreClients}
+	k := &accessClient{accessRunOf(r.c), a, sc, op.choices(), coreClients}
 	t, other := r.tenants[neighbours[a.id&1]], r.tenants[neighbours[1-a.id&1]]
 	if !k.awaitReady() {
 		return
 	}
-	t.created = t.created || a.createTenant(sc, t.name) == nil
+	t.created = t.created || createTenant(a, sc, t.name) == nil
 	if t.created {
 		(&tenantClient{k, r.history, t, other}).use()
 	}
@@ -175,7 +175,7 @@ func (r *tenantRun) readBack() error {
 		if !t.created {
 			continue
 		}
-		if err := r.c.accessRun().eventually("read as tenant "+name, func(k *accessClient) error {
+		if err := accessRunOf(r.c).eventually("read as tenant "+name, func(k *accessClient) error {
 			return errors.Join(r.takeCensus(k, t), (&tenantClient{k, r.history, t, t}).readLast())
 		}); err != nil {
 			return err

@@ -83,8 +83,8 @@ type servingNode struct {
 	incarnation int
 }
 
-// Serving tells the clients that a node has started on a machine.
-func (c *Crowd) Serving(m *sim.Machine, n *node.Node) {
+// NoteServing tells the clients that a node has started on a machine.
+func NoteServing(c *Crowd, m *sim.Machine, n *node.Node) {
 	if c.usage != nil && n.Broker() != nil {
 		c.usage.nodes = append(c.usage.nodes, servingNode{n, m, m.Incarnation()})
 	}
@@ -109,16 +109,14 @@ func (r *usageRun) epochOn(machine string) check.BrokerEpoch {
 }
 
 // WatchStop calls stop, which ends n. A stop that succeeds without running into the meter's timeout must lose no usage.
-func (c *Crowd) WatchStop(h host.Host, sc *host.Scope, n *node.Node, stop func() error) error {
+func WatchStop(c *Crowd, h host.Host, n *node.Node, stop func() error) error {
 	began := h.Now()
 	err := stop()
 	r := c.usage
 	if r == nil || r.settled || err != nil || n.Broker() == nil || h.Now().Sub(began) >= usageStopTimeout {
 		return err
 	}
-	ended, cancel := sc.Child(0)
-	cancel()
-	if !errors.Is(n.Broker().Failed(ended), host.ErrCancelled) { // it was fenced first
+	if n.Broker().HealthFacts().Failed { // it was fenced first
 		return nil
 	}
 	epoch := epochOf(n)

@@ -85,7 +85,7 @@ func (r *usageRun) do(a *actor, sc *host.Scope, op *Op) {
 		return
 	}
 	if !t.created {
-		if a.createTenant(sc, name) != nil {
+		if createTenant(a, sc, name) != nil {
 			return
 		}
 		t.created = true
