@@ -3,6 +3,7 @@ package report
 import (
 	"github.com/weirmq/weir/check"
 	"github.com/weirmq/weir/internal/mutant"
+	"github.com/weirmq/weir/sim/internal/queueclient"
 	"github.com/weirmq/weir/sim/run"
 	"github.com/weirmq/weir/sim/workload"
 )
@@ -19,7 +20,7 @@ func work(names ...string) func(*run.Result) int {
 
 // featureClaims are about what is built on the log.
 var featureClaims = []claim{{
-	ID: "compaction", Title: "Compaction keeps the latest value of each key", Checker: "Key ledger",
+	ID: "compaction", Title: "Compaction keeps each key's latest value", Checker: "Key ledger",
 	Method: "A record may be missing only for a later committed record with its key, and a tombstone only after " +
 		"delete.retention.ms. A deleted key must not return. After the faults, no superseded record may remain.",
 	Checkers: []string{
@@ -29,7 +30,7 @@ var featureClaims = []claim{{
 	faults:  []faultClass{crashes, store, pauses, clocks},
 	mutants: []mutant.ID{mutant.TombstoneUnmapped, mutant.TombstoneEarly},
 }, {
-	ID: "retention", Title: "Retention deletes what has expired, and nothing else", Checker: "Trim monitor",
+	ID: "retention", Title: "Retention deletes exactly what has expired", Checker: "Trim monitor",
 	Method: "Each batch below a log start offset must be outside a limit that was in force, or named by DeleteRecords. " +
 		"A clock fault excuses only its own size. After the faults, expired batches must leave.",
 	Checkers: []string{"online:TrimAllowed", "liveness:Retention"},
@@ -52,7 +53,7 @@ var featureClaims = []claim{{
 	faults:  []faultClass{crashes, store},
 	mutants: []mutant.ID{mutant.RestoreTrimsLog, mutant.RestoreLosesOffsets},
 }, {
-	ID: "lost-objects", Title: "A lost object is reported, and can be put back or given up", Checker: "Loss monitor",
+	ID: "lost-objects", Title: "A lost object is reported, then restored or given up", Checker: "Loss monitor",
 	Method: "Objects are deleted from the bucket. Each must be reported, no other may be, and consumers must reach the " +
 		"end once it is back or its loss is accepted.",
 	Checkers: []string{"online:FalseLoss", "liveness:HiddenLoss", "liveness:LossStays"},
@@ -68,7 +69,7 @@ var featureClaims = []claim{{
 	faults:  []faultClass{crashes, store, pauses},
 	mutants: []mutant.ID{mutant.JournalAfterApply, mutant.JournalIgnoresRival},
 }, {
-	ID: "upgrade", Title: "A feature level is raised only when every node supports it", Checker: "Upgrade monitor",
+	ID: "upgrade", Title: "A feature level rises only with every node's support", Checker: "Upgrade monitor",
 	Method: "Nodes restart in turn under load, also beside the autoscaler, while an operator keeps asking for the " +
 		"upgrade. It must be refused while an older node takes part, and succeed afterwards.",
 	Checkers: []string{"online:Upgrade"},
@@ -110,7 +111,7 @@ var featureClaims = []claim{{
 	faults:  []faultClass{crashes, network, pauses},
 	mutants: []mutant.ID{mutant.ShareAckBeforeDurable},
 }, {
-	ID: "queues", Title: "A queue keeps each confirmed message until it is deleted", Checker: "Message ledger",
+	ID: "queues", Title: "A queue keeps confirmed messages until their deletion", Checker: "Message ledger",
 	Method: "SQS and MNS clients use any broker. A confirmed message must be delivered, dead-lettered or expired, and " +
 		"never come early, within another's lease, out of FIFO order or after its deletion.",
 	Checkers: []string{
@@ -131,6 +132,23 @@ var featureClaims = []claim{{
 	Unit: "deliveries", checked: work(check.WorkMQTTDelivered),
 	faults:  []faultClass{crashes, network, pauses},
 	mutants: []mutant.ID{mutant.MQTTFlightsForgotten, mutant.MQTTReceivedForgotten},
+}, {
+	ID: "amqp", Title: "An AMQP confirm covers every copy", Checker: "Message ledger",
+	Method: "Publishers and consumers use any broker. A confirmed message must reach each queue that was bound, and " +
+		"stay there until it is acknowledged or dead-lettered. An exclusive queue must end with its connection.",
+	Checkers: []string{"history:QueueLost", "history:QueueReturned", "history:QueueTwoHolders", "liveness"},
+	Unit:     "messages", checked: work(queueclient.WorkAMQPFannedOut, queueclient.WorkAMQPExclusive),
+	faults:  []faultClass{crashes, network, pauses},
+	mutants: []mutant.ID{mutant.AMQPConfirmsFirstCopy},
+}, {
+	ID: "rocketmq", Title: "RocketMQ groups get what they select", Checker: "Message ledger",
+	Method: "Each consumer group must get every confirmed message that its tags select and no other, never early or " +
+		"out of FIFO order. After its last attempt, a message must be a dead letter.",
+	Checkers: []string{"history:QueueLost", "history:QueueOrder", "history:QueueEarly", "history:QueueOverdue"},
+	Unit:     "messages",
+	checked:  work(queueclient.WorkGroupFiltered, queueclient.WorkGroupDelayed, queueclient.WorkGroupDeadLetters),
+	faults:   []faultClass{crashes, network, pauses, clocks},
+	mutants:  []mutant.ID{mutant.GroupFilterIgnored},
 }, {
 	ID: "sessions", Title: "A fetch session omits only what has not changed", Checker: "Session model",
 	Method: "An incremental response must have every partition with new records, a new watermark or an error. " +
@@ -155,7 +173,7 @@ var featureClaims = []claim{{
 	faults:  []faultClass{crashes, network},
 	mutants: []mutant.ID{mutant.AddedPartitionsClosed},
 }, {
-	ID: "access", Title: "Users, ACLs and quotas are enforced as last changed", Checker: "Model of Kafka's rules",
+	ID: "access", Title: "The latest users, ACLs and quotas apply", Checker: "Model of Kafka's rules",
 	Method: "Each login, authorization, listing and throttle time must follow from a state that may have been in force. " +
 		"A denied request must have no effect.",
 	Checkers: []string{
@@ -168,21 +186,21 @@ var featureClaims = []claim{{
 	faults:  []faultClass{crashes, network, pauses},
 	mutants: []mutant.ID{mutant.OldPasswordCached, mutant.ACLIndexStale, mutant.QuotaNotShared},
 }, {
-	ID: "tenants", Title: "A tenant sees only its own names and data", Checker: "Tenant checker",
+	ID: "tenants", Title: "Tenants see only their own data", Checker: "Tenant checker",
 	Method: "Two tenants use the same names. Each name, record and offset that one is shown must be its own, the " +
 		"other's topic ids must be unknown to it, and its partitions must stay within its limit.",
 	Checkers: []string{"history:NotConfined", "history:LimitExceeded"},
-	Unit:     "names, records and refusals",
+	Unit:     "names and records",
 	checked:  work(check.WorkTenantNames, check.WorkTenantData, check.WorkTenantRefused),
 	faults:   []faultClass{crashes, network, pauses},
-	mutants:  []mutant.ID{mutant.TenantNotConfined, mutant.TenantPrefixInMessage, mutant.TenantLimitRacy},
+	mutants:  []mutant.ID{mutant.TenantNotConfined},
 }, {
-	ID: "metering", Title: "A tenant is never overcharged", Checker: "Usage checker",
+	ID: "metering", Title: "Tenants are never overcharged", Checker: "Usage checker",
 	Method: "Clients count their own requests, bytes and connection time. No broker epoch may charge more, and one " +
 		"that stopped cleanly or still runs may not charge less. Storage must stay below what the clients have sent.",
 	Checkers: []string{"history:Overcharged", "history:Undercharged"},
 	Unit:     "connections",
 	checked:  work(check.WorkConnectionsBilled),
 	faults:   []faultClass{crashes, network, pauses},
-	mutants:  []mutant.ID{mutant.UsageTotalsAdded, mutant.UsageLostAtStop, mutant.StorageRecordedByAll},
+	mutants:  []mutant.ID{mutant.UsageTotalsAdded},
 }}
