@@ -102,15 +102,17 @@ func (s *server) addr(protocol string) string {
 	return regexp.MustCompile(`weir listening: ` + protocol + ` (\S+)`).FindStringSubmatch(s.Output.Current())[1]
 }
 
-// weir runs a command as a user, with the password as its input.
+// weir runs a command as a user, with the password as its input, and returns its standard output.
 func (s *server) weir(user, args string) string {
 	s.t.Helper()
 	cmd := exec.CommandContext(s.t.Context(), program, append(strings.Fields(args),
 		"--broker", s.kafka, "--user", user, "--password-file", s.passwordFile(), "--sasl-mechanism", "PLAIN")...)
 	cmd.Stdin = strings.NewReader(password)
-	out, err := cmd.CombinedOutput()
+	var stderr strings.Builder
+	cmd.Stderr = &stderr
+	out, err := cmd.Output()
 	if err != nil {
-		s.t.Fatalf("weir %s: %v\n%s", args, err, out)
+		s.t.Fatalf("weir %s: %v\n%s", args, err, &stderr)
 	}
 	return string(out)
 }

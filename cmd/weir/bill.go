@@ -6,19 +6,25 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirmq/weir/internal/elastic/cost/costfile"
 	"github.com/weirmq/weir/internal/usage"
 )
 
-// billPatience is how long the brokers may send nothing. A whole bill may take longer.
-const billPatience = 30 * time.Second
+const (
+	// billPatience is how long the brokers may send nothing. A whole bill may take longer.
+	billPatience   = 30 * time.Second
+	billRetry      = 100 * time.Millisecond
+	billFetchBytes = 8 << 20
+)
 
 type billFlags struct {
 	conn                         clientOptions
@@ -136,94 +142,114 @@ func formatHour(h usage.Hour) string { return h.Time().Format(time.RFC3339) }
 
 // readUsage adds up the tally's partitions of the usage topic.
 func readUsage(ctx context.Context, conn *clientOptions, tally *usage.Tally) ([]usage.Row, error) {
-	client, err := dial(ctx, conn, kgo.FetchMaxWait(100*time.Millisecond), kgo.KeepRetryableFetchErrors())
+	client, err := dial(ctx, conn)
 	if err != nil {
 		return nil, err
 	}
 	defer client.Close()
-	unread, err := usageToRead(ctx, client, tally.Partitions())
-	if err == nil && len(unread) > 0 {
-		client.AddConsumePartitions(map[string]map[int32]kgo.Offset{usage.Topic: unread})
-		err = consumeUsage(ctx, client, unread, tally)
-	}
-	_, denied := errors.AsType[*kadm.AuthError](err)
-	if denied || errors.Is(err, kerr.TopicAuthorizationFailed) || errors.Is(err, kerr.ClusterAuthorizationFailed) {
-		return nil, fmt.Errorf("only operators may read usage; log in as a super user, or as a user without a tenant who "+
-			"has Read on the topic %s and ClusterAction on the cluster (--user)", usage.Topic)
-	}
-	if err != nil {
-		return nil, fmt.Errorf("read the topic %s: %w", usage.Topic, err)
+	for _, partition := range tally.Partitions() {
+		err := (&usageReader{client: client, tally: tally, partition: partition}).readAll(ctx)
+		_, denied := errors.AsType[*kadm.AuthError](err)
+		if denied || errors.Is(err, kerr.TopicAuthorizationFailed) || errors.Is(err, kerr.ClusterAuthorizationFailed) {
+			return nil, fmt.Errorf("only operators may read usage; log in as a super user, or as a user without a tenant "+
+				"who has Read on the topic %s and ClusterAction on the cluster (--user)", usage.Topic)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("read partition %d of the topic %s: %w", partition, usage.Topic, err)
+		}
 	}
 	return tally.Rows()
 }
 
-// usageToRead returns those of the partitions that have records.
-func usageToRead(ctx context.Context, client *kgo.Client, partitions []int32) (map[int32]kgo.Offset, error) {
-	ctx, cancel := context.WithTimeout(ctx, billPatience)
-	defer cancel()
-	admin := kadm.NewClient(client)
-	listing, err := admin.Metadata(ctx, usage.Topic)
-	topic := listing.Topics[usage.Topic]
-	switch err := cmp.Or(err, topic.Err); {
-	case err != nil && !errors.Is(err, kerr.UnknownTopicOrPartition):
-		return nil, err
-	case !topic.IsInternal: // nothing has been metered, unless the user sees only a tenant's topics
-		if _, err := fetchTenants(ctx, client, ""); err != nil || topic.Err != nil {
-			return nil, err
-		}
-		return nil, errors.New("it is an ordinary topic, so nothing is metered; copy its records elsewhere and delete it")
-	}
-	starts, errStarts := admin.ListStartOffsets(ctx, usage.Topic)
-	ends, errEnds := admin.ListEndOffsets(ctx, usage.Topic)
-	unread := map[int32]kgo.Offset{}
-	for _, p := range partitions {
-		start, hasStart := starts.Lookup(usage.Topic, p)
-		end, hasEnd := ends.Lookup(usage.Topic, p)
-		if !hasStart || !hasEnd || start.Err != nil || end.Err != nil {
-			return nil, fmt.Errorf("partition %d: %w", p, cmp.Or(start.Err, end.Err, errStarts, errEnds, errNoOffsets))
-		}
-		if start.Offset < end.Offset {
-			unread[p] = kgo.NewOffset().AtStart()
-		}
-	}
-	return unread, nil
+// usageReader sends its own fetches, because a consumer shows only records, and cannot tell when it has passed the gap
+// with which a restore ends a partition.
+type usageReader struct {
+	client    *kgo.Client
+	tally     *usage.Tally
+	partition int32
+	next      int64
 }
 
-var errNoOffsets = errors.New("no broker has reported its offsets")
+var errUsageTopicOrdinary = errors.New(
+	"it is an ordinary topic, so nothing is metered; copy its records elsewhere and delete it")
 
-// consumeUsage reads each partition up to its current high watermark. An end that was fixed beforehand would not do:
-// compaction may replace a record below it with one above it.
-func consumeUsage(ctx context.Context, client *kgo.Client, unread map[int32]kgo.Offset, tally *usage.Tally) error {
-	var retrying error
-	for deadline := time.Now().Add(billPatience); len(unread) > 0; {
-		poll, cancel := context.WithDeadline(ctx, deadline)
-		fetches := client.PollFetches(poll)
+// readAll reads up to the latest high watermark. An end that was fixed beforehand would not do: compaction may replace
+// a record below it with one above it.
+func (r *usageReader) readAll(ctx context.Context) error {
+	for deadline := time.Now().Add(billPatience); ; {
+		before := r.next
+		attempt, cancel := context.WithDeadline(ctx, deadline)
+		done, err := r.read(attempt)
 		cancel()
-		for _, failed := range fetches.Errors() {
-			if errors.Is(failed.Err, context.DeadlineExceeded) {
-				return errors.Join(fmt.Errorf("no records for %v; check weir cluster health", billPatience), retrying)
-			}
-			if !kerr.IsRetriable(failed.Err) {
-				return failed.Err
-			}
-			retrying = failed.Err
-		}
-		var err error
-		fetches.EachPartition(func(p kgo.FetchTopicPartition) {
-			for _, r := range p.Records {
-				err = cmp.Or(err, tally.Add(usage.Record{Key: r.Key, Value: r.Value}))
-			}
-			if n := len(p.Records); n > 0 {
-				deadline = time.Now().Add(billPatience)
-				if p.Records[n-1].Offset+1 >= p.HighWatermark {
-					delete(unread, p.Partition)
-					client.RemoveConsumePartitions(map[string][]int32{usage.Topic: {p.Partition}})
-				}
-			}
-		})
-		if err != nil {
+		_, disconnected := errors.AsType[*net.OpError](err)
+		transient := disconnected || kerr.IsRetriable(err) || errors.Is(err, io.EOF) ||
+			errors.Is(err, context.DeadlineExceeded)
+		switch {
+		case done || err != nil && !transient:
 			return err
+		case r.next > before:
+			deadline = time.Now().Add(billPatience)
+		case time.Until(deadline) < 2*billRetry:
+			return errors.Join(fmt.Errorf("no progress for %v; check weir cluster health", billPatience), err)
+		default:
+			time.Sleep(billRetry)
 		}
 	}
-	return nil
+}
+
+// read adds the records of one fetch, and reports whether they were the last.
+func (r *usageReader) read(ctx context.Context) (done bool, _ error) {
+	listing, err := kadm.NewClient(r.client).Metadata(ctx, usage.Topic)
+	topic := listing.Topics[usage.Topic]
+	switch err := cmp.Or(err, topic.Err); {
+	case errors.Is(err, kerr.UnknownTopicOrPartition): // nothing has been metered, unless the user is a tenant's
+		_, err := fetchTenants(ctx, r.client, "")
+		return true, err
+	case err != nil:
+		return false, err
+	case !topic.IsInternal:
+		_, err := fetchTenants(ctx, r.client, "")
+		return true, cmp.Or(err, errUsageTopicOrdinary)
+	}
+	got, err := r.fetch(ctx, &topic)
+	if err != nil {
+		return false, err
+	}
+	if got.ErrorCode == kerr.OffsetOutOfRange.Code && got.LogStartOffset > r.next {
+		r.next = got.LogStartOffset
+		return false, nil
+	}
+	decoded, next := kgo.ProcessFetchPartition(
+		kgo.ProcessFetchPartitionOpts{Offset: r.next}, got, kgo.DefaultDecompressor(), nil)
+	if decoded.Err != nil {
+		return false, decoded.Err
+	}
+	for _, record := range decoded.Records {
+		if err := r.tally.Add(usage.Record{Key: record.Key, Value: record.Value}); err != nil {
+			return true, err
+		}
+	}
+	r.next = next
+	return next >= got.HighWatermark, nil
+}
+
+func (r *usageReader) fetch(ctx context.Context, topic *kadm.TopicDetail) (*kmsg.FetchResponseTopicPartition, error) {
+	at, known := topic.Partitions[r.partition]
+	if !known || at.Leader < 0 {
+		return nil, kerr.LeaderNotAvailable
+	}
+	req, p := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
+	p.Partition, p.FetchOffset, p.PartitionMaxBytes = r.partition, r.next, billFetchBytes
+	req.Topics = []kmsg.FetchRequestTopic{
+		{Topic: usage.Topic, TopicID: topic.ID, Partitions: []kmsg.FetchRequestTopicPartition{p}},
+	}
+	req.MinBytes, req.MaxWaitMillis = 1, int32(billRetry.Milliseconds())
+	resp, err := req.RequestWith(ctx, r.client.Broker(int(at.Leader)))
+	if err != nil {
+		return nil, err
+	}
+	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 { // a throttled response is empty
+		return nil, cmp.Or(kerr.ErrorForCode(resp.ErrorCode), error(kerr.ThrottlingQuotaExceeded))
+	}
+	return &resp.Topics[0].Partitions[0], nil
 }

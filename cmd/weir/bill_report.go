@@ -7,6 +7,7 @@ import (
 	"io"
 	"math/big"
 	"regexp"
+	"slices"
 	"time"
 
 	"github.com/weirmq/weir/internal/elastic/cost"
@@ -83,28 +84,29 @@ func (r *billReport) addWarnings(now time.Time, tenant string) {
 }
 
 func (r *billReport) writeTable(w io.Writer, withTimes bool) error {
-	rows := [][]string{{"TENANT", "REQUESTS", "IN", "OUT", "CONNECTED", "STORED", r.Currency}}
-	add := func(name string, u billUsage) {
+	rows := [][]string{{"TENANT", "FROM", "REQUESTS", "IN", "OUT", "CONNECTED", "STORED", r.Currency}}
+	add := func(name, from string, u billUsage) {
 		seconds, _ := u.ConnectionSeconds.Float64() // newBillUsage wrote it
 		stored, _ := u.StoredByteSeconds.Float64()
 		connected := formatAmount(seconds/3600) + " h"
 		if seconds < 3600 {
 			connected = formatAmount(seconds) + " s"
 		}
-		rows = append(rows, []string{name, fmt.Sprint(u.Requests), formatGiB(float64(u.BytesIn) / cost.GiB),
+		rows = append(rows, []string{name, from, fmt.Sprint(u.Requests), formatGiB(float64(u.BytesIn) / cost.GiB),
 			formatGiB(float64(u.BytesOut) / cost.GiB), connected, formatGiB(stored/3600/cost.GiB) + "-h", u.Amount})
 	}
 	const hour = "2006-01-02 15:04"
 	for _, line := range r.Lines {
-		name := printable(line.Tenant)
-		if withTimes {
-			name += "  " + line.From.Format(hour)
-		}
-		add(name, line.billUsage)
+		add(printable(line.Tenant), line.From.Format(hour), line.billUsage)
 	}
-	add("(total)", r.Total)
+	add("(total)", "", r.Total)
+	if !withTimes {
+		for i, row := range rows {
+			rows[i] = slices.Delete(row, 1, 2)
+		}
+	}
 	_, err := fmt.Fprintf(w, "From %s up to %s UTC. Prices: %s\n\n%s", r.From.Format(hour), r.To.Format(hour), r.Prices,
-		formatCostTable(rows, 6))
+		formatCostTable(rows, len(rows[0])-1))
 	return err
 }
 

@@ -67,6 +67,8 @@ func TestTheBillOfTheManual(t *testing.T) {
 	manual, err := os.ReadFile("../../docs/operate/billing.md")
 	require.NoError(t, err)
 	require.Contains(t, string(manual), table.String())
+	require.NoError(t, newBillReport(tariff, from, to, rows, "").writeTable(&table, true))
+	require.Contains(t, table.String(), "\nshop     2026-03-01 00:00  10000000  ")
 
 	require.NoError(t, newBillReport(tariff, from, to, rows, "shop").writeCSV(&sheet))
 	require.Equal(t, "tenant,from,to,requests,bytes_in,bytes_out,connection_seconds,stored_byte_seconds,amount,currency\n"+
