@@ -74,12 +74,14 @@ func (c Client) hide(err error) error {
 	return err
 }
 
-// exchangeResource keeps the tenant's prefix in front, so that one prefixed ACL covers all that a tenant has.
+// exchangeResource keeps the tenant's prefix in front, so that one prefixed ACL covers all that a tenant has. The
+// resource is the same for every client, so an ACL on the prefix "exchange:" covers no tenant's exchange.
 func (c Client) exchangeResource(stored string) string {
-	if stored != "" && !c.namespace().Owns(stored) {
-		return "exchange:" + stored
+	if stored == "" {
+		return c.stored("exchange:")
 	}
-	return c.stored("exchange:" + c.namespace().Strip(stored))
+	owner := tenant.Of(stored)
+	return owner.Add("exchange:" + owner.Strip(stored))
 }
 
 // beginWrite waits for the client's quota, unless its tenant has no room.
