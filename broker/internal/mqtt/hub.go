@@ -29,6 +29,7 @@ type hub struct {
 	cancel    func()
 	ends      endQuery
 	retained  retainedStore
+	usedAt    host.Time // by a connection; guarded by Server.mu
 
 	mu       host.Mutex // guards the fields below
 	tree     mqttproto.Tree[*subscription]

@@ -38,6 +38,9 @@ const (
 	evictWait = 3 * time.Second
 	// evictTimeout is how long a broker tries to close a connection that has lost its session.
 	evictTimeout = 5 * time.Minute
+	// hubIdleMax is how long a namespace without connections keeps its retained messages in memory. It is far above the
+	// time in which a connection that has opened the hub registers.
+	hubIdleMax = 5 * time.Minute
 	// backlogReadsMax bounds the reads of subscribers that are behind, and so their memory.
 	backlogReadsMax = 16
 )
@@ -140,13 +143,16 @@ func retryDelays() backoff.Exponential {
 func (s *Server) tick(sc *host.Scope) {
 	var conns []*conn
 	for s.h.Sleep(sc, tickInterval) == nil {
+		now := s.h.Now()
 		s.mu.Lock()
+		for _, c := range s.conns {
+			c.hub.usedAt = now
+		}
 		for _, n := range slices.Sorted(maps.Keys(s.hubs)) {
-			s.dropStaleHub(n)
+			s.dropStaleHub(n, now.Add(-hubIdleMax))
 		}
 		conns = append(conns[:0], s.conns...)
 		s.mu.Unlock()
-		now := s.h.Now()
 		for _, c := range conns {
 			c.tick(now)
 		}
@@ -154,9 +160,10 @@ func (s *Server) tick(sc *host.Scope) {
 	}
 }
 
-// dropStaleHub ends the hub of a namespace if one of its topics was deleted or has grown. s.mu is held.
-func (s *Server) dropStaleHub(n tenant.Namespace) {
-	if h := s.hubs[n]; h != nil && h.layout != s.logs.current(n) {
+// dropStaleHub ends the hub of a namespace if it was last used before a time, or one of its topics was deleted or has
+// grown. s.mu is held.
+func (s *Server) dropStaleHub(n tenant.Namespace, usedBefore host.Time) {
+	if h := s.hubs[n]; h != nil && (h.layout != s.logs.current(n) || h.usedAt < usedBefore) {
 		h.cancel()
 		delete(s.hubs, n)
 	}
@@ -169,7 +176,7 @@ func (s *Server) openHub(sc *host.Scope, n tenant.Namespace) (*hub, error) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.dropStaleHub(n)
+	s.dropStaleHub(n, 0)
 	if s.hubs[n] == nil {
 		l := s.logs.current(n)
 		if l == (layout{}) {
@@ -181,6 +188,7 @@ func (s *Server) openHub(sc *host.Scope, n tenant.Namespace) (*hub, error) {
 				"only the newest message of each MQTT topic; set cleanup.policy=delete")
 		}
 	}
+	s.hubs[n].usedAt = s.h.Now()
 	return s.hubs[n], nil
 }
 

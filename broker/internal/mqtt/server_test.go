@@ -102,6 +102,24 @@ func TestAStalledSubscriberHoldsLittleMemory(t *testing.T) {
 	})
 }
 
+func TestRetainedMessagesLeaveMemoryWithTheLastConnection(t *testing.T) {
+	r := newRig(t, func(c *node.Config) { c.Memory = 256 << 20 }) // a smaller node has no pool
+	r.do(func(u *user) {
+		used, payload := &r.node.Broker().Counters().ClientMemoryBytes, strings.Repeat("x", 500_000)
+		pub := u.connect(hello{})
+		pub.store(retain, "large", payload)
+		pub.store(retain, "small", "kept")
+		u.sleep(6 * time.Minute)
+		assert.Greater(t, used.Load(), int64(len(payload)))
+		pub.disconnect()
+		u.sleep(6 * time.Minute)
+		assert.Less(t, used.Load(), int64(len(payload)))
+		sub := u.connect(hello{})
+		sub.subscribe("small", 1)
+		sub.expect("small=kept q1 #1 retained")
+	})
+}
+
 func TestRetainedMessagesSurviveAndResume(t *testing.T) {
 	r := newRig(t, nil)
 	narrow := hello{id: reader.id, expiry: 3600, window: 1}
