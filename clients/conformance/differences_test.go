@@ -110,8 +110,8 @@ func explain(line string, more ...difference) (pattern string, known bool) {
 }
 
 // reportUnmatched keeps the tables from listing differences that no longer exist.
-func reportUnmatched(t *testing.T, matched map[string]bool) {
-	for _, d := range tolerated() {
+func reportUnmatched(t *testing.T, table []difference, matched map[string]bool) {
+	for _, d := range table {
 		for _, pattern := range d.patterns {
 			if !matched[pattern] {
 				t.Errorf("%s: no response differs as in `%s`; remove the pattern", d.area, pattern)

@@ -72,7 +72,7 @@ func TestDifferential(t *testing.T) {
 		kafkaProcess: kafkaServer.Process, matched: map[string]bool{},
 	}
 	if p.runScenarios(t, nil) {
-		reportUnmatched(t, p.matched)
+		reportUnmatched(t, tolerated(), p.matched)
 	}
 }
 

@@ -34,7 +34,26 @@ var clusterAPIs = []kmsg.Key{
 }
 
 // ofTenants has what differs for a tenant, as docs/operate/tenants.md lists it.
-var ofTenants = []difference{}
+var ofTenants = []difference{
+	{"Cluster administration", []string{
+		`^\w+Configs .* .Resources\[(BROKER|BROKER_LOGGER|CLIENT_METRICS|UNKNOWN) \w*\].ErrorCode: kafka \d+, weir 31$`,
+		`^DescribeConfigs .*\(after defaults: .* .Resources\[TOPIC [^]]*\].Configs\[max.message.bytes\]`,
+		`^(DescribeCluster|Metadata) .*\) .(Cluster)?AuthorizedOperations: kafka \d+, weir 0$`,
+		`^FindCoordinator .*\(unknown type\) .*ErrorCode: kafka 42, weir 31$`,
+	}},
+	{"Internal topics", []string{
+		`^Metadata .* .Topics\[__\w+\]: kafka present, weir absent$`,
+		`^(DescribeConfigs|Produce) .*__consumer_offsets\].*ErrorCode: kafka \d+, weir 3$`,
+		`^CreateTopics .* .Topics\[__cluster_metadata\].ErrorCode: kafka 42, weir (0|36)$`,
+		`^StreamsGroupHeartbeat .*\(internal source\) .ErrorCode: kafka 130, weir 42$`, // as for any changed topology
+	}},
+	{"Empty IDs", []string{
+		`\((empty group|empty key|unnamed group)\) .*ErrorCode: kafka \d+, weir 30$`,
+		`^\w+GroupDescribe .* .Groups\[\].ErrorCode: kafka 24, weir 30$`,
+		`empty transactional id\) .*ErrorCode: kafka 42, weir 53$`,
+		`^DescribeTransactions .* .TransactionStates\[ -?\d+\].ErrorCode: kafka 42, weir 53$`,
+	}},
+}
 
 // startWithTenants starts a server with two tenants.
 func startWithTenants(t *testing.T) (*launch.Server, string) {
@@ -78,7 +97,12 @@ func TestDifferentialAsTenant(t *testing.T) {
 		weir: connectAs(t, weirServer, weirAddr, "/weir", tenantNames[0]), expected: ofTenants,
 	}
 	p.weir.neighbour = connectAs(t, weirServer, weirAddr, "/weir", tenantNames[1])
-	p.runScenarios(t, clusterAPIs)
+	addPartitions := p.weir.versions[kmsg.AddPartitionsToTxn.Int16()]
+	addPartitions.MaxVersion = 3 // later versions are for brokers
+	p.weir.versions[addPartitions.ApiKey] = addPartitions
+	if p.runScenarios(t, clusterAPIs) {
+		reportUnmatched(t, ofTenants, p.matched)
+	}
 }
 
 // TestStreamsAsTenant runs one application in each group protocol, with the same id and topics, in two tenants.

@@ -6,10 +6,7 @@ import (
 	"context"
 	"flag"
 	"fmt"
-	"os"
 	"slices"
-	"strconv"
-	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -56,7 +53,7 @@ func measureTransactions(b *testing.B, server *launch.Server, addr string) {
 			kgo.ProducerBatchCompression(kgo.NoCompression())))
 	}
 	commitFor(b, producers, *warmUp)
-	began, cpu := time.Now(), cpuTime(b, server.PID())
+	began, cpu := time.Now(), cpuTime(b, server)
 	latencies := commitFor(b, producers, *window)
 	elapsed, n := time.Since(began), len(latencies)
 	if b.Failed() {
@@ -64,7 +61,7 @@ func measureTransactions(b *testing.B, server *launch.Server, addr string) {
 	}
 	b.ReportMetric(0, "ns/op")
 	b.ReportMetric(float64(n)/elapsed.Seconds(), "txn/s")
-	b.ReportMetric(float64((cpuTime(b, server.PID())-cpu).Microseconds())/float64(n), "server-cpu-µs/txn")
+	b.ReportMetric(float64((cpuTime(b, server)-cpu).Microseconds())/float64(n), "server-cpu-µs/txn")
 	b.ReportMetric(latencies[n/2].Seconds()*1000, "p50-ms")
 	b.ReportMetric(latencies[n*99/100].Seconds()*1000, "p99-ms")
 }
@@ -102,15 +99,8 @@ func commitOne(ctx context.Context, producer *kgo.Client, n int32) error {
 	return producer.EndTransaction(ctx, kgo.TryCommit)
 }
 
-// cpuTime returns the user and system time of a process. Linux counts both in hundredths of a second.
-func cpuTime(b *testing.B, pid int) (total time.Duration) {
-	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
+func cpuTime(b *testing.B, server *launch.Server) time.Duration {
+	used, err := server.CPUTime()
 	check(b, err)
-	_, afterName, _ := strings.Cut(string(stat), ") ")
-	for _, field := range strings.Fields(afterName)[11:13] {
-		ticks, err := strconv.Atoi(field)
-		check(b, err)
-		total += time.Duration(ticks) * 10 * time.Millisecond
-	}
-	return total
+	return used
 }

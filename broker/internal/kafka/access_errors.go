@@ -91,6 +91,8 @@ func appendError(results, asked reflect.Value, code Code) {
 		switch name := result.Type().Field(i).Name; {
 		case slices.Contains(unknownFields, name):
 			result.Field(i).SetInt(-1)
+		case name == "Metadata": // of a committed offset, which Kafka leaves empty instead of null
+			assign(result.Field(i), reflect.ValueOf(""))
 		case !slices.Contains(identifyingFields, name):
 		case asked.Kind() == reflect.Struct:
 			assign(result.Field(i), asked.FieldByName(name))

@@ -40,7 +40,8 @@ func (a *alteration) alterTenant(s *Server, sc *host.Scope, validateOnly bool) e
 // authenticates reports whether a listener can tell users apart.
 func authenticates(l *frontend.Listeners) bool {
 	secure := func(s frontend.Security) bool { return s.RequiresLogin() || s.TLS != nil }
-	return secure(l.Security) || slices.ContainsFunc(l.More, func(l frontend.Listener) bool { return secure(l.Security) })
+	others := slices.Concat(l.More, l.SQS, l.MNS, l.MQTT, l.AMQP, l.RocketMQ)
+	return secure(l.Security) || slices.ContainsFunc(others, func(l frontend.Listener) bool { return secure(l.Security) })
 }
 
 // expandTenants replaces a tenant without a name with all tenants.
