@@ -87,32 +87,69 @@ func BenchmarkNoisyNeighbour(b *testing.B) {
 	b.ReportMetric(float64(admitted.Load())/(1<<20)/b.Elapsed().Seconds(), "neighbour-MiB/s")
 }
 
+// loadRecords are written and read in one round of BenchmarkTenantThroughput.
+const loadRecords = 20_000
+
+// load is one server of BenchmarkTenantThroughput with its clients.
+type load struct {
+	*server
+	producer, consumer *kgo.Client
+	took               time.Duration
+}
+
+// newLoad has requests of 16 KiB, so that the cost of a request counts.
+func newLoad(s *server, user string) *load {
+	const requestBytes = 16 << 10
+	return &load{
+		server: s, producer: s.producer(user, kgo.ProducerBatchMaxBytes(requestBytes)),
+		consumer: s.kafkaClient(user, kgo.ConsumeTopics("load"), kgo.FetchMaxPartitionBytes(requestBytes)),
+	}
+}
+
+func (l *load) round(b *testing.B) {
+	value, start := make([]byte, recordBytes), time.Now()
+	for range loadRecords {
+		l.producer.Produce(b.Context(), &kgo.Record{Value: value}, func(_ *kgo.Record, err error) {
+			if err != nil {
+				b.Error(err)
+			}
+		})
+	}
+	check(b, l.producer.Flush(b.Context()))
+	for read := 0; read < loadRecords; {
+		fetches := l.consumer.PollFetches(b.Context())
+		check(b, fetches.Err())
+		read += fetches.NumRecords()
+	}
+	l.took += time.Since(start)
+}
+
+func (l *load) cpuTime() time.Duration {
+	used, err := l.CPUTime()
+	check(l.t, err)
+	return used
+}
+
 // BenchmarkTenantThroughput alternates between a super user of a server without tenants, and a tenant of another that
-// has every limit. Batches of 16 KiB make the cost of a request count.
+// has every limit. Each writes records and then reads them.
 func BenchmarkTenantThroughput(b *testing.B) {
-	const records = 50_000
 	plain, shared := startForBenchmark(b), startForBenchmark(b)
 	shared.createTenants()
 	shared.weir("admin", "tenant alter team --produce-rate 1TiB --fetch-rate 1TiB --request-percent 100000 "+
 		"--max-partitions 100 --max-groups 100 --max-connections 100 --max-storage 1TiB")
-	small := kgo.ProducerBatchMaxBytes(16 << 10)
-	clients := []*kgo.Client{plain.producer("admin", small), shared.producer("team", small)}
-	var took [2]time.Duration
-	value := make([]byte, recordBytes)
-	for round := 0; b.Loop(); round++ {
-		for _, i := range []int{round % 2, 1 - round%2} {
-			start := time.Now()
-			for range records {
-				clients[i].Produce(b.Context(), &kgo.Record{Value: value}, func(_ *kgo.Record, err error) {
-					if err != nil {
-						b.Error(err)
-					}
-				})
-			}
-			check(b, clients[i].Flush(b.Context()))
-			took[i] += time.Since(start)
-		}
+	loads := [2]*load{newLoad(plain, "admin"), newLoad(shared, "team")}
+	var before [2]time.Duration
+	for i, l := range loads {
+		l.round(b)
+		l.took, before[i] = 0, l.cpuTime()
 	}
-	b.ReportMetric(float64(b.N*records)/took[0].Seconds(), "plain-records/s")
-	b.ReportMetric(float64(b.N*records)/took[1].Seconds(), "tenant-records/s")
+	for round := 0; b.Loop(); round++ {
+		loads[round%2].round(b)
+		loads[1-round%2].round(b)
+	}
+	records := float64(b.N * loadRecords)
+	for i, name := range []string{"plain", "tenant"} {
+		b.ReportMetric(records/loads[i].took.Seconds(), name+"-records/s")
+		b.ReportMetric(float64(loads[i].cpuTime()-before[i])/records/recordBytes, name+"-cpu-ns/B")
+	}
 }
