@@ -17,7 +17,7 @@ import (
 const recordBytes = 1 << 10
 
 func startForBenchmark(b *testing.B) *server {
-	return startServer(b, "--memory", "1GiB", "--wal-size", "1GiB")
+	return startServer(b, "--memory", "256MiB", "--wal-size", "256MiB")
 }
 
 func (s *server) producer(user string, opts ...kgo.Opt) *kgo.Client {
