@@ -77,7 +77,7 @@ var featureClaims = []claim{{
 	faults:  []faultClass{crashes, network, pauses},
 	mutants: []mutant.ID{mutant.UpgradeUnconfirmed},
 }, {
-	ID: "assignments", Title: "A partition has one owner in a KIP-848 group", Checker: "Assignment ledger",
+	ID: "assignments", Title: "KIP-848 partitions have one owner", Checker: "Assignment ledger",
 	Method: "No partition may be given to a member before its owner has released it. Epochs and assignments that a " +
 		"response has shown must survive crashes, and a stale member must not commit.",
 	Checkers: []string{"history:TwoOwners", "history:EpochRegressed", "history:MemberLost", "history:StaleMemberServed"},
@@ -85,7 +85,7 @@ var featureClaims = []claim{{
 	faults:  []faultClass{crashes, network, pauses},
 	mutants: []mutant.ID{mutant.RevocationUnconfirmed},
 }, {
-	ID: "tasks", Title: "A task has one owner in a streams group", Checker: "Assignment ledger",
+	ID: "tasks", Title: "Streams tasks have one owner", Checker: "Assignment ledger",
 	Method: "No active task may be given to a member before its owner has released it, and a member must not commit " +
 		"with an epoch from before it had the task.",
 	Checkers: []string{"history:TwoOwners", "history:EpochRegressed", "history:MemberLost", "history:StaleMemberServed"},
@@ -150,7 +150,7 @@ var featureClaims = []claim{{
 	faults:   []faultClass{crashes, network, pauses, clocks},
 	mutants:  []mutant.ID{mutant.GroupFilterIgnored},
 }, {
-	ID: "sessions", Title: "A fetch session omits only what has not changed", Checker: "Session model",
+	ID: "sessions", Title: "A fetch session omits no change", Checker: "Session model",
 	Method: "An incremental response must have every partition with new records, a new watermark or an error. " +
 		"A wrong session epoch must be refused, and no partition may starve.",
 	Checkers: []string{"history:ChangeOmitted", "history:SessionMismatch", "history:SessionEpoch", "history:Starved"},
@@ -158,7 +158,7 @@ var featureClaims = []claim{{
 	faults:  []faultClass{crashes, network},
 	mutants: []mutant.ID{mutant.SessionKeepsForgotten},
 }, {
-	ID: "churn", Title: "A producer that returns is still deduplicated", Checker: "Sequence ledger",
+	ID: "churn", Title: "A returning producer is deduplicated", Checker: "Sequence ledger",
 	Method: "Among many short-lived producers, a late retry must be acknowledged at its original offset, " +
 		"and a sequence gap must be refused.",
 	Checkers: []string{"history:Duplicated", "history:OutOfSequence", "history:ReusedProducerID", "online:Answer"},
