@@ -105,7 +105,7 @@ func TestAStalledSubscriberHoldsLittleMemory(t *testing.T) {
 func TestRetainedMessagesLeaveMemoryWithTheLastConnection(t *testing.T) {
 	r := newRig(t, func(c *node.Config) { c.Memory = 256 << 20 }) // a smaller node has no pool
 	r.do(func(u *user) {
-		used, payload := &r.node.Broker().Counters().ClientMemoryBytes, strings.Repeat("x", 500_000)
+		used, payload := &r.node.Broker().Counters().ClientMemoryBytes, strings.Repeat("x", 100_000)
 		pub := u.connect(hello{})
 		pub.store(retain, "large", payload)
 		pub.store(retain, "small", "kept")
