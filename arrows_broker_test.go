@@ -137,7 +137,8 @@ var brokerArrows = map[string]arrow{
 	"broker/internal/rocketmq": {level: 52, may: []string{
 		"broker/batch", "broker/internal/access", "broker/internal/bus", "broker/internal/clientmem",
 		"broker/internal/frontend", "broker/internal/quota", "broker/internal/replica", "broker/internal/stats", "host",
-		"internal/config/clustersettings", "internal/grpcwire", "internal/rocketmqpb",
+		"internal/config/clustersettings", "internal/grpcwire", "internal/rocketmqpb", "broker/internal/metering",
+		"internal/usage",
 	}},
 
 	"broker/internal/sqs": {level: 52, may: []string{

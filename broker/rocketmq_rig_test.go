@@ -1,6 +1,7 @@
 package broker_test
 
 import (
+	"bytes"
 	"crypto/hmac"
 	"crypto/sha1"
 	"fmt"
@@ -16,6 +17,7 @@ import (
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/grpcwire/simgrpc"
 	pb "github.com/weirmq/weir/internal/rocketmqpb"
+	"github.com/weirmq/weir/internal/usage"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/objectstore"
 )
@@ -52,6 +54,8 @@ type rocket struct {
 	topic, group *pb.Resource
 	filter       string
 	push         bool
+	open         time.Duration // for how long a stream stays open
+	used         usage.Counts  // by its calls, as billing counts them
 }
 
 // rocket returns a client of another port of the same broker.
@@ -74,10 +78,13 @@ func (k *rocket) callRaw(method string, request []byte) simgrpc.Response {
 		k.connect()
 		k.conn.SetDeadlines(k.h.Now().Add(time.Minute), 0)
 		response, err := simgrpc.Do(k.conn, simgrpc.Request{
-			Method: "/apache.rocketmq.v2.MessagingService/" + method, Header: k.header, Message: request,
+			Method: "/apache.rocketmq.v2.MessagingService/" + method, Header: k.header, Message: request, Open: k.open,
 		})
 		if err == nil || !again {
 			k.must(err)
+			k.used.Requests++
+			k.used.BytesIn += uint64(len(request))
+			k.used.BytesOut += uint64(len(bytes.Join(response.Messages, nil)))
 			return response
 		}
 		k.close()

@@ -120,7 +120,9 @@ func TestATopicGetsADelayedMessageWhenItIsDue(t *testing.T) {
 		c.topic("table", 1, "cleanup.policy", "compact")
 		k := c.rocket(rocketPort)
 		in := func(d time.Duration) func(*pb.Message) {
-			return func(m *pb.Message) { m.SystemProperties.DeliveryTimestamp = &pb.Time{Seconds: c.h.Wall().Add(d).Unix()} }
+			return func(m *pb.Message) {
+				m.SystemProperties.DeliveryTimestamp = &pb.Time{Seconds: c.h.Wall().Add(d).Unix()}
+			}
 		}
 		assert.Equal(t, rocketOK, k.send("late", in(19*time.Second)))
 		assert.Equal(t, rocketOK, k.send("past", in(-time.Hour)))

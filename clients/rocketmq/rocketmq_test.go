@@ -148,16 +148,18 @@ func TestPython(t *testing.T) {
 	t.Run("secure", func(t *testing.T) { startServer(t, true).walk("python3", "testdata/walk.py", "tls") })
 }
 
-func TestARemotingClientIsExplainedInTheLog(t *testing.T) {
+func TestARemotingClientIsToldWhy(t *testing.T) {
 	s := startServer(t, false)
 	conn, err := net.Dial("tcp", s.rocket)
 	check(t, err)
 	defer func() { _ = conn.Close() }()
-	_, err = conn.Write([]byte("\x00\x00\x00\x10\x00\x00\x00\x0c" + `{"code":105}`))
+	_, err = conn.Write([]byte("\x00\x00\x00\x1b\x00\x00\x00\x17" + `{"code":105,"opaque":7}`))
 	check(t, err)
-	_, _ = io.Copy(io.Discard, conn) // until the server hangs up, in whichever way
+	response, err := io.ReadAll(conn)
+	check(t, err)
 	check(t, s.Stop(patience))
-	if !strings.Contains(s.log.All(), "The remoting protocol") {
-		t.Fatal("the log does not name the remoting protocol")
+	const reason = "does not serve the remoting protocol"
+	if !regexp.MustCompile(`"opaque":7.*`+reason).Match(response) || !strings.Contains(s.log.All(), reason) {
+		t.Fatalf("the response %q and the log must both name the remoting protocol", response)
 	}
 }

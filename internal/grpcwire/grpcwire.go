@@ -2,6 +2,7 @@ package grpcwire
 
 import (
 	"errors"
+	"io"
 	"time"
 
 	"github.com/weirmq/weir/host"
@@ -28,6 +29,8 @@ type Conn struct {
 	Idle      time.Duration // closes the connection once it has had no call for so long
 	// Handle runs in a task for each call. Its scope has the client's deadline, and ends if the client cancels.
 	Handle func(*host.Scope, Stream) Status
+	// Refuse gets the connection of another protocol from its first byte, for a limited time, before Serve returns.
+	Refuse func(io.ReadWriter)
 }
 
 // Stream is one call. It belongs to the task of Conn.Handle.

@@ -20,6 +20,7 @@ import (
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/grpcwire"
 	pb "github.com/weirmq/weir/internal/rocketmqpb"
+	"github.com/weirmq/weir/internal/usage"
 )
 
 const (
@@ -96,6 +97,7 @@ type call struct {
 	// Once the call is authenticated:
 	client *access.Client
 	queues bus.Client
+	used   usage.Counts // since the last bill
 }
 
 func (c *conn) handle(sc *host.Scope, stream grpcwire.Stream) grpcwire.Status {
@@ -106,6 +108,7 @@ func (c *conn) handle(sc *host.Scope, stream grpcwire.Stream) grpcwire.Status {
 		return grpcwire.Status{Code: grpcwire.Unimplemented, Message: "this port serves the methods of " + service}
 	}
 	k := &call{conn: c, stream: stream, sc: sc}
+	defer k.bill()
 	admitted := c.inProgress.Add(1) <= callsAdmitted || c.calls.Fits(callBytes)
 	defer c.inProgress.Add(-1)
 	c.calls.Add(callBytes)
@@ -130,8 +133,16 @@ func (k *call) run(operation func(*call) error) error {
 	if err := k.logIn(); err != nil {
 		return err
 	}
-	k.queues = k.bus.For(k.client)
+	k.queues, k.used.Requests = k.bus.For(k.client), 1
 	return operation(k)
+}
+
+// bill charges the tenant of an authenticated call for what the call has used.
+func (k *call) bill() {
+	if k.client != nil && k.used != (usage.Counts{}) {
+		k.gateway.Meter.Add(k.client.Namespace.Name(), k.used)
+	}
+	k.used = usage.Counts{}
 }
 
 // failed counts an error, and returns its status.
@@ -233,6 +244,7 @@ func (k *call) read(request proto.Message, wait time.Duration) error {
 		return errNoRequest
 	}
 	k.nc.Counters.Requests.Add(1)
+	k.used.Requests = 1 // the first message is part of its call
 	size := int(binary.BigEndian.Uint32(prefix[1:]))
 	switch {
 	case prefix[0] != 0:
@@ -262,6 +274,7 @@ func (k *call) read(request proto.Message, wait time.Duration) error {
 	}); err != nil {
 		return err
 	}
+	k.used.BytesIn += uint64(size)
 	fields := countFields(wire, request.ProtoReflect().Descriptor())
 	if fields > fieldsMax {
 		return refuse(pb.Code_PAYLOAD_TOO_LARGE, "the request has more than %d fields", fieldsMax)
@@ -337,6 +350,7 @@ func (k *call) write(responses ...proto.Message) error {
 		if k.stream.Write(wire, timeout) != nil {
 			return errGone
 		}
+		k.used.BytesOut += uint64(size - grpcwire.PrefixBytes*len(responses))
 		return nil
 	})
 }

@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/weirmq/weir/broker/internal/bus"
+	"github.com/weirmq/weir/broker/internal/metering"
 	pb "github.com/weirmq/weir/internal/rocketmqpb"
 )
 
@@ -93,8 +94,12 @@ func (k *call) heartbeat(r *pb.HeartbeatRequest) (proto.Message, error) {
 	return &pb.StatusResponse{Status: statusOf(nil)}, checkClientType(r.ClientType)
 }
 
-// telemetry responds to each of a client's settings with the broker's, until either of them stops.
+// telemetry responds to each of a client's settings with the broker's, until either of them stops. A tenant
+// pays for that time: each client keeps one such call open, whatever connection a proxy puts it on.
 func (k *call) telemetry() error {
+	var tab metering.Tab
+	k.gateway.Meter.Open(&tab, k.client.Namespace.Name())
+	defer k.gateway.Meter.Close(&tab)
 	for {
 		var command pb.TelemetryCommand
 		err := k.read(&command, nextRequest)
@@ -106,17 +111,22 @@ func (k *call) telemetry() error {
 		}
 		k.client.ChargeRequest(0)
 		k.release()
-		if command.Settings == nil { // it responds to a command that weir never sends
-			continue
-		}
-		settings, err := k.settingsFor(command.Settings)
-		if err != nil {
+		if err := k.respondToSettings(command.Settings); err != nil {
 			return err
 		}
-		if err := k.write(&pb.TelemetryCommand{Status: statusOf(nil), Settings: settings}); err != nil {
-			return err
-		}
+		k.bill() // the call may last for months
 	}
+}
+
+func (k *call) respondToSettings(own *pb.Settings) error {
+	if own == nil { // the client responds to a command that weir never sends
+		return nil
+	}
+	settings, err := k.settingsFor(own)
+	if err != nil {
+		return err
+	}
+	return k.write(&pb.TelemetryCommand{Status: statusOf(nil), Settings: settings})
 }
 
 // settingsFor tells no consumer to keep messages in order by itself: the group delivers the next message of a message

@@ -6,6 +6,7 @@
 //	produce.go    sending
 //	consume.go    receiving and acknowledging, on the consumer groups of package bus
 //	message.go    messages as records, tag filters and receipt handles
+//	remoting.go   the refusal of the remoting protocol
 //	errors.go     each refusal as a code of the protocol
 //
 // The package keeps no durable state, and routes each client to the address that it came by, so any broker serves any

@@ -1,6 +1,7 @@
 package rocketmq
 
 import (
+	"bytes"
 	"strings"
 	"testing"
 
@@ -97,6 +98,58 @@ func FuzzSendRequest(f *testing.F) {
 				require.Equal(t, m.SystemProperties.Tag, got.SystemProperties.Tag)
 				require.Len(t, got.UserProperties, len(m.UserProperties))
 			}
+		}
+	})
+}
+
+func TestRemotingRequests(t *testing.T) {
+	for wire, want := range map[string]int32{
+		"\x00\x00\x00\x12\x00\x00\x00\x0c" + `{"opaque":7}` + "ab":             7,
+		"\x00\x00\x00\x0d\x01\x00\x00\x09\x00\x69\x00\x01\x00\x00\x00\x01\x02": 258,
+		"\x00\x00\x00\x12\x00\x00\x00\x0c" + `{"opaque":7}`:                    -1,
+		"\x00\x00\x00\x0f\x00\x00\x00\x0c" + `{"opaque":7}`:                    -1,
+		"GET / HTTP/1.1\r\n\r\n":                                               -1,
+	} {
+		id, ok := readRemotingRequest(strings.NewReader(wire))
+		require.True(t, ok && id == want || !ok && want < 0, "%q: %d, %t", wire, id, ok)
+	}
+}
+
+func FuzzRemotingRequest(f *testing.F) {
+	f.Add(remotingResponse(7))
+	f.Fuzz(func(t *testing.T, wire []byte) {
+		if id, ok := readRemotingRequest(bytes.NewReader(wire)); ok {
+			echoed, ok := readRemotingRequest(bytes.NewReader(remotingResponse(id)))
+			require.True(t, ok && echoed == id)
+		}
+	})
+}
+
+// FuzzConsumerRequests requires that what a consumer asks for is refused or within the limits.
+func FuzzConsumerRequests(f *testing.F) {
+	wire, err := proto.Marshal(&pb.ReceiveMessageRequest{
+		Group: &pb.Resource{Name: "g"}, MessageQueue: &pb.MessageQueue{Topic: &pb.Resource{Name: "t"}}, BatchSize: 1,
+		FilterExpression: &pb.FilterExpression{Expression: "a"}, InvisibleDuration: timeOf(10_000),
+	})
+	require.NoError(f, err)
+	f.Add(wire)
+	f.Fuzz(func(t *testing.T, wire []byte) {
+		var r pb.ReceiveMessageRequest
+		var acks pb.AckMessageRequest
+		if fields := countFields(wire, acks.ProtoReflect().Descriptor()); proto.Unmarshal(wire, &acks) == nil {
+			require.GreaterOrEqual(t, fields, min(fieldsMax, len(acks.Entries)))
+		}
+		if proto.Unmarshal(wire, &r) != nil {
+			return
+		}
+		if q, err := queueOf(r.MessageQueue.GetTopic(), r.Group); err == nil {
+			require.NotContains(t, q.Name+q.Group, "%")
+		}
+		if filter, err := filterOf(r.FilterExpression); err == nil {
+			require.LessOrEqual(t, len(filter.Expression), filterBytesMax)
+		}
+		if d, err := invisibleTime(r.InvisibleDuration, invisibleMin); err == nil {
+			require.True(t, d >= invisibleMin && d <= invisibleMax, d)
 		}
 	})
 }

@@ -49,7 +49,7 @@ func NewServer(
 
 // Listen implements frontend.Frontend.
 func (s *Server) Listen() error {
-	served := frontend.Protocol{Name: "RocketMQ", ConnBytes: connBytes, Serve: s.serve}
+	served := frontend.Protocol{Name: "RocketMQ", ConnBytes: connBytes, MetersRequests: true, Serve: s.serve}
 	for _, l := range s.cfg.RocketMQ {
 		switch {
 		case s.cfg.GRPC == nil:
@@ -96,17 +96,9 @@ func (s *Server) serve(nc *frontend.Conn) {
 		s.h.Go(nc.Scope, "rocketmq.login", c.awaitLogin)
 	}
 	idle := min(s.topics.AppliedSettings().Duration(clustersettings.ConnectionIdle), idleMax)
-	err := s.cfg.GRPC.Serve(s.h,
-		&grpcwire.Conn{Conn: nc, Scope: nc.Scope, Accepting: accepting, Idle: idle, Handle: c.handle})
-	if !errors.Is(err, grpcwire.ErrOtherProtocol) {
-		return
-	}
-	nc.Counters.Errors.Add(1)
-	if omitted, ok := s.strangers.Admit(s.h.Now()); ok {
-		s.h.Log().Warn("a client of the RocketMQ listener does not speak gRPC. The remoting protocol of RocketMQ 4, "+
-			"rocketmq-client and rocketmq-spring-boot-starter is not served; use a RocketMQ 5 gRPC client, such as "+
-			"rocketmq-client-java", "client", nc.Peer().Addr, "listener", nc.Listener.Name, "omitted", omitted)
-	}
+	_ = s.cfg.GRPC.Serve(s.h, &grpcwire.Conn{ // however it ends, only its client cares
+		Conn: nc, Scope: nc.Scope, Accepting: accepting, Idle: idle, Handle: c.handle, Refuse: c.refuseStranger,
+	})
 }
 
 // awaitLogin closes a connection on which no signature has been verified in time.

@@ -26,9 +26,9 @@ const (
 )
 
 // open reads up to the end of HTTP/2's preface, and returns a listener whose only connection begins with that.
-func open(h host.Host, raw host.Conn) (*listener, error) {
+func open(h host.Host, raw *grpcwire.Conn) (*listener, error) {
 	defer time.AfterFunc(stallMax, func() { _ = raw.Close() }).Stop()
-	c := newConn(socket{raw, h})
+	c := newConn(socket{raw.Conn, h})
 	first, err := c.in.Peek(1)
 	if err != nil {
 		return nil, err
@@ -46,6 +46,7 @@ func open(h host.Host, raw host.Conn) (*listener, error) {
 			return nil, err
 		}
 		if string(got) != preface[:n] {
+			raw.Refuse(c)
 			return nil, grpcwire.ErrOtherProtocol
 		}
 	}

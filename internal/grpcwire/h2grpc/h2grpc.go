@@ -33,7 +33,7 @@ type Transport struct{}
 
 // Serve implements grpcwire.Transport.
 func (Transport) Serve(h host.Host, c *grpcwire.Conn) error {
-	listener, err := open(h, c.Conn)
+	listener, err := open(h, c)
 	if err != nil {
 		return err
 	}

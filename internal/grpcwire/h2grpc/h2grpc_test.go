@@ -39,7 +39,10 @@ func serve(t *testing.T, handle func(*host.Scope, grpcwire.Stream) grpcwire.Stat
 		conn, err := listener.Accept(sc)
 		_ = listener.Close()
 		if err == nil {
-			err = Transport{}.Serve(h, &grpcwire.Conn{Conn: conn, Scope: sc, Accepting: accepting, Handle: handle})
+			err = Transport{}.Serve(h, &grpcwire.Conn{
+				Conn: conn, Scope: sc, Accepting: accepting, Handle: handle,
+				Refuse: func(client io.ReadWriter) { _, _ = io.CopyN(client, client, 4) },
+			})
 			_ = conn.Close()
 		}
 		s.ended <- err
@@ -101,6 +104,9 @@ func TestOtherProtocolsAreRecognizedAtOnce(t *testing.T) {
 		require.NoError(t, err)
 		_, err = conn.Write([]byte(first))
 		require.NoError(t, err)
+		echoed, err := io.ReadAll(conn)
+		require.NoError(t, err)
+		require.Equal(t, first[:4], string(echoed))
 		require.ErrorIs(t, <-s.ended, grpcwire.ErrOtherProtocol)
 		require.NoError(t, conn.Close())
 	}

@@ -19,6 +19,7 @@ type Request struct {
 	Method  string
 	Header  map[string]string
 	Message []byte
+	Open    time.Duration `json:",omitempty"` // for how long a stream stays open after it
 }
 
 // Response is all that the server sends.
@@ -35,7 +36,7 @@ func (Transport) Serve(h host.Host, c *grpcwire.Conn) error {
 	in, out := json.NewDecoder(c), json.NewEncoder(c)
 	for c.Accepting.Err() == nil {
 		c.SetDeadlines(h.Now().Add(silenceMax), 0)
-		var s stream
+		s := stream{h: h, accepting: c.Accepting}
 		if err := in.Decode(&s.request); err != nil {
 			return err
 		}
@@ -51,17 +52,22 @@ func (Transport) Serve(h host.Host, c *grpcwire.Conn) error {
 }
 
 type stream struct {
-	request  Request
-	in       io.Reader
-	response Response
+	h         host.Host
+	accepting *host.Scope
+	request   Request
+	in        io.Reader
+	response  Response
 }
 
 func (s *stream) Method() string { return s.request.Method }
 
 func (s *stream) Header(name string) string { return s.request.Header[name] }
 
-func (s *stream) Read(p []byte, _ time.Duration) error {
+func (s *stream) Read(p []byte, timeout time.Duration) error {
 	_, err := io.ReadFull(s.in, p)
+	if err != nil && timeout == 0 && s.request.Open > 0 {
+		_ = s.h.Sleep(s.accepting, s.request.Open) // the stream ends either way
+	}
 	return err
 }
 
