@@ -33,10 +33,11 @@ func rocketCluster(t *testing.T, level metadata.Level) *cluster {
 		m.shape = func(_ host.Host, c *broker.Config, s objectstore.Store) objectstore.Store {
 			c.Authorization, c.RequestMemory = enforcing, 8<<20
 			c.Listeners.GRPC, c.Listeners.SASL.AccessKeyRoot = simgrpc.Transport{}, "root"
-			c.Listeners.RocketMQ = []broker.Listener{{Listen: ":" + rocketPort}, {
-				Name: "SIGNED", Listen: ":" + signedRocketPort,
-				Security: broker.Security{Mechanisms: []broker.Mechanism{broker.Plain}},
-			}}
+			login := broker.Security{Mechanisms: []broker.Mechanism{broker.Plain}}
+			c.Listeners.More = []broker.Listener{{Name: "USERS", Listen: fmt.Sprintf("b%d:9095", m.id), Security: login}}
+			c.Listeners.RocketMQ = []broker.Listener{
+				{Listen: ":" + rocketPort}, {Name: "SIGNED", Listen: ":" + signedRocketPort, Security: login},
+			}
 			return s
 		}
 		r.begin(m)
@@ -53,6 +54,8 @@ type rocket struct {
 	header       map[string]string
 	topic, group *pb.Resource
 	filter       string
+	attempt      string
+	timeout      time.Duration // of each call
 	push         bool
 	open         time.Duration // for how long a stream stays open
 	used         usage.Counts  // by its calls, as billing counts them
@@ -79,6 +82,7 @@ func (k *rocket) callRaw(method string, request []byte) simgrpc.Response {
 		k.conn.SetDeadlines(k.h.Now().Add(time.Minute), 0)
 		response, err := simgrpc.Do(k.conn, simgrpc.Request{
 			Method: "/apache.rocketmq.v2.MessagingService/" + method, Header: k.header, Message: request, Open: k.open,
+			Timeout: k.timeout,
 		})
 		if err == nil || !again {
 			k.must(err)
@@ -137,6 +141,7 @@ func (k *rocket) sendAll(bodies ...string) {
 func (k *rocket) receiveRequest(waitSeconds int64) *pb.ReceiveMessageRequest {
 	return &pb.ReceiveMessageRequest{
 		Group: k.group, MessageQueue: &pb.MessageQueue{Topic: k.topic}, BatchSize: 32, AutoRenew: k.push,
+		AttemptId:         k.attempt,
 		FilterExpression:  &pb.FilterExpression{Type: pb.FilterType_TAG, Expression: k.filter},
 		InvisibleDuration: &pb.Time{Seconds: 600}, LongPollingTimeout: &pb.Time{Seconds: waitSeconds},
 	}

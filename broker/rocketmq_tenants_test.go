@@ -30,7 +30,7 @@ func rocketTenants(t *testing.T) *metered {
 func TestRocketMQTenantsWithTheSameNamesAreSeparate(t *testing.T) {
 	r := rocketTenants(t)
 	r.do(r.broker(1), func(c *wire) {
-		assert.Zero(t, c.altered(alterOfGroup("ns.a.g", setting("share.delivery.count.limit", "1"))).ErrorCode)
+		assert.Zero(t, c.altered(alterOfGroup("ns.a.g", setting("share.delivery.count.limit", "2"))).ErrorCode)
 		a, b := c.rocket(signedRocketPort), c.to(r.broker(2)).rocket(signedRocketPort)
 		a.sign(r.keys["a"], c.h.Wall())
 		b.sign(r.keys["b"], c.h.Wall())
@@ -48,6 +48,7 @@ func TestRocketMQTenantsWithTheSameNamesAreSeparate(t *testing.T) {
 		refused("INVALID_RECEIPT_HANDLE.*orders", b.ack(ofA))
 		assert.Equal(t, rocketOK, a.retry(ofA, 0))
 		assert.Equal(t, rocketOK, b.retry(ofB, 0))
+		assert.Equal(t, rocketOK, a.retry(a.expect(0, "a1#2")[0], 0))
 		a.expect(2)
 		b.expect(0, "b1#2")
 

@@ -113,6 +113,33 @@ func TestAPushConsumersLeasesLastAsLongAsItsConnection(t *testing.T) {
 	})
 }
 
+func TestMessagesThatNoClientGotAreNotHidden(t *testing.T) {
+	r := rocketCluster(t, metadata.LevelRecovery)
+	r.do(r.broker(1), func(c *wire) {
+		c.topic(wireTopic, 1)
+		for _, m := range r.members { // one of them forwards
+			k := c.to(m).rocket(rocketPort)
+			k.sendAll("late")
+			k.timeout = time.Nanosecond // which passes while the lease is written
+			k.expect(0)
+			k.timeout = 0
+			assert.Equal(t, rocketOK, k.ack(k.expect(1, "late#1")[0]))
+		}
+
+		k := c.rocket(rocketPort)
+		k.sendAll("missed")
+		k.push, k.attempt = true, "first"
+		k.expect(0, "missed#1")
+		k.expect(1, "missed#2")
+		k.attempt = "second"
+		k.expect(1)
+
+		k.header = map[string]string{"X-Mq-Client-Id": "behind the same proxy"}
+		assert.Equal(t, rocketOK, k.statusIn(k.call("NotifyClientTermination", &pb.NotifyClientTerminationRequest{})))
+		k.expect(1)
+	})
+}
+
 func TestATopicGetsADelayedMessageWhenItIsDue(t *testing.T) {
 	r := rocketCluster(t, metadata.LevelRecovery)
 	r.do(r.broker(1), func(c *wire) {

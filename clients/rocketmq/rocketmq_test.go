@@ -3,9 +3,9 @@
 package rocketmq
 
 import (
+	"bufio"
 	"context"
 	"encoding/json"
-	"io"
 	"net"
 	"os"
 	"os/exec"
@@ -152,11 +152,11 @@ func TestARemotingClientIsToldWhy(t *testing.T) {
 	s := startServer(t, false)
 	conn, err := net.Dial("tcp", s.rocket)
 	check(t, err)
-	defer func() { _ = conn.Close() }()
 	_, err = conn.Write([]byte("\x00\x00\x00\x1b\x00\x00\x00\x17" + `{"code":105,"opaque":7}`))
 	check(t, err)
-	response, err := io.ReadAll(conn)
+	response, err := bufio.NewReader(conn).ReadBytes('}')
 	check(t, err)
+	check(t, conn.Close())
 	check(t, s.Stop(patience))
 	const reason = "does not serve the remoting protocol"
 	if !regexp.MustCompile(`"opaque":7.*`+reason).Match(response) || !strings.Contains(s.log.All(), reason) {

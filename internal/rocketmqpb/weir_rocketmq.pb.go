@@ -1797,6 +1797,7 @@ type ReceiveMessageRequest struct {
 	InvisibleDuration  *Time                  `protobuf:"bytes,5,opt,name=invisible_duration,json=invisibleDuration,proto3" json:"invisible_duration,omitempty"`
 	AutoRenew          bool                   `protobuf:"varint,6,opt,name=auto_renew,json=autoRenew,proto3" json:"auto_renew,omitempty"`
 	LongPollingTimeout *Time                  `protobuf:"bytes,7,opt,name=long_polling_timeout,json=longPollingTimeout,proto3" json:"long_polling_timeout,omitempty"`
+	AttemptId          string                 `protobuf:"bytes,8,opt,name=attempt_id,json=attemptId,proto3" json:"attempt_id,omitempty"`
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
 }
@@ -1878,6 +1879,13 @@ func (x *ReceiveMessageRequest) GetLongPollingTimeout() *Time {
 		return x.LongPollingTimeout
 	}
 	return nil
+}
+
+func (x *ReceiveMessageRequest) GetAttemptId() string {
+	if x != nil {
+		return x.AttemptId
+	}
+	return ""
 }
 
 // Each response of the stream has one field.
@@ -2977,7 +2985,7 @@ const file_weir_rocketmq_proto_rawDesc = "" +
 	"\x04type\x18\x01 \x01(\x0e2\x19.weir.rocketmq.FilterTypeR\x04type\x12\x1e\n" +
 	"\n" +
 	"expression\x18\x02 \x01(\tR\n" +
-	"expression\"\x9f\x03\n" +
+	"expression\"\xbe\x03\n" +
 	"\x15ReceiveMessageRequest\x12-\n" +
 	"\x05group\x18\x01 \x01(\v2\x17.weir.rocketmq.ResourceR\x05group\x12@\n" +
 	"\rmessage_queue\x18\x02 \x01(\v2\x1b.weir.rocketmq.MessageQueueR\fmessageQueue\x12L\n" +
@@ -2987,7 +2995,9 @@ const file_weir_rocketmq_proto_rawDesc = "" +
 	"\x12invisible_duration\x18\x05 \x01(\v2\x13.weir.rocketmq.TimeR\x11invisibleDuration\x12\x1d\n" +
 	"\n" +
 	"auto_renew\x18\x06 \x01(\bR\tautoRenew\x12E\n" +
-	"\x14long_polling_timeout\x18\a \x01(\v2\x13.weir.rocketmq.TimeR\x12longPollingTimeout\"\xbd\x01\n" +
+	"\x14long_polling_timeout\x18\a \x01(\v2\x13.weir.rocketmq.TimeR\x12longPollingTimeout\x12\x1d\n" +
+	"\n" +
+	"attempt_id\x18\b \x01(\tR\tattemptId\"\xbd\x01\n" +
 	"\x16ReceiveMessageResponse\x12-\n" +
 	"\x06status\x18\x01 \x01(\v2\x15.weir.rocketmq.StatusR\x06status\x120\n" +
 	"\amessage\x18\x02 \x01(\v2\x16.weir.rocketmq.MessageR\amessage\x12B\n" +

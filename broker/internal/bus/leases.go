@@ -29,8 +29,8 @@ func (l Leases) Hold(q Queue, deliveries []Delivery) { l.Leases.Hold(l.c.storedQ
 func (l Leases) Settle(q Queue, acks ...Ack) { l.Leases.Settle(l.c.storedQueue(q), acks...) }
 
 // Forget is queueing.Leases.Forget for the client's name of a queue.
-func (l Leases) Forget(sc *host.Scope, q Queue, receipts ...Receipt) error {
-	return l.Leases.Forget(sc, l.c.storedQueue(q), receipts...)
+func (l Leases) Forget(sc *host.Scope, q Queue, acks ...Ack) error {
+	return l.Leases.Forget(sc, l.c.storedQueue(q), acks...)
 }
 
 // Flush is queueing.Leases.Flush with the client's names in its error.

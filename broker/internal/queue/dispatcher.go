@@ -25,8 +25,8 @@ type Dispatcher struct {
 	moving      map[int64]int // sizes by offset; a crash forgets them, and the moves begin again
 	movingBytes int
 
-	// For Policy.FIFO: the key of every unfinished record that a Scan has passed. They are not stored, so after a load
-	// they are read again from the log, in order. Those below indexed are known.
+	// For Policy.FIFO: the key of every unfinished keyed record that a Scan has passed. They are not stored, so after a
+	// load they are read again from the log, in order. Those below indexed are known.
 	keys    map[int64]uint64
 	indexed int64
 }

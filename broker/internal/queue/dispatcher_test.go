@@ -84,7 +84,7 @@ func (m *dispatcherModel) receive(t *rapid.T, limit int, leaseMs int64) int {
 		require.Equal(t, m.counts[e.Start]+1, e.Count)
 		for other, o := range m.log {
 			with := slices.ContainsFunc(found, func(e Entry) bool { return e.Start == int64(other) })
-			if m.policy.FIFO && o.Key == r.Key && o.Gap == 0 && !m.gone[other] && !with {
+			if m.policy.FIFO && o.Key == r.Key && !o.Unkeyed && !r.Unkeyed && o.Gap == 0 && !m.gone[other] && !with {
 				require.True(t, int64(other) > e.Start && m.leased[other] <= m.now, "%d overtakes %d", e.Start, other)
 			}
 		}
@@ -127,7 +127,7 @@ func TestADispatcherKeepsLeasesAndOrderAndLosesNothing(t *testing.T) {
 		for range size {
 			m.log = append(m.log, Record{
 				Key: rapid.Uint64Range(0, 2).Draw(t, "key"), Gap: rapid.Int64Range(0, 5).Draw(t, "gap") / 5,
-				Due: rapid.Int64Range(0, 5).Draw(t, "due") / 5 * 90,
+				Due: rapid.Int64Range(0, 5).Draw(t, "due") / 5 * 90, Unkeyed: rapid.IntRange(0, 3).Draw(t, "unkeyed") == 3,
 			})
 		}
 		t.Repeat(map[string]func(*rapid.T){
@@ -163,6 +163,7 @@ func TestABacklogCostsNoMemory(t *testing.T) {
 	}{
 		"in flight": {Policy{}, func(int64) Record { return Record{} }, InFlightMax},
 		"one key":   {Policy{FIFO: true}, func(int64) Record { return Record{} }, 1000},
+		"no key":    {Policy{FIFO: true}, func(int64) Record { return Record{Unkeyed: true} }, InFlightMax},
 		"delayed":   {Policy{MoveDelayed: true}, func(n int64) Record { return Record{Due: 2*now + n*5000} }, 0},
 		"expired":   {Policy{MoveExpired: true}, func(int64) Record { return Record{Expires: 1} }, 0},
 	} {

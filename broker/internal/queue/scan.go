@@ -53,6 +53,7 @@ func (p *Policy) limit(n int) int {
 type Record struct {
 	Gap     int64 // above 0: so many offsets have nothing to deliver, and the other fields are unused
 	Key     uint64
+	Unkeyed bool // even with Policy.FIFO it waits for no other record, and none waits for it
 	Size    int
 	Due     int64 // it is not delivered before
 	Expires int64 // 0 is never
@@ -164,7 +165,7 @@ func (d *Dispatcher) indexKeys(log func(int64) (Record, bool)) (missing int64, l
 			return offset, true
 		case r.Gap > 0:
 			d.finish(Range{offset, offset + r.Gap})
-		default:
+		case !r.Unkeyed:
 			d.keys[offset] = r.Key
 		}
 		d.indexed = offset + 1
@@ -176,8 +177,10 @@ func (d *Dispatcher) indexKeys(log func(int64) (Record, bool)) (missing int64, l
 func (d *Dispatcher) leasedKeys(now int64) map[uint64]bool {
 	keys := map[uint64]bool{}
 	for _, e := range d.Open {
-		for offset := e.Start; offset < e.End && e.Until > now; offset++ {
-			keys[d.keys[offset]] = true
+		for offset := e.Start; offset < e.End && e.Until > now && len(d.keys) > 0; offset++ {
+			if key, keyed := d.keys[offset]; keyed {
+				keys[key] = true
+			}
 		}
 	}
 	return keys
@@ -202,10 +205,14 @@ func (d *Dispatcher) candidate(s *Scan, now int64) (offset int64, _ Lease, ok bo
 
 // blockKeys covers records that were hidden after the Scan began.
 func (d *Dispatcher) blockKeys(s *Scan, r Range) {
-	for offset := max(s.at, r.Start); s.FIFO && offset < r.End; offset++ {
-		s.blocked[d.keys[offset]] = true
+	for offset := max(s.at, r.Start); len(d.keys) > 0 && offset < r.End; offset++ {
+		if key, keyed := d.keys[offset]; keyed && s.FIFO {
+			s.blocked[key] = true
+		}
 	}
 }
+
+func (s *Scan) orders(r Record) bool { return s.FIFO && !r.Unkeyed }
 
 func (s *Scan) exhausts(l Lease) bool { return s.MaxCount > 0 && l.Count >= s.MaxCount }
 
@@ -216,6 +223,9 @@ func (d *Dispatcher) passes(s *Scan, offset int64) bool {
 		return moving
 	}
 	key, known := d.keys[offset]
+	if !known && offset < d.Next { // it is unkeyed
+		return moving
+	}
 	if !known {
 		s.stopped = len(d.keys) >= s.limit(KeysMax) || s.Mode == Tidy && len(s.blocked) > 0
 		return s.stopped
@@ -231,11 +241,11 @@ func (d *Dispatcher) decide(s *Scan, e Entry, r Record, now int64) {
 		d.finish(Range{e.Start, e.Start + r.Gap})
 		return
 	}
-	if s.FIFO {
+	if s.orders(r) {
 		d.keys[e.Start] = r.Key
 	}
 	switch expired := r.Expires != 0 && r.Expires <= now; {
-	case s.blocked[r.Key]:
+	case s.orders(r) && s.blocked[r.Key]:
 	case expired && !s.MoveExpired:
 		s.Dropped++
 		d.finish(e.Range)
@@ -263,7 +273,7 @@ func (d *Dispatcher) move(s *Scan, m Move, r Record) {
 	d.moving[m.Offset] = r.Size
 	d.movingBytes += r.Size
 	s.Moves = append(s.Moves, m)
-	if s.FIFO {
+	if s.orders(r) {
 		s.blocked[r.Key] = true
 	}
 }
@@ -305,7 +315,7 @@ func (d *Dispatcher) offer(s *Scan, e Entry, r Record, now int64) {
 		e.Until = deadline(now, s.LeaseMs)
 		d.set(e)
 	}
-	if s.FIFO && s.OnePerKey {
+	if s.orders(r) && s.OnePerKey {
 		s.blocked[r.Key] = true
 	}
 	s.Found = append(s.Found, e)

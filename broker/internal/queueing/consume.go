@@ -67,12 +67,13 @@ func (s *Service) replaced(sc *host.Scope, t *replica.Topic, err error) bool {
 	return now != nil && now.ID != t.ID
 }
 
-// call runs a request at the leader of the first of partitions. Every operation may be repeated: at worst a receive
-// leaves a lease that nobody holds.
+// call runs a request at the leader of the first of partitions. An operation may be repeated: at worst a receive
+// leaves a lease that nobody holds. Only an Ack.Return may not, because the next delivery gets its receipt.
 func (s *Service) call(sc *host.Scope, r request, partitions ...int32) (*response, error) {
 	r.partitions = partitions
 	call := forward.Request{
-		To: forward.Partition{Topic: r.topic, Index: partitions[0]}, Endpoint: s.operate, Body: r.encode(), Idempotent: true,
+		To: forward.Partition{Topic: r.topic, Index: partitions[0]}, Endpoint: s.operate, Body: r.encode(),
+		Idempotent: !slices.ContainsFunc(r.acks, func(a Ack) bool { return a.Return }),
 	}
 	if r.op == opAwait {
 		call.Endpoint, call.Wait = s.poll, time.Duration(r.waitMs)*time.Millisecond

@@ -6,7 +6,6 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/weirmq/weir/broker/batch"
 	"github.com/weirmq/weir/broker/internal/admin"
 	"github.com/weirmq/weir/broker/internal/forward"
 	"github.com/weirmq/weir/broker/internal/groupconfig"
@@ -88,14 +87,6 @@ func (c *leaderCall) policy() *policy {
 		p.match = nil
 	}
 	return p
-}
-
-// orderKey returns the FIFO key of a record in a consumer group. One without a key shares it with no other.
-func orderKey(r *batch.Record) uint64 {
-	if len(r.Key) == 0 {
-		return uint64(r.Offset)
-	}
-	return hashKey(r.Key)
 }
 
 // moveToGroupTopic continues beginMove for a dead letter of a consumer group.

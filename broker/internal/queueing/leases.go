@@ -19,7 +19,7 @@ const (
 )
 
 // Leases keeps deliveries for a client that holds them for as long as it is connected. It renews their leases, and
-// sends their acknowledgements in batches. It has a task for each queue with work, and is safe for concurrent use.
+// sends their acknowledgements in batches. It has a task for each partition with work, and is safe for concurrent use.
 type Leases struct {
 	// AgeMax, unless 0, is for how long a delivery is renewed. Set it before the first Hold.
 	AgeMax time.Duration
@@ -30,14 +30,20 @@ type Leases struct {
 
 	mu      host.Mutex // guards the fields below, and those of every lane
 	settled host.Cond
-	lanes   map[Queue]*lane
+	lanes   map[laneKey]*lane
 	opened  uint64 // lanes so far
 	failure error  // of any acknowledgement
 }
 
-// lane is the leases of one queue. It has one call in flight, so a renewal never overtakes a release.
+// laneKey has the partition, so that one without a leader holds up no other.
+type laneKey struct {
+	queue     Queue
+	partition int32
+}
+
+// lane is the leases of one partition. It has one call in flight, so a renewal never overtakes a release.
 type lane struct {
-	queue        Queue
+	laneKey
 	number       uint64
 	wake         host.Cond
 	held         map[Receipt]host.Time // since when
@@ -48,20 +54,21 @@ type lane struct {
 
 // NewLeases returns Leases that hold nothing.
 func (s *Service) NewLeases() *Leases {
-	l := &Leases{s: s, lanes: map[Queue]*lane{}}
+	l := &Leases{s: s, lanes: map[laneKey]*lane{}}
 	l.mu.Init(s.h)
 	l.settled.Init(s.h, &l.mu)
 	return l
 }
 
-// laneOf starts a lane if the queue has none. l.mu is held.
-func (l *Leases) laneOf(q Queue) *lane {
-	n := l.lanes[q]
+// laneOf starts a lane if the partition has none. l.mu is held.
+func (l *Leases) laneOf(q Queue, partition int32) *lane {
+	key := laneKey{q, partition}
+	n := l.lanes[key]
 	if n == nil {
 		l.opened++
-		n = &lane{queue: q, number: l.opened, held: map[Receipt]host.Time{}}
+		n = &lane{laneKey: key, number: l.opened, held: map[Receipt]host.Time{}}
 		n.wake.Init(l.s.h, &l.mu)
-		l.lanes[q] = n
+		l.lanes[key] = n
 		l.s.h.Go(l.s.deps.Supervisor.Root, "broker.queue.leases", func(sc *host.Scope) { l.run(sc, n) })
 	}
 	return n
@@ -75,9 +82,8 @@ func (l *Leases) sortedLanes() []*lane {
 func (l *Leases) Hold(q Queue, deliveries []Delivery) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	n := l.laneOf(q)
 	for i := range deliveries {
-		n.held[deliveries[i].Receipt] = l.s.h.Now()
+		l.laneOf(q, deliveries[i].Partition).held[deliveries[i].Receipt] = l.s.h.Now()
 	}
 }
 
@@ -85,7 +91,9 @@ func (l *Leases) Hold(q Queue, deliveries []Delivery) {
 func (l *Leases) Settle(q Queue, acks ...Ack) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.laneOf(q).add(acks)
+	for i := range acks {
+		l.laneOf(q, acks[i].Partition).add(acks[i : i+1])
+	}
 }
 
 func (n *lane) add(acks []Ack) {
@@ -106,20 +114,21 @@ func (l *Leases) ReleaseAll() {
 	}
 }
 
-// Forget stops renewing deliveries that the caller will settle itself. It returns when no renewal can overtake that.
-func (l *Leases) Forget(sc *host.Scope, q Queue, receipts ...Receipt) error {
+// Forget stops renewing deliveries that the caller will settle itself. It returns when no renewal can overtake that,
+// which only matters to an Ack.Hide: a renewal changes nothing that is accepted or rejected.
+func (l *Leases) Forget(sc *host.Scope, q Queue, acks ...Ack) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	n := l.lanes[q]
-	if n == nil {
-		return nil
-	}
-	for _, r := range receipts {
-		delete(n.held, r)
-	}
-	for current := n.renewals; current%2 == 1 && n.renewals == current; {
-		if err := l.settled.Wait(sc, 0); err != nil {
-			return err
+	for _, a := range acks {
+		n := l.lanes[laneKey{q, a.Partition}]
+		if n == nil {
+			continue
+		}
+		delete(n.held, a.Receipt)
+		for current := n.renewals; !a.Accept && !a.Reject && current%2 == 1 && n.renewals == current; {
+			if err := l.settled.Wait(sc, 0); err != nil {
+				return err
+			}
 		}
 	}
 	return nil
@@ -202,7 +211,7 @@ func (l *Leases) next(sc *host.Scope, n *lane, renewAt host.Time) (acks, renewal
 		_ = n.wake.Wait(sc, renewAt) // the loop tests every reason
 	}
 	if len(n.acks) == 0 && (len(n.held) == 0 || sc.Err() != nil) {
-		delete(l.lanes, n.queue)
+		delete(l.lanes, n.laneKey)
 		return nil, nil, false
 	}
 	if l.s.h.Now() >= renewAt {

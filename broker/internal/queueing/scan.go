@@ -228,7 +228,7 @@ func (u *unit) inspect(p *policy, offset, now int64) (queue.Record, bool) {
 	case p.relay:
 		return queue.Record{Size: sizeOf(r), Expires: releaseTime(r, u.partition.Index, now)}, true
 	case p.groupTopic != "":
-		return queue.Record{Size: sizeOf(r), Key: orderKey(r)}, true
+		return queue.Record{Size: sizeOf(r), Key: hashKey(r.Key), Unkeyed: len(r.Key) == 0}, true
 	case !p.settings.Declared():
 		return queue.Record{Size: sizeOf(r)}, true
 	case numberHeader(r, headerSpilled, queue.MaxOffset) < u.d.Purged: // it was away during the purge

@@ -176,6 +176,8 @@ type Ack struct {
 	Hide time.Duration
 	// Reject, instead of both, makes the message a dead letter, or else drops it. It needs the latest receipt.
 	Reject bool
+	// Return, instead of all three, undoes a delivery whose receipt has reached no consumer, so that it does not count.
+	Return bool
 }
 
 // Stats are approximate numbers of messages. For a plain topic, Visible includes transaction markers and the records

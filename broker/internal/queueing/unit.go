@@ -250,6 +250,9 @@ func (u *unit) settle(sc *host.Scope, p *policy, acks []Ack) ([]verdict, error) 
 			var err error
 			finished := false
 			switch {
+			case a.Return:
+				hidden = true
+				d.Return(a.Offset, a.Count)
 			case a.Reject:
 				hidden, err = true, d.Reject(a.Offset, a.Count, p.MaxCount > 0, now)
 			case a.Accept:

@@ -176,6 +176,7 @@ func (c *codec) ack(a *Ack) {
 	c.flag(&a.Accept)
 	number(c, &a.Hide)
 	c.flag(&a.Reject)
+	c.flag(&a.Return)
 }
 
 func (c *codec) delivery(d *Delivery) {

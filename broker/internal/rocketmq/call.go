@@ -36,7 +36,7 @@ const (
 	smallBytes = 12 << 10
 	// callBytes is the memory of a call: that, and the stacks of two tasks.
 	callBytes = smallBytes + 12<<10
-	// callsAdmitted need no room in the client memory, on each connection. They are enough for a push consumer.
+	// callsAdmitted long polls of a connection need no room in the client memory, nor do as many other calls.
 	callsAdmitted = 8
 
 	// stallMax is how long a message may take in either direction, and as long again for each MiB.
@@ -109,8 +109,12 @@ func (c *conn) handle(sc *host.Scope, stream grpcwire.Stream) grpcwire.Status {
 	}
 	k := &call{conn: c, stream: stream, sc: sc}
 	defer k.bill()
-	admitted := c.inProgress.Add(1) <= callsAdmitted || c.calls.Fits(callBytes)
-	defer c.inProgress.Add(-1)
+	inProgress := &c.others
+	if method == "ReceiveMessage" || method == "Telemetry" {
+		inProgress = &c.polls
+	}
+	admitted := inProgress.Add(1) <= callsAdmitted || c.calls.Fits(callBytes)
+	defer inProgress.Add(-1)
 	c.calls.Add(callBytes)
 	defer c.calls.Add(-callBytes)
 	err := errBusy

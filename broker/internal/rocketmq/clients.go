@@ -1,6 +1,7 @@
 package rocketmq
 
 import (
+	"cmp"
 	"errors"
 	"time"
 
@@ -150,16 +151,23 @@ func (k *call) settingsFor(own *pb.Settings) (*pb.Settings, error) {
 	if err != nil {
 		return nil, err
 	}
-	rules, delays, backoff := k.queues.GroupRules(group), retryDelays, &pb.CustomizedBackoff{}
-	if rules.RetryAfter > 0 {
-		delays = []time.Duration{rules.RetryAfter}
-	}
-	for _, d := range delays {
-		backoff.Next = append(backoff.Next, timeOf(d.Milliseconds()))
-	}
-	settings.BackoffPolicy = &pb.RetryPolicy{MaxAttempts: rules.MaxReceives, CustomizedBackoff: backoff}
+	settings.BackoffPolicy = retryPolicy(k.queues.GroupRules(group))
 	settings.Subscription = &pb.Subscription{
 		Group: own.Subscription.Group, ReceiveBatchSize: pushBatch, LongPollingTimeout: timeOf(pollMax.Milliseconds()),
 	}
 	return settings, nil
+}
+
+// retryPolicy has the delay after each failed attempt. The message is dead after the last, so that delay is short. One
+// more follows for a group that reads its own dead letters, which has no last attempt.
+func retryPolicy(rules bus.GroupRules) *pb.RetryPolicy {
+	backoff := &pb.CustomizedBackoff{}
+	for i := range int(rules.MaxReceives) + 1 {
+		delay := cmp.Or(rules.RetryAfter, retryDelays[min(i, len(retryDelays)-1)])
+		if i == int(rules.MaxReceives)-1 {
+			delay = time.Second
+		}
+		backoff.Next = append(backoff.Next, timeOf(delay.Milliseconds()))
+	}
+	return &pb.RetryPolicy{MaxAttempts: rules.MaxReceives, CustomizedBackoff: backoff}
 }

@@ -2,22 +2,20 @@ package rocketmq
 
 import (
 	"errors"
-	"maps"
-	"slices"
 	"strings"
 	"time"
 
 	"google.golang.org/protobuf/proto"
 
 	"github.com/weirmq/weir/broker/internal/bus"
+	"github.com/weirmq/weir/host"
 	pb "github.com/weirmq/weir/internal/rocketmqpb"
 )
 
 const (
-	// These are the limits of RocketMQ's proxy. renewalMax ends the lease of a push consumer that is stuck.
+	// These are the limits of RocketMQ's proxy.
 	pollMax                    = 20 * time.Second
 	invisibleMin, invisibleMax = 10 * time.Second, 12 * time.Hour
-	renewalMax                 = 3 * time.Hour
 
 	// pollMargin ends a long poll so long before its client's deadline, so that no lease is taken for nobody.
 	pollMargin = time.Second
@@ -34,7 +32,7 @@ const (
 type membership struct{ principal, topic, group string }
 
 // join creates a consumer group, unless the connection has done so lately.
-func (k *call) join(q bus.Queue, again bool) error {
+func (k *call) join(sc *host.Scope, q bus.Queue, again bool) error {
 	key, now := membership{k.client.Principal, q.Name, q.Group}, k.h.Now()
 	k.mu.Lock()
 	at, joined := k.joined[key]
@@ -43,7 +41,7 @@ func (k *call) join(q bus.Queue, again bool) error {
 		return nil
 	}
 	keep := min(k.queues.GroupRules(q.Group).Retention, 100*idleMax) + rejoinAfter
-	if err := k.queues.CreateGroup(k.sc, q, keep); err != nil {
+	if err := k.queues.CreateGroup(sc, q, keep); err != nil {
 		return err
 	}
 	k.mu.Lock()
@@ -53,49 +51,6 @@ func (k *call) join(q bus.Queue, again bool) error {
 	}
 	k.joined[key] = now
 	return nil
-}
-
-// heldLeases returns what the connection renews for the call's client, if it has ever been a push consumer.
-func (k *call) heldLeases() (bus.Leases, bool) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	leases, ok := k.leases[k.client.Principal]
-	return leases, ok
-}
-
-// renew keeps a push consumer's deliveries hidden for as long as its connection lasts.
-func (k *call) renew(q bus.Queue, deliveries []bus.Delivery) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	if k.ended {
-		return
-	}
-	leases, ok := k.leases[k.client.Principal]
-	if !ok {
-		leases = k.queues.NewLeases()
-		leases.AgeMax = renewalMax
-		k.leases[k.client.Principal] = leases
-	}
-	leases.Hold(q, deliveries)
-}
-
-// end lets the leases run out. Their consumer may be working on, and acknowledge them through another connection.
-func (c *conn) end() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.ended = true
-	for _, principal := range slices.Sorted(maps.Keys(c.leases)) {
-		c.leases[principal].Abandon()
-	}
-}
-
-// terminate releases what a push consumer has received and will not consume.
-func (k *call) terminate(*pb.NotifyClientTerminationRequest) (proto.Message, error) {
-	k.client.ChargeRequest(0)
-	if leases, ok := k.heldLeases(); ok {
-		leases.ReleaseAll()
-	}
-	return &pb.StatusResponse{Status: statusOf(nil)}, nil
 }
 
 func filterOf(f *pb.FilterExpression) (bus.Filter, error) {
@@ -127,8 +82,9 @@ func (k *call) wanted(r *pb.ReceiveMessageRequest) (_ bus.Receive, err error) {
 	if r.BatchSize < 1 {
 		return bus.Receive{}, refuse(pb.Code_BAD_REQUEST, "the batch size must be at least 1")
 	}
-	lease, wait := bus.RenewedLease, pollMax
+	lease, wait, most := bus.RenewedLease, pollMax, pushBatch
 	if !r.AutoRenew {
+		most = receiveMax
 		lease, err = invisibleTime(r.InvisibleDuration, invisibleMin)
 	}
 	if r.LongPollingTimeout != nil {
@@ -138,24 +94,57 @@ func (k *call) wanted(r *pb.ReceiveMessageRequest) (_ bus.Receive, err error) {
 		wait = max(0, min(wait, until.Sub(k.h.Now())-pollMargin))
 	}
 	return bus.Receive{
-		Max: min(int(r.BatchSize), receiveMax), MaxBytes: receiveBytesMax, Lease: &lease, Wait: &wait,
+		Max: min(int(r.BatchSize), most), MaxBytes: receiveBytesMax, Lease: &lease, Wait: &wait,
 		OnePerKey: r.AutoRenew, // a push consumer gives the messages of a response to several threads
 	}, err
 }
 
-// receiveMessage responds with a status, the messages and the time.
-func (k *call) receiveMessage() error {
+// poll is what a receive keeps of its request. It holds no request memory, so it has only parts that are checked.
+type poll struct {
+	topic  *pb.Resource
+	queue  bus.Queue // without the filter
+	filter bus.Filter
+	want   bus.Receive
+	push   *pushConsumer // nil for a simple consumer
+	attempt
+}
+
+func (k *call) readPoll() (p *poll, err error) {
 	var r pb.ReceiveMessageRequest
 	if err := k.read(&r, onlyRequest); err != nil {
-		return err
+		return nil, err
 	}
-	q, err := queueOf(r.MessageQueue.GetTopic(), r.Group)
+	defer k.release()
+	p = &poll{topic: r.MessageQueue.GetTopic()}
+	if p.queue, err = queueOf(p.topic, r.Group); err != nil {
+		return nil, err
+	}
+	if p.want, err = k.wanted(&r); err != nil {
+		return nil, err
+	}
+	if p.filter, err = filterOf(r.FilterExpression); err != nil || !r.AutoRenew {
+		return p, err
+	}
+	return p, k.beginPush(p, r.MessageQueue.Id, r.AttemptId)
+}
+
+// receiveMessage responds with a status, the messages and the time.
+func (k *call) receiveMessage() error {
+	p, err := k.readPoll()
 	if err != nil {
 		return err
 	}
-	deliveries, err := k.receive(q, &r)
+	if k.unsent.Load() > k.gateway.Memory.Size()/2 { // further responses would wait, while their leases run
+		return errBusy
+	}
+	deliveries, err := k.await(p)
 	if err != nil {
 		return err
+	}
+	// Renewals begin before the response, which an acknowledgement may follow at once.
+	if k.sc.Err() != nil || !k.renew(p, deliveries) {
+		k.giveBack(p, deliveries)
+		deliveries = nil
 	}
 	status := statusOf(nil)
 	if len(deliveries) == 0 {
@@ -163,58 +152,56 @@ func (k *call) receiveMessage() error {
 	}
 	responses := append(make([]proto.Message, 0, len(deliveries)+2), &pb.ReceiveMessageResponse{Status: status})
 	for i := range deliveries {
-		m := messageOf(r.MessageQueue.Topic, q.Group, &deliveries[i])
-		responses = append(responses, &pb.ReceiveMessageResponse{Message: m})
+		responses = append(responses, &pb.ReceiveMessageResponse{Message: messageOf(p.topic, p.queue.Group, &deliveries[i])})
 	}
 	responses = append(responses, &pb.ReceiveMessageResponse{DeliveryTimestamp: timeOf(k.h.Wall().UnixMilli())})
-	if r.AutoRenew && len(deliveries) > 0 { // before the response, which an acknowledgement may follow at once
-		k.renew(q, deliveries)
-	}
 	if err := k.write(responses...); err != nil {
-		k.giveBack(q, deliveries)
+		k.giveBack(p, deliveries)
 		return err
 	}
 	k.nc.Counters.MessagesOut.Add(int64(len(deliveries)))
 	return nil
 }
 
-func (k *call) receive(q bus.Queue, r *pb.ReceiveMessageRequest) ([]bus.Delivery, error) {
-	want, err := k.wanted(r)
-	if err != nil {
-		return nil, err
+// await returns the first messages that appear.
+func (k *call) await(p *poll) ([]bus.Delivery, error) {
+	q, want, until := p.queue, p.want, k.h.Now().Add(*p.want.Wait)
+	q.Filter, want.Wait = p.filter, new(time.Duration(0))
+	for {
+		deliveries, err := k.lease(q, want)
+		if len(deliveries) > 0 || err != nil || !k.queues.Await(k.sc, q, until) || p.push.isTerminated() {
+			return deliveries, err
+		}
 	}
-	if q.Filter, err = filterOf(r.FilterExpression); err != nil {
-		return nil, err
-	}
-	// A long poll holds no request memory, so it keeps only the parts of its request that have been checked.
-	*r = pb.ReceiveMessageRequest{MessageQueue: &pb.MessageQueue{Topic: r.MessageQueue.Topic}, AutoRenew: r.AutoRenew}
-	k.release()
-	if k.unsent.Load() > k.gateway.Memory.Size()/2 { // further responses would wait, while their leases run
-		return nil, errBusy
-	}
-	defer k.limit(*want.Wait + callMax)()
+}
+
+// lease does not end with its call: nobody would learn the receipts, and the messages would stay hidden.
+func (k *call) lease(q bus.Queue, want bus.Receive) ([]bus.Delivery, error) {
+	sc, cancel := k.gateway.Supervisor.Root.Child(k.h.Now().Add(callMax))
+	defer cancel()
 	for again := false; ; again = true {
-		if err := k.join(q, again); err != nil {
+		if err := k.join(sc, q, again); err != nil {
 			return nil, err
 		}
-		deliveries, err := k.queues.Receive(k.sc, q, want)
+		deliveries, err := k.queues.Receive(sc, q, want)
 		if again || !errors.Is(err, bus.ErrNotFound) { // the group goes with its topic, which may have been created anew
 			return deliveries, err
 		}
 	}
 }
 
-// giveBack releases deliveries whose response has not been sent.
-func (k *call) giveBack(q bus.Queue, deliveries []bus.Delivery) {
+// giveBack undoes deliveries whose response has not been sent.
+func (k *call) giveBack(p *poll, deliveries []bus.Delivery) {
 	acks := make([]bus.Ack, len(deliveries))
 	for i := range deliveries {
-		acks[i].Receipt = deliveries[i].Receipt
+		acks[i] = bus.Ack{Receipt: deliveries[i].Receipt, Return: true}
 	}
-	leases, ok := k.heldLeases()
-	if !ok {
-		leases = k.queues.NewLeases()
+	leases := k.queues.NewLeases()
+	if p.push != nil {
+		leases = p.push.leases
+		k.forgetAttempt(p)
 	}
-	leases.Settle(q, acks...)
+	leases.Settle(p.queue, acks...)
 }
 
 // settle applies an acknowledgement to each receipt handle, and returns their statuses.
@@ -225,16 +212,15 @@ func (k *call) settle(topic, group *pb.Resource, ack bus.Ack, handles ...string)
 	}
 	statuses := make([]*pb.Status, len(handles))
 	var acks []bus.Ack
-	var receipts []bus.Receipt
 	for i, handle := range handles {
 		if ack.Receipt, err = receiptOf(q.Group, handle); err != nil {
 			statuses[i] = k.failed(err)
 			continue
 		}
-		acks, receipts = append(acks, ack), append(receipts, ack.Receipt)
+		acks = append(acks, ack)
 	}
-	if leases, ok := k.heldLeases(); ok { // a renewal must not undo a retry's delay
-		if err := leases.Forget(k.sc, q, receipts...); err != nil {
+	if push := k.pushConsumer(); push != nil { // a renewal must not undo a retry's delay
+		if err := push.leases.Forget(k.sc, q, acks...); err != nil {
 			return nil, err
 		}
 	}

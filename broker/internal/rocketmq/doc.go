@@ -5,6 +5,7 @@
 //	clients.go    routes and settings, which clients ask for before anything else
 //	produce.go    sending
 //	consume.go    receiving and acknowledging, on the consumer groups of package bus
+//	push.go       the leases of push consumers, which last as long as their connection
 //	message.go    messages as records, tag filters and receipt handles
 //	remoting.go   the refusal of the remoting protocol
 //	errors.go     each refusal as a code of the protocol

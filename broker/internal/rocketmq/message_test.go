@@ -71,6 +71,14 @@ func TestIllegalMessages(t *testing.T) {
 	}
 }
 
+func TestTheLastAttemptIsNotFollowedByARetrysDelay(t *testing.T) {
+	var seconds []int64
+	for _, delay := range retryPolicy(bus.GroupRules{MaxReceives: 3}).CustomizedBackoff.Next {
+		seconds = append(seconds, delay.Seconds)
+	}
+	require.Equal(t, []int64{10, 30, 1, 120}, seconds)
+}
+
 // decodedFields counts what countFields must have foreseen.
 func decodedFields(r *pb.SendMessageRequest) (n int) {
 	for _, m := range r.Messages {

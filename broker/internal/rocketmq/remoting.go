@@ -29,20 +29,20 @@ type remotingHeader struct {
 	Remark string `json:"remark"`
 }
 
-// refuseStranger gets a client that does not speak gRPC. If it speaks the remoting protocol, its first request fails
-// with the reason.
+// refuseStranger gets a client that does not speak gRPC. If it speaks the remoting protocol, its requests fail with
+// the reason. Closing after the first could reset the connection before the client has read that.
 func (c *conn) refuseStranger(client io.ReadWriter) {
 	c.nc.Counters.Errors.Add(1)
 	if omitted, ok := c.strangers.Admit(c.h.Now()); ok {
 		c.h.Log().Warn("a client of the RocketMQ listener does not speak gRPC. "+remotingRefusal,
 			"client", c.nc.Peer().Addr, "listener", c.nc.Listener.Name, "omitted", omitted)
 	}
-	if id, ok := readRemotingRequest(client); ok {
-		_, _ = client.Write(remotingResponse(id)) // the connection ends either way
+	for id, ok := readRemotingRequest(client); ok; id, ok = readRemotingRequest(client) {
+		_, _ = client.Write(remotingResponse(id)) // the next read fails too
 	}
 }
 
-// readRemotingRequest reads a whole request, because closing with unread input would reset the connection.
+// readRemotingRequest returns the id of the next request, and discards the rest of it.
 func readRemotingRequest(in io.Reader) (id int32, ok bool) {
 	var prefix [8]byte
 	if _, err := io.ReadFull(in, prefix[:]); err != nil {

@@ -70,20 +70,22 @@ func (*Server) Start() {}
 // conn is what the calls of one connection share.
 type conn struct {
 	*Server
-	nc         *frontend.Conn
-	inProgress atomic.Int64 // calls
+	nc *frontend.Conn
+	// The calls in progress that wait for something to happen, and the others, which those must not crowd out.
+	polls, others atomic.Int64
 	// stopAccepting has the client make its further calls on another connection.
 	stopAccepting func()
 
-	mu     host.Mutex               // guards the fields below
-	joined map[membership]host.Time // when the group was last created or kept from expiring
-	leases map[string]bus.Leases    // of push consumers, by principal
-	ended  bool
+	mu        host.Mutex               // guards the fields below
+	joined    map[membership]host.Time // when the group was last created or kept from expiring
+	consumers map[string]*pushConsumer // by call.clientKey
+	attempts  []attempt                // whose response had messages
+	ended     bool
 }
 
 func (s *Server) serve(nc *frontend.Conn) {
 	defer func() { _ = nc.Close() }()
-	c := &conn{Server: s, nc: nc, joined: map[membership]host.Time{}, leases: map[string]bus.Leases{}}
+	c := &conn{Server: s, nc: nc, joined: map[membership]host.Time{}, consumers: map[string]*pushConsumer{}}
 	c.mu.Init(s.h)
 	defer c.end()
 	accepting, stopAccepting := nc.Scope.Child(0)

@@ -2,6 +2,7 @@ package h2grpc
 
 import (
 	"bufio"
+	"context"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
@@ -46,6 +47,7 @@ func open(h host.Host, raw *grpcwire.Conn) (*listener, error) {
 			return nil, err
 		}
 		if string(got) != preface[:n] {
+			defer context.AfterFunc(raw.Accepting, func() { _ = raw.Close() })()
 			raw.Refuse(c)
 			return nil, grpcwire.ErrOtherProtocol
 		}

@@ -41,7 +41,7 @@ func serve(t *testing.T, handle func(*host.Scope, grpcwire.Stream) grpcwire.Stat
 		if err == nil {
 			err = Transport{}.Serve(h, &grpcwire.Conn{
 				Conn: conn, Scope: sc, Accepting: accepting, Handle: handle,
-				Refuse: func(client io.ReadWriter) { _, _ = io.CopyN(client, client, 4) },
+				Refuse: func(client io.ReadWriter) { _, _ = io.Copy(client, client) },
 			})
 			_ = conn.Close()
 		}
@@ -104,11 +104,12 @@ func TestOtherProtocolsAreRecognizedAtOnce(t *testing.T) {
 		require.NoError(t, err)
 		_, err = conn.Write([]byte(first))
 		require.NoError(t, err)
-		echoed, err := io.ReadAll(conn)
+		echoed := make([]byte, len(first))
+		_, err = io.ReadFull(conn, echoed)
 		require.NoError(t, err)
-		require.Equal(t, first[:4], string(echoed))
-		require.ErrorIs(t, <-s.ended, grpcwire.ErrOtherProtocol)
+		require.Equal(t, first, string(echoed))
 		require.NoError(t, conn.Close())
+		require.ErrorIs(t, <-s.ended, grpcwire.ErrOtherProtocol)
 	}
 }
 

@@ -20,6 +20,7 @@ type Request struct {
 	Header  map[string]string
 	Message []byte
 	Open    time.Duration `json:",omitempty"` // for how long a stream stays open after it
+	Timeout time.Duration `json:",omitempty"` // ends the call's scope, unless it is 0
 }
 
 // Response is all that the server sends.
@@ -42,7 +43,13 @@ func (Transport) Serve(h host.Host, c *grpcwire.Conn) error {
 		}
 		prefix := binary.BigEndian.AppendUint32([]byte{0}, uint32(len(s.request.Message)))
 		s.in = bytes.NewReader(append(prefix, s.request.Message...))
-		s.response.Status = c.Handle(c.Scope, &s)
+		var until host.Time
+		if s.request.Timeout > 0 {
+			until = h.Now().Add(s.request.Timeout)
+		}
+		sc, cancel := c.Scope.Child(until)
+		s.response.Status = c.Handle(sc, &s)
+		cancel()
 		c.SetDeadlines(0, h.Now().Add(silenceMax))
 		if err := out.Encode(s.response); err != nil {
 			return err
