@@ -59,8 +59,12 @@ func TestRocketMQTenantsWithTheSameNamesAreSeparate(t *testing.T) {
 		assert.Equal(t, rocketOK, b.route())
 		b.expect(0)
 
-		a.group = &pb.Resource{Name: "third"}
-		refused("FORBIDDEN.*--max-groups", a.statusIn(a.call("ReceiveMessage", a.receiveRequest(0))))
+		var statuses string
+		for _, name := range []string{"third", "fourth", "fifth"} { // the limit is for each broker
+			a.group = &pb.Resource{Name: name}
+			statuses += a.statusIn(a.call("ReceiveMessage", a.receiveRequest(0)))
+		}
+		refused(".*FORBIDDEN.*--max-groups", statuses)
 		a.topic = &pb.Resource{Name: "third"}
 		refused("FORBIDDEN.*--max-partitions", a.route())
 	})
