@@ -18,6 +18,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -96,11 +97,13 @@ func startRocketMQServer(b *testing.B) server {
 	startServerAt(b, nameServerAddr, java(launch.SmallJVM(), "org.apache.rocketmq.namesrv.NamesrvStartup"))
 	s := startServerAt(b, proxyAddr, java([]string{"-Xms2g", "-Xmx2g"}, "org.apache.rocketmq.proxy.ProxyStartup",
 		"-pm", "local", "-pc", writeConfig(b, proxy)))
-	await(b, "RocketMQ has the topic", func() bool {
-		out, _ := java(launch.SmallJVM(), "org.apache.rocketmq.tools.command.MQAdminStartup", "updateTopic",
-			"-n", nameServerAddr, "-c", "DefaultCluster", "-t", "bench", "-a", "+message.type=NORMAL").CombinedOutput()
-		return bytes.Contains(out, []byte("success"))
-	})
+	for _, command := range []string{"updateTopic -t bench -a +message.type=NORMAL", "updateSubGroup -g bench"} {
+		args := strings.Fields("org.apache.rocketmq.tools.command.MQAdminStartup " + command)
+		await(b, "mqadmin has run "+command, func() bool {
+			out, _ := java(launch.SmallJVM(), append(args, "-n", nameServerAddr, "-c", "DefaultCluster")...).CombinedOutput()
+			return bytes.Contains(out, []byte("success"))
+		})
+	}
 	return s
 }
 
@@ -113,14 +116,14 @@ type rocketClient struct {
 	sent         atomic.Int64
 }
 
-// start makes a call whose request is followed by more, which may be nil.
-func (c *rocketClient) start(method string, request proto.Message, more io.Reader) (io.ReadCloser, error) {
+func framed(request proto.Message) []byte {
 	wire := binary.BigEndian.AppendUint32([]byte{0}, uint32(proto.Size(request)))
 	wire, _ = proto.MarshalOptions{}.MarshalAppend(wire, request) // its strings are UTF-8
-	body, timeout := io.Reader(bytes.NewReader(wire)), "30S"
-	if more != nil {
-		body, timeout = io.MultiReader(body, more), "1H"
-	}
+	return wire
+}
+
+// start makes a call, and returns its response unless that is only an error.
+func (c *rocketClient) start(method, timeout string, body io.Reader) (io.ReadCloser, error) {
 	url := "http://" + c.addr + "/apache.rocketmq.v2.MessagingService/" + method
 	req, err := http.NewRequestWithContext(c.ctx, http.MethodPost, url, body)
 	if err != nil {
@@ -134,12 +137,37 @@ func (c *rocketClient) start(method string, request proto.Message, more io.Reade
 	if err != nil {
 		return nil, err
 	}
+	if status := resp.Header.Get("Grpc-Status"); status != "" {
+		return nil, fmt.Errorf("%s: status %s: %s", method, status, resp.Header.Get("Grpc-Message"))
+	}
 	return resp.Body, nil
+}
+
+// announce repeats a consumer's settings on a Telemetry stream, without which RocketMQ forgets the client.
+func (c *rocketClient) announce(clients *sync.WaitGroup) error {
+	settings := framed(&pb.TelemetryCommand{Settings: &pb.Settings{
+		ClientType: pb.ClientType_SIMPLE_CONSUMER, Subscription: &pb.Subscription{Group: c.group},
+	}})
+	body, stream := io.Pipe()
+	context.AfterFunc(c.ctx, func() { _ = stream.Close() })
+	clients.Go(func() {
+		for _, err := stream.Write(settings); err == nil; _, err = stream.Write(settings) {
+			select {
+			case <-c.ctx.Done():
+			case <-time.After(10 * time.Second):
+			}
+		}
+	})
+	responses, err := c.start("Telemetry", "1H", body)
+	if err == nil {
+		_, err = responses.Read(make([]byte, 1))
+	}
+	return err
 }
 
 // call returns the messages of a response whose status is no error.
 func (c *rocketClient) call(method string, request proto.Message) (messages [][]byte, _ error) {
-	body, err := c.start(method, request, nil)
+	body, err := c.start(method, "30S", bytes.NewReader(framed(request)))
 	if err != nil {
 		return nil, err
 	}
@@ -221,12 +249,7 @@ func rocketLoad(ctx context.Context, b *testing.B, addr string, done *atomic.Int
 		_, err := c.call("QueryRoute", &pb.QueryRouteRequest{Topic: c.topic, Endpoints: endpoints})
 		return err == nil
 	})
-	silent, end := io.Pipe()
-	context.AfterFunc(ctx, func() { _ = end.Close() })
-	_, err := c.start("Telemetry", &pb.TelemetryCommand{Settings: &pb.Settings{
-		ClientType: pb.ClientType_SIMPLE_CONSUMER, Subscription: &pb.Subscription{Group: c.group},
-	}}, silent)
-	check(b, err)
+	check(b, c.announce(clients))
 	for range rocketWorkers {
 		clients.Go(func() {
 			err := c.cycle(done)
