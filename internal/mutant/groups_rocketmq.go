@@ -23,7 +23,7 @@ func queueGroups() []Bug {
 		{GroupPushesWholeKey, inQueue, "rule 83", "a push consumer gets several messages of a message group at once"},
 		{GroupLimitIgnored, inQueueing, "rule 83", "a consumer group retries beyond its limit"},
 		{GroupFirstDeadDropped, inQueueing, "rule 83", "a dead letter is dropped while its topic does not exist"},
-		{TopicDelayShort, inQueueing, "rule 84", "a Kafka topic gets a delayed message after half of its delay"},
+		{TopicDelayShort, inQueueing, "rule 84", "a Kafka topic gets a delayed message after an eighth of its delay"},
 		{TopicDelayConfirmsSoon, inQueueing, "rule 84", "a delayed message is confirmed before it is durable"},
 	}
 }

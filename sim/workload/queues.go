@@ -233,7 +233,7 @@ func (r *queueRun) ensureGroups(a *actor, sc *host.Scope) bool {
 	code := func(resp *kmsg.IncrementalAlterConfigsResponse) int16 { return resp.Resources[0].ErrorCode }
 	_, x := callAt(a, sc, destination{}, req, code, 0)
 	if x.code == 0 && a.ensureTopic(sc, queueclient.GroupTopic, plainQueuePartitions) && !r.queues.HasGroups() {
-		r.queues.AddGroups()
+		r.queues.AddGroups(r.c.w.Wall)
 	}
 	return r.queues.HasGroups()
 }

@@ -53,8 +53,7 @@ func (s *Service) GroupRules(group string) (rules GroupRules) {
 
 // deadLetterTopic returns the topic of a consumer group's dead letters. The right to read a group includes that to
 // fill it, so no client chooses the name.
-func deadLetterTopic(group string) string {
-	namespace := tenant.Of(group)
+func deadLetterTopic(namespace tenant.Namespace, group string) string {
 	return TopicName(namespace.Add(".DLQ." + namespace.Strip(group)))
 }
 
@@ -69,7 +68,8 @@ func (s *Service) rulesOf(q Queue) consumerRules {
 	if !q.Consumer {
 		return consumerRules{}
 	}
-	return consumerRules{deadLetters: deadLetterTopic(q.Group), maxReceives: s.GroupRules(q.Group).MaxReceives}
+	topic := deadLetterTopic(s.Namespace(q.Group), q.Group)
+	return consumerRules{deadLetters: topic, maxReceives: s.GroupRules(q.Group).MaxReceives}
 }
 
 // policy returns that of the request's queue or group.

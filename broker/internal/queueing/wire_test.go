@@ -16,7 +16,9 @@ var (
 	sampleRequest = &request{
 		op: opSettle, topic: [16]byte{1}, partitions: []int32{2, 3}, group: "g", filter: Filter{"kind", "a/#"},
 		max: 4, maxBytes: 5, leaseMs: 6, waitMs: 7, usage: Use{Renew, 11, true},
-		acks:    []Ack{{Receipt: Receipt{Partition: 2, Offset: 8, Count: 9}, Accept: true, Hide: 10, Reject: true, Return: true}},
+		acks: []Ack{
+			{Receipt: Receipt{Partition: 2, Offset: 8, Count: 9}, Accept: true, Hide: 10, Reject: true, Return: true},
+		},
 		records: []batch.Record{{Value: []byte("v"), Headers: sampleHeaders}},
 	}
 	sampleResponse = &response{

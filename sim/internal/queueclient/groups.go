@@ -38,7 +38,9 @@ const (
 )
 
 // AddGroups adds the consumer groups, once a Kafka client has configured GroupRetried and then created GroupTopic.
-func (r *Run) AddGroups() {
+// Delayed messages are dated by trueWall, because no checker allows for a wrong clock on a client's machine.
+func (r *Run) AddGroups(trueWall func() time.Time) {
+	r.trueWall = trueWall
 	for _, q := range []check.Queue{
 		{Name: GroupRetried, Keyed: true, DeadLetter: groupDead, MaxReceives: GroupAttempts},
 		{Name: groupTagged, Keyed: true}, {Name: groupDead},
@@ -105,7 +107,7 @@ func (c *Client) SendToGroups() {
 		system.MessageGroup = m.key
 	} else if n == 3 {
 		m.delay = time.Duration(1+c.Rand.IntN(5)) * time.Second
-		due := c.Host.Wall().Add(m.delay)
+		due := c.trueWall().Add(m.delay)
 		system.DeliveryTimestamp = &pb.Time{Seconds: due.Unix(), Nanos: int32(due.Nanosecond())}
 	}
 	sends := []int{c.beginSends(GroupRetried, []message{m})}

@@ -70,6 +70,7 @@ type Run struct {
 	history  check.QueueHistory
 	queues   []*queue
 	groups   []*queue // of RocketMQ
+	trueWall func() time.Time
 	receipts []string // by index of the delivery
 	requests int
 	clockAt  int64 // History.Clocks is complete up to here
