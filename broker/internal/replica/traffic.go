@@ -75,7 +75,7 @@ func (r *Replica) trafficCounters() load.Counters {
 func (mgr *Manager) ChangedTraffic() (changed []load.Counters, ok bool) {
 	partitions, reshaped := mgr.topics.activity.restart(false)
 	for _, p := range partitions {
-		if p.IsOpen() {
+		if p.IsOpen() && !p.isClosed() {
 			changed = append(changed, p.trafficCounters())
 		}
 	}
