@@ -1,7 +1,6 @@
 package controller
 
 import (
-	"fmt"
 	"time"
 
 	"github.com/weirmq/weir/controller/api"
@@ -79,7 +78,7 @@ func (c *Controller) Overview() api.StatusAnswer {
 			Node: b.ID, Epoch: b.Epoch, Live: b.Live, Draining: b.Draining, Left: b.Deregistered, Rack: b.Rack, Addr: b.Address,
 		}
 		for _, e := range b.Endpoints {
-			x.Kafka = fmt.Sprintf("%s:%d", e.Host, e.Port)
+			x.Kafka = e.Address()
 		}
 		if s, heard := c.signOf(b.ID); heard && leads && b.Live && s.beat.Epoch == b.Epoch {
 			x.Heard, x.Load, x.Applied, x.SyncAge = true, s.beat.Load, s.beat.Applied, s.beat.SyncAge

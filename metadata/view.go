@@ -2,6 +2,7 @@ package metadata
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -13,6 +14,14 @@ type Endpoint struct {
 	Listener string
 	Host     string
 	Port     int32
+}
+
+// Address returns host:port, with brackets around an IPv6 address.
+func (e Endpoint) Address() string {
+	if strings.Contains(e.Host, ":") && !strings.HasPrefix(e.Host, "[") {
+		return fmt.Sprintf("[%s]:%d", e.Host, e.Port)
+	}
+	return fmt.Sprintf("%s:%d", e.Host, e.Port)
 }
 
 // Config is one setting of a topic.

@@ -150,7 +150,7 @@ func brokerRows(s *metadata.State) []brokerRow {
 	for _, b := range s.Brokers() {
 		r := brokerRow{id: b.ID, epoch: b.Epoch, rack: b.Rack, state: stateOf(b)}
 		for _, e := range b.Endpoints {
-			r.kafka = fmt.Sprintf("%s:%d", e.Host, e.Port)
+			r.kafka = e.Address()
 		}
 		for _, w := range s.HeldBy(b.ID, b.Epoch) {
 			if w.State == metadatapb.WalState_WAL_STATE_RECOVERING && !w.Resumed {

@@ -57,7 +57,7 @@ func (s *Server) fencedBrokersFor(c *call) []session.Endpoint {
 func (s *Server) advertisedListeners() string {
 	var list []string
 	for _, e := range s.Member.Endpoints() {
-		list = append(list, fmt.Sprintf("%s://%s:%d", e.Listener, e.Host, e.Port))
+		list = append(list, e.Listener+"://"+e.Address())
 	}
 	return strings.Join(list, ",")
 }

@@ -73,5 +73,5 @@ func (m *Member) Endpoints() []metadata.Endpoint { return m.advertised }
 // Advertised is the advertised address of the first listener.
 func (m *Member) Advertised() string {
 	e, _ := endpointOn(m.NodeID, m.advertised, "")
-	return fmt.Sprintf("%s:%d", e.Host, e.Port)
+	return metadata.Endpoint{Host: e.Host, Port: e.Port}.Address()
 }

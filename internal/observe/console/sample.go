@@ -1,8 +1,6 @@
 package console
 
 import (
-	"net/netip"
-	"strconv"
 	"time"
 
 	"github.com/weirmq/weir/controller/api"
@@ -92,9 +90,5 @@ func clientAddress(b metadata.Broker) string {
 	if len(b.Endpoints) == 0 {
 		return ""
 	}
-	e := b.Endpoints[0]
-	if ip, err := netip.ParseAddr(e.Host); err == nil {
-		return netip.AddrPortFrom(ip, uint16(e.Port)).String()
-	}
-	return e.Host + ":" + strconv.Itoa(int(e.Port))
+	return b.Endpoints[0].Address()
 }
