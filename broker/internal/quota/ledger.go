@@ -14,6 +14,8 @@ import (
 const (
 	// Burst is how much unused quota a client can save up. It equals Kafka's default measurement window.
 	Burst = 10 * time.Second
+	// tenantBurst is the same for a tenant. Its limit protects its neighbours, whose writes wait behind a burst.
+	tenantBurst = time.Second
 	// ThrottleMax bounds a throttle; usage beyond it is forgiven.
 	ThrottleMax = 10 * time.Minute
 	// LimitsValid is how long the result of Ledger.Limits may be used. Buckets are kept for longer than that.
@@ -61,7 +63,7 @@ func (b *Bucket) charge(now host.Time, units float64) host.Time {
 	cost := time.Duration(min(units/b.key.rate*float64(time.Second), float64(Burst+ThrottleMax)))
 	for {
 		old := b.paidAt.Load()
-		next := min(max(host.Time(old), now.Add(-Burst)).Add(cost), now.Add(ThrottleMax))
+		next := min(max(host.Time(old), now.Add(-b.key.burst())).Add(cost), now.Add(ThrottleMax))
 		if b.paidAt.CompareAndSwap(old, int64(next)) {
 			return next
 		}
@@ -80,6 +82,13 @@ type bucketKey struct {
 	namespace tenant.Namespace
 	ofTenant  bool
 	outerRate float64
+}
+
+func (k bucketKey) burst() time.Duration {
+	if k.ofTenant {
+		return tenantBurst
+	}
+	return Burst
 }
 
 // Ledger holds the buckets of the clients that were recently active. The zero value is empty. It is not safe for
@@ -123,7 +132,7 @@ func (l *Ledger) bucket(now host.Time, key bucketKey) *Bucket {
 			l.buckets = map[bucketKey]*Bucket{}
 		}
 		b = &Bucket{key: key}
-		b.paidAt.Store(int64(now.Add(-Burst)))
+		b.paidAt.Store(int64(now.Add(-key.burst())))
 		l.buckets[key], l.list = b, append(l.list, b)
 		l.Memory.Add(bucketBytes)
 	}

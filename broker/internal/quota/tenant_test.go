@@ -21,8 +21,8 @@ func TestATenantsRateIsSharedAndAppliesBesideAUsers(t *testing.T) {
 	bucket := func(c Client) *Bucket { return ledger.Limits(now, table, c)[Produce] }
 
 	require.InDelta(t, 100, bucket(Client{"u", "app", a}).Rate(), 0)
-	require.Equal(t, now.Add(190*time.Second), bucket(Client{"u", "app", a}).Charge(now, 20_000))
-	require.Equal(t, now.Add(190*time.Second), bucket(Client{"v", "other", a}).PaidAt())
+	require.Equal(t, now.Add(199*time.Second), bucket(Client{"u", "app", a}).Charge(now, 20_000))
+	require.Equal(t, now.Add(199*time.Second), bucket(Client{"v", "other", a}).PaidAt())
 	require.Equal(t, now.Add(-Burst), bucket(Client{"w", "app", b}).PaidAt(), "a neighbour with the same client id")
 	require.Nil(t, bucket(Client{"w", "other", b}))
 }
