@@ -3,13 +3,11 @@
 package main
 
 import (
-	"context"
+	"encoding/json"
 	"flag"
 	"fmt"
 	"html"
 	"net/url"
-	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"sync"
@@ -28,26 +26,24 @@ import (
 
 var screenshotDir = flag.String("screenshots", "", "directory for screenshots of the console's views")
 
-// renderConsole returns the document that Chromium shows for a view.
-func renderConsole(t *testing.T, addr, view, name string) string {
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
-	defer cancel()
-	args := []string{
-		"--headless", "--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking",
-		"--disable-component-update", "--disable-sync", "--user-data-dir=" + t.TempDir(),
-		"--window-size=1280,1000", "--virtual-time-budget=1000", "--dump-dom",
-	}
-	if os.Geteuid() == 0 {
-		args = append(args, "--no-sandbox")
-	}
+// requireView waits until a view of the console shows all of want, and checks that no name has become markup.
+func requireView(t *testing.T, browser *launch.Chromium, addr, view, name string, want []string) {
+	require.NoError(t, browser.Navigate("about:blank")) // so that nothing of the previous view is left
+	require.NoError(t, browser.Navigate("http://"+addr+"/#/"+view))
+	var dom string
+	require.EventuallyWithT(t, func(t *assert.CollectT) {
+		value, err := browser.Evaluate("document.documentElement.outerHTML")
+		require.NoError(t, err)
+		require.NoError(t, json.Unmarshal(value, &dom))
+		for _, text := range want {
+			require.Contains(t, html.UnescapeString(dom), text)
+		}
+	}, time.Minute, 200*time.Millisecond, name)
+	require.NotContains(t, dom, "<img src=x")
+	require.NotContains(t, dom, "<title>owned")
 	if *screenshotDir != "" {
-		args = append(args, "--screenshot="+filepath.Join(*screenshotDir, name+".png"))
+		require.NoError(t, browser.Screenshot(filepath.Join(*screenshotDir, name+".png")))
 	}
-	dom, err := exec.CommandContext(ctx, "chromium", append(args, "http://"+addr+"/#/"+view)...).Output()
-	require.NoError(t, err, "the test needs chromium on PATH")
-	require.NotContains(t, string(dom), "<img src=x")
-	require.NotContains(t, string(dom), "<title>owned")
-	return html.UnescapeString(string(dom))
 }
 
 // joinGroups starts one member of each type of group. They finish no record.
@@ -111,6 +107,9 @@ func TestConsoleInChromium(t *testing.T) {
 		}, time.Minute, 500*time.Millisecond)
 	}
 
+	browser, err := launch.StartChromium(t.TempDir())
+	require.NoError(t, err)
+	defer browser.Close()
 	for i, page := range []struct {
 		name, view string
 		want       []string
@@ -124,10 +123,7 @@ func TestConsoleInChromium(t *testing.T) {
 		{"moves", "moves", []string{"<bdi>partition count: ", "Balancer: "}},
 		{"cost", "cost", []string{"on-demand instances", "Kafka, tiered storage", "<bdi>orders<"}},
 	} {
-		dom := renderConsole(t, d.Nodes()[i%3].HTTP, page.view, page.name)
-		for _, want := range page.want {
-			assert.Contains(t, dom, want, page.name)
-		}
+		requireView(t, browser, d.Nodes()[i%3].HTTP, page.view, page.name, page.want)
 	}
 
 	require.NoError(t, d.Kill(controller.ID))
@@ -135,10 +131,8 @@ func TestConsoleInChromium(t *testing.T) {
 	require.EventuallyWithT(t, func(t *assert.CollectT) {
 		require.Equal(t, 2, getConsole[console.Page[console.Node]](t, broker.HTTP, "nodes?state=unreachable").Total)
 	}, time.Minute, 500*time.Millisecond)
-	dom := renderConsole(t, broker.HTTP, "topic?name=orders", "outage")
-	for _, want := range []string{">Outage<", "No controller leader responds", "Partitions <small>1<"} {
-		assert.Contains(t, dom, want)
-	}
+	requireView(t, browser, broker.HTTP, "topic?name=orders", "outage",
+		[]string{">Outage<", "No controller leader responds", "Partitions <small>1<"})
 }
 
 // BenchmarkConsoleLoad measures the requests for the largest table, with an expired cache, from a cluster with

@@ -3,14 +3,12 @@
 package userapi
 
 import (
-	"bufio"
 	"encoding/json"
 	"flag"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -20,88 +18,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/weirmq/weir/internal/harness/launch"
 	"github.com/weirmq/weir/internal/observe/console"
 )
 
 var screenshotDir = flag.String("screenshots", "", "directory for screenshots of the console's views")
-
-// chromium is one tab, driven by the DevTools protocol over a pipe.
-type chromium struct {
-	t       *testing.T
-	in      *os.File
-	out     *bufio.Reader
-	session string
-	lastID  int
-}
-
-func startChromium(t *testing.T) *chromium {
-	commands, in, err := os.Pipe()
-	require.NoError(t, err)
-	out, responses, err := os.Pipe()
-	require.NoError(t, err)
-	cmd := exec.Command("chromium", "--headless", "--disable-gpu", "--disable-quic", "--no-first-run",
-		"--disable-background-networking", "--disable-component-update", "--disable-sync", "--disable-extensions",
-		"--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1", "--remote-debugging-pipe",
-		"--user-data-dir="+t.TempDir())
-	if os.Geteuid() == 0 {
-		cmd.Args = append(cmd.Args, "--no-sandbox")
-	}
-	cmd.ExtraFiles = []*os.File{commands, responses}
-	require.NoError(t, cmd.Start(), "the test needs chromium on PATH")
-	require.NoError(t, commands.Close())
-	require.NoError(t, responses.Close())
-	t.Cleanup(func() {
-		_ = in.Close() // which ends Chromium
-		_ = cmd.Wait()
-		_ = out.Close()
-	})
-	c := &chromium{t: t, in: in, out: bufio.NewReader(out)}
-	target := c.call("Target.createTarget", object{"url": "about:blank"}).TargetID
-	c.session = c.call("Target.attachToTarget", object{"targetId": target, "flatten": true}).SessionID
-	c.call("Emulation.setDeviceMetricsOverride",
-		object{"width": 1280, "height": 900, "deviceScaleFactor": 1, "mobile": false})
-	return c
-}
-
-type devToolsResult struct {
-	TargetID, SessionID string
-	Data                []byte
-	Result              struct{ Value json.RawMessage }
-	ExceptionDetails    json.RawMessage
-}
-
-func (c *chromium) call(method string, params object) devToolsResult {
-	c.lastID++
-	command := object{"id": c.lastID, "method": method, "params": params}
-	if c.session != "" {
-		command["sessionId"] = c.session
-	}
-	data, err := json.Marshal(command)
-	require.NoError(c.t, err)
-	_, err = c.in.Write(append(data, 0))
-	require.NoError(c.t, err)
-	for {
-		data, err := c.out.ReadBytes(0)
-		require.NoError(c.t, err)
-		var response struct {
-			ID     int
-			Result devToolsResult
-			Error  json.RawMessage
-		}
-		require.NoError(c.t, json.Unmarshal(data[:len(data)-1], &response))
-		if response.ID == c.lastID {
-			require.Empty(c.t, string(response.Error), method)
-			return response.Result
-		}
-	}
-}
-
-// evaluate returns the JSON of an expression's value.
-func (c *chromium) evaluate(script string) string {
-	r := c.call("Runtime.evaluate", object{"expression": script, "awaitPromise": true, "returnByValue": true})
-	require.Empty(c.t, string(r.ExceptionDetails))
-	return string(r.Result.Value)
-}
 
 func seedShop(r *rig) {
 	r.addTenant("shop", "bob")
@@ -151,18 +72,24 @@ func TestUserViewsInChromium(t *testing.T) {
 	defer server.Close()
 	steps, err := os.ReadFile("testdata/steps.js")
 	require.NoError(t, err)
-	c := startChromium(t)
-	c.call("Page.navigate", object{"url": server.URL + "/login"})
-	c.evaluate(string(steps))
+	browser, err := launch.StartChromium(t.TempDir())
+	require.NoError(t, err)
+	defer browser.Close()
+	evaluate := func(script string) json.RawMessage {
+		value, err := browser.Evaluate(script)
+		require.NoError(t, err)
+		return value
+	}
+	require.NoError(t, browser.Navigate(server.URL+"/login"))
+	evaluate(string(steps))
 	var names []string
-	require.NoError(t, json.Unmarshal([]byte(c.evaluate("Object.keys(steps)")), &names))
+	require.NoError(t, json.Unmarshal(evaluate("Object.keys(steps)"), &names))
 	for _, name := range names {
-		if failure := c.evaluate(fmt.Sprintf("run(%q)", name)); failure != `""` {
+		if failure := string(evaluate(fmt.Sprintf("run(%q)", name))); failure != `""` {
 			t.Errorf("%s: %s", name, failure)
 		}
 		if *screenshotDir != "" {
-			image := c.call("Page.captureScreenshot", object{}).Data
-			require.NoError(t, os.WriteFile(filepath.Join(*screenshotDir, name+".png"), image, 0o644))
+			require.NoError(t, browser.Screenshot(filepath.Join(*screenshotDir, name+".png")))
 		}
 	}
 }
