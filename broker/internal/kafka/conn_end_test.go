@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/weirmq/weir/broker/internal/frontend"
+	"github.com/weirmq/weir/broker/internal/metering"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/broker/internal/session"
 	"github.com/weirmq/weir/broker/internal/stats"
@@ -26,7 +27,8 @@ func TestWhatWasReadLastIsAnsweredByTheReader(t *testing.T) {
 		member := session.New(sup, 1, session.Config{}, nil, session.Standalone())
 		topics := replica.NewTopics(h, member, nil, nil, nil)
 		counters := &stats.Counters{}
-		gateway := frontend.NewGateway(sup, frontend.Config{RequestMemory: 100}, nil, topics, counters)
+		cfg := frontend.Config{RequestMemory: 100, Meter: &metering.Meter{}}
+		gateway := frontend.NewGateway(sup, cfg, nil, topics, counters)
 		var accepted host.Future[*frontend.Conn]
 		accepted.Init(h)
 		protocol := frontend.Protocol{Serve: func(c *frontend.Conn) { accepted.Complete(c, nil) }}
