@@ -75,12 +75,12 @@ func TestALossIsNotAcceptedBeforeItsCopy(t *testing.T) {
 			return err
 		})
 	}
-	r.w.SetFaults(sim.Faults{StoreError: sim.Always})
 	lost := func() (holes []node.Offline) {
 		holes, _ = node.Operator{Meta: r.node.Metadata()}.Look()
 		return holes
 	}
 	require.NoError(t, r.w.Run(func() bool { return len(lost()) == 1 && lost()[0].To < 0 }))
+	r.w.SetFaults(sim.Faults{StoreError: sim.Always}) // the hole is reported after an upload, and then copied
 	require.ErrorIs(t, accept(false), node.ErrNotCopied)
 	require.NoError(t, accept(true))
 	require.Empty(t, lost())

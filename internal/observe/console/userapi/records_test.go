@@ -223,7 +223,7 @@ func TestTopicSettingsAndGroups(t *testing.T) {
 		member.Close()
 		b.await("group?group="+name, `"members":0`)
 		plan = ask[resetPlan](b, "reset?to=start&topic=t&partition=0&group="+name, nil)
-		b.await("offsets?offset=0&group="+name, `"total":0`) // a preview changes nothing
+		b.await("offsets?partition=0&offset=0&group="+name, `"total":0`) // a preview changes nothing
 		ask[resetPlan](b, "reset?group="+name, plan)
 		rows := ask[console.Page[offsetRow]](b, "offsets?partition=0&group="+name, nil).Rows
 		assert.Equal(t, []offsetRow{{"t", 0, known(0), known(1), known(1)}}, rows, name)
