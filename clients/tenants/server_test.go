@@ -64,7 +64,7 @@ type server struct {
 func startServer(t testing.TB, flags ...string) *server {
 	s := &server{t: t, dir: t.TempDir(), flags: flags}
 	check(t, os.WriteFile(s.passwordFile(), []byte(password), 0o600))
-	t.Cleanup(s.Kill)
+	t.Cleanup(func() { s.Kill() }) // the process changes at a restart
 	s.start()
 	return s
 }
