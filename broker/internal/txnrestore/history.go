@@ -15,6 +15,7 @@ type participant struct {
 	name      string
 	offsets   bool // it knows the ordinals of its open transactions
 	truncated bool // it may have lost its last records
+	holed     bool // its state includes records that it has lost, so a marker does not prove that they are there
 }
 
 // progress is how far a producer has come on a participant.

@@ -129,6 +129,11 @@ func (p *planner) decide(out *plan) {
 		}
 		p.end(out, t, commit)
 	}
+	for _, x := range p.order {
+		if x.holed && x.Ordinal > 0 && !p.consistent { // nothing tells which of its transactions lie in the gap
+			report.addPartition(x.participant)
+		}
+	}
 	if p.partitionsLost && p.history.holed && p.lastMarker() > 0 { // nothing tells who wrote to those partitions
 		report.Elsewhere = true
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
+	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/broker/internal/txn"
 	"github.com/weirmq/weir/broker/partition"
 )
@@ -193,4 +194,25 @@ func TestPlanEndsEveryTransactionAndListsThePartialOnes(t *testing.T) {
 			}
 		}
 	})
+}
+
+// A partition's next leader can store a checkpoint before the previous one has uploaded its last records.
+func TestAProducerIsListedIfAGapLiesBeforeItsMarker(t *testing.T) {
+	for _, c := range []struct {
+		name       string
+		gaps       []replica.Gap
+		checkpoint int64
+		listed     bool
+	}{
+		{"only a lost end", []replica.Gap{{From: 8, To: 11}, {From: 11, To: 100}}, 8, false},
+		{"a checkpoint past a gap", []replica.Gap{{From: 8, To: 11}, {From: 11, To: 100}}, 11, true},
+		{"records past a gap", []replica.Gap{{From: 6, To: 8}, {From: 11, To: 100}}, 0, true},
+		{"a gap before the log start", []replica.Gap{{From: 1, To: 5}, {From: 11, To: 100}}, 11, false},
+	} {
+		l := streamLog{participant: participant{name: "t-0", truncated: true}, start: 5, end: 100, gaps: c.gaps}
+		l.noteGaps(c.checkpoint)
+		h := newHistory()
+		h.addParticipant(&l.participant, []partition.LastMarker{{ProducerID: 7, Ordinal: 3}}, nil)
+		require.Equal(t, c.listed, len(h.plan(false, false).Partial) > 0, c.name)
+	}
 }

@@ -3,6 +3,7 @@ package txnrestore
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/weirmq/weir/broker/batch"
 	"github.com/weirmq/weir/broker/group"
@@ -50,6 +51,7 @@ func (l *streamLog) load(sc *host.Scope, e *stream.Engine) error {
 	if err != nil && !errors.Is(err, stream.ErrNoObject) {
 		return err
 	}
+	l.noteGaps(at)
 	switch l.kind {
 	case transactionLog:
 		return l.loadCoordinator(sc, e, state, at)
@@ -58,6 +60,18 @@ func (l *streamLog) load(sc *host.Scope, e *stream.Engine) error {
 	default:
 		return l.loadRecords(sc, e, state, at)
 	}
+}
+
+// noteGaps sets holed if a gap lies before the checkpoint or the last record.
+func (l *streamLog) noteGaps(checkpoint int64) {
+	known := l.end
+	for _, gap := range slices.Backward(l.gaps) {
+		if gap.To >= known {
+			known = gap.From
+		}
+	}
+	known = max(known, checkpoint)
+	l.holed = slices.ContainsFunc(l.gaps, func(gap replica.Gap) bool { return gap.From < known && gap.To > l.start })
 }
 
 func (l *streamLog) loadRecords(sc *host.Scope, e *stream.Engine, snapshot []byte, at int64) (err error) {
