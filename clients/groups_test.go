@@ -53,12 +53,9 @@ func TestTwoMembersShareAGroupThatResumesAfterKill9(t *testing.T) {
 		t.Logf("taken over after %s", time.Since(start))
 		one.stop()
 
-		// LeaveGroup responds before the empty group is durable. A later acknowledged write shows that it is, so the
-		// next member does not have to wait for the session timeout of one that the restart has brought back.
-		spread(t, s.addr, "shared", third[:20])
 		s.kill()
 		s.start()
-		spread(t, s.addr, "shared", third[20:])
+		spread(t, s.addr, "shared", third)
 		later := newCrowd()
 		last := c.join(t, s.addr, "shared", "team", later)
 		later.await(t, "it goes on where the group was", func() bool { return len(later.values()) >= len(third) })

@@ -14,12 +14,30 @@ func (g *machine) onLeave(e Leave) {
 		removed = removed || member
 		left = left || r.Members[i] == OK
 	}
+	if removed && len(g.members) == 0 {
+		leaveEmpty(g, e.Token, r)
+		return
+	}
 	g.reply(e.Token, r)
 	if removed {
 		g.afterRemoval()
 	} else if left && g.state == PreparingRebalance {
 		g.completeIfAllJoined() // nobody waits for the promised id any more
 	}
+}
+
+// leaveEmpty responds to the last member's leave once the empty group is durable. Otherwise the next coordinator could
+// load that member, and a new one would wait for its session timeout.
+func leaveEmpty(g *machine, token Token, r LeaveResult) {
+	before := len(g.pending)
+	g.afterRemoval()
+	if len(g.pending) == before { // no record names the member
+		g.reply(token, r)
+		return
+	}
+	empty := &g.pending[len(g.pending)-1]
+	empty.then = func() { g.reply(token, r) }
+	empty.abort = func() { g.reply(token, LeaveResult{Kind: NotCoordinator}) }
 }
 
 // leave removes one member, or gives its promised id up.

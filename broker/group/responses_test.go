@@ -40,3 +40,21 @@ func TestEveryRequestGetsOneResponseInEveryState(t *testing.T) {
 		}
 	}
 }
+
+// A coordinator that starts after the response must not load the member.
+func TestTheLastLeaveIsAcknowledgedWhenDurable(t *testing.T) {
+	a := newAsker(t, func(*Config) {})
+	a.step("g", heavy("a", 1))
+	a.step("g", Sync{MemberID: "a", Generation: 1})
+
+	effects := a.c.Step(a.now, "g", Leave{Members: []Leaver{{MemberID: "a"}}}, nil)
+	for _, effect := range effects {
+		require.IsNotType(t, Reply{}, effect)
+	}
+	a.carryOut(effects)
+	require.Equal(t, LeaveResult{Members: []Kind{OK}}, a.answer)
+
+	a.restart()
+	a.step("g", Heartbeat{MemberID: "a", Generation: 1})
+	require.Equal(t, UnknownMember, a.outcome())
+}
