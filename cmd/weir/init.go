@@ -13,6 +13,7 @@ import (
 
 	"github.com/weirmq/weir/internal/config/clusterinit"
 	"github.com/weirmq/weir/internal/config/profile"
+	"github.com/weirmq/weir/internal/store/thanosstore"
 )
 
 type initFlags struct {
@@ -54,7 +55,7 @@ Nodes on different machines need a shared object store, and one of these WALs:
 }
 
 func (o *initFlags) run(cmd *cobra.Command, hosts []string) error {
-	o.Hosts, o.Now = hosts, time.Now()
+	o.Hosts, o.Now, o.CheckCloud = hosts, time.Now(), thanosstore.Check
 	write, report := clusterinit.Create, createdText
 	switch {
 	case cmd.Flags().Changed("controllers") && o.Controllers == 0:
@@ -150,9 +151,11 @@ Commands need no connection flags %s
   weir cluster status
   echo hello | weir produce greetings
 Console: %s/login, as admin with the password in %s
+Its cluster views are at /, with any user name and the token in %s
+Browsers warn about the certificate, because its CA is private.
 Keep %s private and backed up: it can issue certificates that control the cluster.
 `, startText(r), use, r.Nodes[0].Console(), shellPath(r.Dir, profile.ClientDir, "admin.password"),
-		shellPath(r.Dir, clusterinit.CADir))
+		shellPath(r.Dir, profile.ClientDir, "http.token"), shellPath(r.Dir, clusterinit.CADir))
 }
 
 func addedText(r clusterinit.Result) string {

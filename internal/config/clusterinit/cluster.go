@@ -58,6 +58,8 @@ type Options struct {
 	WAL         string // "" for the default
 	ValidFor    time.Duration
 	Now         time.Time
+	// CheckCloud is thanosstore.Check, which links the cloud SDKs.
+	CheckCloud func(*storefile.File) (objectstore.TLSConfig, error)
 }
 
 // Result describes what an operation wrote.
@@ -150,7 +152,7 @@ func plan(o Options) (c *cluster, err error) {
 	if c.WAL != WALVolume && c.WAL != WALObject {
 		return nil, fmt.Errorf("--wal %q: must be %s or %s", o.WAL, WALVolume, WALObject)
 	}
-	if err := c.chooseStore(o.Store); err != nil {
+	if err := c.chooseStore(o); err != nil {
 		return nil, err
 	}
 	ca, err := newCA(o.Now)
@@ -193,7 +195,8 @@ config:
 
 For several nodes on one machine, repeat one name instead, such as localhost`
 
-func (c *cluster) chooseStore(path string) (err error) {
+func (c *cluster) chooseStore(o Options) (err error) {
+	path := o.Store
 	switch {
 	case path == "" && !oneMachine(c.nodes):
 		return errors.New(storeAdvice)
@@ -204,14 +207,14 @@ func (c *cluster) chooseStore(path string) (err error) {
 	if c.files[storeFile], err = yamlfile.ReadFile(path); err != nil {
 		return fmt.Errorf("--objstore-config: %w", err)
 	}
-	if err := c.checkStore(); err != nil {
+	if err := c.checkStore(o); err != nil {
 		return fmt.Errorf("--objstore-config %s: %w", path, err)
 	}
 	return nil
 }
 
 // checkStore refuses a store that some node could not use. It sends no request.
-func (c *cluster) checkStore() error {
+func (c *cluster) checkStore(o Options) error {
 	if len(c.files[storeFile]) > yamlfile.BytesMax {
 		return errors.New("the file is too large for an object store configuration")
 	}
@@ -228,7 +231,11 @@ func (c *cluster) checkStore() error {
 	case c.OwnStore:
 		return nil
 	}
-	tls := file.S3.HTTP.TLS
+	tls, err := o.CheckCloud(file)
+	if err != nil {
+		return err
+	}
+	tls = cmp.Or(tls, file.S3.HTTP.TLS)
 	for _, path := range []string{file.Filesystem.Directory, file.S3.SSE.KeyFile, tls.CAFile, tls.CertFile, tls.KeyFile} {
 		if expanded, _ := storefile.ExpandHome(path); path != "" && !filepath.IsAbs(expanded) {
 			return errors.New("it has a relative path, which would depend on where a node is started; make it absolute")
@@ -250,7 +257,7 @@ func Add(o Options) (Result, error) {
 	if err := appoint(c.nodes, first, cmp.Or(o.Controllers, len(controllers(c.nodes)))); err != nil {
 		return Result{}, err
 	}
-	if err := c.checkStore(); err != nil {
+	if err := c.checkStore(o); err != nil {
 		return Result{}, fmt.Errorf("%s: %w", filepath.Join(o.Dir, CADir, storeFile), err)
 	}
 	var t tree

@@ -12,6 +12,9 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/weirmq/weir/internal/store/storefile"
+	"github.com/weirmq/weir/objectstore"
 )
 
 const (
@@ -23,7 +26,8 @@ const (
 func options(t *testing.T, hosts, store string) Options {
 	o := Options{
 		Dir: filepath.Join(t.TempDir(), "new", "cluster"), Hosts: strings.Fields(hosts), ValidFor: 30 * day,
-		Now: time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC),
+		Now:        time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC),
+		CheckCloud: func(*storefile.File) (objectstore.TLSConfig, error) { return objectstore.TLSConfig{}, nil },
 	}
 	if store != "" {
 		o.Store = filepath.Join(t.TempDir(), "store.yaml")
@@ -60,7 +64,8 @@ func TestHostsGetPortsRolesAndAWAL(t *testing.T) {
 	for hosts, want := range map[string]string{
 		"a":                          "volume a:9092*",
 		"a,B.Example.":               "object a:9092* b.example:9092",
-		"localhost 127.0.0.2 ::1":    "volume localhost:9092* 127.0.0.2:9093* [::1]:9094*",
+		"localhost 127.0.0.2 ::1":    "volume localhost:9092* 127.0.0.2:9093* [::1]:9093*",
+		"127.0.0.2:80 127.0.0.3:80":  "volume 127.0.0.2:80* 127.0.0.3:80",
 		"a a:9092 a:9193":            "volume a:9094* a:9092* a:9193*",
 		"a a b b c":                  "object a:9092* a:9093 b:9092* b:9093 c:9092*",
 		"[fd00::1] [FD00:0::2]:7000": "object [fd00::1]:9092* [fd00::2]:7000",

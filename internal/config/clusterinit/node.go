@@ -69,10 +69,15 @@ func (n Node) sharesMachine(other Node) bool {
 	return n.Host == other.Host || n.Loopback() && other.Loopback()
 }
 
+// sharesPorts is false for two loopback addresses, because each node binds only its own. localhost may be either.
+func (n Node) sharesPorts(other Node) bool {
+	return n.Host == other.Host || n.sharesMachine(other) && (n.Host == "localhost" || other.Host == "localhost")
+}
+
 func (n Node) collides(other Node) bool {
 	offsets := []int{0, clusterOffset, gossipOffset, httpOffset}
 	placed := n.Port != 0 && other.Port != 0
-	return placed && n.sharesMachine(other) && slices.ContainsFunc(offsets, func(offset int) bool {
+	return placed && n.sharesPorts(other) && slices.ContainsFunc(offsets, func(offset int) bool {
 		return slices.Contains(offsets, n.Port+offset-other.Port)
 	})
 }
