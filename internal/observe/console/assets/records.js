@@ -4,7 +4,7 @@ import {button, dialog, field, input, pairs, position, positionHint, problem, se
 import {brief, encode, payload} from './payload.js';
 import {currentRoute, get, post, save} from './table.js';
 
-const tailMs = 1000, retryMs = 400, rowsMax = 1000;
+const tailMs = 1000, tailBackoffMaxMs = 15e3, retryMs = 400, rowsMax = 1000;
 // A search goes on by itself for so many pages that find nothing.
 const emptyPagesMax = 5;
 
@@ -146,11 +146,15 @@ export function recordList(topic) {
   let search; // a response to an earlier one is dropped
 
   function toggleTail() {
-    if (tail.ariaPressed === 'false') return filters.go({from: '', tail: 'on'});
+    if (tail.ariaPressed === 'true') stopTail();
+    else filters.go({from: '', tail: 'on'});
+  }
+
+  function stopTail() {
     tail.ariaPressed = false; // the rows stay, to be read
     params.delete('tail');
     history.replaceState(null, '', href('records', params));
-    return show();
+    show();
   }
 
   function produced({partition, offset}) {
@@ -175,6 +179,7 @@ export function recordList(topic) {
     message.textContent = emptyText();
     notes.replaceChildren(...search.error ? [problem('critical', search.error)] : [], ...search.warnings.map(w => problem('warning', w)));
     status.textContent = [
+      search.error && tail.ariaPressed === 'true' && 'the tail keeps trying',
       filtered && `searched about ${plural(search.scanned, 'record')}`, search.hidAborted && 'aborted records are hidden',
       search.exhausted && 'the read stopped at its limit, so other partitions may have more for this time',
       search.skipped && 'records arrived faster than they can be shown, and some were skipped',
@@ -202,12 +207,11 @@ export function recordList(topic) {
   async function read(s, cursors) {
     try {
       const page = await post('user/records', query, cursors);
-      Object.assign(s, {error: null, warnings: warnings(page), scanned: s.scanned + page.scanned});
+      Object.assign(s, {error: null, status: null, warnings: warnings(page), scanned: s.scanned + page.scanned});
       s.hidAborted ||= page.hidAborted;
       return s === search && node.isConnected ? page : null;
     } catch (error) {
-      s.error = error.message;
-      if (error.status < 500 && error.status !== 429) s.newer = null; // asking again would not help
+      Object.assign(s, {error: error.message, status: error.status});
       return null;
     }
   }
@@ -229,19 +233,28 @@ export function recordList(topic) {
     show();
   }
 
+  async function loadNewer(s) {
+    const page = await read(s, {newer: s.newer});
+    if (!page) return;
+    s.newer = page.newer;
+    s.skipped ||= page.unread;
+    const rows = page.records.map(r => row(topic, r));
+    rows.forEach(added => added.classList.add('fresh'));
+    body.prepend(...rows);
+    trim(false);
+  }
+
+  // follow outlasts every failure but a denial, which the broker would log each time.
   async function follow(s) {
-    while (s === search && s.newer && node.isConnected && tail.ariaPressed === 'true') {
-      const page = document.hidden ? null : await read(s, {newer: s.newer});
-      if (page) {
-        s.newer = page.newer;
-        s.skipped ||= page.unread;
-        const rows = page.records.map(r => row(topic, r));
-        rows.forEach(added => added.classList.add('fresh'));
-        body.prepend(...rows);
-        trim(false);
-      }
+    const following = () => s === search && node.isConnected && tail.ariaPressed === 'true';
+    for (let waitMs = tailMs; following();) {
+      if (s.status === 403) return stopTail();
+      if (s.status === 409) return restart(); // the topic was created again
+      await sleep(waitMs);
+      if (!following() || document.hidden || s.busy) continue;
+      await (s.newer ? loadNewer(s) : load()); // the first page tells where the tail begins
       show();
-      await sleep(tailMs);
+      waitMs = s.error ? Math.min(2 * waitMs, tailBackoffMaxMs) : tailMs;
     }
   }
 

@@ -76,8 +76,8 @@ function replace(body, rows) {
 
 // table shows one page of a JSON route; the server searches, sorts and pages. The state is kept in the URL.
 // A column is [field, heading, formatter, CSS class]. A sort key that starts with "-" is descending. A column of the class
-// "fixed" cannot be sorted. absent replaces the text of a 404.
-export function table(route, title, columns, {sort, filter = {}, empty, absent, size = 50, actions = []}) {
+// "fixed" cannot be sorted. absent replaces the text of a 404, and denied is called after a 403.
+export function table(route, title, columns, {sort, filter = {}, empty, absent, denied, size = 50, actions = []}) {
   const id = route.replace('user/', ''), state = key => currentRoute().params.get(`${id}.${key}`);
   const order = () => columns.some(([field]) => field === state('sort')?.replace(/^-/, '')) ? state('sort') : sort;
   const search = el('input', {type: 'search', placeholder: 'Search', 'aria-label': `Search ${title}`, maxlength: 200});
@@ -109,6 +109,7 @@ export function table(route, title, columns, {sort, filter = {}, empty, absent, 
     message.hidden = false;
     grid.hidden = pager.hidden = true;
     total.textContent = '';
+    if (error.status === 403) denied?.();
   }
 
   async function load() {

@@ -63,10 +63,10 @@ export const resetButton = group => button('Reset offsets', () => {
   };
 });
 
-export const members = group => table('user/members', 'Members', [
+export const members = (group, denied) => table('user/members', 'Members', [
   ['client', 'Client id', text, 'wrap'], ['host', 'Host', text], ['member', 'Member id', text, 'wrap'],
   ['assignment', 'Assigned partitions', text, 'lines'],
-], {sort: 'client', filter: {group}, size: 25, empty: 'The group has no members.', absent: 'The group has no members.'});
+], {sort: 'client', filter: {group}, size: 25, denied, empty: 'The group has no members.', absent: 'The group has no members.'});
 
 function groupTiles(group) {
   const node = el('div', {class: 'tiles'});

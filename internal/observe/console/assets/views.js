@@ -65,6 +65,16 @@ const offsets = (filter, first, title, empty, actions) => table('offsets', title
   first, partition, number('offset', 'Offset'), number('end', 'High watermark'), number('lag', 'Lag'),
 ], {sort: '-lag', filter, empty, size: 25, actions});
 
+// groupMembers shows the user's table, which has the assignments, unless the user may not describe the group.
+function groupMembers(group) {
+  const plain = table('members', 'Members', [
+    ['client', 'Client id', text, 'wrap'], ['host', 'Host', text], ['member', 'Member id', text, 'wrap'],
+  ], {sort: 'client', filter: {group}, size: 25, empty: 'The group has no members.'});
+  if (!canAct()) return plain;
+  const assigned = members(group, () => assigned.node.replaceWith(plain.node));
+  return {...assigned, load: () => plain.node.isConnected && plain.load()};
+}
+
 const moves = (filter, size) => table('moves', 'Partition moves', [
   ['time', 'Time', dateTime], topic, partition, ['from', 'From', nodeLink], ['to', 'To', nodeLink],
   ['reason', 'Reason', text, 'wrap'],
@@ -134,9 +144,7 @@ export const views = {
       ['Coordinator', nodeLink(g.node)],
     ]),
     offsets({group: name}, topic, 'Offsets', 'The group has no offsets.', canAct() ? [resetButton(name)] : []),
-    canAct() ? members(name) : table('members', 'Members', [
-      ['client', 'Client id', text, 'wrap'], ['host', 'Host', text], ['member', 'Member id', text, 'wrap'],
-    ], {sort: 'client', filter: {group: name}, size: 25, empty: 'The group has no members.'}),
+    groupMembers(name),
   ]},
   moves: {title: 'Moves', parts: () => [
     notes('Status', s => [`Balancer: ${s.balancer}`, `Autoscaler: ${s.autoscaler}`]),

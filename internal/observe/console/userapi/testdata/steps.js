@@ -38,6 +38,15 @@ async function logIn(user, password) {
 
 const expand = async text => (await until(text, () => all('.record').find(row => row.innerText.includes(text)))).click();
 
+// intercept answers the requests for which respond returns a Response, until the result is called.
+function intercept(respond) {
+  const real = fetch;
+  window.fetch = async (url, options) => respond(url.pathname) ?? real(url, options);
+  return () => { window.fetch = real; };
+}
+
+const failRecords = status => intercept(path => path.endsWith('/records') ? new Response(`failure ${status}`, {status}) : null);
+
 const steps = {
   async login() {
     await logIn('bob', 'wrong');
@@ -107,6 +116,23 @@ const steps = {
     await see('The record is stored at');
     await rows(1);
   },
+  async retries() {
+    let restore = failRecords(503); // the first page
+    await open('#/records?name=orders&contains=again&tail=on');
+    await see('Failure 503');
+    restore();
+    await see('Waiting for records');
+    restore = failRecords(404); // a later one
+    await see('Failure 404');
+    restore();
+    await click('Produce');
+    type('value', 'again');
+    await click('Produce');
+    await rows(1);
+    restore = failRecords(403);
+    await until('the end of the tail', () => all('[aria-pressed=false]').length);
+    restore();
+  },
   async settings() {
     await click('Settings');
     await see('259200000');
@@ -154,6 +180,16 @@ const steps = {
     await click('Access');
     await see('User:ANONYMOUS');
     await see('No quotas yet.');
+  },
+  async members() { // of a group that an operator's user may not describe; this server lacks the operator's routes
+    intercept(path => {
+      if (path.endsWith('user/members')) return new Response('denied', {status: 403});
+      const rows = path.endsWith('api/members') ? [{client: 'seen-by-token', host: 'h', member: 'm'}] : [];
+      return path.includes('/api/') ? Response.json({rows, total: rows.length, page: 1, pages: 1}) : null;
+    });
+    history.replaceState(null, '', '/');
+    await open('#/group?name=shipping');
+    await see('seen-by-token');
   },
 };
 
