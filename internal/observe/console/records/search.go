@@ -22,7 +22,7 @@ const (
 	// A page ends with the batch that exhausts its bytes, which count before and after decompression, or its time.
 	budgetBytes      = 64 << 20
 	budgetTime       = 3 * time.Second
-	unpackedBytesMax = 32 << 20 // of one batch
+	unpackedBytesMax = 16 << 20 // of one batch
 	headersMax       = 10_000   // of one record, that a filter looks at
 	failuresMax      = 5
 )

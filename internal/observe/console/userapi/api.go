@@ -49,6 +49,7 @@ type API struct {
 	cfg      Config
 	sessions *sessions
 	all      *gates
+	transit  transit
 }
 
 // New returns an API without sessions.
@@ -161,8 +162,9 @@ func (a *API) serve(w http.ResponseWriter, r *http.Request, name string) error {
 	return nil
 }
 
-// admit runs a route within the user's and the node's limits. Only the user's gate is held while the browser sends or
-// receives, so that a slow one does not hold up other users.
+// admit runs a route within the user's and the node's limits. While the browser sends or receives, the bytes count
+// as in transit and the node's gate is free, so that a slow one does not hold up other users. Bytes that find no room
+// there travel inside the gate.
 func (a *API) admit(route route, w http.ResponseWriter, r *http.Request, c caller) error {
 	own, release := a.sessions.gatesOf(c.user)
 	defer release()
@@ -171,17 +173,20 @@ func (a *API) admit(route route, w http.ResponseWriter, r *http.Request, c calle
 		return err
 	}
 	defer leaveOwn()
-	body, err := io.ReadAll(io.LimitReader(r.Body, bodyBytesMax+1)) // readJSON refuses the byte too many
-	if err != nil {
-		return err
+	if size := r.ContentLength; size > 0 && size <= bodyBytesMax && a.transit.take(size) {
+		defer a.transit.release(size)
+		body := make([]byte, size)
+		if _, err := io.ReadFull(r.Body, body); err != nil {
+			return err
+		}
+		r.Body = io.NopCloser(bytes.NewReader(body))
 	}
-	r.Body = io.NopCloser(bytes.NewReader(body))
 	leave, err := enter(r.Context(), a.all.of(route))
 	if err != nil {
 		return err
 	}
 	defer leave()
-	return run(route, leavingWriter{w, leave}, r, c)
+	return run(route, leavingWriter{w, &a.transit, leave}, r, c)
 }
 
 // run serves a route with a Kafka client of its own, so that nothing outlives the request.

@@ -144,7 +144,7 @@ func TestRecordsKeepTheirBytes(t *testing.T) {
 	for _, codec := range []struct {
 		kgo.CompressionCodec
 		size int
-	}{{kgo.NoCompression(), 17 << 20}, {kgo.Lz4Compression(), 33 << 20}} {
+	}{{kgo.NoCompression(), 17 << 20}, {kgo.Lz4Compression(), 17 << 20}} {
 		client := r.client("", kgo.ProducerBatchCompression(codec.CompressionCodec), kgo.ProducerBatchMaxBytes(40<<20))
 		r.produce(client, &kgo.Record{Topic: "t", Value: make([]byte, codec.size)})
 	}

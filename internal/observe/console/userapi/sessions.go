@@ -180,13 +180,44 @@ func enter(ctx context.Context, gate chan struct{}) (leave func(), _ error) {
 	}
 }
 
-// leavingWriter leaves a gate before it writes.
+// transitBytesMax bounds the bodies and responses outside the node's gates, whose number grows with that of users. One
+// user's four bodies and one download fit.
+const transitBytesMax = 32 << 20
+
+// transit counts the bytes that travel between browsers and this node outside its gates.
+type transit struct {
+	mu    sync.Mutex
+	bytes int64
+}
+
+// take reports whether there was room for size bytes.
+func (t *transit) take(size int64) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.bytes+size > transitBytesMax {
+		return false
+	}
+	t.bytes += size
+	return true
+}
+
+func (t *transit) release(size int64) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.bytes -= size
+}
+
+// leavingWriter leaves a gate before it writes, if the response has room in transit.
 type leavingWriter struct {
 	http.ResponseWriter
-	leave func()
+	transit *transit
+	leave   func()
 }
 
 func (w leavingWriter) Write(p []byte) (int, error) {
-	w.leave()
+	if size := int64(len(p)); w.transit.take(size) {
+		defer w.transit.release(size)
+		w.leave()
+	}
 	return w.ResponseWriter.Write(p)
 }
