@@ -30,7 +30,7 @@ func inNewDirectory(t *testing.T) {
 	}
 }
 
-// freeNodeAddr returns a loopback address for weir init, whose cluster and HTTP ports are free too.
+// freeNodeAddr returns a loopback address for weir init, whose cluster, gossip and HTTP ports are free too.
 func freeNodeAddr(t *testing.T) string {
 	for {
 		addr := freeAddr(t)
@@ -40,7 +40,7 @@ func freeNodeAddr(t *testing.T) string {
 			l, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", int(port)+offset))
 			return err != nil || launch.ReservePort(l) != nil
 		}
-		if !slices.ContainsFunc([]int{100, 552}, taken) {
+		if !slices.ContainsFunc([]int{100, 200, 552}, taken) {
 			return addr
 		}
 	}
