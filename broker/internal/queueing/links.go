@@ -89,8 +89,8 @@ func (r *Routes) reach(first *storedExchange, key string) (topics []*replica.Top
 		return r.match(first.ID, first.Routing.Type, key)
 	}
 	seen := map[string]bool{first.ID: true}
-	for todo := []*storedExchange{first}; len(todo) > 0; todo = todo[1:] {
-		x := todo[0]
+	for pending := []*storedExchange{first}; len(pending) > 0; pending = pending[1:] {
+		x := pending[0]
 		topics = append(topics, r.match(x.ID, x.Routing.Type, key)...)
 		for _, link := range x.Links {
 			if seen[link.ExchangeID] || !matches(x.Routing.Type, link.Key, key) {
@@ -98,7 +98,7 @@ func (r *Routes) reach(first *storedExchange, key string) (topics []*replica.Top
 			}
 			seen[link.ExchangeID] = true
 			if next := r.current(link); next != nil {
-				todo = append(todo, next)
+				pending = append(pending, next)
 			}
 		}
 	}
