@@ -34,6 +34,23 @@ func TestRenewedLeasesOutliveTheirLeader(t *testing.T) {
 	q.receive(3, time.Minute, "released")
 }
 
+func TestAReturnOfUnknownOutcomeFailsNoAcknowledgement(t *testing.T) {
+	q := newQueues(t, 2)
+	q.declare(wireTopic, nil)
+	q.sendBodies("returned", "accepted")
+	held := q.receive(2, bus.RenewedLease, "returned", "accepted")
+	q.w.Block(q.via.m.Name(), q.owner().m.Name())
+	q.w.After(host.Time(7*time.Second), q.w.Heal) // longer than one attempt
+	require.NoError(t, q.try(func(c bus.Client, sc *host.Scope) error {
+		leases := c.NewLeases()
+		leases.Settle(q.queue,
+			bus.Ack{Receipt: held[0].Receipt, Return: true}, bus.Ack{Receipt: held[1].Receipt, Accept: true})
+		return leases.Flush(sc)
+	}))
+	q.pass(bus.RenewedLease)
+	q.receive(2, time.Minute, "returned")
+}
+
 func TestATemporaryQueueEndsWithItsLastConsumerOnAnyLeader(t *testing.T) {
 	q := newQueues(t, 3)
 	q.declare(wireTopic, func(s *bus.Settings) { s.Lifetime.AutoDelete = true })

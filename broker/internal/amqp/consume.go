@@ -269,7 +269,7 @@ func (k *consumer) receive(sc *host.Scope, until host.Time) (more bool, _ error)
 	c.changed.Broadcast()
 	ch.credited.Broadcast()
 	if k.stopped || c.out.sealed {
-		ch.settleAll(k.queue, deliveries, bus.Ack{})
+		ch.settleAll(k.queue, deliveries, bus.Ack{Return: true})
 		return false, nil
 	}
 	ch.deliver(&wire.Method{ID: wire.BasicDeliver, Consumer: k.tag}, &k.source, k.noAck, deliveries)

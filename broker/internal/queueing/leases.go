@@ -158,7 +158,8 @@ func compareReceipts(a, b Receipt) int {
 }
 
 // Flush waits for the acknowledgements so far. It fails, from then on, if one may not be durable: its message is
-// delivered again. One whose queue is gone, or whose message another consumer has by now, is no failure.
+// delivered again. One whose queue is gone, or whose message another consumer has by now, is no failure. Nor is an
+// Ack.Return, whose lease then runs out.
 func (l *Leases) Flush(sc *host.Scope) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -218,6 +219,10 @@ func (l *Leases) next(sc *host.Scope, n *lane, renewAt host.Time) (acks, renewal
 		renewals = l.beginRenewal(n)
 	}
 	size := min(len(n.acks), BatchMax)
+	// A call with an Ack.Return cannot be repeated, so the others go apart.
+	if i := slices.IndexFunc(n.acks[:size], func(a Ack) bool { return a.Return != n.acks[0].Return }); i >= 0 {
+		size = i
+	}
 	acks, n.acks = n.acks[:size], n.acks[size:]
 	return acks, renewals, true
 }
@@ -255,7 +260,7 @@ func (l *Leases) send(sc *host.Scope, n *lane, acks []Ack, renewal bool) {
 		case err == nil:
 		case errors.Is(err, ErrNotFound), errors.Is(err, ErrReceipt), errors.Is(err, ErrNotInFlight):
 			delete(n.held, acks[i].Receipt)
-		case !renewal:
+		case !renewal && !acks[i].Return:
 			l.failure = err
 		}
 	}
