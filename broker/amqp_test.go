@@ -3,6 +3,7 @@ package broker_test
 import (
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -71,13 +72,22 @@ func (c amqpConn) call(m amqpwire.Method) amqpwire.Method {
 	return c.await(m.ID + 1)
 }
 
-func (c amqpConn) publish(exchange, key string) {
+func (c amqpConn) publish(exchange, key string) { c.publishBody(exchange, key, "body") }
+
+func (c amqpConn) publishBody(exchange, key, body string) {
 	m := amqpwire.Method{ID: amqpwire.BasicPublish, Exchange: exchange, Key: key, Mandatory: true}
-	c.write(amqpwire.AppendContent(m.Append(nil, 1), 1, &amqpwire.Properties{}, []byte("body"), amqpwire.FrameMin))
+	c.write(amqpwire.AppendContent(m.Append(nil, 1), 1, &amqpwire.Properties{}, []byte(body), amqpwire.FrameMin))
 }
 
-// await requires the next method, and skips the content of the previous one.
-func (c amqpConn) await(id amqpwire.MethodID) (m amqpwire.Method) {
+// await requires the next method.
+func (c amqpConn) await(id amqpwire.MethodID) amqpwire.Method {
+	m := c.next()
+	c.expect(m.ID == id, "the method is %x, and not %x with %q", id, m.ID, m.Text)
+	return m
+}
+
+// next skips the content of the previous method.
+func (c amqpConn) next() (m amqpwire.Method) {
 	c.conn.SetDeadlines(c.h.Now().Add(time.Minute), 0)
 	for m.ID == 0 {
 		prefix := c.take(amqpwire.PrefixBytes)
@@ -87,7 +97,6 @@ func (c amqpConn) await(id amqpwire.MethodID) (m amqpwire.Method) {
 			c.must(m.Decode(f.Payload))
 		}
 	}
-	c.expect(m.ID == id, "the method is %x, and not %x with %q", id, m.ID, m.Text)
 	return m
 }
 
@@ -210,11 +219,135 @@ func TestAnAMQPClientThatSendsHeartbeatsMayReadSlowly(t *testing.T) {
 	})
 }
 
-func TestATemporaryQueueOutlastsItsDeadLetters(t *testing.T) {
+func TestALeaseThatRacesACancelIsNoDelivery(t *testing.T) {
+	q := newAMQP(t, 2)
+	q.declare(wireTopic, nil)
+	q.sendBodies("once")
+	q.do(q.via, func(c *wire) {
+		k := c.amqp()
+		var m amqpwire.Method
+		for pause := 50 * time.Microsecond; m.ID != amqpwire.BasicDeliver; pause += pause / 8 {
+			k.call(amqpwire.Method{ID: amqpwire.BasicConsume, Queue: wireTopic, Consumer: "c"})
+			c.must(c.h.Sleep(c.sc, pause))
+			k.post(amqpwire.Method{ID: amqpwire.BasicCancel, Consumer: "c"})
+			m = k.next()
+		}
+		assert.False(t, m.Redelivered)
+	})
+}
+
+func TestAnAMQPConnectionHasFewCopiesOnTheirWay(t *testing.T) {
+	const queueCount = 20
+	for _, test := range []struct {
+		name       string
+		begin, end amqpwire.MethodID
+		sizes      []int
+		copiesMax  int64 // the first to exceed 8 MiB
+	}{
+		{"one message", amqpwire.ChannelFlow, amqpwire.ChannelFlow, []int{490 << 10, 1}, 17},
+		{"a commit", amqpwire.TxSelect, amqpwire.TxCommit, slices.Repeat([]int{300 << 10}, 4), 2 * queueCount},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			q := newAMQP(t, 2)
+			q.declare(wireTopic, nil)
+			leader := q.owner().m.Name()
+			var bodies []string
+			q.do(q.via, func(c *wire) {
+				k := c.amqp()
+				for _, queue := range numbered(queueCount) {
+					k.call(amqpwire.Method{ID: amqpwire.QueueDeclare, Queue: queue})
+					k.call(amqpwire.Method{ID: amqpwire.QueueBind, Queue: queue, Exchange: "amq.fanout"})
+				}
+				k.call(amqpwire.Method{ID: test.begin, Active: true})
+				q.w.Block(q.via.m.Name(), leader)
+				for i, size := range test.sizes {
+					bodies = append(bodies, strings.Repeat(fmt.Sprint(i), size))
+					k.publishBody("amq.fanout", "", bodies[i])
+				}
+				k.post(amqpwire.Method{ID: test.end, Active: true})
+				c.must(c.h.Sleep(c.sc, time.Second))
+				assert.LessOrEqual(t, q.via.b.QueueService().Counters.Sent.Load(), test.copiesMax)
+				q.w.Heal()
+				k.await(test.end + 1)
+			})
+			for _, queue := range numbered(queueCount) {
+				q.queue.Name = queue
+				got := bodiesOf(q.drain(0))
+				require.True(t, slices.Equal(bodies, got), "queue %s has %d messages", queue, len(got))
+			}
+		})
+	}
+}
+
+func TestATransactionRoutesEachMessageWhenItArrives(t *testing.T) {
+	q := newAMQP(t, 1)
+	q.declare(wireTopic, nil)
+	q.do(q.via, func(c *wire) {
+		k := c.amqp()
+		k.call(amqpwire.Method{ID: amqpwire.ExchangeDeclare, Exchange: "brief", Text: "fanout"})
+		for _, queue := range []string{wireTopic, "deleted"} {
+			k.call(amqpwire.Method{ID: amqpwire.QueueDeclare, Queue: queue, Durable: true})
+			k.call(amqpwire.Method{ID: amqpwire.QueueBind, Queue: queue, Exchange: "brief"})
+		}
+		k.call(amqpwire.Method{ID: amqpwire.TxSelect})
+		k.publishBody("", wireTopic, "first")
+		k.publishBody("brief", "", "second")
+		k.publishBody("amq.fanout", "", "before the binding")
+		k.call(amqpwire.Method{ID: amqpwire.QueueDelete, Queue: "deleted"})
+		k.call(amqpwire.Method{ID: amqpwire.ExchangeDelete, Exchange: "brief"})
+		k.call(amqpwire.Method{ID: amqpwire.QueueBind, Queue: wireTopic, Exchange: "amq.fanout"})
+		k.post(amqpwire.Method{ID: amqpwire.TxCommit})
+		k.await(amqpwire.BasicReturn)
+		k.await(amqpwire.TxCommitOK)
+	})
+	q.receive(5, time.Minute, "first", "second")
+}
+
+func TestAFailedCommitClosesItsChannelAndKeepsItsInput(t *testing.T) {
+	q := newAMQP(t, 1)
+	q.declare(wireTopic, nil)
+	q.sendBodies("input")
+	q.do(q.via, func(c *wire) {
+		c.topic("small", 1, "max.message.bytes", "1000")
+		k := c.amqp()
+		k.call(amqpwire.Method{ID: amqpwire.TxSelect})
+		k.call(amqpwire.Method{ID: amqpwire.BasicGet, Queue: wireTopic})
+		k.post(amqpwire.Method{ID: amqpwire.BasicAck, Tag: 1})
+		k.publishBody("", wireTopic, "output")
+		k.publishBody("", "small", strings.Repeat("x", 2000))
+		k.post(amqpwire.Method{ID: amqpwire.TxCommit})
+		closed := k.await(amqpwire.ChannelClose)
+		assert.Equal(t, amqpwire.PreconditionFailed, closed.Code)
+		assert.Contains(t, closed.Text, "partial tx completion")
+	})
+	q.receive(5, time.Minute, "input", "output")
+}
+
+func TestACommitThatIsDeniedStoresNothing(t *testing.T) {
+	r := newMetered(t, 1)
+	r.declare(wireTopic, nil)
+	r.declare("revoked", nil)
+	r.do(r.via, func(c *wire) {
+		c.createKey("clerk")
+		c.allow("clerk WRITE TOPIC orders", "clerk WRITE TOPIC revoked")
+		k := amqpConn{c.web(amqpPort).wire}.logIn("clerk")
+		k.call(amqpwire.Method{ID: amqpwire.TxSelect})
+		k.publish("", wireTopic)
+		k.publish("", "revoked")
+		k.call(amqpwire.Method{ID: amqpwire.ChannelFlow, Active: true})
+		c.revoke(new("revoked"))
+		k.post(amqpwire.Method{ID: amqpwire.TxCommit})
+		assert.Equal(t, amqpwire.AccessRefused, k.await(amqpwire.ChannelClose).Code)
+	})
+	r.receive(1, time.Minute)
+}
+
+// newStuckDeadLetter returns a queue whose only message has expired, and is too large for the bound topic "small".
+func newStuckDeadLetter(t *testing.T, expires int64) (_ *queues, body string) {
 	q := newQueues(t, 2)
 	q.queue.Name = "ns.nobody.in" // of no tenant, so the exchange's name is complete
 	q.declare(q.queue.Name, func(s *bus.Settings) {
-		s.Lifetime.Expires, s.TTL = 10_000, time.Second
+		s.Lifetime.Expires, s.TTL = expires, time.Second
 		s.DeadRoute = bus.DeadRoute{Enabled: true, Exchange: "amq.fanout"}
 	})
 	q.declare("dead", nil)
@@ -224,17 +357,47 @@ func TestATemporaryQueueOutlastsItsDeadLetters(t *testing.T) {
 			return c.Routes().Bind(sc, target, "amq.fanout", "")
 		}))
 	}
-	body := strings.Repeat("x", 2000)
+	body = strings.Repeat("x", 2000)
 	q.sendBodies(body)
 	q.pass(time.Minute)
+	return q, body
+}
+
+func (q *queues) requireDeleted() {
+	q.t.Helper()
+	require.ErrorIs(q.t, q.try(func(c bus.Client, sc *host.Scope) error {
+		return errorOf(c.Describe(sc, q.queue.Name))
+	}), bus.ErrNotFound)
+}
+
+func TestATemporaryQueueOutlastsItsDeadLetters(t *testing.T) {
+	q, body := newStuckDeadLetter(t, 10_000)
 	require.NoError(t, q.try(func(c bus.Client, sc *host.Scope) error {
 		return c.Routes().Unbind(sc, "small", "amq.fanout", "")
 	}))
 	q.pass(time.Minute)
 	require.Equal(t, []string{body}, bodiesOf(q.receiveFrom(bus.Queue{Name: "dead"}, 100, 0, 0)))
-	require.ErrorIs(t, q.try(func(c bus.Client, sc *host.Scope) error {
-		return errorOf(c.Describe(sc, q.queue.Name))
-	}), bus.ErrNotFound)
+	q.requireDeleted()
+}
+
+func TestDeletingAQueueWaitsForItsDeadLetters(t *testing.T) {
+	q, _ := newStuckDeadLetter(t, 0)
+	require.NoError(t, q.w.Do(q.via.m, func(h host.Host, sc *host.Scope) error {
+		c := q.via.b.Bus().Authorized(nil)
+		h.Go(nil, "repair", func(sc *host.Scope) {
+			assert.NoError(t, h.Sleep(sc, 20*time.Second))
+			assert.NoError(t, c.Routes().Unbind(sc, "small", "amq.fanout", ""))
+		})
+		return c.Delete(sc, q.queue.Name)
+	}))
+	require.Len(t, q.receiveFrom(bus.Queue{Name: "dead"}, 100, 0, 0), 1)
+	q.requireDeleted()
+}
+
+func TestAQueueWhoseDeadLettersCannotMoveCanBeDeleted(t *testing.T) {
+	q, _ := newStuckDeadLetter(t, 0)
+	require.NoError(t, q.try(func(c bus.Client, sc *host.Scope) error { return c.Delete(sc, q.queue.Name) }))
+	q.requireDeleted()
 }
 
 func TestAnAMQPMessageExpiresInAQueueWithoutConsumers(t *testing.T) {

@@ -33,8 +33,9 @@ type channel struct {
 	requeues   uint64 // acknowledgements so far that released messages
 	confirming bool
 	confirms   confirms
-	storing    int  // published messages without an outcome
-	listed     bool // in output.confirming
+	storing    int   // published messages without an outcome
+	commitErr  error // why a message of the commit may not be stored, which ends the channel
+	listed     bool  // in output.confirming
 }
 
 func newChannel(c *conn, id uint16) *channel {

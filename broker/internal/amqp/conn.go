@@ -164,11 +164,16 @@ func (c *conn) reserve(bytes int) error {
 
 func (c *conn) release(bytes int) { _ = c.reserve(-bytes) } // giving back cannot fail
 
+// hasRoom reports whether the connection may go on to its next frame or message. c.mu is held.
+func (c *conn) hasRoom() bool {
+	return c.storingBytes < storingBytesMax && c.out.replies < outputBytesMax
+}
+
 func (c *conn) serveFrame() error {
 	var reason error
 	err := c.await(c.Scope, 0, func() bool {
 		reason = c.reason
-		return reason != nil || c.storingBytes < storingBytesMax && c.out.replies < outputBytesMax
+		return reason != nil || c.hasRoom()
 	})
 	if err := cmp.Or(reason, err); err != nil {
 		return err

@@ -28,9 +28,6 @@ func (c *confirms) add() uint64 {
 	return c.reported + uint64(len(c.outcomes))
 }
 
-// retract undoes the latest add.
-func (c *confirms) retract() { c.outcomes = c.outcomes[:len(c.outcomes)-1] }
-
 func (c *confirms) complete(number uint64, o outcome) { c.outcomes[number-c.reported-1] = o }
 
 // next removes the first messages that have the same outcome, and returns the number of the last. Their count is 0

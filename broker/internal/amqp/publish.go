@@ -1,6 +1,7 @@
 package amqp
 
 import (
+	"cmp"
 	"errors"
 
 	"github.com/weirmq/weir/broker/internal/bus"
@@ -10,7 +11,7 @@ import (
 )
 
 const (
-	// storingBytesMax bounds a connection's messages that are not stored yet. Reading pauses there.
+	// storingBytesMax bounds a connection's copies of messages that are not stored yet. Reading pauses there.
 	storingBytesMax = 8 << 20
 	// copyBytes is the memory that a message takes on its way to one queue, besides its content.
 	copyBytes = 512
@@ -22,7 +23,14 @@ type arriving struct {
 	mandatory     bool
 	content       []byte // its encoded properties and then its body, with room for all; nil before the header
 	bodyAt        int
+
+	// Set by channel.route.
+	message bus.Message
+	route   bus.Route
 }
+
+// messageBytes is the memory of a.message, which shares only its body and header values with a.content.
+func (a *arriving) messageBytes() int { return a.bodyAt + headerBytes*len(a.message.Headers) }
 
 func (ch *channel) beginPublish(m *wire.Method) error {
 	if m.Immediate {
@@ -104,65 +112,83 @@ func unlessPredefined(exchange string, err error) error {
 	return err
 }
 
+// route checks a message that has arrived, and finds its queues.
+func (ch *channel) route(a *arriving) (err error) {
+	c := ch.c
+	if a.message, err = ch.messageOf(a); err != nil {
+		return err
+	}
+	if err := c.sync(); err != nil {
+		return err
+	}
+	err = c.persist(func() (err error) {
+		a.route, err = c.bus.Routes().Route(a.exchange, &a.message)
+		return err
+	})
+	return unlessPredefined(a.exchange, err)
+}
+
 // publication is a message on its way to its queues.
 type publication struct {
-	ch     *channel
-	charge int64 // of request memory
-
-	// Guarded by c.mu.
-	number uint64 // 0 without confirms
-	bytes  int    // in conn.storingBytes; 0 once it has an outcome
+	ch        *channel
+	charge    int64  // of request memory
+	bytes     int    // in conn.storingBytes
+	number    uint64 // 0 without confirms
+	committed bool   // it is part of a transaction
 }
 
 func (ch *channel) publish(a *arriving) error {
-	c, routes := ch.c, ch.c.bus.Routes()
-	m, err := ch.messageOf(a)
-	if err != nil {
+	err := ch.route(a)
+	if err == nil {
+		return ch.store(a)
+	}
+	var confirming bool
+	ch.c.locked(func() { confirming = ch.confirming })
+	unstorable := errors.Is(err, bus.ErrUnavailable) || errors.Is(err, bus.ErrLimit)
+	if !confirming || !unstorable {
 		return err
 	}
+	p, admitErr := ch.admit(copyBytes)
+	if admitErr == nil {
+		p.done(err)
+	}
+	return admitErr
+}
+
+// store begins to store a message that has its route. If its copies do not all go at once, they fill storingBytesMax,
+// so that the connection's next message cannot overtake them.
+func (ch *channel) store(a *arriving) error {
+	c, routes := ch.c, ch.c.bus.Routes()
 	if err := routes.AwaitQuota(c.Scope); err != nil {
 		return err
 	}
-	syncErr := c.sync()
-	p, err := ch.admit(copyBytes + len(a.content) + a.bodyAt + headerBytes*len(m.Headers))
+	size := copyBytes + len(a.content) + a.messageBytes()
+	atOnce := max(1, min(a.route.Queues(), (storingBytesMax+size-1)/size))
+	p, err := ch.admit(atOnce * size)
 	if err != nil {
 		return err
 	}
-	queues, err := 0, syncErr
-	if err == nil {
-		err = c.persist(func() (err error) {
-			queues, err = routes.Publish(a.exchange, &m, p.done)
-			return err
-		})
+	routes.Publish(a.route, &a.message, atOnce, p.done)
+	if a.route.Queues() > 0 {
+		return nil
 	}
-	err = unlessPredefined(a.exchange, err)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	switch {
-	case queues > 0:
-		p.addCopies(queues - 1)
-		return nil
-	case err == nil && a.mandatory:
+	if a.mandatory {
 		var properties wire.Properties
 		_ = properties.Decode(a.content[:a.bodyAt]) // messageOf has checked them
 		c.out.sendContent(ch.id, &wire.Method{
 			ID: wire.BasicReturn, Code: wire.NoRoute, Text: wire.NoRoute.Name(), Exchange: a.exchange, Key: a.key,
-		}, &properties, m.Body)
-	case err != nil && refusal(err).Code.ClosesChannel() && (p.number == 0 || !errors.Is(err, bus.ErrLimit)):
-		if p.number != 0 {
-			ch.confirms.retract()
-		}
-		p.end()
-		return err
+		}, &properties, a.message.Body)
 	}
-	p.complete(err)
+	p.complete(nil)
 	return nil
 }
 
 // admit waits for request memory.
 func (ch *channel) admit(bytes int) (*publication, error) {
 	c, memory := ch.c, &ch.c.s.deps.Gateway.Memory
-	p := &publication{ch: ch, bytes: bytes, charge: memory.Charge(int64(bytes))}
+	p := &publication{ch: ch, bytes: bytes, charge: memory.Charge(int64(bytes)), committed: ch.transactional}
 	if err := memory.Acquire(c.Scope, p.charge); err != nil {
 		return nil, err
 	}
@@ -174,13 +200,6 @@ func (ch *channel) admit(bytes int) (*publication, error) {
 		p.number = ch.confirms.add()
 	}
 	return p, nil
-}
-
-func (p *publication) addCopies(n int) {
-	if p.bytes > 0 {
-		p.bytes += n * copyBytes
-		p.ch.c.storingBytes += n * copyBytes
-	}
 }
 
 func (p *publication) done(err error) {
@@ -200,6 +219,10 @@ func (p *publication) complete(err error) {
 		result = failed
 		c.Counters.Errors.Add(1)
 		c.s.warn("failed to store an AMQP message", "client", c.Peer().Addr, "error", err)
+	}
+	if p.committed {
+		ch.commitErr = cmp.Or(ch.commitErr, err)
+		return
 	}
 	if p.number == 0 {
 		if err != nil { // there is no other way to tell the client
@@ -222,7 +245,6 @@ func (p *publication) end() {
 	c.s.deps.Gateway.Memory.Release(p.charge)
 	wasFull := c.storingBytes >= storingBytesMax
 	c.storingBytes -= p.bytes
-	p.bytes = 0
 	ch.storing--
 	if wasFull || ch.storing == 0 {
 		c.changed.Broadcast()

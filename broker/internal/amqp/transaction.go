@@ -19,28 +19,49 @@ func (ch *channel) selectTransactions(m *wire.Method) error {
 	return ch.reply(m, wire.Method{ID: wire.TxSelectOK}, nil)
 }
 
-// postpone keeps a message that has arrived in client memory. It is checked now, so that a mistake commits nothing.
+// postpone keeps a message that has arrived in client memory. As in RabbitMQ it is checked and routed now, so that a
+// mistake commits nothing, and a later change of bindings does not affect it.
 func (ch *channel) postpone(a *arriving) error {
-	m, err := ch.messageOf(a)
-	if err != nil {
+	if err := ch.route(a); err != nil {
 		return err
 	}
-	if err := ch.c.sync(); err != nil {
-		return err
-	}
-	err = ch.c.persist(func() error { return ch.c.bus.Routes().Check(a.exchange, &m) })
-	if err := unlessPredefined(a.exchange, err); err != nil {
-		return err
-	}
-	if err := ch.c.reserve(postponedBytes); err != nil {
+	if err := ch.c.reserve(a.postponedBytes()); err != nil {
 		return err
 	}
 	ch.arriving, ch.postponed = nil, append(ch.postponed, a)
 	return nil
 }
 
-// postponedBytes is the memory of a postponed message besides its content, with the longest exchange and key.
-const postponedBytes = 128 + 2*wire.ShortMax
+// postponedBytes is the memory of a postponed message besides its content.
+func (a *arriving) postponedBytes() int {
+	const fixedBytes, nameCopies, queueBytes = 384, 3, 16
+	return fixedBytes + nameCopies*(len(a.exchange)+len(a.key)) + a.messageBytes() + queueBytes*a.route.Queues()
+}
+
+// storePostponed begins to store the messages as fast as the connection has room, until one has failed. A refusal
+// comes before the first.
+func (ch *channel) storePostponed() error {
+	c := ch.c
+	for _, a := range ch.postponed {
+		if err := c.bus.Routes().Check(a.route); err != nil {
+			return err
+		}
+	}
+	for _, a := range ch.postponed {
+		failed := false
+		err := c.await(c.Scope, 0, func() bool {
+			failed = ch.commitErr != nil
+			return c.hasRoom()
+		})
+		if err != nil || failed {
+			return err
+		}
+		if err := ch.store(a); err != nil {
+			return err
+		}
+	}
+	return nil
+}
 
 // commit stores the messages before the acknowledgements, so that a failure in between loses no input (rule 87).
 func (ch *channel) commit(m *wire.Method) error {
@@ -48,13 +69,16 @@ func (ch *channel) commit(m *wire.Method) error {
 		return errNotTransactional
 	}
 	defer ch.discard()
-	for _, a := range ch.postponed {
-		if err := ch.publish(a); err != nil {
-			return err
-		}
+	if err := ch.storePostponed(); err != nil {
+		return err
 	}
 	if err := ch.flush(ch.c.Scope); err != nil {
 		return err
+	}
+	var failure error
+	ch.c.locked(func() { failure = ch.commitErr })
+	if failure != nil {
+		return precondition("partial tx completion: %v", failure)
 	}
 	ch.c.locked(func() {
 		for _, v := range []verdict{accepted, rejected, requeued} {
@@ -75,7 +99,7 @@ func (ch *channel) rollBack(m *wire.Method) error {
 // discard forgets what is postponed. The deliveries are unacknowledged again.
 func (ch *channel) discard() {
 	for _, a := range ch.postponed {
-		ch.c.release(cap(a.content) + postponedBytes)
+		ch.c.release(cap(a.content) + a.postponedBytes())
 	}
 	ch.postponed = nil
 	ch.c.locked(ch.window.rollBack)

@@ -8,6 +8,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/quota"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/metadata"
 )
 
 // defaultExchange is the ACL resource of the exchange "", which reaches every queue.
@@ -135,52 +136,56 @@ func (r Routes) storePredefined(sc *host.Scope, stored string) error {
 // AwaitQuota must precede each Publish. It waits however long that takes, so the caller should hold no request memory.
 func (r Routes) AwaitQuota(sc *host.Scope) error { return r.c.client.AwaitQuota(sc, quota.Produce) }
 
-// Sync must come between the arrival of a message and its Publish. One call serves any number of messages.
+// Sync must come between the arrival of a message and its Route. One call serves any number of messages.
 func (r Routes) Sync(sc *host.Scope) error { return r.routes.Sync(sc) }
 
-// address returns the stored exchange and key of a message that the client may publish. That needs Write on the
-// exchange or, if that is "", on the queue.
-func (r Routes) address(exchange string, m *Message) (stored, key string, _ error) {
-	stored, key = r.c.stored(exchange), string(m.Key)
-	resource := r.c.exchangeResource(stored)
+// Route is where a message goes. The zero value is nowhere.
+type Route struct {
+	resource string // that the client must be allowed to write
+	queues   []metadata.UUID
+}
+
+// Queues returns their number.
+func (r Route) Queues() int { return len(r.queues) }
+
+// Route is queueing.Routes.Route for the message's key. It needs Write on the exchange or, if that is "", on the queue.
+func (r Routes) Route(exchange string, m *Message) (Route, error) {
+	exchange, key := r.c.stored(exchange), string(m.Key)
+	resource := r.c.exchangeResource(exchange)
 	if exchange == "" {
 		if key == "" { // no queue has that name
-			return "", "", nil
+			return Route{}, nil
 		}
 		key = r.c.stored(key)
 		resource = queueing.TopicName(key)
 	}
-	if err := r.c.authorize("Publish", acl.Write, resource); err != nil {
-		return "", "", err
+	if err := r.Check(Route{resource: resource}); err != nil {
+		return Route{}, err
 	}
-	if err := r.c.client.CheckStorage(); err != nil {
-		return "", "", replica.Explain(ErrLimit, err.Error())
-	}
-	return stored, key, nil
+	queues, err := r.routes.Route(exchange, key, m)
+	return Route{resource, queues}, r.c.hide(err)
 }
 
-// Check returns the error that Publish would, and stores nothing.
-func (r Routes) Check(exchange string, m *Message) error {
-	exchange, key, err := r.address(exchange, m)
-	if err != nil {
+// Check returns why the client may not use a Route any more.
+func (r Routes) Check(route Route) error {
+	if route.resource == "" {
+		return nil
+	}
+	if err := r.c.authorize("Publish", acl.Write, route.resource); err != nil {
 		return err
 	}
-	return r.c.hide(r.routes.Check(exchange, key, m))
+	if err := r.c.client.CheckStorage(); err != nil {
+		return replica.Explain(ErrLimit, err.Error())
+	}
+	return nil
 }
 
-// Publish is queueing.Routes.Publish for the message's key. It charges the produce quota for each copy.
-func (r Routes) Publish(exchange string, m *Message, done func(error)) (queues int, _ error) {
-	exchange, key, err := r.address(exchange, m)
-	if err != nil {
-		return 0, err
-	}
+// Publish is queueing.Routes.Publish. It charges the produce quota for each copy.
+func (r Routes) Publish(route Route, m *Message, atOnce int, done func(error)) {
 	report := done
 	if r.c.namespace() != "" {
 		report = func(err error) { done(r.c.hide(err)) }
 	}
-	queues, err = r.routes.Publish(exchange, key, m, report)
-	if err == nil {
-		r.c.charge(quota.Produce, max(queues, 1)*sizeOf(m.Key, m.Body, m.Headers))
-	}
-	return queues, r.c.hide(err)
+	r.routes.Publish(route.queues, m, atOnce, report)
+	r.c.charge(quota.Produce, max(route.Queues(), 1)*sizeOf(m.Key, m.Body, m.Headers))
 }

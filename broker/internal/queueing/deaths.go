@@ -11,6 +11,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/forward"
 	"github.com/weirmq/weir/broker/internal/queue"
 	"github.com/weirmq/weir/broker/internal/replica"
+	"github.com/weirmq/weir/broker/internal/topicconfig"
 	"github.com/weirmq/weir/internal/tenant"
 )
 
@@ -114,6 +115,9 @@ func closesCycle(deaths []Death, queue string) bool {
 	return false
 }
 
+// deadCopiesAtOnce bounds the memory of a dead letter that many queues take.
+const deadCopiesAtOnce = 16
+
 // sendDeadLetter follows a Sync, whose outcome is synced. A message that no queue takes is dropped.
 func (r *Routes) sendDeadLetter(route *deadRoute, record *batch.Record, synced error, done func(error)) {
 	key := route.key
@@ -132,7 +136,9 @@ func (r *Routes) sendDeadLetter(route *deadRoute, record *batch.Record, synced e
 		done(err)
 		return
 	}
-	r.scatter(targets, func(*replica.Topic) batch.Record { return *record }, done)
+	recordFor := func(*topicconfig.Queue) batch.Record { return *record }
+	g := &gathering{s: r.s, waiting: idsOf(targets), atOnce: deadCopiesAtOnce, recordFor: recordFor, done: done}
+	g.scatter()
 }
 
 // checkTargets finds the failures that last. Otherwise each attempt would give the other queues another copy.

@@ -14,6 +14,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/broker/internal/topicconfig"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/metadata"
 )
 
 // AMQPType is topicconfig.AMQPType.
@@ -67,7 +68,7 @@ func (r *Routes) init(s *Service) {
 	r.mu.Init(s.h)
 }
 
-// Sync makes Publish see every declaration and binding that was confirmed before the call (rule 82). Callers that wait
+// Sync makes Route see every declaration and binding that was confirmed before the call (rule 82). Callers that wait
 // together share one request to the controllers.
 func (r *Routes) Sync(sc *host.Scope) error {
 	needed := r.begun.Load() + 1
@@ -295,30 +296,47 @@ func (r *Routes) targets(exchange, key string, byClient bool) ([]*replica.Topic,
 	}
 }
 
-// Check returns the error that Publish would, and stores nothing.
-func (r *Routes) Check(exchange, key string, m *Message) error {
-	_, err := r.targets(exchange, key, true)
-	return cmp.Or(checkMessage(plainQueue, m), err)
-}
-
-// Publish begins to store a message in every queue that an exchange routes key to, after the messages that were
-// published before, and returns their number. Call Sync after the message has arrived, and before this. Unless there
-// are no queues, done is called once, with nil when every copy is durable. It must not block.
-func (r *Routes) Publish(exchange, key string, m *Message, done func(error)) (queues int, _ error) {
+// Route checks a client's message, and returns the topics of the queues that an exchange routes key to. Call Sync after
+// the message has arrived, and before this.
+func (r *Routes) Route(exchange, key string, m *Message) ([]metadata.UUID, error) {
 	if err := checkMessage(plainQueue, m); err != nil {
-		return 0, err
+		return nil, err
 	}
 	targets, err := r.targets(exchange, key, true)
-	r.scatter(targets, func(t *replica.Topic) batch.Record { return r.s.recordOf(queueOf(t), m) }, done)
-	r.s.Counters.Sent.Add(int64(len(targets)))
-	return len(targets), err
+	return idsOf(targets), err
 }
 
-// gathering collects the outcomes of the copies of one message.
+func idsOf(topics []*replica.Topic) []metadata.UUID {
+	ids := make([]metadata.UUID, len(topics))
+	for i, t := range topics {
+		ids[i] = t.ID
+	}
+	return ids
+}
+
+// Publish begins to store a message in the queues that Route has returned, after the messages that were published
+// before. Each copy takes memory of its own, so they go atOnce at a time; with more queues than that, a later message
+// can overtake this one until done. Unless there are no queues, done is called once, with nil when every copy is
+// durable. It must not block.
+func (r *Routes) Publish(queues []metadata.UUID, m *Message, atOnce int, done func(error)) {
+	recordFor := func(q *topicconfig.Queue) batch.Record {
+		r.s.Counters.Sent.Add(1)
+		return r.s.recordOf(q, m)
+	}
+	g := &gathering{s: r.s, waiting: queues, atOnce: atOnce, recordFor: recordFor, done: done}
+	g.scatter()
+}
+
+// gathering sends the copies of one message in rounds, and collects their outcomes. A failure ends it with its round.
 type gathering struct {
-	left    atomic.Int32
+	s         *Service
+	waiting   []metadata.UUID // for later rounds
+	atOnce    int
+	recordFor func(*topicconfig.Queue) batch.Record
+	done      func(error)
+
+	left    atomic.Int32 // of this round
 	failure atomic.Pointer[error]
-	done    func(error)
 }
 
 func (g *gathering) copied(_ int, _ int64, err error) {
@@ -328,19 +346,28 @@ func (g *gathering) copied(_ int, _ int64, err error) {
 	if g.left.Add(-1) > 0 {
 		return
 	}
-	if failure := g.failure.Load(); failure != nil {
+	switch failure := g.failure.Load(); {
+	case failure != nil:
 		g.done(*failure)
-		return
+	case len(g.waiting) > 0:
+		g.scatter()
+	default:
+		g.done(nil)
 	}
-	g.done(nil)
 }
 
-func (r *Routes) scatter(targets []*replica.Topic, recordFor func(*replica.Topic) batch.Record, done func(error)) {
-	g := &gathering{done: done}
-	g.left.Store(int32(len(targets)))
-	for _, t := range targets {
-		record := recordFor(t)
-		to := forward.Partition{Topic: t.ID, Index: forward.PartitionOf(record.Key, len(t.Partitions))}
-		r.s.deps.Forwarder.Publish(&forward.Publication{To: to, Records: []batch.Record{record}, Done: g.copied})
+// scatter begins a round.
+func (g *gathering) scatter() {
+	round := g.waiting[:min(len(g.waiting), g.atOnce)]
+	g.waiting = g.waiting[len(round):]
+	g.left.Store(int32(len(round)))
+	for _, id := range round {
+		settings, partitions := plainQueue, 1 // of a queue that was deleted since, as the Forwarder will find
+		if t := g.s.deps.Topics.ByID(id); t != nil {
+			settings, partitions = queueOf(t), len(t.Partitions)
+		}
+		record := g.recordFor(settings)
+		to := forward.Partition{Topic: id, Index: forward.PartitionOf(record.Key, partitions)}
+		g.s.deps.Forwarder.Publish(&forward.Publication{To: to, Records: []batch.Record{record}, Done: g.copied})
 	}
 }

@@ -3,6 +3,7 @@ package queueclient
 import (
 	"io"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/weirmq/weir/host"
@@ -112,6 +113,7 @@ func (c *AMQPClient) await(ids ...wire.MethodID) *amqpMessage {
 			continue
 		case m.ID == wire.ConnectionClose && m.Code == wire.NotAllowed: // the feature level is too low
 			c.w.Responded(503, []byte(m.Text))
+		case m.ID == wire.ChannelClose && ids[0] == wire.TxCommitOK && strings.Contains(m.Text, "partial tx completion"):
 		case m.ID != wire.ConnectionClose || m.Code != wire.ConnectionForced && m.Code != wire.InternalError:
 			c.w.Fail("%s sent the AMQP method %x with %q, instead of one of %x", c.addr, m.ID, m.Text, ids)
 		}
