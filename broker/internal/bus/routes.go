@@ -8,7 +8,6 @@ import (
 	"github.com/weirmq/weir/broker/internal/quota"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/metadata"
 )
 
 // defaultExchange is the ACL resource of the exchange "", which reaches every queue.
@@ -142,7 +141,7 @@ func (r Routes) Sync(sc *host.Scope) error { return r.routes.Sync(sc) }
 // Route is where a message goes. The zero value is nowhere.
 type Route struct {
 	resource string // that the client must be allowed to write
-	queues   []metadata.UUID
+	queues   queueing.Targets
 }
 
 // Queues returns their number.

@@ -296,9 +296,12 @@ func (r *Routes) targets(exchange, key string, byClient bool) ([]*replica.Topic,
 	}
 }
 
-// Route checks a client's message, and returns the topics of the queues that an exchange routes key to. Call Sync after
+// Targets are queues, by the ids of their topics.
+type Targets []metadata.UUID
+
+// Route checks a client's message, and returns the queues that an exchange routes key to. Call Sync after
 // the message has arrived, and before this.
-func (r *Routes) Route(exchange, key string, m *Message) ([]metadata.UUID, error) {
+func (r *Routes) Route(exchange, key string, m *Message) (Targets, error) {
 	if err := checkMessage(plainQueue, m); err != nil {
 		return nil, err
 	}
@@ -306,8 +309,8 @@ func (r *Routes) Route(exchange, key string, m *Message) ([]metadata.UUID, error
 	return idsOf(targets), err
 }
 
-func idsOf(topics []*replica.Topic) []metadata.UUID {
-	ids := make([]metadata.UUID, len(topics))
+func idsOf(topics []*replica.Topic) Targets {
+	ids := make(Targets, len(topics))
 	for i, t := range topics {
 		ids[i] = t.ID
 	}
@@ -318,7 +321,7 @@ func idsOf(topics []*replica.Topic) []metadata.UUID {
 // before. Each copy takes memory of its own, so they go atOnce at a time; with more queues than that, a later message
 // can overtake this one until done. Unless there are no queues, done is called once, with nil when every copy is
 // durable. It must not block.
-func (r *Routes) Publish(queues []metadata.UUID, m *Message, atOnce int, done func(error)) {
+func (r *Routes) Publish(queues Targets, m *Message, atOnce int, done func(error)) {
 	recordFor := func(q *topicconfig.Queue) batch.Record {
 		r.s.Counters.Sent.Add(1)
 		return r.s.recordOf(q, m)
@@ -330,7 +333,7 @@ func (r *Routes) Publish(queues []metadata.UUID, m *Message, atOnce int, done fu
 // gathering sends the copies of one message in rounds, and collects their outcomes. A failure ends it with its round.
 type gathering struct {
 	s         *Service
-	waiting   []metadata.UUID // for later rounds
+	waiting   Targets // for later rounds
 	atOnce    int
 	recordFor func(*topicconfig.Queue) batch.Record
 	done      func(error)
