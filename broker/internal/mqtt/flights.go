@@ -180,7 +180,13 @@ func (s *sender) loadRepeats(from place, got forward.Fetched, tree *mqttproto.Tr
 			break
 		}
 		m := messageAt(got.Records, place{f.Partition, f.Offset})
-		if m == nil { // retention or compaction has removed it
+		var matches []*subscription
+		if m != nil {
+			matches = tree.AppendMatches(nil, m.Topic)
+		}
+		// Retention or compaction may have removed it. A session does not store the id of the retained topic either, so
+		// if that was created again, the offset has some other message.
+		if m == nil || f.Partition == mqttsession.RetainedPartition && len(matches) == 0 {
 			s.abandon(f)
 			changed = true
 			continue
@@ -189,7 +195,7 @@ func (s *sender) loadRepeats(from place, got forward.Fetched, tree *mqttproto.Tr
 		if f != s.firstRepeat() && !s.c.feed.hasRoom(m) {
 			break
 		}
-		d, _ := newDelivery(m, tree.AppendMatches(nil, m.Topic)...)
+		d, _ := newDelivery(m, matches...)
 		f.delivery = delivery{message: m, qos: f.QoS, retain: f.Retain, ids: d.ids}
 		s.c.feed.hold(m)
 		changed = true

@@ -305,6 +305,21 @@ func TestSessionFollowsItsTopic(t *testing.T) {
 	})
 }
 
+func TestARepeatIsNoOtherMessageOfARecreatedRetainedTopic(t *testing.T) {
+	newRig(t, nil).do(func(u *user) {
+		u.connect(hello{}).store(retain, "mine", "x")
+		sub := u.connect(reader)
+		sub.subscribe("mine", 1)
+		sub.expect("mine=x q1 #1 retained")
+		u.kafka(&kmsg.DeleteTopicsRequest{Version: 3, TimeoutMillis: 5000, TopicNames: []string{mqtt.RetainedTopic}})
+		sub.expect("DISCONNECT 98")
+		pub := u.connect(hello{})
+		pub.store(retain, "other", "at the same offset")
+		pub.store(0, "mine", "y")
+		u.resume(reader).expect("mine=y q1 #2", "nothing")
+	})
+}
+
 func TestSharedSubscriptionDeliversEachMessageToOneMember(t *testing.T) {
 	const filter = "$share/workers/jobs/+"
 	r := newRig(t, nil)
