@@ -9,16 +9,17 @@ import (
 	"github.com/weirmq/weir/host"
 )
 
-// Append stores a batch that the caller has built, and returns its base offset once it is durable. A batch with a
-// producer id is retried after an unknown outcome; the caller then owes that producer's part of rule 70.
-func (f *Forwarder) Append(sc *host.Scope, to Partition, b batch.Batch) (int64, error) {
-	return f.send(sc, to, append(to.appendTo(make([]byte, 0, partitionBytes+len(b))), b...))
+// AppendAccepted stores a batch that the caller has built, and returns its base offset once it is durable. The caller
+// has checked the records against max.message.bytes when it accepted them, so a lower limit does not refuse them now. A
+// batch with a producer id is retried after an unknown outcome; the caller then owes that producer's part of rule 70.
+func (f *Forwarder) AppendAccepted(sc *host.Scope, to Partition, b batch.Batch) (int64, error) {
+	return f.send(sc, f.acceptedAppends, to, append(to.appendTo(make([]byte, 0, partitionBytes+len(b))), b...))
 }
 
-// send is Append for an encoded request.
-func (f *Forwarder) send(sc *host.Scope, to Partition, request []byte) (base int64, _ error) {
+// send has the leader append an encoded request.
+func (f *Forwarder) send(sc *host.Scope, e *Endpoint, to Partition, request []byte) (base int64, _ error) {
 	idempotent := batch.Batch(request[partitionBytes:]).ProducerID() != batch.NoProducer
-	response, err := f.Call(sc, Request{To: to, Endpoint: f.appends, Body: request, Idempotent: idempotent})
+	response, err := f.Call(sc, Request{To: to, Endpoint: e, Body: request, Idempotent: idempotent})
 	if err != nil {
 		return -1, err
 	}
@@ -43,6 +44,14 @@ func (a *leaderAppend) Complete(at replica.Appended, err error) {
 }
 
 func (f *Forwarder) serveAppend(sc *host.Scope, request []byte) ([]byte, error) {
+	return f.appendAsLeader(sc, request, &leaderAppend{})
+}
+
+func (f *Forwarder) serveAcceptedAppend(sc *host.Scope, request []byte) ([]byte, error) {
+	return f.appendAsLeader(sc, request, &leaderAppend{append: replica.Append{Accepted: true}})
+}
+
+func (f *Forwarder) appendAsLeader(sc *host.Scope, request []byte, a *leaderAppend) ([]byte, error) {
 	to, records, err := cutPartition(request)
 	if err != nil {
 		return nil, err
@@ -59,7 +68,6 @@ func (f *Forwarder) serveAppend(sc *host.Scope, request []byte) ([]byte, error) 
 	if p.Config().LogAppendTime { // Prepare stamps the batch in place, and a local caller may send it again
 		records = slices.Clone(records)
 	}
-	a := &leaderAppend{}
 	a.done.Init(f.h)
 	a.append.Done, a.append.BrokerStamped = a, true
 	if a.append.Prepare(sc, until, p, records, batch.Rules{Zstd: true}) {

@@ -18,9 +18,10 @@ import (
 )
 
 const (
-	methodAppend  = rpc.BulkMethod | 96
-	methodRead    = rpc.BulkMethod | 97
-	methodOffsets = rpc.BulkMethod | 98
+	methodAppend         = rpc.BulkMethod | 96
+	methodRead           = rpc.BulkMethod | 97
+	methodOffsets        = rpc.BulkMethod | 98
+	methodAcceptedAppend = rpc.BulkMethod | 99
 
 	// Timeout is how long an operation is retried. It outlasts a failover, and is far below the ten minutes for which a
 	// partition remembers a producer (rule 64).
@@ -57,7 +58,7 @@ type Forwarder struct {
 	h            host.Host
 	calls, polls host.Semaphore
 
-	appends, reads, offsets *Endpoint
+	appends, acceptedAppends, reads, offsets *Endpoint
 
 	publisher publisher
 	cursors   cursors
@@ -69,6 +70,7 @@ func New(deps Deps) *Forwarder {
 	f.calls.Init(f.h, CallsMax)
 	f.polls.Init(f.h, CallsMax)
 	f.appends = f.NewEndpoint(methodAppend, "broker.forward.append", f.serveAppend)
+	f.acceptedAppends = f.NewEndpoint(methodAcceptedAppend, "broker.forward.accepted", f.serveAcceptedAppend)
 	f.reads = f.NewEndpoint(methodRead, "broker.forward.read", f.serveRead)
 	f.offsets = f.NewEndpoint(methodOffsets, "broker.forward.offsets", f.serveOffsets)
 	f.publisher.init(f)
@@ -78,7 +80,7 @@ func New(deps Deps) *Forwarder {
 
 // Register makes a server respond to other brokers.
 func (f *Forwarder) Register(server *rpc.Server) {
-	for _, e := range []*Endpoint{f.appends, f.reads, f.offsets} {
+	for _, e := range []*Endpoint{f.appends, f.acceptedAppends, f.reads, f.offsets} {
 		e.Register(server)
 	}
 }

@@ -293,7 +293,7 @@ func (p *publisher) send(sc *host.Scope, o *outbox, entries []entry) (int64, err
 	if err != nil {
 		return -1, replica.Explain(batch.ErrTooLarge, err.Error())
 	}
-	base, err := p.f.send(sc, o.to, request)
+	base, err := p.f.send(sc, p.f.appends, o.to, request)
 	switch {
 	case err == nil:
 		o.sequence = batch.AddSequence(o.sequence, int32(len(entries)))

@@ -201,6 +201,6 @@ func (k *keeper) append(sc *host.Scope, b *mqttsession.Batch, messages []mqttses
 	if err != nil {
 		return replica.Explain(batch.ErrTooLarge, err.Error())
 	}
-	_, err = k.s.deps.Forwarder.Append(sc, forward.Partition{Topic: b.Topic, Index: b.Partition}, encoded)
+	_, err = k.s.deps.Forwarder.AppendAccepted(sc, forward.Partition{Topic: b.Topic, Index: b.Partition}, encoded)
 	return err
 }

@@ -78,3 +78,21 @@ func TestAConnectWithAWillIsNotRepeated(t *testing.T) {
 		sub.expect("will=gone q1 #1", "nothing")
 	})
 }
+
+func TestALowerSizeLimitDropsNoMessage(t *testing.T) {
+	r := newRig(t, nil)
+	r.do(func(u *user) {
+		sub, pub := u.connect(hello{}), u.connect(hello{id: device.id, expiry: device.expiry, will: "will"})
+		sub.subscribe("#", 1)
+		r.traps[window.MQTTDecided] = stall(time.Second) // the message has passed the check of its size by now
+		pub.publish(qos2|retain, 7, "a", "x")
+		u.sleep(100 * time.Millisecond)
+		u.configure(mqtt.MessageTopic, "max.message.bytes", "70")
+		u.configure(mqtt.RetainedTopic, "max.message.bytes", "70")
+		pub.expect("PUBREC 7")
+		pub.hangUp()
+		sub.expect("a=x q1 #1", "will=gone q1 #2")
+		sub.subscribe("#", 0)
+		sub.expect("a=x q0 #0 retained", "will=gone q0 #0 retained")
+	})
+}

@@ -23,6 +23,9 @@ type Append struct {
 	// BrokerStamped exempts the batch from the topic's timestamp bounds, which guard against the clocks of producers.
 	// Its client has no say in the timestamps, and may have been promised that the records will be stored.
 	BrokerStamped bool
+	// Accepted exempts the batch from max.message.bytes. Its records met that limit when a broker took them over, and
+	// their client can no longer be refused.
+	Accepted bool
 	// MaxRecordErrors is how many records a *RecordErrors may list.
 	MaxRecordErrors int
 
@@ -61,7 +64,9 @@ var errNotAppended = errors.New("broker: completed without an append")
 // completed with an error.
 func (a *Append) Prepare(sc *host.Scope, until host.Time, p *Partition, records []byte, rules batch.Rules) bool {
 	limits := p.limits()
-	rules.MaxBytes = limits.MaxBatchBytes
+	if !a.Accepted {
+		rules.MaxBytes = limits.MaxBatchBytes
+	}
 	data, err := verifyProduced(records, rules)
 	if errors.Is(err, batch.ErrTooLarge) {
 		err = Explain(err, limits.ExplainTooLarge(len(records)))
