@@ -21,6 +21,7 @@ import (
 	"github.com/weirmq/weir/internal/tenant"
 	"github.com/weirmq/weir/internal/usage"
 	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/metadata/metadatapb"
 	"github.com/weirmq/weir/objectstore"
 	"github.com/weirmq/weir/sim"
 )
@@ -267,6 +268,42 @@ func TestAnIdleTenantPaysForStorageOnly(t *testing.T) {
 	r.do(r.via, func(c *wire) { c.changePayer("shop", tenant.Purge) })
 	r.pass(3 * time.Minute)
 	require.Equal(t, after, r.billed("shop", 0)[0], "a deleted tenant")
+}
+
+func TestStorageIsChargedAcrossMoves(t *testing.T) {
+	r := newMetered(t, 3, "shop")
+	stored := "ns.shop." + wireTopic
+	r.do(r.via, func(c *wire) { c.topic(stored, 1) })
+	r.pass(time.Second)
+	b := batchOf(batch.Plain(), strings.Repeat("x", 10_000))
+	r.do(r.broker(r.partition(stored, 0).Owner), func(c *wire) {
+		req := produceOf(b)
+		req.Topics[0].Topic = stored
+		assert.Zero(t, c.produced(req).ErrorCode)
+	})
+	passMinute := func() { // to just after its charge is stored
+		r.pass(r.w.Wall().Truncate(time.Minute).Add(time.Minute + 15*time.Second).Sub(r.w.Wall()))
+	}
+	seconds := func() (n int) {
+		for _, used := range r.billed("shop", 0) {
+			n += int(used.StoredByteSeconds) / len(b)
+		}
+		return n
+	}
+	passMinute()
+	passMinute()
+	before := seconds()
+	require.GreaterOrEqual(t, before, 59, "the first whole minute")
+	for range 3 {
+		recorder := r.partition(usage.Topic, 0)
+		to := r.broker(recorder.Owner%3 + 1)
+		moved := r.propose(to, &metadatapb.BeginMove{Stream: recorder.Stream, LeaderEpoch: recorder.LeaderEpoch, To: &to.id})
+		require.Zero(t, moved.GetRefusal())
+		passMinute()
+		after := seconds()
+		require.InDelta(t, 40, after-before, 1, "from the new leader's first sample to the end of the minute")
+		before = after
+	}
 }
 
 func TestNothingIsMeteredWithoutTenants(t *testing.T) {

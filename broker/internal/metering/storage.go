@@ -29,27 +29,30 @@ type storageSample struct {
 
 func (m *Meter) sampleRegularly(sc *host.Scope) error {
 	for {
+		period := m.deps.Every // nothing is charged before a recorder's first sample, so that must come soon
 		if len(m.deps.Tenants.Table().Tenants) > 0 {
 			m.mu.Lock()
 			m.wake() // it creates the topic
 			m.mu.Unlock()
-			m.SampleStorage(sc)
+			if m.SampleStorage(sc) {
+				period *= writesPerSample
+			}
 		}
-		if m.sleep(sc, writesPerSample*m.deps.Every) != nil {
+		if m.sleep(sc, period) != nil {
 			return nil
 		}
 	}
 }
 
 // SampleStorage charges for the bytes stored since the last sample, if this broker was the recorder all that time. Call
-// it before the broker gives its partitions away.
-func (m *Meter) SampleStorage(sc *host.Scope) {
+// it before the broker gives its partitions away. It reports whether this broker is the recorder now.
+func (m *Meter) SampleStorage(sc *host.Scope) bool {
 	// A leader epoch that is seen before a moment, and still after a linearizable read, holds at that moment. So the
 	// periods of two recorders cannot overlap, whatever their clocks show or their leases allow.
 	next := storageSample{leaderEpoch: m.recorderEpoch(), bytes: map[string]int64{}}
 	next.at, next.hour = m.h.Now(), usage.HourOf(m.h.Wall())
 	if next.leaderEpoch == notLeader || m.deps.Topics.CatchUp(sc) != nil || m.recorderEpoch() != next.leaderEpoch {
-		return
+		return false
 	}
 	tenants := m.deps.Tenants.Table().Tenants
 	for _, t := range tenants {
@@ -61,18 +64,19 @@ func (m *Meter) SampleStorage(sc *host.Scope) {
 	defer m.mu.Unlock()
 	last := m.sample
 	if next.at < last.at { // a concurrent call has covered the period
-		return
+		return true
 	}
 	m.wake()
 	m.sample = next
 	if last.leaderEpoch != next.leaderEpoch {
-		return
+		return true
 	}
 	ms := min(next.at.Sub(last.at), sampleGapMax).Milliseconds()
 	for _, t := range tenants {
 		bytes := min(last.bytes[t.Name], next.bytes[t.Name])
 		m.ledger.Add(last.hour, t.Name, usage.Counts{StoredByteSeconds: uint64(bytes/1000*ms + bytes%1000*ms/1000)})
 	}
+	return true
 }
 
 func (m *Meter) recorderEpoch() (epoch int32) {
