@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -181,11 +180,10 @@ func (r *usageReader) readAll(ctx context.Context) error {
 		attempt, cancel := context.WithDeadline(ctx, deadline)
 		done, err := r.read(attempt)
 		cancel()
-		_, disconnected := errors.AsType[*net.OpError](err)
-		transient := disconnected || kerr.IsRetriable(err) || errors.Is(err, io.EOF) ||
-			errors.Is(err, context.DeadlineExceeded)
+		// A broker that goes away causes many kinds of error, some unexported, so only a refusal is final.
+		code, refused := errors.AsType[*kerr.Error](err)
 		switch {
-		case done || err != nil && !transient:
+		case done || refused && !code.Retriable || errors.Is(err, context.Canceled):
 			return err
 		case r.next > before:
 			deadline = time.Now().Add(billPatience)

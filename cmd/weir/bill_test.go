@@ -1,16 +1,23 @@
 package main
 
 import (
+	"context"
+	"encoding/binary"
 	"encoding/csv"
 	"encoding/json"
+	"io"
+	"net"
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirmq/weir/internal/elastic/cost/costfile"
 	"github.com/weirmq/weir/internal/usage"
@@ -114,4 +121,41 @@ func TestBillOfAServer(t *testing.T) {
 	lines, err := csv.NewReader(strings.NewReader(out)).ReadAll()
 	require.NoError(t, err)
 	require.Equal(t, "'007", lines[1][0])
+}
+
+// cutConn ends within the response to a fetch, unless another connection has done so.
+type cutConn struct {
+	net.Conn
+	done *atomic.Bool
+	rest atomic.Pointer[io.LimitedReader]
+}
+
+func (c *cutConn) Write(request []byte) (int, error) {
+	if kmsg.Key(binary.BigEndian.Uint16(request[4:])) == kmsg.Fetch && !c.done.Swap(true) {
+		c.rest.Store(&io.LimitedReader{R: c.Conn, N: 10})
+	}
+	return c.Conn.Write(request)
+}
+
+func (c *cutConn) Read(p []byte) (int, error) {
+	if rest := c.rest.Load(); rest != nil {
+		return rest.Read(p)
+	}
+	return c.Conn.Read(p)
+}
+
+func TestABillSurvivesABrokenConnection(t *testing.T) {
+	s := startTenantServer(t)
+	s.create("shop", "").write("x", "produce", "orders")
+	var cut atomic.Bool
+	client := s.client("admin", kgo.Dialer(func(ctx context.Context, network, addr string) (net.Conn, error) {
+		conn, err := new(net.Dialer).DialContext(ctx, network, addr)
+		if err != nil {
+			return nil, err
+		}
+		return &cutConn{Conn: conn, done: &cut}, nil
+	}))
+	for ctx := s.context(); !cut.Load(); { // there is no fetch until the topic exists
+		require.NoError(t, (&usageReader{client: client, tally: usage.NewTally(0, 1, 0)}).readAll(ctx))
+	}
 }
