@@ -173,10 +173,14 @@ func (a *API) admit(route route, w http.ResponseWriter, r *http.Request, c calle
 		return err
 	}
 	defer leaveOwn()
-	if size := r.ContentLength; size > 0 && size <= bodyBytesMax && a.transit.take(size) {
+	size := r.ContentLength
+	if size < 0 || size > bodyBytesMax {
+		size = bodyBytesMax + 1 // readJSON refuses the byte too many
+	}
+	if a.transit.take(size) {
 		defer a.transit.release(size)
-		body := make([]byte, size)
-		if _, err := io.ReadFull(r.Body, body); err != nil {
+		body, err := io.ReadAll(io.LimitReader(r.Body, size))
+		if err != nil {
 			return err
 		}
 		r.Body = io.NopCloser(bytes.NewReader(body))

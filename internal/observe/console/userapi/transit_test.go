@@ -32,11 +32,13 @@ func TestBytesWithoutRoomInTransitStayInsideTheGate(t *testing.T) {
 	r := startRig(t, t.TempDir(), nodeConfig())
 	b := r.browser()
 	b.create("t", 1, nil)
-	for _, others := range []int64{0, transitBytesMax} {
+	const chunked = -1
+	for _, test := range []struct{ others, length int64 }{{0, 2}, {0, chunked}, {transitBytesMax, 2}} {
+		others := test.others
 		require.True(t, r.api.transit.take(others))
 		slow := &slowBrowser{ResponseRecorder: httptest.NewRecorder(), body: strings.NewReader("{}"), api: r.api}
 		req := httptest.NewRequest(http.MethodPost, b.origin+Prefix+"records?topic=t", slow)
-		req.RemoteAddr, req.Header, req.ContentLength = b.peer, b.header, 2
+		req.RemoteAddr, req.Header, req.ContentLength = b.peer, b.header, test.length
 		r.api.ServeHTTP(slow, req)
 		require.Equal(t, http.StatusOK, slow.Code, slow.Body)
 		require.Equal(t, others > 0, slow.readGated)
