@@ -344,7 +344,7 @@ func TestACommitThatIsDeniedStoresNothing(t *testing.T) {
 
 // newStuckDeadLetter returns a queue whose only message has expired, and is too large for the bound topic "small".
 func newStuckDeadLetter(t *testing.T, expires int64) (_ *queues, body string) {
-	q := newQueues(t, 2)
+	q := newAMQP(t, 2)
 	q.queue.Name = "ns.nobody.in" // of no tenant, so the exchange's name is complete
 	q.declare(q.queue.Name, func(s *bus.Settings) {
 		s.Lifetime.Expires, s.TTL = expires, time.Second
@@ -392,6 +392,37 @@ func TestDeletingAQueueWaitsForItsDeadLetters(t *testing.T) {
 	}))
 	require.Len(t, q.receiveFrom(bus.Queue{Name: "dead"}, 100, 0, 0), 1)
 	q.requireDeleted()
+}
+
+func TestADeletionIfUnusedSeesAConsumerThatCameDuringItsWait(t *testing.T) {
+	q, _ := newStuckDeadLetter(t, 0)
+	q.do(q.via, func(c *wire) {
+		deleter, consumer := c.amqp(), c.amqp()
+		deleter.post(amqpwire.Method{ID: amqpwire.QueueDelete, Queue: q.queue.Name, IfUnused: true})
+		c.must(c.h.Sleep(c.sc, 5*time.Second))
+		consumer.call(amqpwire.Method{ID: amqpwire.BasicConsume, Queue: q.queue.Name, Consumer: "c"})
+		assert.Contains(t, deleter.await(amqpwire.ChannelClose).Text, "in use")
+	})
+}
+
+func TestAQueueThatRefusesAMessageDoesNotKeepItFromLaterRounds(t *testing.T) {
+	q := newAMQP(t, 1)
+	queues := numbered(20)
+	q.do(q.via, func(c *wire) {
+		k := c.amqp()
+		c.topic("0-small", 1, "max.message.bytes", "1000")
+		k.call(amqpwire.Method{ID: amqpwire.QueueBind, Queue: "0-small", Exchange: "amq.fanout"})
+		for _, queue := range queues {
+			k.call(amqpwire.Method{ID: amqpwire.QueueDeclare, Queue: queue})
+			k.call(amqpwire.Method{ID: amqpwire.QueueBind, Queue: queue, Exchange: "amq.fanout"})
+		}
+		k.call(amqpwire.Method{ID: amqpwire.ConfirmSelect})
+		k.publishBody("amq.fanout", "", strings.Repeat("x", 490<<10))
+		k.await(amqpwire.BasicNack)
+	})
+	for _, q.queue.Name = range queues {
+		require.Len(t, q.drain(0), 1, "queue %s", q.queue.Name)
+	}
 }
 
 func TestAQueueWhoseDeadLettersCannotMoveCanBeDeleted(t *testing.T) {

@@ -265,21 +265,28 @@ func (ch *channel) countReady(q bus.Queue) (uint32, error) {
 }
 
 func (ch *channel) deleteQueue(m *wire.Method) error {
-	var messages, consumers uint32
+	var messages uint32
 	info, err := ch.lookUp(m.Queue)
 	if err == nil {
-		messages, consumers, err = ch.count(queueOf(&info))
+		err = ch.c.bus.DeleteIf(ch.c.Scope, info.Name, func() (err error) {
+			messages, err = ch.countForDeletion(m, &info)
+			return err
+		})
 	}
+	return ch.reply(m, wire.Method{ID: wire.QueueDeleteOK, Messages: messages}, unlessNotFound(err))
+}
+
+// countForDeletion returns the ready messages of a queue, if the conditions of the queue.delete hold.
+func (ch *channel) countForDeletion(m *wire.Method, info *bus.Info) (uint32, error) {
+	messages, consumers, err := ch.count(queueOf(info))
 	switch {
 	case err != nil:
 	case m.IfUnused && consumers > 0:
 		err = precondition("queue '%s' in use", info.Name)
 	case m.IfEmpty && messages > 0:
 		err = precondition("queue '%s' not empty", info.Name)
-	default:
-		err = ch.c.bus.Delete(ch.c.Scope, info.Name)
 	}
-	return ch.reply(m, wire.Method{ID: wire.QueueDeleteOK, Messages: messages}, unlessNotFound(err))
+	return messages, err
 }
 
 func (ch *channel) purge(m *wire.Method) error {

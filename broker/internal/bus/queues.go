@@ -102,11 +102,16 @@ func (c Client) Alter(sc *host.Scope, name string, change func(*Settings) error)
 
 // Delete removes a queue with its messages. It refuses a plain topic with ErrInvalid. It needs Delete.
 func (c Client) Delete(sc *host.Scope, name string) error {
+	return c.DeleteIf(sc, name, func() error { return nil })
+}
+
+// DeleteIf is Delete, unless condition returns an error right before the deletion.
+func (c Client) DeleteIf(sc *host.Scope, name string, condition func() error) error {
 	name = c.stored(name)
 	if err := c.begin(sc, "DeleteQueue", acl.Delete, queueing.TopicName(name)); err != nil {
 		return err
 	}
-	return c.hide(c.service.Delete(sc, name))
+	return c.hide(c.service.Delete(sc, name, condition))
 }
 
 // Purge accepts every message, leased and delayed ones included. A plain topic keeps its records. It needs Delete.

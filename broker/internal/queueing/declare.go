@@ -309,7 +309,7 @@ func (s *Service) Describe(sc *host.Scope, name string) (Info, error) {
 		return Info{}, err
 	}
 	if s.Lifetimes().isOrphan(queueOf(t)) { // its leader may not have noticed, and its next owner wants the name
-		return Info{}, cmp.Or(s.Lifetimes().drop(sc, t, leaderTimeout), notFound("queue", name))
+		return Info{}, cmp.Or(s.Lifetimes().drop(sc, t), notFound("queue", name))
 	}
 	return describe(t.Name, t.ID, t.Configs), nil
 }
@@ -401,8 +401,9 @@ func (s *Service) altered(
 	return q, nil
 }
 
-// Delete removes a declared queue with its messages. Its dead letters get the time of a failover to move.
-func (s *Service) Delete(sc *host.Scope, name string) error {
+// Delete removes a declared queue with its messages. Its dead letters get the time of a failover to move. The queue
+// stays in use meanwhile, so the caller's condition is tested after that wait.
+func (s *Service) Delete(sc *host.Scope, name string, condition func() error) error {
 	sc, cancel := sc.Child(s.h.Now().Add(forward.Timeout + adminTimeout))
 	defer cancel()
 	if err := s.catchUp(sc); err != nil {
@@ -415,5 +416,9 @@ func (s *Service) Delete(sc *host.Scope, name string) error {
 	if !t.Config().Queue.Declared() {
 		return invalid("%s is a Kafka topic, which cannot be deleted as a queue; use weir topic delete", t.Name)
 	}
-	return s.Lifetimes().drop(sc, t, forward.Timeout)
+	s.Lifetimes().awaitDeadLetters(sc, t, forward.Timeout)
+	if err := condition(); err != nil {
+		return err
+	}
+	return s.Lifetimes().deleteTopic(sc, t)
 }

@@ -72,7 +72,7 @@ func (l Lifetimes) Disown(sc *host.Scope, owner Owner) error {
 	}
 	owned := s.routes.match(ownerKey(owner), Fanout, "")
 	return fanout.Each(sc, s.h, len(owned), callsAtOnce, func(sc *host.Scope, i int) error {
-		if err := l.drop(sc, owned[i], leaderTimeout); !errors.Is(err, ErrNotFound) {
+		if err := l.drop(sc, owned[i]); !errors.Is(err, ErrNotFound) {
 			return err
 		}
 		return nil
@@ -94,22 +94,27 @@ func (l Lifetimes) isOrphan(q *topicconfig.Queue) (orphan bool) {
 
 // awaitDeadLetters has a queue's leader move them, again and again. It gives up after patience, because a target that
 // takes none must not make a queue impossible to delete.
-func (l Lifetimes) awaitDeadLetters(sc *host.Scope, t *replica.Topic, patience time.Duration) error {
+func (l Lifetimes) awaitDeadLetters(sc *host.Scope, t *replica.Topic, patience time.Duration) {
 	if !queueOf(t).DeadRoute.Enabled {
-		return nil
+		return
 	}
-	sc, cancel := sc.Child(l.s.h.Now().Add(patience))
+	wait, cancel := sc.Child(l.s.h.Now().Add(patience))
 	defer cancel()
-	_, err := l.s.call(sc, request{op: opMoveDeadLetters, topic: t.ID}, 0)
-	return err
+	_, err := l.s.call(wait, request{op: opMoveDeadLetters, topic: t.ID}, 0)
+	if err != nil && !errors.Is(err, ErrNotFound) && sc.Err() == nil {
+		l.s.h.Log().Warn("deleting a queue whose dead letters may not all have moved", "topic", t.Name, "error", err)
+	}
 }
 
-// drop deletes the topic of a declared queue, and the exchanges that existed only for it.
-func (l Lifetimes) drop(sc *host.Scope, t *replica.Topic, patience time.Duration) error {
+// drop deletes a queue whose lifetime has ended.
+func (l Lifetimes) drop(sc *host.Scope, t *replica.Topic) error {
+	l.awaitDeadLetters(sc, t, leaderTimeout)
+	return l.deleteTopic(sc, t)
+}
+
+// deleteTopic deletes the topic of a declared queue, and the exchanges that existed only for it.
+func (l Lifetimes) deleteTopic(sc *host.Scope, t *replica.Topic) error {
 	s := l.s
-	if err := l.awaitDeadLetters(sc, t, patience); err != nil && !errors.Is(err, ErrNotFound) && sc.Err() == nil {
-		s.h.Log().Warn("deleting a queue whose dead letters may not all have moved", "topic", t.Name, "error", err)
-	}
 	sc, cancel := sc.Child(s.h.Now().Add(adminTimeout))
 	defer cancel()
 	mark, err := s.deps.Admin.MarkDeleting(sc, t.Name, t.ID)
@@ -255,7 +260,7 @@ func (l *leader) reviewLifetime(sc *host.Scope, t *replica.Topic, p *replica.Par
 		err = l.moveDeadLetters(sc, t, p)
 	}
 	if err == nil {
-		err = l.Lifetimes().drop(sc, t, leaderTimeout)
+		err = l.Lifetimes().drop(sc, t)
 	}
 	if err != nil {
 		l.withUsage(t, p, func(u *usage, now host.Time) { u.deleting, u.completeAt = false, now.Add(RenewedLease) })

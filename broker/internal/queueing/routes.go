@@ -330,7 +330,8 @@ func (r *Routes) Publish(queues Targets, m *Message, atOnce int, done func(error
 	g.scatter()
 }
 
-// gathering sends the copies of one message in rounds, and collects their outcomes. A failure ends it with its round.
+// gathering sends the copies of one message in rounds, and collects their outcomes. As in RabbitMQ, a queue that
+// fails does not keep the message from the others.
 type gathering struct {
 	s         *Service
 	waiting   Targets // for later rounds
@@ -350,10 +351,10 @@ func (g *gathering) copied(_ int, _ int64, err error) {
 		return
 	}
 	switch failure := g.failure.Load(); {
-	case failure != nil:
-		g.done(*failure)
 	case len(g.waiting) > 0:
 		g.scatter()
+	case failure != nil:
+		g.done(*failure)
 	default:
 		g.done(nil)
 	}
