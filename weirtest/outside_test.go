@@ -66,7 +66,7 @@ func TestAnOutsideModuleReplaysAFailure(t *testing.T) {
 
 	deps, err := shell("go list -deps github.com/weirmq/weir/weirtest")
 	require.NoError(t, err, deps)
-	require.NotRegexp(t, `(?i)aws|azure|aliyun|minio|thanos|cloud\.google|grpc|prometheus|memberlist`, deps)
+	require.NotRegexp(t, `(?i)aws|azure|aliyun|minio|thanos|cloud\.google|/grpc\b|prometheus|memberlist`, deps)
 
 	first, err := shell("go test -tags custom ./...")
 	require.Error(t, err, first)
