@@ -164,7 +164,11 @@ func giveUpWAL(sc *host.Scope, meta metadata.Service, w metadata.WAL, a *Abandon
 	for _, l := range lost {
 		mark := &metadatapb.MarkHole{Wal: w.ID[:], Generation: w.Generation, Stream: l.stream, LeaderEpoch: l.epoch,
 			From: l.from, To: l.to, Why: "its WAL volume was abandoned by an operator"}
-		if _, err := proposeTo(sc, meta, mark); err != nil {
+		res, err := proposeTo(sc, meta, mark)
+		if res.GetRefusal() == metadatapb.Refusal_REFUSAL_STREAM_DELETED {
+			continue
+		}
+		if err != nil {
 			return fmt.Errorf("mark %s offline: %w", l.name, err)
 		}
 		a.Offline = append(a.Offline, fmt.Sprintf("%s: records from offset %d onward were only in this WAL", l.name, l.from))
@@ -210,7 +214,7 @@ func proposeTo(sc *host.Scope, meta metadata.Service, body any) (*metadatapb.Res
 		return nil, err
 	}
 	if res.GetRefusal() != metadatapb.Refusal_REFUSAL_NONE {
-		return nil, fmt.Errorf("the controller rejected the request: %s (%s)", res.GetDetail(), res.GetRefusal())
+		return res, fmt.Errorf("the controller rejected the request: %s (%s)", res.GetDetail(), res.GetRefusal())
 	}
 	return res, nil
 }

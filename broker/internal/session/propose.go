@@ -51,6 +51,9 @@ func (m *Member) ProposeBulk(sc *host.Scope, cmd *metadatapb.Command) (*metadata
 // ErrRefused is wrapped by errors that say the controller refused a command of this broker.
 var ErrRefused = errors.New("broker: the controller rejected the request")
 
+// ErrStreamDeleted is the ErrRefused of a command whose topic was deleted before it was applied.
+var ErrStreamDeleted = fmt.Errorf("%w", ErrRefused)
+
 // RefusedError says what was refused and why.
 func RefusedError(doing string, res *metadatapb.Result) error {
 	probe.Hit(probe.BrokerCommandRefused)
@@ -59,6 +62,8 @@ func RefusedError(doing string, res *metadatapb.Result) error {
 	case metadatapb.Refusal_REFUSAL_FENCED, metadatapb.Refusal_REFUSAL_NOT_HOLDER,
 		metadatapb.Refusal_REFUSAL_GENERATION, metadatapb.Refusal_REFUSAL_UNKNOWN_BROKER:
 		kind = stream.ErrFenced
+	case metadatapb.Refusal_REFUSAL_STREAM_DELETED:
+		kind = ErrStreamDeleted
 	}
 	return fmt.Errorf("%s: %w: %s (%s)", doing, kind, res.GetDetail(), res.GetRefusal())
 }

@@ -211,6 +211,14 @@ func (c *catalog) MarkHole(sc *host.Scope, hole stream.HoleError) error {
 		From: hole.From, To: hole.To, Why: hole.Why,
 	}
 	_, err := c.propose(sc, "record lost offsets", metadata.NewCommand(cmd))
+	return unlessDeleted(err)
+}
+
+// unlessDeleted drops the refusal of a hole whose topic was deleted meanwhile: nothing of it can be missed any more.
+func unlessDeleted(err error) error {
+	if errors.Is(err, session.ErrStreamDeleted) {
+		return nil
+	}
 	return err
 }
 

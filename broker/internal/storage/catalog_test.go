@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/weirmq/weir/broker/internal/session"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/metadata"
 	pb "github.com/weirmq/weir/metadata/metadatapb"
@@ -53,5 +54,27 @@ func TestAVerdictCountsAlthoughTheLowSequenceIsNotRaised(t *testing.T) {
 		require.Equal(t, []stream.Verdict{stream.Gone}, verdicts)
 		require.NoError(t, c.GiveUp(nil, 99))
 		require.Equal(t, []uint64{2, 100}, meta.raised, "the next one raises it")
+	}
+}
+
+// refusing is a metadata.Service that refuses every command.
+type refusing struct {
+	metadata.Service
+	refusal pb.Refusal
+}
+
+func (r refusing) Propose(*host.Scope, *pb.Command) (*pb.Result, error) {
+	return &pb.Result{Refusal: r.refusal}, nil
+}
+
+// A topic may be deleted between the scan of a WAL and the report of its holes. An error would end the broker's start.
+func TestAHoleInADeletedTopicIsNoError(t *testing.T) {
+	for refusal, want := range map[pb.Refusal]error{
+		pb.Refusal_REFUSAL_STREAM_DELETED: nil,
+		pb.Refusal_REFUSAL_UNKNOWN_STREAM: session.ErrRefused,
+		pb.Refusal_REFUSAL_GENERATION:     stream.ErrFenced,
+	} {
+		c := &catalog{meta: refusing{refusal: refusal}}
+		require.ErrorIs(t, c.MarkHole(nil, stream.HoleError{ID: 1}), want, refusal)
 	}
 }

@@ -57,7 +57,7 @@ func (r *recovery) abandon(sc *host.Scope) error {
 			Wal: r.w.ID[:], Generation: r.w.Generation, Stream: x.Stream, LeaderEpoch: x.LeaderEpoch, From: x.From, To: x.To,
 			Why: "its WAL store was abandoned by an operator",
 		}
-		if _, err := member.Apply(sc, "record lost offsets", mark); err != nil {
+		if _, err := member.Apply(sc, "record lost offsets", mark); unlessDeleted(err) != nil {
 			return err
 		}
 	}
