@@ -86,6 +86,19 @@ func TestAWindowSettlesExactlyWhatIsAcknowledged(t *testing.T) {
 	})
 }
 
+func TestAHeaderFrameNeverExceedsTheLimit(t *testing.T) {
+	for size := frameMax - 64; size <= frameMax; size++ {
+		filler := wire.Value{Kind: wire.KindString, Data: make([]byte, size)}
+		for _, header := range []batch.Header{
+			{Key: "own", Value: filler.Data},
+			{Key: propertiesHeader, Value: (&wire.Properties{wire.Headers: wire.Table{}.With("h", filler)}).Append(nil)},
+		} {
+			p := describe(&wire.Method{}, &source{}, &bus.Delivery{Headers: []batch.Header{header}})
+			require.LessOrEqual(t, len(wire.AppendContent(nil, 1, &p, nil, frameMax)), frameMax, "%s of %d", header.Key, size)
+		}
+	}
+}
+
 // FuzzAnyRecordCanBeDelivered covers what Kafka's producers can write into a queue.
 func FuzzAnyRecordCanBeDelivered(f *testing.F) {
 	properties := (&wire.Properties{wire.Headers: wire.Table{}.With("x-death", wire.True())}).Append(nil)

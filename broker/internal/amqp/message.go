@@ -98,14 +98,18 @@ func describe(m *wire.Method, from *source, d *bus.Delivery) (p wire.Properties)
 	if routed {
 		m.Key = string(d.Key)
 	}
+	// A header frame that exceeds the limit would end the connection of every consumer in turn.
+	const propertiesMax, tableBytes, fieldBytes = frameMax - wire.FrameOverhead - 12, 4, 6
 	encoded := headerOf(d, propertiesHeader)
-	if len(encoded) > frameMax || p.Decode(encoded) != nil {
+	if len(encoded) > propertiesMax || p.Decode(encoded) != nil {
 		p = wire.Properties{wire.DeliveryMode: {2}} // persistent
+		encoded = p.Append(nil)
 	}
 	table := wire.Table(slices.Clip(p[wire.Headers]))
-	// A header frame that exceeds the limit would end the connection of every consumer in turn.
-	const contentHeaderBytes, fieldBytes = wire.FrameOverhead + 18, 6
-	room := frameMax - contentHeaderBytes - len(encoded)
+	room := propertiesMax - len(encoded)
+	if table == nil {
+		room -= tableBytes
+	}
 	for _, h := range d.Headers {
 		size := fieldBytes + len(h.Key) + len(h.Value)
 		if size <= room && len(h.Key) <= wire.ShortMax && !strings.HasPrefix(h.Key, ownPrefix) {
