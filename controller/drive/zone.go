@@ -2,6 +2,7 @@ package drive
 
 import (
 	"slices"
+	"time"
 
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/metadata/metadatapb"
@@ -28,8 +29,15 @@ func (h *hall) recoverers(w metadata.WAL) []metadata.Seat {
 	return append(list, slices.DeleteFunc(slices.Clone(h.draining), elsewhere)...)
 }
 
+// releaseWait is how long after its last range has closed a recoverer may keep a WAL that owes nothing.
+const releaseWait = 5 * time.Second
+
 // reached reports whether the recoverer has closed a range, and so has the volume. Ranges also go with deleted topics.
-func (p *planner) reached(x *recovery) bool {
+// Others can close them too, which shows when the recoverer does not release a WAL that has nothing left.
+func (p *planner) reached(w metadata.WAL, x *recovery) bool {
+	if x.open == 0 && p.now >= x.since.Add(releaseWait) && len(p.s.Owed(w.ID)) == 0 {
+		return false
+	}
 	existing := 0
 	for _, stream := range x.streams {
 		if _, known := p.s.PartitionOf(stream); known {
@@ -43,7 +51,7 @@ func (p *planner) reached(x *recovery) bool {
 // If every broker there has had a turn, it reports the recoverer as misplaced instead.
 func (p *planner) bringHome(w metadata.WAL, x *recovery) (asked, misplaced bool) {
 	holder, _ := p.s.Broker(w.Holder)
-	if w.OfObjects() || inZone(w, holder.ID, holder.Rack) || p.reached(x) {
+	if w.OfObjects() || inZone(w, holder.ID, holder.Rack) || p.reached(w, x) {
 		return false, false
 	}
 	excluded := map[int32]bool{}

@@ -77,6 +77,17 @@ func TestRecoveryMovesToTheVolumesZoneAtOnce(t *testing.T) {
 	}
 }
 
+func TestAWALWhoseRangesOthersClosedMovesToItsZone(t *testing.T) {
+	r, id := strandedWAL(t, "a", "b")
+	r.plan()
+	for _, open := range r.s.OpenOn(id) {
+		r.ok(&metadatapb.SealAndOpen{Stream: open.Stream, LeaderEpoch: open.LeaderEpoch})
+	}
+	r.broker(1, "a")
+	who, _ := r.turns(id, 10*time.Second)
+	require.Equal(t, []int32{2, 1}, who)
+}
+
 func TestWithoutRacksARestartedBrokerGetsItsWALAfterAShortTurn(t *testing.T) {
 	r, id := strandedWAL(t, "", "")
 	r.broker(1, "")
