@@ -100,7 +100,7 @@ var arrows = withBrokerArrows(map[string]arrow{
 	"broker/partition":       {level: 20, may: []string{"broker/batch", "internal/invariant"}},
 	// host.Time only: events carry it.
 	"broker/group": {level: 20, may: []string{
-		"broker/internal/assignor", "broker/internal/streamsgroup", "host", "internal/invariant",
+		"broker/internal/groupcoord/assignor", "broker/internal/streamsgroup", "host", "internal/invariant",
 	}},
 
 	"controller/lease": {level: 20, may: []string{"host"}}, // host.Time only
@@ -264,11 +264,11 @@ var libraries = map[string][]string{
 	},
 	"go.etcd.io/raft/v3": {"controller"},
 
-	"github.com/google/btree": {"broker/group", "broker/internal/mqtt", "broker/internal/mqttsession"},
+	"github.com/google/btree": {"broker/group", "broker/internal/mqtt", "broker/internal/mqtt/mqttsession"},
 
 	"github.com/twmb/franz-go/pkg/kmsg": {
 		"broker/internal/kafka", "sim/workload", "internal/harness/reference", "weirtest", "cmd/weir", "bench", "bench/bare",
-		"broker/internal/offsetlog",
+		"broker/internal/groupcoord/offsetlog",
 		"internal/kafkaops", "internal/observe/console/records", "internal/observe/console/userapi",
 	},
 	"github.com/twmb/franz-go/pkg/kgo": {
@@ -307,7 +307,7 @@ var libraries = map[string][]string{
 	"github.com/HdrHistogram/hdrhistogram-go": {"internal/harness/omb"},
 
 	"github.com/twmb/franz-go/pkg/sasl": {"cmd/weir"},
-	"github.com/xdg-go/scram":           {"broker/internal/sasl"},
+	"github.com/xdg-go/scram":           {"broker/internal/access/sasl"},
 	"github.com/go-jose/go-jose/v4":     {"internal/security/jwtauth"},
 	"go.opentelemetry.io":               {"internal/observe/tracing/otlp"},
 }

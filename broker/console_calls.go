@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/broker/internal/access"
-	"github.com/weirmq/weir/broker/internal/acl"
-	"github.com/weirmq/weir/broker/internal/bus"
+	"github.com/weirmq/weir/broker/internal/access/acl"
+	"github.com/weirmq/weir/broker/internal/access/sasl"
 	"github.com/weirmq/weir/broker/internal/frontend"
-	"github.com/weirmq/weir/broker/internal/sasl"
+	"github.com/weirmq/weir/broker/internal/queueing/bus"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/fanout"
 	"github.com/weirmq/weir/internal/observe/console"

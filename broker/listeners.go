@@ -2,9 +2,9 @@ package broker
 
 import (
 	"github.com/weirmq/weir/broker/internal/access"
+	"github.com/weirmq/weir/broker/internal/access/sasl"
 	"github.com/weirmq/weir/broker/internal/frontend"
 	"github.com/weirmq/weir/broker/internal/kafka"
-	"github.com/weirmq/weir/broker/internal/sasl"
 )
 
 type (

@@ -12,7 +12,7 @@ import (
 
 // goldenMQTTFrames returns commands, and a snapshot last.
 func goldenMQTTFrames(t testing.TB) (frames [][]byte) {
-	text, err := os.ReadFile("../broker/internal/mqttsession/testdata/frames-v1.hex")
+	text, err := os.ReadFile("../broker/internal/mqtt/mqttsession/testdata/frames-v1.hex")
 	require.NoError(t, err)
 	for line := range strings.FieldsSeq(string(text)) {
 		frame, err := hex.DecodeString(line)

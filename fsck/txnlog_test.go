@@ -10,7 +10,7 @@ import (
 )
 
 func goldenTransactions(t testing.TB) []byte {
-	return dump(t, "../broker/internal/txn/testdata/snapshot-v1.hex")
+	return dump(t, "../broker/internal/txncoord/txn/testdata/snapshot-v1.hex")
 }
 
 func TestTransactionLogDecoders(t *testing.T) {

@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 	"slices"
 
-	"github.com/weirmq/weir/broker/internal/assignor"
+	"github.com/weirmq/weir/broker/internal/groupcoord/assignor"
 )
 
 // A partition's assignment epoch is the member epoch from which its owner has had it without a break (KIP-1251). A

@@ -7,7 +7,7 @@ import (
 
 	"github.com/google/btree"
 
-	"github.com/weirmq/weir/broker/internal/assignor"
+	"github.com/weirmq/weir/broker/internal/groupcoord/assignor"
 )
 
 // Topic is a topic that consumers can subscribe to.

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/weirmq/weir/broker/internal/assignor"
+	"github.com/weirmq/weir/broker/internal/groupcoord/assignor"
 )
 
 // The server-side assignors.

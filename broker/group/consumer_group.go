@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/weirmq/weir/broker/internal/assignor"
+	"github.com/weirmq/weir/broker/internal/groupcoord/assignor"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/invariant"
 )

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/weirmq/weir/broker/internal/assignor"
+	"github.com/weirmq/weir/broker/internal/groupcoord/assignor"
 )
 
 // stepConsumer handles the events that concern a consumer group or create one, and reports whether ev was one.

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/weirmq/weir/broker/internal/assignor"
+	"github.com/weirmq/weir/broker/internal/groupcoord/assignor"
 )
 
 // memberState is the durable state of a consumer group's member. Its slices are never changed in place.

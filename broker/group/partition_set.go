@@ -3,7 +3,7 @@ package group
 import (
 	"slices"
 
-	"github.com/weirmq/weir/broker/internal/assignor"
+	"github.com/weirmq/weir/broker/internal/groupcoord/assignor"
 )
 
 // TopicPartitions are some partitions of one topic.

@@ -3,7 +3,7 @@ package group
 import (
 	"slices"
 
-	"github.com/weirmq/weir/broker/internal/assignor"
+	"github.com/weirmq/weir/broker/internal/groupcoord/assignor"
 )
 
 // A share group (KIP-932) is a consumerGroup whose members do not own their partitions, so each member gets its target

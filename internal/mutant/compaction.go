@@ -14,7 +14,7 @@ const (
 )
 
 func compaction() []Bug {
-	const cleaner, retention = "broker/internal/compaction", "broker/internal/retention"
+	const cleaner, retention = "broker/internal/replica/compaction", "broker/internal/replica/retention"
 	return []Bug{
 		{TombstoneUnmapped, cleaner, "rule 53", "a tombstone expires without having removed the older values of its key"},
 		{TombstoneEarly, cleaner, "rule 53", "a tombstone is removed before delete.retention.ms has passed"},

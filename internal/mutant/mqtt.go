@@ -23,7 +23,7 @@ const (
 	MQTTQueueUnbounded        ID = "mqtt-queue-unbounded"
 )
 
-const inMQTT, inMQTTSession = "broker/internal/mqtt", "broker/internal/mqttsession"
+const inMQTT, inMQTTSession = "broker/internal/mqtt", "broker/internal/mqtt/mqttsession"
 
 func mqtt() []Bug {
 	return []Bug{

@@ -8,7 +8,7 @@ const (
 )
 
 func offsetsTopic() []Bug {
-	const pkg, rule = "broker/internal/offsetlog", "ADR 0007"
+	const pkg, rule = "broker/internal/groupcoord/offsetlog", "ADR 0007"
 	return []Bug{
 		{OffsetsLogStartsEmpty, pkg, rule, "consumers of __consumer_offsets miss the commits of earlier leader epochs"},
 		{OffsetsLogReusesOffsets, pkg, rule, "__consumer_offsets restarts at offset 0 in each leader epoch"},

@@ -17,6 +17,6 @@ func promises() []Bug {
 		{VoteNotRecovered, "controller", "Raft", "a restarted controller forgets its vote"},
 		{AppendAckedUnsynced, "controller", "Raft", "a follower acknowledges entries before it syncs them"},
 		{GenerationUnstored, "broker/group", "rule 29", "a JoinGroup response announces a generation that is not stored"},
-		{EpochUnstored, "broker/internal/txn", "rule 29", "InitProducerId grants an epoch that is not stored"},
+		{EpochUnstored, "broker/internal/txncoord/txn", "rule 29", "InitProducerId grants an epoch that is not stored"},
 	}
 }

@@ -20,7 +20,7 @@ const (
 )
 
 func recovery() []Bug {
-	const rule, txnRestore = "recovery.md", "broker/internal/txnrestore"
+	const rule, txnRestore = "recovery.md", "broker/internal/txncoord/txnrestore"
 	return []Bug{
 		{RestoreTrimsLog, "metadata", rule, "a crash restore sets the log start offset past the records"},
 		{RestoreLosesOffsets, "metadata", rule, "a restore ignores group offsets that were uploaded after the snapshot"},

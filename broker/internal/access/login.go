@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/weirmq/weir/broker/internal/sasl"
+	"github.com/weirmq/weir/broker/internal/access/sasl"
 	"github.com/weirmq/weir/host"
 )
 

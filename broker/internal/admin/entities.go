@@ -6,10 +6,10 @@ import (
 	"math"
 	"slices"
 
-	"github.com/weirmq/weir/broker/internal/brokerconfig"
-	"github.com/weirmq/weir/broker/internal/groupconfig"
+	"github.com/weirmq/weir/broker/internal/config/brokerconfig"
+	"github.com/weirmq/weir/broker/internal/config/groupconfig"
+	"github.com/weirmq/weir/broker/internal/config/topicconfig"
 	"github.com/weirmq/weir/broker/internal/replica"
-	"github.com/weirmq/weir/broker/internal/topicconfig"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/config/clustersettings"
 	"github.com/weirmq/weir/internal/window"

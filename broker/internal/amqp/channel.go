@@ -4,8 +4,8 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/weirmq/weir/broker/internal/bus"
-	"github.com/weirmq/weir/broker/internal/quota"
+	"github.com/weirmq/weir/broker/internal/access/quota"
+	"github.com/weirmq/weir/broker/internal/queueing/bus"
 	"github.com/weirmq/weir/host"
 	wire "github.com/weirmq/weir/internal/amqpwire"
 )

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/weirmq/weir/broker/internal/bus"
 	"github.com/weirmq/weir/broker/internal/queueing"
+	"github.com/weirmq/weir/broker/internal/queueing/bus"
 	wire "github.com/weirmq/weir/internal/amqpwire"
 )
 

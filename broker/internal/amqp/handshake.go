@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/broker/internal/access"
-	"github.com/weirmq/weir/broker/internal/sasl"
+	"github.com/weirmq/weir/broker/internal/access/sasl"
 	wire "github.com/weirmq/weir/internal/amqpwire"
 )
 

@@ -9,8 +9,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/weirmq/weir/broker/batch"
-	"github.com/weirmq/weir/broker/internal/bus"
 	"github.com/weirmq/weir/broker/internal/queueing"
+	"github.com/weirmq/weir/broker/internal/queueing/bus"
 	wire "github.com/weirmq/weir/internal/amqpwire"
 )
 

@@ -4,7 +4,7 @@ import (
 	"sync/atomic"
 
 	"github.com/weirmq/weir/broker/internal/access"
-	"github.com/weirmq/weir/broker/internal/metering"
+	"github.com/weirmq/weir/broker/internal/frontend/metering"
 	"github.com/weirmq/weir/host"
 )
 

@@ -1,7 +1,7 @@
 package frontend
 
 import (
-	"github.com/weirmq/weir/broker/internal/sasl"
+	"github.com/weirmq/weir/broker/internal/access/sasl"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/grpcwire"
 	"github.com/weirmq/weir/internal/httpwire"

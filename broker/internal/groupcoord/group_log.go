@@ -5,7 +5,7 @@ import (
 
 	"github.com/weirmq/weir/broker/batch"
 	"github.com/weirmq/weir/broker/group"
-	"github.com/weirmq/weir/broker/internal/offsetlog"
+	"github.com/weirmq/weir/broker/internal/groupcoord/offsetlog"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/host"
 )

@@ -2,7 +2,7 @@ package groupcoord
 
 import (
 	"github.com/weirmq/weir/broker/group"
-	"github.com/weirmq/weir/broker/internal/groupconfig"
+	"github.com/weirmq/weir/broker/internal/config/groupconfig"
 	"github.com/weirmq/weir/internal/config/clustersettings"
 	"github.com/weirmq/weir/metadata"
 )

@@ -6,7 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/weirmq/weir/broker/internal/sasl"
+	"github.com/weirmq/weir/broker/internal/access/sasl"
 	"github.com/weirmq/weir/host"
 )
 

@@ -6,7 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/weirmq/weir/broker/internal/groupconfig"
+	"github.com/weirmq/weir/broker/internal/config/groupconfig"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/metadata"
 )

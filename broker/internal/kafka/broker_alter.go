@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/weirmq/weir/broker/internal/admin"
-	"github.com/weirmq/weir/broker/internal/topicconfig"
+	"github.com/weirmq/weir/broker/internal/config/topicconfig"
 	"github.com/weirmq/weir/host"
 )
 

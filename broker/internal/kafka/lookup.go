@@ -1,7 +1,7 @@
 package kafka
 
 import (
-	"github.com/weirmq/weir/broker/internal/acl"
+	"github.com/weirmq/weir/broker/internal/access/acl"
 	"github.com/weirmq/weir/broker/internal/replica"
 )
 

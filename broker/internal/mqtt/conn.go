@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/broker/internal/access"
+	"github.com/weirmq/weir/broker/internal/access/quota"
 	"github.com/weirmq/weir/broker/internal/frontend"
-	"github.com/weirmq/weir/broker/internal/mqttproto"
-	"github.com/weirmq/weir/broker/internal/mqttsession"
-	"github.com/weirmq/weir/broker/internal/quota"
+	"github.com/weirmq/weir/broker/internal/mqtt/mqttproto"
+	"github.com/weirmq/weir/broker/internal/mqtt/mqttsession"
 	"github.com/weirmq/weir/host"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"github.com/weirmq/weir/broker/batch"
 	"github.com/weirmq/weir/broker/internal/clientmem"
-	"github.com/weirmq/weir/broker/internal/mqttproto"
+	"github.com/weirmq/weir/broker/internal/mqtt/mqttproto"
 )
 
 // propertiesHeader is the first header of a record that came from MQTT. The user properties follow it, so one of the

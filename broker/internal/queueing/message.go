@@ -10,8 +10,8 @@ import (
 	"strings"
 
 	"github.com/weirmq/weir/broker/batch"
+	"github.com/weirmq/weir/broker/internal/config/topicconfig"
 	"github.com/weirmq/weir/broker/internal/forward"
-	"github.com/weirmq/weir/broker/internal/topicconfig"
 )
 
 // The headers of this package (docs/format/queues.md). Their values are text, for the sake of Kafka's consumers.

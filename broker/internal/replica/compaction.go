@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/broker/batch"
-	"github.com/weirmq/weir/broker/internal/compaction"
+	"github.com/weirmq/weir/broker/internal/replica/compaction"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/store/merge"
 	"github.com/weirmq/weir/internal/window"

@@ -3,7 +3,7 @@ package replica
 import (
 	"errors"
 
-	"github.com/weirmq/weir/broker/internal/compaction"
+	"github.com/weirmq/weir/broker/internal/replica/compaction"
 	"github.com/weirmq/weir/broker/partition"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/invariant"

@@ -7,9 +7,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/weirmq/weir/broker/internal/retention"
+	"github.com/weirmq/weir/broker/internal/config/topicconfig"
+	"github.com/weirmq/weir/broker/internal/replica/retention"
 	"github.com/weirmq/weir/broker/internal/session"
-	"github.com/weirmq/weir/broker/internal/topicconfig"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/config/clustersettings"
 )

@@ -13,7 +13,7 @@ import (
 	"strings"
 
 	"github.com/weirmq/weir/broker/batch"
-	"github.com/weirmq/weir/broker/internal/bus"
+	"github.com/weirmq/weir/broker/internal/queueing/bus"
 	pb "github.com/weirmq/weir/internal/rocketmqpb"
 )
 

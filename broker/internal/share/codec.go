@@ -9,7 +9,7 @@ import (
 	"hash/crc32"
 	"math"
 
-	"github.com/weirmq/weir/broker/internal/queue"
+	"github.com/weirmq/weir/broker/internal/delivery/queue"
 )
 
 // Key names a topic partition.

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/weirmq/weir/broker/internal/groupconfig"
-	"github.com/weirmq/weir/broker/internal/queue"
+	"github.com/weirmq/weir/broker/internal/config/groupconfig"
+	"github.com/weirmq/weir/broker/internal/delivery/queue"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/config/clustersettings"
 )

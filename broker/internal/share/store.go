@@ -6,7 +6,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/weirmq/weir/broker/internal/queue"
+	"github.com/weirmq/weir/broker/internal/delivery/queue"
 )
 
 // store is the state of one partition of the state topic. It implements coordinator.Store.

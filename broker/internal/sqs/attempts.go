@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/weirmq/weir/broker/internal/bus"
+	"github.com/weirmq/weir/broker/internal/queueing/bus"
 	"github.com/weirmq/weir/host"
 )
 

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/weirmq/weir/broker/internal/bus"
-	"github.com/weirmq/weir/broker/internal/quota"
+	"github.com/weirmq/weir/broker/internal/access/quota"
+	"github.com/weirmq/weir/broker/internal/queueing/bus"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/httpwire"
 	"github.com/weirmq/weir/internal/usage"

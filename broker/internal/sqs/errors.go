@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"github.com/weirmq/weir/broker/internal/access"
-	"github.com/weirmq/weir/broker/internal/bus"
+	"github.com/weirmq/weir/broker/internal/queueing/bus"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/host"
 )

@@ -15,7 +15,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/weirmq/weir/broker/batch"
-	"github.com/weirmq/weir/broker/internal/bus"
+	"github.com/weirmq/weir/broker/internal/queueing/bus"
 )
 
 // The record format; see docs/format/sqs-message.md.

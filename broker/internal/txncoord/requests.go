@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/broker/internal/coordinator"
-	"github.com/weirmq/weir/broker/internal/txn"
+	"github.com/weirmq/weir/broker/internal/txncoord/txn"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/config/clustersettings"
 )

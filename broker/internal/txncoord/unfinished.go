@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/weirmq/weir/broker/internal/txn"
+	"github.com/weirmq/weir/broker/internal/txncoord/txn"
 	"github.com/weirmq/weir/metadata"
 )
 

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/weirmq/weir/broker/internal/coordinator"
-	"github.com/weirmq/weir/broker/internal/txn"
+	"github.com/weirmq/weir/broker/internal/txncoord/txn"
 	"github.com/weirmq/weir/broker/partition"
 	"github.com/weirmq/weir/broker/peer"
 	"github.com/weirmq/weir/rpc"

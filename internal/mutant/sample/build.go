@@ -21,10 +21,10 @@ var areas = []struct {
 	{"metadata", []string{"./metadata"}},
 	{"controller", []string{"./controller/..."}},
 	{"groups", []string{
-		"./broker/group", "./broker/internal/coordinator", "./broker/internal/groupcoord", "./broker/internal/assignor",
+		"./broker/group", "./broker/internal/coordinator", "./broker/internal/groupcoord", "./broker/internal/groupcoord/assignor",
 	}},
-	{"transactions", []string{"./broker/internal/txn", "./broker/internal/txncoord"}},
-	{"share groups", []string{"./broker/internal/queue", "./broker/internal/share"}},
+	{"transactions", []string{"./broker/internal/txncoord/txn", "./broker/internal/txncoord"}},
+	{"share groups", []string{"./broker/internal/delivery/queue", "./broker/internal/share"}},
 }
 
 // dependents are the packages whose tests run in addition to those of the areas.

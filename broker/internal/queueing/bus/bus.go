@@ -1,0 +1,167 @@
+package bus
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/weirmq/weir/broker/batch"
+	"github.com/weirmq/weir/broker/internal/access"
+	"github.com/weirmq/weir/broker/internal/access/acl"
+	"github.com/weirmq/weir/broker/internal/access/quota"
+	"github.com/weirmq/weir/broker/internal/forward"
+	"github.com/weirmq/weir/broker/internal/queueing"
+	"github.com/weirmq/weir/broker/internal/replica"
+	"github.com/weirmq/weir/host"
+)
+
+// The types of package queueing, which documents them.
+type (
+	Settings   = queueing.Settings
+	DeadLetter = queueing.DeadLetter
+	Info       = queueing.Info
+	Queue      = queueing.Queue
+	Filter     = queueing.Filter
+	Matcher    = queueing.Matcher
+	Message    = queueing.Message
+	MessageID  = queueing.MessageID
+	Sent       = queueing.Sent
+	Receive    = queueing.Receive
+	Delivery   = queueing.Delivery
+	Receipt    = queueing.Receipt
+	Ack        = queueing.Ack
+	Stats      = queueing.Stats
+	Exchange   = queueing.Exchange
+	Binding    = queueing.Binding
+
+	DeadRoute  = queueing.DeadRoute
+	Lifetime   = queueing.Lifetime
+	Owner      = queueing.Owner
+	Routing    = queueing.Routing
+	Use        = queueing.Use
+	GroupRules = queueing.GroupRules
+)
+
+// The errors.
+var (
+	ErrNotFound    = queueing.ErrNotFound
+	ErrConflict    = queueing.ErrConflict
+	ErrInvalid     = queueing.ErrInvalid
+	ErrLimit       = queueing.ErrLimit
+	ErrReceipt     = queueing.ErrReceipt     // it is of no delivery from this queue
+	ErrNotInFlight = queueing.ErrNotInFlight // the lease has ended, or the message was received again or accepted
+	ErrTooLarge    = batch.ErrTooLarge
+	ErrDenied      = access.ErrDenied
+	ErrThrottled   = errors.New("the client has exceeded its quota")
+
+	// ErrUnavailable is worth a retry. It includes a feature level that is too low.
+	ErrUnavailable    = forward.ErrUnavailable
+	ErrUnknownOutcome = replica.ErrUnknownOutcome
+)
+
+// throttleMax is how long a call waits for its quota. Beyond that it is refused, before its client times out.
+const throttleMax = 5 * time.Second
+
+// DefaultSettings returns the settings to start from.
+func DefaultSettings() Settings { return queueing.DefaultSettings() }
+
+// Bus is one broker's queues, as clients see them.
+type Bus struct{ service *queueing.Service }
+
+// New returns the Bus of a service.
+func New(service *queueing.Service) *Bus { return &Bus{service} }
+
+// RegisterFilter defines a Filter.Kind. Call it while the broker is constructed, and whether or not the front end is
+// enabled: filters run at the leaders of partitions.
+func (b *Bus) RegisterFilter(kind string, compile func(expression string) (Matcher, error)) {
+	b.service.RegisterFilter(kind, compile)
+}
+
+// For returns the bus as a client may use it. It costs nothing, so call it for each request.
+func (b *Bus) For(c *access.Client) Client { return Client{service: b.service, client: c} }
+
+// Authorized is For without ACLs, for a front end that checks resources of its own, as MQTT does. Quotas still apply,
+// unless c is nil: then the broker itself is the caller.
+func (b *Bus) Authorized(c *access.Client) Client {
+	return Client{service: b.service, client: c, authorized: true}
+}
+
+// Client is the bus for one client. Each call charges the client's request quota, so the front end must not.
+type Client struct {
+	service    *queueing.Service
+	client     *access.Client
+	authorized bool
+}
+
+// begin admits a call that needs op on a topic resource.
+func (c Client) begin(sc *host.Scope, call string, op acl.Operation, resource string) error {
+	if err := c.admit(sc); err != nil {
+		return err
+	}
+	return c.authorize(call, op, resource)
+}
+
+func (c Client) admit(sc *host.Scope) error {
+	if err := c.service.CheckLevel(); err != nil {
+		return err
+	}
+	if err := c.awaitQuota(sc, quota.Request); err != nil {
+		return err
+	}
+	if c.client != nil {
+		c.client.ChargeRequest(0)
+	}
+	return nil
+}
+
+func (c Client) authorize(call string, op acl.Operation, resource string) error {
+	if c.authorized {
+		return nil
+	}
+	return c.client.Authorize(call, op, acl.Topic, resource)
+}
+
+// beginCreation is begin for Create, which as in Kafka may be granted on the cluster instead.
+func (c Client) beginCreation(sc *host.Scope, call, resource string) error {
+	if !c.authorized && c.client.Permissions().May(acl.Create, acl.Cluster, acl.ClusterName) {
+		return c.admit(sc)
+	}
+	return c.begin(sc, call, acl.Create, resource)
+}
+
+func (c Client) mayDescribe(resource string) bool {
+	return c.authorized || c.client.Permissions().May(acl.Describe, acl.Topic, resource)
+}
+
+func (c Client) awaitQuota(sc *host.Scope, k quota.Kind) error {
+	if c.client == nil {
+		return nil
+	}
+	switch wait := c.client.Overdrawn(k); {
+	case wait == 0:
+		return nil
+	case wait > throttleMax:
+		return replica.Explain(ErrThrottled,
+			fmt.Sprintf("the quota %s is exceeded; retry in %v", k, wait.Round(time.Second)))
+	}
+	if c.client.AwaitQuota(sc, k) != nil {
+		return replica.Explain(ErrUnavailable, "the request ended while it waited for its quota")
+	}
+	return nil
+}
+
+// charge records bytes that were sent or received.
+func (c Client) charge(k quota.Kind, bytes int) {
+	if c.client != nil && bytes > 0 {
+		c.client.Charge(k, float64(bytes))
+		c.client.Charge(quota.Request, access.ByteCost*float64(bytes))
+	}
+}
+
+func sizeOf(key, body []byte, headers []batch.Header) int {
+	n := len(key) + len(body)
+	for _, h := range headers {
+		n += len(h.Key) + len(h.Value)
+	}
+	return n
+}

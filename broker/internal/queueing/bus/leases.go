@@ -1,0 +1,89 @@
+package bus
+
+import (
+	"github.com/weirmq/weir/broker/internal/access/acl"
+	"github.com/weirmq/weir/broker/internal/queueing"
+	"github.com/weirmq/weir/host"
+)
+
+// The timing of Leases and of a consumer's Use.
+const (
+	RenewedLease = queueing.RenewedLease
+	RenewEvery   = queueing.RenewEvery
+)
+
+// Leases are queueing.Leases for one client. They need no permission and charge no quota: give them only the receipts
+// that the client's Receive has returned.
+type Leases struct {
+	*queueing.Leases
+	c Client
+}
+
+// NewLeases returns Leases that hold nothing.
+func (c Client) NewLeases() Leases { return Leases{c.service.NewLeases(), c} }
+
+// Hold is queueing.Leases.Hold for the client's name of a queue.
+func (l Leases) Hold(q Queue, deliveries []Delivery) { l.Leases.Hold(l.c.storedQueue(q), deliveries) }
+
+// Settle is queueing.Leases.Settle for the client's name of a queue.
+func (l Leases) Settle(q Queue, acks ...Ack) { l.Leases.Settle(l.c.storedQueue(q), acks...) }
+
+// Forget is queueing.Leases.Forget for the client's name of a queue.
+func (l Leases) Forget(sc *host.Scope, q Queue, acks ...Ack) error {
+	return l.Leases.Forget(sc, l.c.storedQueue(q), acks...)
+}
+
+// Flush is queueing.Leases.Flush with the client's names in its error.
+func (l Leases) Flush(sc *host.Scope) error { return l.c.hide(l.Leases.Flush(sc)) }
+
+// Await reports whether a Receive is worth trying, as soon as it is, and false at until or when the broker drains. That
+// Receive checks the client's permissions.
+func (c Client) Await(sc *host.Scope, q Queue, until host.Time) bool {
+	return c.service.Await(sc, c.storedQueue(q), until)
+}
+
+// NewSession returns a new Owner on this broker.
+func (c Client) NewSession() Owner { return c.service.Lifetimes().NewSession() }
+
+// Use tells a queue's leader about a client, and returns the number of consumers. Subscribing needs Read, and touching
+// Describe. Only those two charge the quota, and a consumer can always leave.
+func (c Client) Use(sc *host.Scope, q Queue, use Use) (consumers int, err error) {
+	q = c.storedQueue(q)
+	switch use.Action {
+	case queueing.Touch:
+		err = c.beginOn(sc, "DescribeQueue", acl.Describe, q)
+	case queueing.Subscribe:
+		err = c.beginOn(sc, "Consume", acl.Read, q)
+	case queueing.Renew:
+		err = c.authorize("Consume", acl.Read, queueing.TopicName(q.Name))
+	}
+	if err != nil {
+		return 0, err
+	}
+	consumers, err = c.service.Lifetimes().Use(sc, q, use)
+	return consumers, c.hide(err)
+}
+
+// Disown deletes the queues of an owner. It needs no permission.
+func (c Client) Disown(sc *host.Scope, owner Owner) error {
+	return c.hide(c.service.Lifetimes().Disown(sc, owner))
+}
+
+// CountVisible is queueing.Service.CountVisible. It needs Describe.
+func (c Client) CountVisible(sc *host.Scope, q Queue) (int64, error) {
+	q = c.storedQueue(q)
+	if err := c.beginOn(sc, "QueueStats", acl.Describe, q); err != nil {
+		return 0, err
+	}
+	n, err := c.service.CountVisible(sc, q)
+	return n, c.hide(err)
+}
+
+// PurgeUnleased is Purge for the messages that no consumer holds.
+func (c Client) PurgeUnleased(sc *host.Scope, q Queue) error {
+	q = c.storedQueue(q)
+	if err := c.beginOn(sc, "PurgeQueue", acl.Delete, q); err != nil {
+		return err
+	}
+	return c.hide(c.service.PurgeUnleased(sc, q))
+}

@@ -1,0 +1,166 @@
+package compaction
+
+import (
+	"math"
+
+	"github.com/weirmq/weir/broker/internal/config/topicconfig"
+	"github.com/weirmq/weir/metadata"
+)
+
+// View is a partition at one moment.
+type View struct {
+	metadata.Compaction
+	Settings topicconfig.Compaction
+	LogStart int64
+	Limit    int64             // nothing at or above it may be compacted
+	Extents  []metadata.Extent // of the partition
+	Now      int64             // Unix milliseconds
+}
+
+// FirstDirty returns the first offset that no cleaning has seen.
+func (v *View) FirstDirty() int64 { return max(v.Cleaned, v.LogStart) }
+
+// newestCleanable returns the newest timestamp that min.compaction.lag.ms lets a cleaning pass.
+func (v *View) newestCleanable() int64 {
+	if v.Settings.MinLagMs == 0 {
+		return math.MaxInt64
+	}
+	return v.Now - v.Settings.MinLagMs
+}
+
+// dirty returns the bytes of the uncompacted extents that are old enough, and the newest timestamp of any.
+func (v *View) dirty() (bytes uint64, newest int64) {
+	young := false
+	for _, x := range v.Extents {
+		if x.IsCheckpoint() || x.Start >= v.Limit {
+			continue
+		}
+		if x.End > v.Cleaned {
+			young, newest = young || x.MaxTimestamp > v.newestCleanable(), max(newest, x.MaxTimestamp)
+		}
+		if !young {
+			bytes += x.Bytes
+		}
+	}
+	return bytes - min(bytes, v.CleanBytes), newest
+}
+
+// tombstoneHorizon returns the offset below which tombstones have outlived delete.retention.ms, or 0 if none have.
+func (v *View) tombstoneHorizon() (horizon int64) {
+	for _, m := range v.Marks {
+		if v.Now-m.WallMs < v.Settings.DeleteRetentionMs {
+			break
+		}
+		horizon = m.End
+	}
+	return horizon
+}
+
+const (
+	retryMinMs = 1000
+	retryMaxMs = 600_000
+	// Timestamps carry segment.ms across moves and restarts. spanWaitMs keeps a load of historical records, whose
+	// timestamps span far more, from being compacted as it arrives.
+	spanWaitMs = 600_000
+	// unmeasuredWaitMs is how long a partition waits for the merger to count the bytes of objects from feature level 2.
+	unmeasuredWaitMs = 60_000
+)
+
+// Tracker decides when one partition is cleaned. The zero value is ready for use.
+type Tracker struct {
+	seenAt    int64 // when the partition was first seen dirty since its last cleaning; 0 if it was not
+	cleaned   int64 // View.Cleaned at that time
+	known     bool  // the next two fields are set
+	offset    int64 // the first dirty one
+	timestamp int64 // of the batch there
+
+	unfinished int64 // where a cleaning that filled its map meant to end
+	retryAt    int64
+	retryMs    int64
+}
+
+// Waiting reports whether the partition is backing off after a failure.
+func (t *Tracker) Waiting(now int64) bool { return now < t.retryAt && t.retryAt-now <= t.retryMs }
+
+// NeedsTimestamp reports whether SetTimestamp must precede Plan. A trim alone costs no read, unless it has removed a
+// batch that was too young.
+func (t *Tracker) NeedsTimestamp(v *View) bool {
+	unblocked := t.offset != v.FirstDirty() && t.timestamp > v.newestCleanable()
+	return v.FirstDirty() < v.Limit && (!t.known || t.cleaned != v.Cleaned || unblocked)
+}
+
+// SetTimestamp supplies the timestamp of the first batch at or after v.FirstDirty().
+func (t *Tracker) SetTimestamp(v *View, timestamp int64) {
+	if t.seenAt == 0 || t.cleaned != v.Cleaned {
+		t.seenAt, t.cleaned = v.Now, v.Cleaned
+	}
+	t.known, t.offset, t.timestamp = true, v.FirstDirty(), timestamp
+}
+
+// Plan returns the cleaning that is due, without its spans.
+func (t *Tracker) Plan(v *View) (p Plan, due bool) {
+	p = Plan{Cleaned: v.Cleaned, NewestTimestamp: v.newestCleanable(), TombstoneHorizon: v.tombstoneHorizon()}
+	if v.FirstDirty() < v.Limit && t.timestamp <= p.NewestTimestamp {
+		if p.MapUntil = min(t.unfinished, v.Limit); t.dirtyEnough(v) {
+			p.MapUntil = v.Limit
+		}
+	}
+	return p, p.MapUntil > v.FirstDirty() || p.TombstoneHorizon > v.LogStart && v.LogStart < v.Limit
+}
+
+// dirtyEnough follows Kafka, which compacts only the segments that have rolled.
+func (t *Tracker) dirtyEnough(v *View) bool {
+	s, waited := &v.Settings, v.Now-t.seenAt
+	bytes, newest := v.dirty()
+	age, span := waited, int64(0)
+	if t.timestamp >= 0 {
+		age, span = max(waited, v.Now-t.timestamp), newest-t.timestamp
+	}
+	rolled := bytes >= uint64(s.SegmentBytes) || waited >= s.SegmentMs || span >= s.SegmentMs && waited >= spanWaitMs
+	return age >= s.MaxLagMs || rolled && float64(bytes) >= s.MinDirtyRatio*float64(bytes+v.CleanBytes)
+}
+
+// NextCheck returns the Unix milliseconds at which time alone may next make a cleaning due, or math.MaxInt64. It is
+// valid after a Plan that found none due.
+func (t *Tracker) NextCheck(v *View) int64 {
+	next, s := int64(math.MaxInt64), &v.Settings
+	consider := func(since, wait int64) {
+		if since < math.MaxInt64-wait && since+wait > v.Now {
+			next = min(next, since+wait)
+		}
+	}
+	for _, m := range v.Marks {
+		consider(m.WallMs, s.DeleteRetentionMs)
+	}
+	if v.FirstDirty() >= v.Limit {
+		return next
+	}
+	consider(t.seenAt, s.SegmentMs)
+	consider(t.seenAt, spanWaitMs)
+	consider(t.seenAt, s.MaxLagMs)
+	consider(t.timestamp, s.MaxLagMs)
+	consider(t.timestamp, s.MinLagMs)
+	for _, x := range v.Extents {
+		if x.IsCheckpoint() || x.End <= v.Cleaned {
+			continue
+		}
+		consider(x.MaxTimestamp, s.MinLagMs)
+		if x.Bytes == 0 && x.Start > v.FirstDirty() {
+			consider(v.Now, unmeasuredWaitMs)
+		}
+	}
+	return next
+}
+
+// Committed notes that metadata has applied a cleaning.
+func (t *Tracker) Committed(p Plan, r Result) {
+	if t.retryAt, t.retryMs = 0, 0; r.MapFull {
+		t.unfinished = p.MapUntil
+	}
+}
+
+// Failed makes the partition wait, twice as long after each consecutive failure.
+func (t *Tracker) Failed(now int64) {
+	t.retryMs = min(max(2*t.retryMs, retryMinMs), retryMaxMs)
+	t.retryAt, t.known = now+t.retryMs, false
+}
