@@ -43,7 +43,7 @@ APIDIFF_BIN  := $(TOOLS)/apidiff-$(APIDIFF)/apidiff
 
 # The Go API stays compatible with every released commit. The files of the first are exempt from golangci-lint.
 BASELINE := 452693c
-RELEASES := $(BASELINE) 4b0234f
+RELEASES := $(BASELINE) 4b0234f b5745262
 
 # The tests in some files, as -run takes them.
 tests = '^($(shell grep -hoE '^func Test[A-Za-z0-9_]+' $(1) | cut -c6- | paste -sd'|'))$$'
@@ -357,7 +357,7 @@ lint: vet golangci apidiff overlay ## run gofmt, vet, golangci-lint, apidiff and
 	$(GO) build $(WITH_MUTANTS) $(sort $(shell sed -n 's|^package |./|p' internal/mutant/edits/*.diff))
 	@test -z "$$(gofmt -l .)" || { gofmt -l .; echo "run gofmt -w on the files above"; exit 1; }
 	cd clients && $(GO) vet -tags integration,kafka,sqspeers ./...
-	$(GO) test -count=1 .
+	$(GO) test -count=1 ./internal/repocheck
 
 golangci: baseline $(GOLANGCI_BIN) ## lint the Go files added since the first release: make golangci DIRS="broker stream"
 	@.ci/golangci $(GOLANGCI_BIN) $(BASELINE) $(DIRS)

@@ -1,4 +1,4 @@
-package weir_test
+package repocheck
 
 import (
 	"fmt"
@@ -28,7 +28,8 @@ var arrows = withBrokerArrows(map[string]arrow{
 	"internal/mutant/schema":     {level: 0},
 	"internal/mutant/sample":     {level: 1, may: []string{"internal/mutant/schema"}},
 
-	"internal/usage": {level: 0},
+	"internal/repocheck": {level: 0},
+	"internal/usage":     {level: 0},
 
 	"check":       {level: 0},
 	"check/model": {level: 0},
@@ -340,7 +341,7 @@ var testLibraries = map[string][]string{
 func TestArrows(t *testing.T) {
 	tr := loadTree(t)
 	for _, p := range tr.packages {
-		if _, known := arrows[p.dir]; !known && p.dir != "" {
+		if _, known := arrows[p.dir]; !known {
 			t.Errorf("package %s has no row in arrows_test.go: decide its level and what it may import", p.dir)
 			continue
 		}

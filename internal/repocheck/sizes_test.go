@@ -1,4 +1,4 @@
-package weir_test
+package repocheck
 
 import (
 	"bytes"
@@ -23,7 +23,7 @@ const (
 // row that is not needed any more fails the test. A key is a file, "file:function"
 // or "file:columns".
 var allowedSizes = map[string]string{
-	"bans_planted_test.go:columns": "a table with one snippet a line",
+	ownDir + "/bans_planted_test.go:columns": "a table with one snippet a line",
 }
 
 func TestSizes(t *testing.T) {
@@ -114,7 +114,7 @@ func TestNamesAndComments(t *testing.T) {
 		if slices.Contains(vague, path.Base(p.dir)) {
 			t.Errorf("package %s: a helper lives with its one user; name the package by what it is", p.dir)
 		}
-		if p.dir == "" {
+		if p.dir == ownDir {
 			continue
 		}
 		for _, f := range p.files {

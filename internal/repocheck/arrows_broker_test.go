@@ -1,4 +1,4 @@
-package weir_test
+package repocheck
 
 // brokerArrows are the rows of package broker and its parts, by level. broker and controller never import each other:
 // they share metadata.

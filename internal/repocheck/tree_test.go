@@ -1,8 +1,8 @@
-// Package weir_test holds the rules of this repository as tests over its own
+// Package repocheck holds the rules of this repository as tests over its own
 // source: who may import whom (arrows), what code that must run under a seed may
 // not call (bans), what every package explains (package docs) and how large
 // things may grow (sizes). Each failure says what to do instead.
-package weir_test
+package repocheck
 
 import (
 	"encoding/json"
@@ -27,6 +27,17 @@ import (
 
 const modulePath = "github.com/weirmq/weir"
 
+// ownDir is this package's folder. Its tests spell out what they forbid, so some rules skip it.
+const ownDir = "internal/repocheck"
+
+// TestMain runs the rules from the repository's root, so that they read and report paths from there.
+func TestMain(m *testing.M) {
+	if err := os.Chdir("../.."); err != nil {
+		panic(err)
+	}
+	os.Exit(m.Run())
+}
+
 // sourceFile is one parsed Go file of this module.
 type sourceFile struct {
 	path      string // from the repository's root, with slashes
@@ -49,7 +60,7 @@ type sourceTree struct {
 	packages []*sourcePackage
 }
 
-// tree parses the repository once for all root tests. It is read-only after that.
+// tree parses the repository once for all tests. It is read-only after that.
 var tree = sync.OnceValues(func() (*sourceTree, error) { return parseTree(".") })
 
 func loadTree(t *testing.T) *sourceTree {

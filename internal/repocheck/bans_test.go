@@ -1,4 +1,4 @@
-package weir_test
+package repocheck
 
 import (
 	"go/ast"
@@ -130,7 +130,7 @@ func isExempt(dir string) bool {
 			return true
 		}
 	}
-	return dir == ""
+	return dir == ownDir
 }
 
 // TestBans walks all code that must run under a seed.
@@ -187,7 +187,7 @@ func TestNoTestSleepsOrSkips(t *testing.T) {
 	tr := loadTree(t)
 	for _, p := range tr.packages {
 		for _, f := range p.files {
-			if !f.test || p.dir == "" {
+			if !f.test || p.dir == ownDir {
 				continue
 			}
 			for _, sel := range testSelectors(f.ast) {
