@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"net"
@@ -32,11 +31,10 @@ type serverConfig struct {
 	UploadAge time.Duration // upload records this long after their append
 	ObjStore  string        // file with the Thanos objstore YAML; "" = file system under Data
 
-	Diskless bool // the metadata is in the object store, and Data only caches it
-
 	AdoptStore bool // on the command line only, because it is meant for one start
 
 	clusterSettings
+	disklessSettings
 	walCommit walCommitSettings
 	uploads   uploadSettings
 	walStore  walStoreSettings
@@ -79,8 +77,6 @@ func (c *serverConfig) flags(f *pflag.FlagSet) {
 		"machine (two thirds with --roles controller), or three quarters of the cgroup limit if that is less")
 	f.StringVar(&c.WAL, "wal", walOnVolume,
 		"WAL storage: volume, or object to use only the object store (each acknowledgement waits for a PUT)")
-	f.BoolVar(&c.Diskless, "diskless", false,
-		"with --wal object: keep a standalone server's metadata in the object store too, so that --data may be lost")
 	f.Var(&c.WALSize, "wal-size", "size of the WAL on a volume; fixed at creation")
 	f.Var(&c.MetaSize, "metadata-size", "size of the controller's metadata log; an existing log grows at the next start")
 	f.DurationVar(&c.WALLinger, "wal-linger", defaultLinger, lingerUsage)
@@ -89,12 +85,6 @@ func (c *serverConfig) flags(f *pflag.FlagSet) {
 		"object store configuration FILE in Thanos YAML (default: files under --data)")
 	f.BoolVar(&c.AdoptStore, "adopt-store", false,
 		"accept an object store that lacks this cluster's marker, giving up any records that it lacks; only as a flag")
-	c.clusterSettings.flags(f)
-	c.walCommit.flags(f)
-	c.uploads.flags(f)
-	c.walStore.flags(f)
-	c.elastic.flags(f)
-	c.shared.flags(f)
 	for _, s := range c.sections() {
 		s.flags(f)
 	}
@@ -179,21 +169,7 @@ func (c *serverConfig) validate() error {
 	if err := c.checkFaults(); err != nil {
 		return err
 	}
-	if err := c.clusterSettings.validate(c); err != nil {
-		return err
-	}
-	if err := c.elastic.validate(c); err != nil {
-		return err
-	}
-	for _, s := range c.sections() {
-		if err := s.validate(c); err != nil {
-			return err
-		}
-	}
-	if err := cmp.Or(c.shared.validate(), c.walCommit.validate(c.WAL, c.WALLinger), c.validateDiskless()); err != nil {
-		return err
-	}
-	if err := c.walStore.validate(c); err != nil {
+	if err := c.eachSection(func(s configSection) error { return s.validate(c) }); err != nil {
 		return err
 	}
 	switch {

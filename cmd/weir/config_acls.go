@@ -13,7 +13,11 @@ import (
 )
 
 // aclSettings are the server settings for authorization.
-type aclSettings struct{ broker.Authorization }
+type aclSettings struct {
+	optionalSteps
+
+	broker.Authorization
+}
 
 func (s *aclSettings) flags(f *pflag.FlagSet) {
 	f.BoolVar(&s.Enabled, "acls", false, "enforce Kafka ACLs; requires --acl-super-users")

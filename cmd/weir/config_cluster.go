@@ -21,6 +21,8 @@ import (
 
 // clusterSettings are those of a node that is one of a cluster. Without ClusterListen none of them counts.
 type clusterSettings struct {
+	optionalSteps
+
 	Roles            []string
 	NodeID           int32
 	nodeIDSet        bool   // otherwise NodeID is the default
@@ -222,11 +224,21 @@ func (c *serverConfig) volumes() string {
 }
 
 // provide gives a node's broker the provider of volumes that is asked for, if it is another than the directory.
-func (c *clusterSettings) provide(h *oshost.Host, cfg *node.Config) (err error) {
+func (c *clusterSettings) provide(h *oshost.Host, _ *serverConfig, cfg *node.Config) (err error) {
 	if c.VolumesExec != "" {
 		cfg.Volumes, err = h.ExecVolumes(oshost.ExecConfig{Script: c.VolumesExec, Timeout: c.VolumesTimeout})
+		if err != nil {
+			return fmt.Errorf("--volumes-exec: %w", err)
+		}
 	}
-	return err
+	// A recoverer may spend a third of --volumes-timeout on the detach and another on the attach.
+	cfg.Drive.RecoverDeadline = max(2*time.Minute, c.VolumesTimeout/3*2)
+	return nil
+}
+
+func (c *clusterSettings) configure(_ *serverConfig, cfg *node.Config) error {
+	c.cluster(cfg)
+	return nil
 }
 
 // cluster fills in what a node of a cluster is told.

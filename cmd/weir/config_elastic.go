@@ -20,6 +20,8 @@ import (
 
 // elasticSettings configure the balancer and the autoscaler.
 type elasticSettings struct {
+	optionalSteps
+
 	balance  bool
 	interval time.Duration
 	capacity byteSize
@@ -103,8 +105,13 @@ func (e *elasticSettings) checkWAL(c *serverConfig) error {
 	return nil
 }
 
-// apply completes a node's configuration and opens its fleet provider.
-func (e *elasticSettings) apply(h *oshost.Host, cfg *node.Config) (err error) {
+// provide configures the balancer and the autoscaler, and opens the providers of EBS volumes and of the fleet.
+func (e *elasticSettings) provide(h *oshost.Host, c *serverConfig, cfg *node.Config) (err error) {
+	if e.aws.useEBS && slices.Contains(c.Roles, roleBroker) {
+		if cfg.Volumes, err = e.aws.ebsVolumes(h, c); err != nil {
+			return fmt.Errorf("--volumes-ebs: %w", err)
+		}
+	}
 	cfg.Balance.Disabled, cfg.Balance.Interval = !e.balance, e.interval
 	cfg.Capacity, cfg.Instance, cfg.Spot = int64(e.capacity), e.instance, e.spot
 	cfg.Scale = e.scale

@@ -26,6 +26,8 @@ const (
 //
 // It also has the flags that override the checks of a node's identity.
 type formSettings struct {
+	optionalSteps
+
 	node                  int32
 	ignore                []string
 	adoptCopy, adoptEmpty bool // on the command line only, because they are meant for one start

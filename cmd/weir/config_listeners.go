@@ -40,6 +40,8 @@ var (
 
 // listenerSettings configures the listeners for clients.
 type listenerSettings struct {
+	optionalSteps
+
 	first listenerSpec // --listen; also the defaults of the others
 	more  []string
 	// others has the values of the flag of each of clientProtocols.

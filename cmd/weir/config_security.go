@@ -26,6 +26,8 @@ const (
 
 // clusterSecuritySettings secure the cluster and HTTP ports.
 type clusterSecuritySettings struct {
+	optionalSteps
+
 	tls  clusterTLS
 	mode string
 	http httpSecuritySettings

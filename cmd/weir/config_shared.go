@@ -11,6 +11,8 @@ import (
 
 // sharedSettings are the server settings that have one value for the whole cluster.
 type sharedSettings struct {
+	optionalSteps
+
 	set *pflag.FlagSet
 	// given has those that were set, on the command line, in the environment or in the file, even to their default.
 	given map[clustersettings.ID]int64
@@ -36,7 +38,7 @@ func (s *sharedSettings) values() clustersettings.Values {
 	return values
 }
 
-func (s *sharedSettings) validate() error {
+func (s *sharedSettings) validate(*serverConfig) error {
 	values := s.values()
 	conflicts := values.Conflicts()
 	if len(conflicts) == 0 {
@@ -48,8 +50,9 @@ func (s *sharedSettings) validate() error {
 		high.Flag, high.Format(values[c.High]))
 }
 
-func (s *sharedSettings) apply(cfg *node.Config) {
+func (s *sharedSettings) configure(_ *serverConfig, cfg *node.Config) error {
 	cfg.SettingValues, cfg.GivenFlags = s.given, s.texts()
+	return nil
 }
 
 // texts returns the shared flags that were set, and the others that nodes compare and that differ from their default.

@@ -28,6 +28,8 @@ const (
 
 // tracingSettings are the server settings for OpenTelemetry traces.
 type tracingSettings struct {
+	optionalSteps
+
 	endpoint, sample string // as given
 
 	url   string // "" = tracing is off

@@ -10,6 +10,8 @@ import (
 
 // uploadSettings are the server settings for uploads and bandwidth.
 type uploadSettings struct {
+	optionalSteps
+
 	bandwidth   byteSize // per second; 0 = unlimited
 	concurrency int      // 0 = adaptive
 	size        byteSize // 0 = the default
@@ -37,8 +39,8 @@ func (s *uploadSettings) flags(f *pflag.FlagSet) {
 		"broker looks for missing and corrupt objects; 0 turns the scrub off")
 }
 
-// apply validates the settings and copies them to cfg.
-func (s *uploadSettings) apply(cfg *node.Config) error {
+// configure also checks the settings, against the node's WAL. weir fsck uploads nothing, and accepts any values.
+func (s *uploadSettings) configure(_ *serverConfig, cfg *node.Config) error {
 	least := byteSize(bandwidthMin)
 	if cfg.ObjectWAL {
 		least = objectWALBandwidthMin

@@ -18,7 +18,11 @@ import (
 )
 
 // walCommitSettings is the --wal-commit flag.
-type walCommitSettings struct{ policy wal.CommitPolicy }
+type walCommitSettings struct {
+	optionalSteps
+
+	policy wal.CommitPolicy
+}
 
 const (
 	commitSyntax = "expected adaptive, immediate, or rules such as delay=2ms,size=256KiB,rate=500"
@@ -40,8 +44,12 @@ func (s *walCommitSettings) flags(f *pflag.FlagSet) {
 		"commits per second such as delay=2ms,size=256KiB,rate=500; acknowledgements always wait for it")
 }
 
-// validate refuses a --wal-linger that the policy would ignore.
-func (s *walCommitSettings) validate(kind string, linger time.Duration) error {
+func (s *walCommitSettings) validate(c *serverConfig) error {
+	return s.checkLinger(c.WAL, c.WALLinger)
+}
+
+// checkLinger refuses a --wal-linger that the policy would ignore.
+func (s *walCommitSettings) checkLinger(kind string, linger time.Duration) error {
 	if kind == walOfObjects && !s.policy.Adaptive && linger != defaultLinger {
 		return fmt.Errorf("--wal-linger %s applies only to --wal-commit adaptive, not to %s; remove one of the two "+
 			"settings", linger, s)
@@ -49,12 +57,12 @@ func (s *walCommitSettings) validate(kind string, linger time.Duration) error {
 	return nil
 }
 
-// linger returns the node's WALLinger, given that of the flag.
-func (s *walCommitSettings) linger(flag time.Duration) time.Duration {
+func (s *walCommitSettings) configure(c *serverConfig, cfg *node.Config) error {
+	cfg.WALCommit, cfg.WALLinger = s.policy, c.WALLinger
 	if !s.policy.Adaptive {
-		return objectwal.NoLinger
+		cfg.WALLinger = objectwal.NoLinger
 	}
-	return flag
+	return nil
 }
 
 func (s *walCommitSettings) String() string { return s.policy.String() }

@@ -24,6 +24,8 @@ const (
 
 // walStoreSettings name the separate stores of object WALs.
 type walStoreSettings struct {
+	optionalSteps
+
 	file, previous string
 	abandon        string
 	abandoned      metadata.UUID // parsed from abandon
@@ -55,6 +57,11 @@ func (s *walStoreSettings) validate(c *serverConfig) (err error) {
 	return nil
 }
 
+func (s *walStoreSettings) configure(_ *serverConfig, cfg *node.Config) error {
+	cfg.AbandonWALStore = s.abandoned
+	return nil
+}
+
 // refuseUnused refuses a standalone server that would never use the store. In a cluster every broker recovers others.
 func (s *walStoreSettings) refuseUnused(c *serverConfig) error {
 	if s.file == "" || c.WAL == walOfObjects || c.ClusterListen != "" {
@@ -64,9 +71,9 @@ func (s *walStoreSettings) refuseUnused(c *serverConfig) error {
 		walStoreFlag, previousWALStoreFlag)
 }
 
-// open gives the node its WAL stores, under the fault plan unless that is nil.
+// open gives the node its WAL stores, under the fault plan unless that is nil. A server and weir restore call it
+// right after they open the main store.
 func (s *walStoreSettings) open(h host.Host, c *serverConfig, faults *fault.Injector, cfg *node.Config) (err error) {
-	cfg.AbandonWALStore = s.abandoned
 	if cfg.WALStore, err = c.openWALStore(h, faults, s.file); err != nil {
 		return fmt.Errorf("--%s: %w", walStoreFlag, err)
 	}

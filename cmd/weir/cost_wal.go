@@ -23,7 +23,7 @@ func (c *estimateFlags) validateWAL() error {
 	if err := flagBetween("wal-put-time", c.WALPutTime, time.Millisecond, 10*time.Second); err != nil {
 		return err
 	}
-	return c.walCommit.validate(c.wal, c.WALLinger)
+	return c.walCommit.checkLinger(c.wal, c.WALLinger)
 }
 
 // describeObjectWAL is the object WAL among an estimate's assumptions.

@@ -6,13 +6,33 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/spf13/pflag"
+
 	"github.com/weirmq/weir/fsck"
 	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/node"
 )
 
-func (c *serverConfig) validateDiskless() error {
+// disklessSettings is the --diskless flag.
+type disklessSettings struct {
+	optionalSteps
+
+	Diskless bool // the metadata is in the object store, and Data only caches it
+}
+
+func (s *disklessSettings) flags(f *pflag.FlagSet) {
+	f.BoolVar(&s.Diskless, "diskless", false,
+		"with --wal object: keep a standalone server's metadata in the object store too, so that --data may be lost")
+}
+
+func (s *disklessSettings) configure(_ *serverConfig, cfg *node.Config) error {
+	cfg.Diskless = s.Diskless
+	return nil
+}
+
+func (s *disklessSettings) validate(c *serverConfig) error {
 	switch {
-	case !c.Diskless:
+	case !s.Diskless:
 		return nil
 	case c.WAL != walOfObjects:
 		return errors.New("--diskless needs --wal object, because a WAL on a volume would be lost with --data")

@@ -9,7 +9,6 @@ import (
 	"os/signal"
 	"path/filepath"
 	"runtime"
-	"slices"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -89,7 +88,7 @@ func runServer(c *serverConfig) error {
 	}
 	limitMemory(real, c.Memory)
 	releaseIdleMemory(real)
-	if err := c.openProviders(real, &cfg); err != nil {
+	if err := c.eachSection(func(s configSection) error { return s.provide(real, c, &cfg) }); err != nil {
 		return err
 	}
 	faults, err := c.underPlan(real, plan, os.Stderr)
@@ -137,21 +136,6 @@ func (c *serverConfig) printReady(n *node.Node, start time.Time) {
 		time.Since(start).Round(time.Millisecond))
 }
 
-// openProviders gives the node its providers of volumes and instances.
-func (c *serverConfig) openProviders(h *oshost.Host, cfg *node.Config) (err error) {
-	if err := c.provide(h, cfg); err != nil {
-		return fmt.Errorf("--volumes-exec: %w", err)
-	}
-	if c.elastic.aws.useEBS && slices.Contains(c.Roles, roleBroker) {
-		if cfg.Volumes, err = c.elastic.aws.ebsVolumes(h, c); err != nil {
-			return fmt.Errorf("--volumes-ebs: %w", err)
-		}
-	}
-	// A recoverer may spend a third of --volumes-timeout on the detach and another on the attach.
-	cfg.Drive.RecoverDeadline = max(2*time.Minute, c.VolumesTimeout/3*2)
-	return c.elastic.apply(h, cfg)
-}
-
 // clusterLine is what the ready line of a node of a cluster says besides.
 func (c *serverConfig) clusterLine() string {
 	if c.ClusterListen == "" {
@@ -173,7 +157,7 @@ func (c *serverConfig) complete(
 	if err != nil {
 		return err
 	}
-	return c.applySections(h, cfg)
+	return c.eachSection(func(s configSection) error { return s.apply(h, c, cfg) })
 }
 
 // startup is what the process's node waits for. HTTP reports it from before the node exists.

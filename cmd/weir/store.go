@@ -19,13 +19,9 @@ func (c *serverConfig) node() (node.Config, error) {
 	cfg.Listen = c.Listen
 	cfg.WALCapacity, cfg.UploadAge = int64(c.WALSize)/4096*4096, c.UploadAge
 	cfg.MetaBytes = int64(c.MetaSize) / 4096 * 4096
-	c.shared.apply(&cfg)
 	cfg.UploadBytes = min(cfg.UploadBytes, cfg.WALCapacity/8)
-	cfg.ObjectWAL, cfg.WALLinger = c.WAL == walOfObjects, c.walCommit.linger(c.WALLinger)
-	cfg.WALCommit = c.walCommit.policy
-	cfg.AdoptStore, cfg.Diskless = c.AdoptStore, c.Diskless
-	c.clusterSettings.cluster(&cfg)
-	if err := c.uploads.apply(&cfg); err != nil {
+	cfg.ObjectWAL, cfg.AdoptStore = c.WAL == walOfObjects, c.AdoptStore
+	if err := c.eachSection(func(s configSection) error { return s.configure(c, &cfg) }); err != nil {
 		return cfg, err
 	}
 	cfg.StoreLabel, cfg.DataLabel = filepath.Join(c.Data, "store"), c.Data
