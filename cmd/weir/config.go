@@ -51,7 +51,8 @@ type serverConfig struct {
 	file        string
 	memoryGiven bool
 
-	waits *health.Waits // set by a server, which waits for an unreachable store
+	clouds Clouds
+	waits  *health.Waits // set by a server, which waits for an unreachable store
 }
 
 const (

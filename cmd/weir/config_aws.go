@@ -13,19 +13,19 @@ import (
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/host/oshost"
 	"github.com/weirmq/weir/internal/elastic/fleet"
-	"github.com/weirmq/weir/internal/elastic/fleet/awsfleet"
+	"github.com/weirmq/weir/internal/elastic/fleet/ebsspec"
 )
 
 // awsSettings configure the Auto Scaling groups of --fleet aws, EBS volumes and instance metadata.
 type awsSettings struct {
 	spotGroup, onDemandGroup string
 	useMetadata, useEBS      bool
-	volume                   awsfleet.VolumeSpec
+	volume                   ebsspec.VolumeSpec
 
-	session *awsfleet.Session // set by open if any setting needs AWS
+	session AWS // set by open if any setting needs AWS
 }
 
-var defaultEBSVolume = awsfleet.VolumeSpec{Type: "gp3"}
+var defaultEBSVolume = ebsspec.VolumeSpec{Type: "gp3"}
 
 func (a *awsSettings) flags(f *pflag.FlagSet) {
 	f.StringVar(&a.spotGroup, "aws-spot-group", "", "with --fleet aws: Auto Scaling group of spot brokers")
@@ -66,17 +66,17 @@ func (a *awsSettings) open(ctx context.Context, c *serverConfig) (err error) {
 	if !a.useMetadata && c.elastic.provider != fleetAWS {
 		return nil
 	}
-	if a.session, err = awsfleet.Open(ctx, a.useMetadata); err != nil || !a.useMetadata {
+	if a.session, err = c.clouds.OpenAWS(ctx, a.useMetadata); err != nil || !a.useMetadata {
 		return err
 	}
-	m := a.session.Metadata
+	instance, zone, spot := a.session.Instance()
 	// Without this check, a service manager would restart a drained broker on its doomed instance.
-	if notice, _ := m.Notice(ctx); notice != nil {
-		return fmt.Errorf("instance %s has a termination notice (%s); not starting", m.Instance, notice.Reason)
+	if notice, _ := a.session.Notice(ctx); notice != nil {
+		return fmt.Errorf("instance %s has a termination notice (%s); not starting", instance, notice.Reason)
 	}
-	c.Rack, c.elastic.spot = cmp.Or(c.Rack, m.Zone), m.Spot
+	c.Rack, c.elastic.spot = cmp.Or(c.Rack, zone), spot
 	if !slices.Contains(c.Roles, roleController) && !c.nodeIDSet { // other nodes must run outside the fleet's groups
-		c.elastic.instance = m.Instance
+		c.elastic.instance = instance
 	}
 	return c.elastic.checkWAL(c)
 }
@@ -87,25 +87,21 @@ func (a *awsSettings) provider(*oshost.Host) (fleet.Provider, error) {
 
 // ebsVolumes mounts each volume where --volumes would keep its directory.
 func (a *awsSettings) ebsVolumes(h *oshost.Host, c *serverConfig) (host.Volumes, error) {
-	run, err := awsfleet.SystemRunner()
-	if err != nil {
-		return nil, err
-	}
 	dir, err := filepath.Abs(c.volumes())
 	if err != nil {
 		return nil, err
 	}
-	return a.session.EBS(h, awsfleet.EBSConfig{Spec: a.volume, Dir: dir, Timeout: c.VolumesTimeout, Run: run}), nil
+	return a.session.EBS(h, a.volume, dir, c.VolumesTimeout)
 }
 
 // watchNotice returns a channel that receives the instance's termination notice; nil without --aws-metadata.
-func (a *awsSettings) watchNotice(h *oshost.Host) <-chan awsfleet.Notice {
+func (a *awsSettings) watchNotice(h *oshost.Host) <-chan TerminationNotice {
 	if !a.useMetadata {
 		return nil
 	}
-	notices := make(chan awsfleet.Notice, 1)
+	notices := make(chan TerminationNotice, 1)
 	h.Go(nil, "server.notice", func(sc *host.Scope) {
-		if notice := a.session.Metadata.AwaitNotice(sc, h.Log()); notice != nil {
+		if notice := a.session.AwaitNotice(sc, h.Log()); notice != nil {
 			notices <- *notice
 		}
 	})

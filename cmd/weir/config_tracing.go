@@ -30,6 +30,8 @@ const (
 type tracingSettings struct {
 	optionalSteps
 
+	version string // of this build, which the exporter reports
+
 	endpoint, sample string // as given
 
 	url   string // "" = tracing is off
@@ -113,7 +115,7 @@ func (s *tracingSettings) apply(h host.Host, _ *serverConfig, cfg *node.Config) 
 	if s.url == "" || s.ratio == 0 {
 		return nil
 	}
-	exporter, err := otlp.New(context.Background(), otlp.Config{URL: s.url, Version: version, Log: s.log})
+	exporter, err := otlp.New(context.Background(), otlp.Config{URL: s.url, Version: s.version, Log: s.log})
 	if err != nil { // such as a certificate for an endpoint without TLS
 		s.log.Warn("tracing is off; check the OTEL_ variables", "error", err)
 		return nil

@@ -92,9 +92,9 @@ func (c *serverConfig) openWALStore(h host.Host, faults *fault.Injector, path st
 	if err != nil {
 		return nil, err
 	}
-	go warnAboutBucket(h.Log(), file)
+	go c.clouds.warnAboutBucket(h.Log(), file)
 	store, err := onHost(h, func(sc *host.Scope) (objectstore.Store, error) {
-		store, err := buildStore(sc, h, file)
+		store, err := c.clouds.buildStore(sc, h, file)
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", path, err)
 		}
@@ -126,12 +126,12 @@ func (c *serverConfig) probeWALStore(sc *host.Scope, h host.Host, store objectst
 }
 
 // buckets opens the WAL stores for fsck.
-func (s *walStoreSettings) buckets(h *oshost.Host) (list []fsck.Bucket, err error) {
+func (s *walStoreSettings) buckets(h *oshost.Host, clouds Clouds) (list []fsck.Bucket, err error) {
 	for _, path := range []string{s.file, s.previous} {
 		if path == "" {
 			continue
 		}
-		bucket, err := openBucketFile(h, path)
+		bucket, err := clouds.openBucketFile(h, path)
 		if err != nil {
 			return nil, err
 		}

@@ -57,7 +57,7 @@ func warnUnknownVariables(log *slog.Logger, cmd *cobra.Command, environ []string
 func knownVariables(cmd *cobra.Command) []string {
 	known := []string{"WEIR_CONFIG", "WEIR_BROKER", profileEnv, bootstrapPasswordEnv, clientEnvPrefix + "PASSWORD"}
 	if cmd.Flags().Lookup("objstore-config") == nil { // otherwise it takes the server's settings, and maybe more
-		cmd = serverCommand()
+		cmd = serverCommand("", Clouds{})
 	}
 	cmd.Flags().VisitAll(func(f *pflag.Flag) {
 		if !flagOnly[f.Name] {

@@ -57,7 +57,7 @@ func TestPathsExpandTheHomeDirectoryUnlessTheyExistAsWritten(t *testing.T) {
 }
 
 func TestNoSettingTakesNullOrAMapping(t *testing.T) {
-	serverCommand().Flags().VisitAll(func(f *pflag.Flag) {
+	serverCommand("", Clouds{}).Flags().VisitAll(func(f *pflag.Flag) {
 		for _, value := range []string{"null", "~", "NULL", "{a: b}", "[null]", "[[a]]"} {
 			_, err := settings(t, "\n"+f.Name+": "+value)
 			require.ErrorContains(t, err, "line 2: ", "%s: %s", f.Name, value)

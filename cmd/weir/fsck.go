@@ -18,8 +18,8 @@ import (
 	"github.com/weirmq/weir/metadata"
 )
 
-func fsckCommand() *cobra.Command {
-	var c serverConfig
+func fsckCommand(clouds Clouds) *cobra.Command {
+	c := serverConfig{clouds: clouds}
 	var asJSON, stopped, quick bool
 	cmd := &cobra.Command{
 		Use:   "fsck [DIR...]",

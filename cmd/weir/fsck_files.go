@@ -151,16 +151,16 @@ func (b storeBucket) Get(key string) ([]byte, error) {
 // openBucket opens what --objstore-config names, or the store under --data, for reading. Unlike a server it does not
 // probe the store: that would write. It adds the WAL stores to o.
 func (c *serverConfig) openBucket(h *oshost.Host, o *fsck.Options) (_ fsck.Bucket, err error) {
-	if o.WALBuckets, err = c.walStore.buckets(h); err != nil {
+	if o.WALBuckets, err = c.walStore.buckets(h, c.clouds); err != nil {
 		return nil, err
 	}
 	if c.ObjStore == "" {
 		return dirBucket{root: filepath.Join(c.Data, "store", "objects", "objects")}, nil
 	}
-	return openBucketFile(h, c.ObjStore)
+	return c.clouds.openBucketFile(h, c.ObjStore)
 }
 
-func openBucketFile(h *oshost.Host, path string) (fsck.Bucket, error) {
+func (c Clouds) openBucketFile(h *oshost.Host, path string) (fsck.Bucket, error) {
 	cfg, err := readStoreFile(h, path, false)
 	if err != nil {
 		return nil, err
@@ -172,7 +172,7 @@ func openBucketFile(h *oshost.Host, path string) (fsck.Bucket, error) {
 		}
 		return dirBucket{filepath.Join(cfg.Filesystem.Directory, "objects", "objects"), prefix}, nil
 	}
-	store, err := buildStore(h.Root(), h, cfg)
+	store, err := c.buildStore(h.Root(), h, cfg)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}

@@ -13,7 +13,6 @@ import (
 
 	"github.com/weirmq/weir/internal/config/clusterinit"
 	"github.com/weirmq/weir/internal/config/profile"
-	"github.com/weirmq/weir/internal/store/thanosstore"
 )
 
 type initFlags struct {
@@ -21,8 +20,8 @@ type initFlags struct {
 	add, renew bool
 }
 
-func initCommand() *cobra.Command {
-	var o initFlags
+func initCommand(clouds Clouds) *cobra.Command {
+	o := initFlags{Options: clusterinit.Options{CheckCloud: clouds.CheckStore}}
 	cmd := &cobra.Command{
 		Use: "init HOST...", Short: "Write the certificates, secrets and configuration of a secure cluster",
 		Long: `Write a private CA, a directory for each node, and a client profile. Each node then starts with
@@ -55,7 +54,7 @@ Nodes on different machines need a shared object store, and one of these WALs:
 }
 
 func (o *initFlags) run(cmd *cobra.Command, hosts []string) error {
-	o.Hosts, o.Now, o.CheckCloud = hosts, time.Now(), thanosstore.Check
+	o.Hosts, o.Now = hosts, time.Now()
 	write, report := clusterinit.Create, createdText
 	switch {
 	case cmd.Flags().Changed("controllers") && o.Controllers == 0:

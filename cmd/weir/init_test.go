@@ -269,7 +269,7 @@ func TestEveryServerFlagHasAGroup(t *testing.T) {
 	listed := submatches(`(?m)^ {6}--([\w-]+)`, help)
 	require.Equal(t, "config", listed[0])
 	var defined []string
-	serverCommand().Flags().VisitAll(func(f *pflag.Flag) {
+	serverCommand("", Clouds{}).Flags().VisitAll(func(f *pflag.Flag) {
 		if !f.Hidden {
 			defined = append(defined, f.Name)
 		}

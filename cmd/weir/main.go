@@ -45,13 +45,15 @@ For a cluster with TLS and logins, see weir init --help.`,
 			warnUnknownVariables(stderrLog(), cmd, os.Environ())
 		},
 	}
-	server := serverCommand()
+	clouds := linkedClouds()
+	server := serverCommand(version, clouds)
 	server.SetUsageFunc(serverUsage)
 	server.PreRun = func(*cobra.Command, []string) { reloadOnHangup() }
-	root.AddCommand(server, topicCommand(), groupCommand(), produceCommand(), consumeCommand(), restoreCommand(),
-		recoverCommand(), fsckCommand(), simCommand(), devCommand(), clusterCommand(), brokerCommand(), versionCommand(),
+	root.AddCommand(server, topicCommand(), groupCommand(), produceCommand(), consumeCommand(),
+		restoreCommand(clouds), recoverCommand(clouds), fsckCommand(clouds),
+		simCommand(), devCommand(), clusterCommand(), brokerCommand(), versionCommand(),
 		costCommand(), userCommand(), aclCommand(), tenantCommand(), benchCommand(), configCommand())
-	root.AddCommand(billCommand(), initCommand(), quotaCommand())
+	root.AddCommand(billCommand(), initCommand(clouds), quotaCommand())
 	useProfilesBelow(root)
 	acceptUnitsBelow(root)
 	root.Version = versionLine()

@@ -6,8 +6,6 @@ import (
 	"io/fs"
 	"os"
 	"time"
-
-	"github.com/weirmq/weir/internal/elastic/fleet/awsfleet"
 )
 
 // noticeEvery is how often the notice file is looked for: a notice comes minutes before the end.
@@ -16,7 +14,7 @@ const noticeEvery = 250 * time.Millisecond
 // noticed is what a notice does.
 type noticed struct {
 	seen  <-chan struct{} // nil: none comes
-	aws   <-chan awsfleet.Notice
+	aws   <-chan TerminationNotice
 	drain time.Duration
 }
 

@@ -28,10 +28,11 @@ type recoverFlags struct {
 	objStore                        string
 	target                          adminTarget
 	json, withoutCopy, diskless     bool
+	clouds                          Clouds
 }
 
-func recoverCommand() *cobra.Command {
-	var f recoverFlags
+func recoverCommand(clouds Clouds) *cobra.Command {
+	f := recoverFlags{clouds: clouds}
 	cmd := &cobra.Command{
 		Use:   "recover",
 		Short: "Show recovery status, or accept permanent data loss",
@@ -164,7 +165,7 @@ func (f *recoverFlags) stoppedStore(sc *host.Scope, h host.Host) (objectstore.St
 	if err != nil {
 		return nil, err
 	}
-	return buildStore(sc, h, file)
+	return f.clouds.buildStore(sc, h, file)
 }
 
 // recoverPatience bounds what an operator waits for the controllers.

@@ -47,7 +47,7 @@ func markdownRow(cells ...string) string {
 
 func TestDocumentedFlagsAreCurrent(t *testing.T) {
 	table := []string{"| Flag | Default | Meaning |", "| --- | --- | --- |"}
-	serverCommand().Flags().VisitAll(func(f *pflag.Flag) {
+	serverCommand("", Clouds{}).Flags().VisitAll(func(f *pflag.Flag) {
 		if f.Hidden {
 			return
 		}

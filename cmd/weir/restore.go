@@ -17,8 +17,8 @@ import (
 	"github.com/weirmq/weir/node"
 )
 
-func restoreCommand() *cobra.Command {
-	var c serverConfig
+func restoreCommand(clouds Clouds) *cobra.Command {
+	c := serverConfig{clouds: clouds}
 	var clusterID string
 	cmd := &cobra.Command{
 		Use:   "restore",

@@ -26,8 +26,8 @@ import (
 	"github.com/weirmq/weir/wal"
 )
 
-func serverCommand() *cobra.Command {
-	var c serverConfig
+func serverCommand(version string, clouds Clouds) *cobra.Command {
+	c := serverConfig{clouds: clouds, tracing: tracingSettings{version: version}}
 	cmd := &cobra.Command{
 		Use:   "server",
 		Short: "Run a node: broker and controller in one process",

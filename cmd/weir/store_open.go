@@ -13,7 +13,6 @@ import (
 	"github.com/weirmq/weir/host/oshost"
 	"github.com/weirmq/weir/internal/observe/health"
 	"github.com/weirmq/weir/internal/store/storefile"
-	"github.com/weirmq/weir/internal/store/thanosstore"
 	"github.com/weirmq/weir/objectstore"
 	"github.com/weirmq/weir/objectstore/filestore"
 	"github.com/weirmq/weir/objectstore/s3store"
@@ -32,9 +31,9 @@ func (c *serverConfig) openStore(h host.Host) (objectstore.Store, error) {
 		return nil, fmt.Errorf("%s: an S3 Express directory bucket does not list keys in order, so it can hold only the "+
 			"WAL (--%s); use a general purpose bucket for --objstore-config", c.ObjStore, walStoreFlag)
 	}
-	go warnAboutBucket(h.Log(), file)
+	go c.clouds.warnAboutBucket(h.Log(), file)
 	return onHost(h, func(sc *host.Scope) (objectstore.Store, error) {
-		store, err := buildStore(sc, h, file)
+		store, err := c.clouds.buildStore(sc, h, file)
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", c.ObjStore, err)
 		}
@@ -43,10 +42,13 @@ func (c *serverConfig) openStore(h host.Host) (objectstore.Store, error) {
 }
 
 // warnAboutBucket logs costly or obsolete settings of a GCS, Azure or OSS bucket. A start does not wait for it.
-func warnAboutBucket(log *slog.Logger, file *storefile.File) {
-	store, err := thanosstore.Open(file)
+func (c Clouds) warnAboutBucket(log *slog.Logger, file *storefile.File) {
+	if !isCloudStore(file) {
+		return
+	}
+	store, err := c.OpenStore(file)
 	if err != nil {
-		return // another type of store, or an error that buildStore reports
+		return // an error that buildStore reports
 	}
 	defer func() { _ = store.Close() }() // nothing was written
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
@@ -101,14 +103,14 @@ func readStoreFile(h host.Host, path string, strict bool) (*storefile.File, erro
 }
 
 // buildStore returns the configured store under its prefix. It sends no request to a remote store.
-func buildStore(sc *host.Scope, h host.Host, file *storefile.File) (store objectstore.Store, err error) {
+func (c Clouds) buildStore(sc *host.Scope, h host.Host, file *storefile.File) (store objectstore.Store, err error) {
 	switch file.Type {
 	case objectstore.TypeS3:
 		store, err = s3store.New(file.S3)
 	case objectstore.TypeFilesystem:
 		store, err = openDirectory(sc, h, file.Filesystem.Directory)
 	default:
-		store, err = thanosstore.Open(file)
+		store, err = c.OpenStore(file)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("open the object store: %w", err)

@@ -204,8 +204,9 @@ var arrows = withBrokerArrows(map[string]arrow{
 	"internal/config/yamlfile":        {level: 20, may: []string{"internal/units"}},
 	"internal/elastic/fleet/simfleet": {level: 61, may: []string{"host", "internal/elastic/fleet", "sim"}},
 	"deploy/helm":                     {level: 70, below: true},
+	"internal/elastic/fleet/ebsspec":  {level: 0},
 	"internal/elastic/fleet/awsfleet": {level: 69, may: []string{
-		"host", "host/oshost", "internal/elastic/fleet",
+		"host", "host/oshost", "internal/elastic/fleet", "internal/elastic/fleet/ebsspec",
 	}},
 	"internal/harness/reference":      {level: 63, below: true},
 	"internal/harness/reference/page": {level: 64, may: []string{"internal/harness/reference"}},

@@ -13,11 +13,12 @@ import (
 
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/host/oshost"
+	"github.com/weirmq/weir/internal/elastic/fleet/ebsspec"
 )
 
 // EBSConfig configures WAL volumes on EBS.
 type EBSConfig struct {
-	Spec VolumeSpec
+	Spec ebsspec.VolumeSpec
 	Dir  string // absolute; each volume is mounted on a subdirectory
 	// Timeout is --volumes-timeout. A call takes at most a third of it, so that at the default a detach and an attach
 	// together end before the controller replaces a recoverer. A detach is forced after a ninth.
@@ -34,7 +35,7 @@ type EBS struct {
 	fs     filesystem
 	mounts oshost.Mounts
 	log    *slog.Logger
-	spec   VolumeSpec
+	spec   ebsspec.VolumeSpec
 	dir    string
 
 	instance, zone                string

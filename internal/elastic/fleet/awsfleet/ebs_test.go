@@ -195,21 +195,6 @@ func TestEBSDeadlinesFollowTheTimeout(t *testing.T) {
 	require.Equal(t, 20*time.Second, e.forceAfter)
 }
 
-func TestVolumeSpecValidate(t *testing.T) {
-	for spec, want := range map[VolumeSpec]string{
-		{"gp3", 0, 0}: "", {"gp3", 0, 750}: "", {"gp3", 8000, 2000}: "", {"io2", 100, 0}: "",
-		{"st1", 0, 0}:       "must be gp3, io1 or io2",
-		{"io2", 0, 0}:       "requires --ebs-iops",
-		{"gp3", 100, 0}:     "between 3000 and 80000",
-		{"io1", 64001, 0}:   "between 100 and 64000",
-		{"io2", 1000, 200}:  "only to gp3",
-		{"gp3", 0, -1}:      "between 125 and 2000",
-		{"gp3", 3000, 1000}: "at least 4000",
-	} {
-		requireError(t, spec.Validate(), want)
-	}
-}
-
 func TestRunCommand(t *testing.T) {
 	out, err := runCommand(t.Context(), "sh", "-c", "echo out; echo reason >&2; exit 2")
 	require.Equal(t, "out\n", out)

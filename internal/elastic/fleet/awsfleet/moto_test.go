@@ -19,6 +19,7 @@ import (
 
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/elastic/fleet"
+	"github.com/weirmq/weir/internal/elastic/fleet/ebsspec"
 	"github.com/weirmq/weir/internal/harness/launch"
 )
 
@@ -135,7 +136,7 @@ func TestEBSVolumeMovesBetweenInstancesOnMoto(t *testing.T) {
 		}
 		return "", nil
 	}
-	cfg := EBSConfig{Spec: VolumeSpec{Type: "io2", IOPS: 1000}, Run: run}
+	cfg := EBSConfig{Spec: ebsspec.VolumeSpec{Type: "io2", IOPS: 1000}, Run: run}
 	_, first := newEBS(t, m.url, instances[0].ID, cfg)
 	_, second := newEBS(t, m.url, instances[1].ID, cfg)
 

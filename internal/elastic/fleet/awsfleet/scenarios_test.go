@@ -1,6 +1,9 @@
 package awsfleet
 
-import "github.com/weirmq/weir/host"
+import (
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/elastic/fleet/ebsspec"
+)
 
 // description is one response of DescribeVolumes. The zero value lists no volume.
 type description struct {
@@ -30,12 +33,12 @@ const testDevice = "/dev/test-nvme1n1"
 // scenario is the behaviour of EC2 and the machine during one volume call. EBS and volumes-ebs.sh both run each one.
 type scenario struct {
 	name, verb string
-	spec       VolumeSpec        // default: gp3
-	responses  []description     // the last one repeats
-	errors     map[string]string // action to the error code of its first request
-	created    string            // state in the response of CreateVolume; default: creating
-	force      bool              // the graceful period of a detach is over
-	mounted    string            // device on the mount point
+	spec       ebsspec.VolumeSpec // default: gp3
+	responses  []description      // the last one repeats
+	errors     map[string]string  // action to the error code of its first request
+	created    string             // state in the response of CreateVolume; default: creating
+	force      bool               // the graceful period of a detach is over
+	mounted    string             // device on the mount point
 	noDevice   bool
 	exits      map[string]int // command to exit status
 
@@ -62,11 +65,11 @@ var createScenarios = []scenario{
 	{name: "survives stale descriptions", responses: []description{invisible, invisible, creating, available},
 		calls: []string{"CreateVolume gp3 2 " + testUUID, "CreateVolume gp3 2 " + testUUID}},
 	{name: "exists", responses: []description{attachedHere}},
-	{name: "io2 has IOPS and its minimum size", spec: VolumeSpec{Type: "io2", IOPS: 1000},
+	{name: "io2 has IOPS and its minimum size", spec: ebsspec.VolumeSpec{Type: "io2", IOPS: 1000},
 		responses: []description{invisible, available}, calls: []string{"CreateVolume io2 4 1000 " + testUUID}},
-	{name: "io1 grows for its IOPS", spec: VolumeSpec{Type: "io1", IOPS: 1001},
+	{name: "io1 grows for its IOPS", spec: ebsspec.VolumeSpec{Type: "io1", IOPS: 1001},
 		responses: []description{invisible, available}, calls: []string{"CreateVolume io1 21 1001 " + testUUID}},
-	{name: "gp3 has throughput", spec: VolumeSpec{Type: "gp3", IOPS: 4000, Throughput: 1000},
+	{name: "gp3 has throughput", spec: ebsspec.VolumeSpec{Type: "gp3", IOPS: 4000, Throughput: 1000},
 		responses: []description{invisible, available}, calls: []string{"CreateVolume gp3 8 4000 1000 " + testUUID}},
 	{name: "settings changed since the first request", responses: []description{invisible, available},
 		errors: withError("CreateVolume", "IdempotentParameterMismatch"), calls: []string{"CreateVolume gp3 2 " + testUUID}},

@@ -16,6 +16,7 @@ import (
 
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/host/oshost"
+	"github.com/weirmq/weir/internal/elastic/fleet/ebsspec"
 )
 
 // awsStub is the aws command of a scenario. It logs requests as world.respond does.
@@ -144,8 +145,10 @@ func TestExampleScript(t *testing.T) {
 }
 
 func TestExampleScriptRefusesBadSettings(t *testing.T) {
-	for spec, want := range map[VolumeSpec]string{
-		{"io2", 0, 0}: "requires EBS_IOPS", {"io2", 100, 125}: "only to gp3", {"gp3", -1, 0}: "whole numbers",
+	for spec, want := range map[ebsspec.VolumeSpec]string{
+		{Type: "io2"}: "requires EBS_IOPS",
+		{Type: "io2", IOPS: 100, Throughput: 125}: "only to gp3",
+		{Type: "gp3", IOPS: -1}:                   "whole numbers",
 	} {
 		h, volumes, _ := scriptVolumes(t, scenario{spec: spec}, time.Hour)
 		err := volumes.Create(h.Root(), testUse, walBytes)

@@ -11,6 +11,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/ec2/types"
 
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/elastic/fleet/ebsspec"
 )
 
 const (
@@ -104,10 +105,10 @@ func (api *volumeAPI) find(ctx context.Context, use host.VolumeUse) (*volume, er
 }
 
 // create is idempotent: the client token makes EC2 return the same volume again.
-func (api *volumeAPI) create(ctx context.Context, use host.VolumeUse, zone string, spec VolumeSpec, size int64) error {
+func (api *volumeAPI) create(ctx context.Context, use host.VolumeUse, zone string, spec ebsspec.VolumeSpec, size int64) error {
 	in := &ec2.CreateVolumeInput{
 		ClientToken: &use.Volume, AvailabilityZone: &zone, Encrypted: new(true),
-		VolumeType: types.VolumeType(spec.Type), Size: new(spec.sizeGiB(size)),
+		VolumeType: types.VolumeType(spec.Type), Size: new(spec.SizeGiB(size)),
 		TagSpecifications: []types.TagSpecification{{
 			ResourceType: types.ResourceTypeVolume,
 			Tags:         []types.Tag{tag(tagVolume, use.Volume), tag(tagCluster, use.Cluster)},

@@ -1,4 +1,4 @@
-package awsfleet
+package ebsspec
 
 import (
 	"errors"
@@ -54,8 +54,8 @@ func (s VolumeSpec) Validate() error {
 	return nil
 }
 
-// sizeGiB is the smallest valid volume for a WAL of walBytes, its index and the file system.
-func (s VolumeSpec) sizeGiB(walBytes int64) int32 {
+// SizeGiB is the smallest valid volume for a WAL of walBytes, its index and the file system.
+func (s VolumeSpec) SizeGiB(walBytes int64) int32 {
 	t := volumeTypes[s.Type]
 	size := max(int32((walBytes+walBytes/8+256<<20+1<<30-1)>>30), t.minGiB)
 	if s.IOPS > t.baselineIOPS {

@@ -1,0 +1,67 @@
+package main
+
+import (
+	"context"
+	"log/slog"
+	"time"
+
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/host/oshost"
+	"github.com/weirmq/weir/internal/elastic/fleet"
+	"github.com/weirmq/weir/internal/elastic/fleet/awsfleet"
+	"github.com/weirmq/weir/internal/elastic/fleet/ebsspec"
+	"github.com/weirmq/weir/internal/store/storefile"
+	"github.com/weirmq/weir/internal/store/thanosstore"
+)
+
+// linkedClouds returns the adapters of GCS, Azure, OSS and EC2. No other file of the command imports them.
+func linkedClouds() Clouds {
+	return Clouds{OpenStore: openCloudStore, CheckStore: thanosstore.Check, OpenAWS: openAWS}
+}
+
+func openCloudStore(file *storefile.File) (CloudStore, error) {
+	store, err := thanosstore.Open(file)
+	if err != nil {
+		return nil, err
+	}
+	return store, nil
+}
+
+func openAWS(ctx context.Context, useMetadata bool) (AWS, error) {
+	session, err := awsfleet.Open(ctx, useMetadata)
+	if err != nil {
+		return nil, err
+	}
+	return awsSession{session}, nil
+}
+
+// awsSession adapts package awsfleet to the server's AWS interface.
+type awsSession struct{ session *awsfleet.Session }
+
+func (a awsSession) Groups(spot, onDemand string) fleet.Provider {
+	return a.session.Groups(spot, onDemand)
+}
+
+func (a awsSession) EBS(
+	h *oshost.Host, spec ebsspec.VolumeSpec, dir string, timeout time.Duration,
+) (host.Volumes, error) {
+	run, err := awsfleet.SystemRunner()
+	if err != nil {
+		return nil, err
+	}
+	return a.session.EBS(h, awsfleet.EBSConfig{Spec: spec, Dir: dir, Timeout: timeout, Run: run}), nil
+}
+
+func (a awsSession) Instance() (id, zone string, spot bool) {
+	m := a.session.Metadata
+	return m.Instance, m.Zone, m.Spot
+}
+
+func (a awsSession) Notice(ctx context.Context) (*TerminationNotice, error) {
+	notice, err := a.session.Metadata.Notice(ctx)
+	return (*TerminationNotice)(notice), err
+}
+
+func (a awsSession) AwaitNotice(ctx context.Context, log *slog.Logger) *TerminationNotice {
+	return (*TerminationNotice)(a.session.Metadata.AwaitNotice(ctx, log))
+}
