@@ -380,7 +380,7 @@ api-table: ## regenerate the API table in docs/reference/compatibility.md
 	$(GO) test ./broker/internal/kafka -run TestDocumentedAPITableIsCurrent -update-api-table
 
 reference: ## regenerate the flag and metric tables in docs/reference
-	$(GO) test ./cmd/weir -run '^TestDocumented(Flags|Metrics)AreCurrent$$' -update-reference
+	$(GO) test ./cmd/weir/internal/server -run '^TestDocumented(Flags|Metrics)AreCurrent$$' -update-reference
 
 clean: ## remove build output
 	rm -rf bin dist

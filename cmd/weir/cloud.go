@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/weirmq/weir/cmd/weir/internal/server"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/host/oshost"
 	"github.com/weirmq/weir/internal/elastic/fleet"
@@ -15,11 +16,11 @@ import (
 )
 
 // linkedClouds returns the adapters of GCS, Azure, OSS and EC2. No other file of the command imports them.
-func linkedClouds() Clouds {
-	return Clouds{OpenStore: openCloudStore, CheckStore: thanosstore.Check, OpenAWS: openAWS}
+func linkedClouds() server.Clouds {
+	return server.Clouds{OpenStore: openCloudStore, CheckStore: thanosstore.Check, OpenAWS: openAWS}
 }
 
-func openCloudStore(file *storefile.File) (CloudStore, error) {
+func openCloudStore(file *storefile.File) (server.CloudStore, error) {
 	store, err := thanosstore.Open(file)
 	if err != nil {
 		return nil, err
@@ -27,7 +28,7 @@ func openCloudStore(file *storefile.File) (CloudStore, error) {
 	return store, nil
 }
 
-func openAWS(ctx context.Context, useMetadata bool) (AWS, error) {
+func openAWS(ctx context.Context, useMetadata bool) (server.AWS, error) {
 	session, err := awsfleet.Open(ctx, useMetadata)
 	if err != nil {
 		return nil, err
@@ -57,11 +58,11 @@ func (a awsSession) Instance() (id, zone string, spot bool) {
 	return m.Instance, m.Zone, m.Spot
 }
 
-func (a awsSession) Notice(ctx context.Context) (*TerminationNotice, error) {
+func (a awsSession) Notice(ctx context.Context) (*server.TerminationNotice, error) {
 	notice, err := a.session.Metadata.Notice(ctx)
-	return (*TerminationNotice)(notice), err
+	return (*server.TerminationNotice)(notice), err
 }
 
-func (a awsSession) AwaitNotice(ctx context.Context, log *slog.Logger) *TerminationNotice {
-	return (*TerminationNotice)(a.session.Metadata.AwaitNotice(ctx, log))
+func (a awsSession) AwaitNotice(ctx context.Context, log *slog.Logger) *server.TerminationNotice {
+	return (*server.TerminationNotice)(a.session.Metadata.AwaitNotice(ctx, log))
 }

@@ -19,6 +19,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/weirmq/weir/cmd/weir/internal/clitest"
+	"github.com/weirmq/weir/cmd/weir/internal/server"
 	"github.com/weirmq/weir/internal/harness/launch"
 	"github.com/weirmq/weir/internal/observe/console"
 	"github.com/weirmq/weir/localcluster"
@@ -49,12 +51,12 @@ func requireView(t *testing.T, browser *launch.Chromium, addr, view, name string
 // joinGroups starts one member of each type of group. They finish no record.
 func joinGroups(t *testing.T, seeds []string) {
 	for _, opts := range [][]kgo.Opt{
-		{kgo.ConsumerGroup(hostileName), kgo.DisableAutoCommit()},
+		{kgo.ConsumerGroup(clitest.HostileName), kgo.DisableAutoCommit()},
 		{kgo.ConsumerGroup("billing"), kgo.DisableAutoCommit(), kgo.ServerSideBalancer()},
 		{kgo.ShareGroup("workers")},
 	} {
 		client, err := kgo.NewClient(append(opts,
-			kgo.SeedBrokers(seeds...), kgo.ConsumeTopics("orders"), kgo.ClientID("client "+hostileName),
+			kgo.SeedBrokers(seeds...), kgo.ConsumeTopics("orders"), kgo.ClientID("client "+clitest.HostileName),
 			kgo.WithContext(t.Context()))...)
 		require.NoError(t, err)
 		t.Cleanup(client.Close)
@@ -91,19 +93,19 @@ func TestConsoleInChromium(t *testing.T) {
 	}
 	var offsets kadm.Offsets
 	offsets.AddOffset("orders", 0, 8, -1)
-	require.NoError(t, kadm.NewClient(client.Client).CommitAllOffsets(t.Context(), hostileName, offsets))
+	require.NoError(t, kadm.NewClient(client.Client).CommitAllOffsets(t.Context(), clitest.HostileName, offsets))
 	joinGroups(t, d.Bootstrap())
 	unbalance(t, d)
 	for _, n := range d.Nodes() {
 		require.EventuallyWithT(t, func(t *assert.CollectT) {
 			var groups []string
-			for _, g := range getConsole[console.Page[console.GroupRow]](t, n.HTTP, "groups?members=1&sort=type").Rows {
+			for _, g := range clitest.GetConsole[console.Page[console.GroupRow]](t, n.HTTP, "groups?members=1&sort=type").Rows {
 				groups = append(groups, g.Type)
 			}
 			require.Equal(t, []string{"classic", "consumer", "share"}, groups)
-			require.Equal(t, 1, getConsole[console.Page[console.GroupRow]](t, n.HTTP, "groups?lag=42").Total)
-			require.NotZero(t, getConsole[console.Page[console.Move]](t, n.HTTP, "moves?q=partition+count").Total)
-			require.NotNil(t, getConsole[console.Summary](t, n.HTTP, "summary").Cost)
+			require.Equal(t, 1, clitest.GetConsole[console.Page[console.GroupRow]](t, n.HTTP, "groups?lag=42").Total)
+			require.NotZero(t, clitest.GetConsole[console.Page[console.Move]](t, n.HTTP, "moves?q=partition+count").Total)
+			require.NotNil(t, clitest.GetConsole[console.Summary](t, n.HTTP, "summary").Cost)
 		}, time.Minute, 500*time.Millisecond)
 	}
 
@@ -116,8 +118,8 @@ func TestConsoleInChromium(t *testing.T) {
 	}{
 		{"overview", "", []string{">2 of 2<", "controller (leader)", `<path class="series0" d="M`}},
 		{"topics", "topics?topics.q=ORD", []string{"<bdi>orders<", "Topics <small>1<"}},
-		{"groups", "groups", []string{hostileName, "<bdi>workers<", ">42<"}},
-		{"group", "group?name=" + url.QueryEscape(hostileName), []string{"<bdi>client " + hostileName, ">42<"}},
+		{"groups", "groups", []string{clitest.HostileName, "<bdi>workers<", ">42<"}},
+		{"group", "group?name=" + url.QueryEscape(clitest.HostileName), []string{"<bdi>client " + clitest.HostileName, ">42<"}},
 		{"members", "group?name=billing", []string{"<bdi>orders: 0<"}},
 		{"records", "records?name=orders&from=48", []string{"oldest first <small>2<", ">null<"}},
 		{"moves", "moves", []string{"<bdi>partition count: ", "Balancer: "}},
@@ -129,7 +131,7 @@ func TestConsoleInChromium(t *testing.T) {
 	require.NoError(t, d.Kill(controller.ID))
 	require.NoError(t, d.Pause(other.ID))
 	require.EventuallyWithT(t, func(t *assert.CollectT) {
-		require.Equal(t, 2, getConsole[console.Page[console.Node]](t, broker.HTTP, "nodes?state=unreachable").Total)
+		require.Equal(t, 2, clitest.GetConsole[console.Page[console.Node]](t, broker.HTTP, "nodes?state=unreachable").Total)
 	}, time.Minute, 500*time.Millisecond)
 	requireView(t, browser, broker.HTTP, "topic?name=orders", "outage",
 		[]string{">Outage<", "No controller leader responds", "Partitions <small>1<"})
@@ -154,16 +156,16 @@ func BenchmarkConsoleLoad(b *testing.B) {
 		require.NoError(b, err)
 	}
 	require.EventuallyWithT(b, func(t *assert.CollectT) {
-		require.Equal(t, 10_000, getConsole[console.Page[console.Partition]](t, addr, "partitions?state=online").Total)
+		require.Equal(t, 10_000, clitest.GetConsole[console.Page[console.Partition]](t, addr, "partitions?state=online").Total)
 	}, 2*time.Minute, time.Second)
 	var took []time.Duration
 	for b.Loop() {
 		b.StopTimer()
-		time.Sleep(consoleAgeMax) // so that the first request waits for a new sample
+		time.Sleep(server.ConsoleAgeMax) // so that the first request waits for a new sample
 		b.StartTimer()
 		start := time.Now()
-		getConsole[console.Summary](b, addr, "summary")
-		getConsole[console.Page[console.Partition]](b, addr, "partitions?sort=-end")
+		clitest.GetConsole[console.Summary](b, addr, "summary")
+		clitest.GetConsole[console.Page[console.Partition]](b, addr, "partitions?sort=-end")
 		took = append(took, time.Since(start))
 	}
 	b.ReportMetric(float64(slices.Max(took).Milliseconds()), "worst-ms")

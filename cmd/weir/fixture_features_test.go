@@ -16,6 +16,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
+
+	"github.com/weirmq/weir/cmd/weir/internal/admin"
 )
 
 const (
@@ -91,7 +93,7 @@ func (o openFixture) requireFeatures(c eventsClient) {
 		c.requireShareGroup(g)
 	}
 	c.requireUsers(o.want.Users, o.loginAddress(c.t))
-	acls, err := listACLs(c.ctx, c.Client, []aclBinding{{}})
+	acls, err := admin.ListACLs(c.ctx, c.Client, []aclBinding{{}})
 	require.NoError(c.t, err)
 	require.ElementsMatch(c.t, o.want.ACLs, acls)
 	c.requireQuotas(o.want.Quotas)
@@ -203,7 +205,7 @@ func (c eventsClient) requireOpen(x fixtureTransaction) {
 	require.Empty(c.t, offsets, "%s: pending offsets are visible", x.ID)
 }
 
-// clientOptions make a client use the transaction's protocol version.
+// cli.ClientOptions make a client use the transaction's protocol version.
 func (x fixtureTransaction) clientOptions() []kgo.Opt {
 	if x.Version1 {
 		return []kgo.Opt{kgo.MaxVersions(kversion.V3_8_0())}

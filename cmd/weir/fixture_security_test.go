@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"github.com/weirmq/weir/metadata"
 )
@@ -54,9 +55,11 @@ func (o openFixture) loginAddress(t *testing.T) (address string) {
 
 func (c eventsClient) requireUsers(users []fixtureUser, address string) {
 	for _, u := range users {
-		options := clientOptions{user: u.Name, password: u.Password, mechanism: u.Mechanism.String()}
-		mechanism, err := options.saslMechanism()
-		require.NoError(c.t, err)
+		auth := scram.Auth{User: u.Name, Pass: u.Password}
+		mechanism := auth.AsSha256Mechanism()
+		if u.Mechanism == kadm.ScramSha512 {
+			mechanism = auth.AsSha512Mechanism()
+		}
 		user := newEventsClient(c.t, []string{address}, kgo.SASL(mechanism), kgo.ConsumeTopics(fixtureTopic))
 		user.shift = c.shift
 		if u.Revoked {

@@ -16,6 +16,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/weirmq/weir/cmd/weir/internal/admin"
 )
 
 // The compacted topics.
@@ -215,12 +217,14 @@ func (w *featureWriter) writeUser(name string) {
 		{Name: name, Password: name + "-256", Mechanism: kadm.ScramSha256},
 		{Name: name, Password: name + "-512", Mechanism: kadm.ScramSha512},
 	} {
-		set := []kadm.UpsertSCRAM{{User: u.Name, Mechanism: u.Mechanism, Iterations: scramIterations, Password: u.Password}}
-		require.NoError(w.t, alterUser(w.ctx, w.admin(), u.Name, nil, set))
+		set := []kadm.UpsertSCRAM{
+			{User: u.Name, Mechanism: u.Mechanism, Iterations: admin.SCRAMIterations, Password: u.Password},
+		}
+		require.NoError(w.t, admin.AlterUser(w.ctx, w.admin(), u.Name, nil, set))
 		w.state.Users = append(w.state.Users, u)
 	}
 	remove := []kadm.DeleteSCRAM{{User: deleted.Name, Mechanism: deleted.Mechanism}}
-	require.NoError(w.t, alterUser(w.ctx, w.admin(), deleted.Name, remove, nil))
+	require.NoError(w.t, admin.AlterUser(w.ctx, w.admin(), deleted.Name, remove, nil))
 }
 
 func (w *featureWriter) writeACLs(principal string) {
@@ -236,9 +240,9 @@ func (w *featureWriter) writeACLs(principal string) {
 	}
 	deleted := allow
 	deleted.ResourceName = transactionTopic
-	_, err := createACLs(w.ctx, w.Client, []aclBinding{allow, deny, deleted})
+	_, err := admin.CreateACLs(w.ctx, w.Client, []aclBinding{allow, deny, deleted})
 	require.NoError(w.t, err)
-	_, err = deleteACLs(w.ctx, w.Client, []aclBinding{deleted})
+	_, err = admin.DeleteACLs(w.ctx, w.Client, []aclBinding{deleted})
 	require.NoError(w.t, err)
 	w.state.ACLs = append(w.state.ACLs, allow, deny)
 }

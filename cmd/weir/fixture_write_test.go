@@ -8,6 +8,7 @@ import (
 	"compress/gzip"
 	"encoding/json"
 	"errors"
+	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -108,11 +109,11 @@ func (f fixture) pack(t *testing.T, dir string) {
 	var packed bytes.Buffer
 	zipped := gzip.NewWriter(&packed)
 	archive := tar.NewWriter(zipped)
-	for _, name := range dirImage(dir).Files() {
+	for _, name := range filesBelow(t, dir) {
 		if !strings.Contains(name, "/") && name != "addresses" && name != featureStateFile {
 			continue // logs and configuration
 		}
-		data, err := dirImage(dir).Read(name)
+		data, err := os.ReadFile(filepath.Join(dir, name))
 		require.NoError(t, err)
 		for at := 0; at <= len(data); at += len(zeros) {
 			block := data[at:min(at+len(zeros), len(data))]
@@ -128,4 +129,15 @@ func (f fixture) pack(t *testing.T, dir string) {
 	require.NoError(t, errors.Join(archive.Close(), zipped.Close()))
 	require.NoError(t, os.MkdirAll(filepath.Dir(f.file("")), 0o755))
 	require.NoError(t, os.WriteFile(f.file(".tar.gz"), packed.Bytes(), 0o644))
+}
+
+// filesBelow returns the files of a directory tree, relative to it and in lexical order.
+func filesBelow(t *testing.T, dir string) (names []string) {
+	require.NoError(t, fs.WalkDir(os.DirFS(dir), ".", func(name string, e fs.DirEntry, err error) error {
+		if err == nil && !e.IsDir() {
+			names = append(names, name)
+		}
+		return err
+	}))
+	return names
 }

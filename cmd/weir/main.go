@@ -3,26 +3,24 @@ package main
 import (
 	"errors"
 	"fmt"
-	"log/slog"
 	"os"
 
 	"github.com/spf13/cobra"
+
+	"github.com/weirmq/weir/cmd/weir/internal/admin"
+	"github.com/weirmq/weir/cmd/weir/internal/cli"
+	"github.com/weirmq/weir/cmd/weir/internal/server"
+	"github.com/weirmq/weir/cmd/weir/internal/tools"
 )
 
 func main() {
 	if err := rootCommand().Execute(); err != nil {
-		if !errors.Is(err, errSaid) {
-			fmt.Fprintln(escapingWriter{os.Stderr}, "weir: "+err.Error())
+		if !errors.Is(err, cli.ErrSaid) {
+			fmt.Fprintln(cli.EscapingWriter{Writer: os.Stderr}, "weir: "+err.Error())
 		}
 		os.Exit(1)
 	}
 }
-
-// errSaid ends a command that has already told the user why.
-var errSaid = errors.New("already reported")
-
-// stderrLog is the log of a command that has no host yet.
-func stderrLog() *slog.Logger { return slog.New(slog.NewTextHandler(os.Stderr, nil)) }
 
 func rootCommand() *cobra.Command {
 	root := &cobra.Command{
@@ -37,31 +35,14 @@ Start with:
   weir consume greetings
 
 For a cluster with TLS and logins, see weir init --help.`,
-		SilenceUsage:  true,
-		SilenceErrors: true,
-		PersistentPreRun: func(cmd *cobra.Command, _ []string) {
-			surviveHangup()
-			escapeOutput(cmd)
-			warnUnknownVariables(stderrLog(), cmd, os.Environ())
-		},
 	}
 	clouds := linkedClouds()
-	server := serverCommand(version, clouds)
-	server.SetUsageFunc(serverUsage)
-	server.PreRun = func(*cobra.Command, []string) { reloadOnHangup() }
-	root.AddCommand(server, topicCommand(), groupCommand(), produceCommand(), consumeCommand(),
-		restoreCommand(clouds), recoverCommand(clouds), fsckCommand(clouds),
-		simCommand(), devCommand(), clusterCommand(), brokerCommand(), versionCommand(),
-		costCommand(), userCommand(), aclCommand(), tenantCommand(), benchCommand(), configCommand())
-	root.AddCommand(billCommand(), initCommand(clouds), quotaCommand())
-	useProfilesBelow(root)
-	acceptUnitsBelow(root)
+	root.AddCommand(versionCommand())
+	root.AddCommand(server.Commands(version, clouds)...)
+	root.AddCommand(admin.Commands()...)
+	root.AddCommand(tools.Commands(clouds)...)
 	root.Version = versionLine()
 	root.SetVersionTemplate("{{.Version}}\n")
-	for _, c := range root.Commands() {
-		if !c.Runnable() { // cobra would answer a subcommand that is not there with help and status 0
-			c.Args, c.RunE = cobra.NoArgs, func(c *cobra.Command, _ []string) error { return c.Help() }
-		}
-	}
+	cli.PrepareRoot(root)
 	return root
 }

@@ -19,6 +19,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/weirmq/weir/cmd/weir/internal/clitest"
 )
 
 // prometheusServer is the base URL of a Prometheus process.
@@ -30,7 +32,7 @@ func startPrometheus(t *testing.T, targets []string) prometheusServer {
 	if err != nil {
 		binary = "../../bin/prometheus"
 	}
-	rules, err := os.ReadFile(alertsFile)
+	rules, err := os.ReadFile(filepath.Join("../..", clitest.AlertsFile))
 	require.NoError(t, err)
 	dir := t.TempDir()
 	rules = regexp.MustCompile(`for: \d+m\n`).ReplaceAll(rules, []byte("for: 0s\n"))
@@ -54,7 +56,7 @@ scrape_configs: [{job_name: weir, static_configs: [{targets: ["%s"]}]}]
 type promSeries struct{ Metric map[string]string }
 
 func (p prometheusServer) query(t require.TestingT, expr string) []promSeries {
-	status, body := httpText(t, string(p)+"/api/v1/query?query="+url.QueryEscape(expr))
+	status, body := clitest.HTTPText(t, string(p)+"/api/v1/query?query="+url.QueryEscape(expr))
 	require.Equal(t, 200, status, "%s: %s", expr, body)
 	var response struct{ Data struct{ Result []promSeries } }
 	require.NoError(t, json.Unmarshal([]byte(body), &response))
@@ -82,7 +84,7 @@ func eventually(t *testing.T, check func(*assert.CollectT)) {
 func (d *deployment) awaitProbe(id int, path string, status int, body string) {
 	d.t.Helper()
 	eventually(d.t, func(t *assert.CollectT) {
-		got, text := httpText(t, "http://"+d.Nodes()[id-1].HTTP+path)
+		got, text := clitest.HTTPText(t, "http://"+d.Nodes()[id-1].HTTP+path)
 		require.Equal(t, status, got, text)
 		require.Contains(t, text, body)
 	})
@@ -109,16 +111,16 @@ func TestPrometheusEvaluatesTheDashboardAndAlerts(t *testing.T) {
 		targets = append(targets, n.HTTP)
 	}
 	prom := startPrometheus(t, targets)
-	makeMonitoredTraffic(t, "billing", d.Bootstrap()...)
+	clitest.MakeMonitoredTraffic(t, "billing", d.Bootstrap()...)
 	eventually(t, func(t *assert.CollectT) {
 		require.Len(t, prom.query(t, "weir_ready == 1"), 3)
 		require.Len(t, prom.query(t, `weir_group_lag{group="billing",topic="orders"} == 6`), 1)
-		for _, q := range dashboardQueries(d.t) {
-			require.NotEmpty(t, prom.query(t, q.expr), "%s: %s", q.name, q.expr)
+		for _, q := range clitest.DashboardQueries(d.t, "../..") {
+			require.NotEmpty(t, prom.query(t, q.Expr), "%s: %s", q.Name, q.Expr)
 		}
 	})
-	for _, q := range alertQueries(t) {
-		require.Empty(t, prom.query(t, q.expr), "%s fires in a healthy cluster", q.name)
+	for _, q := range clitest.AlertQueries(t, "../..") {
+		require.Empty(t, prom.query(t, q.Expr), "%s fires in a healthy cluster", q.Name)
 	}
 	prom.awaitAlerts(t)
 	d.awaitStatus("")
@@ -148,11 +150,11 @@ func TestAStoreOutageRaisesAnAlertAndLeavesTheNodeReady(t *testing.T) {
 	require.NoError(t, os.WriteFile(plan, []byte("5s store O7.outage for=10m\n"), 0o644))
 	require.NoError(t, d.restart(1, binary, "--allow-faults", "--fault-plan", plan))
 	prom := startPrometheus(t, []string{d.Nodes()[0].HTTP})
-	makeMonitoredTraffic(t, "billing", d.Bootstrap()...)
+	clitest.MakeMonitoredTraffic(t, "billing", d.Bootstrap()...)
 	c := d.client()
 	eventually(t, func(t *assert.CollectT) {
 		require.NoError(t, c.ProduceSync(c.ctx, &kgo.Record{Topic: "orders"}).FirstErr())
-		status, body := httpText(t, "http://"+d.Nodes()[0].HTTP+"/readyz")
+		status, body := clitest.HTTPText(t, "http://"+d.Nodes()[0].HTTP+"/readyz")
 		require.Equal(t, 200, status)
 		require.Contains(t, body, "store_unreachable")
 	})

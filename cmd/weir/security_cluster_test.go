@@ -17,6 +17,9 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/weirmq/weir/cmd/weir/internal/admin"
+	"github.com/weirmq/weir/cmd/weir/internal/cli"
+	"github.com/weirmq/weir/cmd/weir/internal/clitest"
 	"github.com/weirmq/weir/internal/security/tlsnet"
 	"github.com/weirmq/weir/internal/security/tlsnet/tlstest"
 	"github.com/weirmq/weir/localcluster"
@@ -35,7 +38,7 @@ func startSecuredCluster(t *testing.T) *securedCluster {
 	c.ca = tlstest.NewCA(t, "cluster")
 	c.node, c.admin = c.ca.Issue("node"), c.ca.Issue("admin")
 	c.install(c.binary)
-	secrets := []string{"--gossip-key", plantedSecret, "--http-token=" + plantedSecret}
+	secrets := []string{"--gossip-key", clitest.PlantedSecret, "--http-token=" + clitest.PlantedSecret}
 	var err error
 	c.Cluster, err = localcluster.New(localcluster.Spec{
 		Binary: c.binary, Dir: c.dir, Controllers: 3, Brokers: 3, Args: map[int][]string{1: secrets, 2: secrets, 3: secrets},
@@ -52,8 +55,8 @@ func startSecuredCluster(t *testing.T) *securedCluster {
 }
 
 func (c *securedCluster) restartIn(mode string, id int) {
-	args := fmt.Sprintf("--gossip-key %s --http-token=%[1]s --cluster-tls-mode %s", plantedSecret, mode)
-	require.NoError(c.t, c.restart(id, c.binary, strings.Fields(args+clusterTLSArgs(c.node))...))
+	args := fmt.Sprintf("--gossip-key %s --http-token=%[1]s --cluster-tls-mode %s", clitest.PlantedSecret, mode)
+	require.NoError(c.t, c.restart(id, c.binary, strings.Fields(args+clitest.ClusterTLSArgs(c.node))...))
 }
 
 func (c *securedCluster) run(command string) (string, error) {
@@ -64,7 +67,7 @@ func (c *securedCluster) run(command string) (string, error) {
 func (c *securedCluster) awaitBrokers(want int) (leader int) {
 	require.EventuallyWithT(c.t, func(t *assert.CollectT) {
 		addr := c.Nodes()[c.Running()[0]-1].Cluster
-		view, err := lookAtCluster(adminTarget{addr: addr, tls: clusterTLS{files: c.admin}})
+		view, err := admin.LookAtCluster(cli.AdminTarget{Addr: addr, TLS: cli.ClusterTLS{Files: c.admin}})
 		require.NoError(t, err)
 		live := 0
 		for _, n := range view.Nodes {
@@ -82,9 +85,9 @@ func (c *securedCluster) awaitBrokers(want int) (leader int) {
 func TestClusterUnderMutualTLS(t *testing.T) {
 	c := startSecuredCluster(t)
 	finish := c.client().load()
-	_, err := c.run("broker list" + clusterTLSArgs(c.admin))
+	_, err := c.run("broker list" + clitest.ClusterTLSArgs(c.admin))
 	require.ErrorContains(t, err, "check that the server has TLS enabled")
-	for _, mode := range []string{tlsAccept, tlsPrefer, tlsRequire} {
+	for _, mode := range []string{"accept", "prefer", "require"} {
 		for _, n := range c.Nodes() {
 			c.restartIn(mode, n.ID)
 		}
@@ -96,11 +99,11 @@ func TestClusterUnderMutualTLS(t *testing.T) {
 	leader := c.awaitBrokers(3)
 	require.NoError(t, c.Kill(leader))
 	c.awaitBrokers(2)
-	c.restartIn(tlsRequire, leader)
+	c.restartIn("require", leader)
 	c.awaitBrokers(3)
 	c.requireNoSecretInOutputs()
 
-	t.Setenv("WEIR_HTTP_TOKEN", plantedSecret)
+	t.Setenv("WEIR_HTTP_TOKEN", clitest.PlantedSecret)
 	t.Setenv("WEIR_CLUSTER_TLS_CERT", c.admin.Cert)
 	t.Setenv("WEIR_CLUSTER_TLS_KEY", c.admin.Key)
 	t.Setenv("WEIR_CLUSTER_TLS_CA", c.admin.CA)
@@ -118,8 +121,8 @@ func (c *securedCluster) requireStrangersCannotFence() {
 	foreign := tlstest.NewCA(c.t, "kafka clients").Issue("application")
 	foreign.CA = c.ca.File
 	for args, want := range map[string]string{
-		"":                      "the peer uses cluster TLS",
-		clusterTLSArgs(foreign): "unknown certificate authority",
+		"":                              "the peer uses cluster TLS",
+		clitest.ClusterTLSArgs(foreign): "unknown certificate authority",
 	} {
 		_, err := c.run("broker fence 3" + args)
 		require.ErrorContains(c.t, err, want)
@@ -140,11 +143,11 @@ func (c *securedCluster) rotateCA() {
 	renewed := next.Issue("renewed")
 	c.admin = next.Issue("admin")
 	write := func(path, text string) { require.NoError(c.t, os.WriteFile(path, []byte(text), 0o600)) }
-	old.CA = secretFile(c.t, c.read(c.ca.File)+c.read(next.File))
+	old.CA = clitest.SecretFile(c.t, c.read(c.ca.File)+c.read(next.File))
 	eachNode := func(files tlsnet.Files, accepted bool) {
 		for _, n := range c.Nodes() {
 			require.Eventually(c.t, func() bool {
-				_, err := lookAtCluster(adminTarget{addr: n.Cluster, tls: clusterTLS{files: files}})
+				_, err := admin.LookAtCluster(cli.AdminTarget{Addr: n.Cluster, TLS: cli.ClusterTLS{Files: files}})
 				return accepted == (err == nil)
 			}, time.Minute, 200*time.Millisecond)
 		}
@@ -161,7 +164,7 @@ func (c *securedCluster) rotateCA() {
 func (c *securedCluster) requireNoSecretInOutputs() {
 	credentials, err := tlsnet.Load(tlsnet.Files{CA: c.admin.CA}, nil)
 	require.NoError(c.t, err)
-	status, err := c.run("cluster status --json" + clusterTLSArgs(c.admin))
+	status, err := c.run("cluster status --json" + clitest.ClusterTLSArgs(c.admin))
 	require.NoError(c.t, err)
 	outputs := map[string]string{"cluster status": status}
 	for _, n := range c.Nodes() {
@@ -175,7 +178,7 @@ func (c *securedCluster) requireNoSecretInOutputs() {
 		outputs[n.Log] = c.read(n.Log)
 	}
 	for name, text := range outputs {
-		require.NotContains(c.t, text, plantedPrefix, name)
+		require.NotContains(c.t, text, clitest.PlantedPrefix, name)
 		require.NotContains(c.t, text, strings.Split(c.read(c.node.Key), "\n")[2], name)
 	}
 }
@@ -183,7 +186,7 @@ func (c *securedCluster) requireNoSecretInOutputs() {
 func (c *securedCluster) get(cfg *tls.Config, url string) string {
 	req, err := http.NewRequestWithContext(c.t.Context(), http.MethodGet, url, nil)
 	require.NoError(c.t, err)
-	req.SetBasicAuth("operator", plantedSecret)
+	req.SetBasicAuth("operator", clitest.PlantedSecret)
 	resp, err := (&http.Transport{DisableKeepAlives: true, TLSClientConfig: cfg}).RoundTrip(req)
 	require.NoError(c.t, err)
 	body, err := io.ReadAll(resp.Body)

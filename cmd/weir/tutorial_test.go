@@ -16,6 +16,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/weirmq/weir/cmd/weir/internal/clitest"
 )
 
 // TestMain makes the test binary the weir command when it is called by that name, which spares the tutorial a build.
@@ -33,19 +35,17 @@ func TestTutorial(t *testing.T) {
 	t.Parallel()
 	page, err := os.ReadFile("../../docs/tutorial.md")
 	require.NoError(t, err)
-	blocks := submatches("(?s)```console(\n.*?)```", string(page))
+	blocks := clitest.Submatches("(?s)```console(\n.*?)```", string(page))
 	require.NotEmpty(t, blocks)
 	shell := startTutorialShell(t)
 	for _, block := range blocks {
 		for _, step := range strings.Split(block, "\n$ ")[1:] {
 			command, want, _ := strings.Cut(step, "\n")
-			pattern := strings.ReplaceAll(regexp.QuoteMeta(singleSpaced(want)), `\.\.\.`, ".*")
-			require.Regexp(t, "^"+pattern+"$", singleSpaced(shell.run(t, command)), command)
+			pattern := strings.ReplaceAll(regexp.QuoteMeta(clitest.SingleSpaced(want)), `\.\.\.`, ".*")
+			require.Regexp(t, "^"+pattern+"$", clitest.SingleSpaced(shell.run(t, command)), command)
 		}
 	}
 }
-
-func singleSpaced(text string) string { return strings.Join(strings.Fields(text), " ") }
 
 type tutorialShell struct {
 	in  io.Writer
@@ -57,7 +57,7 @@ type tutorialShell struct {
 func startTutorialShell(t *testing.T) tutorialShell {
 	self, err := os.Executable()
 	require.NoError(t, err)
-	bin, addr := t.TempDir(), freeAddr(t)
+	bin, addr := t.TempDir(), clitest.FreeAddr(t)
 	require.NoError(t, os.Symlink(cmp.Or(os.Getenv("WEIR_BIN"), self), filepath.Join(bin, "weir")))
 
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)

@@ -18,6 +18,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/weirmq/weir/cmd/weir/internal/admin"
+	"github.com/weirmq/weir/cmd/weir/internal/cli"
 	"github.com/weirmq/weir/internal/harness/launch"
 	"github.com/weirmq/weir/localcluster"
 	"github.com/weirmq/weir/metadata"
@@ -77,9 +79,9 @@ func deploy(t *testing.T, binary string, nodes int, settings map[string]string) 
 }
 
 func (d *deployment) allVote() bool {
-	view, err := lookAtCluster(adminTarget{addr: d.Nodes()[0].Cluster})
+	view, err := admin.LookAtCluster(cli.AdminTarget{Addr: d.Nodes()[0].Cluster})
 	return err == nil && len(view.Nodes) == len(d.Nodes()) &&
-		!slices.ContainsFunc(view.Nodes, func(n nodeView) bool { return n.Raft == "" || n.Raft == "learner" })
+		!slices.ContainsFunc(view.Nodes, func(n admin.NodeView) bool { return n.Raft == "" || n.Raft == "learner" })
 }
 
 func (d *deployment) cleanup() {
@@ -264,7 +266,7 @@ func recoverFull(d *deployment, current string) {
 		case <-time.After(patience):
 			blocked = true
 		}
-		view, err := lookAtCluster(adminTarget{addr: d.Nodes()[0].Cluster})
+		view, err := admin.LookAtCluster(cli.AdminTarget{Addr: d.Nodes()[0].Cluster})
 		if err == nil && view.Metadata >= view.MetadataMax*7/8 {
 			size = large
 		}
@@ -275,7 +277,7 @@ func recoverFull(d *deployment, current string) {
 		require.NoError(d.t, d.Kill(n.ID)) // it cannot drain
 		require.NoError(d.t, d.Launch(n.ID))
 		require.Eventually(d.t, func() bool { // a broker whose WAL is full may not become ready
-			view, err := lookAtCluster(adminTarget{addr: n.Cluster})
+			view, err := admin.LookAtCluster(cli.AdminTarget{Addr: n.Cluster})
 			return err == nil && view.Leader >= 0
 		}, time.Minute, 200*time.Millisecond)
 	}
@@ -293,7 +295,7 @@ func recoverFull(d *deployment, current string) {
 		require.Equal(d.t, rounds, ends["wide"][p].Offset, "partition %d", p)
 	}
 	require.Eventually(d.t, func() bool {
-		view, err := lookAtCluster(adminTarget{addr: d.Nodes()[0].Cluster})
+		view, err := admin.LookAtCluster(cli.AdminTarget{Addr: d.Nodes()[0].Cluster})
 		if err == nil {
 			d.t.Logf("%d bytes of metadata, room for %d", view.Metadata, view.MetadataMax)
 		}

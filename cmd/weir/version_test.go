@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/weirmq/weir/cmd/weir/internal/clitest"
 )
 
 func TestBuildVersion(t *testing.T) {
@@ -42,11 +44,11 @@ func TestEveryReleaseHasAVersionAndAChangelogEntry(t *testing.T) {
 		require.NoError(t, err)
 		return string(text)
 	}
-	commits := submatches(`(?m)^(?:BASELINE|RELEASES) := (?:\$\(BASELINE\) )?(.*)`, read("Makefile"))
+	commits := clitest.Submatches(`(?m)^(?:BASELINE|RELEASES) := (?:\$\(BASELINE\) )?(.*)`, read("Makefile"))
 	commits = strings.Fields(strings.Join(commits, " "))
 	slices.Reverse(commits)
 	changelog := read("CHANGELOG.md")
-	require.Equal(t, commits, submatches(`(?m)^## \d+\.\d+\.\d+ \([0-9-]{10}, commit (\w+)\)$`, changelog))
+	require.Equal(t, commits, clitest.Submatches(`(?m)^## \d+\.\d+\.\d+ \([0-9-]{10}, commit (\w+)\)$`, changelog))
 	require.NotRegexp(t, `(?m)^## `+strings.TrimSuffix(devVersion, "-dev")+` .*commit`, changelog, "raise devVersion")
 	require.Contains(t, read("deploy/helm/weir/Chart.yaml"), "\nappVersion: "+devVersion+"\n")
 }

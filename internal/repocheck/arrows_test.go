@@ -234,8 +234,14 @@ var arrows = withBrokerArrows(map[string]arrow{
 	"crashtest":    {level: 70, below: true}, // tests of the binary only
 	"jepsen":       {level: 70, below: true}, // tests of a cluster of them
 
+	"cmd/weir/internal/cli":     {level: 65, below: true},
+	"cmd/weir/internal/clitest": {level: 66, below: true},
+	"cmd/weir/internal/admin":   {level: 66, below: true},
+	"cmd/weir/internal/server":  {level: 67, below: true},
+	"cmd/weir/internal/tools":   {level: 68, below: true},
+
 	"internal/harness/launch": {level: 0},
-	"internal/harness/omb":    {level: 69, may: []string{"internal/units", "internal/config/workloadfile"}},
+	"internal/harness/omb":    {level: 65, may: []string{"internal/units", "internal/config/workloadfile"}},
 
 	// The yardstick shares no code with what it measures.
 	"bench/bare":        {level: 0},
@@ -264,7 +270,8 @@ var libraries = map[string][]string{
 		"metadata", "metadata/metadatapb", "controller", "controller/api", "broker/peer",
 		"internal/rocketmqpb", "broker/internal/rocketmq", "sim/internal/queueclient",
 	},
-	"go.etcd.io/raft/v3": {"controller"},
+	"github.com/stretchr/testify": {"cmd/weir/internal/clitest"},
+	"go.etcd.io/raft/v3":          {"controller"},
 
 	"github.com/google/btree": {"broker/group", "broker/internal/mqtt", "broker/internal/mqtt/mqttsession"},
 
@@ -272,26 +279,47 @@ var libraries = map[string][]string{
 		"broker/internal/kafka", "sim/workload", "internal/harness/reference", "weirtest", "cmd/weir", "bench", "bench/bare",
 		"broker/internal/groupcoord/offsetlog",
 		"internal/kafkaops", "internal/observe/console/records", "internal/observe/console/userapi",
+		"cmd/weir/internal/admin", "cmd/weir/internal/server",
 	},
 	"github.com/twmb/franz-go/pkg/kgo": {
 		"cmd/weir", "bench", "internal/harness/omb",
 		"internal/kafkaops", "internal/observe/console/records", "internal/observe/console/userapi",
+		"cmd/weir/internal/cli", "cmd/weir/internal/clitest", "cmd/weir/internal/admin",
+		"cmd/weir/internal/server", "cmd/weir/internal/tools",
 	},
 	"github.com/twmb/franz-go/pkg/kadm": {
 		"cmd/weir", "bench", "internal/harness/omb",
 		"internal/kafkaops", "internal/observe/console/records", "internal/observe/console/userapi",
+		"cmd/weir/internal/cli", "cmd/weir/internal/clitest", "cmd/weir/internal/admin",
+		"cmd/weir/internal/server",
 	},
 	"github.com/twmb/franz-go/pkg/kerr": {
 		"cmd/weir", "bench", "weirtest", "internal/harness/omb",
 		"internal/kafkaops", "internal/observe/console/records", "internal/observe/console/userapi",
+		"cmd/weir/internal/cli", "cmd/weir/internal/admin", "cmd/weir/internal/server",
 	},
-	"github.com/prometheus/client_golang": {"cmd/weir"},
-	"github.com/spf13/cobra":              {"cmd/weir"},
-	"github.com/spf13/pflag":              {"cmd/weir"},
+	"github.com/prometheus/client_golang": {
+		"cmd/weir",
+		"cmd/weir/internal/server",
+	},
+	"github.com/spf13/cobra": {
+		"cmd/weir",
+		"cmd/weir/internal/cli", "cmd/weir/internal/clitest", "cmd/weir/internal/admin",
+		"cmd/weir/internal/server", "cmd/weir/internal/tools",
+	},
+	"github.com/spf13/pflag": {
+		"cmd/weir",
+		"cmd/weir/internal/cli", "cmd/weir/internal/admin", "cmd/weir/internal/server",
+		"cmd/weir/internal/tools",
+	},
 	"go.yaml.in/yaml/v3": {
 		"cmd/weir", "internal/store/storefile", "internal/config/yamlfile", "internal/harness/omb",
+		"cmd/weir/internal/clitest", "cmd/weir/internal/server",
 	},
-	"golang.org/x/sys": {"host/oshost", "bench", "bench/bare", "cmd/weir"},
+	"golang.org/x/sys": {
+		"host/oshost", "bench", "bench/bare", "cmd/weir",
+		"cmd/weir/internal/server",
+	},
 
 	"github.com/aws/aws-sdk-go-v2/config":   {"objectstore/s3store"},
 	"github.com/aws/aws-sdk-go-v2":          {"internal/elastic/fleet/awsfleet", "objectstore/s3store"},
@@ -308,10 +336,13 @@ var libraries = map[string][]string{
 
 	"github.com/HdrHistogram/hdrhistogram-go": {"internal/harness/omb"},
 
-	"github.com/twmb/franz-go/pkg/sasl": {"cmd/weir"},
-	"github.com/xdg-go/scram":           {"broker/internal/access/sasl"},
-	"github.com/go-jose/go-jose/v4":     {"internal/security/jwtauth"},
-	"go.opentelemetry.io":               {"internal/observe/tracing/otlp"},
+	"github.com/twmb/franz-go/pkg/sasl": {
+		"cmd/weir",
+		"cmd/weir/internal/cli", "cmd/weir/internal/admin",
+	},
+	"github.com/xdg-go/scram":       {"broker/internal/access/sasl"},
+	"github.com/go-jose/go-jose/v4": {"internal/security/jwtauth"},
+	"go.opentelemetry.io":           {"internal/observe/tracing/otlp"},
 }
 
 // testLibraries says which packages' tests may import a library besides the

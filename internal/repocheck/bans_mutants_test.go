@@ -7,7 +7,7 @@ import (
 )
 
 // mutantRunners are the files, by path prefix, that list mutants or start processes with one enabled.
-var mutantRunners = regexp.MustCompile(`^(internal/mutant/|sim/run/|cmd/weir/sim)`)
+var mutantRunners = regexp.MustCompile(`^(internal/mutant/|sim/run/|cmd/weir/internal/tools/sim)`)
 
 func TestProductionSourceHasNoMutants(t *testing.T) {
 	mutantSwitch := regexp.MustCompile(`"` + modulePath + `/internal/mutant\S*"|WEIR_MUTANT|//go:build.*\bmutants\b`)

@@ -1,0 +1,74 @@
+package admin
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/weirmq/weir/cmd/weir/internal/cli"
+	"github.com/weirmq/weir/controller/api"
+	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/rpc"
+)
+
+func clusterUpgradeCommand() *cobra.Command {
+	var target cli.AdminTarget
+	cmd := &cobra.Command{
+		Use: "upgrade", Short: "Raise the cluster's feature level after upgrading every node",
+		Long: `Raise the cluster's feature level to the newest one that this binary supports.
+
+Every controller must be reachable, and every controller and live broker must support the level.
+Otherwise the command names the nodes that do not, and changes nothing.
+
+This cannot be undone: older releases can no longer join the cluster or read its data.`,
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			var before uint32
+			err := withLeader(target, func(view *clusterView, call leaderCall) error {
+				before = view.Level
+				_, err := call(api.Upgrade, api.UpgradeRequest{Level: uint32(metadata.LevelNewest)}.Encode())
+				return explainUpgrade(err, view)
+			})
+			if err != nil {
+				return fmt.Errorf("raise the feature level to %d: %w", metadata.LevelNewest, err)
+			}
+			outcome := fmt.Sprintf("raised the feature level from %d to %d", before, metadata.LevelNewest)
+			if before >= uint32(metadata.LevelNewest) {
+				outcome = fmt.Sprintf("the cluster is already at feature level %d", before)
+			}
+			_, err = fmt.Fprintln(cmd.OutOrStdout(), outcome)
+			return err
+		},
+	}
+	target.Flags(cmd.Flags(), cli.DefaultClusterAddr)
+	return cmd
+}
+
+// explainUpgrade turns the error of an Upgrade request into one that tells the operator what to do.
+func explainUpgrade(err error, view *clusterView) error {
+	const advice = "run this release on every node, without --max-feature-level, and retry"
+	var status *rpc.Status
+	refused := errors.As(err, &status)
+	switch {
+	case err == nil:
+		return nil
+	case refused && status.Code == api.CodeInvalid:
+		return fmt.Errorf("%s; %s", strings.TrimPrefix(status.Text, "controller: "), advice)
+	case refused && status.Code == rpc.CodeNoMethod: // the leader predates feature levels
+		var faults []string
+		for _, n := range view.Nodes {
+			if n.MaxLevel != nil && *n.MaxLevel < uint32(metadata.LevelNewest) {
+				faults = append(faults, fmt.Sprintf("controller %d supports only level %d", n.Node, *n.MaxLevel))
+			}
+		}
+		return errors.New(strings.Join(append(faults, advice), "; "))
+	case api.Definite(err):
+		return fmt.Errorf("%w (%w)", errNoLeader, err)
+	}
+	return fmt.Errorf("%w; the level may have been raised, run the command again", err)
+}
+
+// reportedLevel interprets a level in a controller's status. Releases that report none are at the base level.
+func reportedLevel(field uint32) uint32 { return max(field, uint32(metadata.LevelBase)) }

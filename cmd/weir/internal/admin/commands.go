@@ -1,0 +1,12 @@
+package admin
+
+import "github.com/spf13/cobra"
+
+// Commands returns the commands that work on a running server or cluster.
+func Commands() []*cobra.Command {
+	return []*cobra.Command{
+		topicCommand(), groupCommand(), produceCommand(), consumeCommand(),
+		userCommand(), aclCommand(), quotaCommand(), tenantCommand(), billCommand(),
+		clusterCommand(), brokerCommand(), configCommand(),
+	}
+}

@@ -1,0 +1,237 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/weirmq/weir/cmd/weir/internal/cli"
+	"github.com/weirmq/weir/internal/observe/health"
+)
+
+func topicCommand() *cobra.Command {
+	var conn cli.ClientOptions
+	cmd := &cobra.Command{Use: "topic", Short: "Create, list, describe, alter, move and delete topics"}
+	conn.Flags(cmd)
+	cmd.AddCommand(topicCreate(&conn), topicList(&conn), cli.WithJSON(topicDescribe(&conn)), topicAlter(&conn),
+		topicMove(&conn), topicDelete(&conn))
+	return cmd
+}
+
+func topicCreate(conn *cli.ClientOptions) *cobra.Command {
+	var partitions int32
+	var settings []string
+	cmd := &cobra.Command{
+		Use:   "create TOPIC",
+		Short: "Create a topic",
+		Args:  cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			configs, err := parseTopicSettings(settings)
+			if err != nil {
+				return err
+			}
+			return cli.WithAdmin(cmd, conn, func(ctx context.Context, adm *kadm.Client) error {
+				r, err := adm.CreateTopic(ctx, partitions, -1, configs, args[0])
+				if err != nil {
+					if r.ErrMessage != "" {
+						return fmt.Errorf("create topic %s: %w: %s", args[0], err, r.ErrMessage)
+					}
+					return fmt.Errorf("create topic %s: %w", args[0], err)
+				}
+				fmt.Fprintf(cmd.OutOrStdout(), "created topic %s with %d partitions\n", args[0], r.NumPartitions)
+				return nil
+			})
+		},
+	}
+	cmd.Flags().Int32VarP(&partitions, "partitions", "p", -1, "number of partitions (-1: the broker's default)")
+	cmd.Flags().StringArrayVarP(&settings, "config", "c", nil, "topic config as key=value (repeatable)")
+	return cmd
+}
+
+func topicList(conn *cli.ClientOptions) *cobra.Command {
+	var internal bool
+	cmd := &cobra.Command{
+		Use:   "list",
+		Short: "List topics",
+		Args:  cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return cli.WithAdmin(cmd, conn, func(ctx context.Context, adm *kadm.Client) error {
+				topics, err := adm.ListTopicsWithInternal(ctx)
+				if err != nil {
+					return err
+				}
+				var rows []topicRow
+				for _, t := range topics.Sorted() {
+					if !t.IsInternal || internal {
+						rows = append(rows, topicRow{t.Topic, len(t.Partitions), t.ID.String()})
+					}
+				}
+				return cli.PrintListing(cmd, "TOPIC\tPARTITIONS\tID", rows)
+			})
+		},
+	}
+	cmd.Flags().BoolVar(&internal, "internal", false, "include internal topics")
+	return cli.WithJSON(cmd)
+}
+
+type topicRow struct {
+	Name       string `json:"name"`
+	Partitions int    `json:"partitions"`
+	ID         string `json:"id"`
+}
+
+func (r topicRow) Cells() []string { return []string{r.Name, cli.Decimal(r.Partitions), r.ID} }
+
+type topicDescription struct {
+	Name       string           `json:"name"`
+	ID         string           `json:"id"`
+	Partitions []partitionRow   `json:"partitions"`
+	Configs    []topicConfigRow `json:"configs"`
+}
+
+// partitionRow has the offsets -1 unless the partition is online.
+type partitionRow struct {
+	Partition      int32  `json:"partition"`
+	Leader         int32  `json:"leader"`
+	LeaderEpoch    int32  `json:"leaderEpoch"`
+	LogStartOffset int64  `json:"logStartOffset"`
+	HighWatermark  int64  `json:"highWatermark"`
+	State          string `json:"state"`
+	Lost           string `json:"lost,omitempty"` // what cannot be read until it is repaired or accepted
+}
+
+func (r partitionRow) Cells() []string {
+	start, end := cli.Decimal(r.LogStartOffset), cli.Decimal(r.HighWatermark)
+	if r.HighWatermark < 0 {
+		start, end = "-", "-"
+	}
+	state := r.State
+	if r.Lost != "" {
+		state += " (lost: " + r.Lost + "; see weir recover)"
+	}
+	return []string{cli.Decimal(r.Partition), cli.Decimal(r.Leader), cli.Decimal(r.LeaderEpoch), start, end, state}
+}
+
+type topicConfigRow struct {
+	Name   string `json:"name"`
+	Value  string `json:"value"`
+	Source string `json:"source"`
+}
+
+func (d *topicDescription) print(w io.Writer) error {
+	fmt.Fprintf(w, "topic %s  id %s  partitions %d\n", d.Name, d.ID, len(d.Partitions))
+	err := cli.PrintTable(w, "PARTITION\tLEADER\tLEADER EPOCH\tLOG START OFFSET\tHIGH WATERMARK\tSTATE", d.Partitions)
+	for _, c := range d.Configs {
+		fmt.Fprintf(w, "%s=%s (%s)\n", c.Name, cli.Printable(c.Value), c.Source)
+	}
+	return err
+}
+
+func topicDescribe(conn *cli.ClientOptions) *cobra.Command {
+	return &cobra.Command{
+		Use:   "describe TOPIC",
+		Short: "Show a topic's partitions and configs",
+		Args:  cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return cli.WithAdmin(cmd, conn, func(ctx context.Context, adm *kadm.Client) error {
+				return describeTopic(ctx, cmd, adm, args[0])
+			})
+		},
+	}
+}
+
+func describeTopic(ctx context.Context, cmd *cobra.Command, adm *kadm.Client, topic string) error {
+	topics, err := adm.ListTopicsWithInternal(ctx, topic)
+	if err != nil {
+		return err
+	}
+	t := topics[topic]
+	if t.Err != nil {
+		return fmt.Errorf("describe topic %s: %w", topic, t.Err)
+	}
+	starts, err := adm.ListStartOffsets(ctx, topic)
+	if err != nil && !partly(err) {
+		return err
+	}
+	ends, err := adm.ListEndOffsets(ctx, topic)
+	if err != nil && !partly(err) {
+		return err
+	}
+	configs, err := adm.DescribeTopicConfigs(ctx, topic)
+	if err != nil {
+		return err
+	}
+	d := topicDescription{Name: t.Topic, ID: t.ID.String(), Configs: []topicConfigRow{}}
+	for _, p := range t.Partitions.Sorted() {
+		start, known := starts.Lookup(topic, p.Partition)
+		end, knownEnd := ends.Lookup(topic, p.Partition)
+		row := partitionRow{p.Partition, p.Leader, p.LeaderEpoch, -1, -1, "online", ""}
+		switch {
+		case p.Err != nil:
+			row.State = "offline: " + p.Err.Error()
+		case !known || !knownEnd:
+			row.State = "offline"
+		case end.Err != nil:
+			row.State = end.Err.Error()
+		default:
+			row.LogStartOffset, row.HighWatermark = start.Offset, end.Offset
+		}
+		d.Partitions = append(d.Partitions, row)
+	}
+	for _, r := range configs {
+		for _, c := range r.Configs {
+			d.addConfig(topicConfigRow{c.Key, c.MaybeValue(), strings.ToLower(c.Source.String())})
+		}
+	}
+	return cli.PrintResult(cmd, d, d.print)
+}
+
+// addConfig adds a setting, or the loss that a broker reports as one.
+func (d *topicDescription) addConfig(c topicConfigRow) {
+	number, isLoss := strings.CutPrefix(c.Name, health.LossConfigPrefix)
+	p, err := strconv.Atoi(number)
+	if !isLoss || err != nil || p < 0 || p >= len(d.Partitions) {
+		d.Configs = append(d.Configs, c)
+		return
+	}
+	row := &d.Partitions[p]
+	row.Lost = c.Value
+	if row.State == "online" {
+		row.State = "damaged"
+	}
+}
+
+// partly tells an answer that lacks some partitions, such as those that are offline, from none.
+func partly(err error) bool {
+	var some *kadm.ShardErrors
+	return errors.As(err, &some)
+}
+
+func topicDelete(conn *cli.ClientOptions) *cobra.Command {
+	return &cobra.Command{
+		Use:   "delete TOPIC...",
+		Short: "Delete topics and free their objects",
+		Args:  cobra.MinimumNArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return cli.WithAdmin(cmd, conn, func(ctx context.Context, adm *kadm.Client) error {
+				answers, err := adm.DeleteTopics(ctx, args...)
+				if err != nil {
+					return err
+				}
+				for _, r := range answers.Sorted() {
+					if r.Err != nil {
+						return fmt.Errorf("delete topic %s: %w", r.Topic, r.Err)
+					}
+					fmt.Fprintf(cmd.OutOrStdout(), "deleted topic %s\n", r.Topic)
+				}
+				return nil
+			})
+		},
+	}
+}

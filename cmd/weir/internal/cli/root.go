@@ -1,0 +1,50 @@
+package cli
+
+import (
+	"errors"
+	"log/slog"
+	"os"
+
+	"github.com/spf13/cobra"
+
+	"github.com/weirmq/weir/host"
+)
+
+// PrepareRoot gives the commands below root their common behaviour: profiles, units in flags, escaped output, signal
+// handling and warnings about unknown variables. The caller adds all commands first, and prints their errors.
+func PrepareRoot(root *cobra.Command) {
+	root.SilenceUsage, root.SilenceErrors = true, true
+	root.PersistentPreRun = func(cmd *cobra.Command, _ []string) {
+		surviveHangup()
+		escapeOutput(cmd)
+		WarnUnknownVariables(StderrLog(), cmd, os.Environ())
+	}
+	useProfilesBelow(root)
+	acceptUnitsBelow(root)
+	for _, c := range root.Commands() {
+		if !c.Runnable() { // cobra would answer a subcommand that is not there with help and status 0
+			c.Args, c.RunE = cobra.NoArgs, func(c *cobra.Command, _ []string) error { return c.Help() }
+		}
+	}
+}
+
+// OnHost runs fn as a task of h and waits for it.
+func OnHost[T any](h host.Host, fn func(*host.Scope) (T, error)) (T, error) {
+	type outcome struct {
+		v   T
+		err error
+	}
+	done := make(chan outcome, 1)
+	h.Go(nil, "command", func(sc *host.Scope) {
+		v, err := fn(sc)
+		done <- outcome{v, err}
+	})
+	o := <-done
+	return o.v, o.err
+}
+
+// ErrSaid ends a command that has already told the user why.
+var ErrSaid = errors.New("already reported")
+
+// StderrLog is the log of a command that has no host yet.
+func StderrLog() *slog.Logger { return slog.New(slog.NewTextHandler(os.Stderr, nil)) }

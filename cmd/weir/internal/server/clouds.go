@@ -1,0 +1,68 @@
+package server
+
+import (
+	"context"
+	"io"
+	"log/slog"
+	"time"
+
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/host/oshost"
+	"github.com/weirmq/weir/internal/elastic/fleet"
+	"github.com/weirmq/weir/internal/elastic/fleet/ebsspec"
+	"github.com/weirmq/weir/internal/store/storefile"
+	"github.com/weirmq/weir/objectstore"
+)
+
+// Clouds holds the constructors of the adapters that need a cloud's SDK. Package main passes them in, so that no other
+// command package links those SDKs.
+type Clouds struct {
+	// OpenStore returns a GCS, Azure or OSS store, without its prefix. It sends no request to the bucket.
+	OpenStore func(*storefile.File) (CloudStore, error)
+	// CheckStore checks the settings of such a store without opening it, and returns its TLS settings.
+	CheckStore func(*storefile.File) (objectstore.TLSConfig, error)
+	// OpenAWS loads the AWS configuration. With useMetadata it also identifies this instance.
+	OpenAWS func(ctx context.Context, useMetadata bool) (AWS, error)
+}
+
+// CloudStore is a GCS, Azure or OSS bucket.
+type CloudStore interface {
+	objectstore.Store
+	io.Closer
+	// Warning describes a costly or obsolete setting of the bucket, or returns "".
+	Warning(ctx context.Context) string
+}
+
+// AWS is what a server uses of AWS besides S3. All methods but Groups need the instance metadata.
+type AWS interface {
+	// Groups returns the fleet of the named Auto Scaling groups. An empty name leaves its market out.
+	Groups(spot, onDemand string) fleet.Provider
+	// EBS makes h keep each WAL on an EBS volume, which it mounts below dir. timeout is --volumes-timeout.
+	EBS(h *oshost.Host, spec ebsspec.VolumeSpec, dir string, timeout time.Duration) (host.Volumes, error)
+	// Instance describes the instance that this process runs on.
+	Instance() (id, zone string, spot bool)
+	// Notice returns the instance's pending termination notice, or nil.
+	Notice(ctx context.Context) (*TerminationNotice, error)
+	// AwaitNotice polls until there is a notice, or returns nil when ctx ends.
+	AwaitNotice(ctx context.Context, log *slog.Logger) *TerminationNotice
+}
+
+// TerminationNotice announces the end of this instance.
+type TerminationNotice struct {
+	Reason   string
+	Deadline time.Time // zero if unknown
+}
+
+// isCloudStore reports whether the store needs Clouds. S3 and directories do not.
+func isCloudStore(file *storefile.File) bool {
+	return file.Type != objectstore.TypeS3 && file.Type != objectstore.TypeFilesystem
+}
+
+// CheckStoreFile checks the settings of a GCS, Azure or OSS store without opening it, and returns its TLS settings.
+// It accepts stores of other types.
+func (c Clouds) CheckStoreFile(file *storefile.File) (objectstore.TLSConfig, error) {
+	if !isCloudStore(file) {
+		return objectstore.TLSConfig{}, nil
+	}
+	return c.CheckStore(file)
+}

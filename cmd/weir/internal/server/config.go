@@ -1,0 +1,201 @@
+package server
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/pflag"
+
+	"github.com/weirmq/weir/cmd/weir/internal/cli"
+	"github.com/weirmq/weir/internal/observe/health"
+)
+
+// serverConfig is what a server is told. A flag wins over its environment variable, that over the
+// configuration file, that over the default. File and variables use the flags' names: `upload-age`,
+// `WEIR_UPLOAD_AGE`.
+type serverConfig struct {
+	Listen    string        // Kafka address
+	Advertise string        // host:port given to clients; "" = Listen
+	HTTP      string        // address of /readyz, /metrics, /debug/pprof; "" = none
+	Data      string        // directory of all volumes
+	Memory    cli.ByteSize  // bytes for slabs, caches and requests
+	WAL       string        // what the write-ahead log lies on: WALOnVolume or WALOfObjects
+	WALSize   cli.ByteSize  // ring capacity in bytes, fixed at the WAL's birth
+	MetaSize  cli.ByteSize  // of the ring with the metadata, on a controller
+	WALLinger time.Duration // how long an object of a WAL of objects waits for more records
+	UploadAge time.Duration // upload records this long after their append
+	ObjStore  string        // file with the Thanos objstore YAML; "" = file system under Data
+
+	AdoptStore bool // on the command line only, because it is meant for one start
+
+	clusterSettings
+	disklessSettings
+	walCommit walCommitSettings
+	uploads   uploadSettings
+	walStore  walStoreSettings
+	elastic   elasticSettings
+	shared    sharedSettings
+	listeners listenerSettings
+	acls      aclSettings
+	tracing   tracingSettings
+	security  clusterSecuritySettings
+
+	FaultPlan   string // file with the faults to inject; "" = none
+	AllowFaults bool   // on the command line only: nobody inherits it from a file or an environment
+
+	file        string
+	memoryGiven bool
+
+	clouds Clouds
+	waits  *health.Waits // set by a server, which waits for an unreachable store
+}
+
+const (
+	memoryMin   = 256 << 20
+	walSizeMin  = 64 << 20
+	walSizeMax  = 1 << 40
+	metaSizeMin = 64 << 20
+	metaSizeMax = 1 << 30
+
+	WALOnVolume  = "volume"
+	WALOfObjects = "object"
+	LingerMax    = 10 * time.Second
+)
+
+func (c *serverConfig) flags(f *pflag.FlagSet) {
+	c.Memory, c.WALSize, c.MetaSize = defaultMemory(os.DirFS("/")), 1<<30, 128<<20
+	f.StringVar(&c.Listen, "listen", "127.0.0.1:9092", "listen address for Kafka clients")
+	f.StringVar(&c.Advertise, "advertise", "", "host:port advertised to clients (default: the listen address)")
+	f.StringVar(&c.HTTP, "http", "127.0.0.1:9644",
+		`listen address for the console, /readyz, /livez, /metrics, /usage and /debug/pprof; "" disables it`)
+	f.StringVar(&c.Data, "data", "./weir-data", "directory for the WAL, the metadata and the embedded object store")
+	f.Var(memoryFlag{&c.Memory, &c.memoryGiven}, "memory", "memory limit of the process; by default a quarter of the "+
+		"machine (two thirds with --roles controller), or three quarters of the cgroup limit if that is less")
+	f.StringVar(&c.WAL, "wal", WALOnVolume,
+		"WAL storage: volume, or object to use only the object store (each acknowledgement waits for a PUT)")
+	f.Var(&c.WALSize, "wal-size", "size of the WAL on a volume; fixed at creation")
+	f.Var(&c.MetaSize, "metadata-size", "size of the controller's metadata log; an existing log grows at the next start")
+	f.DurationVar(&c.WALLinger, "wal-linger", DefaultLinger, LingerUsage)
+	f.DurationVar(&c.UploadAge, "upload-age", 10*time.Second, "upload records this long after they are appended")
+	f.StringVar(&c.ObjStore, "objstore-config", "",
+		"object store configuration FILE in Thanos YAML (default: files under --data)")
+	f.BoolVar(&c.AdoptStore, "adopt-store", false,
+		"accept an object store that lacks this cluster's marker, giving up any records that it lacks; only as a flag")
+	for _, s := range c.sections() {
+		s.flags(f)
+	}
+	f.StringVar(&c.FaultPlan, "fault-plan", "", "FILE listing faults to inject, for testing; requires --allow-faults")
+	f.BoolVar(&c.AllowFaults, "allow-faults", false, "enable --fault-plan; accepted only on the command line")
+	f.StringVar(&c.file, "config", "", "YAML configuration FILE; keys are the flag names")
+	cli.AcceptUnits(f)
+}
+
+// load fills what no flag set from the environment and the configuration file, and checks the result.
+func (c *serverConfig) load(f *pflag.FlagSet) error {
+	fromFile := map[string]string{}
+	c.file = cli.PathFlagOrEnv(c.file, "config")
+	if c.file != "" {
+		var err error
+		if fromFile, err = readSettings(c.file, f, cli.StderrLog()); err != nil {
+			return err
+		}
+	}
+	var bad error
+	f.VisitAll(func(fl *pflag.Flag) {
+		if fl.Changed || cli.FlagOnly[fl.Name] || bad != nil {
+			return
+		}
+		name := cli.VariableName(fl.Name)
+		if v, ok := os.LookupEnv(name); ok {
+			if err := setFlag(fl, v); err != nil {
+				bad = fmt.Errorf("%s=%q: %w", name, v, err)
+			}
+		} else if v, ok := fromFile[fl.Name]; ok {
+			if err := setFlag(fl, v); err != nil {
+				bad = fmt.Errorf("%s: %s: %q: %w", c.file, fl.Name, v, err)
+			}
+		}
+	})
+	if bad != nil {
+		return bad
+	}
+	if c.controllerOnly() && !c.memoryGiven {
+		c.Memory = defaultControllerMemory(os.DirFS("/"))
+	}
+	warnLiteralPaths(cli.StderrLog(), f)
+	return c.validate()
+}
+
+// setFlag sets a flag from the environment or the file. A list may have several lines: pflag would read only the first.
+func setFlag(fl *pflag.Flag, value string) error {
+	if fl.Value.Type() != "stringSlice" || !strings.Contains(value, "\n") {
+		return fl.Value.Set(value)
+	}
+	for line := range strings.Lines(value) {
+		if err := fl.Value.Set(strings.TrimSpace(line)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (c *serverConfig) validate() error {
+	if c.Advertise == "" {
+		c.Advertise = c.Listen
+	}
+	for _, a := range []struct{ name, addr string }{{"listen", c.Listen}, {"advertise", c.Advertise}} {
+		if _, err := splitAddr(a.addr); err != nil {
+			return fmt.Errorf("--%s %q: %w", a.name, a.addr, err)
+		}
+	}
+	if c.HTTP != "" {
+		if _, err := splitAddr(c.HTTP); err != nil {
+			return fmt.Errorf("--http %q: %w", c.HTTP, err)
+		}
+	}
+	host, _, _ := net.SplitHostPort(c.Advertise)
+	if ip := net.ParseIP(host); host == "" || ip != nil && ip.IsUnspecified() {
+		return fmt.Errorf("--advertise: clients cannot connect to %q; use a host or address they can reach", c.Advertise)
+	}
+	if err := c.checkFaults(); err != nil {
+		return err
+	}
+	if err := c.eachSection(func(s configSection) error { return s.validate(c) }); err != nil {
+		return err
+	}
+	switch {
+	case c.Memory < memoryMin:
+		return fmt.Errorf("--memory %s is too small; the minimum is %s", c.Memory, cli.ByteSize(memoryMin))
+	case c.WALSize < walSizeMin || c.WALSize > walSizeMax:
+		return fmt.Errorf("--wal-size %s: must be between %s and %s", c.WALSize, cli.ByteSize(walSizeMin), cli.ByteSize(walSizeMax))
+	case c.MetaSize < metaSizeMin || c.MetaSize > metaSizeMax:
+		return fmt.Errorf("--metadata-size %s: must be between %s and %s",
+			c.MetaSize, cli.ByteSize(metaSizeMin), cli.ByteSize(metaSizeMax))
+	case c.WAL != WALOnVolume && c.WAL != WALOfObjects:
+		return fmt.Errorf("--wal %q: must be %s or %s", c.WAL, WALOnVolume, WALOfObjects)
+	case c.WALLinger < time.Millisecond || c.WALLinger > LingerMax:
+		return fmt.Errorf("--wal-linger %s: must be between 1ms and %s", c.WALLinger, LingerMax)
+	case c.UploadAge < 10*time.Millisecond || c.UploadAge > 24*time.Hour:
+		return fmt.Errorf("--upload-age %s: must be between 10ms and 24h", c.UploadAge)
+	case c.Data == "":
+		return errors.New("--data is empty; specify a directory")
+	}
+	return nil
+}
+
+func splitAddr(addr string) (uint16, error) {
+	_, port, err := net.SplitHostPort(addr)
+	if err != nil {
+		return 0, errors.New("expected host:port")
+	}
+	n, err := strconv.ParseUint(port, 10, 16)
+	if err != nil {
+		return 0, fmt.Errorf("port %q is not a number below 65536", port)
+	}
+	return uint16(n), nil
+}

@@ -1,0 +1,109 @@
+package server
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+
+	"github.com/spf13/pflag"
+
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/host/oshost"
+	"github.com/weirmq/weir/internal/elastic/fleet"
+	"github.com/weirmq/weir/internal/elastic/fleet/ebsspec"
+)
+
+// awsSettings configure the Auto Scaling groups of --fleet aws, EBS volumes and instance metadata.
+type awsSettings struct {
+	spotGroup, onDemandGroup string
+	useMetadata, useEBS      bool
+	volume                   ebsspec.VolumeSpec
+
+	session AWS // set by open if any setting needs AWS
+}
+
+var defaultEBSVolume = ebsspec.VolumeSpec{Type: "gp3"}
+
+func (a *awsSettings) flags(f *pflag.FlagSet) {
+	f.StringVar(&a.spotGroup, "aws-spot-group", "", "with --fleet aws: Auto Scaling group of spot brokers")
+	f.StringVar(&a.onDemandGroup, "aws-on-demand-group", "", "with --fleet aws: Auto Scaling group of on-demand brokers")
+	f.BoolVar(&a.useMetadata, "aws-metadata", false, "use EC2 instance metadata for --instance-id, --spot, --rack, "+
+		"the region, credentials and termination notices")
+	f.BoolVar(&a.useEBS, "volumes-ebs", false, "keep each WAL on its own EBS volume; requires --aws-metadata")
+	f.StringVar(&a.volume.Type, "ebs-type", defaultEBSVolume.Type, "EBS volume type: gp3, io1 or io2")
+	f.Int32Var(&a.volume.IOPS, "ebs-iops", 0, "provisioned IOPS; required for io1 and io2 (gp3 default: 3000)")
+	f.Int32Var(&a.volume.Throughput, "ebs-throughput", 0, "provisioned MiB/s of a gp3 volume (default: 125)")
+}
+
+func (a *awsSettings) validate(c *serverConfig) error {
+	hasGroup := a.spotGroup != "" || a.onDemandGroup != ""
+	switch {
+	case c.elastic.provider == fleetAWS && !hasGroup:
+		return errors.New("--fleet aws requires --aws-spot-group, --aws-on-demand-group or both")
+	case c.elastic.provider != fleetAWS && hasGroup:
+		return errors.New("--aws-spot-group and --aws-on-demand-group apply only with --fleet aws")
+	case hasGroup && a.spotGroup == a.onDemandGroup:
+		return fmt.Errorf("--aws-spot-group and --aws-on-demand-group both name %q; use one group for each", a.spotGroup)
+	case c.ClusterListen == "" && (a.useMetadata || a.useEBS):
+		return errors.New("--aws-metadata and --volumes-ebs apply only in cluster mode; also set --cluster-listen")
+	case a.useMetadata && (c.elastic.instance != "" || c.elastic.spot):
+		return errors.New("--aws-metadata sets --instance-id and --spot; remove them")
+	case a.useEBS && !a.useMetadata:
+		return errors.New("--volumes-ebs requires --aws-metadata, to find this instance and its zone")
+	case a.useEBS && (c.Volumes != "" || c.VolumesExec != ""):
+		return errors.New("--volumes-ebs replaces --volumes and --volumes-exec; set only one of them")
+	case !a.useEBS && a.volume != defaultEBSVolume:
+		return errors.New("--ebs-type, --ebs-iops and --ebs-throughput apply only with --volumes-ebs")
+	}
+	return a.volume.Validate()
+}
+
+// open loads the AWS configuration if any setting needs it, and completes c from the instance's metadata.
+func (a *awsSettings) open(ctx context.Context, c *serverConfig) (err error) {
+	if !a.useMetadata && c.elastic.provider != fleetAWS {
+		return nil
+	}
+	if a.session, err = c.clouds.OpenAWS(ctx, a.useMetadata); err != nil || !a.useMetadata {
+		return err
+	}
+	instance, zone, spot := a.session.Instance()
+	// Without this check, a service manager would restart a drained broker on its doomed instance.
+	if notice, _ := a.session.Notice(ctx); notice != nil {
+		return fmt.Errorf("instance %s has a termination notice (%s); not starting", instance, notice.Reason)
+	}
+	c.Rack, c.elastic.spot = cmp.Or(c.Rack, zone), spot
+	if !slices.Contains(c.Roles, roleController) && !c.nodeIDSet { // other nodes must run outside the fleet's groups
+		c.elastic.instance = instance
+	}
+	return c.elastic.checkWAL(c)
+}
+
+func (a *awsSettings) provider(*oshost.Host) (fleet.Provider, error) {
+	return a.session.Groups(a.spotGroup, a.onDemandGroup), nil
+}
+
+// ebsVolumes mounts each volume where --volumes would keep its directory.
+func (a *awsSettings) ebsVolumes(h *oshost.Host, c *serverConfig) (host.Volumes, error) {
+	dir, err := filepath.Abs(c.volumes())
+	if err != nil {
+		return nil, err
+	}
+	return a.session.EBS(h, a.volume, dir, c.VolumesTimeout)
+}
+
+// watchNotice returns a channel that receives the instance's termination notice; nil without --aws-metadata.
+func (a *awsSettings) watchNotice(h *oshost.Host) <-chan TerminationNotice {
+	if !a.useMetadata {
+		return nil
+	}
+	notices := make(chan TerminationNotice, 1)
+	h.Go(nil, "server.notice", func(sc *host.Scope) {
+		if notice := a.session.AwaitNotice(sc, h.Log()); notice != nil {
+			notices <- *notice
+		}
+	})
+	return notices
+}

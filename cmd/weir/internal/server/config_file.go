@@ -1,0 +1,159 @@
+package server
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/spf13/pflag"
+	"go.yaml.in/yaml/v3"
+
+	"github.com/weirmq/weir/cmd/weir/internal/cli"
+	"github.com/weirmq/weir/internal/config/clusterinit"
+	"github.com/weirmq/weir/internal/store/storefile"
+)
+
+// readSettings reads a flat YAML mapping of flag names to values.
+func readSettings(file string, f *pflag.FlagSet, log *slog.Logger) (map[string]string, error) {
+	doc, err := readMapping(file)
+	if err != nil {
+		return nil, err
+	}
+	out := map[string]string{}
+	for _, key := range slices.Sorted(maps.Keys(doc)) {
+		node, name := doc[key], strings.ReplaceAll(key, "_", "-")
+		if _, both := doc[name]; both && name != key {
+			return nil, fmt.Errorf("%s line %d: %s repeats %s; remove one", file, node.Line, key, name)
+		}
+		flag := f.Lookup(name)
+		if flag == nil || cli.FlagOnly[name] {
+			return nil, fmt.Errorf("%s line %d: unknown setting %q; %s", file, node.Line, key, settingHint(name, f))
+		}
+		if out[name], err = settingValue(&node, flag); err != nil {
+			return nil, fmt.Errorf("%s line %d: %s %w", file, node.Line, name, err)
+		}
+		if _, isPath := flag.Value.(cli.PathFlag); isPath || flag.Value.Type() == listType {
+			if out[name], err = expandConfigDir(out[name], file); err != nil {
+				return nil, err
+			}
+		}
+		// Released files use `http:` for "", but it is also what a template with an unset variable leaves.
+		if isNull(&node) && node.Value == "" {
+			log.Warn(`a setting has no value and counts as empty; write "" if that is intended`,
+				"file", file, "line", node.Line, "setting", name)
+		}
+	}
+	return out, nil
+}
+
+// expandConfigDir replaces ${CONFIG_DIR} in a value from a file by the directory of that file. Other relative paths
+// start at the working directory.
+func expandConfigDir(value, file string) (string, error) {
+	if !strings.Contains(value, clusterinit.ConfigDir) {
+		return value, nil
+	}
+	dir, err := filepath.Abs(filepath.Dir(file))
+	if err != nil {
+		return "", fmt.Errorf("find the directory of %s: %w", file, err)
+	}
+	return strings.ReplaceAll(value, clusterinit.ConfigDir, dir), nil
+}
+
+func readMapping(file string) (map[string]yaml.Node, error) {
+	raw, err := os.ReadFile(file)
+	if err != nil {
+		return nil, fmt.Errorf("read the configuration: %w", err)
+	}
+	var doc map[string]yaml.Node
+	dec := yaml.NewDecoder(bytes.NewReader(raw))
+	if err := dec.Decode(&doc); err != nil && !errors.Is(err, io.EOF) {
+		return nil, fmt.Errorf("read the configuration %s: %w", file, storefile.Explain(err, raw))
+	}
+	for {
+		var more map[string]yaml.Node
+		if err := dec.Decode(&more); errors.Is(err, io.EOF) {
+			return doc, nil
+		} else if err != nil || len(more) > 0 {
+			return nil, fmt.Errorf("%s has more than one YAML document; remove the --- between the settings", file)
+		}
+	}
+}
+
+// settingHint says what to do about a key that the file cannot have.
+func settingHint(name string, f *pflag.FlagSet) string {
+	if cli.FlagOnly[name] {
+		return "it is accepted only on the command line"
+	}
+	var names []string
+	f.VisitAll(func(flag *pflag.Flag) { names = append(names, flag.Name) })
+	if near := cli.NearestName(strings.ToLower(name), names); near != "" {
+		return "did you mean " + near + "?"
+	}
+	return "see weir server --help"
+}
+
+func isNull(n *yaml.Node) bool { return n.ShortTag() == "!!null" }
+
+func followAlias(n *yaml.Node) *yaml.Node {
+	if n.Kind == yaml.AliasNode {
+		return n.Alias
+	}
+	return n
+}
+
+// settingValue returns a value as its flag takes it. An error completes a sentence that starts with the setting's name,
+// and does not repeat the value, which may be a secret.
+func settingValue(n *yaml.Node, flag *pflag.Flag) (string, error) {
+	n = followAlias(n)
+	_, isPath := flag.Value.(cli.PathFlag)
+	switch {
+	case n.Kind == yaml.SequenceNode && flag.Value.Type() == listType:
+		return joinItems(n)
+	case n.Kind != yaml.ScalarNode:
+		return "", errors.New("takes one value")
+	case isPath && strings.Contains(n.Value, "\n"):
+		return "", errors.New("takes a path on one line")
+	case !isNull(n) || n.Value == "":
+		return n.Value, nil
+	}
+	// Without the line, a server whose data an earlier release put into ./null would start an empty cluster.
+	if _, err := os.Stat(n.Value); err == nil && isPath {
+		return "", fmt.Errorf("is null; to keep using the existing ./%s, write ./%[1]s", n.Value)
+	}
+	return "", errors.New("is null; give it a value, or remove the line to use the default")
+}
+
+func joinItems(list *yaml.Node) (string, error) {
+	var values []string
+	for i, item := range list.Content {
+		item = followAlias(item)
+		if item.Kind != yaml.ScalarNode || isNull(item) || strings.ContainsAny(item.Value, ",\"") {
+			return "", fmt.Errorf("takes one value in each item, without commas or quotation marks; correct item %d", i+1)
+		}
+		values = append(values, item.Value)
+	}
+	return strings.Join(values, ","), nil
+}
+
+// warnLiteralPaths warns of each path that was not expanded because it exists as written.
+func warnLiteralPaths(log *slog.Logger, f *pflag.FlagSet) {
+	f.VisitAll(func(flag *pflag.Flag) {
+		if value, isPath := flag.Value.(cli.PathFlag); !isPath || value.Secret {
+			return
+		}
+		path := flag.Value.String()
+		if expanded, err := storefile.ExpandHome(path); err == nil && expanded == path {
+			return
+		}
+		if absolute, err := filepath.Abs(path); err == nil {
+			log.Warn("a path exists as written, so ~ or $ in it is not expanded", "setting", flag.Name, "path", absolute)
+		}
+	})
+}

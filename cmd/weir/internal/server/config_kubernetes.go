@@ -1,0 +1,52 @@
+package server
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"os"
+
+	"github.com/spf13/pflag"
+
+	"github.com/weirmq/weir/internal/elastic/fleet"
+	"github.com/weirmq/weir/internal/elastic/fleet/kubefleet"
+)
+
+// kubernetesSettings configure --fleet kubernetes, whose instances are pods.
+type kubernetesSettings kubefleet.Config
+
+func (k *kubernetesSettings) flags(f *pflag.FlagSet) {
+	f.StringVar(&k.OnDemandTemplate, "kubernetes-template", "",
+		"with --fleet kubernetes: PodTemplate of on-demand brokers")
+	f.StringVar(&k.SpotTemplate, "kubernetes-spot-template", "", "with --fleet kubernetes: PodTemplate of spot brokers")
+	f.StringVar(&k.Credentials, "kubernetes-service-account", kubefleet.ServiceAccountDir,
+		"with --fleet kubernetes: DIRECTORY with the files token, ca.crt and namespace")
+}
+
+func (k *kubernetesSettings) validate(c *serverConfig) error {
+	selected, hasTemplate := c.elastic.provider == fleetKubernetes, k.SpotTemplate != "" || k.OnDemandTemplate != ""
+	switch {
+	case selected && !hasTemplate:
+		return errors.New("--fleet kubernetes requires --kubernetes-template, --kubernetes-spot-template or both")
+	case !selected && hasTemplate:
+		return errors.New("--kubernetes-template and --kubernetes-spot-template apply only with --fleet kubernetes")
+	case hasTemplate && k.SpotTemplate == k.OnDemandTemplate:
+		return fmt.Errorf("--kubernetes-template and --kubernetes-spot-template both name %q; use one template for each",
+			k.SpotTemplate)
+	}
+	return nil
+}
+
+func (k *kubernetesSettings) provider() (fleet.Provider, error) {
+	host, port := os.Getenv("KUBERNETES_SERVICE_HOST"), os.Getenv("KUBERNETES_SERVICE_PORT")
+	if host == "" || port == "" {
+		return nil, errors.New("--fleet kubernetes: KUBERNETES_SERVICE_HOST or KUBERNETES_SERVICE_PORT is not set; " +
+			"run the controllers in pods")
+	}
+	k.Addr = net.JoinHostPort(host, port)
+	provider, err := kubefleet.Open(kubefleet.Config(*k))
+	if err != nil {
+		return nil, fmt.Errorf("--fleet kubernetes: %w", err)
+	}
+	return provider, nil
+}

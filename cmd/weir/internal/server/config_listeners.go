@@ -1,0 +1,304 @@
+package server
+
+import (
+	"cmp"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/spf13/pflag"
+
+	"github.com/weirmq/weir/broker"
+	"github.com/weirmq/weir/cmd/weir/internal/cli"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/grpcwire/h2grpc"
+	"github.com/weirmq/weir/internal/httpwire/nethttp"
+	"github.com/weirmq/weir/internal/security/tlsnet"
+	"github.com/weirmq/weir/internal/store/storefile"
+	"github.com/weirmq/weir/node"
+)
+
+const (
+	protocolPlaintext     = "PLAINTEXT"
+	protocolSSL           = "SSL"
+	protocolSASLPlaintext = "SASL_PLAINTEXT"
+	protocolSASLSSL       = "SASL_SSL"
+
+	clientAuthRequired = "required"
+	clientAuthOptional = "optional"
+	clientAuthNone     = "none"
+)
+
+var (
+	securityProtocols = []string{protocolPlaintext, protocolSSL, protocolSASLPlaintext, protocolSASLSSL}
+	listenerName      = regexp.MustCompile(`^[A-Z0-9_-]{1,64}$`)
+)
+
+// listenerSettings configures the listeners for clients.
+type listenerSettings struct {
+	optionalSteps
+
+	first listenerSpec // --listen; also the defaults of the others
+	more  []string
+	// others has the values of the flag of each of clientProtocols.
+	others [][]string
+	sasl   saslSettings
+
+	specs []listenerSpec // all of them; set by validate
+}
+
+// listenerSpec is one listener as the operator described it.
+type listenerSpec struct {
+	name, listen, advertise, protocol string
+
+	files      tlsnet.Files
+	clientAuth string
+	mechanisms []string
+
+	serves *clientProtocol // nil for Kafka
+}
+
+func (l *listenerSettings) flags(f *pflag.FlagSet) {
+	f.StringVar(&l.first.files.Cert, "tls-cert", "",
+		"PEM certificate FILE that enables TLS on --listen; reloaded when it changes")
+	f.StringVar(&l.first.files.Key, "tls-key", "", "PEM private key FILE of --tls-cert")
+	f.StringVar(&l.first.files.CA, "tls-client-ca", "", "PEM FILE with the CAs of client certificates; enables mutual TLS")
+	f.StringVar(&l.first.clientAuth, "tls-client-auth", "",
+		"client certificates: required, optional or none (default: required with --tls-client-ca)")
+	f.StringSliceVar(&l.first.mechanisms, "sasl-mechanisms", nil,
+		"require SASL on --listen, with any of PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 and OAUTHBEARER")
+	f.StringVar(&l.first.name, "listener-name", "",
+		"name of the --listen listener (default: its security protocol, such as SASL_SSL)")
+	f.StringSliceVar(&l.more, "listener", nil, "add a listener, NAME://host:port[?option=value&…], with the options "+
+		"protocol, advertise, mechanisms (joined by +), cert, key, client-ca and client-auth; repeatable")
+	l.others = make([][]string, len(clientProtocols))
+	for i, p := range clientProtocols {
+		f.StringSliceVar(&l.others[i], p.flag(), nil, p.usage())
+	}
+	l.sasl.flags(f)
+}
+
+func (l *listenerSettings) validate(c *serverConfig) error {
+	first := l.first
+	first.listen, first.advertise, first.protocol = c.Listen, c.Advertise, protocolPlaintext
+	if first.files != (tlsnet.Files{}) || first.clientAuth != "" {
+		first.protocol = protocolSSL
+	}
+	if len(first.mechanisms) > 0 {
+		first.protocol = "SASL_" + first.protocol
+	}
+	first.name = strings.ToUpper(cmp.Or(first.name, first.protocol))
+	if err := first.validate(); err != nil {
+		return fmt.Errorf("--listen %s: %w", c.Listen, err)
+	}
+	l.specs = []listenerSpec{first}
+	for _, text := range l.more {
+		spec, err := parseListener(text, first)
+		if err == nil && slices.ContainsFunc(l.specs, func(s listenerSpec) bool { return s.name == spec.name }) {
+			err = fmt.Errorf("another listener is named %s; use NAME://host:port?protocol=%s", spec.name, spec.protocol)
+		}
+		if err != nil {
+			address, _, _ := strings.Cut(text, "?")
+			return fmt.Errorf("--listener %q: %w", address, err)
+		}
+		l.specs = append(l.specs, spec)
+	}
+	kafka := l.specs
+	for i, values := range l.others {
+		for j, text := range values {
+			spec, err := clientProtocols[i].parse(text, j, kafka)
+			if err != nil {
+				return err
+			}
+			l.specs = append(l.specs, spec)
+		}
+	}
+	return l.sasl.validate(l.specs)
+}
+
+// parseListener parses a value of --listener. What it leaves out comes from first.
+func parseListener(text string, first listenerSpec) (s listenerSpec, err error) {
+	text, options, _ := strings.Cut(strings.TrimSpace(text), "?")
+	name, listen, ok := strings.Cut(text, "://")
+	if !ok {
+		return s, errors.New("expected NAME://host:port[?option=value&…]; join mechanisms with +, not a comma")
+	}
+	s.name, s.listen = strings.ToUpper(name), listen
+	var mechanisms string
+	fields := map[string]*string{
+		"protocol": &s.protocol, "advertise": &s.advertise, "mechanisms": &mechanisms,
+		"cert": &s.files.Cert, "key": &s.files.Key, "client-ca": &s.files.CA, "client-auth": &s.clientAuth,
+	}
+	for option := range strings.FieldsFuncSeq(options, func(r rune) bool { return r == '&' }) {
+		key, value, _ := strings.Cut(option, "=")
+		if fields[key] == nil || *fields[key] != "" || value == "" {
+			return s, fmt.Errorf("option %q is unknown, repeated or empty; the options are protocol, advertise, "+
+				"mechanisms, cert, key, client-ca and client-auth", key)
+		}
+		if key == "cert" || key == "key" || key == "client-ca" {
+			if value, err = storefile.ResolvePath(value); err != nil {
+				return s, fmt.Errorf("option %s: %w", key, err)
+			}
+		}
+		*fields[key] = value
+	}
+	s.protocol = strings.ToUpper(cmp.Or(s.protocol, s.name))
+	s.mechanisms = strings.FieldsFunc(mechanisms, func(r rune) bool { return r == '+' })
+	if err := s.inherit(first); err != nil {
+		return s, err
+	}
+	return s, s.validate()
+}
+
+// inherit fills in the defaults of a further listener.
+func (s *listenerSpec) inherit(first listenerSpec) error {
+	if s.usesTLS() && s.files.Cert == "" && s.files.Key == "" {
+		s.files.Cert, s.files.Key = first.files.Cert, first.files.Key
+	}
+	if s.usesTLS() && s.files.CA == "" && s.clientAuth != clientAuthNone {
+		s.files.CA, s.clientAuth = first.files.CA, cmp.Or(s.clientAuth, first.clientAuth)
+	}
+	if s.usesSASL() && len(s.mechanisms) == 0 {
+		if s.mechanisms = slices.Clone(first.mechanisms); len(s.mechanisms) == 0 {
+			s.mechanisms = []string{string(broker.ScramSHA256), string(broker.ScramSHA512)}
+		}
+	}
+	if _, err := splitAddr(s.listen); err != nil {
+		return err
+	}
+	if name, port, _ := net.SplitHostPort(s.listen); s.advertise == "" && isWildcardHost(name) {
+		name, _, _ = net.SplitHostPort(first.advertise)
+		s.advertise = net.JoinHostPort(name, port)
+	}
+	s.advertise = cmp.Or(s.advertise, s.listen)
+	name, _, _ := net.SplitHostPort(s.advertise)
+	if _, err := splitAddr(s.advertise); err != nil || isWildcardHost(name) {
+		return fmt.Errorf("advertise=%s: expected a host:port that clients can reach", s.advertise)
+	}
+	return nil
+}
+
+func isWildcardHost(name string) bool { return name == "" || net.ParseIP(name).IsUnspecified() }
+
+func (s *listenerSpec) usesTLS() bool  { return strings.HasSuffix(s.protocol, protocolSSL) }
+func (s *listenerSpec) usesSASL() bool { return strings.HasPrefix(s.protocol, "SASL_") }
+
+func (s *listenerSpec) offers(mechanisms ...broker.Mechanism) bool {
+	offered := func(m broker.Mechanism) bool { return slices.Contains(s.mechanisms, string(m)) }
+	return slices.ContainsFunc(mechanisms, offered)
+}
+
+// validate checks the listener, and normalizes its mechanisms and client authentication.
+func (s *listenerSpec) validate() error {
+	for i, m := range s.mechanisms {
+		s.mechanisms[i] = strings.ToUpper(strings.TrimSpace(m))
+		if !slices.Contains(serverMechanisms, broker.Mechanism(s.mechanisms[i])) {
+			return fmt.Errorf("unknown SASL mechanism %q; use %v", m, serverMechanisms)
+		}
+	}
+	if s.files.CA != "" {
+		s.clientAuth = cmp.Or(s.clientAuth, clientAuthRequired)
+	}
+	_, knownAuth := clientAuthTypes[s.clientAuth]
+	switch {
+	case !listenerName.MatchString(s.name):
+		return fmt.Errorf("listener name %q: use 1 to 64 letters, digits, _ and -", s.name)
+	case !slices.Contains(securityProtocols, s.protocol):
+		return fmt.Errorf("add the option protocol= with one of %v", securityProtocols)
+	case slices.Contains(securityProtocols, s.name) && s.name != s.protocol:
+		return fmt.Errorf("a listener named %s cannot have the protocol %s; choose another name", s.name, s.protocol)
+	case !s.usesTLS() && (s.files != tlsnet.Files{} || s.clientAuth != ""):
+		return fmt.Errorf("%s has no TLS; use protocol SSL or SASL_SSL, or remove the TLS options", s.protocol)
+	case !s.usesSASL() && len(s.mechanisms) > 0:
+		return fmt.Errorf("%s has no SASL; use protocol SASL_SSL or SASL_PLAINTEXT, or remove mechanisms", s.protocol)
+	case s.usesTLS() && (s.files.Cert == "" || s.files.Key == ""):
+		return errors.New("TLS needs a certificate and its key (--tls-cert and --tls-key, or cert= and key=)")
+	case !knownAuth:
+		return fmt.Errorf("client authentication %q: must be required, optional or none", s.clientAuth)
+	case clientAuthTypes[s.clientAuth] != tls.NoClientCert && s.files.CA == "":
+		return errors.New("verifying client certificates needs their CA (--tls-client-ca or client-ca=)")
+	}
+	return nil
+}
+
+var clientAuthTypes = map[string]tls.ClientAuthType{
+	"": tls.NoClientCert, clientAuthNone: tls.NoClientCert,
+	clientAuthOptional: tls.VerifyClientCertIfGiven, clientAuthRequired: tls.RequireAndVerifyClientCert,
+}
+
+func (l *listenerSettings) apply(h host.Host, c *serverConfig, cfg *node.Config) (err error) {
+	if c.ClusterListen != "" && !slices.Contains(c.Roles, roleBroker) {
+		return nil
+	}
+	for i, spec := range l.specs {
+		listener, err := spec.open(h)
+		if err != nil {
+			return fmt.Errorf("listener %s: %w", spec.name, err)
+		}
+		spec.warn(h.Log())
+		switch {
+		case i == 0:
+			cfg.Listeners = broker.Listeners{Name: listener.Name, Security: listener.Security}
+		case spec.serves == nil:
+			cfg.Listeners.More = append(cfg.Listeners.More, listener)
+		default:
+			list := spec.serves.listeners(&cfg.Listeners)
+			*list = append(*list, listener)
+		}
+	}
+	cfg.Listeners.HTTP, cfg.Listeners.GRPC = nethttp.Framing{}, h2grpc.Transport{}
+	cfg.Listeners.SASL, err = l.sasl.open(h.Log())
+	return err
+}
+
+func (s *listenerSpec) open(h host.Host) (broker.Listener, error) {
+	name, _, _ := net.SplitHostPort(s.advertise)
+	port, _ := splitAddr(s.advertise) // validated
+	l := broker.Listener{Name: s.name, Listen: s.listen, AdvertiseHost: name, AdvertisePort: int32(port)}
+	for _, m := range s.mechanisms {
+		l.Security.Mechanisms = append(l.Security.Mechanisms, broker.Mechanism(m))
+	}
+	if !s.usesTLS() {
+		return l, nil
+	}
+	credentials, err := cli.LoadServerTLS(s.files, h.Log())
+	if err != nil {
+		return l, err
+	}
+	if err := credentials.Certificate().VerifyHostname(name); err != nil {
+		h.Log().Warn("the TLS certificate does not cover the advertised host, so clients that verify it will fail",
+			"listener", s.name, "error", err)
+	}
+	var alpn []string
+	if s.serves != nil {
+		alpn = s.serves.alpn
+	}
+	server := tlsnet.ListenerConfig{TLS: credentials.ServerConfig(clientAuthTypes[s.clientAuth], alpn...)}
+	l.Security.TLS = tlsnet.Network{Host: h, Server: server}
+	l.Security.ClientCertificates = clientAuthTypes[s.clientAuth] != tls.NoClientCert
+	l.Security.RequiresCertificate = s.clientAuth == clientAuthRequired
+	return l, nil
+}
+
+// warn logs what other machines can do on a listener that is not on loopback.
+func (s *listenerSpec) warn(log *slog.Logger) {
+	name, _, _ := net.SplitHostPort(s.listen)
+	clients := "Kafka"
+	if s.serves != nil {
+		clients = s.serves.name
+	}
+	switch {
+	case name == "localhost" || net.ParseIP(name).IsLoopback():
+	case !s.usesSASL() && s.clientAuth != clientAuthRequired:
+		log.Warn(clients+" listener accepts unauthenticated clients from the network; require SASL or client certificates",
+			"listener", s.name, "address", s.listen)
+	case !s.usesTLS() && (s.offers(broker.Plain, broker.OAuthBearer) || s.serves != nil && s.serves.clearPasswords):
+		log.Warn(clients+" listener receives passwords or tokens without encryption; enable TLS",
+			"listener", s.name, "address", s.listen)
+	}
+}

@@ -1,0 +1,81 @@
+package server
+
+import (
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+
+	"github.com/weirmq/weir/broker"
+)
+
+// clientProtocol is a protocol besides Kafka's. It is served only if its flag is given.
+type clientProtocol struct {
+	name      string // in messages, and of its first listener
+	listeners func(*broker.Listeners) *[]broker.Listener
+	// clearPasswords means that a login sends the password itself, so that only TLS protects it.
+	clearPasswords bool
+	// accessKeys means that a login is a signature, which needs --access-key-file.
+	accessKeys bool
+	// alpn is what TLS must negotiate, if anything.
+	alpn []string
+}
+
+var clientProtocols = []clientProtocol{
+	{name: "SQS", accessKeys: true, listeners: func(l *broker.Listeners) *[]broker.Listener { return &l.SQS }},
+	{name: "MNS", accessKeys: true, listeners: func(l *broker.Listeners) *[]broker.Listener { return &l.MNS }},
+	{
+		name: "RocketMQ", accessKeys: true, clearPasswords: true, alpn: []string{"h2"}, // a signature can be replayed
+		listeners: func(l *broker.Listeners) *[]broker.Listener { return &l.RocketMQ },
+	},
+	{name: "AMQP", clearPasswords: true, listeners: func(l *broker.Listeners) *[]broker.Listener { return &l.AMQP }},
+	{name: "MQTT", clearPasswords: true, listeners: func(l *broker.Listeners) *[]broker.Listener { return &l.MQTT }},
+}
+
+func (p *clientProtocol) flag() string { return strings.ToLower(p.name) + "-listen" }
+
+func (p *clientProtocol) usage() string {
+	return fmt.Sprintf("serve %s clients on host:port, with the TLS of --listen and a login if any Kafka listener "+
+		"requires SASL; takes the options of --listener after a ?; repeatable", p.name)
+}
+
+// parse returns the protocol's listener with that index. kafka is the Kafka listeners, whose security it inherits.
+func (p *clientProtocol) parse(text string, index int, kafka []listenerSpec) (listenerSpec, error) {
+	address, options, _ := strings.Cut(strings.TrimSpace(text), "?")
+	if _, _, err := net.SplitHostPort(address); err != nil || strings.Contains(address, "/") {
+		return listenerSpec{}, fmt.Errorf("--%s %q: expected host:port, such as 127.0.0.1:9000", p.flag(), address)
+	}
+	// An unauthenticated --listen is usually for a private network, and must not open the cluster on another port.
+	defaults := kafka[0]
+	if i := slices.IndexFunc(kafka, func(s listenerSpec) bool { return s.usesSASL() }); i > 0 {
+		defaults.mechanisms = kafka[i].mechanisms
+		if defaults.clientAuth != clientAuthRequired || strings.Contains("&"+options, "&client-auth=") {
+			defaults.protocol = "SASL_" + defaults.protocol
+		}
+	}
+	if !strings.Contains("&"+options, "&protocol=") {
+		options += "&protocol=" + defaults.protocol
+	}
+	name := p.name
+	if index > 0 {
+		name = fmt.Sprintf("%s-%d", p.name, index+1)
+	}
+	spec, err := parseListener(name+"://"+address+"?"+options, defaults)
+	if err != nil {
+		return spec, fmt.Errorf("--%s %q: %w", p.flag(), address, err)
+	}
+	spec.serves = p
+	return spec, nil
+}
+
+// printProtocolListeners prints the bound addresses that the ready line lacks. b is nil on a dedicated controller.
+func printProtocolListeners(b *broker.Broker) {
+	if b == nil {
+		return
+	}
+	for _, e := range b.Endpoints() {
+		if slices.ContainsFunc(clientProtocols, func(p clientProtocol) bool { return p.name == e.Protocol }) {
+			fmt.Printf("weir listening: %s %s\n", strings.ToLower(e.Protocol), e.Addr)
+		}
+	}
+}

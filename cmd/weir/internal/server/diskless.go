@@ -1,0 +1,80 @@
+package server
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"github.com/spf13/pflag"
+
+	"github.com/weirmq/weir/fsck"
+	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/node"
+)
+
+// disklessSettings is the --diskless flag.
+type disklessSettings struct {
+	optionalSteps
+
+	Diskless bool // the metadata is in the object store, and Data only caches it
+}
+
+func (s *disklessSettings) flags(f *pflag.FlagSet) {
+	f.BoolVar(&s.Diskless, "diskless", false,
+		"with --wal object: keep a standalone server's metadata in the object store too, so that --data may be lost")
+}
+
+func (s *disklessSettings) configure(_ *serverConfig, cfg *node.Config) error {
+	cfg.Diskless = s.Diskless
+	return nil
+}
+
+func (s *disklessSettings) validate(c *serverConfig) error {
+	switch {
+	case !s.Diskless:
+		return nil
+	case c.WAL != WALOfObjects:
+		return errors.New("--diskless needs --wal object, because a WAL on a volume would be lost with --data")
+	case c.ObjStore == "":
+		return errors.New("--diskless needs --objstore-config, because the embedded store would be lost with --data")
+	case c.ClusterListen != "":
+		return errors.New("--diskless is for a standalone server; in a cluster, brokers with --wal object need no " +
+			"durable disk, but controllers do")
+	case c.MaxLevel != 0 && metadata.Level(c.MaxLevel) < metadata.LevelRecovery:
+		return fmt.Errorf("--diskless needs feature level %d; remove --max-feature-level", metadata.LevelRecovery)
+	}
+	return nil
+}
+
+// cachesJournal reports whether a data directory is that of a diskless server.
+func cachesJournal(data string) bool {
+	_, err := os.Stat(filepath.Join(data, "node", "diskless"))
+	return err == nil
+}
+
+// checkDiskless checks the bucket of a diskless server. Only its own directory can show that it still runs.
+func checkDiskless(c *serverConfig, o fsck.Options) (*fsck.Report, error) {
+	if c.ObjStore == "" {
+		return nil, errors.New("--objstore-config: specify the object store of the diskless server")
+	}
+	dir := c.Data
+	if !cachesJournal(dir) {
+		var err error
+		if dir, err = os.MkdirTemp("", "weir-fsck"); err != nil {
+			return nil, err
+		}
+		defer func() { _ = os.RemoveAll(dir) }()
+	}
+	h, lock, err := lockData(dir)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = lock.Close() }()
+	bucket, err := c.openBucket(h, &o)
+	if err != nil {
+		return nil, err
+	}
+	o.Diskless = true
+	return fsck.Check(nil, nil, bucket, o), nil
+}

@@ -1,0 +1,51 @@
+package server
+
+import (
+	"fmt"
+	"net/http"
+
+	"github.com/weirmq/weir/host/oshost"
+	"github.com/weirmq/weir/internal/observe/health"
+	"github.com/weirmq/weir/node"
+)
+
+// addHealthRoutes serves the probes. current returns nil until the node has started.
+func addHealthRoutes(mux *http.ServeMux, serving func() bool, current func() *node.Node) {
+	mux.HandleFunc("/readyz", func(w http.ResponseWriter, r *http.Request) {
+		report := nodeHealth(current())
+		ready := serving() && report.Ready && (!r.URL.Query().Has("strict") || !report.Outage())
+		if ready && r.URL.Query().Has("voter") && !report.Voting {
+			writeProbe(w, false, "voting", report.Problems)
+			return
+		}
+		writeProbe(w, ready, "ready", report.Problems)
+	})
+	mux.HandleFunc("/livez", func(w http.ResponseWriter, _ *http.Request) {
+		report := nodeHealth(current())
+		if report.Live {
+			report.Problems = nil
+		}
+		writeProbe(w, report.Live, "live", report.Problems)
+	})
+}
+
+func nodeHealth(n *node.Node) health.Report {
+	if n == nil {
+		return health.WithDNS(startup.NotStarted(), oshost.UnresolvedNames())
+	}
+	return n.Health()
+}
+
+// writeProbe writes the verdict, and then a line for each problem.
+func writeProbe(w http.ResponseWriter, ok bool, verdict string, problems []health.Problem) {
+	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
+	w.Header().Set("Cache-Control", "no-store")
+	if !ok {
+		w.WriteHeader(http.StatusServiceUnavailable)
+		verdict = "not " + verdict
+	}
+	for _, p := range problems {
+		verdict += fmt.Sprintf("\n%s: %s", p.Cause, p.Message)
+	}
+	_, _ = fmt.Fprintln(w, verdict) // it fails only if the client has gone
+}

@@ -1,0 +1,23 @@
+package server
+
+import "github.com/weirmq/weir/node"
+
+var (
+	metricPartitions    = gauge("partitions_led", "Partitions that this broker leads.")
+	metricBalancerMoves = counter("balancer_moves_total", "Partition moves that this node's balancer began.")
+	metricFleetFailing  = gauge("fleet_provider_failing", "1 if the autoscaler's last call to its provider failed.")
+)
+
+// collectElastic reports the balancer and the autoscaler.
+func collectElastic(n *node.Node, emit func(metric, float64, ...string)) {
+	if b := n.Broker(); b != nil {
+		emit(metricPartitions, float64(b.Counters().Partitions.Load()))
+	}
+	if n.Controller() == nil {
+		return
+	}
+	emit(metricBalancerMoves, float64(n.BalancerMoves()))
+	if status := n.ScaleStatus(); status.Enabled {
+		emit(metricFleetFailing, map[bool]float64{true: 1}[status.Error != ""])
+	}
+}

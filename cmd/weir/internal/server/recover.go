@@ -1,0 +1,254 @@
+package server
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"os"
+	"os/user"
+	"path/filepath"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/weirmq/weir/cmd/weir/internal/cli"
+	"github.com/weirmq/weir/controller/lease"
+	"github.com/weirmq/weir/controller/remote"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/host/oshost"
+	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/node"
+	"github.com/weirmq/weir/objectstore"
+	"github.com/weirmq/weir/rpc"
+)
+
+// recoverFlags is what `weir recover` is told.
+type recoverFlags struct {
+	data, abandon, accept, operator string
+	objStore                        string
+	target                          cli.AdminTarget
+	json, withoutCopy, diskless     bool
+	clouds                          Clouds
+}
+
+func recoverCommand(clouds Clouds) *cobra.Command {
+	f := recoverFlags{clouds: clouds}
+	cmd := &cobra.Command{
+		Use:   "recover",
+		Short: "Show recovery status, or accept permanent data loss",
+		Long: `Show recovery status, or accept permanent data loss. Use --cluster for a running cluster, or --data
+for a standalone server.
+
+By default, list the missing and corrupt objects with what they held, the partitions that are offline because
+of lost offsets, and the WALs of failed brokers that are not fully recovered. Recovery is automatic and leaves
+unreadable data in place. Putting a lost object back under its key repairs everything that it held.
+
+  --accept-loss TOPIC[/PARTITION]  Give up the partition's lost records. Consumers see a gap, and no offset
+                                   is used again. Without PARTITION, this applies to all partitions of the
+                                   topic that have lost records; '*' stands for all topics.
+  --abandon-wal UUID               Declare a WAL volume permanently lost. Fully uploaded partitions come
+                                   back online. Those that may have had records only in this WAL stay
+                                   offline, so no log is silently truncated and no offset is reused.
+
+Neither can be undone. Before abandoning a WAL, try to start its broker with its own --data and --volumes:
+a volume that other brokers cannot reach is not lost.`,
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error { return f.run(cmd) },
+	}
+	flags := cmd.Flags()
+	flags.StringVar(&f.data, "data", "./weir-data", "data directory of a standalone server")
+	flags.StringVar(&f.objStore, "objstore-config", "", "object store FILE of a stopped standalone server that has one")
+	flags.BoolVar(&f.diskless, "diskless", false,
+		"use the metadata in --objstore-config, for a diskless server without its --data; a running one is fenced")
+	flags.StringVar(&f.abandon, "abandon-wal", "", "UUID of the WAL to abandon")
+	f.target.Flags(flags, "")
+	flags.StringVar(&f.accept, "accept-loss", "", "TOPIC, TOPIC/PARTITION or '*' whose data loss to accept")
+	flags.BoolVar(&f.withoutCopy, "without-copy", false, "accept the loss even if no quarantine copy exists yet")
+	flags.StringVar(&f.operator, "operator", "", "operator name to record (default: the current user)")
+	flags.BoolVar(&f.json, "json", false, "print JSON")
+	return cmd
+}
+
+func (f *recoverFlags) run(cmd *cobra.Command) error {
+	if f.accept != "" && f.abandon != "" {
+		return errors.New("--accept-loss and --abandon-wal are mutually exclusive")
+	}
+	var id metadata.UUID
+	if f.abandon != "" {
+		var err error
+		if id, err = metadata.ParseUUID(f.abandon); err != nil {
+			return fmt.Errorf("--abandon-wal: %w", err)
+		}
+	}
+	out := cmd.OutOrStdout()
+	request, err := f.request()
+	if err != nil {
+		return err
+	}
+	if f.target.Addr == "" {
+		return f.onData(func(sc *host.Scope, h host.Host) error {
+			if f.abandon != "" {
+				return f.abandonData(sc, h, out, id)
+			}
+			return f.onStandalone(sc, h, out, request)
+		})
+	}
+	return f.onCluster(func(sc *host.Scope, h host.Host, o node.Operator) error {
+		if f.abandon == "" {
+			return (&recovery{recoverRequest: request, h: h, operator: o, out: out, where: inCluster}).run(sc)
+		}
+		if err := node.RefuseReadableWAL(sc, h, o.Meta, id); err != nil {
+			return err
+		}
+		a, err := o.Abandon(sc, id)
+		if err != nil {
+			return err
+		}
+		printAbandoned(out, id, a)
+		return nil
+	})
+}
+
+func (f *recoverFlags) request() (recoverRequest, error) {
+	r := recoverRequest{Accept: f.accept, Operator: f.operator, WithoutCopy: f.withoutCopy, JSON: f.json}
+	if r.Accept == "" || r.Operator != "" {
+		return r, nil
+	}
+	if u, err := user.Current(); err == nil {
+		r.Operator = u.Username
+	}
+	if r.Operator == "" {
+		return r, errors.New("--operator: specify who is accepting the loss")
+	}
+	return r, nil
+}
+
+// onStandalone works on the data of a stopped server, or else has the running server do it.
+func (f *recoverFlags) onStandalone(sc *host.Scope, h host.Host, out io.Writer, request recoverRequest) error {
+	cfg, err := f.stoppedConfig(sc, h)
+	if err == nil {
+		err = f.onStopped(sc, h, cfg, out, request)
+	}
+	if errors.Is(err, node.ErrInUse) {
+		return askRunningServer(f.data, request, out, err)
+	}
+	return err
+}
+
+func (f *recoverFlags) onStopped(
+	sc *host.Scope, h host.Host, cfg node.Config, out io.Writer, request recoverRequest,
+) error {
+	return node.Stopped(sc, h, cfg, func(o node.Operator) error {
+		r := &recovery{recoverRequest: request, h: h, operator: o, out: out, where: stoppedServer}
+		store, err := f.stoppedStore(sc, h)
+		if err == nil {
+			r.inspection, err = o.Inspect(sc, store)
+		}
+		if r.inspection != nil {
+			r.unrecorded = r.inspection.Unrecorded()
+		}
+		r.uninspected = err
+		return r.run(sc)
+	})
+}
+
+// stoppedStore opens the store that --objstore-config names; nil means the embedded one.
+func (f *recoverFlags) stoppedStore(sc *host.Scope, h host.Host) (objectstore.Store, error) {
+	path := cli.FlagOrEnv(f.objStore, "objstore-config")
+	if path == "" {
+		if _, err := os.Stat(filepath.Join(f.data, "store")); err != nil {
+			return nil, errors.New("the server has no embedded object store")
+		}
+		return nil, nil
+	}
+	file, err := readStoreFile(h, path, false)
+	if err != nil {
+		return nil, err
+	}
+	return f.clouds.buildStore(sc, h, file)
+}
+
+// recoverPatience bounds what an operator waits for the controllers.
+const recoverPatience = 20 * time.Second
+
+// onCluster runs fn with the metadata of a cluster as it is now.
+func (f *recoverFlags) onCluster(fn func(*host.Scope, host.Host, node.Operator) error) error {
+	_, err := cli.WithControllers(f.target, func(sc *host.Scope, h host.Host) (struct{}, error) {
+		sc, cancel := sc.Child(h.Now().Add(recoverPatience))
+		defer cancel()
+		nobody := rpc.NewPool(sc, h, rpc.PoolConfig{Identity: rpc.Identity{Node: -1}})
+		known, err := remote.Learn(sc, h, nobody, []string{f.target.Addr})
+		if err != nil {
+			return struct{}{}, cli.ContactError(f.target.Addr, err)
+		}
+		pool := rpc.NewPool(sc, h, rpc.PoolConfig{Identity: rpc.Identity{Node: -1, Cluster: rpc.Cluster(known.Cluster)}})
+		leases := lease.Config{}
+		if err := leases.Fill(); err != nil {
+			return struct{}{}, err
+		}
+		client, err := remote.Open(sc, h, remote.Config{Pool: pool, Addresses: []string{f.target.Addr},
+			Cluster: metadata.UUID(known.Cluster), Lease: leases})
+		if err != nil {
+			return struct{}{}, err
+		}
+		defer client.Close()
+		if _, err := client.Sync(sc); err != nil {
+			return struct{}{}, fmt.Errorf("read the metadata of the cluster: %w", err)
+		}
+		return struct{}{}, fn(sc, h, node.Operator{Meta: client})
+	})
+	return err
+}
+
+// onData runs fn on the data directory of a standalone server.
+func (f *recoverFlags) onData(fn func(*host.Scope, host.Host) error) error {
+	if err := hasData(f.data); err != nil && !f.diskless {
+		return fmt.Errorf("%w (--data; --cluster for a running cluster)", err)
+	}
+	h, err := oshost.New(oshost.Config{Data: f.data, Node: "weir", Log: slog.DiscardHandler})
+	if err != nil {
+		return err
+	}
+	_, err = cli.OnHost(h, func(sc *host.Scope) (struct{}, error) { return struct{}{}, fn(sc, h) })
+	return err
+}
+
+// stoppedConfig leaves the metadata log as large as it is: a smaller size than it has changes nothing.
+func (f *recoverFlags) stoppedConfig(sc *host.Scope, h host.Host) (cfg node.Config, err error) {
+	cfg = node.Default(memoryMin)
+	if !f.diskless && !cachesJournal(f.data) {
+		cfg.MetaBytes = metaSizeMin
+		return cfg, nil
+	}
+	cfg.Diskless, cfg.ObjectWAL = true, true
+	if cli.FlagOrEnv(f.objStore, "objstore-config") != "" { // a running server needs none
+		cfg.Store, err = f.stoppedStore(sc, h)
+	}
+	return cfg, err
+}
+
+func (f *recoverFlags) abandonData(sc *host.Scope, h host.Host, out io.Writer, id metadata.UUID) error {
+	cfg, err := f.stoppedConfig(sc, h)
+	if err != nil {
+		return err
+	}
+	a, err := node.AbandonWAL(sc, h, cfg, id)
+	if err != nil {
+		return err
+	}
+	printAbandoned(out, id, a)
+	fmt.Fprintln(out, "start the server to create a new WAL")
+	if len(a.Offline) > 0 {
+		fmt.Fprintf(out, "to bring an offline partition online without its lost records, first run:\n"+
+			"  weir recover --data %s --accept-loss TOPIC[/PARTITION]\n", f.data)
+	}
+	return nil
+}
+
+func printAbandoned(out io.Writer, id metadata.UUID, a node.Abandoned) {
+	fmt.Fprintf(out, "abandoned WAL %s: %d partitions are intact, %d are offline\n", id, a.Whole, len(a.Offline))
+	for _, line := range a.Offline {
+		fmt.Fprintln(out, "  "+line)
+	}
+}

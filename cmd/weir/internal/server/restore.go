@@ -1,0 +1,157 @@
+package server
+
+import (
+	"encoding/base64"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/weirmq/weir/cmd/weir/internal/cli"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/host/oshost"
+	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/node"
+)
+
+func restoreCommand(clouds Clouds) *cobra.Command {
+	c := serverConfig{clouds: clouds}
+	var clusterID string
+	cmd := &cobra.Command{
+		Use:   "restore",
+		Short: "Rebuild a lost data directory from the object store",
+		Long: `Rebuild a cluster's metadata from the object store into an empty --data directory. Then run
+weir server on that directory, standalone or as the first node of a cluster.
+
+After a clean stop everything is restored. After a crash, restore recovers what reached the
+object store, lists the offsets that may be missing, and never reuses them. It ends every
+unfinished transaction, and lists the committed ones that may be partial. A cluster with a
+separate WAL store also needs its --wal-objstore-config, and --adopt-store if that store has
+lost its marker and nothing else.
+
+Stop every node first: a cluster that is seen to be running is not restored. The old data
+directories are refused afterwards, so restore only if most controllers have lost theirs.
+The server's flags, variables and --config file are accepted.`,
+		Example: "  weir restore --data ./new --objstore-config store.yaml",
+		Args:    cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if err := c.load(cmd.Flags()); err != nil {
+				return err
+			}
+			cluster, err := parseClusterID(clusterID)
+			if err != nil {
+				return err
+			}
+			restored, err := runRestore(&c, cluster, slog.NewTextHandler(cmd.ErrOrStderr(), nil))
+			if err != nil {
+				return err
+			}
+			_, err = fmt.Fprint(cmd.OutOrStdout(), restoreReport(restored, &c))
+			return err
+		},
+	}
+	c.flags(cmd.Flags())
+	showOnlyFlags(cmd, "data", "objstore-config", walStoreFlag, previousWALStoreFlag, abandonWALStoreFlag, "config",
+		"adopt-store", "adopt-empty-store", "node-id", "metadata-size")
+	cmd.Flags().StringVar(&clusterID, "cluster-id", "", "the cluster to restore (default: the only one in the store)")
+	return cmd
+}
+
+// showOnlyFlags hides the other flags defined so far from the help. They still parse, so that a command accepts a
+// server's configuration unchanged.
+func showOnlyFlags(cmd *cobra.Command, names ...string) {
+	cmd.Flags().VisitAll(func(f *pflag.Flag) { f.Hidden = !slices.Contains(names, f.Name) })
+}
+
+// parseClusterID accepts an id as the ready line prints it or as object keys spell it.
+func parseClusterID(s string) (metadata.UUID, error) {
+	id, err := metadata.ParseUUID(s)
+	if err == nil || s == "" {
+		return id, nil
+	}
+	if raw, err := base64.RawURLEncoding.DecodeString(s); err == nil && len(raw) == len(id) {
+		return metadata.UUID(raw), nil
+	}
+	return id, fmt.Errorf("--cluster-id %q: expected the 22-character id from the server's ready line, or its UUID", s)
+}
+
+func runRestore(c *serverConfig, cluster metadata.UUID, log slog.Handler) (node.Restored, error) {
+	cfg, err := c.node()
+	if err != nil {
+		return node.Restored{}, err
+	}
+	cfg.RefuseRunning, cfg.AdoptEmptyStore = true, c.forming.adoptEmpty
+	if err := c.refuseNetworkFS(); err != nil {
+		return node.Restored{}, err
+	}
+	h, err := oshost.New(oshost.Config{Data: c.Data, Node: machineName, Log: log})
+	if err != nil {
+		return node.Restored{}, err
+	}
+	if cfg.Store, err = c.openStore(h); err != nil {
+		return node.Restored{}, err
+	}
+	if err := c.walStore.open(h, c, nil, &cfg); err != nil {
+		return node.Restored{}, err
+	}
+	return cli.OnHost(h, func(sc *host.Scope) (node.Restored, error) { return node.Restore(sc, h, cfg, cluster) })
+}
+
+func restoreReport(r node.Restored, c *serverConfig) string {
+	lines := []string{
+		fmt.Sprintf("restored cluster %s into %s: %d topics, %d partitions", r.Cluster.Base64(), c.Data, r.Topics,
+			r.Partitions),
+		fmt.Sprintf("source: %s and %d later objects", r.Snapshot, r.Objects),
+	}
+	for _, w := range r.Warnings {
+		lines = append(lines, "warning: "+w)
+	}
+	switch {
+	case r.Whole:
+		lines = append(lines, "the cluster did not stop cleanly, but its object WAL is whole: records and offset "+
+			"commits are restored; its last topic changes may be missing")
+	case !r.Clean:
+		lines = append(lines, "the cluster did not stop cleanly: its last records, offset commits and topic changes "+
+			"may be missing")
+	case len(r.Gaps)+len(r.Warnings) == 0:
+		lines = append(lines, "the cluster stopped cleanly: everything is restored")
+	}
+	for _, g := range r.Gaps {
+		lines = append(lines, fmt.Sprintf("  %s partition %d: records from offset %d may be missing; it continues at %d",
+			g.Topic, g.Partition, g.From, g.To))
+	}
+	if t := r.Transactions; t.Committed+t.Aborted > 0 {
+		lines = append(lines, fmt.Sprintf("unfinished transactions: %d committed, %d aborted", t.Committed, t.Aborted))
+	}
+	for _, p := range r.Transactions.Partial {
+		lines = append(lines, "  "+describePartial(p))
+	}
+	next := "next: weir server --data " + c.Data
+	if c.ObjStore != "" {
+		next += " --objstore-config " + c.ObjStore
+	}
+	return strings.Join(append(lines, next+c.walStore.args()), "\n") + "\n"
+}
+
+func describePartial(p node.PartialTransactions) string {
+	who := fmt.Sprintf("transactional id %q (producer %d)", p.TransactionalID, p.ProducerID)
+	if p.TransactionalID == "" {
+		who = fmt.Sprintf("producer %d, whose transactional id is lost", p.ProducerID)
+	}
+	when := ""
+	if !p.Since.IsZero() {
+		when = " since " + p.Since.Format(time.RFC3339)
+	}
+	where := strings.Join(p.Partitions, ", ")
+	if where == "" {
+		where = "any partition that they wrote to"
+	} else if p.Elsewhere {
+		where += " or others"
+	}
+	return fmt.Sprintf("%s: %d committed transaction(s)%s may be partial, lacking records or offsets in %s", who, p.Count,
+		when, where)
+}

@@ -1,0 +1,62 @@
+package server
+
+import (
+	"io"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+)
+
+// serverFlagGroups are the sections of weir server --help. A flag is listed at the first pattern that matches it.
+var serverFlagGroups = []struct{ title, patterns string }{
+	{"Common", "config data listen advertise http objstore-config wal memory retention retention-bytes help"},
+	{"Cluster", "cluster-listen cluster-advertise join form form-node node-id roles rack lease drain gossip-listen " +
+		"gossip-advertise max-feature-level"},
+	{"Listeners and other protocols", "listener listener-name *-listen"},
+	{"Client security", "tls-* sasl-* access-key-file acls acl-*"},
+	{"Cluster and HTTP security", "cluster-tls-* gossip-key* http-*"},
+	{"WAL and storage", "wal-* previous-wal-objstore-config diskless metadata-size upload-* bandwidth scrub-rate"},
+	{"WAL volumes", "volumes* ebs-*"},
+	{"Topic defaults", "auto-create-topics delete-topics default-* min-insync-replicas message-* " +
+		"max-decompressed-message-bytes cleanup-policy compaction-*"},
+	{"Groups and transactions", "group-* offset-* transaction* producer-id-expiration"},
+	{"Connection and request limits", "max-connections* connections-* socket-* fetch-* max-fetch-sessions " +
+		"max-partitions-per-page"},
+	{"Balancing and autoscaling", "balance capacity load-interval scale* fleet* instance-id spot notice-* aws-* " +
+		"kubernetes-*"},
+	{"Tracing", "trace-*"},
+	{"Recovery", "adopt-* abandon-wal-store ignore-cluster"},
+	{"Testing", "fault-plan allow-faults"},
+}
+
+const ungroupedFlags = "Other"
+
+// serverUsage is the usage function of weir server.
+func serverUsage(cmd *cobra.Command) error {
+	text := "Usage:\n  " + cmd.UseLine() + "\n"
+	var listed []*pflag.Flag
+	section := func(title, patterns string) {
+		set := pflag.NewFlagSet(title, pflag.ContinueOnError)
+		set.SortFlags = false
+		for pattern := range strings.FieldsSeq(patterns) {
+			cmd.Flags().VisitAll(func(f *pflag.Flag) {
+				if matched, _ := path.Match(pattern, f.Name); matched && !slices.Contains(listed, f) {
+					listed = append(listed, f)
+					set.AddFlag(f)
+				}
+			})
+		}
+		if set.HasAvailableFlags() {
+			text += "\n" + title + ":\n" + set.FlagUsagesWrapped(120)
+		}
+	}
+	for _, group := range serverFlagGroups {
+		section(group.title, group.patterns)
+	}
+	section(ungroupedFlags, "*")
+	_, err := io.WriteString(cmd.OutOrStderr(), text)
+	return err
+}

@@ -1,0 +1,26 @@
+package server
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/spf13/pflag"
+	"github.com/stretchr/testify/require"
+
+	"github.com/weirmq/weir/cmd/weir/internal/clitest"
+)
+
+func TestEveryServerFlagHasAGroup(t *testing.T) {
+	help := newCLI(t).Run("server --help")
+	_, ungrouped, _ := strings.Cut(help, "\n"+ungroupedFlags+":\n")
+	require.Empty(t, ungrouped, "add these flags to serverFlagGroups")
+	listed := clitest.Submatches(`(?m)^ {6}--([\w-]+)`, help)
+	require.Equal(t, "config", listed[0])
+	var defined []string
+	serverCommand("", Clouds{}).Flags().VisitAll(func(f *pflag.Flag) {
+		if !f.Hidden {
+			defined = append(defined, f.Name)
+		}
+	})
+	require.ElementsMatch(t, defined, listed)
+}

@@ -1,0 +1,151 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/weirmq/weir/cmd/weir/internal/cli"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/host/oshost"
+	"github.com/weirmq/weir/internal/observe/health"
+	"github.com/weirmq/weir/internal/store/storefile"
+	"github.com/weirmq/weir/objectstore"
+	"github.com/weirmq/weir/objectstore/filestore"
+	"github.com/weirmq/weir/objectstore/s3store"
+)
+
+// openStore opens and checks the object store that --objstore-config names; nil means the embedded one.
+func (c *serverConfig) openStore(h host.Host) (objectstore.Store, error) {
+	if c.ObjStore == "" {
+		return nil, nil
+	}
+	file, err := readStoreFile(h, c.ObjStore, c.startsNewCluster())
+	if err != nil {
+		return nil, err
+	}
+	if file.S3.IsDirectoryBucket() {
+		return nil, fmt.Errorf("%s: an S3 Express directory bucket does not list keys in order, so it can hold only the "+
+			"WAL (--%s); use a general purpose bucket for --objstore-config", c.ObjStore, walStoreFlag)
+	}
+	go c.clouds.warnAboutBucket(h.Log(), file)
+	return cli.OnHost(h, func(sc *host.Scope) (objectstore.Store, error) {
+		store, err := c.clouds.buildStore(sc, h, file)
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", c.ObjStore, err)
+		}
+		return checkStore(sc, h, store, c.WAL == WALOfObjects, c.waits)
+	})
+}
+
+// warnAboutBucket logs costly or obsolete settings of a GCS, Azure or OSS bucket. A start does not wait for it.
+func (c Clouds) warnAboutBucket(log *slog.Logger, file *storefile.File) {
+	if !isCloudStore(file) {
+		return
+	}
+	store, err := c.OpenStore(file)
+	if err != nil {
+		return // an error that buildStore reports
+	}
+	defer func() { _ = store.Close() }() // nothing was written
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	defer cancel()
+	if warning := store.Warning(ctx); warning != "" {
+		log.Warn(warning, "store", store.Name())
+	}
+}
+
+// startsNewCluster reports whether the node neither joins a cluster nor has data of one.
+func (c *serverConfig) startsNewCluster() bool {
+	for _, volume := range []string{"node", "meta"} {
+		if files, _ := os.ReadDir(filepath.Join(c.Data, volume)); len(files) > 0 {
+			return false
+		}
+	}
+	return c.Form || c.forming.selects(c) || len(c.Join) == 0
+}
+
+// readStoreFile reads an object store configuration and resolves its directory. Unknown top-level keys are an error
+// if strict and otherwise a warning: an existing cluster's objects were written without them.
+func readStoreFile(h host.Host, path string, strict bool) (*storefile.File, error) {
+	raw, err := os.ReadFile(path)
+	if err != nil {
+		return nil, fmt.Errorf("read the object store config: %w", err)
+	}
+	file, err := storefile.Parse(raw)
+	switch {
+	case err != nil:
+		return nil, fmt.Errorf("%s: %w", path, err)
+	case file.Ignored != nil && strict:
+		return nil, fmt.Errorf("%s: %w; check the spelling and indentation", path, file.Ignored)
+	case file.Ignored != nil:
+		h.Log().Warn("ignoring part of the object store config; do not change the prefix of an existing cluster",
+			"file", path, "error", file.Ignored)
+	}
+	if file.Type == objectstore.TypeFilesystem {
+		if file.Filesystem.Directory, err = expandConfigDir(file.Filesystem.Directory, path); err != nil {
+			return nil, err
+		}
+		dir, legacy, err := storefile.Directory(file.Filesystem.Directory)
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", path, err)
+		}
+		if legacy {
+			h.Log().Warn("using objects that an earlier release stored at another path; set directory to that path",
+				"file", path, "configured", file.Filesystem.Directory, "path", dir)
+		}
+		file.Filesystem.Directory = dir
+	}
+	return file, nil
+}
+
+// buildStore returns the configured store under its prefix. It sends no request to a remote store.
+func (c Clouds) buildStore(sc *host.Scope, h host.Host, file *storefile.File) (store objectstore.Store, err error) {
+	switch file.Type {
+	case objectstore.TypeS3:
+		store, err = s3store.New(file.S3)
+	case objectstore.TypeFilesystem:
+		store, err = openDirectory(sc, h, file.Filesystem.Directory)
+	default:
+		store, err = c.OpenStore(file)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("open the object store: %w", err)
+	}
+	return objectstore.WithPrefix(store, file.Prefix)
+}
+
+func openDirectory(sc *host.Scope, h host.Host, dir string) (objectstore.Store, error) {
+	disk, err := oshost.New(oshost.Config{Data: filepath.Dir(dir), Node: "weir"})
+	if err != nil {
+		return nil, err
+	}
+	vol, err := disk.Disk().Volume(sc, filepath.Base(dir))
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", dir, err)
+	}
+	warnVolatile(h.Log(), "the object store", dir)
+	return filestore.New(h, vol, "objects", dir)
+}
+
+// checkStore probes the store. Without conditional writes it falls back to checked writes, unless the store has to
+// fence an object WAL.
+func checkStore(
+	sc *host.Scope, h host.Host, store objectstore.Store, objectWAL bool, waits *health.Waits,
+) (objectstore.Store, error) {
+	err := probeAloud(sc, h, store, time.Second, waits)
+	if !errors.Is(err, objectstore.ErrUnconditional) {
+		return store, err
+	}
+	if objectWAL {
+		return nil, fmt.Errorf("%w; --wal object needs conditional writes: use --wal volume or another store", err)
+	}
+	h.Log().Warn("object store has no conditional writes; weir checks each key before uploading, "+
+		"which does not stop two copies of one data directory that run at the same time", "error", err)
+	store = objectstore.WithCheckedWrites(store)
+	return store, probeAloud(sc, h, store, time.Second, waits)
+}

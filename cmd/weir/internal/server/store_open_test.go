@@ -1,0 +1,76 @@
+package server
+
+import (
+	"log/slog"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/host/oshost"
+	"github.com/weirmq/weir/objectstore"
+)
+
+func loggingHost(t *testing.T) (*oshost.Host, *transcript) {
+	var log transcript
+	h, err := oshost.New(oshost.Config{Data: t.TempDir(), Log: slog.NewTextHandler(&log, nil)})
+	require.NoError(t, err)
+	t.Cleanup(func() { h.Close(nil) })
+	return h, &log
+}
+
+// overwritingStore ignores the condition of PutIfAbsent.
+type overwritingStore struct{ objectstore.Store }
+
+func (s overwritingStore) PutIfAbsent(sc *host.Scope, key string, body objectstore.Body) error {
+	return s.Put(sc, key, body)
+}
+
+func TestAStoreWithoutConditionalWritesNeedsAVolumeWAL(t *testing.T) {
+	h, log := loggingHost(t)
+	sc := h.Root()
+	files, err := openDirectory(sc, h, t.TempDir())
+	require.NoError(t, err)
+	_, err = checkStore(sc, h, overwritingStore{files}, true, nil)
+	require.ErrorContains(t, err, "--wal object needs conditional writes")
+
+	store, err := checkStore(sc, h, overwritingStore{files}, false, nil)
+	require.NoError(t, err)
+	require.Contains(t, log.text(), "has no conditional writes")
+	require.NoError(t, store.PutIfAbsent(sc, "k", objectstore.BytesBody([]byte("first"))))
+	require.ErrorIs(t, store.PutIfAbsent(sc, "k", objectstore.BytesBody(nil)), objectstore.ErrExists)
+	all, err := files.List(sc, "", "", 10)
+	require.NoError(t, err)
+	require.Equal(t, []objectstore.Info{{Key: "k", Size: 5}}, all)
+}
+
+func TestUnknownStoreKeysStopOnlyANewCluster(t *testing.T) {
+	for _, c := range []struct {
+		join                   []string
+		form, hasData, refused bool
+	}{
+		{refused: true},
+		{join: []string{"peer"}, form: true, refused: true},
+		{join: []string{"peer"}},
+		{hasData: true},
+	} {
+		h, log := loggingHost(t)
+		cfg := serverConfig{Data: t.TempDir(), ObjStore: filepath.Join(t.TempDir(), "store.yaml")}
+		cfg.Join, cfg.Form = c.join, c.form
+		text := "type: FILESYSTEM\nPrefix: typo\nconfig:\n  directory: " + t.TempDir()
+		require.NoError(t, os.WriteFile(cfg.ObjStore, []byte(text), 0o600))
+		if c.hasData {
+			require.NoError(t, os.MkdirAll(filepath.Join(cfg.Data, "meta", "log"), 0o755))
+		}
+		store, err := cfg.openStore(h)
+		if c.refused {
+			require.ErrorContains(t, err, "Prefix")
+			continue
+		}
+		require.NoError(t, err)
+		require.NotContains(t, store.Name(), "typo")
+		require.Contains(t, log.text(), "Prefix")
+	}
+}

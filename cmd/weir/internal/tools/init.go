@@ -1,0 +1,173 @@
+package tools
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/weirmq/weir/cmd/weir/internal/cli"
+	"github.com/weirmq/weir/cmd/weir/internal/server"
+	"github.com/weirmq/weir/internal/config/clusterinit"
+	"github.com/weirmq/weir/internal/config/profile"
+)
+
+type initFlags struct {
+	clusterinit.Options
+	add, renew bool
+}
+
+func initCommand(clouds server.Clouds) *cobra.Command {
+	o := initFlags{Options: clusterinit.Options{CheckCloud: clouds.CheckStoreFile}}
+	cmd := &cobra.Command{
+		Use: "init HOST...", Short: "Write the certificates, secrets and configuration of a secure cluster",
+		Long: `Write a private CA, a directory for each node, and a client profile. Each node then starts with
+weir server --config FILE, with TLS, SCRAM, ACLs and the HTTP token on. Nothing is overwritten.
+
+A HOST is the DNS name or IP address at which clients and other nodes reach a node. Repeat it for
+several nodes on one machine. HOST:PORT sets the Kafka port (default: the first from 9092 that no other
+node uses); the cluster, gossip and HTTP ports are 100, 200 and 552 higher.
+
+Nodes on different machines need a shared object store, and one of these WALs:
+  object  each acknowledgement waits for the store, and any broker can take over from a lost machine
+  volume  the lowest latency, but no failover, and a lost disk takes the newest records with it`,
+		Example: `  weir init localhost localhost localhost
+  weir init a.example.com b.example.com c.example.com --objstore-config store.yaml
+  weir init --add d.example.com
+  weir init --renew`,
+		RunE: o.run,
+	}
+	f := cmd.Flags()
+	f.StringVar(&o.Dir, "dir", profile.DefaultDir, "directory to write; new or empty, except with --add and --renew")
+	f.StringVar(&o.Store, "objstore-config", "",
+		"object store configuration FILE, copied to each node (default: a directory, on one machine only)")
+	f.StringVar(&o.WAL, "wal", "", "volume or object (default: volume on one machine, object on several)")
+	f.IntVar(&o.Controllers, "controllers", 0,
+		"how many of all nodes are also controllers (default: 3, or 1 of fewer nodes; with --add, no more)")
+	f.DurationVar(&o.ValidFor, "valid-for", 730*24*time.Hour, "lifetime of the certificates, such as 90d")
+	f.BoolVar(&o.add, "add", false, "add the hosts to the cluster in --dir")
+	f.BoolVar(&o.renew, "renew", false, "write new certificates for the cluster in --dir")
+	return cmd
+}
+
+func (o *initFlags) run(cmd *cobra.Command, hosts []string) error {
+	o.Hosts, o.Now = hosts, time.Now()
+	write, report := clusterinit.Create, createdText
+	switch {
+	case cmd.Flags().Changed("controllers") && o.Controllers == 0:
+		return errors.New("--controllers 0: a cluster needs at least one")
+	case (o.add || o.renew) && (o.Store != "" || o.WAL != ""):
+		return errors.New("--objstore-config and --wal apply only to a new cluster; added nodes get those of the first")
+	case o.renew && (o.add || len(hosts) > 0 || o.Controllers != 0):
+		return errors.New("--renew covers all nodes, and takes no hosts, --add or --controllers")
+	case o.renew:
+		write, report = clusterinit.Renew, renewedText
+	case o.add:
+		write, report = clusterinit.Add, addedText
+	}
+	// Ctrl-C must not leave half of the files. A second one ends the process.
+	_, cancel := cli.Interrupted(cmd)
+	defer cancel()
+	result, err := write(o.Options)
+	if err != nil {
+		return err
+	}
+	_, err = io.WriteString(cmd.OutOrStdout(), report(result))
+	return err
+}
+
+var shellSafe = regexp.MustCompile(`^[\w./-]+$`)
+
+// shellPath joins a path and quotes it for a command that the user will paste.
+func shellPath(elements ...string) string {
+	path := filepath.Join(elements...)
+	if shellSafe.MatchString(path) {
+		return path
+	}
+	return "'" + strings.ReplaceAll(path, "'", `'\''`) + "'"
+}
+
+// startText says how to start the nodes, and what the choice of storage means.
+func startText(r clusterinit.Result) string {
+	var text, commands string
+	how, parent := "Start each node, in its own terminal or with & at the end:\n", r.Dir
+	if !r.Nodes[0].Loopback() {
+		how, parent = "Copy each node's directory to its host, and start it there:\n", ""
+	}
+	for _, n := range r.Nodes {
+		roles := "broker"
+		if n.Controller {
+			roles = "controller and broker"
+		}
+		text += fmt.Sprintf("Wrote %s for %s, a %s.\n", shellPath(r.Dir, n.Name()), n.Kafka(), roles)
+		commands += fmt.Sprintf("  weir server --config %s\n", shellPath(parent, n.Name(), clusterinit.ConfigFile))
+	}
+	text += "\n" + how + commands
+	switch {
+	case r.OwnStore && r.Nodes[0].Loopback():
+		text += fmt.Sprintf("\nRecords are stored in %s.\n", shellPath(r.Dir, clusterinit.SharedDir))
+	case r.OwnStore:
+		text += fmt.Sprintf("\nPut all nodes into one directory. Records are stored beside them, in %s.\n",
+			clusterinit.SharedDir)
+	default:
+		text += "\nThe object store, or its prefix, must hold no other cluster.\n"
+		if r.OwnVolumes {
+			text += "The WAL volumes are beside the nodes' directories, in " + clusterinit.SharedDir + ".\n"
+		}
+	}
+	switch {
+	case r.WAL == server.WALOfObjects:
+		text += "WAL: object. Each acknowledgement waits for the object store, and any broker can take over.\n"
+	case r.OneMachine:
+		text += "WAL: volume. Until a record is uploaded, its only copy is on the machine's disk.\n"
+	default:
+		text += "WAL: volume. While a machine is down, so are its partitions, and records not yet uploaded are lost\n" +
+			"with its disk. For failover, set wal: object in each " + clusterinit.ConfigFile + ".\n"
+	}
+	for _, warning := range r.Warnings {
+		text += "Warning: " + warning + ".\n"
+	}
+	return text + expiryText(r)
+}
+
+func expiryText(r clusterinit.Result) string {
+	return fmt.Sprintf("The certificates expire on %s. Run weir init --renew before then.\n",
+		r.Expires.UTC().Format(time.DateOnly))
+}
+
+func createdText(r clusterinit.Result) string {
+	use := "in this directory:"
+	if filepath.Clean(r.Dir) != profile.DefaultDir {
+		absolute, _ := filepath.Abs(r.Dir) // it has just been written
+		use = "after the first of these:\n  export " + cli.ProfileEnv + "=" +
+			shellPath(absolute, profile.ClientDir, profile.FileName)
+	}
+	return fmt.Sprintf(`%s
+Commands need no connection flags %s
+  weir cluster status
+  echo hello | weir produce greetings
+Console: %s/login, as admin with the password in %s
+Its cluster views are at /, with any user name and the token in %s
+Browsers warn about the certificate, because its CA is private.
+Keep %s private and backed up: it can issue certificates that control the cluster.
+`, startText(r), use, r.Nodes[0].Console(), shellPath(r.Dir, profile.ClientDir, "admin.password"),
+		shellPath(r.Dir, profile.ClientDir, "http.token"), shellPath(r.Dir, clusterinit.CADir))
+}
+
+func addedText(r clusterinit.Result) string {
+	return startText(r) + "Running nodes need no change. To name a new node in --broker, --cluster or --http, " +
+		"list it in the profile.\n"
+}
+
+func renewedText(r clusterinit.Result) string {
+	return fmt.Sprintf(`Wrote new certificates and keys to %s.
+Copy the files of each directory there over those of its node or client. Nodes need no restart.
+If they are all still on this machine:
+  cp -R %[1]s/. %s
+%s`, shellPath(r.Dir), shellPath(filepath.Dir(r.Dir)), expiryText(r))
+}

@@ -1,0 +1,45 @@
+package tools
+
+import (
+	"io"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/spf13/cobra"
+	"github.com/stretchr/testify/require"
+)
+
+func TestCollectStepsAreValidCommands(t *testing.T) {
+	for _, step := range collectSteps("a directory") {
+		if step.args[0] == "go" {
+			continue
+		}
+		cmd, rest, err := rootCommand().Find(step.args[1:])
+		require.NoError(t, err, step.title)
+		require.NoError(t, cmd.ParseFlags(rest), step.title)
+		require.NoError(t, cmd.ValidateArgs(cmd.Flags().Args()), step.title)
+		require.Equal(t, filepath.Dir(step.result), cmd.Flag("out").Value.String(), step.title)
+	}
+}
+
+func TestCollectContinuesOnlyAfterARecordedFailure(t *testing.T) {
+	result := filepath.Join(t.TempDir(), "result.json")
+	runStep := func(script, result string) error {
+		cmd := &cobra.Command{}
+		cmd.SetContext(t.Context())
+		cmd.SetErr(io.Discard)
+		return collect(cmd, []collectStep{{"step", []string{"sh", "-c", script, result}, result}})
+	}
+	require.NoError(t, runStep(`echo {} >"$0"; exit 1`, result))
+	require.ErrorContains(t, runStep("exit 1", result), "exit status 1", "the earlier result must not count")
+	_, err := os.Stat(result)
+	require.ErrorIs(t, err, os.ErrNotExist)
+	require.ErrorContains(t, runStep("exit 2", ""), "exit status 2")
+}
+
+func TestCollectNeedsTheRepositoryRoot(t *testing.T) {
+	t.Chdir(t.TempDir())
+	cmd := simCollectCommand()
+	require.ErrorContains(t, cmd.RunE(cmd, nil), "root of the weir repository")
+}
