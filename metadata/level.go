@@ -16,7 +16,8 @@ const (
 	LevelElastic Level = 4
 	// LevelTransactions adds transactions, share groups, group settings, and batches and states above one WAL entry.
 	LevelTransactions Level = 5
-	// LevelRecovery adds cluster settings, and records of missing objects.
+	// LevelRecovery adds cluster settings, records of missing objects, streams groups, queues, tenants, and the MQTT,
+	// AMQP, SQS and RocketMQ protocols. docs/reference/feature-levels.md has the full list.
 	LevelRecovery Level = 6
 	// LevelNewest is the highest level that this build supports. It rises with new releases.
 	LevelNewest = LevelRecovery
