@@ -119,7 +119,8 @@ func TestConsoleInChromium(t *testing.T) {
 		{"overview", "", []string{">2 of 2<", "controller (leader)", `<path class="series0" d="M`}},
 		{"topics", "topics?topics.q=ORD", []string{"<bdi>orders<", "Topics <small>1<"}},
 		{"groups", "groups", []string{clitest.HostileName, "<bdi>workers<", ">42<"}},
-		{"group", "group?name=" + url.QueryEscape(clitest.HostileName), []string{"<bdi>client " + clitest.HostileName, ">42<"}},
+		{"group", "group?name=" + url.QueryEscape(clitest.HostileName),
+			[]string{"<bdi>client " + clitest.HostileName, ">42<"}},
 		{"members", "group?name=billing", []string{"<bdi>orders: 0<"}},
 		{"records", "records?name=orders&from=48", []string{"oldest first <small>2<", ">null<"}},
 		{"moves", "moves", []string{"<bdi>partition count: ", "Balancer: "}},
@@ -156,7 +157,8 @@ func BenchmarkConsoleLoad(b *testing.B) {
 		require.NoError(b, err)
 	}
 	require.EventuallyWithT(b, func(t *assert.CollectT) {
-		require.Equal(t, 10_000, clitest.GetConsole[console.Page[console.Partition]](t, addr, "partitions?state=online").Total)
+		online := clitest.GetConsole[console.Page[console.Partition]](t, addr, "partitions?state=online")
+		require.Equal(t, 10_000, online.Total)
 	}, 2*time.Minute, time.Second)
 	var took []time.Duration
 	for b.Loop() {

@@ -87,7 +87,8 @@ func TestInitWritesAClusterThatOnlyItsProfileCanUse(t *testing.T) {
 	stranger := "topic list --profile none -b " + addrs[0]
 	c.Fails(stranger, "connect to the broker")
 	c.Fails(stranger+" --tls-ca weir-cluster/client/ca.crt", "connect to the broker")
-	c.Fails("broker list --profile none --cluster "+clitest.Submatches(`cluster-listen (\S+),`, servers[0].Output.All())[0], "TLS")
+	clusterAddr := clitest.Submatches(`cluster-listen (\S+),`, servers[0].Output.All())[0]
+	c.Fails("broker list --profile none --cluster "+clusterAddr, "TLS")
 	requireHTTPRefuses(t, clitest.Submatches(`Console: (\S+)/login`, printed)[0]+"/metrics")
 
 	for _, name := range []string{"admin.password", "http.token", "gossip.key", "access.key"} {

@@ -67,11 +67,14 @@ func coveredQueues() []Guarded {
 			"broker", "TestIdleReadersKeepNoAppendWaiting"},
 		{Bug{QueueKeepsLostTail, inQueue, "rule 77", "a queue keeps its state of offsets that the log has lost"},
 			"broker", "TestMessagesAtReusedOffsetsAreDelivered"},
-		{Bug{QueueInheritsRetention, "broker/internal/config/topicconfig", "rule 81", "the default retention applies to queues"},
+		{Bug{QueueInheritsRetention, "broker/internal/config/topicconfig", "rule 81",
+			"the default retention applies to queues"},
 			"broker", "TestTheDefaultRetentionSparesQueues"},
-		{Bug{QueueAlteredByKafka, "broker/internal/config/topicconfig", "rule 81", "AlterConfigs replaces a queue's settings"},
+		{Bug{QueueAlteredByKafka, "broker/internal/config/topicconfig", "rule 81",
+			"AlterConfigs replaces a queue's settings"},
 			"broker", "TestKafkaCannotChangeAQueue"},
-		{Bug{QueueTargetUnchecked, "broker/internal/queueing/bus", "rule 81", "a dead-letter queue needs no Write permission"},
+		{Bug{QueueTargetUnchecked, "broker/internal/queueing/bus", "rule 81",
+			"a dead-letter queue needs no Write permission"},
 			"broker", "TestQueueCallsNeedTheirACLs"},
 	}
 }

@@ -21,7 +21,8 @@ var areas = []struct {
 	{"metadata", []string{"./metadata"}},
 	{"controller", []string{"./controller/..."}},
 	{"groups", []string{
-		"./broker/group", "./broker/internal/coordinator", "./broker/internal/groupcoord", "./broker/internal/groupcoord/assignor",
+		"./broker/group", "./broker/internal/coordinator", "./broker/internal/groupcoord",
+		"./broker/internal/groupcoord/assignor",
 	}},
 	{"transactions", []string{"./broker/internal/txncoord/txn", "./broker/internal/txncoord"}},
 	{"share groups", []string{"./broker/internal/delivery/queue", "./broker/internal/share"}},

@@ -82,7 +82,8 @@ type lagRow kafkaops.Lag
 
 func (r lagRow) Cells() []string {
 	return []string{
-		r.Topic, cli.Decimal(r.Partition), cli.Decimal(r.Committed), cli.Decimal(r.HighWatermark), cli.Decimal(r.Lag), dash(r.Member),
+		r.Topic, cli.Decimal(r.Partition), cli.Decimal(r.Committed), cli.Decimal(r.HighWatermark), cli.Decimal(r.Lag),
+		dash(r.Member),
 	}
 }
 

@@ -338,7 +338,8 @@ func describeTenant(ctx context.Context, client *kgo.Client, cmd *cobra.Command,
 	}
 	r := found[0]
 	rows := []textRow{
-		{"prefix", r.Prefix}, {"state", r.State}, {"topics", cli.Decimal(r.Topics)}, {"partitions", cli.Decimal(r.Partitions)},
+		{"prefix", r.Prefix}, {"state", r.State},
+		{"topics", cli.Decimal(r.Topics)}, {"partitions", cli.Decimal(r.Partitions)},
 		{"stored", units.FormatSize(float64(r.StoredBytes))},
 	}
 	for l, value := range r.tenant.Limits {

@@ -25,7 +25,9 @@ func userCommand() *cobra.Command {
 	cmd.AddCommand(userKeyCommand(&conn))
 	add := func(sub *cobra.Command, run func(context.Context, *kadm.Client, *cobra.Command, []string) error) {
 		sub.RunE = func(sub *cobra.Command, args []string) error {
-			return cli.WithAdmin(sub, &conn, func(ctx context.Context, adm *kadm.Client) error { return run(ctx, adm, sub, args) })
+			return cli.WithAdmin(sub, &conn, func(ctx context.Context, adm *kadm.Client) error {
+				return run(ctx, adm, sub, args)
+			})
 		}
 		cmd.AddCommand(sub)
 	}

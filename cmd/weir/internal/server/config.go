@@ -172,7 +172,8 @@ func (c *serverConfig) validate() error {
 	case c.Memory < memoryMin:
 		return fmt.Errorf("--memory %s is too small; the minimum is %s", c.Memory, cli.ByteSize(memoryMin))
 	case c.WALSize < walSizeMin || c.WALSize > walSizeMax:
-		return fmt.Errorf("--wal-size %s: must be between %s and %s", c.WALSize, cli.ByteSize(walSizeMin), cli.ByteSize(walSizeMax))
+		return fmt.Errorf("--wal-size %s: must be between %s and %s",
+			c.WALSize, cli.ByteSize(walSizeMin), cli.ByteSize(walSizeMax))
 	case c.MetaSize < metaSizeMin || c.MetaSize > metaSizeMax:
 		return fmt.Errorf("--metadata-size %s: must be between %s and %s",
 			c.MetaSize, cli.ByteSize(metaSizeMin), cli.ByteSize(metaSizeMax))

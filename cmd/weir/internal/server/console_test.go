@@ -95,7 +95,8 @@ func TestConsoleOfAStandaloneServer(t *testing.T) {
 		require.Equal(t, n.ClusterID(), summary.Cluster)
 		require.Equal(t, 1, summary.Totals.LiveBrokers)
 	}, time.Minute, 100*time.Millisecond)
-	groups := clitest.GetConsole[console.Page[console.GroupRow]](t, addr, "groups?group="+url.QueryEscape(clitest.HostileName))
+	groups := clitest.GetConsole[console.Page[console.GroupRow]](t, addr,
+		"groups?group="+url.QueryEscape(clitest.HostileName))
 	require.Len(t, groups.Rows, 1)
 	require.EqualValues(t, 7, *groups.Rows[0].Lag)
 	partitions := clitest.GetConsole[console.Page[console.Partition]](t, addr, "partitions?topic=orders&sort=-end")

@@ -37,7 +37,8 @@ func requireExported(t *testing.T, q clitest.MonitoringQuery, scrape string) {
 			}
 		}
 	}
-	used := slices.Concat(clitest.Submatches(`(\w+)=~?"`, q.Expr), clitest.Submatches(`\{\{ ?(?:\$labels\.)?(\w+)`, q.Templates))
+	used := slices.Concat(clitest.Submatches(`(\w+)=~?"`, q.Expr),
+		clitest.Submatches(`\{\{ ?(?:\$labels\.)?(\w+)`, q.Templates))
 	for _, list := range clitest.Submatches(`by \(([^)]*)\)`, q.Expr) {
 		used = append(used, strings.Split(list, ", ")...)
 	}

@@ -49,7 +49,9 @@ func getUsage(ctx context.Context, target cli.HTTPTarget) (*server.UsageResponse
 
 // withUsageSource runs fn on the node at server, or on its cluster if it has one. If server has no address or does not
 // respond, it runs fn on cluster.
-func withUsageSource(ctx context.Context, server cli.HTTPTarget, cluster cli.AdminTarget, fn func(usageSource) error) error {
+func withUsageSource(
+	ctx context.Context, server cli.HTTPTarget, cluster cli.AdminTarget, fn func(usageSource) error,
+) error {
 	httpAddr, clusterAddr := server.Addr, cluster.Addr
 	if httpAddr == "" {
 		return withClusterSource([]string{clusterAddr}, cluster.TLS, fn)

@@ -78,7 +78,8 @@ func (r *pricedUsage) billTable() string {
 
 // baselineTables renders the totals of all Kafka clusters, and the traffic between zones behind them.
 func (r *pricedUsage) baselineTables() string {
-	return cli.FormatCostTable(r.Baselines.Table(r.decimals()), 6) + "\n" + cli.FormatCostTable(r.Baselines.TrafficTable(), 3)
+	return cli.FormatCostTable(r.Baselines.Table(r.decimals()), 6) + "\n" +
+		cli.FormatCostTable(r.Baselines.TrafficTable(), 3)
 }
 
 func (r *pricedUsage) decimals() int {

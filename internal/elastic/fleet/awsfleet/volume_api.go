@@ -105,7 +105,9 @@ func (api *volumeAPI) find(ctx context.Context, use host.VolumeUse) (*volume, er
 }
 
 // create is idempotent: the client token makes EC2 return the same volume again.
-func (api *volumeAPI) create(ctx context.Context, use host.VolumeUse, zone string, spec ebsspec.VolumeSpec, size int64) error {
+func (api *volumeAPI) create(
+	ctx context.Context, use host.VolumeUse, zone string, spec ebsspec.VolumeSpec, size int64,
+) error {
 	in := &ec2.CreateVolumeInput{
 		ClientToken: &use.Volume, AvailabilityZone: &zone, Encrypted: new(true),
 		VolumeType: types.VolumeType(spec.Type), Size: new(spec.SizeGiB(size)),
