@@ -15,31 +15,7 @@ SOAK_TIME  ?= 30m
 VERSION    ?= $(shell sed -n 's/^const devVersion = "\(.*\)"/\1/p' cmd/weir/version.go)
 PLATFORMS  ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 
-VERSITYGW    := v1.8.0
-AZURITE      := 3.37.0
-MOTO         := 5.2.1
-KAFKA_PYTHON := 3.0.12
-BOTO3        := 1.45.8
-ALIYUN_MNS   := 1.3.0
-PAHO_PYTHON  := 2.2.0
-ROCKETMQ_PY  := 5.1.2
-GRPCIO       := 1.86.1
-KAFKAJS      := 2.2.4
-KUBERNETES   := 1.34.3
-ETCD         := 3.4.16
-HELM         := 4.2.0
-MOSQUITTO    := 2.0.20
-RABBITMQ     := 4.2.5
-PIKA         := 1.5.2
-CELERY       := 5.7.0
-PROMETHEUS   := 2.34.0
-GOLANGCI     := v2.12.2
-APIDIFF      := v0.0.0-20261211212107-2c960c75c82f
-
-# Pinned Go tools are built once, outside the clone.
-TOOLS ?= $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/weir/tools
-GOLANGCI_BIN := $(TOOLS)/golangci-lint-$(GOLANGCI)/golangci-lint
-APIDIFF_BIN  := $(TOOLS)/apidiff-$(APIDIFF)/apidiff
+include .ci/tools.mk
 
 # The Go API stays compatible with every released commit. The files of the first are exempt from golangci-lint.
 BASELINE := 452693c
@@ -52,14 +28,20 @@ names = '^($(subst $() ,|,$(strip $(1))))$$'
 packages = $(sort $(dir $(foreach name,$(1),$(or $(shell grep -rlw --include='*_test.go' '^func $(name)' .), \
 	$(error the Makefile lists $(name), but no such test exists)))))
 
-# The race detector sees nothing in the simulator, where one coroutine runs at a
-# time, nor in what one task at a time calls: what judges histories and disks, and
-# the state machines of metadata and the autoscaler. The root tests only read source. Of the packages that
-# are tested in simulated worlds it runs the tests on the real host. All run under `make test`.
+# The race detector sees nothing in the simulator, where one coroutine runs at a time, nor in what one task at a time
+# calls: what judges histories and disks, and the state machines of metadata and the autoscaler. The repository rules
+# only read source. Of the packages that are tested in simulated worlds it runs the tests on the real host. All run
+# under `make test`.
 SIMULATED = broker collector controller controller/drive controller/remote node objectstore rpc stream wal wal/objectwal \
 	$(addprefix broker/internal/,admin kafka replica session storage)
 RACE_PKGS = $(filter-out $(addprefix $(MODULE)/,$(SIMULATED)),$(shell $(GO) list ./... | \
-	grep -vE '^$(MODULE)($$|/sim|/bench|/check|/fsck|/metadata|/internal/harness/reference|/internal/elastic/scale)'))
+	grep -vE '^$(MODULE)(/internal/repocheck|/sim|/bench|/check|/fsck|/metadata|/internal/harness/reference|/internal/elastic/scale)'))
+# The gate takes those that start goroutines or parallel tests, or use the real host, locks, sockets or a client
+# library. It omits those that link the cloud SDKs, which would nearly double its build. verify-race takes the rest.
+THREADS = ^\s*go [a-zA-Z(]|\.Parallel\(\)|"(sync|net|net/http.*|.*/host/oshost|.*/pkg/kgo|.*/clitest)"
+THREADED = $(addprefix $(MODULE)/,$(shell grep -rlE --include='*.go' --exclude-dir=clients '$(THREADS)' * | xargs dirname | sort -u))
+CLOUD = $(addprefix $(MODULE)/,cmd/weir internal/store/thanosstore internal/elastic/fleet/awsfleet)
+RACE_GATE = $(filter-out $(CLOUD),$(filter $(THREADED),$(RACE_PKGS)))
 RACE_REAL = $(call tests,$(shell grep -l host/oshost $(addsuffix /*_test.go,$(SIMULATED))))
 
 # Unit tests that bound elapsed wall-clock time, or that need something to finish within a short real timeout.
@@ -91,10 +73,7 @@ SMOKE_TESTS = TestKillUnderLoadWithEverythingInTheWAL TestACleanStopLeavesEveryt
 	TestDeleteAllSendsBatchesThroughTheWrappers \
 	TestConformsOnARealServer TestAnInterruptedPutLeavesNothing TestWrongSettingsAreTerminalAndNamed
 
-KUBERNETES_TOOLS  = bin/kube-apiserver bin/kube-controller-manager bin/etcd bin/helm
-INTEGRATION_TOOLS = bin/versitygw bin/azurite-blob bin/moto_server bin/prometheus bin/promtool $(KUBERNETES_TOOLS) chromium
-
-VERIFY = timed mutants verify-integration verify-kafka verify-ecosystem verify-sqs verify-rocketmq verify-messaging \
+VERIFY = timed mutants verify-race verify-integration verify-kafka verify-ecosystem verify-sqs verify-rocketmq verify-messaging \
 	verify-crash verify-cluster verify-fuzz verify-dist
 
 .DEFAULT_GOAL := help
@@ -111,11 +90,12 @@ build: ## build bin/weir
 dist: ## build release archives and checksums in dist: make dist [VERSION=1.2.3] [PLATFORMS=linux/arm64]
 	@GO="$(GO)" .ci/dist dist "$(VERSION)" $(PLATFORMS)
 
+# `make lint` runs vet.
 test: ## run the unit and simulation tests and the repository rules (needs only Go)
-	$(GO) test $(UNTIMED) ./...
+	$(GO) test -vet=off $(UNTIMED) $(TESTFLAGS) ./...
 
 race: ## run the multithreaded tests under the race detector
-	$(GO) test -race -vet=off -timeout 30m $(UNTIMED) $(RACE_PKGS)
+	$(GO) test -race -vet=off -timeout 30m $(UNTIMED) $(RACE_GATE)
 	$(GO) test -race -vet=off -timeout 30m $(UNTIMED) -run $(RACE_REAL) $(addprefix ./,$(SIMULATED))
 
 # The test that stops its own process would be woken too early.
@@ -126,11 +106,11 @@ stalled: ## find timing-dependent tests by repeatedly pausing the test processes
 sim: ## replay one seed: make sim SEED=7
 	$(GO) run ./cmd/weir sim run --seed $(SEED)
 
-sweep: ## simulate a single node, running each seed twice: make sweep SEEDS=1..200
-	$(GO) run ./cmd/weir sim sweep --seeds $(SEEDS)
+sweep: build ## simulate a single node, running each seed twice: make sweep SEEDS=1..200
+	bin/weir sim sweep --seeds $(SEEDS)
 
-clusters: ## simulate clusters, running each seed twice: make clusters SEEDS=1..40
-	$(GO) run ./cmd/weir sim sweep --cluster --seeds $(SEEDS)
+clusters: build ## simulate clusters, running each seed twice: make clusters SEEDS=1..40
+	bin/weir sim sweep --cluster --seeds $(SEEDS)
 
 # The overlay inserts the mutants; the tag adds the tests that need them.
 WITH_MUTANTS = -overlay bin/overlay/overlay.json -tags mutants
@@ -188,7 +168,9 @@ aws: bin/moto_server ## run the AWS tests on moto and a stub of the instance met
 kubernetes: bin/versitygw $(KUBERNETES_TOOLS) ## test the Helm chart and the fleet provider on a real API server (needs micromamba)
 	$(INTEGRATION) ./deploy/helm
 
-smoke: bin/python/kafka bin/python/paho bin/python/celery bin/python/mns bin/python-rocketmq/rocketmq bin/java/pom.xml bin/versitygw ## run the short real-client and real-process tests (needs .ci/packages)
+# The packages of these tests would each link weir.
+smoke: export WEIR_BIN = $(CURDIR)/bin/weir
+smoke: build bin/python/kafka bin/python/paho bin/python/celery bin/python/mns bin/python-rocketmq/rocketmq bin/java/pom.xml bin/versitygw ## run the short real-client and real-process tests (needs .ci/packages)
 	$(CLIENTS) -skip $(call names,$(TIMED_CLIENTS)) ./...
 	$(INTEGRATION) -p 1 -parallel 4 -run $(call names,$(SMOKE_TESTS)) $(call packages,$(SMOKE_TESTS))
 
@@ -204,6 +186,9 @@ timed: bin/python/kafka bin/java/pom.xml ## verify: unit and client tests that d
 	$(GO) test -count=1 -p 1 -run $(call names,$(TIMED_TESTS)) $(call packages,$(TIMED_TESTS))
 	$(GO) test -count=1 -p 1 -race -run $(call names,$(TIMED_TESTS)) $(filter-out ./sim/%,$(call packages,$(TIMED_TESTS)))
 	$(CLIENTS) -run $(call names,$(TIMED_CLIENTS)) ./...
+
+verify-race: ## verify: the race detector on the cloud adapters, and on packages that show no use of threads
+	$(GO) test -race -vet=off -timeout 30m $(UNTIMED) $(filter-out $(RACE_GATE),$(RACE_PKGS))
 
 verify-integration: $(INTEGRATION_TOOLS) ## verify: object store servers, moto, Kubernetes and the remaining integration tests
 	$(INTEGRATION) -p 2 -run $(INTEGRATION_TESTS) -skip $(call names,$(SMOKE_TESTS)) $(INTEGRATION_PKGS)
@@ -256,108 +241,10 @@ clients: bin/python/kafka bin/python/paho bin/python/celery bin/python/mns bin/p
 
 tools: bin/python/kafka bin/python/paho bin/python/celery bin/python/mns bin/python-rocketmq/rocketmq bin/java/pom.xml bin/versitygw $(GOLANGCI_BIN) $(APIDIFF_BIN) ## install the pinned test clients, S3 server and linters that .ci/run needs
 
-bin/versitygw: $(TOOLS)/versitygw-$(VERSITYGW)/versitygw
-	mkdir -p bin && ln -sf $< $@
-
-$(TOOLS)/versitygw-$(VERSITYGW)/versitygw:
-	GOBIN="$(@D)" $(GO) install github.com/versity/versitygw/cmd/versitygw@$(VERSITYGW)
-
-bin/azurite-blob: $(TOOLS)/azurite-$(AZURITE)/node_modules/.bin/azurite-blob
-	mkdir -p bin && ln -sf $< $@
-
-# --before pins Azurite's own dependencies.
-$(TOOLS)/azurite-$(AZURITE)/node_modules/.bin/azurite-blob:
-	npm install --prefix "$(TOOLS)/azurite-$(AZURITE)" --loglevel error --ignore-scripts --no-audit --no-fund \
-		--before 2026-12-25 azurite@$(AZURITE)
-
-bin/moto_server: $(TOOLS)/moto-$(MOTO)/moto_server
-	mkdir -p bin && ln -sf $< $@
-
-# The extra "server" would add the dependencies of every AWS service; EC2 and Auto Scaling need only Flask.
-$(TOOLS)/moto-$(MOTO)/moto_server:
-	python3 -m pip install --quiet --disable-pip-version-check --root-user-action ignore --no-warn-conflicts \
-		--no-compile --upgrade --target "$(@D)/lib" moto==$(MOTO) flask==3.1.3 flask-cors==6.0.2
-	printf '#!/bin/sh\nPYTHONPATH="%s" exec python3 -S -m moto.server "$$@"\n' "$(@D)/lib" >$@
-	chmod +x $@
-
-# Programs from conda-forge. Each package is installed in $(TOOLS)/conda/NAME-VERSION.
-bin/kube-apiserver bin/kube-controller-manager: $(TOOLS)/conda/kubernetes-server-$(KUBERNETES)/installed
-bin/etcd: $(TOOLS)/conda/etcd-$(ETCD)/installed
-bin/helm: $(TOOLS)/conda/kubernetes-helm-$(HELM)/installed
-bin/prometheus bin/promtool: $(TOOLS)/conda/prometheus-$(PROMETHEUS)/installed
-bin/prometheus bin/promtool $(KUBERNETES_TOOLS):
-	mkdir -p bin && ln -sf $(<D)/$@ $@
-
-bin/rabbitmq: $(TOOLS)/conda/rabbitmq-server-$(RABBITMQ)/installed
-	mkdir -p bin && ln -sfn $(<D) $@
-
-bin/mosquitto: $(TOOLS)/conda/mosquitto-$(MOSQUITTO)/installed
-	mkdir -p bin && ln -sf $(<D)/sbin/mosquitto $@
-
-$(TOOLS)/conda/%/installed:
-	@command -v micromamba >/dev/null || { echo "installing $* from conda-forge needs micromamba;" \
-		"install it (https://mamba.readthedocs.io) and run make again"; exit 1; }
-	rm -rf "$(@D)"
-	micromamba create --quiet --yes --prefix "$(@D)" --override-channels --channel conda-forge \
-		"$$(sed -E 's/-([^-]+)$$/==\1/' <<<$*)"
-	touch $@
-
-chromium:
-	@command -v chromium >/dev/null || { echo "the console tests need chromium; run .ci/packages verify"; exit 1; }
-
-$(GOLANGCI_BIN):
-	GOBIN="$(@D)" $(GO) install github.com/golangci/golangci-lint/v2/cmd/golangci-lint@$(GOLANGCI)
-
-$(APIDIFF_BIN):
-	GOBIN="$(@D)" $(GO) install golang.org/x/exp/cmd/apidiff@$(APIDIFF)
-
-bin/python/kafka:
-	python3 -m pip install --quiet --disable-pip-version-check --root-user-action ignore \
-		--target bin/python 'kafka-python[snappy,lz4,zstd]==$(KAFKA_PYTHON)'
-
-bin/python/mns:
-	python3 -m pip install --quiet --disable-pip-version-check --root-user-action ignore --no-warn-conflicts --upgrade \
-		--target bin/python boto3==$(BOTO3) botocore==$(BOTO3) aliyun-mns-sdk==$(ALIYUN_MNS)
-
-# In a directory of its own, because it brings many packages.
-bin/python-rocketmq/rocketmq:
-	python3 -m pip install --quiet --disable-pip-version-check --root-user-action ignore --no-warn-conflicts \
-		--target $(@D) rocketmq-python-client==$(ROCKETMQ_PY) grpcio==$(GRPCIO)
-
-bin/python/celery:
-	python3 -m pip install --quiet --disable-pip-version-check --root-user-action ignore --no-warn-conflicts --upgrade \
-		--target bin/python celery==$(CELERY) pika==$(PIKA)
-
-bin/python/paho:
-	python3 -m pip install --quiet --disable-pip-version-check --root-user-action ignore \
-		--target bin/python paho-mqtt==$(PAHO_PYTHON)
-
-# KafkaJS has no dependencies, so its version pins everything.
-bin/node/node_modules/kafkajs:
-	npm install --prefix bin/node --loglevel error --ignore-scripts --no-audit --no-fund --no-package-lock kafkajs@$(KAFKAJS)
-
-bin/java/pom.xml: clients/testdata/java/pom.xml
-	mvn -q -B -f $< dependency:copy-dependencies -DoutputDirectory="$(CURDIR)/bin/java"
-	cp $< $@
-
-bin/kafka/pom.xml: clients/conformance/testdata/pom.xml
-bin/connect/pom.xml: clients/conformance/testdata/connect.pom.xml
-bin/mns/pom.xml: clients/testdata/mns/pom.xml
-bin/elasticmq/pom.xml: clients/messaging/testdata/elasticmq.pom.xml
-bin/rocketmq/pom.xml: clients/rocketmq/testdata/pom.xml
-bin/rocketmq-server/pom.xml: clients/messaging/testdata/rocketmq.pom.xml
-bin/perftest/pom.xml: clients/messaging/testdata/perftest.pom.xml
-bin/rocketmq/pom.xml bin/rocketmq-server/pom.xml bin/perftest/pom.xml \
-bin/kafka/pom.xml bin/connect/pom.xml bin/mns/pom.xml bin/elasticmq/pom.xml:
-	rm -rf $(@D)
-	mvn -q -B -f $< dependency:copy-dependencies -DoutputDirectory="$(CURDIR)/$(@D)"
-	cp $< $@
-
-lint: vet golangci apidiff overlay ## run gofmt, vet, golangci-lint, apidiff and the repository rules; compile the mutants
+lint: vet golangci apidiff overlay ## run gofmt, vet, golangci-lint and apidiff; compile the mutants
 	$(GO) build $(WITH_MUTANTS) $(sort $(shell sed -n 's|^package |./|p' internal/mutant/edits/*.diff))
 	@test -z "$$(gofmt -l .)" || { gofmt -l .; echo "run gofmt -w on the files above"; exit 1; }
 	cd clients && $(GO) vet -tags integration,kafka,sqspeers ./...
-	$(GO) test -count=1 ./internal/repocheck
 
 golangci: baseline $(GOLANGCI_BIN) ## lint the Go files added since the first release: make golangci DIRS="broker stream"
 	@.ci/golangci $(GOLANGCI_BIN) $(BASELINE) $(DIRS)
@@ -372,6 +259,7 @@ baseline:
 
 vet: ## run go vet, including on integration tests
 	$(GO) vet -tags integration,soak,fixtures ./...
+	$(GO) vet -tags nocloud ./cmd/weir
 
 generate: ## regenerate code (needs protoc)
 	$(GO) generate ./...

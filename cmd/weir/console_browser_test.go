@@ -78,7 +78,7 @@ func TestConsoleInChromium(t *testing.T) {
 	d := &deployment{t: t, dir: t.TempDir()}
 	var err error
 	d.Cluster, err = localcluster.New(localcluster.Spec{
-		Binary: goBuild(t, ".", "."), Dir: d.dir, Controllers: 1, Brokers: 2, Separate: true, NoGossip: true,
+		Binary: buildCurrent(t), Dir: d.dir, Controllers: 1, Brokers: 2, Separate: true, NoGossip: true,
 		Set: map[string]string{"wal-size": "64MiB", "metadata-size": "64MiB", "load-interval": "1s"},
 	}, t.Logf)
 	require.NoError(t, err)
@@ -143,7 +143,7 @@ func TestConsoleInChromium(t *testing.T) {
 func BenchmarkConsoleLoad(b *testing.B) {
 	dir := b.TempDir()
 	binary := filepath.Join(dir, "weir")
-	require.NoError(b, launch.Build(".", ".", binary, "-trimpath", "-buildvcs=false"))
+	require.NoError(b, launch.Build(".", ".", binary, "-buildvcs=false"))
 	cluster, err := localcluster.New(localcluster.Spec{
 		Binary: binary, Dir: dir, Controllers: 1, Brokers: 2, Separate: true, NoGossip: true,
 		Set: map[string]string{"wal-size": "64MiB", "metadata-size": "64MiB", "memory": "1GiB"},

@@ -105,7 +105,7 @@ func (d *deployment) awaitStatus(cause string) {
 }
 
 func TestPrometheusEvaluatesTheDashboardAndAlerts(t *testing.T) {
-	d := deploy(t, goBuild(t, ".", "."), 3, map[string]string{"upload-age": "1s"})
+	d := deploy(t, buildCurrent(t), 3, map[string]string{"upload-age": "1s"})
 	var targets []string
 	for _, n := range d.Nodes() {
 		targets = append(targets, n.HTTP)
@@ -144,7 +144,7 @@ func TestPrometheusEvaluatesTheDashboardAndAlerts(t *testing.T) {
 }
 
 func TestAStoreOutageRaisesAnAlertAndLeavesTheNodeReady(t *testing.T) {
-	binary := goBuild(t, ".", ".")
+	binary := buildCurrent(t)
 	d := deploy(t, binary, 1, map[string]string{"upload-age": "1s"})
 	plan := filepath.Join(t.TempDir(), "plan")
 	require.NoError(t, os.WriteFile(plan, []byte("5s store O7.outage for=10m\n"), 0o644))

@@ -34,7 +34,7 @@ type securedCluster struct {
 }
 
 func startSecuredCluster(t *testing.T) *securedCluster {
-	c := &securedCluster{deployment: &deployment{t: t, dir: t.TempDir()}, binary: goBuild(t, ".", ".")}
+	c := &securedCluster{deployment: &deployment{t: t, dir: t.TempDir()}, binary: buildCurrent(t)}
 	c.ca = tlstest.NewCA(t, "cluster")
 	c.node, c.admin = c.ca.Issue("node"), c.ca.Issue("admin")
 	c.install(c.binary)

@@ -40,6 +40,13 @@ func (r release) source(t *testing.T) string {
 	return dir
 }
 
+// buildCurrent builds this checkout. Unlike goBuild it omits -trimpath, so that it shares the build cache of the tests.
+func buildCurrent(t *testing.T) string {
+	binary := filepath.Join(t.TempDir(), "binary")
+	require.NoError(t, launch.Build(".", ".", binary, "-buildvcs=false"))
+	return binary
+}
+
 func goBuild(t *testing.T, dir, pkg string) string {
 	binary := filepath.Join(t.TempDir(), "binary")
 	require.NoError(t, launch.Build(dir, pkg, binary, "-trimpath", "-buildvcs=false"))
@@ -173,7 +180,7 @@ func (c eventsClient) load() (finish func()) {
 }
 
 func TestUpgradeFromTheRelease(t *testing.T) {
-	current := goBuild(t, ".", ".")
+	current := buildCurrent(t)
 	for _, r := range releases {
 		t.Run(r.commit, func(t *testing.T) { r.upgradeTo(t, current) })
 	}

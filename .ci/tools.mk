@@ -1,0 +1,127 @@
+# The pinned versions of the clients, servers and linters that tests need, and the rules that install them.
+
+VERSITYGW    := v1.8.0
+AZURITE      := 3.37.0
+MOTO         := 5.2.1
+KAFKA_PYTHON := 3.0.12
+BOTO3        := 1.45.8
+ALIYUN_MNS   := 1.3.0
+PAHO_PYTHON  := 2.2.0
+ROCKETMQ_PY  := 5.1.2
+GRPCIO       := 1.86.1
+KAFKAJS      := 2.2.4
+KUBERNETES   := 1.34.3
+ETCD         := 3.4.16
+HELM         := 4.2.0
+MOSQUITTO    := 2.0.20
+RABBITMQ     := 4.2.5
+PIKA         := 1.5.2
+CELERY       := 5.7.0
+PROMETHEUS   := 2.34.0
+GOLANGCI     := v2.12.2
+APIDIFF      := v0.0.0-20261211212107-2c960c75c82f
+
+# Pinned Go tools are built once, outside the clone.
+TOOLS ?= $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/weir/tools
+GOLANGCI_BIN := $(TOOLS)/golangci-lint-$(GOLANGCI)/golangci-lint
+APIDIFF_BIN  := $(TOOLS)/apidiff-$(APIDIFF)/apidiff
+
+KUBERNETES_TOOLS  = bin/kube-apiserver bin/kube-controller-manager bin/etcd bin/helm
+INTEGRATION_TOOLS = bin/versitygw bin/azurite-blob bin/moto_server bin/prometheus bin/promtool $(KUBERNETES_TOOLS) chromium
+
+bin/versitygw: $(TOOLS)/versitygw-$(VERSITYGW)/versitygw
+	mkdir -p bin && ln -sf $< $@
+
+$(TOOLS)/versitygw-$(VERSITYGW)/versitygw:
+	GOBIN="$(@D)" $(GO) install github.com/versity/versitygw/cmd/versitygw@$(VERSITYGW)
+
+bin/azurite-blob: $(TOOLS)/azurite-$(AZURITE)/node_modules/.bin/azurite-blob
+	mkdir -p bin && ln -sf $< $@
+
+# --before pins Azurite's own dependencies.
+$(TOOLS)/azurite-$(AZURITE)/node_modules/.bin/azurite-blob:
+	npm install --prefix "$(TOOLS)/azurite-$(AZURITE)" --loglevel error --ignore-scripts --no-audit --no-fund \
+		--before 2026-12-25 azurite@$(AZURITE)
+
+bin/moto_server: $(TOOLS)/moto-$(MOTO)/moto_server
+	mkdir -p bin && ln -sf $< $@
+
+# The extra "server" would add the dependencies of every AWS service; EC2 and Auto Scaling need only Flask.
+$(TOOLS)/moto-$(MOTO)/moto_server:
+	python3 -m pip install --quiet --disable-pip-version-check --root-user-action ignore --no-warn-conflicts \
+		--no-compile --upgrade --target "$(@D)/lib" moto==$(MOTO) flask==3.1.3 flask-cors==6.0.2
+	printf '#!/bin/sh\nPYTHONPATH="%s" exec python3 -S -m moto.server "$$@"\n' "$(@D)/lib" >$@
+	chmod +x $@
+
+# Programs from conda-forge. Each package is installed in $(TOOLS)/conda/NAME-VERSION.
+bin/kube-apiserver bin/kube-controller-manager: $(TOOLS)/conda/kubernetes-server-$(KUBERNETES)/installed
+bin/etcd: $(TOOLS)/conda/etcd-$(ETCD)/installed
+bin/helm: $(TOOLS)/conda/kubernetes-helm-$(HELM)/installed
+bin/prometheus bin/promtool: $(TOOLS)/conda/prometheus-$(PROMETHEUS)/installed
+bin/prometheus bin/promtool $(KUBERNETES_TOOLS):
+	mkdir -p bin && ln -sf $(<D)/$@ $@
+
+bin/rabbitmq: $(TOOLS)/conda/rabbitmq-server-$(RABBITMQ)/installed
+	mkdir -p bin && ln -sfn $(<D) $@
+
+bin/mosquitto: $(TOOLS)/conda/mosquitto-$(MOSQUITTO)/installed
+	mkdir -p bin && ln -sf $(<D)/sbin/mosquitto $@
+
+$(TOOLS)/conda/%/installed:
+	@command -v micromamba >/dev/null || { echo "installing $* from conda-forge needs micromamba;" \
+		"install it (https://mamba.readthedocs.io) and run make again"; exit 1; }
+	rm -rf "$(@D)"
+	micromamba create --quiet --yes --prefix "$(@D)" --override-channels --channel conda-forge \
+		"$$(sed -E 's/-([^-]+)$$/==\1/' <<<$*)"
+	touch $@
+
+chromium:
+	@command -v chromium >/dev/null || { echo "the console tests need chromium; run .ci/packages verify"; exit 1; }
+
+$(GOLANGCI_BIN):
+	GOBIN="$(@D)" $(GO) install github.com/golangci/golangci-lint/v2/cmd/golangci-lint@$(GOLANGCI)
+
+$(APIDIFF_BIN):
+	GOBIN="$(@D)" $(GO) install golang.org/x/exp/cmd/apidiff@$(APIDIFF)
+
+bin/python/kafka:
+	python3 -m pip install --quiet --disable-pip-version-check --root-user-action ignore \
+		--target bin/python 'kafka-python[snappy,lz4,zstd]==$(KAFKA_PYTHON)'
+
+bin/python/mns:
+	python3 -m pip install --quiet --disable-pip-version-check --root-user-action ignore --no-warn-conflicts --upgrade \
+		--target bin/python boto3==$(BOTO3) botocore==$(BOTO3) aliyun-mns-sdk==$(ALIYUN_MNS)
+
+# In a directory of its own, because it brings many packages.
+bin/python-rocketmq/rocketmq:
+	python3 -m pip install --quiet --disable-pip-version-check --root-user-action ignore --no-warn-conflicts \
+		--target $(@D) rocketmq-python-client==$(ROCKETMQ_PY) grpcio==$(GRPCIO)
+
+bin/python/celery:
+	python3 -m pip install --quiet --disable-pip-version-check --root-user-action ignore --no-warn-conflicts --upgrade \
+		--target bin/python celery==$(CELERY) pika==$(PIKA)
+
+bin/python/paho:
+	python3 -m pip install --quiet --disable-pip-version-check --root-user-action ignore \
+		--target bin/python paho-mqtt==$(PAHO_PYTHON)
+
+# KafkaJS has no dependencies, so its version pins everything.
+bin/node/node_modules/kafkajs:
+	npm install --prefix bin/node --loglevel error --ignore-scripts --no-audit --no-fund --no-package-lock kafkajs@$(KAFKAJS)
+
+bin/java/pom.xml: clients/testdata/java/pom.xml
+	mvn -q -B -f $< dependency:copy-dependencies -DoutputDirectory="$(CURDIR)/bin/java"
+	cp $< $@
+
+bin/kafka/pom.xml: clients/conformance/testdata/pom.xml
+bin/connect/pom.xml: clients/conformance/testdata/connect.pom.xml
+bin/mns/pom.xml: clients/testdata/mns/pom.xml
+bin/elasticmq/pom.xml: clients/messaging/testdata/elasticmq.pom.xml
+bin/rocketmq/pom.xml: clients/rocketmq/testdata/pom.xml
+bin/rocketmq-server/pom.xml: clients/messaging/testdata/rocketmq.pom.xml
+bin/perftest/pom.xml: clients/messaging/testdata/perftest.pom.xml
+bin/rocketmq/pom.xml bin/rocketmq-server/pom.xml bin/perftest/pom.xml \
+bin/kafka/pom.xml bin/connect/pom.xml bin/mns/pom.xml bin/elasticmq/pom.xml:
+	rm -rf $(@D)
+	mvn -q -B -f $< dependency:copy-dependencies -DoutputDirectory="$(CURDIR)/$(@D)"
+	cp $< $@
