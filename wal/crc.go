@@ -41,13 +41,3 @@ func oneByte(a, b uint32) bool {
 	d := a ^ b
 	return d != 0 && (d&0xff == d || d&0xff00 == d || d&0xff0000 == d || d&0xff000000 == d)
 }
-
-// explained reports whether one changed byte, in n bytes of content or in the stored checksum, explains
-// why the content's checksum is got and not stored.
-func explained(stored, got uint32, n int) bool {
-	if oneByte(stored, got) {
-		return true
-	}
-	_, _, ok := changedByte(stored, got, n)
-	return ok
-}

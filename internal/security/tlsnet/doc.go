@@ -2,8 +2,7 @@
 // in the simulator.
 //
 // [Load] reads a certificate, key and CA from PEM files, and reads them again when they change. [NewListener],
-// [Client] and [Network] wrap a listener, a connection and a network. [Plaintext] wraps a listener without TLS, to
-// report clients that attempt TLS on it.
+// [Client] and [Network] wrap a listener, a connection and a network.
 //
 // Concurrency: Credentials and listeners are safe for concurrent use. A connection has one reader and one writer.
 package tlsnet

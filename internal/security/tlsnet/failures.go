@@ -18,7 +18,6 @@ const logInterval = 10 * time.Second
 var (
 	errNoData            = errors.New("the client sent nothing") // a TCP probe, which is not logged
 	errPlaintext         = errors.New("the client sent plaintext to a TLS port; enable TLS in the client")
-	errUnexpectedTLS     = errors.New("the client sent a TLS handshake to a plaintext port; use TLS on both or neither")
 	errTooManyHandshakes = errors.New("too many pending handshakes")
 )
 
@@ -79,7 +78,7 @@ func failureReason(err error) string {
 		invalid x509.CertificateInvalidError
 	)
 	switch {
-	case errors.Is(err, errPlaintext), errors.Is(err, errUnexpectedTLS), errors.Is(err, errTooManyHandshakes):
+	case errors.Is(err, errPlaintext), errors.Is(err, errTooManyHandshakes):
 		return err.Error()
 	case errors.As(err, &unknown):
 		return "the client certificate is signed by an unknown CA"

@@ -219,3 +219,9 @@ func (c *prefixedConn) Read(p []byte) (int, error) {
 	c.prefix = c.prefix[n:]
 	return n, nil
 }
+
+// IsHandshake reports whether the first bytes of a connection start a TLS handshake. As the length of a Kafka request
+// they would exceed 350 MiB.
+func IsHandshake(prefix []byte) bool {
+	return len(prefix) >= 2 && prefix[0] == 0x16 && prefix[1] == 0x03
+}

@@ -72,16 +72,15 @@ func TestPlaintextOnATLSPortGetsAnAlert(t *testing.T) {
 
 func TestTLSOnAPlaintextPort(t *testing.T) {
 	r := newRig(t)
-	l := tlsnet.Plaintext(r.h, r.listen(r.h.Network()))
+	l := r.listen(r.h.Network())
 	go func() {
 		if c, err := l.Accept(nil); err == nil {
-			_, _ = io.Copy(io.Discard, c)
+			_, _ = c.Read(make([]byte, 4)) // as a server that refuses the length of a request
 			_ = c.Close()
 		}
 	}()
 	_, err := r.mutual(r.ca.Issue("node")).Dial(nil, l.Addr())
 	require.ErrorContains(t, err, "check that the server has TLS enabled")
-	r.requireLogged("TLS handshake to a plaintext port")
 }
 
 func TestAllowPlaintextServesBoth(t *testing.T) {

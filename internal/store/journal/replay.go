@@ -39,15 +39,6 @@ type replay struct {
 	next  uint64 // of the first record that state lacks
 }
 
-// Load returns the newest state in the journal. It writes nothing, so a running server may be further on.
-func Load(sc *host.Scope, b bucket.Bucket, head Head) (*metadata.State, error) {
-	r, err := replayThen(sc, b, head, func(*replay) error { return nil })
-	if err != nil {
-		return nil, err
-	}
-	return r.state, nil
-}
-
 // replayThen replays the journal to its end and calls finish. It starts over if records were pruned meanwhile.
 func replayThen(sc *host.Scope, b bucket.Bucket, head Head, finish func(*replay) error) (*replay, error) {
 	for try := 1; ; try++ {
