@@ -16,7 +16,7 @@ import (
 // once more from the plan that was recorded.
 func TestASeedReplaysEventForEvent(t *testing.T) {
 	o := workload.Options{Seed: 1, Sites: true, Record: true}
-	if testing.Verbose() {
+	if testing.Verbose() && os.Getenv("WEIR_SIM_LOG") != "" {
 		o.Log = os.Stderr
 	}
 	first := workload.Run(o)
