@@ -7,6 +7,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/admin"
 	"github.com/weirmq/weir/broker/internal/clientmem"
 	"github.com/weirmq/weir/broker/internal/coordinator"
+	"github.com/weirmq/weir/broker/internal/delivery"
 	"github.com/weirmq/weir/broker/internal/forward"
 	"github.com/weirmq/weir/broker/internal/frontend"
 	"github.com/weirmq/weir/broker/internal/frontend/metering"
@@ -118,6 +119,7 @@ type Broker struct {
 	partitions *replica.Partitions
 	groups     *groupcoord.Groups
 	txns       *txncoord.Coordinator
+	delivery   *delivery.Service
 	shares     *share.Service
 	replicas   *replica.Manager
 	forwarder  *forward.Forwarder
@@ -166,9 +168,12 @@ func New(h host.Host, cfg Config, meta metadata.Service, store objectstore.Store
 		Supervisor: b.sup, Member: b.member, Storage: b.storage, Topics: topics, Partitions: b.partitions,
 		Groups: b.groups, Admin: admins,
 	})
+	b.delivery = delivery.New(delivery.Deps{
+		Supervisor: b.sup, Member: b.member, Storage: b.storage, Topics: topics, Admin: admins, Memory: memory,
+	})
 	b.shares = share.New(share.Deps{
 		Supervisor: b.sup, Member: b.member, Storage: b.storage, Topics: topics, Partitions: b.partitions,
-		Groups: b.groups, Admin: admins,
+		Groups: b.groups, State: b.delivery,
 	})
 	b.addFrontends(topics, admins)
 	b.replicas = replica.NewManager(b.partitions)
@@ -283,6 +288,7 @@ func (b *Broker) Register(s *rpc.Server) {
 	b.replicas.Register(s)
 	b.storage.Register(s)
 	b.txns.Register(s)
+	b.delivery.Register(s)
 	b.shares.Register(s)
 	b.forwarder.Register(s)
 	b.mqtt.Register(s)

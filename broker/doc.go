@@ -1,15 +1,21 @@
-// Package broker serves Kafka clients from the streams of one WAL. [Broker] wires together the packages under
-// internal, and starts and stops them in the order that keeps acknowledged data.
+// Package broker serves Kafka, MQTT, AMQP, SQS and RocketMQ clients from the streams of one WAL. [Broker] wires
+// together the packages under internal, and starts and stops them in the order that keeps acknowledged data.
 //
 // # Parts
 //
-// Each part imports only parts that are listed below it, and none refers to the Broker.
+// Each part imports only parts that are listed below it, and none refers to the Broker. The packages nested in a part
+// are its state machines, codecs and rules, which other parts may use too.
 //
-//	kafka        request decoding, one handler for each API
-//	frontend     the listeners, connections and request memory of all protocols
-//	metering     what tenants use
+//	kafka        Kafka's request decoding, one handler for each API
+//	mqtt         MQTT connections, sessions and retained messages
+//	amqp         AMQP 0-9-1 connections, channels and consumers
+//	sqs          the HTTP APIs of SQS and MNS
+//	rocketmq     RocketMQ's gRPC API
+//	queueing     queues and exchanges; the protocols call them through its package bus
+//	frontend     the listeners, connections and request memory of all protocols, and what tenants use
 //	access       login, ACLs and quotas for all protocols
-//	share        delivery to share groups, and their stored state
+//	share        the sessions of Kafka's share groups
+//	delivery     the stored progress of share groups and queues
 //	txncoord     the transaction coordinator and its markers
 //	admin        the rules and operations for topics, record deletion and settings
 //	groupcoord   the group coordinator
@@ -18,6 +24,9 @@
 //	replica      partitions: append, read and watch; the lifecycle of every kind of stream
 //	storage      the WAL, its fence, and the recovery of other WALs
 //	session      registration, the lease and commands to the controllers
+//	streamsgroup the state machine of streams groups
+//	config       the settings of topics, groups and brokers
+//	clientmem    the memory pool for the state of clients
 //	supervisor   tasks, and failing the broker
 //	stats        counters
 //

@@ -25,7 +25,7 @@ func (b *Broker) addFrontends(topics *replica.Topics, admins *admin.Admin) {
 	const checksPerSweep = 4 // each sweep may write metadata and search logs by time
 	b.queues = queueing.New(queueing.Deps{
 		Supervisor: b.sup, Member: b.member, Storage: b.storage, Topics: topics, Partitions: b.partitions, Admin: admins,
-		Forwarder: b.forwarder, State: b.shares.Queues(), SweepEvery: checksPerSweep * cfg.Collect.Every,
+		Forwarder: b.forwarder, State: b.delivery.Queues(), SweepEvery: checksPerSweep * cfg.Collect.Every,
 		Memory: b.clients.Share(clientmem.Queues, cfg.ClientMemory.Size(cfg.Slabs)/2),
 	})
 	b.bus = bus.New(b.queues)

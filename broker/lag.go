@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/weirmq/weir/broker/internal/delivery"
 	"github.com/weirmq/weir/broker/internal/kafka"
-	"github.com/weirmq/weir/broker/internal/share"
 	"github.com/weirmq/weir/host"
 )
 
@@ -30,7 +30,7 @@ type GroupLag struct {
 // groupPositions is a GroupLag that waits for the high watermarks.
 type groupPositions struct {
 	GroupLag
-	positions []share.Position
+	positions []delivery.Position
 }
 
 // ConsumerLag returns the lag of the groups whose offsets this broker stores, sorted by group and topic. Together, the
@@ -41,8 +41,8 @@ func (b *Broker) ConsumerLag(sc *host.Scope) []GroupLag {
 		return nil
 	}
 	groups := b.groupPositions()
-	var keys []share.Key
-	seen := map[share.Key]bool{}
+	var keys []delivery.Key
+	seen := map[delivery.Key]bool{}
 	for _, g := range groups {
 		for _, p := range g.positions {
 			if !seen[p.Key] {
@@ -71,7 +71,7 @@ func (b *Broker) ConsumerLag(sc *host.Scope) []GroupLag {
 }
 
 func (b *Broker) groupPositions() (list []groupPositions) {
-	add := func(id GroupLag, p share.Position) { // a group's positions arrive sorted by topic
+	add := func(id GroupLag, p delivery.Position) { // a group's positions arrive sorted by topic
 		if len(list) == 0 || list[len(list)-1].GroupLag != id {
 			list = append(list, groupPositions{GroupLag: id})
 		}
@@ -83,13 +83,13 @@ func (b *Broker) groupPositions() (list []groupPositions) {
 	for g := range b.groups.AllCommitted {
 		for _, o := range g.Offsets {
 			if t := topics.Live(o.Topic); t != nil && o.Offset >= 0 {
-				var p share.Position
+				var p delivery.Position
 				p.Topic, p.Partition, p.Floor = t.ID, o.Partition, o.Offset
 				add(GroupLag{Group: g.ID, Type: string(g.Type), Topic: t.Name}, p)
 			}
 		}
 	}
-	for id, positions := range b.shares.AllPositions {
+	for id, positions := range b.delivery.AllPositions {
 		for _, p := range positions {
 			if t := topics.ByID(p.Topic); t != nil && !t.Deleting {
 				add(GroupLag{Group: id, Type: "share", Topic: t.Name}, p)

@@ -1,10 +1,10 @@
 package broker
 
 import (
+	"github.com/weirmq/weir/broker/internal/delivery"
 	"github.com/weirmq/weir/broker/internal/delivery/queue"
 	"github.com/weirmq/weir/broker/internal/queueing"
 	"github.com/weirmq/weir/broker/internal/queueing/bus"
-	"github.com/weirmq/weir/broker/internal/share"
 	"github.com/weirmq/weir/host"
 )
 
@@ -26,7 +26,7 @@ func (b *Broker) FinishInQueueState(sc *host.Scope, topic string, start, end int
 	if err != nil {
 		return err
 	}
-	writer, _, err := b.shares.Queues().Load(sc, share.QueueGroup{Topic: t.ID}, p)
+	writer, _, err := b.delivery.Queues().Load(sc, delivery.QueueGroup{Topic: t.ID}, p)
 	if err != nil {
 		return err
 	}

@@ -9,10 +9,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/weirmq/weir/broker/internal/coordinator"
+	"github.com/weirmq/weir/broker/internal/delivery"
 	"github.com/weirmq/weir/broker/internal/delivery/queue"
 	"github.com/weirmq/weir/broker/internal/queueing"
 	"github.com/weirmq/weir/broker/internal/queueing/bus"
-	"github.com/weirmq/weir/broker/internal/share"
 	"github.com/weirmq/weir/host"
 )
 
@@ -52,7 +52,7 @@ func TestASlowWriteNeitherSharesNorCountsADelivery(t *testing.T) {
 	q.sendBodies("a")
 	q.stats() // loads it
 	id := get(q, func(c bus.Client, sc *host.Scope) (bus.Info, error) { return c.Describe(sc, wireTopic) }).ID
-	owner := q.broker(q.partition(share.StateTopic, int32(coordinator.KeyPartition(string(id[:]), 8))).Owner)
+	owner := q.broker(q.partition(delivery.StateTopic, int32(coordinator.KeyPartition(string(id[:]), 8))).Owner)
 	q.via = q.other(owner)
 	if q.owner() != q.via {
 		q.moveTo(q.via)

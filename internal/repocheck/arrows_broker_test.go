@@ -94,12 +94,18 @@ var brokerArrows = map[string]arrow{
 		"metadata", "metadata/metadatapb",
 	}},
 
-	"broker/internal/share": {level: 47, may: []string{
+	"broker/internal/delivery": {level: 47, may: []string{
+		"broker/internal/admin", "broker/internal/coordinator", "broker/internal/delivery/queue",
+		"broker/internal/replica", "broker/internal/session", "broker/internal/storage",
+		"broker/internal/supervisor", "broker/partition", "host", "internal/tenant", "metadata", "rpc", "stream",
+	}},
+
+	"broker/internal/share": {level: 48, may: []string{
 		"broker/batch", "broker/group", "broker/internal/admin", "broker/internal/config/groupconfig",
-		"broker/internal/coordinator", "broker/internal/delivery/queue", "broker/internal/groupcoord",
-		"broker/internal/replica", "broker/internal/session", "broker/internal/storage", "broker/internal/supervisor",
-		"broker/partition", "host", "internal/backoff", "internal/config/clustersettings", "internal/fanout",
-		"internal/tenant", "metadata", "rpc", "stream",
+		"broker/internal/coordinator", "broker/internal/delivery", "broker/internal/delivery/queue",
+		"broker/internal/groupcoord", "broker/internal/replica", "broker/internal/session",
+		"broker/internal/storage", "broker/internal/supervisor", "broker/partition", "host",
+		"internal/config/clustersettings", "internal/fanout", "metadata", "rpc", "stream",
 	}},
 
 	"broker/internal/txncoord": {level: 47, may: []string{
@@ -157,7 +163,7 @@ var brokerArrows = map[string]arrow{
 
 	"broker/internal/mqtt/mqttproto": {level: 40},
 	"broker/internal/mqtt/mqttsession": {level: 41, may: []string{
-		"broker/batch", "internal/tenant", "metadata",
+		"broker/batch", "internal/fieldcodec", "internal/tenant", "metadata",
 	}},
 	"broker/internal/mqtt": {level: 53, may: []string{
 		"broker/batch", "broker/internal/access", "broker/internal/access/acl", "broker/internal/access/quota",
@@ -171,10 +177,11 @@ var brokerArrows = map[string]arrow{
 
 	"broker/internal/queueing": {level: 49, may: []string{
 		"broker/batch", "broker/internal/admin", "broker/internal/clientmem", "broker/internal/config/groupconfig",
-		"broker/internal/config/topicconfig", "broker/internal/coordinator", "broker/internal/delivery/queue",
-		"broker/internal/forward", "broker/internal/replica", "broker/internal/session", "broker/internal/share",
-		"broker/internal/storage", "broker/internal/supervisor", "host", "internal/config/clustersettings",
-		"internal/fanout", "internal/tenant", "metadata", "metadata/metadatapb", "rpc",
+		"broker/internal/config/topicconfig", "broker/internal/coordinator", "broker/internal/delivery",
+		"broker/internal/delivery/queue", "broker/internal/forward", "broker/internal/replica",
+		"broker/internal/session", "broker/internal/storage", "broker/internal/supervisor", "host",
+		"internal/config/clustersettings", "internal/fanout", "internal/fieldcodec", "internal/tenant", "metadata",
+		"metadata/metadatapb", "rpc",
 	}},
 
 	"broker/internal/queueing/bus": {level: 50, may: []string{
@@ -187,20 +194,21 @@ var brokerArrows = map[string]arrow{
 		"broker/batch", "broker/group", "broker/internal/access", "broker/internal/access/acl",
 		"broker/internal/access/quota", "broker/internal/access/sasl", "broker/internal/admin",
 		"broker/internal/clientmem", "broker/internal/config/brokerconfig", "broker/internal/config/groupconfig",
-		"broker/internal/config/topicconfig", "broker/internal/coordinator", "broker/internal/delivery/queue",
-		"broker/internal/frontend", "broker/internal/groupcoord", "broker/internal/replica",
-		"broker/internal/session", "broker/internal/share", "broker/internal/stats", "broker/internal/streamsgroup",
-		"broker/internal/supervisor", "broker/internal/txncoord", "broker/internal/txncoord/txn", "broker/partition",
-		"host", "internal/backoff", "internal/config/clustersettings", "internal/observe/health",
-		"internal/observe/tracing", "internal/tenant", "metadata", "metadata/metadatapb", "stream", "wal",
+		"broker/internal/config/topicconfig", "broker/internal/coordinator", "broker/internal/delivery",
+		"broker/internal/delivery/queue", "broker/internal/frontend", "broker/internal/groupcoord",
+		"broker/internal/replica", "broker/internal/session", "broker/internal/share", "broker/internal/stats",
+		"broker/internal/streamsgroup", "broker/internal/supervisor", "broker/internal/txncoord",
+		"broker/internal/txncoord/txn", "broker/partition", "host", "internal/config/clustersettings",
+		"internal/observe/health", "internal/observe/tracing", "internal/tenant", "metadata", "metadata/metadatapb",
+		"stream", "wal",
 	}},
 
 	"broker": {level: 58, may: []string{
 		"broker/group", "broker/internal/access", "broker/internal/access/acl", "broker/internal/access/sasl",
-		"broker/internal/admin", "broker/internal/amqp", "broker/internal/clientmem",
-		"broker/internal/config/topicconfig", "broker/internal/coordinator", "broker/internal/forward",
-		"broker/internal/frontend", "broker/internal/frontend/metering", "broker/internal/groupcoord",
-		"broker/internal/kafka", "broker/internal/mqtt", "broker/internal/queueing", "broker/internal/queueing/bus",
+		"broker/internal/admin", "broker/internal/amqp", "broker/internal/clientmem", "broker/internal/coordinator",
+		"broker/internal/delivery", "broker/internal/forward", "broker/internal/frontend",
+		"broker/internal/frontend/metering", "broker/internal/groupcoord", "broker/internal/kafka",
+		"broker/internal/mqtt", "broker/internal/queueing", "broker/internal/queueing/bus",
 		"broker/internal/replica", "broker/internal/rocketmq", "broker/internal/session", "broker/internal/share",
 		"broker/internal/sqs", "broker/internal/stats", "broker/internal/storage", "broker/internal/supervisor",
 		"broker/internal/txncoord", "broker/internal/txncoord/txnrestore", "collector", "host",

@@ -28,8 +28,9 @@ var arrows = withBrokerArrows(map[string]arrow{
 	"internal/mutant/schema":     {level: 0},
 	"internal/mutant/sample":     {level: 1, may: []string{"internal/mutant/schema"}},
 
-	"internal/repocheck": {level: 0},
-	"internal/usage":     {level: 0},
+	"internal/fieldcodec": {level: 0},
+	"internal/repocheck":  {level: 0},
+	"internal/usage":      {level: 0},
 
 	"check":       {level: 0},
 	"check/model": {level: 0},
@@ -230,18 +231,18 @@ var arrows = withBrokerArrows(map[string]arrow{
 
 	// localcluster runs real processes; it knows of weir what a configuration file and a socket say.
 	"localcluster": {level: 65, may: []string{"host", "internal/elastic/fleet", "internal/harness/launch"}},
-	"cmd/weir":     {level: 70, below: true},
+	"cmd/weir":     {level: 74, below: true},
 	"crashtest":    {level: 70, below: true}, // tests of the binary only
 	"jepsen":       {level: 70, below: true}, // tests of a cluster of them
 
-	"cmd/weir/internal/cli":     {level: 65, below: true},
-	"cmd/weir/internal/clitest": {level: 66, below: true},
-	"cmd/weir/internal/admin":   {level: 66, below: true},
-	"cmd/weir/internal/server":  {level: 67, below: true},
-	"cmd/weir/internal/tools":   {level: 68, below: true},
+	"cmd/weir/internal/cli":     {level: 70, below: true},
+	"cmd/weir/internal/clitest": {level: 71, below: true},
+	"cmd/weir/internal/admin":   {level: 71, below: true},
+	"cmd/weir/internal/server":  {level: 72, below: true},
+	"cmd/weir/internal/tools":   {level: 73, below: true},
 
 	"internal/harness/launch": {level: 0},
-	"internal/harness/omb":    {level: 65, may: []string{"internal/units", "internal/config/workloadfile"}},
+	"internal/harness/omb":    {level: 69, may: []string{"internal/units", "internal/config/workloadfile"}},
 
 	// The yardstick shares no code with what it measures.
 	"bench/bare":        {level: 0},

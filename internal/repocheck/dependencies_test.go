@@ -11,7 +11,7 @@ import (
 
 // packagesMax bounds the packages outside the standard library that a build compiles. Every program that imports
 // weirtest pays for its dependencies, and every first build of the server for those of cmd/weir.
-var packagesMax = map[string]int{"./weirtest": 172, "./cmd/weir": 934}
+var packagesMax = map[string]int{"./weirtest": 174, "./cmd/weir": 934}
 
 func TestBuildsStaySmall(t *testing.T) {
 	for root, limit := range packagesMax {

@@ -8,15 +8,15 @@ import (
 
 	"github.com/weirmq/weir/broker/internal/admin"
 	"github.com/weirmq/weir/broker/internal/coordinator"
+	"github.com/weirmq/weir/broker/internal/delivery"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/broker/internal/session"
-	"github.com/weirmq/weir/broker/internal/share"
 	"github.com/weirmq/weir/broker/internal/txncoord/txn"
 	"github.com/weirmq/weir/host"
 )
 
 // coordinatorTopics holds the internal topic of each key type: group, transaction and share.
-var coordinatorTopics = []string{replica.OffsetsTopic, txn.LogTopic, share.StateTopic}
+var coordinatorTopics = []string{replica.OffsetsTopic, txn.LogTopic, delivery.StateTopic}
 
 const (
 	coordinatorGroup = iota

@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/weirmq/weir/broker/internal/delivery"
 	"github.com/weirmq/weir/broker/internal/share"
 	"github.com/weirmq/weir/host"
 )
@@ -61,7 +62,7 @@ func parseShareFetch(req *kmsg.ShareFetchRequest) (share.SessionRequest, shareAc
 	changes, acks := share.SessionRequest{Epoch: req.ShareSessionEpoch}, shareAcks{renews: req.IsRenewAck}
 	for _, t := range req.Topics {
 		for _, p := range t.Partitions {
-			key := share.Key{Topic: t.TopicID, Partition: p.Partition}
+			key := delivery.Key{Topic: t.TopicID, Partition: p.Partition}
 			changes.Add = append(changes.Add, key)
 			for _, b := range p.AcknowledgementBatches {
 				acks.add(key, b.FirstOffset, b.LastOffset, b.AcknowledgeTypes)
@@ -70,7 +71,7 @@ func parseShareFetch(req *kmsg.ShareFetchRequest) (share.SessionRequest, shareAc
 	}
 	for _, t := range req.ForgottenTopicsData {
 		for _, p := range t.Partitions {
-			changes.Forget = append(changes.Forget, share.Key{Topic: t.TopicID, Partition: p})
+			changes.Forget = append(changes.Forget, delivery.Key{Topic: t.TopicID, Partition: p})
 		}
 	}
 	return changes, acks
@@ -107,13 +108,13 @@ func (s *Server) shareFetchRequest(c *call, req *kmsg.ShareFetchRequest) *share.
 }
 
 // fillShareFetch adds the partitions to resp and returns the size of their records.
-func (s *Server) fillShareFetch(c *call, resp *kmsg.ShareFetchResponse, keys []share.Key, acks *shareAcks,
+func (s *Server) fillShareFetch(c *call, resp *kmsg.ShareFetchResponse, keys []delivery.Key, acks *shareAcks,
 	fetched []share.Fetched) (bytes int64) {
-	results := make(map[share.Key]share.Fetched, len(fetched))
+	results := make(map[delivery.Key]share.Fetched, len(fetched))
 	for _, f := range fetched {
 		results[f.Key], keys, bytes = f, append(keys, f.Key), bytes+int64(len(f.Records))
 	}
-	keys = once(keys, func(key *share.Key) share.Key { return *key })
+	keys = once(keys, func(key *delivery.Key) delivery.Key { return *key })
 	parts := make([]kmsg.ShareFetchResponseTopicPartition, len(keys))
 	for i, key := range keys {
 		p, f := &parts[i], results[key]

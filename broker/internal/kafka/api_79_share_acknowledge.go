@@ -3,6 +3,7 @@ package kafka
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/weirmq/weir/broker/internal/delivery"
 	"github.com/weirmq/weir/broker/internal/share"
 	"github.com/weirmq/weir/host"
 )
@@ -26,10 +27,10 @@ func handleShareAcknowledge(s *Server, sc *host.Scope, c *call) (reply, error) {
 		return encode(c, resp), nil
 	}
 	acks := shareAcks{renews: req.IsRenewAck}
-	var keys []share.Key
+	var keys []delivery.Key
 	for _, t := range req.Topics {
 		for _, p := range t.Partitions {
-			key := share.Key{Topic: t.TopicID, Partition: p.Partition}
+			key := delivery.Key{Topic: t.TopicID, Partition: p.Partition}
 			keys = append(keys, key)
 			for _, b := range p.AcknowledgementBatches {
 				acks.add(key, b.FirstOffset, b.LastOffset, b.AcknowledgeTypes)
@@ -41,7 +42,7 @@ func handleShareAcknowledge(s *Server, sc *host.Scope, c *call) (reply, error) {
 	if req.ShareSessionEpoch == share.CloseEpoch {
 		m.Close()
 	}
-	keys = once(keys, func(key *share.Key) share.Key { return *key })
+	keys = once(keys, func(key *delivery.Key) delivery.Key { return *key })
 	parts := make([]kmsg.ShareAcknowledgeResponseTopicPartition, len(keys))
 	for i, key := range keys {
 		if at, found := acks.index[key]; found {

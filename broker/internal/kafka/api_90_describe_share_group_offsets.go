@@ -5,6 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/weirmq/weir/broker/internal/delivery"
 	"github.com/weirmq/weir/broker/internal/share"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/metadata"
@@ -67,7 +68,7 @@ func (s *Server) allShareOffsets(offsets []share.Offset) (topics []shareOffsetsT
 
 func (s *Server) selectShareOffsets(offsets []share.Offset,
 	asked []kmsg.DescribeShareGroupOffsetsRequestGroupTopic) (topics []shareOffsetsTopic) {
-	byKey := make(map[share.Key]share.Offset, len(offsets))
+	byKey := make(map[delivery.Key]share.Offset, len(offsets))
 	for _, o := range offsets {
 		byKey[o.Key] = o
 	}
@@ -77,7 +78,7 @@ func (s *Server) selectShareOffsets(offsets []share.Offset,
 			out.TopicID = t.ID
 		}
 		for _, n := range rt.Partitions {
-			key := share.Key{Topic: out.TopicID, Partition: n}
+			key := delivery.Key{Topic: out.TopicID, Partition: n}
 			o := cmp.Or(byKey[key], share.Offset{Key: key, Start: -1, Lag: -1})
 			out.Partitions = append(out.Partitions, describeShareOffset(o))
 		}

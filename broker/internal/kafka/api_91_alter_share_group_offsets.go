@@ -3,6 +3,7 @@ package kafka
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/weirmq/weir/broker/internal/delivery"
 	"github.com/weirmq/weir/broker/internal/delivery/queue"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/broker/internal/share"
@@ -38,7 +39,7 @@ func handleAlterShareGroupOffsets(s *Server, sc *host.Scope, c *call) (reply, er
 			case rp.StartOffset < 0 || rp.StartOffset > queue.MaxOffset:
 				p.ErrorCode, p.ErrorMessage = shareError(invalidShareRequest("%d is not an offset", rp.StartOffset))
 			default:
-				key := share.Key{Topic: t.ID, Partition: rp.Partition}
+				key := delivery.Key{Topic: t.ID, Partition: rp.Partition}
 				offsets, outcomes = append(offsets, share.Offset{Key: key, Start: rp.StartOffset}), append(outcomes, p)
 			}
 		}

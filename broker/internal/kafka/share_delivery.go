@@ -10,6 +10,7 @@ import (
 
 	"github.com/weirmq/weir/broker/internal/access"
 	"github.com/weirmq/weir/broker/internal/admin"
+	"github.com/weirmq/weir/broker/internal/delivery"
 	"github.com/weirmq/weir/broker/internal/delivery/queue"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/broker/internal/session"
@@ -99,15 +100,15 @@ var ackOutcomes = [...]queue.Outcome{queue.Reject, queue.Accept, queue.Release, 
 type shareAcks struct {
 	renews bool // the request may renew locks
 	list   []share.Acknowledgement
-	index  map[share.Key]int
+	index  map[delivery.Key]int
 }
 
 // add appends an acknowledgement batch, which has one type for all offsets or one for each.
-func (x *shareAcks) add(key share.Key, first, last int64, types []int8) {
+func (x *shareAcks) add(key delivery.Key, first, last int64, types []int8) {
 	i, known := x.index[key]
 	if !known {
 		if i = len(x.list); i == 0 {
-			x.index = map[share.Key]int{}
+			x.index = map[delivery.Key]int{}
 		}
 		x.index[key], x.list = i, append(x.list, share.Acknowledgement{Key: key})
 	}
@@ -143,7 +144,7 @@ func (x *shareAcks) authorize(sender permissions) {
 }
 
 // shareLeaders returns the hints for partitions that were refused with the given codes, and the endpoints they name.
-func (s *Server) shareLeaders(c *call, keys []share.Key, codeAt func(i int) int16) ([]hint, []session.Endpoint) {
+func (s *Server) shareLeaders(c *call, keys []delivery.Key, codeAt func(i int) int16) ([]hint, []session.Endpoint) {
 	hints := make([]hint, len(keys))
 	var known []*hint
 	for i, key := range keys {
@@ -165,7 +166,7 @@ func (h hint) fields() (int32, int32) {
 
 // groupByTopic calls add with the position of each key's topic in the response, which is new if it equals the number
 // of topics so far.
-func groupByTopic(keys []share.Key, add func(topic, i int)) {
+func groupByTopic(keys []delivery.Key, add func(topic, i int)) {
 	positions := map[[16]byte]int{}
 	for i, key := range keys {
 		if _, known := positions[key.Topic]; !known {

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/broker/internal/coordinator"
+	"github.com/weirmq/weir/broker/internal/delivery"
 	"github.com/weirmq/weir/broker/internal/forward"
 	"github.com/weirmq/weir/broker/internal/replica"
-	"github.com/weirmq/weir/broker/internal/share"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/fanout"
 	"github.com/weirmq/weir/metadata"
@@ -372,12 +372,12 @@ func (s *Service) DeleteGroup(sc *host.Scope, q Queue) error {
 	return stateError(s.deps.State.DeleteGroup(sc, group))
 }
 
-func (s *Service) namedGroup(sc *host.Scope, q Queue) (*replica.Topic, share.QueueGroup, error) {
+func (s *Service) namedGroup(sc *host.Scope, q Queue) (*replica.Topic, delivery.QueueGroup, error) {
 	if q.Group == "" {
-		return nil, share.QueueGroup{}, invalid("the group needs a name")
+		return nil, delivery.QueueGroup{}, invalid("the group needs a name")
 	}
 	t, r, err := s.address(sc, q, 0)
-	return t, share.QueueGroup{Topic: r.topic, Name: r.group}, err
+	return t, delivery.QueueGroup{Topic: r.topic, Name: r.group}, err
 }
 
 // stateError translates the error of a command that changes the state of a group.

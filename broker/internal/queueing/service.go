@@ -11,10 +11,10 @@ import (
 	"github.com/weirmq/weir/broker/batch"
 	"github.com/weirmq/weir/broker/internal/admin"
 	"github.com/weirmq/weir/broker/internal/clientmem"
+	"github.com/weirmq/weir/broker/internal/delivery"
 	"github.com/weirmq/weir/broker/internal/forward"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/broker/internal/session"
-	"github.com/weirmq/weir/broker/internal/share"
 	"github.com/weirmq/weir/broker/internal/storage"
 	"github.com/weirmq/weir/broker/internal/supervisor"
 	"github.com/weirmq/weir/host"
@@ -36,7 +36,7 @@ type Deps struct {
 	Partitions *replica.Partitions
 	Admin      *admin.Admin
 	Forwarder  *forward.Forwarder
-	State      *share.Queues
+	State      *delivery.Queues
 	Memory     clientmem.Share
 	// SweepEvery is how often consumed and expired records are deleted, and idle queues unloaded.
 	SweepEvery time.Duration
@@ -146,10 +146,10 @@ func notFound(kind, name string) error {
 var translations = []struct{ from, to error }{
 	{replica.ErrUnknownOutcome, replica.ErrUnknownOutcome}, {batch.ErrTooLarge, batch.ErrTooLarge},
 	{ErrNotFound, ErrNotFound}, {ErrConflict, ErrConflict}, {ErrInvalid, ErrInvalid}, {ErrLimit, ErrLimit},
-	{replica.ErrUnknownPartition, ErrNotFound}, {share.ErrNoQueueGroup, ErrNotFound},
+	{replica.ErrUnknownPartition, ErrNotFound}, {delivery.ErrNoQueueGroup, ErrNotFound},
 	{replica.ErrInvalidRecords, ErrInvalid}, {admin.ErrTopicName, ErrInvalid}, {admin.ErrReservedName, ErrInvalid},
 	{replica.ErrPolicy, ErrLimit}, {admin.ErrUnusable, ErrLimit}, {admin.ErrDeletionDisabled, ErrLimit},
-	{share.ErrQueuesFull, ErrLimit},
+	{delivery.ErrQueuesFull, ErrLimit},
 	{replica.ErrTimeout, replica.ErrUnknownOutcome},
 }
 
@@ -169,7 +169,7 @@ func translate(err error) error {
 // Position is how far a queue or a group has come in a topic.
 type Position struct {
 	Queue, Topic string
-	Partitions   []share.Position
+	Partitions   []delivery.Position
 }
 
 // Positions returns the queues and groups that this broker reports. Together, the brokers report each once. It does not
@@ -192,7 +192,7 @@ func (s *Service) Positions() (list []Position) {
 	for _, t := range s.deps.Topics.All() {
 		q := queueOf(t)
 		if q.Declared() && !t.Deleting && !t.Internal && !stored[t.ID] && s.deps.State.Reports(t, "") {
-			list = append(list, Position{cmp.Or(q.Name, t.Name), t.Name, []share.Position{{Key: share.Key{Topic: t.ID}}}})
+			list = append(list, Position{cmp.Or(q.Name, t.Name), t.Name, []delivery.Position{{Key: delivery.Key{Topic: t.ID}}}})
 		}
 	}
 	return list

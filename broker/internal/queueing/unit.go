@@ -4,10 +4,10 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/weirmq/weir/broker/internal/delivery"
 	"github.com/weirmq/weir/broker/internal/delivery/queue"
 	"github.com/weirmq/weir/broker/internal/forward"
 	"github.com/weirmq/weir/broker/internal/replica"
-	"github.com/weirmq/weir/broker/internal/share"
 	"github.com/weirmq/weir/host"
 	protocol "github.com/weirmq/weir/internal/window" // window is a type here
 )
@@ -29,7 +29,7 @@ type unit struct {
 	scanning      host.Semaphore // held for a queue.Scan; guards the windows
 	ahead, behind window         // for the first deliveries, and for the others
 
-	writer *share.QueueWriter // used by the task only
+	writer *delivery.QueueWriter // used by the task only
 
 	mu          host.Mutex // guards the fields below
 	changed     host.Cond
@@ -117,7 +117,7 @@ func (u *unit) watch(parker host.Parker) (stop func()) {
 
 func (u *unit) load(sc *host.Scope) {
 	p := u.partition
-	writer, ledger, err := u.deps.State.Load(sc, share.QueueGroup{Topic: p.TopicID(), Name: u.group}, p)
+	writer, ledger, err := u.deps.State.Load(sc, delivery.QueueGroup{Topic: p.TopicID(), Name: u.group}, p)
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	u.running = false

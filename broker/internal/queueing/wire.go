@@ -1,11 +1,11 @@
 package queueing
 
 import (
-	"encoding/binary"
 	"errors"
 
 	"github.com/weirmq/weir/broker/batch"
 	"github.com/weirmq/weir/broker/internal/delivery/queue"
+	"github.com/weirmq/weir/internal/fieldcodec"
 	"github.com/weirmq/weir/metadata"
 )
 
@@ -36,7 +36,7 @@ type request struct {
 	// partitions are those that the caller takes the leader to have. It must lead the first. Only opReceive, opPeek and
 	// opAwait name more.
 	partitions []int32
-	group      string // as package share stores it
+	group      string // as package delivery stores it
 	filter     Filter
 	consumer   consumerRules // zero for other groups
 
@@ -68,170 +68,85 @@ const (
 
 var errMalformed = errors.New("malformed queue message")
 
-// codec reads or writes a message, so that one function defines both directions.
-type codec struct {
-	p            []byte
-	reading, bad bool
+func codeHeader(c *fieldcodec.Coder, h *batch.Header) {
+	c.String(&h.Key)
+	c.NullableBytes(&h.Value)
 }
 
-func number[T ~uint8 | ~int | ~int32 | ~int64](c *codec, v *T) {
-	if !c.reading {
-		c.p = binary.AppendVarint(c.p, int64(*v))
-		return
-	}
-	x, n := binary.Varint(c.p)
-	if n <= 0 || int64(T(x)) != x {
-		c.bad = true
-		return
-	}
-	*v, c.p = T(x), c.p[n:]
-}
-
-func (c *codec) flag(v *bool) {
-	n := 0
-	if *v {
-		n = 1
-	}
-	number(c, &n)
-	*v = n != 0
-}
-
-// take returns the next n bytes of a message that is being read.
-func (c *codec) take(n int) []byte {
-	if n < 0 || n > len(c.p) {
-		c.bad = true
-		return nil
-	}
-	p := c.p[:n:n]
-	c.p = c.p[n:]
-	return p
-}
-
-func (c *codec) fixed(v []byte) {
-	if c.reading {
-		copy(v, c.take(len(v)))
-	} else {
-		c.p = append(c.p, v...)
-	}
-}
-
-// bytes keeps nil apart from empty. What it reads refers to the message.
-func (c *codec) bytes(v *[]byte) {
-	n := len(*v)
-	if *v == nil {
-		n = -1
-	}
-	number(c, &n)
-	if !c.reading {
-		c.p = append(c.p, *v...)
-	} else if n != -1 {
-		*v = c.take(n)
-	}
-}
-
-func (c *codec) string(v *string) {
-	n := len(*v)
-	number(c, &n)
-	if c.reading {
-		*v = string(c.take(n))
-	} else {
-		c.p = append(c.p, *v...)
-	}
-}
-
-func list[T any](c *codec, v *[]T, each func(*codec, *T)) {
-	n := len(*v)
-	number(c, &n)
-	if c.reading && n > 0 {
-		*v = make([]T, 0, min(n, len(c.p), BatchMax))
-	}
-	for i := 0; i < n && !c.bad; i++ {
-		if c.reading {
-			*v = append(*v, *new(T))
-		}
-		each(c, &(*v)[i])
-	}
-}
-
-func (c *codec) header(h *batch.Header) {
-	c.string(&h.Key)
-	c.bytes(&h.Value)
-}
-
-func (c *codec) record(r *batch.Record) {
-	c.bytes(&r.Key)
-	c.bytes(&r.Value)
-	list(c, &r.Headers, (*codec).header)
+func codeRecord(c *fieldcodec.Coder, r *batch.Record) {
+	c.NullableBytes(&r.Key)
+	c.NullableBytes(&r.Value)
+	fieldcodec.List(c, &r.Headers, codeHeader)
 }
 
 // receipt leaves out the topic, which the request names.
-func (c *codec) receipt(r *Receipt) {
-	number(c, &r.Partition)
-	number(c, &r.Offset)
-	number(c, &r.Count)
+func codeReceipt(c *fieldcodec.Coder, r *Receipt) {
+	fieldcodec.Number(c, &r.Partition)
+	fieldcodec.Number(c, &r.Offset)
+	fieldcodec.Number(c, &r.Count)
 }
 
-func (c *codec) ack(a *Ack) {
-	c.receipt(&a.Receipt)
-	c.flag(&a.Accept)
-	number(c, &a.Hide)
-	c.flag(&a.Reject)
-	c.flag(&a.Return)
+func codeAck(c *fieldcodec.Coder, a *Ack) {
+	codeReceipt(c, &a.Receipt)
+	c.Flag(&a.Accept)
+	fieldcodec.Number(c, &a.Hide)
+	c.Flag(&a.Reject)
+	c.Flag(&a.Return)
 }
 
-func (c *codec) delivery(d *Delivery) {
-	c.receipt(&d.Receipt)
-	c.fixed(d.ID[:])
-	c.bytes(&d.Key)
-	c.bytes(&d.Body)
-	list(c, &d.Headers, (*codec).header)
-	c.string(&d.DedupID)
-	c.string(&d.Source)
-	number(c, &d.SentAt)
-	number(c, &d.FirstReceivedAt)
-	number(c, &d.LeasedUntil)
+func codeDelivery(c *fieldcodec.Coder, d *Delivery) {
+	codeReceipt(c, &d.Receipt)
+	c.Fixed(d.ID[:])
+	c.NullableBytes(&d.Key)
+	c.NullableBytes(&d.Body)
+	fieldcodec.List(c, &d.Headers, codeHeader)
+	c.String(&d.DedupID)
+	c.String(&d.Source)
+	fieldcodec.Number(c, &d.SentAt)
+	fieldcodec.Number(c, &d.FirstReceivedAt)
+	fieldcodec.Number(c, &d.LeasedUntil)
 }
 
-func (c *codec) sent(s *Sent) {
-	number(c, &s.Offset)
-	c.flag(&s.Duplicate)
+func codeSent(c *fieldcodec.Coder, s *Sent) {
+	fieldcodec.Number(c, &s.Offset)
+	c.Flag(&s.Duplicate)
 }
 
-func (c *codec) request(r *request) {
-	number(c, &r.op)
-	c.fixed(r.topic[:])
-	list(c, &r.partitions, number[int32])
-	c.string(&r.group)
-	c.string(&r.filter.Kind)
-	c.string(&r.filter.Expression)
-	c.string(&r.consumer.deadLetters)
-	number(c, &r.consumer.maxReceives)
-	c.flag(&r.consumer.onePerKey)
-	number(c, &r.max)
-	number(c, &r.maxBytes)
-	number(c, &r.leaseMs)
-	number(c, &r.waitMs)
-	number(c, &r.end)
-	list(c, &r.acks, (*codec).ack)
-	list(c, &r.records, (*codec).record)
-	number(c, &r.usage.Action)
-	number(c, &r.usage.Consumer)
-	c.flag(&r.usage.Exclusive)
+func codeRequest(c *fieldcodec.Coder, r *request) {
+	fieldcodec.Number(c, &r.op)
+	c.Fixed(r.topic[:])
+	fieldcodec.List(c, &r.partitions, fieldcodec.Number)
+	c.String(&r.group)
+	c.String(&r.filter.Kind)
+	c.String(&r.filter.Expression)
+	c.String(&r.consumer.deadLetters)
+	fieldcodec.Number(c, &r.consumer.maxReceives)
+	c.Flag(&r.consumer.onePerKey)
+	fieldcodec.Number(c, &r.max)
+	fieldcodec.Number(c, &r.maxBytes)
+	fieldcodec.Number(c, &r.leaseMs)
+	fieldcodec.Number(c, &r.waitMs)
+	fieldcodec.Number(c, &r.end)
+	fieldcodec.List(c, &r.acks, codeAck)
+	fieldcodec.List(c, &r.records, codeRecord)
+	fieldcodec.Number(c, &r.usage.Action)
+	fieldcodec.Number(c, &r.usage.Consumer)
+	c.Flag(&r.usage.Exclusive)
 }
 
-func (c *codec) response(r *response) {
-	list(c, &r.deliveries, (*codec).delivery)
-	c.flag(&r.ready)
-	list(c, &r.verdicts, number[verdict])
-	number(c, &r.stats.Visible)
-	number(c, &r.stats.InFlight)
-	number(c, &r.stats.Delayed)
-	list(c, &r.sent, (*codec).sent)
-	number(c, &r.consumers)
+func codeResponse(c *fieldcodec.Coder, r *response) {
+	fieldcodec.List(c, &r.deliveries, codeDelivery)
+	c.Flag(&r.ready)
+	fieldcodec.List(c, &r.verdicts, fieldcodec.Number)
+	fieldcodec.Number(c, &r.stats.Visible)
+	fieldcodec.Number(c, &r.stats.InFlight)
+	fieldcodec.Number(c, &r.stats.Delayed)
+	fieldcodec.List(c, &r.sent, codeSent)
+	fieldcodec.Number(c, &r.consumers)
 }
 
-func (c *codec) finish() error {
-	if c.bad || len(c.p) > 0 {
+func finish(c *fieldcodec.Coder) error {
+	if !c.Complete() {
 		return errMalformed
 	}
 	return nil
@@ -245,16 +160,16 @@ func (r *request) encode() []byte {
 	for i := range r.records {
 		size += sizeOf(&r.records[i])
 	}
-	c := codec{p: make([]byte, 0, size)}
-	c.request(r)
-	return c.p
+	c := fieldcodec.NewEncoder(make([]byte, 0, size))
+	codeRequest(c, r)
+	return c.Encoded()
 }
 
 func decodeRequest(p []byte) (*request, error) {
-	c, r := codec{p: p, reading: true}, &request{}
-	c.request(r)
-	c.bad = c.bad || len(r.partitions) == 0 || r.end > queue.MaxOffset
-	return r, c.finish()
+	c, r := fieldcodec.NewDecoder(p), &request{}
+	codeRequest(c, r)
+	c.Require(len(r.partitions) > 0 && r.end <= queue.MaxOffset)
+	return r, finish(c)
 }
 
 func (r *response) encode() []byte {
@@ -263,13 +178,13 @@ func (r *response) encode() []byte {
 		d := &r.deliveries[i]
 		size += fieldBytes + sizeOf(&batch.Record{Key: d.Key, Value: d.Body, Headers: d.Headers})
 	}
-	c := codec{p: make([]byte, 0, size)}
-	c.response(r)
-	return c.p
+	c := fieldcodec.NewEncoder(make([]byte, 0, size))
+	codeResponse(c, r)
+	return c.Encoded()
 }
 
 func decodeResponse(p []byte) (*response, error) {
-	c, r := codec{p: p, reading: true}, &response{}
-	c.response(r)
-	return r, c.finish()
+	c, r := fieldcodec.NewDecoder(p), &response{}
+	codeResponse(c, r)
+	return r, finish(c)
 }

@@ -3,6 +3,7 @@ package share
 import (
 	"slices"
 
+	"github.com/weirmq/weir/broker/internal/delivery"
 	"github.com/weirmq/weir/broker/internal/delivery/queue"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/host"
@@ -13,7 +14,7 @@ var errNotDurable = replica.Explain(replica.ErrTimeout,
 
 // Acknowledgement is what a member says about its records of one partition. It applies as a whole or not at all.
 type Acknowledgement struct {
-	Key
+	delivery.Key
 	Acks []queue.Ack
 	Err  error // the outcome; one that already has an error is skipped
 
@@ -23,7 +24,7 @@ type Acknowledgement struct {
 }
 
 // leaderEpoch returns the epoch in which this broker leads a partition.
-func (s *Service) leaderEpoch(key Key) (int32, error) {
+func (s *Service) leaderEpoch(key delivery.Key) (int32, error) {
 	t, err := s.topic(key.Topic)
 	if err != nil {
 		return 0, err
@@ -45,7 +46,7 @@ func (m *Session) Acknowledge(sc *host.Scope, list []Acknowledgement) {
 			}
 		}
 	}
-	until := s.h.Now().Add(stateTimeout)
+	until := s.h.Now().Add(delivery.StateTimeout)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for i := range list {

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/weirmq/weir/broker/internal/delivery"
 	"github.com/weirmq/weir/broker/internal/delivery/queue"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/broker/partition"
@@ -39,7 +40,7 @@ type FetchRequest struct {
 
 // Fetched is the records acquired from a partition, or its error.
 type Fetched struct {
-	Key
+	delivery.Key
 	Err         error
 	LeaderEpoch int32
 	Records     []byte // whole batches, which may include records that were not acquired
@@ -54,7 +55,7 @@ type fetch struct {
 	m         *Session
 	s         *Service
 	reads     replica.Fetch
-	keys      []Key
+	keys      []delivery.Key
 	committed bool
 	parker    host.Parker // while it waits; guarded by the service's mutex
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/weirmq/weir/broker/internal/admin"
 	"github.com/weirmq/weir/broker/internal/config/groupconfig"
+	"github.com/weirmq/weir/broker/internal/delivery"
 	"github.com/weirmq/weir/broker/internal/delivery/queue"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/host"
@@ -33,7 +34,7 @@ type group struct {
 
 	sessions   map[string]*Session // by member id
 	members    []*Session          // the same, oldest first
-	partitions map[Key]*sharePartition
+	partitions map[delivery.Key]*sharePartition
 	all        []*sharePartition // the same and those they replaced, oldest first
 	pending    []*sharePartition // to load or write
 	// stalled means that the last command failed. Nothing is delivered meanwhile, because it could not be acknowledged.
@@ -48,7 +49,7 @@ type group struct {
 func (s *Service) group(id string) *group {
 	g := s.groups[id]
 	if g == nil {
-		g = &group{s: s, id: id, sessions: map[string]*Session{}, partitions: map[Key]*sharePartition{}}
+		g = &group{s: s, id: id, sessions: map[string]*Session{}, partitions: map[delivery.Key]*sharePartition{}}
 		g.work.Init(s.h, &s.mu)
 		g.stored.Init(s.h, &s.mu)
 		g.reading.Init(s.h, 1)
@@ -71,7 +72,7 @@ func (g *group) wakeAll() {
 	}
 }
 
-func (g *group) wakePolls(key Key) {
+func (g *group) wakePolls(key delivery.Key) {
 	for _, m := range g.members {
 		if _, subscribed := m.subscriptions[key]; subscribed {
 			m.wake()
@@ -81,7 +82,7 @@ func (g *group) wakePolls(key Key) {
 
 // run sends one command at a time, with whatever has become pending during the previous one.
 func (g *group) run(sc *host.Scope) {
-	h, delays := g.s.h, retryDelays()
+	h, delays := g.s.h, delivery.RetryDelays()
 	for sweepAt := h.Now().Add(sweepInterval); sc.Err() == nil; {
 		if batch := g.awaitPending(sc, sweepAt); len(batch) > 0 {
 			if err := g.flush(sc, batch); err == nil {
@@ -110,7 +111,7 @@ func (g *group) awaitPending(sc *host.Scope, until host.Time) []*sharePartition 
 	defer g.s.mu.Unlock()
 	for len(g.pending) == 0 && g.work.Wait(sc, until) == nil {
 	}
-	n := min(len(g.pending), commandEntriesMax)
+	n := min(len(g.pending), delivery.CommandEntriesMax)
 	batch := slices.Clone(g.pending[:n])
 	g.pending = slices.Delete(g.pending, 0, n)
 	return batch
@@ -123,12 +124,12 @@ func (g *group) flush(sc *host.Scope, batch []*sharePartition) error {
 	if len(batch) == 0 {
 		return nil
 	}
-	results, err := g.s.send(sc, &c)
+	results, err := g.s.State.Send(sc, &c)
 	window.Enter(g.s.h, window.ShareStored)
 	unusable := errors.Is(err, admin.ErrUnusable)
 	if unusable {
 		g.warn("share group state cannot be stored", err)
-	} else if anyFull(results) {
+	} else if delivery.AnyFull(results) {
 		g.warn("share group state cannot be stored", ErrFull)
 	}
 	g.s.mu.Lock()
@@ -137,7 +138,7 @@ func (g *group) flush(sc *host.Scope, batch []*sharePartition) error {
 	for i, p := range batch {
 		switch {
 		case err == nil:
-			g.complete(p, &c.entries[i], results[i], limitsOf(settings))
+			g.complete(p, &c.Entries[i], results[i], limitsOf(settings))
 		case unusable:
 			g.fail(p, replica.Explain(replica.ErrPolicy, err.Error()))
 		default:
@@ -151,24 +152,19 @@ func (g *group) flush(sc *host.Scope, batch []*sharePartition) error {
 	return err
 }
 
-// commandRoom returns how many bytes the entries of one command may take.
-func (s *Service) commandRoom() uint64 {
-	return uint64(min(commandBytesMax, s.Storage.Log.MaxEntry()/2))
-}
-
 // prepare returns the command for as much of batch as fits.
-func (g *group) prepare(batch []*sharePartition) ([]*sharePartition, command) {
-	room := g.s.commandRoom()
+func (g *group) prepare(batch []*sharePartition) ([]*sharePartition, delivery.Command) {
+	room := g.s.State.CommandRoom()
 	g.s.mu.Lock()
 	defer g.s.mu.Unlock()
-	c, size := command{kind: kindUpdate, group: g.id}, groupSize(g.id)
+	c, size := delivery.Command{Kind: delivery.KindUpdate, Group: g.id}, delivery.GroupSize(g.id)
 	for i, p := range batch {
 		e := p.entry()
-		if size += e.size(); i > 0 && size > room {
+		if size += e.Size(); i > 0 && size > room {
 			g.pending = slices.Insert(g.pending, 0, batch[i:]...)
 			return batch[:i], c
 		}
-		c.entries = append(c.entries, e)
+		c.Entries = append(c.Entries, e)
 	}
 	return batch, c
 }
@@ -177,7 +173,7 @@ func (g *group) prepare(batch []*sharePartition) ([]*sharePartition, command) {
 // which that failed. It comes before the load, so that "latest" does not move on while the state is unavailable.
 func (g *group) findInitialOffsets(sc *host.Scope, batch []*sharePartition, c groupconfig.Config) []*sharePartition {
 	s := g.s
-	var keys []Key
+	var keys []delivery.Key
 	for _, p := range batch {
 		if p.initial < 0 {
 			keys = append(keys, p.key)
@@ -186,7 +182,7 @@ func (g *group) findInitialOffsets(sc *host.Scope, batch []*sharePartition, c gr
 	if len(keys) == 0 {
 		return batch
 	}
-	sc, cancel := sc.Child(s.h.Now().Add(stateTimeout))
+	sc, cancel := sc.Child(s.h.Now().Add(delivery.StateTimeout))
 	defer cancel()
 	found := s.initialOffsets(sc, keys, c)
 	s.mu.Lock()

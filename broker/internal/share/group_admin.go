@@ -4,11 +4,13 @@ import (
 	groups "github.com/weirmq/weir/broker/group"
 	"github.com/weirmq/weir/broker/internal/admin"
 	"github.com/weirmq/weir/broker/internal/coordinator"
+	"github.com/weirmq/weir/broker/internal/delivery"
 	"github.com/weirmq/weir/broker/internal/groupcoord"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/broker/internal/session"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/rpc"
 )
 
 // GroupIDMax bounds the id of a share group, in bytes.
@@ -44,4 +46,23 @@ func (s *Service) RequireEmptyGroup(sc *host.Scope, id string, create bool) erro
 		return groupcoord.AsError(s.Groups.CreateShareGroup(sc, id))
 	}
 	return groupcoord.AsError(s.Groups.CheckShareGroup(id))
+}
+
+// serveExists responds with one result if this broker coordinates the share group, and none if it does not exist.
+func (s *Service) serveExists(_ *host.Scope, _ *rpc.Peer, request []byte) ([]byte, error) {
+	c, err := delivery.DecodeCommand(request)
+	if err != nil {
+		return nil, err
+	}
+	_, found, err := s.Groups.DescribeShare(c.Group)
+	if !found {
+		return delivery.EncodeResults(nil), err
+	}
+	return delivery.EncodeResults(make([]delivery.Result, 1)), nil
+}
+
+// Exists asks the coordinator of a share group whether it exists.
+func (s *Service) Exists(sc *host.Scope, group string) (bool, error) {
+	found, err := s.State.Call(sc, s.Groups.Locate(group), s.exists, &delivery.Command{Kind: delivery.KindQuery, Group: group})
+	return len(found) > 0, err
 }

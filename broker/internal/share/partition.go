@@ -2,6 +2,7 @@ package share
 
 import (
 	"github.com/weirmq/weir/broker/internal/config/groupconfig"
+	"github.com/weirmq/weir/broker/internal/delivery"
 	"github.com/weirmq/weir/broker/internal/delivery/queue"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/host"
@@ -19,7 +20,7 @@ func limitsOf(c groupconfig.Config) queue.Limits {
 
 // sharePartition is the delivery state of one partition for one group, during one leader epoch and one state epoch.
 type sharePartition struct {
-	key         Key
+	key         delivery.Key
 	leaderEpoch int32
 	initial     int64 // where it starts if nothing is stored; -1 until that is known. Only the group's task sets it.
 
@@ -37,7 +38,7 @@ type sharePartition struct {
 
 // partition returns the share-partition for a leader epoch, and starts to load it if it is new. It returns nil if a
 // later leader epoch is known.
-func (g *group) partition(key Key, leaderEpoch int32) *sharePartition {
+func (g *group) partition(key delivery.Key, leaderEpoch int32) *sharePartition {
 	p := g.partitions[key]
 	if p != nil && p.leaderEpoch > leaderEpoch {
 		return nil
@@ -82,30 +83,30 @@ func (g *group) schedule(p *sharePartition) {
 func (p *sharePartition) isOpen() bool { return p != nil && p.queue != nil && p.err == nil }
 
 // entry returns the load or the write that p needs.
-func (p *sharePartition) entry() entry {
-	e := startingAt(p.key, p.initial)
-	if e.leaderEpoch = p.leaderEpoch; p.queue != nil {
-		e.stateEpoch, e.sequence, e.Progress = p.stateEpoch, p.sequence, p.queue.Progress()
+func (p *sharePartition) entry() delivery.Entry {
+	e := delivery.StartingAt(p.key, p.initial)
+	if e.LeaderEpoch = p.leaderEpoch; p.queue != nil {
+		e.StateEpoch, e.Sequence, e.Progress = p.stateEpoch, p.sequence, p.queue.Progress()
 	}
 	return e
 }
 
 // complete handles the result of p's entry.
-func (g *group) complete(p *sharePartition, sent *entry, r result, limits queue.Limits) {
+func (g *group) complete(p *sharePartition, sent *delivery.Entry, r delivery.Result, limits queue.Limits) {
 	confirms := p.durable < p.awaited
 	switch {
-	case r.verdict != applied:
-		g.fail(p, r.verdict.err())
+	case r.Verdict != delivery.Applied:
+		g.fail(p, errorOf(r.Verdict))
 		return
 	case p.queue == nil:
-		p.queue, p.stateEpoch = queue.Restore(r.Progress, limits), r.stateEpoch
+		p.queue, p.stateEpoch = queue.Restore(r.Progress, limits), r.StateEpoch
 	default:
-		p.durable = sent.sequence
+		p.durable = sent.Sequence
 	}
 	if p.pending = false; p.durable < p.sequence {
 		g.schedule(p)
 	}
-	if sent.stateEpoch == 0 || confirms {
+	if sent.StateEpoch == 0 || confirms {
 		g.wakePolls(p.key)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/broker/internal/config/groupconfig"
+	"github.com/weirmq/weir/broker/internal/delivery"
 	"github.com/weirmq/weir/broker/internal/delivery/queue"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/config/clustersettings"
@@ -58,7 +59,7 @@ func (s *Service) admitsSession() bool {
 type SessionRequest struct {
 	Group, Member string
 	Epoch         int32
-	Add, Forget   []Key
+	Add, Forget   []delivery.Key
 	Connection    *host.Scope // a session ends with the connection that opened it
 }
 
@@ -69,8 +70,8 @@ type Session struct {
 	connection *host.Scope
 
 	epoch         int32 // of the next request
-	keys          []Key
-	subscriptions map[Key]subscription
+	keys          []delivery.Key
+	subscriptions map[delivery.Key]subscription
 	settings      groupconfig.Config // at its last request
 	usedAt        host.Time
 	poll          *fetch // of the fetch that waits
@@ -119,14 +120,14 @@ func (s *Service) Session(req *SessionRequest) (*Session, error) {
 }
 
 func (g *group) open(req *SessionRequest) *Session {
-	m := &Session{g: g, member: req.Member, connection: req.Connection, subscriptions: map[Key]subscription{}}
+	m := &Session{g: g, member: req.Member, connection: req.Connection, subscriptions: map[delivery.Key]subscription{}}
 	g.sessions[m.member], g.members = m, append(g.members, m)
 	g.s.sessions++
 	return m
 }
 
 // subscribe reports false if the broker's limit is reached.
-func (m *Session) subscribe(add, forget []Key) bool {
+func (m *Session) subscribe(add, forget []delivery.Key) bool {
 	s := m.g.s
 	for _, key := range add {
 		if _, known := m.subscriptions[key]; known {
@@ -149,7 +150,7 @@ func (m *Session) subscribe(add, forget []Key) bool {
 	}
 	if gone := len(m.keys) - len(m.subscriptions); gone > 0 {
 		s.subscribed -= gone
-		m.keys = slices.DeleteFunc(m.keys, func(key Key) bool { _, kept := m.subscriptions[key]; return !kept })
+		m.keys = slices.DeleteFunc(m.keys, func(key delivery.Key) bool { _, kept := m.subscriptions[key]; return !kept })
 	}
 	return true
 }

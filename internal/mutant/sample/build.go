@@ -25,7 +25,9 @@ var areas = []struct {
 		"./broker/internal/groupcoord/assignor",
 	}},
 	{"transactions", []string{"./broker/internal/txncoord/txn", "./broker/internal/txncoord"}},
-	{"share groups", []string{"./broker/internal/delivery/queue", "./broker/internal/share"}},
+	{"share groups", []string{
+		"./broker/internal/delivery", "./broker/internal/delivery/queue", "./broker/internal/share",
+	}},
 }
 
 // dependents are the packages whose tests run in addition to those of the areas.

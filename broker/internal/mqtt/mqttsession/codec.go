@@ -1,7 +1,6 @@
 package mqttsession
 
 import (
-	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -10,7 +9,7 @@ import (
 	"slices"
 
 	"github.com/weirmq/weir/broker/batch"
-	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/internal/fieldcodec"
 )
 
 // A frame is the magic, the version, its kind, a body and a CRC-32C. The kind of a command is its Kind.
@@ -27,20 +26,14 @@ var ErrCorrupt = errors.New("corrupt MQTT session data")
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// coder encodes or decodes, so that one function describes each type for both. Decoding copies what it keeps.
-type coder struct {
-	buf      []byte // written so far, or left to read
-	decoding bool
-	bad      bool
-}
-
-func encode(kind byte, body func(*coder)) []byte {
-	c := &coder{buf: append(make([]byte, 0, 128), magic, version, kind)}
+func encode(kind byte, body func(*fieldcodec.Coder)) []byte {
+	c := fieldcodec.NewEncoder(append(make([]byte, 0, 128), magic, version, kind))
 	body(c)
-	return binary.BigEndian.AppendUint32(c.buf, crc32.Checksum(c.buf, castagnoli))
+	frame := c.Encoded()
+	return binary.BigEndian.AppendUint32(frame, crc32.Checksum(frame, castagnoli))
 }
 
-func decode(frame []byte, body func(kind byte, c *coder)) error {
+func decode(frame []byte, body func(kind byte, c *fieldcodec.Coder)) error {
 	end := len(frame) - crc32.Size
 	switch {
 	case end < headBytes || frame[0] != magic || frame[1] != version:
@@ -48,224 +41,134 @@ func decode(frame []byte, body func(kind byte, c *coder)) error {
 	case crc32.Checksum(frame[:end], castagnoli) != binary.BigEndian.Uint32(frame[end:]):
 		return fmt.Errorf("%w: wrong checksum", ErrCorrupt)
 	}
-	c := &coder{buf: frame[headBytes:end], decoding: true}
+	c := fieldcodec.NewDecoder(frame[headBytes:end])
 	body(frame[2], c)
-	if c.bad || len(c.buf) > 0 {
+	if !c.Complete() {
 		return fmt.Errorf("%w: invalid frame of kind %d", ErrCorrupt, frame[2])
 	}
 	return nil
 }
 
-func (c *coder) require(ok bool) {
-	if !ok && c.decoding {
-		c.bad, c.buf = true, nil
-	}
+func codeHolder(c *fieldcodec.Coder, h *Holder) {
+	fieldcodec.Number(c, &h.ID)
+	fieldcodec.Number(c, &h.Epoch)
+	fieldcodec.Number(c, &h.Conn)
 }
 
-type integer interface {
-	~int | ~int16 | ~int32 | ~int64 | ~uint8 | ~uint16 | ~uint32 | ~uint64
-}
-
-// number codes any integer as a zigzag varint.
-func number[N integer](c *coder, n *N) {
-	if !c.decoding {
-		c.buf = binary.AppendVarint(c.buf, int64(*n))
-		return
-	}
-	v, size := binary.Varint(c.buf)
-	c.require(size > 0 && int64(N(v)) == v)
-	if !c.bad {
-		*n, c.buf = N(v), c.buf[size:]
-	}
-}
-
-func (c *coder) flag(b *bool) {
-	var n uint8
-	if *b {
-		n = 1
-	}
-	number(c, &n)
-	c.require(n <= 1)
-	if c.decoding {
-		*b = n == 1
-	}
-}
-
-// count codes the length of something whose elements take at least a byte each.
-func (c *coder) count(n int) int {
-	number(c, &n)
-	c.require(n >= 0 && n <= len(c.buf))
-	if c.bad {
-		return 0
-	}
-	return n
-}
-
-func (c *coder) bytes(b *[]byte) {
-	n := c.count(len(*b))
-	if !c.decoding {
-		c.buf = append(c.buf, *b...)
-		return
-	}
-	*b, c.buf = bytes.Clone(c.buf[:n]), c.buf[n:]
-}
-
-func (c *coder) string(s *string) {
-	n := c.count(len(*s))
-	if !c.decoding {
-		c.buf = append(c.buf, *s...)
-		return
-	}
-	*s, c.buf = string(c.buf[:n]), c.buf[n:]
-}
-
-func (c *coder) uuid(id *metadata.UUID) {
-	if !c.decoding {
-		c.buf = append(c.buf, id[:]...)
-		return
-	}
-	c.require(len(c.buf) >= len(id))
-	c.buf = c.buf[copy(id[:], c.buf):]
-}
-
-func list[E any](c *coder, elements *[]E, element func(*coder, *E)) {
-	n := c.count(len(*elements))
-	for i := 0; i < n && !c.bad; i++ {
-		if c.decoding {
-			*elements = append(*elements, *new(E))
-		}
-		element(c, &(*elements)[i])
-	}
-}
-
-func optional[E any](c *coder, p **E, element func(*coder, *E)) {
-	present := *p != nil
-	c.flag(&present)
-	if !present {
-		return
-	}
-	if c.decoding {
-		*p = new(E)
-	}
-	element(c, *p)
-}
-
-func (c *coder) holder(h *Holder) {
-	number(c, &h.ID)
-	number(c, &h.Epoch)
-	number(c, &h.Conn)
-}
-
-func (c *coder) message(m *Message) {
-	c.flag(&m.Retain)
-	number(c, &m.Timestamp)
-	c.bytes(&m.Key)
-	c.bytes(&m.Value)
-	list(c, &m.Headers, func(c *coder, h *batch.Header) {
-		c.string(&h.Key)
-		c.bytes(&h.Value)
+func codeMessage(c *fieldcodec.Coder, m *Message) {
+	c.Flag(&m.Retain)
+	fieldcodec.Number(c, &m.Timestamp)
+	c.CopiedBytes(&m.Key)
+	c.CopiedBytes(&m.Value)
+	fieldcodec.List(c, &m.Headers, func(c *fieldcodec.Coder, h *batch.Header) {
+		c.String(&h.Key)
+		c.CopiedBytes(&h.Value)
 	})
 }
 
-func (c *coder) will(w *Will) {
-	number(c, &w.Delay)
-	c.message(&w.Message)
+func codeWill(c *fieldcodec.Coder, w *Will) {
+	fieldcodec.Number(c, &w.Delay)
+	codeMessage(c, &w.Message)
 }
 
-func (c *coder) subscription(s *Subscription) {
-	c.string(&s.Filter)
-	number(c, &s.Options)
-	number(c, &s.ID)
-	list(c, &s.From, number)
+func codeSubscription(c *fieldcodec.Coder, s *Subscription) {
+	c.String(&s.Filter)
+	fieldcodec.Number(c, &s.Options)
+	fieldcodec.Number(c, &s.ID)
+	fieldcodec.List(c, &s.From, fieldcodec.Number)
 }
 
-func (c *coder) progress(p *Progress) {
-	c.uuid(&p.Topic)
-	list(c, &p.Next, number)
-	list(c, &p.Flights, func(c *coder, f *Flight) {
-		number(c, &f.ID)
-		number(c, &f.QoS)
-		c.flag(&f.Retain)
-		c.flag(&f.Released)
-		number(c, &f.Partition)
-		number(c, &f.Offset)
+func codeProgress(c *fieldcodec.Coder, p *Progress) {
+	c.Fixed(p.Topic[:])
+	fieldcodec.List(c, &p.Next, fieldcodec.Number)
+	fieldcodec.List(c, &p.Flights, func(c *fieldcodec.Coder, f *Flight) {
+		fieldcodec.Number(c, &f.ID)
+		fieldcodec.Number(c, &f.QoS)
+		c.Flag(&f.Retain)
+		c.Flag(&f.Released)
+		fieldcodec.Number(c, &f.Partition)
+		fieldcodec.Number(c, &f.Offset)
 	})
-	list(c, &p.Scans, func(c *coder, s *Scan) {
-		c.string(&s.Filter)
-		c.string(&s.After)
-		number(c, &s.Below)
+	fieldcodec.List(c, &p.Scans, func(c *fieldcodec.Coder, s *Scan) {
+		c.String(&s.Filter)
+		c.String(&s.After)
+		fieldcodec.Number(c, &s.Below)
 	})
 }
 
-func (c *coder) batch(b *Batch) {
-	c.flag(&b.Retained)
-	c.uuid(&b.Topic)
-	number(c, &b.Partition)
-	number(c, &b.ProducerID)
-	number(c, &b.ProducerEpoch)
-	list(c, &b.Numbers, number)
+func codeBatch(c *fieldcodec.Coder, b *Batch) {
+	c.Flag(&b.Retained)
+	c.Fixed(b.Topic[:])
+	fieldcodec.Number(c, &b.Partition)
+	fieldcodec.Number(c, &b.ProducerID)
+	fieldcodec.Number(c, &b.ProducerEpoch)
+	fieldcodec.List(c, &b.Numbers, fieldcodec.Number)
 }
 
-func (c *coder) session(s *Session) {
-	c.holder(&s.Holder)
-	number(c, &s.Sequence)
-	c.flag(&s.Resumed)
-	number(c, &s.Expiry)
-	number(c, &s.OfflineAt)
-	optional(c, &s.Will, (*coder).will)
-	list(c, &s.Subscriptions, (*coder).subscription)
-	list(c, &s.Received, number)
-	c.progress(&s.Progress)
+func codeSession(c *fieldcodec.Coder, s *Session) {
+	codeHolder(c, &s.Holder)
+	fieldcodec.Number(c, &s.Sequence)
+	c.Flag(&s.Resumed)
+	fieldcodec.Number(c, &s.Expiry)
+	fieldcodec.Number(c, &s.OfflineAt)
+	fieldcodec.Optional(c, &s.Will, codeWill)
+	fieldcodec.List(c, &s.Subscriptions, codeSubscription)
+	fieldcodec.List(c, &s.Received, fieldcodec.Number)
+	codeProgress(c, &s.Progress)
 }
 
-func (c *coder) command(m *Command) {
-	number(c, &m.Now)
-	c.string(&m.Client)
-	c.holder(&m.Holder)
-	number(c, &m.Sequence)
-	c.flag(&m.Clean)
-	number(c, &m.Expiry)
-	optional(c, &m.Will, (*coder).will)
-	list(c, &m.Changes.Unsubscribe, (*coder).string)
-	list(c, &m.Changes.Subscribe, (*coder).subscription)
-	list(c, &m.Changes.Release, number)
-	list(c, &m.Changes.Receive, number)
-	list(c, &m.Changes.Publish, (*coder).message)
-	optional(c, &m.Progress, (*coder).progress)
-	optional(c, &m.Batch, (*coder).batch)
+func codeCommand(c *fieldcodec.Coder, m *Command) {
+	fieldcodec.Number(c, &m.Now)
+	c.String(&m.Client)
+	codeHolder(c, &m.Holder)
+	fieldcodec.Number(c, &m.Sequence)
+	c.Flag(&m.Clean)
+	fieldcodec.Number(c, &m.Expiry)
+	fieldcodec.Optional(c, &m.Will, codeWill)
+	fieldcodec.List(c, &m.Changes.Unsubscribe, (*fieldcodec.Coder).String)
+	fieldcodec.List(c, &m.Changes.Subscribe, codeSubscription)
+	fieldcodec.List(c, &m.Changes.Release, fieldcodec.Number)
+	fieldcodec.List(c, &m.Changes.Receive, fieldcodec.Number)
+	fieldcodec.List(c, &m.Changes.Publish, codeMessage)
+	fieldcodec.Optional(c, &m.Progress, codeProgress)
+	fieldcodec.Optional(c, &m.Batch, codeBatch)
 }
 
 // Encode returns the command as an entry of the log.
-func (m *Command) Encode() []byte { return encode(byte(m.Kind), func(c *coder) { c.command(m) }) }
+func (m *Command) Encode() []byte {
+	return encode(byte(m.Kind), func(c *fieldcodec.Coder) { codeCommand(c, m) })
+}
 
 // DecodeCommand undoes Command.Encode.
 func DecodeCommand(frame []byte) (*Command, error) {
 	m := &Command{}
-	return m, decode(frame, func(kind byte, c *coder) {
+	return m, decode(frame, func(kind byte, c *fieldcodec.Coder) {
 		m.Kind = Kind(kind)
-		c.command(m)
-		c.require(m.Kind >= Connect && m.Kind <= Evict)
-		c.require((m.Batch != nil) == (m.Kind == Seal || m.Kind == Forwarded))
-		c.require(m.Holder.Conn != 0 || m.Batch != nil || m.Kind == Expire)
+		codeCommand(c, m)
+		c.Require(m.Kind >= Connect && m.Kind <= Evict)
+		c.Require((m.Batch != nil) == (m.Kind == Seal || m.Kind == Forwarded))
+		c.Require(m.Holder.Conn != 0 || m.Batch != nil || m.Kind == Expire)
 	})
 }
 
-func (c *coder) result(r *Result) {
-	number(c, &r.Verdict)
-	number(c, &r.Ticket)
-	c.holder(&r.Previous)
-	optional(c, &r.Session, (*coder).session)
+func codeResult(c *fieldcodec.Coder, r *Result) {
+	fieldcodec.Number(c, &r.Verdict)
+	fieldcodec.Number(c, &r.Ticket)
+	codeHolder(c, &r.Previous)
+	fieldcodec.Optional(c, &r.Session, codeSession)
 }
 
 // Encode returns the result as a response to another broker.
-func (r *Result) Encode() []byte { return encode(kindResult, func(c *coder) { c.result(r) }) }
+func (r *Result) Encode() []byte {
+	return encode(kindResult, func(c *fieldcodec.Coder) { codeResult(c, r) })
+}
 
 // DecodeResult undoes Result.Encode.
 func DecodeResult(frame []byte) (Result, error) {
 	var r Result
-	err := decode(frame, func(kind byte, c *coder) {
-		c.require(kind == kindResult)
-		c.result(&r)
+	err := decode(frame, func(kind byte, c *fieldcodec.Coder) {
+		c.Require(kind == kindResult)
+		codeResult(c, &r)
 	})
 	return r, err
 }
@@ -283,21 +186,21 @@ type namedSession struct {
 	session *Session
 }
 
-func (c *coder) snapshot(s *snapshot) {
-	list(c, &s.sessions, func(c *coder, n *namedSession) {
-		if c.decoding {
+func codeSnapshot(c *fieldcodec.Coder, s *snapshot) {
+	fieldcodec.List(c, &s.sessions, func(c *fieldcodec.Coder, n *namedSession) {
+		if c.Decoding() {
 			n.session = &Session{}
 		}
-		c.string(&n.client)
-		c.session(n.session)
+		c.String(&n.client)
+		codeSession(c, n.session)
 	})
-	number(c, &s.numbered)
-	list(c, &s.outbox, func(c *coder, o *Outgoing) {
-		number(c, &o.Number)
-		c.string(&o.Client)
-		c.message(&o.Message)
+	fieldcodec.Number(c, &s.numbered)
+	fieldcodec.List(c, &s.outbox, func(c *fieldcodec.Coder, o *Outgoing) {
+		fieldcodec.Number(c, &o.Number)
+		c.String(&o.Client)
+		codeMessage(c, &o.Message)
 	})
-	optional(c, &s.sealed, (*coder).batch)
+	fieldcodec.Optional(c, &s.sealed, codeBatch)
 }
 
 // Snapshot encodes the store.
@@ -306,7 +209,7 @@ func (st *Store) Snapshot() []byte {
 	for _, client := range slices.Sorted(maps.Keys(st.sessions)) {
 		s.sessions = append(s.sessions, namedSession{client, st.sessions[client]})
 	}
-	return encode(kindSnapshot, func(c *coder) { c.snapshot(&s) })
+	return encode(kindSnapshot, func(c *fieldcodec.Coder) { codeSnapshot(c, &s) })
 }
 
 // Restore undoes Store.Snapshot. nil is the empty store.
@@ -316,11 +219,11 @@ func Restore(frame []byte) (*Store, error) {
 		return st, nil
 	}
 	var s snapshot
-	if err := decode(frame, func(kind byte, c *coder) {
-		c.require(kind == kindSnapshot)
-		c.snapshot(&s)
+	if err := decode(frame, func(kind byte, c *fieldcodec.Coder) {
+		c.Require(kind == kindSnapshot)
+		codeSnapshot(c, &s)
 		for i := 1; i < len(s.sessions); i++ {
-			c.require(s.sessions[i-1].client < s.sessions[i].client)
+			c.Require(s.sessions[i-1].client < s.sessions[i].client)
 		}
 	}); err != nil {
 		return nil, err

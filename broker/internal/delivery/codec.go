@@ -1,4 +1,4 @@
-package share
+package delivery
 
 import (
 	"bytes"
@@ -22,65 +22,65 @@ func (k Key) compare(other Key) int {
 	return cmp.Or(bytes.Compare(k.Topic[:], other.Topic[:]), cmp.Compare(k.Partition, other.Partition))
 }
 
-// entry is the stored state of a share-partition, or a change to it.
-type entry struct {
+// Entry is the stored state of a share-partition, or a change to it.
+type Entry struct {
 	Key
-	leaderEpoch int32
-	stateEpoch  uint64
-	sequence    uint64 // orders the writes within a state epoch
+	LeaderEpoch int32
+	StateEpoch  uint64
+	Sequence    uint64 // orders the writes within a state epoch
 	queue.Progress
 }
 
 // started reports whether a stored entry has a start offset. Otherwise it only marks its topic's last partition.
-func (e *entry) started() bool { return e.stateEpoch != 0 }
+func (e *Entry) started() bool { return e.StateEpoch != 0 }
 
-// kind is the type of a frame.
-type kind uint8
+// Kind is the type of a frame.
+type Kind uint8
 
 const (
-	kindUpdate       kind = 1 // loads the entries without a state epoch, and writes the others
-	kindReset        kind = 2
-	kindDeleteTopics kind = 3 // from one group
-	kindDeleteGroup  kind = 4
-	kindForgetTopics kind = 5 // in all groups
-	kindSubscribe    kind = 6 // from feature level 6; see start.go
+	KindUpdate       Kind = 1 // loads the entries without a state epoch, and writes the others
+	KindReset        Kind = 2
+	KindDeleteTopics Kind = 3 // from one group
+	KindDeleteGroup  Kind = 4
+	kindForgetTopics Kind = 5 // in all groups
+	KindSubscribe    Kind = 6 // from feature level 6; see start.go
 
 	// From feature level 6; see queue_store.go.
-	kindQueueLoad   kind = 7
-	kindQueueWrite  kind = 8
-	kindQueueCreate kind = 9
-	kindQueueDelete kind = 10
+	kindQueueLoad   Kind = 7
+	kindQueueWrite  Kind = 8
+	kindQueueCreate Kind = 9
+	kindQueueDelete Kind = 10
 
 	// These are never in the log.
-	kindSnapshot    kind = 16
-	kindQuery       kind = 17
-	kindResults     kind = 18
-	kindQueueResult kind = 19
+	kindSnapshot    Kind = 16
+	KindQuery       Kind = 17
+	kindResults     Kind = 18
+	kindQueueResult Kind = 19
 )
 
-// command is a record of the log, and a request to its owner.
-type command struct {
-	kind    kind
-	group   string
+// Command is a record of the log, and a request to its owner.
+type Command struct {
+	Kind    Kind
+	Group   string
 	limit   uint64 // of the store's size; the owner sets it, so that replay does not depend on configuration
-	entries []entry
+	Entries []Entry
 }
 
-// verdict is what became of an entry of a command.
-type verdict uint8
+// Verdict is what became of an entry of a command.
+type Verdict uint8
 
 const (
-	applied verdict = iota
-	fenced
-	full
-	absent
-	noGroup
+	Applied Verdict = iota
+	Fenced
+	Full
+	Absent
+	NoGroup
 	overLimit // in a response only
 )
 
-type result struct {
-	verdict verdict
-	entry
+type Result struct {
+	Verdict Verdict
+	Entry
 	ledger *queue.Ledger // of a kindQueueLoad
 }
 
@@ -96,7 +96,7 @@ var (
 	errCorrupt = errors.New("corrupt share group state")
 )
 
-func beginFrame(k kind) []byte { return []byte{frameMagic, frameVersion, byte(k), 0, 0, 0, 0, 0} }
+func beginFrame(k Kind) []byte { return []byte{frameMagic, frameVersion, byte(k), 0, 0, 0, 0, 0} }
 
 func endFrame(p []byte) []byte {
 	binary.BigEndian.PutUint32(p[4:], uint32(len(p)-frameHead))
@@ -104,7 +104,7 @@ func endFrame(p []byte) []byte {
 }
 
 // openFrame checks the frame that p consists of.
-func openFrame(p []byte) (kind, *reader, error) {
+func openFrame(p []byte) (Kind, *reader, error) {
 	if len(p) < frameHead+frameTail || p[0] != frameMagic || p[3] != 0 {
 		return 0, nil, fmt.Errorf("%w: no frame header", errCorrupt)
 	}
@@ -116,17 +116,17 @@ func openFrame(p []byte) (kind, *reader, error) {
 		crc32.Checksum(p[:end], castagnoli) != binary.BigEndian.Uint32(p[end:]) {
 		return 0, nil, fmt.Errorf("%w: wrong length or checksum", errCorrupt)
 	}
-	return kind(p[2]), &reader{p: p[frameHead:end]}, nil
+	return Kind(p[2]), &reader{p: p[frameHead:end]}, nil
 }
 
 func appendString(p []byte, s string) []byte {
 	return append(binary.AppendUvarint(p, uint64(len(s))), s...)
 }
 
-func (e *entry) appendTo(p []byte) []byte {
+func (e *Entry) appendTo(p []byte) []byte {
 	p = append(p, e.Topic[:]...)
 	for _, n := range [...]uint64{
-		uint64(e.Partition), uint64(e.leaderEpoch), e.stateEpoch, e.sequence, uint64(e.Floor), uint64(len(e.Runs)),
+		uint64(e.Partition), uint64(e.LeaderEpoch), e.StateEpoch, e.Sequence, uint64(e.Floor), uint64(len(e.Runs)),
 	} {
 		p = binary.AppendUvarint(p, n)
 	}
@@ -136,9 +136,9 @@ func (e *entry) appendTo(p []byte) []byte {
 	return p
 }
 
-// size is an upper bound of the encoding that does not grow with offsets and epochs, so that a share-partition without
+// Size is an upper bound of the encoding that does not grow with offsets and epochs, so that a share-partition without
 // runs can always be written.
-func (e *entry) size() uint64 {
+func (e *Entry) Size() uint64 {
 	const fixed = 16 + 2*binary.MaxVarintLen32 + 4*binary.MaxVarintLen64
 	var buf [2 * binary.MaxVarintLen64]byte
 	n := fixed
@@ -148,7 +148,7 @@ func (e *entry) size() uint64 {
 	return uint64(n)
 }
 
-func appendEntries(p []byte, entries []entry) []byte {
+func appendEntries(p []byte, entries []Entry) []byte {
 	p = binary.AppendUvarint(p, uint64(len(entries)))
 	for i := range entries {
 		p = entries[i].appendTo(p)
@@ -156,36 +156,36 @@ func appendEntries(p []byte, entries []entry) []byte {
 	return p
 }
 
-func (c *command) encode() []byte {
-	p := binary.AppendUvarint(appendString(beginFrame(c.kind), c.group), c.limit)
-	return endFrame(appendEntries(p, c.entries))
+func (c *Command) Encode() []byte {
+	p := binary.AppendUvarint(appendString(beginFrame(c.Kind), c.Group), c.limit)
+	return endFrame(appendEntries(p, c.Entries))
 }
 
-func decodeCommand(p []byte) (command, error) {
+func DecodeCommand(p []byte) (Command, error) {
 	k, r, err := openFrame(p)
 	if err != nil {
-		return command{}, err
+		return Command{}, err
 	}
-	r.bad = (k < kindUpdate || k > kindSubscribe) && k != kindQuery
-	c := command{kind: k, group: r.string(), limit: r.number(math.MaxUint64), entries: r.entries()}
+	r.bad = (k < KindUpdate || k > KindSubscribe) && k != KindQuery
+	c := Command{Kind: k, Group: r.string(), limit: r.number(math.MaxUint64), Entries: r.entries()}
 	return c, r.finish()
 }
 
-func encodeResults(results []result) []byte {
+func EncodeResults(results []Result) []byte {
 	p := beginFrame(kindResults)
 	for i := range results {
-		p = results[i].appendTo(append(p, byte(results[i].verdict)))
+		p = results[i].appendTo(append(p, byte(results[i].Verdict)))
 	}
 	return endFrame(p)
 }
 
-func decodeResults(p []byte) (results []result, _ error) {
+func decodeResults(p []byte) (results []Result, _ error) {
 	k, r, err := openFrame(p)
 	if err != nil {
 		return nil, err
 	}
 	for r.bad = k != kindResults; len(r.p) > 0 && !r.bad; {
-		results = append(results, result{verdict: verdict(r.number(uint64(noGroup))), entry: r.entry()})
+		results = append(results, Result{Verdict: Verdict(r.number(uint64(NoGroup))), Entry: r.entry()})
 	}
 	if err := r.finish(); err != nil {
 		return nil, err
@@ -222,10 +222,10 @@ func (r *reader) bytes(n int) []byte {
 
 func (r *reader) string() string { return string(r.bytes(r.count())) }
 
-func (r *reader) entry() (e entry) {
+func (r *reader) entry() (e Entry) {
 	copy(e.Topic[:], r.bytes(len(e.Topic)))
-	e.Partition, e.leaderEpoch = int32(r.number(math.MaxInt32)), int32(r.number(math.MaxInt32))
-	e.stateEpoch, e.sequence = r.number(math.MaxUint64), r.number(math.MaxUint64)
+	e.Partition, e.LeaderEpoch = int32(r.number(math.MaxInt32)), int32(r.number(math.MaxInt32))
+	e.StateEpoch, e.Sequence = r.number(math.MaxUint64), r.number(math.MaxUint64)
 	e.Floor = int64(r.number(queue.MaxOffset))
 	for n := r.count(); n > 0 && !r.bad; n-- {
 		length, zigzag := r.number(queue.MaxOffset), r.number(math.MaxUint16)
@@ -235,7 +235,7 @@ func (r *reader) entry() (e entry) {
 	return e
 }
 
-func (r *reader) entries() (list []entry) {
+func (r *reader) entries() (list []Entry) {
 	for n := r.count(); n > 0 && !r.bad; n-- {
 		list = append(list, r.entry())
 	}

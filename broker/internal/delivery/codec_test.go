@@ -1,4 +1,4 @@
-package share
+package delivery
 
 import (
 	"testing"
@@ -7,13 +7,13 @@ import (
 )
 
 func TestEmptyValuesDecode(t *testing.T) {
-	results, err := decodeResults(encodeResults(nil))
+	results, err := decodeResults(EncodeResults(nil))
 	require.NoError(t, err)
 	require.Empty(t, results)
 
 	s := newStore()
 	for _, group := range []string{"", "g"} {
-		s.execute(&command{kind: kindReset, group: group, limit: 1000, entries: []entry{startingAt(key(1, 0), 0)}})
+		s.execute(&Command{Kind: KindReset, Group: group, limit: 1000, Entries: []Entry{StartingAt(key(1, 0), 0)}})
 	}
 	require.Len(t, s.groups, 2)
 	restored, err := restoreStore(s.Snapshot())
@@ -25,7 +25,7 @@ func TestATruncatedBodyIsCorruptEvenWithAValidChecksum(t *testing.T) {
 	for _, frame := range sampleLog() {
 		for end := frameHead; end < len(frame)-frameTail; end++ {
 			truncated := endFrame(frame[:end:end])
-			_, err := decodeCommand(truncated)
+			_, err := DecodeCommand(truncated)
 			require.ErrorIs(t, err, errCorrupt)
 			_, err = restoreStore(truncated)
 			require.ErrorIs(t, err, errCorrupt)

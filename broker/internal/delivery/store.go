@@ -1,4 +1,4 @@
-package share
+package delivery
 
 import (
 	"encoding/binary"
@@ -11,7 +11,7 @@ import (
 
 // store is the state of one partition of the state topic. It implements coordinator.Store.
 type store struct {
-	groups    map[string][]entry // sorted by key; never empty
+	groups    map[string][]Entry // sorted by key; never empty
 	lastEpoch uint64             // state epochs are never reused, not even after a deletion
 	size      uint64             // an upper bound of the snapshot's
 	runs      int                // of all entries
@@ -21,37 +21,37 @@ type store struct {
 // emptySize is store.size without groups.
 const emptySize = frameHead + frameTail + 2*binary.MaxVarintLen64
 
-func newStore() *store { return &store{groups: map[string][]entry{}, size: emptySize} }
+func newStore() *store { return &store{groups: map[string][]Entry{}, size: emptySize} }
 
-func groupSize(id string) uint64 { return uint64(len(id) + 2*binary.MaxVarintLen32) }
+func GroupSize(id string) uint64 { return uint64(len(id) + 2*binary.MaxVarintLen32) }
 
-func find(list []entry, key Key) (int, bool) {
-	return slices.BinarySearchFunc(list, key, func(e entry, key Key) int { return e.compare(key) })
+func find(list []Entry, key Key) (int, bool) {
+	return slices.BinarySearchFunc(list, key, func(e Entry, key Key) int { return e.compare(key) })
 }
 
 // execute applies a command. It returns a result for each entry, except for kindForgetTopics.
-func (s *store) execute(c *command) []result {
-	results := make([]result, len(c.entries))
-	switch c.kind {
-	case kindUpdate, kindReset:
-		for i := range c.entries {
-			results[i] = s.change(c, c.entries[i])
+func (s *store) execute(c *Command) []Result {
+	results := make([]Result, len(c.Entries))
+	switch c.Kind {
+	case KindUpdate, KindReset:
+		for i := range c.Entries {
+			results[i] = s.change(c, c.Entries[i])
 		}
-	case kindSubscribe:
-		for i := range c.entries {
-			results[i].verdict = s.subscribe(c, c.entries[i].Key)
+	case KindSubscribe:
+		for i := range c.Entries {
+			results[i].Verdict = s.subscribe(c, c.Entries[i].Key)
 		}
-	case kindDeleteTopics:
-		deleted := s.deleteWhere(c.group, inTopics(c.entries))
-		for i := range c.entries {
-			if !deleted[c.entries[i].Topic] {
-				results[i].verdict = absent
+	case KindDeleteTopics:
+		deleted := s.deleteWhere(c.Group, inTopics(c.Entries))
+		for i := range c.Entries {
+			if !deleted[c.Entries[i].Topic] {
+				results[i].Verdict = Absent
 			}
 		}
-	case kindDeleteGroup:
-		s.deleteWhere(c.group, func(*entry) bool { return true })
+	case KindDeleteGroup:
+		s.deleteWhere(c.Group, func(*Entry) bool { return true })
 	case kindForgetTopics:
-		match := inTopics(c.entries)
+		match := inTopics(c.Entries)
 		for _, id := range s.groupIDs() {
 			s.deleteWhere(id, match)
 		}
@@ -63,61 +63,61 @@ func (s *store) execute(c *command) []result {
 func (s *store) groupIDs() []string { return slices.Sorted(maps.Keys(s.groups)) }
 
 // change resets, loads or writes one share-partition.
-func (s *store) change(c *command, e entry) result {
-	var old entry
-	at, found := find(s.groups[c.group], e.Key)
+func (s *store) change(c *Command, e Entry) Result {
+	var old Entry
+	at, found := find(s.groups[c.Group], e.Key)
 	if found {
-		old = s.groups[c.group][at]
+		old = s.groups[c.Group][at]
 	}
 	switch {
-	case c.kind == kindReset:
-		e.leaderEpoch, e.stateEpoch, e.sequence = old.leaderEpoch, s.lastEpoch+1, 0
-	case e.leaderEpoch < old.leaderEpoch:
-		return result{verdict: fenced}
-	case e.stateEpoch == 0:
-		if e.stateEpoch, e.sequence = s.lastEpoch+1, 0; old.started() {
+	case c.Kind == KindReset:
+		e.LeaderEpoch, e.StateEpoch, e.Sequence = old.LeaderEpoch, s.lastEpoch+1, 0
+	case e.LeaderEpoch < old.LeaderEpoch:
+		return Result{Verdict: Fenced}
+	case e.StateEpoch == 0:
+		if e.StateEpoch, e.Sequence = s.lastEpoch+1, 0; old.started() {
 			e.Progress = old.Progress
 		}
-	case e.stateEpoch != old.stateEpoch:
-		return result{verdict: fenced}
-	case e.sequence <= old.sequence: // a duplicate of a write that was retried
-		return result{}
+	case e.StateEpoch != old.StateEpoch:
+		return Result{Verdict: Fenced}
+	case e.Sequence <= old.Sequence: // a duplicate of a write that was retried
+		return Result{}
 	}
 	if !s.put(c, e, at, found) {
-		return result{verdict: full}
+		return Result{Verdict: Full}
 	}
-	if e.stateEpoch == old.stateEpoch {
-		return result{}
+	if e.StateEpoch == old.StateEpoch {
+		return Result{}
 	}
 	s.lastEpoch++
-	return result{entry: e}
+	return Result{Entry: e}
 }
 
 // subscribe marks the last partition of a topic for which the group has no state.
-func (s *store) subscribe(c *command, last Key) verdict {
-	if s.highestPartition(c.group, last.Topic) >= 0 {
-		return applied
+func (s *store) subscribe(c *Command, last Key) Verdict {
+	if s.highestPartition(c.Group, last.Topic) >= 0 {
+		return Applied
 	}
-	at, _ := find(s.groups[c.group], last)
-	if !s.put(c, entry{Key: last}, at, false) {
-		return full
+	at, _ := find(s.groups[c.Group], last)
+	if !s.put(c, Entry{Key: last}, at, false) {
+		return Full
 	}
-	return applied
+	return Applied
 }
 
 // adds reports whether an entry of c would add a share-partition.
-func (s *store) adds(c *command, e *entry) bool {
-	_, found := find(s.groups[c.group], e.Key)
-	return !found && (c.kind == kindUpdate && e.stateEpoch == 0 || c.kind == kindReset || c.kind == kindSubscribe)
+func (s *store) adds(c *Command, e *Entry) bool {
+	_, found := find(s.groups[c.Group], e.Key)
+	return !found && (c.Kind == KindUpdate && e.StateEpoch == 0 || c.Kind == KindReset || c.Kind == KindSubscribe)
 }
 
 // put stores e if it fits. New share-partitions get half of the room, so that the others can still record progress.
-func (s *store) put(c *command, e entry, at int, replaces bool) bool {
-	list, size, limit := s.groups[c.group], s.size+e.size(), c.limit/2
+func (s *store) put(c *Command, e Entry, at int, replaces bool) bool {
+	list, size, limit := s.groups[c.Group], s.size+e.Size(), c.limit/2
 	if replaces {
-		size, limit = size-list[at].size(), max(c.limit, s.size)
+		size, limit = size-list[at].Size(), max(c.limit, s.size)
 	} else if len(list) == 0 {
-		size += groupSize(c.group)
+		size += GroupSize(c.Group)
 	}
 	if size > limit {
 		return false
@@ -128,27 +128,27 @@ func (s *store) put(c *command, e entry, at int, replaces bool) bool {
 		s.runs -= len(list[at].Runs)
 		list[at] = e
 	} else {
-		s.groups[c.group] = slices.Insert(list, at, e)
+		s.groups[c.Group] = slices.Insert(list, at, e)
 	}
 	return true
 }
 
-func inTopics(entries []entry) func(*entry) bool {
+func inTopics(entries []Entry) func(*Entry) bool {
 	topics := make(map[[16]byte]bool, len(entries))
 	for i := range entries {
 		topics[entries[i].Topic] = true
 	}
-	return func(e *entry) bool { return topics[e.Topic] }
+	return func(e *Entry) bool { return topics[e.Topic] }
 }
 
 // deleteWhere deletes share-partitions of a group and returns their topics.
-func (s *store) deleteWhere(id string, match func(*entry) bool) map[[16]byte]bool {
+func (s *store) deleteWhere(id string, match func(*Entry) bool) map[[16]byte]bool {
 	topics := map[[16]byte]bool{}
-	list := slices.DeleteFunc(s.groups[id], func(e entry) bool {
+	list := slices.DeleteFunc(s.groups[id], func(e Entry) bool {
 		if !match(&e) {
 			return false
 		}
-		topics[e.Topic], s.size = true, s.size-e.size()
+		topics[e.Topic], s.size = true, s.size-e.Size()
 		s.runs -= len(e.Runs)
 		return true
 	})
@@ -156,49 +156,49 @@ func (s *store) deleteWhere(id string, match func(*entry) bool) map[[16]byte]boo
 		s.groups[id] = list
 	} else if len(topics) > 0 {
 		delete(s.groups, id)
-		s.size -= groupSize(id)
+		s.size -= GroupSize(id)
 	}
 	return topics
 }
 
 // describe returns the share-partitions of a group that have a start offset.
-func (s *store) describe(id string) (results []result) {
+func (s *store) describe(id string) (results []Result) {
 	for _, e := range s.groups[id] {
 		if e.started() {
-			results = append(results, result{entry: e})
+			results = append(results, Result{Entry: e})
 		}
 	}
 	return results
 }
 
 // topics returns an entry for each topic that a group has state for.
-func (s *store) topics() (list []entry) {
+func (s *store) topics() (list []Entry) {
 	seen := map[[16]byte]bool{}
 	for _, id := range s.groupIDs() {
 		for _, e := range s.groups[id] {
 			if !seen[e.Topic] {
-				seen[e.Topic], list = true, append(list, entry{Key: Key{Topic: e.Topic}})
+				seen[e.Topic], list = true, append(list, Entry{Key: Key{Topic: e.Topic}})
 			}
 		}
 	}
 	for _, id := range s.queues.ids() {
 		if !seen[id.Topic] {
-			seen[id.Topic], list = true, append(list, entry{Key: Key{Topic: id.Topic}})
+			seen[id.Topic], list = true, append(list, Entry{Key: Key{Topic: id.Topic}})
 		}
 	}
 	return list
 }
 
 // replay applies a record of the log.
-func (s *store) replay(record []byte) ([]result, error) {
+func (s *store) replay(record []byte) ([]Result, error) {
 	if isQueueCommand(record) {
 		c, err := decodeQueueCommand(record)
 		if err != nil {
 			return nil, err
 		}
-		return []result{s.executeQueue(&c)}, nil
+		return []Result{s.executeQueue(&c)}, nil
 	}
-	c, err := decodeCommand(record)
+	c, err := DecodeCommand(record)
 	if err != nil {
 		return nil, err
 	}
@@ -238,10 +238,10 @@ func restoreStore(snapshot []byte) (*store, error) {
 	for n := r.count(); n > 0 && !r.bad; n-- {
 		id, list := r.string(), r.entries()
 		r.bad = r.bad || len(list) == 0 || len(s.groups) > 0 && id <= previous
-		s.groups[id], s.size, previous = list, s.size+groupSize(id), id
+		s.groups[id], s.size, previous = list, s.size+GroupSize(id), id
 		for i, e := range list {
-			r.bad = r.bad || e.stateEpoch > s.lastEpoch || i > 0 && list[i-1].compare(e.Key) >= 0
-			s.size += e.size()
+			r.bad = r.bad || e.StateEpoch > s.lastEpoch || i > 0 && list[i-1].compare(e.Key) >= 0
+			s.size += e.Size()
 			s.runs += len(e.Runs)
 		}
 	}
@@ -249,6 +249,6 @@ func restoreStore(snapshot []byte) (*store, error) {
 	return s, r.finish()
 }
 
-func startingAt(key Key, offset int64) entry {
-	return entry{Key: key, Progress: queue.Progress{Floor: offset}}
+func StartingAt(key Key, offset int64) Entry {
+	return Entry{Key: key, Progress: queue.Progress{Floor: offset}}
 }

@@ -1,4 +1,4 @@
-package share
+package delivery
 
 import (
 	"encoding/hex"
@@ -15,26 +15,26 @@ func change(start, end int64, count int32, until int64) []queue.Entry {
 }
 
 // sampleQueueLog returns commands with the verdict of each.
-func sampleQueueLog() (frames [][]byte, verdicts []verdict) {
+func sampleQueueLog() (frames [][]byte, verdicts []Verdict) {
 	own, named := QueueGroup{Topic: [16]byte{1}}, QueueGroup{Topic: [16]byte{1}, Name: "workers"}
-	add := func(v verdict, c queueCommand) { frames, verdicts = append(frames, c.encode()), append(verdicts, v) }
-	write := func(v verdict, epoch, sequence uint64, changes []queue.Entry) {
+	add := func(v Verdict, c queueCommand) { frames, verdicts = append(frames, c.encode()), append(verdicts, v) }
+	write := func(v Verdict, epoch, sequence uint64, changes []queue.Entry) {
 		add(v, queueCommand{kind: kindQueueWrite, group: own, stateEpoch: epoch, sequence: sequence, changes: changes})
 	}
-	write(fenced, 1, 1, nil)
-	add(applied, queueCommand{kind: kindQueueLoad, group: own, leaderEpoch: 2})
-	write(applied, 1, 1, change(0, 2, queue.Purged, 0))
-	write(applied, 1, 2, change(4, 8, 1, 1000))
-	write(applied, 1, 3, change(5, 6, queue.Done, 0))
-	write(applied, 1, 2, change(4, 8, 1, 1000)) // a late duplicate
-	write(fenced, 1, 5, change(0, 9, queue.Done, 0))
-	add(fenced, queueCommand{kind: kindQueueLoad, group: own, leaderEpoch: 1})
-	add(applied, queueCommand{kind: kindQueueLoad, group: own, leaderEpoch: 3})
-	write(fenced, 1, 4, change(0, 9, queue.Done, 0))
-	add(noGroup, queueCommand{kind: kindQueueLoad, group: named})
-	add(applied, queueCommand{kind: kindQueueCreate, group: named, starts: []int64{7, 9}, expires: 100})
-	add(applied, queueCommand{kind: kindQueueCreate, group: named, starts: []int64{8, 10}, expires: 200})
-	add(applied, queueCommand{kind: kindQueueDelete, group: named, expires: 150}) // decided before the renewal
+	write(Fenced, 1, 1, nil)
+	add(Applied, queueCommand{kind: kindQueueLoad, group: own, leaderEpoch: 2})
+	write(Applied, 1, 1, change(0, 2, queue.Purged, 0))
+	write(Applied, 1, 2, change(4, 8, 1, 1000))
+	write(Applied, 1, 3, change(5, 6, queue.Done, 0))
+	write(Applied, 1, 2, change(4, 8, 1, 1000)) // a late duplicate
+	write(Fenced, 1, 5, change(0, 9, queue.Done, 0))
+	add(Fenced, queueCommand{kind: kindQueueLoad, group: own, leaderEpoch: 1})
+	add(Applied, queueCommand{kind: kindQueueLoad, group: own, leaderEpoch: 3})
+	write(Fenced, 1, 4, change(0, 9, queue.Done, 0))
+	add(NoGroup, queueCommand{kind: kindQueueLoad, group: named})
+	add(Applied, queueCommand{kind: kindQueueCreate, group: named, starts: []int64{7, 9}, expires: 100})
+	add(Applied, queueCommand{kind: kindQueueCreate, group: named, starts: []int64{8, 10}, expires: 200})
+	add(Applied, queueCommand{kind: kindQueueDelete, group: named, expires: 150}) // decided before the renewal
 	return frames, verdicts
 }
 
@@ -46,7 +46,7 @@ func TestQueueCommandsAreFencedAndAppliedOnce(t *testing.T) {
 	for i, frame := range frames {
 		results, err := s.replay(frame)
 		require.NoError(t, err)
-		require.Equal(t, verdicts[i], results[0].verdict, "command %d", i)
+		require.Equal(t, verdicts[i], results[0].Verdict, "command %d", i)
 		got += hex.EncodeToString(frame) + "\n"
 	}
 	got += hex.EncodeToString(s.Snapshot()) + "\n"
@@ -69,13 +69,13 @@ func TestQueueCommandsAreFencedAndAppliedOnce(t *testing.T) {
 	require.Equal(t, queue.Ledger{Next: 9}, load("workers", 1))
 	require.Equal(t, queue.Ledger{}, load("workers", 2), "a partition that was added")
 
-	topic := []entry{{Key: Key{Topic: [16]byte{1}}}}
-	for _, k := range []kind{kindReset, kindDeleteTopics, kindDeleteGroup} {
-		s.execute(&command{kind: k, group: "workers", limit: 1 << 20, entries: topic})
+	topic := []Entry{{Key: Key{Topic: [16]byte{1}}}}
+	for _, k := range []Kind{KindReset, KindDeleteTopics, KindDeleteGroup} {
+		s.execute(&Command{Kind: k, Group: "workers", limit: 1 << 20, Entries: topic})
 	}
 	require.Equal(t, queue.Ledger{Next: 7}, load("workers", 0), "Kafka's group of that name is another")
 	require.Equal(t, topic, s.topics())
-	s.execute(&command{kind: kindForgetTopics, entries: topic})
+	s.execute(&Command{Kind: kindForgetTopics, Entries: topic})
 	require.Zero(t, s.queues.memory())
 }
 
@@ -89,7 +89,7 @@ func FuzzQueueFrames(f *testing.F) {
 		f.Add(frame[2], frame[frameHead:len(frame)-frameTail])
 	}
 	f.Fuzz(func(t *testing.T, k byte, body []byte) {
-		frame := endFrame(append(beginFrame(kind(k)), body...))
+		frame := endFrame(append(beginFrame(Kind(k)), body...))
 		_, _ = decodeQueueResult(frame)
 		_, _ = restoreStore(frame)
 		s := newStore()

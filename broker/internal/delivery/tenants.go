@@ -1,4 +1,4 @@
-package share
+package delivery
 
 import (
 	"github.com/weirmq/weir/broker/internal/replica"

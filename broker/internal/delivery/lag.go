@@ -1,13 +1,8 @@
-package share
+package delivery
 
 import (
-	"maps"
-	"slices"
-
 	"github.com/weirmq/weir/broker/internal/delivery/queue"
 	"github.com/weirmq/weir/broker/internal/replica"
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/fanout"
 )
 
 // Position is a group's progress in a partition. A committed offset is a Progress with only a Floor.
@@ -44,38 +39,6 @@ func (s *Service) AllPositions(yield func(group string, positions []Position) bo
 			}
 		}
 	}
-}
-
-// HighWatermarks asks the leaders of partitions, all at once. The result lacks those whose leader did not respond.
-func (s *Service) HighWatermarks(sc *host.Scope, keys []Key) map[Key]int64 {
-	byLeader := map[int32][]entry{}
-	for _, key := range keys {
-		if t := s.Topics.ByID(key.Topic); t != nil && t.Has(key.Partition) {
-			leader := t.Partitions[key.Partition].Leader
-			byLeader[leader] = append(byLeader[leader], entry{Key: key})
-		}
-	}
-	leaders := slices.Sorted(maps.Keys(byLeader))
-	responses := make([][]result, len(leaders))
-	_ = fanout.Each(sc, s.h, len(leaders), len(leaders), func(sc *host.Scope, n int) error {
-		for chunk := range slices.Chunk(byLeader[leaders[n]], commandEntriesMax) {
-			results, err := s.call(sc, leaders[n], s.ends, &command{kind: kindQuery, entries: chunk})
-			if err != nil {
-				break
-			}
-			responses[n] = append(responses[n], results...)
-		}
-		return nil
-	})
-	ends := make(map[Key]int64, len(keys))
-	for n, results := range responses {
-		for i, r := range results {
-			if r.verdict == applied {
-				ends[byLeader[leaders[n]][i].Key] = r.Floor
-			}
-		}
-	}
-	return ends
 }
 
 // AllPositions is Service.AllPositions for queue groups.

@@ -1,4 +1,4 @@
-package share
+package delivery
 
 import (
 	"bytes"
@@ -29,7 +29,7 @@ func (g QueueGroup) key() string { return string(g.Topic[:]) + g.Name }
 
 // queueCommand is a record of the log, and a request to its owner. Each kind leaves the other fields zero.
 type queueCommand struct {
-	kind  kind
+	kind  Kind
 	group QueueGroup
 
 	partition   int32                  // load, write
@@ -113,14 +113,14 @@ func (t *queueTable) adds(c *queueCommand) bool {
 }
 
 // executeQueue applies a command.
-func (s *store) executeQueue(c *queueCommand) result {
+func (s *store) executeQueue(c *queueCommand) Result {
 	t := &s.queues
 	g := t.groups[c.group]
 	switch {
 	case c.kind == kindQueueLoad:
 		return s.loadQueue(c)
 	case c.kind == kindQueueWrite:
-		return result{verdict: t.write(c)}
+		return Result{Verdict: t.write(c)}
 	case c.kind == kindQueueCreate && g == nil:
 		g = &queueGroupState{expires: c.expires}
 		for i, start := range c.starts {
@@ -132,15 +132,15 @@ func (s *store) executeQueue(c *queueCommand) result {
 	case g != nil && g.expires <= c.expires:
 		t.remove(c.group)
 	}
-	return result{}
+	return Result{}
 }
 
 // loadQueue fences earlier writers. A partition without state starts at offset 0.
-func (s *store) loadQueue(c *queueCommand) result {
+func (s *store) loadQueue(c *queueCommand) Result {
 	t := &s.queues
 	if t.groups[c.group] == nil {
 		if c.group.Name != "" {
-			return result{verdict: noGroup}
+			return Result{Verdict: NoGroup}
 		}
 		t.add(c.group, &queueGroupState{expires: neverExpires})
 	}
@@ -152,7 +152,7 @@ func (s *store) loadQueue(c *queueCommand) result {
 	}
 	p := &g.partitions[at]
 	if c.leaderEpoch < p.leaderEpoch {
-		return result{verdict: fenced}
+		return Result{Verdict: Fenced}
 	}
 	if p.stateEpoch != 0 {
 		t.truncate(p, c.epochs)
@@ -161,7 +161,7 @@ func (s *store) loadQueue(c *queueCommand) result {
 	p.leaderEpoch, p.stateEpoch, p.sequence = c.leaderEpoch, s.lastEpoch, 0
 	ledger := p.Ledger
 	ledger.Open = slices.Clone(ledger.Open)
-	return result{entry: entry{stateEpoch: p.stateEpoch}, ledger: &ledger}
+	return Result{Entry: Entry{StateEpoch: p.stateEpoch}, ledger: &ledger}
 }
 
 // truncate cuts a ledger back to where the epoch of its last writer ends. That changes nothing unless recovery has
@@ -176,23 +176,23 @@ func (t *queueTable) truncate(p *queuePartition, epochs []partition.EpochStart) 
 	t.entries += len(p.Open)
 }
 
-func (t *queueTable) write(c *queueCommand) verdict {
+func (t *queueTable) write(c *queueCommand) Verdict {
 	g := t.groups[c.group]
 	if g == nil {
-		return fenced
+		return Fenced
 	}
 	at, found := g.find(c.partition)
 	if !found {
-		return fenced
+		return Fenced
 	}
 	p := &g.partitions[at]
 	switch {
 	case c.stateEpoch == 0 || c.stateEpoch != p.stateEpoch:
-		return fenced
+		return Fenced
 	case c.sequence <= p.sequence: // a duplicate of a write that was retried
-		return applied
+		return Applied
 	case c.sequence > p.sequence+1: // the log has lost the writes in between
-		return fenced
+		return Fenced
 	}
 	p.sequence = c.sequence
 	t.entries -= len(p.Open)
@@ -200,13 +200,13 @@ func (t *queueTable) write(c *queueCommand) verdict {
 		p.Apply(change)
 	}
 	t.entries += len(p.Open)
-	return applied
+	return Applied
 }
 
 // forget drops the groups of the topics that match.
-func (t *queueTable) forget(match func(*entry) bool) {
+func (t *queueTable) forget(match func(*Entry) bool) {
 	for _, id := range t.ids() {
-		if match(&entry{Key: Key{Topic: id.Topic}}) {
+		if match(&Entry{Key: Key{Topic: id.Topic}}) {
 			t.remove(id)
 		}
 	}
@@ -289,7 +289,7 @@ func (c *queueCommand) encode() []byte {
 }
 
 func isQueueCommand(frame []byte) bool {
-	return len(frame) > frameHead && kind(frame[2]) >= kindQueueLoad && kind(frame[2]) <= kindQueueDelete
+	return len(frame) > frameHead && Kind(frame[2]) >= kindQueueLoad && Kind(frame[2]) <= kindQueueDelete
 }
 
 func decodeQueueCommand(p []byte) (queueCommand, error) {

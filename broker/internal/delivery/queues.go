@@ -1,4 +1,4 @@
-package share
+package delivery
 
 import (
 	"errors"
@@ -61,7 +61,7 @@ func (q *Queues) Load(sc *host.Scope, g QueueGroup, p *replica.Partition) (*Queu
 // Write durably applies changes in order. Without any it still proves that w is the latest writer. After an error any
 // prefix of them may be stored, and w must not be used again.
 func (w *QueueWriter) Write(sc *host.Scope, changes []queue.Entry) error {
-	room := max(1, (int(w.q.s.commandRoom())-len(w.command.group.Name))/queueEntryBytesMax)
+	room := max(1, (int(w.q.s.CommandRoom())-len(w.command.group.Name))/queueEntryBytesMax)
 	for {
 		n := min(len(changes), room)
 		w.command.sequence++
@@ -93,7 +93,7 @@ func (q *Queues) DeleteGroup(sc *host.Scope, g QueueGroup) error {
 
 // queueResult is the owner's response.
 type queueResult struct {
-	verdict    verdict
+	verdict    Verdict
 	crowded    bool
 	stateEpoch uint64
 	ledger     queue.Ledger
@@ -101,15 +101,15 @@ type queueResult struct {
 
 func (q *Queues) send(sc *host.Scope, c *queueCommand) (queueResult, error) {
 	s := q.s
-	sc, cancel := sc.Child(s.h.Now().Add(stateTimeout))
+	sc, cancel := sc.Child(s.h.Now().Add(StateTimeout))
 	defer cancel()
 	request := c.encode()
-	for delays := retryDelays(); ; {
+	for delays := RetryDelays(); ; {
 		r, err := q.attempt(sc, c.group, request)
 		switch {
 		case err == nil:
 			return r, [...]error{
-				fenced: ErrQueueFenced, full: ErrQueuesFull, noGroup: ErrNoQueueGroup, overLimit: errTenantGroups,
+				Fenced: ErrQueueFenced, Full: ErrQueuesFull, NoGroup: ErrNoQueueGroup, overLimit: errTenantGroups,
 			}[r.verdict]
 		case errors.Is(err, admin.ErrUnusable):
 			return r, err
@@ -128,7 +128,7 @@ func (q *Queues) attempt(sc *host.Scope, g QueueGroup, request []byte) (queueRes
 	if err := s.Admin.EnsureInternalTopic(sc, StateTopic); err != nil {
 		return queueResult{}, err
 	}
-	response, err := s.Member.Call(sc, s.h.Now().Add(callTimeout), s.router.Locate(g.key()), s.queueState, request)
+	response, err := s.Member.Call(sc, s.h.Now().Add(CallTimeout), s.router.Locate(g.key()), s.queueState, request)
 	if err != nil {
 		return queueResult{}, err
 	}
@@ -152,7 +152,7 @@ func decodeQueueResult(p []byte) (queueResult, error) {
 	}
 	r.bad = k != kindQueueResult
 	out := queueResult{
-		verdict: verdict(r.number(uint64(overLimit))), crowded: r.number(1) == 1, stateEpoch: r.number(math.MaxUint64),
+		verdict: Verdict(r.number(uint64(overLimit))), crowded: r.number(1) == 1, stateEpoch: r.number(math.MaxUint64),
 		ledger: r.ledger(),
 	}
 	return out, r.finish()
@@ -182,7 +182,7 @@ func (p *statePartition) submitQueue(sc *host.Scope, c *queueCommand, record []b
 		large := p.store.queues.memory() > limit
 		out.crowded = large || growth == 0
 		if !fits || (large || newcomers == 0) && p.store.queues.adds(c) {
-			p.Reply(token, []result{{verdict: full}})
+			p.Reply(token, []Result{{Verdict: Full}})
 			return
 		}
 		p.Append(c.group.Name, token, record)
@@ -190,7 +190,7 @@ func (p *statePartition) submitQueue(sc *host.Scope, c *queueCommand, record []b
 	if err != nil {
 		return out, err
 	}
-	out.verdict, out.stateEpoch = results[0].verdict, results[0].stateEpoch
+	out.verdict, out.stateEpoch = results[0].Verdict, results[0].StateEpoch
 	if results[0].ledger != nil {
 		out.ledger = *results[0].ledger
 	}

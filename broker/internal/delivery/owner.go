@@ -1,4 +1,4 @@
-package share
+package delivery
 
 import (
 	"slices"
@@ -22,7 +22,7 @@ type stateKind struct{ s *Service }
 
 // NewMachine implements replica.Kind.
 func (k stateKind) NewMachine(_ *replica.Topic, r *replica.Replica) replica.Machine {
-	p := &statePartition{s: k.s, account: k.s.Groups.Memory().Account(coordinator.ShareState)}
+	p := &statePartition{s: k.s, account: k.s.Memory.Account(coordinator.ShareState)}
 	windows := coordinator.Windows{Decided: window.ShareDecided, Durable: window.ShareDurable}
 	p.Init(k.s.Supervisor, r, "broker.share.state", windows, p)
 	p.starting.Init(k.s.h, 1)
@@ -44,7 +44,7 @@ func (stateKind) ForgetTopic(*host.Scope, ...*replica.Topic) error { return nil 
 
 // statePartition is one partition of the state topic. It executes a command when that is durable.
 type statePartition struct {
-	coordinator.Runtime[string, []result]
+	coordinator.Runtime[string, []Result]
 	s *Service
 
 	// Guarded by the runtime's mutex.
@@ -99,15 +99,15 @@ func (p *statePartition) Replay(record []byte) error { return p.store.Apply(reco
 func (p *statePartition) DurableState() []byte { return p.store.Snapshot() }
 
 // submit executes a command. While the broker's memory is full, it refuses the entries that would add share-partitions.
-func (p *statePartition) submit(sc *host.Scope, c *command) ([]result, error) {
-	refused := map[Key]verdict{}
+func (p *statePartition) submit(sc *host.Scope, c *Command) ([]Result, error) {
+	refused := map[Key]Verdict{}
 	if err := p.Do(func() {
 		if free, _ := p.account.Free(); free > 0 {
 			return
 		}
-		for _, e := range c.entries {
+		for _, e := range c.Entries {
 			if p.store.adds(c, &e) {
-				refused[e.Key] = full
+				refused[e.Key] = Full
 			}
 		}
 	}); err != nil {
@@ -120,17 +120,17 @@ func (p *statePartition) submit(sc *host.Scope, c *command) ([]result, error) {
 }
 
 // log appends a command, and returns its results once it is durable.
-func (p *statePartition) log(sc *host.Scope, c *command) ([]result, error) {
+func (p *statePartition) log(sc *host.Scope, c *Command) ([]Result, error) {
 	limit := p.s.Storage.Log.MaxEntry() // the next range begins with the snapshot
 	c.limit = uint64(limit)
-	record := c.encode()
+	record := c.Encode()
 	if len(record) > limit {
-		return slices.Repeat([]result{{verdict: full}}, len(c.entries)), nil
+		return slices.Repeat([]Result{{Verdict: Full}}, len(c.Entries)), nil
 	}
-	return p.Ask(sc, func(token uint64) { p.Append(c.group, token, record) })
+	return p.Ask(sc, func(token uint64) { p.Append(c.Group, token, record) })
 }
 
-func (p *statePartition) describe(sc *host.Scope, group string) (results []result, err error) {
+func (p *statePartition) describe(sc *host.Scope, group string) (results []Result, err error) {
 	if err = p.Do(func() { results = p.store.describe(group) }); err == nil && !p.s.Storage.HoldsFence(sc) {
 		err = coordinator.ErrNotCoordinator
 	}
@@ -139,60 +139,47 @@ func (p *statePartition) describe(sc *host.Scope, group string) (results []resul
 
 // serveState responds to a command for a group whose state is here.
 func (s *Service) serveState(sc *host.Scope, _ *rpc.Peer, request []byte) ([]byte, error) {
-	c, err := decodeCommand(request)
+	c, err := DecodeCommand(request)
 	if err != nil {
 		return nil, err
 	}
-	p, err := s.router.Route(c.group)
+	p, err := s.router.Route(c.Group)
 	if err != nil {
 		return nil, err
 	}
-	var results []result
-	switch c.kind {
-	case kindQuery:
-		results, err = p.describe(sc, c.group)
-	case kindUpdate, kindSubscribe:
+	var results []Result
+	switch c.Kind {
+	case KindQuery:
+		results, err = p.describe(sc, c.Group)
+	case KindUpdate, KindSubscribe:
 		results, err = p.update(sc, &c)
-	case kindReset:
+	case KindReset:
 		results, err = p.startAndSubmit(sc, &c)
 	default:
 		results, err = p.submit(sc, &c)
 	}
-	return encodeResults(results), err
+	return EncodeResults(results), err
 }
 
 // update stores the first state of a group only if the group exists. Otherwise no DeleteGroups could remove it.
-func (p *statePartition) update(sc *host.Scope, c *command) ([]result, error) {
+func (p *statePartition) update(sc *host.Scope, c *Command) ([]Result, error) {
 	s, known := p.s, false
-	if err := p.Do(func() { known = len(p.store.groups[c.group]) > 0 }); err != nil {
+	if err := p.Do(func() { known = len(p.store.groups[c.Group]) > 0 }); err != nil {
 		return nil, err
 	}
 	if !known {
-		found, err := s.call(sc, s.Groups.Locate(c.group), s.exists, &command{kind: kindQuery, group: c.group})
+		found, err := s.shareGroups.Exists(sc, c.Group)
 		if err != nil {
 			return nil, err
 		}
-		if len(found) == 0 {
-			return slices.Repeat([]result{{verdict: noGroup}}, len(c.entries)), nil
+		if !found {
+			return slices.Repeat([]Result{{Verdict: NoGroup}}, len(c.Entries)), nil
 		}
 	}
-	if c.kind == kindSubscribe {
+	if c.Kind == KindSubscribe {
 		return p.subscribe(sc, c)
 	}
 	return p.startAndSubmit(sc, c)
-}
-
-// serveExists responds with one result if this broker coordinates the share group, and none if it does not exist.
-func (s *Service) serveExists(_ *host.Scope, _ *rpc.Peer, request []byte) ([]byte, error) {
-	c, err := decodeCommand(request)
-	if err != nil {
-		return nil, err
-	}
-	_, found, err := s.Groups.DescribeShare(c.group)
-	if !found {
-		return encodeResults(nil), err
-	}
-	return encodeResults(make([]result, 1)), nil
 }
 
 func (s *Service) maintain(sc *host.Scope) {
@@ -209,7 +196,7 @@ func (s *Service) maintain(sc *host.Scope) {
 func (p *statePartition) forgetDeletedTopics(sc *host.Scope) {
 	var now cleanup
 	p.s.Member.Meta.Read(func(s *metadata.State) { now.deleted = s.Progress().Deleted })
-	var topics []entry
+	var topics []Entry
 	_ = p.Do(func() {
 		now.commands = p.executed
 		if now.deleted > 0 && now != p.checked {
@@ -218,7 +205,7 @@ func (p *statePartition) forgetDeletedTopics(sc *host.Scope) {
 	})
 	keepMissing := func() bool {
 		p.s.Member.Meta.Read(func(s *metadata.State) {
-			topics = slices.DeleteFunc(topics, func(e entry) bool { return s.TopicName(e.Topic) != "" })
+			topics = slices.DeleteFunc(topics, func(e Entry) bool { return s.TopicName(e.Topic) != "" })
 		})
 		return len(topics) > 0
 	}
@@ -228,6 +215,6 @@ func (p *statePartition) forgetDeletedTopics(sc *host.Scope) {
 	}
 	// A partition's leader may know of a new topic before this broker does.
 	if p.s.Topics.CatchUp(sc) == nil && keepMissing() {
-		_, _ = p.submit(sc, &command{kind: kindForgetTopics, entries: topics[:min(len(topics), commandEntriesMax)]})
+		_, _ = p.submit(sc, &Command{Kind: kindForgetTopics, Entries: topics[:min(len(topics), CommandEntriesMax)]})
 	}
 }

@@ -1,0 +1,195 @@
+package delivery
+
+import (
+	"math"
+	"slices"
+
+	"github.com/weirmq/weir/broker/internal/coordinator"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/metadata"
+)
+
+// As in Kafka, share.auto.offset.reset applies to the partitions that a topic has when a group subscribes to it, and
+// those that are added later start at offset 0 (rule 66). Leaders load share-partitions one by one, so the owner of the
+// state marks the boundary: before a topic's first subscription, load or reset it stores an entry for the last
+// partition. Any partition above the highest one with state was therefore added later.
+//
+// From feature level 6 on that entry has no start offset yet. Below it, the partition's leader is asked for one.
+
+// subscribe executes a request of share.Service.Subscribe, whose entries name only topics.
+func (p *statePartition) subscribe(sc *host.Scope, c *Command) ([]Result, error) {
+	results := make([]Result, len(c.Entries))
+	var unknown []Entry
+	if err := p.Do(func() {
+		for _, e := range c.Entries {
+			if p.store.highestPartition(c.Group, e.Topic) < 0 {
+				unknown = append(unknown, e)
+			}
+		}
+	}); err != nil {
+		return nil, err
+	}
+	if len(unknown) == 0 {
+		if !p.s.Storage.HoldsFence(sc) {
+			return nil, coordinator.ErrNotCoordinator
+		}
+		return results, nil
+	}
+	if err := p.s.Topics.CatchUp(sc); err != nil {
+		return nil, err
+	}
+	if p.s.Member.HasLevel(metadata.LevelRecovery) {
+		_, err := p.markLastPartitions(sc, c.Group, unknown)
+		return results, err
+	}
+	until := p.s.h.Now().Add(OfferTimeout)
+	for _, e := range unknown {
+		if _, err := p.start(sc, until, c.Group, Entry{Key: Key{Topic: e.Topic, Partition: -1}}); err != nil {
+			return nil, err
+		}
+	}
+	return results, nil
+}
+
+// markLastPartitions logs KindSubscribe for those of the topics that exist. It reports whether all had room.
+func (p *statePartition) markLastPartitions(sc *host.Scope, group string, topics []Entry) (bool, error) {
+	c := &Command{Kind: KindSubscribe, Group: group}
+	for _, e := range topics {
+		if t := p.s.Topics.ByID(e.Topic); t != nil {
+			c.Entries = append(c.Entries, Entry{Key: Key{Topic: e.Topic, Partition: int32(len(t.Partitions) - 1)}})
+		}
+	}
+	if len(c.Entries) == 0 {
+		return true, nil
+	}
+	results, err := p.submit(sc, c)
+	return !AnyFull(results), err
+}
+
+func AnyFull(results []Result) bool {
+	return slices.ContainsFunc(results, func(r Result) bool { return r.Verdict == Full })
+}
+
+// highestPartition returns the highest partition of a topic for which a group has state, or -1.
+func (s *store) highestPartition(group string, topic metadata.UUID) int32 {
+	list := s.groups[group]
+	at, _ := find(list, Key{Topic: topic, Partition: math.MaxInt32})
+	if at == 0 || list[at-1].Topic != topic {
+		return -1
+	}
+	return list[at-1].Partition
+}
+
+func (p *statePartition) highestPartition(group string, topic metadata.UUID) (n int32, err error) {
+	err = p.Do(func() { n = p.store.highestPartition(group, topic) })
+	return n, err
+}
+
+// startAndSubmit executes an update or a reset after it has stored the start offsets that its new share-partitions
+// depend on. If that fails for a topic, only those of that topic are refused.
+func (p *statePartition) startAndSubmit(sc *host.Scope, c *Command) ([]Result, error) {
+	var unknown []Entry // loads above the highest partition with state, the highest of each topic first
+	if err := p.Do(func() {
+		for _, e := range c.Entries {
+			if e.StateEpoch == 0 && e.Partition > p.store.highestPartition(c.Group, e.Topic) {
+				unknown = append(unknown, e)
+			}
+		}
+	}); err != nil {
+		return nil, err
+	}
+	if len(unknown) == 0 || p.s.shareGroups.StartsAllAtEarliest(c.Group) {
+		return p.submit(sc, c)
+	}
+	slices.SortFunc(unknown, func(a, b Entry) int { return b.compare(a.Key) })
+	// The topic's partitions must include those that were added before the group's first fetch.
+	if err := p.s.Topics.CatchUp(sc); err != nil {
+		return nil, err
+	}
+	// All topics share half of the caller's timeout, so that unreachable leaders cannot fail the writes in c.
+	until := p.s.h.Now().Add(CallTimeout / 2)
+	refused := map[Key]Verdict{}
+	outcome := Applied
+	for i, e := range unknown {
+		if i == 0 || e.Topic != unknown[i-1].Topic {
+			var err error
+			if outcome, err = p.start(sc, until, c.Group, e); err != nil {
+				return nil, err
+			}
+		}
+		refused[e.Key] = outcome
+	}
+	return submitExcept(sc, c, refused, p.submit)
+}
+
+// submitExcept submits the entries of c for which verdicts has no refusal, and returns a result for all.
+func submitExcept(
+	sc *host.Scope, c *Command, verdicts map[Key]Verdict, submit func(*host.Scope, *Command) ([]Result, error),
+) ([]Result, error) {
+	rest := *c
+	rest.Entries = slices.DeleteFunc(slices.Clone(c.Entries), func(e Entry) bool { return verdicts[e.Key] != Applied })
+	var submitted []Result
+	if len(rest.Entries) > 0 {
+		var err error
+		if submitted, err = submit(sc, &rest); err != nil {
+			return nil, err
+		}
+	}
+	results := make([]Result, len(c.Entries))
+	for i, e := range c.Entries {
+		results[i].Verdict = verdicts[e.Key]
+		if results[i].Verdict == Applied {
+			results[i], submitted = submitted[0], submitted[1:]
+		}
+	}
+	return results, nil
+}
+
+// start gives a group state for the partition of a load, or for a higher one.
+func (p *statePartition) start(sc *host.Scope, until host.Time, group string, load Entry) (Verdict, error) {
+	// Read the topic before the state, so that it has no partition that was added after the first state was stored.
+	topic := p.s.Topics.ByID(load.Topic)
+	highest, err := p.highestPartition(group, load.Topic)
+	if err != nil {
+		return Fenced, err
+	}
+	var last *Entry
+	switch {
+	case highest >= 0:
+	case p.s.Member.HasLevel(metadata.LevelRecovery):
+		if fits, err := p.markLastPartitions(sc, group, []Entry{load}); !fits || err != nil {
+			return Full, err
+		}
+	default:
+		lookup, cancel := sc.Child(until)
+		last = p.s.shareGroups.LastPartitionStart(lookup, group, topic, load)
+		cancel()
+	}
+	// A second load of a partition would fence the leader that made the first.
+	if err := p.starting.Acquire(sc, 1); err != nil {
+		return Fenced, err
+	}
+	defer p.starting.Release(1)
+	if highest, err = p.highestPartition(group, load.Topic); err != nil || highest < 0 && last == nil {
+		return Fenced, err // the leader tries again
+	}
+	var entries []Entry
+	if highest < 0 {
+		entries, highest = append(entries, *last), last.Partition
+	}
+	for n := highest + 1; n <= load.Partition; n++ {
+		entries = append(entries, StartingAt(Key{Topic: load.Topic, Partition: n}, 0))
+	}
+	return p.submitLoads(sc, group, entries)
+}
+
+// submitLoads stores entries in ascending order, so that a failure leaves no gap below the highest partition.
+func (p *statePartition) submitLoads(sc *host.Scope, group string, entries []Entry) (Verdict, error) {
+	for chunk := range slices.Chunk(entries, p.s.EntriesPerCommand()) {
+		results, err := p.submit(sc, &Command{Kind: KindUpdate, Group: group, Entries: chunk})
+		if err != nil || AnyFull(results) {
+			return Full, err
+		}
+	}
+	return Applied, nil
+}
