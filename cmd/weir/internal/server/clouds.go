@@ -2,8 +2,10 @@ package server
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"log/slog"
+	"os"
 	"time"
 
 	"github.com/weirmq/weir/host"
@@ -15,7 +17,7 @@ import (
 )
 
 // Clouds holds the constructors of the adapters that need a cloud's SDK. Package main passes them in, so that no other
-// command package links those SDKs.
+// command package links those SDKs. The zero value is that of a nocloud build, which refuses whatever needs them.
 type Clouds struct {
 	// OpenStore returns a GCS, Azure or OSS store, without its prefix. It sends no request to the bucket.
 	OpenStore func(*storefile.File) (CloudStore, error)
@@ -64,5 +66,43 @@ func (c Clouds) CheckStoreFile(file *storefile.File) (objectstore.TLSConfig, err
 	if !isCloudStore(file) {
 		return objectstore.TLSConfig{}, nil
 	}
+	if c.CheckStore == nil {
+		return objectstore.TLSConfig{}, storeNotLinked(file)
+	}
 	return c.CheckStore(file)
+}
+
+// openStore calls OpenStore, if the build has it.
+func (c Clouds) openStore(file *storefile.File) (CloudStore, error) {
+	if c.OpenStore == nil {
+		return nil, storeNotLinked(file)
+	}
+	return c.OpenStore(file)
+}
+
+// refuseUnlinkedStore returns an error if the file that a flag names configures a store that the build lacks. Commands
+// call it before they write anything. Any other problem of the file is reported when the store is opened.
+func (c Clouds) refuseUnlinkedStore(flag, path string) error {
+	if c.OpenStore != nil {
+		return nil
+	}
+	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
+		return nil // a pipe can be read only once, so openStore refuses its store
+	}
+	raw, err := os.ReadFile(path)
+	if err != nil {
+		return nil
+	}
+	if file, err := storefile.Parse(raw); err == nil && isCloudStore(file) {
+		return fmt.Errorf("--%s %s: %w", flag, path, storeNotLinked(file))
+	}
+	return nil
+}
+
+func storeNotLinked(file *storefile.File) error { return notLinked("store type " + string(file.Type)) }
+
+// notLinked is the error for a feature that a nocloud build leaves out.
+func notLinked(feature string) error {
+	return fmt.Errorf("%s is not in this binary, which was built with -tags nocloud; "+
+		"rebuild without the tag: go build ./cmd/weir", feature)
 }

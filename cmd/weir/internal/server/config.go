@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net"
@@ -128,7 +129,14 @@ func (c *serverConfig) load(f *pflag.FlagSet) error {
 		c.Memory = defaultControllerMemory(os.DirFS("/"))
 	}
 	warnLiteralPaths(cli.StderrLog(), f)
-	return c.validate()
+	if err := c.validate(); err != nil {
+		return err
+	}
+	return cmp.Or(
+		c.clouds.refuseUnlinkedStore("objstore-config", c.ObjStore),
+		c.clouds.refuseUnlinkedStore(walStoreFlag, c.walStore.file),
+		c.clouds.refuseUnlinkedStore(previousWALStoreFlag, c.walStore.previous),
+	)
 }
 
 // setFlag sets a flag from the environment or the file. A list may have several lines: pflag would read only the first.

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/spf13/pflag"
 
@@ -66,6 +67,9 @@ func (a *awsSettings) open(ctx context.Context, c *serverConfig) (err error) {
 	if !a.useMetadata && c.elastic.provider != fleetAWS {
 		return nil
 	}
+	if c.clouds.OpenAWS == nil {
+		return notLinked("support for " + strings.Join(a.requested(c), " and "))
+	}
 	if a.session, err = c.clouds.OpenAWS(ctx, a.useMetadata); err != nil || !a.useMetadata {
 		return err
 	}
@@ -79,6 +83,20 @@ func (a *awsSettings) open(ctx context.Context, c *serverConfig) (err error) {
 		c.elastic.instance = instance
 	}
 	return c.elastic.checkWAL(c)
+}
+
+// requested lists the flags in use that need AWS.
+func (a *awsSettings) requested(c *serverConfig) (flags []string) {
+	if c.elastic.provider == fleetAWS {
+		flags = append(flags, "--fleet aws")
+	}
+	if a.useEBS {
+		flags = append(flags, "--volumes-ebs")
+	}
+	if a.useMetadata {
+		flags = append(flags, "--aws-metadata")
+	}
+	return flags
 }
 
 func (a *awsSettings) provider(*oshost.Host) (fleet.Provider, error) {

@@ -87,6 +87,10 @@ func (f *recoverFlags) run(cmd *cobra.Command) error {
 		return err
 	}
 	if f.target.Addr == "" {
+		store := cli.FlagOrEnv(f.objStore, "objstore-config")
+		if err := f.clouds.refuseUnlinkedStore("objstore-config", store); err != nil {
+			return err
+		}
 		return f.onData(func(sc *host.Scope, h host.Host) error {
 			if f.abandon != "" {
 				return f.abandonData(sc, h, out, id)

@@ -47,7 +47,7 @@ func (c Clouds) warnAboutBucket(log *slog.Logger, file *storefile.File) {
 	if !isCloudStore(file) {
 		return
 	}
-	store, err := c.OpenStore(file)
+	store, err := c.openStore(file)
 	if err != nil {
 		return // an error that buildStore reports
 	}
@@ -111,7 +111,7 @@ func (c Clouds) buildStore(sc *host.Scope, h host.Host, file *storefile.File) (s
 	case objectstore.TypeFilesystem:
 		store, err = openDirectory(sc, h, file.Filesystem.Directory)
 	default:
-		store, err = c.OpenStore(file)
+		store, err = c.openStore(file)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("open the object store: %w", err)
