@@ -9,21 +9,42 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
+const nocloudBuild = "-tags nocloud ./cmd/weir"
+
 // packagesMax bounds the packages outside the standard library that a build compiles. Every program that imports
 // weirtest pays for its dependencies, and every first build of the server for those of cmd/weir.
-var packagesMax = map[string]int{"./weirtest": 174, "./cmd/weir": 934}
+var packagesMax = map[string]int{"./weirtest": 172, "./cmd/weir": 934, nocloudBuild: 537}
+
+// dependencies lists the packages outside the standard library that a build with these arguments compiles.
+func dependencies(t *testing.T, build string) []string {
+	const format = "{{if not .Standard}}{{.ImportPath}}{{end}}"
+	args := append([]string{"list", "-deps", "-f", format}, strings.Fields(build)...)
+	cmd := exec.CommandContext(t.Context(), "go", args...)
+	cmd.Env = append(os.Environ(), "GOOS=linux", "GOARCH=amd64", "CGO_ENABLED=0") // the same count on every machine
+	cmd.Stderr = t.Output()
+	out, err := cmd.Output()
+	require.NoError(t, err)
+	packages := strings.Fields(string(out))
+	require.Contains(t, packages, modulePath+"/broker")
+	return packages
+}
 
 func TestBuildsStaySmall(t *testing.T) {
-	for root, limit := range packagesMax {
-		const format = "{{if not .Standard}}{{.ImportPath}}{{end}}"
-		cmd := exec.CommandContext(t.Context(), "go", "list", "-deps", "-f", format, root)
-		cmd.Env = append(os.Environ(), "GOOS=linux", "GOARCH=amd64", "CGO_ENABLED=0") // the same count on every machine
-		cmd.Stderr = t.Output()
-		out, err := cmd.Output()
-		require.NoError(t, err)
-		packages := strings.Fields(string(out))
-		require.Contains(t, packages, modulePath+"/broker")
-		require.LessOrEqual(t, len(packages), limit,
-			"%s imports too many packages: keep the new dependency in an adapter, or raise packagesMax", root)
+	for build, limit := range packagesMax {
+		require.LessOrEqual(t, len(dependencies(t, build)), limit,
+			"%s imports too many packages: keep the new dependency in an adapter, or raise packagesMax", build)
+	}
+}
+
+func TestOnlyTheDefaultBuildLinksCloudSDKs(t *testing.T) {
+	clouds := []string{
+		modulePath + "/internal/store/thanosstore", modulePath + "/internal/elastic/fleet/awsfleet",
+		"cloud.google.com/go/storage", "github.com/aws/aws-sdk-go-v2/service/ec2",
+	}
+	require.Subset(t, dependencies(t, "./cmd/weir"), clouds)
+	for _, build := range []string{nocloudBuild, "-test ./cmd/weir/internal/..."} {
+		for _, p := range dependencies(t, build) {
+			require.NotContains(t, clouds, p, "%s imports %s: pass it in through server.Clouds", build, p)
+		}
 	}
 }
