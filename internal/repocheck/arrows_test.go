@@ -277,49 +277,43 @@ var libraries = map[string][]string{
 	"github.com/google/btree": {"broker/group", "broker/internal/mqtt", "broker/internal/mqtt/mqttsession"},
 
 	"github.com/twmb/franz-go/pkg/kmsg": {
-		"broker/internal/kafka", "sim/workload", "internal/harness/reference", "weirtest", "cmd/weir", "bench", "bench/bare",
+		"broker/internal/kafka", "sim/workload", "internal/harness/reference", "weirtest", "bench", "bench/bare",
 		"broker/internal/groupcoord/offsetlog",
 		"internal/kafkaops", "internal/observe/console/records", "internal/observe/console/userapi",
 		"cmd/weir/internal/admin", "cmd/weir/internal/server",
 	},
 	"github.com/twmb/franz-go/pkg/kgo": {
-		"cmd/weir", "bench", "internal/harness/omb",
+		"bench", "internal/harness/omb",
 		"internal/kafkaops", "internal/observe/console/records", "internal/observe/console/userapi",
 		"cmd/weir/internal/cli", "cmd/weir/internal/clitest", "cmd/weir/internal/admin",
 		"cmd/weir/internal/server", "cmd/weir/internal/tools",
 	},
 	"github.com/twmb/franz-go/pkg/kadm": {
-		"cmd/weir", "bench", "internal/harness/omb",
+		"bench", "internal/harness/omb",
 		"internal/kafkaops", "internal/observe/console/records", "internal/observe/console/userapi",
 		"cmd/weir/internal/cli", "cmd/weir/internal/clitest", "cmd/weir/internal/admin",
 		"cmd/weir/internal/server",
 	},
 	"github.com/twmb/franz-go/pkg/kerr": {
-		"cmd/weir", "bench", "weirtest", "internal/harness/omb",
+		"bench", "weirtest", "internal/harness/omb",
 		"internal/kafkaops", "internal/observe/console/records", "internal/observe/console/userapi",
 		"cmd/weir/internal/cli", "cmd/weir/internal/admin", "cmd/weir/internal/server",
 	},
-	"github.com/prometheus/client_golang": {
-		"cmd/weir",
-		"cmd/weir/internal/server",
-	},
+	"github.com/prometheus/client_golang": {"cmd/weir/internal/server"},
 	"github.com/spf13/cobra": {
-		"cmd/weir",
-		"cmd/weir/internal/cli", "cmd/weir/internal/clitest", "cmd/weir/internal/admin",
+		"cmd/weir", "cmd/weir/internal/cli", "cmd/weir/internal/clitest", "cmd/weir/internal/admin",
 		"cmd/weir/internal/server", "cmd/weir/internal/tools",
 	},
 	"github.com/spf13/pflag": {
-		"cmd/weir",
 		"cmd/weir/internal/cli", "cmd/weir/internal/admin", "cmd/weir/internal/server",
 		"cmd/weir/internal/tools",
 	},
 	"go.yaml.in/yaml/v3": {
-		"cmd/weir", "internal/store/storefile", "internal/config/yamlfile", "internal/harness/omb",
+		"internal/store/storefile", "internal/config/yamlfile", "internal/harness/omb",
 		"cmd/weir/internal/clitest", "cmd/weir/internal/server",
 	},
 	"golang.org/x/sys": {
-		"host/oshost", "bench", "bench/bare", "cmd/weir",
-		"cmd/weir/internal/server",
+		"host/oshost", "bench", "bench/bare", "cmd/weir/internal/server",
 	},
 
 	"github.com/aws/aws-sdk-go-v2/config":   {"objectstore/s3store"},
@@ -338,7 +332,6 @@ var libraries = map[string][]string{
 	"github.com/HdrHistogram/hdrhistogram-go": {"internal/harness/omb"},
 
 	"github.com/twmb/franz-go/pkg/sasl": {
-		"cmd/weir",
 		"cmd/weir/internal/cli", "cmd/weir/internal/admin",
 	},
 	"github.com/xdg-go/scram":       {"broker/internal/access/sasl"},
@@ -353,19 +346,21 @@ var testLibraries = map[string][]string{
 	"pgregory.net/rapid":            {"*"},
 	"github.com/klauspost/compress": {"broker", "broker/partition", "node", "sim/workload"},
 	"github.com/twmb/franz-go/pkg/kmsg": {
-		"broker", "node", "broker/batch", "broker/internal/mqtt", "crashtest", "fsck", "jepsen",
+		"broker", "node", "broker/batch", "broker/internal/mqtt", "crashtest", "fsck", "jepsen", "cmd/weir",
 	},
 	"github.com/twmb/franz-go/pkg/kgo": {
 		"broker", "broker/internal/forward", "node", "sim/workload", "crashtest", "jepsen", "weirtest", "deploy/helm",
+		"cmd/weir",
 	},
 	"github.com/twmb/franz-go/pkg/kadm": {
-		"broker", "node", "sim/workload", "crashtest", "jepsen", "weirtest", "deploy/helm",
+		"broker", "node", "sim/workload", "crashtest", "jepsen", "weirtest", "deploy/helm", "cmd/weir",
 	},
-	"github.com/twmb/franz-go/pkg/kerr": {"crashtest", "jepsen", "node"},
-	"github.com/twmb/franz-go/pkg/sasl": {"node", "deploy/helm", "internal/observe/console/userapi"},
+	"github.com/twmb/franz-go/pkg/kerr": {"crashtest", "jepsen", "node", "cmd/weir"},
+	"github.com/twmb/franz-go/pkg/sasl": {"node", "deploy/helm", "internal/observe/console/userapi", "cmd/weir"},
 	"google.golang.org/protobuf":        {"internal/observe/tracing/otlp", "broker"},
 	"github.com/go-jose/go-jose/v4":     {"node"},
 	"github.com/aws/aws-sdk-go-v2":      {"broker/internal/sqs"},
+	"github.com/spf13/pflag":            {"cmd/weir"},
 
 	"github.com/twmb/franz-go/pkg/kversion": {"cmd/weir", "broker"},
 }
