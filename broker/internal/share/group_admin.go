@@ -63,6 +63,7 @@ func (s *Service) serveExists(_ *host.Scope, _ *rpc.Peer, request []byte) ([]byt
 
 // Exists asks the coordinator of a share group whether it exists.
 func (s *Service) Exists(sc *host.Scope, group string) (bool, error) {
-	found, err := s.State.Call(sc, s.Groups.Locate(group), s.exists, &delivery.Command{Kind: delivery.KindQuery, Group: group})
+	query := &delivery.Command{Kind: delivery.KindQuery, Group: group}
+	found, err := s.State.Call(sc, s.Groups.Locate(group), s.exists, query)
 	return len(found) > 0, err
 }

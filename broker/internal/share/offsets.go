@@ -57,7 +57,9 @@ func (s *Service) ResetOffsets(sc *host.Scope, group string, offsets []Offset) (
 	return s.administer(sc, delivery.KindReset, group, entries)
 }
 
-func (s *Service) administer(sc *host.Scope, k delivery.Kind, group string, entries []delivery.Entry) (errs []error, _ error) {
+func (s *Service) administer(
+	sc *host.Scope, k delivery.Kind, group string, entries []delivery.Entry,
+) (errs []error, _ error) {
 	for chunk := range slices.Chunk(entries, delivery.CommandEntriesMax) {
 		results, err := s.State.SendWithRetry(sc, &delivery.Command{Kind: k, Group: group, Entries: chunk})
 		if err != nil {
@@ -71,7 +73,10 @@ func (s *Service) administer(sc *host.Scope, k delivery.Kind, group string, entr
 }
 
 func errorOf(v delivery.Verdict) error {
-	return [...]error{delivery.Applied: nil, delivery.Fenced: errFenced, delivery.Full: ErrFull, delivery.Absent: ErrNoState, delivery.NoGroup: errNoGroup}[v]
+	return [...]error{
+		delivery.Applied: nil, delivery.Fenced: errFenced, delivery.Full: ErrFull, delivery.Absent: ErrNoState,
+		delivery.NoGroup: errNoGroup,
+	}[v]
 }
 
 // Offsets returns a group's durable progress, sorted by key. It may include deleted topics.

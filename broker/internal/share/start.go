@@ -118,7 +118,9 @@ func (s *Service) StartsAllAtEarliest(group string) bool {
 }
 
 // LastPartitionStart returns where a group starts in a topic's last partition, or nil if its leader does not respond.
-func (s *Service) LastPartitionStart(sc *host.Scope, group string, t *replica.Topic, load delivery.Entry) *delivery.Entry {
+func (s *Service) LastPartitionStart(
+	sc *host.Scope, group string, t *replica.Topic, load delivery.Entry,
+) *delivery.Entry {
 	if t == nil {
 		return nil
 	}
