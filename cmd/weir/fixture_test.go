@@ -50,7 +50,11 @@ type release struct {
 	level  metadata.Level
 }
 
-var releases = []release{{"452693c", metadata.LevelBase}, {"4b0234f", metadata.LevelTransactions}}
+var releases = []release{
+	{"452693c", metadata.LevelBase},
+	{"4b0234f", metadata.LevelTransactions},
+	{"b5745262", metadata.LevelRecovery},
+}
 
 // hasFeatures reports whether the release has what a featureState describes.
 func (r release) hasFeatures() bool { return r.level >= metadata.LevelTransactions }
@@ -96,9 +100,11 @@ func (f fixture) file(ext string) string {
 
 func nodeDir(dir string, id int) string { return filepath.Join(dir, fmt.Sprint("node-", id)) }
 
-func (f fixture) unpack(t *testing.T) string {
+func (f fixture) unpack(t *testing.T) string { return unpackArchive(t, f.file(".tar.gz")) }
+
+func unpackArchive(t *testing.T, name string) string {
 	dir := t.TempDir()
-	file, err := os.Open(f.file(".tar.gz"))
+	file, err := os.Open(name)
 	require.NoError(t, err)
 	defer func() { require.NoError(t, file.Close()) }()
 	unzipped, err := gzip.NewReader(file)

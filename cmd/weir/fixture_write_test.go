@@ -35,7 +35,7 @@ func TestWriteFixtures(t *testing.T) {
 		for _, f := range r.fixtures() {
 			t.Run(f.name(), func(t *testing.T) {
 				t.Parallel()
-				f.pack(t, f.write(t, released))
+				packArchive(t, f.write(t, released), f.file(".tar.gz"))
 				snapshot, err := exec.Command(replay, nodeDir(f.unpack(t), 1)).Output()
 				require.NoError(t, err)
 				require.NoError(t, os.WriteFile(f.file(".snapshot"), snapshot, 0o644))
@@ -104,7 +104,7 @@ func (c eventsClient) produceAndCommit(group string, from int64) {
 	c.commit(group, from)
 }
 
-func (f fixture) pack(t *testing.T, dir string) {
+func packArchive(t *testing.T, dir, path string) {
 	zeros := make([]byte, 64<<10)
 	var packed bytes.Buffer
 	zipped := gzip.NewWriter(&packed)
@@ -127,8 +127,8 @@ func (f fixture) pack(t *testing.T, dir string) {
 		}
 	}
 	require.NoError(t, errors.Join(archive.Close(), zipped.Close()))
-	require.NoError(t, os.MkdirAll(filepath.Dir(f.file("")), 0o755))
-	require.NoError(t, os.WriteFile(f.file(".tar.gz"), packed.Bytes(), 0o644))
+	require.NoError(t, os.MkdirAll(filepath.Dir(path), 0o755))
+	require.NoError(t, os.WriteFile(path, packed.Bytes(), 0o644))
 }
 
 // filesBelow returns the files of a directory tree, relative to it and in lexical order.
