@@ -1,0 +1,180 @@
+package main
+
+import (
+	"encoding/json"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/weirmq/weir/broker"
+	"github.com/weirmq/weir/host/oshost"
+	"github.com/weirmq/weir/internal/grpcwire/h2grpc"
+	"github.com/weirmq/weir/internal/httpwire/nethttp"
+	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/node"
+	"github.com/weirmq/weir/objectstore/filestore"
+)
+
+// The names of a protocol fixture's listeners. Only tenantListener, which serves MQTT, requires a login.
+const (
+	sqsListener      = "sqs:1"
+	amqpListener     = "amqp:1"
+	mqttListener     = "mqtt:1"
+	tenantListener   = "tenant:1"
+	rocketMQListener = "rocketmq:1"
+)
+
+// protocolRounds prefix the names of what a fixture holds twice. A restart uploaded the early round; a crashed fixture
+// has the late one only in its WAL and metadata log.
+var protocolRounds = []string{"early", "late"}
+
+// protocolFixture is what a released standalone server stored for queues, MQTT, RocketMQ, tenants and streams groups.
+// A diskless one has only the bucket.
+type protocolFixture struct {
+	release
+	diskless, crashed bool
+}
+
+// protocolState has what the release gave to its clients, and what they counted. The other expected values are
+// constants that the writer shares with the checks. Each archive has it as featureStateFile, so its names are frozen.
+type protocolState struct {
+	Written time.Time
+	Rounds  map[string]*protocolRound
+}
+
+type protocolRound struct {
+	SQSReceipt, RocketMQReceipt string
+	Usage                       tenantUsage
+	Streams                     fixtureGroup
+}
+
+func protocolFixtures() (all []protocolFixture) {
+	for _, r := range releases {
+		if r.level < metadata.LevelRecovery {
+			continue
+		}
+		for _, diskless := range []bool{false, true} {
+			all = append(all, protocolFixture{r, diskless, false}, protocolFixture{r, diskless, true})
+		}
+	}
+	return all
+}
+
+func (f protocolFixture) name() string {
+	shape, end := "volume", "clean"
+	if f.diskless {
+		shape = "diskless"
+	}
+	if f.crashed {
+		end = "crashed"
+	}
+	return f.commit + "/" + shape + "-" + end
+}
+
+func (f protocolFixture) archive() string {
+	return filepath.Join("testdata", "protocols", f.name()+".tar.gz")
+}
+
+func (f protocolFixture) fsckArgs(t *testing.T, dir string) []string {
+	if f.diskless {
+		return append(fsckArgs(t, dir, 1), "--diskless")
+	}
+	return fsckArgs(t, dir, 1)
+}
+
+func (f protocolFixture) requireCleanFsck(t *testing.T, dir string) {
+	out, err := runWeir(f.fsckArgs(t, dir)...)
+	require.NoError(t, err, out)
+}
+
+// protocolClient reaches every listener of a server.
+type protocolClient struct {
+	eventsClient
+	listeners *sync.Map // addresses by name
+}
+
+func (c protocolClient) address(listener string) string {
+	address, ok := c.listeners.Load(listener)
+	require.True(c.t, ok, "nothing listens as %s", listener)
+	return address.(string)
+}
+
+func (f protocolFixture) config() node.Config {
+	cfg := node.Default(memoryMin)
+	cfg.Listen, cfg.ObjectWAL, cfg.Diskless = "127.0.0.1:0", f.diskless, f.diskless
+	cfg.WALCapacity, cfg.MetaBytes = fixtureRingBytes, fixtureRingBytes
+	cfg.Authorization = broker.Authorization{Enabled: true, SuperUsers: fixtureSuperUser}
+	login := broker.Security{Mechanisms: []broker.Mechanism{broker.Plain}}
+	cfg.Listeners = broker.Listeners{
+		HTTP:     nethttp.Framing{},
+		GRPC:     h2grpc.Transport{},
+		SQS:      []broker.Listener{{Listen: sqsListener}},
+		AMQP:     []broker.Listener{{Listen: amqpListener}},
+		MQTT:     []broker.Listener{{Listen: mqttListener}, {Name: "MQTT-2", Listen: tenantListener, Security: login}},
+		RocketMQ: []broker.Listener{{Listen: rocketMQListener}},
+	}
+	return cfg
+}
+
+// serve runs the fixture's server during check, with a wall clock that starts at now.
+func (f protocolFixture) serve(t *testing.T, dir string, now time.Time, check func(protocolClient)) {
+	h, err := oshost.New(oshost.Config{
+		Data: nodeDir(dir, 1), Volumes: filepath.Join(dir, "volumes"), Log: slog.NewTextHandler(t.Output(), nil),
+	})
+	require.NoError(t, err)
+	defer h.Wait()
+	defer h.Close(nil)
+	bucket, err := fixtureHost(t, dir, "").Disk().Volume(nil, "store")
+	require.NoError(t, err)
+	cfg := f.config()
+	cfg.Store, err = filestore.New(h, bucket, "objects", "fixture")
+	require.NoError(t, err)
+	aliased := aliasedHost{h, new(sync.Map), time.Until(now)}
+	n, err := node.Start(h.Root(), aliased, cfg)
+	require.NoError(t, err)
+	c := protocolClient{newEventsClient(t, []string{n.Advertised()}), aliased.actual}
+	c.shift = aliased.shift
+	check(c)
+	c.Close()
+	require.NoError(t, n.Stop(h.Root()))
+}
+
+func TestReleasedProtocolStateOpensWhole(t *testing.T) {
+	for _, f := range protocolFixtures() {
+		t.Run(f.name(), func(t *testing.T) {
+			t.Parallel()
+			dir := unpackArchive(t, f.archive())
+			data, err := os.ReadFile(filepath.Join(dir, featureStateFile))
+			require.NoError(t, err)
+			var want protocolState
+			require.NoError(t, json.Unmarshal(data, &want))
+			f.requireCleanFsck(t, dir)
+			f.serve(t, dir, want.Written, func(c protocolClient) {
+				for _, round := range protocolRounds {
+					c.requireFIFOQueue(round) // first, because deduplication ids last only five minutes
+				}
+				for _, round := range protocolRounds {
+					c.requireQueue(round, want.Rounds[round].SQSReceipt)
+					c.requireExchanges(round)
+					c.requireMQTTSession(round)
+					c.requireRetained(round)
+					c.requireTenant(round, want.Rounds[round].Usage, want.Written)
+					c.requireRocketMQGroup(round, want.Rounds[round].RocketMQReceipt)
+					c.requireStreamsGroup(want.Rounds[round].Streams)
+				}
+			})
+			f.serve(t, dir, want.Written.Add(2*shortLease), func(c protocolClient) {
+				for _, round := range protocolRounds {
+					c.requireQueueAfterShortLease(round)
+					c.requireRocketMQGroupAfterShortLease(round)
+				}
+			})
+			f.requireCleanFsck(t, dir)
+		})
+	}
+}
