@@ -201,7 +201,8 @@ func (c protocolClient) writeRocketMQGroup(round string) (receipt string) {
 
 // writeStreamsGroup leaves a member that has all tasks, and a session that outlasts any test.
 func (c protocolClient) writeStreamsGroup(round string) fixtureGroup {
-	g := fixtureGroup{Name: round + "-streams", Type: "streams", Member: round + "-member", Offset: fixtureGroups[round]}
+	g := fixtureGroup{Name: round + "-streams", Type: "streams", Member: round + "-member"}
+	g.Offset = fixtureGroups[round]
 	settings := featureWriter{eventsClient: c.eventsClient}
 	settings.configureGroup(g.Name, "streams.session.timeout.ms", "3600000")
 	settings.configureGroup(g.Name, "streams.initial.rebalance.delay.ms", "0")
@@ -238,6 +239,7 @@ func (c protocolClient) writeTenant(round string) tenantUsage {
 	k := c.dialAsTenant(round)
 	k.publish(tenantMessage(round))
 	k.disconnect()
-	require.Eventually(c.t, func() bool { return c.billed(round, time.Now().UTC()) == k.used }, time.Minute, time.Second)
+	stored := func() bool { return c.billed(round, time.Now().UTC()) == k.used }
+	require.Eventually(c.t, stored, time.Minute, time.Second)
 	return k.used
 }
