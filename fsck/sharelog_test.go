@@ -15,7 +15,7 @@ import (
 func goldenShareFrames(t testing.TB) [][]byte { return readShareFrames(t, "frames-v1.hex") }
 
 func readShareFrames(t testing.TB, name string) (frames [][]byte) {
-	raw, err := os.ReadFile("../broker/internal/share/testdata/" + name)
+	raw, err := os.ReadFile("../broker/internal/delivery/testdata/" + name)
 	require.NoError(t, err)
 	for _, line := range strings.Fields(string(raw)) {
 		frame, err := hex.DecodeString(line)

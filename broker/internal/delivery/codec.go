@@ -78,6 +78,7 @@ const (
 	overLimit // in a response only
 )
 
+// Result is the owner's response to one entry of a command. That of a load carries the stored state.
 type Result struct {
 	Verdict Verdict
 	Entry
@@ -156,11 +157,13 @@ func appendEntries(p []byte, entries []Entry) []byte {
 	return p
 }
 
+// Encode returns the frame of c, for the log or for another broker.
 func (c *Command) Encode() []byte {
 	p := binary.AppendUvarint(appendString(beginFrame(c.Kind), c.Group), c.limit)
 	return endFrame(appendEntries(p, c.Entries))
 }
 
+// DecodeCommand undoes Command.Encode.
 func DecodeCommand(p []byte) (Command, error) {
 	k, r, err := openFrame(p)
 	if err != nil {
@@ -171,6 +174,7 @@ func DecodeCommand(p []byte) (Command, error) {
 	return c, r.finish()
 }
 
+// EncodeResults returns the response that Service.Call expects.
 func EncodeResults(results []Result) []byte {
 	p := beginFrame(kindResults)
 	for i := range results {

@@ -66,6 +66,7 @@ func (p *statePartition) markLastPartitions(sc *host.Scope, group string, topics
 	return !AnyFull(results), err
 }
 
+// AnyFull reports whether the owner refused an entry for lack of room.
 func AnyFull(results []Result) bool {
 	return slices.ContainsFunc(results, func(r Result) bool { return r.Verdict == Full })
 }

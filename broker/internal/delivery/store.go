@@ -23,6 +23,7 @@ const emptySize = frameHead + frameTail + 2*binary.MaxVarintLen64
 
 func newStore() *store { return &store{groups: map[string][]Entry{}, size: emptySize} }
 
+// GroupSize bounds the encoded bytes of a group without its entries.
 func GroupSize(id string) uint64 { return uint64(len(id) + 2*binary.MaxVarintLen32) }
 
 func find(list []Entry, key Key) (int, bool) {
@@ -249,6 +250,7 @@ func restoreStore(snapshot []byte) (*store, error) {
 	return s, r.finish()
 }
 
+// StartingAt returns the state of a share-partition in which only the records below offset are done.
 func StartingAt(key Key, offset int64) Entry {
 	return Entry{Key: key, Progress: queue.Progress{Floor: offset}}
 }

@@ -79,7 +79,7 @@ func codeRecord(c *fieldcodec.Coder, r *batch.Record) {
 	fieldcodec.List(c, &r.Headers, codeHeader)
 }
 
-// receipt leaves out the topic, which the request names.
+// codeReceipt leaves out the topic, which the request names.
 func codeReceipt(c *fieldcodec.Coder, r *Receipt) {
 	fieldcodec.Number(c, &r.Partition)
 	fieldcodec.Number(c, &r.Offset)
