@@ -1,8 +1,8 @@
 // Package queueing serves topics as queues, through any broker. It acts with the broker's authority; clients reach it
 // through package bus.
 //
-// A queue is a topic with queue settings, and a queue group in package delivery that holds its progress. The broker that
-// accepts a call checks it and forwards it to the leaders of the topic's partitions.
+// A queue is a topic with queue settings, and a queue group in package delivery that holds its progress. The broker
+// that accepts a call checks it and forwards it to the leaders of the topic's partitions.
 //
 // Named groups are further queues on a plain topic. Consumer groups among them have their own rules (groups.go).
 //

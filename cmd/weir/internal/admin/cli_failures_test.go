@@ -108,7 +108,7 @@ func TestProduceEndsWhileItWaitsForALine(t *testing.T) {
 	require.NoError(t, err)
 	defer client.Close()
 	terminal, typed := io.Pipe()
-	defer typed.Close()
+	defer func() { _ = typed.Close() }()
 	cmd := &cobra.Command{}
 	cmd.SetIn(terminal)
 	ctx, interrupt := context.WithCancel(t.Context())
