@@ -241,6 +241,8 @@ var arrows = withBrokerArrows(map[string]arrow{
 	"cmd/weir/internal/server":  {level: 72, below: true},
 	"cmd/weir/internal/tools":   {level: 73, below: true},
 
+	"": {level: 0}, // the root has only the module's documentation
+
 	"internal/harness/launch": {level: 0},
 	"internal/harness/omb":    {level: 69, may: []string{"internal/units", "internal/config/workloadfile"}},
 
@@ -357,7 +359,7 @@ var testLibraries = map[string][]string{
 	},
 	"github.com/twmb/franz-go/pkg/kerr": {"crashtest", "jepsen", "node", "cmd/weir"},
 	"github.com/twmb/franz-go/pkg/sasl": {"node", "deploy/helm", "internal/observe/console/userapi", "cmd/weir"},
-	"google.golang.org/protobuf":        {"internal/observe/tracing/otlp", "broker"},
+	"google.golang.org/protobuf":        {"internal/observe/tracing/otlp", "broker", "cmd/weir"},
 	"github.com/go-jose/go-jose/v4":     {"node"},
 	"github.com/aws/aws-sdk-go-v2":      {"broker/internal/sqs"},
 	"github.com/spf13/pflag":            {"cmd/weir"},
