@@ -73,6 +73,7 @@ type Config struct {
 	Registered func(*host.Scope) error
 	Bandwidth  int64 // bytes per second for fetches and the object store; 0 = unlimited
 	Processors int   // backlog readers beside producers get a rate for each; 0 = 2
+	OpenFiles  int64 // the process's limit, of which clients get most; 0 = none
 	// NoCollector stops a standalone broker from deleting garbage objects, for an owner that runs the collector itself.
 	NoCollector   bool
 	Groups        GroupTimeouts

@@ -53,6 +53,8 @@ func (b *Broker) ConsoleCall(sc *host.Scope, call *console.Call) *console.Result
 		return &console.Result{Mode: mode}
 	case !b.gateway.AwaitAccepting(sc):
 		return console.Failed(console.FailedUnserved, "broker %d is starting or stopping; try again", b.member.NodeID)
+	case b.gateway.Suspended():
+		return console.Failed(console.FailedUnserved, "broker %d has lost contact with its cluster", b.member.NodeID)
 	case mode != required:
 		return console.Failed(console.FailedUnserved,
 			"broker %d authenticates clients differently; give every broker the same listeners", b.member.NodeID)

@@ -14,6 +14,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/broker/internal/rocketmq"
 	"github.com/weirmq/weir/broker/internal/sqs"
+	"github.com/weirmq/weir/host"
 )
 
 // addFrontends creates the client layer, and the server of each protocol on it.
@@ -34,7 +35,10 @@ func (b *Broker) addFrontends(topics *replica.Topics, admins *admin.Admin) {
 		Tenants: &control.Tenants, Every: cfg.UsageEvery,
 	})
 	b.gateway = frontend.NewGateway(b.sup,
-		frontend.Config{RequestMemory: cfg.RequestMemory, ClientMemory: b.clients, Bound: cfg.Bound, Meter: b.meter},
+		frontend.Config{
+			RequestMemory: cfg.RequestMemory, ClientMemory: b.clients, Bound: cfg.Bound, Meter: b.meter,
+			OpenFiles: cfg.OpenFiles,
+		},
 		control, topics, &b.counters)
 	control.Tenants.OnChange(b.gateway.AbortRevoked)
 	b.server = kafka.NewServer(b.gateway, kafka.Config{
@@ -64,6 +68,18 @@ func (b *Broker) listen() error {
 	}
 	return nil
 }
+
+// SuspendClients ends every client connection within about a second, and refuses new ones until ResumeClients, so that
+// clients use other brokers. Requests in progress keep an unknown outcome. It logs the reason, does not block, and may
+// be repeated. Call it after Start.
+func (b *Broker) SuspendClients(reason string) { b.gateway.Suspend(reason) }
+
+// ResumeClients accepts clients again after SuspendClients. It does not block, and may be repeated.
+func (b *Broker) ResumeClients() { b.gateway.Resume() }
+
+// ShedClients stops accepting the clients of all protocols but Kafka, and ends their connections gradually, by until at
+// the latest. Call it between Drain and Stop.
+func (b *Broker) ShedClients(sc *host.Scope, until host.Time) { b.gateway.Shed(sc, until) }
 
 // Endpoints returns the bound listeners of all protocols, Kafka's first. Call it after Start.
 func (b *Broker) Endpoints() []Endpoint { return b.gateway.Endpoints() }

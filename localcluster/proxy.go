@@ -235,10 +235,12 @@ func (q *pair) bring(to net.Conn, p []byte, l Link) bool {
 
 // The hello that each connection between nodes begins with: docs/format/rpc.md.
 const (
-	helloMagic = "weir-rpc"
-	helloSize  = 48
-	helloNode  = 28
-	helloSum   = 44
+	helloMagic   = "weir-rpc"
+	helloSize    = 48
+	helloNode    = 28
+	helloRelayed = 39
+	helloRelay   = 40
+	helloSum     = 44
 )
 
 var errNoHello = errors.New("the connection did not start with a node handshake")
@@ -276,5 +278,9 @@ func readHello(c net.Conn) (int, []byte, error) {
 	if binary.LittleEndian.Uint32(hello[helloSum:]) != sum {
 		return 0, nil, errNoHello
 	}
-	return int(int32(binary.LittleEndian.Uint32(hello[helloNode:]))), hello, nil
+	from := hello[helloNode:]
+	if hello[helloRelayed] == 1 { // the connection comes from the relay
+		from = hello[helloRelay:]
+	}
+	return int(int32(binary.LittleEndian.Uint32(from))), hello, nil
 }

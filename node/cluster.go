@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"github.com/weirmq/weir/broker"
@@ -59,15 +58,15 @@ func (n clusterMode) join(sc *host.Scope) error {
 		return err
 	}
 	self := rpc.Identity{Cluster: rpc.Cluster(n.cluster), Node: n.id(), Roles: n.cfg.roles()}
-	var member atomic.Pointer[controller.Controller]
-	h := n.clusterHost()
-	n.pool = rpc.NewPool(sc, h, rpc.PoolConfig{Identity: self, Down: func(addr string, _ rpc.Class, _ error) {
-		if c := member.Load(); c != nil {
-			c.LinkDown(addr)
-		}
-	}})
-	n.peers = rpc.NewPool(sc, h, rpc.PoolConfig{Identity: self, Calls: peerCallsMax})
-	n.server = rpc.NewServer(h, rpc.ServerConfig{Identity: self, Listen: n.cfg.ClusterListen, InFlight: peerCallsMax})
+	n.routes.start(sc, n.Node, self)
+	h, router := n.clusterHost(), n.routes.Router
+	n.pool = rpc.NewPool(sc, h, rpc.PoolConfig{Identity: self, Down: n.routes.linkDown, Router: router})
+	n.peers = rpc.NewPool(sc, h, rpc.PoolConfig{Identity: self, Calls: peerCallsMax, Router: router})
+	serving := rpc.ServerConfig{Identity: self, Listen: n.cfg.ClusterListen, InFlight: peerCallsMax}
+	if n.has(rpc.RoleController) {
+		serving.Router = router
+	}
+	n.server = rpc.NewServer(h, serving)
 	n.registerLoad()
 	n.registerConsole()
 	NewConsoleRelay(n.Node).register()
@@ -81,7 +80,7 @@ func (n clusterMode) join(sc *host.Scope) error {
 		if err := n.openMember(sc); err != nil {
 			return err
 		}
-		member.Store(n.controller)
+		n.routes.controller.Store(n.controller)
 		n.controller.Register(n.server)
 	} else {
 		n.registerReferral()
@@ -160,6 +159,7 @@ func (n clusterMode) ready(sc *host.Scope) error {
 		n.guard.verifyInBackground(sc)
 	} else {
 		n.h.Go(n.epochs.scope, "node.broker", n.epochs.watch)
+		n.h.Go(n.epochs.scope, "node.isolation", (&isolationWatch{n: n.Node}).run)
 	}
 	if n.controller != nil {
 		n.h.Go(n.guard.tasks, "node.voters", n.watchVoters)

@@ -71,6 +71,7 @@ type Config struct {
 	ObjectBytes int64         // about the most records in one object
 	Bandwidth   int64         // bytes per second for fetches and the object store; 0 = unlimited
 	Processors  int           // backlog readers beside producers get a rate for each; 0 = 2
+	OpenFiles   int64         // the process's limit, of which clients get most; 0 = none
 	// UploadConcurrency is how many uploads may be in flight; 0 = from 4 to 16, as many as raise the throughput.
 	UploadConcurrency int
 	// ScrubRate is the object store requests per second with which one broker looks for lost objects; 0 = it does not.
@@ -103,6 +104,9 @@ type Config struct {
 	Gossip                  GossipStarter
 	// StopDrain is how long Stop lets the broker drain; 0 = 30 s.
 	StopDrain time.Duration
+	// DrainDelay is for how much of that time, half at most, the broker still accepts clients while it is not ready, so
+	// that a load balancer can notice. It then ends their connections gradually. 0 = they all end after the drain.
+	DrainDelay time.Duration
 	// Volumes brings the volumes of WALs to this machine; nil: all are there.
 	Volumes host.Volumes
 	Drive   drive.Config // what the controller that leads does by itself
@@ -208,6 +212,7 @@ func (c *Config) broker() broker.Config {
 		WALCapacity:   c.WALCapacity,
 		Bandwidth:     c.Bandwidth,
 		Processors:    c.Processors,
+		OpenFiles:     c.OpenFiles,
 		ScrubRate:     c.ScrubRate,
 		UsageEvery:    c.UsageEvery,
 		ObjectWAL:     c.ObjectWAL, WALLinger: c.WALLinger, WALCommit: c.WALCommit,

@@ -2,15 +2,20 @@ package node
 
 import (
 	"cmp"
+	"slices"
 	"time"
 
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/probe"
+	"github.com/weirmq/weir/metadata"
 )
 
 // Bounds of a broker's leave.
 const (
 	stopDrain = 30 * time.Second // for partitions to move away and uploads to end
 	stopLeave = 5 * time.Second  // for the controllers to let the broker go
+	// For the clients that a load balancer has sent just before it noticed the drain.
+	stopLastRouted = time.Second
 	// For the volume of its WAL to be deleted: what the drain left of its time, and this at the least. After a notice
 	// a machine is there for 20 s longer than the drain may take, and the steps between the two need half of them.
 	stopRemove = 10 * time.Second
@@ -26,14 +31,43 @@ func (n *Node) Leave(sc *host.Scope, drain time.Duration) error {
 // drain has the broker's partitions moved to other brokers and uploads what they owe, as far as that can be done in
 // time. It returns until when it had.
 func (n *Node) drain(sc *host.Scope) (until host.Time) {
-	until = n.h.Now().Add(cmp.Or(n.cfg.StopDrain, stopDrain))
+	began, length := n.h.Now(), cmp.Or(n.cfg.StopDrain, stopDrain)
+	until = began.Add(length)
 	if n.failed.Done() {
 		return until
 	}
 	if err := n.Broker().Drain(sc, until); err != nil {
 		n.h.Log().Warn("stopping before the drain completed", "error", err)
 	}
+	if n.cfg.DrainDelay > 0 {
+		// The last quarter is left for uploads and deregistration.
+		shedClients(sc, n, began.Add(min(n.cfg.DrainDelay+stopLastRouted, length/2)), began.Add(length*3/4))
+	}
 	return until
+}
+
+// shedClients serves on until from, and then sends the broker's clients away by until. It returns as soon as they have
+// no other broker to go to, as when the whole cluster stops.
+func shedClients(sc *host.Scope, n *Node, from, until host.Time) {
+	for canServeElsewhere(n) {
+		if n.h.Now() >= from {
+			probe.Hit(probe.NodeShedsClients)
+			n.Broker().ShedClients(sc, until)
+			return
+		}
+		if n.h.Sleep(sc, stopLook) != nil {
+			return
+		}
+	}
+}
+
+// canServeElsewhere reports whether the broker can still forward to another, which takes over its clients.
+func canServeElsewhere(n *Node) (found bool) {
+	n.client.Read(func(s *metadata.State) {
+		found = slices.ContainsFunc(s.Seats(), func(seat metadata.Seat) bool { return seat.Broker != n.id() })
+	})
+	_, held := n.Lease()
+	return found && held
 }
 
 // stopBroker closes in place what the drain left, takes the broker out of the cluster, and removes its WAL, for which

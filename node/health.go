@@ -20,6 +20,7 @@ type partitionCount struct {
 // healthState is what Node keeps for Health.
 type healthState struct {
 	stopping   atomic.Bool
+	isolated   atomic.Bool // see isolationWatch
 	partitions atomic.Pointer[partitionCount]
 }
 
@@ -34,6 +35,7 @@ func (n *Node) Health() health.Report {
 		f = n.Broker().HealthFacts()
 		_, held := n.Lease()
 		f.NoLease = !held && !n.Standalone()
+		f.Isolated = f.NoLease && n.health.isolated.Load()
 	}
 	rejoining := f.Failed && !n.Standalone() && !n.failed.Done() // in a cluster, only n.failed is final
 	if rejoining {
@@ -45,6 +47,7 @@ func (n *Node) Health() health.Report {
 		status := n.controller.Status()
 		f.NoLeader, f.Voter, f.Forming = status.Leader.Member == 0, status.Self.Voter, !n.guard.verified.Load()
 	}
+	f.Links = n.routes.facts(n)
 	f.SettingsDiffer = n.settings.Warning()
 	f.Damage = n.PartitionCount().Damage
 	f.StoreFailing, f.StoreDenied = n.store.Failing()

@@ -58,6 +58,7 @@ type Node struct {
 	// Of a node in a cluster.
 	pool   *rpc.Pool
 	peers  *rpc.Pool // the broker's own, so that metadata and Raft never queue behind records from other brokers
+	routes routes
 	server *rpc.Server
 	client *remote.Client // nil without a broker
 	rumours

@@ -28,6 +28,7 @@ type peerLinks struct {
 func (p *peerLinks) run(sc *host.Scope) {
 	p.names = dnscache.Of(p.n.h.Network())
 	for {
+		p.n.routes.refresh(p.n)
 		for _, addr := range p.controllers() {
 			p.names.Watch(addr, controllerNameMaxAge)
 			if addr != p.n.cfg.clusterAddr() || p.n.client != nil { // a broker dials its own node's controller too

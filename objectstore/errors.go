@@ -35,6 +35,9 @@ func (e *terminalWrap) Error() string        { return e.err.Error() }
 func (e *terminalWrap) Unwrap() error        { return e.err }
 func (e *terminalWrap) Is(target error) bool { return target == ErrTerminal }
 
+// ErrGaveUp accompanies the last error of a call that [WithRetry] repeated for all of its Policy.Total.
+var ErrGaveUp = errors.New("gave up")
+
 // Definite reports whether err is an answer or a refusal that stays the same when the call is repeated at
 // once: ErrNotFound, ErrExists, ErrRange or ErrTerminal.
 func Definite(err error) bool {

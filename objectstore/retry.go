@@ -117,8 +117,8 @@ func (s *retrying) call(sc *host.Scope, op Op, key string, do func(*host.Scope) 
 		}
 		if t := s.policy.Total; t > 0 && s.h.Now().Add(pause).Sub(start) >= t {
 			probe.Hit(probe.StoreGaveUp)
-			return fmt.Errorf("%s %s in %s: gave up after %d attempts in %v: %w",
-				op, key, s.Name(), attempt, s.h.Now().Sub(start).Round(time.Millisecond), cause)
+			return fmt.Errorf("%s %s in %s: %w after %d attempts in %v: %w",
+				op, key, s.Name(), ErrGaveUp, attempt, s.h.Now().Sub(start).Round(time.Millisecond), cause)
 		}
 		s.tell(op, key, attempt+1, pause, cause)
 		if end := s.h.Sleep(sc, pause); end != nil {

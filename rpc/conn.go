@@ -21,6 +21,7 @@ type conn struct {
 	sc     *host.Scope // handlers run below it
 	cancel func()
 	oneWay []byte // the reader's: what a one-way message is read into
+	hops   uint8  // the reader's: not 0 if the connection is a tunnel
 
 	mu       host.Mutex // guards the fields below
 	work     host.Cond  // signalled when the writer has something to look at
@@ -54,11 +55,17 @@ func newConn(s *Server, id uint64, nc host.Conn) *conn {
 // run is the reader's task.
 func (c *conn) run() {
 	err := c.greet()
-	if err == nil {
+	switch {
+	case err != nil:
+		c.s.stats.turnedAway.Add(1)
+	case c.hops > 0:
+		err = c.relay()
+	default:
 		c.s.stats.accepted.Add(1)
 		err = c.read()
-	} else {
-		c.s.stats.turnedAway.Add(1)
+	}
+	if c.hops > 0 {
+		c.s.tunnels.Release(1)
 	}
 	c.gone(err)
 }
@@ -86,6 +93,9 @@ func (c *conn) greet() error {
 	mine.class = theirs.class
 	var refusal error
 	mine.verdict, refusal = mine.admit(&theirs)
+	if refusal == nil && c.s.admitTunnel(&theirs) {
+		c.hops, mine.hops = theirs.hops, theirs.hops
+	}
 	if err := c.w.sendHello(&mine, until); err != nil {
 		return fmt.Errorf("send handshake: %w", err)
 	}
@@ -95,6 +105,9 @@ func (c *conn) greet() error {
 		return refusal
 	}
 	c.w.class, c.w.patience = theirs.class, listenerEnd
+	if c.hops > 0 {
+		return nil
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.tasks++

@@ -67,6 +67,10 @@ type hello struct {
 	Identity
 	class   Class
 	verdict verdict // 0 from the dialler
+	hops    uint8   // not 0 asks for a tunnel through at most so many relays; a relay echoes it
+	// A relay sets these in the hello that it passes on, so that the network path can be told from the connection.
+	relayed bool
+	relay   int32
 }
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -79,7 +83,11 @@ func (o *hello) append(p []byte) []byte {
 	p = append(p, o.Cluster[:]...)
 	p = binary.LittleEndian.AppendUint32(p, uint32(o.Node))
 	p = binary.LittleEndian.AppendUint32(p, uint32(o.Roles))
-	p = append(p, byte(o.class), byte(o.verdict), 0, 0, 0, 0, 0, 0)
+	p = append(p, byte(o.class), byte(o.verdict), o.hops, 0)
+	if o.relayed {
+		p[len(p)-1] = 1
+	}
+	p = binary.LittleEndian.AppendUint32(p, uint32(o.relay))
 	return binary.LittleEndian.AppendUint32(p, crc32.Checksum(p[at:], castagnoli))
 }
 
@@ -105,7 +113,8 @@ func decodeHello(p []byte) (hello, error) {
 	}
 	o := hello{
 		low: binary.LittleEndian.Uint16(p[8:]), high: binary.LittleEndian.Uint16(p[10:]),
-		class: Class(p[36]), verdict: verdict(p[37]),
+		class: Class(p[36]), verdict: verdict(p[37]), hops: p[38],
+		relayed: p[39] == 1, relay: int32(binary.LittleEndian.Uint32(p[40:])),
 	}
 	copy(o.Cluster[:], p[12:])
 	o.Node = int32(binary.LittleEndian.Uint32(p[28:]))

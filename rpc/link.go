@@ -149,12 +149,8 @@ func (l *link) finish(c *call, o outcome) {
 func (l *link) run(sc *host.Scope) {
 	for {
 		if l.await(sc) {
-			w, err := l.connect(sc)
-			begun := l.h.Now()
-			if err == nil {
-				err = l.serve(sc, w)
-			}
-			l.lost(sc, err, l.h.Now().Sub(begun) >= youngConn)
+			steady, err := l.use(sc)
+			l.lost(sc, err, steady)
 		}
 		if l.p.forget(l, sc.Err() != nil) {
 			return
@@ -188,40 +184,6 @@ func (l *link) retire(must bool) bool {
 	l.retired = true
 	l.drop(ErrClosed)
 	return true
-}
-
-// connect dials and exchanges hellos.
-func (l *link) connect(sc *host.Scope) (*wire, error) {
-	l.p.stats.dials.Add(1)
-	until := l.h.Now().Add(helloWithin)
-	dial, cancel := sc.Child(until)
-	nc, err := l.h.Network().Dial(dial, l.key.addr)
-	cancel()
-	if err != nil {
-		return nil, err
-	}
-	w := newWire(l.h, nc)
-	w.class = l.key.class
-	l.mu.Lock()
-	l.wire, l.readErr = w, nil
-	l.mu.Unlock()
-	mine := hello{low: versionLow, high: versionHigh, Identity: l.p.cfg.Identity, class: l.key.class}
-	var theirs hello
-	if err = sc.Err(); err == nil { // who ends the scope from now on finds the wire to cut
-		err = w.sendHello(&mine, until)
-	}
-	if err == nil {
-		theirs, err = w.takeHello(until)
-	}
-	if err == nil {
-		err = mine.accept(&theirs)
-	}
-	if err != nil {
-		_ = nc.Close() // err tells more
-		return nil, fmt.Errorf("send handshake: %w", err)
-	}
-	w.boundReads(0)
-	return w, nil
 }
 
 // cut closes the connection, if there is one.

@@ -23,6 +23,8 @@ type PoolConfig struct {
 	// Down is called when a connection could not be made or was lost, by the task that saw it. One-way messages
 	// may have been lost then. It must not block. nil = nothing is called.
 	Down func(addr string, c Class, why error)
+	// Router takes connections round failed links; nil = they are always direct.
+	Router *Router
 }
 
 // Pool calls other nodes: one connection an address and class, made when there is something to send, closed when

@@ -25,6 +25,8 @@ type ServerConfig struct {
 	// RequestMemory and AnswerMemory bound the bytes of bulk requests in work and of bulk answers on their way out;
 	// 0 = 128 MiB each. At least 64 MiB. What is urgent has 32 MiB each of its own.
 	RequestMemory, AnswerMemory int64
+	// Router makes the Server a relay for other nodes' Routers, with at most a quarter of its Connections.
+	Router *Router
 }
 
 // Handler serves a method. The bytes of req and of what it returns are given away. sc ends at the caller's deadline,
@@ -66,6 +68,7 @@ type Server struct {
 	cancel    func()
 	listener  host.Listener
 	budgets   [classes]budget
+	tunnels   host.Semaphore
 	stopping  atomic.Bool
 	stats     serverStats
 
@@ -124,6 +127,7 @@ func NewServer(h host.Host, cfg ServerConfig) *Server {
 	s.hello = hello{low: versionLow, high: versionHigh, Identity: cfg.Identity}
 	s.mu.Init(h)
 	s.none.Init(h, &s.mu)
+	s.tunnels.Init(h, int64(cfg.Connections/tunnelShare))
 	s.budgets[Bulk].requests.Init(h, cfg.RequestMemory)
 	s.budgets[Bulk].answers.Init(h, cfg.AnswerMemory)
 	s.budgets[Urgent].requests.Init(h, urgentMemory)

@@ -3,7 +3,6 @@
 package amqp
 
 import (
-	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -12,15 +11,13 @@ import (
 	"io"
 	"net"
 	"os"
-	"os/exec"
-	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 	"time"
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
+	"github.com/weirmq/weir/clients/internal/standalone"
 	"github.com/weirmq/weir/internal/harness/launch"
 	"github.com/weirmq/weir/internal/security/tlsnet/tlstest"
 )
@@ -35,31 +32,13 @@ var (
 
 func TestMain(m *testing.M) { os.Exit(launch.WithWeir("../..", &program, m.Run)) }
 
-// server is a weir process. It keeps its data over a restart.
-type server struct {
-	launch.Server
-	t           *testing.T
-	args        []string
-	kafka, amqp string
-	log         launch.Output
-}
+type server struct{ *standalone.Server }
 
 func startServer(t *testing.T, options string, args ...string) *server {
-	s := &server{t: t, args: append([]string{
-		"server", "--listen", "127.0.0.1:0", "--http", "", "--data", filepath.Join(t.TempDir(), "data"),
-		"--memory", "256MiB", "--wal-size", "64MiB", "--amqp-listen", "127.0.0.1:0" + options,
-	}, args...)}
-	t.Cleanup(func() {
-		s.Kill()
-		if t.Failed() {
-			t.Logf("the server's log:\n%s", s.log.All())
-		}
-	})
-	s.start()
-	return s
+	return &server{standalone.Start(t, program, append(args, "--amqp-listen", "127.0.0.1:0"+options)...)}
 }
 
-func (s *server) url(user string) string { return "amqp://" + user + ":guest@" + s.amqp + "/" }
+func (s *server) url(user string) string { return "amqp://" + user + ":guest@" + s.Addr("amqp") + "/" }
 
 // startServerOrPeer returns a URL.
 func startServerOrPeer(t *testing.T) string {
@@ -70,34 +49,7 @@ func startServerOrPeer(t *testing.T) string {
 	return startServer(t, "").url("guest")
 }
 
-func (s *server) start() {
-	cmd := exec.Command(program, s.args...)
-	cmd.Stderr = &s.log
-	var err error
-	s.kafka, err = s.Start(cmd, launch.WeirReady, patience)
-	check(s.t, err)
-	s.amqp = regexp.MustCompile(`weir listening: amqp (\S+)`).FindStringSubmatch(s.Output.Current())[1]
-}
-
-func (s *server) weir(stdin, args string) string {
-	s.t.Helper()
-	return run(s.t, stdin, append(append([]string{program}, strings.Fields(args)...), "--broker", s.kafka)...)
-}
-
-// run returns what a command prints.
-func run(t *testing.T, stdin string, command ...string) string {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 4*patience)
-	defer cancel()
-	cmd := exec.CommandContext(ctx, command[0], command[1:]...)
-	var stderr strings.Builder
-	cmd.Stdin, cmd.Stderr, cmd.WaitDelay = strings.NewReader(stdin), &stderr, time.Second
-	out, err := cmd.Output()
-	if err != nil {
-		t.Fatalf("%s: %v\n%s%s", strings.Join(command, " "), err, out, &stderr)
-	}
-	return string(out)
-}
+func (s *server) weir(stdin, args string) string { return s.Weir(stdin, strings.Fields(args)...) }
 
 func check(t *testing.T, err error) {
 	t.Helper()
@@ -145,21 +97,21 @@ func eventually(t *testing.T, what string, done func() bool) {
 }
 
 func TestPika(t *testing.T) {
-	equal(t, "unroutable\nb'21' {'n': 7, 's': 'text'}\nb'42' id-1\n404", run(t, "", "python3", "testdata/rpc.py",
+	equal(t, "unroutable\nb'21' {'n': 7, 's': 'text'}\nb'42' id-1\n404", standalone.Run(t, "", "python3", "testdata/rpc.py",
 		startServerOrPeer(t)))
 }
 
 const celeryTasks = "sum 5\nretries 2\nlate True True"
 
 func TestCeleryWithQuorumQueues(t *testing.T) {
-	equal(t, celeryTasks, run(t, "", "python3", "testdata/tasks.py", startServerOrPeer(t), "quorum"))
+	equal(t, celeryTasks, standalone.Run(t, "", "python3", "testdata/tasks.py", startServerOrPeer(t), "quorum"))
 }
 
 // TestCelery runs as a tenant, because the names of its control queues are no topic names.
 func TestCelery(t *testing.T) {
 	t.Parallel()
 	equal(t, celeryTasks+"\nping [{'w@test': {'ok': 'pong'}}]\nrevoked TaskRevokedError\nevents True\n"+
-		"restarted 7 True\npurged 6", run(t, "", "python3", "testdata/tasks.py", startTenants(t).url("red"), "defaults"))
+		"restarted 7 True\npurged 6", standalone.Run(t, "", "python3", "testdata/tasks.py", startTenants(t).url("red"), "defaults"))
 }
 
 // startTenants has the tenants red and blue, each with a user of its name.
@@ -207,7 +159,7 @@ func TestAKillKeepsMessagesAndEndsExclusiveQueues(t *testing.T) {
 	check(t, c.get("jobs").Ack(false))
 	equal(t, "1", c.ready("jobs"))
 	s.Kill()
-	s.start()
+	s.StartAgain()
 	eventually(t, "the exclusive queue is gone", func() bool {
 		return !strings.Contains(s.weir("", "topic list"), "private")
 	})
@@ -247,7 +199,7 @@ func TestLoginOverTLS(t *testing.T) {
 	for login, want := range map[string]string{
 		"ann:wrong@%s/": "403", "ann:secret@%s/other": "530", "ann:secret@%s/": "0 0", "bob:secret@%s/": "0 403",
 	} {
-		conn, err := amqp.DialTLS("amqps://"+fmt.Sprintf(login, s.amqp), config)
+		conn, err := amqp.DialTLS("amqps://"+fmt.Sprintf(login, s.Addr("amqp")), config)
 		if err != nil {
 			equal(t, want, codeOf(err))
 			continue
@@ -272,7 +224,7 @@ func TestMalformedInputDisturbsNobody(t *testing.T) {
 		header + "\x01\x00\x00\x00\x00\x00\x01\x00\xce":   "COMMAND_INVALID",
 		header + "\x03\x00\x05\x00\x00\x00\x01\x00\xce..": "COMMAND_INVALID",
 	} {
-		conn, err := net.Dial("tcp", s.amqp)
+		conn, err := net.Dial("tcp", s.Addr("amqp"))
 		check(t, err)
 		check(t, conn.SetDeadline(time.Now().Add(patience)))
 		_, err = conn.Write([]byte(input))

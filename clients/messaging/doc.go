@@ -3,6 +3,7 @@
 //
 // It holds only tests, which have the build tags integration and kafka. All servers listen on the loopback interface.
 //
-// `make verify-messaging` sends through every node of a three-node cluster while each is killed in turn, and checks
-// that nothing confirmed is lost. `make bench-messaging` installs the other servers and runs the benchmarks.
+// `make verify-messaging` sends through every node of a three-node cluster while each is killed in turn or its links
+// are cut, and checks that nothing confirmed is lost.
+// `make bench-messaging` installs the other servers and runs the benchmarks.
 package messaging

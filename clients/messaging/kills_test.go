@@ -84,25 +84,28 @@ func (l *ledger) count() (confirmed int, missing []string) {
 	return len(l.confirmed), missing
 }
 
-// flows is the clients of TestNothingConfirmedIsLostUnderKills.
+// flows is the clients of a cluster under faults.
 type flows struct {
 	*cluster
 	t                  *testing.T
 	sending, receiving context.Context
 	senders, receivers sync.WaitGroup
 	ledgers            map[string]*ledger
+	confirmedAt        sync.Map // of each sender's last confirmed message, the time.Time of sending
 }
 
-// TestNothingConfirmedIsLostUnderKills has senders and receivers on every node. In each round one node leads every
-// partition, so that the others forward, and is then killed.
-func TestNothingConfirmedIsLostUnderKills(t *testing.T) {
+// startFlows starts a cluster of three nodes, with senders and receivers on each. stop ends the senders, and requires
+// that every confirmed message arrives.
+func startFlows(t *testing.T) (_ *flows, stop func()) {
 	f := &flows{cluster: startCluster(t, 3, 3, "256MiB"), t: t, ledgers: map[string]*ledger{}}
 	var stopSending, stopReceiving func()
 	f.receiving, stopReceiving = context.WithCancel(t.Context())
 	f.sending, stopSending = context.WithCancel(f.receiving)
-	defer f.receivers.Wait()
-	defer f.senders.Wait()
-	defer stopReceiving()
+	t.Cleanup(func() {
+		stopReceiving()
+		f.senders.Wait()
+		f.receivers.Wait()
+	})
 	f.startMQTT(1)
 	f.startMQTT(2)
 	f.startKafka()
@@ -110,6 +113,16 @@ func TestNothingConfirmedIsLostUnderKills(t *testing.T) {
 	f.startQueue("jobs")
 	f.startQueue("jobs.fifo")
 	f.startRocketMQ()
+	return f, func() {
+		stopSending()
+		f.senders.Wait()
+		f.requireReceived()
+	}
+}
+
+// In each round one node leads every partition, so that the others forward, and is then killed.
+func TestNothingConfirmedIsLostUnderKills(t *testing.T) {
+	f, stop := startFlows(t)
 	for _, leader := range []int{1, 2, 3, 1} {
 		f.awaitProgress()
 		f.moveAllTo(leader)
@@ -120,8 +133,11 @@ func TestNothingConfirmedIsLostUnderKills(t *testing.T) {
 		check(t, f.Start(t.Context(), leader))
 	}
 	f.awaitProgress()
-	stopSending()
-	f.senders.Wait()
+	stop()
+}
+
+func (f *flows) requireReceived() {
+	t := f.t
 	for name, l := range f.ledgers {
 		deadline := time.Now().Add(timeout)
 		confirmed, missing := l.count()
@@ -150,7 +166,9 @@ func (f *flows) awaitProgress() {
 func (f *flows) startSender(name string, send func(message string) bool, ledgers ...*ledger) {
 	f.senders.Go(func() {
 		for n := 1; f.sending.Err() == nil; n++ {
-			if message := fmt.Sprint(name, "/", n); send(message) {
+			message, sentAt := fmt.Sprint(name, "/", n), time.Now()
+			if send(message) {
+				f.confirmedAt.Store(name, sentAt)
 				for _, l := range ledgers {
 					l.confirm(message)
 				}

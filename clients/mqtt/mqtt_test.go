@@ -3,15 +3,11 @@
 package mqtt
 
 import (
-	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
 	"net"
 	"os"
-	"os/exec"
-	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -19,6 +15,7 @@ import (
 	"github.com/eclipse/paho.golang/paho"
 	paho3 "github.com/eclipse/paho.mqtt.golang"
 
+	"github.com/weirmq/weir/clients/internal/standalone"
 	"github.com/weirmq/weir/internal/harness/launch"
 	"github.com/weirmq/weir/internal/security/tlsnet/tlstest"
 )
@@ -30,37 +27,14 @@ var program string
 
 func TestMain(m *testing.M) { os.Exit(launch.WithWeir("../..", &program, m.Run)) }
 
-// server is a weir process. It keeps its data over a restart.
 type server struct {
-	launch.Server
-	t           *testing.T
-	data        string
-	options     string // of --mqtt-listen
-	kafka, mqtt string
-	log         launch.Output
+	*standalone.Server
+	t *testing.T
 }
 
 func startServer(t *testing.T, options string) *server {
 	t.Parallel()
-	s := &server{t: t, data: filepath.Join(t.TempDir(), "data"), options: options}
-	t.Cleanup(func() {
-		s.Kill()
-		if t.Failed() {
-			t.Logf("the server's log:\n%s", s.log.All())
-		}
-	})
-	s.start()
-	return s
-}
-
-func (s *server) start() {
-	cmd := exec.Command(program, "server", "--listen", "127.0.0.1:0", "--http", "", "--data", s.data,
-		"--memory", "256MiB", "--wal-size", "64MiB", "--mqtt-listen", "127.0.0.1:0"+s.options)
-	cmd.Stderr = &s.log
-	var err error
-	s.kafka, err = s.Start(cmd, launch.WeirReady, patience)
-	check(s.t, err)
-	s.mqtt = regexp.MustCompile(`weir listening: mqtt (\S+)`).FindStringSubmatch(s.Output.Current())[1]
+	return &server{standalone.Start(t, program, "--mqtt-listen", "127.0.0.1:0"+options), t}
 }
 
 func check(t *testing.T, err error) {
@@ -77,30 +51,12 @@ func equal(t *testing.T, got, want string) {
 	}
 }
 
-// run returns what a command prints.
-func (s *server) run(stdin string, command ...string) string {
-	s.t.Helper()
-	ctx, cancel := context.WithTimeout(s.t.Context(), 2*patience)
-	defer cancel()
-	cmd := exec.CommandContext(ctx, command[0], command[1:]...)
-	var stderr strings.Builder
-	cmd.Stdin, cmd.Stderr = strings.NewReader(stdin), &stderr
-	out, err := cmd.Output()
-	if err != nil {
-		s.t.Fatalf("%s: %v\n%s%s", strings.Join(command, " "), err, out, &stderr)
-	}
-	return string(out)
-}
-
-func (s *server) weir(stdin, args string) string {
-	s.t.Helper()
-	return s.run(stdin, append(append([]string{program}, strings.Fields(args)...), "--broker", s.kafka)...)
-}
+func (s *server) weir(stdin, args string) string { return s.Weir(stdin, strings.Fields(args)...) }
 
 func (s *server) mosquitto(stdin, command string) string {
 	s.t.Helper()
-	host, port, _ := strings.Cut(s.mqtt, ":")
-	return s.run(stdin, append(strings.Fields(command), "-h", host, "-p", port)...)
+	host, port, _ := strings.Cut(s.Addr("mqtt"), ":")
+	return standalone.Run(s.t, stdin, append(strings.Fields(command), "-h", host, "-p", port)...)
 }
 
 func receive(t *testing.T, messages <-chan string) string {
@@ -124,7 +80,7 @@ func TestMosquittoSharesMessagesWithKafkaAcrossACrash(t *testing.T) {
 			s.mosquitto("", "mosquitto_pub -q 1 -r -t status -m up -V "+version)
 			s.weir("3\n", "produce mqtt -k sensors/b")
 			s.Kill()
-			s.start()
+			s.StartAgain()
 			equal(t, s.weir("", "consume mqtt -e -K ="), "sensors/a=1\nsensors/a=2\nstatus=up\nsensors/b=3\n")
 			// It prints a message of QoS 2 only after PUBREL, so the one of QoS 1 may come first.
 			got := s.mosquitto("", subscribe+" -C 3")
@@ -136,9 +92,9 @@ func TestMosquittoSharesMessagesWithKafkaAcrossACrash(t *testing.T) {
 
 func TestPahoPython(t *testing.T) {
 	s := startServer(t, "")
-	host, port, _ := strings.Cut(s.mqtt, ":")
+	host, port, _ := strings.Cut(s.Addr("mqtt"), ":")
 	const rest = " 100000 responses/1 b'42' [('a', '1'), ('a', '2')]\n"
-	equal(t, s.run("", "python3", "testdata/client.py", host, port), "[2, 1]\nrequests/1 2"+rest+"jobs 1"+rest)
+	equal(t, standalone.Run(s.t, "", "python3", "testdata/client.py", host, port), "[2, 1]\nrequests/1 2"+rest+"jobs 1"+rest)
 }
 
 func wait(token paho3.Token) error {
@@ -157,7 +113,7 @@ func TestPahoGoLogsInOverTLSAndWebSocket(t *testing.T) {
 	config := &tls.Config{RootCAs: x509.NewCertPool()}
 	config.RootCAs.AppendCertsFromPEM(authority)
 	for _, scheme := range []string{"ssl", "wss"} {
-		options := paho3.NewClientOptions().AddBroker(scheme + "://" + s.mqtt).SetTLSConfig(config).SetProtocolVersion(4)
+		options := paho3.NewClientOptions().AddBroker(scheme + "://" + s.Addr("mqtt")).SetTLSConfig(config).SetProtocolVersion(4)
 		options.SetClientID(scheme).SetCleanSession(false).SetUsername("ann").SetPassword("wrong")
 		equal(t, fmt.Sprint(wait(paho3.NewClient(options).Connect())), "bad user name or password")
 		client := paho3.NewClient(options.SetPassword("secret"))
@@ -179,7 +135,7 @@ func TestPahoGoGetsAWillAndKafkaHeaders(t *testing.T) {
 	s := startServer(t, "")
 	messages := make(chan string, 2)
 	connect := func(p *paho.Connect) (*paho.Client, net.Conn) {
-		conn, err := net.Dial("tcp", s.mqtt)
+		conn, err := net.Dial("tcp", s.Addr("mqtt"))
 		check(t, err)
 		t.Cleanup(func() { _ = conn.Close() })
 		client := paho.NewClient(paho.ClientConfig{Conn: conn, PacketTimeout: patience})

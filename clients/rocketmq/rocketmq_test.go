@@ -19,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/weirmq/weir/clients/internal/standalone"
 	"github.com/weirmq/weir/internal/harness/launch"
 	"github.com/weirmq/weir/internal/security/tlsnet/tlstest"
 )
@@ -39,12 +40,10 @@ func check(t *testing.T, err error) {
 
 // server is a weir process with what the programs in testdata expect.
 type server struct {
-	launch.Server
-	t             *testing.T
-	kafka, rocket string
-	log           launch.Output
-	ca            string // of a secure server
-	key           struct {
+	*standalone.Server
+	t   *testing.T
+	ca  string // of a secure server
+	key struct {
 		ID     string `json:"accessKeyId"`
 		Secret string `json:"secretAccessKey"`
 	}
@@ -54,12 +53,6 @@ type server struct {
 func startServer(t *testing.T, secure bool) *server {
 	t.Parallel()
 	s := &server{t: t}
-	t.Cleanup(func() {
-		s.Kill()
-		if t.Failed() {
-			t.Logf("the server's log:\n%s", s.log.All())
-		}
-	})
 	flags := []string{"--rocketmq-listen", "127.0.0.1:0"}
 	if secure {
 		files, root := tlstest.NewCA(t, "ca").Issue("weir"), filepath.Join(t.TempDir(), "root")
@@ -67,33 +60,19 @@ func startServer(t *testing.T, secure bool) *server {
 		flags[1] += "?protocol=SASL_SSL&cert=" + files.Cert + "&key=" + files.Key
 		flags, s.ca = append(flags, "--access-key-file", root), files.CA
 	}
-	cmd := exec.Command(program, append([]string{"server", "--listen", "127.0.0.1:0", "--http", "",
-		"--data", filepath.Join(t.TempDir(), "data"), "--memory", "256MiB", "--wal-size", "64MiB"}, flags...)...)
-	cmd.Stderr = &s.log
-	var err error
-	s.kafka, err = s.Start(cmd, launch.WeirReady, patience)
-	check(t, err)
-	s.rocket = regexp.MustCompile(`weir listening: rocketmq (\S+)`).FindStringSubmatch(s.Output.Current())[1]
-	s.weir("one\n\xff\n", "produce", "orders")
+	s.Server = standalone.Start(t, program, flags...)
+	s.Weir("one\n\xff\n", "produce", "orders")
 	s.limitRetries("failing")
 	s.key.ID, s.key.Secret = "any", "any"
 	if secure {
-		s.weir("password\n", "user", "set", "alice")
-		check(t, json.Unmarshal([]byte(s.weir("", "user", "key", "create", "alice", "--json")), &s.key))
+		s.Weir("password\n", "user", "set", "alice")
+		check(t, json.Unmarshal([]byte(s.Weir("", "user", "key", "create", "alice", "--json")), &s.key))
 	}
 	return s
 }
 
-func (s *server) weir(stdin string, args ...string) string {
-	cmd := exec.Command(program, args...)
-	cmd.Env, cmd.Stdin, cmd.Stderr = append(os.Environ(), "WEIR_BROKER="+s.kafka), strings.NewReader(stdin), s.t.Output()
-	out, err := cmd.Output()
-	check(s.t, err)
-	return string(out)
-}
-
 func (s *server) client(options ...kgo.Opt) *kgo.Client {
-	client, err := kgo.NewClient(append(options, kgo.SeedBrokers(s.kafka))...)
+	client, err := kgo.NewClient(append(options, kgo.SeedBrokers(s.Kafka))...)
 	check(s.t, err)
 	s.t.Cleanup(client.Close)
 	return client
@@ -121,7 +100,7 @@ func (s *server) walk(program string, args ...string) {
 	ctx, cancel := context.WithTimeout(s.t.Context(), patience)
 	defer cancel()
 	run := func(secret string) ([]byte, error) {
-		cmd := exec.CommandContext(ctx, program, append(args, s.rocket, s.key.ID, secret)...)
+		cmd := exec.CommandContext(ctx, program, append(args, s.Addr("rocketmq"), s.key.ID, secret)...)
 		cmd.Env = append(os.Environ(), "PYTHONPATH=../../bin/python-rocketmq", "HOME="+s.t.TempDir(), "no_proxy=127.0.0.1",
 			"GRPC_DEFAULT_SSL_ROOTS_FILE_PATH="+s.ca)
 		return cmd.CombinedOutput()
@@ -138,7 +117,7 @@ func (s *server) walk(program string, args ...string) {
 		return
 	}
 	// Python's client does not pass the reason on.
-	if out, err := run("wrong"); err == nil || !strings.Contains(s.log.All(), "the signature does not match") {
+	if out, err := run("wrong"); err == nil || !strings.Contains(s.Log.All(), "the signature does not match") {
 		s.t.Fatalf("with a wrong secret: %v\n%s", err, out)
 	}
 }
@@ -150,7 +129,7 @@ func TestPython(t *testing.T) {
 
 func TestARemotingClientIsToldWhy(t *testing.T) {
 	s := startServer(t, false)
-	conn, err := net.Dial("tcp", s.rocket)
+	conn, err := net.Dial("tcp", s.Addr("rocketmq"))
 	check(t, err)
 	_, err = conn.Write([]byte("\x00\x00\x00\x1b\x00\x00\x00\x17" + `{"code":105,"opaque":7}`))
 	check(t, err)
@@ -159,7 +138,7 @@ func TestARemotingClientIsToldWhy(t *testing.T) {
 	check(t, conn.Close())
 	check(t, s.Stop(patience))
 	const reason = "does not serve the remoting protocol"
-	if !regexp.MustCompile(`"opaque":7.*`+reason).Match(response) || !strings.Contains(s.log.All(), reason) {
+	if !regexp.MustCompile(`"opaque":7.*`+reason).Match(response) || !strings.Contains(s.Log.All(), reason) {
 		t.Fatalf("the response %q and the log must both name the remoting protocol", response)
 	}
 }

@@ -46,7 +46,7 @@ func (s *server) send(user string, bytes int) int64 {
 
 // billedIn returns the bytes from a tenant's clients that weir bill charges for.
 func (s *server) billedIn(tenant string) int64 {
-	prices := filepath.Join(s.dir, "prices.yaml")
+	prices := filepath.Join(s.t.TempDir(), "prices.yaml")
 	check(s.t, os.WriteFile(prices, []byte(s.weir("admin", "bill prices")), 0o600))
 	var bill struct {
 		Total struct {
@@ -64,14 +64,14 @@ func TestAStopKeepsUsageAndAKillAddsNone(t *testing.T) {
 	sent := s.send("team", first)
 	check(t, s.Signal(syscall.SIGTERM))
 	s.Wait()
-	s.start()
+	s.StartAgain()
 	stopped := s.billedIn("team")
 	if stopped < first || stopped > sent {
 		t.Fatalf("after a stop, %d bytes are billed for a record of %d, and %d were sent", stopped, first, sent)
 	}
 	sent += s.send("team", second)
 	s.Kill()
-	s.start()
+	s.StartAgain()
 	if killed := s.billedIn("team"); killed < stopped || killed > sent {
 		t.Fatalf("after a kill, %d bytes are billed; %d were before, and %d were sent", killed, stopped, sent)
 	}
@@ -86,10 +86,10 @@ func TestABillAfterARestore(t *testing.T) {
 	s.send("team", 1000)
 	check(t, s.Signal(syscall.SIGTERM))
 	s.Wait()
-	s.start()
+	s.StartAgain()
 	want := s.billedIn("team")
 	s.Kill()
-	data, store := filepath.Join(s.dir, "data"), filepath.Join(s.dir, "store")
+	data, store := s.Data, filepath.Join(t.TempDir(), "store")
 	check(t, os.Rename(filepath.Join(data, "store"), store))
 	check(t, os.RemoveAll(data))
 	check(t, os.Mkdir(data, 0o700))
@@ -98,7 +98,7 @@ func TestABillAfterARestore(t *testing.T) {
 	if err != nil || !strings.Contains(string(report), "may be missing") {
 		t.Fatalf("weir restore: %v\n%s", err, report)
 	}
-	s.start()
+	s.StartAgain()
 	if got := s.billedIn("team"); got != want || got == 0 {
 		t.Fatalf("%d bytes are billed after the restore, and %d were before", got, want)
 	}

@@ -31,7 +31,7 @@ type device struct {
 
 // connect returns the reason string as its error.
 func connect(t *testing.T, s *server, user, id string) (*device, error) {
-	conn, err := net.Dial("tcp", s.addr("mqtt"))
+	conn, err := net.Dial("tcp", s.Addr("mqtt"))
 	check(t, err)
 	t.Cleanup(func() { _ = conn.Close() })
 	d := &device{
@@ -117,7 +117,7 @@ func TestMQTT(t *testing.T) {
 	equal(t, impostor.receive(1), "own=admin")
 
 	s.Kill()
-	s.start()
+	s.StartAgain()
 	reader := mustConnect(t, s, "team", "reader")
 	equal(t, fmt.Sprint(reader.resumed), "true")
 	s.weir("admin", "tenant alter team --max-connections 1 --max-groups 1 --max-storage 1")
@@ -149,7 +149,7 @@ func (s *server) accessKey(user string) (key accessKey) {
 func sqsClient(s *server, user string) *sqs.Client {
 	key := s.accessKey(user)
 	return sqs.New(sqs.Options{
-		Region: "us-east-1", BaseEndpoint: new("http://" + s.addr("sqs")), RetryMaxAttempts: 1,
+		Region: "us-east-1", BaseEndpoint: new("http://" + s.Addr("sqs")), RetryMaxAttempts: 1,
 		Credentials: aws.CredentialsProviderFunc(func(context.Context) (aws.Credentials, error) {
 			return aws.Credentials{AccessKeyID: key.ID, SecretAccessKey: key.Secret}, nil
 		}),

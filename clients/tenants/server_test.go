@@ -4,9 +4,7 @@ package tenants
 
 import (
 	"os"
-	"os/exec"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -14,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
+	"github.com/weirmq/weir/clients/internal/standalone"
 	"github.com/weirmq/weir/internal/harness/launch"
 )
 
@@ -52,27 +51,25 @@ func contains(t testing.TB, got, want string) {
 	}
 }
 
-// server is a weir process. It keeps its data over a restart.
+// server requires logins.
 type server struct {
-	launch.Server
-	t     testing.TB
-	dir   string
-	flags []string
-	kafka string
+	*standalone.Server
+	t            testing.TB
+	passwordFile string
 }
 
 func startServer(t testing.TB, flags ...string) *server {
-	s := &server{t: t, dir: t.TempDir(), flags: flags}
-	check(t, os.WriteFile(s.passwordFile(), []byte(password), 0o600))
-	t.Cleanup(func() { s.Kill() }) // the process changes at a restart
-	s.start()
-	return s
+	file := filepath.Join(t.TempDir(), "password")
+	check(t, os.WriteFile(file, []byte(password), 0o600))
+	return &server{standalone.Start(t, program, append(flags,
+		"--sasl-mechanisms", "PLAIN", "--acls", "--acl-super-users", "User:admin", "--sasl-bootstrap-user", "admin",
+		"--sasl-bootstrap-password-file", file, "--access-key-file", file)...), t, file}
 }
 
 // startTenants starts a server with the tenants, and a listener for a protocol besides Kafka.
 func startTenants(t *testing.T, protocol string) *server {
 	t.Parallel()
-	s := startServer(t, "--memory", "256MiB", "--wal-size", "64MiB", "--"+protocol+"-listen", "127.0.0.1:0")
+	s := startServer(t, "--"+protocol+"-listen", "127.0.0.1:0")
 	s.createTenants()
 	return s
 }
@@ -85,41 +82,16 @@ func (s *server) createTenants() {
 	}
 }
 
-func (s *server) passwordFile() string { return filepath.Join(s.dir, "password") }
-
-func (s *server) start() {
-	cmd := exec.Command(program, append([]string{
-		"server", "--listen", "127.0.0.1:0", "--http", "", "--data", filepath.Join(s.dir, "data"),
-		"--sasl-mechanisms", "PLAIN", "--acls", "--acl-super-users", "User:admin", "--sasl-bootstrap-user", "admin",
-		"--sasl-bootstrap-password-file", s.passwordFile(), "--access-key-file", s.passwordFile(),
-	}, s.flags...)...)
-	var err error
-	s.kafka, err = s.Start(cmd, launch.WeirReady, patience)
-	check(s.t, err)
-}
-
-func (s *server) addr(protocol string) string {
-	return regexp.MustCompile(`weir listening: ` + protocol + ` (\S+)`).FindStringSubmatch(s.Output.Current())[1]
-}
-
 // weir runs a command as a user, with the password as its input, and returns its standard output.
 func (s *server) weir(user, args string) string {
 	s.t.Helper()
-	cmd := exec.CommandContext(s.t.Context(), program, append(strings.Fields(args),
-		"--broker", s.kafka, "--user", user, "--password-file", s.passwordFile(), "--sasl-mechanism", "PLAIN")...)
-	cmd.Stdin = strings.NewReader(password)
-	var stderr strings.Builder
-	cmd.Stderr = &stderr
-	out, err := cmd.Output()
-	if err != nil {
-		s.t.Fatalf("weir %s: %v\n%s", args, err, &stderr)
-	}
-	return string(out)
+	return s.Weir(password, append(strings.Fields(args),
+		"--user", user, "--password-file", s.passwordFile, "--sasl-mechanism", "PLAIN")...)
 }
 
 func (s *server) kafkaClient(user string, opts ...kgo.Opt) *kgo.Client {
 	client, err := kgo.NewClient(append(opts,
-		kgo.SeedBrokers(s.kafka), kgo.SASL(plain.Auth{User: user, Pass: password}.AsMechanism()))...)
+		kgo.SeedBrokers(s.Kafka), kgo.SASL(plain.Auth{User: user, Pass: password}.AsMechanism()))...)
 	check(s.t, err)
 	s.t.Cleanup(client.Close)
 	return client

@@ -37,6 +37,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has no lease and serves nothing"
           runbook: Restore the controller quorum, or the network between this broker and the controllers.
+      - alert: WeirLinkFailed
+        expr: weir_health_problem{cause=~"link_failed|peer_unreachable"} == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot reach another node directly"
+          runbook: weir cluster status names the link. Repair the network or the firewall between its two nodes.
       - alert: WeirOfflinePartitions
         expr: max by (job) (weir_offline_partitions) > 0
         for: 1m

@@ -75,6 +75,8 @@ type listener struct {
 	l    *net.TCPListener
 	addr string
 	turn host.Semaphore
+	// warnedAt is when the holder of turn last logged a lack of descriptors.
+	warnedAt time.Time
 }
 
 func (l *listener) Accept(sc *host.Scope) (host.Conn, error) {
@@ -107,15 +109,18 @@ func (l *listener) Accept(sc *host.Scope) (host.Conn, error) {
 // retry returns nil when accepting may go on after err: a client that left before it was accepted is not
 // our caller's affair, and a machine out of descriptors has some again when a connection closes.
 func (l *listener) retry(sc *host.Scope, err error) error {
-	const pause = 10 * time.Millisecond
+	const pause, warnEvery = 10 * time.Millisecond, 10 * time.Second
 	failed := l.h.fail(err)
 	if errors.Is(failed, host.ErrReset) {
 		return nil
 	}
 	for _, short := range []error{syscall.EMFILE, syscall.ENFILE, syscall.ENOBUFS, syscall.ENOMEM} {
 		if errors.Is(err, short) {
-			l.h.log.WarnContext(sc, "cannot accept connections: raise the open file limit",
-				"address", l.addr, "error", err.Error())
+			if time.Since(l.warnedAt) >= warnEvery {
+				l.warnedAt = time.Now()
+				l.h.log.WarnContext(sc, "cannot accept connections: raise the open file limit",
+					"address", l.addr, "error", err.Error())
+			}
 			return l.h.Sleep(sc, pause)
 		}
 	}

@@ -54,4 +54,5 @@ type Status struct {
 const (
 	InvalidArgument = 3
 	Unimplemented   = 12
+	Unavailable     = 14
 )

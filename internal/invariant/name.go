@@ -111,6 +111,23 @@ const (
 	// Contract: a caller of an internal interface kept the interface's stated rules.
 	Contract
 
+	// LedgerOrder: the open entries of a queue's ledger ascend, do not overlap and lie below its next offset.
+	LedgerOrder
+	// DeliveryTransition: a finished record stays finished, and a record has one lock, lease or move at a time.
+	DeliveryTransition
+	// QueueCallOrder: a queue partition has one state write in flight, and a client's leases on it have one call.
+	QueueCallOrder
+	// SessionTransition: only a Connect gives an MQTT session a holder, and a holder's sequence never falls.
+	SessionTransition
+	// SessionIndexes: the indexes and sizes of an MQTT session store agree with its sessions and its outbox.
+	SessionIndexes
+	// TxnTransition: a decided transaction keeps its outcome, and ordinals and producer epochs never fall.
+	TxnTransition
+	// PublishOrder: one task sends a partition's forwarded records, in batches that have a producer id and a record.
+	PublishOrder
+	// UsageCounted: each open connection is metered once, for a time that is not negative.
+	UsageCounted
+
 	nameCount = iota
 )
 
@@ -167,6 +184,14 @@ var names = [nameCount]string{
 	CallEndsOnce:           "CallEndsOnce",
 	AnsweredOnce:           "AnsweredOnce",
 	Contract:               "Contract",
+	LedgerOrder:            "LedgerOrder",
+	DeliveryTransition:     "DeliveryTransition",
+	QueueCallOrder:         "QueueCallOrder",
+	SessionTransition:      "SessionTransition",
+	SessionIndexes:         "SessionIndexes",
+	TxnTransition:          "TxnTransition",
+	PublishOrder:           "PublishOrder",
+	UsageCounted:           "UsageCounted",
 }
 
 // String returns the invariant's name as documents write it.

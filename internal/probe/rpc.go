@@ -13,6 +13,7 @@ var (
 	RPCKeptQueued  = define("rpc.requests that had not left went on the next connection")
 	RPCSilentPeer  = define("rpc.a dialler hung up on a silent peer")
 	RPCLinkIdle    = define("rpc.a connection ended for idleness")
+	RPCRelayed     = define("rpc.connections were relayed round a failed link")
 
 	// At the end that was dialled.
 	RPCConnsFull       = define("rpc.too many connections")

@@ -16,7 +16,11 @@ const (
 	MQTTDecided  ID = "mqtt.decided" // likewise, for MQTT sessions
 	MQTTDurable  ID = "mqtt.durable"
 
-	MQTTForwarded ID = "mqtt.forwarded" // a batch of the outbox is in its topic; the session log does not say so
+	MQTTPrepared   ID = "mqtt.prepared"   // a connection has its ticket and has evicted the holder; it has sent no Connect
+	MQTTSaved      ID = "mqtt.saved"      // an Update is durable; its connection has not acted on that
+	MQTTSubscribed ID = "mqtt.subscribed" // a subscription follows the log; the retained messages are not read
+	MQTTSealed     ID = "mqtt.sealed"     // a batch of the outbox is fixed; it is not in its topic
+	MQTTForwarded  ID = "mqtt.forwarded"  // a batch of the outbox is in its topic; the session log does not say so
 
 	// GroupRevoking is entered by the simulated client: it was told to release a partition, and still has it.
 	GroupRevoking ID = "group.revoking"
@@ -28,8 +32,16 @@ const (
 	ShareAcquired ID = "share.acquired" // a fetch has locked records; the leader has not checked its fence
 	ShareStored   ID = "share.stored"   // the owner of the state has responded; the leader has not applied that
 
-	QueueDecided ID = "queue.decided"  // a leader has changed leases or accepted messages; that is not stored
-	QueueMoveDue ID = "queue.move-due" // the state before a dead or delayed message's move is stored; its copy is not
+	QueueDecided  ID = "queue.decided"  // a leader has changed leases or accepted messages; that is not stored
+	QueueMoveDue  ID = "queue.move-due" // the state before a dead or delayed message's move is stored; its copy is not
+	QueueSettling ID = "queue.settling" // a broker has taken a client's acknowledgements or renewals; they are not sent
+
+	AMQPRouted     ID = "amqp.routed"     // a message has its queues; no copy is sent
+	AMQPLeased     ID = "amqp.leased"     // messages are leased; they are neither delivered nor renewed
+	AMQPCommitting ID = "amqp.committing" // a transaction's messages are stored; its acknowledgements are not
+
+	ForwardSequenced ID = "forward.sequenced" // a batch has its producer epoch and sequence; it is not sent
+	ForwardAppended  ID = "forward.appended"  // the leader has made it durable; the sending broker has no response
 
 	TrimDecided   ID = "trim.decided"   // the limits were read; the new log start offset is not proposed
 	TrimCommitted ID = "trim.committed" // metadata has it; the partition still serves the deleted records

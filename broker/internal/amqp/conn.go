@@ -30,6 +30,7 @@ const (
 
 var (
 	errShuttingDown = wire.Errorf(wire.ConnectionForced, "the broker is stopping; connect again")
+	errSuspended    = wire.Errorf(wire.ConnectionForced, frontend.SuspendedText)
 	// errClosed ends the reading after the client's connection.close.
 	errClosed = errors.New("the client has closed the connection")
 	// errLost ends a connection that can carry no reason.
@@ -78,7 +79,8 @@ func (s *Server) serve(socket *frontend.Conn) {
 	c.changed.Init(s.h, &c.mu)
 	c.out.wake.Init(s.h, &c.mu)
 	c.OnDrain(func(host.Time) { c.end(errShuttingDown) })
-	if s.draining() {
+	c.OnSuspend(c.suspend)
+	if c.Draining() {
 		c.end(errShuttingDown)
 	}
 	s.h.Go(c.Scope, "broker.amqp.write", c.out.run)
@@ -136,6 +138,16 @@ func (c *conn) endLocked(reason error) {
 		c.SetDeadlines(c.readDeadline, c.writeDeadline)
 		c.changed.Broadcast()
 	}
+}
+
+// suspend sends connection.close itself, because the reading task may be waiting for another broker.
+func (c *conn) suspend() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.endLocked(errSuspended)
+	c.out.reportOutcomes()
+	c.out.send(0, refusal(errSuspended).Close(wire.ConnectionClose, 0))
+	c.out.seal()
 }
 
 // writeFailed lets the reading go on after a reset, because a client may leave without reading its confirms.
@@ -265,7 +277,7 @@ func (c *conn) close(cause error) {
 }
 
 func (c *conn) logFailure(cause error) {
-	if cause != errShuttingDown {
+	if cause != errShuttingDown && cause != errSuspended {
 		c.Counters.Errors.Add(1)
 		c.s.warn("closing an AMQP connection", "client", c.Peer().Addr, "reason", cause)
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/queueing/bus"
 	"github.com/weirmq/weir/host"
 	wire "github.com/weirmq/weir/internal/amqpwire"
+	protocol "github.com/weirmq/weir/internal/window" // window is a type here
 )
 
 const (
@@ -262,6 +263,9 @@ func (k *consumer) receive(sc *host.Scope, until host.Time) (more bool, _ error)
 		}
 	}
 	deliveries, err := ch.lease(k.queue, most, bytes)
+	if len(deliveries) > 0 {
+		protocol.Enter(c.s.h, protocol.AMQPLeased)
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	ch.window.promised -= most

@@ -43,6 +43,9 @@ func (c *conn) handshake() error {
 		c.locked(func() { c.out.queue([]byte(wire.ProtocolHeader)) })
 		return errLost
 	}
+	if c.Suspended() { // before connection.start: clients take a later refusal for a wrong password, and give up
+		return errSuspended
+	}
 	c.client = c.Identify()
 	mechanisms := "PLAIN AMQPLAIN"
 	if c.client.Principal != access.Anonymous {

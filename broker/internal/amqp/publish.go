@@ -8,6 +8,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/queueing"
 	"github.com/weirmq/weir/broker/internal/queueing/bus"
 	wire "github.com/weirmq/weir/internal/amqpwire"
+	protocol "github.com/weirmq/weir/internal/window" // window is a type here
 )
 
 const (
@@ -168,6 +169,7 @@ func (ch *channel) store(a *arriving) error {
 	if err != nil {
 		return err
 	}
+	protocol.Enter(c.s.h, protocol.AMQPRouted)
 	routes.Publish(a.route, &a.message, atOnce, p.done)
 	if a.route.Queues() > 0 {
 		return nil

@@ -2,6 +2,7 @@ package amqp
 
 import (
 	wire "github.com/weirmq/weir/internal/amqpwire"
+	protocol "github.com/weirmq/weir/internal/window" // window is a type here
 )
 
 // A transaction postpones the messages and acknowledgements of a channel until its commit. As in RabbitMQ, a commit
@@ -80,6 +81,7 @@ func (ch *channel) commit(m *wire.Method) error {
 	if failure != nil {
 		return precondition("partial tx completion: %v", failure)
 	}
+	protocol.Enter(ch.c.s.h, protocol.AMQPCommitting)
 	ch.c.locked(func() {
 		for _, v := range []verdict{accepted, rejected, requeued} {
 			ch.settle(ch.window.list, v, v)

@@ -7,6 +7,7 @@ import (
 	"github.com/weirmq/weir/broker/batch"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/window"
 )
 
 // AppendAccepted stores a batch that the caller has built, and returns its base offset once it is durable. The caller
@@ -78,5 +79,6 @@ func (f *Forwarder) appendAsLeader(sc *host.Scope, request []byte, a *leaderAppe
 	if err != nil {
 		return nil, err
 	}
+	window.Enter(f.h, window.ForwardAppended)
 	return appendNumbers(nil, base), nil
 }

@@ -13,6 +13,8 @@ import (
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/broker/internal/session"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/invariant"
+	"github.com/weirmq/weir/internal/window"
 )
 
 const (
@@ -209,6 +211,9 @@ func (p *publisher) run(sc *host.Scope, o *outbox) {
 func (p *publisher) take(o *outbox) []entry {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	if !invariant.Holds(o.running && p.outboxes[o.to] == o, invariant.PublishOrder) {
+		invariant.Fail(invariant.PublishOrder, "a task sends for partition %v, whose outbox is idle or replaced", o.to)
+	}
 	n := fitting(o.waiting, batchBytesMax)
 	taken := o.waiting[:n:n]
 	o.waiting = o.waiting[n:]
@@ -242,8 +247,9 @@ func (p *publisher) sendFirst(sc *host.Scope, o *outbox, entries []entry) []entr
 	if t := p.f.deps.Topics.ByID(o.to.Topic); t != nil {
 		n = fitting(entries, t.Config().MaxBatchBytes)
 	}
-	if i := slices.IndexFunc(entries[:n], func(e entry) bool { return e.abandoned(now) != nil }); i >= 0 {
-		n = i
+	// The first is not checked again: another task may have broken its chain since, which would leave an empty batch.
+	if i := slices.IndexFunc(entries[1:n], func(e entry) bool { return e.abandoned(now) != nil }); i >= 0 {
+		n = 1 + i
 	}
 	if o.narrowed > 0 {
 		n = min(n, o.narrowed)
@@ -289,10 +295,14 @@ func (p *publisher) send(sc *host.Scope, o *outbox, entries []entry) (int64, err
 	if err := p.identify(sc, o); err != nil {
 		return -1, replica.Explain(ErrUnavailable, "waiting for controller quorum: "+err.Error())
 	}
+	if !invariant.Holds(len(entries) > 0 && o.producer.valid && o.producer.epoch >= 0, invariant.PublishOrder) {
+		invariant.Fail(invariant.PublishOrder, "a batch of %d records from producer %+v", len(entries), o.producer)
+	}
 	request, err := p.encode(o, entries)
 	if err != nil {
 		return -1, replica.Explain(batch.ErrTooLarge, err.Error())
 	}
+	window.Enter(p.f.h, window.ForwardSequenced)
 	base, err := p.f.send(sc, p.f.appends, o.to, request)
 	switch {
 	case err == nil:

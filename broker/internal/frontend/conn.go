@@ -25,6 +25,20 @@ type Conn struct {
 	cancel  func()
 	onDrain atomic.Pointer[func(until host.Time)]
 	client  atomic.Pointer[access.Client] // see Admit
+
+	followsMetadata bool // see Protocol
+	shed            atomic.Bool
+	suspended       atomic.Bool
+	onSuspend       hook
+}
+
+// hook is a function that a front end may set while the Gateway calls it.
+type hook struct{ atomic.Pointer[func()] }
+
+func (h *hook) call() {
+	if f := h.Load(); f != nil {
+		(*f)()
+	}
 }
 
 // Identify returns the client before any login: the subject of its certificate, unless the listener requires a login,
@@ -44,7 +58,7 @@ func (c *Conn) LogLoginFailure(reason error) {
 }
 
 // OnDrain replaces what the Gateway does when the broker stops, which is to end reads at once and writes at until. The
-// function must not block. A drain may have begun before this call, so check Supervisor.Draining afterwards.
+// function must not block. A drain may have begun before this call, so check Draining afterwards.
 func (c *Conn) OnDrain(drain func(until host.Time)) { c.onDrain.Store(&drain) }
 
 func (c *Conn) drain(until host.Time) {
@@ -61,9 +75,9 @@ func (c *Conn) Cancel() { c.cancel() }
 // Abort ends Scope and closes the socket. Drain still waits for Close, so the front end can finish what the client left
 // behind. Any task may call it.
 func (c *Conn) Abort() {
-	c.cancel()
 	c.gateway.Meter.Close(&c.Tab) // first, so that no time is charged after the client has seen the end
 	_ = c.Conn.Close()
+	c.cancel() // last, so that the client never sees the errors of the requests that this interrupts
 }
 
 // Close is Abort, and gives the connection's slot back. It may be called repeatedly.

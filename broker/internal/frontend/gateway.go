@@ -45,6 +45,8 @@ type Protocol struct {
 	// MetersRequests is set if each request authenticates itself, so that a proxy may mix tenants on a connection. The
 	// front end then charges requests with Gateway.Meter, and Conn.Tab is not used.
 	MetersRequests bool
+	// FollowsMetadata is set if clients leave a broker by themselves once it leads nothing, so that Shed can spare them.
+	FollowsMetadata bool
 }
 
 // Config is the part of broker.Config that front ends share.
@@ -53,6 +55,7 @@ type Config struct {
 	ClientMemory  *clientmem.Pool // nil = no limit
 	Bound         []string        // the addresses of an earlier Gateway's Endpoints
 	Meter         *metering.Meter
+	OpenFiles     int64 // the limit of the process; 0 = none
 }
 
 // Gateway owns the listeners and connections of a broker.
@@ -71,6 +74,7 @@ type Gateway struct {
 	refusals stats.LogLimiter
 
 	accepting atomic.Bool
+	suspended atomic.Bool // changes under mu, so that either add or Suspend marks a connection
 
 	mu       host.Mutex // guards the fields below
 	conns    map[uint64]*Conn
@@ -110,6 +114,7 @@ func NewGateway(
 	g.idle.Init(g.h, &g.mu)
 	g.Memory.init(g.h, cfg.RequestMemory)
 	g.limits.init(g.h, cfg.ClientMemory.Share(clientmem.Connections, 0), cfg.RequestMemory)
+	g.limits.openFiles = cfg.OpenFiles
 	return g
 }
 
@@ -199,9 +204,11 @@ func (g *Gateway) admit(nc host.Conn, s *socket) {
 		return
 	}
 	c := &Conn{Conn: nc, Listener: &s.Listener, Counters: &s.counters, gateway: g, slot: slot}
-	c.metered = !s.protocol.MetersRequests
+	c.metered, c.followsMetadata = !s.protocol.MetersRequests, s.protocol.FollowsMetadata
 	c.Scope, c.cancel = g.Supervisor.Root.Child(0) // not the task's, which may end before the last response has left
-	g.add(c)
+	if refused := g.add(c); refused {
+		g.h.Go(g.Supervisor.Root, "broker.refuse", func(sc *host.Scope) { g.abortAfterGrace(sc, c) })
+	}
 	g.h.Go(g.Supervisor.Root, "broker.read", func(*host.Scope) {
 		if g.Supervisor.Draining() { // Drain may not have seen it
 			_ = c.Close()
@@ -211,7 +218,8 @@ func (g *Gateway) admit(nc host.Conn, s *socket) {
 	})
 }
 
-func (g *Gateway) add(c *Conn) {
+// add reports whether the connection is suspended from its start.
+func (g *Gateway) add(c *Conn) (suspended bool) {
 	g.counters.Connections.Add(1)
 	c.Counters.Connections.Add(1)
 	g.mu.Lock()
@@ -219,6 +227,8 @@ func (g *Gateway) add(c *Conn) {
 	g.lastID++
 	c.id = g.lastID
 	g.conns[c.id] = c
+	c.suspended.Store(g.Suspended())
+	return c.Suspended()
 }
 
 func (g *Gateway) remove(c *Conn) {
@@ -270,6 +280,10 @@ func (g *Gateway) abortConns() {
 func (g *Gateway) openConns() []*Conn {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+	return g.openConnsLocked()
+}
+
+func (g *Gateway) openConnsLocked() []*Conn {
 	list := make([]*Conn, 0, len(g.conns))
 	for _, c := range g.conns {
 		list = append(list, c)

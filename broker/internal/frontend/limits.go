@@ -21,12 +21,16 @@ const (
 	// Those connections count for at most this multiple of their reserved part, which makes a quarter of the client
 	// memory. Otherwise idle connections, even before login, could lock out new producers and groups.
 	connsCountedMax = 4
+	// Clients never get these of the process's open files, so that the WAL, the object store, other nodes and health
+	// probes still can. The share grows with the limit, because larger brokers have more peers.
+	filesReserved, filesReservedShare = 192, 16
 )
 
 // connLimits admits connections by their number, their address and their memory.
 type connLimits struct {
 	memory         clientmem.Share
 	alwaysAdmitted int64
+	openFiles      int64 // the limit of the process; 0 = none
 
 	mu    host.Mutex // guards the fields below
 	open  int64
@@ -62,6 +66,10 @@ func (l *connLimits) counted(open, bytes int64) int64 {
 	return min(bytes/connsCountedMax, l.memory.Reserved()) * connsCountedMax
 }
 
+func filesForClients(limit int64) int64 {
+	return limit - min(filesReserved+limit/filesReservedShare, limit/2)
+}
+
 // admit counts a new connection until release, or says why it has to be closed.
 func (l *connLimits) admit(slot connSlot, settings *clustersettings.Values) error {
 	l.mu.Lock()
@@ -70,6 +78,8 @@ func (l *connLimits) admit(slot connSlot, settings *clustersettings.Values) erro
 	switch all, perIP := settings[clustersettings.Connections], settings[clustersettings.ConnectionsPerIP]; {
 	case l.open >= all:
 		return fmt.Errorf("too many connections; raise max.connections, which is %d", all)
+	case l.openFiles > 0 && l.open >= filesForClients(l.openFiles):
+		return fmt.Errorf("too many connections for the open file limit; raise it (ulimit -n), which is %d", l.openFiles)
 	case l.byIP[slot.ip] >= perIP:
 		return fmt.Errorf("too many connections from this address; raise max.connections.per.ip, which is %d", perIP)
 	case l.open >= l.alwaysAdmitted && !l.memory.Fits(growth):

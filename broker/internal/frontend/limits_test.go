@@ -11,6 +11,25 @@ import (
 	"github.com/weirmq/weir/sim"
 )
 
+func TestClientsLeaveOpenFilesToTheServer(t *testing.T) {
+	w := sim.New(sim.Config{Seed: 1})
+	require.NoError(t, w.Do(w.Machine("m"), func(h host.Host, _ *host.Scope) error {
+		settings, slot := clustersettings.Defaults(), slotOf("[::1]:1", &socket{})
+		for _, tc := range []struct{ limit, clients int64 }{{128, 64}, {512, 288}, {1024, 768}, {8192, 7488}} {
+			l := connLimits{openFiles: tc.limit}
+			l.init(h, clientmem.NewPool(1<<20).Share(clientmem.Connections, 0), 32<<20)
+			for range tc.clients {
+				require.NoError(t, l.admit(slot, &settings))
+			}
+			require.ErrorContains(t, l.admit(slot, &settings), "ulimit -n")
+			l.release(slot)
+			require.NoError(t, l.admit(slot, &settings))
+		}
+		return nil
+	}))
+	require.NoError(t, w.Close())
+}
+
 func TestConnectionsAreAdmittedByAddressAndMemory(t *testing.T) {
 	w := sim.New(sim.Config{Seed: 1})
 	require.NoError(t, w.Do(w.Machine("m"), func(h host.Host, _ *host.Scope) error {

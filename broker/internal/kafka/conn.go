@@ -72,6 +72,9 @@ func (s *Server) serve(client *frontend.Conn) {
 	if s.sup.Draining() {
 		return // Stop may not have seen it
 	}
+	if client.Suspended() {
+		return // before ApiVersions: clients ask a broker that has answered it for metadata
+	}
 	err := c.read()
 	if errors.Is(err, errLoginFailed) {
 		return // the pending responses are still written
@@ -92,6 +95,7 @@ func (c *conn) open() {
 	c.in.init(c.srv.h, c.nc, &c.srv.buffers, c.arm, c.disarm, c.extendIdle)
 	c.boundReads(c.srv.h.Now() + c.idleMax())
 	c.client.OnDrain(c.drain)
+	c.client.OnSuspend(c.client.Abort)
 }
 
 // end comes when nothing is read any more. Whoever answers for the connection then ends it: if nobody does, the reader,

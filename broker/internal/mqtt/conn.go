@@ -33,6 +33,7 @@ const (
 
 var (
 	errShuttingDown = mqttproto.Errorf(mqttproto.ShuttingDown, "the broker is stopping; connect again")
+	errSuspended    = mqttproto.Errorf(mqttproto.Unavailable, frontend.SuspendedText)
 	errLoginExpired = mqttproto.Errorf(mqttproto.ConnectTimeMax, "the token has expired; connect with a new one")
 	errSilent       = mqttproto.Errorf(mqttproto.KeepAliveTimeout, "the client was silent for too long")
 	errStalled      = mqttproto.Errorf(mqttproto.QuotaExceeded, "the client does not read what it is sent")
@@ -85,7 +86,8 @@ func (s *Server) serve(accepted *frontend.Conn) {
 	c.mu.Init(s.h)
 	c.changed.Init(s.h, &c.mu)
 	c.OnDrain(func(host.Time) { c.end(errShuttingDown) })
-	if s.deps.Gateway.Supervisor.Draining() {
+	c.OnSuspend(c.suspend)
+	if c.Draining() {
 		c.end(errShuttingDown)
 	}
 	if err := c.connect(); err != nil {
@@ -125,6 +127,12 @@ func (c *conn) end(reason *mqttproto.Error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.endLocked(reason)
+}
+
+// suspend also interrupts the reading task, which may be waiting for another broker.
+func (c *conn) suspend() {
+	c.end(errSuspended)
+	c.Cancel()
 }
 
 func (c *conn) endLocked(reason *mqttproto.Error) {
@@ -379,7 +387,7 @@ func (c *conn) explain(cause error, accepted bool) *mqttproto.Error {
 		why = errSilent
 	}
 	switch why {
-	case nil, errShuttingDown:
+	case nil, errShuttingDown, errSuspended:
 	case errSilent, errTakenOver:
 		c.s.h.Log().Debug("closing an MQTT connection", "client", c.Peer().Addr, "reason", why)
 	default:

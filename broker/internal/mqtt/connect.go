@@ -107,6 +107,9 @@ func (c *conn) readConnect() (p mqttproto.Connect, _ error) {
 	if p, err = mqttproto.DecodeConnect(body); err != nil {
 		return p, err
 	}
+	if c.Suspended() {
+		return p, errSuspended
+	}
 	return p, c.login(&p)
 }
 

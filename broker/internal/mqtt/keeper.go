@@ -117,6 +117,7 @@ func (k *keeper) forward(sc *host.Scope) error {
 	if sealed == nil {
 		return nil
 	}
+	window.Enter(k.s.h, window.MQTTSealed)
 	err := k.append(sc, sealed, messages)
 	switch {
 	case errors.Is(err, replica.ErrUnknownPartition):

@@ -9,6 +9,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/mqtt/mqttsession"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/window"
 )
 
 const (
@@ -93,6 +94,7 @@ func (sv *saver) tryConnect(sc *host.Scope, command *mqttsession.Command) (mqtts
 	if c.ended() != nil {
 		return prepared, c.ended()
 	}
+	window.Enter(s.h, window.MQTTPrepared)
 	command.Sequence, sv.claimed = prepared.Ticket, true
 	return s.owner.call(sc, command)
 }
@@ -203,6 +205,7 @@ func (sv *saver) send(command *mqttsession.Command) *mqttproto.Error {
 	case result.Verdict != mqttsession.Done:
 		return errSessionsFull
 	}
+	window.Enter(sv.c.s.h, window.MQTTSaved)
 	return nil
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/mqtt/mqttsession"
 	"github.com/weirmq/weir/broker/internal/queueing/bus"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/window"
 )
 
 const (
@@ -157,6 +158,7 @@ func (r *subscribeRequest) subscribe(sc *host.Scope) error {
 	if len(r.scans) == 0 {
 		return nil
 	}
+	window.Enter(c.s.h, window.MQTTSubscribed)
 	below, err := c.hub.retained.catchUp(sc)
 	if err != nil {
 		return err

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/invariant"
+	protocol "github.com/weirmq/weir/internal/window" // window is a type here
 )
 
 const (
@@ -208,6 +210,10 @@ func (l *Leases) reportFailure() {
 func (l *Leases) next(sc *host.Scope, n *lane, renewAt host.Time) (acks, renewals []Ack, more bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	if !invariant.Holds(n.renewals%2 == 0 && n.done+len(n.acks) == n.queued, invariant.QueueCallOrder) {
+		invariant.Fail(invariant.QueueCallOrder, "between calls: renewal step %d, %d acknowledgements done and %d left of %d",
+			n.renewals, n.done, len(n.acks), n.queued)
+	}
 	for len(n.acks) == 0 && len(n.held) > 0 && l.s.h.Now() < renewAt && sc.Err() == nil {
 		_ = n.wake.Wait(sc, renewAt) // the loop tests every reason
 	}
@@ -249,6 +255,7 @@ func (l *Leases) endRenewal(n *lane) {
 }
 
 func (l *Leases) send(sc *host.Scope, n *lane, acks []Ack, renewal bool) {
+	protocol.Enter(l.s.h, protocol.QueueSettling)
 	errs, err := l.s.Settle(sc, n.queue, acks)
 	if err != nil {
 		errs = slices.Repeat([]error{err}, len(acks))

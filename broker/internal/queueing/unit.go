@@ -9,6 +9,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/forward"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/invariant"
 	protocol "github.com/weirmq/weir/internal/window" // window is a type here
 )
 
@@ -31,12 +32,13 @@ type unit struct {
 
 	writer *delivery.QueueWriter // used by the task only
 
-	mu          host.Mutex // guards the fields below
-	changed     host.Cond
-	d           *queue.Dispatcher // nil until it is loaded
-	err         error             // why it has ended
-	running     bool              // it has a task
-	begun       uint64            // writes
+	mu      host.Mutex // guards the fields below
+	changed host.Cond
+	d       *queue.Dispatcher // nil until it is loaded
+	err     error             // why it has ended
+	running bool              // it has a task
+	// Writes are numbered from 1. One is in flight at a time, so stored <= begun <= stored+1, and wanted <= begun+1.
+	begun       uint64
 	wanted      uint64
 	stored      uint64
 	storedFloor int64
@@ -160,6 +162,9 @@ func (u *unit) commitLocked() uint64 {
 func (u *unit) awaitStored(sc *host.Scope, write uint64) error {
 	u.mu.Lock()
 	defer u.mu.Unlock()
+	if !invariant.Holds(write <= u.wanted, invariant.QueueCallOrder) {
+		invariant.Fail(invariant.QueueCallOrder, "a request waits for write %d, but only %d is wanted", write, u.wanted)
+	}
 	for u.stored < write {
 		err := u.err
 		if err == nil {
@@ -195,6 +200,9 @@ func (u *unit) beginWrite() (w stateWrite, more bool) {
 	u.running = u.err == nil && u.begun < u.wanted
 	if !u.running {
 		return w, false
+	}
+	if !invariant.Holds(u.begun == u.stored, invariant.QueueCallOrder) {
+		invariant.Fail(invariant.QueueCallOrder, "a write begins after write %d, but only %d is stored", u.begun, u.stored)
 	}
 	u.begun++
 	w = stateWrite{u.d.TakeChanges(), u.d.Floor(), u.moves}

@@ -16,6 +16,7 @@ import (
 
 	"github.com/weirmq/weir/broker/internal/access"
 	"github.com/weirmq/weir/broker/internal/access/quota"
+	"github.com/weirmq/weir/broker/internal/frontend"
 	"github.com/weirmq/weir/broker/internal/queueing/bus"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/grpcwire"
@@ -118,8 +119,11 @@ func (c *conn) handle(sc *host.Scope, stream grpcwire.Stream) grpcwire.Status {
 	c.calls.Add(callBytes)
 	defer c.calls.Add(-callBytes)
 	err := errBusy
-	if admitted {
+	if admitted && !c.nc.Suspended() {
 		err = k.run(operation)
+	}
+	if err != nil && c.nc.Suspended() {
+		return grpcwire.Status{Code: grpcwire.Unavailable, Message: frontend.SuspendedText}
 	}
 	if err == nil || errors.Is(err, errGone) {
 		return grpcwire.Status{}

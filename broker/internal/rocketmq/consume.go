@@ -141,6 +141,9 @@ func (k *call) receiveMessage() error {
 	if err != nil {
 		return err
 	}
+	if len(deliveries) == 0 && k.nc.Suspended() {
+		return errBusy // an empty response would say that there is no message
+	}
 	// Renewals begin before the response, which an acknowledgement may follow at once.
 	if k.sc.Err() != nil || !k.renew(p, deliveries) {
 		k.giveBack(p, deliveries)

@@ -91,8 +91,9 @@ func (s *Server) serve(nc *frontend.Conn) {
 	accepting, stopAccepting := nc.Scope.Child(0)
 	c.stopAccepting = stopAccepting
 	nc.OnDrain(func(host.Time) { stopAccepting() })
-	if s.gateway.Supervisor.Draining() {
-		return
+	nc.OnSuspend(nc.Cancel)
+	if nc.Draining() || nc.Suspended() {
+		return // gRPC clients try their next address, and report UNAVAILABLE if there is none
 	}
 	if nc.Listener.Security.RequiresLogin() {
 		s.h.Go(nc.Scope, "rocketmq.login", c.awaitLogin)

@@ -81,6 +81,9 @@ func (k *call) admit() (*signature, error) {
 		k.Host = ""
 		return nil, codeBadRequest.errorf("the Host header is missing or malformed")
 	}
+	if k.nc.Suspended() {
+		return nil, errSuspended
+	}
 	if k.Length > k.proto.bodyBytesMax {
 		return nil, k.tooLarge()
 	}
@@ -264,7 +267,7 @@ func (k *call) refuse(r *refusal, bytes int) *httpwire.Response {
 
 // respond reports whether the connection is good for another request.
 func (k *call) respond(resp *httpwire.Response) bool {
-	resp.Close = k.Close || !k.read || !k.loggedIn || k.gateway.Supervisor.Draining()
+	resp.Close = k.Close || !k.read || !k.loggedIn || k.nc.Suspended() || k.nc.Draining()
 	resp.Header = append(resp.Header, httpwire.Field{Name: k.proto.requestIDHeader, Value: k.id})
 	head := k.cfg.HTTP.AppendHead(make([]byte, 0, 256), resp)
 	if k.Method == "HEAD" {

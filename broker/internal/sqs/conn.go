@@ -61,6 +61,7 @@ func (s *Server) serve(nc *frontend.Conn, proto *protocol) {
 	c := &conn{Server: s, nc: nc, proto: proto, in: bufio.NewReaderSize(nc, headBytes)}
 	c.loggedIn = !nc.Listener.Security.RequiresLogin()
 	c.polls, c.endPolls = nc.Scope.Child(0)
+	nc.OnSuspend(nc.Cancel)
 	for c.awaitRequest() == nil && c.exchange() {
 	}
 }
@@ -69,7 +70,7 @@ func (s *Server) serve(nc *frontend.Conn, proto *protocol) {
 func (c *conn) allow(read, write time.Duration) {
 	now := c.h.Now()
 	c.nc.SetDeadlines(now.Add(read), now.Add(write))
-	if c.gateway.Supervisor.Draining() {
+	if c.nc.Draining() {
 		c.nc.SetDeadlines(now, now.Add(write))
 	}
 }
@@ -113,6 +114,9 @@ func (c *conn) exchange() bool {
 	resp, err := k.run()
 	bytes := len(k.body)
 	k.release()
+	if err != nil && c.nc.Suspended() {
+		err = errSuspended
+	}
 	if err != nil {
 		resp = k.refuse(refusalOf(err), bytes)
 	}

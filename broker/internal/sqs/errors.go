@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/weirmq/weir/broker/internal/access"
+	"github.com/weirmq/weir/broker/internal/frontend"
 	"github.com/weirmq/weir/broker/internal/queueing/bus"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/host"
@@ -56,6 +57,7 @@ var (
 
 	codeThrottled   = &code{403, "RequestThrottled", 400, "QpsLimitExceeded"}
 	codeUnavailable = &code{503, "ServiceUnavailable", 500, "InternalError"}
+	codeSuspended   = &code{503, "ServiceUnavailable", 503, "ServiceUnavailable"} // 503 makes proxies try another broker
 	codeInternal    = &code{500, "InternalFailure", 500, "InternalError"}
 
 	codeSettingName  = sqsCode("InvalidAttributeName")
@@ -98,6 +100,7 @@ func (c *code) errorf(format string, args ...any) error {
 
 var (
 	errBusy      = codeUnavailable.errorf("the broker's request memory is full; retry, or raise --memory")
+	errSuspended = codeSuspended.errorf("%s; the request may have taken effect", frontend.SuspendedText)
 	errThrottled = codeThrottled.errorf("the client has exceeded its quota; retry later")
 )
 

@@ -3,10 +3,12 @@ package storage
 import (
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/metadata/metadatapb"
+	"github.com/weirmq/weir/objectstore"
 )
 
 // settleOthers recovers the WALs that a standalone broker does not resume, so that it starts as after a clean stop.
@@ -19,8 +21,7 @@ func (rc *recoverer) settleOthers(sc *host.Scope) error {
 			}
 			rc.meta.Read(func(s *metadata.State) { w, _ = s.WAL(w.ID) })
 		}
-		r := &recovery{rc: rc, w: w, atStartup: true}
-		if err := r.attempt(sc); errors.Is(err, errWaits) || errors.Is(err, errKept) {
+		if err := rc.recoverAtStartup(sc, w); errors.Is(err, errWaits) || errors.Is(err, errKept) {
 			rc.h.Log().Warn("retaining the previous run's WAL for inspection", "wal", w.ID.String(), "error", err)
 		} else if err != nil {
 			return fmt.Errorf("recover the previous run's WAL: %w", rc.storage.explainWAL(w, err))
@@ -28,6 +29,20 @@ func (rc *recoverer) settleOthers(sc *host.Scope) error {
 	}
 	rc.volumes.sweepReleased(sc, nil)
 	return nil
+}
+
+// recoverAtStartup waits out an outage of the store, like every other step of a start (rule 54).
+func (rc *recoverer) recoverAtStartup(sc *host.Scope, w metadata.WAL) error {
+	for {
+		err := (&recovery{rc: rc, w: w, atStartup: true}).attempt(sc)
+		if !errors.Is(err, objectstore.ErrGaveUp) || objectstore.Definite(err) {
+			return err
+		}
+		rc.h.Log().Warn("waiting for the store to recover the previous run's WAL", "wal", w.ID.String(), "error", err)
+		if err := rc.h.Sleep(sc, time.Second); err != nil {
+			return err
+		}
+	}
 }
 
 // unfinished lists the WALs of earlier runs that this one does not go on with.

@@ -36,6 +36,7 @@ var Causes = []Cause{
 	WALFull, WALStalled, OfflinePartitions, DNSFailing,
 	WALStoreUnreachable, WALStoreDenied, WALStoreMissing,
 	SettingsDiffer, StuckTransactions,
+	Isolated, LinkFailed, PeerUnreachable,
 }
 
 // How long a condition must last to count as a problem.
@@ -54,6 +55,8 @@ type Facts struct {
 	Forming  bool // the node has not been part of a quorum since it started
 	Voter    bool // the node's controller has a vote
 	NoLease  bool
+	Isolated bool // the broker has suspended its clients
+	Links    []Link
 
 	SettingsDiffer string // how the node's flags differ from the cluster settings
 
@@ -155,6 +158,7 @@ func Evaluate(f Facts) Report {
 	}
 
 	r.addLosses(f)
+	r.addLinks(f)
 	r.Ready = r.Live && !f.Draining
 	if f.Broker {
 		// The lease outlasts an election. An object WAL stalls with the store, which all brokers share.

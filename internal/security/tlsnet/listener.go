@@ -17,6 +17,8 @@ const (
 	// maxPending bounds the connections that Accept has not returned yet. The oldest is closed to admit another, so
 	// stalled handshakes cannot lock out other clients.
 	maxPending = 4096
+	// pendingShare divides the open file limit. The broker counts a connection only after its handshake.
+	pendingShare = 16
 	// alertLinger is how long a rejected client has to read the alert. An immediate close could reset it first.
 	alertLinger = time.Second
 	acceptRetry = 100 * time.Millisecond
@@ -31,6 +33,7 @@ var protocolVersionAlert = []byte{0x15, 0x03, 0x03, 0x00, 0x02, 0x02, 0x46}
 type ListenerConfig struct {
 	TLS            *tls.Config // see Credentials.ServerConfig
 	AllowPlaintext bool        // also accept clients that do not start a handshake, unauthenticated
+	OpenFiles      int64       // the limit of the process, of which pending connections get a share; 0 = none
 }
 
 // listener performs handshakes concurrently, and queues the connections that complete one.
@@ -88,7 +91,7 @@ func (l *listener) admit(raw host.Conn) *pendingConn {
 		_ = raw.Close()
 		return nil
 	}
-	if l.pending.Len() >= maxPending {
+	if n := l.pending.Len(); n >= maxPending || l.cfg.OpenFiles > 0 && int64(n) > l.cfg.OpenFiles/pendingShare {
 		oldest := l.pending.Remove(l.pending.Front()).(*pendingConn)
 		oldest.evicted = true
 		if i := slices.Index(l.ready, oldest); i >= 0 {

@@ -6,6 +6,8 @@ import (
 	"math"
 	"math/bits"
 	"slices"
+
+	"github.com/weirmq/weir/internal/invariant"
 )
 
 // Errors of acknowledgements.
@@ -54,6 +56,9 @@ func (d *Dispatcher) Memory() int {
 }
 
 func (d *Dispatcher) set(change Entry) {
+	if !invariant.Holds(change.Count < 0 || change.Start >= d.Floor(), invariant.DeliveryTransition) {
+		invariant.Fail(invariant.DeliveryTransition, "the change %v reopens a record below offset %d", change, d.Floor())
+	}
 	d.Apply(change)
 	d.changes = appendEntry(d.changes, change)
 	if change.Count < 0 {
@@ -172,7 +177,11 @@ func deadline(now, ms int64) int64 {
 
 // Moved ends a move. If its copy is durable the record is finished; otherwise it is tried again later.
 func (d *Dispatcher) Moved(offset int64, durable bool, now int64) {
-	d.movingBytes -= d.moving[offset]
+	size, moving := d.moving[offset]
+	if !invariant.Holds(moving, invariant.DeliveryTransition) {
+		invariant.Fail(invariant.DeliveryTransition, "offset %d ends a move that it has not begun", offset)
+	}
+	d.movingBytes -= size
 	delete(d.moving, offset)
 	switch lease, open := d.lease(offset); {
 	case !open:

@@ -3,6 +3,8 @@ package queue
 import (
 	"slices"
 	"sort"
+
+	"github.com/weirmq/weir/internal/invariant"
 )
 
 // Purged is a Lease.Count that finishes a range as Done does, and raises Ledger.Purged to its end.
@@ -35,14 +37,20 @@ type Ledger struct {
 
 // Valid reports whether l is a state that Apply can lead to.
 func (l *Ledger) Valid() bool {
+	invalid := slices.ContainsFunc(l.Open, func(e Entry) bool { return !e.Valid() })
+	return !invalid && l.ordered() && 0 <= l.Purged && l.Purged <= l.Next && l.Next <= MaxOffset
+}
+
+// ordered reports whether the open entries are unfinished, ascend and lie below Next.
+func (l *Ledger) ordered() bool {
 	at := int64(0)
 	for _, e := range l.Open {
-		if !e.Valid() || e.Count < 0 || e.Start < at {
+		if e.Count < 0 || e.Start < at || e.End <= e.Start {
 			return false
 		}
 		at = e.End
 	}
-	return at <= l.Next && 0 <= l.Purged && l.Purged <= l.Next && l.Next <= MaxOffset
+	return at <= l.Next
 }
 
 // Floor returns the lowest offset that is not finished.
@@ -76,6 +84,11 @@ func (l *Ledger) Apply(change Entry) {
 		pieces = appendEntry(pieces, Entry{Range{change.End, l.Open[to-1].End}, l.Open[to-1].Lease})
 	}
 	l.Open = slices.Replace(l.Open, from, to, pieces...)
+	// Only the pieces and their two neighbors can be out of order.
+	near := Ledger{Next: l.Next, Open: l.Open[max(from-1, 0):min(from+len(pieces)+1, len(l.Open))]}
+	if !invariant.Holds(change.Start < change.End && near.ordered(), invariant.LedgerOrder) {
+		invariant.Fail(invariant.LedgerOrder, "the change %v leaves %v below offset %d", change, near.Open, l.Next)
+	}
 	if len(l.Open) == 0 {
 		l.Open = nil // an idle queue keeps no memory of its busiest moment
 	}

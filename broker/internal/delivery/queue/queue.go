@@ -5,6 +5,7 @@ import (
 	"math"
 
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/invariant"
 )
 
 // ErrNotHeld refuses an acknowledgement of a record that the consumer does not hold.
@@ -34,6 +35,17 @@ type status struct {
 }
 
 func (s status) available() bool { return !s.done && !s.held }
+
+// mayBecome reports whether a record can go from s to next in one step.
+func (s status) mayBecome(next status) bool {
+	switch {
+	case s.done || next.done:
+		return next.done
+	case s.held && next.held:
+		return next.holder == s.holder && next.deliveries == s.deliveries
+	}
+	return next.stored() == s.stored() || s.held && next.deliveries == s.deliveries
+}
 
 type span struct {
 	Range
@@ -133,6 +145,9 @@ func (q *Queue) update(ranges []Range, change func(int, status) status) {
 				piece.End = min(s.End, ranges[i].Start)
 			default:
 				piece.End, piece.status = min(s.End, ranges[i].End), change(i, s.status)
+				if !invariant.Holds(s.mayBecome(piece.status), invariant.DeliveryTransition) {
+					invariant.Fail(invariant.DeliveryTransition, "offsets %v go from %+v to %+v", piece.Range, s.status, piece.status)
+				}
 				changed = changed || piece.stored() != s.stored()
 			}
 			out, s.Start = appendSpan(out, piece), piece.End

@@ -3,6 +3,8 @@ package queue
 import (
 	"cmp"
 	"math"
+
+	"github.com/weirmq/weir/internal/invariant"
 )
 
 // These bound a Dispatcher's memory, whatever the backlog.
@@ -223,7 +225,7 @@ func (d *Dispatcher) passes(s *Scan, offset int64) bool {
 		return moving
 	}
 	key, known := d.keys[offset]
-	if !known && offset < d.Next { // it is unkeyed
+	if !known && (offset < d.Next || moving) { // it is unkeyed
 		return moving
 	}
 	if !known {
@@ -237,6 +239,10 @@ func (d *Dispatcher) passes(s *Scan, offset int64) bool {
 }
 
 func (d *Dispatcher) decide(s *Scan, e Entry, r Record, now int64) {
+	_, moving := d.moving[e.Start]
+	if !invariant.Holds(e.Until <= now && !moving, invariant.DeliveryTransition) {
+		invariant.Fail(invariant.DeliveryTransition, "a scan at %d takes %v, which is hidden or moving", now, e)
+	}
 	if r.Gap > 0 {
 		d.finish(Range{e.Start, e.Start + r.Gap})
 		return

@@ -15,6 +15,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/stats"
 	"github.com/weirmq/weir/broker/internal/supervisor"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/invariant"
 	"github.com/weirmq/weir/internal/tenant"
 	"github.com/weirmq/weir/internal/usage"
 	"github.com/weirmq/weir/metadata"
@@ -203,6 +204,10 @@ func (m *Meter) collect() {
 // collectTab measures time on the monotonic clock, so a step of the wall clock adds none. m.mu is held.
 func (m *Meter) collectTab(t *Tab, now host.Time) {
 	connected := now.Sub(t.since).Truncate(time.Millisecond)
+	if !invariant.Holds(connected >= 0 && t.index < len(m.tabs) && m.tabs[t.index] == t, invariant.UsageCounted) {
+		invariant.Fail(invariant.UsageCounted, "tenant %q is charged %v for tab %d of %d, or another tab has that index",
+			t.tenant, connected, t.index, len(m.tabs))
+	}
 	t.since = t.since.Add(connected)
 	m.ledger.Add(m.hour, t.tenant, usage.Counts{
 		Requests: uint64(t.requests.Swap(0)), BytesIn: uint64(t.in.Swap(0)), BytesOut: uint64(t.out.Swap(0)),

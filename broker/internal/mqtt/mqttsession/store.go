@@ -8,6 +8,7 @@ import (
 
 	"github.com/google/btree"
 
+	"github.com/weirmq/weir/internal/invariant"
 	"github.com/weirmq/weir/internal/tenant"
 )
 
@@ -66,6 +67,7 @@ func (st *Store) Execute(c *Command) Result {
 		return Result{}
 	}
 	s := st.take(c.Client)
+	before := s.tenure()
 	var result Result
 	switch {
 	case c.Kind == Connect:
@@ -79,8 +81,36 @@ func (st *Store) Execute(c *Command) Result {
 	case c.Kind == Disconnect:
 		s = st.disconnect(c, s)
 	}
+	if !invariant.Holds(before.mayBecome(s.tenure(), c.Kind), invariant.SessionTransition) {
+		invariant.Fail(invariant.SessionTransition, "command %d takes session %q from %v to %v",
+			c.Kind, c.Client, before, s.tenure())
+	}
 	st.put(c.Client, s)
 	return result
+}
+
+// tenure is a session's holder with its latest Update. It is zero if the session is absent or offline.
+type tenure struct {
+	holder   Holder
+	sequence uint64
+}
+
+func (s *Session) tenure() tenure {
+	if s == nil || s.Holder == (Holder{}) {
+		return tenure{}
+	}
+	return tenure{s.Holder, s.Sequence}
+}
+
+// mayBecome reports whether a command of that kind can lead from t to next.
+func (t tenure) mayBecome(next tenure, by Kind) bool {
+	switch {
+	case next == t:
+		return true
+	case next.holder == t.holder:
+		return by == Update && next.sequence > t.sequence
+	}
+	return by == Connect && next.sequence == 0 || by == Disconnect && next == tenure{}
 }
 
 // take removes a session from the store and its indexes, so that it can be changed.
@@ -91,15 +121,26 @@ func (st *Store) take(client string) *Session {
 	}
 	delete(st.sessions, client)
 	st.bytes -= len(client) + s.size()
-	if s.Holder == (Holder{}) {
-		st.due.Delete(deadline{s.dueAt(), client})
-		return s
-	}
-	st.held[s.Holder.Broker]--
-	if st.held[s.Holder.Broker] == 0 {
-		delete(st.held, s.Holder.Broker)
+	indexed := st.unindex(client, s)
+	if !invariant.Holds(indexed && st.bytes >= 0 && (st.bytes == 0) == (len(st.sessions) == 0), invariant.SessionIndexes) {
+		invariant.Fail(invariant.SessionIndexes, "session %q (indexed: %t) leaves %d sessions of %d bytes",
+			client, indexed, len(st.sessions), st.bytes)
 	}
 	return s
+}
+
+// unindex removes a session from due or held, and reports whether it was there.
+func (st *Store) unindex(client string, s *Session) bool {
+	if s.Holder == (Holder{}) {
+		_, found := st.due.Delete(deadline{s.dueAt(), client})
+		return found
+	}
+	st.held[s.Holder.Broker]--
+	left := st.held[s.Holder.Broker]
+	if left == 0 {
+		delete(st.held, s.Holder.Broker)
+	}
+	return left >= 0
 }
 
 // put undoes take. s may be nil.
@@ -255,6 +296,11 @@ func (st *Store) forwarded(b *Batch) {
 		}
 	}
 	st.outbox = kept
+	empty := len(kept) == 0
+	if !invariant.Holds(empty == (st.outboxBytes == 0) && empty == (len(st.unsent) == 0), invariant.SessionIndexes) {
+		invariant.Fail(invariant.SessionIndexes, "an outbox of %d messages counts %d bytes and %d clients",
+			len(kept), st.outboxBytes, len(st.unsent))
+	}
 }
 
 // Outdate follows a loss of commands. The holders may have disconnected in them, so their sessions pass to a broker

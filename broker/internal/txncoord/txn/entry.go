@@ -77,6 +77,28 @@ type Entry struct {
 	Partitions        []Partition // sorted
 }
 
+// mayBecome reports whether a Machine can follow e, which is nil for an unknown id, with the record next.
+func (e *Entry) mayBecome(next *Entry) bool {
+	switch {
+	case e == nil:
+		return next.Status == Empty || next.Status == CompleteAbort
+	case next.Status == Dead:
+		return !e.Status.open()
+	case next.Ordinal < e.Ordinal, next.Producer.ID == e.Producer.ID && next.Producer.Epoch < e.Producer.Epoch:
+		return false
+	case next.interrupted():
+		return true
+	case e.Status == Ongoing:
+		return next.Status.open() && next.Ordinal == e.Ordinal && next.Producer.ID == e.Producer.ID
+	case e.Status.Decided():
+		complete := next.Status == CompleteCommit || next.Status == CompleteAbort
+		return complete && next.Status.committed() == e.Status.committed() && next.Producer == e.Producer
+	case next.Status == Ongoing:
+		return next.Ordinal == e.Ordinal+1 && next.Producer == e.Producer
+	}
+	return next.Status == Empty || next.Status == CompleteAbort || next.Status == e.Status
+}
+
 // Marker returns the marker of a decided transaction.
 func (e *Entry) Marker(coordinatorEpoch int32) partition.Marker {
 	return partition.Marker{

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/invariant"
 )
 
 // Limits.
@@ -87,6 +88,10 @@ func (m *Machine) TakeRecords() (records []Record) {
 
 // write queues and applies a record that changes an id to e and adds partitions.
 func (m *Machine) write(now Now, e Entry, added ...Partition) {
+	old := m.store.Get(e.ID)
+	if !invariant.Holds(old.mayBecome(&e), invariant.TxnTransition) {
+		invariant.Fail(invariant.TxnTransition, "%+v becomes %+v", old, e)
+	}
 	e.UpdateMs, e.Partitions = now.Wall, added
 	m.records = append(m.records, Record{e.ID, e.appendTo(make([]byte, 0, e.size()))})
 	m.store.apply(e)

@@ -45,6 +45,7 @@ type clusterSettings struct {
 	NoticeFile       string        // the node leaves when it appears; "" = none
 	Drain            time.Duration // how long a stop lets the broker drain …
 	NoticeDrain      time.Duration // … and a notice
+	drainDelay       drainDelayFlag
 }
 
 const (
@@ -91,6 +92,8 @@ func (c *clusterSettings) flags(f *pflag.FlagSet) {
 		"timeout after which a --volumes-exec or --volumes-ebs call is retried; set it on controllers too")
 	f.StringVar(&c.NoticeFile, "notice-file", "", "termination notice FILE: when it appears, the node drains and exits")
 	f.DurationVar(&c.Drain, "drain", 30*time.Second, "time allowed for moving partitions to other brokers after SIGTERM")
+	f.Var(&c.drainDelay, "drain-delay", "how long a stopping broker still accepts clients, so that a load balancer can "+
+		"notice (default: 10s with a listener for another protocol than Kafka, otherwise 0)")
 	f.DurationVar(&c.NoticeDrain, "notice-drain", 100*time.Second, "time allowed for draining after a termination notice")
 }
 
@@ -134,6 +137,9 @@ func (c *clusterSettings) validate(s *serverConfig) error {
 		return errors.New(`--gossip-advertise is set, but --gossip-listen "" disables gossip`)
 	case c.Drain <= 0 || c.NoticeDrain <= 0:
 		return errors.New("--drain and --notice-drain must be positive")
+	case c.drainDelay.value < 0 || c.drainDelay.value > min(c.Drain, c.NoticeDrain)/2:
+		return fmt.Errorf("--drain-delay %s: must be between 0 and half of --drain and --notice-drain, which include it",
+			c.drainDelay.value)
 	case c.Lease < leaseMin || c.Lease > leaseMax:
 		return fmt.Errorf("--lease %s: must be between %s and %s", c.Lease, leaseMin, leaseMax)
 	case c.Volumes != "" && c.VolumesExec != "":
@@ -179,7 +185,7 @@ func (c *clusterSettings) alone() error {
 		{"gossip-listen", c.GossipListen != "" && c.GossipListen != gossipAuto},
 		{"gossip-advertise", c.GossipAdvertise != ""}, {"volumes", c.Volumes != ""},
 		{"volumes-exec", c.VolumesExec != ""}, {"rack", c.Rack != ""}, {"gossip-key", c.GossipKey != ""},
-		{"gossip-key-file", c.gossipKeyFile != ""},
+		{"gossip-key-file", c.gossipKeyFile != ""}, {"drain-delay", c.drainDelay.value != 0},
 		{"lease", c.Lease != leaseDefault}, {"roles", !slices.Equal(c.Roles, bothRoles)},
 	} {
 		if s.set {

@@ -16,6 +16,7 @@ import (
 	"github.com/weirmq/weir/broker"
 	"github.com/weirmq/weir/cmd/weir/internal/cli"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/host/oshost"
 	"github.com/weirmq/weir/internal/grpcwire/h2grpc"
 	"github.com/weirmq/weir/internal/httpwire/nethttp"
 	"github.com/weirmq/weir/internal/security/tlsnet"
@@ -279,6 +280,7 @@ func (s *listenerSpec) open(h host.Host) (broker.Listener, error) {
 		alpn = s.serves.alpn
 	}
 	server := tlsnet.ListenerConfig{TLS: credentials.ServerConfig(clientAuthTypes[s.clientAuth], alpn...)}
+	server.OpenFiles = oshost.OpenFilesMax()
 	l.Security.TLS = tlsnet.Network{Host: h, Server: server}
 	l.Security.ClientCertificates = clientAuthTypes[s.clientAuth] != tls.NoClientCert
 	l.Security.RequiresCertificate = s.clientAuth == clientAuthRequired

@@ -6,6 +6,8 @@ import (
 	"io/fs"
 	"os"
 	"time"
+
+	"github.com/weirmq/weir/broker"
 )
 
 // noticeEvery is how often the notice file is looked for: a notice comes minutes before the end.
@@ -51,4 +53,38 @@ func watchNotice(file string) (<-chan struct{}, error) {
 		}
 	}()
 	return seen, nil
+}
+
+// drainDelayDefault is two readiness probes at the interval of the Helm chart and most load balancers.
+const drainDelayDefault = 10 * time.Second
+
+// drainDelayFlag is --drain-delay, whose default depends on the listeners.
+type drainDelayFlag struct {
+	value time.Duration
+	set   bool
+}
+
+func (f *drainDelayFlag) String() string {
+	if !f.set {
+		return ""
+	}
+	return f.value.String()
+}
+
+// Type implements pflag.Value.
+func (*drainDelayFlag) Type() string { return "duration" }
+
+// Set implements pflag.Value.
+func (f *drainDelayFlag) Set(s string) (err error) {
+	f.value, err = time.ParseDuration(s)
+	f.set = true
+	return err
+}
+
+// orDefault needs no delay for Kafka clients, which learn from metadata where to go.
+func (f *drainDelayFlag) orDefault(l *broker.Listeners) time.Duration {
+	if f.set || len(l.MQTT)+len(l.AMQP)+len(l.SQS)+len(l.MNS)+len(l.RocketMQ) == 0 {
+		return f.value
+	}
+	return drainDelayDefault
 }

@@ -160,7 +160,9 @@ func (c *serverConfig) complete(
 	if err != nil {
 		return err
 	}
-	return c.eachSection(func(s configSection) error { return s.apply(h, c, cfg) })
+	err = c.eachSection(func(s configSection) error { return s.apply(h, c, cfg) })
+	cfg.DrainDelay = c.drainDelay.orDefault(&cfg.Listeners) // now that the listeners are known
+	return err
 }
 
 // startup is what the process's node waits for. HTTP reports it from before the node exists.
@@ -169,6 +171,7 @@ var startup health.Waits
 // startNode starts the node, unless a signal comes first.
 func startNode(h host.Host, cfg node.Config, signals <-chan os.Signal) (*node.Node, error) {
 	cfg.Processors = runtime.GOMAXPROCS(0)
+	cfg.OpenFiles = oshost.OpenFilesMax()
 	return untilSignal(signals, func() (*node.Node, error) {
 		return cli.OnHost(h, func(sc *host.Scope) (*node.Node, error) { return node.Start(sc, h, cfg) })
 	})

@@ -13,8 +13,8 @@ import (
 // serverFlagGroups are the sections of weir server --help. A flag is listed at the first pattern that matches it.
 var serverFlagGroups = []struct{ title, patterns string }{
 	{"Common", "config data listen advertise http objstore-config wal memory retention retention-bytes help"},
-	{"Cluster", "cluster-listen cluster-advertise join form form-node node-id roles rack lease drain gossip-listen " +
-		"gossip-advertise max-feature-level"},
+	{"Cluster", "cluster-listen cluster-advertise join form form-node node-id roles rack lease drain drain-delay " +
+		"gossip-listen gossip-advertise max-feature-level"},
 	{"Listeners and other protocols", "listener listener-name *-listen"},
 	{"Client security", "tls-* sasl-* access-key-file acls acl-*"},
 	{"Cluster and HTTP security", "cluster-tls-* gossip-key* http-*"},

@@ -1,0 +1,158 @@
+package node
+
+import (
+	"encoding/json"
+	"errors"
+	"io"
+	"slices"
+	"time"
+
+	"github.com/weirmq/weir/gossip"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/fanout"
+	"github.com/weirmq/weir/internal/observe/health"
+	"github.com/weirmq/weir/internal/probe"
+	"github.com/weirmq/weir/metadata"
+)
+
+const (
+	isolationCheckEvery = 500 * time.Millisecond
+	// lapseTolerated is how long a broker waits for its lease before it asks why it has none. After an election the lease
+	// is back by then.
+	lapseTolerated = 2 * time.Second
+	// peerHealthWait bounds the wait for another node's health.
+	peerHealthWait = time.Second
+	// isolatedChecks is how many checks in a row must find no shared fault. One can fall between the end of an election
+	// and the new leader's first lease.
+	isolatedChecks = 2
+	// quorumLossTolerated is how long a broker keeps its clients because no broker that it knows has a lease. They may all
+	// be cut off together, while one that has joined since serves; and a firewall can make nodes look down.
+	quorumLossTolerated = time.Minute
+	// peerHealthCalls bounds the nodes that are asked at a time.
+	peerHealthCalls = 64
+)
+
+// isolationWatch sends a broker's clients elsewhere while it has no lease, unless they would fare no better there
+// (rule 89). A broker that is cut off cannot learn that it was fenced, and clients keep a connection that responds.
+type isolationWatch struct {
+	n         *Node
+	lapsedAt  host.Time // 0 while the lease is held
+	notShared int       // checks in a row that found no shared fault
+}
+
+// run works until sc ends.
+func (w *isolationWatch) run(sc *host.Scope) {
+	for w.n.h.Sleep(sc, isolationCheckEvery) == nil {
+		w.check(sc)
+	}
+}
+
+func (w *isolationWatch) check(sc *host.Scope) {
+	n := w.n
+	run := n.epochs.served.Load()
+	switch {
+	case w.hasLease() || run != n.epochs.latest.Load(): // a broker that registers again has closed its listeners
+		w.lapsedAt, w.notShared = 0, 0
+		if n.health.isolated.Swap(false) {
+			run.ResumeClients()
+		}
+	case w.lapsedAt == 0:
+		w.lapsedAt = n.h.Now()
+	case n.h.Now().Sub(w.lapsedAt) < lapseTolerated || n.health.isolated.Load():
+	case w.faultIsShared(sc):
+		probe.Hit(probe.NodeKeepsClients)
+		w.notShared = 0
+	default:
+		w.notShared++
+		if w.notShared >= isolatedChecks && !w.hasLease() {
+			probe.Hit(probe.NodeSuspendsClients)
+			n.health.isolated.Store(true)
+			run.SuspendClients("the broker's lease has expired, and it cannot rule out that others serve")
+		}
+	}
+}
+
+func (w *isolationWatch) hasLease() bool {
+	_, held := w.n.Lease()
+	return held
+}
+
+// faultIsShared reports whether a majority of the controllers has no leader, or no other broker seems to have a lease.
+func (w *isolationWatch) faultIsShared(sc *host.Scope) bool {
+	controllers := w.n.client.Controllers()
+	live, others := w.otherBrokers()
+	peers := w.ask(sc, union(slices.Concat(controllers, live), others...))
+	count := func(addresses []string, holds func(peerState) bool) (nodes int) {
+		for _, addr := range addresses {
+			if holds(peers[addr]) {
+				nodes++
+			}
+		}
+		return nodes
+	}
+	if count(controllers, peerState.isLeaderless) > len(controllers)/2 {
+		return true
+	}
+	accountedFor := count(live, func(p peerState) bool { return p.report != nil || p.down }) == len(live)
+	return accountedFor && count(slices.Concat(live, others), peerState.serves) == 0 &&
+		w.n.h.Now().Sub(w.lapsedAt) < quorumLossTolerated
+}
+
+// otherBrokers returns the addresses of the brokers that were live when the node last heard from the controllers, and
+// of those that may have registered since.
+func (w *isolationWatch) otherBrokers() (live, others []string) {
+	n := w.n
+	n.client.Read(func(s *metadata.State) {
+		for _, b := range s.Brokers() {
+			switch {
+			case b.ID == n.id() || b.Address == "":
+			case b.Live:
+				live = append(live, b.Address)
+			default:
+				others = append(others, b.Address)
+			}
+		}
+	})
+	seen, _ := n.Gossip()
+	for _, m := range seen.Members {
+		if !m.Local && m.Roles&gossip.RoleBroker != 0 {
+			others = append(others, m.Cluster)
+		}
+	}
+	return live, others
+}
+
+// peerState is what a request for a node's health has shown. The zero value is silence, which proves nothing.
+type peerState struct {
+	report *health.Report
+	down   bool // its machine refused or closed the connection
+}
+
+func (p peerState) isLeaderless() bool {
+	return p.report != nil && !p.report.Voting && p.report.Has(health.NoQuorum)
+}
+
+func (p peerState) serves() bool {
+	return p.report != nil && (p.report.Ready || p.report.Has(health.Draining))
+}
+
+func (w *isolationWatch) ask(sc *host.Scope, addresses []string) map[string]peerState {
+	h := w.n.h
+	sc, cancel := sc.Child(h.Now().Add(peerHealthWait))
+	defer cancel()
+	states := make([]peerState, len(addresses))
+	_ = fanout.Each(sc, h, len(addresses), peerHealthCalls, func(sc *host.Scope, i int) error { // fails only with sc
+		response, err := w.n.pool.Call(sc, addresses[i], health.Method, nil, peerHealthWait)
+		var report health.Report
+		if err == nil && json.Unmarshal(response, &report) == nil {
+			states[i].report = &report
+		}
+		states[i].down = errors.Is(err, host.ErrRefused) || errors.Is(err, host.ErrReset) || errors.Is(err, io.EOF)
+		return nil
+	})
+	peers := map[string]peerState{}
+	for i, state := range states {
+		peers[addresses[i]] = state
+	}
+	return peers
+}

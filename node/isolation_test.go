@@ -1,0 +1,229 @@
+package node_test
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/weirmq/weir/broker"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/observe/health"
+	"github.com/weirmq/weir/rpc"
+)
+
+// deviceCrowd starts nodes with MQTT listeners. The first three are controllers; only the third is no broker.
+func deviceCrowd(t *testing.T, nodes int, shape func(*peer)) *crowd {
+	c := newCrowd(t, 1, nodes)
+	for i, p := range c.list {
+		p.cfg.ObjectWAL, p.cfg.Lease, p.cfg.Tick = true, 3*time.Second, 100*time.Millisecond
+		p.cfg.Listeners.MQTT = []broker.Listener{{Listen: ":1883"}}
+		if i == 2 {
+			p.cfg.Roles = rpc.RoleController
+		} else if i > 2 {
+			p.cfg.Roles = rpc.RoleBroker
+		}
+		if shape != nil {
+			shape(p)
+		}
+	}
+	c.form()
+	return c
+}
+
+// device is an idle MQTT client.
+type device struct{ acceptedAt, closedAt host.Time }
+
+// connectDevices returns once each device has been accepted or refused.
+func (c *crowd) connectDevices(p *peer, n int) []*device {
+	devices, h := make([]*device, n), c.clients.Host()
+	for i := range devices {
+		d, id := &device{}, fmt.Sprintf("%d-%03d-%06d", p.id, i, c.w.Now().Sub(0).Milliseconds())
+		devices[i] = d
+		h.Go(nil, "test.device", func(sc *host.Scope) {
+			conn, err := h.Network().Dial(sc, p.m.Name()+":1883")
+			if err == nil {
+				_, err = conn.Write([]byte("\x10\x18\x00\x04MQTT\x04\x02\x00\x00\x00\x0c" + id))
+			}
+			for packet := make([]byte, 4); err == nil; {
+				if _, err = conn.Read(packet); err == nil && string(packet) == "\x20\x02\x00\x00" {
+					d.acceptedAt = c.w.Now()
+				}
+			}
+			d.closedAt = c.w.Now()
+		})
+	}
+	c.until(10*time.Second, "the devices get responses", func() bool {
+		return !slices.ContainsFunc(devices, func(d *device) bool { return d.acceptedAt+d.closedAt == 0 })
+	})
+	return devices
+}
+
+// cutLinks blocks both directions between a node and each of some others.
+func (c *crowd) cutLinks(p *peer, others ...*peer) {
+	for _, o := range others {
+		if o != p {
+			c.w.Block(p.m.Name(), o.m.Name())
+			c.w.Block(o.m.Name(), p.m.Name())
+		}
+	}
+}
+
+func TestAnIsolatedBrokerSendsItsClientsAway(t *testing.T) {
+	for name, cutOff := range map[string][]int{"a controller": {0}, "a broker": {3}, "two brokers together": {3, 4}} {
+		t.Run(name, func(t *testing.T) {
+			c := deviceCrowd(t, 5, nil)
+			var inside, outside []*peer
+			for i, p := range c.list {
+				if slices.Contains(cutOff, i) {
+					outside = append(outside, p)
+				} else {
+					inside = append(inside, p)
+				}
+			}
+			p := outside[0]
+			stranded, served := c.connectDevices(p, 1)[0], c.connectDevices(c.list[1], 1)[0]
+			for _, o := range outside {
+				c.cutLinks(o, inside...)
+			}
+			c.until(p.cfg.Lease+6*time.Second, "the device is disconnected", func() bool { return stranded.closedAt != 0 })
+			require.True(t, p.node.Health().Has(health.Isolated))
+			require.Zero(t, c.connectDevices(p, 1)[0].acceptedAt)
+
+			c.w.Heal()
+			c.until(time.Minute, "all nodes are healthy", c.healthy)
+			require.NotZero(t, c.connectDevices(p, 1)[0].acceptedAt)
+			require.Zero(t, served.closedAt)
+		})
+	}
+}
+
+func TestASharedFaultDisconnectsNoClient(t *testing.T) {
+	for name, begin := range map[string]func(c *crowd){
+		"no controller wins the election": func(c *crowd) {
+			c.cutLinks(c.list[0], c.list[1], c.list[2])
+			c.cutLinks(c.list[1], c.list[2])
+		},
+		"the store is away": func(c *crowd) {
+			c.fill(4)
+			c.flood(0)
+			c.storeOutage(2 * time.Minute)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := deviceCrowd(t, 5, nil)
+			devices := append(c.connectDevices(c.list[3], 1), c.connectDevices(c.list[4], 1)...)
+			begin(c)
+			c.pass(2 * time.Minute)
+			for _, d := range devices {
+				require.NotZero(t, d.acceptedAt)
+				require.Zero(t, d.closedAt)
+			}
+		})
+	}
+}
+
+func TestClientsOutlastAShortQuorumLossAndAreToldOfALongOne(t *testing.T) {
+	c := deviceCrowd(t, 5, nil)
+	d := c.connectDevices(c.list[3], 1)[0]
+	c.kill(c.list[0])
+	c.kill(c.list[1])
+	c.pass(time.Minute)
+	require.Zero(t, d.closedAt)
+	c.until(10*time.Second, "the device is disconnected", func() bool { return d.closedAt != 0 })
+}
+
+func TestBrokersThatAreCutOffTogetherSeeOneThatReturns(t *testing.T) {
+	c := deviceCrowd(t, 6, func(p *peer) {
+		if p.id <= 3 {
+			p.cfg.Roles = rpc.RoleController
+		}
+	})
+	d := c.connectDevices(c.list[3], 1)[0]
+	c.kill(c.list[5])
+	c.pass(10 * time.Second)
+	c.cutLinks(c.list[3], c.list[:3]...)
+	c.cutLinks(c.list[4], c.list[:3]...)
+	c.boot(c.list[5])
+	c.until(13*time.Second, "the device is disconnected", func() bool { return d.closedAt != 0 })
+}
+
+func TestARestartedBrokerIsNotUnreachable(t *testing.T) {
+	c := deviceCrowd(t, 4, nil)
+	p := c.list[3]
+	c.kill(p)
+	c.pass(12 * time.Second)
+	c.boot(p)
+	for range 150 {
+		c.pass(100 * time.Millisecond)
+		for _, other := range c.list[:3] {
+			report := other.node.Health()
+			require.False(t, report.Has(health.PeerUnreachable) || report.Has(health.LinkFailed), "%+v", report)
+		}
+	}
+}
+
+func TestHealthNamesALiveBrokerThatAcceptsNoConnection(t *testing.T) {
+	c := deviceCrowd(t, 4, func(p *peer) {
+		if p.id == 4 {
+			p.cfg.ClusterAdvertise = "n4:8"
+		}
+	})
+	c.until(20*time.Second, "the controller leader names the link", func() bool {
+		return slices.ContainsFunc(c.list, func(p *peer) bool { return p.node.Health().Has(health.PeerUnreachable) })
+	})
+}
+
+func TestHealthNamesAFailedLinkWhileItsTrafficIsRelayed(t *testing.T) {
+	c := deviceCrowd(t, 5, func(p *peer) { p.cfg.Lease = 5 * time.Second })
+	c.pass(time.Second)
+	leader := c.list[slices.IndexFunc(c.list, func(p *peer) bool {
+		leads, _ := p.node.Controller().Leads()
+		return leads
+	})]
+	p := c.list[3]
+	epoch, d := p.node.Broker().Epoch(), c.connectDevices(p, 1)[0]
+	c.cutLinks(p, leader)
+	c.pass(time.Minute)
+	require.Equal(t, epoch, p.node.Broker().Epoch())
+	require.Zero(t, d.closedAt)
+	report := p.node.Health()
+	require.Len(t, report.Problems, 1)
+	require.Equal(t, health.LinkFailed, report.Problems[0].Cause)
+	require.Contains(t, report.Problems[0].Message, fmt.Sprintf("node 4 to node %d (through node ", leader.id))
+	require.True(t, report.Ready && !report.Outage())
+
+	c.w.Heal()
+	c.until(5*time.Second, "the link is used again", c.healthy)
+}
+
+func TestADrainingBrokerServesOnAndShedsGradually(t *testing.T) {
+	const delay, devices = 10 * time.Second, 100
+	c := deviceCrowd(t, 4, func(p *peer) { p.cfg.DrainDelay = delay })
+	p := c.list[3]
+	early := c.connectDevices(p, devices)
+	n, began, stopped := p.node, c.w.Now(), errors.New("it still runs")
+	p.m.Host().Go(nil, "test.leave", func(sc *host.Scope) { stopped = n.Leave(sc, 100*time.Second) })
+	c.pass(delay - time.Second)
+	require.False(t, n.Health().Ready)
+	require.NotZero(t, c.connectDevices(p, 1)[0].acceptedAt)
+	c.until(time.Minute, "the broker leaves", func() bool { return stopped == nil })
+
+	perSecond := map[time.Duration]int{}
+	for _, d := range early {
+		after := d.closedAt.Sub(began)
+		require.GreaterOrEqual(t, after, delay)
+		perSecond[after.Truncate(time.Second)]++
+		require.LessOrEqual(t, perSecond[after.Truncate(time.Second)], 51)
+	}
+}
+
+func TestAClusterThatStopsTogetherSkipsTheDrainDelay(t *testing.T) {
+	c := deviceCrowd(t, 3, func(p *peer) { p.cfg.DrainDelay = 10 * time.Second })
+	began := c.w.Now()
+	require.NoError(t, errors.Join(c.stop(c.list[0], c.list[1])...))
+	require.Less(t, c.w.Now().Sub(began), 8*time.Second)
+}

@@ -1,0 +1,99 @@
+package node
+
+import (
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/weirmq/weir/controller"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/observe/health"
+	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/rpc"
+)
+
+// fenceSlack is how much longer than a lease the controllers may take to fence a dead broker. A broker that is
+// unreachable for longer and still live has a failed link instead.
+const fenceSlack = 5 * time.Second
+
+// routes takes the node's connections round failed links, through the controllers (rule 90). The router's tasks start
+// with the first connection, so they see the node only through atomic fields.
+type routes struct {
+	*rpc.Router // nil on a standalone server
+	controller  atomic.Pointer[controller.Controller]
+	relays      atomic.Pointer[[]string]
+	live        atomic.Pointer[map[string]liveBroker] // by address; empty while the node has no quorum
+}
+
+// liveBroker is a broker epoch that the controllers could have fenced at any time since the node first saw it.
+type liveBroker struct {
+	id    int32
+	epoch int64
+	since host.Time
+}
+
+func (r *routes) start(sc *host.Scope, n *Node, self rpc.Identity) {
+	r.relays.Store(new(n.controllers()))
+	r.live.Store(&map[string]liveBroker{})
+	r.Router = rpc.NewRouter(sc, n.clusterHost(), rpc.RouterConfig{
+		Identity: self, Relays: func() []string { return *r.relays.Load() }, Member: r.isMember,
+	})
+}
+
+// refresh follows the metadata. Only one task calls it.
+func (r *routes) refresh(n *Node) {
+	r.relays.Store(new(n.controllers()))
+	_, hasQuorum := n.Lease()
+	if n.controller != nil {
+		hasQuorum = n.controller.Status().Leader.Member != 0
+	}
+	var brokers []metadata.Broker
+	if hasQuorum {
+		n.Metadata().Read(func(s *metadata.State) { brokers = s.Brokers() })
+	}
+	before, live := *r.live.Load(), map[string]liveBroker{}
+	for _, b := range brokers {
+		switch known := before[b.Address]; {
+		case !b.Live:
+		case known.epoch == b.Epoch:
+			live[b.Address] = known
+		default:
+			live[b.Address] = liveBroker{b.ID, b.Epoch, n.h.Now()}
+		}
+	}
+	r.live.Store(&live)
+}
+
+// linkDown is rpc.PoolConfig.Down for the pool that carries Raft.
+func (r *routes) linkDown(addr string, _ rpc.Class, _ error) {
+	if c := r.controller.Load(); c != nil {
+		c.LinkDown(addr)
+	}
+}
+
+func (r *routes) isMember(addr string) (member bool) {
+	c := r.controller.Load()
+	if c == nil {
+		return false
+	}
+	c.Read(func(s *metadata.State) {
+		member = slices.ContainsFunc(s.Brokers(), func(b metadata.Broker) bool { return b.Address == addr })
+	})
+	return member || slices.Contains(addressesOf(c.Members()), addr)
+}
+
+// facts returns the node's failed links.
+func (r *routes) facts(n *Node) (links []health.Link) {
+	leases := n.leases()
+	_ = leases.Fill() // the start has checked it
+	for _, f := range r.Failures() {
+		b, live := (*r.live.Load())[f.Addr]
+		switch {
+		case f.Relay != "":
+			links = append(links, health.Link{From: n.id(), To: f.Node, Relayed: true, Relay: f.RelayNode})
+		case live && f.ProbedAt.Sub(max(f.Since, b.since)) >= leases.Length+fenceSlack:
+			links = append(links, health.Link{From: n.id(), To: b.id})
+		}
+	}
+	return links
+}
