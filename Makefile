@@ -77,7 +77,7 @@ VERIFY = timed mutants verify-race verify-integration verify-kafka verify-ecosys
 	verify-crash verify-cluster verify-fuzz verify-dist
 
 .DEFAULT_GOAL := help
-.PHONY: help build dist test race stalled sim sweep clusters mutants evidence report fuzz bench real jepsen integration clients tools lint vet generate clean
+.PHONY: help build dist test race stalled sim sweep clusters coverage mutants evidence report fuzz bench real jepsen integration clients tools lint vet generate clean
 .PHONY: bench-rocketmq bench-transactions bench-messaging api-table reference overlay mutation soak stores aws kubernetes chromium smoke golangci apidiff baseline verify $(VERIFY)
 
 help: ## list these targets
@@ -107,10 +107,16 @@ sim: ## replay one seed: make sim SEED=7
 	$(GO) run ./cmd/weir sim run --seed $(SEED)
 
 sweep: build ## simulate a single node, running each seed twice: make sweep SEEDS=1..200
-	bin/weir sim sweep --seeds $(SEEDS)
+	bin/weir sim sweep --seeds $(SEEDS) $(SWEEPFLAGS)
 
 clusters: build ## simulate clusters, running each seed twice: make clusters SEEDS=1..40
-	bin/weir sim sweep --cluster --seeds $(SEEDS)
+	bin/weir sim sweep --cluster --seeds $(SEEDS) $(SWEEPFLAGS)
+
+coverage: SEEDS = 1..80
+coverage: CLUSTERS = 1..50
+coverage: COVER = $(addsuffix /...,./broker ./collector ./controller ./metadata ./node ./rpc ./stream ./wal ./internal/store)
+coverage: ## report the server code that seeds never reach: make coverage [SEEDS=1..80 CLUSTERS=1..50 COVER=./broker/...]
+	@GO="$(GO)" .ci/coverage bin/coverage $(SEEDS) $(CLUSTERS) $(COVER)
 
 # The overlay inserts the mutants; the tag adds the tests that need them.
 WITH_MUTANTS = -overlay bin/overlay/overlay.json -tags mutants
@@ -223,7 +229,7 @@ bench-transactions: bin/kafka/pom.xml ## measure transactions per second on weir
 verify-crash: bin/versitygw ## verify: crashes, corruption and full disks on a real broker process
 	$(INTEGRATION) -parallel 6 -skip $(call names,$(SMOKE_TESTS)) ./crashtest
 
-verify-cluster: bin/versitygw ## verify: failover, partition moves and faults on a real cluster
+verify-cluster: bin/versitygw bin/java/pom.xml ## verify: failover, partition moves and faults on a real cluster
 	$(INTEGRATION) -parallel 6 ./jepsen
 
 verify-fuzz: ## verify: every fuzz target for 20 s, four at a time

@@ -23,7 +23,8 @@ const (
 // FetchSessionHistory is what consumers with fetch sessions (KIP-227) saw. Their records are in History.Ops.
 type FetchSessionHistory struct {
 	Fetches []SessionFetch `json:"fetches"` // that got a response, in each client's order
-	// Duplicates declares that the network repeated requests, which may have used up a session's epoch.
+	// Duplicates declares that the network repeated requests, which may have used up any session's epoch. Newer
+	// histories say which, with SessionFetch.Repeated.
 	Duplicates bool `json:"duplicates,omitempty"`
 }
 
@@ -34,6 +35,8 @@ type SessionFetch struct {
 	Full   bool  `json:"full,omitempty"` // it starts a session
 	// Invalid says why the request must be refused and change nothing; "" if it is valid.
 	Invalid string `json:"invalid,omitempty"`
+	// Repeated says that the network has repeated a request of its machine since the session began.
+	Repeated bool `json:"repeated,omitempty"`
 	// SameBroker says that the previous response came over the same connection, so the broker has the session.
 	SameBroker bool            `json:"same_broker,omitempty"`
 	MaxBytes   int             `json:"max_bytes"`
@@ -81,7 +84,7 @@ func checkFetchSessions(h *History, v *Verdict) {
 			v.add(SessionEpoch, Partition{}, nil, "client %d at %d: a fetch with %s was served", f.Client, f.Call, f.Invalid)
 		case f.Invalid != "":
 			v.Work.Add(WorkSessionsRefused, 1)
-		case f.Code != 0 && (f.Full || f.SameBroker) && !h.Features.Sessions.Duplicates:
+		case f.Code != 0 && (f.Full || f.SameBroker) && !f.Repeated && !h.Features.Sessions.Duplicates:
 			v.add(SessionEpoch, Partition{}, nil, "client %d at %d: a valid fetch got code %d", f.Client, f.Call, f.Code)
 		case f.Code == 0:
 			if f.Full || sessions[f.Client] == nil {

@@ -256,6 +256,20 @@ func (c *mqttChecker) checkOrder(who string, p *MQTTPublish, arrived map[Value]b
 	}
 }
 
+// checkWillOrder requires that a will without a delay is stored before the messages of its client's next connection.
+func (c *mqttChecker) checkWillOrder(who string, will *MQTTPublish, arrived map[Value]bool) {
+	own := &c.Connections[will.Connections[0]]
+	if !will.Will || will.Delay > 0 || own.Return == 0 {
+		return
+	}
+	for _, p := range c.byTopic[will.Topic] {
+		next := &c.Connections[p.Connections[0]]
+		if !p.Will && arrived[p.Value] && next.Client == own.Client && next.Call > own.Return {
+			c.report(MQTTOrder, who, "got the will %s of %s after %s of its next connection", will.Value, own.Client, p.Value)
+		}
+	}
+}
+
 // checkDrains requires that each drained session has every message that was known to be stored by then.
 func (c *mqttChecker) checkDrains() {
 	shared := map[Value]bool{}
@@ -299,6 +313,7 @@ func (c *mqttChecker) checkLog(log []MQTTRecord) {
 		p := c.origin(who, r.Value, r.Topic, r.At)
 		if p != nil && !arrived[r.Value] {
 			c.checkOrder(who, p, arrived, func(*MQTTPublish) bool { return true })
+			c.checkWillOrder(who, p, arrived)
 		}
 		arrived[r.Value] = true
 		copies[r.Value]++

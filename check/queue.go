@@ -36,6 +36,9 @@ const (
 	queueClockStep = 1_000_000
 	// queueRounding is how much later than asked a delay or a TTL may end.
 	queueRounding = 1_000_000_000
+	// queueMoveEnds is how long after it has copied a message a broker may take to store that the original is finished.
+	// That is one WAL write, for which a request would wait five seconds.
+	queueMoveEnds = 5_000_000_000
 )
 
 func checkQueues(h *QueueHistory, v *Verdict) {
@@ -99,8 +102,8 @@ func (m *queueMessage) copiesMax() int {
 	return 1
 }
 
-// checkCopies checks each stored copy by itself. A crash may duplicate a message that a broker moves, because it is
-// delayed or a dead letter, and such copies cannot be told apart.
+// checkCopies checks each stored copy by itself. An interruption may duplicate a message that a broker moves, because
+// it is delayed or a dead letter, and such copies cannot be told apart.
 func (m *queueMessage) checkCopies(v *Verdict) {
 	var ids []string
 	for _, l := range m.leases {
@@ -112,7 +115,7 @@ func (m *queueMessage) checkCopies(v *Verdict) {
 		m.report(v, QueueDuplicated, "it may have been stored %d times, and has the ids %v", m.copiesMax(), ids)
 	}
 	// A FIFO queue gives the same id to a copy that it stores after it has forgotten the first.
-	if m.sends[0].Delay > 0 || m.queue.DedupWindow > 0 && m.copiesMax() > 1 {
+	if m.queue.DedupWindow > 0 && m.copiesMax() > 1 {
 		return
 	}
 	for _, id := range ids {
@@ -126,14 +129,29 @@ func (m *queueMessage) checkCopies(v *Verdict) {
 				dead = append(dead, l)
 			}
 		}
-		slices.SortStableFunc(own, func(a, b *queueLease) int { return cmp.Compare(a.Count, b.Count) })
-		for i, l := range own {
-			m.checkSuccessors(l, own[i+1:], v)
-			m.checkDeadLetters(l, dead, v)
-			m.checkDeletions(l, own, v)
+		sent, first := m.sends[0], slices.Concat(own, dead)[0]
+		if sent.Delay > 0 && m.h.interrupted(sent.Call, first.Return) {
+			continue
 		}
-		v.Work.Add(WorkQueueRedelivered, max(0, len(own)-1))
+		m.checkOneCopy(own, v)
+		for _, l := range own {
+			m.checkDeadLetters(l, dead, v)
+		}
+		if len(dead) > 0 && !m.h.interrupted(sent.Call, dead[0].Return) {
+			m.checkOneCopy(dead, v)
+		}
 	}
+}
+
+// checkOneCopy checks the deliveries of a message that one queue has stored once.
+func (m *queueMessage) checkOneCopy(leases []*queueLease, v *Verdict) {
+	slices.SortStableFunc(leases, func(a, b *queueLease) int { return cmp.Compare(a.Count, b.Count) })
+	for i, l := range leases {
+		m.checkSuccessors(l, leases[i+1:], v)
+		m.checkDeletions(l, leases, v)
+		m.checkExtensions(l, v)
+	}
+	v.Work.Add(WorkQueueRedelivered, max(0, len(leases)-1))
 }
 
 // checkSuccessors checks a delivery against those of its copy that have no lower count.
@@ -163,6 +181,26 @@ func (m *queueMessage) checkLeaseEnded(l, next *queueLease, v *Verdict) {
 	if until := l.heldUntil(next.Return); next.Return+m.h.slack(l.Call, next.Return) < until {
 		m.report(v, QueueTwoHolders, "delivery %d had it until %d, and %s delivered it at %d with count %d", l.Count, until,
 			next.Queue, next.Return, next.Count)
+	}
+}
+
+// checkExtensions requires that a FIFO message's lease is not revived after its end, when another consumer may have
+// its group.
+func (m *queueMessage) checkExtensions(l *queueLease, v *Verdict) {
+	for _, a := range l.acks {
+		if m.queue.DedupWindow == 0 || a.Hide == 0 || a.Outcome != OK {
+			continue
+		}
+		outlasts := func(returned, length int64) bool {
+			return returned >= a.Call-length-queueRounding-m.h.slack(l.Call, a.Return)
+		}
+		extended := slices.ContainsFunc(l.acks, func(other *QueueAck) bool {
+			return other != a && !other.Delete && other.Outcome != Failed && other.Call < a.Return &&
+				outlasts(other.Return, other.Hide)
+		})
+		if !extended && !outlasts(l.Return, l.Lease) {
+			m.report(v, QueueReceipt, "the lease of delivery %d had ended, and was extended at %d", l.Count, a.Call)
+		}
 	}
 }
 

@@ -1,5 +1,7 @@
 package check
 
+import "slices"
+
 // QueueHistory is what clients did with queues that lease their messages, as those of SQS and MNS do.
 //
 // Times and durations are nanoseconds, on a clock that all clients share. An operation is added when it is called, with
@@ -12,6 +14,9 @@ type QueueHistory struct {
 	Clears     []QueueClear    `json:"clears,omitempty"`
 	// Clocks has every period in which some broker's wall clock was wrong.
 	Clocks []ClockError `json:"clocks,omitempty"`
+	// Interruptions has the faults that may duplicate a delayed message or a dead letter. It is nil in the histories of
+	// older releases, where all of those may be duplicated.
+	Interruptions []QueueInterruption `json:"interruptions,omitzero"`
 	// DrainedAt, unless 0, is when consumers had deleted every message that they could get after the faults.
 	DrainedAt int64 `json:"drained_at,omitempty"`
 }
@@ -79,6 +84,22 @@ type ClockError struct {
 	Until  int64 `json:"until"`
 	Ahead  int64 `json:"ahead"`
 	Behind int64 `json:"behind"`
+}
+
+// QueueInterruption is a fault that can make a broker copy a message to another topic twice, such as a crash or a move.
+type QueueInterruption struct {
+	Fault   string `json:"fault"`
+	Machine string `json:"machine,omitempty"` // "" is all of them
+	From    int64  `json:"from"`
+	Until   int64  `json:"until"`
+}
+
+// interrupted reports whether a fault can have repeated the copying of a message, which began after from and whose
+// first copy was delivered at a time.
+func (h *QueueHistory) interrupted(from, delivered int64) bool {
+	return h.Interruptions == nil || slices.ContainsFunc(h.Interruptions, func(f QueueInterruption) bool {
+		return f.Until >= from && f.From <= delivered+queueMoveEnds
+	})
 }
 
 // Pending returns the first confirmed send of each message that must still be in its queue, or in the dead-letter

@@ -74,6 +74,8 @@ type Hooks struct {
 	OnDelete func(key string)                                      // an object was deleted
 	OnCall   func(Call)                                            // an I/O call begins
 	OnFault  func(fault.Step)                                      // a fault was carried out: the step that repeats it
+	// OnDisturbance describes what goes wrong outside the plan: the tail of a latency, Machine.Pause and World.Block.
+	OnDisturbance func(fault.Step)
 }
 
 // Latency is a distribution: uniform between Min and Max, and with the rate Tail up to Worst.

@@ -55,6 +55,9 @@ func address(p []byte) uintptr {
 func (inc *incarnation) delay(at *mount, l Latency, op Op, path string) {
 	w, r := inc.w, inc.m.rates
 	d := draw(w.disk, l)
+	if l.Tail > 0 && d.Sub(0) > l.Max {
+		disturbed(w, fault.DiskSlow, at.target.name, d.Sub(0))
+	}
 	if s := w.strike(&at.target, r, fault.DiskSlow); s != nil {
 		d += lasts(s, time.Millisecond, time.Second)
 		w.fire(&at.target, s)

@@ -169,6 +169,7 @@ func (m *Machine) Pause(d time.Duration) {
 	if !m.Alive() || m.paused {
 		return
 	}
+	disturbed(m.w, fault.Pause, m.name, d)
 	m.w.After(host.Time(d), m.stop())
 }
 

@@ -90,6 +90,7 @@ func (w *World) faultsOn(l *link) *rates {
 // NetConfig.Stall. StoreNode is the object store.
 func (w *World) Block(from, to string) {
 	w.link(from, to).blocked = true
+	disturbed(w, fault.CutOneWay, from+">"+to, never.Sub(0))
 	w.note(KindNet, hashString(from), hashString(to), 1)
 }
 

@@ -92,6 +92,9 @@ func (r *request) send() {
 	w := r.inc.w
 	travel := draw(w.blobs, r.latency()) + host.Time(r.size*int64(time.Second)/w.cfg.Store.Rate)
 	back := draw(w.blobs, r.latency())
+	if l := r.latency(); l.Tail > 0 && (travel+back).Sub(0) > 2*l.Max {
+		disturbed(w, fault.StoreSlow, StoreNode, (travel + back).Sub(0))
+	}
 	dies := w.blobs.IntN(2) == 0 // if its caller dies on the way: the rest of it was not sent
 	if s := r.strike(fault.StoreSlow); s != nil {
 		travel += lasts(s, 10*time.Millisecond, w.cfg.Store.Timeout/2)

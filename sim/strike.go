@@ -139,6 +139,13 @@ func (w *World) show(t *target, step *fault.Step) {
 	}
 }
 
+// disturbed calls Hooks.OnDisturbance.
+func disturbed(w *World, k fault.Kind, target string, d time.Duration) {
+	if w.cfg.OnDisturbance != nil {
+		w.cfg.OnDisturbance(fault.Step{At: w.now, Nth: 1, Target: target, Kind: k, For: d})
+	}
+}
+
 // lasts settles how long a step takes: what it says, or what its Arg draws between least and most.
 func lasts(step *fault.Step, least, most time.Duration) host.Time {
 	if step.For == 0 {

@@ -13,6 +13,7 @@ const (
 	AMQPReplyEarly         ID = "amqp-reply-early"
 	AMQPLeaseNotRenewed    ID = "amqp-lease-not-renewed"
 	AMQPConsumersForgotten ID = "amqp-consumers-forgotten"
+	AMQPRefusesHalf        ID = "amqp-refuses-half"
 )
 
 const inAMQP = "broker/internal/amqp"
@@ -25,6 +26,7 @@ func amqp() []Bug {
 		{AMQPCommitEarly, inAMQP, "rule 87", "a commit is answered before its messages are durable"},
 		{AMQPOrphanKept, inQueueing, "rule 88", "an exclusive queue outlives its owner's broker"},
 		{AMQPBindingsStale, inQueueing, "rule 82", "a broker routes by the bindings that it saw first"},
+		{AMQPRefusesHalf, inAMQP, "rule 87", "half of all publishes are refused although nothing has failed"},
 	}
 }
 

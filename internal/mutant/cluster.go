@@ -11,6 +11,7 @@ var inCluster = []ID{
 	TerminatesUndrained, NodeIDKept, UpgradeUnconfirmed, UpgradeSkipsAbsent, DecisionForgotten,
 	RestoreHidesPartial, RestoreLeavesOffsetsOpen,
 	LostLeaseExits, SharedStallFenced, LowestFlagWins, SettingsAreFinal,
+	HeartbeatsStop, IsolatedKeepsClients, LinkNotRelayed, LapseDisconnects, DeadBrokerUnreachable,
 	DNSNoFallback, DNSNeverRefreshed, RecovererOutOfZone, ForgottenNotFenced, DeadBrokerKept,
 	HardStateUnsaved, VoteUnsaved, VoteNotRecovered, AppendAckedUnsynced,
 }

@@ -5,6 +5,16 @@ const (
 	LostLeaseExits    ID = "lost-lease-exits"
 	SharedStallFenced ID = "shared-stall-fenced"
 	StartGivesUp      ID = "start-gives-up"
+	HeartbeatsStop    ID = "heartbeats-stop"
+)
+
+// The mutants that strand clients while a cut lasts, or send them away for nothing.
+const (
+	IsolatedKeepsClients   ID = "isolated-keeps-clients"
+	LinkNotRelayed         ID = "link-not-relayed"
+	LapseDisconnects       ID = "lapse-disconnects"
+	DeadBrokerUnreachable  ID = "dead-broker-unreachable"
+	SharedFaultDisconnects ID = "shared-fault-disconnects"
 )
 
 func outages() []Bug {
@@ -12,5 +22,18 @@ func outages() []Bug {
 		{LostLeaseExits, "node", "rule 55", "a broker that lost its lease ends its process"},
 		{SharedStallFenced, "broker/internal/storage", "rule 54", "a stalled broker gives up its lease in a shared outage"},
 		{StartGivesUp, "node", "rule 54", "a standalone server exits if the store is unreachable at its start"},
+		{HeartbeatsStop, "controller/remote", "rule 54", "a broker stops its heartbeats after 100 in every epoch"},
+		{IsolatedKeepsClients, "node", "rule 89", "a broker that is cut off keeps its clients"},
+		{LinkNotRelayed, "rpc", "rule 90", "no traffic gets round a failed link"},
+		{LapseDisconnects, "node", "rule 89", "a broker disconnects its clients as soon as its lease has ended"},
+		{DeadBrokerUnreachable, "node", "rule 90", "health blames the network as soon as a broker has crashed"},
+	}
+}
+
+// coveredOutages need an election that outlasts a lease.
+func coveredOutages() []Guarded {
+	return []Guarded{
+		{Bug{SharedFaultDisconnects, "node", "rule 89", "every broker disconnects its clients during an election"},
+			"node", "TestASharedFaultDisconnectsNoClient"},
 	}
 }

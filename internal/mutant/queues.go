@@ -26,6 +26,8 @@ const (
 	QueueAlteredByKafka     ID = "queue-altered-by-kafka"
 	QueueTargetUnchecked    ID = "queue-target-unchecked"
 	QueueKeepsLostTail      ID = "queue-keeps-lost-tail"
+	QueueMovesTwice         ID = "queue-moves-twice"
+	ForwardReadsAborted     ID = "forward-reads-aborted"
 )
 
 const (
@@ -51,6 +53,8 @@ func queues() []Bug {
 		{QueueKeyUnblocked, inQueue, "rule 77", "a FIFO message is delivered while its predecessor is leased"},
 		{QueueDedupForgotten, inQueueing, "rule 80", "a new leader does not read the deduplication ids"},
 		{QueueDelayShort, inQueue, "rule 79", "a delayed message is delivered a second early"},
+		{QueueMovesTwice, inQueueing, "rule 79", "every dead letter and delayed message is stored twice"},
+		{ForwardReadsAborted, inForward, "rule 67", "the other protocols deliver aborted records"},
 	}
 }
 

@@ -146,5 +146,5 @@ func All() []Bug {
 		walStore(),
 		queues(), queueGroups(), mqtt(), amqp(),
 		clusterSettings(), diskless(), lostObjects(), offsetsTopic(), sharedQuotas(), streamsGroups(),
-		producerState(), blockBuffers(), agendas())...)
+		producerState(), blockBuffers(), agendas(), stalls())...)
 }

@@ -217,9 +217,13 @@ var arrows = withBrokerArrows(map[string]arrow{
 
 	// The simulated machine stays small, so that every package's tests may use it.
 	"sim": {level: 60, may: []string{"host", "internal/dnscache", "objectstore", "fault"}},
-	"sim/internal/queueclient": {level: 60, may: []string{
+	"sim/internal/queueclient": {level: 59, may: []string{
 		"check", "host", "internal/httpwire", "internal/httpwire/simhttp", "internal/grpcwire/simgrpc", "internal/rocketmqpb",
-		"internal/amqpwire",
+		"internal/amqpwire", "sim/internal/faultlog",
+	}},
+	"sim/internal/interop": {level: 60, may: []string{
+		"broker/batch", "check", "host", "internal/amqpwire", "internal/httpwire", "internal/rocketmqpb", "internal/tenant",
+		"sim/internal/faultlog", "sim/internal/mqttclient", "sim/internal/queueclient",
 	}},
 	"sim/workload":   {level: 61, below: true},
 	"sim/cluster":    {level: 62, below: true},
@@ -227,7 +231,14 @@ var arrows = withBrokerArrows(map[string]arrow{
 	"sim/run":        {level: 63, below: true},
 	"sim/run/report": {level: 64, below: true},
 
-	"sim/internal/mqttclient": {level: 60, may: []string{"check", "host"}},
+	"sim/internal/resident": {level: 60, may: []string{
+		"broker/batch", "host", "internal/amqpwire", "internal/grpcwire/simgrpc", "internal/httpwire",
+		"internal/httpwire/simhttp", "internal/rocketmqpb",
+	}},
+	"sim/internal/story":      {level: 60, may: []string{"check", "host"}},
+	"sim/internal/backlog":    {level: 60, may: []string{"host", "stream", "wal"}},
+	"sim/internal/mqttclient": {level: 59, may: []string{"check", "host", "sim/internal/faultlog"}},
+	"sim/internal/faultlog":   {level: 58, may: []string{"fault", "host"}},
 
 	// localcluster runs real processes; it knows of weir what a configuration file and a socket say.
 	"localcluster": {level: 65, may: []string{"host", "internal/elastic/fleet", "internal/harness/launch"}},
@@ -271,7 +282,8 @@ var libraries = map[string][]string{
 	"github.com/hashicorp/memberlist":   {"gossip/listgossip"},
 	"google.golang.org/protobuf": {
 		"metadata", "metadata/metadatapb", "controller", "controller/api", "broker/peer",
-		"internal/rocketmqpb", "broker/internal/rocketmq", "sim/internal/queueclient",
+		"internal/rocketmqpb", "broker/internal/rocketmq", "sim/internal/queueclient", "sim/internal/resident",
+		"sim/internal/interop",
 	},
 	"github.com/stretchr/testify": {"cmd/weir/internal/clitest"},
 	"go.etcd.io/raft/v3":          {"controller"},
@@ -280,7 +292,7 @@ var libraries = map[string][]string{
 
 	"github.com/twmb/franz-go/pkg/kmsg": {
 		"broker/internal/kafka", "sim/workload", "internal/harness/reference", "weirtest", "bench", "bench/bare",
-		"broker/internal/groupcoord/offsetlog",
+		"broker/internal/groupcoord/offsetlog", "sim/internal/resident", "sim/internal/interop",
 		"internal/kafkaops", "internal/observe/console/records", "internal/observe/console/userapi",
 		"cmd/weir/internal/admin", "cmd/weir/internal/server",
 	},

@@ -10,6 +10,7 @@ import (
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/metadata/metadatapb"
 	"github.com/weirmq/weir/sim"
+	"github.com/weirmq/weir/sim/internal/faultlog"
 	"github.com/weirmq/weir/sim/workload"
 )
 
@@ -69,7 +70,7 @@ func (r *run) detached(m *sim.Machine, volume string) {
 		return
 	}
 	if n := r.on(m); n != nil && r.writes(m, volume) {
-		n.excuses++
+		r.excuses.Begin(faultlog.DiskError, "detach of "+volume, n.Name, r.w.Now())
 		if r.w.Running() != m { // who leaves deletes its own
 			r.counts.Stolen++
 		}

@@ -60,9 +60,7 @@ func Draw(seed uint64) workload.Settings {
 		s.Rates = slices.DeleteFunc(s.Rates, func(f workload.FaultRate) bool { return f.Kind == fault.Usurp })
 	}
 	drawNotice(workload.Stream(seed, "notice", 0), &s)
-	s.DrawTrimmer(workload.Stream(seed, "trimmer", 0))
-	drawTransactions(workload.Stream(seed, "transactions", 0), &s)
-	drawTopicMoves(workload.Stream(seed, "feature moves", 0), &s, s.DrawFeatures(seed))
+	drawFeatures(seed, &s)
 	s.DrawLosses(seed)
 	drawUpgrade(workload.Stream(seed, "upgrade", 0), &s)
 	drawWipedFounder(workload.Stream(seed, "wiped founder", 0), &s)
@@ -77,6 +75,9 @@ func Draw(seed uint64) workload.Settings {
 	s.DrawWALStore(seed)
 	drawTopicMoves(workload.Stream(seed, "queue moves", 0), &s, s.QueueTopics())
 	drawTopicMoves(workload.Stream(seed, "amqp moves", 0), &s, s.AMQPTopics())
+	s.Cluster.DrainDelay = pick(workload.Stream(seed, "drain delay", 0), 0, 100*time.Millisecond, time.Second)
+	drawLasting(workload.Stream(seed, "lasting", 0), &s)
+	s.DrawOvertime()
 	strikes := s.Cluster.Strikes
 	slices.SortStableFunc(strikes, func(a, b workload.Strike) int { return cmp.Compare(a.At, b.At) })
 	return s

@@ -7,6 +7,17 @@ import (
 	"github.com/weirmq/weir/sim/workload"
 )
 
+// drawFeatures adds the clients of features, and moves of the partitions that they depend on.
+func drawFeatures(seed uint64, s *workload.Settings) {
+	topics, small := s.DrawSmallWorld(seed)
+	if !small {
+		s.DrawTrimmer(workload.Stream(seed, "trimmer", 0))
+		drawTransactions(workload.Stream(seed, "transactions", 0), s)
+		topics = s.DrawFeatures(seed)
+	}
+	drawTopicMoves(workload.Stream(seed, "feature moves", 0), s, topics)
+}
+
 // drawTransactions adds transactional clients to some runs, and moves of their partitions and coordinators.
 func drawTransactions(rng *rand.Rand, s *workload.Settings) {
 	if s.DrawTransactions(rng) {

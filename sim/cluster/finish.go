@@ -10,8 +10,8 @@ import (
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/metadata/metadatapb"
-	real "github.com/weirmq/weir/node"
 	"github.com/weirmq/weir/sim"
+	"github.com/weirmq/weir/sim/internal/backlog"
 	"github.com/weirmq/weir/sim/workload"
 )
 
@@ -45,32 +45,63 @@ func (r *run) Stop() error {
 	if err := r.w.Run(func() bool { return !slices.ContainsFunc(r.nodes, booting) || r.w.Now() > until }); err != nil {
 		return err
 	}
+	if err := r.cutForGood(); err != nil {
+		return err
+	}
 	if err := r.stopAll(); err != nil {
 		return err
 	}
-	r.rests = !slices.ContainsFunc(r.nodes, func(n *node) bool { return n.gone })
+	r.rests = !r.cutOff && !slices.ContainsFunc(r.nodes, func(n *node) bool { return n.gone })
 	r.audit("after the stop")
 	r.closing = true
 	return r.mistakes.Finish()
 }
 
-// AwaitQuiescence waits until nothing is left to be done.
+// AwaitQuiescence requires that the cluster comes to rest within settleTime, and that it takes no longer to delete
+// each orphan object and to upload each record.
 func (r *run) AwaitQuiescence() error {
-	until := r.w.Now() + settleTime
-	var left []string
-	for r.w.Now() < until {
+	watch := backlog.New(r.w.Now(), settleTime)
+	for {
 		if err := r.w.RunUntil(r.w.Now() + host.Time(time.Second)); err != nil {
 			return err
 		}
-		if left = r.left(); len(left) == 0 {
+		left, expired := r.left(), watch.Expired(r.w.Now())
+		overdue, done := watch.Observe(r.w.Now(), backlogOf(r, watch, len(left) == 0))
+		if len(overdue) > 0 || len(left) > 0 && expired {
+			return r.explained(workload.Blame("liveness:Rest", "not quiescent within %v: %s", settleTime.Sub(0),
+				strings.Join(append(left, overdue...), "; ")))
+		}
+		if done && len(left) == 0 {
 			return nil
 		}
 	}
-	return r.explained(workload.Blame("liveness:Rest", "not quiescent %v after healing: %s", settleTime.Sub(0),
-		strings.Join(left, "; ")))
 }
 
-// left says what a cluster at rest does not have.
+// backlogOf lists the pending uploads and the orphan objects. fsck is slow, so it runs only when it can decide the
+// result, which needs a cluster that is otherwise at rest.
+func backlogOf(r *run, watch *backlog.Watch, atRest bool) (items []string) {
+	for _, n := range r.nodes {
+		if n.Broker && !n.gone && n.up != nil && !n.rejoining() {
+			broker := n.up.Broker()
+			items = append(items, watch.PendingUpload(n.Name, broker.Engine().Stats(), broker.Log().End())...)
+		}
+	}
+	best := r.best()
+	if best == nil {
+		return items
+	}
+	orphans, _ := best.Orphans(r.keys())
+	if atRest && (len(items)+len(orphans) == 0 || watch.Expired(r.w.Now())) {
+		orphans = append(orphans, r.look(fsck.Options{Quick: true, NoLeaks: true}).Leaks()...)
+	}
+	slices.Sort(orphans)
+	for _, key := range slices.Compact(orphans) {
+		items = append(items, "the object "+key+" is orphaned")
+	}
+	return items
+}
+
+// left says what a cluster at rest does not have, apart from its backlog.
 func (r *run) left() (list []string) {
 	for _, n := range r.nodes {
 		switch {
@@ -79,9 +110,6 @@ func (r *run) left() (list []string) {
 		case n.gone:
 		case n.up == nil, n.rejoining():
 			list = append(list, n.Name+" does not serve")
-		case n.Broker && n.up.Broker().Engine().Stats().PendingBytes > 0:
-			list = append(list, fmt.Sprintf("%s: %d bytes are pending upload", n.Name,
-				n.up.Broker().Engine().Stats().PendingBytes))
 		}
 	}
 	for _, id := range r.outgoing {
@@ -98,14 +126,7 @@ func (r *run) left() (list []string) {
 		list = append(list, r.unforgotten(s)...)
 		list = append(list, r.upgradeLeft(s)...)
 	})
-	leaked, missing := best.Orphans(r.keys())
-	if len(list)+len(leaked) == 0 { // then fsck must say so, too
-		leaked = r.look(fsck.Options{Quick: true, NoLeaks: true}).Leaks()
-	}
-	if leaked = slices.DeleteFunc(leaked, r.waits(best)); len(leaked) > 0 {
-		list = append(list, fmt.Sprintf("%d objects are orphaned: %v", len(leaked), leaked))
-	}
-	if len(missing) > 0 {
+	if _, missing := best.Orphans(r.keys()); len(missing) > 0 {
 		list = append(list, fmt.Sprintf("%d objects are missing: %v", len(missing), missing))
 	}
 	return list
@@ -122,22 +143,6 @@ func (r *run) volumesLeft(s *metadata.State) (list []string) {
 		}
 	}
 	return list
-}
-
-// waits tells of a key whether metadata has let go of it and it is only not time yet to delete it. The time is the wall
-// clock's: one that was set back by a day delays it by a day, and that is all it does.
-func (r *run) waits(best *real.Node) func(key string) bool {
-	if !r.crowd.ClocksDelayDeletion() {
-		return func(string) bool { return false }
-	}
-	var waiting []string
-	best.Metadata().Read(func(s *metadata.State) {
-		cluster, _ := s.Cluster()
-		for _, d := range s.Destroyed() {
-			waiting = append(waiting, d.ID.Key(cluster))
-		}
-	})
-	return func(key string) bool { return slices.Contains(waiting, key) }
 }
 
 // unsettled says what metadata has that a cluster at rest does not have.

@@ -150,7 +150,6 @@ func (r *run) instanceEvent(e workload.FleetEvent, i *simfleet.Instance) {
 		r.fleet.Reclaim(i, e.For)
 	case n == nil || !n.m.Alive():
 	case e.Kind == workload.FleetPause:
-		r.trouble = max(r.trouble, r.w.Now().Add(e.For))
 		n.m.Pause(e.For)
 	default:
 		n.planned, n.back = true, e.For

@@ -22,6 +22,7 @@ func (r *run) watchLeases(call sim.Call) {
 		r.misled = now
 	}
 	n.up.Controller().Read(r.leasesNested)
+	n.up.Controller().Read(r.excuses.observe)
 }
 
 // watchEpoch notices a broker that has registered again in its process. It runs before each of the node's sends, so
@@ -37,6 +38,7 @@ func (r *run) watchEpoch(call sim.Call) {
 	epoch, _ := n.up.Lease()
 	if n.epoch != 0 && n.epoch != epoch {
 		r.counts.Fenced++
+		r.excuses.rejoined(n)
 		r.crowd.Rejoined(n.Name)
 	}
 	n.epoch = epoch

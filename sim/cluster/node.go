@@ -18,6 +18,7 @@ import (
 	"github.com/weirmq/weir/objectstore"
 	"github.com/weirmq/weir/rpc"
 	"github.com/weirmq/weir/sim"
+	"github.com/weirmq/weir/sim/internal/faultlog"
 	"github.com/weirmq/weir/sim/workload"
 )
 
@@ -36,7 +37,6 @@ type node struct {
 	stopping *real.Node // the last one that was told to stop
 	bootedAt host.Time
 	held     bool  // this incarnation cannot go above the feature level at which the cluster began
-	excuses  int   // faults that may end this incarnation, so far
 	drained  bool  // an operator asked to drain this incarnation
 	epoch    int64 // of this incarnation's broker, when it was last seen
 	back     time.Duration
@@ -78,7 +78,8 @@ func (n *node) boot() {
 	if n.m.Alive() || n.r.closing || n.doomed() {
 		return
 	}
-	n.excuses, n.ended, n.drained, n.epoch = 0, false, false, 0
+	n.ended, n.drained, n.epoch = false, false, 0
+	workload.NoteBoot(n.r.crowd, n.m)
 	n.bootedAt, n.held = n.r.w.Now(), n.startsHeld()
 	if n.r.set.Tiny {
 		n.r.crowd.Count(fault.TinySettings)
@@ -117,10 +118,10 @@ var errStoreRefused = errors.New("the store failed its test")
 // holder of its id from being fenced in time. An outage or a lost lease is none.
 func (n *node) mayEnd(err error) bool {
 	switch {
-	case n.excuses > 0:
+	case n.diskFailed():
 		return true
 	case errors.Is(err, errStoreRefused):
-		return n.r.storeTrouble >= n.bootedAt
+		return n.r.excuses.Has(faultlog.Store|faultlog.StoreLie, n.Name, n.bootedAt)
 	case errors.Is(err, real.ErrNoAssignment):
 		return !n.r.upgradedBefore(n.bootedAt)
 	case errors.Is(err, real.ErrLevelRaised):
@@ -128,7 +129,13 @@ func (n *node) mayEnd(err error) bool {
 	case errors.Is(err, real.ErrRetired):
 		return n.drained || n.instance != nil // the autoscaler drains its own instances
 	}
-	return (n.gone || n.r.troubled()) && n.blank && errors.Is(err, real.ErrNodeTaken)
+	_, cutOff := n.r.excuses.lostLease(n)
+	return cutOff && n.blank && errors.Is(err, real.ErrNodeTaken)
+}
+
+// diskFailed reports whether a disk of the running process has had a fault that may end it.
+func (n *node) diskFailed() bool {
+	return n.r.excuses.Has(faultlog.DiskError, n.Name, faultlog.Ongoing)
 }
 
 func (n *node) serve(h host.Host, sc *host.Scope) error {
@@ -214,7 +221,7 @@ func (r *run) onKill(m *sim.Machine) {
 func (n *node) lost() bool { return n.gone || n.leaving || n.planned && n.back == 0 }
 
 func (n *node) died() {
-	n.r.trouble = max(n.r.trouble, n.r.w.Now())
+	n.r.excuses.Begin(faultlog.Down, "restart", n.Name, n.r.w.Now())
 	if n.killed != "" && n.last.Machine == n.Name {
 		n.r.crashes = append(n.r.crashes, n.last.Place()+" "+n.killed)
 	}
@@ -294,8 +301,13 @@ func (n *node) config(h host.Host) real.Config {
 	if c.Gossip {
 		cfg.GossipListen, cfg.Gossip = n.Name+":"+gossipPort, n.gossip
 	}
+	cfg.DrainDelay = c.DrainDelay
 	n.configureElastic(h, &cfg)
-	return n.r.crowd.Secure(n.r.crowd.WithStores(h, cfg))
+	cfg = n.r.crowd.Secure(n.r.crowd.WithStores(h, cfg))
+	if c.Lasting != 0 {
+		serveResidents(&cfg.Listeners)
+	}
+	return cfg
 }
 
 // gossip starts the node's member.

@@ -39,7 +39,7 @@ func (n *node) fair(takes time.Duration) func() bool {
 				targets++
 			}
 		}
-		return targets > 0 && max(r.trouble, r.crowd.StalledUntil()) < since
+		return targets > 0 && r.excuses.calmSince() < since
 	}
 	began := n.Broker && takes >= leaveTakes && well()
 	return func() bool { return began && well() }

@@ -30,7 +30,7 @@ func drawOutage(rng *rand.Rand, s *workload.Settings) {
 
 // steady reports whether the node serves, and neither a fault nor an operator is about to end it.
 func (n *node) steady() bool {
-	return n.up != nil && n.stopping != n.up && n.excuses == 0 && !n.doomed()
+	return n.up != nil && n.stopping != n.up && !n.diskFailed() && !n.doomed()
 }
 
 // OutageSettled implements workload.OutageChecker: a broker that holds its lease in an outage of the store keeps its
@@ -38,7 +38,7 @@ func (n *node) steady() bool {
 func (r *run) OutageSettled() func() error {
 	epochs := map[*node]int64{}
 	for _, n := range r.nodes {
-		if n.steady() && !r.set.Outage.Quorum && !slowDisk(r.set) {
+		if n.steady() && !r.set.Outage.Quorum && r.set.Disk.Sync.Tail == 0 {
 			if epoch, held := n.up.Lease(); held {
 				epochs[n] = epoch
 			}

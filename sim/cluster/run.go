@@ -8,6 +8,7 @@ import (
 	"github.com/weirmq/weir/fault"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/sim"
+	"github.com/weirmq/weir/sim/internal/resident"
 	"github.com/weirmq/weir/sim/workload"
 )
 
@@ -36,14 +37,15 @@ type run struct {
 	ends     []string
 	calm     bool // everything that goes wrong has ended
 	upgrade
-	rolling      bool      // nodes that start from now on get the rolled --retention
-	closing      bool      // the world ends
-	rests        bool      // every node has stopped in order
-	outgoing     []uint64  // members that are to be taken out of the quorum
-	trouble      host.Time // until when something went wrong, as far as it is known
-	storeTrouble host.Time // until when faults may have failed a call to the store
-	clusterID    string    // of the first node that started
-	misled       host.Time // when somebody led last whose clock ran badly
+	rolling   bool     // nodes that start from now on get the rolled --retention
+	closing   bool     // the world ends
+	rests     bool     // every node has stopped in order
+	outgoing  []uint64 // members that are to be taken out of the quorum
+	excuses   excuses
+	clusterID string    // of the first node that started
+	misled    host.Time // when somebody led last whose clock ran badly
+	cutOff    bool      // the lasting cuts have begun
+	residents int       // applications that were served in spite of them
 }
 
 // Run runs one seed: what it draws, or what the options say instead.
@@ -60,6 +62,7 @@ func Replay(p workload.Plan, o workload.Options) *workload.Result {
 func newRun(o workload.Options, p *workload.Plan, replay bool) *run {
 	r := &run{crowd: workload.NewCrowd(p), plan: p, set: &p.Settings, replay: replay, promises: newPromises()}
 	r.holders.init(r)
+	r.excuses.init(r)
 	r.ledger = r.crowd.NewLedger()
 	s := r.set
 	cfg := sim.Config{Spare: func(string, string, int64, int64) bool { return false }}
@@ -91,6 +94,7 @@ func (r *run) whole() *workload.Result {
 	res.Crashes, res.Restarts, res.Ends = r.crashes, r.restarts, r.ends
 	r.countElastic()
 	r.countUpgrades(res)
+	res.Work.Add(resident.WorkServed, r.residents)
 	r.counts.Takeovers = r.holders.takes
 	res.Cluster, res.Strikes, res.Audits = &r.counts, r.strikes, r.ledger.Audits()
 	if res.Plan != nil {
@@ -131,6 +135,7 @@ func (r *run) Schedule() {
 	r.planAudits()
 	r.planFleetEvents()
 	r.watchRecoveries()
+	r.w.After(alarmPoll, alarmWatch{r}.poll)
 	r.mistakes.Audit = r.audit
 	r.mistakes.Begin(r.crowd, r.ledger, servers...)
 }
@@ -151,18 +156,6 @@ func (r *run) onFault(s fault.Step) {
 	}
 	if s.Kind == fault.SyncError {
 		r.w.After(0, r.kept) // once it has struck
-	}
-	if s.Kind.Info().On != fault.OnClient {
-		r.trouble = max(r.trouble, r.w.Now().Add(s.Lasts()))
-	}
-	if workload.DisturbsStore(s) {
-		r.storeTrouble = max(r.storeTrouble, r.w.Now().Add(s.Lasts()))
-	}
-	machine, _, _ := strings.Cut(s.Target, ":")
-	for _, n := range r.nodes {
-		if machine == n.Name && workload.Ends(s.Kind) {
-			n.excuses++
-		}
 	}
 }
 

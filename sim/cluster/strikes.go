@@ -315,7 +315,6 @@ func (r *run) freeze(n *node, how workload.Freeze) {
 	}
 	n.gone = true
 	r.counts.Frozen++
-	r.trouble = max(r.trouble, r.w.Now())
 	n.expel() // if it was on its way out: the operator goes on with that
 	if how == workload.FreezePaused {
 		n.m.Pause(24 * time.Hour)
@@ -333,15 +332,3 @@ func (r *run) freeze(n *node, how workload.Freeze) {
 		}
 	}
 }
-
-// troubleLasts is for how many leases after a fault a node may still find out that it has lost its epoch.
-const troubleLasts = 8
-
-// troubled reports whether something has gone wrong lately that can cost a node its epoch.
-func (r *run) troubled() bool {
-	last := max(r.trouble, r.crowd.StalledUntil())
-	return slowDisk(r.set) || last > 0 && r.w.Now().Sub(last) < troubleLasts*r.set.Cluster.Lease
-}
-
-// slowDisk tells whether a sync takes so long now and then that a lease runs out.
-func slowDisk(s *workload.Settings) bool { return s.Disk.Sync.Worst >= 500*time.Millisecond }

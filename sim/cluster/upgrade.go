@@ -17,6 +17,8 @@ const (
 	upgradeRetry = host.Time(500 * time.Millisecond)
 	// absentFor keeps the last old node down for longer than an election and one attempt take.
 	absentFor = 4 * time.Second
+	// upgradedFor is for how long clients have operations after the last old node is due back.
+	upgradedFor = 8 * time.Second
 )
 
 // upgrade is a run's state for its rolling upgrade.
@@ -32,21 +34,48 @@ func drawUpgrade(rng *rand.Rand, s *workload.Settings) {
 	}
 	c := s.Cluster
 	// In the first seconds the other controllers are often still joining.
-	c.UpgradeAt = s.Duration/4 + time.Duration(rng.Int64N(int64(s.Duration)/3))
+	c.UpgradeAt = 2*time.Second + time.Duration(rng.Int64N(int64(s.Duration)/4))
 	c.UpgradeFrom = uint32(pick(rng, metadata.LevelBase, metadata.LevelStorage, metadata.LevelElastic,
 		metadata.LevelTransactions))
 	founder := names(c, func(n *workload.ClusterNode) bool { return n.Controller })[0]
 	c.Held = names(c, func(n *workload.ClusterNode) bool { return n.Name != founder && rng.IntN(3) == 0 })
 	order, at := slices.Concat([]string{founder}, c.Held), c.UpgradeAt
 	rng.Shuffle(len(order), func(i, j int) { order[i], order[j] = order[j], order[i] })
+	var lastBack time.Duration
 	for i, name := range order {
 		back := 1 + workload.Between(rng, 10*time.Millisecond, c.Lease)
 		if i == len(order)-1 && rng.IntN(3) > 0 {
 			back += absentFor
 		}
 		c.Strikes = append(c.Strikes, workload.Strike{At: at, Kind: workload.StrikeStop, Nodes: []string{name}, Back: back})
+		lastBack = max(lastBack, at+back)
 		at += workload.Between(rng, 500*time.Millisecond, 2*time.Second)
 	}
+	if rng.IntN(8) > 0 {
+		keepControllers(c)
+	}
+	stretch(s, lastBack+upgradedFor)
+}
+
+// keepControllers drops the strikes that take a controller away, because it could never confirm the feature level.
+func keepControllers(c *workload.ClusterSettings) {
+	controllers := names(c, func(n *workload.ClusterNode) bool { return n.Controller })
+	c.Strikes = slices.DeleteFunc(c.Strikes, func(x workload.Strike) bool {
+		return x.ForEver() && slices.ContainsFunc(x.Nodes, func(name string) bool {
+			return slices.Contains(controllers, name)
+		})
+	})
+}
+
+// stretch spreads the same number of operations over at least that duration.
+func stretch(s *workload.Settings, duration time.Duration) {
+	if duration <= s.Duration {
+		return
+	}
+	for i := range s.Clients {
+		s.Clients[i].Think = time.Duration(float64(s.Clients[i].Think) * float64(duration) / float64(s.Duration))
+	}
+	s.Duration = duration
 }
 
 // startsHeld reports whether the node would start as an older release now.
@@ -89,8 +118,10 @@ func (r *run) tryUpgrade() {
 	})
 	if r.raisedAt > 0 {
 		if !r.calm {
-			r.counts.Upgrades++
 			r.crowd.Upgraded()
+		}
+		if !r.calm && workload.Working(r.crowd) {
+			r.counts.Upgrades++
 		}
 		return
 	}

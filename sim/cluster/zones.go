@@ -116,7 +116,7 @@ func (x *recoveryWatch) poll() {
 				since = now
 			}
 			waiting[w.ID] = since
-			if now.Sub(max(since, r.trouble, r.crowd.StalledUntil())) > recoveryWaitMax {
+			if now.Sub(max(since, r.excuses.calmSince())) > recoveryWaitMax {
 				r.crowd.Fail("online:RecoveryWait", "WAL %s has had no recoverer in %s for %v, although %s is available there",
 					w.ID, candidate.Rack, now.Sub(since), candidate.Name)
 			}

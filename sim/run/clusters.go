@@ -7,7 +7,7 @@ import (
 	"github.com/weirmq/weir/sim/workload"
 )
 
-// someSeeds is how many seeds a sweep must have before it fails because none of them had something to survive.
+// someSeeds is how many seeds a sweep must have before it can fail because none of them had something to survive.
 const someSeeds = 40
 
 // manySeeds is how many it takes to be sure of what is rarer.
@@ -48,9 +48,17 @@ type happening struct {
 	n    int
 }
 
-// idle lists what a long sweep is there for and had none of.
-func (s *Summary) idle() (list []string) {
-	if s.Done() < someSeeds || s.Load != "" {
+// idle is missed for a sweep that is long enough to be asked for it.
+func (s *Summary) idle() []string {
+	if s.Done() < someSeeds {
+		return nil
+	}
+	return s.missed()
+}
+
+// missed lists what a long sweep is there for and this one had none of.
+func (s *Summary) missed() (list []string) {
+	if s.Load != "" {
 		return nil
 	}
 	had := []happening{

@@ -26,7 +26,7 @@ type Progress struct {
 	virtual      time.Duration
 }
 
-// NewProgress returns a progress display of total seeds on f.
+// NewProgress returns a progress display of total seeds on f; 0 = their number is not known.
 func NewProgress(f *os.File, total int) *Progress {
 	info, err := f.Stat()
 	return newProgress(f, err == nil && info.Mode()&os.ModeCharDevice != 0, total, time.Now())
@@ -51,7 +51,7 @@ func (p *Progress) add(r *Result, now time.Time) {
 	if p.terminal {
 		every = barEvery
 	}
-	if now.Sub(p.shown) < every && (!p.terminal || p.done < p.total) {
+	if now.Sub(p.shown) < every && (!p.terminal || p.done != p.total) {
 		return
 	}
 	p.shown = now
@@ -73,8 +73,11 @@ func (p *Progress) clear() {
 
 func (p *Progress) line(now time.Time) string {
 	wall := now.Sub(p.begin)
-	full := barWidth * p.done / max(1, p.total)
-	return fmt.Sprintf("[%s%s] %d/%d seeds, %.2f/s, %.1fx real time, %d failed",
-		strings.Repeat("=", full), strings.Repeat(" ", barWidth-full), p.done, p.total,
-		ratio(float64(p.done), wall), ratio(p.virtual.Seconds(), wall), p.failed)
+	count := fmt.Sprint(p.done)
+	if p.total > 0 {
+		full := barWidth * p.done / p.total
+		count = fmt.Sprintf("[%s%s] %d/%d", strings.Repeat("=", full), strings.Repeat(" ", barWidth-full), p.done, p.total)
+	}
+	return fmt.Sprintf("%s seeds, %.2f/s, %.1fx real time, %d failed",
+		count, ratio(float64(p.done), wall), ratio(p.virtual.Seconds(), wall), p.failed)
 }

@@ -23,7 +23,7 @@ func (r *Result) Write(w io.Writer) error {
 		fmt.Fprintf(&b, "%s failed: %s\n", name, strings.TrimRight(r.Failure, "\n"))
 		r.writeReplay(&b)
 	}
-	if r.Stopped {
+	if r.Stopped || !r.OK() && r.Counts == (check.Counts{}) { // it ended before its history was checked
 		fmt.Fprintf(&b, "operations: %d, not checked\n", r.Ops)
 	} else {
 		writeCounts(&b, r.Ops, r.Counts)

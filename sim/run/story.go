@@ -35,6 +35,9 @@ type Line struct {
 	Node  string
 	Event string
 	Mark  bool // it is part of what the verdict complains of
+
+	kind  lineKind
+	until host.Time // of a fault that lasts
 }
 
 // Tell makes the story of a run from its history, its faults, what befell its nodes and the lives of its machines.
@@ -63,15 +66,21 @@ func Tell(r *workload.Result, lives []Life) Story {
 	}
 	if r.Plan != nil {
 		for _, step := range r.Plan.Faults {
-			s.Lines = append(s.Lines, Line{At: step.At, Node: step.Target, Event: describeFault(step)})
+			l := Line{At: step.At, Node: step.Target, Event: describeFault(step), kind: briefFault}
+			if step.Kind.Info().Window {
+				l.kind, l.until = majorEvent, step.Ends()
+			}
+			s.Lines = append(s.Lines, l)
 		}
 	}
-	marked := complaints(r.Verdict)
+	marked, subject := complaints(r.Verdict), subjectOf(r)
+	s.Lines = append(s.Lines, featureLines(r, subject)...)
 	if r.History != nil {
 		for i := range r.History.Ops {
 			op := &r.History.Ops[i]
 			s.Lines = append(s.Lines, Line{
-				At: host.Time(op.Call), Node: fmt.Sprintf("client %d", op.Client), Event: describeOp(op), Mark: marked[i],
+				At: host.Time(op.Call), Node: fmt.Sprintf("client %d", op.Client), Event: describeOp(op), kind: operation,
+				Mark: marked[i] || subject.HasValue(op.Values...),
 			})
 		}
 	}
@@ -168,12 +177,9 @@ func values(vs []check.Value) string {
 	return fmt.Sprintf("%s to %s", vs[0], vs[len(vs)-1])
 }
 
-// String prints the story in columns of at most 120 characters: time, node, event.
-func (s Story) String() string {
-	var b strings.Builder
-	b.WriteString(s.Title + "\n\n")
-	fmt.Fprintf(&b, "%-*s%-*s%s\n", nodeColumn, "seconds", eventColumn-nodeColumn, "node", "event")
-	for _, l := range s.Lines {
+func writeLines(b *strings.Builder, lines []Line) {
+	fmt.Fprintf(b, "%-*s%-*s%s\n", nodeColumn, "seconds", eventColumn-nodeColumn, "node", "event")
+	for _, l := range lines {
 		mark := ' '
 		if l.Mark {
 			mark = '!'
@@ -183,10 +189,22 @@ func (s Story) String() string {
 			node = node[:eventColumn-nodeColumn-1]
 		}
 		text := wrap(l.Event, storyColumns-eventColumn-2)
-		fmt.Fprintf(&b, "%-*s%-*s%c %s\n", nodeColumn, clock(l.At), eventColumn-nodeColumn, node, mark, text[0])
+		fmt.Fprintf(b, "%-*s%-*s%c %s\n", nodeColumn, clock(l.At), eventColumn-nodeColumn, node, mark, text[0])
 		for _, more := range text[1:] {
-			fmt.Fprintf(&b, "%*s%s\n", eventColumn+4, "", more)
+			fmt.Fprintf(b, "%*s%s\n", eventColumn+4, "", more)
 		}
+	}
+}
+
+// String prints the story in columns of at most 120 characters: time, node, event. A long one ends with the part that
+// concerns its failure.
+func (s Story) String() string {
+	var b strings.Builder
+	b.WriteString(s.Title + "\n\n")
+	writeLines(&b, s.Lines)
+	if focus := s.focus(); focus != nil {
+		b.WriteString("\nthe operations and faults that concern the failure\n\n")
+		writeLines(&b, focus)
 	}
 	if s.Failure != "" {
 		b.WriteByte('\n')

@@ -40,6 +40,27 @@ func lost() (*workload.Result, []Life) {
 	return r, []Life{{0, "weir", true}, {0, "admin", true}, {at(1.2), "weir", false}, {at(1.4), "weir", true}}
 }
 
+func TestALongStoryEndsWithWhatConcernsItsFailure(t *testing.T) {
+	r, lives := lost()
+	mqtt := &check.MQTTHistory{}
+	for i := range uint32(20) {
+		mqtt.Publishes = append(mqtt.Publishes, check.MQTTPublish{Value: check.ValueOf(5, i+1), Call: int64(at(3))})
+	}
+	r.History.Features.MQTT, r.Verdict, r.Oracle, r.Err = mqtt, nil, "online:Answer", errors.New("lamp got c5#2 twice")
+	_, focus, _ := strings.Cut(Tell(r, lives).String(), "concern the failure\n\n")
+	require.Equal(t, `seconds     node          event
+0.000000    weir            starts
+0.500000    clients>weir    N3.clog for 1s
+1.200000    weir            dies
+1.200000    weir            P1.crash, occurrence 2
+1.400000    weir            starts
+3.000000    mqtt          ! publishes[1] value=c5#2
+4.000000    verdict       ! online:Answer
+
+lamp got c5#2 twice
+`, focus)
+}
+
 func TestAStoryIsInColumnsInTheOrderOfTime(t *testing.T) {
 	text := Tell(lost()).String()
 	require.Equal(t, `seed 9

@@ -48,6 +48,10 @@ type Summary struct {
 	Table    bool    // Write prints a line for each kind of fault
 	Load     string  // that was given, "" = none: what seeds happen to meet is demanded of drawn ones only
 
+	// RequireCoverage fails a sweep that missed a situation which is demanded of its number of seeds. Only seeds that
+	// are known to reach them all should set it: any other range may miss one by chance.
+	RequireCoverage bool
+
 	faults faultTable
 	probes probeTable
 	hash   []byte // of every result so far, chained
@@ -170,12 +174,8 @@ func (s *Summary) Hash() Hash {
 // Done returns how many seeds have a result.
 func (s *Summary) Done() int { return s.Passed + len(s.Failed) }
 
-// OK tells whether every seed of the range passed, the canary did not, and a sweep that is long enough did of each
-// fault what is demanded.
-func (s *Summary) OK() bool {
-	return s.Passed == s.Range.Len() && (s.Canary == nil || s.Canary.Failed) &&
-		(s.Done() < SweepDemands.From || len(s.Unmet()) == 0) && len(s.idle()) == 0
-}
+// OK tells whether every seed of the range passed, the canary did not, and the required coverage was reached.
+func (s *Summary) OK() bool { return len(s.Failed) == 0 && s.problem() == "" }
 
 // Write prints the summary, with every call site crashed at if sites is set. Its last line is the
 // combined hash.
@@ -184,7 +184,7 @@ func (s *Summary) Write(w io.Writer, sites bool) error {
 	s.writeFailures(&b)
 	fmt.Fprintln(&b, s.seedCounts())
 	s.writeDetails(&b, sites)
-	s.writeProblems(&b)
+	s.writeProblems(&b, true)
 	fmt.Fprintf(&b, "hash=%s\n", s.Hash())
 	_, err := io.WriteString(w, b.String())
 	return err

@@ -144,6 +144,7 @@ func everyFault(seed, n uint64) *Result {
 func TestALongSweepFailsIfAFaultFiredTooSeldom(t *testing.T) {
 	sweep := func(seeds uint64, change func(*Result)) *Summary {
 		s := NewSummary(Range{0, seeds - 1}, true)
+		s.RequireCoverage = true
 		for i := range seeds {
 			r := everyFault(i, i%50/49*5)
 			change(r)
@@ -173,17 +174,24 @@ func TestALongSweepFailsIfAFaultFiredTooSeldom(t *testing.T) {
 	require.True(t, wiped.OK(), "what strikes while nothing runs is between nothing")
 }
 
-func TestALongSweepFailsIfNothingHadToBeSurvived(t *testing.T) {
+func TestMissedCoverageFailsASweepOnlyIfRequired(t *testing.T) {
 	s := NewSummary(Range{1, 50}, true)
 	for i := range uint64(50) {
 		r := everyFault(1+i, 5)
 		r.Counts.Recovered = 0
 		s.Add(r)
 	}
-	require.False(t, s.OK())
 	var out strings.Builder
-	require.NoError(t, s.Write(&out, false))
+	require.NoError(t, s.WriteVerdict(&out, false, false))
+	require.Contains(t, out.String(), "missed: records restored by recovery\n")
+	require.Contains(t, out.String(), "\nPASS: ")
+	require.True(t, s.OK())
+	s.RequireCoverage = true
+	require.False(t, s.OK())
+	out.Reset()
+	require.NoError(t, s.WriteVerdict(&out, false, false))
 	require.Contains(t, out.String(), "NONE of 50 seeds had any: records restored by recovery")
+	require.True(t, strings.HasSuffix(out.String(), "\nFAIL: seeds 1..50: required coverage was not reached\n"))
 	s.Load = "S"
 	require.True(t, s.OK(), "a load that is given has what it has")
 }
@@ -201,6 +209,7 @@ func TestASweepFailsIfAFeatureNeverWorkedOrAWindowWasNeverHit(t *testing.T) {
 		{199, func(r *Result) { r.Windows = nil }, ""},
 	} {
 		s := NewSummary(Range{1, c.seeds}, true)
+		s.RequireCoverage = true
 		for i := range c.seeds {
 			r := everyFault(1+i, 5)
 			c.change(r)

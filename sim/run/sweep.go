@@ -19,6 +19,9 @@ type Sweep struct {
 	// Each is called with every result in the order of the seeds, by one goroutine.
 	Each  func(*Result)
 	slots slots
+
+	// For, unless 0, is the wall time after which no more seeds start. The summary's range ends with the last that did.
+	For time.Duration
 }
 
 const childTimeout = 120 * time.Second
@@ -35,7 +38,8 @@ func (s Sweep) Run(ctx context.Context) *Summary {
 	begin := time.Now()
 	seeds := make(chan uint64)
 	results := make(chan *Result)
-	go s.hand(ctx, seeds)
+	started := make(chan Range, 1)
+	go func() { started <- s.hand(ctx, seeds) }()
 	var workers sync.WaitGroup
 	for range min(s.Jobs, s.Range.Len()) {
 		workers.Go(func() {
@@ -49,20 +53,32 @@ func (s Sweep) Run(ctx context.Context) *Summary {
 		close(results)
 	}()
 	sum := s.collect(ctx, results)
+	sum.Range = <-started
 	sum.Elapsed = time.Since(begin)
 	return sum
 }
 
-// hand gives out the seeds in order.
-func (s Sweep) hand(ctx context.Context, seeds chan<- uint64) {
+// hand gives out the seeds in order. It returns the range that must have results, which only For shortens.
+func (s Sweep) hand(ctx context.Context, seeds chan<- uint64) Range {
 	defer close(seeds)
+	var over <-chan time.Time
 	for i := range s.Range.Len() {
+		seed := s.Range.First + uint64(i)
 		select {
-		case seeds <- s.Range.First + uint64(i):
+		case seeds <- seed:
+		case <-over:
+			return Range{s.Range.First, seed - 1}
 		case <-ctx.Done():
-			return
+			if over != nil {
+				return Range{s.Range.First, seed}
+			}
+			return s.Range
+		}
+		if over == nil && s.For > 0 { // only now, so that the range is never empty
+			over = time.After(s.For)
 		}
 	}
+	return s.Range
 }
 
 func (s Sweep) one(ctx context.Context, seed uint64) *Result {

@@ -46,6 +46,14 @@ func TestASweepThatIsInterruptedEndsItsChildren(t *testing.T) {
 	require.Contains(t, out.String(), "interrupted: ")
 }
 
+func TestATimedSweepPassesWithTheSeedsThatItStarted(t *testing.T) {
+	s := Sweep{Range: Range{7, rangeMax}, For: time.Nanosecond, Program: testProgram(t, "honest"), Jobs: 2}
+	sum := s.Run(t.Context())
+	require.True(t, sum.OK())
+	require.Equal(t, Range{7, 6 + uint64(sum.Passed)}, sum.Range)
+	require.Positive(t, sum.Passed)
+}
+
 func TestALateSeedHoldsUpNoOther(t *testing.T) {
 	s := Sweep{Range: Range{1, 2}, Program: testProgram(t, "never"), Jobs: 2, Double: true}
 	s.Timeout = 500 * time.Millisecond

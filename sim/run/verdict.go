@@ -17,14 +17,41 @@ func (s *Summary) WriteVerdict(w io.Writer, details, sites bool) error {
 		s.writeTotals(&b, sites)
 	}
 	s.writeFailures(&b)
-	s.writeProblems(&b)
-	verdict := "PASS"
-	if !s.OK() {
-		verdict = "FAIL"
-	}
-	fmt.Fprintf(&b, "hash=%s\n%s: %s\n", s.Hash(), verdict, s.seedCounts())
+	s.writeProblems(&b, details)
+	fmt.Fprintf(&b, "hash=%s\n%s\n", s.Hash(), s.verdict())
 	_, err := io.WriteString(w, b.String())
 	return err
+}
+
+func (s *Summary) verdict() string {
+	switch {
+	case s.OK():
+		return "PASS: " + s.seedCounts()
+	case len(s.Failed) > 0:
+		return "FAIL: " + s.seedCounts()
+	}
+	return fmt.Sprintf("FAIL: seeds %s: %s", s.Range, s.problem())
+}
+
+// problem returns what fails the sweep besides failed seeds, or "".
+func (s *Summary) problem() string {
+	switch {
+	case s.Done() < s.Range.Len():
+		return fmt.Sprintf("interrupted after %d seeds", s.Done())
+	case s.Canary != nil && !s.Canary.Failed:
+		return "the canary did not fail as it must"
+	case s.RequireCoverage && len(s.idle())+len(s.rareFaults()) > 0:
+		return "required coverage was not reached"
+	}
+	return ""
+}
+
+// rareFaults is Unmet for a sweep that is long enough to be asked for every fault.
+func (s *Summary) rareFaults() []string {
+	if s.Done() < SweepDemands.From {
+		return nil
+	}
+	return s.Unmet()
 }
 
 func (s *Summary) writeTotals(b *strings.Builder, sites bool) {
@@ -52,21 +79,32 @@ func (s *Summary) seedCounts() string {
 	return text
 }
 
-// writeProblems prints what fails the sweep besides failed seeds.
-func (s *Summary) writeProblems(b *strings.Builder) {
+// missedShown is how many of the situations that a sweep missed it names without --details.
+const missedShown = 3
+
+// writeProblems prints what fails the sweep besides failed seeds, and the coverage that it missed.
+func (s *Summary) writeProblems(b *strings.Builder, details bool) {
 	if missing := s.Range.Len() - s.Done(); missing > 0 {
 		fmt.Fprintf(b, "interrupted: %d seeds have no result\n", missing)
 	}
 	if c := s.Canary; c != nil && !c.Failed {
 		fmt.Fprintln(b, c.outcome())
 	}
-	if s.Done() >= SweepDemands.From {
-		for _, text := range s.Unmet() {
+	if s.RequireCoverage {
+		for _, text := range s.rareFaults() {
 			fmt.Fprintf(b, "coverage requirement not met: %s\n", text)
 		}
+		if idle := s.idle(); len(idle) > 0 {
+			fmt.Fprintf(b, "NONE of %d seeds had any: %s\n", s.Done(), strings.Join(idle, ", "))
+		}
+		return
 	}
-	if idle := s.idle(); len(idle) > 0 {
-		fmt.Fprintf(b, "NONE of %d seeds had any: %s\n", s.Done(), strings.Join(idle, ", "))
+	missed := append(s.missed(), s.rareFaults()...)
+	if more := len(missed) - missedShown; more > 0 && !details {
+		missed = append(missed[:missedShown], fmt.Sprintf("%d more (--details lists them)", more))
+	}
+	if len(missed) > 0 {
+		fmt.Fprintf(b, "note: too few seeds to reach everything; missed: %s\n", strings.Join(missed, "; "))
 	}
 }
 

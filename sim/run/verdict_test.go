@@ -17,8 +17,9 @@ func TestSweepEndsWithItsVerdict(t *testing.T) {
 		"pass": {passed(2, 2, 10), true, "checked 20 operations", "PASS: seeds 1..2: 2 passed, 0 failed"},
 		"failed seed": {&Result{Seed: 2, Failure: "Lost: x"}, true,
 			"seed 2 failed: Lost: x\n  replay: weir sim run --seed 2\n", fail + "1 passed, 1 failed"},
-		"interrupted":     {nil, true, "interrupted: 1 seeds have no result", fail + "1 passed, 0 failed"},
-		"canary accepted": {passed(2, 2, 10), false, "the checkers are not working", fail + "2 passed, 0 failed"},
+		"interrupted": {nil, true, "interrupted: 1 seeds have no result", fail + "interrupted after 1 seeds"},
+		"canary accepted": {passed(2, 2, 10), false, "the checkers are not working",
+			fail + "the canary did not fail as it must"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := NewSummary(Range{1, 2}, false)
@@ -34,7 +35,7 @@ func TestSweepEndsWithItsVerdict(t *testing.T) {
 				require.True(t, strings.HasSuffix(out, "hash="+s.Hash().String()+"\n"+c.last+"\n"), out)
 			}
 			require.Contains(t, brief.String(), c.says)
-			require.LessOrEqual(t, strings.Count(brief.String(), "\n"), 6)
+			require.LessOrEqual(t, strings.Count(brief.String(), "\n"), 7)
 			require.NotContains(t, brief.String(), "coverage probes")
 			require.NotContains(t, brief.String(), "failed as expected")
 			require.Contains(t, detailed.String(), "coverage probes")

@@ -23,6 +23,16 @@ func Drop[P, E any](s *Search[P], l List[P, E]) {
 	}
 }
 
+// dropLargeChunks is Drop for chunks down to a coarseShare of what is left of the list.
+func dropLargeChunks[P, E any](s *Search[P], l List[P, E]) {
+	if len(l.Get(s.best)) == 0 || s.Try(l.Name, l.Set(s.best, nil)) {
+		return
+	}
+	for size := len(l.Get(s.best)) / 2; size > 1 && size*coarseShare >= len(l.Get(s.best)); size /= 2 {
+		dropChunks(s, l, size)
+	}
+}
+
 // variedShare is up to which part of a list a chunk is worth the tries under other noise.
 const variedShare = 4
 

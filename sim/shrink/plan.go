@@ -9,16 +9,18 @@ import (
 	"github.com/weirmq/weir/sim/workload"
 )
 
-// Plan makes a failing plan of the workload small: it cuts what comes after the failure, takes the chance out of
-// latencies, then takes away damage, strikes, nodes, faults, clients and operations, shortens what lasts, and makes
-// settings plain, until nothing more goes. failed tells when the failure was found in the run of the smallest plan so
-// far.
+// Plan makes a failing plan of the workload small: it cuts what comes after the failure, drops whole features,
+// takes the chance out of latencies, then takes away clients, damage, strikes, nodes, faults and operations, shortens
+// what lasts, and makes settings plain, until nothing more goes. failed tells when the failure was found in the run of
+// the smallest plan so far.
 func Plan(p workload.Plan, failed func() host.Time, test Test[workload.Plan], o Options) *Search[workload.Plan] {
 	s := New(p, test, o)
 	s.noise = otherNoise(2)
 	cut := func(s *Search[workload.Plan]) { Simplify(s, "what comes after the failure", after(failed)) }
 	cut(s)
+	Drop(s, features)
 	stillness(s)
+	Drop(s, clients)
 	if p := smallNode(s.best); p.Settings.Node != s.best.Settings.Node {
 		s.varied("the node's sizes", 1, p)
 	}
@@ -27,6 +29,7 @@ func Plan(p workload.Plan, failed func() host.Time, test Test[workload.Plan], o 
 	}
 	s.Rounds(
 		cut,
+		coarsely,
 		func(s *Search[workload.Plan]) { Drop(s, ring) },
 		func(s *Search[workload.Plan]) { Drop(s, strikes) },
 		func(s *Search[workload.Plan]) { Drop(s, frozen) },
@@ -41,6 +44,16 @@ func Plan(p workload.Plan, failed func() host.Time, test Test[workload.Plan], o 
 		func(s *Search[workload.Plan]) { Simplify(s, "the nodes' settings", plainerCluster()...) },
 	)
 	return s
+}
+
+// coarseShare is the smallest part of a list that coarsely takes away.
+const coarseShare = 16
+
+// coarsely halves the long lists before any is searched element by element, which can take the whole budget.
+func coarsely(s *Search[workload.Plan]) {
+	dropLargeChunks(s, faults)
+	dropLargeChunks(s, aims)
+	dropLargeChunks(s, operations)
 }
 
 // ring are the frames of the WAL that are damaged by themselves.

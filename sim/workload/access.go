@@ -124,6 +124,7 @@ func (c *Crowd) Secure(cfg node.Config) node.Config {
 	c.settings.serveQueues(&cfg)
 	c.settings.serveAMQP(&cfg)
 	c.settings.serveMQTT(&cfg)
+	c.settings.serveInterop(&cfg)
 	flags, enabled := c.settings.securityFlags()
 	if !enabled {
 		return cfg
@@ -251,7 +252,7 @@ func (k *accessClient) awaitReady() bool {
 
 // overdue reports whether clients should start no further wait, because it would only lengthen the run.
 func (k *accessClient) overdue() bool {
-	return k.c.over || k.c.w.Now() > k.c.began.Add(k.c.settings.Duration+5*time.Second)
+	return k.c.over || overdue(k.c)
 }
 
 func (k *accessClient) oneIn(n int) bool { return k.rng.IntN(n) == 0 }

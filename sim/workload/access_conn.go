@@ -263,6 +263,9 @@ func (x *saslExchange) rawStep(message string) (reply string, ok bool) {
 	if err == nil {
 		_, err = io.ReadFull(conn, body)
 	}
+	if err != nil {
+		x.conn.wire.drop() // after a timeout, the reply could pass for the response to the next request
+	}
 	return string(body), err == nil
 }
 

@@ -79,6 +79,7 @@ func (a *actor) loop(sc *host.Scope) {
 		}
 	}
 	a.readOn(sc)
+	produceOn(sc, a)
 	a.wire.drop()
 	if a.far {
 		a.c.away--
@@ -91,7 +92,7 @@ func (a *actor) loop(sc *host.Scope) {
 // use them all up before the first record is written, and the run would prove nothing of reads. Short plans owe no
 // such proof.
 func (a *actor) readOn(sc *host.Scope) {
-	if a.role != RoleReader || len(a.ops) == 0 || len(a.c.plan.Ops) < opsLeast {
+	if a.role != RoleReader || len(a.ops) == 0 || a.c.plan.isShort() {
 		return
 	}
 	for i := 0; !a.c.read && !a.c.damaged && !a.c.over && a.h.Sleep(sc, 100*time.Millisecond) == nil; i++ {

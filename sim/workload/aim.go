@@ -12,6 +12,7 @@ import (
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/window"
 	"github.com/weirmq/weir/sim"
+	"github.com/weirmq/weir/sim/internal/faultlog"
 )
 
 // Aim is a fault that waits for a task to enter a protocol window. It also fires in a replay.
@@ -83,7 +84,7 @@ func (c *WindowCounts) hit(kind AimedFault, n int) {
 type windowGroup struct {
 	windows     []window.ID
 	reachable   func(*Settings) bool
-	aims        int  // the most in a run; half as many on average
+	aims        int  // the most in a run that is no small world; half as many on average
 	onlyCluster bool // no standalone server enters them
 }
 
@@ -123,6 +124,18 @@ func windowGroups() []windowGroup {
 		{windows: []window.ID{window.QueueDecided, window.QueueMoveDue}, reachable: withFeature(queueFeature()), aims: 3},
 		{windows: []window.ID{window.MQTTDecided, window.MQTTDurable, window.MQTTForwarded},
 			reachable: withFeature(mqttFeature()), aims: 4},
+
+		// Only small worlds aim at the rest.
+		{windows: []window.ID{window.MQTTPrepared, window.MQTTSaved, window.MQTTSubscribed, window.MQTTSealed},
+			reachable: withFeature(mqttFeature())},
+		{windows: []window.ID{window.AMQPRouted, window.AMQPLeased, window.AMQPCommitting, window.QueueSettling,
+			window.QueueDecided, window.QueueMoveDue}, reachable: withFeature(amqpFeature())},
+		{windows: []window.ID{window.ShareDecided, window.ShareDurable, window.ShareStored},
+			reachable: withFeature(queueFeature(), amqpFeature())},
+		{windows: []window.ID{window.ForwardSequenced, window.ForwardAppended},
+			reachable: withFeature(queueFeature(), amqpFeature(), mqttFeature(), usageFeature())},
+		{windows: []window.ID{window.GroupDecided, window.GroupDurable},
+			reachable: withFeature(streamsGroupFeature(), offsetsTopicFeature())},
 	}
 }
 
@@ -139,37 +152,45 @@ func WindowNames(cluster bool) (names []string) {
 	return slices.Compact(names)
 }
 
-// DrawAims aims faults at the windows that the run's clients can reach, in three runs of four. It follows every other
-// draw.
+// DrawAims aims faults at the windows that the run's clients can reach, in small worlds and three other runs of four.
+// It follows the draws of clients.
 func (s *Settings) DrawAims(rng *rand.Rand) {
+	if s.SmallWorld != nil {
+		s.aimAtFeatures(rng)
+		return
+	}
 	if rng.IntN(4) == 0 || s.corruptsOnlyCopy() {
 		return
 	}
 	for _, g := range windowGroups() {
-		if g.onlyCluster && s.Cluster == nil || !g.reachable(s) {
+		if g.aims == 0 || g.onlyCluster && s.Cluster == nil || !g.reachable(s) {
 			continue
 		}
 		for range rng.IntN(g.aims + 1) {
-			aim := Aim{Window: string(pick(rng, g.windows...)), At: time.Duration(rng.Int64N(int64(s.Duration) * 3 / 4)),
-				Fault: pick(rng, AimCrash, AimCrash, AimStall, AimStall, AimPause, AimStoreOutage)}
-			if aim.Window == string(window.UpgradeChecked) || aim.Window == string(window.ProducerIDsGranted) {
-				aim.At = 0 // they are entered once, or once in each process
-			}
-			if aim.Window == string(window.GroupRevoking) {
-				aim.Fault = AimCrash // no task of the broker is inside it
-			}
-			if aim.Window == string(window.TrimDecided) && rng.IntN(2) == 0 {
-				aim.Fault = AimStall // the limits can change meanwhile
-			}
-			if aim.Fault != AimCrash {
-				aim.For = between(rng, 400*time.Millisecond, 5*time.Second)
-			}
-			s.Aims = append(s.Aims, aim)
+			s.Aims = append(s.Aims, s.drawAim(rng, g.windows))
 		}
 	}
 	if s.Cluster == nil && withRole(RoleTrimmer)(s) {
 		s.stallTrims(rng)
 	}
+}
+
+func (s *Settings) drawAim(rng *rand.Rand, windows []window.ID) Aim {
+	aim := Aim{Window: string(pick(rng, windows...)), At: time.Duration(rng.Int64N(int64(s.Duration) * 3 / 4)),
+		Fault: pick(rng, AimCrash, AimCrash, AimStall, AimStall, AimPause, AimStoreOutage)}
+	if aim.Window == string(window.UpgradeChecked) || aim.Window == string(window.ProducerIDsGranted) {
+		aim.At = 0 // they are entered once, or once in each process
+	}
+	if aim.Window == string(window.GroupRevoking) {
+		aim.Fault = AimCrash // no task of the broker is inside it
+	}
+	if aim.Window == string(window.TrimDecided) && rng.IntN(2) == 0 {
+		aim.Fault = AimStall // the limits can change meanwhile
+	}
+	if aim.Fault != AimCrash {
+		aim.For = between(rng, 400*time.Millisecond, 5*time.Second)
+	}
+	return aim
 }
 
 // stallTrims adds stalls that are long enough for the trimmer to change the limits during them.
@@ -228,7 +249,8 @@ func (a *aimer) fire(m *sim.Machine, aim Aim) (stall time.Duration) {
 		m.Kill()
 		return 0
 	case AimStall:
-		a.c.stalledUntil = max(a.c.stalledUntil, a.c.w.Now().Add(aim.For))
+		a.c.excuses.Add(faultlog.Fault{Kind: faultlog.Pause, Name: "stall in " + aim.Window, Machine: m.Name(),
+			From: a.c.w.Now(), Until: a.c.w.Now().Add(aim.For)})
 		return aim.For
 	case AimStoreOutage:
 		step.Target, step.Kind = storeSide, fault.StoreOutage
@@ -255,4 +277,11 @@ func (a *actor) enterWindow(id window.ID) {
 }
 
 // StalledUntil returns when the latest stall of a task ends, or 0 if there was none.
-func (c *Crowd) StalledUntil() host.Time { return c.stalledUntil }
+func (c *Crowd) StalledUntil() (until host.Time) {
+	for _, hit := range c.aimer.hits {
+		if hit.Aim.Fault == AimStall {
+			until = max(until, hit.At.Add(hit.Aim.For))
+		}
+	}
+	return until
+}

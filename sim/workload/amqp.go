@@ -128,8 +128,7 @@ func (r *amqpRun) eventually(what string, step func(*queueclient.AMQPClient) err
 func (r *amqpRun) settle() error {
 	c := r.world.c
 	r.world.served = r.world.served || !c.mayLackFeatureLevel()
-	drain := func(k *queueclient.AMQPClient) error { return k.Drain(c.ClocksDelayDeletion()) }
-	if err := r.eventually("drain the AMQP queues", drain); err != nil {
+	if err := r.eventually("drain the AMQP queues", (*queueclient.AMQPClient).Drain); err != nil {
 		return err
 	}
 	return c.eventually("delete the exclusive queues", requireNoExclusiveQueue)

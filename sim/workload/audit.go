@@ -125,26 +125,9 @@ func (a *audits) audit(when string, stopped bool) {
 	a.judge(report, when)
 }
 
-// waits returns a test of whether metadata has let go of a key and it is only not time yet to delete it. The time is
-// the wall clock's: one that was set back by a day delays it by a day, and that is all it does.
-func (a *audits) waits() func(key string) bool {
-	var report *fsck.Report
-	return func(key string) bool {
-		if !a.r.ClocksDelayDeletion() {
-			return false
-		}
-		if report == nil {
-			report = a.look(fsck.Options{Cache: &a.cache})
-		}
-		return slices.ContainsFunc(report.Notes, func(f fsck.Finding) bool {
-			return f.Kind == fsck.Destroyed && slices.Contains(f.Keys, key)
-		})
-	}
-}
-
 // leaks are the keys that are in the store for nothing, as fsck has it.
 func (a *audits) leaks() []string {
-	return slices.DeleteFunc(a.look(fsck.Options{Cache: &a.cache, NoLeaks: true}).Leaks(), a.waits())
+	return a.look(fsck.Options{Cache: &a.cache, NoLeaks: true}).Leaks()
 }
 
 // say is what fsck finds now, for the report of a failure.

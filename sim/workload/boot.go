@@ -11,6 +11,7 @@ import (
 	"github.com/weirmq/weir/node"
 	"github.com/weirmq/weir/objectstore"
 	"github.com/weirmq/weir/sim"
+	"github.com/weirmq/weir/sim/internal/faultlog"
 )
 
 // config is the node's, as the settings say.
@@ -36,7 +37,8 @@ func (r *run) configAt(h host.Host, listen string) node.Config {
 func (r *run) Boot() {
 	r.crash.booted()
 	r.bootedAt = r.w.Now()
-	r.excuses, r.usurped, r.lies, r.stopping = 0, 0, 0, false
+	r.usurped, r.stopping = 0, false
+	NoteBoot(&r.Crowd, r.m)
 	if r.settings.Tiny {
 		r.count(fault.TinySettings)
 	}
@@ -50,7 +52,7 @@ func (r *run) Boot() {
 		if err == nil || sc.Err() != nil || r.stopping { // it was stopped, or its machine died
 			return
 		}
-		if !r.storeRefused(err) && r.excuses == 0 && !r.damaged && !r.diskless.rivalled() {
+		if !r.storeRefused(err) && !r.diskFailed() && !r.damaged && !r.diskless.rivalled() {
 			r.fail(oracleEnded, "the node exited without a fault that explains it: %w", err)
 			return
 		}
@@ -62,8 +64,14 @@ func (r *run) Boot() {
 
 // storeRefused reports whether a start failed because a fault made the store deny access, or respond wrongly.
 func (r *run) storeRefused(err error) bool {
-	return r.node == nil && r.storeTrouble >= r.bootedAt &&
-		(errors.Is(err, objectstore.ErrDenied) || r.lies > 0 && objectstore.Definite(err))
+	denied := errors.Is(err, objectstore.ErrDenied) && r.excuses.Has(faultlog.Store, nodeMachine, r.bootedAt)
+	lied := objectstore.Definite(err) && r.excuses.Has(faultlog.StoreLie, nodeMachine, r.bootedAt)
+	return r.node == nil && (denied || lied)
+}
+
+// diskFailed reports whether a disk of the running process has had a fault that may end it.
+func (r *run) diskFailed() bool {
+	return r.excuses.Has(faultlog.DiskError, nodeMachine, faultlog.Ongoing)
 }
 
 func (r *run) serve(h host.Host, sc *host.Scope) error {
@@ -132,6 +140,7 @@ func (r *run) onKill(m *sim.Machine) {
 	}
 	r.retire()
 	r.killedAt = r.w.Now()
+	r.excuses.Begin(faultlog.Down, "restart", nodeMachine, r.w.Now())
 	if r.closing {
 		return
 	}

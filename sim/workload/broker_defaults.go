@@ -38,7 +38,7 @@ const (
 
 func brokerDefaultsFeature() *feature {
 	return &feature{
-		name: "broker defaults", roles: []Role{RoleConfigurator}, ops: []OpKind{OpAlterDefault},
+		name: "broker defaults", transcribed: true, roles: []Role{RoleConfigurator}, ops: []OpKind{OpAlterDefault},
 		work: []string{WorkDefaultsChecked},
 		drawClients: func(rng *rand.Rand, s *Settings) []Client {
 			if rng.IntN(2) == 0 {

@@ -47,7 +47,7 @@ const (
 
 func churnFeature() *feature {
 	return &feature{
-		name: "churn", roles: []Role{RoleChurner, RoleGrower},
+		name: "churn", transcribed: true, roles: []Role{RoleChurner, RoleGrower},
 		ops: []OpKind{OpNewProducer, OpProducerRetry, OpProducerResume, OpProducerSkip, OpAddPartitions, OpUseAdded,
 			OpRaceAdmin},
 		work: []string{WorkShortProducers, WorkLateRetries, WorkGapsRefused, WorkPartitionsAdded, WorkAddedWrites,

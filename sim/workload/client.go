@@ -24,14 +24,16 @@ type wireClient struct {
 
 	leaderRetries int // how often a read that missed its partition's leader is repeated
 
-	hopeless *bool // nobody may ever listen again: dial once
-	mixedUp  func(got, want int32)
-	slow     host.Time // how long it takes to read an answer
-	line     *line     // of the last request
-	lines    []*line
-	buf      []byte  // of the last request
-	head     [4]byte // of the last answer
-	body     []byte  // of the last answer to a fetch
+	hopeless   *bool // nobody may ever listen again: dial once
+	mixedUp    func(got, want int32)
+	excuses    *excuses    // judges its failures; nil if the broker may hang up or throttle by design
+	transcript *transcript // nil unless the story needs its requests
+	slow       host.Time   // how long it takes to read an answer
+	line       *line       // of the last request
+	lines      []*line
+	buf        []byte  // of the last request
+	head       [4]byte // of the last answer
+	body       []byte  // of the last answer to a fetch
 }
 
 // line is a connection with one node.
@@ -40,6 +42,10 @@ type line struct {
 	conn        host.Conn
 	correlation int32 // of the last request sent
 	answered    int32 // of the last response received
+
+	// On the world's clock, if the client has excuses.
+	sentAt   host.Time // of the oldest request that has no response
+	workedAt host.Time // when the last request that got one was sent, or the connection was dialled
 }
 
 // owed tells whether a response is still to come.
@@ -90,12 +96,15 @@ func (c *wireClient) send(sc *host.Scope, req kmsg.Request) error {
 
 func (c *wireClient) write(req kmsg.Request) error {
 	l := c.line
+	if c.excuses != nil && !l.owed() {
+		l.sentAt = c.excuses.c.w.Now()
+	}
 	l.correlation++
 	deadline := c.h.Now() + c.timeout
 	l.conn.SetDeadlines(deadline, deadline)
 	c.buf = appendRequest(c.buf[:0], req, l.correlation, c.id)
 	if _, err := l.conn.Write(c.buf); err != nil {
-		c.dropLine()
+		c.failed(req, err)
 		return fmt.Errorf("%w: %w", errNoAnswer, err)
 	}
 	return nil
@@ -138,6 +147,9 @@ func (c *wireClient) dial(sc *host.Scope) error {
 		defer cancel()
 		sc = child
 	}
+	if c.excuses != nil {
+		c.line.workedAt = c.excuses.c.w.Now()
+	}
 	conn, err := c.h.Network().Dial(sc, c.line.addr)
 	if err != nil {
 		c.guide.lost(c.line.addr)
@@ -173,9 +185,14 @@ func (c *wireClient) lineTo(addr string) *line {
 func (c *wireClient) receive(sc *host.Scope, req kmsg.Request) (kmsg.Response, error) {
 	resp, err := c.read(sc, req)
 	if err != nil {
-		c.dropLine()
+		c.failed(req, err)
 		return nil, fmt.Errorf("%w: %w", errNoAnswer, err)
 	}
+	if c.excuses != nil {
+		c.excuses.kafkaResponded(c.line, req, resp)
+		c.line.workedAt = c.line.sentAt
+	}
+	c.transcript.request(c.id, c.line.addr, req, resp)
 	c.guide.heed(req, resp)
 	return resp, nil
 }
@@ -250,6 +267,15 @@ func (c *wireClient) drop() {
 	for _, l := range c.lines {
 		l.hangUp()
 	}
+}
+
+// failed hangs up after a request got no response.
+func (c *wireClient) failed(req kmsg.Request, err error) {
+	if c.excuses != nil && c.line != nil && c.line.conn != nil {
+		c.excuses.kafkaFailed(c.line, req, err)
+		c.transcript.request(c.id, c.line.addr, req, nil)
+	}
+	c.dropLine()
 }
 
 // dropLine hangs up where something went wrong.

@@ -2,6 +2,7 @@ package workload
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -10,6 +11,7 @@ import (
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/sim"
+	"github.com/weirmq/weir/sim/internal/faultlog"
 )
 
 // Crowd is the clients of a world: what they have to do, what they share, and what they saw. It knows nothing of what
@@ -33,18 +35,21 @@ type Crowd struct {
 	epochs       grantedEpochs
 	aimer        aimer
 	stores       walStores
-	stalledUntil host.Time // when the latest aimed stall ends
-	backupDue    func()    // takes a backup that waits for pending offsets
-	killedAt     host.Time // when a standalone server last died
-	upgraded     bool      // the feature level was raised under load
-	progressed   bool      // every partition has taken a record since the faults ended
-	featureOps   int       // of ops
+	excuses      excuses
+	transcript   *transcript   // nil unless the run is recorded
+	wallOffset   time.Duration // of every node, once the clock errors have been waited out
+	backupDue    func()        // takes a backup that waits for pending offsets
+	killedAt     host.Time     // when a standalone server last died
+	upgraded     bool          // the feature level was raised under load
+	progressed   bool          // every partition has taken a record since the faults ended
+	featureOps   int           // of ops
 	features     []activeFeature
 	queues       *queueRun            // nil without that feature
 	usage        *usageRun            // nil without that feature
 	exercised    check.Work           // that the workload and its online oracles saw
 	removable    map[check.Value]bool // acknowledged records that the broker may remove by now
 	began        host.Time            // the clients' work
+	healedAt     host.Time            // when the faults ended
 	over         bool                 // the clients' work is over
 	sealed       bool                 // the history is complete
 	running      int                  // clients at work that must come to an end
@@ -63,6 +68,7 @@ type Crowd struct {
 
 	objectsLost bool                              // objects are damaged on purpose, so audits would find that
 	lostOffsets func(check.Partition, int64) bool // those that were lost for good with objects; may be nil
+	lostValues  []check.Value                     // of those objects
 
 	answerer    string                      // the address of the node that acknowledges
 	acked, told func(*check.Op)             // a client heard that its batch is in the log; what only the holder knows
@@ -90,6 +96,7 @@ func (c *Crowd) init(p *Plan) {
 	c.plan, c.settings, c.durable = p, &p.Settings, newDurableSet()
 	c.producerIDs, c.between = map[int64]bool{}, map[fault.Kind]uint64{}
 	c.trims, c.epochs = newTrimOracle(c), grantedEpochs{}
+	c.excuses = excuses{&faultlog.Log{}, c}
 	c.removable = map[check.Value]bool{}
 	c.startFeatures()
 	n := 0
@@ -151,9 +158,10 @@ func (c *Crowd) start() {
 // finishWork lets the clients go on until they have done enough. Producers that catch up after an outage can do all
 // of it while every reader still waits for its connection.
 func (c *Crowd) finishWork() error {
-	least, limit := min(opsLeast, len(c.plan.Ops)), c.w.Now().Add(workMax)
+	limit := c.w.Now().Add(workMax)
 	return c.w.Run(func() bool {
-		enough := c.ops-c.featureOps >= least && (c.produced >= producedLeast && c.read || c.damaged)
+		ops, least := operationsOf(c)
+		enough := ops >= least && (c.produced >= producedLeast && c.read || c.damaged)
 		done := c.running == 0 && (c.away == 0 || c.settings.Freeze != "")
 		c.over = c.over || done || enough || c.w.Now() > limit
 		if c.w.Now() > limit.Add(time.Minute) {
@@ -167,7 +175,7 @@ func (c *Crowd) newActor(h host.Host, id int32) *actor {
 	a := &actor{
 		c: c, id: id, h: h, producerID: -1,
 		wire: wireClient{h: h, addr: nodeAddr, id: fmt.Sprintf("sim-%d", id), timeout: requestTimeout,
-			hopeless: &c.damaged},
+			hopeless: &c.damaged, excuses: &c.excuses},
 		sequence: map[int32]int64{}, positions: map[int32]int64{}, session: map[int32]int{},
 		deleted: map[check.Value]bool{},
 	}
@@ -250,18 +258,18 @@ func (c *Crowd) count(kind fault.Kind) {
 // brokerClockError bounds the clock errors of all machines that run weir, from a time on.
 func (c *Crowd) brokerClockError(since host.Time) (e sim.ClockError) {
 	for _, m := range c.w.Machines() {
-		if m.Name() != coreClients && m.Name() != farClients {
+		if !slices.Contains(clientMachines, m.Name()) {
 			e = e.Union(m.ClockError(since))
 		}
 	}
 	return e
 }
 
-// ClocksDelayDeletion reports whether a wall clock has been off by so much that a deletion which waits for a grace
-// period may not be due by the end of the run.
+// ClocksDelayDeletion reports whether a wall clock has been off by over ten seconds, and the run has yet to set the
+// clocks past that error.
 func (c *Crowd) ClocksDelayDeletion() bool {
 	clocks := c.brokerClockError(0)
-	return clocks.Ahead+clocks.Behind > progressClockError
+	return c.wallOffset == 0 && clocks.Ahead+clocks.Behind > clockErrorWaited
 }
 
 // fired is how often a kind of fault happened so far.

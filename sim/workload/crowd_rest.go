@@ -75,6 +75,11 @@ func (c *Crowd) progress() error {
 			return err
 		}
 	}
+	if len(c.settings.clientsIn(RoleMember)) > 0 {
+		if err := c.eventually("get an assignment in the group "+memberGroup, requireAssignment); err != nil {
+			return err
+		}
+	}
 	return c.eventually("commit an offset and read it", func(a *actor, sc *host.Scope) error {
 		if !a.findCoordinator(sc) {
 			return errors.New("no coordinator")

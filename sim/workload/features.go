@@ -15,6 +15,8 @@ type feature struct {
 	ops    []OpKind
 	topics []string // whose partitions a cluster run moves
 	work   []string // names in Result.Work that a sweep must have counted
+	// transcribed is set if it has no history of timed operations, so that a story shows its Kafka requests instead.
+	transcribed bool
 
 	// drawClients returns the feature's clients, or none if the run is to go without it.
 	drawClients func(*rand.Rand, *Settings) []Client
@@ -55,6 +57,7 @@ func init() {
 		tenantFeature(),
 		usageFeature(), // after tenants
 		amqpFeature(),
+		interopFeature(), // after access control
 	}
 }
 
@@ -80,6 +83,16 @@ func featureOfRole(role Role) *feature {
 		}
 	}
 	return nil
+}
+
+// Feature names the part of the workload that the role's clients belong to.
+func (r Role) Feature() string {
+	for _, f := range smallWorldSubjects() {
+		if slices.Contains(f.roles, r) {
+			return f.name
+		}
+	}
+	return "records and offsets"
 }
 
 // clientsIn returns the clients that have one of the roles.
@@ -125,6 +138,9 @@ func (c *Crowd) startFeatures() {
 func (a *actor) doFeature(sc *host.Scope, op *Op) {
 	for _, f := range a.c.features {
 		if slices.Contains(f.ops, op.Kind) {
+			if f.transcribed {
+				a.wire.transcript = a.c.transcript
+			}
 			f.run.do(a, sc, op)
 			a.c.featureOps++
 			return

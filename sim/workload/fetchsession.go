@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/check"
-	"github.com/weirmq/weir/fault"
 	"github.com/weirmq/weir/host"
 )
 
@@ -118,7 +117,6 @@ func (r *fetchSessionRun) settle() error {
 		}
 		r.c.exercised.Add(WorkReadersCaughtUp, 1)
 	}
-	r.c.history.Features.Sessions.Duplicates = r.c.fired(fault.PacketRepeat) > 0
 	return nil
 }
 

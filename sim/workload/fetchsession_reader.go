@@ -9,6 +9,7 @@ import (
 	"github.com/weirmq/weir/broker/batch"
 	"github.com/weirmq/weir/check"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/sim/internal/faultlog"
 )
 
 const (
@@ -28,6 +29,7 @@ type sessionReader struct {
 	id, epoch int32              // of the next request; epoch 0 starts a session
 	sent      []sessionPartition // what the session holds
 	conn      host.Conn          // of the session's last response
+	beganAt   host.Time          // the session
 }
 
 // sessionPartition is what a session holds for a partition.
@@ -45,7 +47,7 @@ func findPartition(list []sessionPartition, p check.Partition) int {
 // fetch sends what has changed since the last request, and reports whether the broker served it.
 func (s *sessionReader) fetch(a *actor, sc *host.Scope, maxBytes int32, wait host.Time) bool {
 	if s.epoch == 0 {
-		s.sent = nil
+		s.sent, s.beganAt = nil, a.c.w.Now()
 	}
 	req := s.request(s.epoch, s.client.ByID)
 	req.MaxBytes, req.MaxWaitMillis = maxBytes, int32(wait.Sub(0).Milliseconds())
@@ -176,6 +178,7 @@ func (s *sessionReader) send(
 		return nil
 	}
 	f.Code, f.SameBroker = resp.ErrorCode, a.wire.line.conn == s.conn
+	f.Repeated = a.c.excuses.Has(faultlog.Repeat, a.c.excuses.running(), s.beganAt)
 	for i := range resp.Topics {
 		t := &resp.Topics[i]
 		switch t.TopicID {

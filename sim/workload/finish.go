@@ -8,6 +8,7 @@ import (
 
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/sim"
+	"github.com/weirmq/weir/sim/internal/backlog"
 )
 
 // Restart implements Topology.
@@ -67,36 +68,42 @@ func (r *run) nodeState() string {
 		log.End(), log.Stats(), engine)
 }
 
-// AwaitQuiescence waits until the store holds what metadata refers to and nothing else: the bytes of deleted topics,
-// of abandoned uploads and of late puts are gone, and nothing that is referred to is missing; and until the WAL owes
-// nothing, so that it could be trimmed to its end.
+// AwaitQuiescence requires that the store holds every object that metadata refers to, that each other object is
+// deleted within settleTime (those of deleted topics, abandoned uploads and late PUTs), and that each record in the
+// WAL is uploaded within that time.
 func (r *run) AwaitQuiescence() error {
-	until := r.w.Now() + settleTime
-	var leaked, missing []string
-	for r.w.Now() < until {
+	watch := backlog.New(r.w.Now(), settleTime)
+	for {
 		if err := r.w.RunUntil(r.w.Now() + host.Time(time.Second)); err != nil {
 			return err
+		}
+		expired := watch.Expired(r.w.Now())
+		if r.node == nil && expired {
+			return blame(oracleLiveness, "the node is down %v after its clients have finished", settleTime.Sub(0))
 		}
 		if r.node == nil {
 			continue
 		}
-		leaked, missing = r.node.Orphans(r.keys())
+		orphans, missing := r.node.Orphans(r.keys())
 		if len(missing) > 0 {
-			break
+			return blame(oracleOrphans, "%d objects are missing: %v\n%s", len(missing), missing, r.audits.say())
 		}
-		leaked = slices.DeleteFunc(leaked, r.audits.waits())
-		if len(leaked) == 0 && r.node.Broker().Engine().Stats().PendingBytes == 0 {
-			if leaked = r.audits.leaks(); len(leaked) == 0 { // the node and fsck must agree
-				return nil
-			}
+		broker := r.node.Broker()
+		pending := watch.PendingUpload(nodeMachine, broker.Engine().Stats(), broker.Log().End())
+		if len(orphans)+len(pending) == 0 || expired { // fsck is slow, so it runs only when it can decide the result
+			orphans = slices.Compact(slices.Sorted(slices.Values(append(orphans, r.audits.leaks()...))))
+		}
+		overdue, done := watch.Observe(r.w.Now(), append(orphans, pending...))
+		switch {
+		case !done:
+		case len(overdue) == 0:
+			return nil
+		case slices.Equal(overdue, pending):
+			return blame(oracleLiveness, "after %v, %s\n%s", settleTime.Sub(0), pending[0], r.nodeState())
+		default:
+			return blame(oracleOrphans, "orphaned for %v: %v\n%s", settleTime.Sub(0), overdue, r.audits.say())
 		}
 	}
-	if len(leaked)+len(missing) > 0 || r.node == nil {
-		return blame(oracleOrphans, "%d objects are missing, %v; %d are orphaned, %v\n%s",
-			len(missing), missing, len(leaked), leaked, r.audits.say())
-	}
-	return blame(oracleLiveness, "producers have stopped, but %d bytes are still pending upload",
-		r.node.Broker().Engine().Stats().PendingBytes)
 }
 
 // keys are the keys of the store, without those of a start's probe that a crash cut short.

@@ -1,6 +1,7 @@
 package workload
 
 import (
+	"errors"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -184,4 +185,15 @@ func (a *actor) memberCommit(sc *host.Scope, o *Op) {
 	default:
 		a.record(op, check.Unknown)
 	}
+}
+
+// requireAssignment joins the members' group after the faults. A member may wait for the others without a fault, so
+// nothing else notices a group that never completes a rebalance.
+func requireAssignment(a *actor, sc *host.Scope) error {
+	a.join(sc)
+	if a.member.generation == 0 || a.synced != a.member {
+		return errors.New("JoinGroup or SyncGroup failed")
+	}
+	a.leave(sc)
+	return nil
 }

@@ -16,8 +16,6 @@ const (
 	oracleCompaction = "liveness:Compaction"
 	// compactionTakes allows for a backoff that has doubled with every failure during the faults.
 	compactionTakes = 3 * settleTime
-	// progressClockError is the largest clock error that is waited out. A step of hours delays expiry by hours.
-	progressClockError = 10 * time.Second
 )
 
 // fetch reads at read_committed from an offset, or from the log start offset if that is higher. It also returns the
@@ -106,7 +104,7 @@ func (k *keyedRun) settle() error {
 		switch {
 		case err != nil:
 			return err
-		case left == "" || k.c.ClocksDelayDeletion() || k.c.mayLackFeatureLevel():
+		case left == "" || k.c.mayLackFeatureLevel():
 			partition++
 			continue
 		case k.c.w.Now() > deadline:

@@ -49,7 +49,7 @@ func (s *Settings) DrawLosses(seed uint64) {
 	if s.corruptsOnlyCopy() {
 		return
 	}
-	if !s.Node.FileStore && s.Mistakes.RestoreAt == 0 && rng.IntN(5) > 0 {
+	if !s.Node.FileStore && s.Mistakes.RestoreAt == 0 && s.SmallWorld == nil && rng.IntN(5) > 0 {
 		s.Loss = &LossSettings{Pick: rng.Uint64()}
 	}
 	if s.Loss != nil || rng.IntN(3) == 0 {
@@ -140,6 +140,7 @@ type storedBatch struct {
 	base, end, producer    int64
 	transactional, control bool
 	place                  fsck.Place
+	values                 []check.Value
 }
 
 func (d *lossDrill) survey() (batches []storedBatch, report *fsck.Report) {
@@ -148,7 +149,7 @@ func (d *lossDrill) survey() (batches []storedBatch, report *fsck.Report) {
 			header := batch.Batch(b.Data)
 			batches = append(batches, storedBatch{
 				check.Partition{Topic: b.Topic, Index: b.Partition}, b.Base, b.Base + int64(b.Count), header.ProducerID(),
-				header.Transactional(), header.Control(), b.Place,
+				header.Transactional(), header.Control(), b.Place, slices.Collect(tokens(b.Data)),
 			})
 		}
 	}})
@@ -368,6 +369,9 @@ func (d *lossDrill) excuse(before, after []storedBatch) {
 		}
 		for at := b.base; at < b.end && (lost || b.transactional && markerGone[producer]); at++ {
 			gone[place{b.partition, at}] = true
+		}
+		if lost {
+			d.c.lostValues = append(d.c.lostValues, b.values...)
 		}
 	}
 	d.c.lostOffsets = func(p check.Partition, offset int64) bool { return gone[place{p, offset}] }

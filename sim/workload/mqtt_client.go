@@ -123,6 +123,9 @@ func (k *mqttClient) connect() bool {
 			k.c.fail(oracleAnswer, "MQTT client %s was accepted at feature level %d", d.ID, cluster.UpgradeFrom)
 		}
 	}
+	if connected && will != nil && k.oneIn(2) { // a birth message, which replaces the last will as the device's status
+		d.Publish(mqttMessage(k.a, will.Topic, 1, 0))
+	}
 	if clean && !connected { // that CONNECT can still discard the session
 		k.generation++
 		p := d.Profile

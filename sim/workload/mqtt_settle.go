@@ -174,6 +174,9 @@ func (r *mqttRun) settle() error {
 			return err
 		}
 	}
+	if err := r.eventually("catch up a slow subscriber", r.catchUpSlowSubscriber); err != nil {
+		return err
+	}
 	if err := r.eventually("disconnect with a will", r.disconnectInOrder); err != nil {
 		return err
 	}
@@ -190,6 +193,41 @@ func (r *mqttRun) newBystander(filters ...mqttclient.Filter) *mqttclient.Device 
 	r.bystanders++
 	return mqttclient.New(
 		mqttclient.Profile{ID: fmt.Sprint("bystander-", r.bystanders), Version: mqttclient.V5, Filters: filters}, r)
+}
+
+// catchUpSlowSubscriber fills a subscriber's window for seconds. Its acknowledgements alone must then bring the rest.
+func (r *mqttRun) catchUpSlowSubscriber(a *actor, sc *host.Scope, rng *rand.Rand) error {
+	const topic, window, messages, heldFor = "slow/device", 2, 5, 6 * time.Second
+	slow, writer := r.newBystander(mqttclient.Filter{Pattern: topic, QoS: 1}), r.newBystander()
+	slow.Window, slow.HoldsAcks = window, true
+	for _, d := range []*mqttclient.Device{slow, writer} {
+		defer d.Drop()
+		d.Connect(a.h, sc, r.anyBroker(rng)+":"+mqttPort, true, nil)
+		d.Poll(mqttclient.Patience, d.Idle)
+		if !d.Idle() {
+			return fmt.Errorf("%s was not accepted", d.ID)
+		}
+	}
+	var last mqttclient.Message
+	for range messages {
+		last = mqttMessage(a, topic, 1, 0)
+		writer.Publish(last)
+	}
+	writer.Poll(mqttclient.Patience, writer.Idle)
+	for until := a.h.Now().Add(heldFor); a.h.Now() < until && slow.Connected(); {
+		slow.Poll(100*time.Millisecond, nil)
+	}
+	caughtUp := func() bool {
+		return slices.ContainsFunc(r.history.Deliveries, func(d check.MQTTDelivery) bool {
+			return d.Value == last.Value && d.Connection == slow.Connection()
+		})
+	}
+	slow.HoldsAcks = false
+	slow.Listen(mqttclient.Patience, caughtUp)
+	if !caughtUp() {
+		return fmt.Errorf("%s has acknowledged its window, and did not get %s", slow.ID, last.Value)
+	}
+	return nil
 }
 
 // disconnectInOrder discards a will where the broker has no excuse for publishing it: the broker closes the connection,
@@ -227,11 +265,6 @@ func (r *mqttRun) brokerLives(machine string) []int64 {
 func (r *mqttRun) readBack() error {
 	if r.unavailable() {
 		return nil
-	}
-	for _, p := range r.history.Publishes {
-		if r.ClockError(p.Call) > int64(progressClockError) {
-			r.history.LeasesOverrun = p.Call
-		}
 	}
 	if err := r.eventually("drain the MQTT sessions", r.drain); err != nil {
 		return err

@@ -39,7 +39,7 @@ const (
 
 func offsetsTopicFeature() *feature {
 	return &feature{
-		name: "offsets topic", roles: []Role{RoleLagMonitor, RoleOffsetChanger},
+		name: "offsets topic", transcribed: true, roles: []Role{RoleLagMonitor, RoleOffsetChanger},
 		ops: []OpKind{OpReadOffsets, OpChangeOffset}, work: []string{WorkCommitsConsumed, WorkTombstonesConsumed},
 		drawClients: func(rng *rand.Rand, s *Settings) []Client {
 			if rng.IntN(2) == 0 {

@@ -34,7 +34,7 @@ func (o Options) Plan(draw func(seed uint64) Settings) *Plan {
 		s = *o.Settings
 	}
 	if o.Duration > 0 {
-		s.Duration = o.Duration
+		s.Duration, s.Overtime = o.Duration, min(s.Overtime, overtimeRounds*o.Duration)
 	}
 	return NewPlan(o.Seed, s)
 }

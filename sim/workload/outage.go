@@ -31,7 +31,7 @@ const (
 // DrawOutage gives one in so many runs an outage. Most last 70 to 90 seconds, which is beyond the stall limit of an
 // object WAL; the rest, which are costly, last ten minutes.
 func (s *Settings) DrawOutage(rng *rand.Rand, oneIn int) {
-	if rng.IntN(oneIn) > 0 || s.corruptsOnlyCopy() || s.Node.FileStore {
+	if rng.IntN(oneIn) > 0 || s.corruptsOnlyCopy() || s.Node.FileStore || s.SmallWorld != nil {
 		return
 	}
 	s.Outage.Length = 70*time.Second + time.Duration(rng.Int64N(int64(20*time.Second)))
@@ -121,7 +121,7 @@ func (r *run) OutageSettled() func() error { return func() error { return nil } 
 
 // CheckOutage implements OutageChecker.
 func (r *run) CheckOutage() error {
-	if r.node == nil || r.stopping || r.excuses > 0 {
+	if r.node == nil || r.stopping || r.diskFailed() {
 		return nil
 	}
 	cause, notices := r.settings.Node.WALStore.OutageCause()

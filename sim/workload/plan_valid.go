@@ -26,6 +26,8 @@ func (s *Settings) validate() error {
 	switch n := &s.Node; {
 	case s.Duration <= 0 || s.Partitions <= 0:
 		return errors.New("duration_ns and partitions must be positive")
+	case s.Overtime < 0:
+		return errors.New("overtime_ns must not be negative")
 	case min(n.Memory, int64(n.SlabBytes), n.WALCapacity, n.MetaBytes) <= 0:
 		return errors.New("node: memory, slab_bytes, wal_capacity and meta_bytes must be positive")
 	case s.Cluster != nil && !slices.ContainsFunc(s.Cluster.Nodes, func(n ClusterNode) bool { return n.Broker }):

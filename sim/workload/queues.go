@@ -16,6 +16,7 @@ import (
 	"github.com/weirmq/weir/internal/grpcwire/simgrpc"
 	"github.com/weirmq/weir/internal/httpwire/simhttp"
 	"github.com/weirmq/weir/node"
+	"github.com/weirmq/weir/sim/internal/faultlog"
 	"github.com/weirmq/weir/sim/internal/queueclient"
 )
 
@@ -280,8 +281,7 @@ func (r *queueRun) settle() error {
 			return err
 		}
 	}
-	drain := func(k *queueclient.Client) error { return k.Drain(r.c.ClocksDelayDeletion()) }
-	if err := r.eventually("drain the queues", drain); err != nil || r.queues.History().DrainedAt == 0 {
+	if err := r.eventually("drain the queues", (*queueclient.Client).Drain); err != nil {
 		return err
 	}
 	return r.eventually("leave messages in the queues", (*queueclient.Client).LeaveMessages)
@@ -338,6 +338,10 @@ func (r *queueRun) Responded(status int, body []byte) {
 	case bytes.Contains(body, []byte("weir cluster upgrade")):
 		r.Count(WorkQueueLevelRefusals)
 	}
+}
+
+func (r *queueRun) Unserved(symptom faultlog.Symptom, addr string, since int64, detail string) {
+	r.c.excuses.unserved(faultlog.Request{Symptom: symptom, Since: host.Time(since), NeedsLevel: true}, addr, detail)
 }
 
 func (r *queueRun) Count(work string) { r.c.exercised.Add(work, 1) }

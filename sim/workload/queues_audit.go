@@ -45,14 +45,14 @@ func (l *Ledger) judgeQueues(streams []fsck.Stream, when string) {
 			l.crowd.queues.countSpilled(log.values)
 		}
 		for at, v := range log.values {
-			lost := l.crowd.lostOffsets != nil && l.crowd.lostOffsets(p, int64(at))
-			if lost || log.last[at] == l.n && int64(at) >= s.LogStart {
+			if log.last[at] == l.n && int64(at) >= s.LogStart {
 				found[place{s.Topic, v}] = true
 			}
 		}
 	}
 	for _, m := range stored {
-		if !slices.ContainsFunc(m.Topics, func(topic string) bool { return found[place{topic, m.Value}] }) {
+		kept := slices.ContainsFunc(m.Topics, func(topic string) bool { return found[place{topic, m.Value}] })
+		if !kept && !slices.Contains(l.crowd.lostValues, m.Value) {
 			l.fail(oracleAudit, "audit %d, %s: the queue message %s was confirmed and not deleted, and is in none of %v",
 				l.n, when, m.Value, m.Topics)
 			return

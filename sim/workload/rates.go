@@ -77,17 +77,6 @@ func (s *Settings) faults() sim.Faults {
 	return f
 }
 
-// ends tells whether a fault may end the node's process, as PROTOCOL has it: the medium failed, or is not its own
-// any more. Trouble of the store and the network may not.
-func ends(kind fault.Kind) bool {
-	switch kind {
-	case fault.ReadError, fault.WriteError, fault.SyncError, fault.DirError, fault.NoSpace, fault.ShortWrite,
-		fault.ShortRead, fault.MisdirectRead, fault.Usurp:
-		return true
-	}
-	return kind.Info().Promise == fault.Beyond
-}
-
 // DisturbsStore reports whether a fault can fail a call to the object store, or make it miss its deadline.
 func DisturbsStore(s fault.Step) bool {
 	switch s.Kind {
@@ -107,17 +96,6 @@ func (r *run) onFault(s fault.Step) {
 		} else {
 			r.lookAtTails()
 		}
-	}
-	if ends(s.Kind) {
-		r.excuses++
-	}
-	if DisturbsStore(s) {
-		r.storeTrouble = max(r.storeTrouble, r.w.Now().Add(s.Lasts()))
-	}
-	switch s.Kind {
-	case fault.StaleList, fault.PartialList, fault.GhostGet, fault.BodyFlipped, fault.WrongRange, fault.DeleteLost,
-		fault.DeleteLate:
-		r.lies++ // the server's probe of the store may refuse such a store
 	}
 	r.struck(s.Kind, s.Target)
 	if s.Kind == fault.Crash || s.Kind == fault.CrashLoop {

@@ -10,35 +10,37 @@ import (
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/probe"
 	"github.com/weirmq/weir/sim"
+	"github.com/weirmq/weir/sim/internal/story"
 )
 
 // Result is what a run came to.
 type Result struct {
-	Seed     uint64
-	Hash     uint64
-	Events   uint64
-	Virtual  time.Duration
-	Ops      int // operations that clients carried out, answered or not
-	Verdict  *check.Verdict
-	Fired    []sim.FaultCount
-	Faults   []FaultCount
-	Probes   []probe.Count // of this run, those that were not hit included
-	Fenced   int           // commits refused because their generation was over
-	Audits   int           // looks at the disks
-	Beyond   bool          // more damage was done than weir promises to survive
-	Said     []string      // … and this is what was damaged, and what weir said
-	Crashes  []string      // "place when" of each crash at an I/O call
-	Ends     []string      // why the node ended by itself, each time a fault made it
-	Objects  int           // objects put
-	Restarts int
-	Settings Settings
-	Cluster  *ClusterCounts // of a world of several nodes
-	Strikes  []Struck       // that were carried out in one
-	Plan     *Plan          // with Options.Record: the run as a plan that Replay takes
-	History  *check.History
-	Work     check.Work // how often each feature did its job
-	Windows  Windows
-	Aimed    []AimHit
+	Seed       uint64
+	Hash       uint64
+	Events     uint64
+	Virtual    time.Duration
+	Ops        int // operations that clients carried out, answered or not
+	Verdict    *check.Verdict
+	Fired      []sim.FaultCount
+	Faults     []FaultCount
+	Probes     []probe.Count // of this run, those that were not hit included
+	Fenced     int           // commits refused because their generation was over
+	Audits     int           // looks at the disks
+	Beyond     bool          // more damage was done than weir promises to survive
+	Said       []string      // … and this is what was damaged, and what weir said
+	Crashes    []string      // "place when" of each crash at an I/O call
+	Ends       []string      // why the node ended by itself, each time a fault made it
+	Objects    int           // objects put
+	Restarts   int
+	Settings   Settings
+	Cluster    *ClusterCounts // of a world of several nodes
+	Strikes    []Struck       // that were carried out in one
+	Plan       *Plan          // with Options.Record: the run as a plan that Replay takes
+	History    *check.History
+	Work       check.Work // how often each feature did its job
+	Windows    Windows
+	Aimed      []AimHit
+	Transcript []story.Event // with Options.Record: what the features without a history did
 
 	Err    error     // why the run failed, sim.ErrStopped if it was stopped; nil if it passed
 	Oracle string    // what found the first failure, such as "history:Lost" or "online:AckedDurable"; "" if it passed

@@ -18,32 +18,29 @@ type run struct {
 	m    *sim.Machine
 	node *node.Node // of the running incarnation, once it serves
 
-	calm         bool      // the core is healed
-	manual       bool      // the kill under way is the run's own
-	closing      bool      // the world ends
-	stopping     bool      // this incarnation is stopped in order
-	excuses      int       // faults that may end this incarnation, so far
-	bootedAt     host.Time // of this incarnation
-	storeTrouble host.Time // until when faults may have failed a call to the store
-	stranded     int       // starts that met an outage of the store
-	lies         int       // false answers of the store to this incarnation, so far
-	faults       fault.Plan
-	outage       time.Duration          // of the store, due when this incarnation first reads a data object
-	putTimes     map[string][]host.Time // when the puts of each key began
-	ends         []string
-	ended        host.Time    // when the last of them was
-	spoiltKey    string       // of the object that was damaged
-	usurped      host.Time    // the WAL was taken over from this incarnation; 0 = not
-	ahead        bool         // the fence word is ahead of metadata, until the next start
-	rings        []RingDamage // carried out, at the instants of their kills
-	unwitnessed  string       // of the two volumes that know of the cluster, the one that may be damaged; "" = either
-	restarts     int
-	crash        crashes
-	mistakes     Mistakes
-	mishaps      mishaps
-	audits       audits
-	tails        ringTails
-	diskless     diskless
+	calm        bool      // the core is healed
+	manual      bool      // the kill under way is the run's own
+	closing     bool      // the world ends
+	stopping    bool      // this incarnation is stopped in order
+	bootedAt    host.Time // of this incarnation
+	stranded    int       // starts that met an outage of the store
+	faults      fault.Plan
+	outage      time.Duration          // of the store, due when this incarnation first reads a data object
+	putTimes    map[string][]host.Time // when the puts of each key began
+	ends        []string
+	ended       host.Time    // when the last of them was
+	spoiltKey   string       // of the object that was damaged
+	usurped     host.Time    // the WAL was taken over from this incarnation; 0 = not
+	ahead       bool         // the fence word is ahead of metadata, until the next start
+	rings       []RingDamage // carried out, at the instants of their kills
+	unwitnessed string       // of the two volumes that know of the cluster, the one that may be damaged; "" = either
+	restarts    int
+	crash       crashes
+	mistakes    Mistakes
+	mishaps     mishaps
+	audits      audits
+	tails       ringTails
+	diskless    diskless
 }
 
 // Run runs one seed: what it draws, or what the options say instead.
@@ -63,7 +60,7 @@ func Calls(o Options) (uint64, error) {
 	if o.Settings != nil {
 		s = *o.Settings
 	}
-	s.Duration, s.Crash.Count = o.Duration, 0
+	s.Duration, s.Overtime, s.Crash.Count = o.Duration, min(s.Overtime, overtimeRounds*o.Duration), 0
 	r := newRun(o, &Plan{Seed: o.Seed, Settings: s, Ops: drawOps(o.Seed, &s)}, false)
 	defer r.close()
 	if err := r.work(); err != nil {

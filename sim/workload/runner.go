@@ -54,6 +54,10 @@ func NewRunner(c *Crowd, t Topology, o Options, replay bool, cfg sim.Config) (*R
 	c.aimer = aimer{c: c, replay: replay, counts: Windows{}}
 	cfg.OnWindow = c.aimer.enter
 	cfg.AlwaysBuggify = c.settings.queueSites()
+	c.excuses.watch(&cfg)
+	if o.Record {
+		c.transcript = &transcript{c: c}
+	}
 	c.w = sim.New(cfg)
 	return r, c.w
 }
@@ -75,7 +79,7 @@ func (r *Runner) Run() *Result {
 	res.Work.Add(WorkOutages, r.outages)
 	if r.o.Record {
 		p := r.crowd.Recorded(res)
-		res.Plan = &p
+		res.Plan, res.Transcript = &p, r.crowd.transcript.events
 	}
 	return res
 }
@@ -107,16 +111,24 @@ func (r *Runner) work() error {
 	if err := c.w.RunUntil(c.Began().Add(c.settings.Duration)); err != nil {
 		return err
 	}
+	if err := workOvertime(c); err != nil {
+		return err
+	}
 	if err := r.topology.Heal(); err != nil {
 		return err
 	}
-	c.aimer.healed = true
+	c.excuses.Heal(c.w.Now())
+	c.aimer.healed, c.healedAt = true, c.w.Now()
 	if err := r.outlastOutage(); err != nil {
 		return err
 	}
 	// After a long outage the clients do much of their work only now, so the aims stay until they have finished.
 	defer func() { c.aimer.pending = nil }()
-	return c.FinishWork()
+	underFaults := c.ops
+	err := c.FinishWork()
+	c.exercised.Add(workOpsUnderFaults, underFaults)
+	c.exercised.Add(workOpsHealed, c.ops-underFaults)
+	return err
 }
 
 // finish is the liveness phase: every partition accepts and serves a record, a fresh client reads the same logs before
@@ -126,6 +138,7 @@ func (r *Runner) finish() error {
 	if c.damaged {
 		return r.topology.FinishDamaged()
 	}
+	c.excuses.outwaitClockErrors()
 	if err := c.Progress(); err != nil {
 		return err
 	}

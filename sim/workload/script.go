@@ -36,7 +36,8 @@ type scripted struct {
 // Schedule implements Topology.
 func (s scripted) Schedule() {
 	s.Topology.Schedule()
-	s.crowd.settings.Duration = 0 // so the runner calls Heal as soon as the clients have started
+	// So the runner calls Heal as soon as the clients have started.
+	s.crowd.settings.Duration, s.crowd.settings.Overtime = 0, 0
 }
 
 // Heal implements Topology.

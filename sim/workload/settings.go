@@ -17,6 +17,11 @@ type Settings struct {
 	Partitions int32         `json:"partitions"`     // of the judged topic
 	Clients    []Client      `json:"clients"`
 
+	// Overtime is for how long after Duration the faults may go on while the clients are behind.
+	Overtime time.Duration `json:"overtime_ns,omitempty"`
+	// SmallWorld names the features of a run that has few other clients.
+	SmallWorld []string `json:"small_world,omitempty"`
+
 	Node    NodeSettings    `json:"node"`
 	Disk    sim.DiskConfig  `json:"disk"`
 	Net     sim.NetConfig   `json:"net"`

@@ -35,6 +35,11 @@ type ClusterSettings struct {
 	Fleet   *FleetSettings   `json:"fleet,omitempty"`   // nil: there is no autoscaler
 
 	Retention *RetentionFlags `json:"retention,omitempty"` // nil: no node has the flag
+
+	// Lasting, unless 0, ends the run with cuts that never heal. It seeds the core, the cuts and the clients.
+	Lasting uint64 `json:"lasting,omitempty"`
+	// DrainDelay is node.Config.DrainDelay.
+	DrainDelay time.Duration `json:"drain_delay_ns,omitempty"`
 }
 
 // RetentionFlags says which nodes start with --retention.

@@ -11,6 +11,7 @@ import (
 	"github.com/weirmq/weir/internal/probe"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/sim"
+	"github.com/weirmq/weir/sim/internal/faultlog"
 )
 
 // What sim/cluster takes from this package: the draw of a load, the crowd of clients, the verdict.
@@ -192,6 +193,7 @@ func (c *Crowd) Result(err error, least check.Counts, before []probe.Count) *Res
 	if !c.damaged { // what was lost was durable
 		c.history.DurableAt = c.durable.list()
 	}
+	c.excuses.completeHistory(&c.history)
 	if err == nil && c.beforeCheck != nil {
 		c.beforeCheck()
 	}
@@ -239,7 +241,7 @@ func (c *Crowd) Recorded(res *Result) Plan {
 }
 
 // Ends tells whether a fault may end the process of the node that it strikes.
-func Ends(k fault.Kind) bool { return ends(k) }
+func Ends(k fault.Kind) bool { return faultlog.KindOf(k) == faultlog.DiskError }
 
 // Recovered notes that a node was started again.
 func (c *Crowd) Recovered() { c.history.Recoveries = append(c.history.Recoveries, int64(c.w.Now())) }

@@ -43,10 +43,12 @@ func Draw(seed uint64) Settings {
 	s.drawHabits(stream(seed, "habits", 0))
 	s.drawTrouble(stream(seed, "trouble", 0))
 	s.drawPlatform(stream(seed, "platform", 0))
-	s.DrawTrimmer(stream(seed, "trimmer", 0))
-	s.DrawTransactions(stream(seed, "transactions", 0))
-	s.DrawFeatures(seed)
 	s.Mistakes = DrawMistakes(seed, s.Duration)
+	if _, small := s.DrawSmallWorld(seed); !small {
+		s.DrawTrimmer(stream(seed, "trimmer", 0))
+		s.DrawTransactions(stream(seed, "transactions", 0))
+		s.DrawFeatures(seed)
+	}
 	ringless := s.Beyond == nil && len(s.Ring)+len(s.Crash.Usurps) == 0 // which spoil a ring, or take it over
 	s.Node.ObjectWAL = stream(seed, "objects", 0).IntN(2) == 0 && ringless
 	if objectTail {
@@ -60,6 +62,7 @@ func Draw(seed uint64) Settings {
 	s.DrawOutage(stream(seed, "outage", 0), 6)
 	s.DrawProducerExpiration(seed)
 	s.DrawWALStore(seed)
+	s.DrawOvertime()
 	if put := &s.Node.StorePut; *put > 0 { // or a store that is only slow fails every put for ever
 		*put = max(*put, 20*max(s.Store.Latency.Max, 15*time.Millisecond))
 		if *put < time.Second && s.Node.StoreCall == 0 { // who gives a put up early meets the one that lands late

@@ -36,7 +36,7 @@ var neighbours = []string{"team", "team-b"}
 
 func tenantFeature() *feature {
 	return &feature{
-		name: "tenants", roles: []Role{RoleTenant}, ops: []OpKind{OpUseNamespace},
+		name: "tenants", transcribed: true, roles: []Role{RoleTenant}, ops: []OpKind{OpUseNamespace},
 		work: []string{
 			check.WorkTenantNames, check.WorkTenantData, check.WorkTenantRefused, check.WorkTenantFull, WorkTenantsKept,
 		},

@@ -208,8 +208,7 @@ func (c *Crowd) expireRecords() error {
 		return nil
 	}
 	ms, bytes := int64(-1), int64(16<<10)
-	clocks := c.brokerClockError(0).Union(c.w.Machine(coreClients).ClockError(0))
-	if c.plan.Seed%2 == 0 && clocks.Ahead+clocks.Behind <= progressClockError {
+	if c.plan.Seed%2 == 0 {
 		ms, bytes = 100, -1
 	}
 	if supported, err := c.requireRetention(ms, bytes); err != nil || !supported {

@@ -15,6 +15,7 @@ import (
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/node"
 	"github.com/weirmq/weir/sim"
+	"github.com/weirmq/weir/sim/internal/faultlog"
 )
 
 // RolePayer is a client of a tenant that counts its own usage.
@@ -36,7 +37,7 @@ var payers = []string{"payer-a", "payer-b"}
 
 func usageFeature() *feature {
 	return &feature{
-		name: "metering", roles: []Role{RolePayer}, ops: []OpKind{OpUse},
+		name: "metering", transcribed: true, roles: []Role{RolePayer}, ops: []OpKind{OpUse},
 		work: []string{check.WorkConnectionsBilled, check.WorkCrashesBilled, WorkStopsBilled, WorkStorageBilled},
 		drawClients: func(_ *rand.Rand, s *Settings) (clients []Client) {
 			if !s.hasTenants() {
@@ -85,6 +86,7 @@ type servingNode struct {
 
 // NoteServing tells the clients that a node has started on a machine.
 func NoteServing(c *Crowd, m *sim.Machine, n *node.Node) {
+	c.excuses.End(faultlog.Down, m.Name(), c.w.Now())
 	if c.usage != nil && n.Broker() != nil {
 		c.usage.nodes = append(c.usage.nodes, servingNode{n, m, m.Incarnation()})
 	}
@@ -110,6 +112,7 @@ func (r *usageRun) epochOn(machine string) check.BrokerEpoch {
 
 // WatchStop calls stop, which ends n. A stop that succeeds without running into the meter's timeout must lose no usage.
 func WatchStop(c *Crowd, h host.Host, n *node.Node, stop func() error) error {
+	c.excuses.Begin(faultlog.Stopping, "stop", c.excuses.running(), c.w.Now())
 	began := h.Now()
 	err := stop()
 	r := c.usage

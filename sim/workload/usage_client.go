@@ -81,7 +81,7 @@ func (r *usageRun) do(a *actor, sc *host.Scope, op *Op) {
 	rng := op.choices()
 	name := pick(rng, payers...)
 	t := r.tenants[name]
-	if r.c.w.Now() > r.c.began.Add(r.c.settings.Duration+5*time.Second) { // it would only lengthen the run
+	if overdue(r.c) {
 		return
 	}
 	if !t.created {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/weirmq/weir/check"
 	"github.com/weirmq/weir/internal/probe"
+	"github.com/weirmq/weir/sim/internal/resident"
 )
 
 // The work that no feature's own checker counts.
@@ -22,7 +23,7 @@ func RequiredWork(cluster bool) []string {
 		WorkCrashRestores, WorkCleanRestores, WorkClusterRestores, WorkRestoredRecords, WorkRestoredOffsets,
 		WorkSeparateWALs}
 	if cluster {
-		names = append(names, WorkUpgrades)
+		names = append(names, WorkUpgrades, resident.WorkServed)
 	} else {
 		names = append(names, WorkEmptyStarts, WorkTakeovers)
 	}

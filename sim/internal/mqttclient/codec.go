@@ -61,6 +61,7 @@ type packet struct {
 	qos     byte
 	retain  bool
 	payload []byte
+	encoded []byte // its properties
 }
 
 // frame returns a packet with its fixed header. MQTT's variable byte integer is Go's uvarint.
@@ -112,7 +113,7 @@ func (v Version) encodePublish(m *Message, id uint16, duplicate bool) []byte {
 	if m.QoS > 0 {
 		body = binary.BigEndian.AppendUint16(body, id)
 	}
-	body = append(v.appendProperties(body, nil), m.Payload...)
+	body = append(v.appendProperties(body, m.encode()), m.Payload...)
 	return frame(typePublish, bit(duplicate, 3)|m.QoS<<1|bit(m.Retain, 0), body)
 }
 
@@ -153,14 +154,14 @@ func (f *fields) optionalCode() byte {
 	return f.take(1)[0]
 }
 
-func (f *fields) skipProperties(v Version) {
+func (f *fields) properties(v Version) []byte {
 	if v == V311 {
-		return
+		return nil
 	}
 	length, n := binary.Uvarint(f.rest)
 	f.short = f.short || n <= 0
 	f.take(uint64(max(n, 0)))
-	f.take(length)
+	return f.take(length)
 }
 
 // decode returns the first packet in data and its size, which is 0 if it is incomplete.
@@ -188,16 +189,18 @@ func (v Version) decode(data []byte) (p packet, size int, _ error) {
 		if p.qos > 0 {
 			p.id = f.uint16()
 		}
-		f.skipProperties(v)
+		p.encoded = f.properties(v)
 		p.payload = f.rest
 	case typePuback, typePubrec, typePubrel, typePubcomp:
 		p.id = f.uint16()
 		p.code = f.optionalCode()
 	case typeSuback, typeUnsuback:
 		p.id = f.uint16()
-		f.skipProperties(v)
+		f.properties(v)
 		p.code = f.optionalCode()
-	case typePingresp, typeDisconnect:
+	case typeDisconnect:
+		p.code = f.optionalCode()
+	case typePingresp:
 	default:
 		return p, 0, errMalformed
 	}

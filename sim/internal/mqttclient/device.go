@@ -6,6 +6,7 @@ import (
 
 	"github.com/weirmq/weir/check"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/sim/internal/faultlog"
 )
 
 const (
@@ -27,6 +28,10 @@ type Observer interface {
 	Identify(payload []byte) (check.Value, bool)
 	// Acknowledged is called with each PUBACK and PUBREC.
 	Acknowledged(*Message)
+	// Now returns the time without making it that of an event.
+	Now() int64
+	// Unserved is called when a broker refuses, drops or ignores a device. See faultlog.Request.
+	Unserved(symptom faultlog.Symptom, addr string, since int64, detail string)
 	// Misbehaved is called when a broker breaks the protocol.
 	Misbehaved(format string, args ...any)
 }
@@ -56,6 +61,7 @@ type Message struct {
 	Retain  bool
 	Value   check.Value
 	Payload []byte
+	Properties
 }
 
 // Will is a message that is not retained, with the delay of V5 in seconds.
@@ -71,6 +77,8 @@ type Device struct {
 	HoldsAcks bool
 	// Refusals counts the connections that a broker refused as unavailable.
 	Refusals int
+	// OnMessage gets each message that reaches the application, which lasts until it returns. It may be nil.
+	OnMessage func(*Message)
 
 	observer   Observer
 	link       *link // nil while it is not connected
@@ -107,6 +115,7 @@ func (d *Device) Idle() bool {
 func (d *Device) Connect(h host.Host, sc *host.Scope, addr string, clean bool, will *Will) bool {
 	old := d.link
 	if old != nil {
+		old.dispensable = true
 		defer old.close()
 	}
 	d.link = d.dial(h, sc, addr, clean || d.Expiry == 0, will)
@@ -115,6 +124,7 @@ func (d *Device) Connect(h host.Host, sc *host.Scope, addr string, clean bool, w
 	}
 	d.link.poll(Patience, func() bool { return d.link.accepted })
 	if !d.link.accepted {
+		d.link.unserved(faultlog.TimedOut, "no CONNACK")
 		d.Drop()
 		return false
 	}
@@ -129,12 +139,14 @@ func (d *Device) Connect(h host.Host, sc *host.Scope, addr string, clean bool, w
 func (d *Device) dial(h host.Host, sc *host.Scope, addr string, clean bool, will *Will) *link {
 	sc, cancel := sc.Child(h.Now().Add(time.Second))
 	defer cancel()
+	dialed := d.observer.Now()
 	conn, err := h.Network().Dial(sc, addr)
 	if err != nil {
 		return nil
 	}
 	history := d.observer.History()
 	l := &link{device: d, h: h, conn: conn, index: len(history.Connections), requests: map[uint16]int{}}
+	l.addr, l.workedAt = addr, dialed
 	history.Connections = append(history.Connections, check.MQTTConnection{
 		Client: d.ID, Broker: addr, Clean: clean, Expiry: seconds(d.Expiry), Denied: d.Denied, Call: d.observer.Stamp(),
 	})
@@ -203,6 +215,13 @@ func (d *Device) Subscribe(f Filter, remove bool) {
 func (d *Device) Poll(wait time.Duration, done func() bool) {
 	if d.Connected() {
 		d.link.keepAlive()
+		d.link.poll(wait, done)
+	}
+}
+
+// Listen is Poll without a ping, which could wake a broker that has forgotten the device.
+func (d *Device) Listen(wait time.Duration, done func() bool) {
+	if d.Connected() {
 		d.link.poll(wait, done)
 	}
 }

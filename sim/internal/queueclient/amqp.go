@@ -276,7 +276,10 @@ func (c *AMQPClient) UseExclusive() {
 	switch got := c.await(wire.BasicGetOK, wire.BasicGetEmpty, wire.ChannelClose); {
 	case got == nil:
 	case got.ID == wire.ChannelClose && got.Code == wire.NotFound: // its broker is fenced, and does not know yet
+		c.unavailable(got.Text)
 		c.fail()
+	case got.ID == wire.BasicGetEmpty: // a lost response of the queue's leader leaves a lease that nobody holds
+		c.unavailable(fmt.Sprintf("%s was confirmed by %s after %s was bound, and is not in it", v, other.addr, queue))
 	case got.ID != wire.BasicGetOK:
 		c.w.Fail("%s was confirmed by %s after %s was bound, and is not in it. %s", v, other.addr, queue, got.Text)
 	default:
@@ -300,8 +303,8 @@ func (c *AMQPClient) sweep(acknowledge bool) (n int, _ error) {
 }
 
 // Drain acknowledges messages until none that was confirmed is left, or none has come for longer than a lease. It
-// leaves it to the checker to call the rest lost, unless wrongClocks may have lengthened their leases.
-func (c *AMQPClient) Drain(wrongClocks bool) error {
+// leaves it to the checker to call the rest lost.
+func (c *AMQPClient) Drain() error {
 	for quietSince := c.now(); ; c.pause(2 * drainPause) {
 		n, err := c.sweep(true)
 		if err != nil {
@@ -311,11 +314,8 @@ func (c *AMQPClient) Drain(wrongClocks bool) error {
 			quietSince = c.now()
 		}
 		overdue := c.now()-quietSince > int64(amqpLease+drainQuiet)
-		if len(c.history.Pending(c.now())) == 0 || overdue && !wrongClocks {
+		if len(c.history.Pending(c.now())) == 0 || overdue {
 			c.history.DrainedAt = c.now()
-			return nil
-		}
-		if overdue {
 			return nil
 		}
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/weirmq/weir/host"
 	wire "github.com/weirmq/weir/internal/amqpwire"
+	"github.com/weirmq/weir/sim/internal/faultlog"
 )
 
 // AMQPPort is the port on which every broker listens.
@@ -26,6 +27,7 @@ type AMQPClient struct {
 	*Client
 	open      bool          // the channel is
 	tx        bool          // it has transactions
+	idled     bool          // it was silent for a whole heartbeat interval
 	published uint64        // on it
 	inbox     []amqpMessage // that arrived while the client waited for something else
 }
@@ -33,7 +35,8 @@ type AMQPClient struct {
 // amqpMessage is a method, with its body if it has one.
 type amqpMessage struct {
 	wire.Method
-	body []byte
+	properties wire.Properties
+	body       []byte
 }
 
 // NewAMQPClient returns a client that begins at the n-th broker. The caller sets its Task.
@@ -42,7 +45,7 @@ func (r *Run) NewAMQPClient(n int) *AMQPClient { return &AMQPClient{Client: r.Ne
 // Close hangs up without a word.
 func (c *AMQPClient) Close() {
 	c.Client.Close()
-	c.open, c.published, c.inbox = false, 0, nil
+	c.open, c.idled, c.published, c.inbox = false, false, 0, nil
 }
 
 // fail hangs up, so that the next connection goes to another broker.
@@ -66,11 +69,12 @@ func (c *AMQPClient) dial() bool {
 		mode.ID = wire.TxSelect
 	}
 	c.open = c.write([]byte(wire.ProtocolHeader)) && c.await(wire.ConnectionStart) != nil &&
-		c.post(wire.Method{ID: wire.ConnectionStartOK, Text: "PLAIN"}) && c.await(wire.ConnectionTune) != nil &&
+		c.post(c.Login.startOK()) && c.await(wire.ConnectionTune) != nil &&
 		c.post(tune) && c.call(wire.Method{ID: wire.ConnectionOpen, Text: "/"}) != nil &&
 		c.call(wire.Method{ID: wire.ChannelOpen}) != nil && c.call(mode) != nil
 	if c.open {
 		c.w.Responded(200, nil)
+		c.Login.accepted(c.addr)
 	}
 	return c.open
 }
@@ -80,8 +84,31 @@ func (c *AMQPClient) write(frames []byte) bool {
 		return false
 	}
 	c.conn.SetDeadlines(0, c.Host.Now().Add(c.Patience))
+	now := c.w.Now()
+	if now-c.sentAt >= int64(amqpHeartbeat*time.Second) && c.open {
+		c.idled = true
+	}
+	c.sentAt = now
 	_, err := c.conn.Write(frames)
-	return err == nil || c.fail()
+	if err != nil {
+		c.broken(err)
+		return c.fail()
+	}
+	return true
+}
+
+// broken reports a failed connection, unless the client has earned that by missing its heartbeats.
+func (c *AMQPClient) broken(err error) {
+	if !c.idled {
+		c.noResponse("AMQP", err, 0)
+	}
+}
+
+// closed reports that the broker has closed the connection or the channel without blaming the client.
+func (c *AMQPClient) closed(m *amqpMessage) {
+	if !c.idled {
+		c.w.Unserved(faultlog.Disconnected, c.addr, c.workedAt, m.Text)
+	}
 }
 
 // post sends a method without waiting.
@@ -97,7 +124,11 @@ func (c *AMQPClient) call(m wire.Method) *amqpMessage {
 	if !c.post(m) {
 		return nil
 	}
-	return c.await(m.ID + 1)
+	response := c.await(m.ID + 1)
+	if response != nil {
+		c.workedAt = c.sentAt
+	}
+	return response
 }
 
 // await returns the next of some methods, or nil. It keeps the deliveries that it passes.
@@ -107,15 +138,23 @@ func (c *AMQPClient) await(ids ...wire.MethodID) *amqpMessage {
 		switch {
 		case m == nil:
 		case slices.Contains(ids, m.ID):
+			if m.ID == wire.BasicNack {
+				c.unavailable("basic.nack")
+			}
 			return m
 		case m.ID == wire.BasicDeliver:
 			c.inbox = append(c.inbox, *m)
 			continue
 		case m.ID == wire.ConnectionClose && m.Code == wire.NotAllowed: // the feature level is too low
 			c.w.Responded(503, []byte(m.Text))
+			c.unavailable(m.Text)
+		case m.ID == wire.ConnectionClose && m.Code == wire.AccessRefused && c.Login.mayBeUnknownAt(c.addr):
 		case m.ID == wire.ChannelClose && ids[0] == wire.TxCommitOK && strings.Contains(m.Text, "partial tx completion"):
+			c.unavailable(m.Text)
 		case m.ID != wire.ConnectionClose || m.Code != wire.ConnectionForced && m.Code != wire.InternalError:
 			c.w.Fail("%s sent the AMQP method %x with %q, instead of one of %x", c.addr, m.ID, m.Text, ids)
+		default:
+			c.closed(m)
 		}
 		c.fail()
 		return nil
@@ -129,6 +168,7 @@ func (c *AMQPClient) read(until host.Time) *amqpMessage {
 	for missing := -1; missing != 0; { // bytes of the body; -1 until that is known
 		f, err := c.readFrame()
 		if err != nil {
+			c.broken(err)
 			return nil
 		}
 		switch f.Type {
@@ -139,7 +179,7 @@ func (c *AMQPClient) read(until host.Time) *amqpMessage {
 			}
 		case wire.FrameHeader:
 			var size uint64
-			size, _, err = wire.DecodeHeader(f.Payload)
+			size, err = m.decodeHeader(f.Payload)
 			missing = int(size)
 		case wire.FrameBody:
 			m.body = append(m.body, f.Payload...)
@@ -151,6 +191,14 @@ func (c *AMQPClient) read(until host.Time) *amqpMessage {
 		}
 	}
 	return &m
+}
+
+func (m *amqpMessage) decodeHeader(payload []byte) (bodySize uint64, _ error) {
+	bodySize, encoded, err := wire.DecodeHeader(payload)
+	if err != nil {
+		return 0, err
+	}
+	return bodySize, m.properties.Decode(encoded)
 }
 
 func (c *AMQPClient) readFrame() (wire.Frame, error) {

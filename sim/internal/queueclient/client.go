@@ -12,6 +12,7 @@ import (
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/httpwire"
 	"github.com/weirmq/weir/internal/httpwire/simhttp"
+	"github.com/weirmq/weir/sim/internal/faultlog"
 )
 
 const (
@@ -33,6 +34,11 @@ type Client struct {
 	http   *simhttp.Client
 	held   []int // deliveries that it has yet to delete
 
+	sentAt   int64 // of the last request
+	workedAt int64 // when the last request that got a response was sent, or the connection was dialled
+
+	// Login makes it use the listeners that require one. It may be nil.
+	Login *Login
 	Task
 }
 
@@ -77,11 +83,12 @@ var (
 func (c *Client) connect(port string) bool {
 	for until := c.Host.Now().Add(c.Patience); ; c.broker++ {
 		brokers := c.w.Brokers()
-		addr := brokers[c.broker%len(brokers)] + ":" + port
+		addr := brokers[c.broker%len(brokers)] + ":" + c.Login.port(port)
 		if c.conn != nil && c.addr == addr {
 			return true
 		}
 		c.Close()
+		c.workedAt = c.w.Now()
 		sc, cancel := c.Scope.Child(c.Host.Now().Add(dialTimeout))
 		conn, err := c.Host.Network().Dial(sc, addr)
 		cancel()
@@ -96,6 +103,18 @@ func (c *Client) connect(port string) bool {
 	}
 }
 
+// noResponse reports a connection that has failed.
+func (c *Client) noResponse(what string, err error, wait time.Duration) {
+	symptom, since := faultlog.SymptomOf(err), c.workedAt
+	if symptom == faultlog.TimedOut {
+		since = c.sentAt + int64(wait)
+	}
+	c.w.Unserved(symptom, c.addr, since, what+": "+err.Error())
+}
+
+// unavailable reports that the broker has refused the last request without blaming the client.
+func (c *Client) unavailable(detail string) { c.w.Unserved(faultlog.Refused, c.addr, c.sentAt, detail) }
+
 // exchange sends a request, and returns the body of the response. After an unknown outcome, the client goes on to
 // another broker.
 func (c *Client) exchange(port string, req httpwire.Request, body []byte, wait time.Duration) ([]byte, result) {
@@ -104,15 +123,18 @@ func (c *Client) exchange(port string, req httpwire.Request, body []byte, wait t
 	}
 	deadline := c.Host.Now().Add(c.Patience + wait)
 	c.conn.SetDeadlines(deadline, deadline)
-	req.Host = c.addr
+	req.Host, c.sentAt = c.addr, c.w.Now()
+	c.sign(port, &req, body)
 	resp, err := c.http.Do(req, body)
 	if err != nil || resp.Close {
 		c.Close()
 	}
 	if err != nil {
+		c.noResponse(req.Method+" "+req.Target, err, wait)
 		c.broker++
 		return nil, unknown
 	}
+	c.workedAt = c.sentAt
 	c.w.Responded(resp.Status, resp.Body)
 	switch {
 	case resp.Status < 300:
@@ -120,6 +142,7 @@ func (c *Client) exchange(port string, req httpwire.Request, body []byte, wait t
 	case resp.Status < 500:
 		return nil, refusal(port, resp.Body)
 	}
+	c.unavailable(string(resp.Body))
 	c.broker++
 	return nil, unknown
 }
@@ -193,9 +216,7 @@ func (c *Client) sqs(action string, q *queue, req *request) (resp response, _ re
 		req.QueueURL = "http://weir/000000000000/" + q.Name
 	}
 	body, _ := json.Marshal(req) // strings and numbers cannot fail
-	head := httpwire.Request{Method: "POST", Target: "/", Header: httpwire.Header{
-		"X-Amz-Target": {"AmazonSQS." + action}, "Content-Type": {"application/x-amz-json-1.0"},
-	}}
+	head := sqsRequest(action)
 	existsSince := q.existsSince
 	body, res := c.exchange(SQSPort, head, body, time.Duration(req.WaitTimeSeconds)*time.Second)
 	if res.Outcome == check.OK && len(body) > 0 {
@@ -239,6 +260,7 @@ func (c *Client) batch(action string, q *queue, entries []entry) []result {
 		case r.SenderFault:
 			results[i] = c.excuseMissing(q, existsSince, refused(r.Code, r.Message))
 		default:
+			c.unavailable(r.Code + ": " + r.Message)
 			results[i] = unknown
 		}
 	}
@@ -251,9 +273,7 @@ func (c *Client) mns(method, target, element, content string) result {
 	if element != "" {
 		body = []byte("<" + element + ` xmlns="http://mns.aliyuncs.com/doc/v1/">` + content + "</" + element + ">")
 	}
-	_, res := c.exchange(MNSPort, httpwire.Request{Method: method, Target: target, Header: httpwire.Header{
-		"X-Mns-Version": {"2015-06-06"}, "Content-Type": {"text/xml"},
-	}}, body, 0)
+	_, res := c.exchange(MNSPort, mnsRequest(method, target, body), body, 0)
 	return res
 }
 

@@ -52,10 +52,7 @@ func (c *Client) sweep() (n int, _ error) {
 
 // Drain deletes messages until the brokers count none that is visible or in flight. It waits some time for confirmed
 // messages that are not counted, and leaves it to the checker to call those lost.
-//
-// A lease or a delay that began on a clock that was hours ahead may last for hours. If the caller reports such a fault
-// with wrongClocks, messages that the brokers count may stay, and the history is then not marked as drained.
-func (c *Client) Drain(wrongClocks bool) error {
+func (c *Client) Drain() error {
 	for quietSince := c.now(); ; {
 		n, err := c.sweep()
 		if err != nil {
@@ -67,9 +64,6 @@ func (c *Client) Drain(wrongClocks bool) error {
 		}
 		overdue := c.now()-quietSince > int64(c.quietMax())
 		due := func(s check.QueueSend) bool { return s.Delay <= int64(shortDelayMax) }
-		if overdue && wrongClocks {
-			return c.requireCounted()
-		}
 		if overdue || !slices.ContainsFunc(c.history.Pending(c.now()), due) {
 			err := c.requireEmpty()
 			if err == nil {
@@ -110,29 +104,6 @@ func (c *Client) requireEmpty() error {
 		}
 		if n > 0 {
 			return fmt.Errorf("%s delivers nothing, and counts %d messages", q.Name, n)
-		}
-	}
-	return nil
-}
-
-// requireCounted requires that the queues count their confirmed messages without a delay that nobody has deleted.
-func (c *Client) requireCounted() error {
-	counted := map[string]int{}
-	for _, q := range c.queues { // a dead-letter queue follows its source, so a message that moves is not missed
-		n, err := c.count(q)
-		if err != nil {
-			return err
-		}
-		counted[q.Name] = n
-	}
-	counted[Retried] += counted[Dead]
-	for _, s := range c.history.Pending(c.now()) {
-		if s.Delay > 0 || c.queue(s.Queue).group { // RocketMQ has no counts. The audits look for its messages
-			continue
-		}
-		counted[s.Queue]--
-		if counted[s.Queue] < 0 {
-			return fmt.Errorf("%s neither delivers nor counts all its confirmed messages, such as %s", s.Queue, s.Value)
 		}
 	}
 	return nil

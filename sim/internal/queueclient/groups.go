@@ -69,13 +69,20 @@ func (c *Client) grpc(method string, request proto.Message, wait time.Duration) 
 	deadline := c.Host.Now().Add(c.Patience + wait)
 	c.conn.SetDeadlines(deadline, deadline)
 	wire, _ := proto.Marshal(request) // its strings are UTF-8
+	c.sentAt = c.w.Now()
 	response, err := simgrpc.Do(c.conn, simgrpc.Request{
-		Method: "/apache.rocketmq.v2.MessagingService/" + method, Message: wire,
+		Method: "/apache.rocketmq.v2.MessagingService/" + method, Header: c.grpcHeader(), Message: wire,
 	})
 	if err != nil {
+		c.noResponse(method, err, wait)
 		c.Close()
 		c.broker++
 		return nil, unknown
+	}
+	c.workedAt = c.sentAt
+	if code, text, found := strings.Cut(response.Message, ": "); found && method == "Telemetry" { // its way to refuse
+		status, _ := proto.Marshal(&pb.StatusResponse{Status: &pb.Status{Code: pb.Code(pb.Code_value[code]), Message: text}})
+		response.Messages = [][]byte{status}
 	}
 	var first pb.StatusResponse
 	if len(response.Messages) == 0 || proto.Unmarshal(response.Messages[0], &first) != nil {
@@ -93,6 +100,7 @@ func (c *Client) grpc(method string, request proto.Message, wait time.Duration) 
 	case code > pb.Code_MULTIPLE_RESULTS && code < pb.Code_INTERNAL_SERVER_ERROR:
 		return nil, result{check.Failed, code.String(), first.Status.Message}
 	}
+	c.unavailable(code.String() + ": " + first.Status.GetMessage())
 	c.broker++
 	return nil, unknown
 }

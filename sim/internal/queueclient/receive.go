@@ -21,6 +21,11 @@ func (c *Client) Receive() {
 	}
 	deliveries, _ := c.receive(q, pick(c.Rand, 1, 3, batchMax, batchMax), pick(c.Rand, 1, 1, 2, 4), c.Rand.IntN(4)/3)
 	c.roam()
+	if q.Name == FIFO && len(deliveries) > 0 && c.oneIn(12) { // a worker that stalls beyond its lease
+		lease := time.Duration(c.history.Deliveries[deliveries[0]].Lease)
+		_ = c.Host.Sleep(c.Scope, lease+1200*time.Millisecond) // the next request notices a stop
+		c.hide(q, deliveries[len(deliveries)-1], 1)
+	}
 	var done []int
 	for _, d := range deliveries {
 		if earlier := c.previous(d); earlier >= 0 && c.oneIn(3) {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/check"
+	"github.com/weirmq/weir/sim/internal/faultlog"
 )
 
 // The ports on which every broker listens.
@@ -48,6 +49,7 @@ const (
 
 // World is what the clients need of the simulation.
 type World interface {
+	Judge
 	Now() int64
 	// Brokers returns the names of the machines that may run a broker.
 	Brokers() []string
@@ -57,9 +59,15 @@ type World interface {
 	Confirmed(queue string, v check.Value)
 	// FansOut is told of a message for several queues before it is sent, and returns what to call if it is confirmed.
 	FansOut(v check.Value, queues int) (confirmed func())
+	Count(work string)
+}
+
+// Judge decides whether a fault explains what the clients see.
+type Judge interface {
 	// Responded is told the HTTP status and the body of each response.
 	Responded(status int, body []byte)
-	Count(work string)
+	// Unserved is told of each request that a broker refused as unavailable or did not respond to. See faultlog.Request.
+	Unserved(symptom faultlog.Symptom, addr string, since int64, detail string)
 	// Fail ends the run because of a response that no fault explains.
 	Fail(format string, args ...any)
 }

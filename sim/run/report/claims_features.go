@@ -3,7 +3,9 @@ package report
 import (
 	"github.com/weirmq/weir/check"
 	"github.com/weirmq/weir/internal/mutant"
+	"github.com/weirmq/weir/sim/internal/interop"
 	"github.com/weirmq/weir/sim/internal/queueclient"
+	"github.com/weirmq/weir/sim/internal/resident"
 	"github.com/weirmq/weir/sim/run"
 	"github.com/weirmq/weir/sim/workload"
 )
@@ -203,4 +205,18 @@ var featureClaims = []claim{{
 	checked:  work(check.WorkConnectionsBilled),
 	faults:   []faultClass{crashes, network, pauses},
 	mutants:  []mutant.ID{mutant.UsageTotalsAdded},
+}, {
+	ID: "interop", Title: "What one protocol writes, the others read", Checker: "Message ledger",
+	Method:   "Each reader of a shared topic must get every stored message, and no other.",
+	Checkers: []string{"online:Interop"},
+	Unit:     "messages", checked: work(interop.WorkCrossed),
+	faults:  []faultClass{crashes, network, pauses},
+	mutants: []mutant.ID{mutant.ForwardReadsAborted},
+}, {
+	ID: "service", Title: "Connected clients are served while a cut lasts", Checker: "Service monitor",
+	Method:   "Within the lease and ten seconds, or health must say why not.",
+	Checkers: []string{"liveness:Service", "liveness:Health"},
+	Unit:     "applications", checked: work(resident.WorkServed),
+	faults:  []faultClass{network},
+	mutants: []mutant.ID{mutant.IsolatedKeepsClients, mutant.LinkNotRelayed},
 }}

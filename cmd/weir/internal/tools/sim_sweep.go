@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"os"
 	"os/signal"
 	"path/filepath"
@@ -27,7 +28,18 @@ type sweepFlags struct {
 	table   bool
 	canary  bool
 	out     string
+
+	requireCoverage bool
 }
+
+const (
+	// coverageSeedsMin is the shortest sweep of which package run demands any coverage.
+	coverageSeedsMin = 40
+	// Fresh seeds start above those that people choose, in a space so large that two sweeps do not overlap.
+	freshSeedsFrom, freshSeedsSpace = 1_000_000_000, 1_000_000_000_000
+	// freshSeedsMax is more than a sweep can run, and within the limit of run.ParseRange.
+	freshSeedsMax = 100_000_000
+)
 
 func simSweepCommand() *cobra.Command {
 	var f sweepFlags
@@ -39,11 +51,17 @@ func simSweepCommand() *cobra.Command {
 A mismatch means nondeterminism, such as map iteration order; the first differing event is reported.
 The last line is the verdict, PASS or FAIL. Each failed seed is printed with the command that replays it.
 
-A sweep of 40 or more seeds must also cover a produce with unknown outcome, a fenced commit and a record
-restored by recovery, and every feature must have done its work. In one of 200 or more, a fault must have
-hit every protocol window. In one of 1,000 or more, every fault kind must fire often enough, including
-between an effect and its acknowledgement. One extra seed, the canary, runs with a falsified history;
-from 40 seeds on, each checker gets one. The sweep fails if a canary passes.
+--for runs fresh seeds for a time, from a random seed that it prints; --double=false runs each only once:
+
+  weir sim sweep --for 10m --double=false
+
+A sweep names the rare situations that it did not reach. With --require-coverage it then fails: 40 or more
+seeds must include a produce with unknown outcome, a fenced commit, a record restored by recovery and the
+work of every feature; 200 or more, a fault in every protocol window; 1,000 or more, every fault kind
+often enough, including between an effect and its acknowledgement.
+
+One extra seed, the canary, runs with a falsified history; from 40 seeds on, each checker gets one. The
+sweep fails if a canary passes.
 
 To measure simulation speed, run load S, which uses one simulation per CPU:
 
@@ -62,10 +80,20 @@ To measure simulation speed, run load S, which uses one simulation per CPU:
 			if s.Jobs < 1 {
 				return fmt.Errorf("--jobs %d: must be at least 1", s.Jobs)
 			}
+			if err = f.checkLength(cmd, s); err != nil {
+				return err
+			}
+			if s.For > 0 && !cmd.Flags().Changed("seeds") {
+				first := freshSeedsFrom + rand.Uint64N(freshSeedsSpace)
+				s.Range = run.Range{First: first, Last: first + freshSeedsMax - 1}
+				fmt.Fprintf(cmd.OutOrStdout(), "running fresh seeds from %d for %v\n", first, s.For)
+			}
 			return said(simSweep(cmd, s, f))
 		},
 	}
 	cmd.Flags().StringVar(&f.seeds, "seeds", "1..20", "seed range, as A..B")
+	cmd.Flags().DurationVar(&s.For, "for", 0, "start no seed after this time; without --seeds, begin at a random seed")
+	cmd.Flags().BoolVar(&f.requireCoverage, "require-coverage", false, "fail if the seeds miss a rare situation")
 	f.world.addTo(cmd)
 	cmd.Flags().IntVar(&s.Jobs, "jobs", runtime.GOMAXPROCS(0), "processes to run in parallel")
 	cmd.Flags().BoolVar(&s.Double, "double", true, "run each seed in two processes and compare their hashes")
@@ -76,6 +104,18 @@ To measure simulation speed, run load S, which uses one simulation per CPU:
 	cmd.Flags().BoolVar(&f.canary, "canary", true, "also run a canary seed that must fail")
 	cmd.Flags().StringVar(&f.out, "out", "", "write sweep.json and seeds.jsonl to this directory")
 	return cmd
+}
+
+// checkLength refuses a time that allows no sweep, and --require-coverage where it might demand nothing.
+func (f *sweepFlags) checkLength(cmd *cobra.Command, s run.Sweep) error {
+	switch {
+	case cmd.Flags().Changed("for") && s.For <= 0:
+		return fmt.Errorf("--for %v: must be positive, such as 10m", s.For)
+	case f.requireCoverage && (s.For > 0 || f.world.load != "" || s.Range.Len() < coverageSeedsMin):
+		return fmt.Errorf("--require-coverage needs --seeds with at least %d seeds, and neither --for nor --load",
+			coverageSeedsMin)
+	}
+	return nil
 }
 
 // selfProgram is this program as a child: of seeds and of plans.
@@ -124,14 +164,19 @@ func simSweep(cmd *cobra.Command, s run.Sweep, f sweepFlags) (passed bool, err e
 		enc := json.NewEncoder(seeds)
 		s.Each = func(r *run.Result) { _ = enc.Encode(r) } // sweep.json says how many there should be
 	}
-	progress := run.NewProgress(os.Stderr, s.Range.Len())
+	total := s.Range.Len()
+	if s.For > 0 {
+		total = 0
+	}
+	progress := run.NewProgress(os.Stderr, total)
 	s.Done = progress.Done
 	sum := s.Run(ctx)
 	progress.End()
+	s.Range = sum.Range // the number of canaries depends on it
 	if f.canary && ctx.Err() == nil {
 		sum.Canary = s.SendCanary(ctx)
 	}
-	sum.Table, sum.Load = f.table, f.world.load
+	sum.Table, sum.Load, sum.RequireCoverage = f.table, f.world.load, f.requireCoverage
 	if f.out != "" {
 		if err := run.WriteJSON(f.out, run.SweepJSON, sum.File(commandLine())); err != nil {
 			return false, err

@@ -24,6 +24,9 @@ func TestSimCommandsRefuseWhatTheyCannotRun(t *testing.T) {
 		{[]string{"shrink", "--load", "S", "--cluster"}, "load S is single-node"},
 		{[]string{"swep"}, "unknown command"},
 		{[]string{"sweep", "--jobs", "0"}, "at least 1"},
+		{[]string{"sweep", "--for", "0s"}, "must be positive"},
+		{[]string{"sweep", "--require-coverage", "--seeds", "1..39"}, "at least 40 seeds"},
+		{[]string{"sweep", "--require-coverage", "--seeds", "1..40", "--for", "1m"}, "neither --for nor --load"},
 		{[]string{"run", "--first", "9", "--last", "3"}, "less than"},
 		{[]string{"report", "--from", "nowhere"}, "--from: stat nowhere"},
 	} {

@@ -1,0 +1,71 @@
+package cluster
+
+import (
+	"slices"
+	"time"
+
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/observe/health"
+	"github.com/weirmq/weir/sim/internal/faultlog"
+)
+
+const (
+	// alarmPoll is shorter than any suspension of clients.
+	alarmPoll = host.Time(400 * time.Millisecond)
+	// alarmAftermath and two leases are how long after a fault a node may still react to it.
+	alarmAftermath = 15 * time.Second
+)
+
+// alarmWatch requires a cause whenever a broker disconnects its clients, or a node reports a failed link.
+type alarmWatch struct{ r *run }
+
+func (x alarmWatch) poll() {
+	r := x.r
+	if r.closing || r.retired {
+		return
+	}
+	since := r.w.Now().Add(-alarmAftermath - 2*r.set.Cluster.Lease)
+	for _, n := range r.nodes {
+		if !n.steady() {
+			continue
+		}
+		report := n.up.Health()
+		switch {
+		case report.Has(health.Isolated) && !x.mayBeIsolated(n, since):
+			r.crowd.Fail("online:Isolated", "%s has disconnected its clients, without a fault of its own or of a "+
+				"majority of the controllers", n.Name)
+		case (report.Has(health.LinkFailed) || report.Has(health.PeerUnreachable)) && !x.mayLackLink(since):
+			r.crowd.Fail("online:FalseAlarm", "%s reports %+v, and no link or node has been silent", n.Name, report.Problems)
+		}
+	}
+	r.w.After(alarmPoll, x.poll)
+}
+
+// mayBeIsolated is false after the loss of one controller of three, and in an outage of the store that all share.
+func (x alarmWatch) mayBeIsolated(n *node, since host.Time) bool {
+	const kinds = faultlog.Any &^ (faultlog.Repeat | faultlog.OldLevel | faultlog.Move | faultlog.Fenced)
+	faulty := func(n *node) bool {
+		for f := range x.r.excuses.Affecting(n.Name, kinds) {
+			if f.Until >= since && f.Touches(n.Name) && (f.Kind != faultlog.Store || f.Machine != "") {
+				return true
+			}
+		}
+		return n.gone
+	}
+	controllers, healthy := 0, 0
+	for _, c := range x.r.nodes {
+		if c.Controller {
+			controllers++
+		}
+		if c.Controller && c.up != nil && !faulty(c) {
+			healthy++
+		}
+	}
+	return faulty(n) || healthy <= controllers/2
+}
+
+// mayLackLink is false if nodes have only crashed and restarted.
+func (x alarmWatch) mayLackLink(since host.Time) bool {
+	const silences = faultlog.Link | faultlog.DNS | faultlog.Pause | faultlog.Drift
+	return slices.ContainsFunc(x.r.nodes, func(n *node) bool { return x.r.excuses.Has(silences, n.Name, since) })
+}

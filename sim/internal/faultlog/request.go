@@ -1,0 +1,88 @@
+package faultlog
+
+import (
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/weirmq/weir/host"
+)
+
+// Symptom is how a broker failed to serve a valid request.
+type Symptom string
+
+// The symptoms.
+const (
+	Refused      Symptom = "refused"
+	Disconnected Symptom = "disconnected"
+	TimedOut     Symptom = "left without a response"
+)
+
+// SymptomOf classifies the error of a dial, a read or a write.
+func SymptomOf(err error) Symptom {
+	if errors.Is(err, host.ErrTimeout) {
+		return TimedOut
+	}
+	return Disconnected
+}
+
+const (
+	// Patience is how long a client must have waited for its timeout to need a cause.
+	Patience = 3 * time.Second
+	// retryWait is the longest that weir waits before it tries again: the backoff of a store request, and the timeout
+	// of a dial or of one attempt at another broker.
+	retryWait = 5 * time.Second
+	// storeTimeout is how long a request waits that an unreachable store has swallowed.
+	storeTimeout = 10 * time.Second
+)
+
+// Request is a valid request that a broker did not serve.
+type Request struct {
+	Symptom        Symptom
+	Client, Broker string // machines
+	// Since is when the client sent it. For Disconnected it is when the connection last worked.
+	Since host.Time
+	// NeedsLevel says that the protocol is refused until the cluster is upgraded.
+	NeedsLevel bool
+}
+
+// Deployment is what Explain needs to know of the system under test.
+type Deployment struct {
+	Lease   time.Duration // 0 for a standalone server
+	Clients []string      // the machines that run no node
+}
+
+// aftermath is how long after its end a fault can still keep a request from being served. In a cluster, the
+// controllers may first have to elect a leader, which then waits out the leases of its predecessor.
+func (d Deployment) aftermath(f Fault) time.Duration {
+	wait := retryWait + 2*d.Lease
+	if f.Kind == Store && f.window {
+		wait += storeTimeout
+	}
+	return wait
+}
+
+// concerns reports whether a fault can cause a request's symptom. Any broker may lead what the request needs, so all
+// nodes count. Of the clients' machines and links only the request's own count, and those cause no refusal.
+func (d Deployment) concerns(f Fault, r Request) bool {
+	switch {
+	case f.Kind == OldLevel:
+		return r.NeedsLevel
+	case !slices.Contains(d.Clients, f.Machine) && !slices.Contains(d.Clients, f.Peer):
+		return f.Kind != WallClock || d.Lease > 0 // a jump of the wall clock ends a lease early
+	}
+	onPath := f.Touches(r.Client) && (f.Peer == "" || f.Touches(r.Broker))
+	return onPath && r.Symptom != Refused && f.Kind != WallClock
+}
+
+// Explain returns the fault that explains a request. If none does, it returns the last one that could have.
+func (l *Log) Explain(r Request, d Deployment) (cause Fault, explained bool) {
+	concerns := func(f Fault) bool { return d.concerns(f, r) }
+	const kinds = Any &^ Repeat
+	for f := range l.Affecting(r.Broker, kinds) {
+		if f.Until >= r.Since.Add(-d.aftermath(f)) && concerns(f) {
+			return f, true
+		}
+	}
+	return l.Last(r.Broker, kinds, concerns), false
+}

@@ -1,0 +1,197 @@
+package interop
+
+import (
+	"crypto/pbkdf2"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/weirmq/weir/internal/tenant"
+)
+
+const (
+	password        = "shared-password"
+	scramIterations = 4096 // the least that a broker accepts
+	// accessKeyTag is the field of AlterUserScramCredentials that creates an access key.
+	accessKeyTag  = 0x7766
+	adminTimeout  = 2000 // milliseconds
+	partitionsMax = 4
+
+	codeTopicExists       = 36
+	codeInvalidPartitions = 37
+)
+
+var errRequest = errors.New("a request failed")
+
+// setUp goes on with creating the users, the topics and the subscriptions, and reports whether all exist. A step that
+// takes effect late or twice does no harm.
+func (c *Client) setUp() bool {
+	if c.ready || c.settingUp {
+		return c.ready
+	}
+	c.settingUp = true
+	defer func() { c.settingUp = false }()
+	// The access key comes after the rights, so a broker that accepts it knows them.
+	i := installer{c}
+	steps := []func() bool{i.grant, i.setPassword, i.createKey, i.createTopic, c.bindExchange, c.subscribeMQTT}
+	const userSteps = 3
+	for ; c.setUpSteps < len(c.session)*len(steps); c.setUpSteps++ {
+		step := c.setUpSteps % len(steps)
+		c.as = c.session[c.setUpSteps/len(steps)]
+		needless := step < userSteps && c.as.login == nil || step >= userSteps && c.as.denied
+		if !needless && !steps[step]() {
+			return false
+		}
+	}
+	c.ready = true
+	return true
+}
+
+// installer is a Client that sets the run up over Kafka's admin API.
+type installer struct{ *Client }
+
+// grant gives the user its tenant or its ACLs.
+func (c installer) grant() bool {
+	if name := c.as.tenant; name != "" {
+		c.alter(tenant.ResourceType, name, tenant.ActionKey, string(tenant.Create)) // an earlier attempt may have
+		return c.alter(tenant.ResourceType, name, tenant.UserKeyPrefix+c.as.login.User, string(tenant.FullAccess))
+	}
+	if c.as.denied {
+		return true
+	}
+	req := &kmsg.CreateACLsRequest{Version: 2}
+	allow := func(resource kmsg.ACLResourceType, prefixes ...string) {
+		for _, prefix := range prefixes {
+			req.Creations = append(req.Creations, kmsg.CreateACLsRequestCreation{
+				ResourceType: resource, ResourceName: prefix, ResourcePatternType: kmsg.ACLResourcePatternTypePrefixed,
+				Principal: "User:" + c.as.login.User, Host: "*", Operation: kmsg.ACLOperationAll,
+				PermissionType: kmsg.ACLPermissionTypeAllow,
+			})
+		}
+	}
+	allow(kmsg.ACLResourceTypeTopic, sharedName, "exchange:"+sharedName, mqttTopic)
+	allow(kmsg.ACLResourceTypeGroup, sharedName, "mqtt:")
+	resp, ok := c.kafka.Ask(req).(*kmsg.CreateACLsResponse)
+	return ok && !slices.ContainsFunc(resp.Results, func(r kmsg.CreateACLsResponseResult) bool { return r.ErrorCode != 0 })
+}
+
+func (c *Client) alter(resource kmsg.ConfigResourceType, name, key, value string) bool {
+	resp, ok := c.kafka.Ask(&kmsg.IncrementalAlterConfigsRequest{
+		Version: 1, Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
+			ResourceType: resource, ResourceName: name,
+			Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: key, Value: &value}},
+		}},
+	}).(*kmsg.IncrementalAlterConfigsResponse)
+	return ok && resp.Resources[0].ErrorCode == 0
+}
+
+func (c installer) setPassword() bool {
+	salt := []byte("shared-salt")
+	salted, err := pbkdf2.Key(sha256.New, password, salt, scramIterations, sha256.Size)
+	return err == nil && c.upsert(kmsg.AlterUserSCRAMCredentialsRequestUpsertion{
+		Mechanism: 1, Iterations: scramIterations, Salt: salt, SaltedPassword: salted,
+	}) != nil
+}
+
+func (c installer) createKey() bool {
+	var key kmsg.AlterUserSCRAMCredentialsRequestUpsertion
+	key.UnknownTags.Set(accessKeyTag, nil)
+	result := c.upsert(key)
+	if result == nil {
+		return false
+	}
+	result.UnknownTags.Each(func(_ uint32, value []byte) {
+		c.as.login.KeyID, c.as.login.Secret, _ = strings.Cut(string(value), " ")
+	})
+	return true
+}
+
+// upsert changes the user's credentials, and returns the result if it has succeeded.
+func (c installer) upsert(
+	u kmsg.AlterUserSCRAMCredentialsRequestUpsertion,
+) *kmsg.AlterUserSCRAMCredentialsResponseResult {
+	u.Name = c.as.login.User
+	resp, ok := c.kafka.Ask(&kmsg.AlterUserSCRAMCredentialsRequest{
+		Upsertions: []kmsg.AlterUserSCRAMCredentialsRequestUpsertion{u},
+	}).(*kmsg.AlterUserSCRAMCredentialsResponse)
+	if !ok || resp.Results[0].ErrorCode != 0 {
+		return nil
+	}
+	return &resp.Results[0]
+}
+
+func (c installer) createTopic() bool {
+	s := &c.settings
+	if s.queue {
+		return c.createQueue()
+	}
+	topic := kmsg.CreateTopicsRequestTopic{Topic: c.as.stored(), NumPartitions: s.partitions, ReplicationFactor: -1}
+	set := func(name string, value any) {
+		topic.Configs = append(topic.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: name, Value: new(fmt.Sprint(value))})
+	}
+	set("message.timestamp.after.max.ms", math.MaxInt64) // clock faults set a broker's clock back by days
+	if s.compacted {
+		set("cleanup.policy", "compact,delete")
+		set("min.cleanable.dirty.ratio", 0.01)
+		set("segment.ms", 1000)
+	}
+	if s.retention > 0 {
+		set("retention.ms", s.retention.Milliseconds())
+	}
+	resp, ok := c.kafka.Ask(&kmsg.CreateTopicsRequest{
+		Version: 5, TimeoutMillis: adminTimeout, Topics: []kmsg.CreateTopicsRequestTopic{topic},
+	}).(*kmsg.CreateTopicsResponse)
+	return ok && (resp.Topics[0].ErrorCode == 0 || resp.Topics[0].ErrorCode == codeTopicExists)
+}
+
+// Operate deletes records, adds a partition, or takes a queue or an exchange through its life.
+func (c *Client) Operate() {
+	if !c.prepare() {
+		return
+	}
+	switch n := c.Rand.IntN(8); {
+	case n < 2 && c.settings.trimmed:
+		c.deleteRecords()
+	case n == 2 && c.settings.grows:
+		c.as.wanted = min(c.as.partitions+1, partitionsMax)
+		c.grow()
+	case n > 2:
+		c.as = c.session[0]
+		c.runLifecycle()
+	}
+}
+
+// deleteRecords deletes most of what the Kafka consumer has read, whether or not the other protocols have.
+func (c *Client) deleteRecords() {
+	partition := c.Rand.Int32N(c.as.partitions)
+	offset := c.as.positions[partition] - c.Rand.Int64N(3)
+	if offset <= 0 {
+		return
+	}
+	c.as.allowDeletion(place{partition, offset})
+	topics := []kmsg.DeleteRecordsRequestTopic{{
+		Topic: c.as.stored(), Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Partition: partition, Offset: offset}},
+	}}
+	c.kafka.Call(&kmsg.DeleteRecordsRequest{Version: 2, TimeoutMillis: adminTimeout, Topics: topics}, 0, codeOutOfRange)
+}
+
+// grow reports whether the topic has the partitions that are wanted.
+func (c *Client) grow() bool {
+	s, wanted := c.as.space, c.as.wanted
+	if s.partitions == wanted {
+		return true
+	}
+	resp, ok := c.kafka.Ask(&kmsg.CreatePartitionsRequest{
+		Version: 2, TimeoutMillis: adminTimeout,
+		Topics: []kmsg.CreatePartitionsRequestTopic{{Topic: s.stored(), Count: wanted}},
+	}).(*kmsg.CreatePartitionsResponse)
+	if ok && (resp.Topics[0].ErrorCode == 0 || resp.Topics[0].ErrorCode == codeInvalidPartitions) {
+		s.partitions = max(s.partitions, wanted)
+	}
+	return s.partitions >= wanted
+}

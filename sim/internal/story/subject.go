@@ -1,0 +1,55 @@
+package story
+
+import (
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/weirmq/weir/check"
+)
+
+var (
+	valuePattern  = regexp.MustCompile(`\bc\d+#\d+\b`)
+	offsetPattern = regexp.MustCompile(`\boffset (\d+)`)
+)
+
+// Subject is the records, sessions and keys that a failure's message names.
+type Subject struct {
+	records, words []string
+}
+
+// SubjectOf reads the first line of a message, because further ones describe the whole system. p is the partition of
+// the offsets in it, if that is known.
+func SubjectOf(message string, p check.Partition) Subject {
+	message, _, _ = strings.Cut(message, "\n")
+	s := Subject{records: valuePattern.FindAllString(message, -1)}
+	for _, match := range offsetPattern.FindAllStringSubmatch(message, -1) {
+		if offset, err := strconv.ParseInt(match[1], 10, 64); err == nil && p != (check.Partition{}) {
+			s.records = append(s.records, offsetRecord(p, offset))
+		}
+	}
+	for _, word := range strings.FieldsFunc(message, func(r rune) bool { return strings.ContainsRune(` ,;"(){}[]`, r) }) {
+		_, value, _ := strings.Cut(word, ":") // of a struct's field
+		s.words = append(s.words, strings.TrimRight(word, ":."), value)
+	}
+	return s
+}
+
+// Concerns reports whether an event has one of the subject's records. An event without records, such as a connection
+// or a purge, needs one of its names instead, and so does every event if the subject has no records.
+func (s Subject) Concerns(e *Event) bool {
+	if len(s.records) > 0 && len(e.records) > 0 {
+		return intersect(s.records, e.records)
+	}
+	return intersect(s.words, e.names)
+}
+
+// HasValue reports whether the subject includes one of some values.
+func (s Subject) HasValue(values ...check.Value) bool {
+	return slices.ContainsFunc(values, func(v check.Value) bool { return slices.Contains(s.records, v.String()) })
+}
+
+func intersect(a, b []string) bool {
+	return slices.ContainsFunc(b, func(x string) bool { return x != "" && slices.Contains(a, x) })
+}

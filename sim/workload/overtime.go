@@ -1,0 +1,93 @@
+package workload
+
+import (
+	"slices"
+	"time"
+
+	"github.com/weirmq/weir/fault"
+	"github.com/weirmq/weir/host"
+)
+
+// A client waits for one operation at a time, so faults and slow commits put it behind its schedule. If the faults
+// ended on schedule, it would do most of its work in a healthy system.
+
+// The operations of a run, by whether the faults had ended.
+const (
+	workOpsUnderFaults = "operations under faults"
+	workOpsHealed      = "operations after healing"
+)
+
+const (
+	// overtimeRounds is how often the scheduled faults can repeat.
+	overtimeRounds = 2
+	// overtimePercent of the operations end the overtime. The rest show how the same clients fare after healing.
+	overtimePercent = 85
+)
+
+// DrawOvertime lets the faults go on while clients are behind, and repeats the scheduled ones that end by themselves.
+// It follows every other draw. A run with an outage gets none, because the outage is its overtime.
+func (s *Settings) DrawOvertime() {
+	if s.Outage.Length > 0 {
+		return
+	}
+	s.Overtime = overtimeRounds * s.Duration
+	s.Nemesis = repeated(s.Nemesis, s.Duration, func(step *fault.Step, later time.Duration) bool {
+		step.At += host.Time(later)
+		return step.Kind != fault.ClockStep
+	})
+	if c := s.Cluster; c != nil {
+		c.Strikes = repeated(c.Strikes, s.Duration, func(x *Strike, later time.Duration) bool {
+			x.At += later
+			return x.Kind == StrikeKill && !x.ForEver() || x.Kind == StrikeZombie || x.Kind == StrikeMove
+		})
+	}
+}
+
+// repeated appends, for each round, the copies that postpone has accepted.
+func repeated[T any](list []T, round time.Duration, postpone func(*T, time.Duration) bool) []T {
+	all := slices.Clone(list)
+	for i := range time.Duration(overtimeRounds) {
+		for _, x := range list {
+			if postpone(&x, (i+1)*round) {
+				all = append(all, x)
+			}
+		}
+	}
+	return all
+}
+
+// workOvertime runs until the clients have done most of their work, and an upgrade is complete.
+func workOvertime(c *Crowd) error {
+	s := c.settings
+	if s.Overtime == 0 {
+		return nil
+	}
+	for until := c.began.Add(s.Duration + s.Overtime); c.w.Now() < until && !c.damaged; {
+		done, least := operationsOf(c)
+		upgrading := s.Cluster != nil && s.Cluster.UpgradeAt > 0 && !c.upgraded
+		if !Working(c) || done >= least*overtimePercent/100 && !upgrading {
+			break
+		}
+		if err := c.w.RunUntil(c.w.Now().Add(100 * time.Millisecond)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// operationsOf returns how many operations the clients have done, and how many are enough. Only a small world counts
+// those of its features.
+func operationsOf(c *Crowd) (done, least int) {
+	if c.settings.SmallWorld != nil {
+		return c.ops, min(opsLeast, len(c.plan.Ops)*9/10)
+	}
+	return c.ops - c.featureOps, min(opsLeast, len(c.plan.Ops))
+}
+
+// Working reports whether a client at the core has operations left.
+func Working(c *Crowd) bool { return c.running > 0 && !c.over }
+
+// overdue reports whether clients should start no further wait, because it would only lengthen the run.
+func overdue(c *Crowd) bool {
+	return c.aimer.healed && c.w.Now() > c.healedAt.Add(5*time.Second)
+}
