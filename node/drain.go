@@ -36,13 +36,18 @@ func (n *Node) drain(sc *host.Scope) (until host.Time) {
 	if n.failed.Done() {
 		return until
 	}
+	shedding := host.NewGroup(n.h, sc) // beside the moves, which may take all the time
+	if n.cfg.DrainDelay > 0 {
+		shedding.Go("node.shed", func(sc *host.Scope) error {
+			// The last quarter is left for uploads and deregistration.
+			shedClients(sc, n, began.Add(min(n.cfg.DrainDelay+stopLastRouted, length/2)), began.Add(length*3/4))
+			return nil
+		})
+	}
 	if err := n.Broker().Drain(sc, until); err != nil {
 		n.h.Log().Warn("stopping before the drain completed", "error", err)
 	}
-	if n.cfg.DrainDelay > 0 {
-		// The last quarter is left for uploads and deregistration.
-		shedClients(sc, n, began.Add(min(n.cfg.DrainDelay+stopLastRouted, length/2)), began.Add(length*3/4))
-	}
+	_ = shedding.Wait() // its task returns no error
 	return until
 }
 
@@ -61,18 +66,19 @@ func shedClients(sc *host.Scope, n *Node, from, until host.Time) {
 	}
 }
 
-// canServeElsewhere reports whether the broker can still forward to another, which takes over its clients.
+// canServeElsewhere reports whether the broker can still forward to another, which takes over its clients. A lease
+// that lapses during an election comes back, so that alone does not end the wait.
 func canServeElsewhere(n *Node) (found bool) {
 	n.client.Read(func(s *metadata.State) {
 		found = slices.ContainsFunc(s.Seats(), func(seat metadata.Seat) bool { return seat.Broker != n.id() })
 	})
-	_, held := n.Lease()
-	return found && held
+	return found && !n.health.isolated.Load() && !n.Broker().HealthFacts().Failed
 }
 
 // stopBroker closes in place what the drain left, takes the broker out of the cluster, and removes its WAL, for which
 // there is time until then, and a little in any case. What even so stays in the WAL others recover.
 func (n *Node) stopBroker(sc *host.Scope, until host.Time) error {
+	n.health.closed.Store(true)
 	if err := n.Broker().Stop(sc); err != nil {
 		return err
 	}

@@ -21,6 +21,7 @@ type partitionCount struct {
 type healthState struct {
 	stopping   atomic.Bool
 	isolated   atomic.Bool // see isolationWatch
+	closed     atomic.Bool // the drain is over, and the broker gives up its lease on purpose
 	partitions atomic.Pointer[partitionCount]
 }
 

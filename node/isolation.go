@@ -40,9 +40,9 @@ type isolationWatch struct {
 	notShared int       // checks in a row that found no shared fault
 }
 
-// run works until sc ends.
+// run works until sc ends or the broker has drained.
 func (w *isolationWatch) run(sc *host.Scope) {
-	for w.n.h.Sleep(sc, isolationCheckEvery) == nil {
+	for w.n.h.Sleep(sc, isolationCheckEvery) == nil && !w.n.health.closed.Load() {
 		w.check(sc)
 	}
 }
@@ -93,7 +93,11 @@ func (w *isolationWatch) faultIsShared(sc *host.Scope) bool {
 	if count(controllers, peerState.isLeaderless) > len(controllers)/2 {
 		return true
 	}
-	accountedFor := count(live, func(p peerState) bool { return p.report != nil || p.down }) == len(live)
+	// A firewall, a proxy or a rejected certificate makes every node look down, so at least one must respond.
+	if len(live) > 0 && count(slices.Concat(controllers, live), peerState.responds) == 0 {
+		return false
+	}
+	accountedFor := count(live, func(p peerState) bool { return p.responds() || p.down }) == len(live)
 	return accountedFor && count(slices.Concat(live, others), peerState.serves) == 0 &&
 		w.n.h.Now().Sub(w.lapsedAt) < quorumLossTolerated
 }
@@ -127,6 +131,8 @@ type peerState struct {
 	report *health.Report
 	down   bool // its machine refused or closed the connection
 }
+
+func (p peerState) responds() bool { return p.report != nil }
 
 func (p peerState) isLeaderless() bool {
 	return p.report != nil && !p.report.Voting && p.report.Has(health.NoQuorum)

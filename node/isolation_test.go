@@ -136,6 +136,16 @@ func TestClientsOutlastAShortQuorumLossAndAreToldOfALongOne(t *testing.T) {
 	c.until(10*time.Second, "the device is disconnected", func() bool { return d.closedAt != 0 })
 }
 
+// To the broker, a firewall that rejects its connections looks the same.
+func TestABrokerThatEveryNodeRefusesIsIsolated(t *testing.T) {
+	c := deviceCrowd(t, 4, nil)
+	d := c.connectDevices(c.list[3], 1)[0]
+	for _, p := range c.list[:3] {
+		c.kill(p)
+	}
+	c.until(c.list[3].cfg.Lease+6*time.Second, "the device is disconnected", func() bool { return d.closedAt != 0 })
+}
+
 func TestBrokersThatAreCutOffTogetherSeeOneThatReturns(t *testing.T) {
 	c := deviceCrowd(t, 6, func(p *peer) {
 		if p.id <= 3 {
@@ -202,22 +212,44 @@ func TestHealthNamesAFailedLinkWhileItsTrafficIsRelayed(t *testing.T) {
 
 func TestADrainingBrokerServesOnAndShedsGradually(t *testing.T) {
 	const delay, devices = 10 * time.Second, 100
-	c := deviceCrowd(t, 4, func(p *peer) { p.cfg.DrainDelay = delay })
-	p := c.list[3]
-	early := c.connectDevices(p, devices)
-	n, began, stopped := p.node, c.w.Now(), errors.New("it still runs")
-	p.m.Host().Go(nil, "test.leave", func(sc *host.Scope) { stopped = n.Leave(sc, 100*time.Second) })
-	c.pass(delay - time.Second)
-	require.False(t, n.Health().Ready)
-	require.NotZero(t, c.connectDevices(p, 1)[0].acceptedAt)
-	c.until(time.Minute, "the broker leaves", func() bool { return stopped == nil })
+	for _, tc := range []struct {
+		name                 string
+		election, storeStops bool
+	}{
+		{name: "without faults"},
+		{name: "an election outlasts its lease", election: true},
+		{name: "its uploads take all the time", storeStops: true},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			c := deviceCrowd(t, 4, func(p *peer) { p.cfg.DrainDelay, p.cfg.ObjectWAL = delay, !tc.storeStops })
+			p := c.list[3]
+			early := c.connectDevices(p, devices)
+			if tc.storeStops {
+				c.fill(6)
+				c.storeOutage(40 * time.Second)
+			}
+			n, began, stopped := p.node, c.w.Now(), errors.New("it still runs")
+			p.m.Host().Go(nil, "test.leave", func(sc *host.Scope) { stopped = n.Leave(sc, 30*time.Second) })
+			c.pass(time.Second)
+			if tc.election {
+				c.cutLinks(c.list[0], c.list[1], c.list[2])
+				c.cutLinks(c.list[1], c.list[2])
+				c.pass(p.cfg.Lease + time.Second)
+				c.w.Heal()
+			}
+			c.pass(began.Add(delay - time.Second).Sub(c.w.Now()))
+			require.False(t, n.Health().Ready)
+			require.NotZero(t, c.connectDevices(p, 1)[0].acceptedAt)
+			c.until(2*time.Minute, "the broker leaves", func() bool { return stopped == nil })
 
-	perSecond := map[time.Duration]int{}
-	for _, d := range early {
-		after := d.closedAt.Sub(began)
-		require.GreaterOrEqual(t, after, delay)
-		perSecond[after.Truncate(time.Second)]++
-		require.LessOrEqual(t, perSecond[after.Truncate(time.Second)], 51)
+			perSecond := map[time.Duration]int{}
+			for _, d := range early {
+				after := d.closedAt.Sub(began)
+				require.GreaterOrEqual(t, after, delay)
+				perSecond[after.Truncate(time.Second)]++
+				require.LessOrEqual(t, perSecond[after.Truncate(time.Second)], 51)
+			}
+		})
 	}
 }
 

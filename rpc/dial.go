@@ -46,8 +46,10 @@ func (l *link) watchPath(sc *host.Scope, p path) (rerouted bool) {
 		if sc.Err() != nil {
 			return false
 		}
-		heard := l.lastHeard()
-		router.heard(p, heard)
+		heard, established := l.lastHeard()
+		if established { // a relay accepts a tunnel before it has reached the peer
+			router.heard(p, heard)
+		}
 		quietSince = max(quietSince, heard)
 		if now := l.h.Now(); now.Sub(quietSince) >= suspectAfter {
 			router.suspect(p)
@@ -57,14 +59,14 @@ func (l *link) watchPath(sc *host.Scope, p path) (rerouted bool) {
 	return true
 }
 
-// lastHeard is 0 without a connection.
-func (l *link) lastHeard() host.Time {
+// lastHeard is 0 without a connection. Until the peer's hello has arrived, it is when the connection was made.
+func (l *link) lastHeard() (_ host.Time, established bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.wire == nil {
-		return 0
+		return 0, false
 	}
-	return l.wire.lastHeard()
+	return l.wire.lastHeard(), l.wire.established.Load()
 }
 
 // connect dials and exchanges hellos.
@@ -89,6 +91,7 @@ func (l *link) connect(sc *host.Scope, p path) (*wire, error) {
 		_ = nc.Close() // err tells more
 		return nil, fmt.Errorf("send handshake: %w", err)
 	}
+	w.established.Store(true)
 	w.boundReads(0)
 	return w, nil
 }

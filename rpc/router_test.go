@@ -127,13 +127,21 @@ func TestCallsGetRoundFailedLinks(t *testing.T) {
 }
 
 func TestAnotherRelayTakesOver(t *testing.T) {
-	m := newMesh(t, nil)
-	m.cut("a>b")
-	require.True(t, m.reaches(echo, nil, 4*time.Second))
-	first := m.routers["a"].Failures()[0].RelayNode
-	m.w.Machine(meshNames[first]).Pause(time.Hour)
-	require.True(t, m.reaches(echo, nil, 8*time.Second))
-	require.NotEqual(t, first, m.routers["a"].Failures()[0].RelayNode)
+	for name, fail := range map[string]func(m *mesh, relay string){
+		"the relay hangs":          func(m *mesh, relay string) { m.w.Machine(relay).Pause(time.Hour) },
+		"the relay loses the peer": func(m *mesh, relay string) { m.cut(relay+">b", "r1>r2") },
+	} {
+		t.Run(name, func(t *testing.T) {
+			m := newMesh(t, nil)
+			m.cut("a>b")
+			require.True(t, m.reaches(echo, nil, 4*time.Second))
+			m.pass(10 * time.Second) // until the relay is trusted
+			first := m.routers["a"].Failures()[0].RelayNode
+			fail(m, meshNames[first])
+			require.True(t, m.reaches(echo, nil, 9*time.Second))
+			require.NotEqual(t, first, m.routers["a"].Failures()[0].RelayNode)
+		})
+	}
 }
 
 func TestAFullRelayKeepsItsTunnels(t *testing.T) {

@@ -49,6 +49,8 @@ type wire struct {
 	nc    host.Conn
 	class Class
 	heard atomic.Int64 // host.Time of the latest bytes
+	// established is set by the dialler once it has the peer's hello.
+	established atomic.Bool
 
 	mu        host.Mutex // guards the deadlines
 	readBy    host.Time

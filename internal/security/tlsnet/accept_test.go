@@ -74,6 +74,31 @@ func TestEvictedConnectionsLeaveTheQueue(t *testing.T) {
 	}
 }
 
+// stoppedClock is a host on which no handshake gets old.
+type stoppedClock struct{ host.Host }
+
+func (stoppedClock) Now() host.Time { return 1 }
+
+func TestABurstWaitsForDescriptors(t *testing.T) {
+	const burst, files = 100, 4
+	r := newRig(t)
+	socket := r.listen(r.h.Network())
+	var taken atomic.Int64
+	l := tlsnet.NewListener(stoppedClock{r.h}, scriptedListener{socket, func(sc *host.Scope) (host.Conn, error) {
+		if taken.Add(1) <= burst {
+			return &zeroConn{}, nil
+		}
+		return socket.Accept(sc)
+	}}, tlsnet.ListenerConfig{AllowPlaintext: true, PendingFiles: files})
+	for served := range int64(burst) {
+		require.LessOrEqual(t, taken.Load(), served+files+1)
+		c, err := l.Accept(nil)
+		require.NoError(t, err)
+		_, err = c.Write(nil)
+		require.NoError(t, err)
+	}
+}
+
 func TestACertificateWithoutASubjectIsNotAnonymous(t *testing.T) {
 	r := newRig(t)
 	n := r.mutual(r.ca.Issue("node", func(c *x509.Certificate) { c.Subject = pkix.Name{} }))

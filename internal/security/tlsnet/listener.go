@@ -17,8 +17,9 @@ const (
 	// maxPending bounds the connections that Accept has not returned yet. The oldest is closed to admit another, so
 	// stalled handshakes cannot lock out other clients.
 	maxPending = 4096
-	// pendingShare divides the open file limit. The broker counts a connection only after its handshake.
-	pendingShare = 16
+	// handshakeGrace is how long a connection is safe from a lower limit. Meanwhile new ones wait in the kernel's queue,
+	// where they take no descriptor, so the clients of a burst do not evict each other.
+	handshakeGrace, roomPoll = time.Second, 2 * time.Millisecond
 	// alertLinger is how long a rejected client has to read the alert. An immediate close could reset it first.
 	alertLinger = time.Second
 	acceptRetry = 100 * time.Millisecond
@@ -33,7 +34,7 @@ var protocolVersionAlert = []byte{0x15, 0x03, 0x03, 0x00, 0x02, 0x02, 0x46}
 type ListenerConfig struct {
 	TLS            *tls.Config // see Credentials.ServerConfig
 	AllowPlaintext bool        // also accept clients that do not start a handshake, unauthenticated
-	OpenFiles      int64       // the limit of the process, of which pending connections get a share; 0 = none
+	PendingFiles   int         // the descriptors that connections may take before Accept returns them; 0 = any
 }
 
 // listener performs handshakes concurrently, and queues the connections that complete one.
@@ -53,6 +54,7 @@ type listener struct {
 type pendingConn struct {
 	raw, established host.Conn
 	element          *list.Element
+	acceptedAt       host.Time
 	evicted          bool
 }
 
@@ -68,6 +70,7 @@ func (l *listener) run(sc *host.Scope) {
 	for {
 		raw, err := l.Listener.Accept(sc)
 		if err == nil {
+			l.awaitRoom(sc)
 			if p := l.admit(raw); p != nil {
 				go l.establish(p)
 			}
@@ -84,6 +87,25 @@ func (l *listener) run(sc *host.Scope) {
 	}
 }
 
+// awaitRoom returns when a descriptor is free, the oldest connection may be evicted, or sc has ended.
+func (l *listener) awaitRoom(sc *host.Scope) {
+	for l.mustWait() {
+		if l.h.Sleep(sc, roomPoll) != nil {
+			return
+		}
+	}
+}
+
+func (l *listener) mustWait() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.lacksFilesLocked() && l.h.Now().Sub(l.pending.Front().Value.(*pendingConn).acceptedAt) < handshakeGrace
+}
+
+func (l *listener) lacksFilesLocked() bool {
+	return l.cfg.PendingFiles > 0 && l.pending.Len() >= l.cfg.PendingFiles
+}
+
 func (l *listener) admit(raw host.Conn) *pendingConn {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -91,7 +113,7 @@ func (l *listener) admit(raw host.Conn) *pendingConn {
 		_ = raw.Close()
 		return nil
 	}
-	if n := l.pending.Len(); n >= maxPending || l.cfg.OpenFiles > 0 && int64(n) > l.cfg.OpenFiles/pendingShare {
+	if l.pending.Len() >= maxPending || l.lacksFilesLocked() {
 		oldest := l.pending.Remove(l.pending.Front()).(*pendingConn)
 		oldest.evicted = true
 		if i := slices.Index(l.ready, oldest); i >= 0 {
@@ -100,7 +122,7 @@ func (l *listener) admit(raw host.Conn) *pendingConn {
 		_ = oldest.raw.Close()
 		l.failures.report(oldest.raw.Peer().Addr, errTooManyHandshakes)
 	}
-	p := &pendingConn{raw: raw}
+	p := &pendingConn{raw: raw, acceptedAt: l.h.Now()}
 	p.element = l.pending.PushBack(p)
 	return p
 }

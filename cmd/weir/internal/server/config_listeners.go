@@ -237,7 +237,7 @@ func (l *listenerSettings) apply(h host.Host, c *serverConfig, cfg *node.Config)
 		return nil
 	}
 	for i, spec := range l.specs {
-		listener, err := spec.open(h)
+		listener, err := spec.open(h, handshakeFiles(oshost.OpenFilesMax(), l.specs))
 		if err != nil {
 			return fmt.Errorf("listener %s: %w", spec.name, err)
 		}
@@ -257,7 +257,7 @@ func (l *listenerSettings) apply(h host.Host, c *serverConfig, cfg *node.Config)
 	return err
 }
 
-func (s *listenerSpec) open(h host.Host) (broker.Listener, error) {
+func (s *listenerSpec) open(h host.Host, pendingFiles int) (broker.Listener, error) {
 	name, _, _ := net.SplitHostPort(s.advertise)
 	port, _ := splitAddr(s.advertise) // validated
 	l := broker.Listener{Name: s.name, Listen: s.listen, AdvertiseHost: name, AdvertisePort: int32(port)}
@@ -280,7 +280,7 @@ func (s *listenerSpec) open(h host.Host) (broker.Listener, error) {
 		alpn = s.serves.alpn
 	}
 	server := tlsnet.ListenerConfig{TLS: credentials.ServerConfig(clientAuthTypes[s.clientAuth], alpn...)}
-	server.OpenFiles = oshost.OpenFilesMax()
+	server.PendingFiles = pendingFiles
 	l.Security.TLS = tlsnet.Network{Host: h, Server: server}
 	l.Security.ClientCertificates = clientAuthTypes[s.clientAuth] != tls.NoClientCert
 	l.Security.RequiresCertificate = s.clientAuth == clientAuthRequired

@@ -18,6 +18,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"github.com/weirmq/weir/cmd/weir/internal/cli"
+	"github.com/weirmq/weir/host/oshost"
 	"github.com/weirmq/weir/node"
 )
 
@@ -53,6 +54,7 @@ func startHTTP(
 	mux.HandleFunc("/debug/pprof/trace", pprof.Trace)
 	s.server = &http.Server{
 		Handler: mux, ReadHeaderTimeout: 5 * time.Second, IdleTimeout: 10 * time.Minute, MaxHeaderBytes: 64 << 10,
+		ConnState: newIdleConns(oshost.OpenFilesMax()).track,
 	}
 	if err := security.secure(s.server, log); err != nil {
 		return nil, err
