@@ -9,3 +9,4 @@ issues:
 # Keep this section last: .ci/golangci appends the list of files to it.
 linters:
   default: standard
+  disable: [govet] # `make vet` runs it on every file

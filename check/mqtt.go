@@ -50,6 +50,7 @@ func checkMQTT(h *MQTTHistory, v *Verdict) {
 	c := newMQTTChecker(h, v)
 	for _, s := range c.sessions {
 		c.checkDeliveries(s)
+		c.checkRepeats(s)
 		c.checkRetained(s)
 	}
 	c.checkDrains()
@@ -191,6 +192,26 @@ func (c *mqttChecker) checkDeliveries(s *mqttSession) {
 			c.v.Work.Add(either(s.denied == "", WorkMQTTDelivered, WorkMQTTGuarded), 1)
 		}
 		arrived[d.Value], exactlyOnce[d.Value] = true, exactlyOnce[d.Value] || d.QoS == 2
+	}
+}
+
+// checkRepeats requires that one connection gets each stored copy of a message once, whatever the QoS.
+func (c *mqttChecker) checkRepeats(s *mqttSession) {
+	type arrival struct {
+		connection int
+		value      Value
+	}
+	times, faults := map[arrival]int{}, QueueHistory{Interruptions: c.Interruptions}
+	for _, d := range s.deliveries {
+		p, key := c.published[d.Value], arrival{d.Connection, d.Value}
+		if p == nil || d.Retained {
+			continue
+		}
+		times[key]++
+		if times[key] == 1 || times[key] <= c.copiesMax(p) || s.shares(d.Topic) && faults.interrupted(p.Call, d.At) {
+			continue
+		}
+		c.report(MQTTDuplicated, s.client, "got %s %d times on connection %d", d.Value, times[key], d.Connection)
 	}
 }
 

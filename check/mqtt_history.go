@@ -19,6 +19,9 @@ type MQTTHistory struct {
 	// LeasesOverrun is the latest Call of a message after which wall clocks disagreed by so much that a shared
 	// subscription's lease of it can have stayed with a failed broker until the end.
 	LeasesOverrun int64 `json:"leases_overrun,omitempty"`
+	// Interruptions has the faults that may end the lease of a shared subscription's message while its connection lasts.
+	// It is nil in the histories of older releases.
+	Interruptions []QueueInterruption `json:"interruptions,omitzero"`
 	// Tail is what the Kafka consumer read during the run.
 	Tail []MQTTRecord `json:"tail,omitempty"`
 	// Logs are reads of the whole topic, partition by partition, after the faults and all connections had ended.

@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"slices"
 	"time"
 
 	"github.com/weirmq/weir/host"
@@ -34,7 +33,7 @@ func (x alarmWatch) poll() {
 		case report.Has(health.Isolated) && !x.mayBeIsolated(n, since):
 			r.crowd.Fail("online:Isolated", "%s has disconnected its clients, without a fault of its own or of a "+
 				"majority of the controllers", n.Name)
-		case (report.Has(health.LinkFailed) || report.Has(health.PeerUnreachable)) && !x.mayLackLink(since):
+		case (report.Has(health.LinkFailed) || report.Has(health.PeerUnreachable)) && !x.mayLackLink(n, since):
 			r.crowd.Fail("online:FalseAlarm", "%s reports %+v, and no link or node has been silent", n.Name, report.Problems)
 		}
 	}
@@ -45,12 +44,10 @@ func (x alarmWatch) poll() {
 func (x alarmWatch) mayBeIsolated(n *node, since host.Time) bool {
 	const kinds = faultlog.Any &^ (faultlog.Repeat | faultlog.OldLevel | faultlog.Move | faultlog.Fenced)
 	faulty := func(n *node) bool {
-		for f := range x.r.excuses.Affecting(n.Name, kinds) {
-			if f.Until >= since && f.Touches(n.Name) && (f.Kind != faultlog.Store || f.Machine != "") {
-				return true
-			}
-		}
-		return n.gone
+		_, found := x.r.excuses.Cause(n.Name, kinds, func(f faultlog.Fault) bool {
+			return f.Until >= since && f.Touches(n.Name) && x.ofNodes(f) && (f.Kind != faultlog.Store || f.Machine != "")
+		})
+		return found || n.gone
 	}
 	controllers, healthy := 0, 0
 	for _, c := range x.r.nodes {
@@ -64,8 +61,17 @@ func (x alarmWatch) mayBeIsolated(n *node, since host.Time) bool {
 	return faulty(n) || healthy <= controllers/2
 }
 
-// mayLackLink is false if nodes have only crashed and restarted.
-func (x alarmWatch) mayLackLink(since host.Time) bool {
+// mayLackLink is false if nodes have only crashed and restarted, or the links of others have failed.
+func (x alarmWatch) mayLackLink(n *node, since host.Time) bool {
 	const silences = faultlog.Link | faultlog.DNS | faultlog.Pause | faultlog.Drift
-	return slices.ContainsFunc(x.r.nodes, func(n *node) bool { return x.r.excuses.Has(silences, n.Name, since) })
+	_, found := x.r.excuses.Cause(n.Name, silences, func(f faultlog.Fault) bool {
+		return f.Until >= since && x.ofNodes(f) && (f.Peer == "" || f.Touches(n.Name))
+	})
+	return found
+}
+
+// ofNodes reports whether a fault spares the clients' machines.
+func (x alarmWatch) ofNodes(f faultlog.Fault) bool {
+	isNode := func(machine string) bool { return machine == "" || x.r.named(machine) != nil }
+	return isNode(f.Machine) && isNode(f.Peer)
 }

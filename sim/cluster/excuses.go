@@ -103,7 +103,7 @@ func (e *excuses) rejoined(n *node) {
 func (e *excuses) lostLease(n *node) (last faultlog.Fault, recent bool) {
 	const (
 		ofController = faultlog.Down | faultlog.Stopping | faultlog.Pause | faultlog.SlowDisk | faultlog.DiskError |
-			faultlog.Link | faultlog.DNS | faultlog.Drift
+			faultlog.Link | faultlog.DNS | faultlog.Drift | faultlog.Tail
 		ofBroker = ofController | faultlog.Store | faultlog.WallClock
 	)
 	controls := func(machine string) bool {
@@ -117,9 +117,11 @@ func (e *excuses) lostLease(n *node) (last faultlog.Fault, recent bool) {
 		return f.Touches(n.Name) || f.Kind&ofController != 0 && controls(f.Machine)
 	}
 	since := e.r.w.Now().Add(-fenceLeases * e.r.set.Cluster.Lease)
-	last = e.Last(n.Name, ofBroker, concerns)
-	stalled := n.ObjectWAL && e.Has(faultlog.Store, n.Name, since.Add(-storeStall))
-	return last, last.Until >= since || stalled
+	_, recent = e.Cause(n.Name, ofBroker, func(f faultlog.Fault) bool {
+		stalled := n.ObjectWAL && f.Kind == faultlog.Store && f.Until >= since.Add(-storeStall)
+		return (f.Until >= since || stalled) && concerns(f)
+	})
+	return e.Last(n.Name, ofBroker, concerns), recent
 }
 
 // calmSince returns when the last fault of the nodes or the store ended or will end. A crash counts as an instant,

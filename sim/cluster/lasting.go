@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/weirmq/weir/broker"
@@ -11,7 +12,7 @@ import (
 	"github.com/weirmq/weir/internal/grpcwire/simgrpc"
 	"github.com/weirmq/weir/internal/httpwire/simhttp"
 	"github.com/weirmq/weir/metadata"
-	"github.com/weirmq/weir/sim/internal/faultlog"
+	"github.com/weirmq/weir/metadata/metadatapb"
 	"github.com/weirmq/weir/sim/internal/resident"
 	"github.com/weirmq/weir/sim/workload"
 )
@@ -22,6 +23,8 @@ const (
 	// storeLossSlack is added for a broker with an object WAL that loses the store: it waits that long for a PUT before it
 	// gives up its lease (rule 54).
 	storeLossSlack = time.Minute
+	// splitSlack is how much longer than a lease a broker takes to disconnect its clients.
+	splitSlack = 7 * time.Second
 	// steadyFor is how long service is watched after it must have resumed.
 	steadyFor   = 5 * time.Second
 	servicePoll = 250 * time.Millisecond
@@ -79,12 +82,57 @@ func (r *run) cutForGood() error {
 	if err := r.w.RunUntil(r.w.Now().Add(pick(p.rng, time.Millisecond, 20*time.Millisecond, 2*time.Second))); err != nil {
 		return err
 	}
-	p.cutAt, r.cutOff = r.w.Now(), true
-	for _, c := range p.cuts {
-		r.w.Block(c.from, c.to)
-	}
+	r.cutOff = true
 	defer r.w.Machine(residentMachine).Kill()
-	return p.watch()
+	if p.rng.IntN(4) == 0 {
+		if err := p.splitAll(); err != nil {
+			return err
+		}
+	}
+	if err := p.cutAndWatch(); err != nil || !p.loseRelay() {
+		return err
+	}
+	return p.cutAndWatch()
+}
+
+// splitAll cuts every node from every other until all brokers have sent their clients away, and then heals the links
+// that the lasting cuts spare. No controller could fence anybody meanwhile, so the same epochs must serve again.
+func (p *lastingPhase) splitAll() error {
+	w, nodes := p.r.w, slices.Concat(p.core, p.outside)
+	var split lastingCuts
+	for i, n := range nodes {
+		split.isolate(n, nodes[:i])
+	}
+	p.block(split.cuts)
+	err := w.RunUntil(w.Now().Add(p.r.set.Cluster.Lease + splitSlack))
+	for _, c := range split.cuts {
+		if !slices.Contains(p.cuts, c) {
+			w.Unblock(c.from, c.to)
+			p.r.excuses.EndLink(c.from, c.to, w.Now())
+		}
+	}
+	return err
+}
+
+// loseRelay adds the cuts that isolate a controller which relays for others, if a core is left without it.
+func (p *lastingPhase) loseRelay() bool {
+	nodes := slices.Concat(p.core, p.outside)
+	for _, relay := range nodes {
+		relays := slices.ContainsFunc(nodes, func(n *node) bool {
+			return n.up != nil && strings.Contains(fmt.Sprint(n.up.Health().Problems), fmt.Sprintf("through node %d)", relay.ID))
+		})
+		if relays && p.expel(relay) {
+			return true
+		}
+	}
+	return false
+}
+
+func (p *lastingPhase) block(cuts []cut) {
+	for _, c := range cuts {
+		p.r.w.Block(c.from, c.to)
+	}
+	workload.Note(p.r.crowd, "network", fmt.Sprint("cuts ", cuts))
 }
 
 // connect starts the applications on brokers inside and outside the core, and waits until each has been served.
@@ -92,7 +140,7 @@ func (p *lastingPhase) connect() error {
 	r, protocols := p.r, resident.Protocols
 	r.newest(func(s *metadata.State) {
 		if s.Level() < metadata.LevelRecovery {
-			protocols = []resident.Protocol{resident.Kafka}
+			protocols = []resident.Protocol{resident.Kafka, resident.Offsets}
 		}
 	})
 	var machines []string
@@ -105,6 +153,9 @@ func (p *lastingPhase) connect() error {
 				p.apps = append(p.apps, resident.Start(h, sc, protocol, fmt.Sprint("resident-", protocol.Name, i), machines,
 					p.rng.IntN(len(machines)), p.rng.IntN(len(machines))))
 			}
+		}
+		for _, a := range p.apps {
+			a.Note = func(text string) { workload.Note(r.crowd, a.Name, text) }
 		}
 		_ = h.Sleep(sc, time.Hour) // until the machine is killed
 	})
@@ -145,18 +196,32 @@ func (p *lastingPhase) bound() (bound, healthBound time.Duration) {
 	return bound, healthBound
 }
 
-// walOutOfReach reports whether a fenced broker has a volume in a zone where the core has no broker.
-func (p *lastingPhase) walOutOfReach() bool {
-	return p.r.set.Cluster.Zones && slices.ContainsFunc(p.outside, func(n *node) bool {
-		fenced := p.r.excuses.Has(faultlog.Fenced|faultlog.Recovery, n.Name, p.cutAt)
-		return fenced && n.Broker && !n.ObjectWAL &&
-			!slices.ContainsFunc(p.core, func(c *node) bool { return c.Broker && c.Rack == n.Rack })
+// walOutOfReach reports whether a partition that an application needs waits for the volume of a fenced broker, in a
+// zone where the core has no broker.
+func (p *lastingPhase) walOutOfReach(a *resident.App) (found bool) {
+	outOfReach := func(rack string) bool {
+		return rack != "" && !slices.ContainsFunc(p.core, func(c *node) bool { return c.Broker && c.Rack == rack })
+	}
+	p.r.newest(func(s *metadata.State) {
+		for _, w := range s.WALs() {
+			if w.State != metadatapb.WalState_WAL_STATE_RECOVERING || !p.r.set.Cluster.Zones || !outOfReach(w.Rack) {
+				continue
+			}
+			for _, id := range s.StreamsOn(w.ID) {
+				partition, _ := s.PartitionOf(id)
+				found = found || a.MayNeed(s.TopicName(partition.Topic))
+			}
+		}
 	})
+	return found
 }
 
-// watch runs the world until every application has been served steadily, or has stalled for a reason that health names.
-func (p *lastingPhase) watch() error {
+// cutAndWatch runs the world until every application has been served steadily, or has stalled for a reason that health
+// names.
+func (p *lastingPhase) cutAndWatch() error {
 	w := p.r.w
+	p.cutAt = w.Now()
+	p.block(p.cuts)
 	bound, healthBound := p.bound()
 	for {
 		if err := w.RunUntil(w.Now().Add(servicePoll)); err != nil {
@@ -164,9 +229,12 @@ func (p *lastingPhase) watch() error {
 		}
 		slowest := slices.MinFunc(p.apps, func(a, b *resident.App) int { return int(a.ServedAt - b.ServedAt) })
 		stall, age := w.Now().Sub(max(slowest.ServedAt, p.cutAt)), w.Now().Sub(p.cutAt)
+		stranded := slices.IndexFunc(p.apps, func(a *resident.App) bool {
+			return w.Now().Sub(max(a.ServedAt, p.cutAt)) > bound && !p.walOutOfReach(a)
+		})
 		switch {
-		case stall > bound && !p.walOutOfReach():
-			return p.blame("liveness:Service", "%s has not been served for %v", slowest, stall)
+		case stranded >= 0:
+			return p.blame("liveness:Service", "%s has not been served for %v", p.apps[stranded], bound)
 		case stall > healthBound && !p.reportsOutage():
 			return p.blame("liveness:Health", "%s has not been served for %v, and health names no outage", slowest, stall)
 		case stall > bound+steadyFor:

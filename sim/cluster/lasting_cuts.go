@@ -21,11 +21,15 @@ func drawLasting(rng *rand.Rand, s *workload.Settings) {
 // cut is one direction of a link between two machines, or between a machine and the store.
 type cut struct{ from, to string }
 
+func (c cut) String() string { return c.from + ">" + c.to }
+
 // lastingCuts are faults that never heal. They spare the links within the core, and those of all clients.
 type lastingCuts struct {
 	core    []*node // a majority of the controllers and at least one broker; all of them reach the store
 	outside []*node
-	leader  *node // of the controllers, before the cuts
+	leader  *node   // of the controllers, before the cuts
+	voters  []*node // that run
+	quorum  int
 	cuts    []cut
 }
 
@@ -42,11 +46,15 @@ func (r *run) drawCore(rng *rand.Rand) (l lastingCuts) {
 			voters = append(voters, m.ID)
 		}
 	}
-	votesNeeded, brokerNeeded := len(voters)/2+1, true
+	l.quorum = len(voters)/2 + 1
+	votesNeeded, brokerNeeded := l.quorum, true
 	running := slices.DeleteFunc(slices.Clone(r.nodes), func(n *node) bool { return n.gone || n.up == nil })
 	rng.Shuffle(len(running), func(i, j int) { running[i], running[j] = running[j], running[i] })
 	for _, n := range running {
 		votes := n.Controller && slices.Contains(voters, n.up.Controller().Member())
+		if votes {
+			l.voters = append(l.voters, n)
+		}
 		stays := n.Broker && n.instance == nil // the autoscaler may terminate an instance
 		needed := votes && votesNeeded > 0 || stays && brokerNeeded
 		if !needed && rng.IntN(4) > 0 {
@@ -106,6 +114,44 @@ func (l *lastingCuts) preferFollowingBrokers(rng *rand.Rand, nodes []*node) []*n
 	return brokers
 }
 
+// expel cuts a node from all others, if that leaves a core. It reports whether it has.
+func (l *lastingCuts) expel(expelled *node) bool {
+	var core, outside []*node
+	votes, hasBroker := 0, false
+	nodes := slices.Concat(l.voters, slices.DeleteFunc(slices.Concat(l.core, l.outside), func(n *node) bool {
+		return slices.Contains(l.voters, n)
+	}))
+	for _, n := range nodes {
+		severed := slices.ContainsFunc(core, func(c *node) bool {
+			return slices.Contains(l.cuts, cut{n.Name, c.Name}) || slices.Contains(l.cuts, cut{c.Name, n.Name})
+		})
+		if n == expelled || severed || l.losesStore(n) || !n.steady() {
+			outside = append(outside, n)
+			continue
+		}
+		core = append(core, n)
+		hasBroker = hasBroker || n.Broker && n.instance == nil
+		if slices.Contains(l.voters, n) {
+			votes++
+		}
+	}
+	if votes < l.quorum || !hasBroker {
+		return false
+	}
+	l.core, l.outside = core, outside
+	l.isolate(expelled, nodes)
+	return true
+}
+
+// isolate cuts both directions between a node and each of some others.
+func (l *lastingCuts) isolate(n *node, others []*node) {
+	for _, other := range others {
+		if other != n {
+			l.cuts = append(l.cuts, cut{n.Name, other.Name}, cut{other.Name, n.Name})
+		}
+	}
+}
+
 // add cuts a link from a to b (directions is 0), from b to a (1), or both ways (2).
 func (l *lastingCuts) add(directions int, a, b string) {
 	if directions != 1 {
@@ -127,7 +173,7 @@ func (l *lastingCuts) String() string {
 		core = append(core, n.Name)
 	}
 	for _, c := range l.cuts {
-		cuts = append(cuts, c.from+">"+c.to)
+		cuts = append(cuts, c.String())
 	}
 	return "the core is " + strings.Join(core, " ") + "; the lasting cuts are " + strings.Join(cuts, " ")
 }

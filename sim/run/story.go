@@ -80,7 +80,8 @@ func Tell(r *workload.Result, lives []Life) Story {
 			op := &r.History.Ops[i]
 			s.Lines = append(s.Lines, Line{
 				At: host.Time(op.Call), Node: fmt.Sprintf("client %d", op.Client), Event: describeOp(op), kind: operation,
-				Mark: marked[i] || subject.HasValue(op.Values...),
+				Mark: marked[i] || subject.HasValue(op.Values...) ||
+					len(marked) == 0 && subject.HasName(op.Group, op.Member, op.Partition.String()),
 			})
 		}
 	}

@@ -151,7 +151,7 @@ func plainerCluster() []func(workload.Plan) (workload.Plan, bool) {
 			})
 			now := p.Settings.Cluster
 			differs := now.Gossip != was.Gossip || now.Hints != was.Hints || !slices.Equal(now.Nodes, was.Nodes) ||
-				now.Fleet != was.Fleet || now.Balance != was.Balance
+				now.Fleet != was.Fleet || now.Balance != was.Balance || now.Lasting != was.Lasting
 			return p, differs && serves(now)
 		}
 	}
@@ -163,6 +163,7 @@ func plainerCluster() []func(workload.Plan) (workload.Plan, bool) {
 		})
 	}
 	return []func(workload.Plan) (workload.Plan, bool){
+		set(func(c *workload.ClusterSettings) { c.Lasting = 0 }),
 		set(func(c *workload.ClusterSettings) { c.Fleet = nil }),
 		set(func(c *workload.ClusterSettings) { c.Fleet, c.Balance = nil, nil }),
 		set(func(c *workload.ClusterSettings) { c.Gossip = false }),

@@ -131,9 +131,9 @@ func windowGroups() []windowGroup {
 		{windows: []window.ID{window.AMQPRouted, window.AMQPLeased, window.AMQPCommitting, window.QueueSettling,
 			window.QueueDecided, window.QueueMoveDue}, reachable: withFeature(amqpFeature())},
 		{windows: []window.ID{window.ShareDecided, window.ShareDurable, window.ShareStored},
-			reachable: withFeature(queueFeature(), amqpFeature())},
+			reachable: withFeature(queueFeature(), amqpFeature(), interopFeature())},
 		{windows: []window.ID{window.ForwardSequenced, window.ForwardAppended},
-			reachable: withFeature(queueFeature(), amqpFeature(), mqttFeature(), usageFeature())},
+			reachable: withFeature(queueFeature(), amqpFeature(), mqttFeature(), usageFeature(), interopFeature())},
 		{windows: []window.ID{window.GroupDecided, window.GroupDurable},
 			reachable: withFeature(streamsGroupFeature(), offsetsTopicFeature())},
 	}

@@ -169,10 +169,7 @@ func (r *defaultsRun) readBack() error {
 }
 
 func requireDescribed(a *actor, sc *host.Scope, b kmsg.MetadataResponseBroker, possible []int) error {
-	wire := wireClient{
-		h: a.h, id: a.wire.id, timeout: a.wire.timeout, mixedUp: a.wire.mixedUp, addr: hostPort(b.Host, b.Port),
-		hopeless: new(true),
-	}
+	wire := a.wire.to(hostPort(b.Host, b.Port))
 	defer wire.drop()
 	resp, err := wire.do(sc, &kmsg.DescribeConfigsRequest{Version: 4, Resources: []kmsg.DescribeConfigsRequestResource{{
 		ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: fmt.Sprint(b.NodeID),

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/sim/internal/faultlog"
 )
 
 // wireClient is the Kafka connections of a client: one where one node runs, one a node in a cluster. Each is dialled
@@ -24,16 +25,25 @@ type wireClient struct {
 
 	leaderRetries int // how often a read that missed its partition's leader is repeated
 
-	hopeless   *bool // nobody may ever listen again: dial once
-	mixedUp    func(got, want int32)
-	excuses    *excuses    // judges its failures; nil if the broker may hang up or throttle by design
-	transcript *transcript // nil unless the story needs its requests
-	slow       host.Time   // how long it takes to read an answer
-	line       *line       // of the last request
-	lines      []*line
-	buf        []byte  // of the last request
-	head       [4]byte // of the last answer
-	body       []byte  // of the last answer to a fetch
+	hopeless    *bool // nobody may ever listen again: dial once
+	mixedUp     func(got, want int32)
+	excuses     *excuses    // judges its failures; nil if the broker may hang up or throttle by design
+	transcript  *transcript // nil unless the story needs its requests
+	abandonedAt host.Time   // when a request last got no response, if it has excuses
+	slow        host.Time   // how long it takes to read an answer
+	line        *line       // of the last request
+	lines       []*line
+	buf         []byte  // of the last request
+	head        [4]byte // of the last answer
+	body        []byte  // of the last answer to a fetch
+}
+
+// to returns a client with a connection of its own to one address, which it dials once for each request.
+func (c *wireClient) to(addr string) wireClient {
+	return wireClient{
+		h: c.h, addr: addr, id: c.id, timeout: c.timeout, hopeless: new(true), mixedUp: c.mixedUp, excuses: c.excuses,
+		transcript: c.transcript,
+	}
 }
 
 // line is a connection with one node.
@@ -151,6 +161,9 @@ func (c *wireClient) dial(sc *host.Scope) error {
 		c.line.workedAt = c.excuses.c.w.Now()
 	}
 	conn, err := c.h.Network().Dial(sc, c.line.addr)
+	if errors.Is(err, host.ErrRefused) && c.excuses != nil {
+		c.excuses.unserved(faultlog.Request{Symptom: faultlog.NotAccepted, Since: c.line.workedAt}, c.line.addr, "Kafka")
+	}
 	if err != nil {
 		c.guide.lost(c.line.addr)
 		return err
@@ -271,9 +284,13 @@ func (c *wireClient) drop() {
 
 // failed hangs up after a request got no response.
 func (c *wireClient) failed(req kmsg.Request, err error) {
-	if c.excuses != nil && c.line != nil && c.line.conn != nil {
-		c.excuses.kafkaFailed(c.line, req, err)
+	connected := c.line != nil && c.line.conn != nil
+	if connected {
 		c.transcript.request(c.id, c.line.addr, req, nil)
+	}
+	if connected && c.excuses != nil {
+		c.abandonedAt = c.excuses.c.w.Now()
+		c.excuses.kafkaFailed(c.line, req, err)
 	}
 	c.dropLine()
 }

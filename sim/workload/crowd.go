@@ -96,7 +96,7 @@ func (c *Crowd) init(p *Plan) {
 	c.plan, c.settings, c.durable = p, &p.Settings, newDurableSet()
 	c.producerIDs, c.between = map[int64]bool{}, map[fault.Kind]uint64{}
 	c.trims, c.epochs = newTrimOracle(c), grantedEpochs{}
-	c.excuses = excuses{&faultlog.Log{}, c}
+	c.excuses = excuses{&faultlog.Log{}, c, map[duty]host.Time{}}
 	c.removable = map[check.Value]bool{}
 	c.startFeatures()
 	n := 0

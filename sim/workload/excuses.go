@@ -1,14 +1,12 @@
 package workload
 
 import (
-	"fmt"
 	"slices"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"github.com/weirmq/weir/check"
 	"github.com/weirmq/weir/fault"
+	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/sim"
 	"github.com/weirmq/weir/sim/internal/faultlog"
 )
@@ -23,6 +21,8 @@ var clientMachines = []string{coreClients, farClients, adminMachine, operatorMac
 type excuses struct {
 	*faultlog.Log
 	c *Crowd
+	// servedAt is when the last Kafka request was sent that a broker has served.
+	servedAt map[duty]host.Time
 }
 
 // FaultLog returns the record of the faults of a crowd's run. A topology adds the starts and stops of its nodes.
@@ -60,6 +60,10 @@ func (e excuses) unserved(r faultlog.Request, addr, detail string) {
 	c := e.c
 	r.Client, r.Broker = e.running(), machineOf(addr)
 	hasty := r.Symptom == faultlog.TimedOut && c.w.Now().Sub(r.Since) < faultlog.Patience
+	_, listens := e.servedAt[duty{broker: r.Broker}] // clients also try nodes that have yet to start
+	if r.Symptom == faultlog.NotAccepted && !listens {
+		return
+	}
 	if hasty || c.damaged || c.objectsLost || c.w.Running() == nil || !c.w.Running().Alive() {
 		return
 	}
@@ -74,70 +78,14 @@ func (e excuses) unserved(r faultlog.Request, addr, detail string) {
 	}
 }
 
-// kafkaFailed judges a Kafka request that got no response.
-func (e excuses) kafkaFailed(l *line, req kmsg.Request, err error) {
-	r := faultlog.Request{Symptom: faultlog.SymptomOf(err), Since: l.workedAt}
-	if r.Symptom == faultlog.TimedOut {
-		if req.Key() == int16(kmsg.JoinGroup) || req.Key() == int16(kmsg.SyncGroup) {
-			return // they wait for the other members
-		}
-		r.Since = l.sentAt
-	}
-	e.unserved(r, l.addr, fmt.Sprintf("%s: %v", kmsg.NameForKey(req.Key()), err))
-}
-
-// kafkaResponded judges the error codes by which a broker says that it cannot serve what it leads.
-func (e excuses) kafkaResponded(l *line, req kmsg.Request, resp kmsg.Response) {
-	for _, code := range errorCodesOf(req, resp) {
-		if code == codeTimedOut || code == codeStorage || code == codeNetwork || code == codeTooFewReplicas {
-			e.unserved(faultlog.Request{Symptom: faultlog.Refused, Since: l.sentAt}, l.addr,
-				fmt.Sprintf("%s: error code %d", kmsg.NameForKey(req.Key()), code))
-			return
-		}
-	}
-}
-
-// errorCodesOf returns the error codes of the responses that write or read records and offsets.
-func errorCodesOf(req kmsg.Request, resp kmsg.Response) (codes []int16) {
-	if r, ok := req.(*routedRequest); ok && r.code != nil {
-		return []int16{r.code(resp)}
-	}
-	switch r := resp.(type) {
-	case *kmsg.ProduceResponse:
-		for _, t := range r.Topics {
-			for _, p := range t.Partitions {
-				codes = append(codes, p.ErrorCode)
-			}
-		}
-	case *kmsg.FetchResponse:
-		for _, t := range r.Topics {
-			for _, p := range t.Partitions {
-				codes = append(codes, p.ErrorCode)
-			}
-		}
-	case *kmsg.ListOffsetsResponse:
-		for _, t := range r.Topics {
-			for _, p := range t.Partitions {
-				codes = append(codes, p.ErrorCode)
-			}
-		}
-	case *kmsg.OffsetCommitResponse:
-		for _, t := range r.Topics {
-			for _, p := range t.Partitions {
-				codes = append(codes, p.ErrorCode)
-			}
-		}
-	}
-	return codes
-}
-
 // forwardAttempt is how long one attempt to store a message at another broker may take.
 const forwardAttempt = 5 * time.Second
 
 // interruptions returns the faults that can separate the copy of a queue message from the deletion of its original:
 // the queue changes its leader, or the leader waits so long for the copy that it gives up and makes another.
-func (e excuses) interruptions() []check.QueueInterruption {
-	const newLeader = faultlog.Down | faultlog.Stopping | faultlog.Move | faultlog.Fenced | faultlog.Recovery
+// Faults of the kinds in also count whatever their length.
+func (e excuses) interruptions(also faultlog.Kind) []check.QueueInterruption {
+	newLeader := also | faultlog.Down | faultlog.Stopping | faultlog.Move | faultlog.Fenced | faultlog.Recovery
 	const delays = faultlog.Pause | faultlog.SlowDisk | faultlog.Link | faultlog.DNS | faultlog.Store | faultlog.Drift
 	list := []check.QueueInterruption{}
 	for f := range e.Affecting("", newLeader|delays) {
@@ -155,8 +103,11 @@ func (e excuses) interruptions() []check.QueueInterruption {
 func (e excuses) completeHistory(h *check.History) {
 	for _, queues := range []*check.QueueHistory{h.Features.Queues, h.Features.AMQP} {
 		if queues != nil {
-			queues.Interruptions = e.interruptions()
+			queues.Interruptions = e.interruptions(0)
 		}
+	}
+	if mqtt := h.Features.MQTT; mqtt != nil {
+		mqtt.Interruptions = e.interruptions(faultlog.WallClock) // a jump ends a lease early
 	}
 }
 

@@ -11,7 +11,7 @@ func (g *guide) heed(req kmsg.Request, resp kmsg.Response) {
 	if g == nil {
 		return
 	}
-	if r, ok := req.(*routedRequest); ok && r.partition.Topic != "" {
+	if r, ok := req.(*routedRequest); ok && r.code != nil && r.partition.Topic != "" {
 		g.wrong(r.partition, r.code(resp), -1)
 	}
 	switch r := resp.(type) {

@@ -9,10 +9,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirmq/weir/broker"
+	"github.com/weirmq/weir/check"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/grpcwire/simgrpc"
 	"github.com/weirmq/weir/internal/httpwire/simhttp"
 	"github.com/weirmq/weir/node"
+	"github.com/weirmq/weir/sim/internal/faultlog"
 	"github.com/weirmq/weir/sim/internal/interop"
 	"github.com/weirmq/weir/sim/internal/queueclient"
 )
@@ -180,6 +182,18 @@ func (r *interopRun) Wall() time.Time { return r.c.w.Wall().Add(r.c.wallOffset) 
 
 func (*interopRun) Compress(batch []byte, codec int8) []byte { return compress(batch, codec) }
 
+func (r *interopRun) Interrupted(since int64) bool {
+	return slices.ContainsFunc(r.c.excuses.interruptions(0), func(f check.QueueInterruption) bool {
+		return f.Until >= since
+	})
+}
+
+func (r *interopRun) Unserved(symptom faultlog.Symptom, addr string, since int64, detail string) {
+	if symptom != faultlog.TimedOut || !r.run.Throttles() {
+		r.queueRun.Unserved(symptom, addr, since, detail)
+	}
+}
+
 func (r *interopRun) Note(client int, text string) {
 	r.c.transcript.note(fmt.Sprint("sim-", client), text)
 }
@@ -195,6 +209,16 @@ type interopKafka struct {
 func (k interopKafka) Ask(req kmsg.Request) kmsg.Response {
 	resp, _ := k.a.wire.do(k.sc, req) // nil says enough
 	return resp
+}
+
+func (k interopKafka) AskLeader(topic string, partition int32, req kmsg.Request) kmsg.Response {
+	return k.Ask(&routedRequest{req, destination{partition: check.Partition{Topic: topic, Index: partition}}, nil})
+}
+
+func (k interopKafka) AskCoordinator(req *kmsg.ShareGroupHeartbeatRequest) bool {
+	code := func(resp *kmsg.ShareGroupHeartbeatResponse) int16 { return resp.ErrorCode }
+	_, x := callAt(k.a, k.sc, destination{group: req.GroupID}, req, code, 1)
+	return k.a.succeeded(x)
 }
 
 func (k interopKafka) Call(req kmsg.Request, retries int, allowed ...int16) kmsg.Response {

@@ -48,6 +48,7 @@ const (
 	jobsPartitionsMax = 4
 	shareWindow       = 100         // share.partition.max.record.locks, at its minimum
 	shareShortLock    = time.Second // share.record.lock.duration.ms, likewise
+	shareShortSession = 2 * time.Second
 	// shareLongLock outlasts a run, so only the end of a session can release an abandoned record.
 	shareLongLock = time.Hour
 )
@@ -194,7 +195,7 @@ func (r *shareRun) addGroup(id string, role Role, rng *rand.Rand) {
 		backlog: rng.IntN(8), noRenewals: rng.IntN(8) == 0}
 	limit, isolation := pick[int16](rng, 2, 3, 3, 5, 25), pick(rng, "read_committed", "read_uncommitted")
 	// No clock fault makes a record ten years old.
-	reset, session := pick(rng, "latest", "latest", "earliest", "by_duration:P3650D"), 2*time.Second
+	reset, session := pick(rng, "latest", "latest", "earliest", "by_duration:P3650D"), shareShortSession
 	if role == RoleShareOperator { // it must know where a deleted group starts, and whether it is a member
 		reset, session = "earliest", time.Hour
 	}

@@ -26,9 +26,10 @@ type shareConsumer struct {
 	client *Client
 	group  *shareGroup
 
-	epoch    int32 // 0 while it is not a member
-	beatAt   host.Time
-	assigned []int32
+	epoch     int32 // 0 while it is not a member
+	beatAt    host.Time
+	renewedAt host.Time // when the last heartbeat that succeeded was sent
+	assigned  []int32
 	// partitions are those that it was ever assigned. It goes on fetching from them, so that members compete.
 	partitions []int32
 	mayLeave   bool // a request to leave has an unknown outcome
@@ -124,7 +125,11 @@ func (r *shareRun) lacksLevel(code int16) bool {
 func (m *shareConsumer) heartbeat(sc *host.Scope) {
 	m.noteJoining()
 	required := !m.c.mayLackFeatureLevel()
+	sentAt := m.c.w.Now()
 	resp, x := m.sendHeartbeat(sc, m.epoch)
+	if m.epoch > 0 && (x.code == codeUnknownMember || x.code == codeShareFencedMember) {
+		m.c.excuses.evicted(m.a, m.renewedAt, shareShortSession, fmt.Sprintf("%s: error code %d", m.memberID(), x.code))
+	}
 	if m.client.Role == RoleShareOperator && !m.mayLeave && (x.code == codeUnknownMember || x.code == codeShareNoGroup) {
 		m.c.fail(oracleAnswer, "share group %s lost a member before its session timeout: error code %d", m.group.id, x.code)
 	}
@@ -132,6 +137,7 @@ func (m *shareConsumer) heartbeat(sc *host.Scope) {
 		m.epoch = 0
 		return
 	}
+	m.renewedAt = sentAt
 	if required && m.epoch == 0 {
 		m.noteJoined()
 	}
@@ -210,8 +216,7 @@ func (m *shareConsumer) sessionFor(sc *host.Scope, index int32) *shareSession {
 	}
 	m.lost = slices.DeleteFunc(m.lost, func(s *shareSession) bool { return s.wire.addr == addr && s.closeLost(sc) })
 	m.sessions++
-	s := &shareSession{shareConsumer: m, member: fmt.Sprint(m.memberID(), "-", m.sessions),
-		wire: wireClient{h: m.a.h, addr: addr, id: m.a.wire.id, mixedUp: m.a.wire.mixedUp, hopeless: new(true)}}
+	s := &shareSession{shareConsumer: m, member: fmt.Sprint(m.memberID(), "-", m.sessions), wire: m.a.wire.to(addr)}
 	m.open = append(m.open, s)
 	return s
 }

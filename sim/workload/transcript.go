@@ -32,6 +32,9 @@ func (t *transcript) request(client, addr string, req kmsg.Request, resp kmsg.Re
 	t.events = append(t.events, story.Describe(t.c.w.Now(), client, title, parts...))
 }
 
+// Note adds a line to the story of a crowd's run, if that is recorded.
+func Note(c *Crowd, source, text string) { c.transcript.note(source, text) }
+
 func (t *transcript) note(source, text string) {
 	if t != nil {
 		t.events = append(t.events, story.Note(t.c.w.Now(), source, text))

@@ -107,10 +107,8 @@ func (r *usageRun) do(a *actor, sc *host.Scope, op *Op) {
 // logIn returns nil unless the broker on a machine accepts the tenant's user.
 func (r *usageRun) logIn(a *actor, sc *host.Scope, tenant, machine string) *paidConn {
 	k := &paidConn{a: a, sc: sc, TenantConnection: check.TenantConnection{Tenant: tenant, Dialed: a.now()}}
-	k.wire = wireClient{
-		h: a.h, id: a.wire.id, timeout: a.wire.timeout, mixedUp: a.wire.mixedUp, addr: machine + ":" + saslPort,
-		hopeless: new(true),
-	}
+	k.wire = a.wire.to(machine + ":" + saslPort)
+	k.wire.excuses = nil // a broker ends a login by design
 	epoch := r.epochOn(machine)
 	if k.wire.connect(sc, nil) != nil {
 		a.wire.guide.lost(machine + ":" + plaintextPort)

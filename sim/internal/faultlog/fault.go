@@ -12,7 +12,7 @@ import (
 // Kind groups faults by what they can cause. Kinds are bits, so a value is also a set of them.
 type Kind uint32
 
-// The kinds of fault. Fenced and Recovery are consequences: the oracles check that they have a cause too.
+// The kinds of fault. Fenced and Recovery are consequences: a fence needs a cause too, and a recovery has a deadline.
 const (
 	Down      Kind = 1 << iota // from the end of a process until its successor serves
 	Stopping                   // a stop or a termination notice, until the process ends
@@ -31,6 +31,7 @@ const (
 	StoreLie                   // it responds wrongly
 	Drift                      // a monotonic clock runs at the wrong rate, or stands still
 	WallClock                  // a wall clock is wrong
+	Tail                       // a sync or a store request meets the tail of its latency, which it also does after healing
 
 	// Any is the set of all kinds.
 	Any Kind = 1<<iota - 1
@@ -51,6 +52,9 @@ type Fault struct {
 	From, Until   host.Time
 
 	window bool // healing ends it
+	delay  bool // it fails nothing, so it matters only by its length
+	// feltUntil, unless 0, ends the effect on others of a disk error that the process may survive.
+	feltUntil host.Time
 }
 
 // Touches reports whether the fault is on a machine, on one of its links, or on all machines.
@@ -77,6 +81,7 @@ func (f Fault) String() string {
 func FromStep(s fault.Step, now host.Time, running string) Fault {
 	f := Fault{Kind: KindOf(s.Kind), Name: s.Kind.String(), From: now, Until: now.Add(s.Lasts())}
 	f.window = s.Kind.Info().Window
+	f.delay = f.Kind == SlowDisk || s.Kind == fault.PacketDelay || s.Kind == fault.StoreSlow
 	f.Machine, f.Peer, _ = strings.Cut(s.Target, ">")
 	f.Machine, _, _ = strings.Cut(f.Machine, ":") // a volume follows
 	switch {
@@ -85,6 +90,9 @@ func FromStep(s fault.Step, now host.Time, running string) Fault {
 	case s.Kind == fault.StoreLate, s.Kind == fault.DeleteLate: // the caller does not wait for the effect
 		f.Machine, f.Until = running, now
 	case f.Kind == DiskError:
+		if s.Kind.Info().Promise != fault.Beyond {
+			f.feltUntil = f.Until
+		}
 		f.Until = Ongoing
 	case f.Peer == storeSide:
 		f.Kind, f.Peer = Store, ""

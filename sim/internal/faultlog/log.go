@@ -12,6 +12,9 @@ import (
 // nothing breaks after 15 s, and its broker's lease runs out after that.
 const lossLasts = 20 * time.Second
 
+// delayTolerated is below every timeout of a node, of which that of an election is the shortest.
+const delayTolerated = 300 * time.Millisecond
+
 // Log holds the faults of a run, in the order in which they began. The zero value is empty.
 type Log struct {
 	// Lost reports whether a machine is down or cut off for good. It may be nil.
@@ -47,6 +50,11 @@ func (l *Log) End(kinds Kind, machine string, now host.Time) {
 	l.end(now, func(f *Fault) bool { return f.Kind&kinds != 0 && f.Machine == machine })
 }
 
+// EndLink ends the faults of one direction of a link.
+func (l *Log) EndLink(from, to string, now host.Time) {
+	l.end(now, func(f *Fault) bool { return f.Machine == from && f.Peer == to })
+}
+
 // Set makes machines the only ones with an ongoing fault of a kind.
 func (l *Log) Set(kind Kind, name string, machines []string, now host.Time) {
 	for _, i := range slices.Clone(l.ongoing) {
@@ -65,6 +73,9 @@ func (l *Log) Heal(now host.Time) { l.end(now, func(f *Fault) bool { return f.wi
 // AddLasting is Add for a fault that Heal does not end.
 func (l *Log) AddLasting(f Fault) {
 	f.window = false
+	if f.delay {
+		f.Kind = Tail
+	}
 	l.Add(f)
 }
 
@@ -88,6 +99,9 @@ func (l *Log) Affecting(machine string, kinds Kind) iter.Seq[Fault] {
 			if f.Kind != Recovery && f.Until.Sub(f.From) > lossLasts && l.onOtherLost(f, machine) {
 				f.Until = f.From.Add(lossLasts)
 			}
+			if f.feltUntil != 0 {
+				f.Until = min(f.Until, f.feltUntil)
+			}
 			if !yield(f) {
 				return
 			}
@@ -108,6 +122,22 @@ func (l *Log) Has(kinds Kind, machine string, since host.Time) bool {
 	return slices.ContainsFunc(l.faults, func(f Fault) bool {
 		return f.Kind&kinds != 0 && f.Until >= since && f.Touches(machine)
 	})
+}
+
+// Cause returns a fault that affects a machine and that matches accepts. Mere delays count only once they add up to
+// delayTolerated.
+func (l *Log) Cause(machine string, kinds Kind, matches func(Fault) bool) (cause Fault, found bool) {
+	var delayed time.Duration
+	for f := range l.Affecting(machine, kinds) {
+		if !matches(f) {
+			continue
+		}
+		delayed += f.Until.Sub(f.From)
+		if !f.delay || delayed >= delayTolerated {
+			return f, true
+		}
+	}
+	return Fault{}, false
 }
 
 // Last returns the fault that ends last, of those that affect a machine and that matches accepts. matches may be nil.

@@ -16,6 +16,10 @@ const (
 	Refused      Symptom = "refused"
 	Disconnected Symptom = "disconnected"
 	TimedOut     Symptom = "left without a response"
+	// Evicted is a producer or a group member that has lost its epoch before its timeout.
+	Evicted Symptom = "fenced"
+	// NotAccepted is a dial that has failed.
+	NotAccepted Symptom = "refused a connection"
 )
 
 // SymptomOf classifies the error of a dial, a read or a write.
@@ -34,6 +38,8 @@ const (
 	retryWait = 5 * time.Second
 	// storeTimeout is how long a request waits that an unreachable store has swallowed.
 	storeTimeout = 10 * time.Second
+	// handoverMax is how long a move or a drain excuses itself. Beyond that, a fault must be holding it up.
+	handoverMax = 20 * time.Second
 )
 
 // Request is a valid request that a broker did not serve.
@@ -67,9 +73,14 @@ func (d Deployment) aftermath(f Fault) time.Duration {
 func (d Deployment) concerns(f Fault, r Request) bool {
 	switch {
 	case f.Kind == OldLevel:
-		return r.NeedsLevel
+		return r.NeedsLevel && (r.Symptom == Refused || r.Symptom == Disconnected)
+	case f.Kind&(Move|Draining) != 0 && r.Since.Sub(f.From) > handoverMax:
+		return false
+	case f.Kind == Repeat: // a second InitProducerId or LeaveGroup ends the client's own epoch
+		return r.Symptom == Evicted && f.Touches(r.Client)
 	case !slices.Contains(d.Clients, f.Machine) && !slices.Contains(d.Clients, f.Peer):
-		return f.Kind != WallClock || d.Lease > 0 // a jump of the wall clock ends a lease early
+		// A jump of the wall clock ends a lease or a transaction early.
+		return f.Kind != WallClock || d.Lease > 0 || r.Symptom == Evicted
 	}
 	onPath := f.Touches(r.Client) && (f.Peer == "" || f.Touches(r.Broker))
 	return onPath && r.Symptom != Refused && f.Kind != WallClock
@@ -78,11 +89,11 @@ func (d Deployment) concerns(f Fault, r Request) bool {
 // Explain returns the fault that explains a request. If none does, it returns the last one that could have.
 func (l *Log) Explain(r Request, d Deployment) (cause Fault, explained bool) {
 	concerns := func(f Fault) bool { return d.concerns(f, r) }
-	const kinds = Any &^ Repeat
-	for f := range l.Affecting(r.Broker, kinds) {
-		if f.Until >= r.Since.Add(-d.aftermath(f)) && concerns(f) {
-			return f, true
-		}
+	cause, explained = l.Cause(r.Broker, Any, func(f Fault) bool {
+		return f.Until >= r.Since.Add(-d.aftermath(f)) && concerns(f)
+	})
+	if !explained {
+		cause = l.Last(r.Broker, Any, concerns)
 	}
-	return l.Last(r.Broker, kinds, concerns), false
+	return cause, explained
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/weirmq/weir/fault"
 	"github.com/weirmq/weir/host"
 )
 
@@ -13,6 +14,9 @@ func TestAFaultExplainsOnlyWhatItCanCause(t *testing.T) {
 	const second = host.Time(time.Second)
 	during := func(kind Kind, machine, peer string) Fault {
 		return Fault{Kind: kind, Machine: machine, Peer: peer, From: 99 * second, Until: 101 * second}
+	}
+	step := func(kind fault.Kind, at host.Time, length time.Duration) Fault {
+		return FromStep(fault.Step{Kind: kind, Target: "n1:wal", For: length}, at, "n1")
 	}
 	for _, tc := range []struct {
 		name      string
@@ -31,6 +35,13 @@ func TestAFaultExplainsOnlyWhatItCanCause(t *testing.T) {
 		{"a repeated packet", during(Repeat, "n1", "n2"), Refused, false},
 		{"an old feature level, for Kafka", during(OldLevel, "", ""), Refused, false},
 		{"the store is away", during(Store, "", ""), TimedOut, true},
+		{"a sync took a moment", step(fault.DiskSlow, 99*second, 20*time.Millisecond), Refused, false},
+		{"a sync took a second", step(fault.DiskSlow, 99*second, time.Second), Refused, true},
+		{"a read has just failed", step(fault.ReadError, 99*second, 0), Refused, true},
+		{"the process survived that long ago", step(fault.ReadError, 50*second, 0), Refused, false},
+		{"a move is under way", during(Move, "n2", ""), Refused, true},
+		{"a move hangs for no reason", Fault{Kind: Move, Machine: "n2", From: second, Until: Ongoing}, Refused, false},
+		{"a repeated request fences its client", during(Repeat, "clients", "n1"), Evicted, true},
 		{"a node was lost for good long ago", Fault{Kind: Down, Machine: "lost", Until: Ongoing}, Refused, false},
 	} {
 		l := Log{Lost: func(machine string) bool { return machine == "lost" }}

@@ -22,12 +22,19 @@ const (
 	WorkGrown      = "records of added partitions read over other protocols"
 	WorkTenants    = "messages that a tenant read over another protocol"
 	WorkDenied     = "requests of other protocols denied by ACLs"
+	WorkThrottled  = "requests of other protocols refused by quotas"
 	WorkWakeUps    = "readers that a new message woke"
 	WorkLifecycles = "queues and exchanges taken from creation to deletion"
 )
 
 // signatureSkewMax is a little less than how far a signature's date may be from a broker's clock.
 const signatureSkewMax = 14 * time.Minute
+
+// throttleMax is how long a throttle may outlast its quota.
+const throttleMax = 30 * time.Second
+
+// throttledCodes are those of SQS, MNS and RocketMQ.
+var throttledCodes = []string{"RequestThrottled", "QpsLimitExceeded", "TOO_MANY_REQUESTS"}
 
 // World is what the clients need of the simulation.
 type World interface {
@@ -36,6 +43,8 @@ type World interface {
 	Wall() time.Time
 	// Compress returns a record batch with a codec, in a form that leaves its tokens visible.
 	Compress(batch []byte, codec int8) []byte
+	// Interrupted reports whether a fault since a time can have made a broker move a delayed message twice.
+	Interrupted(since int64) bool
 	// Note adds a line to the story of the run.
 	Note(client int, text string)
 	// Violated ends the run with a finding of the ledger.
@@ -46,6 +55,9 @@ type World interface {
 type Kafka interface {
 	// Ask sends a request to any broker, and returns the response or nil.
 	Ask(kmsg.Request) kmsg.Response
+	// AskLeader and AskCoordinator are Ask for the requests of share groups.
+	AskLeader(topic string, partition int32, req kmsg.Request) kmsg.Response
+	AskCoordinator(req *kmsg.ShareGroupHeartbeatRequest) bool
 	// Call sends a request to its leader or coordinator, and returns the response if it has no error. It fails the run
 	// for an error code that neither a fault nor the end of a transaction explains, unless that is allowed.
 	Call(req kmsg.Request, retries int, allowed ...int16) kmsg.Response
@@ -62,6 +74,7 @@ type Run struct {
 	setUpSteps int // that are done
 	settingUp  bool
 	ready      bool
+	healedAt   int64
 	healed     bool // the faults have ended, and the settings no longer change
 
 	transactionalIDs []string
@@ -90,7 +103,7 @@ type user struct {
 
 // NewRun returns a run whose topic and users do not exist yet.
 func NewRun(w World, s Settings) *Run {
-	r := &Run{w: w, settings: s, wire: queueclient.NewBareRun(w)}
+	r := &Run{w: w, settings: s, wire: queueclient.NewBareRun(w), decoder: batch.NewDecoder(fetchBytes)}
 	switch s.access {
 	case anonymous:
 		r.users = []*user{{space: r.addSpace("")}}
@@ -125,6 +138,11 @@ func (r *Run) clockError(since int64) time.Duration {
 
 // Ready reports whether the topic and its users exist, which shows that the cluster has the feature level.
 func (r *Run) Ready() bool { return r.ready }
+
+// Throttles reports whether a quota may delay or refuse the clients' requests.
+func (r *Run) Throttles() bool {
+	return r.settings.byteRate > 0 && (!r.healed || r.w.Now() < r.healedAt+int64(throttleMax))
+}
 
 // Client is one application, which speaks every protocol.
 type Client struct {
@@ -268,6 +286,8 @@ func (c *Client) read(by audience) {
 	switch by {
 	case kafkaConsumer:
 		_ = c.fetch(c.as.positions, map[check.Value]bool{}) // the next one goes on from there
+	case kafkaShare:
+		c.readShare()
 	case queueConsumers:
 		pick(c.Rand, c.readSQS, c.readMNS, c.readAMQP)()
 	case wholeGroup, taggedGroup:
@@ -306,6 +326,8 @@ func (c *Client) received(by audience, reader protocol, got content) *message {
 func (c *Client) expect(what string, r queueclient.Reply, allowed ...string) bool {
 	switch {
 	case r.Code == "" && r.Outcome != check.OK, c.isMisdated(r):
+	case c.Throttles() && slices.Contains(throttledCodes, r.Code):
+		c.w.Count(WorkThrottled)
 	case c.as.denied && slices.Contains([]string{"AccessDenied", "FORBIDDEN", "ACCESS_REFUSED"}, r.Code):
 		c.w.Count(WorkDenied)
 	case c.as.denied:

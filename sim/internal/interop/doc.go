@@ -1,6 +1,6 @@
 // Package interop is the simulator's workload in which all protocols share one topic. What one of them writes, the
-// others must read as the manual says, while transactions, compaction, deletions, new partitions, ACLs and tenants
-// apply to that topic.
+// others must read as the manual says, while transactions, compaction, deletions, new partitions, ACLs, quotas and
+// tenants apply to that topic.
 //
 //	settings.go                   what a seed draws
 //	message.go                    a message, and what each protocol shows of it

@@ -30,7 +30,7 @@ func (c Finisher) inEachSpace(step func() error) error {
 	return nil
 }
 
-// Heal ends what is under way after the faults: the setup, transactions, new partitions and the retention limit.
+// Heal ends what is under way after the faults: the setup, transactions, new partitions, quotas and retention.
 func (c Finisher) Heal() error {
 	c.settingUp = false // its client has stopped
 	if !c.setUp() {
@@ -45,6 +45,9 @@ func (c Finisher) Heal() error {
 		if !c.grow() {
 			return fmt.Errorf("add a partition: %w", errRequest)
 		}
+		if !installer(c).setQuota(0) {
+			return fmt.Errorf("remove the quota: %w", errRequest)
+		}
 		if c.settings.retention == 0 {
 			return nil
 		}
@@ -54,7 +57,7 @@ func (c Finisher) Heal() error {
 		c.as.allowExpiry(c.settings.retention, c.w.Now())
 		return nil
 	})
-	c.healed = err == nil
+	c.healed, c.healedAt = err == nil, c.w.Now()
 	return err
 }
 

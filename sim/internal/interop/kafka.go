@@ -200,9 +200,6 @@ func (c *Client) scan(from place, got *kmsg.FetchResponseTopicPartition, found m
 }
 
 func (c *Client) scanBatch(from place, b batch.Batch, found map[check.Value]bool) error {
-	if c.decoder == nil {
-		c.decoder = batch.NewDecoder(fetchBytes)
-	}
 	_ = c.decoder.OpenCompacted(b) // Err repeats it
 	for r := (batch.Record{}); c.decoder.Next(&r); {
 		if r.Offset < from.offset {
@@ -213,7 +210,7 @@ func (c *Client) scanBatch(from place, b batch.Batch, found map[check.Value]bool
 			continue
 		}
 		found[m.value] = true
-		if err := m.locate(place{from.partition, r.Offset}); err != nil {
+		if err := m.locate(place{from.partition, r.Offset}, c.w.Interrupted); err != nil {
 			return err
 		}
 	}

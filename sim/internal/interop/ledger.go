@@ -16,6 +16,7 @@ type audience string
 
 const (
 	kafkaConsumer  audience = "the Kafka consumer"
+	kafkaShare     audience = "the Kafka share group"
 	queueConsumers audience = "the SQS, MNS and AMQP consumers"
 	wholeGroup     audience = "the RocketMQ group"
 	taggedGroup    audience = "the RocketMQ group with a filter"
@@ -107,9 +108,9 @@ func (l *ledger) read(by audience, reader protocol, v check.Value, got content) 
 	return m, nil
 }
 
-// locate notes where a message is. Only the move of a delayed one may store it twice.
-func (m *message) locate(at place) error {
-	if m.place != nil && *m.place != at && !m.delayed() {
+// locate notes where a message is. Only an interrupted move of a delayed one may store it twice.
+func (m *message) locate(at place, interrupted func(since int64) bool) error {
+	if m.place != nil && *m.place != at && (!m.delayed() || !interrupted(m.sentAt)) {
 		return fmt.Errorf("%s was sent once, and is at %v and at %v", m, *m.place, at)
 	}
 	if m.place == nil {

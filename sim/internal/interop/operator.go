@@ -38,8 +38,11 @@ func (c *Client) setUp() bool {
 	defer func() { c.settingUp = false }()
 	// The access key comes after the rights, so a broker that accepts it knows them.
 	i := installer{c}
-	steps := []func() bool{i.grant, i.setPassword, i.createKey, i.createTopic, c.bindExchange, c.subscribeMQTT}
-	const userSteps = 3
+	steps := []func() bool{
+		i.grant, i.setPassword, i.createKey, func() bool { return i.setQuota(c.settings.byteRate) },
+		i.createTopic, i.configureShareGroup, c.bindExchange, c.subscribeMQTT,
+	}
+	const userSteps = 4
 	for ; c.setUpSteps < len(c.session)*len(steps); c.setUpSteps++ {
 		step := c.setUpSteps % len(steps)
 		c.as = c.session[c.setUpSteps/len(steps)]
@@ -88,6 +91,22 @@ func (c *Client) alter(resource kmsg.ConfigResourceType, name, key, value string
 		}},
 	}).(*kmsg.IncrementalAlterConfigsResponse)
 	return ok && resp.Resources[0].ErrorCode == 0
+}
+
+// setQuota gives the user a byte rate, if the run has quotas. 0 removes it.
+func (c installer) setQuota(rate float64) bool {
+	if c.settings.byteRate == 0 {
+		return true
+	}
+	entry := kmsg.AlterClientQuotasRequestEntry{
+		Entity: []kmsg.AlterClientQuotasRequestEntryEntity{{Type: "user", Name: &c.as.login.User}},
+	}
+	for _, key := range []string{"producer_byte_rate", "consumer_byte_rate"} {
+		entry.Ops = append(entry.Ops, kmsg.AlterClientQuotasRequestEntryOp{Key: key, Value: rate, Remove: rate == 0})
+	}
+	req := &kmsg.AlterClientQuotasRequest{Version: 1, Entries: []kmsg.AlterClientQuotasRequestEntry{entry}}
+	resp, ok := c.kafka.Ask(req).(*kmsg.AlterClientQuotasResponse)
+	return ok && resp.Entries[0].ErrorCode == 0
 }
 
 func (c installer) setPassword() bool {

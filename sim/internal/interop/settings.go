@@ -41,6 +41,7 @@ type Settings struct {
 	topic      string
 	queue      bool // the topic is created as a queue, which deletes what is accepted and has no groups
 	partitions int32
+	byteRate   float64 // each user's quota in both directions, until the faults end; 0 for none
 
 	transactions, codecs, compacted, trimmed, grows bool
 	retention                                       time.Duration // until the faults end; 0 for none
@@ -55,6 +56,9 @@ func Draw(rng *rand.Rand, accessTaken, mqttTaken bool) Settings {
 	}
 	if accessTaken {
 		s.access = anonymous
+	}
+	if s.NeedsLogin() && oneIn(3) {
+		s.byteRate = pick(rng, 100.0, 1000)
 	}
 	s.queue = oneIn(7)
 	if s.queue || mqttTaken && s.access != withTenants {
@@ -89,7 +93,7 @@ func (s *Settings) audiences() []audience {
 	if s.queue {
 		return []audience{queueConsumers}
 	}
-	audiences := []audience{kafkaConsumer, queueConsumers, wholeGroup, taggedGroup}
+	audiences := []audience{kafkaConsumer, kafkaShare, queueConsumers, wholeGroup, taggedGroup}
 	if s.HasMQTT() {
 		audiences = append(audiences, mqttSession, mqttShare)
 	}

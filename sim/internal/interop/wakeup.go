@@ -29,7 +29,9 @@ func (c Finisher) waitingReaders() (readers []waitingReader) {
 		readers = append(readers, waitingReader{by, c.readSQS}, waitingReader{by, c.readMNS}, waitingReader{by, c.readAMQP})
 	}
 	// The message may lack the tag, and may go to another partition than the one that a fetch waits for.
-	return slices.DeleteFunc(readers, func(r waitingReader) bool { return r.by == taggedGroup || r.by == kafkaConsumer })
+	return slices.DeleteFunc(readers, func(r waitingReader) bool {
+		return r.by == taggedGroup || r.by == kafkaConsumer || r.by == kafkaShare
+	})
 }
 
 type waitingReader struct {

@@ -1,6 +1,7 @@
 package mqttclient
 
 import (
+	"errors"
 	"slices"
 	"time"
 
@@ -141,6 +142,9 @@ func (d *Device) dial(h host.Host, sc *host.Scope, addr string, clean bool, will
 	defer cancel()
 	dialed := d.observer.Now()
 	conn, err := h.Network().Dial(sc, addr)
+	if errors.Is(err, host.ErrRefused) {
+		d.observer.Unserved(faultlog.NotAccepted, addr, dialed, "MQTT client "+d.ID)
+	}
 	if err != nil {
 		return nil
 	}

@@ -3,6 +3,7 @@ package queueclient
 import (
 	"encoding/json"
 	"encoding/xml"
+	"errors"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -95,6 +96,9 @@ func (c *Client) connect(port string) bool {
 		if err == nil {
 			c.addr, c.conn, c.http = addr, conn, simhttp.NewClient(conn)
 			return true
+		}
+		if errors.Is(err, host.ErrRefused) {
+			c.w.Unserved(faultlog.NotAccepted, addr, c.workedAt, "a queue client")
 		}
 		if c.Host.Now() >= until || c.Host.Sleep(c.Scope, redialPause) != nil {
 			c.broker++

@@ -41,12 +41,15 @@ type Protocol struct {
 	produce, consume func(*client) error
 }
 
-// Kafka needs no feature level.
-var Kafka = Protocol{"kafka", KafkaPort, produceKafka, consumeKafka}
+// These need no feature level. The messages of Offsets are the commits of a Kafka group.
+var (
+	Kafka   = Protocol{"kafka", KafkaPort, produceKafka, consumeKafka}
+	Offsets = Protocol{"offsets", KafkaPort, commitOffsets, fetchOffsets}
+)
 
 // Protocols lists all of them.
 var Protocols = []Protocol{
-	Kafka,
+	Kafka, Offsets,
 	{"mqtt", MQTTPort, produceMQTT, consumeMQTT},
 	{"amqp", AMQPPort, produceAMQP, consumeAMQP},
 	{"sqs", SQSPort, produceSQS, consumeSQS},
@@ -62,18 +65,26 @@ type App struct {
 	ServedAt host.Time
 	// NewestSentAt is when that message was sent.
 	NewestSentAt host.Time
+	// Note is told what the clients do, for the story of the run.
+	Note func(text string)
 
 	producer, consumer client
 }
 
 // Start starts an App. Each client tries the brokers in turn, from the one at the given index.
 func Start(h host.Host, sc *host.Scope, p Protocol, name string, brokers []string, producerAt, consumerAt int) *App {
-	a := &App{Protocol: p, Name: name}
-	a.producer = client{app: a, h: h, brokers: brokers, next: producerAt}
-	a.consumer = client{app: a, h: h, brokers: brokers, next: consumerAt}
+	a := &App{Protocol: p, Name: name, Note: func(string) {}}
+	a.producer = client{app: a, role: "producer", h: h, brokers: brokers, next: producerAt}
+	a.consumer = client{app: a, role: "consumer", h: h, brokers: brokers, next: consumerAt}
 	h.Go(sc, "resident.producer", func(sc *host.Scope) { a.producer.run(sc, p.produce) })
 	h.Go(sc, "resident.consumer", func(sc *host.Scope) { a.consumer.run(sc, p.consume) })
 	return a
+}
+
+// MayNeed reports whether the App's messages or its state can be in a topic.
+func (a *App) MayNeed(topic string) bool {
+	internal := strings.HasPrefix(topic, "__") && a.Protocol.Name != Kafka.Name
+	return topic == a.Name || internal || a.Protocol.port == MQTTPort && strings.HasPrefix(topic, "mqtt")
 }
 
 // String says where the clients are connected, and what last went wrong for them.
@@ -85,6 +96,7 @@ func (a *App) String() string {
 // client is one end of an App, with at most one connection.
 type client struct {
 	app     *App
+	role    string
 	h       host.Host
 	sc      *host.Scope
 	brokers []string
@@ -105,13 +117,18 @@ func (c *client) run(sc *host.Scope, session func(*client) error) {
 		if err == nil {
 			err = session(c)
 		}
-		c.lastErr = err
+		c.failed(err)
 		c.hangUp()
 		c.next++
 		if c.h.Sleep(sc, retryBackoff) != nil {
 			return
 		}
 	}
+}
+
+func (c *client) failed(err error) {
+	c.lastErr = err
+	c.app.Note(fmt.Sprintf("its %s fails at %s: %v", c.role, c.addr, err))
 }
 
 // dial connects to addr, unless the client is connected there.
@@ -187,7 +204,8 @@ func (c *client) repeat(pause time.Duration, request func() error) error {
 	for {
 		wait := pause
 		if err := request(); errors.Is(err, errRefused) {
-			c.lastErr, wait = err, retryBackoff
+			c.failed(err)
+			wait = retryBackoff
 		} else if err != nil {
 			return err
 		}
@@ -206,5 +224,6 @@ func (c *client) received(body string) {
 	sentAt, err := strconv.ParseInt(strings.TrimPrefix(body, bodyPrefix), 10, 64)
 	if a := c.app; err == nil && host.Time(sentAt) > a.NewestSentAt {
 		a.ServedAt, a.NewestSentAt = c.h.Now(), host.Time(sentAt)
+		a.Note(fmt.Sprintf("gets a message from %s after %v", c.addr, a.ServedAt.Sub(a.NewestSentAt)))
 	}
 }

@@ -124,3 +124,66 @@ func receiveBatches(c *client, data []byte) {
 		data = data[lengthEnd+b.Length:]
 	}
 }
+
+// findCoordinator is findLeader for the App's group.
+func findCoordinator(c *client) error {
+	for {
+		resp, err := kafkaCall[*kmsg.FindCoordinatorResponse](c,
+			&kmsg.FindCoordinatorRequest{Version: 2, CoordinatorKey: c.app.Name})
+		if err != nil {
+			return err
+		}
+		if resp.ErrorCode == 0 {
+			return c.dial(fmt.Sprint(resp.Host, ":", resp.Port))
+		}
+		if err := c.h.Sleep(c.sc, retryBackoff); err != nil {
+			return err
+		}
+	}
+}
+
+// heedGroupCode is heedCode for a coordinator's response. Clients stay with one that is loading.
+func heedGroupCode(c *client, code int16) error {
+	const notAvailable, notCoordinator = 15, 16
+	if code == 0 {
+		return nil
+	}
+	if code == notAvailable || code == notCoordinator {
+		if err := findCoordinator(c); err != nil {
+			return err
+		}
+	}
+	return fmt.Errorf("%w with error code %d", errRefused, code)
+}
+
+func commitOffsets(c *client) error {
+	if c.app.ServedAt == 0 {
+		if err := findLeader(c); err != nil { // it creates the topic
+			return err
+		}
+	}
+	return c.repeat(Pace, func() error {
+		resp, err := kafkaCall[*kmsg.OffsetCommitResponse](c, &kmsg.OffsetCommitRequest{
+			Version: 7, Group: c.app.Name, Generation: -1, Topics: []kmsg.OffsetCommitRequestTopic{{
+				Topic: c.app.Name, Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Metadata: new(c.body())}},
+			}},
+		})
+		if err != nil {
+			return err
+		}
+		return heedGroupCode(c, resp.Topics[0].Partitions[0].ErrorCode)
+	})
+}
+
+func fetchOffsets(c *client) error {
+	return c.repeat(fetchWait, func() error {
+		resp, err := kafkaCall[*kmsg.OffsetFetchResponse](c, &kmsg.OffsetFetchRequest{Version: 5, Group: c.app.Name})
+		if err != nil {
+			return err
+		}
+		if resp.ErrorCode == 0 && len(resp.Topics) > 0 {
+			c.received(*resp.Topics[0].Partitions[0].Metadata)
+		}
+		return heedGroupCode(c, resp.ErrorCode)
+	})
+}

@@ -30,7 +30,8 @@ type Event struct {
 
 // Note returns an event whose text names its records.
 func Note(at host.Time, source, text string) Event {
-	return Event{At: at, Source: source, Text: text, records: valuePattern.FindAllString(text, -1)}
+	records := valuePattern.FindAllString(text, -1)
+	return Event{At: at, Source: source, Text: text, records: records, names: []string{source}}
 }
 
 // Describe returns an event that lists the fields of some structs, except those that are zero.

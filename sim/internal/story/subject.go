@@ -50,6 +50,11 @@ func (s Subject) HasValue(values ...check.Value) bool {
 	return slices.ContainsFunc(values, func(v check.Value) bool { return slices.Contains(s.records, v.String()) })
 }
 
+// HasName reports whether the subject has no records, and one of some names.
+func (s Subject) HasName(names ...string) bool {
+	return len(s.records) == 0 && intersect(s.words, names)
+}
+
 func intersect(a, b []string) bool {
 	return slices.ContainsFunc(b, func(x string) bool { return x != "" && slices.Contains(a, x) })
 }

@@ -1,0 +1,99 @@
+package interop
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/weirmq/weir/broker/batch"
+)
+
+const (
+	shareAccept  = 1
+	shareClose   = -1 // a session epoch
+	shareRecords = 100
+)
+
+// shareGroup names the Kafka share group that reads the topic.
+func (s *space) shareGroup() string { return storedName(s.tenant, sharedName+"-kafka") }
+
+// configureShareGroup has the group get every committed message, even after several lost responses.
+func (c installer) configureShareGroup() bool {
+	set := func(key, value string) bool {
+		return c.alter(kmsg.ConfigResourceTypeGroupConfig, c.as.shareGroup(), "share."+key, value)
+	}
+	return c.settings.queue ||
+		set("auto.offset.reset", "earliest") && set("isolation.level", "read_committed") && set("delivery.count.limit", "10")
+}
+
+// readShare joins the share group, and accepts what one fetch from each partition acquires.
+func (c *Client) readShare() {
+	group, topic := c.as.shareGroup(), c.as.stored()
+	joined := c.kafka.AskCoordinator(&kmsg.ShareGroupHeartbeatRequest{
+		Version: 1, GroupID: group, MemberID: fmt.Sprint("member-", c.id), SubscribedTopicNames: []string{topic},
+	})
+	if !joined {
+		return
+	}
+	req := &kmsg.MetadataRequest{Version: 10, Topics: []kmsg.MetadataRequestTopic{{Topic: &topic}}}
+	described, ok := c.kafka.Ask(req).(*kmsg.MetadataResponse)
+	if !ok {
+		return
+	}
+	for _, p := range described.Topics[0].Partitions {
+		c.acceptFrom(described.Topics[0].TopicID, p.Partition)
+	}
+}
+
+// acceptFrom opens a share session for one partition, and closes it with the acknowledgements.
+func (c *Client) acceptFrom(topicID [16]byte, partition int32) {
+	c.resources++
+	wanted := []kmsg.ShareFetchRequestTopicPartition{{Partition: partition}}
+	req := &kmsg.ShareFetchRequest{
+		Version: 1, GroupID: new(c.as.shareGroup()), MemberID: new(fmt.Sprint("session-", c.resources)),
+		MaxWaitMillis: 100, MaxBytes: fetchBytes, MaxRecords: shareRecords,
+		Topics: []kmsg.ShareFetchRequestTopic{{TopicID: topicID, Partitions: wanted}},
+	}
+	resp, ok := c.kafka.AskLeader(c.as.stored(), partition, req).(*kmsg.ShareFetchResponse)
+	if !ok || len(resp.Topics) == 0 {
+		return
+	}
+	got := &resp.Topics[0].Partitions[0]
+	if err := c.scanAcquired(got); err != nil {
+		c.w.Violated("share fetch from partition %d of %s: %w", partition, c.as.stored(), err)
+	}
+	for _, a := range got.AcquiredRecords {
+		wanted[0].AcknowledgementBatches = append(wanted[0].AcknowledgementBatches,
+			kmsg.ShareFetchRequestTopicPartitionAcknowledgementBatch{
+				FirstOffset: a.FirstOffset, LastOffset: a.LastOffset, AcknowledgeTypes: []int8{shareAccept},
+			})
+	}
+	req.ShareSessionEpoch, req.MaxRecords = shareClose, 0
+	c.kafka.AskLeader(c.as.stored(), partition, req)
+}
+
+func (c *Client) scanAcquired(got *kmsg.ShareFetchResponseTopicPartition) error {
+	for data := got.Records; len(data) > 0; {
+		b, err := batch.Parse(data)
+		if err != nil {
+			return err
+		}
+		data = data[b.Size():]
+		if b.Control() {
+			continue
+		}
+		_ = c.decoder.OpenCompacted(b) // Err repeats it
+		for r := (batch.Record{}); c.decoder.Next(&r); {
+			if slices.ContainsFunc(got.AcquiredRecords, func(a kmsg.ShareFetchResponseTopicPartitionAcquiredRecord) bool {
+				return a.FirstOffset <= r.Offset && r.Offset <= a.LastOffset
+			}) {
+				c.received(kafkaShare, kafka, contentOfRecord(&r))
+			}
+		}
+		if err := c.decoder.Err(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
