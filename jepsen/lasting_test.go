@@ -130,6 +130,7 @@ func TestLastingCuts(t *testing.T) {
 				a.awaitServed(t, cutAt.Add(lease), serviceSlack)
 				t.Logf("%s is served %v after the cut", a.name, time.Unix(0, a.servedAt.Load()).Sub(cutAt))
 			}
+			time.Sleep(time.Until(cutAt.Add(2 * lease))) // health waits for a second probe
 			require.Contains(t, weir(t, "cluster", "status", "--cluster", r.cluster.Nodes()[2].Cluster),
 				cmp.Or(tc.problem, "fenced"))
 			for _, id := range r.cluster.Running() {

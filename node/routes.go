@@ -89,6 +89,7 @@ func (r *routes) facts(n *Node) (links []health.Link) {
 	for _, f := range r.Failures() {
 		b, live := (*r.live.Load())[f.Addr]
 		switch {
+		case f.ProbedAt == f.Since: // one probe proves little: a relay may resolve a restarted node's name sooner
 		case f.Relay != "":
 			links = append(links, health.Link{From: n.id(), To: f.Node, Relayed: true, Relay: f.RelayNode})
 		case live && f.ProbedAt.Sub(max(f.Since, b.since)) >= leases.Length+fenceSlack:

@@ -2,18 +2,19 @@ package mutant
 
 // The mutants of AMQP.
 const (
-	AMQPConfirmsFirstCopy  ID = "amqp-confirms-first-copy"
-	AMQPCloseAccepts       ID = "amqp-close-accepts"
-	AMQPMultipleTakesAll   ID = "amqp-multiple-takes-all"
-	AMQPOrphanKept         ID = "amqp-orphan-kept"
-	AMQPBindingsStale      ID = "amqp-bindings-stale"
-	AMQPCommitEarly        ID = "amqp-commit-early"
-	AMQPDeadLettersDeleted ID = "amqp-dead-letters-deleted"
-	AMQPSyncSkipped        ID = "amqp-sync-skipped"
-	AMQPReplyEarly         ID = "amqp-reply-early"
-	AMQPLeaseNotRenewed    ID = "amqp-lease-not-renewed"
-	AMQPConsumersForgotten ID = "amqp-consumers-forgotten"
-	AMQPRefusesHalf        ID = "amqp-refuses-half"
+	AMQPConfirmsFirstCopy   ID = "amqp-confirms-first-copy"
+	AMQPCloseAccepts        ID = "amqp-close-accepts"
+	AMQPMultipleTakesAll    ID = "amqp-multiple-takes-all"
+	AMQPOrphanKept          ID = "amqp-orphan-kept"
+	AMQPBindingsStale       ID = "amqp-bindings-stale"
+	AMQPCommitEarly         ID = "amqp-commit-early"
+	AMQPDeadLettersDeleted  ID = "amqp-dead-letters-deleted"
+	AMQPSyncSkipped         ID = "amqp-sync-skipped"
+	AMQPReplyEarly          ID = "amqp-reply-early"
+	AMQPLeaseNotRenewed     ID = "amqp-lease-not-renewed"
+	AMQPConsumersForgotten  ID = "amqp-consumers-forgotten"
+	AMQPRefusesHalf         ID = "amqp-refuses-half"
+	AMQPRedeliveryUnflagged ID = "amqp-redelivery-unflagged"
 )
 
 const inAMQP = "broker/internal/amqp"
@@ -27,6 +28,7 @@ func amqp() []Bug {
 		{AMQPOrphanKept, inQueueing, "rule 88", "an exclusive queue outlives its owner's broker"},
 		{AMQPBindingsStale, inQueueing, "rule 82", "a broker routes by the bindings that it saw first"},
 		{AMQPRefusesHalf, inAMQP, "rule 87", "half of all publishes are refused although nothing has failed"},
+		{AMQPRedeliveryUnflagged, inAMQP, "rule 87", "the messages of a closed channel come back as new"},
 	}
 }
 

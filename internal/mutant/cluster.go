@@ -12,6 +12,7 @@ var inCluster = []ID{
 	RestoreHidesPartial, RestoreLeavesOffsetsOpen,
 	LostLeaseExits, SharedStallFenced, LowestFlagWins, SettingsAreFinal,
 	HeartbeatsStop, IsolatedKeepsClients, LinkNotRelayed, LapseDisconnects, DeadBrokerUnreachable,
+	DeadRelayKept, IsolationNeverEnds, LeaderDisowns,
 	DNSNoFallback, DNSNeverRefreshed, RecovererOutOfZone, ForgottenNotFenced, DeadBrokerKept,
 	HardStateUnsaved, VoteUnsaved, VoteNotRecovered, AppendAckedUnsynced,
 }

@@ -2,12 +2,22 @@ package mutant
 
 // The mutants that leave a client waiting, or act on a request that has gone stale.
 const (
-	MQTTShedNotWoken     ID = "mqtt-shed-not-woken"
-	MQTTWillOvertaken    ID = "mqtt-will-overtaken"
-	GroupStaysAssigning  ID = "group-stays-assigning"
-	QueueLeaseRevived    ID = "queue-lease-revived"
-	SQSAttemptChecksLast ID = "sqs-attempt-checks-last"
-	QueueWaiterNotWoken  ID = "queue-waiter-not-woken"
+	MQTTShedNotWoken      ID = "mqtt-shed-not-woken"
+	MQTTWillOvertaken     ID = "mqtt-will-overtaken"
+	GroupStaysAssigning   ID = "group-stays-assigning"
+	QueueLeaseRevived     ID = "queue-lease-revived"
+	SQSAttemptChecksLast  ID = "sqs-attempt-checks-last"
+	QueueWaiterNotWoken   ID = "queue-waiter-not-woken"
+	QueueIdleLeaseStays   ID = "queue-idle-lease-stays"
+	QueueKeysPartlyLoaded ID = "queue-keys-partly-loaded"
+)
+
+// The mutants that do without a cause what a fault would excuse.
+const (
+	LeaderDisowns       ID = "leader-disowns"
+	ProducerFencedEarly ID = "producer-fenced-early"
+	MemberEvictedEarly  ID = "member-evicted-early"
+	MQTTDeliversTwice   ID = "mqtt-delivers-twice"
 )
 
 func stalls() []Bug {
@@ -18,5 +28,11 @@ func stalls() []Bug {
 		{QueueLeaseRevived, inQueue, "rule 78", "a lease that has ended can be extended"},
 		{SQSAttemptChecksLast, "broker/internal/sqs", "rule 78", "a repeated receive returns a deleted message"},
 		{QueueWaiterNotWoken, inQueueing, "rule 77", "a long poll ends only at its timeout"},
+		{QueueIdleLeaseStays, inQueueing, "rule 77", "a lease ends only with the queue's next write"},
+		{QueueKeysPartlyLoaded, inQueue, "rule 77", "a new leader blocks only the first FIFO group of a leased batch"},
+		{LeaderDisowns, "broker/internal/kafka", "Kafka errors", "a leader refuses some produces with NOT_LEADER"},
+		{ProducerFencedEarly, "broker/internal/txncoord/txn", "Kafka errors", "some commits are refused before any timeout"},
+		{MemberEvictedEarly, "broker/group", "Kafka groups", "a member that keeps its heartbeats is told that it is unknown"},
+		{MQTTDeliversTwice, "broker/internal/mqtt", "rule 73", "a connection gets every message of QoS 0 twice"},
 	}
 }

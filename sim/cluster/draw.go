@@ -76,6 +76,7 @@ func Draw(seed uint64) workload.Settings {
 	drawTopicMoves(workload.Stream(seed, "queue moves", 0), &s, s.QueueTopics())
 	drawTopicMoves(workload.Stream(seed, "amqp moves", 0), &s, s.AMQPTopics())
 	s.Cluster.DrainDelay = pick(workload.Stream(seed, "drain delay", 0), 0, 100*time.Millisecond, time.Second)
+	drawMeteredStops(workload.Stream(seed, "metered stops", 0), &s)
 	drawLasting(workload.Stream(seed, "lasting", 0), &s)
 	s.DrawOvertime()
 	strikes := s.Cluster.Strikes

@@ -114,15 +114,19 @@ func (p *lastingPhase) splitAll() error {
 	return err
 }
 
-// loseRelay adds the cuts that isolate a controller which relays for others, if a core is left without it.
+// loseRelay adds the cuts that isolate a controller which relays for others, if a core is left without it. It prefers
+// the one that the aimed applications depend on.
 func (p *lastingPhase) loseRelay() bool {
 	nodes := slices.Concat(p.core, p.outside)
-	for _, relay := range nodes {
-		relays := slices.ContainsFunc(nodes, func(n *node) bool {
-			return n.up != nil && strings.Contains(fmt.Sprint(n.up.Health().Problems), fmt.Sprintf("through node %d)", relay.ID))
-		})
-		if relays && p.expel(relay) {
-			return true
+	for _, n := range append([]*node{p.brokerFor(0, cut.sender)}, nodes...) {
+		if n.up == nil {
+			continue
+		}
+		problems := fmt.Sprint(n.up.Health().Problems)
+		for _, relay := range nodes {
+			if strings.Contains(problems, fmt.Sprintf("(through node %d)", relay.ID)) && p.expel(relay) {
+				return true
+			}
 		}
 	}
 	return false
@@ -150,8 +154,9 @@ func (p *lastingPhase) connect() error {
 	r.w.Machine(residentMachine).Boot(func(h host.Host, sc *host.Scope) {
 		for _, protocol := range protocols {
 			for i := range appsPerProtocol {
+				producerAt := slices.Index(p.brokers, p.brokerFor(i, cut.sender))
 				p.apps = append(p.apps, resident.Start(h, sc, protocol, fmt.Sprint("resident-", protocol.Name, i), machines,
-					p.rng.IntN(len(machines)), p.rng.IntN(len(machines))))
+					producerAt, p.rng.IntN(len(machines))))
 			}
 		}
 		for _, a := range p.apps {
@@ -176,9 +181,20 @@ func (p *lastingPhase) connect() error {
 // moveTopics spreads the applications' partitions over the brokers.
 func (p *lastingPhase) moveTopics() {
 	p.r.move(pick(p.rng, p.brokers...), "mqtt", 0)
-	for _, a := range p.apps {
-		p.r.move(pick(p.rng, p.brokers...), a.Name, 0)
+	for i, a := range p.apps {
+		p.r.move(p.brokerFor(i, cut.receiver), a.Name, 0)
 	}
+}
+
+// brokerFor returns any broker for the nth application. The first of each protocol gets one end of a cut between two
+// brokers instead, so that its traffic has to get round that.
+func (p *lastingPhase) brokerFor(nth int, end func(cut) string) *node {
+	isBroker := func(name string) bool { return slices.Contains(p.brokers, p.r.named(name)) }
+	i := slices.IndexFunc(p.cuts, func(c cut) bool { return isBroker(c.from) && isBroker(c.to) })
+	if i < 0 || nth%appsPerProtocol > 0 {
+		return pick(p.rng, p.brokers...)
+	}
+	return p.r.named(end(p.cuts[i]))
 }
 
 // bound is how long the cuts may stall an application. Health must name the cause of a stall that outlasts healthBound.

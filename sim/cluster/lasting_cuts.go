@@ -21,7 +21,9 @@ func drawLasting(rng *rand.Rand, s *workload.Settings) {
 // cut is one direction of a link between two machines, or between a machine and the store.
 type cut struct{ from, to string }
 
-func (c cut) String() string { return c.from + ">" + c.to }
+func (c cut) sender() string   { return c.from }
+func (c cut) receiver() string { return c.to }
+func (c cut) String() string   { return c.from + ">" + c.to }
 
 // lastingCuts are faults that never heal. They spare the links within the core, and those of all clients.
 type lastingCuts struct {

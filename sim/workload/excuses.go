@@ -25,6 +25,16 @@ type excuses struct {
 	servedAt map[duty]host.Time
 }
 
+// drawQuiet takes the faults out of some runs with many features. In the others one is nearly always recent enough to
+// excuse a refusal.
+func drawQuiet(seed uint64, s *Settings) {
+	if stream(seed, "quiet", 0).IntN(5) > 0 || s.SmallWorld != nil || s.corruptsOnlyCopy() || s.Outage.Length > 0 {
+		return
+	}
+	s.Rates, s.Nemesis, s.Aims, s.Crash, s.HungPuts = nil, nil, nil, CrashSettings{}, 0
+	s.Disk.Sync.Tail, s.Store.Latency.Tail = 0, 0
+}
+
 // FaultLog returns the record of the faults of a crowd's run. A topology adds the starts and stops of its nodes.
 func FaultLog(c *Crowd) *faultlog.Log { return c.excuses.Log }
 

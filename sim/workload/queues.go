@@ -284,6 +284,9 @@ func (r *queueRun) settle() error {
 	if err := r.eventually("drain the queues", (*queueclient.Client).Drain); err != nil {
 		return err
 	}
+	if err := r.eventually("wait for the timers of an idle queue", (*queueclient.Client).AwaitTimers); err != nil {
+		return err
+	}
 	return r.eventually("leave messages in the queues", (*queueclient.Client).LeaveMessages)
 }
 

@@ -42,6 +42,9 @@ const (
 	handoverMax = 20 * time.Second
 )
 
+// evicting faults make a timer run fast, deliver an old request, or give the client another coordinator.
+const evicting = WallClock | Drift | Repeat | Link | Pause | Down | Stopping | Move | Fenced | Recovery
+
 // Request is a valid request that a broker did not serve.
 type Request struct {
 	Symptom        Symptom
@@ -72,6 +75,8 @@ func (d Deployment) aftermath(f Fault) time.Duration {
 // nodes count. Of the clients' machines and links only the request's own count, and those cause no refusal.
 func (d Deployment) concerns(f Fault, r Request) bool {
 	switch {
+	case r.Symptom == Evicted && f.Kind&evicting == 0:
+		return false
 	case f.Kind == OldLevel:
 		return r.NeedsLevel && (r.Symptom == Refused || r.Symptom == Disconnected)
 	case f.Kind&(Move|Draining) != 0 && r.Since.Sub(f.From) > handoverMax:

@@ -42,6 +42,7 @@ func TestAFaultExplainsOnlyWhatItCanCause(t *testing.T) {
 		{"a move is under way", during(Move, "n2", ""), Refused, true},
 		{"a move hangs for no reason", Fault{Kind: Move, Machine: "n2", From: second, Until: Ongoing}, Refused, false},
 		{"a repeated request fences its client", during(Repeat, "clients", "n1"), Evicted, true},
+		{"the store fences no client", during(Store, "", ""), Evicted, false},
 		{"a node was lost for good long ago", Fault{Kind: Down, Machine: "lost", Until: Ongoing}, Refused, false},
 	} {
 		l := Log{Lost: func(machine string) bool { return machine == "lost" }}

@@ -3,6 +3,7 @@ package queueclient
 import (
 	"errors"
 	"fmt"
+	"math"
 	"strings"
 	"time"
 
@@ -75,10 +76,18 @@ func (c *AMQPClient) prepare() bool {
 	return true
 }
 
-// leave closes the connection, in order or not.
+// leave ends the channel in one of the ways that applications do, and hangs up.
 func (c *AMQPClient) leave() {
-	if c.open && c.oneIn(2) {
+	switch way := c.Rand.IntN(5); {
+	case !c.open:
+	case way == 0:
 		c.call(wire.Method{ID: wire.ConnectionClose})
+	case way == 1:
+		c.call(wire.Method{ID: wire.ChannelClose})
+	case way == 2: // a mistake makes the broker close it
+		if c.post(wire.Method{ID: wire.BasicAck, Tag: math.MaxInt32}) {
+			c.await(wire.ChannelClose)
+		}
 	}
 	c.Close()
 	c.roam()
@@ -195,6 +204,11 @@ func (c *AMQPClient) take(queue string, prefetch int, hold time.Duration) (list 
 		// AMQP does not count deliveries, so their times stand in for the counts.
 		c.history.Deliveries = append(c.history.Deliveries, check.QueueDelivery{Queue: queue, Value: v,
 			Count: int(received), Lease: int64(amqpLease), Request: c.requests, Call: call, Return: received})
+		// A dead letter may be stored twice, and each copy has a first delivery.
+		earlier := c.previous(d)
+		if !m.Redelivered && queue != AMQPDead && earlier >= 0 && c.history.Deliveries[earlier].Return < call {
+			c.w.Fail("%s delivered %s from %s again, without the flag redelivered", c.addr, v, queue)
+		}
 		c.history.Acks = append(c.history.Acks,
 			check.QueueAck{Queue: queue, Delivery: d, Outcome: check.Unknown, Call: heldUntil, Return: check.NoReturn})
 	}

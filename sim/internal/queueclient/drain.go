@@ -109,8 +109,51 @@ func (c *Client) requireEmpty() error {
 	return nil
 }
 
-// LeaveMessages puts a leased message into one drained queue and a visible one into another, for ReadBack.
+// AwaitTimers requires that a delay and then a lease end in a drained queue, where no other request can wake a broker
+// that has forgotten them.
+func (c *Client) AwaitTimers() error {
+	const lease, longPoll = 1, 8 // seconds
+	q, m := c.queue(Standard), message{value: c.NextValue(), delay: time.Second}
+	if len(c.send(q, []message{m})) > 0 {
+		return errRequest
+	}
+	isOwn := func(d int) bool { return c.history.Deliveries[d].Value == m.value }
+	var deliveries []int
+	for _, timer := range []string{"delay", "lease"} {
+		deliveries, _ = c.receive(q, batchMax, lease, longPoll)
+		if !slices.ContainsFunc(deliveries, isOwn) {
+			return errors.Join(fmt.Errorf("%s does not deliver %s after its %s", q.Name, m.value, timer), c.Drain())
+		}
+	}
+	if !c.delete(q, deliveries...) {
+		return errRequest
+	}
+	return nil
+}
+
+// blockGroups leases the first messages of several FIFO groups at once, and sends each a successor. A leader that
+// loads the queue has to find out from the log which groups are blocked.
+func (c *Client) blockGroups() bool {
+	q := c.queue(FIFO)
+	sendToEach := func() bool {
+		var messages []message
+		for _, key := range []string{"x", "y", "z"} {
+			messages = append(messages, message{value: c.NextValue(), key: key})
+		}
+		return len(c.send(q, messages)) == 0
+	}
+	if !sendToEach() {
+		return false
+	}
+	_, ok := c.receive(q, batchMax, longLease, 0)
+	return ok && sendToEach()
+}
+
+// LeaveMessages puts leased, blocked and visible messages into the drained queues, for ReadBack.
 func (c *Client) LeaveMessages() error {
+	if !c.blockGroups() {
+		return errRequest
+	}
 	leased, kept := message{value: c.NextValue()}, message{value: c.NextValue()}
 	if len(c.send(c.queue(Delayed), []message{leased})) > 0 {
 		return errRequest

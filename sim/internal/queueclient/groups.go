@@ -97,7 +97,7 @@ func (c *Client) grpc(method string, request proto.Message, wait time.Duration) 
 	switch {
 	case code == pb.Code_OK:
 		return response.Messages, succeeded
-	case code > pb.Code_MULTIPLE_RESULTS && code < pb.Code_INTERNAL_SERVER_ERROR:
+	case code > pb.Code_MULTIPLE_RESULTS && code < pb.Code_INTERNAL_SERVER_ERROR, code == pb.Code_UNSUPPORTED:
 		return nil, result{check.Failed, code.String(), first.Status.Message}
 	}
 	c.unavailable(code.String() + ": " + first.Status.GetMessage())
