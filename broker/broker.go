@@ -74,6 +74,8 @@ type Config struct {
 	Bandwidth  int64 // bytes per second for fetches and the object store; 0 = unlimited
 	Processors int   // backlog readers beside producers get a rate for each; 0 = 2
 	OpenFiles  int64 // the process's limit, of which clients get most; 0 = none
+	// StoreOutage returns for how long the object store has not responded to this node, or 0. It may be nil.
+	StoreOutage func() time.Duration
 	// NoCollector stops a standalone broker from deleting garbage objects, for an owner that runs the collector itself.
 	NoCollector   bool
 	Groups        GroupTimeouts
@@ -150,7 +152,7 @@ func New(h host.Host, cfg Config, meta metadata.Service, store objectstore.Store
 		DataLabel: cfg.DataLabel, Volumes: cfg.Volumes, Slabs: cfg.Slabs, WALCapacity: cfg.WALCapacity,
 		ObjectWAL: cfg.ObjectWAL, WALLinger: cfg.WALLinger, WALCommit: cfg.WALCommit, Stream: cfg.Stream, Merge: cfg.Merge,
 		Bandwidth: cfg.Bandwidth, QuarantineEvery: cfg.Collect.Every, SweepEvery: cfg.Collect.Sweep,
-		Processors: cfg.Processors, ScrubRate: cfg.ScrubRate, WALStores: cfg.WALStores,
+		Processors: cfg.Processors, ScrubRate: cfg.ScrubRate, WALStores: cfg.WALStores, StoreOutage: cfg.StoreOutage,
 	}, store, &b.counters)
 	topics := replica.NewTopics(h, b.member, b.storage.Handovers, cfg.settings(), &b.counters)
 	b.partitions = replica.NewPartitions(b.sup, b.member, b.storage, topics, &b.counters,

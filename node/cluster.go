@@ -159,6 +159,7 @@ func (n clusterMode) ready(sc *host.Scope) error {
 		n.guard.verifyInBackground(sc)
 	} else {
 		n.h.Go(n.epochs.scope, "node.broker", n.epochs.watch)
+		n.h.Go(n.epochs.scope, "node.fenced", func(sc *host.Scope) { abandonFenced(sc, n.Node) })
 		n.h.Go(n.epochs.scope, "node.isolation", (&isolationWatch{n: n.Node}).run)
 	}
 	if n.controller != nil {

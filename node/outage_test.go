@@ -154,6 +154,23 @@ func TestABrokerThatAloneLosesTheStoreFailsOverAndRejoins(t *testing.T) {
 	c.until(10*time.Second, "it rejoins", func() bool { return cut.node.Broker().Epoch() > epoch })
 }
 
+func TestAVolumeBrokerWithoutTheStoreGivesWayOnlyInItsRack(t *testing.T) {
+	for rack, givesWay := range map[string]bool{"a": true, "b": false} {
+		c := newCrowd(t, 1, 3)
+		for _, p := range c.list {
+			p.cfg.Tick, p.cfg.Rack = 100*time.Millisecond, "a"
+		}
+		cut := c.list[2]
+		cut.cfg.Rack = rack
+		c.form()
+		c.w.Block(cut.m.Name(), sim.StoreNode)
+		c.fill(3)
+		c.pass(3 * time.Minute)
+		_, held := cut.node.Lease()
+		require.Equal(t, givesWay, !held, "in rack %s", rack)
+	}
+}
+
 func TestAQuorumOutageEndsNoEpoch(t *testing.T) {
 	c := outageCrowd(t, 3, false)
 	before := c.epochs()

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"slices"
 	"time"
 
 	"github.com/weirmq/weir/host"
@@ -9,7 +10,8 @@ import (
 )
 
 const (
-	peerLinksEvery = 2 * time.Second
+	peerLinksEvery   = 2 * time.Second
+	fencedCheckEvery = 500 * time.Millisecond
 	// Every node resolves every broker, so those names are refreshed rarely, and whenever a broker registers.
 	controllerNameMaxAge = 10 * time.Second
 	brokerNameMaxAge     = 5 * time.Minute
@@ -79,4 +81,27 @@ func (p *peerLinks) logFailures() {
 		p.n.h.Log().Info("name resolution is no longer failing")
 	}
 	p.failing = len(failures) > 0
+}
+
+// abandonFenced ends the broker's calls to each broker that is fenced, until sc ends. A long poll at one that is cut
+// off would otherwise wait out its timeout, although its partition has a new leader (rule 89).
+func abandonFenced(sc *host.Scope, n *Node) {
+	var before []string
+	for n.h.Sleep(sc, fencedCheckEvery) == nil {
+		var live []string
+		n.client.Read(func(s *metadata.State) {
+			for _, b := range s.Brokers() {
+				if b.Live {
+					live = append(live, b.Address)
+				}
+			}
+		})
+		slices.Sort(live)
+		for _, addr := range before {
+			if _, found := slices.BinarySearch(live, addr); !found {
+				n.peers.Abandon(addr)
+			}
+		}
+		before = live
+	}
 }

@@ -1,6 +1,7 @@
 package rpc
 
 import (
+	"errors"
 	"fmt"
 
 	"github.com/weirmq/weir/host"
@@ -36,6 +37,19 @@ func (l *link) use(sc *host.Scope) (steady bool, _ error) {
 	begun := l.h.Now()
 	err = l.serve(sc, w)
 	return l.h.Now().Sub(begun) >= youngConn, err
+}
+
+var errAbandoned = errors.New("rpc: the peer has left the cluster")
+
+// abandon empties the queue first, so that nothing is left to dial again for.
+func (l *link) abandon() {
+	l.mu.Lock()
+	l.drop(errAbandoned)
+	awaited := len(l.pending) > 0
+	l.mu.Unlock()
+	if awaited {
+		l.cut()
+	}
 }
 
 // watchPath has the Router probe the peer whenever the link is silent. It reports whether the Router chose another path

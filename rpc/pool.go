@@ -171,6 +171,15 @@ func (p *Pool) Heard(addr string) {
 	}
 }
 
+// Abandon fails the calls to addr that are in progress, as the loss of their connection would. Later calls dial again.
+func (p *Pool) Abandon(addr string) {
+	for _, l := range p.all() {
+		if l.key.addr == addr {
+			l.abandon()
+		}
+	}
+}
+
 // enqueue puts o in the queue of its address.
 func (p *Pool) enqueue(addr string, o *outgoing) (*link, error) {
 	key := linkKey{addr, o.method.Class()}

@@ -203,3 +203,19 @@ func TestARelayStopsWithOpenTunnels(t *testing.T) {
 	}))
 	require.NotContains(t, m.w.Tasks(), "rpc.relay")
 }
+
+func TestAbandonEndsCallsToASilentPeer(t *testing.T) {
+	for connected, want := range map[bool]error{true: rpc.ErrUnknown, false: rpc.ErrUnreachable} {
+		m := newMesh(t, nil)
+		require.True(t, !connected || m.reaches(echoAll, nil, time.Second))
+		m.cut("a>b", "r1>b", "r2>b")
+		var err error
+		h := m.w.Machine("a").Host()
+		h.Go(nil, "test.call", func(sc *host.Scope) { _, err = m.pool.Call(sc, addr, echoAll, nil, time.Minute) })
+		m.pass(time.Second)
+		require.NoError(t, err)
+		h.Go(nil, "test.abandon", func(*host.Scope) { m.pool.Abandon(addr) })
+		m.pass(time.Millisecond)
+		require.ErrorIs(t, err, want)
+	}
+}

@@ -88,7 +88,7 @@ func (d clustered) acquire(sc *host.Scope, held []metadata.WAL) ([]metadata.WAL,
 	if !d.own.cfg.ObjectWAL { // polling its fence would cost store requests, and heartbeats report the fencing too
 		d.own.sup.Go("broker.fence", d.own.watchFence)
 	}
-	d.own.sup.Go("broker.stall", d.own.stall.run)
+	d.own.stall.start()
 	return d.own.releaseUnfit(sc, held)
 }
 

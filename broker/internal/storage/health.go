@@ -25,7 +25,7 @@ const (
 
 // Healthy reports whether the broker is fit to hold its lease.
 func (own *Storage) Healthy() bool {
-	stalled := own.syncAge() > int64(own.stall.limit()) && own.stall.alone.Load()
+	stalled := own.stall.wal.exceeded() || own.stall.store.exceeded()
 	scanned := host.Time(own.scanned.Load())
 	if stalled || own.vital.Load() == nil && scanned != 0 && own.h.Now() > scanned {
 		probe.Hit(probe.BrokerSyncStalled)

@@ -3,6 +3,7 @@ package storage
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -13,8 +14,8 @@ import (
 	"github.com/weirmq/weir/rpc"
 )
 
-// A broker whose WAL has stalled gives up its lease only if another broker can commit (rule 54). It asks, because an
-// idle broker commits nothing that metadata would show.
+// A broker whose WAL has stalled, or that has lost the object store, gives up its lease only if another broker can
+// commit (rule 54). It asks, because an idle broker commits nothing that metadata would show.
 
 const (
 	stallCheckEvery = time.Second
@@ -23,48 +24,78 @@ const (
 	commitSlow = 2 * time.Second
 )
 
-// stallWatch asks other brokers whether they can commit, and responds to them.
-type stallWatch struct {
-	own     *Storage
-	alone   atomic.Bool // the WAL is stalled and another broker can commit
-	probing atomic.Bool // a test of the store for another broker is in progress
+// The requests of peer.MethodCanCommit that have a store tested.
+const (
+	testWALStore  = 1
+	testDataStore = 2 // the response repeats it, because an older release tests its WAL store instead
+)
+
+// stall is one way in which a broker can be stuck.
+type stall struct {
+	length  func() time.Duration // so far; 0 if there is none
+	limit   time.Duration        // on its length, while another broker can commit
+	request []byte               // that asks another broker
+	inRack  bool                 // only a broker of this one's rack counts
+	alone   atomic.Bool          // it lasts, and another broker can commit
 }
 
-// limit is how long the WAL may work on one write while another broker can commit.
-func (w *stallWatch) limit() time.Duration {
-	if w.own.cfg.ObjectWAL {
-		return putStallMax
+func (s *stall) exceeded() bool { return s.alone.Load() && s.length() > s.limit }
+
+// stallWatch asks other brokers whether they can commit, and responds to them.
+type stallWatch struct {
+	own        *Storage
+	wal, store stall
+	probing    [testDataStore + 1]atomic.Bool // by request: a test for another broker is in progress
+}
+
+func (w *stallWatch) init(own *Storage) {
+	w.own = own
+	w.wal = stall{length: func() time.Duration { return time.Duration(own.syncAge()) }, limit: syncStallMax}
+	if own.cfg.ObjectWAL {
+		w.wal.limit, w.wal.request = putStallMax, []byte{testWALStore}
 	}
-	return syncStallMax
+	// Without the store a broker can open no partition and read no backlog, but its volume still takes writes. So it
+	// gives way only to a broker that can attach that volume.
+	w.store = stall{
+		length: own.cfg.StoreOutage, limit: putStallMax, request: []byte{testDataStore}, inRack: !own.cfg.ObjectWAL,
+	}
+}
+
+func (w *stallWatch) start() {
+	w.own.sup.Go("broker.stall", func(sc *host.Scope) error { return w.run(sc, &w.wal) })
+	if w.store.length != nil {
+		w.own.sup.Go("broker.stall.store", func(sc *host.Scope) error { return w.run(sc, &w.store) })
+	}
 }
 
 // run sets alone. The other broker must succeed for a quarter of the limit without a break: when a shared
 // outage ends, some broker is the first to notice.
-func (w *stallWatch) run(sc *host.Scope) error {
-	limit := w.limit()
+func (w *stallWatch) run(sc *host.Scope, s *stall) error {
 	var since host.Time // from when the witness has been able to commit
 	witness := 0
 	for w.own.h.Sleep(sc, stallCheckEvery) == nil {
 		switch {
-		case w.own.syncAge() < int64(limit/2):
+		case s.length() < s.limit/2:
 			since = 0
-		case !w.canCommit(sc, witness):
+		case !w.canCommit(sc, s, witness):
 			since = 0
 			witness++
 		case since == 0:
 			since = w.own.h.Now()
 		}
-		w.alone.Store(since != 0 && w.own.h.Now().Sub(since) >= limit/4)
+		s.alone.Store(since != 0 && w.own.h.Now().Sub(since) >= s.limit/4)
 	}
 	return nil
 }
 
 // canCommit asks the nth of the other brokers that can take partitions, counting round.
-func (w *stallWatch) canCommit(sc *host.Scope, nth int) bool {
+func (w *stallWatch) canCommit(sc *host.Scope, s *stall, nth int) bool {
 	var addresses []string
-	w.own.meta.Read(func(s *metadata.State) {
-		for _, seat := range s.Seats() {
-			if b, _ := s.Broker(seat.Broker); b.ID != w.own.member.NodeID {
+	member := w.own.member
+	w.own.meta.Read(func(state *metadata.State) {
+		self, _ := state.Broker(member.NodeID)
+		for _, seat := range state.Seats() {
+			if b, _ := state.Broker(seat.Broker); b.ID != member.NodeID && (!s.inRack || seat.Rack == self.Rack) {
 				addresses = append(addresses, b.Address)
 			}
 		}
@@ -72,11 +103,11 @@ func (w *stallWatch) canCommit(sc *host.Scope, nth int) bool {
 	if len(addresses) == 0 {
 		return false
 	}
-	var request []byte
-	if w.own.cfg.ObjectWAL {
-		request = []byte{1}
+	address := addresses[nth%len(addresses)]
+	response, err := member.Pool().Call(sc, address, peer.MethodCanCommit, slices.Clone(s.request), canCommitWait)
+	if s == &w.store {
+		return err == nil && slices.Equal(response, s.request)
 	}
-	_, err := w.own.member.Pool().Call(sc, addresses[nth%len(addresses)], peer.MethodCanCommit, request, canCommitWait)
 	status, refused := errors.AsType[*rpc.Status](err)
 	return err == nil || refused && status.Code == rpc.CodeNoMethod // an older release cannot tell, and may take over
 }
@@ -92,30 +123,35 @@ func (w *stallWatch) serveCanCommit(sc *host.Scope, _ *rpc.Peer, request []byte)
 	if len(request) == 0 {
 		return nil, nil
 	}
-	if !w.probing.CompareAndSwap(false, true) {
+	var response []byte
+	store, probing := w.own.traffic.wal, &w.probing[testWALStore]
+	if request[0] == testDataStore {
+		store, probing, response = w.own.traffic.data, &w.probing[testDataStore], []byte{testDataStore}
+	}
+	if !probing.CompareAndSwap(false, true) {
 		return nil, peer.Refuse(peer.CodeNotReady, "broker %d is waiting for the object store", w.own.member.NodeID)
 	}
 	var written host.Future[struct{}]
 	written.Init(w.own.h)
 	w.own.h.Go(w.own.sup.Root, "broker.cancommit.put", func(sc *host.Scope) {
-		err := w.probeStore(sc)
-		w.probing.Store(false)
+		err := w.probeStore(sc, store)
+		probing.Store(false)
 		written.Complete(struct{}{}, err)
 	})
 	_, err := written.Wait(sc, 0)
-	return nil, err
+	return response, err
 }
 
 // probeStore writes and deletes a test object. It outlives the request and retries until it succeeds, because health
 // reports failing writes until one does, and an idle broker makes no other.
-func (w *stallWatch) probeStore(sc *host.Scope) error {
+func (w *stallWatch) probeStore(sc *host.Scope, store objectstore.Store) error {
 	key := fmt.Sprintf("probe/broker-%d", w.own.member.NodeID) // fixed, so that failed deletions leave one object
-	for w.own.traffic.wal.Put(sc, key, objectstore.BytesBody([]byte{0})) != nil {
+	for store.Put(sc, key, objectstore.BytesBody([]byte{0})) != nil {
 		if err := w.own.h.Sleep(sc, stallCheckEvery); err != nil {
 			return err
 		}
 	}
-	return w.own.traffic.wal.Delete(sc, key)
+	return store.Delete(sc, key)
 }
 
 // deniedPuts makes an object WAL retry a denied PUT for as long as any other. An outage of the identity service denies

@@ -39,6 +39,7 @@ type Config struct {
 	Bandwidth   int64
 	Processors  int
 	ScrubRate   int
+	StoreOutage func() time.Duration
 
 	QuarantineEvery time.Duration // between checks for holes
 	SweepEvery      time.Duration // between checks for volumes of released WALs
@@ -116,7 +117,7 @@ func New(
 	})
 	own.Repairs = Repairs{own}
 	own.keys.init(h)
-	own.stall.own = own
+	own.stall.init(own)
 	own.peers = &peers{
 		h: h, member: member, meta: meta, storage: own, held: held, handovers: own.Handovers, reads: newReadLimiter(h),
 	}
