@@ -12,7 +12,7 @@ var inCluster = []ID{
 	RestoreHidesPartial, RestoreLeavesOffsetsOpen,
 	LostLeaseExits, SharedStallFenced, LowestFlagWins, SettingsAreFinal,
 	HeartbeatsStop, IsolatedKeepsClients, LinkNotRelayed, LapseDisconnects, DeadBrokerUnreachable,
-	DeadRelayKept, IsolationNeverEnds, LeaderDisowns,
+	DeadRelayKept, IsolationNeverEnds, LeaderDisowns, FencedLeaderAwaited, StorelessKeepsLease,
 	DNSNoFallback, DNSNeverRefreshed, RecovererOutOfZone, ForgottenNotFenced, DeadBrokerKept,
 	HardStateUnsaved, VoteUnsaved, VoteNotRecovered, AppendAckedUnsynced,
 }

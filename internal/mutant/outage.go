@@ -12,6 +12,8 @@ const (
 const (
 	IsolatedKeepsClients   ID = "isolated-keeps-clients"
 	LinkNotRelayed         ID = "link-not-relayed"
+	FencedLeaderAwaited    ID = "fenced-leader-awaited"
+	StorelessKeepsLease    ID = "storeless-keeps-lease"
 	DeadRelayKept          ID = "dead-relay-kept"
 	IsolationNeverEnds     ID = "isolation-never-ends"
 	LapseDisconnects       ID = "lapse-disconnects"
@@ -27,6 +29,8 @@ func outages() []Bug {
 		{HeartbeatsStop, "controller/remote", "rule 54", "a broker stops its heartbeats after 100 in every epoch"},
 		{IsolatedKeepsClients, "node", "rule 89", "a broker that is cut off keeps its clients"},
 		{LinkNotRelayed, "rpc", "rule 90", "no traffic gets round a failed link"},
+		{FencedLeaderAwaited, "node", "rule 89", "a forwarded call waits for a fenced leader until its timeout"},
+		{StorelessKeepsLease, "broker/internal/storage", "rule 54", "a broker that alone lacks the store keeps its lease"},
 		{DeadRelayKept, "rpc", "rule 90", "a relay that has worked once is never replaced"},
 		{IsolationNeverEnds, "node", "rule 89", "a broker that has its lease back goes on refusing clients"},
 		{LapseDisconnects, "node", "rule 89", "a broker disconnects its clients as soon as its lease has ended"},

@@ -20,8 +20,8 @@ import (
 const (
 	// serviceSlack is how much longer than a lease a cut may stall a client.
 	serviceSlack = 10 * time.Second
-	// storeLossSlack is added for a broker with an object WAL that loses the store: it waits that long for a PUT before it
-	// gives up its lease (rule 54).
+	// storeLossSlack is added for each broker that loses the store: it waits that long for a response before it gives up
+	// its lease (rule 54), and its partitions may then go to the next.
 	storeLossSlack = time.Minute
 	// splitSlack is how much longer than a lease a broker takes to disconnect its clients.
 	splitSlack = 7 * time.Second
@@ -59,6 +59,12 @@ type lastingPhase struct {
 	apps    []*resident.App
 	cutAt   host.Time
 }
+
+// Now implements resident.World.
+func (p *lastingPhase) Now() host.Time { return p.r.w.Now() }
+
+// Note implements resident.World.
+func (p *lastingPhase) Note(source, text string) { workload.Note(p.r.crowd, source, text) }
 
 // cutForGood runs the lasting phase, if the run has one and can spare a node.
 func (r *run) cutForGood() error {
@@ -136,7 +142,7 @@ func (p *lastingPhase) block(cuts []cut) {
 	for _, c := range cuts {
 		p.r.w.Block(c.from, c.to)
 	}
-	workload.Note(p.r.crowd, "network", fmt.Sprint("cuts ", cuts))
+	p.Note("network", fmt.Sprint("cuts ", cuts))
 }
 
 // connect starts the applications on brokers inside and outside the core, and waits until each has been served.
@@ -155,12 +161,9 @@ func (p *lastingPhase) connect() error {
 		for _, protocol := range protocols {
 			for i := range appsPerProtocol {
 				producerAt := slices.Index(p.brokers, p.brokerFor(i, cut.sender))
-				p.apps = append(p.apps, resident.Start(h, sc, protocol, fmt.Sprint("resident-", protocol.Name, i), machines,
+				p.apps = append(p.apps, resident.Start(p, h, sc, protocol, fmt.Sprint("app-", protocol.Name, i), machines,
 					producerAt, p.rng.IntN(len(machines))))
 			}
-		}
-		for _, a := range p.apps {
-			a.Note = func(text string) { workload.Note(r.crowd, a.Name, text) }
 		}
 		_ = h.Sleep(sc, time.Hour) // until the machine is killed
 	})
@@ -206,21 +209,28 @@ func (p *lastingPhase) bound() (bound, healthBound time.Duration) {
 	if cloud := s.Cluster.Cloud; cloud != nil {
 		bound += cloud.Detach + cloud.Attach
 	}
-	if slices.ContainsFunc(p.outside, func(n *node) bool { return n.ObjectWAL && p.losesStore(n) }) {
-		bound += storeLossSlack
+	for _, n := range p.outside {
+		if n.Broker && p.losesStore(n) {
+			bound += storeLossSlack
+		}
 	}
 	return bound, healthBound
 }
 
-// walOutOfReach reports whether a partition that an application needs waits for the volume of a fenced broker, in a
-// zone where the core has no broker.
+// walOutOfReach reports whether a partition that an application needs is on a volume in a rack where the core has no
+// broker, while the volume's broker is fenced or has lost the store.
 func (p *lastingPhase) walOutOfReach(a *resident.App) (found bool) {
-	outOfReach := func(rack string) bool {
-		return rack != "" && !slices.ContainsFunc(p.core, func(c *node) bool { return c.Broker && c.Rack == rack })
+	lacksCore := func(rack string) bool {
+		return !slices.ContainsFunc(p.core, func(c *node) bool { return c.Broker && c.Rack == rack })
 	}
 	p.r.newest(func(s *metadata.State) {
 		for _, w := range s.WALs() {
-			if w.State != metadatapb.WalState_WAL_STATE_RECOVERING || !p.r.set.Cluster.Zones || !outOfReach(w.Rack) {
+			fenced := w.State == metadatapb.WalState_WAL_STATE_RECOVERING && p.r.set.Cluster.Zones &&
+				w.Kind == metadatapb.WalKind_WAL_KIND_VOLUME && lacksCore(w.Rack)
+			storeless := slices.ContainsFunc(p.outside, func(n *node) bool {
+				return w.Held && w.Holder == n.ID && !n.ObjectWAL && p.losesStore(n) && lacksCore(n.Rack)
+			})
+			if !fenced && !storeless {
 				continue
 			}
 			for _, id := range s.StreamsOn(w.ID) {

@@ -36,6 +36,7 @@ type Crowd struct {
 	aimer        aimer
 	stores       walStores
 	excuses      excuses
+	overload     overloadWatch
 	transcript   *transcript   // nil unless the run is recorded
 	wallOffset   time.Duration // of every node, once the clock errors have been waited out
 	backupDue    func()        // takes a backup that waits for pending offsets
@@ -193,6 +194,9 @@ func (c *Crowd) newActor(h host.Host, id int32) *actor {
 // 32), for a commit may become durable before the WAL does. A put to a WAL of objects is what makes it durable.
 func (c *Crowd) uploaded(key string, b []byte) {
 	upload := !c.damaged && !strings.HasPrefix(key, "wal/")
+	if upload {
+		c.overload.uploaded(c)
+	}
 	for v := range tokens(b) {
 		if upload && c.durable.at(v) == 0 {
 			c.fail(oracleUploaded, "%s is in object %s but is not durable", v, key)

@@ -79,7 +79,9 @@ func (d duty) mayBeDeleted() bool {
 
 // resultsOf returns the error codes of a response from a leader or a coordinator.
 func resultsOf(req kmsg.Request, resp kmsg.Response) (results []dutyResult) {
-	if r, ok := req.(*routedRequest); ok && r.code != nil && r.destination != (destination{}) {
+	r, routed := req.(*routedRequest)
+	ofSession := req.Key() == int16(kmsg.Fetch) // its code says nothing about its partitions
+	if routed && r.code != nil && r.destination != (destination{}) && !ofSession {
 		return []dutyResult{{duty{destination: r.destination}, r.code(resp)}}
 	}
 	d := duty{destination: destination{group: groupOf(req)}, transactionalID: transactionalIDOf(req)}

@@ -55,7 +55,10 @@ func (a *actor) join(sc *host.Scope) {
 	case resp.ErrorCode != 0:
 		return
 	}
-	a.member, a.renewedAt = membership{id: resp.MemberID, generation: resp.Generation}, a.wire.line.sentAt
+	a.member = membership{id: resp.MemberID, generation: resp.Generation}
+	if a.member != a.joined { // joining a generation again does not move the deadline of its SyncGroup
+		a.joined, a.renewedAt = a.member, a.wire.line.sentAt
+	}
 	op.Member, op.Generation, op.Leader = resp.MemberID, resp.Generation, resp.LeaderID
 	a.record(op, check.OK)
 	if !a.skipsSync || resp.Generation%3 == 0 {

@@ -189,7 +189,7 @@ func (r *interopRun) Interrupted(since int64) bool {
 }
 
 func (r *interopRun) Unserved(symptom faultlog.Symptom, addr string, since int64, detail string) {
-	if symptom != faultlog.TimedOut || !r.run.Throttles() {
+	if symptom != faultlog.TimedOut && symptom != faultlog.Throttled || !r.run.Throttles() {
 		r.queueRun.Unserved(symptom, addr, since, detail)
 	}
 }

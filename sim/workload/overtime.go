@@ -91,3 +91,15 @@ func Working(c *Crowd) bool { return c.running > 0 && !c.over }
 func overdue(c *Crowd) bool {
 	return c.aimer.healed && c.w.Now() > c.healedAt.Add(5*time.Second)
 }
+
+// produceOn has a producer repeat its operations until enough batches are acknowledged. They can all fail while the
+// broker is down.
+func produceOn(sc *host.Scope, a *actor) {
+	c := a.c
+	if a.role != RoleProducer || len(a.ops) == 0 || c.plan.isShort() {
+		return
+	}
+	for i := 0; c.produced < producedLeast && !c.over && !c.damaged && a.h.Sleep(sc, 50*time.Millisecond) == nil; i++ {
+		a.do(sc, a.ops[i%len(a.ops)])
+	}
+}

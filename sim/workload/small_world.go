@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/window"
 )
 
@@ -143,17 +142,6 @@ func (s *Settings) aimAtFeatures(rng *rand.Rand) {
 			aim.Fault, aim.For = AimCrash, 0
 		}
 		s.Aims = append(s.Aims, aim)
-	}
-}
-
-// produceOn has the producer of a small world repeat its few operations until enough batches are acknowledged. They can
-// all fail while the broker is down.
-func produceOn(sc *host.Scope, a *actor) {
-	if a.role != RoleProducer || len(a.ops) == 0 || a.c.settings.SmallWorld == nil || a.c.plan.isShort() {
-		return
-	}
-	for i := 0; a.c.produced < producedLeast && !a.c.over && a.h.Sleep(sc, 50*time.Millisecond) == nil; i++ {
-		a.do(sc, a.ops[i%len(a.ops)])
 	}
 }
 

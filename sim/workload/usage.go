@@ -87,8 +87,13 @@ type servingNode struct {
 // NoteServing tells the clients that a node has started on a machine.
 func NoteServing(c *Crowd, m *sim.Machine, n *node.Node) {
 	c.excuses.End(faultlog.Down, m.Name(), c.w.Now())
-	if c.usage != nil && n.Broker() != nil {
-		c.usage.nodes = append(c.usage.nodes, servingNode{n, m, m.Incarnation()})
+	if n.Broker() == nil {
+		return
+	}
+	serving := servingNode{n, m, m.Incarnation()}
+	c.overload.brokers = append(c.overload.brokers, &loadedBroker{servingNode: serving})
+	if c.usage != nil {
+		c.usage.nodes = append(c.usage.nodes, serving)
 	}
 }
 

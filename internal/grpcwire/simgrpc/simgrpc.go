@@ -11,8 +11,8 @@ import (
 	"github.com/weirmq/weir/internal/grpcwire"
 )
 
-// silenceMax stands in for HTTP/2's pings: it ends the connection of a client that has gone.
-const silenceMax = 5 * time.Second
+// SilenceMax stands in for HTTP/2's pings: it ends the connection of a client that has gone.
+const SilenceMax = 5 * time.Second
 
 // Request is a call with its one message.
 type Request struct {
@@ -36,7 +36,7 @@ type Transport struct{}
 func (Transport) Serve(h host.Host, c *grpcwire.Conn) error {
 	in, out := json.NewDecoder(c), json.NewEncoder(c)
 	for c.Accepting.Err() == nil {
-		c.SetDeadlines(h.Now().Add(silenceMax), 0)
+		c.SetDeadlines(h.Now().Add(SilenceMax), 0)
 		s := stream{h: h, accepting: c.Accepting}
 		if err := in.Decode(&s.request); err != nil {
 			return err
@@ -50,7 +50,7 @@ func (Transport) Serve(h host.Host, c *grpcwire.Conn) error {
 		sc, cancel := c.Scope.Child(until)
 		s.response.Status = c.Handle(sc, &s)
 		cancel()
-		c.SetDeadlines(0, h.Now().Add(silenceMax))
+		c.SetDeadlines(0, h.Now().Add(SilenceMax))
 		if err := out.Encode(s.response); err != nil {
 			return err
 		}

@@ -32,6 +32,7 @@ const (
 	Drift                      // a monotonic clock runs at the wrong rate, or stands still
 	WallClock                  // a wall clock is wrong
 	Tail                       // a sync or a store request meets the tail of its latency, which it also does after healing
+	Overload                   // clients write faster than the machine uploads
 
 	// Any is the set of all kinds.
 	Any Kind = 1<<iota - 1

@@ -18,6 +18,8 @@ const (
 	TimedOut     Symptom = "left without a response"
 	// Evicted is a producer or a group member that has lost its epoch before its timeout.
 	Evicted Symptom = "fenced"
+	// Throttled needs a quota, and no fault explains it.
+	Throttled Symptom = "throttled"
 	// NotAccepted is a dial that has failed.
 	NotAccepted Symptom = "refused a connection"
 )
@@ -75,7 +77,7 @@ func (d Deployment) aftermath(f Fault) time.Duration {
 // nodes count. Of the clients' machines and links only the request's own count, and those cause no refusal.
 func (d Deployment) concerns(f Fault, r Request) bool {
 	switch {
-	case r.Symptom == Evicted && f.Kind&evicting == 0:
+	case r.Symptom == Throttled, r.Symptom == Evicted && f.Kind&evicting == 0:
 		return false
 	case f.Kind == OldLevel:
 		return r.NeedsLevel && (r.Symptom == Refused || r.Symptom == Disconnected)

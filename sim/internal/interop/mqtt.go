@@ -55,6 +55,7 @@ func (c *Client) device(p mqttclient.Profile, by audience) *mqttclient.Device {
 // subscriber returns the device of an audience. All clients use the same session, and take it from one another.
 func (c *Client) subscriber(by audience) *mqttclient.Device {
 	p := mqttclient.Profile{ID: "listener", Expiry: sessionExpiry, Filters: []mqttclient.Filter{{Pattern: "#", QoS: 1}}}
+	p.SharesID = true
 	if by == mqttShare {
 		p.ID, p.Filters[0].Pattern = "worker", "$share/crew/#"
 	}

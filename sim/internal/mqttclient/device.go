@@ -47,6 +47,7 @@ type Profile struct {
 	User, Password string
 	Denied         string   // see check.MQTTConnection
 	Filters        []Filter // that it subscribes to in every session
+	SharesID       bool     // other devices take its session over
 }
 
 // Filter is a topic filter with its QoS.

@@ -45,7 +45,8 @@ func (l *link) close() {
 // unserved reports what the broker has done to an open connection, unless the device has asked for it.
 func (l *link) unserved(symptom faultlog.Symptom, detail string) {
 	idle := l.h.Now().Sub(l.wroteAt) > keepAliveSeconds*time.Second
-	if !l.closed && !l.silent && !l.dispensable && !idle {
+	takenOver := l.device.SharesID && symptom != faultlog.TimedOut // also during its CONNECT
+	if !l.closed && !l.silent && !l.dispensable && !idle && !takenOver {
 		l.device.observer.Unserved(symptom, l.addr, l.workedAt, "MQTT client "+l.device.ID+": "+detail)
 	}
 }

@@ -149,6 +149,8 @@ func (c *AMQPClient) await(ids ...wire.MethodID) *amqpMessage {
 			c.w.Responded(503, []byte(m.Text))
 			c.unavailable(m.Text)
 		case m.ID == wire.ConnectionClose && m.Code == wire.AccessRefused && c.Login.mayBeUnknownAt(c.addr):
+		case m.ID == wire.ConnectionClose && m.Code == wire.ResourceError:
+			c.w.Unserved(faultlog.Throttled, c.addr, c.sentAt, m.Text)
 		case m.ID == wire.ChannelClose && ids[0] == wire.TxCommitOK && strings.Contains(m.Text, "partial tx completion"):
 			c.unavailable(m.Text)
 		case m.ID != wire.ConnectionClose || m.Code != wire.ConnectionForced && m.Code != wire.InternalError:

@@ -63,6 +63,9 @@ func (r *Run) quietMax() time.Duration {
 
 // grpc makes a call, and returns its messages. Each begins with a status.
 func (c *Client) grpc(method string, request proto.Message, wait time.Duration) ([][]byte, result) {
+	if time.Duration(c.w.Now()-c.sentAt) > simgrpc.SilenceMax-time.Second { // a real client would have answered pings
+		c.Close()
+	}
 	if !c.connect(RocketMQPort) {
 		return nil, notDone
 	}

@@ -56,7 +56,15 @@ var Protocols = []Protocol{
 	{"rocketmq", RocketMQPort, produceRocketMQ, consumeRocketMQ},
 }
 
-// App is a producer and a consumer. All Apps must run on one machine, whose clock dates their messages.
+// World is what Apps need of the simulation.
+type World interface {
+	// Now dates the messages. A machine's own clock has an origin of its own, so no oracle could use it.
+	Now() host.Time
+	// Note adds a line to the story of the run.
+	Note(app, text string)
+}
+
+// App is a producer and a consumer.
 type App struct {
 	Protocol Protocol
 	// Name is that of its topic or queue. MQTT stores its messages in the topic "mqtt" instead.
@@ -65,15 +73,16 @@ type App struct {
 	ServedAt host.Time
 	// NewestSentAt is when that message was sent.
 	NewestSentAt host.Time
-	// Note is told what the clients do, for the story of the run.
-	Note func(text string)
 
+	w                  World
 	producer, consumer client
 }
 
 // Start starts an App. Each client tries the brokers in turn, from the one at the given index.
-func Start(h host.Host, sc *host.Scope, p Protocol, name string, brokers []string, producerAt, consumerAt int) *App {
-	a := &App{Protocol: p, Name: name, Note: func(string) {}}
+func Start(
+	w World, h host.Host, sc *host.Scope, p Protocol, name string, brokers []string, producerAt, consumerAt int,
+) *App {
+	a := &App{Protocol: p, Name: name, w: w}
 	a.producer = client{app: a, role: "producer", h: h, brokers: brokers, next: producerAt}
 	a.consumer = client{app: a, role: "consumer", h: h, brokers: brokers, next: consumerAt}
 	h.Go(sc, "resident.producer", func(sc *host.Scope) { a.producer.run(sc, p.produce) })
@@ -128,7 +137,7 @@ func (c *client) run(sc *host.Scope, session func(*client) error) {
 
 func (c *client) failed(err error) {
 	c.lastErr = err
-	c.app.Note(fmt.Sprintf("its %s fails at %s: %v", c.role, c.addr, err))
+	c.app.w.Note(c.app.Name, fmt.Sprintf("its %s fails at %s: %v", c.role, c.addr, err))
 }
 
 // dial connects to addr, unless the client is connected there.
@@ -218,12 +227,12 @@ func (c *client) repeat(pause time.Duration, request func() error) error {
 // errRefused wraps an error response, after which the connection is still good.
 var errRefused = errors.New("refused")
 
-func (c *client) body() string { return bodyPrefix + strconv.FormatInt(int64(c.h.Now()), 10) }
+func (c *client) body() string { return bodyPrefix + strconv.FormatInt(int64(c.app.w.Now()), 10) }
 
 func (c *client) received(body string) {
 	sentAt, err := strconv.ParseInt(strings.TrimPrefix(body, bodyPrefix), 10, 64)
 	if a := c.app; err == nil && host.Time(sentAt) > a.NewestSentAt {
-		a.ServedAt, a.NewestSentAt = c.h.Now(), host.Time(sentAt)
-		a.Note(fmt.Sprintf("gets a message from %s after %v", c.addr, a.ServedAt.Sub(a.NewestSentAt)))
+		a.ServedAt, a.NewestSentAt = a.w.Now(), host.Time(sentAt)
+		a.w.Note(a.Name, fmt.Sprintf("gets a message from %s after %v", c.addr, a.ServedAt.Sub(a.NewestSentAt)))
 	}
 }
