@@ -157,11 +157,14 @@ func TestSuspendingEndsHTTPRequestsAsUnavailable(t *testing.T) {
 func TestSuspendingEndsRocketMQCallsAsUnavailable(t *testing.T) {
 	q := allProtocols(t)
 	q.do(q.via, func(c *wire) {
-		idle, receiver := c.rocket(rocketPort), c.rocket(rocketPort)
+		idle, sender := c.rocket(rocketPort), c.rocket(rocketPort)
 		idle.call("Heartbeat", &pb.HeartbeatRequest{})
 		closedBy := q.cutAndSuspend(c)
-		assert.Equal(t, grpcwire.Unavailable, receiver.call("ReceiveMessage", receiver.receiveRequest(20)).Code)
-		assert.Empty(t, receiver.rest(closedBy))
+		response := sender.call("QueryRoute", &pb.QueryRouteRequest{ // it waits for the controllers
+			Topic: &pb.Resource{Name: "new"}, Endpoints: &pb.Endpoints{Addresses: []*pb.Address{{Host: "weir", Port: 1}}},
+		})
+		assert.Equal(t, grpcwire.Unavailable, response.Code, "%q", response.Messages)
+		assert.Empty(t, sender.rest(closedBy))
 		assert.Empty(t, idle.rest(closedBy))
 	})
 }

@@ -137,6 +137,6 @@ func TestAdminAPIsDescribeAClusterThatLosesNodes(t *testing.T) {
 		require.Equal(t, code, resp.ErrorCode, "broker %d", id)
 	}
 
-	c.kill(c.list[1])
+	c.killProcess(c.list[1])
 	require.EqualValues(t, 7, describeQuorum().ErrorCode, "without a quorum")
 }

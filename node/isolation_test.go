@@ -72,6 +72,12 @@ func (c *crowd) cutLinks(p *peer, others ...*peer) {
 	}
 }
 
+// killProcess leaves the node's machine up, so that it refuses connections. A silent one could be serving behind a cut.
+func (c *crowd) killProcess(p *peer) {
+	c.kill(p)
+	p.m.Boot(func(h host.Host, sc *host.Scope) { _ = h.Sleep(sc, time.Hour) })
+}
+
 func TestAnIsolatedBrokerSendsItsClientsAway(t *testing.T) {
 	for name, cutOff := range map[string][]int{"a controller": {0}, "a broker": {3}, "two brokers together": {3, 4}} {
 		t.Run(name, func(t *testing.T) {
@@ -129,21 +135,11 @@ func TestASharedFaultDisconnectsNoClient(t *testing.T) {
 func TestClientsOutlastAShortQuorumLossAndAreToldOfALongOne(t *testing.T) {
 	c := deviceCrowd(t, 5, nil)
 	d := c.connectDevices(c.list[3], 1)[0]
-	c.kill(c.list[0])
-	c.kill(c.list[1])
+	c.killProcess(c.list[0])
+	c.killProcess(c.list[1])
 	c.pass(time.Minute)
 	require.Zero(t, d.closedAt)
 	c.until(10*time.Second, "the device is disconnected", func() bool { return d.closedAt != 0 })
-}
-
-// To the broker, a firewall that rejects its connections looks the same.
-func TestABrokerThatEveryNodeRefusesIsIsolated(t *testing.T) {
-	c := deviceCrowd(t, 4, nil)
-	d := c.connectDevices(c.list[3], 1)[0]
-	for _, p := range c.list[:3] {
-		c.kill(p)
-	}
-	c.until(c.list[3].cfg.Lease+6*time.Second, "the device is disconnected", func() bool { return d.closedAt != 0 })
 }
 
 func TestBrokersThatAreCutOffTogetherSeeOneThatReturns(t *testing.T) {

@@ -182,6 +182,11 @@ func TestALostObjectIsReportedAndCanBePutBackOrAccepted(t *testing.T) {
 			t.Run(fmt.Sprint(name, ", accept ", accept), func(t *testing.T) {
 				r := newLossRig(newTableRig(t, 1, c.nodes, c.objectWAL, c.merge))
 				r.upload(6)
+				lost, first := c.lost, r.keysWith("0"+lossValue(0))
+				hasFirst := func(key string) bool { return slices.Contains(first, key) }
+				if name == "child of a manifest" && slices.ContainsFunc(r.keysWith("0"+lossValue(1)), hasFirst) {
+					lost = []int64{0, 1} // a merge has copied both into one object
+				}
 				undo := c.damage(r)
 				if c.pending {
 					r.append(0, batch.None, tableRecord{value: "pending"})
@@ -192,7 +197,7 @@ func TestALostObjectIsReportedAndCanBePutBackOrAccepted(t *testing.T) {
 				var want []int64
 				if accept {
 					require.NotEmpty(t, r.accept().Accepted)
-					want = c.lost
+					want = lost
 				} else {
 					undo()
 					require.Empty(t, r.accept().Accepted, "the object is back")
