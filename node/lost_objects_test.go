@@ -141,6 +141,16 @@ func (r lossRig) missing(part int32) (offsets []int64) {
 	return offsets
 }
 
+// withMergedFirst adds offset 0 to a loss that begins at offset 1, if a merge has copied both into one object.
+func (r lossRig) withMergedFirst(lost []int64) []int64 {
+	first := r.keysWith("0" + lossValue(0))
+	hasFirst := func(key string) bool { return slices.Contains(first, key) }
+	if lost[0] == 1 && slices.ContainsFunc(r.keysWith("0"+lossValue(1)), hasFirst) {
+		return append([]int64{0}, lost...)
+	}
+	return lost
+}
+
 func TestALostObjectIsReportedAndCanBePutBackOrAccepted(t *testing.T) {
 	indexing := broker.Merge{FanIn: 2, SmallRunBytes: 1, Interval: 200 * time.Millisecond, ReclaimDelay: time.Second}
 	object := func(offset int) func(lossRig) func() {
@@ -182,12 +192,7 @@ func TestALostObjectIsReportedAndCanBePutBackOrAccepted(t *testing.T) {
 			t.Run(fmt.Sprint(name, ", accept ", accept), func(t *testing.T) {
 				r := newLossRig(newTableRig(t, 1, c.nodes, c.objectWAL, c.merge))
 				r.upload(6)
-				lost, first := c.lost, r.keysWith("0"+lossValue(0))
-				hasFirst := func(key string) bool { return slices.Contains(first, key) }
-				if name == "child of a manifest" && slices.ContainsFunc(r.keysWith("0"+lossValue(1)), hasFirst) {
-					lost = []int64{0, 1} // a merge has copied both into one object
-				}
-				undo := c.damage(r)
+				lost, undo := r.withMergedFirst(c.lost), c.damage(r)
 				if c.pending {
 					r.append(0, batch.None, tableRecord{value: "pending"})
 					r.crash()
