@@ -107,15 +107,8 @@ func TestAdminAPIsDescribeAClusterThatLosesNodes(t *testing.T) {
 	c := newCrowd(t, 1, 3)
 	c.form()
 	first := c.list[0]
-	describeQuorum := func() *kmsg.DescribeQuorumResponse {
-		return adminCall[*kmsg.DescribeQuorumResponse](c, first, &kmsg.DescribeQuorumRequest{
-			Topics: []kmsg.DescribeQuorumRequestTopic{
-				{Topic: "__cluster_metadata", Partitions: []kmsg.DescribeQuorumRequestTopicPartition{{}}},
-			},
-		})
-	}
 	fenceByKill(c, c.list[2])
-	quorum := describeQuorum().Topics[0].Partitions[0]
+	quorum := c.describeQuorum(first).Topics[0].Partitions[0]
 	require.True(t, c.list[quorum.LeaderID-1].node.Controller().Status().Leads)
 	require.Len(t, quorum.CurrentVoters, 3)
 	for _, v := range quorum.CurrentVoters {
@@ -136,7 +129,19 @@ func TestAdminAPIsDescribeAClusterThatLosesNodes(t *testing.T) {
 		resp := adminCall[*kmsg.UnregisterBrokerResponse](c, first, &kmsg.UnregisterBrokerRequest{BrokerID: id})
 		require.Equal(t, code, resp.ErrorCode, "broker %d", id)
 	}
+}
 
+func TestDescribeQuorumTimesOutWithoutAQuorum(t *testing.T) {
+	c := deviceCrowd(t, 4, nil)
 	c.killProcess(c.list[1])
-	require.EqualValues(t, 7, describeQuorum().ErrorCode, "without a quorum")
+	c.killProcess(c.list[2])
+	require.EqualValues(t, 7, c.describeQuorum(c.list[0]).ErrorCode)
+}
+
+func (c *crowd) describeQuorum(at *peer) *kmsg.DescribeQuorumResponse {
+	return adminCall[*kmsg.DescribeQuorumResponse](c, at, &kmsg.DescribeQuorumRequest{
+		Topics: []kmsg.DescribeQuorumRequestTopic{
+			{Topic: "__cluster_metadata", Partitions: []kmsg.DescribeQuorumRequestTopicPartition{{}}},
+		},
+	})
 }

@@ -93,6 +93,10 @@ func (w *isolationWatch) faultIsShared(sc *host.Scope) bool {
 	if count(controllers, peerState.isLeaderless) > len(controllers)/2 {
 		return true
 	}
+	// A firewall, a proxy or a rejected certificate makes every node look down, so at least one must respond.
+	if len(live) > 0 && count(slices.Concat(controllers, live), peerState.responds) == 0 {
+		return false
+	}
 	accountedFor := count(live, func(p peerState) bool { return p.responds() || p.down }) == len(live)
 	return accountedFor && count(slices.Concat(live, others), peerState.serves) == 0 &&
 		w.n.h.Now().Sub(w.lapsedAt) < quorumLossTolerated

@@ -142,6 +142,16 @@ func TestClientsOutlastAShortQuorumLossAndAreToldOfALongOne(t *testing.T) {
 	c.until(10*time.Second, "the device is disconnected", func() bool { return d.closedAt != 0 })
 }
 
+// To the broker, a firewall that rejects its connections looks the same.
+func TestABrokerThatEveryNodeRefusesIsIsolated(t *testing.T) {
+	c := deviceCrowd(t, 4, nil)
+	d := c.connectDevices(c.list[3], 1)[0]
+	for _, p := range c.list[:3] {
+		c.killProcess(p)
+	}
+	c.until(c.list[3].cfg.Lease+6*time.Second, "the device is disconnected", func() bool { return d.closedAt != 0 })
+}
+
 func TestBrokersThatAreCutOffTogetherSeeOneThatReturns(t *testing.T) {
 	c := deviceCrowd(t, 6, func(p *peer) {
 		if p.id <= 3 {

@@ -137,11 +137,11 @@ func (f protocolFixture) serve(t *testing.T, dir string, now time.Time, check fu
 	aliased := aliasedHost{h, new(sync.Map), time.Until(now)}
 	n, err := node.Start(h.Root(), aliased, cfg)
 	require.NoError(t, err)
+	defer func() { require.NoError(t, n.Stop(h.Root())) }()
 	c := protocolClient{newEventsClient(t, []string{n.Advertised()}), aliased.actual}
+	defer c.Close()
 	c.shift = aliased.shift
 	check(c)
-	c.Close()
-	require.NoError(t, n.Stop(h.Root()))
 }
 
 func TestReleasedProtocolStateOpensWhole(t *testing.T) {
