@@ -74,7 +74,7 @@ SMOKE_TESTS = TestKillUnderLoadWithEverythingInTheWAL TestACleanStopLeavesEveryt
 	TestConformsOnARealServer TestAnInterruptedPutLeavesNothing TestWrongSettingsAreTerminalAndNamed
 
 VERIFY = timed mutants verify-race verify-integration verify-kafka verify-ecosystem verify-sqs verify-rocketmq verify-messaging \
-	verify-crash verify-cluster verify-fuzz verify-dist
+	verify-delivery verify-crash verify-cluster verify-fuzz verify-dist
 
 .DEFAULT_GOAL := help
 .PHONY: help build dist test race stalled sim sweep clusters coverage mutants evidence report fuzz bench real jepsen integration clients tools lint vet generate clean
@@ -209,9 +209,12 @@ verify-sqs: bin/moto_server bin/mns/pom.xml ## verify: compare SQS responses wit
 	cd clients && PATH="$(CURDIR)/bin:$$PATH" $(GO) test -tags integration,sqspeers -count=1 -run 'TestSQSAgreesWithMoto|TestMNSJava' .
 
 verify-messaging: bin/python-rocketmq/rocketmq ## verify: real clients of the other protocols on a cluster whose nodes are killed
-	$(MESSAGING)
+	$(MESSAGING) -skip '^TestDeliveryAgrees'
 
-bench-messaging: bin/mosquitto bin/elasticmq/pom.xml bin/rabbitmq bin/perftest/pom.xml ## measure the other protocols beside their usual servers; one of them: BENCH='-bench SQS'
+verify-delivery: bin/rabbitmq bin/elasticmq/pom.xml ## verify: compare consumers' histories with RabbitMQ and ElasticMQ
+	$(MESSAGING) -run '^TestDeliveryAgrees' -parallel 16 $(TESTFLAGS)
+
+bench-messaging: bin/versitygw bin/mosquitto bin/elasticmq/pom.xml bin/rabbitmq bin/perftest/pom.xml ## measure the other protocols beside their usual servers; one of them: BENCH='-bench SQS'
 	$(MESSAGING) -run '^$$' -bench . -benchtime 1x $(BENCH)
 
 verify-rocketmq: bin/rocketmq/pom.xml ## verify: RocketMQ's Java client
