@@ -78,7 +78,7 @@ func (b *Broker) SuspendClients(reason string) { b.gateway.Suspend(reason) }
 func (b *Broker) ResumeClients() { b.gateway.Resume() }
 
 // ShedClients stops accepting the clients of all protocols but Kafka, and ends their connections gradually, by until at
-// the latest. Call it between Drain and Stop.
+// the latest. It may run beside Drain, and must end before Stop.
 func (b *Broker) ShedClients(sc *host.Scope, until host.Time) { b.gateway.Shed(sc, until) }
 
 // Endpoints returns the bound listeners of all protocols, Kafka's first. Call it after Start.

@@ -109,7 +109,9 @@ type Config struct {
 	DrainDelay time.Duration
 	// Volumes brings the volumes of WALs to this machine; nil: all are there.
 	Volumes host.Volumes
-	Drive   drive.Config // what the controller that leads does by itself
+	// LocalWAL says that no other broker can read this one's WAL volume, so it keeps its lease without the store.
+	LocalWAL bool
+	Drive    drive.Config // what the controller that leads does by itself
 
 	// AssignNodeID makes a new broker-only node ask the cluster for an id instead of using NodeID.
 	AssignNodeID bool

@@ -93,7 +93,8 @@ func (w *isolationWatch) faultIsShared(sc *host.Scope) bool {
 	if count(controllers, peerState.isLeaderless) > len(controllers)/2 {
 		return true
 	}
-	// A firewall, a proxy or a rejected certificate makes every node look down, so at least one must respond.
+	// A firewall, a proxy or a rejected certificate makes every node look down, so another one must respond.
+	delete(peers, w.n.cfg.clusterAddr())
 	if len(live) > 0 && count(slices.Concat(controllers, live), peerState.responds) == 0 {
 		return false
 	}

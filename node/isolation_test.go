@@ -13,6 +13,7 @@ import (
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/observe/health"
 	"github.com/weirmq/weir/rpc"
+	"github.com/weirmq/weir/sim"
 )
 
 // deviceCrowd starts nodes with MQTT listeners. The first three are controllers; only the third is no broker.
@@ -144,12 +145,28 @@ func TestClientsOutlastAShortQuorumLossAndAreToldOfALongOne(t *testing.T) {
 
 // To the broker, a firewall that rejects its connections looks the same.
 func TestABrokerThatEveryNodeRefusesIsIsolated(t *testing.T) {
-	c := deviceCrowd(t, 4, nil)
-	d := c.connectDevices(c.list[3], 1)[0]
-	for _, p := range c.list[:3] {
-		c.killProcess(p)
+	for name, survivor := range map[string]int{"a controller": 0, "a broker": 3} {
+		t.Run(name, func(t *testing.T) {
+			c := deviceCrowd(t, 4, nil)
+			d := c.connectDevices(c.list[survivor], 1)[0]
+			for i, p := range c.list {
+				if i != survivor {
+					c.killProcess(p)
+				}
+			}
+			c.until(c.list[0].cfg.Lease+8*time.Second, "the device is disconnected", func() bool { return d.closedAt != 0 })
+		})
 	}
-	c.until(c.list[3].cfg.Lease+6*time.Second, "the device is disconnected", func() bool { return d.closedAt != 0 })
+}
+
+func TestABrokerWithALocalWALKeepsItsLeaseWithoutTheStore(t *testing.T) {
+	c := deviceCrowd(t, 3, func(p *peer) { p.cfg.LocalWAL = true })
+	cut := c.list[0]
+	c.w.Block(cut.m.Name(), sim.StoreNode)
+	c.until(5*time.Minute, "it misses the store", func() bool { return cut.node.Health().Has(health.StoreUnreachable) })
+	c.pass(2 * time.Minute)
+	_, held := cut.node.Lease()
+	require.True(t, held)
 }
 
 func TestBrokersThatAreCutOffTogetherSeeOneThatReturns(t *testing.T) {

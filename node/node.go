@@ -154,7 +154,10 @@ func (n *Node) newBroker(run *brokerRun, bound []string, cluster broker.Cluster)
 	cfg.Settings = n.settings.View()
 	if cluster != nil {
 		cfg.Cluster, cfg.Rack, cfg.Address = cluster, n.cfg.Rack, n.cfg.clusterAddr()
-		cfg.Volumes, cfg.StoreOutage = n.cfg.Volumes, n.outages.Outage
+		cfg.Volumes = n.cfg.Volumes
+		if !n.cfg.LocalWAL {
+			cfg.StoreOutage = n.outages.Outage
+		}
 	}
 	run.Broker = broker.New(h, cfg, n.Metadata(), run.store)
 	return nil

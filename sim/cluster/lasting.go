@@ -265,7 +265,7 @@ func (p *lastingPhase) cutAndWatch() error {
 			return p.blame("liveness:Health", "%s has not been served for %v, and health names no outage", slowest, stall)
 		case stall > bound+steadyFor:
 			return nil
-		case age > healthBound+steadyFor && stall < steadyFor:
+		case age > bound+steadyFor && stall < steadyFor:
 			p.r.residents = len(p.apps)
 			return nil
 		}

@@ -56,7 +56,8 @@ func (e excuses) kafkaResponded(l *line, req kmsg.Request, resp kmsg.Response) {
 			refused = refused && since < l.sentAt && !result.mayBeDeleted()
 		}
 		if refused {
-			e.unserved(faultlog.Request{Symptom: faultlog.Refused, Since: since}, l.addr,
+			disowned := result.code == codeNotLeader || result.code == codeNotCoordinator
+			e.unserved(faultlog.Request{Symptom: faultlog.Refused, Since: since, Disowned: disowned}, l.addr,
 				fmt.Sprintf("%s for %s: error code %d", kmsg.NameForKey(req.Key()), result.duty, result.code))
 		}
 	}

@@ -55,6 +55,8 @@ type Request struct {
 	Since host.Time
 	// NeedsLevel says that the protocol is refused until the cluster is upgraded.
 	NeedsLevel bool
+	// Disowned says that the broker has denied being the leader or the coordinator.
+	Disowned bool
 }
 
 // Deployment is what Explain needs to know of the system under test.
@@ -78,6 +80,8 @@ func (d Deployment) aftermath(f Fault) time.Duration {
 func (d Deployment) concerns(f Fault, r Request) bool {
 	switch {
 	case r.Symptom == Throttled, r.Symptom == Evicted && f.Kind&evicting == 0:
+		return false
+	case f.Kind == Overload && (r.Symptom == NotAccepted || r.Disowned):
 		return false
 	case f.Kind == OldLevel:
 		return r.NeedsLevel && (r.Symptom == Refused || r.Symptom == Disconnected)

@@ -96,10 +96,13 @@ func (e *elasticSettings) validate(c *serverConfig) error {
 	return cmp.Or(e.aws.validate(c), e.local.validate(c), e.kube.validate(c), e.checkWAL(c))
 }
 
+func (e *elasticSettings) walUnderData(c *serverConfig) bool {
+	return c.WAL == WALOnVolume && c.Volumes == "" && c.VolumesExec == "" && !e.aws.useEBS
+}
+
 // checkWAL refuses a WAL under --data on an instance that may be taken away with its disk.
 func (e *elasticSettings) checkWAL(c *serverConfig) error {
-	underData := c.WAL == WALOnVolume && c.Volumes == "" && c.VolumesExec == "" && !e.aws.useEBS
-	if (e.instance != "" || e.spot) && underData && c.ClusterListen != "" && slices.Contains(c.Roles, roleBroker) {
+	if (e.instance != "" || e.spot) && e.walUnderData(c) && c.ClusterListen != "" && slices.Contains(c.Roles, roleBroker) {
 		return errors.New("the WAL of a spot or fleet broker must outlive its instance, or acknowledged records are " +
 			"lost with it; set --volumes-ebs, --volumes-exec, --wal object, or --volumes for a shared directory")
 	}
@@ -108,6 +111,7 @@ func (e *elasticSettings) checkWAL(c *serverConfig) error {
 
 // provide configures the balancer and the autoscaler, and opens the providers of EBS volumes and of the fleet.
 func (e *elasticSettings) provide(h *oshost.Host, c *serverConfig, cfg *node.Config) (err error) {
+	cfg.LocalWAL = e.walUnderData(c)
 	if e.aws.useEBS && slices.Contains(c.Roles, roleBroker) {
 		if cfg.Volumes, err = e.aws.ebsVolumes(h, c); err != nil {
 			return fmt.Errorf("--volumes-ebs: %w", err)
