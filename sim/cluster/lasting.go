@@ -249,6 +249,7 @@ func (p *lastingPhase) cutAndWatch() error {
 	p.cutAt = w.Now()
 	p.block(p.cuts)
 	bound, healthBound := p.bound()
+	var namedAt host.Time // an outage ends with its cause, and applications then need a moment to return
 	for {
 		if err := w.RunUntil(w.Now().Add(servicePoll)); err != nil {
 			return err
@@ -258,10 +259,13 @@ func (p *lastingPhase) cutAndWatch() error {
 		stranded := slices.IndexFunc(p.apps, func(a *resident.App) bool {
 			return w.Now().Sub(max(a.ServedAt, p.cutAt)) > bound && !p.walOutOfReach(a)
 		})
+		if stall > healthBound && p.reportsOutage() {
+			namedAt = w.Now()
+		}
 		switch {
 		case stranded >= 0:
 			return p.blame("liveness:Service", "%s has not been served for %v", p.apps[stranded], bound)
-		case stall > healthBound && !p.reportsOutage():
+		case stall > healthBound && w.Now().Sub(namedAt) > serviceSlack:
 			return p.blame("liveness:Health", "%s has not been served for %v, and health names no outage", slowest, stall)
 		case stall > bound+steadyFor:
 			return nil

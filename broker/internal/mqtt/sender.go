@@ -186,6 +186,7 @@ func (s *sender) collect(w *write) {
 	if s.full() {
 		c.changed.Broadcast()
 	}
+	s.throttledUntil = 0 // one that has passed would make the task spin
 	if s.broken {
 		s.responses, s.pongs = nil, nil
 		return
@@ -195,7 +196,6 @@ func (s *sender) collect(w *write) {
 	if cap(s.responses) > readBufferMin {
 		s.responses = nil
 	}
-	s.throttledUntil = 0
 	if throttle > 0 {
 		s.throttledUntil = c.s.h.Now().Add(min(throttle, quota.LimitsValid))
 	}

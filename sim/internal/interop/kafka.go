@@ -210,6 +210,9 @@ func (c *Client) scanBatch(from place, b batch.Batch, found map[check.Value]bool
 			continue
 		}
 		found[m.value] = true
+		if c.settings.queue && m.delayed() { // it is appended again if it waits in the delay topic
+			continue
+		}
 		if err := m.locate(place{from.partition, r.Offset}, c.w.Interrupted); err != nil {
 			return err
 		}

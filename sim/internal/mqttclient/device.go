@@ -45,9 +45,10 @@ type Profile struct {
 	Expiry         uint32
 	Window         uint16 // the Receive Maximum of V5; 0 is the default
 	User, Password string
-	Denied         string   // see check.MQTTConnection
-	Filters        []Filter // that it subscribes to in every session
-	SharesID       bool     // other devices take its session over
+	Denied         string        // see check.MQTTConnection
+	Filters        []Filter      // that it subscribes to in every session
+	SharesID       bool          // other devices take its session over
+	LoginLasts     time.Duration // the broker ends its connections then; 0 is never
 }
 
 // Filter is a topic filter with its QoS.
@@ -151,7 +152,7 @@ func (d *Device) dial(h host.Host, sc *host.Scope, addr string, clean bool, will
 	}
 	history := d.observer.History()
 	l := &link{device: d, h: h, conn: conn, index: len(history.Connections), requests: map[uint16]int{}}
-	l.addr, l.workedAt = addr, dialed
+	l.addr, l.dialedAt, l.workedAt = addr, dialed, dialed
 	history.Connections = append(history.Connections, check.MQTTConnection{
 		Client: d.ID, Broker: addr, Clean: clean, Expiry: seconds(d.Expiry), Denied: d.Denied, Call: d.observer.Stamp(),
 	})

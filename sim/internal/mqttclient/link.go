@@ -24,6 +24,7 @@ type link struct {
 	replaced         bool // another has the session state now
 	dispensable      bool // the broker may end it: the device has connected again, or was silent beyond its keep-alive
 
+	dialedAt int64
 	workedAt int64 // when it was dialled, or sent the last PINGREQ that got a response
 	askedAt  int64 // when it sent the last PINGREQ
 
@@ -46,7 +47,9 @@ func (l *link) close() {
 func (l *link) unserved(symptom faultlog.Symptom, detail string) {
 	idle := l.h.Now().Sub(l.wroteAt) > keepAliveSeconds*time.Second
 	takenOver := l.device.SharesID && symptom != faultlog.TimedOut // also during its CONNECT
-	if !l.closed && !l.silent && !l.dispensable && !idle && !takenOver {
+	lasts := int64(l.device.LoginLasts)
+	expired := lasts > 0 && symptom != faultlog.TimedOut && l.device.observer.Now()-l.dialedAt >= lasts
+	if !l.closed && !l.silent && !l.dispensable && !idle && !takenOver && !expired {
 		l.device.observer.Unserved(symptom, l.addr, l.workedAt, "MQTT client "+l.device.ID+": "+detail)
 	}
 }

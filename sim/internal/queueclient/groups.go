@@ -1,6 +1,7 @@
 package queueclient
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -76,6 +77,10 @@ func (c *Client) grpc(method string, request proto.Message, wait time.Duration) 
 	response, err := simgrpc.Do(c.conn, simgrpc.Request{
 		Method: "/apache.rocketmq.v2.MessagingService/" + method, Header: c.grpcHeader(), Message: wire,
 	})
+	const grpcUnavailable = 14 // an isolated broker sends it before it closes the connection
+	if err == nil && response.Code == grpcUnavailable && len(response.Messages) == 0 {
+		err = errors.New(response.Message)
+	}
 	if err != nil {
 		c.noResponse(method, err, wait)
 		c.Close()
