@@ -180,6 +180,7 @@ func TestAnAMQPReplyWaitsForEarlierAcknowledgements(t *testing.T) {
 
 		q.w.Block(q.via.m.Name(), leader)
 		k.post(amqpwire.Method{ID: amqpwire.BasicAck, Tag: 2})
+		k.post(amqpwire.Method{ID: amqpwire.ChannelFlow, Active: true})
 		assert.Equal(t, amqpwire.InternalError, k.await(amqpwire.ConnectionClose).Code)
 	})
 }
@@ -401,6 +402,7 @@ func TestADeletionIfUnusedSeesAConsumerThatCameDuringItsWait(t *testing.T) {
 		deleter.post(amqpwire.Method{ID: amqpwire.QueueDelete, Queue: q.queue.Name, IfUnused: true})
 		c.must(c.h.Sleep(c.sc, 5*time.Second))
 		consumer.call(amqpwire.Method{ID: amqpwire.BasicConsume, Queue: q.queue.Name, Consumer: "c"})
+		consumer.call(amqpwire.Method{ID: amqpwire.QueueUnbind, Queue: "small", Exchange: "amq.fanout"})
 		assert.Contains(t, deleter.await(amqpwire.ChannelClose).Text, "in use")
 	})
 }
@@ -425,10 +427,11 @@ func TestAQueueThatRefusesAMessageDoesNotKeepItFromLaterRounds(t *testing.T) {
 	}
 }
 
-func TestAQueueWhoseDeadLettersCannotMoveCanBeDeleted(t *testing.T) {
+func TestAQueueWhoseDeadLettersCannotMoveStaysAndSaysWhy(t *testing.T) {
 	q, _ := newStuckDeadLetter(t, 0)
-	require.NoError(t, q.try(func(c bus.Client, sc *host.Scope) error { return c.Delete(sc, q.queue.Name) }))
-	q.requireDeleted()
+	err := q.try(func(c bus.Client, sc *host.Scope) error { return c.Delete(sc, q.queue.Name) })
+	require.ErrorContains(t, err, "weir topic delete")
+	require.Contains(t, q.stalls(), "cannot move its dead letters")
 }
 
 func TestAnAMQPMessageExpiresInAQueueWithoutConsumers(t *testing.T) {

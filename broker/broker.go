@@ -257,6 +257,7 @@ func (b *Broker) Failed(sc *host.Scope) error { return b.sup.AwaitFailure(sc, 0)
 func (b *Broker) Stop(sc *host.Scope) error {
 	b.sup.MarkDraining()
 	b.gateway.Drain(sc)
+	b.queues.Stop(sc)
 	b.meter.Stop(sc)
 	b.replicas.Close(sc)
 	err := b.storage.Close(sc)

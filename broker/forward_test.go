@@ -26,7 +26,7 @@ func newForwarding(t *testing.T, seed uint64, settings ...string) *forwarding {
 	t.Helper()
 	f := &forwarding{cluster: newClusterUnder(t, 3, seed, nil)}
 	require.NoError(t, f.w.Do(f.control, func(_ host.Host, sc *host.Scope) error {
-		return f.up.Upgrade(sc, metadata.LevelRecovery)
+		return f.up.Upgrade(sc, metadata.LevelNewest)
 	}))
 	f.do(f.broker(1), func(c *wire) { f.to.Topic = c.topic(wireTopic, 1, settings...) })
 	f.leads(f.owner(), 0)

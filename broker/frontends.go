@@ -27,7 +27,8 @@ func (b *Broker) addFrontends(topics *replica.Topics, admins *admin.Admin) {
 	b.queues = queueing.New(queueing.Deps{
 		Supervisor: b.sup, Member: b.member, Storage: b.storage, Topics: topics, Partitions: b.partitions, Admin: admins,
 		Forwarder: b.forwarder, State: b.delivery.Queues(), SweepEvery: checksPerSweep * cfg.Collect.Every,
-		Memory: b.clients.Share(clientmem.Queues, cfg.ClientMemory.Size(cfg.Slabs)/2),
+		Memory:   b.clients.Share(clientmem.Queues, cfg.ClientMemory.Size(cfg.Slabs)/2),
+		Counters: &b.counters.Queues, MayWrite: bus.MayWrite(control), TakesDeadLetters: sqs.TakesDeadLetters,
 	})
 	b.bus = bus.New(b.queues)
 	b.meter = metering.New(metering.Deps{
@@ -45,7 +46,7 @@ func (b *Broker) addFrontends(topics *replica.Topics, admins *admin.Admin) {
 		Listen: cfg.Listen, Slabs: cfg.Slabs, ClientMemory: b.clients, Listeners: cfg.Listeners, Telemetry: cfg.Telemetry,
 	}, kafka.Backend{
 		Member: b.member, Topics: topics, Partitions: b.partitions, Groups: b.groups,
-		Admin: admins, Transactions: b.txns, Shares: b.shares,
+		Admin: admins, Transactions: b.txns, Shares: b.shares, ResetQueueGroup: b.queues.Groups.Reset,
 	}, &b.counters)
 	b.mqtt = mqtt.NewServer(mqtt.Deps{
 		Gateway: b.gateway, Member: b.member, Storage: b.storage, Topics: topics, Admin: admins, Forwarder: b.forwarder,

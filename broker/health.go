@@ -24,6 +24,7 @@ func (b *Broker) HealthFacts() health.Facts {
 	}
 	stuck := b.txns.Stuck()
 	f.StuckTransactions, f.StuckExample = stuck.Count, stuck.Example
+	f.QueueStall = b.queues.Stall()
 	f.UnrecordedLosses, f.StalledReads = len(b.storage.Scrubber.Unrecorded()), b.partitions.StalledReads()
 	if f.Failed {
 		err := b.Failed(nil)

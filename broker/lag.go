@@ -13,6 +13,10 @@ import (
 // out. The response has each gap's first offset and the offset after it, in 8 big-endian bytes.
 const GapsTag = kafka.GapsTag
 
+// ResetMetadata is the metadata of a committed offset that also moves the RocketMQ consumer group of that name. An
+// offset below 0 deletes that group's progress in the topic.
+const ResetMetadata = kafka.ResetMetadata
+
 // GroupLag is how far one group is behind in one topic. It covers the partitions for which the group has committed an
 // offset or, for a share group, has delivery state.
 type GroupLag struct {

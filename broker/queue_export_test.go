@@ -31,5 +31,5 @@ func (b *Broker) FinishInQueueState(sc *host.Scope, topic string, start, end int
 		return err
 	}
 	finished := queue.Entry{Range: queue.Range{Start: start, End: end}, Lease: queue.Lease{Count: queue.Done}}
-	return writer.Write(sc, []queue.Entry{finished})
+	return writer.Prepare([]queue.Entry{finished}, nil)(sc)
 }

@@ -26,11 +26,13 @@ func newQueues(t *testing.T, brokers int) *queues {
 	return queuesOn(newCluster(t, brokers))
 }
 
-func queuesOn(r *cluster) *queues {
+func queuesOn(r *cluster) *queues { return queuesAt(r, metadata.LevelNewest) }
+
+func queuesAt(r *cluster, level metadata.Level) *queues {
 	r.t.Helper()
 	q := &queues{cluster: r, queue: bus.Queue{Name: wireTopic}}
 	require.NoError(r.t, q.w.Do(q.control, func(_ host.Host, sc *host.Scope) error {
-		return q.up.Upgrade(sc, metadata.LevelRecovery)
+		return q.up.Upgrade(sc, level)
 	}))
 	q.pass(100 * time.Millisecond)
 	q.via = q.broker(1)
@@ -230,4 +232,15 @@ func (q *queues) loaded() (n int) {
 		}))
 	}
 	return n
+}
+
+// stalls returns what the health of all brokers says about queues.
+func (q *queues) stalls() (text string) {
+	for _, m := range q.members {
+		require.NoError(q.t, q.w.Do(m.m, func(host.Host, *host.Scope) error {
+			text += m.b.HealthFacts().QueueStall
+			return nil
+		}))
+	}
+	return text
 }

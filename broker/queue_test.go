@@ -145,7 +145,7 @@ func TestQueueDelaysBeyondTheLedgerWaitInTheDelayTopic(t *testing.T) {
 	}
 	began := q.w.Now()
 	delays := sendDelayed()
-	require.EqualValues(t, queue.DelayRunsMax, q.stats().Delayed)
+	require.EqualValues(t, n, q.stats().Delayed)
 	for len(delays) > 0 {
 		got := q.receiveFrom(q.queue, 1000, time.Hour, 30*time.Second)
 		require.NotEmpty(t, got)
@@ -177,7 +177,7 @@ func TestDeadLettersMoveWithoutAConsumer(t *testing.T) {
 			last := q.receive(1, 20*time.Second, "poison")[0]
 			disturbance.do(q)
 			for i, body := range []string{"poison", "unread"} {
-				got := q.receiveFrom(dead, 10, time.Hour, 30*time.Second)
+				got := q.receiveFrom(dead, 1, time.Hour, time.Minute) // when they expire
 				require.Equal(t, []string{body}, bodiesOf(got))
 				require.Equal(t, sent[i].ID, got[0].ID)
 				require.Equal(t, last.SentAt, got[0].SentAt)
@@ -199,27 +199,16 @@ func TestAMessageStaysWhenItsDeadLetterQueueIsGone(t *testing.T) {
 	require.Len(t, q.receiveFrom(bus.Queue{Name: "dead"}, 1, 0, 0), 1, "it is there when the receive returns")
 
 	require.NoError(t, q.try(func(c bus.Client, sc *host.Scope) error { return c.Delete(sc, "dead") }))
-	q.declare("dead", nil)
 	q.sendBodies("b")
 	for range 3 {
 		q.receive(1, 0, "b")
 	}
-	get(q, func(c bus.Client, sc *host.Scope) (bus.Info, error) {
-		return c.Alter(sc, wireTopic, func(*bus.Settings) error { return nil })
-	})
-	require.Equal(t, []string{"b"}, bodiesOf(q.receiveFrom(bus.Queue{Name: "dead"}, 1, 0, time.Second)))
-
-	require.NoError(t, q.try(func(c bus.Client, sc *host.Scope) error { return c.Delete(sc, "dead") }))
 	q.declare("dead", nil)
-	require.NoError(t, q.try(func(c bus.Client, sc *host.Scope) error { // as a startup script does
-		set := bus.DefaultSettings()
-		set.DeadLetter = bus.DeadLetter{Queue: "dead", MaxReceives: 1}
-		_, _, err := c.Declare(sc, wireTopic, set)
-		return err
-	}))
-	q.sendBodies("c")
-	q.receive(1, 0, "c")
-	require.Equal(t, []string{"c"}, bodiesOf(q.receiveFrom(bus.Queue{Name: "dead"}, 1, 0, time.Second)))
+	require.Empty(t, q.receiveFrom(bus.Queue{Name: "dead"}, 1, 0, time.Minute), "only a receive moves it")
+	q.receive(1, 0)
+	got := q.receiveFrom(bus.Queue{Name: "dead"}, 1, 0, 0)
+	require.Equal(t, []string{"b"}, bodiesOf(got))
+	require.NotZero(t, got[0].EarlierCount)
 }
 
 func TestANewDelayAppliesToTheMessagesThatWaitInAFIFOQueue(t *testing.T) {

@@ -45,7 +45,7 @@ func TestQueueDeclarations(t *testing.T) {
 	other.Lease++
 	other.Wait = time.Second
 	for name, want := range map[string]error{
-		wireTopic: bus.ErrConflict, "plain": bus.ErrConflict, "a_fifo": bus.ErrInvalid, "": bus.ErrInvalid,
+		wireTopic: bus.ErrConflict, "plain": bus.ErrConflict, "": bus.ErrInvalid,
 		"__delay": bus.ErrInvalid, "__share_group_state": bus.ErrInvalid, "__consumer_offsets": bus.ErrInvalid,
 		"mqtt": bus.ErrInvalid, "mqtt_retained": bus.ErrInvalid,
 	} {
@@ -174,7 +174,7 @@ func TestAnExchangeCopiesToItsQueuesThroughAnyBroker(t *testing.T) {
 			return bus.Message{Body: []byte("for " + b.Name)}, b.Key != "tagged"
 		})
 	}))
-	for i, want := range [][]string{{"for all"}, nil, nil} {
+	for i, want := range [][]string{{"for all"}, {"for deleted"}, nil} {
 		require.Equal(t, want, bodiesOf(q.receiveFrom(bus.Queue{Name: names[i]}, 10, 0, 0)))
 	}
 	require.ErrorIs(t, q.try(func(c bus.Client, sc *host.Scope) error {

@@ -15,7 +15,7 @@ import (
 // rocketTenants has the tenants "a" and "b", each with a user of its name. The first may have two partitions and two
 // groups.
 func rocketTenants(t *testing.T) *metered {
-	r := &metered{queues: queuesOn(rocketCluster(t, metadata.LevelRecovery)), keys: map[string]accessKey{}}
+	r := &metered{queues: queuesOn(rocketCluster(t, metadata.LevelNewest)), keys: map[string]accessKey{}}
 	r.do(r.broker(1), func(c *wire) {
 		for _, name := range []string{"a", "b"} {
 			r.keys[name], _ = c.createKey(name)

@@ -18,7 +18,7 @@ import (
 )
 
 func TestAConsumerGroupKeepsItsProgressWhenItsFilterChanges(t *testing.T) {
-	r := rocketCluster(t, metadata.LevelRecovery)
+	r := rocketCluster(t, metadata.LevelNewest)
 	r.do(r.broker(1), func(c *wire) {
 		one, two := c.rocket(rocketPort), c.to(r.broker(2)).rocket(rocketPort)
 		c.topic(wireTopic, 1)
@@ -66,7 +66,7 @@ func TestALongPollDropsNothingThatItsFilterRejects(t *testing.T) {
 }
 
 func TestAMessageGroupWaitsForItsRetriesAndDeadLetters(t *testing.T) {
-	r := rocketCluster(t, metadata.LevelRecovery)
+	r := rocketCluster(t, metadata.LevelNewest)
 	r.do(r.broker(1), func(c *wire) {
 		assert.Zero(t, c.altered(alterOfGroup("g", setting("share.delivery.count.limit", "2"))).ErrorCode)
 		c.topic(wireTopic, 1)
@@ -94,7 +94,7 @@ func TestAMessageGroupWaitsForItsRetriesAndDeadLetters(t *testing.T) {
 }
 
 func TestAPushConsumersLeasesLastAsLongAsItsConnection(t *testing.T) {
-	r := rocketCluster(t, metadata.LevelRecovery)
+	r := rocketCluster(t, metadata.LevelNewest)
 	r.do(r.broker(1), func(c *wire) {
 		c.topic(wireTopic, 1)
 		k, other := c.rocket(rocketPort), c.to(r.broker(2)).rocket(rocketPort)
@@ -114,7 +114,7 @@ func TestAPushConsumersLeasesLastAsLongAsItsConnection(t *testing.T) {
 }
 
 func TestMessagesThatNoClientGotAreNotHidden(t *testing.T) {
-	r := rocketCluster(t, metadata.LevelRecovery)
+	r := rocketCluster(t, metadata.LevelNewest)
 	r.do(r.broker(1), func(c *wire) {
 		c.topic(wireTopic, 1)
 		for _, m := range r.members { // one of them forwards
@@ -141,7 +141,7 @@ func TestMessagesThatNoClientGotAreNotHidden(t *testing.T) {
 }
 
 func TestATopicGetsADelayedMessageWhenItIsDue(t *testing.T) {
-	r := rocketCluster(t, metadata.LevelRecovery)
+	r := rocketCluster(t, metadata.LevelNewest)
 	r.do(r.broker(1), func(c *wire) {
 		c.topic(wireTopic, 2, "max.message.bytes", "2000")
 		c.topic("table", 1, "cleanup.policy", "compact")
@@ -164,7 +164,7 @@ func TestATopicGetsADelayedMessageWhenItIsDue(t *testing.T) {
 }
 
 func TestRocketMQRefusals(t *testing.T) {
-	r := rocketCluster(t, metadata.LevelRecovery)
+	r := rocketCluster(t, metadata.LevelNewest)
 	r.do(r.broker(1), func(c *wire) {
 		k := c.rocket(rocketPort)
 		assert.Regexp(t, "^TOPIC_NOT_FOUND", k.send("a"))
@@ -217,7 +217,7 @@ func TestRocketMQRefusals(t *testing.T) {
 }
 
 func TestRocketMQSignaturesAndACLs(t *testing.T) {
-	r := rocketCluster(t, metadata.LevelRecovery)
+	r := rocketCluster(t, metadata.LevelNewest)
 	r.do(r.broker(1), func(c *wire) {
 		key, _ := c.createKey("alice")
 		k := c.rocket(signedRocketPort)

@@ -21,7 +21,7 @@ const (
 )
 
 func TestSQSThroughAnyBroker(t *testing.T) {
-	r := httpCluster(t, metadata.LevelRecovery, "root", "root")
+	r := httpCluster(t, metadata.LevelNewest, "root", "root")
 	r.do(r.broker(1), func(c *wire) {
 		one, two := c.web(sqsPort), c.to(r.broker(2)).web(sqsPort)
 		const url = "http://b1:9324/000000000000/jobs"
@@ -36,6 +36,7 @@ func TestSQSThroughAnyBroker(t *testing.T) {
 		two.ok("ChangeMessageVisibility",
 			`{"QueueUrl":"jobs","VisibilityTimeout":0,"ReceiptHandle":"`+got[0].ReceiptHandle+`"}`)
 		assert.Len(t, one.receive(url, `,"VisibilityTimeout":1`), 1)
+		assert.Empty(t, one.receive(url, `,"WaitTimeSeconds":2`))
 		got = two.receive("dead", `,"WaitTimeSeconds":20,"AttributeNames":["DeadLetterQueueSourceArn"]`)
 		assert.Equal(t, map[string]string{"DeadLetterQueueSourceArn": "arn:aws:sqs:us-east-1:000000000000:jobs"},
 			got[0].Attributes)
@@ -45,7 +46,7 @@ func TestSQSThroughAnyBroker(t *testing.T) {
 }
 
 func TestARepeatedReceiveAttemptGetsItsMessagesAgain(t *testing.T) {
-	r := httpCluster(t, metadata.LevelRecovery, "root")
+	r := httpCluster(t, metadata.LevelNewest, "root")
 	r.do(r.broker(1), func(c *wire) {
 		w := c.web(sqsPort)
 		w.ok("CreateQueue", `{"QueueName":"q.fifo","Attributes":{"FifoQueue":"true","ContentBasedDeduplication":"true"}}`)
@@ -64,7 +65,7 @@ func TestARepeatedReceiveAttemptGetsItsMessagesAgain(t *testing.T) {
 }
 
 func TestAKafkaTopicIsAQueueOnlyOnPurpose(t *testing.T) {
-	r := httpCluster(t, metadata.LevelRecovery, "root")
+	r := httpCluster(t, metadata.LevelNewest, "root")
 	r.do(r.broker(1), func(c *wire) {
 		c.topic(wireTopic, 2)
 		w := c.web(sqsPort)
@@ -76,7 +77,7 @@ func TestAKafkaTopicIsAQueueOnlyOnPurpose(t *testing.T) {
 }
 
 func TestFailingRequestsCountTowardsTheRequestQuota(t *testing.T) {
-	r := httpCluster(t, metadata.LevelRecovery, "root")
+	r := httpCluster(t, metadata.LevelNewest, "root")
 	r.do(r.broker(1), func(c *wire) {
 		everyone := []quotaEntity{{Type: "user"}}
 		assert.Zero(t, c.alterQuota(everyone, quotaOp{Key: "request_percentage", Value: 0.01}).ErrorCode)
@@ -90,7 +91,7 @@ func TestFailingRequestsCountTowardsTheRequestQuota(t *testing.T) {
 }
 
 func TestALongPollEndsWithItsClientOrTheBroker(t *testing.T) {
-	r := httpCluster(t, metadata.LevelRecovery, "root")
+	r := httpCluster(t, metadata.LevelNewest, "root")
 	var waiting *web
 	r.do(r.broker(1), func(c *wire) {
 		w, gone := c.web(sqsPort), c.web(sqsPort)
@@ -112,7 +113,7 @@ func TestALongPollEndsWithItsClientOrTheBroker(t *testing.T) {
 }
 
 func TestBadHTTPRequestsGetTheProtocolsError(t *testing.T) {
-	r := httpCluster(t, metadata.LevelRecovery, "root")
+	r := httpCluster(t, metadata.LevelNewest, "root")
 	r.do(r.broker(1), func(c *wire) {
 		w := c.web(sqsPort)
 		w.ok("CreateQueue", createJobs)
@@ -149,7 +150,7 @@ func TestBadHTTPRequestsGetTheProtocolsError(t *testing.T) {
 }
 
 func TestSlowRequestsDelayNoOrdinaryOne(t *testing.T) {
-	r := httpCluster(t, metadata.LevelRecovery, "root")
+	r := httpCluster(t, metadata.LevelNewest, "root")
 	r.do(r.broker(1), func(c *wire) {
 		w := c.web(sqsPort)
 		w.ok("CreateQueue", createJobs)
@@ -176,7 +177,7 @@ func TestSlowRequestsDelayNoOrdinaryOne(t *testing.T) {
 }
 
 func TestAccessKeys(t *testing.T) {
-	r := httpCluster(t, metadata.LevelRecovery, "root", "root", "another root")
+	r := httpCluster(t, metadata.LevelNewest, "root", "root", "another root")
 	r.do(r.broker(1), func(c *wire) {
 		key, refusal := c.createKey("alice")
 		assert.Empty(t, refusal)

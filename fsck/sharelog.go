@@ -16,21 +16,30 @@ const (
 	queueFirstCommand = 7
 	queueLastCommand  = 10
 	shareSnapshot     = 16
+	// shareExtended is the version that has keys and summaries in the state of queues.
+	shareExtended = 2
 )
 
+// shareBody reads the body of a frame.
+type shareBody struct {
+	varints
+	extended bool
+}
+
 // shareFrame checks a frame and returns its kind and body.
-func shareFrame(p []byte) (byte, *varints, error) {
+func shareFrame(p []byte) (byte, *shareBody, error) {
 	if len(p) < shareHead+4 || p[0] != shareMagic {
 		return 0, nil, fmt.Errorf("it does not begin with %c", shareMagic)
 	}
 	end := len(p) - 4
-	if n := binary.BigEndian.Uint32(p[4:]); p[1] != 1 || p[3] != 0 || uint64(n) != uint64(end-shareHead) {
+	n := binary.BigEndian.Uint32(p[4:])
+	if p[1] < 1 || p[1] > shareExtended || p[3] != 0 || uint64(n) != uint64(end-shareHead) {
 		return 0, nil, fmt.Errorf("version %d, a body of %d bytes in %d", p[1], n, len(p))
 	}
 	if crc(p[:end]) != binary.BigEndian.Uint32(p[end:]) {
 		return 0, nil, errors.New("its checksum is wrong")
 	}
-	return p[2], &varints{p: p[shareHead:end]}, nil
+	return p[2], &shareBody{varints{p: p[shareHead:end]}, p[1] == shareExtended}, nil
 }
 
 // decodeShareEntry reads an entry of the log, which is one command.
@@ -79,7 +88,7 @@ func decodeShareState(p []byte) (int, error) {
 }
 
 // sharePartition reads a share-partition, and returns its sort key and its state epoch.
-func (r *varints) sharePartition() (key string, stateEpoch uint64) {
+func (r *shareBody) sharePartition() (key string, stateEpoch uint64) {
 	topic := string(r.p[:min(16, len(r.p))])
 	r.topicID()
 	partition, leaderEpoch, stateEpoch := r.u(), r.u(), r.u()
@@ -94,32 +103,48 @@ func (r *varints) sharePartition() (key string, stateEpoch uint64) {
 	return fmt.Sprintf("%s%010d", topic, partition), stateEpoch
 }
 
-func (r *varints) queueCommand() {
+func (r *shareBody) queueCommand() {
 	r.queueGroup()
 	r.numbers(4) // partition, leader epoch, state epoch, sequence
 	r.list(func() { r.queueEntry() })
 	r.u()                           // expiry
 	r.list(func() { r.u() })        // start offsets
 	r.list(func() { r.numbers(2) }) // leader epochs, with their first offsets
+	if r.extended {
+		pipelined, summaries := r.u(), r.u()
+		r.bad = r.bad || pipelined > 1 || summaries > 1
+		if summaries == 1 {
+			r.queueSummary()
+		}
+	}
+}
+
+func (r *shareBody) queueSummary() {
+	r.u()                           // the offset below which deliveries are uncertain
+	r.list(func() { r.numbers(3) }) // holders
+	r.list(func() { r.numbers(2) }) // counts of messages in the delay topic
 }
 
 // queueGroup reads the name of a queue group, and returns its sort key.
-func (r *varints) queueGroup() string {
+func (r *shareBody) queueGroup() string {
 	topic := string(r.p[:min(16, len(r.p))])
 	r.topicID()
 	return topic + r.str()
 }
 
 // queueEntry reads a range of offsets with their lease. A state below 2 finishes them.
-func (r *varints) queueEntry() (start, end, state uint64) {
+func (r *shareBody) queueEntry() (start, end, state uint64) {
 	start, length, state := r.u(), r.u(), r.u()
 	r.numbers(2) // end of the lease, first delivery
+	if r.extended {
+		r.u() // key
+	}
 	r.bad = r.bad || start >= math.MaxInt64 || length == 0 || length >= math.MaxInt64-start || state > math.MaxInt32+2
 	return start, start + length, state
 }
 
 // queueGroups reads the rest of a snapshot, and returns how many queue groups it has.
-func (r *varints) queueGroups(lastEpoch uint64) (groups uint64) {
+func (r *shareBody) queueGroups(lastEpoch uint64) (groups uint64) {
 	for lastKey := ""; len(r.p) > 0 && !r.bad; groups++ {
 		key := r.queueGroup()
 		r.bad = r.bad || key <= lastKey
@@ -136,7 +161,7 @@ func (r *varints) queueGroups(lastEpoch uint64) (groups uint64) {
 	return groups
 }
 
-func (r *varints) queueLedger() {
+func (r *shareBody) queueLedger() {
 	next, purged, at := r.u(), r.u(), uint64(0)
 	r.list(func() {
 		start, end, state := r.queueEntry()
@@ -144,4 +169,7 @@ func (r *varints) queueLedger() {
 		at = end
 	})
 	r.bad = r.bad || at > next || purged > next || next >= math.MaxInt64
+	if r.extended {
+		r.queueSummary()
+	}
 }

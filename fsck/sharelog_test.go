@@ -74,12 +74,14 @@ func FuzzShareState(f *testing.F) {
 }
 
 func TestQueueGoldenFrames(t *testing.T) {
-	frames := readShareFrames(t, "queues-v1.hex")
-	for _, frame := range frames[:len(frames)-1] {
-		_, err := decodeShareEntry(frame)
+	for name, want := range map[string]int{"queues-v1.hex": 2, "queues-v2.hex": 1} {
+		frames := readShareFrames(t, name)
+		for _, frame := range frames[:len(frames)-1] {
+			_, err := decodeShareEntry(frame)
+			require.NoError(t, err)
+		}
+		groups, err := decodeShareState(frames[len(frames)-1])
 		require.NoError(t, err)
+		require.Equal(t, want, groups)
 	}
-	groups, err := decodeShareState(frames[len(frames)-1])
-	require.NoError(t, err)
-	require.Equal(t, 2, groups)
 }

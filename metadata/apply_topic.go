@@ -40,7 +40,7 @@ func (s *State) createTopic(c *metadatapb.CreateTopic) *metadatapb.Result {
 	if why := ValidTopicName(c.GetName()); why != "" {
 		return refuse(metadatapb.Refusal_REFUSAL_TOPIC_NAME, "%s", why)
 	}
-	if other, taken := s.names[fold(c.GetName())]; taken {
+	if other, taken := topicNamed(s, c.GetName(), asksForExactName(c)); taken {
 		t := s.topics[other]
 		if t.nonce == nonce && t.name == c.GetName() {
 			return t.answer()
@@ -65,7 +65,7 @@ func (s *State) createTopic(c *metadatapb.CreateTopic) *metadatapb.Result {
 	if refused := s.grow(t, c.GetOwners(), c.GetPlace()); refused != nil {
 		return refused
 	}
-	s.topics[id], s.names[fold(t.name)] = t, id
+	s.topics[id], s.names[t.nameKey()] = t, id
 	return t.answer()
 }
 
@@ -217,7 +217,7 @@ func (s *State) deleteTopic(c *metadatapb.DeleteTopic, ms int64) *metadatapb.Res
 	}
 	delete(s.topics, t.id)
 	delete(s.deleting, t.id)
-	delete(s.names, fold(t.name))
+	delete(s.names, t.nameKey())
 	return &metadatapb.Result{}
 }
 

@@ -236,7 +236,7 @@ func (s *State) checkObjects(counts map[ObjectID]map[uint64]uint32) error {
 func (s *State) checkTopics() error {
 	streams, named := 0, 0
 	for _, t := range topicsByID(s) {
-		if s.names[fold(t.name)] == t.id {
+		if s.names[t.nameKey()] == t.id {
 			named++
 		}
 		for p, id := range t.streams {

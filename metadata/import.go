@@ -133,10 +133,10 @@ func (s *State) importTopics(p *metadatapb.Snapshot) bool {
 			return false
 		}
 		t.replicas = replicas
-		if !ok1 || !ok2 || ValidTopicName(t.name) != "" || s.names[fold(t.name)] != (UUID{}) {
+		if !ok1 || !ok2 || ValidTopicName(t.name) != "" || s.names[t.nameKey()] != (UUID{}) {
 			return false
 		}
-		s.topics[t.id], s.names[fold(t.name)] = t, t.id
+		s.topics[t.id], s.names[t.nameKey()] = t, t.id
 		if t.deleting {
 			s.deleting[t.id] = true
 		}

@@ -19,8 +19,10 @@ const (
 	// LevelRecovery adds cluster settings, records of missing objects, streams groups, queues, tenants, and the MQTT,
 	// AMQP, SQS and RocketMQ protocols. docs/reference/feature-levels.md has the full list.
 	LevelRecovery Level = 6
+	// LevelDelivery adds messages that channels hold, pipelined writes of queues, and each queue service's own rules.
+	LevelDelivery Level = 7
 	// LevelNewest is the highest level that this build supports. It rises with new releases.
-	LevelNewest = LevelRecovery
+	LevelNewest = LevelDelivery
 )
 
 // Level returns the cluster's feature level.
@@ -28,6 +30,9 @@ func (s *State) Level() Level { return s.level }
 
 // levelOf returns the lowest level that can express cmd.
 func levelOf(cmd *metadatapb.Command) Level {
+	if asksForExactName(cmd.GetCreateTopic()) {
+		return LevelDelivery
+	}
 	if cmd.GetTrimStreams().GetSettingsVersion() != 0 {
 		return LevelRecovery
 	}

@@ -251,7 +251,7 @@ func (s *State) Topic(id UUID) (Topic, bool) {
 
 // TopicByName returns a topic by its exact name, one marked for deletion included.
 func (s *State) TopicByName(name string) (Topic, bool) {
-	id, ok := s.names[fold(name)]
+	id, ok := topicNamed(s, name, false)
 	if !ok || s.topics[id].name != name {
 		return Topic{}, false
 	}
@@ -268,7 +268,7 @@ func (s *State) TopicName(id UUID) string {
 
 // TopicInTheWay returns the topic whose name is name or collides with it, so that no other can be created.
 func (s *State) TopicInTheWay(name string) (Topic, bool) {
-	id, ok := s.names[fold(name)]
+	id, ok := topicNamed(s, name, false)
 	if !ok {
 		return Topic{}, false
 	}

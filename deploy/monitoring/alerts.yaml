@@ -44,6 +44,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot reach another node directly"
           runbook: weir cluster status names the link. Repair the network or the firewall between its two nodes.
+      - alert: WeirQueueStalled
+        expr: weir_health_problem{cause="queue_stalled"} == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A queue on {{ $labels.instance }} keeps messages back"
+          runbook: weir cluster status names the queue and the reason.
       - alert: WeirOfflinePartitions
         expr: max by (job) (weir_offline_partitions) > 0
         for: 1m

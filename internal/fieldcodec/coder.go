@@ -63,6 +63,14 @@ func Number[N Integer](c *Coder, n *N) {
 	}
 }
 
+// Extension reports whether a message goes on with fields that older releases do not know. It codes nothing itself.
+func (c *Coder) Extension(present *bool) bool {
+	if c.decoding {
+		*present = len(c.buf) > 0
+	}
+	return *present
+}
+
 // Flag codes a boolean as 0 or 1.
 func (c *Coder) Flag(b *bool) {
 	var n uint8

@@ -8,6 +8,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/weirmq/weir/broker"
 )
 
 // Errors of a reset.
@@ -81,7 +83,9 @@ func (r *Reset) Plan(ctx context.Context, adm *kadm.Client) ([]OffsetChange, err
 func CommitReset(ctx context.Context, adm *kadm.Client, group string, changes []OffsetChange) error {
 	var offsets kadm.Offsets
 	for _, c := range changes {
-		offsets.AddOffset(c.Topic, c.Partition, c.Offset, -1)
+		offsets.Add(kadm.Offset{
+			Topic: c.Topic, Partition: c.Partition, At: c.Offset, LeaderEpoch: -1, Metadata: broker.ResetMetadata,
+		})
 	}
 	if _, share := findShareGroup(ctx, adm, group); share {
 		return resetShareGroup(ctx, adm, group, offsets)
@@ -89,6 +93,9 @@ func CommitReset(ctx context.Context, adm *kadm.Client, group string, changes []
 	results, err := adm.CommitOffsets(ctx, group, offsets)
 	if err = cmp.Or(err, results.Error()); errors.Is(err, kerr.UnknownMemberID) {
 		return ErrGroupHasMembers
+	}
+	if errors.Is(err, kerr.UnsupportedVersion) {
+		return errors.New("resetting a RocketMQ consumer group needs feature level 7; run weir cluster upgrade")
 	}
 	return err
 }

@@ -4,7 +4,7 @@ import "slices"
 
 // inCluster are the bugs in what only several nodes do: no world of one node comes by them.
 var inCluster = []ID{
-	WipedFounderForms, StorageRecordedByAll,
+	WipedFounderForms, StorageRecordedByAll, HoldsForgotten,
 	RecovererWrites, ScanBeforeFence, SealsOnlyFound, ReleaseWrongWAL, EndBelowCommitted, SealInFlight, SealNotFinal,
 	ProducersStay, StateBeforeEnd,
 	OpensOnTheAnswer, ForcedSeal, RemovedUnreleased, NoticeIgnored,

@@ -144,7 +144,7 @@ func All() []Bug {
 		fetchResponses(), identity(), walTail(), outages(), consumerGroups(), clients(), access(), recovery(), failover(),
 		tenants(), metering(),
 		walStore(),
-		queues(), queueGroups(), mqtt(), amqp(),
+		queues(), queueGroups(), mqtt(), amqp(), delivery(),
 		clusterSettings(), diskless(), lostObjects(), offsetsTopic(), sharedQuotas(), streamsGroups(),
 		producerState(), blockBuffers(), agendas(), stalls())...)
 }

@@ -180,7 +180,7 @@ var brokerArrows = map[string]arrow{
 		"broker/internal/config/topicconfig", "broker/internal/coordinator", "broker/internal/delivery",
 		"broker/internal/delivery/queue", "broker/internal/forward", "broker/internal/replica",
 		"broker/internal/session", "broker/internal/storage", "broker/internal/supervisor", "host",
-		"internal/config/clustersettings", "internal/fanout", "internal/fieldcodec", "internal/tenant", "metadata",
+		"broker/internal/stats", "internal/fanout", "internal/fieldcodec", "internal/tenant", "metadata",
 		"metadata/metadatapb", "rpc",
 	}},
 

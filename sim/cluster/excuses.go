@@ -58,7 +58,7 @@ func (e *excuses) observe(s *metadata.State) {
 	e.Set(faultlog.Draining, "drain", e.machines(draining), now)
 	e.Set(faultlog.Recovery, "WAL recovery", e.machines(recovering), now)
 	var old []string
-	if s.Level() < metadata.LevelNewest {
+	if s.Level() < metadata.LevelRecovery { // from which every protocol is served
 		old = []string{""}
 	}
 	e.Set(faultlog.OldLevel, "old feature level", old, now)

@@ -36,7 +36,7 @@ func drawUpgrade(rng *rand.Rand, s *workload.Settings) {
 	// In the first seconds the other controllers are often still joining.
 	c.UpgradeAt = 2*time.Second + time.Duration(rng.Int64N(int64(s.Duration)/4))
 	c.UpgradeFrom = uint32(pick(rng, metadata.LevelBase, metadata.LevelStorage, metadata.LevelElastic,
-		metadata.LevelTransactions))
+		metadata.LevelTransactions, metadata.LevelRecovery, metadata.LevelRecovery))
 	founder := names(c, func(n *workload.ClusterNode) bool { return n.Controller })[0]
 	c.Held = names(c, func(n *workload.ClusterNode) bool { return n.Name != founder && rng.IntN(3) == 0 })
 	order, at := slices.Concat([]string{founder}, c.Held), c.UpgradeAt

@@ -10,6 +10,7 @@ import (
 	"github.com/weirmq/weir/broker"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/node"
+	"github.com/weirmq/weir/sim/internal/faultlog"
 	"github.com/weirmq/weir/sim/internal/queueclient"
 )
 
@@ -17,6 +18,7 @@ import (
 const (
 	RoleAMQPPublisher Role = "amqp-publisher"
 	RoleAMQPConsumer  Role = "amqp-consumer"
+	RoleAMQPKeeper    Role = "amqp-keeper"
 )
 
 // The operations of the AMQP workload. They are stored in plans, and Pick decides their details.
@@ -24,16 +26,18 @@ const (
 	OpAMQPPublish   OpKind = "amqp-publish"
 	OpAMQPConsume   OpKind = "amqp-consume"
 	OpAMQPExclusive OpKind = "amqp-exclusive" // declares an exclusive queue, and publishes to it through another broker
+	OpAMQPKeep      OpKind = "amqp-keep"      // holds messages for as long as its channel lasts
+	OpAMQPBurst     OpKind = "amqp-burst"     // publishes to idle workers
 )
 
 func amqpFeature() *feature {
 	return &feature{
 		name:  "amqp",
-		roles: []Role{RoleAMQPPublisher, RoleAMQPConsumer},
-		ops:   []OpKind{OpAMQPPublish, OpAMQPConsume, OpAMQPExclusive},
+		roles: []Role{RoleAMQPPublisher, RoleAMQPConsumer, RoleAMQPKeeper},
+		ops:   []OpKind{OpAMQPPublish, OpAMQPConsume, OpAMQPExclusive, OpAMQPKeep, OpAMQPBurst},
 		work: []string{
 			queueclient.WorkAMQPFannedOut, queueclient.WorkAMQPMultiple, queueclient.WorkAMQPCommitted,
-			queueclient.WorkAMQPExclusive,
+			queueclient.WorkAMQPExclusive, queueclient.WorkAMQPKept, queueclient.WorkAMQPInOrder, queueclient.WorkAMQPDealt,
 		},
 
 		drawClients: drawAMQPClients, drawOp: (*drawer).amqpOp, start: newAMQPRun,
@@ -49,25 +53,34 @@ func drawAMQPClients(rng *rand.Rand, _ *Settings) (clients []Client) {
 			ID: 141 + int32(i), Role: role, Machine: coreClients, Think: 350 * time.Millisecond, Hasty: rng.IntN(4) / 3,
 		})
 	}
-	return clients
+	return append(clients, Client{ID: 145, Role: RoleAMQPKeeper, Machine: coreClients, Think: 400 * time.Millisecond})
 }
 
 func (d *drawer) amqpOp() Op {
 	op := Op{Kind: OpAMQPConsume, Patience: d.patience(), Pick: d.rng.Uint64()}
-	if d.c.Role == RoleAMQPPublisher {
+	switch {
+	case d.c.Role == RoleAMQPKeeper:
+		op.Kind, op.Patience = OpAMQPKeep, requestTimeout
+	case d.c.Role == RoleAMQPPublisher && d.rng.IntN(12) == 0:
+		op.Kind = OpAMQPBurst
+	case d.c.Role == RoleAMQPPublisher:
 		op.Kind = pick(d.rng, OpAMQPPublish, OpAMQPPublish, OpAMQPPublish, OpAMQPExclusive)
 	}
 	return op
 }
 
-func (s *Settings) hasAMQP() bool { return len(s.clientsIn(RoleAMQPPublisher, RoleAMQPConsumer)) > 0 }
+func (s *Settings) hasAMQP() bool {
+	return len(s.clientsIn(RoleAMQPPublisher, RoleAMQPConsumer, RoleAMQPKeeper)) > 0
+}
 
 // AMQPTopics returns the topics whose partitions a cluster run moves for its AMQP clients, if it has any.
 func (s *Settings) AMQPTopics() []string {
 	if !s.hasAMQP() {
 		return nil
 	}
-	return []string{queueclient.AMQPWork, queueclient.AMQPRetried, queueclient.AMQPDead}
+	return []string{
+		queueclient.AMQPWork, queueclient.AMQPRetried, queueclient.AMQPDead, queueclient.AMQPKept, queueclient.AMQPOrdered,
+	}
 }
 
 // serveAMQP adds the listener, if the run has AMQP clients.
@@ -81,12 +94,24 @@ func (s *Settings) serveAMQP(cfg *node.Config) {
 type amqpRun struct {
 	world   queueRun
 	clients map[int32]*queueclient.AMQPClient
+	keeper  *queueclient.Keeper
 }
 
 func newAMQPRun(c *Crowd) featureRun {
 	r := &amqpRun{world: queueRun{c: c}, clients: map[int32]*queueclient.AMQPClient{}}
 	r.world.queues = queueclient.NewAMQPRun(&r.world)
+	r.keeper = r.world.queues.NewKeeper(0)
+	r.keeper.Restarted = r.restarted
 	return r
+}
+
+func (r *amqpRun) restarted(addr string, since int64) bool {
+	for f := range r.world.c.excuses.Affecting("", faultlog.Down) {
+		if f.Name == "start" && f.Machine == machineOf(addr) && int64(f.From) > since {
+			return true
+		}
+	}
+	return false
 }
 
 func (r *amqpRun) client(a *actor, sc *host.Scope, rng *rand.Rand) *queueclient.AMQPClient {
@@ -101,6 +126,9 @@ func (r *amqpRun) client(a *actor, sc *host.Scope, rng *rand.Rand) *queueclient.
 
 func (r *amqpRun) do(a *actor, sc *host.Scope, op *Op) {
 	k := r.client(a, sc, op.choices())
+	if (op.Kind == OpAMQPKeep || op.Kind == OpAMQPBurst) && a.c.mayLackFeatureLevel() {
+		return // leases promise less than holds
+	}
 	switch op.Kind {
 	case OpAMQPPublish:
 		k.Publish()
@@ -108,6 +136,11 @@ func (r *amqpRun) do(a *actor, sc *host.Scope, op *Op) {
 		k.Consume()
 	case OpAMQPExclusive:
 		k.UseExclusive()
+	case OpAMQPBurst:
+		_ = k.ShareBurst() // it has asked for the fault that explains it
+	case OpAMQPKeep:
+		r.keeper.Task = k.Task
+		r.keeper.Keep()
 	}
 }
 
@@ -131,6 +164,11 @@ func (r *amqpRun) settle() error {
 	if err := r.eventually("drain the AMQP queues", (*queueclient.AMQPClient).Drain); err != nil {
 		return err
 	}
+	if !c.mayLackFeatureLevel() {
+		if err := r.eventually("share a burst among idle workers", (*queueclient.AMQPClient).ShareBurst); err != nil {
+			return err
+		}
+	}
 	return c.eventually("delete the exclusive queues", requireNoExclusiveQueue)
 }
 
@@ -149,5 +187,12 @@ func requireNoExclusiveQueue(a *actor, sc *host.Scope) error {
 }
 
 func (r *amqpRun) readBack() error {
-	return r.eventually("look into the AMQP queues", (*queueclient.AMQPClient).ReadBack)
+	err := r.eventually("look into the AMQP queues", (*queueclient.AMQPClient).ReadBack)
+	if err != nil || r.world.c.mayLackFeatureLevel() {
+		return err
+	}
+	return r.eventually("hold AMQP messages", func(k *queueclient.AMQPClient) error {
+		r.keeper.Task = k.Task
+		return r.keeper.Resume()
+	})
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/weirmq/weir/broker/batch"
 	"github.com/weirmq/weir/check"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/metadata"
 )
 
 // destination is the leader of a partition, the coordinator of a group or, if it is zero, any broker.
@@ -86,4 +87,11 @@ func (a *actor) sendBatch(
 	a.c.answerer = a.wire.line.addr
 	a.c.acked(&check.Op{Partition: p, Offset: offset, Values: values})
 	return offset
+}
+
+// servesOnlyKafka reports whether the feature level is certainly too low for the other protocols.
+func servesOnlyKafka(c *Crowd) bool {
+	cluster := c.settings.Cluster
+	return cluster != nil && cluster.UpgradeFrom < uint32(metadata.LevelRecovery) &&
+		c.w.Now() < c.began.Add(cluster.UpgradeAt)
 }

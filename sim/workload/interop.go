@@ -228,3 +228,5 @@ func (k interopKafka) Call(req kmsg.Request, retries int, allowed ...int16) kmsg
 	}
 	return x.resp
 }
+
+func (r *interopRun) MayLackFeatureLevel() bool { return r.c.mayLackFeatureLevel() }

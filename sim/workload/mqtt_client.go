@@ -50,6 +50,8 @@ func newMQTTClient(r *mqttRun, client *Client, shares bool) *mqttClient {
 		k.visitor = mqttclient.New(mqttclient.Profile{ID: fmt.Sprint("visitor-", client.ID), Version: p.Version}, r)
 	case client.Role == RoleMQTTGuarded:
 		p.User, p.Password, p.Denied = auditorUser, passwordText(stablePassword), deniedPath
+		flags, _ := r.c.settings.securityFlags()
+		p.LoginLasts = flags.maxSession
 		p.Filters = []mqttclient.Filter{{Pattern: "#", QoS: 1}}
 	case client.ID%3 == 0:
 		p.Version = mqttclient.V311
@@ -117,7 +119,7 @@ func (k *mqttClient) connect() bool {
 	clean := k.restless && d.Version == mqttclient.V5 && k.oneIn(5)
 	refusals := d.Refusals
 	connected := d.Connect(k.a.h, k.sc, k.anyBroker(k.rng)+":"+port, clean, will)
-	if cluster := k.c.settings.Cluster; cluster != nil && k.c.w.Now() < k.c.began.Add(cluster.UpgradeAt) {
+	if cluster := k.c.settings.Cluster; servesOnlyKafka(k.c) {
 		k.c.exercised.Add(WorkMQTTTooEarly, d.Refusals-refusals)
 		if connected {
 			k.c.fail(oracleAnswer, "MQTT client %s was accepted at feature level %d", d.ID, cluster.UpgradeFrom)

@@ -146,11 +146,11 @@ func (s *Settings) serveQueues(cfg *node.Config) {
 	}
 }
 
-// queueSites makes brokers move delayed messages to the delay topic at once, in half of the runs with queues. Otherwise
-// that takes thousands of due times.
+// queueSites makes brokers move delayed messages to the delay topic at once, and call back for long polls, in half of
+// the runs with queues. Otherwise that takes thousands of due times or of queues.
 func (s *Settings) queueSites() []string {
 	if clients := s.queueClients(); len(clients) > 0 && clients[0].Pick%2 == 0 {
-		return []string{"broker.queue.spill"}
+		return []string{"broker.queue.spill", "broker.queue.callback"}
 	}
 	return nil
 }
@@ -332,10 +332,10 @@ func (r *queueRun) FansOut(v check.Value, queues int) (confirmed func()) {
 
 // Responded requires refusals for as long as the founder of a cluster runs an older release.
 func (r *queueRun) Responded(status int, body []byte) {
-	cluster, ok := r.c.settings.Cluster, status < 300
+	ok := status < 300
 	r.served = r.served || ok
 	switch {
-	case cluster == nil || r.c.w.Now() >= r.c.began.Add(cluster.UpgradeAt):
+	case !servesOnlyKafka(r.c):
 	case ok:
 		r.c.fail("online:Upgrade", "a queue request was served below the feature level that queues need")
 	case bytes.Contains(body, []byte("weir cluster upgrade")):

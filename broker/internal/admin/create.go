@@ -69,11 +69,11 @@ type TopicSpec struct {
 // CheckTopic returns why CreateTopic would reject the topic, as far as this broker knows. It replaces DefaultPartitions
 // in want, and puts its settings in canonical form.
 func (a *Admin) CheckTopic(sc *host.Scope, want *TopicSpec) error {
-	checkName := a.CheckNewName
+	checkName := a.checkNewName
 	if want.internal {
 		checkName = a.checkNameFree
 	}
-	if err := checkName(want.Name); err != nil {
+	if err := checkName(want.Name, metadata.HasExactName(want.Queue)); err != nil {
 		return err
 	}
 	configs, err := CheckConfigs(want.Configs)
@@ -119,21 +119,24 @@ func CheckConfigs(configs []metadata.Config) (topicconfig.Overrides, error) {
 }
 
 // CheckNewName returns why no topic can be created with that name.
-func (a *Admin) CheckNewName(name string) error {
+func (a *Admin) CheckNewName(name string) error { return a.checkNewName(name, false) }
+
+// checkNewName allows a collision if the name is exact.
+func (a *Admin) checkNewName(name string, exact bool) error {
 	if err := CheckTopicName(name); err != nil {
 		return replica.Explain(ErrTopicName, err.Error())
 	}
 	if name == MetadataLog {
 		return replica.Explain(ErrReservedName, "the name "+MetadataLog+" is reserved")
 	}
-	return cmp.Or(a.checkNameFree(name), a.checkNotReserved(name))
+	return cmp.Or(a.checkNameFree(name, exact), a.checkNotReserved(name))
 }
 
 // NameKey is equal for names that collide. Of such names in one request, the first is created.
 func NameKey(name string) string { return strings.ReplaceAll(name, ".", "_") }
 
 // checkNameFree returns ErrTopicExists if a topic has the name, and ErrTopicName if one collides with it.
-func (a *Admin) checkNameFree(name string) error {
+func (a *Admin) checkNameFree(name string, exact bool) error {
 	var t metadata.Topic
 	a.meta.Read(func(s *metadata.State) { t, _ = s.TopicInTheWay(name) })
 	switch served := a.topics.Live(t.Name); {
@@ -141,6 +144,8 @@ func (a *Admin) checkNameFree(name string) error {
 		return nil
 	case t.Name == name:
 		return replica.Explain(ErrTopicExists, fmt.Sprintf("topic %s already exists", name))
+	case exact:
+		return nil
 	}
 	return replica.Explain(ErrTopicName,
 		fmt.Sprintf("the name %s collides with topic %s, because '.' and '_' count as the same character", name, t.Name))
@@ -184,7 +189,7 @@ func (a *Admin) CreateTopic(sc *host.Scope, want *TopicSpec) (*replica.Topic, er
 			return nil, replica.Explain(replica.ErrTimeout, res.GetDetail())
 		}
 		if errors.Is(err, ErrTopicExists) {
-			err = cmp.Or(a.checkNameFree(name), err)
+			err = cmp.Or(a.checkNameFree(name, metadata.HasExactName(want.Queue)), err)
 		}
 		return nil, err
 	}

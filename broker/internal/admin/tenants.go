@@ -46,5 +46,5 @@ func (a *Admin) checkTenant(sc *host.Scope, want *TopicSpec) error {
 		return replica.Explain(replica.ErrTimeout, "waiting for controller quorum to count the tenant's partitions")
 	}
 	_, err := a.partitionLimit(want.Name, want.Partitions)
-	return cmp.Or(a.checkNameFree(want.Name), err)
+	return cmp.Or(a.checkNameFree(want.Name, false), err)
 }

@@ -1,6 +1,7 @@
 package amqp
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 
@@ -14,9 +15,9 @@ var errAckLost = wire.Errorf(wire.InternalError, "an acknowledgement may not hav
 
 // channel is one channel of a connection.
 type channel struct {
-	c      *conn
-	id     uint16
-	leases bus.Leases
+	c    *conn
+	id   uint16
+	held bus.Channel
 
 	// Used by the reading task only.
 	closing       bool      // the broker has closed it, and waits for the client to agree
@@ -26,11 +27,11 @@ type channel struct {
 	postponed     []*arriving // until the commit
 
 	// Guarded by c.mu.
-	credited   host.Cond // the window may have room
+	starved    starved   // for room in the window
+	movedAt    host.Time // when the window last changed
 	window     window
 	consumers  map[string]*consumer
 	replyQueue string // of its consumer of direct replies
-	requeues   uint64 // acknowledgements so far that released messages
 	confirming bool
 	confirms   confirms
 	storing    int   // published messages without an outcome
@@ -39,10 +40,7 @@ type channel struct {
 }
 
 func newChannel(c *conn, id uint16) *channel {
-	ch := &channel{c: c, id: id, leases: c.bus.NewLeases(), consumers: map[string]*consumer{}}
-	ch.credited.Init(c.s.h, &c.mu)
-	ch.leases.OnFailure = func() { c.end(errAckLost) }
-	return ch
+	return &channel{c: c, id: id, held: c.bus.NewChannel(c.end), consumers: map[string]*consumer{}}
 }
 
 // serveFrame returns only the errors that end the connection.
@@ -108,15 +106,15 @@ func (ch *channel) stopConsumers() {
 	})
 }
 
-// requeueAll follows stopConsumers. It waits for their receives, which would otherwise take the messages again.
+// requeueAll follows stopConsumers.
 func (ch *channel) requeueAll() {
-	_ = ch.c.await(ch.c.s.root(), 0, func() bool { return ch.window.promised == 0 }) // only the broker's end fails it
 	ch.discard()
 	ch.c.locked(func() { ch.settle(ch.window.list, undecided, requeued) })
 }
 
 // finish follows requeueAll.
 func (ch *channel) finish() error {
+	defer ch.held.Close()
 	root := ch.c.s.root()
 	if err := ch.c.await(root, 0, func() bool { return len(ch.consumers) == 0 }); err != nil {
 		return err
@@ -126,6 +124,11 @@ func (ch *channel) finish() error {
 
 // flush returns once the channel's messages and acknowledgements are durable, and its confirms are queued.
 func (ch *channel) flush(sc *host.Scope) error {
+	err := ch.flushAcks(sc) // first, so that they share a write with the messages
+	return cmp.Or(ch.flushMessages(sc), err)
+}
+
+func (ch *channel) flushMessages(sc *host.Scope) error {
 	c := ch.c
 	if err := c.await(sc, 0, func() bool { return ch.storing == 0 }); err != nil {
 		return err
@@ -135,14 +138,11 @@ func (ch *channel) flush(sc *host.Scope) error {
 		ch.reportOutcomes()
 		lost = c.lost
 	})
-	if lost != nil {
-		return lost
-	}
-	return ch.flushAcks(sc)
+	return lost
 }
 
 func (ch *channel) flushAcks(sc *host.Scope) error {
-	if err := ch.leases.Flush(sc); err != nil {
+	if err := ch.held.Flush(sc); err != nil {
 		return wire.Errorf(errAckLost.Code, "%s: %v", errAckLost.Reason, err)
 	}
 	return nil
@@ -168,13 +168,25 @@ func (ch *channel) serveMethod(m *wire.Method) error {
 	if serve == nil {
 		return wire.Errorf(wire.CommandInvalid, "unexpected method on channel %d", ch.id)
 	}
-	if err := ch.flush(ch.c.Scope); err != nil {
+	if err := ch.awaitEarlier(ch.c.Scope, m.ID); err != nil {
 		return err
 	}
 	if err := ch.c.client.AwaitQuota(ch.c.Scope, quota.Request); err != nil {
 		return err
 	}
 	return serve(ch, m)
+}
+
+// awaitEarlier waits for the channel's messages, and for as much of its acknowledgements as a method needs (rule 87).
+// Workers declare and get between their jobs, which must neither cost a write nor fail while the store is away.
+func (ch *channel) awaitEarlier(sc *host.Scope, method wire.MethodID) error {
+	switch method {
+	case wire.ChannelFlow, wire.BasicCancel, wire.QueueDelete:
+		return ch.flush(sc)
+	case wire.QueueDeclare, wire.QueuePurge: // they count the messages that were requeued
+		return cmp.Or(ch.flushMessages(sc), ch.held.AwaitApplied(sc))
+	}
+	return ch.flushMessages(sc)
 }
 
 // requests are the methods that wait for the channel's earlier ones.
@@ -213,7 +225,6 @@ func (ch *channel) selectConfirms(m *wire.Method) error {
 	return ch.reply(m, wire.Method{ID: wire.ConfirmSelectOK}, nil)
 }
 
-// setPrefetch also applies to the consumers that are running, as Celery needs.
 func (ch *channel) setPrefetch(m *wire.Method) error {
 	if m.PrefetchBytes != 0 {
 		return unsupported("prefetch_size")
@@ -224,8 +235,13 @@ func (ch *channel) setPrefetch(m *wire.Method) error {
 		} else {
 			ch.window.each = int(m.Prefetch)
 		}
+		if ch.c.livePrefetch {
+			for _, tag := range slices.Sorted(maps.Keys(ch.consumers)) {
+				ch.consumers[tag].prefetch = ch.window.each
+			}
+		}
 		ch.c.out.send(ch.id, &wire.Method{ID: wire.BasicQosOK})
-		ch.credited.Broadcast()
+		ch.starved.wake()
 	})
 	return nil
 }
@@ -252,7 +268,7 @@ func (ch *channel) settle(part []unacked, postponed, v verdict) {
 	var acks []bus.Ack // together, so that requeued messages keep their order
 	send := func() {
 		if len(acks) > 0 {
-			ch.leases.Settle(queue, acks...)
+			ch.held.Settle(queue, acks...)
 		}
 		acks = acks[:0]
 	}
@@ -264,11 +280,9 @@ func (ch *channel) settle(part []unacked, postponed, v verdict) {
 		acks = append(acks, bus.Ack{Receipt: r, Accept: v == accepted, Reject: v == rejected})
 	})
 	send()
-	if v == requeued && ch.window.open < before {
-		ch.requeues++
-	}
+	ch.movedAt = ch.c.s.h.Now()
 	ch.c.s.deliveries.Add(int64(ch.window.open-before) * unackedBytes)
-	ch.credited.Broadcast()
+	ch.starved.wake()
 }
 
 // requeue serves basic.recover, which is no part of a transaction.

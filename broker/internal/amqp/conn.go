@@ -51,6 +51,7 @@ type conn struct {
 	channelMax     uint16
 	heartbeat      time.Duration
 	notifiesCancel bool // the client accepts basic.cancel
+	livePrefetch   bool // it expects basic.qos to apply to running consumers
 
 	stateBytes atomic.Int64 // taken from Server.state
 
@@ -67,8 +68,8 @@ type conn struct {
 	readDeadline, writeDeadline host.Time
 	loginUntil                  host.Time // 0 = no limit
 	out                         output
-	storingBytes                int // of the published messages that have no outcome yet
-	receiving                   int // consumers in a receive
+	storingBytes                int     // of the published messages that have no outcome yet
+	starved                     starved // for room in the output
 }
 
 // serve implements frontend.Protocol.Serve.

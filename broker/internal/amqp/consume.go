@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/weirmq/weir/broker/internal/queueing"
@@ -17,30 +18,30 @@ const (
 	// replyTo is the name of a channel's queue for direct replies. It stands for an exclusive queue whose name begins so.
 	replyTo = "amq.rabbitmq.reply-to"
 
-	// unackedMax bounds the unacknowledged deliveries of a channel, at the highest prefetch count. While memory is
-	// short, crowdedUnackedMax does.
-	unackedMax        = 1<<16 - 1
+	// crowdedUnackedMax is how many unacknowledged deliveries a channel may have while memory is short.
 	crowdedUnackedMax = 256
-	unackedBytes      = 192
+	unackedBytes      = 56
 	consumerBytes     = 24 << 10 // mostly the stacks of its two tasks
-	// receivingMax bounds the receives of a connection, each of which may bring a message of any size.
-	receivingMax = 32
-	// creditCheck is how often a waiting consumer looks again, because nothing tells it when client memory is free.
-	creditCheck = 10 * time.Second
+	// memoryCheck is how often a consumer that waits for client memory looks again, because nothing tells it.
+	memoryCheck = time.Second
+	// A channel is refused once it has waited so long for memory, if it holds at least that part of it.
+	memoryPatience, heavyShare = 10 * time.Second, 64
 )
 
 // consumer delivers the messages of a queue to a channel.
 type consumer struct {
-	ch     *channel
-	tag    string
-	use    bus.Use
-	noAck  bool
-	cancel func() // ends the scope of its tasks
+	ch           *channel
+	tag          string
+	use          bus.Use
+	noAck        bool
+	subscription *bus.Subscription
+	cancel       func() // ends the scope of its tasks
 
 	// Guarded by c.mu.
 	source
-	stopped  bool   // by the client, or with its channel
-	requeues uint64 // of the channel, at its latest receive
+	stopped  bool // by the client, or with its channel
+	ended    bool
+	waitsFor *starved
 }
 
 func (ch *channel) uniqueName(prefix string) string {
@@ -74,8 +75,9 @@ func (ch *channel) consume(m *wire.Method) error {
 		return err
 	}
 	sc, cancel := c.Scope.Child(0)
-	k.cancel = cancel
+	k.cancel, k.subscription = cancel, ch.held.Subscribe(k.queue, k)
 	c.locked(func() {
+		k.prefetch = ch.window.each
 		ch.consumers[k.tag] = k
 		if m.Queue == replyTo {
 			ch.replyQueue = k.queue.Name
@@ -139,17 +141,19 @@ func (k *consumer) run(sc *host.Scope) {
 		renewed.Complete(struct{}{}, k.renew(sc))
 		k.cancel()
 	})
-	err := k.serve(sc)
+	err := k.subscription.Run(sc)
 	k.cancel()
 	_, renewErr := renewed.Wait(c.s.root(), 0)
 	err = cmp.Or(err, renewErr)
 	if !errors.Is(err, bus.ErrNotFound) {
-		_ = ch.leases.Flush(c.s.root())              // first, because the queue may end with its consumer; see OnFailure
+		_ = ch.held.Flush(c.s.root())                // first, because the queue may end with its consumer
 		_ = k.tell(c.s.root(), queueing.Unsubscribe) // otherwise it runs out
 	}
 	c.release(consumerBytes)
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	k.ended = true
+	k.waitFor(nil)
 	delete(ch.consumers, k.tag)
 	if ch.replyQueue == k.queue.Name {
 		ch.replyQueue = ""
@@ -180,122 +184,91 @@ func (k *consumer) renew(sc *host.Scope) error {
 	return nil
 }
 
-// serve delivers until sc ends or the broker drains, or returns the error that no retry can cure.
-func (k *consumer) serve(sc *host.Scope) error {
-	c, h := k.ch.c, k.ch.c.s.h
-	delays := retryDelays()
-	for ready := false; sc.Err() == nil && !c.s.draining(); {
-		var err error
-		switch until := h.Now().Add(creditCheck); {
-		case ready:
-			ready, err = k.receive(sc, until)
-		case k.awaitCredit(sc, until): // a consumer without credit must not take the turn of others
-			ready = c.bus.Await(sc, k.queue, until)
-		}
-		switch {
-		case err == nil:
-			delays.Reset()
-		case errors.Is(err, bus.ErrNotFound), errors.Is(err, bus.ErrDenied):
-			return err
-		case delays.Wait(sc, h) == nil && !errors.Is(err, bus.ErrThrottled):
-			c.s.warn("failed to receive messages for an AMQP consumer; retrying", "error", err)
-		}
+// starved are consumers that have run out of credit. c.mu guards it.
+type starved []*consumer
+
+// waitFor puts the consumer on a list, or on none.
+func (k *consumer) waitFor(s *starved) {
+	if old := k.waitsFor; old != nil && old != s {
+		*old = slices.DeleteFunc(*old, func(other *consumer) bool { return other == k })
 	}
-	return nil
-}
-
-func (k *consumer) awaitCredit(sc *host.Scope, until host.Time) bool {
-	k.ch.c.mu.Lock()
-	defer k.ch.c.mu.Unlock()
-	return k.credit(sc, until) > 0
-}
-
-// credit waits until the channel and the connection have room, and returns for how many messages. c.mu is held.
-func (k *consumer) credit(sc *host.Scope, until host.Time) int {
-	ch, c := k.ch, k.ch.c
-	for {
-		n := min(ch.window.credit(&k.source, unackedMax), queueing.BatchMax)
-		full := len(c.out.frames) >= outputBytesMax || c.receiving >= receivingMax
-		if c.s.crowded() {
-			n = min(ch.window.credit(&k.source, crowdedUnackedMax), 1)
-			full = len(c.out.frames) > 0 || c.receiving > 0
-		}
-		var err error
-		switch {
-		case n == 0:
-			err = ch.credited.Wait(sc, until)
-		case full || c.out.sealed:
-			err = c.changed.Wait(sc, until)
-		default:
-			return n
-		}
-		if err != nil {
-			return 0
-		}
+	if s != nil && s != k.waitsFor {
+		*s = append(*s, k)
 	}
+	k.waitsFor = s
 }
 
-// promise takes the credit for one receive. It also reports whether the channel has requeued messages since the last.
-func (k *consumer) promise(sc *host.Scope, until host.Time) (most, bytes int, hasRequeued bool) {
+func (s *starved) wake() {
+	for _, k := range *s {
+		k.waitsFor = nil
+		k.subscription.Wake()
+	}
+	clear(*s)
+	*s = (*s)[:0]
+}
+
+// Credit implements bus.Consumer.
+func (k *consumer) Credit() bus.Credit {
 	ch, c := k.ch, k.ch.c
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	most = k.credit(sc, until)
-	if k.stopped || most == 0 {
-		return 0, 0, false
+	credit, crowded := ch.window.credit(&k.source, queueing.BatchMax), c.s.crowded()
+	switch {
+	case k.stopped || k.ended || c.out.sealed:
+		return bus.Credit{}
+	case credit.Messages == 0:
+		k.waitFor(&ch.starved)
+	case len(c.out.frames) >= outputBytesMax || crowded && len(c.out.frames) > 0:
+		k.waitFor(&c.starved)
+		return bus.Credit{}
+	case crowded && ch.window.open >= crowdedUnackedMax && !k.noAck:
+		ch.held.NoteStall(k.queue, "has a consumer whose broker has no memory for more unacknowledged messages")
+		ch.refuseIfHeavy()
+		k.waitFor(&ch.starved)
+		return bus.Credit{RetryAfter: memoryCheck}
+	case crowded:
+		credit.Messages = 1
 	}
-	ch.window.promised += most
-	c.receiving++
-	hasRequeued, k.requeues = k.requeues != ch.requeues, ch.requeues
-	return most, outputBytesMax / c.receiving, hasRequeued
+	return credit
 }
 
-// receive delivers one batch, and reports whether the queue probably has more.
-func (k *consumer) receive(sc *host.Scope, until host.Time) (more bool, _ error) {
+// OverLimit implements bus.Consumer.
+func (k *consumer) OverLimit() { k.ch.c.locked(k.ch.refuseIfHeavy) }
+
+// refuseIfHeavy ends the connection of a channel that would wait for memory for ever. c.mu is held.
+func (ch *channel) refuseIfHeavy() {
+	s, open := ch.c.s, ch.window.open
+	heavy := open > crowdedUnackedMax && int64(open)*unackedBytes >= s.deliveries.Limit()/heavyShare
+	if heavy && s.h.Now().Sub(ch.movedAt) >= memoryPatience {
+		ch.c.endLocked(errTooManyUnacked(open))
+	}
+}
+
+func errTooManyUnacked(n int) error {
+	return wire.Errorf(wire.ResourceError,
+		"the channel has %d unacknowledged messages, and memory is full; set a prefetch count, or raise --memory", n)
+}
+
+// Offer implements bus.Consumer. Many queues may answer the same credit at once, so it bounds the output again.
+func (k *consumer) Offer(deliveries []bus.Delivery) int {
 	ch, c := k.ch, k.ch.c
-	most, bytes, hasRequeued := k.promise(sc, until)
-	if most == 0 {
-		return false, nil
-	}
-	if hasRequeued { // those messages come first
-		if err := ch.flushAcks(c.s.root()); err != nil {
-			c.end(err)
-		}
-	}
-	deliveries, err := ch.lease(k.queue, most, bytes)
-	if len(deliveries) > 0 {
-		protocol.Enter(c.s.h, protocol.AMQPLeased)
-	}
+	protocol.Enter(c.s.h, protocol.AMQPLeased)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	ch.window.promised -= most
-	c.receiving--
-	c.changed.Broadcast()
-	ch.credited.Broadcast()
-	if k.stopped || c.out.sealed {
-		ch.settleAll(k.queue, deliveries, bus.Ack{Return: true})
-		return false, nil
+	if k.stopped || k.ended || c.out.sealed || len(c.out.frames) >= 4*outputBytesMax {
+		return 0
 	}
-	ch.deliver(&wire.Method{ID: wire.BasicDeliver, Consumer: k.tag}, &k.source, k.noAck, deliveries)
-	return len(deliveries) == most, err
+	n := ch.window.credit(&k.source, len(deliveries)).Messages
+	ch.deliver(&wire.Method{ID: wire.BasicDeliver, Consumer: k.tag}, &k.source, k.noAck, deliveries[:n])
+	return n
 }
 
-// lease cannot be canceled, because that could hide messages until their leases end.
-func (ch *channel) lease(q bus.Queue, most, bytes int) ([]bus.Delivery, error) {
-	return ch.c.bus.Receive(ch.c.s.root(), q,
-		bus.Receive{Max: most, MaxBytes: bytes, Lease: new(bus.RenewedLease), Wait: new(time.Duration(0))})
-}
-
-func (ch *channel) settleAll(q bus.Queue, deliveries []bus.Delivery, how bus.Ack) {
-	if len(deliveries) == 0 {
-		return
-	}
+func (ch *channel) acceptAll(q bus.Queue, deliveries []bus.Delivery) {
 	acks := make([]bus.Ack, len(deliveries))
 	for i := range deliveries {
-		how.Receipt = deliveries[i].Receipt
-		acks[i] = how
+		acks[i] = bus.Ack{Receipt: deliveries[i].Receipt, Accept: true}
 	}
-	ch.leases.Settle(q, acks...)
+	ch.held.Settle(q, acks...)
 }
 
 // deliver sends messages with a method. c.mu is held.
@@ -305,9 +278,9 @@ func (ch *channel) deliver(m *wire.Method, from *source, noAck bool, deliveries 
 	case len(deliveries) == 0:
 		return
 	case noAck:
-		ch.settleAll(from.queue, deliveries, bus.Ack{Accept: true})
+		ch.acceptAll(from.queue, deliveries)
 	default:
-		ch.leases.Hold(from.queue, deliveries)
+		ch.movedAt = c.s.h.Now()
 		c.s.deliveries.Add(int64(len(deliveries)) * unackedBytes)
 	}
 	for i := range deliveries {
@@ -329,17 +302,17 @@ func (ch *channel) get(m *wire.Method) error {
 	if err != nil {
 		return err
 	}
-	from, credit := &source{queue: queueOf(&info), counted: isQuorum(&info)}, 0
-	c.locked(func() { credit = unackedMax - ch.window.open })
-	if credit <= 0 {
-		return precondition("the channel has %d unacknowledged messages; acknowledge some first", unackedMax)
+	from, open := &source{queue: queueOf(&info), counted: isQuorum(&info)}, 0
+	c.locked(func() { open = ch.window.open })
+	if open >= crowdedUnackedMax && !m.NoAck && c.s.crowded() {
+		return errTooManyUnacked(open)
 	}
 	if info.Lifetime.Expires > 0 {
 		if _, err := c.bus.Use(c.Scope, from.queue, bus.Use{}); err != nil {
 			return err
 		}
 	}
-	deliveries, err := ch.lease(from.queue, 1, 0)
+	deliveries, err := ch.held.Get(c.Scope, from.queue)
 	if len(deliveries) == 0 {
 		return ch.reply(m, wire.Method{ID: wire.BasicGetEmpty}, err)
 	}

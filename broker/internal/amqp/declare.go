@@ -20,6 +20,8 @@ const (
 	// The attributes of a queue that AMQP has declared. They decide whether another declaration is equivalent.
 	durableAttribute = "amqp.durable"
 	typeAttribute    = queueing.AMQPType
+	// quorumDeliveryLimit is RabbitMQ's default x-delivery-limit.
+	quorumDeliveryLimit = 20
 	// deletionPause spaces the attempts to declare a queue whose leader is deleting it.
 	deletionPause = 50 * time.Millisecond
 )
@@ -133,8 +135,11 @@ func (ch *channel) settingsOf(m *wire.Method) (bus.Settings, error) {
 			return set, err
 		}
 	}
-	if !set.DeadRoute.Enabled && set.DeadRoute != (bus.DeadRoute{}) {
-		return set, precondition("x-dead-letter-routing-key and x-delivery-limit need x-dead-letter-exchange")
+	if !set.DeadRoute.Enabled && set.DeadRoute.ReplaceKey {
+		return set, precondition("x-dead-letter-routing-key needs x-dead-letter-exchange")
+	}
+	if set.Attributes[typeAttribute] == "quorum" && m.Args.Get("x-delivery-limit").Kind == 0 {
+		set.DeadRoute.DefaultReceives = quorumDeliveryLimit + 1
 	}
 	return set, nil
 }

@@ -89,6 +89,9 @@ func (c *conn) login(m *wire.Method) error {
 	if capabilities := m.Args.Get("capabilities"); capabilities.Kind == wire.KindTable {
 		c.notifiesCancel = wire.Table(capabilities.Data).Get("consumer_cancel_notify").IsTrue()
 	}
+	// Celery raises its prefetch for each scheduled task. Its library sets the global flag only for a server that calls
+	// itself RabbitMQ.
+	c.livePrefetch = string(m.Args.Get("product").Data) == "py-amqp"
 	var user, password []byte
 	switch {
 	case m.Text == "PLAIN":

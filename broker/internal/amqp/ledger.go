@@ -47,10 +47,11 @@ func (c *confirms) next() (last uint64, count int, _ outcome) {
 
 // source is a consumer, or one basic.get, as its deliveries refer to it.
 type source struct {
-	queue   bus.Queue
-	limited bool // the prefetch counts apply
-	counted bool // redeliveries have the header x-delivery-count
-	unacked int
+	queue    bus.Queue
+	limited  bool // the prefetch counts apply
+	counted  bool // redeliveries have the header x-delivery-count
+	prefetch int  // 0 is no limit
+	unacked  int
 }
 
 // verdict is what a client wants done with a delivery.
@@ -65,34 +66,38 @@ const (
 
 // unacked is a delivery that its client has yet to acknowledge.
 type unacked struct {
-	tag       uint64
-	from      *source // nil once it is acknowledged
-	receipt   bus.Receipt
+	tag  uint64
+	from *source // nil once it is acknowledged
+	// Its receipt, without the topic, which the source has.
+	offset           int64
+	partition, count int32
+	held             bool
+
 	postponed verdict // until the transaction commits
 }
 
 // window numbers the deliveries of a channel, and keeps them until they are acknowledged. It does no I/O.
 type window struct {
-	// Prefetch counts, of each consumer and of all together. 0 is no limit.
+	// Prefetch counts, of each new consumer and of all together. 0 is no limit.
 	each, shared int
 
-	lastTag  uint64
-	list     []unacked // by tag
-	open     int       // entries of list that are not acknowledged
-	limited  int       // those that count towards shared
-	promised int       // to the receives in progress
+	lastTag uint64
+	list    []unacked // by tag
+	open    int       // entries of list that are not acknowledged
+	limited int       // those that count towards shared
 }
 
-// credit returns how many messages a source may receive now, if the channel may have so many in all.
-func (w *window) credit(from *source, most int) int {
-	n := most - w.open - w.promised
-	if from.limited && w.each > 0 {
-		n = min(n, w.each-from.unacked)
+// credit returns how many messages a source may receive now, up to most.
+func (w *window) credit(from *source, most int) (c bus.Credit) {
+	if from.limited && from.prefetch > 0 {
+		most = min(most, from.prefetch-from.unacked)
 	}
-	if from.limited && w.shared > 0 {
-		n = min(n, w.shared-w.limited-w.promised)
+	c.Shared = from.limited && w.shared > 0 && most > 0
+	if c.Shared {
+		most = min(most, w.shared-w.limited)
 	}
-	return max(n, 0)
+	c.Messages = max(most, 0)
+	return c
 }
 
 // skip returns the tag of a delivery that needs no acknowledgement.
@@ -102,8 +107,10 @@ func (w *window) skip() uint64 {
 }
 
 // add returns the tag of a delivery.
-func (w *window) add(from *source, receipt bus.Receipt) uint64 {
-	w.list = append(w.list, unacked{tag: w.skip(), from: from, receipt: receipt})
+func (w *window) add(from *source, r bus.Receipt) uint64 {
+	w.list = append(w.list, unacked{
+		tag: w.skip(), from: from, offset: r.Offset, partition: r.Partition, count: r.Count, held: r.Held,
+	})
 	w.count(from, 1)
 	return w.lastTag
 }
@@ -149,7 +156,9 @@ func (w *window) rollBack() {
 func (w *window) remove(part []unacked, postponed verdict, settle func(bus.Queue, bus.Receipt)) {
 	for i := range part {
 		if u := &part[i]; u.from != nil && u.postponed == postponed {
-			settle(u.from.queue, u.receipt)
+			settle(u.from.queue, bus.Receipt{
+				Topic: u.from.queue.ID, Partition: u.partition, Offset: u.offset, Count: u.count, Held: u.held,
+			})
 			w.count(u.from, -1)
 			u.from = nil
 		}
@@ -165,7 +174,10 @@ func (w *window) compact() {
 	switch {
 	case w.open == 0:
 		w.list = nil
-	case len(w.list) > 2*w.open:
-		w.list = slices.Clone(slices.DeleteFunc(w.list, func(u unacked) bool { return u.from == nil }))
+	case len(w.list) > w.open+w.open/4:
+		w.list = slices.DeleteFunc(w.list, func(u unacked) bool { return u.from == nil })
+		if cap(w.list) > 2*w.open {
+			w.list = slices.Clone(w.list)
+		}
 	}
 }

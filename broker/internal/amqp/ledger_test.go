@@ -35,7 +35,7 @@ func TestConfirmsReportEachOutcomeOnceAndInOrder(t *testing.T) {
 
 func TestAWindowSettlesExactlyWhatIsAcknowledged(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		w, from := window{each: 30}, &source{limited: true}
+		w, from := window{each: 30}, &source{limited: true, prefetch: 30}
 		var open, postponed []uint64 // tags
 		remove := func(part []unacked, v verdict) (tags []uint64) {
 			w.remove(part, v, func(_ bus.Queue, r bus.Receipt) { tags = append(tags, uint64(r.Offset)) })
@@ -43,7 +43,7 @@ func TestAWindowSettlesExactlyWhatIsAcknowledged(t *testing.T) {
 		}
 		t.Repeat(map[string]func(*rapid.T){
 			"deliver": func(t *rapid.T) {
-				for range rapid.IntRange(0, w.credit(from, unackedMax)).Draw(t, "messages") {
+				for range rapid.IntRange(0, w.credit(from, 1000).Messages).Draw(t, "messages") {
 					open = append(open, w.add(from, bus.Receipt{Offset: int64(w.lastTag + 1)}))
 				}
 				w.skip()
@@ -79,7 +79,7 @@ func TestAWindowSettlesExactlyWhatIsAcknowledged(t *testing.T) {
 			},
 			"": func(t *rapid.T) {
 				held := len(open) + len(postponed)
-				require.Equal(t, w.each-held, w.credit(from, unackedMax))
+				require.Equal(t, w.each-held, w.credit(from, 1000).Messages)
 				require.LessOrEqual(t, len(w.list), 2*held)
 			},
 		})

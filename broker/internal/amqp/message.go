@@ -92,7 +92,7 @@ func splitHeaders(table wire.Table, m *bus.Message) (wire.Table, error) {
 // describe sets the fields of basic.deliver and basic.get-ok that depend on the message, and returns its properties.
 // Any protocol may have written the record.
 func describe(m *wire.Method, from *source, d *bus.Delivery) (p wire.Properties) {
-	m.Redelivered, m.Key = d.Count > 1, from.queue.Name
+	m.Redelivered, m.Key = d.Count > 1 || d.Uncertain, from.queue.Name
 	exchange, routed := queueing.RoutedBy(d.Key, d.Headers)
 	m.Exchange = exchange
 	if routed {
@@ -121,7 +121,7 @@ func describe(m *wire.Method, from *source, d *bus.Delivery) (p wire.Properties)
 	if deaths := queueing.Deaths(headerOf(d, queueing.HeaderDeaths)); len(deaths) > 0 {
 		p[wire.Expiration], history = nil, historyOf(deaths)
 	}
-	if from.counted && m.Redelivered {
+	if from.counted && d.Count > 1 {
 		history = history.With("x-delivery-count", wire.Number(wire.KindInt, int64(d.Count-1)))
 	}
 	if len(history) > 0 && len(history) <= room {

@@ -69,9 +69,9 @@ func (s *Server) root() *host.Scope { return s.deps.Gateway.Supervisor.Root }
 
 func (s *Server) draining() bool { return s.deps.Gateway.Supervisor.Draining() }
 
-// crowded reports whether consumers must make do with one message at a time. They leave half of the memory that is
-// free to publishers and new channels.
-func (s *Server) crowded() bool { return !s.deliveries.Fits(s.deliveries.Limit() / 2) }
+// crowded reports whether consumers must make do with one message at a time. They leave a quarter of the memory that
+// is free to publishers and new channels.
+func (s *Server) crowded() bool { return !s.deliveries.Fits(s.deliveries.Limit() / 4) }
 
 func (s *Server) warn(message string, args ...any) {
 	if suppressed, ok := s.warnings.Admit(s.h.Now()); ok {
@@ -90,6 +90,7 @@ var codes = []struct {
 }{
 	{bus.ErrNotFound, wire.NotFound}, {bus.ErrDenied, wire.AccessRefused},
 	{queueing.ErrInternalExchange, wire.AccessRefused}, {bus.ErrThrottled, wire.ResourceError},
+	{bus.ErrOverLimit, wire.ResourceError},
 	{bus.ErrInvalid, wire.PreconditionFailed}, {bus.ErrConflict, wire.PreconditionFailed},
 	{bus.ErrLimit, wire.PreconditionFailed}, {bus.ErrTooLarge, wire.PreconditionFailed},
 }

@@ -223,6 +223,7 @@ func (out *output) swap(sc *host.Scope, spare []byte) []byte {
 		if len(out.frames) > 0 || out.sealed {
 			frames := out.frames
 			out.frames, out.replies = spare, 0
+			c.starved.wake()
 			c.changed.Broadcast()
 			return frames
 		}

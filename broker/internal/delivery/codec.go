@@ -88,8 +88,10 @@ type Result struct {
 const (
 	frameMagic   = 'S'
 	frameVersion = 1
-	frameHead    = 8
-	frameTail    = 4
+	// extendedVersion has keys and summaries in the state of queues, and needs feature level 7.
+	extendedVersion = 2
+	frameHead       = 8
+	frameTail       = 4
 )
 
 var (
@@ -98,6 +100,16 @@ var (
 )
 
 func beginFrame(k Kind) []byte { return []byte{frameMagic, frameVersion, byte(k), 0, 0, 0, 0, 0} }
+
+// extendIf sets the version of a frame that has no state of queues yet.
+func extendIf(extended bool, frame []byte) []byte {
+	if extended {
+		frame[1] = extendedVersion
+	}
+	return frame
+}
+
+func isExtended(frame []byte) bool { return frame[1] == extendedVersion }
 
 func endFrame(p []byte) []byte {
 	binary.BigEndian.PutUint32(p[4:], uint32(len(p)-frameHead))
@@ -109,15 +121,15 @@ func openFrame(p []byte) (Kind, *reader, error) {
 	if len(p) < frameHead+frameTail || p[0] != frameMagic || p[3] != 0 {
 		return 0, nil, fmt.Errorf("%w: no frame header", errCorrupt)
 	}
-	if p[1] != frameVersion {
-		return 0, nil, fmt.Errorf("%w: it has version %d, this build supports %d", errCorrupt, p[1], frameVersion)
+	if p[1] != frameVersion && p[1] != extendedVersion {
+		return 0, nil, fmt.Errorf("%w: it has version %d, this build supports %d", errCorrupt, p[1], extendedVersion)
 	}
 	end := len(p) - frameTail
 	if int64(binary.BigEndian.Uint32(p[4:])) != int64(end-frameHead) ||
 		crc32.Checksum(p[:end], castagnoli) != binary.BigEndian.Uint32(p[end:]) {
 		return 0, nil, fmt.Errorf("%w: wrong length or checksum", errCorrupt)
 	}
-	return Kind(p[2]), &reader{p: p[frameHead:end]}, nil
+	return Kind(p[2]), &reader{p: p[frameHead:end], extended: isExtended(p)}, nil
 }
 
 func appendString(p []byte, s string) []byte {
@@ -199,8 +211,9 @@ func decodeResults(p []byte) (results []Result, _ error) {
 
 // reader takes fields off a frame's body. After a bad field its results mean nothing.
 type reader struct {
-	p   []byte
-	bad bool
+	p        []byte
+	bad      bool
+	extended bool
 }
 
 func (r *reader) number(most uint64) uint64 {

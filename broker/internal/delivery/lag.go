@@ -9,12 +9,13 @@ import (
 type Position struct {
 	Key
 	queue.Progress
-	Gaps []replica.Gap // of the partition
+	Gaps    []replica.Gap // of the partition
+	Spilled int64         // delayed messages that wait outside the partition
 }
 
 // Remaining counts the offsets below end that are neither done nor in a gap.
 func (p Position) Remaining(end int64) int64 {
-	n := p.Progress.Remaining(end)
+	n := p.Progress.Remaining(end) + p.Spilled
 	for _, g := range p.Gaps {
 		n -= p.Progress.Remaining(min(g.To, end)) - p.Progress.Remaining(min(g.From, end))
 	}
@@ -48,7 +49,7 @@ func (q *Queues) AllPositions(yield func(QueueGroup, []Position) bool) {
 		_ = p.Do(func() { ids = p.store.queues.ids() })
 		for _, id := range ids {
 			var positions []Position
-			_ = p.Do(func() { positions = p.store.queues.positions(id) })
+			_ = p.Do(func() { positions = p.store.queues.positions(id, q.s.h.Wall().UnixMilli()) })
 			if !yield(id, positions) {
 				return
 			}
@@ -56,10 +57,11 @@ func (q *Queues) AllPositions(yield func(QueueGroup, []Position) bool) {
 	}
 }
 
-func (t *queueTable) positions(id QueueGroup) (list []Position) {
+func (t *queueTable) positions(id QueueGroup, now int64) (list []Position) {
 	if g := t.groups[id]; g != nil {
 		for i := range g.partitions {
-			list = append(list, Position{Key: Key{id.Topic, g.partitions[i].index}, Progress: g.partitions[i].Progress()})
+			p := &g.partitions[i]
+			list = append(list, Position{Key: Key{id.Topic, p.index}, Progress: p.Progress(), Spilled: p.CountSpilled(now)})
 		}
 	}
 	return list

@@ -6,6 +6,7 @@ import (
 
 	"github.com/weirmq/weir/broker/internal/coordinator"
 	"github.com/weirmq/weir/broker/internal/replica"
+	"github.com/weirmq/weir/broker/internal/supervisor"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/invariant"
 	"github.com/weirmq/weir/internal/window"
@@ -26,6 +27,8 @@ func (k stateKind) NewMachine(_ *replica.Topic, r *replica.Replica) replica.Mach
 	windows := coordinator.Windows{Decided: window.ShareDecided, Durable: window.ShareDurable}
 	p.Init(k.s.Supervisor, r, "broker.share.state", windows, p)
 	p.starting.Init(k.s.h, 1)
+	p.queued = map[uint64]uint64{}
+	p.arrivals.Init(k.s.h)
 	return p
 }
 
@@ -50,7 +53,10 @@ type statePartition struct {
 	// Guarded by the runtime's mutex.
 	store    *store
 	account  coordinator.Account
-	executed uint64 // commands since it began to serve
+	executed uint64            // commands since it began to serve
+	queued   map[uint64]uint64 // by state epoch, the sequence of a queue's latest write that is not durable yet
+
+	arrivals supervisor.Notifier // of queued
 
 	starting host.Semaphore // held while start offsets are chosen and stored
 

@@ -3,7 +3,6 @@ package delivery
 import (
 	"bytes"
 	"cmp"
-	"encoding/binary"
 	"maps"
 	"math"
 	"slices"
@@ -40,6 +39,10 @@ type queueCommand struct {
 	changes     []queue.Entry          // write
 	expires     int64                  // create, delete
 	starts      []int64                // create: by partition
+
+	extended  bool           // it has the keys of its changes, and the fields below
+	pipelined bool           // write: the one before may still be on its way
+	summary   *queue.Summary // write: replaces the stored one, unless nil; load: holders to add
 }
 
 // queueTable is the part of a store that holds queue groups.
@@ -47,7 +50,7 @@ type queueTable struct {
 	groups     map[QueueGroup]*queueGroupState
 	names      int // bytes of all
 	partitions int
-	entries    int
+	ledgers    int // bytes
 }
 
 type queueGroupState struct {
@@ -68,7 +71,12 @@ type queuePartition struct {
 
 // memory estimates the bytes of heap, with the copy that checkpoints are made from. It exceeds the snapshot's size.
 func (t *queueTable) memory() int {
-	return len(t.groups)*160 + t.names*3 + t.partitions*160 + t.entries*100
+	return len(t.groups)*160 + t.names*3 + t.partitions*160 + t.ledgers
+}
+
+func (p *queuePartition) memory() int {
+	const encodedRunBytes = 12
+	return 2*p.Memory() + p.Runs()*encodedRunBytes
 }
 
 func (t *queueTable) add(id QueueGroup, g *queueGroupState) {
@@ -88,7 +96,7 @@ func (t *queueTable) count(id QueueGroup, sign int) {
 	t.names += sign * len(id.Name)
 	for _, p := range t.groups[id].partitions {
 		t.partitions += sign
-		t.entries += sign * len(p.Open)
+		t.ledgers += sign * p.memory()
 	}
 }
 
@@ -159,9 +167,20 @@ func (s *store) loadQueue(c *queueCommand) Result {
 	}
 	s.lastEpoch++
 	p.leaderEpoch, p.stateEpoch, p.sequence = c.leaderEpoch, s.lastEpoch, 0
-	ledger := p.Ledger
-	ledger.Open = slices.Clone(ledger.Open)
-	return Result{Entry: Entry{StateEpoch: p.stateEpoch}, ledger: &ledger}
+	if c.summary != nil {
+		t.register(p, c.summary.Holders)
+	}
+	return Result{Entry: Entry{StateEpoch: p.stateEpoch}, ledger: new(p.Clone())}
+}
+
+func (t *queueTable) register(p *queuePartition, holders []queue.Holder) {
+	t.ledgers -= p.memory()
+	for _, h := range holders {
+		if !slices.Contains(p.Holders, h) {
+			p.Holders = append(slices.Clip(p.Holders), h)
+		}
+	}
+	t.ledgers += p.memory()
 }
 
 // truncate cuts a ledger back to where the epoch of its last writer ends. That changes nothing unless recovery has
@@ -171,23 +190,28 @@ func (t *queueTable) truncate(p *queuePartition, epochs []partition.EpochStart) 
 	if next < 0 {
 		return
 	}
-	t.entries -= len(p.Open)
+	t.ledgers -= p.memory()
 	p.Truncate(epochs[next].Start)
-	t.entries += len(p.Open)
+	t.ledgers += p.memory()
+}
+
+// target returns the partition of a write, or nil if that is fenced.
+func (t *queueTable) target(c *queueCommand) *queuePartition {
+	g := t.groups[c.group]
+	if g == nil {
+		return nil
+	}
+	at, found := g.find(c.partition)
+	if !found || c.stateEpoch == 0 || c.stateEpoch != g.partitions[at].stateEpoch {
+		return nil
+	}
+	return &g.partitions[at]
 }
 
 func (t *queueTable) write(c *queueCommand) Verdict {
-	g := t.groups[c.group]
-	if g == nil {
-		return Fenced
-	}
-	at, found := g.find(c.partition)
-	if !found {
-		return Fenced
-	}
-	p := &g.partitions[at]
+	p := t.target(c)
 	switch {
-	case c.stateEpoch == 0 || c.stateEpoch != p.stateEpoch:
+	case p == nil:
 		return Fenced
 	case c.sequence <= p.sequence: // a duplicate of a write that was retried
 		return Applied
@@ -195,11 +219,14 @@ func (t *queueTable) write(c *queueCommand) Verdict {
 		return Fenced
 	}
 	p.sequence = c.sequence
-	t.entries -= len(p.Open)
+	t.ledgers -= p.memory()
 	for _, change := range c.changes {
 		p.Apply(change)
 	}
-	t.entries += len(p.Open)
+	if c.summary != nil {
+		p.Summary = *c.summary
+	}
+	t.ledgers += p.memory()
 	return Applied
 }
 
@@ -218,129 +245,4 @@ func (t *queueTable) expired(now int64) (list []QueueGroup) {
 		return nil
 	}
 	return slices.DeleteFunc(t.ids(), func(id QueueGroup) bool { return t.groups[id].expires > now })
-}
-
-func appendNumbers(p []byte, numbers ...uint64) []byte {
-	for _, n := range numbers {
-		p = binary.AppendUvarint(p, n)
-	}
-	return p
-}
-
-// queueEntryBytesMax bounds the encoding of a queue.Entry.
-const queueEntryBytesMax = 4*binary.MaxVarintLen64 + binary.MaxVarintLen32
-
-func appendQueueEntries(p []byte, entries []queue.Entry) []byte {
-	p = binary.AppendUvarint(p, uint64(len(entries)))
-	for _, e := range entries {
-		p = appendNumbers(p, uint64(e.Start), uint64(e.Len()), uint64(int64(e.Count)-queue.Purged))
-		p = appendNumbers(p, uint64(e.Until), uint64(e.First))
-	}
-	return p
-}
-
-func (r *reader) offset() int64 { return int64(r.number(queue.MaxOffset)) }
-func (r *reader) time() int64   { return int64(r.number(math.MaxInt64)) }
-func (r *reader) index() int32  { return int32(r.number(math.MaxInt32)) }
-
-func (r *reader) queueEntries() (list []queue.Entry) {
-	for n := r.count(); n > 0 && !r.bad; n-- {
-		var e queue.Entry
-		e.Start = r.offset()
-		e.End = e.Start + r.offset() // an overflow is not Valid
-		e.Count = int32(int64(r.number(math.MaxInt32-queue.Purged)) + queue.Purged)
-		e.Until, e.First = r.time(), r.time()
-		r.bad = r.bad || !e.Valid()
-		list = append(list, e)
-	}
-	return list
-}
-
-func appendLedger(p []byte, l *queue.Ledger) []byte {
-	return appendQueueEntries(appendNumbers(p, uint64(l.Next), uint64(l.Purged)), l.Open)
-}
-
-func (r *reader) ledger() queue.Ledger {
-	l := queue.Ledger{Next: r.offset(), Purged: r.offset(), Open: r.queueEntries()}
-	r.bad = r.bad || !l.Valid()
-	return l
-}
-
-func (g QueueGroup) appendTo(p []byte) []byte { return appendString(append(p, g.Topic[:]...), g.Name) }
-
-func (r *reader) queueGroup() (g QueueGroup) {
-	copy(g.Topic[:], r.bytes(len(g.Topic)))
-	g.Name = r.string()
-	return g
-}
-
-func (c *queueCommand) encode() []byte {
-	p := c.group.appendTo(beginFrame(c.kind))
-	p = appendNumbers(p, uint64(c.partition), uint64(c.leaderEpoch), c.stateEpoch, c.sequence)
-	p = appendNumbers(appendQueueEntries(p, c.changes), uint64(c.expires), uint64(len(c.starts)))
-	for _, start := range c.starts {
-		p = binary.AppendUvarint(p, uint64(start))
-	}
-	p = binary.AppendUvarint(p, uint64(len(c.epochs)))
-	for _, e := range c.epochs {
-		p = appendNumbers(p, uint64(e.Epoch), uint64(e.Start))
-	}
-	return endFrame(p)
-}
-
-func isQueueCommand(frame []byte) bool {
-	return len(frame) > frameHead && Kind(frame[2]) >= kindQueueLoad && Kind(frame[2]) <= kindQueueDelete
-}
-
-func decodeQueueCommand(p []byte) (queueCommand, error) {
-	k, r, err := openFrame(p)
-	if err != nil {
-		return queueCommand{}, err
-	}
-	r.bad = !isQueueCommand(p)
-	c := queueCommand{
-		kind: k, group: r.queueGroup(), partition: r.index(), leaderEpoch: r.index(),
-		stateEpoch: r.number(math.MaxUint64), sequence: r.number(math.MaxUint64), changes: r.queueEntries(),
-		expires: r.time(),
-	}
-	for n := r.count(); n > 0 && !r.bad; n-- {
-		c.starts = append(c.starts, r.offset())
-	}
-	for n := r.count(); n > 0 && !r.bad; n-- {
-		c.epochs = append(c.epochs, partition.EpochStart{Epoch: r.index(), Start: r.offset()})
-	}
-	return c, r.finish()
-}
-
-// appendTo ends a snapshot. An empty table adds nothing, so that releases before feature level 6 can read it.
-func (t *queueTable) appendTo(p []byte) []byte {
-	for _, id := range t.ids() {
-		g := t.groups[id]
-		p = appendNumbers(id.appendTo(p), uint64(g.expires), uint64(len(g.partitions)))
-		for i := range g.partitions {
-			x := &g.partitions[i]
-			p = appendLedger(appendNumbers(p, uint64(x.index), uint64(x.leaderEpoch), x.stateEpoch, x.sequence), &x.Ledger)
-		}
-	}
-	return p
-}
-
-// restore reads the rest of a snapshot.
-func (t *queueTable) restore(r *reader, lastEpoch uint64) {
-	var previous QueueGroup
-	for len(r.p) > 0 && !r.bad {
-		id := r.queueGroup()
-		g := &queueGroupState{expires: r.time()}
-		r.bad = r.bad || len(t.groups) > 0 && previous.compare(id) >= 0
-		for n, last := r.count(), int32(-1); n > 0 && !r.bad; n-- {
-			p := queuePartition{
-				index: r.index(), leaderEpoch: r.index(), stateEpoch: r.number(lastEpoch),
-				sequence: r.number(math.MaxUint64), Ledger: r.ledger(),
-			}
-			r.bad = r.bad || p.index <= last
-			g.partitions, last = append(g.partitions, p), p.index
-		}
-		t.add(id, g)
-		previous = id
-	}
 }

@@ -3,6 +3,7 @@ package delivery
 import (
 	"encoding/hex"
 	"os"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -39,10 +40,8 @@ func sampleQueueLog() (frames [][]byte, verdicts []Verdict) {
 }
 
 // The golden file has one frame on each line: the commands, and the snapshot that they lead to.
-func TestQueueCommandsAreFencedAndAppliedOnce(t *testing.T) {
-	const path = "testdata/queues-v1.hex"
+func replayGolden(t *testing.T, path string, frames [][]byte, verdicts []Verdict) *store {
 	s, got := newStore(), ""
-	frames, verdicts := sampleQueueLog()
 	for i, frame := range frames {
 		results, err := s.replay(frame)
 		require.NoError(t, err)
@@ -60,12 +59,44 @@ func TestQueueCommandsAreFencedAndAppliedOnce(t *testing.T) {
 	restored, err := restoreStore(s.Snapshot())
 	require.NoError(t, err)
 	require.Equal(t, s, restored)
+	return s
+}
+
+var sampleSummary = queue.Summary{
+	Holders: []queue.Holder{{Broker: 1, Epoch: 2, Session: -3}}, Uncertain: 4, Spilled: []queue.Spill{{Due: 5, Count: 6}},
+}
+
+func extendedQueueLog() [][]byte {
+	keyed := change(3, 5, 1, 1000)
+	keyed[0].Key = 7
+	load := queueCommand{kind: kindQueueLoad, extended: true, summary: &queue.Summary{Holders: sampleSummary.Holders}}
+	write := queueCommand{
+		kind: kindQueueWrite, stateEpoch: 1, sequence: 1, changes: keyed, extended: true, pipelined: true,
+		summary: &sampleSummary,
+	}
+	return [][]byte{load.encode(), write.encode(), load.encode()}
+}
+
+func TestHoldersAndKeysAreStored(t *testing.T) {
+	s := replayGolden(t, "testdata/queues-v2.hex", extendedQueueLog(), make([]Verdict, 3))
+	sent := queueResult{ledger: *s.executeQueue(&queueCommand{kind: kindQueueLoad}).ledger}
+	got, err := decodeQueueResult(sent.encode())
+	require.NoError(t, err)
+	require.Equal(t, sampleSummary, got.ledger.Summary)
+	require.EqualValues(t, 7, slices.Collect(got.ledger.Entries)[1].Key)
+}
+
+func TestQueueCommandsAreFencedAndAppliedOnce(t *testing.T) {
+	frames, verdicts := sampleQueueLog()
+	s := replayGolden(t, "testdata/queues-v1.hex", frames, verdicts)
 	load := func(name string, partition int32) queue.Ledger {
 		group := QueueGroup{Topic: [16]byte{1}, Name: name}
 		return *s.executeQueue(&queueCommand{kind: kindQueueLoad, group: group, partition: partition, leaderEpoch: 3}).ledger
 	}
 	open := append(append(change(2, 4, 0, 0), change(4, 5, 1, 1000)...), change(6, 8, 1, 1000)...)
-	require.Equal(t, queue.Ledger{Next: 8, Purged: 2, Open: open}, load("", 0))
+	own := load("", 0)
+	require.Equal(t, []int64{8, 2}, []int64{own.Next, own.Purged})
+	require.Equal(t, open, slices.Collect(own.Entries))
 	require.Equal(t, queue.Ledger{Next: 9}, load("workers", 1))
 	require.Equal(t, queue.Ledger{}, load("workers", 2), "a partition that was added")
 
@@ -81,15 +112,16 @@ func TestQueueCommandsAreFencedAndAppliedOnce(t *testing.T) {
 
 func FuzzQueueFrames(f *testing.F) {
 	frames, _ := sampleQueueLog()
+	frames = append(frames, extendedQueueLog()...)
 	s := newStore()
 	for _, frame := range frames {
 		require.NoError(f, s.Apply(frame))
 	}
 	for _, frame := range append(frames, s.Snapshot(), (&queueResult{stateEpoch: 1}).encode()) {
-		f.Add(frame[2], frame[frameHead:len(frame)-frameTail])
+		f.Add(isExtended(frame), frame[2], frame[frameHead:len(frame)-frameTail])
 	}
-	f.Fuzz(func(t *testing.T, k byte, body []byte) {
-		frame := endFrame(append(beginFrame(Kind(k)), body...))
+	f.Fuzz(func(t *testing.T, extended bool, k byte, body []byte) {
+		frame := endFrame(append(extendIf(extended, beginFrame(Kind(k))), body...))
 		_, _ = decodeQueueResult(frame)
 		_, _ = restoreStore(frame)
 		s := newStore()

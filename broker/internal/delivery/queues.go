@@ -21,11 +21,11 @@ var (
 )
 
 // queueCallsMax bounds a broker's commands in flight. It is below what the owners' endpoint admits.
-const queueCallsMax = 1024
+const queueCallsMax = 2048
 
-// queueEpochsMax is how many leader epochs with records may follow a lost tail before the queue is next loaded. A
+// QueueEpochsMax is how many leader epochs with records may follow a lost tail before the queue is next loaded. A
 // declared queue with records is loaded in each epoch.
-const queueEpochsMax = 16
+const QueueEpochsMax = 16
 
 // Queues stores the delivery state of queue groups, beside that of Kafka's share groups. It needs feature level 6,
 // and may be called on any broker.
@@ -38,42 +38,8 @@ type Queues struct {
 // Queues returns the access to the state of queue groups.
 func (s *Service) Queues() *Queues { return &s.queues }
 
-// QueueWriter stores the changes of one partition of a queue group, until another loads it. One task uses it at a time.
-type QueueWriter struct {
-	q       *Queues
-	command queueCommand
-	// Crowded is whether the owner of the state was short of memory at the latest load or write.
-	Crowded bool
-}
-
-// Load returns the durable state of a partition that this broker leads. No earlier QueueWriter can change it any more.
-func (q *Queues) Load(sc *host.Scope, g QueueGroup, p *replica.Partition) (*QueueWriter, queue.Ledger, error) {
-	r, err := q.send(sc, &queueCommand{
-		kind: kindQueueLoad, group: g, partition: p.Index, leaderEpoch: p.Epoch, epochs: p.LatestEpochs(queueEpochsMax),
-	})
-	if err != nil {
-		return nil, queue.Ledger{}, err
-	}
-	write := queueCommand{kind: kindQueueWrite, group: g, partition: p.Index, stateEpoch: r.stateEpoch}
-	return &QueueWriter{q: q, command: write, Crowded: r.crowded}, r.ledger, nil
-}
-
-// Write durably applies changes in order. Without any it still proves that w is the latest writer. After an error any
-// prefix of them may be stored, and w must not be used again.
-func (w *QueueWriter) Write(sc *host.Scope, changes []queue.Entry) error {
-	room := max(1, (int(w.q.s.CommandRoom())-len(w.command.group.Name))/queueEntryBytesMax)
-	for {
-		n := min(len(changes), room)
-		w.command.sequence++
-		c := w.command
-		c.changes, changes = changes[:n], changes[n:]
-		r, err := w.q.send(sc, &c)
-		w.Crowded = r.crowded
-		if err != nil || len(changes) == 0 {
-			return err
-		}
-	}
-}
+// HasState reports whether any group or queue may have state.
+func (q *Queues) HasState(sc *host.Scope) (bool, error) { return q.s.HasState(sc) }
 
 // CreateGroup makes a named group whose partitions begin at starts, unless it exists. Later partitions begin at 0. The
 // group is deleted after the latest expiry that any call gave it, in Unix milliseconds; 0 is never.
@@ -100,12 +66,16 @@ type queueResult struct {
 }
 
 func (q *Queues) send(sc *host.Scope, c *queueCommand) (queueResult, error) {
+	return q.sendEncoded(sc, c.group, c.encode)
+}
+
+// sendEncoded calls encode for each attempt.
+func (q *Queues) sendEncoded(sc *host.Scope, g QueueGroup, encode func() []byte) (queueResult, error) {
 	s := q.s
 	sc, cancel := sc.Child(s.h.Now().Add(StateTimeout))
 	defer cancel()
-	request := c.encode()
 	for delays := RetryDelays(); ; {
-		r, err := q.attempt(sc, c.group, request)
+		r, err := q.attempt(sc, g, encode())
 		switch {
 		case err == nil:
 			return r, [...]error{
@@ -137,12 +107,9 @@ func (q *Queues) attempt(sc *host.Scope, g QueueGroup, request []byte) (queueRes
 }
 
 func (r *queueResult) encode() []byte {
-	crowded := uint64(0)
-	if r.crowded {
-		crowded = 1
-	}
-	p := appendNumbers(beginFrame(kindQueueResult), uint64(r.verdict), crowded, r.stateEpoch)
-	return endFrame(appendLedger(p, &r.ledger))
+	p := extendIf(needsExtension(&r.ledger), beginFrame(kindQueueResult))
+	p = appendFlag(appendNumbers(p, uint64(r.verdict)), r.crowded)
+	return endFrame(appendLedger(appendNumbers(p, r.stateEpoch), &r.ledger))
 }
 
 func decodeQueueResult(p []byte) (queueResult, error) {
@@ -152,7 +119,7 @@ func decodeQueueResult(p []byte) (queueResult, error) {
 	}
 	r.bad = k != kindQueueResult
 	out := queueResult{
-		verdict: Verdict(r.number(uint64(overLimit))), crowded: r.number(1) == 1, stateEpoch: r.number(math.MaxUint64),
+		verdict: Verdict(r.number(uint64(overLimit))), crowded: r.flag(), stateEpoch: r.number(math.MaxUint64),
 		ledger: r.ledger(),
 	}
 	return out, r.finish()
@@ -166,6 +133,9 @@ func (s *Service) serveQueueState(sc *host.Scope, _ *rpc.Peer, request []byte) (
 	}
 	p, err := s.router.Route(c.group.key())
 	if err != nil {
+		return nil, err
+	}
+	if err := p.awaitTurn(sc, &c); err != nil {
 		return nil, err
 	}
 	r, err := s.queues.submitWithinLimit(sc, p, &c, request)
@@ -186,6 +156,9 @@ func (p *statePartition) submitQueue(sc *host.Scope, c *queueCommand, record []b
 			return
 		}
 		p.Append(c.group.Name, token, record)
+		if c.kind == kindQueueWrite {
+			p.noteQueued(c)
+		}
 	})
 	if err != nil {
 		return out, err

@@ -3,6 +3,7 @@ package forward
 import (
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/weirmq/weir/broker/batch"
 	"github.com/weirmq/weir/broker/internal/replica"
@@ -14,13 +15,14 @@ import (
 // has checked the records against max.message.bytes when it accepted them, so a lower limit does not refuse them now. A
 // batch with a producer id is retried after an unknown outcome; the caller then owes that producer's part of rule 70.
 func (f *Forwarder) AppendAccepted(sc *host.Scope, to Partition, b batch.Batch) (int64, error) {
-	return f.send(sc, f.acceptedAppends, to, append(to.appendTo(make([]byte, 0, partitionBytes+len(b))), b...))
+	body := append(to.appendTo(make([]byte, 0, partitionBytes+len(b))), b...)
+	return f.send(sc, Request{To: to, Endpoint: f.acceptedAppends, Body: body})
 }
 
 // send has the leader append an encoded request.
-func (f *Forwarder) send(sc *host.Scope, e *Endpoint, to Partition, request []byte) (base int64, _ error) {
-	idempotent := batch.Batch(request[partitionBytes:]).ProducerID() != batch.NoProducer
-	response, err := f.Call(sc, Request{To: to, Endpoint: e, Body: request, Idempotent: idempotent})
+func (f *Forwarder) send(sc *host.Scope, r Request) (base int64, _ error) {
+	r.Idempotent = batch.Batch(r.Body[partitionBytes:]).ProducerID() != batch.NoProducer
+	response, err := f.Call(sc, r)
 	if err != nil {
 		return -1, err
 	}
@@ -30,10 +32,15 @@ func (f *Forwarder) send(sc *host.Scope, e *Endpoint, to Partition, request []by
 	return base, nil
 }
 
+// reorderWait is how long a leader keeps a batch that has overtaken the one before.
+const reorderWait = 250 * time.Millisecond
+
 // leaderAppend is a forwarded batch at the leader.
 type leaderAppend struct {
 	append replica.Append
 	done   host.Future[int64]
+	// following means that the batch before may not have arrived. A partition would take any for a producer's first.
+	following bool
 }
 
 // Complete implements replica.Completion.
@@ -50,6 +57,10 @@ func (f *Forwarder) serveAppend(sc *host.Scope, request []byte) ([]byte, error) 
 
 func (f *Forwarder) serveAcceptedAppend(sc *host.Scope, request []byte) ([]byte, error) {
 	return f.appendAsLeader(sc, request, &leaderAppend{append: replica.Append{Accepted: true}})
+}
+
+func (f *Forwarder) serveFollowingAppend(sc *host.Scope, request []byte) ([]byte, error) {
+	return f.appendAsLeader(sc, request, &leaderAppend{following: true})
 }
 
 func (f *Forwarder) appendAsLeader(sc *host.Scope, request []byte, a *leaderAppend) ([]byte, error) {
@@ -73,7 +84,11 @@ func (f *Forwarder) appendAsLeader(sc *host.Scope, request []byte, a *leaderAppe
 	a.append.Done, a.append.BrokerStamped = a, true
 	if a.append.Prepare(sc, until, p, records, batch.Rules{Zstd: true}) {
 		f.deps.Supervisor.InjectDelay(sc, "broker.forward.delay")
+		if a.following && !f.submitted.Await(sc, f.h.Now().Add(reorderWait), a.append.InTurn) {
+			return nil, replica.Explain(ErrUnavailable, "the producer's previous batch has not arrived")
+		}
 		a.append.Submit(sc, until)
+		f.submitted.Notify()
 	}
 	base, err := a.done.Wait(sc, 0) // an error of sc is an unknown outcome to the caller
 	if err != nil {

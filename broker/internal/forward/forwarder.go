@@ -3,6 +3,7 @@ package forward
 import (
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/weirmq/weir/broker/batch"
@@ -18,10 +19,11 @@ import (
 )
 
 const (
-	methodAppend         = rpc.BulkMethod | 96
-	methodRead           = rpc.BulkMethod | 97
-	methodOffsets        = rpc.BulkMethod | 98
-	methodAcceptedAppend = rpc.BulkMethod | 99
+	methodAppend          = rpc.BulkMethod | 96
+	methodRead            = rpc.BulkMethod | 97
+	methodOffsets         = rpc.BulkMethod | 98
+	methodAcceptedAppend  = rpc.BulkMethod | 99
+	methodFollowingAppend = rpc.BulkMethod | 103 // from feature level 7
 
 	// Timeout is how long an operation is retried. It outlasts a failover, and is far below the ten minutes for which a
 	// partition remembers a producer (rule 64).
@@ -58,7 +60,9 @@ type Forwarder struct {
 	h            host.Host
 	calls, polls host.Semaphore
 
-	appends, acceptedAppends, reads, offsets *Endpoint
+	appends, acceptedAppends, followingAppends, reads, offsets *Endpoint
+
+	submitted supervisor.Notifier // of forwarded batches
 
 	publisher publisher
 	cursors   cursors
@@ -71,6 +75,8 @@ func New(deps Deps) *Forwarder {
 	f.polls.Init(f.h, CallsMax)
 	f.appends = f.NewEndpoint(methodAppend, "broker.forward.append", f.serveAppend)
 	f.acceptedAppends = f.NewEndpoint(methodAcceptedAppend, "broker.forward.accepted", f.serveAcceptedAppend)
+	f.followingAppends = f.NewEndpoint(methodFollowingAppend, "broker.forward.following", f.serveFollowingAppend)
+	f.submitted.Init(f.h)
 	f.reads = f.NewEndpoint(methodRead, "broker.forward.read", f.serveRead)
 	f.offsets = f.NewEndpoint(methodOffsets, "broker.forward.offsets", f.serveOffsets)
 	f.publisher.init(f)
@@ -80,7 +86,7 @@ func New(deps Deps) *Forwarder {
 
 // Register makes a server respond to other brokers.
 func (f *Forwarder) Register(server *rpc.Server) {
-	for _, e := range []*Endpoint{f.appends, f.acceptedAppends, f.reads, f.offsets} {
+	for _, e := range []*Endpoint{f.appends, f.acceptedAppends, f.followingAppends, f.reads, f.offsets} {
 		e.Register(server)
 	}
 }
@@ -179,6 +185,9 @@ type Request struct {
 	// Wait is how long the handler may long-poll in each attempt. Keep it to seconds: a leader that goes silent is not
 	// noticed sooner.
 	Wait time.Duration
+
+	// previous, unless nil, is set once the batch before that of an append is stored.
+	previous *atomic.Bool
 }
 
 // Call repeats a request until a leader responds, sc ends or Timeout passes. It fails with the handler's error, with
@@ -239,7 +248,11 @@ func (f *Forwarder) attempt(sc *host.Scope, r *Request) ([]byte, error) {
 		}
 		defer slots.Release(1)
 	}
-	response, err := f.deps.Member.Call(sc, f.h.Now().Add(attemptTimeout+r.Wait), leader, r.Endpoint.rpc, r.Body)
+	endpoint := r.Endpoint
+	if r.previous != nil && !r.previous.Load() {
+		endpoint = f.followingAppends
+	}
+	response, err := f.deps.Member.Call(sc, f.h.Now().Add(attemptTimeout+r.Wait), leader, endpoint.rpc, r.Body)
 	if err != nil {
 		return nil, r.Endpoint.outcome(err)
 	}

@@ -13,13 +13,11 @@ import (
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/broker/internal/session"
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/invariant"
-	"github.com/weirmq/weir/internal/window"
 )
 
 const (
 	// batchBytesMax ends a batch, unless its first record alone is larger.
-	batchBytesMax = 1 << 20
+	batchBytesMax = 2 << 20
 	// batchOverhead and recordOverhead bound what the format adds to a batch, and to each record and header.
 	batchOverhead  = 61
 	recordOverhead = 32
@@ -48,8 +46,7 @@ type Chain struct{ broken atomic.Bool }
 // Break fails the records of the chain that are not yet sent.
 func (c *Chain) Break() { c.broken.Store(true) }
 
-// Publish queues records and returns at once. Records that arrive while a partition has a batch in flight form its
-// next batch. One that the topic refuses fails alone.
+// Publish queues records and returns at once. One that the topic refuses fails alone.
 func (f *Forwarder) Publish(p *Publication) { f.publisher.enqueue(p) }
 
 // Published is the outcome of one record.
@@ -86,7 +83,7 @@ type publisher struct {
 	ids      session.ProducerIDs
 	builders sync.Pool // of *batch.Builder
 
-	mu       host.Mutex // guards the fields below, and waiting, running and usedAt of every outbox
+	mu       host.Mutex // guards the fields below, and those of every outbox
 	outboxes map[Partition]*outbox
 	sweepAt  host.Time
 	// current is what the next outbox starts with. No partition has seen it from an outbox that is gone.
@@ -98,19 +95,6 @@ type producer struct {
 	id    int64
 	epoch int16
 	valid bool
-}
-
-// outbox is the records on their way to one partition. A task runs while there are any.
-type outbox struct {
-	to      Partition
-	waiting []entry
-	running bool
-	usedAt  host.Time
-
-	// Used by the task only.
-	producer producer
-	sequence int32
-	narrowed int // records per batch since one was refused; 0 is no limit
 }
 
 // entry is one record of a publication.
@@ -157,16 +141,20 @@ func (p *publisher) enqueue(pub *Publication) {
 	p.sweep(now)
 	o := p.outboxes[pub.To]
 	if o == nil {
-		o = &outbox{to: pub.To}
+		o = &outbox{p: p, to: pub.To}
+		o.changed.Init(h, &p.mu)
 		p.outboxes[pub.To] = o
 	}
 	o.usedAt = now
+	if len(o.waiting) == 0 { // otherwise the task knows when it sends
+		o.changed.Signal()
+	}
 	for i := range pub.Records {
 		o.waiting = append(o.waiting, entry{pub, i, now.Add(Timeout)})
 	}
 	if !o.running {
 		o.running = true
-		h.Go(p.f.deps.Supervisor.Root, "broker.forward.publish", func(sc *host.Scope) { p.run(sc, o) })
+		h.Go(p.f.deps.Supervisor.Root, "broker.forward.publish", o.run)
 	}
 }
 
@@ -195,88 +183,6 @@ func (p *publisher) retire() {
 	}
 }
 
-func (p *publisher) run(sc *host.Scope, o *outbox) {
-	for {
-		waiting := p.take(o)
-		if len(waiting) == 0 {
-			return
-		}
-		for len(waiting) > 0 {
-			waiting = p.sendFirst(sc, o, waiting)
-		}
-	}
-}
-
-// take removes the entries of the next batch. If there are none, the task must end.
-func (p *publisher) take(o *outbox) []entry {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if !invariant.Holds(o.running && p.outboxes[o.to] == o, invariant.PublishOrder) {
-		invariant.Fail(invariant.PublishOrder, "a task sends for partition %v, whose outbox is idle or replaced", o.to)
-	}
-	n := fitting(o.waiting, batchBytesMax)
-	taken := o.waiting[:n:n]
-	o.waiting = o.waiting[n:]
-	if len(o.waiting) == 0 {
-		o.waiting = nil // so that an idle outbox keeps no records alive
-	}
-	o.running = n > 0
-	return taken
-}
-
-// fitting returns how many entries make a batch of at most limit bytes, and at least one if there is any.
-func fitting(entries []entry, limit int) int {
-	size := batchOverhead
-	for i, e := range entries {
-		size += e.size()
-		if size > limit && i > 0 {
-			return i
-		}
-	}
-	return len(entries)
-}
-
-// sendFirst completes at least the first of entries, and returns the rest.
-func (p *publisher) sendFirst(sc *host.Scope, o *outbox, entries []entry) []entry {
-	now := p.f.h.Now()
-	if err := entries[0].abandoned(now); err != nil {
-		entries[0].fail(err)
-		return entries[1:]
-	}
-	n := len(entries)
-	if t := p.f.deps.Topics.ByID(o.to.Topic); t != nil {
-		n = fitting(entries, t.Config().MaxBatchBytes)
-	}
-	// The first is not checked again: another task may have broken its chain since, which would leave an empty batch.
-	if i := slices.IndexFunc(entries[1:n], func(e entry) bool { return e.abandoned(now) != nil }); i >= 0 {
-		n = 1 + i
-	}
-	if o.narrowed > 0 {
-		n = min(n, o.narrowed)
-	}
-	base, err := p.send(sc, o, entries[:n])
-	for n > 1 && isRefusal(err) { // find the record that is at fault, so that it fails no other client's
-		n /= 2
-		base, err = p.send(sc, o, entries[:n])
-	}
-	switch { // so that a run of refused records costs one call each
-	case isRefusal(err):
-		o.narrowed = 1
-	case n == len(entries):
-		o.narrowed = 0
-	default:
-		o.narrowed *= 2
-	}
-	for i, e := range entries[:n] {
-		if err != nil {
-			e.fail(err)
-		} else {
-			e.Done(e.index, base+int64(i), nil)
-		}
-	}
-	return entries[n:]
-}
-
 // abandoned returns why the entry must not be sent any more.
 func (e entry) abandoned(now host.Time) error {
 	switch {
@@ -286,32 +192,6 @@ func (e entry) abandoned(now host.Time) error {
 		return replica.Explain(ErrUnavailable, fmt.Sprintf("waited %v for the partition's leader", Timeout))
 	}
 	return nil
-}
-
-// send appends entries as one batch.
-func (p *publisher) send(sc *host.Scope, o *outbox, entries []entry) (int64, error) {
-	sc, cancel := sc.Child(p.f.h.Now().Add(Timeout))
-	defer cancel()
-	if err := p.identify(sc, o); err != nil {
-		return -1, replica.Explain(ErrUnavailable, "waiting for controller quorum: "+err.Error())
-	}
-	if !invariant.Holds(len(entries) > 0 && o.producer.valid && o.producer.epoch >= 0, invariant.PublishOrder) {
-		invariant.Fail(invariant.PublishOrder, "a batch of %d records from producer %+v", len(entries), o.producer)
-	}
-	request, err := p.encode(o, entries)
-	if err != nil {
-		return -1, replica.Explain(batch.ErrTooLarge, err.Error())
-	}
-	window.Enter(p.f.h, window.ForwardSequenced)
-	base, err := p.f.send(sc, p.f.appends, o.to, request)
-	switch {
-	case err == nil:
-		o.sequence = batch.AddSequence(o.sequence, int32(len(entries)))
-	case !isRefusal(err):
-		// The batch may be in the log or on its way. With its sequence, the next one could pass for its duplicate.
-		p.abandonEpoch(o)
-	}
-	return base, err
 }
 
 func (p *publisher) abandonEpoch(o *outbox) {

@@ -2,12 +2,15 @@ package kafka
 
 import (
 	"cmp"
+	"errors"
 	"math"
 	"slices"
+	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirmq/weir/broker/group"
+	"github.com/weirmq/weir/broker/internal/admin"
 	"github.com/weirmq/weir/broker/internal/groupcoord"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/host"
@@ -29,13 +32,44 @@ func handleOffsetCommit(s *Server, sc *host.Scope, c *call) (reply, error) {
 	req := c.req.(*kmsg.OffsetCommitRequest)
 	resp := req.ResponseKind().(*kmsg.OffsetCommitResponse)
 	topics, offsets, asked := s.resolveOffsets(sc, req)
+	resets := takeResets(offsets)
 	if resp.Topics = topics; len(asked) > 0 {
 		s.commitOffsets(sc, req.Group, group.Commit{
 			MemberID: req.MemberID, InstanceID: deref(req.InstanceID), Generation: req.Generation, Offsets: offsets,
 			MemberEpochs: c.version >= 9,
 		}, asked)
 	}
+	admin.Each(sc, s.h, len(resets), strconv.Itoa, func(n int) {
+		o, result := offsets[resets[n]], asked[resets[n]]
+		if result.ErrorCode == 0 {
+			result.ErrorCode = int16(s.resetQueueGroup(sc, req.Group, o))
+		}
+	})
 	return encode(c, resp), nil
+}
+
+// ResetMetadata marks a committed offset that also moves the RocketMQ consumer group of that name, if the topic has
+// one. An offset below 0 deletes that group's progress. The mark is not stored.
+const ResetMetadata = "weir.reset"
+
+// takeResets removes ResetMetadata, and returns the indexes of the offsets that had it.
+func takeResets(offsets []group.Offset) (indexes []int) {
+	for i := range offsets {
+		if offsets[i].Metadata == ResetMetadata {
+			offsets[i].Metadata, indexes = "", append(indexes, i)
+		}
+	}
+	return indexes
+}
+
+func (s *Server) resetQueueGroup(sc *host.Scope, id string, o group.Offset) Code {
+	switch err := s.ResetQueueGroup(sc, id, o.Topic, o.Partition, o.Offset); {
+	case err == nil:
+		return codeNone
+	case errors.Is(err, errors.ErrUnsupported):
+		return codeUnsupportedVersion
+	}
+	return codeCoordinatorNotAvailable
 }
 
 // resolveOffsets returns the response's topics, with errors for the partitions that do not exist. asked points at the

@@ -35,6 +35,8 @@ type Backend struct {
 	Admin        *admin.Admin
 	Transactions *txncoord.Coordinator
 	Shares       *share.Service
+	// ResetQueueGroup is queueing.Groups.Reset.
+	ResetQueueGroup func(sc *host.Scope, group, topic string, partition int32, offset int64) error
 }
 
 // Server responds to the requests of Kafka connections.

@@ -3,23 +3,19 @@ package mqtt
 import (
 	"cmp"
 	"errors"
-	"maps"
 	"slices"
 	"sync/atomic"
 	"time"
 
 	"github.com/weirmq/weir/broker/batch"
 	"github.com/weirmq/weir/broker/internal/mqtt/mqttproto"
-	"github.com/weirmq/weir/broker/internal/queueing"
 	"github.com/weirmq/weir/broker/internal/queueing/bus"
 	"github.com/weirmq/weir/host"
 )
 
 const (
 	filterKind = "mqtt"
-	// shareLease is how long the messages of a broker that has failed stay with it.
-	shareLease = 30 * time.Second
-	// shareRenewal is how often leases and the queue group are renewed.
+	// shareRenewal is how often the queue group is renewed.
 	shareRenewal = 10 * time.Second
 	// shareLinger is how long a queue group outlives the sessions of its members. It outlasts a failover, during which
 	// nobody can renew it.
@@ -53,25 +49,30 @@ func (s *Server) createShare(sc *host.Scope, q bus.Queue, expiry uint32) error {
 	return s.deps.Bus.Authorized(nil).CreateGroup(sc, q, time.Duration(expiry)*time.Second+shareLinger)
 }
 
-// share is the members of one shared subscription on this broker. One task leases messages from the queue group and
-// deals them out, and another settles them. Brokers compete for the messages as any consumers of a queue do.
+// share is the members of one shared subscription on this broker. Together they are one consumer of the queue group.
 type share struct {
 	s     *Server
 	queue bus.Queue
-	turn  int           // used by the receiving task only
-	ended atomic.Uint64 // leases
+	stop  func()
+	turn  atomic.Uint64
 
-	mu        host.Mutex // guards the fields below; taken after conn.mu
-	changed   host.Cond
-	members   []*subscription // once it is empty, the hub has dropped the share
-	leases    map[*lease]struct{}
-	acks      []bus.Ack
-	receiving bool
+	mu      host.Mutex      // guards the fields below; taken after conn.mu
+	members []*subscription // once it is empty, the hub has dropped the share
+	current *shareConsumer
+}
+
+// shareConsumer is a share for as long as its queue group and its holds last.
+type shareConsumer struct {
+	*share
+	channel      bus.Channel
+	subscription *bus.Subscription
+	starved      atomic.Bool
+	users        atomic.Int64 // its leases, and its task
 }
 
 // lease is a shared message that a connection has yet to complete.
 type lease struct {
-	share   *share
+	from    *shareConsumer
 	receipt bus.Receipt
 }
 
@@ -82,18 +83,17 @@ func (h *hub) join(sub *subscription) {
 		sh.mu.Lock()
 		defer sh.mu.Unlock()
 		sh.members = append(sh.members, sub)
-		sh.changed.Broadcast()
+		if sh.current != nil {
+			sh.current.subscription.Wake()
+		}
 		return
 	}
-	sh = &share{
-		s: h.s, queue: h.shareQueue(sub.Filter), members: []*subscription{sub}, leases: map[*lease]struct{}{},
-		receiving: true,
-	}
+	sc, stop := h.scope.Child(0)
+	sh = &share{s: h.s, queue: h.shareQueue(sub.Filter), members: []*subscription{sub}, stop: stop}
 	sh.mu.Init(h.s.h)
-	sh.changed.Init(h.s.h, &sh.mu)
 	h.shares[sub.Filter] = sh
-	h.s.h.Go(h.scope, "broker.mqtt.share", sh.receive)
-	h.s.spawn("broker.mqtt.settle", sh.settle) // it outlives the hub, to release what the connections hold
+	h.s.h.Go(sc, "broker.mqtt.share", sh.consume)
+	h.s.h.Go(sc, "broker.mqtt.renew", sh.keepGroup)
 }
 
 // leave undoes join. h.mu is held.
@@ -104,8 +104,8 @@ func (h *hub) leave(sub *subscription) {
 	sh.members = slices.DeleteFunc(sh.members, func(member *subscription) bool { return member == sub })
 	if len(sh.members) == 0 {
 		delete(h.shares, sub.Filter)
+		sh.stop()
 	}
-	sh.changed.Broadcast()
 }
 
 func (sh *share) currentMembers() []*subscription {
@@ -124,125 +124,97 @@ func (sh *share) renew(sc *host.Scope) error {
 	return sh.s.createShare(sc, sh.queue, longest.expiry)
 }
 
-func (sh *share) receive(sc *host.Scope) {
+func (sh *share) keepGroup(sc *host.Scope) {
+	for more := true; more; more = sh.s.h.Sleep(sc, shareRenewal) == nil {
+		if err := sh.renew(sc); err != nil && sc.Err() == nil {
+			sh.s.warn("failed to renew a shared MQTT subscription", "error", err)
+		}
+	}
+}
+
+func (sh *share) consume(sc *host.Scope) {
 	s := sh.s
-	leaseTime, wait := shareLease, tailWait
-	for delays := retryDelays(); sc.Err() == nil && !s.deps.Gateway.Supervisor.Draining(); {
-		ended, members := sh.ended.Load(), sh.currentMembers()
-		if len(members) == 0 {
-			break
+	for delays := retryDelays(); ; {
+		k := sh.newConsumer()
+		err := k.subscription.Run(sc)
+		k.release()
+		if err == nil {
+			return
 		}
-		room := 0
-		for _, member := range members {
-			room += member.feed.leaseRoom()
-		}
-		if room == 0 {
-			sh.pause(sc, ended)
-			continue
-		}
-		deliveries, err := s.deps.Bus.Authorized(nil).Receive(sc, sh.queue,
-			bus.Receive{Max: min(room, queueing.BatchMax), MaxBytes: readBytes, Lease: &leaseTime, Wait: &wait})
-		sh.deal(deliveries)
 		if errors.Is(err, bus.ErrNotFound) {
 			err = sh.renew(sc)
 		}
-		if err != nil && delays.Wait(sc, s.h) == nil {
+		if delays.Wait(sc, s.h) == nil && err != nil {
 			s.warn("failed to receive messages for a shared MQTT subscription; retrying", "error", err)
 		}
 	}
-	sh.mu.Lock()
-	defer sh.mu.Unlock()
-	sh.receiving = false
-	sh.changed.Broadcast()
 }
 
-// pause waits for a member to complete a message. Room can also come from a write, which the share does not see.
-func (sh *share) pause(sc *host.Scope, ended uint64) {
+func (sh *share) newConsumer() *shareConsumer {
+	k := &shareConsumer{share: sh}
+	k.users.Store(1)
+	k.channel = sh.s.deps.Bus.Authorized(nil).NewChannel(k.lose)
+	k.subscription = k.channel.Subscribe(sh.queue, k)
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
-	if sh.ended.Load() == ended {
-		_ = sh.changed.Wait(sc, sh.s.h.Now().Add(sharePause)) // the caller looks again either way
+	sh.current = k
+	return k
+}
+
+func (k *shareConsumer) release() {
+	if k.users.Add(-1) == 0 {
+		k.channel.Close()
 	}
 }
 
-// deal gives each message to the next member that has room, or back to the queue.
-func (sh *share) deal(deliveries []bus.Delivery) {
-	members := sh.currentMembers()
+// lose starts over. The members keep their connections, because QoS 1 allows a message to come twice.
+func (k *shareConsumer) lose(err error) { k.subscription.Fail(err) }
+
+// Credit implements bus.Consumer. Room can also come from a write, which the share does not see.
+func (k *shareConsumer) Credit() bus.Credit {
+	k.starved.Store(true)
+	credit := bus.Credit{RetryAfter: sharePause}
+	for _, member := range k.currentMembers() {
+		if room := member.feed.leaseRoom(); room > 0 {
+			credit.Messages += room
+			credit.Weight++
+		}
+	}
+	return credit
+}
+
+// OverLimit implements bus.Consumer. No member holds enough to be the cause.
+func (*shareConsumer) OverLimit() {}
+
+// Offer implements bus.Consumer. It gives each message to the next member that has room.
+func (k *shareConsumer) Offer(deliveries []bus.Delivery) int {
+	members := k.currentMembers()
 	for i := range deliveries {
 		d := &deliveries[i]
-		l := &lease{share: sh, receipt: d.Receipt}
-		sh.mu.Lock()
-		sh.leases[l] = struct{}{}
-		sh.mu.Unlock()
 		record := batch.Record{Offset: d.Offset, Timestamp: d.SentAt, Value: d.Body, Headers: d.Headers}
-		m := newMessage(string(d.Key), &record, d.Partition)
+		m, l := newMessage(string(d.Key), &record, d.Partition), &lease{k, d.Receipt}
+		k.users.Add(1)
 		taken := false
 		for tries := 0; tries < len(members) && !taken; tries++ {
-			sh.turn = (sh.turn + 1) % len(members)
-			taken = members[sh.turn].feed.offerShared(members[sh.turn], m, l)
+			member := members[k.turn.Add(1)%uint64(len(members))]
+			taken = member.feed.offerShared(member, m, l)
 		}
 		if !taken {
-			l.end(false)
+			k.release()
+			return i
 		}
 	}
+	return len(deliveries)
 }
 
 // end accepts the message, or releases it to the other members.
 func (l *lease) end(accept bool) {
-	sh := l.share
-	sh.mu.Lock()
-	defer sh.mu.Unlock()
-	delete(sh.leases, l)
-	sh.ended.Add(1)
-	sh.acks = append(sh.acks, bus.Ack{Receipt: l.receipt, Accept: accept})
-	sh.changed.Broadcast()
-}
-
-// settle sends acknowledgements and renewals. One that fails is not repeated: the message is delivered again instead.
-func (sh *share) settle(sc *host.Scope) {
-	s := sh.s
-	for renewAt := s.h.Now(); ; {
-		acks, more := sh.awaitAcks(sc, renewAt)
-		if !more {
-			return
-		}
-		var err error
-		if s.h.Now() >= renewAt {
-			renewAt = s.h.Now().Add(shareRenewal)
-			err = sh.renew(sc)
-		}
-		for chunk := range slices.Chunk(acks, queueing.BatchMax) {
-			_, failure := s.deps.Bus.Authorized(nil).Settle(sc, sh.queue, chunk)
-			err = cmp.Or(err, failure)
-		}
-		if err != nil && sc.Err() == nil {
-			s.warn("failed to store the progress of a shared MQTT subscription", "error", err)
-		}
+	k := l.from
+	k.channel.Settle(k.queue, bus.Ack{Receipt: l.receipt, Accept: accept})
+	if k.starved.Swap(false) {
+		k.subscription.Wake()
 	}
-}
-
-// awaitAcks waits for acknowledgements or for renewAt, when it adds the renewals. It reports false at the share's end.
-func (sh *share) awaitAcks(sc *host.Scope, renewAt host.Time) (acks []bus.Ack, more bool) {
-	sh.mu.Lock()
-	defer sh.mu.Unlock()
-	for len(sh.acks) == 0 && sh.s.h.Now() < renewAt {
-		if !sh.receiving && len(sh.leases) == 0 || sc.Err() != nil {
-			return nil, false
-		}
-		_ = sh.changed.Wait(sc, renewAt) // the loop tests both reasons
-	}
-	acks, sh.acks = sh.acks, nil
-	if sh.s.h.Now() >= renewAt {
-		for _, l := range slices.SortedFunc(maps.Keys(sh.leases), compareLeases) {
-			acks = append(acks, bus.Ack{Receipt: l.receipt, Hide: shareLease})
-		}
-	}
-	return acks, sc.Err() == nil
-}
-
-func compareLeases(a, b *lease) int {
-	x, y := a.receipt, b.receipt
-	return cmp.Or(cmp.Compare(x.Partition, y.Partition), cmp.Compare(x.Offset, y.Offset), cmp.Compare(x.Count, y.Count))
+	k.release()
 }
 
 // leaseRoom returns how many shared messages the feed takes now. It takes c.mu.

@@ -4,8 +4,10 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"sync/atomic"
 	"time"
 
+	"github.com/weirmq/weir/broker/internal/forward"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/fanout"
 )
@@ -15,6 +17,8 @@ const (
 	awaitMax = 10 * time.Second
 	// awaitRetry spaces the attempts while a leader refuses long polls.
 	awaitRetry = 250 * time.Millisecond
+	// pollsMax is how many long polls keep a request in flight. The leaders of further ones call back.
+	pollsMax = forward.CallsMax / 4
 )
 
 // The ends of a round of long polls.
@@ -26,6 +30,7 @@ var (
 // turns lets one of this broker's receivers long-poll for each queue, so that a message wakes one and not all.
 type turns struct {
 	s        *Service
+	polls    atomic.Int64
 	mu       host.Mutex // guards the fields below, and users and interrupt of every turn
 	byQueue  map[string]*turn
 	watching bool // a task waits for the broker to drain
@@ -128,6 +133,11 @@ func (ts *turns) await(sc *host.Scope, r request, until host.Time) bool {
 func (ts *turns) pollLeaders(sc *host.Scope, r request) error {
 	s := ts.s
 	groups := s.byLeader(&r)
+	polls := ts.polls.Add(int64(len(groups)))
+	defer ts.polls.Add(-int64(len(groups)))
+	if s.hasDeliveryLevel() && (polls > pollsMax || host.Buggify(s.h, "broker.queue.callback")) {
+		return ts.awaitCallBack(sc, r, groups)
+	}
 	return fanout.Each(sc, s.h, len(groups), len(groups), func(sc *host.Scope, i int) error {
 		got, err := s.call(sc, r, groups[i]...)
 		switch {
@@ -137,5 +147,27 @@ func (ts *turns) pollLeaders(sc *host.Scope, r request) error {
 			return errReady
 		}
 		return errNotReady
+	})
+}
+
+// awaitCallBack is pollLeaders without a request in flight.
+func (ts *turns) awaitCallBack(sc *host.Scope, r request, groups [][]int32) error {
+	s := ts.s
+	parker := s.h.Parker()
+	defer parker.Release()
+	id, stop := s.wakeups.listen(parker.Unpark)
+	defer stop()
+	s.wakeups.watchBrokers()
+	r.op, r.hold = opCallBack, &holdRequest{holder: id}
+	until := s.h.Now().Add(awaitMax)
+	return fanout.Each(sc, s.h, len(groups)+1, len(groups)+1, func(sc *host.Scope, i int) error {
+		if i < len(groups) {
+			_, err := s.call(sc, r, groups[i]...)
+			return err
+		}
+		if parker.Park(sc, until) != nil {
+			return errNotReady
+		}
+		return errReady
 	})
 }

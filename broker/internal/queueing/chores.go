@@ -8,7 +8,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/weirmq/weir/broker/internal/delivery/queue"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/host"
 )
@@ -92,7 +91,7 @@ func (l *leader) visit(sc *host.Scope, p *replica.Partition) error {
 	if err != nil || start == end {
 		return err
 	}
-	s := &search{policy: l.policyOf(t, ""), mode: queue.Tidy, max: 1, until: l.h.Now().Add(searchTimeout)}
+	s := l.tidySearch(l.policyOf(t, ""))
 	expires := s.settings.MayExpire()
 	if !s.settings.Declared() && s.MaxCount == 0 {
 		return nil
@@ -121,24 +120,21 @@ func (l *leader) visit(sc *host.Scope, p *replica.Partition) error {
 }
 
 // scheduleDeadLetters has u visited when the last lease of a message ends. If one has ended already, the visit
-// is at retryAt: after a scan, such a message waits for its key or for a move.
+// is at retryAt, or at once for 0: after a scan, such a message waits for its key or for a move.
 func (u *unit) scheduleDeadLetters(p *policy, retryAt int64) {
 	if p.MaxCount == 0 || u.group != "" { // the receives of a named group move its dead letters
 		return
 	}
 	var at int64
 	found := false
-	_ = u.locked(func() error {
-		if u.d != nil {
-			at, found = u.d.NextExhausted(p.MaxCount)
-		}
-		return nil
-	})
+	u.do(func() { at, found = u.d.NextExhausted(p.promptCount()) })
 	now := u.wall()
 	if at <= now {
 		at = retryAt
 	}
-	if found && at != never {
+	if found && at == 0 {
+		u.partition.VisitQueueBy(now)
+	} else if found && at != never {
 		u.partition.VisitQueueBy(max(at, now+promptVisitMs))
 	}
 }
@@ -167,7 +163,8 @@ func (u *unit) review(logStart int64, trims bool) (r review) {
 		r.trimTo = u.storedFloor
 	}
 	idle := u.usedAt == 0 || u.h.Now().Sub(u.usedAt) >= idleSweeps*u.deps.SweepEvery
-	if idle && r.trimTo == 0 && !u.running && len(u.watchers) == 0 && u.d != nil && u.d.Moving() == 0 {
+	busy := u.stored < u.wanted || len(u.watchers) > 0 || u.dealer != nil
+	if idle && r.trimTo == 0 && !busy && u.d != nil && u.d.Moving() == 0 {
 		u.end(errUnloaded)
 	}
 	r.ended = u.err != nil
@@ -211,7 +208,7 @@ func (l *leader) sweepUnits(sc *host.Scope) {
 		start, _, err := u.partition.Bounds()
 		t := l.deps.Topics.ByID(u.partition.TopicID())
 		if err != nil || t == nil {
-			_ = u.locked(func() error { u.end(errUnloaded); return nil })
+			u.fail(errUnloaded)
 			l.forget(u)
 			continue
 		}

@@ -9,8 +9,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/weirmq/weir/broker/internal/coordinator"
-	"github.com/weirmq/weir/broker/internal/delivery"
 	"github.com/weirmq/weir/broker/internal/forward"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/host"
@@ -35,7 +33,7 @@ func (s *Service) address(sc *host.Scope, q Queue, op operation) (*replica.Topic
 	case q.ID != metadata.UUID{} && q.ID != t.ID:
 		return nil, request{}, notFound("queue", q.Name)
 	case q.Group == "" && q.Filter == Filter{} && !q.Consumer:
-		return t, request{op: op, topic: t.ID}, nil
+		return t, request{op: op, topic: t.ID, rules: q.Rules}, nil
 	case q.Group == "":
 		err = invalid("a filter or a consumer group needs the group's name")
 	case len(q.Group) > groupBytesMax || len(q.Filter.Expression) > groupBytesMax:
@@ -43,7 +41,9 @@ func (s *Service) address(sc *host.Scope, q Queue, op operation) (*replica.Topic
 	case t.Config().Queue.Declared():
 		err = invalid("%s is a queue, which deletes what its own consumers accept; groups need a Kafka topic", t.Name)
 	}
-	return t, request{op: op, topic: t.ID, group: q.storedName(), filter: q.Filter, consumer: s.rulesOf(q)}, err
+	return t, request{
+		op: op, topic: t.ID, group: q.storedName(), filter: q.Filter, consumer: s.rulesOf(q), rules: q.Rules,
+	}, err
 }
 
 // groupHashBytes begin the stored name of a group. The start of its own name follows, for monitoring.
@@ -70,7 +70,7 @@ func (s *Service) replaced(sc *host.Scope, t *replica.Topic, err error) bool {
 // call runs a request at the leader of the first of partitions. An operation may be repeated: at worst a receive
 // leaves a lease that nobody holds. Only an Ack.Return may not, because the next delivery gets its receipt.
 func (s *Service) call(sc *host.Scope, r request, partitions ...int32) (*response, error) {
-	r.partitions = partitions
+	r.partitions, r.extended = partitions, s.hasDeliveryLevel()
 	call := forward.Request{
 		To: forward.Partition{Topic: r.topic, Index: partitions[0]}, Endpoint: s.operate, Body: r.encode(),
 		Idempotent: !slices.ContainsFunc(r.acks, func(a Ack) bool { return a.Return }),
@@ -116,7 +116,7 @@ func (s *Service) byLeader(r *request) [][]int32 {
 }
 
 // Receive leases messages, and returns once the leases are durable. It returns none when the wait is over or the broker
-// drains.
+// drains, with ErrOverLimit if that is why.
 func (s *Service) Receive(sc *host.Scope, q Queue, want Receive) ([]Delivery, error) {
 	t, r, err := s.address(sc, q, opReceive)
 	if err != nil {
@@ -138,11 +138,11 @@ func (s *Service) Receive(sc *host.Scope, q Queue, want Receive) ([]Delivery, er
 		if first && s.replaced(sc, t, err) {
 			return s.Receive(sc, q, want)
 		}
-		if len(deliveries) > 0 || err != nil {
+		if len(deliveries) > 0 || err != nil && !errors.Is(err, ErrOverLimit) {
 			return deliveries, err
 		}
 		if !s.turns.await(sc, r, until) {
-			return nil, sc.Err()
+			return nil, cmp.Or(sc.Err(), err)
 		}
 	}
 }
@@ -179,7 +179,7 @@ func (s *Service) Peek(sc *host.Scope, q Queue, limit int) ([]Delivery, error) {
 // all are.
 func (s *Service) collect(sc *host.Scope, r request) ([]Delivery, error) {
 	groups := s.byLeader(&r)
-	var last error
+	var last, overLimit error
 	answered := false
 	for _, partitions := range groups {
 		got, err := s.askLeader(sc, r, partitions, len(groups) > 1)
@@ -190,7 +190,7 @@ func (s *Service) collect(sc *host.Scope, r request) ([]Delivery, error) {
 			}
 			return got.deliveries, nil
 		case err == nil:
-			answered = true
+			answered, overLimit = true, cmp.Or(overLimit, limitError(got.limit))
 		case sc.Err() != nil:
 			return nil, sc.Err()
 		case errors.Is(err, replica.ErrUnknownOutcome), errors.Is(err, forward.ErrUnavailable):
@@ -200,7 +200,7 @@ func (s *Service) collect(sc *host.Scope, r request) ([]Delivery, error) {
 		}
 	}
 	if answered {
-		return nil, nil
+		return nil, overLimit
 	}
 	return nil, last
 }
@@ -334,56 +334,4 @@ func (s *Service) purge(sc *host.Scope, q Queue, op operation) error {
 		return replica.Explain(replica.ErrUnknownOutcome, "only some partitions were purged: "+err.Error())
 	}
 	return err
-}
-
-// CreateGroup makes a group that receives the records appended from now on, unless it exists; a consumer group starts
-// where its GroupRules say. With keep above 0 the group is deleted once nobody has called CreateGroup for so long.
-func (s *Service) CreateGroup(sc *host.Scope, q Queue, keep time.Duration) error {
-	t, group, err := s.namedGroup(sc, q)
-	if err != nil {
-		return err
-	}
-	if _, err := s.matcher(q.Filter); err != nil {
-		return err
-	}
-	starts := make([]int64, len(t.Partitions))
-	if q.Consumer && !s.GroupRules(q.Group).FromLatest {
-		starts = nil
-	}
-	if err := fanout.Each(sc, s.h, len(starts), callsAtOnce, func(sc *host.Scope, n int) (err error) {
-		_, starts[n], err = s.deps.Forwarder.Offsets(sc, forward.Partition{Topic: t.ID, Index: int32(n)})
-		return err
-	}); err != nil {
-		return translate(err)
-	}
-	expires := int64(0)
-	if keep > 0 {
-		expires = s.wall() + keep.Milliseconds()
-	}
-	return stateError(s.deps.State.CreateGroup(sc, group, starts, expires))
-}
-
-// DeleteGroup removes a group, if it exists.
-func (s *Service) DeleteGroup(sc *host.Scope, q Queue) error {
-	_, group, err := s.namedGroup(sc, q)
-	if err != nil {
-		return err
-	}
-	return stateError(s.deps.State.DeleteGroup(sc, group))
-}
-
-func (s *Service) namedGroup(sc *host.Scope, q Queue) (*replica.Topic, delivery.QueueGroup, error) {
-	if q.Group == "" {
-		return nil, delivery.QueueGroup{}, invalid("the group needs a name")
-	}
-	t, r, err := s.address(sc, q, 0)
-	return t, delivery.QueueGroup{Topic: r.topic, Name: r.group}, err
-}
-
-// stateError translates the error of a command that changes the state of a group.
-func stateError(err error) error {
-	if errors.Is(err, coordinator.ErrNotAvailable) {
-		return replica.Explain(replica.ErrUnknownOutcome, err.Error())
-	}
-	return translate(err)
 }

@@ -118,7 +118,9 @@ func closesCycle(deaths []Death, queue string) bool {
 // deadCopiesAtOnce bounds the memory of a dead letter that many queues take.
 const deadCopiesAtOnce = 16
 
-// sendDeadLetter follows a Sync, whose outcome is synced. A message that no queue takes is dropped.
+var errUnroutable = errors.New("no queue takes the dead letter")
+
+// sendDeadLetter follows a Sync, whose outcome is synced.
 func (r *Routes) sendDeadLetter(route *deadRoute, record *batch.Record, synced error, done func(error)) {
 	key := route.key
 	if route.exchange == "" {
@@ -133,7 +135,7 @@ func (r *Routes) sendDeadLetter(route *deadRoute, record *batch.Record, synced e
 	})
 	err = cmp.Or(synced, err, checkTargets(targets, record))
 	if err != nil || len(targets) == 0 {
-		done(err)
+		done(cmp.Or(err, errUnroutable))
 		return
 	}
 	recordFor := func(*topicconfig.Queue) batch.Record { return *record }

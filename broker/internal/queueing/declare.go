@@ -213,23 +213,6 @@ func sameStorage(x, y *topicconfig.Queue) bool {
 	return x.Delay == y.Delay && x.TTL == y.TTL && x.MaxBytes == y.MaxBytes && x.FIFO == y.FIFO
 }
 
-// findTarget returns the topic id of a dead-letter queue.
-func (s *Service) findTarget(sc *host.Scope, name string) ([]byte, error) {
-	if name == "" {
-		return nil, nil
-	}
-	t, err := s.find(sc, name)
-	switch {
-	case errors.Is(err, ErrNotFound):
-		return nil, invalid("the dead-letter queue %.260q does not exist", name)
-	case err != nil:
-		return nil, err
-	case t.Config().Compact:
-		return nil, invalid("the topic %s is compacted, so it cannot keep dead letters", t.Name)
-	}
-	return t.ID[:], nil
-}
-
 // Declare creates a queue, and reports whether it did. If the name is taken it returns what exists: with ErrConflict
 // if that is a plain topic or has other settings.
 func (s *Service) Declare(sc *host.Scope, name string, set Settings) (_ Info, created bool, _ error) {
@@ -252,7 +235,7 @@ func (s *Service) Declare(sc *host.Scope, name string, set Settings) (_ Info, cr
 		case !sameSettings(info.Settings, set):
 			return info, false, replica.Explain(ErrConflict, fmt.Sprintf("the queue %q exists with other settings", name))
 		default:
-			return info, false, s.reconnectDeadLetters(sc, name, set.DeadLetter.Queue)
+			return info, false, s.reconnectDeadLetters(sc, name, set.DeadLetter.Queue, set.Grantor)
 		}
 		t, err := s.create(sc, name, set)
 		if err == nil {
@@ -265,12 +248,16 @@ func (s *Service) Declare(sc *host.Scope, name string, set Settings) (_ Info, cr
 }
 
 // reconnectDeadLetters makes a repeated declaration reach a dead-letter queue that was deleted and created anew.
-func (s *Service) reconnectDeadLetters(sc *host.Scope, name, deadLetters string) error {
+func (s *Service) reconnectDeadLetters(sc *host.Scope, name, deadLetters string, by Grantor) error {
 	source, target := s.deps.Topics.Live(TopicName(name)), s.deps.Topics.Live(TopicName(deadLetters))
 	if source == nil || target == nil || slices.Equal(queueOf(source).DeadLetterID, target.ID[:]) {
 		return nil
 	}
-	_, err := s.Alter(sc, name, func(*Settings) error { return nil }, func(current DeadLetter) error {
+	grant := func(set *Settings) error {
+		set.Grantor = by
+		return nil
+	}
+	_, err := s.Alter(sc, name, grant, func(current DeadLetter) error {
 		if current.Queue != deadLetters { // the caller may write only to the one that it named
 			return ErrConflict
 		}
@@ -284,19 +271,32 @@ func (s *Service) create(sc *host.Scope, name string, set Settings) (_ *replica.
 	if q.Temporary() && s.deps.Admin.CheckDeletionEnabled() != nil {
 		return nil, replica.Explain(ErrLimit, "a temporary queue needs the broker setting delete.topic.enable")
 	}
+	if !s.hasDeliveryLevel() {
+		q.DeadRoute.DefaultReceives = 0
+		if !q.DeadRoute.Enabled && q.DeadRoute.MaxReceives > 0 {
+			return nil, invalid("%s", session.NeedsLevel("a delivery limit without dead letters", metadata.LevelDelivery))
+		}
+	}
+	q.Grantor = s.targets.grantorToStore(q.DeadLetter, set.Grantor)
 	q.Created = max(1, s.wall())
 	q.Modified = q.Created
 	topic := TopicName(name)
 	if topic != name {
 		q.Name = name
 	}
-	if q.DeadLetterID, err = s.findTarget(sc, q.DeadLetter); err != nil {
+	if q.DeadLetterID, err = s.targets.find(sc, q.DeadLetter); err != nil {
 		return nil, err
 	}
-	return s.deps.Admin.CreateTopic(sc, &admin.TopicSpec{
+	spec := &admin.TopicSpec{
 		Name: topic, Partitions: 1, AwaitDeletion: true,
 		Configs: topicconfig.QueueTopic(), Queue: topicconfig.Overrides{}.WithQueue(q, set.Tags),
-	})
+	}
+	t, err := s.deps.Admin.CreateTopic(sc, spec)
+	if errors.Is(err, admin.ErrTopicName) && s.hasDeliveryLevel() { // only to Kafka are '.' and '_' the same
+		spec.Queue = append(spec.Queue, metadata.Config{Key: metadata.ExactNameConfig, Value: "true"})
+		return s.deps.Admin.CreateTopic(sc, spec)
+	}
+	return t, err
 }
 
 // Describe returns a queue or a plain topic. While the controllers respond, it has every change that was confirmed.
@@ -376,7 +376,7 @@ func (s *Service) altered(
 ) (_ *topicconfig.Queue, err error) {
 	q := configOf(set)
 	q.Name, q.Created, q.Modified, q.DeadLetterID = old.Name, old.Created, s.wall(), old.DeadLetterID
-	q.Consumed, q.Bindings = old.Consumed, old.Bindings
+	q.Consumed, q.Bindings, q.Grantor = old.Consumed, old.Bindings, old.Grantor
 	switch {
 	case q.FIFO != old.FIFO:
 		return nil, invalid("whether a queue is FIFO is fixed when it is created")
@@ -390,13 +390,14 @@ func (s *Service) altered(
 		if err := mayTarget(set.DeadLetter); err != nil {
 			return nil, err
 		}
-		q.DeadLetterID, err = s.findTarget(sc, q.DeadLetter)
+		q.Grantor = s.targets.grantorToStore(q.DeadLetter, set.Grantor)
+		q.DeadLetterID, err = s.targets.find(sc, q.DeadLetter)
 		return q, err
 	}
 	// Setting the same dead-letter queue again must reach one that was deleted and created anew.
-	if id, err := s.findTarget(sc, q.DeadLetter); err == nil && !slices.Equal(id, q.DeadLetterID) &&
+	if id, err := s.targets.find(sc, q.DeadLetter); err == nil && !slices.Equal(id, q.DeadLetterID) &&
 		mayTarget(set.DeadLetter) == nil {
-		q.DeadLetterID = id
+		q.DeadLetterID, q.Grantor = id, s.targets.grantorToStore(q.DeadLetter, set.Grantor)
 	}
 	return q, nil
 }
@@ -416,7 +417,9 @@ func (s *Service) Delete(sc *host.Scope, name string, condition func() error) er
 	if !t.Config().Queue.Declared() {
 		return invalid("%s is a Kafka topic, which cannot be deleted as a queue; use weir topic delete", t.Name)
 	}
-	s.Lifetimes().awaitDeadLetters(sc, t, forward.Timeout)
+	if err := s.Lifetimes().awaitDeadLetters(sc, t, forward.Timeout); err != nil {
+		return err
+	}
 	if err := condition(); err != nil {
 		return err
 	}

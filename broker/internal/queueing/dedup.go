@@ -13,7 +13,7 @@ import (
 
 const (
 	// dedupBytes estimates the heap of one id.
-	dedupBytes = 80
+	dedupBytes = 88
 	// dedupIDsGranted is how many ids a partition may have whatever the memory.
 	dedupIDsGranted = 256
 	// appending is the offset of an id whose message is not durable yet.
@@ -47,8 +47,8 @@ type dedupTable struct {
 }
 
 type dedupAge struct {
-	id dedupID
-	at int64
+	id         dedupID
+	at, offset int64
 }
 
 func (l *leader) dedupTable(t *replica.Topic, p *replica.Partition) *dedupTable {
@@ -112,8 +112,8 @@ func (d *dedupTable) remember(records []batch.Record) {
 			continue
 		}
 		id := dedupIDOf(r)
-		if _, known := d.offsets[id]; !known && r.Timestamp > now-DedupWindow.Milliseconds() {
-			d.offsets[id], d.ages = r.Offset, append(d.ages, dedupAge{id, min(r.Timestamp, now)})
+		if r.Timestamp > now-DedupWindow.Milliseconds() { // after a purge an id comes again
+			d.offsets[id], d.ages = r.Offset, append(d.ages, dedupAge{id, min(r.Timestamp, now), r.Offset})
 		}
 	}
 	d.announce()
@@ -143,7 +143,9 @@ func (d *dedupTable) announce() {
 // expire forgets the ids that have left the window. d.mu is held.
 func (d *dedupTable) expire() {
 	for since := d.wall() - DedupWindow.Milliseconds(); len(d.ages) > 0 && d.ages[0].at < since; d.ages = d.ages[1:] {
-		delete(d.offsets, d.ages[0].id)
+		if oldest := d.ages[0]; d.offsets[oldest.id] == oldest.offset {
+			delete(d.offsets, oldest.id)
+		}
 	}
 }
 
@@ -165,7 +167,10 @@ func (d *dedupTable) send(sc *host.Scope, records []batch.Record) ([]Sent, error
 	for i := range records {
 		ids[i] = dedupIDOf(&records[i])
 	}
-	sent, err := d.reserve(sc, ids)
+	sent, err := d.reserve(sc, ids, purgeUnknown)
+	if errors.Is(err, errPurgeUnknown) {
+		sent, err = d.reserveUnlessPurged(sc, ids)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -189,8 +194,27 @@ func (d *dedupTable) send(sc *host.Scope, records []batch.Record) ([]Sent, error
 	return sent, err
 }
 
+// Only a duplicate needs to know of purges, so other sends do not wait for the queue's state.
+const purgeUnknown = -1
+
+var errPurgeUnknown = errors.New("the original of a duplicate may have been purged")
+
+func (d *dedupTable) reserveUnlessPurged(sc *host.Scope, ids []dedupID) ([]Sent, error) {
+	u, purged := d.unit(d.partition, "", true), int64(0)
+	if err := u.locked(func() error {
+		err := u.awaitLoaded(sc, d.h.Now().Add(searchTimeout))
+		if err == nil {
+			purged = u.d.Purged
+		}
+		return err
+	}); err != nil {
+		return nil, err
+	}
+	return d.reserve(sc, ids, purged)
+}
+
 // reserve marks the new ids as appending. It first waits for other requests that are appending any of them (rule 29).
-func (d *dedupTable) reserve(sc *host.Scope, ids []dedupID) ([]Sent, error) {
+func (d *dedupTable) reserve(sc *host.Scope, ids []dedupID, purged int64) ([]Sent, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	until := d.h.Now().Add(searchTimeout)
@@ -205,6 +229,14 @@ func (d *dedupTable) reserve(sc *host.Scope, ids []dedupID) ([]Sent, error) {
 	}
 	d.expire()
 	d.announce()
+	for _, id := range ids {
+		switch offset, known := d.offsets[id]; {
+		case known && purged == purgeUnknown:
+			return nil, errPurgeUnknown
+		case known && offset < purged:
+			delete(d.offsets, id)
+		}
+	}
 	isNew := func(id dedupID) bool { _, known := d.offsets[id]; return !known }
 	// A quarter of the memory stays for leases, and a busy queue does not stop the quiet ones.
 	full := len(d.offsets) >= dedupIDsGranted && !d.deps.Memory.Fits(d.deps.Memory.Limit()/4+int64(len(ids)*dedupBytes))
@@ -232,7 +264,7 @@ func (d *dedupTable) record(ids []dedupID, base int64, err error) {
 		if err != nil {
 			delete(d.offsets, id)
 		} else {
-			d.offsets[id], d.ages = base+int64(i), append(d.ages, dedupAge{id, now})
+			d.offsets[id], d.ages = base+int64(i), append(d.ages, dedupAge{id, now, base + int64(i)})
 		}
 	}
 	d.announce()

@@ -9,9 +9,8 @@
 // # On a partition's leader
 //
 // A unit is one group's queue.Dispatcher for one partition, in one leader epoch. It is loaded on first use, which
-// fences its predecessors, and unloaded when idle. Its task stores all changes that have gathered in one write, and
-// every response that depends on them waits for it. After a failed write the unit ends, and the next call
-// loads another.
+// fences its predecessors, and unloaded when idle. It stores its changes in numbered writes, several at a time, and
+// every response about a lease waits for its own. After a failed write the unit ends, and the next call loads another.
 //
 // A long poll leases nothing: it only waits until a receive would find a message. Each broker has one per queue in
 // flight, and its other receivers wait their turn.
@@ -19,10 +18,16 @@
 // Queues without consumers are visited when a message expires or runs out of deliveries (chores.go). Such messages, and
 // delayed ones that are too many to list, move to another topic (moves.go).
 //
+// # Held messages
+//
+// A [Channel] holds messages for a connected client. Its broker has one feed for each partition, which sends the
+// settlements and credit of all its channels to the leader, and deals the response to their consumers. The unit's
+// dealer shares out new messages among the feeds, and calls them through wakeups.
+//
 // # Temporary queues and routing
 //
 // The leader of a queue's first partition knows its consumers, and deletes the queue when its Lifetime is over
-// (lifetime.go). [Routes] are exchanges that match routing keys, and [Leases] keep deliveries for a connection.
+// (lifetime.go). [Routes] are exchanges that match routing keys, and [Leases] renew timed leases.
 //
 // # Concurrency
 //

@@ -44,6 +44,7 @@ type storedBinding struct {
 	Attributes map[string]string `json:"attributes,omitempty"`
 	Created    int64             `json:"created"`
 	Modified   int64             `json:"modified"`
+	Grantor    Grantor           `json:"grantor,omitzero"`
 }
 
 // decodeExchange returns nil for one that does not exist.
@@ -220,7 +221,7 @@ func (e Exchanges) List(sc *host.Scope, prefix string) (list []Exchange) {
 }
 
 // Bind adds a binding, and reports whether it did. Repeating it binds a queue that was deleted and created anew.
-func (e Exchanges) Bind(sc *host.Scope, exchange string, b Binding) (created bool, _ error) {
+func (e Exchanges) Bind(sc *host.Scope, exchange string, b Binding, by Grantor) (created bool, _ error) {
 	if err := cmp.Or(checkName("binding", b.Name), checkLabels(b.Attributes, map[string]string{"": b.Key})); err != nil {
 		return false, err
 	}
@@ -235,17 +236,18 @@ func (e Exchanges) Bind(sc *host.Scope, exchange string, b Binding) (created boo
 		return false, err
 	}
 	now := e.s.wall()
+	by = e.s.targets.grantorToStore(b.Queue, by)
 	err = e.update(sc, exchange, func(x *storedExchange) error {
 		at, found := x.find(b.Name)
 		created = !found
 		if created {
-			x.Bindings = slices.Insert(x.Bindings, at, storedBinding{b.Name, b.Queue, nil, b.Key, b.Attributes, now, now})
+			x.Bindings = slices.Insert(x.Bindings, at, storedBinding{b.Name, b.Queue, nil, b.Key, b.Attributes, now, now, by})
 		}
 		old := &x.Bindings[at]
 		if old.Queue != b.Queue || old.Key != b.Key || !maps.Equal(old.Attributes, b.Attributes) {
 			return replica.Explain(ErrConflict, fmt.Sprintf("the binding %q exists with other settings", b.Name))
 		}
-		old.QueueID = t.ID[:]
+		old.QueueID, old.Grantor = t.ID[:], by
 		return nil
 	})
 	return created && err == nil, err
@@ -334,9 +336,9 @@ func (e Exchanges) route(sc *host.Scope, name string, route func(*Binding) (Mess
 		return nil, err
 	}
 	for i, b := range x.public(name).Bindings {
-		var id metadata.UUID
-		copy(id[:], x.Bindings[i].QueueID)
+		id := e.s.targets.resolve(b.Queue, x.Bindings[i].QueueID, x.Bindings[i].Grantor, "")
 		if !e.s.exists(id) {
+			e.s.Counters.Unroutable.Add(1)
 			continue
 		}
 		m, wanted := route(&b)

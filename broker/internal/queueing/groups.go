@@ -11,7 +11,6 @@ import (
 	"github.com/weirmq/weir/broker/internal/forward"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/config/clustersettings"
 	"github.com/weirmq/weir/internal/tenant"
 	"github.com/weirmq/weir/metadata"
 )
@@ -37,7 +36,6 @@ type GroupRules struct {
 	MaxReceives int32
 	RetryAfter  time.Duration // 0 if the group has not set it
 	FromLatest  bool          // a new group skips the records that its topic has
-	Retention   time.Duration // of the progress of a group without consumers
 }
 
 // GroupRules returns the settings of a consumer group, which need not exist.
@@ -47,7 +45,6 @@ func (s *Service) GroupRules(group string) (rules GroupRules) {
 		rules.MaxReceives = cmp.Or(int32(config.DeliveryLimit), defaultMaxReceives)
 		rules.RetryAfter, rules.FromLatest = config.RecordLock, groupconfig.AsksForLatest(state, group)
 	})
-	rules.Retention = s.deps.Topics.AppliedSettings().Duration(clustersettings.OffsetRetention)
 	return rules
 }
 
@@ -75,7 +72,7 @@ func (s *Service) rulesOf(q Queue) consumerRules {
 // policy returns that of the request's queue or group.
 func (c *leaderCall) policy() *policy {
 	p := c.policyOf(c.t, c.group)
-	p.match, p.OnePerKey = c.match, c.consumer.onePerKey
+	p.match, p.OnePerKey, p.Rules = c.match, c.consumer.onePerKey, c.rules
 	if c.consumer.deadLetters == "" {
 		return p
 	}
@@ -83,7 +80,8 @@ func (c *leaderCall) policy() *policy {
 	if c.t.Name != p.groupTopic { // otherwise a dead letter would be appended again and again
 		p.MaxCount = c.consumer.maxReceives
 	}
-	if c.op == opAwait { // a long poll may outlive its consumer, and must not drop what the next one subscribes to
+	// A long poll may outlive its consumer, and must not drop what the next one subscribes to.
+	if c.op == opAwait || c.op == opCallBack {
 		p.match = nil
 	}
 	return p

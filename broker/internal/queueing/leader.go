@@ -61,13 +61,14 @@ func (l *leader) init(s *Service) {
 }
 
 // unit returns the unit of a group, and starts to load it if there is none. A use by a client keeps it in memory.
-func (l *leader) unit(p *replica.Partition, group string, used bool) *unit {
+// A load registers the holders.
+func (l *leader) unit(p *replica.Partition, group string, used bool, holders ...queue.Holder) *unit {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	key := unitKey{p, group}
 	u := l.units[key]
 	if u == nil || !u.touch(used) {
-		u = newUnit(l, key, used)
+		u = newUnit(l, key, used, holders)
 		l.units[key] = u
 		l.startSweeping()
 	}
@@ -106,10 +107,16 @@ func (l *leader) serve(sc *host.Scope, body []byte) ([]byte, error) {
 	if c.match, err = l.matcher(r.filter); err != nil {
 		return nil, err
 	}
-	var out response
+	out := response{extended: r.extended}
 	switch r.op {
 	case opReceive, opPeek:
-		out.deliveries, err = c.receive(sc)
+		out.deliveries, out.limit, err = c.receive(sc)
+	case opSync:
+		err = c.sync(sc, &out)
+	case opReset:
+		err = c.unitOf(c.first).reset(sc, r.end)
+	case opCallBack:
+		l.h.Go(l.deps.Supervisor.Root, "broker.queue.await", c.callBack)
 	case opAwait:
 		out.ready, err = c.awaitMessage(sc)
 	case opSettle:
@@ -117,7 +124,7 @@ func (l *leader) serve(sc *host.Scope, body []byte) ([]byte, error) {
 	case opStats, opCountVisible:
 		out.stats, err = c.stats(sc)
 	case opPurge:
-		err = c.unitOf(c.first).modify(sc, func(d *queue.Dispatcher, _ int64) { d.Purge(r.end) })
+		err = c.unitOf(c.first).modify(sc, func(d *queue.Dispatcher, now int64) { d.Purge(r.end, now) })
 	case opSendFIFO:
 		out.sent, err = l.dedupTable(c.t, c.first).send(sc, r.records)
 	case opUse:
@@ -170,10 +177,16 @@ type search struct {
 	max, maxBytes int // that are left
 	leaseMs       int64
 	until         host.Time
+	counts        bool // it fills available, and not found
+	// For queue.Hold:
+	holder   *queue.Holding
+	sequence uint64
 
-	found  []Delivery
-	moves  int   // that it has begun
-	wakeAt int64 // see queue.Scan
+	found     []Delivery
+	available int64
+	limit     queue.Limit // that has kept it from finding any
+	moves     int         // that it has begun
+	wakeAt    int64       // see queue.Scan
 }
 
 func (c *leaderCall) newSearch(mode queue.Mode, limit int) *search {
@@ -201,10 +214,10 @@ func (s *search) run(sc *host.Scope, units []*unit) (sources []*unit, err error)
 	return nil, err
 }
 
-func (c *leaderCall) receive(sc *host.Scope) ([]Delivery, error) {
+func (c *leaderCall) receive(sc *host.Scope) ([]Delivery, queue.Limit, error) {
 	units, err := c.unitsOf(c.served())
 	if err != nil {
-		return nil, err
+		return nil, queue.NoLimit, err
 	}
 	s := c.newSearch(queue.Take, c.max)
 	if c.op == opPeek {
@@ -216,13 +229,13 @@ func (c *leaderCall) receive(sc *host.Scope) ([]Delivery, error) {
 	}
 	switch {
 	case err != nil:
-		return nil, err
+		return nil, queue.NoLimit, err
 	case s.mode == queue.Take && len(sources) > 0:
-		return s.found, c.confirm(sc, s, sources)
+		return s.found, s.limit, c.confirm(sc, s, sources)
 	case !c.deps.Storage.CanServeReads():
-		return nil, replica.ErrNotLeader
+		return nil, queue.NoLimit, replica.ErrNotLeader
 	}
-	return s.found, nil
+	return s.found, s.limit, nil
 }
 
 // confirm waits until the leases of a search are durable. The write also proves that no other leader has loaded them.
@@ -293,16 +306,29 @@ func (c *leaderCall) watch(sc *host.Scope, w *watch, partitions []*replica.Parti
 			return false, nil
 		}
 		if s.wakeAt != 0 {
-			ms := min(s.wakeAt-c.wall(), awaitMax.Milliseconds())
-			if ms <= 0 { // the lease ends once a write has
-				ms = unconfirmedRetryMs
-			}
-			next = min(next, now.Add(time.Duration(ms)*time.Millisecond))
+			next = min(next, now.Add(c.timeTo(s.wakeAt)))
 		}
 		_ = w.parker.Park(sc, next) // the scope's deadline looks like any other
 		if err := sc.Err(); err != nil {
 			return false, err
 		}
+	}
+}
+
+// timeTo returns how long to wait for a queue.Scan.WakeAt.
+func (l *leader) timeTo(wakeAt int64) time.Duration {
+	ms := min(wakeAt-l.wall(), awaitMax.Milliseconds())
+	if ms <= 0 { // the lease ends once a write has
+		ms = unconfirmedRetryMs
+	}
+	return time.Duration(ms) * time.Millisecond
+}
+
+// callBack is a long poll whose request has returned. Unless it times out, its caller has to look again.
+func (c *leaderCall) callBack(sc *host.Scope) {
+	until := c.h.Now().Add(awaitMax)
+	if ready, _ := c.awaitMessage(sc); ready || c.h.Now() < until { // the receive reports an error
+		c.wakeups.send(c.hold.holder)
 	}
 }
 
@@ -334,15 +360,4 @@ func (w *watch) close() {
 		stop()
 	}
 	w.parker.Release()
-}
-
-func (c *leaderCall) stats(sc *host.Scope) (stats Stats, _ error) {
-	units, err := c.unitsOf([]*replica.Partition{c.first})
-	if err == nil && len(units) > 0 {
-		stats, err = units[0].stats(sc, c.newSearch(queue.Tidy, 1), c.op == opStats)
-	}
-	if err == nil && !c.deps.Storage.CanServeReads() {
-		err = replica.ErrNotLeader
-	}
-	return stats, err
 }

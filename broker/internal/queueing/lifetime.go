@@ -14,7 +14,6 @@ import (
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/fanout"
-	"github.com/weirmq/weir/metadata"
 )
 
 // lifetimeCheck is how often a leader looks whether the owner or the consumers of a temporary queue have vanished.
@@ -80,35 +79,34 @@ func (l Lifetimes) Disown(sc *host.Scope, owner Owner) error {
 }
 
 // isOrphan reports whether a queue's owner has ended with its broker. Metadata that has the queue has had that epoch.
-func (l Lifetimes) isOrphan(q *topicconfig.Queue) (orphan bool) {
+func (l Lifetimes) isOrphan(q *topicconfig.Queue) bool {
 	owner := q.Lifetime.Owner
 	if owner == (Owner{}) {
 		return false
 	}
-	l.s.deps.Member.Meta.Read(func(state *metadata.State) {
-		b, known := state.Broker(owner.Broker)
-		orphan = !known || !b.Live || b.Epoch != owner.Epoch
-	})
-	return orphan
+	return l.s.epochHasEnded(queue.Holder(owner))
 }
 
-// awaitDeadLetters has a queue's leader move them, again and again. It gives up after patience, because a target that
-// takes none must not make a queue impossible to delete.
-func (l Lifetimes) awaitDeadLetters(sc *host.Scope, t *replica.Topic, patience time.Duration) {
+// awaitDeadLetters has a queue's leader move them, again and again. After an error the queue must stay.
+func (l Lifetimes) awaitDeadLetters(sc *host.Scope, t *replica.Topic, patience time.Duration) error {
 	if !queueOf(t).DeadRoute.Enabled {
-		return
+		return nil
 	}
 	wait, cancel := sc.Child(l.s.h.Now().Add(patience))
 	defer cancel()
 	_, err := l.s.call(wait, request{op: opMoveDeadLetters, topic: t.ID}, 0)
-	if err != nil && !errors.Is(err, ErrNotFound) && sc.Err() == nil {
-		l.s.h.Log().Warn("deleting a queue whose dead letters may not all have moved", "topic", t.Name, "error", err)
+	if err == nil || errors.Is(err, ErrNotFound) {
+		return nil
 	}
+	return replica.Explain(forward.ErrUnavailable,
+		"the queue stays until its dead letters have moved; retry, or drop them with weir topic delete: "+err.Error())
 }
 
 // drop deletes a queue whose lifetime has ended.
 func (l Lifetimes) drop(sc *host.Scope, t *replica.Topic) error {
-	l.awaitDeadLetters(sc, t, leaderTimeout)
+	if err := l.awaitDeadLetters(sc, t, leaderTimeout); err != nil {
+		return err
+	}
 	return l.deleteTopic(sc, t)
 }
 
@@ -237,8 +235,7 @@ func (l *leader) reviewLifetime(sc *host.Scope, t *replica.Topic, p *replica.Par
 		return false, nil
 	}
 	q := queueOf(t)
-	orphan := l.Lifetimes().isOrphan(q)
-	due, wait := orphan, lifetimeCheck
+	due, wait := l.Lifetimes().isOrphan(q), lifetimeCheck
 	serving := l.deps.Storage.CanServeReads()
 	if !due && dependsOnUse(q.Lifetime) {
 		l.withUsage(t, p, func(u *usage, now host.Time) {
@@ -255,13 +252,7 @@ func (l *leader) reviewLifetime(sc *host.Scope, t *replica.Topic, p *replica.Par
 		p.VisitQueueBy(l.wall() + atLeastMs(wait))
 		return false, nil
 	}
-	var err error
-	if !orphan && q.DeadRoute.Enabled {
-		err = l.moveDeadLetters(sc, t, p)
-	}
-	if err == nil {
-		err = l.Lifetimes().drop(sc, t)
-	}
+	err := l.Lifetimes().drop(sc, t)
 	if err != nil {
 		l.withUsage(t, p, func(u *usage, now host.Time) { u.deleting, u.completeAt = false, now.Add(RenewedLease) })
 		p.VisitQueueBy(l.wall() + choreRetryMs)
@@ -275,7 +266,7 @@ func (l *leader) moveDeadLetters(sc *host.Scope, t *replica.Topic, p *replica.Pa
 		return err
 	}
 	u := l.unit(p, "", true)
-	s := &search{policy: l.policyOf(t, ""), mode: queue.Tidy, max: 1, until: l.h.Now().Add(searchTimeout)}
+	s := l.tidySearch(l.policyOf(t, ""))
 	for more := true; more; {
 		if l.h.Now() >= s.until {
 			return errDeadLettersLeft
@@ -287,9 +278,10 @@ func (l *leader) moveDeadLetters(sc *host.Scope, t *replica.Topic, p *replica.Pa
 		more = u.awaitMoves(sc, s.until) || s.moves > 0
 	}
 	return u.locked(func() error {
+		at, found := u.d.NextExhausted(s.MaxCount)
 		_, rejected := u.d.NextExhausted(queue.Rejected)
-		_, _, waiting := u.d.Count(l.wall()) // as an expired message is, between the attempts to move it
-		if rejected || waiting > 0 || u.d.Moving() > 0 || u.moveFailed {
+		_, _, waiting := u.d.Count() // as an expired message is, between the attempts to move it
+		if rejected || found && at <= l.wall() || waiting > 0 || u.d.Moving() > 0 || u.moveFailed && u.d.HasHidden() {
 			return errDeadLettersLeft
 		}
 		return u.err

@@ -23,12 +23,13 @@ const (
 	headerTTL   = headerPrefix + "ttl"   // milliseconds
 
 	// Of a record that has moved.
-	headerID      = headerPrefix + "id"      // in hexadecimal
-	headerSent    = headerPrefix + "sent"    // the first record's timestamp
-	headerSource  = headerPrefix + "source"  // the queue that gave it up
-	headerSpilled = headerPrefix + "spilled" // its offset before it went to the delay topic
-	headerDue     = headerPrefix + "due"     // in the delay topic: Unix milliseconds
-	headerTarget  = headerPrefix + "target"  // in the delay topic: topic id and partition, in hexadecimal
+	headerID       = headerPrefix + "id"       // in hexadecimal
+	headerSent     = headerPrefix + "sent"     // the first record's timestamp
+	headerSource   = headerPrefix + "source"   // the queue that gave it up
+	headerReceives = headerPrefix + "receives" // deliveries from the queues that gave it up
+	headerSpilled  = headerPrefix + "spilled"  // its offset before it went to the delay topic
+	headerDue      = headerPrefix + "due"      // in the delay topic: Unix milliseconds
+	headerTarget   = headerPrefix + "target"   // in the delay topic: topic id and partition, in hexadecimal
 )
 
 func isOwnHeader(h batch.Header) bool { return strings.HasPrefix(h.Key, headerPrefix) }
@@ -55,6 +56,11 @@ func numberHeader(r *batch.Record, key string, missing int64) int64 {
 		return missing
 	}
 	return n
+}
+
+func earlierCount(r *batch.Record) int32 {
+	const most = 1 << 30 // so that a sum of two fits
+	return int32(min(max(numberHeader(r, headerReceives, 0), 0), most))
 }
 
 // dueOf returns when a record of a declared queue is due, or 0. Kafka's producers may have written its header.

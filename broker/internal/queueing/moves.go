@@ -101,6 +101,9 @@ func (u *unit) planMove(p *policy, r *batch.Record, reason queue.Reason, now int
 		return m
 	}
 	m.to = forward.Partition{Topic: p.deadLetters, Index: forward.PartitionOf(r.Key, p.deadLetterPartitions)}
+	if p.stampsCounts && reason == queue.Exhausted {
+		m.copy.Headers = append(m.copy.Headers, newNumberHeader(headerReceives, int64(earlierCount(r))+int64(p.MaxCount)))
+	}
 	source := p.names.Strip(p.name) // the tenant's Kafka consumers see the header
 	m.copy.Headers = append(m.copy.Headers, batch.Header{Key: headerSource, Value: []byte(source)})
 	return m
@@ -143,8 +146,14 @@ func (u *unit) beginMove(m move, synced error) {
 		if m.home && errors.Is(err, replica.ErrUnknownPartition) && !u.exists(m.to.Topic) {
 			err = nil // it goes with its queue
 		}
-		if err == nil && m.dead {
+		if errors.Is(err, errUnroutable) {
+			err = nil
+			u.Counters.Unroutable.Add(1)
+		} else if err == nil && m.dead {
 			u.Counters.DeadLettered.Add(1)
+		}
+		if err != nil && m.dead {
+			u.noteStall("cannot move its dead letters: " + err.Error())
 		}
 		if u.endMove(m.offset, err == nil) && !u.deps.Supervisor.Draining() {
 			u.h.Log().Warn("failed to move a dead or delayed message; it stays in its queue, and is tried again",

@@ -326,6 +326,9 @@ func (r *Routes) Publish(queues Targets, m *Message, atOnce int, done func(error
 		r.s.Counters.Sent.Add(1)
 		return r.s.recordOf(q, m)
 	}
+	if len(queues) == 0 {
+		r.s.Counters.Unroutable.Add(1)
+	}
 	g := &gathering{s: r.s, waiting: queues, atOnce: atOnce, recordFor: recordFor, done: done}
 	g.scatter()
 }

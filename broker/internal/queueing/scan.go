@@ -2,7 +2,7 @@ package queueing
 
 import (
 	"cmp"
-	"errors"
+	"math"
 	"slices"
 	"time"
 
@@ -22,9 +22,6 @@ const (
 	behindBytes = 32 << 10
 	// unstoredMax is how many changes that nobody waits for may gather before they are written.
 	unstoredMax = 1024
-	// Stats looks for delayed messages among the newest sampleRecords, in at most sampleReads reads.
-	sampleRecords = 1000
-	sampleReads   = 8
 )
 
 // policy is what a search needs to know of its queue.
@@ -40,6 +37,7 @@ type policy struct {
 
 	deadLetters          metadata.UUID
 	deadLetterPartitions int
+	stampsCounts         bool          // dead letters get headerReceives
 	delays               metadata.UUID // the delay topic, with MoveDelayed
 }
 
@@ -52,25 +50,44 @@ func (l *leader) policyOf(t *replica.Topic, group string) *policy {
 	p.names = l.Namespace(p.name)
 	p.FIFO, p.MoveExpired = q.FIFO, p.relay
 	p.MoveEagerly = q.Declared() && host.Buggify(l.h, "broker.queue.spill")
-	copy(p.deadLetters[:], q.DeadLetterID)
+	if q.DeadLetter != "" {
+		p.deadLetters = l.targets.resolve(q.DeadLetter, q.DeadLetterID, q.Grantor, p.names.Strip(p.name))
+	}
 	if q.DeadLetter != "" && l.exists(p.deadLetters) {
 		p.MaxCount, p.MoveExpired, p.deadLetterPartitions = q.MaxReceives, q.MoveExpired, 1
 		if target := l.deps.Topics.ByID(p.deadLetters); target != nil {
 			p.deadLetterPartitions = len(target.Partitions)
 		}
 	}
-	if q.DeadRoute.Enabled {
-		p.MaxCount, p.MoveExpired = cmp.Or(q.DeadRoute.MaxReceives, queue.Rejected), true
+	switch limit := cmp.Or(q.DeadRoute.MaxReceives, q.DeadRoute.DefaultReceives); {
+	case q.DeadRoute.Enabled:
+		p.MaxCount, p.MoveExpired = cmp.Or(limit, queue.Rejected), true
+	case limit > 0 && q.DeadLetter == "":
+		p.MaxCount, p.DropExhausted = limit, true
 	}
+	p.stampsCounts = q.DeadLetter != "" && l.hasDeliveryLevel()
 	if delays := l.deps.Topics.ByName(DelayTopic); delays != nil && delays.Internal {
 		p.MoveDelayed, p.delays = true, delays.ID
 	}
 	return p
 }
 
+// promptCount is the MaxCount that applies without a receive. As in SQS, a message moves to a dead-letter queue only
+// when it would be delivered again, so that a slow consumer can still accept it.
+func (p *policy) promptCount() int32 {
+	if p.MaxCount > 0 && (p.settings.DeadLetter != "" || p.groupTopic != "") {
+		return queue.Rejected
+	}
+	return p.MaxCount
+}
+
+func (l *leader) tidySearch(p *policy) *search {
+	p.MaxCount, p.Rules = p.promptCount(), queue.Rules{}
+	return &search{policy: p, mode: queue.Tidy, max: 1, until: l.h.Now().Add(searchTimeout)}
+}
+
 // window is a part of the log, decoded. Its records are never changed.
 type window struct {
-	reader     *forward.Reader
 	from, next int64
 	records    []batch.Record
 	bytes      int
@@ -93,36 +110,65 @@ func (w *window) find(offset int64) (r *batch.Record, gap int64, ok bool) {
 	return nil, w.next - offset, true
 }
 
-func (w *window) clear() { *w = window{reader: w.reader} }
+// windows are the two parts of its log that a unit has used last.
+type windows struct {
+	latest, earlier window
+	// Each has its own read-ahead: one for first deliveries, and one for the others.
+	ahead, behind *forward.Reader
+}
 
-func (u *unit) find(offset int64) (r *batch.Record, gap int64, ok bool) {
-	if r, gap, ok = u.ahead.find(offset); ok {
+func (ws *windows) find(offset int64) (r *batch.Record, gap int64, ok bool) {
+	if r, gap, ok = ws.latest.find(offset); ok {
 		return r, gap, true
 	}
-	return u.behind.find(offset)
+	ws.latest, ws.earlier = ws.earlier, ws.latest
+	if r, gap, ok = ws.latest.find(offset); !ok {
+		ws.latest, ws.earlier = ws.earlier, ws.latest
+	}
+	return r, gap, ok
+}
+
+func (ws *windows) bytes() int { return ws.latest.bytes + ws.earlier.bytes }
+
+// dropBelow forgets the windows that end at or below an offset.
+func (ws *windows) dropBelow(offset int64) {
+	for _, w := range []*window{&ws.latest, &ws.earlier} {
+		if w.next <= offset {
+			*w = window{}
+		}
+	}
 }
 
 // read fills a window from an offset on. It may stay empty while the records are loaded from the store.
-func (u *unit) read(sc *host.Scope, until host.Time, w *window, offset int64, maxBytes int) error {
+func (u *unit) read(sc *host.Scope, until host.Time, offset int64, first bool) error {
 	if u.h.Now() >= until {
 		return errSlow
 	}
 	sc, cancel := sc.Child(until)
 	defer cancel()
-	if w.reader == nil {
-		w.reader = u.deps.Forwarder.NewReader()
+	ws := &u.windows
+	if ws.ahead == nil {
+		ws.ahead, ws.behind = u.deps.Forwarder.NewReader(), u.deps.Forwarder.NewReader()
 	}
-	got, err := w.reader.Read(sc, u.address(), offset, maxBytes, time.Second)
+	reader, maxBytes := ws.behind, behindBytes
+	if first {
+		reader = ws.ahead
+	}
+	if first || offset == ws.latest.next || offset == ws.earlier.next {
+		maxBytes = aheadBytes
+	}
+	got, err := reader.Read(sc, u.address(), offset, maxBytes, time.Second)
 	if err != nil && sc.Err() != nil {
 		return errSlow
 	} else if err != nil {
 		return err
 	}
-	*w = window{reader: w.reader, from: offset, next: got.Next, records: got.Records}
+	w := window{from: offset, next: got.Next, records: got.Records}
 	for i := range w.records {
 		const decodedBytes = 64
 		w.bytes += decodedBytes + sizeOf(&w.records[i])
 	}
+	ws.latest, ws.earlier = w, ws.latest
 	return nil
 }
 
@@ -137,17 +183,18 @@ func (u *unit) scan(sc *host.Scope, s *search) error {
 		return err
 	}
 	scan := &queue.Scan{Policy: s.Policy, Mode: s.mode, End: end, Max: s.max, MaxBytes: s.maxBytes, LeaseMs: s.leaseMs}
+	scan.Holder = s.holder
 	defer u.endScan(s, scan)
 	for {
-		missing, w, err := u.advance(s, scan, start)
-		if w == nil {
+		missing, err := u.advance(s, scan, start)
+		if missing == nil {
 			return err
 		}
-		maxBytes := aheadBytes
-		if w == &u.behind {
-			maxBytes = behindBytes
+		if s.counts && s.available > 0 { // an estimate will do for the rest
+			s.available += scan.Unseen()
+			return nil
 		}
-		if err := u.read(sc, s.until, w, missing, maxBytes); err != nil {
+		if err := u.read(sc, s.until, missing.offset, missing.first); err != nil {
 			return err
 		}
 	}
@@ -155,7 +202,7 @@ func (u *unit) scan(sc *host.Scope, s *search) error {
 
 // beginScan waits until u is loaded, and takes u.scanning.
 func (u *unit) beginScan(sc *host.Scope, until host.Time) error {
-	if err := u.locked(func() error { return u.awaitLoaded(sc, until) }); err != nil {
+	if err := u.locked(func() error { return u.awaitServing(sc, until) }); err != nil {
 		return err
 	}
 	if u.scanning.TryAcquire(1) {
@@ -175,51 +222,62 @@ func (u *unit) locked(do func() error) error {
 	return do()
 }
 
-// advance takes a scan as far as the windows allow. Unless it is over, it returns which to fill from which offset.
-func (u *unit) advance(s *search, scan *queue.Scan, logStart int64) (missing int64, _ *window, _ error) {
+// missingRecord is what a scan needs next.
+type missingRecord struct {
+	offset int64
+	first  bool // no scan has passed it
+}
+
+// advance takes a scan as far as the windows allow, and returns nil if it is over.
+func (u *unit) advance(s *search, scan *queue.Scan, logStart int64) (*missingRecord, error) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	if u.err != nil {
-		return 0, nil, u.err
+		return nil, u.err
+	}
+	if h := s.holder; h != nil && (h.Sequence != s.sequence || u.d.Holds.Find(h.Holder) != h) {
+		return nil, errSlow // the holder has given this request up, and would never settle what it takes
 	}
 	now := u.wall()
+	u.noteArrivals(scan.End)
 	u.d.Trim(logStart)
-	scan.Crowded = u.crowded || !u.deps.Memory.Fits(0)
-	scan.Unconfirmed = cmp.Or(u.writingLeasedAt, u.leasedAt)
+	scan.Crowded = u.writer.Crowded() || !u.deps.Memory.Fits(0)
+	scan.Unconfirmed, scan.AwaitedSince = u.unconfirmed(), u.d.Holds.Demand().Since
 	inspect := func(offset int64) (queue.Record, bool) { return u.inspect(s.policy, offset, now) }
 	missing, more := u.d.Advance(scan, inspect, now)
 	if len(scan.Found) > 0 && s.mode == queue.Take {
-		u.leasedAt = cmp.Or(u.leasedAt, now)
+		u.next.leasedAt = cmp.Or(u.next.leasedAt, now)
 	}
 	if len(scan.Found) > 0 && len(s.found) == 0 {
 		s.until = min(s.until, u.h.Now().Add(fillTimeout))
 	}
-	for _, e := range scan.Found {
-		r, _, _ := u.find(e.Start)
-		s.found = append(s.found, u.deliveryOf(r, e.Lease))
-		s.max--
-		s.maxBytes -= sizeOf(r)
+	s.available += int64(len(scan.Found))
+	if !s.counts {
+		s.found = slices.Grow(s.found, len(scan.Found))
+		for _, e := range scan.Found {
+			r, _, _ := u.windows.find(e.Start)
+			s.found = append(s.found, u.deliveryOf(r, e.Lease, now))
+			s.max--
+			s.maxBytes -= sizeOf(r)
+		}
 	}
 	for _, m := range scan.Moves {
-		r, _, _ := u.find(m.Offset)
-		u.moves = append(u.moves, u.planMove(s.policy, r, m.Reason, now))
+		r, _, _ := u.windows.find(m.Offset)
+		u.next.moves = append(u.next.moves, u.planMove(s.policy, r, m.Reason, now))
 	}
 	s.moves += len(scan.Moves)
 	if len(scan.Moves) > 0 || u.d.Unstored() >= unstoredMax {
 		u.commitLocked()
 	}
-	switch {
-	case !more:
-		return 0, nil, nil
-	case missing >= u.d.Next || missing == u.behind.next:
-		return missing, &u.ahead, nil
+	if !more {
+		return nil, nil
 	}
-	return missing, &u.behind, nil
+	return &missingRecord{missing, missing >= u.d.Next}, nil
 }
 
 // inspect describes an offset to the dispatcher. u.mu is held.
 func (u *unit) inspect(p *policy, offset, now int64) (queue.Record, bool) {
-	r, gap, ok := u.find(offset)
+	r, gap, ok := u.windows.find(offset)
 	switch {
 	case r == nil:
 		return queue.Record{Gap: gap}, ok
@@ -243,20 +301,21 @@ func (u *unit) inspect(p *policy, offset, now int64) (queue.Record, bool) {
 		ttl = min(own, cmp.Or(ttl, own))
 	}
 	if ttl > 0 {
-		out.Expires = max(r.Timestamp, out.Due) + ttl
+		out.Expires = max(r.Timestamp, out.Due, u.arrivalOf(offset)) + ttl
 	}
 	return out, true
 }
 
-func (u *unit) deliveryOf(r *batch.Record, lease queue.Lease) Delivery {
+func (u *unit) deliveryOf(r *batch.Record, lease queue.Lease, now int64) Delivery {
 	d := Delivery{
 		Receipt: Receipt{Partition: u.partition.Index, Offset: r.Offset, Count: lease.Count},
 		ID:      idOf(u.address(), r), Key: r.Key, Body: r.Value, Headers: usersHeaders(r),
 		DedupID: string(header(r, headerDedup)), Source: string(header(r, headerSource)),
-		SentAt: numberHeader(r, headerSent, r.Timestamp), LeasedUntil: max(lease.Until, u.wall()),
+		SentAt: numberHeader(r, headerSent, r.Timestamp), LeasedUntil: max(lease.Until, now),
+		Uncertain: r.Offset < u.d.Uncertain, EarlierCount: earlierCount(r),
 	}
 	if lease.Count > 0 { // it was rounded down
-		d.FirstReceivedAt = max(lease.First, min(r.Timestamp, u.wall()))
+		d.FirstReceivedAt = max(lease.First, min(r.Timestamp, now))
 	}
 	return d
 }
@@ -271,66 +330,22 @@ func (u *unit) endScan(s *search, scan *queue.Scan) {
 	if wakeAt != 0 && (s.wakeAt == 0 || wakeAt < s.wakeAt) {
 		s.wakeAt = wakeAt
 	}
-	u.Counters.Expired.Add(int64(scan.Dropped))
+	if scan.Limit != queue.NoLimit && s.available == 0 {
+		s.limit = scan.Limit
+		u.NoteStall(s.name, limitTexts[s.limit])
+	}
 	u.mu.Lock()
 	defer u.mu.Unlock()
+	u.limited = scan.Limit != queue.NoLimit || u.limited && s.mode == queue.Tidy
+	if u.limited && u.writer.Crowded() && u.stored == u.wanted { // only a write tells when the owner has room again
+		u.commitLocked()
+	}
 	// Windows take at most half of the memory, so that leases and deduplication ids have room.
-	tight := !u.deps.Memory.Fits(u.deps.Memory.Limit()/2 + int64(u.ahead.bytes+u.behind.bytes-u.cached))
-	if tight || u.ahead.next <= u.d.Floor() {
-		u.ahead.clear()
+	if u.deps.Memory.Fits(u.deps.Memory.Limit()/2 + int64(u.windows.bytes()-u.cached)) {
+		u.windows.dropBelow(u.d.Floor())
+	} else {
+		u.windows.dropBelow(math.MaxInt64)
 	}
-	if tight || u.behind.next <= u.d.Floor() {
-		u.behind.clear()
-	}
-	u.cached = u.ahead.bytes + u.behind.bytes
+	u.cached = u.windows.bytes()
 	u.charge()
-}
-
-// stats counts messages after a queue.Tidy has dropped and delayed those at the head. With sample it also reads the
-// newest, to find those that are delayed.
-func (u *unit) stats(sc *host.Scope, s *search, sample bool) (stats Stats, _ error) {
-	if err := u.scan(sc, s); err != nil && !errors.Is(err, errSlow) { // the numbers are approximate anyway
-		return stats, err
-	}
-	_, end, err := u.partition.Bounds()
-	if err != nil {
-		return stats, err
-	}
-	var next int64
-	if err := u.locked(func() error {
-		err := u.awaitLoaded(sc, s.until)
-		if err == nil {
-			stats.Visible, stats.InFlight, stats.Delayed = u.d.Count(u.wall())
-			next = min(u.d.Next, end)
-		}
-		return err
-	}); err != nil {
-		return stats, err
-	}
-	unseen := end - next
-	for _, g := range u.deps.Topics.Gaps(u.partition.TopicID(), u.partition.Index) {
-		unseen -= max(0, min(g.To, end)-max(g.From, next))
-	}
-	delayed := int64(0)
-	if sample && s.settings.Declared() {
-		delayed = u.countDelayed(sc, s, max(next, end-sampleRecords), end)
-	}
-	stats.Visible += unseen - delayed
-	stats.Delayed += delayed
-	return stats, nil
-}
-
-// countDelayed returns how many records of a range are not due, as far as a few reads show.
-func (u *unit) countDelayed(sc *host.Scope, s *search, from, end int64) (n int64) {
-	var w window
-	for reads := 0; from < end && reads < sampleReads && u.read(sc, s.until, &w, from, aheadBytes) == nil; reads++ {
-		now := u.wall()
-		for i := range w.records {
-			if r := &w.records[i]; r.Offset < end && dueOf(s.settings, r) > now {
-				n++
-			}
-		}
-		from = w.next
-	}
-	return n
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/forward"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/broker/internal/session"
+	"github.com/weirmq/weir/broker/internal/stats"
 	"github.com/weirmq/weir/broker/internal/storage"
 	"github.com/weirmq/weir/broker/internal/supervisor"
 	"github.com/weirmq/weir/host"
@@ -25,6 +26,7 @@ import (
 const (
 	methodOperate = rpc.BulkMethod | 101
 	methodAwait   = rpc.BulkMethod | 102 // apart, so that idle consumers cannot keep the others waiting
+	methodWake    = rpc.BulkMethod | 104
 )
 
 // Deps are the parts of the broker that a Service uses.
@@ -38,34 +40,44 @@ type Deps struct {
 	Forwarder  *forward.Forwarder
 	State      *delivery.Queues
 	Memory     clientmem.Share
+	Counters   *stats.QueueCounters
+	// MayWrite reports whether a user may write to a topic now.
+	MayWrite func(user Grantor, topic string) bool
+	// TakesDeadLetters reports whether a queue with those attributes accepts the dead letters of another.
+	TakesDeadLetters func(attributes map[string]string, source string) bool
 	// SweepEvery is how often consumed and expired records are deleted, and idle queues unloaded.
 	SweepEvery time.Duration
 }
 
-// Counters count messages since the broker started: Sent where they are accepted, the others at the leader.
-type Counters struct {
-	Sent, Received, Accepted, Expired, DeadLettered atomic.Int64
-}
-
 // Service is one broker's part in serving queues. It is safe for concurrent use.
 type Service struct {
-	Counters Counters
+	Counters *stats.QueueCounters
+	Groups   Groups
+	stalls
 
 	deps          Deps
 	h             host.Host
 	operate, poll *forward.Endpoint
 	filters       map[string]func(string) (Matcher, error) // constant once the broker starts
 	leveled       atomic.Bool                              // the cluster has the feature level
+	delivering    atomic.Bool                              // it has metadata.LevelDelivery
 	rotation      atomic.Uint64
 
-	turns  turns
-	leader leader
-	routes Routes
+	turns   turns
+	leader  leader
+	routes  Routes
+	feeds   feeds
+	wakeups wakeups
+	targets targets
 }
 
 // New returns a Service without tasks. Call it before replica.NewManager.
 func New(deps Deps) *Service {
 	s := &Service{deps: deps, h: deps.Supervisor.Host, filters: map[string]func(string) (Matcher, error){}}
+	s.Counters, s.Groups, s.targets = deps.Counters, Groups{s}, targets{s}
+	s.stalls.h, s.count = s.h, &deps.Counters.Stalls
+	s.feeds.init(s)
+	s.wakeups.init(s)
 	s.turns.init(s)
 	s.leader.init(s)
 	s.routes.init(s)
@@ -85,6 +97,7 @@ func (s *Service) RegisterFilter(kind string, compile func(expression string) (M
 func (s *Service) Register(server *rpc.Server) {
 	s.operate.Register(server)
 	s.poll.Register(server)
+	server.Handle(s.wakeups.endpoint)
 }
 
 // Start begins the work that needs no consumer, once the broker serves.
@@ -98,6 +111,13 @@ func (s *Service) CheckLevel() error {
 	err := s.deps.Forwarder.CheckLevel("a queue")
 	s.leveled.Store(err == nil)
 	return err
+}
+
+func (s *Service) hasDeliveryLevel() bool {
+	if !s.delivering.Load() && s.deps.Member.HasLevel(metadata.LevelDelivery) {
+		s.delivering.Store(true)
+	}
+	return s.delivering.Load()
 }
 
 // Loaded returns how many partitions of queue groups this broker holds in memory.

@@ -55,6 +55,7 @@ type Settings struct {
 	DeadLetter DeadLetter
 	DeadRoute  DeadRoute // instead of DeadLetter
 	Lifetime   Lifetime
+	Grantor    Grantor // who sets DeadLetter; it is never returned
 
 	// Tags belong to users, and Attributes to front ends. Neither is interpreted.
 	Tags, Attributes map[string]string
@@ -65,13 +66,14 @@ type (
 	DeadRoute = topicconfig.DeadRoute
 	Lifetime  = topicconfig.Lifetime
 	Owner     = topicconfig.Owner
+	Grantor   = topicconfig.Grantor
 )
 
-// DeadLetter says where the messages go that a queue gives up. If that queue is deleted, messages stay however often
+// DeadLetter says where the messages go that a queue gives up. While that queue is deleted, messages stay however often
 // they are received, and expired ones are dropped.
 type DeadLetter struct {
 	Queue       string // "" for none
-	MaxReceives int32  // a message moves when so many leases have ended; 0 is never
+	MaxReceives int32  // a message moves instead of being delivered more often; 0 is never
 	Expired     bool   // a message moves when its TTL ends, instead of being dropped
 }
 
@@ -89,7 +91,7 @@ type Info struct {
 }
 
 // Queue names what a set of competing consumers reads. With only a Name it is the queue, or plain topic, of that name.
-// With a Group it is an independent queue over a plain topic, which exists from CreateGroup on.
+// With a Group it is an independent queue over a plain topic, which exists from Groups.Create on.
 type Queue struct {
 	Name   string
 	ID     metadata.UUID // unless zero, a new queue of the same name is ErrNotFound
@@ -97,7 +99,12 @@ type Queue struct {
 	Filter Filter // part of a group's identity: the same Group with another Filter is another queue
 	// Consumer makes Group a consumer group (groups.go). Its Filter is no part of its identity.
 	Consumer bool
+	// Rules are those of the caller's service. They apply from feature level 7.
+	Rules Rules
 }
+
+// Rules are the choices in which queue services differ.
+type Rules = queue.Rules
 
 // Filter selects the records of a group. The zero value selects all.
 type Filter struct {
@@ -147,11 +154,13 @@ type Receive struct {
 // Delivery is a received message. Its slices are the caller's. Times are Unix milliseconds.
 type Delivery struct {
 	Receipt
-	ID        MessageID
-	Key, Body []byte
-	Headers   []batch.Header
-	DedupID   string
-	Source    string // the queue that gave it up, if it is a dead letter
+	ID           MessageID
+	Key, Body    []byte
+	Headers      []batch.Header
+	DedupID      string
+	Source       string // the queue that gave it up, if it is a dead letter
+	EarlierCount int32  // of deliveries from such queues
+	Uncertain    bool   // it may have had a delivery that Count leaves out
 
 	SentAt          int64 // to its first queue
 	FirstReceivedAt int64 // from this queue, to within 100 ms; 0 if Peek finds that it never was
@@ -164,12 +173,13 @@ type Receipt struct {
 	Partition int32
 	Offset    int64
 	Count     int32 // of deliveries from this queue, this one included
+	Held      bool  // by a Channel, and then it is valid only there
 }
 
 // Ack settles a delivery.
 type Ack struct {
 	Receipt
-	// Accept removes the message for good. The receipt of any delivery will do, and repeating it succeeds.
+	// Accept removes the message for good. Rules say which receipts will do, and repeating it succeeds.
 	Accept bool
 	// Hide, without Accept, ends the lease so long from now: 0 releases the message. It needs the latest receipt, and
 	// above 0 a lease that has not ended.
@@ -192,7 +202,7 @@ type Exchange struct {
 	Created, Modified int64             // Unix milliseconds
 }
 
-// Binding subscribes a queue to an exchange. It outlives its queue, but never reaches a new queue of the same name.
+// Binding subscribes a queue to an exchange. It outlives its queue, and reaches a new one of the same name.
 type Binding struct {
 	Name              string
 	Queue             string

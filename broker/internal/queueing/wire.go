@@ -27,6 +27,11 @@ const (
 	opPurgeUnleased
 	opCountVisible
 	opMoveDeadLetters
+
+	// From feature level 7.
+	opSync
+	opCallBack
+	opReset
 )
 
 // request is a call at a leader. Each operation leaves the fields of the others zero.
@@ -42,10 +47,30 @@ type request struct {
 
 	max, maxBytes   int
 	leaseMs, waitMs int64
-	end             int64 // of a purge
+	end             int64 // of a purge or a reset
 	acks            []Ack
 	records         []batch.Record
 	usage           Use
+
+	extended bool // it has the fields below, and asks for an extended response; from feature level 7
+	rules    Rules
+	hold     *holdRequest
+}
+
+// holdRequest is the sync of a holder. For opCallBack it has only the holder.
+type holdRequest struct {
+	holder queue.Holder
+	queue.Sync
+	leaderEpoch             int32 // in which it last synced
+	credit, consumers, gets int
+	flush                   bool // it waits for its settlements to be stored
+	leave                   bool
+}
+
+type holdResponse struct {
+	queue.SyncResult
+	leaderEpoch int32
+	searched    bool // no deliveries mean that there are none
 }
 
 type response struct {
@@ -55,6 +80,10 @@ type response struct {
 	stats      Stats
 	sent       []Sent // only Offset and Duplicate
 	consumers  int
+
+	extended bool // it has the fields below, and Uncertain and EarlierCount of the deliveries
+	limit    queue.Limit
+	hold     *holdResponse
 }
 
 // verdict is the outcome of an Ack.
@@ -132,6 +161,77 @@ func codeRequest(c *fieldcodec.Coder, r *request) {
 	fieldcodec.Number(c, &r.usage.Action)
 	fieldcodec.Number(c, &r.usage.Consumer)
 	c.Flag(&r.usage.Exclusive)
+	if c.Extension(&r.extended) {
+		codeRules(c, &r.rules)
+		fieldcodec.Optional(c, &r.hold, codeHoldRequest)
+	}
+	c.Require(r.hold != nil || r.op != opSync && r.op != opCallBack)
+}
+
+func codeRules(c *fieldcodec.Coder, r *Rules) {
+	fieldcodec.Number(c, &r.YieldAfter)
+	fieldcodec.Number(c, &r.RetriesFirstEvery)
+	fieldcodec.Number(c, &r.LeasesMax)
+	c.Flag(&r.GroupBatches)
+	c.Flag(&r.HeadFirst)
+	c.Flag(&r.StrictReceipts)
+	c.Flag(&r.LateExtensions)
+}
+
+func codeHolder(c *fieldcodec.Coder, h *queue.Holder) {
+	fieldcodec.Number(c, &h.Broker)
+	fieldcodec.Number(c, &h.Epoch)
+	fieldcodec.Number(c, &h.Session)
+	c.Require(h.Broker >= 0 && h.Epoch >= 0)
+}
+
+func codeRange(c *fieldcodec.Coder, r *queue.Range) {
+	fieldcodec.Number(c, &r.Start)
+	fieldcodec.Number(c, &r.End)
+	c.Require(r.Valid())
+}
+
+func codeSettlement(c *fieldcodec.Coder, s *queue.Settlement) {
+	codeRange(c, &s.Range)
+	fieldcodec.Number(c, &s.Count)
+	fieldcodec.Number(c, &s.Outcome)
+}
+
+func codeHoldRequest(c *fieldcodec.Coder, r *holdRequest) {
+	codeHolder(c, &r.holder)
+	fieldcodec.Number(c, &r.StateEpoch)
+	fieldcodec.Number(c, &r.Sequence)
+	fieldcodec.List(c, &r.Settlements, codeSettlement)
+	c.Flag(&r.Report)
+	fieldcodec.List(c, &r.Held, codeRange)
+	fieldcodec.Number(c, &r.leaderEpoch)
+	fieldcodec.Number(c, &r.credit)
+	fieldcodec.Number(c, &r.consumers)
+	fieldcodec.Number(c, &r.gets)
+	c.Flag(&r.flush)
+	c.Flag(&r.leave)
+	c.Require(r.credit >= 0 && r.gets >= 0)
+}
+
+func codeHoldResponse(c *fieldcodec.Coder, r *holdResponse) {
+	fieldcodec.Number(c, &r.Verdict)
+	fieldcodec.Number(c, &r.StateEpoch)
+	fieldcodec.Number(c, &r.Write)
+	fieldcodec.Number(c, &r.Stored)
+	fieldcodec.Number(c, &r.leaderEpoch)
+	c.Flag(&r.searched)
+}
+
+func encodeHolders(holders []queue.Holder) []byte {
+	c := fieldcodec.NewEncoder(nil)
+	fieldcodec.List(c, &holders, codeHolder)
+	return c.Encoded()
+}
+
+func decodeHolders(p []byte) (holders []queue.Holder, _ error) {
+	c := fieldcodec.NewDecoder(p)
+	fieldcodec.List(c, &holders, codeHolder)
+	return holders, finish(c)
 }
 
 func codeResponse(c *fieldcodec.Coder, r *response) {
@@ -143,6 +243,16 @@ func codeResponse(c *fieldcodec.Coder, r *response) {
 	fieldcodec.Number(c, &r.stats.Delayed)
 	fieldcodec.List(c, &r.sent, codeSent)
 	fieldcodec.Number(c, &r.consumers)
+	if !c.Extension(&r.extended) {
+		return
+	}
+	fieldcodec.Number(c, &r.limit)
+	c.Require(r.limit <= queue.MemoryLimit)
+	fieldcodec.Optional(c, &r.hold, codeHoldResponse)
+	for i := range r.deliveries {
+		c.Flag(&r.deliveries[i].Uncertain)
+		fieldcodec.Number(c, &r.deliveries[i].EarlierCount)
+	}
 }
 
 func finish(c *fieldcodec.Coder) error {

@@ -115,6 +115,18 @@ func verifyProduced(records []byte, rules batch.Rules) (batch.Batch, error) {
 	return b, nil
 }
 
+// InTurn reports whether a prepared batch need not wait for an earlier one of its producer.
+func (a *Append) InTurn() bool {
+	p := a.part
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.closed != nil {
+		return true // Submit refuses it
+	}
+	d, err := p.log.Check(a.data)
+	return !d.Unknown && !errors.Is(err, partition.ErrOutOfOrderSequence)
+}
+
 // Submit deduplicates the batch, assigns its offsets and copies it into the WAL. It blocks while the WAL has no room,
 // but not past until, and does not wait for durability.
 func (a *Append) Submit(sc *host.Scope, until host.Time) {

@@ -23,25 +23,23 @@ const (
 	receiveMax, receiveBytesMax = 1000, 1 << 20
 	filterBytesMax              = 8 << 10
 
-	// rejoinAfter is how often a connection keeps a group from expiring, and joinedMax for how many it remembers that.
-	rejoinAfter = time.Hour
-	joinedMax   = 256
+	// joinedMax is how many groups a connection remembers having created.
+	joinedMax = 256
 )
 
 // membership is a client's use of a group on a topic. The principal fixes the tenant.
 type membership struct{ principal, topic, group string }
 
-// join creates a consumer group, unless the connection has done so lately.
+// join creates a consumer group, unless the connection has done so. Its progress lasts as long as its topic.
 func (k *call) join(sc *host.Scope, q bus.Queue, again bool) error {
-	key, now := membership{k.client.Principal, q.Name, q.Group}, k.h.Now()
+	key := membership{k.client.Principal, q.Name, q.Group}
 	k.mu.Lock()
-	at, joined := k.joined[key]
+	joined := k.joined[key]
 	k.mu.Unlock()
-	if joined && !again && now.Sub(at) < rejoinAfter {
+	if joined && !again {
 		return nil
 	}
-	keep := min(k.queues.GroupRules(q.Group).Retention, 100*idleMax) + rejoinAfter
-	if err := k.queues.CreateGroup(sc, q, keep); err != nil {
+	if err := k.queues.CreateGroup(sc, q, 0); err != nil {
 		return err
 	}
 	k.mu.Lock()
@@ -49,7 +47,7 @@ func (k *call) join(sc *host.Scope, q bus.Queue, again bool) error {
 	if len(k.joined) >= joinedMax {
 		clear(k.joined)
 	}
-	k.joined[key] = now
+	k.joined[key] = true
 	return nil
 }
 
@@ -172,7 +170,8 @@ func (k *call) await(p *poll) ([]bus.Delivery, error) {
 	q.Filter, want.Wait = p.filter, new(time.Duration(0))
 	for {
 		deliveries, err := k.lease(q, want)
-		if len(deliveries) > 0 || err != nil || !k.queues.Await(k.sc, q, until) || p.push.isTerminated() {
+		failed := err != nil && !errors.Is(err, bus.ErrOverLimit)
+		if len(deliveries) > 0 || failed || !k.queues.Await(k.sc, q, until) || p.push.isTerminated() {
 			return deliveries, err
 		}
 	}

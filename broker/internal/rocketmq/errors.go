@@ -45,7 +45,7 @@ var codes = []struct {
 	{bus.ErrReceipt, pb.Code_INVALID_RECEIPT_HANDLE}, {bus.ErrNotInFlight, pb.Code_INVALID_RECEIPT_HANDLE},
 	{bus.ErrTooLarge, pb.Code_MESSAGE_BODY_TOO_LARGE}, {bus.ErrThrottled, pb.Code_TOO_MANY_REQUESTS},
 	{bus.ErrDenied, pb.Code_FORBIDDEN}, {bus.ErrLimit, pb.Code_FORBIDDEN},
-	{access.ErrTenantLimit, pb.Code_FORBIDDEN},
+	{access.ErrTenantLimit, pb.Code_FORBIDDEN}, {bus.ErrOverLimit, pb.Code_TOO_MANY_REQUESTS},
 }
 
 // statusOf returns the status for an error, or for nil.

@@ -60,7 +60,8 @@ func groupOf(r *pb.Resource) (string, error) {
 func queueOf(topic, group *pb.Resource) (bus.Queue, error) {
 	topicName, topicErr := topicOf(topic)
 	groupName, groupErr := groupOf(group)
-	return bus.Queue{Name: topicName, Group: groupName, Consumer: true}, cmp.Or(topicErr, groupErr)
+	rules := bus.Rules{YieldAfter: 1, RetriesFirstEvery: 5}
+	return bus.Queue{Name: topicName, Group: groupName, Consumer: true, Rules: rules}, cmp.Or(topicErr, groupErr)
 }
 
 // timeOf converts milliseconds, of a duration or since 1970.

@@ -77,7 +77,7 @@ type conn struct {
 	stopAccepting func()
 
 	mu        host.Mutex               // guards the fields below
-	joined    map[membership]host.Time // when the group was last created or kept from expiring
+	joined    map[membership]bool      // when the group was last created or kept from expiring
 	consumers map[string]*pushConsumer // by call.clientKey
 	attempts  []attempt                // whose response had messages
 	ended     bool
@@ -85,7 +85,7 @@ type conn struct {
 
 func (s *Server) serve(nc *frontend.Conn) {
 	defer func() { _ = nc.Close() }()
-	c := &conn{Server: s, nc: nc, joined: map[membership]host.Time{}, consumers: map[string]*pushConsumer{}}
+	c := &conn{Server: s, nc: nc, joined: map[membership]bool{}, consumers: map[string]*pushConsumer{}}
 	c.mu.Init(s.h)
 	defer c.end()
 	accepting, stopAccepting := nc.Scope.Child(0)

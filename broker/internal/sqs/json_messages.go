@@ -134,6 +134,9 @@ func sendEntries(k *call, to *onQueue, entries []sendEntry) ([]sendResult, []bus
 			return nil, nil, codeInvalid.errorf(
 				"the queue should either have ContentBasedDeduplication enabled or MessageDeduplicationId provided")
 		}
+		if trace := k.Header.Get("X-Amzn-Trace-Id"); len(m.system) == 0 && trace != "" && len(trace) <= systemBytesMax {
+			m.system = []attribute{{traceHeader, typeString, []byte(strings.ToValidUTF8(trace, "?"))}}
+		}
 		messages[i] = m
 		total += m.size()
 	}
@@ -146,7 +149,10 @@ func sendEntries(k *call, to *onQueue, entries []sendEntry) ([]sendResult, []bus
 		m := &messages[i]
 		results[i] = sendResult{
 			entryID: entries[i].entryID, MessageID: uuidText(sent.ID), MD5OfMessageBody: md5Hex(m.body),
-			MD5OfMessageAttributes: attributesMD5(m.attributes), MD5OfMessageSystemAttributes: attributesMD5(m.system),
+			MD5OfMessageAttributes: attributesMD5(m.attributes),
+		}
+		if len(entries[i].MessageSystemAttributes) > 0 {
+			results[i].MD5OfMessageSystemAttributes = attributesMD5(m.system)
 		}
 		if q.FIFO {
 			results[i].SequenceNumber = sequenceNumber(sent.Offset)
@@ -350,7 +356,7 @@ func (k *call) systemAttributes(q *bus.Info, d *bus.Delivery, m *message, names 
 	}
 	set("SenderId", account)
 	set("SentTimestamp", decimal(d.SentAt))
-	set("ApproximateReceiveCount", decimal(int64(d.Count)))
+	set("ApproximateReceiveCount", decimal(int64(d.EarlierCount)+int64(d.Count)))
 	set("ApproximateFirstReceiveTimestamp", decimal(d.FirstReceivedAt))
 	set("MessageGroupId", m.group)
 	set("MessageDeduplicationId", m.dedupID)

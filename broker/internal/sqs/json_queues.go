@@ -154,7 +154,7 @@ func (k *call) parseRedrive(queue, value string) (edit, error) {
 		return nil, codeInvalid.errorf("RedrivePolicy: the dead-letter queue %.300q does not exist", policy.Target)
 	case err != nil:
 		return nil, err
-	case !allowsRedrive(&target, queue):
+	case !TakesDeadLetters(target.Attributes, queue):
 		return nil, codeInvalid.errorf("RedrivePolicy: the RedriveAllowPolicy of %s does not allow this queue", target.Name)
 	}
 	return func(s *bus.Settings) error {
@@ -188,9 +188,10 @@ func parseRedriveAllow(value string) (edit, error) {
 	}, nil
 }
 
-func allowsRedrive(target *bus.Info, source string) bool {
+// TakesDeadLetters reports whether the RedriveAllowPolicy among a queue's attributes allows a source queue.
+func TakesDeadLetters(attributes map[string]string, source string) bool {
 	policy := redriveAllowPolicy{Permission: "allowAll"}
-	err := decodeJSON([]byte(target.Attributes[redriveAllowKey]), &policy)
+	err := decodeJSON([]byte(attributes[redriveAllowKey]), &policy)
 	return err == nil && policy.Permission == "allowAll" ||
 		slices.ContainsFunc(policy.Sources, func(arn string) bool { return parseARN(arn) == source })
 }

@@ -40,7 +40,8 @@ var mnsNumbers = []numberSetting{
 func mnsProtocol() *protocol {
 	return &protocol{
 		name: "MNS", requestIDHeader: "x-mns-request-id", signature: mnsSignature, handle: handleMNS, refuse: refuseMNS,
-		bodyBytesMax: 2 << 20, // a batch of the largest messages, with room for escapes
+		bodyBytesMax:   2 << 20, // a batch of the largest messages, with room for escapes
+		strictReceipts: true,
 	}
 }
 

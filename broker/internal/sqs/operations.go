@@ -192,6 +192,16 @@ func deduplicated(q *bus.Info, m *message) bus.Message {
 	return r
 }
 
+// consumed returns a queue with the rules of the call's service.
+func (k *call) consumed(q *bus.Info) bus.Queue {
+	const receivesInPlace, inFlightMax = 3, 120_000
+	strict := q.FIFO || k.proto.strictReceipts
+	return bus.Queue{Name: q.Name, Rules: bus.Rules{
+		YieldAfter: receivesInPlace, LeasesMax: inFlightMax, GroupBatches: q.FIFO, HeadFirst: q.FIFO,
+		StrictReceipts: strict, LateExtensions: !strict,
+	}}
+}
+
 // receive leases messages. While it waits, it holds no request memory and notices if the client goes away.
 func (k *call) receive(q *bus.Info, want bus.Receive) ([]bus.Delivery, error) {
 	if len(k.body) > smallBytes {
@@ -215,7 +225,10 @@ func (k *call) receive(q *bus.Info, want bus.Receive) ([]bus.Delivery, error) {
 	}
 	sc, cancel := k.polls.Child(k.h.Now().Add(*want.Wait + callMax))
 	defer cancel()
-	deliveries, err := k.queues.Receive(sc, bus.Queue{Name: q.Name}, want)
+	deliveries, err := k.queues.Receive(sc, k.consumed(q), want)
+	if errors.Is(err, bus.ErrOverLimit) && (q.FIFO || *want.Wait > 0) {
+		return nil, nil // SQS tells only a short poll of a standard queue
+	}
 	if err != nil && k.polls.Err() != nil {
 		return nil, nil // no error, and probably no reader
 	}
@@ -263,17 +276,20 @@ func (k *call) settle(queue string, list []settlement) error {
 			acks = append(acks, ack)
 		}
 	}
-	if len(acks) == 0 { // a missing queue or permission comes first
-		_, err := k.queues.Cached(k.sc, queue)
+	q, err := k.queues.Cached(k.sc, queue)
+	if err != nil || len(acks) == 0 { // a missing queue or permission comes first
 		return err
 	}
-	outcomes, err := k.queues.Settle(k.sc, bus.Queue{Name: queue}, acks)
+	outcomes, err := k.queues.Settle(k.sc, k.consumed(&q), acks)
 	if err != nil {
 		return err
 	}
 	for i := range list {
 		if list[i].err == nil {
 			list[i].err, outcomes = outcomes[0], outcomes[1:]
+		}
+		if list[i].hide == nil && errors.Is(list[i].err, bus.ErrNotInFlight) {
+			list[i].err = codeReceiptExpired.errorf("the receipt handle has expired")
 		}
 	}
 	return nil

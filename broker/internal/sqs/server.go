@@ -21,6 +21,7 @@ type protocol struct {
 	name            string
 	bodyBytesMax    int64
 	requestIDHeader string
+	strictReceipts  bool // a receipt ends with its lease in every queue
 	signature       func(*httpwire.Request) (*signature, error)
 	handle          func(*call) (*httpwire.Response, error)
 	refuse          func(*call, *refusal) *httpwire.Response

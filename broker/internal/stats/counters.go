@@ -30,6 +30,8 @@ type Counters struct {
 
 	ClientMemoryBytes, ClientMemoryLimit, ClientMemoryBorrowed atomic.Int64 // gauges; 0 without a limit
 
+	Queues QueueCounters
+
 	Compactions      atomic.Int64 // committed, counted per partition
 	CompactionErrors atomic.Int64
 	CompactedBytes   atomic.Int64 // written by committed compactions
@@ -45,3 +47,12 @@ type Counters struct {
 
 // Throttled counts the requests that exceeded a quota, and the sum of their throttle times.
 type Throttled struct{ Requests, Nanos atomic.Int64 }
+
+// QueueCounters count messages of queues: Sent and Unroutable where they are accepted, the others at the leader.
+type QueueCounters struct {
+	Sent, Received atomic.Int64
+	// Each message that leaves a queue counts as one of these.
+	Accepted, DeadLettered, Expired, Rejected, Exhausted, Purged, Trimmed, Unroutable atomic.Int64
+	// Stalls counts how often a queue has kept messages back.
+	Stalls atomic.Int64
+}

@@ -25,6 +25,7 @@ const (
 	WALStalled        Cause = "wal_stalled"
 	OfflinePartitions Cause = "offline_partitions"
 	SettingsDiffer    Cause = "settings_differ"
+	QueueStalled      Cause = "queue_stalled"
 	// Unreachable is reported about a node, never by it.
 	Unreachable Cause = "unreachable"
 )
@@ -35,7 +36,7 @@ var Causes = []Cause{
 	Starting, Draining, Failed, Fenced, NoQuorum, NoLease, StoreUnreachable, StoreDenied, StoreFull, UploadsStalled,
 	WALFull, WALStalled, OfflinePartitions, DNSFailing,
 	WALStoreUnreachable, WALStoreDenied, WALStoreMissing,
-	SettingsDiffer, StuckTransactions,
+	SettingsDiffer, StuckTransactions, QueueStalled,
 	Isolated, LinkFailed, PeerUnreachable,
 }
 
@@ -68,6 +69,7 @@ type Facts struct {
 
 	StuckTransactions int
 	StuckExample      string // what one of them waits for
+	QueueStall        string // why a queue keeps messages back
 
 	OfflinePartitions int
 	OpeningPartitions int // assigned to this broker, which is still loading their state
@@ -135,6 +137,9 @@ func Evaluate(f Facts) Report {
 	}
 	if f.SettingsDiffer != "" {
 		r.Problems = append(r.Problems, Problem{Cause: SettingsDiffer, Message: f.SettingsDiffer})
+	}
+	if f.QueueStall != "" {
+		r.Problems = append(r.Problems, Problem{Cause: QueueStalled, Message: f.QueueStall})
 	}
 	noLease := f.NoLease && r.Live && !f.Draining // a broker that stops gives up its lease
 	walStalled := f.WALStall > walStallMax

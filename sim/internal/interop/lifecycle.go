@@ -22,7 +22,7 @@ func (c *Client) runLifecycle() {
 	l := &lifecycle{Client: c, name: fmt.Sprint(sharedName, "-", c.resources, "x")}
 	pick(c.Rand,
 		l.sqsQueue, l.sqsFIFO, l.sqsMistakes, l.mnsQueue, l.mnsTopic, l.mnsMistakes, l.amqpQueue, l.amqpMistakes,
-		l.rocketMQStartup, l.rocketMQMistakes,
+		l.rocketMQStartup, l.rocketMQMistakes, l.sqsFailingMessage,
 	)()
 	if !l.stopped {
 		c.w.Count(WorkLifecycles)

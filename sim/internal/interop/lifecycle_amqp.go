@@ -95,7 +95,7 @@ func (l *lifecycle) amqpMistakes() {
 	}{
 		{wire.PreconditionFailed, declare("x-max-length", one)},
 		{wire.PreconditionFailed, declare("x-expires", wire.String("soon"))},
-		{wire.PreconditionFailed, declare("x-delivery-limit", one)},
+		{wire.PreconditionFailed, declare("x-delivery-limit", wire.String("one"))},
 		{wire.PreconditionFailed, declare("x-dead-letter-routing-key", wire.String("a"))},
 		{wire.PreconditionFailed, wire.Method{ID: wire.QueueDeclare, Queue: l.as.topic, AutoDelete: true}},
 		{wire.PreconditionFailed, wire.Method{ID: wire.ExchangeDeclare, Exchange: l.name, Text: "headers"}},

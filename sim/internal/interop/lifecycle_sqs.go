@@ -43,6 +43,23 @@ func (l *lifecycle) sqsRefuses(code, action, queue, fields string) {
 	}
 }
 
+// sqsFailingMessage requires that a message which comes back at once starves no other (rule 94).
+func (l *lifecycle) sqsFailingMessage() {
+	const receivesInPlace = 3
+	l.stopped = l.w.MayLackFeatureLevel()
+	l.sqs("CreateQueue", "", `"QueueName":"$","Attributes":{"VisibilityTimeout":"0"}`)
+	l.sqs("SendMessage", "$", `"MessageBody":"failing"`)
+	l.sqs("SendMessage", "$", `"MessageBody":"waiting"`)
+	var received string
+	for range receivesInPlace + 2 {
+		received += l.sqs("ReceiveMessage", "$", "")
+	}
+	if !l.stopped && !strings.Contains(received, "waiting") {
+		l.w.Violated("a failing message keeps the next one in %s waiting: %s", l.name, received)
+	}
+	l.sqs("DeleteQueue", "$", "")
+}
+
 // sqsQueue manages the attributes, the tags and the dead-letter queue of a queue.
 func (l *lifecycle) sqsQueue() {
 	const redrive = `{\"deadLetterTargetArn\":\"` + arnPrefix + `$-dead\",\"maxReceiveCount\":3}`

@@ -150,10 +150,22 @@ func (c *Client) settle(action string, q *queue, hide *int, deliveries []int) bo
 		if hide != nil {
 			allowed = append(allowed, codeNotLeased, codeInvalid)
 		}
+		if q.Name == FIFO && c.leaseMayHaveEnded(ack.Delivery) {
+			allowed = append(allowed, codeInvalid)
+		}
 		if q != c.queueOf(ack.Delivery) || q.Name == Temporary {
 			allowed = append(allowed, codeBadReceipt)
 		}
 		all = c.expect(action+" on "+q.Name, res, allowed...) && all
 	}
 	return all
+}
+
+func (c *Client) leaseMayHaveEnded(delivery int) bool {
+	d := &c.history.Deliveries[delivery]
+	ahead, behind := c.w.ClockError(d.Call)
+	now := c.now() + int64(ahead+behind)
+	return now >= d.Call+d.Lease || slices.ContainsFunc(c.history.Acks, func(a check.QueueAck) bool {
+		return a.Delivery == delivery && !a.Delete && now >= a.Call+a.Hide
+	})
 }

@@ -30,10 +30,11 @@ type Queue struct {
 	MaxBytes int   `json:"bytes,omitempty"`
 	FIFO     bool  `json:"fifo,omitempty"`
 
-	DeadLetter   string `json:"dead,omitempty"`
-	DeadLetterID []byte `json:"deadId,omitempty"` // of its topic
-	MaxReceives  int32  `json:"receives,omitempty"`
-	MoveExpired  bool   `json:"moveExpired,omitempty"`
+	DeadLetter   string  `json:"dead,omitempty"`
+	DeadLetterID []byte  `json:"deadId,omitempty"` // of its topic
+	Grantor      Grantor `json:"grantor,omitzero"`
+	MaxReceives  int32   `json:"receives,omitempty"`
+	MoveExpired  bool    `json:"moveExpired,omitempty"`
 
 	Attributes map[string]string `json:"attributes,omitempty"`
 
@@ -50,6 +51,16 @@ type DeadRoute struct {
 	ReplaceKey  bool   `json:"replaceKey,omitempty"`
 	Key         string `json:"key,omitempty"`
 	MaxReceives int32  `json:"receives,omitempty"` // a message also leaves when so many leases have ended; 0 is never
+	// DefaultReceives stands for MaxReceives in a queue that was declared without one. From feature level 7, both
+	// also apply without Enabled, and then drop the message.
+	DefaultReceives int32 `json:"defaultReceives,omitempty"`
+}
+
+// Grantor is the user who has named a queue that the broker writes to. It is stored from feature level 7.
+type Grantor struct {
+	Principal string `json:"principal"`
+	Host      string `json:"host,omitempty"`
+	Namespace string `json:"namespace,omitempty"`
 }
 
 // Lifetime says when the brokers delete a queue with its messages. The zero value is never.
@@ -122,7 +133,7 @@ func (o Overrides) QueueTags() map[string]string {
 
 // WithQueue returns o with other queue settings, and leaves o unchanged.
 func (o Overrides) WithQueue(q *Queue, tags map[string]string) Overrides {
-	ofQueue := func(c metadata.Config) bool { return strings.HasPrefix(c.Key, queuePrefix) }
+	ofQueue := func(c metadata.Config) bool { return c.Key == queueSettings || c.Key == queueTags }
 	next := slices.DeleteFunc(slices.Clone(o), ofQueue)
 	value, _ := json.Marshal(q) // it has only strings and numbers
 	next = append(next, metadata.Config{Key: queueSettings, Value: string(value)})

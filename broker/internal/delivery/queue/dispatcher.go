@@ -1,8 +1,8 @@
 package queue
 
 import (
+	"cmp"
 	"errors"
-	"maps"
 	"math"
 	"math/bits"
 	"slices"
@@ -19,28 +19,43 @@ var (
 // moveRetryMs is how long a record whose move has failed is left alone.
 const moveRetryMs = 5000
 
+// Removals count the records that were finished without a copy, by reason.
+type Removals struct{ Accepted, Expired, Rejected, Exhausted, Purged, Trimmed int64 }
+
 // Dispatcher decides which records of one log are delivered, delayed, dropped or moved elsewhere.
 type Dispatcher struct {
 	Ledger // change it through the Dispatcher only
+	index
+	Holds Holds
+	// Removed grows until the caller resets it.
+	Removed Removals
 
-	changes     []Entry
-	moving      map[int64]int // sizes by offset; a crash forgets them, and the moves begin again
-	movingBytes int
-
-	// For Policy.FIFO: the key of every unfinished keyed record that a Scan has passed. They are not stored, so after a
-	// load they are read again from the log, in order. Those below indexed are known.
-	keys    map[int64]uint64
-	indexed int64
+	changes        []Entry
+	summaryChanged bool
+	moving         map[int64]Record // by offset; a crash forgets them, and the moves begin again
+	movingBytes    int
+	indexed        int64 // with Policy.FIFO, the keys of the records below it are known
+	takes          int64 // scans so far with the mode Take
 }
 
-// NewDispatcher continues from a valid Ledger, which it takes over.
-func NewDispatcher(l Ledger) *Dispatcher { return &Dispatcher{Ledger: l} }
+// NewDispatcher continues from a Ledger, which it takes over.
+func NewDispatcher(l Ledger) *Dispatcher {
+	d := &Dispatcher{Ledger: l}
+	d.Holds.init(d)
+	for e := range l.Entries {
+		d.add(e)
+	}
+	return d
+}
 
-// TakeChanges returns the changes since the last call.
-func (d *Dispatcher) TakeChanges() []Entry {
-	changes := d.changes
-	d.changes = nil
-	return changes
+// TakeChanges returns the changes since the last call. The Summary is nil unless it has changed, and follows them.
+func (d *Dispatcher) TakeChanges() (changes []Entry, summary *Summary) {
+	if d.summaryChanged {
+		summary = new(d.Summary)
+	}
+	changes = d.changes
+	d.changes, d.summaryChanged = nil, false
+	return changes, summary
 }
 
 // Unstored returns how many changes TakeChanges would return.
@@ -51,82 +66,131 @@ func (d *Dispatcher) Moving() int { return len(d.moving) }
 
 // Memory estimates the bytes of heap, with the records that are moving.
 func (d *Dispatcher) Memory() int {
-	const entryBytes, keyBytes = 40, 40
-	return (cap(d.Open)+cap(d.changes))*entryBytes + len(d.keys)*keyBytes + d.movingBytes
+	const changeBytes = 48
+	return d.Ledger.Memory() + d.memory() + 2*d.Holds.all.memory() + cap(d.changes)*changeBytes + d.movingBytes
+}
+
+// Count classifies the unfinished records below Next, as of the latest Scan. Rejected ones are on their way out.
+func (d *Dispatcher) Count() (visible, inFlight, delayed int64) {
+	inFlight, delayed = d.leased.size+d.Holds.all.size, d.delayed.size
+	return d.open.size - inFlight - delayed - d.rejected.size, inFlight, delayed
+}
+
+// HasHidden reports whether any record waits for the end of a lease or a delay, or to move again.
+func (d *Dispatcher) HasHidden() bool { return d.timers.pieces > 0 }
+
+// extend lists the records below end. That needs no write, because their state stays the same.
+func (d *Dispatcher) extend(end int64) {
+	d.open.add(Range{d.Next, end})
+	d.ready.add(Range{d.Next, end})
+	d.Next = max(d.Next, end)
 }
 
 func (d *Dispatcher) set(change Entry) {
-	if !invariant.Holds(change.Count < 0 || change.Start >= d.Floor(), invariant.DeliveryTransition) {
-		invariant.Fail(invariant.DeliveryTransition, "the change %v reopens a record below offset %d", change, d.Floor())
+	if _, open := d.lease(change.Start); !invariant.Holds(open || change.Count < 0, invariant.DeliveryTransition) {
+		invariant.Fail(invariant.DeliveryTransition, "the change %v reopens a finished record", change)
 	}
+	d.overwrite(change)
+}
+
+func (d *Dispatcher) overwrite(change Entry) {
+	d.extend(change.Start)
+	for old := range d.leases.within(change.Range) {
+		d.remove(Entry{old.Range, old.value}, change.Lease)
+	}
+	d.ready.remove(change.Range)
 	d.Apply(change)
-	d.changes = appendEntry(d.changes, change)
-	if change.Count < 0 {
-		d.forgetKeys(change.Range)
+	if change.Count >= 0 {
+		d.add(change)
+	} else {
+		d.Holds.all.remove(change.Range)
 	}
+	d.changes = appendChange(d.changes, change)
 }
 
-// forgetKeys visits the smaller of the range and the table: a purge finishes millions of offsets at once.
-func (d *Dispatcher) forgetKeys(r Range) {
-	if r.Len() <= int64(len(d.keys)) {
-		for offset := r.Start; offset < r.End; offset++ {
-			delete(d.keys, offset)
-		}
-		return
+// appendChange drops a predecessor that e overwrites, and merges e with an equal one.
+func appendChange(list []Entry, e Entry) []Entry {
+	if n := len(list); n > 0 && list[n-1].Range == e.Range && list[n-1].Count >= 0 {
+		list = list[:n-1]
 	}
-	for _, offset := range slices.Sorted(maps.Keys(d.keys)) {
-		if r.Start <= offset && offset < r.End {
-			delete(d.keys, offset)
-		}
+	if n := len(list); n > 0 && list[n-1].End == e.Start && list[n-1].Lease == e.Lease {
+		list[n-1].End = e.End
+		return list
 	}
+	return append(list, e)
 }
 
-func one(offset int64) Range { return Range{offset, offset + 1} }
+// finishAs returns how many of the records were unfinished.
+func (d *Dispatcher) finishAs(r Range, state int32) int64 {
+	before := d.Next - d.open.size
+	if r.Len() > 0 {
+		d.set(Entry{r, Lease{Count: state}})
+	}
+	return d.Next - d.open.size - before
+}
 
-func (d *Dispatcher) finish(r Range) { d.set(Entry{r, Lease{Count: Done}}) }
+func (d *Dispatcher) finish(r Range) int64 { return d.finishAs(r, Done) }
 
-// Trim gives up the records below start, which the log no longer has.
+// Trim gives up the records below start, which the log no longer has. They count as removed unless the queue is new.
 func (d *Dispatcher) Trim(start int64) {
-	if floor := d.Floor(); floor < start {
-		d.finish(Range{floor, start})
+	isNew := d.Next == 0
+	if n := d.finish(Range{d.Floor(), start}); !isNew {
+		d.Removed.Trimmed += n
 	}
 }
 
 // Purge finishes every record below end.
-func (d *Dispatcher) Purge(end int64) {
-	if end > 0 {
-		d.set(Entry{Range{0, end}, Lease{Count: Purged}})
+func (d *Dispatcher) Purge(end, now int64) {
+	d.Removed.Purged += d.finishAs(Range{0, end}, Purged) + d.CountSpilled(now)
+	if len(d.Spilled) > 0 {
+		d.Spilled, d.summaryChanged = nil, true
 	}
 }
 
 // PurgeUnleased is Purge for the records that no consumer holds or has rejected.
 func (d *Dispatcher) PurgeUnleased(end, now int64) {
-	for _, e := range slices.Clone(d.Open) {
-		if e.Start < end && e.Count != Rejected && (e.Count == 0 || e.Until <= now) {
-			d.finish(Range{e.Start, min(e.End, end)})
+	d.extend(end)
+	purged := d.open.clone()
+	for run := range d.Holds.all.within(everything) {
+		purged.remove(run)
+	}
+	for p := range d.leases.within(everything) {
+		if p.value.Count == Rejected || p.value.Count > 0 && p.value.Until > now {
+			purged.remove(p.Range)
 		}
 	}
-	if d.Next < end {
-		d.finish(Range{d.Next, end})
+	for run := range purged.within(Range{0, end}) {
+		d.Removed.Purged += d.finish(run)
 	}
 }
 
-// Accept finishes a record that was delivered at least count times, and reports whether it was unfinished. A consumer
-// whose lease has ended has still done the work, so its receipt need not be the latest.
-func (d *Dispatcher) Accept(offset int64, count int32) (bool, error) {
+// Reset finishes the records below an offset, and makes the others as if they were never delivered. No Scan may be in
+// progress, and nothing held.
+func (d *Dispatcher) Reset(offset int64) {
+	d.Removed.Purged += d.finish(Range{0, offset})
+	if offset < d.Next {
+		d.overwrite(Entry{Range: Range{offset, d.Next}})
+	}
+	d.indexed = 0
+}
+
+// Accept finishes a record that was delivered at least count times. Unless the rules are strict, a consumer whose
+// lease has ended has still done the work.
+func (d *Dispatcher) Accept(offset int64, count int32, rules Rules, now int64) error {
 	lease, open := d.lease(offset)
 	switch {
 	case offset < 0 || count < 1 || open && lease.Count < count:
-		return false, ErrReceipt
+		return ErrReceipt
+	case open && rules.StrictReceipts && (lease.Count > count || lease.Until <= now):
+		return ErrNotInFlight
 	case open:
-		d.finish(one(offset))
+		d.Removed.Accepted += d.finish(one(offset))
 	}
-	return open, nil
+	return nil
 }
 
-// Hide makes the lease of a record's latest delivery end ms from now. A lease that has ended stays so: in a FIFO
-// queue, another consumer may hold an earlier record of the key by now.
-func (d *Dispatcher) Hide(offset int64, count int32, ms, now int64) error {
+// Hide makes the lease of a record's latest delivery end ms from now.
+func (d *Dispatcher) Hide(offset int64, count int32, ms int64, rules Rules, now int64) error {
 	lease, open := d.lease(offset)
 	_, moving := d.moving[offset]
 	switch {
@@ -134,7 +198,9 @@ func (d *Dispatcher) Hide(offset int64, count int32, ms, now int64) error {
 		return ErrReceipt
 	case !open || lease.Count != count:
 		return ErrNotInFlight
-	case ms > 0 && (moving || lease.Until <= now):
+	case d.Holds.all.has(offset):
+		return ErrNotInFlight
+	case ms > 0 && (moving || lease.Until <= now && !rules.LateExtensions):
 		return ErrNotInFlight
 	}
 	lease.Until = deadline(now, ms)
@@ -147,21 +213,26 @@ const Rejected = math.MaxInt32
 
 // Reject gives up a record's latest delivery. With keep the next Scan moves it, and otherwise it is finished.
 func (d *Dispatcher) Reject(offset int64, count int32, keep bool, now int64) error {
-	if err := d.Hide(offset, count, 0, now); err != nil {
-		return err
+	err := d.Hide(offset, count, 0, Rules{}, now)
+	if err == nil {
+		d.reject(offset, keep)
 	}
-	if !keep {
-		d.finish(one(offset))
-		return nil
+	return err
+}
+
+func (d *Dispatcher) reject(offset int64, keep bool) {
+	if keep {
+		d.set(Entry{one(offset), Lease{Count: Rejected, Key: d.leases.get(offset).Key}})
+	} else {
+		d.Removed.Rejected += d.finish(one(offset))
 	}
-	d.set(Entry{one(offset), Lease{Count: Rejected}})
-	return nil
 }
 
 // Return undoes a delivery whose receipt has reached no consumer, unless there has been another.
 func (d *Dispatcher) Return(offset int64, count int32) {
 	if lease, open := d.lease(offset); open && count > 0 && lease.Count == count {
-		d.set(Entry{one(offset), Lease{Count: count - 1, First: lease.First}})
+		lease.Count, lease.Until = count-1, 0
+		d.set(Entry{one(offset), lease})
 	}
 }
 
@@ -171,24 +242,74 @@ func deadline(now, ms int64) int64 {
 	if ms <= 0 {
 		return 0
 	}
-	step := int64(1) << (bits.Len64(uint64(min(max(ms/100, 1), 1000))) - 1)
-	return (now + ms + step - 1) / step * step
+	return roundUp(now+ms, min(ms/100, 1000))
+}
+
+// roundUp adds at most slack to reach a multiple of a power of two.
+func roundUp(n, slack int64) int64 {
+	step := int64(1) << (bits.Len64(uint64(max(slack, 1))) - 1)
+	return (n + step - 1) / step * step
+}
+
+// trackSpent makes d.spent the records that were delivered at least count times.
+func (d *Dispatcher) trackSpent(count int32) {
+	if d.spentAt == count {
+		return
+	}
+	d.spentAt, d.spent = count, offsetSet{}
+	for p := range d.leases.within(everything) {
+		if count > 0 && p.value.Count >= count {
+			d.spent.add(p.Range)
+		}
+	}
+}
+
+// NextExhausted returns a time before which no record is visible that was delivered at least count times, and false
+// if there is no such record.
+func (d *Dispatcher) NextExhausted(count int32) (at int64, found bool) {
+	d.trackSpent(count)
+	at = math.MaxInt64
+	for run := range d.spent.within(everything) {
+		for p := range d.leases.within(run) {
+			at = min(at, p.value.Until)
+		}
+		if at == 0 {
+			break
+		}
+	}
+	return at, d.spent.size > 0
 }
 
 // Moved ends a move. If its copy is durable the record is finished; otherwise it is tried again later.
 func (d *Dispatcher) Moved(offset int64, durable bool, now int64) {
-	size, moving := d.moving[offset]
+	r, moving := d.moving[offset]
 	if !invariant.Holds(moving, invariant.DeliveryTransition) {
 		invariant.Fail(invariant.DeliveryTransition, "offset %d ends a move that it has not begun", offset)
 	}
-	d.movingBytes -= size
+	d.movingBytes -= r.Size
 	delete(d.moving, offset)
 	switch lease, open := d.lease(offset); {
 	case !open:
 	case durable:
 		d.finish(one(offset))
+		d.countSpill(r.Due, now)
 	default:
 		lease.Until = deadline(now, moveRetryMs)
 		d.set(Entry{one(offset), lease})
 	}
+}
+
+// countSpill rounds by 3% of the delay, which keeps a week's delays to some hundred counts.
+func (d *Dispatcher) countSpill(due, now int64) {
+	if due <= now {
+		return
+	}
+	due = roundUp(due, (due-now)/32)
+	spilled := slices.DeleteFunc(slices.Clone(d.Spilled), func(s Spill) bool { return s.Due <= now })
+	at, found := slices.BinarySearchFunc(spilled, due, func(s Spill, due int64) int { return cmp.Compare(s.Due, due) })
+	if !found {
+		spilled = slices.Insert(spilled, at, Spill{Due: due})
+	}
+	spilled[at].Count++
+	d.Spilled, d.summaryChanged = spilled, true
 }

@@ -9,33 +9,36 @@ import (
 )
 
 func TestALedgerEqualsAnArrayOfLeases(t *testing.T) {
-	const size = 24
+	const size = 900 // enough for several chunks
 	rapid.Check(t, func(t *rapid.T) {
 		var l Ledger
 		var model [size]Lease
+		apply := func(change Entry) {
+			l.Apply(change)
+			for offset := change.Start; offset < change.End; offset++ {
+				model[offset] = change.Lease
+			}
+		}
+		for offset := range rapid.Int64Range(0, size).Draw(t, "scattered") {
+			apply(Entry{one(offset), Lease{Count: int32(offset%4) - 1}})
+		}
 		for range 40 {
 			start := rapid.Int64Range(0, size-1).Draw(t, "start")
-			change := Entry{Range{start, rapid.Int64Range(start+1, min(start+6, size)).Draw(t, "end")}, Lease{
+			apply(Entry{Range{start, start + rapid.Int64Range(1, size-start).Draw(t, "length")}, Lease{
 				Count: rapid.Int32Range(Purged, 2).Draw(t, "count"), Until: rapid.Int64Range(0, 1).Draw(t, "until"),
-			}}
-			l.Apply(change)
-			require.True(t, l.Valid())
-			remaining := int64(0)
-			for offset := range int64(size) {
-				if change.Start <= offset && offset < change.End {
-					model[offset] = change.Lease
-				}
-				lease, open := l.lease(offset)
-				require.Equal(t, model[offset].Count >= 0, open)
-				if open {
-					require.Equal(t, model[offset], lease)
-					remaining++
+			}})
+			var want []Entry
+			open := int64(0)
+			for offset := range l.Next {
+				if model[offset].Count >= 0 {
+					want = appendChange(want, Entry{one(offset), model[offset]})
+					open++
 				}
 			}
-			require.Equal(t, remaining, l.Progress().Remaining(size))
-			for i := 1; i < len(l.Open); i++ {
-				require.False(t, l.Open[i-1].End == l.Open[i].Start && l.Open[i-1].Lease == l.Open[i].Lease, "unmerged")
-			}
+			require.Equal(t, want, slices.Collect(l.Entries))
+			require.Equal(t, open, l.open.size)
+			require.Equal(t, open+size-l.Next, l.Progress().Remaining(size))
+			require.LessOrEqual(t, len(slices.Collect(l.open.within(everything))), l.Runs())
 		}
 	})
 }
@@ -51,27 +54,64 @@ func scanAll(d *Dispatcher, s *Scan, log func(int64) Record, now int64) (found [
 
 // dispatcherModel is what the consumers of a Dispatcher know.
 type dispatcherModel struct {
-	policy  Policy
-	log     []Record
-	d       *Dispatcher
-	stored  Ledger
-	now     int64
-	counts  []int32
-	leased  []int64 // until when
-	gone    []bool  // accepted or moved
-	history []Entry
+	policy     Policy
+	log        []Record
+	d          *Dispatcher
+	stored     Ledger
+	storesKeys bool
+	now        int64
+	counts     []int32
+	leased     []int64 // until when
+	gone       []bool  // accepted or moved
+	history    []Entry
 }
 
-func (m *dispatcherModel) store() {
-	for _, change := range m.d.TakeChanges() {
-		m.stored.Apply(change)
+// storeChanges writes what a Dispatcher has changed.
+func storeChanges(d *Dispatcher, stored *Ledger, withKeys bool) {
+	changes, summary := d.TakeChanges()
+	for _, change := range changes {
+		if !withKeys {
+			change.Key = 0
+		}
+		stored.Apply(change)
 	}
+	if summary != nil {
+		stored.Summary = *summary
+	}
+}
+
+func (m *dispatcherModel) store() { storeChanges(m.d, &m.stored, m.storesKeys) }
+
+// requireNoneDeliverable follows a receive that has found nothing.
+func (m *dispatcherModel) requireNoneDeliverable(t *rapid.T) {
+	for offset, r := range m.log {
+		if m.gone[offset] || r.Gap > 0 {
+			continue
+		}
+		if r.Due > m.now && m.policy.FIFO {
+			return
+		}
+		waits := r.Due > m.now || m.leased[offset] > m.now
+		for other := range m.log {
+			waits = waits || other != offset && m.withholds(other, offset)
+		}
+		require.True(t, waits, "offset %d is withheld", offset)
+	}
+}
+
+func (m *dispatcherModel) withholds(other, offset int) bool {
+	o, r := m.log[other], m.log[offset]
+	return m.policy.FIFO && o.Key == r.Key && !o.Unkeyed && !r.Unkeyed && o.Gap == 0 && !m.gone[other] &&
+		(other < offset || m.leased[other] > m.now && !m.policy.HeadFirst)
 }
 
 func (m *dispatcherModel) receive(t *rapid.T, limit int, leaseMs int64) int {
 	s := &Scan{Policy: m.policy, End: int64(len(m.log)), Max: limit, LeaseMs: leaseMs}
 	found, moves := scanAll(m.d, s, func(offset int64) Record { return m.log[offset] }, m.now)
 	require.LessOrEqual(t, len(found), limit)
+	if len(found)+len(moves) == 0 {
+		m.requireNoneDeliverable(t)
+	}
 	for _, move := range moves {
 		require.Equal(t, m.policy.MaxCount, m.counts[move.Offset])
 		require.LessOrEqual(t, m.leased[move.Offset], m.now)
@@ -82,11 +122,9 @@ func (m *dispatcherModel) receive(t *rapid.T, limit int, leaseMs int64) int {
 		r := m.log[e.Start]
 		require.False(t, m.gone[e.Start] || r.Gap > 0 || r.Due > m.now || m.leased[e.Start] > m.now, "offset %d", e.Start)
 		require.Equal(t, m.counts[e.Start]+1, e.Count)
-		for other, o := range m.log {
+		for other := range m.log {
 			with := slices.ContainsFunc(found, func(e Entry) bool { return e.Start == int64(other) })
-			if m.policy.FIFO && o.Key == r.Key && !o.Unkeyed && !r.Unkeyed && o.Gap == 0 && !m.gone[other] && !with {
-				require.True(t, int64(other) > e.Start && m.leased[other] <= m.now, "%d overtakes %d", e.Start, other)
-			}
+			require.True(t, with || !m.withholds(other, int(e.Start)), "%d overtakes %d", e.Start, other)
 		}
 	}
 	for _, e := range found {
@@ -104,14 +142,14 @@ func (m *dispatcherModel) settle(t *rapid.T) {
 	e := rapid.SampledFrom(m.history).Draw(t, "receipt")
 	ms := rapid.Int64Range(-1, 1).Draw(t, "hide") * 50
 	if ms < 0 {
-		_, err := m.d.Accept(e.Start, e.Count)
+		err := m.d.Accept(e.Start, e.Count, Rules{}, m.now)
 		require.NoError(t, err)
 		m.gone[e.Start] = true
 	} else if !m.gone[e.Start] && e.Count == m.counts[e.Start] && (ms == 0 || m.leased[e.Start] > m.now) {
-		require.NoError(t, m.d.Hide(e.Start, e.Count, ms, m.now))
+		require.NoError(t, m.d.Hide(e.Start, e.Count, ms, Rules{}, m.now))
 		m.leased[e.Start] = m.now + ms
 	} else {
-		require.ErrorIs(t, m.d.Hide(e.Start, e.Count, ms, m.now), ErrNotInFlight)
+		require.ErrorIs(t, m.d.Hide(e.Start, e.Count, ms, Rules{}, m.now), ErrNotInFlight)
 	}
 	m.store()
 }
@@ -124,6 +162,11 @@ func TestADispatcherKeepsLeasesAndOrderAndLosesNothing(t *testing.T) {
 			d:      NewDispatcher(Ledger{}), now: 1,
 			counts: make([]int32, size), leased: make([]int64, size), gone: make([]bool, size),
 		}
+		m.storesKeys = rapid.Bool().Draw(t, "stores keys")
+		m.policy.Rules = Rules{
+			YieldAfter: rapid.Int32Range(0, 2).Draw(t, "yield"), RetriesFirstEvery: rapid.Int32Range(0, 2).Draw(t, "retries"),
+			GroupBatches: rapid.Bool().Draw(t, "group batches"), HeadFirst: rapid.Bool().Draw(t, "head first"),
+		}
 		for range size {
 			m.log = append(m.log, Record{
 				Key: rapid.Uint64Range(0, 2).Draw(t, "key"), Gap: rapid.Int64Range(0, 5).Draw(t, "gap") / 5,
@@ -135,14 +178,19 @@ func TestADispatcherKeepsLeasesAndOrderAndLosesNothing(t *testing.T) {
 				m.receive(t, rapid.IntRange(1, 4).Draw(t, "max"), rapid.Int64Range(0, 2).Draw(t, "lease")*40)
 			},
 			"settle": m.settle,
-			"wait":   func(*rapid.T) { m.now += 30 },
+			"look": func(t *rapid.T) {
+				s := &Scan{Policy: m.policy, Mode: Mode(rapid.IntRange(int(Look), int(Tidy)).Draw(t, "mode")), End: size, Max: 3}
+				s.MaxCount = 0
+				scanAll(m.d, s, func(offset int64) Record { return m.log[offset] }, m.now)
+			},
+			"wait": func(*rapid.T) { m.now += 30 },
 			"reload": func(*rapid.T) {
-				m.d = NewDispatcher(Ledger{m.stored.Next, m.stored.Purged, slices.Clone(m.stored.Open)})
+				m.d = NewDispatcher(m.stored.Clone())
 			},
 		})
 		for m.now += 1000; m.receive(t, 3, 10) > 0; {
 			for _, e := range m.history {
-				_, _ = m.d.Accept(e.Start, e.Count)
+				require.NoError(t, m.d.Accept(e.Start, e.Count, Rules{}, m.now))
 				m.gone[e.Start] = true
 			}
 		}
@@ -155,18 +203,19 @@ func TestADispatcherKeepsLeasesAndOrderAndLosesNothing(t *testing.T) {
 }
 
 func TestABacklogCostsNoMemory(t *testing.T) {
-	const backlog, now = 1 << 40, 1_000_000
+	const backlog, now, leasesMax = 1 << 40, 1_000_000, 120_000
 	for name, c := range map[string]struct {
 		policy Policy
 		record func(int64) Record
 		found  int
 	}{
-		"in flight": {Policy{}, func(int64) Record { return Record{} }, InFlightMax},
+		"in flight": {Policy{}, func(int64) Record { return Record{} }, leasesMax},
 		"one key":   {Policy{FIFO: true}, func(int64) Record { return Record{} }, 1000},
-		"no key":    {Policy{FIFO: true}, func(int64) Record { return Record{Unkeyed: true} }, InFlightMax},
+		"no key":    {Policy{FIFO: true}, func(int64) Record { return Record{Unkeyed: true} }, leasesMax},
 		"delayed":   {Policy{MoveDelayed: true}, func(n int64) Record { return Record{Due: 2*now + n*5000} }, 0},
 		"expired":   {Policy{MoveExpired: true}, func(int64) Record { return Record{Expires: 1} }, 0},
 	} {
+		c.policy.LeasesMax = leasesMax
 		d, total := NewDispatcher(Ledger{}), 0
 		for more := true; more; {
 			s := &Scan{Policy: c.policy, End: backlog, Max: 1000, LeaseMs: 1000}
@@ -176,7 +225,7 @@ func TestABacklogCostsNoMemory(t *testing.T) {
 			more = len(s.Found)+len(s.Moves) > 0
 		}
 		require.Equal(t, c.found, total, name)
-		require.Less(t, d.Memory(), 1<<20, name)
+		require.Less(t, d.Memory(), 2<<20, name)
 	}
 }
 

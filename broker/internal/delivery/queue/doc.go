@@ -29,5 +29,10 @@
 // and hands out a delivery, confirms an acknowledgement or begins a move only when the changes before it are durable.
 // Applying any prefix of the changes to the stored Ledger gives a state that is safe to continue from.
 //
+// # Holds
+//
+// A Dispatcher also serves consumers that have a channel. Their records are held, without a deadline and without a
+// write. [Holds] is the leader's side of that, and [Holdings] the side of the consumers' broker (rules 91 to 93).
+//
 // Nothing here is safe for concurrent use.
 package queue

@@ -2,26 +2,9 @@ package queue
 
 import (
 	"cmp"
-	"math"
+	"slices"
 
 	"github.com/weirmq/weir/internal/invariant"
-)
-
-// These bound a Dispatcher's memory, whatever the backlog.
-const (
-	// InFlightMax is how many records may have been delivered without being finished.
-	InFlightMax = 120_000
-	// KeysMax is how many unfinished records of a FIFO queue are looked at to find a key that is free.
-	KeysMax = 20_000
-	// DelayRunsMax is the size of Ledger.Open from which delayed records are moved out of the log instead of listed.
-	DelayRunsMax = 2048
-	// runsMax is the size of Ledger.Open from which no further records are looked at.
-	runsMax = 32_768
-	// crowdedShare divides the first three with Policy.Crowded.
-	crowdedShare = 64
-
-	movingMax      = 1000
-	movingBytesMax = 1 << 20
 )
 
 const (
@@ -30,26 +13,6 @@ const (
 	// shortDelayMs is a delay that is not worth a move.
 	shortDelayMs = 1000
 )
-
-// Policy is a queue's settings and circumstances, as far as a Scan depends on them.
-type Policy struct {
-	// FIFO withholds a record while another with its key is leased, or an earlier one is unfinished, unless the same
-	// Scan delivers both. It must never change.
-	FIFO        bool
-	OnePerKey   bool  // with FIFO, not even the same Scan delivers both
-	MaxCount    int32 // a record moves when so many of its leases have ended; 0 is never
-	MoveExpired bool  // otherwise expired records are dropped
-	MoveDelayed bool  // there is a place for delayed records to wait
-	MoveEagerly bool  // delayed records go there however few they are; for simulations
-	Crowded     bool  // memory is short
-}
-
-func (p *Policy) limit(n int) int {
-	if p.Crowded {
-		return n / crowdedShare
-	}
-	return n
-}
 
 // Record is what a Scan needs to know of the log at an offset.
 type Record struct {
@@ -66,9 +29,11 @@ type Mode uint8
 
 // The modes.
 const (
-	Take Mode = iota // lease the records
-	Look             // only find them
-	Tidy             // find none: stop at the first, but go on to every record that has reached Policy.MaxCount
+	Take   Mode = iota // lease the records
+	Hold               // give them to Scan.Holder
+	Look               // only find them
+	Tidy               // find none: stop at the first, but go on to every record that has reached Policy.MaxCount
+	Survey             // find none: only delay those that no Scan has passed, so that they can be counted
 )
 
 // Reason is why a record moves.
@@ -88,6 +53,9 @@ type Move struct {
 	Reason Reason
 }
 
+// Log describes the record at an offset, and reports false if the caller must read it first.
+type Log func(offset int64) (Record, bool)
+
 // Scan is one search for deliverable records. A Dispatcher has one at a time, but may change in other ways between
 // the calls of Advance.
 type Scan struct {
@@ -97,28 +65,34 @@ type Scan struct {
 	Max      int   // records to find
 	MaxBytes int   // the first record may exceed it
 	LeaseMs  int64
+	Holder   *Holding
 	// Unconfirmed, unless 0, is when the oldest lease was taken that is not durable yet. No lease ends after that, so
 	// that a slow write does not hand a record to two consumers at once.
 	Unconfirmed int64
+	// AwaitedSince, unless 0, is since when a consumer has been waiting. No record expires on its way there.
+	AwaitedSince int64
 
 	// Found and Moves are the results of the latest call of Advance. Each entry is one record.
 	Found []Entry
 	Moves []Move
 	// WakeAt is when a Scan that found nothing may get further with time alone; 0 is never.
 	WakeAt int64
-	// Dropped counts expired records.
-	Dropped int
 	// WantsMoveDelayed means that the Scan has stopped for lack of Policy.MoveDelayed.
 	WantsMoveDelayed bool
+	Limit            Limit
 
-	at       int64
-	found    int
+	begun    bool
+	at       int64 // in the log
+	yieldAt  int   // in Dispatcher.yields
+	follower int64 // comes next, out of turn, unless it is 0
+	found    offsetSet
 	bytes    int
-	inFlight int64
-	blocked  map[uint64]bool // keys; nil until a FIFO Scan has begun
-	tidied   bool            // a Tidy has met a deliverable record
+	inOrder  bool // it goes on along the log
 	stopped  bool
 }
+
+// Unseen returns how many offsets lie beyond those that the Scan has passed.
+func (s *Scan) Unseen() int64 { return max(0, s.End-s.at) }
 
 func (s *Scan) wakeBy(at int64) {
 	if at != 0 && (s.WakeAt == 0 || at < s.WakeAt) {
@@ -127,142 +101,215 @@ func (s *Scan) wakeBy(at int64) {
 }
 
 // Advance continues a Scan until it is over, or log lacks a record. Then the caller reads that offset and calls again.
-func (d *Dispatcher) Advance(s *Scan, log func(offset int64) (Record, bool), now int64) (missing int64, more bool) {
-	s.Found, s.Moves = s.Found[:0], s.Moves[:0]
-	asOf := min(now, cmp.Or(s.Unconfirmed, now))
-	if s.FIFO && s.blocked == nil {
-		if offset, lacks := d.indexKeys(log); lacks {
-			return offset, true
-		}
-		s.blocked = d.leasedKeys(asOf)
+func (d *Dispatcher) Advance(s *Scan, log Log, now int64) (missing int64, more bool) {
+	if !invariant.Holds(d.Holds.Known(), invariant.DeliveryTransition) {
+		invariant.Fail(invariant.DeliveryTransition, "a scan begins before all of the holders %v have reported", d.Holders)
 	}
-	s.inFlight = d.delivered()
+	s.Found, s.Moves = s.Found[:0], s.Moves[:0]
+	if !s.begun {
+		if missing, more = d.learnKeys(s, log, max(d.leases.end(), d.Holds.all.end())); more {
+			return missing, true
+		}
+		d.begin(s, now)
+	}
 	for !s.stopped {
-		offset, lease, ok := d.candidate(s, asOf)
+		offset, ok := d.candidate(s)
 		if !ok {
 			break
 		}
-		if !d.passes(s, offset) {
-			r, known := log(offset)
-			if !known {
-				return offset, true
-			}
-			d.decide(s, Entry{one(offset), lease}, r, now)
+		isYield := d.yielded.has(offset)
+		isFollower := s.follower != 0
+		if missing, more = d.examine(s, offset, log, now); more {
+			return missing, true
 		}
-		s.at = max(s.at, offset+1)
+		switch {
+		case isFollower && s.follower == offset:
+			s.follower = 0
+		case isFollower:
+		case isYield && (s.inOrder || s.Mode != Tidy):
+			s.yieldAt++
+		default:
+			s.at = offset + 1
+		}
+	}
+	if timer, found := d.timers.from(0); found {
+		s.wakeBy(timer.Start)
 	}
 	return 0, false
 }
 
-// indexKeys learns the keys of the records that were unfinished at the load.
-func (d *Dispatcher) indexKeys(log func(int64) (Record, bool)) (missing int64, lacks bool) {
-	if d.keys == nil {
-		d.keys = map[int64]uint64{}
+func (d *Dispatcher) begin(s *Scan, now int64) {
+	s.begun, s.inOrder = true, true
+	d.reveal(min(now, cmp.Or(s.Unconfirmed, now)))
+	d.dropStaleYields()
+	switch s.Mode {
+	case Tidy:
+		d.trackSpent(s.MaxCount)
+	case Survey:
+		s.at, s.yieldAt = d.Next, len(d.yields)
+	case Take:
+		d.takes++
 	}
-	for i := d.search(d.indexed); i < len(d.Open); i = d.search(d.indexed) {
-		offset := max(d.indexed, d.Open[i].Start)
-		r, known := log(offset)
-		switch {
-		case !known:
-			return offset, true
-		case r.Gap > 0:
-			d.finish(Range{offset, offset + r.Gap})
-		case !r.Unkeyed:
-			d.keys[offset] = r.Key
+}
+
+// learnKeys reads the records below end whose keys are unknown, as in a ledger from before feature level 7.
+func (d *Dispatcher) learnKeys(s *Scan, log Log, end int64) (missing int64, lacks bool) {
+	for s.FIFO && d.unfinishedFrom(d.indexed) < end {
+		offset := d.unfinishedFrom(d.indexed)
+		if lease := d.leases.get(offset); lease.Key == 0 {
+			switch r, known := log(offset); {
+			case !known:
+				return offset, true
+			case r.Gap > 0:
+				d.finish(Range{offset, offset + r.Gap})
+			default:
+				lease.Key = keyOf(r)
+				d.set(Entry{one(offset), lease})
+			}
 		}
 		d.indexed = offset + 1
 	}
-	d.indexed = math.MaxInt64
 	return 0, false
 }
 
-func (d *Dispatcher) leasedKeys(now int64) map[uint64]bool {
-	keys := map[uint64]bool{}
-	for _, e := range d.Open {
-		for offset := e.Start; offset < e.End && e.Until > now && len(d.keys) > 0; offset++ {
-			if key, keyed := d.keys[offset]; keyed {
-				keys[key] = true
-			}
-		}
+// candidate returns the next visible record.
+func (d *Dispatcher) candidate(s *Scan) (offset int64, ok bool) {
+	if s.follower != 0 && d.ready.has(s.follower) {
+		return s.follower, true
 	}
-	return keys
+	s.follower = 0
+	if s.Mode == Tidy && !s.inOrder {
+		offset, ok = d.spent.from(s.at)
+		for ok && !d.ready.has(offset) && !d.yielded.has(offset) {
+			offset, ok = d.spent.from(offset + 1)
+		}
+		return offset, ok
+	}
+	if offset, ok = d.ready.from(s.at); !ok {
+		offset = max(s.at, d.Next)
+	}
+	ok = s.inOrder && offset < s.End
+	for s.yieldAt < len(d.yields) && !d.yielded.has(d.yields[s.yieldAt].offset) {
+		s.yieldAt++
+	}
+	retriesFirst := s.RetriesFirstEvery > 0 && d.takes%int64(s.RetriesFirstEvery) == 0
+	if rest := d.yields[s.yieldAt:]; len(rest) > 0 && (!ok || retriesFirst || rest[0].behind <= offset) {
+		return rest[0].offset, true
+	}
+	return offset, ok
 }
 
-// candidate returns the next record that is visible, and that the Scan has room and use for.
-func (d *Dispatcher) candidate(s *Scan, now int64) (offset int64, _ Lease, ok bool) {
-	room := s.inFlight < int64(s.limit(InFlightMax))
-	for _, e := range d.Open[d.search(s.at):] {
-		switch {
-		case e.Until > now:
-			s.wakeBy(e.Until)
-			d.blockKeys(s, e.Range)
-		case s.exhausts(e.Lease), !s.tidied && (room || e.Count > 0):
-			return max(s.at, e.Start), e.Lease, true
-		}
-		s.at = e.End
+// examine decides about a candidate. It is repeated after the caller has read what is missing.
+func (d *Dispatcher) examine(s *Scan, offset int64, log Log, now int64) (missing int64, lacks bool) {
+	e := Entry{one(offset), d.leases.get(offset)}
+	if d.passes(s, e) {
+		return 0, false
 	}
-	offset = max(s.at, d.Next)
-	return offset, Lease{}, offset < s.End && room && !s.tidied && len(d.Open) < runsMax
-}
-
-// blockKeys covers records that were hidden after the Scan began.
-func (d *Dispatcher) blockKeys(s *Scan, r Range) {
-	for offset := max(s.at, r.Start); len(d.keys) > 0 && offset < r.End; offset++ {
-		if key, keyed := d.keys[offset]; keyed && s.FIFO {
-			s.blocked[key] = true
+	if s.GroupBatches && s.Mode == Take && s.follower == 0 && d.limit(&s.Policy) == NoLimit {
+		// That is far enough to fill a batch from each of as many keys as take turns in one.
+		end := min(s.End, offset+int64(s.Max*s.Max))
+		if missing, lacks = d.learnKeys(s, log, end); lacks || d.unfinishedFrom(offset) != offset {
+			return missing, lacks
 		}
 	}
+	r, known := log(offset)
+	switch {
+	case !known:
+		return offset, true
+	case r.Gap > 0:
+		d.finish(Range{offset, offset + r.Gap})
+		return 0, false
+	case s.FIFO && e.Key == 0:
+		e.Key = keyOf(r)
+		d.set(e)
+		if d.waitsForKey(s, e) {
+			return 0, false
+		}
+	}
+	d.decide(s, e, r, now)
+	return 0, false
 }
-
-func (s *Scan) orders(r Record) bool { return s.FIFO && !r.Unkeyed }
-
-func (s *Scan) exhausts(l Lease) bool { return s.MaxCount > 0 && l.Count >= s.MaxCount }
 
 // passes reports whether a candidate can be left without reading it.
-func (d *Dispatcher) passes(s *Scan, offset int64) bool {
-	_, moving := d.moving[offset]
-	if !s.FIFO {
-		return moving
+func (d *Dispatcher) passes(s *Scan, e Entry) bool {
+	_, moving := d.moving[e.Start]
+	switch {
+	case moving || d.Holds.all.has(e.Start):
+		d.setAside(e.Start)
+	case s.found.has(e.Start), d.waitsForKey(s, e):
+	case s.LeasesMax > 0 && d.leased.size >= int64(s.LeasesMax):
+		s.Limit, s.stopped = LeaseLimit, true
+	case e.Lease == Lease{} && s.Mode != Tidy && d.limit(&s.Policy) != NoLimit:
+		s.Limit, s.inOrder = d.limit(&s.Policy), false
+	case d.mustYield(s, e):
+		d.ready.remove(e.Range)
+		d.yielded.add(e.Range)
+		d.yields = append(d.yields, yield{e.Start, s.End})
+	default:
+		return false
 	}
-	key, known := d.keys[offset]
-	if !known && (offset < d.Next || moving) { // it is unkeyed
-		return moving
+	return true
+}
+
+func (d *Dispatcher) mustYield(s *Scan, e Entry) bool {
+	return s.YieldAfter > 0 && e.Count >= s.YieldAfter && !s.exhausts(e.Lease) && !d.yielded.has(e.Start) &&
+		(!isKey(e.Key) || d.groups[e.Key][0] == e.Start)
+}
+
+// waitsForKey reports whether another record with the same key withholds a candidate.
+func (d *Dispatcher) waitsForKey(s *Scan, e Entry) bool {
+	if !isKey(e.Key) {
+		return false
 	}
-	if !known {
-		s.stopped = len(d.keys) >= s.limit(KeysMax) || s.Mode == Tidy && len(s.blocked) > 0
-		return s.stopped
+	group := d.groups[e.Key]
+	at, _ := slices.BinarySearch(group, e.Start)
+	switch {
+	case at == 0:
+		return !s.HeadFirst && d.anyInFlight(group[1:])
+	case s.found.has(group[at-1]) && !s.OnePerKey:
+		return false
 	}
-	if moving {
-		s.blocked[key] = true
+	d.setAside(e.Start)
+	s.inOrder = s.inOrder && s.Mode != Tidy // only a consumer has a use for looking ahead
+	return true
+}
+
+// anyInFlight stops at the first record of a key that was never delivered, because no later one was.
+func (d *Dispatcher) anyInFlight(group []int64) bool {
+	for _, offset := range group {
+		if d.leased.has(offset) || d.Holds.all.has(offset) {
+			return true
+		}
+		if d.leases.get(offset).Count == 0 {
+			break
+		}
 	}
-	return s.blocked[key]
+	return false
 }
 
 func (d *Dispatcher) decide(s *Scan, e Entry, r Record, now int64) {
-	_, moving := d.moving[e.Start]
-	if !invariant.Holds(e.Until <= now && !moving, invariant.DeliveryTransition) {
-		invariant.Fail(invariant.DeliveryTransition, "a scan at %d takes %v, which is hidden or moving", now, e)
+	if !invariant.Holds(!d.leased.has(e.Start), invariant.DeliveryTransition) {
+		invariant.Fail(invariant.DeliveryTransition, "a scan at %d takes %v, which is leased", now, e)
 	}
-	if r.Gap > 0 {
-		d.finish(Range{e.Start, e.Start + r.Gap})
-		return
-	}
-	if s.orders(r) {
-		d.keys[e.Start] = r.Key
-	}
-	switch expired := r.Expires != 0 && r.Expires <= now; {
-	case s.orders(r) && s.blocked[r.Key]:
+	awaited := e.Count == 0 && s.AwaitedSince != 0 && s.AwaitedSince < r.Expires
+	switch expired := r.Expires != 0 && r.Expires <= now && !awaited; {
+	case r.Due > now && e.Count == 0:
+		d.delay(s, e, r, now)
+	case s.Mode == Survey:
+		d.set(e) // stored, so that no record is read twice for counting
 	case expired && !s.MoveExpired:
-		s.Dropped++
-		d.finish(e.Range)
+		d.Removed.Expired += d.finish(e.Range)
+	case s.exhausts(e.Lease) && s.DropExhausted:
+		d.Removed.Exhausted += d.finish(e.Range)
 	case s.exhausts(e.Lease) && e.Count == Rejected:
 		d.move(s, Move{e.Start, Refused}, r)
 	case s.exhausts(e.Lease):
 		d.move(s, Move{e.Start, Exhausted}, r)
 	case expired:
 		d.move(s, Move{e.Start, Expired}, r)
-	case r.Due > now && e.Count == 0:
-		d.delay(s, e, r, now)
+	case s.Mode == Tidy:
+		s.wakeBy(r.Expires)
+		s.inOrder = false
 	default:
 		d.offer(s, e, r, now)
 	}
@@ -274,25 +321,22 @@ func (d *Dispatcher) move(s *Scan, m Move, r Record) {
 		return
 	}
 	if d.moving == nil {
-		d.moving = map[int64]int{}
+		d.moving = map[int64]Record{}
 	}
-	d.moving[m.Offset] = r.Size
+	d.moving[m.Offset] = r
 	d.movingBytes += r.Size
+	d.extend(m.Offset + 1)
 	s.Moves = append(s.Moves, m)
-	if s.orders(r) {
-		s.blocked[r.Key] = true
-	}
 }
 
 func (d *Dispatcher) delay(s *Scan, e Entry, r Record, now int64) {
-	room := len(d.Open) < s.limit(DelayRunsMax)
+	room := d.leases.pieces < crowdedDelayRuns || d.leases.pieces < DelayRunsMax && !s.Crowded
 	switch {
 	case s.FIFO: // all its records have the same delay
 		s.wakeBy(r.Due)
-		s.stopped = true
+		s.inOrder = s.inOrder && s.follower != 0
 	case r.Due-now <= shortDelayMs || room && !s.MoveEagerly:
 		e.Until = deadline(now, r.Due-now)
-		s.wakeBy(e.Until)
 		d.set(e)
 	case s.MoveDelayed:
 		d.move(s, Move{e.Start, Delayed}, r)
@@ -302,29 +346,40 @@ func (d *Dispatcher) delay(s *Scan, e Entry, r Record, now int64) {
 }
 
 func (d *Dispatcher) offer(s *Scan, e Entry, r Record, now int64) {
-	if s.Mode == Tidy {
-		s.wakeBy(r.Expires)
-		s.tidied = true
-		return
-	}
 	s.bytes += r.Size
-	if s.found > 0 && s.bytes > s.MaxBytes {
+	if s.found.size > 0 && s.bytes > s.MaxBytes {
 		s.stopped = true
 		return
 	}
-	if s.Mode == Take {
-		if e.Count == 0 {
-			s.inFlight++
+	switch s.Mode {
+	case Take:
+		if e.Count == 0 || e.First == 0 {
 			e.First = now / firstStepMs * firstStepMs
 		}
-		e.Count = min(e.Count, math.MaxInt32-1) + 1
+		e.Count = min(e.Count, Rejected-2) + 1
 		e.Until = deadline(now, s.LeaseMs)
 		d.set(e)
-	}
-	if s.orders(r) && s.OnePerKey {
-		s.blocked[r.Key] = true
+	case Hold:
+		e.Count = min(e.Count, Rejected-2) + 1
+		d.Holds.take(s.Holder, e.Range)
 	}
 	s.Found = append(s.Found, e)
-	s.found++
-	s.stopped = s.found >= s.Max
+	s.found.add(e.Range)
+	s.stopped = s.found.size >= int64(s.Max)
+	if isKey(e.Key) && !s.OnePerKey {
+		d.follow(s, e)
+	}
+}
+
+// follow lets a Scan deliver the next record of a key too.
+func (d *Dispatcher) follow(s *Scan, e Entry) {
+	group := d.groups[e.Key]
+	at, _ := slices.BinarySearch(group, e.End)
+	if at == len(group) {
+		return
+	}
+	d.reconsider(group[at])
+	if s.GroupBatches || group[at] < s.at {
+		s.follower = group[at]
+	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/queueing"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/tenant"
 )
 
 // The types of package queueing, which documents them.
@@ -40,6 +41,9 @@ type (
 	Routing    = queueing.Routing
 	Use        = queueing.Use
 	GroupRules = queueing.GroupRules
+	Rules      = queueing.Rules
+	Consumer   = queueing.Consumer
+	Credit     = queueing.Credit
 )
 
 // The errors.
@@ -48,6 +52,7 @@ var (
 	ErrConflict    = queueing.ErrConflict
 	ErrInvalid     = queueing.ErrInvalid
 	ErrLimit       = queueing.ErrLimit
+	ErrOverLimit   = queueing.ErrOverLimit
 	ErrReceipt     = queueing.ErrReceipt     // it is of no delivery from this queue
 	ErrNotInFlight = queueing.ErrNotInFlight // the lease has ended, or the message was received again or accepted
 	ErrTooLarge    = batch.ErrTooLarge
@@ -119,6 +124,21 @@ func (c Client) authorize(call string, op acl.Operation, resource string) error 
 		return nil
 	}
 	return c.client.Authorize(call, op, acl.Topic, resource)
+}
+
+func (c Client) grantor() queueing.Grantor {
+	if c.client == nil {
+		return queueing.Grantor{}
+	}
+	return queueing.Grantor{Principal: c.client.Principal, Host: c.client.Host, Namespace: string(c.namespace())}
+}
+
+// MayWrite returns queueing.Deps.MayWrite. A user who was not recorded has what ACLs grant to everyone.
+func MayWrite(control *access.Control) func(queueing.Grantor, string) bool {
+	return func(by queueing.Grantor, topic string) bool {
+		id := access.Identity{Principal: by.Principal, Host: by.Host, Namespace: tenant.Namespace(by.Namespace)}
+		return control.Client(id).Permissions().May(acl.Write, acl.Topic, topic)
+	}
 }
 
 // beginCreation is begin for Create, which as in Kafka may be granted on the cluster instead.

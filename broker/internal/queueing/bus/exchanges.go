@@ -72,7 +72,7 @@ func (c Client) Bind(sc *host.Scope, exchange string, b Binding) (created bool, 
 	if err := c.authorize("Bind", acl.Write, queueing.TopicName(b.Queue)); err != nil {
 		return false, err
 	}
-	created, err := c.service.Exchanges().Bind(sc, exchange, b)
+	created, err := c.service.Exchanges().Bind(sc, exchange, b, c.grantor())
 	return created, c.hide(err)
 }
 

@@ -37,6 +37,7 @@ func (c Client) Declare(sc *host.Scope, name string, s Settings) (_ Info, create
 	if err := c.authorizeDeadRoute(name, s.DeadRoute); err != nil {
 		return Info{}, false, err
 	}
+	s.Grantor = c.grantor()
 	info, created, err := c.service.Declare(sc, name, s)
 	return c.visibleInfo(info), created, c.hide(err)
 }
@@ -88,7 +89,7 @@ func (c Client) Alter(sc *host.Scope, name string, change func(*Settings) error)
 		if s.DeadLetter != shown {
 			stored = c.storedTarget(s.DeadLetter)
 		}
-		s.DeadLetter = stored
+		s.DeadLetter, s.Grantor = stored, c.grantor()
 		return err
 	}
 	info, err := c.service.Alter(sc, name, changeStored, func(target DeadLetter) error {
@@ -167,7 +168,7 @@ func (c Client) CreateGroup(sc *host.Scope, q Queue, keep time.Duration) error {
 	if err := c.beginOn(sc, "CreateQueueGroup", acl.Read, q); err != nil {
 		return err
 	}
-	return c.hide(c.service.CreateGroup(sc, q, keep))
+	return c.hide(c.service.Groups.Create(sc, q, keep))
 }
 
 // DeleteGroup removes a group, if it exists. Calls for it then fail with ErrNotFound, at the latest when they would
@@ -177,7 +178,7 @@ func (c Client) DeleteGroup(sc *host.Scope, q Queue) error {
 	if err := c.beginOn(sc, "DeleteQueueGroup", acl.Read, q); err != nil {
 		return err
 	}
-	return c.hide(c.service.DeleteGroup(sc, q))
+	return c.hide(c.service.Groups.Delete(sc, q))
 }
 
 // Send stores messages in order, with one wait for all, and returns an outcome for each. After an error none was

@@ -29,12 +29,7 @@ func groupCommand() *cobra.Command {
 				return cli.WithClient(cmd, &conn, groupDescribe(cmd, args[0]))
 			},
 		}),
-		&cobra.Command{
-			Use: "delete GROUP...", Short: "Delete empty groups and their offsets", Args: cobra.MinimumNArgs(1),
-			RunE: func(cmd *cobra.Command, args []string) error {
-				return cli.WithAdmin(cmd, &conn, groupDelete(cmd, args))
-			},
-		})
+		groupDeleteCommand(&conn))
 	return cmd
 }
 

@@ -52,3 +52,25 @@ func groupReset(conn *cli.ClientOptions) *cobra.Command {
 	cobra.CheckErr(cmd.MarkFlagRequired("to"))
 	return cli.WithJSON(cmd)
 }
+
+func groupDeleteCommand(conn *cli.ClientOptions) *cobra.Command {
+	var topics []string
+	cmd := &cobra.Command{
+		Use: "delete GROUP...", Short: "Delete empty groups and their offsets", Args: cobra.MinimumNArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return cli.WithAdmin(cmd, conn, func(ctx context.Context, adm *kadm.Client) error {
+				for _, group := range args {
+					for _, topic := range topics {
+						err := kafkaops.CommitReset(ctx, adm, group, []kafkaops.OffsetChange{{Topic: topic, Offset: -1}})
+						if err != nil {
+							return fmt.Errorf("delete group %s from %s: %w", cli.Printable(group), cli.Printable(topic), err)
+						}
+					}
+				}
+				return groupDelete(cmd, args)(ctx, adm)
+			})
+		},
+	}
+	cmd.Flags().StringSliceVar(&topics, "rocketmq-topic", nil, "delete RocketMQ groups' progress in these `topics`")
+	return cmd
+}

@@ -1,0 +1,266 @@
+package queue
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/invariant"
+)
+
+// Holder is one broker epoch's session with one log. It holds records for the channels of that broker.
+type Holder struct {
+	Broker         int32
+	Epoch, Session int64
+}
+
+// Settlement ends holds. Repeating it changes nothing.
+type Settlement struct {
+	Range
+	Count   int32 // of deliveries, this one included
+	Outcome Outcome
+}
+
+// Sync is what a holder tells the leader. It has one in flight.
+type Sync struct {
+	StateEpoch  uint64
+	Sequence    uint64
+	Settlements []Settlement
+
+	// Report means that Held is all that the holder has, and Settlements all that may not be stored.
+	Report bool
+	Held   []Range
+}
+
+// End returns the offset above all that s names.
+func (s *Sync) End() (end int64) {
+	for _, r := range s.Held {
+		end = max(end, r.End)
+	}
+	for _, settlement := range s.Settlements {
+		end = max(end, settlement.End)
+	}
+	return end
+}
+
+// Verdict is what became of a Sync.
+type Verdict uint8
+
+// The verdicts.
+const (
+	Synced       Verdict = iota
+	ReportNeeded         // it changed nothing
+	HoldsLost            // the holder must close its channels
+)
+
+// Holding is what the leader knows of a holder.
+type Holding struct {
+	Holder
+	// Sequence is that of its latest Sync, and 0 before its first report.
+	Sequence uint64
+
+	// The caller's numbers of the writes that store its registration and its settlements, and of one that it waits for.
+	Registration, Settled, Awaited uint64
+
+	held offsetSet
+
+	credit, consumers int
+	askedAt           int64 // Unix milliseconds
+	dealt             int   // of credit
+	dealtAt           host.Time
+}
+
+// Holds are the records that holders have, and their turns for more.
+type Holds struct {
+	d    *Dispatcher
+	list []*Holding // as Ledger.Holders
+	all  offsetSet  // unfinished
+
+	turn, turnUsed int // whose turn it is in list, and for how many of its consumers it is over
+}
+
+func (hs *Holds) init(d *Dispatcher) {
+	hs.d = d
+	for _, id := range d.Holders {
+		hs.list = append(hs.list, &Holding{Holder: id})
+	}
+}
+
+// All returns the holders. Evict leaves the result alone.
+func (hs *Holds) All() []*Holding { return hs.list }
+
+// Find returns nil for a holder that is not registered.
+func (hs *Holds) Find(id Holder) *Holding {
+	if i := slices.Index(hs.d.Holders, id); i >= 0 {
+		return hs.list[i]
+	}
+	return nil
+}
+
+// Known reports whether every holder has reported since the load. Until then any record may be held.
+func (hs *Holds) Known() bool {
+	return !slices.ContainsFunc(hs.list, func(h *Holding) bool { return h.Sequence == 0 })
+}
+
+// Apply applies a Sync of the current state epoch, and registers its holder. keep is Policy.KeepsRejected.
+func (hs *Holds) Apply(id Holder, s *Sync, keep bool) Verdict {
+	h := hs.Find(id)
+	switch {
+	case h != nil && s.Sequence <= h.Sequence, !s.Report && (h == nil || s.Sequence != h.Sequence+1):
+		return ReportNeeded
+	case h == nil && len(s.Held) > 0:
+		return HoldsLost
+	case h == nil:
+		h = &Holding{Holder: id}
+		hs.list = append(hs.list, h)
+		hs.d.Holders, hs.d.summaryChanged = append(slices.Clip(hs.d.Holders), id), true
+	}
+	h.Sequence = s.Sequence
+	for _, settlement := range s.Settlements {
+		hs.settle(h, settlement, keep)
+	}
+	if s.Report {
+		hs.drop(h, everything) // what it does not report was in a response that it has missed
+		for _, r := range s.Held {
+			hs.restore(h, r)
+		}
+	}
+	return Synced
+}
+
+func (hs *Holds) restore(h *Holding, r Range) {
+	hs.d.extend(r.End)
+	for run := range hs.d.open.within(r) {
+		hs.take(h, run)
+	}
+}
+
+func (hs *Holds) take(h *Holding, r Range) {
+	d, before := hs.d, hs.all.size
+	hs.all.add(r)
+	if !invariant.Holds(hs.all.size == before+r.Len(), invariant.DeliveryTransition) {
+		invariant.Fail(invariant.DeliveryTransition, "%+v takes the offsets %v, of which another holds some", h.Holder, r)
+	}
+	h.held.add(r)
+	d.extend(r.Start)
+	d.open.add(r)
+	d.Next = max(d.Next, r.End)
+	d.ready.remove(r)
+	d.yielded.remove(r)
+}
+
+// drop ends the holds of h in a range. The records regain their places.
+func (hs *Holds) drop(h *Holding, r Range) {
+	for held := range h.held.within(r) {
+		h.held.remove(held)
+		for run := range hs.all.within(held) {
+			hs.all.remove(run)
+			hs.d.leased.remove(run) // a lease from before the hold may seem to last, by another leader's clock
+			hs.d.ready.add(run)
+		}
+	}
+}
+
+func (hs *Holds) settle(h *Holding, s Settlement, keep bool) {
+	d := hs.d
+	if s.Outcome == Accept {
+		h.held.remove(s.Range)
+		d.Removed.Accepted += d.finish(s.Range)
+		return
+	}
+	hs.drop(h, s.Range)
+	for offset := s.Start; offset < s.End; offset++ {
+		switch lease, open := d.lease(offset); {
+		case !open || lease.Count == Rejected:
+		case s.Outcome == Reject:
+			d.reject(offset, keep)
+		case s.Outcome == Release && lease.Count < s.Count:
+			lease.Count, lease.Until = s.Count, 0
+			d.set(Entry{one(offset), lease})
+		}
+	}
+}
+
+// Evict removes a holder that has ended. Its records may or may not have reached a consumer, so that delivery does not
+// count. If it has not reported, they are any below the end of the log.
+func (hs *Holds) Evict(id Holder, logEnd int64) {
+	d := hs.d
+	i := slices.Index(d.Holders, id)
+	if i < 0 {
+		return
+	}
+	h := hs.list[i]
+	if h.Sequence > 0 {
+		logEnd = h.held.end()
+	}
+	d.Uncertain = max(d.Uncertain, logEnd)
+	hs.drop(h, everything)
+	hs.list = slices.Concat(hs.list[:i], hs.list[i+1:])
+	d.Holders, d.summaryChanged = slices.Concat(d.Holders[:i], d.Holders[i+1:]), true
+}
+
+// Ask sets how many records the holder's consumers can take, and how many of them can take any.
+func (h *Holding) Ask(credit, consumers int, now int64) {
+	if h.credit == 0 {
+		h.askedAt = now
+	}
+	h.credit, h.consumers, h.dealt = credit, max(consumers, 1), min(h.dealt, credit)
+}
+
+// Dealt returns how many records are the holder's share.
+func (h *Holding) Dealt() int { return h.dealt }
+
+// Collected ends a share, of which the holder has got n records.
+func (h *Holding) Collected(n int, now int64) {
+	h.credit, h.dealt, h.askedAt = max(0, h.credit-n), 0, now
+}
+
+// Demand is what the holders have asked for.
+type Demand struct {
+	Holders, Credit, Dealt int
+	Since                  int64 // see Scan.AwaitedSince
+}
+
+// Demand sums up the holders that have credit.
+func (hs *Holds) Demand() (sum Demand) {
+	for _, h := range hs.list {
+		if h.credit > 0 {
+			sum.Holders++
+			sum.Credit += h.credit
+			sum.Dealt += h.dealt
+			sum.Since = min(h.askedAt, cmp.Or(sum.Since, h.askedAt))
+		}
+	}
+	return sum
+}
+
+// Deal shares out so many available records, one for each consumer in turn, and returns the holders that had no share
+// before. A share names no records, so each holder gets those that are first when it comes.
+func (hs *Holds) Deal(available int64, now host.Time) (called []Holder) {
+	demand := hs.Demand()
+	for left := int(min(available, int64(demand.Credit))) - demand.Dealt; left > 0; {
+		h := hs.list[hs.turn%len(hs.list)]
+		n := min(left, h.credit-h.dealt, h.consumers-hs.turnUsed)
+		if n <= 0 {
+			hs.turn, hs.turnUsed = hs.turn+1, 0
+			continue
+		}
+		if h.dealt == 0 {
+			h.dealtAt = now
+			called = append(called, h.Holder)
+		}
+		h.dealt += n
+		hs.turnUsed += n
+		left -= n
+	}
+	return called
+}
+
+// Withdraw takes the share and the credit from the holders that were called before a time, and have not come.
+func (hs *Holds) Withdraw(before host.Time) {
+	for _, h := range hs.list {
+		if h.dealt > 0 && h.dealtAt <= before {
+			h.credit, h.dealt = 0, 0
+		}
+	}
+}

@@ -1,0 +1,210 @@
+package delivery
+
+import (
+	"encoding/binary"
+	"iter"
+	"math"
+	"slices"
+
+	"github.com/weirmq/weir/broker/internal/delivery/queue"
+	"github.com/weirmq/weir/broker/partition"
+)
+
+func appendNumbers(p []byte, numbers ...uint64) []byte {
+	for _, n := range numbers {
+		p = binary.AppendUvarint(p, n)
+	}
+	return p
+}
+
+// queueEntryBytesMax bounds the encoding of a queue.Entry.
+const queueEntryBytesMax = 5*binary.MaxVarintLen64 + binary.MaxVarintLen32
+
+func appendFlag(p []byte, flag bool) []byte {
+	if flag {
+		return append(p, 1)
+	}
+	return append(p, 0)
+}
+
+func appendQueueEntries(frame []byte, entries iter.Seq[queue.Entry]) []byte {
+	start, count := len(frame), uint64(0)
+	for e := range entries {
+		frame = appendNumbers(frame, uint64(e.Start), uint64(e.Len()), uint64(int64(e.Count)-queue.Purged))
+		frame = appendNumbers(frame, uint64(e.Until), uint64(e.First))
+		if isExtended(frame) {
+			frame = appendNumbers(frame, e.Key)
+		}
+		count++
+	}
+	return slices.Insert(frame, start, appendNumbers(nil, count)...)
+}
+
+func (r *reader) offset() int64 { return int64(r.number(queue.MaxOffset)) }
+func (r *reader) time() int64   { return int64(r.number(math.MaxInt64)) }
+func (r *reader) index() int32  { return int32(r.number(math.MaxInt32)) }
+
+func (r *reader) flag() bool { return r.number(1) == 1 }
+
+// queueEntries yields only valid entries.
+func (r *reader) queueEntries(yield func(queue.Entry) bool) {
+	for n := r.count(); n > 0 && !r.bad; n-- {
+		var e queue.Entry
+		e.Start = r.offset()
+		e.End = e.Start + r.offset() // an overflow is not Valid
+		e.Count = int32(int64(r.number(math.MaxInt32-queue.Purged)) + queue.Purged)
+		e.Until, e.First = r.time(), r.time()
+		if r.extended {
+			e.Key = r.number(math.MaxUint64)
+		}
+		r.bad = r.bad || !e.Valid() || !yield(e)
+	}
+}
+
+func appendSummary(p []byte, s *queue.Summary) []byte {
+	p = appendNumbers(p, uint64(s.Uncertain), uint64(len(s.Holders)))
+	for _, h := range s.Holders {
+		p = appendNumbers(p, uint64(h.Broker), uint64(h.Epoch), uint64(h.Session))
+	}
+	p = appendNumbers(p, uint64(len(s.Spilled)))
+	for _, spill := range s.Spilled {
+		p = appendNumbers(p, uint64(spill.Due), uint64(spill.Count))
+	}
+	return p
+}
+
+func (r *reader) summary() queue.Summary {
+	s := queue.Summary{Uncertain: r.offset()}
+	for n := r.count(); n > 0 && !r.bad; n-- {
+		s.Holders = append(s.Holders,
+			queue.Holder{Broker: r.index(), Epoch: r.offset(), Session: int64(r.number(math.MaxUint64))})
+	}
+	for n := r.count(); n > 0 && !r.bad; n-- {
+		s.Spilled = append(s.Spilled, queue.Spill{Due: r.time(), Count: r.offset()})
+	}
+	return s
+}
+
+// needsExtension is false for every ledger that only commands of version 1 have changed.
+func needsExtension(l *queue.Ledger) bool { return !l.IsZero() || l.HasKeys() }
+
+func appendLedger(frame []byte, l *queue.Ledger) []byte {
+	frame = appendQueueEntries(appendNumbers(frame, uint64(l.Next), uint64(l.Purged)), l.Entries)
+	if isExtended(frame) {
+		frame = appendSummary(frame, &l.Summary)
+	}
+	return frame
+}
+
+func (r *reader) ledger() queue.Ledger {
+	next, purged := r.offset(), r.offset()
+	l, at := queue.Ledger{Next: next, Purged: purged}, int64(0)
+	for e := range r.queueEntries {
+		if e.Count < 0 || e.Start < at || e.End > next {
+			break // which marks r as bad
+		}
+		l.Apply(e)
+		at = e.End
+	}
+	r.bad = r.bad || purged > next
+	if r.extended {
+		l.Summary = r.summary()
+	}
+	return l
+}
+
+func (g QueueGroup) appendTo(p []byte) []byte { return appendString(append(p, g.Topic[:]...), g.Name) }
+
+func (r *reader) queueGroup() (g QueueGroup) {
+	copy(g.Topic[:], r.bytes(len(g.Topic)))
+	g.Name = r.string()
+	return g
+}
+
+func (c *queueCommand) encode() []byte {
+	p := c.group.appendTo(extendIf(c.extended, beginFrame(c.kind)))
+	p = appendNumbers(p, uint64(c.partition), uint64(c.leaderEpoch), c.stateEpoch, c.sequence)
+	p = appendNumbers(appendQueueEntries(p, slices.Values(c.changes)), uint64(c.expires), uint64(len(c.starts)))
+	for _, start := range c.starts {
+		p = binary.AppendUvarint(p, uint64(start))
+	}
+	p = binary.AppendUvarint(p, uint64(len(c.epochs)))
+	for _, e := range c.epochs {
+		p = appendNumbers(p, uint64(e.Epoch), uint64(e.Start))
+	}
+	if !c.extended {
+		return endFrame(p)
+	}
+	p = appendFlag(appendFlag(p, c.pipelined), c.summary != nil)
+	if c.summary != nil {
+		p = appendSummary(p, c.summary)
+	}
+	return endFrame(p)
+}
+
+func isQueueCommand(frame []byte) bool {
+	return len(frame) > frameHead && Kind(frame[2]) >= kindQueueLoad && Kind(frame[2]) <= kindQueueDelete
+}
+
+func decodeQueueCommand(p []byte) (queueCommand, error) {
+	k, r, err := openFrame(p)
+	if err != nil {
+		return queueCommand{}, err
+	}
+	r.bad = !isQueueCommand(p)
+	c := queueCommand{
+		kind: k, group: r.queueGroup(), partition: r.index(), leaderEpoch: r.index(),
+		stateEpoch: r.number(math.MaxUint64), sequence: r.number(math.MaxUint64), changes: slices.Collect(r.queueEntries),
+		expires: r.time(), extended: r.extended,
+	}
+	for n := r.count(); n > 0 && !r.bad; n-- {
+		c.starts = append(c.starts, r.offset())
+	}
+	for n := r.count(); n > 0 && !r.bad; n-- {
+		c.epochs = append(c.epochs, partition.EpochStart{Epoch: r.index(), Start: r.offset()})
+	}
+	c.pipelined = c.extended && r.flag()
+	if c.extended && r.flag() {
+		c.summary = new(r.summary())
+	}
+	return c, r.finish()
+}
+
+// appendTo ends a snapshot. An empty table adds nothing, so that releases before feature level 6 can read it.
+func (t *queueTable) appendTo(p []byte) []byte {
+	ids := t.ids()
+	for _, id := range ids {
+		for _, x := range t.groups[id].partitions {
+			p = extendIf(needsExtension(&x.Ledger), p)
+		}
+	}
+	for _, id := range ids {
+		g := t.groups[id]
+		p = appendNumbers(id.appendTo(p), uint64(g.expires), uint64(len(g.partitions)))
+		for i := range g.partitions {
+			x := &g.partitions[i]
+			p = appendLedger(appendNumbers(p, uint64(x.index), uint64(x.leaderEpoch), x.stateEpoch, x.sequence), &x.Ledger)
+		}
+	}
+	return p
+}
+
+// restore reads the rest of a snapshot.
+func (t *queueTable) restore(r *reader, lastEpoch uint64) {
+	var previous QueueGroup
+	for len(r.p) > 0 && !r.bad {
+		id := r.queueGroup()
+		g := &queueGroupState{expires: r.time()}
+		r.bad = r.bad || len(t.groups) > 0 && previous.compare(id) >= 0
+		for n, last := r.count(), int32(-1); n > 0 && !r.bad; n-- {
+			p := queuePartition{
+				index: r.index(), leaderEpoch: r.index(), stateEpoch: r.number(lastEpoch),
+				sequence: r.number(math.MaxUint64), Ledger: r.ledger(),
+			}
+			r.bad = r.bad || p.index <= last
+			g.partitions, last = append(g.partitions, p), p.index
+		}
+		t.add(id, g)
+		previous = id
+	}
+}

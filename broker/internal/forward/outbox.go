@@ -1,0 +1,256 @@
+package forward
+
+import (
+	"errors"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/weirmq/weir/broker/batch"
+	"github.com/weirmq/weir/broker/internal/replica"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/invariant"
+	"github.com/weirmq/weir/internal/window"
+	"github.com/weirmq/weir/metadata"
+)
+
+const (
+	// flightsMax is how many batches of a producer a partition remembers, and so how many can be retried.
+	flightsMax = 5
+	// Below spacingMin smaller batches cost more than they gain, and latencyMax forgets an outage.
+	spacingMin, latencyMax = time.Millisecond, 200 * time.Millisecond
+)
+
+// outbox is the records on their way to one partition (rule 70). A task runs while there are any.
+type outbox struct {
+	p  *publisher
+	to Partition
+
+	// Guarded by p.mu.
+	changed host.Cond
+	waiting []entry
+	running bool
+	usedAt  host.Time
+
+	// Used by the task only.
+	producer producer
+	sequence int32
+	narrowed int           // records per batch since one was refused; 0 is no limit
+	flights  []*flight     // oldest first
+	latency  time.Duration // of the latest batch
+}
+
+// spacing is the pause before the next batch. It grows with those in flight: a burst then leaves in time for one WAL
+// write, and a steady stream is spread so that there is always room for the next batch.
+func (o *outbox) spacing() time.Duration {
+	const last = flightsMax - 1
+	n := time.Duration(len(o.flights))
+	return max(o.latency/flightsMax*n*n/(last*last), spacingMin)
+}
+
+// flight is a batch that has its sequence.
+type flight struct {
+	entries  []entry
+	sequence int32
+	sentAt   host.Time
+	cancel   func()
+	stored   *atomic.Bool
+
+	// Guarded by publisher.mu.
+	ended bool
+	base  int64
+	err   error
+}
+
+func (o *outbox) run(sc *host.Scope) {
+	deps := &o.p.f.deps
+	for {
+		maxBytes, depth := batchBytesMax, 1
+		if t := deps.Topics.ByID(o.to.Topic); t != nil {
+			maxBytes = min(maxBytes, t.Config().MaxBatchBytes)
+		}
+		if len(o.flights) > 0 && o.narrowed == 0 && deps.Member.HasLevel(metadata.LevelDelivery) {
+			depth = flightsMax
+		}
+		switch o.await(depth) {
+		case sendNext:
+			o.launch(sc, maxBytes)
+		case completeFirst:
+			o.complete()
+		default:
+			return
+		}
+	}
+}
+
+// step is what the task of an outbox does next.
+type step uint8
+
+const (
+	endTask step = iota
+	sendNext
+	completeFirst
+)
+
+func (o *outbox) await(depth int) step {
+	p := o.p
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !invariant.Holds(o.running && p.outboxes[o.to] == o, invariant.PublishOrder) {
+		invariant.Fail(invariant.PublishOrder, "a task sends for partition %v, whose outbox is idle or replaced", o.to)
+	}
+	for len(o.flights) > 0 {
+		if o.flights[0].ended {
+			return completeFirst
+		}
+		now, sendAt := p.f.h.Now(), host.Time(0)
+		stuck := now.Sub(o.flights[0].sentAt) >= attemptTimeout // a batch behind it would share its unknown outcome
+		if !stuck && len(o.flights) < depth && len(o.waiting) > 0 && o.waiting[0].abandoned(now) == nil {
+			sendAt = o.flights[len(o.flights)-1].sentAt.Add(o.spacing())
+			if now >= sendAt {
+				return sendNext
+			}
+		}
+		// It needs no scope, because the flights end with theirs.
+		if err := o.changed.Wait(nil, sendAt); err != nil && !errors.Is(err, host.ErrTimeout) {
+			return endTask
+		}
+	}
+	if len(o.waiting) > 0 {
+		return sendNext
+	}
+	o.waiting, o.running = nil, false // so that an idle outbox keeps no records alive
+	return endTask
+}
+
+// take removes the entries of the next batch, or one that must not be sent, with the reason. Outcomes are in order, so
+// that one waits for the flights.
+func (o *outbox) take(maxBytes int) (taken []entry, abandoned error) {
+	o.p.mu.Lock()
+	defer o.p.mu.Unlock()
+	now := o.p.f.h.Now()
+	abandoned = o.waiting[0].abandoned(now)
+	if abandoned != nil && len(o.flights) > 0 {
+		return nil, abandoned
+	}
+	n := 1
+	for size := batchOverhead + o.waiting[0].size(); abandoned == nil && n < len(o.waiting) && n != o.narrowed; n++ {
+		size += o.waiting[n].size()
+		if size > maxBytes || o.waiting[n].abandoned(now) != nil {
+			break
+		}
+	}
+	taken, o.waiting = o.waiting[:n:n], o.waiting[n:]
+	return taken, abandoned
+}
+
+func failAll(entries []entry, err error) {
+	for _, e := range entries {
+		e.fail(err)
+	}
+}
+
+// launch sends the next batch from a task of its own.
+func (o *outbox) launch(sc *host.Scope, maxBytes int) {
+	f := o.p.f
+	entries, err := o.take(maxBytes)
+	if err != nil {
+		failAll(entries, err)
+		return
+	}
+	r := Request{To: o.to, Endpoint: f.appends}
+	if n := len(o.flights); n > 0 {
+		r.previous = o.flights[n-1].stored
+	}
+	sc, cancel := sc.Child(f.h.Now().Add(Timeout))
+	next := &flight{entries: entries, sentAt: f.h.Now(), cancel: cancel, stored: &atomic.Bool{}}
+	o.flights = append(o.flights, next)
+	r.Body, err = o.encode(sc, entries)
+	next.sequence = o.sequence
+	o.sequence = batch.AddSequence(o.sequence, int32(len(entries)))
+	if err != nil {
+		o.end(next, -1, err)
+		return
+	}
+	f.h.Go(sc, "broker.forward.batch", func(sc *host.Scope) {
+		window.Enter(f.h, window.ForwardSequenced)
+		base, err := f.send(sc, r)
+		o.end(next, base, err)
+	})
+}
+
+func (o *outbox) encode(sc *host.Scope, entries []entry) ([]byte, error) {
+	if err := o.p.identify(sc, o); err != nil {
+		return nil, replica.Explain(ErrUnavailable, "waiting for controller quorum: "+err.Error())
+	}
+	if !invariant.Holds(len(o.flights) <= flightsMax && o.producer.epoch >= 0, invariant.PublishOrder) {
+		invariant.Fail(invariant.PublishOrder, "%d batches are in flight from producer %+v", len(o.flights), o.producer)
+	}
+	request, err := o.p.encode(o, entries)
+	if err != nil {
+		return nil, replica.Explain(batch.ErrTooLarge, err.Error())
+	}
+	return request, nil
+}
+
+func (o *outbox) end(f *flight, base int64, err error) {
+	f.stored.Store(err == nil)
+	o.p.mu.Lock()
+	defer o.p.mu.Unlock()
+	f.ended, f.base, f.err = true, base, err
+	o.changed.Signal()
+}
+
+// complete reports the outcome of the oldest flight, which has ended.
+func (o *outbox) complete() {
+	first := o.flights[0]
+	first.cancel()
+	o.flights = slices.Delete(o.flights, 0, 1)
+	if first.err != nil {
+		o.rewind(first)
+		return
+	}
+	o.latency = min(o.p.f.h.Now().Sub(first.sentAt), latencyMax)
+	if len(first.entries) < o.narrowed {
+		o.narrowed = 0
+	}
+	o.narrowed *= 2
+	for i, e := range first.entries {
+		e.Done(e.index, first.base+int64(i), nil)
+	}
+}
+
+// rewind gives up the flights behind one that has failed. They are in the log only if that one is.
+func (o *outbox) rewind(failed *flight) {
+	var later []entry
+	for _, f := range o.flights {
+		f.cancel()
+		later = append(later, f.entries...)
+	}
+	o.flights = nil
+	refused, n := isRefusal(failed.err), len(failed.entries)
+	if refused && len(later) == 0 {
+		o.sequence = failed.sequence
+	} else {
+		// A batch may be in the log or on its way. With its sequence, the next one could pass for its duplicate.
+		o.p.abandonEpoch(o)
+	}
+	if refused { // find the record that is at fault, so that it fails no other client's
+		o.narrowed = max(1, n/2)
+	}
+	switch {
+	case errors.Is(failed.err, replica.ErrUnknownOutcome):
+		failAll(append(failed.entries, later...), failed.err)
+	case refused && n > 1:
+		o.putBack(append(failed.entries, later...))
+	default:
+		failAll(failed.entries, failed.err)
+		o.putBack(later)
+	}
+}
+
+func (o *outbox) putBack(entries []entry) {
+	o.p.mu.Lock()
+	defer o.p.mu.Unlock()
+	o.waiting = slices.Insert(o.waiting, 0, entries...)
+}

@@ -1,0 +1,85 @@
+package bus
+
+import (
+	"github.com/weirmq/weir/broker/internal/access/acl"
+	"github.com/weirmq/weir/broker/internal/access/quota"
+	"github.com/weirmq/weir/broker/internal/queueing"
+	"github.com/weirmq/weir/host"
+)
+
+// Channel is queueing.Channel for one client. Settling needs no permission and charges no quota.
+type Channel struct {
+	*queueing.Channel
+	c Client
+}
+
+// NewChannel returns a Channel that holds nothing. After onLoss, the caller must close its client's channel.
+func (c Client) NewChannel(onLoss func(error)) Channel {
+	return Channel{c.service.NewChannel(onLoss), c}
+}
+
+// Settle is queueing.Channel.Settle for the client's name of a queue.
+func (ch Channel) Settle(q Queue, acks ...Ack) { ch.Channel.Settle(ch.c.storedQueue(q), acks...) }
+
+// Flush is queueing.Channel.Flush with the client's names in its error.
+func (ch Channel) Flush(sc *host.Scope) error { return ch.c.hide(ch.Channel.Flush(sc)) }
+
+// AwaitApplied is queueing.Channel.AwaitApplied with the client's names in its error.
+func (ch Channel) AwaitApplied(sc *host.Scope) error { return ch.c.hide(ch.Channel.AwaitApplied(sc)) }
+
+// Get returns the next message, or none. It needs Read.
+func (ch Channel) Get(sc *host.Scope, q Queue) ([]Delivery, error) {
+	q = ch.c.storedQueue(q)
+	if err := ch.c.beginRead(sc, "Receive", q); err != nil {
+		return nil, err
+	}
+	deliveries, err := ch.Channel.Get(sc, q)
+	ch.c.chargeDeliveries(deliveries)
+	return deliveries, ch.c.hide(err)
+}
+
+// NoteStall tells operators why the front end takes no messages from a queue.
+func (ch Channel) NoteStall(q Queue, why string) { ch.c.service.NoteStall(ch.c.stored(q.Name), why) }
+
+// Subscription is queueing.Subscription for one client. Each delivery needs Read, and waits for the quotas.
+type Subscription struct {
+	*queueing.Subscription
+	Consumer
+	c     Client
+	topic string
+}
+
+// Subscribe returns a Subscription that does nothing until Run.
+func (ch Channel) Subscribe(q Queue, consumer Consumer) *Subscription {
+	q = ch.c.storedQueue(q)
+	sub := &Subscription{Consumer: consumer, c: ch.c, topic: queueing.TopicName(q.Name)}
+	sub.Subscription = ch.Channel.Subscribe(q, sub)
+	return sub
+}
+
+// Run is queueing.Subscription.Run with the client's names in its error.
+func (sub *Subscription) Run(sc *host.Scope) error { return sub.c.hide(sub.Subscription.Run(sc)) }
+
+// Credit implements Consumer.
+func (sub *Subscription) Credit() Credit {
+	if client := sub.c.client; client != nil {
+		if wait := max(client.Overdrawn(quota.Fetch), client.Overdrawn(quota.Request)); wait > 0 {
+			return Credit{RetryAfter: wait}
+		}
+	}
+	return sub.Consumer.Credit()
+}
+
+// Offer implements Consumer.
+func (sub *Subscription) Offer(deliveries []Delivery) int {
+	if err := sub.c.authorize("Receive", acl.Read, sub.topic); err != nil {
+		sub.Fail(err)
+		return 0
+	}
+	n := sub.Consumer.Offer(deliveries)
+	if sub.c.client != nil && n > 0 {
+		sub.c.client.ChargeRequest(0)
+		sub.c.chargeDeliveries(deliveries[:n])
+	}
+	return n
+}

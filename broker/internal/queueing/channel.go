@@ -1,0 +1,234 @@
+package queueing
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/weirmq/weir/broker/internal/delivery/queue"
+	"github.com/weirmq/weir/broker/internal/forward"
+	"github.com/weirmq/weir/host"
+)
+
+// turnTimeout is how long a partition keeps its turn at a credit that it shares, while others wait.
+const turnTimeout = 50 * time.Millisecond
+
+// ErrHoldsLost means that the unsettled messages of a Channel may be delivered again.
+var ErrHoldsLost = errors.New("the queue's leader has given up the unacknowledged messages")
+
+// Credit is what a Consumer can take now.
+type Credit struct {
+	Messages int
+	// Weight is for how many consumers it stands; 0 is one.
+	Weight int
+	// Shared means that other consumers of the channel draw on the same credit.
+	Shared bool
+	// RetryAfter, unless 0, is when to ask a consumer without credit again. Otherwise it calls Subscription.Wake.
+	RetryAfter time.Duration
+}
+
+// Consumer is the receiving end of a Subscription. Several tasks may call it at once, and it must not block.
+type Consumer interface {
+	Credit() Credit
+	// Offer returns how many of the first deliveries it has taken, and owes the Channel a settlement for.
+	Offer(deliveries []Delivery) int
+	// OverLimit says that the queue's leader has no memory for more unsettled messages.
+	OverLimit()
+}
+
+// Channel holds the messages of a client for as long as that is connected (rule 91). Below feature level 7 it renews
+// leases instead. It is safe for concurrent use. Its mutex comes after the front end's, and before that of a feed.
+type Channel struct {
+	s      *Service
+	number uint64
+	onLoss func(error)
+	leases *Leases
+
+	mu     host.Mutex // guards the fields below, and every turnstile of the channel
+	links  map[feedKey]*link
+	shared turnstile
+	lost   error
+}
+
+// link is a channel's use of a feed.
+type link struct {
+	feed *feed
+	owed uint64 // the sync that Flush waits for
+}
+
+// NewChannel returns a Channel that holds nothing. After onLoss, the caller must close its client's channel.
+func (s *Service) NewChannel(onLoss func(error)) *Channel {
+	ch := &Channel{s: s, number: s.feeds.numbers.Add(1), onLoss: onLoss, leases: s.NewLeases()}
+	ch.mu.Init(s.h)
+	ch.leases.OnFailure = func() { onLoss(ErrHoldsLost) }
+	return ch
+}
+
+// join calls do with the feed of a partition, under its mutex.
+func (ch *Channel) join(r request, partition int32, do func(*feed)) error {
+	ch.mu.Lock()
+	defer ch.mu.Unlock()
+	key := feedKey{r.topic, partition, r.group}
+	if old := ch.links[key]; ch.lost != nil || old != nil && old.feed.hasLostHolds() {
+		return cmp.Or(ch.lost, ErrHoldsLost)
+	}
+	f := ch.s.feeds.join(key, r, ch, do)
+	if ch.links == nil {
+		ch.links = map[feedKey]*link{}
+	}
+	if old := ch.links[key]; old == nil || old.feed != f {
+		ch.links[key] = &link{feed: f}
+	}
+	return nil
+}
+
+// unlink follows the end of a feed.
+func (ch *Channel) unlink(f *feed, lost bool) {
+	ch.mu.Lock()
+	if l := ch.links[f.key]; l != nil && l.feed == f {
+		delete(ch.links, f.key)
+	}
+	if lost {
+		ch.lost = ErrHoldsLost
+	}
+	ch.mu.Unlock()
+	if lost {
+		ch.onLoss(ErrHoldsLost)
+	}
+}
+
+func (a *Ack) outcome() queue.Outcome {
+	switch {
+	case a.Return:
+		return queue.Return
+	case a.Reject:
+		return queue.Reject
+	case a.Accept:
+		return queue.Accept
+	}
+	return queue.Release
+}
+
+// Settle ends deliveries, each once. It takes effect before this broker's next delivery, and is stored later.
+func (ch *Channel) Settle(q Queue, acks ...Ack) {
+	group := ""
+	if q.Group != "" {
+		group = q.storedName()
+	}
+	ch.mu.Lock()
+	defer ch.mu.Unlock()
+	for len(acks) > 0 {
+		first, n := acks[0], 1
+		for n < len(acks) && acks[n].Partition == first.Partition && acks[n].Held == first.Held {
+			n++
+		}
+		if !first.Held {
+			ch.leases.Settle(q, acks[:n]...)
+		} else if l := ch.links[feedKey{first.Topic, first.Partition, group}]; l != nil { // or else the queue is gone
+			l.owed = l.feed.settle(acks[:n])
+		}
+		acks = acks[n:]
+	}
+}
+
+func (ch *Channel) sortedLinks() (list []link) {
+	ch.mu.Lock()
+	defer ch.mu.Unlock()
+	for _, l := range ch.links {
+		list = append(list, *l)
+	}
+	slices.SortFunc(list, func(a, b link) int { return compareHolders(a.feed.id, b.feed.id) })
+	return list
+}
+
+// Flush returns nil once the settlements so far are durable, or their queue is gone.
+func (ch *Channel) Flush(sc *host.Scope) error {
+	links := ch.owingLinks()
+	for _, l := range links { // all share one wait
+		l.feed.requestFlush(l.owed)
+	}
+	return ch.await(sc, links, (*queue.Holdings).Stored)
+}
+
+// AwaitApplied returns nil once the leaders know of the settlements so far.
+func (ch *Channel) AwaitApplied(sc *host.Scope) error {
+	return ch.await(sc, ch.owingLinks(), (*queue.Holdings).Applied)
+}
+
+func (ch *Channel) owingLinks() []link {
+	return slices.DeleteFunc(ch.sortedLinks(), func(l link) bool { return l.owed == 0 })
+}
+
+func (ch *Channel) await(sc *host.Scope, links []link, reached func(*queue.Holdings) uint64) error {
+	until := ch.s.h.Now().Add(forward.Timeout)
+	for _, l := range links {
+		if err := l.feed.await(sc, reached, l.owed, until); err != nil {
+			return err
+		}
+	}
+	err := ch.leases.Flush(sc)
+	ch.mu.Lock()
+	defer ch.mu.Unlock()
+	return cmp.Or(ch.lost, err)
+}
+
+// Close follows the last settlement. Those that are not stored yet still will be.
+func (ch *Channel) Close() {
+	for _, l := range ch.sortedLinks() {
+		l.feed.do(func() { delete(l.feed.channels, ch.number) })
+	}
+}
+
+// Get returns the next message, or none if the queue is empty. A partition that is unavailable fails it only if all
+// are.
+func (ch *Channel) Get(sc *host.Scope, q Queue) ([]Delivery, error) {
+	if err := ch.leases.Flush(sc); err != nil {
+		return nil, err
+	}
+	if !ch.s.hasDeliveryLevel() {
+		return ch.lease(q, 1)
+	}
+	t, r, err := ch.s.address(sc, q, opSync)
+	if err != nil {
+		return nil, err
+	}
+	partitions, patience := slices.Concat(ch.s.byLeader(&r)...), forward.Timeout
+	if len(t.Partitions) > 1 {
+		patience = leaderTimeout
+		for _, partition := range partitions { // so that they register in one write
+			_ = ch.join(r, partition, func(*feed) {}) // the next call repeats its error
+		}
+	}
+	responded := false
+	for _, partition := range partitions {
+		g := &pendingGet{}
+		if err := ch.join(r, partition, g.enter); err != nil {
+			return nil, err
+		}
+		if err = g.await(sc, ch.s.h.Now().Add(patience)); len(g.got) > 0 {
+			return g.got, nil
+		}
+		responded = responded || err == nil
+	}
+	if responded {
+		return nil, nil
+	}
+	return nil, err
+}
+
+// lease cannot be canceled, because that could hide messages until their leases end.
+func (ch *Channel) lease(q Queue, most int) ([]Delivery, error) {
+	deliveries, err := ch.s.Receive(ch.s.deps.Supervisor.Root, q,
+		Receive{Max: min(most, BatchMax), MaxBytes: syncBytes, Lease: new(RenewedLease), Wait: new(time.Duration(0))})
+	ch.leases.Hold(q, deliveries)
+	return deliveries, err
+}
+
+func returning(deliveries []Delivery) []Ack {
+	acks := make([]Ack, len(deliveries))
+	for i := range deliveries {
+		acks[i] = Ack{Receipt: deliveries[i].Receipt, Return: true}
+	}
+	return acks
+}

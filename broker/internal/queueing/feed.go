@@ -1,0 +1,278 @@
+package queueing
+
+import (
+	"cmp"
+	"errors"
+	"maps"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/weirmq/weir/broker/internal/delivery/queue"
+	"github.com/weirmq/weir/broker/internal/forward"
+	"github.com/weirmq/weir/broker/internal/replica"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/metadata"
+)
+
+const (
+	// syncEvery is how often an idle feed calls its leader, in case that cannot call back.
+	syncEvery = 10 * time.Second
+	// feedLinger is how long an unused feed stays registered, so that a client that polls pays no write.
+	feedLinger = 30 * time.Second
+	// syncBytes ends a response. Its first message may be larger.
+	syncBytes = 512 << 10
+	// bidsMax is how many consumers one sync asks for their credit, so that its cost does not grow with the idle ones.
+	bidsMax = 32
+	// leaveTimeout is how long a stopping broker waits for its feeds to end their registrations.
+	leaveTimeout = 2 * time.Second
+)
+
+type feedKey struct {
+	topic     metadata.UUID
+	partition int32
+	group     string
+}
+
+// feeds are this broker's holders. Its mutex comes between those of a Channel and a feed.
+type feeds struct {
+	s       *Service
+	numbers atomic.Uint64 // of channels
+
+	mu      host.Mutex // guards the fields below
+	ended   host.Cond
+	byKey   map[feedKey]*feed
+	running int
+}
+
+// feed is the holder of one partition of a queue, for all channels of this broker. Its task has one sync in flight,
+// which carries their settlements and credit, and brings their messages.
+type feed struct {
+	s       *Service
+	key     feedKey
+	id      queue.Holder
+	request request
+	parker  host.Parker
+	called  atomic.Bool // by a leader, since the latest sync began
+
+	// Used by the task only.
+	leaderEpoch int32
+	asked       int  // the credit that the leader knows of
+	dry         bool // the latest sync with credit brought nothing
+	syncedAt    host.Time
+	retryAt     host.Time // when all seats line up again
+
+	mu       host.Mutex // guards the fields below
+	changed  host.Cond
+	holdings queue.Holdings
+	channels map[uint64]*Channel
+	seats    []*seat
+	line     []*seat // those that may have credit, in turn
+	gets     []*pendingGet
+	flushTo  uint64 // the latest sync that a channel waits for
+	dealing  bool   // the sync in flight may bring messages
+	usedAt   host.Time
+	closed   bool  // it takes no new user
+	err      error // why it has ended
+	lastErr  error // of a sync
+}
+
+func (fs *feeds) init(s *Service) {
+	fs.s, fs.byKey = s, map[feedKey]*feed{}
+	fs.mu.Init(s.h)
+	fs.ended.Init(s.h, &fs.mu)
+}
+
+// join calls do with a feed that is not closed, under its mutex.
+func (fs *feeds) join(key feedKey, r request, ch *Channel, do func(*feed)) *feed {
+	fs.mu.Lock()
+	defer fs.mu.Unlock()
+	if f := fs.byKey[key]; f != nil && f.admit(ch, do) {
+		return f
+	}
+	s := fs.s
+	f := &feed{s: s, key: key, request: r, parker: s.h.Parker(), channels: map[uint64]*Channel{}}
+	f.mu.Init(s.h)
+	f.changed.Init(s.h, &f.mu)
+	f.admit(ch, do)
+	var stop func()
+	f.id, stop = s.wakeups.listen(func() {
+		f.called.Store(true)
+		f.parker.Unpark()
+	})
+	fs.byKey[key] = f
+	fs.running++
+	s.wakeups.watchBrokers()
+	s.h.Go(s.deps.Supervisor.Root, "broker.queue.feed", func(sc *host.Scope) {
+		f.end(f.run(sc))
+		stop()
+		fs.forget(f)
+	})
+	return f
+}
+
+func (fs *feeds) forget(f *feed) {
+	fs.mu.Lock()
+	defer fs.mu.Unlock()
+	if fs.byKey[f.key] == f {
+		delete(fs.byKey, f.key)
+	}
+	fs.running--
+	fs.ended.Broadcast()
+}
+
+// Stop follows the end of all channels. A registration that stays makes its queue's messages count as redelivered.
+func (s *Service) Stop(sc *host.Scope) {
+	s.wakeups.wakeAll()
+	until := s.h.Now().Add(leaveTimeout)
+	s.feeds.mu.Lock()
+	defer s.feeds.mu.Unlock()
+	for s.feeds.running > 0 {
+		if s.feeds.ended.Wait(sc, until) != nil {
+			return
+		}
+	}
+}
+
+func (f *feed) do(change func()) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	change()
+}
+
+func (f *feed) admit(ch *Channel, do func(*feed)) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if !f.closed {
+		f.channels[ch.number], f.usedAt = ch, f.s.h.Now()
+		do(f)
+	}
+	return !f.closed
+}
+
+// lineUp has a seat asked for its credit. f.mu is held.
+func (f *feed) lineUp(t *seat) {
+	f.enterLine(t, len(f.line))
+	f.parker.Unpark()
+}
+
+func (f *feed) enterLine(t *seat, place int) {
+	if !t.inLine && !t.left {
+		t.inLine, f.line = true, slices.Insert(f.line, place, t)
+	}
+}
+
+// unseat returns the sync that gives back what is on its way to the seat, or 0.
+func (f *feed) unseat(t *seat) uint64 {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	isSeat := func(other *seat) bool { return other == t }
+	f.seats, f.line = slices.DeleteFunc(f.seats, isSeat), slices.DeleteFunc(f.line, isSeat)
+	t.left, f.usedAt = true, f.s.h.Now()
+	f.parker.Unpark()
+	if !f.dealing {
+		return 0
+	}
+	f.called.Store(true) // so that there is such a sync
+	return f.holdings.NextSequence()
+}
+
+// settle returns the sync that will carry the acknowledgements.
+func (f *feed) settle(acks []Ack) uint64 {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.settleLocked(acks)
+	return f.holdings.NextSequence()
+}
+
+func (f *feed) settleLocked(acks []Ack) {
+	for i := range acks {
+		f.holdings.Settle(acks[i].Offset, acks[i].Count, acks[i].outcome())
+	}
+	if len(acks) > 0 {
+		f.parker.Unpark()
+	}
+}
+
+func (f *feed) requestFlush(sync uint64) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if sync > max(f.flushTo, f.holdings.Stored()) {
+		f.flushTo = sync
+		f.parker.Unpark()
+	}
+}
+
+// await waits until a sequence of the holdings has reached a sync.
+func (f *feed) await(sc *host.Scope, reached func(*queue.Holdings) uint64, sync uint64, until host.Time) error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for reached(&f.holdings) < sync && !errors.Is(f.err, ErrNotFound) {
+		if f.err != nil || f.changed.Wait(sc, until) != nil {
+			return replica.Explain(replica.ErrUnknownOutcome, f.trouble())
+		}
+	}
+	return nil
+}
+
+// trouble needs f.mu.
+func (f *feed) trouble() string {
+	if err := cmp.Or(f.err, f.lastErr); err != nil {
+		return err.Error()
+	}
+	return "waiting for the queue's leader"
+}
+
+// hasLostHolds reports whether f has ended with messages that a successor could deliver again. Those of a deleted
+// queue cannot come back, but a group can be created anew.
+func (f *feed) hasLostHolds() bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	gone := errors.Is(f.err, ErrNotFound) && f.key.group == ""
+	return f.err != nil && !gone && (f.holdings.Held() > 0 || f.holdings.Unstored())
+}
+
+func (f *feed) end(err error) {
+	var seats []*seat
+	var channels []*Channel
+	f.do(func() {
+		f.err, f.closed = err, true
+		seats = slices.Clone(f.seats)
+		for _, number := range slices.Sorted(maps.Keys(f.channels)) {
+			channels = append(channels, f.channels[number])
+		}
+		f.changed.Broadcast()
+	})
+	for _, t := range seats {
+		t.sub.Fail(err)
+	}
+	lost := f.hasLostHolds()
+	for _, ch := range channels {
+		ch.unlink(f, lost)
+	}
+}
+
+// pendingGet is a Channel.Get at one feed, whose mutex guards it.
+type pendingGet struct {
+	feed *feed
+	got  []Delivery
+	err  error
+	done bool
+}
+
+func (g *pendingGet) enter(f *feed) {
+	g.feed, f.gets = f, append(f.gets, g)
+	f.parker.Unpark()
+}
+
+func (g *pendingGet) await(sc *host.Scope, until host.Time) error {
+	f := g.feed
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for !g.done {
+		if f.err != nil || f.changed.Wait(sc, until) != nil && !g.done {
+			g.done, g.err = true, cmp.Or(f.err, replica.Explain(forward.ErrUnavailable, f.trouble()))
+		}
+	}
+	return g.err
+}

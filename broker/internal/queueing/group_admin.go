@@ -1,0 +1,111 @@
+package queueing
+
+import (
+	"cmp"
+	"errors"
+	"time"
+
+	"github.com/weirmq/weir/broker/internal/coordinator"
+	"github.com/weirmq/weir/broker/internal/delivery"
+	"github.com/weirmq/weir/broker/internal/delivery/queue"
+	"github.com/weirmq/weir/broker/internal/forward"
+	"github.com/weirmq/weir/broker/internal/replica"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/fanout"
+)
+
+// Groups creates, resets and deletes named groups.
+type Groups struct{ s *Service }
+
+// Create makes a group that receives the records appended from now on, unless it exists; a consumer group starts
+// where its GroupRules say. With keep above 0 the group is deleted once nobody has called Create for so long.
+func (g Groups) Create(sc *host.Scope, q Queue, keep time.Duration) error {
+	s := g.s
+	t, group, err := g.find(sc, q)
+	if err != nil {
+		return err
+	}
+	if _, err := s.matcher(q.Filter); err != nil {
+		return err
+	}
+	starts := make([]int64, len(t.Partitions))
+	if q.Consumer && !s.GroupRules(q.Group).FromLatest {
+		starts = nil
+	}
+	if err := fanout.Each(sc, s.h, len(starts), callsAtOnce, func(sc *host.Scope, n int) (err error) {
+		_, starts[n], err = s.deps.Forwarder.Offsets(sc, forward.Partition{Topic: t.ID, Index: int32(n)})
+		return err
+	}); err != nil {
+		return translate(err)
+	}
+	expires := int64(0)
+	if keep > 0 {
+		expires = s.wall() + keep.Milliseconds()
+	}
+	return stateError(s.deps.State.CreateGroup(sc, group, starts, expires))
+}
+
+// Delete removes a group, if it exists.
+func (g Groups) Delete(sc *host.Scope, q Queue) error {
+	s := g.s
+	t, group, err := g.find(sc, q)
+	if err != nil {
+		return err
+	}
+	if err := s.deps.State.DeleteGroup(sc, group); err != nil {
+		return stateError(err)
+	}
+	// A leader learns of it only from a write, and would go on with the old progress in a group of the same name.
+	// That write fails, so the outcome of the call says nothing.
+	return fanout.Each(sc, s.h, len(t.Partitions), callsAtOnce, func(sc *host.Scope, n int) error {
+		_, _ = s.call(sc, request{op: opSettle, topic: t.ID, group: group.Name}, int32(n))
+		return nil
+	})
+}
+
+func (g Groups) find(sc *host.Scope, q Queue) (*replica.Topic, delivery.QueueGroup, error) {
+	s := g.s
+	if q.Group == "" {
+		return nil, delivery.QueueGroup{}, invalid("the group needs a name")
+	}
+	t, r, err := s.address(sc, q, 0)
+	return t, delivery.QueueGroup{Topic: r.topic, Name: r.group}, err
+}
+
+// Reset moves a consumer group to an offset of a partition. With an offset below 0 it deletes the group's progress
+// in the whole topic. It does nothing if the topic has no such group. A move needs feature level 7, and is
+// errors.ErrUnsupported below.
+func (g Groups) Reset(sc *host.Scope, group, topic string, partition int32, offset int64) error {
+	s := g.s
+	if stored, err := s.deps.State.HasState(sc); err != nil || !stored || s.CheckLevel() != nil {
+		return err
+	}
+	q := Queue{Name: topic, Group: group, Consumer: true}
+	_, r, err := s.address(sc, q, opReset)
+	switch {
+	case errors.Is(err, ErrInvalid): // no such topic has groups
+		return nil
+	case err != nil:
+	case offset < 0:
+		err = g.Delete(sc, q)
+	case s.hasDeliveryLevel():
+		r.end = min(offset, queue.MaxOffset)
+		_, err = s.call(sc, r, partition)
+	default:
+		r.op = opSettle // which only finds out whether the group exists
+		_, err = s.call(sc, r, partition)
+		err = cmp.Or(err, errors.ErrUnsupported)
+	}
+	if errors.Is(err, ErrNotFound) {
+		return nil
+	}
+	return err
+}
+
+// stateError translates the error of a command that changes the state of a group.
+func stateError(err error) error {
+	if errors.Is(err, coordinator.ErrNotAvailable) {
+		return replica.Explain(replica.ErrUnknownOutcome, err.Error())
+	}
+	return translate(err)
+}

@@ -1,0 +1,35 @@
+package mutant
+
+// The mutants of held messages, of the choice of the next message, and of pipelining.
+const (
+	HoldsForgotten        ID = "holds-forgotten"
+	HoldsReturnLast       ID = "holds-return-last"
+	HoldsCrashUnflagged   ID = "holds-crash-unflagged"
+	HoldsOutliveBroker    ID = "holds-outlive-broker"
+	HoldsAcksNotRepeated  ID = "holds-acks-not-repeated"
+	HoldersNotCalled      ID = "holders-not-called"
+	FirstConsumerTakesAll ID = "first-consumer-takes-all"
+	QueueRetriesStarve    ID = "queue-retries-starve"
+	ForwardFirstOvertaken ID = "forward-first-overtaken"
+)
+
+func delivery() []Bug {
+	return []Bug{
+		{HoldsForgotten, inQueue, "rule 92", "a new leader forgets which messages channels hold"},
+		{HoldsReturnLast, inQueue, "rule 92", "after a crash, the first message comes back behind the others"},
+		{HoldsCrashUnflagged, inQueue, "rule 92", "the messages of a crashed broker come back as new"},
+		{HoldsOutliveBroker, inQueueing, "rule 92", "a leader waits for the report of a broker epoch that has ended"},
+		{HoldersNotCalled, inQueue, "rule 93", "idle consumers do not learn of new messages"},
+		{FirstConsumerTakesAll, inQueueing, "rule 93", "one consumer of a broker gets a whole burst"},
+		{QueueRetriesStarve, inQueue, "rule 94", "an SQS message that keeps failing always comes first"},
+	}
+}
+
+func coveredDelivery() []Guarded {
+	return []Guarded{
+		{Bug{HoldsAcksNotRepeated, inQueue, "rule 91", "a report leaves out the acknowledgements that are not stored"},
+			"broker", "TestHoldsAndAcknowledgementsOutliveTheirLeader"},
+		{Bug{ForwardFirstOvertaken, inForward, "rule 70", "a producer's second batch may overtake its first"},
+			"broker", "TestAProducersFirstBatchIsNotOvertaken"},
+	}
+}
