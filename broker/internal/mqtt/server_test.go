@@ -224,7 +224,7 @@ func TestBadInputEndsOnlyItsConnection(t *testing.T) {
 }
 
 func TestOlderFeatureLevelRefusesClients(t *testing.T) {
-	newRig(t, func(c *node.Config) { c.MaxLevel = metadata.LevelNewest - 1 }).do(func(u *user) {
+	newRig(t, func(c *node.Config) { c.MaxLevel = metadata.LevelRecovery - 1 }).do(func(u *user) {
 		u.open(device).expect("CONNACK 00 88", "closed")
 		assert.Empty(t, u.kafka(&kmsg.MetadataRequest{Version: 4}).(*kmsg.MetadataResponse).Topics)
 	})
