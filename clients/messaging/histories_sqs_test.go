@@ -284,7 +284,10 @@ func (q *sqsQueue) lateExtension() {
 	q.send(2+q.IntN(3), 1)
 	q.drain()
 	q.expire()
-	q.extend(q.inFlight()[q.IntN(q.sent)])
+	// All of them: after a late extension of the first, ElasticMQ withholds the others too, although they are due.
+	for _, body := range q.inFlight() {
+		q.extend(body)
+	}
 	q.drain()
 }
 

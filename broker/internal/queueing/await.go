@@ -153,8 +153,7 @@ func (ts *turns) pollLeaders(sc *host.Scope, r request) error {
 // awaitCallBack is pollLeaders without a request in flight.
 func (ts *turns) awaitCallBack(sc *host.Scope, r request, groups [][]int32) error {
 	s := ts.s
-	parker := s.h.Parker()
-	defer parker.Release()
+	parker := s.h.Parker() // not released: after a kill, the task that waits on it may outlast this one
 	id, stop := s.wakeups.listen(parker.Unpark)
 	defer stop()
 	s.wakeups.watchBrokers()

@@ -69,6 +69,12 @@ func (l Lifetimes) Disown(sc *host.Scope, owner Owner) error {
 	if err := s.routes.Sync(sc); err != nil {
 		return err
 	}
+	refresh, cancel := sc.Child(s.h.Now().Add(adminTimeout))
+	defer cancel()
+	s.deps.Topics.Refresh(refresh) // a queue whose creation has timed out may still be opening
+	if refresh.Err() != nil {
+		return replica.Explain(forward.ErrUnavailable, "waiting for this broker to open its partitions")
+	}
 	owned := s.routes.match(ownerKey(owner), Fanout, "")
 	return fanout.Each(sc, s.h, len(owned), callsAtOnce, func(sc *host.Scope, i int) error {
 		if err := l.drop(sc, owned[i]); !errors.Is(err, ErrNotFound) {

@@ -12,6 +12,8 @@ const (
 	firstStepMs = 100
 	// shortDelayMs is a delay that is not worth a move.
 	shortDelayMs = 1000
+	// groupLookAhead is among how many records Rules.GroupBatches looks for those of one key.
+	groupLookAhead = 1024
 )
 
 // Record is what a Scan needs to know of the log at an offset.
@@ -205,10 +207,11 @@ func (d *Dispatcher) examine(s *Scan, offset int64, log Log, now int64) (missing
 	if d.passes(s, e) {
 		return 0, false
 	}
-	if s.GroupBatches && s.Mode == Take && s.follower == 0 && d.limit(&s.Policy) == NoLimit {
-		// That is far enough to fill a batch from each of as many keys as take turns in one.
-		end := min(s.End, offset+int64(s.Max*s.Max))
-		if missing, lacks = d.learnKeys(s, log, end); lacks || d.unfinishedFrom(offset) != offset {
+	if s.GroupBatches && s.Max > 1 && s.Mode == Take && s.follower == 0 && d.limit(&s.Policy) == NoLimit {
+		// It reads far enough to fill a batch from each of as many keys as take turns in one, and uses what is in memory.
+		missing, lacks = d.learnKeys(s, log, min(s.End, offset+groupLookAhead))
+		lacks = lacks && missing < offset+int64(s.Max*s.Max)
+		if lacks || d.unfinishedFrom(offset) != offset {
 			return missing, lacks
 		}
 	}
