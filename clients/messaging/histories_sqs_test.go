@@ -143,6 +143,7 @@ func (q *sqsQueue) hide(body string, seconds int32) error {
 func (q *sqsQueue) release(body string) {
 	q.notef("release %s: %s", body, q.verdict(q.hide(body, 0)))
 	delete(q.receipts, body)
+	time.Sleep(2 * time.Millisecond) // ElasticMQ counts it as in flight for the rest of the millisecond
 }
 
 func (q *sqsQueue) extend(body string) { q.notef("extend %s: %s", body, q.verdict(q.hide(body, 3600))) }

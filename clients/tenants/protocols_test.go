@@ -199,6 +199,10 @@ func TestSQS(t *testing.T) {
 			equal(t, fmt.Sprint(len(got.Messages)), "1")
 			equal(t, *got.Messages[0].Body, name)
 			contains(t, fmt.Sprint(got.Messages[0].Attributes), "SentTimestamp")
+			if queue == jobs { // a dead letter moves when it would be received again
+				_, err = client.ReceiveMessage(ctx, &sqs.ReceiveMessageInput{QueueUrl: jobs, WaitTimeSeconds: 2})
+				check(t, err)
+			}
 		}
 		contains(t, s.weir(name, "consume dead -e --json"), "jobs")
 	}
