@@ -40,6 +40,9 @@ func (c *clock) world(t host.Time) host.Time {
 	if c.still && need > 0 {
 		return never
 	}
+	if c.still { // it shows t already, and the search below would not end
+		return c.ref + need
+	}
 	d := need
 	for c.elapsed(d) < need {
 		d += max(1, need-c.elapsed(d))
