@@ -38,8 +38,9 @@ var reserved = [kinds]int64{
 // Pool counts estimated bytes of heap. Any task may use it. It refuses nothing: each user compares with its share's
 // limit before it admits a newcomer, and counts stored state even beyond it.
 type Pool struct {
-	size int64
-	used [kinds]atomic.Int64
+	size   int64
+	used   [kinds]atomic.Int64
+	owners sketch
 }
 
 // NewPool returns a pool of size bytes. 0 is no limit.
@@ -55,19 +56,23 @@ func (p *Pool) Used() (n int64) {
 
 // Share returns a kind's access to the pool. It gets at most ceiling bytes; 0 is all that the others leave. The
 // pool may be nil.
-func (p *Pool) Share(k Kind, ceiling int64) Share { return Share{p, k, cmp.Or(ceiling, unlimited)} }
+func (p *Pool) Share(k Kind, ceiling int64) Share {
+	return Share{pool: p, kind: k, ceiling: cmp.Or(ceiling, unlimited)}
+}
 
 // Share is one kind's part of a Pool. The zero value is unlimited and counts nothing.
 type Share struct {
-	pool    *Pool
-	kind    Kind
-	ceiling int64
+	pool           *Pool
+	kind           Kind
+	ceiling        int64
+	tenant, member Owner // see For
 }
 
 // Add counts bytes that the kind has taken or, if negative, given back.
 func (s Share) Add(bytes int64) {
 	if s.pool != nil {
 		s.pool.used[s.kind].Add(bytes)
+		s.Attribute(bytes)
 	}
 }
 
@@ -93,9 +98,9 @@ func (s Share) Limit() int64 {
 	return max(s.Reserved(), min(left, s.ceiling))
 }
 
-// Fits reports whether the kind may take so many more bytes.
+// Fits reports whether the kind, and the owners given to For, may take so many more bytes.
 func (s Share) Fits(bytes int64) bool {
-	return s.pool == nil || s.pool.used[s.kind].Load()+bytes <= s.Limit()
+	return s.pool == nil || bytes <= s.FairPart(s.Limit()-s.pool.used[s.kind].Load())
 }
 
 func (p *Pool) reservedFor(k Kind) int64 { return p.size / 64 * reserved[k] }

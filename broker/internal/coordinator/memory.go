@@ -90,3 +90,8 @@ func (a *Account) Free() (newcomers, growth int) {
 	growth = int(max(0, max(limit, m.inherited.Load()+reserve)-used, reserve-own))
 	return newcomers, growth
 }
+
+// For returns the share through which state is attributed to its owners, and their fair part of Free is found.
+func (a *Account) For(tenant, member clientmem.Owner) clientmem.Share {
+	return a.memory.share.For(tenant, member)
+}

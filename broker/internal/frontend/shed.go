@@ -42,3 +42,17 @@ func (g *Gateway) Shed(sc *host.Scope, until host.Time) {
 
 // Draining reports whether the connection has to end once its requests in progress have their responses.
 func (c *Conn) Draining() bool { return c.shed.Load() || c.gateway.Supervisor.Draining() }
+
+// Dismiss ends the connection as Shed does, and aborts it if that takes long. It does not block, and may be repeated.
+func (c *Conn) Dismiss() {
+	if c.shed.Swap(true) {
+		return
+	}
+	g := c.gateway
+	c.drain(g.h.Now().Add(drainMax))
+	g.h.Go(c.Scope, "broker.dismiss", func(sc *host.Scope) {
+		if g.h.Sleep(sc, drainMax) == nil {
+			c.Abort()
+		}
+	})
+}

@@ -32,7 +32,8 @@ const (
 )
 
 var (
-	errShuttingDown = mqttproto.Errorf(mqttproto.ShuttingDown, "the broker is stopping; connect again")
+	errShuttingDown = mqttproto.Errorf(mqttproto.ShuttingDown,
+		"the broker is stopping or has dismissed the client; connect again")
 	errSuspended    = mqttproto.Errorf(mqttproto.Unavailable, frontend.SuspendedText)
 	errLoginExpired = mqttproto.Errorf(mqttproto.ConnectTimeMax, "the token has expired; connect with a new one")
 	errSilent       = mqttproto.Errorf(mqttproto.KeepAliveTimeout, "the client was silent for too long")
