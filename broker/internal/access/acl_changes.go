@@ -2,6 +2,7 @@ package access
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -57,16 +58,34 @@ func (d *Deps) requireLevel(feature string) error {
 	return replica.Explain(ErrFeatureLevel, session.NeedsLevel(feature, metadata.LevelTransactions))
 }
 
+func needsConfirmation(b acl.Binding) bool { return b.Permission == acl.Allow && b.IsTemplate() }
+
+// storedForm returns the settings of an ACL's entity (docs/format/acls.md).
+func storedForm(b acl.Binding) []metadata.Config {
+	if needsConfirmation(b) {
+		return []metadata.Config{{Key: "v", Value: "2"}}
+	}
+	return []metadata.Config{{Key: "v", Value: "1"}}
+}
+
+// Validate explains why an ACL cannot be created now.
+func (a *ACLs) Validate(b acl.Binding) error {
+	if needsConfirmation(b) && !a.deps.Member.HasLevel(metadata.LevelDelivery) {
+		return errors.New(session.NeedsLevel("allowing an MQTT wildcard or placeholder", metadata.LevelDelivery))
+	}
+	return cmp.Or(b.Validate(), b.ValidateWildcards())
+}
+
 // Create stores valid ACLs. A large change takes several commands, so denials come first.
 func (c *ACLChange) Create(sc *host.Scope, bindings []acl.Binding) error {
-	return c.store(sc, denialsFirst(bindings), []metadata.Config{{Key: "v", Value: "1"}}, "ACL created")
+	return c.store(sc, denialsFirst(bindings), storedForm, "ACL created")
 }
 
 // Delete removes ACLs, denials last.
 func (c *ACLChange) Delete(sc *host.Scope, bindings []acl.Binding) error {
 	bindings = denialsFirst(bindings)
 	slices.Reverse(bindings)
-	return c.store(sc, bindings, nil, "ACL deleted")
+	return c.store(sc, bindings, func(acl.Binding) []metadata.Config { return nil }, "ACL deleted")
 }
 
 // denialsFirst also drops repetitions.
@@ -82,14 +101,17 @@ func denialsFirst(bindings []acl.Binding) (list []acl.Binding) {
 	return list
 }
 
-func (c *ACLChange) store(sc *host.Scope, bindings []acl.Binding, settings []metadata.Config, message string) error {
+func (c *ACLChange) store(
+	sc *host.Scope, bindings []acl.Binding, settings func(acl.Binding) []metadata.Config, message string,
+) error {
 	defer c.acls.refresh()
 	deps := &c.acls.deps
 	for done := 0; done < len(bindings); {
 		var entities []*metadatapb.Entity
 		for size := 0; size < aclCommandBytes && done+len(entities) < len(bindings); {
-			name := bindings[done+len(entities)].Encode()
-			entities = append(entities, metadata.NewEntity(aclKind, name, settings))
+			b := bindings[done+len(entities)]
+			name := b.Encode()
+			entities = append(entities, metadata.NewEntity(aclKind, name, settings(b)))
 			size += len(name)
 		}
 		plan := func(*metadata.Entities) ([]*metadatapb.Entity, error) { return entities, nil }

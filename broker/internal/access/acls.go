@@ -48,9 +48,10 @@ type ACLs struct {
 	denials    stats.LogLimiter
 	tenants    *Tenants
 
-	mu      host.Mutex // serializes refresh, and guards the fields below
-	version uint64     // of the entity table
-	names   []string   // of the entities in current
+	mu          host.Mutex // serializes refresh, and guards the fields below
+	version     uint64     // of the entity table
+	names       []string   // of the entities in current
+	unconfirmed []acl.Binding
 }
 
 // aclSnapshot is the ACLs and tenants at one version of the entity table.
@@ -95,7 +96,7 @@ func (a *ACLs) refresh() *aclSnapshot {
 		}
 	})
 	if tenants == nil {
-		if version == a.version || slices.Equal(names, a.names) {
+		if version == a.version || slices.Equal(names, a.names) && len(a.unconfirmed) == 0 {
 			return previous
 		}
 		tenants = previous.tenants
@@ -109,9 +110,11 @@ func (a *ACLs) refresh() *aclSnapshot {
 			bindings = append(bindings, b)
 		}
 	}
+	a.findUnconfirmed(bindings)
 	// No ACL protects a tenant's names, so nothing is open by default while there are tenants.
 	next := &aclSnapshot{
-		Authorizer: acl.New(bindings, cfg.AllowIfNoACL && tenants.Active == 0), version: a.version, tenants: tenants,
+		Authorizer: acl.New(bindings, cfg.AllowIfNoACL && tenants.Active == 0, a.unconfirmed...),
+		version:    a.version, tenants: tenants,
 	}
 	if cfg.AllowIfNoACL && tenants.Active > 0 && (previous == nil || previous.tenants.Active == 0) {
 		log.Error("ignoring --acl-allow-if-no-acl, because the cluster has tenants; remove the flag")
@@ -132,6 +135,26 @@ func (a *ACLs) refresh() *aclSnapshot {
 		a.deps.Supervisor.Host.Go(a.deps.Supervisor.Root, "broker.acls", a.follow)
 	}
 	return next
+}
+
+// findUnconfirmed lists the Allow rules that were stored when their wildcards and placeholders were plain text. a.mu is
+// held.
+func (a *ACLs) findUnconfirmed(bindings []acl.Binding) {
+	var found []acl.Binding
+	a.deps.Member.Meta.Read(func(state *metadata.State) {
+		for _, b := range bindings {
+			if needsConfirmation(b) && !slices.Equal(state.Entities().Get(aclKind, b.Encode()), storedForm(b)) {
+				found = append(found, b)
+			}
+		}
+	})
+	if len(a.unconfirmed) == 0 {
+		for _, b := range found[:min(len(found), aclChangesLogged)] {
+			a.deps.Supervisor.Host.Log().Warn("the MQTT wildcards and placeholders of an ACL from an earlier release grant "+
+				"nothing; create it again to confirm it, or delete it", "acl", b.String(), "unconfirmed", len(found))
+		}
+	}
+	a.unconfirmed = found
 }
 
 // follow applies changes in the background until the broker stops.

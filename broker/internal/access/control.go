@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/weirmq/weir/broker/internal/access/acl"
 	"github.com/weirmq/weir/broker/internal/access/quota"
 	"github.com/weirmq/weir/broker/internal/access/sasl"
 	"github.com/weirmq/weir/broker/internal/admin"
@@ -17,7 +18,7 @@ import (
 )
 
 // Anonymous is the principal of a client that has not authenticated.
-const Anonymous = "User:ANONYMOUS"
+const Anonymous = acl.AnonymousPrincipal
 
 // Config is the access part of broker.Config.
 type Config struct {
@@ -75,6 +76,8 @@ type Identity struct {
 	ID        string // the name that the client gives itself, for quotas by client id; may be empty
 	// Namespace is that of the user's tenant when it logged in. Front ends pass stored names to Permissions.
 	Namespace tenant.Namespace
+
+	stored bool // the user had stored credentials then, so its deletion revokes the client
 }
 
 // User returns the principal without its type, as quotas name it.
@@ -105,6 +108,7 @@ func (c *Client) As(user string) *Client {
 	id := c.Identity
 	id.Principal = "User:" + user
 	id.Namespace = c.control.Tenants.Current().Member(id.Principal).Namespace()
+	id.stored = c.control.Users.exists(user)
 	return c.control.Client(id)
 }
 

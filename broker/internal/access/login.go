@@ -64,7 +64,9 @@ func (l *Login) Step(sc *host.Scope, message []byte) ([]byte, *Session, error) {
 	if verified == nil {
 		return response, nil, nil
 	}
-	return response, &Session{l.client.As(verified.User), min(verified.Lifetime, sessionLifetimeMax)}, nil
+	client := l.client.As(verified.User)
+	client.stored = l.mechanism != sasl.OAuthBearer // the user may have been deleted during the exchange
+	return response, &Session{client, min(verified.Lifetime, sessionLifetimeMax)}, nil
 }
 
 // LoginWithPassword verifies a clear password against the user's SCRAM credential.

@@ -31,7 +31,7 @@ func (c *Client) Permissions() Permissions {
 		return Permissions{}
 	}
 	return Permissions{
-		from: a, acls: acls, client: acl.Client{Principal: c.Principal, Host: c.Host},
+		from: a, acls: acls, client: acl.Client{Principal: c.Principal, Host: c.Host, ID: c.ID},
 		namespace: c.Namespace, revoked: c.revoked(member), full: member.Access == tenant.FullAccess,
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/weirmq/weir/broker/internal/access/sasl"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/tenant"
@@ -16,6 +17,9 @@ import (
 
 // storageInterval is how often a broker measures the tenants that have a storage limit.
 const storageInterval = 2 * time.Second
+
+// ErrUserDeleted is the ErrDenied of a client whose user no longer exists.
+var ErrUserDeleted = replica.Explain(ErrDenied, "the user was deleted")
 
 // Tenants is the cluster's tenants. Their table is part of the snapshot of ACLs, so that one decision sees one version
 // of both.
@@ -26,8 +30,9 @@ type Tenants struct {
 	stored   atomic.Pointer[map[string]int64] // bytes by tenant, at the latest measurement
 
 	// Used by the task that follows the metadata only.
-	announced *tenant.Table
-	measuring bool
+	announced    *tenant.Table
+	usersVersion uint64
+	measuring    bool
 }
 
 // Table returns the tenants without a lock. It may be milliseconds behind this broker's metadata.
@@ -36,15 +41,17 @@ func (ts *Tenants) Table() *tenant.Table { return ts.acls.snapshot().tenants }
 // Current returns the tenants as of this broker's metadata.
 func (ts *Tenants) Current() *tenant.Table { return ts.acls.refresh().tenants }
 
-// OnChange sets a function that is called after tenants or their users have changed. It must not block.
+// OnChange sets a function that is called after tenants or users have changed. It must not block.
 func (ts *Tenants) OnChange(f func()) { ts.onChange = f }
 
 // follow acts on the newest table.
 func (ts *Tenants) follow(table *tenant.Table) {
-	if table == ts.announced || len(table.Tenants) == 0 {
+	var users uint64
+	ts.deps.Member.Meta.Read(func(s *metadata.State) { users = s.Entities().VersionOf(sasl.UserKind) })
+	if users == ts.usersVersion && (table == ts.announced || len(table.Tenants) == 0) {
 		return
 	}
-	ts.announced = table
+	ts.announced, ts.usersVersion = table, users
 	if ts.onChange != nil {
 		ts.onChange()
 	}
@@ -146,10 +153,12 @@ func (c *Client) Tenant() *tenant.Tenant {
 	return c.control.Tenants.Table().Find(c.Namespace.Name())
 }
 
-// CheckStanding returns ErrDenied if the client's tenant was deleted, or its user has joined or left one since it
-// logged in. Such a client may do nothing.
+// CheckStanding returns ErrDenied if the client's user or tenant was deleted, or its user has joined or left a tenant
+// since it logged in. Such a client must be disconnected.
 func (c *Client) CheckStanding() error {
 	switch m := c.control.Tenants.Table().Member(c.Principal); {
+	case c.stored && !c.control.Users.exists(c.User()):
+		return ErrUserDeleted
 	case !c.revoked(m):
 		return nil
 	case m.Namespace() != c.Namespace:

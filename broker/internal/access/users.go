@@ -50,6 +50,10 @@ func (u *Users) Settings(user string) (settings []metadata.Config) {
 	return settings
 }
 
+func (u *Users) exists(user string) bool {
+	return user == u.cfg.SASL.BootstrapUser || len(u.Settings(user)) > 0
+}
+
 // Credentials returns those that a user can log in with, which are none before Start.
 func (u *Users) Credentials(user string) []sasl.Credential {
 	if u.authenticator == nil {
@@ -122,7 +126,7 @@ func (c *UserChange) applyTo(stored []metadata.Config) []metadata.Config {
 }
 
 // Alter stores the changes that have no error in one command, and sets the outcome of each. Open connections keep
-// their sessions. It does not authorize the client.
+// their sessions unless their user is deleted. It does not authorize the client.
 func (u *Users) Alter(sc *host.Scope, by *Client, changes []*UserChange) {
 	err := u.deps.requireLevel("storing SCRAM credentials")
 	if err == nil {

@@ -1,6 +1,8 @@
 package frontend
 
 import (
+	"errors"
+
 	"github.com/weirmq/weir/broker/internal/access"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/internal/tenant"
@@ -71,7 +73,13 @@ func (g *Gateway) countForTenant(client *access.Client, change int64) {
 // AbortRevoked closes the connections of clients that may do nothing any more, so that they log in anew.
 func (g *Gateway) AbortRevoked() {
 	for _, c := range g.openConns() {
-		if client := c.Client(); client != nil && client.CheckStanding() != nil {
+		client := c.Client()
+		if client == nil {
+			continue
+		}
+		if err := client.CheckStanding(); errors.Is(err, access.ErrUserDeleted) {
+			c.Dismiss() // a user that deletes itself gets the response
+		} else if err != nil {
 			c.Abort()
 		}
 	}

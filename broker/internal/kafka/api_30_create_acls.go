@@ -29,7 +29,7 @@ func handleCreateACLs(s *Server, sc *host.Scope, c *call) (reply, error) {
 			Principal: want.Principal, Host: want.Host,
 			Operation: acl.Operation(want.Operation), Permission: acl.Permission(want.PermissionType),
 		}
-		if err := b.Validate(); err == nil {
+		if err := s.access.ACLs.Validate(b); err == nil {
 			valid = append(valid, b)
 		} else if code == codeNone {
 			resp.Results[i].ErrorCode, resp.Results[i].ErrorMessage = int16(codeInvalidRequest), new(err.Error())

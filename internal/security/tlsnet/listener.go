@@ -35,6 +35,7 @@ type ListenerConfig struct {
 	TLS            *tls.Config // see Credentials.ServerConfig
 	AllowPlaintext bool        // also accept clients that do not start a handshake, unauthenticated
 	PendingFiles   int         // the descriptors that connections may take before Accept returns them; 0 = any
+	CommonName     bool        // name clients by the common name of their certificate, not by its whole subject
 }
 
 // listener performs handshakes concurrently, and queues the connections that complete one.
@@ -174,6 +175,12 @@ func (l *listener) handshake(raw host.Conn) (host.Conn, error) {
 	c := newConn(server, t)
 	if chains := server.ConnectionState().VerifiedChains; len(chains) > 0 {
 		c.peer.Name = cmp.Or(Subject(chains[0][0]), emptySubject)
+		if l.cfg.CommonName {
+			c.peer.Name = chains[0][0].Subject.CommonName
+		}
+		if c.peer.Name == "" || c.peer.Name == "ANONYMOUS" { // both stand for an unauthenticated client
+			return nil, errors.New("the client certificate needs a common name, other than ANONYMOUS")
+		}
 	}
 	return c, nil
 }

@@ -18,6 +18,7 @@ func (s Operations) Has(op Operation) bool { return s&(1<<op) != 0 }
 type Client struct {
 	Principal string
 	Host      string // its IP address
+	ID        string // the name that it gives itself
 }
 
 // Authorizer is an immutable index of ACLs. The cost of a decision depends on the length of the resource name and on
@@ -30,6 +31,7 @@ type Authorizer struct {
 	grants        map[grantKey][]grant
 	prefixLengths [User + 1][]int      // of the prefixed patterns of each type, ascending
 	allowed       map[string][]Pattern // by principal
+	templates     templates
 }
 
 type grantKey struct {
@@ -45,40 +47,66 @@ type grant struct {
 }
 
 // New indexes valid bindings, and keeps the slice. With allowIfNoACL, everyone may access a resource that no pattern
-// matches.
-func New(bindings []Binding, allowIfNoACL bool) *Authorizer {
+// matches. The unconfirmed ones are from before templates were understood, and stay plain text.
+func New(bindings []Binding, allowIfNoACL bool, unconfirmed ...Binding) *Authorizer {
 	a := &Authorizer{
 		bindings: bindings, allowIfNoACL: allowIfNoACL, patterns: map[Pattern]struct{}{},
 		grants: make(map[grantKey][]grant, len(bindings)), allowed: map[string][]Pattern{},
 	}
+	plain := make(map[Binding]bool, len(unconfirmed))
+	for _, b := range unconfirmed {
+		plain[b] = true
+	}
 	for i := range bindings {
-		a.add(&bindings[i])
+		b := &bindings[i]
+		a.usesHosts = a.usesHosts || b.Host != Wildcard
+		t, isTemplate := parseTemplate(b.Pattern)
+		isTemplate = isTemplate && !plain[*b]
+		if isTemplate {
+			a.templates.add(b, t, grantOf(b))
+		}
+		if !isTemplate || b.Permission == Deny { // what its text has denied stays denied
+			a.add(b)
+		}
 	}
 	return a
 }
 
 func (a *Authorizer) add(b *Binding) {
 	a.patterns[b.Pattern] = struct{}{}
-	if at, known := slices.BinarySearch(a.prefixLengths[b.Type], len(b.Name)); b.Kind == Prefixed && !known {
-		a.prefixLengths[b.Type] = slices.Insert(a.prefixLengths[b.Type], at, len(b.Name))
+	if b.Kind == Prefixed {
+		a.prefixLengths[b.Type] = withLength(a.prefixLengths[b.Type], len(b.Name))
 	}
-	key := grantKey{b.Pattern, b.Principal}
-	grants := a.grants[key]
-	if len(grants) == 0 || grants[len(grants)-1].host != b.Host {
-		g := grant{host: b.Host}
-		if b.Host != Wildcard {
-			g.network, a.usesHosts = networkOf(b.Host), true
-		}
-		grants = append(grants, g)
-		a.grants[key] = grants
+	key, g := grantKey{b.Pattern, b.Principal}, grantOf(b)
+	if grants := a.grants[key]; len(grants) > 0 && grants[len(grants)-1].host == b.Host {
+		grants[len(grants)-1].allow |= g.allow
+		grants[len(grants)-1].deny |= g.deny
+	} else {
+		a.grants[key] = append(grants, g)
 	}
-	g, ops := &grants[len(grants)-1], Operations(1)<<b.Operation
+	if b.Permission == Allow {
+		a.allowed[b.Principal] = append(a.allowed[b.Principal], b.Pattern)
+	}
+}
+
+func withLength(ascending []int, n int) []int {
+	if at, known := slices.BinarySearch(ascending, n); !known {
+		return slices.Insert(ascending, at, n)
+	}
+	return ascending
+}
+
+func grantOf(b *Binding) grant {
+	g, ops := grant{host: b.Host}, Operations(1)<<b.Operation
+	if b.Host != Wildcard {
+		g.network = networkOf(b.Host)
+	}
 	if b.Operation == All {
 		ops = AllOperations
 	}
 	if b.Permission == Deny {
-		g.deny |= ops
-		return
+		g.deny = ops
+		return g
 	}
 	switch b.Operation { // only an allowed operation implies another
 	case Read, Write, Delete, Alter:
@@ -86,8 +114,12 @@ func (a *Authorizer) add(b *Binding) {
 	case AlterConfigs:
 		ops |= 1 << DescribeConfigs
 	}
-	g.allow |= ops
-	a.allowed[b.Principal] = append(a.allowed[b.Principal], b.Pattern)
+	g.allow = ops
+	return g
+}
+
+func (g *grant) appliesTo(host string) bool {
+	return g.host == Wildcard || g.host == host || g.network.IsValid() && g.network.Contains(addressOf(host))
 }
 
 // Bindings returns all ACLs. The caller must not change them.
@@ -115,6 +147,9 @@ func (a *Authorizer) AllowsAny(c Client, op Operation, t ResourceType) bool {
 	if a.Allowed(c, t, "").Has(op) { // only the wildcard and allowIfNoACL apply to the empty name
 		return true
 	}
+	if a.templates.allowsAny(&c, op, t) {
+		return true
+	}
 	usable := func(p Pattern) bool {
 		if p.Type != t {
 			return false
@@ -136,6 +171,7 @@ func (a *Authorizer) decide(c Client, p Pattern) (d decision) {
 	a.apply(&d, c, Pattern{p.Type, Literal, Wildcard})
 	if p.Kind == Literal {
 		a.apply(&d, c, p)
+		a.templates.apply(&d, &c, p, a.allowIfNoACL)
 	}
 	for _, n := range a.prefixLengths[p.Type] {
 		if n > len(p.Name) {

@@ -11,7 +11,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-var alice = Client{"User:alice", "10.0.0.1"}
+var alice = Client{"User:alice", "10.0.0.1", ""}
 
 func topicACL(permission Permission, op Operation, kind PatternType, name string) Binding {
 	return Binding{Pattern{Topic, kind, name}, alice.Principal, Wildcard, op, permission}
@@ -82,7 +82,7 @@ func TestHostsMatchAsAddresses(t *testing.T) {
 		b := topicACL(Allow, Read, Literal, "t")
 		b.Host = c.acl
 		require.NoError(t, b.Validate())
-		assert.Equal(t, c.matches, New([]Binding{b}, false).Allowed(Client{b.Principal, c.client}, Topic, "t").Has(Read), c)
+		assert.Equal(t, c.matches, New([]Binding{b}, false).Allowed(Client{b.Principal, c.client, ""}, Topic, "t").Has(Read), c)
 	}
 }
 
@@ -103,7 +103,7 @@ func manyACLs() (list []Binding) {
 }
 
 func TestADecisionDoesNotAllocate(t *testing.T) {
-	a, c := New(manyACLs(), false), Client{"User:team5000", "10.0.0.1"}
+	a, c := New(manyACLs(), false), Client{"User:team5000", "10.0.0.1", ""}
 	var ops Operations
 	require.Zero(t, testing.AllocsPerRun(10, func() { ops = a.Allowed(c, Topic, "team5000.orders") }))
 	require.Equal(t, Operations(1<<Read|1<<Write|1<<Describe), ops)
@@ -114,7 +114,7 @@ func BenchmarkFiftyThousandACLs(b *testing.B) {
 	a := New(list, false)
 	b.Run("decide", func(b *testing.B) {
 		for b.Loop() {
-			a.Allowed(Client{"User:team5000", "10.0.0.1"}, Topic, "team5000.orders")
+			a.Allowed(Client{"User:team5000", "10.0.0.1", ""}, Topic, "team5000.orders")
 		}
 	})
 	b.Run("index", func(b *testing.B) {

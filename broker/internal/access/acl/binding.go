@@ -62,9 +62,10 @@ const (
 
 // Names with a special meaning.
 const (
-	Wildcard          = "*" // as a literal resource name or a host
-	WildcardPrincipal = "User:*"
-	ClusterName       = "kafka-cluster"
+	Wildcard           = "*" // as a literal resource name or a host
+	WildcardPrincipal  = "User:*"
+	AnonymousPrincipal = "User:ANONYMOUS"
+	ClusterName        = "kafka-cluster"
 )
 
 // FieldBytesMax bounds the resource name, the principal and the host of an ACL.

@@ -33,6 +33,9 @@ const (
 	clientAuthRequired = "required"
 	clientAuthOptional = "optional"
 	clientAuthNone     = "none"
+
+	clientNameSubject = "subject"
+	clientNameCommon  = "cn"
 )
 
 var (
@@ -59,6 +62,7 @@ type listenerSpec struct {
 
 	files      tlsnet.Files
 	clientAuth string
+	clientName string
 	mechanisms []string
 
 	serves *clientProtocol // nil for Kafka
@@ -71,12 +75,14 @@ func (l *listenerSettings) flags(f *pflag.FlagSet) {
 	f.StringVar(&l.first.files.CA, "tls-client-ca", "", "PEM FILE with the CAs of client certificates; enables mutual TLS")
 	f.StringVar(&l.first.clientAuth, "tls-client-auth", "",
 		"client certificates: required, optional or none (default: required with --tls-client-ca)")
+	f.StringVar(&l.first.clientName, "tls-client-name", "",
+		"what names the user of a client certificate: subject, or cn for its common name (default: subject)")
 	f.StringSliceVar(&l.first.mechanisms, "sasl-mechanisms", nil,
 		"require SASL on --listen, with any of PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 and OAUTHBEARER")
 	f.StringVar(&l.first.name, "listener-name", "",
 		"name of the --listen listener (default: its security protocol, such as SASL_SSL)")
 	f.StringSliceVar(&l.more, "listener", nil, "add a listener, NAME://host:port[?option=value&…], with the options "+
-		"protocol, advertise, mechanisms (joined by +), cert, key, client-ca and client-auth; repeatable")
+		"protocol, advertise, mechanisms (joined by +), cert, key, client-ca, client-auth and client-name; repeatable")
 	l.others = make([][]string, len(clientProtocols))
 	for i, p := range clientProtocols {
 		f.StringSliceVar(&l.others[i], p.flag(), nil, p.usage())
@@ -134,12 +140,13 @@ func parseListener(text string, first listenerSpec) (s listenerSpec, err error) 
 	fields := map[string]*string{
 		"protocol": &s.protocol, "advertise": &s.advertise, "mechanisms": &mechanisms,
 		"cert": &s.files.Cert, "key": &s.files.Key, "client-ca": &s.files.CA, "client-auth": &s.clientAuth,
+		"client-name": &s.clientName,
 	}
 	for option := range strings.FieldsFuncSeq(options, func(r rune) bool { return r == '&' }) {
 		key, value, _ := strings.Cut(option, "=")
 		if fields[key] == nil || *fields[key] != "" || value == "" {
 			return s, fmt.Errorf("option %q is unknown, repeated or empty; the options are protocol, advertise, "+
-				"mechanisms, cert, key, client-ca and client-auth", key)
+				"mechanisms, cert, key, client-ca, client-auth and client-name", key)
 		}
 		if key == "cert" || key == "key" || key == "client-ca" {
 			if value, err = storefile.ResolvePath(value); err != nil {
@@ -163,6 +170,9 @@ func (s *listenerSpec) inherit(first listenerSpec) error {
 	}
 	if s.usesTLS() && s.files.CA == "" && s.clientAuth != clientAuthNone {
 		s.files.CA, s.clientAuth = first.files.CA, cmp.Or(s.clientAuth, first.clientAuth)
+	}
+	if s.namesByCertificate() {
+		s.clientName = cmp.Or(s.clientName, first.clientName)
 	}
 	if s.usesSASL() && len(s.mechanisms) == 0 {
 		if s.mechanisms = slices.Clone(first.mechanisms); len(s.mechanisms) == 0 {
@@ -188,6 +198,10 @@ func isWildcardHost(name string) bool { return name == "" || net.ParseIP(name).I
 
 func (s *listenerSpec) usesTLS() bool  { return strings.HasSuffix(s.protocol, protocolSSL) }
 func (s *listenerSpec) usesSASL() bool { return strings.HasPrefix(s.protocol, "SASL_") }
+
+func (s *listenerSpec) namesByCertificate() bool {
+	return s.files.CA != "" && s.clientAuth != clientAuthNone && !s.usesSASL()
+}
 
 func (s *listenerSpec) offers(mechanisms ...broker.Mechanism) bool {
 	offered := func(m broker.Mechanism) bool { return slices.Contains(s.mechanisms, string(m)) }
@@ -219,6 +233,10 @@ func (s *listenerSpec) validate() error {
 		return fmt.Errorf("%s has no SASL; use protocol SASL_SSL or SASL_PLAINTEXT, or remove mechanisms", s.protocol)
 	case s.usesTLS() && (s.files.Cert == "" || s.files.Key == ""):
 		return errors.New("TLS needs a certificate and its key (--tls-cert and --tls-key, or cert= and key=)")
+	case !slices.Contains([]string{"", clientNameSubject, clientNameCommon}, s.clientName):
+		return fmt.Errorf("client name %q: must be subject or cn", s.clientName)
+	case s.clientName != "" && !s.namesByCertificate():
+		return errors.New("--tls-client-name and client-name= need a listener with client certificates and without SASL")
 	case !knownAuth:
 		return fmt.Errorf("client authentication %q: must be required, optional or none", s.clientAuth)
 	case clientAuthTypes[s.clientAuth] != tls.NoClientCert && s.files.CA == "":
@@ -281,6 +299,7 @@ func (s *listenerSpec) open(h host.Host, pendingFiles int) (broker.Listener, err
 	}
 	server := tlsnet.ListenerConfig{TLS: credentials.ServerConfig(clientAuthTypes[s.clientAuth], alpn...)}
 	server.PendingFiles = pendingFiles
+	server.CommonName = s.clientName == clientNameCommon
 	l.Security.TLS = tlsnet.Network{Host: h, Server: server}
 	l.Security.ClientCertificates = clientAuthTypes[s.clientAuth] != tls.NoClientCert
 	l.Security.RequiresCertificate = s.clientAuth == clientAuthRequired
