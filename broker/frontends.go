@@ -50,7 +50,7 @@ func (b *Broker) addFrontends(topics *replica.Topics, admins *admin.Admin) {
 	}, &b.counters)
 	b.mqtt = mqtt.NewServer(mqtt.Deps{
 		Gateway: b.gateway, Member: b.member, Storage: b.storage, Topics: topics, Admin: admins, Forwarder: b.forwarder,
-		Bus: b.bus, ClientMemory: b.clients, Coordinators: b.groups.Memory(),
+		Partitions: b.partitions, Bus: b.bus, ClientMemory: b.clients, Coordinators: b.groups.Memory(),
 	}, cfg.Listeners.MQTT)
 	b.frontends = append(b.frontends, b.server, b.mqtt)
 	b.frontends = append(b.frontends, amqp.NewServer(

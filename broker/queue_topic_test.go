@@ -125,7 +125,7 @@ func TestFilteredQueueGroups(t *testing.T) {
 	q := newQueues(t, 2)
 	for _, m := range q.members {
 		m.b.Bus().RegisterFilter("prefix", func(prefix string) (bus.Matcher, error) {
-			return func(r *batch.Record) bool { return bytes.HasPrefix(r.Key, []byte(prefix)) }, nil
+			return bus.MatchFunc(func(r *batch.Record) bool { return bytes.HasPrefix(r.Key, []byte(prefix)) }), nil
 		})
 	}
 	q.do(q.via, func(c *wire) { c.topic(wireTopic, 4) })

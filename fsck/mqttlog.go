@@ -11,6 +11,7 @@ import (
 const (
 	mqttTopic       = "__mqtt_sessions"
 	mqttMagic       = 'M'
+	mqttExtended    = 2 // a version
 	mqttHead        = 3
 	mqttLastCommand = 6
 	mqttSnapshot    = 16
@@ -22,8 +23,8 @@ type mqttFields struct{ varints }
 // mqttFrame checks a frame and returns its kind and body.
 func mqttFrame(p []byte) (byte, *mqttFields, error) {
 	end := len(p) - 4
-	if end < mqttHead || p[0] != mqttMagic || p[1] != 1 {
-		return 0, nil, fmt.Errorf("it does not begin with %c and version 1", mqttMagic)
+	if end < mqttHead || p[0] != mqttMagic || p[1] != 1 && p[1] != mqttExtended {
+		return 0, nil, fmt.Errorf("it does not begin with %c and version 1 or 2", mqttMagic)
 	}
 	if crc(p[:end]) != binary.BigEndian.Uint32(p[end:]) {
 		return 0, nil, errors.New("its checksum is wrong")
@@ -49,8 +50,14 @@ func decodeMQTTEntry(p []byte) (uint32, error) {
 	r.each(r.packetID)
 	r.each(r.packetID)
 	r.each(r.message)
-	r.optional(r.progress)
+	hasProgress := r.upTo(1) == 1
+	if hasProgress {
+		r.progress()
+	}
 	r.optional(r.batch)
+	if p[1] == mqttExtended {
+		r.extension(hasProgress)
+	}
 	if kind < 1 || kind > mqttLastCommand || r.bad || len(r.p) > 0 {
 		return 0, fmt.Errorf("MQTT session command: its %d bytes of kind %d cannot be read", len(p), kind)
 	}
@@ -80,6 +87,9 @@ func decodeMQTTState(p []byte) (sessions int, _ error) {
 		r.message()
 	})
 	r.optional(r.batch)
+	for i := 0; p[1] == mqttExtended && i < sessions; i++ {
+		r.extension(true)
+	}
 	if kind != mqttSnapshot || r.bad || len(r.p) > 0 {
 		return 0, fmt.Errorf("its %d bytes of kind %d cannot be read", len(p), kind)
 	}
@@ -193,4 +203,12 @@ func (r *mqttFields) session() {
 	})
 	r.each(r.packetID)
 	r.progress()
+}
+
+func (r *mqttFields) extension(hasProgress bool) {
+	r.text() // user
+	if hasProgress && r.upTo(1) == 1 {
+		r.topicID()
+		r.each(func() { r.v() }) // leader epochs
+	}
 }

@@ -12,8 +12,12 @@ import (
 
 // goldenMQTTFrames returns commands, and a snapshot last.
 func goldenMQTTFrames(t testing.TB) (frames [][]byte) {
-	text, err := os.ReadFile("../broker/internal/mqtt/mqttsession/testdata/frames-v1.hex")
-	require.NoError(t, err)
+	var text []byte
+	for _, name := range []string{"frames-v1.hex", "frames-v2.hex"} {
+		file, err := os.ReadFile("../broker/internal/mqtt/mqttsession/testdata/" + name)
+		require.NoError(t, err)
+		text = append(text, file...)
+	}
 	for line := range strings.FieldsSeq(string(text)) {
 		frame, err := hex.DecodeString(line)
 		require.NoError(t, err)
@@ -29,7 +33,7 @@ func withMQTTChecksum(body []byte) []byte {
 func TestMQTTGoldenFrames(t *testing.T) {
 	frames := goldenMQTTFrames(t)
 	for i, frame := range frames {
-		isSnapshot := i == len(frames)-1
+		isSnapshot := (i+1)%(len(frames)/2) == 0
 		_, entryErr := decodeMQTTEntry(frame)
 		sessions, stateErr := decodeMQTTState(frame)
 		require.Equal(t, isSnapshot, entryErr != nil, "frame %d: %v", i, entryErr)

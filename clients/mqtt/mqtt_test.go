@@ -71,7 +71,7 @@ func receive(t *testing.T, messages <-chan string) string {
 }
 
 func TestMosquittoSharesMessagesWithKafkaAcrossACrash(t *testing.T) {
-	for _, version := range []string{"mqttv311", "mqttv5"} {
+	for _, version := range []string{"mqttv31", "mqttv311", "mqttv5"} {
 		t.Run(version, func(t *testing.T) {
 			s := startServer(t, "")
 			subscribe := "mosquitto_sub -c -i reader -q 2 -v -t sensors/# -V " + version
@@ -157,4 +157,20 @@ func TestPahoGoGetsAWillAndKafkaHeaders(t *testing.T) {
 	equal(t, receive(t, messages), "status=gone []")
 	s.weir("on\n", "produce mqtt -k lamp -H by=kafka")
 	equal(t, receive(t, messages), "lamp=on [{by kafka}]")
+}
+
+func TestADeletedUserIsDisconnected(t *testing.T) {
+	s := startServer(t, "?protocol=SASL_PLAINTEXT&mechanisms=PLAIN")
+	lost, clients := make(chan string, 2), map[string]paho3.Client{}
+	for _, user := range []string{"ann", "bob"} {
+		s.weir("secret\n", "user set "+user)
+		options := paho3.NewClientOptions().AddBroker("tcp://" + s.Addr("mqtt")).SetUsername(user).SetPassword("secret")
+		options.SetAutoReconnect(false).SetConnectionLostHandler(func(paho3.Client, error) { lost <- user })
+		clients[user] = paho3.NewClient(options)
+		check(t, wait(clients[user].Connect()))
+	}
+	s.weir("changed\n", "user set bob")
+	s.weir("", "user delete ann")
+	equal(t, receive(t, lost), "ann")
+	check(t, wait(clients["bob"].Publish("a", 1, false, "x")))
 }

@@ -21,9 +21,20 @@ const (
 	MQTTTopicSeemsDeleted     ID = "mqtt-topic-seems-deleted"
 	MQTTTimestampRefused      ID = "mqtt-timestamp-refused"
 	MQTTQueueUnbounded        ID = "mqtt-queue-unbounded"
+	MQTTIndexOverreaches      ID = "mqtt-index-overreaches"
+	MQTTEvictedKeyForgotten   ID = "mqtt-evicted-key-forgotten"
+	MQTTTailNotTold           ID = "mqtt-tail-not-told"
+	MQTTRetainedUncorrected   ID = "mqtt-retained-uncorrected"
+	MQTTBodyNotLoaded         ID = "mqtt-body-not-loaded"
+	MQTTOfflineMemberIgnored  ID = "mqtt-offline-member-ignored"
+	MQTTPublishOvertakes      ID = "mqtt-publish-overtakes"
 )
 
-const inMQTT, inMQTTSession = "broker/internal/mqtt", "broker/internal/mqtt/mqttsession"
+const (
+	inMQTT        = "broker/internal/mqtt"
+	inMQTTSession = inMQTT + "/mqttsession"
+	inMQTTRouting = inMQTT + "/routing"
+)
 
 func mqtt() []Bug {
 	return []Bug{
@@ -41,6 +52,13 @@ func mqtt() []Bug {
 		{MQTTWillDiesWithBroker, inMQTTSession, "rule 72", "the wills of a broker that is gone are discarded"},
 		{MQTTWillDelayIgnored, inMQTTSession, "rule 72", "a delayed will is published although its session was resumed"},
 		{MQTTWillAfterDisconnect, inMQTTSession, "rule 72", "a will is published after a DISCONNECT"},
+		{MQTTIndexOverreaches, inMQTTRouting, "rule 95", "the index skips a part of the log that it has not seen"},
+		{MQTTEvictedKeyForgotten, inMQTTRouting, "rule 95", "a key that the index has evicted counts as absent"},
+		{MQTTTailNotTold, inMQTT, "rule 95", "a subscription begins before the tails have its filter"},
+		{MQTTRetainedUncorrected, inMQTT, "rule 97", "a subscriber ends with the value that it has read last"},
+		{MQTTBodyNotLoaded, inMQTT, "rule 75", "a retained message that is not in memory is skipped"},
+		{MQTTOfflineMemberIgnored, inMQTT, "rule 98", "a shared subscription ends although it has an offline member"},
+		{MQTTPublishOvertakes, inMQTT, "rule 73", "the packets behind a SUBSCRIBE are executed newest first"},
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/observe/health"
 	"github.com/weirmq/weir/sim/internal/faultlog"
+	"github.com/weirmq/weir/sim/workload"
 )
 
 const (
@@ -14,6 +15,30 @@ const (
 	// alarmAftermath and two leases are how long after a fault a node may still react to it.
 	alarmAftermath = 15 * time.Second
 )
+
+// drawQuiet completes some runs with no other fault than one controller's crash. In the others a fault is nearly always
+// recent enough to excuse a refusal or an alarm.
+func drawQuiet(seed uint64, s *workload.Settings) bool {
+	rng, c := workload.Stream(seed, "quiet", 0), s.Cluster
+	if rng.IntN(10) > 0 || len(c.Nodes) < 3 || !c.Nodes[2].Controller {
+		return false
+	}
+	drawFeatures(seed, s)
+	s.Rates, s.Nemesis, s.Aims, s.Crash, s.HungPuts = nil, nil, nil, workload.CrashSettings{}, 0
+	s.Disk.Sync.Tail, s.Store.Latency.Tail = 0, 0
+	// An election then outlasts a lease, and the crash comes when the starts of the nodes excuse nothing any more.
+	c.Lease, c.Tick = 1500*time.Millisecond, 100*time.Millisecond
+	crashAt := alarmAftermath + 3*c.Lease
+	slowdown := 1 + (crashAt+4*c.Lease)/s.Duration
+	for i := range s.Clients {
+		s.Clients[i].Think *= slowdown
+	}
+	s.Duration = crashAt + 4*c.Lease
+	c.Strikes = []workload.Strike{{
+		At: crashAt, Kind: workload.StrikeKill, Nodes: []string{c.Nodes[rng.IntN(3)].Name}, Back: 3 * c.Lease,
+	}}
+	return true
+}
 
 // alarmWatch requires a cause whenever a broker disconnects its clients, or a node reports a failed link.
 type alarmWatch struct{ r *run }

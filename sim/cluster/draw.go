@@ -33,6 +33,9 @@ func Draw(seed uint64) workload.Settings {
 	s.DrawHungPuts(seed)
 	drawCloud(workload.Stream(seed, "cloud", 0), s.Cluster)
 	s.Rates, s.Nemesis = nil, nil
+	if drawQuiet(seed, &s) {
+		return s
+	}
 	rng := workload.Stream(seed, "strikes", 0)
 	if rng.IntN(8) > 0 { // some runs have nothing but clients
 		drawStrikes(rng, &s)

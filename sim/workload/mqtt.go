@@ -6,6 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/weirmq/weir/broker"
 	"github.com/weirmq/weir/check"
 	"github.com/weirmq/weir/host"
@@ -40,6 +42,7 @@ const (
 	mqttTopic     = "mqtt"
 	mqttPort      = "1883"
 	mqttLoginPort = "8883"
+	sharedFilter  = "$share/crew/jobs/+"
 	// deniedPath begins the MQTT topics that RoleMQTTGuarded must not read.
 	deniedPath = "vault/"
 )
@@ -112,6 +115,15 @@ func (s *Settings) serveMQTT(cfg *node.Config) {
 	}
 }
 
+// mqttSites makes brokers drop retained bodies and parts of their index at once, in half of the runs. Otherwise that
+// takes megabytes.
+func (s *Settings) mqttSites() []string {
+	if clients := s.clientsIn(mqttFeature().roles...); len(clients) > 0 && clients[0].Pick%2 == 0 {
+		return []string{"broker.mqtt.evict", "broker.mqtt.shrink"}
+	}
+	return nil
+}
+
 // guardMQTT stores the ACLs of RoleMQTTGuarded, and reports whether it succeeded. That precedes the creation of its
 // user, so a broker that lets it log in has them.
 func guardMQTT(k *accessClient, stores func(alteration) bool) bool {
@@ -125,6 +137,11 @@ func guardMQTT(k *accessClient, stores func(alteration) bool) bool {
 	sessions, denied := topics, topics
 	sessions.Resource = check.OnGroup
 	denied.Name, denied.Permission = "mqtt:"+deniedPath, check.Deny
+	if cluster := k.c.settings.Cluster; cluster == nil || cluster.UpgradeFrom == 0 {
+		topics.Pattern, topics.Name = check.PatternLiteral, "mqtt:#"
+		sessions.Pattern, sessions.Name = check.PatternLiteral, "mqtt:%c"
+		denied.Name += "+/"
+	}
 	stored := stores(k.createACLs([]check.ACL{topics, sessions, denied}))
 	k.acls = nil // the ACLs that the other clients choose from when they delete some
 	return stored
@@ -138,11 +155,12 @@ type mqttRun struct {
 	clients []*mqttClient
 
 	// partitions is how many the clients give the topic before they connect. With 0 the broker creates it.
-	partitions int32
-	ready      bool
-	brokers    []string // as of the Kafka consumer's last Metadata request
-	tail       mqttConsumer
-	bystanders int // clients that the checks after the faults have made up
+	partitions    int32
+	configs       []kmsg.CreateTopicsRequestTopicConfig
+	ready, shares bool
+	brokers       []string // as of the Kafka consumer's last Metadata request
+	tail          mqttConsumer
+	bystanders    int // clients that the checks after the faults have made up
 }
 
 func newMQTTRun(c *Crowd) featureRun {
@@ -151,10 +169,13 @@ func newMQTTRun(c *Crowd) featureRun {
 	clients := c.settings.clientsIn(mqttFeature().roles...)
 	rng := stream(clients[0].Pick, "mqtt", 0)
 	r.partitions = pick[int32](rng, 0, 0, 2, 3)
-	shares := rng.IntN(2) == 0
+	r.shares = rng.IntN(2) == 0
+	if rng.IntN(3) == 0 && c.settings.Cluster == nil { // in clusters, upgrades cover that
+		r.configs = []kmsg.CreateTopicsRequestTopicConfig{{Name: "mqtt.partition.by", Value: new("topic")}}
+	}
 	for _, client := range clients {
 		if client.Role != RoleMQTTConsumer {
-			r.clients = append(r.clients, newMQTTClient(r, client, shares))
+			r.clients = append(r.clients, newMQTTClient(r, client, r.shares))
 		}
 	}
 	return r
@@ -197,7 +218,7 @@ func (r *mqttRun) Unserved(symptom faultlog.Symptom, addr string, since int64, d
 func (r *mqttRun) Now() int64 { return int64(r.c.w.Now()) }
 
 func (r *mqttRun) setUp(a *actor, sc *host.Scope) bool {
-	r.ready = r.ready || r.partitions == 0 || a.ensureTopic(sc, mqttTopic, r.partitions)
+	r.ready = r.ready || r.partitions == 0 || a.ensureTopic(sc, mqttTopic, r.partitions, r.configs...)
 	return r.ready
 }
 

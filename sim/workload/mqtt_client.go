@@ -69,7 +69,7 @@ func newMQTTClient(r *mqttRun, client *Client, shares bool) *mqttClient {
 		}
 	}
 	if shares && client.Role == RoleMQTTDevice {
-		p.Filters = append(p.Filters, mqttclient.Filter{Pattern: "$share/crew/jobs/+", QoS: 1})
+		p.Filters = append(p.Filters, mqttclient.Filter{Pattern: sharedFilter, QoS: 1})
 	}
 	k.device = mqttclient.New(p, r)
 	return k
@@ -96,6 +96,9 @@ func (k *mqttClient) do(op *Op) {
 		k.publish()
 	case OpMQTTSubscribe:
 		k.subscribe()
+		if k.oneIn(2) { // without waiting for the SUBACK
+			k.publish()
+		}
 	case OpMQTTLeave:
 		k.leave()
 	case OpMQTTRetain:
@@ -185,6 +188,12 @@ func (k *mqttClient) retain() {
 		k.topic++
 	}
 	topic, qos := retainedTopic(k.topic), pick[byte](stream(uint64(k.topic), "mqtt", 0), 1, 1, 2)
+	if k.oneIn(3) { // the value that is replaced comes from another publisher, and perhaps through another partition
+		rival := mqttMessage(k.a, topic, 1, 0)
+		rival.Retain = true
+		visitor.Publish(rival)
+		visitor.Poll(time.Second, visitor.Idle)
+	}
 	m := mqttclient.Message{Topic: topic, QoS: qos}
 	if !k.oneIn(5) {
 		m = mqttMessage(k.a, topic, qos, k.rng.IntN(200))

@@ -174,6 +174,9 @@ func (r *mqttRun) settle() error {
 			return err
 		}
 	}
+	if err := r.eventually("visit a shared subscription", r.visitShare); err != nil {
+		return err
+	}
 	if err := r.eventually("catch up a slow subscriber", r.catchUpSlowSubscriber); err != nil {
 		return err
 	}
@@ -193,6 +196,25 @@ func (r *mqttRun) newBystander(filters ...mqttclient.Filter) *mqttclient.Device 
 	r.bystanders++
 	return mqttclient.New(
 		mqttclient.Profile{ID: fmt.Sprint("bystander-", r.bystanders), Version: mqttclient.V5, Filters: filters}, r)
+}
+
+// visitShare joins and leaves the shared subscription while its members are offline, who are still owed its messages.
+func (r *mqttRun) visitShare(a *actor, sc *host.Scope, rng *rand.Rand) error {
+	if !r.shares {
+		return nil
+	}
+	writer, visitor := r.newBystander(), r.newBystander(mqttclient.Filter{Pattern: sharedFilter, QoS: 1})
+	for _, d := range []*mqttclient.Device{writer, visitor} {
+		defer d.Disconnect(false)
+		if d.Connect(a.h, sc, r.anyBroker(rng)+":"+mqttPort, true, nil) && d == writer {
+			d.Publish(mqttMessage(a, "jobs/unattended", 1, 0))
+		}
+		d.Poll(mqttclient.Patience, d.Idle)
+		if !d.Idle() {
+			return fmt.Errorf("%s was not accepted", d.ID)
+		}
+	}
+	return nil
 }
 
 // catchUpSlowSubscriber fills a subscriber's window for seconds. Its acknowledgements alone must then bring the rest.

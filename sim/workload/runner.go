@@ -53,7 +53,7 @@ func NewRunner(c *Crowd, t Topology, o Options, replay bool, cfg sim.Config) (*R
 	}
 	c.aimer = aimer{c: c, replay: replay, counts: Windows{}}
 	cfg.OnWindow = c.aimer.enter
-	cfg.AlwaysBuggify = c.settings.queueSites()
+	cfg.AlwaysBuggify = append(c.settings.queueSites(), c.settings.mqttSites()...)
 	c.excuses.watch(&cfg)
 	if o.Record {
 		c.transcript = &transcript{c: c}

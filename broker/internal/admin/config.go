@@ -2,11 +2,14 @@ package admin
 
 import (
 	"fmt"
+	"slices"
+	"strings"
 
 	"github.com/weirmq/weir/broker/internal/config/topicconfig"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/broker/internal/session"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/tenant"
 	"github.com/weirmq/weir/internal/window"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/metadata/metadatapb"
@@ -130,6 +133,34 @@ func (c ConfigChange) prepare(a *Admin) (t metadata.Topic, next topicconfig.Over
 		err = replica.Explain(replica.ErrInternalTopic, "the settings of the internal topic "+t.Name+" cannot be changed")
 	case replica.IsInternal(t.Name, t.ID) && set && policy != internalPolicy:
 		err = replica.Explain(ErrConfig, "the cleanup.policy of "+t.Name+" is always "+internalPolicy)
+	default:
+		err = a.checkMQTTPlacement(t.Name, next)
 	}
 	return t, a.settingsToStore(t.Name, t.ID, next), err
+}
+
+// isMQTTTopic includes the topics of tenants, and copies by MirrorMaker.
+func isMQTTTopic(name string) bool { return strings.HasSuffix("."+name, ".mqtt") }
+
+// withMQTTPlacement makes a new topic of MQTT messages keep each publisher in order. That is not the setting's default,
+// because the Kafka consumers of an older topic may rely on the order of each key.
+func (a *Admin) withMQTTPlacement(name string, settings topicconfig.Overrides) topicconfig.Overrides {
+	_, set := settings.Get(topicconfig.MQTTPartitionBy)
+	if set || tenant.Of(name).Strip(name) != "mqtt" || !a.member.HasLevel(metadata.LevelDelivery) {
+		return settings
+	}
+	settings = append(settings, metadata.Config{Key: topicconfig.MQTTPartitionBy, Value: topicconfig.ByPublisher})
+	slices.SortFunc(settings, func(a, b metadata.Config) int { return strings.Compare(a.Key, b.Key) })
+	return settings
+}
+
+func (a *Admin) checkMQTTPlacement(name string, settings topicconfig.Overrides) error {
+	switch _, set := settings.Get(topicconfig.MQTTPartitionBy); {
+	case !set:
+	case !isMQTTTopic(name):
+		return replica.Explain(ErrConfig, topicconfig.MQTTPartitionBy+" applies only to the topic mqtt")
+	case !a.member.HasLevel(metadata.LevelDelivery):
+		return replica.Explain(ErrConfig, session.NeedsLevel(topicconfig.MQTTPartitionBy, metadata.LevelDelivery))
+	}
+	return nil
 }

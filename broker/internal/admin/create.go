@@ -99,6 +99,9 @@ func (a *Admin) CheckTopic(sc *host.Scope, want *TopicSpec) error {
 			return replica.Explain(ErrConfig, session.NeedsUpgrade("this value of "+name))
 		}
 	}
+	if err := a.checkMQTTPlacement(want.Name, want.Configs); err != nil {
+		return err
+	}
 	return a.checkTenant(sc, want)
 }
 
@@ -166,7 +169,8 @@ func (a *Admin) CreateTopic(sc *host.Scope, want *TopicSpec) (*replica.Topic, er
 	}
 	cmd := &metadatapb.CreateTopic{Name: name, Id: id, Nonce: a.member.NewID()}
 	cmd.Replicas = a.requestedReplicas(want.factor(a.topics.Settings()), 0, want.Assignment)
-	for _, s := range a.settingsToStore(name, metadata.UUID(id), slices.Concat(want.Configs, want.Queue)) {
+	settings := a.withMQTTPlacement(name, slices.Concat(want.Configs, want.Queue))
+	for _, s := range a.settingsToStore(name, metadata.UUID(id), settings) {
 		cmd.Configs = append(cmd.Configs, &metadatapb.Config{Key: s.Key, Value: s.Value})
 	}
 	if cmd.Owners, cmd.Place, err = a.owners(want.Partitions, want.Assignment); err != nil {

@@ -8,6 +8,7 @@ import (
 	"github.com/weirmq/weir/broker/batch"
 	"github.com/weirmq/weir/broker/internal/forward"
 	"github.com/weirmq/weir/broker/internal/mqtt/mqttproto"
+	"github.com/weirmq/weir/broker/internal/mqtt/routing"
 	"github.com/weirmq/weir/host"
 )
 
@@ -15,7 +16,7 @@ import (
 // partitions in which it is behind.
 type backlog struct {
 	c      *conn
-	reader *forward.Reader
+	reader *routing.Reader
 }
 
 // place is a record of a log.
@@ -59,7 +60,7 @@ func (f *feed) refill() {
 
 func (b *backlog) run(sc *host.Scope, from place) {
 	c, s := b.c, b.c.s
-	b.reader = s.deps.Forwarder.NewReader()
+	b.reader = s.router.NewReader()
 	for wanted, delays := true, retryDelays(); wanted; {
 		if b.rejoin(from) || b.read(sc, from) {
 			delays = retryDelays()
@@ -80,7 +81,16 @@ func (b *backlog) read(sc *host.Scope, from place) bool {
 		return false
 	}
 	defer s.backlog.Release(1)
-	got, err := b.reader.Read(sc, c.hub.partition(from.partition), from.offset, readBytes, 0)
+	filters, repeating := b.filters()
+	q := routing.Query{From: c.hub.partition(from.partition), Offset: from.offset, MaxBytes: readBytes}
+	keys := filters.keys
+	if repeating { // the client may have unsubscribed since
+		keys, q.MaxBytes = []routing.Key{routing.Everything}, lookupBytes
+	}
+	got, err := b.reader.Read(sc, q, keys...)
+	if err == nil {
+		err = c.hub.prepare(sc, from.partition, &got)
+	}
 	if err != nil {
 		if sc.Err() == nil {
 			s.warn("failed to read messages for an MQTT subscriber; retrying", "error", err)
@@ -91,35 +101,42 @@ func (b *backlog) read(sc *host.Scope, from place) bool {
 		s.warn("retention has deleted messages that an MQTT subscriber had not read; raise retention.ms of the topic "+
 			MessageTopic, "client_id", fmt.Sprintf("%.100s", c.clientID), "records", got.Start-from.offset)
 	}
-	tree := b.tree()
-	return b.take(from, got, tree, match(tree, got.Records, from.partition))
+	return b.take(from, got.Fetched, filters, match(&filters.tree, got.Records, from.partition))
 }
 
-// tree returns the feed's subscriptions. Building and matching hold no lock: the hub and the forwarder wait for c.mu.
-func (b *backlog) tree() *mqttproto.Tree[*subscription] {
+// filterSet is the unshared subscriptions of a feed at one moment.
+type filterSet struct {
+	tree mqttproto.Tree[*subscription]
+	keys []routing.Key
+}
+
+// filters also reports whether deliveries have yet to be repeated. Building and matching hold no lock: the hub and the
+// forwarder wait for c.mu.
+func (b *backlog) filters() (_ *filterSet, repeating bool) {
 	c, f := b.c, &b.c.feed
 	c.mu.Lock()
-	tree, changes := f.tree, f.changes
+	set, changes, repeating := f.filters, f.changes, c.out.repeats > 0
 	var subscriptions map[string]*subscription
-	if tree == nil {
+	if set == nil {
 		subscriptions = maps.Clone(f.subscriptions)
 	}
 	c.mu.Unlock()
-	if tree != nil {
-		return tree
+	if set != nil {
+		return set, repeating
 	}
-	tree = &mqttproto.Tree[*subscription]{}
-	for _, filter := range slices.Sorted(maps.Keys(subscriptions)) {
+	filters := slices.Sorted(maps.Keys(subscriptions))
+	set = &filterSet{keys: keysOf(filters)}
+	for _, filter := range filters {
 		if sub := subscriptions[filter]; !sub.shared {
-			tree.Add(filter, sub)
+			set.tree.Add(filter, sub)
 		}
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if f.changes == changes {
-		f.tree = tree
+		f.filters = set
 	}
-	return tree
+	return set, repeating
 }
 
 // matched is a message with the subscriptions whose filters match it.
@@ -151,23 +168,23 @@ func (b *backlog) rejoin(from place) (live bool) {
 		at := &f.cursors[from.partition]
 		live = at.next >= b.c.hub.tails[from.partition].next.Load()
 		if live {
-			at.behind, f.tree = false, nil
+			at.behind, f.filters = false, nil
 		}
 	})
 	return live
 }
 
 // take uses the result of a read, and reports whether that got the feed any further.
-func (b *backlog) take(from place, got forward.Fetched, tree *mqttproto.Tree[*subscription], found []matched) bool {
+func (b *backlog) take(from place, got forward.Fetched, filters *filterSet, found []matched) bool {
 	c, f := b.c, &b.c.feed
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !c.serving || f.tree != tree {
+	if !c.serving || f.filters != filters {
 		return true
 	}
 	defer c.out.wake()
 	if c.out.firstRepeat() != nil {
-		return c.out.loadRepeats(from, got, tree)
+		return c.out.loadRepeats(from, got, &filters.tree)
 	}
 	if from.partition < 0 {
 		return true

@@ -8,6 +8,8 @@ import (
 
 	"github.com/weirmq/weir/broker/internal/access"
 	"github.com/weirmq/weir/broker/internal/access/quota"
+	"github.com/weirmq/weir/broker/internal/clientmem"
+	"github.com/weirmq/weir/broker/internal/forward"
 	"github.com/weirmq/weir/broker/internal/frontend"
 	"github.com/weirmq/weir/broker/internal/mqtt/mqttproto"
 	"github.com/weirmq/weir/broker/internal/mqtt/mqttsession"
@@ -50,23 +52,26 @@ type conn struct {
 	index     int // in Server.conns; -1 before it is there
 
 	// Set before Server.add.
-	hub        *hub
-	client     *access.Client
-	clientID   string
-	sessionKey string // see mqttsession.Key
-	holder     mqttsession.Holder
-	encoder    mqttproto.Encoder
-	packetMax  int       // of what the client sends
-	terse      bool      // acknowledgements have no reason string
-	loginUntil host.Time // 0 = no limit
-	persistent bool      // the session outlives the connection
+	hub               *hub
+	client            *access.Client
+	clientID          string
+	sessionKey        string // see mqttsession.Key
+	holder            mqttsession.Holder
+	encoder           mqttproto.Encoder
+	packetMax         int             // of what the client sends
+	terse             bool            // acknowledgements have no reason string
+	loginUntil        host.Time       // 0 = no limit
+	legacy, bridge    bool            // see mqttproto.Connect
+	state, delivering clientmem.Share // of its tenant and user
+	expiry            uint32
+	persistent        bool // the session outlives the connection
 
-	accepted atomic.Bool // CONNACK is queued
+	accepted   atomic.Bool  // CONNACK is queued
+	stateBytes atomic.Int64 // taken from state
 
 	// Used by the reading task only.
-	expiry      uint32
+	finalExpiry uint32 // which a DISCONNECT can change
 	discardWill bool
-	stateBytes  int // taken from Server.state
 
 	mu                          host.Mutex // guards the fields below
 	changed                     host.Cond
@@ -75,6 +80,7 @@ type conn struct {
 	serving                     bool // it is accepted and not closing
 	closed                      bool // it has given up its session
 	in                          inbox
+	steps                       sequencer
 	out                         sender
 	feed                        feed
 	saver                       saver
@@ -84,6 +90,7 @@ type conn struct {
 func (s *Server) serve(accepted *frontend.Conn) {
 	c := &conn{Conn: accepted, s: s, index: -1, discardWill: true}
 	c.transport.c, c.in.c, c.out.c, c.feed.c, c.saver.c = c, c, c, c, c
+	c.steps.c, c.feed.retained.c = c, c
 	c.mu.Init(s.h)
 	c.changed.Init(s.h, &c.mu)
 	c.OnDrain(func(host.Time) { c.end(errShuttingDown) })
@@ -184,27 +191,36 @@ func (c *conn) tick(now host.Time) {
 	default:
 		c.feed.tick(now)
 		c.saver.saveProgress(now)
+		if c.feed.system.update(c.hub, now) {
+			c.out.wake()
+		}
 	}
 }
 
 func (c *conn) mayReserve(bytes int) bool {
-	return bytes <= 0 || c.stateBytes+bytes <= freeStateBytes || c.s.state.Fits(int64(bytes))
+	return bytes <= 0 || int(c.stateBytes.Load())+bytes <= freeStateBytes || c.state.Fits(int64(bytes))
 }
 
 // reserve takes memory for subscriptions or aliases until the connection ends, or gives some back.
 func (c *conn) reserve(bytes int) {
-	c.stateBytes += bytes
-	c.s.state.Add(int64(bytes))
+	c.stateBytes.Add(int64(bytes))
+	c.state.Add(int64(bytes))
 }
 
 // read serves packets until the connection ends, and returns why it does.
 func (c *conn) read() error {
+	readHeader, received := mqttproto.ReadHeader, &c.hub.stats.received
+	if c.legacy {
+		readHeader = mqttproto.ReadLegacyHeader
+	}
 	for {
-		h, err := mqttproto.ReadHeader(c.transport.packets)
+		h, err := readHeader(c.transport.packets)
 		if err != nil {
 			return err
 		}
 		c.CountRequest()
+		received.packets.Add(1)
+		received.bytes.Add(int64(h.Size()))
 		if err := c.awaitRoom(); err != nil {
 			return err
 		}
@@ -224,7 +240,7 @@ func (c *conn) awaitRoom() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	var until host.Time
-	for c.in.full() || c.out.full() {
+	for c.in.full() || c.steps.full() || c.out.full() {
 		if c.reason != nil {
 			return c.reason
 		}
@@ -322,7 +338,7 @@ func (c *conn) disconnect(body []byte) error {
 		if !c.persistent && d.SessionExpiry != 0 {
 			return mqttproto.Errorf(mqttproto.ProtocolError, "DISCONNECT cannot raise a session expiry interval of 0")
 		}
-		c.expiry = min(d.SessionExpiry, sessionExpiryMax)
+		c.finalExpiry = min(d.SessionExpiry, sessionExpiryMax)
 	}
 	c.discardWill = d.Code == mqttproto.Success
 	return errDisconnected
@@ -333,9 +349,15 @@ func (c *conn) close(cause error) {
 	accepted := c.accepted.Load()
 	c.mu.Lock()
 	c.serving = false
+	c.changed.Broadcast()
 	c.mu.Unlock()
 	why := c.explain(cause, accepted)
 	if accepted {
+		c.hub.stats.clients.Add(-1)
+		// What a client has sent before it left still counts, unless its next connection is waiting.
+		_ = c.await(c.Scope, c.s.h.Now().Add(forward.Timeout), func() bool {
+			return !c.steps.running.Load() || c.reason != nil
+		})
 		_ = c.await(c.Scope, c.s.h.Now().Add(closeTimeout), c.isSettled) // what is later goes unacknowledged
 	}
 	if why == errTakenOver {
@@ -362,9 +384,11 @@ func (c *conn) close(cause error) {
 	c.Abort()
 	// The will follows what the client has published, which the forwarder completes in bounded time. One that is
 	// discarded must not wait: the client's next connection would publish it.
-	_ = c.await(c.s.root(), 0, func() bool { return !c.saver.running && (c.discardWill || len(c.in.pending) == 0) })
+	_ = c.await(c.s.root(), 0, func() bool {
+		return !c.steps.running.Load() && !c.saver.running && (c.discardWill || len(c.in.pending) == 0)
+	})
 	c.saver.disconnect(c.feed.detach(accepted))
-	c.reserve(-c.stateBytes)
+	c.reserve(-int(c.stateBytes.Load()))
 	c.s.remove(c)
 	c.mu.Lock()
 	c.closed = true
@@ -373,7 +397,9 @@ func (c *conn) close(cause error) {
 	_ = c.Close()
 }
 
-func (c *conn) isSettled() bool { return len(c.in.pending) == 0 && !c.saver.running }
+func (c *conn) isSettled() bool {
+	return len(c.in.pending) == 0 && !c.saver.running && !c.steps.running.Load()
+}
 
 // explain returns what to tell the client about the end of its connection, or nil if it has left. It logs that too,
 // because 3.1.1 cannot carry it.

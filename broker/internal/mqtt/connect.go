@@ -1,17 +1,17 @@
 package mqtt
 
 import (
-	"bytes"
 	"cmp"
 	"encoding/hex"
 	"errors"
+	"fmt"
 	"io"
-	"slices"
 	"time"
 
 	"github.com/weirmq/weir/broker/internal/access"
 	"github.com/weirmq/weir/broker/internal/access/acl"
 	"github.com/weirmq/weir/broker/internal/access/sasl"
+	"github.com/weirmq/weir/broker/internal/clientmem"
 	"github.com/weirmq/weir/broker/internal/mqtt/mqttproto"
 	"github.com/weirmq/weir/broker/internal/mqtt/mqttsession"
 	"github.com/weirmq/weir/broker/internal/replica"
@@ -25,13 +25,11 @@ const (
 	clientIDBytesMax = 1024
 	// sessionExpiryMax, in seconds, also ends the sessions of 3.1.1, so that those of retired devices do not pile up.
 	sessionExpiryMax = 30 * 24 * 60 * 60
-	// resourcePrefix begins the ACL resource of an MQTT topic, and that of a client identifier.
-	resourcePrefix = "mqtt:"
 )
 
 // resource returns the ACL resource of an MQTT topic or a client identifier.
 func (c *conn) resource(name string) string {
-	return string(c.client.Namespace) + resourcePrefix + name
+	return string(c.client.Namespace) + acl.MQTTPrefix + name
 }
 
 // connect serves the CONNECT packet.
@@ -59,6 +57,7 @@ func (c *conn) connect() error {
 	if ack.SessionPresent, err = c.openSession(sc, &p); err != nil {
 		return unavailable(err)
 	}
+	ack.SessionPresent = ack.SessionPresent && !c.legacy // which has no such flag
 	ack.PacketMax = uint32(c.packetMax)
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -66,6 +65,7 @@ func (c *conn) connect() error {
 		return c.reason
 	}
 	c.accepted.Store(true)
+	c.hub.stats.clients.Add(1)
 	c.serving, c.discardWill = true, false
 	c.out.responses = c.encoder.AppendConnack(c.out.responses, ack)
 	c.out.wake()
@@ -115,27 +115,11 @@ func (c *conn) readConnect() (p mqttproto.Connect, _ error) {
 
 // login sets c.client. A listener that requires no login ignores the credentials.
 func (c *conn) login(p *mqttproto.Connect) error {
-	c.client = c.Identify()
-	mechanisms := c.Listener.Security.Mechanisms
-	if len(mechanisms) == 0 {
-		return nil
-	}
-	if len(p.Password) == 0 {
+	if c.Listener.Security.RequiresLogin() && len(p.Password) == 0 {
 		return mqttproto.Errorf(mqttproto.NotAuthorized, "this listener requires a user name and password, or a token")
 	}
-	isJWT := bytes.HasPrefix(p.Password, []byte("eyJ")) && bytes.Count(p.Password, []byte(".")) == 2
-	var session *access.Session
-	var err error
-	if slices.Contains(mechanisms, sasl.OAuthBearer) && (isJWT || len(mechanisms) == 1) {
-		session, err = c.client.LoginWithToken(c.Scope, string(p.Password))
-	} else {
-		session, err = c.client.LoginWithPassword(c.Scope, p.User, string(p.Password))
-	}
-	if err == nil && session == nil { // OAUTHBEARER reports a rejected token in a further step
-		err = sasl.ErrCredentials
-	}
+	session, err := c.Login(p.User, p.Password)
 	if err != nil {
-		c.LogLoginFailure(err)
 		if errors.Is(err, sasl.ErrBusy) {
 			return unavailable(sasl.ErrBusy)
 		}
@@ -152,7 +136,7 @@ func (c *conn) login(p *mqttproto.Connect) error {
 func (c *conn) negotiate(p *mqttproto.Connect) (mqttproto.Connack, error) {
 	ack := mqttproto.Connack{ReceiveMax: receiveMax, AliasMax: aliasesMax}
 	c.encoder.PacketMax = int(min(cmp.Or(p.PacketMax, mqttproto.PacketBytesMax), mqttproto.PacketBytesMax))
-	c.terse = p.NoProblemInfo
+	c.terse, c.legacy, c.bridge = p.NoProblemInfo, p.Legacy, p.Bridge
 	c.out.window = int(min(cmp.Or(p.ReceiveMax, flightsMax), flightsMax))
 	c.expiry = min(p.SessionExpiry, sessionExpiryMax)
 	if p.SessionExpiry > sessionExpiryMax {
@@ -161,27 +145,26 @@ func (c *conn) negotiate(p *mqttproto.Connect) (mqttproto.Connack, error) {
 	if p.Version == mqttproto.V311 && !p.CleanStart {
 		c.expiry = sessionExpiryMax
 	}
-	c.persistent = c.expiry > 0
+	c.persistent, c.finalExpiry = c.expiry > 0, c.expiry
 	switch {
 	case len(p.ClientID) > clientIDBytesMax:
 		return ack, mqttproto.Errorf(mqttproto.BadClientID, "the client identifier exceeds %d bytes", clientIDBytesMax)
 	case p.ClientID == "" && p.Version == mqttproto.V311 && !p.CleanStart:
 		return ack, mqttproto.Errorf(mqttproto.BadClientID, "a persistent session needs a client identifier")
+	case p.ClientID == "" && p.Legacy:
+		return ack, mqttproto.Errorf(mqttproto.BadClientID, "MQTT 3.1 needs a client identifier")
 	case p.ClientID == "":
 		ack.AssignedID = "weir-" + hex.EncodeToString(c.s.deps.Member.NewID())
 	}
 	c.clientID = cmp.Or(p.ClientID, ack.AssignedID)
 	c.client = c.client.WithID(c.clientID)
 	c.sessionKey = mqttsession.Key(c.client.Namespace, c.clientID)
+	tenant, user := clientmem.OwnerOf(c.client.Namespace), clientmem.OwnerOf(c.client.Principal)
+	c.state, c.delivering = c.s.state.For(tenant, user), c.s.deliveries.share.For(tenant, user)
 	// A session that nobody else can name and that ends with the connection needs no permission.
 	if p.ClientID != "" || c.persistent {
 		if err := c.client.Authorize("MQTT CONNECT", acl.Read, acl.Group, c.resource(c.clientID)); err != nil {
 			return ack, &mqttproto.Error{Code: mqttproto.NotAuthorized, Reason: err.Error()}
-		}
-	}
-	if p.Will != nil {
-		if refusal := c.checkTopic(p.Will.Topic); refusal != nil {
-			return ack, refusal
 		}
 	}
 	return ack, nil
@@ -201,6 +184,12 @@ func (c *conn) openSession(sc *host.Scope, p *mqttproto.Connect) (present bool, 
 		return false, err
 	}
 	c.packetMax = s.logs.packetBytesMax(c.hub.layout)
+	if p.Will != nil {
+		if refusal := c.checkTopic(p.Will.Topic); refusal != nil { // see inbox.canRefuse
+			c.noteDropped(refusal)
+			p.Will = nil
+		}
+	}
 	command, err := c.connectCommand(sc, p)
 	if err != nil {
 		return false, err
@@ -215,8 +204,36 @@ func (c *conn) openSession(sc *host.Scope, p *mqttproto.Connect) (present bool, 
 	if err != nil || stored == nil || !stored.Resumed {
 		return false, err
 	}
+	err = c.feed.resume(sc, stored)
+	if errors.Is(err, errSessionLapsed) {
+		return false, c.restartSession(sc, command)
+	}
 	c.in.resume(stored.Received)
-	return true, c.feed.resume(sc, stored)
+	return true, err
+}
+
+// restartSession replaces the connection's session with an empty one, so that the client learns of the gap.
+func (c *conn) restartSession(sc *host.Scope, connect *mqttsession.Command) error {
+	s := c.s
+	s.warn("ending an MQTT session; raise retention.ms of the topic "+MessageTopic,
+		"client_id", fmt.Sprintf("%.100s", c.clientID), "reason", errSessionLapsed)
+	result, err := s.owner.call(sc,
+		&mqttsession.Command{Kind: mqttsession.Disconnect, Client: c.sessionKey, Holder: c.holder, Clean: true})
+	if err != nil {
+		return err
+	}
+	if result.Verdict != mqttsession.Done {
+		return errTakenOver
+	}
+	s.mu.Lock()
+	c.holder.Conn = s.lastConn.Add(1) // or a late copy of that command would end the new session
+	s.mu.Unlock()
+	connect.Holder = c.holder
+	stored, err := c.saver.connect(sc, connect)
+	if err == nil && stored != nil && stored.Resumed {
+		return errTakenOver
+	}
+	return err
 }
 
 func (c *conn) connectCommand(sc *host.Scope, p *mqttproto.Connect) (*mqttsession.Command, error) {
@@ -224,6 +241,9 @@ func (c *conn) connectCommand(sc *host.Scope, p *mqttproto.Connect) (*mqttsessio
 	c.holder.ID, c.holder.Epoch, c.holder.Conn = member.NodeID, member.Epoch, c.s.lastConn.Add(1)
 	command := &mqttsession.Command{
 		Kind: mqttsession.Connect, Client: c.sessionKey, Holder: c.holder, Clean: p.CleanStart, Expiry: c.expiry,
+	}
+	if c.s.router.Enabled() {
+		command.User = c.client.Principal
 	}
 	if p.Will == nil {
 		return command, nil

@@ -1,8 +1,8 @@
 // Package mqtt serves MQTT 3.1.1 and 5, over TCP and WebSocket on the same port. The broker that accepts a connection
 // serves it, and reaches the leaders of partitions through package forward.
 //
-// Every message is a record of [MessageTopic]. A broker with subscribers tails that topic once and matches locally (see
-// hub). A subscriber that is slow or resumes reads the log by itself until it reaches the tail (see feed). Sessions
+// Every message is a record of [MessageTopic]. A broker with subscribers tails that topic for their filters (see hub,
+// and package routing). A subscriber that is slow or resumes reads by itself up to the tail (see feed). Sessions
 // are stored in [SessionTopic], whose leaders also publish wills and the QoS 2 messages of persistent sessions (see
 // owner).
 //

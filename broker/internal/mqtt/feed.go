@@ -8,6 +8,7 @@ import (
 
 	"github.com/weirmq/weir/broker/internal/mqtt/mqttproto"
 	"github.com/weirmq/weir/broker/internal/mqtt/mqttsession"
+	"github.com/weirmq/weir/broker/internal/mqtt/routing"
 	"github.com/weirmq/weir/host"
 )
 
@@ -18,8 +19,8 @@ const (
 	shedAfter = 3 * time.Second
 )
 
-// feed is the messages that a connection's subscriptions have yet to be sent. c.mu guards it. Only the reading task
-// changes the subscriptions, and it holds hub.mu too.
+// feed is the messages that a connection's subscriptions have yet to be sent. c.mu guards it. A change of the
+// subscriptions holds hub.mu too.
 //
 // In each partition the feed is live, and gets records from the hub's tail, or behind, and reads them itself. Either
 // way it looks at each offset once, in order.
@@ -29,17 +30,18 @@ type feed struct {
 	filterBytes   int             // of subscriptions
 	matches       []*subscription // for hub.dispatch, under hub.mu
 
-	cursors []cursor // by partition; nil unless the hub counts the feed
-	queue   []delivery
-	bytes   int                // of the messages in queue and in the sender
-	leases  int                // shared messages that are not completed
-	scans   []mqttsession.Scan // go before queue, which has the newer values
-	paused  bool               // a SUBSCRIBE is in progress
-	reading bool               // a backlog task runs
-	turn    int                // the partition whose backlog was read last
+	cursors  []cursor // by partition; nil unless the hub counts the feed
+	queue    []delivery
+	bytes    int          // of the messages in queue and in the sender
+	leases   int          // shared messages that are not completed
+	retained retainedFeed // goes before queue, which has the newer values
+	system   systemFeed
+	paused   bool // a SUBSCRIBE is in progress
+	reading  bool // a backlog task runs
+	turn     int  // the partition whose backlog was read last
 
-	// tree has the subscriptions for the backlog task. It is nil when they have changed, and while the feed is live.
-	tree    *mqttproto.Tree[*subscription]
+	// filters is for the backlog task. It is nil when the subscriptions have changed, and while the feed is live.
+	filters *filterSet
 	changes int // of the subscriptions
 
 	waitingSince host.Time // the first tick at which the feed held messages and had sent none since; or 0
@@ -61,8 +63,9 @@ type delivery struct {
 	message *message
 	qos     byte
 	retain  bool
-	ids     []uint32 // subscription identifiers
-	lease   *lease   // of a shared message, which its queue group keeps track of instead of the session
+	via     *subscription // any that covers it
+	ids     []uint32      // subscription identifiers
+	lease   *lease        // of a shared message, which its queue group keeps track of instead of the session
 }
 
 // covers reports whether a subscription whose filter matches gets a message.
@@ -80,7 +83,7 @@ func newDelivery(m *message, matches ...*subscription) (d delivery, covered bool
 			continue
 		}
 		options := mqttproto.Options(sub.Options)
-		d.message, d.qos = m, max(d.qos, min(m.QoS, options.QoS()))
+		d.message, d.via, d.qos = m, sub, max(d.qos, min(m.QoS, options.QoS()))
 		d.retain = d.retain || m.Retain && options.RetainAsPublished()
 		if sub.ID != 0 {
 			d.ids = append(d.ids, sub.ID)
@@ -118,16 +121,18 @@ func (f *feed) offer(m *message, matches []*subscription) bool {
 }
 
 func (f *feed) hasRoom(m *message) bool {
-	return (f.bytes == 0 || f.bytes+m.size <= queueBytesMax) && f.c.s.deliveries.admits(m, f.bytes == 0)
+	return (f.bytes == 0 || f.bytes+m.size <= queueBytesMax) && f.c.s.deliveries.admits(f.c.delivering, m, f.bytes == 0)
 }
 
 func (f *feed) hold(m *message) {
 	f.bytes += m.size
+	f.c.delivering.Attribute(int64(m.size))
 	f.c.s.deliveries.hold(m)
 }
 
 func (f *feed) release(m *message) {
 	f.bytes -= m.size
+	f.c.delivering.Attribute(-int64(m.size))
 	f.c.s.deliveries.release(m)
 }
 
@@ -145,35 +150,20 @@ func (f *feed) position(partition int) int64 {
 func (f *feed) next(take func(qos byte) bool) (d delivery, more bool) {
 	switch {
 	case f.paused:
-	case len(f.scans) > 0:
-		return f.nextRetained(take)
+	case len(f.system.queue) > 0:
+		d = pop(&f.system.queue)
+		f.hold(d.message)
+		return d, false
+	case len(f.retained.scans) > 0:
+		return f.retained.next(take)
 	case len(f.queue) > 0 && take(f.queue[0].qos):
-		return pop(&f.queue), false
+		d = pop(&f.queue)
+		f.retained.correct(d)
+		return d, false
 	case take(1):
 		f.stalled = false
 	}
 	return delivery{}, false
-}
-
-func (f *feed) nextRetained(take func(qos byte) bool) (d delivery, more bool) {
-	scan := &f.scans[0]
-	m, after := f.c.hub.retained.step(scan)
-	if m != nil {
-		d, _ = newDelivery(m, f.subscriptions[scan.Filter])
-		d.retain = true
-	}
-	if d.message != nil {
-		if !take(d.qos) {
-			return delivery{}, false
-		}
-		f.hold(m)
-	}
-	scan.After = after
-	if after == "" {
-		pop(&f.scans)
-	}
-	f.c.saver.dirty = true
-	return d, true
 }
 
 // tick keeps a client that takes no messages from holding the memory that others need.
@@ -186,6 +176,9 @@ func (f *feed) tick(now host.Time) {
 	case now.Sub(f.waitingSince) < shedAfter:
 	case len(f.queue) > 0:
 		f.shed()
+	case f.retained.holdsMessages():
+		f.retained.endLoad()
+		f.c.out.wake()
 	case now.Sub(f.waitingSince) >= stallTimeout && !f.c.s.deliveries.share.Fits(readBytes):
 		f.c.endLocked(errStalled) // what is left is being written
 	}
@@ -212,7 +205,7 @@ func (f *feed) progress() *mqttsession.Progress {
 	}
 	p := &mqttsession.Progress{
 		Topic: f.c.hub.messages, Next: make([]int64, len(f.cursors)), Flights: f.c.out.storedFlights(),
-		Scans: slices.Clone(f.scans),
+		Scans: slices.Clone(f.retained.scans), Origin: f.c.hub.epochs.origin(),
 	}
 	for i := range p.Next {
 		p.Next[i] = f.position(i)
@@ -242,14 +235,17 @@ func (f *feed) put(stored mqttsession.Subscription) {
 	}
 	sub := &subscription{Subscription: stored, feed: f, shared: isShared(stored), expiry: f.c.expiry}
 	f.subscriptions[sub.Filter] = sub
-	f.tree, f.changes = nil, f.changes+1
+	f.filters, f.changes = nil, f.changes+1
 	f.filterBytes += len(sub.Filter)
 	f.c.reserve(subscriptionBytes(sub.Filter, len(f.cursors)))
 	if sub.shared {
 		f.c.hub.join(sub)
 	} else {
 		f.c.hub.tree.Add(sub.Filter, sub)
+		f.c.hub.interest.Add(routing.KeyOf(sub.Filter))
+		f.system.add(sub)
 	}
+	f.c.hub.stats.subscriptions.Add(1)
 }
 
 func isShared(sub mqttsession.Subscription) bool {
@@ -263,74 +259,18 @@ func (f *feed) drop(filter string) bool {
 		return false
 	}
 	delete(f.subscriptions, filter)
-	f.tree, f.changes = nil, f.changes+1
+	f.filters, f.changes = nil, f.changes+1
 	f.filterBytes -= len(filter)
 	f.c.reserve(-subscriptionBytes(filter, len(f.cursors)))
 	if sub.shared {
 		f.c.hub.leave(sub)
 	} else {
 		f.c.hub.tree.Remove(filter, sub)
+		f.c.hub.interest.Remove(routing.KeyOf(filter))
+		f.system.remove(sub)
 	}
+	f.c.hub.stats.subscriptions.Add(-1)
 	return true
-}
-
-// resume continues the deliveries of a stored session.
-func (f *feed) resume(sc *host.Scope, stored *mqttsession.Session) error {
-	c, p := f.c, &stored.Progress
-	if len(stored.Subscriptions)+len(p.Flights) == 0 {
-		return nil
-	}
-	ends, err := c.hub.ends.get(sc)
-	if err == nil && len(p.Scans) > 0 {
-		_, err = c.hub.retained.catchUp(sc)
-	}
-	if err != nil {
-		return err
-	}
-	if p.Topic == c.hub.messages && len(p.Next) > len(ends) {
-		return errTopicsChanged // this broker has yet to learn of new partitions
-	}
-	needed := 0
-	for _, sub := range stored.Subscriptions {
-		needed += subscriptionBytes(sub.Filter, len(ends))
-	}
-	if !c.mayReserve(needed) {
-		return errMemoryFull
-	}
-	sameLog := p.Topic == c.hub.messages
-	needsBacklog := slices.ContainsFunc(stored.Subscriptions, func(s mqttsession.Subscription) bool {
-		return !isShared(s)
-	})
-	f.locked(func() {
-		c.hub.attach(ends)
-		f.cursors = make([]cursor, len(ends))
-		for i := range f.cursors {
-			at := &f.cursors[i]
-			if !needsBacklog {
-				at.next = max(ends[i], c.hub.tails[i].next.Load())
-			} else if sameLog && i < len(p.Next) {
-				at.next = min(p.Next[i], ends[i]) // after a restore the log may end earlier
-			}
-			at.behind, at.resumedAt = at.next < c.hub.tails[i].next.Load(), ends[i]
-		}
-		for _, sub := range stored.Subscriptions {
-			sub.From = clampOffsets(sub.From, ends, sameLog)
-			f.put(sub)
-		}
-		f.scans = slices.DeleteFunc(p.Scans, func(s mqttsession.Scan) bool { return f.subscriptions[s.Filter] == nil })
-		c.out.resume(p.Flights, sameLog)
-	})
-	return nil
-}
-
-func clampOffsets(offsets, ends []int64, sameLog bool) []int64 {
-	if !sameLog {
-		return nil
-	}
-	for i := range min(len(offsets), len(ends)) {
-		offsets[i] = min(offsets[i], ends[i])
-	}
-	return offsets
 }
 
 // detach ends the feed after the sender has stopped, and returns its last progress if the client was accepted.
@@ -349,6 +289,7 @@ func (f *feed) detach(accepted bool) (last *mqttsession.Progress) {
 			f.release(d.message)
 			f.endLease(d.lease, false)
 		}
+		f.retained.endLoad()
 		f.c.out.releaseAll()
 		f.c.hub.attached--
 		f.cursors, f.queue = nil, nil

@@ -82,7 +82,7 @@ func (s *sender) finish(i int) {
 		s.flights = nil
 	}
 	s.c.saver.dirty = true
-	if f := &s.c.feed; len(f.queue)+len(f.scans)+s.repeats > 0 || f.stalled {
+	if f := &s.c.feed; len(f.queue)+len(f.retained.scans)+s.repeats > 0 || f.stalled {
 		s.wake()
 	} else {
 		f.refill()
@@ -106,14 +106,15 @@ func (s *sender) storedFlights() []mqttsession.Flight {
 	return stored
 }
 
-// resume takes over the flights of a stored session. sameLog is false if their offsets are of a deleted topic.
-func (s *sender) resume(stored []mqttsession.Flight, sameLog bool) {
+// resume takes over the flights of a stored session. Those at offsets that are not intact have lost their message.
+func (s *sender) resume(stored []mqttsession.Flight, intactBelow func(partition int32) int64) {
 	for _, f := range stored {
-		f.Released = f.Released || !sameLog
-		if f.QoS == 2 || sameLog {
+		intact := f.Offset < intactBelow(f.Partition)
+		f.Released = f.Released || !intact
+		if f.QoS == 2 || intact {
 			s.flights = append(s.flights, &flight{Flight: f, repeat: !f.Released})
-			s.lastID = f.ID
 		}
+		s.lastID = f.ID
 	}
 	for _, f := range s.flights {
 		if f.Released {
@@ -184,9 +185,8 @@ func (s *sender) loadRepeats(from place, got forward.Fetched, tree *mqttproto.Tr
 		if m != nil {
 			matches = tree.AppendMatches(nil, m.Topic)
 		}
-		// Retention or compaction may have removed it. A session does not store the id of the retained topic either, so
-		// if that was created again, the offset has some other message.
-		if m == nil || f.Partition == mqttsession.RetainedPartition && len(matches) == 0 {
+		// Retention or compaction may have removed it.
+		if m == nil || s.unverified && f.Partition == mqttsession.RetainedPartition && len(matches) == 0 {
 			s.abandon(f)
 			changed = true
 			continue

@@ -1,13 +1,18 @@
 package mqtt
 
 import (
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
 	"github.com/weirmq/weir/broker/batch"
-	"github.com/weirmq/weir/broker/internal/forward"
 	"github.com/weirmq/weir/broker/internal/mqtt/mqttproto"
 	"github.com/weirmq/weir/broker/internal/mqtt/mqttsession"
+	"github.com/weirmq/weir/broker/internal/mqtt/routing"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/tenant"
 )
@@ -15,12 +20,14 @@ import (
 const (
 	// readBytes is how much one read of a log asks for.
 	readBytes = 512 << 10
+	// lookupBytes is how much a read for one known record asks for.
+	lookupBytes = 8 << 10
 	// tailWait is the long poll of a tail, and so how soon it notices that it has no subscribers.
 	tailWait = 5 * time.Second
 )
 
 // hub is this broker's view of one layout of the topics. While it has subscribers, a task tails each partition of the
-// message topic and offers the records to the feeds whose subscriptions match.
+// message topic for their filters, and offers the records to the feeds whose subscriptions match.
 type hub struct {
 	layout
 	namespace tenant.Namespace
@@ -29,22 +36,28 @@ type hub struct {
 	cancel    func()
 	ends      endQuery
 	retained  retainedStore
+	epochs    epochWatch
+	stats     statistics
 	usedAt    host.Time // by a connection; guarded by Server.mu
 
-	mu       host.Mutex // guards the fields below
-	tree     mqttproto.Tree[*subscription]
-	shares   map[string]*share // by filter; their members are not in tree
-	attached int               // feeds
-	tails    []tail
-	matches  []*subscription // for dispatch
-	feeds    []*feed         // for dispatch
+	mu         host.Mutex // guards the fields below
+	tree       mqttproto.Tree[*subscription]
+	interest   *routing.Interest // the filters of tree, and those that are about to be
+	registered host.Cond         // a tail has a newer version
+	shares     map[string]*share // by filter; their members are not in tree
+	attached   int               // feeds
+	tails      []tail
+	matches    []*subscription // for dispatch
+	feeds      []*feed         // for dispatch
 }
 
 // tail is the position of a hub in one partition.
 type tail struct {
 	// Every record below next has been offered. It changes under hub.mu, and feeds read it without.
-	next    atomic.Int64
-	running bool
+	next      atomic.Int64
+	running   bool
+	version   uint64 // of the interest, in its current read
+	interrupt func() // ends that read, unless nil
 }
 
 // subscription is immutable.
@@ -59,9 +72,12 @@ func newHub(s *Server, n tenant.Namespace, l layout) *hub {
 	h := &hub{layout: l, namespace: n, s: s, tails: make([]tail, l.partitions), shares: map[string]*share{}}
 	h.scope, h.cancel = s.root().Child(0)
 	h.mu.Init(s.h)
-	partitions := make([]forward.Partition, l.partitions)
+	h.registered.Init(s.h, &h.mu)
+	h.interest = routing.NewInterest(s.deps.Member.NewID)
+	h.epochs.init(h)
+	partitions := make([]int32, l.partitions)
 	for i := range partitions {
-		partitions[i] = l.partition(int32(i))
+		partitions[i] = int32(i)
 	}
 	h.ends.init(h, partitions...)
 	h.retained.init(h)
@@ -82,34 +98,113 @@ func (h *hub) attach(ends []int64) {
 	}
 }
 
+// announce returns once every tail reads the messages of some filters, which it does until withdraw is called. Only then
+// may a feed take its position from the tails (rule 95).
+func (h *hub) announce(sc *host.Scope, filters []string) (withdraw func(), err error) {
+	keys := keysOf(filters)
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	var version uint64
+	for _, k := range keys {
+		version = max(version, h.interest.Add(k))
+	}
+	for err == nil && h.interruptTailsBelow(version) {
+		err = h.registered.Wait(sc, 0)
+	}
+	if err != nil {
+		err = fmt.Errorf("waiting for the leaders of the topic %s: %w", MessageTopic, err)
+	}
+	return func() {
+		h.mu.Lock()
+		defer h.mu.Unlock()
+		for _, k := range keys {
+			h.interest.Remove(k)
+		}
+	}, err
+}
+
+// keysOf leaves out shared subscriptions, whose messages come from their queue groups.
+func keysOf(filters []string) (keys []routing.Key) {
+	for _, filter := range filters {
+		if !strings.HasPrefix(filter, mqttproto.SharePrefix) {
+			keys = append(keys, routing.KeyOf(filter))
+		}
+	}
+	return keys
+}
+
+func (h *hub) interruptTailsBelow(version uint64) (found bool) {
+	for i := range h.tails {
+		if t := &h.tails[i]; t.running && t.version < version {
+			found = true
+			if t.interrupt != nil {
+				t.interrupt()
+			}
+		}
+	}
+	return found
+}
+
 func (h *hub) follow(sc *host.Scope, partition int32) {
-	reader := h.s.deps.Forwarder.NewReader()
-	for next := h.tails[partition].next.Load(); h.advance(partition, next); {
-		got, err := h.read(sc, reader, partition, next, tailWait)
+	reader, delays := h.s.router.NewReader(), retryDelays()
+	q := routing.Query{From: h.partition(partition), Offset: h.tails[partition].next.Load(), MaxBytes: readBytes}
+	for h.advance(partition, q.Offset) {
+		got, err := h.readTail(sc, reader, q)
+		if errors.Is(err, errInterrupted) {
+			q.Wait = 0 // which cannot be interrupted, so that new subscriptions never starve the tail
+			continue
+		}
+		if err == nil {
+			err = h.prepare(sc, partition, &got)
+		}
 		if err != nil {
-			return
+			if delays.Wait(sc, h.s.h) == nil {
+				h.s.warn("failed to read messages for MQTT subscribers; retrying", "error", err)
+			}
+			continue
 		}
 		for i := range got.Records {
 			h.dispatch(partition, &got.Records[i])
 		}
-		next = max(next, got.Next)
+		q.Offset, q.Wait = max(q.Offset, got.Next), tailWait
+		delays.Reset()
 	}
 }
 
-// read is Reader.Read, which fails only when sc ends.
-func (h *hub) read(
-	sc *host.Scope, reader *forward.Reader, partition int32, offset int64, wait time.Duration,
-) (forward.Fetched, error) {
-	for delays := retryDelays(); sc.Err() == nil; {
-		got, err := reader.Read(sc, h.partition(partition), offset, readBytes, wait)
-		if err == nil {
-			return got, nil
-		}
-		if delays.Wait(sc, h.s.h) == nil {
-			h.s.warn("failed to read messages for MQTT subscribers; retrying", "error", err)
-		}
+var errInterrupted = errors.New("the tail has new filters")
+
+func (h *hub) readTail(sc *host.Scope, reader *routing.Reader, q routing.Query) (routing.Result, error) {
+	t, selective := &h.tails[q.From.Index], h.s.router.Enabled()
+	sc, cancel := sc.Child(0)
+	defer cancel()
+	h.mu.Lock()
+	registration := h.interest.Registration()
+	t.version, t.interrupt = registration.Version, nil
+	if !selective {
+		t.version = math.MaxUint64
+	} else if q.Wait > 0 {
+		t.interrupt = cancel
 	}
-	return forward.Fetched{}, sc.Err()
+	h.registered.Broadcast()
+	h.mu.Unlock()
+	if !selective {
+		return reader.Read(sc, q, routing.Everything)
+	}
+	got, err := reader.Tail(sc, q, registration)
+	if err != nil && sc.Err() != nil {
+		err = errInterrupted
+	}
+	return got, err
+}
+
+// prepare must precede every use of what was read.
+func (h *hub) prepare(sc *host.Scope, partition int32, got *routing.Result) error {
+	err := h.epochs.observe(partition, got)
+	isRetained := func(r batch.Record) bool { return propertiesOf(&r).Retain }
+	if err == nil && h.byPublisher && partition >= 0 && slices.ContainsFunc(got.Records, isRetained) {
+		_, err = h.retained.catchUp(sc) // for retainedFeed.correct
+	}
+	return err
 }
 
 // advance moves a tail, and reports whether its task goes on.
@@ -118,7 +213,10 @@ func (h *hub) advance(partition int32, next int64) bool {
 	defer h.mu.Unlock()
 	t := &h.tails[partition]
 	t.next.Store(next)
-	t.running = h.attached > 0
+	t.running = h.attached > 0 && h.scope.Err() == nil
+	if !t.running {
+		h.registered.Broadcast()
+	}
 	return t.running
 }
 
@@ -142,6 +240,8 @@ func (h *hub) dispatch(partition int32, r *batch.Record) {
 		for _, f := range h.feeds {
 			f.offerLive(m)
 		}
+	} else {
+		h.interest.Waste(routing.SizeOf(r))
 	}
 	clear(h.matches)
 	clear(h.feeds)

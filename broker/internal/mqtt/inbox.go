@@ -1,6 +1,7 @@
 package mqtt
 
 import (
+	"fmt"
 	"strings"
 
 	"github.com/weirmq/weir/broker/batch"
@@ -18,8 +19,6 @@ const (
 	pendingMax      = 4096
 	pendingBytesMax = 4 << 20
 	aliasesMax      = 64
-	// systemPrefix begins the topics in which other servers publish their statistics.
-	systemPrefix = "$SYS/"
 )
 
 // inbox stores what a client publishes, and acknowledges it in order. c.mu guards it.
@@ -35,9 +34,11 @@ type inbox struct {
 	received map[uint16]struct{} // identifiers of QoS 2 messages, until PUBREL
 	failed   bool                // a message was neither stored nor refused, so no later one is acknowledged
 
-	// Used by the reading task only.
-	aliases          map[uint16]string
-	retainsViaOutbox bool // of the latest retained message
+	aliases map[uint16]string // used by the reading task only
+
+	// Used by the sequencer while it runs, and otherwise by the reading task.
+	retainsViaOutbox bool  // of the latest retained message
+	rejected         error // why a message was not accepted, so that no later one overtakes it
 }
 
 // inbound is a PUBLISH from the client.
@@ -59,6 +60,16 @@ func (in *inbox) resume(received []uint16) {
 }
 
 func (in *inbox) full() bool { return len(in.pending) >= pendingMax || in.bytes >= pendingBytesMax }
+
+// pendingTopics takes c.mu.
+func (in *inbox) pendingTopics() (topics []string) {
+	in.c.mu.Lock()
+	defer in.c.mu.Unlock()
+	for _, m := range in.pending {
+		topics = append(topics, string(m.record[0].Key))
+	}
+	return topics
+}
 
 // read reads a PUBLISH and begins to store it.
 func (in *inbox) read(h mqttproto.Header) error {
@@ -86,13 +97,25 @@ func (in *inbox) read(h mqttproto.Header) error {
 			return err
 		}
 	}
-	if err == nil {
-		err = in.accept(&p, charge)
-	}
 	if err != nil {
 		memory.Release(charge)
+		return err
 	}
-	return err
+	if c.steps.running.Load() || p.Retain && in.retainingWaits(p.QoS) {
+		c.steps.add(step{publish: new(p), bytes: charge})
+		return nil
+	}
+	return in.acceptOrRelease(&p, charge)
+}
+
+func (in *inbox) acceptOrRelease(p *mqttproto.Publish, charge int64) error {
+	if in.rejected == nil {
+		in.rejected = in.accept(p, charge)
+	}
+	if in.rejected != nil {
+		in.c.s.deps.Gateway.Memory.Release(charge)
+	}
+	return in.rejected
 }
 
 func (in *inbox) resolveAlias(p *mqttproto.Publish) error {
@@ -118,7 +141,7 @@ func (in *inbox) resolveAlias(p *mqttproto.Publish) error {
 
 // checkTopic returns why the client cannot publish to a topic.
 func (c *conn) checkTopic(topic string) *mqttproto.Error {
-	if strings.HasPrefix(topic, systemPrefix) || strings.HasPrefix(topic, mqttproto.SharePrefix) {
+	if isSystem(topic) && !mqttproto.Matches(bridgeStateFilter, topic) || strings.HasPrefix(topic, mqttproto.SharePrefix) {
 		return mqttproto.Errorf(mqttproto.BadTopic, "topics under $SYS/ and $share/ are reserved")
 	}
 	if c.client.Permissions().Unrestricted() {
@@ -142,7 +165,7 @@ func (in *inbox) accept(p *mqttproto.Publish, charge int64) error {
 	if refusal == nil && p.Retain {
 		refusal = in.admitRetained(m, &p.Message)
 	}
-	if refusal == nil && in.usesOutbox(m) {
+	if refusal == nil && in.usesOutbox(m.qos) {
 		refusal = c.s.logs.checkSize(c.hub.layout, &mqttsession.Message{Record: m.record[0], Retain: p.Retain})
 	}
 	c.mu.Lock()
@@ -166,30 +189,40 @@ func (in *inbox) accept(p *mqttproto.Publish, charge int64) error {
 		return nil
 	}
 	c.Counters.MessagesIn.Add(1)
+	c.hub.stats.received.messages.Add(1)
+	c.hub.stats.received.payload.Add(int64(len(p.Payload)))
 	in.store(m)
 	return nil
 }
 
 // usesOutbox reports whether the session's owner appends a message, and not this broker.
-func (in *inbox) usesOutbox(m *inbound) bool { return m.qos == 2 && in.c.persistent }
+func (in *inbox) usesOutbox(qos byte) bool { return qos == 2 && in.c.persistent }
+
+// retainingWaits reports whether admitRetained may block.
+func (in *inbox) retainingWaits(qos byte) bool {
+	return !in.c.hub.retained.loaded.Load() || in.usesOutbox(qos) != in.retainsViaOutbox
+}
 
 // admitRetained also keeps retained messages in order, whichever broker appends them.
 func (in *inbox) admitRetained(m *inbound, content *mqttproto.Message) *mqttproto.Error {
 	c := in.c
-	if in.usesOutbox(m) != in.retainsViaOutbox {
+	if in.usesOutbox(m.qos) != in.retainsViaOutbox {
 		if err := c.await(c.Scope, 0, func() bool { return len(in.pending) == 0 }); err != nil {
 			return unavailable(err)
 		}
-		in.retainsViaOutbox = in.usesOutbox(m)
+		in.retainsViaOutbox = in.usesOutbox(m.qos)
 	}
 	return c.hub.retained.admit(c.Scope, content, c.clientID)
 }
 
-// canRefuse reports whether an acknowledgement can carry the error. Otherwise the connection has to end.
+// canRefuse reports whether the connection outlives the error. A message for a forbidden topic is dropped even if no
+// acknowledgement can say so, as by mosquitto: the client would repeat it for ever, ahead of all others.
 func (in *inbox) canRefuse(m *inbound, err *mqttproto.Error) bool {
-	return m.qos > 0 && in.c.encoder.Version == mqttproto.V5 && (err.Code == mqttproto.NotAuthorized ||
-		err.Code == mqttproto.BadTopic || err.Code == mqttproto.Unsupported ||
-		err.Code == mqttproto.QuotaExceeded && err != errSessionsFull)
+	if err.Code == mqttproto.NotAuthorized || err.Code == mqttproto.BadTopic {
+		return true
+	}
+	return m.qos > 0 && in.c.encoder.Version == mqttproto.V5 &&
+		(err.Code == mqttproto.Unsupported || err.Code == mqttproto.QuotaExceeded && err != errSessionsFull)
 }
 
 func (in *inbox) store(m *inbound) {
@@ -200,7 +233,7 @@ func (in *inbox) store(m *inbound) {
 		}
 		in.received[m.id] = struct{}{}
 	}
-	if in.usesOutbox(m) {
+	if in.usesOutbox(m.qos) {
 		// The identifier and the message are one command, so that a crash keeps both or neither.
 		stored := mqttsession.Message{Record: m.record[0], Retain: !m.ready}
 		u := c.saver.next(stored.Size())
@@ -225,7 +258,7 @@ func (in *inbox) store(m *inbound) {
 func (in *inbox) publish(m *inbound) {
 	c := in.c
 	c.s.deps.Forwarder.Publish(&forward.Publication{
-		To: c.hub.partition(c.hub.partitionOf(m.record[0].Key)), Records: m.record[:], Chain: &in.chain,
+		To: c.hub.partition(c.hub.partitionOf(&m.record[0])), Records: m.record[:], Chain: &in.chain,
 		Done: func(_ int, _ int64, err error) {
 			c.mu.Lock()
 			defer c.mu.Unlock()
@@ -291,6 +324,8 @@ func (in *inbox) acknowledge(m *inbound) {
 	if m.err != nil && !in.canRefuse(m, m.err) {
 		in.failed = true
 		c.endLocked(m.err)
+	} else if m.err != nil {
+		c.noteDropped(m.err)
 	}
 	if in.failed || m.qos == 0 {
 		return
@@ -300,7 +335,6 @@ func (in *inbox) acknowledge(m *inbound) {
 		ack.Type = mqttproto.TypePubrec
 	}
 	if m.err != nil {
-		c.Counters.Errors.Add(1)
 		ack.Code, ack.Reason = m.err.Code, c.problem(m.err)
 		if m.qos == 2 {
 			delete(in.received, m.id)
@@ -308,6 +342,12 @@ func (in *inbox) acknowledge(m *inbound) {
 	}
 	c.out.responses = c.encoder.AppendAck(c.out.responses, ack)
 	c.out.wake()
+}
+
+func (c *conn) noteDropped(why *mqttproto.Error) {
+	c.Counters.Errors.Add(1)
+	c.hub.stats.dropped.Add(1)
+	c.s.warn("refusing an MQTT message", "client_id", fmt.Sprintf("%.100s", c.clientID), "reason", why)
 }
 
 // problem returns the reason string for an acknowledgement. err may be nil.

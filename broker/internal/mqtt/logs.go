@@ -3,6 +3,7 @@ package mqtt
 import (
 	"errors"
 	"fmt"
+	"math"
 	"strconv"
 
 	"github.com/weirmq/weir/broker/batch"
@@ -31,15 +32,21 @@ const (
 	packetBytesMax = 4 << 20
 	// recordOverhead is room for what a record and its batch add to a packet, mostly the client identifier.
 	recordOverhead = clientIDBytesMax + 256
+	// retentionMs outlasts every offline session by a day.
+	retentionMs = (sessionExpiryMax + 24*60*60) * 1000
+	// compactAtBytes bounds the replaced values that a broker reads when it loads few retained messages.
+	compactAtBytes = 8 << 20
 )
 
 var errTopicsChanged = mqttproto.Errorf(mqttproto.Administrative,
-	"the topic %s or %s was deleted or given more partitions; connect again", MessageTopic, RetainedTopic)
+	"the topic %s or %s was deleted, was partitioned differently or has lost records; connect again",
+	MessageTopic, RetainedTopic)
 
 // layout identifies the topics that offsets refer to. The zero value means that one is missing.
 type layout struct {
 	messages, retained metadata.UUID
 	partitions         int32 // of messages
+	byPublisher        bool  // there are several, and an MQTT topic may be in any
 }
 
 // partition returns a partition of the message topic, or the retained one for mqttsession.RetainedPartition.
@@ -50,8 +57,19 @@ func (l layout) partition(index int32) forward.Partition {
 	return forward.Partition{Topic: l.messages, Index: index}
 }
 
-// partitionOf places a key as Kafka's default partitioner does, so that both protocols keep one order for a topic.
-func (l layout) partitionOf(key []byte) int32 { return forward.PartitionOf(key, int(l.partitions)) }
+// partitionOf places a record of an MQTT client by its publisher, or else as Kafka's default partitioner does.
+func (l layout) partitionOf(r *batch.Record) int32 {
+	if l.byPublisher {
+		return l.partitionOfPublisher(hashPublisher(propertiesOf(r).publisher))
+	}
+	return forward.PartitionOf(r.Key, int(l.partitions))
+}
+
+func (l layout) partitionOfPublisher(hash uint32) int32 { return int32(hash % uint32(l.partitions)) }
+
+func hashPublisher(clientID string) uint32 {
+	return uint32(forward.PartitionOf([]byte(clientID), math.MaxInt32))
+}
 
 // logs finds and creates the topics.
 type logs struct {
@@ -69,7 +87,10 @@ func (l *logs) current(n tenant.Namespace) layout {
 	if messages == nil || retained == nil {
 		return layout{}
 	}
-	return layout{messages: messages.ID, retained: retained.ID, partitions: int32(len(messages.Partitions))}
+	return layout{
+		messages: messages.ID, retained: retained.ID, partitions: int32(len(messages.Partitions)),
+		byPublisher: len(messages.Partitions) > 1 && messages.Config().MQTTByPublisher,
+	}
 }
 
 // batchBytesMax returns the size of the largest batch that a topic accepts.
@@ -114,13 +135,15 @@ func (l *logs) open(sc *host.Scope, n tenant.Namespace) (layout, error) {
 	}
 	defer l.creating.Release(1)
 	size := metadata.Config{Key: "max.message.bytes", Value: strconv.Itoa(packetBytesMax + recordOverhead)}
-	// One partition keeps the order of all messages, and every broker with subscribers has to read them all anyway.
+	// One partition keeps the order of all messages.
 	for _, spec := range []admin.TopicSpec{
 		{Name: MessageTopic, Configs: []metadata.Config{
 			{Key: "cleanup.policy", Value: "delete"}, size,
-			{Key: "retention.bytes", Value: "-1"}, {Key: "retention.ms", Value: "259200000"},
+			{Key: "retention.bytes", Value: "-1"}, {Key: "retention.ms", Value: strconv.FormatInt(retentionMs, 10)},
 		}},
-		{Name: RetainedTopic, Configs: []metadata.Config{{Key: "cleanup.policy", Value: "compact"}, size}},
+		{Name: RetainedTopic, Configs: []metadata.Config{
+			{Key: "cleanup.policy", Value: "compact"}, size, {Key: "segment.bytes", Value: strconv.Itoa(compactAtBytes)},
+		}},
 	} {
 		spec.Name, spec.Partitions, spec.AwaitDeletion = n.Add(spec.Name), 1, true
 		if err := l.create(sc, &spec); err != nil {
@@ -144,64 +167,4 @@ func (l *logs) create(sc *host.Scope, spec *admin.TopicSpec) error {
 		deps.Topics.Refresh(sc) // another broker has created it
 	}
 	return nil
-}
-
-// endQuery finds the end offsets of partitions. Callers that arrive during a query share the next one.
-type endQuery struct {
-	hub        *hub
-	partitions []forward.Partition
-
-	mu                        host.Mutex // guards the fields below
-	answered                  host.Cond
-	wanted, started, finished uint64 // numbers of queries
-	running                   bool
-	ends                      []int64
-	err                       error
-}
-
-func (q *endQuery) init(hub *hub, partitions ...forward.Partition) {
-	q.hub, q.partitions = hub, partitions
-	q.mu.Init(hub.s.h)
-	q.answered.Init(hub.s.h, &q.mu)
-}
-
-// get returns offsets above every record that was acknowledged before the call. The caller must not change them.
-func (q *endQuery) get(sc *host.Scope) ([]int64, error) {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	mine := q.started + 1
-	q.wanted = mine
-	if !q.running {
-		q.running = true
-		q.hub.s.h.Go(q.hub.scope, "broker.mqtt.ends", q.run)
-	}
-	for q.finished < mine {
-		if err := q.answered.Wait(sc, 0); err != nil {
-			return nil, fmt.Errorf("waiting for the leaders of the topics %s and %s: %w", MessageTopic, RetainedTopic, err)
-		}
-	}
-	return q.ends, q.err
-}
-
-func (q *endQuery) run(sc *host.Scope) {
-	deps := &q.hub.s.deps
-	for more := true; more; {
-		q.mu.Lock()
-		q.started++
-		q.mu.Unlock()
-		ends := make([]int64, len(q.partitions))
-		err := deps.Gateway.Supervisor.Each(sc, len(ends), func(sc *host.Scope, i int) (err error) {
-			_, ends[i], err = deps.Forwarder.Offsets(sc, q.partitions[i])
-			return err
-		})
-		if err == nil {
-			err = sc.Err() // Each may not have asked them all
-		}
-		q.mu.Lock()
-		q.ends, q.err, q.finished = ends, err, q.started
-		more = q.wanted > q.finished
-		q.running = more
-		q.answered.Broadcast()
-		q.mu.Unlock()
-	}
 }

@@ -104,6 +104,15 @@ func newMessage(topic string, r *batch.Record, partition int32) *message {
 	return m
 }
 
+// propertiesOf returns only what propertiesHeader says of a record.
+func propertiesOf(r *batch.Record) *message {
+	m := &message{}
+	if len(r.Headers) > 0 && r.Headers[0].Key == propertiesHeader {
+		m.parseProperties(r.Headers[0].Value)
+	}
+	return m
+}
+
 // sizeOf estimates the memory of a message.
 func sizeOf(m *mqttproto.Message, publisher string) int {
 	n := messageBytes + len(publisher) + len(m.Topic) + len(m.Payload) +
@@ -163,11 +172,12 @@ type deliveryMemory struct {
 }
 
 // admits reports whether a subscriber may queue a message. first says that it has no other.
-func (d *deliveryMemory) admits(m *message, first bool) bool {
+func (d *deliveryMemory) admits(own clientmem.Share, m *message, first bool) bool {
 	if first && (m.size <= smallMessageBytes || m.holders.Load() > 0 || d.used.Load() < deliveryBytesMin) {
 		return true
 	}
-	return d.share.Fits(int64(m.size))
+	// Its owners are charged once for each subscriber, which must not hold back a fan-out while memory is plentiful.
+	return d.share.Fits(int64(m.size)+d.share.Limit()/2) || own.Fits(int64(m.size))
 }
 
 func (d *deliveryMemory) add(bytes int) {

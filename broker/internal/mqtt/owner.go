@@ -3,10 +3,12 @@ package mqtt
 import (
 	"errors"
 	"maps"
+	"math"
 	"slices"
 	"sync/atomic"
 	"time"
 
+	"github.com/weirmq/weir/broker/internal/clientmem"
 	"github.com/weirmq/weir/broker/internal/coordinator"
 	"github.com/weirmq/weir/broker/internal/forward"
 	"github.com/weirmq/weir/broker/internal/mqtt/mqttsession"
@@ -14,6 +16,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/session"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/invariant"
+	"github.com/weirmq/weir/internal/tenant"
 	"github.com/weirmq/weir/internal/window"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/stream"
@@ -26,6 +29,12 @@ const (
 	// loggingBytesMax bounds the commands of a partition that wait for the WAL, and outboxBytesMax its outbox.
 	loggingBytesMax = 16 << 20
 	outboxBytesMax  = 32 << 20
+	// freeConnectBytes is the size of a Connect that needs no room if its session ends with the connection, because the
+	// limit on connections bounds those.
+	freeConnectBytes = 1 << 10
+	// sessionsLeftMin is for how many of its size a session that grows must leave room, so that small ones still fit
+	// after the large ones of the same user are refused. No session has to leave more than a quarter of what is used.
+	sessionsLeftMin = 256
 )
 
 var errOwnerBusy = replica.Explain(forward.ErrUnavailable, "too many MQTT session changes are waiting to be stored")
@@ -114,7 +123,7 @@ func (o *owner) isLive(b mqttsession.Broker) (live bool) {
 func (o *owner) NewMachine(_ *replica.Topic, r *replica.Replica) replica.Machine {
 	p := &sessionPartition{
 		s: o.s, account: o.s.deps.Coordinators.Account(coordinator.SessionState), tickets: map[string]ticket{},
-		lastTicket: uint64(r.Epoch) << 40,
+		lastTicket: uint64(r.Epoch) << 40, index: r.Index,
 	}
 	windows := coordinator.Windows{Decided: window.MQTTDecided, Durable: window.MQTTDurable}
 	p.Init(o.s.deps.Gateway.Supervisor, r, "broker.mqtt.sessions", windows, p)
@@ -153,6 +162,7 @@ func (o *owner) maintain(sc *host.Scope) {
 type sessionPartition struct {
 	coordinator.Runtime[struct{}, []byte]
 	s                  *Server
+	index              int32
 	changed, forwarded signal // after any command; after one that may have emptied the outbox
 
 	// Guarded by the runtime's mutex.
@@ -182,6 +192,7 @@ func (p *sessionPartition) Serve() {
 	var sc *host.Scope
 	p.Begin(func() {
 		p.account.Load(p.store.Memory())
+		p.attribute(1, p.store.Keys()...)
 		sc, p.stopKeeper = p.s.root().Child(0)
 	})
 	p.s.h.Go(sc, "broker.mqtt.keep", (&keeper{p: p, s: p.s}).run)
@@ -196,6 +207,7 @@ func (*sessionPartition) TimerFired(struct{}) {}
 // Stopped implements coordinator.State.
 func (p *sessionPartition) Stopped() {
 	p.account.Set(0)
+	p.attribute(-1, p.store.Keys()...)
 	p.stopKeeper()
 	p.forwarded.fire()
 }
@@ -204,7 +216,9 @@ func (p *sessionPartition) Stopped() {
 func (p *sessionPartition) Persisted(_ struct{}, token uint64, record []byte) {
 	c, err := mqttsession.DecodeCommand(record)
 	invariant.Check(err == nil, invariant.StateMatchesLog, "MQTT sessions: our own record: %v", err)
+	p.attribute(-1, c.Client)
 	result := p.store.Execute(c)
+	p.attribute(1, c.Client)
 	p.logging -= len(record)
 	p.account.Set(p.store.Memory() + p.logging)
 	p.Reply(token, result.Encode())
@@ -212,6 +226,19 @@ func (p *sessionPartition) Persisted(_ struct{}, token uint64, record []byte) {
 	if c.Kind == mqttsession.Forwarded {
 		p.forwarded.fire()
 	}
+}
+
+// attribute counts sessions for their tenants and users, or with a sign of -1 takes that back.
+func (p *sessionPartition) attribute(sign int64, clients ...string) {
+	for _, client := range clients {
+		if s := p.store.Session(client); s != nil {
+			p.shareOf(client, s.User).Attribute(sign * int64(len(client)+s.Size()))
+		}
+	}
+}
+
+func (p *sessionPartition) shareOf(client, user string) clientmem.Share {
+	return p.account.For(clientmem.OwnerOf(tenant.Of(client)), clientmem.OwnerOf(user))
 }
 
 // Replay implements coordinator.State.
@@ -283,21 +310,36 @@ func (p *sessionPartition) admit(c *mqttsession.Command, size, stateMax int) (r 
 			delete(p.tickets, c.Client)
 		}
 	}
+	if size > p.roomFor(c, stateMax) || size > p.s.deps.Storage.Log.MaxEntry() {
+		r.Verdict = mqttsession.Full
+	}
+	return r
+}
+
+// roomFor returns how large a command may be. Only lasting state is held to its owners' fair part.
+func (p *sessionPartition) roomFor(c *mqttsession.Command, stateMax int) int {
+	stored := p.store.Session(c.Client)
 	newcomers, growth := p.account.Free()
-	isNew := c.Kind == mqttsession.Connect && p.store.Session(c.Client) == nil
-	grows := isNew || c.Will != nil || len(c.Changes.Subscribe)+len(c.Changes.Publish) > 0
 	// A quarter of the snapshot is left for progress, which is never refused.
-	room := min(growth, stateMax-stateMax/4-p.store.Memory()-p.logging)
-	if isNew {
-		room = min(room, newcomers)
+	snapshot := stateMax - stateMax/4 - p.store.Memory() - p.logging
+	lasting := func(user string) int {
+		return int(p.shareOf(c.Client, user).FairPart(int64(min(newcomers, snapshot*sessionPartitions))))
+	}
+	room := growth
+	switch {
+	case c.Kind == mqttsession.Connect && c.Expiry == 0:
+		room = max(newcomers, freeConnectBytes)
+	case c.Kind == mqttsession.Connect && stored == nil:
+		room = lasting(c.User)
+	case stored != nil && stored.GrowsBy(&c.Changes):
+		room = lasting(stored.User) - min(sessionsLeftMin*(stored.Size()+c.Changes.Size()), p.store.Memory()/4)
+	case c.Will == nil && len(c.Changes.Publish) == 0:
+		return math.MaxInt
 	}
 	if len(c.Changes.Publish) > 0 {
 		room = min(room, outboxBytesMax-p.store.OutboxBytes())
 	}
-	if grows && size > room || size > p.s.deps.Storage.Log.MaxEntry() {
-		r.Verdict = mqttsession.Full
-	}
-	return r
+	return min(room, snapshot)
 }
 
 // awaitOutbox waits until the outbox has no message of a client.

@@ -1,22 +1,32 @@
 package mqtt
 
 import (
+	"container/list"
 	"fmt"
+	"math"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/google/btree"
 
 	"github.com/weirmq/weir/broker/batch"
+	"github.com/weirmq/weir/broker/internal/clientmem"
 	"github.com/weirmq/weir/broker/internal/mqtt/mqttproto"
 	"github.com/weirmq/weir/broker/internal/mqtt/mqttsession"
+	"github.com/weirmq/weir/broker/internal/mqtt/routing"
 	"github.com/weirmq/weir/host"
 )
 
 const (
-	// retainedBytesMax is the size at which clients cannot add retained messages. A broker loads up to twice as much,
-	// because Kafka producers and wills are not refused.
-	retainedBytesMax = 256 << 20
+	// retainedEntryBytes is the memory of a retainedEntry in a tree that is half full, without its topic.
+	retainedEntryBytes = 72
+	// retainedBytesMax bounds the entries of a broker with little memory, because Kafka producers and wills are not refused.
+	retainedBytesMax = 512 << 20
+	// bodyBytesMax bounds the retained messages that a broker keeps whole, as does a sixteenth of its room.
+	bodyBytesMax = 256 << 20
+	// deletionSeconds is for how long compaction keeps a tombstone by default.
+	deletionSeconds = 24 * 60 * 60
 	// scanStepMax bounds the topics that one step of a scan looks at, because it holds locks.
 	scanStepMax           = 256
 	retainedSweepInterval = time.Minute
@@ -24,43 +34,49 @@ const (
 
 var (
 	errRetainedFull = mqttproto.Errorf(mqttproto.QuotaExceeded,
-		"there is no room for more retained messages; delete some, or raise --memory")
+		"there is no room for more retained messages of this client or tenant; delete some, or raise --memory")
 	errNotCompacted = mqttproto.Errorf(mqttproto.Unsupported,
 		"retention would delete the retained message; set cleanup.policy=compact on the topic %s", RetainedTopic)
 )
 
-// retainedStore is RetainedTopic in memory. It loads on first use, and follows the log from then on.
+// retainedStore is an index of RetainedTopic, with the messages that were last written or read. It loads on first use,
+// and follows the log from then on.
 type retainedStore struct {
-	hub *hub
-	end endQuery
+	hub    *hub
+	end    endQuery
+	loaded atomic.Bool
 
 	mu       host.Mutex // guards the fields below
 	advanced host.Cond
 	byTopic  *btree.BTreeG[retainedEntry]
-	bytes    int64
+	deleted  *btree.BTreeG[retainedEntry] // only with layout.byPublisher
+	bytes    int64                        // of both
+	bodies   bodyCache
 	next     int64
 	started  bool
-	loaded   bool
 }
 
 type retainedEntry struct {
-	topic   string
-	message *message
+	topic     string
+	offset    int64
+	publisher uint32 // see hashPublisher
+	expires   uint32 // in Unix seconds
 }
 
 func (r *retainedStore) init(hub *hub) {
-	r.hub = hub
-	r.byTopic = btree.NewG(32, func(a, b retainedEntry) bool { return a.topic < b.topic })
-	r.end.init(hub, hub.partition(mqttsession.RetainedPartition))
+	r.hub, r.bodies = hub, bodyCache{s: hub.s, byOffset: map[int64]*list.Element{}}
+	less := func(a, b retainedEntry) bool { return a.topic < b.topic }
+	r.byTopic, r.deleted = btree.NewG(32, less), btree.NewG(32, less)
+	r.end.init(hub, mqttsession.RetainedPartition)
 	r.mu.Init(hub.s.h)
 	r.advanced.Init(hub.s.h, &r.mu)
 }
 
-// catchUp waits until the store has every message that was retained before the call, and returns an offset above them.
-func (r *retainedStore) catchUp(sc *host.Scope) (int64, error) {
-	ends, err := r.end.get(sc)
+// catchUp waits until the store has every message that was retained before the call, and returns the log's bounds.
+func (r *retainedStore) catchUp(sc *host.Scope) (routing.Result, error) {
+	bounds, err := r.end.bounds(sc)
 	if err != nil {
-		return 0, err
+		return routing.Result{}, err
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -68,42 +84,59 @@ func (r *retainedStore) catchUp(sc *host.Scope) (int64, error) {
 		r.started = true
 		r.hub.s.h.Go(r.hub.scope, "broker.mqtt.retained", r.follow)
 	}
-	for r.next < ends[0] {
+	for r.next < bounds[0].End {
 		if r.hub.scope.Err() != nil {
-			return 0, errTopicsChanged
+			return routing.Result{}, errTopicsChanged
 		}
 		if err := r.advanced.Wait(sc, 0); err != nil {
-			return 0, fmt.Errorf("loading the topic %s: %w", RetainedTopic, err)
+			return routing.Result{}, fmt.Errorf("loading the topic %s: %w", RetainedTopic, err)
 		}
 	}
-	r.loaded = true
-	return ends[0], nil
+	r.loaded.Store(true)
+	return bounds[0], nil
+}
+
+// read fails only when sc or the hub ends.
+func (r *retainedStore) read(sc *host.Scope, reader *routing.Reader, q routing.Query) (routing.Result, error) {
+	h := r.hub
+	q.From = h.partition(mqttsession.RetainedPartition)
+	for delays := retryDelays(); sc.Err() == nil && h.scope.Err() == nil; {
+		got, err := reader.Read(sc, q, routing.Everything)
+		if err == nil {
+			return got, h.prepare(sc, mqttsession.RetainedPartition, &got)
+		}
+		if delays.Wait(sc, h.s.h) == nil {
+			h.s.warn("failed to read retained MQTT messages; retrying", "error", err)
+		}
+	}
+	return routing.Result{}, errTopicsChanged
 }
 
 func (r *retainedStore) follow(sc *host.Scope) {
 	s := r.hub.s
-	reader := s.deps.Forwarder.NewReader()
-	sweptAt := s.h.Now()
+	s.retainedStores.Add(1)
+	reader, sweptAt := s.router.NewReader(), s.h.Now()
 	for next := int64(0); ; {
-		got, err := r.hub.read(sc, reader, mqttsession.RetainedPartition, next, tailWait)
+		got, err := r.read(sc, reader, routing.Query{Offset: next, MaxBytes: readBytes, Wait: tailWait})
 		if err != nil {
-			r.removeWhere(func(*message) bool { return true })
+			r.expire(math.MaxUint32)
+			s.retainedStores.Add(-1)
 			return
 		}
 		next = max(next, got.Next)
 		r.apply(got.Records, next)
 		if s.h.Now().Sub(sweptAt) >= retainedSweepInterval {
 			sweptAt = s.h.Now()
-			now := s.h.Wall().UnixMilli()
-			r.removeWhere(func(m *message) bool { return m.expired(now) })
+			r.expire(s.h.Wall().Unix())
 		}
 	}
 }
 
 func (r *retainedStore) apply(records []batch.Record, next int64) {
+	s := r.hub.s
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	now := r.hub.s.h.Wall().UnixMilli()
+	now, limit := s.h.Wall().UnixMilli(), max(retainedBytesMax, s.state.Limit())
 	for i := range records {
 		topic, valid := topicOf(&records[i])
 		if !valid {
@@ -112,48 +145,80 @@ func (r *retainedStore) apply(records []batch.Record, next int64) {
 		r.remove(topic)
 		m := newMessage(topic, &records[i], mqttsession.RetainedPartition)
 		switch {
-		case len(m.Payload) == 0 || m.expired(now):
-		case r.bytes+int64(m.size) > 2*retainedBytesMax:
-			r.hub.s.warn("not serving a retained MQTT message: the topic "+RetainedTopic+" is too large",
-				"mqtt_topic", fmt.Sprintf("%.200s", topic), "limit", 2*retainedBytesMax)
+		case len(m.Payload) == 0 && !r.hub.byPublisher, m.expired(now):
+		case r.bytes > limit:
+			s.warn("not serving a retained MQTT message: the topic "+RetainedTopic+" has too many",
+				"mqtt_topic", fmt.Sprintf("%.200s", topic), "limit", limit)
 		default:
-			r.byTopic.ReplaceOrInsert(retainedEntry{topic, m})
-			r.account(m.size)
+			r.insert(m)
 		}
 	}
+	r.bodies.trim()
 	r.next = next
 	r.advanced.Broadcast()
 }
 
-func (r *retainedStore) account(bytes int) {
-	r.bytes += int64(bytes)
-	r.hub.s.retainedBytes.Add(int64(bytes))
-	r.hub.s.state.Add(int64(bytes))
-}
-
-func (r *retainedStore) remove(topic string) {
-	if old, found := r.byTopic.Delete(retainedEntry{topic: topic}); found {
-		r.account(-old.message.size)
+func (r *retainedStore) insert(m *message) {
+	tree, lifetime := r.byTopic, int64(math.MaxUint32)
+	if len(m.Payload) == 0 {
+		tree, lifetime = r.deleted, deletionSeconds
+	} else if m.Expires {
+		lifetime = int64(m.Expiry) + 2 // rounded up; each delivery has the exact test
+	}
+	expires := min(max(m.timestamp, 0)/1000+lifetime, math.MaxUint32)
+	e := retainedEntry{m.Topic, m.offset, hashPublisher(m.publisher), uint32(expires)}
+	tree.ReplaceOrInsert(e)
+	r.account(e, 1)
+	if !host.Buggify(r.hub.s.h, "broker.mqtt.evict") {
+		r.bodies.put(m)
 	}
 }
 
-func (r *retainedStore) removeWhere(condition func(*message) bool) {
+func (r *retainedStore) shareOf(publisher uint32) clientmem.Share {
+	return r.hub.s.state.For(clientmem.OwnerOf(r.hub.namespace), clientmem.Owner(publisher))
+}
+
+func (r *retainedStore) account(e retainedEntry, sign int64) {
+	bytes := sign * int64(retainedEntryBytes+len(e.topic))
+	r.bytes += bytes
+	r.shareOf(e.publisher).Add(bytes)
+}
+
+func (r *retainedStore) remove(topic string) {
+	for _, tree := range [...]*btree.BTreeG[retainedEntry]{r.byTopic, r.deleted} {
+		if old, found := tree.Delete(retainedEntry{topic: topic}); found {
+			r.account(old, -1)
+			r.bodies.remove(old.offset)
+		}
+	}
+}
+
+// expire takes Unix seconds.
+func (r *retainedStore) expire(now int64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	var topics []string
-	r.byTopic.Ascend(func(e retainedEntry) bool {
-		if condition(e.message) {
+	collect := func(e retainedEntry) bool {
+		if int64(e.expires) <= now {
 			topics = append(topics, e.topic)
 		}
 		return true
-	})
+	}
+	r.byTopic.Ascend(collect)
+	r.deleted.Ascend(collect)
 	for _, topic := range topics {
 		r.remove(topic)
 	}
 	r.advanced.Broadcast()
 }
 
-// admit returns why a message cannot be retained. One that deletes or shrinks another always can.
+func (r *retainedStore) count() int64 {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return int64(r.byTopic.Len())
+}
+
+// admit returns why a message cannot be retained. One that deletes or replaces another always can.
 func (r *retainedStore) admit(sc *host.Scope, m *mqttproto.Message, publisher string) *mqttproto.Error {
 	if len(m.Payload) == 0 {
 		return nil
@@ -161,50 +226,134 @@ func (r *retainedStore) admit(sc *host.Scope, m *mqttproto.Message, publisher st
 	if t := r.hub.s.deps.Topics.ByID(r.hub.layout.retained); t != nil && t.Config().Delete {
 		return errNotCompacted
 	}
-	r.mu.Lock()
-	loaded := r.loaded
-	r.mu.Unlock()
-	if !loaded {
+	if !r.loaded.Load() {
 		if _, err := r.catchUp(sc); err != nil {
 			return unavailable(err)
 		}
 	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	growth := int64(sizeOf(m, publisher))
-	if old, found := r.byTopic.Get(retainedEntry{topic: m.Topic}); found {
-		growth -= int64(old.message.size)
+	// Some memory is left for subscriptions, or nobody could read the messages.
+	share := r.shareOf(hashPublisher(publisher))
+	if share.Fits(int64(retainedEntryBytes+len(m.Topic)) + share.Limit()/32) {
+		return nil
 	}
-	// Half of the memory is left for subscriptions, or nobody could read the messages.
-	s := r.hub.s
-	if growth > 0 && (r.bytes+growth > retainedBytesMax || s.retainedBytes.Load()+growth > s.state.Limit()/2) {
-		return errRetainedFull
+	if _, found := r.latest(m.Topic); found {
+		return nil
 	}
-	return nil
+	return errRetainedFull
 }
 
-// step returns the next message of a scan, and the topic after which the scan goes on; that is empty at its end. It
-// may return no message before then. One that was retained after the scan began reaches the subscriber from the tail.
-func (r *retainedStore) step(scan *mqttsession.Scan) (found *message, after string) {
+// latest returns the last value or deletion of a topic.
+func (r *retainedStore) latest(topic string) (retainedEntry, bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	prefix, visited := mqttproto.LiteralPrefix(scan.Filter), 0
-	exact := prefix == scan.Filter
-	r.byTopic.AscendGreaterOrEqual(retainedEntry{topic: max(prefix, scan.After)}, func(e retainedEntry) bool {
-		if !strings.HasPrefix(e.topic, prefix) || exact && e.topic != prefix {
-			return false
+	return r.latestLocked(topic)
+}
+
+func (r *retainedStore) latestLocked(topic string) (retainedEntry, bool) {
+	if e, found := r.byTopic.Get(retainedEntry{topic: topic}); found {
+		return e, true
+	}
+	return r.deleted.Get(retainedEntry{topic: topic})
+}
+
+// body returns nil if a message has to be read from the log.
+func (r *retainedStore) body(offset int64) *message {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.bodies.get(offset)
+}
+
+// keep caches a message that was read from the log, unless it was replaced.
+func (r *retainedStore) keep(m *message) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if e, found := r.latestLocked(m.Topic); found && e.offset == m.offset {
+		r.bodies.put(m)
+		r.bodies.trim()
+	}
+}
+
+// step returns the offset of the next message of a scan, and the topic after which the scan goes on; that is empty at
+// its end. It may return an offset of -1 before then. A message that was retained after the scan began reaches the
+// subscriber from the tail.
+func (r *retainedStore) step(scan *mqttsession.Scan) (offset int64, after string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if scan.Below == mqttsession.OneTopic {
+		if e, found := r.latestLocked(scan.After); found {
+			return e.offset, ""
 		}
-		if e.topic == scan.After {
-			return true
+		return -1, ""
+	}
+	prefix := mqttproto.LiteralPrefix(scan.Filter)
+	from := prefix
+	after = scan.After
+	for range scanStepMax {
+		e := r.first(from, after)
+		if e.topic == "" || !strings.HasPrefix(e.topic, prefix) || prefix == scan.Filter && e.topic != prefix {
+			return -1, ""
 		}
-		visited++
-		if e.message.offset < scan.Below && mqttproto.Matches(scan.Filter, e.topic) {
-			found = e.message
+		after = e.topic
+		if !mqttproto.Matches(scan.Filter, e.topic) {
+			from = mqttproto.Seek(scan.Filter, e.topic)
+		} else if e.offset < scan.Below {
+			return e.offset, after
 		}
-		if found != nil || visited == scanStepMax {
-			after = e.topic
+	}
+	return -1, after
+}
+
+// first returns the first entry from one name on and above another, or the zero value.
+func (r *retainedStore) first(from, above string) (found retainedEntry) {
+	r.byTopic.AscendGreaterOrEqual(retainedEntry{topic: max(from, above)}, func(e retainedEntry) bool {
+		if e.topic != above {
+			found = e
 		}
-		return after == ""
+		return e.topic == above
 	})
-	return found, after
+	return found
+}
+
+// bodyCache has the retained messages of one namespace that were used last. Namespaces get equal parts of the memory.
+type bodyCache struct {
+	s        *Server
+	byOffset map[int64]*list.Element
+	byUse    list.List // of *message, the latest first
+	bytes    int64
+}
+
+func (b *bodyCache) get(offset int64) *message {
+	e := b.byOffset[offset]
+	if e == nil {
+		return nil
+	}
+	b.byUse.MoveToFront(e)
+	return e.Value.(*message)
+}
+
+func (b *bodyCache) put(m *message) {
+	if b.get(m.offset) == nil {
+		b.byOffset[m.offset] = b.byUse.PushFront(m)
+		b.account(m, 1)
+	}
+}
+
+func (b *bodyCache) remove(offset int64) {
+	if e := b.byOffset[offset]; e != nil {
+		delete(b.byOffset, offset)
+		b.account(b.byUse.Remove(e).(*message), -1)
+	}
+}
+
+func (b *bodyCache) account(m *message, sign int64) {
+	bytes := sign * int64(retainedEntryBytes+m.size)
+	b.bytes += bytes
+	b.s.state.Add(bytes)
+}
+
+func (b *bodyCache) trim() {
+	limit := min(bodyBytesMax, b.s.state.Limit()/16) / max(1, b.s.retainedStores.Load())
+	for b.bytes > limit {
+		b.remove(b.byUse.Back().Value.(*message).offset)
+	}
 }

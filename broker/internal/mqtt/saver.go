@@ -21,7 +21,8 @@ const (
 )
 
 var errSessionsFull = mqttproto.Errorf(mqttproto.QuotaExceeded,
-	"the broker that stores the session has no room for it; raise --memory or add brokers")
+	"the broker that stores the session has no room for it, or for more of its user or tenant; "+
+		"delete unused sessions, raise --memory or add brokers")
 
 // saver keeps the stored session of a connection up to date, with one Update in flight. c.mu guards it.
 type saver struct {
@@ -114,6 +115,17 @@ func (sv *saver) next(bytes int) *update {
 	}
 	sv.queue[last].bytes += bytes
 	return sv.queue[last]
+}
+
+// saveSubscriptions is barrier with changes of the subscriptions.
+func (sv *saver) saveSubscriptions(changes *mqttsession.Changes) uint64 {
+	size := changes.Size()
+	if !sv.c.persistent || size == 0 {
+		return 0
+	}
+	u := sv.next(size)
+	u.changes.AddSubscriptions(changes)
+	return u.sequence
 }
 
 // barrier returns the sequence after which the progress as of now is durable; 0 if the session needs none.
@@ -217,9 +229,9 @@ func (sv *saver) disconnect(progress *mqttsession.Progress) {
 		return
 	}
 	command := &mqttsession.Command{
-		Kind: mqttsession.Disconnect, Client: c.sessionKey, Holder: c.holder, Clean: c.discardWill, Expiry: c.expiry,
+		Kind: mqttsession.Disconnect, Client: c.sessionKey, Holder: c.holder, Clean: c.discardWill, Expiry: c.finalExpiry,
 	}
-	if c.expiry > 0 {
+	if c.finalExpiry > 0 {
 		command.Progress = progress
 	}
 	for delays := retryDelays(); ; {

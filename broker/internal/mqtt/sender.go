@@ -35,14 +35,18 @@ type sender struct {
 	repeats int       // of flights
 	window  int
 	lastID  uint16
+	// unverified says that the session was stored without the id of the retained topic. If that was created again, the
+	// offset of a repeat has some other message.
+	unverified bool
 
 	running, due, stopped bool
 	broken                bool      // a write has failed
 	throttledUntil        host.Time // no delivery begins before
 }
 
-// outgoing is a PUBLISH if it has a delivery, and otherwise PUBREL or PUBCOMP.
+// outgoing is a PUBLISH if it has a delivery, and otherwise an acknowledgement.
 type outgoing struct {
+	suback    []byte        // encoded
 	ack       mqttproto.Ack // only the identifier, for a PUBLISH
 	delivery  delivery
 	duplicate bool
@@ -51,11 +55,11 @@ type outgoing struct {
 
 // write is what one pass has collected.
 type write struct {
-	packets    []byte
-	large      *message // whose payload follows packets; the feed still holds it
-	pong       []byte
-	deliveries int
-	payload    int // bytes of the deliveries
+	packets         []byte
+	large           *message // whose payload follows packets; the feed still holds it
+	pong            []byte
+	deliveries      int
+	payload, topics int // bytes of the deliveries
 }
 
 func (s *sender) full() bool {
@@ -106,13 +110,16 @@ func (s *sender) run() {
 		w := write{packets: (*buffer)[:0]}
 		s.collect(&w)
 		err := s.send(&w)
+		if c.accepted.Load() {
+			c.hub.stats.countSent(&w)
+		}
 		if cap(w.packets) <= 4*writeBytes {
 			*buffer = w.packets
 		}
 		buffers.Put(buffer)
 		if w.deliveries > 0 {
 			c.Counters.MessagesOut.Add(int64(w.deliveries))
-			c.client.Charge(quota.Fetch, float64(w.payload))
+			c.client.Charge(quota.Fetch, float64(w.topics+w.payload))
 		}
 		if err != nil || w.large != nil {
 			s.finishWrite(&w, err)
@@ -233,6 +240,10 @@ func (s *sender) beginNext(filter *deliveryFilter) bool {
 
 func (s *sender) encode(w *write, p outgoing, filter *deliveryFilter) {
 	c, m := s.c, p.delivery.message
+	if p.suback != nil {
+		w.packets = append(w.packets, p.suback...)
+		return
+	}
 	if m == nil {
 		w.packets = c.encoder.AppendAck(w.packets, p.ack)
 		return
@@ -245,7 +256,8 @@ func (s *sender) encode(w *write, p outgoing, filter *deliveryFilter) {
 	w.packets = c.encoder.AppendPublishHead(w.packets, &packet)
 	c.feed.waitingSince = 0
 	w.deliveries++
-	w.payload += len(m.Topic) + len(m.Payload)
+	w.topics += len(m.Topic)
+	w.payload += len(m.Payload)
 	if len(m.Payload) > copiedBytesMax {
 		w.large = m
 		return

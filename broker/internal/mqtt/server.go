@@ -14,6 +14,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/frontend"
 	"github.com/weirmq/weir/broker/internal/mqtt/mqttproto"
 	"github.com/weirmq/weir/broker/internal/mqtt/mqttsession"
+	"github.com/weirmq/weir/broker/internal/mqtt/routing"
 	"github.com/weirmq/weir/broker/internal/queueing/bus"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/broker/internal/session"
@@ -28,6 +29,7 @@ import (
 const (
 	methodSession = rpc.BulkMethod | 112 // a command; its result
 	methodEvict   = rpc.BulkMethod | 113 // an Evict command; nothing
+	methodMembers = rpc.BulkMethod | 115 // see serveMembers; from feature level 7
 
 	// connBytes is the memory of an idle connection: the reader's stack and buffer, and the conn.
 	connBytes = 16 << 10
@@ -51,6 +53,7 @@ type Deps struct {
 	Member       *session.Member
 	Storage      *storage.Storage
 	Topics       *replica.Topics
+	Partitions   *replica.Partitions
 	Admin        *admin.Admin
 	Forwarder    *forward.Forwarder
 	Bus          *bus.Bus
@@ -66,14 +69,17 @@ type Server struct {
 	logs      logs
 	owner     owner
 	evictions rpc.Endpoint
+	members   rpc.Endpoint
+	router    *routing.Router
+	startedAt host.Time
 
-	state         clientmem.Share // subscriptions, topic aliases and retained messages
-	deliveries    deliveryMemory
-	backlog       host.Semaphore
-	buffers       sync.Pool // of *[]byte, for writing
-	warnings      stats.LogLimiter
-	lastConn      atomic.Uint64
-	retainedBytes atomic.Int64 // of all hubs
+	state          clientmem.Share // subscriptions, topic aliases and retained messages
+	deliveries     deliveryMemory
+	backlog        host.Semaphore
+	buffers        sync.Pool // of *[]byte, for writing
+	warnings       stats.LogLimiter
+	lastConn       atomic.Uint64
+	retainedStores atomic.Int64 // that follow their log
 
 	mu       host.Mutex // guards the fields below, and index of every conn
 	hubs     map[tenant.Namespace]*hub
@@ -95,7 +101,14 @@ func NewServer(deps Deps, listeners []frontend.Listener) *Server {
 	s.backlog.Init(s.h, backlogReadsMax)
 	s.logs.init(s)
 	s.owner.init(s)
-	deps.Bus.RegisterFilter(filterKind, compileFilter)
+	s.router = routing.New(routing.Deps{
+		Supervisor: deps.Gateway.Supervisor, Member: deps.Member, Storage: deps.Storage, Topics: deps.Topics,
+		Partitions: deps.Partitions, Forwarder: deps.Forwarder, Memory: s.deliveries.share,
+	})
+	deps.Bus.RegisterFilter(filterKind, s.compileFilter)
+	s.members = rpc.Endpoint{
+		Method: methodMembers, Name: "broker.mqtt.members", Handler: s.serveMembers, Concurrency: forward.CallsMax,
+	}
 	s.evictions = rpc.Endpoint{
 		Method: methodEvict, Name: "broker.mqtt.evict", Handler: s.serveEvict, Concurrency: forward.CallsMax,
 	}
@@ -106,6 +119,8 @@ func NewServer(deps Deps, listeners []frontend.Listener) *Server {
 func (s *Server) Register(server *rpc.Server) {
 	s.owner.endpoint.Register(server)
 	server.Handle(s.evictions)
+	server.Handle(s.members)
+	s.router.Register(server)
 }
 
 // Listen implements frontend.Frontend.
@@ -121,6 +136,7 @@ func (s *Server) Listen() error {
 
 // Start implements frontend.Frontend.
 func (s *Server) Start() {
+	s.startedAt = s.h.Now()
 	if len(s.listeners) > 0 {
 		s.spawn("broker.mqtt.tick", s.tick)
 	}
@@ -163,7 +179,7 @@ func (s *Server) tick(sc *host.Scope) {
 // dropStaleHub ends the hub of a namespace if it was last used before a time, or one of its topics was deleted or has
 // grown. s.mu is held.
 func (s *Server) dropStaleHub(n tenant.Namespace, usedBefore host.Time) {
-	if h := s.hubs[n]; h != nil && (h.layout != s.logs.current(n) || h.usedAt < usedBefore) {
+	if h := s.hubs[n]; h != nil && (h.layout != s.logs.current(n) || h.usedAt < usedBefore || h.scope.Err() != nil) {
 		h.cancel()
 		delete(s.hubs, n)
 	}
@@ -229,8 +245,9 @@ func (s *Server) serveEvict(sc *host.Scope, _ *rpc.Peer, request []byte) ([]byte
 	}
 	s.mu.Lock()
 	c := s.byClient[command.Client] // an older one is closing already
+	holds := c != nil && c.holder == command.Holder
 	s.mu.Unlock()
-	if c != nil && c.holder == command.Holder {
+	if holds {
 		c.evict(sc)
 	}
 	return nil, nil

@@ -98,7 +98,8 @@ func TestAStalledSubscriberHoldsLittleMemory(t *testing.T) {
 			pub.store(0, "a", strings.Repeat(" ", 100_000))
 		}
 		u.sleep(1100 * time.Millisecond) // for the gauge, but not until its queue is dropped
-		assert.InDelta(t, 2<<20, r.node.Broker().Counters().ClientMemoryBytes.Load(), 1<<20)
+		const queued, cachedByLeader = 2 << 20, 1 << 20
+		assert.InDelta(t, queued+cachedByLeader, r.node.Broker().Counters().ClientMemoryBytes.Load(), 1<<20)
 	})
 }
 
@@ -203,7 +204,6 @@ func TestBadInputEndsOnlyItsConnection(t *testing.T) {
 			"\x30\xff\xff\xff\x7f":                             "DISCONNECT 95",
 			"\x36\x00":                                         "DISCONNECT 81",
 			"\x30\x04\x00\x01#\x00":                            "DISCONNECT 90",
-			"\x30\x09\x00\x06$SYS/a\x00":                       "DISCONNECT 90",
 			"\x30\x06\x00\x00\x03\x23\x00\x01":                 "DISCONNECT 82",
 			"\x30\x07\x00\x01a\x03\x23\xff\xff":                "DISCONNECT 94",
 			"\x82\x08\x00\x01\x00\x00\x02a#\x00":               "DISCONNECT 8f",
@@ -246,7 +246,7 @@ func TestEveryDeliveryIsAuthorized(t *testing.T) {
 		rule(kmsg.ACLOperationWrite, kmsg.ACLResourceTypeTopic, "mqtt:a/ann", kmsg.ACLPermissionTypeAllow)
 		u.open(hello{id: "ann", token: "invalid"}).expect("CONNACK 00 86")
 		u.open(hello{id: "bob", token: "ann"}).expect("CONNACK 00 87")
-		u.open(hello{id: "ann", token: "ann", will: "b"}).expect("CONNACK 00 87")
+		u.connect(hello{id: "ann", token: "ann", will: "a/forbidden"}).hangUp()
 		ann, admin := u.connect(hello{id: "ann", token: "ann"}), u.connect(hello{})
 		admin.store(retain, "a/secret", "retained")
 		ann.requestSubscription("a/secret", 0)
@@ -258,6 +258,7 @@ func TestEveryDeliveryIsAuthorized(t *testing.T) {
 		ann.expect("a/open=x q0 #0")
 		ann.publish(qos1, 1, "a/open", "denied")
 		ann.expect("PUBACK 1 87")
+		ann.publish(0, 0, "a/open", "dropped")
 		ann.publish(0, 0, "a/ann", "x")
 		ann.expect("a/ann=x q0 #0")
 		u.sleep(time.Minute)
@@ -301,7 +302,7 @@ func TestSessionFollowsItsTopic(t *testing.T) {
 		u.kafka(&kmsg.DeleteTopicsRequest{Version: 3, TimeoutMillis: 5000, TopicNames: []string{mqtt.MessageTopic}})
 		sub.expect("DISCONNECT 98")
 		u.connect(hello{}).store(0, "c", "new topic")
-		u.resume(reader).expect("c=new topic q1 #1", "nothing")
+		u.resume(reader).expect("c=new topic q1 #2", "nothing")
 	})
 }
 

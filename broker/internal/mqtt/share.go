@@ -8,8 +8,11 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/broker/batch"
+	"github.com/weirmq/weir/broker/internal/forward"
 	"github.com/weirmq/weir/broker/internal/mqtt/mqttproto"
+	"github.com/weirmq/weir/broker/internal/mqtt/routing"
 	"github.com/weirmq/weir/broker/internal/queueing/bus"
+	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/host"
 )
 
@@ -27,13 +30,48 @@ const (
 )
 
 // compileFilter runs at the leaders of the message topic.
-func compileFilter(filter string) (bus.Matcher, error) {
+func (s *Server) compileFilter(filter string) (bus.Matcher, error) {
 	if !mqttproto.ValidFilter(filter) {
 		return nil, errors.New("not an MQTT topic filter")
 	}
-	return func(r *batch.Record) bool {
-		return mqttproto.Matches(filter, string(r.Key)) && mqttproto.ValidTopic(string(r.Key))
-	}, nil
+	f := &shareFilter{router: s.router, filter: filter, key: routing.KeyOf(filter)}
+	if !s.router.Enabled() {
+		return bus.MatchFunc(f.Matches), nil
+	}
+	return bus.Selector(f), nil
+}
+
+// shareFilter implements bus.Selector.
+type shareFilter struct {
+	router *routing.Router
+	filter string
+	key    routing.Key
+}
+
+func (f *shareFilter) Matches(r *batch.Record) bool {
+	return mqttproto.Matches(f.filter, string(r.Key)) && mqttproto.ValidTopic(string(r.Key))
+}
+
+func (f *shareFilter) Read(sc *host.Scope, from forward.Partition, offset int64, limit int) (forward.Fetched, error) {
+	got, err := f.router.NewReader().Read(sc, routing.Query{From: from, Offset: offset, MaxBytes: limit}, f.key)
+	if int64(2*len(got.Records)) < got.Next-offset { // the group keeps them, and must not keep the rest of their batches
+		for i := range got.Records {
+			got.Records[i] = copyRecord(got.Records[i])
+		}
+	}
+	return got.Fetched, err
+}
+
+func copyRecord(r batch.Record) batch.Record {
+	r.Key, r.Value, r.Headers = slices.Clone(r.Key), slices.Clone(r.Value), slices.Clone(r.Headers)
+	for i := range r.Headers {
+		r.Headers[i].Value = slices.Clone(r.Headers[i].Value)
+	}
+	return r
+}
+
+func (f *shareFilter) Watch(p *replica.Partition, parker host.Parker) (stop func()) {
+	return f.router.Watch(p, f.key, parker)
 }
 
 // shareQueue returns the queue group of $share/NAME/FILTER.

@@ -6,12 +6,10 @@ import (
 	"strings"
 
 	"github.com/weirmq/weir/broker/internal/access/acl"
-	"github.com/weirmq/weir/broker/internal/forward"
 	"github.com/weirmq/weir/broker/internal/mqtt/mqttproto"
 	"github.com/weirmq/weir/broker/internal/mqtt/mqttsession"
 	"github.com/weirmq/weir/broker/internal/queueing/bus"
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/window"
 )
 
 const (
@@ -25,7 +23,7 @@ const (
 )
 
 var errMemoryFull = mqttproto.Errorf(mqttproto.QuotaExceeded,
-	"the broker's client memory is full; raise --memory or add brokers")
+	"the broker's client memory has no room for more of this user or tenant; raise --memory or add brokers")
 
 // subscriptionBytes estimates the memory of a subscription, as if it had nothing in common with another.
 func subscriptionBytes(filter string, partitions int) int {
@@ -39,6 +37,7 @@ func subscriptionBytes(filter string, partitions int) int {
 type subscribeRequest struct {
 	mqttproto.Subscribe
 	c       *conn
+	kind    mqttproto.Type
 	codes   []mqttproto.Code
 	problem *mqttproto.Error // of the first filter that was refused
 	changes mqttsession.Changes
@@ -51,33 +50,40 @@ func (c *conn) changeSubscriptions(t mqttproto.Type, body []byte) error {
 	if err != nil {
 		return err
 	}
-	r := &subscribeRequest{Subscribe: packet, c: c, codes: make([]mqttproto.Code, len(packet.Filters))}
+	r := &subscribeRequest{Subscribe: packet, c: c, kind: t, codes: make([]mqttproto.Code, len(packet.Filters))}
 	if err := r.checkSyntax(); err != nil {
 		return err
 	}
-	sc, cancel := c.Scope.Child(c.s.h.Now().Add(forward.Timeout))
-	defer cancel()
-	// Packets take effect in order: a new subscription finds what the client has just retained.
-	if err := c.await(sc, 0, func() bool { return len(c.in.pending) == 0 }); err != nil {
-		return unavailable(err)
-	}
-	if t == mqttproto.TypeSubscribe {
-		err = r.subscribe(sc)
-	} else {
-		r.unsubscribe()
-	}
-	if err == nil {
-		err = r.save(sc)
-	}
-	if err != nil {
-		return unavailable(err)
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.feed.paused = false
-	c.out.responses = c.encoder.AppendSuback(c.out.responses, t+1, r.ID, r.codes, c.problem(r.problem))
-	c.out.wake()
+	// They hold no request memory, so together they may be only as large as one.
+	c.steps.add(step{subscribe: r, bytes: int64(len(body)) * pendingBytesMax / requestBytesMax})
 	return nil
+}
+
+func (r *subscribeRequest) matchesAny(topics []string) bool {
+	if len(topics) == 0 {
+		return false
+	}
+	var filters mqttproto.Tree[int]
+	for i, filter := range r.Filters {
+		_, filter, _ = mqttproto.CutShare(filter)
+		filters.Add(filter, i)
+	}
+	return slices.ContainsFunc(topics, func(topic string) bool { return len(filters.AppendMatches(nil, topic)) > 0 })
+}
+
+// acknowledge queues the response, which waits until the session is saved, and the retained messages below an offset.
+// c.mu is held.
+func (r *subscribeRequest) acknowledge(below int64) {
+	c, f := r.c, &r.c.feed
+	f.retained.endScans(r.scans)
+	for _, filter := range r.scans {
+		if sub := f.subscriptions[filter]; sub != nil { // a later packet may have removed it
+			f.retained.scans = append(f.retained.scans, mqttsession.Scan{Filter: filter, Below: below})
+			f.system.greet(c.hub, sub)
+		}
+	}
+	suback := c.encoder.AppendSuback(nil, r.kind+1, r.ID, r.codes, c.problem(r.problem))
+	c.out.enqueue(outgoing{suback: suback, after: c.saver.saveSubscriptions(&r.changes)})
 }
 
 func (r *subscribeRequest) checkSyntax() error {
@@ -111,8 +117,8 @@ func (r *subscribeRequest) check(filter string) *mqttproto.Error {
 			return &mqttproto.Error{Code: mqttproto.NotAuthorized, Reason: err.Error()}
 		}
 	}
-	if strings.HasPrefix(filter, systemPrefix) {
-		return mqttproto.Errorf(mqttproto.Unsupported, "there are no $SYS topics; use the broker's metrics")
+	if shared && isSystem(filter) {
+		return mqttproto.Errorf(mqttproto.Unsupported, "each broker has its own $SYS topics, so they cannot be shared")
 	}
 	// With a wildcard, each message is authorized when it is delivered.
 	if mqttproto.HasWildcard(filter) && r.c.client.Permissions().MayOnAny(acl.Read, acl.Topic) {
@@ -124,9 +130,8 @@ func (r *subscribeRequest) check(filter string) *mqttproto.Error {
 	return nil
 }
 
-// subscribe adds the subscriptions to the tail, and only then looks at the retained messages. A publisher stores the
-// retained copy first, so the subscriber gets each value one way or the other.
-func (r *subscribeRequest) subscribe(sc *host.Scope) error {
+// subscribe adds the subscriptions to the tail, to which their filters were announced.
+func (r *subscribeRequest) subscribe(sc *host.Scope, ends []int64) error {
 	c, f := r.c, &r.c.feed
 	for i, filter := range r.Filters {
 		if refusal := r.check(filter); refusal != nil {
@@ -134,10 +139,6 @@ func (r *subscribeRequest) subscribe(sc *host.Scope) error {
 		} else if err := r.createShare(sc, i); err != nil {
 			return err
 		}
-	}
-	ends, err := c.hub.ends.get(sc)
-	if err != nil {
-		return err
 	}
 	f.locked(func() {
 		f.paused = true // so that no retained message follows a newer one
@@ -155,20 +156,6 @@ func (r *subscribeRequest) subscribe(sc *host.Scope) error {
 			}
 		}
 	})
-	if len(r.scans) == 0 {
-		return nil
-	}
-	window.Enter(c.s.h, window.MQTTSubscribed)
-	below, err := c.hub.retained.catchUp(sc)
-	if err != nil {
-		return err
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	f.endScans(r.scans)
-	for _, filter := range r.scans {
-		f.scans = append(f.scans, mqttsession.Scan{Filter: filter, Below: below})
-	}
 	return nil
 }
 
@@ -187,13 +174,19 @@ func (r *subscribeRequest) createShare(sc *host.Scope, i int) error {
 		r.refuse(i, &mqttproto.Error{Code: mqttproto.QuotaExceeded, Reason: err.Error()})
 		return nil
 	}
-	return err
+	if err != nil {
+		return err
+	}
+	return c.hub.skipUnclaimed(sc, filter)
 }
 
 // add makes one subscription. Both locks are held.
 func (r *subscribeRequest) add(i int, from []int64) {
 	c, f := r.c, &r.c.feed
 	options := r.Options[i]
+	if c.bridge && !strings.HasPrefix(r.Filters[i], mqttproto.SharePrefix) {
+		options = options.ForBridge()
+	}
 	sub := mqttsession.Subscription{Filter: r.Filters[i], Options: byte(options), ID: r.SubscriptionID, From: from}
 	if isShared(sub) {
 		options = options.WithQoS(min(options.QoS(), 1)) // a queue delivers at least once
@@ -219,18 +212,10 @@ func (r *subscribeRequest) add(i int, from []int64) {
 	}
 }
 
-func (f *feed) endScans(filters []string) {
-	sorted := slices.Sorted(slices.Values(filters))
-	f.scans = slices.DeleteFunc(f.scans, func(s mqttsession.Scan) bool {
-		_, found := slices.BinarySearch(sorted, s.Filter)
-		return found
-	})
-}
-
 func (r *subscribeRequest) unsubscribe() {
 	f := &r.c.feed
 	f.locked(func() {
-		f.endScans(r.Filters)
+		f.retained.endScans(r.Filters)
 		for i, filter := range r.Filters {
 			if f.drop(filter) {
 				r.changes.Unsubscribe = append(r.changes.Unsubscribe, filter)
@@ -239,25 +224,4 @@ func (r *subscribeRequest) unsubscribe() {
 			}
 		}
 	})
-}
-
-// save waits until a persistent session has the changes.
-func (r *subscribeRequest) save(sc *host.Scope) error {
-	c, sv := r.c, &r.c.saver
-	if !c.persistent || len(r.changes.Subscribe)+len(r.changes.Unsubscribe) == 0 {
-		return nil
-	}
-	c.mu.Lock()
-	u := sv.next(updateBytes) // the packet may be as large
-	u.changes.Subscribe, u.changes.Unsubscribe = r.changes.Subscribe, r.changes.Unsubscribe
-	c.mu.Unlock()
-	var failure *mqttproto.Error
-	err := c.await(sc, 0, func() bool {
-		failure = sv.failure
-		return sv.durable >= u.sequence || failure != nil
-	})
-	if failure != nil {
-		return failure
-	}
-	return err
 }

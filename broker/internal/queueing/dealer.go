@@ -279,7 +279,8 @@ type dealer struct{ *unit }
 
 // run ends with the last holder. When the unit ends, it sends the holders to its successor.
 func (u dealer) run(sc *host.Scope, parker host.Parker) {
-	defer u.partition.Watch(parker)()
+	stopWatch, selective := u.partition.Watch(parker), false
+	defer func() { stopWatch() }()
 	u.evictWhere(u.epochHasEnded) // the broker's watch skips a unit that is loading
 	for began := u.h.Now(); sc.Err() == nil; {
 		_, end, err := u.partition.Bounds()
@@ -291,11 +292,18 @@ func (u dealer) run(sc *host.Scope, parker host.Parker) {
 		if !more {
 			return
 		}
+		if selector, selects := match.(Selector); selects && !selective {
+			stopWatch()
+			stopWatch, selective = selector.Watch(u.partition, parker), true
+		}
 		pause := syncEvery
 		if known {
 			pause = u.dealRound(sc, t, match)
 		} else if u.h.Now().Sub(began) >= reportPatience {
 			u.noteStall("waits for a broker to report the messages that its consumers hold")
+		}
+		if selective { // to pass the records of others before retention deletes them
+			pause = min(cmp.Or(pause, time.Minute), time.Minute)
 		}
 		_ = parker.Park(sc, u.nextRound(pause)) // the loop tests every reason
 	}

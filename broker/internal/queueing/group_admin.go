@@ -45,6 +45,22 @@ func (g Groups) Create(sc *host.Scope, q Queue, keep time.Duration) error {
 	return stateError(s.deps.State.CreateGroup(sc, group, starts, expires))
 }
 
+// Skip finishes a group's records below an offset of each partition.
+func (g Groups) Skip(sc *host.Scope, q Queue, ends []int64) error {
+	_, r, err := g.s.address(sc, q, opPurge)
+	if err != nil {
+		return err
+	}
+	return fanout.Each(sc, g.s.h, len(ends), callsAtOnce, func(sc *host.Scope, n int) (err error) {
+		purge := r
+		purge.end = ends[n]
+		if purge.end > 0 {
+			_, err = g.s.call(sc, purge, int32(n))
+		}
+		return err
+	})
+}
+
 // Delete removes a group, if it exists.
 func (g Groups) Delete(sc *host.Scope, q Queue) error {
 	s := g.s

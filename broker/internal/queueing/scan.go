@@ -140,11 +140,11 @@ func (ws *windows) dropBelow(offset int64) {
 }
 
 // read fills a window from an offset on. It may stay empty while the records are loaded from the store.
-func (u *unit) read(sc *host.Scope, until host.Time, offset int64, first bool) error {
-	if u.h.Now() >= until {
+func (u *unit) read(sc *host.Scope, s *search, offset int64, first bool) error {
+	if u.h.Now() >= s.until {
 		return errSlow
 	}
-	sc, cancel := sc.Child(until)
+	sc, cancel := sc.Child(s.until)
 	defer cancel()
 	ws := &u.windows
 	if ws.ahead == nil {
@@ -157,7 +157,13 @@ func (u *unit) read(sc *host.Scope, until host.Time, offset int64, first bool) e
 	if first || offset == ws.latest.next || offset == ws.earlier.next {
 		maxBytes = aheadBytes
 	}
-	got, err := reader.Read(sc, u.address(), offset, maxBytes, time.Second)
+	var got forward.Fetched
+	var err error
+	if selector, selects := s.match.(Selector); selects {
+		got, err = selector.Read(sc, u.address(), offset, maxBytes)
+	} else {
+		got, err = reader.Read(sc, u.address(), offset, maxBytes, time.Second)
+	}
 	if err != nil && sc.Err() != nil {
 		return errSlow
 	} else if err != nil {
@@ -194,7 +200,7 @@ func (u *unit) scan(sc *host.Scope, s *search) error {
 			s.available += scan.Unseen()
 			return nil
 		}
-		if err := u.read(sc, s.until, missing.offset, missing.first); err != nil {
+		if err := u.read(sc, s, missing.offset, missing.first); err != nil {
 			return err
 		}
 	}
@@ -281,7 +287,7 @@ func (u *unit) inspect(p *policy, offset, now int64) (queue.Record, bool) {
 	switch {
 	case r == nil:
 		return queue.Record{Gap: gap}, ok
-	case p.match != nil && !p.match(r):
+	case p.match != nil && !p.match.Matches(r):
 		return queue.Record{Gap: 1}, true
 	case p.relay:
 		return queue.Record{Size: sizeOf(r), Expires: releaseTime(r, u.partition.Index, now)}, true

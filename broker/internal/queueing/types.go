@@ -7,6 +7,9 @@ import (
 	"github.com/weirmq/weir/broker/batch"
 	"github.com/weirmq/weir/broker/internal/config/topicconfig"
 	"github.com/weirmq/weir/broker/internal/delivery/queue"
+	"github.com/weirmq/weir/broker/internal/forward"
+	"github.com/weirmq/weir/broker/internal/replica"
+	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/metadata"
 )
 
@@ -113,7 +116,24 @@ type Filter struct {
 }
 
 // Matcher reports whether a record belongs to a group. It must be a pure function of the record.
-type Matcher func(*batch.Record) bool
+type Matcher interface {
+	Matches(*batch.Record) bool
+}
+
+// MatchFunc is a function as a Matcher.
+type MatchFunc func(*batch.Record) bool
+
+// Matches implements Matcher.
+func (f MatchFunc) Matches(r *batch.Record) bool { return f(r) }
+
+// Selector is a Matcher that finds its records without looking at all others. Its group must never change its filter.
+type Selector interface {
+	Matcher
+	// Read is forward.Reader.Read, but may leave out records that do not match.
+	Read(sc *host.Scope, from forward.Partition, offset int64, maxBytes int) (forward.Fetched, error)
+	// Watch is replica.Partition.Watch, but may ignore those records, and trimming.
+	Watch(p *replica.Partition, parker host.Parker) (stop func())
+}
 
 // Message is what a producer sends.
 type Message struct {

@@ -183,10 +183,10 @@ func compileTags(expression string) (bus.Matcher, error) {
 	if len(tags) == 0 {
 		return nil, errors.New("it names no tag")
 	}
-	return func(r *batch.Record) bool {
+	return bus.MatchFunc(func(r *batch.Record) bool {
 		i := slices.IndexFunc(r.Headers, func(h batch.Header) bool { return h.Key == headerTag })
 		return i >= 0 && tags[string(r.Headers[i].Value)]
-	}, nil
+	}), nil
 }
 
 // handleBytes is the size of a receipt handle before base64.

@@ -176,7 +176,7 @@ func FuzzText(f *testing.F) {
 			require.NotEmpty(t, signature)
 		}
 		if match, err := compileTags(s); err == nil {
-			require.False(t, match(&batch.Record{}))
+			require.False(t, match.Matches(&batch.Record{}))
 		}
 		d := &bus.Delivery{Key: []byte(s), Source: s, SentAt: -1}
 		for _, key := range []string{s, headerID, headerTag, headerKey, headerBorn, headerHost, headerDue, headerTrace} {

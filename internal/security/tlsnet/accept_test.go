@@ -105,3 +105,13 @@ func TestACertificateWithoutASubjectIsNotAnonymous(t *testing.T) {
 	_, server := r.connect(n, r.listen(n))
 	require.Equal(t, "EMPTY_SUBJECT", server.Peer().Name)
 }
+
+func TestTheCommonNameCanNameTheClient(t *testing.T) {
+	r := newRig(t)
+	n := r.mutual(r.ca.Issue("node", func(c *x509.Certificate) {
+		c.Subject = pkix.Name{CommonName: "d1", Organization: []string{"Fleet"}}
+	}))
+	n.Server.CommonName = true
+	_, server := r.connect(n, r.listen(n))
+	require.Equal(t, "d1", server.Peer().Name)
+}

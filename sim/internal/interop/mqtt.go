@@ -59,7 +59,27 @@ func (c *Client) subscriber(by audience) *mqttclient.Device {
 	if by == mqttShare {
 		p.ID, p.Filters[0].Pattern = "worker", "$share/crew/#"
 	}
-	return c.device(p, by)
+	d := c.device(p, by)
+	if d != nil && by == mqttSession && (c.settings.trimmed || c.settings.retention > 0) {
+		c.renewLapsedSession(d)
+	}
+	return d
+}
+
+// renewLapsedSession subscribes again if a CONNECT found no session or got no response, because a session ends when
+// records that it has not read are deleted. The new one is not owed earlier messages.
+func (c *Client) renewLapsedSession(d *mqttclient.Device) {
+	s, now := c.as, c.w.Now()
+	if !slices.ContainsFunc(s.mqttHistory.Connections, func(conn check.MQTTConnection) bool {
+		return conn.Client == d.ID && !conn.Present && max(conn.Call, conn.Return) > s.sessionCheckedAt
+	}) {
+		return
+	}
+	d.Subscribe(d.Filters[0], false)
+	d.Poll(mqttclient.Patience, d.Idle)
+	if d.Idle() {
+		s.sessionCheckedAt, s.sessionSince = now, c.w.Now()
+	}
 }
 
 // subscribeMQTT creates the sessions, which from then on are owed every message.

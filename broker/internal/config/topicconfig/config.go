@@ -19,6 +19,7 @@ const batchBytesLimit = 15 << 20
 type Config struct {
 	MaxBatchBytes   int
 	LogAppendTime   bool
+	MQTTByPublisher bool
 	Compact, Delete bool // the items of cleanup.policy
 	// RetentionMs and RetentionBytes are negative if unlimited, which they always are without Delete.
 	RetentionMs, RetentionBytes int64
@@ -66,6 +67,7 @@ func Resolve(topic, server Overrides) Config {
 		RetentionMs:    -1, RetentionBytes: -1,
 		beforeMs: math.MaxInt64, afterMs: math.MaxInt64,
 	}
+	c.MQTTByPublisher = o.value(MQTTPartitionBy) == ByPublisher
 	c.Queue = topic.Queue()
 	c.MinInsyncReplicas = int(o.number(minInsyncReplicas))
 	if c.Delete {

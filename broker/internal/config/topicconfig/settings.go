@@ -24,6 +24,10 @@ const (
 	segmentMs       = "segment.ms"
 
 	minInsyncReplicas = "min.insync.replicas"
+
+	// MQTTPartitionBy is the only setting that Kafka lacks. ByPublisher is one of its values.
+	MQTTPartitionBy = "mqtt.partition.by"
+	ByPublisher     = "publisher"
 )
 
 // Setting describes one topic setting.
@@ -36,7 +40,9 @@ type Setting struct {
 }
 
 // Internal reports whether DescribeConfigs lists the setting only for topics that override it.
-func (s *Setting) Internal() bool { return strings.HasPrefix(s.Name, "internal.") }
+func (s *Setting) Internal() bool {
+	return strings.HasPrefix(s.Name, "internal.") || s.Name == MQTTPartitionBy
+}
 
 const (
 	maxLong            = "9223372036854775807"
@@ -87,6 +93,8 @@ var Settings = []Setting{
 	{minCompactLag, "log.cleaner.min.compaction.lag.ms", "0", longFrom(0),
 		"How long a record stays uncompacted at least, measured from its timestamp."},
 	{"min.insync.replicas", "min.insync.replicas", "1", intFrom(1), noReplicas},
+	{MQTTPartitionBy, "", "topic", oneOf("topic", ByPublisher),
+		"Only for the topic mqtt: whether the messages of one MQTT topic or of one publisher share a partition."},
 	{"preallocate", "log.preallocate", "false", boolean, noSegments},
 	{"remote.copy.lag.bytes", "log.remote.copy.lag.bytes", "-1", longFrom(-1), noTiers},
 	{"remote.copy.lag.ms", "log.remote.copy.lag.ms", "0", longFrom(-1), noTiers},

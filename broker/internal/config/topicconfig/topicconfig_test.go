@@ -3,6 +3,7 @@ package topicconfig
 import (
 	"math"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 
@@ -19,9 +20,10 @@ func TestSettingsMatchKafka(t *testing.T) {
 	types := map[string]Type{"BOOLEAN": Boolean, "STRING": String, "INT": Int, "LONG": Long,
 		"DOUBLE": Double, "LIST": List}
 	ownDefaults := map[string]string{RetentionMs: "-1", "internal.segment.bytes": ""}
-	require.Len(t, Settings, len(lines)-1)
+	common := slices.DeleteFunc(slices.Clone(Settings), func(s Setting) bool { return s.Name == MQTTPartitionBy })
+	require.Len(t, common, len(lines)-1)
 	for i, line := range lines[1:] {
-		s, want := Settings[i], strings.Split(line, "\t")
+		s, want := common[i], strings.Split(line, "\t")
 		if v, ok := ownDefaults[s.Name]; ok {
 			want[2] = v
 		}

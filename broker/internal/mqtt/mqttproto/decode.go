@@ -218,7 +218,11 @@ func DecodeConnect(body []byte) (Connect, error) {
 	c := Connect{Version: d.version}
 	name, level := d.string(), Version(d.byte())
 	d.check(name == "MQTT" || name == "MQIsdp", Malformed, "the protocol name is not MQTT")
-	d.check(name == "MQTT" && level == d.version, BadVersion, "only MQTT 3.1.1 and 5 are supported")
+	const bridgeFlag, v31 = 0x80, 3
+	c.Bridge, c.Legacy = level&bridgeFlag != 0, name == "MQIsdp"
+	level &^= bridgeFlag
+	d.check(c.Legacy && level == v31 || !c.Legacy && level == d.version, BadVersion,
+		"only MQTT 3.1, 3.1.1 and 5 are supported")
 	flags := d.byte()
 	d.check(flags&connectReserved == 0, Malformed, "the reserved flag of CONNECT is set")
 	d.check(flags&connectWill != 0 || flags&(connectWillQoS|connectWillRetain) == 0, Malformed,

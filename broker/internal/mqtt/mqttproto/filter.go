@@ -86,13 +86,47 @@ func Matches(filter, topic string) bool {
 	}
 }
 
-// Tree finds the values whose filters match a topic. The zero value is empty.
-type Tree[V comparable] struct {
-	children map[string]*Tree[V]
-	values   []V
+// Seek returns a name up to which, in byte order, no topic matches a filter from a given one on that does not match.
+// It may be that topic.
+func Seek(filter, topic string) string {
+	rest := topic
+	for want := range strings.SplitSeq(filter, "/") {
+		parent := topic[:len(topic)-len(rest)]
+		level, deeper, goesOn := strings.Cut(rest, "/")
+		switch {
+		case want == "#", !goesOn && (want == "+" || want == level):
+			return topic
+		case want == "+" || want == level:
+			rest = deeper
+		case rest < want:
+			return parent + want
+		case rest < want+"/":
+			return parent + want + "/"
+		case parent == "":
+			return "\xff" // above all UTF-8
+		default:
+			return afterChildren(parent)
+		}
+	}
+	return afterChildren(topic[:len(topic)-len(rest)])
 }
 
-// Add stores a value under a valid filter.
+// afterChildren returns the first name above all that have a prefix which ends with a slash.
+func afterChildren(prefix string) string {
+	return strings.TrimSuffix(prefix, "/") + string(rune('/'+1))
+}
+
+// searchedValuesMax is how many values of one filter a Tree searches without an index.
+const searchedValuesMax = 32
+
+// Tree finds the values whose filters match a topic. The zero value is empty.
+type Tree[V comparable] struct {
+	children  map[string]*Tree[V]
+	values    []V
+	positions map[V]int // in values, once there are many
+}
+
+// Add stores a value under a valid filter that does not have it.
 func (t *Tree[V]) Add(filter string, v V) {
 	for level := range strings.SplitSeq(filter, "/") {
 		child := t.children[level]
@@ -106,6 +140,24 @@ func (t *Tree[V]) Add(filter string, v V) {
 		t = child
 	}
 	t.values = append(t.values, v)
+	if t.positions == nil && len(t.values) > searchedValuesMax {
+		t.positions = map[V]int{}
+	}
+	for i := len(t.positions); t.positions != nil && i < len(t.values); i++ {
+		t.positions[t.values[i]] = i
+	}
+}
+
+func (t *Tree[V]) removeValue(v V) {
+	if t.positions == nil {
+		t.values = slices.DeleteFunc(t.values, func(other V) bool { return other == v })
+	} else if i, found := t.positions[v]; found {
+		last := len(t.values) - 1
+		t.values[i] = t.values[last]
+		t.positions[t.values[i]] = i
+		delete(t.positions, v)
+		t.values = slices.Delete(t.values, last, last+1)
+	}
 }
 
 // Remove undoes Add.
@@ -117,8 +169,8 @@ func (t *Tree[V]) Remove(filter string, v V) {
 	}
 	if more {
 		child.Remove(rest, v)
-	} else if i := slices.Index(child.values, v); i >= 0 {
-		child.values = slices.Delete(child.values, i, i+1)
+	} else {
+		child.removeValue(v)
 	}
 	if len(child.values) == 0 && len(child.children) == 0 {
 		delete(t.children, level)

@@ -101,13 +101,18 @@ type Header struct {
 func (h Header) Size() int { return 1 + varintSize(h.Length) + h.Length }
 
 // ReadHeader reads a fixed header. An error is an *Error, or that of r.
-func ReadHeader(r io.ByteReader) (Header, error) {
+func ReadHeader(r io.ByteReader) (Header, error) { return readHeader(r, true) }
+
+// ReadLegacyHeader is ReadHeader for MQTT 3.1, which reserves no flags, and sets DUP on any packet that it repeats.
+func ReadLegacyHeader(r io.ByteReader) (Header, error) { return readHeader(r, false) }
+
+func readHeader(r io.ByteReader, strict bool) (Header, error) {
 	first, err := r.ReadByte()
 	if err != nil {
 		return Header{}, err
 	}
 	h := Header{Type: Type(first >> 4), Flags: first & 0x0f}
-	if h.Type != TypePublish && h.Flags != fixedFlags(h.Type) {
+	if strict && h.Type != TypePublish && h.Flags != fixedFlags(h.Type) {
 		return h, Errorf(Malformed, "a packet of type %d has the reserved flags %#x", h.Type, h.Flags)
 	}
 	for shift := 0; shift < 28; shift += 7 {
@@ -133,6 +138,8 @@ func fixedFlags(t Type) byte {
 // Connect is a CONNECT packet.
 type Connect struct {
 	Version    Version
+	Legacy     bool // it is MQTT 3.1, whose packets are those of V311
+	Bridge     bool // the client is a mosquitto bridge
 	CleanStart bool
 	KeepAlive  uint16 // seconds
 	ClientID   string
@@ -192,6 +199,9 @@ func (o Options) QoS() byte { return byte(o & 3) }
 
 // WithQoS returns the options with another QoS.
 func (o Options) WithQoS(qos byte) Options { return o&^3 | Options(qos) }
+
+// ForBridge adds No Local and Retain As Published.
+func (o Options) ForBridge() Options { return o | 4 | 8 }
 
 // NoLocal reports whether the client's own messages are withheld.
 func (o Options) NoLocal() bool { return o&4 != 0 }

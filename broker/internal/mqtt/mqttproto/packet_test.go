@@ -43,7 +43,7 @@ var refusals = map[string]struct {
 }{
 	"five length bytes":      {"\x30\xff\xff\xff\xff\x01", Malformed},
 	"reserved flags":         {"\x60\x02\x00\x01", Malformed},
-	"MQTT 3.1":               {"\x10\x00\x00\x06MQIsdp\x03\x02\x00\x00\x00\x00", BadVersion},
+	"the old name, level 4":  {"\x10\x00\x00\x06MQIsdp\x04\x02\x00\x00\x00\x00", BadVersion},
 	"MQTT 6":                 {"\x10\x00\x00\x04MQTT\x06\x02\x00\x00\x00\x00", BadVersion},
 	"another protocol":       {"\x10\x00\x00\x02hj\x04\x02\x00\x00\x00\x00", Malformed},
 	"reserved connect flag":  {connect5 + "\x03\x00\x00\x00\x00\x00", Malformed},

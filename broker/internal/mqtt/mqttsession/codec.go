@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
-	"maps"
 	"slices"
 
 	"github.com/weirmq/weir/broker/batch"
@@ -14,11 +13,12 @@ import (
 
 // A frame is the magic, the version, its kind, a body and a CRC-32C. The kind of a command is its Kind.
 const (
-	magic        = 'M'
-	version      = 1
-	kindSnapshot = 16
-	kindResult   = 17
-	headBytes    = 3
+	magic           = 'M'
+	version         = 1
+	versionExtended = 2 // the body is followed by its extensions
+	kindSnapshot    = 16
+	kindResult      = 17
+	headBytes       = 3
 )
 
 // ErrCorrupt is the error of all decoding.
@@ -26,23 +26,72 @@ var ErrCorrupt = errors.New("corrupt MQTT session data")
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-func encode(kind byte, body func(*fieldcodec.Coder)) []byte {
+// extension points to the fields of a command or a session that need feature level 7.
+type extension struct {
+	user     *string
+	progress *Progress // may be nil
+}
+
+func (e extension) isSet() bool {
+	return *e.user != "" || e.progress != nil && e.progress.Origin != nil
+}
+
+func (e extension) code(c *fieldcodec.Coder) {
+	c.String(e.user)
+	if e.progress != nil {
+		fieldcodec.Optional(c, &e.progress.Origin, func(c *fieldcodec.Coder, o *Origin) {
+			c.Fixed(o.Retained[:])
+			fieldcodec.List(c, &o.Epochs, fieldcodec.Number)
+		})
+	}
+}
+
+func (m *Command) extensions() []extension { return []extension{{&m.User, m.Progress}} }
+
+func (r *Result) extensions() []extension {
+	if r.Session == nil {
+		return nil
+	}
+	return []extension{{&r.Session.User, &r.Session.Progress}}
+}
+
+func (s *snapshot) extensions() []extension {
+	list := make([]extension, len(s.sessions))
+	for i, n := range s.sessions {
+		list[i] = extension{&n.session.User, &n.session.Progress}
+	}
+	return list
+}
+
+// encode uses the lowest version that has room for the contents.
+func encode(kind byte, extensions []extension, body func(*fieldcodec.Coder)) []byte {
 	c := fieldcodec.NewEncoder(append(make([]byte, 0, 128), magic, version, kind))
 	body(c)
+	if slices.ContainsFunc(extensions, extension.isSet) {
+		c.Encoded()[1] = versionExtended
+		for _, e := range extensions {
+			e.code(c)
+		}
+	}
 	frame := c.Encoded()
 	return binary.BigEndian.AppendUint32(frame, crc32.Checksum(frame, castagnoli))
 }
 
-func decode(frame []byte, body func(kind byte, c *fieldcodec.Coder)) error {
+func decode(frame []byte, extensions func() []extension, body func(kind byte, c *fieldcodec.Coder)) error {
 	end := len(frame) - crc32.Size
 	switch {
-	case end < headBytes || frame[0] != magic || frame[1] != version:
-		return fmt.Errorf("%w: not a frame of version %d", ErrCorrupt, version)
+	case end < headBytes || frame[0] != magic || frame[1] != version && frame[1] != versionExtended:
+		return fmt.Errorf("%w: not a frame of version %d or %d", ErrCorrupt, version, versionExtended)
 	case crc32.Checksum(frame[:end], castagnoli) != binary.BigEndian.Uint32(frame[end:]):
 		return fmt.Errorf("%w: wrong checksum", ErrCorrupt)
 	}
 	c := fieldcodec.NewDecoder(frame[headBytes:end])
 	body(frame[2], c)
+	if frame[1] == versionExtended {
+		for _, e := range extensions() {
+			e.code(c)
+		}
+	}
 	if !c.Complete() {
 		return fmt.Errorf("%w: invalid frame of kind %d", ErrCorrupt, frame[2])
 	}
@@ -136,13 +185,13 @@ func codeCommand(c *fieldcodec.Coder, m *Command) {
 
 // Encode returns the command as an entry of the log.
 func (m *Command) Encode() []byte {
-	return encode(byte(m.Kind), func(c *fieldcodec.Coder) { codeCommand(c, m) })
+	return encode(byte(m.Kind), m.extensions(), func(c *fieldcodec.Coder) { codeCommand(c, m) })
 }
 
 // DecodeCommand undoes Command.Encode.
 func DecodeCommand(frame []byte) (*Command, error) {
 	m := &Command{}
-	return m, decode(frame, func(kind byte, c *fieldcodec.Coder) {
+	return m, decode(frame, m.extensions, func(kind byte, c *fieldcodec.Coder) {
 		m.Kind = Kind(kind)
 		codeCommand(c, m)
 		c.Require(m.Kind >= Connect && m.Kind <= Evict)
@@ -160,13 +209,13 @@ func codeResult(c *fieldcodec.Coder, r *Result) {
 
 // Encode returns the result as a response to another broker.
 func (r *Result) Encode() []byte {
-	return encode(kindResult, func(c *fieldcodec.Coder) { codeResult(c, r) })
+	return encode(kindResult, r.extensions(), func(c *fieldcodec.Coder) { codeResult(c, r) })
 }
 
 // DecodeResult undoes Result.Encode.
 func DecodeResult(frame []byte) (Result, error) {
 	var r Result
-	err := decode(frame, func(kind byte, c *fieldcodec.Coder) {
+	err := decode(frame, r.extensions, func(kind byte, c *fieldcodec.Coder) {
 		c.Require(kind == kindResult)
 		codeResult(c, &r)
 	})
@@ -206,10 +255,10 @@ func codeSnapshot(c *fieldcodec.Coder, s *snapshot) {
 // Snapshot encodes the store.
 func (st *Store) Snapshot() []byte {
 	s := snapshot{numbered: st.numbered, outbox: st.outbox, sealed: st.sealed}
-	for _, client := range slices.Sorted(maps.Keys(st.sessions)) {
+	for _, client := range st.Keys() {
 		s.sessions = append(s.sessions, namedSession{client, st.sessions[client]})
 	}
-	return encode(kindSnapshot, func(c *fieldcodec.Coder) { codeSnapshot(c, &s) })
+	return encode(kindSnapshot, s.extensions(), func(c *fieldcodec.Coder) { codeSnapshot(c, &s) })
 }
 
 // Restore undoes Store.Snapshot. nil is the empty store.
@@ -219,7 +268,7 @@ func Restore(frame []byte) (*Store, error) {
 		return st, nil
 	}
 	var s snapshot
-	if err := decode(frame, func(kind byte, c *fieldcodec.Coder) {
+	if err := decode(frame, s.extensions, func(kind byte, c *fieldcodec.Coder) {
 		c.Require(kind == kindSnapshot)
 		codeSnapshot(c, &s)
 		for i := 1; i < len(s.sessions); i++ {

@@ -1,6 +1,9 @@
 package mqttsession
 
 import (
+	"math"
+	"slices"
+
 	"github.com/weirmq/weir/broker/batch"
 	"github.com/weirmq/weir/metadata"
 )
@@ -58,6 +61,9 @@ type Scan struct {
 	Below         int64
 }
 
+// OneTopic as Below makes a Scan stand for the current value of the topic After. It needs feature level 7.
+const OneTopic = math.MaxInt64
+
 // Progress is how far a session has got with its deliveries.
 type Progress struct {
 	Topic metadata.UUID // of the message log, which offsets refer to
@@ -65,6 +71,14 @@ type Progress struct {
 	Next    []int64
 	Flights []Flight // in the order in which they were sent
 	Scans   []Scan
+	Origin  *Origin // from feature level 7
+}
+
+// Origin tells whether the offsets of a Progress still mean the same records.
+type Origin struct {
+	Retained metadata.UUID // the log of retained messages
+	// Epochs has the latest leader epoch that was read, or -1, for that log and then for each partition.
+	Epochs []int32
 }
 
 // Session is the stored state of one client identifier.
@@ -76,6 +90,7 @@ type Session struct {
 	// OfflineAt is when its connection ended, in Unix milliseconds; 0 while it has a holder.
 	OfflineAt int64
 	Will      *Will
+	User      string // the principal of its latest holder; from feature level 7
 
 	Subscriptions []Subscription // by filter
 	Received      []uint16       // ascending identifiers of QoS 2 messages that were published and not released
@@ -87,7 +102,7 @@ type Kind byte
 
 // The kinds. Each comment lists the fields that it uses besides Now.
 const (
-	// Connect makes a connection the holder: Client, Holder, Clean, Expiry, Will.
+	// Connect makes a connection the holder: Client, Holder, Clean, Expiry, Will, User.
 	Connect Kind = iota + 1
 	// Update stores the holder's changes: Client, Holder, Sequence, Changes, Progress.
 	Update
@@ -134,6 +149,7 @@ type Command struct {
 	Clean    bool
 	Expiry   uint32
 	Will     *Will
+	User     string
 	Changes  Changes
 	Progress *Progress // nil = unchanged
 	Batch    *Batch
@@ -164,6 +180,8 @@ const (
 	sessionBytes = 384
 	elementBytes = 80
 	offsetBytes  = 10
+	originBytes  = 48
+	epochBytes   = 5
 )
 
 // Size estimates the memory of a message.
@@ -177,9 +195,14 @@ func (m *Message) Size() int {
 
 func (s *Subscription) size() int { return elementBytes + len(s.Filter) + offsetBytes*len(s.From) }
 
-func (s *Session) size() int {
+// Size estimates the memory of a session.
+func (s *Session) Size() int {
 	p := &s.Progress
 	n := sessionBytes + 3*len(s.Received) + offsetBytes*(len(p.Next)+2*len(p.Flights))
+	n += len(s.User)
+	if p.Origin != nil {
+		n += originBytes + epochBytes*len(p.Origin.Epochs)
+	}
 	if s.Will != nil {
 		n += s.Will.Size()
 	}
@@ -199,4 +222,32 @@ func (s *Session) dueAt() int64 {
 		seconds = min(seconds, s.Will.Delay)
 	}
 	return s.OfflineAt + 1000*int64(seconds)
+}
+
+// GrowsBy reports whether changes add a subscription. Clients repeat theirs whenever they connect.
+func (s *Session) GrowsBy(c *Changes) bool {
+	return slices.ContainsFunc(c.Subscribe, func(sub Subscription) bool {
+		_, found := s.find(sub.Filter)
+		return !found
+	})
+}
+
+// Size estimates the memory of the subscriptions, which exceeds what they and the removals take in a command.
+func (c *Changes) Size() (n int) {
+	for i := range c.Subscribe {
+		n += c.Subscribe[i].size()
+	}
+	for _, filter := range c.Unsubscribe {
+		n += offsetBytes + len(filter)
+	}
+	return n
+}
+
+// AddSubscriptions merges the later changes of subscriptions into c.
+func (c *Changes) AddSubscriptions(later *Changes) {
+	c.Subscribe = slices.DeleteFunc(c.Subscribe, func(sub Subscription) bool {
+		return slices.Contains(later.Unsubscribe, sub.Filter)
+	})
+	c.Subscribe = append(c.Subscribe, later.Subscribe...)
+	c.Unsubscribe = append(c.Unsubscribe, later.Unsubscribe...)
 }

@@ -8,6 +8,8 @@ import (
 
 	"github.com/google/btree"
 
+	"github.com/weirmq/weir/broker/batch"
+	"github.com/weirmq/weir/broker/internal/mqtt/mqttproto"
 	"github.com/weirmq/weir/internal/invariant"
 	"github.com/weirmq/weir/internal/tenant"
 )
@@ -23,6 +25,7 @@ type Store struct {
 	due         *btree.BTreeG[deadline] // of the offline sessions
 	held        map[Broker]int          // sessions
 	unsent      map[string]int          // messages in the outbox, by client
+	members     map[sharedFilter]int    // sessions
 	bytes       int                     // of the sessions
 	outboxBytes int
 }
@@ -32,6 +35,11 @@ type Outgoing struct {
 	Message
 	Number uint64
 	Client string
+}
+
+type sharedFilter struct {
+	namespace tenant.Namespace
+	filter    string
 }
 
 type deadline struct {
@@ -44,6 +52,7 @@ func NewStore() *Store {
 	earlier := func(a, b deadline) bool { return a.at < b.at || a.at == b.at && a.client < b.client }
 	return &Store{
 		sessions: map[string]*Session{}, due: btree.NewG(16, earlier), held: map[Broker]int{}, unsent: map[string]int{},
+		members: map[sharedFilter]int{},
 	}
 }
 
@@ -120,7 +129,8 @@ func (st *Store) take(client string) *Session {
 		return nil
 	}
 	delete(st.sessions, client)
-	st.bytes -= len(client) + s.size()
+	st.countMember(client, s, -1)
+	st.bytes -= len(client) + s.Size()
 	indexed := st.unindex(client, s)
 	if !invariant.Holds(indexed && st.bytes >= 0 && (st.bytes == 0) == (len(st.sessions) == 0), invariant.SessionIndexes) {
 		invariant.Fail(invariant.SessionIndexes, "session %q (indexed: %t) leaves %d sessions of %d bytes",
@@ -149,13 +159,36 @@ func (st *Store) put(client string, s *Session) {
 		return
 	}
 	st.sessions[client] = s
-	st.bytes += len(client) + s.size()
+	st.countMember(client, s, 1)
+	st.bytes += len(client) + s.Size()
 	if s.Holder == (Holder{}) {
 		st.due.ReplaceOrInsert(deadline{s.dueAt(), client})
 	} else {
 		st.held[s.Holder.Broker]++
 	}
 }
+
+func (st *Store) countMember(client string, s *Session, change int) {
+	first, _ := s.find(mqttproto.SharePrefix)
+	for _, sub := range s.Subscriptions[first:] {
+		if !strings.HasPrefix(sub.Filter, mqttproto.SharePrefix) {
+			return
+		}
+		key := sharedFilter{tenant.Of(client), sub.Filter}
+		st.members[key] += change
+		if st.members[key] == 0 {
+			delete(st.members, key)
+		}
+	}
+}
+
+// HasMember reports whether any session has a shared subscription.
+func (st *Store) HasMember(n tenant.Namespace, filter string) bool {
+	return st.members[sharedFilter{n, filter}] > 0
+}
+
+// Keys returns those of all sessions, in order.
+func (st *Store) Keys() []string { return slices.Sorted(maps.Keys(st.sessions)) }
 
 func (st *Store) connect(c *Command, s *Session) (*Session, Result) {
 	var previous Holder
@@ -177,7 +210,7 @@ func (st *Store) connect(c *Command, s *Session) (*Session, Result) {
 		s = &Session{}
 	}
 	s.Holder, s.Sequence, s.Resumed, s.OfflineAt = c.Holder, 0, resumed, 0
-	s.Expiry, s.Will = c.Expiry, c.Will
+	s.Expiry, s.Will, s.User = c.Expiry, c.Will, c.User
 	return s, Result{Previous: previous, Session: s}
 }
 
@@ -306,7 +339,7 @@ func (st *Store) forwarded(b *Batch) {
 // Outdate follows a loss of commands. The holders may have disconnected in them, so their sessions pass to a broker
 // epoch that never existed, without their wills.
 func (st *Store) Outdate() {
-	for _, client := range slices.Sorted(maps.Keys(st.sessions)) {
+	for _, client := range st.Keys() {
 		s := st.take(client)
 		if s.Holder != (Holder{}) {
 			s.Holder.Epoch = -1
@@ -337,7 +370,7 @@ func (st *Store) Brokers() []Broker {
 
 // Disconnects returns the commands that end up to limit connections of a broker that is gone.
 func (st *Store) Disconnects(gone Broker, limit int) (commands []*Command) {
-	for _, client := range slices.Sorted(maps.Keys(st.sessions)) {
+	for _, client := range st.Keys() {
 		if s := st.sessions[client]; s.Holder.Broker == gone && s.Holder.Conn != 0 && len(commands) < limit {
 			commands = append(commands, &Command{Kind: Disconnect, Client: client, Holder: s.Holder, Expiry: s.Expiry})
 		}
@@ -361,13 +394,13 @@ func (st *Store) Expirations(now int64, limit int) (commands []*Command, next in
 // NextBatch chooses messages that can be sealed together: the oldest, and others for the same partition, up to
 // maxBytes. A retained copy goes before its message, and no message overtakes another for its partition. The result has
 // no topic or producer yet, and is nil if the outbox is empty.
-func (st *Store) NextBatch(partitionOf func(key []byte) int32, maxBytes int) *Batch {
+func (st *Store) NextBatch(partitionOf func(*batch.Record) int32, maxBytes int) *Batch {
 	if len(st.outbox) == 0 {
 		return nil
 	}
 	b := &Batch{Retained: st.outbox[0].Retain}
 	if !b.Retained {
-		b.Partition = partitionOf(st.outbox[0].Key)
+		b.Partition = partitionOf(&st.outbox[0].Record)
 	}
 	namespace := st.NextNamespace()
 	for i := range st.outbox {
@@ -375,7 +408,7 @@ func (st *Store) NextBatch(partitionOf func(key []byte) int32, maxBytes int) *Ba
 		if tenant.Of(o.Client) != namespace {
 			continue
 		}
-		if b.Retained && !o.Retain || !b.Retained && partitionOf(o.Key) != b.Partition {
+		if b.Retained && !o.Retain || !b.Retained && partitionOf(&o.Record) != b.Partition {
 			continue
 		}
 		maxBytes -= o.Size()

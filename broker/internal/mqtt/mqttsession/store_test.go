@@ -80,7 +80,7 @@ func TestOutboxPublishesOnceAndInOrder(t *testing.T) {
 	require.Equal(t, Fenced, run(t, st, publish).Verdict)
 	var batches []string
 	for epoch := int16(0); st.HasUnsent(""); epoch++ {
-		b := st.NextBatch(func(key []byte) int32 { return int32(key[0] - '0') }, 1<<20)
+		b := st.NextBatch(func(r *batch.Record) int32 { return int32(r.Key[0] - '0') }, 1<<20)
 		b.ProducerEpoch = epoch
 		run(t, st, Command{Kind: Seal, Batch: b})
 		run(t, st, Command{Kind: Forwarded, Batch: &Batch{ProducerEpoch: epoch - 1}})
@@ -119,10 +119,24 @@ func sample() []Command {
 }
 
 func TestGoldenFrames(t *testing.T) {
-	const path = "testdata/frames-v1.hex"
+	extended := sample()
+	for i := range extended {
+		c := &extended[i]
+		if c.Kind == Connect {
+			c.User = "User:ann"
+		}
+		if c.Progress != nil {
+			c.Progress.Origin = &Origin{Retained: [16]byte{9}, Epochs: []int32{-1, 3, 4}}
+		}
+	}
+	requireGolden(t, "testdata/frames-v1.hex", sample())
+	requireGolden(t, "testdata/frames-v2.hex", extended)
+}
+
+func requireGolden(t *testing.T, path string, commands []Command) {
 	st := NewStore()
 	var text strings.Builder
-	for _, c := range sample() {
+	for _, c := range commands {
 		decoded, err := DecodeCommand(c.Encode())
 		require.NoError(t, err)
 		require.Equal(t, c, *decoded)
@@ -130,6 +144,9 @@ func TestGoldenFrames(t *testing.T) {
 		text.WriteString(hex.EncodeToString(c.Encode()) + "\n")
 	}
 	text.WriteString(hex.EncodeToString(st.Snapshot()) + "\n")
+	restored, err := Restore(st.Snapshot())
+	require.NoError(t, err)
+	require.Equal(t, st.Snapshot(), restored.Snapshot())
 	if *update {
 		require.NoError(t, os.WriteFile(path, []byte(text.String()), 0o644))
 	}

@@ -24,6 +24,8 @@ type (
 	Queue      = queueing.Queue
 	Filter     = queueing.Filter
 	Matcher    = queueing.Matcher
+	MatchFunc  = queueing.MatchFunc
+	Selector   = queueing.Selector
 	Message    = queueing.Message
 	MessageID  = queueing.MessageID
 	Sent       = queueing.Sent

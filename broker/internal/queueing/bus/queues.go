@@ -171,6 +171,15 @@ func (c Client) CreateGroup(sc *host.Scope, q Queue, keep time.Duration) error {
 	return c.hide(c.service.Groups.Create(sc, q, keep))
 }
 
+// SkipGroup finishes a group's records below an offset of each partition. It needs Read.
+func (c Client) SkipGroup(sc *host.Scope, q Queue, ends []int64) error {
+	q = c.storedQueue(q)
+	if err := c.beginOn(sc, "SkipQueueGroup", acl.Read, q); err != nil {
+		return err
+	}
+	return c.hide(c.service.Groups.Skip(sc, q, ends))
+}
+
 // DeleteGroup removes a group, if it exists. Calls for it then fail with ErrNotFound, at the latest when they would
 // have delivered a message. It needs Read.
 func (c Client) DeleteGroup(sc *host.Scope, q Queue) error {

@@ -1,0 +1,127 @@
+package mqtt
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/weirmq/weir/broker/internal/mqtt/mqttsession"
+	"github.com/weirmq/weir/broker/internal/mqtt/routing"
+	"github.com/weirmq/weir/host"
+)
+
+// endQuery finds the end offsets of partitions. Callers that arrive during a query share the next one.
+type endQuery struct {
+	hub        *hub
+	partitions []int32
+
+	mu                        host.Mutex // guards the fields below
+	answered                  host.Cond
+	wanted, started, finished uint64 // numbers of queries
+	running                   bool
+	latest                    []routing.Result
+	err                       error
+}
+
+func (q *endQuery) init(hub *hub, partitions ...int32) {
+	q.hub, q.partitions = hub, partitions
+	q.mu.Init(hub.s.h)
+	q.answered.Init(hub.s.h, &q.mu)
+}
+
+// get returns offsets above every record that was acknowledged before the call.
+func (q *endQuery) get(sc *host.Scope) ([]int64, error) {
+	bounds, err := q.bounds(sc)
+	return endsOf(bounds), err
+}
+
+func endsOf(bounds []routing.Result) []int64 {
+	ends := make([]int64, len(bounds))
+	for i := range bounds {
+		ends[i] = bounds[i].End
+	}
+	return ends
+}
+
+// bounds is get with the start offsets and leader epochs. The caller must not change them.
+func (q *endQuery) bounds(sc *host.Scope) ([]routing.Result, error) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	mine := q.started + 1
+	q.wanted = mine
+	if !q.running {
+		q.running = true
+		q.hub.s.h.Go(q.hub.scope, "broker.mqtt.ends", q.run)
+	}
+	for q.finished < mine {
+		if err := q.answered.Wait(sc, 0); err != nil {
+			return nil, fmt.Errorf("waiting for the leaders of the topics %s and %s: %w", MessageTopic, RetainedTopic, err)
+		}
+	}
+	return q.latest, q.err
+}
+
+func (q *endQuery) run(sc *host.Scope) {
+	deps := &q.hub.s.deps
+	for more := true; more; {
+		q.mu.Lock()
+		q.started++
+		q.mu.Unlock()
+		ends := make([]routing.Result, len(q.partitions))
+		err := deps.Gateway.Supervisor.Each(sc, len(ends), func(sc *host.Scope, i int) (err error) {
+			ends[i], err = q.hub.s.router.Bounds(sc, q.hub.partition(q.partitions[i]))
+			if err != nil {
+				return err
+			}
+			return q.hub.epochs.observe(q.partitions[i], &ends[i])
+		})
+		if err == nil {
+			err = sc.Err() // Each may not have asked them all
+		}
+		q.mu.Lock()
+		q.latest, q.err, q.finished = ends, err, q.started
+		more = q.wanted > q.finished
+		q.running = more
+		q.answered.Broadcast()
+		q.mu.Unlock()
+	}
+}
+
+// epochWatch notices when a log has lost records that this broker has seen, so that others take their offsets (rule
+// 96). Every offset that a feed has comes from a response that it has observed.
+type epochWatch struct {
+	hub *hub
+
+	mu     host.Mutex // guards the fields below, which begin with the retained log
+	epochs []int32
+	ends   []int64
+}
+
+func (w *epochWatch) init(h *hub) {
+	w.hub, w.epochs, w.ends = h, slices.Repeat([]int32{-1}, int(1+h.partitions)), make([]int64, 1+h.partitions)
+	w.mu.Init(h.s.h)
+}
+
+// observe ends the hub after such a loss. Its sessions store the earlier epoch, and move back when they resume.
+func (w *epochWatch) observe(partition int32, got *routing.Result) error {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	epoch, end := &w.epochs[1+partition], &w.ends[1+partition]
+	if got.EndOf(*epoch) < *end {
+		w.hub.cancel()
+		return errTopicsChanged
+	}
+	if got.Epoch() >= *epoch || got.Epoch() < 0 {
+		*epoch, *end = got.Epoch(), max(*end, got.End)
+	}
+	return nil
+}
+
+// origin returns nil below feature level 7.
+func (w *epochWatch) origin() *mqttsession.Origin {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if slices.Max(w.epochs) < 0 {
+		return nil
+	}
+	return &mqttsession.Origin{Retained: w.hub.layout.retained, Epochs: slices.Clone(w.epochs)}
+}

@@ -1,0 +1,198 @@
+package routing
+
+import (
+	"maps"
+	"math"
+	"slices"
+	"sort"
+	"time"
+
+	"github.com/weirmq/weir/host"
+)
+
+const (
+	// indexShapesMax bounds the work for each record. Readers with a further shape look at every record, until one of
+	// the others has been unused for shapeIdle.
+	indexShapesMax = 32
+	shapeIdle      = 10 * time.Minute
+	// spansMax bounds the spans of one key, and coverageMax the separate parts of the log that a shape knows.
+	spansMax    = 32
+	coverageMax = 256
+	// spanSlack joins offsets that one read would cover anyway.
+	spanSlack = 16
+
+	indexKeyBytes = 64
+	spanBytes     = 16
+)
+
+// span is the offsets from from to below to.
+type span struct{ from, to int64 }
+
+// spans ascend and do not touch.
+type spans []span
+
+// search returns the index of the first span that ends above an offset.
+func (s spans) search(offset int64) int {
+	return sort.Search(len(s), func(i int) bool { return s[i].to > offset })
+}
+
+// add joins a span with all that are at most slack offsets from it.
+func (s spans) add(x span, slack int64) spans {
+	first := s.search(x.from - slack - 1)
+	end := first
+	for ; end < len(s) && s[end].from <= x.to+slack; end++ {
+		x = span{min(x.from, s[end].from), max(x.to, s[end].to)}
+	}
+	return slices.Replace(s, first, end, x)
+}
+
+// coarsen closes the gap that is smallest for its age, because most readers are near the end.
+func (s spans) coarsen() spans {
+	best, least := 0, math.Inf(1)
+	for i := range len(s) - 1 {
+		if loss := float64(s[i+1].from-s[i].to) / float64(s[len(s)-1].to-s[i].to); loss < least {
+			best, least = i, loss
+		}
+	}
+	s[best].to = s[best+1].to
+	return slices.Delete(s, best+1, best+2)
+}
+
+func (s spans) bytes() int { return indexKeyBytes + spanBytes*cap(s) }
+
+// index knows where the records of each key lie, in the parts of a log that were read since a reader first used the
+// key's shape. It does no I/O.
+type index struct {
+	shapes []*indexedShape
+	spans  map[Key]spans
+	// evicted has the keys that there was no room for, which may be anywhere. They never return to spans.
+	evicted bloom
+	bytes   int
+}
+
+type indexedShape struct {
+	shape
+	covered spans
+	usedAt  host.Time
+}
+
+// track returns nil if there is no room for the shape.
+func (x *index) track(s shape, now host.Time) *indexedShape {
+	i := slices.IndexFunc(x.shapes, func(t *indexedShape) bool { return t.shape == s })
+	if i >= 0 {
+		x.shapes[i].usedAt = now
+		return x.shapes[i]
+	}
+	if len(x.shapes) == indexShapesMax { // the spans of the idle ones stay true, and age out
+		x.shapes = slices.DeleteFunc(x.shapes, func(t *indexedShape) bool { return now.Sub(t.usedAt) >= shapeIdle })
+	}
+	if len(x.shapes) == indexShapesMax {
+		return nil
+	}
+	t := &indexedShape{shape: s, usedAt: now}
+	x.shapes = append(x.shapes, t)
+	return t
+}
+
+// next returns the first span from an offset on that may have a record of any key.
+func (x *index) next(keys []Key, offset int64, now host.Time) span {
+	first := span{math.MaxInt64, math.MaxInt64}
+	for _, k := range keys {
+		if s := x.nextOf(k, offset, now); s.from < first.from || s.from == first.from && s.to > first.to {
+			first = s
+		}
+	}
+	return first
+}
+
+func (x *index) nextOf(k Key, offset int64, now host.Time) span {
+	unknown := span{offset, math.MaxInt64}
+	if k == Everything {
+		return unknown
+	}
+	t := x.track(k.shape(), now)
+	own := x.spans[k]
+	if t == nil || own == nil && x.evicted.has(k) {
+		return unknown
+	}
+	i := t.covered.search(offset)
+	if i == len(t.covered) || t.covered[i].from > offset {
+		return unknown
+	}
+	unknown.from = t.covered[i].to
+	if j := own.search(offset); j < len(own) && own[j].from < unknown.from {
+		return span{max(offset, own[j].from), own[j].to}
+	}
+	return unknown
+}
+
+// add learns a chunk, for the shapes that do not know it.
+func (x *index) add(c *chunk) {
+	for _, t := range x.shapes {
+		i := t.covered.search(c.from)
+		if c.from == c.to || i < len(t.covered) && t.covered[i].from <= c.from && c.to <= t.covered[i].to {
+			continue
+		}
+		for i := range c.records {
+			if k, fits := c.levels[i].key(t.shape); fits {
+				x.note(k, c.records[i].Offset)
+			}
+		}
+		t.covered = t.covered.add(c.span, 0)
+		t.covered = t.covered[max(0, len(t.covered)-coverageMax):]
+	}
+}
+
+func (x *index) note(k Key, offset int64) {
+	own := x.spans[k]
+	switch {
+	case own != nil:
+		x.bytes -= own.bytes()
+	case x.evicted.has(k):
+		return
+	case x.spans == nil:
+		x.spans = map[Key]spans{}
+	}
+	own = own.add(span{offset, offset + 1}, spanSlack)
+	if len(own) == spansMax {
+		own = own.coarsen()
+	}
+	x.spans[k] = own
+	x.bytes += own.bytes()
+}
+
+// shrink keeps the index within a budget. It evicts the busiest keys, whose readers it saves the least, and frees a
+// quarter, so that it runs rarely. No reader may ask for an offset below logStart afterwards.
+func (x *index) shrink(budget int, logStart int64) {
+	if x.bytes <= budget {
+		return
+	}
+	if x.evicted == nil {
+		x.evicted = newBloom(budget / 16)
+	}
+	var byCount [spansMax][]Key
+	for _, k := range slices.Sorted(maps.Keys(x.spans)) {
+		own := x.spans[k]
+		count := len(own) - own.search(logStart)
+		byCount[count] = append(byCount[count], k)
+	}
+	for _, k := range byCount[0] {
+		x.remove(k)
+	}
+	for _, keys := range slices.Backward(byCount[1:]) {
+		for _, k := range keys {
+			if x.bytes <= budget-budget/4 {
+				return
+			}
+			x.remove(k)
+			x.evicted.add(k)
+		}
+	}
+}
+
+func (x *index) remove(k Key) {
+	x.bytes -= x.spans[k].bytes()
+	delete(x.spans, k)
+}
+
+func (x *index) memory() int { return x.bytes + 8*len(x.evicted) }

@@ -1,0 +1,94 @@
+package mqtt
+
+import (
+	"slices"
+	"time"
+
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/tenant"
+	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/rpc"
+)
+
+// membersTimeout is how long a SUBSCRIBE waits for a broker that may have members, before it assumes so.
+const membersTimeout = time.Second
+
+// skipUnclaimed precedes a new member of a shared subscription. If there is no other, connected or offline, then the
+// subscription has ended with its last, and what its group has collected since is dropped (rule 98).
+func (h *hub) skipUnclaimed(sc *host.Scope, filter string) error {
+	if h.hasMember(filter) || !h.s.router.Enabled() {
+		return nil
+	}
+	ends, err := h.ends.get(sc) // first, so that a member who joins meanwhile loses nothing
+	if err != nil {
+		return err
+	}
+	// Twice, because one member may join and another leave between the responses of two brokers.
+	for range 2 {
+		if h.mayHaveMembers(sc, filter) {
+			return nil
+		}
+	}
+	q := h.shareQueue(filter)
+	q.ID = h.messages
+	return h.s.deps.Bus.Authorized(nil).SkipGroup(sc, q, ends)
+}
+
+func (h *hub) hasMember(filter string) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.shares[filter] != nil
+}
+
+// mayHaveMembers is false only if every live broker and every partition of sessions denies it.
+func (h *hub) mayHaveMembers(sc *host.Scope, filter string) bool {
+	s := h.s
+	until := s.h.Now().Add(membersTimeout)
+	sc, cancel := sc.Child(until)
+	defer cancel()
+	if s.deps.Topics.CatchUp(sc) != nil {
+		return true
+	}
+	var brokers []int32
+	var sessions metadata.Topic
+	s.deps.Member.Meta.Read(func(state *metadata.State) {
+		sessions, _ = state.TopicByName(SessionTopic) // it has no streams if it does not exist
+		for _, b := range state.Brokers() {
+			if b.Live {
+				brokers = append(brokers, b.ID)
+			}
+		}
+	})
+	responses := make([][]byte, len(brokers))
+	err := s.deps.Gateway.Supervisor.Each(sc, len(brokers), func(sc *host.Scope, i int) (err error) {
+		responses[i], err = s.deps.Member.Call(sc, until, brokers[i], s.members, []byte(string(h.namespace)+filter))
+		return err
+	})
+	denied := slices.Compact(slices.Sorted(slices.Values(slices.Concat(responses...))))
+	return err != nil || sc.Err() != nil || slices.Contains(denied, memberFound) || len(denied) < len(sessions.Streams)
+}
+
+const memberFound byte = 0xff
+
+// serveMembers takes a namespace followed by a filter. It returns memberFound, or else the index of each partition of
+// sessions that this broker knows to have no member.
+func (s *Server) serveMembers(_ *host.Scope, _ *rpc.Peer, request []byte) (denied []byte, _ error) {
+	if err := s.deps.Storage.CheckReady(); err != nil {
+		return nil, err
+	}
+	n := tenant.Of(string(request))
+	filter := string(request[len(n):])
+	s.mu.Lock()
+	h := s.hubs[n]
+	s.mu.Unlock()
+	found := h != nil && h.hasMember(filter)
+	for _, p := range s.owner.router.Open() {
+		if p.Do(func() { found = found || p.store.HasMember(n, filter) }) == nil {
+			denied = append(denied, byte(p.index))
+		}
+	}
+	if found || !s.deps.Storage.CanServeReads() { // without a lease, another broker may store the sessions by now
+		return []byte{memberFound}, nil
+	}
+	return denied, nil
+}
