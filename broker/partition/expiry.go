@@ -34,6 +34,11 @@ func (s *State) Stamp(now Clock) {
 	for p := s.producers.oldest; p != nil; p = p.newer {
 		p.seen = now.Steady
 	}
+	others := s.producers.packed.all()
+	for _, p := range others {
+		p.seen = now.Steady
+	}
+	s.producers.packed = pack(others)
 }
 
 // StampNewest restarts the expiry of the producer that wrote last. Call it after each append with a producer id.
@@ -56,11 +61,11 @@ type Expiry struct {
 func (l *Log) Expire(e Expiry) (dropped int, earliest int64) {
 	t := &l.state.producers
 	earliest = math.MaxInt64
-	mayHaveEvicted := len(t.byID) >= MaxProducers && t.expired.last == noOffset
+	mayHaveEvicted := t.count() >= MaxProducers && t.expired.last == noOffset
 	for _, p := range t.list(l.state.end) {
 		idle := p.timestamp <= e.IdleSince.Wall && p.seen <= e.IdleSince.Steady
 		needed := p.txnFirst != noOffset || t.shadow != nil && p.last >= t.shadow.end
-		if !idle || needed || e.Compatible && len(t.byID) <= MaxProducers {
+		if !idle || needed || e.Compatible && t.count() <= MaxProducers {
 			earliest = min(earliest, p.timestamp)
 			continue
 		}
@@ -71,6 +76,9 @@ func (l *Log) Expire(e Expiry) (dropped int, earliest int64) {
 			t.expired.add(p)
 		}
 		dropped++
+	}
+	if t.packed.count < len(t.packed.starts) {
+		t.packed = pack(t.packed.all())
 	}
 	if mayHaveEvicted && dropped > 0 && !e.Compatible { // below level 6, only the size of the table showed that
 		t.expired.markedID = math.MaxInt64
@@ -89,10 +97,10 @@ func (x *expired) add(p *producer) {
 func (s *State) HasProducer(id int64) bool { return s.producers.get(id) != nil }
 
 // ProducerCount returns how many producers the state remembers.
-func (s *State) ProducerCount() int { return len(s.producers.byID) }
+func (s *State) ProducerCount() int { return s.producers.count() }
 
 // ProducerMemory estimates how many bytes of memory they take.
-func (s *State) ProducerMemory() int64 { return s.producers.memory }
+func (s *State) ProducerMemory() int64 { return s.producers.memory + s.producers.packed.memory() }
 
 // ProducersThatFit returns how many producers fit a snapshot of the given size, with the longest history of each.
 func ProducersThatFit(snapshotBytes int) int {

@@ -173,7 +173,7 @@ func TestASharedShadowEqualsAReplay(t *testing.T) {
 		m := &sharing{l: l, shadow: l.Shadow()}
 		t.Repeat(map[string]func(*rapid.T){
 			"write": m.write, "write more": m.write, "mark": m.mark, "upload": m.upload, "reset": m.reset,
-			"expire": m.expire, "": m.check,
+			"expire": m.expire, "pack": func(*rapid.T) { m.l.PackProducers() }, "": m.check,
 		})
 	})
 }

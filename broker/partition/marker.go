@@ -99,7 +99,7 @@ func (l *Log) Fence(b batch.Batch, permit Permit) (m Marker, needed bool) {
 	}
 	t := &l.state.producers
 	p := t.get(m.ProducerID)
-	mayHaveExpired := m.ProducerID <= t.expired.markedID || len(t.byID) >= MaxProducers
+	mayHaveExpired := m.ProducerID <= t.expired.markedID || t.count() >= MaxProducers
 	unmarked := p == nil || p.marker < 0 && p.txnFirst == noOffset
 	return m, mayHaveExpired && permit.Granted && permit.Ordinal > 1 && unmarked
 }

@@ -1,6 +1,7 @@
 package partition
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"math"
@@ -160,7 +161,10 @@ type producers struct {
 	peak   int // of len(byID), since that map was made
 	oldest *producer
 	newest *producer
-	memory int64
+	memory int64 // of those in byID
+
+	packed       packed // the others
+	leftUnpacked int    // the least len(byID) since the latest packing
 
 	open      []int64 // first offsets of the open transactions, ascending
 	openLimit int     // MaxOpenTransactions, less in tests
@@ -174,13 +178,25 @@ func newProducers() producers {
 	return producers{openLimit: MaxOpenTransactions, forgotten: noOffset, expired: expired{noOffset, -1}}
 }
 
-func (t *producers) get(id int64) *producer { return t.byID[id] }
+// get returns a producer to read, or nil. Only touch returns one to change.
+func (t *producers) get(id int64) *producer {
+	if p := t.byID[id]; p != nil {
+		return p
+	}
+	return t.packed.get(id)
+}
+
+func (t *producers) count() int { return len(t.byID) + t.packed.count }
 
 // list returns the producers that last wrote below an offset, in that order.
 func (t *producers) list(below int64) []*producer {
 	list := make([]*producer, 0, len(t.byID))
 	for p := t.oldest; p != nil && p.last < below; p = p.newer {
 		list = append(list, p)
+	}
+	if t.packed.count > 0 {
+		list = append(list, slices.DeleteFunc(t.packed.all(), func(p *producer) bool { return p.last >= below })...)
+		slices.SortFunc(list, func(a, b *producer) int { return cmp.Compare(a.last, b.last) })
 	}
 	return list
 }
@@ -198,7 +214,7 @@ func (t *producers) note(b batch.Batch) {
 
 // touch returns the producer of b, which has become the newest.
 func (t *producers) touch(b batch.Batch) *producer {
-	p := t.byID[b.ProducerID()]
+	p := t.unpack(b.ProducerID())
 	if p == nil {
 		p = &producer{id: b.ProducerID(), epoch: b.ProducerEpoch(), marker: -1, txnFirst: noOffset, coordinator: -1}
 		t.add(p)
@@ -208,6 +224,19 @@ func (t *producers) touch(b batch.Batch) *producer {
 		t.link(p)
 	}
 	p.last, p.timestamp = b.NextOffset()-1, b.MaxTimestamp()
+	return p
+}
+
+// unpack is get for touch.
+func (t *producers) unpack(id int64) *producer {
+	if p := t.byID[id]; p != nil {
+		return p
+	}
+	p := t.packed.get(id)
+	if p != nil {
+		t.packed.remove(p)
+		t.add(p)
+	}
 	return p
 }
 
@@ -231,8 +260,12 @@ func (t *producers) add(p *producer) {
 
 func (t *producers) remove(p *producer) {
 	const shrinkAbove = 64 // a smaller map is not worth replacing
+	if t.packed.remove(p) {
+		return
+	}
 	t.unlink(p)
 	delete(t.byID, p.id)
+	t.leftUnpacked = min(t.leftUnpacked, len(t.byID))
 	t.memory -= p.memory()
 	if t.peak > shrinkAbove && len(t.byID) < t.peak/4 { // a map never gives memory back
 		smaller := make(map[int64]*producer, len(t.byID))
@@ -280,8 +313,8 @@ type Producer struct {
 
 // Producers lists the producers remembered, the one that wrote longest ago first.
 func (s *State) Producers() []Producer {
-	out := make([]Producer, 0, len(s.producers.byID))
-	for p := s.producers.oldest; p != nil; p = p.newer {
+	out := make([]Producer, 0, s.producers.count())
+	for _, p := range s.producers.list(s.end) {
 		seq := int32(-1)
 		if len(p.batches) > 0 {
 			seq = p.newestBatch().lastSequence()

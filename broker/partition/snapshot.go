@@ -39,8 +39,8 @@ func (s *State) version(list []*producer) byte {
 
 // snapshotSize estimates the size of a snapshot of s with the producers of t.
 func (s *State) snapshotSize(t *producers) int {
-	n := len(t.byID)
-	windows := int(t.memory-int64(n)*producerBytes) / windowBytes
+	n := t.count()
+	windows := int(t.memory-int64(len(t.byID))*producerBytes)/windowBytes + t.packed.windows
 	return stateFixed + expiredSize + epochSize*len(s.epochs) + abortedSize*s.aborts.size() + crcSize +
 		(producerFixed+appendedSize)*n + (window-1)*appendedSize*windows
 }
