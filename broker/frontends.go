@@ -53,8 +53,9 @@ func (b *Broker) addFrontends(topics *replica.Topics, admins *admin.Admin) {
 		Partitions: b.partitions, Bus: b.bus, ClientMemory: b.clients, Coordinators: b.groups.Memory(),
 	}, cfg.Listeners.MQTT)
 	b.frontends = append(b.frontends, b.server, b.mqtt)
-	b.frontends = append(b.frontends, amqp.NewServer(
-		amqp.Deps{Gateway: b.gateway, Forwarder: b.forwarder, Bus: b.bus, ClientMemory: b.clients}, cfg.Listeners.AMQP))
+	b.frontends = append(b.frontends, amqp.NewServer(amqp.Deps{
+		Gateway: b.gateway, Member: b.member, Forwarder: b.forwarder, Bus: b.bus, ClientMemory: b.clients,
+	}, cfg.Listeners.AMQP))
 	b.frontends = append(b.frontends, sqs.NewServer(b.gateway, cfg.Listeners, topics, b.bus))
 	b.frontends = append(b.frontends, rocketmq.NewServer(b.gateway, cfg.Listeners, topics, b.bus, b.clients))
 }

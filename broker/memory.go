@@ -21,7 +21,7 @@ func (b *Broker) coverClientMemory(sc *host.Scope) error {
 	b.counters.ClientMemoryLimit.Store(b.cfg.ClientMemory.Size(b.cfg.Slabs))
 	for running := true; running; running = b.h.Sleep(sc, coverEvery) == nil {
 		used := b.clients.Used()
-		loan.Cover(used)
+		loan.Cover(loan.Need(used))
 		b.counters.ClientMemoryBytes.Store(used)
 		b.counters.ClientMemoryBorrowed.Store(loan.Bytes())
 		b.counters.ProducerStateLimit.Store(producers.Limit())

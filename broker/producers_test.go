@@ -172,8 +172,8 @@ func expiringCluster(t *testing.T, memory int64) *cluster {
 }
 
 func TestNewProducersWaitForIdleOnesToExpire(t *testing.T) {
-	const fit, notEnoughReplicas = 100, 19
-	r := expiringCluster(t, fit*160)
+	const fit, notEnoughReplicas = 14, 19 // too few to be packed
+	r := expiringCluster(t, fit*160/7*8)
 	from := r.owner()
 	r.do(from, func(c *wire) {
 		c.passingProducers(0, fit)

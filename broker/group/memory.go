@@ -1,5 +1,10 @@
 package group
 
+import (
+	"maps"
+	"slices"
+)
+
 // A coordinator estimates the heap that it takes, so that its caller can keep several of them within one budget.
 // TestMemoryEstimateFollowsTheHeap compares the estimate with the heap.
 
@@ -27,6 +32,51 @@ func (m *memberState) overhead() int {
 // Memory estimates the bytes of heap that the groups take, or will when their records are durable.
 func (c *Coordinator) Memory() int {
 	return heapOf(c.store.size+c.room.waiting) + c.store.overhead + c.room.live + c.room.machines
+}
+
+// Weigh reports about how much of Memory each group takes. It may report a group in several parts.
+func (c *Coordinator) Weigh(report func(id string, bytes int)) {
+	for _, id := range slices.Sorted(maps.Keys(c.store.groups)) {
+		g := c.store.groups[id]
+		report(id, g.memory())
+	}
+	for _, id := range slices.Sorted(maps.Keys(c.groups)) {
+		g := c.groups[id]
+		bytes := g.charged
+		for _, m := range g.members {
+			bytes += m.weight
+		}
+		for _, p := range g.promised {
+			bytes += g.promiseWeight(p)
+		}
+		for _, p := range g.pending {
+			bytes += heapOf(p.grows)
+		}
+		report(id, bytes)
+	}
+}
+
+func (g *stored) memory() int {
+	bytes := heapOf(groupSize(g.id)) + groupCost
+	for o := range g.offsets.all {
+		bytes += heapOf(o.size()) + offsetCost
+	}
+	for _, offsets := range g.pending {
+		for _, o := range offsets {
+			bytes += heapOf(o.size()+pendingOverhead) + pendingCost
+		}
+	}
+	switch {
+	case g.membership != nil:
+		bytes += heapOf(g.membership.size())
+	case g.streams != nil:
+		bytes += heapOf(g.streams.Size()) + g.streams.Overhead()
+	case g.consumers != nil:
+		for _, m := range g.consumers.members {
+			bytes += heapOf(m.size()) + m.overhead()
+		}
+	}
+	return bytes
 }
 
 // Counts returns how many groups and committed offsets the store has.

@@ -68,6 +68,7 @@ var brokerArrows = map[string]arrow{
 		"broker/peer", "host", "internal/backoff", "internal/config/clustersettings", "internal/elastic/load",
 		"internal/fanout", "internal/observe/tracing", "internal/store/bandwidth", "internal/store/merge", "metadata",
 		"metadata/metadatapb", "rpc", "stream", "wal",
+		"internal/tenant",
 	}},
 
 	"broker/internal/forward": {level: 45, may: []string{
@@ -78,6 +79,7 @@ var brokerArrows = map[string]arrow{
 	"broker/internal/coordinator": {level: 45, may: []string{
 		"broker/internal/clientmem", "broker/internal/replica", "broker/internal/session", "broker/internal/storage",
 		"broker/internal/supervisor", "host", "stream",
+		"internal/tenant",
 	}},
 
 	"broker/internal/groupcoord": {level: 46, may: []string{
@@ -106,6 +108,7 @@ var brokerArrows = map[string]arrow{
 		"broker/internal/groupcoord", "broker/internal/replica", "broker/internal/session",
 		"broker/internal/storage", "broker/internal/supervisor", "broker/partition", "host",
 		"internal/config/clustersettings", "internal/fanout", "metadata", "rpc", "stream",
+		"broker/internal/clientmem", "internal/tenant",
 	}},
 
 	"broker/internal/txncoord": {level: 47, may: []string{
@@ -159,6 +162,7 @@ var brokerArrows = map[string]arrow{
 		"broker/internal/clientmem", "broker/internal/forward", "broker/internal/frontend",
 		"broker/internal/queueing", "broker/internal/queueing/bus", "broker/internal/stats", "host",
 		"internal/amqpwire", "internal/backoff",
+		"broker/internal/session", "metadata",
 	}},
 
 	"broker/internal/mqtt/mqttproto": {level: 40},

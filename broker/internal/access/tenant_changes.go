@@ -136,6 +136,7 @@ func (ts *Tenants) removeData(sc *host.Scope, c *tenant.Change) error {
 	if c.Action == tenant.Delete && len(topics) > 0 {
 		return invalidChange("its clients have just created a topic, so add --delete-data")
 	}
+	topics = append(topics, ts.deps.Topics.InternalOf(n)...)
 	marks, errs := make([]uint64, len(topics)), make([]error, len(topics))
 	admin.Each(sc, ts.deps.Supervisor.Host, len(topics), func(i int) int { return i }, func(i int) {
 		marks[i], errs[i] = admins.MarkDeleting(sc, topics[i].Name, topics[i].ID)

@@ -93,9 +93,11 @@ func (ts *Tenants) StoredBytes(n tenant.Namespace) int64 { return ts.Usage(n).Up
 
 // Usage does no I/O. It looks at every object of the namespace.
 func (ts *Tenants) Usage(n tenant.Namespace) (u Usage) {
-	for _, t := range ts.topicsOf(n) {
-		u.Topics++
-		u.Partitions += int64(len(t.Partitions))
+	for _, t := range append(ts.topicsOf(n), ts.deps.Topics.InternalOf(n)...) {
+		if !t.Internal {
+			u.Topics++
+			u.Partitions += int64(len(t.Partitions))
+		}
 		ends := make([]int64, len(t.Partitions))
 		ts.deps.Member.Meta.Read(func(s *metadata.State) {
 			topic, _ := s.Topic(t.ID) // it has no streams if it is gone

@@ -35,7 +35,7 @@ func (a *Admin) MarkDeleting(sc *host.Scope, name string, id metadata.UUID) (uin
 	if err := a.CheckDeletionEnabled(); err != nil {
 		return 0, err
 	}
-	if replica.IsInternal(name, id) {
+	if replica.IsInternal(name, id) && !a.isOfDeletedTenant(name) {
 		return 0, replica.ErrInternalTopic
 	}
 	if sc.Err() != nil {

@@ -60,6 +60,9 @@ func (a *Admin) EnsureInternalTopic(sc *host.Scope, name string) error {
 	} else if !reserved {
 		return replica.Explain(ErrUnusable, session.NeedsLevel(spec.Feature, spec.Level))
 	}
+	if a.isOfDeletedTenant(name) {
+		return replica.Explain(ErrUnusable, "tenant "+spec.Tenant.Name()+" was deleted")
+	}
 	_, err := a.CreateTopic(sc, &TopicSpec{
 		Name: name, Partitions: spec.Partitions, Configs: spec.Configs, Queue: spec.Queue, internal: true,
 	})

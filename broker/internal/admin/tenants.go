@@ -48,3 +48,14 @@ func (a *Admin) checkTenant(sc *host.Scope, want *TopicSpec) error {
 	_, err := a.partitionLimit(want.Name, want.Partitions)
 	return cmp.Or(a.checkNameFree(want.Name, false), err)
 }
+
+// isOfDeletedTenant reports whether a name is that of an internal topic whose tenant was deleted.
+func (a *Admin) isOfDeletedTenant(name string) (deleted bool) {
+	if spec, _ := a.topics.Reserved(name); spec.Tenant != "" {
+		a.meta.Read(func(s *metadata.State) {
+			t := tenant.Owner(s.Entities(), spec.Tenant.Add(name))
+			deleted = t != nil && t.Deleted
+		})
+	}
+	return deleted
+}

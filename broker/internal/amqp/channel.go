@@ -281,7 +281,7 @@ func (ch *channel) settle(part []unacked, postponed, v verdict) {
 	})
 	send()
 	ch.movedAt = ch.c.s.h.Now()
-	ch.c.s.deliveries.Add(int64(ch.window.open-before) * unackedBytes)
+	ch.c.deliveries.Add(int64(ch.window.open-before) * unackedBytes)
 	ch.starved.wake()
 }
 

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/broker/internal/access"
+	"github.com/weirmq/weir/broker/internal/clientmem"
 	"github.com/weirmq/weir/broker/internal/frontend"
 	"github.com/weirmq/weir/broker/internal/queueing/bus"
 	"github.com/weirmq/weir/host"
@@ -21,11 +22,7 @@ const (
 	closeTimeout = 400 * time.Millisecond
 	// lingerTimeout is how long a client has to hang up after connection.close-ok. Its other threads may still write.
 	lingerTimeout = 3 * time.Second
-	// freeStateBytes need no room in the client memory, so that others cannot lock ordinary clients out. The limit on
-	// connections bounds them. stateBytesMax keeps one connection from taking all the room.
-	freeStateBytes = 96 << 10
-	stateBytesMax  = 64 << 20
-	channelBytes   = 1 << 10
+	channelBytes  = 1 << 10
 )
 
 var (
@@ -52,8 +49,12 @@ type conn struct {
 	heartbeat      time.Duration
 	notifiesCancel bool // the client accepts basic.cancel
 	livePrefetch   bool // it expects basic.qos to apply to running consumers
+	// The shares of the Server and the Gateway, as the client uses them.
+	state, deliveries clientmem.Share
+	requests          *frontend.RequestMemory
 
-	stateBytes atomic.Int64 // taken from Server.state
+	stateBytes atomic.Int64 // taken from state
+	leaving    crew         // of the consumers that have ended
 
 	// Used by the reading task only.
 	in       input
@@ -76,6 +77,8 @@ type conn struct {
 func (s *Server) serve(socket *frontend.Conn) {
 	c := &conn{Conn: socket, s: s, frameMax: access.LoginBytesMax, channels: map[uint16]*channel{}}
 	c.in.c, c.out.c = c, c
+	c.state, c.deliveries = s.state, s.deliveries
+	c.leaving.init(s, "broker.amqp.leave")
 	c.mu.Init(s.h)
 	c.changed.Init(s.h, &c.mu)
 	c.out.wake.Init(s.h, &c.mu)
@@ -157,25 +160,6 @@ func (c *conn) writeFailed(err error) {
 		c.end(errStalled)
 	}
 }
-
-// reserve takes client memory until the connection ends, or gives some back.
-func (c *conn) reserve(bytes int) error {
-	total := c.stateBytes.Load() + int64(bytes)
-	switch {
-	case bytes <= 0 || total <= freeStateBytes:
-	case total > stateBytesMax:
-		return wire.Errorf(wire.ResourceError,
-			"the connection's consumers, unfinished messages and transactions exceed %d bytes; "+
-				"commit earlier, or use more connections", stateBytesMax)
-	case !c.s.state.Fits(int64(bytes)):
-		return wire.Errorf(wire.ResourceError, "the broker's client memory is full; raise --memory, or add brokers")
-	}
-	c.stateBytes.Add(int64(bytes))
-	c.s.state.Add(int64(bytes))
-	return nil
-}
-
-func (c *conn) release(bytes int) { _ = c.reserve(-bytes) } // giving back cannot fail
 
 // hasRoom reports whether the connection may go on to its next frame or message. c.mu is held.
 func (c *conn) hasRoom() bool {

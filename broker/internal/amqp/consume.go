@@ -1,7 +1,6 @@
 package amqp
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -12,6 +11,7 @@ import (
 	"github.com/weirmq/weir/host"
 	wire "github.com/weirmq/weir/internal/amqpwire"
 	protocol "github.com/weirmq/weir/internal/window" // window is a type here
+	"github.com/weirmq/weir/metadata"
 )
 
 const (
@@ -21,7 +21,9 @@ const (
 	// crowdedUnackedMax is how many unacknowledged deliveries a channel may have while memory is short.
 	crowdedUnackedMax = 256
 	unackedBytes      = 56
-	consumerBytes     = 24 << 10 // mostly the stacks of its two tasks
+	// consumerBytes is the heap of a consumer besides its names, with its subscription and its registration.
+	// Below feature level 7 it also has a task, of leasingBytes.
+	consumerBytes, leasingBytes = 1 << 10, 12 << 10
 	// memoryCheck is how often a consumer that waits for client memory looks again, because nothing tells it.
 	memoryCheck = time.Second
 	// A channel is refused once it has waited so long for memory, if it holds at least that part of it.
@@ -35,12 +37,18 @@ type consumer struct {
 	use          bus.Use
 	noAck        bool
 	subscription *bus.Subscription
-	cancel       func() // ends the scope of its tasks
+	bytes        int // reserved on the connection
+	scope        *host.Scope
+	cancel       func()
+	enrollment
 
 	// Guarded by c.mu.
 	source
 	stopped  bool // by the client, or with its channel
+	seated   bool // its subscription needs no task
+	tasks    int  // that start or renew it; it leaves after the last
 	ended    bool
+	err      error // why it has ended
 	waitsFor *starved
 }
 
@@ -67,15 +75,21 @@ func (ch *channel) consume(m *wire.Method) error {
 	case m.Queue == replyTo && repliesTaken:
 		return precondition("reply consumer already set")
 	}
-	if err := c.reserve(consumerBytes); err != nil {
+	k.bytes = consumerBytes + len(k.tag) + 2*len(m.Queue)
+	if !c.s.deps.Member.HasLevel(metadata.LevelDelivery) {
+		k.bytes += leasingBytes
+	}
+	if err := c.reserve(k.bytes + queueBytes); err != nil {
 		return err
 	}
+	defer c.release(queueBytes) // the roster charges them, if this is the queue's first consumer
 	if err := k.subscribe(m); err != nil {
-		c.release(consumerBytes)
+		c.release(k.bytes)
 		return err
 	}
-	sc, cancel := c.Scope.Child(0)
-	k.cancel, k.subscription = cancel, ch.held.Subscribe(k.queue, k)
+	k.scope, k.cancel = c.Scope.Child(0)
+	k.subscription, k.tasks = ch.held.Subscribe(k.queue, k), 1
+	c.s.roster.add(k)
 	c.locked(func() {
 		k.prefetch = ch.window.each
 		ch.consumers[k.tag] = k
@@ -83,7 +97,7 @@ func (ch *channel) consume(m *wire.Method) error {
 			ch.replyQueue = k.queue.Name
 		}
 	})
-	defer c.s.h.Go(sc, "broker.amqp.consume", k.run) // no delivery may precede the reply
+	defer c.s.h.Go(k.scope, "broker.amqp.consume", k.start) // no delivery may precede the reply
 	return ch.reply(m, wire.Method{ID: wire.BasicConsumeOK, Consumer: k.tag}, nil)
 }
 
@@ -116,12 +130,6 @@ func (k *consumer) tell(sc *host.Scope, action queueing.Action) error {
 	return err
 }
 
-// stop makes the task end. c.mu is held.
-func (k *consumer) stop() {
-	k.stopped = true
-	k.cancel()
-}
-
 func (ch *channel) cancel(m *wire.Method) error {
 	c := ch.c
 	c.locked(func() {
@@ -131,57 +139,6 @@ func (ch *channel) cancel(m *wire.Method) error {
 	})
 	err := c.await(c.Scope, 0, func() bool { return ch.consumers[m.Consumer] == nil })
 	return ch.reply(m, wire.Method{ID: wire.BasicCancelOK, Consumer: m.Consumer}, err)
-}
-
-func (k *consumer) run(sc *host.Scope) {
-	ch, c := k.ch, k.ch.c
-	var renewed host.Future[struct{}]
-	renewed.Init(c.s.h)
-	c.s.h.Go(sc, "broker.amqp.renew", func(sc *host.Scope) {
-		renewed.Complete(struct{}{}, k.renew(sc))
-		k.cancel()
-	})
-	err := k.subscription.Run(sc)
-	k.cancel()
-	_, renewErr := renewed.Wait(c.s.root(), 0)
-	err = cmp.Or(err, renewErr)
-	if !errors.Is(err, bus.ErrNotFound) {
-		_ = ch.held.Flush(c.s.root())                // first, because the queue may end with its consumer
-		_ = k.tell(c.s.root(), queueing.Unsubscribe) // otherwise it runs out
-	}
-	c.release(consumerBytes)
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	k.ended = true
-	k.waitFor(nil)
-	delete(ch.consumers, k.tag)
-	if ch.replyQueue == k.queue.Name {
-		ch.replyQueue = ""
-	}
-	c.changed.Broadcast()
-	switch {
-	case k.stopped || err == nil:
-	case !errors.Is(err, bus.ErrNotFound):
-		c.endLocked(err)
-	case c.notifiesCancel:
-		c.out.send(ch.id, &wire.Method{ID: wire.BasicCancel, Consumer: k.tag, NoWait: true})
-	}
-}
-
-// renew keeps the consumer registered until sc ends, or returns the error that no retry can cure. It has its own task,
-// because a receive can take longer than a registration lasts.
-func (k *consumer) renew(sc *host.Scope) error {
-	for wait := bus.RenewEvery; k.ch.c.s.h.Sleep(sc, wait) == nil; {
-		switch err := k.tell(sc, queueing.Renew); {
-		case err == nil:
-			wait = bus.RenewEvery
-		case errors.Is(err, bus.ErrNotFound), errors.Is(err, bus.ErrDenied), errors.Is(err, bus.ErrConflict):
-			return err
-		default:
-			wait = time.Second
-		}
-	}
-	return nil
 }
 
 // starved are consumers that have run out of credit. c.mu guards it.
@@ -212,9 +169,9 @@ func (k *consumer) Credit() bus.Credit {
 	ch, c := k.ch, k.ch.c
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	credit, crowded := ch.window.credit(&k.source, queueing.BatchMax), c.s.crowded()
+	credit, crowded := ch.window.credit(&k.source, queueing.BatchMax), c.crowded()
 	switch {
-	case k.stopped || k.ended || c.out.sealed:
+	case k.ended || c.out.sealed:
 		return bus.Credit{}
 	case credit.Messages == 0:
 		k.waitFor(&ch.starved)
@@ -255,7 +212,7 @@ func (k *consumer) Offer(deliveries []bus.Delivery) int {
 	protocol.Enter(c.s.h, protocol.AMQPLeased)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if k.stopped || k.ended || c.out.sealed || len(c.out.frames) >= 4*outputBytesMax {
+	if k.ended || c.out.sealed || len(c.out.frames) >= 4*outputBytesMax {
 		return 0
 	}
 	n := ch.window.credit(&k.source, len(deliveries)).Messages
@@ -281,7 +238,7 @@ func (ch *channel) deliver(m *wire.Method, from *source, noAck bool, deliveries 
 		ch.acceptAll(from.queue, deliveries)
 	default:
 		ch.movedAt = c.s.h.Now()
-		c.s.deliveries.Add(int64(len(deliveries)) * unackedBytes)
+		c.deliveries.Add(int64(len(deliveries)) * unackedBytes)
 	}
 	for i := range deliveries {
 		d := &deliveries[i]
@@ -304,7 +261,7 @@ func (ch *channel) get(m *wire.Method) error {
 	}
 	from, open := &source{queue: queueOf(&info), counted: isQuorum(&info)}, 0
 	c.locked(func() { open = ch.window.open })
-	if open >= crowdedUnackedMax && !m.NoAck && c.s.crowded() {
+	if open >= crowdedUnackedMax && !m.NoAck && c.crowded() {
 		return errTooManyUnacked(open)
 	}
 	if info.Lifetime.Expires > 0 {

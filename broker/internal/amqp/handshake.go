@@ -144,6 +144,7 @@ func (c *conn) open(m *wire.Method) error {
 	if err := c.Admit(c.client); err != nil {
 		return wire.Errorf(wire.NotAllowed, "%v", err)
 	}
+	c.attribute()
 	c.bus = c.s.deps.Bus.For(c.client)
 	c.owner, c.in.limit = c.bus.NewSession(), 0
 	c.send(0, &wire.Method{ID: wire.ConnectionOpenOK})

@@ -189,7 +189,7 @@ func (ch *channel) store(a *arriving) error {
 
 // admit waits for request memory.
 func (ch *channel) admit(bytes int) (*publication, error) {
-	c, memory := ch.c, &ch.c.s.deps.Gateway.Memory
+	c, memory := ch.c, ch.c.requests
 	p := &publication{ch: ch, bytes: bytes, charge: memory.Charge(int64(bytes)), committed: ch.transactional}
 	if err := memory.Acquire(c.Scope, p.charge); err != nil {
 		return nil, err
@@ -244,7 +244,7 @@ func (p *publication) complete(err error) {
 // end gives the message's memory back. c.mu is held.
 func (p *publication) end() {
 	ch, c := p.ch, p.ch.c
-	c.s.deps.Gateway.Memory.Release(p.charge)
+	c.requests.Release(p.charge)
 	wasFull := c.storingBytes >= storingBytesMax
 	c.storingBytes -= p.bytes
 	ch.storing--

@@ -9,6 +9,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/frontend"
 	"github.com/weirmq/weir/broker/internal/queueing"
 	"github.com/weirmq/weir/broker/internal/queueing/bus"
+	"github.com/weirmq/weir/broker/internal/session"
 	"github.com/weirmq/weir/broker/internal/stats"
 	"github.com/weirmq/weir/host"
 	wire "github.com/weirmq/weir/internal/amqpwire"
@@ -25,6 +26,7 @@ const (
 // Deps are the parts of the broker that a Server uses.
 type Deps struct {
 	Gateway      *frontend.Gateway
+	Member       *session.Member
 	Forwarder    *forward.Forwarder
 	Bus          *bus.Bus
 	ClientMemory *clientmem.Pool
@@ -38,17 +40,20 @@ type Server struct {
 
 	state      clientmem.Share // read buffers, channels, consumers and messages that are still arriving
 	deliveries clientmem.Share // write buffers and unacknowledged deliveries
+	roster     roster
 	warnings   stats.LogLimiter
 }
 
 // NewServer returns a Server that is off without listeners.
 func NewServer(deps Deps, listeners []frontend.Listener) *Server {
-	return &Server{
+	s := &Server{
 		deps: deps, h: deps.Gateway.Supervisor.Host, listeners: listeners,
 		state:      deps.ClientMemory.Share(clientmem.Subscriptions, 0),
 		deliveries: deps.ClientMemory.Share(clientmem.Deliveries, deliveryBytesMax),
 		warnings:   stats.LogLimiter{Lines: 10, Interval: 10 * time.Second},
 	}
+	s.roster.init(s)
+	return s
 }
 
 // Listen implements frontend.Frontend.
@@ -68,10 +73,6 @@ func (s *Server) Start() {}
 func (s *Server) root() *host.Scope { return s.deps.Gateway.Supervisor.Root }
 
 func (s *Server) draining() bool { return s.deps.Gateway.Supervisor.Draining() }
-
-// crowded reports whether consumers must make do with one message at a time. They leave a quarter of the memory that
-// is free to publishers and new channels.
-func (s *Server) crowded() bool { return !s.deliveries.Fits(s.deliveries.Limit() / 4) }
 
 func (s *Server) warn(message string, args ...any) {
 	if suppressed, ok := s.warnings.Admit(s.h.Now()); ok {

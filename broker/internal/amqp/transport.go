@@ -63,7 +63,7 @@ func (in *input) peek(n int) ([]byte, error) {
 // makeRoom moves the unread bytes to the start of a buffer of at least n bytes.
 func (in *input) makeRoom(n int) error {
 	size := max(n, len(in.buffer), readBytesMin)
-	if in.filled && size < readBytesMax && !in.c.s.crowded() {
+	if in.filled && size < readBytesMax && in.c.state.FitsLeaving(2, readBytesMax) { // it only saves reads
 		size = min(4*size, readBytesMax)
 	}
 	if size > len(in.buffer) {
@@ -129,7 +129,7 @@ type output struct {
 	frames     []byte
 	replies    int        // bytes of frames that are no deliveries
 	confirming []*channel // those with outcomes to report
-	charged    int        // to Server.deliveries
+	charged    int        // to conn.deliveries
 	sealed     bool       // the last frame is queued
 	ended      bool       // the writing task has
 }
@@ -162,7 +162,7 @@ func (out *output) queue(frames []byte) {
 func (out *output) charge(bytes int) {
 	if bytes != 0 {
 		out.charged += bytes
-		out.c.s.deliveries.Add(int64(bytes))
+		out.c.deliveries.Add(int64(bytes))
 	}
 }
 

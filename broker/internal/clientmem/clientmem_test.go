@@ -71,6 +71,14 @@ func TestALoanFollowsTheState(t *testing.T) {
 			require.EqualValues(t, loan.Bytes(), discarded)
 		}
 		require.Equal(t, 3, slabs.Free())
+
+		var transit int64
+		loan = NewLoan(Config{Bytes: slab, Slabs: 1, TransitSlabs: 2, Transit: func() int64 { return transit }}, slabs)
+		for _, step := range []struct{ used, transit, slabs int64 }{{0, 1, 0}, {9, 0, 1}, {9, 1, 2}, {0, 9, 3}, {0, 0, 0}} {
+			transit = step.transit * slab
+			loan.Cover(loan.Need(step.used * slab))
+			require.Equal(t, step.slabs*slab, loan.Bytes(), "%+v", step)
+		}
 		return nil
 	}))
 	require.NoError(t, w.Close())

@@ -52,12 +52,53 @@ func (s Share) FairPart(free int64) int64 {
 		return part
 	}
 	if s.tenant != 0 {
-		part = min(part, free-(free+s.pool.owners.held(s.key(0)))/(tenantFactor+1))
+		part = min(part, TenantPart(free, s.pool.owners.held(s.key(0))))
 	}
 	if s.member != 0 {
 		part = min(part, free-(free+s.pool.owners.held(s.key(s.member)))/(memberFactor+1))
 	}
 	return part
+}
+
+// TenantPart returns how many of so many free units a tenant may take, which holds some already.
+func TenantPart(free, held int64) int64 { return free - (free+held)/(tenantFactor+1) }
+
+// Held returns the bytes of the heavier of the owners.
+func (s Share) Held() (bytes int64) {
+	if s.pool != nil && s.tenant != 0 {
+		bytes = s.pool.owners.held(s.key(0))
+	}
+	if s.pool != nil && s.member != 0 {
+		bytes = max(bytes, s.pool.owners.held(s.key(s.member)))
+	}
+	return bytes
+}
+
+// FitsLeaving is Fits for a use that must leave 1/part of the kind's limit to its other uses.
+func (s Share) FitsLeaving(part, bytes int64) bool {
+	if s.pool == nil {
+		return true
+	}
+	limit := s.Limit()
+	return bytes <= s.FairPart(limit-limit/part-s.pool.used[s.kind].Load())
+}
+
+// In 16ths of the pool: what a light owner holds at most, and how far each sort of owner may overdraw it. Between the
+// two overdrafts lie the 3/16 that connections take without asking, so a heavy owner cannot use up the second.
+const lightPart, heavyOverdraft, lightOverdraft = 1, 1, 5
+
+// Admits is Fits for bytes whose refusal ends a connection. Light owners may overdraw the pool. So may heavy ones, by
+// less, for the basic needs of a connection.
+func (s Share) Admits(bytes int64, basic bool) bool {
+	if s.Fits(bytes) {
+		return true
+	}
+	unit := s.pool.size / 16
+	overdraft := s.pool.used[s.kind].Load() + bytes - s.Limit()
+	if s.Held()+bytes <= lightPart*unit {
+		return basic || overdraft <= lightOverdraft*unit
+	}
+	return basic && overdraft <= heavyOverdraft*unit
 }
 
 func (s Share) key(member Owner) uint64 {

@@ -6,6 +6,10 @@ import "github.com/weirmq/weir/wal"
 type Config struct {
 	Bytes int64 // the pool's own; 0 = no limit
 	Slabs int   // how many of the WAL's it may borrow
+	// Transit returns the bytes that requests between nodes and those of the console hold. It may be nil. They use what
+	// clients leave of the pool, and then borrow up to TransitSlabs more, so that they never displace a client's state.
+	Transit      func() int64
+	TransitSlabs int
 	// Discard returns the pages of a slab to the system until reuse is called. It may be nil.
 	Discard func(slab []byte) (reuse func())
 }
@@ -36,6 +40,15 @@ func NewLoan(cfg Config, slabs *wal.SlabPool) *Loan { return &Loan{cfg: cfg, sla
 // Bytes returns the size of the borrowed slabs.
 func (l *Loan) Bytes() int64 { return int64(len(l.borrowed)) * int64(l.slabs.SlabBytes()) }
 
+// Need returns the bytes to cover while clients use so many.
+func (l *Loan) Need(used int64) int64 {
+	need := min(used, l.cfg.Size(l.slabs))
+	if l.cfg.Transit != nil {
+		need += l.cfg.Transit()
+	}
+	return need
+}
+
 // Cover borrows or repays slabs so that used bytes of client state have room. It never waits: a slab that the cache
 // cannot free now is left to the next call. Cover(0) repays all.
 func (l *Loan) Cover(used int64) {
@@ -44,7 +57,7 @@ func (l *Loan) Cover(used int64) {
 	for len(l.borrowed) > 0 && used+margin <= l.cfg.Bytes+l.Bytes()-int64(l.slabs.SlabBytes()) {
 		l.repay()
 	}
-	for len(l.borrowed) < l.cfg.Slabs && used > l.cfg.Bytes+l.Bytes() {
+	for len(l.borrowed) < l.cfg.Slabs+l.cfg.TransitSlabs && used > l.cfg.Bytes+l.Bytes() {
 		if !l.borrow() {
 			return
 		}

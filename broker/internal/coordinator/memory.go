@@ -57,6 +57,7 @@ type Account struct {
 	memory *Memory
 	user   User
 	held   int64
+	census
 }
 
 // Set says how many bytes the owner holds now.
@@ -64,7 +65,9 @@ func (a *Account) Set(bytes int) {
 	m := a.memory
 	m.used[a.user].Add(int64(bytes) - a.held)
 	m.share.Add(withReserve(int64(bytes)) - withReserve(a.held))
+	a.churn += distance(int64(bytes), a.held)
 	a.held = int64(bytes)
+	a.recountIfStale()
 	inherited := m.inherited.Load()
 	if used := m.Used(); used < inherited || withReserve(used) <= m.share.Limit() {
 		m.inherited.CompareAndSwap(inherited, used)
@@ -77,6 +80,7 @@ func withReserve(bytes int64) int64 { return bytes + bytes/7 }
 // Load is Set for state that was read from storage.
 func (a *Account) Load(bytes int) {
 	a.Set(bytes)
+	a.recount()
 	a.memory.inherited.Store(a.memory.Used())
 }
 

@@ -54,3 +54,31 @@ func TestExistingStateHasRoomToGoOnWhenConnectionsTakeThePool(t *testing.T) {
 	a.Set(0)
 	require.EqualValues(t, 6400, pool.Used())
 }
+
+func TestATenantIsChargedForWhatItHoldsNow(t *testing.T) {
+	const limit = 16 << 20
+	m, items := memoryOf(limit), map[string]int{"ns.a.g": limit / 16 * 15}
+	a, other := m.Account(GroupState), m.Account(GroupState)
+	a.WeighWith(func(report func(string, int)) {
+		for name, bytes := range items {
+			report(name, bytes/3)
+		}
+	})
+	free := func(name string) [2]int {
+		newcomers, growth := other.FreeFor(name)
+		return [2]int{newcomers, growth}
+	}
+	a.Load(limit / 2)
+	a.Set(items["ns.a.g"])
+	require.Zero(t, free("ns.a.new"))
+	require.Equal(t, [2]int{limit / 64, limit / 256 * 15}, free("ns.b.new"), "although growth has used the room")
+
+	items = map[string]int{"ns.b.g": limit / 2, "plain": limit / 4}
+	a.Set(limit / 4 * 3)
+	require.Zero(t, a.For(clientmem.OwnerOf("ns.a."), 0).Held())
+	require.InDelta(t, limit/2, a.For(clientmem.OwnerOf("ns.b."), 0).Held(), 10)
+	a.Load(3 * limit)
+	require.Equal(t, [2]int{0, limit / 16}, free("ns.b.g"), "stored state has room to go on")
+	a.Set(0)
+	require.Equal(t, free("ns.a.new"), free("ns.b.new"))
+}

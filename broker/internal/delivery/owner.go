@@ -26,6 +26,7 @@ func (k stateKind) NewMachine(_ *replica.Topic, r *replica.Replica) replica.Mach
 	p := &statePartition{s: k.s, account: k.s.Memory.Account(coordinator.ShareState)}
 	windows := coordinator.Windows{Decided: window.ShareDecided, Durable: window.ShareDurable}
 	p.Init(k.s.Supervisor, r, "broker.share.state", windows, p)
+	p.account.WeighWith(p.weigh)
 	p.starting.Init(k.s.h, 1)
 	p.queued = map[uint64]uint64{}
 	p.arrivals.Init(k.s.h)
@@ -108,7 +109,7 @@ func (p *statePartition) DurableState() []byte { return p.store.Snapshot() }
 func (p *statePartition) submit(sc *host.Scope, c *Command) ([]Result, error) {
 	refused := map[Key]Verdict{}
 	if err := p.Do(func() {
-		if free, _ := p.account.Free(); free > 0 {
+		if free, _ := p.account.FreeFor(c.Group); free > 0 {
 			return
 		}
 		for _, e := range c.Entries {

@@ -71,7 +71,11 @@ type queuePartition struct {
 
 // memory estimates the bytes of heap, with the copy that checkpoints are made from. It exceeds the snapshot's size.
 func (t *queueTable) memory() int {
-	return len(t.groups)*160 + t.names*3 + t.partitions*160 + t.ledgers
+	return queueMemory(len(t.groups), t.names, t.partitions) + t.ledgers
+}
+
+func queueMemory(groups, nameBytes, partitions int) int {
+	return groups*160 + nameBytes*3 + partitions*160
 }
 
 func (p *queuePartition) memory() int {

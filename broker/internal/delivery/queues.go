@@ -148,7 +148,7 @@ func (p *statePartition) submitQueue(sc *host.Scope, c *queueCommand, record []b
 	limit := p.s.Storage.MaxState() / 2
 	fits := len(record) <= p.s.Storage.Log.MaxEntry()
 	results, err := p.Ask(sc, func(token uint64) {
-		newcomers, growth := p.account.Free()
+		newcomers, growth := p.account.FreeFor(p.topicName(c.group))
 		large := p.store.queues.memory() > limit
 		out.crowded = large || growth == 0
 		if !fits || (large || newcomers == 0) && p.store.queues.adds(c) {

@@ -213,7 +213,9 @@ func (s *store) Apply(record []byte) error {
 }
 
 // memory estimates the bytes of heap that the state takes, with the copy that checkpoints are made from.
-func (s *store) memory() int { return int(s.size)*3 + len(s.groups)*64 + s.runs*16 + s.queues.memory() }
+func (s *store) memory() int { return shareMemory(s.size, len(s.groups), s.runs) + s.queues.memory() }
+
+func shareMemory(size uint64, groups, runs int) int { return int(size)*3 + groups*64 + runs*16 }
 
 // Outdate implements coordinator.Store. It skips the state epochs that the lost records may have issued.
 func (s *store) Outdate() { s.lastEpoch += 1 << 32 }

@@ -50,3 +50,32 @@ func (q *Queues) limitingTenant(p *statePartition, c *queueCommand) (owner *tena
 	}
 	return owner
 }
+
+// topicName returns the stored name that says whose a queue group is, or "" if this broker does not know its topic.
+func (p *statePartition) topicName(g QueueGroup) string {
+	if t := p.s.Topics.ByID(g.Topic); t != nil {
+		return t.Name
+	}
+	return ""
+}
+
+// weigh is the coordinator.Weigher of the store.
+func (p *statePartition) weigh(report func(name string, bytes int)) {
+	for _, id := range p.store.groupIDs() {
+		entries := p.store.groups[id]
+		size, runs := GroupSize(id), 0
+		for i := range entries {
+			size += entries[i].Size()
+			runs += len(entries[i].Runs)
+		}
+		report(id, shareMemory(size, 1, runs))
+	}
+	for _, id := range p.store.queues.ids() {
+		g := p.store.queues.groups[id]
+		bytes := queueMemory(1, len(id.Name), len(g.partitions))
+		for i := range g.partitions {
+			bytes += g.partitions[i].memory()
+		}
+		report(p.topicName(id), bytes)
+	}
+}

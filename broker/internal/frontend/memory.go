@@ -1,22 +1,62 @@
 package frontend
 
 import (
+	"github.com/weirmq/weir/broker/internal/access"
+	"github.com/weirmq/weir/broker/internal/clientmem"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/probe"
+	"github.com/weirmq/weir/internal/tenant"
 )
 
 // RequestMemory bounds the bytes of the requests that all protocols have read and not yet responded to. Waiters are
 // served in order. Take it only once a request has begun to arrive, and never for a client that has yet to log in.
 type RequestMemory struct {
-	size int64
-	all  host.Semaphore
-	slow host.Semaphore // half of all, for requests that are still being read
+	size  int64
+	all   host.Semaphore
+	slow  host.Semaphore // for requests that are still being read
+	whole *RequestMemory // of which this is a tenant's part, or nil
+
+	h     host.Host
+	mu    host.Mutex // guards parts
+	parts map[tenant.Namespace]*RequestMemory
 }
 
 func (m *RequestMemory) init(h host.Host, size int64) {
-	m.size = size
+	m.h, m.size, m.parts = h, size, map[tenant.Namespace]*RequestMemory{}
+	m.mu.Init(h)
 	m.all.Init(h, size)
 	m.slow.Init(h, size/2)
+}
+
+// For returns the part of a client's tenant, or m without one. A tenant gets three quarters of each budget. Beyond that
+// its requests wait in a line of their own, and so hold up no others. Release a charge where it was acquired.
+func (m *RequestMemory) For(client *access.Client) *RequestMemory {
+	n := namespaceOf(client)
+	if n == "" {
+		return m
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	part := m.parts[n]
+	if part == nil {
+		part = &RequestMemory{size: m.size, whole: m}
+		part.all.Init(m.h, tenantPart(m.size))
+		part.slow.Init(m.h, tenantPart(m.size/2))
+		m.parts[n] = part
+	}
+	return part
+}
+
+func tenantPart(budget int64) int64 { return budget - budget/4 }
+
+// OwnersOf returns for whom the state of a client counts. Anonymous clients differ by their address, and by the user
+// name that they have given, if any.
+func OwnersOf(client *access.Client, givenName string) (tenantOwner, user clientmem.Owner) {
+	name := client.Principal
+	if name == access.Anonymous {
+		name = givenName + "@" + client.Host
+	}
+	return clientmem.OwnerOf(client.Namespace), clientmem.OwnerOf(name)
 }
 
 // Size returns the whole budget.
@@ -27,28 +67,57 @@ func (m *RequestMemory) Size() int64 { return m.size }
 func (m *RequestMemory) Charge(bytes int64) int64 { return min(bytes, m.size/2) }
 
 // TryAcquire takes a charge if that needs no wait.
-func (m *RequestMemory) TryAcquire(charge int64) bool { return m.all.TryAcquire(charge) }
+func (m *RequestMemory) TryAcquire(charge int64) bool {
+	if !m.all.TryAcquire(charge) {
+		return false
+	}
+	if m.whole != nil && !m.whole.TryAcquire(charge) {
+		m.all.Release(charge)
+		return false
+	}
+	return true
+}
 
 // Acquire waits for a charge, which the caller releases when it has responded. It fails only if sc ends.
 func (m *RequestMemory) Acquire(sc *host.Scope, charge int64) error {
-	if m.all.TryAcquire(charge) {
+	if m.TryAcquire(charge) {
 		return nil
 	}
 	probe.Hit(probe.BrokerMemoryWaited)
-	return m.all.Acquire(sc, charge)
+	if err := m.all.Acquire(sc, charge); err != nil || m.whole == nil {
+		return err
+	}
+	err := m.whole.Acquire(sc, charge)
+	if err != nil {
+		m.all.Release(charge)
+	}
+	return err
 }
 
 // Release gives back one charge, or the sum of several.
-func (m *RequestMemory) Release(charge int64) { m.all.Release(charge) }
+func (m *RequestMemory) Release(charge int64) {
+	if m.whole != nil {
+		m.whole.Release(charge)
+	}
+	m.all.Release(charge)
+}
 
 // AcquireAndRead is Acquire for a request that has to be read from the network yet, which read does under a deadline.
 // Such requests get half of the budget at most: however slowly they arrive, the others go on. After an error the caller
 // holds no charge.
 func (m *RequestMemory) AcquireAndRead(sc *host.Scope, charge int64, read func() error) error {
-	if err := m.slow.Acquire(sc, charge); err != nil {
+	slow, slowCharge := &m.slow, charge
+	if m.whole != nil {
+		slow, slowCharge = &m.whole.slow, min(charge, tenantPart(m.size/2))
+		if err := m.slow.Acquire(sc, slowCharge); err != nil {
+			return err
+		}
+		defer m.slow.Release(slowCharge)
+	}
+	if err := slow.Acquire(sc, slowCharge); err != nil {
 		return err
 	}
-	defer m.slow.Release(charge)
+	defer slow.Release(slowCharge)
 	if err := m.Acquire(sc, charge); err != nil {
 		return err
 	}

@@ -25,6 +25,8 @@ type groupPart struct {
 	account coordinator.Account
 	tellAt  host.Time // that the state is full is not said again before
 	effects []group.Effect
+
+	freeForNew, freeForGrowth int // in the latest step
 }
 
 // stateMax bounds one partition's state from feature level 5 on. Every checkpoint holds all of it.
@@ -59,6 +61,7 @@ func (g *groupPart) Serve() {
 	g.Begin(func() {
 		g.coord, g.effects = group.NewCoordinator(gs.now(), config, store, g.effects[:0])
 		g.coord.SkipGenerations(first)
+		g.account.WeighWith(g.coord.Weigh)
 		g.account.Load(g.memory())
 		g.useCurrentTopics()
 		for i, id := range ids {
@@ -131,7 +134,8 @@ func durableAnswer(r group.Result) bool {
 
 // step delivers an event to a group; the runtime's mutex is held.
 func (g *groupPart) step(id string, ev group.Event) {
-	g.coord.LimitMemory(g.account.Free())
+	g.freeForNew, g.freeForGrowth = g.account.FreeFor(id)
+	g.coord.LimitMemory(g.freeForNew, g.freeForGrowth)
 	g.effects = g.coord.Step(g.gs.now(), id, ev, g.effects[:0])
 	g.carryOut()
 }
@@ -183,7 +187,7 @@ func (g *groupPart) tellFull(e group.Full) {
 		return
 	}
 	g.tellAt = now.Add(fullAgain)
-	if free, _ := g.account.Free(); free < e.Limit-e.Size {
+	if g.freeForNew < e.Limit-e.Size {
 		g.gs.memory.WarnFull(g.gs.h.Log(), "new groups and offsets")
 		return
 	}

@@ -63,7 +63,7 @@ type fetchCall struct {
 
 func handleFetch(s *Server, sc *host.Scope, c *call) (reply, error) {
 	req := c.req.(*kmsg.FetchRequest)
-	use, code := s.fetchSessions.begin(req, c.principal())
+	use, code := s.fetchSessions.begin(req, c.principal(), c.identity.Namespace)
 	if code != codeNone {
 		return sessionError(c, code, 0), nil
 	}

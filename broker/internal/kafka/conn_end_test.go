@@ -49,6 +49,7 @@ func TestWhatWasReadLastIsAnsweredByTheReader(t *testing.T) {
 		c.open()
 		require.True(t, s.requestMemory.TryAcquire(60))
 		last := &call{conn: c, key: -1, bytes: 60, done: true, refused: reply{bufs: [][]byte{[]byte("answer")}}}
+		last.memory = s.requestMemory
 		require.True(t, c.answers.TryPush(last))
 		c.end()
 		require.True(t, s.requestMemory.TryAcquire(100), "its memory is free")

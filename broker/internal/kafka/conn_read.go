@@ -6,6 +6,7 @@ import (
 	"io"
 	"math"
 
+	"github.com/weirmq/weir/broker/internal/frontend"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/config/clustersettings"
 	"github.com/weirmq/weir/internal/probe"
@@ -213,15 +214,15 @@ func (c *conn) requestLimit(key int16) int64 {
 
 // admitted takes a request once it has its memory.
 func (c *conn) admitted(key int16, size int64) error {
-	memory := c.srv.requestMemory
+	memory := c.srv.requestMemory.For(c.identity)
 	charge := memory.Charge(size)
 	if size > requestBytesMax {
-		return memory.AcquireAndRead(c.sc, charge, func() error { return c.take(key, int(size)) })
+		return memory.AcquireAndRead(c.sc, charge, func() error { return c.take(key, int(size), memory) })
 	}
 	if err := memory.Acquire(c.sc, charge); err != nil {
 		return err
 	}
-	err := c.take(key, int(size))
+	err := c.take(key, int(size), memory)
 	if err != nil {
 		memory.Release(charge)
 	}
@@ -243,15 +244,15 @@ func halfRead(err error, size int64) error {
 
 // take reads one request and begins it. A Produce request is used up by then, so its bytes stay in the
 // buffer they were read into; the others keep theirs.
-func (c *conn) take(key int16, size int) error {
+func (c *conn) take(key int16, size int, memory *frontend.RequestMemory) error {
 	var call *call
 	if key == 0 {
 		call = c.srv.buffers.produceCall()
 	} else {
 		call = newCall()
 	}
-	call.conn, call.bytes, call.received = c, c.srv.requestMemory.Charge(int64(size)), c.srv.h.Now()
-	call.identity = c.identity
+	call.conn, call.bytes, call.received = c, memory.Charge(int64(size)), c.srv.h.Now()
+	call.identity, call.memory = c.identity, memory
 	var frame []byte
 	switch {
 	case key != 0:

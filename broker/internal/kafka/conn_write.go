@@ -55,7 +55,7 @@ func (c *conn) respond() {
 			c.heard(c.flush(nil))
 		}
 		if c.out.lost {
-			c.srv.requestMemory.Release(call.bytes)
+			call.releaseMemory()
 		} else {
 			c.heard(c.answer(call))
 		}
@@ -99,7 +99,7 @@ func (c *conn) answer(call *call) bool {
 			c.srv.h.Log().Warn("client connection closed", "client", c.nc.Peer().Addr, "error", err)
 		}
 		c.flush(nil) // what was ready before is owed
-		c.srv.requestMemory.Release(call.bytes)
+		call.releaseMemory()
 		return false
 	}
 	c.out.calls = append(c.out.calls, call)
@@ -154,7 +154,7 @@ func (c *conn) flush(bufs [][]byte) bool {
 	if len(o.calls) == 0 && len(bufs) == 0 {
 		return true
 	}
-	ok, bytes := true, int64(0)
+	ok := true
 	now := c.srv.h.Now()
 	if len(o.joined) > 0 || len(bufs) > 0 {
 		ok = c.write(now, bufs)
@@ -166,12 +166,9 @@ func (c *conn) flush(bufs [][]byte) bool {
 		if ok {
 			countResponse(c.srv.counters, call, now)
 		}
-		bytes += call.bytes
+		call.releaseMemory()
 		c.srv.buffers.callBack(call)
 		o.calls[i] = nil
-	}
-	if bytes > 0 {
-		c.srv.requestMemory.Release(bytes)
 	}
 	o.calls, o.joined = o.calls[:0], o.joined[:0]
 	return ok

@@ -10,6 +10,7 @@ import (
 
 	"github.com/weirmq/weir/broker/internal/clientmem"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/tenant"
 )
 
 const (
@@ -40,11 +41,15 @@ type sessionCache struct {
 	sessions   map[int32]*incrementalSession
 	lru        list.List // of *incrementalSession, least recently used first
 	partitions int
+	byTenant   map[tenant.Namespace]sessionCount
 }
+
+type sessionCount struct{ sessions, partitions int }
 
 // sessionSlot is a session's place in the cache.
 type sessionSlot struct {
-	id         int32         // never changes
+	id         int32 // never changes
+	tenant     tenant.Namespace
 	element    *list.Element // nil once the session is removed
 	partitions int
 	used       host.Time
@@ -59,11 +64,12 @@ type sessionUse struct {
 
 func (c *sessionCache) init(h host.Host, maxSessions func() int, maxPartitions int) {
 	c.h, c.maxSessions, c.maxPartitions, c.sessions = h, maxSessions, maxPartitions, map[int32]*incrementalSession{}
+	c.byTenant = map[tenant.Namespace]sessionCount{}
 	c.mu.Init(h)
 }
 
 // begin opens, advances or closes the request's session, and replaces req.Topics with all partitions of that session.
-func (c *sessionCache) begin(req *kmsg.FetchRequest, principal string) (sessionUse, Code) {
+func (c *sessionCache) begin(req *kmsg.FetchRequest, principal string, n tenant.Namespace) (sessionUse, Code) {
 	var s *incrementalSession
 	if req.Version < fetchSession {
 		return sessionUse{}, codeNone
@@ -71,7 +77,7 @@ func (c *sessionCache) begin(req *kmsg.FetchRequest, principal string) (sessionU
 		if req.SessionID != 0 && c.find(req.SessionID, principal) != nil {
 			c.close(req.SessionID)
 		}
-		if s = c.open(req, principal); s == nil {
+		if s = c.open(req, principal, n); s == nil {
 			return sessionUse{}, codeNone
 		}
 	} else if s = c.find(req.SessionID, principal); s == nil {
@@ -125,21 +131,21 @@ func hasOverlongTopic(req *kmsg.FetchRequest) bool {
 }
 
 // open returns an empty session with room for the partitions of req, or nil if req gets none.
-func (c *sessionCache) open(req *kmsg.FetchRequest, principal string) *incrementalSession {
+func (c *sessionCache) open(req *kmsg.FetchRequest, principal string, n tenant.Namespace) *incrementalSession {
 	partitions := countPartitions(req)
 	if req.SessionEpoch != openSessionEpoch || partitions == 0 || hasOverlongTopic(req) {
 		return nil
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !c.makeRoomLocked(1, partitions) {
+	if !c.makeRoomLocked(n, 1, partitions) {
 		return nil
 	}
 	s := &incrementalSession{
 		byID: req.Version >= fetchTopicID, owner: principal, index: map[partitionKey]*sessionPartition{},
 	}
 	s.mu.Init(c.h)
-	s.slot = sessionSlot{element: c.lru.PushBack(s), used: c.h.Now()}
+	s.slot = sessionSlot{tenant: n, element: c.lru.PushBack(s), used: c.h.Now()}
 	// Ids are random, so that one from before a restart does not name another client's session.
 	for s.slot.id == 0 || c.sessions[s.slot.id] != nil {
 		var random [4]byte
@@ -147,6 +153,7 @@ func (c *sessionCache) open(req *kmsg.FetchRequest, principal string) *increment
 		s.slot.id = int32(binary.BigEndian.Uint32(random[:]) >> 1)
 	}
 	c.sessions[s.slot.id] = s
+	c.countLocked(n, 1, 0)
 	c.resizeLocked(s, partitions)
 	return s
 }
@@ -170,7 +177,7 @@ func (c *sessionCache) touch(s *incrementalSession, partitions int) bool {
 	s.slot.used = c.h.Now()
 	c.lru.MoveToBack(s.slot.element)
 	growth := partitions - s.slot.partitions
-	if !c.makeRoomLocked(0, growth) {
+	if !c.makeRoomLocked(s.slot.tenant, 0, growth) {
 		return false
 	}
 	c.resizeLocked(s, partitions)
@@ -179,13 +186,22 @@ func (c *sessionCache) touch(s *incrementalSession, partitions int) bool {
 
 func (c *sessionCache) resizeLocked(s *incrementalSession, partitions int) {
 	if growth := partitions - s.slot.partitions; growth != 0 {
+		c.countLocked(s.slot.tenant, 0, growth)
 		c.memory.Add(int64(growth) * sessionPartitionBytes)
 		c.partitions, s.slot.partitions = c.partitions+growth, partitions
 	}
 }
 
+func (c *sessionCache) countLocked(n tenant.Namespace, sessions, partitions int) {
+	held := c.byTenant[n]
+	c.byTenant[n] = sessionCount{held.sessions + sessions, held.partitions + partitions}
+	if c.byTenant[n].sessions == 0 {
+		delete(c.byTenant, n)
+	}
+}
+
 // makeRoomLocked evicts stale sessions until so many more sessions and partitions fit, and reports whether they do.
-func (c *sessionCache) makeRoomLocked(sessions, partitions int) bool {
+func (c *sessionCache) makeRoomLocked(n tenant.Namespace, sessions, partitions int) bool {
 	maxSessions, maxPartitions := c.maxSessions(), c.maxPartitions
 	if partitions > 0 { // a session that does not grow stays, whatever other client state has taken since
 		maxPartitions = min(maxPartitions, int(c.memory.Limit()/sessionPartitionBytes))
@@ -193,7 +209,14 @@ func (c *sessionCache) makeRoomLocked(sessions, partitions int) bool {
 	if sessions > maxSessions || partitions > maxPartitions {
 		return false
 	}
-	for len(c.sessions)+sessions > maxSessions || c.partitions+partitions > maxPartitions {
+	fits := func(more, free, held int) bool {
+		return more <= free && (n == "" || more <= 0 || int64(more) <= clientmem.TenantPart(int64(free), int64(held)))
+	}
+	for !fits(sessions, maxSessions-len(c.sessions), c.byTenant[n].sessions) ||
+		!fits(partitions, maxPartitions-c.partitions, c.byTenant[n].partitions) {
+		if c.lru.Len() == 0 {
+			return false
+		}
 		oldest := c.lru.Front().Value.(*incrementalSession)
 		if c.h.Now().Sub(oldest.slot.used) <= sessionEvictAfter {
 			return false
@@ -215,5 +238,6 @@ func (c *sessionCache) removeLocked(s *incrementalSession) {
 	delete(c.sessions, s.slot.id)
 	c.lru.Remove(s.slot.element)
 	c.resizeLocked(s, 0)
+	c.countLocked(s.slot.tenant, -1, 0)
 	s.slot.element = nil
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirmq/weir/broker/internal/access"
+	"github.com/weirmq/weir/broker/internal/frontend"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/tenant"
 )
@@ -40,7 +41,8 @@ type call struct {
 	clientID    string
 	req         kmsg.Request
 	received    host.Time
-	bytes       int64 // units held of Server.requestMemory until answered
+	memory      *frontend.RequestMemory
+	bytes       int64 // units held of memory until answered
 
 	produce *produceCall // what beginProduce left for finishProduce
 	refused reply        // an answer that is ready before the request was decoded
@@ -144,4 +146,10 @@ func (s *Server) within(sc *host.Scope, timeoutMs int32) (*host.Scope, func()) {
 		wait = time.Duration(timeoutMs) * time.Millisecond
 	}
 	return sc.Child(s.h.Now().Add(wait))
+}
+
+func (c *call) releaseMemory() {
+	if c.bytes > 0 {
+		c.memory.Release(c.bytes)
+	}
 }

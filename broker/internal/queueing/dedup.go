@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/weirmq/weir/broker/batch"
+	"github.com/weirmq/weir/broker/internal/clientmem"
 	"github.com/weirmq/weir/broker/internal/forward"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/host"
@@ -21,7 +22,7 @@ const (
 )
 
 var errDedupFull = replica.Explain(ErrLimit,
-	"the memory for the deduplication ids of FIFO queues is full: raise --memory, or send fewer messages")
+	"the FIFO queue's share of the memory for deduplication ids is full: raise --memory, or send fewer messages")
 
 type dedupID [16]byte
 
@@ -36,6 +37,7 @@ func dedupIDOf(r *batch.Record) dedupID {
 type dedupTable struct {
 	*leader
 	partition *replica.Partition
+	memory    clientmem.Share // of its queue
 
 	mu      host.Mutex // guards the fields below
 	changed host.Cond
@@ -56,7 +58,7 @@ func (l *leader) dedupTable(t *replica.Topic, p *replica.Partition) *dedupTable 
 	defer l.mu.Unlock()
 	d := l.dedups[p]
 	if d == nil || d.ended() {
-		d = &dedupTable{leader: l, partition: p, offsets: map[dedupID]int64{}}
+		d = &dedupTable{leader: l, partition: p, memory: p.PartOf(l.deps.Memory), offsets: map[dedupID]int64{}}
 		d.mu.Init(l.h)
 		d.changed.Init(l.h, &d.mu)
 		l.dedups[p] = d
@@ -135,7 +137,7 @@ func (d *dedupTable) announce() {
 	if d.err == nil {
 		bytes = len(d.offsets) * dedupBytes
 	}
-	d.deps.Memory.Add(int64(bytes - d.charged))
+	d.memory.Add(int64(bytes - d.charged))
 	d.charged = bytes
 	d.changed.Broadcast()
 }
@@ -238,9 +240,7 @@ func (d *dedupTable) reserve(sc *host.Scope, ids []dedupID, purged int64) ([]Sen
 		}
 	}
 	isNew := func(id dedupID) bool { _, known := d.offsets[id]; return !known }
-	// A quarter of the memory stays for leases, and a busy queue does not stop the quiet ones.
-	full := len(d.offsets) >= dedupIDsGranted && !d.deps.Memory.Fits(d.deps.Memory.Limit()/4+int64(len(ids)*dedupBytes))
-	if full && slices.ContainsFunc(ids, isNew) {
+	if !d.hasRoom(len(ids)) && slices.ContainsFunc(ids, isNew) {
 		return nil, errDedupFull
 	}
 	sent := make([]Sent, len(ids))
@@ -252,6 +252,16 @@ func (d *dedupTable) reserve(sc *host.Scope, ids []dedupID, purged int64) ([]Sen
 		sent[i].Offset = d.offsets[id]
 	}
 	return sent, nil
+}
+
+// hasRoom reports whether so many more ids fit. Busy queues leave a quarter of the memory to leases. Quiet ones may use
+// most of that too, or another queue's leases would stop them. d.mu is held.
+func (d *dedupTable) hasRoom(ids int) bool {
+	const busyLeaves, quietLeaves, quietPart = 4, 32, 64
+	bytes := int64(ids * dedupBytes)
+	quiet := int64(d.charged)+bytes <= d.memory.Limit()/quietPart
+	return len(d.offsets) < dedupIDsGranted || d.memory.FitsLeaving(busyLeaves, bytes) ||
+		quiet && d.memory.FitsLeaving(quietLeaves, bytes)
 }
 
 // record ends the reservation of ids with the outcome of their batch. After an unknown outcome the partition is closed

@@ -134,6 +134,7 @@ func (l Lifetimes) deleteTopic(sc *host.Scope, t *replica.Topic) error {
 // usage is what a leader knows of a queue's clients. It does no I/O.
 type usage struct {
 	consumers  map[int64]registration
+	expiresAt  host.Time // no registration ends earlier
 	usedAt     host.Time
 	completeAt host.Time // until then, consumers that an earlier leader knew may be missing
 	consumed   bool
@@ -155,10 +156,17 @@ func newUsage(q *topicconfig.Queue, now host.Time) *usage {
 
 // expire forgets the consumers whose brokers have fallen silent, and counts the exclusive ones that are left.
 func (u *usage) expire(now host.Time) (exclusive int) {
+	if len(u.consumers) > 1 && now < u.expiresAt { // an exclusive consumer is alone
+		return 0
+	}
+	u.expiresAt = now.Add(RenewedLease)
 	for consumer, r := range u.consumers {
 		if r.until <= now {
 			delete(u.consumers, consumer)
-		} else if r.exclusive {
+			continue
+		}
+		u.expiresAt = min(u.expiresAt, r.until)
+		if r.exclusive {
 			exclusive++
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/forward"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/tenant"
 	protocol "github.com/weirmq/weir/internal/window" // window is a type here
 	"github.com/weirmq/weir/metadata"
 )
@@ -22,7 +23,7 @@ import (
 // whose records expire in order. A record enters the highest partition that fits its remaining delay, and then moves
 // down, or back to the end of its queue.
 
-// DelayTopic is the internal topic of delayed messages.
+// DelayTopic is the internal topic of delayed messages. From feature level 7 on, each tenant has its own.
 const DelayTopic = "__delay"
 
 // delayLevels is enough for DelayMax.
@@ -31,8 +32,8 @@ const delayLevels = 20
 func delayTopicSpec() replica.InternalTopic {
 	return replica.InternalTopic{
 		Name: DelayTopic, Partitions: delayLevels, Level: metadata.LevelRecovery, Feature: "a delayed message",
-		Configs: topicconfig.QueueTopic(),
-		Queue:   topicconfig.Overrides{}.WithQueue(&topicconfig.Queue{Created: 1, TTL: 1}, nil), // appends cause visits
+		Configs: topicconfig.QueueTopic(), PerTenant: true,
+		Queue: topicconfig.Overrides{}.WithQueue(&topicconfig.Queue{Created: 1, TTL: 1}, nil), // appends cause visits
 	}
 }
 
@@ -52,7 +53,15 @@ func releaseTime(r *batch.Record, level int32, now int64) int64 {
 	return max(1, min(numberHeader(r, headerDue, 0), r.Timestamp+1000<<level))
 }
 
-func (l *leader) createDelayTopic() {
+// delayTopicOf returns the topic for the new delayed messages of a namespace, which may be none.
+func (l *leader) delayTopicOf(names tenant.Namespace) string {
+	if names == "" || !l.hasDeliveryLevel() {
+		return DelayTopic
+	}
+	return replica.NameForTenant(DelayTopic, names)
+}
+
+func (l *leader) createDelayTopic(names tenant.Namespace) {
 	if !l.creatingDelayTopic.CompareAndSwap(false, true) {
 		return
 	}
@@ -60,7 +69,8 @@ func (l *leader) createDelayTopic() {
 		defer l.creatingDelayTopic.Store(false)
 		sc, cancel := sc.Child(l.h.Now().Add(adminTimeout))
 		defer cancel()
-		if err := l.deps.Admin.EnsureInternalTopic(sc, DelayTopic); err != nil && !l.deps.Supervisor.Draining() {
+		err := l.deps.Admin.EnsureInternalTopic(sc, l.delayTopicOf(names))
+		if err != nil && !l.deps.Supervisor.Draining() {
 			l.h.Log().Warn("failed to create the topic of delayed messages; their queues wait for it", "error", err)
 			_ = l.h.Sleep(sc, adminTimeout) // spaces the attempts
 		}

@@ -66,7 +66,7 @@ func (l *leader) policyOf(t *replica.Topic, group string) *policy {
 		p.MaxCount, p.DropExhausted = limit, true
 	}
 	p.stampsCounts = q.DeadLetter != "" && l.hasDeliveryLevel()
-	if delays := l.deps.Topics.ByName(DelayTopic); delays != nil && delays.Internal {
+	if delays := l.deps.Topics.Live(l.delayTopicOf(p.names)); delays != nil && delays.Internal {
 		p.MoveDelayed, p.delays = true, delays.ID
 	}
 	return p
@@ -247,7 +247,7 @@ func (u *unit) advance(s *search, scan *queue.Scan, logStart int64) (*missingRec
 	now := u.wall()
 	u.noteArrivals(scan.End)
 	u.d.Trim(logStart)
-	scan.Crowded = u.writer.Crowded() || !u.deps.Memory.Fits(0)
+	scan.Crowded = u.writer.Crowded() || !u.memory.Fits(0)
 	scan.Unconfirmed, scan.AwaitedSince = u.unconfirmed(), u.d.Holds.Demand().Since
 	inspect := func(offset int64) (queue.Record, bool) { return u.inspect(s.policy, offset, now) }
 	missing, more := u.d.Advance(scan, inspect, now)
@@ -330,7 +330,7 @@ func (u *unit) deliveryOf(r *batch.Record, lease queue.Lease, now int64) Deliver
 func (u *unit) endScan(s *search, scan *queue.Scan) {
 	wakeAt := scan.WakeAt
 	if scan.WantsMoveDelayed {
-		u.createDelayTopic()
+		u.createDelayTopic(s.names)
 		wakeAt = u.wall() + promptVisitMs
 	}
 	if wakeAt != 0 && (s.wakeAt == 0 || wakeAt < s.wakeAt) {
@@ -347,7 +347,7 @@ func (u *unit) endScan(s *search, scan *queue.Scan) {
 		u.commitLocked()
 	}
 	// Windows take at most half of the memory, so that leases and deduplication ids have room.
-	if u.deps.Memory.Fits(u.deps.Memory.Limit()/2 + int64(u.windows.bytes()-u.cached)) {
+	if u.memory.FitsLeaving(2, int64(u.windows.bytes()-u.cached)) {
 		u.windows.dropBelow(u.d.Floor())
 	} else {
 		u.windows.dropBelow(math.MaxInt64)

@@ -152,11 +152,11 @@ func (s *Service) sendDelayed(sc *host.Scope, t *replica.Topic, indexes []int, m
 	if len(indexes) == 0 {
 		return
 	}
-	now := s.wall()
-	err := s.deps.Admin.EnsureInternalTopic(sc, DelayTopic)
-	delays := s.deps.Topics.Live(DelayTopic)
+	now, name := s.wall(), s.leader.delayTopicOf(s.Namespace(t.Name))
+	err := s.deps.Admin.EnsureInternalTopic(sc, name)
+	delays := s.deps.Topics.Live(name)
 	if err != nil || delays == nil {
-		err = replica.Explain(forward.ErrUnavailable, fmt.Sprintf("waiting for the topic %s: %v", DelayTopic, err))
+		err = replica.Explain(forward.ErrUnavailable, fmt.Sprintf("waiting for the topic %s: %v", name, err))
 	}
 	for _, i := range indexes {
 		results[i].Err = cmp.Or(err, errBehindFailure) // until it is tried

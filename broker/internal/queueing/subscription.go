@@ -24,6 +24,7 @@ type Subscription struct {
 	own     turnstile
 	woken   bool
 	err     error
+	onFail  func(error) // set once Start has seated it
 }
 
 // seat is a subscription's place in the feed of one partition.
@@ -42,7 +43,7 @@ type turnstile struct {
 	since host.Time // when another first waited for the first; 0 if none has
 }
 
-// Subscribe returns a Subscription that does nothing until Run.
+// Subscribe returns a Subscription that does nothing until Run or Start.
 func (ch *Channel) Subscribe(q Queue, c Consumer) *Subscription {
 	sub := &Subscription{ch: ch, queue: q, consumer: c}
 	sub.changed.Init(ch.s.h, &ch.mu)
@@ -62,34 +63,61 @@ func (sub *Subscription) Wake() {
 	}
 }
 
-// Fail makes Run return an error.
+// Fail ends the deliveries with an error.
 func (sub *Subscription) Fail(err error) {
 	sub.ch.mu.Lock()
-	defer sub.ch.mu.Unlock()
 	sub.err = cmp.Or(sub.err, err)
 	sub.changed.Signal()
+	onFail := sub.onFail
+	sub.ch.mu.Unlock()
+	if onFail != nil && err != nil {
+		onFail(err)
+	}
 }
 
-// Run delivers until sc ends or the broker drains, or returns the error that no retry can cure. An Offer may still be
-// under way then, which the channel's next Flush waits for.
+// Run delivers until sc ends or the broker drains, or returns the error that no retry can cure. It ends with Leave.
 func (sub *Subscription) Run(sc *host.Scope) error {
+	defer sub.Leave()
+	for {
+		if seated, err := sub.Start(sc, nil); !seated {
+			return err
+		}
+		if err := sub.pause(sc, syncEvery); err != nil && sc.Err() == nil {
+			return err
+		}
+	}
+}
+
+// Start is Run without Leave, but returns true as soon as the feeds deliver, which needs feature level 7. From then on
+// the subscription needs no task, and its errors go to onFail.
+func (sub *Subscription) Start(sc *host.Scope, onFail func(error)) (seated bool, _ error) {
 	s := sub.ch.s
-	defer sub.leave()
 	for delays := retryDelays(); sc.Err() == nil && !s.deps.Supervisor.Draining(); {
-		step := sub.leaseNext
-		if s.hasDeliveryLevel() {
-			step = sub.joinPartitions
+		step, fed := sub.leaseNext, s.hasDeliveryLevel()
+		if fed {
+			step = sub.Refresh
 		}
 		switch err := step(sc); {
+		case err == nil && fed:
+			err = sub.reportTo(onFail)
+			return err == nil, err
 		case err == nil:
 			delays.Reset()
 		case errors.Is(err, forward.ErrUnavailable), errors.Is(err, replica.ErrUnknownOutcome):
 			_ = delays.Wait(sc, s.h) // the loop tests the scope
 		case sc.Err() == nil:
-			return err
+			return false, err
 		}
 	}
-	return nil
+	return false, nil
+}
+
+// reportTo returns the failure that came too early for onFail.
+func (sub *Subscription) reportTo(onFail func(error)) error {
+	sub.ch.mu.Lock()
+	defer sub.ch.mu.Unlock()
+	sub.onFail = onFail
+	return sub.err
 }
 
 func retryDelays() backoff.Exponential {
@@ -107,8 +135,8 @@ func (sub *Subscription) pause(sc *host.Scope, d time.Duration) error {
 	return sub.err
 }
 
-// joinPartitions is repeated, because a topic can grow.
-func (sub *Subscription) joinPartitions(sc *host.Scope) error {
+// Refresh joins the partitions that the topic has gained. One task at a time calls it regularly after Start.
+func (sub *Subscription) Refresh(sc *host.Scope) error {
 	topic, r, err := sub.ch.s.address(sc, sub.queue, opSync)
 	for err == nil && len(sub.seats) < len(topic.Partitions) {
 		sub.queue.ID = topic.ID
@@ -118,13 +146,11 @@ func (sub *Subscription) joinPartitions(sc *host.Scope) error {
 			f.lineUp(t)
 		})
 	}
-	if err != nil {
-		return err
-	}
-	return sub.pause(sc, syncEvery)
+	return err
 }
 
-func (sub *Subscription) leave() {
+// Leave follows Start and every Refresh. An Offer may still be under way, which the channel's next Flush waits for.
+func (sub *Subscription) Leave() {
 	ch := sub.ch
 	ch.mu.Lock()
 	defer ch.mu.Unlock()

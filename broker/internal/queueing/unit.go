@@ -4,6 +4,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/weirmq/weir/broker/internal/clientmem"
 	"github.com/weirmq/weir/broker/internal/delivery"
 	"github.com/weirmq/weir/broker/internal/delivery/queue"
 	"github.com/weirmq/weir/broker/internal/forward"
@@ -25,6 +26,7 @@ var (
 type unit struct {
 	*leader
 	unitKey
+	memory clientmem.Share // of its queue
 
 	scanning host.Semaphore // held for a queue.Scan; guards windows
 	windows  windows
@@ -51,7 +53,7 @@ type unit struct {
 }
 
 func newUnit(l *leader, key unitKey, used bool, holders []queue.Holder) *unit {
-	u := &unit{leader: l, unitKey: key}
+	u := &unit{leader: l, unitKey: key, memory: key.partition.PartOf(l.deps.Memory)}
 	u.scanning.Init(l.h, 1)
 	u.mu.Init(l.h)
 	u.changed.Init(l.h, &u.mu)
@@ -110,7 +112,7 @@ func (u *unit) charge() {
 		bytes = unitBytes + u.cached + u.d.Memory()
 		u.countRemovals()
 	}
-	u.deps.Memory.Add(int64(bytes - u.charged))
+	u.memory.Add(int64(bytes - u.charged))
 	u.charged = bytes
 }
 

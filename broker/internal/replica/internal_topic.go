@@ -3,6 +3,7 @@ package replica
 import (
 	"strings"
 
+	"github.com/weirmq/weir/internal/tenant"
 	"github.com/weirmq/weir/metadata"
 )
 
@@ -25,6 +26,11 @@ type InternalTopic struct {
 	// Configs are the settings of a topic without a Kind. The cluster's defaults apply to the others.
 	Configs []metadata.Config
 	Queue   []metadata.Config // see admin.TopicSpec
+
+	// PerTenant also reserves a topic for each tenant, from feature level 7 on. Its records count as the tenant's
+	// storage, and it is deleted with the tenant. It is outside the namespace, so the tenant's clients cannot name it.
+	PerTenant bool
+	Tenant    tenant.Namespace // set by Reserved for such a topic
 }
 
 // Reserve registers an internal topic. Call it while the broker is constructed, before NewManager, and whether or not
@@ -37,8 +43,34 @@ func (ts *Topics) Reserved(name string) (InternalTopic, bool) {
 		if spec.Name == name {
 			return spec, true
 		}
+		if !spec.PerTenant || !strings.HasPrefix(name, spec.Name) {
+			continue
+		}
+		if owner, found := strings.CutPrefix(name[len(spec.Name):], tenantInfix); found {
+			spec.Name, spec.Level, spec.Tenant = name, metadata.LevelDelivery, tenant.NamespaceOf(owner)
+			return spec, true
+		}
 	}
 	return InternalTopic{}, false
+}
+
+// tenantInfix has neither '.' nor '_', so that no other name collides with a tenant's internal topic.
+const tenantInfix = "-of-"
+
+// NameForTenant returns the name of a tenant's topic of an InternalTopic.PerTenant.
+func NameForTenant(name string, n tenant.Namespace) string { return name + tenantInfix + n.Name() }
+
+// InternalOf returns the internal topics that a tenant has.
+func (ts *Topics) InternalOf(n tenant.Namespace) (topics []*Topic) {
+	for _, spec := range ts.reserved {
+		if !spec.PerTenant {
+			continue
+		}
+		if t := ts.Live(NameForTenant(spec.Name, n)); t != nil && t.Internal {
+			topics = append(topics, t)
+		}
+	}
+	return topics
 }
 
 // BrokerOnly reports whether t is an internal topic of ordinary records. This package treats it like any topic, so

@@ -3,12 +3,14 @@ package replica
 import (
 	"container/heap"
 	"fmt"
+	"slices"
 	"sync/atomic"
 	"time"
 
 	"github.com/weirmq/weir/broker/internal/clientmem"
 	"github.com/weirmq/weir/broker/partition"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/tenant"
 	"github.com/weirmq/weir/metadata"
 )
 
@@ -25,8 +27,8 @@ const (
 )
 
 var (
-	errProducerMemory = fmt.Errorf("%w: producer state fills its share of the broker's memory; reuse producers, "+
-		"raise --memory, or lower --producer-id-expiration", ErrProducerLimit)
+	errProducerMemory = fmt.Errorf("%w: the topic's producer state fills its share of the broker's memory; "+
+		"reuse producers, raise --memory, or lower --producer-id-expiration", ErrProducerLimit)
 	errPartitionProducers = fmt.Errorf("%w: the partition's state has reached its maximum size; reuse producers, "+
 		"add partitions, or lower --producer-id-expiration", ErrProducerLimit)
 )
@@ -83,7 +85,7 @@ func (k *producerKeeper) admitLocked(p *Partition, id int64) error {
 	switch {
 	case state.HasProducer(id):
 	case k.compatible.Load() && state.ProducerCount() < compatibleAdmitted:
-	case !k.memory.Fits(1):
+	case !p.PartOf(k.memory).Fits(1):
 		return errProducerMemory
 	case int64(state.ProducerCount()) >= k.partitionMax.Load():
 		return errPartitionProducers
@@ -104,16 +106,41 @@ func (k *producerKeeper) noteRefusal(p *Partition, why error) {
 
 // chargeLocked accounts for p's producers after they have changed or were loaded. It never refuses. p.mu is held.
 func (k *producerKeeper) chargeLocked(p *Partition) {
+	if p.log.PackingIsDue() && k.isShort() || host.Buggify(k.ps.h, "broker.producers.pack") {
+		p.log.PackProducers()
+	}
 	account, bytes := &p.producers, p.log.State().ProducerMemory()
 	if p.closed != nil || bytes == account.charged {
 		return
 	}
 	k.ps.counters.ProducerStateBytes.Add(bytes - account.charged)
-	k.memory.Add(bytes - account.charged)
+	p.PartOf(k.memory).Add(bytes - account.charged)
 	account.charged = bytes
 	if !account.tracked {
 		k.enqueueLocked(p, 0)
 	}
+}
+
+// isShort reports whether producers should be packed. Until then, busy ones are spared the unpacking.
+func (k *producerKeeper) isShort() bool { return !k.memory.FitsLeaving(2, 0) }
+
+// packQuiet packs the producers of partitions that have had no append since memory became short.
+func (k *producerKeeper) packQuiet() {
+	k.mu.Lock()
+	parts := slices.Clone(k.queue)
+	k.mu.Unlock()
+	for _, p := range parts {
+		p.mu.Lock()
+		if p.closed == nil {
+			k.chargeLocked(p)
+		}
+		p.mu.Unlock()
+	}
+}
+
+// PartOf returns a share of the client memory as the partition's topic uses it.
+func (p *Partition) PartOf(s clientmem.Share) clientmem.Share {
+	return s.For(clientmem.OwnerOf(tenant.Of(p.name)), clientmem.OwnerOf(p.name))
 }
 
 // releaseLocked forgets a closed partition. p.mu is held.
@@ -123,7 +150,7 @@ func (k *producerKeeper) releaseLocked(p *Partition) {
 		return
 	}
 	k.ps.counters.ProducerStateBytes.Add(-account.charged)
-	k.memory.Add(-account.charged)
+	p.PartOf(k.memory).Add(-account.charged)
 	account.charged, account.tracked = 0, false
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -146,6 +173,9 @@ func (k *producerKeeper) expire(expiration time.Duration) {
 	policy := expiryPolicy{expiration, k.compatible.Load()}
 	for _, p := range k.due(policy) {
 		k.sweep(p, policy)
+	}
+	if k.isShort() {
+		k.packQuiet()
 	}
 }
 

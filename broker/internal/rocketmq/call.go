@@ -93,7 +93,8 @@ type call struct {
 	*conn
 	stream grpcwire.Stream
 	sc     *host.Scope
-	charge int64 // of the request memory
+	memory *frontend.RequestMemory
+	charge int64 // of memory
 
 	// Once the call is authenticated:
 	client *access.Client
@@ -108,16 +109,20 @@ func (c *conn) handle(sc *host.Scope, stream grpcwire.Stream) grpcwire.Status {
 		c.nc.Counters.Errors.Add(1)
 		return grpcwire.Status{Code: grpcwire.Unimplemented, Message: "this port serves the methods of " + service}
 	}
-	k := &call{conn: c, stream: stream, sc: sc}
+	k := &call{conn: c, stream: stream, sc: sc, memory: &c.gateway.Memory}
 	defer k.bill()
 	inProgress := &c.others
 	if method == "ReceiveMessage" || method == "Telemetry" {
 		inProgress = &c.polls
 	}
-	admitted := inProgress.Add(1) <= callsAdmitted || c.calls.Fits(callBytes)
+	calls := c.calls
+	if client := c.nc.Client(); client != nil { // that of the previous call, because this one is not authenticated yet
+		calls = calls.For(frontend.OwnersOf(client, ""))
+	}
+	admitted := inProgress.Add(1) <= callsAdmitted || calls.Fits(callBytes)
 	defer inProgress.Add(-1)
-	c.calls.Add(callBytes)
-	defer c.calls.Add(-callBytes)
+	calls.Add(callBytes)
+	defer calls.Add(-callBytes)
 	err := errBusy
 	if admitted && !c.nc.Suspended() {
 		err = k.run(operation)
@@ -194,7 +199,7 @@ func (k *call) logIn() error {
 		k.stopAccepting() // so that a connection over its tenant's limit does not stay
 		return err
 	}
-	k.client = client
+	k.client, k.memory = client, k.gateway.Memory.For(client)
 	return nil
 }
 
@@ -381,8 +386,8 @@ func (k *call) transfer(bytes int, move func(timeout time.Duration) error) error
 	}
 	sc, cancel := k.sc.Child(k.h.Now().Add(waitMax))
 	defer cancel()
-	charge, began := k.gateway.Memory.Charge(int64(bytes)), false
-	err := k.gateway.Memory.AcquireAndRead(sc, charge, func() error {
+	charge, began := k.memory.Charge(int64(bytes)), false
+	err := k.memory.AcquireAndRead(sc, charge, func() error {
 		began = true
 		return move(timeout)
 	})
@@ -403,8 +408,8 @@ func (k *call) hold(bytes int) error {
 	}
 	sc, cancel := k.sc.Child(k.h.Now().Add(waitMax))
 	defer cancel()
-	charge := k.gateway.Memory.Charge(int64(bytes))
-	if k.gateway.Memory.Acquire(sc, charge) != nil {
+	charge := k.memory.Charge(int64(bytes))
+	if k.memory.Acquire(sc, charge) != nil {
 		return errBusy
 	}
 	k.charge = charge
@@ -413,7 +418,7 @@ func (k *call) hold(bytes int) error {
 
 func (k *call) release() {
 	if k.charge > 0 {
-		k.gateway.Memory.Release(k.charge)
+		k.memory.Release(k.charge)
 	}
 	k.charge = 0
 }

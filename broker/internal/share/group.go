@@ -207,7 +207,7 @@ func (g *group) sweep() bool {
 	s := g.s
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	defer s.charge()
+	defer s.charge(g.id)
 	now := s.h.Now()
 	for _, m := range slices.Clone(g.members) {
 		if m.expired(now) {

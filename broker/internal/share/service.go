@@ -48,6 +48,7 @@ func New(deps Deps) *Service {
 	s := &Service{Deps: deps, h: deps.Supervisor.Host, groups: map[string]*group{}}
 	s.mu.Init(s.h)
 	s.account = s.Groups.Memory().Account(coordinator.ShareState)
+	s.account.WeighWith(s.weigh)
 	s.ends = rpc.Endpoint{Method: methodEnds, Name: "broker.share.ends", Handler: s.serveEnds}
 	s.exists = rpc.Endpoint{Method: methodExists, Name: "broker.share.exists", Handler: s.serveExists}
 	s.State.SetShareGroups(s)

@@ -2,15 +2,18 @@ package share
 
 import (
 	"errors"
+	"maps"
 	"math"
 	"slices"
 	"time"
 
+	"github.com/weirmq/weir/broker/internal/clientmem"
 	"github.com/weirmq/weir/broker/internal/config/groupconfig"
 	"github.com/weirmq/weir/broker/internal/delivery"
 	"github.com/weirmq/weir/broker/internal/delivery/queue"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/config/clustersettings"
+	"github.com/weirmq/weir/internal/tenant"
 )
 
 // Errors of requests that are not carried out.
@@ -43,16 +46,38 @@ const (
 	subscriptionCost = 512 // with a share-partition
 )
 
-// charge counts the sessions' memory, and reports whether there is room for more. s.mu is held.
-func (s *Service) charge() bool {
+// charge counts the sessions' memory, and reports whether a group has room for more. s.mu is held.
+func (s *Service) charge(group string) bool {
 	s.account.Set(len(s.groups)*groupCost + s.sessions*sessionCost + s.subscribed*subscriptionCost)
-	_, growth := s.account.Free() // an existing group needs sessions to go on
+	_, growth := s.account.FreeFor(group) // an existing group needs sessions to go on
 	return growth > 0
 }
 
-// admitsSession reports whether there is room for another session. s.mu is held.
-func (s *Service) admitsSession() bool {
-	return s.sessions < s.Topics.AppliedSettings().Int(clustersettings.ShareSessions) && s.charge()
+// weigh is the coordinator.Weigher of the sessions. s.mu is held.
+func (s *Service) weigh(report func(group string, bytes int)) {
+	for _, id := range slices.Sorted(maps.Keys(s.groups)) {
+		g := s.groups[id]
+		bytes := groupCost
+		for _, m := range g.members {
+			bytes += sessionCost + len(m.keys)*subscriptionCost
+		}
+		report(id, bytes)
+	}
+}
+
+// admitsSession reports whether there is room for another session of a group. s.mu is held.
+func (s *Service) admitsSession(group string) bool {
+	free := int64(s.Topics.AppliedSettings().Int(clustersettings.ShareSessions) - s.sessions)
+	if names := tenant.Of(group); names != "" && free > 0 {
+		var held int64
+		for id, g := range s.groups {
+			if names.Owns(id) {
+				held += int64(len(g.members))
+			}
+		}
+		free = clientmem.TenantPart(free, held)
+	}
+	return free > 0 && s.charge(group)
 }
 
 // SessionRequest opens, continues or closes a session.
@@ -96,7 +121,7 @@ func (s *Service) Session(req *SessionRequest) (*Session, error) {
 		m = g.sessions[req.Member]
 	}
 	switch {
-	case req.Epoch == OpenEpoch && m == nil && !s.admitsSession():
+	case req.Epoch == OpenEpoch && m == nil && !s.admitsSession(req.Group):
 		return nil, ErrSessionLimit
 	case req.Epoch == OpenEpoch:
 		if m != nil {
@@ -133,7 +158,7 @@ func (m *Session) subscribe(add, forget []delivery.Key) bool {
 		if _, known := m.subscriptions[key]; known {
 			continue
 		}
-		if s.subscribed >= subscriptionsMax || !s.charge() {
+		if s.subscribed >= subscriptionsMax || !s.charge(m.g.id) {
 			return false
 		}
 		var sub subscription

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/broker/internal/access/quota"
+	"github.com/weirmq/weir/broker/internal/frontend"
 	"github.com/weirmq/weir/broker/internal/queueing/bus"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/httpwire"
@@ -23,6 +24,7 @@ type call struct {
 	continued bool // the client has been asked for the body
 	// What the call holds of the request memory, and of the memory for logins.
 	charge, loginCharge int64
+	memory              *frontend.RequestMemory // that charge is from
 
 	// Once the request is authenticated:
 	payer  string // its tenant, if it has one
@@ -175,8 +177,9 @@ func (k *call) awaitQuota(kind quota.Kind) error {
 func (k *call) transfer(bytes int64, move func() error) error {
 	sc, cancel := k.nc.Scope.Child(k.h.Now().Add(memoryWaitMax))
 	defer cancel()
-	charge, began := k.gateway.Memory.Charge(bytes), false
-	err := k.gateway.Memory.AcquireAndRead(sc, charge, func() error {
+	memory := k.gateway.Memory.For(k.client)
+	charge, began := memory.Charge(bytes), false
+	err := memory.AcquireAndRead(sc, charge, func() error {
 		began = true
 		return move()
 	})
@@ -184,7 +187,7 @@ func (k *call) transfer(bytes int64, move func() error) error {
 		return errBusy
 	}
 	if err == nil {
-		k.charge = charge
+		k.memory, k.charge = memory, charge
 	}
 	return err
 }
@@ -217,13 +220,13 @@ func readError(err error) error {
 
 // holdFor makes sure that the call holds request memory for so many bytes.
 func (k *call) holdFor(bytes int) error {
-	memory := &k.gateway.Memory
+	memory := k.gateway.Memory.For(k.client)
 	charge := memory.Charge(int64(bytes))
 	if charge <= k.charge {
 		return nil
 	}
 	if k.charge > 0 { // calls that each waited with a part could block one another
-		memory.Release(k.charge)
+		k.memory.Release(k.charge)
 		k.charge = 0
 	}
 	if !memory.TryAcquire(charge) {
@@ -234,7 +237,7 @@ func (k *call) holdFor(bytes int) error {
 		}
 	}
 	k.releaseLogin()
-	k.charge = charge
+	k.memory, k.charge = memory, charge
 	return nil
 }
 
@@ -249,7 +252,7 @@ func (k *call) releaseLogin() {
 func (k *call) release() {
 	k.releaseLogin()
 	if k.charge > 0 {
-		k.gateway.Memory.Release(k.charge)
+		k.memory.Release(k.charge)
 	}
 	k.charge, k.body = 0, nil
 }

@@ -92,6 +92,7 @@ func (p *logPart) trimLimit(checkpoint int64) int64 {
 // Serve implements replica.Machine. It resumes the transactions that an earlier coordinator decided.
 func (p *logPart) Serve() {
 	p.Begin(func() {
+		p.account.WeighWith(p.machine.Weigh)
 		p.account.Load(p.machine.Memory())
 		for _, e := range p.durable.Entries() {
 			p.sendMarkers(e)
@@ -153,14 +154,14 @@ func (p *logPart) attempt(sc *host.Scope, id string, request func(*txn.Machine) 
 	var outcome error
 	var wrote bool
 	_, err := p.Ask(sc, func(token uint64) {
-		p.machine.LimitMemory(p.account.Free())
+		p.machine.LimitMemory(p.account.FreeFor(id))
 		outcome = request(p.machine)
 		wrote = p.flush()
 		switch {
 		case errors.Is(outcome, txn.ErrConcurrent):
 			gate = p.completion(id)
 		case errors.Is(outcome, txn.ErrFull):
-			p.warnFull()
+			p.warnFull(id)
 		}
 		if gate != nil || p.pending[id] == 0 {
 			p.Reply(token, struct{}{})
@@ -191,13 +192,13 @@ func (p *logPart) completion(id string) *supervisor.Gate {
 	return p.completions[id]
 }
 
-func (p *logPart) warnFull() {
+func (p *logPart) warnFull(id string) {
 	now := p.c.h.Now()
 	if now < p.warnFullAt {
 		return
 	}
 	p.warnFullAt = now.Add(warnFullEvery)
-	if free, _ := p.account.Free(); free < largestIDMemory {
+	if free, _ := p.account.FreeFor(id); free < largestIDMemory {
 		p.c.Groups.Memory().WarnFull(p.c.h.Log(), "new transactional ids")
 		return
 	}

@@ -49,7 +49,7 @@ type Subscription struct {
 	topic string
 }
 
-// Subscribe returns a Subscription that does nothing until Run.
+// Subscribe returns a Subscription that does nothing until Run or Start.
 func (ch Channel) Subscribe(q Queue, consumer Consumer) *Subscription {
 	q = ch.c.storedQueue(q)
 	sub := &Subscription{Consumer: consumer, c: ch.c, topic: queueing.TopicName(q.Name)}
@@ -59,6 +59,17 @@ func (ch Channel) Subscribe(q Queue, consumer Consumer) *Subscription {
 
 // Run is queueing.Subscription.Run with the client's names in its error.
 func (sub *Subscription) Run(sc *host.Scope) error { return sub.c.hide(sub.Subscription.Run(sc)) }
+
+// Start is queueing.Subscription.Start with the client's names in its errors.
+func (sub *Subscription) Start(sc *host.Scope, onFail func(error)) (seated bool, _ error) {
+	seated, err := sub.Subscription.Start(sc, func(err error) { onFail(sub.c.hide(err)) })
+	return seated, sub.c.hide(err)
+}
+
+// Refresh is queueing.Subscription.Refresh with the client's names in its error.
+func (sub *Subscription) Refresh(sc *host.Scope) error {
+	return sub.c.hide(sub.Subscription.Refresh(sc))
+}
 
 // Credit implements Consumer.
 func (sub *Subscription) Credit() Credit {

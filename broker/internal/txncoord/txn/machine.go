@@ -75,6 +75,14 @@ func heapOf(n int) int { return n * 7 / 2 }
 // Memory estimates the bytes of heap that the partition's state takes, in all its copies.
 func (m *Machine) Memory() int { return heapOf(m.store.size) + len(m.store.entries)*entryCost }
 
+// Weigh reports how much of Memory each id takes.
+func (m *Machine) Weigh(report func(id string, bytes int)) {
+	for _, id := range slices.Sorted(maps.Keys(m.store.entries)) {
+		e := m.store.entries[id]
+		report(id, heapOf(e.size())+entryCost)
+	}
+}
+
 // LimitMemory says by how many bytes Memory may grow in the next request, for a new id and for enrolled partitions.
 func (m *Machine) LimitMemory(newcomers, growth int) {
 	m.freeForNew, m.freeForGrowth = newcomers, growth

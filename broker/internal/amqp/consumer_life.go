@@ -1,0 +1,111 @@
+package amqp
+
+import (
+	"errors"
+	"time"
+
+	"github.com/weirmq/weir/broker/internal/queueing"
+	"github.com/weirmq/weir/broker/internal/queueing/bus"
+	"github.com/weirmq/weir/host"
+	wire "github.com/weirmq/weir/internal/amqpwire"
+)
+
+// A consumer has a task only while it starts, is renewed, or leaves. Its queue's feed delivers to it.
+
+func (k *consumer) start(sc *host.Scope) {
+	seated, err := k.subscription.Start(sc, k.fail)
+	k.ch.c.locked(func() {
+		k.seated = seated
+		if !seated {
+			k.end(err)
+		}
+		k.endTask()
+	})
+}
+
+func (k *consumer) fail(err error) { k.ch.c.locked(func() { k.end(err) }) }
+
+// stop ends the consumer without telling its client. c.mu is held.
+func (k *consumer) stop() {
+	k.stopped = true
+	k.end(nil)
+}
+
+// end stops the deliveries. The first reason counts. c.mu is held.
+func (k *consumer) end(err error) {
+	if !k.ended {
+		k.ended, k.err = true, err
+		k.cancel()
+		k.leaveIfDone()
+	}
+}
+
+// endTask needs c.mu.
+func (k *consumer) endTask() {
+	k.tasks--
+	k.leaveIfDone()
+}
+
+// leaveIfDone waits for the tasks, because a late renewal would register the consumer again. c.mu is held.
+func (k *consumer) leaveIfDone() {
+	if c := k.ch.c; k.ended && k.tasks == 0 {
+		until := c.s.h.Now().Add(bus.RenewedLease)
+		c.leaving.add(func(sc *host.Scope) { k.leave(sc, until) })
+	}
+}
+
+// leave tells the queue's leader, until the registration has run out by itself.
+func (k *consumer) leave(sc *host.Scope, until host.Time) {
+	ch, c := k.ch, k.ch.c
+	sc, cancel := sc.Child(until)
+	defer cancel()
+	k.subscription.Leave()
+	if !errors.Is(k.err, bus.ErrNotFound) {
+		_ = ch.held.Flush(sc)                // first, because the queue may end with its consumer
+		_ = k.tell(sc, queueing.Unsubscribe) // otherwise it runs out
+	}
+	c.s.roster.remove(k)
+	c.release(k.bytes)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	k.waitFor(nil)
+	delete(ch.consumers, k.tag)
+	if ch.replyQueue == k.queue.Name {
+		ch.replyQueue = ""
+	}
+	c.changed.Broadcast()
+	switch {
+	case k.stopped || k.err == nil:
+	case !errors.Is(k.err, bus.ErrNotFound):
+		c.endLocked(k.err)
+	case c.notifiesCancel:
+		c.out.send(ch.id, &wire.Method{ID: wire.BasicCancel, Consumer: k.tag, NoWait: true})
+	}
+}
+
+// renew keeps the consumer registered, or ends it with an error that no retry can cure. It returns when to repeat it.
+func (k *consumer) renew() time.Duration {
+	c := k.ch.c
+	var ended, seated bool
+	c.locked(func() {
+		ended, seated = k.ended, k.seated
+		if !ended {
+			k.tasks++
+		}
+	})
+	if ended {
+		return bus.RenewEvery
+	}
+	defer c.locked(k.endTask)
+	err := k.tell(k.scope, queueing.Renew)
+	if err == nil && seated {
+		err = k.subscription.Refresh(k.scope)
+	}
+	switch {
+	case err == nil:
+		return bus.RenewEvery - rosterTick
+	case errors.Is(err, bus.ErrNotFound), errors.Is(err, bus.ErrDenied), errors.Is(err, bus.ErrConflict):
+		k.fail(err)
+	}
+	return 0
+}
