@@ -66,6 +66,10 @@ func (n clusterMode) join(sc *host.Scope) error {
 	if n.has(rpc.RoleController) {
 		serving.Router = router
 	}
+	if n.has(rpc.RoleBroker) {
+		transit := n.cfg.transitShare()
+		serving.RequestMemory, serving.AnswerMemory = transit, transit
+	}
 	n.server = rpc.NewServer(h, serving)
 	n.registerLoad()
 	n.registerConsole()

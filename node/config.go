@@ -72,6 +72,8 @@ type Config struct {
 	Bandwidth   int64         // bytes per second for fetches and the object store; 0 = unlimited
 	Processors  int           // backlog readers beside producers get a rate for each; 0 = 2
 	OpenFiles   int64         // the process's limit, of which clients get most; 0 = none
+	// ClientMemory limits the state of clients if Memory is below 256 MiB, and so has no share for it; 0 = no limit.
+	ClientMemory int64
 	// UploadConcurrency is how many uploads may be in flight; 0 = from 4 to 16, as many as raise the throughput.
 	UploadConcurrency int
 	// ScrubRate is the object store requests per second with which one broker looks for lost objects; 0 = it does not.

@@ -44,12 +44,26 @@ func (r ConsoleRelay) serve(sc *host.Scope, call *console.Call) *console.Result 
 
 // Begin returns the scope for the calls of one HTTP request.
 func (r ConsoleRelay) Begin() (*host.Scope, func()) {
-	return r.n.guard.tasks.Child(r.n.h.Now().Add(console.CallTimeout))
+	sc, cancel := r.n.guard.tasks.Child(r.n.h.Now().Add(console.CallTimeout))
+	r.n.consoleMemory.begin(sc)
+	return sc, func() {
+		cancel()
+		r.n.consoleMemory.end(sc)
+	}
 }
 
 // Call calls the broker whose first listener is advertised as addr. An empty addr means this node's broker, or any
 // live one if the node has none.
 func (r ConsoleRelay) Call(sc *host.Scope, addr string, call *console.Call) *console.Result {
+	result := r.route(sc, addr, call)
+	if !r.n.consoleMemory.admit(sc, len(result.Frame)) {
+		return console.Failed(console.FailedUnavailable,
+			"other requests fill the console's share of this node's memory; try again, or raise --memory")
+	}
+	return result
+}
+
+func (r ConsoleRelay) route(sc *host.Scope, addr string, call *console.Call) *console.Result {
 	if r.n.Standalone() || addr == "" && r.n.has(rpc.RoleBroker) {
 		return r.serve(sc, call)
 	}

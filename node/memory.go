@@ -35,7 +35,7 @@ func (c *Config) memoryBudget() memoryBudget {
 	if m < processMemoryMin { // an embedded or simulated node: Memory sizes only the slabs and the caches
 		return memoryBudget{
 			slabs: max(slabsMin, int(m/2/slab)), requests: 128 << 20, blocks: m / 8, indexes: m / 16,
-			cold: max(m/8, 16<<20), uploadBytes: c.UploadBytes,
+			cold: max(m/8, 16<<20), uploadBytes: c.UploadBytes, clients: broker.ClientMemory{Bytes: c.ClientMemory},
 		}
 	}
 	slabs := max(slabsMin, (m/8*3-programMemory)/slab)
@@ -53,6 +53,7 @@ func (c *Config) memoryBudget() memoryBudget {
 		Bytes: max(m-programMemory-slabs*slab-b.dataPathHeap(), m/32),
 		Slabs: int(min(lent, slabs-slabsKept)),
 	}
+	b.clients.TransitSlabs = min(b.slabs/4, b.slabs-slabsKept-b.clients.Slabs)
 	return b
 }
 
@@ -62,6 +63,23 @@ func (b memoryBudget) dataPathHeap() int64 {
 	responses, peerReads, merging := b.cold/2, b.cold/4, b.cold/2
 	return b.requests + decompression + b.blocks + b.indexes + manifests + b.cold + responses + peerReads + merging +
 		int64(b.entries)*entryBytes
+}
+
+// transitShare bounds each of: the requests of other nodes, the responses to them, and the console. 0 is no share.
+func (c *Config) transitShare() int64 {
+	if c.Memory < processMemoryMin {
+		return 0
+	}
+	return min(c.Memory/16, 128<<20)
+}
+
+// transitMemory returns the bytes that the console and the requests of other nodes hold.
+func transitMemory(n *Node) int64 {
+	bytes := n.consoleMemory.used.Load()
+	if n.server != nil {
+		bytes += n.server.Memory()
+	}
+	return bytes
 }
 
 // discardOf returns the function that gives memory of a disk back to the system, or nil if it has none.

@@ -21,7 +21,7 @@ func TestTheSharesAddUpToTheMemory(t *testing.T) {
 				sum += share
 			}
 			require.InDelta(t, memory, sum, 2, "within rounding")
-			require.GreaterOrEqual(t, slabs-b.ClientMemory.Slabs, slabsKept)
+			require.GreaterOrEqual(t, slabs-b.ClientMemory.Slabs-b.ClientMemory.TransitSlabs, slabsKept)
 		}
 	}
 }

@@ -72,6 +72,8 @@ type Node struct {
 	health   healthState
 	samplers samplers
 	settings *clustersettings.Agent
+
+	consoleMemory consoleMemory
 }
 
 // ErrInUse is returned when another process has the data directory.
@@ -81,6 +83,7 @@ var ErrInUse = errors.New("node: the data is in use by another weir process")
 // Stop or its own failure. After an error the process should end; nothing that was there is lost.
 func Start(sc *host.Scope, h host.Host, cfg Config) (*Node, error) {
 	n := &Node{h: h, cfg: cfg}
+	n.consoleMemory.init(h, cfg.transitShare())
 	if cfg.Waits == nil {
 		n.cfg.Waits = &health.Waits{}
 	}
@@ -151,6 +154,7 @@ func (n *Node) newBroker(run *brokerRun, bound []string, cluster broker.Cluster)
 	cfg.WALStores = &n.wals.WALStores
 	cfg.Stream.RetryMax = storeRetryMax
 	cfg.ClientMemory.Discard = discardOf(n.h.Disk())
+	cfg.ClientMemory.Transit = func() int64 { return transitMemory(n) }
 	cfg.Settings = n.settings.View()
 	if cluster != nil {
 		cfg.Cluster, cfg.Rack, cfg.Address = cluster, n.cfg.Rack, n.cfg.clusterAddr()

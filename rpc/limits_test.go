@@ -238,3 +238,25 @@ func stop(r *rig, within time.Duration) {
 		}
 	})
 }
+
+func TestAFrameAboveTheBudgetLeavesRoomForSmallCalls(t *testing.T) {
+	server := serverConfig()
+	server.RequestMemory, server.AnswerMemory = 1<<20, 1<<20
+	on(t, sim.Config{Seed: 1}, server, rpc.PoolConfig{Identity: alpha}, func(r *rig) error {
+		big := make([]byte, 2<<20)
+		g := host.NewGroup(r.h, r.sc)
+		g.Go("big", func(sc *host.Scope) error {
+			_, err := r.p.Call(sc, addr, hold, big, time.Minute)
+			return err
+		})
+		_ = r.h.Sleep(r.sc, 500*time.Millisecond)
+		n, errs := r.many(10, echoAll, "small", 100*time.Millisecond)
+		assert.Equal(t, 10, n, errs)
+		assert.EqualValues(t, len(big), r.s.Memory())
+		assert.NoError(t, g.Wait())
+		n, errs = r.many(3, echoAll, string(big), time.Minute)
+		assert.Equal(t, 3, n, errs)
+		assert.Zero(t, r.s.Memory())
+		return nil
+	})
+}

@@ -23,7 +23,7 @@ type ServerConfig struct {
 	// InFlight bounds the requests of one connection that are not answered; 0 = 1024. More are refused.
 	InFlight int
 	// RequestMemory and AnswerMemory bound the bytes of bulk requests in work and of bulk answers on their way out;
-	// 0 = 128 MiB each. At least 64 MiB. What is urgent has 32 MiB each of its own.
+	// 0 = 128 MiB each. One frame at a time may exceed that. What is urgent has 32 MiB each of its own.
 	RequestMemory, AnswerMemory int64
 	// Router makes the Server a relay for other nodes' Routers, with at most a quarter of its Connections.
 	Router *Router
@@ -80,7 +80,7 @@ type Server struct {
 }
 
 // budget is the memory of one class, in bytes: what is urgent never waits for what is large.
-type budget struct{ requests, answers host.Semaphore }
+type budget struct{ requests, answers allowance }
 
 // ServerStats says what a Server did.
 type ServerStats struct {
@@ -119,19 +119,17 @@ func NewServer(h host.Host, cfg ServerConfig) *Server {
 	if cfg.AnswerMemory == 0 {
 		cfg.AnswerMemory = 128 << 20
 	}
-	least := int64(Bulk.PayloadMax())
-	invariant.Check(cfg.RequestMemory >= least && cfg.AnswerMemory >= least, invariant.Contract,
-		"an rpc server with %d and %d bytes of memory: the largest frame has %d",
-		cfg.RequestMemory, cfg.AnswerMemory, least)
+	invariant.Check(cfg.RequestMemory > 0 && cfg.AnswerMemory > 0, invariant.Contract,
+		"an rpc server with %d and %d bytes of memory", cfg.RequestMemory, cfg.AnswerMemory)
 	s := &Server{h: h, cfg: cfg, endpoints: map[Method]*endpoint{}, conns: map[uint64]*conn{}}
 	s.hello = hello{low: versionLow, high: versionHigh, Identity: cfg.Identity}
 	s.mu.Init(h)
 	s.none.Init(h, &s.mu)
 	s.tunnels.Init(h, int64(cfg.Connections/tunnelShare))
-	s.budgets[Bulk].requests.Init(h, cfg.RequestMemory)
-	s.budgets[Bulk].answers.Init(h, cfg.AnswerMemory)
-	s.budgets[Urgent].requests.Init(h, urgentMemory)
-	s.budgets[Urgent].answers.Init(h, urgentMemory)
+	s.budgets[Bulk].requests.init(h, cfg.RequestMemory)
+	s.budgets[Bulk].answers.init(h, cfg.AnswerMemory)
+	s.budgets[Urgent].requests.init(h, urgentMemory)
+	s.budgets[Urgent].answers.init(h, urgentMemory)
 	return s
 }
 
