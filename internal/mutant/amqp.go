@@ -15,6 +15,7 @@ const (
 	AMQPConsumersForgotten  ID = "amqp-consumers-forgotten"
 	AMQPRefusesHalf         ID = "amqp-refuses-half"
 	AMQPRedeliveryUnflagged ID = "amqp-redelivery-unflagged"
+	AMQPUsersShareMemory    ID = "amqp-users-share-memory"
 )
 
 const inAMQP = "broker/internal/amqp"
@@ -29,6 +30,7 @@ func amqp() []Bug {
 		{AMQPBindingsStale, inQueueing, "rule 82", "a broker routes by the bindings that it saw first"},
 		{AMQPRefusesHalf, inAMQP, "rule 87", "half of all publishes are refused although nothing has failed"},
 		{AMQPRedeliveryUnflagged, inAMQP, "rule 87", "the messages of a closed channel come back as new"},
+		{AMQPUsersShareMemory, inAMQP, "rule 85", "a light user is refused for the memory that a greedy one holds"},
 	}
 }
 

@@ -38,6 +38,7 @@ func amqpFeature() *feature {
 		work: []string{
 			queueclient.WorkAMQPFannedOut, queueclient.WorkAMQPMultiple, queueclient.WorkAMQPCommitted,
 			queueclient.WorkAMQPExclusive, queueclient.WorkAMQPKept, queueclient.WorkAMQPInOrder, queueclient.WorkAMQPDealt,
+			queueclient.WorkAMQPCrowded,
 		},
 
 		drawClients: drawAMQPClients, drawOp: (*drawer).amqpOp, start: newAMQPRun,
@@ -87,6 +88,7 @@ func (s *Settings) AMQPTopics() []string {
 func (s *Settings) serveAMQP(cfg *node.Config) {
 	if s.hasAMQP() {
 		cfg.Listeners.AMQP = []broker.Listener{{Listen: ":" + queueclient.AMQPPort}}
+		cfg.ClientMemory = queueclient.ClientMemory
 	}
 }
 
@@ -168,6 +170,9 @@ func (r *amqpRun) settle() error {
 		if err := r.eventually("share a burst among idle workers", (*queueclient.AMQPClient).ShareBurst); err != nil {
 			return err
 		}
+	}
+	if err := r.eventually("serve a light user beside a greedy one", (*queueclient.AMQPClient).Crowd); err != nil {
+		return err
 	}
 	return c.eventually("delete the exclusive queues", requireNoExclusiveQueue)
 }

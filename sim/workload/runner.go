@@ -54,6 +54,9 @@ func NewRunner(c *Crowd, t Topology, o Options, replay bool, cfg sim.Config) (*R
 	c.aimer = aimer{c: c, replay: replay, counts: Windows{}}
 	cfg.OnWindow = c.aimer.enter
 	cfg.AlwaysBuggify = append(c.settings.queueSites(), c.settings.mqttSites()...)
+	if c.plan.Seed%2 == 0 { // otherwise packing takes tens of thousands of producers
+		cfg.AlwaysBuggify = append(cfg.AlwaysBuggify, "broker.producers.pack")
+	}
 	c.excuses.watch(&cfg)
 	if o.Record {
 		c.transcript = &transcript{c: c}

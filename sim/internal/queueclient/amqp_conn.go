@@ -19,12 +19,15 @@ const (
 	// amqpHeartbeat, in seconds, ends the connections of clients that have vanished. The clients send no heartbeats, so
 	// it also ends those that they leave idle.
 	amqpHeartbeat = 4
+	// crowdHeartbeat keeps the first connection of Crowd until it has made its last.
+	crowdHeartbeat = 30
 )
 
 // AMQPClient is a Client whose connection speaks AMQP, with one channel that has confirms or transactions. After any
 // failure it hangs up.
 type AMQPClient struct {
 	*Client
+	user      string        // that it names without a login
 	open      bool          // the channel is
 	tx        bool          // it has transactions
 	idled     bool          // it was silent for a whole heartbeat interval
@@ -64,12 +67,17 @@ func (c *AMQPClient) dial() bool {
 		return false
 	}
 	tune := wire.Method{ID: wire.ConnectionTuneOK, FrameMax: wire.FrameMin, Heartbeat: amqpHeartbeat}
+	start := c.Login.startOK()
+	if c.user != "" {
+		start = (&Login{User: c.user}).startOK()
+		tune.Heartbeat = crowdHeartbeat
+	}
 	mode := wire.Method{ID: wire.ConfirmSelect}
 	if c.tx {
 		mode.ID = wire.TxSelect
 	}
 	c.open = c.write([]byte(wire.ProtocolHeader)) && c.await(wire.ConnectionStart) != nil &&
-		c.post(c.Login.startOK()) && c.await(wire.ConnectionTune) != nil &&
+		c.post(start) && c.await(wire.ConnectionTune) != nil &&
 		c.post(tune) && c.call(wire.Method{ID: wire.ConnectionOpen, Text: "/"}) != nil &&
 		c.call(wire.Method{ID: wire.ChannelOpen}) != nil && c.call(mode) != nil
 	if c.open {
