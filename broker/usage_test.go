@@ -212,6 +212,7 @@ func TestEachProtocolIsMeteredAsItsClientCounts(t *testing.T) {
 	r.pass(11 * time.Second)
 	r.requireTraffic("kafka", kafka)
 	r.requireTraffic("mqtt", mqtt)
+	r.pass(time.Minute) // its last request was an empty long poll
 	r.requireTraffic("mns", mns)
 }
 

@@ -77,6 +77,9 @@ func (l *Ledger) Stored() bool {
 	return l.writing == nil && !slices.ContainsFunc(l.sheets, (*sheet).changed)
 }
 
+// Writing reports whether a Take waits for its Done.
+func (l *Ledger) Writing() bool { return l.writing != nil }
+
 // Take returns the changed pages of the oldest sheet that has any. The caller appends them to the hour's partition, and
 // then calls Done. Until then Take returns nothing, so a sheet is complete in the log before the next one begins.
 func (l *Ledger) Take() (hour Hour, records []Record) {

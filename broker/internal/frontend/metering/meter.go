@@ -84,6 +84,7 @@ type Meter struct {
 	running bool
 	hour    usage.Hour // that usage counts in
 	ledger  usage.Ledger
+	pace    pace
 	tabs    []*Tab
 	sample  storageSample
 }
@@ -142,6 +143,7 @@ func (m *Meter) detach(t *Tab) {
 		return
 	}
 	m.collectTab(t, m.h.Now())
+	m.pace.urgent = true
 	last := len(m.tabs) - 1
 	m.tabs[last].index = t.index
 	m.tabs[t.index] = m.tabs[last]
@@ -157,7 +159,8 @@ func (m *Meter) Add(tenant string, c usage.Counts) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.wake()
-	m.ledger.Add(m.hour, tenant, c)
+	m.charge(m.hour, tenant, c)
+	m.pace.urgent = m.pace.urgent || c.ConnectionMs < longPollMs
 }
 
 // wake starts the task that writes, unless it runs. m.mu is held.
@@ -172,7 +175,9 @@ func (m *Meter) wake() {
 
 func (m *Meter) run(sc *host.Scope) {
 	for {
-		m.flush(sc)
+		if m.topic() == nil || m.takeTurn() {
+			m.flush(sc)
+		}
 		if m.sleep(sc, m.deps.Every) != nil {
 			return
 		}
@@ -194,7 +199,9 @@ func (m *Meter) collect() {
 	for _, t := range m.tabs {
 		m.collectTab(t, now)
 	}
-	m.hour = usage.HourOf(m.h.Wall())
+	hour := usage.HourOf(m.h.Wall())
+	m.pace.urgent = m.pace.urgent || hour != m.hour // a bill for the last hour may be due
+	m.hour = hour
 	if m.ledger.Dropped > 0 {
 		m.h.Log().Error("dropped usage that could not be stored for too long; tenants are not charged for it")
 		m.ledger.Dropped = 0
@@ -209,7 +216,7 @@ func (m *Meter) collectTab(t *Tab, now host.Time) {
 			t.tenant, connected, t.index, len(m.tabs))
 	}
 	t.since = t.since.Add(connected)
-	m.ledger.Add(m.hour, t.tenant, usage.Counts{
+	m.charge(m.hour, t.tenant, usage.Counts{
 		Requests: uint64(t.requests.Swap(0)), BytesIn: uint64(t.in.Swap(0)), BytesOut: uint64(t.out.Swap(0)),
 		ConnectionMs: uint64(connected.Milliseconds()),
 	})
@@ -262,6 +269,7 @@ func (m *Meter) written(failure error) bool {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	m.pace.urgent = m.pace.urgent || failure != nil
 	return m.ledger.Done(failure == nil)
 }
 

@@ -74,7 +74,7 @@ func (m *Meter) SampleStorage(sc *host.Scope) bool {
 	ms := min(next.at.Sub(last.at), sampleGapMax).Milliseconds()
 	for _, t := range tenants {
 		bytes := min(last.bytes[t.Name], next.bytes[t.Name])
-		m.ledger.Add(last.hour, t.Name, usage.Counts{StoredByteSeconds: uint64(bytes/1000*ms + bytes%1000*ms/1000)})
+		m.charge(last.hour, t.Name, usage.Counts{StoredByteSeconds: uint64(bytes/1000*ms + bytes%1000*ms/1000)})
 	}
 	return true
 }
