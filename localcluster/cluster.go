@@ -60,6 +60,9 @@ func (c *Cluster) proxies(spec *Spec, n *Node) error {
 	if err == nil && c.forwardsBootstrap(n) {
 		err = c.Net.listen(n.Kafka, c.fleet.bootstrapTarget, fixedLink(Link{Clients, "fleet"}))
 	}
+	if err == nil {
+		err = c.balance(n)
+	}
 	if err == nil && n.store != "" {
 		err = c.Net.Proxy(n.store, spec.StoreAddr, Link{NodeEnd(n.ID), Store})
 	}

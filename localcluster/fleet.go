@@ -160,19 +160,27 @@ func (f *brokerFleet) ready() []*process {
 	return slices.DeleteFunc(f.processes(), func(p *process) bool { return !p.serves() })
 }
 
-// bootstrapTarget returns the Kafka address of a broker that serves, or "". While a lost broker is being replaced it
-// waits, so that a client that connects meanwhile is delayed rather than refused.
+// bootstrapTarget returns the Kafka address of a broker that serves, or "".
 func (f *brokerFleet) bootstrapTarget(closed <-chan struct{}) string {
+	if ready := f.awaitReady(closed); len(ready) > 0 {
+		return ready[0].node.Kafka
+	}
+	return ""
+}
+
+// awaitReady is ready, but waits while a lost broker is being replaced, so that a client that connects meanwhile is
+// delayed rather than refused.
+func (f *brokerFleet) awaitReady(closed <-chan struct{}) []*process {
 	for giveUp := time.After(heldMax); ; {
 		if ready := f.ready(); len(ready) > 0 {
-			return ready[0].node.Kafka
+			return ready
 		}
 		select {
 		case <-time.After(pollEvery):
 		case <-giveUp:
-			return ""
+			return nil
 		case <-closed:
-			return ""
+			return nil
 		}
 	}
 }

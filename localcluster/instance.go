@@ -70,15 +70,16 @@ func (s *Spec) addFleetSettings(set map[string]string, n *Node) {
 func (s *Spec) newInstance(nodes []*Node, spot bool) (*Node, error) {
 	held := reservations{anyFree: true}
 	free, err := (&Spec{}).addresses(&held, 1, nil)
+	listeners, listenErr := fleetListeners(nodes[0], &held)
 	held.release()
-	if err != nil {
+	if err := errors.Join(err, listenErr); err != nil {
 		return nil, err
 	}
 	dir, id := filepath.Dir(nodes[0].Data), fmt.Sprintf("fleet-%08x", rand.Uint32())
 	base, addrs := filepath.Join(dir, id), free[0]
 	n := &Node{
 		Broker: true, instance: id, spot: spot, Kafka: addrs[0], kafkaBehind: addrs[0], Cluster: addrs[1],
-		clusterBehind: addrs[1], HTTP: addrs[2], store: s.StoreAddr,
+		clusterBehind: addrs[1], HTTP: addrs[2], store: s.StoreAddr, Listeners: listeners,
 		Data: base, Config: base + ".yaml", Log: base + ".log", NoticeFile: base + ".notice",
 	}
 	if !s.NoGossip {

@@ -5,6 +5,7 @@ import (
 	"net"
 	"strconv"
 	"strings"
+	"sync/atomic"
 )
 
 // Listeners are a broker's addresses for the protocols besides Kafka's. One is empty if its protocol is off.
@@ -21,7 +22,8 @@ type Listeners struct {
 func Protocols() []string { return []string{"SQS", "MNS", "MQTT", "AMQP", "RocketMQ"} }
 
 // ListenSetting returns the server setting that enables one of Protocols. In Spec.Set it is the address of the first
-// broker; the others take the following ports, or any free ones if its port is 0. Fleet brokers do not listen.
+// broker; the others take the following ports, or any free ones if its port is 0. Fleet brokers listen only if there
+// are no others. The address is then node 1's, and leads to each of them in turn.
 func ListenSetting(protocol string) string { return strings.ToLower(protocol) + "-listen" }
 
 // Addr returns the address for one of Protocols.
@@ -43,14 +45,11 @@ func (s *Spec) planListeners(nodes []*Node, reserve func(addr string) (string, e
 		}
 		name, portText, _ := net.SplitHostPort(first)
 		port, err := strconv.Atoi(portText)
-		switch {
-		case err != nil:
+		if err != nil {
 			return fmt.Errorf("%s %q: expected the host:port of the first broker", setting, first)
-		case s.Brokers == 0:
-			return fmt.Errorf("%s needs a broker with a fixed address; add --brokers 1", setting)
 		}
 		for _, n := range nodes {
-			if !n.Broker {
+			if balances := s.Brokers == 0 && n.ID == 1; !n.Broker && !balances {
 				continue
 			}
 			want := net.JoinHostPort(name, strconv.Itoa(port))
@@ -71,7 +70,7 @@ func (n *Node) setListeners(set map[string]string) {
 		setting, addr := ListenSetting(protocol), n.Addr(protocol)
 		_, options, found := strings.Cut(set[setting], "?")
 		switch {
-		case addr == "":
+		case addr == "" || !n.Broker:
 			delete(set, setting)
 		case found:
 			set[setting] = addr + "?" + options
@@ -79,4 +78,42 @@ func (n *Node) setListeners(set map[string]string) {
 			set[setting] = addr
 		}
 	}
+}
+
+// balanced returns the protocols whose address at n is a load balancer for the fleet.
+func (n *Node) balanced() (protocols []string) {
+	for _, protocol := range Protocols() {
+		if !n.Broker && n.Addr(protocol) != "" {
+			protocols = append(protocols, protocol)
+		}
+	}
+	return protocols
+}
+
+// fleetListeners chooses a fleet broker's addresses behind the load balancers of a node.
+func fleetListeners(front *Node, held *reservations) (l Listeners, err error) {
+	for _, protocol := range front.balanced() {
+		if *l.field(protocol), err = held.take(loopback + ":0"); err != nil {
+			return Listeners{}, err
+		}
+	}
+	return l, nil
+}
+
+// balance opens the load balancers of a node.
+func (c *Cluster) balance(n *Node) error {
+	for _, protocol := range n.balanced() {
+		var turn atomic.Uint64
+		next := func(closed <-chan struct{}) string {
+			ready := c.fleet.awaitReady(closed)
+			if len(ready) == 0 {
+				return ""
+			}
+			return ready[turn.Add(1)%uint64(len(ready))].node.Addr(protocol)
+		}
+		if err := c.Net.listen(n.Addr(protocol), next, fixedLink(Link{Clients, "fleet"})); err != nil {
+			return err
+		}
+	}
+	return nil
 }

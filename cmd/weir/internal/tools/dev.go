@@ -185,7 +185,7 @@ func devListeners(w io.Writer, nodes []localcluster.Status) error {
 	for _, protocol := range localcluster.Protocols() {
 		var addrs []string
 		for _, n := range nodes {
-			if addr := n.Addr(protocol); addr != "" {
+			if addr := n.Addr(protocol); addr != "" && n.Instance == "" { // the fleet is behind node 1's address
 				addrs = append(addrs, addr)
 			}
 		}

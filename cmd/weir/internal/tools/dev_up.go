@@ -40,7 +40,8 @@ node has a single role.
 With --scale MIN..MAX, the autoscaler runs between MIN and MAX broker processes as the load requires, and
 replaces those that exit. There are no other brokers unless --brokers is given. Clients connect to
 --base-port as usual. To scale within seconds under a small load, the nodes run with capacity=1MiB,
-load-interval=1s, scale-lead=5s and scale-cooldown=15s; --set overrides these.`,
+load-interval=1s, scale-lead=5s and scale-cooldown=15s; --set overrides these. Without --brokers,
+--mqtt-listen and the like are load balancers, which send each new connection to the next broker.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			spec.Dir, spec.FleetMin, spec.FleetMax = *dir, size.Min, size.Max
