@@ -14,7 +14,7 @@ func (b *Broker) ConsoleReport() *console.BrokerReport {
 	c, w := &b.counters, b.Log().Stats()
 	r := &console.BrokerReport{
 		ObjectWAL: b.cfg.ObjectWAL, Connections: c.Connections.Load(),
-		BytesIn: c.ProduceBytes.Load(), BytesOut: c.FetchBytes.Load(),
+		BytesIn: c.ProduceBytes.Load(), BytesOut: c.FetchBytes.Load() + int64(b.ClientLoad().Out), Egress: b.Egress(),
 		Pending: int64(b.Engine().Stats().PendingBytes), WALUsed: float64(w.Used) / max(1, float64(w.Capacity)),
 		Produce:   console.NewHistogram(c.RequestLatency[produceKey].Cumulative()),
 		WALCommit: console.NewHistogram(c.WALCommitLatency.Cumulative()),

@@ -27,6 +27,7 @@ var leaderJobs = []struct {
 	{"node.drive", needsCluster, (*Node).runDrive},
 	{"node.monitor", needsCluster, (*Node).runMonitor},
 	{"node.balance", needsCluster, (*Node).runBalancer},
+	{"node.connections", needsCluster, balanceConnections},
 	{"node.scale", needsCluster, (*Node).runScaler},
 	{"node.collect", needsStore, (*Node).runCollector},
 	{"node.walstore", needsStore, tendWALStores},

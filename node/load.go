@@ -18,6 +18,7 @@ func (n *Node) registerLoad() {
 	if n.has(rpc.RoleBroker) {
 		n.reporter = load.NewReporter(n.h)
 		n.server.Handle(rpc.Endpoint{Method: api.Load, Name: "node.load", Handler: n.serveLoad})
+		n.server.Handle(reliefEndpoint(n))
 	}
 	if n.has(rpc.RoleController) {
 		n.monitor = load.NewMonitor(n.h)
@@ -36,7 +37,7 @@ func (n *Node) serveLoad(_ *host.Scope, _ *rpc.Peer, request []byte) ([]byte, er
 	epoch, _ := n.Lease()
 	b := n.Broker()
 	report := load.Report{
-		Epoch: epoch, At: n.h.Now(), Capacity: uint64(n.cfg.capacity()), Stalled: b.Stalled(),
+		Epoch: epoch, At: n.h.Now(), Capacity: uint64(n.cfg.capacity()), Stalled: b.Stalled(), Clients: b.ClientLoad(),
 	}
 	// A backlog that the store causes would follow the partitions to any other broker.
 	if stats := b.Engine().Stats(); !stats.StoreFull && n.outages.Outage() == 0 {
@@ -59,6 +60,9 @@ func (l measuredLeader) Capacity(broker int32) float64 {
 	}
 	return 0
 }
+
+// Capacity returns the network bytes per second that the balancer and the autoscaler plan with for a node.
+func Capacity(n *Node) int64 { return n.cfg.capacity() }
 
 func (c *Config) capacity() int64 { return cmp.Or(c.Capacity, c.Bandwidth, load.DefaultCapacity) }
 

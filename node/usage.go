@@ -40,6 +40,11 @@ func (n *Node) Usage() cost.Reading {
 		return r
 	}
 	r.WAL = readObjectWAL(&n.cfg, n.Broker())
+	b := n.Broker()
+	clients := b.ClientLoad()
+	r.Listeners = cost.ListenerReading{
+		Epoch: b.Epoch(), Connections: int(clients.Connections), Out: clients.Out, Read: clients.Read,
+	}
 	for _, c := range n.Broker().Traffic() {
 		if c.In > 0 || c.Out > 0 {
 			r.Partitions = append(r.Partitions, cost.PartitionReading{

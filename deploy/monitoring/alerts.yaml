@@ -114,6 +114,29 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} delays producers because uploads are behind"
           runbook: Check store latency, then add brokers or raise the bandwidth limit.
+      - alert: WeirBrokerSaturated
+        expr: rate(weir_egress_bytes_total[5m]) / weir_capacity_bytes_per_second > 0.95
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} sends {{ $value | humanizePercentage }} of its capacity"
+          runbook: Check that --capacity is its bandwidth. weir cluster explain says why load does not move. Add brokers, or raise the maximum of --scale.
+      - alert: WeirConnectionsNearLimit
+        expr: sum by (job, instance) (weir_listener_connections) / max by (job, instance) (weir_connections_max) > 0.95
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has {{ $value | humanizePercentage }} of the connections that it admits"
+          runbook: Add brokers, or raise whichever limits it of max.connections, the open file limit and --memory.
+      - alert: WeirListenerErrors
+        expr: >-
+          rate(weir_listener_errors_total[5m]) > 1
+          and rate(weir_listener_errors_total[5m]) > rate(weir_listener_requests_total[5m]) / 2
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Most {{ $labels.protocol }} requests to {{ $labels.instance }} fail"
+          runbook: Look for failed logins, denied requests and exhausted limits in its log and in the clients' errors.
       - alert: WeirSlowWALCommits
         expr: histogram_quantile(0.99, rate(weir_wal_commit_duration_seconds_bucket[5m])) > 2
         for: 10m

@@ -140,8 +140,8 @@ var brokerArrows = map[string]arrow{
 	"broker/internal/frontend": {level: 48, may: []string{
 		"broker/internal/access", "broker/internal/access/sasl", "broker/internal/clientmem",
 		"broker/internal/frontend/metering", "broker/internal/replica", "broker/internal/stats",
-		"broker/internal/supervisor", "host", "internal/config/clustersettings", "internal/grpcwire",
-		"internal/httpwire", "internal/tenant",
+		"broker/internal/supervisor", "host", "internal/config/clustersettings", "internal/elastic/load",
+		"internal/grpcwire", "internal/httpwire", "internal/tenant",
 	}},
 
 	"broker/internal/rocketmq": {level: 52, may: []string{

@@ -68,7 +68,7 @@ func (x alarmWatch) poll() {
 // mayBeIsolated is false after the loss of one controller of three, and in an outage of the store that all share.
 func (x alarmWatch) mayBeIsolated(n *node, since host.Time) bool {
 	const kinds = faultlog.Any &^ (faultlog.Repeat | faultlog.OldLevel | faultlog.Move | faultlog.Fenced |
-		faultlog.Overload)
+		faultlog.Overload | faultlog.Relief)
 	faulty := func(n *node) bool {
 		_, found := x.r.excuses.Cause(n.Name, kinds, func(f faultlog.Fault) bool {
 			return f.Until >= since && f.Touches(n.Name) && x.ofNodes(f) && (f.Kind != faultlog.Store || f.Machine != "")

@@ -81,6 +81,7 @@ func (e excuses) unserved(r faultlog.Request, addr, detail string) {
 	if c.settings.Cluster != nil {
 		d.Lease = c.settings.Cluster.Lease
 	}
+	c.overload.noteReliefs(c)
 	last, explained := e.Explain(r, d)
 	if !explained {
 		c.fail(oracleUnserved, "a client on %s was %s by %s (%s), and no fault since %v explains it; the last was %s",

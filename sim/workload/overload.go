@@ -25,6 +25,7 @@ type overloadWatch struct {
 type loadedBroker struct {
 	servingNode
 	waited time.Duration // up to the last poll
+	moved  int64         // connections, up to the last noteReliefs
 }
 
 func (o *overloadWatch) uploaded(c *Crowd) {
@@ -36,6 +37,7 @@ func (o *overloadWatch) uploaded(c *Crowd) {
 
 func (o *overloadWatch) poll(c *Crowd) {
 	o.brokers = slices.DeleteFunc(o.brokers, func(b *loadedBroker) bool { return !b.runs() })
+	o.noteReliefs(c)
 	for _, b := range o.brokers {
 		waited := b.Broker().Engine().Stats().BackpressureTime + b.Broker().Log().Stats().DelayTime
 		if waited-b.waited >= overloadWait {
@@ -44,5 +46,18 @@ func (o *overloadWatch) poll(c *Crowd) {
 			})
 		}
 		b.waited = waited
+	}
+}
+
+// noteReliefs records which brokers have ended connections for the balancer since the last call.
+func (o *overloadWatch) noteReliefs(c *Crowd) {
+	for _, b := range o.brokers {
+		moved := b.Broker().Counters().ConnectionsMoved.Load()
+		if moved > b.moved {
+			c.excuses.Add(faultlog.Fault{
+				Kind: faultlog.Relief, Name: "connections moved", Machine: b.machine.Name(), From: c.w.Now(), Until: c.w.Now(),
+			})
+		}
+		b.moved = moved
 	}
 }

@@ -66,6 +66,7 @@ type Forwarder struct {
 
 	publisher publisher
 	cursors   cursors
+	traffic   traffic
 }
 
 // New returns a Forwarder without tasks.
@@ -102,8 +103,9 @@ func (f *Forwarder) CheckLevel(feature string) error {
 
 // Endpoint is a handler that runs at the leader of a partition.
 type Endpoint struct {
-	rpc    rpc.Endpoint
-	errors []error
+	rpc     rpc.Endpoint
+	errors  []error
+	traffic *traffic
 }
 
 // commonErrors are recognized by the caller of any Endpoint. Their positions are rpc status codes, so add to the end,
@@ -123,7 +125,7 @@ const ownErrorsFrom = rpc.CodeFirst + 32
 func (f *Forwarder) NewEndpoint(
 	method rpc.Method, name string, handler func(sc *host.Scope, request []byte) ([]byte, error), own ...error,
 ) *Endpoint {
-	e := &Endpoint{errors: own}
+	e := &Endpoint{errors: own, traffic: &f.traffic}
 	e.rpc = rpc.Endpoint{
 		Method: method, Name: name, RequestMax: rpc.Bulk.PayloadMax(),
 		Concurrency: 16 * CallsMax, // each waits for the WAL or for records
@@ -140,7 +142,7 @@ func (f *Forwarder) NewEndpoint(
 }
 
 // Register makes a server respond to other brokers.
-func (e *Endpoint) Register(server *rpc.Server) { server.Handle(e.rpc) }
+func (e *Endpoint) Register(server *rpc.Server) { server.Handle(e.traffic.countResponses(e.rpc)) }
 
 // status returns what the caller receives for a handler's error.
 func (e *Endpoint) status(err error) error {
@@ -247,6 +249,7 @@ func (f *Forwarder) attempt(sc *host.Scope, r *Request) ([]byte, error) {
 			return nil, replica.Explain(ErrUnavailable, "too many requests are waiting for other brokers")
 		}
 		defer slots.Release(1)
+		f.traffic.sent.Add(uint64(len(r.Body)))
 	}
 	endpoint := r.Endpoint
 	if r.previous != nil && !r.previous.Load() {

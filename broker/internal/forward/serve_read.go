@@ -188,6 +188,7 @@ func (r *leaderRead) Pass(*host.Scope) (replica.Progress, error) {
 		}
 		size = got.Records.Bytes
 		r.fetch.Took(got.Records)
+		r.f.traffic.read.Add(uint64(size))
 	}
 	r.response = appendNumbers(make([]byte, 0, 3*8+size), next, got.LogStart, got.LastStable)
 	for _, b := range batches {

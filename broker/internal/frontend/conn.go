@@ -26,7 +26,8 @@ type Conn struct {
 	onDrain atomic.Pointer[func(until host.Time)]
 	client  atomic.Pointer[access.Client] // see Admit
 
-	followsMetadata bool // see Protocol
+	followsMetadata bool         // see Protocol
+	transferred     atomic.Int64 // bytes, in plus out
 	shed            atomic.Bool
 	suspended       atomic.Bool
 	onSuspend       hook
@@ -97,6 +98,7 @@ func (c *Conn) CountRequest() {
 func (c *Conn) Read(p []byte) (int, error) {
 	n, err := c.Conn.Read(p)
 	c.Counters.BytesIn.Add(int64(n))
+	c.transferred.Add(int64(n))
 	c.Tab.Received(0, n)
 	return n, err
 }
@@ -105,6 +107,7 @@ func (c *Conn) Read(p []byte) (int, error) {
 func (c *Conn) Write(p []byte) (int, error) {
 	n, err := c.Conn.Write(p)
 	c.Counters.BytesOut.Add(int64(n))
+	c.transferred.Add(int64(n))
 	c.Tab.Sent(int64(n))
 	return n, err
 }
@@ -113,6 +116,7 @@ func (c *Conn) Write(p []byte) (int, error) {
 func (c *Conn) Writev(bufs [][]byte) (int64, error) {
 	n, err := c.Conn.Writev(bufs)
 	c.Counters.BytesOut.Add(n)
+	c.transferred.Add(n)
 	c.Tab.Sent(n)
 	return n, err
 }

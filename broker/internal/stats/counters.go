@@ -22,6 +22,8 @@ type Counters struct {
 	Partitions    atomic.Int64 // served now
 	Merge         merge.Counters
 
+	ConnectionsMoved atomic.Int64 // ended to relieve this broker
+
 	TrimmedRecords  atomic.Int64 // offsets removed by retention and DeleteRecords
 	RetentionErrors atomic.Int64
 

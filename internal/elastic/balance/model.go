@@ -115,10 +115,14 @@ func newModel(view *load.Cluster, brokers []*load.Broker, target float64) *model
 		}
 	}
 	m.topics = len(topics)
-	m.setLimits(capacity, target)
+	loads := append(slices.Clip(m.partitions), m.clientLoads(view)...)
+	m.setLimits(loads, capacity, target)
 	for _, p := range m.partitions {
+		p.broker.count++
+	}
+	for _, p := range loads {
 		b := p.broker
-		b.demand, b.count, b.before = b.demand.plus(&p.demand, 1), b.count+1, b.before.Add(p.Rates)
+		b.demand, b.before = b.demand.plus(&p.demand, 1), b.before.Add(p.Rates)
 		b.capped = b.capped.plus(&p.capped, 1)
 		b.demandBefore, b.countBefore = b.demand.plus(&b.capped, 1), b.count
 		b.variance += p.Variance
@@ -127,6 +131,18 @@ func newModel(view *load.Cluster, brokers []*load.Broker, target float64) *model
 		slices.SortStableFunc(b.movable, func(p, q *partition) int { return cmp.Compare(q.demand[egress], p.demand[egress]) })
 	}
 	return m
+}
+
+// clientLoads returns the egress of each broker's connections, as a partition that no plan moves or counts.
+func (m *model) clientLoads(view *load.Cluster) (loads []*partition) {
+	for _, b := range m.brokers {
+		if sent := view.Clients[b.ID].Egress; sent > idleLevel*b.Capacity {
+			loads = append(loads, &partition{
+				Partition: &load.Partition{Rates: load.Rates{Out: sent}}, broker: b, demand: demand{egress: sent, saturation: sent},
+			})
+		}
+	}
+	return loads
 }
 
 // isPinned reports whether p's pin is in force, which it is while its broker can take partitions.
@@ -142,13 +158,13 @@ func isPinned(view *load.Cluster, p *load.Partition) bool {
 
 // setLimits finds the even level, the lowest peak utilisation that any placement could have, and counts each partition
 // that alone exceeds it as exactly one full broker. The other brokers are then evened out among themselves.
-func (m *model) setLimits(capacity, target float64) {
+func (m *model) setLimits(loads []*partition, capacity, target float64) {
 	largest := slices.MaxFunc(m.brokers, func(a, b *broker) int { return cmp.Compare(a.Capacity, b.Capacity) }).Capacity
 	level := idleLevel
-	demands := make([]float64, len(m.partitions))
+	demands := make([]float64, len(loads))
 	for r := range saturation {
 		var rest float64
-		for i, p := range m.partitions {
+		for i, p := range loads {
 			demands[i] = p.demand[r]
 			rest += p.demand[r]
 		}
@@ -161,7 +177,7 @@ func (m *model) setLimits(capacity, target float64) {
 	}
 	for r := range saturation {
 		m.limit[r] = level * (1 + tolerance)
-		for _, p := range m.partitions {
+		for _, p := range loads {
 			p.capped[r] = max(0, p.demand[r]-level*largest)
 			p.demand[r] = min(p.demand[r], level*largest)
 		}

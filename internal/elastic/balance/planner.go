@@ -134,7 +134,7 @@ func derateBacklogged(view *load.Cluster, brokers []*load.Broker) []*load.Broker
 		if !b.Backlogged {
 			continue
 		}
-		var carried load.Rates
+		carried := load.Rates{Out: view.Clients[b.ID].Egress}
 		for j := range view.Partitions {
 			if p := &view.Partitions[j]; p.Broker == b.ID {
 				carried = carried.Add(p.Rates)

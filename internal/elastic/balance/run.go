@@ -35,9 +35,10 @@ type Balancer struct {
 	target float64
 	begun  atomic.Int64
 
-	mu      host.Mutex // guards the fields below
-	state   string
-	history history
+	mu          host.Mutex // guards the fields below
+	state       string
+	connections string // the state of RunConnections
+	history     history
 }
 
 // New returns a balancer that keeps brokers below the target utilisation where it can; 0 = 0.8.

@@ -15,6 +15,8 @@ type Status struct {
 	Brokers []BrokerStatus `json:"brokers"`
 	Pins    []Pin          `json:"pins"`
 	Moves   []MoveRecord   `json:"moves"` // oldest first
+	// Connections says whether connections are being moved, and why not.
+	Connections string `json:"connections,omitempty"`
 }
 
 // BrokerStatus is a live broker's load. Rates are per second.
@@ -28,6 +30,11 @@ type BrokerStatus struct {
 	Requests    float64 `json:"requests"`
 	Capacity    float64 `json:"capacity"`    // 0 if the broker has not reported
 	Utilization float64 `json:"utilization"` // egress divided by capacity
+
+	Connections int `json:"connections"` // on all listeners
+	// The traffic on the listeners besides Kafka's. BytesOut includes ListenerBytesOut.
+	ListenerBytesIn  float64 `json:"listenerBytesIn"`
+	ListenerBytesOut float64 `json:"listenerBytesOut"`
 }
 
 // Pin is a partition that an operator placed.
@@ -55,7 +62,7 @@ func (b *Balancer) Status(leader Leader, view *load.Cluster) Status {
 	}
 	status := Status{
 		State: cmp.Or(state, "waiting for the first load poll"), Brokers: brokerStatus(view),
-		Pins: []Pin{}, Moves: make([]MoveRecord, 0, len(moves)),
+		Pins: []Pin{}, Moves: make([]MoveRecord, 0, len(moves)), Connections: b.connectionState(),
 	}
 	leader.Read(func(s *metadata.State) {
 		if s.Level() < metadata.LevelElastic {
@@ -88,10 +95,12 @@ func brokerStatus(view *load.Cluster) []BrokerStatus {
 	}
 	list := make([]BrokerStatus, len(view.Brokers))
 	for i, b := range view.Brokers {
-		r := rates[b.ID]
+		clients := view.Clients[b.ID]
+		r := rates[b.ID].Add(load.Rates{Out: clients.Egress})
 		list[i] = BrokerStatus{
 			ID: b.ID, Rack: b.Rack, Draining: b.Draining, Partitions: counts[b.ID],
 			BytesIn: r.In, BytesOut: r.Out, Requests: r.Requests, Capacity: b.Capacity,
+			Connections: clients.Connections, ListenerBytesIn: clients.In, ListenerBytesOut: clients.Out,
 		}
 		if b.Reported {
 			list[i].Utilization = b.Egress(r) / b.Capacity

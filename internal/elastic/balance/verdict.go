@@ -44,7 +44,7 @@ func idleShape(view *load.Cluster) uint64 {
 func totalsOf(view *load.Cluster) map[int32]*total {
 	totals := map[int32]*total{}
 	for _, b := range view.Brokers {
-		totals[b.ID] = &total{partitions: view.Idle[b.ID]}
+		totals[b.ID] = &total{partitions: view.Idle[b.ID], rates: load.Rates{Out: view.Clients[b.ID].Egress}}
 	}
 	for i := range view.Partitions {
 		p := &view.Partitions[i]

@@ -24,6 +24,8 @@ type Meter struct {
 	total, peak            transfer
 	window                 transfer // since windowStart
 	windowStart            time.Duration
+	fanOut, windowFanOut   float64 // bytes beside total and window; see FanOut
+	connections            int     // the most in one sample
 	zones                  int
 	unmeasured             uint64
 	closed                 int // partitions whose counters disappeared between two readings
@@ -67,6 +69,7 @@ func (m *Meter) Add(at time.Duration, s Sample) {
 			n.present, n.unpriced = false, n.unpriced+step/2
 		}
 	}
+	connections := 0
 	for _, sample := range s.Nodes {
 		n := m.nodes[sample.Node]
 		if n == nil {
@@ -78,12 +81,14 @@ func (m *Meter) Add(at time.Duration, s Sample) {
 			n.problem = sample.Problem
 		} else {
 			m.addReading(n, sample.Reading, step)
+			connections += sample.Reading.Listeners.Connections
 		}
 	}
+	m.connections = max(m.connections, connections)
 	if length := at - m.windowStart; length >= peakWindow {
-		rate := m.window.times(1 / length.Seconds())
+		rate := m.window.plus(transfer{out: max(0, m.windowFanOut)}).times(1 / length.Seconds())
 		m.peak = transfer{max(m.peak.in, rate.in), max(m.peak.out, rate.out)}
-		m.window, m.windowStart = transfer{}, at
+		m.window, m.windowFanOut, m.windowStart = transfer{}, 0, at
 	}
 }
 
@@ -157,6 +162,9 @@ func (n *nodeMeter) price() {
 func (m *Meter) addCounters(before, after *Reading, recent float64) {
 	m.requests = m.requests.Add(after.Requests.Add(before.Requests.Scale(-1)))
 	m.walStore = m.walStore.Add(after.WALStore.Add(before.WALStore.Scale(-1)))
+	fanOut := after.Listeners.fanOut(before.Listeners)
+	m.fanOut += fanOut
+	m.windowFanOut += fanOut * recent
 	open := make(map[uint64]PartitionReading, len(before.Partitions))
 	for _, p := range before.Partitions {
 		open[p.Stream] = p
@@ -182,20 +190,23 @@ type Measurement struct {
 	Usage   Usage
 	Topics  []TopicUsage // by name
 	Missing []string     // what Usage does not include, and why
+
+	Connections int // the most that were open at once
 }
 
 // Result returns what the cluster has used so far.
 func (m *Meter) Result() Measurement {
 	length := m.last - m.first
+	total := m.total.plus(transfer{out: max(0, m.fanOut)})
 	var mean transfer
 	if length > 0 {
-		mean = m.total.times(1 / length.Seconds())
+		mean = total.times(1 / length.Seconds())
 	}
-	r := Measurement{Usage: Usage{
+	r := Measurement{Connections: m.connections, Usage: Usage{
 		Hours: length.Hours(), VolumeGiBHours: m.wals.GiBHours, Stored: m.stored, Overhead: m.overhead,
 		Requests: m.requests, WALStore: m.walStore,
 		Traffic: Traffic{
-			InGiB: m.total.in / GiB, OutGiB: m.total.out / GiB, Zones: m.zones,
+			InGiB: total.in / GiB, OutGiB: total.out / GiB, Zones: m.zones,
 			PeakIn: max(m.peak.in, mean.in), PeakOut: max(m.peak.out, mean.out),
 		},
 	}}
@@ -217,6 +228,9 @@ func (m *Meter) Result() Measurement {
 	if m.unmeasured > 0 {
 		r.Missing = append(r.Missing, fmt.Sprintf("%.3g GiB of objects have no byte counts (feature level 2): they are "+
 			"divided among topics by record count", float64(m.unmeasured)/GiB))
+	}
+	if m.fanOut > 0 {
+		r.Topics = append(r.Topics, TopicUsage{Name: FanOut, OutGiB: m.fanOut / GiB})
 	}
 	for _, name := range slices.Sorted(maps.Keys(m.topics)) {
 		r.Topics = append(r.Topics, *m.topics[name])

@@ -21,6 +21,24 @@ type Reading struct {
 	Partitions     []PartitionReading `json:"partitions"` // those that are open and have had traffic
 
 	WAL *WALReading `json:"object_wal,omitempty"` // nil without an object WAL, and from older releases
+
+	Listeners ListenerReading `json:"listeners,omitzero"`
+}
+
+// ListenerReading is what a broker's listeners carry. Bytes count from the start of its epoch.
+type ListenerReading struct {
+	Epoch       int64  `json:"epoch"`
+	Connections int    `json:"connections"` // open now, of all protocols
+	Out         uint64 `json:"out"`         // sent to the clients of the protocols besides Kafka's
+	Read        uint64 `json:"read"`        // read from its partitions for such clients of any broker
+}
+
+// fanOut returns the bytes sent less the bytes read since an earlier reading. Only the sum of all brokers counts.
+func (r ListenerReading) fanOut(before ListenerReading) float64 {
+	if before.Epoch != r.Epoch {
+		before = ListenerReading{}
+	}
+	return float64(r.Out) - float64(before.Out) - float64(r.Read) + float64(before.Read)
 }
 
 // PartitionReading is the record bytes that a partition has carried since its leader opened it.

@@ -8,6 +8,10 @@ import (
 // Unallocated names the line for costs that belong to no topic. It is not a valid topic name.
 const Unallocated = "(unallocated)"
 
+// FanOut names the line for what the protocols besides Kafka's send beyond what they read from topics: one read serves
+// all subscribers of a broker. It is not a valid topic name.
+const FanOut = "(fan-out)"
+
 // TopicUsage is one topic's part of a Usage.
 type TopicUsage struct {
 	Name       string  `json:"topic"`

@@ -86,6 +86,8 @@ type Cluster struct {
 	// has no pin. Idle only counts them, by broker, so that a poll takes no time for them.
 	Partitions []Partition
 	Idle       map[int32]int
+	// Clients has, by broker, the load of connections. It is nil if no broker has reported any.
+	Clients map[int32]Clients
 	// Recovering says that a failover is in progress, so some partitions are missing.
 	Recovering bool
 	// Shape, unless 0, stays the same only as long as the same partitions exist and have the same leaders.

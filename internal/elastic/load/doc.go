@@ -1,5 +1,5 @@
-// Package load measures the traffic of partitions and presents it, with the brokers that can carry it, to the
-// balancer and the autoscaler.
+// Package load measures the traffic of partitions and connections and presents it, with the brokers that can carry it,
+// to the balancer and the autoscaler.
 //
 // Brokers keep cumulative counters and the controller leader polls them. Nothing here is persisted, so a new leader
 // starts with every rate unknown; unknown is never the same as idle.

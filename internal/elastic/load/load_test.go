@@ -58,6 +58,8 @@ func TestReportEncoding(t *testing.T) {
 
 	report.Backlogged, report.Partitions[0].Stamps, encoded = true, 9, append(encoded, 1, 9)
 	require.Equal(t, encoded, report.Encode())
+	report.Clients, encoded = ClientCounters{1, 2, 3, 4, 5, 6, 7}, append(encoded, 1, 2, 3, 4, 5, 6, 7)
+	require.Equal(t, encoded, report.Encode())
 	decoded, err = DecodeReport(append(encoded, 10))
 	require.NoError(t, err)
 	require.Equal(t, report, decoded)

@@ -27,6 +27,7 @@ type Report struct {
 	Stalled    bool
 	Backlogged bool // brokers of older releases never say so
 	Partitions []Counters
+	Clients    ClientCounters // zero from brokers of older releases
 }
 
 // ErrMalformed is returned for bytes that are not a report.
@@ -45,10 +46,16 @@ func (r *Report) Encode() []byte {
 	for _, c := range r.Partitions {
 		put(c.Stream, uint64(uint32(c.LeaderEpoch)), c.In, c.Out, c.Requests)
 	}
-	if r.Backlogged || slices.ContainsFunc(r.Partitions, func(c Counters) bool { return c.Stamps != 0 }) {
+	hasClients := r.Clients != ClientCounters{}
+	if hasClients || r.Backlogged || slices.ContainsFunc(r.Partitions, func(c Counters) bool { return c.Stamps != 0 }) {
 		put(bit[r.Backlogged])
 		for _, c := range r.Partitions {
 			put(c.Stamps)
+		}
+	}
+	if hasClients {
+		for _, field := range r.Clients.fields() {
+			put(*field)
 		}
 	}
 	return b
@@ -82,6 +89,9 @@ func DecodeReport(b []byte) (*Report, error) {
 	r.Backlogged = next() != 0 // from here on, absent fields read as 0
 	for i := range r.Partitions {
 		r.Partitions[i].Stamps = next()
+	}
+	for _, field := range r.Clients.fields() {
+		*field = next()
 	}
 	return r, nil
 }

@@ -42,6 +42,7 @@ type brokerSample struct {
 	stalled, backlogged bool
 	at                  host.Time // on its clock
 	partial             bool
+	clients             clientSample
 }
 
 type partitionSample struct {
@@ -81,7 +82,9 @@ func (t *tracker) track(now host.Time, wall time.Time, reports []*polled) (expir
 		}
 	}
 	for _, r := range reports {
-		t.brokers[r.broker] = brokerSample{t.poll, r.Epoch, float64(r.Capacity), r.Stalled, r.Backlogged, r.At, r.partial}
+		t.brokers[r.broker] = brokerSample{
+			t.poll, r.Epoch, float64(r.Capacity), r.Stalled, r.Backlogged, r.At, r.partial, t.sampleClients(r),
+		}
 		for _, c := range r.Partitions {
 			t.observe(r.broker, r.At, c)
 		}
@@ -105,6 +108,15 @@ func (t *tracker) track(now host.Time, wall time.Time, reports []*polled) (expir
 	clear(t.active[len(active):])
 	t.active = active
 	return expired
+}
+
+func (t *tracker) sampleClients(r *polled) (s clientSample) {
+	var seconds float64
+	if before, found := t.brokers[r.broker]; found && before.epoch == r.Epoch {
+		s, seconds = before.clients, r.At.Sub(before.at).Seconds()
+	}
+	s.observe(r.Clients, seconds)
+	return s
 }
 
 // wakeFor wakes the partitions that the reports list, and all of a broker whose report is missing or whole.
@@ -211,6 +223,7 @@ func (t *tracker) annotate(c *Cluster) {
 		b := &c.Brokers[i]
 		if s, found := t.brokers[b.ID]; found && s.epoch == b.Epoch {
 			b.Reported, b.Capacity, b.Stalled, b.Backlogged = true, s.capacity, s.stalled, s.backlogged
+			c.setClients(b.ID, s.clients.load)
 		}
 	}
 	for i := range c.Partitions {

@@ -11,7 +11,7 @@ const brokersPerExtra = 3
 // launches are to clear, within half a lead time, the backlog that will be left when they serve.
 func (p *Planner) sizeForBacklog(pack *packing) (launch, keep int) {
 	o, traffic, lead := &p.demand.offered, p.demand.forecast.now, p.cfg.Lead
-	if !o.widespread {
+	if !o.widespread || p.mostlyClients() {
 		return 0, 0
 	}
 	needed := pack.size(traffic, p.cfg.Max)

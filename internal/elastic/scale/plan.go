@@ -76,7 +76,7 @@ func NewPlanner(cfg Config) *Planner {
 
 // Observe takes the next view of the cluster's load.
 func (p *Planner) Observe(c *load.Cluster) {
-	p.demand.observe(c, p.view != nil && failedOver(p.view, c))
+	p.demand.observe(withClientTraffic(c), p.view != nil && failedOver(p.view, c))
 	p.view = c
 	if p.uncertain() != "" {
 		p.surplus = nil

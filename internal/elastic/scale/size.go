@@ -35,6 +35,10 @@ func (p *Planner) size(nodes []Node) sizing {
 		s.reason += fmt.Sprintf(", plus %d to clear the backlog", catchUp-s.want)
 		s.want = catchUp
 	}
+	connecting, connected, open := p.sizeForConnections(pack)
+	if connecting > s.want {
+		s.want, s.reason = connecting, fmt.Sprintf("%d connections are open besides Kafka's", open)
+	}
 	if p.model.Capacity == 0 && s.want > maxUnmeasured+p.cfg.Headroom.Brokers {
 		s.want = maxUnmeasured + p.cfg.Headroom.Brokers
 	}
@@ -44,7 +48,7 @@ func (p *Planner) size(nodes []Node) sizing {
 	case s.want < least:
 		s.want, s.reason = least, why
 	}
-	s.keep = max(s.want, held, min(limit, max(catchingUp, p.cfg.Headroom.size(pack, keep, limit))))
+	s.keep = max(s.want, held, min(limit, max(catchingUp, connected, p.cfg.Headroom.size(pack, keep, limit))))
 	if len(pack.outside) == 0 {
 		s.keep = max(s.keep, 1)
 	}
@@ -82,7 +86,7 @@ func (p *Planner) minimum() (size int, reason string) {
 }
 
 // servingByValue returns the serving members: first those that are held, which it counts, then spot before on-demand,
-// then those with more partitions, which would cost more moves.
+// then those with more connections to end, then those with more partitions, which would cost more moves.
 func (p *Planner) servingByValue() (serving []*member, _ int) {
 	held, partitions := map[int32]int{}, p.view.Led()
 	serving = p.roster.in(active)
@@ -93,7 +97,8 @@ func (p *Planner) servingByValue() (serving []*member, _ int) {
 	}
 	slices.SortFunc(serving, func(a, b *member) int {
 		x, y := a.node.ID, b.node.ID
-		return cmp.Or(held[y]-held[x], cmp.Compare(b.market, a.market), partitions[y]-partitions[x], cmp.Compare(x, y))
+		return cmp.Or(held[y]-held[x], cmp.Compare(b.market, a.market),
+			p.view.Clients[y].Movable-p.view.Clients[x].Movable, partitions[y]-partitions[x], cmp.Compare(x, y))
 	})
 	return serving, len(held)
 }

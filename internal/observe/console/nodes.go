@@ -78,6 +78,9 @@ func (b *builder) addLoad(row *Node, r *Report, produce, wal *Histogram) {
 	b.point.add(row.Traffic)
 	if now.Capacity > 0 {
 		egress := (&load.Broker{ObjectWAL: now.ObjectWAL}).Egress(load.Rates{In: *row.In, Out: *row.Out})
+		if now.Egress > 0 {
+			egress = *b.traffic(0, now.Egress-was.Egress).Out
+		}
 		row.Utilization = ptr(egress / now.Capacity)
 	}
 	var own Histogram

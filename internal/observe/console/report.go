@@ -49,9 +49,10 @@ type BrokerReport struct {
 	ObjectWAL   bool             `json:"objectWal"`
 	Connections int64            `json:"connections"`
 	BytesIn     int64            `json:"bytesIn"`
-	BytesOut    int64            `json:"bytesOut"`
-	Pending     int64            `json:"pending"` // bytes pending upload
-	WALUsed     float64          `json:"walUsed"` // fraction of the capacity
+	BytesOut    int64            `json:"bytesOut"`         // to the clients of all protocols
+	Egress      int64            `json:"egress,omitempty"` // bytes that count against Capacity; 0 from older releases
+	Pending     int64            `json:"pending"`          // bytes pending upload
+	WALUsed     float64          `json:"walUsed"`          // fraction of the capacity
 	Produce     Histogram        `json:"produce"`
 	WALCommit   Histogram        `json:"walCommit"`
 	Ends        map[uint64]int64 `json:"ends"` // high watermarks, by stream

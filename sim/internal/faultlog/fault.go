@@ -33,6 +33,7 @@ const (
 	WallClock                  // a wall clock is wrong
 	Tail                       // a sync or a store request meets the tail of its latency, which it also does after healing
 	Overload                   // clients write faster than the machine uploads
+	Relief                     // an overloaded broker ends connections of the protocols besides Kafka's
 
 	// Any is the set of all kinds.
 	Any Kind = 1<<iota - 1

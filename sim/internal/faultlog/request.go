@@ -40,6 +40,8 @@ const (
 	retryWait = 5 * time.Second
 	// storeTimeout is how long a request waits that an unreachable store has swallowed.
 	storeTimeout = 10 * time.Second
+	// reliefGrace is how long a connection may still work after its broker has begun to end it.
+	reliefGrace = 2 * time.Second
 	// handoverMax is how long a move or a drain excuses itself. Beyond that, a fault must be holding it up.
 	handoverMax = 20 * time.Second
 )
@@ -68,6 +70,9 @@ type Deployment struct {
 // aftermath is how long after its end a fault can still keep a request from being served. In a cluster, the
 // controllers may first have to elect a leader, which then waits out the leases of its predecessor.
 func (d Deployment) aftermath(f Fault) time.Duration {
+	if f.Kind == Relief {
+		return reliefGrace
+	}
 	wait := retryWait + 2*d.Lease
 	if f.Kind == Store && f.window {
 		wait += storeTimeout
@@ -83,6 +88,8 @@ func (d Deployment) concerns(f Fault, r Request) bool {
 		return false
 	case f.Kind == Overload && (r.Symptom == NotAccepted || r.Disowned):
 		return false
+	case f.Kind == Relief:
+		return r.NeedsLevel && r.Symptom == Disconnected && f.Machine == r.Broker
 	case f.Kind == OldLevel:
 		return r.NeedsLevel && (r.Symptom == Refused || r.Symptom == Disconnected)
 	case f.Kind&(Move|Draining) != 0 && r.Since.Sub(f.From) > handoverMax:

@@ -86,11 +86,15 @@ func printExplanation(out io.Writer, e *node.Explanation, last int) error {
 	var text strings.Builder
 	fmt.Fprintf(&text, "balancer: %s\n", e.Balancer.State)
 	fmt.Fprintf(&text, "autoscaler: %s\n", cmp.Or(e.Autoscaler.Summary, "off"))
+	if e.Balancer.Connections != "" {
+		fmt.Fprintf(&text, "connections: %s\n", e.Balancer.Connections)
+	}
 	if e.Autoscaler.Error != "" {
 		fmt.Fprintf(&text, "fleet provider error: %q\n", e.Autoscaler.Error)
 	}
 	brokers := e.Balancer.Brokers
-	writeLast(&text, "BROKER\tRACK\tPARTITIONS\tIN\tOUT\tREQUESTS\tUTILISATION", brokers, len(brokers), brokerLoadRow)
+	writeLast(&text, "BROKER\tRACK\tPARTITIONS\tIN\tOUT\tREQUESTS\tUTILISATION\tCONNECTIONS", brokers, len(brokers),
+		brokerLoadRow)
 	writeLast(&text, "PINNED\tTO BROKER", e.Balancer.Pins, last, func(p balance.Pin) string {
 		return fmt.Sprintf("%s-%d\t%d", p.Topic, p.Partition, p.Broker)
 	})
@@ -117,8 +121,8 @@ func brokerLoadRow(b balance.BrokerStatus) string {
 	if b.Draining {
 		utilisation += ", draining"
 	}
-	return fmt.Sprintf("%d\t%s\t%d\t%s\t%s\t%.0f/s\t%s", b.ID, cmp.Or(b.Rack, "-"), b.Partitions,
-		balance.FormatRate(b.BytesIn), balance.FormatRate(b.BytesOut), b.Requests, utilisation)
+	return fmt.Sprintf("%d\t%s\t%d\t%s\t%s\t%.0f/s\t%s\t%d", b.ID, cmp.Or(b.Rack, "-"), b.Partitions,
+		balance.FormatRate(b.BytesIn), balance.FormatRate(b.BytesOut), b.Requests, utilisation, b.Connections)
 }
 
 // writeLast writes a table of the last n items, or nothing if there are none.

@@ -23,7 +23,8 @@ import (
 type elasticSettings struct {
 	optionalSteps
 
-	balance  bool
+	balance, balanceConnections bool
+
 	interval time.Duration
 	capacity cli.ByteSize
 	instance string
@@ -49,6 +50,9 @@ const (
 
 func (e *elasticSettings) flags(f *pflag.FlagSet) {
 	f.BoolVar(&e.balance, "balance", true, "move partitions to even out load; set it on every controller")
+	f.BoolVar(&e.balanceConnections, "balance-connections", true, "end some non-Kafka connections of an overloaded "+
+		"broker, so that they move to others; this publishes MQTT wills and deletes exclusive AMQP queues; "+
+		"set it on every controller")
 	f.DurationVar(&e.interval, "load-interval", load.DefaultInterval, "how often the controller leader measures load")
 	f.Var(&e.capacity, "capacity", "network bytes per second, each way, that the balancer and autoscaler plan with "+
 		"(default: --bandwidth, or 100MiB)")
@@ -118,6 +122,7 @@ func (e *elasticSettings) provide(h *oshost.Host, c *serverConfig, cfg *node.Con
 		}
 	}
 	cfg.Balance.Disabled, cfg.Balance.Interval = !e.balance, e.interval
+	cfg.Balance.KeepConnections = !e.balanceConnections
 	cfg.Capacity, cfg.Instance, cfg.Spot = int64(e.capacity), e.instance, e.spot
 	cfg.Scale = e.scale
 	cfg.Scale.Min, cfg.Scale.Max = e.size.Min, e.size.Max

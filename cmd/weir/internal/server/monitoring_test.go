@@ -46,7 +46,7 @@ func requireExported(t *testing.T, q clitest.MonitoringQuery, scrape string) {
 }
 
 func TestDashboardAlertsAndManualMatchTheExportedMetrics(t *testing.T) {
-	n, addr := startMeteredNode(t, func(*node.Config) {})
+	n, addr := startMeteredNode(t, func(c *node.Config) { c.Listeners.MQTT = []broker.Listener{{Listen: "127.0.0.1:0"}} })
 	clitest.MakeMonitoredTraffic(t, "a\"b\n\xff", n.Advertised())
 	var scrape string
 	require.EventuallyWithT(t, func(t *assert.CollectT) {

@@ -95,6 +95,7 @@ func (r *pricedUsage) money(amount float64) string { return fmt.Sprintf("%.*f", 
 type meterReport struct {
 	Cluster         string  `json:"cluster"`
 	MeasuredSeconds float64 `json:"measured_seconds"`
+	PeakConnections int     `json:"peak_connections"`
 	pricedUsage
 	Topics  []cost.TopicBill `json:"topics"`
 	Missing []string         `json:"missing"` // empty if everything was measured
@@ -103,7 +104,7 @@ type meterReport struct {
 func newMeterReport(m cost.Measurement, p cost.Prices, k cost.Kafka) *meterReport {
 	hour := m.PerHour()
 	r := &meterReport{
-		MeasuredSeconds: m.Usage.Hours * 3600, Missing: append([]string{}, m.Missing...),
+		MeasuredSeconds: m.Usage.Hours * 3600, Missing: append([]string{}, m.Missing...), PeakConnections: m.Connections,
 		pricedUsage: priceUsage("hour", hour.Usage, p, k, cost.Integral, cost.FinalBytes),
 	}
 	r.Topics = hour.Allocate(r.Comparison)
@@ -116,10 +117,10 @@ func newMeterReport(m cost.Measurement, p cost.Prices, k cost.Kafka) *meterRepor
 // text renders the report with at most top topics, or with all if top is 0.
 func (r *meterReport) text(top int) string {
 	measured := time.Duration(r.MeasuredSeconds * float64(time.Second)).Round(100 * time.Millisecond)
-	return fmt.Sprintf("cluster %s, measured for %s: %s/s in, %s/s out\n\n%s\n"+
+	return fmt.Sprintf("cluster %s, measured for %s: %s/s in, %s/s out\nconnections at the peak: %d\n\n%s\n"+
 		"Storage is integrated over time. With the final bytes charged throughout: weir %s, Kafka %s.\n\n%s\n%s%s%s",
 		r.Cluster, measured, cli.FormatGiB(r.Usage.Traffic.InGiB/3600), cli.FormatGiB(r.Usage.Traffic.OutGiB/3600),
-		r.billTable(), r.money(r.OtherMethod.Weir.Total), r.money(r.OtherMethod.Kafka.Total),
+		r.PeakConnections, r.billTable(), r.money(r.OtherMethod.Weir.Total), r.money(r.OtherMethod.Kafka.Total),
 		r.baselineTables(), r.topicTable(top)+r.walPolicyTable("measured", walMeterNote),
 		formatCostList("Assumptions", r.Assumptions), formatCostList("Warning, the bill is incomplete", r.Missing))
 }

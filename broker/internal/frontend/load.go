@@ -1,0 +1,74 @@
+package frontend
+
+import (
+	"slices"
+	"time"
+
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/config/clustersettings"
+	"github.com/weirmq/weir/internal/elastic/load"
+)
+
+// Load returns the counters that the listeners know.
+func (g *Gateway) Load() load.ClientCounters {
+	var c load.ClientCounters
+	for _, s := range g.sockets {
+		open := uint64(s.counters.Connections.Load())
+		c.Connections += open
+		if !s.protocol.FollowsMetadata {
+			c.In += uint64(s.counters.BytesIn.Load())
+			c.Out += uint64(s.counters.BytesOut.Load())
+			c.Movable += open
+			c.Limit = uint64(g.ConnectionLimit())
+		}
+	}
+	return c
+}
+
+// ConnectionLimit returns how many connections the broker admits, if further ones are like those that it has.
+func (g *Gateway) ConnectionLimit() int64 {
+	limit := g.topics.AppliedSettings().Values[clustersettings.Connections]
+	l := &g.limits
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.openFiles > 0 {
+		limit = min(limit, filesForClients(l.openFiles))
+	}
+	each := g.sockets[0].protocol.ConnBytes
+	if l.open > 0 {
+		each = l.bytes / l.open
+	}
+	return min(limit, max(l.alwaysAdmitted, l.memory.Limit()/max(each, 1)))
+}
+
+// Relieve ends connections as r asks, no faster than Shed, and returns how many. The oldest go first, so a client that
+// comes back to this broker is the last to be chosen again.
+func (g *Gateway) Relieve(sc *host.Scope, r load.Relief) (ended int) {
+	conns := slices.DeleteFunc(g.openConns(), func(c *Conn) bool { return c.followsMetadata })
+	traffic := make([]float64, len(conns))
+	for i, c := range conns {
+		traffic[i] = float64(c.transferred.Load())
+	}
+	if g.h.Sleep(sc, r.Period) != nil {
+		return 0
+	}
+	for i, c := range conns {
+		traffic[i] = (float64(c.transferred.Load()) - traffic[i]) / r.Period.Seconds()
+	}
+	r.Connections = min(r.Connections, max(1, int(r.Period/shedEvery)))
+	chosen := r.Choose(traffic)
+	for _, i := range chosen {
+		if c := conns[i]; c.Scope.Err() == nil && !c.Draining() {
+			g.counters.ConnectionsMoved.Add(1)
+			c.Dismiss()
+			ended++
+		}
+		if g.h.Sleep(sc, r.Period/time.Duration(len(chosen))) != nil {
+			break
+		}
+	}
+	if ended > 0 {
+		g.h.Log().Info("overloaded: ended connections, so that their clients use other brokers", "connections", ended)
+	}
+	return ended
+}
