@@ -14,6 +14,8 @@ import (
 const (
 	overloadPolls = 6 // before the first round; longer than delaySaturated, so that partitions move first
 	settlePolls   = 2 // after a round, for its clients to connect again
+	// Each overload that rounds have ended doubles overloadPolls, up to so many times, in case the load only goes round.
+	doublingsMax = 6
 	// A round ends between firstShare and shareMax of a broker's movable connections.
 	firstShare, shareMax = 0.05, 0.2
 	// The pause after a round without effect is futilePolls, and doubles. After futileMax of them a broker is left
@@ -32,7 +34,9 @@ type rounds struct {
 	overloaded, calm int // polls in a row
 	wait             int // polls until the next step
 	share            float64
-	futile           int // rounds without effect, less those with
+	futile           int  // rounds without effect, less those with
+	relieved         bool // connections were ended in the present overload
+	doublings        int
 
 	ended  int                    // in the last round, until its effect is judged
 	before map[int32]load.Clients // when that began
@@ -71,6 +75,7 @@ func (p *connectionPlanner) decide(view *load.Cluster) (orders []order, notes []
 	for _, b := range brokers {
 		r := p.brokers[member{b.ID, b.Epoch}]
 		r.wait = max(0, r.wait-1)
+		r.relieved = r.relieved || r.ended > 0 && r.overloaded > 0
 		if r.wait == 0 && r.ended > 0 {
 			r.judge(b.ID, brokers)
 		}
@@ -100,6 +105,9 @@ func (p *connectionPlanner) noteMembers(view *load.Cluster) {
 	known := make(map[member]*rounds, len(view.Brokers))
 	for _, b := range view.Brokers {
 		r := cmp.Or(p.brokers[member{b.ID, b.Epoch}], &rounds{share: firstShare})
+		if joined && !r.relieved {
+			r.doublings = 0
+		}
 		if joined && r.futile >= futileMax {
 			r.futile, r.wait = futileMax-1, futilePolls // a load balancer takes a while to find it
 		}
@@ -152,18 +160,22 @@ func (b standing) above(level float64) (traffic, connections float64) {
 // overloaded counts a poll. An overload begins halfway between the target and the capacity, and ends at the target.
 func (p *connectionPlanner) overloaded(b standing, r *rounds) bool {
 	level := (1 + p.target) / 2
-	if r.overloaded >= overloadPolls {
+	patience := overloadPolls << r.doublings
+	if r.overloaded >= patience {
 		level = p.target
 	}
 	if traffic, connections := b.above(level); traffic > 0 || connections > 0 {
 		r.overloaded++
 		r.calm = 0
-		return r.overloaded >= overloadPolls
+		return r.overloaded >= patience
 	}
-	r.overloaded = 0
+	if r.relieved {
+		r.doublings = min(r.doublings+1, doublingsMax)
+	}
+	r.overloaded, r.relieved = 0, false
 	r.calm++
 	if r.calm == forgetPolls {
-		r.futile, r.share = 0, firstShare
+		r.futile, r.doublings, r.share = 0, 0, firstShare
 	}
 	return false
 }

@@ -58,3 +58,18 @@ func TestConnectionsMoveOnlyFromOverloadToRoom(t *testing.T) {
 		require.Equal(t, x.want, x.first, name)
 	}
 }
+
+func TestAnOverloadThatFollowsItsClientMovesEverMoreRarely(t *testing.T) {
+	c, planner := newCluster(2), newConnectionPlanner(0)
+	var at int32
+	moves := 0
+	for range 1000 {
+		c.Clients = map[int32]load.Clients{at: connected(1, 95*mib), 1 - at: connected(0, 0)}
+		if orders, _ := planner.decide(&c.Cluster); len(orders) > 0 {
+			orders[0].rounds.ended = 1
+			at = 1 - at
+			moves++
+		}
+	}
+	require.Equal(t, 2*doublingsMax, moves)
+}
