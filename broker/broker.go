@@ -13,6 +13,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/frontend/metering"
 	"github.com/weirmq/weir/broker/internal/groupcoord"
 	"github.com/weirmq/weir/broker/internal/kafka"
+	"github.com/weirmq/weir/broker/internal/manager"
 	"github.com/weirmq/weir/broker/internal/mqtt"
 	"github.com/weirmq/weir/broker/internal/queueing"
 	"github.com/weirmq/weir/broker/internal/queueing/bus"
@@ -131,6 +132,7 @@ type Broker struct {
 	meter      *metering.Meter
 	gateway    *frontend.Gateway
 	mqtt       *mqtt.Server
+	manager    *manager.Manager
 	frontends  []frontend.Frontend
 	server     *kafka.Server // the first of frontends
 }
@@ -297,6 +299,7 @@ func (b *Broker) Register(s *rpc.Server) {
 	b.forwarder.Register(s)
 	b.mqtt.Register(s)
 	b.queues.Register(s)
+	b.manager.Register(s)
 }
 
 // Drain has this broker's partitions taken over by others, and uploads what it owes, while it serves. It returns nil

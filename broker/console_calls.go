@@ -4,24 +4,16 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/weirmq/weir/broker/internal/access"
 	"github.com/weirmq/weir/broker/internal/access/acl"
 	"github.com/weirmq/weir/broker/internal/access/sasl"
 	"github.com/weirmq/weir/broker/internal/frontend"
-	"github.com/weirmq/weir/broker/internal/queueing/bus"
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/fanout"
 	"github.com/weirmq/weir/internal/observe/console"
 )
 
-const (
-	consoleListener = "console" // in log lines
-	// The counts of one page of queues are asked for so many at a time, and for so long in all.
-	queueStatsConcurrency = 16
-	queueStatsTimeout     = 3 * time.Second
-)
+const consoleListener = "console" // in log lines
 
 // consoleCall is a console.Call in progress.
 type consoleCall struct {
@@ -134,46 +126,16 @@ func (c consoleCall) exchange(sc *host.Scope) *console.Result {
 	return &console.Result{Frame: frame}
 }
 
-// queues uses the calls behind SQS's ListQueues and GetQueueAttributes, because Kafka has none for queues.
+// queues differs from manage.ListQueues in that it sorts by any column, and needs no feature level 7.
 func (c consoleCall) queues(sc *host.Scope, client *access.Client) *console.Result {
-	queues, h := c.b.bus.For(client), c.b.sup.Host
-	list, err := queues.List(sc, "")
+	rows, err := c.b.manager.Queues(sc, client)
 	if err != nil {
 		return console.Failed(console.FailedUnavailable, "%v", err)
-	}
-	rows := make([]console.Queue, len(list))
-	for i, q := range list {
-		rows[i] = queueRow(q)
-		if t := c.b.shares.Topics.ByID(q.ID); t != nil {
-			rows[i].Topic = client.Namespace.Strip(t.Name)
-		}
 	}
 	page, err := console.Select(rows, c.Query)
 	if err != nil {
 		return console.Failed(console.FailedInvalid, "%v", err)
 	}
-	sc, cancel := sc.Child(h.Now().Add(queueStatsTimeout))
-	defer cancel()
-	_ = fanout.Each(sc, h, len(page.Rows), queueStatsConcurrency, func(sc *host.Scope, i int) error {
-		row := &page.Rows[i]
-		if stats, err := queues.Stats(sc, bus.Queue{Name: row.Queue}); err == nil {
-			row.Visible, row.InFlight, row.Delayed = &stats.Visible, &stats.InFlight, &stats.Delayed
-		}
-		return nil // a queue that was not asked in time has no counts either
-	})
+	c.b.manager.Count(sc, client, page.Rows)
 	return &console.Result{Queues: page}
-}
-
-func queueRow(q bus.Info) console.Queue {
-	row := console.Queue{
-		Queue: q.Name, Type: "standard", DeadLetter: q.DeadLetter.Queue,
-		Lease: q.Lease.Seconds(), Delay: q.Delay.Seconds(), TTL: q.TTL.Seconds(),
-	}
-	if q.FIFO {
-		row.Type = "FIFO"
-	}
-	if q.DeadRoute.Enabled {
-		row.DeadLetter = "exchange:" + q.DeadRoute.Exchange
-	}
-	return row
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/frontend"
 	"github.com/weirmq/weir/broker/internal/frontend/metering"
 	"github.com/weirmq/weir/broker/internal/kafka"
+	"github.com/weirmq/weir/broker/internal/manager"
 	"github.com/weirmq/weir/broker/internal/mqtt"
 	"github.com/weirmq/weir/broker/internal/queueing"
 	"github.com/weirmq/weir/broker/internal/queueing/bus"
@@ -47,11 +48,15 @@ func (b *Broker) addFrontends(topics *replica.Topics, admins *admin.Admin) {
 	}, kafka.Backend{
 		Member: b.member, Topics: topics, Partitions: b.partitions, Groups: b.groups,
 		Admin: admins, Transactions: b.txns, Shares: b.shares, ResetQueueGroup: b.queues.Groups.Reset,
+		Manage: func(sc *host.Scope, c *access.Client, request []byte) []byte { return b.manager.Serve(sc, c, request) },
 	}, &b.counters)
 	b.mqtt = mqtt.NewServer(mqtt.Deps{
 		Gateway: b.gateway, Member: b.member, Storage: b.storage, Topics: topics, Admin: admins, Forwarder: b.forwarder,
 		Partitions: b.partitions, Bus: b.bus, ClientMemory: b.clients, Coordinators: b.groups.Memory(),
 	}, cfg.Listeners.MQTT)
+	b.manager = manager.New(manager.Deps{
+		Gateway: b.gateway, Member: b.member, Topics: topics, Groups: b.groups, Bus: b.bus, Sessions: b.mqtt.Sessions(),
+	})
 	b.frontends = append(b.frontends, b.server, b.mqtt)
 	b.frontends = append(b.frontends, amqp.NewServer(amqp.Deps{
 		Gateway: b.gateway, Member: b.member, Forwarder: b.forwarder, Bus: b.bus, ClientMemory: b.clients,

@@ -27,6 +27,8 @@ const (
 	QueueTargetUnchecked    ID = "queue-target-unchecked"
 	QueueKeepsLostTail      ID = "queue-keeps-lost-tail"
 	QueueMovesTwice         ID = "queue-moves-twice"
+	RedriveAcceptsUncopied  ID = "redrive-accepts-uncopied"
+	RedriveTakesLastLease   ID = "redrive-takes-last-lease"
 	ForwardReadsAborted     ID = "forward-reads-aborted"
 )
 
@@ -54,6 +56,7 @@ func queues() []Bug {
 		{QueueDedupForgotten, inQueueing, "rule 80", "a new leader does not read the deduplication ids"},
 		{QueueDelayShort, inQueue, "rule 79", "a delayed message is delivered a second early"},
 		{QueueMovesTwice, inQueueing, "rule 79", "every dead letter and delayed message is stored twice"},
+		{RedriveAcceptsUncopied, inQueueing, "rule 79", "a redrive finishes a message whose copy was not stored"},
 		{ForwardReadsAborted, inForward, "rule 67", "the other protocols deliver aborted records"},
 	}
 }
@@ -61,6 +64,8 @@ func queues() []Bug {
 // coveredQueues need a lost response between brokers, thousands of clients, a lost tail, or settings that seeds lack.
 func coveredQueues() []Guarded {
 	return []Guarded{
+		{Bug{RedriveTakesLastLease, inQueueing, "rule 79", "a redrive uses up the delivery limit of an uncopied message"},
+			"broker", "TestAnInterruptedRedriveLosesNothing"},
 		{Bug{ForwardRetryResequenced, inForward, "rule 70", "a forwarded batch is retried under a new producer epoch"},
 			"broker", "TestForwardedRecordsAreStoredOnceAndInOrder"},
 		{Bug{ForwardEpochKept, inForward, "rule 70", "the batch after an abandoned one reuses its sequence"},

@@ -176,7 +176,7 @@ var brokerArrows = map[string]arrow{
 		"broker/internal/mqtt/mqttproto", "broker/internal/mqtt/mqttsession", "broker/internal/queueing",
 		"broker/internal/queueing/bus", "broker/internal/replica", "broker/internal/session", "broker/internal/stats",
 		"broker/internal/storage", "broker/partition", "host", "internal/backoff", "internal/tenant", "metadata",
-		"rpc", "stream",
+		"internal/manage", "rpc", "stream",
 	}},
 
 	"broker/internal/queueing": {level: 49, may: []string{
@@ -194,6 +194,12 @@ var brokerArrows = map[string]arrow{
 		"host", "internal/tenant",
 	}},
 
+	"broker/internal/manager": {level: 54, may: []string{
+		"broker/internal/access", "broker/internal/access/acl", "broker/internal/frontend", "broker/internal/groupcoord",
+		"broker/internal/mqtt", "broker/internal/queueing/bus", "broker/internal/replica", "broker/internal/session",
+		"host", "internal/fanout", "internal/manage", "internal/tenant", "internal/usage", "metadata", "rpc",
+	}},
+
 	"broker/internal/kafka": {level: 55, may: []string{
 		"broker/batch", "broker/group", "broker/internal/access", "broker/internal/access/acl",
 		"broker/internal/access/quota", "broker/internal/access/sasl", "broker/internal/admin",
@@ -204,7 +210,7 @@ var brokerArrows = map[string]arrow{
 		"broker/internal/streamsgroup", "broker/internal/supervisor", "broker/internal/txncoord",
 		"broker/internal/txncoord/txn", "broker/partition", "host", "internal/config/clustersettings",
 		"internal/observe/health", "internal/observe/tracing", "internal/tenant", "metadata", "metadata/metadatapb",
-		"stream", "wal",
+		"internal/manage", "stream", "wal",
 	}},
 
 	"broker": {level: 58, may: []string{
@@ -212,7 +218,7 @@ var brokerArrows = map[string]arrow{
 		"broker/internal/admin", "broker/internal/amqp", "broker/internal/clientmem", "broker/internal/coordinator",
 		"broker/internal/delivery", "broker/internal/forward", "broker/internal/frontend",
 		"broker/internal/frontend/metering", "broker/internal/groupcoord", "broker/internal/kafka",
-		"broker/internal/mqtt", "broker/internal/queueing", "broker/internal/queueing/bus",
+		"broker/internal/manager", "broker/internal/mqtt", "broker/internal/queueing", "broker/internal/queueing/bus",
 		"broker/internal/replica", "broker/internal/rocketmq", "broker/internal/session", "broker/internal/share",
 		"broker/internal/sqs", "broker/internal/stats", "broker/internal/storage", "broker/internal/supervisor",
 		"broker/internal/txncoord", "broker/internal/txncoord/txnrestore", "collector", "host",

@@ -140,14 +140,16 @@ var arrows = withBrokerArrows(map[string]arrow{
 	}},
 	"internal/observe/console": {level: 48, may: []string{
 		"controller/api", "host", "internal/elastic/balance", "internal/elastic/cost", "internal/elastic/load",
-		"internal/elastic/scale", "internal/observe/health", "metadata", "rpc",
+		"internal/elastic/scale", "internal/manage", "internal/observe/health", "metadata", "rpc",
 	}},
-	"internal/kafkaops": {level: 66, may: []string{"broker", "internal/units"}},
+	"internal/manage":   {level: 2},
+	"internal/kafkaops": {level: 66, may: []string{"broker", "internal/manage", "internal/units"}},
 	"internal/observe/console/records": {level: 67, may: []string{
 		"broker/batch", "internal/kafkaops", "internal/observe/console",
 	}},
 	"internal/observe/console/userapi": {level: 68, may: []string{
 		"broker/batch", "host", "internal/kafkaops", "internal/observe/console", "internal/observe/console/records",
+		"internal/manage",
 	}},
 	"internal/elastic/fleet/kubefleet": {level: 69, may: []string{"host", "internal/elastic/fleet"}},
 	"internal/backoff":                 {level: 2, may: []string{"host"}},
@@ -219,7 +221,7 @@ var arrows = withBrokerArrows(map[string]arrow{
 	"sim": {level: 60, may: []string{"host", "internal/dnscache", "objectstore", "fault"}},
 	"sim/internal/queueclient": {level: 59, may: []string{
 		"check", "host", "internal/httpwire", "internal/httpwire/simhttp", "internal/grpcwire/simgrpc", "internal/rocketmqpb",
-		"internal/amqpwire", "sim/internal/faultlog",
+		"internal/amqpwire", "internal/manage", "sim/internal/faultlog",
 	}},
 	"sim/internal/interop": {level: 60, may: []string{
 		"broker/batch", "check", "host", "internal/amqpwire", "internal/httpwire", "internal/rocketmqpb", "internal/tenant",

@@ -15,6 +15,7 @@ import (
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/grpcwire/simgrpc"
 	"github.com/weirmq/weir/internal/httpwire/simhttp"
+	"github.com/weirmq/weir/internal/manage"
 	"github.com/weirmq/weir/node"
 	"github.com/weirmq/weir/sim/internal/faultlog"
 	"github.com/weirmq/weir/sim/internal/queueclient"
@@ -38,6 +39,7 @@ const (
 	OpQueueMisuse  OpKind = "queue-misuse"  // of an old receipt, or that of another queue
 	OpQueuePublish OpKind = "queue-publish" // to an MNS topic
 	OpQueueClear   OpKind = "queue-clear"   // purges a queue, or deletes and recreates it
+	opQueueRedrive OpKind = "queue-redrive"
 	OpGroupSend    OpKind = "rocketmq-send"
 	OpGroupReceive OpKind = "rocketmq-receive"
 )
@@ -60,12 +62,12 @@ func queueFeature() *feature {
 		roles: []Role{RoleQueueSender, RoleQueueReceiver, RoleQueueOperator, RoleGroupSender, RoleGroupReceiver},
 		ops: []OpKind{
 			OpQueueSend, OpQueueProduce, OpQueueReceive, OpQueueRequeue, OpQueueMisuse, OpQueuePublish, OpQueueClear,
-			OpGroupSend, OpGroupReceive,
+			OpGroupSend, OpGroupReceive, opQueueRedrive,
 		},
 		work: []string{
 			check.WorkQueueDeleted, check.WorkQueueRedelivered, check.WorkQueueDelayed, check.WorkQueueDeadLetters,
 			check.WorkQueueOrdered, check.WorkQueueDeduplicated, check.WorkQueueReceipts, check.WorkQueueCleared,
-			queueclient.WorkFannedOut, queueclient.WorkOversized, WorkQueueSpilled,
+			queueclient.WorkFannedOut, queueclient.WorkOversized, WorkQueueSpilled, queueclient.WorkRedriven,
 			queueclient.WorkGroupFiltered, queueclient.WorkGroupDelayed, queueclient.WorkGroupDeadLetters,
 		},
 		drawClients: drawQueueClients, drawOp: (*drawer).queueOp, start: newQueueRun,
@@ -102,6 +104,8 @@ func (d *drawer) queueOp() Op {
 		op.Kind = OpGroupSend
 	case d.c.Role == RoleGroupReceiver:
 		op.Kind = OpGroupReceive
+	case d.c.Role == RoleQueueOperator && n < 5:
+		op.Kind, op.Patience = opQueueRedrive, requestTimeout
 	case d.c.Role == RoleQueueOperator: // a deletion without a response excuses every later loss
 		op.Kind, op.Patience = pick(d.rng, OpQueuePublish, OpQueuePublish, OpQueuePublish, OpQueueClear), requestTimeout
 	case d.c.Role == RoleQueueSender && n < 2:
@@ -209,6 +213,12 @@ func (r *queueRun) do(a *actor, sc *host.Scope, op *Op) {
 		}
 	case OpQueueClear:
 		k.Clear()
+	case opQueueRedrive:
+		k.Redrive(func(request manage.Request) { // whatever its outcome, no message may be lost
+			req := kmsg.NewPtrDescribeClusterRequest()
+			req.UnknownTags.Set(manage.Tag, request.Encode())
+			callAt(a, sc, destination{}, req, func(resp *kmsg.DescribeClusterResponse) int16 { return resp.ErrorCode }, 0)
+		})
 	case OpGroupSend:
 		if r.ensureGroups(a, sc) {
 			k.SendToGroups()
@@ -282,6 +292,9 @@ func (r *queueRun) settle() error {
 		}
 	}
 	if err := r.eventually("drain the queues", (*queueclient.Client).Drain); err != nil {
+		return err
+	}
+	if err := r.eventually("find the redriven messages", (*queueclient.Client).CheckRedrives); err != nil {
 		return err
 	}
 	if err := r.eventually("wait for the timers of an idle queue", (*queueclient.Client).AwaitTimers); err != nil {

@@ -92,6 +92,7 @@ func (c *conn) login(m *wire.Method) error {
 	// Celery raises its prefetch for each scheduled task. Its library sets the global flag only for a server that calls
 	// itself RabbitMQ.
 	c.livePrefetch = string(m.Args.Get("product").Data) == "py-amqp"
+	c.SetName(string(m.Args.Get("connection_name").Data))
 	var user, password []byte
 	switch {
 	case m.Text == "PLAIN":

@@ -31,6 +31,9 @@ type Conn struct {
 	shed            atomic.Bool
 	suspended       atomic.Bool
 	onSuspend       hook
+
+	description Description // without its Name
+	name        atomic.Pointer[string]
 }
 
 // hook is a function that a front end may set while the Gateway calls it.

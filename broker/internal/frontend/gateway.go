@@ -206,6 +206,7 @@ func (g *Gateway) admit(nc host.Conn, s *socket) {
 	c := &Conn{Conn: nc, Listener: &s.Listener, Counters: &s.counters, gateway: g, slot: slot}
 	c.metered, c.followsMetadata = !s.protocol.MetersRequests, s.protocol.FollowsMetadata
 	c.Scope, c.cancel = g.Supervisor.Root.Child(0) // not the task's, which may end before the last response has left
+	c.description = Description{Protocol: s.protocol.Name, Address: nc.Peer().Addr, Since: g.h.Wall()}
 	if refused := g.add(c); refused {
 		g.h.Go(g.Supervisor.Root, "broker.refuse", func(sc *host.Scope) { g.abortAfterGrace(sc, c) })
 	}

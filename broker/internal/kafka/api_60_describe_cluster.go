@@ -5,15 +5,17 @@ import (
 
 	"github.com/weirmq/weir/broker/internal/session"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/manage"
 )
 
 // DescribeCluster (key 60), v0–2.
 //
 // Behavior: the cluster id and its live brokers. EndpointType (v1+) 1 asks for brokers; 2 asks for controllers, which
-// is MISMATCHED_ENDPOINT_TYPE on a broker's listener.
+// is MISMATCHED_ENDPOINT_TYPE on a broker's listener. The tagged field manage.Tag carries a request of weir's own, which
+// is authorized by itself.
 //
 // Version notes: v2 fenced brokers on request; those that deregistered are not among them.
-func handleDescribeCluster(s *Server, _ *host.Scope, c *call) (reply, error) {
+func handleDescribeCluster(s *Server, sc *host.Scope, c *call) (reply, error) {
 	req := c.req.(*kmsg.DescribeClusterRequest)
 	resp := req.ResponseKind().(*kmsg.DescribeClusterResponse)
 	if req.EndpointType != endpointBrokers {
@@ -24,6 +26,11 @@ func handleDescribeCluster(s *Server, _ *host.Scope, c *call) (reply, error) {
 		resp.ErrorMessage = new("only brokers have Kafka listeners; use --bootstrap-server")
 		return encode(c, resp), nil
 	}
+	req.UnknownTags.Each(func(tag uint32, request []byte) {
+		if tag == manage.Tag {
+			resp.UnknownTags.Set(tag, s.Manage(sc, c.identity, request))
+		}
+	})
 	resp.ClusterID = s.Member.ClusterID.Base64()
 	if req.IncludeClusterAuthorizedOperations {
 		resp.ClusterAuthorizedOperations = clusterOperations

@@ -159,6 +159,7 @@ func (c *conn) clientID(p []byte) string {
 	}
 	if c.name != string(p) {
 		c.name = string(p)
+		c.client.SetName(c.name)
 	}
 	return c.name
 }

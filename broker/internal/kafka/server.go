@@ -37,6 +37,8 @@ type Backend struct {
 	Shares       *share.Service
 	// ResetQueueGroup is queueing.Groups.Reset.
 	ResetQueueGroup func(sc *host.Scope, group, topic string, partition int32, offset int64) error
+	// Manage is manager.Manager.Serve.
+	Manage func(sc *host.Scope, client *access.Client, request []byte) []byte
 }
 
 // Server responds to the requests of Kafka connections.

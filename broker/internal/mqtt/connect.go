@@ -158,6 +158,7 @@ func (c *conn) negotiate(p *mqttproto.Connect) (mqttproto.Connack, error) {
 	}
 	c.clientID = cmp.Or(p.ClientID, ack.AssignedID)
 	c.client = c.client.WithID(c.clientID)
+	c.SetName(c.clientID)
 	c.sessionKey = mqttsession.Key(c.client.Namespace, c.clientID)
 	tenant, user := clientmem.OwnerOf(c.client.Namespace), clientmem.OwnerOf(c.client.Principal)
 	c.state, c.delivering = c.s.state.For(tenant, user), c.s.deliveries.share.For(tenant, user)

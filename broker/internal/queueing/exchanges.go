@@ -202,15 +202,7 @@ func (e Exchanges) Delete(sc *host.Scope, name string) error {
 // List returns by name, and without bindings, the exchanges that begin with prefix.
 func (e Exchanges) List(sc *host.Scope, prefix string) (list []Exchange) {
 	_ = e.s.catchUp(sc) // without the controllers, nothing has changed
-	var names []string
-	var rows [][]metadata.Config
-	e.s.deps.Member.Meta.Read(func(s *metadata.State) {
-		for _, name := range s.Entities().Names(exchangeKind) {
-			if strings.HasPrefix(name, prefix) {
-				names, rows = append(names, name), append(rows, s.Entities().Get(exchangeKind, name))
-			}
-		}
-	})
+	names, rows := e.stored(prefix)
 	for i, name := range names {
 		if x := decodeExchange(rows[i]); e.owns(x) {
 			x.Bindings = nil

@@ -289,6 +289,8 @@ func (u *unit) inspect(p *policy, offset, now int64) (queue.Record, bool) {
 		return queue.Record{Gap: gap}, ok
 	case p.match != nil && !p.match.Matches(r):
 		return queue.Record{Gap: 1}, true
+	case p.isOthersRetry(r):
+		return queue.Record{Gap: 1}, true
 	case p.relay:
 		return queue.Record{Size: sizeOf(r), Expires: releaseTime(r, u.partition.Index, now)}, true
 	case p.groupTopic != "":

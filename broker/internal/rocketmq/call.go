@@ -200,6 +200,7 @@ func (k *call) logIn() error {
 		return err
 	}
 	k.client, k.memory = client, k.gateway.Memory.For(client)
+	k.nc.SetName(k.stream.Header("X-Mq-Client-Id"))
 	return nil
 }
 

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/weirmq/weir/internal/manage"
 	"github.com/weirmq/weir/rpc"
 )
 
@@ -97,19 +98,8 @@ type Account struct {
 	Lifetime time.Duration `json:"lifetime"` // of a login; 0 is no limit
 }
 
-// Queue is a row of the table of queues. Durations are in seconds. Its counts are nil if the leader did not respond.
-type Queue struct {
-	Queue      string  `json:"queue"`
-	Topic      string  `json:"topic"`
-	Type       string  `json:"type"`
-	Lease      float64 `json:"lease"`
-	Delay      float64 `json:"delay"`
-	TTL        float64 `json:"ttl"`
-	DeadLetter string  `json:"deadLetter"`
-	Visible    *int64  `json:"visible"`
-	InFlight   *int64  `json:"inFlight"`
-	Delayed    *int64  `json:"delayed"`
-}
+// Queue is a row of the table of queues.
+type Queue = manage.Queue
 
 // Encode returns a line of JSON, followed by the frame.
 func (c *Call) Encode() []byte { return encodeFramed(c, c.Frame) }

@@ -83,6 +83,8 @@ type Run struct {
 	requests int
 	clockAt  int64 // History.Clocks is complete up to here
 
+	redrives redrives
+
 	topic fanOut
 	kept  check.Value // stays in Standard after the drain; 0 until then
 }

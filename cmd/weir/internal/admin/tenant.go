@@ -62,6 +62,9 @@ func tenantCommand() *cobra.Command {
 	add(cli.WithJSON(&cobra.Command{
 		Use: "describe TENANT", Short: "Show a tenant's limits, usage and users", Args: cobra.ExactArgs(1),
 	}), describeTenant)
+	add(cli.WithJSON(&cobra.Command{
+		Use: "usage [TENANT]", Short: "Show your own or another tenant's usage and limits", Args: cobra.MaximumNArgs(1),
+	}), showTenantUsage)
 	remove := &cobra.Command{
 		Use: "delete TENANT", Short: "Delete a tenant and disconnect its clients", Args: cobra.ExactArgs(1),
 		Long: "Delete a tenant and disconnect its clients. Its users cannot log in until they are removed from it or " +

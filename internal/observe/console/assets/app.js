@@ -4,7 +4,7 @@ import {currentRoute, get} from './table.js';
 import {userViews} from './user_views.js';
 import {views} from './views.js';
 
-const sections = ['', 'nodes', 'topics', 'groups', 'queues', 'transactions', 'access', 'moves', 'tenants', 'cost'];
+const sections = ['', 'nodes', 'topics', 'groups', 'queues', 'clients', 'transactions', 'access', 'moves', 'tenants', 'usage', 'cost'];
 const topicTabs = {topic: 'Overview', records: 'Records', settings: 'Settings'};
 const refreshMs = 2000, hiddenRefreshMs = 20e3, staleMs = 10e3;
 const $ = selector => document.querySelector(selector);
@@ -64,7 +64,8 @@ function navigate() {
   const view = findView(route.view) ?? {title: 'Page not found', parts: () => []};
   const section = view.parent ?? route.view, locked = !seesCluster() && !canAct();
   const heading = view.parent ? [el('a', {href: `#/${section}`}, findView(section).title), ' / ', text(name)] : [view.title];
-  const shown = sections.filter(s => !locked && findView(s) && (s !== 'access' || seesCluster() || session.operator));
+  const hidden = {access: !seesCluster() && !session.operator, usage: !session.tenant};
+  const shown = sections.filter(s => !locked && findView(s) && !hidden[s]);
   const tabs = Object.entries(topicTabs).map(([tab, label]) => navLink(label, href(tab, {name}), tab === (view.tab ?? route.view)));
   document.title = `${locked ? 'Log in' : view.title ?? name} · weir`;
   document.querySelector('dialog')?.close();

@@ -60,7 +60,7 @@ export const meter = known(fraction => {
 });
 
 const tones = {
-  good: ['active', 'live', 'online', 'Stable', 'Allow', 'committed', 'CompleteCommit'],
+  good: ['active', 'live', 'online', 'connected', 'Stable', 'Allow', 'committed', 'CompleteCommit'],
   warning: ['draining', 'moving', 'starting', 'unknown', 'PreparingRebalance', 'CompletingRebalance',
     'Assigning', 'Reconciling', 'NotReady', 'Ongoing', 'PrepareCommit', 'PrepareAbort', 'undecided', 'too large'],
   critical: ['unreachable', 'not ready', 'fenced', 'offline', 'damaged', 'Deny', 'aborted'],

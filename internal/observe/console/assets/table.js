@@ -1,4 +1,5 @@
 import {count, el, patch, sentence} from './format.js';
+import {problem, select} from './forms.js';
 
 // A route that begins with "user/" acts as the user who is logged in. The others are the operator's.
 const ofUser = route => route.startsWith('user/');
@@ -77,7 +78,8 @@ function replace(body, rows) {
 // table shows one page of a JSON route; the server searches, sorts and pages. The state is kept in the URL.
 // A column is [field, heading, formatter, CSS class]. A sort key that starts with "-" is descending. A column of the class
 // "fixed" cannot be sorted. absent replaces the text of a 404, and denied is called after a 403.
-export function table(route, title, columns, {sort, filter = {}, empty, absent, denied, size = 50, actions = []}) {
+// Without sort, the route has one order and pages by cursor, or with whole is one page. choice is a filter and its values.
+export function table(route, title, columns, {sort, filter = {}, empty, absent, denied, choice, whole, size = 50, actions = []}) {
   const id = route.replace('user/', ''), state = key => currentRoute().params.get(`${id}.${key}`);
   const order = () => columns.some(([field]) => field === state('sort')?.replace(/^-/, '')) ? state('sort') : sort;
   const search = el('input', {type: 'search', placeholder: 'Search', 'aria-label': `Search ${title}`, maxlength: 200});
@@ -85,13 +87,15 @@ export function table(route, title, columns, {sort, filter = {}, empty, absent, 
   const range = el('span', {class: 'muted'}), previous = el('button', {}, 'Previous'), next = el('button', {}, 'Next');
   const pager = el('div', {class: 'pager', hidden: ''}, range, previous, next);
   const heads = columns.map(([field, heading, , style = '']) => {
-    if (style.includes('fixed')) return el('th', {scope: 'col', class: style}, heading);
+    if (!sort || style.includes('fixed')) return el('th', {scope: 'col', class: style}, heading);
     const button = el('button', {}, heading), [first, second] = style === 'number' ? [`-${field}`, field] : [field, `-${field}`];
     button.onclick = () => change({sort: order() === first ? second : first, page: ''});
     return el('th', {scope: 'col', class: style}, button);
   });
   const grid = el('div', {class: 'scroll', hidden: ''},
     el('table', {'aria-label': title}, el('thead', {}, el('tr', {}, ...heads)), body));
+  const warnings = el('div'), [chosen, ...choices] = choice ?? [];
+  const cursors = ['']; // of the pages so far
   let latest = 0, shown;
 
   function change(values) {
@@ -115,8 +119,15 @@ export function table(route, title, columns, {sort, filter = {}, empty, absent, 
   async function load() {
     const request = ++latest, by = order(), q = state('q') ?? '';
     const wanted = Math.min(1e6, Math.max(1, parseInt(state('page')) || 1));
-    const page = await get(route, {...filter, q, sort: by, page: wanted, size});
+    const at = Math.min(wanted, cursors.length), place = sort ? {sort: by, page: wanted} : {after: cursors[at - 1]};
+    const page = await get(route, {...filter, ...state(chosen) && {[chosen]: state(chosen)}, q, ...place, size});
     if (request !== latest) return;
+    if (!sort) {
+      if (at > 1 && !page.rows.length) return change({page: at - 1});
+      cursors.splice(at, Infinity, ...page.next ? [page.next] : []);
+      Object.assign(page, {page: at, pages: cursors.length, total: page.total ?? page.rows.length});
+    }
+    patch(warnings, (page.warnings ?? []).map(warning => problem('warning', `this table is incomplete: ${warning}`)));
     shown = page;
     columns.forEach(([field], i) => {
       heads[i].ariaSort = by === field ? 'ascending' : by === `-${field}` ? 'descending' : null;
@@ -124,9 +135,9 @@ export function table(route, title, columns, {sort, filter = {}, empty, absent, 
     (ofUser(route) ? replace : patch)(body, page.rows.map(row => el('tr', {}, ...columns.map(([field, , format, style = '']) =>
       el('td', {class: style}, format(row[field], row))))));
     const first = (page.page - 1) * size;
-    total.textContent = count(page.total);
+    total.textContent = whole ? '' : count(page.total);
     range.textContent = `${count(first + 1)}–${count(first + page.rows.length)} of ${count(page.total)}`;
-    message.textContent = q ? 'Nothing matches this search.' : empty;
+    message.textContent = q || state(chosen) ? 'Nothing matches this search.' : empty;
     grid.hidden = !page.total;
     message.hidden = page.total > 0;
     pager.hidden = page.pages < 2;
@@ -138,6 +149,12 @@ export function table(route, title, columns, {sort, filter = {}, empty, absent, 
   search.oninput = () => change({q: search.value, page: ''});
   previous.onclick = () => change({page: Math.max(1, shown.page - 1)});
   next.onclick = () => change({page: Math.min(shown.pages, shown.page + 1)});
-  const bar = el('div', {class: 'bar'}, el('h2', {}, title, ' ', total), search, ...actions);
-  return {node: el('section', {class: 'card'}, bar, grid, message, pager), ...ofUser(route) ? {poll: paced(load, fail)} : {load}};
+  const bar = el('div', {class: 'bar'}, el('h2', {}, title, ' ', total), ...whole ? [] : [search], ...actions);
+  if (choice) {
+    const options = {'': `Any ${chosen}`, ...Object.fromEntries(choices.map(value => [value, value]))};
+    const menu = bar.appendChild(select(chosen, options, state(chosen), {'aria-label': `Filter by ${chosen}`}));
+    menu.oninput = () => change({[chosen]: menu.value, page: ''});
+  }
+  if (!sort && state('page')) queueMicrotask(() => change({page: ''})); // its cursor is gone
+  return {node: el('section', {class: 'card'}, bar, warnings, grid, message, pager), ...ofUser(route) ? {poll: paced(load, fail)} : {load}};
 }

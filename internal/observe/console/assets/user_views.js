@@ -1,6 +1,7 @@
 // The views of a weir user, with the same form as the operator's. A part's poll(force) refreshes it.
 import {badge, bytes, count, dateTime, duration, el, href, link, number, patch, plural, rate, sentence, text, tile} from './format.js';
 import {button, dialog, field, input, pairs, position, positionHint, textarea} from './forms.js';
+import {exchangeTables, manageViews, purgeButton, redriveButton} from './manage_views.js';
 import {recordList, recordPage} from './records.js';
 import {get, paced, post, table} from './table.js';
 
@@ -90,6 +91,7 @@ const fixedNumber = (name, heading) => [name, heading, count, 'number fixed'];
 const recordsLink = params => el('a', {href: href('records', params)}, 'Records');
 
 export const userViews = {
+  ...manageViews,
   topics: {title: 'Topics', parts: () => [table('user/topics', 'Topics', [
     ['topic', 'Topic', link('records'), 'wrap'], state, number('partitions', 'Partitions'), ['rights', 'You may', text],
   ], {sort: 'topic', actions: [createTopicButton()], empty: 'You can see no topics. Create one, or ask an operator for an ACL.'})]},
@@ -121,7 +123,8 @@ export const userViews = {
     fixedNumber('inFlight', 'In flight'), fixedNumber('delayed', 'Delayed'), number('lease', 'Lease', unlessZero(duration)),
     number('delay', 'Delay', unlessZero(duration)), number('ttl', 'TTL', unlessZero(duration)),
     ['deadLetter', 'Dead letters', text, 'wrap'], ['topic', '', name => recordsLink({name}), 'number fixed'],
-  ], {sort: 'queue', size: 25, empty: 'You can see no queues. SQS, MNS and AMQP clients create them.'})]},
+    ['queue', '', name => el('span', {}, redriveButton(name), ' ', purgeButton(name)), 'number fixed'],
+  ], {sort: 'queue', size: 25, empty: 'You can see no queues. SQS, MNS and AMQP clients create them.'}), ...exchangeTables()]},
   transactions: {title: 'Transactions', parts: () => [table('user/transactions', 'Transactional IDs', [
     ['id', 'Transactional ID', text, 'wrap'], state, number('producer', 'Producer', text), number('epoch', 'Epoch'),
     ['started', 'Started', dateTime], number('timeout', 'Timeout', duration), ['partitions', 'Partitions', text, 'lines'],

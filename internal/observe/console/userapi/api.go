@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/weirmq/weir/internal/kafkaops"
+	"github.com/weirmq/weir/internal/manage"
 	"github.com/weirmq/weir/internal/observe/console"
 	"github.com/weirmq/weir/internal/observe/console/records"
 )
@@ -98,6 +99,17 @@ var routes = map[string]route{
 	"POST create":      {serve: serveCreate, needs: "Create on the topic or the cluster", changes: true},
 	"POST configure":   {serve: serveConfigure, needs: "AlterConfigs on the topic", changes: true},
 	"POST grow":        {serve: serveGrow, needs: "Alter on the topic", changes: true},
+
+	// The broker explains their denials, and logs their changes.
+	"GET connections":     managed(manage.ListConnections),
+	"GET sessions":        managed(manage.ListSessions),
+	"GET exchanges":       managed(manage.ListExchanges),
+	"GET bindings":        managed(manage.ListBindings),
+	"GET usage":           managed(manage.DescribeUsage),
+	"POST disconnect":     managed(manage.Disconnect),
+	"POST delete-session": managed(manage.DeleteSession),
+	"POST purge":          managed(manage.Purge),
+	"POST redrive":        managed(manage.Redrive),
 }
 
 // ServeHTTP responds with JSON, or with the text of an error.

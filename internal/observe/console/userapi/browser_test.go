@@ -27,6 +27,7 @@ var screenshotDir = flag.String("screenshots", "", "directory for screenshots of
 func seedShop(r *rig) {
 	r.addTenant("shop", "bob")
 	r.addQueue("jobs")
+	r.addQueue("parked")
 	r.loggedIn("bob").create("orders", 3, object{"retention.ms": "3d"})
 	bob, now := r.client("bob"), time.Now()
 	for i := range 60 {
@@ -52,6 +53,10 @@ func seedShop(r *rig) {
 	offsets.AddOffset("orders", 0, 8, -1)
 	require.NoError(r.t, kadm.NewClient(bob).CommitAllOffsets(r.t.Context(), "billing", offsets))
 	r.client("bob", kgo.ConsumerGroup("shipping"), kgo.ConsumeTopics("orders"), kgo.ClientID(markup))
+	for i := range 26 {
+		r.device("admin", fmt.Sprintf("lamp-%02d", i))
+	}
+	r.device("admin", markup)
 }
 
 // TestUserViewsInChromium runs the steps of testdata/steps.js.

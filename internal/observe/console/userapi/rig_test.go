@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -44,11 +45,12 @@ func nodeConfig() node.Config {
 	return cfg
 }
 
-// secured adds logins, ACLs, the super user admin, and an SQS listener without a login.
+// secured adds logins, ACLs, the super user admin, an MQTT listener, and an SQS listener without a login.
 func secured(cfg node.Config) node.Config {
 	cfg.Listeners.Security.Mechanisms = []broker.Mechanism{broker.Plain, broker.ScramSHA256}
 	cfg.Listeners.SASL = broker.SASL{BootstrapUser: "admin", BootstrapPassword: passwordOf("admin")}
 	cfg.Listeners.SQS, cfg.Listeners.HTTP = []broker.Listener{{Listen: "127.0.0.1:0"}}, nethttp.Framing{}
+	cfg.Listeners.MQTT = []broker.Listener{{Listen: "127.0.0.1:0", Security: cfg.Listeners.Security}}
 	cfg.Authorization = broker.Authorization{Enabled: true, SuperUsers: "User:admin"}
 	return cfg
 }
@@ -121,10 +123,15 @@ func (r *rig) addTenant(name, user string) {
 	require.Nil(r.t, resp.Resources[0].ErrorMessage)
 }
 
+func (r *rig) addressOf(protocol string) string {
+	list := r.node.Broker().Endpoints()
+	return list[slices.IndexFunc(list, func(e broker.Endpoint) bool { return e.Protocol == protocol })].Addr
+}
+
 // addQueue creates an SQS queue with one message.
 func (r *rig) addQueue(name string) {
 	r.allow(kadm.NewACLs().Allow("User:ANONYMOUS").AllowHosts("*").Topics(name).Operations(kadm.OpAll))
-	url := "http://" + r.node.Broker().Endpoints()[1].Addr + "/"
+	url := "http://" + r.addressOf("SQS") + "/"
 	for _, call := range [][2]string{
 		{"CreateQueue", `{"QueueName":"` + name + `"}`},
 		{"SendMessage", `{"QueueUrl":"` + url + `000000000000/` + name + `","MessageBody":"job"}`},

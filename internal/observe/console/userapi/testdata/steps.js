@@ -169,12 +169,37 @@ const steps = {
     await click('Create');
     await see('No records yet.');
   },
+  async usage() {
+    await click('Usage');
+    await see('fullest broker');
+  },
   async queues() {
     await click('Log out');
     await logIn('admin', 'admin-password');
     await see('The topic does not exist.');
     await click('Queues');
-    await see('jobs');
+    await click('Redrive parked');
+    type('to', 'jobs');
+    await click('Move');
+    await see('Moved 1 message; 0 remaining.');
+    await click('Close');
+    await click('Purge jobs');
+    await click('Purge');
+    await see('jobs\tstandard\t0');
+  },
+  async clients() {
+    await click('Clients');
+    await see('1–25 of 27');
+    await click('Next');
+    await click('Delete lamp-25');
+    await click('Delete');
+    await see('26–26 of 26');
+    type('protocol', 'MQTT');
+    await click('Disconnect lamp-00');
+    await click('Disconnect');
+    await see('MQTT sessions');
+    type('state', 'disconnected');
+    await see('lamp-00\t–\tdisconnected');
   },
   async access() {
     await click('Access');

@@ -1,0 +1,39 @@
+package bus
+
+import (
+	"github.com/weirmq/weir/broker/internal/access/acl"
+	"github.com/weirmq/weir/broker/internal/access/quota"
+	"github.com/weirmq/weir/broker/internal/queueing"
+	"github.com/weirmq/weir/host"
+)
+
+// The types of Client.Redrive.
+type (
+	Redrive  = queueing.Redrive
+	Redriven = queueing.Redriven
+)
+
+// Redrive is queueing.Service.Redrive. It needs Read on the queue and Write on each destination, and counts as both
+// receiving and sending.
+func (c Client) Redrive(sc *host.Scope, want Redrive) (Redriven, error) {
+	want.Queue, want.To = c.stored(want.Queue), c.stored(want.To)
+	if err := c.beginRead(sc, "Redrive", Queue{Name: want.Queue}); err != nil {
+		return Redriven{}, err
+	}
+	if err := c.beginWrite(sc); err != nil {
+		return Redriven{}, err
+	}
+	done, err := c.service.Redrive(sc, want, redriveGuard{c})
+	done.Refusal = c.hide(done.Refusal)
+	return done, c.hide(err)
+}
+
+type redriveGuard struct{ c Client }
+
+func (g redriveGuard) MayWrite(topic string) error { return g.c.authorize("Redrive", acl.Write, topic) }
+
+func (g redriveGuard) Charge(bytes int) bool {
+	g.c.charge(quota.Fetch, bytes)
+	g.c.charge(quota.Produce, bytes)
+	return g.c.client == nil || g.c.client.Overdrawn(quota.Fetch)+g.c.client.Overdrawn(quota.Produce) == 0
+}

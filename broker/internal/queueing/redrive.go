@@ -1,0 +1,336 @@
+package queueing
+
+import (
+	"cmp"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/weirmq/weir/broker/batch"
+	"github.com/weirmq/weir/broker/internal/forward"
+	"github.com/weirmq/weir/broker/internal/replica"
+	"github.com/weirmq/weir/broker/internal/session"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/fanout"
+	"github.com/weirmq/weir/metadata"
+)
+
+const (
+	// redriveStep is how long a step begins new batches. Its leases outlast it, and are all that a crash leaves behind.
+	redriveStep  = 2 * time.Second
+	redriveLease = 15 * time.Second
+	// redriveSettleTimeout applies even if the caller has gone, so that an interruption duplicates and hides nothing.
+	redriveSettleTimeout = 2 * time.Second
+	redriveBatch         = 500
+	redriveBatchBytes    = 1 << 20
+	// redrivePassedMax is how many messages that cannot move a step looks past in a partition. They stay leased meanwhile.
+	redrivePassedMax = BatchMax - redriveBatch
+
+	// headerRetry names the dead-letter topic from which a record has returned. Other consumer groups skip the record.
+	headerRetry = headerPrefix + "retry"
+)
+
+// Redrive asks to move a queue's dead letters back to the queues that gave them up.
+type Redrive struct {
+	Queue string
+	To    string // unless empty, every message goes here instead
+	Max   int    // 0 is no limit
+	// Ends is empty at first, and then Redriven.Ends.
+	Ends []int64
+}
+
+// Redriven is the outcome of one step of a Redrive.
+type Redriven struct {
+	Moved int
+	// Ends has each partition's end offset when the first step began, or 0 if the partition is finished. Later messages
+	// stay, so that one which dies again does not circle. It is nil after the last step.
+	Ends []int64
+	// Refusal is why a message had to stay, if one did.
+	Refusal error
+}
+
+// RedriveGuard applies a client's permissions and quotas.
+type RedriveGuard interface {
+	MayWrite(topic string) error
+	// Charge counts the bytes of a batch, and reports whether another may follow at once.
+	Charge(bytes int) bool
+}
+
+// redrive is one step.
+type redrive struct {
+	s     *Service
+	want  Redrive
+	guard RedriveGuard
+	from  *replica.Topic
+	until host.Time
+	done  Redriven
+
+	targets map[string]redriveTarget // by source
+	copied  map[int64]bool           // offsets of the current batch whose copies are durable
+	passed  []Ack                    // returns the leased messages of the current partition that stay
+}
+
+type redriveTarget struct {
+	topic *replica.Topic
+	err   error
+}
+
+// Redrive performs one step. It leases messages, and accepts each only when its copy is durable, so a failure can
+// duplicate a message and cannot lose one. Any broker can take the next step. Moved is valid with an error too.
+func (s *Service) Redrive(sc *host.Scope, want Redrive, guard RedriveGuard) (Redriven, error) {
+	r := &redrive{s: s, want: want, guard: guard, targets: map[string]redriveTarget{}}
+	if err := r.begin(sc); err != nil {
+		return Redriven{}, err
+	}
+	r.until = s.h.Now().Add(redriveStep)
+	for p := range r.done.Ends {
+		if err := r.movePartition(sc, int32(p)); err != nil {
+			return r.done, err
+		}
+	}
+	if r.room() == 0 || slices.Max(r.done.Ends) <= 0 {
+		r.done.Ends = nil
+	}
+	return r.done, nil
+}
+
+func (r *redrive) begin(sc *host.Scope) (err error) {
+	if !r.s.hasDeliveryLevel() {
+		return replica.Explain(forward.ErrUnavailable, session.NeedsLevel("a redrive", metadata.LevelDelivery))
+	}
+	if r.from, err = r.s.find(sc, r.want.Queue); err != nil {
+		return err
+	}
+	if r.want.To != "" {
+		if _, err := r.findTarget(sc, ""); err != nil {
+			return err
+		}
+	}
+	if len(r.want.Ends) > len(r.from.Partitions) {
+		return invalid("the queue %.260q was replaced; begin again", r.want.Queue)
+	}
+	if len(r.want.Ends) > 0 {
+		r.done.Ends = slices.Clone(r.want.Ends)
+		return nil
+	}
+	for p := range r.from.Partitions {
+		_, end, err := r.s.deps.Forwarder.Offsets(sc, forward.Partition{Topic: r.from.ID, Index: int32(p)})
+		if err != nil {
+			return translate(err)
+		}
+		r.done.Ends = append(r.done.Ends, end)
+	}
+	return nil
+}
+
+// room returns the size of the next batch.
+func (r *redrive) room() int {
+	if r.want.Max == 0 {
+		return redriveBatch
+	}
+	return min(redriveBatch, r.want.Max-r.done.Moved)
+}
+
+func (r *redrive) movePartition(sc *host.Scope, p int32) (err error) {
+	r.passed = nil
+	// The next step begins with the passed messages again, so this one must get beyond them.
+	for err == nil && r.done.Ends[p] > 0 && r.room() > 0 &&
+		(r.s.h.Now() < r.until || r.done.Moved == 0 && len(r.passed) > 0) {
+		err = r.moveBatch(sc, p)
+	}
+	return cmp.Or(err, r.settle(r.passed))
+}
+
+func (r *redrive) moveBatch(sc *host.Scope, p int32) error {
+	r.copied = map[int64]bool{}
+	if err := r.copyEndangered(sc, p); err != nil {
+		return err
+	}
+	letters, err := r.read(sc, opReceive, p)
+	if err != nil {
+		return err
+	}
+	err = r.copy(sc, letters)
+	var accepted []Ack
+	for _, d := range letters {
+		d.Topic = r.from.ID
+		if r.copied[d.Offset] {
+			accepted = append(accepted, Ack{Receipt: d.Receipt, Accept: true})
+		} else {
+			r.passed = append(r.passed, Ack{Receipt: d.Receipt, Return: true})
+		}
+	}
+	r.done.Moved += len(accepted)
+	isOld := func(d Delivery) bool { return d.Offset < r.done.Ends[p] }
+	if err == nil && (!slices.ContainsFunc(letters, isOld) || len(r.passed) > redrivePassedMax) {
+		r.done.Ends[p] = 0
+	}
+	return cmp.Or(err, r.settle(accepted))
+}
+
+// copyEndangered copies, before they are leased, the messages that an AMQP delivery limit would drop if that lease
+// ran out.
+func (r *redrive) copyEndangered(sc *host.Scope, p int32) error {
+	route := queueOf(r.from).DeadRoute
+	limit := cmp.Or(route.MaxReceives, route.DefaultReceives)
+	if limit == 0 {
+		return nil
+	}
+	letters, err := r.read(sc, opPeek, p)
+	if err != nil {
+		return err
+	}
+	letters = slices.DeleteFunc(letters, func(d Delivery) bool { return d.Count+1 < limit })
+	if err := r.copy(sc, letters); err != nil {
+		return err
+	}
+	if slices.ContainsFunc(letters, func(d Delivery) bool { return d.Offset < r.done.Ends[p] && !r.copied[d.Offset] }) {
+		return r.done.Refusal
+	}
+	return nil
+}
+
+func (r *redrive) read(sc *host.Scope, op operation, p int32) ([]Delivery, error) {
+	got, err := r.s.call(sc, request{
+		op: op, topic: r.from.ID, max: r.room(), maxBytes: redriveBatchBytes, leaseMs: redriveLease.Milliseconds(),
+	}, p)
+	switch {
+	case err != nil:
+		return nil, err
+	case len(got.deliveries) == 0:
+		return nil, limitError(got.limit)
+	}
+	return got.deliveries, nil
+}
+
+func (r *redrive) settle(acks []Ack) error {
+	if len(acks) == 0 {
+		return nil
+	}
+	sc, cancel := r.s.deps.Supervisor.Root.Child(r.s.h.Now().Add(redriveSettleTimeout))
+	defer cancel()
+	errs, err := r.s.Settle(sc, Queue{Name: r.want.Queue, ID: r.from.ID}, acks)
+	return cmp.Or(err, cmp.Or(errs...))
+}
+
+// copy stores the copies of those letters that have none yet. It returns a failure that a retry may overcome.
+func (r *redrive) copy(sc *host.Scope, letters []Delivery) (failure error) {
+	type destination struct {
+		forward.Partition
+		fifo bool
+	}
+	letters = slices.DeleteFunc(slices.Clone(letters), func(d Delivery) bool {
+		return r.copied[d.Offset] || d.Offset >= r.done.Ends[d.Partition]
+	})
+	var order []destination
+	batches := map[destination]*outgoing{}
+	results := make([]Sent, len(letters))
+	bytes := 0
+	for i := range letters {
+		t, record, err := r.plan(sc, &letters[i])
+		results[i].Err = cmp.Or(err, errBehindFailure) // until it is tried
+		if err != nil {
+			continue
+		}
+		index := forward.PartitionOf(record.Key, len(t.Partitions))
+		to := destination{forward.Partition{Topic: t.ID, Index: index}, queueOf(t).FIFO}
+		if batches[to] == nil {
+			batches[to] = &outgoing{}
+			order = append(order, to)
+		}
+		out := batches[to]
+		out.records, out.results = append(out.records, record), append(out.results, &results[i])
+		bytes += sizeOf(&record)
+	}
+	if !r.guard.Charge(bytes) {
+		r.until = 0
+	}
+	_ = fanout.Each(sc, r.s.h, len(order), callsAtOnce, func(sc *host.Scope, i int) error {
+		r.s.sendTo(sc, order[i].Partition, order[i].fifo, batches[order[i]])
+		return nil
+	})
+	for i, sent := range results {
+		switch {
+		case sent.Err == nil:
+			r.copied[letters[i].Offset] = true
+		case errors.Is(sent.Err, forward.ErrUnavailable), errors.Is(sent.Err, replica.ErrUnknownOutcome):
+			failure = cmp.Or(failure, sent.Err)
+		case r.done.Refusal == nil:
+			r.done.Refusal = fmt.Errorf("the message at offset %d stays: %w", letters[i].Offset, sent.Err)
+		}
+	}
+	return failure
+}
+
+// plan returns the copy of a letter, which is a new message, and where it goes.
+func (r *redrive) plan(sc *host.Scope, d *Delivery) (*replica.Topic, batch.Record, error) {
+	target, known := r.targets[d.Source]
+	if !known {
+		target.topic, target.err = r.findTarget(sc, d.Source)
+		r.targets[d.Source] = target
+	}
+	if target.err != nil {
+		return nil, batch.Record{}, target.err
+	}
+	q, m := queueOf(target.topic), beforeDeath(d)
+	if q.FIFO { // so that a repeated step stores no second copy
+		id := idAt(forward.Partition{Topic: r.from.ID, Index: d.Partition}, d.Offset)
+		m.DedupID = hex.EncodeToString(id[:])
+	}
+	record := r.s.recordOf(q, &m)
+	if r.want.To == "" && isGroupTopic(r.from) {
+		record.Headers = append(record.Headers, batch.Header{Key: headerRetry, Value: []byte(withoutNamespace(r.from.Name))})
+	}
+	return target.topic, record, checkMessage(q, &m)
+}
+
+// beforeDeath restores the exchange and routing key that a DeadRoute has replaced. The history of deaths stays.
+func beforeDeath(d *Delivery) Message {
+	m := Message{Key: d.Key, Body: d.Body, Headers: d.Headers}
+	deaths := Deaths(header(&batch.Record{Headers: d.Headers}, HeaderDeaths))
+	if len(deaths) > 0 && deaths[0].Queue == d.Source {
+		m.Key = []byte(deaths[0].Key)
+		m.Headers = slices.DeleteFunc(slices.Clone(m.Headers), func(h batch.Header) bool { return h.Key == HeaderExchange })
+		m.Headers = append(m.Headers, batch.Header{Key: HeaderExchange, Value: []byte(deaths[0].Exchange)})
+	}
+	return m
+}
+
+func (r *redrive) findTarget(sc *host.Scope, source string) (*replica.Topic, error) {
+	name := cmp.Or(r.want.To, r.s.Namespace(r.from.Name).Add(source))
+	if name == "" {
+		return nil, invalid("it is no dead letter; name a destination")
+	}
+	if err := r.guard.MayWrite(TopicName(name)); err != nil {
+		return nil, err
+	}
+	t, err := r.s.find(sc, name)
+	switch {
+	case err != nil:
+		return nil, err
+	case t.ID == r.from.ID:
+		return nil, invalid("%.260q cannot be its own destination; name another", name)
+	case t.Config().Compact:
+		return nil, invalid("%s is compacted, so an old message would replace a newer one; name another destination", t.Name)
+	case r.want.To == "" && !mayFeed(t, r.from):
+		return nil, invalid("%.260q does not send its dead letters here; name a destination", name)
+	}
+	return t, nil
+}
+
+// mayFeed checks the source that a letter names, because a Kafka producer can write any.
+func mayFeed(source, dead *replica.Topic) bool {
+	q := queueOf(source)
+	return TopicName(q.DeadLetter) == dead.Name || q.DeadRoute.Enabled || isGroupTopic(dead) && !q.Declared()
+}
+
+// isOthersRetry reports whether a record has returned from the dead letters of another consumer group.
+func (p *policy) isOthersRetry(r *batch.Record) bool {
+	if p.groupTopic == "" {
+		return false
+	}
+	from := header(r, headerRetry)
+	return from != nil && string(from) != withoutNamespace(p.groupTopic)
+}

@@ -1,0 +1,79 @@
+package queueing
+
+import (
+	"cmp"
+	"strings"
+
+	"github.com/weirmq/weir/broker/internal/replica"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/tenant"
+	"github.com/weirmq/weir/metadata"
+)
+
+// Edge is a binding of either kind of exchange.
+type Edge struct {
+	Exchange, Destination string
+	ToExchange            bool // the destination is no queue
+	Key                   string
+	Name                  string // of a Binding
+}
+
+// Walk visits the exchanges of both kinds that begin with prefix, and their bindings. Those of Exchanges have no
+// Routing.
+func (r *Routes) Walk(sc *host.Scope, prefix string, exchange func(name string, _ Routing), binding func(Edge)) {
+	_ = r.s.catchUp(sc) // without the controllers, nothing has changed
+	names, rows := r.exchanges.stored(prefix)
+	ids := map[string]string{}
+	for i, name := range names {
+		x := decodeExchange(rows[i])
+		if x == nil {
+			continue
+		}
+		ids[name] = x.ID
+		exchange(name, x.Routing)
+		for _, b := range x.Bindings {
+			binding(Edge{Exchange: name, Destination: b.Queue, Key: b.Key, Name: b.Name})
+		}
+		for _, link := range x.Links {
+			if r.stands(link) {
+				binding(Edge{Exchange: name, Destination: link.Exchange, ToExchange: true, Key: link.Key})
+			}
+		}
+	}
+	for _, t := range r.s.deps.Topics.All() {
+		q := queueOf(t)
+		for _, b := range q.Bindings {
+			if !t.Deleting && ids[b.Exchange] == b.ExchangeID {
+				binding(Edge{Exchange: b.Exchange, Destination: cmp.Or(q.Name, t.Name), Key: b.Key})
+			}
+		}
+	}
+}
+
+// stored returns the entities of both kinds of exchanges that begin with prefix.
+func (e Exchanges) stored(prefix string) (names []string, rows [][]metadata.Config) {
+	e.s.deps.Member.Meta.Read(func(s *metadata.State) {
+		for _, name := range s.Entities().Names(exchangeKind) {
+			if strings.HasPrefix(name, prefix) {
+				names, rows = append(names, name), append(rows, s.Entities().Get(exchangeKind, name))
+			}
+		}
+	})
+	return names, rows
+}
+
+// DeadLetterTopics returns those of all consumer groups.
+func (g Groups) DeadLetterTopics() (list []Info) {
+	for _, t := range g.s.deps.Topics.All() {
+		if isGroupTopic(t) && !t.Deleting {
+			list = append(list, infoOf(t.Name, t.ID, queueOf(t)))
+		}
+	}
+	return list
+}
+
+func isGroupTopic(t *replica.Topic) bool {
+	return strings.HasPrefix(withoutNamespace(t.Name), deadLetterTopic("", "")) && !queueOf(t).Declared()
+}
+
+func withoutNamespace(stored string) string { return tenant.Of(stored).Strip(stored) }

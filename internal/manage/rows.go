@@ -1,0 +1,119 @@
+package manage
+
+import "fmt"
+
+// Connection is a client's connection. Times are Unix milliseconds.
+type Connection struct {
+	ID       string `json:"id"` // BROKER-EPOCH-NUMBER, which is never used again
+	Broker   int32  `json:"broker"`
+	Protocol string `json:"protocol"`
+	Address  string `json:"address"`
+	User     string `json:"user"`
+	Tenant   string `json:"tenant"`
+	Client   string `json:"client"` // the name that it gives itself
+	Since    int64  `json:"since"`
+}
+
+// Key orders connections by broker, and then by age.
+func (c Connection) Key() string { return fmt.Sprintf("%010d%48s", c.Broker, c.ID) }
+
+// State says whether a session has a connection.
+type State string
+
+// The states.
+const (
+	Connected    State = "connected"
+	Disconnected State = "disconnected"
+)
+
+// Session is a stored MQTT session. Times are Unix milliseconds.
+type Session struct {
+	Client        string   `json:"client"`
+	Tenant        string   `json:"tenant"`
+	State         State    `json:"state"`
+	Broker        *int32   `json:"broker"`  // while connected
+	Since         *int64   `json:"since"`   // while disconnected
+	Expires       *int64   `json:"expires"` // likewise
+	InFlight      int      `json:"inFlight"`
+	Subscriptions int      `json:"subscriptions"`
+	Filters       []string `json:"filters"` // the first few, shortened
+}
+
+// Key orders sessions by client identifier, which never contains U+0000.
+func (s Session) Key() string {
+	if s.Tenant == "" {
+		return s.Client
+	}
+	return s.Client + "\x00" + s.Tenant
+}
+
+// Queue is a declared queue, or the dead-letter topic of a RocketMQ group. Durations are in seconds. Its counts are nil
+// if the leader did not respond.
+type Queue struct {
+	Queue      string  `json:"queue"`
+	Topic      string  `json:"topic"`
+	Type       string  `json:"type"`
+	Lease      float64 `json:"lease"`
+	Delay      float64 `json:"delay"`
+	TTL        float64 `json:"ttl"`
+	DeadLetter string  `json:"deadLetter"`
+	Visible    *int64  `json:"visible"`
+	InFlight   *int64  `json:"inFlight"`
+	Delayed    *int64  `json:"delayed"`
+}
+
+// Key implements Row.
+func (q Queue) Key() string { return q.Queue }
+
+// Exchange is an AMQP exchange or an MNS topic.
+type Exchange struct {
+	Exchange   string `json:"exchange"`
+	Type       string `json:"type"`
+	AutoDelete bool   `json:"autoDelete"`
+	Internal   bool   `json:"internal"`
+	Bindings   int    `json:"bindings"`
+}
+
+// Key implements Row.
+func (x Exchange) Key() string { return x.Exchange }
+
+// Binding is an AMQP binding or an MNS subscription.
+type Binding struct {
+	Exchange     string `json:"exchange"`
+	Destination  string `json:"destination"`
+	Kind         string `json:"kind"` // of the destination: queue or exchange
+	RoutingKey   string `json:"routingKey"`
+	Subscription string `json:"subscription"`
+}
+
+// Key implements Row.
+func (b Binding) Key() string {
+	return fmt.Sprintf("%q%q%q%q%q", b.Exchange, b.Destination, b.Kind, b.RoutingKey, b.Subscription)
+}
+
+// Usage is what a tenant uses, and may use.
+type Usage struct {
+	Tenant   string   `json:"tenant"`
+	Rows     []Amount `json:"rows"`
+	Warnings []string `json:"warnings,omitempty"` // what the amounts leave out
+}
+
+// Amount is one resource of a tenant.
+type Amount struct {
+	Resource string `json:"resource"`
+	Scope    string `json:"scope"`
+	Bytes    bool   `json:"bytes"` // the numbers are sizes
+	Used     *int64 `json:"used"`  // nil if it is not measured
+	Limit    *int64 `json:"limit"` // nil for none
+}
+
+// Redriven is the outcome of one step of moving dead letters back.
+type Redriven struct {
+	Moved int `json:"moved"`
+	// Ends continues the move, and is empty once that is over.
+	Ends []int64 `json:"ends,omitempty"`
+	// Refusal says why a message had to stay, if one did.
+	Refusal string `json:"refusal,omitempty"`
+	// Remaining counts the queue's messages after the last step. It is nil if the leader did not respond.
+	Remaining *int64 `json:"remaining"`
+}
