@@ -16,7 +16,9 @@ var deadQueue = bus.Queue{Name: "dead"}
 
 func (q *queues) redrive(want bus.Redrive) bus.Redriven {
 	q.t.Helper()
-	return get(q, func(c bus.Client, sc *host.Scope) (bus.Redriven, error) { return c.Redrive(sc, want) })
+	return get(q, func(c bus.Client, sc *host.Scope) (bus.Redriven, error) {
+		return bus.DeadLetters(c).Redrive(sc, want)
+	})
 }
 
 // rejectAll makes dead letters of the visible messages.
@@ -91,7 +93,7 @@ func TestAnInterruptedRedriveLosesNothing(t *testing.T) {
 			q.sendBodies(numbered(3)...)
 			want, c := bus.Redrive{Queue: "dead", To: wireTopic}, q.via.b.Bus().Authorized(nil)
 			require.NoError(t, q.w.Do(q.via.m, func(h host.Host, _ *host.Scope) error {
-				h.Go(nil, "redrive", func(sc *host.Scope) { _, _ = c.Redrive(sc, want) })
+				h.Go(nil, "redrive", func(sc *host.Scope) { _, _ = bus.DeadLetters(c).Redrive(sc, want) })
 				return nil
 			}))
 			q.pass(after)

@@ -29,19 +29,21 @@ const (
 
 	Disconnect    Op = "disconnect"     // Name, which is a Connection.ID
 	DeleteSession Op = "delete-session" // Name, Tenant
+	DeleteGroup   Op = "delete-group"   // Name and Topic, of a RocketMQ group
 	Purge         Op = "purge"          // Name
 	Redrive       Op = "redrive"        // Name, To, Limit, Ends
 )
 
 // Changes reports whether the operation has an effect, so that it must not be repeated after an unknown outcome.
 func (op Op) Changes() bool {
-	return op == Disconnect || op == DeleteSession || op == Purge || op == Redrive
+	return op == Disconnect || op == DeleteSession || op == DeleteGroup || op == Purge || op == Redrive
 }
 
 // Request is served by any broker, for the whole cluster. An empty filter selects everything.
 type Request struct {
 	Op       Op     `json:"op"`
 	Name     string `json:"name,omitempty"`
+	Topic    string `json:"topic,omitempty"`
 	Tenant   string `json:"tenant,omitempty"`
 	User     string `json:"user,omitempty"`
 	Protocol string `json:"protocol,omitempty"`

@@ -194,6 +194,7 @@ var brokerArrows = map[string]arrow{
 		"host", "internal/tenant",
 	}},
 
+	"internal/manage": {level: 2},
 	"broker/internal/manager": {level: 54, may: []string{
 		"broker/internal/access", "broker/internal/access/acl", "broker/internal/frontend", "broker/internal/groupcoord",
 		"broker/internal/mqtt", "broker/internal/queueing/bus", "broker/internal/replica", "broker/internal/session",

@@ -142,7 +142,6 @@ var arrows = withBrokerArrows(map[string]arrow{
 		"controller/api", "host", "internal/elastic/balance", "internal/elastic/cost", "internal/elastic/load",
 		"internal/elastic/scale", "internal/manage", "internal/observe/health", "metadata", "rpc",
 	}},
-	"internal/manage":   {level: 2},
 	"internal/kafkaops": {level: 66, may: []string{"broker", "internal/manage", "internal/units"}},
 	"internal/observe/console/records": {level: 67, may: []string{
 		"broker/batch", "internal/kafkaops", "internal/observe/console",

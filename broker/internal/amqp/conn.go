@@ -26,8 +26,9 @@ const (
 )
 
 var (
-	errShuttingDown = wire.Errorf(wire.ConnectionForced, "the broker is stopping; connect again")
-	errSuspended    = wire.Errorf(wire.ConnectionForced, frontend.SuspendedText)
+	errShuttingDown = wire.Errorf(wire.ConnectionForced,
+		"the broker is stopping or has dismissed the client; connect again")
+	errSuspended = wire.Errorf(wire.ConnectionForced, frontend.SuspendedText)
 	// errClosed ends the reading after the client's connection.close.
 	errClosed = errors.New("the client has closed the connection")
 	// errLost ends a connection that can carry no reason.

@@ -11,8 +11,8 @@ import (
 // DescribeCluster (key 60), v0–2.
 //
 // Behavior: the cluster id and its live brokers. EndpointType (v1+) 1 asks for brokers; 2 asks for controllers, which
-// is MISMATCHED_ENDPOINT_TYPE on a broker's listener. The tagged field manage.Tag carries a request of weir's own, which
-// is authorized by itself.
+// is MISMATCHED_ENDPOINT_TYPE on a broker's listener. The tagged field manage.Tag carries a request of weir's
+// own, which is authorized by itself.
 //
 // Version notes: v2 fenced brokers on request; those that deregistered are not among them.
 func handleDescribeCluster(s *Server, sc *host.Scope, c *call) (reply, error) {

@@ -108,6 +108,8 @@ func (c *call) serve(sc *host.Scope) []byte {
 		return outcome(c.audit(c.disconnect(sc)))
 	case manage.DeleteSession:
 		return outcome(c.audit(c.deleteSession(sc)))
+	case manage.DeleteGroup:
+		return outcome(c.audit(c.deleteGroup(sc)))
 	case manage.Purge:
 		return outcome(c.audit(c.purge(sc)))
 	case manage.Redrive:

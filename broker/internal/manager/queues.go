@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/broker/internal/access"
+	"github.com/weirmq/weir/broker/internal/access/acl"
 	"github.com/weirmq/weir/broker/internal/queueing/bus"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/fanout"
@@ -26,7 +27,7 @@ func (m *Manager) Queues(sc *host.Scope, client *access.Client) (rows []manage.Q
 	if err != nil {
 		return nil, err
 	}
-	for _, q := range append(list, queues.DeadLetterTopics()...) {
+	for _, q := range append(list, bus.DeadLetters(queues).Topics()...) {
 		row := queueRow(q)
 		if t := m.deps.Topics.ByID(q.ID); t != nil {
 			row.Topic = client.Namespace.Strip(t.Name)
@@ -121,9 +122,21 @@ func (c *call) purge(sc *host.Scope) error {
 	return c.bus().Purge(sc, bus.Queue{Name: c.queueName(sc)})
 }
 
+func (c *call) deleteGroup(sc *host.Scope) error {
+	stored := strings.NewReplacer("%", ".").Replace // as in all of RocketMQ's names
+	q := bus.Queue{Name: stored(c.Topic), Group: stored(c.Name), Consumer: true}
+	if err := c.client.Authorize("DeleteGroup", acl.Delete, acl.Group, c.client.Namespace.Add(q.Group)); err != nil {
+		return err
+	}
+	if _, err := c.bus().Peek(sc, q, 1); errors.Is(err, bus.ErrNotFound) { // which a deletion would not report
+		return manage.Errorf(manage.NotFound, "no topic %.100q has that RocketMQ group; check both names", c.Topic)
+	}
+	return c.bus().DeleteGroup(sc, q)
+}
+
 func (c *call) redrive(sc *host.Scope) (manage.Redriven, error) {
 	name := c.queueName(sc)
-	step, err := c.bus().Redrive(sc, bus.Redrive{Queue: name, To: c.To, Max: c.Limit, Ends: c.Ends})
+	step, err := bus.DeadLetters(c.bus()).Redrive(sc, bus.Redrive{Queue: name, To: c.To, Max: c.Limit, Ends: c.Ends})
 	if errors.Is(err, bus.ErrThrottled) && len(c.Ends) > 0 { // a quota slows a move down, and does not end it
 		return manage.Redriven{Ends: c.Ends}, c.m.h.Sleep(sc, time.Second)
 	}

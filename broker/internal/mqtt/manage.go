@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/weirmq/weir/broker/internal/access/acl"
 	"github.com/weirmq/weir/broker/internal/mqtt/mqttsession"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/manage"
@@ -17,7 +18,7 @@ const listedFiltersMax = 3
 
 // SessionResource returns the group on which ACLs grant a client identifier.
 func SessionResource(n tenant.Namespace, clientID string) string {
-	return string(n) + resourcePrefix + clientID
+	return string(n) + acl.MQTTPrefix + clientID
 }
 
 // Sessions is the stored sessions as operators see them. The caller checks permissions.

@@ -145,14 +145,17 @@ func (r *redrive) movePartition(sc *host.Scope, p int32) (err error) {
 
 func (r *redrive) moveBatch(sc *host.Scope, p int32) error {
 	r.copied = map[int64]bool{}
-	if err := r.copyEndangered(sc, p); err != nil {
-		return err
-	}
-	letters, err := r.read(sc, opReceive, p)
+	safe, err := r.copyEndangered(sc, p)
 	if err != nil {
 		return err
 	}
-	err = r.copy(sc, letters)
+	letters, err := r.read(sc, opReceive, p, safe)
+	if err != nil {
+		return err
+	}
+	err = r.copy(sc, slices.DeleteFunc(slices.Clone(letters), func(d Delivery) bool {
+		return r.copied[d.Offset] || d.Offset >= r.done.Ends[p]
+	}))
 	var accepted []Ack
 	for _, d := range letters {
 		d.Topic = r.from.ID
@@ -171,30 +174,31 @@ func (r *redrive) moveBatch(sc *host.Scope, p int32) error {
 }
 
 // copyEndangered copies, before they are leased, the messages that an AMQP delivery limit would drop if that lease
-// ran out.
-func (r *redrive) copyEndangered(sc *host.Scope, p int32) error {
+// ran out, even those beyond the end. It returns how many messages are then safe to lease.
+func (r *redrive) copyEndangered(sc *host.Scope, p int32) (safe int, _ error) {
 	route := queueOf(r.from).DeadRoute
 	limit := cmp.Or(route.MaxReceives, route.DefaultReceives)
 	if limit == 0 {
-		return nil
+		return r.room(), nil
 	}
-	letters, err := r.read(sc, opPeek, p)
+	letters, err := r.read(sc, opPeek, p, r.room())
 	if err != nil {
-		return err
+		return 0, err
 	}
-	letters = slices.DeleteFunc(letters, func(d Delivery) bool { return d.Count+1 < limit })
-	if err := r.copy(sc, letters); err != nil {
-		return err
+	isSafe := func(d Delivery) bool { return d.Count+1 < limit || r.copied[d.Offset] }
+	err = r.copy(sc, slices.DeleteFunc(slices.Clone(letters), isSafe))
+	for safe < len(letters) && isSafe(letters[safe]) {
+		safe++
 	}
-	if slices.ContainsFunc(letters, func(d Delivery) bool { return d.Offset < r.done.Ends[p] && !r.copied[d.Offset] }) {
-		return r.done.Refusal
-	}
-	return nil
+	return safe, err
 }
 
-func (r *redrive) read(sc *host.Scope, op operation, p int32) ([]Delivery, error) {
+func (r *redrive) read(sc *host.Scope, op operation, p int32, n int) ([]Delivery, error) {
+	if n == 0 {
+		return nil, nil
+	}
 	got, err := r.s.call(sc, request{
-		op: op, topic: r.from.ID, max: r.room(), maxBytes: redriveBatchBytes, leaseMs: redriveLease.Milliseconds(),
+		op: op, topic: r.from.ID, max: n, maxBytes: redriveBatchBytes, leaseMs: redriveLease.Milliseconds(),
 	}, p)
 	switch {
 	case err != nil:
@@ -215,15 +219,12 @@ func (r *redrive) settle(acks []Ack) error {
 	return cmp.Or(err, cmp.Or(errs...))
 }
 
-// copy stores the copies of those letters that have none yet. It returns a failure that a retry may overcome.
+// copy stores the copies of letters. It returns a failure that a retry may overcome.
 func (r *redrive) copy(sc *host.Scope, letters []Delivery) (failure error) {
 	type destination struct {
 		forward.Partition
 		fifo bool
 	}
-	letters = slices.DeleteFunc(slices.Clone(letters), func(d Delivery) bool {
-		return r.copied[d.Offset] || d.Offset >= r.done.Ends[d.Partition]
-	})
 	var order []destination
 	batches := map[destination]*outgoing{}
 	results := make([]Sent, len(letters))

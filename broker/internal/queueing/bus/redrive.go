@@ -7,15 +7,19 @@ import (
 	"github.com/weirmq/weir/host"
 )
 
-// The types of Client.Redrive.
+// The types of DeadLetters.Redrive.
 type (
 	Redrive  = queueing.Redrive
 	Redriven = queueing.Redriven
 )
 
+// DeadLetters is a Client's view of dead letters. Convert the Client to obtain it.
+type DeadLetters Client
+
 // Redrive is queueing.Service.Redrive. It needs Read on the queue and Write on each destination, and counts as both
 // receiving and sending.
-func (c Client) Redrive(sc *host.Scope, want Redrive) (Redriven, error) {
+func (d DeadLetters) Redrive(sc *host.Scope, want Redrive) (Redriven, error) {
+	c := Client(d)
 	want.Queue, want.To = c.stored(want.Queue), c.stored(want.To)
 	if err := c.beginRead(sc, "Redrive", Queue{Name: want.Queue}); err != nil {
 		return Redriven{}, err

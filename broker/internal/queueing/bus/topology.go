@@ -31,8 +31,9 @@ func (r Routes) Walk(sc *host.Scope, exchange func(name string, _ Routing), bind
 	return nil
 }
 
-// DeadLetterTopics returns those of consumer groups that the client may describe.
-func (c Client) DeadLetterTopics() (list []Info) {
+// Topics returns the dead-letter topics of consumer groups that the client may describe.
+func (d DeadLetters) Topics() (list []Info) {
+	c := Client(d)
 	for _, info := range c.service.Groups.DeadLetterTopics() {
 		if c.mayDescribe(info.Name) {
 			list = append(list, c.visibleInfo(info))

@@ -7,9 +7,11 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/weirmq/weir/cmd/weir/internal/cli"
 	"github.com/weirmq/weir/internal/kafkaops"
+	"github.com/weirmq/weir/internal/manage"
 )
 
 type resetRow kafkaops.OffsetChange
@@ -58,19 +60,31 @@ func groupDeleteCommand(conn *cli.ClientOptions) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "delete GROUP...", Short: "Delete empty groups and their offsets", Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return cli.WithAdmin(cmd, conn, func(ctx context.Context, adm *kadm.Client) error {
-				for _, group := range args {
-					for _, topic := range topics {
-						err := kafkaops.CommitReset(ctx, adm, group, []kafkaops.OffsetChange{{Topic: topic, Offset: -1}})
-						if err != nil {
-							return fmt.Errorf("delete group %s from %s: %w", cli.Printable(group), cli.Printable(topic), err)
-						}
-					}
-				}
-				return groupDelete(cmd, args)(ctx, adm)
-			})
+			if !cmd.Flags().Changed("rocketmq-topic") {
+				return cli.WithAdmin(cmd, conn, groupDelete(cmd, args))
+			}
+			return cli.WithClient(cmd, conn, rocketMQGroupDelete(cmd, args, topics))
 		},
 	}
-	cmd.Flags().StringSliceVar(&topics, "rocketmq-topic", nil, "delete RocketMQ groups' progress in these `topics`")
+	cmd.Flags().StringSliceVar(&topics, "rocketmq-topic", nil, "delete RocketMQ groups from these `topics` instead")
 	return cmd
+}
+
+func rocketMQGroupDelete(cmd *cobra.Command, groups, topics []string) func(context.Context, *kgo.Client) error {
+	return func(ctx context.Context, client *kgo.Client) error {
+		if len(topics) == 0 {
+			return errors.New("--rocketmq-topic needs a topic")
+		}
+		for _, group := range groups {
+			for _, topic := range topics {
+				what := fmt.Sprintf("group %s from %s", cli.Printable(group), cli.Printable(topic))
+				r := manage.Request{Op: manage.DeleteGroup, Name: group, Topic: topic}
+				if _, err := kafkaops.Manage[struct{}](ctx, client, r); err != nil {
+					return fmt.Errorf("delete %s: %w", what, err)
+				}
+				_, _ = fmt.Fprintln(cmd.OutOrStdout(), "deleted", what)
+			}
+		}
+		return nil
+	}
 }

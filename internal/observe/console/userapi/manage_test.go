@@ -4,6 +4,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"os"
 	"testing"
 	"time"
 
@@ -35,7 +36,7 @@ func (r *rig) device(user, id string) (_ net.Conn, resumed bool) {
 
 func awaitEnd(t *testing.T, conn net.Conn) {
 	_, err := io.ReadAll(conn)
-	require.NoError(t, err)
+	require.NotErrorIs(t, err, os.ErrDeadlineExceeded) // a reset is an end too
 }
 
 func TestClientsAreManagedWithinTenantsAndACLs(t *testing.T) {

@@ -174,6 +174,7 @@ const steps = {
     await see('fullest broker');
   },
   async queues() {
+    await open('#/records?name=returns');
     await click('Log out');
     await logIn('admin', 'admin-password');
     await see('The topic does not exist.');
