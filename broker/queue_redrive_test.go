@@ -84,25 +84,42 @@ func TestRedriveReachesOnlyTheGroupThatFailed(t *testing.T) {
 }
 
 func TestAnInterruptedRedriveLosesNothing(t *testing.T) {
-	for after := 100 * time.Microsecond; after < 100*time.Millisecond; after += after / 2 {
-		for limit := range int32(2) { // with 1, the first lease that runs out drops its message
-			q := newQueues(t, 2)
-			q.declare("dead", func(s *bus.Settings) { s.DeadRoute.MaxReceives = limit })
-			q.declare(wireTopic, nil)
-			q.queue = deadQueue
-			q.sendBodies(numbered(3)...)
-			want, c := bus.Redrive{Queue: "dead", To: wireTopic}, q.via.b.Bus().Authorized(nil)
-			require.NoError(t, q.w.Do(q.via.m, func(h host.Host, _ *host.Scope) error {
-				h.Go(nil, "redrive", func(sc *host.Scope) { _, _ = bus.DeadLetters(c).Redrive(sc, want) })
-				return nil
-			}))
-			q.pass(after)
-			q.restartAll()
-			q.pass(20 * time.Second)
-			q.redrive(want)
-			q.queue.Name = wireTopic
-			got := slices.Sorted(slices.Values(bodiesOf(q.drain(0))))
-			require.Equal(t, numbered(3), slices.Compact(got), "crash after %v, delivery limit %d", after, limit)
+	for limit := range int32(2) { // with 1, the first lease that runs out drops its message
+		steps := 1
+		for !crashRedrive(t, limit, steps) {
+			steps += 5
 		}
+		require.Greater(t, steps, 20, "too few crashes have interrupted it")
 	}
+}
+
+// crashRedrive kills all brokers after so many steps of the simulation, and reports whether the redrive had ended.
+func crashRedrive(t *testing.T, deliveryLimit int32, steps int) bool {
+	q := newQueues(t, 2)
+	q.declare("dead", func(s *bus.Settings) { s.DeadRoute.MaxReceives = deliveryLimit })
+	q.declare(wireTopic, nil)
+	q.receive(1, time.Second) // creates the topic of the queues' state
+	q.queue = deadQueue
+	q.sendBodies(numbered(3)...)
+	q.stats() // loads the queue
+	want, c := bus.Redrive{Queue: "dead", To: wireTopic}, q.via.b.Bus().Authorized(nil)
+	ended, left := false, steps
+	require.NoError(t, q.w.Do(q.via.m, func(h host.Host, _ *host.Scope) error {
+		h.Go(nil, "redrive", func(sc *host.Scope) {
+			_, _ = bus.DeadLetters(c).Redrive(sc, want)
+			ended = true
+		})
+		return nil
+	}))
+	require.NoError(t, q.w.Run(func() bool {
+		left--
+		return left <= 0
+	}))
+	q.restartAll()
+	q.pass(20 * time.Second)
+	q.redrive(want)
+	q.queue.Name = wireTopic
+	got := slices.Sorted(slices.Values(bodiesOf(q.drain(0))))
+	require.Equal(t, numbered(3), slices.Compact(got), "crash after %d steps, delivery limit %d", steps, deliveryLimit)
+	return ended
 }
