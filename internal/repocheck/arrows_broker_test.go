@@ -15,7 +15,7 @@ var brokerArrows = map[string]arrow{
 
 	"broker/internal/clientmem": {level: 37, may: []string{"wal"}},
 
-	"broker/internal/access/acl": {level: 39},
+	"broker/internal/access/acl": {level: 39, may: []string{"internal/tenant"}},
 
 	"broker/internal/access/quota": {level: 39, may: []string{
 		"broker/internal/clientmem", "host", "internal/tenant", "metadata", "metadata/metadatapb",
@@ -167,7 +167,12 @@ var brokerArrows = map[string]arrow{
 
 	"broker/internal/mqtt/mqttproto": {level: 40},
 	"broker/internal/mqtt/mqttsession": {level: 41, may: []string{
-		"broker/batch", "internal/fieldcodec", "internal/tenant", "metadata",
+		"broker/batch", "broker/internal/mqtt/mqttproto", "internal/fieldcodec", "internal/tenant", "metadata",
+	}},
+	"broker/internal/mqtt/routing": {level: 52, may: []string{
+		"broker/batch", "broker/internal/clientmem", "broker/internal/forward", "broker/internal/replica",
+		"broker/internal/session", "broker/internal/storage", "broker/internal/supervisor", "broker/partition", "host",
+		"internal/fieldcodec", "metadata", "rpc",
 	}},
 	"broker/internal/mqtt": {level: 53, may: []string{
 		"broker/batch", "broker/internal/access", "broker/internal/access/acl", "broker/internal/access/quota",
@@ -176,7 +181,7 @@ var brokerArrows = map[string]arrow{
 		"broker/internal/mqtt/mqttproto", "broker/internal/mqtt/mqttsession", "broker/internal/queueing",
 		"broker/internal/queueing/bus", "broker/internal/replica", "broker/internal/session", "broker/internal/stats",
 		"broker/internal/storage", "broker/partition", "host", "internal/backoff", "internal/tenant", "metadata",
-		"internal/manage", "rpc", "stream",
+		"broker/internal/mqtt/routing", "internal/manage", "rpc", "stream",
 	}},
 
 	"broker/internal/queueing": {level: 49, may: []string{

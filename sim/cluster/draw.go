@@ -36,33 +36,7 @@ func Draw(seed uint64) workload.Settings {
 	if drawQuiet(seed, &s) {
 		return s
 	}
-	rng := workload.Stream(seed, "strikes", 0)
-	if rng.IntN(8) > 0 { // some runs have nothing but clients
-		drawStrikes(rng, &s)
-	}
-	if rng = workload.Stream(seed, "moves", 0); rng.IntN(3) > 0 {
-		drawMoves(rng, &s)
-	}
-	drawZombies(workload.Stream(seed, "zombies", 0), &s)
-	drawLosses(workload.Stream(seed, "losses", 0), &s)
-	drawDrains(workload.Stream(seed, "drains", 0), &s)
-	drawFrozen(workload.Stream(seed, "frozen", 0), &s)
-	drawMembers(workload.Stream(seed, "members", 0), &s)
-	drawSplits(workload.Stream(seed, "splits", 0), &s)
-	drawBlanks(workload.Stream(seed, "blanks", 0), &s)
-	drawExodus(workload.Stream(seed, "exodus", 0), &s)
-	drawRot(workload.Stream(seed, "rot", 0), &s)
-	rng = workload.Stream(seed, "nemesis", 0)
-	if rng.IntN(3) > 0 {
-		s.Nemesis = drawNemesis(rng, &s)
-	}
-	drawSides(workload.Stream(seed, "sides", 0), &s)
-	rng = workload.Stream(seed, "rates", 0)
-	if rng.IntN(2) == 0 {
-		s.DrawRates(rng)
-		s.Rates = slices.DeleteFunc(s.Rates, func(f workload.FaultRate) bool { return f.Kind == fault.Usurp })
-	}
-	drawNotice(workload.Stream(seed, "notice", 0), &s)
+	drawCoreFaults(seed, &s)
 	drawFeatures(seed, &s)
 	s.DrawLosses(seed)
 	drawUpgrade(workload.Stream(seed, "upgrade", 0), &s)
@@ -85,6 +59,37 @@ func Draw(seed uint64) workload.Settings {
 	strikes := s.Cluster.Strikes
 	slices.SortStableFunc(strikes, func(a, b workload.Strike) int { return cmp.Compare(a.At, b.At) })
 	return s
+}
+
+// drawCoreFaults adds the faults that depend on no feature.
+func drawCoreFaults(seed uint64, s *workload.Settings) {
+	rng := workload.Stream(seed, "strikes", 0)
+	if rng.IntN(8) > 0 { // some runs have nothing but clients
+		drawStrikes(rng, s)
+	}
+	if rng = workload.Stream(seed, "moves", 0); rng.IntN(3) > 0 {
+		drawMoves(rng, s)
+	}
+	drawZombies(workload.Stream(seed, "zombies", 0), s)
+	drawLosses(workload.Stream(seed, "losses", 0), s)
+	drawDrains(workload.Stream(seed, "drains", 0), s)
+	drawFrozen(workload.Stream(seed, "frozen", 0), s)
+	drawMembers(workload.Stream(seed, "members", 0), s)
+	drawSplits(workload.Stream(seed, "splits", 0), s)
+	drawBlanks(workload.Stream(seed, "blanks", 0), s)
+	drawExodus(workload.Stream(seed, "exodus", 0), s)
+	drawRot(workload.Stream(seed, "rot", 0), s)
+	rng = workload.Stream(seed, "nemesis", 0)
+	if rng.IntN(3) > 0 {
+		s.Nemesis = drawNemesis(rng, s)
+	}
+	drawSides(workload.Stream(seed, "sides", 0), s)
+	rng = workload.Stream(seed, "rates", 0)
+	if rng.IntN(2) == 0 {
+		s.DrawRates(rng)
+		s.Rates = slices.DeleteFunc(s.Rates, func(f workload.FaultRate) bool { return f.Kind == fault.Usurp })
+	}
+	drawNotice(workload.Stream(seed, "notice", 0), s)
 }
 
 // Plain returns the settings of three nodes with both roles, one client of each kind, and nothing that goes wrong.

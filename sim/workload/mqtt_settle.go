@@ -177,6 +177,9 @@ func (r *mqttRun) settle() error {
 	if err := r.eventually("visit a shared subscription", r.visitShare); err != nil {
 		return err
 	}
+	if err := r.eventually("replace a retained message", r.retainInTurn); err != nil {
+		return err
+	}
 	if err := r.eventually("catch up a slow subscriber", r.catchUpSlowSubscriber); err != nil {
 		return err
 	}
@@ -217,6 +220,56 @@ func (r *mqttRun) visitShare(a *actor, sc *host.Scope, rng *rand.Rand) error {
 	return nil
 }
 
+// retainInTurn has several clients replace one retained message while a subscriber is offline, who then reads their
+// partitions in any order. A plain message tells the checker when that subscriber must have the last value.
+func (r *mqttRun) retainInTurn(a *actor, sc *host.Scope, rng *rand.Rand) error {
+	const writers = 3
+	topic := fmt.Sprint("turn/", r.bystanders)
+	reader := r.newBystander(mqttclient.Filter{Pattern: topic, QoS: 1})
+	reader.Expiry = 3600
+	defer reader.Disconnect(false)
+	connect := func(d *mqttclient.Device) bool {
+		d.Connect(a.h, sc, r.anyBroker(rng)+":"+mqttPort, false, nil)
+		d.Poll(mqttclient.Patience, d.Idle)
+		return d.Idle()
+	}
+	var owed []check.Value
+	publish := func(retain bool) bool {
+		writer, m := r.newBystander(), mqttMessage(a, topic, 1, 0)
+		defer writer.Disconnect(false)
+		if !connect(writer) {
+			return false
+		}
+		m.Retain = retain
+		owed = append(owed, m.Value)
+		writer.Publish(m)
+		writer.Poll(mqttclient.Patience, writer.Idle)
+		return writer.Idle()
+	}
+	receive := func() bool {
+		arrived := func() bool {
+			return !slices.ContainsFunc(owed, func(v check.Value) bool { return !r.delivered(reader, v) })
+		}
+		reader.Poll(mqttclient.Patience, arrived)
+		return arrived()
+	}
+	served := connect(reader) && reader.Disconnect(false)
+	for range writers {
+		served = served && publish(true)
+	}
+	if served && connect(reader) && receive() && publish(false) && receive() {
+		return nil
+	}
+	return fmt.Errorf("%s did not get all of %v", reader.ID, owed)
+}
+
+// delivered reports whether a device's current connection got a message.
+func (r *mqttRun) delivered(to *mqttclient.Device, value check.Value) bool {
+	return slices.ContainsFunc(r.history.Deliveries, func(d check.MQTTDelivery) bool {
+		return d.Value == value && d.Connection == to.Connection()
+	})
+}
+
 // catchUpSlowSubscriber fills a subscriber's window for seconds. Its acknowledgements alone must then bring the rest.
 func (r *mqttRun) catchUpSlowSubscriber(a *actor, sc *host.Scope, rng *rand.Rand) error {
 	const topic, window, messages, heldFor = "slow/device", 2, 5, 6 * time.Second
@@ -239,11 +292,7 @@ func (r *mqttRun) catchUpSlowSubscriber(a *actor, sc *host.Scope, rng *rand.Rand
 	for until := a.h.Now().Add(heldFor); a.h.Now() < until && slow.Connected(); {
 		slow.Poll(100*time.Millisecond, nil)
 	}
-	caughtUp := func() bool {
-		return slices.ContainsFunc(r.history.Deliveries, func(d check.MQTTDelivery) bool {
-			return d.Value == last.Value && d.Connection == slow.Connection()
-		})
-	}
+	caughtUp := func() bool { return r.delivered(slow, last.Value) }
 	slow.HoldsAcks = false
 	slow.Listen(mqttclient.Patience, caughtUp)
 	if !caughtUp() {

@@ -71,7 +71,7 @@ func storedForm(b acl.Binding) []metadata.Config {
 // Validate explains why an ACL cannot be created now.
 func (a *ACLs) Validate(b acl.Binding) error {
 	if needsConfirmation(b) && !a.deps.Member.HasLevel(metadata.LevelDelivery) {
-		return errors.New(session.NeedsLevel("allowing an MQTT wildcard or placeholder", metadata.LevelDelivery))
+		return errors.New(session.NeedsLevel("allowing an MQTT wildcard or variable", metadata.LevelDelivery))
 	}
 	return cmp.Or(b.Validate(), b.ValidateWildcards())
 }

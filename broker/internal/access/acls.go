@@ -137,7 +137,7 @@ func (a *ACLs) refresh() *aclSnapshot {
 	return next
 }
 
-// findUnconfirmed lists the Allow rules that were stored when their wildcards and placeholders were plain text. a.mu is
+// findUnconfirmed lists the Allow rules that were stored when their wildcards and variables were plain text. a.mu is
 // held.
 func (a *ACLs) findUnconfirmed(bindings []acl.Binding) {
 	var found []acl.Binding
@@ -150,7 +150,7 @@ func (a *ACLs) findUnconfirmed(bindings []acl.Binding) {
 	})
 	if len(a.unconfirmed) == 0 {
 		for _, b := range found[:min(len(found), aclChangesLogged)] {
-			a.deps.Supervisor.Host.Log().Warn("the MQTT wildcards and placeholders of an ACL from an earlier release grant "+
+			a.deps.Supervisor.Host.Log().Warn("the MQTT wildcards and variables of an ACL from an earlier release grant "+
 				"nothing; create it again to confirm it, or delete it", "acl", b.String(), "unconfirmed", len(found))
 		}
 	}

@@ -54,6 +54,7 @@ type conn struct {
 	// Set before Server.add.
 	hub               *hub
 	client            *access.Client
+	requests          *frontend.RequestMemory // of its tenant
 	clientID          string
 	sessionKey        string // see mqttsession.Key
 	holder            mqttsession.Holder
@@ -259,7 +260,7 @@ func (c *conn) readBody(h mqttproto.Header, limit int) (body []byte, charge int6
 	if h.Size() > limit {
 		return nil, 0, mqttproto.Errorf(mqttproto.TooLarge, "the packet has %d bytes, and the limit is %d", h.Size(), limit)
 	}
-	memory, t := &c.s.deps.Gateway.Memory, &c.transport
+	memory, t := c.requests, &c.transport
 	charge = memory.Charge(int64(messageBytes + h.Length))
 	if h.Length > readBufferMax {
 		err = memory.AcquireAndRead(c.Scope, charge, func() (err error) {
@@ -284,7 +285,7 @@ func (c *conn) readRequest(h mqttproto.Header) error {
 		return err
 	}
 	if charge > 0 {
-		defer c.s.deps.Gateway.Memory.Release(charge)
+		defer c.requests.Release(charge)
 	}
 	switch h.Type {
 	case mqttproto.TypePuback, mqttproto.TypePubrec, mqttproto.TypePubrel, mqttproto.TypePubcomp:

@@ -162,6 +162,7 @@ func (c *conn) negotiate(p *mqttproto.Connect) (mqttproto.Connack, error) {
 	c.sessionKey = mqttsession.Key(c.client.Namespace, c.clientID)
 	tenant, user := clientmem.OwnerOf(c.client.Namespace), clientmem.OwnerOf(c.client.Principal)
 	c.state, c.delivering = c.s.state.For(tenant, user), c.s.deliveries.share.For(tenant, user)
+	c.requests = c.s.deps.Gateway.Memory.For(c.client)
 	// A session that nobody else can name and that ends with the connection needs no permission.
 	if p.ClientID != "" || c.persistent {
 		if err := c.client.Authorize("MQTT CONNECT", acl.Read, acl.Group, c.resource(c.clientID)); err != nil {

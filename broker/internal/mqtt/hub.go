@@ -98,8 +98,8 @@ func (h *hub) attach(ends []int64) {
 	}
 }
 
-// announce returns once every tail reads the messages of some filters, which it does until withdraw is called. Only then
-// may a feed take its position from the tails (rule 95).
+// announce returns once every tail reads the messages of some filters, which it does until withdraw is called. Only
+// then may a feed take its position from the tails (rule 95).
 func (h *hub) announce(sc *host.Scope, filters []string) (withdraw func(), err error) {
 	keys := keysOf(filters)
 	h.mu.Lock()

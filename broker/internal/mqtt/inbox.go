@@ -81,7 +81,7 @@ func (in *inbox) read(h mqttproto.Header) error {
 	if err != nil {
 		return err
 	}
-	memory := &c.s.deps.Gateway.Memory
+	memory := c.requests
 	p, err := mqttproto.DecodePublish(c.encoder.Version, h.Flags, body)
 	size := h.Size() - len(p.Topic)
 	if err == nil && p.Alias != 0 {
@@ -113,7 +113,7 @@ func (in *inbox) acceptOrRelease(p *mqttproto.Publish, charge int64) error {
 		in.rejected = in.accept(p, charge)
 	}
 	if in.rejected != nil {
-		in.c.s.deps.Gateway.Memory.Release(charge)
+		in.c.requests.Release(charge)
 	}
 	return in.rejected
 }
@@ -307,7 +307,7 @@ func pop[E any](queue *[]E) E {
 func (in *inbox) complete(m *inbound, err *mqttproto.Error) {
 	c := in.c
 	m.done, m.err = true, err
-	c.s.deps.Gateway.Memory.Release(m.charge)
+	c.requests.Release(m.charge)
 	wasFull := in.full()
 	for len(in.pending) > 0 && in.pending[0].done {
 		first := pop(&in.pending)

@@ -21,7 +21,8 @@ import (
 const (
 	// retainedEntryBytes is the memory of a retainedEntry in a tree that is half full, without its topic.
 	retainedEntryBytes = 72
-	// retainedBytesMax bounds the entries of a broker with little memory, because Kafka producers and wills are not refused.
+	// retainedBytesMax bounds the entries of a broker with little memory, because Kafka producers and wills are
+	// not refused.
 	retainedBytesMax = 512 << 20
 	// bodyBytesMax bounds the retained messages that a broker keeps whole, as does a sixteenth of its room.
 	bodyBytesMax = 256 << 20

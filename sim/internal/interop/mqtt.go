@@ -61,14 +61,14 @@ func (c *Client) subscriber(by audience) *mqttclient.Device {
 	}
 	d := c.device(p, by)
 	if d != nil && by == mqttSession && (c.settings.trimmed || c.settings.retention > 0) {
-		c.renewLapsedSession(d)
+		renewLapsedSession(c, d)
 	}
 	return d
 }
 
 // renewLapsedSession subscribes again if a CONNECT found no session or got no response, because a session ends when
 // records that it has not read are deleted. The new one is not owed earlier messages.
-func (c *Client) renewLapsedSession(d *mqttclient.Device) {
+func renewLapsedSession(c *Client, d *mqttclient.Device) {
 	s, now := c.as, c.w.Now()
 	if !slices.ContainsFunc(s.mqttHistory.Connections, func(conn check.MQTTConnection) bool {
 		return conn.Client == d.ID && !conn.Present && max(conn.Call, conn.Return) > s.sessionCheckedAt

@@ -82,7 +82,8 @@ func TestHostsMatchAsAddresses(t *testing.T) {
 		b := topicACL(Allow, Read, Literal, "t")
 		b.Host = c.acl
 		require.NoError(t, b.Validate())
-		assert.Equal(t, c.matches, New([]Binding{b}, false).Allowed(Client{b.Principal, c.client, ""}, Topic, "t").Has(Read), c)
+		allowed := New([]Binding{b}, false).Allowed(Client{b.Principal, c.client, ""}, Topic, "t")
+		assert.Equal(t, c.matches, allowed.Has(Read), c)
 	}
 }
 

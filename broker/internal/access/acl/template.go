@@ -17,7 +17,7 @@ const (
 	userName, clientID  = "%u", "%c"
 )
 
-// template is an MQTT resource name with wildcards or placeholders.
+// template is an MQTT resource name with wildcards or variables.
 type template struct {
 	root     string // up to the end of MQTTPrefix
 	parts    []part
@@ -57,7 +57,7 @@ func parseTemplate(p Pattern) (t template, _ bool) {
 	return t, true
 }
 
-// specialAt returns the wildcard or placeholder at an index, if there is one.
+// specialAt returns the wildcard or variable at an index, if there is one.
 func specialAt(name string, i int, wildcards bool) string {
 	rest := name[i:]
 	switch {
@@ -75,7 +75,7 @@ func specialAt(name string, i int, wildcards bool) string {
 	return ""
 }
 
-// IsTemplate reports whether p names MQTT resources with wildcards or placeholders.
+// IsTemplate reports whether p names MQTT resources with wildcards or variables.
 func (p Pattern) IsTemplate() bool {
 	_, is := parseTemplate(p)
 	return is
@@ -98,7 +98,7 @@ func (p Pattern) ValidateWildcards() error {
 // head returns what every matching resource begins with.
 func (t *template) head() string { return t.root + t.parts[0].text }
 
-// matches takes a resource that begins with head. A name is substituted as plain text. If c is nil, a placeholder
+// matches takes a resource that begins with head. A name is substituted as plain text. If c is nil, a variable
 // stands for the rest of its level.
 func (t *template) matches(resource string, c *Client) bool {
 	rest := resource[len(t.root):]
@@ -135,8 +135,8 @@ func afterLevel(s string) string {
 	return s[len(level):]
 }
 
-func (c *Client) valueOf(placeholder string) string {
-	if placeholder == clientID {
+func (c *Client) valueOf(variable string) string {
+	if variable == clientID {
 		return c.ID
 	}
 	if c.Principal == AnonymousPrincipal {

@@ -36,11 +36,6 @@ func (c Client) storedQueue(q Queue) Queue {
 // storedPrefix is stored for the prefix of a listing, which may be empty.
 func (c Client) storedPrefix(prefix string) string { return string(c.namespace()) + prefix }
 
-func (c Client) storedTarget(target DeadLetter) DeadLetter {
-	target.Queue = c.stored(target.Queue)
-	return target
-}
-
 func (c Client) visibleTarget(target DeadLetter) DeadLetter {
 	if !c.namespace().Owns(target.Queue) && target.Queue != "" {
 		return DeadLetter{}

@@ -27,7 +27,7 @@ func (c Client) Declare(sc *host.Scope, name string, s Settings) (_ Info, create
 		return Info{}, false, replica.Explain(ErrInvalid, fmt.Sprintf(
 			"the name %s is reserved for MQTT's messages; choose another, or receive from it without creating it", name))
 	}
-	name, s.DeadLetter = c.stored(name), c.storedTarget(s.DeadLetter)
+	name, s.DeadLetter.Queue = c.stored(name), c.stored(s.DeadLetter.Queue)
 	if err := c.beginCreation(sc, "DeclareQueue", queueing.TopicName(name)); err != nil {
 		return Info{}, false, err
 	}
@@ -87,7 +87,8 @@ func (c Client) Alter(sc *host.Scope, name string, change func(*Settings) error)
 		s.DeadLetter = shown
 		err := change(s)
 		if s.DeadLetter != shown {
-			stored = c.storedTarget(s.DeadLetter)
+			stored = s.DeadLetter
+			stored.Queue = c.stored(stored.Queue)
 		}
 		s.DeadLetter, s.Grantor = stored, c.grantor()
 		return err
