@@ -181,7 +181,7 @@ var brokerArrows = map[string]arrow{
 		"broker/internal/mqtt/mqttproto", "broker/internal/mqtt/mqttsession", "broker/internal/queueing",
 		"broker/internal/queueing/bus", "broker/internal/replica", "broker/internal/session", "broker/internal/stats",
 		"broker/internal/storage", "broker/partition", "host", "internal/backoff", "internal/tenant", "metadata",
-		"broker/internal/mqtt/routing", "internal/manage", "rpc", "stream",
+		"broker/internal/mqtt/routing", "internal/fanout", "internal/manage", "rpc", "stream",
 	}},
 
 	"broker/internal/queueing": {level: 49, may: []string{

@@ -55,6 +55,7 @@ type conn struct {
 	hub               *hub
 	client            *access.Client
 	requests          *frontend.RequestMemory // of its tenant
+	user              clientmem.Owner         // nobody if anonymous, or below feature level 7
 	clientID          string
 	sessionKey        string // see mqttsession.Key
 	holder            mqttsession.Holder
@@ -191,6 +192,7 @@ func (c *conn) tick(now host.Time) {
 		c.endLocked(errLoginExpired)
 	default:
 		c.feed.tick(now)
+		c.feed.retained.tickCorrections()
 		c.saver.saveProgress(now)
 		if c.feed.system.update(c.hub, now) {
 			c.out.wake()
@@ -308,6 +310,10 @@ func (c *conn) acknowledge(t mqttproto.Type, body []byte) error {
 	ack, err := mqttproto.DecodeAck(c.encoder.Version, t, body)
 	if err != nil {
 		return err
+	}
+	if t == mqttproto.TypePubrel && c.steps.running.Load() { // a repeat of its PUBLISH may be waiting
+		c.steps.add(step{release: ack.ID})
+		return nil
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()

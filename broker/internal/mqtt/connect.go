@@ -66,6 +66,7 @@ func (c *conn) connect() error {
 	}
 	c.accepted.Store(true)
 	c.hub.stats.clients.Add(1)
+	c.hub.stats.connects.Add(1)
 	c.serving, c.discardWill = true, false
 	c.out.responses = c.encoder.AppendConnack(c.out.responses, ack)
 	c.out.wake()
@@ -163,6 +164,9 @@ func (c *conn) negotiate(p *mqttproto.Connect) (mqttproto.Connack, error) {
 	tenant, user := clientmem.OwnerOf(c.client.Namespace), clientmem.OwnerOf(c.client.Principal)
 	c.state, c.delivering = c.s.state.For(tenant, user), c.s.deliveries.share.For(tenant, user)
 	c.requests = c.s.deps.Gateway.Memory.For(c.client)
+	if c.client.Principal != access.Anonymous && c.s.router.Enabled() {
+		c.user = user
+	}
 	// A session that nobody else can name and that ends with the connection needs no permission.
 	if p.ClientID != "" || c.persistent {
 		if err := c.client.Authorize("MQTT CONNECT", acl.Read, acl.Group, c.resource(c.clientID)); err != nil {
@@ -251,12 +255,12 @@ func (c *conn) connectCommand(sc *host.Scope, p *mqttproto.Connect) (*mqttsessio
 		return command, nil
 	}
 	if p.Will.Retain {
-		if refusal := c.hub.retained.admit(sc, p.Will, c.clientID); refusal != nil {
+		if refusal := c.hub.retained.admit(sc, p.Will, retainedOwner(c.user, c.clientID)); refusal != nil {
 			return nil, refusal
 		}
 	}
 	command.Will = &mqttsession.Will{Delay: p.WillDelay}
-	command.Will.Record, command.Will.Retain = newRecord(p.Will, c.clientID), p.Will.Retain
+	command.Will.Record, command.Will.Retain = newRecord(p.Will, c.clientID, c.user), p.Will.Retain
 	if refusal := c.s.logs.checkSize(c.hub.layout, &command.Will.Message); refusal != nil {
 		return nil, refusal
 	}

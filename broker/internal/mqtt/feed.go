@@ -157,9 +157,10 @@ func (f *feed) next(take func(qos byte) bool) (d delivery, more bool) {
 	case len(f.retained.scans) > 0:
 		return f.retained.next(take)
 	case len(f.queue) > 0 && take(f.queue[0].qos):
-		d = pop(&f.queue)
-		f.retained.correct(d)
-		return d, false
+		if f.retained.correct(f.queue[0]) {
+			return delivery{}, true
+		}
+		return pop(&f.queue), false
 	case take(1):
 		f.stalled = false
 	}
@@ -203,19 +204,24 @@ func (f *feed) progress() *mqttsession.Progress {
 	if f.cursors == nil {
 		return nil
 	}
-	p := &mqttsession.Progress{
-		Topic: f.c.hub.messages, Next: make([]int64, len(f.cursors)), Flights: f.c.out.storedFlights(),
-		Scans: slices.Clone(f.retained.scans), Origin: f.c.hub.epochs.origin(),
+	return &mqttsession.Progress{
+		Topic: f.c.hub.messages, Next: f.firstUnsent(), Flights: f.c.out.storedFlights(),
+		Scans: f.retained.storedScans(), Origin: f.c.hub.epochs.origin(),
 	}
-	for i := range p.Next {
-		p.Next[i] = f.position(i)
+}
+
+// firstUnsent returns an offset for each partition.
+func (f *feed) firstUnsent() []int64 {
+	next := make([]int64, len(f.cursors))
+	for i := range next {
+		next[i] = f.position(i)
 	}
 	for _, d := range f.queue {
 		if d.lease == nil {
-			p.Next[d.message.partition] = min(p.Next[d.message.partition], d.message.offset)
+			next[d.message.partition] = min(next[d.message.partition], d.message.offset)
 		}
 	}
-	return p
+	return next
 }
 
 // locked runs fn with both locks.

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirmq/weir/broker/internal/mqtt"
+	"github.com/weirmq/weir/broker/internal/mqtt/mqttproto"
 	"github.com/weirmq/weir/node"
 )
 
@@ -82,13 +83,16 @@ func TestRetainedBodiesNeedNotFitInMemory(t *testing.T) {
 func TestTheHeavyClientIsRefusedAndNotItsNeighbour(t *testing.T) {
 	long := strings.Repeat("x", 60_000)
 	newRig(t, smallNode).do(func(u *user) {
-		heavy, response := u.connect(hello{id: "heavy"}), "PUBACK 1"
+		heavy, response := u.connect(hello{id: "heavy", token: "retainer"}), "PUBACK 1"
 		for i := 0; response == "PUBACK 1" && i < 1000; i++ {
 			heavy.publish(qos1|retain, 1, fmt.Sprint(i, long), "x")
 			response = heavy.next()
 		}
 		assert.Equal(t, "PUBACK 1 97", response)
 		heavy.store(retain, "0"+long, "replaced")
+		renamed := u.connect(hello{id: "renamed", token: "retainer"})
+		renamed.publish(qos1|retain, 1, "more"+long, "x")
+		renamed.expect("PUBACK 1 97")
 		u.connect(hello{id: "light", will: "status"}).store(retain, long, "x")
 
 		response = "SUBACK 01"
@@ -129,12 +133,77 @@ func TestAConnectionKeepsReadingWhileWritesArePending(t *testing.T) {
 	})
 }
 
+func (u *user) partitionMessages() {
+	u.kafka(&kmsg.CreateTopicsRequest{Version: 2, TimeoutMillis: 5000, Topics: []kmsg.CreateTopicsRequestTopic{
+		{Topic: mqtt.MessageTopic, NumPartitions: 4, ReplicationFactor: 1},
+	}})
+}
+
+func TestAStoredValueDoesNotOvertakeItsPublishersMessages(t *testing.T) {
+	newRig(t, nil).do(func(u *user) {
+		u.partitionMessages()
+		sub := u.connect(reader)
+		sub.subscribe("a", 0)
+		for round := range 8 {
+			sub.disconnect()
+			u.connect(hello{id: fmt.Sprint(round)}).store(retain, "a", "old")
+			last := u.connect(hello{id: fmt.Sprint(round + 1)})
+			last.store(retain, "a", "1")
+			last.store(retain, "a", "2")
+			sub = u.resume(reader)
+			var got string
+			for packet := sub.next(); strings.HasPrefix(packet, "a="); packet = sub.next() {
+				got += packet[2:3]
+			}
+			assert.Contains(t, []string{"o12", "12o2"}, got)
+		}
+	})
+}
+
+func TestDeletionsTakeNoRoomFromRetainedMessages(t *testing.T) {
+	long := strings.Repeat("x", 60_000)
+	newRig(t, smallNode).do(func(u *user) {
+		u.partitionMessages()
+		c := u.connect(hello{id: "a"})
+		for i := range 300 {
+			c.store(retain, fmt.Sprint(i, long), "")
+		}
+		c.publish(qos1|retain, 1, long, "x")
+		c.expect("PUBACK 1")
+	})
+}
+
+func TestPipelinedPacketsTakeEffectInOrder(t *testing.T) {
+	newRig(t, func(c *node.Config) { c.ObjectWAL = true }).do(func(u *user) {
+		sub, c := u.connect(hello{}), u.connect(hello{})
+		sub.subscribe("a", 0)
+		c.publish(qos2, 7, "a", "one")
+		c.expect("PUBREC 7")
+		began := u.h.Now()
+		for i := range 100 {
+			c.requestSubscription(fmt.Sprint("$share/g/", i), 1)
+		}
+		c.publish(qos2, 7, "a", "one")
+		c.ack(mqttproto.TypePubrel, 7)
+		c.requestSubscription("b", 0)
+		c.publish(retain, 0, "b", "1")
+		c.publish(retain, 0, "b", "2")
+		c.requestSubscription("b/#", 0)
+		packet := c.next()
+		for !strings.HasPrefix(packet, "b=") && packet != "nothing" {
+			packet = c.next()
+		}
+		assert.Equal(t, "b=1 q0 #0", packet)
+		assert.Less(t, u.h.Now().Sub(began), 3*time.Second, "of virtual time")
+		c.publish(qos2, 7, "a", "two")
+		sub.expect("a=one q0 #0", "a=two q0 #0", "nothing")
+	})
+}
+
 func TestASubscriberEndsWithTheStoredValueOfManyPublishers(t *testing.T) {
 	for _, last := range []string{"last", ""} {
 		newRig(t, nil).do(func(u *user) {
-			u.kafka(&kmsg.CreateTopicsRequest{Version: 2, TimeoutMillis: 5000, Topics: []kmsg.CreateTopicsRequestTopic{
-				{Topic: mqtt.MessageTopic, NumPartitions: 4, ReplicationFactor: 1},
-			}})
+			u.partitionMessages()
 			sub := u.connect(reader)
 			sub.subscribe("a", 0)
 			for round := range 4 {
@@ -231,5 +300,11 @@ func TestStatisticsAreRetainedAndSentWhenTheyChange(t *testing.T) {
 		sub.expect("$SYS/broker/clients/connected=1 q0 #0 retained", "nothing")
 		u.connect(hello{})
 		sub.expect("$SYS/broker/clients/connected=2 q0 #0")
+		u.connect(reader).disconnect()
+		u.sleep(2 * time.Second)
+		sub.subscribe("$SYS/broker/clients/total", 0)
+		sub.expect("$SYS/broker/clients/total=3 q0 #0 retained")
+		sub.subscribe("$SYS/broker/load/connections/15min", 0)
+		sub.expect("$SYS/broker/load/connections/15min=0.20 q0 #0 retained")
 	})
 }

@@ -75,6 +75,7 @@ func newHub(s *Server, n tenant.Namespace, l layout) *hub {
 	h.registered.Init(s.h, &h.mu)
 	h.interest = routing.NewInterest(s.deps.Member.NewID)
 	h.epochs.init(h)
+	h.stats.sample.Store(&statisticsSample{loads: h.stats.loads()})
 	partitions := make([]int32, l.partitions)
 	for i := range partitions {
 		partitions[i] = int32(i)

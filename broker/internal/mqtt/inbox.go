@@ -157,7 +157,7 @@ func (c *conn) checkTopic(topic string) *mqttproto.Error {
 func (in *inbox) accept(p *mqttproto.Publish, charge int64) error {
 	c := in.c
 	m := &inbound{id: p.ID, qos: p.QoS, charge: charge, ready: !p.Retain}
-	m.record[0] = newRecord(&p.Message, c.clientID)
+	m.record[0] = newRecord(&p.Message, c.clientID, c.user)
 	refusal := c.checkTopic(p.Topic)
 	if err := c.client.CheckStorage(); err != nil && refusal == nil && (!p.Retain || len(p.Payload) > 0) {
 		refusal = &mqttproto.Error{Code: mqttproto.QuotaExceeded, Reason: err.Error()}
@@ -212,7 +212,7 @@ func (in *inbox) admitRetained(m *inbound, content *mqttproto.Message) *mqttprot
 		}
 		in.retainsViaOutbox = in.usesOutbox(m.qos)
 	}
-	return c.hub.retained.admit(c.Scope, content, c.clientID)
+	return c.hub.retained.admit(c.Scope, content, retainedOwner(c.user, c.clientID))
 }
 
 // canRefuse reports whether the connection outlives the error. A message for a forbidden topic is dropped even if no

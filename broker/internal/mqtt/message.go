@@ -37,7 +37,8 @@ const (
 // message is a record as subscribers get it. It is immutable, and shared among them.
 type message struct {
 	mqttproto.Message
-	publisher string // its client identifier
+	publisher string          // its client identifier
+	user      clientmem.Owner // of a retained message, unless it is anonymous
 	timestamp int64
 	partition int32
 	offset    int64
@@ -46,7 +47,7 @@ type message struct {
 }
 
 // newRecord returns the record of a message. It refers to the payload.
-func newRecord(m *mqttproto.Message, publisher string) batch.Record {
+func newRecord(m *mqttproto.Message, publisher string, user clientmem.Owner) batch.Record {
 	value := make([]byte, 1, 8+len(publisher)+len(m.ContentType)+len(m.ResponseTopic)+len(m.Correlation))
 	value[0] = m.QoS
 	if m.Retain {
@@ -61,6 +62,9 @@ func newRecord(m *mqttproto.Message, publisher string) batch.Record {
 	}
 	for _, field := range [...]string{publisher, m.ContentType, m.ResponseTopic, string(m.Correlation)} {
 		value = append(binary.AppendUvarint(value, uint64(len(field))), field...)
+	}
+	if m.Retain && user != 0 {
+		value = binary.BigEndian.AppendUint32(value, uint32(user))
 	}
 	headers := make([]batch.Header, 1, 1+len(m.User))
 	headers[0] = batch.Header{Key: propertiesHeader, Value: value}
@@ -152,6 +156,9 @@ func (m *message) parseProperties(value []byte) bool {
 		return false
 	}
 	m.Message, m.publisher = p, string(fields[0])
+	if len(rest) >= 4 {
+		m.user = clientmem.Owner(binary.BigEndian.Uint32(rest))
+	}
 	return true
 }
 

@@ -329,7 +329,7 @@ func (p *sessionPartition) roomFor(c *mqttsession.Command, stateMax int) int {
 	switch {
 	case c.Kind == mqttsession.Connect && c.Expiry == 0:
 		room = max(newcomers, freeConnectBytes)
-	case c.Kind == mqttsession.Connect && stored == nil:
+	case c.Kind == mqttsession.Connect && (stored == nil || stored.Expiry == 0):
 		room = lasting(c.User)
 	case stored != nil && stored.GrowsBy(&c.Changes):
 		room = lasting(stored.User) - min(sessionsLeftMin*(stored.Size()+c.Changes.Size()), p.store.Memory()/4)

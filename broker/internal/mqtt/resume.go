@@ -120,9 +120,7 @@ func (r *resumption) install() {
 			c.saver.saveSubscriptions(&mqttsession.Changes{Subscribe: []mqttsession.Subscription{sub}})
 		}
 	}
-	f.retained.scans = slices.DeleteFunc(p.Scans, func(s mqttsession.Scan) bool {
-		return f.subscriptions[s.Filter] == nil
-	})
+	f.retained.resume(p.Scans)
 	c.out.unverified = p.Origin == nil
 	c.out.resume(p.Flights, r.intactBelow)
 }

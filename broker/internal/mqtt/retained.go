@@ -1,6 +1,7 @@
 package mqtt
 
 import (
+	"cmp"
 	"container/list"
 	"fmt"
 	"math"
@@ -20,7 +21,7 @@ import (
 
 const (
 	// retainedEntryBytes is the memory of a retainedEntry in a tree that is half full, without its topic.
-	retainedEntryBytes = 72
+	retainedEntryBytes = 80
 	// retainedBytesMax bounds the entries of a broker with little memory, because Kafka producers and wills are
 	// not refused.
 	retainedBytesMax = 512 << 20
@@ -35,7 +36,7 @@ const (
 
 var (
 	errRetainedFull = mqttproto.Errorf(mqttproto.QuotaExceeded,
-		"there is no room for more retained messages of this client or tenant; delete some, or raise --memory")
+		"there is no room for more retained messages of this user or tenant; delete some, or raise --memory")
 	errNotCompacted = mqttproto.Errorf(mqttproto.Unsupported,
 		"retention would delete the retained message; set cleanup.policy=compact on the topic %s", RetainedTopic)
 )
@@ -50,8 +51,8 @@ type retainedStore struct {
 	mu       host.Mutex // guards the fields below
 	advanced host.Cond
 	byTopic  *btree.BTreeG[retainedEntry]
-	deleted  *btree.BTreeG[retainedEntry] // only with layout.byPublisher
-	bytes    int64                        // of both
+	bytes    int64      // of byTopic
+	deleted  tombstones // only with layout.byPublisher
 	bodies   bodyCache
 	next     int64
 	started  bool
@@ -62,12 +63,27 @@ type retainedEntry struct {
 	offset    int64
 	publisher uint32 // see hashPublisher
 	expires   uint32 // in Unix seconds
+	owner     clientmem.Owner
+}
+
+func (e retainedEntry) size() int64 { return int64(retainedEntryBytes + len(e.topic)) }
+
+// retainedOwner prefers the user, because a client can choose any number of identifiers.
+func retainedOwner(user clientmem.Owner, clientID string) clientmem.Owner {
+	return cmp.Or(user, clientmem.OwnerOf(clientID))
+}
+
+// tombstones are the latest deletions. A deletion is never refused, so they count for no owner and the oldest go.
+type tombstones struct {
+	byTopic, byOffset *btree.BTreeG[retainedEntry]
+	bytes             int64
 }
 
 func (r *retainedStore) init(hub *hub) {
 	r.hub, r.bodies = hub, bodyCache{s: hub.s, byOffset: map[int64]*list.Element{}}
 	less := func(a, b retainedEntry) bool { return a.topic < b.topic }
-	r.byTopic, r.deleted = btree.NewG(32, less), btree.NewG(32, less)
+	r.byTopic, r.deleted.byTopic = btree.NewG(32, less), btree.NewG(32, less)
+	r.deleted.byOffset = btree.NewG(32, func(a, b retainedEntry) bool { return a.offset < b.offset })
 	r.end.init(hub, mqttsession.RetainedPartition)
 	r.mu.Init(hub.s.h)
 	r.advanced.Init(hub.s.h, &r.mu)
@@ -154,43 +170,60 @@ func (r *retainedStore) apply(records []batch.Record, next int64) {
 			r.insert(m)
 		}
 	}
+	for r.deleted.bytes > r.bodies.limit()/2 {
+		oldest, _ := r.deleted.byOffset.Min()
+		r.remove(oldest.topic)
+	}
 	r.bodies.trim()
 	r.next = next
 	r.advanced.Broadcast()
 }
 
 func (r *retainedStore) insert(m *message) {
-	tree, lifetime := r.byTopic, int64(math.MaxUint32)
+	lifetime := int64(math.MaxUint32)
 	if len(m.Payload) == 0 {
-		tree, lifetime = r.deleted, deletionSeconds
+		lifetime = deletionSeconds
 	} else if m.Expires {
 		lifetime = int64(m.Expiry) + 2 // rounded up; each delivery has the exact test
 	}
 	expires := min(max(m.timestamp, 0)/1000+lifetime, math.MaxUint32)
-	e := retainedEntry{m.Topic, m.offset, hashPublisher(m.publisher), uint32(expires)}
-	tree.ReplaceOrInsert(e)
-	r.account(e, 1)
+	e := retainedEntry{m.Topic, m.offset, hashPublisher(m.publisher), uint32(expires), retainedOwner(m.user, m.publisher)}
+	if len(m.Payload) > 0 {
+		r.byTopic.ReplaceOrInsert(e)
+		r.account(e.owner, e.size())
+	} else {
+		r.deleted.byTopic.ReplaceOrInsert(e)
+		r.deleted.byOffset.ReplaceOrInsert(e)
+		r.accountTombstone(e.size() + retainedEntryBytes)
+	}
 	if !host.Buggify(r.hub.s.h, "broker.mqtt.evict") {
 		r.bodies.put(m)
 	}
 }
 
-func (r *retainedStore) shareOf(publisher uint32) clientmem.Share {
-	return r.hub.s.state.For(clientmem.OwnerOf(r.hub.namespace), clientmem.Owner(publisher))
+func (r *retainedStore) shareOf(owner clientmem.Owner) clientmem.Share {
+	return r.hub.s.state.For(clientmem.OwnerOf(r.hub.namespace), owner)
 }
 
-func (r *retainedStore) account(e retainedEntry, sign int64) {
-	bytes := sign * int64(retainedEntryBytes+len(e.topic))
+func (r *retainedStore) account(owner clientmem.Owner, bytes int64) {
 	r.bytes += bytes
-	r.shareOf(e.publisher).Add(bytes)
+	r.shareOf(owner).Add(bytes)
+}
+
+func (r *retainedStore) accountTombstone(bytes int64) {
+	r.deleted.bytes += bytes
+	r.hub.s.state.Add(bytes)
 }
 
 func (r *retainedStore) remove(topic string) {
-	for _, tree := range [...]*btree.BTreeG[retainedEntry]{r.byTopic, r.deleted} {
-		if old, found := tree.Delete(retainedEntry{topic: topic}); found {
-			r.account(old, -1)
-			r.bodies.remove(old.offset)
-		}
+	if old, found := r.byTopic.Delete(retainedEntry{topic: topic}); found {
+		r.account(old.owner, -old.size())
+		r.bodies.remove(old.offset)
+	}
+	if old, found := r.deleted.byTopic.Delete(retainedEntry{topic: topic}); found {
+		r.deleted.byOffset.Delete(old)
+		r.accountTombstone(-old.size() - retainedEntryBytes)
+		r.bodies.remove(old.offset)
 	}
 }
 
@@ -206,7 +239,7 @@ func (r *retainedStore) expire(now int64) {
 		return true
 	}
 	r.byTopic.Ascend(collect)
-	r.deleted.Ascend(collect)
+	r.deleted.byTopic.Ascend(collect)
 	for _, topic := range topics {
 		r.remove(topic)
 	}
@@ -220,7 +253,7 @@ func (r *retainedStore) count() int64 {
 }
 
 // admit returns why a message cannot be retained. One that deletes or replaces another always can.
-func (r *retainedStore) admit(sc *host.Scope, m *mqttproto.Message, publisher string) *mqttproto.Error {
+func (r *retainedStore) admit(sc *host.Scope, m *mqttproto.Message, owner clientmem.Owner) *mqttproto.Error {
 	if len(m.Payload) == 0 {
 		return nil
 	}
@@ -233,11 +266,13 @@ func (r *retainedStore) admit(sc *host.Scope, m *mqttproto.Message, publisher st
 		}
 	}
 	// Some memory is left for subscriptions, or nobody could read the messages.
-	share := r.shareOf(hashPublisher(publisher))
+	share := r.shareOf(owner)
 	if share.Fits(int64(retainedEntryBytes+len(m.Topic)) + share.Limit()/32) {
 		return nil
 	}
-	if _, found := r.latest(m.Topic); found {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.byTopic.Has(retainedEntry{topic: m.Topic}) {
 		return nil
 	}
 	return errRetainedFull
@@ -254,7 +289,7 @@ func (r *retainedStore) latestLocked(topic string) (retainedEntry, bool) {
 	if e, found := r.byTopic.Get(retainedEntry{topic: topic}); found {
 		return e, true
 	}
-	return r.deleted.Get(retainedEntry{topic: topic})
+	return r.deleted.byTopic.Get(retainedEntry{topic: topic})
 }
 
 // body returns nil if a message has to be read from the log.
@@ -352,9 +387,12 @@ func (b *bodyCache) account(m *message, sign int64) {
 	b.s.state.Add(bytes)
 }
 
+func (b *bodyCache) limit() int64 {
+	return max(0, min(bodyBytesMax, b.s.state.Limit()/16)) / max(1, b.s.retainedStores.Load())
+}
+
 func (b *bodyCache) trim() {
-	limit := min(bodyBytesMax, b.s.state.Limit()/16) / max(1, b.s.retainedStores.Load())
-	for b.bytes > limit {
+	for limit := b.limit(); b.bytes > limit; {
 		b.remove(b.byUse.Back().Value.(*message).offset)
 	}
 }

@@ -13,9 +13,10 @@ const loadSpanMax = 1024
 
 // retainedFeed is the retained messages that a connection has yet to be sent. c.mu guards it.
 type retainedFeed struct {
-	c     *conn
-	scans []mqttsession.Scan
-	load  *bodyLoad // of the first scan, once that has met a message that is not in memory
+	c           *conn
+	scans       []mqttsession.Scan
+	load        *bodyLoad    // of the first scan, once that has met a message that is not in memory
+	corrections []correction // oldest first
 }
 
 // bodyLoad reads the rest of a scan from the log. It goes by offset, so that it reads each part once, and downwards, so
@@ -88,23 +89,6 @@ func (r *retainedFeed) nextLoaded(take func(qos byte) bool) (d delivery, more bo
 	return d, more
 }
 
-// correct follows a delivery with the stored value of its topic, if that is a later one from another partition. The
-// subscriber may have had that value already, and must not end with the earlier one (rule 97).
-func (r *retainedFeed) correct(d delivery) {
-	h, f, m := r.c.hub, &r.c.feed, d.message
-	if !h.byPublisher || !m.Retain || d.lease != nil || f.subscriptions[d.via.Filter] == nil {
-		return
-	}
-	stored, found := h.retained.latest(m.Topic)
-	if !found || h.partitionOfPublisher(stored.publisher) == m.partition {
-		return
-	}
-	next := slices.IndexFunc(f.queue, func(d delivery) bool { return d.message.Topic == m.Topic && d.lease == nil })
-	if next < 0 || !f.queue[next].message.Retain {
-		r.scans = append(r.scans, mqttsession.Scan{Filter: d.via.Filter, After: m.Topic, Below: mqttsession.OneTopic})
-	}
-}
-
 func (r *retainedFeed) endScans(filters []string) {
 	sorted := slices.Sorted(slices.Values(filters))
 	ends := func(s mqttsession.Scan) bool {
@@ -115,6 +99,7 @@ func (r *retainedFeed) endScans(filters []string) {
 		r.endLoad()
 	}
 	r.scans = slices.DeleteFunc(r.scans, ends)
+	r.corrections = slices.DeleteFunc(r.corrections, func(c correction) bool { return ends(c.Scan) })
 }
 
 func (r *retainedFeed) holdsMessages() bool { return r.load != nil && len(r.load.messages) > 0 }

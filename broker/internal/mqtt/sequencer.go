@@ -1,6 +1,7 @@
 package mqtt
 
 import (
+	"cmp"
 	"slices"
 	"sync/atomic"
 
@@ -8,11 +9,16 @@ import (
 	"github.com/weirmq/weir/broker/internal/mqtt/mqttproto"
 	"github.com/weirmq/weir/broker/internal/mqtt/routing"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/fanout"
 	"github.com/weirmq/weir/internal/window"
 )
 
-// roundStepsMax bounds for how long deliveries pause.
-const roundStepsMax = 256
+const (
+	// roundStepsMax bounds for how long deliveries pause.
+	roundStepsMax = 256
+	// sharesAtOnce bounds the tasks of one connection.
+	sharesAtOnce = 64
+)
 
 // sequencer executes the packets that have to wait for something, and those that must not overtake them. The reading
 // task goes on meanwhile, so that it sees pings, acknowledgements and a DISCONNECT. c.mu guards it.
@@ -26,11 +32,12 @@ type sequencer struct {
 	failure error
 }
 
-// step has one of the two packets.
+// step has one packet.
 type step struct {
 	publish   *mqttproto.Publish
 	subscribe *subscribeRequest
-	bytes     int64 // for a PUBLISH, its request memory
+	release   uint16 // the identifier of a PUBREL
+	bytes     int64  // for a PUBLISH, its request memory
 }
 
 func (q *sequencer) full() bool { return len(q.steps) >= pendingMax || q.bytes >= pendingBytesMax }
@@ -48,9 +55,11 @@ func (q *sequencer) add(s step) {
 
 func (q *sequencer) run(*host.Scope) {
 	for steps := q.take(); len(steps) > 0; steps = q.take() {
-		r := round{c: q.c, failure: q.failure}
-		r.run(steps)
-		q.failure = r.failure
+		for len(steps) > 0 {
+			r := round{c: q.c, failure: q.failure}
+			steps = r.run(steps)
+			q.failure = r.failure
+		}
 	}
 }
 
@@ -74,10 +83,12 @@ type round struct {
 	failure   error
 	requests  []*subscribeRequest // that have taken effect
 	ends      []int64
-	published []string // the topics of the client's messages that may lie above ends
+	published []string                          // the topics of the client's messages that may lie above ends
+	scanned   mqttproto.Tree[*subscribeRequest] // the filters whose retained messages are due
 }
 
-func (r *round) run(steps []step) {
+// run returns the steps that need another round.
+func (r *round) run(steps []step) (rest []step) {
 	c := r.c
 	sc, cancel := c.Scope.Child(c.s.h.Now().Add(forward.Timeout))
 	defer cancel()
@@ -90,17 +101,39 @@ func (r *round) run(steps []step) {
 	withdraw, err := c.hub.announce(sc, filters)
 	defer withdraw()
 	r.fail(err)
-	for _, s := range steps {
-		if s.publish != nil { // also after a failure: the client may have left already
+	for rest = steps; len(rest) > 0 && !r.endsBefore(rest[0]); rest = rest[1:] {
+		switch s := rest[0]; {
+		case s.publish != nil: // also after a failure: the client may have left already
 			r.published = append(r.published, s.publish.Topic)
 			r.fail(c.in.acceptOrRelease(s.publish, s.bytes))
-		} else if r.failure == nil {
-			r.fail(r.change(sc, s.subscribe))
+		case s.subscribe == nil:
+			r.release(s.release)
+		case r.failure == nil:
+			r.fail(r.change(sc, s.subscribe, rest[1:]))
 		}
 	}
 	if r.failure == nil {
 		r.fail(r.finish(sc))
 	}
+	return rest
+}
+
+// endsBefore keeps a subscription from finding what the client retains after it. It also lets deliveries go on before
+// a request that waits for writes.
+func (r *round) endsBefore(s step) bool {
+	switch {
+	case len(r.requests) == 0:
+		return false
+	case s.publish != nil:
+		return s.publish.Retain && len(r.scanned.AppendMatches(nil, s.publish.Topic)) > 0
+	}
+	return s.subscribe != nil && (s.subscribe.needsShares() || s.subscribe.matchesAny(r.published))
+}
+
+func (r *round) release(id uint16) {
+	r.c.mu.Lock()
+	defer r.c.mu.Unlock()
+	r.c.in.release(id)
 }
 
 func (r *round) fail(err error) {
@@ -112,7 +145,7 @@ func (r *round) fail(err error) {
 
 // change makes packets take effect in order: a new subscription finds what the client has just retained, and does not
 // get what it has published before.
-func (r *round) change(sc *host.Scope, req *subscribeRequest) (err error) {
+func (r *round) change(sc *host.Scope, req *subscribeRequest, later []step) (err error) {
 	c := r.c
 	if r.ends == nil {
 		r.published = c.in.pendingTopics()
@@ -128,11 +161,42 @@ func (r *round) change(sc *host.Scope, req *subscribeRequest) (err error) {
 		return err
 	}
 	r.requests = append(r.requests, req)
-	if req.kind == mqttproto.TypeSubscribe {
-		return req.subscribe(sc, r.ends)
+	if req.kind != mqttproto.TypeSubscribe {
+		req.unsubscribe()
+		return nil
 	}
-	req.unsubscribe()
+	if err := r.createShares(sc, req, later); err != nil {
+		return err
+	}
+	req.subscribe(r.ends)
+	for _, filter := range req.scans {
+		r.scanned.Add(filter, req)
+	}
 	return nil
+}
+
+// createShares makes the queue groups of a request exist, and with the same writes those of the SUBSCRIBEs that
+// directly follow.
+func (r *round) createShares(sc *host.Scope, first *subscribeRequest, later []step) error {
+	if !first.needsShares() {
+		return nil
+	}
+	wanted := first.takeShares()
+	for _, s := range later {
+		if s.subscribe == nil || s.subscribe.kind != mqttproto.TypeSubscribe || s.subscribe.matchesAny(r.published) {
+			break
+		}
+		wanted = append(wanted, s.subscribe.takeShares()...)
+	}
+	err := fanout.Each(sc, r.c.s.h, len(wanted), sharesAtOnce, func(sc *host.Scope, i int) error {
+		return wanted[i].create(sc)
+	})
+	for _, w := range wanted {
+		if w.refusal != nil {
+			w.request.refuse(w.index, w.refusal)
+		}
+	}
+	return cmp.Or(err, sc.Err())
 }
 
 // finish looks at the retained messages only after the subscriptions have joined the tail. A publisher stores the

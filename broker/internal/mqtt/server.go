@@ -164,11 +164,16 @@ func (s *Server) tick(sc *host.Scope) {
 		for _, c := range s.conns {
 			c.hub.usedAt = now
 		}
+		var hubs []*hub
 		for _, n := range slices.Sorted(maps.Keys(s.hubs)) {
+			hubs = append(hubs, s.hubs[n])
 			s.dropStaleHub(n, now.Add(-hubIdleMax))
 		}
 		conns = append(conns[:0], s.conns...)
 		s.mu.Unlock()
+		for _, h := range hubs {
+			h.sampleStatistics()
+		}
 		for _, c := range conns {
 			c.tick(now)
 		}

@@ -29,11 +29,58 @@ const (
 type statistics struct {
 	clients, subscriptions atomic.Int64
 	received, sent         traffic
-	dropped                atomic.Int64
+	dropped, connects      atomic.Int64
+	sample                 atomic.Pointer[statisticsSample]
 	latest                 atomic.Pointer[statisticsReport]
 }
 
 type traffic struct{ packets, bytes, messages, payload atomic.Int64 }
+
+// loadMinutes are the time constants of the load averages.
+var loadMinutes = [...]int{1, 5, 15}
+
+// load has the moving averages of a counter, in units a minute.
+type load struct {
+	name     string
+	count    int64
+	averages [len(loadMinutes)]float64
+}
+
+// statisticsSample is what each tick computes.
+type statisticsSample struct {
+	loads            []load
+	offline, maximum int64 // clients
+}
+
+func (st *statistics) loads() []load {
+	return []load{
+		{name: "messages/received", count: st.received.packets.Load()},
+		{name: "messages/sent", count: st.sent.packets.Load()},
+		{name: "bytes/received", count: st.received.bytes.Load()},
+		{name: "bytes/sent", count: st.sent.bytes.Load()},
+		{name: "publish/received", count: st.received.messages.Load()},
+		{name: "publish/sent", count: st.sent.messages.Load()},
+		{name: "publish/dropped", count: st.dropped.Load()},
+		{name: "connections", count: st.connects.Load()},
+	}
+}
+
+func (h *hub) sampleStatistics() {
+	st := &h.stats
+	last, next := st.sample.Load(), &statisticsSample{loads: st.loads()}
+	for i, before := range last.loads {
+		l := &next.loads[i]
+		rate := float64(l.count-before.count) / tickInterval.Minutes()
+		for j, minutes := range loadMinutes {
+			l.averages[j] = before.averages[j] + (rate-before.averages[j])*tickInterval.Minutes()/float64(minutes)
+		}
+	}
+	for _, p := range h.s.owner.router.Open() {
+		_ = p.Do(func() { next.offline += int64(p.store.Offline(h.namespace)) }) // or else its next owner counts them
+	}
+	next.maximum = max(last.maximum, next.offline+st.clients.Load())
+	st.sample.Store(next)
+}
 
 // statisticsReport has the same topics each time, in the same order.
 type statisticsReport struct {
@@ -76,6 +123,16 @@ func (h *hub) report() *statisticsReport {
 	add("uptime", fmt.Sprintf("%d seconds", now.Sub(h.s.startedAt)/time.Second))
 	count("clients/connected", st.clients.Load())
 	count("clients/active", st.clients.Load())
+	sample := st.sample.Load()
+	total := st.clients.Load() + sample.offline
+	count("clients/disconnected", sample.offline)
+	count("clients/total", total)
+	count("clients/maximum", max(total, sample.maximum))
+	for _, l := range sample.loads {
+		for i, minutes := range loadMinutes {
+			add(fmt.Sprintf("load/%s/%dmin", l.name, minutes), fmt.Sprintf("%.2f", l.averages[i]))
+		}
+	}
 	count("subscriptions/count", st.subscriptions.Load())
 	count("retained messages/count", h.retained.count())
 	countTraffic("received", &st.received)

@@ -27,7 +27,7 @@ var errMemoryFull = mqttproto.Errorf(mqttproto.QuotaExceeded,
 
 // subscriptionBytes estimates the memory of a subscription, as if it had nothing in common with another.
 func subscriptionBytes(filter string, partitions int) int {
-	if strings.HasPrefix(filter, mqttproto.SharePrefix) {
+	if isSharedFilter(filter) {
 		return shareBytes + 2*len(filter)
 	}
 	return levelBytes*(1+mqttproto.Levels(filter)) + 2*len(filter) + 8*partitions
@@ -36,12 +36,13 @@ func subscriptionBytes(filter string, partitions int) int {
 // subscribeRequest is a SUBSCRIBE or UNSUBSCRIBE in progress.
 type subscribeRequest struct {
 	mqttproto.Subscribe
-	c       *conn
-	kind    mqttproto.Type
-	codes   []mqttproto.Code
-	problem *mqttproto.Error // of the first filter that was refused
-	changes mqttsession.Changes
-	scans   []string // the filters that get retained messages
+	c           *conn
+	kind        mqttproto.Type
+	codes       []mqttproto.Code
+	problem     *mqttproto.Error // of the first filter that was refused
+	changes     mqttsession.Changes
+	scans       []string // the filters that get retained messages
+	sharesTaken bool
 }
 
 // changeSubscriptions serves SUBSCRIBE and UNSUBSCRIBE.
@@ -131,13 +132,14 @@ func (r *subscribeRequest) check(filter string) *mqttproto.Error {
 }
 
 // subscribe adds the subscriptions to the tail, to which their filters were announced.
-func (r *subscribeRequest) subscribe(sc *host.Scope, ends []int64) error {
+func (r *subscribeRequest) subscribe(ends []int64) {
 	c, f := r.c, &r.c.feed
 	for i, filter := range r.Filters {
+		if isSharedFilter(filter) {
+			continue // see takeShares
+		}
 		if refusal := r.check(filter); refusal != nil {
 			r.refuse(i, refusal)
-		} else if err := r.createShare(sc, i); err != nil {
-			return err
 		}
 	}
 	f.locked(func() {
@@ -156,22 +158,44 @@ func (r *subscribeRequest) subscribe(sc *host.Scope, ends []int64) error {
 			}
 		}
 	})
-	return nil
 }
 
-// createShare makes the queue group of a shared subscription exist, and does nothing for another.
-func (r *subscribeRequest) createShare(sc *host.Scope, i int) error {
-	c, filter := r.c, r.Filters[i]
-	if !strings.HasPrefix(filter, mqttproto.SharePrefix) {
-		return nil
+func isSharedFilter(filter string) bool { return strings.HasPrefix(filter, mqttproto.SharePrefix) }
+
+func (r *subscribeRequest) needsShares() bool {
+	return r.kind == mqttproto.TypeSubscribe && !r.sharesTaken && slices.ContainsFunc(r.Filters, isSharedFilter)
+}
+
+// wantedShare is a shared filter of a SUBSCRIBE.
+type wantedShare struct {
+	request *subscribeRequest
+	index   int
+	refusal *mqttproto.Error
+}
+
+// takeShares returns the shared filters, which the caller must create or refuse.
+func (r *subscribeRequest) takeShares() (wanted []wantedShare) {
+	r.sharesTaken = true
+	for i, filter := range r.Filters {
+		if isSharedFilter(filter) {
+			wanted = append(wanted, wantedShare{r, i, r.check(filter)})
+		}
 	}
-	if !c.mayReserve(subscriptionBytes(filter, 0)) {
-		r.refuse(i, errMemoryFull)
+	return wanted
+}
+
+// create makes the queue group exist, or sets the refusal.
+func (w *wantedShare) create(sc *host.Scope) error {
+	c, filter := w.request.c, w.request.Filters[w.index]
+	if w.refusal == nil && !c.mayReserve(subscriptionBytes(filter, 0)) {
+		w.refusal = errMemoryFull
+	}
+	if w.refusal != nil {
 		return nil
 	}
 	err := c.s.createShare(sc, c.hub.shareQueue(filter), c.expiry)
 	if errors.Is(err, bus.ErrLimit) || errors.Is(err, bus.ErrInvalid) {
-		r.refuse(i, &mqttproto.Error{Code: mqttproto.QuotaExceeded, Reason: err.Error()})
+		w.refusal = &mqttproto.Error{Code: mqttproto.QuotaExceeded, Reason: err.Error()}
 		return nil
 	}
 	if err != nil {
@@ -184,7 +208,7 @@ func (r *subscribeRequest) createShare(sc *host.Scope, i int) error {
 func (r *subscribeRequest) add(i int, from []int64) {
 	c, f := r.c, &r.c.feed
 	options := r.Options[i]
-	if c.bridge && !strings.HasPrefix(r.Filters[i], mqttproto.SharePrefix) {
+	if c.bridge && !isSharedFilter(r.Filters[i]) {
 		options = options.ForBridge()
 	}
 	sub := mqttsession.Subscription{Filter: r.Filters[i], Options: byte(options), ID: r.SubscriptionID, From: from}

@@ -22,11 +22,12 @@ type Store struct {
 	sealed   *Batch
 
 	// Derived from the above.
-	due         *btree.BTreeG[deadline] // of the offline sessions
-	held        map[Broker]int          // sessions
-	unsent      map[string]int          // messages in the outbox, by client
-	members     map[sharedFilter]int    // sessions
-	bytes       int                     // of the sessions
+	due         *btree.BTreeG[deadline]  // of the offline sessions
+	held        map[Broker]int           // sessions
+	unsent      map[string]int           // messages in the outbox, by client
+	members     map[sharedFilter]int     // sessions
+	offline     map[tenant.Namespace]int // sessions
+	bytes       int                      // of the sessions
 	outboxBytes int
 }
 
@@ -52,7 +53,7 @@ func NewStore() *Store {
 	earlier := func(a, b deadline) bool { return a.at < b.at || a.at == b.at && a.client < b.client }
 	return &Store{
 		sessions: map[string]*Session{}, due: btree.NewG(16, earlier), held: map[Broker]int{}, unsent: map[string]int{},
-		members: map[sharedFilter]int{},
+		members: map[sharedFilter]int{}, offline: map[tenant.Namespace]int{},
 	}
 }
 
@@ -142,6 +143,7 @@ func (st *Store) take(client string) *Session {
 // unindex removes a session from due or held, and reports whether it was there.
 func (st *Store) unindex(client string, s *Session) bool {
 	if s.Holder == (Holder{}) {
+		st.countOffline(client, -1)
 		_, found := st.due.Delete(deadline{s.dueAt(), client})
 		return found
 	}
@@ -162,11 +164,23 @@ func (st *Store) put(client string, s *Session) {
 	st.countMember(client, s, 1)
 	st.bytes += len(client) + s.Size()
 	if s.Holder == (Holder{}) {
+		st.countOffline(client, 1)
 		st.due.ReplaceOrInsert(deadline{s.dueAt(), client})
 	} else {
 		st.held[s.Holder.Broker]++
 	}
 }
+
+func (st *Store) countOffline(client string, change int) {
+	n := tenant.Of(client)
+	st.offline[n] += change
+	if st.offline[n] == 0 {
+		delete(st.offline, n)
+	}
+}
+
+// Offline returns how many sessions of a namespace have no connection.
+func (st *Store) Offline(n tenant.Namespace) int { return st.offline[n] }
 
 func (st *Store) countMember(client string, s *Session, change int) {
 	first, _ := s.find(mqttproto.SharePrefix)

@@ -65,9 +65,10 @@ func (s spans) bytes() int { return indexKeyBytes + spanBytes*cap(s) }
 type index struct {
 	shapes []*indexedShape
 	spans  map[Key]spans
-	// evicted has the keys that there was no room for, which may be anywhere. They never return to spans.
+	// evicted has the busy keys that there was no room for, which may be anywhere. They never return to spans.
 	evicted bloom
-	bytes   int
+	packed  packedKeys
+	bytes   int // of spans
 }
 
 type indexedShape struct {
@@ -101,6 +102,9 @@ func (x *index) next(keys []Key, offset int64, now host.Time) span {
 		if s := x.nextOf(k, offset, now); s.from < first.from || s.from == first.from && s.to > first.to {
 			first = s
 		}
+	}
+	for _, k := range keys {
+		first = x.packed.next(k, offset, first)
 	}
 	return first
 }
@@ -161,8 +165,9 @@ func (x *index) note(k Key, offset int64) {
 	x.bytes += own.bytes()
 }
 
-// shrink keeps the index within a budget. It evicts the busiest keys, whose readers it saves the least, and frees a
-// quarter, so that it runs rarely. No reader may ask for an offset below logStart afterwards.
+// shrink keeps the spans within a budget, and the packed keys within another as large. It evicts the busiest keys,
+// whose readers it saves the least, and frees a quarter, so that it runs rarely.
+// No reader may ask for an offset below logStart afterwards.
 func (x *index) shrink(budget int, logStart int64) {
 	if x.bytes <= budget {
 		return
@@ -179,15 +184,20 @@ func (x *index) shrink(budget int, logStart int64) {
 	for _, k := range byCount[0] {
 		x.remove(k)
 	}
+	added := packing{}
 	for _, keys := range slices.Backward(byCount[1:]) {
 		for _, k := range keys {
 			if x.bytes <= budget-budget/4 {
-				return
+				break
+			}
+			if !added.add(k, x.spans[k]) {
+				x.evicted.add(k)
 			}
 			x.remove(k)
-			x.evicted.add(k)
 		}
 	}
+	x.packed.merge(added)
+	x.packed.shrink(budget, logStart)
 }
 
 func (x *index) remove(k Key) {
@@ -195,4 +205,6 @@ func (x *index) remove(k Key) {
 	delete(x.spans, k)
 }
 
-func (x *index) memory() int { return x.bytes + 8*len(x.evicted) }
+func (x *index) memory() int {
+	return x.bytes + x.packed.bytes + 8*(len(x.evicted)+len(x.packed.forgotten))
+}

@@ -151,7 +151,7 @@ func (r *Router) selectionOf(req *request) *selection {
 	return s
 }
 
-// budget returns the bytes for one log's index, and again for its recent records.
+// budget returns the bytes for each of a log's spans, packed keys and recent records.
 func (r *Router) budget() int { return int(r.deps.Memory.Limit() / 8 / max(1, r.count.Load())) }
 
 func (r *Router) sweep(sc *host.Scope) {

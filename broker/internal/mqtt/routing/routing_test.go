@@ -67,6 +67,30 @@ func TestTheIndexSkipsNoMatch(t *testing.T) {
 	})
 }
 
+func TestAFullIndexStillLocatesQuietKeys(t *testing.T) {
+	const count, budget = 200_000, 1 << 20
+	var x index
+	x.track(KeyOf("dev/0").shape(), 0)
+	for from := int64(0); from < count; from += 1000 {
+		var log []batch.Record
+		for i := from; i < from+1000; i++ {
+			log = append(log, batch.Record{Offset: i, Key: fmt.Append(nil, "dev/", i)})
+		}
+		x.add(newChunk(span{from, from + 1000}, log))
+		x.shrink(budget, 0)
+	}
+	require.Less(t, x.memory(), 3*budget)
+	for i := int64(0); i < count; i += 997 {
+		keys, read, found := []Key{KeyOf(fmt.Sprint("dev/", i))}, int64(0), false
+		for s := x.next(keys, 0, 0); s.from < count; s = x.next(keys, s.to, 0) {
+			read += s.to - s.from
+			found = found || s.from <= i && i < s.to
+		}
+		require.True(t, found, i)
+		require.LessOrEqual(t, read, int64(3*slotOffsets), i)
+	}
+}
+
 func TestAnUnusedKeyGoesOnceItCostsMoreThanARegistration(t *testing.T) {
 	generation := byte(0)
 	in := NewInterest(func() []byte {
