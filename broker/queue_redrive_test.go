@@ -54,13 +54,19 @@ func TestRedriveReturnsLettersToTheirSources(t *testing.T) {
 
 func TestRedriveRestoresTheRoutingKey(t *testing.T) {
 	q := newQueues(t, 1)
-	q.declare("dead", func(s *bus.Settings) { s.DeadRoute.MaxReceives = 1 }) // so it is copied before its lease
+	q.declare("dead", func(s *bus.Settings) { s.DeadRoute.MaxReceives = 1 })
+	q.queue = deadQueue
+	q.sendBodies("no dead letter")
+	q.queue.Name = wireTopic
 	q.declare(wireTopic, func(s *bus.Settings) {
 		s.DeadRoute = bus.DeadRoute{Enabled: true, ReplaceKey: true, Key: "dead"}
 	})
 	q.sendBodies("a")
 	q.rejectAll()
-	require.Equal(t, bus.Redriven{Moved: 1}, q.redrive(bus.Redrive{Queue: "dead"}))
+	require.Equal(t, 1, q.redrive(bus.Redrive{Queue: "dead"}).Moved)
+	again := q.redrive(bus.Redrive{Queue: "dead"})
+	require.Zero(t, again.Moved)
+	require.ErrorContains(t, again.Refusal, "offset 0 stays")
 	back := q.receive(10, time.Minute, "a")[0]
 	_, routed := queueing.RoutedBy(back.Key, back.Headers)
 	require.True(t, routed)

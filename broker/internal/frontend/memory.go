@@ -1,6 +1,9 @@
 package frontend
 
 import (
+	"cmp"
+	"sync/atomic"
+
 	"github.com/weirmq/weir/broker/internal/access"
 	"github.com/weirmq/weir/broker/internal/clientmem"
 	"github.com/weirmq/weir/host"
@@ -15,6 +18,8 @@ type RequestMemory struct {
 	all   host.Semaphore
 	slow  host.Semaphore // for requests that are still being read
 	whole *RequestMemory // of which this is a tenant's part, or nil
+
+	unsent, allUnsent atomic.Int64 // without and with the parts
 
 	h     host.Host
 	mu    host.Mutex // guards parts
@@ -57,6 +62,21 @@ func OwnersOf(client *access.Client, givenName string) (tenantOwner, user client
 		name = givenName + "@" + client.Host
 	}
 	return clientmem.OwnerOf(client.Namespace), clientmem.OwnerOf(name)
+}
+
+// AddUnsent counts the bytes of responses that are ready and not yet written.
+func (m *RequestMemory) AddUnsent(bytes int64) {
+	m.unsent.Add(bytes)
+	cmp.Or(m.whole, m).allUnsent.Add(bytes)
+}
+
+// Unsent returns the bytes by which to judge a poll: those of all tenants, unless its own has only a small part.
+func (m *RequestMemory) Unsent() int64 {
+	own, all := m.unsent.Load(), cmp.Or(m.whole, m).allUnsent.Load()
+	if own < min(all, m.size/4)/16 {
+		return own
+	}
+	return all
 }
 
 // Size returns the whole budget.

@@ -40,6 +40,10 @@ func TestATenantThatWaitsForRequestMemoryHoldsUpNoOther(t *testing.T) {
 		heavy.Release(200)
 		light.Release(100)
 		assert.True(t, light.TryAcquire(600) && m.For(nil).TryAcquire(200), "all has come back")
+
+		heavy.AddUnsent(300)
+		light.AddUnsent(1)
+		assert.Equal(t, []int64{301, 1, 0}, []int64{heavy.Unsent(), light.Unsent(), m.Unsent()})
 		return nil
 	}))
 }

@@ -114,6 +114,10 @@ func (c *call) serve(sc *host.Scope) []byte {
 		return outcome(c.audit(c.purge(sc)))
 	case manage.Redrive:
 		done, err := c.redrive(sc)
+		if done.Moved > 0 { // also if the step has failed since
+			c.m.h.Log().Info("dead letters moved", "queue", c.Name, "to", c.To, "messages", done.Moved,
+				"principal", c.client.Principal)
+		}
 		return respond(done, c.audit(err))
 	}
 	return outcome(manage.Errorf(manage.Invalid, "unknown operation %.40q; use the broker's release of weir", c.Op))

@@ -47,8 +47,10 @@ func queueRow(q bus.Info) manage.Queue {
 	} else if q.Plain {
 		row.Type = "RocketMQ"
 	}
-	if q.DeadRoute.Enabled {
-		row.DeadLetter = "exchange:" + q.DeadRoute.Exchange
+	if route := q.DeadRoute; route.Enabled && route.Exchange == "" && route.ReplaceKey {
+		row.DeadLetter = route.Key // the default exchange routes by queue name
+	} else if route.Enabled {
+		row.DeadLetter = "exchange:" + route.Exchange
 	}
 	return row
 }
@@ -94,7 +96,9 @@ func (c *call) exchanges(sc *host.Scope) (manage.Page[manage.Exchange], error) {
 
 func (c *call) bindings(sc *host.Scope) (manage.Page[manage.Binding], error) {
 	pager := manage.NewPager[manage.Binding](&c.Request)
-	err := c.bus().Routes().Walk(sc, func(string, bus.Routing) {}, func(e bus.Edge) {
+	found := c.Name == "" || strings.HasPrefix(c.Name, "amq.") // those are stored with their first binding
+	note := func(name string, _ bus.Routing) { found = found || name == c.Name }
+	err := c.bus().Routes().Walk(sc, note, func(e bus.Edge) {
 		row := manage.Binding{
 			Exchange: e.Exchange, Destination: e.Destination, Kind: "queue", RoutingKey: e.Key, Subscription: e.Name,
 		}
@@ -105,6 +109,9 @@ func (c *call) bindings(sc *host.Scope) (manage.Page[manage.Binding], error) {
 			pager.Add(row, e.Exchange, e.Destination, e.Key, e.Name)
 		}
 	})
+	if err == nil && !found {
+		err = manage.Errorf(manage.NotFound, "no exchange is named %.100q; see weir exchange list", c.Name)
+	}
 	return pager.Page(), err
 }
 

@@ -68,8 +68,11 @@ type redrive struct {
 	done  Redriven
 
 	targets map[string]redriveTarget // by source
-	copied  map[int64]bool           // offsets of the current batch whose copies are durable
-	passed  []Ack                    // returns the leased messages of the current partition that stay
+	// holds replaces leases on a queue with an AMQP delivery limit, which drops a message whose last lease runs out.
+	holds  *Channel
+	stuck  map[string]bool // FIFO groups with a message that stays, and that later ones must not overtake
+	copied map[int64]bool  // offsets of the current batch whose copies are durable
+	passed []Ack           // returns the leased messages of the current partition that stay
 }
 
 type redriveTarget struct {
@@ -80,9 +83,13 @@ type redriveTarget struct {
 // Redrive performs one step. It leases messages, and accepts each only when its copy is durable, so a failure can
 // duplicate a message and cannot lose one. Any broker can take the next step. Moved is valid with an error too.
 func (s *Service) Redrive(sc *host.Scope, want Redrive, guard RedriveGuard) (Redriven, error) {
-	r := &redrive{s: s, want: want, guard: guard, targets: map[string]redriveTarget{}}
+	r := &redrive{s: s, want: want, guard: guard, targets: map[string]redriveTarget{}, stuck: map[string]bool{}}
 	if err := r.begin(sc); err != nil {
 		return Redriven{}, err
+	}
+	if route := queueOf(r.from).DeadRoute; route.MaxReceives+route.DefaultReceives != 0 {
+		r.holds = s.NewChannel(func(error) {}) // Flush reports it
+		defer r.holds.Close()
 	}
 	r.until = s.h.Now().Add(redriveStep)
 	for p := range r.done.Ends {
@@ -145,17 +152,12 @@ func (r *redrive) movePartition(sc *host.Scope, p int32) (err error) {
 
 func (r *redrive) moveBatch(sc *host.Scope, p int32) error {
 	r.copied = map[int64]bool{}
-	safe, err := r.copyEndangered(sc, p)
-	if err != nil {
-		return err
+	letters, err := r.receive(sc, p)
+	if err == nil {
+		err = r.copy(sc, slices.DeleteFunc(slices.Clone(letters), func(d Delivery) bool {
+			return d.Offset >= r.done.Ends[p]
+		}))
 	}
-	letters, err := r.read(sc, opReceive, p, safe)
-	if err != nil {
-		return err
-	}
-	err = r.copy(sc, slices.DeleteFunc(slices.Clone(letters), func(d Delivery) bool {
-		return r.copied[d.Offset] || d.Offset >= r.done.Ends[p]
-	}))
 	var accepted []Ack
 	for _, d := range letters {
 		d.Topic = r.from.ID
@@ -173,32 +175,28 @@ func (r *redrive) moveBatch(sc *host.Scope, p int32) error {
 	return cmp.Or(err, r.settle(accepted))
 }
 
-// copyEndangered copies, before they are leased, the messages that an AMQP delivery limit would drop if that lease
-// ran out, even those beyond the end. It returns how many messages are then safe to lease.
-func (r *redrive) copyEndangered(sc *host.Scope, p int32) (safe int, _ error) {
-	route := queueOf(r.from).DeadRoute
-	limit := cmp.Or(route.MaxReceives, route.DefaultReceives)
-	if limit == 0 {
-		return r.room(), nil
+// hold may return messages with an error.
+func (r *redrive) hold(sc *host.Scope, p int32) (letters []Delivery, _ error) {
+	for bytes := 0; len(letters) < r.room() && bytes < redriveBatchBytes; {
+		g := &pendingGet{}
+		if err := r.holds.join(request{op: opSync, topic: r.from.ID}, p, g.enter); err != nil {
+			return letters, err
+		}
+		if err := g.await(sc, r.s.h.Now().Add(forward.Timeout)); len(g.got) == 0 {
+			return letters, err
+		}
+		letters = append(letters, g.got...)
+		bytes += len(g.got[0].Body)
 	}
-	letters, err := r.read(sc, opPeek, p, r.room())
-	if err != nil {
-		return 0, err
-	}
-	isSafe := func(d Delivery) bool { return d.Count+1 < limit || r.copied[d.Offset] }
-	err = r.copy(sc, slices.DeleteFunc(slices.Clone(letters), isSafe))
-	for safe < len(letters) && isSafe(letters[safe]) {
-		safe++
-	}
-	return safe, err
+	return letters, nil
 }
 
-func (r *redrive) read(sc *host.Scope, op operation, p int32, n int) ([]Delivery, error) {
-	if n == 0 {
-		return nil, nil
+func (r *redrive) receive(sc *host.Scope, p int32) ([]Delivery, error) {
+	if r.holds != nil {
+		return r.hold(sc, p)
 	}
 	got, err := r.s.call(sc, request{
-		op: op, topic: r.from.ID, max: n, maxBytes: redriveBatchBytes, leaseMs: redriveLease.Milliseconds(),
+		op: opReceive, topic: r.from.ID, max: r.room(), maxBytes: redriveBatchBytes, leaseMs: redriveLease.Milliseconds(),
 	}, p)
 	switch {
 	case err != nil:
@@ -215,7 +213,12 @@ func (r *redrive) settle(acks []Ack) error {
 	}
 	sc, cancel := r.s.deps.Supervisor.Root.Child(r.s.h.Now().Add(redriveSettleTimeout))
 	defer cancel()
-	errs, err := r.s.Settle(sc, Queue{Name: r.want.Queue, ID: r.from.ID}, acks)
+	q := Queue{Name: r.want.Queue, ID: r.from.ID}
+	if r.holds != nil {
+		r.holds.Settle(q, acks...)
+		return r.holds.Flush(sc)
+	}
+	errs, err := r.s.Settle(sc, q, acks)
 	return cmp.Or(err, cmp.Or(errs...))
 }
 
@@ -284,7 +287,12 @@ func (r *redrive) plan(sc *host.Scope, d *Delivery) (*replica.Topic, batch.Recor
 	if r.want.To == "" && isGroupTopic(r.from) {
 		record.Headers = append(record.Headers, batch.Header{Key: headerRetry, Value: []byte(withoutNamespace(r.from.Name))})
 	}
-	return target.topic, record, checkMessage(q, &m)
+	err := checkMessage(q, &m)
+	if q.FIFO && (err != nil || r.stuck[string(m.Key)]) {
+		r.stuck[string(m.Key)] = true
+		err = cmp.Or(err, invalid("an earlier message of its group stays"))
+	}
+	return target.topic, record, err
 }
 
 // beforeDeath restores the exchange and routing key that a DeadRoute has replaced. The history of deaths stays.

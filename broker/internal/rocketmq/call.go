@@ -350,8 +350,8 @@ func (k *call) write(responses ...proto.Message) error {
 	}
 	k.release()
 	defer k.release()
-	k.unsent.Add(int64(size))
-	defer k.unsent.Add(-int64(size))
+	k.memory.AddUnsent(int64(size))
+	defer k.memory.AddUnsent(-int64(size))
 	return k.transfer(size, func(timeout time.Duration) (err error) {
 		wire := make([]byte, 0, size)
 		for _, r := range responses {

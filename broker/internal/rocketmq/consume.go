@@ -132,7 +132,7 @@ func (k *call) receiveMessage() error {
 	if err != nil {
 		return err
 	}
-	if k.unsent.Load() > k.gateway.Memory.Size()/2 { // further responses would wait, while their leases run
+	if k.memory.Unsent() > k.gateway.Memory.Size()/2 { // further responses would wait, while their leases run
 		return errBusy
 	}
 	deliveries, err := k.await(p)

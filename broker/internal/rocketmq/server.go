@@ -31,7 +31,6 @@ type Server struct {
 	bus       *bus.Bus
 	cfg       frontend.Listeners
 	calls     clientmem.Share
-	unsent    atomic.Int64 // bytes of the responses that are ready and not yet written
 	strangers stats.LogLimiter
 }
 

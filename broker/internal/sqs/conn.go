@@ -124,15 +124,16 @@ func (c *conn) exchange() bool {
 		return k.respond(resp)
 	}
 	size, usable := int64(len(resp.Body)), false
-	c.unsent.Add(size)
+	memory := k.gateway.Memory.For(k.client)
+	memory.AddUnsent(size)
 	err = k.transfer(size, func() error {
-		c.unsent.Add(-size)
+		memory.AddUnsent(-size)
 		usable = k.respond(resp)
 		return nil
 	})
 	k.release()
 	if err != nil {
-		c.unsent.Add(-size)
+		memory.AddUnsent(-size)
 		k.unreceive()
 		return k.respond(k.refuse(refusalOf(err), 0))
 	}

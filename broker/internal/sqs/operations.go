@@ -209,7 +209,7 @@ func (k *call) receive(q *bus.Info, want bus.Receive) ([]bus.Delivery, error) {
 	}
 	k.release()
 	// A poll cannot reserve memory for what it may get, so it asks for less, or nothing, while responses wait for theirs.
-	switch waiting := k.unsent.Load(); {
+	switch waiting := k.gateway.Memory.For(k.client).Unsent(); {
 	case waiting > k.gateway.Memory.Size()/4:
 		return nil, errBusy
 	case waiting > receiveBytes:

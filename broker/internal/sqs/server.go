@@ -36,7 +36,6 @@ type Server struct {
 	cfg      frontend.Listeners
 	attempts attempts
 	lists    host.Semaphore
-	unsent   atomic.Int64 // bytes of the responses that wait for request memory
 
 	idPrefix [8]byte // random, so that ids differ between brokers and restarts
 	lastID   atomic.Uint64
