@@ -2,6 +2,7 @@ package broker_test
 
 import (
 	"fmt"
+	"io"
 	"strings"
 	"testing"
 	"time"
@@ -204,7 +205,9 @@ func TestAccessKeys(t *testing.T) {
 			_, refusal = c.createKey("alice")
 			assert.Empty(t, refusal)
 		}
-		assert.Contains(t, open.signed(key, "GET /queues"), "InvalidAccessKeyId", "the key ended with its user")
+		_, err := open.in.ReadByte()
+		assert.ErrorIs(t, err, io.EOF, "the connection ended with its user")
+		assert.Contains(t, signed(1, key, "GET /queues"), "InvalidAccessKeyId", "the key ended with its user")
 		_, refusal = c.createKey("alice")
 		assert.Contains(t, refusal, "10 access keys")
 	})

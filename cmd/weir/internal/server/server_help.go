@@ -25,7 +25,7 @@ var serverFlagGroups = []struct{ title, patterns string }{
 	{"Groups and transactions", "group-* offset-* transaction* producer-id-expiration"},
 	{"Connection and request limits", "max-connections* connections-* socket-* fetch-* max-fetch-sessions " +
 		"max-partitions-per-page"},
-	{"Balancing and autoscaling", "balance capacity load-interval scale* fleet* instance-id spot notice-* aws-* " +
+	{"Balancing and autoscaling", "balance* capacity load-interval scale* fleet* instance-id spot notice-* aws-* " +
 		"kubernetes-*"},
 	{"Tracing", "trace-*"},
 	{"Recovery", "adopt-* abandon-wal-store ignore-cluster"},
