@@ -90,6 +90,7 @@ type space struct {
 	tenant string
 	// partitions are confirmed, and wanted have been asked for.
 	partitions, wanted int32
+	grownAt            int64
 	positions          map[int32]int64 // of the Kafka consumer
 	lastWriters        []protocol      // that have written since the faults
 }

@@ -3,6 +3,7 @@ package interop
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 	"unicode/utf8"
 
@@ -167,6 +168,12 @@ func (o mqttObserver) Stamp() int64 { return o.c.w.Now() }
 func (o mqttObserver) Now() int64 { return o.c.w.Now() }
 
 func (o mqttObserver) Unserved(symptom faultlog.Symptom, addr string, since int64, detail string) {
+	const noticedWithin = int64(2 * time.Second)
+	s := o.c.as
+	growing := s.wanted > s.partitions || s.grownAt != 0 && since < s.grownAt+noticedWithin
+	if growing && strings.HasSuffix(detail, "DISCONNECT 0x98") { // adding partitions disconnects the topic's clients
+		return
+	}
 	o.c.w.Unserved(symptom, addr, since, detail)
 }
 
