@@ -125,6 +125,7 @@ func (c *Crowd) Secure(cfg node.Config) node.Config {
 	c.settings.serveAMQP(&cfg)
 	c.settings.serveMQTT(&cfg)
 	c.settings.serveInterop(&cfg)
+	c.settings.serveGreed(&cfg)
 	flags, enabled := c.settings.securityFlags()
 	if !enabled {
 		return cfg

@@ -50,7 +50,7 @@ func (e excuses) kafkaResponded(l *line, req kmsg.Request, resp kmsg.Response) {
 		case 0:
 			e.servedAt[result.duty] = l.sentAt
 		case codeTimedOut, codeStorage, codeNetwork, codeTooFewReplicas:
-			refused = true
+			refused = result.partition.Topic != greedyName
 		case codeUnknownTopic, codeLeaderNotAvail, codeNotLeader, codeLoading, codeNoCoordinator, codeNotCoordinator:
 			since, refused = e.servedAt[result.duty]
 			refused = refused && since < l.sentAt && !result.mayBeDeleted()

@@ -17,6 +17,8 @@ type feature struct {
 	work   []string // names in Result.Work that a sweep must have counted
 	// transcribed is set if it has no history of timed operations, so that a story shows its Kafka requests instead.
 	transcribed bool
+	// alone is set if it runs only in a standalone small world of its own.
+	alone bool
 
 	// drawClients returns the feature's clients, or none if the run is to go without it.
 	drawClients func(*rand.Rand, *Settings) []Client
@@ -58,6 +60,7 @@ func init() {
 		usageFeature(), // after tenants
 		amqpFeature(),
 		interopFeature(), // after access control
+		greedFeature(),
 	}
 }
 
@@ -68,7 +71,7 @@ func (s *Settings) DrawFeatures(seed uint64) (topics []string) {
 		return nil
 	}
 	for _, f := range allFeatures {
-		if clients := f.drawClients(stream(seed, f.name, 0), s); len(clients) > 0 {
+		if clients := f.drawClients(stream(seed, f.name, 0), s); len(clients) > 0 && !f.alone {
 			s.Clients = append(s.Clients, clients...)
 			topics = append(topics, f.topics...)
 		}

@@ -12,7 +12,8 @@ import (
 // a hundred, and hardly a fault inside its windows.
 
 const (
-	smallWorldsInTen = 4
+	smallWorldsInTen  = 4
+	greedyWorldsOneIn = 6 // of the standalone ones
 	// smallWorldRate multiplies the operations of the features' clients.
 	smallWorldRate = 3
 	// smallWorldKafkaOps is about how many operations each of the remaining Kafka clients has.
@@ -44,7 +45,14 @@ func (s *Settings) DrawSmallWorld(seed uint64) (topics []string, small bool) {
 		c.Strikes = slices.DeleteFunc(c.Strikes, func(x Strike) bool { return x.Kind == StrikeRot })
 	}
 	s.keepFewKafkaClients()
-	kafka, subjects := len(s.Clients), smallWorldSubjects()
+	if s.Cluster == nil && stream(seed, "greedy world", 0).IntN(greedyWorldsOneIn) == 0 {
+		f := greedFeature()
+		*s = s.withFeatures(seed, []*feature{f})
+		s.SmallWorld = []string{f.name}
+		return nil, true
+	}
+	kafka := len(s.Clients)
+	subjects := slices.DeleteFunc(smallWorldSubjects(), func(f *feature) bool { return f.alone })
 	for s.SmallWorld == nil {
 		chosen := chooseSubjects(rng, subjects)
 		needed, drawSeed := s.findDraw(rng, subjects, chosen)

@@ -25,7 +25,7 @@ func RequiredWork(cluster bool) []string {
 	if cluster {
 		names = append(names, WorkUpgrades, resident.WorkServed)
 	} else {
-		names = append(names, WorkEmptyStarts, WorkTakeovers)
+		names = append(names, WorkEmptyStarts, WorkTakeovers, workLightServed)
 	}
 	for _, f := range allFeatures {
 		names = append(names, f.work...)

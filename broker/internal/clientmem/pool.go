@@ -95,6 +95,9 @@ func (s Share) Limit() int64 {
 			left -= max(s.pool.used[k].Load(), s.pool.reservedFor(k))
 		}
 	}
+	if s.kind == ReadBuffers { // they only save time, and must not take what heavy owners have left to light ones
+		left /= 2
+	}
 	return max(s.Reserved(), min(left, s.ceiling))
 }
 
