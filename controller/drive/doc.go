@@ -19,7 +19,7 @@
 //	           rack of who made it, or in any
 //	recoveries a WAL whose living recoverer has closed none of its ranges in time: AssignRecoverer, to another seat;
 //	           nobody is fenced for a volume that may be out of everybody's reach
-//	zones      a WAL whose recoverer is outside its volume's rack and has closed no range: AssignRecoverer, as soon
+//	zones      a WAL whose recoverer is outside its volume's rack and closes no range: AssignRecoverer, as soon
 //	           as that rack has a broker that has not tried; one that drains will do
 //	unowned    a partition whose last range is closed: OpenRange, by placement
 //	drains     a partition of a draining broker: BeginMove, by placement; a bounded number are under way at a

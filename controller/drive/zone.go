@@ -29,13 +29,14 @@ func (h *hall) recoverers(w metadata.WAL) []metadata.Seat {
 	return append(list, slices.DeleteFunc(slices.Clone(h.draining), elsewhere)...)
 }
 
-// releaseWait is how long after its last range has closed a recoverer may keep a WAL that owes nothing.
+// releaseWait is how long a closed range vouches for a recoverer in another zone, unless it has only uploads left.
 const releaseWait = 5 * time.Second
 
 // reached reports whether the recoverer has closed a range, and so has the volume. Ranges also go with deleted topics.
-// Others can close them too, which shows when the recoverer does not release a WAL that has nothing left.
+// Others can close them too, which shows when the recoverer closes no more, or does not release a WAL that has nothing
+// left.
 func (p *planner) reached(w metadata.WAL, x *recovery) bool {
-	if x.open == 0 && p.now >= x.since.Add(releaseWait) && len(p.s.Owed(w.ID)) == 0 {
+	if p.now >= x.since.Add(releaseWait) && (x.open > 0 || len(p.s.Owed(w.ID)) == 0) {
 		return false
 	}
 	existing := 0

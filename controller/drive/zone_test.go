@@ -61,7 +61,10 @@ func TestRecoveryMovesToTheVolumesZoneAtOnce(t *testing.T) {
 		"the recoverer reaches the volume": {func(r *rig, id metadata.UUID) {
 			r.plan()
 			w, _ := r.s.WAL(id)
-			entries := []*metadatapb.SealEntry{{Stream: r.s.OpenOn(id)[0].Stream}}
+			var entries []*metadatapb.SealEntry
+			for _, open := range r.s.OpenOn(id) { // with records to upload
+				entries = append(entries, &metadatapb.SealEntry{Stream: open.Stream, End: 1})
+			}
 			r.ok(&metadatapb.SealRecovered{Wal: id[:], Generation: w.Generation, Entries: entries})
 			r.broker(1, "a")
 		}, 2},
@@ -78,14 +81,16 @@ func TestRecoveryMovesToTheVolumesZoneAtOnce(t *testing.T) {
 }
 
 func TestAWALWhoseRangesOthersClosedMovesToItsZone(t *testing.T) {
-	r, id := strandedWAL(t, "a", "b")
-	r.plan()
-	for _, open := range r.s.OpenOn(id) {
-		r.ok(&metadatapb.SealAndOpen{Stream: open.Stream, LeaderEpoch: open.LeaderEpoch})
+	for leftOpen := range 2 {
+		r, id := strandedWAL(t, "a", "b")
+		r.plan()
+		for _, open := range r.s.OpenOn(id)[leftOpen:] {
+			r.ok(&metadatapb.SealAndOpen{Stream: open.Stream, LeaderEpoch: open.LeaderEpoch})
+		}
+		r.broker(1, "a")
+		who, _ := r.turns(id, 10*time.Second)
+		require.Equal(t, []int32{2, 1}, who)
 	}
-	r.broker(1, "a")
-	who, _ := r.turns(id, 10*time.Second)
-	require.Equal(t, []int32{2, 1}, who)
 }
 
 func TestWithoutRacksARestartedBrokerGetsItsWALAfterAShortTurn(t *testing.T) {
