@@ -7,6 +7,7 @@ import (
 
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/metadata/metadatapb"
 )
 
 // Spans, in polls.
@@ -241,6 +242,12 @@ func (t *tracker) annotate(c *Cluster) {
 func describe(s *metadata.State) *Cluster {
 	c := &Cluster{}
 	seats := s.Seats()
+	recovering := map[int32]bool{} // brokers with a WAL of an earlier epoch, whose volume may end with their instance
+	for _, w := range s.WALs() {
+		if w.State == metadatapb.WalState_WAL_STATE_RECOVERING && !w.Lost && (!w.Held || !w.Resumed) {
+			recovering[w.Broker] = true
+		}
+	}
 	for _, b := range s.Brokers() {
 		if !b.Live {
 			continue
@@ -248,7 +255,7 @@ func describe(s *metadata.State) *Cluster {
 		seated := slices.ContainsFunc(seats, func(x metadata.Seat) bool { return x.Broker == b.ID })
 		v := Broker{
 			ID: b.ID, Epoch: b.Epoch, Rack: b.Rack, Available: seated && len(b.Endpoints) > 0, Draining: b.Draining,
-			Empty: true,
+			Empty: !recovering[b.ID],
 		}
 		for _, w := range s.HeldBy(b.ID, b.Epoch) {
 			v.ObjectWAL = v.ObjectWAL || w.Resumed && w.OfObjects()
