@@ -66,7 +66,7 @@ func (m *message) String() string {
 
 // ledger judges what is read from one topic by what was sent to it.
 type ledger struct {
-	sessionCheckedAt, sessionSince int64 // see renewLapsedSession
+	sessionMissedAt, sessionCheckedAt, sessionSince int64 // see renewLapsedSession
 
 	topic     string // as its clients name it
 	compacted bool

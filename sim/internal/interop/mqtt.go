@@ -61,19 +61,23 @@ func (c *Client) subscriber(by audience) *mqttclient.Device {
 		p.ID, p.Filters[0].Pattern = "worker", "$share/crew/#"
 	}
 	d := c.device(p, by)
-	if d != nil && by == mqttSession && (c.settings.trimmed || c.settings.retention > 0) {
-		renewLapsedSession(c, d)
+	if by == mqttSession && (c.settings.trimmed || c.settings.retention > 0) {
+		renewLapsedSession(c, p.ID, d)
 	}
 	return d
 }
 
 // renewLapsedSession subscribes again if a CONNECT found no session or got no response, because a session ends when
-// records that it has not read are deleted. The new one is not owed earlier messages.
-func renewLapsedSession(c *Client, d *mqttclient.Device) {
+// records that it has not read are deleted. The new one is not owed earlier messages. d may be nil, or be taken over,
+// and then another client does it.
+func renewLapsedSession(c *Client, id string, d *mqttclient.Device) {
 	s, now := c.as, c.w.Now()
-	if !slices.ContainsFunc(s.mqttHistory.Connections, func(conn check.MQTTConnection) bool {
-		return conn.Client == d.ID && !conn.Present && max(conn.Call, conn.Return) > s.sessionCheckedAt
-	}) {
+	for _, conn := range s.mqttHistory.Connections {
+		if conn.Client == id && !conn.Present {
+			s.sessionMissedAt = max(s.sessionMissedAt, conn.Call, conn.Return)
+		}
+	}
+	if d == nil || s.sessionMissedAt <= s.sessionCheckedAt {
 		return
 	}
 	d.Subscribe(d.Filters[0], false)
