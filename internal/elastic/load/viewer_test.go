@@ -79,6 +79,15 @@ func (b *polledBroker) losePoll() *Cluster {
 	return b.viewer.view(b, nil, b.now, time.Time{})
 }
 
+func TestABrokerIsNotEmptyWhileItsEarlierWALIsRecovered(t *testing.T) {
+	b, id := newPolledBroker(t, 1), append(make([]byte, 15), 2)
+	b.apply(metadata.NewCommand(&metadatapb.Fence{Epoch: 1}))
+	b.apply(metadata.NewCommand(&metadatapb.Register{Nonce: id, Disk: id}))
+	brokers := describe(b.state).Brokers
+	require.Empty(t, b.state.HeldBy(0, brokers[0].Epoch))
+	require.False(t, brokers[0].Empty)
+}
+
 func TestPollsVisitNoIdlePartition(t *testing.T) {
 	b := newPolledBroker(t, 100)
 	require.False(t, b.poll().All()[0].Measured)
