@@ -1,6 +1,13 @@
 package check
 
-import "slices"
+import (
+	"slices"
+	"time"
+)
+
+// correctionDelay is how long a connected subscriber may have a value that another client has replaced. Their messages
+// can be in different partitions, and the broker then sends the stored value again.
+const correctionDelay = int64(3 * time.Second)
 
 // checkRetained checks the retained messages that a session got, and the value that it had whenever a plain message on
 // the same topic showed that nothing older was still on its way.
@@ -62,16 +69,33 @@ func (c *mqttChecker) checkValue(s *mqttSession, current *MQTTPublish, from, unt
 		return
 	}
 	var has Value
+	correctable := false
 	for _, d := range s.deliveries {
 		p := c.published[d.Value]
 		if d.Topic == current.Topic && d.At < until && (p == nil || p.Retain) {
 			has = d.Value
+			correctable = from < until && p != nil && c.publisherOf(p) != c.publisherOf(current) &&
+				s.stayedLessThan(correctionDelay, d.At, until)
 		}
 	}
-	if has != current.Value {
+	if has != current.Value && !correctable {
 		c.report(MQTTStale, s.client, "has %s at %d, but the retained message is %+v", has, until, *current)
 	}
 	c.v.Work.Add(WorkMQTTRetained, 1)
+}
+
+func (c *mqttChecker) publisherOf(p *MQTTPublish) string {
+	return c.Connections[p.Connections[0]].Client
+}
+
+// stayedLessThan reports whether the session's last connection in a period has had less than so much of it.
+func (s *mqttSession) stayedLessThan(duration, from, until int64) bool {
+	for _, conn := range s.connections {
+		if conn.Return < until {
+			from = max(from, conn.Return)
+		}
+	}
+	return until-from < duration
 }
 
 // willIsDue reports whether a message is a will that must be published once its connection has ended.

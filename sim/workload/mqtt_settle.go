@@ -234,6 +234,8 @@ func (r *mqttRun) retainInTurn(a *actor, sc *host.Scope, rng *rand.Rand) error {
 		return d.Idle()
 	}
 	var owed []check.Value
+	var latest check.Value
+	reader.OnMessage = func(m *mqttclient.Message) { latest, _ = parseToken(m.Payload) }
 	publish := func(retain bool) bool {
 		writer, m := r.newBystander(), mqttMessage(a, topic, 1, 0)
 		defer writer.Disconnect(false)
@@ -250,7 +252,7 @@ func (r *mqttRun) retainInTurn(a *actor, sc *host.Scope, rng *rand.Rand) error {
 		arrived := func() bool {
 			return !slices.ContainsFunc(owed, func(v check.Value) bool { return !r.delivered(reader, v) })
 		}
-		reader.Poll(mqttclient.Patience, arrived)
+		reader.Poll(mqttclient.Patience, func() bool { return arrived() && latest == owed[len(owed)-1] })
 		return arrived()
 	}
 	served := connect(reader) && reader.Disconnect(false)

@@ -157,10 +157,9 @@ func (f *feed) next(take func(qos byte) bool) (d delivery, more bool) {
 	case len(f.retained.scans) > 0:
 		return f.retained.next(take)
 	case len(f.queue) > 0 && take(f.queue[0].qos):
-		if f.retained.correct(f.queue[0]) {
-			return delivery{}, true
-		}
-		return pop(&f.queue), false
+		d = pop(&f.queue)
+		f.retained.correct(d)
+		return d, false
 	case take(1):
 		f.stalled = false
 	}

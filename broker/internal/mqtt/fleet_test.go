@@ -3,6 +3,7 @@ package mqtt_test
 import (
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -143,10 +144,12 @@ func TestAStoredValueDoesNotOvertakeItsPublishersMessages(t *testing.T) {
 	newRig(t, nil).do(func(u *user) {
 		u.partitionMessages()
 		sub := u.connect(reader)
-		sub.subscribe("a", 0)
+		sub.subscribe("a", 1)
 		for round := range 8 {
 			sub.disconnect()
-			u.connect(hello{id: fmt.Sprint(round)}).store(retain, "a", "old")
+			first := u.connect(hello{id: fmt.Sprint(round)})
+			first.store(retain, "a", "old")
+			first.store(0, "a", "plain")
 			last := u.connect(hello{id: fmt.Sprint(round + 1)})
 			last.store(retain, "a", "1")
 			last.store(retain, "a", "2")
@@ -154,8 +157,10 @@ func TestAStoredValueDoesNotOvertakeItsPublishersMessages(t *testing.T) {
 			var got string
 			for packet := sub.next(); strings.HasPrefix(packet, "a="); packet = sub.next() {
 				got += packet[2:3]
+				id, _ := strconv.Atoi(strings.Fields(packet)[2][1:])
+				sub.ack(mqttproto.TypePuback, id)
 			}
-			assert.Contains(t, []string{"o12", "12o2"}, got)
+			assert.Contains(t, []string{"op12", "12op2"}, got)
 		}
 	})
 }

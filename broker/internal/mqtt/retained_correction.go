@@ -19,28 +19,17 @@ type correction struct {
 	due *place
 }
 
-// correct precedes a delivery from the queue, and reports whether it has begun a scan that must go first.
-func (r *retainedFeed) correct(d delivery) bool {
+// correct follows a delivery from the queue.
+func (r *retainedFeed) correct(d delivery) {
 	h, m := r.c.hub, d.message
-	if !h.byPublisher || d.lease != nil {
-		return false
+	if !h.byPublisher || !m.Retain || d.lease != nil || r.c.feed.subscriptions[d.via.Filter] == nil {
+		return
 	}
-	i := slices.IndexFunc(r.corrections, func(c correction) bool { return c.After == m.Topic })
-	if i >= 0 && !m.Retain { // the older stored value must not follow it
-		r.beginCorrection(i)
-		return true
-	}
-	if !m.Retain || r.c.feed.subscriptions[d.via.Filter] == nil {
-		return false
-	}
-	if i >= 0 {
-		r.corrections = slices.Delete(r.corrections, i, i+1)
-	}
+	r.corrections = slices.DeleteFunc(r.corrections, func(c correction) bool { return c.After == m.Topic })
 	stored, found := h.retained.latest(m.Topic)
 	if found && h.partitionOfPublisher(stored.publisher) != m.partition {
 		r.addCorrection(mqttsession.Scan{Filter: d.via.Filter, After: m.Topic, Below: mqttsession.OneTopic})
 	}
-	return false
 }
 
 func (r *retainedFeed) addCorrection(s mqttsession.Scan) {
