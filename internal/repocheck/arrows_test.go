@@ -184,7 +184,9 @@ var arrows = withBrokerArrows(map[string]arrow{
 		"host", "internal/store/bucket", "internal/store/manifest", "metadata", "metadata/metadatapb",
 		"objectstore", "stream", "wal", "wal/objectwal",
 	}},
-	"internal/elastic/load":  {level: 21, may: []string{"host", "internal/fanout", "metadata", "rpc"}},
+	"internal/elastic/load": {level: 21, may: []string{
+		"host", "internal/fanout", "metadata", "metadata/metadatapb", "rpc",
+	}},
 	"internal/elastic/fleet": {level: 20, may: []string{"host"}},
 	"internal/elastic/balance": {level: 39, may: []string{
 		"host", "internal/elastic/load", "internal/fanout", "internal/units", "metadata", "metadata/metadatapb",
