@@ -1,0 +1,245 @@
+package repocheck
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+)
+
+func withBrokerArrows(table map[string]arrow) map[string]arrow {
+	maps.Copy(table, brokerArrows)
+	return table
+}
+
+// marks are the packages that any package above level 0 may import: they mark places in the code.
+// internal/backoff is listed too, as an extension of the host clock.
+var marks = []string{"internal/backoff", "internal/invariant", "internal/probe", "internal/window"}
+
+// libraries says which packages may import a library in production. Nothing
+// else may: a library has one home, and leaves it through our own types.
+var libraries = map[string][]string{
+	"github.com/anishathalye/porcupine": {"check"},
+	"github.com/klauspost/compress":     {"broker/batch", "sim/workload"},
+	"github.com/pierrec/lz4/v4":         {"broker/batch"},
+	"github.com/minio/minio-go/v7":      {"objectstore/s3store"},
+	"github.com/hashicorp/memberlist":   {"gossip/listgossip"},
+	"google.golang.org/protobuf": {
+		"metadata", "metadata/metadatapb", "controller", "controller/api", "broker/peer",
+		"internal/rocketmqpb", "broker/internal/rocketmq", "sim/internal/queueclient", "sim/internal/resident",
+		"sim/internal/interop",
+	},
+	"github.com/stretchr/testify": {"cmd/weir/internal/clitest"},
+	"go.etcd.io/raft/v3":          {"controller"},
+
+	"github.com/google/btree": {"broker/group", "broker/internal/mqtt", "broker/internal/mqtt/mqttsession"},
+
+	"github.com/twmb/franz-go/pkg/kmsg": {
+		"broker/internal/kafka", "sim/workload", "internal/harness/reference", "weirtest", "bench", "bench/bare",
+		"broker/internal/groupcoord/offsetlog", "sim/internal/resident", "sim/internal/interop",
+		"internal/kafkaops", "internal/observe/console/records", "internal/observe/console/userapi",
+		"cmd/weir/internal/admin", "cmd/weir/internal/server",
+	},
+	"github.com/twmb/franz-go/pkg/kgo": {
+		"bench", "internal/harness/omb",
+		"internal/kafkaops", "internal/observe/console/records", "internal/observe/console/userapi",
+		"cmd/weir/internal/cli", "cmd/weir/internal/clitest", "cmd/weir/internal/admin",
+		"cmd/weir/internal/server", "cmd/weir/internal/tools",
+	},
+	"github.com/twmb/franz-go/pkg/kadm": {
+		"bench", "internal/harness/omb",
+		"internal/kafkaops", "internal/observe/console/records", "internal/observe/console/userapi",
+		"cmd/weir/internal/cli", "cmd/weir/internal/clitest", "cmd/weir/internal/admin",
+		"cmd/weir/internal/server",
+	},
+	"github.com/twmb/franz-go/pkg/kerr": {
+		"bench", "weirtest", "internal/harness/omb",
+		"internal/kafkaops", "internal/observe/console/records", "internal/observe/console/userapi",
+		"cmd/weir/internal/cli", "cmd/weir/internal/admin", "cmd/weir/internal/server",
+	},
+	"github.com/prometheus/client_golang": {"cmd/weir/internal/server"},
+	"github.com/spf13/cobra": {
+		"cmd/weir", "cmd/weir/internal/cli", "cmd/weir/internal/clitest", "cmd/weir/internal/admin",
+		"cmd/weir/internal/server", "cmd/weir/internal/tools",
+	},
+	"github.com/spf13/pflag": {
+		"cmd/weir/internal/cli", "cmd/weir/internal/admin", "cmd/weir/internal/server",
+		"cmd/weir/internal/tools",
+	},
+	"go.yaml.in/yaml/v3": {
+		"internal/store/storefile", "internal/config/yamlfile", "internal/harness/omb",
+		"cmd/weir/internal/clitest", "cmd/weir/internal/server",
+	},
+	"golang.org/x/sys": {
+		"host/oshost", "bench", "bench/bare", "cmd/weir/internal/server",
+	},
+
+	"github.com/aws/aws-sdk-go-v2/config":   {"objectstore/s3store"},
+	"github.com/aws/aws-sdk-go-v2":          {"internal/elastic/fleet/awsfleet", "objectstore/s3store"},
+	"github.com/aws/smithy-go":              {"internal/elastic/fleet/awsfleet"},
+	"github.com/prometheus/common/model":    {"internal/store/storefile"},
+	"github.com/thanos-io/objstore/exthttp": {"internal/store/storehttp"},
+	"github.com/thanos-io/objstore":         {"internal/store/thanosstore"},
+	"github.com/go-kit/log":                 {"internal/store/thanosstore"},
+	"github.com/Azure/azure-sdk-for-go":     {"internal/store/thanosstore"},
+	"github.com/aliyun/aliyun-oss-go-sdk":   {"internal/store/thanosstore"},
+	"cloud.google.com/go/storage":           {"internal/store/thanosstore"},
+	"google.golang.org/api":                 {"internal/store/thanosstore"},
+	"golang.org/x/oauth2":                   {"internal/store/thanosstore"},
+
+	"github.com/HdrHistogram/hdrhistogram-go": {"internal/harness/omb"},
+
+	"github.com/twmb/franz-go/pkg/sasl": {
+		"cmd/weir/internal/cli", "cmd/weir/internal/admin",
+	},
+	"github.com/xdg-go/scram":       {"broker/internal/access/sasl"},
+	"github.com/go-jose/go-jose/v4": {"internal/security/jwtauth"},
+	"go.opentelemetry.io":           {"internal/observe/tracing/otlp"},
+}
+
+// testLibraries says which packages' tests may import a library besides the
+// packages that import it in production. "*" is every package.
+var testLibraries = map[string][]string{
+	"github.com/stretchr/testify":   {"*"},
+	"pgregory.net/rapid":            {"*"},
+	"github.com/klauspost/compress": {"broker", "broker/partition", "node", "sim/workload"},
+	"github.com/twmb/franz-go/pkg/kmsg": {
+		"broker", "node", "broker/batch", "broker/internal/mqtt", "crashtest", "fsck", "jepsen", "cmd/weir",
+	},
+	"github.com/twmb/franz-go/pkg/kgo": {
+		"broker", "broker/internal/forward", "node", "sim/workload", "crashtest", "jepsen", "weirtest", "deploy/helm",
+		"cmd/weir",
+	},
+	"github.com/twmb/franz-go/pkg/kadm": {
+		"broker", "node", "sim/workload", "crashtest", "jepsen", "weirtest", "deploy/helm", "cmd/weir",
+	},
+	"github.com/twmb/franz-go/pkg/kerr": {"crashtest", "jepsen", "node", "cmd/weir"},
+	"github.com/twmb/franz-go/pkg/sasl": {"node", "deploy/helm", "internal/observe/console/userapi", "cmd/weir"},
+	"google.golang.org/protobuf":        {"internal/observe/tracing/otlp", "broker", "cmd/weir"},
+	"github.com/go-jose/go-jose/v4":     {"node"},
+	"github.com/aws/aws-sdk-go-v2":      {"broker/internal/sqs"},
+	"github.com/spf13/pflag":            {"cmd/weir"},
+
+	"github.com/twmb/franz-go/pkg/kversion": {"cmd/weir", "broker"},
+}
+
+// TestArrows holds the import table against the source.
+func TestArrows(t *testing.T) {
+	tr := loadTree(t)
+	for _, p := range tr.packages {
+		if _, known := arrows[p.dir]; !known {
+			t.Errorf("package %s has no row in arrows_test.go: decide its level and what it may import", p.dir)
+			continue
+		}
+		for _, f := range p.files {
+			for _, spec := range f.ast.Imports {
+				target, err := strconv.Unquote(spec.Path.Value)
+				if err != nil {
+					t.Fatal(err)
+				}
+				if why := judgeImport(p.dir, target, f.test); why != "" {
+					t.Errorf("%s: imports %s: %s", tr.fset.Position(spec.Pos()), target, why)
+				}
+			}
+		}
+	}
+}
+
+// judgeImport returns why the package in folder dir may not import target, or "".
+func judgeImport(dir, target string, test bool) string {
+	if target == modulePath || strings.HasPrefix(target, modulePath+"/") {
+		return judgeOurs(dir, strings.TrimPrefix(strings.TrimPrefix(target, modulePath), "/"), test)
+	}
+	first, _, _ := strings.Cut(target, "/")
+	if !strings.Contains(first, ".") {
+		return "" // the standard library; the bans judge it
+	}
+	return judgeLibrary(dir, target, test)
+}
+
+func judgeOurs(dir, target string, test bool) string {
+	from, to := arrows[dir], arrows[target]
+	if test {
+		return "" // tests look at a package from above: the simulator, suites, the package itself
+	}
+	if to.level >= from.level {
+		return fmt.Sprintf("arrows point down: level %d may not know level %d; "+
+			"pass what is needed in through an interface that %s owns", from.level, to.level, dir)
+	}
+	if !from.below && !slices.Contains(from.may, target) && !slices.Contains(marks, target) {
+		return "not among what arrows_test.go lets " + dir + " know; ask for it through an interface of your own"
+	}
+	return ""
+}
+
+func judgeLibrary(dir, target string, test bool) string {
+	known := false
+	for library, importers := range libraries {
+		if within(target, library) {
+			known = true
+			if slices.Contains(importers, dir) {
+				return ""
+			}
+		}
+	}
+	for library, importers := range testLibraries {
+		if test && within(target, library) && (slices.Contains(importers, dir) || slices.Contains(importers, "*")) {
+			return ""
+		}
+	}
+	if known {
+		return "this library has one home (libraries in arrows_test.go); use the types of that package"
+	}
+	return "a library without a home in arrows_test.go: weigh it, then give it one importing package"
+}
+
+// within tells whether an import path is the library or a package below it.
+func within(target, library string) bool {
+	return target == library || strings.HasPrefix(target, library+"/")
+}
+
+func TestArrowTableIsConsistent(t *testing.T) {
+	for dir, from := range arrows {
+		for _, target := range from.may {
+			to, known := arrows[target]
+			if !known || to.level >= from.level {
+				t.Errorf("arrows: %s (level %d) may import %s, not a package below it", dir, from.level, target)
+			}
+		}
+	}
+}
+
+func TestImportsAgainstTheArrowsAreRefused(t *testing.T) {
+	cases := []struct {
+		dir, target string
+		test        bool
+		refused     bool
+	}{
+		{"stream", modulePath + "/wal", false, false},
+		{"stream", modulePath + "/metadata", false, true},
+		{"wal", modulePath + "/stream", false, true},
+		{"broker", modulePath + "/controller", false, true},
+		{"controller", modulePath + "/broker", false, true},
+		{"node", modulePath + "/sim", false, true},
+		{"node", modulePath + "/broker", false, false},
+		{"wal", modulePath + "/sim", true, false},
+		{"check", modulePath + "/internal/invariant", false, true},
+		{"sim", modulePath + "/node", false, true},
+		{"broker/internal/kafka", "github.com/twmb/franz-go/pkg/kmsg", false, false},
+		{"broker/internal/replica", "github.com/twmb/franz-go/pkg/kmsg", false, true},
+		{"broker/internal/replica", modulePath + "/broker", false, true},
+		{"wal", "github.com/twmb/franz-go/pkg/kmsg", false, true},
+		{"broker/group", "github.com/stretchr/testify/require", false, true},
+		{"broker/group", "github.com/stretchr/testify/require", true, false},
+		{"sim/workload", "github.com/anishathalye/porcupine", false, true},
+		{"node", "example.org/new/library", false, true},
+		{"node", "encoding/binary", false, false},
+	}
+	for _, c := range cases {
+		if why := judgeImport(c.dir, c.target, c.test); (why != "") != c.refused {
+			t.Errorf("%s importing %s (test %v): refused %q, want refused %v", c.dir, c.target, c.test, why, c.refused)
+		}
+	}
+}
