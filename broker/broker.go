@@ -99,6 +99,7 @@ type Config struct {
 	Bound []string
 	// UsageEvery is how often the usage of tenants is stored; 0 = 10 s. Their storage is sampled every sixth time.
 	UsageEvery time.Duration
+	Zones      Zones
 }
 
 // GroupTimeouts are the time limits of consumer groups. A zero field means Kafka's default.

@@ -5,6 +5,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/access/sasl"
 	"github.com/weirmq/weir/broker/internal/frontend"
 	"github.com/weirmq/weir/broker/internal/kafka"
+	"github.com/weirmq/weir/internal/zone"
 )
 
 type (
@@ -16,6 +17,12 @@ type (
 	Security = frontend.Security
 	// Endpoint is a bound listener.
 	Endpoint = frontend.Endpoint
+	// Zones says how a broker treats the zones of its clients.
+	Zones = zone.Config
+	// ZoneRouting configures zone routing.
+	ZoneRouting = zone.Routing
+	// ZoneSubnet says that the clients with some addresses are in a zone.
+	ZoneSubnet = zone.Subnet
 	// Authorization configures ACLs.
 	Authorization = access.Authorization
 	// SASL configures SASL for all listeners.

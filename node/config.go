@@ -148,6 +148,7 @@ type Config struct {
 	Listeners         broker.Listeners
 	Authorization     broker.Authorization
 	Telemetry         broker.Telemetry
+	Zones             broker.Zones
 	// WALCommit is the commit policy of the broker's WAL; Default is adaptive. The zero value does not wait on a volume,
 	// and waits for WALLinger on an object WAL, unless that is objectwal.NoLinger.
 	WALCommit wal.CommitPolicy
@@ -208,7 +209,7 @@ func (c *Config) broker() broker.Config {
 		Listen: c.Listen, AdvertiseHost: c.AdvertiseHost, AdvertisePort: c.AdvertisePort,
 		DataLabel: c.DataLabel, AutoCreate: c.AutoCreate, Partitions: cmp.Or(c.DefaultPartitions, 1),
 		GroupInitialDelay: c.GroupInitialDelay, Groups: c.Groups, SettingValues: c.SettingValues,
-		Listeners: c.Listeners, Authorization: c.Authorization, Telemetry: c.Telemetry,
+		Listeners: c.Listeners, Authorization: c.Authorization, Telemetry: c.Telemetry, Zones: c.Zones,
 		Collect:       c.Collect,
 		Merge:         c.Merge,
 		Retention:     c.Retention,

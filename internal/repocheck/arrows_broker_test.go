@@ -141,7 +141,7 @@ var brokerArrows = map[string]arrow{
 		"broker/internal/access", "broker/internal/access/sasl", "broker/internal/clientmem",
 		"broker/internal/frontend/metering", "broker/internal/replica", "broker/internal/stats",
 		"broker/internal/supervisor", "host", "internal/config/clustersettings", "internal/elastic/load",
-		"internal/grpcwire", "internal/httpwire", "internal/tenant",
+		"internal/grpcwire", "internal/httpwire", "internal/tenant", "internal/zone",
 	}},
 
 	"broker/internal/rocketmq": {level: 52, may: []string{

@@ -22,6 +22,7 @@ var arrows = withBrokerArrows(map[string]arrow{
 	"internal/fieldcodec": {level: 0},
 	"internal/repocheck":  {level: 0},
 	"internal/usage":      {level: 0},
+	"internal/zone":       {level: 0},
 
 	"check":       {level: 0},
 	"check/model": {level: 0},

@@ -17,6 +17,8 @@ type Conn struct {
 	Scope *host.Scope
 	// Tab is what the client's tenant is charged for. Admit opens it. Read, Write, Writev and CountRequest count on it.
 	Tab metering.Tab
+	// Tunneled is set if the client is connected to an entry broker in its own zone, which relays its frames.
+	Tunneled bool
 
 	gateway *Gateway
 	id      uint64 // in the order of arrival

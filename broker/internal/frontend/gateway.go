@@ -18,6 +18,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/supervisor"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/tenant"
+	"github.com/weirmq/weir/internal/zone"
 )
 
 const (
@@ -56,6 +57,7 @@ type Config struct {
 	Bound         []string        // the addresses of an earlier Gateway's Endpoints
 	Meter         *metering.Meter
 	OpenFiles     int64 // the limit of the process; 0 = none
+	Subnets       zone.Subnets
 }
 
 // Gateway owns the listeners and connections of a broker.
@@ -70,6 +72,7 @@ type Gateway struct {
 	counters *stats.Counters
 	sockets  []*socket // not changed after Accept
 	bound    []string  // see Config
+	subnets  zone.Subnets
 	limits   connLimits
 	refusals stats.LogLimiter
 
@@ -108,7 +111,7 @@ func NewGateway(
 	g := &Gateway{
 		Supervisor: sup, Access: control, h: sup.Host, topics: topics, counters: counters, conns: map[uint64]*Conn{},
 		refusals: stats.LogLimiter{Lines: 10, Interval: time.Second}, bound: cfg.Bound,
-		byTenant: map[tenant.Namespace]int64{}, Meter: cfg.Meter,
+		byTenant: map[tenant.Namespace]int64{}, Meter: cfg.Meter, subnets: cfg.Subnets,
 	}
 	g.mu.Init(g.h)
 	g.idle.Init(g.h, &g.mu)

@@ -26,6 +26,12 @@ func (c *Conn) SetName(name string) {
 	}
 }
 
+// Zone returns the zone that the client's name or address gives, or "". Any task may call it.
+func (c *Conn) Zone() string {
+	d := c.Describe()
+	return c.gateway.subnets.Locate(d.Name, d.Address)
+}
+
 // Describe may be called by any task.
 func (c *Conn) Describe() Description {
 	d := c.description

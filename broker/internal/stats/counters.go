@@ -32,7 +32,8 @@ type Counters struct {
 
 	ClientMemoryBytes, ClientMemoryLimit, ClientMemoryBorrowed atomic.Int64 // gauges; 0 without a limit
 
-	Queues QueueCounters
+	Queues  QueueCounters
+	Routing RoutingCounters
 
 	Compactions      atomic.Int64 // committed, counted per partition
 	CompactionErrors atomic.Int64
@@ -57,4 +58,18 @@ type QueueCounters struct {
 	Accepted, DeadLettered, Expired, Rejected, Exhausted, Purged, Trimmed, Unroutable atomic.Int64
 	// Stalls counts how often a queue has kept messages back.
 	Stalls atomic.Int64
+}
+
+// RoutingCounters count the work of zone routing.
+type RoutingCounters struct {
+	// Tunnels is a gauge of the client connections for which this broker is the entry.
+	Tunnels atomic.Int64
+	// EntryBytesIn were read from those clients, and EntryBytesOut written to them.
+	EntryBytesIn, EntryBytesOut atomic.Int64
+	// Tunneled frames leave this broker in relay objects or directly. The direct ones cross zones, over rpc.
+	RelayedBytes, DirectBytes atomic.Int64
+	// Puts and Gets are requests for relay objects, hedged ones included.
+	Puts, Gets atomic.Int64
+	// Fallbacks counts how often frames were sent directly because their relay object was late, missing or corrupt.
+	Fallbacks atomic.Int64
 }

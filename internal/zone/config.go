@@ -1,0 +1,30 @@
+package zone
+
+import "time"
+
+// The defaults of the server's flags.
+const (
+	DefaultFirstPort = 9700
+	DefaultPorts     = 256
+	DefaultInterval  = 100 * time.Millisecond
+	DefaultMinRate   = 1 << 20
+)
+
+// Config says how a broker treats the zones of its clients.
+type Config struct {
+	Subnets Subnets
+	Routing Routing
+}
+
+// Routing configures zone routing. It needs a cluster, a rack and feature level 7.
+type Routing struct {
+	Enabled  bool
+	Listener string // the name of the routed Kafka listener; "" = the first
+	// The broker listens on up to Ports ports from FirstPort, on the listener's host, and advertises them unchanged: one
+	// as a fallback, and one for each broker of the cluster. Brokers that share a host need different ranges.
+	FirstPort, Ports int
+	// Interval is the least time between two relay objects that are not full; 0 = DefaultInterval.
+	Interval time.Duration
+	// MinRate is the bytes per second below which the broker sends records directly, which is then cheaper; 0 = never.
+	MinRate int64
+}
