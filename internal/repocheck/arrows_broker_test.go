@@ -230,6 +230,6 @@ var brokerArrows = map[string]arrow{
 		"broker/internal/txncoord", "broker/internal/txncoord/txnrestore", "collector", "host",
 		"internal/config/clustersettings", "internal/elastic/load", "internal/fanout", "internal/observe/console",
 		"internal/observe/health", "internal/store/bandwidth", "internal/store/bucket", "internal/store/merge",
-		"internal/store/restore", "metadata", "objectstore", "rpc", "stream", "wal",
+		"internal/store/restore", "internal/zone", "metadata", "objectstore", "rpc", "stream", "wal",
 	}},
 }
