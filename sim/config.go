@@ -41,6 +41,8 @@ type Config struct {
 	// WireSize returns what p counts for against Machine.SetBandwidth, for workloads in which a small record stands for
 	// a large one. op is OpSend, OpStorePut or OpStoreGet. nil = its length.
 	WireSize func(op Op, p []byte) int64
+	// Smoothing keeps such records from taking as long as large ones would.
+	Smoothing Smoothing
 
 	// OnWindow is called when a task enters a protocol window of package internal/window. It may kill the machine, and
 	// returns for how long the task is to stall there.
@@ -76,6 +78,8 @@ type Hooks struct {
 	OnFault  func(fault.Step)                                      // a fault was carried out: the step that repeats it
 	// OnDisturbance describes what goes wrong outside the plan: the tail of a latency, Machine.Pause and World.Block.
 	OnDisturbance func(fault.Step)
+	// OnSend reports bytes that a connection puts on the link between two machines; see also Label. It must not keep p.
+	OnSend func(from, to string, p []byte)
 }
 
 // Latency is a distribution: uniform between Min and Max, and with the rate Tail up to Worst.

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"fmt"
 	"hash/crc32"
 	"io"
@@ -16,6 +17,7 @@ type endpoint struct {
 	peer   *endpoint
 	out    *link // from here to the peer
 	remote string
+	label  string // see Label
 
 	in       []byte // arrived and not read
 	held     []byte // the buffer that in is the rest of
@@ -62,6 +64,10 @@ func (w *World) connect(inc *incarnation, l *listener) (near, far *endpoint) {
 	return near, far
 }
 
+// Label makes Hooks.OnSend report this end of a simulated connection by a name other than its machine's, so that one
+// machine can run the clients of several places.
+func Label(c host.Conn, name string) { c.(*endpoint).label = name }
+
 // parcel is bytes or an orderly end on their way.
 type parcel struct {
 	arrives host.Time
@@ -72,6 +78,9 @@ type parcel struct {
 // depart puts something on the link to the peer, behind everything sent before.
 func (e *endpoint) depart(p parcel) {
 	w := e.inc.w
+	if w.cfg.Hooks.OnSend != nil && len(p.bytes) > 0 {
+		w.cfg.Hooks.OnSend(cmp.Or(e.label, e.inc.m.name), cmp.Or(e.peer.label, e.peer.inc.m.name), p.bytes)
+	}
 	e.busy = max(e.busy, w.now) + host.Time(int64(len(p.bytes))*1_000_000_000/e.out.bandwidth(w.cfg.Net.Bandwidth))
 	e.last = max(e.busy+w.trip(e.out), e.last)
 	p.arrives = e.last

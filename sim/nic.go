@@ -21,6 +21,15 @@ func (m *Machine) Transferred() (sent, received int64) {
 	return int64(m.egress.carried(m.w.now)), int64(m.ingress.carried(m.w.now))
 }
 
+// Smoothing treats a transfer as a sample of Parts smaller ones that are spread over time. It completes after the first
+// part, and the others use the bandwidth afterwards. The zero value turns it off.
+type Smoothing struct {
+	Parts   int64
+	Largest int64 // a transfer of more bytes, by Config.WireSize, waits for all of them
+	// Backlog is how far one direction of a machine may fall behind. Beyond it transfers wait, so its limit still holds.
+	Backlog time.Duration
+}
+
 // channel is one direction of a machine's network interface. Concurrent transfers progress at equal rates, as TCP flows
 // do, so a heartbeat does not queue behind an upload.
 type channel struct {
@@ -29,6 +38,7 @@ type channel struct {
 	transfers []*transfer
 	settled   host.Time // when the transfers' progress was last updated
 	next      *timer    // for the earliest completion
+	deferred  *transfer // the one of transfers that Smoothing has put off; nil = none
 }
 
 type transfer struct {
@@ -52,8 +62,25 @@ func (c *channel) start(w *World, bytes int64, done func()) *transfer {
 	t := &transfer{left: host.Time(float64(bytes) / float64(c.rate) * float64(time.Second)), done: done}
 	c.settle(w)
 	c.transfers = append(c.transfers, t)
+	if s := w.cfg.Smoothing; s.Parts > 1 && bytes <= s.Largest {
+		c.smooth(t, s)
+	}
 	c.schedule(w)
 	return t
+}
+
+// smooth defers all but the first part of t, as far as the backlog allows.
+func (c *channel) smooth(t *transfer, s Smoothing) {
+	if t.left < host.Time(time.Millisecond) { // not worth another event
+		return
+	}
+	if c.deferred == nil {
+		c.deferred = &transfer{done: func() { c.deferred = nil }}
+		c.transfers = append(c.transfers, c.deferred)
+	}
+	later := min(t.left-t.left/host.Time(s.Parts), host.Time(s.Backlog)-c.deferred.left)
+	t.left -= later
+	c.deferred.left += later
 }
 
 // remove ends a transfer, complete or not, if it is still there.

@@ -104,3 +104,28 @@ func TestTransfersShareAMachinesBandwidth(t *testing.T) {
 		})
 	}
 }
+
+func TestSmoothingShortensTransfersWithinTheBandwidth(t *testing.T) {
+	sent := map[string]int{}
+	w := sim.New(sim.Config{
+		Seed: 1, WireSize: func(_ sim.Op, p []byte) int64 { return 1000 * int64(len(p)) },
+		Smoothing: sim.Smoothing{Parts: 10, Largest: 1_000_000, Backlog: 2 * time.Second},
+		Hooks:     sim.Hooks{OnSend: func(from, to string, p []byte) { sent[from+">"+to] += len(p) }},
+	})
+	w.Machine("peer").Boot(nil)
+	w.Machine("node").SetBandwidth(1_000_000)
+	var ended []float64
+	require.NoError(t, w.Do(w.Machine("node"), func(h host.Host, sc *host.Scope) error {
+		for range 20 {
+			if err := (transferCase{kind: "send", bytes: 1000}).run(w, h, sc); err != nil {
+				return err
+			}
+			ended = append(ended, w.Now().Sub(0).Seconds())
+		}
+		return nil
+	}))
+	require.InDelta(t, 0.2, ended[0], 0.01, "a tenth, on half of the link")
+	require.InDelta(t, 19, ended[19], 1, "at most the backlog is outstanding")
+	require.Equal(t, map[string]int{"node>peer": 20_000, "peer>node": 20}, sent)
+	require.NoError(t, w.Close())
+}
