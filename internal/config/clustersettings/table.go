@@ -242,6 +242,7 @@ var (
 		"acls", "acl-allow-if-no-acl", "acl-ignore-stored", "acl-super-users", "sasl-max-session", "sasl-mechanisms",
 		"sasl-oauth-audience", "sasl-oauth-audience-claim", "sasl-oauth-issuer", "sasl-oauth-user-claim",
 		"tls-client-auth", ClientTLS,
+		"zone-routing", "zone-routing-interval", "zone-routing-listener", "zone-routing-min-rate", "zone-subnets",
 	}
 	controllerFlags = []string{
 		"balance", "fleet", "scale", "scale-cooldown", "scale-headroom", "scale-lead", "scale-schedule", "scale-target",

@@ -45,6 +45,7 @@ type serverConfig struct {
 	acls      aclSettings
 	tracing   tracingSettings
 	security  clusterSecuritySettings
+	zones     zoneSettings
 
 	FaultPlan   string // file with the faults to inject; "" = none
 	AllowFaults bool   // on the command line only: nobody inherits it from a file or an environment

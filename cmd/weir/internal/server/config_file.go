@@ -116,6 +116,8 @@ func settingValue(n *yaml.Node, flag *pflag.Flag) (string, error) {
 	switch {
 	case n.Kind == yaml.SequenceNode && flag.Value.Type() == listType:
 		return joinItems(n)
+	case n.Kind == yaml.MappingNode && flag.Value.Type() == listType:
+		return "", errors.New("takes one value or a list, not a mapping; see weir server --help")
 	case n.Kind != yaml.ScalarNode:
 		return "", errors.New("takes one value")
 	case isPath && strings.Contains(n.Value, "\n"):

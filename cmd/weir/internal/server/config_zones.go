@@ -1,0 +1,216 @@
+package server
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"strings"
+	"time"
+
+	"github.com/spf13/pflag"
+
+	"github.com/weirmq/weir/cmd/weir/internal/cli"
+	"github.com/weirmq/weir/host/oshost"
+	"github.com/weirmq/weir/internal/zone"
+	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/node"
+)
+
+const (
+	// routingIntervalMax leaves time for the PUT and the GET before a relay object counts as late.
+	routingIntervalMax = time.Second
+	// routingNodeIDMax is below the ids that Metadata gives to fallback brokers.
+	routingNodeIDMax = 999_999_999
+)
+
+// zoneSettings say how a broker finds the zones of its clients, and configure zone routing.
+type zoneSettings struct {
+	optionalSteps
+
+	subnets  SubnetsFlag
+	routing  bool
+	listener string
+	ports    portsFlag
+	interval time.Duration
+	minRate  cli.ByteSize
+
+	option string // the name of any --zone-routing-* flag that was set
+}
+
+func (z *zoneSettings) flags(f *pflag.FlagSet) {
+	f.Var(&z.subnets, "zone-subnets",
+		"zones of clients by address, as ZONE=CIDR,…; the longest prefix wins, and zone=NAME in a client id overrides it")
+	f.BoolVar(&z.routing, "zone-routing", false, "connect Kafka clients to brokers of their own zone, and carry records "+
+		"between zones through the object store, which adds latency; set it on every broker")
+
+	z.ports.PortRange = zone.PortsFrom(zone.DefaultFirstPort, zone.DefaultPorts)
+	z.minRate = zone.DefaultMinRate
+	var options pflag.FlagSet
+	options.StringVar(&z.listener, "zone-routing-listener", "", "name of the routed Kafka listener (default: --listen)")
+	options.Var(&z.ports, "zone-routing-ports", "ports that routed clients must reach on the listener's host: one for "+
+		"each broker of the cluster, and one more; brokers on one host need different ranges")
+	options.DurationVar(&z.interval, "zone-routing-interval", zone.DefaultInterval,
+		"how often a broker writes routed records to the object store; half the time costs twice the requests")
+	options.Var(&z.minRate, "zone-routing-min-rate", "routed bytes per second below which a broker sends records "+
+		"between zones directly, which is then cheaper; 0 always uses the object store")
+	options.VisitAll(func(option *pflag.Flag) {
+		f.Var(watchedFlag{option.Value, func() { z.option = option.Name }}, option.Name, option.Usage)
+	})
+}
+
+func (z *zoneSettings) validate(c *serverConfig) error {
+	switch {
+	case !z.routing && z.option != "":
+		return fmt.Errorf("--%s applies only with --zone-routing; set that too, or remove it", z.option)
+	case z.needsRack() == "":
+		return nil
+	case c.ClusterListen == "":
+		return fmt.Errorf("%s applies only in cluster mode; also set --cluster-listen and --rack", z.needsRack())
+	case !z.routing:
+		return nil
+	case c.MaxLevel != 0 && metadata.Level(c.MaxLevel) < metadata.LevelDelivery:
+		return fmt.Errorf("--zone-routing needs feature level %d; raise or remove --max-feature-level %d",
+			metadata.LevelDelivery, c.MaxLevel)
+	case z.interval < time.Millisecond || z.interval > routingIntervalMax:
+		return fmt.Errorf("--zone-routing-interval %s: must be between 1ms and %s", z.interval, routingIntervalMax)
+	case c.controllerOnly(): // it may share the brokers' file, and opens none of their listeners
+		return nil
+	case c.NodeID > routingNodeIDMax:
+		return fmt.Errorf("--node-id %d: must be at most %d with --zone-routing", c.NodeID, routingNodeIDMax)
+	}
+	return z.checkListener(c)
+}
+
+// needsRack returns a flag that has no effect on a broker without a zone, or "".
+func (z *zoneSettings) needsRack() string {
+	switch {
+	case z.routing:
+		return "--zone-routing"
+	case len(z.subnets.Subnets) > 0:
+		return "--zone-subnets"
+	}
+	return ""
+}
+
+func (z *zoneSettings) checkListener(c *serverConfig) error {
+	routed, err := z.findListener(c.listeners.specs)
+	if err != nil {
+		return err
+	}
+	if routed.protocol != protocolPlaintext && (!c.security.tls.Enabled() || c.security.mode != tlsRequire) {
+		return fmt.Errorf("--zone-routing passes the logins and records of listener %s over the cluster port, which must "+
+			"then require TLS; set --cluster-tls-cert, --cluster-tls-key and --cluster-tls-ca, with --cluster-tls-mode %s",
+			routed.name, tlsRequire)
+	}
+	type bound struct{ name, addr string }
+	others := []bound{{"--cluster-listen", c.ClusterListen}, {"--gossip-listen", c.GossipListen}, {"--http", c.HTTP}}
+	for _, spec := range c.listeners.specs {
+		others = append(others, bound{"listener " + spec.name, spec.listen})
+	}
+	for _, other := range others {
+		port, err := splitAddr(other.addr)
+		if err == nil && z.ports.Contains(int(port)) && mayShareHost(routed.listen, other.addr) {
+			return fmt.Errorf("--zone-routing-ports %s includes the port of %s (%s); choose another range",
+				z.ports, other.name, other.addr)
+		}
+	}
+	return nil
+}
+
+// findListener returns the routed listener. It gives the flag one spelling for each, because nodes compare it.
+func (z *zoneSettings) findListener(specs []listenerSpec) (listenerSpec, error) {
+	z.listener = strings.ToUpper(strings.TrimSpace(z.listener))
+	if z.listener == "" || z.listener == specs[0].name {
+		z.listener = ""
+		return specs[0], nil
+	}
+	var names []string
+	for _, spec := range specs {
+		if spec.serves != nil {
+			continue
+		}
+		if spec.name == z.listener {
+			return spec, nil
+		}
+		names = append(names, spec.name)
+	}
+	return listenerSpec{}, fmt.Errorf("--zone-routing-listener %q: no Kafka listener has that name; use %s",
+		z.listener, strings.Join(names, " or "))
+}
+
+// mayShareHost reports whether two listen addresses could collide on a port.
+func mayShareHost(a, b string) bool {
+	hostA, _, _ := net.SplitHostPort(a)
+	hostB, _, _ := net.SplitHostPort(b)
+	ipA, ipB := net.ParseIP(hostA), net.ParseIP(hostB)
+	return ipA == nil || ipB == nil || ipA.IsUnspecified() || ipB.IsUnspecified() || ipA.Equal(ipB)
+}
+
+// provide checks the rack, which a server may have learnt from its machine since validate.
+func (z *zoneSettings) provide(h *oshost.Host, c *serverConfig, _ *node.Config) error {
+	if z.needsRack() == "" || c.controllerOnly() {
+		return nil
+	}
+	if c.Rack == "" {
+		return errors.New(z.needsRack() + " needs the zone of this broker; set --rack")
+	}
+	if err := zone.CheckName(c.Rack); err != nil {
+		return fmt.Errorf("--rack with %s: %w", z.needsRack(), err)
+	}
+	if len(z.subnets.Subnets) > 0 && !z.subnets.Has(c.Rack) {
+		h.Log().Warn("--zone-subnets has no subnet in this broker's zone; its zones must be spelled like --rack",
+			"rack", c.Rack)
+	}
+	return nil
+}
+
+func (z *zoneSettings) configure(c *serverConfig, cfg *node.Config) error {
+	if c.controllerOnly() {
+		return nil
+	}
+	cfg.Zones.Subnets = z.subnets.Subnets
+	if z.routing {
+		cfg.Zones.Routing = zone.Routing{
+			Enabled: true, Listener: z.listener, FirstPort: z.ports.First, Ports: z.ports.Len(),
+			Interval: z.interval, MinRate: int64(z.minRate),
+		}
+	}
+	return nil
+}
+
+// watchedFlag reports that a flag was set, even to its default, and even from the environment or the file.
+type watchedFlag struct {
+	pflag.Value
+	onSet func()
+}
+
+func (f watchedFlag) Set(s string) error {
+	if s != "" {
+		f.onSet()
+	}
+	return f.Value.Set(s)
+}
+
+// SubnetsFlag is the value of --zone-subnets.
+type SubnetsFlag struct{ zone.Subnets }
+
+// Type lets a configuration file give a list.
+func (*SubnetsFlag) Type() string { return listType }
+
+// Set adds entries to the table.
+func (f *SubnetsFlag) Set(s string) (err error) {
+	f.Subnets, err = zone.ParseSubnets(f.String() + "," + s)
+	return err
+}
+
+// portsFlag is the value of --zone-routing-ports.
+type portsFlag struct{ zone.PortRange }
+
+// Type names the flag's value in --help.
+func (*portsFlag) Type() string { return "FIRST-LAST" }
+
+// Set parses "9700-9955".
+func (f *portsFlag) Set(s string) (err error) {
+	f.PortRange, err = zone.ParsePorts(s)
+	return err
+}
