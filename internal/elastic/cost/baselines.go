@@ -43,9 +43,10 @@ type Total struct {
 // Baselines prices weir's usage, and the Kafka clusters that carry the same traffic and store the same data.
 func (p Prices) Baselines(u Usage, k Kafka, m Method) Baselines {
 	single, spread := u, u
-	single.Traffic.Zones = 1
+	single.Traffic.Zones, single.Traffic.Crossed = 1, nil
+	single.Requests = u.Requests.Add(u.Relay.Scale(-1))
 	if spread.Traffic.Zones < 2 {
-		spread.Traffic.Zones = defaultZones
+		spread.Traffic.Zones, spread.Traffic.Crossed = defaultZones, nil
 	}
 	weir, weirSpread := p.Bill(single, m), p.Bill(spread, m)
 	baseline := func(name string, inOne, across, fetching Bill) Baseline {

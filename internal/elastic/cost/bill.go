@@ -78,6 +78,8 @@ type Traffic struct {
 	PeakHourGiB float64 `json:"peak_hour_gib,omitempty"`
 	// Zones is the number of zones over which brokers and clients are evenly spread; 0 = 1.
 	Zones int `json:"zones"`
+	// Crossed is weir's traffic between zones. If it is nil, no client prefers its own zone.
+	Crossed *CrossZone `json:"cross_zone,omitempty"`
 }
 
 // Usage is what a weir cluster used over a period.
@@ -93,6 +95,7 @@ type Usage struct {
 	Traffic         Traffic  `json:"traffic"`
 
 	WALStore WALStoreUsage `json:"wal_store,omitzero"`
+	Relay    Requests      `json:"relay_requests,omitzero"` // the part of Requests that is for zone routing
 }
 
 // Method is a way to charge for stored data.

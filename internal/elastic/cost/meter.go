@@ -27,6 +27,7 @@ type Meter struct {
 	fanOut, windowFanOut   float64 // bytes beside total and window; see FanOut
 	connections            int     // the most in one sample
 	zones                  int
+	byZone                 ZoneUsage
 	unmeasured             uint64
 	closed                 int // partitions whose counters disappeared between two readings
 }
@@ -84,6 +85,7 @@ func (m *Meter) Add(at time.Duration, s Sample) {
 			connections += sample.Reading.Listeners.Connections
 		}
 	}
+	m.byZone.countUnknown(s.Nodes)
 	m.connections = max(m.connections, connections)
 	if length := at - m.windowStart; length >= peakWindow {
 		rate := m.window.plus(transfer{out: max(0, m.windowFanOut)}).times(1 / length.Seconds())
@@ -162,6 +164,7 @@ func (n *nodeMeter) price() {
 func (m *Meter) addCounters(before, after *Reading, recent float64) {
 	m.requests = m.requests.Add(after.Requests.Add(before.Requests.Scale(-1)))
 	m.walStore = m.walStore.Add(after.WALStore.Add(before.WALStore.Scale(-1)))
+	m.byZone.Add(before.Zones, after.Zones)
 	fanOut := after.Listeners.fanOut(before.Listeners)
 	m.fanOut += fanOut
 	m.windowFanOut += fanOut * recent
@@ -176,6 +179,9 @@ func (m *Meter) addCounters(before, after *Reading, recent float64) {
 		}
 		t := transfer{float64(p.In), float64(p.Out)}
 		m.total, m.window = m.total.plus(t), m.window.plus(t.times(recent))
+		if after.Zones == nil {
+			m.byZone.addRecords(t)
+		}
 		if topic := m.streams[p.Stream]; topic != nil {
 			topic.addTraffic(t)
 		} else {
@@ -192,6 +198,7 @@ type Measurement struct {
 	Missing []string     // what Usage does not include, and why
 
 	Connections int // the most that were open at once
+	Zones       ZoneUsage
 }
 
 // Result returns what the cluster has used so far.
@@ -202,11 +209,11 @@ func (m *Meter) Result() Measurement {
 	if length > 0 {
 		mean = total.times(1 / length.Seconds())
 	}
-	r := Measurement{Connections: m.connections, Usage: Usage{
+	r := Measurement{Connections: m.connections, Zones: m.byZone, Usage: Usage{
 		Hours: length.Hours(), VolumeGiBHours: m.wals.GiBHours, Stored: m.stored, Overhead: m.overhead,
-		Requests: m.requests, WALStore: m.walStore,
+		Requests: m.requests, WALStore: m.walStore, Relay: m.byZone.relay,
 		Traffic: Traffic{
-			InGiB: total.in / GiB, OutGiB: total.out / GiB, Zones: m.zones,
+			InGiB: total.in / GiB, OutGiB: total.out / GiB, Zones: m.zones, Crossed: m.byZone.crossed(m.zones),
 			PeakIn: max(m.peak.in, mean.in), PeakOut: max(m.peak.out, mean.out),
 		},
 	}}

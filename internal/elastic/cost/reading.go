@@ -23,6 +23,7 @@ type Reading struct {
 	WAL *WALReading `json:"object_wal,omitempty"` // nil without an object WAL, and from older releases
 
 	Listeners ListenerReading `json:"listeners,omitzero"`
+	Zones     *ZoneReading    `json:"zones,omitempty"` // nil from older releases
 }
 
 // ListenerReading is what a broker's listeners carry. Bytes count from the start of its epoch.

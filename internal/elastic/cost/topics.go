@@ -37,7 +37,10 @@ func (m Measurement) PerHour() Measurement {
 	} {
 		*x *= f
 	}
-	u.Requests, u.WALStore = u.Requests.Scale(f), u.WALStore.Scale(f)
+	u.Requests, u.WALStore, u.Relay = u.Requests.Scale(f), u.WALStore.Scale(f), u.Relay.Scale(f)
+	if u.Traffic.Crossed != nil {
+		u.Traffic.Crossed = new(u.Traffic.Crossed.Scale(f))
+	}
 	m.Topics = slices.Clone(m.Topics)
 	for i := range m.Topics {
 		t := &m.Topics[i]

@@ -5,12 +5,25 @@ type CrossZone struct {
 	Producers   float64 `json:"producers_gib"`
 	Replication float64 `json:"replication_gib"`
 	Consumers   float64 `json:"consumers_gib"`
+	Nodes       float64 `json:"nodes_gib,omitempty"` // rpc between weir's nodes
 }
 
-func (c CrossZone) total() float64 { return c.Producers + c.Replication + c.Consumers }
+func (c CrossZone) total() float64 { return c.Producers + c.Replication + c.Consumers + c.Nodes }
 
-// weirCrossZone returns weir's traffic. Only a partition's leader serves it, so no client can prefer its own zone.
+// Scale returns the traffic multiplied by factor.
+func (c CrossZone) Scale(factor float64) CrossZone {
+	return CrossZone{c.Producers * factor, c.Replication * factor, c.Consumers * factor, c.Nodes * factor}
+}
+
 func (t Traffic) weirCrossZone() CrossZone {
+	if t.Crossed != nil {
+		return *t.Crossed
+	}
+	return t.evenCrossZone()
+}
+
+// evenCrossZone returns the traffic of clients that do not prefer their own zone.
+func (t Traffic) evenCrossZone() CrossZone {
 	remote := 1 - 1/float64(max(t.Zones, 1))
 	return CrossZone{Producers: t.InGiB * remote, Consumers: t.OutGiB * remote}
 }
@@ -18,7 +31,7 @@ func (t Traffic) weirCrossZone() CrossZone {
 // kafkaCrossZone returns Kafka's traffic, with replicas in as many zones as possible. With follower fetching, only
 // consumers in a zone without a replica read from another.
 func (t Traffic) kafkaCrossZone(followerFetching bool) CrossZone {
-	c := t.weirCrossZone()
+	c := t.evenCrossZone()
 	c.Replication = t.InGiB * remoteFollowers(t.Zones)
 	if followerFetching {
 		c.Consumers = t.OutGiB * (1 - KafkaReplicas/float64(max(t.Zones, KafkaReplicas)))
