@@ -17,11 +17,12 @@ const relaunchDelay = 2 * time.Second
 // brokerFleet keeps as many broker processes running as the autoscaler wants, like a cloud's scaling group. A broker
 // that exits without having been terminated is replaced by a new instance.
 type brokerFleet struct {
-	c    *Cluster
-	spec Spec
+	c     *Cluster
+	spec  Spec
+	pools []fleet.Key
 
 	mu        sync.Mutex
-	desired   [2]int // by market
+	desired   map[fleet.Key]int
 	instances []*instance
 	started   bool  // the controllers are ready
 	stopped   bool  // by Down
@@ -32,13 +33,16 @@ type brokerFleet struct {
 // instance is one broker process of the fleet. It is never restarted.
 type instance struct {
 	*process
-	market      fleet.Market
+	pool        fleet.Key
 	terminating bool // guarded by brokerFleet.mu
 }
 
 func newFleet(c *Cluster, spec Spec) *brokerFleet {
-	f := &brokerFleet{c: c, spec: spec}
-	f.desired[fleet.Spot] = spec.FleetMin
+	f := &brokerFleet{c: c, spec: spec, pools: fleet.Keys(nil), desired: map[fleet.Key]int{}}
+	spot := slices.DeleteFunc(slices.Clone(f.pools), func(key fleet.Key) bool { return key.Market != fleet.Spot })
+	for i := range spec.FleetMin {
+		f.desired[spot[i%len(spot)]]++
+	}
 	return f
 }
 
@@ -77,31 +81,32 @@ func (f *brokerFleet) update(change func()) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	change()
-	for market, missing := range f.desired {
+	for _, key := range f.pools {
+		missing := f.desired[key]
 		for _, i := range f.instances {
-			if i.market == fleet.Market(market) && !i.terminating {
+			if i.pool == key && !i.terminating {
 				missing--
 			}
 		}
 		for ; missing > 0 && f.started && !f.stopped && f.retry == nil; missing-- {
-			if err := f.launchLocked(fleet.Market(market)); err != nil {
+			if err := f.launchLocked(key); err != nil {
 				f.failLocked(fmt.Errorf("launch a broker: %w", err))
 			}
 		}
 	}
 }
 
-func (f *brokerFleet) launchLocked(market fleet.Market) error {
-	n, err := f.spec.newInstance(f.c.nodes, market == fleet.Spot)
+func (f *brokerFleet) launchLocked(key fleet.Key) error {
+	n, err := f.spec.newInstance(f.c.nodes, key.Market == fleet.Spot)
 	if err != nil {
 		return err
 	}
-	i := &instance{process: &process{node: n, binary: f.spec.Binary, phase: Absent}, market: market}
+	i := &instance{process: &process{node: n, binary: f.spec.Binary, phase: Absent}, pool: key}
 	if err := i.launch(func(how string, asked bool) { f.remove(i, how, asked) }); err != nil {
 		return errors.Join(err, removeInstance(n.Data))
 	}
 	f.instances = append(f.instances, i)
-	f.c.say("launching %s instance %s", market, n.instance)
+	f.c.say("launching %s instance %s", key.Market, n.instance)
 	go func() {
 		if i.awaitID() && i.awaitReady(context.Background()) == nil { // both end with the process
 			f.c.say("node %d (%s) is ready after %s", i.id(), n.instance, i.readyAfter())
@@ -188,12 +193,12 @@ func (f *brokerFleet) awaitReady(closed <-chan struct{}) []*process {
 func (f *brokerFleet) describe() []fleet.Pool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	pools := make([]fleet.Pool, len(f.desired))
-	for market, desired := range f.desired {
-		pool, missing := &pools[market], desired
-		pool.Market, pool.Desired = fleet.Market(market), desired
+	pools := make([]fleet.Pool, len(f.pools))
+	for n, key := range f.pools {
+		pools[n] = fleet.Pool{Zone: key.Zone, Market: key.Market, Desired: f.desired[key]}
+		pool, missing := &pools[n], f.desired[key]
 		for _, i := range f.instances {
-			if i.market != pool.Market {
+			if i.pool != key {
 				continue
 			}
 			pool.Instances = append(pool.Instances, fleet.Instance{ID: i.node.instance, Terminating: i.terminating})
@@ -208,11 +213,14 @@ func (f *brokerFleet) describe() []fleet.Pool {
 	return pools
 }
 
-func (f *brokerFleet) resize(market fleet.Market, desired int) error {
-	if int(market) >= len(f.desired) || desired < 0 || desired > nodesMax {
-		return fmt.Errorf("cannot resize market %d to %d instances; a local pool has 0 to %d", market, desired, nodesMax)
+func (f *brokerFleet) resize(key fleet.Key, desired int) error {
+	if !slices.Contains(f.pools, key) {
+		return fmt.Errorf("cannot resize market %d in zone %q: there is no such pool", key.Market, key.Zone)
 	}
-	f.update(func() { f.desired[market] = desired })
+	if desired < 0 || desired > nodesMax {
+		return fmt.Errorf("cannot resize the %s to %d instances; a local pool has 0 to %d", key, desired, nodesMax)
+	}
+	f.update(func() { f.desired[key] = desired })
 	return nil
 }
 
@@ -221,7 +229,7 @@ func (f *brokerFleet) terminate(id string) {
 		for _, i := range f.instances {
 			if i.node.instance == id && !i.terminating {
 				i.terminating = true
-				f.desired[i.market] = max(0, f.desired[i.market]-1)
+				f.desired[i.pool] = max(0, f.desired[i.pool]-1)
 				f.c.say("terminating instance %s", id)
 				go f.c.end(i.process)
 			}

@@ -18,10 +18,11 @@ const providerTimeout = 10 * time.Second
 // Provider is the autoscaler's client of the fleet that the supervisor of the cluster in Dir runs.
 type Provider struct{ Dir string }
 
-var _ fleet.Provider = Provider{}
+var _ fleet.Zoned = Provider{}
 
 // fleetRequest is the body of POST /fleet/{action}. The response is the pools after the action.
 type fleetRequest struct {
+	Zone     string       `json:"zone,omitempty"`
 	Market   fleet.Market `json:"market"`
 	Desired  int          `json:"desired"`
 	Instance string       `json:"instance"`
@@ -34,7 +35,12 @@ func (p Provider) Describe(sc *host.Scope) ([]fleet.Pool, error) {
 
 // Resize implements fleet.Provider.
 func (p Provider) Resize(sc *host.Scope, market fleet.Market, desired int) error {
-	_, err := p.call(sc, "resize", fleetRequest{Market: market, Desired: desired})
+	return p.ResizeIn(sc, "", market, desired)
+}
+
+// ResizeIn implements fleet.Zoned.
+func (p Provider) ResizeIn(sc *host.Scope, zone string, market fleet.Market, desired int) error {
+	_, err := p.call(sc, "resize", fleetRequest{Zone: zone, Market: market, Desired: desired})
 	return err
 }
 
@@ -70,7 +76,7 @@ func (s *Control) serveFleet(w http.ResponseWriter, r *http.Request) {
 	case !f.spec.hasFleet():
 		err = fmt.Errorf("the cluster in %s has no fleet; start it with `weir dev up --scale 1..6`", s.dir)
 	case action == "resize":
-		err = f.resize(request.Market, request.Desired)
+		err = f.resize(fleet.Key{Zone: request.Zone, Market: request.Market}, request.Desired)
 	case action == "terminate":
 		f.terminate(request.Instance)
 	case action != "describe":

@@ -41,8 +41,8 @@ func openAWS(ctx context.Context, useMetadata bool) (server.AWS, error) {
 // awsSession adapts package awsfleet to the server's AWS interface.
 type awsSession struct{ session *awsfleet.Session }
 
-func (a awsSession) Groups(spot, onDemand string) fleet.Provider {
-	return a.session.Groups(spot, onDemand)
+func (a awsSession) Groups(pools []fleet.Named) fleet.Provider {
+	return a.session.Groups(pools)
 }
 
 func (a awsSession) EBS(

@@ -1,6 +1,10 @@
 package fleet
 
-import "github.com/weirmq/weir/host"
+import (
+	"fmt"
+
+	"github.com/weirmq/weir/host"
+)
 
 // Market is how an instance is bought.
 type Market uint8
@@ -25,8 +29,34 @@ type Instance struct {
 	Terminating bool   // it no longer counts towards Pool.Desired
 }
 
-// Pool is the instances of one market. While it has fewer than Desired, the provider launches more.
+// Key identifies a pool.
+type Key struct {
+	Zone   string
+	Market Market
+}
+
+func (k Key) String() string {
+	if k.Zone == "" {
+		return fmt.Sprintf("%s pool", k.Market)
+	}
+	return fmt.Sprintf("%s pool of zone %s", k.Market, k.Zone)
+}
+
+// Keys returns a key for each zone and market, or for each market if there are no zones.
+func Keys(zones []string) (keys []Key) {
+	if len(zones) == 0 {
+		zones = []string{""}
+	}
+	for _, zone := range zones {
+		keys = append(keys, Key{zone, OnDemand}, Key{zone, Spot})
+	}
+	return keys
+}
+
+// Pool is the instances of one zone and market. While it has fewer than Desired, the provider launches more.
 type Pool struct {
+	// Zone is the rack of its brokers. If the provider chooses the zones, it is empty in all pools.
+	Zone      string `json:",omitempty"`
 	Market    Market
 	Desired   int
 	Instances []Instance // pending, running and terminating
@@ -36,11 +66,30 @@ type Pool struct {
 
 // Provider launches and terminates instances. A call that returns an error may still have taken effect.
 type Provider interface {
-	// Describe returns one pool for each market that the provider offers. The result may lag behind other calls.
+	// Describe returns one pool for each zone and market on offer. The result may lag behind other calls.
 	Describe(sc *host.Scope) ([]Pool, error)
 	// Resize sets a pool's desired size. Lowering it cancels launches but terminates no instance.
 	Resize(sc *host.Scope, market Market, desired int) error
 	// Terminate shuts an instance down, with SIGTERM for its broker, and lowers its pool's desired size by one. It
 	// does nothing if the instance is terminating or gone.
 	Terminate(sc *host.Scope, instance string) error
+}
+
+// Zoned is a Provider whose pools can have zones.
+type Zoned interface {
+	Provider
+	// ResizeIn is Resize for the pool of one zone.
+	ResizeIn(sc *host.Scope, zone string, market Market, desired int) error
+}
+
+// Resize sets the desired size of a pool, with or without a zone.
+func Resize(sc *host.Scope, p Provider, pool Key, desired int) error {
+	if pool.Zone == "" {
+		return p.Resize(sc, pool.Market, desired)
+	}
+	zoned, ok := p.(Zoned)
+	if !ok {
+		return fmt.Errorf("provider %T describes a %s but has no method ResizeIn", p, pool)
+	}
+	return zoned.ResizeIn(sc, pool.Zone, pool.Market, desired)
 }

@@ -9,7 +9,7 @@
 // # Invariants
 //
 //	S1 Bounded      no plan asks for more than Config.Max instances, except for one that replaces an on-demand instance
-//	                or recovers the WALs of a cluster without a live broker
+//	                or one in another zone, or recovers the WALs of a cluster or zone without a live broker
 //	S2 DrainFirst   an instance is terminated only if its broker has drained and is empty, or is not live and has no
 //	                WAL to recover
 //	S3 KnownLoad    no broker is drained while the load is unknown, a failover is in progress or uploads are stalled

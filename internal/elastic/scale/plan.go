@@ -16,7 +16,7 @@ type Kind uint8
 
 // The kinds of actions.
 const (
-	Resize    Kind = iota // the pool of Market, From one desired size To another
+	Resize    Kind = iota // the pool of Zone and Market, From one desired size To another
 	Drain                 // Node's broker
 	Terminate             // Instance, unless its broker has changed from Node
 	Release               // Node's id
@@ -25,6 +25,7 @@ const (
 // Action is one step of a plan.
 type Action struct {
 	Kind     Kind
+	Zone     string
 	Market   fleet.Market
 	From, To int
 	Instance string
@@ -35,7 +36,7 @@ type Action struct {
 func (a Action) String() string {
 	switch a.Kind {
 	case Resize:
-		return fmt.Sprintf("resize the %s pool from %d to %d", a.Market, a.From, a.To)
+		return fmt.Sprintf("resize the %s from %d to %d", fleet.Key{Zone: a.Zone, Market: a.Market}, a.From, a.To)
 	case Drain:
 		return fmt.Sprintf("drain broker %d on %s instance %s", a.Node.ID, a.Market, a.Instance)
 	case Terminate:
@@ -59,9 +60,10 @@ type Planner struct {
 	roster roster
 	last   host.Time // of the last plan
 
-	model      load.Broker // the smallest fleet broker when there last was one
-	surplus    []host.Time // element k is since when more than k brokers have been surplus
-	spot       spotState
+	model      load.Broker                     // the smallest fleet broker when there last was one
+	sections   []*section                      // by zone
+	sampled    *load.Cluster                   // the view of the demand's last sample
+	zoneOf     map[int32]string                // by broker, also for those that have left since that view
 	unlisted   map[metadata.UUID]time.Duration // by nonce, since when a node's instance is gone, on the roster's clock
 	nextExpiry time.Duration                   // when the next unresponsive broker's instance may be terminated
 }
@@ -71,6 +73,7 @@ func NewPlanner(cfg Config) *Planner {
 	cfg.fill()
 	return &Planner{
 		cfg: cfg, demand: demand{cfg: cfg, offered: offeredLoad{cfg: cfg}}, roster: roster{lead: cfg.Lead, joinFactor: 1},
+		zoneOf: map[int32]string{},
 	}
 }
 
@@ -78,8 +81,13 @@ func NewPlanner(cfg Config) *Planner {
 func (p *Planner) Observe(c *load.Cluster) {
 	p.demand.observe(withClientTraffic(c), p.view != nil && failedOver(p.view, c))
 	p.view = c
+	if n := len(p.demand.samples); n > 0 && p.demand.samples[n-1].at == c.At {
+		p.sampled = c
+	}
 	if p.uncertain() != "" {
-		p.surplus = nil
+		for _, s := range p.sections {
+			s.surplus = nil
+		}
 	}
 }
 
@@ -133,9 +141,14 @@ func (p *Planner) Decide(now host.Time, pools []fleet.Pool, nodes []Node) Plan {
 	}
 	p.roster.update(now.Sub(p.last), p.view, pools, nodes)
 	p.last = now
-	size := p.size(nodes)
+	p.updateSections(pools)
+	serving := p.servingByValue()
+	pack := p.packing(serving, nodes)
+	size := p.size(serving, pack)
+	p.divide(size, pack)
+	p.timeSurplus()
 	return Plan{
-		Actions: slices.Concat(p.resize(size, pools), p.scaleIn(now, size), p.terminate(), p.release(nodes)),
+		Actions: slices.Concat(p.resize(), p.scaleIn(size), p.terminate(), p.release(nodes)),
 		Summary: p.summary(size),
 	}
 }
@@ -147,32 +160,54 @@ func (p *Planner) Terminated(instance string) {
 	}
 }
 
-// scaleIn drains the brokers that have been surplus for the whole cooldown.
-func (p *Planner) scaleIn(now host.Time, size sizing) (actions []Action) {
-	surplus := max(0, len(size.serving)-size.keep)
+// timeSurplus notes since when each section's brokers have been surplus.
+func (p *Planner) timeSurplus() {
 	if p.uncertain() != "" {
-		surplus = 0
+		return // Observe has reset the times
 	}
-	p.surplus = p.surplus[:min(surplus, len(p.surplus))]
-	for len(p.surplus) < surplus {
-		p.surplus = append(p.surplus, now)
+	for _, s := range p.sections {
+		surplus := max(0, len(s.serving)-s.keep)
+		s.surplus = s.surplus[:min(surplus, len(s.surplus))]
+		for len(s.surplus) < surplus {
+			s.surplus = append(s.surplus, p.last)
+		}
 	}
+}
+
+// due returns how many of a section's brokers have been surplus for the whole cooldown.
+func (p *Planner) due(s *section) (n int) {
+	for n < len(s.surplus) && p.last.Sub(s.surplus[n]) >= p.cfg.Cooldown {
+		n++
+	}
+	return n
+}
+
+// scaleIn drains the brokers that are due, unless the whole fleet needs them until another zone has grown.
+func (p *Planner) scaleIn(whole sizing) (actions []Action) {
 	if slices.ContainsFunc(p.view.Partitions, func(x load.Partition) bool { return x.Moving }) {
 		return nil
 	}
-	due := 0
-	for due < len(p.surplus) && now.Sub(p.surplus[due]) >= p.cfg.Cooldown {
-		due++
+	spare := len(whole.serving) - max(whole.want, p.sum((*section).expected))
+	for _, s := range p.sections {
+		actions = append(actions, p.drain(s, min(p.due(s), spare-len(actions)))...)
 	}
-	// Brokers that leave together pass no partitions to each other, but half of the fleet at once is enough. The last
-	// two of a zone count as half.
-	zones, half := zonesOf(p.view), (len(size.serving)+1)/2
+	return actions
+}
+
+// drain removes up to limit brokers of a section.
+func (p *Planner) drain(s *section, limit int) (actions []Action) {
+	// Brokers that leave together pass no partitions to each other, but half of them at once is enough. The last two of
+	// a zone count as half.
+	zones, half := p.unmanagedZones(s), (len(s.serving)+1)/2
 	if len(zones) > 1 {
 		half = max(half, 2)
 	}
-	for _, m := range zones.choose(size.serving, min(due, half)) {
-		p.surplus = p.surplus[1:]
-		reason := fmt.Sprintf("%d of %d brokers suffice for %s", size.keep, len(size.serving), rate(size.kept))
+	reason := fmt.Sprintf("%d of %d brokers suffice for %s", s.keep, len(s.serving), rate(s.kept))
+	if s.zone != "" {
+		reason += " in zone " + s.zone
+	}
+	for _, m := range zones.choose(s.serving, min(limit, half)) {
+		s.surplus = s.surplus[1:]
 		actions = append(actions, Action{Kind: Drain, Market: m.market, Instance: m.id, Node: m.node, Reason: reason})
 	}
 	return actions
@@ -241,11 +276,15 @@ func (p *Planner) summary(size sizing) string {
 			s += fmt.Sprintf(", %d %s", n, x.name)
 		}
 	}
-	s += fmt.Sprintf("; %d wanted: %s", size.want, size.reason)
-	if p.spot.trouble != "" {
-		s += "; " + p.spot.trouble
+	wanted := p.sum(func(x *section) int { return x.want })
+	s += fmt.Sprintf("; %d wanted: %s", wanted, size.reason)
+	if wanted > size.want {
+		s += fmt.Sprintf(", plus %d for the needs of single zones", wanted-size.want)
 	}
-	if why := p.uncertain(); why != "" && len(size.serving) > size.want {
+	for _, x := range p.sections {
+		s += x.summary()
+	}
+	if why := p.uncertain(); why != "" && len(size.serving) > wanted {
 		s += "; no scale-in while " + why
 	}
 	return s

@@ -241,7 +241,9 @@ func TestPropertySafeThenConverges(t *testing.T) {
 		}
 		m.refused, m.duds, m.stale, m.noise = [2]string{}, [2]bool{}, false, 0
 		before := [4]int{-1}
-		waits := func() bool { return m.planner.spot.trouble != "" || len(m.planner.roster.in(active)) < m.size() }
+		waits := func() bool {
+			return m.planner.sections[0].supply[fleet.Spot].trouble != "" || len(m.planner.roster.in(active)) < m.size()
+		}
 		for end := m.now + 3*time.Hour; m.now < end && (before != m.actions || waits()); {
 			before = m.actions
 			m.run(6 * time.Minute)

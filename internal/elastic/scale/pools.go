@@ -9,109 +9,118 @@ import (
 	"github.com/weirmq/weir/internal/elastic/fleet"
 )
 
-// spotState is what the planner knows of the spot pool's ability to deliver.
-type spotState struct {
+// supply is what the planner knows of a pool's ability to deliver.
+type supply struct {
 	asked     int           // instances that the last plan wanted in the pool
 	delivered time.Duration // when the pool last had that many, on the roster's clock
 	retry     time.Duration // when to try again after instances failed to join
-	trouble   string        // why launches fall back to on-demand, or ""
+	trouble   string        // why launches fall back to on-demand or to other zones, or ""
+	failing   bool          // instances launch but do not join, so asking for more would only fill the fleet with them
 }
 
-// resize sets each pool's desired size to its instances plus the launches that are needed. It leaves a refused spot
-// request standing, so that spot instances arrive when capacity returns and make on-demand ones surplus.
-func (p *Planner) resize(size sizing, pools []fleet.Pool) (actions []Action) {
-	r := &p.roster
-	spot, onDemand := poolOf(pools, fleet.Spot), poolOf(pools, fleet.OnDemand)
-	capacity := r.in(starting, active)
-	lacking, room := max(0, size.want-len(capacity)), max(0, p.limit()-len(r.members))
-	reason := size.reason
-	if n := len(r.in(leaving, missing)); n > 0 && lacking > 0 {
-		reason += fmt.Sprintf("; replacing %d draining or without a broker", n)
+// watch updates the supply from a description of its pool, given the members of the pool's section.
+func (s *supply) watch(r *roster, pool fleet.Pool, all members) {
+	have := count(all, pool.Market)
+	if have >= s.asked {
+		s.delivered = r.clock
 	}
-	failing := p.watchSpot(spot, onDemand)
-	launches := map[fleet.Market]int{}
-	if onDemand != nil && (spot == nil || p.spot.trouble != "") {
-		launches[fleet.OnDemand] = min(lacking, room)
+	if slices.ContainsFunc(all.in(missing), func(m *member) bool { return m.market == pool.Market && !m.joined }) {
+		s.retry = r.clock + terminateLeads*r.lead
 	}
-	if spot != nil && (onDemand == nil || !failing) {
-		zones := zonesOf(p.view)
-		free := slices.DeleteFunc(slices.Clone(capacity), func(m *member) bool {
-			_, needed := zones.dependant(m.broker) // its replacement may start in another zone
-			return m.held || needed
-		})
-		if replaceable := count(free, fleet.OnDemand); replaceable+launches[fleet.OnDemand] > 0 {
-			room = max(0, p.cfg.Max+1-len(r.members)) // a replacement starts before the instance that it replaces leaves
-			if lacking == 0 {
-				reason = "replacing on-demand instances with spot"
+	s.failing = r.clock < s.retry
+	switch {
+	case pool.Refused != "" && have < pool.Desired:
+		s.trouble = fmt.Sprintf("%s launches are refused: %s", pool.Market, pool.Refused)
+	case r.clock-s.delivered > r.lead/2:
+		s.trouble = fmt.Sprintf("%s instances do not arrive", pool.Market)
+	case s.failing:
+		s.trouble = fmt.Sprintf("%s instances do not join the cluster", pool.Market)
+	default:
+		s.trouble = ""
+	}
+}
+
+// resize sets each pool's desired size to its instances plus the launches that are needed.
+func (p *Planner) resize() (actions []Action) {
+	for _, s := range p.sections {
+		s.granted = 0
+	}
+	running := len(p.roster.members)
+	p.deal(p.limit()-running, func(s *section) bool { return s.granted < s.lacking() },
+		func(a, b *section) int { return (a.capacity()+a.granted)*b.want - (b.capacity()+b.granted)*a.want },
+		func(s *section) { s.granted++ })
+	spare := p.cfg.Max - running - p.sum(func(s *section) int { return s.granted })
+	for _, s := range p.sections {
+		launches, reason := p.launches(s, spare)
+		spare -= launches[fleet.Spot] + launches[fleet.OnDemand] - s.granted
+		for _, pool := range s.pools {
+			a := Action{Kind: Resize, Zone: s.zone, Market: pool.Market, From: pool.Desired, Reason: reason}
+			a.To = count(s.members, pool.Market) + launches[pool.Market]
+			s.supply[pool.Market].asked = a.To
+			if len(p.demand.samples) == 0 { // the previous leader's launches stand until the load is known
+				extra := max(0, min(spare, a.From-a.To))
+				a.To, spare = a.To+extra, spare-extra
 			}
-			lacking = max(lacking, min(size.keep, len(capacity)+lacking)-(len(capacity)-replaceable))
+			switch trouble := s.supply[fleet.Spot].trouble; {
+			case a.To == a.From:
+				continue
+			case launches[pool.Market] == 0:
+				a.Reason = "no further launch is needed"
+			case pool.Market == fleet.OnDemand && trouble != "":
+				a.Reason = s.reason + "; " + trouble
+			}
+			actions = append(actions, a)
 		}
-		launches[fleet.Spot] = min(lacking, room-launches[fleet.OnDemand])
-	}
-	p.spot.asked = count(r.members, fleet.Spot) + launches[fleet.Spot]
-	room -= launches[fleet.Spot] + launches[fleet.OnDemand]
-	for _, pool := range pools {
-		a := Action{Kind: Resize, Market: pool.Market, From: pool.Desired, Reason: reason}
-		a.To = count(r.members, pool.Market) + launches[pool.Market]
-		if len(p.demand.samples) == 0 { // the previous leader's launches stand until the load is known
-			extra := min(room, max(0, a.From-a.To))
-			a.To, room = a.To+extra, room-extra
-		}
-		switch {
-		case a.To == a.From:
-			continue
-		case launches[pool.Market] == 0:
-			a.Reason = "no further launch is needed"
-		case pool.Market == fleet.OnDemand && p.spot.trouble != "":
-			a.Reason = size.reason + "; " + p.spot.trouble
-		}
-		actions = append(actions, a)
 	}
 	slices.SortStableFunc(actions, func(a, b Action) int { return cmp.Compare(a.To-a.From, b.To-b.From) })
 	return actions
 }
 
-// limit returns the most instances to run. Instances with an unrecovered WAL are never terminated, so a full fleet of
-// them needs one more broker to recover their WALs.
+// launches returns a section's launches by market. spare is what Config.Max leaves beyond all granted launches. A
+// refused spot request stands, so that spot instances arrive when capacity returns and make on-demand ones surplus.
+func (p *Planner) launches(s *section, spare int) (launches [2]int, reason string) {
+	spot, onDemand := s.offers(fleet.Spot), s.offers(fleet.OnDemand)
+	lacking, room := s.lacking(), s.granted
+	reason = s.reason
+	if n := len(s.members.in(leaving, missing)); n > 0 && lacking > 0 {
+		reason += fmt.Sprintf("; replacing %d draining or without a broker", n)
+	}
+	if onDemand && (!spot || s.supply[fleet.Spot].trouble != "") {
+		launches[fleet.OnDemand] = s.granted
+	}
+	if !spot || onDemand && s.supply[fleet.Spot].failing {
+		return launches, reason
+	}
+	zones := p.unmanagedZones(s)
+	free := slices.DeleteFunc(s.members.in(starting, active), func(m *member) bool {
+		_, needed := zones.dependant(m.broker) // its replacement may start in another zone
+		return m.held || needed
+	})
+	if replaceable := count(free, fleet.OnDemand); replaceable+launches[fleet.OnDemand] > 0 {
+		room += max(0, spare+1) // a replacement starts before the instance that it replaces leaves
+		if lacking == 0 {
+			reason = "replacing on-demand instances with spot"
+		}
+		lacking = max(lacking, min(s.keep, s.capacity()+lacking)-(s.capacity()-replaceable))
+	}
+	launches[fleet.Spot] = min(lacking, room-launches[fleet.OnDemand])
+	return launches, reason
+}
+
+func (s *section) offers(market fleet.Market) bool {
+	return slices.ContainsFunc(s.pools, func(p fleet.Pool) bool { return p.Market == market })
+}
+
+// limit returns the most instances to run. Instances with an unrecovered WAL are never terminated, so a fleet or a zone
+// that has only those needs one more broker to recover their WALs. An instance that replaces one in another zone starts
+// before that one leaves.
 func (p *Planner) limit() int {
-	held := slices.DeleteFunc(p.roster.in(missing), func(m *member) bool { return !m.node.Unrecovered })
-	if len(p.view.Brokers) == 0 && len(held) >= p.cfg.Max {
-		return p.cfg.Max + 1
+	for _, s := range p.sections {
+		held := slices.DeleteFunc(s.members.in(missing), func(m *member) bool { return !m.node.Unrecovered })
+		stranded := len(p.view.Brokers) == 0 && len(held) >= p.cfg.Max || s.zone != "" && len(held) > 0 && s.capacity() == 0
+		if stranded || p.due(s) > 0 {
+			return p.cfg.Max + 1
+		}
 	}
 	return p.cfg.Max
-}
-
-// watchSpot decides whether launches fall back to on-demand. It reports whether spot instances launch but fail to
-// join, in which case asking for more would only fill the fleet with them.
-func (p *Planner) watchSpot(spot, onDemand *fleet.Pool) (failing bool) {
-	if spot == nil {
-		return false
-	}
-	r := &p.roster
-	have := count(r.members, fleet.Spot)
-	if have >= p.spot.asked {
-		p.spot.delivered = r.clock
-	}
-	if slices.ContainsFunc(r.in(missing), func(m *member) bool { return m.market == fleet.Spot && !m.joined }) {
-		p.spot.retry = r.clock + terminateLeads*r.lead
-	}
-	failing = r.clock < p.spot.retry
-	switch {
-	case spot.Refused != "" && have < spot.Desired:
-		p.spot.trouble = "spot launches are refused: " + spot.Refused
-	case r.clock-p.spot.delivered > r.lead/2:
-		p.spot.trouble = "spot instances do not arrive"
-	case failing:
-		p.spot.trouble = "spot instances do not join the cluster"
-	default:
-		p.spot.trouble = ""
-	}
-	return failing
-}
-
-func poolOf(pools []fleet.Pool, market fleet.Market) *fleet.Pool {
-	if at := slices.IndexFunc(pools, func(p fleet.Pool) bool { return p.Market == market }); at >= 0 {
-		return &pools[at]
-	}
-	return nil
 }

@@ -57,6 +57,7 @@ const (
 // member is an instance that is not terminating.
 type member struct {
 	id     string
+	zone   string // of its pool
 	market fleet.Market
 	phase  phase
 	node   Node        // zero until it has a node id
@@ -75,8 +76,8 @@ type roster struct {
 	clock      time.Duration
 	joinFactor time.Duration
 	known      map[string]*member
-	members    []*member
-	listed     map[string]bool // terminating instances too
+	members
+	listed map[string]bool // terminating instances too
 }
 
 // update matches instances with brokers. elapsed is the time since the last update.
@@ -102,6 +103,7 @@ func (r *roster) update(elapsed time.Duration, c *load.Cluster, pools []fleet.Po
 			n := byInstance[i.ID]
 			fenced := n.Epoch != 0 && !n.Live && !n.Deregistered // under an earlier leader
 			m := cmp.Or(r.known[i.ID], &member{id: i.ID, market: pool.Market, lastServed: r.clock, joined: fenced})
+			m.zone = pool.Zone
 			known[i.ID], r.listed[i.ID] = m, true
 			if !i.Terminating && !m.terminated {
 				r.classify(m, n, c)
@@ -156,9 +158,20 @@ func (r *roster) expired(m *member) bool {
 	return r.absent(m) > terminateLeads*r.lead*r.joinFactor
 }
 
+type members []*member
+
 // in returns the members that are in one of the phases.
-func (r *roster) in(phases ...phase) []*member {
-	return slices.DeleteFunc(slices.Clone(r.members), func(m *member) bool { return !slices.Contains(phases, m.phase) })
+func (l members) in(phases ...phase) members {
+	return slices.DeleteFunc(slices.Clone(l), func(m *member) bool { return !slices.Contains(phases, m.phase) })
+}
+
+func (l members) inZone(zone string) members {
+	return slices.DeleteFunc(slices.Clone(l), func(m *member) bool { return m.zone != zone })
+}
+
+// held counts the members that must not be drained.
+func (l members) held() int {
+	return len(slices.DeleteFunc(slices.Clone(l), func(m *member) bool { return !m.held }))
 }
 
 // count returns how many of the members are of one market.

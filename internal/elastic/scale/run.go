@@ -205,7 +205,7 @@ func (s *Scaler) perform(sc *host.Scope, term uint64, a Action) (done bool, err 
 	window.Enter(s.h, window.ScaleConfirmed)
 	switch a.Kind {
 	case Resize:
-		err = s.cfg.Provider.Resize(sc, a.Market, a.To)
+		err = fleet.Resize(sc, s.cfg.Provider, fleet.Key{Zone: a.Zone, Market: a.Market}, a.To)
 	case Terminate:
 		err = s.cfg.Provider.Terminate(sc, a.Instance)
 	case Drain:

@@ -14,21 +14,20 @@ const maxUnmeasured = 3
 
 // sizing is how many fleet brokers the load needs.
 type sizing struct {
-	serving []*member // the last to be drained first
-	want    int       // launch up to this many
-	keep    int       // drain down to this many; at least want
-	reason  string    // for want
-	kept    float64   // the traffic that keep is for
+	serving members // the last to be drained first
+	want    int     // launch up to this many
+	keep    int     // drain down to this many; at least want
+	reason  string  // for want
+	wanted  float64 // the traffic that want is for
+	kept    float64 // the traffic that keep is for
 }
 
-func (p *Planner) size(nodes []Node) sizing {
-	serving, held := p.servingByValue()
-	pack := p.packing(serving, nodes)
+func (p *Planner) size(serving members, pack *packing) sizing {
 	f, limit := p.demand.forecast, p.cfg.Max
 	// What timestamps showed before records began to expire has been launched for, and may prove enough.
 	f.capped = f.capped && (!p.demand.offered.farBehind() || len(p.roster.in(starting)) == 0)
 	launch, keep := f.traffic(pack.model.Capacity * p.cfg.Target)
-	s := sizing{serving: serving, want: p.cfg.Headroom.size(pack, launch, limit), kept: keep}
+	s := sizing{serving: serving, want: p.cfg.Headroom.size(pack, launch, limit), wanted: launch, kept: keep}
 	s.reason = p.describe(f, launch)
 	catchUp, catchingUp := p.sizeForBacklog(pack)
 	if catchUp > s.want {
@@ -48,7 +47,7 @@ func (p *Planner) size(nodes []Node) sizing {
 	case s.want < least:
 		s.want, s.reason = least, why
 	}
-	s.keep = max(s.want, held, min(limit, max(catchingUp, connected, p.cfg.Headroom.size(pack, keep, limit))))
+	s.keep = max(s.want, serving.held(), min(limit, max(catchingUp, connected, p.cfg.Headroom.size(pack, keep, limit))))
 	if len(pack.outside) == 0 {
 		s.keep = max(s.keep, 1)
 	}
@@ -85,9 +84,9 @@ func (p *Planner) minimum() (size int, reason string) {
 	return p.cfg.Min, "the minimum size"
 }
 
-// servingByValue returns the serving members: first those that are held, which it counts, then spot before on-demand,
+// servingByValue returns the serving members: first those that are held, then spot before on-demand,
 // then those with more connections to end, then those with more partitions, which would cost more moves.
-func (p *Planner) servingByValue() (serving []*member, _ int) {
+func (p *Planner) servingByValue() (serving members) {
 	held, partitions := map[int32]int{}, p.view.Led()
 	serving = p.roster.in(active)
 	for _, m := range serving {
@@ -100,7 +99,7 @@ func (p *Planner) servingByValue() (serving []*member, _ int) {
 		return cmp.Or(held[y]-held[x], cmp.Compare(b.market, a.market),
 			p.view.Clients[y].Movable-p.view.Clients[x].Movable, partitions[y]-partitions[x], cmp.Compare(x, y))
 	})
-	return serving, len(held)
+	return serving
 }
 
 // packing divides the available brokers into the fleet and the rest, and learns what a fleet broker can carry.

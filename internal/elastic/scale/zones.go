@@ -12,9 +12,14 @@ import (
 // broker with a volume alone in one.
 type zones map[string][]load.Broker
 
-func zonesOf(c *load.Cluster) zones {
+// unmanagedZones returns the zones over which the provider spreads a section. A section of one zone has none, and
+// ZoneMinimum protects its volumes.
+func (p *Planner) unmanagedZones(s *section) zones {
 	z := zones{}
-	for _, b := range c.Brokers {
+	if s.zone != "" {
+		return z
+	}
+	for _, b := range p.view.Brokers {
 		if b.Available && !b.Draining && b.Rack != "" {
 			z[b.Rack] = append(z[b.Rack], b)
 		}

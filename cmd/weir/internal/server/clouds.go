@@ -37,8 +37,8 @@ type CloudStore interface {
 
 // AWS is what a server uses of AWS besides S3. All methods but Groups need the instance metadata.
 type AWS interface {
-	// Groups returns the fleet of the named Auto Scaling groups. An empty name leaves its market out.
-	Groups(spot, onDemand string) fleet.Provider
+	// Groups returns the fleet of the named Auto Scaling groups.
+	Groups(pools []fleet.Named) fleet.Provider
 	// EBS makes h keep each WAL on an EBS volume, which it mounts below dir. timeout is --volumes-timeout.
 	EBS(h *oshost.Host, spec ebsspec.VolumeSpec, dir string, timeout time.Duration) (host.Volumes, error)
 	// Instance describes the instance that this process runs on.

@@ -29,8 +29,10 @@ type awsSettings struct {
 var defaultEBSVolume = ebsspec.VolumeSpec{Type: "gp3"}
 
 func (a *awsSettings) flags(f *pflag.FlagSet) {
-	f.StringVar(&a.spotGroup, "aws-spot-group", "", "with --fleet aws: Auto Scaling group of spot brokers")
-	f.StringVar(&a.onDemandGroup, "aws-on-demand-group", "", "with --fleet aws: Auto Scaling group of on-demand brokers")
+	f.StringVar(&a.spotGroup, "aws-spot-group", "",
+		"with --fleet aws: Auto Scaling group of spot brokers"+zonePoolsUsage)
+	f.StringVar(&a.onDemandGroup, "aws-on-demand-group", "",
+		"with --fleet aws: Auto Scaling group of on-demand brokers"+zonePoolsUsage)
 	f.BoolVar(&a.useMetadata, "aws-metadata", false, "use EC2 instance metadata for --instance-id, --spot, --rack, "+
 		"the region, credentials and termination notices")
 	f.BoolVar(&a.useEBS, "volumes-ebs", false, "keep each WAL on its own EBS volume; requires --aws-metadata")
@@ -59,7 +61,8 @@ func (a *awsSettings) validate(c *serverConfig) error {
 	case !a.useEBS && a.volume != defaultEBSVolume:
 		return errors.New("--ebs-type, --ebs-iops and --ebs-throughput apply only with --volumes-ebs")
 	}
-	return a.volume.Validate()
+	return cmp.Or(a.volume.Validate(),
+		c.elastic.checkPools("--aws-spot-group and --aws-on-demand-group", a.spotGroup, a.onDemandGroup))
 }
 
 // open loads the AWS configuration if any setting needs it, and completes c from the instance's metadata.
@@ -100,7 +103,11 @@ func (a *awsSettings) requested(c *serverConfig) (flags []string) {
 }
 
 func (a *awsSettings) provider(*oshost.Host) (fleet.Provider, error) {
-	return a.session.Groups(a.spotGroup, a.onDemandGroup), nil
+	pools, err := fleet.ParseNames(a.spotGroup, a.onDemandGroup)
+	if err != nil {
+		return nil, err
+	}
+	return a.session.Groups(pools), nil
 }
 
 // ebsVolumes mounts each volume where --volumes would keep its directory.

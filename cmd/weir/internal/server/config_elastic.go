@@ -14,6 +14,7 @@ import (
 
 	"github.com/weirmq/weir/cmd/weir/internal/cli"
 	"github.com/weirmq/weir/host/oshost"
+	"github.com/weirmq/weir/internal/elastic/fleet"
 	"github.com/weirmq/weir/internal/elastic/load"
 	"github.com/weirmq/weir/internal/elastic/scale"
 	"github.com/weirmq/weir/node"
@@ -98,6 +99,22 @@ func (e *elasticSettings) validate(c *serverConfig) error {
 		return err
 	}
 	return cmp.Or(e.aws.validate(c), e.local.validate(c), e.kube.validate(c), e.checkWAL(c))
+}
+
+const zonePoolsUsage = ", or one for each zone as ZONE=NAME,ZONE=NAME"
+
+// checkPools checks the values of the two flags that name a provider's pools.
+func (e *elasticSettings) checkPools(flags, spot, onDemand string) error {
+	pools, err := fleet.ParseNames(spot, onDemand)
+	if err != nil {
+		return fmt.Errorf("%s: %w", flags, err)
+	}
+	least := scale.ZoneMinimum * len(fleet.ZonesOf(pools))
+	if e.size.Max < least {
+		return fmt.Errorf("--scale %s: each zone keeps %d brokers; raise the maximum to at least %d", &e.size,
+			scale.ZoneMinimum, least)
+	}
+	return nil
 }
 
 func (e *elasticSettings) walUnderData(c *serverConfig) bool {

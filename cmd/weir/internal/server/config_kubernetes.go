@@ -17,8 +17,9 @@ type kubernetesSettings kubefleet.Config
 
 func (k *kubernetesSettings) flags(f *pflag.FlagSet) {
 	f.StringVar(&k.OnDemandTemplate, "kubernetes-template", "",
-		"with --fleet kubernetes: PodTemplate of on-demand brokers")
-	f.StringVar(&k.SpotTemplate, "kubernetes-spot-template", "", "with --fleet kubernetes: PodTemplate of spot brokers")
+		"with --fleet kubernetes: PodTemplate of on-demand brokers"+zonePoolsUsage)
+	f.StringVar(&k.SpotTemplate, "kubernetes-spot-template", "",
+		"with --fleet kubernetes: PodTemplate of spot brokers"+zonePoolsUsage)
 	f.StringVar(&k.Credentials, "kubernetes-service-account", kubefleet.ServiceAccountDir,
 		"with --fleet kubernetes: DIRECTORY with the files token, ca.crt and namespace")
 }
@@ -34,7 +35,8 @@ func (k *kubernetesSettings) validate(c *serverConfig) error {
 		return fmt.Errorf("--kubernetes-template and --kubernetes-spot-template both name %q; use one template for each",
 			k.SpotTemplate)
 	}
-	return nil
+	return c.elastic.checkPools("--kubernetes-template and --kubernetes-spot-template",
+		k.SpotTemplate, k.OnDemandTemplate)
 }
 
 func (k *kubernetesSettings) provider() (fleet.Provider, error) {

@@ -16,7 +16,7 @@ import (
 type groupState struct{ *types.AutoScalingGroup }
 
 // check refuses settings under which a resize or a termination would not do what fleet.Provider promises.
-func (s groupState) check() error {
+func (s groupState) check(zone string) error {
 	switch {
 	case s.Status != nil && strings.HasPrefix(*s.Status, "Delete"):
 		return errors.New("it is being deleted")
@@ -25,6 +25,9 @@ func (s groupState) check() error {
 			"update the group with --new-instances-protected-from-scale-in")
 	case aws.ToInt32(s.MinSize) != 0:
 		return fmt.Errorf("its minimum size is %d; set it to 0 and give the minimum with --scale", *s.MinSize)
+	case zone != "" && len(s.AvailabilityZones) > 1:
+		return fmt.Errorf("it is the pool of zone %s but spans %s; give it the subnets of one zone", zone,
+			strings.Join(s.AvailabilityZones, ", "))
 	case s.weighted():
 		return errors.New("its capacity is not counted in instances; remove instance weights and the desired capacity type")
 	case s.WarmPoolConfiguration != nil:

@@ -21,7 +21,7 @@ const (
 	refusalWindow = 30 * time.Minute // after which a failed launch no longer explains a shortfall
 )
 
-// Groups is a fleet.Provider with one Auto Scaling group per market.
+// Groups is a fleet.Provider with one Auto Scaling group per pool.
 type Groups struct {
 	groups  []*group
 	timeout time.Duration
@@ -36,19 +36,19 @@ type Groups struct {
 	]
 }
 
-var _ fleet.Provider = (*Groups)(nil)
+var _ fleet.Zoned = (*Groups)(nil)
 
 type group struct {
-	name   string
-	market fleet.Market
+	name string
+	pool fleet.Key
 	// fullAt is when the group last had all its desired instances. Launches that failed earlier are history.
 	fullAt time.Time
 	// terminated holds the instances that this process terminated and that AWS still lists.
 	terminated []string
 }
 
-// Groups returns the provider for the named groups. An empty name leaves its market out.
-func (s *Session) Groups(spot, onDemand string) *Groups {
+// Groups returns the provider for the named groups.
+func (s *Session) Groups(pools []fleet.Named) *Groups {
 	c := as.NewFromConfig(s.cfg)
 	p := &Groups{
 		timeout: callTimeout, describe: c.DescribeAutoScalingGroups, activities: c.DescribeScalingActivities,
@@ -58,10 +58,8 @@ func (s *Session) Groups(spot, onDemand string) *Groups {
 	if s.Metadata != nil {
 		p.self = s.Metadata.Instance
 	}
-	for _, g := range []*group{{name: spot, market: fleet.Spot}, {name: onDemand, market: fleet.OnDemand}} {
-		if g.name != "" {
-			p.groups = append(p.groups, g)
-		}
+	for _, pool := range pools {
+		p.groups = append(p.groups, &group{name: pool.Name, pool: pool.Key})
 	}
 	return p
 }
@@ -76,7 +74,7 @@ func (p *Groups) Describe(sc *host.Scope) ([]fleet.Pool, error) {
 		if err != nil {
 			return nil, err
 		}
-		pool := fleet.Pool{Market: g.market, Desired: state.desired(), Instances: state.instances()}
+		pool := fleet.Pool{Zone: g.pool.Zone, Market: g.pool.Market, Desired: state.desired(), Instances: state.instances()}
 		if slices.ContainsFunc(pool.Instances, func(i fleet.Instance) bool { return i.ID == p.self }) {
 			return nil, g.errorf("contains this controller's instance %s, which the autoscaler would terminate; "+
 				"run controllers outside the fleet's groups", p.self)
@@ -91,11 +89,17 @@ func (p *Groups) Describe(sc *host.Scope) ([]fleet.Pool, error) {
 	return pools, nil
 }
 
-// Resize implements fleet.Provider. Above the group's maximum it resizes to the maximum and returns an error.
+// Resize implements fleet.Provider.
 func (p *Groups) Resize(sc *host.Scope, market fleet.Market, desired int) error {
-	i := slices.IndexFunc(p.groups, func(g *group) bool { return g.market == market })
+	return p.ResizeIn(sc, "", market, desired)
+}
+
+// ResizeIn implements fleet.Zoned. Above the group's maximum it resizes to the maximum and returns an error.
+func (p *Groups) ResizeIn(sc *host.Scope, zone string, market fleet.Market, desired int) error {
+	key := fleet.Key{Zone: zone, Market: market}
+	i := slices.IndexFunc(p.groups, func(g *group) bool { return g.pool == key })
 	if i < 0 {
-		return fmt.Errorf("no Auto Scaling group is configured for %s instances", market)
+		return fmt.Errorf("no Auto Scaling group is configured for the %s", key)
 	}
 	g := p.groups[i]
 	ctx, cancel := context.WithTimeout(sc, p.timeout)
@@ -161,7 +165,7 @@ func (p *Groups) load(ctx context.Context, g *group) (groupState, error) {
 		}
 		if len(out.AutoScalingGroups) > 0 {
 			state := groupState{&out.AutoScalingGroups[0]}
-			if err := state.check(); err != nil {
+			if err := state.check(g.pool.Zone); err != nil {
 				return groupState{}, g.errorf("%w", err)
 			}
 			if state.active() >= state.desired() {

@@ -28,7 +28,7 @@ type groupStub struct {
 }
 
 func (g *groupStub) provider(t *testing.T) *Groups {
-	return openSession(t, serveQuery(t, g.respond), nil).Groups("brokers", "")
+	return openSession(t, serveQuery(t, g.respond), nil).Groups(named(t, "brokers", ""))
 }
 
 func (g *groupStub) respond(action string, form url.Values) (xml, code string) {
@@ -188,7 +188,7 @@ func TestResize(t *testing.T) {
 			require.Equal(t, c.calls, c.stub.calls)
 		})
 	}
-	require.ErrorContains(t, new(groupStub).provider(t).Resize(nil, fleet.OnDemand, 1), "configured for on-demand")
+	require.ErrorContains(t, new(groupStub).provider(t).Resize(nil, fleet.OnDemand, 1), "configured for the on-demand pool")
 }
 
 func TestTerminateTwice(t *testing.T) {
@@ -214,7 +214,7 @@ func TestTerminateTwice(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			s := openSession(t, serveQuery(t, c.stub.respond), nil)
 			s.cfg.RetryMaxAttempts = 3
-			p := s.Groups("brokers", "")
+			p := s.Groups(named(t, "brokers", ""))
 			requireError(t, p.Terminate(nil, "i-1"), c.err)
 			requireError(t, p.Terminate(nil, "i-1"), c.err)
 			require.Equal(t, c.calls, c.stub.calls)
@@ -223,7 +223,7 @@ func TestTerminateTwice(t *testing.T) {
 }
 
 func TestGroupCallsTimeOut(t *testing.T) {
-	p := openSession(t, serveNothing(t), nil).Groups("", "brokers")
+	p := openSession(t, serveNothing(t), nil).Groups(named(t, "", "brokers"))
 	p.timeout = 10 * time.Millisecond
 	_, errDescribe := p.Describe(nil)
 	for _, err := range []error{errDescribe, p.Resize(nil, fleet.OnDemand, 1), p.Terminate(nil, "i-1")} {
@@ -246,4 +246,10 @@ func TestGroupThatContainsTheControllerIsRefused(t *testing.T) {
 	p.self = "i-1"
 	_, err := p.Describe(nil)
 	require.ErrorContains(t, err, "run controllers outside")
+}
+
+func named(t *testing.T, spot, onDemand string) []fleet.Named {
+	pools, err := fleet.ParseNames(spot, onDemand)
+	require.NoError(t, err)
+	return pools
 }

@@ -52,7 +52,7 @@ func TestMetadataIsNotContactedUnlessRequested(t *testing.T) {
 	t.Setenv("AWS_DEFAULTS_MODE", "auto")
 	s, err := Open(t.Context(), false)
 	require.NoError(t, err)
-	_, err = s.Groups("spot", "").Describe(nil)
+	_, err = s.Groups(named(t, "spot", "")).Describe(nil)
 	require.ErrorContains(t, err, "credentials")
 
 	t.Setenv("AWS_REGION", "")

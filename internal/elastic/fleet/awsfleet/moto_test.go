@@ -55,7 +55,7 @@ func startMoto(t *testing.T) *moto {
 	t.Cleanup(server.Kill)
 
 	m.session = openSession(t, m.url, nil)
-	m.groups = m.session.Groups("spot", "on-demand")
+	m.groups = m.session.Groups(named(t, "spot", "on-demand"))
 	setup := m.session.cfg.Copy()
 	setup.HTTPClient = nil // without a timeout: moto loads each service at its first request
 	_, err = ec2.NewFromConfig(setup).DescribeVolumes(t.Context(), nil)
@@ -107,7 +107,7 @@ func TestGroupsOnMoto(t *testing.T) {
 	require.Equal(t, fleet.Pool{Market: fleet.Spot, Desired: 1, Instances: spot.Instances}, m.pool(t, fleet.Spot))
 
 	require.NoError(t, m.groups.Resize(nil, fleet.Spot, 3))
-	for _, p := range []*Groups{m.groups, m.session.Groups("spot", "on-demand")} { // the second is the next leader's
+	for _, p := range []*Groups{m.groups, m.session.Groups(named(t, "spot", "on-demand"))} { // of two leaders
 		require.NoError(t, p.Terminate(nil, spot.Instances[0].ID))
 		require.Equal(t, fleet.Pool{Market: fleet.Spot, Desired: 2, Instances: spot.Instances[1:]}, m.pool(t, fleet.Spot))
 	}
@@ -116,7 +116,7 @@ func TestGroupsOnMoto(t *testing.T) {
 
 	require.ErrorContains(t, m.groups.Resize(nil, fleet.Spot, 7), "maximum size is 6")
 	require.Len(t, m.pool(t, fleet.Spot).Instances, 6)
-	_, err = m.session.Groups("typo", "").Describe(nil)
+	_, err = m.session.Groups(named(t, "typo", "")).Describe(nil)
 	require.ErrorContains(t, err, `"typo": not found`)
 }
 

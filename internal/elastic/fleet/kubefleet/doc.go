@@ -1,4 +1,4 @@
-// Package kubefleet is a fleet.Provider whose instances are Kubernetes pods, created from one PodTemplate per market.
+// Package kubefleet is a fleet.Provider whose instances are Kubernetes pods, created from one PodTemplate per pool.
 // docs/operate/kubernetes.md describes the setup.
 //
 // No Deployment or StatefulSet manages the pods, because neither can remove a chosen pod and shrink in one step. The

@@ -22,34 +22,29 @@ var templateName = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]{0,56}[a-z0-9])?$`)
 type Config struct {
 	Addr        string // host:port of the API server
 	Credentials string // directory with the files token, ca.crt and namespace
-	// The names of the PodTemplates. An empty name leaves its market out.
+	// The names of the PodTemplates, as fleet.ParseNames reads them.
 	SpotTemplate, OnDemandTemplate string
 }
 
 // Provider runs brokers as pods in the service account's namespace.
 type Provider struct {
 	api   *client
-	pools []pool
+	pools []fleet.Named
 }
 
-var _ fleet.Provider = (*Provider)(nil)
-
-type pool struct {
-	market   fleet.Market
-	template string
-}
+var _ fleet.Zoned = (*Provider)(nil)
 
 // Open reads the credentials. It does not contact the API server.
 func Open(cfg Config) (_ *Provider, err error) {
 	p := &Provider{}
-	for _, pool := range []pool{{fleet.Spot, cfg.SpotTemplate}, {fleet.OnDemand, cfg.OnDemandTemplate}} {
-		if pool.template == "" {
-			continue
+	p.pools, err = fleet.ParseNames(cfg.SpotTemplate, cfg.OnDemandTemplate)
+	if err != nil {
+		return nil, err
+	}
+	for _, pool := range p.pools {
+		if !templateName.MatchString(pool.Name) {
+			return nil, fmt.Errorf("PodTemplate name %q: use at most 58 lowercase letters, digits and hyphens", pool.Name)
 		}
-		if !templateName.MatchString(pool.template) {
-			return nil, fmt.Errorf("PodTemplate name %q: use at most 58 lowercase letters, digits and hyphens", pool.template)
-		}
-		p.pools = append(p.pools, pool)
 	}
 	if p.api, err = newClient(cfg.Addr, cfg.Credentials); err != nil {
 		return nil, err
@@ -65,7 +60,7 @@ func (p *Provider) Describe(sc *host.Scope) ([]fleet.Pool, error) {
 		if err != nil {
 			return nil, err
 		}
-		d := fleet.Pool{Market: pool.market}
+		d := fleet.Pool{Zone: pool.Zone, Market: pool.Market}
 		for _, pod := range pods {
 			if pod.live() {
 				d.Desired++
@@ -81,12 +76,18 @@ func (p *Provider) Describe(sc *host.Scope) ([]fleet.Pool, error) {
 	return described, nil
 }
 
-// Resize implements fleet.Provider. The desired size never falls below the number of instances. Resize also deletes
-// finished pods.
+// Resize implements fleet.Provider.
 func (p *Provider) Resize(sc *host.Scope, market fleet.Market, desired int) error {
-	at := slices.IndexFunc(p.pools, func(pool pool) bool { return pool.market == market })
+	return p.ResizeIn(sc, "", market, desired)
+}
+
+// ResizeIn implements fleet.Zoned. The desired size never falls below the number of instances. It also deletes
+// finished pods.
+func (p *Provider) ResizeIn(sc *host.Scope, zone string, market fleet.Market, desired int) error {
+	key := fleet.Key{Zone: zone, Market: market}
+	at := slices.IndexFunc(p.pools, func(pool fleet.Named) bool { return pool.Key == key })
 	if at < 0 {
-		return fmt.Errorf("no PodTemplate is configured for %s instances", market)
+		return fmt.Errorf("no PodTemplate is configured for the %s", key)
 	}
 	pods, err := p.list(sc, p.pools[at])
 	if err != nil {
@@ -132,22 +133,22 @@ func (p *Provider) Terminate(sc *host.Scope, instance string) error {
 }
 
 // list is a consistent read: it reflects every earlier call.
-func (p *Provider) list(ctx context.Context, pool pool) ([]pod, error) {
-	list, err := get[struct{ Items []pod }](ctx, p.api, "pods?labelSelector="+poolLabel+"%3D"+pool.template)
+func (p *Provider) list(ctx context.Context, pool fleet.Named) ([]pod, error) {
+	list, err := get[struct{ Items []pod }](ctx, p.api, "pods?labelSelector="+poolLabel+"%3D"+pool.Name)
 	if err != nil {
-		return nil, fmt.Errorf("list the pods of PodTemplate %s: %w", pool.template, err)
+		return nil, fmt.Errorf("list the pods of PodTemplate %s: %w", pool.Name, err)
 	}
 	return list.Items, nil
 }
 
 // launch creates count pods under the lowest numbers that are not taken.
-func (p *Provider) launch(ctx context.Context, pool pool, count int, taken map[string]bool) error {
-	template, err := get[podTemplate](ctx, p.api, "podtemplates/"+pool.template)
+func (p *Provider) launch(ctx context.Context, pool fleet.Named, count int, taken map[string]bool) error {
+	template, err := get[podTemplate](ctx, p.api, "podtemplates/"+pool.Name)
 	if err != nil {
-		return fmt.Errorf("read PodTemplate %s: %w", pool.template, err)
+		return fmt.Errorf("read PodTemplate %s: %w", pool.Name, err)
 	}
 	for number := 0; count > 0; number++ {
-		name := fmt.Sprintf("%s-%d", pool.template, number)
+		name := fmt.Sprintf("%s-%d", pool.Name, number)
 		if taken[name] {
 			continue
 		}
@@ -155,7 +156,7 @@ func (p *Provider) launch(ctx context.Context, pool pool, count int, taken map[s
 		if hasStatus(err, http.StatusConflict) {
 			var other pod
 			other, err = get[pod](ctx, p.api, "pods/"+name)
-			if err == nil && other.Metadata.Labels[poolLabel] != pool.template {
+			if err == nil && other.Metadata.Labels[poolLabel] != pool.Name {
 				continue // not another leader's launch: an operator took this pod out of the pool
 			}
 		}

@@ -149,7 +149,7 @@ func TestResize(t *testing.T) {
 			} else {
 				require.ErrorContains(t, err, c.err)
 			}
-			require.ErrorContains(t, p.Resize(sc, fleet.OnDemand, 1), "no PodTemplate is configured for on-demand")
+			require.ErrorContains(t, p.Resize(sc, fleet.OnDemand, 1), "no PodTemplate is configured for the on-demand pool")
 		})
 	}
 }

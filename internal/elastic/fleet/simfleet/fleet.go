@@ -1,6 +1,7 @@
 package simfleet
 
 import (
+	"cmp"
 	"math/rand/v2"
 	"slices"
 	"strconv"
@@ -21,6 +22,7 @@ type Config struct {
 	// Otherwise its connections are reset.
 	Silent bool
 	Faults Faults
+	Zones  []string // each has a pool for each market; without any, the two pools have no zone
 }
 
 // Faults are probabilities per call, or per launch for NoBoot.
@@ -48,6 +50,7 @@ type Hooks struct {
 // Instance is one launched machine. Its fields are read-only.
 type Instance struct {
 	ID      string // also the machine's name, and so its network address
+	Zone    string
 	Market  fleet.Market
 	Machine *sim.Machine
 
@@ -60,6 +63,8 @@ type Instance struct {
 	Gone        bool
 }
 
+func (i *Instance) pool() fleet.Key { return fleet.Key{Zone: i.Zone, Market: i.Market} }
+
 // Billed returns the instance's billed lifetime up to the world time now.
 func (i *Instance) Billed(now host.Time) time.Duration {
 	if i.Gone {
@@ -71,7 +76,7 @@ func (i *Instance) Billed(now host.Time) time.Duration {
 // Counts is how often each event happened.
 type Counts struct {
 	Launched, Terminated, Reclaimed int
-	Refused                         int // launches that the spot pool could not make
+	Refused                         int // launches that a pool could not make
 	Failed, Late, Lost, Stale       int // calls
 }
 
@@ -83,16 +88,21 @@ type Fleet struct {
 	rand  *rand.Rand
 
 	all, running []*Instance
-	desired      [2]int // by market
+	keys         []fleet.Key
+	desired      map[fleet.Key]int
+	zoneRefusals map[string]string
 	refusal      string
 	unavailable  bool
 	described    []fleet.Pool
 	counts       Counts
 }
 
-// New returns a provider with two empty pools. A world has at most one.
+// New returns a provider with empty pools. A world has at most one.
 func New(w *sim.World, cfg Config, hooks Hooks) *Fleet {
-	return &Fleet{w: w, cfg: cfg, hooks: hooks, rand: w.Rand("fleet")}
+	return &Fleet{
+		w: w, cfg: cfg, hooks: hooks, rand: w.Rand("fleet"),
+		keys: fleet.Keys(cfg.Zones), desired: map[fleet.Key]int{}, zoneRefusals: map[string]string{},
+	}
 }
 
 // Instances returns every instance ever launched, oldest first. The slice belongs to the fleet.
@@ -101,22 +111,44 @@ func (f *Fleet) Instances() []*Instance { return f.all }
 // Running returns the instances that are not gone, oldest first.
 func (f *Fleet) Running() []*Instance { return slices.Clone(f.running) }
 
-// Desired returns a pool's desired size.
-func (f *Fleet) Desired(market fleet.Market) int { return f.desired[market] }
+// Desired returns the sum of the desired sizes of a market's pools.
+func (f *Fleet) Desired(market fleet.Market) (n int) {
+	for _, key := range f.keysOf(market) {
+		n += f.desired[key]
+	}
+	return n
+}
 
-// SetDesired sets a pool's desired size at once, as an operator might.
+// DesiredIn returns a pool's desired size.
+func (f *Fleet) DesiredIn(zone string, market fleet.Market) int {
+	return f.desired[fleet.Key{Zone: zone, Market: market}]
+}
+
+// SetDesired sets a market's desired size at once, as an operator might. It evens out the pools.
 func (f *Fleet) SetDesired(market fleet.Market, desired int) {
-	f.desired[market] = desired
+	for f.Desired(market) < desired {
+		f.desired[slices.MinFunc(f.keysOf(market), f.bySize)]++
+	}
+	for f.Desired(market) > desired {
+		f.desired[slices.MaxFunc(f.keysOf(market), f.bySize)]--
+	}
 	f.launch()
 }
 
-// Prelaunch adds instances to a pool that boot at once, as if they had been launched earlier.
+// Prelaunch adds instances to a market's smallest pools. They boot at once, as if they had been launched earlier.
 func (f *Fleet) Prelaunch(market fleet.Market, n int) {
-	f.desired[market] += n
 	for range n {
-		f.launchOne(market, true)
+		key := slices.MinFunc(f.keysOf(market), f.bySize)
+		f.desired[key]++
+		f.launchOne(key, true)
 	}
 }
+
+func (f *Fleet) keysOf(market fleet.Market) []fleet.Key {
+	return slices.DeleteFunc(slices.Clone(f.keys), func(key fleet.Key) bool { return key.Market != market })
+}
+
+func (f *Fleet) bySize(a, b fleet.Key) int { return f.desired[a] - f.desired[b] }
 
 // Counts returns what has happened so far.
 func (f *Fleet) Counts() Counts { return f.counts }
@@ -131,18 +163,43 @@ func (f *Fleet) Billed(market fleet.Market) (total time.Duration) {
 	return total
 }
 
-// RefuseSpot makes the spot pool refuse launches for the given reason. An empty reason ends the refusal.
+// RefuseSpot makes the spot pools refuse launches for the given reason. An empty reason ends the refusal.
 func (f *Fleet) RefuseSpot(reason string) {
 	f.refusal = reason
 	f.launch()
 }
 
+// RefuseZone is RefuseSpot for both pools of one zone.
+func (f *Fleet) RefuseZone(zone, reason string) {
+	f.zoneRefusals[zone] = reason
+	f.launch()
+}
+
+// LoseZone powers off a zone's instances, and refuses launches there until RefuseZone or Calm ends that.
+func (f *Fleet) LoseZone(zone string) {
+	f.RefuseZone(zone, "the zone is unavailable")
+	for _, i := range f.running {
+		if i.Zone == zone {
+			f.PowerOff(i)
+		}
+	}
+}
+
+// refused returns why a pool launches nothing, or "".
+func (f *Fleet) refused(key fleet.Key) string {
+	if key.Market == fleet.Spot {
+		return cmp.Or(f.zoneRefusals[key.Zone], f.refusal)
+	}
+	return f.zoneRefusals[key.Zone]
+}
+
 // SetUnavailable begins or ends an outage in which every call fails. The pools still replace lost instances.
 func (f *Fleet) SetUnavailable(unavailable bool) { f.unavailable = unavailable }
 
-// Calm ends all faults, the outage and the refusal. Calls and boots take as long as before.
+// Calm ends all faults, the outage and the refusals. Calls and boots take as long as before.
 func (f *Fleet) Calm() {
 	f.cfg.Faults, f.unavailable = Faults{}, false
+	clear(f.zoneRefusals)
 	f.RefuseSpot("")
 }
 
@@ -192,35 +249,33 @@ func (f *Fleet) shutDown(i *Instance, grace time.Duration) {
 }
 
 // shortfall returns how many instances a pool lacks.
-func (f *Fleet) shortfall(market fleet.Market) int {
-	n := f.desired[market]
+func (f *Fleet) shortfall(key fleet.Key) int {
+	n := f.desired[key]
 	for _, i := range f.running {
-		if i.Market == market && !i.Terminating {
+		if i.pool() == key && !i.Terminating {
 			n--
 		}
 	}
 	return max(0, n)
 }
 
-// launch brings both pools up to their desired size.
+// launch brings all pools up to their desired size.
 func (f *Fleet) launch() {
-	for _, market := range markets {
-		if market == fleet.Spot && f.refusal != "" {
-			f.counts.Refused += f.shortfall(market)
+	for _, key := range f.keys {
+		if f.refused(key) != "" {
+			f.counts.Refused += f.shortfall(key)
 			continue
 		}
-		for range f.shortfall(market) {
-			f.launchOne(market, false)
+		for range f.shortfall(key) {
+			f.launchOne(key, false)
 		}
 	}
 }
 
-var markets = [...]fleet.Market{fleet.OnDemand, fleet.Spot}
-
-func (f *Fleet) launchOne(market fleet.Market, atOnce bool) {
+func (f *Fleet) launchOne(key fleet.Key, atOnce bool) {
 	f.counts.Launched++
 	id := "i-" + strconv.Itoa(f.counts.Launched)
-	i := &Instance{ID: id, Market: market, Machine: f.w.Machine(id), Launched: f.w.Now()}
+	i := &Instance{ID: id, Zone: key.Zone, Market: key.Market, Machine: f.w.Machine(id), Launched: f.w.Now()}
 	f.all, f.running = append(f.all, i), append(f.running, i)
 	if f.chance(f.cfg.Faults.NoBoot) {
 		return

@@ -67,13 +67,13 @@ func TestInstanceLifecycle(t *testing.T) {
 		all := r.Running()
 		r.must(r.Terminate(r.sc, "i-1"))
 		r.must(r.Terminate(r.sc, "i-1"))
-		r.wantSpot("{spot 2 [{i-1 true} {i-2 false} {i-3 false}] }")
+		r.wantSpot("{ spot 2 [{i-1 true} {i-2 false} {i-3 false}] }")
 		r.wait(time.Minute)
 		r.Reclaim(all[1], 2*time.Minute)
 		r.wait(10 * time.Second)
 		r.Reclaim(all[2], 0)
 		r.wait(290 * time.Second)
-		r.wantSpot("{spot 2 [{i-4 false} {i-5 false}] }")
+		r.wantSpot("{ spot 2 [{i-4 false} {i-5 false}] }")
 		want := []string{
 			"2m0s shutdown i-1", "2m10s off alive=false i-1", "3m0s shutdown i-2", "3m10s off alive=false i-3",
 			"4m10s boot i-4", "5m0s off alive=false i-2", "6m0s boot i-5",
@@ -92,11 +92,11 @@ func TestSpotRefusal(t *testing.T) {
 		r.RefuseSpot("no capacity")
 		r.must(r.Resize(r.sc, fleet.Spot, 2))
 		r.must(r.Resize(r.sc, fleet.OnDemand, 1))
-		r.wantSpot("{spot 2 [] no capacity}")
+		r.wantSpot("{ spot 2 [] no capacity}")
 		r.must(r.Resize(r.sc, fleet.Spot, 1))
 		r.RefuseSpot("")
 		r.must(r.Resize(r.sc, fleet.Spot, 0))
-		r.wantSpot("{spot 0 [{i-2 false}] }")
+		r.wantSpot("{ spot 0 [{i-2 false}] }")
 		if r.Reclaim(r.Running()[0], 0) {
 			t.Error("reclaimed an on-demand instance")
 		}
@@ -118,12 +118,12 @@ func TestFaultyCalls(t *testing.T) {
 		})
 	}
 	run(t, simfleet.Config{Faults: simfleet.Faults{Stale: 1, NoBoot: 1}}, func(r *rig) {
-		r.wantSpot("{spot 0 [] }")
+		r.wantSpot("{ spot 0 [] }")
 		r.must(r.Resize(r.sc, fleet.Spot, 1))
 		r.wait(time.Second)
-		r.wantSpot("{spot 0 [] }")
+		r.wantSpot("{ spot 0 [] }")
 		r.Calm()
-		r.wantSpot("{spot 1 [{i-1 false}] }")
+		r.wantSpot("{ spot 1 [{i-1 false}] }")
 		if len(r.events) > 0 {
 			t.Errorf("events %q, want no boot", r.events)
 		}

@@ -12,7 +12,7 @@ import (
 var errUnavailable = errors.New("simfleet: the provider is unavailable")
 
 // On returns the provider as the controller on h sees it.
-func (f *Fleet) On(h host.Host) fleet.Provider { return &provider{f, h} }
+func (f *Fleet) On(h host.Host) fleet.Zoned { return &provider{f, h} }
 
 type provider struct {
 	f *Fleet
@@ -61,15 +61,15 @@ func (p *provider) Describe(sc *host.Scope) ([]fleet.Pool, error) {
 }
 
 func (f *Fleet) pools() (pools []fleet.Pool) {
-	for _, market := range markets {
-		pool := fleet.Pool{Market: market, Desired: f.desired[market]}
+	for _, key := range f.keys {
+		pool := fleet.Pool{Zone: key.Zone, Market: key.Market, Desired: f.desired[key]}
 		for _, i := range f.running {
-			if i.Market == market {
+			if i.pool() == key {
 				pool.Instances = append(pool.Instances, fleet.Instance{ID: i.ID, Terminating: i.Terminating})
 			}
 		}
-		if market == fleet.Spot && f.shortfall(market) > 0 {
-			pool.Refused = f.refusal
+		if f.shortfall(key) > 0 {
+			pool.Refused = f.refused(key)
 		}
 		pools = append(pools, pool)
 	}
@@ -78,10 +78,19 @@ func (f *Fleet) pools() (pools []fleet.Pool) {
 
 // Resize implements fleet.Provider.
 func (p *provider) Resize(sc *host.Scope, market fleet.Market, desired int) error {
-	if desired < 0 || !slices.Contains(markets[:], market) {
-		return fmt.Errorf("simfleet: cannot resize market %d to %d instances", market, desired)
+	return p.ResizeIn(sc, "", market, desired)
+}
+
+// ResizeIn implements fleet.Zoned.
+func (p *provider) ResizeIn(sc *host.Scope, zone string, market fleet.Market, desired int) error {
+	key := fleet.Key{Zone: zone, Market: market}
+	if desired < 0 || !slices.Contains(p.f.keys, key) {
+		return fmt.Errorf("simfleet: cannot resize the %s to %d instances", key, desired)
 	}
-	return p.call(sc, func() { p.f.SetDesired(market, desired) })
+	return p.call(sc, func() {
+		p.f.desired[key] = desired
+		p.f.launch()
+	})
 }
 
 // Terminate implements fleet.Provider.
@@ -94,7 +103,7 @@ func (p *provider) Terminate(sc *host.Scope, instance string) error {
 		}
 		i := f.running[at]
 		i.Terminating = true
-		f.desired[i.Market] = max(0, f.desired[i.Market]-1)
+		f.desired[i.pool()] = max(0, f.desired[i.pool()]-1)
 		f.counts.Terminated++
 		if f.hooks.Terminate != nil {
 			f.hooks.Terminate(i)
