@@ -109,6 +109,7 @@ type wire struct {
 	h           host.Host
 	sc          *host.Scope
 	addr        string // where the broker is
+	clientID    string
 	conn        host.Conn
 	correlation int32
 	sent        []kmsg.Request // that wait for their answers
@@ -131,7 +132,8 @@ func (c *wire) send(req kmsg.Request) {
 	buf := binary.BigEndian.AppendUint16(make([]byte, 4), uint16(req.Key()))
 	buf = binary.BigEndian.AppendUint16(buf, uint16(req.GetVersion()))
 	buf = binary.BigEndian.AppendUint32(buf, uint32(c.correlation))
-	buf = append(buf, 0, 1, 't')
+	id := cmp.Or(c.clientID, "t")
+	buf = append(binary.BigEndian.AppendUint16(buf, uint16(len(id))), id...)
 	if req.IsFlexible() {
 		buf = append(buf, 0)
 	}

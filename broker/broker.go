@@ -25,6 +25,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/supervisor"
 	"github.com/weirmq/weir/broker/internal/txncoord"
 	"github.com/weirmq/weir/broker/internal/txncoord/txnrestore"
+	"github.com/weirmq/weir/broker/internal/zoneroute"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/config/clustersettings"
 	"github.com/weirmq/weir/internal/store/bucket"
@@ -134,6 +135,7 @@ type Broker struct {
 	gateway    *frontend.Gateway
 	mqtt       *mqtt.Server
 	manager    *manager.Manager
+	router     *zoneroute.Router // nil without zone routing
 	frontends  []frontend.Frontend
 	server     *kafka.Server // the first of frontends
 }
@@ -260,6 +262,9 @@ func (b *Broker) Failed(sc *host.Scope) error { return b.sup.AwaitFailure(sc, 0)
 func (b *Broker) Stop(sc *host.Scope) error {
 	b.sup.MarkDraining()
 	b.gateway.Drain(sc)
+	if b.router != nil {
+		b.router.Stop(sc)
+	}
 	b.queues.Stop(sc)
 	b.meter.Stop(sc)
 	b.replicas.Close(sc)
@@ -301,6 +306,9 @@ func (b *Broker) Register(s *rpc.Server) {
 	b.mqtt.Register(s)
 	b.queues.Register(s)
 	b.manager.Register(s)
+	if b.router != nil {
+		b.router.Register(s)
+	}
 }
 
 // Drain has this broker's partitions taken over by others, and uploads what it owes, while it serves. It returns nil

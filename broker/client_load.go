@@ -5,10 +5,12 @@ import (
 	"github.com/weirmq/weir/internal/elastic/load"
 )
 
-// ClientLoad returns the broker's work for the protocols besides Kafka's. Call it after Start.
+// ClientLoad returns the broker's work for the protocols besides Kafka's, and as an entry. Call it after Start.
 func (b *Broker) ClientLoad() load.ClientCounters {
 	c := b.gateway.Load()
 	c.Forwarded, c.Read = b.forwarder.Traffic()
+	// An entry sends each byte once. What a target sends is already counted as fetched.
+	c.Forwarded += uint64(b.counters.Routing.EntryBytesIn.Load() + b.counters.Routing.EntryBytesOut.Load())
 	return c
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/broker/internal/rocketmq"
 	"github.com/weirmq/weir/broker/internal/sqs"
+	"github.com/weirmq/weir/broker/internal/zoneroute"
 	"github.com/weirmq/weir/host"
 )
 
@@ -43,10 +44,11 @@ func (b *Broker) addFrontends(topics *replica.Topics, admins *admin.Admin) {
 		},
 		control, topics, &b.counters)
 	control.Tenants.OnChange(b.gateway.AbortRevoked)
+	b.router = b.newRouter()
 	b.server = kafka.NewServer(b.gateway, kafka.Config{
 		Listen: cfg.Listen, Slabs: cfg.Slabs, ClientMemory: b.clients, Listeners: cfg.Listeners, Telemetry: cfg.Telemetry,
 	}, kafka.Backend{
-		Member: b.member, Topics: topics, Partitions: b.partitions, Groups: b.groups,
+		Member: b.member, Topics: topics, Partitions: b.partitions, Groups: b.groups, Router: b.router,
 		Admin: admins, Transactions: b.txns, Shares: b.shares, ResetQueueGroup: b.queues.Groups.Reset,
 		Manage: func(sc *host.Scope, c *access.Client, request []byte) []byte { return b.manager.Serve(sc, c, request) },
 	}, &b.counters)
@@ -63,6 +65,21 @@ func (b *Broker) addFrontends(topics *replica.Topics, admins *admin.Admin) {
 	}, cfg.Listeners.AMQP))
 	b.frontends = append(b.frontends, sqs.NewServer(b.gateway, cfg.Listeners, topics, b.bus))
 	b.frontends = append(b.frontends, rocketmq.NewServer(b.gateway, cfg.Listeners, topics, b.bus, b.clients))
+	if b.router != nil {
+		b.frontends = append(b.frontends, b.router)
+	}
+}
+
+// newRouter returns nil without zone routing.
+func (b *Broker) newRouter() *zoneroute.Router {
+	cfg := &b.cfg
+	if !cfg.Zones.Routing.Enabled {
+		return nil
+	}
+	return zoneroute.New(zoneroute.Deps{
+		Gateway: b.gateway, Member: b.member, Store: b.store, Counters: &b.counters.Routing, Zone: cfg.Rack,
+		Listeners: cfg.Listeners, Memory: b.clients.Share(clientmem.Tunnels, cfg.ClientMemory.Size(cfg.Slabs)/2),
+	}, cfg.Zones.Routing)
 }
 
 // listen binds every listener or none.

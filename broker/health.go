@@ -25,6 +25,9 @@ func (b *Broker) HealthFacts() health.Facts {
 	stuck := b.txns.Stuck()
 	f.StuckTransactions, f.StuckExample = stuck.Count, stuck.Example
 	f.QueueStall = b.queues.Stall()
+	if b.router != nil {
+		f.ZoneRouting = b.router.Problem()
+	}
 	f.UnrecordedLosses, f.StalledReads = len(b.storage.Scrubber.Unrecorded()), b.partitions.StalledReads()
 	if f.Failed {
 		err := b.Failed(nil)

@@ -40,6 +40,7 @@ type Collector struct {
 	books Books
 	may   func() bool // asked before each call that deletes
 
+	relays   relayObjects
 	walsOnly bool // the store is a separate WAL store, which has no data objects
 }
 
@@ -144,6 +145,7 @@ type Swept struct{ Listed, Deleted int }
 func (c *Collector) Sweep(sc *host.Scope) (Swept, error) {
 	var s Swept
 	known, first := c.takeCensus(sc)
+	c.relays.beginSweep()
 	after := ""
 	for {
 		infos, err := c.store.List(sc, "", after, listPage)
@@ -188,7 +190,7 @@ func (c *Collector) garbage(infos []objectstore.Info, objects census) []string {
 			cluster, id, err := metadata.ParseKey(x.Key)
 			bad := err == nil && cluster == own && (s.Garbage(id) || objects.garbage(id)) ||
 				objectwal.Garbage(x, func(id wal.UUID) (wal.Position, bool) { return trimOf(s, id) })
-			if bad {
+			if bad || c.relays.garbage(s, x.Key, c.h.Now()) {
 				list = append(list, x.Key)
 			}
 		}

@@ -89,12 +89,16 @@ func levelOf(cmd *metadatapb.Command) Level {
 
 // levelOfEntities returns the lowest level that knows the kinds of all the entities.
 func levelOfEntities(entities []*metadatapb.Entity) Level {
+	level := LevelTransactions
 	for _, e := range entities {
-		if e.GetKind() >= metadatapb.EntityKind_ENTITY_KIND_CLUSTER {
-			return LevelRecovery
+		switch kind := e.GetKind(); {
+		case kind == metadatapb.EntityKind_ENTITY_KIND_ROUTE:
+			return LevelDelivery
+		case kind >= metadatapb.EntityKind_ENTITY_KIND_CLUSTER:
+			level = LevelRecovery
 		}
 	}
-	return LevelTransactions
+	return level
 }
 
 // checkLevel refuses a command that the cluster's level does not allow yet.

@@ -51,6 +51,13 @@ groups:
         annotations:
           summary: "A queue on {{ $labels.instance }} keeps messages back"
           runbook: weir cluster status names the queue and the reason.
+      - alert: WeirZoneRoutingDegraded
+        expr: weir_health_problem{cause="zone_routing_degraded"} == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} sends records directly between zones, which costs more"
+          runbook: weir cluster status gives the reason. Clients are still served.
       - alert: WeirOfflinePartitions
         expr: max by (job) (weir_offline_partitions) > 0
         for: 1m

@@ -1,5 +1,7 @@
 package mutant
 
+import "slices"
+
 // Guarded is a planted bug with the test that finds it.
 type Guarded struct {
 	Bug
@@ -66,5 +68,5 @@ func Covered() []Guarded {
 			list = append(list, Guarded{b, by.in, by.test})
 		}
 	}
-	return append(list, coveredMQTT()...)
+	return slices.Concat(list, coveredMQTT(), coveredTunnels())
 }

@@ -144,6 +144,17 @@ var brokerArrows = map[string]arrow{
 		"internal/grpcwire", "internal/httpwire", "internal/tenant", "internal/zone",
 	}},
 
+	"broker/internal/zoneroute/tunnel": {level: 41, may: []string{
+		"broker/internal/clientmem", "broker/internal/stats", "host", "internal/fieldcodec", "internal/store/hedge",
+		"internal/zone", "objectstore", "rpc",
+	}},
+
+	"broker/internal/zoneroute": {level: 49, may: []string{
+		"broker/internal/access", "broker/internal/clientmem", "broker/internal/frontend", "broker/internal/session",
+		"broker/internal/stats", "broker/internal/zoneroute/tunnel", "host", "internal/zone", "metadata",
+		"metadata/metadatapb", "objectstore", "rpc",
+	}},
+
 	"broker/internal/rocketmq": {level: 52, may: []string{
 		"broker/batch", "broker/internal/access", "broker/internal/access/quota", "broker/internal/clientmem",
 		"broker/internal/frontend", "broker/internal/frontend/metering", "broker/internal/queueing/bus",
@@ -217,6 +228,7 @@ var brokerArrows = map[string]arrow{
 		"broker/internal/txncoord/txn", "broker/partition", "host", "internal/config/clustersettings",
 		"internal/observe/health", "internal/observe/tracing", "internal/tenant", "metadata", "metadata/metadatapb",
 		"internal/manage", "stream", "wal",
+		"broker/internal/zoneroute", "broker/internal/zoneroute/tunnel", "internal/zone",
 	}},
 
 	"broker": {level: 58, may: []string{
@@ -231,5 +243,6 @@ var brokerArrows = map[string]arrow{
 		"internal/config/clustersettings", "internal/elastic/load", "internal/fanout", "internal/observe/console",
 		"internal/observe/health", "internal/store/bandwidth", "internal/store/bucket", "internal/store/merge",
 		"internal/store/restore", "internal/zone", "metadata", "objectstore", "rpc", "stream", "wal",
+		"broker/internal/zoneroute",
 	}},
 }

@@ -159,7 +159,7 @@ var arrows = withBrokerArrows(map[string]arrow{
 	// collector deletes what metadata lets go of; a single process has it in its broker, a cluster with who leads.
 	"collector": {level: 31, may: []string{
 		"host", "internal/fanout", "internal/store/manifest", "metadata", "metadata/metadatapb", "objectstore",
-		"wal", "wal/objectwal",
+		"wal", "wal/objectwal", "internal/zone",
 	}},
 
 	"controller": {level: 40, may: []string{

@@ -10,6 +10,9 @@ const (
 	DefaultMinRate   = 1 << 20
 )
 
+// FallbackIDBase plus a broker's id is the id under which Kafka's Metadata lists its fallback port.
+const FallbackIDBase = 1_000_000_000
+
 // Config says how a broker treats the zones of its clients.
 type Config struct {
 	Subnets Subnets
@@ -21,7 +24,7 @@ type Routing struct {
 	Enabled  bool
 	Listener string // the name of the routed Kafka listener; "" = the first
 	// The broker listens on up to Ports ports from FirstPort, on the listener's host, and advertises them unchanged: one
-	// as a fallback, and one for each broker of the cluster. Brokers that share a host need different ranges.
+	// as a fallback, and one for each broker whose entry it is. Brokers that share a host need different ranges.
 	FirstPort, Ports int
 	// Interval is the least time between two relay objects that are not full; 0 = DefaultInterval.
 	Interval time.Duration

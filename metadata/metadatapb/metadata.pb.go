@@ -36,6 +36,7 @@ const (
 	EntityKind_ENTITY_KIND_CLUSTER  EntityKind = 5  // format 6: settings that all nodes share
 	EntityKind_ENTITY_KIND_EXCHANGE EntityKind = 6  // format 6: an exchange with its bindings
 	EntityKind_ENTITY_KIND_TENANT   EntityKind = 10 // format 6: a tenant, or the principal of one of its users
+	EntityKind_ENTITY_KIND_ROUTE    EntityKind = 11 // format 7: a broker's offer to route between zones, or the routes to it
 )
 
 // Enum value maps for EntityKind.
@@ -49,6 +50,7 @@ var (
 		5:  "ENTITY_KIND_CLUSTER",
 		6:  "ENTITY_KIND_EXCHANGE",
 		10: "ENTITY_KIND_TENANT",
+		11: "ENTITY_KIND_ROUTE",
 	}
 	EntityKind_value = map[string]int32{
 		"ENTITY_KIND_NONE":     0,
@@ -59,6 +61,7 @@ var (
 		"ENTITY_KIND_CLUSTER":  5,
 		"ENTITY_KIND_EXCHANGE": 6,
 		"ENTITY_KIND_TENANT":   10,
+		"ENTITY_KIND_ROUTE":    11,
 	}
 )
 
@@ -8848,7 +8851,7 @@ const file_metadata_proto_rawDesc = "" +
 	"\bmanifest\x18\f \x01(\bR\bmanifest\x12\x1a\n" +
 	"\breplaced\x18\r \x01(\bR\breplaced\x12\x1f\n" +
 	"\vpurge_index\x18\x0e \x01(\x04R\n" +
-	"purgeIndex*\xc6\x01\n" +
+	"purgeIndex*\xdd\x01\n" +
 	"\n" +
 	"EntityKind\x12\x14\n" +
 	"\x10ENTITY_KIND_NONE\x10\x00\x12\x15\n" +
@@ -8859,7 +8862,8 @@ const file_metadata_proto_rawDesc = "" +
 	"\x13ENTITY_KIND_CLUSTER\x10\x05\x12\x18\n" +
 	"\x14ENTITY_KIND_EXCHANGE\x10\x06\x12\x16\n" +
 	"\x12ENTITY_KIND_TENANT\x10\n" +
-	"*V\n" +
+	"\x12\x15\n" +
+	"\x11ENTITY_KIND_ROUTE\x10\v*V\n" +
 	"\n" +
 	"MoveOrigin\x12\x14\n" +
 	"\x10MOVE_ORIGIN_NONE\x10\x00\x12\x18\n" +

@@ -22,6 +22,7 @@ const (
 	Subscriptions // of MQTT, with retained messages; the channels and consumers of AMQP
 	Deliveries    // messages that wait for MQTT subscribers and AMQP consumers
 	Calls         // of RocketMQ's clients, in progress
+	Tunnels       // frames between an entry broker and its target
 	kinds
 )
 

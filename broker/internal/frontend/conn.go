@@ -23,6 +23,7 @@ type Conn struct {
 	gateway *Gateway
 	id      uint64 // in the order of arrival
 	slot    connSlot
+	role    portRole
 	metered bool // its protocol leaves metering to Tab
 	cancel  func()
 	onDrain atomic.Pointer[func(until host.Time)]

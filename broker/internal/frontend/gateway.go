@@ -80,6 +80,7 @@ type Gateway struct {
 	suspended atomic.Bool // changes under mu, so that either add or Suspend marks a connection
 
 	mu       host.Mutex // guards the fields below
+	ports    []*Port
 	conns    map[uint64]*Conn
 	byTenant map[tenant.Namespace]int64 // admitted connections
 	lastID   uint64
@@ -91,6 +92,7 @@ type socket struct {
 	Listener
 	host     host.Listener
 	protocol Protocol
+	role     portRole
 	counters Counters
 }
 
@@ -128,20 +130,23 @@ func (g *Gateway) Bind(p Protocol, l Listener, flag string) (addr string, _ erro
 	if slices.Contains(l.Security.Mechanisms, sasl.OAuthBearer) && !g.Access.Users.VerifiesTokens() {
 		return "", fmt.Errorf("listener %s offers OAUTHBEARER without a token verifier (--sasl-oauth-jwks)", l.Name)
 	}
-	network := l.Security.TLS
-	if network == nil {
-		network = g.h.Network()
-	}
 	if i := len(g.sockets); i < len(g.bound) && strings.HasSuffix(l.Listen, ":0") {
 		l.Listen = g.bound[i] // clients know that port
 	}
-	bound, err := network.Listen(l.Listen)
+	bound, err := g.networkOf(l.Security).Listen(l.Listen)
 	if err != nil {
 		return "", fmt.Errorf("listen for %s clients on %s: %w; is another server running? (%s)",
 			p.Name, l.Listen, err, flag)
 	}
 	g.sockets = append(g.sockets, &socket{Listener: l, host: bound, protocol: p})
 	return bound.Addr(), nil
+}
+
+func (g *Gateway) networkOf(s Security) host.Network {
+	if s.TLS != nil {
+		return s.TLS
+	}
+	return g.h.Network()
 }
 
 // Endpoint is a bound listener.
@@ -198,15 +203,21 @@ func (g *Gateway) accept(sc *host.Scope, s *socket) {
 
 // admit starts to serve a connection, or closes it if it exceeds a limit.
 func (g *Gateway) admit(nc host.Conn, s *socket) {
-	slot := slotOf(nc.Peer().Addr, s)
-	if err := g.limits.admit(slot, &g.topics.AppliedSettings().Values); err != nil {
+	g.admitAs(&Conn{Conn: nc, slot: slotOf(nc.Peer().Addr, s)}, s)
+}
+
+// admitAs is admit for a Conn that has its socket and slot.
+func (g *Gateway) admitAs(c *Conn, s *socket) {
+	nc := c.Conn
+	if err := g.limits.admit(c.slot, &g.topics.AppliedSettings().Values); err != nil {
 		if suppressed, ok := g.refusals.Admit(g.h.Now()); ok {
 			g.h.Log().Warn("connection refused", "client", nc.Peer().Addr, "reason", err, "suppressed", suppressed)
 		}
 		_ = nc.Close()
 		return
 	}
-	c := &Conn{Conn: nc, Listener: &s.Listener, Counters: &s.counters, gateway: g, slot: slot}
+	c.gateway = g
+	c.Listener, c.Counters, c.role = &s.Listener, &s.counters, s.role
 	c.metered, c.followsMetadata = !s.protocol.MetersRequests, s.protocol.FollowsMetadata
 	c.Scope, c.cancel = g.Supervisor.Root.Child(0) // not the task's, which may end before the last response has left
 	c.description = Description{Protocol: s.protocol.Name, Address: nc.Peer().Addr, Since: g.h.Wall()}
@@ -271,6 +282,9 @@ func (g *Gateway) Close() {
 func (g *Gateway) closeListeners() {
 	for _, s := range g.sockets {
 		_ = s.host.Close()
+	}
+	for _, p := range g.openPorts() {
+		_ = p.socket.host.Close()
 	}
 }
 

@@ -73,7 +73,7 @@ func needs(rules ...rule) apiAccess { return apiAccess{rules: rules} }
 // handleAndAmend runs the handler, and applies the amendments to its encoded response.
 func (g *gate) handleAndAmend(handler finish, c *call) (reply, error) {
 	draft := *c
-	draft.conn, draft.namespace = nil, "" // so that only the final response is counted and renamed
+	draft.isDraft, draft.namespace = true, "" // so that only the final response is counted and renamed
 	r, err := handler(g.s, g.sc, &draft)
 	if err != nil {
 		return reply{}, err

@@ -110,6 +110,7 @@ func handleFetch(s *Server, sc *host.Scope, c *call) (reply, error) {
 		s.counters.FetchEmpty.Add(1)
 	} else {
 		c.conn.served = f.served
+		c.hasRecords = true
 	}
 	topics := visibleFetched(c.namespace, f.topics)
 	r := reply{bufs: encodeFetch(nil, c.version, c.correlation, sessionID, topics, f.leaders())}

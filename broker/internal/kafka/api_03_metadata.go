@@ -1,6 +1,8 @@
 package kafka
 
 import (
+	"slices"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirmq/weir/broker/internal/access/acl"
@@ -30,14 +32,14 @@ func handleMetadata(s *Server, sc *host.Scope, c *call) (reply, error) {
 	resp.ClusterID = kmsg.StringPtr(s.Member.ClusterID.Base64())
 	live, sender := s.brokersFor(c), permissionsOf(s, c)
 	resp.ControllerID = session.ControllerID(live)
-	for _, n := range live {
+	for _, n := range slices.Concat(live, fallbacksFor(s, c)) {
 		broker := kmsg.NewMetadataResponseBroker()
 		broker.NodeID, broker.Host, broker.Port, broker.Rack = n.ID, n.Host, n.Port, n.Rack
 		resp.Brokers = append(resp.Brokers, broker)
 	}
 
 	if req.Topics == nil || c.version == 0 && len(req.Topics) == 0 {
-		sets := &replicaSets{live: live}
+		sets := new(replicaSetsFor(s, c, live))
 		for _, t := range s.Topics.All() {
 			if !t.Deleting && sender.may(acl.Describe, acl.Topic, t.Name) {
 				resp.Topics = append(resp.Topics, describeTopic(sets, t))
@@ -47,7 +49,7 @@ func handleMetadata(s *Server, sc *host.Scope, c *call) (reply, error) {
 	}
 	autoCreate := s.Admin.AutoCreates()
 	topics := topicDescriber{
-		s: s, sender: sender, sets: replicaSets{live: live},
+		s: s, sender: sender, sets: replicaSetsFor(s, c, live),
 		create: autoCreate && (c.version < 4 || req.AllowAutoTopicCreation),
 	}
 	sc, cancel := s.within(sc, 0)

@@ -18,6 +18,9 @@ import (
 func handleListGroups(s *Server, _ *host.Scope, c *call) (reply, error) {
 	req := c.req.(*kmsg.ListGroupsRequest)
 	resp := req.ResponseKind().(*kmsg.ListGroupsResponse)
+	if c.onFallback() {
+		return encode(c, resp), nil
+	}
 	listed, err := s.Groups.List()
 	resp.ErrorCode = int16(codeOf(err))
 	for _, l := range listed {

@@ -23,7 +23,7 @@ func handleAPIVersions(s *Server, _ *host.Scope, c *call) (reply, error) {
 	switch {
 	case c.version >= 3 && !named, (req.ClusterID == nil) != (req.NodeID == -1):
 		resp.ErrorCode = int16(codeInvalidRequest)
-	case req.ClusterID != nil && (*req.ClusterID != s.Member.ClusterID.Base64() || req.NodeID != s.Member.NodeID):
+	case req.ClusterID != nil && (*req.ClusterID != s.Member.ClusterID.Base64() || req.NodeID != addressedID(s, c)):
 		resp.ErrorCode = int16(codeRebootstrapRequired)
 	default:
 		s.fillAPIVersions(resp)

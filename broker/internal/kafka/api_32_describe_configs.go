@@ -2,7 +2,6 @@ package kafka
 
 import (
 	"fmt"
-	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -97,7 +96,7 @@ func (s *Server) configEntries(kind int8, name string) ([]configEntry, Code, str
 		switch {
 		case kind == resourceBroker && name == "":
 			return dynamicDefaultEntries(s.Topics.Settings()), codeNone, ""
-		case name != strconv.Itoa(int(s.Member.NodeID)):
+		case !namesThisBroker(s, name):
 			return nil, codeInvalidRequest, fmt.Sprintf("this is broker %d, not %.100q", s.Member.NodeID, name)
 		case kind == resourceBroker:
 			return brokerConfigEntries(s), codeNone, ""

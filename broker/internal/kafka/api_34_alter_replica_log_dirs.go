@@ -13,7 +13,7 @@ import (
 func handleAlterReplicaLogDirs(s *Server, _ *host.Scope, c *call) (reply, error) {
 	req := c.req.(*kmsg.AlterReplicaLogDirsRequest)
 	resp := req.ResponseKind().(*kmsg.AlterReplicaLogDirsResponse)
-	sets := replicaSets{live: s.brokersFor(c)}
+	sets := replicaSetsFor(s, c, s.brokersFor(c))
 	for _, dir := range req.Dirs {
 		for _, rt := range dir.Topics {
 			out := kmsg.AlterReplicaLogDirsResponseTopic{Topic: rt.Topic}
@@ -25,7 +25,7 @@ func handleAlterReplicaLogDirs(s *Server, _ *host.Scope, c *call) (reply, error)
 					code = codeLogDirNotFound
 				case t == nil || !t.Has(n):
 					code = codeUnknownTopicOrPartition
-				case !sets.includes(t, n, s.Member.NodeID):
+				case !sets.includes(t, n, addressedID(s, c)):
 					code = codeReplicaNotAvailable
 				}
 				out.Partitions = append(out.Partitions,

@@ -32,11 +32,11 @@ func handleDescribeLogDirs(s *Server, _ *host.Scope, c *call) (reply, error) {
 		self, _ := state.Broker(s.Member.NodeID)
 		dir.IsCordoned = self.Draining
 	})
-	sets := replicaSets{live: s.brokersFor(c)}
+	sets := replicaSetsFor(s, c, s.brokersFor(c))
 	for _, t := range s.Topics.All() {
 		out := kmsg.DescribeLogDirsResponseDirTopic{Topic: t.Name}
 		for n := range int32(len(t.Partitions)) {
-			if (req.Topics == nil || asked[partitionRef{t.Name, n}]) && sets.includes(t, n, s.Member.NodeID) {
+			if (req.Topics == nil || asked[partitionRef{t.Name, n}]) && sets.includes(t, n, addressedID(s, c)) {
 				out.Partitions = append(out.Partitions,
 					kmsg.DescribeLogDirsResponseDirTopicPartition{Partition: n, Size: logSize(t.Partitions[n].Replica)})
 			}

@@ -21,7 +21,7 @@ func handleListReassignments(s *Server, sc *host.Scope, c *call) (reply, error) 
 		resp.ErrorCode = int16(codeRequestTimedOut)
 		return encode(c, resp), nil
 	}
-	sets := replicaSets{live: s.brokersFor(c)}
+	sets := replicaSetsFor(s, c, s.brokersFor(c))
 	for _, m := range s.Admin.Moves() {
 		topic := s.Topics.ByID(m.Topic)
 		if topic == nil || !topic.Has(m.Partition) || !asksFor(req.Topics, m.TopicName, m.Partition) {

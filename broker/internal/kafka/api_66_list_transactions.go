@@ -33,6 +33,9 @@ func handleListTransactions(s *Server, _ *host.Scope, c *call) (reply, error) {
 			resp.UnknownStateFilters = append(resp.UnknownStateFilters, name)
 		}
 	}
+	if c.onFallback() {
+		return encode(c, resp), nil
+	}
 	slices.Sort(req.ProducerIDFilters)
 	list, err := s.Transactions.List()
 	resp.ErrorCode = int16(codeOf(err))

@@ -42,7 +42,7 @@ func handleDescribeTopicPartitions(s *Server, sc *host.Scope, c *call) (reply, e
 	slices.Sort(names)
 	sc, cancel := s.within(sc, 0)
 	defer cancel()
-	topics := topicDescriber{s: s, sender: sender, sets: replicaSets{live: s.brokersFor(c)}}
+	topics := topicDescriber{s: s, sender: sender, sets: replicaSetsFor(s, c, s.brokersFor(c))}
 	room := min(max(int(req.ResponsePartitionLimit), 1), s.Topics.Settings().Int(clustersettings.PartitionsPerPage))
 	for _, name := range slices.Compact(names) {
 		if name < from.Topic || all && (s.Topics.Live(name) == nil || !sender.may(acl.Describe, acl.Topic, name)) {

@@ -52,6 +52,7 @@ func handleShareFetch(s *Server, sc *host.Scope, c *call) (reply, error) {
 	resp.AcquisitionLockTimeoutMillis = int32(m.LockDuration().Milliseconds())
 	bytes := s.fillShareFetch(c, resp, changes.Add, &acks, fetched)
 	s.counters.FetchBytes.Add(bytes)
+	c.hasRecords = bytes > 0
 	r := encode(c, resp)
 	s.copies.held.Add(bytes)
 	r.release = func() { s.copies.giveBack(bytes) }
@@ -90,7 +91,7 @@ func checkShareFetch(req *kmsg.ShareFetchRequest, acknowledges bool) error {
 }
 
 func (s *Server) shareFetchRequest(c *call, req *kmsg.ShareFetchRequest) *share.FetchRequest {
-	maxBytes := min(int(req.MaxBytes), shareFetchBytesMax, max(1, s.Partitions.FetchBudget()), c.conn.pace.Budget(1))
+	maxBytes := min(int(req.MaxBytes), shareFetchBytesMax, max(1, s.Partitions.FetchBudget()), c.conn.pacedBytes(1))
 	if s.copies.held.Load() > s.copies.most { // clients are slow to take their responses
 		maxBytes = min(maxBytes, copiedBytesLeast)
 	}

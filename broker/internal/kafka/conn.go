@@ -11,6 +11,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/access"
 	"github.com/weirmq/weir/broker/internal/frontend"
 	"github.com/weirmq/weir/broker/internal/replica"
+	"github.com/weirmq/weir/broker/internal/zoneroute/tunnel"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/config/clustersettings"
 	"github.com/weirmq/weir/internal/probe"
@@ -31,13 +32,15 @@ const idleForever = 365 * 24 * time.Hour
 type conn struct {
 	srv     *Server
 	client  *frontend.Conn
-	nc      host.Conn // client's socket
+	nc      host.Conn      // client's socket
+	tunnel  *tunnel.Stream // nc, if the client is behind an entry broker
 	sc      *host.Scope
 	answers host.Queue[*call]
 	meter   connMeter
 
-	identity *access.Client // reader task only; nil before the first request
-	session  saslSession    // reader task only
+	identity  *access.Client // reader task only; nil before the first request
+	session   saslSession    // reader task only
+	rerouteAt host.Time      // reader task only; see checkRoute
 
 	answered atomic.Bool       // a responder has the connection, or who ends it; the fields of out are its own
 	over     atomic.Bool       // the reader has ended
@@ -64,6 +67,7 @@ type conn struct {
 func (s *Server) serve(client *frontend.Conn) {
 	c := &conn{srv: s, pace: s.Partitions.NewPace()}
 	c.client, c.nc, c.sc = client, client.Conn, client.Scope
+	c.tunnel, _ = c.nc.(*tunnel.Stream)
 	if c.usesSASL() {
 		c.session.loginBy = s.h.Now().Add(access.LoginTimeout)
 	}
@@ -78,6 +82,11 @@ func (s *Server) serve(client *frontend.Conn) {
 	err := c.read()
 	if errors.Is(err, errLoginFailed) {
 		return // the pending responses are still written
+	}
+	if errors.Is(err, errRerouted) || errors.Is(err, tunnel.ErrDrained) {
+		c.urgent.Add(1) // ends the long polls
+		c.wake()
+		return
 	}
 	if err != nil && !errors.Is(err, io.EOF) && !errors.Is(err, host.ErrReset) &&
 		!errors.Is(err, host.ErrClosed) && c.sc.Err() == nil && !s.sup.Draining() {

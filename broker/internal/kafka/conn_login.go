@@ -162,6 +162,9 @@ func (l *login) step(sc *host.Scope, message []byte) (response []byte, lifetime 
 		return nil, 0, err
 	}
 	l.done, c.identity, c.session.expires = true, session.Client, 0
+	if c.tunnel != nil {
+		c.tunnel.LoggedIn()
+	}
 	if session.Lifetime > 0 {
 		c.session.expires = c.srv.h.Now().Add(session.Lifetime)
 	}

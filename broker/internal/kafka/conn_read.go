@@ -200,6 +200,11 @@ func (c *conn) read() error {
 		if err := c.admitted(key, size); err != nil {
 			return err
 		}
+		if c.srv.Router != nil && carriesRecords(key) {
+			if err := c.checkRoute(c.srv.h.Now()); err != nil {
+				return err
+			}
+		}
 	}
 }
 

@@ -102,11 +102,11 @@ func (c *conn) answer(call *call) bool {
 		call.releaseMemory()
 		return false
 	}
-	c.out.calls = append(c.out.calls, call)
 	if r.release != nil {
 		defer r.release()
 	}
-	if r.release != nil || !r.small() {
+	c.out.calls = append(c.out.calls, call)
+	if r.release != nil || !r.small() || call.hasRecords {
 		return c.flush(r.bufs)
 	}
 	for _, p := range r.bufs {
@@ -191,7 +191,7 @@ func (c *conn) write(now host.Time, bufs [][]byte) bool {
 			bufs = o.vec
 		}
 		var n int64
-		n, err = c.nc.Writev(bufs)
+		n, err = c.writev(bufs)
 		c.client.Tab.Sent(n)
 		clear(o.vec)
 	}

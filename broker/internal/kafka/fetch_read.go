@@ -35,7 +35,7 @@ func (f *fetchCall) gather(sc *host.Scope) error {
 	f.skipped = false
 	budget := min(f.maxBytes(), f.srv.Partitions.FetchBudget())
 	first := 0
-	if paced := max(f.fetch.Pace.Budget(len(parts)), int(f.req.MinBytes)); paced < budget {
+	if paced := max(f.c.conn.pacedBytes(len(parts)), int(f.req.MinBytes)); paced < budget {
 		budget, first = paced, f.c.conn.served.next(f.req)
 	}
 	if host.Buggify(f.srv.h, "broker.fetch.tiny") {
@@ -107,7 +107,7 @@ func (f *fetchCall) fetchPart(sc *host.Scope, t *replica.Topic, code Code, want 
 	}
 	read := replica.ReadRequest{
 		Partition: want.Partition, LeaderEpoch: -1, Offset: want.FetchOffset,
-		MaxBytes: min(int(want.PartitionMaxBytes), budget), Strict: f.bytes > 0,
+		MaxBytes: min(f.c.conn.partitionBytes(want.PartitionMaxBytes), budget), Strict: f.bytes > 0,
 		Committed: f.req.IsolationLevel == readCommitted, NoRecords: (budget <= 0 || f.cut) && f.bytes > 0,
 	}
 	if f.version >= 9 {

@@ -45,7 +45,11 @@ func (s *Server) Addr() string { return s.addr }
 // brokersFor returns the live brokers, with their addresses on the listener that c arrived on. It omits brokers that
 // lack that listener.
 func (s *Server) brokersFor(c *call) []session.Endpoint {
-	return s.Member.BrokersOn(c.identity.Listener)
+	brokers := s.Member.BrokersOn(c.identity.Listener)
+	if clientZone := routedZone(s, c); clientZone != "" {
+		s.Router.Rewrite(brokers, clientZone)
+	}
+	return brokers
 }
 
 // fencedBrokersFor is brokersFor for the fenced brokers.

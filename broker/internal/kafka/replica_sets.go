@@ -22,6 +22,7 @@ const repeatedReplicasMax = 9
 type replicaSets struct {
 	live    []session.Endpoint // by id
 	zones   [][]int32          // the ids in each rack; built on first use
+	oneRack bool               // derived replicas share the leader's rack
 	derived map[derivedSet][]int32
 }
 
@@ -89,7 +90,7 @@ func (r *replicaSets) fill(list []int32, factor int) []int32 {
 }
 
 // successors yields all live brokers, one from each rack in turn. It starts at the leader's rack and at the leader's
-// place in each, so that replicas are spread as evenly as leaders are.
+// place in each, so that replicas are spread as evenly as leaders are. With oneRack it yields only that rack.
 func (r *replicaSets) successors(leader int32) iter.Seq[int32] {
 	zones := r.byZone()
 	firstZone, place, longest := 0, 0, 0
@@ -98,6 +99,9 @@ func (r *replicaSets) successors(leader int32) iter.Seq[int32] {
 			firstZone, place = z, i
 		}
 		longest = max(longest, len(ids))
+	}
+	if r.oneRack && len(zones) > 0 {
+		zones, firstZone = zones[firstZone:firstZone+1], 0
 	}
 	return func(yield func(int32) bool) {
 		for round := range longest {

@@ -22,7 +22,7 @@ func (r *reply) size() (bytes int) {
 
 // encode frames a response of c.
 func encode(c *call, resp kmsg.Response) reply {
-	if c.conn != nil {
+	if c.conn != nil && !c.isDraft {
 		countResponseErrors(c.conn.srv.counters, resp)
 	}
 	if c.namespace != "" {

@@ -50,6 +50,9 @@ type call struct {
 	done    bool      // refused holds the answer
 	one     [1][]byte // for a reply of one buffer
 	own     *ownCall  // what it is part of, nil for most
+
+	hasRecords bool // its response has some
+	isDraft    bool // its response will be amended and encoded again
 }
 
 // newCall is for every request but Produce, which is pooled.

@@ -12,6 +12,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/stats"
 	"github.com/weirmq/weir/broker/internal/supervisor"
 	"github.com/weirmq/weir/broker/internal/txncoord"
+	"github.com/weirmq/weir/broker/internal/zoneroute"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/config/clustersettings"
 	"github.com/weirmq/weir/wal"
@@ -35,6 +36,7 @@ type Backend struct {
 	Admin        *admin.Admin
 	Transactions *txncoord.Coordinator
 	Shares       *share.Service
+	Router       *zoneroute.Router // nil without zone routing
 	// ResetQueueGroup is queueing.Groups.Reset.
 	ResetQueueGroup func(sc *host.Scope, group, topic string, partition int32, offset int64) error
 	// Manage is manager.Manager.Serve.

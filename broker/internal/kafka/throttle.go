@@ -72,7 +72,7 @@ func (t *throttle) admit(call *call) error {
 	s := t.c.srv
 	now := s.h.Now()
 	user := call.identity.User()
-	t.resolve(now, quota.Client{User: user, ID: call.clientID, Namespace: call.identity.Namespace})
+	t.resolve(now, quota.Client{User: user, ID: quotaClientID(s, call), Namespace: call.identity.Namespace})
 	call.meter.throttle, call.meter.limits = t, t.limits
 	produce := call.key == int16(kmsg.Produce)
 	var turns [quota.Kinds]host.Time

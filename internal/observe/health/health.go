@@ -26,6 +26,8 @@ const (
 	OfflinePartitions Cause = "offline_partitions"
 	SettingsDiffer    Cause = "settings_differ"
 	QueueStalled      Cause = "queue_stalled"
+
+	ZoneRoutingDegraded Cause = "zone_routing_degraded"
 	// Unreachable is reported about a node, never by it.
 	Unreachable Cause = "unreachable"
 )
@@ -36,7 +38,7 @@ var Causes = []Cause{
 	Starting, Draining, Failed, Fenced, NoQuorum, NoLease, StoreUnreachable, StoreDenied, StoreFull, UploadsStalled,
 	WALFull, WALStalled, OfflinePartitions, DNSFailing,
 	WALStoreUnreachable, WALStoreDenied, WALStoreMissing,
-	SettingsDiffer, StuckTransactions, QueueStalled,
+	SettingsDiffer, StuckTransactions, QueueStalled, ZoneRoutingDegraded,
 	Isolated, LinkFailed, PeerUnreachable,
 }
 
@@ -70,6 +72,7 @@ type Facts struct {
 	StuckTransactions int
 	StuckExample      string // what one of them waits for
 	QueueStall        string // why a queue keeps messages back
+	ZoneRouting       string // why records cross zones although routing is on
 
 	OfflinePartitions int
 	OpeningPartitions int // assigned to this broker, which is still loading their state
@@ -137,6 +140,9 @@ func Evaluate(f Facts) Report {
 	}
 	if f.SettingsDiffer != "" {
 		r.Problems = append(r.Problems, Problem{Cause: SettingsDiffer, Message: f.SettingsDiffer})
+	}
+	if f.ZoneRouting != "" {
+		r.Problems = append(r.Problems, Problem{Cause: ZoneRoutingDegraded, Message: "records cross zones: " + f.ZoneRouting})
 	}
 	if f.QueueStall != "" {
 		r.Problems = append(r.Problems, Problem{Cause: QueueStalled, Message: f.QueueStall})

@@ -103,6 +103,7 @@ func (c *nodeCollector) Collect(out chan<- prometheus.Metric) {
 	}
 	b := n.Broker().Counters()
 	collectQueues(n, emit)
+	collectRouting(n, emit)
 	emit(metricConnections, float64(b.Connections.Load()))
 	emit(metricBadRequests, float64(b.BadRequests.Load()))
 	emit(metricProduced, float64(b.ProduceBatch.Load()))

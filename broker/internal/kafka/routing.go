@@ -1,0 +1,132 @@
+package kafka
+
+import (
+	"errors"
+	"math"
+	"strconv"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/weirmq/weir/broker/internal/session"
+	"github.com/weirmq/weir/broker/internal/zoneroute/tunnel"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/zone"
+)
+
+const (
+	// A consumer has one fetch in flight for each broker, and a tunnel makes its round trip about tunnelSlowdown times
+	// as long. So its responses have to be larger for the same throughput.
+	tunnelSlowdown       = 25
+	tunnelPartitionBytes = 8 << 20
+
+	// A direct connection that could be routed is closed after rerouteAfter to twice that, so that its client can move by
+	// itself, and so that not all reconnect at once.
+	rerouteAfter = 10 * time.Second
+	rerouteSteps = 16
+)
+
+// errRerouted ends a connection after its responses have been written.
+var errRerouted = errors.New("broker: the client has a zone route")
+
+// clientZone returns the zone of the call's client, or "".
+func (c *call) clientZone() string {
+	if c.conn == nil {
+		return ""
+	}
+	return c.conn.client.Zone()
+}
+
+// onFallback reports whether the client takes this broker for another one, which has no partitions or groups.
+func (c *call) onFallback() bool { return c.conn != nil && c.conn.client.OnFallback() }
+
+// addressedID returns the id by which the call's client knows this broker.
+func addressedID(s *Server, c *call) int32 {
+	if c.onFallback() {
+		return zone.FallbackIDBase + s.Member.NodeID
+	}
+	return s.Member.NodeID
+}
+
+// namesThisBroker reports whether the name of a config resource is one of this broker's ids.
+func namesThisBroker(s *Server, name string) bool {
+	id := int(s.Member.NodeID)
+	return name == strconv.Itoa(id) || s.Router != nil && name == strconv.Itoa(zone.FallbackIDBase+id)
+}
+
+// routedZone returns the zone whose routes apply to a call, or "".
+func routedZone(s *Server, c *call) string {
+	if !s.Router.Routes(c.identity.Listener) {
+		return ""
+	}
+	return c.clientZone()
+}
+
+// fallbacksFor returns the extra brokers of a Metadata response.
+func fallbacksFor(s *Server, c *call) []session.Endpoint {
+	if clientZone := routedZone(s, c); clientZone != "" {
+		return s.Router.Fallbacks(clientZone)
+	}
+	return nil
+}
+
+// replicaSetsFor keeps replicas in the leader's rack wherever zones are in use. The assignors of classic groups take
+// any replica in a member's rack for a local copy.
+func replicaSetsFor(s *Server, c *call, live []session.Endpoint) replicaSets {
+	return replicaSets{live: live, oneRack: s.Router != nil || c.clientZone() != ""}
+}
+
+// quotaClientID leaves the zone in the id without routing, because older releases matched quotas on the whole id.
+func quotaClientID(s *Server, c *call) string {
+	if s.Router == nil {
+		return c.clientID
+	}
+	return zone.TrimClientID(c.clientID)
+}
+
+func carriesRecords(key int16) bool {
+	return key == int16(kmsg.Produce) || key == keyFetch || key == int16(kmsg.ShareFetch)
+}
+
+// checkRoute runs after a request that carriesRecords has been queued. Java's client keeps an open connection
+// whatever address it is given later.
+func (c *conn) checkRoute(now host.Time) error {
+	router := c.srv.Router
+	switch {
+	case c.tunnel != nil || !router.Routes(c.client.Listener.Name):
+	case !router.HasEntry(c.client.Zone()):
+		c.rerouteAt = 0
+	case c.rerouteAt == 0:
+		step := time.Duration(c.client.Describe().Number % rerouteSteps)
+		c.rerouteAt = now.Add(rerouteAfter + rerouteAfter/rerouteSteps*step)
+	case now >= c.rerouteAt:
+		c.srv.h.Log().Info("closing a direct connection that has a zone route", "client", c.nc.Peer().Addr)
+		return errRerouted
+	}
+	return nil
+}
+
+// writev sends the response of the latest call, after those that were gathered.
+func (c *conn) writev(bufs [][]byte) (int64, error) {
+	if c.tunnel != nil && c.out.calls[len(c.out.calls)-1].hasRecords {
+		return c.tunnel.SendBuffers(bufs, tunnel.Records)
+	}
+	return c.nc.Writev(bufs)
+}
+
+// partitionBytes returns the limit for a partition of which a Fetch asks so many bytes.
+func (c *conn) partitionBytes(asked int32) int {
+	if c.tunnel != nil && asked > 0 {
+		return max(int(asked), tunnelPartitionBytes)
+	}
+	return int(asked)
+}
+
+// pacedBytes returns the size of a backlog reader's next response.
+func (c *conn) pacedBytes(partitions int) int {
+	budget := c.pace.Budget(partitions)
+	if c.tunnel != nil {
+		return min(budget, math.MaxInt/tunnelSlowdown) * tunnelSlowdown
+	}
+	return budget
+}

@@ -1,0 +1,141 @@
+package zoneroute
+
+import (
+	"bufio"
+	"encoding/binary"
+	"errors"
+	"time"
+
+	"github.com/weirmq/weir/broker/internal/access"
+	"github.com/weirmq/weir/broker/internal/frontend"
+	"github.com/weirmq/weir/broker/internal/stats"
+	"github.com/weirmq/weir/broker/internal/zoneroute/tunnel"
+	"github.com/weirmq/weir/host"
+)
+
+const (
+	// firstRequestMax is Kafka's default idle timeout. From the first byte on, the target's timeouts apply.
+	firstRequestMax = 10 * time.Minute
+	// writeStallMax is how long a client may leave a response unread, as on a direct connection.
+	writeStallMax = time.Minute
+	// readAhead lets one read take a small request.
+	readAhead = 1 << 10
+
+	sizeBytes, keyBytes = 4, 2 // the first fields of a Kafka request
+	keyProduce          = 0
+)
+
+// proxied is a client connection at its entry.
+type proxied struct {
+	h        host.Host
+	client   *frontend.Conn
+	counters *stats.RoutingCounters
+
+	mu       host.Mutex // orders what sets deadlines
+	draining bool
+}
+
+// proxy copies a client's bytes to and from the target. It never responds itself (rule 99).
+func (e *entry) proxy(client *frontend.Conn) {
+	defer func() { _ = client.Close() }()
+	p := &proxied{h: e.r.h, client: client, counters: e.r.Counters}
+	p.mu.Init(p.h)
+	client.OnDrain(p.drain)
+	client.OnSuspend(client.Abort)
+	if client.Suspended() || client.Draining() {
+		return
+	}
+	requests := bufio.NewReaderSize(client.Conn, readAhead)
+	if p.awaitFirstByte(requests) != nil {
+		return
+	}
+	link := e.awaitLink(client.Scope)
+	if link == nil {
+		return
+	}
+	stream := link.Open(client.Peer())
+	p.counters.Tunnels.Add(1)
+	defer p.counters.Tunnels.Add(-1)
+	p.h.Go(client.Scope, "zoneroute.requests", func(sc *host.Scope) {
+		if err := p.copyRequests(stream, requests); errors.Is(err, host.ErrTimeout) {
+			stream.CloseWrite()              // a drain: the target responds to what it has, and closes
+			_ = p.h.Sleep(sc, writeStallMax) // the drain aborts the connection long before
+		}
+		_ = stream.Close()
+	})
+	p.copyResponses(stream)
+	_ = stream.Close()
+}
+
+// awaitFirstByte completes a TLS handshake, which gives the name of the client's certificate.
+func (p *proxied) awaitFirstByte(requests *bufio.Reader) error {
+	until := p.h.Now().Add(firstRequestMax)
+	if p.client.Listener.Security.RequiresLogin() {
+		until = p.h.Now().Add(access.LoginTimeout)
+	}
+	p.setDeadlines(until, until)
+	_, err := requests.Peek(1)
+	p.setDeadlines(0, 0)
+	return err
+}
+
+func (p *proxied) setDeadlines(read, write host.Time) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !p.draining {
+		p.client.SetDeadlines(read, write)
+	}
+}
+
+func (p *proxied) drain(until host.Time) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.draining = true
+	p.client.SetDeadlines(p.h.Now(), until)
+}
+
+func (p *proxied) copyRequests(stream *tunnel.Stream, requests *bufio.Reader) error {
+	for {
+		size, content, err := peekRequest(requests)
+		if err != nil {
+			return err
+		}
+		sent, err := stream.Send(requests, size, content)
+		p.counters.EntryBytesIn.Add(sent)
+		if err != nil {
+			return err
+		}
+	}
+}
+
+// peekRequest returns the size of the next frame with its prefix. Only the target judges whether a frame is valid.
+func peekRequest(requests *bufio.Reader) (size int64, _ tunnel.Content, _ error) {
+	head, err := requests.Peek(sizeBytes)
+	if err != nil {
+		return 0, tunnel.Control, err
+	}
+	size = sizeBytes + int64(binary.BigEndian.Uint32(head))
+	if size < sizeBytes+keyBytes { // a SASL token without a Kafka header
+		return size, tunnel.Control, nil
+	}
+	head, err = requests.Peek(sizeBytes + keyBytes)
+	if err == nil && binary.BigEndian.Uint16(head[sizeBytes:]) == keyProduce {
+		return size, tunnel.Records, nil
+	}
+	return size, tunnel.Control, err
+}
+
+func (p *proxied) copyResponses(stream *tunnel.Stream) {
+	for {
+		data, err := stream.Next()
+		if err != nil {
+			return
+		}
+		p.setDeadlines(0, p.h.Now().Add(writeStallMax))
+		n, err := p.client.Conn.Write(data)
+		p.counters.EntryBytesOut.Add(int64(n))
+		if err != nil {
+			return
+		}
+	}
+}

@@ -1,0 +1,81 @@
+package zoneroute
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/metadata/metadatapb"
+)
+
+const (
+	// publishEvery also lets brokers that start together make their offers before routes are assigned.
+	publishEvery = 500 * time.Millisecond
+	// rebalanceEvery spaces the route changes that no failure forces. Frequent ones make librdkafka back off.
+	rebalanceEvery = 20 * time.Second
+	proposeMax     = 5 * time.Second
+)
+
+// publish keeps this broker's offer current and, on the first member, the routes.
+func (r *Router) publish(sc *host.Scope) error {
+	rebalanceAt := r.h.Now().Add(rebalanceEvery)
+	var planned *table // needs no change
+	for {
+		t := r.table.Load()
+		changes := r.offerChanges(t)
+		rebalance := r.h.Now() >= rebalanceAt
+		if len(changes) == 0 && t.members[0].Epoch == r.Member.Epoch && (t != planned || rebalance) {
+			changes = routeChanges(t, rebalance)
+			if len(changes) == 0 {
+				planned = t
+			}
+		}
+		if rebalance {
+			rebalanceAt = r.h.Now().Add(rebalanceEvery)
+		}
+		if len(changes) > 0 && r.Member.HoldsLease() && r.Member.HasLevel(metadata.LevelDelivery) {
+			r.propose(sc, &metadatapb.AlterEntities{Version: t.version, Entities: changes})
+		}
+		if r.h.Sleep(sc, publishEvery) != nil {
+			return nil
+		}
+	}
+}
+
+// offerChanges returns nothing only if this broker is a member of t.
+func (r *Router) offerChanges(t *table) []*metadatapb.Entity {
+	o := offer{Listener: r.listener.Name, FirstPort: int32(r.cfg.FirstPort), Ports: int32(r.cfg.Ports)}
+	r.mu.Lock()
+	o.Declined = slices.Sorted(maps.Keys(r.declined))
+	r.mu.Unlock()
+	if self := t.byEpoch[r.Member.Epoch]; self != nil && slices.Equal(self.Declined, o.Declined) {
+		return nil
+	}
+	return []*metadatapb.Entity{newEntity(offerPrefix, r.Member.Epoch, o)}
+}
+
+func routeChanges(t *table, rebalance bool) (changes []*metadatapb.Entity) {
+	routes := plan(t, rebalance)
+	for _, target := range t.members {
+		if !slices.Equal(routes[target], target.routes) {
+			changes = append(changes, newEntity(routesPrefix, target.Epoch, routes[target]))
+		}
+	}
+	for _, name := range t.obsolete {
+		changes = append(changes, metadata.NewEntity(entityKind, name, nil))
+	}
+	return changes
+}
+
+// propose makes one attempt. The next round starts from whatever the metadata then shows.
+func (r *Router) propose(sc *host.Scope, change *metadatapb.AlterEntities) {
+	sc, cancel := sc.Child(r.h.Now().Add(proposeMax))
+	defer cancel()
+	result, _ := r.Member.Meta.Propose(sc, metadata.NewCommand(change))
+	refusal := result.GetRefusal()
+	if refusal != metadatapb.Refusal_REFUSAL_NONE && refusal != metadatapb.Refusal_REFUSAL_CONFIG_VERSION {
+		r.h.Log().Warn("the controller refused a change of zone routes", "reason", result.GetDetail())
+	}
+}

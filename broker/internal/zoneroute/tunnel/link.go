@@ -1,0 +1,245 @@
+package tunnel
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/rpc"
+)
+
+const (
+	// silenceMax ends a link. It is far below the time after which a client retries a request elsewhere, and above
+	// that in which rpc finds a way round a failed connection.
+	silenceMax = 4 * time.Second
+	pingEvery  = time.Second
+	// deliverMax bounds one batch, which may wait behind other large calls while pings succeed.
+	deliverMax = 10 * time.Second
+	batchBytes = 4 << 20
+	// batchStatuses keeps a batch below messageBytesMax even if each status has a long certificate name.
+	batchStatuses = 256
+)
+
+var (
+	errSilent   = fmt.Errorf("the other broker has not responded for %v", silenceMax)
+	errReplaced = errors.New("a newer route has replaced it")
+)
+
+// Link is one end of a route. It never resumes once it has ended.
+type Link struct {
+	m          *Mux
+	id         linkID
+	peer       Broker
+	zone       string // of the entry
+	generation uint64
+	cancel     func()
+
+	err        error     // why it has ended
+	heardAt    host.Time // when the latest call that succeeded was sent
+	streams    map[uint64]*Stream
+	lastStream uint64
+
+	work        host.Cond // signaled when changed or queue grows
+	changed     []*Stream // in order, so that streams open in the order of their ids
+	queue       []outgoing
+	sending     bool
+	unconfirmed int64 // bytes of all streams, closed ones included
+
+	relayErr error     // why records go directly until a relay object gets through
+	scarceAt host.Time // when records last went directly for lack of memory
+}
+
+// Open begins a stream for a client. If the link has ended, the stream's first use fails.
+func (l *Link) Open(client host.Peer) *Stream {
+	l.m.mu.Lock()
+	defer l.m.mu.Unlock()
+	s := l.addStream(l.lastStream+1, client)
+	s.opening = true
+	s.sendStatus()
+	return s
+}
+
+// Wait returns why the link has ended, or the error of sc.
+func (l *Link) Wait(sc *host.Scope) error {
+	l.m.mu.Lock()
+	defer l.m.mu.Unlock()
+	for l.err == nil {
+		if err := l.m.linkEnded.Wait(sc, 0); err != nil {
+			return err
+		}
+	}
+	return l.err
+}
+
+// Close ends the link once its streams have closed and their bytes have arrived, or after drainMax.
+func (l *Link) Close(sc *host.Scope) {
+	l.m.mu.Lock()
+	defer l.m.mu.Unlock()
+	l.awaitIdle(sc, l.m.h.Now().Add(drainMax))
+	l.end(host.ErrClosed)
+}
+
+func (l *Link) awaitIdle(sc *host.Scope, until host.Time) {
+	for l.err == nil && (len(l.streams)+len(l.changed) > 0 || l.unconfirmed > 0 || l.sending) {
+		if l.m.progress.Wait(sc, until) != nil {
+			return
+		}
+	}
+}
+
+func (l *Link) isEntry() bool { return l.id.entryEpoch != l.peer.Epoch }
+
+func (l *Link) addStream(id uint64, client host.Peer) *Stream {
+	s := &Stream{m: l.m, link: l, id: id, client: client}
+	s.readable.Init(l.m.h, &l.m.mu)
+	s.writable.Init(l.m.h, &l.m.mu)
+	s.in.grant(BaseWindow)
+	l.streams[id], l.lastStream = s, id
+	return s
+}
+
+// alive checks for silence itself, because after a pause of the process any task may run first.
+func (l *Link) alive() bool {
+	if l.err == nil && l.m.h.Now().Sub(l.heardAt) >= silenceMax {
+		l.end(errSilent)
+	}
+	return l.err == nil
+}
+
+func (l *Link) end(reason error) {
+	if l.err != nil {
+		return
+	}
+	l.err = reason
+	l.cancel()
+	for _, id := range slices.Sorted(maps.Keys(l.streams)) {
+		l.streams[id].wake()
+		l.streams[id].detach()
+	}
+	release(l.queue)
+	l.queue, l.changed = nil, nil
+	l.m.links = slices.DeleteFunc(l.m.links, func(other *Link) bool { return other == l })
+	l.m.linkEnded.Broadcast()
+	l.m.progress.Broadcast()
+}
+
+// receive applies a message, and returns the streams that it has opened.
+func (l *Link) receive(m message) (opened []*Stream) {
+	for _, st := range m.statuses {
+		if st.client != nil && st.stream > l.lastStream && !l.isEntry() {
+			s := l.addStream(st.stream, *st.client)
+			if !l.m.cfg.RequiresLogin {
+				s.flags |= loggedIn
+			}
+			s.sendStatus()
+			opened = append(opened, s)
+		}
+		if s := l.streams[st.stream]; s != nil {
+			s.applyStatus(st)
+		}
+	}
+	for _, seg := range m.segments {
+		if s := l.streams[seg.stream]; s != nil {
+			if err := s.in.insert(seg); err != nil {
+				l.end(err)
+			}
+			s.readable.Broadcast()
+		}
+	}
+	return opened
+}
+
+func (l *Link) sendDirectly(segments ...outgoing) {
+	if l.err != nil {
+		release(segments)
+		return
+	}
+	l.queue = append(l.queue, segments...)
+	for _, out := range segments {
+		out.from.sendStatus() // its credit travels for free
+	}
+}
+
+// sendBatches has one call in flight, and batches what is written meanwhile.
+func (l *Link) sendBatches(sc *host.Scope) {
+	for {
+		statuses, segments, err := l.awaitBatch(sc)
+		if err == nil {
+			m, size := messageOf(l.id, segments)
+			m.statuses = statuses
+			l.m.cfg.Counters.DirectBytes.Add(size)
+			buf := make([]byte, 0, int(size)+(1+len(segments)+len(statuses))*segmentOverhead)
+			err = l.callWithRetry(sc, l.m.h.Now().Add(deliverMax), methodDeliver, encode(buf, []message{m}, codeMessages))
+		}
+		if !l.finishBatch(segments, err) {
+			return
+		}
+	}
+}
+
+func (l *Link) awaitBatch(sc *host.Scope) (statuses []status, segments []outgoing, _ error) {
+	l.m.mu.Lock()
+	defer l.m.mu.Unlock()
+	for l.alive() && len(l.changed)+len(l.queue) == 0 {
+		if err := l.work.Wait(sc, 0); err != nil {
+			return nil, nil, err
+		}
+	}
+	for _, s := range l.changed[:min(len(l.changed), batchStatuses)] {
+		statuses = append(statuses, s.takeStatus())
+	}
+	l.changed = slices.Delete(l.changed, 0, len(statuses))
+	for size := 0; len(segments) < len(l.queue) && size < batchBytes; {
+		out := l.queue[len(segments)]
+		segments = append(segments, out)
+		size += len(out.data) + segmentOverhead
+	}
+	l.queue = slices.Delete(l.queue, 0, len(segments))
+	l.sending = true
+	return statuses, segments, l.err
+}
+
+func (l *Link) finishBatch(segments []outgoing, err error) (alive bool) {
+	l.m.mu.Lock()
+	defer l.m.mu.Unlock()
+	l.sending = false
+	release(segments)
+	l.m.progress.Broadcast()
+	if err != nil {
+		l.end(err)
+	}
+	return l.err == nil
+}
+
+// keepAlive pings a quiet link, and tests the store for a link whose relay objects have failed.
+func (l *Link) keepAlive(sc *host.Scope) {
+	var err error
+	for err == nil && l.m.h.Sleep(sc, pingEvery) == nil {
+		l.m.mu.Lock()
+		heardAt := l.heardAt
+		if l.relayErr != nil {
+			l.m.relay.add(l)
+		}
+		l.m.mu.Unlock()
+		if l.m.h.Now().Sub(heardAt) >= pingEvery/2 {
+			err = l.callWithRetry(sc, heardAt.Add(silenceMax), methodPing, encode(nil, []message{{link: l.id}}, codeMessages))
+		}
+	}
+	l.m.mu.Lock()
+	defer l.m.mu.Unlock()
+	l.end(cmp.Or(err, sc.Err()))
+}
+
+func (l *Link) callWithRetry(sc *host.Scope, until host.Time, method rpc.Method, request []byte) error {
+	sentAt, err := l.m.callWithRetry(sc, until, l.peer.ID, method, request)
+	l.m.mu.Lock()
+	defer l.m.mu.Unlock()
+	if err == nil && l.alive() {
+		l.heardAt = max(l.heardAt, sentAt)
+	}
+	return err
+}

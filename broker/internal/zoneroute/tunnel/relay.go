@@ -1,0 +1,258 @@
+package tunnel
+
+import (
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"slices"
+	"time"
+
+	"github.com/weirmq/weir/broker/internal/stats"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/store/hedge"
+	"github.com/weirmq/weir/internal/zone"
+	"github.com/weirmq/weir/objectstore"
+	"github.com/weirmq/weir/rpc"
+)
+
+const (
+	objectBytes = 8 << 20
+	// lateAfter bounds the PUT and the GET of a relay object together.
+	lateAfter = 2 * time.Second
+	// lingerShare is the part of the interval that the first bytes of an object wait at least. Otherwise the rest of
+	// their frame would wait for the whole interval.
+	lingerShare = 16
+	// ratePeriod is long enough that a short pause does not send the next records directly.
+	ratePeriod = 5 * time.Second
+	// deleteEvery lets one request delete many objects.
+	deleteEvery = 10 * time.Second
+	// undeletedMax bounds the keys that are kept while deletes fail. The collector deletes the others.
+	undeletedMax = 10_000
+)
+
+var errChecksum = errors.New("the checksum does not match")
+
+// relay moves segments through the object store, in one object for all peers.
+type relay struct {
+	m     *Mux
+	store *hedge.Store
+
+	open      []*peerRange // the next object
+	openBytes int
+	sealAt    host.Time
+	sealedAt  host.Time
+	opened    host.Cond
+	sequence  uint64
+	used      []string // the keys to delete
+
+	periodEnd                  host.Time
+	periodBytes, previousBytes int64
+}
+
+// peerRange is the part of an object that one peer reads. Two brokers have two links if each is the other's entry.
+type peerRange struct {
+	peer     Broker
+	links    []*Link
+	segments map[*Link][]outgoing
+	notice   notice
+}
+
+func (r *relay) init(m *Mux) {
+	r.m = m
+	r.store = hedge.New(m.h, countedStore{m.cfg.Store, m.cfg.Counters})
+	r.opened.Init(m.h, &m.mu)
+}
+
+// pays counts bytes of records, and reports whether they arrive fast enough to pay for relay objects.
+func (r *relay) pays(size int) bool {
+	if now := r.m.h.Now(); now >= r.periodEnd {
+		r.previousBytes, r.periodBytes = r.periodBytes, 0
+		if now.Sub(r.periodEnd) >= ratePeriod {
+			r.previousBytes = 0
+		}
+		r.periodEnd = now.Add(ratePeriod)
+	}
+	r.periodBytes += int64(size)
+	return max(r.periodBytes, r.previousBytes)/int64(ratePeriod/time.Second) >= r.m.cfg.MinRate
+}
+
+// add puts segments into the next object. Without any, that object tests the path.
+func (r *relay) add(l *Link, segments ...outgoing) {
+	if len(r.open) == 0 {
+		interval := r.m.cfg.Interval
+		r.sealAt = max(r.sealedAt.Add(interval), r.m.h.Now().Add(interval/lingerShare))
+		r.opened.Signal()
+	}
+	i := slices.IndexFunc(r.open, func(p *peerRange) bool { return p.peer == l.peer })
+	if i < 0 {
+		i = len(r.open)
+		r.open = append(r.open, &peerRange{peer: l.peer, segments: map[*Link][]outgoing{}})
+	}
+	part := r.open[i]
+	if !slices.Contains(part.links, l) {
+		part.links = append(part.links, l)
+		r.openBytes += segmentOverhead
+	}
+	part.segments[l] = append(part.segments[l], segments...)
+	for _, out := range segments {
+		r.openBytes += len(out.data) + segmentOverhead
+	}
+	if r.openBytes >= objectBytes {
+		r.seal()
+	}
+}
+
+func (r *relay) sealOnTime(sc *host.Scope) {
+	r.m.mu.Lock()
+	defer r.m.mu.Unlock()
+	for sc.Err() == nil {
+		if len(r.open) > 0 && r.m.h.Now() >= r.sealAt {
+			r.seal()
+		}
+		_ = r.opened.Wait(sc, r.sealAt) // the loop checks both the time and sc
+	}
+}
+
+// seal starts to send the open object. The streams' memory bounds the objects in flight.
+func (r *relay) seal() {
+	r.sequence++
+	ranges, size, sequence := r.open, r.openBytes, r.sequence
+	r.open, r.openBytes = nil, 0
+	r.sealAt, r.sealedAt = 0, r.m.h.Now()
+	r.m.h.Go(r.m.root, "tunnel.relay", func(sc *host.Scope) { r.send(sc, sequence, ranges, size) })
+}
+
+func (r *relay) send(sc *host.Scope, sequence uint64, ranges []*peerRange, size int) {
+	sc, cancel := sc.Child(r.m.h.Now().Add(lateAfter))
+	defer cancel()
+	key := zone.RelayKey(r.m.cluster, r.m.self.Epoch, sequence)
+	putErr := r.put(sc, key, r.layOut(sequence, ranges, size))
+	notices := host.NewGroup(r.m.h, sc)
+	for _, part := range ranges {
+		notices.Go("tunnel.notify", func(sc *host.Scope) error {
+			err := putErr
+			if err == nil {
+				_, err = r.m.callWithRetry(sc, sc.Until(), part.peer.ID, methodNotice, encode(nil, part.notice, codeNotice))
+			}
+			r.settle(part, err)
+			return nil
+		})
+	}
+	_ = notices.Wait() // settle has their errors
+	r.deleteLater(key)
+}
+
+// layOut returns the bytes of an object, and fills in the notices.
+func (r *relay) layOut(sequence uint64, ranges []*peerRange, size int) []byte {
+	object := make([]byte, 0, size)
+	for _, part := range ranges {
+		var messages []message
+		for _, l := range part.links {
+			m, dataBytes := messageOf(l.id, part.segments[l])
+			messages = append(messages, m)
+			r.m.cfg.Counters.RelayedBytes.Add(dataBytes)
+		}
+		offset := len(object)
+		object = encode(object, messages, codeMessages)
+		part.notice = notice{
+			epoch: r.m.self.Epoch, sequence: sequence, offset: int64(offset), length: int64(len(object) - offset),
+			checksum: crc32.Checksum(object[offset:], castagnoli),
+		}
+	}
+	return object
+}
+
+func (r *relay) put(sc *host.Scope, key string, object []byte) error {
+	r.m.cfg.Memory.Add(int64(len(object)))
+	defer r.m.cfg.Memory.Add(-int64(len(object)))
+	err := r.store.PutIfAbsent(sc, key, objectstore.BytesBody(object))
+	if errors.Is(err, objectstore.ErrExists) {
+		return nil // an earlier attempt; the readers verify the bytes
+	}
+	return err
+}
+
+// settle frees the segments of a range that its peer has read, or else sends them directly (rule 102).
+func (r *relay) settle(part *peerRange, err error) {
+	r.m.mu.Lock()
+	defer r.m.mu.Unlock()
+	for _, l := range part.links {
+		l.relayErr = err
+		if err == nil {
+			release(part.segments[l])
+		} else if len(part.segments[l]) > 0 {
+			r.m.cfg.Counters.Fallbacks.Add(1)
+			l.sendDirectly(part.segments[l]...)
+		}
+	}
+	part.segments = nil
+}
+
+func (r *relay) serveNotice(sc *host.Scope, _ *rpc.Peer, request []byte) ([]byte, error) {
+	n, err := decode(request, codeNotice)
+	if err != nil {
+		return nil, err
+	}
+	if !r.m.started.Load() {
+		return nil, refuse("the broker is starting")
+	}
+	key := zone.RelayKey(r.m.cluster, n.epoch, n.sequence)
+	encoded := make([]byte, n.length) // the streams' credit covers it
+	err = r.store.GetRange(sc, key, n.offset, encoded)
+	if err == nil && crc32.Checksum(encoded, castagnoli) != n.checksum {
+		err = errChecksum
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read %s: %w", key, err)
+	}
+	messages, err := decode(encoded, codeMessages)
+	if err == nil {
+		r.m.deliver(messages) // the next ping tells the sender of a link that has ended
+	}
+	return nil, err
+}
+
+func (r *relay) deleteLater(key string) {
+	r.m.mu.Lock()
+	defer r.m.mu.Unlock()
+	if len(r.used) < undeletedMax {
+		r.used = append(r.used, key)
+	}
+}
+
+func (r *relay) deleteOnTime(sc *host.Scope) {
+	for r.m.h.Sleep(sc, deleteEvery) == nil {
+		r.deleteUsed(sc)
+	}
+}
+
+func (r *relay) deleteUsed(sc *host.Scope) {
+	r.m.mu.Lock()
+	keys := r.used
+	r.used = nil
+	r.m.mu.Unlock()
+	if len(keys) == 0 {
+		return
+	}
+	for i, err := range objectstore.DeleteAll(sc, r.m.h, r.m.cfg.Store, keys) {
+		if err != nil {
+			r.deleteLater(keys[i])
+		}
+	}
+}
+
+// countedStore counts requests below the hedging.
+type countedStore struct {
+	objectstore.Store
+	counters *stats.RoutingCounters
+}
+
+func (s countedStore) PutIfAbsent(sc *host.Scope, key string, body objectstore.Body) error {
+	s.counters.Puts.Add(1)
+	return s.Store.PutIfAbsent(sc, key, body)
+}
+
+func (s countedStore) GetRange(sc *host.Scope, key string, offset int64, dst []byte) error {
+	s.counters.Gets.Add(1)
+	return s.Store.GetRange(sc, key, offset, dst)
+}

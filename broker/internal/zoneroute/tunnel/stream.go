@@ -1,0 +1,207 @@
+package tunnel
+
+import (
+	"errors"
+	"io"
+
+	"github.com/weirmq/weir/host"
+)
+
+// ErrDrained ends the reads of a stream whose other end sends nothing more, but still waits for responses.
+var ErrDrained = errors.New("tunnel: the entry broker has stopped reading")
+
+// Stream is one end of a tunneled connection. It implements host.Conn.
+type Stream struct {
+	m      *Mux
+	link   *Link
+	id     uint64
+	client host.Peer
+	unread []byte // reader only: the rest of the latest segment
+
+	readable, writable host.Cond
+	readBy, writeBy    host.Time
+	flags, peerFlags   statusFlags
+	opening            bool // the next status opens the stream at the target
+	statusDue          bool // the stream is in link.changed
+
+	in        window
+	reserved  int64 // the memory counted for in
+	announced int64 // the credit in the latest status
+
+	sent, wanted, credit int64 // offsets of the sending half
+	unconfirmed          int64 // bytes
+}
+
+// Peer returns the client.
+func (s *Stream) Peer() host.Peer { return s.client }
+
+// SetDeadlines implements host.Conn.
+func (s *Stream) SetDeadlines(read, write host.Time) {
+	s.m.mu.Lock()
+	defer s.m.mu.Unlock()
+	s.readBy, s.writeBy = read, write
+	s.wake()
+}
+
+// LoggedIn lets the client use relay objects, and memory beyond BaseWindow. The target calls it.
+func (s *Stream) LoggedIn() {
+	s.m.mu.Lock()
+	defer s.m.mu.Unlock()
+	s.flags |= loggedIn
+	s.grant()
+	s.sendStatus()
+}
+
+// Read implements host.Conn.
+func (s *Stream) Read(p []byte) (int, error) {
+	if err := s.awaitSegment(); err != nil {
+		return 0, err
+	}
+	n := copy(p, s.unread)
+	s.unread = s.unread[n:]
+	return n, nil
+}
+
+// Next is Read without a copy. The bytes count as the stream's until the next call.
+func (s *Stream) Next() ([]byte, error) {
+	if err := s.awaitSegment(); err != nil {
+		return nil, err
+	}
+	data := s.unread
+	s.unread = nil
+	return data, nil
+}
+
+func (s *Stream) awaitSegment() error {
+	s.m.mu.Lock()
+	defer s.m.mu.Unlock()
+	for {
+		if err := s.check(readClosed, s.readBy); err != nil {
+			return err
+		}
+		if len(s.unread) == 0 {
+			s.unread = s.in.take()
+			s.grant()
+		}
+		complete := s.peerFlags.has(writeClosed) && s.in.taken == s.in.wanted
+		switch {
+		case len(s.unread) > 0:
+			return nil
+		case complete && s.peerFlags.has(readClosed):
+			return io.EOF
+		case complete:
+			return ErrDrained
+		}
+		_ = s.readable.Wait(nil, s.readBy) // the deadline may have moved meanwhile
+	}
+}
+
+// check returns why one half of the stream cannot be used now.
+func (s *Stream) check(closed statusFlags, deadline host.Time) error {
+	switch {
+	case s.flags.has(closed):
+		return host.ErrClosed
+	case !s.link.alive():
+		return host.ErrReset
+	case deadline != 0 && s.m.h.Now() >= deadline:
+		return host.ErrTimeout
+	}
+	return nil
+}
+
+// CloseWrite makes the other end read ErrDrained after what was written.
+func (s *Stream) CloseWrite() {
+	s.m.mu.Lock()
+	defer s.m.mu.Unlock()
+	s.close(writeClosed)
+}
+
+// Close implements host.Conn. What was written is still delivered.
+func (s *Stream) Close() error {
+	s.m.mu.Lock()
+	defer s.m.mu.Unlock()
+	s.close(writeClosed | readClosed)
+	s.detach()
+	return nil
+}
+
+func (s *Stream) close(halves statusFlags) {
+	if s.flags&halves != halves {
+		s.flags |= halves
+		s.wanted = s.sent
+		s.sendStatus()
+		s.wake()
+	}
+}
+
+// detach frees the receiving half, and makes the link ignore what arrives for it.
+func (s *Stream) detach() {
+	delete(s.link.streams, s.id)
+	s.m.memory.add(-s.reserved)
+	s.reserved, s.in.waiting = 0, nil
+	s.m.progress.Broadcast()
+}
+
+func (s *Stream) wake() {
+	s.readable.Broadcast()
+	s.writable.Broadcast()
+}
+
+// windowFor returns the size of a window of this stream that holds some bytes.
+func (s *Stream) windowFor(held int64) int64 {
+	if !s.flags.has(loggedIn) {
+		return BaseWindow
+	}
+	return s.m.memory.windowFor(held)
+}
+
+// grant updates the credit. It sends a status of its own only if the sender waits for one.
+func (s *Stream) grant() {
+	if s.link.streams[s.id] == nil {
+		return
+	}
+	size := s.windowFor(s.reserved)
+	s.in.grant(size)
+	s.m.memory.add(s.in.reserved() - s.reserved)
+	s.reserved = s.in.reserved()
+	s.flags &^= scarce
+	if s.flags.has(loggedIn) && isScarce(size, s.in.wanted-s.in.consumed) {
+		s.flags |= scarce
+	}
+	if s.in.wanted > s.announced && s.in.credit >= min(s.in.wanted, s.announced+BaseWindow/2) {
+		s.sendStatus()
+	}
+}
+
+func (s *Stream) sendStatus() {
+	if !s.statusDue && s.link.err == nil {
+		s.statusDue = true
+		s.link.changed = append(s.link.changed, s)
+		s.link.work.Signal()
+	}
+}
+
+func (s *Stream) takeStatus() status {
+	st := status{stream: s.id, credit: s.in.credit, wanted: s.wanted, flags: s.flags}
+	if s.opening {
+		st.client = &s.client
+	}
+	s.opening, s.statusDue = false, false
+	s.announced = st.credit
+	return st
+}
+
+func (s *Stream) applyStatus(st status) {
+	s.credit = max(s.credit, st.credit)
+	if st.flags.has(writeClosed) {
+		s.in.wanted = st.wanted
+	} else if !s.peerFlags.has(writeClosed) {
+		s.in.wanted = max(s.in.wanted, st.wanted)
+	}
+	s.peerFlags = s.peerFlags&^scarce | st.flags
+	if s.link.isEntry() {
+		s.flags |= st.flags & loggedIn
+	}
+	s.grant()
+	s.wake()
+}

@@ -1,0 +1,178 @@
+package broker_test
+
+import (
+	"bytes"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/weirmq/weir/broker"
+	"github.com/weirmq/weir/broker/batch"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/zone"
+	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/metadata/metadatapb"
+	"github.com/weirmq/weir/objectstore"
+)
+
+// zonedCluster has routing on. Broker 1 is in zone a and leads wireTopic, and the client is in zone b.
+type zonedCluster struct{ *cluster }
+
+func newZonedCluster(t *testing.T, inZoneB int) zonedCluster {
+	r := zonedCluster{newCluster(t, 0)}
+	first := r.join("a")
+	r.propose(first, &metadatapb.RaiseLevel{Level: uint32(metadata.LevelDelivery)})
+	r.do(first, func(c *wire) { c.topic(wireTopic, 1) })
+	for range inZoneB {
+		r.join("b")
+	}
+	r.pass(2 * time.Second)
+	return r
+}
+
+func (r zonedCluster) join(rack string) *member {
+	m := r.add()
+	m.shape = func(_ host.Host, c *broker.Config, s objectstore.Store) objectstore.Store {
+		c.Rack = rack
+		c.Zones.Routing = broker.ZoneRouting{Enabled: true, FirstPort: 9700, Ports: 8}
+		return s
+	}
+	r.begin(m)
+	r.serves(m)
+	return m
+}
+
+func (r zonedCluster) pass(d time.Duration) { require.NoError(r.t, r.w.RunUntil(r.w.Now().Add(d))) }
+
+func (r zonedCluster) at(address string, fn func(*wire)) {
+	r.do(r.broker(1), func(c *wire) {
+		c.addr, c.clientID = address, "app,zone=b"
+		fn(c)
+	})
+}
+
+func listedAddresses(c *wire) map[int32]string {
+	addresses := map[int32]string{}
+	for _, b := range ask[*kmsg.MetadataResponse](c, &kmsg.MetadataRequest{Version: 9}).Brokers {
+		addresses[b.NodeID] = fmt.Sprint(b.Host, ":", b.Port)
+	}
+	return addresses
+}
+
+func (r zonedCluster) leaderAddress() (address string) {
+	r.at("b1:9092", func(c *wire) { address = listedAddresses(c)[1] })
+	return address
+}
+
+func TestAZonedClientIsGivenItsEntryAndAFallback(t *testing.T) {
+	r := newZonedCluster(t, 1)
+	for _, address := range []string{"b1:9092", "b2:9092", "b2:9702", "b1:9700"} {
+		r.at(address, func(c *wire) {
+			assert.Equal(t, map[int32]string{1: "b2:9702", 2: "b2:9092", 1_000_000_001: "b1:9700"}, listedAddresses(c))
+			described := ask[*kmsg.DescribeClusterResponse](c, kmsg.NewPtrDescribeClusterRequest()).Brokers
+			assert.Len(t, described, 2)
+			assert.EqualValues(t, 9702, described[0].Port)
+			dirs := ask[*kmsg.DescribeLogDirsResponse](c, &kmsg.DescribeLogDirsRequest{Version: 2}).Dirs
+			if address == "b1:9700" {
+				assert.Empty(t, dirs[0].Topics)
+			}
+		})
+	}
+	r.do(r.broker(1), func(c *wire) {
+		assert.Equal(t, map[int32]string{1: "b1:9092", 2: "b2:9092"}, listedAddresses(c))
+	})
+}
+
+func TestRoutedRecordsTravelThroughTheStore(t *testing.T) {
+	r := newZonedCluster(t, 1)
+	value := strings.Repeat("v", 100_000)
+	r.at(r.leaderAddress(), func(c *wire) {
+		c.values(value)
+		c.values(value)
+		fetch := fetchOf(0)
+		fetch.Topics[0].Partitions[0].PartitionMaxBytes = 1000
+		assert.Equal(t, 2, bytes.Count(c.fetched(fetch).RecordBatches, []byte(value)), "a tunnel raises the limit")
+	})
+	for _, m := range r.members {
+		counters := &m.b.Counters().Routing
+		require.Greater(t, counters.RelayedBytes.Load(), int64(2*len(value)))
+		require.Less(t, counters.DirectBytes.Load(), int64(1000))
+		require.Empty(t, m.b.HealthFacts().ZoneRouting)
+	}
+	r.pass(11 * time.Second)
+	require.NotContains(t, strings.Join(r.w.Objects(), " "), zone.RelayPrefix)
+}
+
+func TestRecordsWithoutAcksArriveBeforeTheClose(t *testing.T) {
+	r := newZonedCluster(t, 1)
+	r.at(r.leaderAddress(), func(c *wire) {
+		produce := produceOf(batchOf(batch.Options{}, "unacknowledged"))
+		produce.Acks = 0
+		c.send(produce)
+	})
+	r.pass(time.Second)
+	r.do(r.broker(1), func(c *wire) { assert.EqualValues(t, 1, c.fetched(fetchOf(0)).HighWatermark) })
+}
+
+func TestAnEntryThatIsCutFromItsTargetGivesUpTheRoute(t *testing.T) {
+	for _, cut := range [][2]string{{"b1", "b2"}, {"b2", "b1"}} {
+		r := newZonedCluster(t, 1)
+		r.w.Block(cut[0], cut[1])
+		r.pass(10 * time.Second)
+		require.Equal(t, "b1:9092", r.leaderAddress())
+		r.pass(time.Minute)
+		require.Equal(t, "b1:9092", r.leaderAddress())
+		require.Contains(t, r.broker(2).b.HealthFacts().ZoneRouting, "broker 2 cannot be the entry for broker 1")
+		r.w.Heal()
+		r.pass(20 * time.Second)
+		require.Equal(t, "b2:9702", r.leaderAddress())
+		require.Empty(t, r.broker(2).b.HealthFacts().ZoneRouting)
+	}
+}
+
+func TestAnEntryWhosePortIsTakenGivesUpTheRoute(t *testing.T) {
+	r := newZonedCluster(t, 0)
+	entry := r.join("b")
+	require.NoError(t, r.w.Do(entry.m, func(h host.Host, _ *host.Scope) error {
+		_, err := h.Network().Listen("b2:9702")
+		return err
+	}))
+	r.pass(10 * time.Second)
+	require.Equal(t, "b1:9092", r.leaderAddress())
+	require.Contains(t, entry.b.HealthFacts().ZoneRouting, "--zone-routing-ports")
+}
+
+func TestADrainingEntryDeliversOutstandingResponses(t *testing.T) {
+	r := newZonedCluster(t, 2)
+	old := r.leaderAddress()
+	entry := r.broker(int32(old[1] - '0'))
+	r.at(old, func(c *wire) {
+		poll := fetchOf(0)
+		poll.MinBytes, poll.MaxWaitMillis = 1, 20_000
+		c.send(poll)
+		h := entry.m.Host()
+		r.w.After(0, func() { h.Go(nil, "drain", func(sc *host.Scope) { _ = entry.b.Drain(sc, h.Now().Add(time.Minute)) }) })
+		_, err := c.receive()
+		assert.NoError(t, err)
+		assert.True(t, c.hangsUp(fetchOf(0)))
+	})
+	require.NotContains(t, []string{old, "b1:9092"}, r.leaderAddress())
+	r.at(r.leaderAddress(), func(c *wire) { c.values("after") })
+}
+
+func TestADirectConnectionThatHasARouteIsClosed(t *testing.T) {
+	for entries, closed := range []bool{false, true} {
+		r := newZonedCluster(t, entries)
+		r.at("b1:9092", func(c *wire) {
+			c.values("first")
+			c.must(c.h.Sleep(c.sc, 21*time.Second))
+			c.values("still acknowledged")
+			assert.Equal(t, closed, c.hangsUp(fetchOf(0)))
+		})
+	}
+}
