@@ -30,6 +30,7 @@ func Draw(seed uint64) workload.Settings {
 	s.Mistakes = workload.DrawMistakes(seed, s.Duration)
 	s.Cluster = drawCluster(workload.Stream(seed, "cluster", 0))
 	drawObjects(workload.Stream(seed, "objects", 0), s.Cluster)
+	drawRegion(workload.Stream(seed, "region", 0), s.Cluster)
 	s.DrawHungPuts(seed)
 	drawCloud(workload.Stream(seed, "cloud", 0), s.Cluster)
 	s.Rates, s.Nemesis = nil, nil
@@ -37,6 +38,7 @@ func Draw(seed uint64) workload.Settings {
 		return s
 	}
 	drawCoreFaults(seed, &s)
+	drawZoneStrike(workload.Stream(seed, "zone strike", 0), &s)
 	drawFeatures(seed, &s)
 	s.DrawLosses(seed)
 	drawUpgrade(workload.Stream(seed, "upgrade", 0), &s)

@@ -66,6 +66,11 @@ func (p *lastingPhase) Now() host.Time { return p.r.w.Now() }
 // Note implements resident.World.
 func (p *lastingPhase) Note(source, text string) { workload.Note(p.r.crowd, source, text) }
 
+// Skipped implements resident.World.
+func (p *lastingPhase) Skipped(app string, sentAt host.Time) {
+	p.r.crowd.Fail("online:ResidentLost", "%s never got its acknowledged message of %v", app, sentAt.Sub(0))
+}
+
 // cutForGood runs the lasting phase, if the run has one and can spare a node.
 func (r *run) cutForGood() error {
 	if r.set.Cluster.Lasting == 0 {
@@ -75,11 +80,14 @@ func (r *run) cutForGood() error {
 	for i := 0; i < coreDraws && !p.strandsBroker(); i++ {
 		p.lastingCuts = r.drawCore(p.rng)
 	}
+	if p.chooseZone() {
+		return p.loseZone()
+	}
 	if len(p.outside) == 0 {
 		return nil
 	}
 	p.drawCuts(p.rng)
-	p.brokers = slices.DeleteFunc(slices.Concat(p.core, p.outside), func(n *node) bool { return !n.Broker })
+	p.brokers = brokersOf(slices.Concat(p.core, p.outside))
 	if err := p.connect(); err != nil {
 		return err
 	}
@@ -113,8 +121,7 @@ func (p *lastingPhase) splitAll() error {
 	err := w.RunUntil(w.Now().Add(p.r.set.Cluster.Lease + splitSlack))
 	for _, c := range split.cuts {
 		if !slices.Contains(p.cuts, c) {
-			w.Unblock(c.from, c.to)
-			p.r.excuses.EndLink(c.from, c.to, w.Now())
+			p.unblock(c)
 		}
 	}
 	return err
@@ -143,6 +150,11 @@ func (p *lastingPhase) block(cuts []cut) {
 		p.r.w.Block(c.from, c.to)
 	}
 	p.Note("network", fmt.Sprint("cuts ", cuts))
+}
+
+func (p *lastingPhase) unblock(c cut) {
+	p.r.w.Unblock(c.from, c.to)
+	p.r.excuses.EndLink(c.from, c.to, p.Now())
 }
 
 // connect starts the applications on brokers inside and outside the core, and waits until each has been served.
@@ -242,12 +254,15 @@ func (p *lastingPhase) walOutOfReach(a *resident.App) (found bool) {
 	return found
 }
 
-// cutAndWatch runs the world until every application has been served steadily, or has stalled for a reason that health
-// names.
 func (p *lastingPhase) cutAndWatch() error {
+	p.block(p.cuts)
+	return p.watch()
+}
+
+// watch runs the world until every application has been served steadily, or has stalled for a reason that health names.
+func (p *lastingPhase) watch() error {
 	w := p.r.w
 	p.cutAt = w.Now()
-	p.block(p.cuts)
 	bound, healthBound := p.bound()
 	var namedAt host.Time // an outage ends with its cause, and applications then need a moment to return
 	for {

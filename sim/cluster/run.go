@@ -42,10 +42,11 @@ type run struct {
 	rests     bool     // every node has stopped in order
 	outgoing  []uint64 // members that are to be taken out of the quorum
 	excuses   excuses
-	clusterID string    // of the first node that started
-	misled    host.Time // when somebody led last whose clock ran badly
-	cutOff    bool      // the lasting cuts have begun
-	residents int       // applications that were served in spite of them
+	clusterID string     // of the first node that started
+	misled    host.Time  // when somebody led last whose clock ran badly
+	cutOff    bool       // the lasting cuts have begun
+	residents int        // applications that were served in spite of them
+	work      check.Work // of the checks of zones
 }
 
 // Run runs one seed: what it draws, or what the options say instead.
@@ -95,6 +96,7 @@ func (r *run) whole() *workload.Result {
 	r.countElastic()
 	r.countUpgrades(res)
 	res.Work.Add(resident.WorkServed, r.residents)
+	res.Work.Merge(r.work)
 	r.counts.Takeovers = r.holders.takes
 	res.Cluster, res.Strikes, res.Audits = &r.counts, r.strikes, r.ledger.Audits()
 	if res.Plan != nil {

@@ -45,7 +45,7 @@ func RunScript(o workload.Options, script func(*Script) error) *workload.Result 
 			return err
 		}
 		if !slices.ContainsFunc(r.nodes, func(n *node) bool { return n.Broker && !n.gone }) {
-			s.revive(r.nodes[slices.IndexFunc(r.nodes, func(n *node) bool { return n.Broker })]) // to read the logs back
+			brokersOf(r.nodes)[0].revive() // to read the logs back
 		}
 		return nil
 	})
@@ -71,14 +71,14 @@ func (s *Script) Restart(broker int32) error {
 	if err := s.Kill(broker); err != nil {
 		return err
 	}
-	s.revive(s.node(broker))
+	s.node(broker).revive()
 	return s.awaitServing(s.node(broker))
 }
 
-func (s *Script) revive(n *node) {
+func (n *node) revive() {
 	n.gone = false
-	s.r.counts.Gone--
-	s.r.restarts++
+	n.r.counts.Gone--
+	n.r.restarts++
 	n.boot()
 }
 

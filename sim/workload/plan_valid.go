@@ -52,7 +52,7 @@ func (s *Settings) validate() error {
 		}
 	}
 	if s.Cluster != nil {
-		return s.Cluster.validateElastic()
+		return errors.Join(s.Cluster.validateElastic(), s.Cluster.validateZones())
 	}
 	return nil
 }

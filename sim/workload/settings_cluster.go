@@ -38,6 +38,8 @@ type ClusterSettings struct {
 
 	// Lasting, unless 0, ends the run with cuts that never heal. It seeds the core, the cuts and the clients.
 	Lasting uint64 `json:"lasting,omitempty"`
+	// ZoneLoss, unless empty, replaces those cuts with the loss of a rack, if the cluster can spare one.
+	ZoneLoss ZoneLoss `json:"zone_loss,omitempty"`
 	// DrainDelay is node.Config.DrainDelay.
 	DrainDelay time.Duration `json:"drain_delay_ns,omitempty"`
 }

@@ -23,7 +23,7 @@ func RequiredWork(cluster bool) []string {
 		WorkCrashRestores, WorkCleanRestores, WorkClusterRestores, WorkRestoredRecords, WorkRestoredOffsets,
 		WorkSeparateWALs}
 	if cluster {
-		names = append(names, WorkUpgrades, resident.WorkServed)
+		names = append(names, WorkUpgrades, resident.WorkServed, WorkZonesLost)
 	} else {
 		names = append(names, WorkEmptyStarts, WorkTakeovers, workLightServed)
 	}

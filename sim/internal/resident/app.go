@@ -62,6 +62,8 @@ type World interface {
 	Now() host.Time
 	// Note adds a line to the story of the run.
 	Note(app, text string)
+	// Skipped reports an acknowledged Kafka record that the consumer has read past.
+	Skipped(app string, sentAt host.Time)
 }
 
 // App is a producer and a consumer.
@@ -76,6 +78,7 @@ type App struct {
 
 	w                  World
 	producer, consumer client
+	owed               []host.Time // when the acknowledged Kafka records that are yet to arrive were sent
 }
 
 // Start starts an App. Each client tries the brokers in turn, from the one at the given index.
@@ -233,6 +236,11 @@ func (c *client) received(body string) {
 	sentAt, err := strconv.ParseInt(strings.TrimPrefix(body, bodyPrefix), 10, 64)
 	if a := c.app; err == nil && host.Time(sentAt) > a.NewestSentAt {
 		a.ServedAt, a.NewestSentAt = a.w.Now(), host.Time(sentAt)
+		for ; len(a.owed) > 0 && a.owed[0] <= a.NewestSentAt; a.owed = a.owed[1:] {
+			if a.owed[0] < a.NewestSentAt {
+				a.w.Skipped(a.Name, a.owed[0])
+			}
+		}
 		a.w.Note(a.Name, fmt.Sprintf("gets a message from %s after %v", c.addr, a.ServedAt.Sub(a.NewestSentAt)))
 	}
 }

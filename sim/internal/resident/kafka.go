@@ -73,6 +73,7 @@ func produceKafka(c *client) error {
 		return err
 	}
 	return c.repeat(Pace, func() error {
+		sentAt := c.app.w.Now()
 		records, err := batch.Build(batch.Plain(), batch.Record{Value: []byte(c.body()), Timestamp: c.h.Wall().UnixMilli()})
 		if err != nil {
 			return err
@@ -87,7 +88,11 @@ func produceKafka(c *client) error {
 		if err != nil {
 			return err
 		}
-		return heedCode(c, resp.Topics[0].Partitions[0].ErrorCode)
+		code := resp.Topics[0].Partitions[0].ErrorCode
+		if code == 0 && sentAt > c.app.NewestSentAt {
+			c.app.owed = append(c.app.owed, sentAt)
+		}
+		return heedCode(c, code)
 	})
 }
 
