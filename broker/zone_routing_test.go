@@ -16,7 +16,6 @@ import (
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/zone"
 	"github.com/weirmq/weir/metadata"
-	"github.com/weirmq/weir/metadata/metadatapb"
 	"github.com/weirmq/weir/objectstore"
 )
 
@@ -26,7 +25,9 @@ type zonedCluster struct{ *cluster }
 func newZonedCluster(t *testing.T, inZoneB int) zonedCluster {
 	r := zonedCluster{newCluster(t, 0)}
 	first := r.join("a")
-	r.propose(first, &metadatapb.RaiseLevel{Level: uint32(metadata.LevelDelivery)})
+	require.NoError(t, r.w.Do(r.control, func(_ host.Host, sc *host.Scope) error {
+		return r.up.Upgrade(sc, metadata.LevelDelivery)
+	}))
 	r.do(first, func(c *wire) { c.topic(wireTopic, 1) })
 	for range inZoneB {
 		r.join("b")
@@ -159,7 +160,8 @@ func TestADrainingEntryDeliversOutstandingResponses(t *testing.T) {
 		r.w.After(0, func() { h.Go(nil, "drain", func(sc *host.Scope) { _ = entry.b.Drain(sc, h.Now().Add(time.Minute)) }) })
 		_, err := c.receive()
 		assert.NoError(t, err)
-		assert.True(t, c.hangsUp(fetchOf(0)))
+		_, err = c.conn.Read(make([]byte, 1))
+		assert.ErrorIs(t, err, host.ErrReset)
 	})
 	require.NotContains(t, []string{old, "b1:9092"}, r.leaderAddress())
 	r.at(r.leaderAddress(), func(c *wire) { c.values("after") })
