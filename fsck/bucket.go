@@ -233,6 +233,9 @@ func (c *checker) checkKeys() {
 		if live[key] || strings.HasPrefix(key, backup) || strings.HasPrefix(key, journalPrefix) {
 			continue
 		}
+		if strings.HasPrefix(key, "relay/"+cluster.String()+"/") {
+			continue // zone routing needs such an object for seconds, and the collector deletes what is left
+		}
 		of, id, err := metadata.ParseKey(key)
 		if err != nil || of != cluster {
 			foreign = append(foreign, key)

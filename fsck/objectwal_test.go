@@ -330,6 +330,8 @@ func TestPutsThatWereUnderWayAreNoDamage(t *testing.T) {
 	s := r.still()
 	require.NoError(t, r.w.Close())
 	delete(s.objects, r.key(7))
+	cluster, _ := r.state.Cluster()
+	s.objects["relay/"+cluster.String()+"/1/1"] = []byte("ignored")
 	rep, seen := r.check(s, fsck.Options{})
 	require.NoError(t, rep.Err())
 	require.Equal(t, offsets(6), seen)

@@ -22,6 +22,9 @@ func (g *Gateway) Load() load.ClientCounters {
 			c.Limit = uint64(g.ConnectionLimit())
 		}
 	}
+	for _, p := range g.openPorts() {
+		c.Connections += uint64(p.socket.counters.Connections.Load())
+	}
 	return c
 }
 

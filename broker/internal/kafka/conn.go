@@ -40,7 +40,8 @@ type conn struct {
 
 	identity  *access.Client // reader task only; nil before the first request
 	session   saslSession    // reader task only
-	rerouteAt host.Time      // reader task only; see checkRoute
+	openedAt  host.Time
+	rerouteAt host.Time // reader task only; see checkRoute
 
 	answered atomic.Bool       // a responder has the connection, or who ends it; the fields of out are its own
 	over     atomic.Bool       // the reader has ended
@@ -65,7 +66,7 @@ type conn struct {
 
 // serve runs a connection until it ends and closes it.
 func (s *Server) serve(client *frontend.Conn) {
-	c := &conn{srv: s, pace: s.Partitions.NewPace()}
+	c := &conn{srv: s, pace: s.Partitions.NewPace(), openedAt: s.h.Now()}
 	c.client, c.nc, c.sc = client, client.Conn, client.Scope
 	c.tunnel, _ = c.nc.(*tunnel.Stream)
 	if c.usesSASL() {
@@ -103,6 +104,9 @@ func (c *conn) open() {
 	c.answers.Init(c.srv.h, answersMax/2) // as many again are in the responder's hands
 	c.in.init(c.srv.h, c.nc, &c.srv.buffers, c.arm, c.disarm, c.extendIdle)
 	c.boundReads(c.srv.h.Now() + c.idleMax())
+	if c.tunnel != nil {
+		c.tunnel.OnReset(c.client.Cancel)
+	}
 	c.client.OnDrain(c.drain)
 	c.client.OnSuspend(c.client.Abort)
 }

@@ -290,6 +290,9 @@ func (c *conn) begin(call *call, frame []byte) error {
 	if err == nil && !call.done {
 		err = c.meter.admit(c, call)
 	}
+	if err == nil && c.tunnel != nil {
+		err = c.tunnel.Err() // it may have waited for memory or a quota
+	}
 	if err == nil && !call.done && call.identity.Namespace != "" {
 		call.enterNamespace()
 	}

@@ -73,7 +73,7 @@ func fallbacksFor(s *Server, c *call) []session.Endpoint {
 // replicaSetsFor keeps replicas in the leader's rack wherever zones are in use. The assignors of classic groups take
 // any replica in a member's rack for a local copy.
 func replicaSetsFor(s *Server, c *call, live []session.Endpoint) replicaSets {
-	return replicaSets{live: live, oneRack: s.Router != nil || c.clientZone() != ""}
+	return replicaSets{live: live, oneRack: s.Router.Routes(c.identity.Listener) || c.clientZone() != ""}
 }
 
 // quotaClientID leaves the zone in the id without routing, because older releases matched quotas on the whole id.
@@ -94,7 +94,7 @@ func (c *conn) checkRoute(now host.Time) error {
 	router := c.srv.Router
 	switch {
 	case c.tunnel != nil || !router.Routes(c.client.Listener.Name):
-	case !router.HasEntry(c.client.Zone()):
+	case !router.ShouldReroute(c.client.Zone(), c.openedAt):
 		c.rerouteAt = 0
 	case c.rerouteAt == 0:
 		step := time.Duration(c.client.Describe().Number % rerouteSteps)

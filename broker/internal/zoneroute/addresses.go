@@ -1,20 +1,41 @@
 package zoneroute
 
 import (
+	"cmp"
 	"slices"
+	"time"
 
 	"github.com/weirmq/weir/broker/internal/session"
+	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/zone"
 )
+
+// metadataAgeMax is the longest that common clients keep their metadata. One that connects directly later than that has
+// not been told of the route, as when its first connection passes source NAT, and would only come back.
+const metadataAgeMax = 10 * time.Minute
 
 // Routes reports whether a listener is the routed one. r may be nil.
 func (r *Router) Routes(listener string) bool { return r != nil && listener == r.listener.Name }
 
-// HasEntry reports whether the clients of a zone are given an entry's address for this broker.
-func (r *Router) HasEntry(clientZone string) bool {
-	t := r.table.Load()
-	entry, _ := t.entryFor(t.byEpoch[r.Member.Epoch], clientZone)
-	return entry != nil
+// ShouldReroute reports whether a client that connected directly at some time would now be given an entry's address.
+func (r *Router) ShouldReroute(clientZone string, connected host.Time) bool {
+	since, routed := r.table.Load().routedSince[clientZone]
+	return routed && connected.Sub(since) < metadataAgeMax
+}
+
+// routedSince returns that field for the next table. It is empty while some broker gives out only direct addresses.
+func (r *Router) routedSince(next *table) map[string]host.Time {
+	self := next.byEpoch[r.Member.Epoch]
+	if self == nil || next.absent != "" {
+		return nil
+	}
+	previous, since := r.table.Load().routedSince, map[string]host.Time{}
+	for _, via := range self.routes {
+		if entry := next.byEpoch[via.Entry]; entry != nil {
+			since[entry.zone] = cmp.Or(previous[entry.zone], r.h.Now())
+		}
+	}
+	return since
 }
 
 // Rewrite gives brokers the addresses at which the clients of a zone reach them.

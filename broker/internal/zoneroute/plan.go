@@ -39,7 +39,7 @@ func plan(t *table, rebalance bool) map[*member][]route {
 }
 
 func (p *planner) canServe(entry, target *member) bool {
-	return entry.zone != target.zone && entry.Listener == target.Listener && !entry.draining &&
+	return entry.zone != target.zone && entry.sameListener(&target.offer) && !entry.draining &&
 		!slices.Contains(entry.Declined, target.Epoch) && len(p.ports[entry]) < int(entry.Ports-1)
 }
 

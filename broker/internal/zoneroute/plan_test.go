@@ -78,6 +78,7 @@ func TestAnUnfitEntryLosesItsRoute(t *testing.T) {
 		"draining":       func(m *member) { m.draining = true },
 		"declined":       func(m *member) { m.Declined = []int64{2} },
 		"other listener": func(m *member) { m.Listener = "other" },
+		"other security": func(m *member) { m.Security = "SSL" },
 		"out of ports":   func(m *member) { m.Ports = 2 },
 	} {
 		members := []*member{newMember(1, "a"), newMember(2, "a"), newMember(3, "b")}
@@ -93,7 +94,8 @@ func TestTheStoredFormOfRoutes(t *testing.T) {
 	const routes = `[{"entry":4,"port":9702,"generation":9}]`
 	require.Equal(t, []route{{4, 9702, 9}}, parseValue[[]route]([]metadata.Config{{Key: "v1", Value: routes}}))
 	require.Empty(t, parseValue[[]route]([]metadata.Config{{Key: "v1", Value: routes[1:]}, {Key: "v2", Value: routes}}))
-	stored := newEntity(offerPrefix, 4, offer{"SSL", 9700, 256, []int64{3}})
+	stored := newEntity(offerPrefix, 4, offer{"A", "SSL", 9700, 256, []int64{3}})
 	require.Equal(t, "offer/4", string(stored.Name))
-	require.JSONEq(t, `{"listener":"SSL","first_port":9700,"ports":256,"declined":[3]}`, stored.Configs[0].Value)
+	require.JSONEq(t, `{"listener":"A","security":"SSL","first_port":9700,"ports":256,"declined":[3]}`,
+		stored.Configs[0].Value)
 }

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"encoding/binary"
 	"errors"
+	"io"
 	"time"
 
 	"github.com/weirmq/weir/broker/internal/access"
@@ -46,7 +47,10 @@ func (e *entry) proxy(client *frontend.Conn) {
 		return
 	}
 	requests := bufio.NewReaderSize(client.Conn, readAhead)
-	if p.awaitFirstByte(requests) != nil {
+	if err := p.awaitFirstByte(requests); err != nil {
+		if !errors.Is(err, io.EOF) && !errors.Is(err, host.ErrReset) && client.Scope.Err() == nil && !client.Draining() {
+			client.LogLoginFailure(err)
+		}
 		return
 	}
 	link := e.awaitLink(client.Scope)

@@ -46,7 +46,10 @@ func (r *Router) publish(sc *host.Scope) error {
 
 // offerChanges returns nothing only if this broker is a member of t.
 func (r *Router) offerChanges(t *table) []*metadatapb.Entity {
-	o := offer{Listener: r.listener.Name, FirstPort: int32(r.cfg.FirstPort), Ports: int32(r.cfg.Ports)}
+	o := offer{
+		Listener: r.listener.Name, Security: describeSecurity(r.listener.Security),
+		FirstPort: int32(r.cfg.FirstPort), Ports: int32(r.cfg.Ports),
+	}
 	r.mu.Lock()
 	o.Declined = slices.Sorted(maps.Keys(r.declined))
 	r.mu.Unlock()

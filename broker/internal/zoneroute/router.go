@@ -130,6 +130,7 @@ func (r *Router) follow(sc *host.Scope) error {
 			}
 		})
 		if t != nil {
+			t.routedSince = r.routedSince(t)
 			r.table.Store(t)
 			entries = r.updateEntries(sc, t, entries)
 			r.noteUnrouted(unroutedReason(t, known, r.Member.Epoch))
@@ -179,7 +180,7 @@ func unroutedReason(t *table, in tableInputs, epoch int64) string {
 	for _, target := range t.members {
 		if via, _ := t.entryFor(target, self.zone); via == nil && target.zone != self.zone {
 			return fmt.Sprintf("zone %q has no entry for broker %d; check the network, --zone-routing-ports and "+
-				"--zone-routing-listener", self.zone, target.ID)
+				"that the routed listeners have the same name and security", self.zone, target.ID)
 		}
 	}
 	return ""

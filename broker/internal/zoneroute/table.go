@@ -7,7 +7,9 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/weirmq/weir/broker/internal/frontend"
 	"github.com/weirmq/weir/broker/internal/zoneroute/tunnel"
+	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/metadata/metadatapb"
 )
@@ -23,10 +25,25 @@ const (
 // offer says that a broker epoch takes part in routing.
 type offer struct {
 	Listener  string `json:"listener"`
+	Security  string `json:"security"`   // a target trusts its entry to check what its own listener would
 	FirstPort int32  `json:"first_port"` // the fallback port; the others are for routes
 	Ports     int32  `json:"ports"`
 	// Declined are the epochs of the targets for which it cannot be the entry.
 	Declined []int64 `json:"declined,omitempty"`
+}
+
+func describeSecurity(s frontend.Security) string {
+	switch {
+	case s.RequiresCertificate:
+		return s.Protocol() + ",required"
+	case s.ClientCertificates:
+		return s.Protocol() + ",requested"
+	}
+	return s.Protocol()
+}
+
+func (o *offer) sameListener(other *offer) bool {
+	return o.Listener == other.Listener && o.Security == other.Security
 }
 
 // route leads the clients of one zone to one target.
@@ -52,6 +69,8 @@ type table struct {
 	byEpoch  map[int64]*member
 	absent   string   // names a broker that serves clients without an offer, if there is one
 	obsolete []string // the entities of epochs that have ended
+	// routedSince says since when each zone has had an entry for this broker without a gap.
+	routedSince map[string]host.Time
 }
 
 func entityName(prefix string, epoch int64) string { return prefix + strconv.FormatInt(epoch, 10) }

@@ -49,7 +49,9 @@ type Link struct {
 	sending     bool
 	unconfirmed int64 // bytes of all streams, closed ones included
 
-	relayErr error     // why records go directly until a relay object gets through
+	relaying []*peerRange // that have segments of it, and are not settled
+	hurried  bool         // it is about to end, so everything goes directly
+	breaker  breaker
 	scarceAt host.Time // when records last went directly for lack of memory
 }
 
@@ -79,8 +81,24 @@ func (l *Link) Wait(sc *host.Scope) error {
 func (l *Link) Close(sc *host.Scope) {
 	l.m.mu.Lock()
 	defer l.m.mu.Unlock()
-	l.awaitIdle(sc, l.m.h.Now().Add(drainMax))
+	l.drain(sc)
 	l.end(host.ErrClosed)
+}
+
+// drain waits up to drainMax for the streams to finish. Halfway it sends a direct copy of what is still in relay objects,
+// whose own fallback would come too late.
+func (l *Link) drain(sc *host.Scope) {
+	began := l.m.h.Now()
+	l.awaitIdle(sc, began.Add(drainMax/2))
+	l.hurried = true
+	for _, part := range l.relaying {
+		for _, out := range part.segments[l] {
+			out.from.hold(int64(len(out.data))) // each copy is released by itself
+		}
+		l.sendDirectly(part.segments[l]...)
+	}
+	l.relaying = nil
+	l.awaitIdle(sc, began.Add(drainMax))
 }
 
 func (l *Link) awaitIdle(sc *host.Scope, until host.Time) {
@@ -117,8 +135,12 @@ func (l *Link) end(reason error) {
 	l.err = reason
 	l.cancel()
 	for _, id := range slices.Sorted(maps.Keys(l.streams)) {
-		l.streams[id].wake()
-		l.streams[id].detach()
+		s := l.streams[id]
+		s.wake()
+		s.detach()
+		if s.onReset != nil {
+			s.onReset()
+		}
 	}
 	release(l.queue)
 	l.queue, l.changed = nil, nil
@@ -221,7 +243,7 @@ func (l *Link) keepAlive(sc *host.Scope) {
 	for err == nil && l.m.h.Sleep(sc, pingEvery) == nil {
 		l.m.mu.Lock()
 		heardAt := l.heardAt
-		if l.relayErr != nil {
+		if l.breaker.wantsTest(l.m.h.Now()) {
 			l.m.relay.add(l)
 		}
 		l.m.mu.Unlock()

@@ -100,9 +100,14 @@ func (m *Mux) Stop(sc *host.Scope) {
 	m.mu.Lock()
 	links := slices.Clone(m.links)
 	m.mu.Unlock()
+	closing := host.NewGroup(m.h, sc)
 	for _, l := range links {
-		l.Close(sc)
+		closing.Go("tunnel.close", func(sc *host.Scope) error {
+			l.Close(sc)
+			return nil
+		})
 	}
+	_ = closing.Wait() // none fails
 	m.relay.deleteUsed(sc)
 }
 
@@ -137,8 +142,8 @@ func (m *Mux) Problem() string {
 	defer m.mu.Unlock()
 	for _, l := range m.links {
 		switch {
-		case l.relayErr != nil:
-			return fmt.Sprintf("relay objects for broker %d fail: %v", l.peer.ID, l.relayErr)
+		case l.breaker.err != nil:
+			return fmt.Sprintf("relay objects for broker %d fail: %v", l.peer.ID, l.breaker.err)
 		case l.scarceAt != 0 && m.h.Now().Sub(l.scarceAt) < scarceReported:
 			return fmt.Sprintf("the tunnels between brokers %d and %d lack memory; raise --memory", m.self.ID, l.peer.ID)
 		}
@@ -199,7 +204,7 @@ func (m *Mux) acceptLink(sc *host.Scope, r connectRequest) error {
 	m.newest[r.zone] = r
 	if old := m.findLink(func(l *Link) bool { return !l.isEntry() && l.zone == r.zone }); old != nil {
 		if old.generation < r.generation { // otherwise its entry has given it up
-			old.awaitIdle(sc, m.h.Now().Add(drainMax))
+			old.drain(sc)
 		}
 		old.end(errReplaced)
 	}

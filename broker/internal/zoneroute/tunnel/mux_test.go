@@ -230,12 +230,47 @@ func TestASilentLinkDeliversNothing(t *testing.T) {
 func TestANewerRouteFencesTheOlder(t *testing.T) {
 	runRig(t, Config{}, func(r *rig) {
 		from, to := r.open(r.connect(1, 1))
+		canceled := false
+		to.OnReset(func() { canceled = true })
 		newer := r.connect(2, 2)
+		assert.True(t, canceled)
+		assert.ErrorIs(t, to.Err(), host.ErrReset)
 		_, _ = from.Write([]byte("EndTxn"))
 		_, err := to.Next()
 		assert.ErrorIs(t, err, host.ErrReset)
 		_, err = r.muxes[1].Connect(r.sc, target, "b", 1)
 		assert.ErrorContains(t, err, "not the newest")
 		r.upload(newer, 4000)
+	})
+}
+
+func TestAStoreThatFailsOnlyLargeObjectsIsTriedLessAndLess(t *testing.T) {
+	runRig(t, Config{}, func(r *rig) {
+		r.afterPut = func(_ *host.Scope, key string) error {
+			if object, _ := r.w.Object(key); len(object) > 1000 {
+				return objectstore.ErrTerminal
+			}
+			return nil
+		}
+		l := r.connect(1, 1)
+		for range 60 {
+			r.upload(l, 4000)
+			r.sleep(time.Second)
+		}
+		assert.InDelta(t, 6, r.counters.Fallbacks.Load(), 1)
+	})
+}
+
+func TestAClosingLinkDoesNotWaitForItsRelayObjects(t *testing.T) {
+	runRig(t, Config{}, func(r *rig) {
+		r.afterPut = func(sc *host.Scope, key string) error {
+			r.w.DeleteObject(key)
+			return r.h.Sleep(sc, time.Minute)
+		}
+		l := r.connect(1, 1)
+		from, to := r.open(l)
+		r.h.Go(r.sc, "close", l.Close)
+		r.transfer(from, to, 4000)
+		r.requireNothingLeft()
 	})
 }

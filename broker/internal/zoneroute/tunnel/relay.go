@@ -91,6 +91,7 @@ func (r *relay) add(l *Link, segments ...outgoing) {
 	part := r.open[i]
 	if !slices.Contains(part.links, l) {
 		part.links = append(part.links, l)
+		l.relaying = append(l.relaying, part)
 		r.openBytes += segmentOverhead
 	}
 	part.segments[l] = append(part.segments[l], segments...)
@@ -177,7 +178,8 @@ func (r *relay) settle(part *peerRange, err error) {
 	r.m.mu.Lock()
 	defer r.m.mu.Unlock()
 	for _, l := range part.links {
-		l.relayErr = err
+		l.relaying = slices.DeleteFunc(l.relaying, func(other *peerRange) bool { return other == part })
+		l.breaker.observe(r.m.h.Now(), err, len(part.segments[l]) == 0)
 		if err == nil {
 			release(part.segments[l])
 		} else if len(part.segments[l]) > 0 {

@@ -19,6 +19,7 @@ type Stream struct {
 	unread []byte // reader only: the rest of the latest segment
 
 	readable, writable host.Cond
+	onReset            func()
 	readBy, writeBy    host.Time
 	flags, peerFlags   statusFlags
 	opening            bool // the next status opens the stream at the target
@@ -50,6 +51,21 @@ func (s *Stream) LoggedIn() {
 	s.flags |= loggedIn
 	s.grant()
 	s.sendStatus()
+}
+
+// OnReset sets what to call when the link ends before the stream is closed. The function must neither block nor use the
+// stream. It stops the work on requests that were already read (rule 101).
+func (s *Stream) OnReset(cancel func()) {
+	s.m.mu.Lock()
+	defer s.m.mu.Unlock()
+	s.onReset = cancel
+}
+
+// Err returns why bytes that were already read must not be acted on any more, or nil.
+func (s *Stream) Err() error {
+	s.m.mu.Lock()
+	defer s.m.mu.Unlock()
+	return s.check(readClosed, 0)
 }
 
 // Read implements host.Conn.

@@ -120,7 +120,7 @@ func (s *Stream) enqueue(data []byte, relay bool) {
 	}
 	out := outgoing{segment{stream: s.id, offset: s.sent, data: data}, s}
 	s.sent += int64(len(data))
-	if relay && s.m.relay.pays(len(data)) && s.link.relayErr == nil {
+	if relay && s.m.relay.pays(len(data)) && s.link.breaker.err == nil && !s.link.hurried {
 		s.m.relay.add(s.link, out)
 	} else {
 		s.link.sendDirectly(out)
