@@ -34,7 +34,7 @@ func (c *Controller) nameOwners(cmd *metadatapb.Command) (done func()) {
 		seats[i].Load = c.Load(b.ID, b.Epoch)
 		seats[i].Open += c.named[b.ID]
 	}
-	chosen := metadata.Place(seats, len(owners)) // nobody: whoever can take them when it is applied
+	chosen := metadata.PlaceEvenly(seats, len(owners)) // nobody: whoever can take them when it is applied
 	copy(owners, chosen)
 	for _, id := range chosen {
 		c.named[id]++

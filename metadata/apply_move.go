@@ -108,7 +108,7 @@ func (s *State) aim(m *move, w *wal, to *int32) *metadatapb.Result {
 
 // redirect gives every move to broker id, if that cannot take partitions any more, the target that placement
 // picks: another broker than the owner, or else the owner itself, or else nobody. The move stays: its owner
-// may have sealed the range already.
+// may have sealed the range already. From level 7, the rack of the former target comes first.
 func (s *State) redirect(id int32) {
 	if len(s.moves) == 0 || s.target(id, nil) != nil {
 		return
@@ -119,7 +119,13 @@ func (s *State) redirect(id int32) {
 		if m.toEpoch == 0 || m.to != id {
 			continue
 		}
-		at := h.best(func(x Seat) bool { return x.Broker != m.from })
+		at := -1
+		if rack := s.brokers[id].rack; s.level >= LevelDelivery && RackHasRoom(h.seats, rack) {
+			at = h.best(func(x Seat) bool { return x.Broker != m.from && x.Rack == rack })
+		}
+		if at < 0 {
+			at = h.best(func(x Seat) bool { return x.Broker != m.from })
+		}
 		if at < 0 {
 			at = h.best(func(Seat) bool { return true })
 		}

@@ -173,7 +173,11 @@ func (s *State) takers(t *topic, owners []int32, place bool) ([]*wal, int32) {
 			sit(seats, id, 1)
 		}
 	}
-	chosen := Place(seats, len(missing))
+	choose := Place
+	if s.level >= LevelDelivery {
+		choose = PlaceEvenly
+	}
+	chosen := choose(seats, len(missing))
 	if chosen == nil {
 		return nil, owners[missing[0]]
 	}

@@ -46,7 +46,7 @@ func (n *Node) serveLoad(_ *host.Scope, _ *rpc.Peer, request []byte) ([]byte, er
 	return n.reporter.Respond(request, report, b), nil
 }
 
-// measuredLeader is a controller that implements drive.Capacities.
+// measuredLeader is a controller that implements drive.RackLoads.
 type measuredLeader struct {
 	*controller.Controller
 	monitor *load.Monitor
@@ -59,6 +59,14 @@ func (l measuredLeader) Capacity(broker int32) float64 {
 		}
 	}
 	return 0
+}
+
+func (l measuredLeader) RackLoad(rack string) float64 {
+	view := l.monitor.Latest()
+	if view == nil {
+		return 0
+	}
+	return view.RackEgress(rack)
 }
 
 // Capacity returns the network bytes per second that the balancer and the autoscaler plan with for a node.

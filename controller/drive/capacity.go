@@ -1,6 +1,8 @@
 package drive
 
 import (
+	"cmp"
+	"math"
 	"slices"
 
 	"github.com/weirmq/weir/metadata"
@@ -30,4 +32,29 @@ func weights(seats []metadata.Seat, signs Signs) []float64 {
 		}
 	}
 	return list
+}
+
+// RackLoads may be implemented by Signs, so that a drain does not overload the other brokers of its rack.
+type RackLoads interface {
+	Capacities
+	// RackLoad returns the load of a rack's brokers, with those that drain, in the unit of Capacity.
+	RackLoad(rack string) float64
+}
+
+// carries reports whether the seats of a rack have the capacity for all of its load, as far as that is known.
+func (h *hall) carries(rack string) bool {
+	loads, known := h.signs.(RackLoads)
+	if !known {
+		return true
+	}
+	enough, cached := h.spread.carries[rack]
+	if cached {
+		return enough
+	}
+	left := loads.RackLoad(rack)
+	for _, seat := range metadata.SeatsIn(h.list, rack) {
+		left -= cmp.Or(loads.Capacity(seat.Broker), math.Inf(1))
+	}
+	h.spread.carries[rack] = left <= 0
+	return left <= 0
 }

@@ -197,7 +197,7 @@ func (p *planner) unowned() {
 		if !known || x.End == metadata.Open || x.Holed || x.Deleting || !p.room(subject{stream: x.Stream}) {
 			continue
 		}
-		to, _ := p.hall.place(x.Topic)
+		to, _ := p.hall.place(x.Topic, "") // its last rack is only that of the last broker to stop
 		p.add(&metadatapb.OpenRange{Stream: x.Stream, AfterEpoch: x.LeaderEpoch, To: to})
 	}
 }

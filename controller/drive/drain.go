@@ -43,7 +43,7 @@ func (p *planner) drains() {
 				return
 			}
 			if x, found := p.next(d); found {
-				to, _ := p.hall.place(x.Topic)
+				to, _ := p.hall.place(x.Topic, metadata.RackOf(p.s, x))
 				p.add(&metadatapb.BeginMove{Stream: x.Stream, LeaderEpoch: x.LeaderEpoch, To: &to})
 				all, more = all+1, true
 			}

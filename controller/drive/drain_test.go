@@ -50,7 +50,7 @@ func TestADrainReturnsToAPartitionWhoseMoveWasRefused(t *testing.T) {
 
 func TestADrainSpreadsATopicOverRacks(t *testing.T) {
 	r := newRig(t, drive.Config{MovesOfOne: 3})
-	for id, rack := range []string{"a", "a", "b"} {
+	for id, rack := range []string{"c", "a", "b"} {
 		r.broker(int32(id+1), rack)
 	}
 	r.topic("other", slices.Repeat([]int32{2}, 30)...)

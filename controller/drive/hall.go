@@ -17,13 +17,14 @@ type hall struct {
 	given    map[int32]int   // partitions that are on their way
 	moves    []metadata.Move
 	spread   *spread
+	signs    Signs
 	weights  []float64     // by seat
 	recovers map[int32]int // WALs of others, by who recovers them
 }
 
 func newHall(s *metadata.State, d *Decider) *hall {
 	h := &hall{
-		s: s, epochs: map[int32]int64{}, given: map[int32]int{},
+		s: s, signs: d.signs, epochs: map[int32]int64{}, given: map[int32]int{},
 		moves: s.Moves(), spread: &d.spread, recovers: map[int32]int{},
 	}
 	for _, x := range s.Seats() {
@@ -83,14 +84,22 @@ func (h *hall) recoverer(w metadata.WAL, but map[int32]bool) (Epoch, bool) {
 	return Epoch{x.Broker, h.epochs[x.Broker]}, true
 }
 
-// place takes the seat for one more partition of a topic.
-func (h *hall) place(topic metadata.UUID) (int32, bool) {
+// place takes the seat for one more partition of a topic, in the given rack if that has room.
+func (h *hall) place(topic metadata.UUID, rack string) (int32, bool) {
 	seats, counts := slices.Clone(h.list), h.spread.of(h.s, topic, h.moves)
 	for i := range seats {
 		seats[i].Topic = counts[seats[i].Broker]
-		seats[i].Open = int(float64(seats[i].Open+h.given[seats[i].Broker]+1) * h.weights[i])
+		seats[i].Open += h.given[seats[i].Broker]
 	}
-	to := metadata.Place(h.s.Serving(seats), 1)
+	stays := rack != "" && metadata.RackHasRoom(h.s.Serving(seats), rack) && h.carries(rack)
+	for i := range seats {
+		seats[i].Open = int(float64(seats[i].Open+1) * h.weights[i])
+	}
+	seats = h.s.Serving(seats)
+	if stays {
+		seats = metadata.SeatsIn(seats, rack)
+	}
+	to := metadata.Place(seats, 1)
 	if to == nil {
 		return 0, false
 	}

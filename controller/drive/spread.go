@@ -11,14 +11,16 @@ import (
 // whole topic. Placement adds its own decisions. Other changes show within a tick, which can only make the spread over
 // racks less even.
 type spread struct {
-	until  host.Time
-	counts map[metadata.UUID]map[int32]int // by topic and broker
+	until   host.Time
+	counts  map[metadata.UUID]map[int32]int // by topic and broker
+	carries map[string]bool                 // by rack; see hall.carries
 }
 
 // expire drops the counts if they are older than maxAge.
 func (c *spread) expire(now host.Time, maxAge time.Duration) {
 	if len(c.counts) == 0 || now >= c.until {
 		c.until, c.counts = now.Add(maxAge), map[metadata.UUID]map[int32]int{}
+		c.carries = map[string]bool{}
 	}
 }
 

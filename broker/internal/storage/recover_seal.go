@@ -113,7 +113,11 @@ func nextOwners(s *metadata.State, ids []uint64, shun int32) map[uint64]int32 {
 			}
 			seats[v.Topic] = list
 		}
-		to := metadata.Place(list, 1)
+		near := list
+		if rack := metadata.RackOf(s, v); metadata.RackHasRoom(list, rack) {
+			near = metadata.SeatsIn(list, rack)
+		}
+		to := metadata.Place(near, 1)
 		if m, moving := s.Move(id); moving && !m.Nobody {
 			if slices.ContainsFunc(list, func(x metadata.Seat) bool { return x.Broker == m.To }) {
 				to = []int32{m.To}

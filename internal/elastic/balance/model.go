@@ -44,6 +44,7 @@ type partition struct {
 	topic  int     // index
 	origin *broker // before the plan
 	broker *broker
+	free   bool  // it is in the movable list of its broker
 	cause  cause // of its latest move
 }
 
@@ -76,8 +77,8 @@ type model struct {
 	onBroker, inRack []int32
 }
 
-// newModel models the given brokers and their partitions. target is the utilisation at which a broker is saturated.
-func newModel(view *load.Cluster, brokers []*load.Broker, target float64) *model {
+// newModel models the given brokers and their part of all. target is the utilisation at which a broker is saturated.
+func newModel(view *load.Cluster, all []load.Partition, brokers []*load.Broker, target float64) *model {
 	m := &model{}
 	byID, racks := map[int32]*broker{}, map[string]int{}
 	var capacity float64
@@ -95,7 +96,6 @@ func newModel(view *load.Cluster, brokers []*load.Broker, target float64) *model
 	}
 	requestCost := capacity / float64(len(brokers)) / requestCapacity
 	topics := map[metadata.UUID]int{}
-	all := view.All()
 	for i := range all {
 		p := &all[i]
 		b := byID[p.Broker]
@@ -111,6 +111,7 @@ func newModel(view *load.Cluster, brokers []*load.Broker, target float64) *model
 		}}
 		m.partitions = append(m.partitions, x)
 		if p.Movable && p.Measured && !isPinned(view, p) {
+			x.free = true
 			b.movable = append(b.movable, x)
 		}
 	}

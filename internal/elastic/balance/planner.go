@@ -91,10 +91,9 @@ func (p *Planner) decideAmong(view *load.Cluster, brokers []*load.Broker) Decisi
 	if len(brokers) < 2 {
 		return Decision{State: "idle: fewer than two brokers can take partitions"}
 	}
-	m := newModel(view, derateBacklogged(view, brokers), p.target)
-	truncated := m.search()
+	m, needs, truncated := plan(view, derateBacklogged(view, brokers), p.target)
 	wait := math.MaxInt
-	for i, need := range m.needs() {
+	for i, need := range needs {
 		id := m.brokers[i].ID
 		if need == needNone && !truncated {
 			delete(p.streaks, id)

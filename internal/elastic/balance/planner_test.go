@@ -291,10 +291,11 @@ func TestNoiseDoesNotKeepPartitionsMoving(t *testing.T) {
 
 func drawCluster(t *rapid.T) *cluster {
 	c := newCluster(rapid.IntRange(1, 8).Draw(t, "brokers"))
+	racks := rapid.SampledFrom([][]string{{"", "a", "b"}, {"a", "b", "c"}}).Draw(t, "racks")
 	for i := range c.Brokers {
 		b := &c.Brokers[i]
 		b.Capacity = rapid.SampledFrom([]float64{60 * mib, 100 * mib, 400 * mib}).Draw(t, "capacity")
-		b.Rack = rapid.SampledFrom([]string{"", "a", "b"}).Draw(t, "rack")
+		b.Rack = rapid.SampledFrom(racks).Draw(t, "rack")
 		b.ObjectWAL = rapid.IntRange(0, 9).Draw(t, "object WAL") == 9
 		b.Available = rapid.IntRange(0, 9).Draw(t, "unavailable") < 9
 	}

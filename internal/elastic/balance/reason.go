@@ -13,6 +13,8 @@ const (
 	causeSwap = cause(resources) + iota
 	causeCount
 	causePin
+	causeSpread
+	causeOverflow
 )
 
 // reason explains a move by what was measured before the plan. Where that does not justify it, because the move
@@ -22,6 +24,10 @@ func (m *model) reason(p *partition) string {
 	switch p.cause {
 	case causePin:
 		return fmt.Sprintf("pin: an operator placed it on broker %d, which is available again", to.ID)
+	case causeSpread:
+		return fmt.Sprintf("zones: %s had less than its share of the topic or of all partitions", to.Rack)
+	case causeOverflow:
+		return fmt.Sprintf("zones: %s has no room for its traffic", from.Rack)
 	case causeSwap:
 		return fmt.Sprintf("swap: makes room on broker %d for a busier partition", from.ID)
 	}

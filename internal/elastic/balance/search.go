@@ -42,7 +42,7 @@ func (m *model) search() (truncated bool) {
 // restorePins returns partitions to the brokers that they are pinned to, after a restart or a failover.
 func (m *model) restorePins() (steps int) {
 	for _, p := range m.partitions {
-		if !p.Pinned || !p.Movable || p.PinnedTo == p.Broker || steps == stepsMax {
+		if !p.Pinned || !p.Movable || p.PinnedTo == p.broker.ID || steps == stepsMax {
 			continue
 		}
 		if i := slices.IndexFunc(m.brokers, func(b *broker) bool { return b.ID == p.PinnedTo }); i >= 0 {

@@ -131,3 +131,18 @@ func (c *Cluster) All() []Partition {
 	}
 	return all
 }
+
+// RackEgress returns the bytes per second that the brokers of a rack send.
+func (c *Cluster) RackEgress(rack string) (egress float64) {
+	rates := map[int32]Rates{}
+	for i := range c.Partitions {
+		p := &c.Partitions[i]
+		rates[p.Broker] = rates[p.Broker].Add(p.Rates)
+	}
+	for _, b := range c.Brokers {
+		if b.Rack == rack {
+			egress += b.Egress(rates[b.ID]) + c.Clients[b.ID].Egress
+		}
+	}
+	return egress
+}

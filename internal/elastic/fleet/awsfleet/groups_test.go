@@ -188,7 +188,7 @@ func TestResize(t *testing.T) {
 			require.Equal(t, c.calls, c.stub.calls)
 		})
 	}
-	require.ErrorContains(t, new(groupStub).provider(t).Resize(nil, fleet.OnDemand, 1), "configured for the on-demand pool")
+	require.ErrorContains(t, new(groupStub).provider(t).Resize(nil, fleet.OnDemand, 1), "for the on-demand pool")
 }
 
 func TestTerminateTwice(t *testing.T) {
@@ -252,4 +252,18 @@ func named(t *testing.T, spot, onDemand string) []fleet.Named {
 	pools, err := fleet.ParseNames(spot, onDemand)
 	require.NoError(t, err)
 	return pools
+}
+
+func TestTheGroupOfAZoneMustNotSpanZones(t *testing.T) {
+	g := &groupStub{settings: map[string]string{"AvailabilityZones": element("member", "a")}}
+	p := openSession(t, serveQuery(t, g.respond), nil).Groups(named(t, "a=brokers", ""))
+	pools, err := p.Describe(nil)
+	require.NoError(t, err)
+	require.Equal(t, []fleet.Pool{{Zone: "a", Market: fleet.Spot}}, pools)
+	require.NoError(t, p.ResizeIn(nil, "a", fleet.Spot, 2))
+	require.ErrorContains(t, p.ResizeIn(nil, "b", fleet.Spot, 3), "configured for the spot pool of zone b")
+	require.Equal(t, []string{"resize 2"}, g.calls)
+	g.settings["AvailabilityZones"] += element("member", "b")
+	_, err = p.Describe(nil)
+	require.ErrorContains(t, err, "spans a, b")
 }

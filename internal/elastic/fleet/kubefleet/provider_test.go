@@ -192,3 +192,18 @@ func FuzzInstantiate(f *testing.F) {
 		}
 	})
 }
+
+func TestEachZoneHasItsTemplate(t *testing.T) {
+	p, sc := stub(t, listing(), exchange{getTemplate, "", 200, templateJSON}, create("b-0", 201),
+		exchange{"GET pods?labelSelector=weir-fleet%3Da", "", 200, "{}"}, listing("running"))
+	var err error
+	p.pools, err = fleet.ParseNames("east=a, west=b", "")
+	require.NoError(t, err)
+	require.NoError(t, p.ResizeIn(sc, "west", fleet.Spot, 1))
+	pools, err := p.Describe(sc)
+	require.NoError(t, err)
+	require.Equal(t, []fleet.Pool{
+		{Zone: "east", Market: fleet.Spot},
+		{Zone: "west", Market: fleet.Spot, Desired: 1, Instances: []fleet.Instance{{ID: "b-0/u0"}}},
+	}, pools)
+}

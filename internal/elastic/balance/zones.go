@@ -1,0 +1,152 @@
+package balance
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/weirmq/weir/internal/elastic/load"
+)
+
+// plan returns a better placement, what each of its brokers stands to gain, and whether it stopped at stepsMax.
+//
+// A move to another zone rebalances the groups that read locally and sends pending records across. So each zone is
+// balanced by itself, and a partition leaves its zone only for a pin, for the spread, or for lack of room.
+func plan(view *load.Cluster, brokers []*load.Broker, target float64) (_ *model, _ []need, truncated bool) {
+	all, zones := view.All(), byZone(brokers)
+	if len(zones) < 2 {
+		m := newModel(view, all, brokers, target)
+		truncated = m.search()
+		return m, m.needs(), truncated
+	}
+	c := &crossing{model: &model{limit: demand{saturation: target}}}
+	for zone, list := range zones {
+		m := newModel(view, all, list, target)
+		truncated = m.search() || truncated
+		c.gains = append(c.gains, m.needs()...)
+		for _, b := range m.brokers {
+			b.index, b.rack = len(c.brokers), zone
+			c.brokers = append(c.brokers, b)
+		}
+		c.zones, c.partitions = append(c.zones, m.brokers), append(c.partitions, m.partitions...)
+	}
+	c.steps = c.restorePins()
+	for _, b := range c.brokers {
+		c.overflow(b)
+	}
+	c.restoreSpread()
+	c.judge()
+	return c.model, c.gains, truncated || c.steps >= stepsMax
+}
+
+// byZone groups brokers by rack. It returns nil if one of them has none.
+func byZone(brokers []*load.Broker) (zones [][]*load.Broker) {
+	for _, b := range brokers {
+		if b.Rack == "" {
+			return nil
+		}
+		at := slices.IndexFunc(zones, func(zone []*load.Broker) bool { return zone[0].Rack == b.Rack })
+		if at < 0 {
+			at, zones = len(zones), append(zones, nil)
+		}
+		zones[at] = append(zones[at], b)
+	}
+	return zones
+}
+
+// crossing plans the moves between zones, in the union of their models. It judges room by egress alone, as the
+// autoscaler does.
+type crossing struct {
+	*model
+	zones [][]*broker
+	gains []need // by broker
+	steps int
+}
+
+// utilisation returns b's egress over its capacity, if it sent that much more.
+func (b *broker) utilisation(more float64) float64 { return (b.demand[saturation] + more) / b.Capacity }
+
+func leastUtilised(brokers []*broker, more float64) *broker {
+	return slices.MinFunc(brokers, func(a, b *broker) int { return cmp.Compare(a.utilisation(more), b.utilisation(more)) })
+}
+
+// overflow brings a broker down to the target if its zone has left it over halfway from there to its capacity. The gap
+// gives the zone time to grow, and keeps partitions from returning at once.
+func (c *crossing) overflow(from *broker) {
+	target := c.limit[saturation]
+	gap := (1 - target) / 2
+	if from.utilisation(0) <= target+gap {
+		return
+	}
+	elsewhere := slices.DeleteFunc(slices.Clone(c.brokers), func(b *broker) bool { return b.rack == from.rack })
+	for ; from.utilisation(0) > target && c.steps < stepsMax; c.steps++ {
+		to, ceiling := leastUtilised(elsewhere, 0), max(target, from.utilisation(0)-gap)
+		var best *partition
+		var bestPeak, relief float64
+		for _, p := range from.movable {
+			sent := p.demand[saturation]
+			if sent == 0 || to.utilisation(sent) > ceiling {
+				continue
+			}
+			relief += sent
+			if peak := max(from.utilisation(-sent), to.utilisation(sent)); best == nil || peak < bestPeak {
+				best, bestPeak = p, peak
+			}
+		}
+		if relief < tolerance*from.Capacity { // the quiet neighbours of one very busy partition are not worth moving
+			return
+		}
+		c.move(best, to, causeOverflow)
+	}
+}
+
+// restoreSpread gives each zone its share of every topic, as far as its brokers stay within the target.
+func (c *crossing) restoreSpread() {
+	placed := make([]load.Placed, len(c.partitions))
+	for i, p := range c.partitions {
+		placed[i] = load.Placed{Partition: p.Partition, Zone: p.broker.rack, Free: p.free}
+	}
+	load.Spread(placed, len(c.zones), func(i, zone int) bool {
+		if c.steps >= stepsMax {
+			return false
+		}
+		to := c.seat(c.partitions[i], c.zones[zone])
+		if to == nil {
+			return false
+		}
+		c.move(c.partitions[i], to, causeSpread)
+		c.steps++
+		return true
+	})
+}
+
+// seat returns the broker of a zone that should take p, or nil if none has room.
+func (c *crossing) seat(p *partition, zone []*broker) *broker {
+	sent := p.demand[saturation]
+	fits := func(b *broker) bool { return sent == 0 || b.utilisation(sent) <= c.limit[saturation] }
+	to := slices.MinFunc(zone, func(a, b *broker) int {
+		return cmp.Compare(float64(a.count+1)/a.Capacity, float64(b.count+1)/b.Capacity)
+	})
+	if sent > idleLevel*to.Capacity || !fits(to) {
+		to = leastUtilised(zone, sent)
+	}
+	if !fits(to) {
+		return nil
+	}
+	return to
+}
+
+// judge adds the needs for the moves between zones. A zone's first broker stands for it, because the brokers of those
+// moves can differ from poll to poll.
+func (c *crossing) judge() {
+	for _, p := range c.partitions {
+		if p.broker.rack == p.origin.rack {
+			continue
+		}
+		zone, level := p.origin.rack, needUrgent
+		if p.cause == causeSpread {
+			zone, level = p.broker.rack, needNormal
+		}
+		first := c.zones[zone][0].index
+		c.gains[first] = max(c.gains[first], level)
+	}
+}
