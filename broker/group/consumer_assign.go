@@ -54,11 +54,11 @@ func (cg *consumerGroup) assignorName() string {
 	return uniformAssignor
 }
 
-// updateTargets runs the assignor if the group or the topics have changed. A new target always has a new epoch.
+// updateTargets runs the assignor if the group, topics or racks have changed. A new target always has a new epoch.
 func (cg *consumerGroup) updateTargets() {
 	if catalog := cg.g.coord.catalog; catalog != cg.catalog || cg.matching {
 		cg.catalog, cg.subscriptions = catalog, nil
-	} else if cg.targetEpoch == cg.epoch {
+	} else if cg.targetEpoch == cg.epoch && !cg.racksChanged() {
 		return
 	}
 	cg.matching = !cg.matchPatterns()
@@ -97,9 +97,10 @@ func (cg *consumerGroup) assignorInput(members []*consumerMember) (in assignor.G
 			index[string(key)], resolved[string(key)] = at, topics
 			in.Subscriptions = append(in.Subscriptions, topics)
 		}
-		in.Members = append(in.Members, assignor.Member{Subscription: at, Previous: m.target})
+		in.Members = append(in.Members, assignor.Member{Subscription: at, Previous: m.target, Rack: m.rack})
 	}
 	cg.subscriptions = resolved
+	in.Racks = cg.currentRacks()
 	return in
 }
 

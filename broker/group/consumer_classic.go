@@ -41,7 +41,7 @@ func (cg *consumerGroup) classicJoin(e Join) JoinResult {
 	next.id, next.instance = id, cmp.Or(e.InstanceID, next.instance)
 	next.clientID, next.clientHost, next.assignor, next.regex = e.ClientID, e.ClientHost, "", ""
 	next.topics, next.session, next.rebalance = sortedNames(subscription.topics), e.SessionTimeout, e.RebalanceTimeout
-	next.protocols = nil
+	next.rack, next.protocols = subscription.rack, nil
 	for _, p := range e.Protocols {
 		next.protocols = append(next.protocols, Protocol{p.Name, bytes.Clone(p.Metadata)})
 	}

@@ -28,6 +28,7 @@ type consumerGroup struct {
 	patterns      map[string]*pattern         // by regular expression
 	matching      bool                        // the targets were computed before every topic was tested
 	derived       int                         // derivedMemory when they were
+	racks         rackBasis
 
 	// The changes of the current step, which flush turns into one record.
 	changed bool

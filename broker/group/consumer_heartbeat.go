@@ -164,6 +164,9 @@ func (cg *consumerGroup) update(m *consumerMember, next memberState) (*consumerM
 	if m == nil || m.regex != next.regex || m.assignor != next.assignor || !slices.Equal(m.topics, next.topics) {
 		cg.bumpEpoch()
 	}
+	if m != nil && m.rack != next.rack {
+		cg.racks.stale = true
+	}
 	return cg.put(m, next), OK
 }
 

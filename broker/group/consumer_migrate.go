@@ -98,7 +98,7 @@ func convertClassic(g *machine) (*consumerGroup, error) {
 		u.members = append(u.members, memberState{
 			id: m.id, instance: m.instance, clientID: m.clientID, clientHost: m.clientHost,
 			topics: sortedNames(subscription.topics), rebalance: m.rebalance, session: m.session, protocols: m.protocols,
-			epoch: g.generation, previousEpoch: g.generation, assigned: assigned,
+			epoch: g.generation, previousEpoch: g.generation, assigned: assigned, rack: subscription.rack,
 		})
 	}
 	// During a rebalance a cooperative member still owns partitions that are missing from its assignment.

@@ -4,6 +4,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/weirmq/weir/broker/internal/groupcoord/assignor"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/invariant"
 	"github.com/weirmq/weir/internal/probe"
@@ -18,6 +19,7 @@ type Coordinator struct {
 	lastID  uint64              // of a Persist
 	room    room
 	catalog *Catalog
+	racks   assignor.Racks
 	markers []pendingMarker // oldest first
 
 	leaderless      bool  // see AllowLeaderless
@@ -31,7 +33,7 @@ type Coordinator struct {
 func NewCoordinator(now Now, cfg Config, store *Store, out []Effect) (*Coordinator, []Effect) {
 	c := &Coordinator{cfg: cfg, store: store, groups: map[string]*machine{}, records: map[string][][]byte{}}
 	c.room = room{cfg: &c.cfg, store: store, freeForNew: math.MaxInt, freeForGrowth: math.MaxInt}
-	c.catalog, c.began = &Catalog{}, now.Time
+	c.catalog, c.racks, c.began = &Catalog{}, unknownRacks{}, now.Time
 	for _, id := range store.Groups() {
 		if m := store.groups[id].membership; m != nil && len(m.Members) > 0 {
 			probe.Hit(probe.GroupRevived)

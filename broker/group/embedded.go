@@ -57,6 +57,7 @@ func (r *embeddedReader) partitions() (parts []Part) {
 type classicSubscription struct {
 	topics []string
 	owned  []Part // what a cooperative member keeps during the rebalance
+	rack   string
 }
 
 func decodeSubscription(metadata []byte) (s classicSubscription, ok bool) {
@@ -68,6 +69,11 @@ func decodeSubscription(metadata []byte) (s classicSubscription, ok bool) {
 	r.userData()
 	if version >= 1 && len(r.p) > 0 { // some clients omit the fields that their version announces
 		s.owned = r.partitions()
+	}
+	if version >= 3 {
+		rest := r    // a null or missing rack reads as "", and is no error
+		rest.int32() // the generation
+		s.rack = rest.string()
 	}
 	return s, !r.bad && version >= 0
 }

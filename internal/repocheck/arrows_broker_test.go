@@ -5,7 +5,9 @@ package repocheck
 var brokerArrows = map[string]arrow{
 	"broker/internal/groupcoord/assignor": {level: 10},
 
-	"broker/internal/streamsgroup": {level: 19, may: []string{"host", "internal/invariant"}},
+	"broker/internal/streamsgroup": {level: 19, may: []string{
+		"broker/internal/groupcoord/assignor", "host", "internal/invariant",
+	}},
 
 	"broker/internal/groupcoord/offsetlog": {level: 21, may: []string{"broker/batch", "broker/group"}},
 

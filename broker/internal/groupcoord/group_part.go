@@ -61,6 +61,7 @@ func (g *groupPart) Serve() {
 	g.Begin(func() {
 		g.coord, g.effects = group.NewCoordinator(gs.now(), config, store, g.effects[:0])
 		g.coord.SkipGenerations(first)
+		g.coord.SetRacks(&gs.racks)
 		g.account.WeighWith(g.coord.Weigh)
 		g.account.Load(g.memory())
 		g.useCurrentTopics()
@@ -99,6 +100,7 @@ func (g *groupPart) ask(sc *host.Scope, id string, ev func(group.Token) group.Ev
 	}
 	maxState, elastic, timeouts := g.gs.maxState(), g.gs.member.HasLevel(metadata.LevelElastic), g.gs.timeouts()
 	storeEpochs := g.gs.member.HasLevel(metadata.LevelRecovery)
+	g.gs.member.Meta.Read(g.gs.racks.follow)
 	res, err := g.Ask(sc, func(token uint64) {
 		if elastic {
 			g.coord.AllowLeaderless()

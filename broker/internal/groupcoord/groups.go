@@ -29,6 +29,7 @@ type Groups struct {
 	storage *storage.Storage
 	topics  *replica.Topics
 	memory  *coordinator.Memory
+	racks   leaderRacks
 
 	catalogMu host.Mutex // taken after a partition's mutex and before that of the topics
 	catalog   *group.Catalog
@@ -40,6 +41,7 @@ func NewGroups(
 	memory *coordinator.Memory,
 ) *Groups {
 	gs := &Groups{h: sup.Host, sup: sup, member: member, storage: store, topics: topics, memory: memory}
+	gs.racks.mu.Init(gs.h)
 	gs.catalogMu.Init(gs.h)
 	gs.catalog = group.NewCatalog(nil, nil)
 	topics.Reserve(replica.InternalTopic{

@@ -97,7 +97,8 @@ func checkConsumerHeartbeat(req *kmsg.ConsumerGroupHeartbeatRequest) string {
 
 func (s *Server) consumerHeartbeatEvent(c *call, req *kmsg.ConsumerGroupHeartbeatRequest) group.ConsumerHeartbeat {
 	ev := group.ConsumerHeartbeat{
-		MemberID: req.MemberID, Epoch: req.MemberEpoch, InstanceID: deref(req.InstanceID), Rack: deref(req.RackID),
+		MemberID: req.MemberID, Epoch: req.MemberEpoch, InstanceID: deref(req.InstanceID),
+		Rack:     memberRack(c, req.RackID, req.MemberEpoch),
 		ClientID: c.clientID, ClientHost: "/" + hostOf(c.conn.nc.Peer().Addr),
 		RebalanceTimeout: time.Duration(req.RebalanceTimeoutMillis) * time.Millisecond,
 		Topics:           req.SubscribedTopicNames, Regex: req.SubscribedTopicRegex, Assignor: deref(req.ServerAssignor),
@@ -120,4 +121,12 @@ func nullIfEmpty(s string) *string {
 		return nil
 	}
 	return &s
+}
+
+// memberRack gives a member that joins without a rack id the zone of its connection. Later, null means "unchanged".
+func memberRack(c *call, rack *string, epoch int32) string {
+	if rack == nil && epoch == group.JoinEpoch {
+		return c.conn.client.Zone()
+	}
+	return deref(rack)
 }

@@ -37,7 +37,8 @@ func handleShareGroupHeartbeat(s *Server, sc *host.Scope, c *call) (reply, error
 		}
 	}
 	ev := group.ShareHeartbeat{
-		MemberID: req.MemberID, Epoch: req.MemberEpoch, Rack: deref(req.RackID), Topics: req.SubscribedTopicNames,
+		MemberID: req.MemberID, Epoch: req.MemberEpoch, Topics: req.SubscribedTopicNames,
+		Rack:     memberRack(c, req.RackID, req.MemberEpoch),
 		ClientID: c.clientID, ClientHost: "/" + hostOf(c.conn.nc.Peer().Addr), Overrides: s.Groups.Overrides(req.GroupID),
 	}
 	r, err := groupcoord.Ask[group.ConsumerHeartbeatResult](sc, s.Groups, req.GroupID,

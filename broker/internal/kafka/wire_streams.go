@@ -33,7 +33,8 @@ func streamsHeartbeat(c *call, req *kmsg.StreamsGroupHeartbeatRequest) *streamsg
 		return streamsgroup.TaskOffset{Subtopology: o.SubtopologyID, Partition: o.Partition, Offset: o.Offset}
 	}
 	h := &streamsgroup.Heartbeat{
-		MemberID: req.MemberID, Epoch: req.MemberEpoch, InstanceID: deref(req.InstanceID), Rack: deref(req.RackID),
+		MemberID: req.MemberID, Epoch: req.MemberEpoch, InstanceID: deref(req.InstanceID),
+		Rack:      memberRack(c, req.RackID, req.MemberEpoch),
 		ProcessID: deref(req.ProcessID), ClientID: c.clientID, ClientHost: "/" + hostOf(c.conn.nc.Peer().Addr),
 		RebalanceTimeout: time.Duration(req.RebalanceTimeoutMillis) * time.Millisecond,
 		EndpointEpoch:    req.EndpointInformationEpoch, Shutdown: req.ShutdownApplication,

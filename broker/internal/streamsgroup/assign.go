@@ -15,12 +15,14 @@ type assignorInput struct {
 	stateful []bool  // likewise
 	standbys int     // wanted for each stateful task
 	members  []assignorMember
+	racks    []string // of the tasks, in order; nil to ignore racks
 }
 
 type assignorMember struct {
 	process  string
 	previous replicaSet   // its last target
 	offsets  []taskOffset // of the state that its process has on disk
+	rack     string
 }
 
 // assignee is a member while the assignor runs.
@@ -58,8 +60,9 @@ type assignor struct {
 // assign returns each member's target.
 //
 // Counts of active tasks differ by at most one, and a process gets its proportion of the remainder, rounded up. Within
-// that, a task stays where it is, or else goes to a process that has its state. Standby replicas avoid processes that
-// have the task, and move only to a member with at least two replicas fewer. Assigning again changes nothing.
+// that, a task goes to the rack of its inputs. Within that, it stays where it is, or else goes to a process that has
+// its state. Standby replicas avoid processes that have the task, and move only to a member with at least two replicas
+// fewer. Assigning again changes nothing.
 func assign(in assignorInput) []replicaSet {
 	if len(in.members) == 0 {
 		return nil
@@ -68,6 +71,9 @@ func assign(in assignorInput) []replicaSet {
 	a.keepActive()
 	a.followState()
 	a.dealActive()
+	if in.racks != nil {
+		a.localize(in.racks)
+	}
 	a.placeStandbys(in.stateful, min(in.standbys, processes-1))
 	for _, p := range a.placements {
 		p.active.target = append(p.active.target, replica{p.task, false})

@@ -46,7 +46,7 @@ func activeOf(s replicaSet) replicaSet {
 
 func TestAssignmentsAreCompleteEvenAndStable(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		in := drawInput(t)
+		in := drawRacks(t, drawInput(t))
 		targets := reassign(&in)
 		hosts, owners, processes := map[task][]string{}, map[task]int{}, map[string]bool{}
 		var counts []int
@@ -126,4 +126,29 @@ func TestANewProcessGetsTasksEvenIfThreadsOutnumberThem(t *testing.T) {
 	got := assign(in)
 	require.Len(t, slices.Concat(got[:2]...), 1)
 	require.Len(t, slices.Concat(got[2:]...), 1)
+}
+
+func drawRacks(t *rapid.T, in assignorInput) assignorInput {
+	rack := rapid.SampledFrom([]string{"", "a", "b"})
+	for i := range in.members {
+		in.members[i].rack = rack.Draw(t, "member rack")
+	}
+	for _, n := range in.tasks {
+		in.racks = append(in.racks, rapid.SliceOfN(rack, int(n), int(n)).Draw(t, "task racks")...)
+	}
+	return in
+}
+
+func TestActiveTasksGoToAStandbyInTheirRack(t *testing.T) {
+	of := func(partition int32, standby bool) replica { return replica{task{0, partition}, standby} }
+	got := assign(assignorInput{
+		tasks: []int32{4}, stateful: []bool{true}, racks: []string{"b", "b", "a", "a"},
+		members: []assignorMember{
+			{process: "1", rack: "a", previous: replicaSet{of(0, false), of(3, true)}},
+			{process: "2", rack: "a", previous: replicaSet{of(1, false), of(2, true)}},
+			{process: "3", rack: "b", previous: replicaSet{of(2, false), of(1, true)}},
+			{process: "4", rack: "b", previous: replicaSet{of(3, false), of(0, true)}},
+		},
+	})
+	require.Equal(t, []replicaSet{{of(3, false)}, {of(2, false)}, {of(1, false)}, {of(0, false)}}, got)
 }

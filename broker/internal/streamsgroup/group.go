@@ -43,6 +43,9 @@ func refuse(reason Reason, format string, args ...any) error {
 type Coordinator interface {
 	Now() host.Time
 	Catalog() Catalog
+	// Racks returns the racks of the leaders of a topic's partitions. RacksVersion changes when those do.
+	Racks(topic string) []string
+	RacksVersion() uint64
 	// NextEpoch returns a higher epoch that no earlier coordinator can have used.
 	NextEpoch(after int32) int32
 	// MaxUpdate returns the most bytes that an update may have.
@@ -97,6 +100,8 @@ type Group struct {
 type assignorBasis struct {
 	layout   *layout
 	standbys int
+	racked   bool   // some member has a rack
+	racks    uint64 // Coordinator.RacksVersion, if so
 }
 
 type processTask struct {

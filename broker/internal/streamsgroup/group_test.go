@@ -24,6 +24,7 @@ type rig struct {
 	stored   Stored
 	log      [][]byte
 	memory   int
+	racks    [][]string // of every topic, in each version
 
 	updateMax, storeMax, memoryMax int
 }
@@ -35,6 +36,9 @@ func (r *rig) MaxUpdate() int                 { return r.updateMax }
 func (r *rig) Backlogged() bool               { return false }
 func (r *rig) MayStore(more int, _ bool) bool { return r.stored.Size()+more <= r.storeMax }
 
+func (r *rig) RacksVersion() uint64  { return uint64(len(r.racks)) }
+func (r *rig) Racks(string) []string { return r.racks[len(r.racks)-1] }
+
 func (r *rig) Reserve(more int) bool {
 	if more > 0 && r.memory+more > r.memoryMax {
 		return false
@@ -45,7 +49,7 @@ func (r *rig) Reserve(more int) bool {
 
 func newRig(t require.TestingT) *rig {
 	r := &rig{t: t, now: 1, settings: Settings{Session: time.Minute, MaxMembers: 5}, updateMax: 1 << 20,
-		storeMax: 1 << 20, memoryMax: 1 << 20,
+		storeMax: 1 << 20, memoryMax: 1 << 20, racks: [][]string{nil},
 		topics: &catalog{map[string]int32{"left": 1, "right": 2, "rekeyed": 2, "store": 2}}}
 	r.g = New(r, 0)
 	return r
@@ -344,4 +348,21 @@ func FuzzDecodeUpdate(f *testing.F) {
 		require.Equal(t, first.Encode(), second.Encode())
 		require.LessOrEqual(t, len(Load(newRig(t), &first).Describe().Members), len(first.members))
 	})
+}
+
+func TestTasksFollowTheRacksOfTheirInputs(t *testing.T) {
+	r := newRig(t)
+	for _, racks := range [][]string{{"a", "b"}, {"b", "a"}} {
+		r.racks = append(r.racks, racks)
+		for _, id := range racks {
+			h := r.join(id)
+			h.Rack = id
+			r.send(h)
+		}
+		require.Contains(t, r.g.member(racks[1]).target, replica{task: task{1, 1}})
+	}
+	epoch := r.g.epoch
+	r.racks = append(r.racks, []string{"b", "a"})
+	r.send(r.join("a"))
+	require.Equal(t, epoch, r.g.epoch, "another topic has moved")
 }

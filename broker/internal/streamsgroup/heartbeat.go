@@ -197,6 +197,9 @@ func (g *Group) update(m *member, h *Heartbeat) (*member, error) {
 	if m == nil || before.process != next.process {
 		g.bumpEpoch()
 	}
+	if before.rack != next.rack {
+		g.assignedFor = assignorBasis{}
+	}
 	return g.put(m, next), nil
 }
 

@@ -20,19 +20,22 @@ func (g *Group) refreshLayout() {
 
 // updateTargets runs the assignor if the members, the topics or the settings have changed, or returns why it must wait.
 func (g *Group) updateTargets(standbys int) *Status {
-	basis := assignorBasis{g.layout, standbys}
 	switch {
 	case g.coord.Now() < g.delayEnds:
 		return statusf(AssignmentDelayed, "the first assignment waits for streams.initial.rebalance.delay.ms")
-	case g.targetEpoch == g.epoch && basis == g.assignedFor:
+	case g.targetEpoch == g.epoch && g.assignedFor == g.basis(standbys, g.assignedFor.racked):
 		return nil
 	}
 	in := assignorInput{tasks: g.layout.tasks, standbys: standbys}
+	basis := g.basis(standbys, slices.ContainsFunc(g.members, func(m *member) bool { return m.rack != "" }))
+	if basis.racked {
+		in.racks = g.taskRacks()
+	}
 	for i := range g.topology.Subtopologies {
 		in.stateful = append(in.stateful, len(g.topology.Subtopologies[i].Changelogs) > 0)
 	}
 	for _, m := range g.members {
-		in.members = append(in.members, assignorMember{m.process, m.target, m.offsets})
+		in.members = append(in.members, assignorMember{m.process, m.target, m.offsets, m.rack})
 	}
 	memory := replicaCost * g.layout.inputs * min(1+standbys, len(g.members))
 	if !g.coord.Reserve(memory - g.reserved) {

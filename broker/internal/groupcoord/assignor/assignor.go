@@ -27,6 +27,7 @@ type Topic struct {
 type Member struct {
 	Subscription int // index into Group.Subscriptions
 	Previous     []Partition
+	Rack         string
 }
 
 // Group is the input of an assignor. Members share subscriptions, so that the work does not grow with the product of
@@ -34,6 +35,8 @@ type Member struct {
 type Group struct {
 	Subscriptions [][]Topic
 	Members       []Member
+	// Racks is Racks.Of, or nil to ignore racks. After balance, every assignor prefers a member in the partition's rack.
+	Racks func(topic [16]byte) []string
 }
 
 // pool is a set of topics that have the same subscribers. Any of its partitions can go to any of its members.
@@ -85,6 +88,7 @@ func (g Group) pools() ([]*pool, map[[16]byte]*pool) {
 
 // Range gives each subscriber of a topic a contiguous range of its partitions, in the order of g.Members. Topics with
 // the same subscribers and partition count are therefore co-partitioned. It returns each member's partitions, sorted.
+// With racks, topics stay co-partitioned but ranges need not be contiguous.
 func Range(g Group) [][]Partition {
 	result := make([][]Partition, len(g.Members))
 	pools, _ := g.pools()
@@ -98,7 +102,7 @@ func Range(g Group) [][]Partition {
 			}
 		}
 	}
-	return sorted(result)
+	return sorted(g.localized(result, pools, g.copartitioned, true))
 }
 
 func sorted(result [][]Partition) [][]Partition {

@@ -23,7 +23,7 @@ func drawGroup(t *rapid.T, subscriptions int) Group {
 		return Partition{[16]byte{rapid.ByteRange(0, 5).Draw(t, "topic")}, rapid.Int32Range(-1, 12).Draw(t, "index")}
 	})
 	for i := range rapid.IntRange(subscriptions, 9).Draw(t, "members") {
-		g.Members = append(g.Members, Member{i % subscriptions, rapid.SliceOf(partition).Draw(t, "previous")})
+		g.Members = append(g.Members, Member{i % subscriptions, rapid.SliceOf(partition).Draw(t, "previous"), ""})
 	}
 	return g
 }
@@ -42,7 +42,7 @@ func (g Group) remember(result [][]Partition) {
 
 func TestEachPartitionGoesToOneSubscriberAndStaysThere(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		g := drawGroup(t, rapid.IntRange(1, 4).Draw(t, "subscriptions"))
+		g := drawRacks(t, drawGroup(t, rapid.IntRange(1, 4).Draw(t, "subscriptions")))
 		assign := Uniform
 		if rapid.Bool().Draw(t, "range") {
 			assign = Range
@@ -69,7 +69,7 @@ func TestEachPartitionGoesToOneSubscriberAndStaysThere(t *testing.T) {
 
 func TestUniformLeavesNoMoveThatImprovesTheBalance(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		g := drawGroup(t, rapid.IntRange(1, 4).Draw(t, "subscriptions"))
+		g := drawRacks(t, drawGroup(t, rapid.IntRange(1, 4).Draw(t, "subscriptions")))
 		result := Uniform(g)
 		for _, partitions := range result {
 			for other := range result {
@@ -101,7 +101,7 @@ func TestUniformMovesOnlyWhatAJoinOrALeaveRequires(t *testing.T) {
 
 func TestRangeCopartitionsTopics(t *testing.T) {
 	a, b := [16]byte{1}, [16]byte{2}
-	got := Range(Group{[][]Topic{{{a, 3}, {b, 3}}}, make([]Member, 2)})
+	got := Range(Group{[][]Topic{{{a, 3}, {b, 3}}}, make([]Member, 2), nil})
 	require.Equal(t, [][]Partition{{{a, 0}, {a, 1}, {b, 0}, {b, 1}}, {{a, 2}, {b, 2}}}, got)
 }
 

@@ -10,6 +10,9 @@ func Share(g Group) [][]Partition {
 	previous := map[*pool][]Member{} // by the member's position in the pool
 	for _, p := range pools {
 		previous[p] = make([]Member, len(p.members))
+		for at, i := range p.members {
+			previous[p][at].Rack = g.Members[i].Rack
+		}
 	}
 	for i, m := range g.Members {
 		for _, x := range m.Previous {
@@ -22,7 +25,7 @@ func Share(g Group) [][]Partition {
 	}
 	result := make([][]Partition, len(g.Members))
 	for _, p := range pools {
-		for at, partitions := range sharePool(p.topics, previous[p]) {
+		for at, partitions := range g.sharePool(p.topics, previous[p]) {
 			result[p.members[at]] = append(result[p.members[at]], partitions...)
 		}
 	}
@@ -30,14 +33,14 @@ func Share(g Group) [][]Partition {
 }
 
 // sharePool assigns topics that all members subscribe to.
-func sharePool(topics []Topic, members []Member) [][]Partition {
+func (g Group) sharePool(topics []Topic, members []Member) [][]Partition {
 	var partitions []Partition
 	position := map[Partition]int{}
 	for _, t := range topics {
 		for i := range t.Partitions {
 			position[Partition{t.ID, i}] = len(partitions)
 			if partitions = append(partitions, Partition{t.ID, i}); len(partitions) >= len(members) {
-				return Uniform(Group{[][]Topic{topics}, members})
+				return Uniform(Group{[][]Topic{topics}, members, g.Racks})
 			}
 		}
 	}
@@ -46,7 +49,17 @@ func sharePool(topics []Topic, members []Member) [][]Partition {
 		return result
 	}
 	// The roles are swapped: Uniform spreads the members, as partitions of one topic, over the partitions.
-	swapped := Group{[][]Topic{{{Partitions: int32(len(members))}}}, make([]Member, len(partitions))}
+	swapped := Group{[][]Topic{{{Partitions: int32(len(members))}}}, make([]Member, len(partitions)), nil}
+	if g.Racks != nil {
+		racks := make([]string, len(members))
+		for i, m := range members {
+			racks[i] = m.Rack
+		}
+		swapped.Racks = func([16]byte) []string { return racks }
+		for at, x := range partitions {
+			swapped.Members[at].Rack = CommonRack([][]string{g.Racks(x.Topic)}, x.Index)
+		}
+	}
 	for i, m := range members {
 		for _, x := range m.Previous {
 			if at, exists := position[x]; exists {

@@ -11,7 +11,7 @@ import (
 
 func TestShareCoversEveryPartitionAndMemberAndIsStable(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		g := drawGroup(t, rapid.IntRange(1, 4).Draw(t, "subscriptions"))
+		g := drawRacks(t, drawGroup(t, rapid.IntRange(1, 4).Draw(t, "subscriptions")))
 		result := Share(g)
 		for i, m := range g.Members {
 			for _, topic := range g.Subscriptions[m.Subscription] {

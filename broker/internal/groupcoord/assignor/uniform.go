@@ -54,7 +54,8 @@ func Uniform(g Group) [][]Partition {
 			result[i] = append(result[i], b.held[p][at]...)
 		}
 	}
-	return sorted(result)
+	// With several pools, a member that takes one more partition could upset the balance of another pool.
+	return sorted(g.localized(result, pools, g.separately, len(pools) == 1))
 }
 
 // balancer is an assignment in progress.
