@@ -3,6 +3,7 @@ package broker
 import (
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/elastic/load"
+	"github.com/weirmq/weir/internal/zone"
 )
 
 // ClientLoad returns the broker's work for the protocols besides Kafka's, and as an entry. Call it after Start.
@@ -21,6 +22,9 @@ func (b *Broker) Egress() int64 {
 	records := load.Rates{In: float64(b.counters.ProduceBytes.Load()), Out: float64(b.counters.FetchBytes.Load())}
 	return int64(model.Egress(records)) + int64(clients.Out+clients.Forwarded)
 }
+
+// ClientZones returns the connections and bytes of the clients of all protocols, by zone. Call it after Start.
+func (b *Broker) ClientZones() zone.Split[zone.Clients] { return b.gateway.ClientZones() }
 
 // ConnectionLimit returns how many connections the broker admits on all listeners together. Call it after Start.
 func (b *Broker) ConnectionLimit() int64 { return b.gateway.ConnectionLimit() }

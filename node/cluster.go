@@ -47,7 +47,10 @@ func (n clusterMode) open(sc *host.Scope) (_ broker.Cluster, err error) {
 }
 
 // clusterHost is the host for every rpc pool and server of the node.
-func (n *Node) clusterHost() host.Host { return host.WithNetwork(n.h, n.cfg.ClusterNetwork) }
+func (n *Node) clusterHost() host.Host {
+	network := host.WithNetwork(n.h, n.cfg.ClusterNetwork).Network()
+	return host.WithNetwork(n.h, &meteredNetwork{Network: network, rack: n.cfg.Rack, traffic: &n.peerTraffic})
+}
 
 // join opens the connections, the store and the controller, and stores the node's identity.
 func (n clusterMode) join(sc *host.Scope) error {

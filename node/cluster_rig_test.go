@@ -21,6 +21,8 @@ var logTo io.Writer
 
 // crowd is a world with nodes n1, n2, … of one cluster and a machine for clients.
 type crowd struct {
+	onSend func(from, to string, p []byte) // see sim.Hooks
+
 	t       *testing.T
 	w       *sim.World
 	clients *sim.Machine
@@ -45,9 +47,11 @@ func (p *peer) addr() string { return p.m.Name() + ":7" }
 // newCrowd makes n nodes that are down. The first forms the cluster.
 func newCrowd(t *testing.T, seed uint64, n int) *crowd {
 	t.Helper()
-	w := sim.New(sim.Config{Seed: seed, Net: sim.NetConfig{DialWait: time.Second}, Log: logTo})
+	c := &crowd{t: t, onSend: func(_, _ string, _ []byte) {}}
+	hooks := sim.Hooks{OnSend: func(from, to string, p []byte) { c.onSend(from, to, p) }}
+	w := sim.New(sim.Config{Seed: seed, Net: sim.NetConfig{DialWait: time.Second}, Log: logTo, Hooks: hooks})
 	t.Cleanup(func() { require.NoError(t, w.Close()) })
-	c := &crowd{t: t, w: w, clients: w.Machine("clients")}
+	c.w, c.clients = w, w.Machine("clients")
 	c.clients.Boot(func(h host.Host, sc *host.Scope) { _ = h.Sleep(sc, 24*time.Hour) })
 	for i := range n {
 		c.list = append(c.list, c.peer(fmt.Sprint("n", i+1), int32(i+1)))

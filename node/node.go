@@ -74,6 +74,7 @@ type Node struct {
 	settings *clustersettings.Agent
 
 	consoleMemory consoleMemory
+	peerTraffic   peerTraffic
 }
 
 // ErrInUse is returned when another process has the data directory.

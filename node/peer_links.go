@@ -31,6 +31,7 @@ func (p *peerLinks) run(sc *host.Scope) {
 	p.names = dnscache.Of(p.n.h.Network())
 	for {
 		p.n.routes.refresh(p.n)
+		p.n.peerTraffic.refresh(p.n)
 		for _, addr := range p.controllers() {
 			p.names.Watch(addr, controllerNameMaxAge)
 			if addr != p.n.cfg.clusterAddr() || p.n.client != nil { // a broker dials its own node's controller too

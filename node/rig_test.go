@@ -99,6 +99,7 @@ type client struct {
 	h           host.Host
 	sc          *host.Scope
 	to          string // where it connects; "" = nodeAddr
+	id          string // "" = "t"
 	conn        host.Conn
 	correlation int32
 	sent        []kmsg.Request // that wait for their answers
@@ -124,7 +125,8 @@ func (c *client) send(req kmsg.Request) error {
 	buf := binary.BigEndian.AppendUint16(make([]byte, 4), uint16(req.Key()))
 	buf = binary.BigEndian.AppendUint16(buf, uint16(req.GetVersion()))
 	buf = binary.BigEndian.AppendUint32(buf, uint32(c.correlation))
-	buf = append(buf, 0, 1, 't')
+	id := cmp.Or(c.id, "t")
+	buf = append(binary.BigEndian.AppendUint16(buf, uint16(len(id))), id...)
 	if req.IsFlexible() {
 		buf = append(buf, 0)
 	}

@@ -25,6 +25,7 @@ func BaseUsage(n *Node) cost.Reading {
 		Node: n.ID(), Spot: n.cfg.Spot, Requests: cost.CountRequests(n.store.Totals()),
 		Run: binary.LittleEndian.Uint64(n.guard.nonce[8:]), // the first half comes from the cluster id
 	}
+	r.Zones = readZones(n)
 	r.WALStore = cost.CountWALStore(WALStoreTotals(n))
 	r.Requests = r.Requests.Add(r.WALStore.Requests)
 	if n.controller != nil {
@@ -51,6 +52,16 @@ func (n *Node) Usage() cost.Reading {
 				Stream: c.Stream, LeaderEpoch: c.LeaderEpoch, In: c.In, Out: c.Out,
 			})
 		}
+	}
+	return r
+}
+
+func readZones(n *Node) *cost.ZoneReading {
+	r := &cost.ZoneReading{Zone: n.cfg.Rack, Nodes: n.peerTraffic.read()}
+	if b := n.Broker(); b != nil && n.serves.Load() {
+		routing := &b.Counters().Routing
+		r.Epoch, r.Clients = b.Epoch(), b.ClientZones()
+		r.Relay = cost.Requests{Put: float64(routing.Puts.Load()), Get: float64(routing.Gets.Load())}
 	}
 	return r
 }

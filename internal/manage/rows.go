@@ -11,6 +11,7 @@ type Connection struct {
 	User     string `json:"user"`
 	Tenant   string `json:"tenant"`
 	Client   string `json:"client"` // the name that it gives itself
+	Zone     string `json:"zone"`   // empty if unknown
 	Since    int64  `json:"since"`
 }
 

@@ -29,14 +29,18 @@ type Conn struct {
 	onDrain atomic.Pointer[func(until host.Time)]
 	client  atomic.Pointer[access.Client] // see Admit
 
-	followsMetadata bool         // see Protocol
-	transferred     atomic.Int64 // bytes, in plus out
+	followsMetadata bool // see Protocol
 	shed            atomic.Bool
 	suspended       atomic.Bool
 	onSuspend       hook
 
 	description Description // without its Name
-	name        atomic.Pointer[string]
+	name        atomic.Pointer[clientName]
+	rack        atomic.Pointer[string] // see SetRack
+	subnetZone  string
+
+	in, out                   atomic.Int64 // bytes
+	collectedIn, collectedOut int64        // the part that zoneMeter has; guarded by Gateway.mu
 }
 
 // hook is a function that a front end may set while the Gateway calls it.
@@ -100,12 +104,25 @@ func (c *Conn) CountRequest() {
 	c.Tab.Received(1, 0)
 }
 
+// Received counts requests and bytes for the client's tenant and zone. A front end that bypasses Read calls it.
+func (c *Conn) Received(requests, bytes int) {
+	c.in.Add(int64(bytes))
+	c.Tab.Received(requests, bytes)
+}
+
+// Sent is like Received, for Write and Writev.
+func (c *Conn) Sent(bytes int64) {
+	c.out.Add(bytes)
+	c.Tab.Sent(bytes)
+}
+
+func (c *Conn) transferred() int64 { return c.in.Load() + c.out.Load() }
+
 // Read implements host.Conn.
 func (c *Conn) Read(p []byte) (int, error) {
 	n, err := c.Conn.Read(p)
 	c.Counters.BytesIn.Add(int64(n))
-	c.transferred.Add(int64(n))
-	c.Tab.Received(0, n)
+	c.Received(0, n)
 	return n, err
 }
 
@@ -113,8 +130,7 @@ func (c *Conn) Read(p []byte) (int, error) {
 func (c *Conn) Write(p []byte) (int, error) {
 	n, err := c.Conn.Write(p)
 	c.Counters.BytesOut.Add(int64(n))
-	c.transferred.Add(int64(n))
-	c.Tab.Sent(int64(n))
+	c.Sent(int64(n))
 	return n, err
 }
 
@@ -122,7 +138,6 @@ func (c *Conn) Write(p []byte) (int, error) {
 func (c *Conn) Writev(bufs [][]byte) (int64, error) {
 	n, err := c.Conn.Writev(bufs)
 	c.Counters.BytesOut.Add(n)
-	c.transferred.Add(n)
-	c.Tab.Sent(n)
+	c.Sent(n)
 	return n, err
 }

@@ -58,6 +58,7 @@ type Config struct {
 	Meter         *metering.Meter
 	OpenFiles     int64 // the limit of the process; 0 = none
 	Subnets       zone.Subnets
+	Rack          string
 }
 
 // Gateway owns the listeners and connections of a broker.
@@ -84,6 +85,7 @@ type Gateway struct {
 	conns    map[uint64]*Conn
 	byTenant map[tenant.Namespace]int64 // admitted connections
 	lastID   uint64
+	zones    zoneMeter
 	idle     host.Cond // signaled when conns becomes empty
 }
 
@@ -113,7 +115,7 @@ func NewGateway(
 	g := &Gateway{
 		Supervisor: sup, Access: control, h: sup.Host, topics: topics, counters: counters, conns: map[uint64]*Conn{},
 		refusals: stats.LogLimiter{Lines: 10, Interval: time.Second}, bound: cfg.Bound,
-		byTenant: map[tenant.Namespace]int64{}, Meter: cfg.Meter, subnets: cfg.Subnets,
+		byTenant: map[tenant.Namespace]int64{}, Meter: cfg.Meter, subnets: cfg.Subnets, zones: zoneMeter{own: cfg.Rack},
 	}
 	g.mu.Init(g.h)
 	g.idle.Init(g.h, &g.mu)
@@ -235,6 +237,7 @@ func (g *Gateway) admitAs(c *Conn, s *socket) {
 
 // add reports whether the connection is suspended from its start.
 func (g *Gateway) add(c *Conn) (suspended bool) {
+	c.subnetZone = g.subnets.Locate("", c.description.Address)
 	g.counters.Connections.Add(1)
 	c.Counters.Connections.Add(1)
 	g.mu.Lock()
@@ -253,6 +256,7 @@ func (g *Gateway) remove(c *Conn) {
 		return
 	}
 	delete(g.conns, c.id)
+	g.zones.collect(c)
 	g.countForTenant(c.Client(), -1)
 	g.counters.Connections.Add(-1)
 	c.Counters.Connections.Add(-1)

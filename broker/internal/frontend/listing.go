@@ -4,6 +4,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/weirmq/weir/internal/zone"
 )
 
 // nameBytesMax is the longest MQTT client identifier. Other protocols' names are cut to it.
@@ -18,18 +20,16 @@ type Description struct {
 	Since    time.Time
 }
 
+// clientName is what a client calls itself, and the zone that this names, if any.
+type clientName struct{ text, zone string }
+
 // SetName records what the client calls itself. Any task may call it.
 func (c *Conn) SetName(name string) {
 	name = name[:min(len(name), nameBytesMax)]
-	if old := c.name.Load(); old == nil || *old != name {
-		c.name.Store(new(strings.Clone(name)))
+	if old := c.name.Load(); old == nil || old.text != name {
+		text := strings.Clone(name)
+		c.name.Store(&clientName{text, zone.FromClientID(text)})
 	}
-}
-
-// Zone returns the zone that the client's name or address gives, or "". Any task may call it.
-func (c *Conn) Zone() string {
-	d := c.Describe()
-	return c.gateway.subnets.Locate(d.Name, d.Address)
 }
 
 // Describe may be called by any task.
@@ -37,15 +37,18 @@ func (c *Conn) Describe() Description {
 	d := c.description
 	d.Number = c.id
 	if name := c.name.Load(); name != nil {
-		d.Name = *name
+		d.Name = name.text
 	}
 	return d
 }
 
-// Conns returns the open connections, oldest first, without those of Exchange.
+// Conns returns the open connections of clients, oldest first.
 func (g *Gateway) Conns() []*Conn {
-	return slices.DeleteFunc(g.openConns(), func(c *Conn) bool {
-		_, relayed := c.Conn.(*exchangeConn)
-		return relayed
-	})
+	return slices.DeleteFunc(g.openConns(), (*Conn).isInternal)
+}
+
+// isInternal is true for a request of Exchange, and for the entry of a tunnel, whose target lists and meters it.
+func (c *Conn) isInternal() bool {
+	_, exchange := c.Conn.(*exchangeConn)
+	return exchange || c.role == entry
 }

@@ -50,13 +50,13 @@ func (g *Gateway) Relieve(sc *host.Scope, r load.Relief) (ended int) {
 	conns := slices.DeleteFunc(g.openConns(), func(c *Conn) bool { return c.followsMetadata })
 	traffic := make([]float64, len(conns))
 	for i, c := range conns {
-		traffic[i] = float64(c.transferred.Load())
+		traffic[i] = float64(c.transferred())
 	}
 	if g.h.Sleep(sc, r.Period) != nil {
 		return 0
 	}
 	for i, c := range conns {
-		traffic[i] = (float64(c.transferred.Load()) - traffic[i]) / r.Period.Seconds()
+		traffic[i] = (float64(c.transferred()) - traffic[i]) / r.Period.Seconds()
 	}
 	r.Connections = min(r.Connections, max(1, int(r.Period/shedEvery)))
 	chosen := r.Choose(traffic)

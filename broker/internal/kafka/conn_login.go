@@ -105,7 +105,7 @@ func (l *login) next() error {
 	if err := c.in.read(frame); err != nil {
 		return err
 	}
-	c.client.Tab.Received(1, 4+len(frame))
+	c.client.Received(1, 4+len(frame))
 	call := newCall()
 	call.conn, call.identity, call.received = c, c.identity, s.h.Now()
 	if l.raw {

@@ -282,12 +282,13 @@ func (c *conn) take(key int16, size int, memory *frontend.RequestMemory) error {
 
 // begin decodes a request, starts it and puts it in the line of those to answer.
 func (c *conn) begin(call *call, frame []byte) error {
-	c.client.Tab.Received(1, 4+len(frame))
+	c.client.Received(1, 4+len(frame))
 	body, err := c.srv.decodeHeader(frame, call)
 	if err == nil && !call.done {
 		err = call.decode(body)
 	}
 	if err == nil && !call.done {
+		c.client.SetRack(rackIn(call.req))
 		err = c.meter.admit(c, call)
 	}
 	if err == nil && c.tunnel != nil {

@@ -184,7 +184,7 @@ func (c *conn) write(now host.Time, bufs [][]byte) bool {
 	if len(bufs) == 0 {
 		var n int
 		n, err = c.nc.Write(o.joined)
-		c.client.Tab.Sent(int64(n))
+		c.client.Sent(int64(n))
 	} else {
 		if len(o.joined) > 0 {
 			o.vec = append(append(o.vec[:0], o.joined), bufs...)
@@ -192,7 +192,7 @@ func (c *conn) write(now host.Time, bufs [][]byte) bool {
 		}
 		var n int64
 		n, err = c.writev(bufs)
-		c.client.Tab.Sent(n)
+		c.client.Sent(n)
 		clear(o.vec)
 	}
 	if errors.Is(err, host.ErrTimeout) {

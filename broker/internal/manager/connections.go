@@ -34,7 +34,7 @@ func (c *call) localConnections() manage.Page[manage.Connection] {
 		case c.Tenant != "" && c.Tenant != row.Tenant, c.User != "" && c.User != row.User:
 		case c.Protocol != "" && !strings.EqualFold(c.Protocol, row.Protocol):
 		case c.mayOnConnection(row, acl.Describe, acl.Describe):
-			pager.Add(row, row.ID, row.Client, row.Address, row.User, row.Tenant)
+			pager.Add(row, row.ID, row.Client, row.Address, row.User, row.Tenant, row.Zone)
 		}
 	}
 	return pager.Page()
@@ -44,7 +44,7 @@ func (m *Manager) describe(conn *frontend.Conn) manage.Connection {
 	d, self := conn.Describe(), m.deps.Member
 	row := manage.Connection{
 		ID: fmt.Sprintf("%d-%d-%d", self.NodeID, self.Epoch, d.Number), Broker: self.NodeID, Protocol: d.Protocol,
-		Address: d.Address, Client: d.Name, Since: d.Since.UnixMilli(),
+		Address: d.Address, Client: d.Name, Since: d.Since.UnixMilli(), Zone: conn.MeteredZone(),
 	}
 	if client := conn.Client(); client != nil {
 		row.User, row.Tenant = client.User(), client.Namespace.Name()

@@ -64,6 +64,19 @@ func TestSnapshotCombinesTheReports(t *testing.T) {
 	require.Equal(t, Listener{2, "MQTT", "", 7, Traffic{ptr(50.0), ptr(0.0)}}, s.Listeners[1])
 }
 
+func TestNodesShowTheirTrafficWithOtherZones(t *testing.T) {
+	s, _ := secondSnapshot(12, func(s *Sample) {
+		z := &cost.ZoneReading{Zone: "a"}
+		z.Nodes.Other, z.Clients.Other.In, z.Clients.Same.In = 200, 400, 9000
+		z.Clients.Unknown.Out, z.Clients.Unknown.Connections = 80, 3
+		s.Reports[0].Usage.Zones = z
+	})
+	n := s.Nodes[0]
+	require.Equal(t, []float64{300, 40, 3}, []float64{*n.CrossZone, *n.UnknownZone, float64(*n.UnknownZoneClients)})
+	require.Nil(t, s.Nodes[1].CrossZone, "an older release")
+	require.Len(t, s.Summary.Cost.ZoneWarnings, 2)
+}
+
 func TestWhatAnUnreachableNodeHoldsIsUnknown(t *testing.T) {
 	s, point := secondSnapshot(12, func(s *Sample) { s.Reports = s.Reports[:1] })
 	require.Len(t, s.Summary.Problems, 1)

@@ -22,6 +22,8 @@ type Bill struct {
 	Baselines   []Baseline `json:"baselines"`
 	Assumptions []string   `json:"assumptions"`
 	Missing     []string   `json:"missing"`
+
+	ZoneWarnings []string `json:"zoneWarnings"`
 }
 
 // BillLine is one item of a Bill.
@@ -75,7 +77,7 @@ func (b *builder) addCost(m cost.Measurement, prices cost.Prices) {
 	c := prices.Compare(hour.Usage, kafka, cost.Integral)
 	bill := &Bill{
 		Currency: prices.Currency, Seconds: m.Usage.Hours * 3600, Weir: c.Weir.Total * month, Kafka: c.Kafka.Total * month,
-		Missing: append([]string{}, m.Missing[:min(len(m.Missing), problemsMax)]...),
+		Missing: append([]string{}, m.Missing[:min(len(m.Missing), problemsMax)]...), ZoneWarnings: m.Zones.Warnings(),
 		Assumptions: []string{
 			fmt.Sprintf("Prices: %s. %s", strings.TrimSuffix(prices.Name, "."), prices.Note),
 			fmt.Sprintf("The measured rates last for a month of %g hours. Each node is one instance.", month),

@@ -42,6 +42,7 @@ func (b *builder) addNodes(controllers []api.Member) {
 		switch {
 		case r != nil:
 			b.billed = append(b.billed, cost.NodeSample{Node: id, Reading: &r.Usage})
+			b.addZones(&row, &r.Usage)
 		case live || n.controller != nil:
 			why := cmp.Or(b.sample.Failures[n.address()], "no response")
 			b.billed = append(b.billed, cost.NodeSample{Node: id, Problem: why})
@@ -88,6 +89,23 @@ func (b *builder) addLoad(row *Node, r *Report, produce, wal *Histogram) {
 	row.ProduceP99 = own.quantile(0.99)
 	produce.addChange(was.Produce, now.Produce)
 	wal.addChange(was.WALCommit, now.WALCommit)
+}
+
+func (b *builder) addZones(row *Node, now *cost.Reading) {
+	if now.Zones == nil {
+		return
+	}
+	row.Rack, row.UnknownZoneClients = now.Zones.Zone, ptr(now.Zones.Clients.Unknown.Connections)
+	previous := b.previous[now.Node]
+	if previous == nil || previous.Usage.Run != now.Run {
+		return
+	}
+	var used cost.ZoneUsage
+	used.Add(previous.Usage.Zones, now.Zones)
+	row.UnknownZone = ptr(float64(used.Bytes.Unknown.Total()) / b.seconds)
+	if row.Rack != "" {
+		row.CrossZone = ptr(float64(used.Bytes.Other.Total()) / b.seconds)
+	}
 }
 
 func (b *builder) addListeners(node int32, r *Report) {

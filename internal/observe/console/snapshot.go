@@ -92,6 +92,10 @@ type Node struct {
 	Pending     *int64   `json:"pending"`
 	ProduceP99  *float64 `json:"produceP99"`
 	Connections *int64   `json:"connections"`
+	// The rates to and from other and unknown zones, of its clients and of the nodes that it dialled.
+	CrossZone          *float64 `json:"crossZone"`
+	UnknownZone        *float64 `json:"unknownZone"`
+	UnknownZoneClients *int64   `json:"unknownZoneClients"`
 }
 
 // Listener is a broker's address for the clients of one protocol. Its rates are messages per second.

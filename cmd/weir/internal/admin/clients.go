@@ -17,8 +17,10 @@ func connectionCommand() *cobra.Command {
 func connectionList(conn *cli.ClientOptions) *cobra.Command {
 	r := &manage.Request{Op: manage.ListConnections}
 	cmd := listCommand(conn, r, "List the connections to all brokers",
-		"ID\tBROKER\tPROTOCOL\tADDRESS\tUSER\tTENANT\tSINCE\tCLIENT", func(c manage.Connection) cells {
-			return cells{c.ID, cli.Decimal(c.Broker), c.Protocol, c.Address, c.User, c.Tenant, formatMillis(c.Since), c.Client}
+		"ID\tBROKER\tPROTOCOL\tADDRESS\tUSER\tTENANT\tSINCE\tZONE\tCLIENT", func(c manage.Connection) cells {
+			return cells{
+				c.ID, cli.Decimal(c.Broker), c.Protocol, c.Address, c.User, c.Tenant, formatMillis(c.Since), c.Zone, c.Client,
+			}
 		})
 	cmd.Flags().StringVar(&r.Protocol, "protocol", "", "list only kafka, mqtt, amqp, sqs, mns or rocketmq")
 	cmd.Flags().StringVar(&r.User, "of-user", "", "list only the connections of this `user`")

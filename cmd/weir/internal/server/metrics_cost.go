@@ -24,6 +24,7 @@ func collectCost(n *node.Node, emit emitFunc) {
 	emit(metricBillable, reading.Requests.Put, "put")
 	emit(metricBillable, reading.Requests.Get, "get")
 	emit(metricBillable, reading.Requests.Delete, "delete")
+	collectZoneTraffic(reading.Zones, emit)
 	hour := cost.Usage{
 		Hours: 1, OnDemandHours: oneIf(!reading.Spot), SpotHours: oneIf(reading.Spot),
 		ControllerHours: oneIf(reading.ControllerOnly && !reading.Spot),

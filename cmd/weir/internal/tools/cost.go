@@ -95,7 +95,8 @@ not measure, such as an unreachable node, is listed under the bill. See docs/ope
 	c.http.Flags(f)
 	c.cluster.Flags(f, cli.DefaultClusterAddr)
 	f.DurationVar(&c.duration, "duration", 10*time.Second, "how long to measure")
-	f.IntVar(&c.zones, "zones", 0, "zones over which brokers and clients are spread (default: the brokers' racks)")
+	f.IntVar(&c.zones, "zones", 0,
+		"assume brokers and clients spread evenly over this many zones (default: measure the traffic between zones)")
 	f.IntVar(&c.top, "top", 20, "number of topics to list; 0 lists all, as --json always does")
 	cmd.MarkFlagsMutuallyExclusive("http", "cluster")
 	cmd.AddCommand(costEstimateCommand(), costPricesCommand())
@@ -146,9 +147,12 @@ func (c *meterFlags) run(cmd *cobra.Command, _ []string) error {
 			return errors.New("interrupted before anything was measured")
 		}
 		if c.zones > 0 {
-			m.Usage.Traffic.Zones = c.zones
+			m.Usage.Traffic.Zones, m.Usage.Traffic.Crossed = c.zones, nil
 		}
 		report = newMeterReport(m, prices, c.kafka)
+		if c.zones == 0 {
+			report.ZoneWarnings = m.Zones.Warnings()
+		}
 		source.annotate(report)
 		return nil
 	})

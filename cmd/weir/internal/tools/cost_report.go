@@ -30,7 +30,10 @@ func priceUsage(period string, u cost.Usage, p cost.Prices, k cost.Kafka, method
 		Comparison: p.Compare(u, k, method), OtherMethod: p.Compare(u, k, other), Baselines: p.Baselines(u, k, method),
 	}
 	zones := "The itemized bill has brokers and clients in one zone."
-	if u.Traffic.Zones > 1 {
+	if u.Traffic.Crossed != nil && period == "hour" {
+		zones = fmt.Sprintf("weir's traffic between zones is measured. Kafka's is calculated for brokers and clients "+
+			"spread evenly over %d zone(s).", u.Traffic.Zones)
+	} else if u.Traffic.Zones > 1 {
 		zones = fmt.Sprintf("Brokers and clients are spread evenly over %d zones, and no client prefers its own.",
 			u.Traffic.Zones)
 	}
@@ -57,6 +60,13 @@ func (r *pricedUsage) billTable() string {
 	if wal := u.WALStore; wal != (cost.WALStoreUsage{}) {
 		used[4] += fmt.Sprintf("; of these, the WAL store: %.0f PUT, %.0f GET and %s written for %s", wal.Requests.Put,
 			wal.Requests.Get, cli.FormatGiB(wal.UploadGiB), r.money(r.Prices.WALStoreCost(wal)))
+	}
+	if u.Relay != (cost.Requests{}) {
+		used[4] += fmt.Sprintf("; of these, zone routing: %.0f PUT, %.0f GET", u.Relay.Put, u.Relay.Get)
+	}
+	if c := u.Traffic.Crossed; c != nil {
+		used[5] = fmt.Sprintf("%s from clients, %s to clients, %s between nodes",
+			cli.FormatGiB(c.Producers), cli.FormatGiB(c.Consumers), cli.FormatGiB(c.Nodes))
 	}
 	if u.ControllerHours > 0 {
 		used[0] += ", of which " + cli.FormatAmount(u.ControllerHours) + " h controller-only"
@@ -99,6 +109,9 @@ type meterReport struct {
 	pricedUsage
 	Topics  []cost.TopicBill `json:"topics"`
 	Missing []string         `json:"missing"` // empty if everything was measured
+
+	Zones        cost.ZoneUsage `json:"zone_traffic"`
+	ZoneWarnings []string       `json:"zone_warnings"`
 }
 
 func newMeterReport(m cost.Measurement, p cost.Prices, k cost.Kafka) *meterReport {
@@ -106,6 +119,7 @@ func newMeterReport(m cost.Measurement, p cost.Prices, k cost.Kafka) *meterRepor
 	r := &meterReport{
 		MeasuredSeconds: m.Usage.Hours * 3600, Missing: append([]string{}, m.Missing...), PeakConnections: m.Connections,
 		pricedUsage: priceUsage("hour", hour.Usage, p, k, cost.Integral, cost.FinalBytes),
+		Zones:       m.Zones, ZoneWarnings: []string{},
 	}
 	r.Topics = hour.Allocate(r.Comparison)
 	r.Assumptions = append(r.Assumptions,
@@ -118,11 +132,25 @@ func newMeterReport(m cost.Measurement, p cost.Prices, k cost.Kafka) *meterRepor
 func (r *meterReport) text(top int) string {
 	measured := time.Duration(r.MeasuredSeconds * float64(time.Second)).Round(100 * time.Millisecond)
 	return fmt.Sprintf("cluster %s, measured for %s: %s/s in, %s/s out\nconnections at the peak: %d\n\n%s\n"+
-		"Storage is integrated over time. With the final bytes charged throughout: weir %s, Kafka %s.\n\n%s\n%s%s%s",
+		"Storage is integrated over time. With the final bytes charged throughout: weir %s, Kafka %s.\n\n%s\n%s%s%s%s",
 		r.Cluster, measured, cli.FormatGiB(r.Usage.Traffic.InGiB/3600), cli.FormatGiB(r.Usage.Traffic.OutGiB/3600),
 		r.PeakConnections, r.billTable(), r.money(r.OtherMethod.Weir.Total), r.money(r.OtherMethod.Kafka.Total),
-		r.baselineTables(), r.topicTable(top)+r.walPolicyTable("measured", walMeterNote),
-		formatCostList("Assumptions", r.Assumptions), formatCostList("Warning, the bill is incomplete", r.Missing))
+		r.baselineTables(), r.zoneTable()+r.topicTable(top)+r.walPolicyTable("measured", walMeterNote),
+		formatCostList("Assumptions", r.Assumptions), formatCostList("Warning, the bill is incomplete", r.Missing),
+		formatCostList("Warning, zones are unknown", r.ZoneWarnings))
+}
+
+// zoneTable renders the measured rates, if the bill is based on them.
+func (r *meterReport) zoneTable() string {
+	if r.Usage.Traffic.Crossed == nil {
+		return ""
+	}
+	rate := func(bytes int64) string { return cli.FormatGiB(float64(bytes) / cost.GiB / r.MeasuredSeconds) }
+	rows := [][]string{{"MEASURED PER SECOND", "FROM CLIENTS", "TO CLIENTS", "BETWEEN NODES"}}
+	for where, b := range r.Zones.Bytes.All {
+		rows = append(rows, []string{where + " zone", rate(b.FromClients), rate(b.ToClients), rate(b.Nodes)})
+	}
+	return cli.FormatCostTable(rows, 3) + "\n"
 }
 
 func (r *meterReport) topicTable(top int) string {

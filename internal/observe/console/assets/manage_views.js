@@ -60,8 +60,8 @@ export const manageViews = {
   clients: {title: 'Clients', parts: () => [
     table('user/connections', 'Connections', [
       ['client', 'Client id', text, 'wrap'], ['protocol', 'Protocol', text], ['address', 'Address', text],
-      ['user', 'User', text, 'wrap'], tenant, ['broker', 'Broker', text], ['since', 'Since', dateTime],
-      number('id', '', disconnectButton),
+      ['zone', 'Zone', text, 'wrap'], ['user', 'User', text, 'wrap'], tenant, ['broker', 'Broker', text],
+      ['since', 'Since', dateTime], number('id', '', disconnectButton),
     ], {size: 15, choice: ['protocol', 'Kafka', 'MQTT', 'AMQP', 'SQS', 'MNS', 'RocketMQ'], empty: 'You can see no connections.'}),
     table('user/sessions', 'MQTT sessions', [
       ['client', 'Client id', text, 'wrap'], tenant, ['state', 'State', badge], ['broker', 'Broker', text],

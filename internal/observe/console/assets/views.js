@@ -51,6 +51,11 @@ const nodes = size => table('nodes', 'Nodes', [
   number('pending', 'Backlog', bytes), number('produceP99', 'Produce p99', seconds),
 ], {sort: 'node', size, empty: 'No node has registered yet.'});
 
+const zoneTraffic = () => table('nodes', 'Traffic between zones', [
+  ['node', 'Node', nodeLink], ['rack', 'Zone', text], number('crossZone', 'With other zones', rate),
+  number('unknownZone', 'With unknown zones', rate), number('unknownZoneClients', 'Connections of unknown zones'),
+], {sort: '-crossZone', size: 10, empty: 'No node has registered yet.'});
+
 const listeners = filter => table('listeners', 'Client listeners', [
   ['node', 'Node', nodeLink], ['protocol', 'Protocol', text], ['address', 'Address', text],
   number('connections', 'Connections'), number('in', 'Messages in/s', compact), number('out', 'Messages out/s', compact),
@@ -168,7 +173,8 @@ export const views = {
     tiles(({cost}) => [
       ['weir', money(cost?.weir), perMonth(cost)], ['Kafka, same traffic', money(cost?.kafka), perMonth(cost)],
       ['Kafka ÷ weir', cost?.weir ? `${(cost.kafka / cost.weir).toFixed(1)}×` : '–', 'without tiered storage'],
-      ['Measured for', seconds(cost && Math.round(cost.seconds)), cost?.missing.length ? 'incomplete; see below' : ''],
+      ['Measured for', seconds(cost && Math.round(cost.seconds)),
+        cost?.missing.length || cost?.zoneWarnings.length ? 'incomplete; see below' : ''],
     ]),
     amounts('Monthly bill', () => ['Item', 'weir', 'Kafka, published method'],
       cost => cost.lines.map(l => [l.name, l.weir, l.kafka])),
@@ -179,7 +185,9 @@ export const views = {
       ['topic', 'Topic', (name, row) => row.partitions ? link('topic')(name) : text(name), 'wrap'],
       number('stored', 'Stored', bytes), number('weir', 'weir', money), number('kafka', 'Kafka', money),
     ], {sort: '-weir', size: 25, empty: 'Measuring…'}),
+    zoneTraffic(),
     notes('Assumptions', ({cost}) => [
+      ...cost?.zoneWarnings.map(line => `Unknown zones: ${line}`) ?? [],
       ...cost?.missing.map(line => `Incomplete: ${line}`) ?? [], ...cost?.assumptions ?? [],
       'For your own prices or a longer period, run “weir cost”.',
     ]),
