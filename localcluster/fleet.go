@@ -38,7 +38,7 @@ type instance struct {
 }
 
 func newFleet(c *Cluster, spec Spec) *brokerFleet {
-	f := &brokerFleet{c: c, spec: spec, pools: fleet.Keys(nil), desired: map[fleet.Key]int{}}
+	f := &brokerFleet{c: c, spec: spec, pools: fleet.Keys(spec.zones()), desired: map[fleet.Key]int{}}
 	spot := slices.DeleteFunc(slices.Clone(f.pools), func(key fleet.Key) bool { return key.Market != fleet.Spot })
 	for i := range spec.FleetMin {
 		f.desired[spot[i%len(spot)]]++
@@ -97,7 +97,11 @@ func (f *brokerFleet) update(change func()) {
 }
 
 func (f *brokerFleet) launchLocked(key fleet.Key) error {
-	n, err := f.spec.newInstance(f.c.nodes, key.Market == fleet.Spot)
+	nodes := slices.Clone(f.c.nodes)
+	for _, i := range f.instances {
+		nodes = append(nodes, i.node)
+	}
+	n, err := f.spec.newInstance(nodes, key)
 	if err != nil {
 		return err
 	}

@@ -136,9 +136,11 @@ func TestABrokerThatCannotStartIsReportedAndRetried(t *testing.T) {
 
 func TestBadFleetRequestsAreRefused(t *testing.T) {
 	r := newFleetRig(t)
-	for _, request := range []fleetRequest{{Market: 2}, {Desired: -1}, {Desired: nodesMax + 1}} {
+	for request, want := range map[fleetRequest]string{
+		{Market: 2}: "no such pool", {Desired: -1}: "pool has 0 to 50", {Desired: nodesMax + 1}: "pool has 0 to 50",
+	} {
 		_, err := Provider{r.dir}.call(t.Context(), "resize", request)
-		require.ErrorContains(t, err, "a local pool has 0 to 50")
+		require.ErrorContains(t, err, want)
 	}
 	_, err := Provider{t.TempDir()}.call(t.Context(), "describe", fleetRequest{})
 	require.ErrorIs(t, err, ErrNotUp)
@@ -159,7 +161,7 @@ func TestFleetSettingsByRole(t *testing.T) {
 	require.NoError(t, err)
 	require.Subset(t, s.settings(nodes[0], nodes),
 		map[string]string{"roles": "[controller]", "fleet": "local", "fleet-dir": s.Dir, "scale": "1..6"})
-	n, err := s.newInstance(nodes, true)
+	n, err := s.newInstance(nodes, fleet.Key{Market: fleet.Spot})
 	require.NoError(t, err)
 	set := s.settings(n, nodes)
 	require.Subset(t, set, map[string]string{"roles": "[broker]", "instance-id": n.instance, "spot": "true",

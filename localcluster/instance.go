@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strconv"
 	"time"
+
+	"github.com/weirmq/weir/internal/elastic/fleet"
 )
 
 // instanceLogsMax is how many logs of exited instances are kept.
@@ -67,7 +69,7 @@ func (s *Spec) addFleetSettings(set map[string]string, n *Node) {
 }
 
 // newInstance plans a fleet broker that joins nodes, on any free ports and without proxies, and writes its files.
-func (s *Spec) newInstance(nodes []*Node, spot bool) (*Node, error) {
+func (s *Spec) newInstance(nodes []*Node, pool fleet.Key) (*Node, error) {
 	held := reservations{anyFree: true}
 	free, err := (&Spec{}).addresses(&held, 1, nil)
 	listeners, listenErr := fleetListeners(nodes[0], &held)
@@ -78,12 +80,16 @@ func (s *Spec) newInstance(nodes []*Node, spot bool) (*Node, error) {
 	dir, id := filepath.Dir(nodes[0].Data), fmt.Sprintf("fleet-%08x", rand.Uint32())
 	base, addrs := filepath.Join(dir, id), free[0]
 	n := &Node{
-		Broker: true, instance: id, spot: spot, Kafka: addrs[0], kafkaBehind: addrs[0], Cluster: addrs[1],
-		clusterBehind: addrs[1], HTTP: addrs[2], store: s.StoreAddr, Listeners: listeners,
+		Broker: true, instance: id, spot: pool.Market == fleet.Spot, Zone: pool.Zone,
+		Kafka: addrs[0], kafkaBehind: addrs[0], Cluster: addrs[1], clusterBehind: addrs[1],
+		HTTP: addrs[2], store: s.StoreAddr, Listeners: listeners,
 		Data: base, Config: base + ".yaml", Log: base + ".log", NoticeFile: base + ".notice",
 	}
 	if !s.NoGossip {
 		n.gossip = loopback + ":0"
+	}
+	if err := s.planRouting(n, nodes); err != nil {
+		return nil, err
 	}
 	if err := errors.Join(pruneInstanceLogs(dir), s.writeNode(n, nodes)); err != nil {
 		return nil, errors.Join(err, removeInstance(base))

@@ -250,6 +250,7 @@ func (p *process) gone(ctx context.Context) error {
 type Status struct {
 	ID      int    `json:"id"`
 	Roles   string `json:"roles"`
+	Zone    string `json:"zone,omitempty"`
 	Kafka   string `json:"kafka,omitempty"`
 	Cluster string `json:"cluster"`
 	HTTP    string `json:"http"`
@@ -271,7 +272,7 @@ func (p *process) status() Status {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	n := p.node
-	s := Status{ID: p.id(), Roles: n.Roles(), Cluster: n.Cluster, HTTP: n.HTTP, Data: n.Data, Log: n.Log,
+	s := Status{ID: p.id(), Roles: n.Roles(), Zone: n.Zone, Cluster: n.Cluster, HTTP: n.HTTP, Data: n.Data, Log: n.Log,
 		Phase: p.phase, How: p.how, Took: p.took.Seconds(), Instance: n.instance, Spot: n.spot, Listeners: n.Listeners}
 	if n.Broker {
 		s.Kafka = n.Kafka

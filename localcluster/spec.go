@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"github.com/weirmq/weir/internal/harness/launch"
+	"github.com/weirmq/weir/internal/zone"
 )
 
 // Spec says which cluster is wanted.
@@ -40,6 +41,9 @@ type Spec struct {
 	// FleetMin and FleetMax bound the brokers that the autoscaler runs besides Brokers, which may then be 0. These have
 	// no proxies. FleetMax 0 means no fleet.
 	FleetMin, FleetMax int
+	// Zones spreads the nodes and the fleet over this many racks, named a, b, c and so on. If Set has zone-routing, each
+	// broker also takes 64 ports, from 700 above BasePort.
+	Zones int
 }
 
 // Node is one node of a plan. Addresses are host:port.
@@ -54,6 +58,7 @@ type Node struct {
 	Config     string // file
 	Log        string // file: what its processes print
 	NoticeFile string
+	Zone       string // "" without Spec.Zones
 	Listeners
 
 	kafkaBehind, clusterBehind string // where the process itself listens
@@ -62,6 +67,7 @@ type Node struct {
 	instance                   string // id of a fleet broker, whose ID is 0; "" for other nodes
 	spot                       bool
 	https                      bool // its HTTP port uses TLS
+	routing                    zone.PortRange
 }
 
 // Roles is "controller, broker" and so on.
@@ -110,7 +116,7 @@ func (s *Spec) check() error {
 			return fmt.Errorf("the setting %s is assigned per node and cannot be overridden", name)
 		}
 	}
-	return s.checkFleet()
+	return cmp.Or(s.checkFleet(), s.checkZones())
 }
 
 // own are the settings that the plan decides.
@@ -162,7 +168,7 @@ func (s *Spec) plan() ([]*Node, error) {
 			n.store = ""
 		}
 	}
-	return nodes, nil
+	return nodes, s.planZones(nodes)
 }
 
 // founded are the cluster addresses of the nodes that an earlier cluster in dir had: its members know each other by
@@ -249,6 +255,7 @@ func (s *Spec) settings(n *Node, nodes []*Node) map[string]string {
 	}
 	maps.Copy(set, s.Set)
 	n.setListeners(set)
+	n.setZone(set)
 	var roles, join []string
 	if n.Controller {
 		roles = append(roles, "controller")

@@ -193,7 +193,7 @@ var arrows = withBrokerArrows(map[string]arrow{
 		"internal/config/workloadfile", "internal/config/yamlfile", "internal/elastic/cost", "internal/usage",
 	}},
 	"internal/config/clusterinit": {level: 69, may: []string{
-		"internal/config/profile", "internal/config/yamlfile", "internal/store/storefile", "objectstore",
+		"internal/config/profile", "internal/config/yamlfile", "internal/store/storefile", "internal/zone", "objectstore",
 	}},
 	"internal/config/profile":         {level: 68, may: []string{"internal/config/yamlfile", "internal/store/storefile"}},
 	"internal/config/workloadfile":    {level: 21, may: []string{"internal/config/yamlfile"}},
@@ -236,10 +236,12 @@ var arrows = withBrokerArrows(map[string]arrow{
 	"sim/internal/faultlog":   {level: 58, may: []string{"fault", "host"}},
 
 	// localcluster runs real processes; it knows of weir what a configuration file and a socket say.
-	"localcluster": {level: 65, may: []string{"host", "internal/elastic/fleet", "internal/harness/launch"}},
-	"cmd/weir":     {level: 74, below: true},
-	"crashtest":    {level: 70, below: true}, // tests of the binary only
-	"jepsen":       {level: 70, below: true}, // tests of a cluster of them
+	"localcluster": {level: 65, may: []string{
+		"host", "internal/elastic/fleet", "internal/harness/launch", "internal/units", "internal/zone",
+	}},
+	"cmd/weir":  {level: 74, below: true},
+	"crashtest": {level: 70, below: true}, // tests of the binary only
+	"jepsen":    {level: 70, below: true}, // tests of a cluster of them
 
 	"cmd/weir/internal/cli":     {level: 70, below: true},
 	"cmd/weir/internal/clitest": {level: 71, below: true},

@@ -18,6 +18,7 @@ import (
 	"github.com/weirmq/weir/internal/config/profile"
 	"github.com/weirmq/weir/internal/config/yamlfile"
 	"github.com/weirmq/weir/internal/store/storefile"
+	"github.com/weirmq/weir/internal/zone"
 	"github.com/weirmq/weir/objectstore"
 )
 
@@ -56,6 +57,8 @@ type Options struct {
 	Controllers int    // of the whole cluster; 0 for the default
 	Store       string // the object store's configuration file; "" for a directory on one machine
 	WAL         string // "" for the default
+	Routing     bool
+	Subnets     zone.Subnets
 	ValidFor    time.Duration
 	Now         time.Time
 	// CheckCloud is thanosstore.Check, which links the cloud SDKs.
@@ -80,6 +83,9 @@ type record struct {
 	OwnStore bool   `json:"ownStore"`
 	// Shared is the path of SharedDir in the nodes' files; "" if its first nodes shared no directory.
 	Shared string `json:"shared"`
+
+	Routing bool   `json:"zoneRouting,omitempty"`
+	Subnets string `json:"zoneSubnets,omitempty"`
 }
 
 type cluster struct {
@@ -130,6 +136,10 @@ func plan(o Options) (c *cluster, err error) {
 		return nil, err
 	}
 	if c.nodes, err = place(nil, o.Hosts); err != nil {
+		return nil, err
+	}
+	c.Routing, c.Subnets = o.Routing, o.Subnets.String()
+	if err := c.planZones(0); err != nil {
 		return nil, err
 	}
 	quorum, wal := 3, WALObject
@@ -254,6 +264,9 @@ func Add(o Options) (Result, error) {
 	if c.nodes, err = place(c.nodes, o.Hosts); err != nil {
 		return Result{}, err
 	}
+	if err := c.planZones(first); err != nil {
+		return Result{}, err
+	}
 	if err := appoint(c.nodes, first, cmp.Or(o.Controllers, len(controllers(c.nodes)))); err != nil {
 		return Result{}, err
 	}
@@ -336,7 +349,8 @@ func readJSON[T record | Node](path string, into *T) error {
 func (c *cluster) result(dir string, nodes []Node) Result {
 	return Result{
 		Dir: dir, Nodes: nodes, Expires: c.ca.until, WAL: c.WAL, OneMachine: oneMachine(c.nodes), OwnStore: c.OwnStore,
-		OwnVolumes: c.Shared != "" && c.WAL == WALVolume && nodes[0].sharesMachine(c.nodes[0]), Warnings: c.warnings(),
+		OwnVolumes: c.Shared != "" && c.WAL == WALVolume && nodes[0].sharesMachine(c.nodes[0]),
+		Warnings:   append(c.warnings(), c.zoneWarnings()...),
 	}
 }
 

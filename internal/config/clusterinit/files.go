@@ -23,7 +23,7 @@ func (c *cluster) addNodes(t *tree, nodes []Node) error {
 		for _, name := range sharedFiles {
 			t.secret(dir, name, c.files[name])
 		}
-		t.public(dir, ConfigFile, []byte(c.nodeHeader(n)+c.nodeStorage(n)+nodeSecurity+c.nodeProtocols(n)))
+		t.public(dir, ConfigFile, []byte(c.nodeHeader(n)+c.nodeZone(n)+c.nodeStorage(n)+nodeSecurity+c.nodeProtocols(n)))
 		data, err := json.Marshal(n)
 		if err != nil {
 			return err
@@ -161,7 +161,7 @@ sasl.mechanism=SCRAM-SHA-512
 sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required username="admin" password="%s";
 ssl.truststore.type=PEM
 ssl.truststore.certificates=%s
-`
+%s`
 
 const librdkafkaText = `# For clients built on librdkafka: kcat -F librdkafka.properties
 # Give an application its own user instead of admin: see weir user and weir acl.
@@ -173,7 +173,7 @@ sasl.username=admin
 sasl.password=%s
 # Change this path if you move the directory.
 ssl.ca.location=%s
-`
+%s`
 
 func (c *cluster) addClient(t *tree) error {
 	dir := filepath.Join(c.dir, profile.ClientDir)
@@ -189,8 +189,8 @@ func (c *cluster) addClient(t *tree) error {
 	brokers := strings.Join(addresses(c.nodes, Node.Kafka), ",")
 	password := strings.TrimSpace(string(c.files[passwordFile]))
 	ca := strings.ReplaceAll(strings.TrimSpace(string(c.ca.cert)), "\n", " \\\n  ")
-	t.secret(dir, "java.properties", fmt.Appendf(nil, javaText, brokers, password, ca))
+	t.secret(dir, "java.properties", fmt.Appendf(nil, javaText, brokers, password, ca, c.clientZone()))
 	t.secret(dir, "librdkafka.properties",
-		fmt.Appendf(nil, librdkafkaText, brokers, password, filepath.Join(dir, "ca.crt")))
+		fmt.Appendf(nil, librdkafkaText, brokers, password, filepath.Join(dir, "ca.crt"), c.clientZone()))
 	return nil
 }

@@ -1,6 +1,7 @@
 package clusterinit
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net"
@@ -29,6 +30,9 @@ type Node struct {
 	Host       string `json:"host"`
 	Port       int    `json:"port"` // for Kafka clients
 	Controller bool   `json:"controller"`
+
+	Zone        string `json:"zone,omitempty"`
+	RoutingPort int    `json:"routingPort,omitempty"` // the first of its range; 0 without zone routing
 }
 
 // Name is the name of the node's directory.
@@ -74,11 +78,13 @@ func (n Node) sharesPorts(other Node) bool {
 	return n.Host == other.Host || n.sharesMachine(other) && (n.Host == "localhost" || other.Host == "localhost")
 }
 
+var offsets = []int{0, clusterOffset, gossipOffset, httpOffset}
+
 func (n Node) collides(other Node) bool {
-	offsets := []int{0, clusterOffset, gossipOffset, httpOffset}
 	placed := n.Port != 0 && other.Port != 0
 	return placed && n.sharesPorts(other) && slices.ContainsFunc(offsets, func(offset int) bool {
-		return slices.Contains(offsets, n.Port+offset-other.Port)
+		port := n.Port + offset
+		return slices.Contains(offsets, port-other.Port) || other.RoutingPort != 0 && other.RoutingPorts().Contains(port)
 	})
 }
 
@@ -132,14 +138,15 @@ func place(nodes []Node, hosts []string) ([]Node, error) {
 	first := len(nodes)
 	nodes = slices.Clone(nodes)
 	for _, host := range hosts {
-		n, err := parseHost(host)
+		n, err := parseNode(host)
 		if err != nil {
 			return nil, fmt.Errorf("host %.80q: %w", host, err)
 		}
 		n.ID = len(nodes) + 1
 		if i := slices.IndexFunc(nodes, n.collides); i >= 0 {
 			return nil, fmt.Errorf("host %q needs a port of node %d at %s; a node also uses the ports %d, %d and %d above "+
-				"its own", host, nodes[i].ID, nodes[i].Kafka(), clusterOffset, gossipOffset, httpOffset)
+				"its own, and any for zone routing",
+				host, nodes[i].ID, nodes[i].Kafka(), clusterOffset, gossipOffset, httpOffset)
 		}
 		if len(nodes) > 0 && n.Loopback() != nodes[0].Loopback() {
 			return nil, fmt.Errorf("%s and %s cannot be in one cluster, because other machines cannot reach a loopback "+
@@ -161,22 +168,34 @@ func place(nodes []Node, hosts []string) ([]Node, error) {
 	return nodes, nil
 }
 
-// appoint makes controllers of the nodes from first on, until the cluster has total. It prefers machines without one.
+// appoint makes controllers of the nodes from first on, until the cluster has total. It prefers the zones with the
+// fewest, and there the machines with the fewest.
 func appoint(nodes []Node, first, total int) error {
 	have := len(controllers(nodes))
 	most := have + len(nodes) - first
 	if total%2 == 0 || total < max(have, 1) || total > most {
 		return fmt.Errorf("--controllers %d: must be an odd number from %d to %d", total, max(have, 1), most)
 	}
-	for _, spread := range []bool{true, false} {
-		for i := first; i < len(nodes); i++ {
-			chosen := controllers(nodes)
-			if len(chosen) < total && (!spread || !slices.ContainsFunc(chosen, nodes[i].sharesMachine)) {
-				nodes[i].Controller = true
-			}
-		}
+	for range total - have {
+		chosen := controllers(nodes)
+		candidates := slices.DeleteFunc(slices.Clone(nodes[first:]), func(n Node) bool { return n.Controller })
+		best := slices.MinFunc(candidates, func(a, b Node) int {
+			return cmp.Or(
+				count(chosen, a.sharesZone)-count(chosen, b.sharesZone),
+				count(chosen, a.sharesMachine)-count(chosen, b.sharesMachine))
+		})
+		nodes[slices.Index(nodes, best)].Controller = true
 	}
 	return nil
+}
+
+func count(nodes []Node, matches func(Node) bool) (total int) {
+	for _, n := range nodes {
+		if matches(n) {
+			total++
+		}
+	}
+	return total
 }
 
 func controllers(nodes []Node) []Node {

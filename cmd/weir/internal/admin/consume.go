@@ -57,6 +57,7 @@ milliseconds), %h{%k=%v } (each header), and escapes such as \t and \n.`,
 	}
 	conn.Flags(cmd)
 	f := cmd.Flags()
+	conn.ZoneFlag(f)
 	f.StringVarP(&o.group, "group", "g", "", "consumer group to join")
 	f.BoolVar(&o.latest, "latest", false, "start at the latest offset instead of the earliest")
 	f.Var(&o.from, "from", "where to start, unless the group has an offset: "+kafkaops.PositionHelp)

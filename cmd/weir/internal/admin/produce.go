@@ -61,6 +61,7 @@ A topic that does not exist is created if the broker allows it.`,
 	}
 	conn.Flags(cmd)
 	f := cmd.Flags()
+	conn.ZoneFlag(f)
 	f.StringVarP(&t.separator, "key-separator", "K", "",
 		`split each line into key and value at the first SEPARATOR, such as : or \t`)
 	f.StringVarP(&t.key, "key", "k", "", "key of every record whose line has none")

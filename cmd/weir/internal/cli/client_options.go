@@ -18,11 +18,13 @@ import (
 
 	"github.com/weirmq/weir/internal/config/profile"
 	"github.com/weirmq/weir/internal/security/tlsnet"
+	"github.com/weirmq/weir/internal/zone"
 )
 
 // ClientOptions say how a command reaches the Kafka listener of a cluster.
 type ClientOptions struct {
 	Brokers string
+	zone    string
 
 	TLS        bool
 	Files      tlsnet.Files
@@ -58,6 +60,11 @@ func (o *ClientOptions) Flags(cmd *cobra.Command) {
 	o.Inherited = f
 }
 
+// ZoneFlag adds --zone to a command that moves records.
+func (o *ClientOptions) ZoneFlag(f *pflag.FlagSet) {
+	f.StringVar(&o.zone, "zone", "", "availability zone of this client, as in the brokers' --rack")
+}
+
 // KafkaOptions reads the environment and the files that the options name.
 func (o *ClientOptions) KafkaOptions() ([]kgo.Opt, error) {
 	if err := o.ReadEnvironment(); err != nil {
@@ -68,6 +75,12 @@ func (o *ClientOptions) KafkaOptions() ([]kgo.Opt, error) {
 		return nil, errors.New("--broker is empty; specify host:port")
 	}
 	opts := []kgo.Opt{kgo.SeedBrokers(seeds...), kgo.ClientID("weir-cli")}
+	if o.zone != "" {
+		if err := zone.CheckName(o.zone); err != nil {
+			return nil, err
+		}
+		opts = append(opts, kgo.ClientID("weir-cli,zone="+o.zone), kgo.Rack(o.zone))
+	}
 	if o.usesTLS() {
 		credentials, err := tlsnet.Load(o.Files, slog.New(slog.DiscardHandler))
 		if err != nil {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 	"text/tabwriter"
@@ -25,6 +26,7 @@ func devCommand() *cobra.Command {
 
   weir dev up                    run three controller-and-broker nodes until Ctrl-C
   weir dev up --scale 1..6       let the autoscaler run one to six brokers instead
+  weir dev up --zones 3          put the nodes in three availability zones
   weir dev status                show the state of each node
   weir dev kill 2                send SIGKILL; "start 2" restarts the node
   weir dev pause 2               send SIGSTOP; "resume 2" continues it
@@ -153,7 +155,11 @@ func devDownCommand(dir *string) *cobra.Command {
 // devTable prints one line a node.
 func devTable(w io.Writer, nodes []localcluster.Status) error {
 	t := tabwriter.NewWriter(w, 0, 0, 3, ' ', 0)
-	fmt.Fprintln(t, "NODE\tROLES\tSTATE\tPID\tKAFKA\tCLUSTER\tHTTP\tDATA")
+	header := "NODE\tROLES\tSTATE\tPID\tKAFKA\tCLUSTER\tHTTP\tDATA"
+	if len(nodes) > 0 && nodes[0].Zone != "" {
+		header = strings.Replace(header, "ROLES", "ZONE\tROLES", 1)
+	}
+	fmt.Fprintln(t, header)
 	for _, n := range nodes {
 		id, pid, state := "-", "-", string(n.Phase)
 		if n.ID != 0 {
@@ -170,9 +176,11 @@ func devTable(w io.Writer, nodes []localcluster.Status) error {
 		if n.Phase == localcluster.Ended {
 			state += " (" + n.How + ")"
 		}
-		fmt.Fprintln(t, strings.Join([]string{
-			id, n.Roles, state, pid, none(n.Kafka), n.Cluster, n.HTTP, n.Data,
-		}, "\t"))
+		row := []string{id, n.Roles, state, pid, none(n.Kafka), n.Cluster, n.HTTP, n.Data}
+		if n.Zone != "" {
+			row = slices.Insert(row, 1, n.Zone)
+		}
+		fmt.Fprintln(t, strings.Join(row, "\t"))
 	}
 	if err := t.Flush(); err != nil {
 		return err

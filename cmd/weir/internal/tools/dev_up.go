@@ -1,6 +1,7 @@
 package tools
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -26,7 +27,7 @@ import (
 func devUpCommand(dir *string) *cobra.Command {
 	var spec localcluster.Spec
 	var settings []string
-	var detach bool
+	var detach, routing bool
 	var size server.ScaleRange
 	cmd := &cobra.Command{
 		Use:   "up",
@@ -41,7 +42,10 @@ With --scale MIN..MAX, the autoscaler runs between MIN and MAX broker processes 
 replaces those that exit. There are no other brokers unless --brokers is given. Clients connect to
 --base-port as usual. To scale within seconds under a small load, the nodes run with capacity=1MiB,
 load-interval=1s, scale-lead=5s and scale-cooldown=15s; --set overrides these. Without --brokers,
---mqtt-listen and the like are load balancers, which send each new connection to the next broker.`,
+--mqtt-listen and the like are load balancers, which send each new connection to the next broker.
+
+With --zones, the nodes take the racks a, b, c and so on in turn. --zone-routing also sets
+zone-routing-min-rate=0, so that even a small load goes through the object store; --set overrides it.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			spec.Dir, spec.FleetMin, spec.FleetMax = *dir, size.Min, size.Max
@@ -50,6 +54,13 @@ load-interval=1s, scale-lead=5s and scale-cooldown=15s; --set overrides these. W
 			}
 			if err := settle(&spec, settings); err != nil {
 				return err
+			}
+			if routing && spec.Zones < 2 {
+				return errors.New("--zone-routing needs several zones; add --zones 3")
+			}
+			if routing {
+				spec.Set["zone-routing"] = "true"
+				spec.Set["zone-routing-min-rate"] = cmp.Or(spec.Set["zone-routing-min-rate"], "0")
 			}
 			for _, protocol := range localcluster.Protocols() {
 				if flag := cmd.Flag(localcluster.ListenSetting(protocol)); flag.Changed {
@@ -72,6 +83,8 @@ load-interval=1s, scale-lead=5s and scale-cooldown=15s; --set overrides these. W
 	f := cmd.Flags()
 	devSpecFlags(f, &spec)
 	f.Var(&size, "scale", "let the autoscaler run between MIN and MAX brokers, such as 1..6")
+	f.BoolVar(&routing, "zone-routing", false,
+		"route Kafka clients through brokers of their own zone; uses 64 ports a broker, from 700 above --base-port")
 	f.StringArrayVar(&settings, "set", nil, "name=value setting for all nodes (repeatable)")
 	f.BoolVar(&detach, "detach", false, "run in the background until \"weir dev down\"")
 	return cmd
@@ -80,6 +93,7 @@ load-interval=1s, scale-lead=5s and scale-cooldown=15s; --set overrides these. W
 func devSpecFlags(f *pflag.FlagSet, spec *localcluster.Spec) {
 	f.IntVar(&spec.Controllers, "controllers", 3, "number of controllers: 1, 3 or 5")
 	f.IntVar(&spec.Brokers, "brokers", 3, "number of brokers")
+	f.IntVar(&spec.Zones, "zones", 0, "number of availability zones to spread the nodes over")
 	f.BoolVar(&spec.Separate, "separate", false, "run controllers and brokers on separate nodes")
 	f.IntVar(&spec.BasePort, "base-port", 9092, "Kafka port of node 1; uses up to 600 ports above it (0: any free ports)")
 	f.BoolVar(&spec.ClientProxies, "client-proxies", false,
@@ -179,6 +193,11 @@ That sends about 3 MB/s until Ctrl-C. Brokers start under the load and drain aft
 Ctrl-C, or weir dev%[2]s down, shuts down all nodes. Logs are in %[3]s.
 `
 
+const devZonesHint = `
+A Kafka client names its zone with zone=a in its client id. To try it, add --zone a to weir produce, and
+--zone b to weir consume. The console shows the traffic between zones.
+`
+
 // devNext says what to try.
 func devNext(out io.Writer, spec localcluster.Spec, c *localcluster.Cluster) error {
 	dir := ""
@@ -191,6 +210,11 @@ func devNext(out io.Writer, spec localcluster.Spec, c *localcluster.Cluster) err
 	}
 	if _, err := fmt.Fprintf(out, "\nConsole: %s://%s/\n", scheme, c.Nodes()[0].HTTP); err != nil {
 		return err
+	}
+	if spec.Zones > 1 {
+		if _, err := io.WriteString(out, devZonesHint); err != nil {
+			return err
+		}
 	}
 	broker := c.Bootstrap()[0]
 	if spec.FleetMax > 0 {

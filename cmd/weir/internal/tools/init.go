@@ -20,12 +20,13 @@ import (
 type initFlags struct {
 	clusterinit.Options
 	add, renew bool
+	subnets    server.SubnetsFlag
 }
 
 func initCommand(clouds server.Clouds) *cobra.Command {
 	o := initFlags{Options: clusterinit.Options{CheckCloud: clouds.CheckStoreFile}}
 	cmd := &cobra.Command{
-		Use: "init HOST...", Short: "Write the certificates, secrets and configuration of a secure cluster",
+		Use: "init [ZONE=]HOST...", Short: "Write the certificates, secrets and configuration of a secure cluster",
 		Long: `Write a private CA, a directory for each node, and a client profile. Each node then starts with
 weir server --config FILE, with TLS, SCRAM, ACLs and the HTTP token on. Nothing is overwritten.
 
@@ -33,11 +34,14 @@ A HOST is the DNS name or IP address at which clients and other nodes reach a no
 several nodes on one machine. HOST:PORT sets the Kafka port (default: the first from 9092 that no other
 node uses); the cluster, gossip and HTTP ports are 100, 200 and 552 higher.
 
+ZONE=HOST gives a node its availability zone, and spreads the controllers over the zones.
+
 Nodes on different machines need a shared object store, and one of these WALs:
   object  each acknowledgement waits for the store, and any broker can take over from a lost machine
   volume  the lowest latency, but no failover, and a lost disk takes the newest records with it`,
 		Example: `  weir init localhost localhost localhost
   weir init a.example.com b.example.com c.example.com --objstore-config store.yaml
+  weir init a=localhost b=localhost c=localhost --zone-routing
   weir init --add d.example.com
   weir init --renew`,
 		RunE: o.run,
@@ -49,6 +53,9 @@ Nodes on different machines need a shared object store, and one of these WALs:
 	f.StringVar(&o.WAL, "wal", "", "volume or object (default: volume on one machine, object on several)")
 	f.IntVar(&o.Controllers, "controllers", 0,
 		"how many of all nodes are also controllers (default: 3, or 1 of fewer nodes; with --add, no more)")
+	f.BoolVar(&o.Routing, "zone-routing", false,
+		"carry Kafka clients' records between zones through the object store, which costs less and adds latency")
+	f.Var(&o.subnets, "zone-subnets", "zones of clients by address, as ZONE=CIDR,…")
 	f.DurationVar(&o.ValidFor, "valid-for", 730*24*time.Hour, "lifetime of the certificates, such as 90d")
 	f.BoolVar(&o.add, "add", false, "add the hosts to the cluster in --dir")
 	f.BoolVar(&o.renew, "renew", false, "write new certificates for the cluster in --dir")
@@ -56,13 +63,15 @@ Nodes on different machines need a shared object store, and one of these WALs:
 }
 
 func (o *initFlags) run(cmd *cobra.Command, hosts []string) error {
-	o.Hosts, o.Now = hosts, time.Now()
+	o.Hosts, o.Subnets, o.Now = hosts, o.subnets.Subnets, time.Now()
 	write, report := clusterinit.Create, createdText
 	switch {
 	case cmd.Flags().Changed("controllers") && o.Controllers == 0:
 		return errors.New("--controllers 0: a cluster needs at least one")
 	case (o.add || o.renew) && (o.Store != "" || o.WAL != ""):
 		return errors.New("--objstore-config and --wal apply only to a new cluster; added nodes get those of the first")
+	case (o.add || o.renew) && (cmd.Flags().Changed("zone-routing") || cmd.Flags().Changed("zone-subnets")):
+		return errors.New("--zone-routing and --zone-subnets apply only to a new cluster; added nodes get those of the first")
 	case o.renew && (o.add || len(hosts) > 0 || o.Controllers != 0):
 		return errors.New("--renew covers all nodes, and takes no hosts, --add or --controllers")
 	case o.renew:
@@ -104,7 +113,13 @@ func startText(r clusterinit.Result) string {
 		if n.Controller {
 			roles = "controller and broker"
 		}
+		if n.Zone != "" {
+			roles += " in zone " + n.Zone
+		}
 		text += fmt.Sprintf("Wrote %s for %s, a %s.\n", shellPath(r.Dir, n.Name()), n.Kafka(), roles)
+		if n.RoutingPort != 0 {
+			text += fmt.Sprintf("  Kafka clients must also reach its ports %s.\n", n.RoutingPorts())
+		}
 		commands += fmt.Sprintf("  weir server --config %s\n", shellPath(parent, n.Name(), clusterinit.ConfigFile))
 	}
 	text += "\n" + how + commands
