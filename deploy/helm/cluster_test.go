@@ -36,14 +36,15 @@ type release struct {
 	*kubelet
 	clientCA *tlstest.CA
 	probes   *http.Client
+	port     string   // of the listener that clients use
 	records  []string // acknowledged so far
 }
 
-func installRelease(t *testing.T, n *namespace) *release {
+func installRelease(t *testing.T, n *namespace, args ...string) *release {
 	store := launch.Gateway{Dir: t.TempDir()}
 	require.NoError(t, store.Start(t.Context()))
 	t.Cleanup(store.Kill)
-	r := &release{clientCA: tlstest.NewCA(t, "clients"), kubelet: &kubelet{
+	r := &release{port: "9092", clientCA: tlstest.NewCA(t, "clients"), kubelet: &kubelet{
 		namespace: n, dir: t.TempDir(), ips: map[string]string{}, running: map[string]*process{}, held: map[string]bool{},
 	}}
 	r.probes = &http.Client{Transport: &http.Transport{TLSClientConfig: trusting(t, r.clientCA)}, Timeout: waitTimeout}
@@ -65,7 +66,7 @@ func installRelease(t *testing.T, n *namespace) *release {
 	})
 	n.secret("admin", map[string]string{"password": password})
 	n.secret("http-token", map[string]string{"token": "test-token-of-the-http-port"})
-	n.helm("install", "weir", "weir", required, "--values=testdata/secure.yaml")
+	n.helm(append([]string{"install", "weir", "weir", required, "--values=testdata/secure.yaml"}, args...)...)
 	return r
 }
 
@@ -113,15 +114,20 @@ func (r *release) stop(pods ...string) {
 	}
 }
 
-// produceAndConsume writes to each partition through a broker, and then reads every record written so far.
-func (r *release) produceAndConsume(broker string) {
-	ctx, cancel := context.WithTimeout(r.t.Context(), waitTimeout)
-	defer cancel()
-	client, err := kgo.NewClient(kgo.SeedBrokers(r.running[broker].ip+":9092"),
+func (r *release) client(broker string) *kgo.Client {
+	client, err := kgo.NewClient(kgo.SeedBrokers(r.running[broker].ip+":"+r.port),
 		kgo.DialTLSConfig(trusting(r.t, r.clientCA)),
 		kgo.SASL(scram.Auth{User: "admin", Pass: password}.AsSha512Mechanism()), kgo.DefaultProduceTopic("orders"),
 		kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	require.NoError(r.t, err)
+	return client
+}
+
+// produceAndConsume writes to each partition through a broker, and then reads every record written so far.
+func (r *release) produceAndConsume(broker string) {
+	ctx, cancel := context.WithTimeout(r.t.Context(), waitTimeout)
+	defer cancel()
+	client := r.client(broker)
 	defer client.Close()
 	if r.records == nil {
 		_, err := kadm.NewClient(client).CreateTopic(ctx, 4, 1, nil, "orders")

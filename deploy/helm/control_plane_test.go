@@ -212,8 +212,10 @@ func (n *namespace) mountServiceAccount(account, dir string) {
 }
 
 // schedule binds a pod to a node. From then on, only a kubelet completes its deletion.
-func (n *namespace) schedule(pod string) {
-	n.call("POST", "pods/"+pod+"/binding", fmt.Sprintf(`{"metadata": {"name": %q}, "target": {"name": "node"}}`, pod))
+func (n *namespace) schedule(pod string) { n.scheduleOn(pod, zones[0]) }
+
+func (n *namespace) scheduleOn(pod, node string) {
+	n.call("POST", "pods/"+pod+"/binding", fmt.Sprintf(`{"metadata": {"name": %q}, "target": {"name": %q}}`, pod, node))
 }
 
 func (n *namespace) finishDeletion(pod string) {
@@ -226,6 +228,9 @@ func (n *namespace) pods(selector string) []pod {
 
 func TestOnKubernetes(t *testing.T) {
 	c := startControlPlane(t)
+	c.addNodes(t)
+	t.Run("external", func(t *testing.T) { testExternal(t, c.namespace(t, "external")) })
+	t.Run("zones", func(t *testing.T) { testZones(t, c.namespace(t, "zones")) })
 	t.Run("provider", func(t *testing.T) { testProvider(t, c.namespace(t, "provider")) })
 	t.Run("upgrade", func(t *testing.T) { testUpgrade(t, c.namespace(t, "upgrade")) })
 	t.Run("upgrade from an older chart", func(t *testing.T) { testRepairOfAnOlderChart(t, c.namespace(t, "older")) })

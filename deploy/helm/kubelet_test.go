@@ -3,12 +3,14 @@
 package helm_test
 
 import (
+	"cmp"
 	"fmt"
 	"net"
 	"net/http"
 	"os"
 	"path/filepath"
 	"regexp"
+	"strconv"
 	"strings"
 	"syscall"
 	"time"
@@ -28,6 +30,7 @@ type pod struct {
 	Spec struct {
 		Hostname, Subdomain, ServiceAccountName string
 		EnableServiceLinks                      bool
+		NodeSelector                            map[string]string
 		Containers                              []container
 		Volumes                                 []struct {
 			Name                  string
@@ -38,7 +41,19 @@ type pod struct {
 	}
 }
 
+// node stands in for the scheduler. It deals the pods of a StatefulSet to the zones in turn.
+func (p pod) node() string {
+	ordinal, _ := strconv.Atoi(p.Metadata.Labels["apps.kubernetes.io/pod-index"])
+	return cmp.Or(p.Spec.NodeSelector[kubefleet.ZoneLabel], zones[ordinal%len(zones)])
+}
+
+type containerPort struct {
+	Name          string
+	ContainerPort int
+}
+
 type container struct {
+	Ports []containerPort
 	Image string
 	Args  []string
 	Env   []struct {
@@ -88,7 +103,7 @@ func (k *kubelet) sync() {
 		name, deleted := pod.Metadata.Name, pod.Metadata.DeletionTimestamp != ""
 		switch p := k.running[name]; {
 		case p == nil && !k.held[name] && !deleted:
-			k.schedule(name)
+			k.scheduleOn(name, pod.node())
 			k.running[name] = k.run(pod)
 		case p == nil:
 		case !deleted:
@@ -150,7 +165,10 @@ func (k *kubelet) run(pod pod) *process {
 			p.env = append(p.env, key+"="+string(value))
 		}
 	}
-	fields := map[string]string{"metadata.name": pod.Metadata.Name, "metadata.uid": pod.Metadata.UID}
+	fields := map[string]string{
+		"metadata.name": pod.Metadata.Name, "metadata.uid": pod.Metadata.UID,
+		"spec.nodeName": pod.node(), "status.podIP": p.ip,
+	}
 	for key, value := range pod.Metadata.Labels {
 		fields["metadata.labels['"+key+"']"] = value
 	}
@@ -160,10 +178,11 @@ func (k *kubelet) run(pod pod) *process {
 		p.env, references = append(p.env, e.Name+"="+value), append(references, "$("+e.Name+")", value)
 	}
 	names := regexp.MustCompile(`[\w-]+\.[\w-]+` + regexp.QuoteMeta(domain))
+	wildcards := strings.NewReplacer("=:", "="+p.ip+":", "//:", "//"+p.ip+":")
 	var args []string
 	for _, arg := range c.Args {
 		arg = names.ReplaceAllStringFunc(strings.NewReplacer(references...).Replace(arg), k.resolve)
-		args = append(args, strings.Replace(mounts.Replace(arg), "=:", "="+p.ip+":", 1))
+		args = append(args, wildcards.Replace(mounts.Replace(arg)))
 	}
 	p.Server = start(k.t, pod.Metadata.Name, p.env, weirBinary, args...)
 	return p

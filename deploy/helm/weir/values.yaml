@@ -68,11 +68,60 @@ autoscaling:
   # Minimum sizes by time of day, such as ["mon-fri 08:30-18:00=4"], in timeZone.
   schedule: []
   timeZone: UTC
+  # A pool of brokers in each of these zones, such as [us-east-1a, us-east-1b, us-east-1c]. max must allow two in each.
+  # Default: one pool, whose zones the scheduler chooses. Removing a pool deletes its pods.
+  zones: []
   # Prefer pods on spot nodes, and fall back to the brokers' own placement while those are unschedulable.
   spot:
     enabled: false
     nodeSelector: {}
     tolerations: []
+
+zones:
+  # Where a pod reads the label topology.kubernetes.io/zone, for its --rack. A rack in settings replaces it.
+  #   pod   its own copy, which Kubernetes makes from 1.35
+  #   node  its Node; the chart adds a ClusterRole that can get Nodes
+  #   auto  pod or node, by the version of Kubernetes
+  #   none  nowhere
+  source: auto
+  # The zones of clients without zone=NAME in their client id, such as {us-east-1a: [10.0.0.0/20], us-east-1b: [10.0.16.0/20]}.
+  subnets: {}
+  # Carries the records of Kafka clients between zones through the object store, which costs less and adds latency.
+  routing:
+    enabled: false
+    # Whose clients are routed: internal, or external with external.brokers.type PodIP.
+    listener: internal
+    # Clients must reach these on every broker pod: one for each broker, and one more.
+    ports: 9700-9955
+    interval: 100ms
+    # Bytes per second below which a broker sends records directly; 0 always uses the object store.
+    minRate: 1MiB
+
+# Access for clients outside Kubernetes, with the same TLS and authentication. See docs/operate/kubernetes.md.
+external:
+  # What the Service RELEASE-external serves: kafka (on 9094), and any that are on under protocols.
+  protocols: []
+  # Its type: LoadBalancer or NodePort.
+  type: LoadBalancer
+  annotations: {}
+  # Its node ports, such as {kafka: 30094}. Default: Kubernetes chooses them.
+  nodePorts: {}
+  # These three apply to the brokers' Services too. Local keeps clients' addresses, for ACLs and zones.subnets.
+  trafficPolicy: Local
+  sourceRanges: []
+  loadBalancerClass: ""
+  # Allows external.protocols without SASL or required client certificates.
+  allowUnauthenticated: false
+  # Kafka clients also connect to each broker.
+  brokers:
+    # LoadBalancer, NodePort, PodIP or HostPort; only the last two work with autoscaling. Default: external.type.
+    type: ""
+    # The advertised name, such as "{pod}.kafka.example.com". Default: the IP address of the node, or with PodIP of the pod.
+    host: ""
+    # Of each broker's Service, with {pod} replaced. With PodIP and HostPort: of the headless Service RELEASE-broker.
+    annotations: {}
+    # With NodePort, a broker's port is this multiple of 1000 plus its node id.
+    nodePortBase: 30000
 
 clientTLS:
   # A Secret with tls.crt and tls.key, valid for RELEASE.NAMESPACE.svc and *.RELEASE-broker.NAMESPACE.svc.CLUSTERDOMAIN.

@@ -45,6 +45,7 @@ type serverConfig struct {
 	acls      aclSettings
 	tracing   tracingSettings
 	security  clusterSecuritySettings
+	podZone   podZoneSettings
 	zones     zoneSettings
 
 	FaultPlan   string // file with the faults to inject; "" = none

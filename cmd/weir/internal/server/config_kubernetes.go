@@ -21,7 +21,7 @@ func (k *kubernetesSettings) flags(f *pflag.FlagSet) {
 	f.StringVar(&k.SpotTemplate, "kubernetes-spot-template", "",
 		"with --fleet kubernetes: PodTemplate of spot brokers"+zonePoolsUsage)
 	f.StringVar(&k.Credentials, "kubernetes-service-account", kubefleet.ServiceAccountDir,
-		"with --fleet kubernetes: DIRECTORY with the files token, ca.crt and namespace")
+		"with --fleet kubernetes or --kubernetes-node: DIRECTORY with the files token, ca.crt and namespace")
 }
 
 func (k *kubernetesSettings) validate(c *serverConfig) error {
@@ -39,14 +39,23 @@ func (k *kubernetesSettings) validate(c *serverConfig) error {
 		k.SpotTemplate, k.OnDemandTemplate)
 }
 
-func (k *kubernetesSettings) provider() (fleet.Provider, error) {
+// inPod returns the settings with the address of the API server, which a pod has in its environment.
+func (k *kubernetesSettings) inPod() (kubefleet.Config, error) {
+	cfg := kubefleet.Config(*k)
 	host, port := os.Getenv("KUBERNETES_SERVICE_HOST"), os.Getenv("KUBERNETES_SERVICE_PORT")
 	if host == "" || port == "" {
-		return nil, errors.New("--fleet kubernetes: KUBERNETES_SERVICE_HOST or KUBERNETES_SERVICE_PORT is not set; " +
-			"run the controllers in pods")
+		return cfg, errors.New("KUBERNETES_SERVICE_HOST or KUBERNETES_SERVICE_PORT is not set")
 	}
-	k.Addr = net.JoinHostPort(host, port)
-	provider, err := kubefleet.Open(kubefleet.Config(*k))
+	cfg.Addr = net.JoinHostPort(host, port)
+	return cfg, nil
+}
+
+func (k *kubernetesSettings) provider() (fleet.Provider, error) {
+	cfg, err := k.inPod()
+	if err != nil {
+		return nil, fmt.Errorf("--fleet kubernetes: %w; run the controllers in pods", err)
+	}
+	provider, err := kubefleet.Open(cfg)
 	if err != nil {
 		return nil, fmt.Errorf("--fleet kubernetes: %w", err)
 	}

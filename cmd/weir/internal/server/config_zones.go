@@ -20,7 +20,7 @@ const (
 	// routingIntervalMax leaves time for the PUT and the GET before a relay object counts as late.
 	routingIntervalMax = time.Second
 	// routingNodeIDMax is below the ids that Metadata gives to fallback brokers.
-	routingNodeIDMax = 999_999_999
+	routingNodeIDMax = zone.FallbackIDBase - 1
 )
 
 // zoneSettings say how a broker finds the zones of its clients, and configure zone routing.
@@ -47,8 +47,8 @@ func (z *zoneSettings) flags(f *pflag.FlagSet) {
 	z.minRate = zone.DefaultMinRate
 	var options pflag.FlagSet
 	options.StringVar(&z.listener, "zone-routing-listener", "", "name of the routed Kafka listener (default: --listen)")
-	options.Var(&z.ports, "zone-routing-ports", "ports that routed clients must reach on the listener's host: one for "+
-		"each broker of the cluster, and one more; brokers on one host need different ranges")
+	options.Var(&z.ports, "zone-routing-ports", "ports that routed clients must reach on the listener's host: up to one "+
+		"for each broker of the other zones, and one more; brokers on one host need different ranges")
 	options.DurationVar(&z.interval, "zone-routing-interval", zone.DefaultInterval,
 		"how often a broker writes routed records to the object store; half the time costs twice the requests")
 	options.Var(&z.minRate, "zone-routing-min-rate", "routed bytes per second below which a broker sends records "+
@@ -152,7 +152,7 @@ func (z *zoneSettings) provide(h *oshost.Host, c *serverConfig, _ *node.Config) 
 		return nil
 	}
 	if c.Rack == "" {
-		return errors.New(z.needsRack() + " needs the zone of this broker; set --rack")
+		return errors.New(z.needsRack() + " needs the zone of this broker; set --rack, or in Kubernetes label its Node")
 	}
 	if err := zone.CheckName(c.Rack); err != nil {
 		return fmt.Errorf("--rack with %s: %w", z.needsRack(), err)

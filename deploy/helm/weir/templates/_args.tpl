@@ -1,4 +1,4 @@
-{{/* The server's arguments. Kubernetes expands $(NAME) from the container's environment. */}}
+{{/* The server's arguments. The dict also has zoneSource. Kubernetes expands $(NAME) from the container's environment. */}}
 {{- define "weir.args" -}}
 {{- $v := .root.Values }}
 {{- $release := .root.Release.Name }}
@@ -29,6 +29,13 @@
 - --cluster-advertise={{ $host }}:9192
 - --join={{ join "," $join }}
 - --gossip-listen=
+{{- if .zone }}
+- --rack={{ .zone }}
+{{- else if eq .zoneSource "pod" }}
+- --rack=$(POD_ZONE)
+{{- else if eq .zoneSource "node" }}
+- --kubernetes-node=$(POD_NODE)
+{{- end }}
 {{- if eq .role "fleet" }}
 - --instance-id=$(POD_NAME)/$(POD_UID)
 - --spot={{ .spot }}
@@ -47,9 +54,9 @@
 - {{ printf "--scale-schedule=%s" (join ";" .) | quote }}
 - {{ printf "--scale-time-zone=%s" (default "UTC" $v.autoscaling.timeZone) | quote }}
 {{- end }}
-- --kubernetes-template={{ $release }}-fleet
+- --kubernetes-template={{ include "weir.pools" (dict "root" .root "spot" false) }}
 {{- if $v.autoscaling.spot.enabled }}
-- --kubernetes-spot-template={{ $release }}-spot
+- --kubernetes-spot-template={{ include "weir.pools" (dict "root" .root "spot" true) }}
 {{- end }}
 {{- end }}
 {{- else }}
@@ -57,6 +64,10 @@
 - --drain={{ int $own.drainSeconds }}s
 - --listen=:9092
 - --advertise={{ $host }}:9092
+{{- if include "weir.brokerAccess" .root }}
+- --listener={{ include "weir.externalListener" .root }}
+{{- end }}
+{{- include "weir.zoneArgs" .root }}
 {{- range $name, $port := $v.protocols }}
 {{- if $port }}
 - --{{ $name }}-listen=:{{ int $port }}

@@ -1,4 +1,4 @@
-{{/* A pod template. For the role fleet, the dict also has spot. */}}
+{{/* A pod template. For the role fleet, the dict also has spot and zone. */}}
 {{- define "weir.pod" -}}
 {{- $v := .root.Values }}
 {{- $role := ternary "controller" "broker" (eq .role "controller") }}
@@ -17,6 +17,12 @@
   {{- $nodeSelector = $v.autoscaling.spot.nodeSelector }}
   {{- $tolerations = concat $tolerations $v.autoscaling.spot.tolerations }}
 {{- end }}
+{{- $zoneSource := include "weir.zoneSource" (dict "root" .root "role" $role) }}
+{{- with .zone }}
+  {{- $nodeSelector = merge (dict "topology.kubernetes.io/zone" .) $nodeSelector }}
+  {{- $zoneSource = "none" }}
+{{- end }}
+{{- $access := ternary (include "weir.brokerAccess" .root) "" (eq $role "broker") }}
 {{- $memory := printf "%dMi" (div (mul (include "weir.mebibytes" $own.memory) 4) 3) }}
 {{- $scheme := ternary "HTTP" "HTTPS" (empty $v.http.tlsSecret) -}}
 metadata:
@@ -33,7 +39,7 @@ metadata:
 spec:
   subdomain: {{ $name }}
   serviceAccountName: {{ $name }}
-  automountServiceAccountToken: {{ and (eq $role "controller") $v.autoscaling.enabled }}
+  automountServiceAccountToken: {{ or (eq $zoneSource "node") (and (eq $role "controller") $v.autoscaling.enabled) }}
   # A Service named weir-... would otherwise set WEIR_... variables, which the server reads as settings.
   enableServiceLinks: false
   terminationGracePeriodSeconds: {{ add ($own.drainSeconds | default 0) 30 }}
@@ -73,7 +79,7 @@ spec:
       image: {{ printf "%s:%s" $v.image.repository ($v.image.tag | default .root.Chart.AppVersion) | quote }}
       imagePullPolicy: {{ $v.image.pullPolicy }}
       args:
-        {{- include "weir.args" . | nindent 8 }}
+        {{- include "weir.args" (set . "zoneSource" $zoneSource) | nindent 8 }}
       env:
         - name: POD_NAME
           valueFrom: {fieldRef: {fieldPath: metadata.name}}
@@ -83,6 +89,17 @@ spec:
         {{- else }}
         - name: POD_INDEX
           valueFrom: {fieldRef: {fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']"}}
+        {{- end }}
+        {{- if eq $zoneSource "pod" }}
+        - name: POD_ZONE
+          valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}
+        {{- else if eq $zoneSource "node" }}
+        - name: POD_NODE
+          valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
+        {{- end }}
+        {{- if and $access (not ($v.external.brokers).host) }}
+        - name: EXTERNAL_IP
+          valueFrom: {fieldRef: {fieldPath: {{ ternary "status.podIP" "status.hostIP" (eq $access "PodIP") }}}}
         {{- end }}
         {{- if $v.clusterTLS.secret }}
         # Variables, so that the admin commands find them under kubectl exec.
@@ -98,6 +115,9 @@ spec:
       ports:
         {{- if eq $role "broker" }}
         - {name: kafka, containerPort: 9092}
+        {{- if $access }}
+        - {name: external, containerPort: 9094{{ if eq $access "HostPort" }}, hostPort: 9094{{ end }}}
+        {{- end }}
         {{- range $name, $port := $v.protocols }}
         {{- if $port }}
         - {name: {{ $name }}, containerPort: {{ int $port }}}

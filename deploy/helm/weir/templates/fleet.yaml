@@ -1,11 +1,15 @@
 {{- if .Values.autoscaling.enabled }}
 {{- $controller := dict "root" . "role" "controller" }}
-{{- $templates := dict (printf "%s-fleet" .Release.Name) false }}
-{{- if .Values.autoscaling.spot.enabled }}
-  {{- $_ := set $templates (printf "%s-spot" .Release.Name) true }}
+{{- $templates := dict }}
+{{- range $spot := list false (.Values.autoscaling.spot.enabled | default false) | uniq }}
+  {{- range $.Values.autoscaling.zones | default (list "") }}
+    {{- $context := dict "root" $ "role" "fleet" "spot" $spot "zone" . }}
+    {{- $name := include "weir.pool" $context }}
+    {{- if hasKey $templates $name }}{{ fail (printf "autoscaling.zones has %s twice" .) }}{{ end }}
+    {{- $_ := set $templates $name (set $context "name" $name) }}
+  {{- end }}
 {{- end }}
-{{- range $name, $spot := $templates }}
-{{- $context := dict "root" $ "role" "fleet" "name" $name "spot" $spot }}
+{{- range $context := $templates }}
 ---
 apiVersion: v1
 kind: PodTemplate

@@ -1,4 +1,5 @@
 {{- include "weir.validate" . }}
+{{- include "weir.validateZones" . }}
 {{- range $role := list "controller" "broker" }}
 {{- $context := dict "root" $ "role" $role }}
 {{- $own := get $.Values $role }}

@@ -20,6 +20,9 @@ apiVersion: v1
 kind: Service
 metadata:
   {{- include "weir.metadata" (dict "root" $ "role" $role) | nindent 2 }}
+  {{- if and (eq $role "broker") (has (include "weir.brokerAccess" $) (list "PodIP" "HostPort")) }}
+  annotations: {{ $.Values.external.brokers.annotations | default dict | toJson }}
+  {{- end }}
 spec:
   clusterIP: None
   # A pod's name must resolve while it waits for a quorum and while it drains.
