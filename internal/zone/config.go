@@ -30,4 +30,9 @@ type Routing struct {
 	Interval time.Duration
 	// MinRate is the bytes per second below which the broker sends records directly, which is then cheaper; 0 = never.
 	MinRate int64
+	// Scale is nil except in the reference day, where a record stands for many but the headers around it do not.
+	Scale Scale
 }
+
+// Scale says how much some bytes of a client's connection add to the load of its entry.
+type Scale interface{ Load(p []byte) int }

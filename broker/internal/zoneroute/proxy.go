@@ -12,6 +12,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/stats"
 	"github.com/weirmq/weir/broker/internal/zoneroute/tunnel"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/zone"
 )
 
 const (
@@ -31,6 +32,7 @@ type proxied struct {
 	h        host.Host
 	client   *frontend.Conn
 	counters *stats.RoutingCounters
+	scale    zone.Scale
 
 	mu       host.Mutex // orders what sets deadlines
 	draining bool
@@ -39,14 +41,14 @@ type proxied struct {
 // proxy copies a client's bytes to and from the target. It never responds itself (rule 99).
 func (e *entry) proxy(client *frontend.Conn) {
 	defer func() { _ = client.Close() }()
-	p := &proxied{h: e.r.h, client: client, counters: e.r.Counters}
+	p := &proxied{h: e.r.h, client: client, counters: e.r.Counters, scale: e.r.cfg.Scale}
 	p.mu.Init(p.h)
 	client.OnDrain(p.drain)
 	client.OnSuspend(client.Abort)
 	if client.Suspended() || client.Draining() {
 		return
 	}
-	requests := bufio.NewReaderSize(client.Conn, readAhead)
+	requests := bufio.NewReaderSize(p, readAhead)
 	if err := p.awaitFirstByte(requests); err != nil {
 		if !errors.Is(err, io.EOF) && !errors.Is(err, host.ErrReset) && client.Scope.Err() == nil && !client.Draining() {
 			client.LogLoginFailure(err)
@@ -69,6 +71,20 @@ func (e *entry) proxy(client *frontend.Conn) {
 	})
 	p.copyResponses(stream)
 	_ = stream.Close()
+}
+
+// Read reads from the client, and counts the bytes.
+func (p *proxied) Read(buf []byte) (int, error) {
+	n, err := p.client.Conn.Read(buf)
+	p.counters.EntryBytesIn.Add(p.load(buf[:n]))
+	return n, err
+}
+
+func (p *proxied) load(data []byte) int64 {
+	if p.scale != nil {
+		return int64(p.scale.Load(data))
+	}
+	return int64(len(data))
 }
 
 // awaitFirstByte completes a TLS handshake, which gives the name of the client's certificate.
@@ -104,8 +120,7 @@ func (p *proxied) copyRequests(stream *tunnel.Stream, requests *bufio.Reader) er
 		if err != nil {
 			return err
 		}
-		sent, err := stream.Send(requests, size, content)
-		p.counters.EntryBytesIn.Add(sent)
+		_, err = stream.Send(requests, size, content)
 		if err != nil {
 			return err
 		}
@@ -137,7 +152,7 @@ func (p *proxied) copyResponses(stream *tunnel.Stream) {
 		}
 		p.setDeadlines(0, p.h.Now().Add(writeStallMax))
 		n, err := p.client.Conn.Write(data)
-		p.counters.EntryBytesOut.Add(int64(n))
+		p.counters.EntryBytesOut.Add(p.load(data[:n]))
 		if err != nil {
 			return
 		}

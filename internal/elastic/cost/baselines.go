@@ -30,8 +30,10 @@ type Baseline struct {
 
 	OneZone     Total `json:"one_zone"`
 	AcrossZones Total `json:"across_zones"`
-	// FollowerFetching is AcrossZones with consumers that read from their own zone, which weir's cannot.
+	// FollowerFetching is AcrossZones with Kafka's consumers reading from their own zone.
 	FollowerFetching Total `json:"follower_fetching"`
+	// RackAware is FollowerFetching with Kafka's producers writing to their own zone. It needs Traffic.Keyless.
+	RackAware Total `json:"rack_aware_producers,omitzero"`
 }
 
 // Total is a bill's total, and its ratio to weir's in the same zones.
@@ -61,6 +63,11 @@ func (p Prices) Baselines(u Usage, k Kafka, m Method) Baselines {
 		fetching := setup
 		fetching.followerFetching = true
 		b := baseline(name, setup.bill(p, single, m), setup.bill(p, spread, m), fetching.bill(p, spread, m))
+		if u.Traffic.Keyless {
+			fetching.rackAware = true
+			total := fetching.bill(p, spread, m).Total
+			b.RackAware = Total{total, share(total, weirSpread.Total)}
+		}
 		b.Brokers = setup.brokers(p, u.Traffic)
 		return b
 	}
@@ -76,6 +83,14 @@ func (p Prices) Baselines(u Usage, k Kafka, m Method) Baselines {
 		FollowerFetchingTraffic: spread.Traffic.kafkaCrossZone(true),
 	}
 	b.Assumptions = b.assumptions(p, k)
+	if u.Traffic.Keyless {
+		b.Weir.RackAware = b.Weir.AcrossZones
+		b.Assumptions = append(b.Assumptions,
+			"Records have no keys, so Kafka's producers can also be rack-aware. Only its replication then crosses zones.")
+	}
+	if spread.Traffic.Crossed != nil {
+		b.Assumptions = append(b.Assumptions, "weir's total for 1 zone keeps the brokers that it has in several.")
+	}
 	return b
 }
 
@@ -105,9 +120,17 @@ func (b Baselines) Table(decimals int) [][]string {
 	rows := [][]string{{
 		"TOTAL, " + b.Currency, "1 ZONE", "RATIO", fmt.Sprint(b.Zones, " ZONES"), "RATIO", "FOLLOWER FETCHING", "RATIO",
 	}}
+	keyless := b.Tiered.RackAware != Total{}
+	if keyless {
+		rows[0] = append(rows[0], "AND RACK-AWARE", "RATIO")
+	}
 	for _, s := range b.Systems() {
 		row := []string{s.Name}
-		for _, t := range []Total{s.OneZone, s.AcrossZones, s.FollowerFetching} {
+		totals := []Total{s.OneZone, s.AcrossZones, s.FollowerFetching}
+		if keyless {
+			totals = append(totals, s.RackAware)
+		}
+		for _, t := range totals {
 			ratio := "-"
 			if t.Ratio > 0 {
 				ratio = fmt.Sprintf("%.2f", t.Ratio)
@@ -126,8 +149,14 @@ func (b Baselines) TrafficTable() [][]string {
 			name, fmt.Sprintf("%.1f", c.Producers), fmt.Sprintf("%.1f", c.Replication), fmt.Sprintf("%.1f", c.Consumers),
 		}
 	}
-	return [][]string{
+	rows := [][]string{
 		{fmt.Sprintf("GiB BETWEEN %d ZONES", b.Zones), "PRODUCERS", "REPLICATION", "CONSUMERS"},
 		row("weir", b.WeirTraffic), row("Kafka", b.KafkaTraffic), row("Kafka, follower fetching", b.FollowerFetchingTraffic),
 	}
+	if b.WeirTraffic.Nodes > 0 {
+		for i, cell := range []string{"OTHER", fmt.Sprintf("%.1f", b.WeirTraffic.Nodes), "-", "-"} {
+			rows[i] = append(rows[i], cell)
+		}
+	}
+	return rows
 }

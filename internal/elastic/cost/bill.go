@@ -78,6 +78,8 @@ type Traffic struct {
 	PeakHourGiB float64 `json:"peak_hour_gib,omitempty"`
 	// Zones is the number of zones over which brokers and clients are evenly spread; 0 = 1.
 	Zones int `json:"zones"`
+	// Keyless says that producers in several zones are known to be free to choose their partitions.
+	Keyless bool `json:"keyless,omitempty"`
 	// Crossed is weir's traffic between zones. If it is nil, no client prefers its own zone.
 	Crossed *CrossZone `json:"cross_zone,omitempty"`
 }
@@ -158,7 +160,7 @@ func (p Prices) Bill(u Usage, m Method) Bill {
 		Volumes:   u.VolumeGiBHours * p.Volume / p.MonthHours,
 		Storage:   m.gibHours(u.Stored, u.Hours) * p.Storage / p.MonthHours,
 		Requests:  p.requestCost(u),
-		CrossZone: u.Traffic.weirCrossZone().total() * p.CrossZone,
+		CrossZone: u.Traffic.weirCrossZone().Total() * p.CrossZone,
 	}.summed()
 }
 

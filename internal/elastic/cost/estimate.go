@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/weirmq/weir/internal/zone"
 	"github.com/weirmq/weir/wal"
 )
 
@@ -30,6 +31,9 @@ type Deployment struct {
 	Zones              int
 	VolumeBytes        int64 // of each instance
 
+	Affinity bool         // consumers, and producers without keys, use partitions that are led in their zone
+	Routing  zone.Routing // its Interval is positive; its listener and ports do not matter
+
 	Target   float64       // network utilisation that the autoscaler stays below
 	Lead     time.Duration // how long a broker is paid for before the load needs it
 	Cooldown time.Duration // and how long afterwards
@@ -51,6 +55,7 @@ func DefaultDeployment() Deployment {
 		Target: 0.8, Lead: 2 * time.Minute, Cooldown: time.Minute,
 		UploadBytes: 64 << 20, UploadAge: 10 * time.Second, WALLinger: 100 * time.Millisecond,
 		WALCommit: wal.CommitPolicy{Adaptive: true}, WALPutTime: DefaultWALPutTime,
+		Routing: zone.Routing{Interval: zone.DefaultInterval, MinRate: zone.DefaultMinRate},
 	}
 }
 
@@ -66,11 +71,34 @@ type Estimation struct {
 // is the one at whose end a store that began empty first holds the most that the retention allows.
 func Estimate(w Workload, d Deployment, network float64) Estimation {
 	m := model{w, d, network * d.Target}
+	return m.estimate(0, Day, w.Traffic(), m.stored())
+}
+
+// EstimatePeriod is Estimate for some whole minutes of the day, with a store that begins empty and keeps everything.
+// It leaves out the peaks, which only Kafka's bill needs.
+func EstimatePeriod(w Workload, d Deployment, network float64, from, to time.Duration) Estimation {
+	var stored Size
+	for at := from; at < to; at += time.Minute {
+		stored.advance(time.Minute.Hours(), stored.FinalGiB+w.Bytes(at, at+time.Minute)/GiB)
+	}
+	traffic := Traffic{InGiB: stored.FinalGiB, OutGiB: stored.FinalGiB * float64(w.Subscriptions)}
+	return model{w, d, network * d.Target}.estimate(from, to, traffic, stored)
+}
+
+func (m model) estimate(from, to time.Duration, traffic Traffic, stored Size) Estimation {
+	w, d := m.Workload, m.Deployment
 	e := Estimation{MinBrokers: math.MaxInt, Warnings: m.warnings()}
-	u := Usage{Hours: Day.Hours(), Traffic: w.Traffic(), Stored: m.stored()}
+	u := Usage{Hours: (to - from).Hours(), Traffic: traffic, Stored: stored}
+	if d.zoneAware() {
+		u.Traffic.Crossed = &CrossZone{}
+	}
 	brokerMinutes := 0.0
-	for at := time.Duration(0); at < Day; at += time.Minute {
+	for at := from; at < to; at += time.Minute {
 		brokers := m.brokers(w.peakBetween(at-d.Cooldown, at+time.Minute+d.Lead))
+		if d.zoneAware() {
+			brokers = m.fillZones(brokers)
+			m.addZoneMinute(&u, w.ByteRate(at+time.Minute/2), brokers)
+		}
 		e.MinBrokers, e.MaxBrokers = min(e.MinBrokers, brokers), max(e.MaxBrokers, brokers)
 		brokerMinutes += float64(brokers)
 		u.Requests.Put += 60 * m.putRate(w.ByteRate(at+time.Minute/2), brokers)
@@ -87,7 +115,8 @@ func Estimate(w Workload, d Deployment, network float64) Estimation {
 	u.VolumeGiBHours = (u.OnDemandHours + u.SpotHours) * float64(d.VolumeBytes) / GiB
 	u.Requests.Get = d.ColdReads * u.Traffic.OutGiB * getsPerGiB
 	u.Requests.Delete = u.Requests.Put
-	u.Traffic.Zones = d.Zones
+	u.Requests = u.Requests.Add(u.Relay)
+	u.Traffic.Zones, u.Traffic.Keyless = d.Zones, d.Zones > 1 && !w.Keyed
 	e.Usage = u
 	return e
 }
@@ -99,13 +128,9 @@ type model struct {
 	brokerEgress float64 // the bytes per second that one broker may send
 }
 
-// partitionEgress returns the bytes per second sent for one partition: to each subscription and to the object store.
+// partitionEgress returns the bytes per second sent for one partition.
 func (m model) partitionEgress(byteRate float64) float64 {
-	copies := float64(m.Subscriptions + 1)
-	if m.ObjectWAL {
-		copies++
-	}
-	return byteRate * copies / float64(m.Partitions())
+	return byteRate * m.Egress(m.Workload) / float64(m.Partitions())
 }
 
 // brokers returns how many brokers a produce rate needs besides the controllers. Partitions are indivisible, unless
@@ -127,15 +152,20 @@ func (m model) brokers(byteRate float64) int {
 	return max(least, int(roundUp(left/perBroker)))
 }
 
+// servingControllers returns how many controllers are brokers too.
+func (d Deployment) servingControllers() int {
+	if d.ControllerCapacity == 0 {
+		return 0
+	}
+	return d.Controllers
+}
+
 // putRate returns the PUTs per second of all nodes at a produce rate.
 func (m model) putRate(byteRate float64, brokers int) float64 {
 	if byteRate == 0 {
 		return 0
 	}
-	if m.ControllerCapacity > 0 {
-		brokers += m.Controllers
-	}
-	writers := min(float64(brokers), float64(m.Partitions()))
+	writers := min(float64(brokers+m.servingControllers()), float64(m.Partitions()))
 	messageGap := writers * float64(m.MessageSize) / byteRate // seconds, at one node
 	// A node writes a batch when it is full, or some time after its first message.
 	puts := max(byteRate/float64(m.UploadBytes), writers/(m.UploadAge.Seconds()+messageGap))

@@ -114,3 +114,35 @@ func TestEstimatedFleetCarriesThePeak(t *testing.T) {
 		require.LessOrEqual(t, e.Usage.Stored.GiBHours, 24*e.Usage.Stored.FinalGiB*(1+1e-6)+1e-9)
 	})
 }
+
+func TestEstimateInThreeZones(t *testing.T) {
+	prices := costfile.DefaultPrices()
+	const overhead = cost.DirectShare * 4 / 3
+	for name, c := range map[string]struct {
+		rate                     float64
+		keyed, affinity, routing bool
+		brokers                  int
+		crossed, relayPuts       float64 // per produced byte; per second
+	}{
+		"neither":                {rate: 300, brokers: 8, crossed: 4.0 / 3},
+		"affinity":               {rate: 300, affinity: true, brokers: 9, crossed: overhead},
+		"affinity with keys":     {rate: 300, keyed: true, affinity: true, brokers: 9, crossed: 2.0/3 + overhead},
+		"routing":                {rate: 300, keyed: true, routing: true, brokers: 15, crossed: overhead, relayPuts: 150},
+		"nothing to route":       {rate: 300, affinity: true, routing: true, brokers: 9, crossed: overhead},
+		"below the minimum rate": {rate: 3, routing: true, brokers: 6, crossed: 4.0/3 + overhead},
+	} {
+		w, d := steady(c.rate, 3000, 1), cost.DefaultDeployment()
+		w.Keyed, d.Affinity, d.Routing.Enabled = c.keyed, c.affinity, c.routing
+		d.Zones, d.ControllerCapacity = 3, 0
+		e := cost.Estimate(w, d, prices.Network)
+		b, in := prices.Baselines(e.Usage, cost.DefaultKafka(), cost.FinalBytes), e.Usage.Traffic.InGiB
+		require.Equal(t, c.brokers, e.MaxBrokers, name)
+		require.InDelta(t, c.crossed, b.WeirTraffic.Total()/in, 1e-9, name)
+		require.InDelta(t, c.relayPuts, e.Usage.Relay.Put/cost.Day.Seconds(), 1e-6, name)
+		if c.keyed {
+			require.Zero(t, b.Tiered.RackAware, name)
+		} else {
+			require.InDelta(t, 2*in*prices.CrossZone, b.Tiered.RackAware.Amount-b.Tiered.OneZone.Amount, 1e-6, name)
+		}
+	}
+}

@@ -27,7 +27,7 @@ func (k Kafka) Bill(p Prices, u Usage, m Method) Bill { return kafkaSetup{Kafka:
 // kafkaSetup is a Kafka cluster with the savings that the published comparison denies it.
 type kafkaSetup struct {
 	Kafka
-	smallControllers, tiered, followerFetching bool
+	smallControllers, tiered, followerFetching, rackAware bool
 }
 
 func (k kafkaSetup) brokers(p Prices, t Traffic) int {
@@ -50,11 +50,15 @@ func (k kafkaSetup) bill(p Prices, u Usage, m Method) Bill {
 		remote = local
 		local = min(local, u.peakHourGiB()*k.LocalHours*u.Hours)
 	}
+	crossed := u.Traffic.kafkaCrossZone(k.followerFetching)
+	if k.rackAware {
+		crossed.Producers = 0
+	}
 	return Bill{
 		OnDemand:  (float64(k.brokers(p, u.Traffic))*p.OnDemand + float64(k.Controllers)*controller) * u.Hours,
 		Volumes:   local * KafkaReplicas / k.DiskFill * p.Volume / p.MonthHours,
 		Storage:   remote * p.Storage / p.MonthHours,
-		CrossZone: u.Traffic.kafkaCrossZone(k.followerFetching).total() * p.CrossZone,
+		CrossZone: crossed.Total() * p.CrossZone,
 	}.summed()
 }
 

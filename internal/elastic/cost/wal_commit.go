@@ -71,7 +71,8 @@ func EstimateWALPolicies(w Workload, d Deployment, p Prices) []WALPolicyCost {
 	var costs []WALPolicyCost
 	for _, policy := range policies {
 		d.WALCommit = policy
-		puts := Estimate(w, d, p.Network).Usage.Requests.Put
+		u := Estimate(w, d, p.Network).Usage
+		puts := u.Requests.Put - u.Relay.Put
 		c := p.walPolicyCost(policy.String(), puts/Day.Seconds(), Day.Hours())
 		c.Current = policy == current
 		costs = append(costs, c)

@@ -27,7 +27,7 @@ type Workload struct {
 	// point to the next day's first.
 	Rates []RatePoint
 	// Keyed says that keys fix each record's partition. The traffic of the k-th busiest is then proportional to
-	// 1/k^Skew. Only the simulated day uses these two.
+	// 1/k^Skew. Only the simulated day uses Skew.
 	Keyed bool
 	Skew  float64
 	// Warnings lists what the workload's file says and the Workload does not represent. Show them with any result.

@@ -8,7 +8,8 @@ type CrossZone struct {
 	Nodes       float64 `json:"nodes_gib,omitempty"` // rpc between weir's nodes
 }
 
-func (c CrossZone) total() float64 { return c.Producers + c.Replication + c.Consumers + c.Nodes }
+// Total returns the sum of the parts.
+func (c CrossZone) Total() float64 { return c.Producers + c.Replication + c.Consumers + c.Nodes }
 
 // Scale returns the traffic multiplied by factor.
 func (c CrossZone) Scale(factor float64) CrossZone {

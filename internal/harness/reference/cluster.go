@@ -10,6 +10,7 @@ import (
 	"github.com/weirmq/weir/internal/elastic/fleet"
 	"github.com/weirmq/weir/internal/elastic/fleet/simfleet"
 	"github.com/weirmq/weir/internal/elastic/scale"
+	"github.com/weirmq/weir/internal/zone"
 	"github.com/weirmq/weir/node"
 	"github.com/weirmq/weir/rpc"
 	"github.com/weirmq/weir/sim"
@@ -46,6 +47,7 @@ type cluster struct {
 	volumes *sim.Cloud
 	fleet   *simfleet.Fleet
 	store   *storeMeter
+	network *zoneMeter
 
 	servers []*server // on machines that are powered on, controllers first
 	exits   []string  // why processes ended by themselves
@@ -54,24 +56,27 @@ type cluster struct {
 // server is a machine and the weir process on it.
 type server struct {
 	machine  *sim.Machine
+	zone     string             // "" if there is only one
 	id       int32              // of a controller
 	instance *simfleet.Instance // nil for a controller
 	node     *node.Node         // nil unless it serves
 	stopping bool
 }
 
-func newCluster(w *sim.World, o *Options, store *storeMeter) *cluster {
-	c := &cluster{w: w, o: o, scale: byteScale(o.ByteScale), store: store}
+func newCluster(w *sim.World, o *Options, store *storeMeter, network *zoneMeter) *cluster {
+	c := &cluster{w: w, o: o, scale: byteScale(o.ByteScale), store: store, network: network}
 	c.volumes = w.Cloud(sim.CloudConfig{Attach: o.Cloud.Attach, Detach: o.Cloud.Detach})
 	c.fleet = simfleet.New(w,
-		simfleet.Config{Boot: o.Cloud.Boot, Jitter: bootJitter, Grace: time.Minute, Call: time.Second, Silent: true},
+		simfleet.Config{
+			Boot: o.Cloud.Boot, Jitter: bootJitter, Grace: time.Minute, Call: time.Second, Silent: true, Zones: o.zoneNames(),
+		},
 		simfleet.Hooks{
-			Boot:     func(i *simfleet.Instance) { c.add(&server{machine: i.Machine, instance: i}) },
+			Boot:     func(i *simfleet.Instance) { c.add(&server{machine: i.Machine, zone: i.Zone, instance: i}) },
 			Shutdown: c.shutDown,
 			PowerOff: c.remove,
 		})
 	for id := range int32(controllers) {
-		c.add(&server{machine: w.Machine(controllerName(id + 1)), id: id + 1})
+		c.add(&server{machine: w.Machine(controllerName(id + 1)), zone: o.zoneOf(int(id)), id: id + 1})
 	}
 	c.fleet.Prelaunch(fleet.Spot, o.spotBrokers(o.From, initialMargin))
 	return c
@@ -88,6 +93,8 @@ func controllerAddrs() (addrs []string) {
 
 func (c *cluster) add(s *server) {
 	c.servers = append(c.servers, s)
+	c.volumes.SetZone(s.machine, s.zone)
+	c.network.places[s.machine.Name()] = place{zone: s.zone}
 	s.machine.SetBandwidth(int64(c.o.Prices.Network))
 	c.boot(s)
 }
@@ -163,6 +170,16 @@ func (c *cluster) config(s *server, h host.Host) node.Config {
 		// Superseded checkpoints are most of a scaled object, but a negligible part of a real one. They must not make
 		// it look worth rewriting, and nothing else expires in the run.
 		ReclaimDelay: 100 * 24 * time.Hour,
+	}
+	cfg.Rack = s.zone
+	if c.o.ObjectWAL {
+		cfg.ObjectWAL, cfg.WALLinger = true, c.o.deployment().WALLinger
+	}
+	if c.o.Routing {
+		cfg.Zones.Routing = zone.Routing{
+			Enabled: true, FirstPort: zone.DefaultFirstPort, Ports: zone.DefaultPorts,
+			MinRate: c.scale.down(zone.DefaultMinRate), Scale: c.scale,
+		}
 	}
 	if i := s.instance; i != nil {
 		cfg.Roles, cfg.Instance, cfg.Spot = rpc.RoleBroker, i.ID, i.Market == fleet.Spot

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/sim"
 )
 
 const (
@@ -19,21 +20,20 @@ const (
 	retryBackoff   = 100 * time.Millisecond
 )
 
-// conn is a Kafka connection with one request in flight. It dials when needed and speaks no flexible version.
+// conn is a Kafka connection. It dials when needed and speaks no flexible version.
 type conn struct {
-	h           host.Host
-	addr        string
+	h    host.Host
+	addr string
+	origin
 	open        host.Conn
 	correlation int32
-	buf         []byte
+	out, buf    []byte
 }
 
 // call sends req and decodes the response into resp, which refers to the connection's buffer until the next call.
 func (c *conn) call(sc *host.Scope, req kmsg.Request, resp kmsg.Response) (err error) {
-	if c.open == nil {
-		if c.open, err = c.h.Network().Dial(sc, c.addr); err != nil {
-			return err
-		}
+	if err = c.dial(sc); err != nil {
+		return err
 	}
 	if err = c.exchange(req, resp); err != nil {
 		c.close()
@@ -41,26 +41,52 @@ func (c *conn) call(sc *host.Scope, req kmsg.Request, resp kmsg.Response) (err e
 	return err
 }
 
+func (c *conn) dial(sc *host.Scope) (err error) {
+	if c.open != nil {
+		return nil
+	}
+	c.open, err = c.h.Network().Dial(sc, c.addr)
+	if err == nil && c.zone != "" {
+		sim.Label(c.open, c.label)
+	}
+	return err
+}
+
 func (c *conn) exchange(req kmsg.Request, resp kmsg.Response) error {
 	deadline := c.h.Now().Add(requestTimeout)
 	c.open.SetDeadlines(deadline, deadline)
-	c.correlation++
-	c.buf = new(kmsg.RequestFormatter).AppendRequest(c.buf[:0], req, c.correlation)
-	if _, err := c.open.Write(c.buf); err != nil {
+	if err := c.send(req); err != nil {
 		return err
 	}
+	resp.SetVersion(req.GetVersion())
+	return c.receive(c.correlation, resp)
+}
+
+func (c *conn) send(req kmsg.Request) error {
+	format := new(kmsg.RequestFormatter)
+	if c.zone != "" {
+		format = kmsg.NewRequestFormatter(kmsg.FormatterClientID("zone=" + c.zone))
+	}
+	c.correlation++
+	c.out = format.AppendRequest(c.out[:0], req, c.correlation)
+	_, err := c.open.Write(c.out)
+	return err
+}
+
+// receive decodes the next response into resp, which must have its version.
+func (c *conn) receive(correlation int32, resp kmsg.Response) error {
+	c.buf = slices.Grow(c.buf[:0], 8)[:8]
 	if _, err := io.ReadFull(c.open, c.buf[:8]); err != nil {
 		return err
 	}
 	size := int(binary.BigEndian.Uint32(c.buf)) - 4
-	if got := int32(binary.BigEndian.Uint32(c.buf[4:])); got != c.correlation || size < 0 {
-		return fmt.Errorf("%s responded to request %d instead of %d", c.addr, got, c.correlation)
+	if got := int32(binary.BigEndian.Uint32(c.buf[4:])); got != correlation || size < 0 {
+		return fmt.Errorf("%s responded to request %d instead of %d", c.addr, got, correlation)
 	}
 	c.buf = slices.Grow(c.buf[:0], size)[:size]
 	if _, err := io.ReadFull(c.open, c.buf); err != nil {
 		return err
 	}
-	resp.SetVersion(req.GetVersion())
 	return resp.ReadFrom(c.buf)
 }
 

@@ -14,7 +14,7 @@ import (
 
 const fetchWait = 2 * time.Second
 
-// consumer reads a fixed range of partitions from offset 0.
+// consumer reads a fixed range of partitions from offset 0, or those that its group assigns to it.
 type consumer struct {
 	first    int32   // its lowest partition
 	position []int64 // by partition - first
@@ -23,6 +23,7 @@ type consumer struct {
 	maxBytes, partitionMaxBytes int32
 	toEnd                       bool // it stops at the high watermark
 	deliver                     func(partition int32, f fetch, records []check.Record)
+	group                       *group // nil without affinity
 
 	decoder *batch.Decoder
 	records []check.Record
@@ -42,6 +43,9 @@ func newConsumers(n, partitions int, like consumer) (list []*consumer) {
 }
 
 func (c *consumer) ready(partition int32) bool {
+	if c.group != nil {
+		return c.group.members[c.group.owners[partition]].consumer == c
+	}
 	i := int(partition - c.first)
 	return i >= 0 && i < len(c.position) && (!c.toEnd || c.end[i] < 0 || c.position[i] < c.end[i])
 }
@@ -79,6 +83,7 @@ func (c *consumer) request(sc *host.Scope, conn *conn, partitions []int32) error
 	for _, t := range resp.Topics {
 		for i := range t.Partitions {
 			switch p := &t.Partitions[i]; {
+			case c.group != nil && c.group.assigned[p.Partition] >= called: // its position may have moved on
 			case p.ErrorCode == 0:
 				if err := c.take(p, fetch{called: called, returned: conn.h.Now()}); err != nil {
 					return fmt.Errorf("fetch from partition %d: %w", p.Partition, err)

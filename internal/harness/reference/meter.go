@@ -62,8 +62,10 @@ type meter struct {
 	samples     []Sample
 	utilisation []float64 // of each node in each minute
 
-	unbilled time.Duration // spot instance time before start
-	backlog  backlog
+	unbilled      time.Duration // spot instance time before start
+	backlog       backlog
+	brokerSeconds float64 // of serving brokers
+	readerSeconds float64 // of each relayReader
 
 	// As of the last sample.
 	offered, delivered, expired int64
@@ -96,6 +98,7 @@ func (m *meter) timeOfDay() time.Duration { return m.cluster.o.From + m.cluster.
 
 func (m *meter) begin() {
 	m.start, m.moves = m.cluster.w.Now(), m.router.leaderChanges()
+	m.cluster.network.crossed = cost.CrossZone{}
 	m.unbilled = m.cluster.fleet.Billed(fleet.Spot)
 	m.cluster.w.After(host.Time(time.Second), m.tick)
 }
@@ -108,8 +111,12 @@ func (m *meter) tick() {
 	u.VolumeGiBHours += float64(volumes) * hours
 	u.Stored.GiBHours += float64(c.store.stored) / cost.GiB * hours
 	u.Overhead.GiBHours += m.overheadGiB() * hours
+	m.brokerSeconds += float64(len(c.brokers()))
 	m.backlog.tick(m.history)
 	now := m.timeOfDay()
+	if now%steadyLength == 0 {
+		m.readerSeconds += c.store.takeReaders() * steadyLength.Seconds()
+	}
 	if now%time.Minute == 0 {
 		m.sample(now)
 	}
@@ -177,7 +184,10 @@ func (m *meter) fill(r *Report) {
 	u.Stored.FinalGiB, u.Requests = float64(c.store.stored)/cost.GiB, c.store.requests(c.w.StoreCounts())
 	u.Traffic.InGiB, u.Traffic.OutGiB = produced/cost.GiB, float64(m.history.delivered*c.scale.recordBytes())/cost.GiB
 	// Catching up after a failover does not size Kafka.
-	u.Traffic.PeakOut, u.Traffic.Zones = u.Traffic.PeakIn*float64(c.o.Workload.Subscriptions), 1
+	u.Traffic.PeakOut, u.Traffic.Zones = u.Traffic.PeakIn*float64(c.o.Workload.Subscriptions), c.o.Zones
+	if c.o.tuned() {
+		m.fillLayout(r)
+	}
 	u.Overhead.FinalGiB = m.overheadGiB()
 	r.Usage, r.Samples = *u, m.samples
 
@@ -198,4 +208,28 @@ func (m *meter) fill(r *Report) {
 	}
 	counts := c.fleet.Counts()
 	r.Launched, r.Terminated = counts.Launched, counts.Terminated
+}
+
+// fillLayout adds the usage that only several zones or an object WAL have.
+func (m *meter) fillLayout(r *Report) {
+	c, u := m.cluster, &m.usage
+	u.Relay = c.store.relay
+	if c.o.Zones > 1 {
+		u.Traffic.Crossed, u.Traffic.Keyless = new(c.network.crossed), !c.o.Workload.Keyed
+	}
+	r.RelayReaders = m.readerSeconds / max(1, m.brokerSeconds)
+	if c.scale == byteScaleFine || r.Steady == nil {
+		return
+	}
+	missing := func(rate, made cost.Requests) cost.Requests {
+		due := rate.Scale(m.brokerSeconds)
+		return cost.Requests{
+			Put: max(0, due.Put-made.Put), Get: max(0, due.Get-made.Get), Delete: max(0, due.Put-made.Delete),
+		}
+	}
+	rate := r.Steady.Relay
+	rate.Get *= r.RelayReaders / cmp.Or(r.Steady.Readers, 1) // scaling leaves other routes than a new cluster has
+	relay := missing(rate, c.store.relay)
+	r.Extrapolated = relay.Add(missing(r.Steady.WAL, c.store.wal))
+	u.Relay, u.Requests = u.Relay.Add(relay), u.Requests.Add(r.Extrapolated)
 }

@@ -24,6 +24,10 @@ type Options struct {
 	Cloud    Cloud
 	Bounds   Bounds
 
+	Layout
+	StoreLatency time.Duration // the mean of a request, without its transfer
+	Linger       time.Duration // linger.ms of the producers of a tuned run
+
 	SpotLosses int // every other one comes without notice
 	// ControllerCapacity is 0 for small controller-only nodes. Otherwise the controllers are brokers too, and this is the
 	// share of their bandwidth that the balancer and autoscaler may plan with.
@@ -41,8 +45,9 @@ type Options struct {
 const FleetMax = 200
 
 const (
-	byteScaleMin = 1 << 13 // memory and run time double with each halving
-	byteScaleMax = 1 << 16 // a producer's buffer holds four records
+	byteScaleMin  = 1 << 13 // memory and run time double with each halving
+	byteScaleFine = 1 << 10 // a record is a real batch of 128 KiB; only for tuned runs
+	byteScaleMax  = 1 << 16 // a producer's buffer holds four records
 
 	// Limits that keep a run within hours and some tens of GiB. recordsMax counts each subscription's copy.
 	partitionsMax, clientsMax, recordsMax, lossesMax = 4096, 256, 20_000_000, 1000
@@ -57,7 +62,7 @@ func Day() Options {
 	return Options{
 		Seed: 1, Workload: costfile.ReferenceWorkload(), To: cost.Day, Prices: costfile.DefaultPrices(),
 		Cloud: quickCloud(), Bounds: Bounds{LagP99: 5 * time.Second, Lag: deliveryTimeout, Wait: deliveryTimeout},
-		SpotLosses: dayLosses, ByteScale: 1 << 15,
+		SpotLosses: dayLosses, ByteScale: 1 << 15, Layout: Layout{Zones: 1}, StoreLatency: 40 * time.Millisecond,
 	}
 }
 
@@ -99,7 +104,10 @@ func (o *Options) SetPeriod(from, to time.Duration) {
 
 func (o *Options) fleetMin() int {
 	if o.smallControllers() {
-		return fleetMin
+		return fleetMin * o.Zones
+	}
+	if o.Zones > 1 {
+		return fleetMin*o.Zones - controllers
 	}
 	return 0
 }
@@ -113,15 +121,16 @@ func (o *Options) consumers() int {
 	return min(o.Workload.Topics*max(1, o.Workload.Consumers), o.partitions())
 }
 
-// egress returns what brokers send for a produce rate: a copy to each subscription and one to the object store.
+// egress returns what brokers send for a produce rate.
 func (o *Options) egress(produced float64) float64 {
-	return produced * float64(1+o.Workload.Subscriptions)
+	return produced * o.deployment().Egress(o.Workload)
 }
 
 // spotBrokers returns how many instances carry a multiple of the traffic at a time of day, at the target utilisation.
 func (o *Options) spotBrokers(at time.Duration, factor float64) int {
 	nodes := factor * o.egress(o.Workload.ByteRate(at)) / (targetUtilisation * o.Prices.Network)
-	return max(o.fleetMin(), int(math.Ceil(nodes-controllers*o.ControllerCapacity)))
+	perZone := math.Ceil((nodes - controllers*o.ControllerCapacity) / float64(o.Zones))
+	return max(o.fleetMin(), int(perZone)*o.Zones)
 }
 
 // isReference reports whether the traffic is that of the published comparison.
@@ -138,12 +147,24 @@ func (o *Options) Validate() error {
 		}
 		return nil
 	}
+	least := int64(byteScaleMin)
+	if o.tuned() {
+		least = byteScaleFine
+	}
 	switch {
+	case o.Zones < 1 || o.Zones > controllers:
+		return fmt.Errorf("--zones %d: must be between 1 and %d", o.Zones, controllers)
+	case o.Zones == 1 && (o.Affinity || o.Routing):
+		return errors.New("--zone-affinity and --zone-routing need several zones; add --zones 3")
+	case o.Linger != 0 && !o.tuned():
+		return errors.New("--producer-linger needs several zones or --wal object")
+	case o.StoreLatency < time.Millisecond || o.StoreLatency > time.Second:
+		return fmt.Errorf("--store-latency %v: must be between 1ms and 1s", o.StoreLatency)
 	case !o.smallControllers() && !(o.ControllerCapacity >= 0.1 && o.ControllerCapacity <= 1):
 		return fmt.Errorf("--controller-capacity %v: must be between 0.1 and 1, or 0 for controller-only nodes",
 			o.ControllerCapacity)
-	case o.ByteScale < byteScaleMin || o.ByteScale > byteScaleMax || bits.OnesCount64(uint64(o.ByteScale)) != 1:
-		return fmt.Errorf("--byte-scale %d: must be a power of two from %d to %d", o.ByteScale, byteScaleMin, byteScaleMax)
+	case o.ByteScale < least || o.ByteScale > byteScaleMax || bits.OnesCount64(uint64(o.ByteScale)) != 1:
+		return fmt.Errorf("--byte-scale %d: must be a power of two from %d to %d", o.ByteScale, least, byteScaleMax)
 	case o.From >= o.To:
 		return fmt.Errorf("--from %s: must be before --to %s; a run does not pass midnight",
 			Clock(int(o.From.Minutes())), Clock(int(o.To.Minutes())))
@@ -157,6 +178,7 @@ func (o *Options) Validate() error {
 		return errors.New("--max-expired must not be negative")
 	}
 	return cmp.Or(
+		between("producer-linger", o.Linger, time.Second),
 		between("boot", o.Cloud.Boot, 30*time.Minute), between("attach", o.Cloud.Attach, time.Minute),
 		between("detach", o.Cloud.Detach, 10*time.Minute), between("max-lag-p99", o.Bounds.LagP99, cost.Day),
 		between("max-lag", o.Bounds.Lag, cost.Day), between("max-wait", o.Bounds.Wait, cost.Day), o.validateWorkload())

@@ -36,6 +36,18 @@ type Report struct {
 	ByteScale          int64       `json:"byte_scale"`
 	RecordBytes        int64       `json:"bytes_per_record"`
 	Prices             cost.Prices `json:"prices"`
+	Layout
+	StoreLatency float64 `json:"store_latency_seconds"`
+	Linger       float64 `json:"producer_linger_seconds"`
+
+	// These are set for several zones or an object WAL.
+	Steady *Steady `json:"steady,omitempty"`
+	// RelayReaders is the mean number of peers that read a broker's relay objects.
+	RelayReaders float64 `json:"relay_readers_per_broker,omitempty"`
+	// Extrapolated is the part of Usage.Requests that was not made in this run, but follows from Steady's rates.
+	Extrapolated cost.Requests `json:"extrapolated_requests,omitzero"`
+	// Estimate is what weir cost estimate calculates for the same period. Nothing in Bill comes from it.
+	Estimate *cost.Bill `json:"estimate,omitempty"`
 
 	Usage    cost.Usage      `json:"usage"`
 	Bill     cost.Comparison `json:"bill"` // by the published method
@@ -94,7 +106,12 @@ func (r *Report) finish(o *Options, v Verdict, losses []SpotLoss) {
 	r.Integral = o.Prices.Compare(r.Usage, cost.DefaultKafka(), cost.Integral)
 	r.Baselines = o.Prices.Baselines(r.Usage, cost.DefaultKafka(), cost.FinalBytes)
 	r.Total, r.KafkaTotal = r.Bill.Weir.Total, r.Bill.Kafka.Total
-	if r.WholeDay() && o.isReference() && o.Prices == costfile.DefaultPrices() {
+	r.Layout, r.StoreLatency, r.Linger = o.Layout, o.StoreLatency.Seconds(), o.Linger.Seconds()
+	if o.tuned() {
+		e := cost.EstimatePeriod(o.Workload, o.deployment(), o.Prices.Network, o.From, o.To)
+		r.Estimate = new(o.Prices.Bill(e.Usage, cost.FinalBytes))
+	}
+	if r.WholeDay() && o.Zones == 1 && o.isReference() && o.Prices == costfile.DefaultPrices() {
 		published, _ := cost.Published()
 		r.Published = &published
 	}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -23,12 +24,14 @@ type client interface {
 
 var errRetry = errors.New("refresh metadata and retry")
 
-// router is the clients' metadata cache. It hands each partition to the tasks of its leader, with at most one request
-// in flight per client and partition.
+// router is the metadata cache of some clients. It hands each partition to the tasks of its leader, with at most one
+// request in flight per client and partition, unless the client is a producer with a pipeline.
 type router struct {
 	h         host.Host
 	bootstrap func(attempt int) string
 	fail      func(error)
+	origin
+	maxAge time.Duration // of the metadata; 0 = only errors refresh it
 
 	clients  []client
 	inFlight [][]bool // by client and partition
@@ -40,10 +43,11 @@ type router struct {
 
 // route is a broker that leads partitions. Its tasks end when it leads none.
 type route struct {
-	addr       string
+	id         int32
+	addr, rack string
 	partitions []int32
 	wake       []host.Parker // by client
-	sent       []host.Time   // by client, when its request in flight began; 0 = there is none
+	sent       []host.Time   // by client, when its oldest request in flight began; 0 = there is none
 }
 
 func newRouter(h host.Host, bootstrap func(int) string, partitions int, clients []client, fail func(error)) *router {
@@ -59,7 +63,7 @@ func newRouter(h host.Host, bootstrap func(int) string, partitions int, clients 
 
 // run refreshes the metadata after each error, until sc ends.
 func (r *router) run(sc *host.Scope) {
-	c := &conn{h: r.h}
+	c := &conn{h: r.h, origin: r.origin}
 	defer c.close()
 	for failures := 0; ; {
 		if addr := r.bootstrap(failures); addr != c.addr {
@@ -73,7 +77,14 @@ func (r *router) run(sc *host.Scope) {
 		if err != nil || !r.update(sc, resp) {
 			r.stale.Unpark()
 		}
-		if r.h.Sleep(sc, retryBackoff) != nil || r.stale.Park(sc, 0) != nil {
+		if r.h.Sleep(sc, retryBackoff) != nil {
+			return
+		}
+		var expiry host.Time
+		if r.maxAge > 0 {
+			expiry = r.h.Now().Add(r.maxAge)
+		}
+		if r.stale.Park(sc, expiry) != nil && sc.Err() != nil {
 			return
 		}
 	}
@@ -87,9 +98,12 @@ func fetchMetadata(sc *host.Scope, c *conn) (*kmsg.MetadataResponse, error) {
 
 // update applies a response and reports whether every partition has a leader.
 func (r *router) update(sc *host.Scope, resp *kmsg.MetadataResponse) bool {
-	addrs := map[int32]string{}
+	addrs, racks := map[int32]string{}, map[int32]string{}
 	for _, b := range resp.Brokers {
 		addrs[b.NodeID] = fmt.Sprintf("%s:%d", b.Host, b.Port)
+		if b.Rack != nil {
+			racks[b.NodeID] = *b.Rack
+		}
 	}
 	for _, rt := range r.routes {
 		rt.partitions = rt.partitions[:0]
@@ -99,7 +113,8 @@ func (r *router) update(sc *host.Scope, resp *kmsg.MetadataResponse) bool {
 		for _, p := range t.Partitions {
 			r.epochs[p.Partition] = max(r.epochs[p.Partition], p.LeaderEpoch)
 			if addr, live := addrs[p.Leader]; live {
-				rt := r.routeTo(sc, addr)
+				rt := r.routeTo(sc, p.Leader, addr)
+				rt.addr, rt.rack = addr, racks[p.Leader]
 				rt.partitions, r.leaders[p.Partition] = append(rt.partitions, p.Partition), rt
 			}
 		}
@@ -120,11 +135,15 @@ func (r *router) find(addr string) *route {
 	return nil
 }
 
-func (r *router) routeTo(sc *host.Scope, addr string) *route {
-	if rt := r.find(addr); rt != nil {
-		return rt
+// routeTo returns the route to a broker. Zone routing changes a broker's address. Like Java's, a client then keeps its
+// open connection, and uses the new address for the next.
+func (r *router) routeTo(sc *host.Scope, id int32, addr string) *route {
+	for _, rt := range r.routes {
+		if r.zone == "" && rt.addr == addr || r.zone != "" && rt.id == id {
+			return rt
+		}
 	}
-	rt := &route{addr: addr, sent: make([]host.Time, len(r.clients))}
+	rt := &route{id: id, addr: addr, sent: make([]host.Time, len(r.clients))}
 	r.routes = append(r.routes, rt)
 	for i := range r.clients {
 		rt.wake = append(rt.wake, r.h.Parker())
@@ -132,6 +151,9 @@ func (r *router) routeTo(sc *host.Scope, addr string) *route {
 	}
 	return rt
 }
+
+// local reports whether a route, which may be nil, leads to a broker in the clients' zone.
+func (r *router) local(rt *route) bool { return rt != nil && rt.rack == r.zone }
 
 // notify tells a client's task that a partition may be ready.
 func (r *router) notify(client int, partition int32) {
@@ -142,7 +164,11 @@ func (r *router) notify(client int, partition int32) {
 
 // serve makes the requests of client i to one broker.
 func (r *router) serve(sc *host.Scope, rt *route, i int) {
-	c := &conn{h: r.h, addr: rt.addr}
+	if p, ok := r.clients[i].(*producer); ok && p.tuned {
+		p.runPipelines(sc, rt)
+		return
+	}
+	c := &conn{h: r.h, origin: r.origin}
 	defer c.close()
 	var picked []int32
 	for turn := 0; len(rt.partitions) > 0 && sc.Err() == nil; turn++ {
@@ -150,7 +176,7 @@ func (r *router) serve(sc *host.Scope, rt *route, i int) {
 			_ = rt.wake[i].Park(sc, 0) // the loop checks sc
 			continue
 		}
-		rt.sent[i] = r.h.Now()
+		c.addr, rt.sent[i] = rt.addr, r.h.Now()
 		err := r.clients[i].request(sc, c, picked)
 		rt.sent[i] = 0
 		for _, p := range picked {

@@ -7,16 +7,16 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/weirmq/weir/check"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/sim"
 )
 
 const (
-	offerEvery = 50 * time.Millisecond
-	// fetchBytes is Kafka's default fetch.max.bytes.
-	fetchBytes = 50 << 20
+	// Records are offered in steps. Those of a tuned run must be short beside the brokers' timers.
+	offerEvery, offerEveryTuned = 50 * time.Millisecond, 5 * time.Millisecond
 
+	// routesTime lets a new cluster assign its routes before clients connect, as if it had been running before.
+	routesTime = 4 * time.Second
 	// drainTimeout follows the last offer. By then every record has been acknowledged or has expired, and consumers
 	// have had a minute more.
 	drainTimeout = maxBlock + deliveryTimeout + time.Minute
@@ -44,7 +44,15 @@ func Run(o Options) (*Report, error) {
 	if err := o.Validate(); err != nil {
 		return nil, err
 	}
-	return newRun(&o).execute()
+	r := newRun(&o)
+	if o.tuned() {
+		var err error
+		r.report.Steady, err = runSteady(o)
+		if err != nil {
+			return nil, fmt.Errorf("the steady run: %w", err)
+		}
+	}
+	return r.execute()
 }
 
 func (r *run) execute() (*Report, error) {
@@ -62,17 +70,22 @@ func (r *run) execute() (*Report, error) {
 
 func newRun(o *Options) *run {
 	scale := byteScale(o.ByteScale)
-	store := &storeMeter{scale: scale, sizes: map[string]int64{}}
-	w := sim.New(sim.Config{
+	store := &storeMeter{scale: scale, sizes: map[string]int64{}, readers: map[relayReader]bool{}}
+	network := &zoneMeter{scale: scale, places: map[string]place{}}
+	cfg := sim.Config{
 		Seed: o.Seed, Log: o.Log, Limit: host.Time(o.To - o.From + readBackTimeout + time.Hour),
 		Epoch:    time.Date(2026, time.January, 1, 0, 0, 0, 0, time.UTC).Add(o.From - o.Cloud.startTime()),
 		Net:      sim.NetConfig{Stall: tcpTimeout, DialWait: dialTimeout},
-		Store:    sim.StoreConfig{Latency: sim.Latency{Min: 10 * time.Millisecond, Max: 30 * time.Millisecond}},
+		Store:    sim.StoreConfig{Latency: sim.Latency{Min: o.StoreLatency / 4, Max: o.StoreLatency * 3 / 4}}, // each way
 		Hooks:    sim.Hooks{OnPut: store.onPut, OnDelete: store.onDelete},
 		WireSize: scale.wireSize,
-	})
+	}
+	if o.tuned() {
+		cfg.Smoothing, cfg.Hooks.OnCall, cfg.Hooks.OnSend = scale.smoothing(), store.onCall, network.onSend
+	}
+	w := sim.New(cfg)
 	return &run{
-		o: o, w: w, cluster: newCluster(w, o, store), report: &Report{},
+		o: o, w: w, cluster: newCluster(w, o, store, network), report: &Report{},
 		history: newHistory(o.partitions(), o.producers(), o.Workload.Subscriptions),
 	}
 }
@@ -120,13 +133,17 @@ func (r *run) start(h host.Host, sc *host.Scope) error {
 	if err := await(h, sc, startTime, r.cluster.started); err != nil {
 		return fmt.Errorf("%w; exits: %q", err, r.cluster.exits)
 	}
+	if r.o.Routing {
+		if err := h.Sleep(sc, routesTime); err != nil {
+			return err
+		}
+	}
 	partitions := r.o.partitions()
 	c := &conn{h: h, addr: r.cluster.bootstrap(0)}
 	defer c.close()
 	if err := createTopic(sc, c, partitions); err != nil {
 		return err
 	}
-	var clients []client
 	spread := newPartitioner(r.o, r.w.Rand("partitions"))
 	for i := range r.o.producers() {
 		var resp kmsg.InitProducerIDResponse
@@ -134,20 +151,12 @@ func (r *run) start(h host.Host, sc *host.Scope) error {
 			return errors.Join(fmt.Errorf("InitProducerId failed with error code %d", resp.ErrorCode), err)
 		}
 		p := newProducer(r.o, r.history, spread, i, resp.ProducerID)
-		r.producers, clients = append(r.producers, p), append(clients, p)
+		r.producers = append(r.producers, p)
 	}
-	for subscription := range r.o.Workload.Subscriptions {
-		like := consumer{ // one record is already more than Kafka's default max.partition.fetch.bytes
-			maxBytes: int32(r.cluster.scale.down(fetchBytes)), partitionMaxBytes: batchBytes,
-			deliver: func(p int32, f fetch, records []check.Record) { r.history.consume(subscription, p, f, records) },
-		}
-		for _, c := range newConsumers(r.o.consumers(), partitions, like) {
-			clients = append(clients, c)
-		}
-	}
-	r.router = newRouter(h, r.cluster.bootstrap, partitions, clients, r.w.Fail)
-	for _, p := range r.producers {
-		p.router = r.router
+	if r.o.tuned() {
+		r.startTunedClients(h, sc)
+	} else {
+		r.shareRouter(h)
 	}
 	h.Go(sc, "router", r.router.run)
 	return h.Sleep(sc, max(time.Second, startTime-r.w.Now().Sub(0)))
@@ -171,14 +180,17 @@ func createTopic(sc *host.Scope, c *conn, partitions int) error {
 // offer hands records to the producers in turn at the scheduled rate, however far behind they are, and then waits for
 // the last ones. Records that are still on their way after drainTimeout show in the verdict, as undelivered.
 func (r *run) offer(h host.Host, sc *host.Scope) error {
-	due := 0.0
+	due, step := 0.0, offerEvery
+	if r.o.tuned() {
+		step = offerEveryTuned
+	}
 	pending := func() bool { return r.history.settled() < r.history.offered }
-	for at := r.o.From; at < r.o.To || at < r.o.To+drainTimeout && pending(); at += offerEvery {
-		if err := h.Sleep(sc, offerEvery); err != nil {
+	for at := r.o.From; at < r.o.To || at < r.o.To+drainTimeout && pending(); at += step {
+		if err := h.Sleep(sc, step); err != nil {
 			return err
 		}
 		if at < r.o.To {
-			due += r.o.Workload.Bytes(at, at+offerEvery) / float64(r.cluster.scale.recordBytes())
+			due += r.o.Workload.Bytes(at, at+step) / float64(r.cluster.scale.recordBytes())
 		}
 		for ; due >= 1; due-- {
 			r.producers[r.history.offered%int64(len(r.producers))].offer(h.Now())

@@ -76,6 +76,9 @@ func TestInvalidOptions(t *testing.T) {
 		"--byte-scale 1:":          func(o *Options) { o.ByteScale = 1 },
 		"--from 24:00":             func(o *Options) { o.From = o.To },
 		"--detach -1s":             func(o *Options) { o.Cloud.Detach = -time.Second },
+		"--zones 4":                func(o *Options) { o.Zones = 4 },
+		"need several zones":       func(o *Options) { o.Routing = true },
+		"--producer-linger":        func(o *Options) { o.Linger = time.Second },
 		"less skew":                func(o *Options) { o.Workload.Skew = 2 },
 		"12800 partitions":         func(o *Options) { o.Workload.Topics = 100 },
 		"404 producers":            func(o *Options) { o.Workload.Subscriptions = 100 },
@@ -96,7 +99,7 @@ func TestBuiltInWorkloads(t *testing.T) {
 		from string // of the short form
 	}{
 		"reference-day": {16242, "09:55"}, "flat": {16242, "00:00"}, "daily-cycle": {16242, "07:55"},
-		"step": {7594, "08:55"}, "skewed": {16242, "07:55"},
+		"step": {7594, "08:55"}, "skewed": {16242, "07:55"}, ZonedWorkload: {16242, "09:55"},
 	} {
 		require.Contains(t, WorkloadNames, name)
 		w, err := LoadWorkload(name)

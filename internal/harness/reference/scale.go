@@ -3,6 +3,7 @@ package reference
 import (
 	"bytes"
 	"encoding/binary"
+	"time"
 
 	"github.com/weirmq/weir/check"
 	"github.com/weirmq/weir/sim"
@@ -46,6 +47,15 @@ func (s byteScale) wireSize(op sim.Op, p []byte) int64 {
 		return min(s.realSize(p), int64(len(p))+getBytesMax)
 	}
 	return s.realSize(p)
+}
+
+// Load implements zone.Scale: only batches count against a scaled capacity.
+func (byteScale) Load(p []byte) int { return bytes.Count(p, []byte(marker)) * batchBytes }
+
+// smoothing lets a record cross a link in the time of a real batch. Otherwise its size alone would make brokers hedge
+// the PUTs of WAL and relay objects. Uploads are as large at full scale, and are left alone.
+func (s byteScale) smoothing() sim.Smoothing {
+	return sim.Smoothing{Parts: int64(s / byteScaleFine), Largest: uploadSize / 4, Backlog: 3 * time.Second}
 }
 
 func encodeValue(v check.Value) (p [valueBytes]byte) {

@@ -1,8 +1,12 @@
 package reference
 
 import (
+	"path"
+	"strings"
+
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/elastic/cost"
+	"github.com/weirmq/weir/internal/zone"
 	"github.com/weirmq/weir/objectstore"
 	"github.com/weirmq/weir/sim"
 )
@@ -12,11 +16,47 @@ const getBytes = 512 << 10
 
 // storeMeter measures the object store at full scale.
 type storeMeter struct {
-	scale     byteScale
-	sizes     map[string]int64 // by key
-	stored    int64
-	written   int64
-	extraGets int64 // that reads of records would take at full scale
+	scale      byteScale
+	sizes      map[string]int64 // by key
+	stored     int64
+	written    int64
+	extraGets  int64                // that reads of records would take at full scale
+	relay, wal cost.Requests        // for relay objects, and the PUTs and DELETEs of WAL objects
+	readers    map[relayReader]bool // since takeReaders
+}
+
+// relayReader is a machine that reads the relay objects of one broker.
+type relayReader struct{ machine, directory string }
+
+// takeReaders returns how many there were since the last call.
+func (m *storeMeter) takeReaders() float64 {
+	defer clear(m.readers)
+	return float64(len(m.readers))
+}
+
+const walPrefix = "wal/"
+
+func (m *storeMeter) onCall(c sim.Call) {
+	var one cost.Requests
+	switch c.Op {
+	case sim.OpStorePut:
+		one.Put = 1
+	case sim.OpStoreGet:
+		one.Get = 1
+	case sim.OpStoreDelete:
+		one.Delete = 1
+	default:
+		return
+	}
+	switch {
+	case strings.HasPrefix(c.Target, zone.RelayPrefix):
+		m.relay = m.relay.Add(one)
+		if c.Op == sim.OpStoreGet {
+			m.readers[relayReader{c.Machine, path.Dir(c.Target)}] = true
+		}
+	case strings.HasPrefix(c.Target, walPrefix) && one.Get == 0:
+		m.wal = m.wal.Add(one)
+	}
 }
 
 func (m *storeMeter) onPut(key string, p []byte) {
@@ -49,7 +89,7 @@ type meteredReads struct {
 // GetRange implements objectstore.Store.
 func (s meteredReads) GetRange(sc *host.Scope, key string, off int64, dst []byte) error {
 	err := s.Store.GetRange(sc, key, off, dst)
-	if err == nil {
+	if err == nil && !strings.HasPrefix(key, zone.RelayPrefix) { // a peer reads its part in one GET
 		s.meter.extraGets += (s.meter.scale.wireSize(sim.OpStoreGet, dst) - int64(len(dst))) / getBytes
 	}
 	return err

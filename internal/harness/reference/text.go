@@ -48,11 +48,14 @@ func (r *Report) Notes() []string {
 	roles := either(r.ControllerCapacity == 0, "small controller-only nodes",
 		fmt.Sprintf("controllers at %.4g%% capacity", 100*r.ControllerCapacity))
 	notes := []string{
-		fmt.Sprintf("Seed %d; one zone; %s; each simulated record stands for %g MiB.",
-			r.Seed, roles, float64(r.RecordBytes)/mib),
+		fmt.Sprintf("Seed %d; %s; %s; each simulated record stands for %g MiB.",
+			r.Seed, r.Describe(), roles, float64(r.RecordBytes)/mib),
 		fmt.Sprintf("An instance boots in %v to %v; a volume attaches within %v and detaches within %v.",
 			r.Cloud.Boot, r.Cloud.Boot+bootJitter, r.Cloud.Attach, r.Cloud.Detach),
-		fmt.Sprintf("Producers have Java's defaults, %s and %s.", either(r.Keyed, "keys", "no keys"),
+		fmt.Sprintf("Producers have %s, %s and %s.",
+			either(r.tuned(), fmt.Sprintf("buffers of %d MiB, linger.ms=%g", tunedBufferBytes/mib, 1000*r.Linger),
+				"Java's defaults"),
+			either(r.Keyed, "keys", "no keys"),
 			either(r.SingleThreaded, "one sending thread", "a thread for each record")),
 		fmt.Sprintf("Autoscaler: headroom %s, schedule %s.", r.Headroom, cmp.Or(r.Schedule, "none")),
 		strings.TrimSpace(fmt.Sprintf("Prices: %s. %s", r.Prices.Name, r.Prices.Note)),
@@ -70,6 +73,9 @@ func (r *Report) Notes() []string {
 // Columns returns the bills by the published method.
 func (r *Report) Columns() []Column {
 	columns := []Column{{"weir", r.Bill.Weir}}
+	if r.Estimate != nil {
+		columns = append(columns, Column{"weir (calculated)", *r.Estimate})
+	}
 	if r.Published != nil {
 		columns = append(columns, Column{"AutoMQ (published)", *r.Published})
 	}
@@ -97,9 +103,13 @@ func (r *Report) Tables() (published, integral, sensitivity Table) {
 
 // BaselineTables returns the totals of every Kafka cluster, and the traffic between zones behind them.
 func (r *Report) BaselineTables() []Table {
+	traffic := "Traffic between zones (calculated)"
+	if r.Zones > 1 {
+		traffic = "Traffic between zones (weir's as the network carried it, Kafka's calculated)"
+	}
 	return []Table{
 		{"Other Kafka clusters, and several zones (calculated from the run)", r.Baselines.Table(3)},
-		{"Traffic between zones (calculated)", r.Baselines.TrafficTable()},
+		{traffic, r.Baselines.TrafficTable()},
 	}
 }
 
@@ -157,6 +167,19 @@ func (r *Report) Facts() (facts []Fact) {
 	seconds("blocked in send()", r.Blocked)
 	seconds("producer wait", r.Wait)
 	seconds("end-to-end lag", r.Lag)
+	if u.Traffic.Crossed != nil {
+		crossed := u.Traffic.Crossed.Total()
+		add("between zones", "%.2f GiB, %.2f%% of the bytes in", crossed, 100*crossed/cmp.Or(u.Traffic.InGiB, 1))
+	}
+	if s := r.Steady; s != nil {
+		add("steady run", "%v at %.0f MiB/s on %d brokers, with 128 KiB records, a %g ms store and no losses",
+			steadyLength, s.Rate/mib, s.Brokers, 1000*r.StoreLatency)
+		add("  acknowledgement", "p50 %.0f ms, p99 %.0f ms", 1000*s.Acknowledgement.P50, 1000*s.Acknowledgement.P99)
+		add("  delivery", "p50 %.0f ms, p99 %.0f ms", 1000*s.Delivery.P50, 1000*s.Delivery.P99)
+		add("  between zones", "%.2f%% of the bytes in", 100*s.CrossedPerByte)
+		add("  per broker", "%.1f WAL PUT/s, %.1f relay PUT/s, %.1f relay GET/s", s.WAL.Put, s.Relay.Put, s.Relay.Get)
+		add("  extrapolated", "%.0f PUT and %.0f GET of the billed requests", r.Extrapolated.Put, r.Extrapolated.Get)
+	}
 	add("longest backlog", "%d s", r.Backlog)
 	add("expired records", "%d (%.2f%%): %d after max.block.ms, %d after delivery.timeout.ms", r.Expired,
 		100*float64(r.Expired)/float64(max(1, r.Records)), r.ExpiredBlocked, r.Expired-r.ExpiredBlocked)

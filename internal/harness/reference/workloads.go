@@ -13,8 +13,11 @@ import (
 // referenceName is the name of costfile.ReferenceWorkload.
 const referenceName = "reference-day"
 
+// ZonedWorkload is the reference day with partitions and clients that divide among zones.
+const ZonedWorkload = "three-zones"
+
 // WorkloadNames lists the built-in workloads, for messages.
-const WorkloadNames = referenceName + ", flat, daily-cycle, step or skewed"
+const WorkloadNames = referenceName + ", " + ZonedWorkload + ", flat, daily-cycle, step or skewed"
 
 //go:embed workloads/*.yaml
 var workloads embed.FS

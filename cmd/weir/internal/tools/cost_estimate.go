@@ -21,6 +21,7 @@ const estimateRetentionMax = 3650 * cost.Day
 type estimateFlags struct {
 	pricingFlags
 	cost.Deployment
+	keyed     bool
 	wal       string
 	walCommit server.CommitFlag
 }
@@ -61,7 +62,7 @@ func (c *estimateFlags) flags(f *pflag.FlagSet) {
 	f.Float64Var(&c.ControllerCapacity, "controller-capacity", c.ControllerCapacity,
 		"fraction of a broker's traffic that a controller carries; 0 for small, controller-only nodes")
 	f.BoolVar(&c.Spot, "spot", c.Spot, "run the other brokers on spot instances; --spot=false for on-demand ones")
-	f.IntVar(&c.Zones, "zones", c.Zones, "zones over which brokers and clients are spread")
+	c.zoneFlags(f)
 	f.Var((*cli.ByteSize)(&c.VolumeBytes), "volume-size", "volumes of each weir instance: boot disk, WAL and metadata")
 	f.Float64Var(&c.Target, "scale-target", c.Target, "network utilisation that the autoscaler stays below")
 	f.DurationVar(&c.Lead, "scale-lead", c.Lead, "how long a broker is paid for before the load needs it")
@@ -79,15 +80,13 @@ func (c *estimateFlags) validate() error {
 	switch {
 	case c.Retention == 0 || c.Retention > estimateRetentionMax:
 		return errors.New("--retention: must be at most 3650d; with unlimited retention the bill grows every day")
-	case !c.ObjectWAL && c.wal != server.WALOnVolume:
-		return fmt.Errorf("--wal %q: must be %s or %s", c.wal, server.WALOnVolume, server.WALOfObjects)
 	case c.VolumeBytes > 0 && c.VolumeBytes < 1<<20:
 		return fmt.Errorf("--volume-size %d: give a unit, such as 20GiB", c.VolumeBytes)
 	}
 	return errors.Join(
+		checkWALKind(c.wal),
 		flagBetween("controllers", c.Controllers, 1, costControllersMax),
 		flagBetween("controller-capacity", c.ControllerCapacity, 0, 1),
-		flagBetween("zones", c.Zones, 1, costZonesMax),
 		flagBetween("volume-size", cli.ByteSize(c.VolumeBytes), 0, 64<<40),
 		flagBetween("scale-target", c.Target, 0.1, 0.95),
 		flagBetween("scale-lead", c.Lead, 0, cost.Day),
@@ -111,7 +110,7 @@ type estimateReport struct {
 }
 
 func (c *estimateFlags) run(cmd *cobra.Command, args []string) error {
-	if err := c.validate(); err != nil {
+	if err := errors.Join(c.validate(), c.validateZones(cmd.Flags())); err != nil {
 		return err
 	}
 	prices, pricesErr := c.load()
@@ -119,6 +118,7 @@ func (c *estimateFlags) run(cmd *cobra.Command, args []string) error {
 	if err := errors.Join(pricesErr, err); err != nil {
 		return err
 	}
+	workload.Keyed = workload.Keyed || c.keyed
 	e := cost.Estimate(workload, c.Deployment, prices.Network)
 	r := &estimateReport{
 		Workload: workload.Name, Partitions: workload.Partitions(), MinBrokers: e.MinBrokers, MaxBrokers: e.MaxBrokers,
@@ -126,6 +126,7 @@ func (c *estimateFlags) run(cmd *cobra.Command, args []string) error {
 		Warnings:    append([]string{}, e.Warnings...),
 	}
 	r.Assumptions = append(r.Assumptions, c.assumptions(e, prices)...)
+	r.Assumptions = append(r.Assumptions, c.zoneAssumptions(workload)...)
 	if c.ControllerCapacity > 0 && prices.Controller < prices.OnDemand {
 		dedicated := c.Deployment
 		dedicated.ControllerCapacity = 0
@@ -182,6 +183,10 @@ func (r *estimateReport) smallControllersLine() string {
 	b := r.SmallControllers
 	if b == nil {
 		return ""
+	}
+	if r.Usage.Traffic.Crossed != nil {
+		return fmt.Sprintf("\nWith controller-only nodes (--controller-capacity 0), weir costs %s in %d zones.\n",
+			r.money(b.Weir.AcrossZones.Amount), b.Zones)
 	}
 	return fmt.Sprintf("\nWith controller-only nodes (--controller-capacity 0), weir costs %s in one zone: ratios of "+
 		"%.2f, %.2f and %.2f.\n", r.money(b.Weir.OneZone.Amount),

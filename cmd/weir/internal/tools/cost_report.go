@@ -37,6 +37,9 @@ func priceUsage(period string, u cost.Usage, p cost.Prices, k cost.Kafka, method
 		zones = fmt.Sprintf("Brokers and clients are spread evenly over %d zones, and no client prefers its own.",
 			u.Traffic.Zones)
 	}
+	if u.Traffic.Crossed != nil && period == "day" {
+		zones = fmt.Sprintf("Brokers and clients are spread evenly over %d zones.", u.Traffic.Zones)
+	}
 	r.Assumptions = []string{
 		strings.TrimSpace(fmt.Sprintf("Prices: %s. %s", strings.TrimSuffix(p.Name, "."), p.Note)),
 		fmt.Sprintf("Kafka: %d brokers and %d controllers, on demand, at most %s busy at the peak; %d replicas on "+
@@ -88,8 +91,8 @@ func (r *pricedUsage) billTable() string {
 
 // baselineTables renders the totals of all Kafka clusters, and the traffic between zones behind them.
 func (r *pricedUsage) baselineTables() string {
-	return cli.FormatCostTable(r.Baselines.Table(r.decimals()), 6) + "\n" +
-		cli.FormatCostTable(r.Baselines.TrafficTable(), 3)
+	totals, traffic := r.Baselines.Table(r.decimals()), r.Baselines.TrafficTable()
+	return cli.FormatCostTable(totals, len(totals[0])-1) + "\n" + cli.FormatCostTable(traffic, len(traffic[0])-1)
 }
 
 func (r *pricedUsage) decimals() int {

@@ -76,6 +76,7 @@ func TestCostEstimateRefusesBadFlags(t *testing.T) {
 		"--volume-size=20", "--scale-target=NaN", "--scale-lead=-1s", "--scale-cooldown=25h", "--wal=s3",
 		"--wal-linger=0s", "--upload-age=0s", "--upload-size=64", "--cold-reads=2", "--kafka-controllers=-1",
 		"--kafka-target=80", "--kafka-disk-fill=0", "--kafka-local-retention=0s",
+		"--zone-affinity", "--zone-routing", "--zone-routing-interval=50ms", "--zone-routing-min-rate=0",
 	} {
 		_, err := runWeir("cost", "estimate", referenceWorkloadFile, flag)
 		name, _, _ := strings.Cut(flag, "=")

@@ -20,6 +20,13 @@ func (c *estimateFlags) walFlags(f *pflag.FlagSet) {
 		"with --wal object: how long a small PUT takes, which bounds the PUT rate of immediate commits")
 }
 
+func checkWALKind(kind string) error {
+	if kind != server.WALOnVolume && kind != server.WALOfObjects {
+		return fmt.Errorf("--wal %q: must be %s or %s", kind, server.WALOnVolume, server.WALOfObjects)
+	}
+	return nil
+}
+
 func (c *estimateFlags) validateWAL() error {
 	c.WALCommit = c.walCommit.Policy
 	if err := flagBetween("wal-put-time", c.WALPutTime, time.Millisecond, 10*time.Second); err != nil {

@@ -30,6 +30,8 @@ type referenceFlags struct {
 	workload, from, to   string
 	profile, prices, out string
 	schedule             server.ScheduleSettings
+	wal                  string
+	keyed                bool
 	short, json, log     bool
 }
 
@@ -47,6 +49,8 @@ fails on service: producers have Java's default buffer and timeouts, and the --m
 producer waits and lag. The same seed and flags always give the same result. The whole day takes up to an hour and
 5 GiB of memory.`,
 		Example: `  weir sim reference --short
+  weir sim reference --short --zones 3 --zone-affinity
+  weir sim reference --short --zones 3 --keyed --zone-routing --wal object --spot-losses 0
   weir sim reference --seed 7 --cloud slow --out day
   weir sim reference --workload step --from 08:55 --to 09:10 --scale-schedule 09:00-09:30=15`,
 		Args: cobra.NoArgs,
@@ -60,7 +64,16 @@ func (f *referenceFlags) register(flags *pflag.FlagSet) {
 	f.set = flags
 	day, o := reference.Day(), &f.given
 	flags.Uint64Var(&o.Seed, "seed", day.Seed, "simulation seed")
-	flags.StringVar(&f.workload, "workload", "", "workload FILE, or "+reference.WorkloadNames+" (default: the first)")
+	flags.StringVar(&f.workload, "workload", "", "workload FILE, or "+reference.WorkloadNames+
+		" (default: the first, or the second with several zones)")
+	flags.BoolVar(&f.keyed, "keyed", false, keyedUsage)
+	flags.IntVar(&o.Zones, "zones", day.Zones, "zones over which nodes and clients are spread, up to 3")
+	flags.BoolVar(&o.Affinity, "zone-affinity", false, zoneAffinityUsage)
+	flags.BoolVar(&o.Routing, "zone-routing", false, zoneRoutingUsage)
+	flags.StringVar(&f.wal, "wal", server.WALOnVolume, "WAL storage: volume or object")
+	flags.DurationVar(&o.Linger, "producer-linger", 0, "linger.ms of the producers, with several zones or --wal object "+
+		"(default: 30ms for each of --zone-routing and --wal object)")
+	flags.DurationVar(&o.StoreLatency, "store-latency", day.StoreLatency, "mean time of an object store request")
 	flags.BoolVar(&f.short, "short", false, "run 70 minutes with 6 spot losses, in a minute or two: one lower peak, or "+
 		"the steepest rise of --workload")
 	flags.StringVar(&f.from, "from", "00:00", "time of day, in UTC, at which the run begins")
@@ -127,6 +140,22 @@ func givenOr[T any](flags *pflag.FlagSet, name string, value, fallback T) T {
 	return fallback
 }
 
+// applyLayout completes the options that depend on --wal, --zones and --keyed.
+func (f *referenceFlags) applyLayout(o *reference.Options) (err error) {
+	if o.Zones > 1 && !f.set.Changed("workload") {
+		rates := o.Workload.Rates // which --short has changed
+		o.Workload, err = reference.LoadWorkload(reference.ZonedWorkload)
+		if err != nil {
+			return err
+		}
+		o.Workload.Rates = rates
+	}
+	o.Workload.Keyed = o.Workload.Keyed || f.keyed
+	o.ObjectWAL = f.wal == server.WALOfObjects
+	o.Linger = givenOr(f.set, "producer-linger", o.Linger, o.DefaultLinger())
+	return checkWALKind(f.wal)
+}
+
 func (f *referenceFlags) options(stderr io.Writer) (reference.Options, error) {
 	base, err := f.period()
 	if err != nil {
@@ -138,6 +167,9 @@ func (f *referenceFlags) options(stderr io.Writer) (reference.Options, error) {
 	}
 	o := f.given
 	o.Workload, o.From, o.To, o.ByteScale = base.Workload, base.From, base.To, cmp.Or(o.ByteScale, base.ByteScale)
+	if err := f.applyLayout(&o); err != nil {
+		return o, err
+	}
 	o.SpotLosses = givenOr(f.set, "spot-losses", o.SpotLosses, base.SpotLosses)
 	o.Cloud = reference.Cloud{
 		Boot:   givenOr(f.set, "boot", o.Cloud.Boot, cloud.Boot),

@@ -61,10 +61,17 @@ func Chart(r *reference.Report) string {
 	c.printf("<title>%s: traffic and brokers</title>\n", html.EscapeString(r.Title()))
 	c.WriteString(`<rect width="100%" height="100%" rx="8" fill="#fff"/>` + "\n")
 	c.text(left, 32, textColour, `font-size="19" font-weight="600"`, r.Title())
+	zones, tiered := "One zone", r.Baselines.Tiered.OneZone
+	if r.Zones > 1 {
+		zones, tiered = fmt.Sprint(r.Zones, " zones"), r.Baselines.Tiered.FollowerFetching
+	}
+	if r.Usage.Traffic.Keyless {
+		tiered = r.Baselines.Tiered.RackAware
+	}
 	if r.OK {
 		c.text(left, 54, mutedColour, `font-size="14"`, fmt.Sprintf(
-			"One zone, %s: weir %.2f, Kafka %.2f, tiered Kafka %.2f. %d spot losses, %d records lost, lag p99 %.1f s.",
-			r.Prices.Currency, r.Total, r.KafkaTotal, r.Baselines.Tiered.OneZone.Amount, r.SpotLosses, r.Lost, r.Lag.P99))
+			"%s, %s: weir %.2f, Kafka %.2f, tiered Kafka %.2f. %d spot losses, %d records lost, lag p99 %.1f s.",
+			zones, r.Prices.Currency, r.Total, r.KafkaTotal, tiered.Amount, r.SpotLosses, r.Lost, r.Lag.P99))
 	} else {
 		c.text(left, 54, lossColour, `font-size="14"`, r.Outcome())
 	}

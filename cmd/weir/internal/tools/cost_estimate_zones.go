@@ -1,0 +1,60 @@
+package tools
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/spf13/pflag"
+
+	"github.com/weirmq/weir/cmd/weir/internal/cli"
+	"github.com/weirmq/weir/internal/elastic/cost"
+)
+
+// The flags that `weir cost estimate` and `weir sim reference` share.
+const (
+	keyedUsage        = "give the records keys, even if the workload has none, so that producers cannot choose partitions"
+	zoneAffinityUsage = "consumers, and producers without keys, use partitions that are led in their own zone"
+	zoneRoutingUsage  = "records between a client and a leader in another zone go through the object store"
+)
+
+func (c *estimateFlags) zoneFlags(f *pflag.FlagSet) {
+	f.IntVar(&c.Zones, "zones", c.Zones, "zones over which brokers and clients are spread")
+	f.BoolVar(&c.keyed, "keyed", false, keyedUsage)
+	f.BoolVar(&c.Affinity, "zone-affinity", false, zoneAffinityUsage)
+	f.BoolVar(&c.Routing.Enabled, "zone-routing", false, zoneRoutingUsage)
+	f.DurationVar(&c.Routing.Interval, "zone-routing-interval", c.Routing.Interval,
+		"least time between two relay objects of a broker that are not full")
+	f.Var((*cli.ByteSize)(&c.Routing.MinRate), "zone-routing-min-rate",
+		"bytes per second below which a broker sends records directly")
+}
+
+func (c *estimateFlags) validateZones(f *pflag.FlagSet) error {
+	switch {
+	case c.Zones == 1 && (c.Affinity || c.Routing.Enabled):
+		return errors.New("--zone-affinity and --zone-routing need several zones; add --zones 3")
+	case !c.Routing.Enabled && (f.Changed("zone-routing-interval") || f.Changed("zone-routing-min-rate")):
+		return errors.New("--zone-routing-interval and --zone-routing-min-rate need --zone-routing")
+	}
+	return errors.Join(
+		flagBetween("zones", c.Zones, 1, costZonesMax),
+		flagBetween("zone-routing-interval", c.Routing.Interval, time.Millisecond, time.Second))
+}
+
+func (c *estimateFlags) zoneAssumptions(w cost.Workload) (list []string) {
+	switch {
+	case c.Affinity && w.Keyed:
+		list = append(list, "Consumers read partitions that are led in their zone. Producers have keys, and cannot choose.")
+	case c.Affinity:
+		list = append(list, "Producers and consumers use partitions that are led in their zone.")
+	}
+	if c.Routing.Enabled {
+		list = append(list, fmt.Sprintf("A broker with %s/s or more for other zones writes a relay object every %s.",
+			cli.ByteSize(c.Routing.MinRate), c.Routing.Interval))
+	}
+	if len(list) > 0 {
+		list = append(list, fmt.Sprintf("Every zone has equally many brokers, at least two, and its share of each group's "+
+			"clients. Overhead between zones is %s of what would otherwise cross.", formatPercent(cost.DirectShare)))
+	}
+	return list
+}

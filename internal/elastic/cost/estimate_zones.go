@@ -1,0 +1,67 @@
+package cost
+
+const (
+	// zoneBrokersMin is what the autoscaler keeps in each zone.
+	zoneBrokersMin = 2
+	// relayObjectBytes is the size at which a relay object is written without waiting for its interval.
+	relayObjectBytes = 8 << 20
+	// readersPerZone is how many brokers of each other zone read a relay object: one if the writer's entry there is also
+	// its target, and otherwise two. The value is taken from simulated runs, which had 1 to 1.4.
+	readersPerZone = 1.25
+	// DirectShare is the assumed size of what still crosses zones, such as requests without records and traffic during
+	// moves, as a share of what would without affinity and zone routing.
+	DirectShare = 0.002
+)
+
+func (d Deployment) zoneAware() bool { return d.Zones > 1 && (d.Affinity || d.Routing.Enabled) }
+
+// remote returns the bytes that clients send to leaders in other zones and fetch from them, per produced byte.
+func (d Deployment) remote(w Workload) (in, out float64) {
+	elsewhere := 1 - 1/float64(max(d.Zones, 1))
+	switch {
+	case !d.Affinity:
+		return elsewhere, elsewhere * float64(w.Subscriptions)
+	case w.Keyed:
+		return elsewhere, 0
+	}
+	return 0, 0
+}
+
+// Egress returns the bytes that brokers send per produced byte: to subscriptions, and in data, WAL and relay objects.
+func (d Deployment) Egress(w Workload) float64 {
+	copies := float64(w.Subscriptions + 1)
+	if d.ObjectWAL {
+		copies++
+	}
+	if d.Routing.Enabled {
+		in, out := d.remote(w)
+		copies += in + out
+	}
+	return copies
+}
+
+// fillZones adds brokers until every zone has equally many, and its minimum.
+func (m model) fillZones(brokers int) int {
+	perZone := (brokers + m.servingControllers() + m.Zones - 1) / m.Zones
+	return max(zoneBrokersMin, perZone)*m.Zones - m.servingControllers()
+}
+
+// addZoneMinute adds one minute's relay requests and traffic between zones to u.
+func (m model) addZoneMinute(u *Usage, byteRate float64, brokers int) {
+	gib, crossed := 60*byteRate/GiB, u.Traffic.Crossed
+	spread := Traffic{InGiB: gib, OutGiB: gib * float64(m.Subscriptions), Zones: m.Zones}
+	crossed.Nodes += DirectShare * spread.weirCrossZone().Total()
+
+	in, out := m.remote(m.Workload)
+	senders := float64(brokers + m.servingControllers())
+	relayed := byteRate * (in + out) / senders
+	if !m.Routing.Enabled || relayed == 0 || relayed < float64(m.Routing.MinRate) {
+		crossed.Producers += gib * in
+		crossed.Consumers += gib * out
+		return
+	}
+	readers := readersPerZone * float64(m.Zones-1)
+	messages := relayed / float64(m.MessageSize)
+	puts := min(messages, max(1/m.Routing.Interval.Seconds(), relayed/relayObjectBytes))
+	u.Relay = u.Relay.Add(Requests{Put: puts, Get: min(messages, puts*readers), Delete: puts}.Scale(60 * senders))
+}

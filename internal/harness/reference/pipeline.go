@@ -1,0 +1,177 @@
+package reference
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/weirmq/weir/check"
+	"github.com/weirmq/weir/host"
+)
+
+const (
+	tunedBufferBytes = 128 * mib // buffer.memory
+	inFlightMax      = 5         // max.in.flight.requests.per.connection
+	requestBytes     = mib       // max.request.size
+)
+
+// pipeline is one connection of a producer, with several requests in flight. One task writes them, and another reads
+// the responses while any are due.
+type pipeline struct {
+	producer *producer
+	route    *route
+	conn     conn
+	flights  []flight  // oldest first
+	retryAt  host.Time // nothing is sent before it
+	broken   bool
+}
+
+// flight is a request without a response.
+type flight struct {
+	began       host.Time
+	correlation int32
+	records     map[int32]check.Value // by partition
+}
+
+// runPipelines sends to one broker, on one connection after another, for as long as it leads partitions.
+func (p *producer) runPipelines(sc *host.Scope, rt *route) {
+	r := p.router
+	for len(rt.partitions) > 0 && sc.Err() == nil {
+		l := &pipeline{producer: p, route: rt, conn: conn{h: r.h, origin: r.origin}}
+		l.write(sc)
+		if l.conn.open != nil {
+			_ = l.conn.open.Close() // not conn.close: at the end of the run, the reader may still be using it
+		}
+		if l.broken {
+			r.stale.Unpark()
+			_ = r.h.Sleep(sc, retryBackoff) // the loop checks sc
+		}
+	}
+}
+
+func (l *pipeline) write(sc *host.Scope) {
+	p, rt, h := l.producer, l.route, l.conn.h
+	for sc.Err() == nil && (len(l.flights) > 0 || len(rt.partitions) > 0 && !l.broken) {
+		switch picked := l.pick(); {
+		case len(picked) == 0:
+			_ = rt.wake[p.slot].Park(sc, 0) // the loop checks sc
+		case h.Now() < l.retryAt:
+			_ = h.Sleep(sc, l.retryAt.Sub(h.Now())) // likewise
+		case h.Now() < picked[0].admitted.Add(p.linger) && float64(len(picked))*p.recordBytes < requestBytes:
+			_ = rt.wake[p.slot].Park(sc, picked[0].admitted.Add(p.linger))
+		case l.conn.open == nil:
+			l.conn.addr, rt.sent[p.slot] = rt.addr, h.Now()
+			l.broken = l.conn.dial(sc) != nil
+			rt.sent[p.slot] = 0
+		default:
+			l.send(sc, picked)
+		}
+	}
+}
+
+// sendable is a buffered record that can be sent now.
+type sendable struct {
+	*buffered
+	as sequencing
+}
+
+// pick returns the records of the next request: the oldest that wait, one for each partition.
+func (l *pipeline) pick() (picked []sendable) {
+	if l.broken || len(l.flights) == inFlightMax {
+		return nil
+	}
+	p := l.producer
+	ahead := map[int32]int32{} // by partition, the records in flight here; inFlightMax = nothing may follow
+	for i := range p.buffer {
+		b := &p.buffer[i]
+		if p.router.leaders[b.partition] != l.route || ahead[b.partition] == inFlightMax {
+			continue
+		}
+		as := p.next[b.partition]
+		if b.via == l && as.sequence > 0 { // a broker accepts any first sequence, so the first batch travels alone
+			ahead[b.partition]++
+			continue
+		}
+		as.sequence += ahead[b.partition]
+		ahead[b.partition] = inFlightMax
+		if b.via == nil && !p.inFlightAfter(i) {
+			picked = append(picked, sendable{b, as})
+		}
+		if float64(len(picked))*p.recordBytes >= requestBytes {
+			break
+		}
+	}
+	return picked
+}
+
+// inFlightAfter reports whether a later record of the same partition is in flight. A retry waits for its response.
+func (p *producer) inFlightAfter(at int) bool {
+	for _, b := range p.buffer[at+1:] {
+		if b.partition == p.buffer[at].partition && b.via != nil {
+			return true
+		}
+	}
+	return false
+}
+
+func (l *pipeline) send(sc *host.Scope, picked []sendable) {
+	p, h := l.producer, l.conn.h
+	f := flight{began: h.Now(), correlation: l.conn.correlation + 1, records: map[int32]check.Value{}}
+	var batches []kmsg.ProduceRequestTopicPartition
+	for _, b := range picked {
+		records, err := p.encode(h, *b.buffered, b.as)
+		if err != nil {
+			p.router.fail(err)
+		}
+		batches = append(batches, kmsg.ProduceRequestTopicPartition{Partition: b.partition, Records: records})
+		b.via, f.records[b.partition] = l, b.value
+		p.history.sent(b.partition, b.value, b.as, f.began)
+	}
+	l.flights = append(l.flights, f)
+	if len(l.flights) == 1 {
+		h.Go(sc, "responses", l.read)
+	}
+	_ = l.conn.send(produceRequest(batches)) // the reader gets the error too
+}
+
+func (l *pipeline) read(*host.Scope) {
+	p := l.producer
+	for ; len(l.flights) > 0; l.flights = l.flights[1:] {
+		f := l.flights[0]
+		l.route.sent[p.slot] = f.began
+		if !l.broken {
+			l.receive(f)
+		}
+		for i := range p.buffer {
+			b := &p.buffer[i]
+			value, affected := f.records[b.partition]
+			if b.value == value {
+				b.via = nil
+			}
+			if affected {
+				p.router.notify(p.slot, b.partition) // it may have another leader by now
+			}
+		}
+		l.route.wake[p.slot].Unpark()
+	}
+	l.route.sent[p.slot] = 0
+}
+
+func (l *pipeline) receive(f flight) {
+	p, h := l.producer, l.conn.h
+	deadline := f.began.Add(requestTimeout)
+	l.conn.open.SetDeadlines(deadline, 0)
+	resp := kmsg.ProduceResponse{Version: produceVersion}
+	if l.conn.receive(f.correlation, &resp) != nil {
+		l.broken = true
+		return
+	}
+	switch err := p.settle(&resp, f.records, h.Now()); {
+	case errors.Is(err, errRetry):
+		l.retryAt = h.Now().Add(retryBackoff)
+		p.router.stale.Unpark()
+	case err != nil:
+		p.router.fail(fmt.Errorf("%s: %w", l.conn.addr, err))
+	}
+}

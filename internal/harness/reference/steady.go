@@ -1,0 +1,63 @@
+package reference
+
+import (
+	"cmp"
+	"fmt"
+	"time"
+
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/elastic/cost"
+)
+
+const steadyWarmUp, steadyLength = 5 * time.Second, 15 * time.Second
+
+// Steady is a second, short simulation of the same cluster, at the period's mean rate and with batches of their real
+// size. It measures what a few large records cannot show: latency, and the requests that timers pace. A broker that
+// gets three scaled records a second writes three WAL objects, where a real one writes ten.
+type Steady struct {
+	Rate            float64       `json:"bytes_per_second"`
+	Brokers         int           `json:"brokers"`
+	Acknowledgement Distribution  `json:"acknowledgement_seconds"`
+	Delivery        Distribution  `json:"delivery_seconds"`
+	CrossedPerByte  float64       `json:"cross_zone_per_byte_in"`
+	Relay           cost.Requests `json:"relay_requests_per_broker_second"`
+	Readers         float64       `json:"relay_readers_per_broker"`
+	WAL             cost.Requests `json:"wal_requests_per_broker_second"`
+}
+
+func runSteady(o Options) (*Steady, error) {
+	s := &Steady{Rate: o.Workload.Bytes(o.From, o.To) / (o.To - o.From).Seconds()}
+	o.Workload.Rates = []cost.RatePoint{{Messages: s.Rate / float64(o.Workload.MessageSize)}}
+	o.To, o.ByteScale = o.From+steadyWarmUp+steadyLength, byteScaleFine
+	r := newRun(&o)
+	r.cluster.fleet.SetUnavailable(true) // which keeps the fleet as it is
+	err := r.w.Do(r.w.Machine("clients"), func(h host.Host, sc *host.Scope) error { return s.drive(r, h, sc) })
+	return s, cmp.Or(err, r.w.Close())
+}
+
+func (s *Steady) drive(r *run, h host.Host, sc *host.Scope) error {
+	if err := r.start(h, sc); err != nil {
+		return err
+	}
+	c, history := r.cluster, r.history
+	r.w.After(host.Time(steadyWarmUp), func() {
+		history.waits, history.lags = nil, nil
+		c.store.takeReaders()
+		c.store.relay, c.store.wal, c.network.crossed = cost.Requests{}, cost.Requests{}, cost.CrossZone{}
+	})
+	r.w.After(host.Time(steadyWarmUp+steadyLength), func() {
+		s.Brokers = len(c.brokers())
+		s.Readers = c.store.takeReaders() / float64(max(1, s.Brokers))
+		each := 1 / (float64(max(1, s.Brokers)) * steadyLength.Seconds())
+		s.Relay, s.WAL = c.store.relay.Scale(each), c.store.wal.Scale(each)
+		s.CrossedPerByte = c.network.crossed.Total() * cost.GiB / (s.Rate * steadyLength.Seconds())
+	})
+	if err := r.offer(h, sc); err != nil {
+		return err
+	}
+	if missing := history.offered - history.settled(); missing > 0 {
+		return fmt.Errorf("%d records were not delivered; exits: %q", missing, c.exits)
+	}
+	s.Acknowledgement, s.Delivery = summarise(history.waits, time.Second), summarise(history.lags, time.Second)
+	return nil
+}

@@ -1,0 +1,24 @@
+# The reference day's traffic, with 128 partitions, two producers and two consumers for each of three zones.
+name: three-zones
+topics: 1
+partitionsPerTopic: 384
+messageSize: 4096
+producersPerTopic: 6
+subscriptionsPerTopic: 1
+consumerPerSubscription: 6
+
+# [hour (UTC), minute, messages per second]; 256 messages per second are 1 MiB/s.
+producerRateList:
+  # 800 MiB/s
+  - [5, 0, 20480]
+  - [5, 45, 204800]
+  - [6, 30, 20480]
+  # 1,200 MiB/s
+  - [10, 0, 20480]
+  - [11, 0, 307200]
+  - [12, 0, 20480]
+  # 800 MiB/s, falling through 400 MiB/s
+  - [16, 0, 20480]
+  - [17, 0, 204800]
+  - [18, 0, 102400]
+  - [19, 0, 20480]
