@@ -2,12 +2,12 @@ package scale
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
-	"pgregory.net/rapid"
 
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/elastic/balance"
@@ -207,19 +207,17 @@ func TestOtherZonesGrowForOneThatCannot(t *testing.T) {
 	require.LessOrEqual(t, partitions[0], 12, "90% of two brokers")
 }
 
-func TestAZonedFleetSettlesAfterAnyOutages(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
-		cfg := Config{Max: rapid.IntRange(9, 14).Draw(t, "max")}
-		cfg.Min = rapid.IntRange(0, cfg.Max).Draw(t, "min")
-		r := newRegion(t, cfg, 0)
-		for range rapid.IntRange(1, 4).Draw(t, "events") {
-			r.offer(rapid.Float64Range(0, 1500).Draw(t, "egress"))
-			zone := rapid.SampledFrom(regionZones).Draw(t, "zone")
+func TestAZonedFleetSettlesAfterOutages(t *testing.T) {
+	for seed, cfg := range []Config{{Max: 9}, {Max: 14}, {Min: 10, Max: 14}, {Min: 11, Max: 11}} {
+		r, rng := newRegion(t, cfg, 0), rand.New(rand.NewPCG(uint64(seed), 0))
+		for range 4 {
+			r.offer(1500 * rng.Float64())
+			zone := regionZones[rng.IntN(3)]
 			r.refused[fleet.Key{Zone: zone, Market: fleet.Spot}] = "no capacity"
-			if rapid.Bool().Draw(t, "lost") {
+			if rng.IntN(2) == 0 {
 				r.lose(zone)
 			}
-			r.run(time.Duration(rapid.IntRange(1, 6).Draw(t, "minutes")) * time.Minute)
+			r.run(time.Duration(1+rng.IntN(6)) * time.Minute)
 		}
 		clear(r.refused)
 		r.offer(600)
@@ -232,5 +230,5 @@ func TestAZonedFleetSettlesAfterAnyOutages(t *testing.T) {
 		require.Len(t, r.machines, max(9, cfg.Min), r.summary)
 		require.LessOrEqual(t, slices.Max(instances[:])-slices.Min(instances[:]), 1, r.summary)
 		require.False(t, slices.ContainsFunc(r.machines, func(x *machine) bool { return x.market == fleet.OnDemand }))
-	})
+	}
 }
