@@ -46,6 +46,7 @@ func Draw(seed uint64) workload.Settings {
 	drawElastic(workload.Stream(seed, "elastic", 0), &s)
 	drawDNS(workload.Stream(seed, "dns", 0), &s)
 	drawZones(workload.Stream(seed, "zones", 0), &s)
+	drawFleetZones(workload.Stream(seed, "fleet zones", 0), &s)
 	drawForgetting(workload.Stream(seed, "forgetting", 0), s.Cluster)
 	drawRetentionFlags(workload.Stream(seed, "retention flags", 0), &s)
 	s.DrawAims(workload.Stream(seed, "aims", 0))

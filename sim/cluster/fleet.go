@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -35,7 +36,7 @@ func (r *run) addFleet() {
 	}
 	p := s.FaultRate
 	r.fleet = simfleet.New(r.w, simfleet.Config{
-		Boot: s.Boot / 2, Jitter: s.Boot / 2, Grace: s.Grace, Call: s.Call,
+		Boot: s.Boot / 2, Jitter: s.Boot / 2, Grace: s.Grace, Call: s.Call, Zones: s.Zones,
 		Faults: simfleet.Faults{Fails: p, Late: p, Lost: p, Stale: p, NoBoot: p},
 	}, simfleet.Hooks{Boot: r.instanceBooted, Shutdown: r.instanceShutsDown, PowerOff: r.instanceGone})
 }
@@ -70,7 +71,7 @@ func (r *run) instanceBooted(i *simfleet.Instance) {
 	}
 	r.checkFleetSize()
 	n := &node{r: r, m: i.Machine, instance: i, ClusterNode: &workload.ClusterNode{
-		Name: i.ID, ID: noID, Broker: true, ObjectWAL: r.set.Cluster.Fleet.ObjectWAL, Rack: r.fleetZone(),
+		Name: i.ID, ID: noID, Broker: true, ObjectWAL: r.set.Cluster.Fleet.ObjectWAL, Rack: cmp.Or(i.Zone, r.fleetZone()),
 	}}
 	n.useDNS()
 	n.enterZone()
@@ -139,6 +140,11 @@ func (r *run) fleetEvent(e workload.FleetEvent) {
 		r.w.After(host.Time(e.For), func() { f.SetUnavailable(r.retired) })
 	case e.Kind == workload.FleetGrow:
 		f.SetDesired(fleet.Spot, max(f.Desired(fleet.Spot), r.set.Cluster.Fleet.Max-f.Desired(fleet.OnDemand)))
+	case e.Kind == workload.FleetZone:
+		zones := r.set.Cluster.Fleet.Zones
+		zone := zones[e.Pick%len(zones)]
+		f.LoseZone(zone)
+		r.w.After(host.Time(e.For), func() { f.RefuseZone(zone, "") })
 	case len(running) > 0:
 		r.instanceEvent(e, running[e.Pick%len(running)])
 	}

@@ -17,7 +17,7 @@ const quietPolls = 20
 
 // checkedProvider checks the Terminate calls of one controller's autoscaler.
 type checkedProvider struct {
-	fleet.Provider
+	fleet.Zoned
 	caller *node
 }
 
@@ -31,7 +31,7 @@ func (p checkedProvider) Terminate(sc *host.Scope, instance string) error {
 			}
 		})
 	}
-	return p.Provider.Terminate(sc, instance)
+	return p.Zoned.Terminate(sc, instance)
 }
 
 // stillNeeded returns why an instance must not be terminated, or "".
@@ -73,16 +73,20 @@ func (v auditedVolumes) Delete(sc *host.Scope, of host.VolumeUse) (bool, error) 
 func (r *run) checkFleetSize() {
 	s := r.set.Cluster.Fleet
 	var pools [2]int
+	sizes, largest := map[fleet.Key]int{}, 0
 	for _, i := range r.fleet.Running() {
 		if !i.Terminating {
 			pools[i.Market]++
+			key := fleet.Key{Zone: i.Zone, Market: i.Market}
+			sizes[key]++
+			largest = max(largest, sizes[key])
 		}
 	}
 	size := pools[fleet.Spot] + pools[fleet.OnDemand]
 	if s.FaultRate > 0 || slices.ContainsFunc(s.Events, func(e workload.FleetEvent) bool {
-		return e.Kind == workload.FleetRefuse || e.Kind == workload.FleetGrow
+		return e.Kind == workload.FleetRefuse || e.Kind == workload.FleetGrow || e.Kind == workload.FleetZone
 	}) {
-		size = slices.Max(pools[:])
+		size = largest
 	}
 	if size > s.Max+1 {
 		r.crowd.Fail("online:FleetSize", "%d spot and %d on-demand instances run, but the maximum is %d",
@@ -112,6 +116,10 @@ func (r *run) elasticLeft(s *metadata.State) (list []string) {
 	}
 	running, want := r.fleet.Running(), r.set.Cluster.Fleet.Min
 	kept := want <= 1 && r.lastRecoverer() // of either market
+	if len(r.set.Cluster.Fleet.Zones) > 0 {
+		floor, short := zoneFloors(r)
+		want, kept, list = max(want, floor), false, slices.Concat(list, short, unevenTopics(s))
+	}
 	if !kept && (len(running) != want || r.fleet.Desired(fleet.Spot) != want || r.fleet.Desired(fleet.OnDemand) != 0) {
 		list = append(list, fmt.Sprintf("%d instances run and %d spot and %d on-demand are desired, not %d spot",
 			len(running), r.fleet.Desired(fleet.Spot), r.fleet.Desired(fleet.OnDemand), want))

@@ -58,3 +58,18 @@ func TestInvalidElasticSettingsAreRejected(t *testing.T) {
 		require.ErrorContains(t, err, want)
 	}
 }
+
+// TestZonedFleetOutlivesAZone relies on the run's oracles too: each zone ends with two brokers and its share.
+func TestZonedFleetOutlivesAZone(t *testing.T) {
+	s := elasticSettings()
+	for i := range s.Cluster.Nodes {
+		s.Cluster.Nodes[i].Rack = "a"
+	}
+	f := s.Cluster.Fleet
+	f.Max, f.Zones = 4, []string{"a", "b"}
+	f.Events = []workload.FleetEvent{{At: 4 * time.Second, Kind: workload.FleetZone, Pick: 1, For: 5 * time.Second}}
+	result := cluster.Run(workload.Options{Seed: 1, Settings: &s})
+	require.NoError(t, result.Err)
+	c := result.Cluster.Elastic
+	require.GreaterOrEqual(t, c.Launched-c.Terminated, 4, "two were lost and two are left: %v", c)
+}

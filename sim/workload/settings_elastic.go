@@ -27,6 +27,7 @@ type FleetSettings struct {
 	// returns stale pools, or an instance never boots.
 	FaultRate float64      `json:"fault_rate,omitempty"`
 	Events    []FleetEvent `json:"events,omitempty"`
+	Zones     []string     `json:"zones,omitempty"` // racks that have pools of their own
 }
 
 // FleetEventKind is what happens to a fleet. The values are stored in plans; never change them.
@@ -40,6 +41,7 @@ const (
 	FleetRefuse  FleetEventKind = "refuse"  // spot launches are refused for For
 	FleetOutage  FleetEventKind = "outage"  // every provider call fails for For
 	FleetGrow    FleetEventKind = "grow"    // an operator launches instances up to the maximum
+	FleetZone    FleetEventKind = "zone"    // a zone's instances are lost, and its launches refused for For
 )
 
 // FleetEvent is something that happens to a fleet, in a replay as in the run that drew it.
@@ -47,7 +49,7 @@ type FleetEvent struct {
 	At   time.Duration  `json:"at_ns"` // since the clients began
 	Kind FleetEventKind `json:"event"`
 	For  time.Duration  `json:"for_ns,omitempty"`
-	Pick int            `json:"pick,omitempty"` // which of the running instances, modulo their number
+	Pick int            `json:"pick,omitempty"` // which of the running instances or of the zones, modulo their number
 }
 
 // ElasticCounts say what the balancer and the autoscaler did in a run.
@@ -83,10 +85,16 @@ func (c *ClusterSettings) validateElastic() error {
 		return errors.New("cluster: fleet requires balance")
 	case f.Min < 0 || f.Max < max(1, f.Min) || f.Max > maxFleet:
 		return fmt.Errorf("cluster: fleet: max must be from 1 to %d, and min from 0 to max", maxFleet)
+	case f.Max < 2*len(f.Zones) || slices.Contains(f.Zones, "") ||
+		len(slices.Compact(slices.Sorted(slices.Values(f.Zones)))) < len(f.Zones):
+		return errors.New("cluster: fleet: zones must have different names, and max must allow two instances in each")
 	case min(f.Lead, f.Cooldown) <= 0 || min(f.Boot, f.Grace, f.Call) < 0:
 		return errors.New("cluster: fleet: lead_ns and cooldown_ns must be positive, and no duration negative")
 	}
 	kinds := []FleetEventKind{FleetReclaim, FleetCrash, FleetPause, FleetRefuse, FleetOutage, FleetGrow}
+	if len(c.Fleet.Zones) > 0 {
+		kinds = append(kinds, FleetZone)
+	}
 	for i, e := range c.Fleet.Events {
 		if !slices.Contains(kinds, e.Kind) || min(e.At, e.For) < 0 || e.Pick < 0 {
 			return fmt.Errorf("cluster: fleet: event %d must be one of %v, with no negative field", i+1, kinds)
