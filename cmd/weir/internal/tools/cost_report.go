@@ -30,15 +30,15 @@ func priceUsage(period string, u cost.Usage, p cost.Prices, k cost.Kafka, method
 		Comparison: p.Compare(u, k, method), OtherMethod: p.Compare(u, k, other), Baselines: p.Baselines(u, k, method),
 	}
 	zones := "The itemized bill has brokers and clients in one zone."
-	if u.Traffic.Crossed != nil && period == "hour" {
+	switch {
+	case u.Traffic.Crossed != nil && period == "hour":
 		zones = fmt.Sprintf("weir's traffic between zones is measured. Kafka's is calculated for brokers and clients "+
 			"spread evenly over %d zone(s).", u.Traffic.Zones)
-	} else if u.Traffic.Zones > 1 {
+	case u.Traffic.Crossed != nil:
+		zones = fmt.Sprintf("Brokers and clients are spread evenly over %d zones.", u.Traffic.Zones)
+	case u.Traffic.Zones > 1:
 		zones = fmt.Sprintf("Brokers and clients are spread evenly over %d zones, and no client prefers its own.",
 			u.Traffic.Zones)
-	}
-	if u.Traffic.Crossed != nil && period == "day" {
-		zones = fmt.Sprintf("Brokers and clients are spread evenly over %d zones.", u.Traffic.Zones)
 	}
 	r.Assumptions = []string{
 		strings.TrimSpace(fmt.Sprintf("Prices: %s. %s", strings.TrimSuffix(p.Name, "."), p.Note)),
