@@ -54,11 +54,13 @@ type Bounds struct {
 // Bounds asks the leaders of partitions for their offsets.
 func (t *Topic) Bounds(ctx context.Context, partitions []int32) map[int32]Bounds {
 	starts := t.listOffsets(ctx, partitions, earliest, readUncommitted)
-	stable := t.listOffsets(ctx, partitions, latest, readCommitted) // before the ends, so that it exceeds none
 	ends := t.listOffsets(ctx, partitions, latest, readUncommitted)
+	// After the ends, or records that arrive in between would seem to be held back by a transaction.
+	stable := t.listOffsets(ctx, partitions, latest, readCommitted)
 	bounds := make(map[int32]Bounds, len(partitions))
 	for _, p := range partitions {
-		b := Bounds{Start: starts[p].offset, Stable: max(starts[p].offset, stable[p].offset), End: ends[p].offset}
+		b := Bounds{Start: starts[p].offset, End: ends[p].offset}
+		b.Stable = min(max(b.Start, stable[p].offset), b.End)
 		for _, err := range []error{starts[p].err, stable[p].err, ends[p].err} {
 			if err != nil {
 				b = Bounds{Err: err}

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirmq/weir/internal/kafkaops"
 	"github.com/weirmq/weir/internal/observe/console"
@@ -156,6 +157,30 @@ func TestRecordsKeepTheirBytes(t *testing.T) {
 	r.produce(r.client(""), &kgo.Record{Topic: "t", Headers: make([]kgo.RecordHeader, 20_000)})
 	crowded := ask[records.Record](b, "record?topic=t&partition=0&offset=10", nil)
 	assert.Equal(t, []int{20_000, 500}, []int{crowded.HeaderCount, len(crowded.Headers)})
+}
+
+// afterListOffsets is a client hook that runs before each ListOffsets call returns.
+type afterListOffsets func()
+
+func (f afterListOffsets) OnBrokerRead(_ kgo.BrokerMetadata, key int16, _ int, _, _ time.Duration, _ error) {
+	if key == kmsg.ListOffsets.Int16() {
+		f()
+	}
+}
+
+func TestABusyTopicWithoutTransactionsIsStableToItsEnd(t *testing.T) {
+	r := startRig(t, t.TempDir(), nodeConfig())
+	r.browser().create("t", 1, nil)
+	producer := r.client("")
+	busy := afterListOffsets(func() {
+		assert.NoError(t, producer.ProduceSync(t.Context(), &kgo.Record{Topic: "t"}).FirstErr())
+	})
+	topic, err := records.Open(t.Context(), r.client("", kgo.WithHooks(busy)), "t")
+	require.NoError(t, err)
+	bounds := topic.Bounds(t.Context(), []int32{0})[0]
+	require.NoError(t, bounds.Err)
+	require.Positive(t, bounds.End)
+	require.Equal(t, bounds.End, bounds.Stable)
 }
 
 func TestTransactionsAndGaps(t *testing.T) {
