@@ -3,12 +3,14 @@ package server
 import (
 	"errors"
 	"fmt"
+	"log/slog"
 	"os"
 	"path/filepath"
 
 	"github.com/spf13/pflag"
 
 	"github.com/weirmq/weir/fsck"
+	"github.com/weirmq/weir/host/oshost"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/node"
 )
@@ -58,19 +60,18 @@ func checkDiskless(c *serverConfig, o fsck.Options) (*fsck.Report, error) {
 	if c.ObjStore == "" {
 		return nil, errors.New("--objstore-config: specify the object store of the diskless server")
 	}
-	dir := c.Data
-	if !cachesJournal(dir) {
-		var err error
-		if dir, err = os.MkdirTemp("", "weir-fsck"); err != nil {
+	if cachesJournal(c.Data) {
+		_, lock, err := lockData(c.Data)
+		if err != nil {
 			return nil, err
 		}
-		defer func() { _ = os.RemoveAll(dir) }()
+		defer func() { _ = lock.Close() }()
 	}
-	h, lock, err := lockData(dir)
+	// This host opens no volume, so it needs no writable directory.
+	h, err := oshost.New(oshost.Config{Data: c.Data, Log: slog.DiscardHandler})
 	if err != nil {
 		return nil, err
 	}
-	defer func() { _ = lock.Close() }()
 	bucket, err := c.openBucket(h, &o)
 	if err != nil {
 		return nil, err
