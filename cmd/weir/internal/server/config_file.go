@@ -26,6 +26,11 @@ func readSettings(file string, f *pflag.FlagSet, log *slog.Logger) (map[string]s
 	if err != nil {
 		return nil, err
 	}
+	// Earlier releases accept such a file, but it is also what a failed template or a truncated copy leaves.
+	if len(doc) == 0 {
+		log.Warn("the configuration file is empty; authentication, TLS and ACLs are off unless flags or variables "+
+			"turn them on", "file", file)
+	}
 	out := map[string]string{}
 	for _, key := range slices.Sorted(maps.Keys(doc)) {
 		node, name := doc[key], strings.ReplaceAll(key, "_", "-")
