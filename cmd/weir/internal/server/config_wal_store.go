@@ -141,17 +141,6 @@ func (s *walStoreSettings) buckets(h *oshost.Host, clouds Clouds) (list []fsck.B
 	return list, nil
 }
 
-// args returns the flags that a server needs after a restore with these settings.
-func (s *walStoreSettings) args() (args string) {
-	if s.file != "" {
-		args = " --wal object --" + walStoreFlag + " " + s.file
-	}
-	if s.previous != "" {
-		args += " --" + previousWALStoreFlag + " " + s.previous
-	}
-	return args
-}
-
 var (
 	metricWALStoreCalls  = counter("wal_store_calls_total", "Calls to separate WAL stores, by operation.", "op")
 	metricWALStoreErrors = counter("wal_store_errors_total", "Calls to separate WAL stores that failed.", "op")

@@ -50,7 +50,7 @@ The server's flags, variables and --config file are accepted.`,
 			if err != nil {
 				return err
 			}
-			_, err = fmt.Fprint(cmd.OutOrStdout(), restoreReport(restored, &c))
+			_, err = fmt.Fprintf(cmd.OutOrStdout(), "%snext: %s\n", restoreReport(restored, &c), nextCommand(&c, cmd.Flags()))
 			return err
 		},
 	}
@@ -130,11 +130,7 @@ func restoreReport(r node.Restored, c *serverConfig) string {
 	for _, p := range r.Transactions.Partial {
 		lines = append(lines, "  "+describePartial(p))
 	}
-	next := "next: weir server --data " + c.Data
-	if c.ObjStore != "" {
-		next += " --objstore-config " + c.ObjStore
-	}
-	return strings.Join(append(lines, next+c.walStore.args()), "\n") + "\n"
+	return strings.Join(lines, "\n") + "\n"
 }
 
 func describePartial(p node.PartialTransactions) string {

@@ -1,8 +1,11 @@
 package server
 
 import (
+	"os"
+	"strings"
 	"testing"
 
+	"github.com/spf13/pflag"
 	"github.com/stretchr/testify/require"
 
 	"github.com/weirmq/weir/metadata"
@@ -39,4 +42,32 @@ func TestRestoreReportListsPartialTransactions(t *testing.T) {
 	} {
 		require.Contains(t, report, want)
 	}
+}
+
+func TestRestoreSuggestsAServerWithTheSameSettings(t *testing.T) {
+	t.Chdir(t.TempDir())
+	require.NoError(t, os.WriteFile("weir.yaml", []byte("data: my data\nupload-age: 3s"), 0o600))
+	next := func(args string) string {
+		var c serverConfig
+		f := pflag.NewFlagSet("restore", pflag.ContinueOnError)
+		c.flags(f)
+		require.NoError(t, f.Parse(strings.Fields(args)))
+		require.NoError(t, c.load(f))
+		return nextCommand(&c, f)
+	}
+	const cluster = "--data d --objstore-config s --cluster-listen 127.0.0.1:1 --node-id 7 "
+	for _, c := range []struct{ args, want string }{
+		{"--config weir.yaml", "--config weir.yaml --data 'my data'"},
+		{"--data d --config weir.yaml --adopt-store", "--config weir.yaml --data d"},
+		{"--data d --wal-objstore-config w", "--data d --wal-objstore-config w --wal object"},
+		{
+			"--data d --objstore-config s --diskless --http= --wal=object",
+			"--data d --objstore-config s --diskless=true --http '' --wal object",
+		},
+		{cluster + "--roles broker,controller", cluster + "--roles broker --roles controller"},
+	} {
+		require.Equal(t, "weir server "+c.want, next(c.args))
+	}
+	t.Setenv("WEIR_CONFIG", "weir.yaml")
+	require.Equal(t, "weir server --config weir.yaml --data d", next("--data d"))
 }

@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
-	"regexp"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -90,16 +88,8 @@ func (o *initFlags) run(cmd *cobra.Command, hosts []string) error {
 	return err
 }
 
-var shellSafe = regexp.MustCompile(`^[\w./-]+$`)
-
 // shellPath joins a path and quotes it for a command that the user will paste.
-func shellPath(elements ...string) string {
-	path := filepath.Join(elements...)
-	if shellSafe.MatchString(path) {
-		return path
-	}
-	return "'" + strings.ReplaceAll(path, "'", `'\''`) + "'"
-}
+func shellPath(elements ...string) string { return cli.ShellQuote(filepath.Join(elements...)) }
 
 // startText says how to start the nodes, and what the choice of storage means.
 func startText(r clusterinit.Result) string {
