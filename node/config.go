@@ -54,6 +54,9 @@ type Config struct {
 	// StoreCall bounds any other call to the store likewise; after that it has failed. 0 = 2 min.
 	StoreCall time.Duration
 	DataLabel string // what messages call the data directory, for commands to copy; "" for none
+	// MarkerInterval is the least time between two writes of the cluster marker, for a Store that limits the writes to
+	// one key. A stale copy of the data directory can go unnoticed for that much longer. 0 = no limit.
+	MarkerInterval time.Duration
 
 	Memory      int64 // for slabs, caches and requests
 	SlabBytes   int   // one slab, at most 16 MiB; bounds a frame and so a batch

@@ -105,7 +105,10 @@ func (g *storeGuard) verifyRemotely(sc *host.Scope) error {
 
 func (n *Node) bucket() bucket.Bucket {
 	policy := objectstore.Policy{Total: cmp.Or(n.cfg.StoreCall, storeCall), Attempt: 15 * time.Second}
-	return bucket.Bucket{Host: n.h, Store: bucket.WithRetry(n.h, n.store, policy), Cluster: n.cluster}
+	return bucket.Bucket{
+		Host: n.h, Store: bucket.WithRetry(n.h, n.store, policy), Cluster: n.cluster,
+		Pace: bucket.NewMarkerPace(n.cfg.MarkerInterval),
+	}
 }
 
 func (g *storeGuard) controllerView() bucket.View {

@@ -22,6 +22,7 @@ type Bucket struct {
 	Host    host.Host
 	Store   objectstore.Store // from WithRetry
 	Cluster metadata.UUID
+	Pace    *MarkerPace // nil if the store takes writes to one key at any rate
 }
 
 // WithRetry returns store with retries, except that a put to a full volume fails at once.
@@ -133,6 +134,12 @@ func (b Bucket) Marker(sc *host.Scope) (Marker, error) {
 
 // PutMarker replaces the cluster marker. A put that lands late only makes the marker older, which refuses no node.
 func (b Bucket) PutMarker(sc *host.Scope, m Marker) error {
+	if wait := b.Pace.wait(b.Host); wait > 0 {
+		if err := b.Host.Sleep(sc, wait); err != nil {
+			return err
+		}
+	}
+	defer b.Pace.written(b.Host, 0) // even a put that failed may have landed, at any time until it returned
 	m.WallMs = b.Host.Wall().UnixMilli()
 	return b.Store.Put(sc, b.key(markerName), objectstore.BytesBody(encode(m)))
 }

@@ -77,6 +77,7 @@ func (g *Guard) Verify(sc *host.Scope, v View) error {
 	if err != nil && !Unusable(err) {
 		return err
 	}
+	g.Pace.found(g.Host, marker)
 	marked, intact := !errors.Is(err, objectstore.ErrNotFound), err == nil
 	if err := g.checkCurrent(sc, v, marker, newest, marked); err != nil {
 		return err

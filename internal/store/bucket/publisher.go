@@ -39,6 +39,7 @@ type Publisher struct {
 	failures int    // of snapshots, in a row
 	marker   []byte // as last written, without the time
 	markerAt host.Time
+	deferred bool // an update of the marker waits for its MarkerPace
 	checkAt  host.Time
 	scanAt   host.Time
 	warnAt   host.Time
@@ -60,6 +61,9 @@ func (p *Publisher) Run(sc *host.Scope) error {
 			}
 			if index > p.covered { // a snapshot will come due
 				wait = min(p.Period, time.Second)
+			}
+			if p.deferred {
+				wait = min(wait, max(p.Guard.Pace.wait(h), publishPause))
 			}
 			if !p.Private { // Bucket.Running relies on this period
 				wait = min(wait, max(p.checkAt.Sub(h.Now()), publishPause))
@@ -89,6 +93,7 @@ func (p *Publisher) warn(sc *host.Scope, err error) {
 // round does whatever is due. A write that fails does not end it, so that a full store still releases deletions.
 func (p *Publisher) round(sc *host.Scope) error {
 	g := p.Guard
+	p.deferred = false
 	if err := p.closeGate(sc); err != nil {
 		return err
 	}
@@ -188,6 +193,11 @@ func (p *Publisher) updateMarker(sc *host.Scope) error {
 	m.Snapshot = p.saved
 	raw, now := encode(m), p.Guard.Host.Now()
 	if bytes.Equal(raw, p.marker) || p.markerAt > now.Add(markerBurst*p.Period) {
+		return nil
+	}
+	// Waiting in PutMarker would hold up snapshots, and then write a marker that is already old.
+	if p.Guard.Pace.wait(p.Guard.Host) > 0 {
+		p.deferred = true
 		return nil
 	}
 	if err := p.Guard.PutMarker(sc, m); err != nil {

@@ -109,6 +109,7 @@ func (b Bucket) Save(sc *host.Scope, s *metadata.State, timeout time.Duration) e
 	if err != nil && !Unusable(err) {
 		return err
 	}
+	b.Pace.found(b.Host, m)
 	if s.Behind(m.Progress) || m.Snapshot.Compare(snapshotID(s)) >= 0 {
 		return nil
 	}

@@ -9,6 +9,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/prometheus/common/model"
 	"go.yaml.in/yaml/v3"
@@ -30,6 +31,15 @@ type File struct {
 	Ignored error
 
 	raw []byte
+}
+
+// RewriteInterval is the least time that the store allows between two writes to one key; 0 if it has no such limit.
+func (f *File) RewriteInterval() time.Duration {
+	name, _, _ := strings.Cut(strings.ToLower(f.S3.Endpoint), ":")
+	if f.Type == TypeGCS || strings.HasSuffix(name, ".googleapis.com") {
+		return time.Second
+	}
+	return 0
 }
 
 // document is the top level of a file.

@@ -114,3 +114,16 @@ func FuzzParse(f *testing.F) {
 		}
 	})
 }
+
+func TestOnlyGCSLimitsTheWritesToOneKey(t *testing.T) {
+	for text, want := range map[string]time.Duration{
+		"type: gcs":   time.Second,
+		"type: AZURE": 0,
+		"type: S3\nconfig: {bucket: b, endpoint: 'Storage.googleapis.com:443'}": time.Second,
+		"type: S3\nconfig: {bucket: b, endpoint: localhost}":                    0,
+	} {
+		file, err := Parse([]byte(text))
+		require.NoError(t, err)
+		require.Equal(t, want, file.RewriteInterval(), text)
+	}
+}

@@ -56,6 +56,8 @@ type serverConfig struct {
 
 	clouds Clouds
 	waits  *health.Waits // set by a server, which waits for an unreachable store
+
+	markerInterval time.Duration // set by openStore, because the store's file may be a pipe and is read once
 }
 
 const (

@@ -95,6 +95,7 @@ func runRestore(c *serverConfig, cluster metadata.UUID, log slog.Handler) (node.
 	if cfg.Store, err = c.openStore(h); err != nil {
 		return node.Restored{}, err
 	}
+	cfg.MarkerInterval = c.markerInterval
 	if err := c.walStore.open(h, c, nil, &cfg); err != nil {
 		return node.Restored{}, err
 	}

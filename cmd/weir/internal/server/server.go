@@ -156,6 +156,7 @@ func (c *serverConfig) complete(
 	if err != nil {
 		return err
 	}
+	cfg.MarkerInterval = c.markerInterval
 	_, err = untilSignal(signals, func() (struct{}, error) { return struct{}{}, c.walStore.open(h, c, faults, cfg) })
 	if err != nil {
 		return err

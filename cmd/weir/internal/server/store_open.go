@@ -32,6 +32,7 @@ func (c *serverConfig) openStore(h host.Host) (objectstore.Store, error) {
 		return nil, fmt.Errorf("%s: an S3 Express directory bucket does not list keys in order, so it can hold only the "+
 			"WAL (--%s); use a general purpose bucket for --objstore-config", c.ObjStore, walStoreFlag)
 	}
+	c.markerInterval = file.RewriteInterval()
 	go c.clouds.warnAboutBucket(h.Log(), file)
 	return cli.OnHost(h, func(sc *host.Scope) (objectstore.Store, error) {
 		store, err := c.clouds.buildStore(sc, h, file)

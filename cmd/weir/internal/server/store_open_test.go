@@ -1,15 +1,19 @@
 package server
 
 import (
+	"context"
 	"log/slog"
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/host/oshost"
+	"github.com/weirmq/weir/internal/store/storefile"
+	"github.com/weirmq/weir/node"
 	"github.com/weirmq/weir/objectstore"
 )
 
@@ -72,5 +76,27 @@ func TestUnknownStoreKeysStopOnlyANewCluster(t *testing.T) {
 		require.NoError(t, err)
 		require.NotContains(t, store.Name(), "typo")
 		require.Contains(t, log.text(), "Prefix")
+	}
+}
+
+// localCloud stands in for a cloud's bucket.
+type localCloud struct{ objectstore.Store }
+
+func (localCloud) Close() error                   { return nil }
+func (localCloud) Warning(context.Context) string { return "" }
+
+func TestAServerPacesItsMarkerOnlyOnGCS(t *testing.T) {
+	amongStoreFiles(t)
+	h, _ := loggingHost(t)
+	files, err := openDirectory(h.Root(), h, "store")
+	require.NoError(t, err)
+	for file, want := range map[string]time.Duration{"gcs.yaml": time.Second, "azure.yaml": 0} {
+		c, err := settings(t, "")
+		require.NoError(t, err)
+		c.ObjStore = file
+		c.clouds.OpenStore = func(*storefile.File) (CloudStore, error) { return localCloud{files}, nil }
+		var cfg node.Config
+		require.NoError(t, c.complete(h, nil, &cfg, nil))
+		require.Equal(t, want, cfg.MarkerInterval, file)
 	}
 }

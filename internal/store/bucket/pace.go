@@ -1,0 +1,47 @@
+package bucket
+
+import (
+	"sync/atomic"
+	"time"
+
+	"github.com/weirmq/weir/host"
+)
+
+// MarkerPace keeps a node's writes of the marker apart, for a store that limits the writes to one key. Two nodes can
+// still collide; the store then throttles one, which retries. A nil MarkerPace delays nothing.
+type MarkerPace struct {
+	interval time.Duration
+	next     atomic.Int64 // the host.Time from which the next write may start
+}
+
+// NewMarkerPace returns a pace of one write in each interval, or nil without an interval.
+func NewMarkerPace(interval time.Duration) *MarkerPace {
+	if interval <= 0 {
+		return nil
+	}
+	return &MarkerPace{interval: interval}
+}
+
+// wait returns the time until the next write may start.
+func (p *MarkerPace) wait(h host.Host) time.Duration {
+	if p == nil {
+		return 0
+	}
+	return max(host.Time(p.next.Load()).Sub(h.Now()), 0)
+}
+
+// written records a write of that age.
+func (p *MarkerPace) written(h host.Host, age time.Duration) {
+	if p != nil && p.interval-age > p.wait(h) {
+		p.next.Store(int64(h.Now().Add(p.interval - age)))
+	}
+}
+
+// found records the write of m, which may be that of an earlier process or another node. Its time was taken before
+// the request and perhaps on another clock, so it may have landed an interval later. A wrong clock costs one interval.
+func (p *MarkerPace) found(h host.Host, m Marker) {
+	if p != nil {
+		landed := time.UnixMilli(m.WallMs).Add(p.interval)
+		p.written(h, max(h.Wall().Sub(landed), 0))
+	}
+}
