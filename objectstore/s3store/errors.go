@@ -101,6 +101,8 @@ func (s *Store) advice(resp minio.ErrorResponse, err error) string {
 			return "" // the client has learnt the region from the answer and uses it from now on
 		}
 		return "check region and endpoint"
+	case "PublicEndpointForbidden": // Alibaba OSS
+		return "set endpoint: oss-REGION-internal.aliyuncs.com, or use type ALIYUNOSS with a custom domain"
 	case "RequestTimeTooSkewed":
 		return "" // mends itself when the clock does
 	case "ExpiredToken", "ExpiredTokenException":

@@ -88,6 +88,7 @@ func TestAnswersAreClassified(t *testing.T) {
 		{403, "RequestTimeTooSkewed", put, transient},
 		{400, "ExpiredToken", put, transient},
 		{400, "AuthorizationHeaderMalformed", put, objectstore.ErrTerminal},
+		{400, "PublicEndpointForbidden", put, objectstore.ErrTerminal},
 		{400, "RequestTimeout", put, transient},
 		{501, "NotImplemented", absent, objectstore.ErrTerminal},
 		{500, "InternalError", put, transient},

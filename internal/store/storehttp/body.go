@@ -10,8 +10,8 @@ import (
 	"github.com/weirmq/weir/objectstore"
 )
 
-// errAborted replaces the body's own error, which an SDK could mistake for the end of the body: the Azure SDK commits
-// a truncated blob on io.ErrUnexpectedEOF.
+// errAborted replaces the body's own error, which an SDK could mistake for the end of the body, and then commit a
+// truncated object.
 var errAborted = errors.New("upload aborted")
 
 // Body is an upload's content as an HTTP transport reads it, from a goroutine that can outlive the call when the

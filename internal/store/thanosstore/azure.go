@@ -2,9 +2,9 @@ package thanosstore
 
 import (
 	"context"
+	"crypto/md5"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"sync/atomic"
 
@@ -15,7 +15,6 @@ import (
 	"github.com/Azure/azure-sdk-for-go/sdk/storage/azblob/container"
 	"github.com/Azure/azure-sdk-for-go/sdk/storage/azblob/service"
 	"github.com/go-kit/log"
-	"github.com/thanos-io/objstore"
 	"github.com/thanos-io/objstore/providers/azure"
 
 	"github.com/weirmq/weir/internal/store/storefile"
@@ -57,7 +56,7 @@ func openAzure(file *storefile.File) (*Store, error) {
 	}
 	b.container = b.account.NewContainerClient(cfg.ContainerName)
 	name := fmt.Sprintf("azure container %s in account %s", cfg.ContainerName, cfg.StorageAccountName)
-	return &Store{bucket: b, name: name, transport: transport}, nil
+	return &Store{bucket: b, name: name, transport: transport, newChecksum: md5.New}, nil
 }
 
 // newAccountClient selects credentials in the same order as Thanos, which does not expose its client.
@@ -88,19 +87,6 @@ func newAccountClient(cfg azure.Config) (*service.Client, error) {
 		return nil, err
 	}
 	return service.NewClient(address, token, &opts)
-}
-
-// Upload creates a missing container before the first upload. Thanos does that on opening, with no deadline and also
-// for read-only callers such as fsck.
-func (b *azureBucket) Upload(ctx context.Context, key string, r io.Reader, opts ...objstore.ObjectUploadOption) error {
-	if b.create.Load() {
-		_, _ = b.container.Create(ctx, nil) // fails if it exists; the upload reports a container that is still missing
-	}
-	err := b.Bucket.Upload(ctx, key, r, opts...)
-	if err == nil {
-		b.create.Store(false)
-	}
-	return err
 }
 
 // IsObjNotFoundErr excludes InvalidUri, which Thanos counts as a missing blob.
@@ -161,5 +147,11 @@ func (*azureBucket) response(err error) response {
 	if !ok {
 		return response{}
 	}
-	return response{e.StatusCode, e.ErrorCode, bloberror.HasCode(err, bloberror.ContainerNotFound)}
+	resp := response{
+		status: e.StatusCode, detail: e.ErrorCode, noBucket: bloberror.HasCode(err, bloberror.ContainerNotFound),
+	}
+	if bloberror.HasCode(err, bloberror.InvalidResourceName) {
+		resp.correction = "name a container of lowercase letters, digits and hyphens"
+	}
+	return resp
 }

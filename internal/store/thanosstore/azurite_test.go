@@ -3,7 +3,9 @@
 package thanosstore
 
 import (
+	"bytes"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"strings"
@@ -12,6 +14,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/harness/launch"
 	"github.com/weirmq/weir/objectstore"
 )
@@ -31,6 +34,15 @@ func startAzurite(t *testing.T) string {
 	return fmt.Sprintf("AccountName=weir;AccountKey=%s;BlobEndpoint=%s/weir", azuriteKey, url)
 }
 
+// changingBody has another byte each time it is read, as if it were corrupted after its checksum was taken.
+type changingBody struct{ opened byte }
+
+func (*changingBody) Size() int64 { return 1 }
+func (b *changingBody) Open(*host.Scope) io.Reader {
+	b.opened++
+	return bytes.NewReader([]byte{b.opened})
+}
+
 func TestAzureConformsOnAzurite(t *testing.T) {
 	connection, n := startAzurite(t), 0
 	open := func(t *testing.T) *Store {
@@ -45,11 +57,21 @@ func TestAzureConformsOnAzurite(t *testing.T) {
 
 	s := open(t)
 	require.NoError(t, s.Put(nil, "k", objectstore.BytesBody([]byte("x"))))
-	blocks := objectstore.BytesBody(make([]byte, 7<<20))
-	require.ErrorIs(t, s.PutIfAbsent(nil, "k", blocks), objectstore.ErrExists, "a block list is conditional too")
+	large := objectstore.BytesBody(make([]byte, 7<<20))
+	require.ErrorIs(t, s.PutIfAbsent(nil, "k", large), objectstore.ErrExists)
 	info, err := s.Head(nil, "k")
 	require.NoError(t, err)
 	require.EqualValues(t, 1, info.Size)
+
+	err = s.Put(nil, "corrupt", new(changingBody))
+	require.ErrorContains(t, err, "status 400")
+	require.False(t, objectstore.Definite(err), "corruption in transit is retried")
+	_, err = s.Head(nil, "corrupt")
+	require.ErrorIs(t, err, objectstore.ErrNotFound)
+
+	err = azureWith(t, "Not_Valid", connection).Put(nil, "k", objectstore.BytesBody(nil))
+	require.ErrorIs(t, err, objectstore.ErrTerminal)
+	require.ErrorContains(t, err, "lowercase letters")
 
 	wrongKey := azureWith(t, "container-1", strings.Replace(connection, azuriteKey, "d3Jvbmc=", 1))
 	require.ErrorIs(t, wrongKey.Delete(nil, "k"), objectstore.ErrDenied)

@@ -35,12 +35,8 @@ func Check(file *storefile.File) (objectstore.TLSConfig, error) {
 		return objectstore.TLSConfig(cfg.HTTPConfig.TLSConfig),
 			required(file, "storage_account and container", cfg.StorageAccountName, cfg.ContainerName)
 	case storefile.TypeOSS:
-		var cfg ossConfig
-		if err := storefile.Decode(file, &cfg); err != nil {
-			return objectstore.TLSConfig{}, err
-		}
-		return objectstore.TLSConfig{}, required(file, "endpoint, bucket, access_key_id and access_key_secret",
-			cfg.Endpoint, cfg.Bucket, cfg.AccessKeyID, cfg.AccessKeySecret)
+		cfg, err := readOSSConfig(file)
+		return objectstore.TLSConfig(cfg.HTTPConfig.TLSConfig), err
 	}
 	return objectstore.TLSConfig{}, nil
 }

@@ -1,6 +1,7 @@
 package thanosstore
 
 import (
+	"cmp"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -15,9 +16,11 @@ var errRangeIgnored = errors.New("the server ignored the requested range")
 
 // response is a service's error response.
 type response struct {
-	status   int
-	detail   string // the service's error code or message
-	noBucket bool
+	status     int
+	detail     string // the service's error code or message
+	noBucket   bool
+	correction string // the setting to change, if no retry can succeed without that
+	denial     string // what to do about a denial that more rights would not end
 }
 
 // classify maps an SDK error to the error classes of package objectstore.
@@ -36,8 +39,11 @@ func classify(p provider, op objectstore.Op, err error) error {
 		err = fmt.Errorf("status %d: %s", resp.status, resp.detail)
 	}
 	switch {
+	case resp.correction != "":
+		return objectstore.Terminal(fmt.Errorf("%w; %s", err, resp.correction))
 	case resp.status == http.StatusUnauthorized, resp.status == http.StatusForbidden:
-		return objectstore.Denied(fmt.Errorf("%w; use credentials that may get, put, list and delete objects", err))
+		advice := cmp.Or(resp.denial, "use credentials that may get, put, list and delete objects")
+		return objectstore.Denied(fmt.Errorf("%w; %s", err, advice))
 	case errors.As(err, new(*tls.CertificateVerificationError)):
 		return objectstore.Terminal(fmt.Errorf("%w; set http_config.tls_config.ca_file", err))
 	}

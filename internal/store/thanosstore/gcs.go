@@ -3,8 +3,11 @@ package thanosstore
 import (
 	"cmp"
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
+	"hash"
+	"hash/crc32"
 	"io"
 	"net/http"
 
@@ -45,8 +48,10 @@ func openGCS(file *storefile.File) (*Store, error) {
 		return nil, err
 	}
 	name := "gcs bucket " + cfg.Bucket
-	return &Store{bucket: gcsBucket{bucket}, name: name, transport: transport, needsCRC32C: true}, nil
+	return &Store{bucket: gcsBucket{bucket}, name: name, transport: transport, newChecksum: newCRC32C}, nil
 }
+
+func newCRC32C() hash.Hash { return crc32.New(crc32.MakeTable(crc32.Castagnoli)) }
 
 // Upload streams the object in one request. Thanos' Upload allocates a 16 MiB buffer even for a small WAL object.
 func (b gcsBucket) Upload(ctx context.Context, key string, r io.Reader, opts ...objstore.ObjectUploadOption) error {
@@ -60,7 +65,7 @@ func (b gcsBucket) Upload(ctx context.Context, key string, r io.Reader, opts ...
 	w := object.NewWriter(ctx)
 	w.ChunkSize, w.ContentType = 0, params.ContentType
 	// The SDK writes the closing multipart boundary even after a failed read; the checksum makes GCS reject that body.
-	w.CRC32C, w.SendCRC32C = r.(uploadBody).crc32c, true
+	w.CRC32C, w.SendCRC32C = binary.BigEndian.Uint32(r.(uploadBody).checksum), true
 	if _, err := io.Copy(w, r); err != nil {
 		return err // Close would commit the partial object
 	}

@@ -1,71 +1,43 @@
 package thanosstore
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"net/http"
-	"regexp"
-	"strings"
 
 	alioss "github.com/aliyun/aliyun-oss-go-sdk/oss"
-	"github.com/go-kit/log"
 	"github.com/thanos-io/objstore"
 	"github.com/thanos-io/objstore/clientutil"
-	"github.com/thanos-io/objstore/exthttp"
-	"github.com/thanos-io/objstore/providers/oss"
 
 	"github.com/weirmq/weir/internal/store/storefile"
 	"github.com/weirmq/weir/objectstore"
 )
 
-// ossBucket takes its configuration and validation from Thanos and sends requests through the OSS SDK. The Thanos
-// provider ignores contexts, has no conditional write, and sends a HEAD before every range read.
-type ossBucket struct {
-	*oss.Bucket
-	sdk *alioss.Bucket
-}
-
-// ossConfig adds the region that signature version 4 needs to Thanos' settings.
-type ossConfig struct {
-	oss.Config `yaml:",inline"`
-	Region     string `yaml:"region"`
-}
-
-// regionalEndpoint matches the public, internal and dual-stack endpoints of a region.
-var regionalEndpoint = regexp.MustCompile(
-	`^https?://(?:oss-)?([a-z]{2}-[a-z]+(?:-\d+)?)(?:-internal)?(?:\.oss)?\.aliyuncs\.com(?::\d+)?/?$`)
-
-// region returns the configured region, or else that of the endpoint; "" if it names none.
-func (c *ossConfig) region() string {
-	if c.Region != "" {
-		return strings.TrimPrefix(c.Region, "oss-") // the console shows both forms
-	}
-	match := regionalEndpoint.FindStringSubmatch(strings.ToLower(c.Endpoint))
-	if match == nil || strings.HasSuffix(match[1], "finance") { // those endpoints abbreviate their region
-		return ""
-	}
-	return match[1]
-}
+// ossBucket sends requests through the OSS SDK. The Thanos provider ignores contexts, takes only a permanent key, has
+// no conditional write, and sends a HEAD before every range read.
+type ossBucket struct{ sdk *alioss.Bucket }
 
 func openOSS(file *storefile.File) (*Store, error) {
-	var cfg ossConfig
-	if err := storefile.Decode(file, &cfg); err != nil {
-		return nil, err
-	}
-	bucket, err := oss.NewBucketWithConfig(log.NewNopLogger(), cfg.Config, component, nil)
+	cfg, err := readOSSConfig(file)
 	if err != nil {
 		return nil, err
 	}
-	transport, err := newTransport(exthttp.HTTPConfig{})
+	transport, err := newTransport(cfg.HTTPConfig)
 	if err != nil {
 		return nil, err
 	}
-	if !strings.Contains(cfg.Endpoint, "://") { // the SDK would default to plain HTTP
-		cfg.Endpoint = "https://" + cfg.Endpoint
+	options := []alioss.ClientOption{
+		alioss.HTTPClient(&http.Client{Transport: transport}), alioss.UseCname(cfg.UseCNAME),
+		alioss.SecurityToken(cfg.SecurityToken),
 	}
-	options := []alioss.ClientOption{alioss.HTTPClient(&http.Client{Transport: transport})}
+	var role *ramRole
+	if cfg.RAMRole != "" {
+		role = &ramRole{fetch: newMetadataService(cfg.MetadataEndpoint, cfg.RAMRole).credentials}
+		options = append(options, alioss.SetCredentialsProvider(role))
+	}
 	// Without a region only version 1 can sign. Files of earlier releases have none, and their buckets accept it.
 	if region := cfg.region(); region != "" {
 		options = append(options, alioss.AuthVersion(alioss.AuthV4), alioss.Region(region))
@@ -79,8 +51,10 @@ func openOSS(file *storefile.File) (*Store, error) {
 		return nil, err
 	}
 	name := fmt.Sprintf("oss bucket %s at %s", cfg.Bucket, cfg.Endpoint)
-	return &Store{bucket: ossBucket{bucket, sdk}, name: name, transport: transport}, nil
+	return &Store{bucket: ossBucket{sdk}, name: name, transport: transport, role: role}, nil
 }
+
+func (ossBucket) Close() error { return nil }
 
 func (b ossBucket) Upload(ctx context.Context, key string, r io.Reader, opts ...objstore.ObjectUploadOption) error {
 	size, err := objstore.TryToGetSize(r)
@@ -119,6 +93,10 @@ func (b ossBucket) Delete(ctx context.Context, key string) error {
 	return b.sdk.DeleteObject(key, alioss.WithContext(ctx))
 }
 
+func (b ossBucket) IsObjNotFoundErr(err error) bool {
+	return b.response(err).status == http.StatusNotFound
+}
+
 func (b ossBucket) IsConditionNotMetErr(err error) bool {
 	e, ok := errors.AsType[alioss.ServiceError](err)
 	return ok && e.Code == "FileAlreadyExists"
@@ -151,7 +129,20 @@ func (b ossBucket) warning(context.Context) string {
 		"set region in the object store config"
 }
 
-func (ossBucket) response(err error) response {
+func (b ossBucket) response(err error) response {
 	e, _ := errors.AsType[alioss.ServiceError](err)
-	return response{e.StatusCode, e.Code + " " + e.Message, e.Code == "NoSuchBucket"}
+	resp := response{status: e.StatusCode, detail: e.Code + " " + e.Message, noBucket: e.Code == "NoSuchBucket"}
+	settings := b.sdk.Client.Config
+	switch {
+	case e.Code == "PublicEndpointForbidden":
+		resp.correction = fmt.Sprintf("inside the bucket's region, set endpoint: oss-%s-internal.aliyuncs.com; elsewhere, "+
+			"set endpoint to a custom domain of the bucket, with use_cname: true", cmp.Or(settings.Region, "REGION"))
+	case e.Code == "InvalidArgument", e.Code == "InvalidBucketName": // a wrong signing region is an invalid argument
+		resp.correction = "check bucket, endpoint and region"
+	case e.Code == "SecurityTokenExpired" && settings.SecurityToken != "":
+		resp.denial = "weir cannot renew security_token: replace it with its key and restart, or use ram_role"
+	case e.Endpoint != "":
+		resp.denial = "the bucket is in the region of " + e.Endpoint + "; correct endpoint and region"
+	}
+	return resp
 }

@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"hash/crc32"
+	"hash"
 	"io"
 
 	"github.com/thanos-io/objstore"
@@ -17,9 +17,20 @@ import (
 // pageSize is the most keys requested in one list call.
 const pageSize = 1000
 
+// thanosBucket is the part of objstore.Bucket that weir uses.
+type thanosBucket interface {
+	io.Closer
+	Upload(ctx context.Context, key string, r io.Reader, opts ...objstore.ObjectUploadOption) error
+	GetRange(ctx context.Context, key string, off, length int64) (io.ReadCloser, error)
+	Attributes(ctx context.Context, key string) (objstore.ObjectAttributes, error)
+	Delete(ctx context.Context, key string) error
+	IsObjNotFoundErr(err error) bool
+	IsConditionNotMetErr(err error) bool
+}
+
 // provider is a Thanos bucket plus the operations that its interface lacks.
 type provider interface {
-	objstore.Bucket
+	thanosBucket
 	// list visits the objects under prefix in key order until visit returns false. It starts at or before the first
 	// key greater than after. want is a page size hint.
 	list(ctx context.Context, prefix, after string, want int, visit func(objectstore.Info) bool) error
@@ -34,13 +45,14 @@ type Store struct {
 	bucket      provider
 	name        string
 	transport   *storehttp.Pool
-	needsCRC32C bool // uploads read the body twice, first for its checksum
+	newChecksum func() hash.Hash // if set, uploads read the body twice, first for its checksum
+	role        *ramRole         // nil unless requests need its credentials
 }
 
 // uploadBody is the reader that a provider's Upload receives.
 type uploadBody struct {
 	*storehttp.Body
-	crc32c uint32 // set if the Store needs it
+	checksum []byte // set if the Store needs it
 }
 
 // Name implements objectstore.Store.
@@ -73,7 +85,13 @@ func (s *Store) call(sc *host.Scope, op objectstore.Op, key string, do func(cont
 	if err == nil {
 		ctx, cancel := context.WithCancel(withoutAzureRetries(storehttp.Context(sc)))
 		defer cancel() // aborts an unfinished upload
-		if err = do(ctx); err == nil {
+		if s.role != nil {
+			err = s.role.await(ctx)
+		}
+		if err == nil {
+			err = do(ctx)
+		}
+		if err == nil {
 			return nil
 		}
 		if end := sc.Err(); end != nil {
@@ -99,18 +117,20 @@ func (s *Store) put(
 	sc *host.Scope, op objectstore.Op, key string, body objectstore.Body, opts ...objstore.ObjectUploadOption,
 ) error {
 	return s.call(sc, op, key, func(ctx context.Context) error {
-		sum := crc32.New(crc32.MakeTable(crc32.Castagnoli))
-		if s.needsCRC32C {
+		var checksum []byte
+		if s.newChecksum != nil {
+			sum := s.newChecksum()
 			if err := storehttp.Checksum(sc, body, sum); err != nil {
 				return err
 			}
+			checksum = sum.Sum(nil)
 		}
 		r, err := storehttp.OpenBody(sc, body)
 		if err != nil {
 			return err
 		}
 		opts = append(opts, objstore.WithContentType("application/octet-stream"))
-		return r.Stop(s.bucket.Upload(ctx, key, uploadBody{r, sum.Sum32()}, opts...))
+		return r.Stop(s.bucket.Upload(ctx, key, uploadBody{r, checksum}, opts...))
 	})
 }
 
