@@ -89,6 +89,24 @@ func TestAZonedClientIsGivenItsEntryAndAFallback(t *testing.T) {
 	})
 }
 
+func TestACoordinatorKeepsItsAddressWhenRoutesChange(t *testing.T) {
+	r := newZonedCluster(t, 0)
+	find := func(c *wire) *kmsg.FindCoordinatorResponse {
+		return ask[*kmsg.FindCoordinatorResponse](c, &kmsg.FindCoordinatorRequest{Version: 3, CoordinatorKey: "g"})
+	}
+	r.at("b1:9092", func(c *wire) { find(c) }) // creates the offsets topic on broker 1
+	for _, rack := range []string{"a", "b"} {
+		r.join(rack)
+		r.pass(2 * time.Second)
+		r.at("b1:9092", func(c *wire) {
+			found := find(c)
+			assert.Equal(t, "1000000001 b1:9700", fmt.Sprintf("%d %s:%d", found.NodeID, found.Host, found.Port))
+			assert.Subset(t, listedAddresses(c), map[int32]string{1_000_000_001: "b1:9700", 1_000_000_002: "b2:9700"})
+		})
+	}
+	require.Contains(t, r.leaderAddress(), "b3:")
+}
+
 func TestRoutedRecordsTravelThroughTheStore(t *testing.T) {
 	r := newZonedCluster(t, 1)
 	value := strings.Repeat("v", 100_000)

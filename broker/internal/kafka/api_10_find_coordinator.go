@@ -45,7 +45,7 @@ func handleFindCoordinator(s *Server, sc *host.Scope, c *call) (reply, error) {
 		router.Name = coordinatorTopics[keyType]
 		code, text = ensureCoordinatorTopic(s, sc, router.Name)
 	}
-	live := s.brokersFor(c)
+	live, fallbacks := s.brokersFor(c), fallbacksFor(s, c)
 	find := func(key string) kmsg.FindCoordinatorResponseCoordinator {
 		r := kmsg.FindCoordinatorResponseCoordinator{Key: key, NodeID: -1, Port: -1, ErrorCode: int16(code)}
 		switch n, found := session.FindEndpoint(live, router.Locate(key)); {
@@ -56,6 +56,7 @@ func handleFindCoordinator(s *Server, sc *host.Scope, c *call) (reply, error) {
 		case code != codeNone || !found:
 			r.ErrorCode = int16(codeCoordinatorNotAvailable)
 		default:
+			n = asCoordinator(n, fallbacks)
 			r.NodeID, r.Host, r.Port = n.ID, n.Host, n.Port
 		}
 		return r

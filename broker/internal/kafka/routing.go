@@ -37,7 +37,7 @@ func (c *call) clientZone() string {
 	return c.conn.client.Zone()
 }
 
-// onFallback reports whether the client takes this broker for another one, which has no partitions or groups.
+// onFallback reports whether the client takes this broker for another one, which lists no partitions or groups.
 func (c *call) onFallback() bool { return c.conn != nil && c.conn.client.OnFallback() }
 
 // addressedID returns the id by which the call's client knows this broker.
@@ -68,6 +68,15 @@ func fallbacksFor(s *Server, c *call) []session.Endpoint {
 		return s.Router.Fallbacks(clientZone)
 	}
 	return nil
+}
+
+// asCoordinator returns a broker's fallback, if it has one. librdkafka looks up a coordinator's address only when its
+// id changes, so it would keep dialling a former entry. Coordinators carry no records, so a tunnel saves nothing.
+func asCoordinator(broker session.Endpoint, fallbacks []session.Endpoint) session.Endpoint {
+	if fallback, found := session.FindEndpoint(fallbacks, zone.FallbackIDBase+broker.ID); found {
+		return fallback
+	}
+	return broker
 }
 
 // replicaSetsFor keeps replicas in the leader's rack wherever zones are in use. The assignors of classic groups take

@@ -2,7 +2,6 @@ package zoneroute
 
 import (
 	"cmp"
-	"slices"
 	"time"
 
 	"github.com/weirmq/weir/broker/internal/session"
@@ -49,14 +48,11 @@ func (r *Router) Rewrite(brokers []session.Endpoint, clientZone string) {
 	}
 }
 
-// Fallbacks returns a direct address in each zone that the clients of a zone reach through entries. Without one, a
-// client that loses all brokers of its zone would know no address that responds.
+// Fallbacks returns a second id with a direct address for each broker outside a zone, sorted by id. They do not depend
+// on routes. Without them, a client that loses all brokers of its zone would know no address that responds.
 func (r *Router) Fallbacks(clientZone string) (list []session.Endpoint) {
-	t := r.table.Load()
-	for _, m := range t.members {
-		entry, _ := t.entryFor(m, clientZone)
-		listed := slices.ContainsFunc(list, func(e session.Endpoint) bool { return *e.Rack == m.zone })
-		if entry != nil && !listed && !m.draining && m.Listener == r.listener.Name && m.ID < zone.FallbackIDBase {
+	for _, m := range r.table.Load().members {
+		if m.zone != clientZone && m.Listener == r.listener.Name && m.ID < zone.FallbackIDBase {
 			list = append(list,
 				session.Endpoint{ID: zone.FallbackIDBase + m.ID, Host: m.host, Port: m.FirstPort, Rack: &m.zone})
 		}
