@@ -80,6 +80,8 @@ type Hooks struct {
 	OnDisturbance func(fault.Step)
 	// OnSend reports bytes that a connection puts on the link between two machines; see also Label. It must not keep p.
 	OnSend func(from, to string, p []byte)
+	// OnLog reports what a machine logs at the level Info and above, with or without Config.Log.
+	OnLog func(machine string, r slog.Record)
 }
 
 // Latency is a distribution: uniform between Min and Max, and with the rate Tail up to Worst.

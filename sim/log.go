@@ -13,8 +13,11 @@ type logHandler struct {
 
 func (inc *incarnation) logger() *slog.Logger {
 	cfg := &inc.w.cfg
-	if cfg.Log == nil {
+	switch {
+	case cfg.Log == nil && cfg.OnLog == nil:
 		return slog.New(slog.DiscardHandler)
+	case cfg.Log == nil:
+		return slog.New(logHandler{inc, slog.DiscardHandler})
 	}
 	text := slog.NewTextHandler(cfg.Log, &slog.HandlerOptions{Level: cfg.LogLevel})
 	return slog.New(logHandler{inc, text})
@@ -22,12 +25,22 @@ func (inc *incarnation) logger() *slog.Logger {
 
 // Enabled implements slog.Handler.
 func (h logHandler) Enabled(ctx context.Context, level slog.Level) bool {
-	return !h.inc.dead && h.next.Enabled(ctx, level)
+	return !h.inc.dead && (h.hooked(level) || h.next.Enabled(ctx, level))
+}
+
+func (h logHandler) hooked(level slog.Level) bool {
+	return h.inc.w.cfg.OnLog != nil && level >= slog.LevelInfo
 }
 
 // Handle implements slog.Handler.
 func (h logHandler) Handle(ctx context.Context, r slog.Record) error {
 	w := h.inc.w
+	if h.hooked(r.Level) {
+		w.cfg.OnLog(h.inc.m.name, r)
+	}
+	if !h.next.Enabled(ctx, r.Level) {
+		return nil
+	}
 	r.Time = w.cfg.Epoch.Add(w.now.Sub(0))
 	r.AddAttrs(slog.String("machine", h.inc.String()))
 	if t := w.current; t != nil {

@@ -7,6 +7,7 @@ var inCluster = []ID{
 	WipedFounderForms, StorageRecordedByAll, HoldsForgotten,
 	RecovererWrites, ScanBeforeFence, SealsOnlyFound, ReleaseWrongWAL, EndBelowCommitted, SealInFlight, SealNotFinal,
 	ProducersStay, StateBeforeEnd,
+	TunnelReorders, RelayUnchecked, RelayNotResent, RelayNeverDeleted, RelayHoldsLogins, FetchesSentDirectly,
 	OpensOnTheAnswer, ForcedSeal, RemovedUnreleased, NoticeIgnored,
 	TerminatesUndrained, NodeIDKept, UpgradeUnconfirmed, UpgradeSkipsAbsent, DecisionForgotten,
 	RestoreHidesPartial, RestoreLeavesOffsetsOpen,

@@ -24,6 +24,7 @@ func drawQuiet(seed uint64, s *workload.Settings) bool {
 		return false
 	}
 	drawFeatures(seed, s)
+	drawRouting(workload.Stream(seed, "routing", 0), s)
 	s.Rates, s.Nemesis, s.Aims, s.Crash, s.HungPuts = nil, nil, nil, workload.CrashSettings{}, 0
 	s.Disk.Sync.Tail, s.Store.Latency.Tail = 0, 0
 	// An election then outlasts a lease, and the crash comes when the starts of the nodes excuse nothing any more.
@@ -68,7 +69,7 @@ func (x alarmWatch) poll() {
 // mayBeIsolated is false after the loss of one controller of three, and in an outage of the store that all share.
 func (x alarmWatch) mayBeIsolated(n *node, since host.Time) bool {
 	const kinds = faultlog.Any &^ (faultlog.Repeat | faultlog.OldLevel | faultlog.Move | faultlog.Fenced |
-		faultlog.Overload | faultlog.Relief)
+		faultlog.Overload | faultlog.Relief | faultlog.Relay | faultlog.Reroute)
 	faulty := func(n *node) bool {
 		_, found := x.r.excuses.Cause(n.Name, kinds, func(f faultlog.Fault) bool {
 			return f.Until >= since && f.Touches(n.Name) && x.ofNodes(f) && (f.Kind != faultlog.Store || f.Machine != "")

@@ -58,6 +58,8 @@ func Draw(seed uint64) workload.Settings {
 	s.Cluster.DrainDelay = pick(workload.Stream(seed, "drain delay", 0), 0, 100*time.Millisecond, time.Second)
 	drawMeteredStops(workload.Stream(seed, "metered stops", 0), &s)
 	drawLasting(workload.Stream(seed, "lasting", 0), &s)
+	drawRouting(workload.Stream(seed, "routing", 0), &s)
+	drawRelayFaults(workload.Stream(seed, "relay faults", 0), &s)
 	s.DrawOvertime()
 	strikes := s.Cluster.Strikes
 	slices.SortStableFunc(strikes, func(a, b workload.Strike) int { return cmp.Compare(a.At, b.At) })

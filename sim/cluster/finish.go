@@ -40,9 +40,10 @@ func (r *run) Stop() error {
 	}
 	r.retireFleet()
 	// The last writes may have made the autoscaler launch an instance.
-	booting := func(n *node) bool { return !n.gone && n.up == nil }
-	until := r.w.Now() + settleTime
-	if err := r.w.Run(func() bool { return !slices.ContainsFunc(r.nodes, booting) || r.w.Now() > until }); err != nil {
+	if err := awaitStarts(r); err != nil {
+		return err
+	}
+	if err := drillRouting(r); err != nil {
 		return err
 	}
 	if err := r.cutForGood(); err != nil {
@@ -55,6 +56,13 @@ func (r *run) Stop() error {
 	r.audit("after the stop")
 	r.closing = true
 	return r.mistakes.Finish()
+}
+
+// awaitStarts gives the nodes that are starting settleTime to serve.
+func awaitStarts(r *run) error {
+	booting := func(n *node) bool { return !n.gone && n.up == nil }
+	until := r.w.Now() + settleTime
+	return r.w.Run(func() bool { return !slices.ContainsFunc(r.nodes, booting) || r.w.Now() > until })
 }
 
 // AwaitQuiescence requires that the cluster comes to rest within settleTime, and that it takes no longer to delete
@@ -91,6 +99,11 @@ func backlogOf(r *run, watch *backlog.Watch, atRest bool) (items []string) {
 		return items
 	}
 	orphans, _ := best.Orphans(r.keys())
+	for _, key := range r.keys() {
+		if strings.HasPrefix(key, workload.RelayPrefix) {
+			orphans = append(orphans, key)
+		}
+	}
 	if atRest && (len(items)+len(orphans) == 0 || watch.Expired(r.w.Now())) {
 		orphans = append(orphans, r.look(fsck.Options{Quick: true, NoLeaks: true}).Leaks()...)
 	}

@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"strings"
 	"time"
@@ -53,22 +52,9 @@ func serveResidents(l *broker.Listeners) {
 // lastingPhase is the end of a run in which connected clients must be served while cuts never heal.
 type lastingPhase struct {
 	lastingCuts
-	r       *run
-	rng     *rand.Rand
+	residents
 	brokers []*node // that run
-	apps    []*resident.App
 	cutAt   host.Time
-}
-
-// Now implements resident.World.
-func (p *lastingPhase) Now() host.Time { return p.r.w.Now() }
-
-// Note implements resident.World.
-func (p *lastingPhase) Note(source, text string) { workload.Note(p.r.crowd, source, text) }
-
-// Skipped implements resident.World.
-func (p *lastingPhase) Skipped(app string, sentAt host.Time) {
-	p.r.crowd.Fail("online:ResidentLost", "%s never got its acknowledged message of %v", app, sentAt.Sub(0))
 }
 
 // cutForGood runs the lasting phase, if the run has one and can spare a node.
@@ -76,7 +62,7 @@ func (r *run) cutForGood() error {
 	if r.set.Cluster.Lasting == 0 {
 		return nil
 	}
-	p := &lastingPhase{r: r, rng: workload.Stream(r.set.Cluster.Lasting, "lasting", 0)}
+	p := &lastingPhase{residents: residents{r: r, rng: workload.Stream(r.set.Cluster.Lasting, "lasting", 0)}}
 	for i := 0; i < coreDraws && !p.strandsBroker(); i++ {
 		p.lastingCuts = r.drawCore(p.rng)
 	}
@@ -165,32 +151,25 @@ func (p *lastingPhase) connect() error {
 			protocols = []resident.Protocol{resident.Kafka, resident.Offsets}
 		}
 	})
-	var machines []string
-	for _, n := range p.brokers {
-		machines = append(machines, n.Name)
-	}
-	r.w.Machine(residentMachine).Boot(func(h host.Host, sc *host.Scope) {
+	return p.start(func(h host.Host, sc *host.Scope) {
 		for _, protocol := range protocols {
 			for i := range appsPerProtocol {
-				producerAt := slices.Index(p.brokers, p.brokerFor(i, cut.sender))
-				p.apps = append(p.apps, resident.Start(p, h, sc, protocol, fmt.Sprint("app-", protocol.Name, i), machines,
-					producerAt, p.rng.IntN(len(machines))))
+				producerAt := p.beside(p.brokerFor(i, cut.sender))
+				consumerAt := p.beside(pick(p.rng, p.brokers...))
+				name := fmt.Sprint("app-", protocol.Name, i)
+				p.apps = append(p.apps, resident.Start(p, h, sc, protocol, name, machinesOf(p.brokers), producerAt, consumerAt))
 			}
 		}
-		_ = h.Sleep(sc, time.Hour) // until the machine is killed
 	})
-	for until := r.w.Now() + settleTime; ; {
-		if err := r.w.RunUntil(r.w.Now().Add(servicePoll)); err != nil {
-			return err
-		}
-		waiting := slices.IndexFunc(p.apps, func(a *resident.App) bool { return a.ServedAt == 0 })
-		if waiting < 0 {
-			return nil
-		}
-		if r.w.Now() > until {
-			return r.explained(workload.Blame("liveness", "the healed cluster does not serve %s", p.apps[waiting]))
-		}
+}
+
+// beside places a client at a broker and, under zone routing, in its zone.
+func (p *lastingPhase) beside(n *node) resident.Place {
+	at := resident.Place{Broker: slices.Index(p.brokers, n)}
+	if p.r.routing != nil {
+		at.Zone = n.Rack
 	}
+	return at
 }
 
 // moveTopics spreads the applications' partitions over the brokers.

@@ -304,6 +304,7 @@ func (n *node) config(h host.Host) real.Config {
 	cfg.DrainDelay = c.DrainDelay
 	n.configureElastic(h, &cfg)
 	cfg = n.r.crowd.Secure(n.r.crowd.WithStores(h, cfg))
+	n.r.routing.configure(n, h, &cfg)
 	if c.Lasting != 0 {
 		serveResidents(&cfg.Listeners)
 	}

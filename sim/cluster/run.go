@@ -24,6 +24,7 @@ type run struct {
 	none   *sim.Volume // stands for one that is not there
 	replay bool
 	elastic
+	routing *routing // nil without zone routing
 
 	faults   fault.Plan
 	strikes  []workload.Struck // that were carried out
@@ -68,6 +69,7 @@ func newRun(o workload.Options, p *workload.Plan, replay bool) *run {
 	s := r.set
 	cfg := sim.Config{Spare: func(string, string, int64, int64) bool { return false }}
 	cfg.OnFault, cfg.OnKill, cfg.OnSynced, cfg.OnCall = r.onFault, r.onKill, r.onSynced, r.onCall
+	r.routing = newRouting(r, &cfg)
 	r.runner, r.w = workload.NewRunner(r.crowd, r, o, replay, cfg)
 	r.addCloud()
 	r.addFleet()
@@ -85,6 +87,9 @@ func newRun(o workload.Options, p *workload.Plan, replay bool) *run {
 	r.crowd.Enter(r.w, lead, s.Cluster.Hints, workload.CrowdHooks{
 		Acked: r.acked, State: r.state, Ending: r.ending, Metadata: r.newest,
 	})
+	if r.routing != nil {
+		workload.UseZones(r.crowd, r.routing.machineOf)
+	}
 	return r
 }
 

@@ -50,7 +50,7 @@ func drawZones(rng *rand.Rand, s *workload.Settings) {
 // fleetZone returns the rack of the fleet's instances.
 func (r *run) fleetZone() string {
 	c := r.set.Cluster
-	if !c.Zones {
+	if !c.Zones && c.Routing == nil {
 		return ""
 	}
 	return c.Nodes[slices.IndexFunc(c.Nodes, func(n workload.ClusterNode) bool { return n.Broker })].Rack

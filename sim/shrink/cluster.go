@@ -151,7 +151,8 @@ func plainerCluster() []func(workload.Plan) (workload.Plan, bool) {
 			})
 			now := p.Settings.Cluster
 			differs := now.Gossip != was.Gossip || now.Hints != was.Hints || !slices.Equal(now.Nodes, was.Nodes) ||
-				now.Fleet != was.Fleet || now.Balance != was.Balance || now.Lasting != was.Lasting
+				now.Fleet != was.Fleet || now.Balance != was.Balance || now.Lasting != was.Lasting ||
+				now.Routing != was.Routing
 			return p, differs && serves(now)
 		}
 	}
@@ -164,6 +165,8 @@ func plainerCluster() []func(workload.Plan) (workload.Plan, bool) {
 	}
 	return []func(workload.Plan) (workload.Plan, bool){
 		set(func(c *workload.ClusterSettings) { c.Lasting = 0 }),
+		set(func(c *workload.ClusterSettings) { c.Routing = nil }),
+		set(withoutRelayFaults),
 		set(func(c *workload.ClusterSettings) { c.Fleet = nil }),
 		set(func(c *workload.ClusterSettings) { c.Fleet, c.Balance = nil, nil }),
 		set(func(c *workload.ClusterSettings) { c.Gossip = false }),
@@ -172,6 +175,13 @@ func plainerCluster() []func(workload.Plan) (workload.Plan, bool) {
 		each(func(n *workload.ClusterNode) { n.Rack = "" }),
 		each(func(n *workload.ClusterNode) { n.ObjectWAL = false }),
 		set(oneController),
+	}
+}
+
+func withoutRelayFaults(c *workload.ClusterSettings) {
+	if c.Routing != nil && len(c.Routing.Faults) > 0 {
+		c.Routing = new(*c.Routing)
+		c.Routing.Faults = nil
 	}
 }
 

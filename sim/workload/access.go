@@ -182,6 +182,7 @@ type accessRun struct {
 	salted    map[string][]byte           // passwords, by mechanism and salt
 
 	conns         map[connKey]*brokerConn
+	saslRoutes    map[saslRoute]string
 	dialedConns   []*brokerConn
 	fetchSessions map[string]*guardedSession // by broker
 	markedAt      int64                      // when the last change was acknowledged; 0 before settle
@@ -196,6 +197,7 @@ func startAccess(c *Crowd) featureRun {
 		c: c, flags: flags, history: c.history.Features.Access, topicIDs: map[string][16]byte{},
 		versions: map[int16][2]int16{}, passwords: map[check.AccessKey]float64{}, salted: map[string][]byte{},
 		conns: map[connKey]*brokerConn{}, fetchSessions: map[string]*guardedSession{},
+		saslRoutes: map[saslRoute]string{},
 	}
 }
 

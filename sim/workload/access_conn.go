@@ -26,6 +26,7 @@ const (
 	// Password 1 has the least count that a broker accepts.
 	iterationsBase = 4095
 	stablePassword = 1
+	passwordPrefix = "test-password-"
 )
 
 // scramMechanisms is in the order of the protocol's numbers, which start at 1.
@@ -49,7 +50,7 @@ func (c *brokerConn) open() bool { return c != nil && c.wire.line.conn != nil }
 
 // brokerFor returns the broker that the client takes for a leader or coordinator.
 func (k *accessClient) brokerFor(to destination) string {
-	return machineOf(k.a.wire.whereTo(k.sc, &routedRequest{destination: to}))
+	return k.a.wire.zone.machineAt(k.a.wire.whereTo(k.sc, &routedRequest{destination: to}))
 }
 
 // anyBroker prefers the live brokers that the client knows of.
@@ -62,21 +63,21 @@ func (k *accessClient) anyBroker() string {
 		k.a.wire.refresh(k.sc)
 	}
 	if addr := g.nodes[1+k.rng.Int32N(int32(len(g.first))+1)]; addr != "" {
-		return machineOf(addr)
+		return k.a.wire.zone.machineAt(addr)
 	}
 	return k.brokerFor(destination{partition: check.Partition{Topic: pick(k.rng, guardedName, meteredName, topicName)}})
 }
 
 // dial returns a new connection, or nil.
 func (k *accessClient) dial(broker, port string) *brokerConn {
-	c := &brokerConn{broker: broker, number: len(k.dialedConns), wire: k.a.wire.to(broker + ":" + port)}
+	c := &brokerConn{broker: broker, number: len(k.dialedConns), wire: k.a.wire.to(listenerAddress(k, broker, port))}
 	c.wire.excuses = nil                         // the checker of access judges throttles and ended logins
 	c.wire.hopeless = new(k.a.wire.guide != nil) // a cluster has other brokers
 	k.dialedConns = append(k.dialedConns, c)
 	sc, cancel := k.sc.Child(k.a.h.Now() + requestTimeout/2)
 	defer cancel()
 	if c.wire.connect(sc, nil) != nil {
-		k.a.wire.guide.lost(broker + ":" + plaintextPort)
+		forgetAddress(k, c)
 		return nil
 	}
 	return c
@@ -92,7 +93,7 @@ func (k *accessClient) send(c *brokerConn, req kmsg.Request) func() (kmsg.Respon
 		}
 		visit.Return = k.stamp(k.a.now())
 		if resp == nil {
-			k.a.wire.guide.lost(c.broker + ":" + plaintextPort)
+			forgetAddress(k, c)
 		} else if req.Key() != int16(kmsg.SASLHandshake) && req.Key() != int16(kmsg.SASLAuthenticate) {
 			k.requireUnexpired(c, visit)
 		}
@@ -122,6 +123,7 @@ func (k *accessClient) conn(broker, user string) *brokerConn {
 		c = k.dial(broker, saslPort)
 		if c != nil {
 			k.login(c, k.likelyLogin(user))
+			learnSASLRoutes(k, c)
 		}
 	case user != "" && k.flags.maxSession > 0 && k.a.now()-c.login.Call > int64(k.flags.maxSession*3/4) && !k.oneIn(3):
 		k.login(c, c.login) // otherwise the session may expire
@@ -317,7 +319,7 @@ func (x *saslExchange) saltedFor(l *check.Login, offered string) (salted []byte,
 	return salted, fmt.Sprintf("s=%s,i=%d", encoded, iterationsBase+1)
 }
 
-func passwordText(password int) string { return "test-password-" + strconv.Itoa(password) }
+func passwordText(password int) string { return passwordPrefix + strconv.Itoa(password) }
 
 func saltOf(password int) []byte { return []byte("salt-" + strconv.Itoa(password)) }
 

@@ -113,7 +113,7 @@ func (k *accessClient) meter(c *brokerConn, fetch bool) func() check.MeteredRequ
 	req := k.meteredRequest(fetch)
 	m := check.MeteredRequest{
 		Connection: c.number, User: c.login.User, ClientID: c.wire.id, Fetch: fetch, ResponseBytes: 2 * meteredFetchBytes,
-		RequestBytes: len(appendRequest(nil, req, 0, c.wire.id)),
+		RequestBytes: len(appendRequest(nil, req, 0, c.wire.zone.clientID(c.wire.id))),
 	}
 	receive := k.send(c, req)
 	return func() check.MeteredRequest {

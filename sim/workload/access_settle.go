@@ -139,13 +139,14 @@ func (r *accessRun) readBack() error {
 		}
 		brokers := resp.(*kmsg.MetadataResponse).Brokers
 		for _, b := range brokers {
-			if slices.Contains(audited, b.Host) {
+			broker := k.a.wire.zone.machineAt(hostPort(b.Host, b.Port))
+			if slices.Contains(audited, broker) {
 				continue
 			}
-			if err := k.audit(b.Host); err != nil {
-				return fmt.Errorf("%s: %w", b.Host, err)
+			if err := k.audit(broker); err != nil {
+				return fmt.Errorf("%s: %w", broker, err)
 			}
-			audited = append(audited, b.Host)
+			audited = append(audited, broker)
 		}
 		if len(brokers) == 0 {
 			return errors.New("no broker is live")

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"reflect"
 	"slices"
-	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -243,7 +242,7 @@ func (p *probeRequest) shownDecisions(d check.Decision, resp kmsg.Response) (dec
 	switch resp := resp.(type) {
 	case *kmsg.MetadataResponse:
 		for _, b := range resp.Brokers {
-			if strconv.Itoa(int(b.Port)) != saslPort {
+			if !isSASLPort(p.accessClient, b.Port) {
 				p.c.fail(oracleAnswer, "%s sent a client of its SASL listener to %s:%d", d.Broker, b.Host, b.Port)
 			}
 		}

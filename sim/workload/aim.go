@@ -270,7 +270,7 @@ func (a *aimer) stalledIn(id window.ID) bool {
 
 // enterWindow aims at the broker that last responded to a client, in a window that only the client knows of.
 func (a *actor) enterWindow(id window.ID) {
-	name, _, _ := strings.Cut(a.wire.line.addr, ":")
+	name, _, _ := strings.Cut(a.wire.line.broker(), ":")
 	if m := a.c.w.Machine(name); m.Alive() && a.c.aimer.counts != nil {
 		a.c.aimer.enter(m, string(id))
 	}

@@ -337,7 +337,7 @@ func (a *actor) readLeft(sc *host.Scope, p int32) (check.Log, error) {
 // passes tells whether an error is no damage but passes by itself: another node of a cluster serves the partition, or
 // will, or the one that answered has lost its log and ends when it has uploaded what that held.
 func (a *actor) passes(code int16) bool {
-	if code != 0 && a.c.ending(a.wire.line.addr) {
+	if code != 0 && a.c.ending(a.wire.line.broker()) {
 		return true
 	}
 	switch code {

@@ -95,11 +95,11 @@ func (r *adminRaces) alter(a *actor, sc *host.Scope) {
 	if code, err := a.alterTopic(sc, racedTopic, setting("segment.jitter.ms", want)); err != nil || code != 0 {
 		return
 	}
-	acknowledgedBy := a.wire.line.addr
+	acknowledgedBy := a.wire.line.broker()
 	resp, err := a.wire.do(sc, &kmsg.DescribeConfigsRequest{Version: 4, Resources: []kmsg.DescribeConfigsRequestResource{
 		{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: racedTopic, ConfigNames: racedSettings[:]},
 	}})
-	if err != nil || a.wire.line.addr != acknowledgedBy {
+	if err != nil || a.wire.line.broker() != acknowledgedBy {
 		return
 	}
 	a.c.exercised.Add(WorkAdminRaces, 1)

@@ -11,7 +11,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/sim/internal/faultlog"
 )
 
 // wireClient is the Kafka connections of a client: one where one node runs, one a node in a cluster. Each is dialled
@@ -21,6 +20,7 @@ type wireClient struct {
 	addr    string // of the node, if there is but one
 	guide   *guide // to the nodes of a cluster; nil = there is one
 	id      string
+	zone    *zoneView // nil unless it has a zone
 	timeout host.Time // of one request, ns
 
 	leaderRetries int // how often a read that missed its partition's leader is repeated
@@ -42,12 +42,13 @@ type wireClient struct {
 func (c *wireClient) to(addr string) wireClient {
 	return wireClient{
 		h: c.h, addr: addr, id: c.id, timeout: c.timeout, hopeless: new(true), mixedUp: c.mixedUp, excuses: c.excuses,
-		transcript: c.transcript,
+		transcript: c.transcript, zone: c.zone,
 	}
 }
 
 // line is a connection with one node.
 type line struct {
+	toldRoute   // as of the last dial
 	addr        string
 	conn        host.Conn
 	correlation int32 // of the last request sent
@@ -112,7 +113,7 @@ func (c *wireClient) write(req kmsg.Request) error {
 	l.correlation++
 	deadline := c.h.Now() + c.timeout
 	l.conn.SetDeadlines(deadline, deadline)
-	c.buf = appendRequest(c.buf[:0], req, l.correlation, c.id)
+	c.buf = appendRequest(c.buf[:0], req, l.correlation, c.zone.clientID(c.id))
 	if _, err := l.conn.Write(c.buf); err != nil {
 		c.failed(req, err)
 		return fmt.Errorf("%w: %w", errNoAnswer, err)
@@ -160,9 +161,10 @@ func (c *wireClient) dial(sc *host.Scope) error {
 	if c.excuses != nil {
 		c.line.workedAt = c.excuses.c.w.Now()
 	}
+	c.line.toldRoute = c.zone.route(c.line.addr)
 	conn, err := c.h.Network().Dial(sc, c.line.addr)
 	if errors.Is(err, host.ErrRefused) && c.excuses != nil {
-		c.excuses.unserved(faultlog.Request{Symptom: faultlog.NotAccepted, Since: c.line.workedAt}, c.line.addr, "Kafka")
+		c.excuses.kafkaNotAccepted(c.line)
 	}
 	if err != nil {
 		c.guide.lost(c.line.addr)
@@ -206,6 +208,7 @@ func (c *wireClient) receive(sc *host.Scope, req kmsg.Request) (kmsg.Response, e
 		c.line.workedAt = c.line.sentAt
 	}
 	c.transcript.request(c.id, c.line.addr, req, resp)
+	c.zone.learn(resp)
 	c.guide.heed(req, resp)
 	return resp, nil
 }

@@ -24,6 +24,7 @@ type Crowd struct {
 	lead     []string // where clients of a cluster first ask who leads what; nil = there is one node
 	hints    bool     // clients of a cluster believe the hints of answers
 	guided   int      // clients that were given a guide
+	zoning   zoning   // zero without zone routing
 
 	history      check.History
 	topicID      [16]byte // of the judged topic
@@ -183,6 +184,7 @@ func (c *Crowd) newActor(h host.Host, id int32) *actor {
 	if c.lead != nil {
 		c.guided++
 		a.wire.guide = newGuide(c.lead, c.guided, c.hints)
+		a.wire.zone = newZoneView(c, id)
 	}
 	a.wire.mixedUp = func(got, want int32) {
 		c.fail(oracleAnswer, "client %d got the response to request %d instead of %d", id, got, want)
@@ -193,6 +195,10 @@ func (c *Crowd) newActor(h host.Host, id int32) *actor {
 // uploaded is called with the bytes of a put that took effect: what is uploaded must have been durable before (rule
 // 32), for a commit may become durable before the WAL does. A put to a WAL of objects is what makes it durable.
 func (c *Crowd) uploaded(key string, b []byte) {
+	if strings.HasPrefix(key, RelayPrefix) {
+		checkRelayObject(c, key, b)
+		return
+	}
 	upload := !c.damaged && !strings.HasPrefix(key, "wal/")
 	if upload {
 		c.overload.uploaded(c)
@@ -242,7 +248,7 @@ func (a *actor) concerns(target string) bool {
 	}
 	node := ""
 	if a.wire.line != nil {
-		node, _, _ = strings.Cut(a.wire.line.addr, ":")
+		node, _, _ = strings.Cut(a.wire.line.broker(), ":")
 	}
 	target, _, _ = strings.Cut(target, ":")
 	for end := range strings.SplitSeq(target, ">") {

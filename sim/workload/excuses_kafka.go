@@ -26,22 +26,34 @@ type dutyResult struct {
 	code int16
 }
 
+// kafkaNotAccepted judges a refused dial. A tunnel's address may have gone at any time since the client was told it.
+func (e excuses) kafkaNotAccepted(l *line) {
+	r := faultlog.Request{Symptom: faultlog.NotAccepted, Since: l.workedAt, Entry: l.entry()}
+	if r.Entry != "" {
+		r.Since = l.toldAt
+	}
+	e.unserved(r, l.broker(), "Kafka at "+l.addr)
+}
+
 // kafkaFailed judges a Kafka request that got no response.
 func (e excuses) kafkaFailed(l *line, req kmsg.Request, err error) {
-	r := faultlog.Request{Symptom: faultlog.SymptomOf(err), Since: l.workedAt}
+	r := faultlog.Request{Symptom: faultlog.SymptomOf(err), Since: l.workedAt, Entry: l.entry()}
 	if r.Symptom == faultlog.TimedOut {
 		if req.Key() == int16(kmsg.JoinGroup) || req.Key() == int16(kmsg.SyncGroup) {
 			return // they wait for the other members, so requireAssignment checks them
 		}
 		r.Since = l.sentAt
 	}
-	e.unserved(r, l.addr, fmt.Sprintf("%s: %v", kmsg.NameForKey(req.Key()), err))
+	e.unserved(r, l.broker(), fmt.Sprintf("%s: %v", kmsg.NameForKey(req.Key()), err))
 }
 
 // kafkaResponded judges the error codes by which a broker says that it cannot serve a request. Any broker may disown a
 // partition or a group, but one that has served it needs a fault or a move since then.
 func (e excuses) kafkaResponded(l *line, req kmsg.Request, resp kmsg.Response) {
-	broker := machineOf(l.addr)
+	broker := machineOf(l.broker())
+	if l.entry() != "" {
+		e.c.exercised.Add(WorkTunneled, 1)
+	}
 	e.servedAt[duty{broker: broker}] = l.sentAt
 	for _, result := range resultsOf(req, resp) {
 		result.broker = broker
@@ -57,7 +69,7 @@ func (e excuses) kafkaResponded(l *line, req kmsg.Request, resp kmsg.Response) {
 		}
 		if refused {
 			disowned := result.code == codeNotLeader || result.code == codeNotCoordinator
-			e.unserved(faultlog.Request{Symptom: faultlog.Refused, Since: since, Disowned: disowned}, l.addr,
+			e.unserved(faultlog.Request{Symptom: faultlog.Refused, Since: since, Disowned: disowned}, l.broker(),
 				fmt.Sprintf("%s for %s: error code %d", kmsg.NameForKey(req.Key()), result.duty, result.code))
 		}
 	}
@@ -144,6 +156,7 @@ func (e excuses) evicted(a *actor, since host.Time, timeout time.Duration, detai
 	const rounding = 2 * time.Millisecond // of a broker's timestamps
 	abandoned := a.wire.abandonedAt != 0 && a.wire.abandonedAt > since.Add(-faultlog.Patience)
 	if !abandoned && e.c.w.Now().Sub(since)+rounding < timeout {
-		e.unserved(faultlog.Request{Symptom: faultlog.Evicted, Since: since}, a.wire.line.addr, detail)
+		l := a.wire.line
+		e.unserved(faultlog.Request{Symptom: faultlog.Evicted, Since: since, Entry: l.entry()}, l.broker(), detail)
 	}
 }

@@ -84,7 +84,7 @@ func (a *actor) sendBatch(
 		return -1
 	}
 	offset := x.resp.(*kmsg.ProduceResponse).Topics[0].Partitions[0].BaseOffset
-	a.c.answerer = a.wire.line.addr
+	a.c.answerer = a.wire.line.broker()
 	a.c.acked(&check.Op{Partition: p, Offset: offset, Values: values})
 	return offset
 }

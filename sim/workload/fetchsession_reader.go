@@ -178,6 +178,11 @@ func (s *sessionReader) send(
 		return nil
 	}
 	f.Code, f.SameBroker = resp.ErrorCode, a.wire.line.conn == s.conn
+	if a.wire.line.entry() != "" { // a tunnel raises the limit of each partition, and keeps that of the request
+		for i := range f.Wanted {
+			f.Wanted[i].MaxBytes = tunnelPartitionBytes
+		}
+	}
 	f.Repeated = a.c.excuses.Has(faultlog.Repeat, a.c.excuses.running(), s.beganAt)
 	for i := range resp.Topics {
 		t := &resp.Topics[i]

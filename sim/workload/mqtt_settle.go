@@ -41,7 +41,9 @@ func (r *mqttRun) refresh(a *actor, sc *host.Scope) (int, error) {
 	m := resp.(*kmsg.MetadataResponse)
 	r.brokers = r.brokers[:0]
 	for _, b := range m.Brokers {
-		r.brokers = append(r.brokers, b.Host)
+		if b.NodeID < fallbackIDBase {
+			r.brokers = append(r.brokers, a.wire.zone.machineAt(hostPort(b.Host, b.Port)))
+		}
 	}
 	return len(m.Topics[0].Partitions), nil
 }

@@ -33,6 +33,7 @@ type ClusterSettings struct {
 
 	Balance *BalanceSettings `json:"balance,omitempty"` // nil: the balancer is off
 	Fleet   *FleetSettings   `json:"fleet,omitempty"`   // nil: there is no autoscaler
+	Routing *RoutingSettings `json:"routing,omitempty"` // nil: zone routing is off
 
 	Retention *RetentionFlags `json:"retention,omitempty"` // nil: no node has the flag
 

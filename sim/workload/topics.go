@@ -138,7 +138,7 @@ func (a *actor) fill(sc *host.Scope, op *Op) {
 		if len(t.Partitions) == 1 && t.Partitions[0].ErrorCode == 0 {
 			a.filled = append(a.filled, batches[0].Values...)
 			if !a.deletionLags {
-				batches[0].Offset, a.c.answerer = t.Partitions[0].BaseOffset, a.wire.line.addr
+				batches[0].Offset, a.c.answerer = t.Partitions[0].BaseOffset, a.wire.line.broker()
 				a.c.acked(&batches[0].Op)
 			}
 		}

@@ -140,7 +140,7 @@ func (a *actor) setRetention(sc *host.Scope, ms, bytes int64) error {
 		policy.abandoned = a.c.w.Now()
 	case code == 0:
 		a.c.trims.retentionAcknowledged(policy)
-		if a.c.metadata != nil && !a.c.ending(a.wire.line.addr) { // else no running node need have the change yet
+		if a.c.metadata != nil && !a.c.ending(a.wire.line.broker()) { // else no running node need have the change yet
 			a.c.metadata(a.c.trims.closeReplaced)
 		}
 	case code == codeUnsupportedVersion && a.c.mayLackFeatureLevel():

@@ -231,7 +231,7 @@ func (x *transaction) write(sc *host.Scope, b Batch) bool {
 		w := &x.record().Writes[len(x.record().Writes)-1]
 		w.Return = x.now()
 		w.Offset = result.resp.(*kmsg.ProduceResponse).Topics[0].Partitions[0].BaseOffset
-		x.c.answerer = x.wire.line.addr
+		x.c.answerer = x.wire.line.broker()
 		x.c.acked(&check.Op{Partition: p, Offset: w.Offset, Values: w.Values})
 	}
 	return ok

@@ -91,7 +91,8 @@ func (r *usageRun) do(a *actor, sc *host.Scope, op *Op) {
 		t.created = true
 	}
 	to := check.Partition{Topic: pick(rng, "ns."+name+"."+paidTopic, topicName)}
-	k := r.logIn(a, sc, name, machineOf(a.wire.whereTo(sc, &routedRequest{destination: destination{partition: to}})))
+	leader := a.wire.whereTo(sc, &routedRequest{destination: destination{partition: to}})
+	k := r.logIn(a, sc, name, a.wire.zone.machineAt(leader))
 	if k == nil {
 		return
 	}

@@ -23,7 +23,8 @@ func RequiredWork(cluster bool) []string {
 		WorkCrashRestores, WorkCleanRestores, WorkClusterRestores, WorkRestoredRecords, WorkRestoredOffsets,
 		WorkSeparateWALs}
 	if cluster {
-		names = append(names, WorkUpgrades, resident.WorkServed, WorkZonesLost)
+		names = append(names, WorkUpgrades, resident.WorkServed)
+		names = append(names, zoneWork()...)
 	} else {
 		names = append(names, WorkEmptyStarts, WorkTakeovers, workLightServed)
 	}

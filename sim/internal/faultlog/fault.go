@@ -34,6 +34,8 @@ const (
 	Tail                       // a sync or a store request meets the tail of its latency, which it also does after healing
 	Overload                   // clients write faster than the machine uploads
 	Relief                     // an overloaded broker ends connections of the protocols besides Kafka's
+	Relay                      // the machine's request for a relay object is slow or fails
+	Reroute                    // an entry's route to Peer changes, or a broker sends a client on Peer to its route
 
 	// Any is the set of all kinds.
 	Any Kind = 1<<iota - 1

@@ -1,6 +1,7 @@
 package faultlog
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 	"time"
@@ -42,6 +43,8 @@ const (
 	storeTimeout = 10 * time.Second
 	// reliefGrace is how long a connection may still work after its broker has begun to end it.
 	reliefGrace = 2 * time.Second
+	// tunnelGrace is how long a tunnel waits for a relay object, and how long those of an old route drain.
+	tunnelGrace = 2 * time.Second
 	// handoverMax is how long a move or a drain excuses itself. Beyond that, a fault must be holding it up.
 	handoverMax = 20 * time.Second
 )
@@ -53,6 +56,7 @@ const evicting = WallClock | Drift | Repeat | Link | Pause | Down | Stopping | M
 type Request struct {
 	Symptom        Symptom
 	Client, Broker string // machines
+	Entry          string // the machine through which the connection is tunneled, if any
 	// Since is when the client sent it. For Disconnected it is when the connection last worked.
 	Since host.Time
 	// NeedsLevel says that the protocol is refused until the cluster is upgraded.
@@ -73,6 +77,9 @@ func (d Deployment) aftermath(f Fault) time.Duration {
 	if f.Kind == Relief {
 		return reliefGrace
 	}
+	if f.Kind&(Relay|Reroute) != 0 {
+		return tunnelGrace
+	}
 	wait := retryWait + 2*d.Lease
 	if f.Kind == Store && f.window {
 		wait += storeTimeout
@@ -90,6 +97,12 @@ func (d Deployment) concerns(f Fault, r Request) bool {
 		return false
 	case f.Kind == Relief:
 		return r.NeedsLevel && r.Symptom == Disconnected && f.Machine == r.Broker
+	case f.Kind == Relay:
+		return r.Symptom == TimedOut && r.Entry != "" && (f.Machine == r.Entry || f.Machine == r.Broker)
+	case f.Kind == Reroute && r.Entry == "":
+		return r.Symptom == Disconnected && f.Machine == r.Broker && f.Peer == r.Client
+	case f.Kind == Reroute:
+		return r.Symptom != Refused && f.Machine == r.Entry && f.Peer == r.Broker
 	case f.Kind == OldLevel:
 		return r.NeedsLevel && (r.Symptom == Refused || r.Symptom == Disconnected)
 	case f.Kind&(Move|Draining) != 0 && r.Since.Sub(f.From) > handoverMax:
@@ -100,7 +113,7 @@ func (d Deployment) concerns(f Fault, r Request) bool {
 		// A jump of the wall clock ends a lease or a transaction early.
 		return f.Kind != WallClock || d.Lease > 0 || r.Symptom == Evicted
 	}
-	onPath := f.Touches(r.Client) && (f.Peer == "" || f.Touches(r.Broker))
+	onPath := f.Touches(r.Client) && (f.Peer == "" || f.Touches(cmp.Or(r.Entry, r.Broker)))
 	return onPath && r.Symptom != Refused && f.Kind != WallClock
 }
 

@@ -62,6 +62,8 @@ type World interface {
 	Now() host.Time
 	// Note adds a line to the story of the run.
 	Note(app, text string)
+	// Label is sim.Label.
+	Label(conn host.Conn, name string)
 	// Skipped reports an acknowledged Kafka record that the consumer has read past.
 	Skipped(app string, sentAt host.Time)
 }
@@ -81,13 +83,13 @@ type App struct {
 	owed               []host.Time // when the acknowledged Kafka records that are yet to arrive were sent
 }
 
-// Start starts an App. Each client tries the brokers in turn, from the one at the given index.
+// Start starts an App. Each client tries the brokers in turn.
 func Start(
-	w World, h host.Host, sc *host.Scope, p Protocol, name string, brokers []string, producerAt, consumerAt int,
+	w World, h host.Host, sc *host.Scope, p Protocol, name string, brokers []string, producerAt, consumerAt Place,
 ) *App {
 	a := &App{Protocol: p, Name: name, w: w}
-	a.producer = client{app: a, role: "producer", h: h, brokers: brokers, next: producerAt}
-	a.consumer = client{app: a, role: "consumer", h: h, brokers: brokers, next: consumerAt}
+	a.producer = client{app: a, role: "producer", h: h, brokers: brokers, next: producerAt.Broker, zone: producerAt.Zone}
+	a.consumer = client{app: a, role: "consumer", h: h, brokers: brokers, next: consumerAt.Broker, zone: consumerAt.Zone}
 	h.Go(sc, "resident.producer", func(sc *host.Scope) { a.producer.run(sc, p.produce) })
 	h.Go(sc, "resident.consumer", func(sc *host.Scope) { a.consumer.run(sc, p.consume) })
 	return a
@@ -109,6 +111,7 @@ func (a *App) String() string {
 type client struct {
 	app     *App
 	role    string
+	zone    string
 	h       host.Host
 	sc      *host.Scope
 	brokers []string
@@ -153,6 +156,9 @@ func (c *client) dial(addr string) (err error) {
 	defer cancel()
 	c.addr = addr
 	c.conn, err = c.h.Network().Dial(sc, addr)
+	if err == nil && c.zone != "" {
+		c.app.w.Label(c.conn, zoneLabel+c.zone)
+	}
 	return err
 }
 

@@ -12,9 +12,17 @@ import (
 
 const fetchWait = 500 * time.Millisecond
 
+func frameOf(c *client, req kmsg.Request) []byte {
+	var options []kmsg.RequestFormatterOpt
+	if c.zone != "" {
+		options = append(options, kmsg.FormatterClientID("zone="+c.zone))
+	}
+	return kmsg.NewRequestFormatter(options...).AppendRequest(nil, req, 1)
+}
+
 // kafkaCall sends a request, in a version without tagged fields, on the client's connection.
 func kafkaCall[R kmsg.Response](c *client, req kmsg.Request) (resp R, _ error) {
-	if err := c.write(kmsg.NewRequestFormatter().AppendRequest(nil, req, 1)); err != nil {
+	if err := c.write(frameOf(c, req)); err != nil {
 		return resp, err
 	}
 	const sizeBytes, headerBytes = 4, 8
@@ -96,16 +104,20 @@ func produceKafka(c *client) error {
 	})
 }
 
+func fetchRequest(c *client) *kmsg.FetchRequest {
+	req, partition := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
+	partition.FetchOffset, partition.PartitionMaxBytes = c.offset, 1<<20
+	req.Version, req.MaxWaitMillis, req.MinBytes = 11, int32(fetchWait.Milliseconds()), 1
+	req.Topics = []kmsg.FetchRequestTopic{{Topic: c.app.Name, Partitions: []kmsg.FetchRequestTopicPartition{partition}}}
+	return req
+}
+
 func consumeKafka(c *client) error {
 	if err := findLeader(c); err != nil {
 		return err
 	}
 	return c.repeat(0, func() error {
-		req, partition := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
-		partition.FetchOffset, partition.PartitionMaxBytes = c.offset, 1<<20
-		req.Version, req.MaxWaitMillis, req.MinBytes = 11, int32(fetchWait.Milliseconds()), 1
-		req.Topics = []kmsg.FetchRequestTopic{{Topic: c.app.Name, Partitions: []kmsg.FetchRequestTopicPartition{partition}}}
-		resp, err := kafkaCall[*kmsg.FetchResponse](c, req)
+		resp, err := kafkaCall[*kmsg.FetchResponse](c, fetchRequest(c))
 		if err != nil {
 			return err
 		}

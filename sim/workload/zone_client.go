@@ -1,0 +1,116 @@
+package workload
+
+import (
+	"cmp"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/sim"
+)
+
+// From docs/operate/zones.md.
+const (
+	fallbackIDBase       = 1_000_000_000
+	tunnelPartitionBytes = 8 << 20
+)
+
+// zoning is what the clients of a run with zone routing know of its cluster.
+type zoning struct {
+	w       *sim.World
+	machine func(broker int32) string
+}
+
+// UseZones gives most Kafka clients of a crowd a zone. machine returns where a broker runs.
+func UseZones(c *Crowd, machine func(broker int32) string) { c.zoning = zoning{c.w, machine} }
+
+// zoneView is the zone of one client, and the brokers behind the addresses that it was told. The oracles need those,
+// because a tunnel's address names only its entry. A nil zoneView is that of a client without a zone.
+type zoneView struct {
+	zoning
+	zone   string
+	routes map[string]toldRoute // by address
+}
+
+// toldRoute is the broker that an address leads to.
+type toldRoute struct {
+	target string    // its machine; "" if the client was not told of the address
+	toldAt host.Time // most recently
+}
+
+// newZoneView draws the zone of a crowd's latest client. The cluster of a restore drill has none.
+func newZoneView(c *Crowd, client int32) *zoneView {
+	if c.zoning.w != c.w {
+		return nil
+	}
+	rng := stream(c.plan.Seed, "client zone", int32(c.guided))
+	zoned := rng.IntN(8) > 0
+	if client == progressID { // its many small reads take minutes through tunnels
+		zoned = !zoned
+	}
+	if !zoned {
+		return nil
+	}
+	return &zoneView{c.zoning, pick(rng, c.settings.Cluster.Nodes...).Rack, map[string]toldRoute{}}
+}
+
+// clientID returns id as the client sends it.
+func (v *zoneView) clientID(id string) string {
+	if v == nil {
+		return id
+	}
+	return id + ",zone=" + v.zone
+}
+
+func (v *zoneView) learn(resp kmsg.Response) {
+	if v == nil {
+		return
+	}
+	told := func(broker int32, host string, port int32) {
+		v.routes[hostPort(host, port)] = toldRoute{v.machine(broker % fallbackIDBase), v.w.Now()}
+	}
+	switch r := resp.(type) {
+	case *kmsg.MetadataResponse:
+		for _, b := range r.Brokers {
+			told(b.NodeID, b.Host, b.Port)
+		}
+	case *kmsg.ProduceResponse:
+		for _, b := range r.Brokers {
+			told(b.NodeID, b.Host, b.Port)
+		}
+	case *kmsg.FetchResponse:
+		for _, b := range r.Brokers {
+			told(b.NodeID, b.Host, b.Port)
+		}
+	case *kmsg.FindCoordinatorResponse:
+		told(r.NodeID, r.Host, r.Port)
+	}
+}
+
+func (v *zoneView) route(addr string) toldRoute {
+	if v == nil {
+		return toldRoute{}
+	}
+	return v.routes[addr]
+}
+
+// machineAt returns the machine of the broker that responds at an address.
+func (v *zoneView) machineAt(addr string) string {
+	return cmp.Or(v.route(addr).target, machineOf(addr))
+}
+
+// entry returns the machine through which the connection is tunneled, or "".
+func (l *line) entry() string {
+	if l.target == "" || l.target == machineOf(l.addr) {
+		return ""
+	}
+	return machineOf(l.addr)
+}
+
+// broker returns the direct address of the broker that responds on the connection.
+func (l *line) broker() string {
+	if l.entry() == "" {
+		return l.addr
+	}
+	return l.target + ":" + plaintextPort
+}
