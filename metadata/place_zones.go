@@ -19,13 +19,18 @@ func PlaceEvenly(seats []Seat, n int) []int32 {
 	for i, x := range seats {
 		open[h.rack[i]] += x.Open
 	}
+	// Whole rounds go by name, so that co-partitioned topics have the same partitions in a rack.
+	wholeRounds := n - n%len(h.shares)
 	owners := make([]int32, n)
 	for k := range owners {
 		at := 0
 		for i := range seats {
 			a, b := h.rack[i], h.rack[at]
-			// Ties go by name, so that co-partitioned topics tend to have the same partitions in a rack.
-			order := cmp.Or(h.shares[a].topic-h.shares[b].topic, open[a]-open[b], cmp.Compare(seats[i].Rack, seats[at].Rack))
+			order := h.shares[a].topic - h.shares[b].topic
+			if k >= wholeRounds {
+				order = cmp.Or(order, open[a]-open[b])
+			}
+			order = cmp.Or(order, cmp.Compare(seats[i].Rack, seats[at].Rack))
 			if order < 0 || order == 0 && h.before(i, at) {
 				at = i
 			}

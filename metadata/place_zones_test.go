@@ -13,6 +13,7 @@ func TestPlaceEvenlyIgnoresTheSizesOfRacks(t *testing.T) {
 	require.Equal(t, []int32{1, 4, 2, 4, 3, 4}, PlaceEvenly(seats, 6))
 	seats[0].Open = 1
 	require.Equal(t, []int32{4}, PlaceEvenly(seats, 1), "small topics take turns")
+	require.Equal(t, []int32{2, 4, 4}, PlaceEvenly(seats, 3), "only the remainder depends on other topics")
 	seats[3].Rack = ""
 	require.Equal(t, Place(seats, 6), PlaceEvenly(seats, 6))
 }

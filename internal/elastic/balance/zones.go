@@ -122,7 +122,12 @@ func (c *crossing) restoreSpread() {
 // seat returns the broker of a zone that should take p, or nil if none has room.
 func (c *crossing) seat(p *partition, zone []*broker) *broker {
 	sent := p.demand[saturation]
-	fits := func(b *broker) bool { return sent == 0 || b.utilisation(sent) <= c.limit[saturation] }
+	ceiling := c.limit[saturation]
+	if sent == 0 {
+		// An idle partition needs no room. But where a zone overflows, rack-aware producers would fill it and push it out.
+		ceiling += (1 - ceiling) / 2
+	}
+	fits := func(b *broker) bool { return b.utilisation(sent) <= ceiling }
 	to := slices.MinFunc(zone, func(a, b *broker) int {
 		return cmp.Compare(float64(a.count+1)/a.Capacity, float64(b.count+1)/b.Capacity)
 	})
