@@ -45,13 +45,13 @@ func requireRefused(t *testing.T, set, want string) {
 
 func TestEachPodLearnsItsZone(t *testing.T) {
 	for args, want := range map[string]struct{ fromPod, fromNode int }{
-		"1.28.0": {0, 2},
-		"v1.35.0-eks-1 --set=autoscaling.enabled=true":       {3, 0},
-		"1.34.0 --set=zones=null,external=null":              {0, 2}, // the reused values of an older chart
-		"1.35.0 --set=zones.source=node":                     {0, 2},
-		"1.34.0 --set=zones.source=none":                     {0, 0},
-		"1.34.0 --set=broker.settings.rack=r":                {0, 1},
-		"1.35.0 --set=env[0].name=WEIR_RACK,env[0].value=r1": {0, 0},
+		"1.28.0": {0, 0},
+		"v1.35.0-eks-1 --set=autoscaling.enabled=true":          {3, 0},
+		"1.34.0 --set=zones=null,external=null":                 {0, 0}, // the reused values of an older chart
+		"1.35.0 --set=zones.source=node":                        {0, 2},
+		"1.34.0 --set=zones.source=none":                        {0, 0},
+		"1.34.0 --set=zones.source=node,broker.settings.rack=r": {0, 1},
+		"1.35.0 --set=env[0].name=WEIR_RACK,env[0].value=r1":    {0, 0},
 	} {
 		requireRendered(t, "--kube-version="+args, map[string]int{
 			"--rack=$(POD_ZONE)": want.fromPod, "metadata.labels['topology.kubernetes.io/zone']": want.fromPod,
@@ -59,6 +59,7 @@ func TestEachPodLearnsItsZone(t *testing.T) {
 			"--zone-": 0,
 		})
 	}
+	requireRendered(t, "--kube-version=1.34.0 --set=zones.routing.enabled=true", map[string]int{"--kubernetes-node=": 2})
 }
 
 func TestChartRendersPoolsAndRouting(t *testing.T) {

@@ -81,7 +81,7 @@ zones:
   # Where a pod reads the label topology.kubernetes.io/zone, for its --rack. A rack in settings replaces it.
   #   pod   its own copy, which Kubernetes makes from 1.35
   #   node  its Node; the chart adds a ClusterRole that can get Nodes
-  #   auto  pod or node, by the version of Kubernetes
+  #   auto  pod from 1.35; before, node with subnets, routing or autoscaling.zones, and else none
   #   none  nowhere
   source: auto
   # The zones of clients without zone=NAME in their client id, such as {us-east-1a: [10.0.0.0/20], us-east-1b: [10.0.16.0/20]}.

@@ -46,6 +46,13 @@ func TestFullZoneOverflowsUntilItHasGrown(t *testing.T) {
 	require.Equal(t, []int{10, 10, 10, 10}, c.counts())
 }
 
+func TestIdlePartitionsStayOutOfAFullZone(t *testing.T) {
+	c := zoned("ab")
+	c.add(1, 1, 0, 49*mib)
+	c.add(5, 1, 1, 0)
+	require.Empty(t, c.poll(100))
+}
+
 func TestReturningZoneGetsItsShareOfSmallTopicsAndOfTraffic(t *testing.T) {
 	c := zoned("abc")
 	for topic := range byte(30) {

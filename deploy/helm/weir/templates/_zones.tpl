@@ -1,13 +1,15 @@
 {{/* helm upgrade --reuse-values omits the values that an older chart lacked, so the defaults are repeated here. */}}
 
-{{/* Takes root and the role controller or broker. Expands to pod, node or none. */}}
+{{/* Takes root and the role controller or broker. Expands to pod, node or none. Values without any use of zones
+never get node: it needs a ClusterRole, which whoever installed an older chart may have no right to create. */}}
 {{- define "weir.zoneSource" -}}
 {{- $v := .root.Values }}
 {{- $source := ($v.zones).source | default "auto" }}
 {{- if include "weir.ownRack" . }}none
 {{- else if ne $source "auto" }}{{ $source }}
 {{- else if semverCompare ">=1.35.0-0" .root.Capabilities.KubeVersion.Version }}pod
-{{- else }}node
+{{- else if or ($v.zones).subnets (($v.zones).routing).enabled $v.autoscaling.zones }}node
+{{- else }}none
 {{- end }}
 {{- end }}
 
