@@ -96,9 +96,18 @@ func (c *conn) relay() error {
 	return nil
 }
 
+// mixedNetwork is a host.Network that may accept both authenticated connections and others.
+type mixedNetwork interface {
+	// Onward returns the network whose connections are protected as the one from that peer is.
+	Onward(from host.Peer) host.Network
+}
+
 // passOn sends a dialler's hello along a path, and returns the connection with the peer's hello.
 func (c *conn) passOn(p path, theirs *hello) (_ *wire, response hello, _ error) {
 	h := c.s.h
+	if network, ok := h.Network().(mixedNetwork); ok {
+		h = host.WithNetwork(h, network.Onward(c.nc.Peer()))
+	}
 	sc, cancel := c.sc.Child(h.Now().Add(probeWithin))
 	defer cancel()
 	nc, _, err := p.dial(sc, h, c.s.cfg.Identity)

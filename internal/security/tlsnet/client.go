@@ -53,12 +53,21 @@ type Network struct {
 	Host   host.Host
 	Client *tls.Config // nil dials in plaintext; an empty ServerName stands for the dialled host
 	Server ListenerConfig
+	// DialPlaintext keeps Client for the connections that Onward passes on.
+	DialPlaintext bool
+}
+
+// Onward returns the network on which to pass on an accepted connection: with TLS if, and only if, its peer has shown a
+// certificate. A relay thus neither lends its own certificate nor exposes what was encrypted.
+func (n Network) Onward(from host.Peer) host.Network {
+	n.DialPlaintext = from.Name == ""
+	return n
 }
 
 // Dial implements host.Network.
 func (n Network) Dial(sc *host.Scope, addr string) (host.Conn, error) {
 	raw, err := n.Host.Network().Dial(sc, addr)
-	if err != nil || n.Client == nil {
+	if err != nil || n.Client == nil || n.DialPlaintext {
 		return raw, err
 	}
 	cfg := n.Client

@@ -78,13 +78,12 @@ func (s *clusterSecuritySettings) apply(h host.Host, c *serverConfig, cfg *node.
 	for _, listener := range c.listeners.specs {
 		warnSharedCA(h.Log().With("listener", listener.name), credentials.CAs(), listener.files.CA)
 	}
-	network := tlsnet.Network{Host: h, Server: tlsnet.ListenerConfig{
-		TLS: credentials.ServerConfig(tls.RequireAndVerifyClientCert), AllowPlaintext: s.mode != tlsRequire,
-	}}
-	if s.mode != tlsAccept {
-		network.Client = credentials.PeerConfig(s.tls.ServerName)
+	cfg.ClusterNetwork = tlsnet.Network{
+		Host: h, Client: credentials.PeerConfig(s.tls.ServerName), DialPlaintext: s.mode == tlsAccept,
+		Server: tlsnet.ListenerConfig{
+			TLS: credentials.ServerConfig(tls.RequireAndVerifyClientCert), AllowPlaintext: s.mode != tlsRequire,
+		},
 	}
-	cfg.ClusterNetwork = network
 	return nil
 }
 
