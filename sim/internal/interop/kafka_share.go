@@ -13,6 +13,8 @@ const (
 	shareAccept  = 1
 	shareClose   = -1 // a session epoch
 	shareRecords = 100
+	// shareFetchesMax bounds the fetches of a session that gets nothing.
+	shareFetchesMax = 20
 )
 
 // shareGroup names the Kafka share group that reads the topic.
@@ -55,11 +57,10 @@ func (c *Client) acceptFrom(topicID [16]byte, partition int32) {
 		MaxWaitMillis: 100, MaxBytes: fetchBytes, MaxRecords: shareRecords,
 		Topics: []kmsg.ShareFetchRequestTopic{{TopicID: topicID, Partitions: wanted}},
 	}
-	resp, ok := c.kafka.AskLeader(c.as.stored(), partition, req).(*kmsg.ShareFetchResponse)
-	if !ok || len(resp.Topics) == 0 {
+	got := c.pollShare(req, partition)
+	if got == nil {
 		return
 	}
-	got := &resp.Topics[0].Partitions[0]
 	if err := c.scanAcquired(got); err != nil {
 		c.w.Violated("share fetch from partition %d of %s: %w", partition, c.as.stored(), err)
 	}
@@ -71,6 +72,26 @@ func (c *Client) acceptFrom(topicID [16]byte, partition int32) {
 	}
 	req.ShareSessionEpoch, req.MaxRecords = shareClose, 0
 	c.kafka.AskLeader(c.as.stored(), partition, req)
+}
+
+// pollShare returns what the partition gave, or nil if the session failed. A new session gets no records before one
+// write of the group's state, which can outlast a fetch. So once messages are demanded, it keeps its session as real
+// consumers do.
+func (c *Client) pollShare(req *kmsg.ShareFetchRequest, partition int32) *kmsg.ShareFetchResponseTopicPartition {
+	for ; req.ShareSessionEpoch < shareFetchesMax; req.ShareSessionEpoch++ {
+		resp, ok := c.kafka.AskLeader(c.as.stored(), partition, req).(*kmsg.ShareFetchResponse)
+		if !ok || resp.ErrorCode != 0 {
+			return nil
+		}
+		got := &kmsg.ShareFetchResponseTopicPartition{}
+		if len(resp.Topics) > 0 {
+			got = &resp.Topics[0].Partitions[0]
+		}
+		if len(got.AcquiredRecords) > 0 || got.ErrorCode != 0 || !c.healed {
+			return got
+		}
+	}
+	return &kmsg.ShareFetchResponseTopicPartition{}
 }
 
 func (c *Client) scanAcquired(got *kmsg.ShareFetchResponseTopicPartition) error {
