@@ -90,6 +90,9 @@ func (m *queueMessage) checkOrigin(v *Verdict) bool {
 	return true
 }
 
+// queueRetriesEnd is how long after a send a broker may repeat it, in nanoseconds.
+const queueRetriesEnd int64 = 60e9
+
 // copiesMax is how often the message may have been stored.
 func (m *queueMessage) copiesMax() int {
 	if m.queue.DedupWindow == 0 || len(m.leases) == 0 {
@@ -97,9 +100,26 @@ func (m *queueMessage) copiesMax() int {
 	}
 	from, until := m.sends[0].Call, m.leases[len(m.leases)-1].Return
 	if until-from+m.h.slack(from, until) >= m.queue.DedupWindow {
-		return m.attempts()
+		return m.attempts() + m.unrecognizedRetries(until)
 	}
 	return 1
+}
+
+// unrecognizedRetries counts the faults that can have made a broker repeat a FIFO send, while clocks differed by the
+// whole deduplication window. The leader then takes the repetition for a new message.
+func (m *queueMessage) unrecognizedRetries(until int64) (n int) {
+	for _, s := range m.sends {
+		end := min(until, s.Call+queueRetriesEnd)
+		if s.Outcome == Failed || end-s.Call+m.h.slack(s.Call, end) < m.queue.DedupWindow {
+			continue
+		}
+		for _, f := range m.h.Interruptions {
+			if f.Until >= s.Call && f.From <= end {
+				n++
+			}
+		}
+	}
+	return n
 }
 
 // checkCopies checks each stored copy by itself. An interruption may duplicate a message that a broker moves, because

@@ -144,6 +144,11 @@ func TestQueueLeases(t *testing.T) {
 
 func TestQueueSends(t *testing.T) {
 	copyOf := func(s *queueScript, at float64, queue string) { s.Deliveries[s.receive(at, queue, 1, 1)].ID = "copy" }
+	failOver := func(s *queueScript, until, ahead float64) {
+		s.Interruptions = []QueueInterruption{{Fault: "crash", Until: seconds(until)}}
+		s.skew(0, 9, ahead)
+		copyOf(s, 4, "fifo")
+	}
 	delay := func(s *queueScript, by float64) { s.send(3, "q", OK, 2).Delay = seconds(by) }
 	runQueueCases(t, []queueCase{
 		{"never sent", Phantom, func(s *queueScript) { s.receive(4, "q", 1, 2) }},
@@ -153,6 +158,9 @@ func TestQueueSends(t *testing.T) {
 		{"two ids after a retry", "", func(s *queueScript) { s.send(3, "q", Unknown, 1); copyOf(s, 4, "q") }},
 		{"not deduplicated", QueueDuplicated, func(s *queueScript) { s.send(3, "fifo", OK, 1); copyOf(s, 4, "fifo") }},
 		{"after the window", "", func(s *queueScript) { s.send(302, "fifo", OK, 1); copyOf(s, 303, "fifo") }},
+		{"a failover to a clock beyond the window", "", func(s *queueScript) { failOver(s, 2, 400) }},
+		{"a failover to a clock within it", QueueDuplicated, func(s *queueScript) { failOver(s, 2, 200) }},
+		{"that clock after a failover", QueueDuplicated, func(s *queueScript) { failOver(s, 0.5, 400) }},
 		{"delayed, twice", "", func(s *queueScript) { delay(s, 2); s.receive(5, "q", 1, 2, 2) }},
 		{"early", QueueEarly, func(s *queueScript) { delay(s, 2); s.receive(4.9, "q", 1, 2) }},
 		{"lost", QueueLost, func(s *queueScript) { s.send(3, "q", OK, 2); s.drain(20) }},
