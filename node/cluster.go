@@ -43,6 +43,7 @@ func (n clusterMode) open(sc *host.Scope) (_ broker.Cluster, err error) {
 	}
 	return &member{
 		h: n.h, client: n.client, pool: n.peers, node: n.id(), maxLevel: n.cfg.maxLevel(), rumours: &n.rumours,
+		inbound: &n.inbound,
 	}, nil
 }
 
@@ -140,6 +141,7 @@ func (n *Node) openClient(sc *host.Scope) (*remote.Client, error) {
 
 func (n clusterMode) admit(sc *host.Scope) error {
 	n.epochs.register(n.server)
+	n.inbound.register(n.Node)
 	if err := n.serve(sc); err != nil {
 		return err
 	}
@@ -168,6 +170,7 @@ func (n clusterMode) ready(sc *host.Scope) error {
 		n.h.Go(n.epochs.scope, "node.broker", n.epochs.watch)
 		n.h.Go(n.epochs.scope, "node.fenced", func(sc *host.Scope) { abandonFenced(sc, n.Node) })
 		n.h.Go(n.epochs.scope, "node.isolation", (&isolationWatch{n: n.Node}).run)
+		n.h.Go(n.epochs.scope, "node.inbound", n.inbound.run)
 	}
 	if n.controller != nil {
 		n.h.Go(n.guard.tasks, "node.voters", n.watchVoters)

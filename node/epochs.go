@@ -251,6 +251,9 @@ func (e *brokerEpochs) release(sc *host.Scope, run *brokerRun) (err error) {
 // from a broker that can.
 func (e *brokerEpochs) readmit(sc *host.Scope, run *brokerRun, cause error) error {
 	n := e.n
+	if err := n.inbound.await(sc); err != nil {
+		return err
+	}
 	err := n.guard.check(sc, clientView(n.client))
 	if err == nil {
 		err = n.wals.mark(sc, n)

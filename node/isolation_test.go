@@ -210,6 +210,61 @@ func TestHealthNamesALiveBrokerThatAcceptsNoConnection(t *testing.T) {
 	})
 }
 
+// firewall lets no other node connect to p.
+func (c *crowd) firewall(p *peer) {
+	for _, other := range c.list {
+		if other != p {
+			p.m.DropDials(other.m.Name())
+		}
+	}
+}
+
+func TestABrokerBehindAFirewallGivesWayUntilItIsReached(t *testing.T) {
+	for name, index := range map[string]int{"a controller": 0, "a broker": 3} {
+		t.Run(name, func(t *testing.T) {
+			c := deviceCrowd(t, 4, nil)
+			p, other := c.list[index], c.list[1]
+			epoch, otherEpoch := p.node.Broker().Epoch(), other.node.Broker().Epoch()
+			c.firewall(p)
+			c.until(p.cfg.Lease+20*time.Second, "it is fenced", func() bool { return p.node.Health().Has(health.Fenced) })
+			c.pass(time.Minute)
+			require.Equal(t, epoch, p.node.Broker().Epoch(), "it has registered again")
+			require.True(t, p.node.Health().Has(health.PeerUnreachable))
+			require.Empty(t, other.node.Health().Problems)
+			require.NotZero(t, c.connectDevices(other, 1)[0].acceptedAt)
+
+			c.w.Heal()
+			c.until(20*time.Second, "all nodes are healthy", c.healthy)
+			require.Equal(t, otherEpoch, other.node.Broker().Epoch())
+		})
+	}
+}
+
+func TestABrokerBehindAFirewallServesIfNoOtherCan(t *testing.T) {
+	c := deviceCrowd(t, 5, func(p *peer) {
+		if p.id <= 3 {
+			p.cfg.Roles = rpc.RoleController
+		}
+		p.cfg.LocalWAL = p.id == 5
+	})
+	shared, local := c.list[3], c.list[4]
+	keepsServing := func(p *peer) {
+		epoch := p.node.Broker().Epoch()
+		c.firewall(p)
+		c.pass(30 * time.Second)
+		require.True(t, p.node.Health().Ready)
+		require.Equal(t, epoch, p.node.Broker().Epoch())
+	}
+	keepsServing(local)
+	keepsServing(shared) // its only successor is no better off
+
+	c.w.Heal()
+	c.firewall(shared)
+	c.until(40*time.Second, "it gives way", func() bool { return shared.node.Health().Has(health.Fenced) })
+	c.kill(local)
+	c.until(20*time.Second, "it returns as the last broker", func() bool { return shared.node.Health().Ready })
+}
+
 func TestHealthNamesAFailedLinkWhileItsTrafficIsRelayed(t *testing.T) {
 	c := deviceCrowd(t, 5, func(p *peer) { p.cfg.Lease = 5 * time.Second })
 	c.pass(time.Second)

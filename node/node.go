@@ -63,6 +63,7 @@ type Node struct {
 	client *remote.Client // nil without a broker
 	rumours
 	joining
+	inbound inboundWatch
 
 	monitor  *load.Monitor  // nil without a controller
 	reporter *load.Reporter // nil without the broker role

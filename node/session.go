@@ -19,6 +19,7 @@ type member struct {
 
 	maxLevel metadata.Level
 	rumours  *rumours
+	inbound  *inboundWatch
 }
 
 // Sync implements broker.Cluster.
@@ -31,8 +32,9 @@ func (m *member) Pool() *rpc.Pool { return m.pool }
 func (m *member) StartSession(sc *host.Scope, epoch int64, hooks broker.SessionHooks) broker.Session {
 	m.rumours.setEpoch(epoch)
 	r := &reporter{member: m, load: hooks.Load, at: m.h.Now()}
+	alive := func() bool { return !m.inbound.unreachable.Load() && (hooks.Alive == nil || hooks.Alive()) }
 	s := &session{m.client.StartSession(sc, m.node, epoch, remote.Hooks{
-		Alive: hooks.Alive, Report: r.report, Fenced: hooks.Fenced,
+		Alive: alive, Report: r.report, Fenced: hooks.Fenced,
 	}), m.h}
 	m.rumours.session.Store(s)
 	return s

@@ -122,6 +122,9 @@ func (c *conn) read() error {
 		if err != nil {
 			return err
 		}
+		if c.peer.Roles != 0 && c.peer.Node != c.s.cfg.Node {
+			c.s.heardAt.Store(int64(c.w.lastHeard()))
+		}
 		switch d.kind {
 		case kindRequest:
 			err = c.request(&d)

@@ -70,6 +70,7 @@ type Server struct {
 	budgets   [classes]budget
 	tunnels   host.Semaphore
 	stopping  atomic.Bool
+	heardAt   atomic.Int64 // a host.Time
 	stats     serverStats
 
 	mu    host.Mutex // guards the fields below; never taken with a connection's
@@ -167,6 +168,7 @@ func (s *Server) Start(sc *host.Scope) error {
 	}
 	s.root, s.cancel = sc.Child(0)
 	s.listener = l
+	s.heardAt.Store(int64(s.h.Now()))
 	s.tasks++
 	s.h.Go(s.root, "rpc.accept", func(sc *host.Scope) {
 		s.accept(sc)
@@ -180,6 +182,9 @@ func (s *Server) Start(sc *host.Scope) error {
 
 // Addr is where the server listens.
 func (s *Server) Addr() string { return s.listener.Addr() }
+
+// HeardAt is when the last frame of another broker or controller arrived, or else when the server started.
+func (s *Server) HeardAt() host.Time { return host.Time(s.heardAt.Load()) }
 
 func (s *Server) accept(sc *host.Scope) {
 	for {

@@ -37,6 +37,7 @@ type link struct {
 	target          // "from>to"
 	ends            //
 	blocked bool    // by World.Block
+	noDials bool    // by Machine.DropDials
 	cuts    int     // Partition and CutOneWay that last
 	clogs   int     // Clog that last
 	slow    []int64 // bytes a second of each SlowLink that lasts
@@ -111,10 +112,10 @@ func (w *World) Partition(a, b []string) {
 	}
 }
 
-// Heal ends all cuts that Block and Partition made.
+// Heal ends all cuts that Block, Partition and Machine.DropDials made.
 func (w *World) Heal() {
 	for _, l := range w.network.links {
-		l.blocked = false
+		l.blocked, l.noDials = false, false
 	}
 	w.note(KindNet, 0, 0, 3)
 	w.release()
@@ -298,7 +299,7 @@ type dialing struct {
 func (d *dialing) arrive() {
 	w, t := d.inc.w, &d.there.target
 	m := w.byName[d.there.to]
-	if m == nil || m.paused {
+	if m == nil || m.paused || d.there.noDials {
 		return // nobody answers
 	}
 	l := w.network.listeners[d.addr]

@@ -14,6 +14,7 @@ const (
 	LinkNotRelayed         ID = "link-not-relayed"
 	FencedLeaderAwaited    ID = "fenced-leader-awaited"
 	StorelessKeepsLease    ID = "storeless-keeps-lease"
+	UnreachableKeepsLease  ID = "unreachable-keeps-lease"
 	DeadRelayKept          ID = "dead-relay-kept"
 	IsolationNeverEnds     ID = "isolation-never-ends"
 	LapseDisconnects       ID = "lapse-disconnects"
@@ -31,6 +32,7 @@ func outages() []Bug {
 		{LinkNotRelayed, "rpc", "rule 90", "no traffic gets round a failed link"},
 		{FencedLeaderAwaited, "node", "rule 89", "a forwarded call waits for a fenced leader until its timeout"},
 		{StorelessKeepsLease, "broker/internal/storage", "rule 54", "a broker that alone lacks the store keeps its lease"},
+		{UnreachableKeepsLease, "node", "rule 90", "a broker that no node can connect to keeps its partitions"},
 		{DeadRelayKept, "rpc", "rule 90", "a relay that has worked once is never replaced"},
 		{IsolationNeverEnds, "node", "rule 89", "a broker that has its lease back goes on refusing clients"},
 		{LapseDisconnects, "node", "rule 89", "a broker disconnects its clients as soon as its lease has ended"},

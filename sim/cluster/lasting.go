@@ -22,6 +22,8 @@ const (
 	// storeLossSlack is added for each broker that loses the store: it waits that long for a response before it gives up
 	// its lease (rule 54), and its partitions may then go to the next.
 	storeLossSlack = time.Minute
+	// firewallSlack is added if nobody can connect to a broker: it takes that long to be sure of it (rule 90).
+	firewallSlack = 15 * time.Second
 	// splitSlack is how much longer than a lease a broker takes to disconnect its clients.
 	splitSlack = 7 * time.Second
 	// steadyFor is how long service is watched after it must have resumed.
@@ -72,7 +74,11 @@ func (r *run) cutForGood() error {
 	if len(p.outside) == 0 {
 		return nil
 	}
-	p.drawCuts(p.rng)
+	if r.set.Cluster.Firewall {
+		p.walled = p.outside
+	} else {
+		p.drawCuts(p.rng)
+	}
 	p.brokers = brokersOf(slices.Concat(p.core, p.outside))
 	if err := p.connect(); err != nil {
 		return err
@@ -89,7 +95,7 @@ func (r *run) cutForGood() error {
 			return err
 		}
 	}
-	if err := p.cutAndWatch(); err != nil || !p.loseRelay() {
+	if err := p.cutAndWatch(); err != nil || len(p.walled) > 0 || !p.loseRelay() {
 		return err
 	}
 	return p.cutAndWatch()
@@ -141,6 +147,17 @@ func (p *lastingPhase) block(cuts []cut) {
 func (p *lastingPhase) unblock(c cut) {
 	p.r.w.Unblock(c.from, c.to)
 	p.r.excuses.EndLink(c.from, c.to, p.Now())
+}
+
+// raiseFirewalls is repeated, because the autoscaler adds nodes.
+func (p *lastingPhase) raiseFirewalls() {
+	for _, n := range p.walled {
+		for _, other := range p.r.nodes {
+			if other != n {
+				n.m.DropDials(other.Name)
+			}
+		}
+	}
 }
 
 // connect starts the applications on brokers inside and outside the core, and waits until each has been served.
@@ -205,11 +222,14 @@ func (p *lastingPhase) bound() (bound, healthBound time.Duration) {
 			bound += storeLossSlack
 		}
 	}
+	if len(p.walled) > 0 {
+		bound += firewallSlack
+	}
 	return bound, healthBound
 }
 
 // walOutOfReach reports whether a partition that an application needs is on a volume in a rack where the core has no
-// broker, while the volume's broker is fenced or has lost the store.
+// broker, while the volume's broker is fenced, has lost the store or is behind a firewall.
 func (p *lastingPhase) walOutOfReach(a *resident.App) (found bool) {
 	lacksCore := func(rack string) bool {
 		return !slices.ContainsFunc(p.core, func(c *node) bool { return c.Broker && c.Rack == rack })
@@ -218,10 +238,11 @@ func (p *lastingPhase) walOutOfReach(a *resident.App) (found bool) {
 		for _, w := range s.WALs() {
 			fenced := w.State == metadatapb.WalState_WAL_STATE_RECOVERING && p.r.set.Cluster.Zones &&
 				w.Kind == metadatapb.WalKind_WAL_KIND_VOLUME && lacksCore(w.Rack)
-			storeless := slices.ContainsFunc(p.outside, func(n *node) bool {
-				return w.Held && w.Holder == n.ID && !n.ObjectWAL && p.losesStore(n) && lacksCore(n.Rack)
+			stuck := slices.ContainsFunc(p.outside, func(n *node) bool {
+				unfit := p.losesStore(n) || slices.Contains(p.walled, n)
+				return w.Held && w.Holder == n.ID && !n.ObjectWAL && unfit && lacksCore(n.Rack)
 			})
-			if !fenced && !storeless {
+			if !fenced && !stuck {
 				continue
 			}
 			for _, id := range s.StreamsOn(w.ID) {
@@ -245,6 +266,7 @@ func (p *lastingPhase) watch() error {
 	bound, healthBound := p.bound()
 	var namedAt host.Time // an outage ends with its cause, and applications then need a moment to return
 	for {
+		p.raiseFirewalls()
 		if err := w.RunUntil(w.Now().Add(servicePoll)); err != nil {
 			return err
 		}

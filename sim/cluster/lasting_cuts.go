@@ -15,6 +15,7 @@ func drawLasting(rng *rand.Rand, s *workload.Settings) {
 		return
 	}
 	s.Cluster.Lasting = rng.Uint64() | 1
+	s.Cluster.Firewall = workload.Stream(s.Cluster.Lasting, "firewall", 0).IntN(6) == 0
 	s.Mistakes.CopyAt, s.Mistakes.RestoreAt, s.Loss = 0, 0, nil
 }
 
@@ -33,6 +34,7 @@ type lastingCuts struct {
 	voters  []*node // that run
 	quorum  int
 	cuts    []cut
+	walled  []*node // that no other node can connect to
 }
 
 // drawCore divides the running nodes. It leaves nobody outside if the cluster cannot spare a node.
@@ -176,6 +178,9 @@ func (l *lastingCuts) String() string {
 	}
 	for _, c := range l.cuts {
 		cuts = append(cuts, c.String())
+	}
+	for _, n := range l.walled {
+		cuts = append(cuts, "dials>"+n.Name)
 	}
 	return "the core is " + strings.Join(core, " ") + "; the lasting cuts are " + strings.Join(cuts, " ")
 }

@@ -41,6 +41,8 @@ type ClusterSettings struct {
 	Lasting uint64 `json:"lasting,omitempty"`
 	// ZoneLoss, unless empty, replaces those cuts with the loss of a rack, if the cluster can spare one.
 	ZoneLoss ZoneLoss `json:"zone_loss,omitempty"`
+	// Firewall replaces those cuts: the nodes outside the core can dial out, and no node can connect to them.
+	Firewall bool `json:"firewall,omitempty"`
 	// DrainDelay is node.Config.DrainDelay.
 	DrainDelay time.Duration `json:"drain_delay_ns,omitempty"`
 }

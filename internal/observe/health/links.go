@@ -9,7 +9,7 @@ import (
 const (
 	// LinkFailed means that the node reaches another only through a relay.
 	LinkFailed Cause = "link_failed"
-	// PeerUnreachable means that the node reaches a live broker on no path.
+	// PeerUnreachable means that the node reaches a live broker on no path, or that none reaches its own broker.
 	PeerUnreachable Cause = "peer_unreachable"
 	// Isolated means that the broker has disconnected its clients and refuses new ones.
 	Isolated Cause = "isolated"
@@ -42,6 +42,12 @@ func (r *Report) addLinks(f Facts) {
 		r.Problems = append(r.Problems, Problem{
 			LinkFailed, "a controller relays the traffic of a failed link; check the network from " + list, false,
 		})
+	}
+	if f.Unreachable {
+		r.Problems = append(r.Problems, Problem{
+			PeerUnreachable, "no node can connect to this broker; check its firewall and --cluster-advertise", true,
+		})
+		return
 	}
 	// Without a quorum the node cannot know which brokers are still live.
 	if list := listLinks(f.Links, false); list != "" && !f.NoLeader && !f.NoLease {

@@ -1,0 +1,114 @@
+package node
+
+import (
+	"errors"
+	"sync/atomic"
+	"time"
+
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/observe/health"
+	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/rpc"
+)
+
+// methodDialBack has a broker call the address in the request. The response is empty, and says only that it has tried:
+// a wrong address can lead to another node.
+const methodDialBack = rpc.BulkMethod | 25
+
+const (
+	inboundCheckEvery = time.Second
+	// inboundSilence is how long a broker may get nothing before it asks for a call. Connected peers ping every second.
+	inboundSilence = 3 * time.Second
+	// dialBackWait bounds that call.
+	dialBackWait = time.Second
+	// dialBacksFailFor is how long all such calls must be lost. It outlasts the search for a relay.
+	dialBacksFailFor = 10 * time.Second
+)
+
+var errNoWitness = errors.New("the broker has no lease, so it cannot take over")
+
+// inboundWatch takes a broker out of service while no node can connect to it and another can take over (rule 90). Its
+// heartbeats leave on its own connections, so the controllers would let it keep partitions that nobody can forward to.
+type inboundWatch struct {
+	n           *Node
+	unreachable atomic.Bool // the broker renews no lease, and does not register again
+
+	// Used by run only.
+	failingSince host.Time // 0 unless the last broker that was asked has called in vain
+	witness      int       // which successor to ask, counting round
+}
+
+func (w *inboundWatch) register(n *Node) {
+	w.n = n
+	n.server.Handle(rpc.Endpoint{Method: methodDialBack, Name: "node.dialback", Handler: w.serveDialBack})
+}
+
+func (w *inboundWatch) serveDialBack(sc *host.Scope, _ *rpc.Peer, addr []byte) ([]byte, error) {
+	if _, held := w.n.Lease(); !held {
+		return nil, errNoWitness
+	}
+	_, _ = w.n.pool.Call(sc, string(addr), health.Method, nil, dialBackWait) // the caller sees whether it arrives
+	return nil, sc.Err()
+}
+
+// run works until sc ends or the broker has drained.
+func (w *inboundWatch) run(sc *host.Scope) {
+	for w.n.h.Sleep(sc, inboundCheckEvery) == nil && !w.n.health.closed.Load() {
+		w.check(sc)
+	}
+}
+
+func (w *inboundWatch) check(sc *host.Scope) {
+	n := w.n
+	var successors []string
+	if w.silent() {
+		successors = w.successors()
+	}
+	if len(successors) == 0 {
+		w.failingSince = 0
+		w.unreachable.Store(false)
+		return
+	}
+	witness := successors[w.witness%len(successors)]
+	_, err := n.pool.Call(sc, witness, methodDialBack, []byte(n.cfg.clusterAddr()), 2*dialBackWait)
+	switch {
+	case err != nil || !w.silent(): // an error proves nothing, and an older release always returns one
+		w.failingSince = 0
+		w.witness++
+	case w.failingSince == 0:
+		w.failingSince = n.h.Now()
+	case n.h.Now().Sub(w.failingSince) >= dialBacksFailFor && !w.unreachable.Load():
+		w.unreachable.Store(true)
+		n.h.Log().Error("no node can connect to this broker, so it gives up its partitions until one can; check its "+
+			"firewall and --cluster-advertise", "address", n.cfg.clusterAddr(), "tried_from", witness)
+	}
+}
+
+func (w *inboundWatch) silent() bool { return w.n.h.Now().Sub(w.n.server.HeardAt()) >= inboundSilence }
+
+// successors returns the addresses of the brokers that could recover this one's WAL and lead its partitions.
+func (w *inboundWatch) successors() (addresses []string) {
+	n := w.n
+	if n.cfg.LocalWAL {
+		return nil
+	}
+	n.client.Read(func(s *metadata.State) {
+		for _, seat := range s.Seats() {
+			if seat.Broker != n.id() && (n.cfg.ObjectWAL || seat.Rack == n.cfg.Rack) {
+				b, _ := s.Broker(seat.Broker)
+				addresses = append(addresses, b.Address)
+			}
+		}
+	})
+	return addresses
+}
+
+// await returns when the broker may register again.
+func (w *inboundWatch) await(sc *host.Scope) error {
+	for w.unreachable.Load() {
+		if err := w.n.h.Sleep(sc, inboundCheckEvery); err != nil {
+			return err
+		}
+	}
+	return nil
+}
