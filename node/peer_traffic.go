@@ -7,6 +7,7 @@ import (
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/zone"
 	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/rpc"
 )
 
 // peerTraffic counts both directions of the connections that the node dials, by the peer's zone. The sum over all
@@ -57,6 +58,17 @@ func (m *meteredNetwork) Dial(sc *host.Scope, addr string) (host.Conn, error) {
 	}
 	return &meteredConn{Conn: conn, network: m, addr: addr}, nil
 }
+
+// Onward implements rpc.MixedNetwork.
+func (m *meteredNetwork) Onward(from host.Peer) host.Network {
+	onward := *m
+	if mixed, ok := m.Network.(rpc.MixedNetwork); ok {
+		onward.Network = mixed.Onward(from)
+	}
+	return &onward
+}
+
+var _ rpc.MixedNetwork = (*meteredNetwork)(nil)
 
 type meteredConn struct {
 	host.Conn

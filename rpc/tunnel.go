@@ -96,8 +96,9 @@ func (c *conn) relay() error {
 	return nil
 }
 
-// mixedNetwork is a host.Network that may accept both authenticated connections and others.
-type mixedNetwork interface {
+// MixedNetwork is a host.Network that may accept both authenticated connections and others. A network that wraps
+// one must implement it too.
+type MixedNetwork interface {
 	// Onward returns the network whose connections are protected as the one from that peer is.
 	Onward(from host.Peer) host.Network
 }
@@ -105,7 +106,7 @@ type mixedNetwork interface {
 // passOn sends a dialler's hello along a path, and returns the connection with the peer's hello.
 func (c *conn) passOn(p path, theirs *hello) (_ *wire, response hello, _ error) {
 	h := c.s.h
-	if network, ok := h.Network().(mixedNetwork); ok {
+	if network, ok := h.Network().(MixedNetwork); ok {
 		h = host.WithNetwork(h, network.Onward(c.nc.Peer()))
 	}
 	sc, cancel := c.sc.Child(h.Now().Add(probeWithin))
