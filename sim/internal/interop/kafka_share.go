@@ -57,7 +57,7 @@ func (c *Client) acceptFrom(topicID [16]byte, partition int32) {
 		MaxWaitMillis: 100, MaxBytes: fetchBytes, MaxRecords: shareRecords,
 		Topics: []kmsg.ShareFetchRequestTopic{{TopicID: topicID, Partitions: wanted}},
 	}
-	got := c.pollShare(req, partition)
+	got := pollShare(c, req, partition)
 	if got == nil {
 		return
 	}
@@ -77,7 +77,7 @@ func (c *Client) acceptFrom(topicID [16]byte, partition int32) {
 // pollShare returns what the partition gave, or nil if the session failed. A new session gets no records before one
 // write of the group's state, which can outlast a fetch. So once messages are demanded, it keeps its session as real
 // consumers do.
-func (c *Client) pollShare(req *kmsg.ShareFetchRequest, partition int32) *kmsg.ShareFetchResponseTopicPartition {
+func pollShare(c *Client, req *kmsg.ShareFetchRequest, partition int32) *kmsg.ShareFetchResponseTopicPartition {
 	for ; req.ShareSessionEpoch < shareFetchesMax; req.ShareSessionEpoch++ {
 		resp, ok := c.kafka.AskLeader(c.as.stored(), partition, req).(*kmsg.ShareFetchResponse)
 		if !ok || resp.ErrorCode != 0 {
