@@ -61,8 +61,9 @@ func (a *awsSettings) validate(c *serverConfig) error {
 	case !a.useEBS && a.volume != defaultEBSVolume:
 		return errors.New("--ebs-type, --ebs-iops and --ebs-throughput apply only with --volumes-ebs")
 	}
+	spot, onDemand := a.groups()
 	return cmp.Or(a.volume.Validate(),
-		c.elastic.checkPools("--aws-spot-group and --aws-on-demand-group", a.spotGroup, a.onDemandGroup))
+		c.elastic.checkPools("--aws-spot-group and --aws-on-demand-group", spot, onDemand))
 }
 
 // open loads the AWS configuration if any setting needs it, and completes c from the instance's metadata.
@@ -103,7 +104,7 @@ func (a *awsSettings) requested(c *serverConfig) (flags []string) {
 }
 
 func (a *awsSettings) provider(*oshost.Host) (fleet.Provider, error) {
-	pools, err := fleet.ParseNames(a.spotGroup, a.onDemandGroup)
+	pools, err := fleet.ParseNames(a.groups())
 	if err != nil {
 		return nil, err
 	}
@@ -131,4 +132,17 @@ func (a *awsSettings) watchNotice(h *oshost.Host) <-chan TerminationNotice {
 		}
 	})
 	return notices
+}
+
+// groups returns the arguments of fleet.ParseNames. The name of an Auto Scaling group may contain "=", so only a list
+// makes that the end of a zone.
+func (a *awsSettings) groups() (spot, onDemand string) {
+	isList := strings.Contains(a.spotGroup+a.onDemandGroup, ",")
+	escape := func(name string) string {
+		if !isList && strings.Contains(name, "=") {
+			return "=" + name
+		}
+		return name
+	}
+	return escape(a.spotGroup), escape(a.onDemandGroup)
 }

@@ -17,13 +17,13 @@ func TestAWSFlagCombinations(t *testing.T) {
 		ebs + "--ebs-type io2 --ebs-iops 1000":      "",
 
 		cluster + fleet + "--aws-spot-group a=x,b=y,c=z --aws-on-demand-group a=w": "",
-		cluster + fleet + "--aws-spot-group a=x --aws-on-demand-group y":           "write both as ZONE=NAME",
+		cluster + fleet + "--aws-spot-group a=x,b=z --aws-on-demand-group y":       "write both as ZONE=NAME",
 
-		cluster + fleet + "--aws-spot-group =x=y":            "",
-		cluster + fleet + "--aws-spot-group a=x,b=y,c=z,d=w": "raise the maximum to at least 8",
-		cluster + fleet + "--aws-spot-group a=x,b=x":         `"x" is named twice`,
-		cluster + fleet + "--aws-spot-group a=x,a=y":         "both the spot pool of zone a",
-		cluster + fleet + "--aws-spot-group a=x,y":           `entry "y" of "a=x,y": expected ZONE=NAME`,
+		cluster + fleet + "--aws-spot-group env=x --aws-on-demand-group y": "",
+		cluster + fleet + "--aws-spot-group a=x,b=y,c=z,d=w":               "raise the maximum to at least 8",
+		cluster + fleet + "--aws-spot-group a=x,b=x":                       `"x" is named twice`,
+		cluster + fleet + "--aws-spot-group a=x,a=y":                       "both the spot pool of zone a",
+		cluster + fleet + "--aws-spot-group a=x,y":                         `entry "y" of "a=x,y": expected ZONE=NAME`,
 
 		cluster + "--spot":              "must outlive its instance",
 		cluster + "--spot --wal object": "",
