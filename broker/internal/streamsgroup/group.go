@@ -39,13 +39,18 @@ func refuse(reason Reason, format string, args ...any) error {
 	return &Refusal{reason, fmt.Sprintf(format, args...)}
 }
 
+// Leaders says where partitions are led.
+type Leaders interface {
+	// Racks returns the racks of the leaders of a topic's partitions. RacksVersion changes when those do.
+	Racks(topic string) []string
+	RacksVersion() uint64
+}
+
 // Coordinator is what a group shares with the other groups of its coordinator. No method blocks.
 type Coordinator interface {
 	Now() host.Time
 	Catalog() Catalog
-	// Racks returns the racks of the leaders of a topic's partitions. RacksVersion changes when those do.
-	Racks(topic string) []string
-	RacksVersion() uint64
+	Leaders
 	// NextEpoch returns a higher epoch that no earlier coordinator can have used.
 	NextEpoch(after int32) int32
 	// MaxUpdate returns the most bytes that an update may have.

@@ -1,4 +1,4 @@
-// Package zoneroute keeps the records of Kafka clients inside their zone. Each broker, the target, has an entry broker in
+// Package zoneroute keeps the records of Kafka clients in their zone. Each broker, the target, has an entry broker in
 // every other zone. That zone's clients are given the entry's address for it, and the entry tunnels their connections.
 //
 // Brokers publish offers in the metadata, and the live one with the lowest id assigns the routes. Durability depends

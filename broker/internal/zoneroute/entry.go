@@ -72,7 +72,7 @@ func (e *entry) run(sc *host.Scope) {
 	}
 }
 
-// retry repeats an attempt until it succeeds, or the route or the broker ends. It declines the route if that takes long.
+// retry repeats an attempt until it succeeds, or the route or the broker ends. A long wait declines the route.
 func (e *entry) retry(sc *host.Scope, attempt func() error) (succeeded bool) {
 	h := e.r.h
 	for began := h.Now(); sc.Err() == nil && !e.r.Gateway.Supervisor.Draining(); {

@@ -70,7 +70,7 @@ func (p *planner) leastLoaded(target *member, zone string) (best *member) {
 	return best
 }
 
-// assign derives the port from the target's id, so that a stale address rarely leads to another broker. entry may be nil.
+// assign derives the port from the target's id, so that a stale address rarely leads elsewhere. entry may be nil.
 func (p *planner) assign(target, entry *member) {
 	if entry == nil {
 		return

@@ -77,7 +77,8 @@ func entityName(prefix string, epoch int64) string { return prefix + strconv.For
 
 func newEntity[T offer | []route](prefix string, epoch int64, value T) *metadatapb.Entity {
 	text, _ := json.Marshal(value) // these types cannot fail
-	return metadata.NewEntity(entityKind, entityName(prefix, epoch), []metadata.Config{{Key: valueKey, Value: string(text)}})
+	configs := []metadata.Config{{Key: valueKey, Value: string(text)}}
+	return metadata.NewEntity(entityKind, entityName(prefix, epoch), configs)
 }
 
 // parseValue treats what it cannot read as absent, which leaves traffic direct.

@@ -6,7 +6,7 @@ import (
 	"github.com/weirmq/weir/host"
 )
 
-// A slow store may pass the small test object and fail the next full one, which stalls its clients for lateAfter. So the
+// A slow store may pass the small test object and fail the next full one, which stalls clients for lateAfter. So the
 // pause before a test doubles while failures keep coming within relapseWithin of the previous pause.
 const (
 	pauseMin, pauseMax = time.Second, 32 * time.Second

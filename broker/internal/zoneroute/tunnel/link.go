@@ -85,7 +85,7 @@ func (l *Link) Close(sc *host.Scope) {
 	l.end(host.ErrClosed)
 }
 
-// drain waits up to drainMax for the streams to finish. Halfway it sends a direct copy of what is still in relay objects,
+// drain waits up to drainMax for the streams to finish. Halfway it sends a direct copy of what is in relay objects,
 // whose own fallback would come too late.
 func (l *Link) drain(sc *host.Scope) {
 	began := l.m.h.Now()
