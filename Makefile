@@ -74,7 +74,7 @@ SMOKE_TESTS = TestKillUnderLoadWithEverythingInTheWAL TestACleanStopLeavesEveryt
 	TestConformsOnARealServer TestAnInterruptedPutLeavesNothing TestWrongSettingsAreTerminalAndNamed
 
 VERIFY = timed mutants verify-race verify-integration verify-kafka verify-ecosystem verify-sqs verify-rocketmq verify-messaging \
-	verify-delivery verify-crash verify-cluster verify-fuzz verify-dist
+	verify-delivery verify-zones verify-crash verify-cluster verify-fuzz verify-dist
 
 .DEFAULT_GOAL := help
 .PHONY: help build dist test race stalled sim sweep clusters coverage mutants evidence report fuzz bench real jepsen integration clients tools lint vet generate clean
@@ -216,6 +216,9 @@ verify-delivery: bin/rabbitmq bin/elasticmq/pom.xml ## verify: compare consumers
 
 bench-messaging: bin/versitygw bin/mosquitto bin/elasticmq/pom.xml bin/rabbitmq bin/perftest/pom.xml ## measure the other protocols beside their usual servers; one of them: BENCH='-bench SQS'
 	$(MESSAGING) -run '^$$' -bench . -benchtime 1x $(BENCH)
+
+verify-zones: bin/kafka/pom.xml ## verify: Kafka clients in three zones, with zone routing under faults and with affinity alone
+	cd clients && $(GO) test -tags integration,kafka -count=1 -timeout 30m ./zones $(TESTFLAGS)
 
 verify-rocketmq: bin/rocketmq/pom.xml ## verify: RocketMQ's Java client
 	cd clients && $(GO) test -tags integration,kafka -count=1 -run TestJava ./rocketmq
