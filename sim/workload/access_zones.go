@@ -1,7 +1,9 @@
 package workload
 
 import (
+	"cmp"
 	"maps"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -56,5 +58,10 @@ func listenerAddress(k *accessClient, broker, port string) string {
 // forgetAddress makes the clients look for a broker again after a connection to it has failed.
 func forgetAddress(k *accessClient, c *brokerConn) {
 	k.a.wire.guide.lost(c.broker + ":" + plaintextPort)
-	maps.DeleteFunc(k.saslRoutes, func(_ saslRoute, addr string) bool { return addr == c.wire.addr })
+	byName := func(x, y saslRoute) int { return cmp.Or(cmp.Compare(x.zone, y.zone), cmp.Compare(x.broker, y.broker)) }
+	for _, route := range slices.SortedFunc(maps.Keys(k.saslRoutes), byName) {
+		if k.saslRoutes[route] == c.wire.addr {
+			delete(k.saslRoutes, route)
+		}
+	}
 }
