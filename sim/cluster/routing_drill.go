@@ -9,6 +9,7 @@ import (
 	"github.com/weirmq/weir/internal/observe/health"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/sim"
+	"github.com/weirmq/weir/sim/internal/faultlog"
 	"github.com/weirmq/weir/sim/internal/resident"
 	"github.com/weirmq/weir/sim/workload"
 )
@@ -86,7 +87,11 @@ func (d *routingDrill) connect(homes []*node) error {
 func (d *routingDrill) stalled() *resident.App {
 	bound := resident.Pace + tunnelSlack + d.r.set.Disk.Sync.Worst + d.r.set.Store.Latency.Worst
 	for _, a := range d.apps {
-		if d.Now().Sub(a.ServedAt) > bound {
+		waited := d.Now().Sub(a.ServedAt)
+		if d.r.excuses.Last("", faultlog.Move, nil).Until >= a.NewestSentAt {
+			waited -= tunnelSlack // the link to a new leader has to find out for itself that relay objects fail
+		}
+		if waited > bound {
 			return a
 		}
 	}

@@ -109,7 +109,7 @@ func (l *line) entry() string {
 
 // broker returns the direct address of the broker that responds on the connection.
 func (l *line) broker() string {
-	if l.entry() == "" {
+	if l.target == "" {
 		return l.addr
 	}
 	return l.target + ":" + plaintextPort
