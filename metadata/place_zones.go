@@ -26,11 +26,11 @@ func PlaceEvenly(seats []Seat, n int) []int32 {
 		at := 0
 		for i := range seats {
 			a, b := h.rack[i], h.rack[at]
-			order := h.shares[a].topic - h.shares[b].topic
+			tie := cmp.Compare(seats[i].Rack, seats[at].Rack)
 			if k >= wholeRounds {
-				order = cmp.Or(order, open[a]-open[b])
+				tie = open[a] - open[b]
 			}
-			order = cmp.Or(order, cmp.Compare(seats[i].Rack, seats[at].Rack))
+			order := cmp.Or(h.shares[a].topic-h.shares[b].topic, tie)
 			if order < 0 || order == 0 && h.before(i, at) {
 				at = i
 			}
