@@ -81,7 +81,7 @@ func newRun(o *Options) *run {
 		WireSize: scale.wireSize,
 	}
 	if o.tuned() {
-		cfg.Smoothing, cfg.Hooks.OnCall, cfg.Hooks.OnSend = scale.smoothing(), store.onCall, network.onSend
+		cfg.Smoothing, cfg.OnCall, cfg.OnSend = scale.smoothing(), store.onCall, network.onSend
 	}
 	w := sim.New(cfg)
 	return &run{
