@@ -13,7 +13,7 @@ var inCluster = []ID{
 	RestoreHidesPartial, RestoreLeavesOffsetsOpen,
 	LostLeaseExits, SharedStallFenced, LowestFlagWins, SettingsAreFinal,
 	HeartbeatsStop, IsolatedKeepsClients, LinkNotRelayed, LapseDisconnects, DeadBrokerUnreachable,
-	DeadRelayKept, IsolationNeverEnds, LeaderDisowns, FencedLeaderAwaited, StorelessKeepsLease, UnreachableKeepsLease,
+	DeadRelayKept, IsolationNeverEnds, LeaderDisowns, StorelessKeepsLease, UnreachableKeepsLease,
 	DNSNoFallback, DNSNeverRefreshed, RecovererOutOfZone, ForgottenNotFenced, DeadBrokerKept,
 	HardStateUnsaved, VoteUnsaved, VoteNotRecovered, AppendAckedUnsynced,
 }

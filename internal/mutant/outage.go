@@ -30,7 +30,6 @@ func outages() []Bug {
 		{HeartbeatsStop, "controller/remote", "rule 54", "a broker stops its heartbeats after 100 in every epoch"},
 		{IsolatedKeepsClients, "node", "rule 89", "a broker that is cut off keeps its clients"},
 		{LinkNotRelayed, "rpc", "rule 90", "no traffic gets round a failed link"},
-		{FencedLeaderAwaited, "node", "rule 89", "a forwarded call waits for a fenced leader until its timeout"},
 		{StorelessKeepsLease, "broker/internal/storage", "rule 54", "a broker that alone lacks the store keeps its lease"},
 		{UnreachableKeepsLease, "node", "rule 90", "a broker that no node can connect to keeps its partitions"},
 		{DeadRelayKept, "rpc", "rule 90", "a relay that has worked once is never replaced"},
@@ -40,10 +39,12 @@ func outages() []Bug {
 	}
 }
 
-// coveredOutages need an election that outlasts a lease.
+// coveredOutages need an election that outlasts a lease, or a longer poll than the applications in seeds make.
 func coveredOutages() []Guarded {
 	return []Guarded{
 		{Bug{SharedFaultDisconnects, "node", "rule 89", "every broker disconnects its clients during an election"},
 			"node", "TestASharedFaultDisconnectsNoClient"},
+		{Bug{FencedLeaderAwaited, "node", "rule 89", "a forwarded call waits for a fenced leader until its timeout"},
+			"node", "TestALongPollLeavesAFencedLeader"},
 	}
 }
