@@ -34,5 +34,10 @@ type Routing struct {
 	Scale Scale
 }
 
-// Scale says how much some bytes of a client's connection add to the load of its entry.
-type Scale interface{ Load(p []byte) int }
+// Scale converts the bytes of a simulation whose records stand for larger ones.
+type Scale interface {
+	// Load returns how much some bytes of a client's connection add to the load of its entry.
+	Load(p []byte) int
+	// Size returns how many bytes the network carries for them.
+	Size(p []byte) int64
+}

@@ -66,7 +66,7 @@ func New(deps Deps, cfg zone.Routing) *Router {
 	r.listener = findListener(deps.Listeners, cfg.Listener)
 	r.mux = tunnel.New(r.h, tunnel.Config{
 		Store: deps.Store, Memory: deps.Memory, Counters: deps.Counters, Call: deps.Member.Call,
-		Interval: cmp.Or(cfg.Interval, zone.DefaultInterval), MinRate: cfg.MinRate,
+		Interval: cmp.Or(cfg.Interval, zone.DefaultInterval), MinRate: cfg.MinRate, Scale: cfg.Scale,
 		RequiresLogin: r.listener.Security.RequiresLogin(),
 		Accept:        func(s *tunnel.Stream) { r.Gateway.AdmitTunneled(s, r.listener.Name, tunnel.BaseWindow) },
 	})

@@ -52,6 +52,9 @@ func (s byteScale) wireSize(op sim.Op, p []byte) int64 {
 // Load implements zone.Scale: only batches count against a scaled capacity.
 func (byteScale) Load(p []byte) int { return bytes.Count(p, []byte(marker)) * batchBytes }
 
+// Size implements zone.Scale.
+func (s byteScale) Size(p []byte) int64 { return s.realSize(p) }
+
 // smoothing lets a record cross a link in the time of a real batch. Otherwise its size alone would make brokers hedge
 // the PUTs of WAL and relay objects. Uploads are as large at full scale, and are left alone.
 func (s byteScale) smoothing() sim.Smoothing {

@@ -49,7 +49,7 @@ type Link struct {
 	sending     bool
 	unconfirmed int64 // bytes of all streams, closed ones included
 
-	relaying []*peerRange // that have segments of it, and are not settled
+	relaying []*peerRange // that have segments of it, which are neither confirmed nor resent
 	hurried  bool         // it is about to end, so everything goes directly
 	breaker  breaker
 	scarceAt host.Time // when records last went directly for lack of memory
@@ -91,6 +91,12 @@ func (l *Link) drain(sc *host.Scope) {
 	began := l.m.h.Now()
 	l.awaitIdle(sc, began.Add(drainMax/2))
 	l.hurried = true
+	l.resendRelayed()
+	l.awaitIdle(sc, began.Add(drainMax))
+}
+
+// resendRelayed sends a direct copy of what is in unconfirmed relay objects.
+func (l *Link) resendRelayed() {
 	for _, part := range l.relaying {
 		for _, out := range part.segments[l] {
 			out.from.hold(int64(len(out.data))) // each copy is released by itself
@@ -98,7 +104,6 @@ func (l *Link) drain(sc *host.Scope) {
 		l.sendDirectly(part.segments[l]...)
 	}
 	l.relaying = nil
-	l.awaitIdle(sc, began.Add(drainMax))
 }
 
 func (l *Link) awaitIdle(sc *host.Scope, until host.Time) {

@@ -12,6 +12,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/stats"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/backoff"
+	"github.com/weirmq/weir/internal/zone"
 	"github.com/weirmq/weir/objectstore"
 	"github.com/weirmq/weir/rpc"
 )
@@ -30,9 +31,10 @@ type Config struct {
 	Store    objectstore.Store
 	Memory   clientmem.Share
 	Counters *stats.RoutingCounters
-	// Interval and MinRate are those of zone.Routing.
+	// Interval, MinRate and Scale are those of zone.Routing.
 	Interval time.Duration
 	MinRate  int64
+	Scale    zone.Scale
 	// RequiresLogin is set if the target calls Stream.LoggedIn. Otherwise every stream begins that way.
 	RequiresLogin bool
 	// Call sends a request to a live broker.

@@ -34,6 +34,7 @@ type rig struct {
 	pools    [3]*clientmem.Pool
 	counters stats.RoutingCounters
 	accepted host.Queue[*Stream]
+	putDelay time.Duration
 	afterPut func(sc *host.Scope, key string) error
 }
 
@@ -43,6 +44,9 @@ type hookedStore struct {
 }
 
 func (s hookedStore) PutIfAbsent(sc *host.Scope, key string, body objectstore.Body) error {
+	if err := s.r.h.Sleep(sc, s.r.putDelay); err != nil {
+		return err
+	}
 	if err := s.Store.PutIfAbsent(sc, key, body); err != nil || s.r.afterPut == nil {
 		return err
 	}
@@ -271,6 +275,32 @@ func TestAClosingLinkDoesNotWaitForItsRelayObjects(t *testing.T) {
 		from, to := r.open(l)
 		r.h.Go(r.sc, "close", l.Close)
 		r.transfer(from, to, 4000)
+		r.requireNothingLeft()
+	})
+}
+
+func TestABacklogOnAFullLinkStaysInRelayObjects(t *testing.T) {
+	runRig(t, Config{}, func(r *rig) {
+		r.putDelay = lateAfter + 200*time.Millisecond
+		assert.EqualValues(t, 4, r.upload(r.connect(1, 1), 6<<20))
+		assert.Zero(t, r.counters.Fallbacks.Load())
+		r.requireNothingLeft()
+	})
+}
+
+func TestAFailedObjectEndsTheWaitForLaterOnes(t *testing.T) {
+	runRig(t, Config{}, func(r *rig) {
+		r.afterPut = func(sc *host.Scope, key string) error {
+			r.w.DeleteObject(key)
+			return r.h.Sleep(sc, time.Minute)
+		}
+		l := r.connect(1, 1)
+		r.h.Go(r.sc, "first", func(*host.Scope) { r.upload(l, 4000) })
+		r.sleep(lateAfter - time.Second)
+		began := r.h.Now()
+		r.upload(l, 4<<20)
+		assert.Less(t, r.h.Now().Sub(began), lateAfter)
+		r.afterPut = nil
 		r.requireNothingLeft()
 	})
 }

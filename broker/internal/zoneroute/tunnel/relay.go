@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/weirmq/weir/broker/internal/stats"
@@ -17,8 +18,13 @@ import (
 
 const (
 	objectBytes = 8 << 20
-	// lateAfter bounds the PUT and the GET of a relay object together.
+	// lateAfter bounds the PUT and the GET of a relay object together, besides the time for its bytes.
 	lateAfter = 2 * time.Second
+	// busyRate is the bytes per second that relay objects get of a full network link. A direct copy would wait for the
+	// same link, so a backlog must not count as a failure of the store.
+	busyRate = 8 << 20
+	// lateMax leaves deliverMax for the direct copy within a client's default request timeout of 30 s.
+	lateMax = 15 * time.Second
 	// lingerShare is the part of the interval that the first bytes of an object wait at least. Otherwise the rest of
 	// their frame would wait for the whole interval.
 	lingerShare = 16
@@ -43,7 +49,8 @@ type relay struct {
 	sealedAt  host.Time
 	opened    host.Cond
 	sequence  uint64
-	used      []string // the keys to delete
+	backlog   atomic.Int64 // bytes of the objects in flight
+	used      []string     // the keys to delete
 
 	periodEnd                  host.Time
 	periodBytes, previousBytes int64
@@ -91,8 +98,10 @@ func (r *relay) add(l *Link, segments ...outgoing) {
 	part := r.open[i]
 	if !slices.Contains(part.links, l) {
 		part.links = append(part.links, l)
-		l.relaying = append(l.relaying, part)
 		r.openBytes += segmentOverhead
+	}
+	if !slices.Contains(l.relaying, part) {
+		l.relaying = append(l.relaying, part)
 	}
 	part.segments[l] = append(part.segments[l], segments...)
 	for _, out := range segments {
@@ -124,10 +133,15 @@ func (r *relay) seal() {
 }
 
 func (r *relay) send(sc *host.Scope, sequence uint64, ranges []*peerRange, size int) {
-	sc, cancel := sc.Child(r.m.h.Now().Add(lateAfter))
+	object := r.layOut(sequence, ranges, size)
+	wireSize := r.wireSize(object)
+	backlog := r.backlog.Add(wireSize)
+	defer r.backlog.Add(-wireSize)
+	timeout := min(lateAfter+time.Duration(backlog)*(time.Second/busyRate), lateMax)
+	sc, cancel := sc.Child(r.m.h.Now().Add(timeout))
 	defer cancel()
 	key := zone.RelayKey(r.m.cluster, r.m.self.Epoch, sequence)
-	putErr := r.put(sc, key, r.layOut(sequence, ranges, size))
+	putErr := r.put(sc, key, object)
 	notices := host.NewGroup(r.m.h, sc)
 	for _, part := range ranges {
 		notices.Go("tunnel.notify", func(sc *host.Scope) error {
@@ -141,6 +155,13 @@ func (r *relay) send(sc *host.Scope, sequence uint64, ranges []*peerRange, size 
 	}
 	_ = notices.Wait() // settle has their errors
 	r.deleteLater(key)
+}
+
+func (r *relay) wireSize(object []byte) int64 {
+	if scale := r.m.cfg.Scale; scale != nil {
+		return scale.Size(object)
+	}
+	return int64(len(object))
 }
 
 // layOut returns the bytes of an object, and fills in the notices.
@@ -178,14 +199,14 @@ func (r *relay) settle(part *peerRange, err error) {
 	r.m.mu.Lock()
 	defer r.m.mu.Unlock()
 	for _, l := range part.links {
-		l.relaying = slices.DeleteFunc(l.relaying, func(other *peerRange) bool { return other == part })
-		l.breaker.observe(r.m.h.Now(), err, len(part.segments[l]) == 0)
-		if err == nil {
-			release(part.segments[l])
-		} else if len(part.segments[l]) > 0 {
+		isTest := len(part.segments[l]) == 0
+		l.breaker.observe(r.m.h.Now(), err, isTest)
+		if err != nil && !isTest {
 			r.m.cfg.Counters.Fallbacks.Add(1)
-			l.sendDirectly(part.segments[l]...)
+			l.resendRelayed() // later objects too, whose timeouts have grown with the backlog behind this one
 		}
+		l.relaying = slices.DeleteFunc(l.relaying, func(other *peerRange) bool { return other == part })
+		release(part.segments[l])
 	}
 	part.segments = nil
 }
