@@ -95,13 +95,16 @@ func (m model) estimate(from, to time.Duration, traffic Traffic, stored Size) Es
 	brokerMinutes := 0.0
 	for at := from; at < to; at += time.Minute {
 		brokers := m.brokers(w.peakBetween(at-d.Cooldown, at+time.Minute+d.Lead))
+		serving := brokers
 		if d.zoneAware() {
 			brokers = m.fillZones(brokers)
-			m.addZoneMinute(&u, w.ByteRate(at+time.Minute/2), brokers)
+			// Timers pace most requests here, and a broker that boots makes none.
+			serving = m.fillZones(m.brokers(w.peakBetween(at-d.Cooldown, at+time.Minute)))
+			m.addZoneMinute(&u, w.ByteRate(at+time.Minute/2), serving)
 		}
 		e.MinBrokers, e.MaxBrokers = min(e.MinBrokers, brokers), max(e.MaxBrokers, brokers)
 		brokerMinutes += float64(brokers)
-		u.Requests.Put += 60 * m.putRate(w.ByteRate(at+time.Minute/2), brokers)
+		u.Requests.Put += 60 * m.putRate(w.ByteRate(at+time.Minute/2), serving)
 	}
 	u.OnDemandHours = float64(d.Controllers) * u.Hours
 	if d.ControllerCapacity == 0 {
