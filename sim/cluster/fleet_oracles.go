@@ -9,6 +9,7 @@ import (
 	"github.com/weirmq/weir/internal/elastic/fleet/simfleet"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/metadata/metadatapb"
+	"github.com/weirmq/weir/sim/internal/faultlog"
 	"github.com/weirmq/weir/sim/workload"
 )
 
@@ -22,12 +23,14 @@ type checkedProvider struct {
 }
 
 // Terminate is judged by the caller's metadata when it calls. A broker may restart before the call takes effect, and
-// then drains again on SIGTERM.
+// then drains again on SIGTERM. So may it during a stall of the caller that ends with this call.
 func (p checkedProvider) Terminate(sc *host.Scope, instance string) error {
-	if up := p.caller.up; up != nil {
+	r := p.caller.r
+	stalled := r.excuses.Has(faultlog.Pause, p.caller.Name, r.w.Now())
+	if up := p.caller.up; up != nil && !stalled {
 		up.Controller().Read(func(s *metadata.State) {
 			if why := stillNeeded(s, instance); why != "" {
-				p.caller.r.crowd.Fail("online:ScaleIn", "%s terminates instance %s, but %s", p.caller.Name, instance, why)
+				r.crowd.Fail("online:ScaleIn", "%s terminates instance %s, but %s", p.caller.Name, instance, why)
 			}
 		})
 	}

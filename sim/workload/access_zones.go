@@ -29,6 +29,12 @@ func learnSASLRoutes(k *accessClient, c *brokerConn) {
 	if !routesSASL(k) || !c.open() || !c.login.Accepted {
 		return
 	}
+	if machineOf(c.wire.addr) != c.broker {
+		k.c.exercised.Add(WorkTunneledLogins, 1)
+	}
+	if slices.Contains(meteredUsers, c.login.User) {
+		return // the history must have every request that counts towards a quota
+	}
 	resp, _ := k.exchange(c, emptyMetadataRequest())
 	if resp == nil {
 		return
@@ -38,9 +44,6 @@ func learnSASLRoutes(k *accessClient, c *brokerConn) {
 		if b.NodeID < fallbackIDBase {
 			k.saslRoutes[saslRoute{view.zone, view.machine(b.NodeID)}] = hostPort(b.Host, b.Port)
 		}
-	}
-	if machineOf(c.wire.addr) != c.broker {
-		k.c.exercised.Add(WorkTunneledLogins, 1)
 	}
 }
 
