@@ -180,7 +180,10 @@ func (c *mqttChecker) checkDeliveries(s *mqttSession) {
 		}
 		c.checkEntitled(s, d, p)
 		switch {
-		case d.Retained || d.Value == 0:
+		case d.Value == 0:
+			continue
+		case d.Retained:
+			c.checkStoredOrder(s, d, p, arrived)
 			continue
 		case s.shares(d.Topic): // another member may have released it
 			c.v.Work.Add(WorkMQTTShared, 1)

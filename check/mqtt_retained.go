@@ -156,3 +156,21 @@ func (c *mqttChecker) willForbidden(p *MQTTPublish, at int64) string {
 	}
 	return ""
 }
+
+// checkStoredOrder requires that a stored value from a session's backlog follows its publisher's earlier messages,
+// unless a later SUBSCRIBE has asked for it.
+func (c *mqttChecker) checkStoredOrder(s *mqttSession, d *MQTTDelivery, p *MQTTPublish, arrived map[Value]bool) {
+	inBacklog := p.Return != 0 && p.Return < c.Connections[d.Connection].Call
+	asked := slices.ContainsFunc(s.requests(d.Topic), func(sub *MQTTSubscription) bool {
+		return sub.Call < d.At && (sub.Return == 0 || sub.Return > p.Call)
+	})
+	if !inBacklog || asked {
+		return
+	}
+	for _, earlier := range c.byTopic[p.Topic] {
+		if earlier.Value != 0 && earlier.Return != 0 && !arrived[earlier.Value] && c.ordered(earlier, p) &&
+			s.owes(earlier, false) {
+			c.report(MQTTOrder, s.client, "got the stored %s on %s before the earlier %s", p.Value, p.Topic, earlier.Value)
+		}
+	}
+}

@@ -212,6 +212,13 @@ func TestMQTTRetainedValues(t *testing.T) {
 		{"an old value that may have been stored late", "", func(h *MQTTHistory) {
 			h.Deliveries[gotState].Value, h.Publishes[state1].Connections = state1+1, []int{pubFirst, pubSecond}
 		}},
+		{"a value ahead of a session's backlog", MQTTOrder, func(h *MQTTHistory) {
+			h.request(MQTTSubscription{Connection: subFirst, Filter: "state", QoS: 1, Call: 7, Return: 8})
+			h.deliver(subSecond, state2, 83).Retained = true
+			h.deliver(subSecond, state1, 84)
+			h.deliver(subSecond, state2, 85)
+			h.deliver(subSecond, marker, 86)
+		}},
 		{"no value before a later message", MQTTStale, func(h *MQTTHistory) { h.undeliver(gotState) }},
 		{"no value at the end", MQTTStale, func(h *MQTTHistory) {
 			h.request(MQTTSubscription{Connection: subSecond, Filter: "state", QoS: 1, Call: 83, Return: 84})
