@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"errors"
 	"sync/atomic"
 	"time"
@@ -34,7 +35,8 @@ type inboundWatch struct {
 	unreachable atomic.Bool // the broker renews no lease, and does not register again
 
 	// Used by run only.
-	failingSince host.Time // 0 unless the last broker that was asked has called in vain
+	failingSince host.Time // since when the successors have called in vain, or 0
+	errorsInARow int       // of asking them, which prove nothing
 	witness      int       // which successor to ask, counting round
 }
 
@@ -65,23 +67,35 @@ func (w *inboundWatch) check(sc *host.Scope) {
 		successors = w.successors()
 	}
 	if len(successors) == 0 {
-		w.failingSince = 0
-		w.unreachable.Store(false)
+		w.reset()
 		return
 	}
+	w.witness++ // each in turn, because one that cannot dial out would blame every broker
 	witness := successors[w.witness%len(successors)]
 	_, err := n.pool.Call(sc, witness, methodDialBack, []byte(n.cfg.clusterAddr()), 2*dialBackWait)
+	status, refused := errors.AsType[*rpc.Status](err)
 	switch {
-	case err != nil || !w.silent(): // an error proves nothing, and an older release always returns one
-		w.failingSince = 0
-		w.witness++
-	case w.failingSince == 0:
-		w.failingSince = n.h.Now()
-	case n.h.Now().Sub(w.failingSince) >= dialBacksFailFor && !w.unreachable.Load():
+	case !w.silent(), refused && status.Code == rpc.CodeNoMethod: // an older release could never show the opposite
+		w.reset()
+	case err == nil:
+		w.failingSince = cmp.Or(w.failingSince, n.h.Now())
+		w.errorsInARow = 0
+	default:
+		w.errorsInARow++
+		if w.errorsInARow >= len(successors) {
+			w.failingSince = 0
+		}
+	}
+	if w.failingSince != 0 && n.h.Now().Sub(w.failingSince) >= dialBacksFailFor && !w.unreachable.Load() {
 		w.unreachable.Store(true)
 		n.h.Log().Error("no node can connect to this broker, so it gives up its partitions until one can; check its "+
-			"firewall and --cluster-advertise", "address", n.cfg.clusterAddr(), "tried_from", witness)
+			"firewall and --cluster-advertise", "address", n.cfg.clusterAddr())
 	}
+}
+
+func (w *inboundWatch) reset() {
+	w.failingSince = 0
+	w.unreachable.Store(false)
 }
 
 func (w *inboundWatch) silent() bool { return w.n.h.Now().Sub(w.n.server.HeardAt()) >= inboundSilence }

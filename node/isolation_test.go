@@ -240,6 +240,24 @@ func TestABrokerBehindAFirewallGivesWayUntilItIsReached(t *testing.T) {
 	}
 }
 
+func TestOneBrokerThatCannotDialFencesNoOther(t *testing.T) {
+	for _, unable := range []int{3, 4} {
+		c := deviceCrowd(t, 6, func(p *peer) {
+			if p.id <= 3 {
+				p.cfg.Roles = rpc.RoleController
+			}
+		})
+		p := c.list[5]
+		epoch := p.node.Broker().Epoch()
+		for _, other := range []int{0, 1, 2, unable} {
+			p.m.DropDials(c.list[other].m.Name())
+		}
+		c.pass(40 * time.Second)
+		require.True(t, p.node.Health().Ready)
+		require.Equal(t, epoch, p.node.Broker().Epoch())
+	}
+}
+
 func TestABrokerBehindAFirewallServesIfNoOtherCan(t *testing.T) {
 	c := deviceCrowd(t, 5, func(p *peer) {
 		if p.id <= 3 {
