@@ -200,6 +200,10 @@ func (r *relay) settle(part *peerRange, err error) {
 	defer r.m.mu.Unlock()
 	for _, l := range part.links {
 		isTest := len(part.segments[l]) == 0
+		if !isTest && !slices.Contains(l.relaying, part) { // it has been resent, and its failure is no news
+			release(part.segments[l])
+			continue
+		}
 		l.breaker.observe(r.m.h.Now(), err, isTest)
 		if err != nil && !isTest {
 			r.m.cfg.Counters.Fallbacks.Add(1)
