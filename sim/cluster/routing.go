@@ -20,6 +20,9 @@ import (
 // after 2 s, a link after 4 s, and the next test of the store waits up to 33 s.
 const fallbackLasts = 39 * time.Second
 
+// handOverLasts is the same after a move or a route change, which fail no relay object.
+const handOverLasts = 10 * time.Second
+
 // drawRouting enables zone routing in most clusters that have brokers in several zones.
 func drawRouting(rng *rand.Rand, s *workload.Settings) {
 	c := s.Cluster
@@ -119,8 +122,8 @@ func (x *routing) onSend(from, to string, p []byte) {
 	}
 	v, found := workload.KafkaValueIn(r.set, p)
 	if found && !x.mayCross(from, to) {
-		r.crowd.Fail("online:ZoneLocal", "%s in %s sent %s to %s in %s, without a move or a fault of either within %v",
-			from, a, v, to, b, fallbackLasts)
+		r.crowd.Fail("online:ZoneLocal", "%s in %s sent %s to %s in %s, without a recent move or fault of either",
+			from, a, v, to, b)
 	}
 }
 
@@ -138,8 +141,11 @@ func (x *routing) mayCross(from, to string) bool {
 	const kinds = faultlog.Down | faultlog.Stopping | faultlog.Move | faultlog.Fenced | faultlog.Pause | faultlog.Link |
 		faultlog.DNS | faultlog.Store | faultlog.StoreLie | faultlog.Drift | faultlog.Tail | faultlog.Relay |
 		faultlog.Reroute
-	since := x.r.w.Now().Add(-fallbackLasts)
 	_, found := x.r.excuses.Cause(from, kinds, func(f faultlog.Fault) bool {
+		since := x.r.w.Now().Add(-fallbackLasts)
+		if f.Kind == faultlog.Move || f.Kind == faultlog.Reroute {
+			since = x.r.w.Now().Add(-handOverLasts)
+		}
 		ofNodes := alarmWatch{x.r}.ofNodes(f)
 		return f.Until >= since && ofNodes && (f.Touches(from) || f.Touches(to) || f.Kind == faultlog.Link)
 	})

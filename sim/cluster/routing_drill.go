@@ -87,15 +87,19 @@ func (d *routingDrill) connect(homes []*node) error {
 func (d *routingDrill) stalled() *resident.App {
 	bound := resident.Pace + tunnelSlack + d.r.set.Disk.Sync.Worst + d.r.set.Store.Latency.Worst
 	for _, a := range d.apps {
-		waited := d.Now().Sub(a.ServedAt)
-		if d.r.excuses.Last("", faultlog.Move, nil).Until >= a.NewestSentAt {
-			waited -= tunnelSlack // the link to a new leader has to find out for itself that relay objects fail
-		}
-		if waited > bound {
+		if d.Now().Sub(a.ServedAt) > bound+d.moveSlack(a.NewestSentAt) {
 			return a
 		}
 	}
 	return nil
+}
+
+// moveSlack is the delay from a move since some time: the new leader's link has to find out that relay objects fail.
+func (d *routingDrill) moveSlack(since host.Time) time.Duration {
+	if d.r.routing.forced == "" || d.r.excuses.Last("", faultlog.Move, nil).Until < since {
+		return 0
+	}
+	return tunnelSlack
 }
 
 // awaitLocal requires a period of steadyFor to begin in time in which all are served, and no record crosses zones.
@@ -121,7 +125,7 @@ func (d *routingDrill) awaitLocal(after string) error {
 
 // requireService watches the applications for a drillStep. It reports whether health has called routing degraded.
 func (d *routingDrill) requireService(while string) (degraded bool, _ error) {
-	for until := d.Now().Add(drillStep); d.Now() < until; {
+	for began := d.Now(); d.Now().Sub(began) < drillStep+d.moveSlack(began); {
 		if err := d.r.w.RunUntil(d.Now().Add(servicePoll)); err != nil {
 			return false, err
 		}
