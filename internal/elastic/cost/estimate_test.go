@@ -117,7 +117,7 @@ func TestEstimatedFleetCarriesThePeak(t *testing.T) {
 
 func TestEstimateInThreeZones(t *testing.T) {
 	prices := costfile.DefaultPrices()
-	const overhead = cost.DirectShare * 4 / 3
+	const overhead, unrouted = 0.002 * 4 / 3, 0.005 * 4 / 3
 	for name, c := range map[string]struct {
 		rate                     float64
 		keyed, affinity, routing bool
@@ -125,8 +125,8 @@ func TestEstimateInThreeZones(t *testing.T) {
 		crossed, relayPuts       float64 // per produced byte; per second
 	}{
 		"neither":                {rate: 300, brokers: 8, crossed: 4.0 / 3},
-		"affinity":               {rate: 300, affinity: true, brokers: 9, crossed: overhead},
-		"affinity with keys":     {rate: 300, keyed: true, affinity: true, brokers: 9, crossed: 2.0/3 + overhead},
+		"affinity":               {rate: 300, affinity: true, brokers: 9, crossed: unrouted},
+		"affinity with keys":     {rate: 300, keyed: true, affinity: true, brokers: 9, crossed: 2.0/3 + unrouted},
 		"routing":                {rate: 300, keyed: true, routing: true, brokers: 15, crossed: overhead, relayPuts: 150},
 		"nothing to route":       {rate: 300, affinity: true, routing: true, brokers: 9, crossed: overhead},
 		"below the minimum rate": {rate: 3, routing: true, brokers: 6, crossed: 4.0/3 + overhead},

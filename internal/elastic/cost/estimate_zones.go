@@ -8,10 +8,16 @@ const (
 	// readersPerZone is how many brokers of each other zone read a relay object: one if the writer's entry there is also
 	// its target, and otherwise two. The value is taken from simulated runs, which had 1 to 1.4.
 	readersPerZone = 1.25
-	// DirectShare is the assumed size of what still crosses zones, such as requests without records and traffic during
-	// moves, as a share of what would without affinity and zone routing.
-	DirectShare = 0.002
 )
+
+// DirectShare returns what still crosses zones, as a share of what would without affinity and zone routing. The values
+// are taken from simulated peaks with spot losses.
+func (d Deployment) DirectShare() float64 {
+	if d.Routing.Enabled {
+		return 0.002 // requests without records, and moves
+	}
+	return 0.005 // also the consumers of partitions that a full zone has lent to another
+}
 
 func (d Deployment) zoneAware() bool { return d.Zones > 1 && (d.Affinity || d.Routing.Enabled) }
 
@@ -50,7 +56,7 @@ func (m model) fillZones(brokers int) int {
 func (m model) addZoneMinute(u *Usage, byteRate float64, brokers int) {
 	gib, crossed := 60*byteRate/GiB, u.Traffic.Crossed
 	spread := Traffic{InGiB: gib, OutGiB: gib * float64(m.Subscriptions), Zones: m.Zones}
-	crossed.Nodes += DirectShare * spread.weirCrossZone().Total()
+	crossed.Nodes += m.DirectShare() * spread.weirCrossZone().Total()
 
 	in, out := m.remote(m.Workload)
 	senders := float64(brokers + m.servingControllers())

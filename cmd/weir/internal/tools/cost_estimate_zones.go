@@ -54,7 +54,7 @@ func (c *estimateFlags) zoneAssumptions(w cost.Workload) (list []string) {
 	}
 	if len(list) > 0 {
 		list = append(list, fmt.Sprintf("Every zone has equally many brokers, at least two, and its share of each group's "+
-			"clients. Overhead between zones is %s of what would otherwise cross.", formatPercent(cost.DirectShare)))
+			"clients. Overhead between zones is %s of what would otherwise cross.", formatPercent(c.DirectShare())))
 	}
 	return list
 }
