@@ -5,6 +5,8 @@ package repocheck
 var brokerArrows = map[string]arrow{
 	"broker/internal/groupcoord/assignor": {level: 10},
 
+	"broker/internal/sqlfilter": {level: 10},
+
 	"broker/internal/streamsgroup": {level: 19, may: []string{
 		"broker/internal/groupcoord/assignor", "host", "internal/invariant",
 	}},
