@@ -18,6 +18,7 @@ import (
 	"github.com/weirmq/weir/metadata/metadatapb"
 	"github.com/weirmq/weir/sim"
 	"github.com/weirmq/weir/sim/internal/queueclient"
+	"github.com/weirmq/weir/wal"
 	"github.com/weirmq/weir/wal/objectwal"
 )
 
@@ -156,9 +157,12 @@ type contents struct {
 // scan searches the data objects, and the object WALs that the snapshot knows.
 func (b *backup) scan(snapshot *metadata.State, topicID [16]byte) contents {
 	found := contents{map[check.Value]bool{}, map[int64]bool{}}
-	for key, data := range b.objects {
+	fenced := map[wal.UUID]bool{} // nothing behind a tombstone was acknowledged
+	for _, key := range slices.Sorted(maps.Keys(b.objects)) {
+		data := b.objects[key]
 		if id, _, isWAL := objectwal.ParseKey(key); isWAL {
-			if w, known := snapshot.WAL(metadata.UUID(id)); !known || w.Opened == 0 {
+			fenced[id] = fenced[id] || isTombstone(data)
+			if w, known := snapshot.WAL(metadata.UUID(id)); !known || w.Opened == 0 || fenced[id] {
 				continue
 			}
 		} else if _, _, err := metadata.ParseKey(key); err != nil {
@@ -176,4 +180,10 @@ func (b *backup) scan(snapshot *metadata.State, topicID [16]byte) contents {
 		}
 	}
 	return found
+}
+
+// isTombstone reads the flag of a WAL object, docs/format/objectwal.md.
+func isTombstone(object []byte) bool {
+	const flagsAt = 12
+	return len(object) > flagsAt && object[flagsAt]&1 != 0
 }
