@@ -208,6 +208,7 @@ func (a *Append) Place(dst []byte) (stream.Meta, error) {
 	}
 	d, err := p.log.CheckPermitted(a.data, a.permit)
 	if err == nil && d.Duplicate {
+		p.ps.skipped.arrived(p, a.data)
 		p.duplicateLocked(a, d)
 		return stream.Meta{}, errNotAppended
 	}
@@ -232,6 +233,7 @@ func (a *Append) Place(dst []byte) (stream.Meta, error) {
 		invariant.Fail(invariant.LogOrder, "append of a batch that was checked: %v", err)
 	}
 	if placed.ProducerID() != batch.NoProducer {
+		p.ps.skipped.arrived(p, placed)
 		p.log.StampNewest(p.ps.producers.clock())
 		p.ps.producers.chargeLocked(p)
 	}

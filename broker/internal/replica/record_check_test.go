@@ -72,6 +72,10 @@ func TestNoBatchOvertakesOneThatGaveUpWaitingForMemory(t *testing.T) {
 			assert.ErrorIs(t, got.err, k.want)
 			assert.ErrorIs(t, ps.skipped.admits(p, second, h.Now()), partition.ErrOutOfOrderSequence, k.want.Error())
 			assert.NoError(t, ps.skipped.admits(p, first, h.Now()))
+
+			ps.skipped.note(p.destination(), first, h.Now())
+			ps.skipped.arrived(p, first)
+			assert.NoError(t, ps.skipped.admits(p, second, h.Now()), "a stored batch is still expected")
 		}
 		return nil
 	}))

@@ -3,6 +3,7 @@ package replica
 import (
 	"fmt"
 	"math"
+	"sync/atomic"
 	"time"
 
 	"github.com/weirmq/weir/broker/batch"
@@ -20,6 +21,7 @@ type skipped struct {
 	mu host.Mutex
 	// Batches of sequence 0 are kept apart: a failover refuses thousands of producers that their partitions know.
 	first, later skippedTable
+	emptyFrom    atomic.Int64 // the host.Time from which all entries have expired, so that appends need no lock
 }
 
 // skippedTable forgets its oldest: what was refused last has most on its way behind it. When newer is full it takes
@@ -107,6 +109,30 @@ func (s *skipped) note(to destination, b batch.Batch, now host.Time) {
 		}
 	}
 	s.put(k, x)
+	s.emptyFrom.Store(int64(now.Add(skippedFor)))
+}
+
+// arrived forgets a rejected batch once p has it, or a later one. Otherwise p would wait for it again after the
+// producer's state has expired.
+func (s *skipped) arrived(p *Partition, b batch.Batch) {
+	emptyFrom := s.emptyFrom.Load()
+	if emptyFrom == 0 || b.Control() {
+		return
+	}
+	now := p.ps.h.Now()
+	if int64(now) >= emptyFrom {
+		s.emptyFrom.CompareAndSwap(emptyFrom, 0)
+		return
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, to := range [...]destination{{name: p.name, partition: p.Index}, p.destination()} {
+		k := skippedKey{to, b.ProducerID()}
+		x, known := s.take(k, now)
+		if known && (x.epoch != b.ProducerEpoch() || follows(x.sequence, b.BaseSequence())) {
+			s.put(k, x)
+		}
+	}
 }
 
 // admits refuses b, of a producer that p does not know, if an earlier batch of its is to come again.
