@@ -31,6 +31,7 @@ func (b *Broker) addFrontends(topics *replica.Topics, admins *admin.Admin) {
 		Forwarder: b.forwarder, State: b.delivery.Queues(), SweepEvery: checksPerSweep * cfg.Collect.Every,
 		Memory:   b.clients.Share(clientmem.Queues, cfg.ClientMemory.Size(cfg.Slabs)/2),
 		Counters: &b.counters.Queues, MayWrite: bus.MayWrite(control), TakesDeadLetters: sqs.TakesDeadLetters,
+		RedriveAs: bus.RedriveAs(control),
 	})
 	b.bus = bus.New(b.queues)
 	b.meter = metering.New(metering.Deps{

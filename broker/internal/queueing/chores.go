@@ -87,9 +87,15 @@ func (l *leader) visit(sc *host.Scope, p *replica.Partition) error {
 			return err
 		}
 	}
+	if task := t.Config().Queue.ActiveMove(); task != nil && p.Index == 0 && !t.Deleting {
+		l.MoveTasks.resume(p, *task)
+	}
 	start, end, err := p.Bounds()
 	if err != nil || start == end {
 		return err
+	}
+	if isHalfTopic(t) {
+		return l.Transactions.visit(sc, t, p)
 	}
 	s := l.tidySearch(l.policyOf(t, ""))
 	expires := s.settings.MayExpire()

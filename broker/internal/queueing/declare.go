@@ -375,6 +375,7 @@ func (s *Service) altered(
 	sc *host.Scope, name string, old *topicconfig.Queue, set Settings, mayTarget func(DeadLetter) error,
 ) (_ *topicconfig.Queue, err error) {
 	q := configOf(set)
+	q.Moves = old.Moves
 	q.Name, q.Created, q.Modified, q.DeadLetterID = old.Name, old.Created, s.wall(), old.DeadLetterID
 	q.Consumed, q.Bindings, q.Grantor = old.Consumed, old.Bindings, old.Grantor
 	switch {

@@ -18,6 +18,8 @@
 // Queues without consumers are visited when a message expires or runs out of deliveries (chores.go). Such messages, and
 // delayed ones that are too many to list, move to another topic (moves.go).
 //
+// The same visits resume [MoveTasks], and check the half messages of [Transactions].
+//
 // # Held messages
 //
 // A [Channel] holds messages for a connected client. Its broker has one feed for each partition, which sends the

@@ -35,8 +35,9 @@ const (
 // Redrive asks to move a queue's dead letters back to the queues that gave them up.
 type Redrive struct {
 	Queue string
-	To    string // unless empty, every message goes here instead
-	Max   int    // 0 is no limit
+	ID    metadata.UUID // unless zero, a new queue of the same name is refused
+	To    string        // unless empty, every message goes here instead
+	Max   int           // 0 is no limit
 	// Ends is empty at first, and then Redriven.Ends.
 	Ends []int64
 }
@@ -57,6 +58,9 @@ type RedriveGuard interface {
 	// Charge counts the bytes of a batch, and reports whether another may follow at once.
 	Charge(bytes int) bool
 }
+
+// RedriveFunc performs a step with the permissions and quotas that a user has now. A denial is ErrInvalid.
+type RedriveFunc func(*host.Scope, *Service, Grantor, Redrive) (Redriven, error)
 
 // redrive is one step.
 type redrive struct {
@@ -115,7 +119,7 @@ func (r *redrive) begin(sc *host.Scope) (err error) {
 			return err
 		}
 	}
-	if len(r.want.Ends) > len(r.from.Partitions) {
+	if len(r.want.Ends) > len(r.from.Partitions) || cmp.Or(r.want.ID, r.from.ID) != r.from.ID {
 		return invalid("the queue %.260q was replaced; begin again", r.want.Queue)
 	}
 	if len(r.want.Ends) > 0 {

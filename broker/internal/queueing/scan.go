@@ -31,6 +31,7 @@ type policy struct {
 	name     string
 	names    tenant.Namespace // of name
 	relay    bool             // it is the delay topic
+	halves   bool             // it is a topic of half messages
 	match    Matcher          // nil for all records
 	// groupTopic is the dead-letter topic of a consumer group, which is created when the first one moves.
 	groupTopic string
@@ -291,6 +292,8 @@ func (u *unit) inspect(p *policy, offset, now int64) (queue.Record, bool) {
 		return queue.Record{Gap: 1}, true
 	case p.isOthersRetry(r):
 		return queue.Record{Gap: 1}, true
+	case p.halves:
+		return queue.Record{Size: sizeOf(r), Unkeyed: true, Due: firstCheckTime(r, now)}, true
 	case p.relay:
 		return queue.Record{Size: sizeOf(r), Expires: releaseTime(r, u.partition.Index, now)}, true
 	case p.groupTopic != "":

@@ -45,6 +45,7 @@ type Deps struct {
 	MayWrite func(user Grantor, topic string) bool
 	// TakesDeadLetters reports whether a queue with those attributes accepts the dead letters of another.
 	TakesDeadLetters func(attributes map[string]string, source string) bool
+	RedriveAs        RedriveFunc
 	// SweepEvery is how often consumed and expired records are deleted, and idle queues unloaded.
 	SweepEvery time.Duration
 }
@@ -54,6 +55,9 @@ type Service struct {
 	Counters *stats.QueueCounters
 	Groups   Groups
 	stalls
+
+	Transactions Transactions
+	MoveTasks    MoveTasks
 
 	deps          Deps
 	h             host.Host
@@ -78,6 +82,8 @@ func New(deps Deps) *Service {
 	s.stalls.h, s.count = s.h, &deps.Counters.Stalls
 	s.feeds.init(s)
 	s.wakeups.init(s)
+	s.Transactions.init(s)
+	s.MoveTasks.init(s)
 	s.turns.init(s)
 	s.leader.init(s)
 	s.routes.init(s)
@@ -97,6 +103,8 @@ func (s *Service) RegisterFilter(kind string, compile func(expression string) (M
 func (s *Service) Register(server *rpc.Server) {
 	s.operate.Register(server)
 	s.poll.Register(server)
+	s.Transactions.ends.Register(server)
+	server.Handle(s.Transactions.checks)
 	server.Handle(s.wakeups.endpoint)
 }
 
@@ -169,7 +177,7 @@ var translations = []struct{ from, to error }{
 	{replica.ErrUnknownPartition, ErrNotFound}, {delivery.ErrNoQueueGroup, ErrNotFound},
 	{replica.ErrInvalidRecords, ErrInvalid}, {admin.ErrTopicName, ErrInvalid}, {admin.ErrReservedName, ErrInvalid},
 	{replica.ErrPolicy, ErrLimit}, {admin.ErrUnusable, ErrLimit}, {admin.ErrDeletionDisabled, ErrLimit},
-	{delivery.ErrQueuesFull, ErrLimit},
+	{delivery.ErrQueuesFull, ErrLimit}, {ErrReceipt, ErrReceipt}, {ErrNotProducer, ErrNotProducer},
 	{replica.ErrTimeout, replica.ErrUnknownOutcome},
 }
 

@@ -63,7 +63,8 @@ func (p *Partition) visitQueueLocked(deadline int64) {
 
 // reviewQueueLocked schedules a visit of a queue that has opened, or whose settings have changed.
 func (p *Partition) reviewQueueLocked() {
-	if q := p.config.Queue; q.Temporary() || q != nil && p.log != nil && p.log.LogStart() < p.log.LogEnd() {
+	q := p.config.Queue
+	if q.Temporary() || q.ActiveMove() != nil || q != nil && p.log != nil && p.log.LogStart() < p.log.LogEnd() {
 		p.visitQueueLocked(p.ps.h.Wall().UnixMilli() + queueVisitDelayMs)
 	}
 }

@@ -37,6 +37,7 @@ type Queue struct {
 	MoveExpired  bool    `json:"moveExpired,omitempty"`
 
 	Attributes map[string]string `json:"attributes,omitempty"`
+	Moves      []MoveTask        `json:"moves,omitempty"` // the latest first
 
 	DeadRoute DeadRoute `json:"deadRoute,omitzero"`
 	Lifetime  Lifetime  `json:"lifetime,omitzero"`

@@ -189,6 +189,13 @@ func (d *Dispatcher) Accept(offset int64, count int32, rules Rules, now int64) e
 	return nil
 }
 
+// Withdraw accepts a record of the log, whether or not it was delivered.
+func (d *Dispatcher) Withdraw(offset int64) {
+	if d.IsUnfinished(offset) {
+		d.Removed.Accepted += d.finish(one(offset))
+	}
+}
+
 // Hide makes the lease of a record's latest delivery end ms from now.
 func (d *Dispatcher) Hide(offset int64, count int32, ms int64, rules Rules, now int64) error {
 	lease, open := d.lease(offset)

@@ -142,6 +142,9 @@ func (l *Ledger) lease(offset int64) (Lease, bool) {
 	return l.leases.get(offset), l.open.has(offset)
 }
 
+// IsUnfinished is true for the offsets that the log has yet to reach too.
+func (l *Ledger) IsUnfinished(offset int64) bool { return l.unfinishedFrom(offset) == offset }
+
 // unfinishedFrom returns the lowest unfinished offset at or above another.
 func (l *Ledger) unfinishedFrom(offset int64) int64 {
 	if next, found := l.open.from(offset); found {
