@@ -19,6 +19,8 @@ type Listeners struct {
 	AMQP           []Listener
 	// HTTP frames the requests of SQS and MNS, which require it.
 	HTTP httpwire.Framing
+	// EncryptedAtRest says that the storage is encrypted, so that SQS's clients may ask for that.
+	EncryptedAtRest bool
 	// RocketMQ's listeners require GRPC.
 	RocketMQ []Listener
 	GRPC     grpcwire.Transport

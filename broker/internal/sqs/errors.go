@@ -68,6 +68,10 @@ var (
 	codeBatchID      = sqsCode(sqsPrefix + "InvalidBatchEntryId")
 	codeBatchIDTwice = sqsCode(sqsPrefix + "BatchEntryIdsNotDistinct")
 
+	codeNoAction      = sqsCode("MissingAction")
+	codeMalformedForm = &code{sqsStatus: 404, sqs: "MalformedQueryString"}
+	codeNoResource    = &code{sqsStatus: 404, sqs: "ResourceNotFoundException"}
+
 	codeNoMessage          = mnsCode(404, "MessageNotExist")
 	codeDigest             = mnsCode(400, "InvalidDegist") // as MNS spells it
 	codeQueryString        = mnsCode(400, "InvalidQueryString")

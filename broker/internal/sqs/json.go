@@ -28,8 +28,11 @@ func sqsProtocol() *protocol {
 	}
 }
 
+// handler performs an action. The form is nil in the JSON protocol.
+type handler func(*call, *form) (*httpwire.Response, error)
+
 // actions has every action of SQS.
-var actions = map[string]func(*call) (*httpwire.Response, error){
+var actions = map[string]handler{
 	"CreateQueue":                  action(createQueue),
 	"DeleteQueue":                  action(deleteQueue),
 	"PurgeQueue":                   action(purgeQueue),
@@ -48,48 +51,55 @@ var actions = map[string]func(*call) (*httpwire.Response, error){
 	"DeleteMessageBatch":           action(deleteMessageBatch),
 	"ChangeMessageVisibility":      action(changeVisibility),
 	"ChangeMessageVisibilityBatch": action(changeVisibilityBatch),
+	"StartMessageMoveTask":         action(startMoveTask),
+	"CancelMessageMoveTask":        action(cancelMoveTask),
+	"ListMessageMoveTasks":         action(listMoveTasks),
 
-	"AddPermission":         unsupported(noPolicies),
-	"RemovePermission":      unsupported(noPolicies),
-	"StartMessageMoveTask":  unsupported(noMoveTasks),
-	"CancelMessageMoveTask": unsupported(noMoveTasks),
-	"ListMessageMoveTasks":  unsupported(noMoveTasks),
+	"AddPermission":    unsupported(noPolicies),
+	"RemovePermission": unsupported(noPolicies),
 }
 
-const (
-	noPolicies  = "weir has no queue policies; grant access with weir acl"
-	noMoveTasks = "weir has no message move tasks; receive the messages and send them again"
-)
+const noPolicies = "weir has no queue policies; grant access with weir acl"
 
 func handleSQS(k *call) (*httpwire.Response, error) {
+	if isQuery(k.Request) {
+		return handleQuery(k)
+	}
 	target := k.Header.Get(targetHeader)
 	if target == "" || k.Method != "POST" {
-		return nil, codeUnsupported.errorf("weir serves only the JSON protocol of SQS, which posts with an X-Amz-Target " +
-			"header; AWS SDKs use it since November 2023")
+		return nil, codeUnsupported.errorf("the JSON protocol of SQS posts with an X-Amz-Target header")
 	}
 	name, ours := strings.CutPrefix(target, targetPrefix)
 	if !ours || actions[name] == nil {
 		return nil, codeUnknownAction.errorf("%.100q is not an action of SQS", target)
 	}
-	return actions[name](k)
+	return actions[name](k, nil)
 }
 
-func action[In, Out any](perform func(*call, *In) (Out, error)) func(*call) (*httpwire.Response, error) {
-	return func(k *call) (*httpwire.Response, error) {
+func action[In, Out any](perform func(*call, *In) (Out, error)) handler {
+	return func(k *call, f *form) (_ *httpwire.Response, err error) {
 		var in In
-		if err := decodeJSON(k.body, &in); err != nil {
+		if f != nil {
+			err = f.decode(&in)
+		} else {
+			err = decodeJSON(k.body, &in)
+		}
+		if err != nil {
 			return nil, err
 		}
 		out, err := perform(k, &in)
 		if err != nil {
 			return nil, err
 		}
+		if f != nil {
+			return queryResponse(f.action, k.id, out), nil
+		}
 		return jsonResponse(statusOK, &out), nil
 	}
 }
 
-func unsupported(advice string) func(*call) (*httpwire.Response, error) {
-	return func(*call) (*httpwire.Response, error) { return nil, codeUnsupported.errorf("%s", advice) }
+func unsupported(advice string) handler {
+	return func(*call, *form) (*httpwire.Response, error) { return nil, codeUnsupported.errorf("%s", advice) }
 }
 
 // none is the result of an action that has none.
@@ -189,11 +199,10 @@ func refuseSQS(k *call, r *refusal) *httpwire.Response {
 	if r.isSendersFault() {
 		fault = "Sender"
 	}
-	if k.Header.Get(targetHeader) == "" && strings.Contains(k.Header.Get("Content-Type"), "x-www-form-urlencoded") {
-		// An SDK of the query protocol can show only an error in XML.
+	if isQuery(k.Request) {
 		return xmlResponse(r.sqsStatus, branch("ErrorResponse",
-			branch("Error", leaf("Type", fault), leaf("Code", r.sqs), leaf("Message", r.message)),
-			leaf("RequestId", k.id)), "http://queue.amazonaws.com/doc/2012-11-05/")
+			branch("Error", leaf("Type", fault), leaf("Code", r.sqs), leaf("Message", r.message), leaf("Detail", "")),
+			leaf("RequestId", k.id)), queryNamespace)
 	}
 	resp := jsonResponse(r.sqsStatus, &map[string]string{"__type": "com.amazonaws.sqs#" + r.shape(), "message": r.message})
 	resp.Header = append(resp.Header, httpwire.Field{Name: "x-amzn-query-error", Value: r.sqs + ";" + fault})

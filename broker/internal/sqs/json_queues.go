@@ -7,6 +7,7 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 	"unicode/utf8"
 
@@ -100,12 +101,36 @@ func (k *call) parseEdit(queue, name, value string) (edit, error) {
 		}
 		return nil, nil
 	case "KmsMasterKeyId", "KmsDataKeyReusePeriodSeconds", "SqsManagedSseEnabled":
-		if value != "" && !strings.EqualFold(value, "false") {
-			return nil, codeUnsupported.errorf("%s: weir does not encrypt single queues; encrypt its volumes and bucket", name)
-		}
-		return nil, nil
+		return k.parseEncryption(name, value)
 	}
 	return nil, codeSettingName.errorf("%.100q is not an attribute that can be set", name)
+}
+
+func (k *call) parseEncryption(name, value string) (_ edit, err error) {
+	key, stored := encryptedKey, ""
+	switch off := value == "" || strings.EqualFold(value, "false"); {
+	case name == "KmsMasterKeyId" && off:
+		return nil, nil
+	case name == "KmsMasterKeyId":
+		err = codeUnsupported.errorf("%s: weir has no keys for single queues; encrypt its volumes and bucket", name)
+	case name == "KmsDataKeyReusePeriodSeconds" && off:
+		key = keyReuseKey
+	case name == "KmsDataKeyReusePeriodSeconds": // without a key, SQS too only reports it
+		key, stored = keyReuseKey, value
+		_, err = parseNumber(codeSettingValue, name, value, 60, 24*60*60)
+	case off:
+	case !strings.EqualFold(value, "true"):
+		err = codeSettingValue.errorf("%s is %.40q; it must be true or false", name, value)
+	case !k.cfg.EncryptedAtRest:
+		err = codeUnsupported.errorf("%s: weir does not know that its storage is encrypted; if its volumes and bucket "+
+			"are, start the brokers with --encrypted-at-rest", name)
+	default:
+		stored = "true"
+	}
+	return func(s *bus.Settings) error {
+		setAttribute(s, key, stored)
+		return nil
+	}, err
 }
 
 func fifoEdit(name, key, value string) edit {
@@ -369,7 +394,9 @@ func getQueueAttributes(k *call, in *attributesRequest) (out attributesResult, _
 func (k *call) attributesOf(q *bus.Info) map[string]string {
 	values := map[string]string{
 		"CreatedTimestamp": unixSeconds(q.Created), "LastModifiedTimestamp": unixSeconds(q.Modified),
-		"QueueArn": k.arn(q.Name), "SqsManagedSseEnabled": "false", "RedriveAllowPolicy": q.Attributes[redriveAllowKey],
+		"QueueArn": k.arn(q.Name), "RedriveAllowPolicy": q.Attributes[redriveAllowKey],
+		"SqsManagedSseEnabled":         strconv.FormatBool(k.cfg.EncryptedAtRest && q.Attributes[encryptedKey] != ""),
+		"KmsDataKeyReusePeriodSeconds": q.Attributes[keyReuseKey],
 	}
 	for _, n := range sqsNumbers {
 		values[n.name] = n.of(&q.Settings)

@@ -28,6 +28,8 @@ const (
 	dedupScopeKey      = "sqs.DeduplicationScope"
 	throughputLimitKey = "sqs.FifoThroughputLimit"
 	redriveAllowKey    = "sqs.RedriveAllowPolicy"
+	encryptedKey       = "sqs.SqsManagedSseEnabled"
+	keyReuseKey        = "sqs.KmsDataKeyReusePeriodSeconds"
 )
 
 // edit changes one setting of a queue. It may be applied repeatedly.

@@ -165,7 +165,7 @@ func awsSignature(r *httpwire.Request) (*signature, error) {
 // awsCanonical returns the canonical request up to the end of its headers.
 func awsCanonical(r *httpwire.Request, signed []string) string {
 	path, rawQuery, _ := strings.Cut(r.Target, "?")
-	query, _ := url.ParseQuery(rawQuery) // SQS ignores the query, so a malformed pair does no harm
+	query, _ := url.ParseQuery(rawQuery) // parseForm refuses a malformed pair, and JSON ignores the query
 	var pairs []string
 	for _, name := range slices.Sorted(maps.Keys(query)) {
 		for _, value := range slices.Sorted(slices.Values(query[name])) {

@@ -53,6 +53,8 @@ type listenerSettings struct {
 	others [][]string
 	sasl   saslSettings
 
+	encryptedAtRest bool
+
 	specs []listenerSpec // all of them; set by validate
 }
 
@@ -88,6 +90,8 @@ func (l *listenerSettings) flags(f *pflag.FlagSet) {
 		f.StringSliceVar(&l.others[i], p.flag(), nil, p.usage())
 	}
 	l.sasl.flags(f)
+	f.BoolVar(&l.encryptedAtRest, "encrypted-at-rest", false, "declare that the volumes and buckets are encrypted, so "+
+		"that SQS accepts SqsManagedSseEnabled; an sse_config in --objstore-config implies it")
 }
 
 func (l *listenerSettings) validate(c *serverConfig) error {
@@ -271,6 +275,7 @@ func (l *listenerSettings) apply(h host.Host, c *serverConfig, cfg *node.Config)
 		}
 	}
 	cfg.Listeners.HTTP, cfg.Listeners.GRPC = nethttp.Framing{}, h2grpc.Transport{}
+	cfg.Listeners.EncryptedAtRest = l.encryptedAtRest
 	cfg.Listeners.SASL, err = l.sasl.open(h.Log())
 	return err
 }

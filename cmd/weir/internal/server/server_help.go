@@ -17,7 +17,7 @@ var serverFlagGroups = []struct{ title, patterns string }{
 		"gossip-listen gossip-advertise max-feature-level"},
 	{"Zones", "zone-* kubernetes-node"},
 	{"Listeners and other protocols", "listener listener-name *-listen"},
-	{"Client security", "tls-* sasl-* access-key-file acls acl-*"},
+	{"Client security", "tls-* sasl-* access-key-file encrypted-at-rest acls acl-*"},
 	{"Cluster and HTTP security", "cluster-tls-* gossip-key* http-*"},
 	{"WAL and storage", "wal-* previous-wal-objstore-config diskless metadata-size upload-* bandwidth scrub-rate"},
 	{"WAL volumes", "volumes* ebs-*"},
