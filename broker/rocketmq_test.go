@@ -180,7 +180,7 @@ func TestRocketMQRefusals(t *testing.T) {
 			request proto.Message
 			want    string
 		}{
-			{"ReceiveMessage", receive(func(r *request) { r.FilterExpression.Type = pb.FilterType_SQL }), "UNSUPPORTED"},
+			{"ReceiveMessage", receive(func(r *request) { r.FilterExpression.Type = pb.FilterType_SQL }), "ILLEGAL_FILTER"},
 			{"ReceiveMessage", receive(func(r *request) { r.FilterExpression.Expression = "||" }), "ILLEGAL_FILTER"},
 			{"ReceiveMessage", receive(func(r *request) { r.InvisibleDuration.Seconds = 9 }), "ILLEGAL_INVISIBLE"},
 			{"ReceiveMessage", receive(func(r *request) { r.InvisibleDuration.Seconds = 1 << 62 }), "ILLEGAL_INVISIBLE"},
@@ -191,7 +191,7 @@ func TestRocketMQRefusals(t *testing.T) {
 			{"SendMessage", &pb.SendMessageRequest{}, "MESSAGE_CORRUPTED"},
 			{"AckMessage", &pb.AckMessageRequest{}, "BAD_REQUEST"},
 			{"Telemetry", &pb.TelemetryCommand{Settings: &pb.Settings{ClientType: pb.ClientType_PULL_CONSUMER}}, "UNSUPPORTED"},
-			{"EndTransaction", nil, "UNSUPPORTED.*transactions"}, {"RecallMessage", nil, "UNSUPPORTED"},
+			{"EndTransaction", nil, "INVALID_TRANSACTION_ID"}, {"RecallMessage", nil, "UNSUPPORTED"},
 			{"SyncLiteSubscription", nil, "UNSUPPORTED"}, {"PullMessage", nil, "UNSUPPORTED"},
 			{"Unknown", nil, "this port serves"},
 		} {

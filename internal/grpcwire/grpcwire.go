@@ -33,7 +33,7 @@ type Conn struct {
 	Refuse func(io.ReadWriter)
 }
 
-// Stream is one call. It belongs to the task of Conn.Handle.
+// Stream is one call. Until Conn.Handle returns, one task at a time may read, and one may write.
 type Stream interface {
 	Method() string            // such as "/package.Service/Method"
 	Header(name string) string // name is in canonical form, such as "X-Mq-Date-Time"

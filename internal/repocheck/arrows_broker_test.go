@@ -163,7 +163,7 @@ var brokerArrows = map[string]arrow{
 		"broker/batch", "broker/internal/access", "broker/internal/access/quota", "broker/internal/clientmem",
 		"broker/internal/frontend", "broker/internal/frontend/metering", "broker/internal/queueing/bus",
 		"broker/internal/replica", "broker/internal/stats", "host", "internal/config/clustersettings",
-		"internal/grpcwire", "internal/rocketmqpb", "internal/usage",
+		"internal/grpcwire", "internal/rocketmqpb", "internal/usage", "broker/internal/sqlfilter",
 	}},
 
 	"broker/internal/sqs": {level: 52, may: []string{

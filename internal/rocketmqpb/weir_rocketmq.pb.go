@@ -41,6 +41,7 @@ const (
 	Code_ILLEGAL_MESSAGE_KEY                 Code = 40005
 	Code_ILLEGAL_MESSAGE_GROUP               Code = 40006
 	Code_ILLEGAL_MESSAGE_PROPERTY_KEY        Code = 40007
+	Code_INVALID_TRANSACTION_ID              Code = 40008
 	Code_ILLEGAL_MESSAGE_ID                  Code = 40009
 	Code_ILLEGAL_FILTER_EXPRESSION           Code = 40010
 	Code_ILLEGAL_INVISIBLE_TIME              Code = 40011
@@ -77,6 +78,7 @@ var (
 		40005: "ILLEGAL_MESSAGE_KEY",
 		40006: "ILLEGAL_MESSAGE_GROUP",
 		40007: "ILLEGAL_MESSAGE_PROPERTY_KEY",
+		40008: "INVALID_TRANSACTION_ID",
 		40009: "ILLEGAL_MESSAGE_ID",
 		40010: "ILLEGAL_FILTER_EXPRESSION",
 		40011: "ILLEGAL_INVISIBLE_TIME",
@@ -110,6 +112,7 @@ var (
 		"ILLEGAL_MESSAGE_KEY":                 40005,
 		"ILLEGAL_MESSAGE_GROUP":               40006,
 		"ILLEGAL_MESSAGE_PROPERTY_KEY":        40007,
+		"INVALID_TRANSACTION_ID":              40008,
 		"ILLEGAL_MESSAGE_ID":                  40009,
 		"ILLEGAL_FILTER_EXPRESSION":           40010,
 		"ILLEGAL_INVISIBLE_TIME":              40011,
@@ -362,6 +365,55 @@ func (DigestType) EnumDescriptor() ([]byte, []int) {
 	return file_weir_rocketmq_proto_rawDescGZIP(), []int{4}
 }
 
+type TransactionResolution int32
+
+const (
+	TransactionResolution_TRANSACTION_RESOLUTION_UNSPECIFIED TransactionResolution = 0
+	TransactionResolution_COMMIT                             TransactionResolution = 1
+	TransactionResolution_ROLLBACK                           TransactionResolution = 2
+)
+
+// Enum value maps for TransactionResolution.
+var (
+	TransactionResolution_name = map[int32]string{
+		0: "TRANSACTION_RESOLUTION_UNSPECIFIED",
+		1: "COMMIT",
+		2: "ROLLBACK",
+	}
+	TransactionResolution_value = map[string]int32{
+		"TRANSACTION_RESOLUTION_UNSPECIFIED": 0,
+		"COMMIT":                             1,
+		"ROLLBACK":                           2,
+	}
+)
+
+func (x TransactionResolution) Enum() *TransactionResolution {
+	p := new(TransactionResolution)
+	*p = x
+	return p
+}
+
+func (x TransactionResolution) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (TransactionResolution) Descriptor() protoreflect.EnumDescriptor {
+	return file_weir_rocketmq_proto_enumTypes[5].Descriptor()
+}
+
+func (TransactionResolution) Type() protoreflect.EnumType {
+	return &file_weir_rocketmq_proto_enumTypes[5]
+}
+
+func (x TransactionResolution) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use TransactionResolution.Descriptor instead.
+func (TransactionResolution) EnumDescriptor() ([]byte, []int) {
+	return file_weir_rocketmq_proto_rawDescGZIP(), []int{5}
+}
+
 type FilterType int32
 
 const (
@@ -395,11 +447,11 @@ func (x FilterType) String() string {
 }
 
 func (FilterType) Descriptor() protoreflect.EnumDescriptor {
-	return file_weir_rocketmq_proto_enumTypes[5].Descriptor()
+	return file_weir_rocketmq_proto_enumTypes[6].Descriptor()
 }
 
 func (FilterType) Type() protoreflect.EnumType {
-	return &file_weir_rocketmq_proto_enumTypes[5]
+	return &file_weir_rocketmq_proto_enumTypes[6]
 }
 
 func (x FilterType) Number() protoreflect.EnumNumber {
@@ -408,7 +460,7 @@ func (x FilterType) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use FilterType.Descriptor instead.
 func (FilterType) EnumDescriptor() ([]byte, []int) {
-	return file_weir_rocketmq_proto_rawDescGZIP(), []int{5}
+	return file_weir_rocketmq_proto_rawDescGZIP(), []int{6}
 }
 
 type ClientType int32
@@ -456,11 +508,11 @@ func (x ClientType) String() string {
 }
 
 func (ClientType) Descriptor() protoreflect.EnumDescriptor {
-	return file_weir_rocketmq_proto_enumTypes[6].Descriptor()
+	return file_weir_rocketmq_proto_enumTypes[7].Descriptor()
 }
 
 func (ClientType) Type() protoreflect.EnumType {
-	return &file_weir_rocketmq_proto_enumTypes[6]
+	return &file_weir_rocketmq_proto_enumTypes[7]
 }
 
 func (x ClientType) Number() protoreflect.EnumNumber {
@@ -469,7 +521,7 @@ func (x ClientType) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ClientType.Descriptor instead.
 func (ClientType) EnumDescriptor() ([]byte, []int) {
-	return file_weir_rocketmq_proto_rawDescGZIP(), []int{6}
+	return file_weir_rocketmq_proto_rawDescGZIP(), []int{7}
 }
 
 type Status struct {
@@ -1272,28 +1324,29 @@ func (x *DeadLetterQueue) GetMessageId() string {
 }
 
 type SystemProperties struct {
-	state             protoimpl.MessageState `protogen:"open.v1"`
-	Tag               string                 `protobuf:"bytes,1,opt,name=tag,proto3" json:"tag,omitempty"`
-	Keys              []string               `protobuf:"bytes,2,rep,name=keys,proto3" json:"keys,omitempty"`
-	MessageId         string                 `protobuf:"bytes,3,opt,name=message_id,json=messageId,proto3" json:"message_id,omitempty"`
-	BodyDigest        *Digest                `protobuf:"bytes,4,opt,name=body_digest,json=bodyDigest,proto3" json:"body_digest,omitempty"`
-	BodyEncoding      Encoding               `protobuf:"varint,5,opt,name=body_encoding,json=bodyEncoding,proto3,enum=weir.rocketmq.Encoding" json:"body_encoding,omitempty"`
-	MessageType       MessageType            `protobuf:"varint,6,opt,name=message_type,json=messageType,proto3,enum=weir.rocketmq.MessageType" json:"message_type,omitempty"`
-	BornTimestamp     *Time                  `protobuf:"bytes,7,opt,name=born_timestamp,json=bornTimestamp,proto3" json:"born_timestamp,omitempty"`
-	BornHost          string                 `protobuf:"bytes,8,opt,name=born_host,json=bornHost,proto3" json:"born_host,omitempty"`
-	StoreTimestamp    *Time                  `protobuf:"bytes,9,opt,name=store_timestamp,json=storeTimestamp,proto3" json:"store_timestamp,omitempty"`
-	DeliveryTimestamp *Time                  `protobuf:"bytes,11,opt,name=delivery_timestamp,json=deliveryTimestamp,proto3" json:"delivery_timestamp,omitempty"`
-	ReceiptHandle     string                 `protobuf:"bytes,12,opt,name=receipt_handle,json=receiptHandle,proto3" json:"receipt_handle,omitempty"`
-	QueueId           int32                  `protobuf:"varint,13,opt,name=queue_id,json=queueId,proto3" json:"queue_id,omitempty"`
-	QueueOffset       *int64                 `protobuf:"varint,14,opt,name=queue_offset,json=queueOffset,proto3,oneof" json:"queue_offset,omitempty"`
-	DeliveryAttempt   int32                  `protobuf:"varint,16,opt,name=delivery_attempt,json=deliveryAttempt,proto3" json:"delivery_attempt,omitempty"`
-	MessageGroup      string                 `protobuf:"bytes,17,opt,name=message_group,json=messageGroup,proto3" json:"message_group,omitempty"`
-	TraceContext      string                 `protobuf:"bytes,18,opt,name=trace_context,json=traceContext,proto3" json:"trace_context,omitempty"`
-	DeadLetterQueue   *DeadLetterQueue       `protobuf:"bytes,20,opt,name=dead_letter_queue,json=deadLetterQueue,proto3" json:"dead_letter_queue,omitempty"`
-	LiteTopic         string                 `protobuf:"bytes,21,opt,name=lite_topic,json=liteTopic,proto3" json:"lite_topic,omitempty"`
-	Priority          *int32                 `protobuf:"varint,22,opt,name=priority,proto3,oneof" json:"priority,omitempty"`
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	state                               protoimpl.MessageState `protogen:"open.v1"`
+	Tag                                 string                 `protobuf:"bytes,1,opt,name=tag,proto3" json:"tag,omitempty"`
+	Keys                                []string               `protobuf:"bytes,2,rep,name=keys,proto3" json:"keys,omitempty"`
+	MessageId                           string                 `protobuf:"bytes,3,opt,name=message_id,json=messageId,proto3" json:"message_id,omitempty"`
+	BodyDigest                          *Digest                `protobuf:"bytes,4,opt,name=body_digest,json=bodyDigest,proto3" json:"body_digest,omitempty"`
+	BodyEncoding                        Encoding               `protobuf:"varint,5,opt,name=body_encoding,json=bodyEncoding,proto3,enum=weir.rocketmq.Encoding" json:"body_encoding,omitempty"`
+	MessageType                         MessageType            `protobuf:"varint,6,opt,name=message_type,json=messageType,proto3,enum=weir.rocketmq.MessageType" json:"message_type,omitempty"`
+	BornTimestamp                       *Time                  `protobuf:"bytes,7,opt,name=born_timestamp,json=bornTimestamp,proto3" json:"born_timestamp,omitempty"`
+	BornHost                            string                 `protobuf:"bytes,8,opt,name=born_host,json=bornHost,proto3" json:"born_host,omitempty"`
+	StoreTimestamp                      *Time                  `protobuf:"bytes,9,opt,name=store_timestamp,json=storeTimestamp,proto3" json:"store_timestamp,omitempty"`
+	DeliveryTimestamp                   *Time                  `protobuf:"bytes,11,opt,name=delivery_timestamp,json=deliveryTimestamp,proto3" json:"delivery_timestamp,omitempty"`
+	ReceiptHandle                       string                 `protobuf:"bytes,12,opt,name=receipt_handle,json=receiptHandle,proto3" json:"receipt_handle,omitempty"`
+	QueueId                             int32                  `protobuf:"varint,13,opt,name=queue_id,json=queueId,proto3" json:"queue_id,omitempty"`
+	QueueOffset                         *int64                 `protobuf:"varint,14,opt,name=queue_offset,json=queueOffset,proto3,oneof" json:"queue_offset,omitempty"`
+	DeliveryAttempt                     int32                  `protobuf:"varint,16,opt,name=delivery_attempt,json=deliveryAttempt,proto3" json:"delivery_attempt,omitempty"`
+	MessageGroup                        string                 `protobuf:"bytes,17,opt,name=message_group,json=messageGroup,proto3" json:"message_group,omitempty"`
+	TraceContext                        string                 `protobuf:"bytes,18,opt,name=trace_context,json=traceContext,proto3" json:"trace_context,omitempty"`
+	OrphanedTransactionRecoveryDuration *Time                  `protobuf:"bytes,19,opt,name=orphaned_transaction_recovery_duration,json=orphanedTransactionRecoveryDuration,proto3" json:"orphaned_transaction_recovery_duration,omitempty"`
+	DeadLetterQueue                     *DeadLetterQueue       `protobuf:"bytes,20,opt,name=dead_letter_queue,json=deadLetterQueue,proto3" json:"dead_letter_queue,omitempty"`
+	LiteTopic                           string                 `protobuf:"bytes,21,opt,name=lite_topic,json=liteTopic,proto3" json:"lite_topic,omitempty"`
+	Priority                            *int32                 `protobuf:"varint,22,opt,name=priority,proto3,oneof" json:"priority,omitempty"`
+	unknownFields                       protoimpl.UnknownFields
+	sizeCache                           protoimpl.SizeCache
 }
 
 func (x *SystemProperties) Reset() {
@@ -1436,6 +1489,13 @@ func (x *SystemProperties) GetTraceContext() string {
 		return x.TraceContext
 	}
 	return ""
+}
+
+func (x *SystemProperties) GetOrphanedTransactionRecoveryDuration() *Time {
+	if x != nil {
+		return x.OrphanedTransactionRecoveryDuration
+	}
+	return nil
 }
 
 func (x *SystemProperties) GetDeadLetterQueue() *DeadLetterQueue {
@@ -1628,6 +1688,7 @@ type SendResultEntry struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Status        *Status                `protobuf:"bytes,1,opt,name=status,proto3" json:"status,omitempty"`
 	MessageId     string                 `protobuf:"bytes,2,opt,name=message_id,json=messageId,proto3" json:"message_id,omitempty"`
+	TransactionId string                 `protobuf:"bytes,3,opt,name=transaction_id,json=transactionId,proto3" json:"transaction_id,omitempty"`
 	Offset        int64                  `protobuf:"varint,4,opt,name=offset,proto3" json:"offset,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1673,6 +1734,13 @@ func (x *SendResultEntry) GetStatus() *Status {
 func (x *SendResultEntry) GetMessageId() string {
 	if x != nil {
 		return x.MessageId
+	}
+	return ""
+}
+
+func (x *SendResultEntry) GetTransactionId() string {
+	if x != nil {
+		return x.TransactionId
 	}
 	return ""
 }
@@ -1736,6 +1804,118 @@ func (x *SendMessageResponse) GetEntries() []*SendResultEntry {
 	return nil
 }
 
+type EndTransactionRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	MessageId     string                 `protobuf:"bytes,2,opt,name=message_id,json=messageId,proto3" json:"message_id,omitempty"`
+	TransactionId string                 `protobuf:"bytes,3,opt,name=transaction_id,json=transactionId,proto3" json:"transaction_id,omitempty"`
+	Resolution    TransactionResolution  `protobuf:"varint,4,opt,name=resolution,proto3,enum=weir.rocketmq.TransactionResolution" json:"resolution,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *EndTransactionRequest) Reset() {
+	*x = EndTransactionRequest{}
+	mi := &file_weir_rocketmq_proto_msgTypes[21]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EndTransactionRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EndTransactionRequest) ProtoMessage() {}
+
+func (x *EndTransactionRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_weir_rocketmq_proto_msgTypes[21]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EndTransactionRequest.ProtoReflect.Descriptor instead.
+func (*EndTransactionRequest) Descriptor() ([]byte, []int) {
+	return file_weir_rocketmq_proto_rawDescGZIP(), []int{21}
+}
+
+func (x *EndTransactionRequest) GetMessageId() string {
+	if x != nil {
+		return x.MessageId
+	}
+	return ""
+}
+
+func (x *EndTransactionRequest) GetTransactionId() string {
+	if x != nil {
+		return x.TransactionId
+	}
+	return ""
+}
+
+func (x *EndTransactionRequest) GetResolution() TransactionResolution {
+	if x != nil {
+		return x.Resolution
+	}
+	return TransactionResolution_TRANSACTION_RESOLUTION_UNSPECIFIED
+}
+
+type RecoverOrphanedTransactionCommand struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Message       *Message               `protobuf:"bytes,1,opt,name=message,proto3" json:"message,omitempty"`
+	TransactionId string                 `protobuf:"bytes,2,opt,name=transaction_id,json=transactionId,proto3" json:"transaction_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RecoverOrphanedTransactionCommand) Reset() {
+	*x = RecoverOrphanedTransactionCommand{}
+	mi := &file_weir_rocketmq_proto_msgTypes[22]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RecoverOrphanedTransactionCommand) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RecoverOrphanedTransactionCommand) ProtoMessage() {}
+
+func (x *RecoverOrphanedTransactionCommand) ProtoReflect() protoreflect.Message {
+	mi := &file_weir_rocketmq_proto_msgTypes[22]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RecoverOrphanedTransactionCommand.ProtoReflect.Descriptor instead.
+func (*RecoverOrphanedTransactionCommand) Descriptor() ([]byte, []int) {
+	return file_weir_rocketmq_proto_rawDescGZIP(), []int{22}
+}
+
+func (x *RecoverOrphanedTransactionCommand) GetMessage() *Message {
+	if x != nil {
+		return x.Message
+	}
+	return nil
+}
+
+func (x *RecoverOrphanedTransactionCommand) GetTransactionId() string {
+	if x != nil {
+		return x.TransactionId
+	}
+	return ""
+}
+
 type FilterExpression struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Type          FilterType             `protobuf:"varint,1,opt,name=type,proto3,enum=weir.rocketmq.FilterType" json:"type,omitempty"`
@@ -1746,7 +1926,7 @@ type FilterExpression struct {
 
 func (x *FilterExpression) Reset() {
 	*x = FilterExpression{}
-	mi := &file_weir_rocketmq_proto_msgTypes[21]
+	mi := &file_weir_rocketmq_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1758,7 +1938,7 @@ func (x *FilterExpression) String() string {
 func (*FilterExpression) ProtoMessage() {}
 
 func (x *FilterExpression) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_rocketmq_proto_msgTypes[21]
+	mi := &file_weir_rocketmq_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1771,7 +1951,7 @@ func (x *FilterExpression) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FilterExpression.ProtoReflect.Descriptor instead.
 func (*FilterExpression) Descriptor() ([]byte, []int) {
-	return file_weir_rocketmq_proto_rawDescGZIP(), []int{21}
+	return file_weir_rocketmq_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *FilterExpression) GetType() FilterType {
@@ -1804,7 +1984,7 @@ type ReceiveMessageRequest struct {
 
 func (x *ReceiveMessageRequest) Reset() {
 	*x = ReceiveMessageRequest{}
-	mi := &file_weir_rocketmq_proto_msgTypes[22]
+	mi := &file_weir_rocketmq_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1816,7 +1996,7 @@ func (x *ReceiveMessageRequest) String() string {
 func (*ReceiveMessageRequest) ProtoMessage() {}
 
 func (x *ReceiveMessageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_rocketmq_proto_msgTypes[22]
+	mi := &file_weir_rocketmq_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1829,7 +2009,7 @@ func (x *ReceiveMessageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReceiveMessageRequest.ProtoReflect.Descriptor instead.
 func (*ReceiveMessageRequest) Descriptor() ([]byte, []int) {
-	return file_weir_rocketmq_proto_rawDescGZIP(), []int{22}
+	return file_weir_rocketmq_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ReceiveMessageRequest) GetGroup() *Resource {
@@ -1900,7 +2080,7 @@ type ReceiveMessageResponse struct {
 
 func (x *ReceiveMessageResponse) Reset() {
 	*x = ReceiveMessageResponse{}
-	mi := &file_weir_rocketmq_proto_msgTypes[23]
+	mi := &file_weir_rocketmq_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1912,7 +2092,7 @@ func (x *ReceiveMessageResponse) String() string {
 func (*ReceiveMessageResponse) ProtoMessage() {}
 
 func (x *ReceiveMessageResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_rocketmq_proto_msgTypes[23]
+	mi := &file_weir_rocketmq_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1925,7 +2105,7 @@ func (x *ReceiveMessageResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReceiveMessageResponse.ProtoReflect.Descriptor instead.
 func (*ReceiveMessageResponse) Descriptor() ([]byte, []int) {
-	return file_weir_rocketmq_proto_rawDescGZIP(), []int{23}
+	return file_weir_rocketmq_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ReceiveMessageResponse) GetStatus() *Status {
@@ -1959,7 +2139,7 @@ type AckMessageEntry struct {
 
 func (x *AckMessageEntry) Reset() {
 	*x = AckMessageEntry{}
-	mi := &file_weir_rocketmq_proto_msgTypes[24]
+	mi := &file_weir_rocketmq_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1971,7 +2151,7 @@ func (x *AckMessageEntry) String() string {
 func (*AckMessageEntry) ProtoMessage() {}
 
 func (x *AckMessageEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_rocketmq_proto_msgTypes[24]
+	mi := &file_weir_rocketmq_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1984,7 +2164,7 @@ func (x *AckMessageEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AckMessageEntry.ProtoReflect.Descriptor instead.
 func (*AckMessageEntry) Descriptor() ([]byte, []int) {
-	return file_weir_rocketmq_proto_rawDescGZIP(), []int{24}
+	return file_weir_rocketmq_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *AckMessageEntry) GetMessageId() string {
@@ -2012,7 +2192,7 @@ type AckMessageRequest struct {
 
 func (x *AckMessageRequest) Reset() {
 	*x = AckMessageRequest{}
-	mi := &file_weir_rocketmq_proto_msgTypes[25]
+	mi := &file_weir_rocketmq_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2024,7 +2204,7 @@ func (x *AckMessageRequest) String() string {
 func (*AckMessageRequest) ProtoMessage() {}
 
 func (x *AckMessageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_rocketmq_proto_msgTypes[25]
+	mi := &file_weir_rocketmq_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2037,7 +2217,7 @@ func (x *AckMessageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AckMessageRequest.ProtoReflect.Descriptor instead.
 func (*AckMessageRequest) Descriptor() ([]byte, []int) {
-	return file_weir_rocketmq_proto_rawDescGZIP(), []int{25}
+	return file_weir_rocketmq_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *AckMessageRequest) GetGroup() *Resource {
@@ -2072,7 +2252,7 @@ type AckMessageResultEntry struct {
 
 func (x *AckMessageResultEntry) Reset() {
 	*x = AckMessageResultEntry{}
-	mi := &file_weir_rocketmq_proto_msgTypes[26]
+	mi := &file_weir_rocketmq_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2084,7 +2264,7 @@ func (x *AckMessageResultEntry) String() string {
 func (*AckMessageResultEntry) ProtoMessage() {}
 
 func (x *AckMessageResultEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_rocketmq_proto_msgTypes[26]
+	mi := &file_weir_rocketmq_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2097,7 +2277,7 @@ func (x *AckMessageResultEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AckMessageResultEntry.ProtoReflect.Descriptor instead.
 func (*AckMessageResultEntry) Descriptor() ([]byte, []int) {
-	return file_weir_rocketmq_proto_rawDescGZIP(), []int{26}
+	return file_weir_rocketmq_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *AckMessageResultEntry) GetMessageId() string {
@@ -2131,7 +2311,7 @@ type AckMessageResponse struct {
 
 func (x *AckMessageResponse) Reset() {
 	*x = AckMessageResponse{}
-	mi := &file_weir_rocketmq_proto_msgTypes[27]
+	mi := &file_weir_rocketmq_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2143,7 +2323,7 @@ func (x *AckMessageResponse) String() string {
 func (*AckMessageResponse) ProtoMessage() {}
 
 func (x *AckMessageResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_rocketmq_proto_msgTypes[27]
+	mi := &file_weir_rocketmq_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2156,7 +2336,7 @@ func (x *AckMessageResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AckMessageResponse.ProtoReflect.Descriptor instead.
 func (*AckMessageResponse) Descriptor() ([]byte, []int) {
-	return file_weir_rocketmq_proto_rawDescGZIP(), []int{27}
+	return file_weir_rocketmq_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *AckMessageResponse) GetStatus() *Status {
@@ -2185,7 +2365,7 @@ type ChangeInvisibleDurationRequest struct {
 
 func (x *ChangeInvisibleDurationRequest) Reset() {
 	*x = ChangeInvisibleDurationRequest{}
-	mi := &file_weir_rocketmq_proto_msgTypes[28]
+	mi := &file_weir_rocketmq_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2197,7 +2377,7 @@ func (x *ChangeInvisibleDurationRequest) String() string {
 func (*ChangeInvisibleDurationRequest) ProtoMessage() {}
 
 func (x *ChangeInvisibleDurationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_rocketmq_proto_msgTypes[28]
+	mi := &file_weir_rocketmq_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2210,7 +2390,7 @@ func (x *ChangeInvisibleDurationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeInvisibleDurationRequest.ProtoReflect.Descriptor instead.
 func (*ChangeInvisibleDurationRequest) Descriptor() ([]byte, []int) {
-	return file_weir_rocketmq_proto_rawDescGZIP(), []int{28}
+	return file_weir_rocketmq_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *ChangeInvisibleDurationRequest) GetGroup() *Resource {
@@ -2251,7 +2431,7 @@ type ChangeInvisibleDurationResponse struct {
 
 func (x *ChangeInvisibleDurationResponse) Reset() {
 	*x = ChangeInvisibleDurationResponse{}
-	mi := &file_weir_rocketmq_proto_msgTypes[29]
+	mi := &file_weir_rocketmq_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2263,7 +2443,7 @@ func (x *ChangeInvisibleDurationResponse) String() string {
 func (*ChangeInvisibleDurationResponse) ProtoMessage() {}
 
 func (x *ChangeInvisibleDurationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_rocketmq_proto_msgTypes[29]
+	mi := &file_weir_rocketmq_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2276,7 +2456,7 @@ func (x *ChangeInvisibleDurationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeInvisibleDurationResponse.ProtoReflect.Descriptor instead.
 func (*ChangeInvisibleDurationResponse) Descriptor() ([]byte, []int) {
-	return file_weir_rocketmq_proto_rawDescGZIP(), []int{29}
+	return file_weir_rocketmq_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ChangeInvisibleDurationResponse) GetStatus() *Status {
@@ -2304,7 +2484,7 @@ type ForwardMessageToDeadLetterQueueRequest struct {
 
 func (x *ForwardMessageToDeadLetterQueueRequest) Reset() {
 	*x = ForwardMessageToDeadLetterQueueRequest{}
-	mi := &file_weir_rocketmq_proto_msgTypes[30]
+	mi := &file_weir_rocketmq_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2316,7 +2496,7 @@ func (x *ForwardMessageToDeadLetterQueueRequest) String() string {
 func (*ForwardMessageToDeadLetterQueueRequest) ProtoMessage() {}
 
 func (x *ForwardMessageToDeadLetterQueueRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_rocketmq_proto_msgTypes[30]
+	mi := &file_weir_rocketmq_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2329,7 +2509,7 @@ func (x *ForwardMessageToDeadLetterQueueRequest) ProtoReflect() protoreflect.Mes
 
 // Deprecated: Use ForwardMessageToDeadLetterQueueRequest.ProtoReflect.Descriptor instead.
 func (*ForwardMessageToDeadLetterQueueRequest) Descriptor() ([]byte, []int) {
-	return file_weir_rocketmq_proto_rawDescGZIP(), []int{30}
+	return file_weir_rocketmq_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *ForwardMessageToDeadLetterQueueRequest) GetGroup() *Resource {
@@ -2362,7 +2542,7 @@ type HeartbeatRequest struct {
 
 func (x *HeartbeatRequest) Reset() {
 	*x = HeartbeatRequest{}
-	mi := &file_weir_rocketmq_proto_msgTypes[31]
+	mi := &file_weir_rocketmq_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2374,7 +2554,7 @@ func (x *HeartbeatRequest) String() string {
 func (*HeartbeatRequest) ProtoMessage() {}
 
 func (x *HeartbeatRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_rocketmq_proto_msgTypes[31]
+	mi := &file_weir_rocketmq_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2387,7 +2567,7 @@ func (x *HeartbeatRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeartbeatRequest.ProtoReflect.Descriptor instead.
 func (*HeartbeatRequest) Descriptor() ([]byte, []int) {
-	return file_weir_rocketmq_proto_rawDescGZIP(), []int{31}
+	return file_weir_rocketmq_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *HeartbeatRequest) GetClientType() ClientType {
@@ -2406,7 +2586,7 @@ type NotifyClientTerminationRequest struct {
 
 func (x *NotifyClientTerminationRequest) Reset() {
 	*x = NotifyClientTerminationRequest{}
-	mi := &file_weir_rocketmq_proto_msgTypes[32]
+	mi := &file_weir_rocketmq_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2418,7 +2598,7 @@ func (x *NotifyClientTerminationRequest) String() string {
 func (*NotifyClientTerminationRequest) ProtoMessage() {}
 
 func (x *NotifyClientTerminationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_rocketmq_proto_msgTypes[32]
+	mi := &file_weir_rocketmq_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2431,7 +2611,7 @@ func (x *NotifyClientTerminationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NotifyClientTerminationRequest.ProtoReflect.Descriptor instead.
 func (*NotifyClientTerminationRequest) Descriptor() ([]byte, []int) {
-	return file_weir_rocketmq_proto_rawDescGZIP(), []int{32}
+	return file_weir_rocketmq_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *NotifyClientTerminationRequest) GetGroup() *Resource {
@@ -2452,7 +2632,7 @@ type ExponentialBackoff struct {
 
 func (x *ExponentialBackoff) Reset() {
 	*x = ExponentialBackoff{}
-	mi := &file_weir_rocketmq_proto_msgTypes[33]
+	mi := &file_weir_rocketmq_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2464,7 +2644,7 @@ func (x *ExponentialBackoff) String() string {
 func (*ExponentialBackoff) ProtoMessage() {}
 
 func (x *ExponentialBackoff) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_rocketmq_proto_msgTypes[33]
+	mi := &file_weir_rocketmq_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2477,7 +2657,7 @@ func (x *ExponentialBackoff) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExponentialBackoff.ProtoReflect.Descriptor instead.
 func (*ExponentialBackoff) Descriptor() ([]byte, []int) {
-	return file_weir_rocketmq_proto_rawDescGZIP(), []int{33}
+	return file_weir_rocketmq_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *ExponentialBackoff) GetInitial() *Time {
@@ -2510,7 +2690,7 @@ type CustomizedBackoff struct {
 
 func (x *CustomizedBackoff) Reset() {
 	*x = CustomizedBackoff{}
-	mi := &file_weir_rocketmq_proto_msgTypes[34]
+	mi := &file_weir_rocketmq_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2522,7 +2702,7 @@ func (x *CustomizedBackoff) String() string {
 func (*CustomizedBackoff) ProtoMessage() {}
 
 func (x *CustomizedBackoff) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_rocketmq_proto_msgTypes[34]
+	mi := &file_weir_rocketmq_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2535,7 +2715,7 @@ func (x *CustomizedBackoff) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CustomizedBackoff.ProtoReflect.Descriptor instead.
 func (*CustomizedBackoff) Descriptor() ([]byte, []int) {
-	return file_weir_rocketmq_proto_rawDescGZIP(), []int{34}
+	return file_weir_rocketmq_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *CustomizedBackoff) GetNext() []*Time {
@@ -2556,7 +2736,7 @@ type RetryPolicy struct {
 
 func (x *RetryPolicy) Reset() {
 	*x = RetryPolicy{}
-	mi := &file_weir_rocketmq_proto_msgTypes[35]
+	mi := &file_weir_rocketmq_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2568,7 +2748,7 @@ func (x *RetryPolicy) String() string {
 func (*RetryPolicy) ProtoMessage() {}
 
 func (x *RetryPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_rocketmq_proto_msgTypes[35]
+	mi := &file_weir_rocketmq_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2581,7 +2761,7 @@ func (x *RetryPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetryPolicy.ProtoReflect.Descriptor instead.
 func (*RetryPolicy) Descriptor() ([]byte, []int) {
-	return file_weir_rocketmq_proto_rawDescGZIP(), []int{35}
+	return file_weir_rocketmq_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *RetryPolicy) GetMaxAttempts() int32 {
@@ -2607,6 +2787,7 @@ func (x *RetryPolicy) GetCustomizedBackoff() *CustomizedBackoff {
 
 type Publishing struct {
 	state               protoimpl.MessageState `protogen:"open.v1"`
+	Topics              []*Resource            `protobuf:"bytes,1,rep,name=topics,proto3" json:"topics,omitempty"`
 	MaxBodySize         int32                  `protobuf:"varint,2,opt,name=max_body_size,json=maxBodySize,proto3" json:"max_body_size,omitempty"`
 	ValidateMessageType bool                   `protobuf:"varint,3,opt,name=validate_message_type,json=validateMessageType,proto3" json:"validate_message_type,omitempty"`
 	unknownFields       protoimpl.UnknownFields
@@ -2615,7 +2796,7 @@ type Publishing struct {
 
 func (x *Publishing) Reset() {
 	*x = Publishing{}
-	mi := &file_weir_rocketmq_proto_msgTypes[36]
+	mi := &file_weir_rocketmq_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2627,7 +2808,7 @@ func (x *Publishing) String() string {
 func (*Publishing) ProtoMessage() {}
 
 func (x *Publishing) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_rocketmq_proto_msgTypes[36]
+	mi := &file_weir_rocketmq_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2640,7 +2821,14 @@ func (x *Publishing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Publishing.ProtoReflect.Descriptor instead.
 func (*Publishing) Descriptor() ([]byte, []int) {
-	return file_weir_rocketmq_proto_rawDescGZIP(), []int{36}
+	return file_weir_rocketmq_proto_rawDescGZIP(), []int{38}
+}
+
+func (x *Publishing) GetTopics() []*Resource {
+	if x != nil {
+		return x.Topics
+	}
+	return nil
 }
 
 func (x *Publishing) GetMaxBodySize() int32 {
@@ -2668,7 +2856,7 @@ type Subscription struct {
 
 func (x *Subscription) Reset() {
 	*x = Subscription{}
-	mi := &file_weir_rocketmq_proto_msgTypes[37]
+	mi := &file_weir_rocketmq_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2680,7 +2868,7 @@ func (x *Subscription) String() string {
 func (*Subscription) ProtoMessage() {}
 
 func (x *Subscription) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_rocketmq_proto_msgTypes[37]
+	mi := &file_weir_rocketmq_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2693,7 +2881,7 @@ func (x *Subscription) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Subscription.ProtoReflect.Descriptor instead.
 func (*Subscription) Descriptor() ([]byte, []int) {
-	return file_weir_rocketmq_proto_rawDescGZIP(), []int{37}
+	return file_weir_rocketmq_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Subscription) GetGroup() *Resource {
@@ -2726,7 +2914,7 @@ type Metric struct {
 
 func (x *Metric) Reset() {
 	*x = Metric{}
-	mi := &file_weir_rocketmq_proto_msgTypes[38]
+	mi := &file_weir_rocketmq_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2738,7 +2926,7 @@ func (x *Metric) String() string {
 func (*Metric) ProtoMessage() {}
 
 func (x *Metric) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_rocketmq_proto_msgTypes[38]
+	mi := &file_weir_rocketmq_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2751,7 +2939,7 @@ func (x *Metric) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Metric.ProtoReflect.Descriptor instead.
 func (*Metric) Descriptor() ([]byte, []int) {
-	return file_weir_rocketmq_proto_rawDescGZIP(), []int{38}
+	return file_weir_rocketmq_proto_rawDescGZIP(), []int{40}
 }
 
 type Settings struct {
@@ -2767,7 +2955,7 @@ type Settings struct {
 
 func (x *Settings) Reset() {
 	*x = Settings{}
-	mi := &file_weir_rocketmq_proto_msgTypes[39]
+	mi := &file_weir_rocketmq_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2779,7 +2967,7 @@ func (x *Settings) String() string {
 func (*Settings) ProtoMessage() {}
 
 func (x *Settings) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_rocketmq_proto_msgTypes[39]
+	mi := &file_weir_rocketmq_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2792,7 +2980,7 @@ func (x *Settings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Settings.ProtoReflect.Descriptor instead.
 func (*Settings) Descriptor() ([]byte, []int) {
-	return file_weir_rocketmq_proto_rawDescGZIP(), []int{39}
+	return file_weir_rocketmq_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *Settings) GetClientType() ClientType {
@@ -2831,16 +3019,17 @@ func (x *Settings) GetMetric() *Metric {
 }
 
 type TelemetryCommand struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Status        *Status                `protobuf:"bytes,1,opt,name=status,proto3" json:"status,omitempty"`
-	Settings      *Settings              `protobuf:"bytes,2,opt,name=settings,proto3" json:"settings,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state                             protoimpl.MessageState             `protogen:"open.v1"`
+	Status                            *Status                            `protobuf:"bytes,1,opt,name=status,proto3" json:"status,omitempty"`
+	Settings                          *Settings                          `protobuf:"bytes,2,opt,name=settings,proto3" json:"settings,omitempty"`
+	RecoverOrphanedTransactionCommand *RecoverOrphanedTransactionCommand `protobuf:"bytes,5,opt,name=recover_orphaned_transaction_command,json=recoverOrphanedTransactionCommand,proto3" json:"recover_orphaned_transaction_command,omitempty"`
+	unknownFields                     protoimpl.UnknownFields
+	sizeCache                         protoimpl.SizeCache
 }
 
 func (x *TelemetryCommand) Reset() {
 	*x = TelemetryCommand{}
-	mi := &file_weir_rocketmq_proto_msgTypes[40]
+	mi := &file_weir_rocketmq_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2852,7 +3041,7 @@ func (x *TelemetryCommand) String() string {
 func (*TelemetryCommand) ProtoMessage() {}
 
 func (x *TelemetryCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_rocketmq_proto_msgTypes[40]
+	mi := &file_weir_rocketmq_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2865,7 +3054,7 @@ func (x *TelemetryCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TelemetryCommand.ProtoReflect.Descriptor instead.
 func (*TelemetryCommand) Descriptor() ([]byte, []int) {
-	return file_weir_rocketmq_proto_rawDescGZIP(), []int{40}
+	return file_weir_rocketmq_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *TelemetryCommand) GetStatus() *Status {
@@ -2878,6 +3067,13 @@ func (x *TelemetryCommand) GetStatus() *Status {
 func (x *TelemetryCommand) GetSettings() *Settings {
 	if x != nil {
 		return x.Settings
+	}
+	return nil
+}
+
+func (x *TelemetryCommand) GetRecoverOrphanedTransactionCommand() *RecoverOrphanedTransactionCommand {
+	if x != nil {
+		return x.RecoverOrphanedTransactionCommand
 	}
 	return nil
 }
@@ -2937,7 +3133,7 @@ const file_weir_rocketmq_proto_rawDesc = "" +
 	"\x0fDeadLetterQueue\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1d\n" +
 	"\n" +
-	"message_id\x18\x02 \x01(\tR\tmessageId\"\xf0\x06\n" +
+	"message_id\x18\x02 \x01(\tR\tmessageId\"\xda\a\n" +
 	"\x10SystemProperties\x12\x10\n" +
 	"\x03tag\x18\x01 \x01(\tR\x03tag\x12\x12\n" +
 	"\x04keys\x18\x02 \x03(\tR\x04keys\x12\x1d\n" +
@@ -2956,7 +3152,8 @@ const file_weir_rocketmq_proto_rawDesc = "" +
 	"\fqueue_offset\x18\x0e \x01(\x03H\x00R\vqueueOffset\x88\x01\x01\x12)\n" +
 	"\x10delivery_attempt\x18\x10 \x01(\x05R\x0fdeliveryAttempt\x12#\n" +
 	"\rmessage_group\x18\x11 \x01(\tR\fmessageGroup\x12#\n" +
-	"\rtrace_context\x18\x12 \x01(\tR\ftraceContext\x12J\n" +
+	"\rtrace_context\x18\x12 \x01(\tR\ftraceContext\x12h\n" +
+	"&orphaned_transaction_recovery_duration\x18\x13 \x01(\v2\x13.weir.rocketmq.TimeR#orphanedTransactionRecoveryDuration\x12J\n" +
 	"\x11dead_letter_queue\x18\x14 \x01(\v2\x1e.weir.rocketmq.DeadLetterQueueR\x0fdeadLetterQueue\x12\x1d\n" +
 	"\n" +
 	"lite_topic\x18\x15 \x01(\tR\tliteTopic\x12\x1f\n" +
@@ -2972,15 +3169,26 @@ const file_weir_rocketmq_proto_rawDesc = "" +
 	"\x11system_properties\x18\x03 \x01(\v2\x1f.weir.rocketmq.SystemPropertiesR\x10systemProperties\x12\x12\n" +
 	"\x04body\x18\x04 \x01(\fR\x04body\"H\n" +
 	"\x12SendMessageRequest\x122\n" +
-	"\bmessages\x18\x01 \x03(\v2\x16.weir.rocketmq.MessageR\bmessages\"w\n" +
+	"\bmessages\x18\x01 \x03(\v2\x16.weir.rocketmq.MessageR\bmessages\"\x9e\x01\n" +
 	"\x0fSendResultEntry\x12-\n" +
 	"\x06status\x18\x01 \x01(\v2\x15.weir.rocketmq.StatusR\x06status\x12\x1d\n" +
 	"\n" +
-	"message_id\x18\x02 \x01(\tR\tmessageId\x12\x16\n" +
+	"message_id\x18\x02 \x01(\tR\tmessageId\x12%\n" +
+	"\x0etransaction_id\x18\x03 \x01(\tR\rtransactionId\x12\x16\n" +
 	"\x06offset\x18\x04 \x01(\x03R\x06offset\"~\n" +
 	"\x13SendMessageResponse\x12-\n" +
 	"\x06status\x18\x01 \x01(\v2\x15.weir.rocketmq.StatusR\x06status\x128\n" +
-	"\aentries\x18\x02 \x03(\v2\x1e.weir.rocketmq.SendResultEntryR\aentries\"a\n" +
+	"\aentries\x18\x02 \x03(\v2\x1e.weir.rocketmq.SendResultEntryR\aentries\"\xa3\x01\n" +
+	"\x15EndTransactionRequest\x12\x1d\n" +
+	"\n" +
+	"message_id\x18\x02 \x01(\tR\tmessageId\x12%\n" +
+	"\x0etransaction_id\x18\x03 \x01(\tR\rtransactionId\x12D\n" +
+	"\n" +
+	"resolution\x18\x04 \x01(\x0e2$.weir.rocketmq.TransactionResolutionR\n" +
+	"resolution\"|\n" +
+	"!RecoverOrphanedTransactionCommand\x120\n" +
+	"\amessage\x18\x01 \x01(\v2\x16.weir.rocketmq.MessageR\amessage\x12%\n" +
+	"\x0etransaction_id\x18\x02 \x01(\tR\rtransactionId\"a\n" +
 	"\x10FilterExpression\x12-\n" +
 	"\x04type\x18\x01 \x01(\x0e2\x19.weir.rocketmq.FilterTypeR\x04type\x12\x1e\n" +
 	"\n" +
@@ -3046,9 +3254,10 @@ const file_weir_rocketmq_proto_rawDesc = "" +
 	"\vRetryPolicy\x12!\n" +
 	"\fmax_attempts\x18\x01 \x01(\x05R\vmaxAttempts\x12R\n" +
 	"\x13exponential_backoff\x18\x02 \x01(\v2!.weir.rocketmq.ExponentialBackoffR\x12exponentialBackoff\x12O\n" +
-	"\x12customized_backoff\x18\x03 \x01(\v2 .weir.rocketmq.CustomizedBackoffR\x11customizedBackoff\"d\n" +
+	"\x12customized_backoff\x18\x03 \x01(\v2 .weir.rocketmq.CustomizedBackoffR\x11customizedBackoff\"\x95\x01\n" +
 	"\n" +
-	"Publishing\x12\"\n" +
+	"Publishing\x12/\n" +
+	"\x06topics\x18\x01 \x03(\v2\x17.weir.rocketmq.ResourceR\x06topics\x12\"\n" +
 	"\rmax_body_size\x18\x02 \x01(\x05R\vmaxBodySize\x122\n" +
 	"\x15validate_message_type\x18\x03 \x01(\bR\x13validateMessageType\"\xb2\x01\n" +
 	"\fSubscription\x12-\n" +
@@ -3064,10 +3273,11 @@ const file_weir_rocketmq_proto_rawDesc = "" +
 	"publishing\x18\x05 \x01(\v2\x19.weir.rocketmq.PublishingR\n" +
 	"publishing\x12?\n" +
 	"\fsubscription\x18\x06 \x01(\v2\x1b.weir.rocketmq.SubscriptionR\fsubscription\x12-\n" +
-	"\x06metric\x18\b \x01(\v2\x15.weir.rocketmq.MetricR\x06metric\"v\n" +
+	"\x06metric\x18\b \x01(\v2\x15.weir.rocketmq.MetricR\x06metric\"\xfa\x01\n" +
 	"\x10TelemetryCommand\x12-\n" +
 	"\x06status\x18\x01 \x01(\v2\x15.weir.rocketmq.StatusR\x06status\x123\n" +
-	"\bsettings\x18\x02 \x01(\v2\x17.weir.rocketmq.SettingsR\bsettings*\xb4\x06\n" +
+	"\bsettings\x18\x02 \x01(\v2\x17.weir.rocketmq.SettingsR\bsettings\x12\x81\x01\n" +
+	"$recover_orphaned_transaction_command\x18\x05 \x01(\v20.weir.rocketmq.RecoverOrphanedTransactionCommandR!recoverOrphanedTransactionCommand*\xd2\x06\n" +
 	"\x04Code\x12\x14\n" +
 	"\x10CODE_UNSPECIFIED\x10\x00\x12\b\n" +
 	"\x02OK\x10\xa0\x9c\x01\x12\x16\n" +
@@ -3079,7 +3289,8 @@ const file_weir_rocketmq_proto_rawDesc = "" +
 	"\x13ILLEGAL_MESSAGE_TAG\x10ĸ\x02\x12\x19\n" +
 	"\x13ILLEGAL_MESSAGE_KEY\x10Ÿ\x02\x12\x1b\n" +
 	"\x15ILLEGAL_MESSAGE_GROUP\x10Ƹ\x02\x12\"\n" +
-	"\x1cILLEGAL_MESSAGE_PROPERTY_KEY\x10Ǹ\x02\x12\x18\n" +
+	"\x1cILLEGAL_MESSAGE_PROPERTY_KEY\x10Ǹ\x02\x12\x1c\n" +
+	"\x16INVALID_TRANSACTION_ID\x10ȸ\x02\x12\x18\n" +
 	"\x12ILLEGAL_MESSAGE_ID\x10ɸ\x02\x12\x1f\n" +
 	"\x19ILLEGAL_FILTER_EXPRESSION\x10ʸ\x02\x12\x1c\n" +
 	"\x16ILLEGAL_INVISIBLE_TIME\x10˸\x02\x12\x1b\n" +
@@ -3121,7 +3332,12 @@ const file_weir_rocketmq_proto_rawDesc = "" +
 	"\n" +
 	"DigestType\x12\x1b\n" +
 	"\x17DIGEST_TYPE_UNSPECIFIED\x10\x00\x12\a\n" +
-	"\x03MD5\x10\x02*;\n" +
+	"\x03MD5\x10\x02*Y\n" +
+	"\x15TransactionResolution\x12&\n" +
+	"\"TRANSACTION_RESOLUTION_UNSPECIFIED\x10\x00\x12\n" +
+	"\n" +
+	"\x06COMMIT\x10\x01\x12\f\n" +
+	"\bROLLBACK\x10\x02*;\n" +
 	"\n" +
 	"FilterType\x12\x1b\n" +
 	"\x17FILTER_TYPE_UNSPECIFIED\x10\x00\x12\a\n" +
@@ -3149,134 +3365,142 @@ func file_weir_rocketmq_proto_rawDescGZIP() []byte {
 	return file_weir_rocketmq_proto_rawDescData
 }
 
-var file_weir_rocketmq_proto_enumTypes = make([]protoimpl.EnumInfo, 7)
-var file_weir_rocketmq_proto_msgTypes = make([]protoimpl.MessageInfo, 41)
+var file_weir_rocketmq_proto_enumTypes = make([]protoimpl.EnumInfo, 8)
+var file_weir_rocketmq_proto_msgTypes = make([]protoimpl.MessageInfo, 43)
 var file_weir_rocketmq_proto_goTypes = []any{
 	(Code)(0),                                      // 0: weir.rocketmq.Code
 	(Permission)(0),                                // 1: weir.rocketmq.Permission
 	(MessageType)(0),                               // 2: weir.rocketmq.MessageType
 	(Encoding)(0),                                  // 3: weir.rocketmq.Encoding
 	(DigestType)(0),                                // 4: weir.rocketmq.DigestType
-	(FilterType)(0),                                // 5: weir.rocketmq.FilterType
-	(ClientType)(0),                                // 6: weir.rocketmq.ClientType
-	(*Status)(nil),                                 // 7: weir.rocketmq.Status
-	(*StatusResponse)(nil),                         // 8: weir.rocketmq.StatusResponse
-	(*Time)(nil),                                   // 9: weir.rocketmq.Time
-	(*Resource)(nil),                               // 10: weir.rocketmq.Resource
-	(*Address)(nil),                                // 11: weir.rocketmq.Address
-	(*Endpoints)(nil),                              // 12: weir.rocketmq.Endpoints
-	(*Broker)(nil),                                 // 13: weir.rocketmq.Broker
-	(*MessageQueue)(nil),                           // 14: weir.rocketmq.MessageQueue
-	(*QueryRouteRequest)(nil),                      // 15: weir.rocketmq.QueryRouteRequest
-	(*QueryRouteResponse)(nil),                     // 16: weir.rocketmq.QueryRouteResponse
-	(*QueryAssignmentRequest)(nil),                 // 17: weir.rocketmq.QueryAssignmentRequest
-	(*Assignment)(nil),                             // 18: weir.rocketmq.Assignment
-	(*QueryAssignmentResponse)(nil),                // 19: weir.rocketmq.QueryAssignmentResponse
-	(*Digest)(nil),                                 // 20: weir.rocketmq.Digest
-	(*DeadLetterQueue)(nil),                        // 21: weir.rocketmq.DeadLetterQueue
-	(*SystemProperties)(nil),                       // 22: weir.rocketmq.SystemProperties
-	(*Property)(nil),                               // 23: weir.rocketmq.Property
-	(*Message)(nil),                                // 24: weir.rocketmq.Message
-	(*SendMessageRequest)(nil),                     // 25: weir.rocketmq.SendMessageRequest
-	(*SendResultEntry)(nil),                        // 26: weir.rocketmq.SendResultEntry
-	(*SendMessageResponse)(nil),                    // 27: weir.rocketmq.SendMessageResponse
-	(*FilterExpression)(nil),                       // 28: weir.rocketmq.FilterExpression
-	(*ReceiveMessageRequest)(nil),                  // 29: weir.rocketmq.ReceiveMessageRequest
-	(*ReceiveMessageResponse)(nil),                 // 30: weir.rocketmq.ReceiveMessageResponse
-	(*AckMessageEntry)(nil),                        // 31: weir.rocketmq.AckMessageEntry
-	(*AckMessageRequest)(nil),                      // 32: weir.rocketmq.AckMessageRequest
-	(*AckMessageResultEntry)(nil),                  // 33: weir.rocketmq.AckMessageResultEntry
-	(*AckMessageResponse)(nil),                     // 34: weir.rocketmq.AckMessageResponse
-	(*ChangeInvisibleDurationRequest)(nil),         // 35: weir.rocketmq.ChangeInvisibleDurationRequest
-	(*ChangeInvisibleDurationResponse)(nil),        // 36: weir.rocketmq.ChangeInvisibleDurationResponse
-	(*ForwardMessageToDeadLetterQueueRequest)(nil), // 37: weir.rocketmq.ForwardMessageToDeadLetterQueueRequest
-	(*HeartbeatRequest)(nil),                       // 38: weir.rocketmq.HeartbeatRequest
-	(*NotifyClientTerminationRequest)(nil),         // 39: weir.rocketmq.NotifyClientTerminationRequest
-	(*ExponentialBackoff)(nil),                     // 40: weir.rocketmq.ExponentialBackoff
-	(*CustomizedBackoff)(nil),                      // 41: weir.rocketmq.CustomizedBackoff
-	(*RetryPolicy)(nil),                            // 42: weir.rocketmq.RetryPolicy
-	(*Publishing)(nil),                             // 43: weir.rocketmq.Publishing
-	(*Subscription)(nil),                           // 44: weir.rocketmq.Subscription
-	(*Metric)(nil),                                 // 45: weir.rocketmq.Metric
-	(*Settings)(nil),                               // 46: weir.rocketmq.Settings
-	(*TelemetryCommand)(nil),                       // 47: weir.rocketmq.TelemetryCommand
+	(TransactionResolution)(0),                     // 5: weir.rocketmq.TransactionResolution
+	(FilterType)(0),                                // 6: weir.rocketmq.FilterType
+	(ClientType)(0),                                // 7: weir.rocketmq.ClientType
+	(*Status)(nil),                                 // 8: weir.rocketmq.Status
+	(*StatusResponse)(nil),                         // 9: weir.rocketmq.StatusResponse
+	(*Time)(nil),                                   // 10: weir.rocketmq.Time
+	(*Resource)(nil),                               // 11: weir.rocketmq.Resource
+	(*Address)(nil),                                // 12: weir.rocketmq.Address
+	(*Endpoints)(nil),                              // 13: weir.rocketmq.Endpoints
+	(*Broker)(nil),                                 // 14: weir.rocketmq.Broker
+	(*MessageQueue)(nil),                           // 15: weir.rocketmq.MessageQueue
+	(*QueryRouteRequest)(nil),                      // 16: weir.rocketmq.QueryRouteRequest
+	(*QueryRouteResponse)(nil),                     // 17: weir.rocketmq.QueryRouteResponse
+	(*QueryAssignmentRequest)(nil),                 // 18: weir.rocketmq.QueryAssignmentRequest
+	(*Assignment)(nil),                             // 19: weir.rocketmq.Assignment
+	(*QueryAssignmentResponse)(nil),                // 20: weir.rocketmq.QueryAssignmentResponse
+	(*Digest)(nil),                                 // 21: weir.rocketmq.Digest
+	(*DeadLetterQueue)(nil),                        // 22: weir.rocketmq.DeadLetterQueue
+	(*SystemProperties)(nil),                       // 23: weir.rocketmq.SystemProperties
+	(*Property)(nil),                               // 24: weir.rocketmq.Property
+	(*Message)(nil),                                // 25: weir.rocketmq.Message
+	(*SendMessageRequest)(nil),                     // 26: weir.rocketmq.SendMessageRequest
+	(*SendResultEntry)(nil),                        // 27: weir.rocketmq.SendResultEntry
+	(*SendMessageResponse)(nil),                    // 28: weir.rocketmq.SendMessageResponse
+	(*EndTransactionRequest)(nil),                  // 29: weir.rocketmq.EndTransactionRequest
+	(*RecoverOrphanedTransactionCommand)(nil),      // 30: weir.rocketmq.RecoverOrphanedTransactionCommand
+	(*FilterExpression)(nil),                       // 31: weir.rocketmq.FilterExpression
+	(*ReceiveMessageRequest)(nil),                  // 32: weir.rocketmq.ReceiveMessageRequest
+	(*ReceiveMessageResponse)(nil),                 // 33: weir.rocketmq.ReceiveMessageResponse
+	(*AckMessageEntry)(nil),                        // 34: weir.rocketmq.AckMessageEntry
+	(*AckMessageRequest)(nil),                      // 35: weir.rocketmq.AckMessageRequest
+	(*AckMessageResultEntry)(nil),                  // 36: weir.rocketmq.AckMessageResultEntry
+	(*AckMessageResponse)(nil),                     // 37: weir.rocketmq.AckMessageResponse
+	(*ChangeInvisibleDurationRequest)(nil),         // 38: weir.rocketmq.ChangeInvisibleDurationRequest
+	(*ChangeInvisibleDurationResponse)(nil),        // 39: weir.rocketmq.ChangeInvisibleDurationResponse
+	(*ForwardMessageToDeadLetterQueueRequest)(nil), // 40: weir.rocketmq.ForwardMessageToDeadLetterQueueRequest
+	(*HeartbeatRequest)(nil),                       // 41: weir.rocketmq.HeartbeatRequest
+	(*NotifyClientTerminationRequest)(nil),         // 42: weir.rocketmq.NotifyClientTerminationRequest
+	(*ExponentialBackoff)(nil),                     // 43: weir.rocketmq.ExponentialBackoff
+	(*CustomizedBackoff)(nil),                      // 44: weir.rocketmq.CustomizedBackoff
+	(*RetryPolicy)(nil),                            // 45: weir.rocketmq.RetryPolicy
+	(*Publishing)(nil),                             // 46: weir.rocketmq.Publishing
+	(*Subscription)(nil),                           // 47: weir.rocketmq.Subscription
+	(*Metric)(nil),                                 // 48: weir.rocketmq.Metric
+	(*Settings)(nil),                               // 49: weir.rocketmq.Settings
+	(*TelemetryCommand)(nil),                       // 50: weir.rocketmq.TelemetryCommand
 }
 var file_weir_rocketmq_proto_depIdxs = []int32{
 	0,  // 0: weir.rocketmq.Status.code:type_name -> weir.rocketmq.Code
-	7,  // 1: weir.rocketmq.StatusResponse.status:type_name -> weir.rocketmq.Status
-	11, // 2: weir.rocketmq.Endpoints.addresses:type_name -> weir.rocketmq.Address
-	12, // 3: weir.rocketmq.Broker.endpoints:type_name -> weir.rocketmq.Endpoints
-	10, // 4: weir.rocketmq.MessageQueue.topic:type_name -> weir.rocketmq.Resource
+	8,  // 1: weir.rocketmq.StatusResponse.status:type_name -> weir.rocketmq.Status
+	12, // 2: weir.rocketmq.Endpoints.addresses:type_name -> weir.rocketmq.Address
+	13, // 3: weir.rocketmq.Broker.endpoints:type_name -> weir.rocketmq.Endpoints
+	11, // 4: weir.rocketmq.MessageQueue.topic:type_name -> weir.rocketmq.Resource
 	1,  // 5: weir.rocketmq.MessageQueue.permission:type_name -> weir.rocketmq.Permission
-	13, // 6: weir.rocketmq.MessageQueue.broker:type_name -> weir.rocketmq.Broker
+	14, // 6: weir.rocketmq.MessageQueue.broker:type_name -> weir.rocketmq.Broker
 	2,  // 7: weir.rocketmq.MessageQueue.accept_message_types:type_name -> weir.rocketmq.MessageType
-	10, // 8: weir.rocketmq.QueryRouteRequest.topic:type_name -> weir.rocketmq.Resource
-	12, // 9: weir.rocketmq.QueryRouteRequest.endpoints:type_name -> weir.rocketmq.Endpoints
-	7,  // 10: weir.rocketmq.QueryRouteResponse.status:type_name -> weir.rocketmq.Status
-	14, // 11: weir.rocketmq.QueryRouteResponse.message_queues:type_name -> weir.rocketmq.MessageQueue
-	10, // 12: weir.rocketmq.QueryAssignmentRequest.topic:type_name -> weir.rocketmq.Resource
-	10, // 13: weir.rocketmq.QueryAssignmentRequest.group:type_name -> weir.rocketmq.Resource
-	12, // 14: weir.rocketmq.QueryAssignmentRequest.endpoints:type_name -> weir.rocketmq.Endpoints
-	14, // 15: weir.rocketmq.Assignment.message_queue:type_name -> weir.rocketmq.MessageQueue
-	7,  // 16: weir.rocketmq.QueryAssignmentResponse.status:type_name -> weir.rocketmq.Status
-	18, // 17: weir.rocketmq.QueryAssignmentResponse.assignments:type_name -> weir.rocketmq.Assignment
+	11, // 8: weir.rocketmq.QueryRouteRequest.topic:type_name -> weir.rocketmq.Resource
+	13, // 9: weir.rocketmq.QueryRouteRequest.endpoints:type_name -> weir.rocketmq.Endpoints
+	8,  // 10: weir.rocketmq.QueryRouteResponse.status:type_name -> weir.rocketmq.Status
+	15, // 11: weir.rocketmq.QueryRouteResponse.message_queues:type_name -> weir.rocketmq.MessageQueue
+	11, // 12: weir.rocketmq.QueryAssignmentRequest.topic:type_name -> weir.rocketmq.Resource
+	11, // 13: weir.rocketmq.QueryAssignmentRequest.group:type_name -> weir.rocketmq.Resource
+	13, // 14: weir.rocketmq.QueryAssignmentRequest.endpoints:type_name -> weir.rocketmq.Endpoints
+	15, // 15: weir.rocketmq.Assignment.message_queue:type_name -> weir.rocketmq.MessageQueue
+	8,  // 16: weir.rocketmq.QueryAssignmentResponse.status:type_name -> weir.rocketmq.Status
+	19, // 17: weir.rocketmq.QueryAssignmentResponse.assignments:type_name -> weir.rocketmq.Assignment
 	4,  // 18: weir.rocketmq.Digest.type:type_name -> weir.rocketmq.DigestType
-	20, // 19: weir.rocketmq.SystemProperties.body_digest:type_name -> weir.rocketmq.Digest
+	21, // 19: weir.rocketmq.SystemProperties.body_digest:type_name -> weir.rocketmq.Digest
 	3,  // 20: weir.rocketmq.SystemProperties.body_encoding:type_name -> weir.rocketmq.Encoding
 	2,  // 21: weir.rocketmq.SystemProperties.message_type:type_name -> weir.rocketmq.MessageType
-	9,  // 22: weir.rocketmq.SystemProperties.born_timestamp:type_name -> weir.rocketmq.Time
-	9,  // 23: weir.rocketmq.SystemProperties.store_timestamp:type_name -> weir.rocketmq.Time
-	9,  // 24: weir.rocketmq.SystemProperties.delivery_timestamp:type_name -> weir.rocketmq.Time
-	21, // 25: weir.rocketmq.SystemProperties.dead_letter_queue:type_name -> weir.rocketmq.DeadLetterQueue
-	10, // 26: weir.rocketmq.Message.topic:type_name -> weir.rocketmq.Resource
-	23, // 27: weir.rocketmq.Message.user_properties:type_name -> weir.rocketmq.Property
-	22, // 28: weir.rocketmq.Message.system_properties:type_name -> weir.rocketmq.SystemProperties
-	24, // 29: weir.rocketmq.SendMessageRequest.messages:type_name -> weir.rocketmq.Message
-	7,  // 30: weir.rocketmq.SendResultEntry.status:type_name -> weir.rocketmq.Status
-	7,  // 31: weir.rocketmq.SendMessageResponse.status:type_name -> weir.rocketmq.Status
-	26, // 32: weir.rocketmq.SendMessageResponse.entries:type_name -> weir.rocketmq.SendResultEntry
-	5,  // 33: weir.rocketmq.FilterExpression.type:type_name -> weir.rocketmq.FilterType
-	10, // 34: weir.rocketmq.ReceiveMessageRequest.group:type_name -> weir.rocketmq.Resource
-	14, // 35: weir.rocketmq.ReceiveMessageRequest.message_queue:type_name -> weir.rocketmq.MessageQueue
-	28, // 36: weir.rocketmq.ReceiveMessageRequest.filter_expression:type_name -> weir.rocketmq.FilterExpression
-	9,  // 37: weir.rocketmq.ReceiveMessageRequest.invisible_duration:type_name -> weir.rocketmq.Time
-	9,  // 38: weir.rocketmq.ReceiveMessageRequest.long_polling_timeout:type_name -> weir.rocketmq.Time
-	7,  // 39: weir.rocketmq.ReceiveMessageResponse.status:type_name -> weir.rocketmq.Status
-	24, // 40: weir.rocketmq.ReceiveMessageResponse.message:type_name -> weir.rocketmq.Message
-	9,  // 41: weir.rocketmq.ReceiveMessageResponse.delivery_timestamp:type_name -> weir.rocketmq.Time
-	10, // 42: weir.rocketmq.AckMessageRequest.group:type_name -> weir.rocketmq.Resource
-	10, // 43: weir.rocketmq.AckMessageRequest.topic:type_name -> weir.rocketmq.Resource
-	31, // 44: weir.rocketmq.AckMessageRequest.entries:type_name -> weir.rocketmq.AckMessageEntry
-	7,  // 45: weir.rocketmq.AckMessageResultEntry.status:type_name -> weir.rocketmq.Status
-	7,  // 46: weir.rocketmq.AckMessageResponse.status:type_name -> weir.rocketmq.Status
-	33, // 47: weir.rocketmq.AckMessageResponse.entries:type_name -> weir.rocketmq.AckMessageResultEntry
-	10, // 48: weir.rocketmq.ChangeInvisibleDurationRequest.group:type_name -> weir.rocketmq.Resource
-	10, // 49: weir.rocketmq.ChangeInvisibleDurationRequest.topic:type_name -> weir.rocketmq.Resource
-	9,  // 50: weir.rocketmq.ChangeInvisibleDurationRequest.invisible_duration:type_name -> weir.rocketmq.Time
-	7,  // 51: weir.rocketmq.ChangeInvisibleDurationResponse.status:type_name -> weir.rocketmq.Status
-	10, // 52: weir.rocketmq.ForwardMessageToDeadLetterQueueRequest.group:type_name -> weir.rocketmq.Resource
-	10, // 53: weir.rocketmq.ForwardMessageToDeadLetterQueueRequest.topic:type_name -> weir.rocketmq.Resource
-	6,  // 54: weir.rocketmq.HeartbeatRequest.client_type:type_name -> weir.rocketmq.ClientType
-	10, // 55: weir.rocketmq.NotifyClientTerminationRequest.group:type_name -> weir.rocketmq.Resource
-	9,  // 56: weir.rocketmq.ExponentialBackoff.initial:type_name -> weir.rocketmq.Time
-	9,  // 57: weir.rocketmq.ExponentialBackoff.max:type_name -> weir.rocketmq.Time
-	9,  // 58: weir.rocketmq.CustomizedBackoff.next:type_name -> weir.rocketmq.Time
-	40, // 59: weir.rocketmq.RetryPolicy.exponential_backoff:type_name -> weir.rocketmq.ExponentialBackoff
-	41, // 60: weir.rocketmq.RetryPolicy.customized_backoff:type_name -> weir.rocketmq.CustomizedBackoff
-	10, // 61: weir.rocketmq.Subscription.group:type_name -> weir.rocketmq.Resource
-	9,  // 62: weir.rocketmq.Subscription.long_polling_timeout:type_name -> weir.rocketmq.Time
-	6,  // 63: weir.rocketmq.Settings.client_type:type_name -> weir.rocketmq.ClientType
-	42, // 64: weir.rocketmq.Settings.backoff_policy:type_name -> weir.rocketmq.RetryPolicy
-	43, // 65: weir.rocketmq.Settings.publishing:type_name -> weir.rocketmq.Publishing
-	44, // 66: weir.rocketmq.Settings.subscription:type_name -> weir.rocketmq.Subscription
-	45, // 67: weir.rocketmq.Settings.metric:type_name -> weir.rocketmq.Metric
-	7,  // 68: weir.rocketmq.TelemetryCommand.status:type_name -> weir.rocketmq.Status
-	46, // 69: weir.rocketmq.TelemetryCommand.settings:type_name -> weir.rocketmq.Settings
-	70, // [70:70] is the sub-list for method output_type
-	70, // [70:70] is the sub-list for method input_type
-	70, // [70:70] is the sub-list for extension type_name
-	70, // [70:70] is the sub-list for extension extendee
-	0,  // [0:70] is the sub-list for field type_name
+	10, // 22: weir.rocketmq.SystemProperties.born_timestamp:type_name -> weir.rocketmq.Time
+	10, // 23: weir.rocketmq.SystemProperties.store_timestamp:type_name -> weir.rocketmq.Time
+	10, // 24: weir.rocketmq.SystemProperties.delivery_timestamp:type_name -> weir.rocketmq.Time
+	10, // 25: weir.rocketmq.SystemProperties.orphaned_transaction_recovery_duration:type_name -> weir.rocketmq.Time
+	22, // 26: weir.rocketmq.SystemProperties.dead_letter_queue:type_name -> weir.rocketmq.DeadLetterQueue
+	11, // 27: weir.rocketmq.Message.topic:type_name -> weir.rocketmq.Resource
+	24, // 28: weir.rocketmq.Message.user_properties:type_name -> weir.rocketmq.Property
+	23, // 29: weir.rocketmq.Message.system_properties:type_name -> weir.rocketmq.SystemProperties
+	25, // 30: weir.rocketmq.SendMessageRequest.messages:type_name -> weir.rocketmq.Message
+	8,  // 31: weir.rocketmq.SendResultEntry.status:type_name -> weir.rocketmq.Status
+	8,  // 32: weir.rocketmq.SendMessageResponse.status:type_name -> weir.rocketmq.Status
+	27, // 33: weir.rocketmq.SendMessageResponse.entries:type_name -> weir.rocketmq.SendResultEntry
+	5,  // 34: weir.rocketmq.EndTransactionRequest.resolution:type_name -> weir.rocketmq.TransactionResolution
+	25, // 35: weir.rocketmq.RecoverOrphanedTransactionCommand.message:type_name -> weir.rocketmq.Message
+	6,  // 36: weir.rocketmq.FilterExpression.type:type_name -> weir.rocketmq.FilterType
+	11, // 37: weir.rocketmq.ReceiveMessageRequest.group:type_name -> weir.rocketmq.Resource
+	15, // 38: weir.rocketmq.ReceiveMessageRequest.message_queue:type_name -> weir.rocketmq.MessageQueue
+	31, // 39: weir.rocketmq.ReceiveMessageRequest.filter_expression:type_name -> weir.rocketmq.FilterExpression
+	10, // 40: weir.rocketmq.ReceiveMessageRequest.invisible_duration:type_name -> weir.rocketmq.Time
+	10, // 41: weir.rocketmq.ReceiveMessageRequest.long_polling_timeout:type_name -> weir.rocketmq.Time
+	8,  // 42: weir.rocketmq.ReceiveMessageResponse.status:type_name -> weir.rocketmq.Status
+	25, // 43: weir.rocketmq.ReceiveMessageResponse.message:type_name -> weir.rocketmq.Message
+	10, // 44: weir.rocketmq.ReceiveMessageResponse.delivery_timestamp:type_name -> weir.rocketmq.Time
+	11, // 45: weir.rocketmq.AckMessageRequest.group:type_name -> weir.rocketmq.Resource
+	11, // 46: weir.rocketmq.AckMessageRequest.topic:type_name -> weir.rocketmq.Resource
+	34, // 47: weir.rocketmq.AckMessageRequest.entries:type_name -> weir.rocketmq.AckMessageEntry
+	8,  // 48: weir.rocketmq.AckMessageResultEntry.status:type_name -> weir.rocketmq.Status
+	8,  // 49: weir.rocketmq.AckMessageResponse.status:type_name -> weir.rocketmq.Status
+	36, // 50: weir.rocketmq.AckMessageResponse.entries:type_name -> weir.rocketmq.AckMessageResultEntry
+	11, // 51: weir.rocketmq.ChangeInvisibleDurationRequest.group:type_name -> weir.rocketmq.Resource
+	11, // 52: weir.rocketmq.ChangeInvisibleDurationRequest.topic:type_name -> weir.rocketmq.Resource
+	10, // 53: weir.rocketmq.ChangeInvisibleDurationRequest.invisible_duration:type_name -> weir.rocketmq.Time
+	8,  // 54: weir.rocketmq.ChangeInvisibleDurationResponse.status:type_name -> weir.rocketmq.Status
+	11, // 55: weir.rocketmq.ForwardMessageToDeadLetterQueueRequest.group:type_name -> weir.rocketmq.Resource
+	11, // 56: weir.rocketmq.ForwardMessageToDeadLetterQueueRequest.topic:type_name -> weir.rocketmq.Resource
+	7,  // 57: weir.rocketmq.HeartbeatRequest.client_type:type_name -> weir.rocketmq.ClientType
+	11, // 58: weir.rocketmq.NotifyClientTerminationRequest.group:type_name -> weir.rocketmq.Resource
+	10, // 59: weir.rocketmq.ExponentialBackoff.initial:type_name -> weir.rocketmq.Time
+	10, // 60: weir.rocketmq.ExponentialBackoff.max:type_name -> weir.rocketmq.Time
+	10, // 61: weir.rocketmq.CustomizedBackoff.next:type_name -> weir.rocketmq.Time
+	43, // 62: weir.rocketmq.RetryPolicy.exponential_backoff:type_name -> weir.rocketmq.ExponentialBackoff
+	44, // 63: weir.rocketmq.RetryPolicy.customized_backoff:type_name -> weir.rocketmq.CustomizedBackoff
+	11, // 64: weir.rocketmq.Publishing.topics:type_name -> weir.rocketmq.Resource
+	11, // 65: weir.rocketmq.Subscription.group:type_name -> weir.rocketmq.Resource
+	10, // 66: weir.rocketmq.Subscription.long_polling_timeout:type_name -> weir.rocketmq.Time
+	7,  // 67: weir.rocketmq.Settings.client_type:type_name -> weir.rocketmq.ClientType
+	45, // 68: weir.rocketmq.Settings.backoff_policy:type_name -> weir.rocketmq.RetryPolicy
+	46, // 69: weir.rocketmq.Settings.publishing:type_name -> weir.rocketmq.Publishing
+	47, // 70: weir.rocketmq.Settings.subscription:type_name -> weir.rocketmq.Subscription
+	48, // 71: weir.rocketmq.Settings.metric:type_name -> weir.rocketmq.Metric
+	8,  // 72: weir.rocketmq.TelemetryCommand.status:type_name -> weir.rocketmq.Status
+	49, // 73: weir.rocketmq.TelemetryCommand.settings:type_name -> weir.rocketmq.Settings
+	30, // 74: weir.rocketmq.TelemetryCommand.recover_orphaned_transaction_command:type_name -> weir.rocketmq.RecoverOrphanedTransactionCommand
+	75, // [75:75] is the sub-list for method output_type
+	75, // [75:75] is the sub-list for method input_type
+	75, // [75:75] is the sub-list for extension type_name
+	75, // [75:75] is the sub-list for extension extendee
+	0,  // [0:75] is the sub-list for field type_name
 }
 
 func init() { file_weir_rocketmq_proto_init() }
@@ -3290,8 +3514,8 @@ func file_weir_rocketmq_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_weir_rocketmq_proto_rawDesc), len(file_weir_rocketmq_proto_rawDesc)),
-			NumEnums:      7,
-			NumMessages:   41,
+			NumEnums:      8,
+			NumMessages:   43,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -58,8 +58,9 @@ var operations = map[string]func(*call) error{
 	"ChangeInvisibleDuration":         unary((*call).changeInvisibleDuration),
 	"ForwardMessageToDeadLetterQueue": unary((*call).forwardToDeadLetters),
 	"ReceiveMessage":                  (*call).receiveMessage, "Telemetry": (*call).telemetry,
+	"EndTransaction": unary((*call).endTransaction),
 
-	"EndTransaction": lacks("transactions"), "RecallMessage": lacks("recalling messages"),
+	"RecallMessage":        lacks("recalling messages"),
 	"SyncLiteSubscription": lacks("lite topics"), "PullMessage": lacks("pull consumers"),
 	"UpdateOffset": lacks("pull consumers"), "GetOffset": lacks("pull consumers"), "QueryOffset": lacks("pull consumers"),
 }

@@ -35,7 +35,9 @@ func messageQueue(topic *pb.Resource, id int32, endpoints *pb.Endpoints) *pb.Mes
 	return &pb.MessageQueue{
 		Topic: &pb.Resource{ResourceNamespace: topic.ResourceNamespace, Name: topic.Name}, Id: id,
 		Permission: pb.Permission_READ_WRITE, Broker: &pb.Broker{Name: "weir", Endpoints: endpoints},
-		AcceptMessageTypes: []pb.MessageType{pb.MessageType_NORMAL, pb.MessageType_FIFO, pb.MessageType_DELAY},
+		AcceptMessageTypes: []pb.MessageType{
+			pb.MessageType_NORMAL, pb.MessageType_FIFO, pb.MessageType_DELAY, pb.MessageType_TRANSACTION,
+		},
 	}
 }
 
@@ -101,6 +103,9 @@ func (k *call) telemetry() error {
 	var tab metering.Tab
 	k.gateway.Meter.Open(&tab, k.client.Namespace.Name())
 	defer k.gateway.Meter.Close(&tab)
+	out := &commands{call: k}
+	out.writing.Init(k.h, 1)
+	defer out.close()
 	for {
 		var command pb.TelemetryCommand
 		err := k.read(&command, nextRequest)
@@ -112,14 +117,14 @@ func (k *call) telemetry() error {
 		}
 		k.client.ChargeRequest(0)
 		k.release()
-		if err := k.respondToSettings(command.Settings); err != nil {
+		if err := k.respondToSettings(out, command.Settings); err != nil {
 			return err
 		}
 		k.bill() // the call may last for months
 	}
 }
 
-func (k *call) respondToSettings(own *pb.Settings) error {
+func (k *call) respondToSettings(out *commands, own *pb.Settings) error {
 	if own == nil { // the client responds to a command that weir never sends
 		return nil
 	}
@@ -127,7 +132,10 @@ func (k *call) respondToSettings(own *pb.Settings) error {
 	if err != nil {
 		return err
 	}
-	return k.write(&pb.TelemetryCommand{Status: statusOf(nil), Settings: settings})
+	if err := out.send(k.sc, &pb.TelemetryCommand{Settings: settings}); err != nil {
+		return err
+	}
+	return out.listen(own.Publishing.GetTopics())
 }
 
 // settingsFor tells no consumer to keep messages in order by itself: the group delivers the next message of a message

@@ -53,8 +53,10 @@ func (k *call) join(sc *host.Scope, q bus.Queue, again bool) error {
 
 func filterOf(f *pb.FilterExpression) (bus.Filter, error) {
 	switch expression := strings.TrimSpace(f.GetExpression()); {
+	case f.GetType() == pb.FilterType_SQL:
+		return sqlFilterOf(f.Expression)
 	case f.GetType() != pb.FilterType_TAG && f.GetType() != pb.FilterType_FILTER_TYPE_UNSPECIFIED:
-		return bus.Filter{}, unsupported("SQL filters; subscribe to tags")
+		return bus.Filter{}, unsupported("filters of type " + f.Type.String())
 	case expression == "" || expression == "*":
 		return bus.Filter{}, nil
 	case len(f.Expression) > filterBytesMax:

@@ -4,6 +4,8 @@
 //	call.go       one call: its signature, memory and deadlines, and the framing of its messages
 //	clients.go    routes and settings, which clients ask for before anything else
 //	produce.go    sending
+//	transactions.go  half messages, their ends and their checks
+//	sql.go        SQL filters
 //	consume.go    receiving and acknowledging, on the consumer groups of package bus
 //	push.go       the leases of push consumers, which last as long as their connection
 //	message.go    messages as records, tag filters and receipt handles

@@ -48,7 +48,7 @@ func TestIllegalMessages(t *testing.T) {
 		change func(*pb.Message, *system)
 	}{
 		{pb.Code_ILLEGAL_MESSAGE_ID, func(m *pb.Message, _ *system) { m.SystemProperties = nil }},
-		{pb.Code_UNSUPPORTED, func(_ *pb.Message, s *system) { s.MessageType = pb.MessageType_TRANSACTION }},
+		{pb.Code_UNSUPPORTED, func(_ *pb.Message, s *system) { s.MessageType = pb.MessageType_LITE }},
 		{pb.Code_UNSUPPORTED, func(_ *pb.Message, s *system) { s.LiteTopic = "l" }},
 		{pb.Code_UNSUPPORTED, func(_ *pb.Message, s *system) { s.Priority = new(int32(0)) }},
 		{pb.Code_UNSUPPORTED, func(_ *pb.Message, s *system) { s.BodyEncoding = 3 }},

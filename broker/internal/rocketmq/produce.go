@@ -41,6 +41,12 @@ func (k *call) sendMessage(r *pb.SendMessageRequest) (proto.Message, error) {
 	// Not the call's scope: the messages are in memory until they are stored, even if their client has given up.
 	sc, cancel := k.gateway.Supervisor.Root.Child(k.h.Now().Add(callMax))
 	defer cancel()
+	if slices.ContainsFunc(r.Messages, isTransactional) {
+		if len(messages) > 1 {
+			return nil, unsupported("transactional messages in a batch")
+		}
+		return k.sendHalf(sc, topic, r.Messages[0].SystemProperties, &messages[0])
+	}
 	results, err := k.queues.Send(sc, topic, messages)
 	if err != nil {
 		return nil, err
@@ -102,13 +108,13 @@ func checkSystem(p *pb.SystemProperties) error {
 	switch kind := p.GetMessageType(); {
 	case strings.TrimSpace(p.GetMessageId()) == "":
 		return refuse(pb.Code_ILLEGAL_MESSAGE_ID, "the message has no id")
-	case kind == pb.MessageType_TRANSACTION:
-		return unsupported("transactions")
+	case kind == pb.MessageType_TRANSACTION && (p.MessageGroup != "" || p.DeliveryTimestamp != nil):
+		return refuse(pb.Code_MESSAGE_PROPERTY_CONFLICT_WITH_TYPE, "a transactional message cannot be FIFO or delayed")
 	case kind == pb.MessageType_LITE || p.LiteTopic != "":
 		return unsupported("lite topics")
 	case kind == pb.MessageType_PRIORITY || p.Priority != nil:
 		return unsupported("priorities")
-	case kind < 0 || kind > pb.MessageType_DELAY:
+	case kind < 0 || kind > pb.MessageType_TRANSACTION:
 		return unsupported("messages of type " + kind.String())
 	case p.BodyEncoding < 0 || p.BodyEncoding > pb.Encoding_GZIP:
 		return unsupported("the body encoding " + p.BodyEncoding.String())

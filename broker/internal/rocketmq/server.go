@@ -34,12 +34,13 @@ type Server struct {
 	strangers stats.LogLimiter
 }
 
-// NewServer returns a Server for the RocketMQ listeners of cfg. Every broker needs one, because it registers the tag
-// filter.
+// NewServer returns a Server for the RocketMQ listeners of cfg. Every broker needs one, because it registers the
+// filters.
 func NewServer(
 	gateway *frontend.Gateway, cfg frontend.Listeners, topics *replica.Topics, queues *bus.Bus, memory *clientmem.Pool,
 ) *Server {
 	queues.RegisterFilter(tagFilter, compileTags)
+	queues.RegisterFilter(sqlFilter, compileSQL)
 	return &Server{
 		h: gateway.Supervisor.Host, gateway: gateway, topics: topics, bus: queues, cfg: cfg,
 		calls: memory.Share(clientmem.Calls, 0), strangers: stats.LogLimiter{Lines: 1, Interval: 10 * time.Second},

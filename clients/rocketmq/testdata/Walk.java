@@ -84,9 +84,12 @@ public class Walk {
         same(attempt(receive(consumer, 1).get(0)), "one#2");
         consumer.close();
         same(attempt(receive(simple("kafka", "orders", FilterExpression.SUB_ALL), 2).get(0)), "one#1");
-        FilterExpression sql = new FilterExpression("a > 1", FilterExpressionType.SQL92);
-        refused("SQL filters", () -> simple("sql", "events", sql).receive(1, PATIENCE));
-        refused("TRANSACTION", () -> producer.send(message("events", "t").build(), producer.beginTransaction()));
+        var transaction = producer.beginTransaction();
+        producer.send(message("events", "committed").addProperty("a", "2").build(), transaction);
+        transaction.commit();
+        producer.send(message("events", "checked").addProperty("a", "10").build(), producer.beginTransaction());
+        got = receive(simple("sql", "events", new FilterExpression("a > 1", FilterExpressionType.SQL92)), 2);
+        same(List.of(attempt(got.get(0)), attempt(got.get(1))), List.of("committed#1", "checked#1"));
         refused("recalling", () -> producer.recallMessage("events", "handle"));
     }
 

@@ -8,7 +8,7 @@ import sys
 import time
 
 from rocketmq import (ClientConfiguration, ConsumeResult, Credentials, FilterExpression, Message, MessageListener,
-                      Producer, PushConsumer, SimpleConsumer)
+                      Producer, PushConsumer, SimpleConsumer, TransactionChecker, TransactionResolution)
 from rocketmq.grpc_protocol import FilterType
 from rocketmq.v5.util import Misc
 
@@ -38,13 +38,13 @@ def started(client):
     return client
 
 
-def send(topic, body, **fields):
+def send(topic, body, transaction=None, **fields):
     m = Message()
     m.topic, m.body = topic, body
     for name, value in fields.items():
         setattr(m, name, value)
     m.add_property("city", "Zürich")
-    return producer.send(m)
+    return producer.send(m, transaction)
 
 
 def simple(group, topic, *expression):
@@ -74,7 +74,20 @@ def normal_messages():
     consumer.change_invisible_duration(first, 0)
     same([(m.body, m.delivery_attempt) for m in receive(consumer, 1)], [(b"one", 2)])
     same([m.body for m in receive(simple("kafka", "orders"), 2)], [b"one", b"\xff"])
-    refused("SQL filters", lambda: simple("sql", "events", "a > 1", FilterType.SQL).receive(1, 10))
+    selective = simple("sql", "events", "city = 'Zürich' AND (KEYS = 'k' OR TAGS = 'c')", FilterType.SQL)
+    same([m.body for m in receive(selective, 2)], [b"one", b"other"])
+    refused("invalid SQL filter", lambda: simple("sql", "events", "a >", FilterType.SQL).receive(1, 10))
+
+
+class Committing(TransactionChecker):
+    def check(self, message):
+        return TransactionResolution.COMMIT
+
+
+def prepare(body):
+    transaction = producer.begin_transaction()
+    send("payments", body, transaction)
+    return transaction
 
 
 def delayed_messages():
@@ -102,10 +115,14 @@ def fifo_retries_and_dead_letters():
 
 status = 1
 try:
-    producer = started(Producer(config, tls_enable=TLS))
+    producer = started(Producer(config, ["payments"], Committing(), tls_enable=TLS))
+    prepare(b"rolled back").rollback()
+    prepare(b"committed").commit()
+    prepare(b"checked")  # its check comes while the other steps run
     normal_messages()
     delayed_messages()
     fifo_retries_and_dead_letters()
+    same([m.body for m in receive(simple("billing", "payments"), 2)], [b"committed", b"checked"])
     producer.shutdown()
     status = 0
 except Exception:

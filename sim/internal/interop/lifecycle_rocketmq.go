@@ -86,7 +86,7 @@ func (l *lifecycle) rocketMQMistakes() {
 		{pb.Code_ILLEGAL_CONSUMER_GROUP, "QueryAssignment", &pb.QueryAssignmentRequest{Topic: topic}},
 		{pb.Code_MESSAGE_CORRUPTED, "SendMessage", &pb.SendMessageRequest{}},
 		{pb.Code_ILLEGAL_MESSAGE_ID, "SendMessage", &pb.SendMessageRequest{Messages: []*pb.Message{{Topic: topic}}}},
-		send(pb.Code_UNSUPPORTED, &pb.SystemProperties{MessageType: pb.MessageType_TRANSACTION}),
+		send(pb.Code_UNSUPPORTED, &pb.SystemProperties{MessageType: pb.MessageType_LITE}),
 		send(pb.Code_UNSUPPORTED, &pb.SystemProperties{Priority: new(int32(1))}),
 		send(pb.Code_ILLEGAL_MESSAGE_TAG, &pb.SystemProperties{Tag: "a|b"}),
 		send(pb.Code_ILLEGAL_MESSAGE_KEY, &pb.SystemProperties{Keys: []string{" "}}),
@@ -97,7 +97,7 @@ func (l *lifecycle) rocketMQMistakes() {
 		send(pb.Code_MESSAGE_PROPERTIES_TOO_LARGE, &pb.SystemProperties{Tag: strings.Repeat("t", 17<<10)}),
 		receive(pb.Code_BAD_REQUEST, 0, groupLease, nil),
 		receive(pb.Code_ILLEGAL_INVISIBLE_TIME, 1, groupLease-1, nil),
-		receive(pb.Code_UNSUPPORTED, 1, groupLease, &pb.FilterExpression{Type: pb.FilterType_SQL}),
+		receive(pb.Code_ILLEGAL_FILTER_EXPRESSION, 1, groupLease, &pb.FilterExpression{Type: pb.FilterType_SQL}),
 		receive(pb.Code_ILLEGAL_FILTER_EXPRESSION, 1, groupLease, &pb.FilterExpression{Expression: "||"}),
 		{pb.Code_BAD_REQUEST, "AckMessage", &pb.AckMessageRequest{Topic: topic, Group: group}},
 	}) {
