@@ -12,6 +12,8 @@ const (
 	GroupFirstDeadDropped  ID = "group-first-dead-dropped"
 	TopicDelayShort        ID = "topic-delay-short"
 	TopicDelayConfirmsSoon ID = "topic-delay-confirms-soon"
+	HalfEndsTwice          ID = "half-ends-twice"
+	HalfCheckedOnce        ID = "half-checked-once"
 )
 
 func queueGroups() []Bug {
@@ -25,6 +27,8 @@ func queueGroups() []Bug {
 		{GroupFirstDeadDropped, inQueueing, "rule 83", "a dead letter is dropped while its topic does not exist"},
 		{TopicDelayShort, inQueueing, "rule 84", "a Kafka topic gets a delayed message after an eighth of its delay"},
 		{TopicDelayConfirmsSoon, inQueueing, "rule 84", "a delayed message is confirmed before it is durable"},
+		{HalfEndsTwice, inQueueing, "rule 84", "a commit appends a message whose transaction has ended"},
+		{HalfCheckedOnce, inQueueing, "rule 84", "a half message is given up after one check"},
 	}
 }
 

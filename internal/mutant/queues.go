@@ -28,6 +28,7 @@ const (
 	QueueKeepsLostTail      ID = "queue-keeps-lost-tail"
 	QueueMovesTwice         ID = "queue-moves-twice"
 	RedriveAcceptsUncopied  ID = "redrive-accepts-uncopied"
+	MoveTaskSkipsHidden     ID = "move-task-skips-hidden"
 	RedriveTakesLastLease   ID = "redrive-takes-last-lease"
 	ForwardReadsAborted     ID = "forward-reads-aborted"
 )
@@ -56,6 +57,7 @@ func queues() []Bug {
 		{QueueDedupForgotten, inQueueing, "rule 80", "a new leader does not read the deduplication ids"},
 		{QueueDelayShort, inQueue, "rule 79", "a delayed message is delivered a second early"},
 		{QueueMovesTwice, inQueueing, "rule 79", "every dead letter and delayed message is stored twice"},
+		{MoveTaskSkipsHidden, inQueueing, "rule 79", "a move task completes while a message is hidden"},
 		{RedriveAcceptsUncopied, inQueueing, "rule 79", "a redrive finishes a message whose copy was not stored"},
 		{ForwardReadsAborted, inForward, "rule 67", "the other protocols deliver aborted records"},
 	}

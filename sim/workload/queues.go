@@ -69,6 +69,7 @@ func queueFeature() *feature {
 			check.WorkQueueOrdered, check.WorkQueueDeduplicated, check.WorkQueueReceipts, check.WorkQueueCleared,
 			queueclient.WorkFannedOut, queueclient.WorkOversized, WorkQueueSpilled, queueclient.WorkRedriven,
 			queueclient.WorkGroupFiltered, queueclient.WorkGroupDelayed, queueclient.WorkGroupDeadLetters,
+			queueclient.WorkMoved, queueclient.WorkHalvesEnded, queueclient.WorkHalvesChecked,
 		},
 		drawClients: drawQueueClients, drawOp: (*drawer).queueOp, start: newQueueRun,
 	}
@@ -228,6 +229,14 @@ func (r *queueRun) do(a *actor, sc *host.Scope, op *Op) {
 			k.ReceiveInGroup()
 		}
 	}
+	k.Rand = stream(op.Pick, "move tasks and transactions", 0)
+	switch {
+	case r.c.mayLackFeatureLevel():
+	case op.Kind == opQueueRedrive:
+		queueclient.Mover{Client: k}.StartMoveTask()
+	case op.Kind == OpGroupSend && k.Rand.IntN(3) == 0:
+		queueclient.Transactor{Client: k}.Transact()
+	}
 }
 
 // ensureGroups configures a group before it creates its topic, so that a broker that knows the topic has the setting.
@@ -295,6 +304,21 @@ func (r *queueRun) settle() error {
 		return err
 	}
 	if err := r.eventually("find the redriven messages", (*queueclient.Client).CheckRedrives); err != nil {
+		return err
+	}
+	if err := r.eventually("end the transactional messages", func(k *queueclient.Client) error {
+		return queueclient.Transactor{Client: k}.CheckTransactions()
+	}); err != nil {
+		return err
+	}
+	if err := r.eventually("wait for the move tasks", func(k *queueclient.Client) error {
+		return queueclient.Mover{Client: k}.AwaitMoveTasks()
+	}); err != nil {
+		return err
+	}
+	if err := r.eventually("find the messages of move tasks", func(k *queueclient.Client) error {
+		return queueclient.Mover{Client: k}.CheckMoveTasks()
+	}); err != nil {
 		return err
 	}
 	if err := r.eventually("wait for the timers of an idle queue", (*queueclient.Client).AwaitTimers); err != nil {

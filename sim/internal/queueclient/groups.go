@@ -75,7 +75,7 @@ func (c *Client) grpc(method string, request proto.Message, wait time.Duration) 
 	wire, _ := proto.Marshal(request) // its strings are UTF-8
 	c.sentAt = c.w.Now()
 	response, err := simgrpc.Do(c.conn, simgrpc.Request{
-		Method: "/apache.rocketmq.v2.MessagingService/" + method, Header: c.grpcHeader(), Message: wire,
+		Method: "/apache.rocketmq.v2.MessagingService/" + method, Header: c.grpcHeader(), Message: wire, Open: wait,
 	})
 	const grpcUnavailable = 14 // an isolated broker sends it before it closes the connection
 	if err == nil && response.Code == grpcUnavailable && len(response.Messages) == 0 {
@@ -171,13 +171,17 @@ func (c *Client) receiveInGroup(q *queue, limit int, push bool, wait int) (deliv
 	if q.Name == groupTagged {
 		filter = pick(c.Rand, "a||b", "b || a", "a || b || unused")
 	}
+	expression := &pb.FilterExpression{Expression: filter}
+	if filter == "b || a" {
+		expression = &pb.FilterExpression{Type: pb.FilterType_SQL, Expression: "TAGS = 'b' OR NOT (TAGS IN ('b', 'c'))"}
+	}
 	if push {
 		lease = pushLease
 	}
 	call := c.now()
 	responses, res := c.grpc("ReceiveMessage", &pb.ReceiveMessageRequest{
 		Group: group, MessageQueue: &pb.MessageQueue{Topic: topic}, BatchSize: int32(limit), AutoRenew: push,
-		FilterExpression:  &pb.FilterExpression{Expression: filter},
+		FilterExpression:  expression,
 		InvisibleDuration: &pb.Time{Seconds: groupLease}, LongPollingTimeout: &pb.Time{Seconds: int64(wait)},
 	}, time.Duration(wait)*time.Second)
 	if q.Name == groupDead && res.code == pb.Code_TOPIC_NOT_FOUND.String() {

@@ -13,6 +13,9 @@ import (
 // WorkRedriven counts the messages that were found at the destination of a redrive.
 const WorkRedriven = "queue messages redriven"
 
+// redriveLease is how long an interrupted redrive hides its messages.
+const redriveLease = 15 * time.Second
+
 // redrives has two queues outside the history. Its one rule is that a confirmed message stays in either.
 type redrives struct {
 	from, to queue
@@ -47,7 +50,6 @@ func (c *Client) Redrive(operate func(manage.Request)) {
 
 // CheckRedrives requires every confirmed message, once the leases of interrupted redrives have ended.
 func (c *Client) CheckRedrives() error {
-	const redriveLease = 15 * time.Second
 	r := &c.redrives
 	for until := c.now() + int64(redriveLease+c.quietMax()); len(r.missing) > 0; {
 		if c.now() > until {

@@ -83,7 +83,9 @@ type Run struct {
 	requests int
 	clockAt  int64 // History.Clocks is complete up to here
 
-	redrives redrives
+	redrives     redrives
+	moves        moveTasks
+	transactions transactions
 
 	topic fanOut
 	kept  check.Value // stays in Standard after the drain; 0 until then
