@@ -87,6 +87,7 @@ func (c *checker) checkAll() {
 	c.checkBackup()
 	checkAccessKeys(c)
 	checkTenants(c)
+	checkTopology(c)
 	c.cache.objects = c.kept
 }
 

@@ -25,6 +25,7 @@ type Entities struct {
 	rows        map[entityKey]entity
 	kinds       map[metadatapb.EntityKind]kindIndex // derived
 	loaded      uint64                              // the version of the snapshot that the table was read from
+	bindings    bindingHistory
 }
 
 // kindIndex is what the table derives for the entities of one kind.
@@ -145,7 +146,7 @@ func (t *Entities) alter(c *metadatapb.AlterEntities, index uint64) *metadatapb.
 		if slices.Equal(old.configs, configs) {
 			continue
 		}
-		if cmp.Or(old.version, t.lastRemoval) > c.GetVersion() {
+		if cmp.Or(old.version, t.lastRemovalOf(key)) > c.GetVersion() {
 			return refuse(metadatapb.Refusal_REFUSAL_CONFIG_VERSION, "entity %.100q may have changed after version %d",
 				key.name, c.GetVersion())
 		}
@@ -153,14 +154,17 @@ func (t *Entities) alter(c *metadatapb.AlterEntities, index uint64) *metadatapb.
 		changed = append(changed, key)
 	}
 	for _, key := range changed {
-		if total := t.kinds[key.kind].bytes + growth[key.kind]; total > MaxEntityKindBytes {
+		if total := t.kinds[key.kind].bytes + growth[key.kind]; total > key.kindBytesMax() {
 			return refuse(metadatapb.Refusal_REFUSAL_FULL,
-				"entries of this kind would take %d bytes; the limit is %d, so delete unused ones", total, MaxEntityKindBytes)
+				"entries of this kind would take %d bytes; the limit is %d, so delete unused ones", total, key.kindBytesMax())
 		}
 	}
 	for _, key := range changed {
 		t.version = index
 		t.put(key, entity{next[key], index})
+		if key.kind == bindingKind {
+			t.bindings.noteChange(key.name, index)
+		}
 	}
 	for _, key := range changed {
 		if k := t.kinds[key.kind]; len(k.unmerged) > len(k.names)/unmergedShare {
@@ -185,12 +189,13 @@ func (t *Entities) put(key entityKey, e entity) {
 	t.kinds[key.kind], t.rows[key] = k, e
 	if len(e.configs) == 0 {
 		delete(t.rows, key)
-		t.lastRemoval = e.version
+		t.noteRemoval(key, e.version)
 	}
 }
 
 func (t *Entities) clone() Entities {
 	c := *t
+	c.bindings = t.bindings.clone()
 	c.rows, c.kinds = maps.Clone(t.rows), maps.Clone(t.kinds)
 	for _, kind := range slices.Sorted(maps.Keys(c.kinds)) {
 		k := c.kinds[kind]
@@ -206,6 +211,7 @@ func (t *Entities) export() *metadatapb.EntityTable {
 		return nil
 	}
 	p := &metadatapb.EntityTable{Version: t.version, LastRemoval: t.lastRemoval}
+	p.BindingRemovals = slices.Clone(t.bindings.removals)
 	for _, kind := range slices.Sorted(maps.Keys(t.kinds)) {
 		for _, name := range t.Names(kind) {
 			row := t.rows[entityKey{kind, name}]
@@ -236,7 +242,7 @@ func (t *Entities) load(snapshot *metadatapb.Snapshot) bool {
 		k.names, k.unmerged = k.unmerged, nil // the order is checked below
 		t.kinds[kind] = k
 	}
-	return Level(snapshot.GetLevel()) >= levelOfEntities(p.GetEntities()) &&
+	return Level(snapshot.GetLevel()) >= levelOfEntities(p.GetEntities()) && t.bindings.load(snapshot) &&
 		t.version > 0 && t.lastRemoval <= t.version && t.version <= snapshot.GetIndex() &&
 		rising(p.GetEntities(), func(a, b *metadatapb.Entity) int { return entityKeyOf(a).compare(entityKeyOf(b)) })
 }

@@ -92,7 +92,7 @@ func levelOfEntities(entities []*metadatapb.Entity) Level {
 	level := LevelTransactions
 	for _, e := range entities {
 		switch kind := e.GetKind(); {
-		case kind == metadatapb.EntityKind_ENTITY_KIND_ROUTE:
+		case kind >= metadatapb.EntityKind_ENTITY_KIND_ROUTE:
 			return LevelDelivery
 		case kind >= metadatapb.EntityKind_ENTITY_KIND_CLUSTER:
 			level = LevelRecovery

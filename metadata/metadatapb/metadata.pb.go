@@ -37,6 +37,8 @@ const (
 	EntityKind_ENTITY_KIND_EXCHANGE EntityKind = 6  // format 6: an exchange with its bindings
 	EntityKind_ENTITY_KIND_TENANT   EntityKind = 10 // format 6: a tenant, or the principal of one of its users
 	EntityKind_ENTITY_KIND_ROUTE    EntityKind = 11 // format 7: a broker's offer to route between zones, or the routes to it
+	EntityKind_ENTITY_KIND_BINDING  EntityKind = 12 // format 7: one binding of an AMQP exchange
+	EntityKind_ENTITY_KIND_VHOST    EntityKind = 13 // format 7: an AMQP virtual host
 )
 
 // Enum value maps for EntityKind.
@@ -51,6 +53,8 @@ var (
 		6:  "ENTITY_KIND_EXCHANGE",
 		10: "ENTITY_KIND_TENANT",
 		11: "ENTITY_KIND_ROUTE",
+		12: "ENTITY_KIND_BINDING",
+		13: "ENTITY_KIND_VHOST",
 	}
 	EntityKind_value = map[string]int32{
 		"ENTITY_KIND_NONE":     0,
@@ -62,6 +66,8 @@ var (
 		"ENTITY_KIND_EXCHANGE": 6,
 		"ENTITY_KIND_TENANT":   10,
 		"ENTITY_KIND_ROUTE":    11,
+		"ENTITY_KIND_BINDING":  12,
+		"ENTITY_KIND_VHOST":    13,
 	}
 )
 
@@ -6659,12 +6665,13 @@ func (x *Snapshot) GetWalStore() *WalStore {
 }
 
 type EntityTable struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Version       uint64                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
-	LastRemoval   uint64                 `protobuf:"varint,2,opt,name=last_removal,json=lastRemoval,proto3" json:"last_removal,omitempty"` // the version that last removed an entity
-	Entities      []*Entity              `protobuf:"bytes,3,rep,name=entities,proto3" json:"entities,omitempty"`                           // by kind and name
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	Version         uint64                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
+	LastRemoval     uint64                 `protobuf:"varint,2,opt,name=last_removal,json=lastRemoval,proto3" json:"last_removal,omitempty"`                    // the version that last removed an entity
+	Entities        []*Entity              `protobuf:"bytes,3,rep,name=entities,proto3" json:"entities,omitempty"`                                              // by kind and name
+	BindingRemovals []uint64               `protobuf:"varint,4,rep,packed,name=binding_removals,json=bindingRemovals,proto3" json:"binding_removals,omitempty"` // format 7: last_removal for bindings, by the hash of their names
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *EntityTable) Reset() {
@@ -6714,6 +6721,13 @@ func (x *EntityTable) GetLastRemoval() uint64 {
 func (x *EntityTable) GetEntities() []*Entity {
 	if x != nil {
 		return x.Entities
+	}
+	return nil
+}
+
+func (x *EntityTable) GetBindingRemovals() []uint64 {
+	if x != nil {
+		return x.BindingRemovals
 	}
 	return nil
 }
@@ -8693,11 +8707,12 @@ const file_metadata_proto_rawDesc = "" +
 	"\bentities\x18\x16 \x01(\v2\x1d.weir.metadata.v1.EntityTableR\bentities\x124\n" +
 	"\x06losses\x18< \x03(\v2\x1c.weir.metadata.v1.LostObjectR\x06losses\x12@\n" +
 	"\tforgotten\x18F \x01(\v2\".weir.metadata.v1.ForgottenBrokersR\tforgotten\x127\n" +
-	"\twal_store\x18n \x01(\v2\x1a.weir.metadata.v1.WalStoreR\bwalStore\"\x80\x01\n" +
+	"\twal_store\x18n \x01(\v2\x1a.weir.metadata.v1.WalStoreR\bwalStore\"\xab\x01\n" +
 	"\vEntityTable\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x04R\aversion\x12!\n" +
 	"\flast_removal\x18\x02 \x01(\x04R\vlastRemoval\x124\n" +
-	"\bentities\x18\x03 \x03(\v2\x18.weir.metadata.v1.EntityR\bentities\"W\n" +
+	"\bentities\x18\x03 \x03(\v2\x18.weir.metadata.v1.EntityR\bentities\x12)\n" +
+	"\x10binding_removals\x18\x04 \x03(\x04R\x0fbindingRemovals\"W\n" +
 	"\x10ForgottenBrokers\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x03R\x05epoch\x12\x14\n" +
 	"\x05nonce\x18\x02 \x01(\fR\x05nonce\x12\x17\n" +
@@ -8851,7 +8866,7 @@ const file_metadata_proto_rawDesc = "" +
 	"\bmanifest\x18\f \x01(\bR\bmanifest\x12\x1a\n" +
 	"\breplaced\x18\r \x01(\bR\breplaced\x12\x1f\n" +
 	"\vpurge_index\x18\x0e \x01(\x04R\n" +
-	"purgeIndex*\xdd\x01\n" +
+	"purgeIndex*\x8d\x02\n" +
 	"\n" +
 	"EntityKind\x12\x14\n" +
 	"\x10ENTITY_KIND_NONE\x10\x00\x12\x15\n" +
@@ -8863,7 +8878,9 @@ const file_metadata_proto_rawDesc = "" +
 	"\x14ENTITY_KIND_EXCHANGE\x10\x06\x12\x16\n" +
 	"\x12ENTITY_KIND_TENANT\x10\n" +
 	"\x12\x15\n" +
-	"\x11ENTITY_KIND_ROUTE\x10\v*V\n" +
+	"\x11ENTITY_KIND_ROUTE\x10\v\x12\x17\n" +
+	"\x13ENTITY_KIND_BINDING\x10\f\x12\x15\n" +
+	"\x11ENTITY_KIND_VHOST\x10\r*V\n" +
 	"\n" +
 	"MoveOrigin\x12\x14\n" +
 	"\x10MOVE_ORIGIN_NONE\x10\x00\x12\x18\n" +
