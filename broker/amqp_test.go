@@ -355,7 +355,7 @@ func newStuckDeadLetter(t *testing.T, expires int64) (_ *queues, body string) {
 	q.do(q.via, func(c *wire) { c.topic("small", 1, "max.message.bytes", "1000") })
 	for _, target := range []string{"dead", "small"} {
 		require.NoError(t, q.try(func(c bus.Client, sc *host.Scope) error {
-			return c.Routes().Bind(sc, target, "amq.fanout", "")
+			return c.Routes().Bind(sc, bus.Edge{Exchange: "amq.fanout", Destination: target})
 		}))
 	}
 	body = strings.Repeat("x", 2000)
@@ -374,7 +374,7 @@ func (q *queues) requireDeleted() {
 func TestATemporaryQueueOutlastsItsDeadLetters(t *testing.T) {
 	q, body := newStuckDeadLetter(t, 10_000)
 	require.NoError(t, q.try(func(c bus.Client, sc *host.Scope) error {
-		return c.Routes().Unbind(sc, "small", "amq.fanout", "")
+		return c.Routes().Unbind(sc, bus.Edge{Exchange: "amq.fanout", Destination: "small"})
 	}))
 	q.pass(time.Minute)
 	require.Equal(t, []string{body}, bodiesOf(q.receiveFrom(bus.Queue{Name: "dead"}, 100, 0, 0)))
@@ -387,7 +387,7 @@ func TestDeletingAQueueWaitsForItsDeadLetters(t *testing.T) {
 		c := q.via.b.Bus().Authorized(nil)
 		h.Go(nil, "repair", func(sc *host.Scope) {
 			assert.NoError(t, h.Sleep(sc, 20*time.Second))
-			assert.NoError(t, c.Routes().Unbind(sc, "small", "amq.fanout", ""))
+			assert.NoError(t, c.Routes().Unbind(sc, bus.Edge{Exchange: "amq.fanout", Destination: "small"}))
 		})
 		return c.Delete(sc, q.queue.Name)
 	}))

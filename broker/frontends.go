@@ -63,7 +63,8 @@ func (b *Broker) addFrontends(topics *replica.Topics, admins *admin.Admin) {
 	b.frontends = append(b.frontends, b.server, b.mqtt)
 	b.frontends = append(b.frontends, amqp.NewServer(amqp.Deps{
 		Gateway: b.gateway, Member: b.member, Forwarder: b.forwarder, Bus: b.bus, ClientMemory: b.clients,
-	}, cfg.Listeners.AMQP))
+		Serving: b.storage.CanServeReads,
+	}, cfg.Listeners))
 	b.frontends = append(b.frontends, sqs.NewServer(b.gateway, cfg.Listeners, topics, b.bus))
 	b.frontends = append(b.frontends, rocketmq.NewServer(b.gateway, cfg.Listeners, topics, b.bus, b.clients))
 	if b.router != nil {

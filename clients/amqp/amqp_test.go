@@ -35,7 +35,7 @@ func (g prefixGuard) Read(p []byte) (int, error) {
 	return n, err
 }
 
-var tenantPrefix = regexp.MustCompile(`ns.(red|blue)`)
+var tenantPrefix = regexp.MustCompile(`ns.(red|blue)|vhost-`)
 
 func dial(t *testing.T, url string) client {
 	t.Helper()
@@ -143,7 +143,7 @@ func testBehavior(t *testing.T, url string) {
 		"dead letters": testDeadLetters, "lifetimes": testLifetimes, "consumers": testConsumers, "errors": testErrors,
 		"transactions": testTransactions, "bound exchanges": testBoundExchanges, "direct replies": testDirectReplies,
 		"racing declarations": testRacingDeclarations, "last dead letters": testLastDeadLetters,
-		"delivery counts": testDeliveryCounts,
+		"delivery counts": testDeliveryCounts, "headers": testHeaders, "copy keys": testCopyKeys,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

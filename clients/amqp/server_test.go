@@ -118,7 +118,7 @@ func TestCelery(t *testing.T) {
 func startTenants(t *testing.T) *server {
 	const login = "?protocol=SASL_PLAINTEXT&mechanisms=PLAIN"
 	s := startServer(t, login, "--acls", "--acl-super-users", "User:ANONYMOUS",
-		"--listener", "LOGIN://127.0.0.1:0"+login)
+		"--listener", "LOGIN://127.0.0.1:0"+login, "--amqp-management-listen", "127.0.0.1:0"+login)
 	for _, name := range []string{"red", "blue"} {
 		s.weir("", "tenant create "+name)
 		s.weir("", "tenant add-user "+name+" "+name)
@@ -213,7 +213,7 @@ func TestLoginOverTLS(t *testing.T) {
 
 func TestMalformedInputDisturbsNobody(t *testing.T) {
 	t.Parallel()
-	s := startServer(t, "")
+	s := startServer(t, "", "--memory", "1GiB", "--wal-size", "128MiB") // for the largest body
 	c := dial(t, s.url("guest"))
 	c.declare("q", nil)
 	const header = "AMQP\x00\x00\x09\x01"
@@ -235,16 +235,16 @@ func TestMalformedInputDisturbsNobody(t *testing.T) {
 		}
 		check(t, conn.Close())
 	}
-	c.publish("", "q", strings.Repeat("x", 1<<20))
-	equal(t, "1048576", len(c.get("q").Body))
+	c.publish("", "q", strings.Repeat("x", 16<<20))
+	equal(t, "16777216", len(c.get("q").Body))
 	for name, do := range map[string]func(client) error{
-		"406 size": func(c client) error { return c.send("", "q", amqp.Publishing{Body: make([]byte, 1<<20+1)}) },
+		"406 size": func(c client) error { return c.send("", "q", amqp.Publishing{Body: make([]byte, 16<<20+1)}) },
 		"406 CC": func(c client) error {
-			return c.send("", "q", amqp.Publishing{Headers: amqp.Table{"CC": []any{"other"}}})
+			return c.send("", "q", amqp.Publishing{Headers: amqp.Table{"CC": "other"}})
 		},
-		"406 length":  func(c client) error { return c.tryDeclare("limited", amqp.Table{"x-max-length": 1}) },
-		"406 headers": func(c client) error { return c.declareExchange("x", "headers") },
-		"540 flow":    func(c client) error { return c.Flow(false) },
+		"406 length": func(c client) error { return c.tryDeclare("limited", amqp.Table{"x-max-length": 1}) },
+		"406 plugin": func(c client) error { return c.declareExchange("x", "x-random") },
+		"540 flow":   func(c client) error { return c.Flow(false) },
 	} {
 		equal(t, name, codeOf(do(dial(t, s.url("guest")))), name[4:])
 	}

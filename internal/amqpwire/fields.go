@@ -107,6 +107,8 @@ const (
 	KindString = 'S'
 	KindArray  = 'A'
 	KindTable  = 'F'
+	KindDouble = 'd'
+	KindVoid   = 'V'
 )
 
 // Value is a value of a table or an array. Data is without a length.
@@ -123,7 +125,7 @@ func (c *codec) value(v *Value) {
 	switch v.Kind {
 	case KindString, KindArray, KindTable, 'x':
 		sized[uint32](c, &v.Data)
-	case 'V':
+	case KindVoid:
 	case KindBool, 'b', 'B':
 		c.fixed(&v.Data, 1)
 	case 's', 'u':
@@ -132,7 +134,7 @@ func (c *codec) value(v *Value) {
 		c.fixed(&v.Data, 4)
 	case 'D':
 		c.fixed(&v.Data, 5)
-	case KindInt, 'L', 'd', KindTime:
+	case KindInt, 'L', KindDouble, KindTime:
 		c.fixed(&v.Data, 8)
 	default:
 		c.bad = true

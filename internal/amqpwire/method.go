@@ -14,6 +14,9 @@ const (
 	ConnectionClose   MethodID = 10<<16 | 50
 	ConnectionCloseOK MethodID = 10<<16 | 51
 
+	ConnectionUpdateSecret   MethodID = 10<<16 | 70
+	ConnectionUpdateSecretOK MethodID = 10<<16 | 71
+
 	ChannelOpen    MethodID = 20<<16 | 10
 	ChannelOpenOK  MethodID = 20<<16 | 11
 	ChannelFlow    MethodID = 20<<16 | 20
@@ -71,7 +74,7 @@ const (
 )
 
 // features names the methods that are not decoded.
-var features = map[MethodID]string{10<<16 | 70: "connection.update-secret", 60<<16 | 100: "basic.recover-async"}
+var features = map[MethodID]string{60<<16 | 100: "basic.recover-async"}
 
 // Method is the fields of all methods. Each leaves those of the others zero.
 type Method struct {
@@ -82,7 +85,7 @@ type Method struct {
 	Destination string
 	// Text is a reply text, the type of an exchange, a mechanism or a virtual host.
 	Text string
-	// Data is the mechanisms that a server offers, or a client's response.
+	// Data is the mechanisms that a server offers, or a client's response or new secret.
 	Data []byte
 	// Args are arguments, or a peer's properties.
 	Args Table
@@ -160,7 +163,10 @@ func (c *codec) connectionMethod(m *Method) (known bool) {
 		c.bits(&m.Active)
 	case ConfirmSelect:
 		c.bits(&m.NoWait)
-	case ConnectionCloseOK, ChannelCloseOK, ConfirmSelectOK:
+	case ConnectionUpdateSecret:
+		sized[uint32](c, &m.Data)
+		c.shorts(&m.Text)
+	case ConnectionUpdateSecretOK, ConnectionCloseOK, ChannelCloseOK, ConfirmSelectOK:
 	case TxSelect, TxSelectOK, TxCommit, TxCommitOK, TxRollback, TxRollbackOK:
 	default:
 		return false

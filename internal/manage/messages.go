@@ -25,18 +25,22 @@ const (
 	ListQueues      Op = "queues"
 	ListExchanges   Op = "exchanges"
 	ListBindings    Op = "bindings" // Name, of an exchange
-	DescribeUsage   Op = "usage"    // Tenant
+	ListVHosts      Op = "vhosts"
+	DescribeUsage   Op = "usage" // Tenant
 
 	Disconnect    Op = "disconnect"     // Name, which is a Connection.ID
 	DeleteSession Op = "delete-session" // Name, Tenant
 	DeleteGroup   Op = "delete-group"   // Name and Topic, of a RocketMQ group
+	CreateVHost   Op = "create-vhost"   // Name
+	DeleteVHost   Op = "delete-vhost"   // Name
 	Purge         Op = "purge"          // Name
 	Redrive       Op = "redrive"        // Name, To, Limit, Ends
 )
 
 // Changes reports whether the operation has an effect, so that it must not be repeated after an unknown outcome.
 func (op Op) Changes() bool {
-	return op == Disconnect || op == DeleteSession || op == DeleteGroup || op == Purge || op == Redrive
+	return op == Disconnect || op == DeleteSession || op == DeleteGroup || op == Purge || op == Redrive ||
+		op == CreateVHost || op == DeleteVHost
 }
 
 // Request is served by any broker, for the whole cluster. An empty filter selects everything.

@@ -1,6 +1,9 @@
 package manage
 
-import "fmt"
+import (
+	"crypto/sha256"
+	"fmt"
+)
 
 // Connection is a client's connection. Times are Unix milliseconds.
 type Connection struct {
@@ -85,12 +88,23 @@ type Binding struct {
 	Kind         string `json:"kind"` // of the destination: queue or exchange
 	RoutingKey   string `json:"routingKey"`
 	Subscription string `json:"subscription"`
+	Arguments    string `json:"arguments,omitempty"` // a JSON object
 }
 
 // Key implements Row.
 func (b Binding) Key() string {
-	return fmt.Sprintf("%q%q%q%q%q", b.Exchange, b.Destination, b.Kind, b.RoutingKey, b.Subscription)
+	digest := sha256.Sum256([]byte(b.Arguments)) // a key has to fit in a request
+	return fmt.Sprintf("%q%q%q%q%q%.8x", b.Exchange, b.Destination, b.Kind, b.RoutingKey, b.Subscription, digest)
 }
+
+// VHost is an AMQP virtual host.
+type VHost struct {
+	VHost  string `json:"vhost"`
+	Prefix string `json:"prefix"` // of its queues and exchanges
+}
+
+// Key implements Row.
+func (v VHost) Key() string { return v.VHost }
 
 // Usage is what a tenant uses, and may use.
 type Usage struct {

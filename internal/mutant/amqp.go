@@ -16,6 +16,9 @@ const (
 	AMQPRefusesHalf         ID = "amqp-refuses-half"
 	AMQPRedeliveryUnflagged ID = "amqp-redelivery-unflagged"
 	AMQPUsersShareMemory    ID = "amqp-users-share-memory"
+	AMQPAlternateAlways     ID = "amqp-alternate-always"
+	AMQPCopyKeyDropped      ID = "amqp-copy-key-dropped"
+	AMQPDelaySkipped        ID = "amqp-delay-skipped"
 )
 
 const inAMQP = "broker/internal/amqp"
@@ -28,6 +31,9 @@ func amqp() []Bug {
 		{AMQPCommitEarly, inAMQP, "rule 87", "a commit is answered before its messages are durable"},
 		{AMQPOrphanKept, inQueueing, "rule 88", "an exclusive queue outlives its owner's broker"},
 		{AMQPBindingsStale, inQueueing, "rule 82", "a broker routes by the bindings that it saw first"},
+		{AMQPAlternateAlways, inQueueing, "rule 82", "an alternate exchange also gets the messages that match a binding"},
+		{AMQPCopyKeyDropped, inQueueing, "rule 82", "the default exchange ignores CC and BCC"},
+		{AMQPDelaySkipped, inQueueing, "rule 82", "a delayed message goes to its queue at once"},
 		{AMQPRefusesHalf, inAMQP, "rule 87", "half of all publishes are refused although nothing has failed"},
 		{AMQPRedeliveryUnflagged, inAMQP, "rule 87", "the messages of a closed channel come back as new"},
 		{AMQPUsersShareMemory, inAMQP, "rule 85", "a light user is refused for the memory that a greedy one holds"},

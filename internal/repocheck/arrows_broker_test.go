@@ -176,7 +176,7 @@ var brokerArrows = map[string]arrow{
 		"broker/batch", "broker/internal/access", "broker/internal/access/quota", "broker/internal/access/sasl",
 		"broker/internal/clientmem", "broker/internal/forward", "broker/internal/frontend",
 		"broker/internal/queueing", "broker/internal/queueing/bus", "broker/internal/stats", "host",
-		"internal/amqpwire", "internal/backoff",
+		"internal/amqpwire", "internal/backoff", "internal/fanout", "internal/httpwire",
 		"broker/internal/session", "metadata",
 	}},
 
@@ -205,7 +205,7 @@ var brokerArrows = map[string]arrow{
 		"broker/internal/delivery/queue", "broker/internal/forward", "broker/internal/replica",
 		"broker/internal/session", "broker/internal/storage", "broker/internal/supervisor", "host",
 		"broker/internal/stats", "internal/fanout", "internal/fieldcodec", "internal/tenant", "metadata",
-		"metadata/metadatapb", "rpc",
+		"metadata/metadatapb", "rpc", "internal/amqpwire",
 	}},
 
 	"broker/internal/queueing/bus": {level: 50, may: []string{

@@ -34,7 +34,9 @@ var libraries = map[string][]string{
 	"github.com/stretchr/testify": {"cmd/weir/internal/clitest"},
 	"go.etcd.io/raft/v3":          {"controller"},
 
-	"github.com/google/btree": {"broker/group", "broker/internal/mqtt", "broker/internal/mqtt/mqttsession"},
+	"github.com/google/btree": {
+		"broker/group", "broker/internal/mqtt", "broker/internal/mqtt/mqttsession", "broker/internal/queueing",
+	},
 
 	"github.com/twmb/franz-go/pkg/kmsg": {
 		"broker/internal/kafka", "sim/workload", "internal/harness/reference", "weirtest", "bench", "bench/bare",

@@ -38,7 +38,7 @@ func amqpFeature() *feature {
 		work: []string{
 			queueclient.WorkAMQPFannedOut, queueclient.WorkAMQPMultiple, queueclient.WorkAMQPCommitted,
 			queueclient.WorkAMQPExclusive, queueclient.WorkAMQPKept, queueclient.WorkAMQPInOrder, queueclient.WorkAMQPDealt,
-			queueclient.WorkAMQPCrowded,
+			queueclient.WorkAMQPCrowded, queueclient.WorkAMQPRouted,
 		},
 
 		drawClients: drawAMQPClients, drawOp: (*drawer).amqpOp, start: newAMQPRun,
@@ -134,6 +134,10 @@ func (r *amqpRun) do(a *actor, sc *host.Scope, op *Op) {
 	switch op.Kind {
 	case OpAMQPPublish:
 		k.Publish()
+		k.Rand = stream(op.Pick, "amqp-routing", a.id)
+		if k.Rand.IntN(2) == 0 && !a.c.mayLackFeatureLevel() {
+			k.PublishRouted()
+		}
 	case OpAMQPConsume:
 		k.Consume()
 	case OpAMQPExclusive:

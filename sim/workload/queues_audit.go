@@ -41,7 +41,7 @@ func (l *Ledger) judgeQueues(streams []fsck.Stream, when string) {
 		if log == nil || !queueclient.MayHoldMessages(s.Topic) {
 			continue
 		}
-		if s.Topic == queueclient.DelayTopic {
+		if s.Topic == queueclient.DelayTopic && l.crowd.queues != nil {
 			l.crowd.queues.countSpilled(log.values)
 		}
 		for at, v := range log.values {

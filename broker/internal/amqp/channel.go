@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"sync/atomic"
 
 	"github.com/weirmq/weir/broker/internal/access/quota"
 	"github.com/weirmq/weir/broker/internal/queueing/bus"
@@ -37,6 +38,9 @@ type channel struct {
 	storing    int   // published messages without an outcome
 	commitErr  error // why a message of the commit may not be stored, which ends the channel
 	listed     bool  // in output.confirming
+	watched    bool  // a task looks for overdue deliveries
+
+	timedOut atomic.Bool // that task has closed the channel
 }
 
 func newChannel(c *conn, id uint16) *channel {
@@ -46,6 +50,11 @@ func newChannel(c *conn, id uint16) *channel {
 // serveFrame returns only the errors that end the connection.
 func (ch *channel) serveFrame(f wire.Frame) error {
 	c, m := ch.c, &ch.c.method
+	if ch.timedOut.Load() && !ch.closing {
+		if err := ch.stop(); err != nil {
+			return err
+		}
+	}
 	var err error
 	switch isMethod := f.Type == wire.FrameMethod; {
 	case isMethod && (m.ID == wire.ChannelClose || m.ID == wire.ChannelCloseOK && ch.closing):
@@ -82,6 +91,7 @@ func (ch *channel) close(m *wire.Method) error {
 		return err
 	}
 	delete(ch.c.channels, ch.id)
+	ch.c.locked(func() { delete(ch.c.out.muted, ch.id) })
 	ch.c.release(channelBytes)
 	if m.ID == wire.ChannelClose {
 		ch.c.send(ch.id, &wire.Method{ID: wire.ChannelCloseOK})
@@ -174,6 +184,9 @@ func (ch *channel) serveMethod(m *wire.Method) error {
 	if err := ch.c.client.AwaitQuota(ch.c.Scope, quota.Request); err != nil {
 		return err
 	}
+	if err := ch.c.refreshHost(); err != nil {
+		return err
+	}
 	return serve(ch, m)
 }
 
@@ -193,9 +206,10 @@ func (ch *channel) awaitEarlier(sc *host.Scope, method wire.MethodID) error {
 var requests = map[wire.MethodID]func(*channel, *wire.Method) error{
 	wire.ChannelFlow: (*channel).flow, wire.ConfirmSelect: (*channel).selectConfirms,
 	wire.ExchangeDeclare: (*channel).declareExchange, wire.ExchangeDelete: (*channel).deleteExchange,
-	wire.ExchangeBind: (*channel).bindExchange, wire.ExchangeUnbind: (*channel).unbindExchange,
+	wire.ExchangeBind: (*channel).changeBinding, wire.ExchangeUnbind: (*channel).changeBinding,
 	wire.QueueDeclare: (*channel).declareQueue, wire.QueueDelete: (*channel).deleteQueue,
-	wire.QueueBind: (*channel).bind, wire.QueueUnbind: (*channel).unbind, wire.QueuePurge: (*channel).purge,
+	wire.QueueBind: (*channel).changeBinding, wire.QueueUnbind: (*channel).changeBinding,
+	wire.QueuePurge:   (*channel).purge,
 	wire.BasicConsume: (*channel).consume, wire.BasicCancel: (*channel).cancel, wire.BasicGet: (*channel).get,
 	wire.BasicRecover: (*channel).requeue,
 	wire.TxSelect:     (*channel).selectTransactions, wire.TxCommit: (*channel).commit,

@@ -42,8 +42,7 @@ type conn struct {
 
 	// Set by the handshake, which holds mu for those that the writing task reads.
 	client         *access.Client
-	bus            bus.Client
-	owner          bus.Owner
+	topology              // only the reading task uses its vhost and owns
 	user           string // that a message's user-id must name
 	frameMax       int
 	channelMax     uint16
@@ -61,7 +60,6 @@ type conn struct {
 	in       input
 	channels map[uint16]*channel
 	method   wire.Method // the latest
-	owns     bool        // it may have exclusive queues
 
 	mu                          host.Mutex // guards the fields below
 	changed                     host.Cond
@@ -78,6 +76,7 @@ type conn struct {
 func (s *Server) serve(socket *frontend.Conn) {
 	c := &conn{Conn: socket, s: s, frameMax: access.LoginBytesMax, channels: map[uint16]*channel{}}
 	c.in.c, c.out.c = c, c
+	c.out.muted = map[uint16]bool{}
 	c.state, c.deliveries = s.state, s.deliveries
 	c.leaving.init(s, "broker.amqp.leave")
 	c.mu.Init(s.h)
@@ -182,7 +181,7 @@ func (c *conn) serveFrame() error {
 	}
 	switch f.Type {
 	case wire.FrameHeartbeat:
-		return nil
+		return c.refreshHost()
 	case wire.FrameMethod:
 		c.CountRequest()
 		err = c.method.Decode(f.Payload)
@@ -196,6 +195,8 @@ func (c *conn) serveFrame() error {
 		return err
 	case f.Channel == 0 && isMethod(wire.ConnectionClose):
 		return errClosed
+	case f.Channel == 0 && isMethod(wire.ConnectionUpdateSecret):
+		return c.updateSecret(c.method.Data)
 	case f.Channel == 0:
 		return wire.Errorf(wire.CommandInvalid, "unexpected frame on channel 0")
 	case isMethod(wire.ChannelOpen):

@@ -1,6 +1,7 @@
 package amqp
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -52,20 +53,25 @@ type consumer struct {
 	waitsFor *starved
 }
 
-func (ch *channel) uniqueName(prefix string) string {
-	return fmt.Sprintf("%s%016x", prefix, uint64(ch.c.bus.NewSession().Session))
+func (t *topology) uniqueName(prefix string) string {
+	return fmt.Sprintf("%s%016x", prefix, uint64(t.bus.NewSession().Session))
 }
 
 func (ch *channel) consume(m *wire.Method) error {
 	c := ch.c
 	k := &consumer{ch: ch, tag: m.Consumer, noAck: m.NoAck, source: source{limited: !m.NoAck}}
 	if k.tag == "" {
-		k.tag = ch.uniqueName("amq.ctag-")
+		k.tag = c.uniqueName("amq.ctag-")
 	}
 	var taken, repliesTaken bool
 	c.locked(func() { taken, repliesTaken = ch.consumers[k.tag] != nil, ch.replyQueue != "" })
 	priority, _ := m.Args.Get("x-priority").Int()
+	timeout := m.Args.Get(timeoutArgument)
+	timeoutMs, _ := timeout.Int()
+	k.timeout = time.Duration(timeoutMs) * time.Millisecond
 	switch {
+	case timeout.Kind != 0 && !isTimeout(timeoutMs):
+		return precondition("invalid arg '%s': it must be a positive number of milliseconds", timeoutArgument)
 	case taken:
 		return wire.Errorf(wire.NotAllowed, "attempt to reuse consumer tag '%s'", k.tag)
 	case priority != 0 || m.Args.Get("x-stream-offset").Kind != 0:
@@ -106,8 +112,9 @@ func (k *consumer) subscribe(m *wire.Method) (err error) {
 	var info bus.Info
 	if m.Queue == replyTo {
 		set := bus.DefaultSettings()
+		set.MaxBytes, set.Attributes = queueing.AMQPBodyMax, map[string]string{typeAttribute: "classic"}
 		set.Lifetime = bus.Lifetime{Owner: c.owner, AutoDelete: true}
-		info, _, err = ch.create(ch.uniqueName(replyTo+"."), set)
+		info, _, err = c.create(c.uniqueName(replyTo+"."), set)
 	} else {
 		info, err = ch.lookUp(m.Queue)
 	}
@@ -115,6 +122,7 @@ func (k *consumer) subscribe(m *wire.Method) (err error) {
 		return err
 	}
 	k.queue, k.counted = queueOf(&info), isQuorum(&info)
+	k.timeout = cmp.Or(k.timeout, timeoutOf(&info))
 	k.use = bus.Use{Consumer: c.bus.NewSession().Session, Exclusive: m.Exclusive}
 	err = k.tell(c.Scope, queueing.Subscribe)
 	if errors.Is(err, bus.ErrConflict) {
@@ -238,6 +246,7 @@ func (ch *channel) deliver(m *wire.Method, from *source, noAck bool, deliveries 
 		ch.acceptAll(from.queue, deliveries)
 	default:
 		ch.movedAt = c.s.h.Now()
+		ch.watchTimeouts(from)
 		c.deliveries.Add(int64(len(deliveries)) * unackedBytes)
 	}
 	for i := range deliveries {
@@ -259,7 +268,7 @@ func (ch *channel) get(m *wire.Method) error {
 	if err != nil {
 		return err
 	}
-	from, open := &source{queue: queueOf(&info), counted: isQuorum(&info)}, 0
+	from, open := &source{queue: queueOf(&info), counted: isQuorum(&info), timeout: timeoutOf(&info)}, 0
 	c.locked(func() { open = ch.window.open })
 	if open >= crowdedUnackedMax && !m.NoAck && c.crowded() {
 		return errTooManyUnacked(open)
@@ -273,7 +282,7 @@ func (ch *channel) get(m *wire.Method) error {
 	if len(deliveries) == 0 {
 		return ch.reply(m, wire.Method{ID: wire.BasicGetEmpty}, err)
 	}
-	left, _ := ch.countReady(from.queue) // it is a hint, and must not cost the delivery
+	left, _ := c.countReady(from.queue) // it is a hint, and must not cost the delivery
 	c.locked(func() { ch.deliver(&wire.Method{ID: wire.BasicGetOK, Messages: left}, from, m.NoAck, deliveries) })
 	return nil
 }

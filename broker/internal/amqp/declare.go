@@ -12,6 +12,7 @@ import (
 
 	"github.com/weirmq/weir/broker/internal/queueing"
 	"github.com/weirmq/weir/broker/internal/queueing/bus"
+	"github.com/weirmq/weir/host"
 	wire "github.com/weirmq/weir/internal/amqpwire"
 )
 
@@ -28,13 +29,24 @@ const (
 
 // unsupportedArguments change what a queue does in RabbitMQ. It ignores unknown ones, and so does this package.
 var unsupportedArguments = []string{
-	"x-max-length", "x-max-length-bytes", "x-max-priority", "x-max-age", "x-consumer-timeout",
+	"x-max-length", "x-max-length-bytes", "x-max-priority", "x-max-age",
 }
+
+var errNoLastQueue = wire.Errorf(wire.NotFound, "no previously declared queue")
 
 var errDefaultExchange = wire.Errorf(wire.AccessRefused, "operation not permitted on the default exchange")
 
 func errReserved(kind, name string) error {
 	return wire.Errorf(wire.AccessRefused, "%s name '%s' contains reserved prefix 'amq.*'", kind, name)
+}
+
+// topology declares and deletes in one virtual host, for a connection or for a request of the management API.
+type topology struct {
+	sc    *host.Scope
+	bus   bus.Client
+	vhost bus.VirtualHost
+	owner bus.Owner // of a connection
+	owns  bool      // it may have exclusive queues
 }
 
 // argument is one part of a declaration, as text.
@@ -48,49 +60,6 @@ func checkEquivalent(kind, name string, received, current []argument) error {
 		}
 	}
 	return nil
-}
-
-func exchangeArguments(r bus.Routing) []argument {
-	return []argument{
-		{"type", r.Type}, {"durable", strconv.FormatBool(!r.Transient)},
-		{"auto_delete", strconv.FormatBool(r.AutoDelete)}, {"internal", strconv.FormatBool(r.Internal)},
-	}
-}
-
-func (ch *channel) declareExchange(m *wire.Method) (err error) {
-	routes, sc := ch.c.bus.Routes(), ch.c.Scope
-	want := bus.Routing{Type: m.Text, AutoDelete: m.AutoDelete, Internal: m.Internal, Transient: !m.Durable}
-	found := bus.Routing{Type: bus.PredefinedType(m.Exchange)}
-	switch {
-	case m.Exchange == "":
-		err = errDefaultExchange
-	case found.Type != "":
-	case m.Passive:
-		_, err = routes.Describe(sc, m.Exchange)
-	case strings.HasPrefix(m.Exchange, reservedPrefix):
-		err = errReserved("exchange", m.Exchange)
-	case !slices.Contains([]string{queueing.Direct, queueing.Fanout, queueing.Topic}, m.Text):
-		err = precondition("unknown exchange type '%s'; direct, fanout and topic are supported", m.Text)
-	case m.Args.Get("alternate-exchange").Kind != 0:
-		err = precondition("the argument alternate-exchange is not supported")
-	default:
-		found, err = routes.Declare(sc, m.Exchange, want)
-	}
-	if found.Type != "" && !m.Passive {
-		err = cmp.Or(checkEquivalent("exchange", m.Exchange, exchangeArguments(want), exchangeArguments(found)), err)
-	}
-	return ch.reply(m, wire.Method{ID: wire.ExchangeDeclareOK}, err)
-}
-
-func (ch *channel) deleteExchange(m *wire.Method) error {
-	switch {
-	case m.Exchange == "":
-		return errDefaultExchange
-	case strings.HasPrefix(m.Exchange, reservedPrefix):
-		return errReserved("exchange", m.Exchange)
-	}
-	err := ch.c.bus.Routes().Delete(ch.c.Scope, m.Exchange, m.IfUnused)
-	return ch.reply(m, wire.Method{ID: wire.ExchangeDeleteOK}, unlessNotFound(err))
 }
 
 func unlessNotFound(err error) error {
@@ -113,22 +82,30 @@ func errLocked(name string) error {
 func (ch *channel) lookUp(name string) (bus.Info, error) {
 	name = cmp.Or(name, ch.lastQueue)
 	if name == "" {
-		return bus.Info{}, wire.Errorf(wire.NotFound, "no previously declared queue")
+		return bus.Info{}, errNoLastQueue
 	}
-	info, err := ch.c.bus.Describe(ch.c.Scope, name)
-	if owner := info.Lifetime.Owner; owner != (bus.Owner{}) && owner != ch.c.owner {
+	return ch.c.lookUp(name)
+}
+
+func (t *topology) lookUp(name string) (bus.Info, error) {
+	info, err := t.bus.Describe(t.sc, name)
+	if owner := info.Lifetime.Owner; owner != (bus.Owner{}) && owner != t.owner {
 		return info, errLocked(name)
 	}
 	return info, err
 }
 
 // settingsOf returns the settings that a queue.declare asks for.
-func (ch *channel) settingsOf(m *wire.Method) (bus.Settings, error) {
+func (t *topology) settingsOf(m *wire.Method) (bus.Settings, error) {
 	set := bus.DefaultSettings()
+	set.MaxBytes = queueing.AMQPBodyMax
 	set.Attributes = map[string]string{durableAttribute: strconv.FormatBool(m.Durable), typeAttribute: "classic"}
+	if t.vhost.QueueType != "" && m.Durable && !m.Exclusive && !m.AutoDelete {
+		set.Attributes[typeAttribute] = t.vhost.QueueType
+	}
 	set.Lifetime.AutoDelete = m.AutoDelete
 	if m.Exclusive {
-		set.Lifetime.Owner = ch.c.owner
+		set.Lifetime.Owner = t.owner
 	}
 	for name, v := range m.Args.All {
 		if err := setArgument(&set, string(name), v); err != nil {
@@ -160,6 +137,8 @@ func setArgument(set *bus.Settings, name string, v wire.Value) error {
 		route.ReplaceKey, route.Key, valid = true, text, isName
 	case name == "x-delivery-limit": // it counts the deliveries after the first; a negative one is none
 		route.MaxReceives, valid = int32(max(0, min(n, math.MaxInt32-2)+1)), isInt
+	case name == timeoutArgument:
+		set.Attributes[timeoutAttribute], valid = strconv.FormatInt(n, 10), isTimeout(n)
 	case name == "x-queue-type":
 		set.Attributes[typeAttribute], valid = text, text == "classic" || text == "quorum"
 	case slices.Contains(unsupportedArguments, name), name == "x-single-active-consumer" && v.IsTrue():
@@ -191,39 +170,43 @@ func queueArguments(set *bus.Settings) []argument {
 	}
 }
 
-func (ch *channel) create(name string, set bus.Settings) (_ bus.Info, created bool, _ error) {
-	ch.c.owns = ch.c.owns || set.Lifetime.Owner != bus.Owner{} // even if the outcome is unknown
-	return ch.c.bus.Declare(ch.c.Scope, name, set)
+func (t *topology) create(name string, set bus.Settings) (_ bus.Info, created bool, _ error) {
+	t.owns = t.owns || set.Lifetime.Owner != bus.Owner{} // even if the outcome is unknown
+	return t.bus.Declare(t.sc, name, set)
 }
 
 // ensure creates a queue, or checks that the one of that name is as declared.
-func (ch *channel) ensure(m *wire.Method) (info bus.Info, created bool, _ error) {
-	want, err := ch.settingsOf(m)
+func (t *topology) ensure(m *wire.Method) (info bus.Info, created bool, _ error) {
+	want, err := t.settingsOf(m)
 	if err != nil {
 		return info, false, err
 	}
 	if m.Queue == "" {
-		return ch.create(ch.uniqueName("amq.gen-"), want)
+		return t.create(t.uniqueName("amq.gen-"), want)
 	}
-	info, err = ch.lookUp(m.Queue)
+	info, err = t.lookUp(m.Queue)
 	switch {
 	case !errors.Is(err, bus.ErrNotFound):
 	case strings.HasPrefix(m.Queue, reservedPrefix):
 		err = errReserved("queue", m.Queue)
 	default:
-		info, created, err = ch.create(m.Queue, want)
+		info, created, err = t.create(m.Queue, want)
 	}
 	if err != nil && !errors.Is(err, bus.ErrConflict) {
 		return info, false, err
 	}
+	return info, created, checkSameQueue(want, info)
+}
+
+func checkSameQueue(want bus.Settings, info bus.Info) error {
 	if info.Lifetime.Owner != want.Lifetime.Owner {
-		return info, false, errLocked(m.Queue)
+		return errLocked(info.Name)
 	}
 	if info.Attributes[typeAttribute] == "" { // a Kafka topic or an SQS queue serves whoever asks for nothing special
 		info.Attributes = want.Attributes
 		want.TTL = cmp.Or(want.TTL, info.TTL)
 	}
-	return info, created, checkEquivalent("queue", m.Queue, queueArguments(&want), queueArguments(&info.Settings))
+	return checkEquivalent("queue", info.Name, queueArguments(&want), queueArguments(&info.Settings))
 }
 
 func (ch *channel) declareQueue(m *wire.Method) (err error) {
@@ -239,7 +222,7 @@ func (ch *channel) declareQueue(m *wire.Method) (err error) {
 	case m.Passive:
 		info, err = ch.lookUp(m.Queue)
 	default:
-		info, created, err = ch.ensure(m)
+		info, created, err = ch.c.ensure(m)
 	}
 	if err != nil {
 		return err
@@ -247,7 +230,7 @@ func (ch *channel) declareQueue(m *wire.Method) (err error) {
 	ch.lastQueue = info.Name
 	response.Queue, response.Consumers = info.Name, 0
 	if !created {
-		response.Messages, response.Consumers, err = ch.count(queueOf(&info))
+		response.Messages, response.Consumers, err = ch.c.count(queueOf(&info))
 	}
 	if errors.Is(err, bus.ErrNotFound) && !m.Passive && ch.c.s.h.Sleep(ch.c.Scope, deletionPause) == nil {
 		return ch.declareQueue(m) // its lifetime has just ended
@@ -256,16 +239,16 @@ func (ch *channel) declareQueue(m *wire.Method) (err error) {
 }
 
 // count also counts as a use of the queue.
-func (ch *channel) count(q bus.Queue) (messages, consumers uint32, _ error) {
-	n, err := ch.c.bus.Use(ch.c.Scope, q, bus.Use{})
+func (t *topology) count(q bus.Queue) (messages, consumers uint32, _ error) {
+	n, err := t.bus.Use(t.sc, q, bus.Use{})
 	if err == nil {
-		messages, err = ch.countReady(q)
+		messages, err = t.countReady(q)
 	}
 	return messages, uint32(n), err
 }
 
-func (ch *channel) countReady(q bus.Queue) (uint32, error) {
-	n, err := ch.c.bus.CountVisible(ch.c.Scope, q)
+func (t *topology) countReady(q bus.Queue) (uint32, error) {
+	n, err := t.bus.CountVisible(t.sc, q)
 	return uint32(min(max(n, 0), math.MaxInt32)), err
 }
 
@@ -273,17 +256,22 @@ func (ch *channel) deleteQueue(m *wire.Method) error {
 	var messages uint32
 	info, err := ch.lookUp(m.Queue)
 	if err == nil {
-		err = ch.c.bus.DeleteIf(ch.c.Scope, info.Name, func() (err error) {
-			messages, err = ch.countForDeletion(m, &info)
-			return err
-		})
+		messages, err = ch.c.deleteQueue(m, &info)
 	}
 	return ch.reply(m, wire.Method{ID: wire.QueueDeleteOK, Messages: messages}, unlessNotFound(err))
 }
 
+func (t *topology) deleteQueue(m *wire.Method, info *bus.Info) (messages uint32, err error) {
+	err = t.bus.DeleteIf(t.sc, info.Name, func() (err error) {
+		messages, err = t.countForDeletion(m, info)
+		return err
+	})
+	return messages, err
+}
+
 // countForDeletion returns the ready messages of a queue, if the conditions of the queue.delete hold.
-func (ch *channel) countForDeletion(m *wire.Method, info *bus.Info) (uint32, error) {
-	messages, consumers, err := ch.count(queueOf(info))
+func (t *topology) countForDeletion(m *wire.Method, info *bus.Info) (uint32, error) {
+	messages, consumers, err := t.count(queueOf(info))
 	switch {
 	case err != nil:
 	case m.IfUnused && consumers > 0:
@@ -299,53 +287,9 @@ func (ch *channel) purge(m *wire.Method) error {
 	if err != nil {
 		return err
 	}
-	messages, err := ch.countReady(queueOf(&info))
+	messages, err := ch.c.countReady(queueOf(&info))
 	if err == nil {
 		err = ch.c.bus.PurgeUnleased(ch.c.Scope, queueOf(&info))
 	}
 	return ch.reply(m, wire.Method{ID: wire.QueuePurgeOK, Messages: messages}, err)
-}
-
-// binding returns the queue and the key of a queue.bind or queue.unbind.
-func (ch *channel) binding(m *wire.Method) (queue, key string, _ error) {
-	if m.Exchange == "" {
-		return "", "", errDefaultExchange
-	}
-	info, err := ch.lookUp(m.Queue)
-	if m.Queue == "" && m.Key == "" {
-		return info.Name, info.Name, err
-	}
-	return info.Name, m.Key, err
-}
-
-func (ch *channel) bind(m *wire.Method) error {
-	queue, key, err := ch.binding(m)
-	if err == nil {
-		err = ch.c.bus.Routes().Bind(ch.c.Scope, queue, m.Exchange, key)
-	}
-	return ch.reply(m, wire.Method{ID: wire.QueueBindOK}, err)
-}
-
-func (ch *channel) unbind(m *wire.Method) error {
-	queue, key, err := ch.binding(m)
-	if err == nil {
-		err = ch.c.bus.Routes().Unbind(ch.c.Scope, queue, m.Exchange, key)
-	}
-	return ch.reply(m, wire.Method{ID: wire.QueueUnbindOK}, unlessNotFound(err))
-}
-
-func (ch *channel) bindExchange(m *wire.Method) error {
-	if m.Exchange == "" || m.Destination == "" {
-		return errDefaultExchange
-	}
-	err := ch.c.bus.Routes().Link(ch.c.Scope, m.Destination, m.Exchange, m.Key)
-	return ch.reply(m, wire.Method{ID: wire.ExchangeBindOK}, err)
-}
-
-func (ch *channel) unbindExchange(m *wire.Method) error {
-	if m.Exchange == "" || m.Destination == "" {
-		return errDefaultExchange
-	}
-	err := ch.c.bus.Routes().Unlink(ch.c.Scope, m.Destination, m.Exchange, m.Key)
-	return ch.reply(m, wire.Method{ID: wire.ExchangeUnbindOK}, unlessNotFound(err))
 }

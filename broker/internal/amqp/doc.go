@@ -6,4 +6,6 @@
 // one that renews its registration. What a channel owes its client is kept without I/O, in ledger.go.
 //
 // One mutex guards a connection with its channels and consumers. It comes before that of bus.Channel.
+//
+// The files api*.go serve RabbitMQ's management API. They declare through the same topology as a connection.
 package amqp

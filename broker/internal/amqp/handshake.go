@@ -8,6 +8,7 @@ import (
 
 	"github.com/weirmq/weir/broker/internal/access"
 	"github.com/weirmq/weir/broker/internal/access/sasl"
+	"github.com/weirmq/weir/broker/internal/queueing/bus"
 	wire "github.com/weirmq/weir/internal/amqpwire"
 )
 
@@ -18,6 +19,9 @@ const (
 	heartbeatSeconds = 60
 )
 
+// rabbitVersion is that of the behavior, because clients parse it to decide what to use.
+const rabbitVersion = "4.2.0"
+
 func serverProperties() wire.Table {
 	var capabilities wire.Table
 	for _, name := range []string{
@@ -26,8 +30,7 @@ func serverProperties() wire.Table {
 	} {
 		capabilities = capabilities.With(name, wire.True())
 	}
-	// Clients parse the version as RabbitMQ's to decide what to use, so it is that of the behavior.
-	return wire.Table{}.With("product", wire.String("weir")).With("version", wire.String("4.2.0")).
+	return wire.Table{}.With("product", wire.String("weir")).With("version", wire.String(rabbitVersion)).
 		With("platform", wire.String("Go")).With("capabilities", capabilities.Value())
 }
 
@@ -114,9 +117,31 @@ func (c *conn) login(m *wire.Method) error {
 	if c.client.Principal == access.Anonymous {
 		c.user = string(user[:min(len(user), wire.ShortMax)])
 	}
-	if session.Lifetime > 0 {
-		c.locked(func() { c.loginUntil = c.s.h.Now().Add(session.Lifetime) })
+	c.limitLogin(session.Lifetime)
+	return nil
+}
+
+// limitLogin takes 0 for no limit.
+func (c *conn) limitLogin(lifetime time.Duration) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.loginUntil = 0
+	if lifetime > 0 {
+		c.loginUntil = c.s.h.Now().Add(lifetime)
 	}
+}
+
+// updateSecret renews the login with a token or a password of the same user.
+func (c *conn) updateSecret(secret []byte) error {
+	session, err := c.Login(c.user, secret)
+	switch {
+	case errors.Is(err, sasl.ErrBusy):
+		return wire.Errorf(wire.ResourceError, "%v", sasl.ErrBusy)
+	case err != nil || session.Client.Principal != c.client.Principal:
+		return wire.Errorf(wire.NotAllowed, "the new secret was refused; it must be valid, and of the same user")
+	}
+	c.limitLogin(session.Lifetime)
+	c.send(0, &wire.Method{ID: wire.ConnectionUpdateSecretOK}) // which wakes the task that watches the limit
 	return nil
 }
 
@@ -136,18 +161,44 @@ func (c *conn) tune(m *wire.Method) error {
 }
 
 func (c *conn) open(m *wire.Method) error {
-	if m.Text != "/" && (m.Text != c.client.Namespace.Name() || m.Text == "") {
-		return wire.Errorf(wire.NotAllowed, "vhost %.100q not found; use /", m.Text)
-	}
 	if err := c.s.deps.Forwarder.CheckLevel("AMQP"); err != nil {
 		return wire.Errorf(wire.NotAllowed, "%v", err)
 	}
 	if err := c.Admit(c.client); err != nil {
 		return wire.Errorf(wire.NotAllowed, "%v", err)
 	}
+	if err := c.enter(m.Text); err != nil {
+		return err
+	}
 	c.attribute()
-	c.bus = c.s.deps.Bus.For(c.client)
 	c.owner, c.in.limit = c.bus.NewSession(), 0
 	c.send(0, &wire.Method{ID: wire.ConnectionOpenOK})
+	return nil
+}
+
+func (c *conn) enter(vhost string) (err error) {
+	client := c.s.deps.Bus.For(c.client)
+	hosts := bus.Hosts(client)
+	c.vhost, err = hosts.Get(vhost)
+	if err != nil { // another broker may have just created it
+		if err := client.Routes().Sync(c.Scope); err != nil {
+			return err
+		}
+		c.vhost, err = hosts.Get(vhost)
+	}
+	if err != nil {
+		return wire.Errorf(wire.NotAllowed, "vhost %.100q not found; create it with weir vhost create", vhost)
+	}
+	c.sc, c.bus = c.Scope, hosts.Enter(c.vhost)
+	return nil
+}
+
+// refreshHost follows changes of the virtual host, and ends the connection once that is deleted.
+func (c *conn) refreshHost() error {
+	vhost, err := bus.Hosts(c.bus).Get(c.vhost.Name)
+	if err != nil {
+		return wire.Errorf(wire.ConnectionForced, "vhost '%s' is deleted", c.vhost.Name)
+	}
+	c.vhost = vhost
 	return nil
 }

@@ -3,6 +3,7 @@ package amqp
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	"github.com/weirmq/weir/broker/internal/queueing/bus"
 )
@@ -52,6 +53,7 @@ type source struct {
 	counted  bool // redeliveries have the header x-delivery-count
 	prefetch int  // 0 is no limit
 	unacked  int
+	timeout  time.Duration // for an acknowledgement; 0 is none
 }
 
 // verdict is what a client wants done with a delivery.
@@ -74,6 +76,7 @@ type unacked struct {
 	held             bool
 
 	postponed verdict // until the transaction commits
+	tick      uint32  // of its window, when it was delivered
 }
 
 // window numbers the deliveries of a channel, and keeps them until they are acknowledged. It does no I/O.
@@ -82,6 +85,7 @@ type window struct {
 	each, shared int
 
 	lastTag uint64
+	tick    uint32    // see age
 	list    []unacked // by tag
 	open    int       // entries of list that are not acknowledged
 	limited int       // those that count towards shared
@@ -110,6 +114,7 @@ func (w *window) skip() uint64 {
 func (w *window) add(from *source, r bus.Receipt) uint64 {
 	w.list = append(w.list, unacked{
 		tag: w.skip(), from: from, offset: r.Offset, partition: r.Partition, count: r.Count, held: r.Held,
+		tick: w.tick,
 	})
 	w.count(from, 1)
 	return w.lastTag

@@ -91,7 +91,10 @@ func TestAHeaderFrameNeverExceedsTheLimit(t *testing.T) {
 		filler := wire.Value{Kind: wire.KindString, Data: make([]byte, size)}
 		for _, header := range []batch.Header{
 			{Key: "own", Value: filler.Data},
-			{Key: propertiesHeader, Value: (&wire.Properties{wire.Headers: wire.Table{}.With("h", filler)}).Append(nil)},
+			{
+				Key:   queueing.HeaderProperties,
+				Value: (&wire.Properties{wire.Headers: wire.Table{}.With("h", filler)}).Append(nil),
+			},
 		} {
 			p := describe(&wire.Method{}, &source{}, &bus.Delivery{Headers: []batch.Header{header}})
 			require.LessOrEqual(t, len(wire.AppendContent(nil, 1, &p, nil, frameMax)), frameMax, "%s of %d", header.Key, size)
@@ -106,7 +109,7 @@ func FuzzAnyRecordCanBeDelivered(f *testing.F) {
 	f.Add([]byte{}, []byte("[]"), "", uint32(frameMax-40))
 	f.Fuzz(func(t *testing.T, properties, deaths []byte, name string, size uint32) {
 		d := bus.Delivery{Receipt: bus.Receipt{Count: 2}, Key: []byte(name), Headers: []batch.Header{
-			{Key: propertiesHeader, Value: properties}, {Key: queueing.HeaderDeaths, Value: deaths},
+			{Key: queueing.HeaderProperties, Value: properties}, {Key: queueing.HeaderDeaths, Value: deaths},
 			{Key: queueing.HeaderExchange, Value: []byte(name)}, {Key: name, Value: make([]byte, size%(2*frameMax))},
 		}}
 		p := describe(&wire.Method{}, &source{counted: true}, &d)

@@ -17,8 +17,6 @@ import (
 const (
 	// ownPrefix begins the record headers that are no message's own.
 	ownPrefix = "weir."
-	// propertiesHeader holds the encoded properties, less the headers that the record has as its own.
-	propertiesHeader = ownPrefix + "amqp"
 	// headerBytes is the memory of a record header, besides its name and value. A message has at most headersMax; further
 	// ones stay among the properties.
 	headerBytes = 48
@@ -68,7 +66,7 @@ func (ch *channel) messageOf(a *arriving) (m bus.Message, err error) {
 		}
 	}
 	m.Headers = append(m.Headers, batch.Header{Key: queueing.HeaderExchange, Value: []byte(a.exchange)},
-		batch.Header{Key: propertiesHeader, Value: p.Append(nil)})
+		batch.Header{Key: queueing.HeaderProperties, Value: p.Append(nil)})
 	return m, nil
 }
 
@@ -77,8 +75,13 @@ func splitHeaders(table wire.Table, m *bus.Message) (wire.Table, error) {
 	rest := wire.Table{}
 	for name, v := range table.All {
 		switch {
-		case v.Kind == wire.KindArray && (string(name) == "CC" || string(name) == "BCC"):
-			return nil, precondition("routing by the header %s is not supported", name)
+		case string(name) == queueing.HeaderCC || string(name) == queueing.HeaderBCC:
+			keys := slices.Collect(v.Elements)
+			isLong := func(key wire.Value) bool { return len(key.Data) > wire.ShortMax }
+			if v.Kind != wire.KindArray || len(keys) > queueing.CopyKeysMax || slices.ContainsFunc(keys, isLong) {
+				return nil, precondition("the header %s must be an array of at most %d routing keys", name, queueing.CopyKeysMax)
+			}
+			rest = rest.With(string(name), v)
 		case v.Kind == wire.KindString && len(m.Headers) < headersMax && utf8.Valid(name) &&
 			!bytes.HasPrefix(name, []byte(ownPrefix)):
 			m.Headers = append(m.Headers, batch.Header{Key: string(name), Value: v.Data})
@@ -100,12 +103,12 @@ func describe(m *wire.Method, from *source, d *bus.Delivery) (p wire.Properties)
 	}
 	// A header frame that exceeds the limit would end the connection of every consumer in turn.
 	const propertiesMax, tableBytes, fieldBytes = frameMax - wire.FrameOverhead - 12, 4, 6
-	encoded := headerOf(d, propertiesHeader)
+	encoded := headerOf(d, queueing.HeaderProperties)
 	if len(encoded) > propertiesMax || p.Decode(encoded) != nil {
 		p = wire.Properties{wire.DeliveryMode: {2}} // persistent
 		encoded = p.Append(nil)
 	}
-	table := wire.Table(slices.Clip(p[wire.Headers]))
+	table := wire.Table(slices.Clip(p[wire.Headers])).Without(queueing.HeaderBCC)
 	room := propertiesMax - len(encoded)
 	if table == nil {
 		room -= tableBytes
@@ -141,26 +144,22 @@ func headerOf(d *bus.Delivery, key string) []byte {
 }
 
 // historyOf returns the headers in which RabbitMQ describes a dead letter.
-func historyOf(deaths []queueing.Death) (table wire.Table) {
-	summarize := func(prefix string, d queueing.Death) {
-		table = table.With(prefix+"queue", wire.String(d.Queue)).With(prefix+"reason", wire.String(d.Reason)).
-			With(prefix+"exchange", wire.String(d.Exchange))
-	}
+func historyOf(deaths []queueing.Death) wire.Table {
 	var entries []wire.Value
 	for _, d := range deaths {
+		keys := []wire.Value{wire.String(d.Key)}
+		for _, key := range d.CC {
+			keys = append(keys, wire.String(key))
+		}
 		entry := wire.Table{}.With("count", wire.Number(wire.KindInt, d.Count)).With("reason", wire.String(d.Reason)).
 			With("queue", wire.String(d.Queue)).With("time", wire.Number(wire.KindTime, d.Time/1000)).
-			With("exchange", wire.String(d.Exchange)).With("routing-keys", wire.Array(wire.String(d.Key)))
+			With("exchange", wire.String(d.Exchange)).With("routing-keys", wire.Array(keys...))
 		if d.TTL > 0 {
 			entry = entry.With("original-expiration", wire.String(strconv.FormatInt(d.TTL, 10)))
 		}
 		entries = append(entries, entry.Value())
-		if d.First {
-			summarize("x-first-death-", d)
-		}
 	}
-	summarize("x-last-death-", deaths[0])
-	return table.With("x-death", wire.Array(entries...))
+	return queueing.SummarizeDeaths(deaths).With("x-death", wire.Array(entries...))
 }
 
 // replaceFields returns fields, and those of table that have other names.

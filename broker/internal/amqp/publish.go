@@ -60,8 +60,8 @@ func (ch *channel) serveContent(f wire.Frame) error {
 		if err != nil {
 			return err
 		}
-		if size > queueing.BodyMax {
-			return precondition("message size %d is larger than max size %d", size, queueing.BodyMax)
+		if size > queueing.AMQPBodyMax {
+			return precondition("message size %d is larger than max size %d", size, queueing.AMQPBodyMax)
 		}
 		a.bodyAt = len(properties)
 		if err := ch.c.reserve(a.bodyAt + int(size)); err != nil {
@@ -88,6 +88,7 @@ func (c *conn) sync() error {
 	if !c.in.synced {
 		c.in.synced = true
 		c.in.syncErr = c.persist(func() error { return c.bus.Routes().Sync(c.Scope) })
+		c.in.syncErr = cmp.Or(c.in.syncErr, c.refreshHost())
 	}
 	return c.in.syncErr
 }
@@ -179,6 +180,7 @@ func (ch *channel) store(a *arriving) error {
 	if a.mandatory {
 		var properties wire.Properties
 		_ = properties.Decode(a.content[:a.bodyAt]) // messageOf has checked them
+		properties[wire.Headers] = wire.Table(properties[wire.Headers]).Without(queueing.HeaderBCC)
 		c.out.sendContent(ch.id, &wire.Method{
 			ID: wire.BasicReturn, Code: wire.NoRoute, Text: wire.NoRoute.Name(), Exchange: a.exchange, Key: a.key,
 		}, &properties, a.message.Body)

@@ -30,22 +30,24 @@ type Deps struct {
 	Forwarder    *forward.Forwarder
 	Bus          *bus.Bus
 	ClientMemory *clientmem.Pool
+	Serving      func() bool // the broker may serve reads
 }
 
 // Server is one broker's AMQP front end.
 type Server struct {
 	deps      Deps
 	h         host.Host
-	listeners []frontend.Listener
+	listeners frontend.Listeners
 
 	state      clientmem.Share // read buffers, channels, consumers and messages that are still arriving
 	deliveries clientmem.Share // write buffers and unacknowledged deliveries
 	roster     roster
+	listings   host.Semaphore // of the management API
 	warnings   stats.LogLimiter
 }
 
 // NewServer returns a Server that is off without listeners.
-func NewServer(deps Deps, listeners []frontend.Listener) *Server {
+func NewServer(deps Deps, listeners frontend.Listeners) *Server {
 	s := &Server{
 		deps: deps, h: deps.Gateway.Supervisor.Host, listeners: listeners,
 		state:      deps.ClientMemory.Share(clientmem.Subscriptions, 0),
@@ -53,18 +55,19 @@ func NewServer(deps Deps, listeners []frontend.Listener) *Server {
 		warnings:   stats.LogLimiter{Lines: 10, Interval: 10 * time.Second},
 	}
 	s.roster.init(s)
+	s.listings.Init(s.h, listingsMax)
 	return s
 }
 
 // Listen implements frontend.Frontend.
 func (s *Server) Listen() error {
 	protocol := frontend.Protocol{Name: "AMQP", ConnBytes: connBytes, Serve: s.serve}
-	for _, l := range s.listeners {
+	for _, l := range s.listeners.AMQP {
 		if _, err := s.deps.Gateway.Bind(protocol, l, "--amqp-listen"); err != nil {
 			return err
 		}
 	}
-	return nil
+	return s.listenForManagement()
 }
 
 // Start implements frontend.Frontend.

@@ -127,15 +127,19 @@ type output struct {
 	c          *conn
 	wake       host.Cond // of the writing task
 	frames     []byte
-	replies    int        // bytes of frames that are no deliveries
-	confirming []*channel // those with outcomes to report
-	charged    int        // to conn.deliveries
-	sealed     bool       // the last frame is queued
-	ended      bool       // the writing task has
+	replies    int             // bytes of frames that are no deliveries
+	confirming []*channel      // those with outcomes to report
+	muted      map[uint16]bool // channels that have timed out, whose method in progress must not reply
+	charged    int             // to conn.deliveries
+	sealed     bool            // the last frame is queued
+	ended      bool            // the writing task has
 }
 
 // send queues a method.
 func (out *output) send(channel uint16, m *wire.Method) {
+	if out.muted[channel] {
+		return
+	}
 	before := len(out.frames)
 	out.queue(m.Append(out.frames, channel))
 	out.replies += len(out.frames) - before
@@ -143,6 +147,9 @@ func (out *output) send(channel uint16, m *wire.Method) {
 
 // sendContent queues a method with its message.
 func (out *output) sendContent(channel uint16, m *wire.Method, p *wire.Properties, body []byte) {
+	if out.muted[channel] {
+		return
+	}
 	before := len(out.frames)
 	out.queue(wire.AppendContent(m.Append(out.frames, channel), channel, p, body, out.c.frameMax))
 	if m.ID != wire.BasicDeliver {

@@ -17,7 +17,8 @@ type Listeners struct {
 	// The listeners of the other protocols, each of which is off without any.
 	SQS, MNS, MQTT []Listener
 	AMQP           []Listener
-	// HTTP frames the requests of SQS and MNS, which require it.
+	AMQPManagement []Listener // RabbitMQ's management API
+	// HTTP frames the requests of SQS, MNS and AMQPManagement, which require it.
 	HTTP httpwire.Framing
 	// EncryptedAtRest says that the storage is encrypted, so that SQS's clients may ask for that.
 	EncryptedAtRest bool

@@ -102,6 +102,12 @@ func (c *call) serve(sc *host.Scope) []byte {
 		return respond(c.exchanges(sc))
 	case manage.ListBindings:
 		return respond(c.bindings(sc))
+	case manage.ListVHosts:
+		return respond(c.vhosts(sc))
+	case manage.CreateVHost:
+		return outcome(c.audit(c.createVHost(sc)))
+	case manage.DeleteVHost:
+		return outcome(c.audit(bus.Hosts(c.bus()).Delete(sc, c.Name)))
 	case manage.DescribeUsage:
 		return respond(c.usage(sc))
 	case manage.Disconnect:
@@ -170,7 +176,8 @@ func classify(err error) (known *manage.Error) {
 		code = manage.Denied
 	case errors.Is(err, bus.ErrNotFound):
 		code = manage.NotFound
-	case errors.Is(err, bus.ErrInvalid), errors.Is(err, bus.ErrLimit), errors.Is(err, bus.ErrTooLarge):
+	case errors.Is(err, bus.ErrInvalid), errors.Is(err, bus.ErrLimit), errors.Is(err, bus.ErrTooLarge),
+		errors.Is(err, bus.ErrConflict):
 		code = manage.Invalid
 	}
 	return &manage.Error{Code: code, Text: err.Error()}

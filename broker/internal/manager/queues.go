@@ -102,6 +102,10 @@ func (c *call) bindings(sc *host.Scope) (manage.Page[manage.Binding], error) {
 		row := manage.Binding{
 			Exchange: e.Exchange, Destination: e.Destination, Kind: "queue", RoutingKey: e.Key, Subscription: e.Name,
 		}
+		if len(e.Args) > 0 {
+			text, _ := e.Args.MarshalJSON() // its numbers are finite
+			row.Arguments = string(text)
+		}
 		if e.ToExchange {
 			row.Kind = "exchange"
 		}

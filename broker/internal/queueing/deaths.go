@@ -12,13 +12,15 @@ import (
 	"github.com/weirmq/weir/broker/internal/delivery/queue"
 	"github.com/weirmq/weir/broker/internal/forward"
 	"github.com/weirmq/weir/broker/internal/replica"
+	"github.com/weirmq/weir/internal/amqpwire"
 	"github.com/weirmq/weir/internal/tenant"
 )
 
 // Headers of routed messages, which consumers receive.
 const (
-	HeaderExchange = "weir.exchange" // the exchange that routed the record's key, as the tenant names it
-	HeaderDeaths   = "weir.deaths"   // see Deaths
+	HeaderExchange   = "weir.exchange" // the exchange that routed the record's key, as the tenant names it
+	HeaderDeaths     = "weir.deaths"   // see Deaths
+	HeaderProperties = "weir.amqp"     // the encoded AMQP properties, less the headers that the record has as its own
 )
 
 // RoutedBy returns the exchange of a record. Without one, the record counts as sent to its queue by name.
@@ -34,27 +36,48 @@ func RoutedBy(key []byte, headers []batch.Header) (exchange string, routed bool)
 // deathsMax bounds the history of a message. Beyond it the oldest entry is forgotten.
 const deathsMax = 32
 
+// deathKeysMax bounds Death.CC.
+const deathKeysMax = 8
+
 // Death says how often a queue gave a message up for one reason. The other fields are of the first time.
 type Death struct {
-	Queue    string `json:"queue"`
-	Reason   string `json:"reason"` // rejected, expired or delivery_limit
-	Count    int64  `json:"count"`
-	Time     int64  `json:"time"` // Unix milliseconds
-	Exchange string `json:"exchange"`
-	Key      string `json:"key"`
-	TTL      int64  `json:"ttl,omitempty"`   // the message's own, which a dead letter loses
-	First    bool   `json:"first,omitempty"` // of all entries
+	Queue    string   `json:"queue"`
+	Reason   string   `json:"reason"` // rejected, expired or delivery_limit
+	Count    int64    `json:"count"`
+	Time     int64    `json:"time"` // Unix milliseconds
+	Exchange string   `json:"exchange"`
+	Key      string   `json:"key"`
+	TTL      int64    `json:"ttl,omitempty"`   // the message's own, which a dead letter loses
+	First    bool     `json:"first,omitempty"` // of all entries
+	CC       []string `json:"cc,omitempty"`    // the first deathKeysMax keys of HeaderCC
 }
 
 const reasonRejected = "rejected"
 
 // Deaths decodes the value of HeaderDeaths, latest first. Kafka's producers may have written it.
 func Deaths(value []byte) (deaths []Death) {
-	const bytesMax = deathsMax * 3 * 6 * NameMax // each byte of three names may be escaped
+	const bytesMax = deathsMax * 6 * (3*NameMax + deathKeysMax*amqpwire.ShortMax) // each byte of a name may be escaped
 	if len(value) == 0 || len(value) > bytesMax || json.Unmarshal(value, &deaths) != nil {
 		return nil
 	}
 	return deaths[:min(len(deaths), deathsMax)]
+}
+
+// SummarizeDeaths returns the headers in which RabbitMQ names the first and the latest death.
+func SummarizeDeaths(deaths []Death) (table amqpwire.Table) {
+	summarize := func(prefix string, d Death) {
+		table = table.With(prefix+"queue", amqpwire.String(d.Queue)).With(prefix+"reason", amqpwire.String(d.Reason)).
+			With(prefix+"exchange", amqpwire.String(d.Exchange))
+	}
+	for i, d := range deaths {
+		if d.First {
+			summarize("x-first-death-", d)
+		}
+		if i == 0 {
+			summarize("x-last-death-", d)
+		}
+	}
+	return table
 }
 
 // deadRoute is where a dead letter goes.
@@ -66,7 +89,9 @@ type deadRoute struct {
 
 // planDeadRoute adds the death of r to its copy, and addresses that.
 func planDeadRoute(p *policy, r, copied *batch.Record, reason queue.Reason, now int64) *deadRoute {
-	name := p.names.Strip(p.name)
+	settings := p.settings.DeadRoute
+	names := p.names + tenant.Namespace(settings.HostPrefix)
+	name := names.Strip(p.name)
 	death := Death{Queue: name, Reason: "delivery_limit", Time: now, Key: name, TTL: numberHeader(r, headerTTL, 0)}
 	switch reason {
 	case queue.Refused:
@@ -77,17 +102,22 @@ func planDeadRoute(p *policy, r, copied *batch.Record, reason queue.Reason, now 
 	if exchange, routed := RoutedBy(r.Key, r.Headers); routed {
 		death.Exchange, death.Key = exchange, string(r.Key)
 	}
-	settings := p.settings.DeadRoute
-	route := &deadRoute{p.names, settings.Exchange, death.Key, withDeath(Deaths(header(r, HeaderDeaths)), death)}
+	m := envelopeOf(r.Key, r.Headers)
+	cc := m.copyKeys(HeaderCC)
+	death.CC = cc[:min(len(cc), deathKeysMax)]
+	route := &deadRoute{names, settings.Exchange, death.Key, withDeath(Deaths(header(r, HeaderDeaths)), death)}
 	if settings.ReplaceKey {
 		route.key = settings.Key
+	}
+	if settings.ReplaceKey && len(m.keys) > 1 {
+		copied.Headers = withTypedHeaders(copied.Headers, m.typed.Without(HeaderCC).Without(HeaderBCC))
 	}
 	history, _ := json.Marshal(route.deaths) // it has only strings and numbers
 	copied.Key = []byte(route.key)
 	replaced := func(h batch.Header) bool { return h.Key == HeaderExchange || h.Key == HeaderDeaths }
 	copied.Headers = append(slices.DeleteFunc(copied.Headers, replaced),
 		batch.Header{Key: HeaderExchange, Value: []byte(settings.Exchange)}, batch.Header{Key: HeaderDeaths, Value: history},
-		batch.Header{Key: headerSource, Value: []byte(name)})
+		batch.Header{Key: headerSource, Value: []byte(p.names.Strip(p.name))})
 	return route
 }
 
@@ -122,24 +152,26 @@ var errUnroutable = errors.New("no queue takes the dead letter")
 
 // sendDeadLetter follows a Sync, whose outcome is synced.
 func (r *Routes) sendDeadLetter(route *deadRoute, record *batch.Record, synced error, done func(error)) {
-	key := route.key
-	if route.exchange == "" {
-		key = route.names.Add(key)
-	}
-	targets, err := r.targets(route.names.Add(route.exchange), key, false)
+	w := traversal{r: r, m: envelopeOf(record.Key, record.Headers)}
+	err := w.run(route.names, route.names.Add(route.exchange))
 	if errors.Is(err, ErrNotFound) {
 		err = nil
 	}
-	targets = slices.DeleteFunc(targets, func(t *replica.Topic) bool {
+	inCycle := func(t *replica.Topic) bool {
 		return closesCycle(route.deaths, route.names.Strip(cmp.Or(queueOf(t).Name, t.Name)))
-	})
-	err = cmp.Or(synced, err, checkTargets(targets, record))
-	if err != nil || len(targets) == 0 {
+	}
+	w.now, w.later = slices.DeleteFunc(w.now, inCycle), slices.DeleteFunc(w.later, inCycle)
+	var targets Targets
+	err = cmp.Or(synced, err, checkTargets(w.now, record))
+	if err == nil {
+		targets, err = w.targets(record)
+	}
+	if err != nil || targets.Len() == 0 {
 		done(cmp.Or(err, errUnroutable))
 		return
 	}
 	recordFor := func(*topicconfig.Queue) batch.Record { return *record }
-	g := &gathering{s: r.s, waiting: idsOf(targets), atOnce: deadCopiesAtOnce, recordFor: recordFor, done: done}
+	g := &gathering{s: r.s, waiting: targets, atOnce: deadCopiesAtOnce, recordFor: recordFor, done: done}
 	g.scatter()
 }
 

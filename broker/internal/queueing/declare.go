@@ -163,7 +163,7 @@ func checkDuration(what string, d, most time.Duration) error {
 func (set *Settings) check(name string) error {
 	dead := set.DeadLetter
 	switch {
-	case set.MaxBytes < 1 || set.MaxBytes > BodyMax:
+	case set.MaxBytes < 1 || set.MaxBytes > BodyMax && (set.MaxBytes != AMQPBodyMax || set.Attributes[AMQPType] == ""):
 		return invalid("the size limit of messages is %d; it must be from 1 to %d bytes", set.MaxBytes, BodyMax)
 	case set.TTL > 0 && set.TTL < time.Millisecond:
 		return invalid("a TTL must be at least a millisecond")
@@ -272,7 +272,7 @@ func (s *Service) create(sc *host.Scope, name string, set Settings) (_ *replica.
 		return nil, replica.Explain(ErrLimit, "a temporary queue needs the broker setting delete.topic.enable")
 	}
 	if !s.hasDeliveryLevel() {
-		q.DeadRoute.DefaultReceives = 0
+		q.DeadRoute.DefaultReceives, q.MaxBytes = 0, min(q.MaxBytes, BodyMax)
 		if !q.DeadRoute.Enabled && q.DeadRoute.MaxReceives > 0 {
 			return nil, invalid("%s", session.NeedsLevel("a delivery limit without dead letters", metadata.LevelDelivery))
 		}
@@ -289,7 +289,7 @@ func (s *Service) create(sc *host.Scope, name string, set Settings) (_ *replica.
 	}
 	spec := &admin.TopicSpec{
 		Name: topic, Partitions: 1, AwaitDeletion: true,
-		Configs: topicconfig.QueueTopic(), Queue: topicconfig.Overrides{}.WithQueue(q, set.Tags),
+		Configs: topicconfig.QueueTopicFor(max(q.MaxBytes, BodyMax)), Queue: topicconfig.Overrides{}.WithQueue(q, set.Tags),
 	}
 	t, err := s.deps.Admin.CreateTopic(sc, spec)
 	if errors.Is(err, admin.ErrTopicName) && s.hasDeliveryLevel() { // only to Kafka are '.' and '_' the same

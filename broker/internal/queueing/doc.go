@@ -29,7 +29,8 @@
 // # Temporary queues and routing
 //
 // The leader of a queue's first partition knows its consumers, and deletes the queue when its Lifetime is over
-// (lifetime.go). [Routes] are exchanges that match routing keys, and [Leases] renew timed leases.
+// (lifetime.go). [Routes] are exchanges that match routing keys or headers, [Hosts] are AMQP's virtual hosts, and
+// [Leases] renew timed leases.
 //
 // # Concurrency
 //

@@ -3,6 +3,7 @@ package queueing
 import (
 	"cmp"
 	"encoding/binary"
+	"encoding/hex"
 	"errors"
 	"maps"
 	"slices"
@@ -28,6 +29,7 @@ const (
 	Subscribe        // fails with ErrConflict if this consumer or another is exclusive
 	Renew            // due every RenewEvery; a new leader takes it as a Subscribe
 	Unsubscribe
+	Observe // is no use, so that monitoring keeps no queue from expiring
 )
 
 // Use tells a queue's leader about a client. It keeps that in memory only.
@@ -127,6 +129,7 @@ func (l Lifetimes) deleteTopic(sc *host.Scope, t *replica.Topic) error {
 	}
 	if err == nil {
 		s.routes.deleteAbandoned(sc, queueOf(t).Bindings)
+		s.routes.unbindAll(sc, hex.EncodeToString(t.ID[:]))
 	}
 	return translate(err)
 }
@@ -176,6 +179,10 @@ func (u *usage) expire(now host.Time) (exclusive int) {
 func (u *usage) apply(use Use, now host.Time) error {
 	if u.deleting {
 		return replica.Explain(ErrNotFound, "the queue is being deleted")
+	}
+	if use.Action == Observe {
+		u.expire(now)
+		return nil
 	}
 	u.usedAt = now
 	_, known := u.consumers[use.Consumer]

@@ -303,7 +303,7 @@ func (r *redrive) plan(sc *host.Scope, d *Delivery) (*replica.Topic, batch.Recor
 func beforeDeath(d *Delivery) Message {
 	m := Message{Key: d.Key, Body: d.Body, Headers: d.Headers}
 	deaths := Deaths(header(&batch.Record{Headers: d.Headers}, HeaderDeaths))
-	if len(deaths) > 0 && deaths[0].Queue == d.Source {
+	if len(deaths) > 0 && (deaths[0].Queue == d.Source || HostPrefixOf(d.Source)+deaths[0].Queue == d.Source) {
 		m.Key = []byte(deaths[0].Key)
 		m.Headers = slices.DeleteFunc(slices.Clone(m.Headers), func(h batch.Header) bool { return h.Key == HeaderExchange })
 		m.Headers = append(m.Headers, batch.Header{Key: HeaderExchange, Value: []byte(deaths[0].Exchange)})

@@ -6,6 +6,7 @@ import (
 
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/amqpwire"
 	"github.com/weirmq/weir/internal/tenant"
 	"github.com/weirmq/weir/metadata"
 )
@@ -16,6 +17,7 @@ type Edge struct {
 	ToExchange            bool // the destination is no queue
 	Key                   string
 	Name                  string // of a Binding
+	Args                  amqpwire.Table
 }
 
 // Walk visits the exchanges of both kinds that begin with prefix, and their bindings. Those of Exchanges have no
@@ -38,6 +40,16 @@ func (r *Routes) Walk(sc *host.Scope, prefix string, exchange func(name string, 
 			if r.stands(link) {
 				binding(Edge{Exchange: name, Destination: link.Exchange, ToExchange: true, Key: link.Key})
 			}
+		}
+	}
+	hasBothEnds := r.hasBothEnds()
+	for _, e := range r.entries(prefix) {
+		edge := Edge{Exchange: e.sourceName, Destination: e.exchange, ToExchange: e.exchange != "", Key: e.key, Args: e.args}
+		if t := r.s.deps.Topics.ByID(e.topicID()); t != nil {
+			edge.Destination = cmp.Or(queueOf(t).Name, t.Name)
+		}
+		if edge.Destination != "" && hasBothEnds(e) {
+			binding(edge)
 		}
 	}
 	for _, t := range r.s.deps.Topics.All() {

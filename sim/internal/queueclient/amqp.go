@@ -95,11 +95,15 @@ func (c *AMQPClient) leave() {
 
 // appendPublish appends a mandatory message, which may take several frames.
 func (c *AMQPClient) appendPublish(frames []byte, exchange, key string, v check.Value) []byte {
+	return c.appendWithHeaders(frames, exchange, key, nil, v)
+}
+
+func (c *AMQPClient) appendWithHeaders(frames []byte, exchange, key string, headers wire.Table, v check.Value) []byte {
 	c.published++
 	publish := wire.Method{ID: wire.BasicPublish, Exchange: exchange, Key: key, Mandatory: true}
 	frames = publish.Append(frames, amqpChannel)
 	body := c.Body(v, pick(c.Rand, 0, 100, 100, wire.FrameMin))
-	return wire.AppendContent(frames, amqpChannel, &wire.Properties{}, []byte(body), wire.FrameMin)
+	return wire.AppendContent(frames, amqpChannel, &wire.Properties{wire.Headers: headers}, []byte(body), wire.FrameMin)
 }
 
 // Publish sends some messages at once, each to one queue or to two, and waits for their confirms.
@@ -126,6 +130,11 @@ func (c *AMQPClient) Publish() {
 			c.w.Count(WorkAMQPFannedOut)
 		})
 	}
+	c.sendAndConfirm(frames, confirms)
+}
+
+// sendAndConfirm has a function for each message in frames, and calls those whose messages are known to be durable.
+func (c *AMQPClient) sendAndConfirm(frames []byte, confirms []func()) {
 	switch {
 	case !c.write(frames):
 	case !c.tx:
@@ -204,9 +213,10 @@ func (c *AMQPClient) take(queue string, prefetch int, hold time.Duration) (list 
 		// AMQP does not count deliveries, so their times stand in for the counts.
 		c.history.Deliveries = append(c.history.Deliveries, check.QueueDelivery{Queue: queue, Value: v,
 			Count: int(received), Lease: int64(amqpLease), Request: c.requests, Call: call, Return: received})
-		// A dead letter may be stored twice, and each copy has a first delivery.
+		// A dead letter or a delayed message may be stored twice, and each copy has a first delivery.
 		earlier := c.previous(d)
-		if !m.Redelivered && queue != AMQPDead && earlier >= 0 && c.history.Deliveries[earlier].Return < call {
+		storedOnce := queue != AMQPDead && !c.wasDelayed(v)
+		if !m.Redelivered && storedOnce && earlier >= 0 && c.history.Deliveries[earlier].Return < call {
 			c.w.Fail("%s delivered %s from %s again, without the flag redelivered", c.addr, v, queue)
 		}
 		c.history.Acks = append(c.history.Acks,

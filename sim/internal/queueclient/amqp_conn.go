@@ -28,6 +28,7 @@ const (
 type AMQPClient struct {
 	*Client
 	user      string        // that it names without a login
+	routed    bool          // it has declared the exchanges of PublishRouted
 	open      bool          // the channel is
 	tx        bool          // it has transactions
 	idled     bool          // it was silent for a whole heartbeat interval

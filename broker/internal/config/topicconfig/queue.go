@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/weirmq/weir/metadata"
@@ -55,6 +56,8 @@ type DeadRoute struct {
 	// DefaultReceives stands for MaxReceives in a queue that was declared without one. From feature level 7, both
 	// also apply without Enabled, and then drop the message.
 	DefaultReceives int32 `json:"defaultReceives,omitempty"`
+	// HostPrefix is that of the virtual host in which the names are resolved.
+	HostPrefix string `json:"hostPrefix,omitempty"`
 }
 
 // Grantor is the user who has named a queue that the broker writes to. It is stored from feature level 7.
@@ -102,9 +105,13 @@ func (q *Queue) MayExpire() bool {
 // QueueTopic returns the other settings of a declared queue. The queue deletes its own records, so no default of the
 // cluster may. A batch holds the largest message with the headers that delays and dead letters add. Delays and
 // TTLs count from timestamps, so the leader sets those.
-func QueueTopic() Overrides {
+func QueueTopic() Overrides { return QueueTopicFor(1 << 20) }
+
+// QueueTopicFor is QueueTopic for another size of the largest body.
+func QueueTopicFor(bodyBytes int) Overrides {
+	const headerBytes = 2 << 20
 	return Overrides{
-		{Key: CleanupPolicy, Value: "delete"}, {Key: maxMessageBytes, Value: "3145728"},
+		{Key: CleanupPolicy, Value: "delete"}, {Key: maxMessageBytes, Value: strconv.Itoa(bodyBytes + headerBytes)},
 		{Key: timestampType, Value: "LogAppendTime"},
 		{Key: RetentionBytes, Value: "-1"}, {Key: RetentionMs, Value: "-1"},
 	}

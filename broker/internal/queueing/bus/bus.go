@@ -98,6 +98,7 @@ type Client struct {
 	service    *queueing.Service
 	client     *access.Client
 	authorized bool
+	hostPrefix string // of its virtual host
 }
 
 // begin admits a call that needs op on a topic resource.
@@ -132,7 +133,7 @@ func (c Client) grantor() queueing.Grantor {
 	if c.client == nil {
 		return queueing.Grantor{}
 	}
-	return queueing.Grantor{Principal: c.client.Principal, Host: c.client.Host, Namespace: string(c.namespace())}
+	return queueing.Grantor{Principal: c.client.Principal, Host: c.client.Host, Namespace: string(c.client.Namespace)}
 }
 
 // MayWrite returns queueing.Deps.MayWrite. A user who was not recorded has what ACLs grant to everyone.

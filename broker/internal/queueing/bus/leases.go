@@ -46,11 +46,11 @@ func (c Client) Await(sc *host.Scope, q Queue, until host.Time) bool {
 func (c Client) NewSession() Owner { return c.service.Lifetimes().NewSession() }
 
 // Use tells a queue's leader about a client, and returns the number of consumers. Subscribing needs Read, and touching
-// Describe. Only those two charge the quota, and a consumer can always leave.
+// or observing Describe. Only those charge the quota, and a consumer can always leave.
 func (c Client) Use(sc *host.Scope, q Queue, use Use) (consumers int, err error) {
 	q = c.storedQueue(q)
 	switch use.Action {
-	case queueing.Touch:
+	case queueing.Touch, queueing.Observe:
 		err = c.beginOn(sc, "DescribeQueue", acl.Describe, q)
 	case queueing.Subscribe:
 		err = c.beginOn(sc, "Consume", acl.Read, q)

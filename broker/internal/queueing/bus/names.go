@@ -14,7 +14,7 @@ func (c Client) namespace() tenant.Namespace {
 	if c.client == nil {
 		return ""
 	}
-	return c.client.Namespace
+	return c.client.Namespace + tenant.Namespace(c.hostPrefix)
 }
 
 // stored returns the stored name of a queue, a group or an exchange.

@@ -23,7 +23,8 @@ const (
 // if that is a plain topic or has other settings, tags aside. It needs Create, and Write on the dead-letter queue. Any
 // name of up to queueing.NameMax bytes is allowed; see queueing.TopicName.
 func (c Client) Declare(sc *host.Scope, name string, s Settings) (_ Info, created bool, _ error) {
-	if key := admin.NameKey(name); key == admin.NameKey(MQTTTopic) || key == admin.NameKey(MQTTRetainedTopic) {
+	key := admin.NameKey(c.hostPrefix + name)
+	if key == admin.NameKey(MQTTTopic) || key == admin.NameKey(MQTTRetainedTopic) {
 		return Info{}, false, replica.Explain(ErrInvalid, fmt.Sprintf(
 			"the name %s is reserved for MQTT's messages; choose another, or receive from it without creating it", name))
 	}
@@ -33,6 +34,9 @@ func (c Client) Declare(sc *host.Scope, name string, s Settings) (_ Info, create
 	}
 	if err := c.authorizeTarget("DeclareQueue", s.DeadLetter); err != nil {
 		return Info{}, false, err
+	}
+	if s.DeadRoute.Enabled {
+		s.DeadRoute.HostPrefix = c.hostPrefix
 	}
 	if err := c.authorizeDeadRoute(name, s.DeadRoute); err != nil {
 		return Info{}, false, err

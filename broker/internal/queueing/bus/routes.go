@@ -2,12 +2,15 @@ package bus
 
 import (
 	"cmp"
+	"maps"
+	"slices"
 
 	"github.com/weirmq/weir/broker/internal/access/acl"
 	"github.com/weirmq/weir/broker/internal/access/quota"
 	"github.com/weirmq/weir/broker/internal/queueing"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/tenant"
 )
 
 // defaultExchange is the ACL resource of the exchange "", which reaches every queue.
@@ -15,7 +18,11 @@ const defaultExchange = "amq.default"
 
 var predefined = map[string]string{
 	"amq.direct": queueing.Direct, "amq.fanout": queueing.Fanout, "amq.topic": queueing.Topic,
+	"amq.headers": queueing.Headers, "amq.match": queueing.Headers,
 }
+
+// Predefined returns the names that have a PredefinedType.
+func Predefined() []string { return slices.Sorted(maps.Keys(predefined)) }
 
 // PredefinedType returns the type of an exchange that needs no declaration, or "". It is stored with its first binding,
 // and is ErrNotFound until then.
@@ -35,7 +42,7 @@ func (c Client) authorizeDeadRoute(stored string, route DeadRoute) error {
 	if !route.Enabled {
 		return nil
 	}
-	names := c.service.Namespace(stored) // in which the queue's leader resolves the route
+	names := c.service.Namespace(stored) + tenant.Namespace(route.HostPrefix) // as the queue's leader resolves them
 	resource := c.exchangeResource(names.Add(cmp.Or(route.Exchange, defaultExchange)))
 	if route.Exchange == "" && route.ReplaceKey && route.Key != "" {
 		resource = queueing.TopicName(names.Add(route.Key))
@@ -43,13 +50,22 @@ func (c Client) authorizeDeadRoute(stored string, route DeadRoute) error {
 	return c.authorize("DeclareQueue", acl.Write, resource)
 }
 
-// Declare creates an exchange unless it exists. One with another Routing is returned with ErrConflict. It needs Create.
+// Declare creates an exchange unless it exists. One with another Routing is returned with ErrConflict. It needs Create,
+// and for an alternate exchange what a binding to that does.
 func (r Routes) Declare(sc *host.Scope, name string, want Routing) (Routing, error) {
 	name = r.c.stored(name)
 	if err := r.c.beginCreation(sc, "DeclareExchange", r.c.exchangeResource(name)); err != nil {
 		return Routing{}, err
 	}
+	want.Alternate = r.c.stored(want.Alternate)
+	if want.Alternate != "" {
+		link := Edge{Exchange: name, Destination: want.Alternate, ToExchange: true}
+		if err := r.beginBinding(sc, "DeclareExchange", link); err != nil {
+			return Routing{}, err
+		}
+	}
 	found, err := r.routes.Declare(sc, name, want)
+	found.Alternate = r.c.visible(found.Alternate)
 	return found, r.c.hide(err)
 }
 
@@ -60,6 +76,7 @@ func (r Routes) Describe(sc *host.Scope, name string) (Routing, error) {
 		return Routing{}, err
 	}
 	found, err := r.routes.Describe(sc, name)
+	found.Alternate = r.c.visible(found.Alternate)
 	return found, r.c.hide(err)
 }
 
@@ -72,54 +89,40 @@ func (r Routes) Delete(sc *host.Scope, name string, ifUnused bool) error {
 	return r.c.hide(r.routes.Delete(sc, name, ifUnused))
 }
 
-// beginBinding admits a change of the bindings from an exchange to a resource.
-func (r Routes) beginBinding(sc *host.Scope, call, exchange, resource string) error {
-	if err := r.c.begin(sc, call, acl.Read, r.c.exchangeResource(exchange)); err != nil {
+// beginBinding admits a change of a binding that has stored names.
+func (r Routes) beginBinding(sc *host.Scope, call string, e Edge) error {
+	if err := r.c.begin(sc, call, acl.Read, r.c.exchangeResource(e.Exchange)); err != nil {
 		return err
 	}
-	return r.c.authorize(call, acl.Write, resource)
+	if e.ToExchange {
+		return r.c.authorize(call, acl.Write, r.c.exchangeResource(e.Destination))
+	}
+	return r.c.authorize(call, acl.Write, queueing.TopicName(e.Destination))
 }
 
-// Bind adds a binding. It needs Read on the exchange and Write on the queue.
-func (r Routes) Bind(sc *host.Scope, queue, exchange, key string) error {
-	queue, exchange = r.c.stored(queue), r.c.stored(exchange)
-	if err := r.beginBinding(sc, "Bind", exchange, queueing.TopicName(queue)); err != nil {
+// Bind adds a binding. It needs Read on the exchange and Write on the destination.
+func (r Routes) Bind(sc *host.Scope, e Edge) error {
+	e.Exchange, e.Destination = r.c.stored(e.Exchange), r.c.stored(e.Destination)
+	if err := r.beginBinding(sc, "Bind", e); err != nil {
 		return err
 	}
-	if err := r.storePredefined(sc, exchange); err != nil {
+	err := r.storePredefined(sc, e.Exchange)
+	if err == nil && e.ToExchange {
+		err = r.storePredefined(sc, e.Destination)
+	}
+	if err != nil {
 		return err
 	}
-	return r.c.hide(r.routes.Bind(sc, queue, exchange, key))
+	return r.c.hide(r.routes.Bind(sc, e))
 }
 
 // Unbind removes a binding. It needs what Bind does.
-func (r Routes) Unbind(sc *host.Scope, queue, exchange, key string) error {
-	queue, exchange = r.c.stored(queue), r.c.stored(exchange)
-	if err := r.beginBinding(sc, "Unbind", exchange, queueing.TopicName(queue)); err != nil {
+func (r Routes) Unbind(sc *host.Scope, e Edge) error {
+	e.Exchange, e.Destination = r.c.stored(e.Exchange), r.c.stored(e.Destination)
+	if err := r.beginBinding(sc, "Unbind", e); err != nil {
 		return err
 	}
-	return r.c.hide(r.routes.Unbind(sc, queue, exchange, key))
-}
-
-// Link binds one exchange to another. It needs Read on the source and Write on the destination.
-func (r Routes) Link(sc *host.Scope, destination, source, key string) error {
-	destination, source = r.c.stored(destination), r.c.stored(source)
-	if err := r.beginBinding(sc, "Bind", source, r.c.exchangeResource(destination)); err != nil {
-		return err
-	}
-	if err := cmp.Or(r.storePredefined(sc, source), r.storePredefined(sc, destination)); err != nil {
-		return err
-	}
-	return r.c.hide(r.routes.Link(sc, destination, source, key))
-}
-
-// Unlink undoes Link, and needs the same.
-func (r Routes) Unlink(sc *host.Scope, destination, source, key string) error {
-	destination, source = r.c.stored(destination), r.c.stored(source)
-	if err := r.beginBinding(sc, "Unbind", source, r.c.exchangeResource(destination)); err != nil {
-		return err
-	}
-	return r.c.hide(r.routes.Unlink(sc, destination, source, key))
+	return r.c.hide(r.routes.Unbind(sc, e))
 }
 
 // storePredefined does nothing for other exchanges.
@@ -140,38 +143,41 @@ func (r Routes) Sync(sc *host.Scope) error { return r.routes.Sync(sc) }
 
 // Route is where a message goes. The zero value is nowhere.
 type Route struct {
-	resource string // that the client must be allowed to write
-	queues   queueing.Targets
+	resources []string // that the client must be allowed to write
+	queues    queueing.Targets
 }
 
 // Queues returns their number.
-func (r Route) Queues() int { return len(r.queues) }
+func (r Route) Queues() int { return r.queues.Len() }
 
-// Route is queueing.Routes.Route for the message's key. It needs Write on the exchange or, if that is "", on the queue.
-func (r Routes) Route(exchange string, m *Message) (Route, error) {
-	exchange, key := r.c.stored(exchange), string(m.Key)
-	resource := r.c.exchangeResource(exchange)
-	if exchange == "" {
-		if key == "" { // no queue has that name
-			return Route{}, nil
+// Route is queueing.Routes.Route. It needs Write on the exchange or, if that is "", on the queue of each key.
+func (r Routes) Route(exchange string, m *Message) (route Route, err error) {
+	exchange = r.c.stored(exchange)
+	if exchange != "" {
+		route.resources = []string{r.c.exchangeResource(exchange)}
+	} else {
+		for _, key := range queueing.RoutingKeys(m) {
+			if key != "" { // no queue has that name
+				route.resources = append(route.resources, queueing.TopicName(r.c.stored(key)))
+			}
 		}
-		key = r.c.stored(key)
-		resource = queueing.TopicName(key)
 	}
-	if err := r.Check(Route{resource: resource}); err != nil {
+	if err := r.Check(route); err != nil {
 		return Route{}, err
 	}
-	queues, err := r.routes.Route(exchange, key, m)
-	return Route{resource, queues}, r.c.hide(err)
+	route.queues, err = r.routes.Route(r.c.namespace(), exchange, m)
+	return route, r.c.hide(err)
 }
 
 // Check returns why the client may not use a Route any more.
 func (r Routes) Check(route Route) error {
-	if route.resource == "" {
+	if len(route.resources) == 0 {
 		return nil
 	}
-	if err := r.c.authorize("Publish", acl.Write, route.resource); err != nil {
-		return err
+	for _, resource := range route.resources {
+		if err := r.c.authorize("Publish", acl.Write, resource); err != nil {
+			return err
+		}
 	}
 	if err := r.c.client.CheckStorage(); err != nil {
 		return replica.Explain(ErrLimit, err.Error())

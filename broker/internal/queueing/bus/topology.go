@@ -16,6 +16,7 @@ func (r Routes) Walk(sc *host.Scope, exchange func(name string, _ Routing), bind
 	}
 	r.routes.Walk(sc, c.storedPrefix(""), func(name string, routing Routing) {
 		if c.mayDescribe(c.exchangeResource(name)) {
+			routing.Alternate = c.visible(routing.Alternate)
 			exchange(c.visible(name), routing)
 		}
 	}, func(e Edge) {

@@ -6,7 +6,7 @@ import "github.com/spf13/cobra"
 func Commands() []*cobra.Command {
 	return []*cobra.Command{
 		topicCommand(), groupCommand(), produceCommand(), consumeCommand(),
-		connectionCommand(), sessionCommand(), queueCommand(), exchangeCommand(),
+		connectionCommand(), sessionCommand(), queueCommand(), exchangeCommand(), vhostCommand(),
 		userCommand(), aclCommand(), quotaCommand(), tenantCommand(), billCommand(),
 		clusterCommand(), brokerCommand(), configCommand(),
 	}

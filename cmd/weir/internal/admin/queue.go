@@ -96,9 +96,30 @@ func exchangeBindings(conn *cli.ClientOptions) *cobra.Command {
 	r := &manage.Request{Op: manage.ListBindings}
 	cmd := listCommand(conn, r, "List AMQP bindings and MNS subscriptions",
 		"EXCHANGE\tDESTINATION\tKIND\tROUTING KEY\tSUBSCRIPTION", func(b manage.Binding) cells {
-			return cells{b.Exchange, b.Destination, b.Kind, b.RoutingKey, b.Subscription}
+			return cells{b.Exchange, b.Destination, b.Kind, cmp.Or(b.RoutingKey, b.Arguments), b.Subscription}
 		})
 	cmd.Use, cmd.Args = "bindings [EXCHANGE]", cobra.MaximumNArgs(1)
 	cmd.PreRun = func(_ *cobra.Command, args []string) { r.Name = cmp.Or(args...) }
 	return cmd
+}
+
+func vhostCommand() *cobra.Command {
+	return manageGroup("vhost", "List, create and delete AMQP virtual hosts", vhostList, vhostCreate, vhostDelete)
+}
+
+func vhostList(conn *cli.ClientOptions) *cobra.Command {
+	return listCommand(conn, &manage.Request{Op: manage.ListVHosts}, "List virtual hosts with their prefixes",
+		"VHOST\tPREFIX", func(v manage.VHost) cells { return cells{v.VHost, v.Prefix} })
+}
+
+func vhostCreate(conn *cli.ClientOptions) *cobra.Command {
+	return changeCommand(conn, &manage.Request{Op: manage.CreateVHost}, "created", &cobra.Command{
+		Use: "create VHOST...", Short: "Create virtual hosts, unless they exist",
+	})
+}
+
+func vhostDelete(conn *cli.ClientOptions) *cobra.Command {
+	return changeCommand(conn, &manage.Request{Op: manage.DeleteVHost}, "deleted", &cobra.Command{
+		Use: "delete VHOST...", Short: "Delete virtual hosts with their exchanges, queues and messages",
+	})
 }

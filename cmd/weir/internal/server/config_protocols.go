@@ -29,6 +29,10 @@ var clientProtocols = []clientProtocol{
 		listeners: func(l *broker.Listeners) *[]broker.Listener { return &l.RocketMQ },
 	},
 	{name: "AMQP", clearPasswords: true, listeners: func(l *broker.Listeners) *[]broker.Listener { return &l.AMQP }},
+	{
+		name: "AMQP-management", clearPasswords: true,
+		listeners: func(l *broker.Listeners) *[]broker.Listener { return &l.AMQPManagement },
+	},
 	{name: "MQTT", clearPasswords: true, listeners: func(l *broker.Listeners) *[]broker.Listener { return &l.MQTT }},
 }
 

@@ -1,0 +1,160 @@
+package amqp
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"encoding/hex"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/weirmq/weir/broker/internal/queueing/bus"
+	wire "github.com/weirmq/weir/internal/amqpwire"
+)
+
+// The types of destinations.
+const toQueue, toExchange = "queue", "exchange"
+
+type bindingDefinition struct {
+	Source          string     `json:"source"`
+	VHost           string     `json:"vhost"`
+	Destination     string     `json:"destination"`
+	DestinationType string     `json:"destination_type"`
+	Key             string     `json:"routing_key"`
+	Arguments       wire.Table `json:"arguments"`
+}
+
+func defineBinding(vhost string, e bus.Edge) bindingDefinition {
+	d := bindingDefinition{e.Exchange, vhost, e.Destination, toQueue, e.Key, e.Args}
+	if e.ToExchange {
+		d.DestinationType = toExchange
+	}
+	return d
+}
+
+func (d bindingDefinition) edge() bus.Edge {
+	return bus.Edge{
+		Exchange: d.Source, Destination: d.Destination, ToExchange: d.DestinationType == toExchange,
+		Key: d.Key, Args: d.Arguments,
+	}
+}
+
+// propertiesKey tells the bindings between the same ends apart.
+func (d bindingDefinition) propertiesKey() string {
+	key := strings.ReplaceAll(url.QueryEscape(d.Key), "~", "%7E")
+	if len(d.Arguments) == 0 {
+		return cmp.Or(key, "~")
+	}
+	sum := sha256.Sum256(d.Arguments.Canonical())
+	return key + "~" + hex.EncodeToString(sum[:8])
+}
+
+func (d bindingDefinition) row() object {
+	return object{
+		"source": d.Source, "vhost": d.VHost, "destination": d.Destination, "destination_type": d.DestinationType,
+		"routing_key": d.Key, "arguments": d.Arguments, "properties_key": d.propertiesKey(),
+	}
+}
+
+// findBindings includes those of the default exchange.
+func (k *apiCall) findBindings(wanted func(bindingDefinition) bool) ([]bindingDefinition, error) {
+	inv, err := k.inventory(true)
+	var all []bindingDefinition
+	for _, q := range inv.queues {
+		all = append(all, defineBinding(q.vhost.Name, bus.Edge{Destination: q.Name, Key: q.Name}))
+	}
+	return slices.DeleteFunc(append(all, inv.bindings...), func(d bindingDefinition) bool { return !wanted(d) }), err
+}
+
+func (k *apiCall) listBindings(wanted func(bindingDefinition) bool) (any, error) {
+	found, err := k.findBindings(wanted)
+	if err != nil {
+		return nil, err
+	}
+	var rows []object
+	for _, d := range found {
+		rows = append(rows, d.row())
+	}
+	return k.list(rows, nil)
+}
+
+func listBindings(k *apiCall) (any, error) {
+	return k.listBindings(func(bindingDefinition) bool { return true })
+}
+
+func listQueueBindings(k *apiCall) (any, error) {
+	name := k.path["queue"]
+	if _, err := k.bus.Describe(k.sc, name); err != nil {
+		return nil, err
+	}
+	return k.listBindings(func(d bindingDefinition) bool { return d.DestinationType == toQueue && d.Destination == name })
+}
+
+func listExchangeBindings(k *apiCall) (any, error) {
+	if _, err := getExchange(k); err != nil {
+		return nil, err
+	}
+	switch name := k.exchangeIn("exchange"); k.path["end"] {
+	case "source":
+		return k.listBindings(func(d bindingDefinition) bool { return d.Source == name })
+	case "destination":
+		return k.listBindings(func(d bindingDefinition) bool {
+			return d.DestinationType == toExchange && d.Destination == name
+		})
+	}
+	return nil, errNoSuchPath
+}
+
+// joinsEnds reports whether a binding has the ends that bindingsPath names.
+func (k *apiCall) joinsEnds(d bindingDefinition) bool {
+	return d.Source == k.exchangeIn("source") && d.DestinationType[:1] == k.path["kind"] &&
+		d.Destination == k.path["destination"]
+}
+
+func listBindingsBetween(k *apiCall) (any, error) { return k.listBindings(k.joinsEnds) }
+
+func postBinding(k *apiCall) (any, error) {
+	var d bindingDefinition
+	if err := k.decode(&d); err != nil {
+		return nil, err
+	}
+	d.Source, d.Destination = k.exchangeIn("source"), k.exchangeIn("destination")
+	d.DestinationType = map[string]string{"q": toQueue, "e": toExchange}[k.path["kind"]]
+	if d.DestinationType == "" {
+		return nil, errNoSuchPath
+	}
+	if err := k.bind(d.edge()); err != nil {
+		return nil, err
+	}
+	k.setHeader("Location", url.PathEscape(d.Destination)+"/"+url.PathEscape(d.propertiesKey()))
+	return k.stored(true, nil)
+}
+
+func (k *apiCall) namedBinding() (bindingDefinition, error) {
+	key := k.path["properties"]
+	found, err := k.findBindings(k.joinsEnds)
+	i := slices.IndexFunc(found, func(d bindingDefinition) bool { return d.propertiesKey() == key })
+	if i < 0 { // many clients send the routing key, or leave out the second escaping
+		i = slices.IndexFunc(found, func(d bindingDefinition) bool {
+			unescaped, _ := url.QueryUnescape(d.propertiesKey()) // it is well formed
+			return unescaped == key
+		})
+	}
+	if i < 0 {
+		return bindingDefinition{}, cmp.Or[error](err, wire.Errorf(wire.NotFound, "no binding has the key %.260q", key))
+	}
+	return found[i], err
+}
+
+func getBinding(k *apiCall) (any, error) {
+	d, err := k.namedBinding()
+	return d.row(), err
+}
+
+func deleteBinding(k *apiCall) (any, error) {
+	d, err := k.namedBinding()
+	if err != nil {
+		return nil, err
+	}
+	return nil, k.unbind(d.edge())
+}

@@ -1,0 +1,178 @@
+package amqp
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/weirmq/weir/broker/internal/queueing"
+	"github.com/weirmq/weir/broker/internal/queueing/bus"
+)
+
+const pageSizeDefault, pageSizeMax = 100, 500
+
+// inventory is what a client may describe in the virtual hosts of its request, without what is predefined.
+type inventory struct {
+	hosts     []bus.VirtualHost
+	queues    []hostedQueue
+	exchanges []exchangeDefinition
+	bindings  []bindingDefinition
+}
+
+type hostedQueue struct {
+	bus.Info
+	vhost bus.VirtualHost
+}
+
+// inventory reads all virtual hosts at once, as the default one sees them, and tells them apart by their prefixes.
+func (k *apiCall) inventory(withRoutes bool) (inv inventory, _ error) {
+	wait, cancel := k.sc.Child(k.s.h.Now().Add(apiStall))
+	defer cancel()
+	if k.s.listings.Acquire(wait, 1) != nil {
+		return inv, errBusy
+	}
+	defer k.s.listings.Release(1)
+	wanted := func(v bus.VirtualHost) bool { return k.vhost.Name == "" || k.vhost.Name == v.Name }
+	byPrefix := map[string]bus.VirtualHost{}
+	for _, v := range k.hosts.All() {
+		byPrefix[queueing.HostPrefix(v.Name)] = v
+		if wanted(v) && k.hosts.Visible(v) {
+			inv.hosts = append(inv.hosts, v)
+		}
+	}
+	locate := func(name string) (_ bus.VirtualHost, strip func(string) string) {
+		prefix := queueing.HostPrefixOf(name)
+		if byPrefix[prefix].Name == "" {
+			prefix = ""
+		}
+		return byPrefix[prefix], func(name string) string { return strings.TrimPrefix(name, prefix) }
+	}
+	queues, err := bus.Client(k.hosts).List(k.sc, "")
+	for _, q := range queues {
+		if v, strip := locate(q.Name); wanted(v) {
+			q.Name = strip(q.Name)
+			inv.queues = append(inv.queues, hostedQueue{q, v})
+		}
+	}
+	if err != nil || !withRoutes {
+		return inv, err
+	}
+	err = bus.Client(k.hosts).Routes().Walk(k.sc, func(name string, r bus.Routing) {
+		v, strip := locate(name)
+		if wanted(v) && r.Type != "" && bus.PredefinedType(strip(name)) == "" { // an MNS topic has no type
+			r.Alternate = strip(r.Alternate)
+			inv.exchanges = append(inv.exchanges, defineExchange(v.Name, strip(name), r))
+		}
+	}, func(e bus.Edge) {
+		if v, strip := locate(e.Exchange); wanted(v) && e.Name == "" {
+			e.Exchange, e.Destination = strip(e.Exchange), strip(e.Destination)
+			inv.bindings = append(inv.bindings, defineBinding(v.Name, e))
+		}
+	})
+	return inv, err
+}
+
+// nameFilter returns the test that the parameters name and use_regex ask for.
+func (k *apiCall) nameFilter() (func(string) bool, error) {
+	const patternMax = 1024
+	pattern := k.query.Get("name")
+	if len(pattern) > patternMax {
+		return nil, precondition("the parameter name has at most %d bytes", patternMax)
+	}
+	if !k.asks("use_regex") {
+		pattern = regexp.QuoteMeta(pattern)
+	}
+	compiled, err := regexp.Compile("(?i)" + pattern)
+	if err != nil {
+		return nil, precondition("invalid parameter name: %v", err)
+	}
+	return compiled.MatchString, nil
+}
+
+// list filters, sorts and pages rows. complete, unless nil, adds the columns that are costly.
+func (k *apiCall) list(all []object, complete func([]object) error) (any, error) {
+	matches, err := k.nameFilter()
+	if err != nil {
+		return nil, err
+	}
+	rows := []object{}
+	for _, row := range all {
+		if name, _ := row["name"].(string); matches(name) {
+			rows = append(rows, row)
+		}
+	}
+	column := k.query.Get("sort")
+	if complete != nil && column != "" && column != "name" {
+		if err := complete(rows); err != nil {
+			return nil, err
+		}
+		complete = nil
+	}
+	slices.SortStableFunc(rows, func(a, b object) int {
+		return cmp.Or(compareCells(a[column], b[column]), compareCells(a["vhost"], b["vhost"]),
+			compareCells(a["name"], b["name"]))
+	})
+	if k.asks("sort_reverse") {
+		slices.Reverse(rows)
+	}
+	result, rows, err := k.page(rows, len(all))
+	if err == nil && complete != nil {
+		err = complete(rows)
+	}
+	for _, row := range rows {
+		k.keepColumns(row)
+	}
+	return result, err
+}
+
+func compareCells(a, b any) int {
+	switch a := a.(type) {
+	case int64:
+		other, _ := b.(int64)
+		return cmp.Compare(a, other)
+	case string:
+		other, _ := b.(string)
+		return cmp.Compare(a, other)
+	case bool:
+		return cmp.Compare(fmt.Sprint(a), fmt.Sprint(b))
+	}
+	return 0
+}
+
+// page returns the response, and the rows in it.
+func (k *apiCall) page(rows []object, total int) (any, []object, error) {
+	if !k.query.Has("page") {
+		return rows, rows, nil
+	}
+	page, _ := strconv.Atoi(k.query.Get("page")) // other text is out of range
+	size, _ := strconv.Atoi(cmp.Or(k.query.Get("page_size"), strconv.Itoa(pageSizeDefault)))
+	if size < 1 || size > pageSizeMax {
+		return nil, nil, precondition("page_size must be from 1 to %d", pageSizeMax)
+	}
+	pages := (len(rows) + size - 1) / size
+	if page < 1 || page > max(pages, 1) {
+		return nil, nil, precondition("page_out_of_range: page must be from 1 to %d", max(pages, 1))
+	}
+	items := rows[(page-1)*size : min(page*size, len(rows))]
+	return object{
+		"items": items, "item_count": len(items), "filtered_count": len(rows), "total_count": total,
+		"page": page, "page_count": pages, "page_size": size,
+	}, items, nil
+}
+
+// keepColumns applies the parameter columns. A path with dots keeps the whole of its first part.
+func (k *apiCall) keepColumns(row object) {
+	columns := "," + k.query.Get("columns") + ","
+	if columns == ",," {
+		return
+	}
+	for _, name := range slices.Sorted(maps.Keys(row)) {
+		if !strings.Contains(columns, ","+name+",") && !strings.Contains(columns, ","+name+".") {
+			delete(row, name)
+		}
+	}
+}

@@ -1,0 +1,106 @@
+package amqp
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/weirmq/weir/broker/internal/queueing"
+	wire "github.com/weirmq/weir/internal/amqpwire"
+)
+
+func (s *Server) nodeName() string { return fmt.Sprintf("weir@%d", s.deps.Member.NodeID) }
+
+func (s *Server) clusterName() string { return fmt.Sprint(s.deps.Member.ClusterID) }
+
+func getClusterName(k *apiCall) (any, error) { return object{"name": k.s.clusterName()}, nil }
+
+func getUser(k *apiCall) (any, error) {
+	tag := "management"
+	if k.client.Permissions().Unrestricted() {
+		tag = "administrator"
+	}
+	return object{"name": k.client.User(), "tags": []string{tag}}, nil
+}
+
+func getOverview(k *apiCall) (any, error) {
+	inv, err := k.inventory(true)
+	if err != nil {
+		return nil, err
+	}
+	queues := queueRows(inv.queues...)
+	if err := k.addCounts(queues); err != nil {
+		return nil, err
+	}
+	messages, objects := map[string]int64{}, map[string]int64{}
+	sum := func(into map[string]int64, column string) {
+		into[column] = 0
+		for _, row := range queues {
+			n, counted := row[column].(int64)
+			if !counted {
+				delete(into, column)
+				return
+			}
+			into[column] += n
+		}
+	}
+	sum(messages, "messages")
+	sum(messages, "messages_ready")
+	sum(messages, "messages_unacknowledged")
+	sum(objects, "consumers")
+	objects["queues"], objects["exchanges"] = int64(len(queues)), int64(len(inv.exchangeRows()))
+	var types []object
+	for _, name := range []string{queueing.Direct, queueing.Fanout, queueing.Headers, queueing.Topic, delayedType} {
+		types = append(types, object{"name": name, "enabled": true})
+	}
+	return object{
+		"product_name": "weir", "rabbitmq_version": rabbitVersion, "management_version": rabbitVersion,
+		"cluster_name": k.s.clusterName(), "node": k.s.nodeName(), "rates_mode": "none", "exchange_types": types,
+		"queue_totals": messages, "object_totals": objects, "listeners": k.s.listenerRows(),
+	}, nil
+}
+
+func (s *Server) listenerRows() (rows []object) {
+	for _, e := range s.deps.Gateway.Endpoints() {
+		colon := strings.LastIndexByte(e.Addr, ':')
+		port, _ := strconv.Atoi(e.Addr[colon+1:]) // it is bound
+		protocol := strings.Replace(strings.ToLower(e.Protocol), "amqp-management", "http", 1)
+		rows = append(rows, object{
+			"node": s.nodeName(), "protocol": protocol, "ip_address": strings.Trim(e.Addr[:colon], "[]"), "port": port,
+		})
+	}
+	return rows
+}
+
+// healthChecks all ask whether this broker serves clients. The empty name stands for the older paths.
+var healthChecks = []string{"", "alarms", "local-alarms", "virtual-hosts", "is-in-service", "ready-to-serve-clients"}
+
+// checkHealth is reached only on a broker that is not suspended, and that the controllers have just answered.
+func checkHealth(k *apiCall) (any, error) {
+	switch {
+	case !slices.Contains(healthChecks, k.path["check"]):
+		return nil, wire.Errorf(wire.NotFound, "the health checks are port-listener, protocol-listener%s",
+			strings.Join(healthChecks, ", "))
+	case k.s.draining():
+		return k.failCheck("the broker is stopping")
+	case !k.s.deps.Serving():
+		return k.failCheck("the broker cannot confirm that it owns its partitions")
+	}
+	return object{"status": "ok"}, nil
+}
+
+func checkListener(k *apiCall) (any, error) {
+	protocol := strings.TrimSuffix(strings.ToLower(k.path["protocol"]), "091")
+	for _, row := range k.s.listenerRows() {
+		if row["protocol"] == protocol || fmt.Sprint(row["port"]) == k.path["port"] {
+			return object{"status": "ok", "protocol": row["protocol"], "port": row["port"]}, nil
+		}
+	}
+	return k.failCheck("no such listener is active")
+}
+
+func (k *apiCall) failCheck(reason string) (any, error) {
+	k.response.Status = statusUnavailable
+	return object{"status": "failed", "reason": reason}, nil
+}

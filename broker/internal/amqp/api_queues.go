@@ -1,0 +1,173 @@
+package amqp
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/weirmq/weir/broker/internal/queueing"
+	"github.com/weirmq/weir/broker/internal/queueing/bus"
+	"github.com/weirmq/weir/host"
+	wire "github.com/weirmq/weir/internal/amqpwire"
+	"github.com/weirmq/weir/internal/fanout"
+)
+
+// callsAtOnce bounds the queues that one request counts at a time, and the objects that it imports.
+const callsAtOnce = 32
+
+// looseBool is also read from a string, as rabbitmqadmin sends it.
+type looseBool bool
+
+func (b *looseBool) UnmarshalJSON(text []byte) error {
+	if json.Unmarshal(bytes.Trim(text, `"`), (*bool)(b)) != nil {
+		return fmt.Errorf("expected true or false, not %.40s", text)
+	}
+	return nil
+}
+
+// definition is what queues and exchanges have in common.
+type definition struct {
+	Name       string     `json:"name"`
+	VHost      string     `json:"vhost"`
+	Type       string     `json:"type"`
+	Durable    *looseBool `json:"durable"` // nil is true
+	AutoDelete looseBool  `json:"auto_delete"`
+	Arguments  wire.Table `json:"arguments"`
+}
+
+func (d *definition) durable() bool { return d.Durable == nil || bool(*d.Durable) }
+
+func (d *definition) checkName() error {
+	if !isName(d.Name) {
+		return precondition("a name must be 1 to %d bytes of UTF-8", wire.ShortMax)
+	}
+	return nil
+}
+
+func (d *definition) row() object {
+	return object{
+		"name": d.Name, "vhost": d.VHost, "type": d.Type, "durable": d.durable(), "auto_delete": bool(d.AutoDelete),
+		"arguments": d.Arguments,
+	}
+}
+
+type queueDefinition struct {
+	definition
+	Exclusive looseBool `json:"exclusive,omitempty"`
+}
+
+func (d *queueDefinition) check() error {
+	if d.Exclusive {
+		return precondition("only an AMQP connection can declare an exclusive queue")
+	}
+	return d.checkName()
+}
+
+func (d *queueDefinition) method() *wire.Method {
+	m := &wire.Method{Queue: d.Name, Durable: d.durable(), AutoDelete: bool(d.AutoDelete), Args: d.Arguments}
+	if d.Type != "" && m.Args.Get("x-queue-type").Kind == 0 {
+		kind := strings.TrimSuffix(strings.TrimPrefix(d.Type, "rabbit_"), "_queue") // some exports name the module
+		m.Args = slices.Clip(m.Args).With("x-queue-type", wire.String(kind))
+	}
+	return m
+}
+
+// define is the inverse of settingsOf.
+func (q *hostedQueue) define() queueDefinition {
+	kind, route := cmp.Or(q.Attributes[typeAttribute], "classic"), q.DeadRoute
+	args := wire.Table{}.With("x-queue-type", wire.String(kind))
+	add := func(present bool, name string, v wire.Value) {
+		if present {
+			args = args.With(name, v)
+		}
+	}
+	add(q.TTL > 0, "x-message-ttl", wire.Number(wire.KindInt, q.TTL.Milliseconds()))
+	add(q.Lifetime.Expires > 0, "x-expires", wire.Number(wire.KindInt, q.Lifetime.Expires))
+	add(timeoutOf(&q.Info) > 0, timeoutArgument, wire.Number(wire.KindInt, timeoutOf(&q.Info).Milliseconds()))
+	add(route.Enabled, "x-dead-letter-exchange", wire.String(route.Exchange))
+	add(route.ReplaceKey, "x-dead-letter-routing-key", wire.String(route.Key))
+	add(route.MaxReceives > 0 || isQuorum(&q.Info) && route.DefaultReceives == 0,
+		"x-delivery-limit", wire.Number(wire.KindInt, int64(route.MaxReceives)-1))
+	return queueDefinition{Exclusive: q.Lifetime.Owner != bus.Owner{}, definition: definition{
+		Name: q.Name, VHost: q.vhost.Name, Type: kind, Durable: new(looseBool(q.Attributes[durableAttribute] != "false")),
+		AutoDelete: looseBool(q.Lifetime.AutoDelete), Arguments: args,
+	}}
+}
+
+func queueRows(queues ...hostedQueue) (rows []object) {
+	for i := range queues {
+		d := queues[i].define()
+		row := d.row()
+		row["exclusive"], row["state"] = bool(d.Exclusive), "running"
+		rows = append(rows, row)
+	}
+	return rows
+}
+
+// addCounts asks the leaders of queues. It fails if one does not respond, because autoscalers take no count for 0.
+func (k *apiCall) addCounts(rows []object) error {
+	if k.asks("disable_stats") && !k.asks("enable_queue_totals") {
+		return nil
+	}
+	return fanout.Each(k.sc, k.s.h, len(rows), callsAtOnce, func(sc *host.Scope, i int) error {
+		sc, cancel := sc.Child(k.s.h.Now().Add(apiStall))
+		defer cancel()
+		row := rows[i]
+		client, q := k.hosts.Enter(bus.VirtualHost{Name: row["vhost"].(string)}), bus.Queue{Name: row["name"].(string)}
+		stats, statsErr := client.Stats(sc, q)
+		consumers, err := client.Use(sc, q, bus.Use{Action: queueing.Observe})
+		row["messages_ready"], row["messages_unacknowledged"] = stats.Visible, stats.InFlight
+		row["messages"], row["consumers"] = stats.Visible+stats.InFlight, int64(consumers)
+		if err := unlessNotFound(cmp.Or(statsErr, err)); err != nil {
+			return fmt.Errorf("count the queue %q: %w", q.Name, err)
+		}
+		return nil
+	})
+}
+
+func listQueues(k *apiCall) (any, error) {
+	inv, err := k.inventory(false)
+	if err != nil {
+		return nil, err
+	}
+	return k.list(queueRows(inv.queues...), k.addCounts)
+}
+
+func getQueue(k *apiCall) (any, error) {
+	info, err := k.bus.Describe(k.sc, k.path["queue"])
+	if err != nil {
+		return nil, err
+	}
+	rows := queueRows(hostedQueue{info, k.vhost})
+	return rows[0], k.addCounts(rows)
+}
+
+func putQueue(k *apiCall) (any, error) {
+	var d queueDefinition
+	err := k.decode(&d)
+	d.Name = k.path["queue"]
+	if err := cmp.Or(err, d.check()); err != nil {
+		return nil, err
+	}
+	_, created, err := k.ensure(d.method())
+	return k.stored(created, err)
+}
+
+func deleteQueue(k *apiCall) (any, error) {
+	info, err := k.lookUp(k.path["queue"])
+	if err == nil {
+		_, err = k.deleteQueue(&wire.Method{IfEmpty: k.asks("if-empty"), IfUnused: k.asks("if-unused")}, &info)
+	}
+	return nil, err
+}
+
+func purgeQueue(k *apiCall) (any, error) {
+	info, err := k.lookUp(k.path["queue"])
+	if err != nil {
+		return nil, err
+	}
+	return nil, k.bus.PurgeUnleased(k.sc, queueOf(&info))
+}

@@ -1,0 +1,262 @@
+package queueing
+
+import (
+	"encoding/hex"
+	"slices"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"github.com/google/btree"
+
+	"github.com/weirmq/weir/broker/internal/config/topicconfig"
+	"github.com/weirmq/weir/broker/internal/replica"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/amqpwire"
+	"github.com/weirmq/weir/internal/tenant"
+	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/metadata/metadatapb"
+)
+
+// A binding names its ends by their ids, which are never reused. So it has no effect once either is deleted, and its
+// entity can be removed at any time afterwards.
+
+const (
+	bindingArgsMax = 16 << 10
+	// removalBytesMax bounds one command that removes bindings.
+	removalBytesMax   = 256 << 10
+	bindingSweepEvery = time.Minute
+)
+
+// resolvedEdge is an Edge whose ends exist.
+type resolvedEdge struct {
+	tableEntry
+	from  *storedExchange
+	queue *replica.Topic // nil if the destination is an exchange
+}
+
+func (r *Routes) resolve(sc *host.Scope, e Edge) (*resolvedEdge, error) {
+	from, err := r.exchanges.read(sc, e.Exchange)
+	if err != nil {
+		return nil, err
+	}
+	b := &resolvedEdge{from: from, tableEntry: tableEntry{
+		source: from.ID, sourceName: e.Exchange, key: e.Key, stem: stemOf(e.Key), args: e.Args.Canonical(),
+	}}
+	if e.ToExchange {
+		to, err := r.exchanges.known(e.Destination)
+		if err != nil {
+			return nil, err
+		}
+		b.destination, b.exchange = to.ID, e.Destination
+		return b, nil
+	}
+	b.queue, err = r.s.find(sc, e.Destination)
+	if err != nil {
+		return nil, err
+	}
+	b.destination = hex.EncodeToString(b.queue.ID[:])
+	return b, nil
+}
+
+// Check returns why a type of exchange cannot have the binding.
+func (e Edge) Check(kind string) error {
+	_, _, valid := matchModeOf(e.Args)
+	switch {
+	case !utf8.ValidString(e.Key) || len(e.Key) > amqpwire.ShortMax:
+		return invalid("a binding key must be at most %d bytes of UTF-8", amqpwire.ShortMax)
+	case len(e.Args) > bindingArgsMax:
+		return invalid("the arguments of a binding take %d bytes; the limit is %d", len(e.Args), bindingArgsMax)
+	case kind == Headers && !valid:
+		return invalid("x-match must be the string all, any, all-with-x or any-with-x")
+	}
+	return nil
+}
+
+// Bind adds a binding unless it exists.
+func (r *Routes) Bind(sc *host.Scope, e Edge) error {
+	b, err := r.resolve(sc, e)
+	if err != nil {
+		return err
+	}
+	if err := e.Check(b.from.Routing.Type); err != nil {
+		return err
+	}
+	switch {
+	case b.queue != nil && queueOf(b.queue).FIFO:
+		return errRoutedToFIFO
+	case b.isListed():
+		return nil
+	case r.s.hasDeliveryLevel():
+		err = r.addToTable(sc, &b.tableEntry)
+	default:
+		err = r.addToList(sc, b)
+	}
+	if err != nil || !b.from.Routing.AutoDelete {
+		return err
+	}
+	// A deletion that has not seen this binding must fail, or else this call.
+	return r.exchanges.update(sc, e.Exchange, func(now *storedExchange) error {
+		if now.ID != b.source {
+			return notFound("exchange", e.Exchange)
+		}
+		now.Modified++
+		return nil
+	})
+}
+
+func (r *Routes) addToTable(sc *host.Scope, e *tableEntry) error {
+	r.sweepIfDue(sc)
+	var exists, hasRoom bool
+	r.withTable(func(t *bindingTable) { exists, hasRoom = t.bySource.Has(e), t.hasRoom(tenant.Of(e.sourceName)) })
+	switch {
+	case exists:
+		return nil
+	case !hasRoom:
+		return replica.Explain(ErrLimit, "the tenant's share of the cluster's bindings is full; remove unused ones")
+	}
+	return r.storeEntities(sc, metadata.NewEntity(bindingKind, e.name(), e.configs()))
+}
+
+func (r *Routes) storeEntities(sc *host.Scope, entities ...*metadatapb.Entity) error {
+	sc, cancel := sc.Child(r.s.h.Now().Add(adminTimeout))
+	defer cancel()
+	plan := func(*metadata.Entities) ([]*metadatapb.Entity, error) { return entities, nil }
+	return translate(r.s.deps.Admin.AlterEntities(sc, plan))
+}
+
+// Unbind removes a binding if it exists.
+func (r *Routes) Unbind(sc *host.Scope, e Edge) error {
+	b, err := r.resolve(sc, e)
+	if err != nil {
+		return err
+	}
+	if b.isListed() {
+		if err := r.removeFromList(sc, b); err != nil {
+			return err
+		}
+		r.deleteAbandoned(sc, []topicconfig.Binding{b.sourceEnd("")})
+	}
+	var exists bool // perhaps as well, if two clients made it while the feature level rose
+	r.withTable(func(t *bindingTable) { exists = t.bySource.Has(&b.tableEntry) })
+	if !exists {
+		return nil
+	}
+	return r.removeFromTable(sc, []*tableEntry{&b.tableEntry})
+}
+
+func (r *Routes) removeFromTable(sc *host.Scope, entries []*tableEntry) error {
+	var sources []topicconfig.Binding
+	for len(entries) > 0 {
+		var removals []*metadatapb.Entity
+		for size := 0; len(entries) > 0 && size < removalBytesMax; entries = entries[1:] {
+			removals = append(removals, metadata.NewEntity(bindingKind, entries[0].name(), nil))
+			sources = append(sources, entries[0].sourceEnd(""))
+			size += entries[0].size()
+		}
+		if err := r.storeEntities(sc, removals...); err != nil {
+			return err
+		}
+	}
+	r.deleteAbandoned(sc, slices.Compact(sources))
+	return nil
+}
+
+// unbindAll follows the deletion of a queue or an exchange.
+func (r *Routes) unbindAll(sc *host.Scope, id string) {
+	var entries []*tableEntry
+	r.withTable(func(t *bindingTable) { entries = t.touching(id) })
+	_ = r.removeFromTable(sc, entries) // a sweep finds the rest
+}
+
+// sweepIfDue removes the bindings that a crash, or the deletion of a topic or a tenant, has left behind. Only new
+// bindings need their room.
+func (r *Routes) sweepIfDue(sc *host.Scope) {
+	r.mu.Lock()
+	due := r.s.h.Now() >= r.sweepAt
+	if due {
+		r.sweepAt = r.s.h.Now().Add(bindingSweepEvery)
+	}
+	r.mu.Unlock()
+	if due {
+		_ = r.removeFromTable(sc, slices.DeleteFunc(r.entries(""), r.hasBothEnds())) // or else the next sweep does
+	}
+}
+
+// entries returns the bindings of the exchanges that begin with prefix.
+func (r *Routes) entries(prefix string) (list []*tableEntry) {
+	var snapshot *btree.BTreeG[*tableEntry] // so that routing does not wait for the walk
+	r.withTable(func(t *bindingTable) { snapshot = t.bySource.Clone() })
+	snapshot.Ascend(func(e *tableEntry) bool {
+		if strings.HasPrefix(e.sourceName, prefix) {
+			list = append(list, e)
+		}
+		return true
+	})
+	return list
+}
+
+// hasBothEnds returns a test that looks each exchange up once.
+func (r *Routes) hasBothEnds() func(*tableEntry) bool {
+	known := map[string]bool{}
+	stands := func(name, id string) bool {
+		if _, asked := known[id]; !asked {
+			known[id] = r.stands(topicconfig.Binding{Exchange: name, ExchangeID: id})
+		}
+		return known[id]
+	}
+	return func(e *tableEntry) bool {
+		if e.exchange != "" {
+			return stands(e.sourceName, e.source) && stands(e.exchange, e.destination)
+		}
+		return stands(e.sourceName, e.source) && r.s.exists(e.topicID())
+	}
+}
+
+func (r *Routes) hasBindings(exchangeID string) (found bool) {
+	hasBothEnds := r.hasBothEnds()
+	r.withTable(func(t *bindingTable) {
+		t.from(exchangeID, func(e *tableEntry) bool {
+			found = hasBothEnds(e)
+			return !found
+		})
+	})
+	return found
+}
+
+// withTable calls use with every binding in this broker's metadata.
+func (r *Routes) withTable(use func(*bindingTable)) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.updateTable()
+	use(&r.table)
+}
+
+// updateTable needs r.mu.
+func (r *Routes) updateTable() {
+	var names []string
+	var rows [][]metadata.Config
+	r.s.deps.Member.Meta.Read(func(s *metadata.State) {
+		var all bool
+		names, all = s.Entities().BindingsChangedSince(r.table.version)
+		if all {
+			r.table = newBindingTable()
+		}
+		r.table.version = s.Entities().Version()
+		for _, name := range names {
+			rows = append(rows, s.Entities().Get(bindingKind, name))
+		}
+	})
+	for i, name := range names {
+		r.table.set(name, rows[i])
+	}
+}
+
+func (r *Routes) matchTable(x *storedExchange, m *envelope) []*tableEntry {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.table.version < r.s.deps.Topics.EntitiesVersion() {
+		r.updateTable()
+	}
+	return r.table.match(x.ID, x.Routing.Type, m)
+}

@@ -1,0 +1,100 @@
+package bus
+
+import (
+	"cmp"
+	"errors"
+
+	"github.com/weirmq/weir/broker/internal/access/acl"
+	"github.com/weirmq/weir/broker/internal/queueing"
+	"github.com/weirmq/weir/broker/internal/replica"
+	"github.com/weirmq/weir/host"
+)
+
+// VirtualHost is queueing.VirtualHost.
+type VirtualHost = queueing.VirtualHost
+
+// Hosts is a Client's view of its tenant's virtual hosts. Convert the Client to obtain it. Only one that has entered
+// none can delete.
+//
+// The ACL resource of a virtual host is the topic that its prefix names. Entering needs no permission, because each
+// queue and exchange has its own.
+type Hosts Client
+
+func (h Hosts) stored() queueing.Hosts { return h.service.Routes().Hosts(h.client.Namespace) }
+
+// Canonical returns queueing.DefaultHost for the name of the client's tenant, which stands for it.
+func (h Hosts) Canonical(name string) string {
+	if name != "" && name == h.client.Namespace.Name() {
+		return queueing.DefaultHost
+	}
+	return name
+}
+
+func (h Hosts) resource(name string) string {
+	return h.client.Namespace.Add(cmp.Or(queueing.HostPrefix(name), queueing.DefaultHost))
+}
+
+// Get returns a virtual host as this broker knows it. Routes.Sync makes that current.
+func (h Hosts) Get(name string) (VirtualHost, error) { return h.stored().Get(h.Canonical(name)) }
+
+// All is Get for every virtual host. Show the client only those that are Visible.
+func (h Hosts) All() []VirtualHost { return h.stored().List() }
+
+// Visible reports whether the client may describe a virtual host.
+func (h Hosts) Visible(v VirtualHost) bool {
+	return v.Name == queueing.DefaultHost || Client(h).mayDescribe(h.resource(v.Name))
+}
+
+// Enter returns a Client whose names are those of a virtual host.
+func (h Hosts) Enter(v VirtualHost) Client {
+	h.hostPrefix = queueing.HostPrefix(v.Name)
+	return Client(h)
+}
+
+// Put creates a virtual host, or replaces its settings. It needs Create.
+func (h Hosts) Put(sc *host.Scope, v VirtualHost) (created bool, _ error) {
+	v.Name = h.Canonical(v.Name)
+	if err := Client(h).beginCreation(sc, "PutVirtualHost", h.resource(v.Name)); err != nil {
+		return false, err
+	}
+	created, err := h.stored().Put(sc, v)
+	return created, Client(h).hide(err)
+}
+
+// Delete removes a virtual host with its exchanges and queues. It needs Delete on all of them. After a failure some
+// may be gone, and the call can be repeated.
+func (h Hosts) Delete(sc *host.Scope, name string) error {
+	c := Client(h)
+	if h.Canonical(name) == queueing.DefaultHost {
+		return replica.Explain(ErrInvalid, "the virtual host / cannot be deleted, because the other protocols share it")
+	}
+	if err := cmp.Or(c.begin(sc, "DeleteVirtualHost", acl.Delete, h.resource(name)), c.Routes().Sync(sc)); err != nil {
+		return err
+	}
+	if _, err := h.Get(name); err != nil {
+		return err
+	}
+	if err := h.empty(sc, name); err != nil {
+		return err
+	}
+	if err := h.stored().Forget(sc, name); err != nil {
+		return err
+	}
+	return h.empty(sc, name) // its clients may have declared again meanwhile
+}
+
+func (h Hosts) empty(sc *host.Scope, name string) error {
+	c := Client(h)
+	queues, exchanges := h.stored().Contents(sc, name)
+	for _, x := range exchanges {
+		if err := c.Routes().Delete(sc, c.visible(x), false); err != nil && !errors.Is(err, ErrNotFound) {
+			return err
+		}
+	}
+	for _, q := range queues {
+		if err := c.Delete(sc, c.visible(q)); err != nil && !errors.Is(err, ErrNotFound) {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,100 @@
+package queueing
+
+import (
+	"encoding/hex"
+	"errors"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/weirmq/weir/broker/batch"
+	"github.com/weirmq/weir/broker/internal/config/topicconfig"
+	"github.com/weirmq/weir/broker/internal/forward"
+	"github.com/weirmq/weir/broker/internal/replica"
+	"github.com/weirmq/weir/internal/amqpwire"
+	"github.com/weirmq/weir/metadata"
+)
+
+// Publish begins to store a message in the queues that Route has returned, after the messages that were published
+// before. Each copy takes memory of its own, so they go atOnce at a time; with more queues than that, a later message
+// can overtake this one until done. Unless there are no queues, done is called once, with nil when every copy is
+// durable. It must not block.
+func (r *Routes) Publish(queues Targets, m *Message, atOnce int, done func(error)) {
+	recordFor := func(q *topicconfig.Queue) batch.Record {
+		r.s.Counters.Sent.Add(1)
+		return r.s.recordOf(q, m)
+	}
+	if queues.Len() == 0 {
+		r.s.Counters.Unroutable.Add(1)
+	}
+	g := &gathering{s: r.s, waiting: queues, atOnce: atOnce, recordFor: recordFor, done: done}
+	g.scatter()
+}
+
+// gathering sends the copies of one message in rounds, and collects their outcomes. As in RabbitMQ, a queue that
+// fails does not keep the message from the others.
+type gathering struct {
+	s         *Service
+	waiting   Targets // for later rounds
+	atOnce    int
+	recordFor func(*topicconfig.Queue) batch.Record
+	done      func(error)
+
+	left    atomic.Int32 // of this round
+	failure atomic.Pointer[error]
+}
+
+func (g *gathering) copied(_ int, _ int64, err error) {
+	if err != nil && !errors.Is(err, replica.ErrUnknownPartition) { // that copy goes with its queue
+		g.failure.Store(new(translate(err)))
+	}
+	if g.left.Add(-1) > 0 {
+		return
+	}
+	switch failure := g.failure.Load(); {
+	case g.waiting.Len() > 0:
+		g.scatter()
+	case failure != nil:
+		g.done(*failure)
+	default:
+		g.done(nil)
+	}
+}
+
+// scatter begins a round.
+func (g *gathering) scatter() {
+	now := g.waiting.now[:min(len(g.waiting.now), g.atOnce)]
+	later := g.waiting.later[:min(len(g.waiting.later), g.atOnce-len(now))]
+	g.waiting.now, g.waiting.later = g.waiting.now[len(now):], g.waiting.later[len(later):]
+	g.left.Store(int32(len(now) + len(later)))
+	for _, id := range now {
+		g.send(id, 0)
+	}
+	for _, id := range later {
+		g.send(id, g.waiting.delayMs)
+	}
+}
+
+func (g *gathering) send(id metadata.UUID, delayMs int64) {
+	settings, partitions := plainQueue, 1 // of a queue that was deleted since, as the Forwarder will find
+	if t := g.s.deps.Topics.ByID(id); t != nil {
+		settings, partitions = queueOf(t), len(t.Partitions)
+	}
+	record := g.recordFor(settings)
+	to := forward.Partition{Topic: id, Index: forward.PartitionOf(record.Key, partitions)}
+	if delayMs > 0 {
+		record = delayedCopy(record, to, delayMs, g.s.wall())
+		to = forward.Partition{Topic: g.waiting.delays, Index: delayLevel(delayMs)}
+	}
+	g.s.deps.Forwarder.Publish(&forward.Publication{To: to, Records: []batch.Record{record}, Done: g.copied})
+}
+
+// delayedCopy returns a record for the delay topic. Its x-delay is negated, so that no exchange delays it again.
+func delayedCopy(r batch.Record, home forward.Partition, delayMs, now int64) batch.Record {
+	typed := amqpwire.Table(propertiesOf(r.Headers)[amqpwire.Headers]).Without(headerXDelay)
+	typed = slices.Clip(typed).With(headerXDelay, amqpwire.Number(amqpwire.KindInt, -delayMs))
+	r.Headers = append(withTypedHeaders(withoutHeader(r.Headers, headerXDelay), typed),
+		newNumberHeader(headerDue, now+atLeastMs(time.Duration(delayMs)*time.Millisecond)),
+		batch.Header{Key: headerTarget, Value: hex.AppendEncode(nil, partitionBytes(home))})
+	return r
+}
