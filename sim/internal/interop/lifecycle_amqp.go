@@ -98,7 +98,7 @@ func (l *lifecycle) amqpMistakes() {
 		{wire.PreconditionFailed, declare("x-delivery-limit", wire.String("one"))},
 		{wire.PreconditionFailed, declare("x-dead-letter-routing-key", wire.String("a"))},
 		{wire.PreconditionFailed, wire.Method{ID: wire.QueueDeclare, Queue: l.as.topic, AutoDelete: true}},
-		{wire.PreconditionFailed, wire.Method{ID: wire.ExchangeDeclare, Exchange: l.name, Text: "headers"}},
+		{wire.PreconditionFailed, wire.Method{ID: wire.ExchangeDeclare, Exchange: l.name, Text: "x-random"}},
 		{wire.PreconditionFailed, wire.Method{ID: wire.ExchangeDeclare, Exchange: sharedExchange, Text: "topic"}},
 		{wire.PreconditionFailed, wire.Method{ID: wire.ExchangeDelete, Exchange: sharedExchange, IfUnused: true}},
 		{wire.AccessRefused, wire.Method{ID: wire.ExchangeDeclare, Exchange: "amq.mine", Text: "topic"}},
