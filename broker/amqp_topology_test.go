@@ -64,6 +64,7 @@ func TestBindingsOfLevel6OutlastTheUpgradeAndNoneOutlastsItsQueue(t *testing.T) 
 	})
 	q.declare(wireTopic, nil)
 	expect(1)
+	q.pass(time.Minute) // until a sweep is due
 	change(bus.Routes.Bind, wireTopic, "older")
 	expect(1, "older")
 	q.remove(wireTopic)

@@ -18,7 +18,7 @@ const (
 	AMQPUsersShareMemory    ID = "amqp-users-share-memory"
 	AMQPAlternateAlways     ID = "amqp-alternate-always"
 	AMQPCopyKeyDropped      ID = "amqp-copy-key-dropped"
-	AMQPDelaySkipped        ID = "amqp-delay-skipped"
+	AMQPDelayedLost         ID = "amqp-delayed-lost"
 )
 
 const inAMQP = "broker/internal/amqp"
@@ -33,7 +33,7 @@ func amqp() []Bug {
 		{AMQPBindingsStale, inQueueing, "rule 82", "a broker routes by the bindings that it saw first"},
 		{AMQPAlternateAlways, inQueueing, "rule 82", "an alternate exchange also gets the messages that match a binding"},
 		{AMQPCopyKeyDropped, inQueueing, "rule 82", "the default exchange ignores CC and BCC"},
-		{AMQPDelaySkipped, inQueueing, "rule 82", "a delayed message goes to its queue at once"},
+		{AMQPDelayedLost, inQueueing, "rule 82", "a delayed message forgets its queue"},
 		{AMQPRefusesHalf, inAMQP, "rule 87", "half of all publishes are refused although nothing has failed"},
 		{AMQPRedeliveryUnflagged, inAMQP, "rule 87", "the messages of a closed channel come back as new"},
 		{AMQPUsersShareMemory, inAMQP, "rule 85", "a light user is refused for the memory that a greedy one holds"},
