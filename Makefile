@@ -220,7 +220,7 @@ bench-messaging: bin/versitygw bin/mosquitto bin/elasticmq/pom.xml bin/rabbitmq 
 verify-zones: bin/kafka/pom.xml ## verify: Kafka clients in three zones, with zone routing under faults and with affinity alone
 	cd clients && $(GO) test -tags integration,kafka -count=1 -timeout 30m ./zones $(TESTFLAGS)
 
-verify-rocketmq: bin/rocketmq/pom.xml ## verify: RocketMQ's Java client
+verify-rocketmq: bin/rocketmq/pom.xml bin/rocketmq-remoting4/pom.xml bin/rocketmq-remoting5/pom.xml bin/rocketmq-spring/pom.xml ## verify: RocketMQ's Java clients
 	cd clients && $(GO) test -tags integration,kafka -count=1 -run TestJava ./rocketmq
 
 # RocketMQ listens on every interface, so it gets a network namespace that has only loopback.

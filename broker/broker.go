@@ -17,6 +17,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/mqtt"
 	"github.com/weirmq/weir/broker/internal/queueing"
 	"github.com/weirmq/weir/broker/internal/queueing/bus"
+	"github.com/weirmq/weir/broker/internal/remoting"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/broker/internal/session"
 	"github.com/weirmq/weir/broker/internal/share"
@@ -134,6 +135,7 @@ type Broker struct {
 	meter      *metering.Meter
 	gateway    *frontend.Gateway
 	mqtt       *mqtt.Server
+	remoting   *remoting.Server
 	manager    *manager.Manager
 	router     *zoneroute.Router // nil without zone routing
 	frontends  []frontend.Frontend
@@ -304,6 +306,7 @@ func (b *Broker) Register(s *rpc.Server) {
 	b.shares.Register(s)
 	b.forwarder.Register(s)
 	b.mqtt.Register(s)
+	b.remoting.Register(s)
 	b.queues.Register(s)
 	b.manager.Register(s)
 	if b.router != nil {

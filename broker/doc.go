@@ -11,6 +11,7 @@
 //	amqp         AMQP 0-9-1 connections, channels and consumers
 //	sqs          the HTTP APIs of SQS and MNS
 //	rocketmq     RocketMQ's gRPC API
+//	remoting     RocketMQ's remoting protocol
 //	queueing     queues and exchanges; the protocols call them through its package bus
 //	frontend     the listeners, connections and request memory of all protocols, and what tenants use
 //	access       login, ACLs and quotas for all protocols

@@ -12,11 +12,14 @@ import (
 	"github.com/weirmq/weir/broker/internal/mqtt"
 	"github.com/weirmq/weir/broker/internal/queueing"
 	"github.com/weirmq/weir/broker/internal/queueing/bus"
+	"github.com/weirmq/weir/broker/internal/remoting"
+	"github.com/weirmq/weir/broker/internal/remoting/roster"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/broker/internal/rocketmq"
 	"github.com/weirmq/weir/broker/internal/sqs"
 	"github.com/weirmq/weir/broker/internal/zoneroute"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/tenant"
 )
 
 // addFrontends creates the client layer, and the server of each protocol on it.
@@ -31,7 +34,8 @@ func (b *Broker) addFrontends(topics *replica.Topics, admins *admin.Admin) {
 		Forwarder: b.forwarder, State: b.delivery.Queues(), SweepEvery: checksPerSweep * cfg.Collect.Every,
 		Memory:   b.clients.Share(clientmem.Queues, cfg.ClientMemory.Size(cfg.Slabs)/2),
 		Counters: &b.counters.Queues, MayWrite: bus.MayWrite(control), TakesDeadLetters: sqs.TakesDeadLetters,
-		RedriveAs: bus.RedriveAs(control),
+		RedriveAs:      bus.RedriveAs(control),
+		AdmitConsumers: b.admitGRPCGroup,
 	})
 	b.bus = bus.New(b.queues)
 	b.meter = metering.New(metering.Deps{
@@ -46,12 +50,14 @@ func (b *Broker) addFrontends(topics *replica.Topics, admins *admin.Admin) {
 		control, topics, &b.counters)
 	control.Tenants.OnChange(b.gateway.AbortRevoked)
 	b.router = b.newRouter()
+	b.remoting = b.newRemoting(topics, admins)
 	b.server = kafka.NewServer(b.gateway, kafka.Config{
 		Listen: cfg.Listen, Slabs: cfg.Slabs, ClientMemory: b.clients, Listeners: cfg.Listeners, Telemetry: cfg.Telemetry,
 	}, kafka.Backend{
 		Member: b.member, Topics: topics, Partitions: b.partitions, Groups: b.groups, Router: b.router,
 		Admin: admins, Transactions: b.txns, Shares: b.shares, ResetQueueGroup: b.queues.Groups.Reset,
-		Manage: func(sc *host.Scope, c *access.Client, request []byte) []byte { return b.manager.Serve(sc, c, request) },
+		PrepareReset: b.remoting.Roster.PrepareReset,
+		Manage:       func(sc *host.Scope, c *access.Client, r []byte) []byte { return b.manager.Serve(sc, c, r) },
 	}, &b.counters)
 	b.mqtt = mqtt.NewServer(mqtt.Deps{
 		Gateway: b.gateway, Member: b.member, Storage: b.storage, Topics: topics, Admin: admins, Forwarder: b.forwarder,
@@ -59,6 +65,7 @@ func (b *Broker) addFrontends(topics *replica.Topics, admins *admin.Admin) {
 	}, cfg.Listeners.MQTT)
 	b.manager = manager.New(manager.Deps{
 		Gateway: b.gateway, Member: b.member, Topics: topics, Groups: b.groups, Bus: b.bus, Sessions: b.mqtt.Sessions(),
+		Forwarder: b.forwarder, QueueGroups: b.queues.Groups, RemotingMembers: b.remoting.Roster.LocalMembers,
 	})
 	b.frontends = append(b.frontends, b.server, b.mqtt)
 	b.frontends = append(b.frontends, amqp.NewServer(amqp.Deps{
@@ -67,9 +74,30 @@ func (b *Broker) addFrontends(topics *replica.Topics, admins *admin.Admin) {
 	}, cfg.Listeners))
 	b.frontends = append(b.frontends, sqs.NewServer(b.gateway, cfg.Listeners, topics, b.bus))
 	b.frontends = append(b.frontends, rocketmq.NewServer(b.gateway, cfg.Listeners, topics, b.bus, b.clients))
+	b.frontends = append(b.frontends, b.remoting)
 	if b.router != nil {
 		b.frontends = append(b.frontends, b.router)
 	}
+}
+
+func (b *Broker) newRemoting(topics *replica.Topics, admins *admin.Admin) *remoting.Server {
+	groups := roster.New(roster.Deps{
+		Supervisor: b.sup, Member: b.member, Topics: topics, Admin: admins, Forwarder: b.forwarder, Groups: b.groups,
+		Memory: b.clients.Share(clientmem.Subscriptions, 0),
+		WithinLimit: func(group string, create func() error) error {
+			owner := b.gateway.Access.Tenants.Table().Find(tenant.Of(group).Name())
+			return kafka.WithinGroupLimit(b.server, owner, group, create)
+		},
+	})
+	return remoting.NewServer(remoting.Deps{
+		Gateway: b.gateway, Member: b.member, Topics: topics, Partitions: b.partitions, Admin: admins,
+		Forwarder: b.forwarder, Bus: b.bus, QueueGroups: b.queues.Groups, Roster: groups, Memory: b.clients,
+	}, b.cfg.Listeners.Remoting)
+}
+
+// admitGRPCGroup lets the queues refer to the remoting server, which is created after them.
+func (b *Broker) admitGRPCGroup(sc *host.Scope, names tenant.Namespace, group, topic string) error {
+	return b.remoting.RefuseGRPCGroup(sc, names, group, topic)
 }
 
 // newRouter returns nil without zone routing.

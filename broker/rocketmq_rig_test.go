@@ -38,6 +38,9 @@ func rocketCluster(t *testing.T, level metadata.Level) *cluster {
 			c.Listeners.RocketMQ = []broker.Listener{
 				{Listen: ":" + rocketPort}, {Name: "SIGNED", Listen: ":" + signedRocketPort, Security: login},
 			}
+			c.Listeners.Remoting = []broker.Listener{
+				{Listen: ":" + remotingPort}, {Name: "SIGNED-REMOTING", Listen: ":" + signedRemotingPort, Security: login},
+			}
 			return s
 		}
 		r.begin(m)

@@ -20,6 +20,7 @@ const (
 	AMQP Protocol = "AMQP" // version 0-9-1
 
 	RocketMQ Protocol = "RocketMQ" // its gRPC protocol
+	Remoting Protocol = "Remoting" // RocketMQ's remoting protocol
 )
 
 // WithProtocols makes every broker serve more protocols, without TLS or authentication. See [Cluster.ProtocolAddrs].
@@ -44,14 +45,14 @@ func (c *Cluster) ProtocolAddrs(p Protocol) []string {
 // listenersOf returns where the listeners of a protocol are configured, or nil if it is unknown.
 func listenersOf(l *broker.Listeners, p Protocol) *[]broker.Listener {
 	return map[Protocol]*[]broker.Listener{
-		SQS: &l.SQS, MNS: &l.MNS, MQTT: &l.MQTT, AMQP: &l.AMQP, RocketMQ: &l.RocketMQ,
+		SQS: &l.SQS, MNS: &l.MNS, MQTT: &l.MQTT, AMQP: &l.AMQP, RocketMQ: &l.RocketMQ, Remoting: &l.Remoting,
 	}[p]
 }
 
 func checkProtocols(protocols []Protocol) error {
 	for _, p := range protocols {
 		if listenersOf(&broker.Listeners{}, p) == nil {
-			return fmt.Errorf("unknown protocol %q; use weirtest.SQS, MNS, MQTT, AMQP or RocketMQ", p)
+			return fmt.Errorf("unknown protocol %q; use weirtest.SQS, MNS, MQTT, AMQP, RocketMQ or Remoting", p)
 		}
 	}
 	return nil

@@ -59,6 +59,7 @@ func startServer(t *testing.T, secure bool) *server {
 		check(t, os.WriteFile(root, []byte(strings.Repeat("k", 32)), 0o600))
 		flags[1] += "?protocol=SASL_SSL&cert=" + files.Cert + "&key=" + files.Key
 		flags, s.ca = append(flags, "--access-key-file", root), files.CA
+		flags = append(flags, "--remoting-listen", "127.0.0.1:0?protocol=SASL_PLAINTEXT")
 	}
 	s.Server = standalone.Start(t, program, flags...)
 	s.Weir("one\n\xff\n", "produce", "orders")
@@ -113,6 +114,10 @@ func (s *server) walk(program string, args ...string) {
 		!slices.ContainsFunc(records[0].Headers, func(h kgo.RecordHeader) bool { return h.Key == "weir.rocketmq.id" }) {
 		s.t.Fatalf("the dead letters are %+v", records)
 	}
+	if out := s.Weir("", "group", "describe", "failing"); !strings.Contains(out, "protocol rocketmq-grpc") {
+		s.t.Fatalf("the group is described as:\n%s", out)
+	}
+	s.Weir("", "group", "reset", "failing", "--to", "earliest")
 	if s.ca == "" {
 		return
 	}

@@ -6,6 +6,7 @@ import (
 	"errors"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
@@ -63,14 +64,19 @@ func DescribeGroup(ctx context.Context, client *kgo.Client, name string) (*Group
 		return nil, err
 	}
 	g := lags[name]
-	if err := g.Error(); err != nil {
+	if errors.Is(g.Error(), kerr.GroupIDNotFound) {
+		g.State = "Dead" // as older versions of the request say
+	} else if err := g.Error(); err != nil {
 		return nil, err
-	}
-	if g.State == "Dead" {
-		return nil, ErrNoGroup
 	}
 	d := &Group{Name: g.Group, Type: TypeClassic, State: g.State, Protocol: g.Protocol}
 	d.Offsets = lagRows(ctx, client, g.Lag)
+	if len(g.Members) == 0 {
+		d.addRocketMQ(rocketMQGroup(ctx, client, name))
+	}
+	if d.State == "Dead" {
+		return nil, cmp.Or(g.Error(), ErrNoGroup)
+	}
 	for _, m := range g.Members {
 		member := Member{ID: m.MemberID, Client: m.ClientID, Host: m.ClientHost}
 		if assigned, ok := m.Assigned.AsConsumer(); ok {

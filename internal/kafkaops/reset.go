@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/weirmq/weir/broker"
+	"github.com/weirmq/weir/internal/manage"
 )
 
 // Errors of a reset.
@@ -24,6 +25,8 @@ type Reset struct {
 	To         Position
 	Topics     []string // none means all that have offsets
 	Partitions []int32  // none means all
+
+	progress []manage.Progress // see IncludeRocketMQ
 }
 
 // OffsetChange is what a reset does to one partition.
@@ -46,6 +49,9 @@ func (r *Reset) Plan(ctx context.Context, adm *kadm.Client) ([]OffsetChange, err
 	committed, err := currentOffsets(ctx, adm, r.Group)
 	if err != nil {
 		return nil, err
+	}
+	for _, p := range r.progress {
+		committed.Add(kadm.OffsetResponse{Offset: kadm.Offset{Topic: p.Topic, Partition: p.Partition, At: p.Start}})
 	}
 	names := r.Topics
 	if len(names) == 0 {

@@ -27,6 +27,7 @@ const (
 	ListBindings    Op = "bindings" // Name, of an exchange
 	ListVHosts      Op = "vhosts"
 	DescribeUsage   Op = "usage" // Tenant
+	DescribeGroup   Op = "group" // Name, of a RocketMQ group
 
 	Disconnect    Op = "disconnect"     // Name, which is a Connection.ID
 	DeleteSession Op = "delete-session" // Name, Tenant

@@ -132,3 +132,18 @@ type Redriven struct {
 	// Remaining counts the queue's messages after the last step. It is nil if the leader did not respond.
 	Remaining *int64 `json:"remaining"`
 }
+
+// RocketMQGroup is what Kafka's requests do not show of a group.
+type RocketMQGroup struct {
+	Members  []string   `json:"members"`  // the ids of remoting clients
+	Progress []Progress `json:"progress"` // of gRPC clients
+}
+
+// Progress is how far a group has come in a partition. All offsets below Start are finished.
+type Progress struct {
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"`
+	Start     int64  `json:"start"`
+	End       int64  `json:"end"`
+	Lag       int64  `json:"lag"`
+}

@@ -180,6 +180,22 @@ var brokerArrows = map[string]arrow{
 		"broker/internal/session", "metadata",
 	}},
 
+	"broker/internal/remoting/remotingwire": {level: 40},
+	"broker/internal/remoting/roster": {level: 48, may: []string{
+		"broker/group", "broker/internal/access", "broker/internal/admin", "broker/internal/clientmem",
+		"broker/internal/forward", "broker/internal/groupcoord", "broker/internal/replica", "broker/internal/session",
+		"broker/internal/supervisor", "host", "internal/fieldcodec", "internal/tenant", "rpc",
+	}},
+
+	"broker/internal/remoting": {level: 52, may: []string{
+		"broker/batch", "broker/internal/access", "broker/internal/access/acl", "broker/internal/access/quota",
+		"broker/internal/admin", "broker/internal/clientmem", "broker/internal/forward", "broker/internal/frontend",
+		"broker/internal/queueing", "broker/internal/queueing/bus", "broker/internal/remoting/remotingwire",
+		"broker/internal/remoting/roster", "broker/internal/replica", "broker/internal/session",
+		"broker/internal/sqlfilter", "broker/internal/stats", "host", "internal/config/clustersettings",
+		"internal/fieldcodec", "internal/tenant", "metadata", "rpc",
+	}},
+
 	"broker/internal/mqtt/mqttproto": {level: 40},
 	"broker/internal/mqtt/mqttsession": {level: 41, may: []string{
 		"broker/batch", "broker/internal/mqtt/mqttproto", "internal/fieldcodec", "internal/tenant", "metadata",
@@ -219,6 +235,7 @@ var brokerArrows = map[string]arrow{
 		"broker/internal/access", "broker/internal/access/acl", "broker/internal/frontend", "broker/internal/groupcoord",
 		"broker/internal/mqtt", "broker/internal/queueing/bus", "broker/internal/replica", "broker/internal/session",
 		"host", "internal/fanout", "internal/manage", "internal/tenant", "internal/usage", "metadata", "rpc",
+		"broker/internal/forward", "broker/internal/queueing",
 	}},
 
 	"broker/internal/kafka": {level: 55, may: []string{
@@ -248,5 +265,6 @@ var brokerArrows = map[string]arrow{
 		"internal/observe/health", "internal/store/bandwidth", "internal/store/bucket", "internal/store/merge",
 		"internal/store/restore", "internal/zone", "metadata", "objectstore", "rpc", "stream", "wal",
 		"broker/internal/zoneroute",
+		"broker/internal/remoting", "broker/internal/remoting/roster", "internal/tenant",
 	}},
 }

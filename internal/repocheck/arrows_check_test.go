@@ -22,8 +22,8 @@ var marks = []string{"internal/backoff", "internal/invariant", "internal/probe",
 // else may: a library has one home, and leaves it through our own types.
 var libraries = map[string][]string{
 	"github.com/anishathalye/porcupine": {"check"},
-	"github.com/klauspost/compress":     {"broker/batch", "sim/workload"},
-	"github.com/pierrec/lz4/v4":         {"broker/batch"},
+	"github.com/klauspost/compress":     {"broker/batch", "broker/internal/remoting/remotingwire", "sim/workload"},
+	"github.com/pierrec/lz4/v4":         {"broker/batch", "broker/internal/remoting/remotingwire"},
 	"github.com/minio/minio-go/v7":      {"objectstore/s3store"},
 	"github.com/hashicorp/memberlist":   {"gossip/listgossip"},
 	"google.golang.org/protobuf": {

@@ -24,10 +24,12 @@ const (
 	roleInteropWriter   Role = "interop-writer"
 	roleInteropReader   Role = "interop-reader"
 	roleInteropOperator Role = "interop-operator"
+	roleInteropRemoting Role = "interop-remoting"
 
-	opInteropWrite   OpKind = "interop-write"
-	opInteropRead    OpKind = "interop-read"
-	opInteropOperate OpKind = "interop-operate"
+	opInteropWrite    OpKind = "interop-write"
+	opInteropRead     OpKind = "interop-read"
+	opInteropOperate  OpKind = "interop-operate"
+	opInteropRemoting OpKind = "interop-use-remoting"
 )
 
 const oracleInterop = "online:Interop"
@@ -35,14 +37,15 @@ const oracleInterop = "online:Interop"
 // wakeUpsChecked is how many kinds of waiting reader a run tries.
 const wakeUpsChecked = 2
 
-var interopRoles = []Role{roleInteropWriter, roleInteropReader, roleInteropOperator}
+var interopRoles = []Role{roleInteropWriter, roleInteropReader, roleInteropOperator, roleInteropRemoting}
 
 func interopFeature() *feature {
-	ops := []OpKind{opInteropWrite, opInteropRead, opInteropOperate} // by role
+	ops := []OpKind{opInteropWrite, opInteropRead, opInteropOperate, opInteropRemoting} // by role
 	return &feature{
 		name: "interop", roles: interopRoles, ops: ops, topics: interop.Topics(), transcribed: true,
 		work: []string{
 			interop.WorkCrossed, interop.WorkAborted, interop.WorkCompressed, interop.WorkLifecycles, interop.WorkWakeUps,
+			interop.WorkPulled,
 		},
 		drawClients: drawInteropClients, start: newInteropRun,
 		drawOp: func(d *drawer) Op {
@@ -67,6 +70,7 @@ func drawInteropClients(rng *rand.Rand, s *Settings) (clients []Client) {
 	add(roleInteropWriter, 500*time.Millisecond, 181, 182)
 	add(roleInteropReader, 500*time.Millisecond, 183, 184)
 	add(roleInteropOperator, time.Second, 185)
+	add(roleInteropRemoting, 300*time.Millisecond, 186, 187)
 	clients[0].Hasty = rng.IntN(2)
 	return clients
 }
@@ -101,6 +105,7 @@ func (s *Settings) serveInterop(cfg *node.Config) {
 	add(&l.SQS, queueclient.SQSPort)
 	add(&l.MNS, queueclient.MNSPort)
 	add(&l.RocketMQ, queueclient.RocketMQPort)
+	add(&l.Remoting, queueclient.RemotingPort)
 	add(&l.AMQP, queueclient.AMQPPort)
 	if settings.HasMQTT() {
 		add(&l.MQTT, interop.MQTTPort)
@@ -137,6 +142,8 @@ func (r *interopRun) do(a *actor, sc *host.Scope, op *Op) {
 		k.Read()
 	case opInteropOperate:
 		k.Operate()
+	case opInteropRemoting:
+		k.UseRemoting()
 	}
 }
 
@@ -167,6 +174,9 @@ func (r *interopRun) settle() error {
 		if err := r.eventually("wake a reader that waits", step); err != nil {
 			return err
 		}
+	}
+	if err := r.eventually("drain the remoting group", interop.Finisher.DrainRemoting); err != nil {
+		return err
 	}
 	return r.eventually("read over every protocol", interop.Finisher.Drain)
 }

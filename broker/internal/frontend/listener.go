@@ -25,6 +25,8 @@ type Listeners struct {
 	// RocketMQ's listeners require GRPC.
 	RocketMQ []Listener
 	GRPC     grpcwire.Transport
+	// Remoting is for RocketMQ's remoting protocol.
+	Remoting []Listener
 }
 
 // Listener is an address for the clients of one protocol.

@@ -25,6 +25,7 @@ type groupPart struct {
 	account coordinator.Account
 	tellAt  host.Time // that the state is full is not said again before
 	effects []group.Effect
+	tenure  Tenure
 
 	freeForNew, freeForGrowth int // in the latest step
 }
@@ -59,6 +60,7 @@ func (g *groupPart) Serve() {
 	first := g.firstGeneration()
 	config := gs.groupConfig()
 	g.Begin(func() {
+		g.tenure = Tenure{Since: gs.h.Now()}
 		g.coord, g.effects = group.NewCoordinator(gs.now(), config, store, g.effects[:0])
 		g.coord.SkipGenerations(first)
 		g.coord.SetRacks(&gs.racks)

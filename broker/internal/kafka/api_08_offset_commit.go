@@ -33,7 +33,8 @@ func handleOffsetCommit(s *Server, sc *host.Scope, c *call) (reply, error) {
 	resp := req.ResponseKind().(*kmsg.OffsetCommitResponse)
 	topics, offsets, asked := s.resolveOffsets(sc, req)
 	resets := takeResets(offsets)
-	if resp.Topics = topics; len(asked) > 0 {
+	refused := len(resets) > 0 && s.refuseReset(sc, req.Group, offsets, asked)
+	if resp.Topics = topics; len(asked) > 0 && !refused {
 		s.commitOffsets(sc, req.Group, group.Commit{
 			MemberID: req.MemberID, InstanceID: deref(req.InstanceID), Generation: req.Generation, Offsets: offsets,
 			MemberEpochs: c.version >= 9,
@@ -60,6 +61,18 @@ func takeResets(offsets []group.Offset) (indexes []int) {
 		}
 	}
 	return indexes
+}
+
+// refuseReset fails every partition if RocketMQ's remoting clients are using the group.
+func (s *Server) refuseReset(
+	sc *host.Scope, id string, offsets []group.Offset, asked []*kmsg.OffsetCommitResponseTopicPartition,
+) bool {
+	kind, err := s.PrepareReset(sc, id, offsets)
+	code := cmp.Or(codeOf(err), groupCode(kind))
+	for _, p := range asked {
+		p.ErrorCode = int16(code)
+	}
+	return code != codeNone
 }
 
 func (s *Server) resetQueueGroup(sc *host.Scope, id string, o group.Offset) Code {

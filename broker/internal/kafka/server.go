@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"github.com/weirmq/weir/broker/group"
 	"github.com/weirmq/weir/broker/internal/access"
 	"github.com/weirmq/weir/broker/internal/admin"
 	"github.com/weirmq/weir/broker/internal/clientmem"
@@ -37,6 +38,8 @@ type Backend struct {
 	Transactions *txncoord.Coordinator
 	Shares       *share.Service
 	Router       *zoneroute.Router // nil without zone routing
+	// PrepareReset is roster.Service.PrepareReset.
+	PrepareReset func(sc *host.Scope, id string, offsets []group.Offset) (group.Kind, error)
 	// ResetQueueGroup is queueing.Groups.Reset.
 	ResetQueueGroup func(sc *host.Scope, group, topic string, partition int32, offset int64) error
 	// Manage is manager.Manager.Serve.

@@ -55,6 +55,18 @@ func withinGroupLimit(handler finish) finish {
 	}
 }
 
+// WithinGroupLimit is withinGroupLimit for another protocol's request, which create serves. t may be nil.
+func WithinGroupLimit(s *Server, t *tenant.Tenant, id string, create func() error) error {
+	if t == nil || t.Limits[tenant.Groups] == 0 || !s.Groups.Lacks(id) {
+		return create()
+	}
+	if err := s.groupLimit.admit(s, t, id); err != nil {
+		return err
+	}
+	defer s.groupLimit.finish(id)
+	return create()
+}
+
 func (l *groupLimit) admit(s *Server, t *tenant.Tenant, id string) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -15,7 +15,7 @@ import (
 	"github.com/weirmq/weir/internal/tenant"
 )
 
-var protocols = []string{"kafka", "mqtt", "amqp", "amqp-management", "sqs", "mns", "rocketmq"}
+var protocols = []string{"kafka", "mqtt", "amqp", "amqp-management", "sqs", "mns", "rocketmq", "remoting"}
 
 func (c *call) connections(sc *host.Scope) (none manage.Page[manage.Connection], _ error) {
 	if c.Protocol != "" && !slices.Contains(protocols, strings.ToLower(c.Protocol)) {

@@ -7,9 +7,11 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/broker/internal/access"
+	"github.com/weirmq/weir/broker/internal/forward"
 	"github.com/weirmq/weir/broker/internal/frontend"
 	"github.com/weirmq/weir/broker/internal/groupcoord"
 	"github.com/weirmq/weir/broker/internal/mqtt"
+	"github.com/weirmq/weir/broker/internal/queueing"
 	"github.com/weirmq/weir/broker/internal/queueing/bus"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/broker/internal/session"
@@ -35,6 +37,11 @@ type Deps struct {
 	Groups   *groupcoord.Groups
 	Bus      *bus.Bus
 	Sessions mqtt.Sessions
+
+	Forwarder   *forward.Forwarder
+	QueueGroups queueing.Groups
+	// RemotingMembers is roster.Service.LocalMembers.
+	RemotingMembers func(group string) []string
 }
 
 // Manager serves one broker's requests.
@@ -108,6 +115,8 @@ func (c *call) serve(sc *host.Scope) []byte {
 		return outcome(c.audit(c.createVHost(sc)))
 	case manage.DeleteVHost:
 		return outcome(c.audit(bus.Hosts(c.bus()).Delete(sc, c.Name)))
+	case manage.DescribeGroup:
+		return respond(c.describeGroup(sc))
 	case manage.DescribeUsage:
 		return respond(c.usage(sc))
 	case manage.Disconnect:

@@ -28,6 +28,11 @@ func (g Groups) Create(sc *host.Scope, q Queue, keep time.Duration) error {
 	if _, err := s.matcher(q.Filter); err != nil {
 		return err
 	}
+	if q.Consumer {
+		if err := s.deps.AdmitConsumers(sc, s.Namespace(q.Group), q.Group, q.Name); err != nil {
+			return translate(err)
+		}
+	}
 	starts := make([]int64, len(t.Partitions))
 	if q.Consumer && !s.GroupRules(q.Group).FromLatest {
 		starts = nil
@@ -116,6 +121,42 @@ func (g Groups) Reset(sc *host.Scope, group, topic string, partition int32, offs
 		return nil
 	}
 	return err
+}
+
+// HasConsumers asks the leader of a partition whether its topic has a consumer group of that name.
+func (g Groups) HasConsumers(sc *host.Scope, group, topic string, partition int32) (bool, error) {
+	if stored, err := g.s.deps.State.HasState(sc); err != nil || !stored {
+		return false, err
+	}
+	_, r, err := g.s.address(sc, Queue{Name: topic, Group: group, Consumer: true}, opSettle)
+	if err == nil {
+		_, err = g.s.call(sc, r, partition)
+	}
+	if errors.Is(err, ErrNotFound) {
+		return false, nil
+	}
+	return err == nil, err
+}
+
+// LocalPositions is Service.Positions for one consumer group. It includes the partitions that it has yet to read.
+func (g Groups) LocalPositions(group string) (list []delivery.Position) {
+	name := Queue{Group: group, Consumer: true}.storedName()
+	for id, stored := range g.s.deps.State.AllPositions {
+		t := g.s.deps.Topics.ByID(id.Topic)
+		if id.Name != name || t == nil || t.Deleting {
+			continue
+		}
+		first := len(list)
+		for n := range t.Partitions {
+			list = append(list, delivery.Position{Key: delivery.Key{Topic: t.ID, Partition: int32(n)}})
+		}
+		for _, p := range stored {
+			if t.Has(p.Partition) {
+				list[first+int(p.Partition)] = p
+			}
+		}
+	}
+	return list
 }
 
 // stateError translates the error of a command that changes the state of a group.

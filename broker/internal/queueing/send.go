@@ -64,6 +64,9 @@ func (s *Service) send(sc *host.Scope, t *replica.Topic, q *topicconfig.Queue, m
 		if m.Key != nil || q.FIFO {
 			sent.Partition = forward.PartitionOf(m.Key, len(t.Partitions))
 		}
+		if m.Partition != nil && !q.Declared() {
+			sent.Partition = *m.Partition
+		}
 		if !q.Declared() && m.Delay != nil && *m.Delay > 0 {
 			delayed = append(delayed, i)
 			continue

@@ -19,6 +19,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/storage"
 	"github.com/weirmq/weir/broker/internal/supervisor"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/tenant"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/rpc"
 )
@@ -46,6 +47,8 @@ type Deps struct {
 	// TakesDeadLetters reports whether a queue with those attributes accepts the dead letters of another.
 	TakesDeadLetters func(attributes map[string]string, source string) bool
 	RedriveAs        RedriveFunc
+	// AdmitConsumers returns why a topic must not get a consumer group of that name.
+	AdmitConsumers func(sc *host.Scope, names tenant.Namespace, group, topic string) error
 	// SweepEvery is how often consumed and expired records are deleted, and idle queues unloaded.
 	SweepEvery time.Duration
 }

@@ -145,6 +145,8 @@ type Message struct {
 	// Delay, unless nil, replaces the queue's. FIFO queues refuse one above 0. A plain topic gets the message when it is
 	// due, so Sent has no Offset.
 	Delay *time.Duration
+	// Partition, unless nil, is the sender's choice in a plain topic, whatever the key.
+	Partition *int32
 	// DedupID is for FIFO queues. A message whose id was accepted within DedupWindow is confirmed and not stored.
 	DedupID string
 	// TTL, unless 0, shortens the queue's. A plain topic keeps the record regardless.

@@ -1,4 +1,4 @@
-// Package rocketmq serves topics to the gRPC clients of RocketMQ 5. It does not serve the older remoting protocol.
+// Package rocketmq serves topics to the gRPC clients of RocketMQ 5. Package remoting serves the older protocol.
 //
 //	server.go     listeners and connections
 //	call.go       one call: its signature, memory and deadlines, and the framing of its messages

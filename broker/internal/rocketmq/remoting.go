@@ -6,8 +6,8 @@ import (
 	"io"
 )
 
-const remotingRefusal = "weir does not serve the remoting protocol of RocketMQ 4, rocketmq-client and " +
-	"rocketmq-spring-boot-starter; use a RocketMQ 5 gRPC client, such as rocketmq-client-java"
+const remotingRefusal = "this port does not serve the remoting protocol of RocketMQ 4, rocketmq-client and " +
+	"rocketmq-spring-boot-starter; connect to the port of weir's --remoting-listen"
 
 // A frame of the remoting protocol is its length, the encoding of its header in one byte, the header's length in three,
 // the header and a body.

@@ -156,6 +156,7 @@ protocols:
   mqtt: 0
   amqp: 0
   rocketmq: 0 # usually 8081
+  remoting: 0 # RocketMQ's remoting protocol, usually 9876. Its routes name the Service, so clients must be inside Kubernetes
 
 # Further server flags for every node. They are visible in the pods' specs, so pass secrets through env or volumes.
 # For example: {transaction-max-timeout: 1h, message-max-bytes: 4MiB}. A value set with weir config takes precedence.

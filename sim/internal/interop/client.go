@@ -82,6 +82,7 @@ type Run struct {
 	transactionalIDs []string
 	resources        int // that lifecycles have named
 	decoder          *batch.Decoder
+	pulls            pullLedger
 }
 
 // space is the shared topic of one tenant, or of the users without one.
@@ -158,12 +159,15 @@ type Client struct {
 	session []*session // by user
 	// awaited is set while the client is a waiting reader, and reports whether its message has arrived.
 	awaited func() bool
+	// lostUnlocks is part of its remoting client id, because an unlock without a response may undo a later lock.
+	lostUnlocks int
 }
 
 // session is the connections of a client as one user.
 type session struct {
 	*user
 	sqs, mns, rocketMQ *queueclient.Client
+	remoting           *queueclient.Client
 	amqp               *queueclient.AMQPClient
 	devices            []*mqttclient.Device
 	mqttBroker         int
@@ -176,14 +180,14 @@ func (r *Run) NewClient(n int) *Client {
 	for _, u := range r.users {
 		c.session = append(c.session, &session{
 			user: u, sqs: r.wire.NewClient(n), mns: r.wire.NewClient(n + 1), rocketMQ: r.wire.NewClient(n + 2),
-			amqp: r.wire.NewAMQPClient(n + 3), mqttBroker: n + 4,
+			amqp: r.wire.NewAMQPClient(n + 3), mqttBroker: n + 4, remoting: r.wire.NewClient(n),
 		})
 	}
 	return c
 }
 
 func (s *session) queueClients() []*queueclient.Client {
-	return []*queueclient.Client{s.sqs, s.mns, s.rocketMQ, s.amqp.Client}
+	return []*queueclient.Client{s.sqs, s.mns, s.rocketMQ, s.amqp.Client, s.remoting}
 }
 
 // Begin precedes each operation.

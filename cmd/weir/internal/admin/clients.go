@@ -22,7 +22,8 @@ func connectionList(conn *cli.ClientOptions) *cobra.Command {
 				c.ID, cli.Decimal(c.Broker), c.Protocol, c.Address, c.User, c.Tenant, formatMillis(c.Since), c.Zone, c.Client,
 			}
 		})
-	cmd.Flags().StringVar(&r.Protocol, "protocol", "", "list only kafka, mqtt, amqp, amqp-management, sqs, mns or rocketmq")
+	cmd.Flags().StringVar(&r.Protocol, "protocol", "",
+		"list only kafka, mqtt, amqp, amqp-management, sqs, mns, rocketmq or remoting")
 	cmd.Flags().StringVar(&r.User, "of-user", "", "list only the connections of this `user`")
 	cmd.Flags().StringVar(&r.Tenant, "tenant", "", "list only the connections of this `tenant`")
 	return cmd

@@ -28,7 +28,9 @@ func groupReset(conn *cli.ClientOptions) *cobra.Command {
 		Example: "  weir group reset billing --to 2h --dry-run\n  weir group reset billing --topic orders -p 0 --to 1500",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			r.Group = args[0]
-			return cli.WithAdmin(cmd, conn, func(ctx context.Context, adm *kadm.Client) error {
+			return cli.WithClient(cmd, conn, func(ctx context.Context, client *kgo.Client) error {
+				adm := kadm.NewClient(client)
+				r.IncludeRocketMQ(ctx, client)
 				changes, err := r.Plan(ctx, adm)
 				if errors.Is(err, kafkaops.ErrNoOffsets) {
 					err = fmt.Errorf("%w with --topic", err)

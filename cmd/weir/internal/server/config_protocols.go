@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"fmt"
 	"net"
 	"slices"
@@ -12,6 +13,7 @@ import (
 // clientProtocol is a protocol besides Kafka's. It is served only if its flag is given.
 type clientProtocol struct {
 	name      string // in messages, and of its first listener
+	title     string // in the help, if that needs more than the name
 	listeners func(*broker.Listeners) *[]broker.Listener
 	// clearPasswords means that a login sends the password itself, so that only TLS protects it.
 	clearPasswords bool
@@ -28,6 +30,10 @@ var clientProtocols = []clientProtocol{
 		name: "RocketMQ", accessKeys: true, clearPasswords: true, alpn: []string{"h2"}, // a signature can be replayed
 		listeners: func(l *broker.Listeners) *[]broker.Listener { return &l.RocketMQ },
 	},
+	{
+		name: "Remoting", title: "RocketMQ remoting", accessKeys: true, clearPasswords: true, // as for RocketMQ
+		listeners: func(l *broker.Listeners) *[]broker.Listener { return &l.Remoting },
+	},
 	{name: "AMQP", clearPasswords: true, listeners: func(l *broker.Listeners) *[]broker.Listener { return &l.AMQP }},
 	{
 		name: "AMQP-management", clearPasswords: true,
@@ -40,7 +46,7 @@ func (p *clientProtocol) flag() string { return strings.ToLower(p.name) + "-list
 
 func (p *clientProtocol) usage() string {
 	return fmt.Sprintf("serve %s clients on host:port, with the TLS of --listen and a login if any Kafka listener "+
-		"requires SASL; takes the options of --listener after a ?; repeatable", p.name)
+		"requires SASL; takes the options of --listener after a ?; repeatable", cmp.Or(p.title, p.name))
 }
 
 // parse returns the protocol's listener with that index. kafka is the Kafka listeners, whose security it inherits.

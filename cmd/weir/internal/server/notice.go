@@ -83,7 +83,7 @@ func (f *drainDelayFlag) Set(s string) (err error) {
 
 // orDefault needs no delay for Kafka clients, which learn from metadata where to go.
 func (f *drainDelayFlag) orDefault(l *broker.Listeners) time.Duration {
-	if f.set || len(l.MQTT)+len(l.AMQP)+len(l.SQS)+len(l.MNS)+len(l.RocketMQ) == 0 {
+	if f.set || len(l.MQTT)+len(l.AMQP)+len(l.SQS)+len(l.MNS)+len(l.RocketMQ)+len(l.Remoting) == 0 {
 		return f.value
 	}
 	return drainDelayDefault

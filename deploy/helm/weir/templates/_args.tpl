@@ -70,7 +70,7 @@
 {{- include "weir.zoneArgs" .root }}
 {{- range $name, $port := $v.protocols }}
 {{- if $port }}
-- --{{ $name }}-listen=:{{ int $port }}
+- --{{ $name }}-listen=:{{ int $port }}{{ if eq $name "remoting" }}?advertise={{ $release }}.{{ $.root.Release.Namespace }}.svc:{{ int $port }}{{ end }}
 {{- end }}
 {{- end }}
 {{- if $v.clientTLS.secret }}

@@ -91,7 +91,7 @@ rollingUpdate, and server-side apply removes only fields that Helm has set, so a
 {{- if and (without $v.sasl.mechanisms "OAUTHBEARER") (not $v.sasl.bootstrapSecret) }}
   {{- fail "PLAIN and SCRAM require sasl.bootstrapSecret, the password of the first user" }}
 {{- end }}
-{{- if and $v.sasl.mechanisms (or ($v.protocols).sqs ($v.protocols).mns ($v.protocols).rocketmq) (not $v.sasl.accessKeySecret) }}
+{{- if and $v.sasl.mechanisms (or ($v.protocols).sqs ($v.protocols).mns ($v.protocols).rocketmq ($v.protocols).remoting) (not $v.sasl.accessKeySecret) }}
   {{- fail "SQS, MNS and RocketMQ with sasl.mechanisms require sasl.accessKeySecret" }}
 {{- end }}
 {{- if and $v.sasl.bootstrapSecret (not $v.sasl.mechanisms) }}

@@ -1,0 +1,50 @@
+package manager
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/weirmq/weir/broker/internal/access/acl"
+	"github.com/weirmq/weir/broker/internal/forward"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/manage"
+)
+
+func (c *call) describeGroup(sc *host.Scope) (g manage.RocketMQGroup, _ error) {
+	if err := c.client.Authorize("DescribeGroup", acl.Describe, acl.Group, c.client.Namespace.Add(c.Name)); err != nil {
+		return g, err
+	}
+	warnings := gather(sc, c, func(part manage.RocketMQGroup) {
+		g.Members = append(g.Members, part.Members...)
+		g.Progress = append(g.Progress, part.Progress...)
+	})
+	if len(warnings) > 0 {
+		return g, manage.Errorf(manage.Unavailable, "%s", strings.Join(warnings, "; "))
+	}
+	slices.SortFunc(g.Progress, func(a, b manage.Progress) int {
+		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
+	})
+	return g, nil
+}
+
+func (c *call) localGroup(sc *host.Scope) (g manage.RocketMQGroup, _ error) {
+	deps, name := &c.m.deps, c.client.Namespace.Add(c.Name)
+	g.Members = deps.RemotingMembers(name)
+	for _, p := range deps.QueueGroups.LocalPositions(name) {
+		t := deps.Topics.ByID(p.Topic)
+		if t == nil || !c.client.Permissions().May(acl.Describe, acl.Topic, t.Name) {
+			continue
+		}
+		start, end, err := deps.Forwarder.Offsets(sc, forward.Partition{Topic: t.ID, Index: p.Partition})
+		if err != nil {
+			return g, err
+		}
+		p.Gaps = deps.Topics.Gaps(t.ID, p.Partition)
+		g.Progress = append(g.Progress, manage.Progress{
+			Topic: c.client.Namespace.Strip(t.Name), Partition: p.Partition, Start: max(p.Floor, start), End: end,
+			Lag: p.Remaining(end) - p.Remaining(start),
+		})
+	}
+	return g, nil
+}

@@ -1,0 +1,248 @@
+package remoting
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strconv"
+	"time"
+
+	"github.com/weirmq/weir/broker/internal/access"
+	"github.com/weirmq/weir/broker/internal/access/quota"
+	"github.com/weirmq/weir/broker/internal/admin"
+	"github.com/weirmq/weir/broker/internal/frontend"
+	"github.com/weirmq/weir/broker/internal/queueing/bus"
+	wire "github.com/weirmq/weir/broker/internal/remoting/remotingwire"
+	"github.com/weirmq/weir/broker/internal/remoting/roster"
+	"github.com/weirmq/weir/broker/internal/replica"
+	"github.com/weirmq/weir/host"
+)
+
+const (
+	// waitMax is how long a call waits for memory or for its quota. Clients time out after 3 s by default.
+	waitMax = 2 * time.Second
+	// callMax outlasts a failover.
+	callMax = 35 * time.Second
+)
+
+// The codes of requests that are named outside of operations.
+const (
+	requestOffset  = 14
+	requestChanged = 40 // from the broker
+	requestBatch   = 320
+)
+
+// The codes of responses. Producers retry codeError, codeBusy, codeDenied and codeNoTopic.
+const (
+	codeOK              = 0
+	codeError           = 1
+	codeBusy            = 2
+	codeUnsupported     = 3
+	codeIllegal         = 13
+	codeDenied          = 16
+	codeNoTopic         = 17
+	codeNoMessage       = 19
+	codePullAgain       = 20
+	codeOffsetMoved     = 21
+	codeNoOffset        = 22
+	codeBadFilter       = 23
+	codeNoSubscription  = 24
+	codeOldSubscription = 25
+	codeInvalid         = 29
+)
+
+// bodyKind limits the body of a request. Serving one takes up to growth times its size.
+type bodyKind struct{ bytesMax, growth int }
+
+var (
+	messageBody = bodyKind{bus.TopicBodyMax, 2}
+	jsonBody    = bodyKind{1 << 20, 64}
+)
+
+type operation struct {
+	inOrder func(*call) error // precedes run in the reading task; may be nil
+	run     func(*call) error
+	body    bodyKind
+	polls   bool
+}
+
+var operations = map[int16]operation{
+	10:            {run: (*call).send, body: messageBody},
+	11:            {inOrder: (*call).preparePull, run: (*call).pull, polls: true},
+	requestOffset: {run: (*call).committedOffset},
+	15:            {inOrder: (*call).prepareCommit, run: (*call).commit},
+	29:            {run: (*call).offsetAtTime},
+	30:            {run: (*call).endOffset},
+	31:            {run: (*call).startOffset},
+	34:            {run: (*call).heartbeat, body: jsonBody},
+	35:            {run: (*call).unregister},
+	36:            {run: (*call).sendBack},
+	38:            {run: (*call).members},
+	41:            {run: (*call).lock, body: jsonBody},
+	42:            {run: (*call).unlock, body: jsonBody},
+	46:            {run: (*call).checkFilter, body: jsonBody},
+	105:           {run: (*call).route},
+	310:           {run: (*call).send, body: messageBody},
+	requestBatch:  {run: (*call).send, body: messageBody},
+	361:           {inOrder: (*call).preparePull, run: (*call).pull, polls: true}, // of a lite pull consumer
+}
+
+// call is one request.
+type call struct {
+	s        *Server
+	c        *conn
+	op       operation
+	request  *wire.Frame
+	unread   int // bytes of its body
+	response wire.Frame
+	sc       *host.Scope
+	cancel   func()
+	leave    func() // undoes enter; nil before
+	client   *access.Client
+	memory   *frontend.RequestMemory
+	held     int64 // of memory
+	badField error // see number
+
+	// From inOrder to run:
+	queue   *groupQueue
+	commits *commits
+}
+
+// finish responds, and gives back all that the call holds.
+func (k *call) finish(err error) {
+	response := &k.response
+	if err != nil {
+		response = k.failure(err)
+	}
+	// Clients of RocketMQ 4 take any error for "no offset", and skip to the end of the queue. A timeout they retry.
+	silent := k.request.Code == requestOffset && (response.Code == codeError || response.Code == codeBusy)
+	if !silent && k.request.Flags&(wire.IsOneWay|wire.IsResponse) == 0 {
+		response.Encoding, response.ID, response.Flags = k.request.Encoding, k.request.ID, wire.IsResponse
+		k.c.send(response)
+	}
+	if k.held > 0 {
+		k.memory.Release(k.held)
+	}
+	k.cancel()
+	if k.leave != nil {
+		k.leave()
+	}
+}
+
+func (k *call) failure(err error) *wire.Frame {
+	k.c.nc.Counters.Errors.Add(1)
+	f := &wire.Frame{Code: codeOf(err), Remark: err.Error()}
+	if k.client == nil {
+		return f
+	}
+	f.Remark = k.client.Namespace.Hide(f.Remark)
+	if k.op.body == messageBody && f.Code != codeBusy {
+		k.client.ChargeRequest(0) // most fail before the bus charges them
+	}
+	if k.request.Flags&wire.IsOneWay != 0 || f.Code == codeInvalid || f.Code == codeBadFilter {
+		k.c.warn("a remoting request has failed", fmt.Errorf("request code %d: %w", k.request.Code, err))
+	}
+	return f
+}
+
+// number returns a field that must be an integer of at least 0. If it is not, badField says so.
+func (k *call) number(name string) int64 {
+	n := k.optional(name, -1)
+	if n < 0 {
+		k.badField = refuse(codeInvalid, "the field %s is %.40q; expected 0 or more", name, k.request.Fields[name])
+	}
+	return n
+}
+
+// optional is number for any integer, which may be absent.
+func (k *call) optional(name string, absent int64) int64 {
+	text := k.request.Fields[name]
+	if text == "" {
+		return absent
+	}
+	n, err := strconv.ParseInt(text, 10, 64)
+	if err != nil {
+		k.badField = refuse(codeInvalid, "the field %s is %.40q; expected an integer", name, text)
+		return absent
+	}
+	return n
+}
+
+func decimal[N int32 | int64](n N) string { return strconv.FormatInt(int64(n), 10) }
+
+func (k *call) decodeBody(into any) error {
+	if err := json.Unmarshal(k.request.Body, into); err != nil {
+		return refuse(codeInvalid, "malformed body: %.200s", err)
+	}
+	return nil
+}
+
+// object is a JSON object of a response.
+type object map[string]any
+
+func (k *call) respondWith(body object) (err error) {
+	k.response.Body, err = json.Marshal(body)
+	return err
+}
+
+// hold takes more request memory until the call ends. All of it together is limited like one request's.
+func (k *call) hold(bytes int, wait time.Duration) error {
+	more := k.memory.Charge(k.held+int64(bytes)) - k.held
+	if bytes <= smallBytes || more <= 0 {
+		return nil
+	}
+	sc, cancel := k.sc.Child(k.c.h.Now().Add(wait))
+	defer cancel()
+	if !k.memory.TryAcquire(more) && k.memory.Acquire(sc, more) != nil {
+		return errBusy
+	}
+	k.held += more
+	return nil
+}
+
+func (k *call) awaitQuota(kind quota.Kind) error {
+	wait := k.client.Overdrawn(kind)
+	if wait > waitMax || wait > 0 && k.client.AwaitQuota(k.sc, kind) != nil {
+		return bus.ErrThrottled
+	}
+	return nil
+}
+
+// refusal is an error that has its own code.
+type refusal struct {
+	code int16
+	text string
+}
+
+func (r *refusal) Error() string { return r.text }
+
+func refuse(code int16, format string, args ...any) error {
+	return &refusal{code, fmt.Sprintf(format, args...)}
+}
+
+var errBusy = refuse(codeBusy, "the broker's memory for clients is in use; retry, or raise --memory")
+
+// codes translate the errors of other packages. The first match counts.
+var codes = []struct {
+	err  error
+	code int16
+}{
+	{bus.ErrUnknownOutcome, codeError}, {bus.ErrThrottled, codeBusy},
+	{bus.ErrNotFound, codeNoTopic}, {replica.ErrUnknownPartition, codeNoTopic},
+	{bus.ErrInvalid, codeIllegal}, {bus.ErrTooLarge, codeIllegal},
+	{admin.ErrTopicName, codeInvalid}, {admin.ErrReservedName, codeInvalid}, {roster.ErrRefused, codeInvalid},
+	{bus.ErrDenied, codeDenied}, {bus.ErrLimit, codeDenied}, {access.ErrTenantLimit, codeDenied},
+	{replica.ErrPolicy, codeDenied},
+}
+
+func codeOf(err error) int16 {
+	if r, ok := errors.AsType[*refusal](err); ok {
+		return r.code
+	}
+	for _, c := range codes {
+		if errors.Is(err, c.err) {
+			return c.code
+		}
+	}
+	return codeError
+}

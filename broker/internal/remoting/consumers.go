@@ -1,0 +1,272 @@
+package remoting
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/weirmq/weir/broker/internal/access/acl"
+	"github.com/weirmq/weir/broker/internal/forward"
+	"github.com/weirmq/weir/broker/internal/queueing/bus"
+	wire "github.com/weirmq/weir/broker/internal/remoting/remotingwire"
+	"github.com/weirmq/weir/broker/internal/remoting/roster"
+	"github.com/weirmq/weir/host"
+)
+
+const (
+	clientIDBytesMax = 255
+	// The memory of a consumer with the task that reports it, of a subscription or a queue, and of each byte of a filter.
+	consumerBytes, entryBytes, filterGrowth = 10 << 10, 512, 32
+)
+
+// consumer is a connection's use of one group.
+type consumer struct {
+	name              string                  // as stored
+	member            *roster.Member          // nil before a heartbeat, and for a broadcast consumer
+	subscriptions     map[string]subscription // by the client's name of the topic
+	subscriptionBytes int
+	queues            map[forward.Partition]*groupQueue
+	commits           *commits       // that are not being stored yet; may be nil
+	committing        host.Semaphore // keeps their writes in order
+	orderly           bool           // it has asked for a lock
+}
+
+type subscription struct {
+	version int64
+	matches filter
+	err     error // instead of matches
+}
+
+// consumerOf needs c.mu.
+func (c *conn) consumerOf(group string) (*consumer, error) {
+	if c.groups[group] == nil {
+		if !c.state.grow(consumerBytes) {
+			return nil, errBusy
+		}
+		c.groups[group] = &consumer{name: group, queues: map[forward.Partition]*groupQueue{}}
+		c.groups[group].committing.Init(c.h, 1)
+	}
+	return c.groups[group], nil
+}
+
+// The parts of a heartbeat's JSON.
+type (
+	consumerData struct {
+		GroupName           string
+		MessageModel        json.RawMessage // a name, or its number
+		SubscriptionDataSet []subscriptionData
+	}
+	subscriptionData struct {
+		Topic, SubString, ExpressionType string
+		SubVersion                       json.Number
+		ClassFilterMode                  bool
+	}
+)
+
+func (d *subscriptionData) compile() (sub subscription) {
+	sub.version, _ = d.SubVersion.Int64() // 0 is the oldest
+	sub.matches, sub.err = compileFilter(d.ExpressionType, d.SubString)
+	if d.ClassFilterMode {
+		sub.err = refuse(codeBadFilter, "weir does not support class filters; use tags or SQL")
+	}
+	return sub
+}
+
+func (k *call) checkFilter() error {
+	var body struct{ SubscriptionData subscriptionData }
+	if err := k.decodeBody(&body); err != nil {
+		return err
+	}
+	return body.SubscriptionData.compile().err
+}
+
+func checkClientID(id string) error {
+	if id == "" || len(id) > clientIDBytesMax {
+		return refuse(codeInvalid, "the client id must have 1 to %d bytes", clientIDBytesMax)
+	}
+	return nil
+}
+
+// heartbeat registers all the consumers that it can, so that a denied one does not stop the others of its process.
+func (k *call) heartbeat() (err error) {
+	var body struct {
+		ClientID        string
+		ConsumerDataSet []consumerData
+	}
+	if err := k.decodeBody(&body); err != nil {
+		return err
+	}
+	if err := checkClientID(body.ClientID); err != nil {
+		return err
+	}
+	k.c.nc.SetName(body.ClientID)
+	for i := range body.ConsumerDataSet {
+		err = cmp.Or(err, k.register(body.ClientID, &body.ConsumerDataSet[i]))
+	}
+	return err
+}
+
+func (k *call) register(client string, data *consumerData) error {
+	group, err := k.group(data.GroupName)
+	if err != nil {
+		return err
+	}
+	c, subscriptions, bytes := k.c, map[string]subscription{}, 0
+	for _, d := range data.SubscriptionDataSet {
+		subscriptions[d.Topic] = d.compile()
+		bytes += entryBytes + len(d.Topic) + filterGrowth*len(d.SubString)
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	g, err := c.consumerOf(group)
+	if err != nil || !c.state.grow(bytes-g.subscriptionBytes) {
+		return errBusy
+	}
+	g.subscriptions, g.subscriptionBytes = subscriptions, bytes
+	c.subscribed.Broadcast()
+	switch model := string(data.MessageModel); {
+	case strings.EqualFold(model, `"BROADCASTING"`), model == "0":
+	case g.member == nil:
+		changed := &wire.Frame{
+			Encoding: k.request.Encoding, Code: requestChanged, Flags: wire.IsOneWay,
+			Fields: wire.Fields{"consumerGroup": data.GroupName},
+		}
+		g.member = &roster.Member{Group: group, Client: client, Changed: func() { c.send(changed) }}
+		k.s.Roster.Join(g.member)
+	case g.member.Client != client:
+		return refuse(codeInvalid, "the connection is in the group %s under another client id", data.GroupName)
+	}
+	return nil
+}
+
+func (k *call) members() error {
+	group, err := k.group(k.request.Fields["consumerGroup"])
+	if err != nil {
+		return err
+	}
+	members, err := k.s.Roster.Members(k.sc, group)
+	if err != nil {
+		return err
+	}
+	if len(members) == 0 {
+		return refuse(codeError, "the group has no members; waiting for the client's heartbeat")
+	}
+	return k.respondWith(object{"consumerIdList": members})
+}
+
+func (k *call) unregister() error {
+	group := k.stored(k.request.Fields["consumerGroup"])
+	if !k.c.leave(k.sc, group) {
+		return nil
+	}
+	_, err := k.s.Roster.Members(k.sc, group) // so that the coordinator knows before the client does
+	return err
+}
+
+// leave stores a consumer's offsets before others take its queues, and reports whether it was a member.
+func (c *conn) leave(sc *host.Scope, group string) bool {
+	_ = c.flush(sc, group) // it has to leave regardless
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	g := c.groups[group]
+	if g == nil {
+		return false
+	}
+	delete(c.groups, group)
+	for _, p := range slices.SortedFunc(maps.Keys(g.queues), comparePartitions) {
+		c.dropCursor(g.queues[p])
+	}
+	c.state.grow(-consumerBytes - g.subscriptionBytes - entryBytes*len(g.queues))
+	if g.member != nil {
+		c.s.Roster.Leave(g.member)
+	}
+	return g.member != nil
+}
+
+// leaveAll follows the connection's last call. Locks stay, because their client may still trust them.
+func (c *conn) leaveAll() {
+	sc, cancel := c.s.Gateway.Supervisor.Root.Child(c.h.Now().Add(time.Second))
+	defer cancel()
+	for _, group := range slices.Sorted(maps.Keys(c.groups)) {
+		c.leave(sc, group)
+	}
+}
+
+type messageQueue struct {
+	Topic      string `json:"topic"`
+	BrokerName string `json:"brokerName"`
+	QueueID    int64  `json:"queueId"`
+}
+
+// lockRequest is the body of a request to lock or unlock.
+type lockRequest struct {
+	ConsumerGroup, ClientID string
+	MqSet                   []messageQueue
+
+	group  string // as stored
+	queues []roster.Position
+	names  map[forward.Partition]messageQueue
+}
+
+func (k *call) readLockRequest() (r *lockRequest, err error) {
+	r = &lockRequest{names: map[forward.Partition]messageQueue{}}
+	if err := k.decodeBody(r); err != nil {
+		return nil, err
+	}
+	r.group, err = k.group(r.ConsumerGroup)
+	if err := cmp.Or(err, checkClientID(r.ClientID)); err != nil {
+		return nil, err
+	}
+	for _, q := range r.MqSet {
+		t, err := k.topic(q.Topic, acl.Read)
+		if errors.Is(err, bus.ErrNotFound) { // a deleted topic must not cost the client its other locks
+			continue
+		}
+		if err != nil {
+			return nil, err
+		}
+		p, err := k.partition(t, q.QueueID)
+		if err != nil {
+			return nil, err
+		}
+		r.queues, r.names[p] = append(r.queues, roster.Position{Queue: p}), q
+	}
+	return r, nil
+}
+
+func (k *call) lock() error {
+	r, err := k.readLockRequest()
+	if err != nil {
+		return err
+	}
+	k.c.mu.Lock()
+	if g := k.c.groups[r.group]; g != nil {
+		g.orderly = true
+	}
+	k.c.mu.Unlock()
+	granted, err := k.s.Roster.Lock(k.sc, r.group, r.ClientID, r.queues)
+	if err != nil {
+		return err
+	}
+	locked := make([]messageQueue, len(granted))
+	for i, p := range granted {
+		locked[i] = r.names[p.Queue]
+	}
+	return k.respondWith(object{"lockOKMQSet": locked})
+}
+
+// unlock waits for the one-way commit that precedes it, from which the next owner continues.
+func (k *call) unlock() error {
+	r, err := k.readLockRequest()
+	if err != nil {
+		return err
+	}
+	if err := k.c.flush(k.sc, r.group); err != nil {
+		return err
+	}
+	return k.s.Roster.Unlock(k.sc, r.group, r.ClientID, r.queues)
+}

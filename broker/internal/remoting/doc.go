@@ -1,0 +1,18 @@
+// Package remoting serves topics to the clients of RocketMQ's remoting protocol, such as rocketmq-client. One port is
+// both name server and broker.
+//
+//	server.go         listeners, and the end of a connection
+//	input.go          reading a request: its memory and its signature
+//	output.go         writing frames
+//	call.go           the table of requests, and their fields and errors
+//	topics.go         names, rights and routes
+//	message.go        messages as records, and filters
+//	send.go           sending, with batches and delays
+//	retry.go          retries and dead letters
+//	pull.go           reading
+//	consumers.go      heartbeats, members and locks
+//	offsets.go        the offsets of groups and of queues
+//
+// A connection has a task that reads, one that writes, and one for each request in progress. Responses go out in any
+// order. The package keeps no durable state, so any broker serves any request.
+package remoting

@@ -1,0 +1,256 @@
+package remoting
+
+import (
+	"bufio"
+	"crypto/hmac"
+	"crypto/sha1"
+	"encoding/base64"
+	"errors"
+	"io"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/weirmq/weir/broker/internal/access"
+	"github.com/weirmq/weir/broker/internal/access/quota"
+	"github.com/weirmq/weir/broker/internal/clientmem"
+	"github.com/weirmq/weir/broker/internal/frontend"
+	wire "github.com/weirmq/weir/broker/internal/remoting/remotingwire"
+	"github.com/weirmq/weir/broker/internal/session"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/config/clustersettings"
+	"github.com/weirmq/weir/metadata"
+)
+
+const (
+	readBytes = 8 << 10
+	// silenceMax is RocketMQ's. Clients send a heartbeat every 30 s, and a dead member keeps its queues unread.
+	silenceMax = 2 * time.Minute
+	// smallBytes is what a call holds without request memory, and callBytes adds the stack of its task.
+	smallBytes = 8 << 10
+	callBytes  = smallBytes + 8<<10
+	// callsAdmitted pulls of a connection need no room in the client memory, nor do as many other calls.
+	callsAdmitted = 8
+	// Reading pauses at callsMax calls other than pulls.
+	callsMax = 1024
+)
+
+var errHungUp = errors.New("the connection has ended")
+
+// readAll is the reading task.
+func (c *conn) readAll() {
+	in, loginBy := bufio.NewReaderSize(c.nc, readBytes), c.h.Now().Add(access.LoginTimeout)
+	for {
+		c.await(c.polls, func() bool { return c.out.bytes < outputBytesMax && c.others < callsMax })
+		deadline := c.h.Now().Add(min(silenceMax, c.s.Topics.AppliedSettings().Duration(clustersettings.ConnectionIdle)))
+		if c.nc.Client() == nil && c.nc.Listener.Security.RequiresLogin() {
+			deadline = loginBy
+		}
+		c.setDeadline(&c.readBy, deadline)
+		err := c.readRequest(in)
+		if err != nil && !errors.Is(err, errHungUp) {
+			c.nc.Counters.Errors.Add(1)
+			c.warn("closing a connection that does not speak the remoting protocol; gRPC clients need --rocketmq-listen", err)
+		}
+		if err != nil {
+			return
+		}
+	}
+}
+
+// readRequest starts or refuses a call. After an error the connection is of no further use.
+func (c *conn) readRequest(in *bufio.Reader) error {
+	var start [wire.PrefixBytes]byte
+	if _, err := io.ReadFull(in, start[:]); err != nil || c.polls.Err() != nil {
+		return errHungUp
+	}
+	prefix, err := wire.DecodePrefix(start)
+	if err != nil {
+		return err
+	}
+	frame, err := c.readHeader(in, prefix)
+	if err != nil {
+		return err
+	}
+	k := &call{c: c, s: c.s, request: frame, op: operations[frame.Code], unread: prefix.BodyBytes}
+	k.sc, k.cancel = c.calls.Child(c.h.Now().Add(callMax + transferTime(prefix.BodyBytes)))
+	err = admission{k}.admit(in, prefix.HeaderBytes)
+	c.nc.CountRequest()
+	if err == nil {
+		c.h.Go(k.sc, "remoting.call", func(*host.Scope) { k.finish(k.op.run(k)) })
+		return nil
+	}
+	k.finish(err)
+	if errors.Is(err, errHungUp) || errors.Is(err, access.ErrTenantLimit) {
+		return errHungUp
+	}
+	if _, err := in.Discard(k.unread); err != nil {
+		return errHungUp
+	}
+	return nil
+}
+
+func (c *conn) readHeader(in io.Reader, prefix wire.Prefix) (*wire.Frame, error) {
+	if prefix.HeaderBytes > smallBytes {
+		buffer := charge{share: c.s.Memory.Share(clientmem.ReadBuffers, 0)}
+		if !buffer.grow(prefix.HeaderBytes) {
+			c.warn("closing a remoting connection with a large header", errBusy)
+			return nil, errHungUp
+		}
+		defer buffer.grow(-prefix.HeaderBytes)
+	}
+	header := make([]byte, prefix.HeaderBytes)
+	if _, err := io.ReadFull(in, header); err != nil {
+		return nil, errHungUp
+	}
+	return wire.DecodeHeader(prefix.Encoding, header)
+}
+
+// admission is a call while the reading task has it.
+type admission struct{ *call }
+
+// admit does all that must happen in the order of the connection's requests.
+func (k admission) admit(in io.Reader, headerBytes int) error {
+	client, secret, err := k.claimedClient()
+	switch {
+	case err != nil:
+		return err
+	case !k.s.Member.HasLevel(metadata.LevelDelivery) && !k.reachesLevel():
+		return errors.New(session.NeedsLevel("the remoting protocol", metadata.LevelDelivery))
+	case k.op.run == nil || k.request.Flags&wire.IsResponse != 0:
+		return refuse(codeUnsupported, "weir does not support request code %d", k.request.Code)
+	case k.unread > k.op.body.bytesMax:
+		return refuse(codeIllegal, "the request's body has %d bytes; the limit is %d", k.unread, k.op.body.bytesMax)
+	}
+	k.memory = k.s.Gateway.Memory.For(client)
+	if err := k.readBody(in); err != nil {
+		return err
+	}
+	if err := k.logIn(client, secret); err != nil {
+		return err
+	}
+	if err := k.awaitQuota(quota.Request); err != nil {
+		return err
+	}
+	if k.op.body != messageBody { // the bus charges sends
+		client.ChargeRequest(headerBytes + len(k.request.Body))
+	}
+	if err := k.enter(int64(callBytes + headerBytes)); err != nil || k.op.inOrder == nil {
+		return err
+	}
+	return k.op.inOrder(k.call)
+}
+
+// reachesLevel is for a broker whose metadata lags behind an upgrade.
+func (k admission) reachesLevel() bool {
+	return k.s.Topics.CatchUp(k.sc) == nil && k.s.Member.HasLevel(metadata.LevelDelivery)
+}
+
+// claimedClient returns who the request says that it is from, and the secret with which it must be signed.
+func (k admission) claimedClient() (_ *access.Client, secret string, _ error) {
+	nc := k.c.nc
+	client := nc.Client()
+	if client == nil {
+		client = nc.Identify()
+	}
+	if !nc.Listener.Security.RequiresLogin() {
+		return client, "", nil
+	}
+	id := k.request.Fields["AccessKey"]
+	if id == "" {
+		return nil, "", k.failLogin("this listener requires requests that are signed with an access key; " +
+			"weir user key create makes one")
+	}
+	user, secret, err := k.s.Gateway.Access.Keys.Lookup(k.sc, id)
+	if errors.Is(err, access.ErrNoCredential) {
+		return nil, "", k.failLogin("%.40q: %s", id, err)
+	}
+	if err == nil && client.User() != user {
+		client = client.As(user)
+	}
+	return client, secret, err
+}
+
+func (k admission) failLogin(format string, args ...any) error {
+	err := refuse(codeDenied, format, args...)
+	k.c.nc.LogLoginFailure(err)
+	return err
+}
+
+// logIn verifies the signature, which covers the values of the fields and the body.
+func (k admission) logIn(client *access.Client, secret string) error {
+	c, fields := k.c, k.request.Fields
+	if c.nc.Listener.Security.RequiresLogin() {
+		mac := hmac.New(sha1.New, []byte(secret))
+		for _, name := range slices.Sorted(maps.Keys(fields)) {
+			if name != "Signature" {
+				mac.Write([]byte(fields[name]))
+			}
+		}
+		mac.Write(k.request.Body)
+		if !hmac.Equal([]byte(fields["Signature"]), base64.StdEncoding.AppendEncode(nil, mac.Sum(nil))) {
+			return k.failLogin("the signature does not match access key %s; check the secret", fields["AccessKey"])
+		}
+	}
+	if first := c.nc.Client(); first == nil {
+		c.state.share = k.s.Memory.Share(clientmem.Subscriptions, 0).For(frontend.OwnersOf(client, ""))
+	} else if first.Principal != client.Principal {
+		return k.failLogin("a connection serves one user; give each user's clients their own instance name")
+	}
+	k.client = client
+	return c.nc.Admit(client)
+}
+
+func (k admission) readBody(in io.Reader) error {
+	read := func() error {
+		k.request.Body, k.unread = make([]byte, k.unread), 0
+		if _, err := io.ReadFull(in, k.request.Body); err != nil {
+			return errHungUp
+		}
+		return nil
+	}
+	bytes := k.unread * k.op.body.growth
+	if bytes <= smallBytes {
+		return read()
+	}
+	sc, cancel := k.c.polls.Child(k.c.h.Now().Add(waitMax))
+	defer cancel()
+	charge := k.memory.Charge(int64(bytes))
+	err := k.memory.AcquireAndRead(sc, charge, func() error {
+		k.c.setDeadline(&k.c.readBy, k.c.h.Now().Add(transferTime(k.unread)))
+		return read()
+	})
+	if err == nil {
+		k.held = charge
+	} else if k.unread > 0 {
+		return errBusy
+	}
+	return err
+}
+
+// enter counts the call as in progress. Pulls count apart, so that they cannot crowd out the others.
+func (k admission) enter(bytes int64) error {
+	c := k.c
+	inProgress := &c.others
+	if k.op.polls {
+		inProgress = &c.pulls
+	}
+	share := k.s.Memory.Share(clientmem.Calls, 0).For(frontend.OwnersOf(k.client, ""))
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for *inProgress >= callsAdmitted && !share.Fits(bytes) {
+		if k.op.polls || c.changed.Wait(c.polls, 0) != nil {
+			return errBusy
+		}
+	}
+	*inProgress++
+	share.Add(bytes)
+	k.leave = func() {
+		share.Add(-bytes)
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		*inProgress--
+		c.changed.Broadcast()
+	}
+	return nil
+}

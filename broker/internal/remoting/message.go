@@ -1,0 +1,202 @@
+package remoting
+
+import (
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/weirmq/weir/broker/batch"
+	"github.com/weirmq/weir/broker/internal/forward"
+	"github.com/weirmq/weir/broker/internal/queueing/bus"
+	wire "github.com/weirmq/weir/broker/internal/remoting/remotingwire"
+	"github.com/weirmq/weir/broker/internal/sqlfilter"
+)
+
+// The headers of a record, besides the properties (docs/use/rocketmq.md). gRPC clients share all but the last two.
+const (
+	reservedPrefix = "weir."
+
+	headerID      = "weir.rocketmq.id"
+	headerTag     = "weir.rocketmq.tag"
+	headerKey     = "weir.rocketmq.key" // one for each of the message's keys
+	headerBorn    = "weir.rocketmq.born"
+	headerHost    = "weir.rocketmq.host"
+	headerDue     = "weir.rocketmq.due"
+	headerTrace   = "weir.rocketmq.trace"
+	headerGzip    = "weir.rocketmq.gzip"
+	headerFlag    = "weir.rocketmq.flag"
+	headerRetries = "weir.rocketmq.retries"
+)
+
+// The properties that a record keeps under another name.
+const (
+	propertyID    = "UNIQ_KEY"
+	propertyTag   = "TAGS"
+	propertyKeys  = "KEYS"
+	propertyTrace = "TRACE_CONTEXT"
+	propertyGroup = "__SHARDINGKEY"
+)
+
+// The properties of a retry: the topic and the id of the first attempt.
+const propertyTopic, propertyOrigin = "RETRY_TOPIC", "ORIGIN_MESSAGE_ID"
+
+var renamed = map[string]string{propertyID: headerID, propertyTag: headerTag, propertyTrace: headerTrace}
+
+// position names a record of a known topic or group in the 63 bits that clients keep for that.
+type position struct {
+	retry     bool // it is in the group's retry topic, although the client reports the original one
+	partition int32
+	offset    int64
+}
+
+const offsetBits, partitionBits = 48, 14
+
+func (p position) pack() int64 {
+	n := int64(p.partition)<<offsetBits | p.offset
+	if p.retry {
+		n |= 1 << (offsetBits + partitionBits)
+	}
+	return n
+}
+
+func unpack(n int64) position {
+	high := n >> offsetBits
+	return position{high>>partitionBits != 0, int32(high & (1<<partitionBits - 1)), n & (1<<offsetBits - 1)}
+}
+
+func addHeader(m *bus.Message, key, value string) {
+	m.Headers = append(m.Headers, batch.Header{Key: key, Value: []byte(value)})
+}
+
+// header returns "" for one that is absent.
+func header(headers []batch.Header, key string) string {
+	if i := slices.IndexFunc(headers, func(h batch.Header) bool { return h.Key == key }); i >= 0 {
+		return string(headers[i].Value)
+	}
+	return ""
+}
+
+// numberHeader returns 0 unless the header holds an integer of so many bits.
+func numberHeader(headers []batch.Header, key string, bits int) int64 {
+	n, err := strconv.ParseInt(header(headers, key), 10, bits)
+	if err != nil {
+		return 0
+	}
+	return n
+}
+
+// propertyBytesMax leaves room for the properties that a retry adds.
+const propertyBytesMax = wire.PropertyBytesMax - 512
+
+// recordOf returns what is stored of a message.
+func recordOf(m wire.Message) (bus.Message, error) {
+	out := bus.Message{Body: m.Body}
+	if len(m.Properties) > propertyBytesMax {
+		return out, refuse(codeIllegal, "the properties take %d bytes; the limit is %d", len(m.Properties), propertyBytesMax)
+	}
+	for name, value := range m.Properties.All {
+		switch {
+		case strings.HasPrefix(name, reservedPrefix):
+			return out, refuse(codeIllegal, "the property %.100q must not begin with %s", name, reservedPrefix)
+		case name == "WAIT": // for the flush, which weir always does
+		case name == propertyGroup:
+			out.Key = []byte(value)
+		case name == propertyKeys:
+			for key := range strings.FieldsFuncSeq(value, func(r rune) bool { return r == ' ' }) {
+				addHeader(&out, headerKey, key)
+			}
+		case renamed[name] != "":
+			addHeader(&out, renamed[name], value)
+		default:
+			addHeader(&out, name, value)
+		}
+	}
+	if m.Flag != 0 {
+		addHeader(&out, headerFlag, decimal(m.Flag))
+	}
+	return out, nil
+}
+
+// idOf makes up an id for the record of another protocol. Its position alone would repeat in other topics.
+func idOf(p forward.Partition, r *batch.Record) string {
+	if id := header(r.Headers, headerID); id != "" {
+		return id
+	}
+	return fmt.Sprintf("%X%016X", p.Topic[8:], position{partition: p.Index, offset: r.Offset}.pack())
+}
+
+// propertiesOf puts first what clients depend on, because a record of another protocol may have more than fits.
+func propertiesOf(p forward.Partition, r *batch.Record) wire.Properties {
+	var b []byte
+	add := func(name, value string) { b = wire.AppendProperty(b, name, strings.ToValidUTF8(value, "\uFFFD")) }
+	add(propertyID, idOf(p, r))
+	add(propertyTopic, header(r.Headers, propertyTopic))
+	add(propertyTag, header(r.Headers, headerTag))
+	add(propertyTrace, header(r.Headers, headerTrace))
+	add(propertyGroup, string(r.Key))
+	var keys []string
+	for _, h := range r.Headers {
+		if h.Key == headerKey {
+			keys = append(keys, string(h.Value))
+		} else if !strings.HasPrefix(h.Key, reservedPrefix) && renamed[h.Key] == "" && h.Key != propertyTopic {
+			add(h.Key, string(h.Value))
+		}
+	}
+	add(propertyKeys, strings.Join(keys, " "))
+	return wire.Properties(b)
+}
+
+// messageOf returns the message of a record that any protocol may have written.
+func (c *conn) messageOf(topic string, p forward.Partition, r *batch.Record) *wire.Stored {
+	m := &wire.Stored{
+		Topic: topic, Queue: p.Index, Offset: r.Offset, StoredAt: r.Timestamp, StoreHost: c.storeHost,
+		Position: position{strings.HasPrefix(topic, retryPrefix), p.Index, r.Offset}.pack(),
+		BornAt:   numberHeader(r.Headers, headerBorn, 64), Retries: int32(numberHeader(r.Headers, headerRetries, 32)),
+	}
+	m.Body, m.Flag, m.Properties = r.Value, int32(numberHeader(r.Headers, headerFlag, 32)), propertiesOf(p, r)
+	m.BornHost, _ = netip.ParseAddr(header(r.Headers, headerHost)) // gRPC clients give a name
+	if m.BornAt == 0 {
+		m.BornAt = r.Timestamp
+	}
+	return m
+}
+
+// filter selects messages by their properties.
+type filter func(wire.Properties) bool
+
+func compileFilter(kind, expression string) (filter, error) {
+	switch {
+	case len(expression) > sqlfilter.BytesMax:
+		return nil, refuse(codeBadFilter, "a filter has at most %d bytes", sqlfilter.BytesMax)
+	case kind == "SQL92":
+		return compileSQL(expression)
+	case kind != "" && kind != "TAG":
+		return nil, refuse(codeBadFilter, "unknown type of filter %.40q; expected TAG or SQL92", kind)
+	case expression == "" || expression == "*":
+		return func(wire.Properties) bool { return true }, nil
+	}
+	var tags []string
+	for tag := range strings.SplitSeq(expression, "||") {
+		if strings.TrimSpace(tag) != "" {
+			tags = append(tags, strings.TrimSpace(tag))
+		}
+	}
+	if len(tags) == 0 {
+		return nil, refuse(codeBadFilter, "invalid filter %.100q: it names no tag", expression)
+	}
+	return func(p wire.Properties) bool { return slices.Contains(tags, p.Get(propertyTag)) }, nil
+}
+
+func compileSQL(expression string) (filter, error) {
+	compiled, err := sqlfilter.Compile(expression)
+	if err != nil {
+		return nil, refuse(codeBadFilter, "invalid filter %.100q: %s", expression, err)
+	}
+	return func(p wire.Properties) bool {
+		values := maps.Collect(p.All)
+		return compiled.Matches(func(name string) (string, bool) { return values[name], values[name] != "" })
+	}, nil
+}

@@ -1,0 +1,254 @@
+package remoting
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync/atomic"
+
+	"github.com/weirmq/weir/broker/internal/access/acl"
+	"github.com/weirmq/weir/broker/internal/forward"
+	"github.com/weirmq/weir/broker/internal/queueing"
+	"github.com/weirmq/weir/broker/internal/queueing/bus"
+	wire "github.com/weirmq/weir/broker/internal/remoting/remotingwire"
+	"github.com/weirmq/weir/broker/internal/remoting/roster"
+	"github.com/weirmq/weir/broker/internal/replica"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/fieldcodec"
+	"github.com/weirmq/weir/internal/tenant"
+	"github.com/weirmq/weir/metadata"
+)
+
+// groupQueue is a queue that a consumer uses.
+type groupQueue struct {
+	group     *consumer
+	topic     string // as stored
+	partition forward.Partition
+	unmixed   atomic.Bool // see refuseMix
+	cursor    *cursor     // nil while a pull uses it
+}
+
+// commits are offsets that are stored in one write.
+type commits struct {
+	offsets map[forward.Partition]int64
+	err     error // consumer.committing guards it
+}
+
+func comparePartitions(a, b forward.Partition) int {
+	return cmp.Or(bytes.Compare(a.Topic[:], b.Topic[:]), cmp.Compare(a.Index, b.Index))
+}
+
+// openQueue sets k.queue to that of the request.
+func (k *call) openQueue() error {
+	group, err := k.group(k.request.Fields["consumerGroup"])
+	if err != nil {
+		return err
+	}
+	t, p, err := k.namedQueue(acl.Read)
+	if err != nil {
+		return err
+	}
+	if t.Config().Queue.Declared() {
+		return refuse(codeInvalid, "%s is a queue, which deletes what its own consumers accept; groups need a topic", t.Name)
+	}
+	k.c.mu.Lock()
+	defer k.c.mu.Unlock()
+	g, err := k.c.consumerOf(group)
+	if err != nil {
+		return err
+	}
+	if g.queues[p] == nil {
+		if !k.c.state.grow(entryBytes) {
+			return errBusy
+		}
+		g.queues[p] = &groupQueue{group: g, topic: t.Name, partition: p}
+	}
+	k.queue = g.queues[p]
+	return nil
+}
+
+// refuseMix fails if gRPC clients read the topic in the same group. Their leases are other progress than offsets, so
+// each kind would get every message.
+func (k *call) refuseMix() error {
+	q := k.queue
+	if q.unmixed.Load() {
+		return nil
+	}
+	mixed, err := k.s.QueueGroups.HasConsumers(k.sc, q.group.name, q.topic, q.partition.Index)
+	if mixed {
+		return refuse(codeInvalid, "gRPC clients read %[2]s in the group %[1]s; choose another group, or run "+
+			"weir group delete %[1]s --rocketmq-topic %[2]s", q.group.name, q.topic)
+	}
+	q.unmixed.Store(err == nil)
+	return err
+}
+
+// RefuseGRPCGroup is the reverse of refuseMix, for stored names. A group without a retry topic has never committed, so
+// its gRPC clients do not depend on the group coordinator.
+func (s *Server) RefuseGRPCGroup(sc *host.Scope, names tenant.Namespace, group, topic string) error {
+	t := s.Topics.Live(queueing.TopicName(topic))
+	retries := queueing.TopicName(names.Add(weirName(retryPrefix) + names.Strip(group)))
+	if t == nil || s.Topics.Live(retries) == nil || !s.Member.HasLevel(metadata.LevelDelivery) {
+		return nil
+	}
+	mixed, err := s.Roster.Reads(sc, group, t)
+	if mixed {
+		return replica.Explain(bus.ErrInvalid, fmt.Sprintf("remoting clients read %[2]s in the group %[1]s; "+
+			"choose another group, or run weir group delete %[1]s", group, topic))
+	}
+	return err
+}
+
+// prepareCommit runs in the reading task, so that a later offset replaces an earlier one.
+func (k *call) prepareCommit() error {
+	offset := k.number("commitOffset")
+	if err := cmp.Or(k.badField, k.openQueue()); err != nil {
+		return err
+	}
+	if err := k.refuseMix(); err != nil {
+		return err
+	}
+	k.c.mu.Lock()
+	defer k.c.mu.Unlock()
+	g := k.queue.group
+	if g.commits == nil {
+		g.commits = &commits{offsets: map[forward.Partition]int64{}}
+	}
+	g.commits.offsets[k.queue.partition] = offset
+	k.commits = g.commits
+	return nil
+}
+
+func (k *call) commit() error {
+	if err := k.c.store(k.sc, k.queue.group); err != nil {
+		return err
+	}
+	// For RefuseGRPCGroup. A pull consumer has no other use for it, and the next commit tries again.
+	_, _ = k.groupTopic(retryPrefix + k.request.Fields["consumerGroup"])
+	return k.commits.err
+}
+
+// flush is store for a group that the connection may not be using.
+func (c *conn) flush(sc *host.Scope, group string) error {
+	c.mu.Lock()
+	g := c.groups[group]
+	c.mu.Unlock()
+	if g == nil {
+		return nil
+	}
+	return c.store(sc, g)
+}
+
+// store returns nil once each of a consumer's earlier commits has its outcome.
+func (c *conn) store(sc *host.Scope, g *consumer) error {
+	if err := g.committing.Acquire(sc, 1); err != nil {
+		return err
+	}
+	defer g.committing.Release(1)
+	c.mu.Lock()
+	pending := g.commits
+	g.commits = nil
+	c.mu.Unlock()
+	if pending == nil {
+		return nil
+	}
+	var offsets []roster.Position
+	for _, p := range slices.SortedFunc(maps.Keys(pending.offsets), comparePartitions) {
+		offsets = append(offsets, roster.Position{Queue: p, Offset: pending.offsets[p]})
+	}
+	pending.err = c.s.Roster.Commit(sc, g.name, offsets)
+	return nil
+}
+
+func (k *call) respondWithOffset(offset int64, err error) error {
+	k.response.Fields = wire.Fields{"offset": decimal(offset)}
+	return err
+}
+
+// committedOffset never makes one up: where a new group starts is the client's setting.
+func (k *call) committedOffset() error {
+	if err := k.openQueue(); err != nil {
+		return err
+	}
+	group := k.queue.group.name
+	if err := cmp.Or(k.refuseMix(), k.c.flush(k.sc, group)); err != nil {
+		return err
+	}
+	offset, err := k.s.Roster.Offset(k.sc, group, k.queue.partition)
+	if offset < 0 {
+		k.response.Code = codeNoOffset
+	}
+	return k.respondWithOffset(offset, err)
+}
+
+func (k *call) startOffset() error { return k.findOffset(replica.Earliest) }
+
+func (k *call) endOffset() error { return k.findOffset(replica.Latest) }
+
+func (k *call) offsetAtTime() error {
+	if strings.EqualFold(k.request.Fields["boundaryType"], "upper") {
+		return refuse(codeUnsupported, "weir finds only the first offset at or after a time")
+	}
+	return k.findOffset(k.number("timestamp"))
+}
+
+// search asks a partition's leader for an offset. The response has that in place of the target.
+type search struct {
+	of     forward.Partition
+	target int64 // as in replica.OffsetQuery
+}
+
+var errMalformedSearch = errors.New("malformed search for an offset")
+
+func (q *search) code(c *fieldcodec.Coder) *fieldcodec.Coder {
+	c.Fixed(q.of.Topic[:])
+	fieldcodec.Number(c, &q.of.Index)
+	fieldcodec.Number(c, &q.target)
+	return c
+}
+
+func (k *call) findOffset(target int64) error {
+	_, p, err := k.namedQueue(acl.Describe)
+	if err := cmp.Or(err, k.badField); err != nil {
+		return err
+	}
+	q := search{p, target}
+	body, err := k.s.Forwarder.Call(k.sc, forward.Request{
+		To: p, Endpoint: k.s.searches, Body: q.code(fieldcodec.NewEncoder(nil)).Encoded(), Idempotent: true,
+	})
+	if err == nil && !q.code(fieldcodec.NewDecoder(body)).Complete() {
+		err = errMalformedSearch
+	}
+	return k.respondWithOffset(q.target, err)
+}
+
+// serveSearch returns the end for a time after the last record. It reads that first, so that no new record is skipped.
+func (s *Server) serveSearch(sc *host.Scope, request []byte) ([]byte, error) {
+	var q search
+	if !q.code(fieldcodec.NewDecoder(request)).Complete() {
+		return nil, errMalformedSearch
+	}
+	t := s.Topics.ByID(q.of.Topic)
+	if t == nil || !t.Has(q.of.Index) {
+		return nil, replica.ErrNotLeader // this broker's metadata lags, or the caller's does
+	}
+	targets := []int64{q.target}
+	if q.target >= 0 {
+		targets = []int64{replica.Latest, q.target}
+	}
+	for _, target := range targets {
+		queries := []replica.OffsetQuery{{Topic: t, Partition: q.of.Index, LeaderEpoch: -1, Target: target, Committed: true}}
+		err := s.Partitions.FindOffsets(sc, s.h.Now().Add(replica.ArrivalWait), queries)
+		if err := cmp.Or(err, queries[0].Err); err != nil {
+			return nil, err
+		}
+		if found := queries[0].Found.Offset; found >= 0 {
+			q.target = found
+		}
+	}
+	return q.code(fieldcodec.NewEncoder(nil)).Encoded(), nil
+}

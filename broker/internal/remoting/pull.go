@@ -1,0 +1,236 @@
+package remoting
+
+import (
+	"time"
+
+	"github.com/weirmq/weir/broker/batch"
+	"github.com/weirmq/weir/broker/internal/access"
+	"github.com/weirmq/weir/broker/internal/access/quota"
+	"github.com/weirmq/weir/broker/internal/forward"
+	wire "github.com/weirmq/weir/broker/internal/remoting/remotingwire"
+	"github.com/weirmq/weir/host"
+)
+
+// The system flags of a pull.
+const (
+	pullCommits = 1 << iota
+	pullWaits
+	pullHasFilter
+)
+
+const (
+	pollMax = 20 * time.Second
+	// pullMax and pullBytesMax end a response. Its first message may be larger.
+	pullMax, pullBytesMax = 1000, 256 << 10
+	// deliverableMax leaves room for a header in the largest frame that clients take.
+	deliverableMax = wire.FrameBytesMax - 1<<10
+)
+
+// cursor is where the previous pull of a queue has ended. A pull takes 32 messages by default and a read returns whole
+// batches, so without it the same batch would be read again and again.
+type cursor struct {
+	reader *forward.Reader
+	offset int64
+	rest   forward.Fetched // from offset on
+	bytes  int             // of the read that rest is a part of
+}
+
+func sizeOf(records []batch.Record) (bytes int) {
+	const recordBytes, headerBytes = 96, 40
+	for i := range records {
+		r := &records[i]
+		bytes += recordBytes + len(r.Key) + len(r.Value)
+		for _, h := range r.Headers {
+			bytes += headerBytes + len(h.Key) + len(h.Value)
+		}
+	}
+	return bytes
+}
+
+// preparePull notes the offset that a pull carries. It is stored with the next commit, or when the consumer leaves.
+func (k *call) preparePull() error {
+	if k.optional("sysFlag", 0)&pullCommits != 0 {
+		return k.prepareCommit()
+	}
+	return k.openQueue()
+}
+
+func (k *call) pull() error {
+	flags, offset := k.optional("sysFlag", 0), k.number("queueOffset")
+	most := min(max(k.number("maxMsgNums"), 1), pullMax)
+	bytesMax := min(k.optional("maxMsgBytes", pullBytesMax), pullBytesMax)
+	until := k.c.h.Now()
+	if flags&pullWaits != 0 {
+		until = until.Add(time.Duration(min(k.number("suspendTimeoutMillis"), pollMax.Milliseconds())) * time.Millisecond)
+	}
+	if _, err := k.pullFilter(flags); err != nil {
+		return err
+	}
+	if err := k.admitPull(); err != nil {
+		return err
+	}
+	at := k.takeCursor(offset)
+	code, err := k.fill(at, until)
+	if err != nil {
+		return err
+	}
+	if code == codeOK {
+		matches, err := k.pullFilter(flags) // a heartbeat may have changed it during the wait
+		if err != nil {
+			return err
+		}
+		if err := k.deliver(at, matches, most, int(bytesMax)); err != nil {
+			return err
+		}
+	}
+	if code == codeOK && len(k.response.Body) == 0 {
+		code = codePullAgain
+	}
+	k.response.Code, k.response.Fields = code, wire.Fields{
+		"nextBeginOffset": decimal(at.offset), "minOffset": decimal(at.rest.Start), "maxOffset": decimal(at.rest.End),
+		"suggestWhichBrokerId": "0",
+	}
+	k.keepCursor(at)
+	return nil
+}
+
+func (k *call) admitPull() error {
+	if k.badField != nil {
+		return k.badField
+	}
+	if err := k.refuseMix(); err != nil {
+		return err
+	}
+	if k.memory.Unsent() > k.s.Gateway.Memory.Size()/2 {
+		return errBusy
+	}
+	return k.awaitQuota(quota.Fetch)
+}
+
+// pullFilter never returns an older filter than the client's, which would skip messages for good.
+func (k *call) pullFilter(flags int64) (filter, error) {
+	c, fields := k.c, k.request.Fields
+	if flags&pullHasFilter != 0 {
+		return compileFilter(fields["expressionType"], fields["subscription"])
+	}
+	// A client changes the version just before its heartbeat, and pauses for 3 s after an error.
+	version, until := k.optional("subVersion", 0), c.h.Now().Add(time.Second)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for {
+		switch sub, known := k.queue.group.subscriptions[fields["topic"]]; {
+		case known && sub.version >= version:
+			return sub.matches, sub.err
+		case c.subscribed.Wait(c.polls, until) == nil:
+		case known:
+			return nil, refuse(codeOldSubscription, "the subscription has changed; waiting for the client's heartbeat")
+		default:
+			return nil, refuse(codeNoSubscription, "the subscription is unknown; waiting for the client's heartbeat")
+		}
+	}
+}
+
+func (k *call) takeCursor(offset int64) *cursor {
+	k.c.mu.Lock()
+	at := k.c.dropCursor(k.queue)
+	k.c.mu.Unlock()
+	if at == nil || at.offset != offset {
+		return &cursor{reader: k.s.Forwarder.NewReader(), offset: offset}
+	}
+	return at
+}
+
+// dropCursor needs c.mu.
+func (c *conn) dropCursor(q *groupQueue) (at *cursor) {
+	at, q.cursor = q.cursor, nil
+	if at != nil {
+		c.state.grow(-at.bytes)
+	}
+	return at
+}
+
+func (k *call) keepCursor(at *cursor) {
+	c := k.c
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.dropCursor(k.queue)
+	if len(at.rest.Records) == 0 || !c.state.share.FitsLeaving(2, int64(at.bytes)) { // it only saves reads
+		at.rest.Records, at.bytes = nil, 0
+	}
+	if c.groups[k.queue.group.name] == k.queue.group && c.state.grow(at.bytes) {
+		k.queue.cursor = at
+	}
+}
+
+// fill reads until the cursor can advance. Otherwise it returns the code of the response.
+func (k *call) fill(at *cursor, until host.Time) (int16, error) {
+	for len(at.rest.Records) == 0 {
+		wait := until.Sub(k.c.h.Now())
+		if at.offset > at.rest.End { // it may be out of range
+			wait = 0
+		}
+		got, err := at.reader.Read(k.c.polls, k.queue.partition, at.offset, pullBytesMax, wait)
+		if k.c.polls.Err() != nil {
+			return codeNoMessage, nil
+		}
+		if err != nil {
+			return 0, err
+		}
+		at.rest, at.bytes = got, sizeOf(got.Records)
+		if at.offset < got.Start || at.offset > got.End {
+			// The client moves for good, so the range must be current (rule 28). It includes open transactions.
+			start, end, err := k.s.Forwarder.Offsets(k.c.polls, k.queue.partition)
+			if err != nil || at.offset < start || at.offset > end {
+				at.offset, at.rest = min(max(at.offset, start), end), forward.Fetched{Start: start, End: end}
+				return codeOffsetMoved, err
+			}
+			at.rest.End = end
+		}
+		if got.Next > at.offset {
+			break
+		}
+		if k.c.h.Now() >= until {
+			return codeNoMessage, nil
+		}
+	}
+	return codeOK, k.hold(messageBody.growth*at.bytes, waitMax)
+}
+
+// deliver moves the cursor past the messages of the response, and past what the filter rejects or the log lacks.
+func (k *call) deliver(at *cursor, matches filter, most int64, bytesMax int) error {
+	var body []byte
+	var count int64
+	records := at.rest.Records
+	for ; len(records) > 0 && count < most; records = records[1:] {
+		m := k.c.messageOf(k.request.Fields["topic"], k.queue.partition, &records[0])
+		if !matches(m.Properties) {
+			continue
+		}
+		if header(records[0].Headers, headerGzip) != "" {
+			if plain, err := k.decompress(wire.Gzip, m.Body); err == nil {
+				m.Body = plain
+			} else if codeOf(err) != codeIllegal { // such a body goes as it is
+				return err
+			}
+		}
+		if count > 0 && len(body)+len(m.Body) > bytesMax {
+			break
+		}
+		body = m.Append(body)
+		count++
+		if len(body) > deliverableMax {
+			return refuse(codeInvalid, "the record at offset %d of queue %d of %s exceeds the 16 MiB that clients take; "+
+				"weir group reset moves past it", m.Offset, m.Queue, m.Topic)
+		}
+	}
+	scanned := sizeOf(at.rest.Records[:len(at.rest.Records)-len(records)])
+	at.offset, at.rest.Records = at.rest.Next, records
+	if len(records) > 0 {
+		at.offset = records[0].Offset
+	}
+	k.response.Body = body
+	k.client.Charge(quota.Fetch, float64(len(body)))
+	k.client.Charge(quota.Request, access.ByteCost*float64(scanned))
+	k.c.nc.Counters.MessagesOut.Add(count)
+	return nil
+}

@@ -1,0 +1,203 @@
+// Package remotingwire encodes and decodes the frames and messages of RocketMQ's remoting protocol, without I/O.
+//
+// A frame is its length, the encoding of its header in one byte, the header's length in three, the header and a body.
+// Integers are big-endian.
+package remotingwire
+
+import (
+	"encoding/binary"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+)
+
+const (
+	// PrefixBytes precede the header.
+	PrefixBytes = 8
+	// HeaderBytesMax holds the properties of a message with JSON's escapes.
+	HeaderBytesMax = 64 << 10
+	// FrameBytesMax is the limit of RocketMQ's clients and servers.
+	FrameBytesMax = 16 << 20
+	fieldsMax     = 64
+
+	// version is RocketMQ 4.9.8's. Clients use SQL filters only with 4.1 or later.
+	version = 409
+)
+
+// Encoding is that of a header. A response has the encoding of its request.
+type Encoding uint8
+
+// The encodings.
+const (
+	JSON Encoding = iota
+	Binary
+)
+
+// The bits of Frame.Flags.
+const (
+	IsResponse = 1 << iota
+	IsOneWay
+)
+
+// Fields are the arguments of a request, or the results of a response.
+type Fields map[string]string
+
+// Frame is a request or a response.
+type Frame struct {
+	Encoding Encoding
+	Code     int16
+	ID       int32 // which a response repeats
+	Flags    int32
+	Remark   string
+	Fields   Fields
+	Body     []byte
+}
+
+// Prefix describes the rest of a frame.
+type Prefix struct {
+	Encoding               Encoding
+	HeaderBytes, BodyBytes int
+}
+
+// DecodePrefix fails unless the sizes are within the limits.
+func DecodePrefix(b [PrefixBytes]byte) (Prefix, error) {
+	frame, header := binary.BigEndian.Uint32(b[:]), binary.BigEndian.Uint32(b[4:])&0xffffff
+	if Encoding(b[4]) > Binary || frame > FrameBytesMax || header > HeaderBytesMax || frame < 4+header {
+		return Prefix{}, fmt.Errorf("%q does not begin a frame of at most %d bytes with a header of at most %d",
+			b[:], FrameBytesMax, HeaderBytesMax)
+	}
+	return Prefix{Encoding(b[4]), int(header), int(frame - 4 - header)}, nil
+}
+
+type jsonHeader[V any] struct {
+	Code     int16        `json:"code"`
+	Language V            `json:"language"`
+	Version  int32        `json:"version"`
+	ID       int32        `json:"opaque"`
+	Flags    int32        `json:"flag"`
+	Remark   string       `json:"remark,omitempty"`
+	Fields   map[string]V `json:"extFields"`
+}
+
+// scalar also takes the bare numbers and booleans that some clients write.
+type scalar string
+
+func (s *scalar) UnmarshalJSON(b []byte) error {
+	switch b[0] {
+	case '"', 'n', '{', '[':
+		return json.Unmarshal(b, (*string)(s))
+	}
+	*s = scalar(b)
+	return nil
+}
+
+var errFields = fmt.Errorf("the header has more than %d fields", fieldsMax)
+
+// DecodeHeader returns a frame without its body. It keeps no reference to b.
+func DecodeHeader(encoding Encoding, b []byte) (*Frame, error) {
+	if encoding == Binary {
+		return decodeBinary(b)
+	}
+	var h jsonHeader[scalar]
+	if err := json.Unmarshal(b, &h); err != nil {
+		return nil, fmt.Errorf("malformed header: %.200s", err)
+	}
+	if len(h.Fields) > fieldsMax {
+		return nil, errFields
+	}
+	f := &Frame{Code: h.Code, ID: h.ID, Flags: h.Flags, Remark: h.Remark, Fields: make(Fields, len(h.Fields))}
+	for _, name := range slices.Sorted(maps.Keys(h.Fields)) {
+		f.Fields[name] = string(h.Fields[name])
+	}
+	return f, nil
+}
+
+func decodeBinary(b []byte) (*Frame, error) {
+	in := cursor{rest: b}
+	f := &Frame{Encoding: Binary, Code: int16(in.number(2)), Fields: Fields{}}
+	in.take(3) // the language and the version
+	f.ID = int32(in.number(4))
+	f.Flags = int32(in.number(4))
+	f.Remark = string(in.sized(4))
+	fields := cursor{rest: in.sized(4)}
+	for len(fields.rest) > 0 {
+		if len(f.Fields) == fieldsMax {
+			return nil, errFields
+		}
+		name := string(fields.sized(2))
+		f.Fields[name] = string(fields.sized(4))
+	}
+	if in.short || fields.short {
+		return nil, errors.New("malformed header: it ends within a field")
+	}
+	return f, nil
+}
+
+// Head returns all that precedes the body.
+func (f *Frame) Head() []byte {
+	b := make([]byte, PrefixBytes, 256)
+	if f.Encoding == Binary {
+		b = f.appendBinary(b)
+	} else {
+		h := jsonHeader[string]{f.Code, "JAVA", version, f.ID, f.Flags, f.Remark, f.Fields}
+		if h.Fields == nil { // clients do not expect null
+			h.Fields = Fields{}
+		}
+		header, _ := json.Marshal(h) // it has only integers and strings
+		b = append(b, header...)
+	}
+	binary.BigEndian.PutUint32(b, uint32(len(b)-4+len(f.Body)))
+	binary.BigEndian.PutUint32(b[4:], uint32(f.Encoding)<<24|uint32(len(b)-PrefixBytes))
+	return b
+}
+
+func (f *Frame) appendBinary(b []byte) []byte {
+	b = appendNumber(b, 2, f.Code)
+	b = appendNumber(b, 3, version) // after the language, which is 0
+	b = appendNumber(b, 4, f.ID)
+	b = appendNumber(b, 4, f.Flags)
+	b = appendSized(b, 4, f.Remark)
+	var fields []byte
+	for _, name := range slices.Sorted(maps.Keys(f.Fields)) {
+		fields = appendSized(fields, 2, name)
+		fields = appendSized(fields, 4, f.Fields[name])
+	}
+	return appendSized(b, 4, fields)
+}
+
+// cursor reads fields. Once one is cut short, all are empty.
+type cursor struct {
+	rest  []byte
+	short bool
+}
+
+func (c *cursor) take(n uint64) (b []byte) {
+	if n > uint64(len(c.rest)) {
+		c.rest, c.short = nil, true
+		return nil
+	}
+	b, c.rest = c.rest[:n:n], c.rest[n:]
+	return b
+}
+
+func (c *cursor) number(width uint64) (n uint64) {
+	for _, b := range c.take(width) {
+		n = n<<8 | uint64(b)
+	}
+	return n
+}
+
+func (c *cursor) sized(width uint64) []byte { return c.take(c.number(width)) }
+
+func appendNumber[N int | int16 | int32 | int64 | uint32](b []byte, width int, n N) []byte {
+	for i := width - 1; i >= 0; i-- {
+		b = append(b, byte(uint64(n)>>(8*i)))
+	}
+	return b
+}
+
+func appendSized[T string | []byte](b []byte, width int, value T) []byte {
+	return append(appendNumber(b, width, len(value)), value...)
+}

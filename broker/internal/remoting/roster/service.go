@@ -1,0 +1,202 @@
+// Package roster keeps the members, locks and offsets of the consumer groups of RocketMQ's remoting protocol, at the
+// coordinator of the Kafka group with the same name. Any broker may call it, with stored names and its own authority.
+//
+//	service.go   requests to the coordinator
+//	links.go     a broker's own members, which it reports for as long as it has any
+//	members.go   the coordinator's list of members, which is only in memory
+//	offsets.go   offsets and locks, which are the Kafka group's committed offsets and their metadata
+package roster
+
+import (
+	"errors"
+	"time"
+
+	"github.com/weirmq/weir/broker/internal/access"
+	"github.com/weirmq/weir/broker/internal/admin"
+	"github.com/weirmq/weir/broker/internal/clientmem"
+	"github.com/weirmq/weir/broker/internal/forward"
+	"github.com/weirmq/weir/broker/internal/groupcoord"
+	"github.com/weirmq/weir/broker/internal/replica"
+	"github.com/weirmq/weir/broker/internal/session"
+	"github.com/weirmq/weir/broker/internal/supervisor"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/fieldcodec"
+	"github.com/weirmq/weir/rpc"
+)
+
+const methodOperate = rpc.BulkMethod | 127 // a request; a response. From feature level 7
+
+// ErrRefused is a request that the coordinator would refuse again.
+var ErrRefused = errors.New("the group's coordinator has refused the request")
+
+var errMalformed = errors.New("malformed message about a remoting group")
+
+// Deps are the parts of the broker that a Service uses.
+type Deps struct {
+	Supervisor *supervisor.Supervisor
+	Member     *session.Member
+	Topics     *replica.Topics
+	Admin      *admin.Admin
+	Forwarder  *forward.Forwarder
+	Groups     *groupcoord.Groups
+	Memory     clientmem.Share
+	// WithinLimit calls create, unless the group would be one too many for its tenant.
+	WithinLimit func(group string, create func() error) error
+}
+
+// Service is one broker's part. It is safe for concurrent use.
+type Service struct {
+	deps     Deps
+	h        host.Host
+	endpoint *forward.Endpoint
+
+	mu          host.Mutex // guards the fields below, and what they refer to
+	links       map[string]*link
+	reports     int64 // numbers this broker epoch's reports
+	coordinated map[string]*groupState
+}
+
+// New returns a Service without tasks.
+func New(deps Deps) *Service {
+	s := &Service{deps: deps, h: deps.Supervisor.Host, links: map[string]*link{}, coordinated: map[string]*groupState{}}
+	s.mu.Init(s.h)
+	s.endpoint = deps.Forwarder.NewEndpoint(methodOperate, "broker.remoting.group", s.serve, ErrRefused)
+	return s
+}
+
+// Register makes a server respond to other brokers.
+func (s *Service) Register(server *rpc.Server) { s.endpoint.Register(server) }
+
+// Position is a queue with its offset, where that matters.
+type Position struct {
+	Queue  forward.Partition
+	Offset int64
+}
+
+type operation uint8
+
+const (
+	opReport operation = iota
+	opFetch
+	opFetchTopic
+	opCommit
+	opLock
+	opUnlock
+)
+
+type request struct {
+	op        operation
+	group     string
+	client    string
+	positions []Position
+
+	// Of opReport, which waits while the members have the known digest.
+	broker int32
+	report report
+	known  uint64
+	wait   time.Duration
+}
+
+type response struct {
+	members   []string
+	positions []Position
+}
+
+func codePosition(c *fieldcodec.Coder, p *Position) {
+	c.Fixed(p.Queue.Topic[:])
+	fieldcodec.Number(c, &p.Queue.Index)
+	fieldcodec.Number(c, &p.Offset)
+}
+
+func (r *request) code(c *fieldcodec.Coder) *fieldcodec.Coder {
+	fieldcodec.Number(c, &r.op)
+	c.Require(r.op <= opUnlock)
+	c.String(&r.group)
+	c.String(&r.client)
+	fieldcodec.List(c, &r.positions, codePosition)
+	fieldcodec.Number(c, &r.broker)
+	fieldcodec.Number(c, &r.report.epoch)
+	fieldcodec.Number(c, &r.report.number)
+	fieldcodec.List(c, &r.report.members, (*fieldcodec.Coder).String)
+	fieldcodec.Number(c, &r.known)
+	fieldcodec.Number(c, &r.wait)
+	return c
+}
+
+func (r *response) code(c *fieldcodec.Coder) *fieldcodec.Coder {
+	fieldcodec.List(c, &r.members, (*fieldcodec.Coder).String)
+	fieldcodec.List(c, &r.positions, codePosition)
+	return c
+}
+
+func (s *Service) call(sc *host.Scope, r *request) (got response, _ error) {
+	err := s.deps.Admin.EnsureInternalTopic(sc, replica.OffsetsTopic)
+	t := s.deps.Topics.Live(replica.OffsetsTopic)
+	if err != nil || t == nil {
+		return got, replica.Explain(forward.ErrUnavailable, "waiting for the topic "+replica.OffsetsTopic)
+	}
+	body, err := s.deps.Forwarder.Call(sc, forward.Request{
+		To: forward.Partition{Topic: t.ID, Index: s.deps.Groups.PartitionOf(r.group)}, Endpoint: s.endpoint,
+		Body: r.code(fieldcodec.NewEncoder(nil)).Encoded(), Wait: r.wait,
+		// An attempt that arrived after its confirmed retry could undo a later commit or lock.
+		Idempotent: r.op != opCommit && r.op != opUnlock,
+	})
+	if err == nil && !got.code(fieldcodec.NewDecoder(body)).Complete() {
+		err = errMalformed
+	}
+	return got, err
+}
+
+func (s *Service) serve(sc *host.Scope, body []byte) (_ []byte, err error) {
+	var r request
+	if !r.code(fieldcodec.NewDecoder(body)).Complete() {
+		return nil, errMalformed
+	}
+	var out response
+	switch r.op {
+	case opReport:
+		out.members, err = s.serveReport(sc, &r)
+	case opFetch, opFetchTopic:
+		out.positions, err = s.serveFetch(sc, &r)
+	default:
+		out.positions, err = s.serveChange(sc, &r)
+	}
+	if errors.Is(err, access.ErrTenantLimit) {
+		err = replica.Explain(ErrRefused, err.Error())
+	}
+	return out.code(fieldcodec.NewEncoder(nil)).Encoded(), err
+}
+
+// Offset returns a group's committed offset, or -1.
+func (s *Service) Offset(sc *host.Scope, group string, queue forward.Partition) (int64, error) {
+	got, err := s.call(sc, &request{op: opFetch, group: group, positions: []Position{{Queue: queue}}})
+	if err != nil || len(got.positions) == 0 {
+		return -1, err
+	}
+	return got.positions[0].Offset, nil
+}
+
+// Reads reports whether remoting clients have committed offsets of a group in a topic.
+func (s *Service) Reads(sc *host.Scope, group string, t *replica.Topic) (bool, error) {
+	topic := Position{Queue: forward.Partition{Topic: t.ID}}
+	got, err := s.call(sc, &request{op: opFetchTopic, group: group, positions: []Position{topic}})
+	return len(got.positions) > 0, err
+}
+
+// Commit returns once the offsets are durable. They never expire.
+func (s *Service) Commit(sc *host.Scope, group string, offsets []Position) error {
+	_, err := s.call(sc, &request{op: opCommit, group: group, positions: offsets})
+	return err
+}
+
+// Lock returns those of the queues that no other client gets for lockTime, unless this one unlocks them.
+func (s *Service) Lock(sc *host.Scope, group, client string, queues []Position) ([]Position, error) {
+	got, err := s.call(sc, &request{op: opLock, group: group, client: client, positions: queues})
+	return got.positions, err
+}
+
+// Unlock frees those of the queues that the client has locked.
+func (s *Service) Unlock(sc *host.Scope, group, client string, queues []Position) error {
+	_, err := s.call(sc, &request{op: opUnlock, group: group, client: client, positions: queues})
+	return err
+}

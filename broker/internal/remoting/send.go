@@ -1,0 +1,214 @@
+package remoting
+
+import (
+	"cmp"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/weirmq/weir/broker/internal/access/acl"
+	"github.com/weirmq/weir/broker/internal/access/quota"
+	"github.com/weirmq/weir/broker/internal/queueing"
+	"github.com/weirmq/weir/broker/internal/queueing/bus"
+	wire "github.com/weirmq/weir/broker/internal/remoting/remotingwire"
+)
+
+const (
+	batchMax = 10_000
+	// messageBytes is the memory of a decoded message. Its properties take up to propertyGrowth times their size.
+	messageBytes, propertyGrowth = 512, 24
+)
+
+// sendFields are the names of a send's fields. All but the oldest form use the letters from a on instead.
+var sendFields = []string{
+	"producerGroup", "topic", "defaultTopic", "defaultTopicQueueNums", "queueId", "sysFlag", "bornTimestamp", "flag",
+	"properties", "reconsumeTimes", "unitMode", "maxReconsumeTimes", "batch",
+}
+
+// delayLevels are RocketMQ's, in seconds.
+var delayLevels = [...]time.Duration{
+	0, 1, 5, 10, 30, 60, 120, 180, 240, 300, 360, 420, 480, 540, 600, 1200, 1800, 3600, 7200,
+}
+
+func levelDelay(level int64) time.Duration {
+	return delayLevels[min(max(level, 0), int64(len(delayLevels)-1))] * time.Second
+}
+
+// delayOf returns the delay that a message asks for at a time, in Unix milliseconds. The first property counts.
+func delayOf(p wire.Properties, now int64) (time.Duration, error) {
+	for _, name := range []string{"DELAY", "TIMER_DELAY_SEC", "TIMER_DELAY_MS", "TIMER_DELIVER_MS"} {
+		text := p.Get(name)
+		if text == "" || text == "0" {
+			continue
+		}
+		ms, err := strconv.ParseInt(text, 10, 48)
+		switch name {
+		case "DELAY":
+			ms = levelDelay(ms).Milliseconds()
+		case "TIMER_DELAY_SEC":
+			ms *= 1000
+		case "TIMER_DELIVER_MS":
+			ms -= now
+		}
+		if err != nil || ms > queueing.DelayMax.Milliseconds() {
+			return 0, refuse(codeIllegal, "the property %s is %.40q; expected an integer, at most 7 days ahead", name, text)
+		}
+		return time.Duration(max(ms, 0)) * time.Millisecond, nil
+	}
+	return 0, nil
+}
+
+func (k *call) send() error {
+	fields := k.request.Fields
+	for i, name := range sendFields {
+		fields[name] = cmp.Or(fields[name], fields[string(rune('a'+i))])
+	}
+	topic := fields["topic"]
+	t, err := k.topic(topic, acl.Write)
+	if err != nil {
+		return err
+	}
+	if err := k.awaitQuota(quota.Produce); err != nil {
+		return err
+	}
+	messages, err := k.sentMessages()
+	if err != nil {
+		return err
+	}
+	id := k.optional("queueId", -1)
+	to, err := k.partition(t, max(id, 0))
+	if err := cmp.Or(err, k.badField); err != nil {
+		return err
+	}
+	if id >= 0 { // otherwise the broker chooses
+		for i := range messages {
+			messages[i].Partition = &to.Index
+		}
+	}
+	if group, isRetry := strings.CutPrefix(topic, retryPrefix); isRetry {
+		return k.sendRetry(group, messages)
+	}
+	if header(messages[0].Headers, "TRAN_MSG") == "true" {
+		return refuse(codeUnsupported, "weir does not support transactional messages over the remoting protocol")
+	}
+	return k.store(topic, messages...)
+}
+
+// sentMessages decodes the one message or the batch of a send.
+func (k *call) sentMessages() ([]bus.Message, error) {
+	fields := k.request.Fields
+	body, err := k.decompress(wire.CodecOf(k.optional("sysFlag", 0)), k.request.Body)
+	if err != nil {
+		return nil, err
+	}
+	sent := []wire.Message{
+		{Flag: int32(k.optional("flag", 0)), Body: body, Properties: wire.Properties(fields["properties"])},
+	}
+	batched := k.request.Code == requestBatch || fields["batch"] == "true"
+	if batched {
+		sent, err = wire.DecodeBatch(body, batchMax)
+	}
+	if err != nil {
+		return nil, refuse(codeIllegal, "%s", err)
+	}
+	bytes := 0
+	for _, m := range sent {
+		bytes += messageBytes + propertyGrowth*len(m.Properties)
+	}
+	if err := k.hold(bytes, waitMax); err != nil {
+		return nil, err
+	}
+	messages := make([]bus.Message, len(sent))
+	for i, m := range sent {
+		messages[i], err = k.outgoing(m)
+		if err != nil {
+			return nil, err
+		}
+		if batched && (messages[i].Delay != nil || m.Properties.Get("TRAN_MSG") == "true") {
+			return nil, refuse(codeIllegal, "the messages of a batch cannot be delayed or transactional")
+		}
+	}
+	return messages, nil
+}
+
+func (k *call) outgoing(m wire.Message) (bus.Message, error) {
+	out, err := recordOf(m)
+	if err != nil {
+		return out, err
+	}
+	for _, name := range []string{"INNER_MULTI_DISPATCH", "REPLY_TO_CLIENT"} {
+		if m.Properties.Get(name) != "" {
+			return out, refuse(codeUnsupported, "weir supports neither light queues nor request and reply (%s)", name)
+		}
+	}
+	now := k.c.h.Wall().UnixMilli()
+	addHeader(&out, headerBorn, decimal(k.optional("bornTimestamp", now)))
+	addHeader(&out, headerHost, k.client.Host)
+	if retries := k.optional("reconsumeTimes", 0); retries > 0 {
+		addHeader(&out, headerRetries, decimal(min(retries, math.MaxInt32)))
+	}
+	delay, err := delayOf(m.Properties, now)
+	if delay > 0 {
+		out.Delay = &delay
+		addHeader(&out, headerDue, decimal(now+delay.Milliseconds()))
+	}
+	return out, err
+}
+
+// decompress holds memory for its result. If it has to wait for that, it does so without the result, and starts again.
+func (k *call) decompress(codec wire.Codec, body []byte) ([]byte, error) {
+	if codec == wire.Uncompressed {
+		return body, nil
+	}
+	plain, err := k.decompressInTurn(codec, body)
+	bytes := messageBody.growth * len(plain)
+	if err != nil || k.hold(bytes, 0) == nil {
+		return plain, err
+	}
+	if err := k.hold(bytes, waitMax); err != nil {
+		return nil, err
+	}
+	return k.decompressInTurn(codec, body)
+}
+
+func (k *call) decompressInTurn(codec wire.Codec, body []byte) ([]byte, error) {
+	if k.s.decompressions.Acquire(k.sc, 1) != nil {
+		return nil, errBusy
+	}
+	defer k.s.decompressions.Release(1)
+	plain, err := codec.Decompress(body, bus.TopicBodyMax)
+	if err != nil {
+		return nil, refuse(codeIllegal, "cannot decompress the body: %s", err)
+	}
+	return plain, nil
+}
+
+// store appends messages to a topic that the client may write, and responds with their positions.
+func (k *call) store(topic string, messages ...bus.Message) error {
+	var ids []string
+	for part := range slices.Chunk(messages, queueing.BatchMax) {
+		results, err := k.s.Bus.Authorized(k.client).Send(k.sc, weirName(topic), part)
+		for _, sent := range results {
+			if sent.Err != nil {
+				err = cmp.Or(err, sent.Err)
+				continue
+			}
+			at := position{partition: sent.Partition, offset: max(sent.Offset, 0)} // a delayed message has none yet
+			if ids == nil {
+				k.response.Fields = wire.Fields{"queueId": decimal(at.partition), "queueOffset": decimal(at.offset)}
+			}
+			ids = append(ids, wire.MessageID(k.c.storeHost, at.pack()))
+			k.c.nc.Counters.MessagesIn.Add(1)
+		}
+		if err != nil && len(ids) > 0 {
+			return refuse(codeOf(err), "only %d of the batch's %d messages were stored: %s", len(ids), len(messages), err)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	k.response.Fields["msgId"] = strings.Join(ids, ",")
+	return nil
+}

@@ -1,0 +1,173 @@
+package remoting
+
+import (
+	"errors"
+	"strings"
+
+	"github.com/weirmq/weir/broker/internal/access/acl"
+	"github.com/weirmq/weir/broker/internal/admin"
+	"github.com/weirmq/weir/broker/internal/forward"
+	"github.com/weirmq/weir/broker/internal/queueing"
+	"github.com/weirmq/weir/broker/internal/queueing/bus"
+	"github.com/weirmq/weir/broker/internal/replica"
+	"github.com/weirmq/weir/internal/config/clustersettings"
+	"github.com/weirmq/weir/metadata"
+)
+
+const (
+	// brokerName is part of a queue's identity for clients, so it is the same on all brokers.
+	brokerName = "weir"
+
+	retryPrefix, deadPrefix = "%RETRY%", "%DLQ%"
+	// templateTopic is what a producer asks for when its own topic has no route.
+	templateTopic = "TBW102"
+	// queuesMin is what RocketMQ gives a topic that a client creates. A queue feeds only one consumer of a group.
+	queuesMin = 4
+	// headroom is for the key and the headers of a record.
+	headroom = 64 << 10
+
+	topicBytesMax, groupBytesMax = 127, 255
+	// requestName is in the log of denials.
+	requestName = "RocketMQ remoting"
+)
+
+// weirName returns weir's name for a topic or a group, as for gRPC clients.
+func weirName(name string) string { return strings.ReplaceAll(name, "%", ".") }
+
+func checkName(kind, name string, bytesMax int) error {
+	const legal = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-%|"
+	if name == "" || len(name) > bytesMax || strings.Trim(name, legal) != "" {
+		return refuse(codeInvalid, "the %s %.270q must have 1 to %d letters, digits, _, -, %% and |", kind, name, bytesMax)
+	}
+	return nil
+}
+
+func (k *call) stored(name string) string { return k.client.Namespace.Add(weirName(name)) }
+
+// group returns the stored name of a group that the client may use.
+func (k *call) group(name string) (string, error) {
+	if err := checkName("consumer group", name, groupBytesMax); err != nil {
+		return "", err
+	}
+	return k.stored(name), k.client.Authorize(requestName, acl.Read, acl.Group, k.stored(name))
+}
+
+// topic returns a topic on which the client may perform op. The right to a group covers its retry topic.
+func (k *call) topic(name string, op acl.Operation) (*replica.Topic, error) {
+	if group, isRetry := strings.CutPrefix(name, retryPrefix); isRetry {
+		if _, err := k.group(group); err != nil {
+			return nil, err
+		}
+		return k.groupTopic(name)
+	}
+	bytesMax := topicBytesMax
+	if strings.HasPrefix(name, deadPrefix) {
+		bytesMax = len(deadPrefix) + groupBytesMax
+	}
+	if err := checkName("topic", name, bytesMax); err != nil {
+		return nil, err
+	}
+	if err := k.client.Authorize(requestName, op, acl.Topic, queueing.TopicName(k.stored(name))); err != nil {
+		return nil, err
+	}
+	return k.find(name)
+}
+
+func (k *call) find(name string) (*replica.Topic, error) {
+	info, err := k.s.Bus.Authorized(k.client).Cached(k.sc, weirName(name))
+	if err != nil && !errors.Is(err, bus.ErrNotFound) {
+		return nil, err
+	}
+	if t := k.s.Topics.ByID(info.ID); t != nil {
+		return t, nil
+	}
+	return nil, replica.Explain(bus.ErrNotFound, "the topic "+name+" does not exist; weir topic create makes one")
+}
+
+// groupTopic returns a retry or dead-letter topic, which it creates on the broker's authority.
+func (k *call) groupTopic(name string) (*replica.Topic, error) {
+	t, err := k.find(name)
+	if errors.Is(err, bus.ErrNotFound) {
+		return k.create(name, 1, bus.TopicBodyMax+2*headroom)
+	}
+	if err == nil && t.Config().Compact {
+		return nil, refuse(codeInvalid, "the topic %s is compacted, so it cannot keep a group's failed messages", t.Name)
+	}
+	return t, err
+}
+
+func (k *call) create(name string, partitions, maxBytes int32) (*replica.Topic, error) {
+	t, err := k.s.Admin.CreateTopic(k.sc, &admin.TopicSpec{
+		Name: queueing.TopicName(k.stored(name)), Partitions: partitions, AwaitDeletion: true,
+		Configs: []metadata.Config{{Key: "max.message.bytes", Value: decimal(maxBytes)}},
+	})
+	if errors.Is(err, admin.ErrTopicExists) {
+		return k.find(name)
+	}
+	return t, err
+}
+
+// partition checks a queue id, which the client may have from a broker with newer metadata.
+func (k *call) partition(t *replica.Topic, id int64) (forward.Partition, error) {
+	count := len(t.Partitions)
+	if id >= int64(count) {
+		if err := k.s.Topics.CatchUp(k.sc); err != nil {
+			return forward.Partition{}, err
+		}
+		if newer := k.s.Topics.ByID(t.ID); newer != nil {
+			count = len(newer.Partitions)
+		}
+	}
+	if id < 0 || id >= int64(count) {
+		return forward.Partition{}, refuse(codeInvalid, "the topic %s has %d queues, and none with id %d", t.Name, count, id)
+	}
+	return forward.Partition{Topic: t.ID, Index: int32(id)}, nil
+}
+
+// namedQueue returns the queue in the request's fields.
+func (k *call) namedQueue(op acl.Operation) (*replica.Topic, forward.Partition, error) {
+	t, err := k.topic(k.request.Fields["topic"], op)
+	if err != nil {
+		return nil, forward.Partition{}, err
+	}
+	p, err := k.partition(t, k.number("queueId"))
+	return t, p, err
+}
+
+func (k *call) mayCreate(name string) bool {
+	rights := k.client.Permissions()
+	return k.s.Admin.AutoCreates() && (rights.May(acl.Create, acl.Cluster, acl.ClusterName) ||
+		rights.May(acl.Create, acl.Topic, queueing.TopicName(k.stored(name))))
+}
+
+// route creates a topic as Kafka's Metadata does, so producers need no template.
+func (k *call) route() error {
+	name := k.request.Fields["topic"]
+	if name == templateTopic { // every producer asks for it every 30 s, so it counts as no error
+		k.response.Code = codeNoTopic
+		return nil
+	}
+	t, err := k.topic(name, acl.Describe)
+	switch {
+	case !errors.Is(err, bus.ErrNotFound) || !k.mayCreate(name):
+	case strings.HasPrefix(name, deadPrefix):
+		t, err = k.groupTopic(name)
+	default:
+		partitions := max(queuesMin, k.s.Topics.Settings().Values[clustersettings.Partitions])
+		t, err = k.create(name, int32(partitions), bus.TopicBodyMax+headroom)
+	}
+	if err != nil {
+		return err
+	}
+	const master, readAndWrite = "0", 6
+	queues := len(t.Partitions)
+	return k.respondWith(object{
+		"brokerDatas": []object{{
+			"brokerName": brokerName, "cluster": brokerName, "brokerAddrs": object{master: k.c.address},
+		}},
+		"queueDatas": []object{{
+			"brokerName": brokerName, "readQueueNums": queues, "writeQueueNums": queues, "perm": readAndWrite,
+		}},
+		"filterServerTable": object{},
+	})
+}

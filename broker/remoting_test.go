@@ -1,0 +1,195 @@
+package broker_test
+
+import (
+	"crypto/hmac"
+	"crypto/sha1"
+	"encoding/base64"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+
+	"github.com/weirmq/weir/broker"
+	"github.com/weirmq/weir/broker/internal/remoting/remotingwire"
+	"github.com/weirmq/weir/metadata"
+)
+
+// The remoting ports of rocketCluster.
+const remotingPort, signedRemotingPort = "9876", "9877"
+
+// remoter is a remoting client. Its requests are about queue 0 of wireTopic and the group "g", unless they name others.
+type remoter struct {
+	*wire
+	id      string
+	key     accessKey
+	notices int // that the members have changed
+}
+
+func (c *wire) remoter(m *member, id string) *remoter {
+	return &remoter{wire: c.to(m).rocket(remotingPort).wire, id: id}
+}
+
+// call sends fields of the form name=value, and expects a code in the response.
+func (k *remoter) call(code, want int16, body string, fields ...string) *remotingwire.Frame {
+	k.t.Helper()
+	f := &remotingwire.Frame{Encoding: remotingwire.Binary, Code: code, Body: []byte(body), Fields: remotingwire.Fields{
+		"topic": wireTopic, "queueId": "0", "consumerGroup": "g", "maxMsgNums": "32", "AccessKey": k.key.id,
+	}}
+	for _, field := range fields {
+		name, value, _ := strings.Cut(field, "=")
+		f.Fields[name] = value
+	}
+	mac := hmac.New(sha1.New, []byte(k.key.secret))
+	for _, name := range slices.Sorted(maps.Keys(f.Fields)) {
+		mac.Write([]byte(f.Fields[name]))
+	}
+	mac.Write(f.Body)
+	f.Fields["Signature"] = base64.StdEncoding.EncodeToString(mac.Sum(nil))
+	k.connect()
+	k.conn.SetDeadlines(k.h.Now().Add(time.Minute), 0)
+	_, err := k.conn.Write(append(f.Head(), body...))
+	k.must(err)
+	for f = k.next(); f.Flags&remotingwire.IsResponse == 0; f = k.next() {
+		k.notices++
+	}
+	assert.Equal(k.t, want, f.Code, "request %d %v: %s", code, fields, f.Remark)
+	return f
+}
+
+func (k *remoter) next() *remotingwire.Frame {
+	read := func(n int) []byte {
+		b := make([]byte, n)
+		_, err := io.ReadFull(k.conn, b)
+		k.must(err)
+		return b
+	}
+	prefix, err := remotingwire.DecodePrefix([remotingwire.PrefixBytes]byte(read(remotingwire.PrefixBytes)))
+	k.must(err)
+	f, err := remotingwire.DecodeHeader(prefix.Encoding, read(prefix.HeaderBytes))
+	k.must(err)
+	f.Body = read(prefix.BodyBytes)
+	return f
+}
+
+func (k *remoter) subscribe(tags string, version int) {
+	k.call(34, 0, fmt.Sprintf(`{"clientID":%q,"consumerDataSet":[{"groupName":"g","subscriptionDataSet":`+
+		`[{"topic":%q,"subString":%q,"subVersion":%d}]}]}`, k.id, wireTopic, tags, version))
+}
+
+func (k *remoter) locks() bool {
+	body := fmt.Sprintf(`{"consumerGroup":"g","clientId":%q,"mqSet":[{"topic":%q}]}`, k.id, wireTopic)
+	return strings.Contains(string(k.call(41, 0, body).Body), wireTopic)
+}
+
+func TestRemotingPullsSayWhereToGoOn(t *testing.T) {
+	r := rocketCluster(t, metadata.LevelNewest)
+	r.do(r.broker(1), func(c *wire) {
+		k := c.remoter(r.broker(1), "a")
+		assert.Contains(t, string(k.call(105, 0, "").Body), `"readQueueNums":4`)
+		k.call(10, 0, "first", "properties=TAGS\x01x")
+		k.call(14, 22, "")
+		k.call(11, 24, "", "queueOffset=0")
+		k.subscribe("y", 1)
+		k.call(11, 25, "", "queueOffset=0", "subVersion=2")
+		for offset, code := range []int16{20, 19, 21} {
+			assert.Equal(t, "1", k.call(11, code, "", fmt.Sprint("queueOffset=", offset)).Fields["nextBeginOffset"])
+		}
+		k.subscribe("x", 2)
+		assert.Contains(t, string(k.call(11, 0, "", "queueOffset=0", "subVersion=2").Body), "first")
+
+		k.call(17, 3, "a body to skip")
+		k.call(10, 13, strings.Repeat("x", 4<<20+1))
+		k.call(10, 13, "not compressed", "sysFlag=1")
+		k.call(10, 13, "x", "properties=TIMER_DELAY_SEC\x01700000")
+		k.call(320, 13, "no batch")
+		k.call(10, 29, "x", "queueId=4")
+		k.call(15, 29, "", "commitOffset=soon")
+		k.call(46, 23, `{"subscriptionData":{"expressionType":"SQL92","subString":"a >"}}`)
+		assert.Equal(t, "1", k.call(30, 0, "").Fields["offset"])
+	})
+}
+
+func TestRemotingMembersAndLocksOutliveTheirCoordinator(t *testing.T) {
+	r := rocketCluster(t, metadata.LevelNewest)
+	r.do(r.broker(1), func(c *wire) {
+		a := c.remoter(r.broker(1), "a")
+		a.call(105, 0, "")
+		assert.True(t, a.locks())
+		a.call(15, 0, "", "commitOffset=7")
+		c.idle(15 * time.Second) // until it is uploaded
+	})
+	next := r.other(r.coordinator("g"))
+	r.giveGroup(&next.id)
+	r.until(time.Minute, "it moves", func() bool { return r.newest() == next.id })
+	r.do(next, func(c *wire) {
+		a, b := c.remoter(r.other(next), "a"), c.remoter(next, "b")
+		assert.False(t, b.locks())
+		assert.True(t, a.locks())
+		assert.Equal(t, "7", b.call(14, 0, "").Fields["offset"])
+		a.subscribe("*", 1)
+		b.subscribe("*", 1)
+		c.idle(61 * time.Second)
+		assert.True(t, b.locks())
+		assert.Contains(t, string(a.call(38, 0, "").Body), `["a","b"]`)
+		a.notices = 0
+		b.close()
+		c.idle(time.Second)
+		assert.Contains(t, string(a.call(38, 0, "").Body), `["a"]`)
+		assert.Equal(t, 1, a.notices)
+
+		const unknownMember = 25
+		reset := commitOf(8, "g", "", -1, 0, broker.ResetMetadata)
+		assert.EqualValues(t, unknownMember, c.committed(reset))
+		a.call(35, 0, "")
+		assert.Zero(t, c.committed(reset))
+		assert.Equal(t, "0", a.call(14, 0, "").Fields["offset"])
+	})
+}
+
+func TestARocketMQGroupHasRemotingOrGRPCClients(t *testing.T) {
+	r := rocketCluster(t, metadata.LevelNewest)
+	r.do(r.broker(1), func(c *wire) {
+		k, grpc := c.remoter(r.broker(1), "a"), c.rocket(rocketPort)
+		k.call(105, 0, "")
+		k.call(10, 0, "a1")
+		grpc.expect(2, "a1#1")
+		assert.Contains(t, k.call(14, 29, "").Remark, "gRPC clients read")
+		k.call(15, 29, "", "commitOffset=0")
+		k.call(15, 0, "", "commitOffset=0", "consumerGroup=other")
+		grpc.group.Name = "other"
+		assert.Contains(t, grpc.statusIn(grpc.call("ReceiveMessage", grpc.receiveRequest(0))), "remoting clients read")
+	})
+}
+
+func TestRemotingKeepsToTenantsAndACLs(t *testing.T) {
+	r := rocketTenants(t)
+	r.do(r.broker(1), func(c *wire) {
+		as := func(key accessKey) *remoter { return &remoter{wire: c.rocket(signedRemotingPort).wire, key: key} }
+		key, _ := c.createKey("stranger")
+		a, b, stranger := as(r.keys["a"]), as(r.keys["b"]), as(key)
+		b.call(105, 0, "")
+		assert.NotContains(t, a.call(10, 17, "x").Remark, "ns.")
+		a.call(105, 16, "") // four partitions exceed its limit
+		for _, code := range []int16{105, 10, 11, 14, 30, 38} {
+			stranger.call(code, 16, "")
+			stranger.call(code, 16, "", "topic=%RETRY%g")
+		}
+		as(accessKey{}).call(105, 16, "")
+		b.key.secret = "wrong"
+		b.call(105, 16, "")
+
+		// The groups share a coordinator, at which the tenant may have two.
+		a.call(105, 0, "", "topic=%RETRY%g")
+		for n, codes := 0, []int16{0, 0, 29}; len(codes) > 0; n++ {
+			if c.coordinatorFrom(fmt.Sprint("ns.a.g", n)) == 1 {
+				a.call(15, codes[0], "", "topic=%RETRY%g", "commitOffset=0", fmt.Sprint("consumerGroup=g", n))
+				codes = codes[1:]
+			}
+		}
+	})
+}

@@ -1,0 +1,19 @@
+package mutant
+
+// The mutants of RocketMQ's remoting protocol.
+const (
+	RemotingPullSkips    ID = "remoting-pull-skips"
+	RemotingRetryMisread ID = "remoting-retry-misread"
+	RemotingLockShared   ID = "remoting-lock-shared"
+	RemotingCommitLost   ID = "remoting-commit-lost"
+)
+
+func remoting() []Bug {
+	const inRemoting, inRoster = "broker/internal/remoting", "broker/internal/remoting/roster"
+	return []Bug{
+		{RemotingPullSkips, inRemoting, "rule 83", "a full pull response skips the rest of what was read"},
+		{RemotingRetryMisread, inRemoting, "rule 83", "a retry that fails again is looked up in its original topic"},
+		{RemotingLockShared, inRoster, "rule 83", "a queue that one consumer has locked is granted to another"},
+		{RemotingCommitLost, inRoster, "rule 83", "a commit that changes only the offset is taken for a repetition"},
+	}
+}

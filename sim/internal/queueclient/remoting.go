@@ -1,0 +1,114 @@
+package queueclient
+
+import (
+	"crypto/sha1"
+	"encoding/base64"
+	"encoding/binary"
+	"encoding/json"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/weirmq/weir/check"
+)
+
+// RemotingPort is where brokers serve RocketMQ's remoting protocol.
+const RemotingPort = "9876"
+
+// RemotingFrame is a request or a response. This client shares no code with the broker.
+type RemotingFrame struct {
+	Code   int               `json:"code"`
+	Flag   int               `json:"flag"`
+	Remark string            `json:"remark"`
+	Fields map[string]string `json:"extFields"`
+	Body   []byte            `json:"-"`
+}
+
+// Remoting sends a request whose fields are names and values in turn. The codes from 19 to 22 count as success.
+func (c *Client) Remoting(code int, body []byte, wait time.Duration, fields ...any) (RemotingFrame, Reply) {
+	if time.Duration(c.w.Now()-c.sentAt) > 30*time.Second { // a real client would have sent a heartbeat
+		c.Close()
+	}
+	if !c.connect(RemotingPort) {
+		return RemotingFrame{}, c.reply(notDone)
+	}
+	deadline := c.Host.Now().Add(c.Patience + wait)
+	c.conn.SetDeadlines(deadline, deadline)
+	c.sentAt = c.w.Now()
+	_, err := c.conn.Write(c.encodeRemoting(code, body, fields))
+	var f RemotingFrame
+	for err == nil && f.Flag&1 == 0 { // the broker's own requests need no response
+		f, err = readRemoting(c.conn)
+	}
+	switch {
+	case err != nil:
+		c.noResponse(fmt.Sprint("remoting request ", code), err, wait)
+	case f.Code == 2 && strings.Contains(f.Remark, "quota"):
+		return f, c.reply(result{check.Failed, "TOO_MANY_REQUESTS", f.Remark})
+	case f.Code == 1 || f.Code == 2:
+		c.unavailable(f.Remark)
+	case f.Code == 0 || f.Code >= 19 && f.Code <= 22:
+		c.workedAt = c.sentAt
+		return f, c.reply(succeeded)
+	default:
+		return f, c.reply(result{check.Failed, fmt.Sprint(f.Code), f.Remark})
+	}
+	c.Close()
+	c.broker++
+	return f, c.reply(unknown)
+}
+
+func (c *Client) encodeRemoting(code int, body []byte, fields []any) []byte {
+	f := RemotingFrame{Code: code, Fields: map[string]string{}}
+	for pair := range slices.Chunk(fields, 2) {
+		f.Fields[fmt.Sprint(pair[0])] = fmt.Sprint(pair[1])
+	}
+	if c.Login != nil {
+		f.Fields["AccessKey"] = c.Login.KeyID
+		signed := ""
+		for _, name := range slices.Sorted(maps.Keys(f.Fields)) {
+			signed += f.Fields[name]
+		}
+		f.Fields["Signature"] = base64.StdEncoding.EncodeToString([]byte(mac(sha1.New, c.Login.Secret, signed+string(body))))
+	}
+	header, _ := json.Marshal(f) // it has only integers and strings
+	prefix := binary.BigEndian.AppendUint32(nil, uint32(4+len(header)+len(body)))
+	return slices.Concat(binary.BigEndian.AppendUint32(prefix, uint32(len(header))), header, body)
+}
+
+func readRemoting(in io.Reader) (f RemotingFrame, _ error) {
+	var prefix [8]byte
+	if _, err := io.ReadFull(in, prefix[:]); err != nil {
+		return f, err
+	}
+	rest, headerBytes := make([]byte, binary.BigEndian.Uint32(prefix[:])-4), binary.BigEndian.Uint32(prefix[4:])
+	if _, err := io.ReadFull(in, rest); err != nil {
+		return f, err
+	}
+	f.Body = rest[headerBytes:]
+	err := json.Unmarshal(rest[:headerBytes], &f)
+	return f, err
+}
+
+// RemotingMessage is one of those that a pull returns.
+type RemotingMessage struct {
+	Offset, Position int64
+	Retries          int
+	Body             string
+}
+
+// Messages decodes the response to a pull.
+func (f *RemotingFrame) Messages() (list []RemotingMessage) {
+	const offsetAt, positionAt, retriesAt, bodyAt = 20, 28, 72, 88
+	order := binary.BigEndian
+	for b := f.Body; len(b) > 0; b = b[order.Uint32(b):] {
+		list = append(list, RemotingMessage{
+			Offset: int64(order.Uint64(b[offsetAt:])), Position: int64(order.Uint64(b[positionAt:])),
+			Retries: int(order.Uint32(b[retriesAt:])), Body: string(b[bodyAt:][:order.Uint32(b[bodyAt-4:])]),
+		})
+	}
+	return list
+}
