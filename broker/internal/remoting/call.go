@@ -28,6 +28,7 @@ const (
 // The codes of requests that are named outside of operations.
 const (
 	requestOffset  = 14
+	requestCheck   = 39 // from the broker
 	requestChanged = 40 // from the broker
 	requestBatch   = 320
 )
@@ -77,6 +78,7 @@ var operations = map[int16]operation{
 	34:            {run: (*call).heartbeat, body: jsonBody},
 	35:            {run: (*call).unregister},
 	36:            {run: (*call).sendBack},
+	37:            {run: (*call).endTransaction},
 	38:            {run: (*call).members},
 	41:            {run: (*call).lock, body: jsonBody},
 	42:            {run: (*call).unlock, body: jsonBody},
@@ -232,7 +234,7 @@ var codes = []struct {
 	{bus.ErrInvalid, codeIllegal}, {bus.ErrTooLarge, codeIllegal},
 	{admin.ErrTopicName, codeInvalid}, {admin.ErrReservedName, codeInvalid}, {roster.ErrRefused, codeInvalid},
 	{bus.ErrDenied, codeDenied}, {bus.ErrLimit, codeDenied}, {access.ErrTenantLimit, codeDenied},
-	{replica.ErrPolicy, codeDenied},
+	{replica.ErrPolicy, codeDenied}, {bus.ErrReceipt, codeInvalid},
 }
 
 func codeOf(err error) int16 {

@@ -96,6 +96,7 @@ func (k *call) heartbeat() (err error) {
 	var body struct {
 		ClientID        string
 		ConsumerDataSet []consumerData
+		ProducerDataSet []struct{ GroupName string }
 	}
 	if err := k.decodeBody(&body); err != nil {
 		return err
@@ -104,6 +105,9 @@ func (k *call) heartbeat() (err error) {
 		return err
 	}
 	k.c.nc.SetName(body.ClientID)
+	for _, producer := range body.ProducerDataSet {
+		err = cmp.Or(err, k.listen(producer.GroupName))
+	}
 	for i := range body.ConsumerDataSet {
 		err = cmp.Or(err, k.register(body.ClientID, &body.ConsumerDataSet[i]))
 	}
@@ -159,6 +163,7 @@ func (k *call) members() error {
 }
 
 func (k *call) unregister() error {
+	k.c.stopListening(k.request.Fields["producerGroup"])
 	group := k.stored(k.request.Fields["consumerGroup"])
 	if !k.c.leave(k.sc, group) {
 		return nil
@@ -189,6 +194,9 @@ func (c *conn) leave(sc *host.Scope, group string) bool {
 
 // leaveAll follows the connection's last call. Locks stay, because their client may still trust them.
 func (c *conn) leaveAll() {
+	for _, group := range slices.Sorted(maps.Keys(c.producers)) {
+		c.stopListening(group)
+	}
 	sc, cancel := c.s.Gateway.Supervisor.Root.Child(c.h.Now().Add(time.Second))
 	defer cancel()
 	for _, group := range slices.Sorted(maps.Keys(c.groups)) {

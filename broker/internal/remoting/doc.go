@@ -8,6 +8,7 @@
 //	topics.go         names, rights and routes
 //	message.go        messages as records, and filters
 //	send.go           sending, with batches and delays
+//	transactions.go   half messages and their checks
 //	retry.go          retries and dead letters
 //	pull.go           reading
 //	consumers.go      heartbeats, members and locks

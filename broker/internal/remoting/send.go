@@ -90,8 +90,8 @@ func (k *call) send() error {
 	if group, isRetry := strings.CutPrefix(topic, retryPrefix); isRetry {
 		return k.sendRetry(group, messages)
 	}
-	if header(messages[0].Headers, "TRAN_MSG") == "true" {
-		return refuse(codeUnsupported, "weir does not support transactional messages over the remoting protocol")
+	if header(messages[0].Headers, propertyHalf) == "true" {
+		return k.prepare(topic, to.Index, messages[0])
 	}
 	return k.store(topic, messages...)
 }
@@ -126,7 +126,7 @@ func (k *call) sentMessages() ([]bus.Message, error) {
 		if err != nil {
 			return nil, err
 		}
-		if batched && (messages[i].Delay != nil || m.Properties.Get("TRAN_MSG") == "true") {
+		if batched && (messages[i].Delay != nil || m.Properties.Get(propertyHalf) == "true") {
 			return nil, refuse(codeIllegal, "the messages of a batch cannot be delayed or transactional")
 		}
 	}

@@ -124,6 +124,7 @@ type conn struct {
 	pulls, others          int // calls in progress
 	state                  charge
 	groups                 map[string]*consumer // by stored name
+	producers              map[string]func()    // by producer group; each ends the checks of transactions
 	subscribed             host.Cond            // a heartbeat has arrived
 }
 
@@ -143,7 +144,7 @@ func (c *charge) grow(bytes int) bool {
 
 func (s *Server) serve(nc *frontend.Conn, address string) {
 	defer func() { _ = nc.Close() }()
-	c := &conn{s: s, h: s.h, nc: nc, address: address, groups: map[string]*consumer{}}
+	c := &conn{s: s, h: s.h, nc: nc, address: address, groups: map[string]*consumer{}, producers: map[string]func(){}}
 	c.storeHost, _ = netip.ParseAddrPort(address) // it is only for display
 	calls, endCalls := s.Gateway.Supervisor.Root.Child(0)
 	defer endCalls()
