@@ -22,13 +22,13 @@ var groupCreatingAPIs = []kmsg.Key{
 type groupLimit struct {
 	refusals stats.LogLimiter
 
-	mu       host.Mutex // taken before those of the coordinators
-	creating []string   // the group of each admitted request that has not finished
+	turn     host.Semaphore // guards creating; no mutex, because listing groups reads the fence
+	creating []string       // the group of each admitted request that has not finished
 }
 
 func (l *groupLimit) init(h host.Host) {
 	l.refusals = stats.LogLimiter{Lines: 10, Interval: 10 * time.Second}
-	l.mu.Init(h)
+	l.turn.Init(h, 1)
 }
 
 // withinGroupLimit makes a request that would create one group too many POLICY_VIOLATION.
@@ -68,8 +68,8 @@ func WithinGroupLimit(s *Server, t *tenant.Tenant, id string, create func() erro
 }
 
 func (l *groupLimit) admit(s *Server, t *tenant.Tenant, id string) error {
-	l.mu.Lock()
-	defer l.mu.Unlock()
+	_ = l.turn.Acquire(nil, 1) // it has no scope to fail by
+	defer l.turn.Release(1)
 	ids, err := s.Groups.IDs(string(t.Namespace))
 	if err != nil {
 		return err
@@ -92,8 +92,8 @@ func (l *groupLimit) admit(s *Server, t *tenant.Tenant, id string) error {
 }
 
 func (l *groupLimit) finish(id string) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
+	_ = l.turn.Acquire(nil, 1) // it has no scope to fail by
+	defer l.turn.Release(1)
 	at := slices.Index(l.creating, id)
 	l.creating = slices.Delete(l.creating, at, at+1)
 }
