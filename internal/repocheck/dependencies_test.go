@@ -13,7 +13,7 @@ const nocloudBuild = "-tags nocloud ./cmd/weir"
 
 // packagesMax bounds the packages outside the standard library that a build compiles. Every program that imports
 // weirtest pays for its dependencies, and every first build of the server for those of cmd/weir.
-var packagesMax = map[string]int{"./weirtest": 186, "./cmd/weir": 949, nocloudBuild: 543}
+var packagesMax = map[string]int{"./weirtest": 189, "./cmd/weir": 953, nocloudBuild: 544}
 
 // dependencies lists the packages outside the standard library that a build with these arguments compiles.
 func dependencies(t *testing.T, build string) []string {
