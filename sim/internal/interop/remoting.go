@@ -29,9 +29,10 @@ type puller struct{ *Client }
 
 // UseRemoting sends, or consumes from one queue.
 func (c *Client) UseRemoting() {
-	if !c.ready || c.w.MayLackFeatureLevel() {
+	if !c.prepare() || c.w.MayLackFeatureLevel() {
 		return
 	}
+	c.as = c.session[0]
 	p, queue := puller{c}, c.Rand.IntN(deadQueue)
 	c.as.remoting.Roam()
 	switch {
