@@ -52,7 +52,11 @@ func (b *Broker) PartitionVisits() uint64 { return b.partitions.Visits() }
 
 // Stalled reports whether the broker's WAL or uploads have stopped making progress.
 func (b *Broker) Stalled() bool {
-	const syncMax, uploadMax = 2 * time.Second, 30 * time.Second
+	const uploadMax = 30 * time.Second
+	syncMax := 2 * time.Second
+	if b.cfg.ObjectWAL { // a PUT takes seconds on a full network link, which the balancer has to relieve
+		syncMax = 10 * time.Second
+	}
 	l := b.storage.Load()
 	return time.Duration(l.SyncAge) > syncMax || l.UploadStall > b.cfg.Stream.UploadAge+uploadMax
 }

@@ -12,6 +12,9 @@ const (
 	minDelay = 200 * time.Millisecond
 	// maxDelay is AWS's advice for retrying small requests.
 	maxDelay = 2 * time.Second
+	// Two answers that each took slowAnswer, within maxDelay of each other, show a full link or a slow store. A hedge
+	// would only take bandwidth from the original.
+	slowAnswer = time.Second
 	// Until a request of similar size has been measured, the delay is firstDelay plus the transfer at firstRate.
 	firstDelay = 400 * time.Millisecond
 	firstRate  = 16 << 20 // bytes per second
@@ -35,9 +38,11 @@ func (l *latencies) class(size int64) *latency {
 
 // policy decides when a request is slow and whether it may be hedged.
 type policy struct {
-	mu         host.Mutex // guards the fields below
-	puts, gets latencies
-	fullAt     host.Time // when the budget is full again
+	mu          host.Mutex // guards the fields below
+	puts, gets  latencies
+	fullAt      host.Time // when the budget is full again
+	slowAt      host.Time // of the last slow answer
+	pausedUntil host.Time
 }
 
 // delay returns after how long a request of size bytes is slow.
@@ -70,11 +75,20 @@ func (p *policy) take(now host.Time) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	fullAt := max(p.fullAt, now).Add(hedgeCost)
-	if fullAt.Sub(now) > burst {
+	if fullAt.Sub(now) > burst || now < p.pausedUntil {
 		return false
 	}
 	p.fullAt = fullAt
 	return true
+}
+
+func (p *policy) noteSlowAnswer(now host.Time) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.slowAt != 0 && now.Sub(p.slowAt) < maxDelay {
+		p.pausedUntil = now.Add(maxDelay)
+	}
+	p.slowAt = now
 }
 
 func (p *policy) refund(amount time.Duration) {

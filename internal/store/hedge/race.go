@@ -108,6 +108,9 @@ func (r *race) hedge(sc *host.Scope) bool {
 func (r *race) account(winner *attempt, delay time.Duration) {
 	r.policy.observe(r.latencies, r.size, winner.took)
 	r.policy.refund(answerRefund)
+	if winner.took > slowAnswer {
+		r.policy.noteSlowAnswer(r.h.Now())
+	}
 	if winner.hedge && winner.took < delay {
 		r.policy.refund(hedgeCost)
 	}

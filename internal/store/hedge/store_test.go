@@ -187,6 +187,28 @@ func TestTheDelayFollowsASlowStore(t *testing.T) {
 	}
 }
 
+func TestAFullLinkGetsNoHedges(t *testing.T) {
+	withStore(t, 20, func(sc *host.Scope, s *scripted, hedged *hedge.Store) {
+		s.put = func(sc *host.Scope, _ int, apply func() error) error {
+			if err := s.h.Sleep(sc, 3*time.Second); err != nil {
+				return err
+			}
+			return apply()
+		}
+		putFor20Seconds := func(prefix string) {
+			for i := range 40 {
+				s.h.Go(sc, "put", func(sc *host.Scope) { _ = putUntilStored(sc, hedged, fmt.Sprint(prefix, i)) })
+				require.NoError(t, s.h.Sleep(sc, time.Second/2))
+			}
+		}
+		putFor20Seconds("early")
+		atFirst := hedged.HedgedPuts()
+		require.Positive(t, atFirst)
+		putFor20Seconds("late")
+		require.Equal(t, atFirst, hedged.HedgedPuts())
+	})
+}
+
 func TestAnAbsentStoreGetsOneHedgeASecond(t *testing.T) {
 	withStore(t, 20, func(sc *host.Scope, s *scripted, hedged *hedge.Store) {
 		back := s.h.Now().Add(50 * time.Second)
