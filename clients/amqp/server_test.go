@@ -240,7 +240,7 @@ func TestMalformedInputDisturbsNobody(t *testing.T) {
 	for name, do := range map[string]func(client) error{
 		"406 size": func(c client) error { return c.send("", "q", amqp.Publishing{Body: make([]byte, 16<<20+1)}) },
 		"406 CC": func(c client) error {
-			return c.send("", "q", amqp.Publishing{Headers: amqp.Table{"CC": "other"}})
+			return c.send("", "q", amqp.Publishing{Headers: amqp.Table{"CC": make([]any, 1025)}})
 		},
 		"406 length": func(c client) error { return c.tryDeclare("limited", amqp.Table{"x-max-length": 1}) },
 		"406 plugin": func(c client) error { return c.declareExchange("x", "x-random") },

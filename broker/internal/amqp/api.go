@@ -30,6 +30,7 @@ type apiCall struct {
 	read     bool              // to its end
 	path     map[string]string // the variables of its apiRoute
 	query    url.Values
+	listing  bool // it holds one of the server's listings until its response is encoded
 }
 
 // apiRoute is a path below /api/, in which a segment with a colon is a variable. A result of nil is no body.

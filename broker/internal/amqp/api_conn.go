@@ -134,6 +134,9 @@ func (c *apiConn) exchange() bool {
 		k.response.Status, result = refused.status, refused
 	}
 	response := k.finish(result)
+	if k.listing {
+		c.s.listings.Release(1)
+	}
 	response.Close = !k.read || k.request.Close || c.Draining() || c.Suspended()
 	release, err := c.transfer(k.client, int64(len(response.Body)), 1, func() error {
 		return c.write(response, k.request.Method != "HEAD")

@@ -15,6 +15,10 @@ import (
 type tagList []string
 
 func (l *tagList) UnmarshalJSON(text []byte) error {
+	const bytesMax = 16 << 10 // short tags take many times their size in memory
+	if len(text) > bytesMax {
+		return precondition("tags have at most %d bytes", bytesMax)
+	}
 	var joined string
 	if json.Unmarshal(text, &joined) != nil {
 		return json.Unmarshal(text, (*[]string)(l))

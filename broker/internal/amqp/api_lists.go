@@ -32,10 +32,10 @@ type hostedQueue struct {
 func (k *apiCall) inventory(withRoutes bool) (inv inventory, _ error) {
 	wait, cancel := k.sc.Child(k.s.h.Now().Add(apiStall))
 	defer cancel()
-	if k.s.listings.Acquire(wait, 1) != nil {
+	if !k.listing && k.s.listings.Acquire(wait, 1) != nil {
 		return inv, errBusy
 	}
-	defer k.s.listings.Release(1)
+	k.listing = true
 	wanted := func(v bus.VirtualHost) bool { return k.vhost.Name == "" || k.vhost.Name == v.Name }
 	byPrefix := map[string]bus.VirtualHost{}
 	for _, v := range k.hosts.All() {

@@ -40,7 +40,7 @@ func (a *alteration) alterTenant(s *Server, sc *host.Scope, validateOnly bool) e
 // authenticates reports whether a listener can tell users apart.
 func authenticates(l *frontend.Listeners) bool {
 	secure := func(s frontend.Security) bool { return s.RequiresLogin() || s.TLS != nil }
-	others := slices.Concat(l.More, l.SQS, l.MNS, l.MQTT, l.AMQP, l.AMQPManagement, l.RocketMQ)
+	others := slices.Concat(l.More, l.SQS, l.MNS, l.MQTT, l.AMQP, l.AMQPManagement, l.RocketMQ, l.Remoting)
 	return secure(l.Security) || slices.ContainsFunc(others, func(l frontend.Listener) bool { return secure(l.Security) })
 }
 
