@@ -176,7 +176,7 @@ var brokerArrows = map[string]arrow{
 		"broker/batch", "broker/internal/access", "broker/internal/access/quota", "broker/internal/access/sasl",
 		"broker/internal/clientmem", "broker/internal/forward", "broker/internal/frontend",
 		"broker/internal/queueing", "broker/internal/queueing/bus", "broker/internal/stats", "host",
-		"internal/amqpwire", "internal/backoff", "internal/fanout", "internal/httpwire",
+		"internal/amqpwire", "internal/backoff", "internal/fanout", "internal/httpwire", "internal/usage",
 		"broker/internal/session", "metadata",
 	}},
 

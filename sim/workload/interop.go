@@ -143,7 +143,7 @@ func (r *interopRun) do(a *actor, sc *host.Scope, op *Op) {
 	case opInteropOperate:
 		k.Operate()
 	case opInteropRemoting:
-		k.UseRemoting()
+		interop.UseRemoting(k)
 	}
 }
 

@@ -28,7 +28,7 @@ const (
 type puller struct{ *Client }
 
 // UseRemoting sends, or consumes from one queue.
-func (c *Client) UseRemoting() {
+func UseRemoting(c *Client) {
 	if !c.prepare() || c.w.MayLackFeatureLevel() {
 		return
 	}
