@@ -118,7 +118,10 @@ func (c *cluster) nodeProtocols(n Node) string {
 	for _, p := range []struct {
 		name string
 		port int
-	}{{"amqp", 5671}, {"amqp-management", 15671}, {"mqtt", 8883}, {"sqs", 9324}, {"mns", 9424}, {"rocketmq", 8081}} {
+	}{
+		{"amqp", 5671}, {"amqp-management", 15671}, {"mqtt", 8883}, {"sqs", 9324}, {"mns", 9424}, {"rocketmq", 8081},
+		{"remoting", 10911}, // the name server's usual 9876 is among the ports of zone routing
+	} {
 		port := strconv.Itoa(p.port + slices.Index(c.neighbours(n), n))
 		text += fmt.Sprintf("#%s-listen: %q\n", p.name, net.JoinHostPort(n.bindHost(), port))
 	}
