@@ -88,6 +88,7 @@ func (c *checker) checkAll() {
 	checkAccessKeys(c)
 	checkTenants(c)
 	checkTopology(c)
+	checkQueues(c)
 	c.cache.objects = c.kept
 }
 

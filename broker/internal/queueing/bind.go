@@ -1,6 +1,7 @@
 package queueing
 
 import (
+	"cmp"
 	"encoding/hex"
 	"slices"
 	"strings"
@@ -27,6 +28,9 @@ const (
 	removalBytesMax   = 256 << 10
 	bindingSweepEvery = time.Minute
 )
+
+var errNoRoomForBindings = replica.Explain(ErrLimit,
+	"the tenant's share of the cluster's bindings is full; remove unused ones")
 
 // resolvedEdge is an Edge whose ends exist.
 type resolvedEdge struct {
@@ -113,7 +117,7 @@ func (r *Routes) addToTable(sc *host.Scope, e *tableEntry) error {
 	case exists:
 		return nil
 	case !hasRoom:
-		return replica.Explain(ErrLimit, "the tenant's share of the cluster's bindings is full; remove unused ones")
+		return errNoRoomForBindings
 	}
 	return r.storeEntities(sc, metadata.NewEntity(bindingKind, e.name(), e.configs()))
 }
@@ -201,7 +205,8 @@ func (r *Routes) hasBothEnds() func(*tableEntry) bool {
 	known := map[string]bool{}
 	stands := func(name, id string) bool {
 		if _, asked := known[id]; !asked {
-			known[id] = r.stands(topicconfig.Binding{Exchange: name, ExchangeID: id})
+			x := r.exchanges.ofEitherKind(name)
+			known[id] = x != nil && cmp.Or(x.ID, x.BindingsID) == id
 		}
 		return known[id]
 	}
@@ -209,7 +214,7 @@ func (r *Routes) hasBothEnds() func(*tableEntry) bool {
 		if e.exchange != "" {
 			return stands(e.sourceName, e.source) && stands(e.exchange, e.destination)
 		}
-		return stands(e.sourceName, e.source) && r.s.exists(e.topicID())
+		return stands(e.sourceName, e.source) && (e.destination == byName || r.s.exists(e.topicID()))
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"encoding/base64"
 	"encoding/hex"
+	"encoding/json"
 	"strings"
 
 	"github.com/google/btree"
@@ -16,7 +17,10 @@ import (
 	"github.com/weirmq/weir/metadata/metadatapb"
 )
 
-const bindingKind = metadatapb.EntityKind_ENTITY_KIND_BINDING
+const (
+	bindingKind  = metadatapb.EntityKind_ENTITY_KIND_BINDING
+	namedSetting = "subscription"
+)
 
 // tableEntry is a binding that is an entity (docs/format/queues.md). It is immutable.
 type tableEntry struct {
@@ -27,6 +31,9 @@ type tableEntry struct {
 	sourceName string
 	exchange   string // the destination's name, unless it is a queue
 	stem       string // stemOf(key)
+
+	named      *storedBinding // only of Exchanges
+	namedBytes int
 }
 
 func (e *tableEntry) name() string {
@@ -54,13 +61,18 @@ func decodeEntry(name string, configs []metadata.Config) *tableEntry {
 	e := &tableEntry{source: parts[0], destination: parts[1], args: args, key: parts[3], stem: stemOf(parts[3])}
 	e.sourceName, _ = topicconfig.Overrides(configs).Get("source")
 	e.exchange, _ = topicconfig.Overrides(configs).Get("exchange")
+	if value, set := topicconfig.Overrides(configs).Get(namedSetting); set {
+		_ = json.Unmarshal([]byte(value), &e.named) // fsck reports a malformed one
+		e.namedBytes = len(value)
+	}
 	return e
 }
 
 // size is about what the entity counts towards metadata.MaxBindingBytes.
 func (e *tableEntry) size() int {
 	const fixedBytes = 96
-	return fixedBytes + len(e.key) + base64.RawURLEncoding.EncodedLen(len(e.args)) + len(e.sourceName) + len(e.exchange)
+	return fixedBytes + len(e.key) + base64.RawURLEncoding.EncodedLen(len(e.args)) + len(e.sourceName) +
+		len(e.exchange) + e.namedBytes
 }
 
 func (e *tableEntry) sourceEnd(key string) topicconfig.Binding {

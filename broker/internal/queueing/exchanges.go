@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/weirmq/weir/broker/internal/config/topicconfig"
 	"github.com/weirmq/weir/broker/internal/forward"
@@ -28,23 +27,14 @@ type storedExchange struct {
 	Created    int64             `json:"created"`
 	Modified   int64             `json:"modified"`
 	Attributes map[string]string `json:"attributes,omitempty"`
-	Bindings   []storedBinding   `json:"bindings,omitempty"` // by name
+	Bindings   []storedBinding   `json:"bindings,omitempty"` // from below feature level 7, by name
+	// BindingsID is the source of the later bindings. The first of them sets it.
+	BindingsID string `json:"bindingsId,omitempty"`
 
 	// Only an exchange of Routes has these. Its queues store their own bindings, and Links are those of exchanges.
 	ID      string                `json:"id,omitempty"`
 	Routing Routing               `json:"routing,omitzero"`
 	Links   []topicconfig.Binding `json:"links,omitempty"`
-}
-
-type storedBinding struct {
-	Name       string            `json:"name"`
-	Queue      string            `json:"queue"`
-	QueueID    []byte            `json:"id"`
-	Key        string            `json:"key,omitempty"`
-	Attributes map[string]string `json:"attributes,omitempty"`
-	Created    int64             `json:"created"`
-	Modified   int64             `json:"modified"`
-	Grantor    Grantor           `json:"grantor,omitzero"`
 }
 
 // decodeExchange returns nil for one that does not exist.
@@ -57,18 +47,18 @@ func decodeExchange(configs []metadata.Config) *storedExchange {
 	return nil
 }
 
-func (x *storedExchange) public(name string) Exchange {
-	out := Exchange{Name: name, Attributes: x.Attributes, Created: x.Created, Modified: x.Modified}
-	for _, b := range x.Bindings {
-		out.Bindings = append(out.Bindings, Binding{b.Name, b.Queue, b.Key, b.Attributes, b.Created, b.Modified})
+// configs returns none for nil.
+func (x *storedExchange) configs() []metadata.Config {
+	if x == nil {
+		return nil
 	}
-	return out
+	value, _ := json.Marshal(x) // it has only strings and numbers
+	return []metadata.Config{{Key: exchangeSetting, Value: string(value)}}
 }
 
-func (x *storedExchange) find(binding string) (int, bool) {
-	return slices.BinarySearchFunc(x.Bindings, binding, func(b storedBinding, name string) int {
-		return strings.Compare(b.Name, name)
-	})
+// public leaves the bindings out.
+func (x *storedExchange) public(name string) Exchange {
+	return Exchange{Name: name, Attributes: x.Attributes, Created: x.Created, Modified: x.Modified}
 }
 
 func merged(old, changes map[string]string) (map[string]string, error) {
@@ -99,12 +89,16 @@ func (e Exchanges) read(sc *host.Scope, name string) (*storedExchange, error) {
 
 // known is read from this broker's metadata.
 func (e Exchanges) known(name string) (*storedExchange, error) {
-	var configs []metadata.Config
-	e.s.deps.Member.Meta.Read(func(s *metadata.State) { configs = s.Entities().Get(exchangeKind, name) })
-	if x := decodeExchange(configs); e.owns(x) {
+	if x := e.ofEitherKind(name); e.owns(x) {
 		return x, nil
 	}
 	return nil, notFound("exchange", name)
+}
+
+func (e Exchanges) ofEitherKind(name string) *storedExchange {
+	var configs []metadata.Config
+	e.s.deps.Member.Meta.Read(func(s *metadata.State) { configs = s.Entities().Get(exchangeKind, name) })
+	return decodeExchange(configs)
 }
 
 // store atomically replaces an exchange with what change makes of it. nil is none, on both sides. change may be called
@@ -115,26 +109,29 @@ func (e Exchanges) store(sc *host.Scope, name string, change func(*storedExchang
 	if err := e.s.catchUp(sc); err != nil {
 		return err
 	}
-	var refused error
-	err := e.s.deps.Admin.AlterEntities(sc, func(table *metadata.Entities) ([]*metadatapb.Entity, error) {
-		old := table.Get(exchangeKind, name)
-		x := decodeExchange(old)
+	return e.alter(sc, func(table *metadata.Entities) ([]*metadatapb.Entity, error) {
+		x := decodeExchange(table.Get(exchangeKind, name))
 		if x != nil && !e.owns(x) {
-			refused = replica.Explain(ErrConflict, fmt.Sprintf("the exchange %q belongs to another protocol", name))
-			return nil, refused
+			return nil, replica.Explain(ErrConflict, fmt.Sprintf("the exchange %q belongs to another protocol", name))
 		}
-		if x, refused = change(x); refused != nil {
-			return nil, refused
-		}
-		var next []metadata.Config
-		if x != nil {
-			value, _ := json.Marshal(x) // it has only strings and numbers
-			next = []metadata.Config{{Key: exchangeSetting, Value: string(value)}}
-		}
-		if slices.Equal(old, next) {
-			return nil, nil
-		}
-		return []*metadatapb.Entity{metadata.NewEntity(exchangeKind, name, next)}, nil
+		x, err := change(x)
+		return []*metadatapb.Entity{metadata.NewEntity(exchangeKind, name, x.configs())}, err
+	})
+}
+
+// alter stores those of a plan's entities that differ from the table's. It returns the plan's error unchanged.
+func (e Exchanges) alter(sc *host.Scope, plan func(*metadata.Entities) ([]*metadatapb.Entity, error)) error {
+	sc, cancel := sc.Child(e.s.h.Now().Add(adminTimeout))
+	defer cancel()
+	same := func(a metadata.Config, b *metadatapb.Config) bool {
+		return a.Key == b.GetKey() && a.Value == b.GetValue()
+	}
+	var refused error
+	err := e.s.deps.Admin.AlterEntities(sc, func(table *metadata.Entities) (planned []*metadatapb.Entity, _ error) {
+		planned, refused = plan(table)
+		return slices.DeleteFunc(planned, func(next *metadatapb.Entity) bool {
+			return slices.EqualFunc(table.Get(next.GetKind(), string(next.GetName())), next.GetConfigs(), same)
+		}), refused
 	})
 	return cmp.Or(refused, translate(err))
 }
@@ -177,7 +174,11 @@ func (e Exchanges) Describe(sc *host.Scope, name string) (Exchange, error) {
 	if err != nil {
 		return Exchange{}, err
 	}
-	return x.public(name), nil
+	out := x.public(name)
+	for _, b := range e.bindings(x) {
+		out.Bindings = append(out.Bindings, b.public())
+	}
+	return out, nil
 }
 
 // Alter sets some attributes, and keeps the others.
@@ -191,12 +192,18 @@ func (e Exchanges) Alter(sc *host.Scope, name string, attributes map[string]stri
 
 // Delete removes an exchange with its bindings.
 func (e Exchanges) Delete(sc *host.Scope, name string) error {
-	return e.store(sc, name, func(x *storedExchange) (*storedExchange, error) {
+	var id string
+	err := e.store(sc, name, func(x *storedExchange) (*storedExchange, error) {
 		if x == nil {
 			return nil, notFound("exchange", name)
 		}
+		id = x.BindingsID
 		return nil, nil
 	})
+	if err == nil && id != "" {
+		e.s.routes.unbindAll(sc, id)
+	}
+	return err
 }
 
 // List returns by name, and without bindings, the exchanges that begin with prefix.
@@ -205,89 +212,14 @@ func (e Exchanges) List(sc *host.Scope, prefix string) (list []Exchange) {
 	names, rows := e.stored(prefix)
 	for i, name := range names {
 		if x := decodeExchange(rows[i]); e.owns(x) {
-			x.Bindings = nil
 			list = append(list, x.public(name))
 		}
 	}
 	return list
 }
 
-// Bind adds a binding, and reports whether it did. Repeating it binds a queue that was deleted and created anew.
-func (e Exchanges) Bind(sc *host.Scope, exchange string, b Binding, by Grantor) (created bool, _ error) {
-	if err := cmp.Or(checkName("binding", b.Name), checkLabels(b.Attributes, map[string]string{"": b.Key})); err != nil {
-		return false, err
-	}
-	if _, err := e.read(sc, exchange); err != nil {
-		return false, err
-	}
-	t, err := e.s.find(sc, b.Queue)
-	if errors.Is(err, ErrNotFound) { // which would seem to mean the exchange
-		err = replica.Explain(ErrInvalid, err.Error())
-	}
-	if err != nil {
-		return false, err
-	}
-	now := e.s.wall()
-	by = e.s.targets.grantorToStore(b.Queue, by)
-	err = e.update(sc, exchange, func(x *storedExchange) error {
-		at, found := x.find(b.Name)
-		created = !found
-		if created {
-			x.Bindings = slices.Insert(x.Bindings, at, storedBinding{b.Name, b.Queue, nil, b.Key, b.Attributes, now, now, by})
-		}
-		old := &x.Bindings[at]
-		if old.Queue != b.Queue || old.Key != b.Key || !maps.Equal(old.Attributes, b.Attributes) {
-			return replica.Explain(ErrConflict, fmt.Sprintf("the binding %q exists with other settings", b.Name))
-		}
-		old.QueueID, old.Grantor = t.ID[:], by
-		return nil
-	})
-	return created && err == nil, err
-}
-
-// updateBinding changes the binding at an index, if mayWrite accepts its queue.
-func (e Exchanges) updateBinding(
-	sc *host.Scope, exchange, binding string, mayWrite func(queue string) error, change func(*storedExchange, int) error,
-) error {
-	seen, err := e.read(sc, exchange)
-	if err != nil {
-		return err
-	}
-	at, found := seen.find(binding)
-	if !found {
-		return notFound("binding", binding)
-	}
-	queue := seen.Bindings[at].Queue
-	if err := mayWrite(queue); err != nil { // it may read metadata, so it cannot be asked in update
-		return err
-	}
-	return e.update(sc, exchange, func(x *storedExchange) error {
-		if at, found := x.find(binding); found && x.Bindings[at].Queue == queue {
-			return change(x, at)
-		}
-		return notFound("binding", binding)
-	})
-}
-
-// AlterBinding sets some attributes of a binding, and keeps the others.
-func (e Exchanges) AlterBinding(
-	sc *host.Scope, exchange, binding string, attributes map[string]string, mayWrite func(queue string) error,
-) error {
-	return e.updateBinding(sc, exchange, binding, mayWrite, func(x *storedExchange, at int) (err error) {
-		b := &x.Bindings[at]
-		b.Modified = e.s.wall()
-		b.Attributes, err = merged(b.Attributes, attributes)
-		return err
-	})
-}
-
-// Unbind removes a binding.
-func (e Exchanges) Unbind(sc *host.Scope, exchange, binding string, mayWrite func(queue string) error) error {
-	return e.updateBinding(sc, exchange, binding, mayWrite, func(x *storedExchange, at int) error {
-		x.Bindings = slices.Delete(x.Bindings, at, at+1)
-		return nil
-	})
-}
+// CopiesAtOnce bounds the copies that Exchanges.Publish has in memory.
+const CopiesAtOnce = 256
 
 // routed is one copy of a published message.
 type routed struct {
@@ -297,23 +229,24 @@ type routed struct {
 	err     error
 }
 
-// Publish sends what route returns to the queue of each binding, and returns nil once all copies are durable. If any
-// copy is invalid, none is sent.
+// Publish sends what route returns to the queue of each binding, and returns nil once all copies are durable. If one of
+// the first CopiesAtOnce is invalid, none is sent.
 func (e Exchanges) Publish(sc *host.Scope, exchange string, route func(*Binding) (Message, bool)) error {
-	copies, err := e.route(sc, exchange, route)
+	x, err := e.read(sc, exchange)
 	if err != nil {
 		return err
 	}
-	_ = fanout.Each(sc, e.s.h, len(copies), callsAtOnce, func(sc *host.Scope, i int) error {
-		c := &copies[i]
-		c.err = e.s.send(sc, c.to, c.as, []Message{c.message})[0].Err
-		return nil
-	})
 	stored := false
-	for _, c := range copies {
-		stored = stored || c.err == nil || errors.Is(c.err, replica.ErrUnknownOutcome)
-		if !errors.Is(c.err, ErrNotFound) { // its queue was deleted meanwhile
-			err = cmp.Or(err, c.err)
+	bindings := e.bindings(x)
+	for err == nil && len(bindings) > 0 {
+		var copies []routed
+		copies, bindings, err = e.route(bindings, route)
+		e.send(sc, copies)
+		for _, c := range copies {
+			stored = stored || c.err == nil || errors.Is(c.err, replica.ErrUnknownOutcome)
+			if !errors.Is(c.err, ErrNotFound) { // its queue was deleted meanwhile
+				err = cmp.Or(err, c.err)
+			}
 		}
 	}
 	if err != nil && stored {
@@ -322,13 +255,21 @@ func (e Exchanges) Publish(sc *host.Scope, exchange string, route func(*Binding)
 	return err
 }
 
-func (e Exchanges) route(sc *host.Scope, name string, route func(*Binding) (Message, bool)) (copies []routed, _ error) {
-	x, err := e.read(sc, name)
-	if err != nil {
-		return nil, err
-	}
-	for i, b := range x.public(name).Bindings {
-		id := e.s.targets.resolve(b.Queue, x.Bindings[i].QueueID, x.Bindings[i].Grantor, "")
+func (e Exchanges) send(sc *host.Scope, copies []routed) {
+	_ = fanout.Each(sc, e.s.h, len(copies), callsAtOnce, func(sc *host.Scope, i int) error {
+		c := &copies[i]
+		c.err = e.s.send(sc, c.to, c.as, []Message{c.message})[0].Err
+		return nil
+	})
+}
+
+// route returns up to CopiesAtOnce copies, and the bindings that it has not reached.
+func (e Exchanges) route(
+	bindings []*storedBinding, route func(*Binding) (Message, bool),
+) (copies []routed, rest []*storedBinding, _ error) {
+	for rest = bindings; len(rest) > 0 && len(copies) < CopiesAtOnce; rest = rest[1:] {
+		b := rest[0].public()
+		id := e.s.targets.resolve(b.Queue, rest[0].QueueID, rest[0].Grantor, "")
 		if !e.s.exists(id) {
 			e.s.Counters.Unroutable.Add(1)
 			continue
@@ -339,14 +280,14 @@ func (e Exchanges) route(sc *host.Scope, name string, route func(*Binding) (Mess
 		}
 		t := e.s.deps.Topics.ByID(id)
 		if t == nil {
-			return nil, replica.Explain(forward.ErrUnavailable, fmt.Sprintf("the queue %q is still being created", b.Queue))
+			return nil, nil, replica.Explain(forward.ErrUnavailable, fmt.Sprintf("the queue %q is still being created", b.Queue))
 		}
 		as := *queueOf(t)
 		as.MaxBytes = BodyMax // one subscriber's limit must not fail the others
 		if err := checkMessage(&as, &m); err != nil {
-			return nil, fmt.Errorf("queue %q: %w", b.Queue, err)
+			return nil, nil, fmt.Errorf("queue %q: %w", b.Queue, err)
 		}
 		copies = append(copies, routed{t, &as, m, forward.ErrUnavailable})
 	}
-	return copies, nil
+	return copies, rest, nil
 }

@@ -33,7 +33,7 @@ func (r *Routes) Walk(sc *host.Scope, prefix string, exchange func(name string, 
 		}
 		ids[name] = x.ID
 		exchange(name, x.Routing)
-		for _, b := range x.Bindings {
+		for _, b := range r.exchanges.bindings(x) {
 			binding(Edge{Exchange: name, Destination: b.Queue, Key: b.Key, Name: b.Name})
 		}
 		for _, link := range x.Links {

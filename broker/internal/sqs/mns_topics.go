@@ -27,6 +27,8 @@ const (
 const (
 	tagCharsMax      = 16
 	endpointBytesMax = 512
+	// subscriptionBytes is about what a request needs to look at one subscription.
+	subscriptionBytes = 96
 	// topicRetention is what MNS reports for every topic.
 	topicRetention = "86400"
 )
@@ -147,8 +149,7 @@ func putSubscription(m *mnsCall) (*httpwire.Response, error) {
 		return nil, codeEndpoint.errorf("the endpoint must be a queue, as acs:mns:REGION:ACCOUNT:queues/NAME; weir " +
 			"does not push to HTTP, mail or SMS")
 	}
-	_, err = m.topic()
-	if err = cmp.Or(err, checkMNSName(codeSubscriptionName, m.subscription)); err != nil {
+	if err := checkMNSName(codeSubscriptionName, m.subscription); err != nil {
 		return nil, err
 	}
 	attributes := map[string]string{strategyKey: "BACKOFF_RETRY", formatKey: "XML"}
@@ -162,7 +163,7 @@ func putSubscription(m *mnsCall) (*httpwire.Response, error) {
 	if errors.Is(err, bus.ErrConflict) {
 		err = codeSubscriptionExists.errorf("the subscription %s exists with other attributes", m.subscription)
 	}
-	return located(m.subscriptionURL(m.subscription), created, err)
+	return located(m.subscriptionURL(m.subscription), created, m.ofTopic(err))
 }
 
 func (m *mnsCall) alterSubscription(given map[string]string) error {
@@ -177,15 +178,11 @@ func (m *mnsCall) alterSubscription(given map[string]string) error {
 }
 
 func (m *mnsCall) binding() (*bus.Binding, error) {
-	x, err := m.topic()
-	if err != nil {
-		return nil, err
-	}
-	i := slices.IndexFunc(x.Bindings, func(b bus.Binding) bool { return b.Name == m.subscription })
-	if i < 0 {
+	b, err := bus.DescribeBinding(m.sc, m.queues, m.name, m.subscription)
+	if b == nil && err == nil {
 		return nil, codeNoSubscription.errorf("the topic %s has no subscription %.300q", m.name, m.subscription)
 	}
-	return &x.Bindings[i], nil
+	return b, m.ofTopic(err)
 }
 
 func (m *mnsCall) subscriptionURL(name string) string {
@@ -277,10 +274,10 @@ func publish(m *mnsCall) (*httpwire.Response, error) {
 	copied := 0
 	for i := range x.Bindings {
 		if matches(&x.Bindings[i]) {
-			copied += len(m.body)
+			copied++
 		}
 	}
-	if err := m.holdFor(copied); err != nil {
+	if err := m.holdFor(min(copied, bus.CopiesAtOnce)*len(m.body) + len(x.Bindings)*subscriptionBytes); err != nil {
 		return nil, err
 	}
 	record := published.record()

@@ -9,6 +9,9 @@ import (
 	"github.com/weirmq/weir/host"
 )
 
+// CopiesAtOnce bounds the copies that Publish has in memory.
+const CopiesAtOnce = queueing.CopiesAtOnce
+
 // DeclareExchange creates an exchange, and reports whether it did. If one exists with other attributes, it returns that
 // with ErrConflict. It needs Create.
 func (c Client) DeclareExchange(sc *host.Scope, name string, attributes map[string]string) (Exchange, bool, error) {
@@ -74,6 +77,19 @@ func (c Client) Bind(sc *host.Scope, exchange string, b Binding) (created bool, 
 	}
 	created, err := c.service.Exchanges().Bind(sc, exchange, b, c.grantor())
 	return created, c.hide(err)
+}
+
+// DescribeBinding returns nil if the exchange has none of that name. It needs Describe.
+func DescribeBinding(sc *host.Scope, c Client, exchange, binding string) (*Binding, error) {
+	exchange = c.stored(exchange)
+	if err := c.begin(sc, "DescribeBinding", acl.Describe, c.exchangeResource(exchange)); err != nil {
+		return nil, err
+	}
+	b, err := c.service.Exchanges().DescribeBinding(sc, exchange, binding)
+	if b != nil {
+		b.Queue = c.visible(b.Queue)
+	}
+	return b, c.hide(err)
 }
 
 // AlterBinding sets some attributes of a binding, and keeps the others. It needs what Bind does.
