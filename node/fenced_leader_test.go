@@ -17,8 +17,8 @@ import (
 const sqsListen = ":9324"
 
 // callSQS returns the body of a node's response.
-func (c *crowd) callSQS(sc *host.Scope, p *peer, action, body string) (string, error) {
-	conn, err := c.clients.Host().Network().Dial(sc, p.m.Name()+sqsListen)
+func callSQS(sc *host.Scope, h host.Host, machine, action, body string) (string, error) {
+	conn, err := h.Network().Dial(sc, machine+sqsListen)
 	if err != nil {
 		return "", err
 	}
@@ -46,7 +46,7 @@ func TestALongPollLeavesAFencedLeader(t *testing.T) {
 	})
 	entry, leader := c.list[3], c.list[4]
 	require.NoError(t, c.client(entry, func(k *client) error {
-		_, err := c.callSQS(k.sc, entry, "CreateQueue", `{"QueueName":"`+testTopic+`"}`)
+		_, err := callSQS(k.sc, k.h, entry.m.Name(), "CreateQueue", `{"QueueName":"`+testTopic+`"}`)
 		return err
 	}))
 	c.until(10*time.Second, "the queue has a leader", func() bool { return c.owner(entry, 0) != nil })
@@ -56,14 +56,14 @@ func TestALongPollLeavesAFencedLeader(t *testing.T) {
 	var received string
 	var err error
 	c.clients.Host().Go(nil, "test.receive", func(sc *host.Scope) {
-		received, err = c.callSQS(sc, entry, "ReceiveMessage", `{`+queue+`,"WaitTimeSeconds":20}`)
+		received, err = callSQS(sc, c.clients.Host(), entry.m.Name(), "ReceiveMessage", `{`+queue+`,"WaitTimeSeconds":20}`)
 	})
 	c.pass(2 * time.Second)
 
 	c.cutLinks(leader, c.list...)
 	c.until(8*time.Second, "the queue fails over", func() bool { return c.owner(entry, 0) == entry })
 	require.NoError(t, c.client(entry, func(k *client) error {
-		_, err := c.callSQS(k.sc, entry, "SendMessage", `{`+queue+`,"MessageBody":"after the failover"}`)
+		_, err := callSQS(k.sc, k.h, entry.m.Name(), "SendMessage", `{`+queue+`,"MessageBody":"after the failover"}`)
 		return err
 	}))
 	c.pass(2 * time.Second)

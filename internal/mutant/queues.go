@@ -29,6 +29,7 @@ const (
 	QueueMovesTwice         ID = "queue-moves-twice"
 	RedriveAcceptsUncopied  ID = "redrive-accepts-uncopied"
 	MoveTaskSkipsHidden     ID = "move-task-skips-hidden"
+	MoveTaskCopiesTwice     ID = "move-task-copies-twice"
 	RedriveTakesLastLease   ID = "redrive-takes-last-lease"
 	ForwardReadsAborted     ID = "forward-reads-aborted"
 )
@@ -58,6 +59,7 @@ func queues() []Bug {
 		{QueueDelayShort, inQueue, "rule 79", "a delayed message is delivered a second early"},
 		{QueueMovesTwice, inQueueing, "rule 79", "every dead letter and delayed message is stored twice"},
 		{MoveTaskSkipsHidden, inQueueing, "rule 79", "a move task completes while a message is hidden"},
+		{MoveTaskCopiesTwice, inQueueing, "rule 79", "a move task stores every message twice"},
 		{RedriveAcceptsUncopied, inQueueing, "rule 79", "a redrive finishes a message whose copy was not stored"},
 		{ForwardReadsAborted, inForward, "rule 67", "the other protocols deliver aborted records"},
 	}

@@ -317,7 +317,8 @@ func (r *queueRun) settle() error {
 		return err
 	}
 	if err := r.eventually("find the messages of move tasks", func(k *queueclient.Client) error {
-		return queueclient.Mover{Client: k}.CheckMoveTasks()
+		// A task has only two seconds to delete what it has copied, so short pauses count too.
+		return queueclient.Mover{Client: k}.CheckMoveTasks(r.c.excuses.interruptions(faultlog.Pause))
 	}); err != nil {
 		return err
 	}

@@ -3,6 +3,8 @@ package queueclient
 import (
 	"encoding/json"
 	"fmt"
+	"maps"
+	"slices"
 
 	"github.com/weirmq/weir/check"
 )
@@ -11,13 +13,24 @@ import (
 const WorkMoved = "queue messages moved by a task"
 
 // moveTasks has two queues outside the history. A confirmed message stays in either, every task ends by itself, and
-// one that nobody cancels moves all that were confirmed before it began.
+// one that nobody cancels moves all that were confirmed before it began. Only an interruption copies one twice.
 type moveTasks struct {
 	from, to  queue
-	sent      int
+	sentAt    map[string]int64 // by body
 	confirmed []string
-	due       int             // how many of confirmed must reach the destination
-	left, got map[string]bool // the bodies that were found in from, and in to
+	due       int        // how many of confirmed must reach the destination
+	left, got messageIDs // what was found in from, and in to
+}
+
+// messageIDs has the id of each copy of a body.
+type messageIDs map[string][]string
+
+func (ids messageIDs) add(id, body string) (isNew bool) {
+	isNew = !slices.Contains(ids[body], id)
+	if isNew {
+		ids[body] = append(ids[body], id)
+	}
+	return isNew
 }
 
 // Mover is a client that uses message move tasks.
@@ -47,7 +60,7 @@ func (c Mover) ensureMoveQueues() bool {
 	if !m.to.created && c.ensure(&m.from) {
 		_, res := c.sqs("CreateQueue", &m.to, &request{QueueName: m.to.Name, Attributes: m.to.attributes()})
 		m.to.created = c.expect("creating "+m.to.Name, res)
-		m.left, m.got = map[string]bool{}, map[string]bool{}
+		m.left, m.got, m.sentAt = messageIDs{}, messageIDs{}, map[string]int64{}
 	}
 	return m.to.created
 }
@@ -60,8 +73,8 @@ func (c Mover) StartMoveTask() {
 	}
 	entries := make([]entry, 2+c.Rand.IntN(5))
 	for i := range entries {
-		m.sent++
-		entries[i].MessageBody = fmt.Sprint("task letter ", m.sent)
+		entries[i].MessageBody = fmt.Sprint("task letter ", len(m.sentAt)+1)
+		m.sentAt[entries[i].MessageBody] = c.now()
 	}
 	for i, res := range c.batch("SendMessage", &m.from, entries) {
 		if c.expect("sending to "+m.from.Name, res) {
@@ -99,18 +112,26 @@ func (c Mover) AwaitMoveTasks() error {
 }
 
 // CheckMoveTasks follows AwaitMoveTasks.
-func (c Mover) CheckMoveTasks() error {
+func (c Mover) CheckMoveTasks(interruptions []check.QueueInterruption) error {
 	m := &c.moves
 	until := c.now() + int64(redriveLease+c.quietMax())
 	for i, body := range m.confirmed {
-		for !m.got[body] && (i < m.due || !m.left[body]) {
+		for m.got[body] == nil && (i < m.due || m.left[body] == nil) {
 			if c.now() > until {
-				c.w.Fail("the move tasks have ended, and %q is not at their destination; at their source: %t", body, m.left[body])
+				c.w.Fail("the move tasks have ended, and %q is not at their destination; at their source: %v", body, m.left[body])
 				return nil
 			}
-			if !c.findBodies(&m.from, m.left) || !c.findBodies(&m.to, m.got) || c.Host.Sleep(c.Scope, drainPause) != nil {
+			seen := c.findMessages(&m.from, m.left.add) && c.findMessages(&m.to, m.got.add)
+			if !seen || c.Host.Sleep(c.Scope, drainPause) != nil {
 				return errRequest
 			}
+		}
+	}
+	for _, body := range slices.Sorted(maps.Keys(m.sentAt)) {
+		explains := func(f check.QueueInterruption) bool { return f.Until >= m.sentAt[body] }
+		if len(m.left[body])+len(m.got[body]) > 1 && !slices.ContainsFunc(interruptions, explains) {
+			c.w.Fail("no fault has interrupted a move task, and %q has the copies %v at its source and %v at its destination",
+				body, m.left[body], m.got[body])
 		}
 	}
 	for range m.due {
@@ -121,15 +142,24 @@ func (c Mover) CheckMoveTasks() error {
 
 // findBodies notes the bodies of a queue's visible messages, and reports whether it has seen all.
 func (c *Client) findBodies(q *queue, found map[string]bool) bool {
+	return c.findMessages(q, func(_, body string) bool {
+		isNew := !found[body]
+		found[body] = true
+		return isNew
+	})
+}
+
+// findMessages receives until a response has nothing that note reports as new.
+func (c *Client) findMessages(q *queue, note func(id, body string) bool) bool {
 	lease := 10 // seconds, in which the receives get past these messages
 	for {
 		want := &request{MaxNumberOfMessages: batchMax, entry: entry{VisibilityTimeout: &lease}}
 		resp, res := c.sqs("ReceiveMessage", q, want)
-		before := len(found)
+		more := false
 		for _, m := range resp.Messages {
-			found[m.Body] = true
+			more = note(m.ID, m.Body) || more
 		}
-		if len(found) == before {
+		if !more {
 			return c.expect("receiving from "+q.Name, res)
 		}
 	}
