@@ -248,7 +248,7 @@ integration: clients $(INTEGRATION_TOOLS) ## run all integration tests, short an
 	$(INTEGRATION) -p 2 -run $(INTEGRATION_TESTS) $(INTEGRATION_PKGS)
 	WEIR_REAL_JSON="$(abspath $(EVIDENCE))/real.json" $(INTEGRATION) -p 1 -parallel 6 $(SERIAL)
 
-clients: bin/python/kafka bin/python/paho bin/python/celery bin/python/mns bin/python-rocketmq/rocketmq bin/java/pom.xml ## test every client library against a real broker process
+clients: bin/versitygw bin/python/kafka bin/python/paho bin/python/celery bin/python/mns bin/python-rocketmq/rocketmq bin/java/pom.xml ## test every client library against a real broker process
 	$(CLIENTS) ./...
 
 tools: bin/python/kafka bin/python/paho bin/python/celery bin/python/mns bin/python-rocketmq/rocketmq bin/java/pom.xml bin/versitygw $(GOLANGCI_BIN) $(APIDIFF_BIN) ## install the pinned test clients, S3 server and linters that .ci/run needs

@@ -64,7 +64,7 @@ func TestMoveTasksThatEndEarlyKeepTheRest(t *testing.T) {
 		sqs("ListMessageMoveTasks", fromDead+`,"MaxResults":10}`))
 	require.Len(t, q.receiveFrom(deadQueue, 20, time.Minute, 0), 17)
 	for body, want := range map[string]string{
-		slowMove: "^404", `{}`: "MissingParameter", `{"SourceArn":"dead"}`: "QueueArn",
+		slowMove: "^404", `{}`: "MissingRequiredParameter", `{"SourceArn":"dead"}`: "QueueArn",
 		`{"SourceArn":"arn:aws:sqs:r:0:` + wireTopic + `"}`: "not the dead-letter queue",
 		fromDead + `,"MaxNumberOfMessagesPerSecond":0}`:     "1 to 500",
 	} {

@@ -111,7 +111,7 @@ func messageSteps() []sqsStep {
 		q("DeleteMessage", `"ReceiptHandle":"HANDLE"`),
 		q("DeleteMessage", `"ReceiptHandle":"HANDLE"`),
 		q("ChangeMessageVisibility", `"ReceiptHandle":"HANDLE","VisibilityTimeout":1`).
-			differs("MessageNotInflight", "AWS documents this error for a valid handle whose message is not in flight"),
+			differs("InvalidParameterValue", "AWS responds so for a message that was deleted"),
 		q("SendMessage", `"MessageBody":"later","DelaySeconds":900`),
 		q("ReceiveMessage", `"WaitTimeSeconds":1`),
 		counts,

@@ -133,3 +133,31 @@ func TestSQSWithTheGoSDK(t *testing.T) {
 		}
 	})
 }
+
+func TestAStoresSSEConfigVouchesForEncryption(t *testing.T) {
+	t.Parallel()
+	gateway := &launch.Gateway{Dir: t.TempDir(), Program: "../bin/versitygw"}
+	succeed(t, gateway.Start(t.Context()))
+	t.Cleanup(gateway.Kill)
+	const name = "SqsManagedSseEnabled"
+	for want, setting := range map[string]string{"false": "", "true": "  sse_config: {type: SSE-S3}\n"} {
+		config := filepath.Join(t.TempDir(), "store.yaml")
+		succeed(t, os.WriteFile(config, []byte(launch.GatewayConfig(gateway.Addr)+setting+"prefix: is-"+want), 0o600))
+		addr, err := launch.FreeAddr()
+		succeed(t, err)
+		startServer(t, "--objstore-config", config, "--sqs-listen", addr)
+		client := sqs.New(sqs.Options{
+			Region: "us-east-1", BaseEndpoint: new("http://" + addr), Credentials: aws.AnonymousCredentials{},
+		})
+		queue, err := client.CreateQueue(t.Context(), &sqs.CreateQueueInput{QueueName: new("default")})
+		succeed(t, err)
+		got, err := client.GetQueueAttributes(t.Context(),
+			&sqs.GetQueueAttributesInput{QueueUrl: queue.QueueUrl, AttributeNames: []types.QueueAttributeName{name}})
+		succeed(t, err)
+		_, err = client.CreateQueue(t.Context(),
+			&sqs.CreateQueueInput{QueueName: new("asked"), Attributes: map[string]string{name: "true"}})
+		if got.Attributes[name] != want || (err == nil) != (want == "true") {
+			t.Errorf("with %q, the default is %v, and asking for encryption gives %v", setting, got.Attributes, err)
+		}
+	}
+}

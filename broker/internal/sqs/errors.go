@@ -43,18 +43,17 @@ var (
 	codeWrongSignature   = &code{403, "SignatureDoesNotMatch", 403, "SignatureDoesNotMatch"}
 	codeDenied           = &code{403, "AccessDenied", 403, "AccessDenied"}
 
-	codeUnknownAction  = &code{400, "InvalidAction", 400, "InvalidRequestURL"}
-	codeUnsupported    = &code{400, sqsPrefix + "UnsupportedOperation", 400, "InvalidArgument"}
-	codeMissing        = &code{400, "MissingParameter", 400, "InvalidArgument"}
-	codeInvalid        = &code{400, "InvalidParameterValue", 400, "InvalidArgument"}
-	codeContents       = &code{400, "InvalidMessageContents", 400, "InvalidArgument"}
-	codeSettingValue   = &code{400, "InvalidAttributeValue", 400, "InvalidArgument"}
-	codeNoQueue        = &code{400, sqsPrefix + "NonExistentQueue", 404, "QueueNotExist"}
-	codeQueueExists    = &code{400, "QueueAlreadyExists", 409, "QueueAlreadyExist"}
-	codeReceipt        = &code{400, "ReceiptHandleIsInvalid", 400, "ReceiptHandleError"}
-	codeNotInFlight    = &code{400, sqsPrefix + "MessageNotInflight", 404, "MessageNotExist"}
-	codeReceiptExpired = &code{400, "InvalidParameterValue", 404, "MessageNotExist"}
-	codeLimit          = &code{400, "OverLimit", 400, "InvalidArgument"}
+	codeUnknownAction = &code{400, "InvalidAction", 400, "InvalidRequestURL"}
+	codeUnsupported   = &code{400, sqsPrefix + "UnsupportedOperation", 400, "InvalidArgument"}
+	codeMissing       = &code{400, "MissingParameter", 400, "InvalidArgument"}
+	codeInvalid       = &code{400, "InvalidParameterValue", 400, "InvalidArgument"}
+	codeContents      = &code{400, "InvalidMessageContents", 400, "InvalidArgument"}
+	codeSettingValue  = &code{400, "InvalidAttributeValue", 400, "InvalidArgument"}
+	codeNoQueue       = &code{400, sqsPrefix + "NonExistentQueue", 404, "QueueNotExist"}
+	codeQueueExists   = &code{400, "QueueAlreadyExists", 409, "QueueAlreadyExist"}
+	codeReceipt       = &code{400, "ReceiptHandleIsInvalid", 400, "ReceiptHandleError"}
+	codeNotInFlight   = &code{400, "InvalidParameterValue", 404, "MessageNotExist"}
+	codeLimit         = &code{400, "OverLimit", 400, "InvalidArgument"}
 
 	codeThrottled   = &code{403, "RequestThrottled", 400, "QpsLimitExceeded"}
 	codeUnavailable = &code{503, "ServiceUnavailable", 500, "InternalError"}
@@ -68,7 +67,7 @@ var (
 	codeBatchID      = sqsCode(sqsPrefix + "InvalidBatchEntryId")
 	codeBatchIDTwice = sqsCode(sqsPrefix + "BatchEntryIdsNotDistinct")
 
-	codeNoAction      = sqsCode("MissingAction")
+	codeNoAction      = &code{sqsStatus: 404, sqs: "UnknownOperationException"}
 	codeMalformedForm = &code{sqsStatus: 404, sqs: "MalformedQueryString"}
 	codeNoResource    = &code{sqsStatus: 404, sqs: "ResourceNotFoundException"}
 

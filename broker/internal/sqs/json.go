@@ -183,10 +183,14 @@ func jsonResponse[T any](status int, value *T) *httpwire.Response {
 
 // shape returns the name of the error in SQS's JSON protocol.
 func (c *code) shape() string {
-	switch c {
-	case codeNoQueue:
+	switch c.sqs {
+	case codeInvalid.sqs:
+		return "InvalidParameterValueException"
+	case codeMissing.sqs:
+		return "MissingRequiredParameterException"
+	case codeNoQueue.sqs:
 		return "QueueDoesNotExist"
-	case codeQueueExists:
+	case codeQueueExists.sqs:
 		return "QueueNameExists"
 	}
 	return strings.TrimPrefix(c.sqs, sqsPrefix)
@@ -198,6 +202,9 @@ func refuseSQS(k *call, r *refusal) *httpwire.Response {
 	fault := "Receiver"
 	if r.isSendersFault() {
 		fault = "Sender"
+	}
+	if r.code == codeNoAction {
+		return xmlResponse(r.sqsStatus, branch(r.sqs, leaf("Message", r.message)), queryNamespace)
 	}
 	if isQuery(k.Request) {
 		return xmlResponse(r.sqsStatus, branch("ErrorResponse",

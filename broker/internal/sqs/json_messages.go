@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unicode"
 
 	"github.com/weirmq/weir/broker/internal/queueing/bus"
 )
@@ -68,6 +69,7 @@ func parseAttributes(values map[string]attributeValue) (list []attribute, _ erro
 	if len(values) > sqsAttributesMax {
 		return nil, codeInvalid.errorf("the message has %d attributes; the limit is %d", len(values), sqsAttributesMax)
 	}
+	isForbidden := func(r rune) bool { return !unicode.In(r, unicode.L, unicode.Nd) && !strings.ContainsRune("_-.", r) }
 	for _, name := range slices.Sorted(maps.Keys(values)) {
 		v := values[name]
 		a := attribute{name, v.DataType, v.StringValue}
@@ -76,7 +78,7 @@ func parseAttributes(values map[string]attributeValue) (list []attribute, _ erro
 		}
 		lower := strings.ToLower(name)
 		switch {
-		case !isName(name, "_-.", nameBytesMax) || strings.Contains("."+name+".", "..") ||
+		case strings.ContainsFunc(name, isForbidden) || len(name) > nameBytesMax || strings.Contains("."+name+".", "..") ||
 			strings.HasPrefix(lower, "aws.") || strings.HasPrefix(lower, "amazon."):
 			return nil, codeInvalid.errorf("message attribute name %.300q: use up to %d letters, digits, _, - and single "+
 				"inner periods, without the prefixes AWS. and Amazon.", name, nameBytesMax)

@@ -86,7 +86,10 @@ func (k *call) parseEdit(queue, name, value string) (edit, error) {
 			if !strings.EqualFold(value, "true") && !strings.EqualFold(value, "false") {
 				return codeSettingValue.errorf("FifoQueue is %.40q; it must be true or false", value)
 			}
-			if s.FIFO != strings.EqualFold(value, "true") {
+			if !s.FIFO && strings.EqualFold(value, "true") {
+				return codeSettingName.errorf("FifoQueue can only be set when a queue is created")
+			}
+			if s.FIFO && strings.EqualFold(value, "false") {
 				return codeSettingValue.errorf("FifoQueue is fixed when a queue is created")
 			}
 			return nil

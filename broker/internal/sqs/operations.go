@@ -99,6 +99,9 @@ func decimal(n int64) string { return strconv.FormatInt(n, 10) }
 // createQueue reports whether the queue is new. One that exists will do if the edits would not change it.
 func (k *call) createQueue(name string, s bus.Settings, edits []edit) (created bool, _ error) {
 	s.Attributes = map[string]string{}
+	if k.cfg.EncryptedAtRest { // SQS's default
+		s.Attributes[encryptedKey] = "true"
+	}
 	if err := applyEdits(&s, edits); err != nil {
 		return false, err
 	}
@@ -198,10 +201,14 @@ func deduplicated(q *bus.Info, m *message) bus.Message {
 func (k *call) consumed(q *bus.Info) bus.Queue {
 	const receivesInPlace, inFlightMax = 3, 120_000
 	strict := q.FIFO || k.proto.strictReceipts
-	return bus.Queue{Name: q.Name, Rules: bus.Rules{
+	rules := bus.Rules{
 		YieldAfter: receivesInPlace, LeasesMax: inFlightMax, GroupBatches: q.FIFO, HeadFirst: q.FIFO,
 		StrictReceipts: strict, LateExtensions: !strict,
-	}}
+	}
+	if q.FIFO { // groups take turns: one that returns lets others go first, but does not wait for their whole backlog
+		rules.YieldAfter, rules.RetriesFirstEvery = 1, 5
+	}
+	return bus.Queue{Name: q.Name, Rules: rules}
 }
 
 // receive leases messages. While it waits, it holds no request memory and notices if the client goes away.
@@ -291,7 +298,7 @@ func (k *call) settle(queue string, list []settlement) error {
 			list[i].err, outcomes = outcomes[0], outcomes[1:]
 		}
 		if list[i].hide == nil && errors.Is(list[i].err, bus.ErrNotInFlight) {
-			list[i].err = codeReceiptExpired.errorf("the receipt handle has expired")
+			list[i].err = codeNotInFlight.errorf("the receipt handle has expired")
 		}
 	}
 	return nil

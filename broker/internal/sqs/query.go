@@ -39,6 +39,8 @@ func handleQuery(k *call) (*httpwire.Response, error) {
 		return nil, codeNoAction.errorf("the request needs the parameter Action, or an X-Amz-Target header")
 	case actions[f.action] == nil:
 		return nil, codeUnknownAction.errorf("%.100q is not an action of SQS", f.action)
+	case (f.action == "CreateQueue" || f.action == "ListQueues") && strings.HasPrefix(k.Target, "/"+account+"/"):
+		return nil, codeUnknownAction.errorf("%s is not an action of a queue; send it to the path /", f.action)
 	}
 	return actions[f.action](k, f)
 }

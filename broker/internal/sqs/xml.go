@@ -105,6 +105,10 @@ func (e *element) writeTo(b *bytes.Buffer, attributes string) {
 	if e == nil {
 		return
 	}
+	if e.text == nil && len(e.children) == 0 && attributes == "" {
+		b.WriteString("<" + e.name + "/>")
+		return
+	}
 	b.WriteString("<" + e.name + attributes + ">")
 	_ = xml.EscapeText(b, e.text) // a Buffer cannot fail
 	for _, c := range e.children {

@@ -23,7 +23,6 @@ const (
 	codeNoQueue    = "QueueDoesNotExist"
 	codeInvalid    = "InvalidParameterValue"
 	codeBadReceipt = "ReceiptHandleIsInvalid"
-	codeNotLeased  = "MessageNotInflight"
 )
 
 // Client is one application. It has at most one connection, which belongs to the task that is using the client.
@@ -165,11 +164,16 @@ func refusal(port string, body []byte) result {
 	return refused(e.Code, string(body))
 }
 
-// refused drops the namespace of a code. SQS has an older name for one of them, which it uses in batches.
+// refused drops the namespace of a code. SQS has two names for some, and uses the older in batches.
 func refused(code, text string) result {
 	code = code[strings.LastIndexAny(code, "#.")+1:]
-	if code == "NonExistentQueue" {
+	switch code {
+	case "NonExistentQueue":
 		code = codeNoQueue
+	case "InvalidParameterValueException":
+		code = codeInvalid
+	case "MissingRequiredParameterException":
+		code = "MissingParameter"
 	}
 	return result{check.Failed, code, text}
 }

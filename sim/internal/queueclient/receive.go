@@ -148,7 +148,7 @@ func (c *Client) settle(action string, q *queue, hide *int, deliveries []int) bo
 		ack.Outcome, ack.Return = res.Outcome, c.ended(res.Outcome)
 		var allowed []string
 		if hide != nil {
-			allowed = append(allowed, codeNotLeased, codeInvalid)
+			allowed = append(allowed, codeInvalid)
 		}
 		if q.Name == FIFO && c.leaseMayHaveEnded(ack.Delivery) {
 			allowed = append(allowed, codeInvalid)
