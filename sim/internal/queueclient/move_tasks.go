@@ -1,6 +1,7 @@
 package queueclient
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -17,6 +18,7 @@ const WorkMoved = "queue messages moved by a task"
 type moveTasks struct {
 	from, to  queue
 	sentAt    map[string]int64 // by body
+	movedBy   map[string]int64 // when the task that had to move a body was known to have ended
 	confirmed []string
 	due       int        // how many of confirmed must reach the destination
 	left, got messageIDs // what was found in from, and in to
@@ -60,7 +62,8 @@ func (c Mover) ensureMoveQueues() bool {
 	if !m.to.created && c.ensure(&m.from) {
 		_, res := c.sqs("CreateQueue", &m.to, &request{QueueName: m.to.Name, Attributes: m.to.attributes()})
 		m.to.created = c.expect("creating "+m.to.Name, res)
-		m.left, m.got, m.sentAt = messageIDs{}, messageIDs{}, map[string]int64{}
+		m.left, m.got = messageIDs{}, messageIDs{}
+		m.sentAt, m.movedBy = map[string]int64{}, map[string]int64{}
 	}
 	return m.to.created
 }
@@ -90,6 +93,9 @@ func (c Mover) StartMoveTask() {
 		c.roam()
 		c.moveAction("CancelMessageMoveTask", fmt.Sprintf(`,"TaskHandle":%q`, task.TaskHandle), "ResourceNotFoundException")
 	case ok:
+		for _, body := range m.confirmed[len(m.movedBy):m.due] {
+			m.movedBy[body] = c.now()
+		}
 		m.due = len(m.confirmed)
 	}
 }
@@ -128,7 +134,9 @@ func (c Mover) CheckMoveTasks(interruptions []check.QueueInterruption) error {
 		}
 	}
 	for _, body := range slices.Sorted(maps.Keys(m.sentAt)) {
-		explains := func(f check.QueueInterruption) bool { return f.Until >= m.sentAt[body] }
+		explains := func(f check.QueueInterruption) bool {
+			return f.Until >= m.sentAt[body] && f.From <= cmp.Or(m.movedBy[body], until)
+		}
 		if len(m.left[body])+len(m.got[body]) > 1 && !slices.ContainsFunc(interruptions, explains) {
 			c.w.Fail("no fault has interrupted a move task, and %q has the copies %v at its source and %v at its destination",
 				body, m.left[body], m.got[body])
