@@ -242,7 +242,7 @@ func TestMalformedInputDisturbsNobody(t *testing.T) {
 		"406 CC": func(c client) error {
 			return c.send("", "q", amqp.Publishing{Headers: amqp.Table{"CC": make([]any, 1025)}})
 		},
-		"406 length": func(c client) error { return c.tryDeclare("limited", amqp.Table{"x-max-length": 1}) },
+		"406 length": func(c client) error { return c.tryDeclare("limited", amqp.Table{"x-max-length": -1}) },
 		"406 plugin": func(c client) error { return c.declareExchange("x", "x-random") },
 		"540 flow":   func(c client) error { return c.Flow(false) },
 	} {

@@ -108,12 +108,17 @@ def mns(endpoint, key, secret):
     same((meta.visibility_timeout, meta.maximum_message_size, meta.inactive_messages), (600, 2048, 1))
     queue.delete_message(handle)
 
-    e = refused("InvalidArgument", queue.batch_send_message, [Message("a"), Message("b", priority=1), Message("c")])
+    e = refused("InvalidArgument", queue.batch_send_message, [Message("a"), Message("b", priority=17), Message("c")])
     same(["MessageId" in entry for entry in e.sub_errors], [True, False, True])
     same([m.message_body for m in queue.batch_peek_message(16)], [b"a", b"c"])
     handles = [m.receipt_handle for m in queue.batch_receive_message(16, 30)]
     e = refused("ReceiptHandleError", queue.batch_delete_message, handles + ["bad"])
     same([entry["ReceiptHandle"] for entry in e.sub_errors], ["bad"])
+
+    queue.batch_send_message([Message("late", priority=16), Message("usual"), Message("urgent", priority=1)])
+    got = queue.batch_receive_message(16, 30)
+    same([(m.message_body, m.priority) for m in got], [(b"urgent", 1), (b"usual", 8), (b"late", 16)])
+    queue.batch_delete_message([m.receipt_handle for m in got])
 
     topic = account.get_topic("events")
     refused("TopicNotExist", topic.get_attributes)

@@ -11,6 +11,11 @@ const (
 	FirstConsumerTakesAll ID = "first-consumer-takes-all"
 	QueueRetriesStarve    ID = "queue-retries-starve"
 	ForwardFirstOvertaken ID = "forward-first-overtaken"
+	PrioritiesIgnored     ID = "priorities-ignored"
+	LengthDropsTooMany    ID = "length-drops-too-many"
+	AdmissionsForgotten   ID = "admissions-forgotten"
+	ArrivalsUnreserved    ID = "arrivals-unreserved"
+	StandbyServed         ID = "standby-served"
 )
 
 func delivery() []Bug {
@@ -22,6 +27,11 @@ func delivery() []Bug {
 		{HoldersNotCalled, inQueue, "rule 93", "idle consumers do not learn of new messages"},
 		{FirstConsumerTakesAll, inQueueing, "rule 93", "one consumer of a broker gets a whole burst"},
 		{QueueRetriesStarve, inQueue, "rule 94", "an SQS message that keeps failing always comes first"},
+		{PrioritiesIgnored, inQueue, "rule 104", "a priority queue delivers in log order"},
+		{LengthDropsTooMany, inQueue, "rule 104", "a full queue drops a message that fits"},
+		{AdmissionsForgotten, inQueue, "rule 104", "messages on their way do not count toward a length limit"},
+		{ArrivalsUnreserved, inQueue, "rule 104", "a message with a TTL of 0 misses a waiting consumer"},
+		{StandbyServed, inQueueing, "rule 105", "a queue with a single active consumer serves all"},
 	}
 }
 

@@ -39,6 +39,7 @@ func amqpFeature() *feature {
 			queueclient.WorkAMQPFannedOut, queueclient.WorkAMQPMultiple, queueclient.WorkAMQPCommitted,
 			queueclient.WorkAMQPExclusive, queueclient.WorkAMQPKept, queueclient.WorkAMQPInOrder, queueclient.WorkAMQPDealt,
 			queueclient.WorkAMQPCrowded, queueclient.WorkAMQPRouted,
+			queueclient.WorkAMQPBacklogs, queueclient.WorkAMQPConsumers,
 		},
 
 		drawClients: drawAMQPClients, drawOp: (*drawer).amqpOp, start: newAMQPRun,
@@ -142,6 +143,10 @@ func (r *amqpRun) do(a *actor, sc *host.Scope, op *Op) {
 		k.Consume()
 	case OpAMQPExclusive:
 		k.UseExclusive()
+		k.Rand = stream(op.Pick, "amqp-discipline", a.id)
+		if !a.c.mayLackFeatureLevel() {
+			k.CheckDiscipline()
+		}
 	case OpAMQPBurst:
 		_ = k.ShareBurst() // it has asked for the fault that explains it
 	case OpAMQPKeep:
@@ -174,6 +179,12 @@ func (r *amqpRun) settle() error {
 		if err := r.eventually("share a burst among idle workers", (*queueclient.AMQPClient).ShareBurst); err != nil {
 			return err
 		}
+	}
+	for i := 0; i < 2 && !c.mayLackFeatureLevel(); i++ { // where no fault excuses anything
+		_ = r.eventually(fmt.Sprint("try a queue's discipline ", i), func(k *queueclient.AMQPClient) error {
+			k.CheckDiscipline()
+			return nil
+		})
 	}
 	if err := r.eventually("serve a light user beside a greedy one", (*queueclient.AMQPClient).Crowd); err != nil {
 		return err

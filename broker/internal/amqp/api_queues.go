@@ -84,7 +84,14 @@ func (q *hostedQueue) define() queueDefinition {
 			args = args.With(name, v)
 		}
 	}
-	add(q.TTL > 0, "x-message-ttl", wire.Number(wire.KindInt, q.TTL.Milliseconds()))
+	d := q.Discipline
+	add(d.MaxPriority.Set, "x-max-priority", wire.Number(wire.KindInt, d.MaxPriority.Max))
+	add(d.MaxLength.Set, "x-max-length", wire.Number(wire.KindInt, d.MaxLength.Max))
+	add(d.MaxBytes.Set, "x-max-length-bytes", wire.Number(wire.KindInt, d.MaxBytes.Max))
+	add(d.Overflow != "", "x-overflow", wire.String(d.Overflow))
+	add(d.SingleActive, "x-single-active-consumer", wire.Value{Kind: wire.KindBool, Data: []byte{1}})
+	add(d.Immediate, "x-message-ttl", wire.Number(wire.KindInt, 0))
+	add(q.TTL > 0 && !d.Immediate, "x-message-ttl", wire.Number(wire.KindInt, q.TTL.Milliseconds()))
 	add(q.Lifetime.Expires > 0, "x-expires", wire.Number(wire.KindInt, q.Lifetime.Expires))
 	add(timeoutOf(&q.Info) > 0, timeoutArgument, wire.Number(wire.KindInt, timeoutOf(&q.Info).Milliseconds()))
 	add(route.Enabled, "x-dead-letter-exchange", wire.String(route.Exchange))

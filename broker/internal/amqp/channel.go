@@ -111,6 +111,7 @@ func (ch *channel) stop() error {
 func (ch *channel) stopConsumers() {
 	ch.c.locked(func() {
 		for _, tag := range slices.Sorted(maps.Keys(ch.consumers)) {
+			ch.consumers[tag].closing = true
 			ch.consumers[tag].stop()
 		}
 	})
@@ -119,7 +120,10 @@ func (ch *channel) stopConsumers() {
 // requeueAll follows stopConsumers.
 func (ch *channel) requeueAll() {
 	ch.discard()
-	ch.c.locked(func() { ch.settle(ch.window.list, undecided, requeued) })
+	ch.c.locked(func() {
+		ch.settle(ch.window.list, undecided, requeued)
+		ch.c.changed.Broadcast()
+	})
 }
 
 // finish follows requeueAll.

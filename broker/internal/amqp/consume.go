@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
@@ -45,12 +46,14 @@ type consumer struct {
 
 	// Guarded by c.mu.
 	source
-	stopped  bool // by the client, or with its channel
-	seated   bool // its subscription needs no task
-	tasks    int  // that start or renew it; it leaves after the last
-	ended    bool
-	err      error // why it has ended
-	waitsFor *starved
+	owesReply bool
+	closing   bool // its channel is
+	stopped   bool // by the client, or with its channel
+	seated    bool // its subscription needs no task
+	tasks     int  // that start or renew it; it leaves after the last
+	ended     bool
+	err       error // why it has ended
+	waitsFor  *starved
 }
 
 func (t *topology) uniqueName(prefix string) string {
@@ -65,7 +68,7 @@ func (ch *channel) consume(m *wire.Method) error {
 	}
 	var taken, repliesTaken bool
 	c.locked(func() { taken, repliesTaken = ch.consumers[k.tag] != nil, ch.replyQueue != "" })
-	priority, _ := m.Args.Get("x-priority").Int()
+	priority, isNumber := m.Args.Get("x-priority").Int()
 	timeout := m.Args.Get(timeoutArgument)
 	timeoutMs, _ := timeout.Int()
 	k.timeout = time.Duration(timeoutMs) * time.Millisecond
@@ -74,8 +77,12 @@ func (ch *channel) consume(m *wire.Method) error {
 		return precondition("invalid arg '%s': it must be a positive number of milliseconds", timeoutArgument)
 	case taken:
 		return wire.Errorf(wire.NotAllowed, "attempt to reuse consumer tag '%s'", k.tag)
-	case priority != 0 || m.Args.Get("x-stream-offset").Kind != 0:
-		return precondition("consumer priorities and stream offsets are not supported")
+	case !isNumber && m.Args.Get("x-priority").Kind != 0:
+		return precondition("invalid arg 'x-priority': it must be an integer")
+	case priority != 0 && !c.s.deps.Member.HasLevel(metadata.LevelDelivery):
+		return precondition("consumer priorities need feature level %d", metadata.LevelDelivery)
+	case m.Args.Get("x-stream-offset").Kind != 0:
+		return precondition("stream offsets are not supported")
 	case m.Queue == replyTo && !m.NoAck:
 		return precondition("reply consumer cannot acknowledge")
 	case m.Queue == replyTo && repliesTaken:
@@ -95,16 +102,27 @@ func (ch *channel) consume(m *wire.Method) error {
 	}
 	k.scope, k.cancel = c.Scope.Child(0)
 	k.subscription, k.tasks = ch.held.Subscribe(k.queue, k), 1
+	k.subscription.Priority = int32(min(max(priority, math.MinInt32), math.MaxInt32))
 	c.s.roster.add(k)
 	c.locked(func() {
-		k.prefetch = ch.window.each
+		k.prefetch, k.owesReply = ch.window.each, !m.NoWait
 		ch.consumers[k.tag] = k
 		if m.Queue == replyTo {
 			ch.replyQueue = k.queue.Name
 		}
 	})
-	defer c.s.h.Go(k.scope, "broker.amqp.consume", k.start) // no delivery may precede the reply
-	return ch.reply(m, wire.Method{ID: wire.BasicConsumeOK, Consumer: k.tag}, nil)
+	k.subscription.Announce(k.scope)
+	c.locked(k.reply)
+	c.s.h.Go(k.scope, "broker.amqp.consume", k.start)
+	return nil
+}
+
+// reply sends basic.consume-ok, which no delivery may precede. c.mu is held.
+func (k *consumer) reply() {
+	if k.owesReply {
+		k.owesReply = false
+		k.ch.c.out.send(k.ch.id, &wire.Method{ID: wire.BasicConsumeOK, Consumer: k.tag})
+	}
 }
 
 func (k *consumer) subscribe(m *wire.Method) (err error) {
@@ -120,6 +138,9 @@ func (k *consumer) subscribe(m *wire.Method) (err error) {
 	}
 	if err != nil {
 		return err
+	}
+	if m.Exclusive && info.Discipline.SingleActive {
+		return wire.Errorf(wire.AccessRefused, "queue '%s' has a single active consumer, so none can be exclusive", info.Name)
 	}
 	k.queue, k.counted = queueOf(&info), isQuorum(&info)
 	k.timeout = cmp.Or(k.timeout, timeoutOf(&info))
@@ -223,6 +244,7 @@ func (k *consumer) Offer(deliveries []bus.Delivery) int {
 	if k.ended || c.out.sealed || len(c.out.frames) >= 4*outputBytesMax {
 		return 0
 	}
+	k.reply()
 	n := ch.window.credit(&k.source, len(deliveries)).Messages
 	ch.deliver(&wire.Method{ID: wire.BasicDeliver, Consumer: k.tag}, &k.source, k.noAck, deliveries[:n])
 	return n

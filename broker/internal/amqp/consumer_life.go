@@ -59,6 +59,8 @@ func (k *consumer) leave(sc *host.Scope, until host.Time) {
 	ch, c := k.ch, k.ch.c
 	sc, cancel := sc.Child(until)
 	defer cancel()
+	// Its messages return first, so that the next active consumer begins with them.
+	_ = c.await(sc, 0, func() bool { return !k.closing || ch.window.open == 0 })
 	k.subscription.Leave()
 	if !errors.Is(k.err, bus.ErrNotFound) {
 		_ = ch.held.Flush(sc)                // first, because the queue may end with its consumer

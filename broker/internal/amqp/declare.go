@@ -27,11 +27,6 @@ const (
 	deletionPause = 50 * time.Millisecond
 )
 
-// unsupportedArguments change what a queue does in RabbitMQ. It ignores unknown ones, and so does this package.
-var unsupportedArguments = []string{
-	"x-max-length", "x-max-length-bytes", "x-max-priority", "x-max-age",
-}
-
 var errNoLastQueue = wire.Errorf(wire.NotFound, "no previously declared queue")
 
 var errDefaultExchange = wire.Errorf(wire.AccessRefused, "operation not permitted on the default exchange")
@@ -115,6 +110,9 @@ func (t *topology) settingsOf(m *wire.Method) (bus.Settings, error) {
 	if !set.DeadRoute.Enabled && set.DeadRoute.ReplaceKey {
 		return set, precondition("x-dead-letter-routing-key needs x-dead-letter-exchange")
 	}
+	if set.Attributes[typeAttribute] == "quorum" && set.Discipline.MaxPriority.Set {
+		return set, precondition("invalid arg 'x-max-priority': a quorum queue always has two priorities")
+	}
 	if set.Attributes[typeAttribute] == "quorum" && m.Args.Get("x-delivery-limit").Kind == 0 {
 		set.DeadRoute.DefaultReceives = quorumDeliveryLimit + 1
 	}
@@ -129,6 +127,7 @@ func setArgument(set *bus.Settings, name string, v wire.Value) error {
 	case name == "x-message-ttl":
 		set.TTL, valid = ttlOf(n)
 		valid = valid && isInt
+		set.Discipline.Immediate = n == 0
 	case name == "x-expires":
 		set.Lifetime.Expires, valid = n, n > 0 && n <= ttlMax
 	case name == "x-dead-letter-exchange":
@@ -141,13 +140,39 @@ func setArgument(set *bus.Settings, name string, v wire.Value) error {
 		set.Attributes[timeoutAttribute], valid = strconv.FormatInt(n, 10), isTimeout(n)
 	case name == "x-queue-type":
 		set.Attributes[typeAttribute], valid = text, text == "classic" || text == "quorum"
-	case slices.Contains(unsupportedArguments, name), name == "x-single-active-consumer" && v.IsTrue():
+	case name == "x-max-age":
 		return precondition("the queue argument %s is not supported", name)
+	default:
+		valid = setDiscipline(&set.Discipline, name, v)
 	}
 	if !valid {
 		return precondition("invalid arg '%s': its type or value is not supported", name)
 	}
 	return nil
+}
+
+// setDiscipline ignores an unknown argument, as RabbitMQ does.
+func setDiscipline(d *queueing.Discipline, name string, v wire.Value) (valid bool) {
+	n, isInt := v.Int()
+	bound, isBound := queueing.Bound{Set: true, Max: n}, isInt && n >= 0
+	switch name {
+	case "x-max-priority":
+		d.MaxPriority = bound
+		return isBound && n <= math.MaxUint8
+	case "x-max-length":
+		d.MaxLength = bound
+		return isBound
+	case "x-max-length-bytes":
+		d.MaxBytes = bound
+		return isBound
+	case "x-overflow":
+		d.Overflow = string(v.Data)
+		return slices.Contains([]string{queueing.DropHead, queueing.RejectPublish, queueing.RejectPublishDLX}, d.Overflow)
+	case "x-single-active-consumer":
+		d.SingleActive = v.IsTrue()
+		return v.Kind == wire.KindBool
+	}
+	return true
 }
 
 func queueArguments(set *bus.Settings) []argument {
@@ -157,7 +182,7 @@ func queueArguments(set *bus.Settings) []argument {
 		}
 		return "none"
 	}
-	route := set.DeadRoute
+	route, d := set.DeadRoute, set.Discipline
 	return []argument{
 		{"durable", cmp.Or(set.Attributes[durableAttribute], "true")},
 		{"auto_delete", strconv.FormatBool(set.Lifetime.AutoDelete)},
@@ -167,6 +192,11 @@ func queueArguments(set *bus.Settings) []argument {
 		{"x-dead-letter-exchange", optional(route.Exchange, route.Enabled)},
 		{"x-dead-letter-routing-key", optional(route.Key, route.ReplaceKey)},
 		{"x-delivery-limit", optional(fmt.Sprint(route.MaxReceives-1), route.MaxReceives > 0)},
+		{"x-max-priority", optional(fmt.Sprint(d.MaxPriority.Max), d.MaxPriority.Set)},
+		{"x-max-length", optional(fmt.Sprint(d.MaxLength.Max), d.MaxLength.Set)},
+		{"x-max-length-bytes", optional(fmt.Sprint(d.MaxBytes.Max), d.MaxBytes.Set)},
+		{"x-overflow", optional(d.Overflow, d.Rejects())}, // without a limit, earlier releases did not store it
+		{"x-single-active-consumer", strconv.FormatBool(d.SingleActive)},
 	}
 }
 

@@ -24,8 +24,7 @@ const (
 
 	// ttlMax is RabbitMQ's limit for TTLs and x-expires, in milliseconds.
 	ttlMax = 10 * 365 * 24 * 60 * 60 * 1000
-	// zeroTTL stands for a TTL of 0, with which a message is to reach only a consumer that is waiting. That takes two
-	// writes.
+	// zeroTTL stands for a TTL of 0 below feature level 7, where reaching a waiting consumer takes two writes.
 	zeroTTL = 500 * time.Millisecond
 )
 
@@ -51,7 +50,7 @@ func (ch *channel) messageOf(a *arriving) (m bus.Message, err error) {
 		if err != nil || !ok {
 			return m, precondition("invalid expiration '%s'; it must be from 0 to %d milliseconds", expiration, ttlMax)
 		}
-		m.TTL = ttl
+		m.TTL, m.Immediate = ttl, ms == 0
 	}
 	if string(p[wire.ReplyTo]) == replyTo {
 		ch.c.locked(func() { p[wire.ReplyTo] = []byte(ch.replyQueue) })
@@ -154,8 +153,8 @@ func historyOf(deaths []queueing.Death) wire.Table {
 		entry := wire.Table{}.With("count", wire.Number(wire.KindInt, d.Count)).With("reason", wire.String(d.Reason)).
 			With("queue", wire.String(d.Queue)).With("time", wire.Number(wire.KindTime, d.Time/1000)).
 			With("exchange", wire.String(d.Exchange)).With("routing-keys", wire.Array(keys...))
-		if d.TTL > 0 {
-			entry = entry.With("original-expiration", wire.String(strconv.FormatInt(d.TTL, 10)))
+		if d.TTL != nil {
+			entry = entry.With("original-expiration", wire.String(strconv.FormatInt(*d.TTL, 10)))
 		}
 		entries = append(entries, entry.Value())
 	}

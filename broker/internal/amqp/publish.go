@@ -217,9 +217,13 @@ func (p *publication) complete(err error) {
 	ch, c := p.ch, p.ch.c
 	p.end()
 	result := stored
-	if err == nil {
+	full := errors.Is(err, queueing.ErrFull)
+	switch {
+	case err == nil:
 		c.Counters.MessagesIn.Add(1)
-	} else {
+	case full:
+		result = failed
+	default:
 		result = failed
 		c.Counters.Errors.Add(1)
 		c.s.warn("failed to store an AMQP message", "client", c.Peer().Addr, "error", err)
@@ -229,7 +233,7 @@ func (p *publication) complete(err error) {
 		return
 	}
 	if p.number == 0 {
-		if err != nil { // there is no other way to tell the client
+		if err != nil && !full { // there is no other way to tell the client
 			c.lost = wire.Errorf(wire.InternalError, "a message may not have been stored: %v", err)
 			c.endLocked(c.lost)
 		}

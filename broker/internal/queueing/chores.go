@@ -23,6 +23,8 @@ const (
 
 	// idleSweeps is for how many sweeps an unused unit stays loaded. A load costs a write.
 	idleSweeps = 3
+	// rereadMax is the longest backlog that an unused unit leaves for the next load to read again.
+	rereadMax = 64
 	// sweepTimeout bounds the trims of one sweep.
 	sweepTimeout = 20 * time.Second
 )
@@ -102,8 +104,8 @@ func (l *leader) visit(sc *host.Scope, p *replica.Partition) error {
 	if !s.settings.Declared() && s.MaxCount == 0 {
 		return nil
 	}
-	u := l.unit(p, "", s.relay)
-	if expires || s.MaxCount > 0 {
+	u := l.unit(p, "", s.relay || s.settings.ReadsArrivals())
+	if expires || s.Prioritized || s.MaxCount > 0 {
 		err = u.scan(sc, s)
 	} else { // only the load matters: the last leader may have left records to trim
 		err = u.locked(func() error { return u.awaitLoaded(sc, s.until) })
@@ -147,7 +149,7 @@ func (u *unit) scheduleDeadLetters(p *policy, retryAt int64) {
 
 // scheduleNewHead has u visited when another message is its first, which may have a TTL of its own.
 func (u *unit) scheduleNewHead(p *policy) {
-	if p.settings.DeadRoute.Enabled {
+	if p.settings.DeadRoute.Enabled || p.DropHead {
 		u.partition.VisitQueueBy(u.wall() + promptVisitMs)
 	}
 }
@@ -169,7 +171,7 @@ func (u *unit) review(logStart int64, trims bool) (r review) {
 		r.trimTo = u.storedFloor
 	}
 	idle := u.usedAt == 0 || u.h.Now().Sub(u.usedAt) >= idleSweeps*u.deps.SweepEvery
-	busy := u.stored < u.wanted || len(u.watchers) > 0 || u.dealer != nil
+	busy := u.stored < u.wanted || len(u.watchers) > 0 || u.dealer != nil || u.d != nil && u.d.Listed() > rereadMax
 	if idle && r.trimTo == 0 && !busy && u.d != nil && u.d.Moving() == 0 {
 		u.end(errUnloaded)
 	}

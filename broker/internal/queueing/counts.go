@@ -94,5 +94,6 @@ func (u *unit) countRemovals() {
 	c.Rejected.Add(removed.Rejected)
 	c.Exhausted.Add(removed.Exhausted)
 	c.Purged.Add(removed.Purged)
+	c.Overflowed.Add(removed.Overflowed)
 	c.Trimmed.Add(removed.Trimmed)
 }

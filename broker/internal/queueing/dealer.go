@@ -86,7 +86,7 @@ func (c *leaderCall) sync(sc *host.Scope, out *response) error {
 		out.hold.Stored = out.hold.Write
 		return u.awaitStored(sc, out.hold.Write)
 	}
-	if s.holder != nil && r.credit+r.gets > 0 {
+	if s.holder != nil && r.bid.Credit+r.gets > 0 {
 		err = u.collect(sc, r, s)
 		out.deliveries, out.limit, out.hold.searched = s.found, s.limit, err == nil
 	}
@@ -122,6 +122,7 @@ func (c *leaderCall) intactBelow(end int64) int64 {
 func (u *unit) applySync(r *holdRequest, s *search, intact, end int64, out *holdResponse) {
 	holds := &u.d.Holds
 	wasKnown, isNew := holds.Known(), holds.Find(r.holder) == nil
+	u.d.Reserve(end)
 	out.StateEpoch, out.Stored = u.writer.StateEpoch(), u.stored
 	switch {
 	case r.StateEpoch != out.StateEpoch:
@@ -148,14 +149,15 @@ func (u *unit) applySync(r *holdRequest, s *search, intact, end int64, out *hold
 	}
 	u.storeSettlements(h, r)
 	out.Write = h.Settled
-	h.Ask(r.credit, r.consumers, u.wall())
+	h.Ask(r.bid, u.wall())
+	u.d.Reserve(end)
 	if h.Registration > u.stored {
 		h.Awaited = h.Registration
 	} else if holds.Known() {
 		s.holder, s.sequence = h, r.Sequence
 	}
 	frees := func(x queue.Settlement) bool { return x.Outcome != queue.Accept || s.FIFO || u.limited }
-	if r.Report || slices.ContainsFunc(r.Settlements, frees) || holds.Demand().Holders > min(r.credit, 1) {
+	if r.Report || slices.ContainsFunc(r.Settlements, frees) || holds.Demand().Holders > min(r.bid.Credit, 1) {
 		u.announce()
 	}
 	if !wasKnown && holds.Known() {
@@ -229,7 +231,12 @@ func (u *unit) demand() (demand queue.Demand) {
 
 // collect gives a holder its share, or all that it has credit for if no other waits.
 func (u *unit) collect(sc *host.Scope, r *holdRequest, s *search) (err error) {
-	share := r.credit
+	share := 0
+	u.do(func() {
+		if u.d.Holds.Claim(s.holder) {
+			share = r.bid.Credit
+		}
+	})
 	if share > 0 && u.demand().Holders > 1 {
 		_, err = u.deal(sc, s.policy)
 		u.do(func() { share = s.holder.Dealt() })
@@ -239,8 +246,9 @@ func (u *unit) collect(sc *host.Scope, r *holdRequest, s *search) (err error) {
 		err = u.scan(sc, s)
 	}
 	u.do(func() {
+		outranks := u.d.Holds.Demand().Outranked > 0
 		s.holder.Collected(max(0, len(s.found)-r.gets), u.wall())
-		if len(s.found) == 0 && u.dealer != nil { // otherwise the holder comes again
+		if (len(s.found) == 0 || outranks) && u.dealer != nil { // otherwise the holder comes again
 			u.dealer.Unpark()
 		}
 	})
@@ -321,6 +329,7 @@ func (u dealer) beginRound(logEnd int64) (_ Matcher, known, more bool) {
 	now := u.h.Now()
 	u.noteArrivals(logEnd)
 	u.d.Holds.Withdraw(now.Add(-collectTimeout))
+	u.d.Holds.Lapse(u.wall() - collectTimeout.Milliseconds())
 	if u.commitAt != 0 && now >= u.commitAt {
 		u.commitAt = 0
 		u.commitLocked()
@@ -343,7 +352,7 @@ func (u dealer) dealRound(sc *host.Scope, t *replica.Topic, match Matcher) time.
 
 func (u dealer) nextRound(pause time.Duration) (at host.Time) {
 	u.do(func() {
-		if u.d.Holds.Demand().Dealt > 0 {
+		if demand := u.d.Holds.Demand(); demand.Dealt > 0 || demand.Credit == 0 && demand.Room > 0 {
 			pause = min(cmp.Or(pause, collectTimeout), collectTimeout)
 		}
 		at = u.commitAt

@@ -42,12 +42,12 @@ const deathKeysMax = 8
 // Death says how often a queue gave a message up for one reason. The other fields are of the first time.
 type Death struct {
 	Queue    string   `json:"queue"`
-	Reason   string   `json:"reason"` // rejected, expired or delivery_limit
+	Reason   string   `json:"reason"` // rejected, expired, maxlen or delivery_limit
 	Count    int64    `json:"count"`
 	Time     int64    `json:"time"` // Unix milliseconds
 	Exchange string   `json:"exchange"`
 	Key      string   `json:"key"`
-	TTL      int64    `json:"ttl,omitempty"`   // the message's own, which a dead letter loses
+	TTL      *int64   `json:"ttl,omitempty"`   // the message's own, which a dead letter loses
 	First    bool     `json:"first,omitempty"` // of all entries
 	CC       []string `json:"cc,omitempty"`    // the first deathKeysMax keys of HeaderCC
 }
@@ -92,12 +92,17 @@ func planDeadRoute(p *policy, r, copied *batch.Record, reason queue.Reason, now 
 	settings := p.settings.DeadRoute
 	names := p.names + tenant.Namespace(settings.HostPrefix)
 	name := names.Strip(p.name)
-	death := Death{Queue: name, Reason: "delivery_limit", Time: now, Key: name, TTL: numberHeader(r, headerTTL, 0)}
+	death := Death{Queue: name, Reason: "delivery_limit", Time: now, Key: name}
 	switch reason {
 	case queue.Refused:
 		death.Reason = reasonRejected
 	case queue.Expired:
 		death.Reason = "expired"
+	case queue.Overflowed:
+		death.Reason = "maxlen"
+	}
+	if ttl := numberHeader(r, headerTTL, -1); ttl >= 0 {
+		death.TTL = &ttl
 	}
 	if exchange, routed := RoutedBy(r.Key, r.Headers); routed {
 		death.Exchange, death.Key = exchange, string(r.Key)

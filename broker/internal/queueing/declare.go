@@ -126,7 +126,7 @@ func configOf(set Settings) *topicconfig.Queue {
 		Lease: set.Lease.Milliseconds(), Wait: set.Wait.Milliseconds(), Delay: set.Delay.Milliseconds(),
 		TTL: set.TTL.Milliseconds(), MaxBytes: set.MaxBytes, FIFO: set.FIFO, Attributes: set.Attributes,
 		DeadLetter: set.DeadLetter.Queue, MaxReceives: set.DeadLetter.MaxReceives, MoveExpired: set.DeadLetter.Expired,
-		DeadRoute: set.DeadRoute, Lifetime: set.Lifetime,
+		DeadRoute: set.DeadRoute, Lifetime: set.Lifetime, Discipline: set.Discipline,
 	}
 }
 
@@ -138,7 +138,7 @@ func infoOf(topic string, id metadata.UUID, q *topicconfig.Queue) Info {
 		Settings: Settings{
 			Lease: ms(q.Lease), Wait: ms(q.Wait), Delay: ms(q.Delay), TTL: ms(q.TTL), MaxBytes: q.MaxBytes, FIFO: q.FIFO,
 			DeadLetter: DeadLetter{q.DeadLetter, q.MaxReceives, q.MoveExpired}, Attributes: q.Attributes,
-			DeadRoute: q.DeadRoute, Lifetime: q.Lifetime,
+			DeadRoute: q.DeadRoute, Lifetime: q.Lifetime, Discipline: q.Discipline,
 		},
 	}
 }
@@ -205,7 +205,8 @@ func checkLabels(sets ...map[string]string) error {
 func sameSettings(a, b Settings) bool {
 	x, y := configOf(a), configOf(b)
 	return x.Lease == y.Lease && x.Wait == y.Wait && sameStorage(x, y) && a.DeadLetter == b.DeadLetter &&
-		a.DeadRoute == b.DeadRoute && a.Lifetime == b.Lifetime && maps.Equal(a.Attributes, b.Attributes)
+		a.DeadRoute == b.DeadRoute && a.Lifetime == b.Lifetime && a.Discipline == b.Discipline &&
+		maps.Equal(a.Attributes, b.Attributes)
 }
 
 // sameStorage compares the settings that a plain topic cannot change.
@@ -273,6 +274,10 @@ func (s *Service) create(sc *host.Scope, name string, set Settings) (_ *replica.
 	}
 	if !s.hasDeliveryLevel() {
 		q.DeadRoute.DefaultReceives, q.MaxBytes = 0, min(q.MaxBytes, BodyMax)
+		q.Discipline.Immediate, q.Discipline.Overflow = false, "" // earlier releases accept these
+		if q.Discipline != (Discipline{}) {
+			return nil, s.routes.needsLevel("a queue with priorities, a length limit or a single active consumer")
+		}
 		if !q.DeadRoute.Enabled && q.DeadRoute.MaxReceives > 0 {
 			return nil, invalid("%s", session.NeedsLevel("a delivery limit without dead letters", metadata.LevelDelivery))
 		}
@@ -375,7 +380,8 @@ func (s *Service) altered(
 	sc *host.Scope, name string, old *topicconfig.Queue, set Settings, mayTarget func(DeadLetter) error,
 ) (_ *topicconfig.Queue, err error) {
 	q := configOf(set)
-	q.Moves = old.Moves
+	q.Moves, q.Prioritized, q.Discipline = old.Moves, old.Prioritized, old.Discipline
+	q.Discipline.Immediate = q.Discipline.Immediate && q.TTL == old.TTL
 	q.Name, q.Created, q.Modified, q.DeadLetterID = old.Name, old.Created, s.wall(), old.DeadLetterID
 	q.Consumed, q.Bindings, q.Grantor = old.Consumed, old.Bindings, old.Grantor
 	switch {

@@ -54,27 +54,30 @@ type feed struct {
 	request request
 	parker  host.Parker
 	called  atomic.Bool // by a leader, since the latest sync began
+	// seatings counts the seats that have joined or left.
+	seatings atomic.Uint64
 
 	// Used by the task only.
 	leaderEpoch int32
-	asked       int  // the credit that the leader knows of
+	asked       int  // the room that the leader knows of
 	dry         bool // the latest sync with credit brought nothing
 	syncedAt    host.Time
 	retryAt     host.Time // when all seats line up again
 
-	mu       host.Mutex // guards the fields below
-	changed  host.Cond
-	holdings queue.Holdings
-	channels map[uint64]*Channel
-	seats    []*seat
-	line     []*seat // those that may have credit, in turn
-	gets     []*pendingGet
-	flushTo  uint64 // the latest sync that a channel waits for
-	dealing  bool   // the sync in flight may bring messages
-	usedAt   host.Time
-	closed   bool  // it takes no new user
-	err      error // why it has ended
-	lastErr  error // of a sync
+	mu        host.Mutex // guards the fields below
+	changed   host.Cond
+	holdings  queue.Holdings
+	channels  map[uint64]*Channel
+	seats     []*seat
+	line      []*seat // those that may have credit, in turn
+	announced uint64  // the seatings that the leader knows of
+	gets      []*pendingGet
+	flushTo   uint64 // the latest sync that a channel waits for
+	dealing   bool   // the sync in flight may bring messages
+	usedAt    host.Time
+	closed    bool  // it takes no new user
+	err       error // why it has ended
+	lastErr   error // of a sync
 }
 
 func (fs *feeds) init(s *Service) {
@@ -156,12 +159,6 @@ func (f *feed) lineUp(t *seat) {
 	f.parker.Unpark()
 }
 
-func (f *feed) enterLine(t *seat, place int) {
-	if !t.inLine && !t.left {
-		t.inLine, f.line = true, slices.Insert(f.line, place, t)
-	}
-}
-
 // unseat returns the sync that gives back what is on its way to the seat, or 0.
 func (f *feed) unseat(t *seat) uint64 {
 	f.mu.Lock()
@@ -169,6 +166,7 @@ func (f *feed) unseat(t *seat) uint64 {
 	isSeat := func(other *seat) bool { return other == t }
 	f.seats, f.line = slices.DeleteFunc(f.seats, isSeat), slices.DeleteFunc(f.line, isSeat)
 	t.left, f.usedAt = true, f.s.h.Now()
+	f.seatings.Add(1)
 	f.parker.Unpark()
 	if !f.dealing {
 		return 0

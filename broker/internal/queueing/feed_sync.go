@@ -38,8 +38,9 @@ func (f *feed) run(sc *host.Scope) error {
 // sync calls the leader once, and deals what it responds. The credit is read before the settlements, so that a message
 // whose release has freed credit is the next to come.
 func (f *feed) sync(sc *host.Scope) (left bool, _ error) {
-	hold := &holdRequest{holder: f.id, leaderEpoch: f.leaderEpoch}
-	bids := f.collectBids(hold)
+	seatings := f.seatings.Load()
+	bids, sum := f.collectBids()
+	hold := &holdRequest{holder: f.id, leaderEpoch: f.leaderEpoch, bid: sum}
 	gets, needed := f.beginSync(hold)
 	if !needed {
 		return false, nil
@@ -50,16 +51,16 @@ func (f *feed) sync(sc *host.Scope) (left bool, _ error) {
 		protocol.Enter(f.s.h, protocol.QueueSettling)
 	}
 	got, err := f.s.call(sc, r, f.key.partition)
-	if err == nil && (got.hold == nil || len(got.deliveries) > hold.credit+hold.gets) {
+	if err == nil && (got.hold == nil || len(got.deliveries) > hold.bid.Credit+hold.gets) {
 		err = replica.Explain(replica.ErrUnknownOutcome, errMalformed.Error())
 	}
 	if err != nil {
 		f.offer(bids, nil)
 		return false, err
 	}
-	verdict, deliveries := f.endSync(got, gets)
-	f.syncedAt, f.asked = f.s.h.Now(), hold.credit-len(deliveries)
-	if hold.credit > 0 {
+	verdict, deliveries := f.endSync(got, gets, seatings)
+	f.syncedAt, f.asked = f.s.h.Now(), hold.bid.Room-len(deliveries)
+	if hold.bid.Credit > 0 {
 		f.dry = len(deliveries) == 0
 	}
 	f.offer(bids, deliveries)
@@ -78,73 +79,19 @@ func (f *feed) sync(sc *host.Scope) (left bool, _ error) {
 	return hold.leave && verdict == queue.Synced, nil
 }
 
-// collectBids takes the first seats out of the line. Those without credit stay out until they are woken.
-func (f *feed) collectBids(hold *holdRequest) (bids []bid) {
-	now := f.s.h.Now()
-	waiting := f.refreshLine(now)
-	for ; waiting > 0 && len(bids) < bidsMax; waiting-- {
-		t := f.firstInLine()
-		if t == nil {
-			break
-		}
-		switch credit := t.credit(now); {
-		case credit.Messages > 0:
-			bids = append(bids, bid{seat: t, credit: min(credit.Messages, BatchMax)})
-			hold.consumers += max(credit.Weight, 1)
-		case credit.RetryAfter > 0:
-			f.retryAt = min(f.retryAt, now.Add(credit.RetryAfter))
-		}
-	}
-	hold.consumers += waiting
-	for i := range bids {
-		if waiting > 0 { // the others get theirs before anyone gets a second
-			bids[i].credit = 1
-		}
-		hold.credit += bids[i].credit
-	}
-	return bids
-}
-
-// refreshLine returns how many seats to ask.
-func (f *feed) refreshLine(now host.Time) int {
-	draining := f.s.deps.Supervisor.Draining()
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if now >= f.retryAt {
-		f.retryAt = now.Add(syncEvery)
-		for _, t := range f.seats {
-			f.enterLine(t, len(f.line))
-		}
-	}
-	if draining {
-		return 0
-	}
-	return len(f.line)
-}
-
-func (f *feed) firstInLine() *seat {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if len(f.line) == 0 {
-		return nil
-	}
-	t := f.line[0]
-	t.inLine, f.line = false, slices.Delete(f.line, 0, 1)
-	return t
-}
-
 // beginSync completes a request, unless there is nothing to say or to ask.
 func (f *feed) beginSync(hold *holdRequest) (gets []*pendingGet, needed bool) {
 	now, draining := f.s.h.Now(), f.s.deps.Supervisor.Draining()
 	called := f.called.Swap(false) || now.Sub(f.syncedAt) >= syncEvery
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	called = called || f.seatings.Load() > f.announced
 	f.gets = slices.DeleteFunc(f.gets, func(g *pendingGet) bool { return g.done })
 	hold.gets, hold.flush = len(f.gets), f.flushTo > f.holdings.Stored()
-	unused := len(f.seats)+hold.gets+hold.credit == 0 && f.holdings.Held() == 0
+	unused := len(f.seats)+hold.gets+hold.bid.Credit == 0 && f.holdings.Held() == 0
 	f.closed = f.closed || unused && (draining || !f.holdings.Unstored() && now.Sub(f.usedAt) >= feedLinger)
-	hold.leave, f.dealing = f.closed, hold.credit > 0
-	if hold.credit+hold.gets+f.asked == 0 && !called && !hold.flush && !hold.leave && !f.holdings.HasNews() {
+	hold.leave, f.dealing = f.closed, hold.bid.Credit > 0
+	if hold.bid.Credit+hold.gets+f.asked == 0 && !called && !hold.flush && !hold.leave && !f.holdings.HasNews() {
 		return nil, false
 	}
 	hold.Sync = f.holdings.Begin()
@@ -152,7 +99,7 @@ func (f *feed) beginSync(hold *holdRequest) (gets []*pendingGet, needed bool) {
 }
 
 // endSync serves the gets of a request, and returns the other deliveries.
-func (f *feed) endSync(got *response, gets []*pendingGet) (queue.Verdict, []Delivery) {
+func (f *feed) endSync(got *response, gets []*pendingGet, seatings uint64) (queue.Verdict, []Delivery) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	verdict := f.holdings.End(got.hold.SyncResult)
@@ -160,6 +107,7 @@ func (f *feed) endSync(got *response, gets []*pendingGet) (queue.Verdict, []Deli
 		return verdict, nil
 	}
 	f.leaderEpoch, f.lastErr = got.hold.leaderEpoch, nil
+	f.announced = seatings
 	f.changed.Broadcast()
 	deliveries := got.deliveries
 	for i := range deliveries {
@@ -196,6 +144,7 @@ func (f *feed) offer(bids []bid, deliveries []Delivery) {
 	kept := 0
 	for i := range bids {
 		if b := bids[(next+i)%len(bids)]; len(b.dealt) > 0 {
+			b.seat.rank.Active = b.seat.rank.Since != 0
 			f.enterLine(b.seat, len(f.line))
 		} else {
 			f.enterLine(b.seat, min(kept, len(f.line)))

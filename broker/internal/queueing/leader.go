@@ -113,6 +113,8 @@ func (l *leader) serve(sc *host.Scope, body []byte) ([]byte, error) {
 		out.deliveries, out.limit, err = c.receive(sc)
 	case opSync:
 		err = c.sync(sc, &out)
+	case opAdmit:
+		out.admitted, err = c.admit(sc)
 	case opReset:
 		err = c.unitOf(c.first).reset(sc, r.end)
 	case opCallBack:
@@ -177,13 +179,15 @@ type search struct {
 	max, maxBytes int // that are left
 	leaseMs       int64
 	until         host.Time
-	counts        bool // it fills available, and not found
+	counts        bool    // it fills available, and not found
+	admit         []int64 // see queue.Scan
 	// For queue.Hold:
 	holder   *queue.Holding
 	sequence uint64
 
 	found     []Delivery
 	available int64
+	admitted  []bool
 	limit     queue.Limit // that has kept it from finding any
 	moves     int         // that it has begun
 	wakeAt    int64       // see queue.Scan

@@ -156,7 +156,9 @@ func (u *unit) beginMove(m move, synced error) {
 		if m.home && errors.Is(err, replica.ErrUnknownPartition) && !u.exists(m.to.Topic) {
 			err = nil // it goes with its queue
 		}
-		if errors.Is(err, errUnroutable) {
+		if errors.Is(err, ErrFull) { // as in RabbitMQ, the limit of its next queue drops it
+			err = nil
+		} else if errors.Is(err, errUnroutable) {
 			err = nil
 			u.Counters.Unroutable.Add(1)
 		} else if err == nil && m.dead {

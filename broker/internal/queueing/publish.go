@@ -45,7 +45,9 @@ type gathering struct {
 }
 
 func (g *gathering) copied(_ int, _ int64, err error) {
-	if err != nil && !errors.Is(err, replica.ErrUnknownPartition) { // that copy goes with its queue
+	if errors.Is(err, ErrFull) { // it must not hide a failure
+		g.failure.CompareAndSwap(nil, new(ErrFull))
+	} else if err != nil && !errors.Is(err, replica.ErrUnknownPartition) { // that copy goes with its queue
 		g.failure.Store(new(translate(err)))
 	}
 	if g.left.Add(-1) > 0 {
@@ -86,7 +88,7 @@ func (g *gathering) send(id metadata.UUID, delayMs int64) {
 		record = delayedCopy(record, to, delayMs, g.s.wall())
 		to = forward.Partition{Topic: g.waiting.delays, Index: delayLevel(delayMs)}
 	}
-	g.s.deps.Forwarder.Publish(&forward.Publication{To: to, Records: []batch.Record{record}, Done: g.copied})
+	g.s.gates.publish(&forward.Publication{To: to, Records: []batch.Record{record}, Done: g.copied})
 }
 
 // delayedCopy returns a record for the delay topic. Its x-delay is negated, so that no exchange delays it again.

@@ -40,6 +40,9 @@ func (r *Routes) Route(names tenant.Namespace, exchange string, m *Message) (Tar
 	if err := w.run(names, exchange); err != nil {
 		return Targets{}, err
 	}
+	if err := r.awaitPriorities(w.now, m.Headers); err != nil {
+		return Targets{}, err
+	}
 	if len(m.Body) > BodyMax {
 		if err := checkLargeBody(slices.Concat(w.now, w.later), len(m.Body)); err != nil {
 			return Targets{}, err

@@ -50,6 +50,7 @@ func (l *leader) policyOf(t *replica.Topic, group string) *policy {
 	p := &policy{settings: q, name: cmp.Or(q.Name, t.Name), relay: t.Internal}
 	p.names = l.Namespace(p.name)
 	p.FIFO, p.MoveExpired = q.FIFO, p.relay
+	p.applyDiscipline()
 	p.MoveEagerly = q.Declared() && host.Buggify(l.h, "broker.queue.spill")
 	if q.DeadLetter != "" {
 		p.deadLetters = l.targets.resolve(q.DeadLetter, q.DeadLetterID, q.Grantor, p.names.Strip(p.name))
@@ -190,14 +191,14 @@ func (u *unit) scan(sc *host.Scope, s *search) error {
 		return err
 	}
 	scan := &queue.Scan{Policy: s.Policy, Mode: s.mode, End: end, Max: s.max, MaxBytes: s.maxBytes, LeaseMs: s.leaseMs}
-	scan.Holder = s.holder
+	scan.Holder, scan.Admit = s.holder, s.admit
 	defer u.endScan(s, scan)
 	for {
 		missing, err := u.advance(s, scan, start)
 		if missing == nil {
 			return err
 		}
-		if s.counts && s.available > 0 { // an estimate will do for the rest
+		if s.counts && s.available > 0 && !s.settings.ReadsArrivals() { // an estimate will do for the rest
 			s.available += scan.Unseen()
 			return nil
 		}
@@ -273,7 +274,7 @@ func (u *unit) advance(s *search, scan *queue.Scan, logStart int64) (*missingRec
 		u.next.moves = append(u.next.moves, u.planMove(s.policy, r, m.Reason, now))
 	}
 	s.moves += len(scan.Moves)
-	if len(scan.Moves) > 0 || u.d.Unstored() >= unstoredMax {
+	if len(scan.Moves) > 0 || u.d.Removed.Overflowed > 0 || u.d.Unstored() >= unstoredMax {
 		u.commitLocked()
 	}
 	if !more {
@@ -307,8 +308,15 @@ func (u *unit) inspect(p *policy, offset, now int64) (queue.Record, bool) {
 	if p.FIFO {
 		out.Key = hashKey(r.Key)
 	}
-	ttl := p.settings.TTL
-	if own := numberHeader(r, headerTTL, 0); own > 0 {
+	if p.Prioritized || u.d.Listed() > 0 {
+		out.Priority = rankOf(p.settings, r.Headers)
+	}
+	if p.settings.Discipline.MaxBytes.Set {
+		out.Weight = int64(len(r.Value))
+	}
+	ttl, own := p.settings.TTL, numberHeader(r, headerTTL, -1)
+	out.Immediate = own == 0 || p.settings.Discipline.Immediate
+	if own > 0 {
 		ttl = min(own, cmp.Or(ttl, own))
 	}
 	if ttl > 0 {
@@ -333,6 +341,13 @@ func (u *unit) deliveryOf(r *batch.Record, lease queue.Lease, now int64) Deliver
 
 // endScan drops the windows that are used up, or that the broker has no memory for.
 func (u *unit) endScan(s *search, scan *queue.Scan) {
+	s.admitted = scan.Admitted
+	if scan.Behind {
+		u.partition.VisitQueueBy(u.wall() + promptVisitMs)
+	}
+	if scan.Unordered {
+		u.NoteStall(s.name, "has too long a backlog to order by priority, and delivers its oldest messages first")
+	}
 	wakeAt := scan.WakeAt
 	if scan.WantsMoveDelayed {
 		u.createDelayTopic(s.names)

@@ -34,6 +34,9 @@ func (s *Service) Send(sc *host.Scope, name string, messages []Message) ([]Sent,
 	if err != nil {
 		return nil, err
 	}
+	if err := s.prepareForPriorities(sc, t, messages); err != nil {
+		return nil, err
+	}
 	results := s.send(sc, t, queueOf(t), messages)
 	mayBeStored := func(m Sent) bool { return m.Err == nil || errors.Is(m.Err, replica.ErrUnknownOutcome) }
 	lost := slices.IndexFunc(results, func(m Sent) bool { return errors.Is(m.Err, ErrNotFound) })
@@ -120,7 +123,9 @@ func (s *Service) recordOf(q *topicconfig.Queue, m *Message) batch.Record {
 	if delay > 0 && !q.FIFO {
 		r.Headers = append(r.Headers, newNumberHeader(headerDelay, delay))
 	}
-	if m.TTL > 0 {
+	if m.Immediate && s.hasDeliveryLevel() {
+		r.Headers = append(r.Headers, newNumberHeader(headerTTL, 0))
+	} else if m.TTL > 0 {
 		r.Headers = append(r.Headers, newNumberHeader(headerTTL, min(m.TTL, ttlMax).Milliseconds()))
 	}
 	if q.FIFO {

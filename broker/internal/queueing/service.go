@@ -68,12 +68,14 @@ type Service struct {
 	filters       map[string]func(string) (Matcher, error) // constant once the broker starts
 	leveled       atomic.Bool                              // the cluster has the feature level
 	delivering    atomic.Bool                              // it has metadata.LevelDelivery
+	prioritizing  atomic.Bool                              // a task of awaitPriorities runs
 	rotation      atomic.Uint64
 
 	turns   turns
 	leader  leader
 	routes  Routes
 	feeds   feeds
+	gates   gates
 	wakeups wakeups
 	targets targets
 }
@@ -84,6 +86,7 @@ func New(deps Deps) *Service {
 	s.Counters, s.Groups, s.targets = deps.Counters, Groups{s}, targets{s}
 	s.stalls.h, s.count = s.h, &deps.Counters.Stalls
 	s.feeds.init(s)
+	s.gates.init(s)
 	s.wakeups.init(s)
 	s.Transactions.init(s)
 	s.MoveTasks.init(s)

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/weirmq/weir/broker/internal/delivery/queue"
 	"github.com/weirmq/weir/broker/internal/forward"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/host"
@@ -14,6 +15,9 @@ import (
 
 // Subscription delivers the messages of a queue to a Consumer.
 type Subscription struct {
+	// Priority is set before it starts. It gets messages only while no consumer with a higher one has credit.
+	Priority int32
+
 	ch       *Channel
 	queue    Queue
 	consumer Consumer
@@ -31,6 +35,7 @@ type Subscription struct {
 type seat struct {
 	sub  *Subscription
 	feed *feed
+	rank queue.Rank // only Active changes, under feed.mu
 
 	waitsAt *turnstile // guarded by the channel's mutex
 	// Guarded by feed.mu.
@@ -141,12 +146,37 @@ func (sub *Subscription) Refresh(sc *host.Scope) error {
 	for err == nil && len(sub.seats) < len(topic.Partitions) {
 		sub.queue.ID = topic.ID
 		err = sub.ch.join(r, int32(len(sub.seats)), func(f *feed) {
-			t := &seat{sub: sub, feed: f}
+			t := &seat{sub: sub, feed: f, rank: sub.rankIn(topic)}
 			sub.seats, f.seats = append(sub.seats, t), append(f.seats, t)
+			f.seatings.Add(1)
 			f.lineUp(t)
 		})
 	}
 	return err
+}
+
+func (sub *Subscription) rankIn(t *replica.Topic) queue.Rank {
+	q, rank := queueOf(t), queue.Rank{Priority: sub.Priority}
+	if !q.Discipline.SingleActive {
+		return rank
+	}
+	rank.Since = max(1, sub.ch.s.h.Wall().UnixMicro())
+	if !isQuorum(q) { // as in RabbitMQ
+		rank.Priority = 0
+	}
+	return rank
+}
+
+// Announce may precede Start, which reports its errors. It begins the deliveries, and waits until the leader knows the
+// consumer's credit, so that a message which is published next finds it waiting.
+func (sub *Subscription) Announce(sc *host.Scope) {
+	s := sub.ch.s
+	if !s.hasDeliveryLevel() || sub.Refresh(sc) != nil {
+		return
+	}
+	f := sub.seats[0].feed
+	announced := func(*queue.Holdings) uint64 { return f.announced }
+	_ = f.await(sc, announced, f.seatings.Load(), s.h.Now().Add(collectTimeout)) // a client can subscribe in an outage
 }
 
 // Leave follows Start and every Refresh. An Offer may still be under way, which the channel's next Flush waits for.
@@ -244,6 +274,7 @@ func (t *seat) endTurnLocked() {
 type bid struct {
 	seat   *seat
 	credit int
+	weight int // see Credit
 	dealt  []Delivery
 }
 

@@ -60,6 +60,7 @@ type Settings struct {
 	DeadLetter DeadLetter
 	DeadRoute  DeadRoute // instead of DeadLetter
 	Lifetime   Lifetime
+	Discipline Discipline
 	Grantor    Grantor // who sets DeadLetter; it is never returned
 
 	// Tags belong to users, and Attributes to front ends. Neither is interpreted.
@@ -68,10 +69,12 @@ type Settings struct {
 
 // Settings that are stored as they are.
 type (
-	DeadRoute = topicconfig.DeadRoute
-	Lifetime  = topicconfig.Lifetime
-	Owner     = topicconfig.Owner
-	Grantor   = topicconfig.Grantor
+	DeadRoute  = topicconfig.DeadRoute
+	Lifetime   = topicconfig.Lifetime
+	Discipline = topicconfig.Discipline
+	Bound      = topicconfig.Bound
+	Owner      = topicconfig.Owner
+	Grantor    = topicconfig.Grantor
 )
 
 // DeadLetter says where the messages go that a queue gives up. While that queue is deleted, messages stay however often
@@ -151,6 +154,8 @@ type Message struct {
 	DedupID string
 	// TTL, unless 0, shortens the queue's. A plain topic keeps the record regardless.
 	TTL time.Duration
+	// Immediate replaces TTL from feature level 7: the message reaches only a consumer that is waiting for it.
+	Immediate bool
 }
 
 // MessageID identifies a message. It stays the same through redeliveries, delays and dead-letter queues.

@@ -32,6 +32,7 @@ const (
 	opSync
 	opCallBack
 	opReset
+	opAdmit
 )
 
 // request is a call at a leader. Each operation leaves the fields of the others zero.
@@ -55,16 +56,18 @@ type request struct {
 	extended bool // it has the fields below, and asks for an extended response; from feature level 7
 	rules    Rules
 	hold     *holdRequest
+	weights  []int64 // of the messages to admit
 }
 
 // holdRequest is the sync of a holder. For opCallBack it has only the holder.
 type holdRequest struct {
 	holder queue.Holder
 	queue.Sync
-	leaderEpoch             int32 // in which it last synced
-	credit, consumers, gets int
-	flush                   bool // it waits for its settlements to be stored
-	leave                   bool
+	leaderEpoch int32 // in which it last synced
+	bid         queue.Bid
+	gets        int
+	flush       bool // it waits for its settlements to be stored
+	leave       bool
 }
 
 type holdResponse struct {
@@ -84,6 +87,7 @@ type response struct {
 	extended bool // it has the fields below, and Uncertain and EarlierCount of the deliveries
 	limit    queue.Limit
 	hold     *holdResponse
+	admitted []bool
 }
 
 // verdict is the outcome of an Ack.
@@ -164,6 +168,7 @@ func codeRequest(c *fieldcodec.Coder, r *request) {
 	if c.Extension(&r.extended) {
 		codeRules(c, &r.rules)
 		fieldcodec.Optional(c, &r.hold, codeHoldRequest)
+		fieldcodec.List(c, &r.weights, fieldcodec.Number)
 	}
 	c.Require(r.hold != nil || r.op != opSync && r.op != opCallBack)
 }
@@ -205,12 +210,16 @@ func codeHoldRequest(c *fieldcodec.Coder, r *holdRequest) {
 	c.Flag(&r.Report)
 	fieldcodec.List(c, &r.Held, codeRange)
 	fieldcodec.Number(c, &r.leaderEpoch)
-	fieldcodec.Number(c, &r.credit)
-	fieldcodec.Number(c, &r.consumers)
+	fieldcodec.Number(c, &r.bid.Credit)
+	fieldcodec.Number(c, &r.bid.Consumers)
+	fieldcodec.Number(c, &r.bid.Room)
+	fieldcodec.Number(c, &r.bid.Priority)
+	fieldcodec.Number(c, &r.bid.Since)
+	c.Flag(&r.bid.Active)
 	fieldcodec.Number(c, &r.gets)
 	c.Flag(&r.flush)
 	c.Flag(&r.leave)
-	c.Require(r.credit >= 0 && r.gets >= 0)
+	c.Require(r.bid.Credit >= 0 && r.gets >= 0)
 }
 
 func codeHoldResponse(c *fieldcodec.Coder, r *holdResponse) {
@@ -249,6 +258,7 @@ func codeResponse(c *fieldcodec.Coder, r *response) {
 	fieldcodec.Number(c, &r.limit)
 	c.Require(r.limit <= queue.MemoryLimit)
 	fieldcodec.Optional(c, &r.hold, codeHoldResponse)
+	fieldcodec.List(c, &r.admitted, (*fieldcodec.Coder).Flag)
 	for i := range r.deliveries {
 		c.Flag(&r.deliveries[i].Uncertain)
 		fieldcodec.Number(c, &r.deliveries[i].EarlierCount)

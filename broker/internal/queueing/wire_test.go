@@ -22,7 +22,7 @@ var (
 		},
 		records:  []batch.Record{{Value: []byte("v"), Headers: sampleHeaders}},
 		extended: true, rules: Rules{YieldAfter: 1, RetriesFirstEvery: 2, LeasesMax: 3, HeadFirst: true},
-		hold: &holdRequest{holder: queue.Holder{Broker: 1, Epoch: 2, Session: -3}, credit: 4, flush: true, Sync: queue.Sync{
+		hold: &holdRequest{holder: queue.Holder{Broker: 1, Epoch: 2, Session: -3}, flush: true, Sync: queue.Sync{
 			Sequence: 5, Held: []queue.Range{{End: 6}}, Settlements: []queue.Settlement{{Range: queue.Range{End: 7}, Count: 8}},
 		}},
 	}

@@ -73,7 +73,7 @@ func (p *Partition) reviewQueueLocked() {
 func (p *Partition) noteQueueAppendLocked() {
 	switch q := p.config.Queue; {
 	case q == nil:
-	case q.DeadRoute.Enabled: // each message may have a TTL of its own
+	case q.ReadsArrivals(), q.DeadRoute.Enabled: // each message may have a TTL of its own
 		p.visitQueueLocked(p.ps.h.Wall().UnixMilli() + queueVisitDelayMs)
 	case q.TTL > 0:
 		p.visitQueueLocked(p.ps.h.Wall().UnixMilli() + max(q.TTL, queueVisitDelayMs))

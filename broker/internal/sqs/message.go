@@ -84,6 +84,7 @@ type message struct {
 	attributes, system []attribute
 	group, dedupID     string
 	delay              *time.Duration
+	priority           int64 // of MNS; 0 if it names none
 	// err is why the message cannot be sent. In a batch, the others still are.
 	err error
 }
@@ -159,6 +160,9 @@ func (m *message) record() bus.Message {
 	r := bus.Message{Body: m.body, Delay: m.delay, DedupID: m.dedupID}
 	if m.group != "" {
 		r.Key = []byte(m.group)
+	}
+	if m.priority != 0 && m.priority != bus.DefaultPriority {
+		r.Headers = append(r.Headers, batch.Header{Key: bus.HeaderPriority, Value: []byte(decimal(m.priority))})
 	}
 	extras := url.Values{}
 	for _, a := range m.attributes {

@@ -15,8 +15,6 @@ import (
 const (
 	mnsBatchMax      = 16
 	mnsPropertiesMax = 50
-	// defaultPriority is the only one that weir has.
-	defaultPriority = "8"
 )
 
 // propertyTypes maps the types of MNS to those that are stored.
@@ -97,8 +95,9 @@ func parseQueueMessage(e *element) message {
 		delay, err := parseNumber(codeInvalid, "DelaySeconds", e.value("DelaySeconds"), 0, mnsDelayMax)
 		m.delay, m.err = new(time.Duration(delay)*time.Second), cmp.Or(m.err, err)
 	}
-	if cmp.Or(e.value("Priority"), defaultPriority) != defaultPriority {
-		m.err = codeUnsupported.errorf("weir has no priorities; leave Priority at its default of %s", defaultPriority)
+	if text := e.value("Priority"); text != "" {
+		priority, err := parseNumber(codeInvalid, "Priority", text, 1, bus.PriorityMax)
+		m.priority, m.err = priority, cmp.Or(m.err, err)
 	}
 	return m
 }
@@ -206,7 +205,7 @@ func messageElement(d *bus.Delivery, peeked bool) *element {
 	e := branch("Message", identify(mnsID(uuidText(d.ID)), m.body)...)
 	e.add(&element{name: "MessageBody", text: m.body}, leaf("EnqueueTime", decimal(d.SentAt)),
 		leaf("FirstDequeueTime", decimal(cmp.Or(d.FirstReceivedAt, d.SentAt))),
-		leaf("DequeueCount", decimal(int64(d.Count))), leaf("Priority", defaultPriority),
+		leaf("DequeueCount", decimal(int64(d.Count))), leaf("Priority", decimal(bus.PriorityOf(d.Headers))),
 		optional("MessageGroupId", m.group), propertiesElement("UserProperties", "PropertyValue", m.attributes),
 		propertiesElement("SystemProperties", "SystemPropertyValue", system))
 	if !peeked {

@@ -55,7 +55,7 @@ type Throttled struct{ Requests, Nanos atomic.Int64 }
 type QueueCounters struct {
 	Sent, Received atomic.Int64
 	// Each message that leaves a queue counts as one of these.
-	Accepted, DeadLettered, Expired, Rejected, Exhausted, Purged, Trimmed, Unroutable atomic.Int64
+	Accepted, DeadLettered, Expired, Rejected, Exhausted, Purged, Trimmed, Unroutable, Overflowed atomic.Int64
 	// Stalls counts how often a queue has kept messages back.
 	Stalls atomic.Int64
 }

@@ -93,7 +93,7 @@ func (l *lifecycle) amqpMistakes() {
 		code   wire.Code
 		method wire.Method
 	}{
-		{wire.PreconditionFailed, declare("x-max-length", one)},
+		{wire.PreconditionFailed, declare("x-max-age", one)},
 		{wire.PreconditionFailed, declare("x-expires", wire.String("soon"))},
 		{wire.PreconditionFailed, declare("x-delivery-limit", wire.String("one"))},
 		{wire.PreconditionFailed, declare("x-dead-letter-routing-key", wire.String("a"))},

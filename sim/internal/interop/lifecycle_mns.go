@@ -115,7 +115,7 @@ func (l *lifecycle) mnsMistakes() {
 		{"MalformedXML", "POST" + messages, element("Message", element("MessageBody", "<a/>"))},
 		{invalid, "POST" + messages, element("Messages", "")},
 		{invalid, "POST" + messages, with(element("Colour", "red"))},
-		{invalid, "POST" + messages, with(element("Priority", "1"))},
+		{invalid, "POST" + messages, with(element("Priority", "17"))},
 		{invalid, "POST" + messages, with(element("UserProperties", property("BINARY")))},
 		{invalid, "POST" + messages, with(element("UserProperties", property("STRING")+property("STRING")))},
 		{"MissingReceiptHandle", "PUT" + messages, ""},

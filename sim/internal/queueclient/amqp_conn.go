@@ -34,6 +34,8 @@ type AMQPClient struct {
 	idled     bool          // it was silent for a whole heartbeat interval
 	published uint64        // on it
 	inbox     []amqpMessage // that arrived while the client waited for something else
+
+	expectsNacks bool // its queue may be full
 }
 
 // amqpMessage is a method, with its body if it has one.
@@ -147,7 +149,7 @@ func (c *AMQPClient) await(ids ...wire.MethodID) *amqpMessage {
 		switch {
 		case m == nil:
 		case slices.Contains(ids, m.ID):
-			if m.ID == wire.BasicNack {
+			if m.ID == wire.BasicNack && !c.expectsNacks {
 				c.unavailable("basic.nack")
 			}
 			return m

@@ -44,7 +44,56 @@ type Queue struct {
 	Lifetime  Lifetime  `json:"lifetime,omitzero"`
 	Consumed  bool      `json:"consumed,omitempty"` // it has had a consumer, and its Lifetime depends on consumers
 	Bindings  []Binding `json:"bindings,omitempty"`
+
+	Discipline Discipline `json:"discipline,omitzero"`
+	// Prioritized is set by the first message with a priority in an MNS queue or a quorum queue. Those declare no
+	// priorities, and most never have to pay for them.
+	Prioritized bool `json:"prioritized,omitempty"`
 }
+
+// Discipline is which messages a queue keeps, and who gets which first. It is fixed when AMQP declares the queue, and
+// stored from feature level 7.
+type Discipline struct {
+	MaxPriority  Bound  `json:"maxPriority,omitzero"`
+	MaxLength    Bound  `json:"maxLength,omitzero"`
+	MaxBytes     Bound  `json:"maxBytes,omitzero"`  // of the bodies
+	Overflow     string `json:"overflow,omitempty"` // "" acts as DropHead
+	SingleActive bool   `json:"singleActive,omitempty"`
+	Immediate    bool   `json:"immediate,omitempty"` // its TTL is 0, for which Queue.TTL stands in
+}
+
+// The values of Discipline.Overflow.
+const (
+	DropHead         = "drop-head"
+	RejectPublish    = "reject-publish"
+	RejectPublishDLX = "reject-publish-dlx"
+)
+
+// Bound is an optional limit, which may be 0.
+type Bound struct {
+	Set bool  `json:"set"`
+	Max int64 `json:"max"`
+}
+
+// Or returns the limit, or none without one.
+func (b Bound) Or(none int64) int64 {
+	if b.Set {
+		return b.Max
+	}
+	return none
+}
+
+// Limited reports whether the queue has a length limit.
+func (d *Discipline) Limited() bool { return d.MaxLength.Set || d.MaxBytes.Set }
+
+// Rejects reports whether the queue refuses messages when it is full.
+func (d *Discipline) Rejects() bool { return d.Limited() && d.Overflow != "" && d.Overflow != DropHead }
+
+// HasPriorities reports whether messages can overtake earlier ones.
+func (q *Queue) HasPriorities() bool { return q.Prioritized || q.Discipline.MaxPriority.Max > 0 }
+
+// ReadsArrivals reports whether the leader looks at each message as it arrives.
+func (q *Queue) ReadsArrivals() bool { return q.HasPriorities() || q.Discipline.Limited() }
 
 // DeadRoute sends rejected and expired messages through an exchange. Its names are those that the queue's tenant uses.
 type DeadRoute struct {

@@ -20,7 +20,7 @@ var (
 const moveRetryMs = 5000
 
 // Removals count the records that were finished without a copy, by reason.
-type Removals struct{ Accepted, Expired, Rejected, Exhausted, Purged, Trimmed int64 }
+type Removals struct{ Accepted, Expired, Rejected, Exhausted, Purged, Trimmed, Overflowed int64 }
 
 // Dispatcher decides which records of one log are delivered, delayed, dropped or moved elsewhere.
 type Dispatcher struct {
@@ -36,6 +36,8 @@ type Dispatcher struct {
 	movingBytes    int
 	indexed        int64 // with Policy.FIFO, the keys of the records below it are known
 	takes          int64 // scans so far with the mode Take
+	arrived        int64 // the end of the log at the latest Reserve
+	admissions     admissions
 }
 
 // NewDispatcher continues from a Ledger, which it takes over.
@@ -73,7 +75,7 @@ func (d *Dispatcher) Memory() int {
 // Count classifies the unfinished records below Next, as of the latest Scan. Rejected ones are on their way out.
 func (d *Dispatcher) Count() (visible, inFlight, delayed int64) {
 	inFlight, delayed = d.leased.size+d.Holds.all.size, d.delayed.size
-	return d.open.size - inFlight - delayed - d.rejected.size, inFlight, delayed
+	return d.open.size - inFlight - delayed - d.rejected.size - d.backlog.leaving.size, inFlight, delayed
 }
 
 // HasHidden reports whether any record waits for the end of a lease or a delay, or to move again.
@@ -98,7 +100,8 @@ func (d *Dispatcher) overwrite(change Entry) {
 	for old := range d.leases.within(change.Range) {
 		d.remove(Entry{old.Range, old.value}, change.Lease)
 	}
-	d.ready.remove(change.Range)
+	d.withdraw(change.Range)
+	d.backlog.leaving.remove(change.Range)
 	d.Apply(change)
 	if change.Count >= 0 {
 		d.add(change)

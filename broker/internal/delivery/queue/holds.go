@@ -1,7 +1,6 @@
 package queue
 
 import (
-	"cmp"
 	"slices"
 
 	"github.com/weirmq/weir/host"
@@ -64,10 +63,10 @@ type Holding struct {
 
 	held offsetSet
 
-	credit, consumers int
-	askedAt           int64 // Unix milliseconds
-	dealt             int   // of credit
-	dealtAt           host.Time
+	bid     Bid
+	askedAt int64 // Unix milliseconds
+	dealt   int   // of credit
+	dealtAt host.Time
 }
 
 // Holds are the records that holders have, and their turns for more.
@@ -145,7 +144,7 @@ func (hs *Holds) take(h *Holding, r Range) {
 	d.extend(r.Start)
 	d.open.add(r)
 	d.Next = max(d.Next, r.End)
-	d.ready.remove(r)
+	d.withdraw(r)
 	d.yielded.remove(r)
 }
 
@@ -197,70 +196,4 @@ func (hs *Holds) Evict(id Holder, logEnd int64) {
 	hs.drop(h, everything)
 	hs.list = slices.Concat(hs.list[:i], hs.list[i+1:])
 	d.Holders, d.summaryChanged = slices.Concat(d.Holders[:i], d.Holders[i+1:]), true
-}
-
-// Ask sets how many records the holder's consumers can take, and how many of them can take any.
-func (h *Holding) Ask(credit, consumers int, now int64) {
-	if h.credit == 0 {
-		h.askedAt = now
-	}
-	h.credit, h.consumers, h.dealt = credit, max(consumers, 1), min(h.dealt, credit)
-}
-
-// Dealt returns how many records are the holder's share.
-func (h *Holding) Dealt() int { return h.dealt }
-
-// Collected ends a share, of which the holder has got n records.
-func (h *Holding) Collected(n int, now int64) {
-	h.credit, h.dealt, h.askedAt = max(0, h.credit-n), 0, now
-}
-
-// Demand is what the holders have asked for.
-type Demand struct {
-	Holders, Credit, Dealt int
-	Since                  int64 // see Scan.AwaitedSince
-}
-
-// Demand sums up the holders that have credit.
-func (hs *Holds) Demand() (sum Demand) {
-	for _, h := range hs.list {
-		if h.credit > 0 {
-			sum.Holders++
-			sum.Credit += h.credit
-			sum.Dealt += h.dealt
-			sum.Since = min(h.askedAt, cmp.Or(sum.Since, h.askedAt))
-		}
-	}
-	return sum
-}
-
-// Deal shares out so many available records, one for each consumer in turn, and returns the holders that had no share
-// before. A share names no records, so each holder gets those that are first when it comes.
-func (hs *Holds) Deal(available int64, now host.Time) (called []Holder) {
-	demand := hs.Demand()
-	for left := int(min(available, int64(demand.Credit))) - demand.Dealt; left > 0; {
-		h := hs.list[hs.turn%len(hs.list)]
-		n := min(left, h.credit-h.dealt, h.consumers-hs.turnUsed)
-		if n <= 0 {
-			hs.turn, hs.turnUsed = hs.turn+1, 0
-			continue
-		}
-		if h.dealt == 0 {
-			h.dealtAt = now
-			called = append(called, h.Holder)
-		}
-		h.dealt += n
-		hs.turnUsed += n
-		left -= n
-	}
-	return called
-}
-
-// Withdraw takes the share and the credit from the holders that were called before a time, and have not come.
-func (hs *Holds) Withdraw(before host.Time) {
-	for _, h := range hs.list {
-		if h.dealt > 0 && h.dealtAt <= before {
-			h.credit, h.dealt = 0, 0
-		}
-	}
 }

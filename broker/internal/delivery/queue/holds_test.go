@@ -135,9 +135,9 @@ func register(d *Dispatcher, session int64) *Holding {
 func TestEachConsumerGetsItsTurn(t *testing.T) {
 	d := NewDispatcher(Ledger{})
 	three, one, full := register(d, 1), register(d, 2), register(d, 3)
-	three.Ask(750, 3, 1)
-	one.Ask(250, 1, 1)
-	full.Ask(2, 1, 1)
+	three.Ask(Bid{Credit: 750, Consumers: 3}, 1)
+	one.Ask(Bid{Credit: 250, Consumers: 1}, 1)
+	full.Ask(Bid{Credit: 2, Consumers: 1}, 1)
 	for available := range int64(43) {
 		d.Holds.Deal(available, 1)
 	}

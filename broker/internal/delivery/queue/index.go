@@ -9,6 +9,9 @@ type index struct {
 	// else, whose end adds them again.
 	ready offsetSet
 
+	backlog  backlog
+	reserved offsetSet // see Dispatcher.Reserve
+
 	timers                    rangeMap[*offsetSet] // the hidden records by Lease.Until
 	leased, delayed, rejected offsetSet
 
@@ -129,8 +132,15 @@ func (x *index) reveal(now int64) {
 
 // setAside keeps scans from a record until it changes or is reconsidered.
 func (x *index) setAside(offset int64) {
-	x.ready.remove(one(offset))
+	x.withdraw(one(offset))
 	x.yielded.remove(one(offset))
+}
+
+// withdraw takes records out of the line.
+func (x *index) withdraw(r Range) {
+	x.unlistUnread(r)
+	x.reserved.remove(r)
+	x.ready.remove(r)
 }
 
 func (x *index) dropStaleYields() {
@@ -146,5 +156,5 @@ func (x *index) memory() int {
 	const timerBytes, yieldBytes, groupBytes, keyBytes = 128, 16, 56, 12
 	hidden := x.leased.memory() + x.delayed.memory()
 	return x.ready.memory() + 2*hidden + x.timers.pieces*timerBytes + cap(x.yields)*yieldBytes +
-		len(x.groups)*groupBytes + x.keys*keyBytes
+		len(x.groups)*groupBytes + x.keys*keyBytes + x.backlog.memory()
 }

@@ -48,6 +48,12 @@ type Policy struct {
 	MoveDelayed   bool  // there is a place for delayed records to wait
 	MoveEagerly   bool  // delayed records go there however few they are; for simulations
 	Crowded       bool  // memory is short
+
+	// These exclude FIFO.
+	Prioritized bool    // records go by Record.Priority
+	OldestEvery int64   // unless 0, one delivery in so many is of the oldest record instead
+	Length      *Length // nil for none
+	DropHead    bool    // beyond Length, records leave as expired ones do; otherwise Scan.Admit enforces it
 }
 
 // KeepsRejected reports whether there is a place for rejected records.
@@ -68,8 +74,12 @@ const (
 
 // limit returns what forbids tracking another record.
 func (d *Dispatcher) limit(p *Policy) Limit {
+	runs := d.Runs()
+	if p.Prioritized { // deliveries close the other gaps
+		runs = d.Holds.all.runs()
+	}
 	switch {
-	case p.Crowded && d.leases.pieces+d.Runs()+d.keys >= crowdedEntries:
+	case p.Crowded && d.leases.pieces+runs+d.keys >= crowdedEntries:
 		return MemoryLimit
 	case d.keys >= KeysMax:
 		return KeyLimit

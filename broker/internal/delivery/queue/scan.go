@@ -24,6 +24,10 @@ type Record struct {
 	Size    int
 	Due     int64 // it is not delivered before
 	Expires int64 // 0 is never
+
+	Immediate bool  // it expires unless a consumer had room when it arrived
+	Priority  int16 // higher ones go first
+	Weight    int64 // toward Length.Bytes; 0 without that limit
 }
 
 // Mode is the purpose of a Scan. Every Scan drops, delays and moves the records that it passes.
@@ -47,6 +51,7 @@ const (
 	Expired
 	Delayed
 	Refused // by Dispatcher.Reject
+	Overflowed
 )
 
 // Move asks the caller to append a copy of a record elsewhere, and then to call Dispatcher.Moved.
@@ -73,6 +78,9 @@ type Scan struct {
 	Unconfirmed int64
 	// AwaitedSince, unless 0, is since when a consumer has been waiting. No record expires on its way there.
 	AwaitedSince int64
+	// Admit has the weights of records that are to be appended, and Admitted the verdicts on the first of them.
+	Admit    []int64
+	Admitted []bool
 
 	// Found and Moves are the results of the latest call of Advance. Each entry is one record.
 	Found []Entry
@@ -82,6 +90,9 @@ type Scan struct {
 	// WantsMoveDelayed means that the Scan has stopped for lack of Policy.MoveDelayed.
 	WantsMoveDelayed bool
 	Limit            Limit
+	// Behind means that it has left a part of the backlog unread, and Unordered that it has passed over priorities for
+	// lack of memory.
+	Behind, Unordered bool
 
 	begun    bool
 	at       int64 // in the log
@@ -91,6 +102,11 @@ type Scan struct {
 	bytes    int
 	inOrder  bool // it goes on along the log
 	stopped  bool
+
+	// With a backlog:
+	unlisted []unlisted
+	examined offsetSet // their offsets
+	tidied   int       // records at which a Tidy has stopped
 }
 
 // Unseen returns how many offsets lie beyond those that the Scan has passed.
@@ -114,6 +130,19 @@ func (d *Dispatcher) Advance(s *Scan, log Log, now int64) (missing int64, more b
 		}
 		d.begin(s, now)
 	}
+	// The Policy may be from before the queue got priorities.
+	if s.Prioritized || s.Length != nil || len(d.backlog.levels) > 0 {
+		missing, more = d.advanceListed(s, log, now)
+	} else {
+		missing, more = d.advanceInOrder(s, log, now)
+	}
+	if timer, found := d.timers.from(0); found && !more {
+		s.wakeBy(timer.Start)
+	}
+	return missing, more
+}
+
+func (d *Dispatcher) advanceInOrder(s *Scan, log Log, now int64) (missing int64, more bool) {
 	for !s.stopped {
 		offset, ok := d.candidate(s)
 		if !ok {
@@ -134,9 +163,6 @@ func (d *Dispatcher) Advance(s *Scan, log Log, now int64) (missing int64, more b
 			s.at = offset + 1
 		}
 	}
-	if timer, found := d.timers.from(0); found {
-		s.wakeBy(timer.Start)
-	}
 	return 0, false
 }
 
@@ -144,6 +170,7 @@ func (d *Dispatcher) begin(s *Scan, now int64) {
 	s.begun, s.inOrder = true, true
 	d.reveal(min(now, cmp.Or(s.Unconfirmed, now)))
 	d.dropStaleYields()
+	d.Reserve(s.End)
 	switch s.Mode {
 	case Tidy:
 		d.trackSpent(s.MaxCount)
@@ -294,8 +321,7 @@ func (d *Dispatcher) decide(s *Scan, e Entry, r Record, now int64) {
 	if !invariant.Holds(!d.leased.has(e.Start), invariant.DeliveryTransition) {
 		invariant.Fail(invariant.DeliveryTransition, "a scan at %d takes %v, which is leased", now, e)
 	}
-	awaited := e.Count == 0 && s.AwaitedSince != 0 && s.AwaitedSince < r.Expires
-	switch expired := r.Expires != 0 && r.Expires <= now && !awaited; {
+	switch expired := d.hasExpired(s, e, r, now); {
 	case r.Due > now && e.Count == 0:
 		d.delay(s, e, r, now)
 	case s.Mode == Survey:
@@ -318,8 +344,20 @@ func (d *Dispatcher) decide(s *Scan, e Entry, r Record, now int64) {
 	}
 }
 
+func (d *Dispatcher) hasExpired(s *Scan, e Entry, r Record, now int64) bool {
+	if r.Immediate {
+		return !d.reserved.has(e.Start)
+	}
+	awaited := e.Count == 0 && s.AwaitedSince != 0 && s.AwaitedSince < r.Expires
+	return r.Expires != 0 && r.Expires <= now && !awaited
+}
+
+func (d *Dispatcher) canMove(s *Scan) bool {
+	return len(d.moving) == 0 || !s.Crowded && len(d.moving) < movingMax && d.movingBytes < movingBytesMax
+}
+
 func (d *Dispatcher) move(s *Scan, m Move, r Record) {
-	if len(d.moving) > 0 && (s.Crowded || len(d.moving) >= movingMax || d.movingBytes >= movingBytesMax) {
+	if !d.canMove(s) {
 		s.stopped = true // until a move ends
 		return
 	}

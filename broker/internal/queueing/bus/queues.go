@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/weirmq/weir/broker/batch"
 	"github.com/weirmq/weir/broker/internal/access/acl"
 	"github.com/weirmq/weir/broker/internal/access/quota"
 	"github.com/weirmq/weir/broker/internal/admin"
@@ -270,3 +271,13 @@ func (c Client) Settle(sc *host.Scope, q Queue, acks []Ack) ([]error, error) {
 	}
 	return errs, c.hide(err)
 }
+
+// The priorities of MNS.
+const (
+	HeaderPriority  = queueing.HeaderPriority
+	DefaultPriority = queueing.DefaultPriority
+	PriorityMax     = queueing.PriorityMax
+)
+
+// PriorityOf returns that of a message's headers.
+func PriorityOf(headers []batch.Header) int64 { return queueing.PriorityOf(headers) }

@@ -19,6 +19,7 @@ func collectQueues(n *node.Node, emit emitFunc) {
 	emit(metricQueueRemoved, float64(c.Expired.Load()), "expired")
 	emit(metricQueueRemoved, float64(c.Rejected.Load()), "rejected")
 	emit(metricQueueRemoved, float64(c.Exhausted.Load()), "delivery_limit")
+	emit(metricQueueRemoved, float64(c.Overflowed.Load()), "length_limit")
 	emit(metricQueueRemoved, float64(c.Purged.Load()), "purged")
 	emit(metricQueueRemoved, float64(c.Trimmed.Load()), "retention")
 	emit(metricQueueRemoved, float64(c.Unroutable.Load()), "unroutable")

@@ -1,0 +1,56 @@
+package queue
+
+// admissionMs is how long room is kept for an admitted record that does not arrive.
+const admissionMs = 10_000
+
+// Length limits the records that wait for a consumer. A limit below 0 is none.
+type Length struct{ Records, Bytes int64 }
+
+func (l *Length) fits(records, bytes int64) bool {
+	return l == nil || (l.Records < 0 || records <= l.Records) && (l.Bytes < 0 || bytes <= l.Bytes)
+}
+
+// admissions are the records that were admitted, and are not in the log yet. Any record that arrives is taken for the
+// oldest of them.
+type admissions struct {
+	pending []admission
+	bytes   int64
+	end     int64 // of the log, at the latest admission
+}
+
+type admission struct{ weight, until int64 }
+
+func (a *admissions) settle(end, now int64) {
+	for ; len(a.pending) > 0 && (a.end < end || a.pending[0].until <= now); a.end++ {
+		a.bytes -= a.pending[0].weight
+		a.pending = a.pending[1:]
+	}
+	if len(a.pending) == 0 {
+		a.pending = nil
+	}
+	a.end = end
+}
+
+// admit decides about Scan.Admit. It refuses a record only for those that wait, and stops at the first whose fate
+// depends on those that are on their way.
+func (d *Dispatcher) admit(s *Scan, now int64) {
+	a, b := &d.admissions, &d.backlog
+	a.settle(s.End, now)
+	waiting, room := b.counted.size, int64(d.Holds.Demand().Room)-d.reserved.size
+	if s.Behind {
+		waiting += d.ready.size + max(0, s.End-d.Next)
+	}
+	for _, weight := range s.Admit {
+		coming := int64(len(a.pending))
+		switch {
+		case !s.Length.fits(waiting+1, b.bytes+weight):
+			s.Admitted = append(s.Admitted, false)
+		case coming > room && !s.Length.fits(waiting+coming+1, b.bytes+a.bytes+weight):
+			return
+		default:
+			s.Admitted = append(s.Admitted, true)
+			a.pending = append(a.pending, admission{weight, now + admissionMs})
+			a.bytes += weight
+		}
+	}
+}

@@ -1,0 +1,133 @@
+package queue
+
+import (
+	"cmp"
+	"slices"
+)
+
+// backlog lists the visible records of a queue with priorities or a length limit, instead of index.ready. It is not
+// stored: after a load, scans read the records again. A record that returns is also read again, so that no size is kept
+// for each.
+type backlog struct {
+	all    offsetSet
+	levels []*level // highest priority first
+
+	counted offsetSet // all, less those that were reserved for a consumer
+	bytes   int64     // the sum of their Record.Weight
+	stale   bool      // bytes includes records that have left
+
+	leaving offsetSet // moving because the queue was too long
+	read    int       // bytes, since a Scan last went on to deliver
+	taken   int64     // deliveries so far
+}
+
+// level is the records of one priority.
+type level struct {
+	priority int16
+	offsetSet
+}
+
+func (b *backlog) level(priority int16) *level {
+	at, found := slices.BinarySearchFunc(b.levels, priority, func(l *level, priority int16) int {
+		return cmp.Compare(priority, l.priority)
+	})
+	if !found {
+		b.levels = slices.Insert(b.levels, at, &level{priority: priority})
+	}
+	return b.levels[at]
+}
+
+// list moves a ready record to the backlog.
+func (d *Dispatcher) list(offset int64, r Record) {
+	b := &d.backlog
+	d.extend(offset + 1)
+	d.ready.remove(one(offset))
+	b.all.add(one(offset))
+	b.level(r.Priority).add(one(offset))
+	if !d.reserved.has(offset) {
+		b.counted.add(one(offset))
+		b.bytes += r.Weight
+	}
+}
+
+// unlist undoes list.
+func (d *Dispatcher) unlist(offset int64, r Record) {
+	b := &d.backlog
+	if b.counted.has(offset) {
+		b.counted.remove(one(offset))
+		b.bytes -= r.Weight
+	}
+	d.unlistUnread(one(offset))
+}
+
+// unlistUnread makes the listed records of a range ready.
+func (x *index) unlistUnread(r Range) {
+	b := &x.backlog
+	if b.all.size == 0 {
+		return
+	}
+	before := b.counted.size
+	for run := range b.all.within(r) {
+		x.ready.add(run)
+		b.all.remove(run)
+		b.counted.remove(run)
+		for _, l := range b.levels {
+			l.remove(run)
+		}
+	}
+	b.stale = b.stale || b.counted.size < before && b.bytes > 0
+	if b.counted.size == 0 {
+		b.bytes, b.stale = 0, false
+	}
+}
+
+// head returns the first record of the highest priority, leaving out those in skip.
+func (b *backlog) head(skip *offsetSet) (offset int64, found bool) {
+	for _, l := range b.levels {
+		offset, found = l.from(0)
+		for found && skip.has(offset) {
+			offset, found = l.from(skip.gapFrom(offset))
+		}
+		if found {
+			return offset, true
+		}
+	}
+	return 0, false
+}
+
+func (b *backlog) memory() int {
+	const levelBytes = 64
+	bytes := b.all.memory() + b.counted.memory()
+	for _, l := range b.levels {
+		bytes += levelBytes + l.memory()
+	}
+	return bytes
+}
+
+// Listed returns how many records another load would have to read again.
+func (d *Dispatcher) Listed() int64 { return d.backlog.all.size }
+
+// Reserve notes the records that have arrived below end, before the holders' room changes. Those for which a consumer
+// had room are reserved: they count as delivered on arrival, however many arrive in one write (rule 104). A reservation
+// ends with that room.
+func (d *Dispatcher) Reserve(end int64) {
+	room := int64(d.Holds.Demand().Room)
+	if d.reserved.size > room {
+		d.keepReserved(room)
+	}
+	start := max(d.arrived, d.Next)
+	waiting := d.ready.size + d.backlog.all.size + start - d.Next
+	d.reserved.add(Range{start, min(end, start+room-waiting)})
+	d.arrived = max(start, end)
+}
+
+// keepReserved ends all reservations but the first n.
+func (d *Dispatcher) keepReserved(n int64) {
+	for run := range d.reserved.within(everything) {
+		kept := min(n, run.Len())
+		n -= kept
+		run.Start += kept
+		d.reserved.remove(run)
+		d.unlistUnread(run) // the next Scan counts them
+	}
+}

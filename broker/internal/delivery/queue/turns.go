@@ -1,0 +1,162 @@
+package queue
+
+import (
+	"cmp"
+	"math"
+	"slices"
+
+	"github.com/weirmq/weir/host"
+)
+
+// Bid is what a holder asks for.
+type Bid struct {
+	// Credit is how many records one response may have, for so many Consumers. They have the same Priority.
+	Credit, Consumers int
+	// Room is how many records all its consumers could take. While some is left, the holder bids again.
+	Room int
+	Rank
+}
+
+// Rank orders consumers (rule 105).
+type Rank struct {
+	Priority int32
+	// In a queue with a single active consumer: when it subscribed, which is above 0, and whether it has been served.
+	Since  int64
+	Active bool
+}
+
+// Precedes reports whether r is the better choice for the single active consumer.
+func (r Rank) Precedes(other Rank) bool {
+	switch {
+	case r.Priority != other.Priority:
+		return r.Priority > other.Priority
+	case r.Active != other.Active:
+		return r.Active
+	}
+	return r.Since < other.Since
+}
+
+// Ask replaces the holder's bid.
+func (h *Holding) Ask(bid Bid, now int64) {
+	if h.bid.Credit == 0 {
+		h.askedAt = now
+	}
+	bid.Consumers, bid.Room = max(bid.Consumers, 1), max(bid.Room, bid.Credit)
+	h.bid, h.dealt = bid, min(h.dealt, bid.Credit)
+}
+
+// Dealt returns how many records are the holder's share.
+func (h *Holding) Dealt() int { return h.dealt }
+
+// Collected ends a share, of which the holder has got n records.
+func (h *Holding) Collected(n int, now int64) {
+	h.bid.Credit, h.bid.Room = max(0, h.bid.Credit-n), max(0, h.bid.Room-n)
+	h.dealt, h.askedAt = 0, now
+}
+
+// precedence says which holders may be served.
+type precedence struct {
+	priority int32 // the highest that has room
+	single   bool
+	active   *Holding // if single; nil while a consumer that has lost that place holds records
+}
+
+func (hs *Holds) precedence() precedence {
+	p := precedence{priority: math.MinInt32}
+	for _, h := range hs.list {
+		if h.bid.Room > 0 {
+			p.priority = max(p.priority, h.bid.Priority)
+		}
+		if h.bid.Since != 0 && (!p.single || h.bid.Precedes(p.active.bid.Rank)) {
+			p.single, p.active = true, h
+		}
+	}
+	isBusy := func(h *Holding) bool { return h != p.active && h.bid.Active && h.held.size > 0 }
+	if p.single && slices.ContainsFunc(hs.list, isBusy) {
+		p.active = nil
+	}
+	return p
+}
+
+func (p precedence) serves(h *Holding) bool {
+	if p.single {
+		return h == p.active
+	}
+	return h.bid.Priority == p.priority
+}
+
+// Claim reports whether the holder's consumers may be served now. A single consumer is active from then on.
+func (hs *Holds) Claim(h *Holding) bool {
+	p := hs.precedence()
+	h.bid.Active = h.bid.Active || h == p.active
+	return p.serves(h)
+}
+
+// Demand is what the holders have asked for.
+type Demand struct {
+	Holders, Credit, Dealt int   // of those with credit that may be served
+	Since                  int64 // see Scan.AwaitedSince
+	Outranked              int   // the other holders with credit
+	Room                   int   // of all consumers, or of the single active one
+}
+
+// Demand sums up the bids.
+func (hs *Holds) Demand() (sum Demand) {
+	p := hs.precedence()
+	for _, h := range hs.list {
+		if !p.single || p.serves(h) {
+			sum.Room += h.bid.Room
+		}
+		switch {
+		case h.bid.Credit == 0:
+		case p.serves(h):
+			sum.Holders++
+			sum.Credit += h.bid.Credit
+			sum.Dealt += h.dealt
+			sum.Since = min(h.askedAt, cmp.Or(sum.Since, h.askedAt))
+		default:
+			sum.Outranked++
+		}
+	}
+	return sum
+}
+
+// Deal shares out so many available records, one for each consumer in turn, and returns the holders that had no share
+// before. A share names no records, so each holder gets those that are first when it comes.
+func (hs *Holds) Deal(available int64, now host.Time) (called []Holder) {
+	demand, p := hs.Demand(), hs.precedence()
+	for left := int(min(available, int64(demand.Credit))) - demand.Dealt; left > 0; {
+		h := hs.list[hs.turn%len(hs.list)]
+		n := min(left, h.bid.Credit-h.dealt, h.bid.Consumers-hs.turnUsed)
+		if n <= 0 || !p.serves(h) {
+			hs.turn, hs.turnUsed = hs.turn+1, 0
+			continue
+		}
+		if h.dealt == 0 {
+			h.dealtAt = now
+			called = append(called, h.Holder)
+		}
+		h.dealt += n
+		hs.turnUsed += n
+		left -= n
+	}
+	return called
+}
+
+// Withdraw takes the share and the credit from the holders that were called before a time, and have not come.
+func (hs *Holds) Withdraw(before host.Time) {
+	for _, h := range hs.list {
+		if h.dealt > 0 && h.dealtAt <= before {
+			h.bid.Credit, h.bid.Room, h.dealt = 0, 0, 0
+		}
+	}
+}
+
+// Lapse takes the room from the holders that used up their credit before a time, and have not bid again.
+func (hs *Holds) Lapse(before int64) {
+	for _, h := range hs.list {
+		if h.bid.Credit == 0 && h.askedAt <= before {
+			h.bid.Room = 0
+		}
+	}
+}
