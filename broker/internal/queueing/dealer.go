@@ -122,7 +122,9 @@ func (c *leaderCall) intactBelow(end int64) int64 {
 func (u *unit) applySync(r *holdRequest, s *search, intact, end int64, out *holdResponse) {
 	holds := &u.d.Holds
 	wasKnown, isNew := holds.Known(), holds.Find(r.holder) == nil
-	u.d.Reserve(end)
+	if wasKnown {
+		u.d.Reserve(end, u.wall())
+	}
 	out.StateEpoch, out.Stored = u.writer.StateEpoch(), u.stored
 	switch {
 	case r.StateEpoch != out.StateEpoch:
@@ -150,7 +152,9 @@ func (u *unit) applySync(r *holdRequest, s *search, intact, end int64, out *hold
 	u.storeSettlements(h, r)
 	out.Write = h.Settled
 	h.Ask(r.bid, u.wall())
-	u.d.Reserve(end)
+	if holds.Known() {
+		u.d.Reserve(end, u.wall())
+	}
 	if h.Registration > u.stored {
 		h.Awaited = h.Registration
 	} else if holds.Known() {
@@ -234,7 +238,7 @@ func (u *unit) collect(sc *host.Scope, r *holdRequest, s *search) (err error) {
 	share := 0
 	u.do(func() {
 		if u.d.Holds.Claim(s.holder) {
-			share = r.bid.Credit
+			share, s.claimed = r.bid.Credit, r.bid.Credit > 0
 		}
 	})
 	if share > 0 && u.demand().Holders > 1 {

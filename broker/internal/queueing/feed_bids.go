@@ -42,7 +42,8 @@ func (f *feed) collectBids() (bids []bid, sum queue.Bid) {
 
 // sumBids leaves credit only to the bids of the highest priority. So many seats are waiting behind them.
 func sumBids(bids []bid, waiting int) queue.Bid {
-	sum := queue.Bid{Room: waiting, Rank: queue.Rank{Priority: bids[0].seat.rank.Priority}}
+	sum := queue.Bid{Rank: queue.Rank{Priority: bids[0].seat.rank.Priority}}
+	seats := len(bids) + waiting
 	if bids[len(bids)-1].seat.rank.Priority != sum.Priority {
 		waiting = 0
 	}
@@ -63,6 +64,7 @@ func sumBids(bids []bid, waiting int) queue.Bid {
 		sum.Credit += b.credit
 		sum.Consumers += b.weight
 	}
+	sum.Room = sum.Room * seats / len(bids) // those that were not asked are taken to be like the others
 	return sum
 }
 

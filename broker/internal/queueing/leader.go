@@ -184,6 +184,7 @@ type search struct {
 	// For queue.Hold:
 	holder   *queue.Holding
 	sequence uint64
+	claimed  bool // it serves consumers, and not only gets
 
 	found     []Delivery
 	available int64

@@ -182,7 +182,7 @@ func (u *unit) beginMove(m move, synced error) {
 		done(0, -1, replica.Explain(replica.ErrStorage, t.Partitions[m.to.Index].Offline))
 		return
 	}
-	u.deps.Forwarder.Publish(&forward.Publication{To: m.to, Records: []batch.Record{m.copy}, Done: done})
+	u.gates.publish(&forward.Publication{To: m.to, Records: []batch.Record{m.copy}, Done: done})
 }
 
 // endMove reports whether this is the first of a series of failures.

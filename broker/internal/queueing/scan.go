@@ -198,7 +198,7 @@ func (u *unit) scan(sc *host.Scope, s *search) error {
 		if missing == nil {
 			return err
 		}
-		if s.counts && s.available > 0 && !s.settings.ReadsArrivals() { // an estimate will do for the rest
+		if s.counts && s.available > 0 { // an estimate will do for the rest
 			s.available += scan.Unseen()
 			return nil
 		}
@@ -245,6 +245,9 @@ func (u *unit) advance(s *search, scan *queue.Scan, logStart int64) (*missingRec
 	}
 	if h := s.holder; h != nil && (h.Sequence != s.sequence || u.d.Holds.Find(h.Holder) != h) {
 		return nil, errSlow // the holder has given this request up, and would never settle what it takes
+	}
+	if s.claimed && !u.d.Holds.Claim(s.holder) {
+		return nil, errSlow // a better consumer has come while it was reading
 	}
 	now := u.wall()
 	u.noteArrivals(scan.End)

@@ -167,14 +167,17 @@ func (sub *Subscription) rankIn(t *replica.Topic) queue.Rank {
 	return rank
 }
 
-// Announce may precede Start, which reports its errors. It begins the deliveries, and waits until the leader knows the
-// consumer's credit, so that a message which is published next finds it waiting.
+// Announce may precede Start, which reports its errors. It begins the deliveries. Where the fate of the next message
+// depends on this consumer, it also waits until the leader knows its credit, which may take a write.
 func (sub *Subscription) Announce(sc *host.Scope) {
 	s := sub.ch.s
 	if !s.hasDeliveryLevel() || sub.Refresh(sc) != nil {
 		return
 	}
 	f := sub.seats[0].feed
+	if t := s.deps.Topics.ByID(f.key.topic); t == nil || queueOf(t).Discipline == (Discipline{}) && sub.Priority == 0 {
+		return
+	}
 	announced := func(*queue.Holdings) uint64 { return f.announced }
 	_ = f.await(sc, announced, f.seatings.Load(), s.h.Now().Add(collectTimeout)) // a client can subscribe in an outage
 }

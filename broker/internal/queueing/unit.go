@@ -147,6 +147,7 @@ func (u *unit) load(sc *host.Scope, holders []queue.Holder) error {
 	}
 	ended := slices.DeleteFunc(slices.Clone(ledger.Holders), func(h queue.Holder) bool { return !u.epochHasEnded(h) })
 	d := queue.NewDispatcher(ledger)
+	d.Reserve(endBefore, u.wall()) // what arrives from now on is judged once the holders have reported
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	u.writer, u.d, u.storedFloor, u.seenEnd = writer, d, d.Floor(), endBefore

@@ -37,15 +37,18 @@ func (d *Dispatcher) admit(s *Scan, now int64) {
 	a, b := &d.admissions, &d.backlog
 	a.settle(s.End, now)
 	waiting, room := b.counted.size, int64(d.Holds.Demand().Room)-d.reserved.size
-	if s.Behind {
-		waiting += d.ready.size + max(0, s.End-d.Next)
+	bytes := b.bytes
+	if s.Behind { // the unread records are taken to be like the others
+		unread := d.ready.size + max(0, s.End-d.Next)
+		bytes += bytes / max(waiting, 1) * unread
+		waiting += unread
 	}
 	for _, weight := range s.Admit {
 		coming := int64(len(a.pending))
 		switch {
-		case !s.Length.fits(waiting+1, b.bytes+weight):
+		case !s.Length.fits(waiting+1, bytes+weight):
 			s.Admitted = append(s.Admitted, false)
-		case coming > room && !s.Length.fits(waiting+coming+1, b.bytes+a.bytes+weight):
+		case coming > room && !s.Length.fits(waiting+coming+1, bytes+a.bytes+weight):
 			return
 		default:
 			s.Admitted = append(s.Admitted, true)

@@ -5,6 +5,9 @@ import (
 	"slices"
 )
 
+// reservationMs lets a consumer's connection drain, or its turn at a shared prefetch come.
+const reservationMs = 1000
+
 // backlog lists the visible records of a queue with priorities or a length limit, instead of index.ready. It is not
 // stored: after a load, scans read the records again. A record that returns is also read again, so that no size is kept
 // for each.
@@ -109,11 +112,17 @@ func (d *Dispatcher) Listed() int64 { return d.backlog.all.size }
 
 // Reserve notes the records that have arrived below end, before the holders' room changes. Those for which a consumer
 // had room are reserved: they count as delivered on arrival, however many arrive in one write (rule 104). A reservation
-// ends with that room.
-func (d *Dispatcher) Reserve(end int64) {
+// outlasts that room by reservationMs.
+func (d *Dispatcher) Reserve(end, now int64) {
 	room := int64(d.Holds.Demand().Room)
-	if d.reserved.size > room {
+	switch {
+	case d.reserved.size <= room:
+		d.reservedUntil = 0
+	case d.reservedUntil == 0:
+		d.reservedUntil = now + reservationMs
+	case d.reservedUntil <= now:
 		d.keepReserved(room)
+		d.reservedUntil = 0
 	}
 	start := max(d.arrived, d.Next)
 	waiting := d.ready.size + d.backlog.all.size + start - d.Next

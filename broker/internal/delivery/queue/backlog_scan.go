@@ -40,6 +40,7 @@ func (d *Dispatcher) advanceListed(s *Scan, log Log, now int64) (missing int64, 
 		}
 		r, known := log(offset)
 		if !known {
+			s.listed = b.all.size
 			return offset, true
 		}
 		d.examineListed(s, offset, r, now)
@@ -68,6 +69,7 @@ func (d *Dispatcher) listReady(s *Scan, log Log, now int64) (missing int64, lack
 		_, moving := d.moving[offset]
 		switch isFurther := b.all.size > 0 && offset >= b.all.end(); {
 		case offset >= s.End:
+			s.at = s.End
 			return 0, false
 		case moving || d.Holds.all.has(offset):
 			d.setAside(offset)
@@ -97,6 +99,10 @@ func (d *Dispatcher) listOrDecide(s *Scan, e Entry, r Record, now int64) {
 		d.finish(Range{e.Start, e.Start + r.Gap})
 	case r.Due > now && e.Count == 0, s.exhausts(e.Lease):
 		d.decide(s, e, r, now)
+		if s.stopped && d.backlog.all.size > 0 { // it cannot move yet, which ends only the listing
+			s.stopped, d.backlog.read = false, listingBytes
+			s.examined.add(e.Range)
+		}
 	default:
 		d.list(e.Start, r)
 	}
@@ -137,6 +143,8 @@ func (d *Dispatcher) nextListed(s *Scan) (offset int64, found bool) {
 	switch {
 	case s.Mode == Survey || s.tidied >= min(2, len(b.levels)):
 		return 0, false
+	case s.Mode != Tidy && d.limit(&s.Policy) != NoLimit:
+		return d.firstTracked()
 	case len(b.levels) > 1 && (d.Runs() >= priorityRunsMax || s.Crowded && d.Runs() >= crowdedEntries):
 		s.Unordered = true // the oldest records close the gaps
 		return b.all.from(0)
@@ -144,6 +152,17 @@ func (d *Dispatcher) nextListed(s *Scan) (offset int64, found bool) {
 		return b.all.from(0)
 	}
 	return b.head(&offsetSet{})
+}
+
+// firstTracked prefers a listed record whose delivery takes no more memory.
+func (d *Dispatcher) firstTracked() (offset int64, found bool) {
+	for p := range d.leases.within(everything) {
+		offset, found = d.backlog.all.from(p.Start)
+		if found && offset < p.End {
+			return offset, true
+		}
+	}
+	return d.backlog.all.from(0)
 }
 
 func (d *Dispatcher) examineListed(s *Scan, offset int64, r Record, now int64) {

@@ -130,7 +130,7 @@ func TestOnlyAConsumerThatWasWaitingSavesARecord(t *testing.T) {
 		"TTL 0, late":    {Policy{}, Record{Immediate: true}, 5, nil},
 	} {
 		d := NewDispatcher(Ledger{})
-		d.Reserve(c.before)
+		d.Reserve(c.before, testNow)
 		s := &Scan{Policy: c.policy, Mode: Hold, Holder: bidding(d, Bid{Credit: 2}), End: 5, Max: 5}
 		found, _ := scanAll(d, s, func(int64) Record { return c.record }, testNow)
 		require.Equal(t, c.want, offsetsOf(found), name)
@@ -192,4 +192,26 @@ func TestTheBestRankIsServed(t *testing.T) {
 		d.Holds.take(other, one(0))
 		require.Equal(t, !c.other.Active, d.Holds.Claim(served), name)
 	}
+}
+
+func TestAReservationOutlastsAMissedResponseAndAShortPause(t *testing.T) {
+	for pause, want := range map[int64]int{reservationMs - 1: 2, reservationMs: 0} {
+		d := NewDispatcher(Ledger{})
+		h := bidding(d, Bid{Credit: 2})
+		immediate := func(int64) Record { return Record{Immediate: true} }
+		scanAll(d, &Scan{Mode: Hold, Holder: h, End: 2, Max: 1}, immediate, testNow)
+		d.Holds.Apply(h.Holder, &Sync{Sequence: 2, Report: true}, false)
+		h.Ask(Bid{}, testNow)
+		d.Reserve(2, testNow)
+		found, _ := scanAll(d, &Scan{Mode: Hold, Holder: h, End: 2, Max: 2}, immediate, testNow+pause)
+		require.Len(t, found, want)
+	}
+}
+
+func TestDelaysThatCannotMoveHoldUpNoListedRecord(t *testing.T) {
+	s := &Scan{Policy: Policy{Prioritized: true, MoveEagerly: true}, End: 9, Max: 9, LeaseMs: 10}
+	record := func(n int64) Record { return Record{Due: n / 2 * 2 * testNow} }
+	found, _ := scanAll(NewDispatcher(Ledger{}), s, record, testNow)
+	require.Equal(t, []int64{0, 1}, offsetsOf(found))
+	require.True(t, s.WantsMoveDelayed)
 }

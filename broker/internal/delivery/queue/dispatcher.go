@@ -37,6 +37,7 @@ type Dispatcher struct {
 	indexed        int64 // with Policy.FIFO, the keys of the records below it are known
 	takes          int64 // scans so far with the mode Take
 	arrived        int64 // the end of the log at the latest Reserve
+	reservedUntil  int64 // when the reservations beyond the holders' room end; 0 if there are none
 	admissions     admissions
 }
 

@@ -119,7 +119,7 @@ func (hs *Holds) Apply(id Holder, s *Sync, keep bool) Verdict {
 		hs.settle(h, settlement, keep)
 	}
 	if s.Report {
-		hs.drop(h, everything) // what it does not report was in a response that it has missed
+		hs.undeliver(h, everything) // what it does not report was in a response that it has missed
 		for _, r := range s.Held {
 			hs.restore(h, r)
 		}
@@ -160,11 +160,25 @@ func (hs *Holds) drop(h *Holding, r Range) {
 	}
 }
 
+// undeliver is drop for records that have reached no consumer. They are still on their way to one.
+func (hs *Holds) undeliver(h *Holding, r Range) {
+	for held := range h.held.within(r) {
+		for run := range hs.all.within(held) {
+			hs.d.reserved.add(run)
+		}
+	}
+	hs.drop(h, r)
+}
+
 func (hs *Holds) settle(h *Holding, s Settlement, keep bool) {
 	d := hs.d
 	if s.Outcome == Accept {
 		h.held.remove(s.Range)
 		d.Removed.Accepted += d.finish(s.Range)
+		return
+	}
+	if s.Outcome == Return {
+		hs.undeliver(h, s.Range)
 		return
 	}
 	hs.drop(h, s.Range)

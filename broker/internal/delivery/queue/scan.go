@@ -106,11 +106,12 @@ type Scan struct {
 	// With a backlog:
 	unlisted []unlisted
 	examined offsetSet // their offsets
+	listed   int64     // records that were left when it last asked for one
 	tidied   int       // records at which a Tidy has stopped
 }
 
 // Unseen returns how many offsets lie beyond those that the Scan has passed.
-func (s *Scan) Unseen() int64 { return max(0, s.End-s.at) }
+func (s *Scan) Unseen() int64 { return max(0, s.End-s.at) + s.listed }
 
 func (s *Scan) wakeBy(at int64) {
 	if at != 0 && (s.WakeAt == 0 || at < s.WakeAt) {
@@ -170,7 +171,8 @@ func (d *Dispatcher) begin(s *Scan, now int64) {
 	s.begun, s.inOrder = true, true
 	d.reveal(min(now, cmp.Or(s.Unconfirmed, now)))
 	d.dropStaleYields()
-	d.Reserve(s.End)
+	d.Reserve(s.End, now)
+	s.wakeBy(d.reservedUntil)
 	switch s.Mode {
 	case Tidy:
 		d.trackSpent(s.MaxCount)
