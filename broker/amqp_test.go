@@ -23,7 +23,9 @@ import (
 
 const amqpPort = "5672"
 
-func newAMQP(t *testing.T, brokers int) *queues {
+func newAMQP(t *testing.T, brokers int) *queues { return queuesOn(amqpCluster(t, brokers)) }
+
+func amqpCluster(t *testing.T, brokers int) *cluster {
 	c := newCluster(t, 0)
 	for range brokers {
 		m := c.add()
@@ -34,7 +36,7 @@ func newAMQP(t *testing.T, brokers int) *queues {
 		c.begin(m)
 		c.serves(m)
 	}
-	return queuesOn(c)
+	return c
 }
 
 // amqpConn is a connection with one channel. Each method takes one write, after the one of the protocol header.

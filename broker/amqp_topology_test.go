@@ -2,6 +2,8 @@ package broker_test
 
 import (
 	"errors"
+	"fmt"
+	"runtime"
 	"slices"
 	"testing"
 	"time"
@@ -11,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirmq/weir/broker"
+	"github.com/weirmq/weir/broker/internal/queueing"
 	"github.com/weirmq/weir/broker/internal/queueing/bus"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/amqpwire"
@@ -92,5 +95,160 @@ func TestANewTokenOfTheSameUserKeepsAnAMQPConnection(t *testing.T) {
 			c.must(c.h.Sleep(c.sc, 40*time.Second))
 		}
 		assert.Equal(t, amqpwire.AccessRefused, k.await(amqpwire.ConnectionClose).Code)
+	})
+}
+
+// Whatever the simulated machines send or write, they allocate too. The median leaves out the snapshots of all
+// metadata, which time and the growth of its log cause.
+func TestTheHundredThousandthBindingCostsWhatTheFirstDid(t *testing.T) {
+	const kind, sample, bulk = metadatapb.EntityKind_ENTITY_KIND_BINDING, 31, 500
+	q := queuesOn((&cluster{t: t, metadataScale: 256}).boot(1, 1, nil, nil))
+	q.declare(wireTopic, nil)
+	q.user = "ann"
+	bound := 0
+	bindSome := func() (medianBytes, medianAllocations float64) {
+		var bytes, allocations []uint64
+		for range sample {
+			var before, after runtime.MemStats
+			runtime.ReadMemStats(&before)
+			bound++
+			require.NoError(t, q.try(func(c bus.Client, sc *host.Scope) error {
+				return c.Routes().Bind(sc, bus.Edge{Exchange: "amq.topic", Destination: wireTopic, Key: fmt.Sprint(bound)})
+			}))
+			runtime.ReadMemStats(&after)
+			bytes = append(bytes, after.TotalAlloc-before.TotalAlloc)
+			allocations = append(allocations, after.Mallocs-before.Mallocs)
+		}
+		slices.Sort(bytes)
+		slices.Sort(allocations)
+		return float64(bytes[sample/2]), float64(allocations[sample/2])
+	}
+	firstBytes, firstAllocations := bindSome()
+	var name string
+	var configs []metadata.Config
+	q.do(q.via, func(*wire) {
+		q.state(func(s *metadata.State) {
+			name = s.Entities().Names(kind)[0]
+			configs = s.Entities().Get(kind, name)
+		})
+	})
+	for bound < 100_000 { // in bulk, which keeps the test cheap
+		more := &metadatapb.AlterEntities{}
+		for range bulk {
+			bound++
+			more.Entities = append(more.Entities, metadata.NewEntity(kind, fmt.Sprint(name, ".", bound), configs))
+		}
+		require.Zero(t, q.propose(q.via, more).GetRefusal())
+	}
+	require.Equal(t, 1, get(q, func(c bus.Client, sc *host.Scope) (bus.Route, error) {
+		assert.NoError(t, c.Routes().Sync(sc))
+		return c.Routes().Route("amq.topic", &bus.Message{Key: []byte("1.100000")})
+	}).Queues())
+	lastBytes, lastAllocations := bindSome()
+	t.Log(firstBytes, lastBytes, firstAllocations, lastAllocations)
+	require.Less(t, lastBytes, 1.5*firstBytes)
+	require.Less(t, lastAllocations, 1.5*firstAllocations)
+}
+
+func TestADelayedMessageFollowsTheBindingsOfWhenItIsDue(t *testing.T) {
+	q := newAMQP(t, 2)
+	q.do(q.via, func(c *wire) {
+		k := c.amqp()
+		k.call(amqpwire.Method{
+			ID: amqpwire.ExchangeDeclare, Exchange: "x", Text: "x-delayed-message",
+			Args: amqpwire.Table{}.With("x-delayed-type", amqpwire.String("fanout")),
+		})
+		counts := func() (list []uint32) {
+			for _, queue := range []string{"before", "after"} {
+				list = append(list, k.call(amqpwire.Method{ID: amqpwire.QueueDeclare, Queue: queue}).Messages)
+			}
+			return list
+		}
+		counts()
+		k.call(amqpwire.Method{ID: amqpwire.QueueBind, Queue: "before", Exchange: "x"})
+		publish := amqpwire.Method{ID: amqpwire.BasicPublish, Exchange: "x", Mandatory: true}
+		properties := amqpwire.Properties{amqpwire.Headers: amqpwire.Table{}.With("x-delay", amqpwire.String("10000"))}
+		k.write(amqpwire.AppendContent(publish.Append(nil, 1), 1, &properties, nil, amqpwire.FrameMin))
+		k.await(amqpwire.BasicReturn)
+		k.call(amqpwire.Method{ID: amqpwire.QueueUnbind, Queue: "before", Exchange: "x"})
+		k.call(amqpwire.Method{ID: amqpwire.QueueBind, Queue: "after", Exchange: "x"})
+		c.must(c.h.Sleep(c.sc, 9*time.Second))
+		assert.Equal(t, []uint32{0, 0}, counts())
+		c.must(c.h.Sleep(c.sc, 2*time.Second))
+		assert.Equal(t, []uint32{0, 1}, counts())
+	})
+}
+
+func TestAQueueOfLevel6GetsLargeBodiesAndNoDefaultTimeout(t *testing.T) {
+	q := queuesAt(amqpCluster(t, 1), metadata.LevelRecovery)
+	q.do(q.via, func(c *wire) { c.amqp().call(amqpwire.Method{ID: amqpwire.QueueDeclare, Queue: "old"}) })
+	routeLargest := func(c bus.Client, _ *host.Scope) error {
+		_, err := c.Routes().Route("", &bus.Message{Key: []byte("old"), Body: make([]byte, 16<<20)})
+		return err
+	}
+	q.user = "ann"
+	require.ErrorIs(t, q.try(routeLargest), bus.ErrTooLarge)
+	queuesAt(q.cluster, metadata.LevelDelivery)
+	require.NoError(t, q.try(routeLargest))
+	q.do(q.via, func(c *wire) {
+		hold := func(queue string) amqpConn {
+			k := c.amqp()
+			k.call(amqpwire.Method{ID: amqpwire.QueueDeclare, Queue: queue})
+			k.publish("", queue)
+			k.call(amqpwire.Method{ID: amqpwire.BasicGet, Queue: queue})
+			return k
+		}
+		old, timed := hold("old"), hold("new")
+		c.must(c.h.Sleep(c.sc, 30*time.Minute-time.Second))
+		timed.call(amqpwire.Method{ID: amqpwire.BasicQos})
+		assert.Equal(t, amqpwire.PreconditionFailed, timed.await(amqpwire.ChannelClose).Code)
+		old.call(amqpwire.Method{ID: amqpwire.BasicQos})
+	})
+}
+
+func TestMonitoringBelowLevel7LeavesAnExpiringQueueAlone(t *testing.T) {
+	q := queuesAt(newCluster(t, 1), metadata.LevelRecovery)
+	q.declare("lasting", nil)
+	q.declare("expiring", func(s *bus.Settings) { s.Lifetime.Expires = 60_000 })
+	observe := func(name string) int {
+		return get(q, func(c bus.Client, sc *host.Scope) (int, error) {
+			return c.Use(sc, bus.Queue{Name: name}, bus.Use{Action: queueing.Observe})
+		})
+	}
+	require.Zero(t, observe("lasting"))
+	require.Equal(t, queueing.UnknownConsumers, observe("expiring"))
+	queuesAt(q.cluster, metadata.LevelDelivery)
+	require.Zero(t, observe("expiring"))
+}
+
+func TestLineBreaksAreStrippedFromNamesThatAreNotStored(t *testing.T) {
+	q := newAMQP(t, 1)
+	q.declare("stored\n", nil)
+	q.do(q.via, func(c *wire) {
+		k := c.amqp()
+		for _, pair := range [][2]string{{"stored\n", "stored\n"}, {"n\rew\n", "new"}} {
+			assert.Equal(t, pair[1], k.call(amqpwire.Method{ID: amqpwire.QueueDeclare, Queue: pair[0]}).Queue)
+		}
+		k.call(amqpwire.Method{ID: amqpwire.ExchangeDeclare, Exchange: "x\n", Text: "direct"})
+		k.call(amqpwire.Method{ID: amqpwire.QueueBind, Exchange: "x", Queue: "\nnew"})
+	})
+}
+
+func TestAFullChannelStopsAConsumerWithoutAcknowledgements(t *testing.T) {
+	q := newAMQP(t, 1)
+	q.do(q.via, func(c *wire) {
+		k := c.amqp()
+		k.call(amqpwire.Method{ID: amqpwire.BasicQos, Prefetch: 1, Global: true})
+		for _, queue := range []string{"acked", "free"} {
+			k.call(amqpwire.Method{ID: amqpwire.QueueDeclare, Queue: queue})
+			k.call(amqpwire.Method{ID: amqpwire.BasicConsume, Queue: queue, NoAck: queue == "free"})
+		}
+		k.publish("", "acked")
+		k.await(amqpwire.BasicDeliver)
+		k.publish("", "free")
+		c.must(c.h.Sleep(c.sc, time.Second))
+		k.call(amqpwire.Method{ID: amqpwire.ChannelFlow, Active: true})
+		k.post(amqpwire.Method{ID: amqpwire.BasicAck, Tag: 1})
+		assert.False(t, k.await(amqpwire.BasicDeliver).Redelivered)
 	})
 }

@@ -43,3 +43,18 @@ func TestReadersOfBindingsGetTheChangesOrAll(t *testing.T) {
 		require.Equal(t, version == 2, all)
 	}
 }
+
+func TestASnapshotWithBindingsAndVirtualHostsKeepsItsFormat(t *testing.T) {
+	const hostKind = metadatapb.EntityKind_ENTITY_KIND_VHOST
+	w := newEntityWorld(t)
+	w.ok(&metadatapb.RaiseLevel{Level: uint32(LevelDelivery)})
+	create := setBindings(0, "removed", "1", "kept", "2", "vhost-shop--", "3")
+	create.Entities[2].Kind = hostKind
+	w.ok(setBindings(w.ok(create).GetIndex(), "removed", ""))
+	var err error
+	w.s, err = Restore(golden(t, "testdata/snapshot-bindings.v7", w.s.Snapshot()))
+	require.NoError(t, err)
+	require.Equal(t, []string{"kept"}, w.s.Entities().Names(bindingKind))
+	require.Equal(t, []string{"vhost-shop--"}, w.s.Entities().Names(hostKind))
+	w.no(metadatapb.Refusal_REFUSAL_CONFIG_VERSION, create)
+}

@@ -7,12 +7,17 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 
 	amqp "github.com/rabbitmq/amqp091-go"
+
+	"github.com/weirmq/weir/clients/internal/standalone"
 )
 
 // api returns the status and the body of the response to "METHOD PATH BODY".
@@ -95,5 +100,55 @@ func TestDefinitions(t *testing.T) {
 	c := dial(t, s.url("blue")+"shop")
 	c.publishWith("x", "", "match", amqp.Table{"n": 1})
 	c.publishWith("x", "", "other", amqp.Table{"n": 2})
+	equal(t, "[match]", c.drain("q"))
+}
+
+// numbered returns a JSON array whose elements have their numbers in place of N.
+func numbered(n int, element string) string {
+	list := make([]string, n)
+	for i := range list {
+		list[i] = strings.ReplaceAll(element, "N", fmt.Sprint(i))
+	}
+	return "[" + strings.Join(list, ",") + "]"
+}
+
+func TestAnImportListsRightsAndLimitsBeforeItChangesAnything(t *testing.T) {
+	t.Parallel()
+	s := startTenants(t)
+	s.weir("", "tenant alter red --max-partitions 3")
+	s.weir("guest\n", "user set viewer")
+	s.weir("", "acl create --principal viewer --operation describe --topic *")
+	s.expect(t, "red", "PUT queues/%2F/vhost-taken--q", "201")
+	before := s.api(t, "red", "GET definitions")
+	problems := func(user, body string) []string {
+		return regexp.MustCompile(`"\w+\[\d+]`).FindAllString(s.api(t, user, "POST definitions?skip=policies "+body), -1)
+	}
+	equal(t, `["vhosts[0] "exchanges[0] "queues[0] "bindings[0]]`, problems("viewer", definitions))
+	equal(t, `["vhosts[1] "queues[0] "queues[1]]`, problems("red",
+		`{"vhosts":[{"name":"free"},{"name":"taken"}], "queues":[{"vhost":"/","name":"mqtt"},{"name":7}]}`))
+	equal(t, `["vhosts[1024] "queues[2]]`, problems("red",
+		`{"vhosts":`+numbered(1025, `{"name":"vN"}`)+`,"queues":`+numbered(3, `{"vhost":"vN","name":"q"}`)+"}"))
+	large := `{"vhost":"/","source":"amq.match","destination":"amq.topic","destination_type":"exchange",` +
+		`"arguments":{"N":"` + strings.Repeat("x", 16000) + `"}}`
+	equal(t, `["bindings[781]]`, problems("red", `{"bindings":`+numbered(782, large)+"}")) // half of 32 MiB
+	equal(t, "413", s.api(t, "red", `POST definitions/%2F {"exchanges":`+numbered(20_000, `{"name":"N"}`)+"}")[:3])
+	equal(t, before, s.api(t, "red", "GET definitions"))
+}
+
+func TestARestoreKeepsVirtualHostsAndBindings(t *testing.T) {
+	t.Parallel()
+	s := startTenants(t)
+	s.expect(t, "red", "POST definitions?skip=policies "+definitions, "204")
+	export := s.api(t, "red", "GET definitions")
+	check(t, s.Signal(syscall.SIGTERM))
+	s.Wait()
+	standalone.Run(t, "", program, "fsck", "--data", s.Data)
+	store, aside := filepath.Join(s.Data, "store"), filepath.Join(t.TempDir(), "store")
+	check(t, errors.Join(os.Rename(store, aside), os.RemoveAll(s.Data), os.Mkdir(s.Data, 0o700), os.Rename(aside, store)))
+	standalone.Run(t, "", program, "restore", "--data", s.Data)
+	s.StartAgain()
+	equal(t, export, s.api(t, "red", "GET definitions"))
+	c := dial(t, s.url("red")+"shop")
+	c.publishWith("x", "", "match", amqp.Table{"n": 1})
 	equal(t, "[match]", c.drain("q"))
 }

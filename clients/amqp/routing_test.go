@@ -3,10 +3,16 @@
 package amqp
 
 import (
+	"errors"
+	"io"
+	"net"
 	"strings"
 	"testing"
+	"time"
 
 	amqp "github.com/rabbitmq/amqp091-go"
+
+	"github.com/weirmq/weir/internal/amqpwire"
 )
 
 func (c client) publishWith(exchange, key, body string, headers amqp.Table) {
@@ -98,4 +104,44 @@ func TestAConsumerTimesOut(t *testing.T) {
 	equal(t, "406", next(t, c.closed).Code)
 	d := open(t, c.conn).get("q")
 	equal(t, "job true", string(d.Body), d.Redelivered)
+}
+
+func TestTheDefaultConsumerTimeoutIsASetting(t *testing.T) {
+	t.Parallel()
+	c := dial(t, startServer(t, "", "--amqp-consumer-timeout", "500ms").url("guest"))
+	c.declare("q", nil)
+	c.publish("", "q", "job")
+	c.get("q")
+	equal(t, "406", next(t, c.closed).Code)
+}
+
+func TestResponsesToLogins(t *testing.T) {
+	t.Parallel()
+	free, guarded := startServer(t, ""), startTenants(t)
+	// The method after connection.start, if any.
+	logIn := func(s *server, mechanism string, capabilities amqpwire.Table) (response amqpwire.Method) {
+		conn, err := net.Dial("tcp", s.Addr("amqp"))
+		check(t, err)
+		check(t, conn.SetDeadline(time.Now().Add(patience)))
+		m := amqpwire.Method{ID: amqpwire.ConnectionStartOK, Text: mechanism, Data: []byte("\x00red\x00wrong")}
+		m.Args = m.Args.With("capabilities", capabilities.Value())
+		_, err = conn.Write(m.Append([]byte(amqpwire.ProtocolHeader), 0))
+		check(t, err)
+		for range 2 {
+			prefix := make([]byte, amqpwire.PrefixBytes)
+			if _, err := io.ReadFull(conn, prefix); err != nil {
+				response = amqpwire.Method{}
+				break
+			}
+			rest := make([]byte, amqpwire.FrameSize(prefix)-amqpwire.PrefixBytes)
+			_, err = io.ReadFull(conn, rest)
+			check(t, errors.Join(err, response.Decode(rest[:len(rest)-1])))
+		}
+		check(t, conn.Close())
+		return response
+	}
+	wantsReason := amqpwire.Table{}.With("authentication_failure_close", amqpwire.True())
+	equal(t, "true 403 403 0", logIn(free, "ANONYMOUS", nil).ID == amqpwire.ConnectionTune,
+		int(logIn(guarded, "ANONYMOUS", nil).Code), int(logIn(guarded, "PLAIN", wantsReason).Code),
+		int(logIn(guarded, "PLAIN", nil).ID))
 }

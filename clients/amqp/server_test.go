@@ -237,12 +237,18 @@ func TestMalformedInputDisturbsNobody(t *testing.T) {
 	}
 	c.publish("", "q", strings.Repeat("x", 16<<20))
 	equal(t, "16777216", len(c.get("q").Body))
+	check(t, c.ExchangeDeclare("x", "x-delayed-message", true, false, false, false,
+		amqp.Table{"x-delayed-type": "fanout"}))
+	c.bind("q", "x", "")
+	c.publishWith("x", "", strings.Repeat("x", 16<<20), amqp.Table{"x-delay": 1})
+	equal(t, "16777216", len(c.get("q").Body))
 	for name, do := range map[string]func(client) error{
 		"406 size": func(c client) error { return c.send("", "q", amqp.Publishing{Body: make([]byte, 16<<20+1)}) },
 		"406 CC": func(c client) error {
 			return c.send("", "q", amqp.Publishing{Headers: amqp.Table{"CC": make([]any, 1025)}})
 		},
 		"406 length": func(c client) error { return c.tryDeclare("limited", amqp.Table{"x-max-length": -1}) },
+		"406 BCC":    func(c client) error { return c.send("", "q", amqp.Publishing{Headers: amqp.Table{"BCC": 0}}) },
 		"406 plugin": func(c client) error { return c.declareExchange("x", "x-random") },
 		"540 flow":   func(c client) error { return c.Flow(false) },
 	} {

@@ -190,8 +190,11 @@ func DecodeHeader(payload []byte) (size uint64, encoded []byte, _ error) {
 	number(&c, &class)
 	number(&c, &weight)
 	number(&c, &size)
-	if c.bad || class != basicClass {
+	if c.bad {
 		return 0, nil, Errorf(FrameError, "malformed content header")
+	}
+	if class != basicClass {
+		return 0, nil, Errorf(UnexpectedFrame, "the content header is of class %d, and its method of %d", class, basicClass)
 	}
 	return size, c.p, nil
 }

@@ -75,3 +75,10 @@ func FuzzDecode(f *testing.F) {
 		require.Equal(t, string(p[:len(rebuilt)]), string(rebuilt))
 	})
 }
+
+func TestAContentHeaderOfAnotherClassIsUnexpected(t *testing.T) {
+	_, _, err := DecodeHeader(make([]byte, 14))
+	var refusal *Error
+	require.ErrorAs(t, err, &refusal)
+	require.Equal(t, UnexpectedFrame, refusal.Code)
+}

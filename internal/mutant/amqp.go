@@ -16,6 +16,10 @@ const (
 	AMQPRefusesHalf         ID = "amqp-refuses-half"
 	AMQPRedeliveryUnflagged ID = "amqp-redelivery-unflagged"
 	AMQPUsersShareMemory    ID = "amqp-users-share-memory"
+	AMQPDelayedEarly        ID = "amqp-delayed-early"
+	AMQPHostIgnored         ID = "amqp-host-ignored"
+	AMQPTimeoutAccepts      ID = "amqp-timeout-accepts"
+	AMQPTimeoutEarly        ID = "amqp-timeout-early"
 	AMQPAlternateAlways     ID = "amqp-alternate-always"
 	AMQPCopyKeyDropped      ID = "amqp-copy-key-dropped"
 	AMQPDelayedLost         ID = "amqp-delayed-lost"
@@ -33,7 +37,11 @@ func amqp() []Bug {
 		{AMQPBindingsStale, inQueueing, "rule 82", "a broker routes by the bindings that it saw first"},
 		{AMQPAlternateAlways, inQueueing, "rule 82", "an alternate exchange also gets the messages that match a binding"},
 		{AMQPCopyKeyDropped, inQueueing, "rule 82", "the default exchange ignores CC and BCC"},
-		{AMQPDelayedLost, inQueueing, "rule 82", "a delayed message forgets its queue"},
+		{AMQPDelayedLost, inQueueing, "rule 82", "a delayed message forgets its exchange"},
+		{AMQPDelayedEarly, inQueueing, "rule 82", "an exchange delays a message by a quarter of its x-delay"},
+		{AMQPHostIgnored, inQueueing, "rule 82", "a delayed message is routed in the default virtual host"},
+		{AMQPTimeoutAccepts, inAMQP, "rule 87", "a consumer that times out has its messages accepted"},
+		{AMQPTimeoutEarly, inAMQP, "rule 87", "a consumer times out at the first check"},
 		{AMQPRefusesHalf, inAMQP, "rule 87", "half of all publishes are refused although nothing has failed"},
 		{AMQPRedeliveryUnflagged, inAMQP, "rule 87", "the messages of a closed channel come back as new"},
 		{AMQPUsersShareMemory, inAMQP, "rule 85", "a light user is refused for the memory that a greedy one holds"},

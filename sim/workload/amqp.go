@@ -9,6 +9,7 @@ import (
 
 	"github.com/weirmq/weir/broker"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/manage"
 	"github.com/weirmq/weir/node"
 	"github.com/weirmq/weir/sim/internal/faultlog"
 	"github.com/weirmq/weir/sim/internal/queueclient"
@@ -16,6 +17,7 @@ import (
 
 // The roles of the AMQP workload, whose clients are in package queueclient.
 const (
+	RoleAMQPGuest     Role = "amqp-guest"
 	RoleAMQPPublisher Role = "amqp-publisher"
 	RoleAMQPConsumer  Role = "amqp-consumer"
 	RoleAMQPKeeper    Role = "amqp-keeper"
@@ -23,6 +25,7 @@ const (
 
 // The operations of the AMQP workload. They are stored in plans, and Pick decides their details.
 const (
+	OpAMQPVisit     OpKind = "amqp-visit" // delays messages and lets them time out, in a virtual host
 	OpAMQPPublish   OpKind = "amqp-publish"
 	OpAMQPConsume   OpKind = "amqp-consume"
 	OpAMQPExclusive OpKind = "amqp-exclusive" // declares an exclusive queue, and publishes to it through another broker
@@ -33,13 +36,14 @@ const (
 func amqpFeature() *feature {
 	return &feature{
 		name:  "amqp",
-		roles: []Role{RoleAMQPPublisher, RoleAMQPConsumer, RoleAMQPKeeper},
-		ops:   []OpKind{OpAMQPPublish, OpAMQPConsume, OpAMQPExclusive, OpAMQPKeep, OpAMQPBurst},
+		roles: []Role{RoleAMQPPublisher, RoleAMQPConsumer, RoleAMQPKeeper, RoleAMQPGuest},
+		ops:   []OpKind{OpAMQPPublish, OpAMQPConsume, OpAMQPExclusive, OpAMQPKeep, OpAMQPBurst, OpAMQPVisit},
 		work: []string{
 			queueclient.WorkAMQPFannedOut, queueclient.WorkAMQPMultiple, queueclient.WorkAMQPCommitted,
 			queueclient.WorkAMQPExclusive, queueclient.WorkAMQPKept, queueclient.WorkAMQPInOrder, queueclient.WorkAMQPDealt,
 			queueclient.WorkAMQPCrowded, queueclient.WorkAMQPRouted,
 			queueclient.WorkAMQPBacklogs, queueclient.WorkAMQPConsumers,
+			queueclient.WorkAMQPHosted, queueclient.WorkAMQPTimedOut,
 		},
 
 		drawClients: drawAMQPClients, drawOp: (*drawer).amqpOp, start: newAMQPRun,
@@ -55,12 +59,15 @@ func drawAMQPClients(rng *rand.Rand, _ *Settings) (clients []Client) {
 			ID: 141 + int32(i), Role: role, Machine: coreClients, Think: 350 * time.Millisecond, Hasty: rng.IntN(4) / 3,
 		})
 	}
-	return append(clients, Client{ID: 145, Role: RoleAMQPKeeper, Machine: coreClients, Think: 400 * time.Millisecond})
+	return append(clients, Client{ID: 145, Role: RoleAMQPKeeper, Machine: coreClients, Think: 400 * time.Millisecond},
+		Client{ID: 149, Role: RoleAMQPGuest, Machine: coreClients, Think: time.Second})
 }
 
 func (d *drawer) amqpOp() Op {
 	op := Op{Kind: OpAMQPConsume, Patience: d.patience(), Pick: d.rng.Uint64()}
 	switch {
+	case d.c.Role == RoleAMQPGuest:
+		op.Kind, op.Patience = OpAMQPVisit, requestTimeout
 	case d.c.Role == RoleAMQPKeeper:
 		op.Kind, op.Patience = OpAMQPKeep, requestTimeout
 	case d.c.Role == RoleAMQPPublisher && d.rng.IntN(12) == 0:
@@ -72,7 +79,7 @@ func (d *drawer) amqpOp() Op {
 }
 
 func (s *Settings) hasAMQP() bool {
-	return len(s.clientsIn(RoleAMQPPublisher, RoleAMQPConsumer, RoleAMQPKeeper)) > 0
+	return len(s.clientsIn(RoleAMQPPublisher, RoleAMQPConsumer, RoleAMQPKeeper, RoleAMQPGuest)) > 0
 }
 
 // AMQPTopics returns the topics whose partitions a cluster run moves for its AMQP clients, if it has any.
@@ -98,6 +105,7 @@ type amqpRun struct {
 	world   queueRun
 	clients map[int32]*queueclient.AMQPClient
 	keeper  *queueclient.Keeper
+	hosted  bool // the virtual host exists
 }
 
 func newAMQPRun(c *Crowd) featureRun {
@@ -141,6 +149,10 @@ func (r *amqpRun) do(a *actor, sc *host.Scope, op *Op) {
 		}
 	case OpAMQPConsume:
 		k.Consume()
+	case OpAMQPVisit:
+		if !a.c.mayLackFeatureLevel() && r.ensureHost(a, sc) {
+			queueclient.Guest{AMQPClient: k}.Visit()
+		}
 	case OpAMQPExclusive:
 		k.UseExclusive()
 		k.Rand = stream(op.Pick, "amqp-discipline", a.id)
@@ -153,6 +165,24 @@ func (r *amqpRun) do(a *actor, sc *host.Scope, op *Op) {
 		r.keeper.Task = k.Task
 		r.keeper.Keep()
 	}
+}
+
+// ensureHost tries once to create the virtual host, and reports whether it exists.
+func (r *amqpRun) ensureHost(a *actor, sc *host.Scope) bool {
+	if r.hosted {
+		return true
+	}
+	create := manage.Request{Op: manage.CreateVHost, Name: queueclient.AMQPHost}
+	req := kmsg.NewPtrDescribeClusterRequest()
+	req.UnknownTags.Set(manage.Tag, create.Encode())
+	resp, _ := callAt(a, sc, destination{}, req, func(r *kmsg.DescribeClusterResponse) int16 { return r.ErrorCode }, 0)
+	if resp != nil {
+		resp.UnknownTags.Each(func(tag uint32, value []byte) {
+			_, err := manage.DecodeResponse[any](value)
+			r.hosted = r.hosted || tag == manage.Tag && err == nil
+		})
+	}
+	return r.hosted
 }
 
 // eventually repeats a step of a patient client until it succeeds, unless the cluster may lack the feature level.

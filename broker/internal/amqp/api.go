@@ -169,9 +169,12 @@ func (k *apiCall) stored(created bool, err error) (any, error) {
 	return nil, err
 }
 
-// decode takes an empty body for an empty object.
-func (k *apiCall) decode(into any) error {
-	body := bytes.TrimSpace(bytes.TrimPrefix(k.body, []byte("\ufeff")))
+func (k *apiCall) text() []byte { return bytes.TrimSpace(bytes.TrimPrefix(k.body, []byte("\ufeff"))) }
+
+func (k *apiCall) decode(into any) error { return decodeJSON(k.text(), into) }
+
+// decodeJSON takes an empty body for an empty object.
+func decodeJSON(body []byte, into any) error {
 	if len(body) == 0 {
 		return nil
 	}
@@ -183,7 +186,7 @@ func (k *apiCall) decode(into any) error {
 		return precondition("invalid JSON in line %d: %v", 1+bytes.Count(body[:syntax.Offset], []byte("\n")), err)
 	}
 	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
-		return precondition("%s cannot be a JSON %s", cmp.Or(wrong.Field, "the body"), wrong.Value)
+		return precondition("%s cannot be a JSON %s", cmp.Or(wrong.Field, "a definition"), wrong.Value)
 	}
 	if err != nil {
 		return precondition("invalid body: %v", err)

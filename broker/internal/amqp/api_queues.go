@@ -127,7 +127,10 @@ func (k *apiCall) addCounts(rows []object) error {
 		stats, statsErr := client.Stats(sc, q)
 		consumers, err := client.Use(sc, q, bus.Use{Action: queueing.Observe})
 		row["messages_ready"], row["messages_unacknowledged"] = stats.Visible, stats.InFlight
-		row["messages"], row["consumers"] = stats.Visible+stats.InFlight, int64(consumers)
+		row["messages"] = stats.Visible + stats.InFlight
+		if consumers != queueing.UnknownConsumers {
+			row["consumers"] = int64(consumers)
+		}
 		if err := unlessNotFound(cmp.Or(statsErr, err)); err != nil {
 			return fmt.Errorf("count the queue %q: %w", q.Name, err)
 		}

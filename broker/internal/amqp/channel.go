@@ -191,6 +191,9 @@ func (ch *channel) serveMethod(m *wire.Method) error {
 	if err := ch.c.refreshHost(); err != nil {
 		return err
 	}
+	if err := ch.c.stripLineBreaks(m); err != nil {
+		return err
+	}
 	return serve(ch, m)
 }
 

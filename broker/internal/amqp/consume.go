@@ -143,7 +143,7 @@ func (k *consumer) subscribe(m *wire.Method) (err error) {
 		return wire.Errorf(wire.AccessRefused, "queue '%s' has a single active consumer, so none can be exclusive", info.Name)
 	}
 	k.queue, k.counted = queueOf(&info), isQuorum(&info)
-	k.timeout = cmp.Or(k.timeout, timeoutOf(&info))
+	k.timeout = cmp.Or(k.timeout, c.s.timeoutFor(&info))
 	k.use = bus.Use{Consumer: c.bus.NewSession().Session, Exclusive: m.Exclusive}
 	err = k.tell(c.Scope, queueing.Subscribe)
 	if errors.Is(err, bus.ErrConflict) {
@@ -290,7 +290,7 @@ func (ch *channel) get(m *wire.Method) error {
 	if err != nil {
 		return err
 	}
-	from, open := &source{queue: queueOf(&info), counted: isQuorum(&info), timeout: timeoutOf(&info)}, 0
+	from, open := &source{queue: queueOf(&info), counted: isQuorum(&info), timeout: c.s.timeoutFor(&info)}, 0
 	c.locked(func() { open = ch.window.open })
 	if open >= crowdedUnackedMax && !m.NoAck && c.crowded() {
 		return errTooManyUnacked(open)

@@ -98,6 +98,7 @@ func (t *topology) settingsOf(m *wire.Method) (bus.Settings, error) {
 	if t.vhost.QueueType != "" && m.Durable && !m.Exclusive && !m.AutoDelete {
 		set.Attributes[typeAttribute] = t.vhost.QueueType
 	}
+	set.Attributes[queueing.AMQPTimed] = "true"
 	set.Lifetime.AutoDelete = m.AutoDelete
 	if m.Exclusive {
 		set.Lifetime.Owner = t.owner

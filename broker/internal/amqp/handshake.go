@@ -54,6 +54,9 @@ func (c *conn) handshake() error {
 	if c.client.Principal != access.Anonymous {
 		mechanisms += " EXTERNAL"
 	}
+	if !c.Listener.Security.RequiresLogin() {
+		mechanisms += " ANONYMOUS"
+	}
 	c.send(0, &wire.Method{ID: wire.ConnectionStart, Args: serverProperties(), Data: []byte(mechanisms)})
 	if err := c.expect(wire.ConnectionStartOK, c.login); err != nil {
 		return err
@@ -89,9 +92,11 @@ func (c *conn) expect(id wire.MethodID, serve func(*wire.Method) error) error {
 
 // login ignores the password on a listener that requires no login.
 func (c *conn) login(m *wire.Method) error {
-	if capabilities := m.Args.Get("capabilities"); capabilities.Kind == wire.KindTable {
-		c.notifiesCancel = wire.Table(capabilities.Data).Get("consumer_cancel_notify").IsTrue()
+	capabilities := m.Args.Get("capabilities")
+	accepts := func(name string) bool {
+		return capabilities.Kind == wire.KindTable && wire.Table(capabilities.Data).Get(name).IsTrue()
 	}
+	c.notifiesCancel = accepts("consumer_cancel_notify")
 	// Celery raises its prefetch for each scheduled task. Its library sets the global flag only for a server that calls
 	// itself RabbitMQ.
 	c.livePrefetch = string(m.Args.Get("product").Data) == "py-amqp"
@@ -103,6 +108,7 @@ func (c *conn) login(m *wire.Method) error {
 		user, password, _ = bytes.Cut(credentials, []byte{0})
 	case m.Text == "AMQPLAIN":
 		user, password = wire.Table(m.Data).Get("LOGIN").Data, wire.Table(m.Data).Get("PASSWORD").Data
+	case m.Text == "ANONYMOUS" && !c.Listener.Security.RequiresLogin():
 	case m.Text != "EXTERNAL" || c.client.Principal == access.Anonymous:
 		return wire.Errorf(wire.AccessRefused, "the mechanism %.40q is not offered; use PLAIN", m.Text)
 	}
@@ -110,6 +116,9 @@ func (c *conn) login(m *wire.Method) error {
 	switch {
 	case errors.Is(err, sasl.ErrBusy):
 		return wire.Errorf(wire.ResourceError, "%v", sasl.ErrBusy)
+	case err != nil && !accepts("authentication_failure_close"): // such a client expects only the socket to close
+		c.logFailure(errLogin)
+		return errLost
 	case err != nil:
 		return wire.Errorf(wire.AccessRefused, "Login was refused using authentication mechanism %s", m.Text)
 	}

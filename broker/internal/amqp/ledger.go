@@ -3,6 +3,7 @@ package amqp
 import (
 	"cmp"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/weirmq/weir/broker/internal/queueing/bus"
@@ -89,12 +90,18 @@ type window struct {
 	list    []unacked // by tag
 	open    int       // entries of list that are not acknowledged
 	limited int       // those that count towards shared
+
+	shortestTimeout time.Duration // no entry has a shorter one
 }
 
 // credit returns how many messages a source may receive now, up to most.
 func (w *window) credit(from *source, most int) (c bus.Credit) {
 	if from.limited && from.prefetch > 0 {
 		most = min(most, from.prefetch-from.unacked)
+	}
+	// As in RabbitMQ, a full channel also stops the consumers that do not acknowledge, except that of direct replies.
+	if w.shared > 0 && w.limited >= w.shared && !from.limited && !strings.HasPrefix(from.queue.Name, replyTo) {
+		return c
 	}
 	c.Shared = from.limited && w.shared > 0 && most > 0
 	if c.Shared {

@@ -74,10 +74,10 @@ func splitHeaders(table wire.Table, m *bus.Message) (wire.Table, error) {
 	rest := wire.Table{}
 	for name, v := range table.All {
 		switch {
-		case v.Kind == wire.KindArray && (string(name) == queueing.HeaderCC || string(name) == queueing.HeaderBCC):
+		case v.Kind != wire.KindString && (string(name) == queueing.HeaderCC || string(name) == queueing.HeaderBCC):
 			keys := slices.Collect(v.Elements)
 			isLong := func(key wire.Value) bool { return len(key.Data) > wire.ShortMax }
-			if len(keys) > queueing.CopyKeysMax || slices.ContainsFunc(keys, isLong) {
+			if v.Kind != wire.KindArray || len(keys) > queueing.CopyKeysMax || slices.ContainsFunc(keys, isLong) {
 				return nil, precondition("the header %s must be an array of at most %d routing keys", name, queueing.CopyKeysMax)
 			}
 			rest = rest.With(string(name), v)

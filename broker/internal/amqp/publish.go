@@ -171,22 +171,25 @@ func (ch *channel) store(a *arriving) error {
 		return err
 	}
 	protocol.Enter(c.s.h, protocol.AMQPRouted)
-	routes.Publish(a.route, &a.message, atOnce, p.done)
-	if a.route.Queues() > 0 {
-		return nil
+	if a.mandatory && !a.route.ReachesQueue() { // as in RabbitMQ's plugin, that includes a delayed message
+		ch.sendReturn(a)
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if a.mandatory {
-		var properties wire.Properties
-		_ = properties.Decode(a.content[:a.bodyAt]) // messageOf has checked them
-		properties[wire.Headers] = wire.Table(properties[wire.Headers]).Without(queueing.HeaderBCC)
-		c.out.sendContent(ch.id, &wire.Method{
+	routes.Publish(a.route, &a.message, atOnce, p.done)
+	if a.route.Queues() == 0 {
+		p.done(nil)
+	}
+	return nil
+}
+
+func (ch *channel) sendReturn(a *arriving) {
+	var properties wire.Properties
+	_ = properties.Decode(a.content[:a.bodyAt]) // messageOf has checked them
+	properties[wire.Headers] = wire.Table(properties[wire.Headers]).Without(queueing.HeaderBCC)
+	ch.c.locked(func() {
+		ch.c.out.sendContent(ch.id, &wire.Method{
 			ID: wire.BasicReturn, Code: wire.NoRoute, Text: wire.NoRoute.Name(), Exchange: a.exchange, Key: a.key,
 		}, &properties, a.message.Body)
-	}
-	p.complete(nil)
-	return nil
+	})
 }
 
 // admit waits for request memory.

@@ -42,6 +42,7 @@ type Server struct {
 	state      clientmem.Share // read buffers, channels, consumers and messages that are still arriving
 	deliveries clientmem.Share // write buffers and unacknowledged deliveries
 	roster     roster
+	timeouts   timeouts
 	listings   host.Semaphore // of the management API
 	warnings   stats.LogLimiter
 }
@@ -55,6 +56,7 @@ func NewServer(deps Deps, listeners frontend.Listeners) *Server {
 		warnings:   stats.LogLimiter{Lines: 10, Interval: 10 * time.Second},
 	}
 	s.roster.init(s)
+	s.timeouts.mu.Init(s.h)
 	s.listings.Init(s.h, listingsMax)
 	return s
 }

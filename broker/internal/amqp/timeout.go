@@ -1,10 +1,13 @@
 package amqp
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strconv"
 	"time"
+
+	"github.com/weirmq/weir/broker/internal/queueing"
 
 	"github.com/weirmq/weir/broker/internal/queueing/bus"
 	"github.com/weirmq/weir/host"
@@ -14,9 +17,9 @@ import (
 const (
 	timeoutArgument  = "x-consumer-timeout" // of a queue or a consumer
 	timeoutAttribute = "amqp.consumerTimeout"
+	defaultTimeout   = 30 * time.Minute // RabbitMQ's consumer_timeout
 	// timeoutTick is the unit in which deliveries age. A broker that stands still counts none against its clients.
-	timeoutTick  = time.Second
-	watcherBytes = 8 << 10 // the stack of the task
+	timeoutTick = time.Second
 )
 
 func isTimeout(ms int64) bool { return ms > 0 && ms <= ttlMax }
@@ -26,41 +29,82 @@ func timeoutOf(info *bus.Info) time.Duration {
 	return time.Duration(ms) * time.Millisecond
 }
 
-// age counts a timeoutTick. It returns a timeout that has passed, or 0, and whether any delivery has a timeout.
-func (w *window) age() (passed time.Duration, timed bool) {
+// timeoutFor returns that of a queue's deliveries, or 0.
+func (s *Server) timeoutFor(info *bus.Info) time.Duration {
+	if info.Attributes[queueing.AMQPTimed] == "" {
+		return timeoutOf(info)
+	}
+	return cmp.Or(timeoutOf(info), max(0, cmp.Or(s.listeners.AMQPConsumerTimeout, defaultTimeout)))
+}
+
+// age counts a timeoutTick. It returns a timeout that has passed, or 0.
+func (w *window) age() (passed time.Duration) {
 	for _, u := range w.list {
-		if u.from != nil && u.from.timeout > 0 {
-			timed = true
-			if time.Duration(w.tick-u.tick)*timeoutTick >= u.from.timeout {
-				passed = u.from.timeout
-			}
+		waited := time.Duration(w.tick-u.tick) * timeoutTick
+		if waited < w.shortestTimeout { // and so have the later ones
+			break
+		}
+		if u.from != nil && u.from.timeout > 0 && waited >= u.from.timeout {
+			passed = u.from.timeout
 		}
 	}
 	w.tick++
-	return passed, timed
+	return passed
+}
+
+// timeouts has the channels with deliveries that can time out. One task ages them all, while there are any.
+type timeouts struct {
+	mu       host.Mutex // comes after that of a conn
+	channels []*channel
+	running  bool
 }
 
 // watchTimeouts accompanies a delivery. c.mu is held.
 func (ch *channel) watchTimeouts(from *source) {
-	if from.timeout == 0 || ch.watched {
+	if from.timeout == 0 {
 		return
 	}
-	c := ch.c
-	ch.watched = true
-	c.s.h.Go(c.Scope, "broker.amqp.timeout", func(sc *host.Scope) {
-		c.deliveries.Add(watcherBytes)
-		defer c.deliveries.Add(-watcherBytes)
-		for watched := true; watched && c.s.h.Sleep(sc, timeoutTick) == nil; {
-			c.locked(func() {
-				var passed time.Duration
-				passed, watched = ch.window.age()
-				ch.watched = watched
-				if passed > 0 {
-					ch.timeOut(passed)
-				}
-			})
-		}
-	})
+	if ch.watched {
+		ch.window.shortestTimeout = min(ch.window.shortestTimeout, from.timeout)
+		return
+	}
+	ch.watched, ch.window.shortestTimeout = true, from.timeout
+	s := ch.c.s
+	s.timeouts.mu.Lock()
+	defer s.timeouts.mu.Unlock()
+	s.timeouts.channels = append(s.timeouts.channels, ch)
+	if !s.timeouts.running {
+		s.timeouts.running = true
+		s.h.Go(s.root(), "broker.amqp.timeout", func(sc *host.Scope) {
+			for more := true; more && s.h.Sleep(sc, timeoutTick) == nil; {
+				more = s.timeouts.tick()
+			}
+		})
+	}
+}
+
+// tick reports whether the task must go on.
+func (t *timeouts) tick() bool {
+	t.mu.Lock()
+	channels := t.channels
+	t.channels = nil
+	t.mu.Unlock()
+	channels = slices.DeleteFunc(channels, (*channel).age)
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.channels = append(channels, t.channels...)
+	t.running = len(t.channels) > 0
+	return t.running
+}
+
+func (ch *channel) age() (idle bool) {
+	ch.c.mu.Lock()
+	defer ch.c.mu.Unlock()
+	if passed := ch.window.age(); passed > 0 {
+		ch.timeOut(passed)
+	}
+	ch.watched = ch.window.open > 0
+	return !ch.watched
 }
 
 // timeOut closes the channel and requeues its messages. The reading task does the rest at the channel's next frame,

@@ -1,6 +1,8 @@
 package frontend
 
 import (
+	"time"
+
 	"github.com/weirmq/weir/broker/internal/access/sasl"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/grpcwire"
@@ -18,6 +20,8 @@ type Listeners struct {
 	SQS, MNS, MQTT []Listener
 	AMQP           []Listener
 	AMQPManagement []Listener // RabbitMQ's management API
+	// AMQPConsumerTimeout applies without x-consumer-timeout. 0 is 30 minutes, and a negative one is none.
+	AMQPConsumerTimeout time.Duration
 	// HTTP frames the requests of SQS, MNS and AMQPManagement, which require it.
 	HTTP httpwire.Framing
 	// EncryptedAtRest says that the storage is encrypted, so that SQS's clients may ask for that.

@@ -24,13 +24,13 @@ import (
 
 const (
 	bindingArgsMax = 16 << 10
-	// removalBytesMax bounds one command that removes bindings.
-	removalBytesMax   = 256 << 10
+	// removalBytesMax bounds one command that removes bindings, so that it fits the smallest metadata log.
+	removalBytesMax   = 32 << 10
 	bindingSweepEvery = time.Minute
 )
 
 var errNoRoomForBindings = replica.Explain(ErrLimit,
-	"the tenant's share of the cluster's bindings is full; remove unused ones")
+	"the cluster's room for bindings, or the tenant's share of it, is full; remove unused ones")
 
 // resolvedEdge is an Edge whose ends exist.
 type resolvedEdge struct {
@@ -40,7 +40,14 @@ type resolvedEdge struct {
 }
 
 func (r *Routes) resolve(sc *host.Scope, e Edge) (*resolvedEdge, error) {
-	from, err := r.exchanges.read(sc, e.Exchange)
+	if err := r.s.catchUp(sc); err != nil {
+		return nil, err
+	}
+	return r.resolveKnown(e, func(name string) (*replica.Topic, error) { return r.s.find(sc, name) })
+}
+
+func (r *Routes) resolveKnown(e Edge, findQueue func(string) (*replica.Topic, error)) (*resolvedEdge, error) {
+	from, err := r.exchanges.known(e.Exchange)
 	if err != nil {
 		return nil, err
 	}
@@ -55,7 +62,7 @@ func (r *Routes) resolve(sc *host.Scope, e Edge) (*resolvedEdge, error) {
 		b.destination, b.exchange = to.ID, e.Destination
 		return b, nil
 	}
-	b.queue, err = r.s.find(sc, e.Destination)
+	b.queue, err = findQueue(e.Destination)
 	if err != nil {
 		return nil, err
 	}
@@ -112,7 +119,7 @@ func (r *Routes) Bind(sc *host.Scope, e Edge) error {
 func (r *Routes) addToTable(sc *host.Scope, e *tableEntry) error {
 	r.sweepIfDue(sc)
 	var exists, hasRoom bool
-	r.withTable(func(t *bindingTable) { exists, hasRoom = t.bySource.Has(e), t.hasRoom(tenant.Of(e.sourceName)) })
+	r.withTable(func(t *bindingTable) { exists, hasRoom = t.bySource.Has(e), t.hasRoom(tenant.Of(e.sourceName), 0) })
 	switch {
 	case exists:
 		return nil
@@ -183,8 +190,21 @@ func (r *Routes) sweepIfDue(sc *host.Scope) {
 	}
 	r.mu.Unlock()
 	if due {
-		_ = r.removeFromTable(sc, slices.DeleteFunc(r.entries(""), r.hasBothEnds())) // or else the next sweep does
+		_ = r.removeFromTable(sc, r.leftBehind()) // or else the next sweep does
 	}
+}
+
+// leftBehind asks about each pair of ends once, however many bindings it has.
+func (r *Routes) leftBehind() (list []*tableEntry) {
+	var t bindingTable // a snapshot, so that routing does not wait
+	r.withTable(func(now *bindingTable) { t.byDestination = now.byDestination.Clone() })
+	hasBothEnds := r.hasBothEnds()
+	for e := range t.oneOfEachPair {
+		if !hasBothEnds(e) {
+			list = append(list, t.between(e.source, e.destination)...)
+		}
+	}
+	return list
 }
 
 // entries returns the bindings of the exchanges that begin with prefix.

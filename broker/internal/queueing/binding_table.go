@@ -68,9 +68,12 @@ func decodeEntry(name string, configs []metadata.Config) *tableEntry {
 	return e
 }
 
-// size is about what the entity counts towards metadata.MaxBindingBytes.
+// size is what the entity counts towards metadata.MaxBindingBytes.
 func (e *tableEntry) size() int {
-	const fixedBytes = 96
+	fixedBytes := 89
+	if e.exchange != "" {
+		fixedBytes += len("exchange")
+	}
 	return fixedBytes + len(e.key) + base64.RawURLEncoding.EncodedLen(len(e.args)) + len(e.sourceName) +
 		len(e.exchange) + e.namedBytes
 }
@@ -159,8 +162,31 @@ func (t *bindingTable) count(e *tableEntry, size int) {
 }
 
 // hasRoom lets a tenant have as much as it leaves free, so that none can crowd out the others.
-func (t *bindingTable) hasRoom(names tenant.Namespace) bool {
-	return names == "" || t.tenantBytes[names] < metadata.MaxBindingBytes-t.bytes
+// It counts planned bytes as stored.
+func (t *bindingTable) hasRoom(names tenant.Namespace, planned int) bool {
+	free := metadata.MaxBindingBytes - t.bytes - planned
+	return free >= 0 && (names == "" || t.tenantBytes[names]+planned < free)
+}
+
+// oneOfEachPair yields a binding for each source and destination that have any.
+func (t *bindingTable) oneOfEachPair(yield func(*tableEntry) bool) {
+	for e, found := t.byDestination.Min(); found && yield(e); {
+		found = false
+		beyond := &tableEntry{destination: e.destination, source: e.source + "\x00"}
+		t.byDestination.AscendGreaterOrEqual(beyond, func(next *tableEntry) bool {
+			e, found = next, true
+			return false
+		})
+	}
+}
+
+func (t *bindingTable) between(source, destination string) (list []*tableEntry) {
+	t.byDestination.AscendRange(&tableEntry{destination: destination, source: source},
+		&tableEntry{destination: destination, source: source + "\x00"}, func(e *tableEntry) bool {
+			list = append(list, e)
+			return true
+		})
+	return list
 }
 
 // from visits the bindings of an exchange until visit returns false.

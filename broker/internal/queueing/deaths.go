@@ -153,7 +153,7 @@ func closesCycle(deaths []Death, queue string) bool {
 // deadCopiesAtOnce bounds the memory of a dead letter that many queues take.
 const deadCopiesAtOnce = 16
 
-var errUnroutable = errors.New("no queue takes the dead letter")
+var errUnroutable = errors.New("no queue takes the message")
 
 // sendDeadLetter follows a Sync, whose outcome is synced.
 func (r *Routes) sendDeadLetter(route *deadRoute, record *batch.Record, synced error, done func(error)) {

@@ -217,13 +217,10 @@ func sameStorage(x, y *topicconfig.Queue) bool {
 // Declare creates a queue, and reports whether it did. If the name is taken it returns what exists: with ErrConflict
 // if that is a plain topic or has other settings.
 func (s *Service) Declare(sc *host.Scope, name string, set Settings) (_ Info, created bool, _ error) {
-	if err := cmp.Or(checkName("queue", name), set.check(name)); err != nil {
+	if err := checkNewQueue(s, name, &set); err != nil {
 		return Info{}, false, err
 	}
 	topic := TopicName(name)
-	if _, reserved := s.deps.Topics.Reserved(admin.NameKey(topic)); reserved {
-		return Info{}, false, invalid("the name %s is reserved for an internal topic", name)
-	}
 	sc, cancel := sc.Child(s.h.Now().Add(adminTimeout))
 	defer cancel()
 	for {
@@ -248,6 +245,13 @@ func (s *Service) Declare(sc *host.Scope, name string, set Settings) (_ Info, cr
 	}
 }
 
+func checkNewQueue(s *Service, name string, set *Settings) error {
+	if _, reserved := s.deps.Topics.Reserved(admin.NameKey(TopicName(name))); reserved {
+		return invalid("the name %s is reserved for an internal topic", name)
+	}
+	return cmp.Or(checkName("queue", name), set.check(name))
+}
+
 // reconnectDeadLetters makes a repeated declaration reach a dead-letter queue that was deleted and created anew.
 func (s *Service) reconnectDeadLetters(sc *host.Scope, name, deadLetters string, by Grantor) error {
 	source, target := s.deps.Topics.Live(TopicName(name)), s.deps.Topics.Live(TopicName(deadLetters))
@@ -267,13 +271,16 @@ func (s *Service) reconnectDeadLetters(sc *host.Scope, name, deadLetters string,
 	return err
 }
 
-func (s *Service) create(sc *host.Scope, name string, set Settings) (_ *replica.Topic, err error) {
+// topicSpecOf returns the topic of a new queue.
+func topicSpecOf(sc *host.Scope, s *Service, name string, set Settings) (_ *admin.TopicSpec, err error) {
 	q := configOf(set)
 	if q.Temporary() && s.deps.Admin.CheckDeletionEnabled() != nil {
 		return nil, replica.Explain(ErrLimit, "a temporary queue needs the broker setting delete.topic.enable")
 	}
 	if !s.hasDeliveryLevel() {
 		q.DeadRoute.DefaultReceives, q.MaxBytes = 0, min(q.MaxBytes, BodyMax)
+		q.Attributes = maps.Clone(q.Attributes)
+		delete(q.Attributes, AMQPTimed)
 		q.Discipline.Immediate, q.Discipline.Overflow = false, "" // earlier releases accept these
 		if q.Discipline != (Discipline{}) {
 			return nil, s.routes.needsLevel("a queue with priorities, a length limit or a single active consumer")
@@ -295,6 +302,14 @@ func (s *Service) create(sc *host.Scope, name string, set Settings) (_ *replica.
 	spec := &admin.TopicSpec{
 		Name: topic, Partitions: 1, AwaitDeletion: true,
 		Configs: topicconfig.QueueTopicFor(max(q.MaxBytes, BodyMax)), Queue: topicconfig.Overrides{}.WithQueue(q, set.Tags),
+	}
+	return spec, nil
+}
+
+func (s *Service) create(sc *host.Scope, name string, set Settings) (*replica.Topic, error) {
+	spec, err := topicSpecOf(sc, s, name, set)
+	if err != nil {
+		return nil, err
 	}
 	t, err := s.deps.Admin.CreateTopic(sc, spec)
 	if errors.Is(err, admin.ErrTopicName) && s.hasDeliveryLevel() { // only to Kafka are '.' and '_' the same

@@ -150,7 +150,7 @@ func (h Hosts) Put(sc *host.Scope, v VirtualHost) (created bool, _ error) {
 	}
 	_, missing := h.Get(v.Name)
 	if missing != nil {
-		if err := h.checkNew(sc, v.Name); err != nil {
+		if err := h.checkNew(sc, v.Name, 0); err != nil {
 			return false, err
 		}
 	}
@@ -158,7 +158,7 @@ func (h Hosts) Put(sc *host.Scope, v VirtualHost) (created bool, _ error) {
 	defer cancel()
 	err := h.r.s.deps.Admin.AlterEntities(sc, func(table *metadata.Entities) ([]*metadatapb.Entity, error) {
 		if old := decodeHost(table.Get(hostKind, h.entity(v.Name))); old.Name != "" && old.Name != v.Name {
-			return nil, invalid("the virtual host %q has the same prefix; choose another name", old.Name)
+			return nil, errSamePrefix(old.Name)
 		}
 		configs := []metadata.Config{{Key: "vhost", Value: v.encode()}}
 		return []*metadatapb.Entity{metadata.NewEntity(hostKind, h.entity(v.Name), configs)}, nil
@@ -166,10 +166,27 @@ func (h Hosts) Put(sc *host.Scope, v VirtualHost) (created bool, _ error) {
 	return missing != nil, translate(err)
 }
 
+func errSamePrefix(other string) error {
+	return invalid("the virtual host %q has the same prefix; choose another name", other)
+}
+
+// count leaves out DefaultHost.
+func (h Hosts) count() (n int) {
+	prefix := h.names.Add(hostStart)
+	h.r.s.deps.Member.Meta.Read(func(s *metadata.State) {
+		for _, name := range s.Entities().Names(hostKind) {
+			if strings.HasPrefix(name, prefix) {
+				n++
+			}
+		}
+	})
+	return n
+}
+
 // checkNew keeps a new virtual host from taking over what exists, which its deletion would destroy.
-func (h Hosts) checkNew(sc *host.Scope, name string) error {
-	if len(h.List()) > hostsMax {
-		return replica.Explain(ErrLimit, fmt.Sprintf("there are %d virtual hosts; delete unused ones", hostsMax))
+func (h Hosts) checkNew(sc *host.Scope, name string, planned int) error {
+	if h.count()+planned >= hostsMax {
+		return replica.Explain(ErrLimit, fmt.Sprintf("the limit is %d virtual hosts; delete unused ones", hostsMax))
 	}
 	queues, exchanges := h.Contents(sc, name)
 	if _, missing := h.Get(name); missing != nil && len(queues)+len(exchanges) > 0 {

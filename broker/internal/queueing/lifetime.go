@@ -32,6 +32,9 @@ const (
 	Observe // is no use, so that monitoring keeps no queue from expiring
 )
 
+// UnknownConsumers is what Observe finds in an expiring queue below feature level 7.
+const UnknownConsumers = -1
+
 // Use tells a queue's leader about a client. It keeps that in memory only.
 type Use struct {
 	Action    Action
@@ -53,9 +56,15 @@ func (l Lifetimes) NewSession() Owner {
 
 // Use returns how many consumers the queue has afterwards. If that ends its Lifetime, it is deleted first.
 func (l Lifetimes) Use(sc *host.Scope, q Queue, use Use) (consumers int, _ error) {
-	_, r, err := l.s.address(sc, q, opUse)
+	t, r, err := l.s.address(sc, q, opUse)
 	if err != nil {
 		return 0, err
+	}
+	if use.Action == Observe && !l.s.hasDeliveryLevel() { // the leader may not know that action
+		if queueOf(t).Lifetime.Expires > 0 {
+			return UnknownConsumers, nil
+		}
+		use.Action = Touch
 	}
 	r.usage = use
 	got, err := l.s.call(sc, r, 0)

@@ -23,13 +23,14 @@ const (
 	headerTTL   = headerPrefix + "ttl"   // milliseconds
 
 	// Of a record that has moved.
-	headerID       = headerPrefix + "id"       // in hexadecimal
-	headerSent     = headerPrefix + "sent"     // the first record's timestamp
-	headerSource   = headerPrefix + "source"   // the queue that gave it up
-	headerReceives = headerPrefix + "receives" // deliveries from the queues that gave it up
-	headerSpilled  = headerPrefix + "spilled"  // its offset before it went to the delay topic
-	headerDue      = headerPrefix + "due"      // in the delay topic: Unix milliseconds
-	headerTarget   = headerPrefix + "target"   // in the delay topic: topic id and partition, in hexadecimal
+	headerID        = headerPrefix + "id"       // in hexadecimal
+	headerSent      = headerPrefix + "sent"     // the first record's timestamp
+	headerSource    = headerPrefix + "source"   // the queue that gave it up
+	headerReceives  = headerPrefix + "receives" // deliveries from the queues that gave it up
+	headerSpilled   = headerPrefix + "spilled"  // its offset before it went to the delay topic
+	headerDue       = headerPrefix + "due"      // in the delay topic: Unix milliseconds
+	headerTarget    = headerPrefix + "target"   // in the delay topic: topic id and partition, in hexadecimal
+	headerDelayedBy = headerPrefix + "exchange" // instead of that: the stored name of the exchange that routes it when due
 )
 
 func isOwnHeader(h batch.Header) bool { return strings.HasPrefix(h.Key, headerPrefix) }

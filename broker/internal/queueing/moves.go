@@ -33,7 +33,7 @@ func delayTopicSpec() replica.InternalTopic {
 	return replica.InternalTopic{
 		Name: DelayTopic, Partitions: delayLevels, Level: metadata.LevelRecovery, Feature: "a delayed message",
 		Configs: topicconfig.QueueTopic(), PerTenant: true,
-		Queue: topicconfig.Overrides{}.WithQueue(&topicconfig.Queue{Created: 1, TTL: 1}, nil), // appends cause visits
+		Queue: topicconfig.Overrides{}.WithQueue(&topicconfig.DelayQueue, nil),
 	}
 }
 
@@ -85,6 +85,8 @@ type move struct {
 	dead   bool       // it is a dead letter
 	home   bool       // it returns from the delay topic
 	route  *deadRoute // instead of to
+	// exchange has delayed the record, and routes it now, instead of to.
+	exchange string
 	// groupTopic stands for to, until beginMove has found or created it.
 	groupTopic string
 }
@@ -126,6 +128,11 @@ func (u *unit) planRelay(r *batch.Record, now int64) move {
 		m.to = forward.Partition{Topic: u.partition.TopicID(), Index: delayLevel(due - now)}
 		return m
 	}
+	m.exchange = string(header(r, headerDelayedBy))
+	if m.exchange != "" {
+		m.copy.Headers = withoutHeader(r.Headers, headerDelayedBy)
+		return m
+	}
 	m.home = true
 	m.copy.Headers = slices.DeleteFunc(slices.Clone(r.Headers), func(h batch.Header) bool { return h.Key == headerTarget })
 	target, _ := hex.DecodeString(string(header(r, headerTarget)))
@@ -138,7 +145,7 @@ func (u *unit) planRelay(r *batch.Record, now int64) move {
 // beginMoves follows a write, so that a leader that was replaced cannot copy a message that was accepted since.
 func (u *unit) beginMoves(sc *host.Scope, moves []move) {
 	var synced error
-	if slices.ContainsFunc(moves, func(m move) bool { return m.route != nil }) {
+	if slices.ContainsFunc(moves, func(m move) bool { return m.route != nil || m.exchange != "" }) {
 		synced = u.routes.Sync(sc)
 	}
 	for _, m := range moves {
@@ -175,6 +182,10 @@ func (u *unit) beginMove(m move, synced error) {
 	}
 	if m.route != nil {
 		u.routes.sendDeadLetter(m.route, &m.copy, synced, func(err error) { done(0, -1, err) })
+		return
+	}
+	if m.exchange != "" {
+		u.routes.sendDue(m.exchange, &m.copy, synced, func(err error) { done(0, -1, err) })
 		return
 	}
 	// Waiting for the timeout would use up the room for moves, which all queues share in the delay topic.

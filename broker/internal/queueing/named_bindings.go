@@ -156,7 +156,7 @@ func (e Exchanges) Bind(sc *host.Scope, exchange string, b Binding, by Grantor) 
 	}
 	e.s.routes.sweepIfDue(sc)
 	var hasRoom bool
-	e.s.routes.withTable(func(t *bindingTable) { hasRoom = t.hasRoom(tenant.Of(exchange)) })
+	e.s.routes.withTable(func(t *bindingTable) { hasRoom = t.hasRoom(tenant.Of(exchange), 0) })
 	now := e.s.wall()
 	by = e.s.targets.grantorToStore(b.Queue, by)
 	err = e.storeBinding(sc, exchange, b.Name, func(old *storedBinding) (*storedBinding, error) {

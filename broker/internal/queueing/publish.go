@@ -1,17 +1,13 @@
 package queueing
 
 import (
-	"encoding/hex"
 	"errors"
-	"slices"
 	"sync/atomic"
-	"time"
 
 	"github.com/weirmq/weir/broker/batch"
 	"github.com/weirmq/weir/broker/internal/config/topicconfig"
 	"github.com/weirmq/weir/broker/internal/forward"
 	"github.com/weirmq/weir/broker/internal/replica"
-	"github.com/weirmq/weir/internal/amqpwire"
 	"github.com/weirmq/weir/metadata"
 )
 
@@ -70,33 +66,19 @@ func (g *gathering) scatter() {
 	g.waiting.now, g.waiting.later = g.waiting.now[len(now):], g.waiting.later[len(later):]
 	g.left.Store(int32(len(now) + len(later)))
 	for _, id := range now {
-		g.send(id, 0)
+		g.send(id)
 	}
-	for _, id := range later {
-		g.send(id, g.waiting.delayMs)
+	for _, exchange := range later {
+		g.postpone(exchange)
 	}
 }
 
-func (g *gathering) send(id metadata.UUID, delayMs int64) {
+func (g *gathering) send(id metadata.UUID) {
 	settings, partitions := plainQueue, 1 // of a queue that was deleted since, as the Forwarder will find
 	if t := g.s.deps.Topics.ByID(id); t != nil {
 		settings, partitions = queueOf(t), len(t.Partitions)
 	}
 	record := g.recordFor(settings)
 	to := forward.Partition{Topic: id, Index: forward.PartitionOf(record.Key, partitions)}
-	if delayMs > 0 {
-		record = delayedCopy(record, to, delayMs, g.s.wall())
-		to = forward.Partition{Topic: g.waiting.delays, Index: delayLevel(delayMs)}
-	}
 	g.s.gates.publish(&forward.Publication{To: to, Records: []batch.Record{record}, Done: g.copied})
-}
-
-// delayedCopy returns a record for the delay topic. Its x-delay is negated, so that no exchange delays it again.
-func delayedCopy(r batch.Record, home forward.Partition, delayMs, now int64) batch.Record {
-	typed := amqpwire.Table(propertiesOf(r.Headers)[amqpwire.Headers]).Without(headerXDelay)
-	typed = slices.Clip(typed).With(headerXDelay, amqpwire.Number(amqpwire.KindInt, -delayMs))
-	r.Headers = append(withTypedHeaders(withoutHeader(r.Headers, headerXDelay), typed),
-		newNumberHeader(headerDue, now+atLeastMs(time.Duration(delayMs)*time.Millisecond)),
-		batch.Header{Key: headerTarget, Value: hex.AppendEncode(nil, partitionBytes(home))})
-	return r
 }

@@ -15,15 +15,19 @@ import (
 
 var errQueuePending = replica.Explain(forward.ErrUnavailable, "the queue is still being created")
 
-// Targets are the queues of a message, by the ids of their topics.
+// Targets are where the copies of a message go.
 type Targets struct {
-	now, later []metadata.UUID
-	delayMs    int64         // of the later ones
-	delays     metadata.UUID // the topic in which those copies wait
+	now     []metadata.UUID // the topics of queues
+	later   []string        // delayed-message exchanges, which route it when it is due
+	delayMs int64
+	delays  metadata.UUID // the topic in which those copies wait
 }
 
 // Len returns the number of copies.
 func (t Targets) Len() int { return len(t.now) + len(t.later) }
+
+// ReachQueue reports whether a copy goes to a queue at once.
+func (t Targets) ReachQueue() bool { return len(t.now) > 0 }
 
 // Route checks a client's message, and returns the queues that an exchange routes it to. Call Sync after the message
 // has arrived, and before this. The exchange "" has the queues in names that RoutingKeys returns.
@@ -40,11 +44,11 @@ func (r *Routes) Route(names tenant.Namespace, exchange string, m *Message) (Tar
 	if err := w.run(names, exchange); err != nil {
 		return Targets{}, err
 	}
-	if err := r.awaitPriorities(w.now, m.Headers); err != nil {
+	if err := r.awaitPriorities(append(slices.Clip(w.now), w.later...), m.Headers); err != nil {
 		return Targets{}, err
 	}
 	if len(m.Body) > BodyMax {
-		if err := checkLargeBody(slices.Concat(w.now, w.later), len(m.Body)); err != nil {
+		if err := r.checkLargeBody(slices.Concat(w.now, w.later), len(m.Body)); err != nil {
 			return Targets{}, err
 		}
 	}
@@ -52,18 +56,26 @@ func (r *Routes) Route(names tenant.Namespace, exchange string, m *Message) (Tar
 }
 
 // checkLargeBody refuses a message before some of its queues have stored it.
-func checkLargeBody(queues []*replica.Topic, size int) error {
+func (r *Routes) checkLargeBody(queues []*replica.Topic, size int) error {
 	for _, t := range queues {
-		q, limit := queueOf(t), t.Config().MaxBatchBytes
-		if q.Declared() {
-			limit = q.MaxBytes
-		}
+		q, limit := queueOf(t), r.bodyLimit(t)
 		if size > limit {
 			return replica.Explain(batch.ErrTooLarge,
 				fmt.Sprintf("the message has %d bytes; the limit of %q is %d", size, cmp.Or(q.Name, t.Name), limit))
 		}
 	}
 	return nil
+}
+
+func (r *Routes) bodyLimit(t *replica.Topic) int {
+	switch q := queueOf(t); {
+	case !q.Declared():
+		return t.Config().MaxBatchBytes
+	case q.Attributes[AMQPType] != "" && q.MaxBytes == BodyMax && r.s.hasDeliveryLevel(): // it is from before that level
+		return AMQPBodyMax
+	default:
+		return q.MaxBytes
+	}
 }
 
 // RoutingKeys returns the message's own key, and those in HeaderCC and HeaderBCC.
@@ -73,14 +85,17 @@ func RoutingKeys(m *Message) []string { return envelopeOf(m.Key, m.Headers).keys
 type traversal struct {
 	r        *Routes
 	m        *envelope
-	byClient bool // it is no dead letter
+	byClient bool // it is no dead letter, and has not waited for a delay
 
-	pending    []hop
-	now, later []*replica.Topic
+	pending  []hop
+	now      []*replica.Topic
+	delaying []string         // the exchanges at which the message waits
+	later    []*replica.Topic // what those would route it to now
 }
 
 // hop is the arrival of a message at an exchange.
 type hop struct {
+	name    string
 	x       *storedExchange
 	delayed bool
 }
@@ -101,13 +116,16 @@ func (w *traversal) run(names tenant.Namespace, exchange string) error {
 		delayed bool
 	}
 	seen := map[visit]bool{}
-	for w.pending = []hop{{x: first}}; len(w.pending) > 0; w.pending = w.pending[1:] {
+	for w.pending = []hop{{name: exchange, x: first}}; len(w.pending) > 0; w.pending = w.pending[1:] {
 		h := w.pending[0]
-		h.delayed = h.delayed || h.x.Routing.Delayed && w.m.delay() > 0
 		if seen[visit{h.x.ID, h.delayed}] {
 			continue
 		}
 		seen[visit{h.x.ID, h.delayed}] = true
+		if !h.delayed && h.x.Routing.Delayed && w.m.delay() > 0 {
+			h.delayed = true
+			w.delaying = append(w.delaying, h.name)
+		}
 		if err := w.follow(h); err != nil {
 			return err
 		}
@@ -145,13 +163,13 @@ func (w *traversal) follow(h hop) error {
 	matched := len(queues) > 0
 	for _, link := range links {
 		if next := w.r.current(link); next != nil {
-			w.pending = append(w.pending, hop{next, h.delayed})
+			w.pending = append(w.pending, hop{link.Exchange, next, h.delayed})
 			matched = true
 		}
 	}
 	if !matched && h.x.Routing.Alternate != "" {
 		if next, missing := w.r.cached(h.x.Routing.Alternate); missing == nil {
-			w.pending = append(w.pending, hop{next, h.delayed})
+			w.pending = append(w.pending, hop{h.x.Routing.Alternate, next, h.delayed})
 		}
 	}
 	return err
@@ -187,20 +205,20 @@ func (r *Routes) destinations(
 // targets follows run. It refuses now what a queue would refuse when a delayed copy is due.
 func (w *traversal) targets(record *batch.Record) (Targets, error) {
 	targets := Targets{now: idsOf(distinct(w.now))}
-	if len(w.later) == 0 {
+	if len(w.delaying) == 0 {
 		return targets, nil
 	}
-	s, later := w.r.s, distinct(w.later)
-	targets.later, targets.delayMs = idsOf(later), w.m.delay()
+	s := w.r.s
+	targets.later, targets.delayMs = w.delaying, w.m.delay()
 	largest := delayedCopy(s.recordOf(plainQueue, &Message{
 		Key: record.Key, Body: record.Value, Headers: record.Headers, TTL: ttlMax,
-	}), forward.Partition{}, targets.delayMs, s.wall())
-	for _, t := range later {
+	}), w.delaying[0], targets.delayMs, s.wall())
+	for _, t := range w.later {
 		if err := checkForLater(t, &largest); err != nil {
 			return Targets{}, err
 		}
 	}
-	names := s.Namespace(later[0].Name)
+	names := s.Namespace(w.delaying[0])
 	delays := s.deps.Topics.Live(s.leader.delayTopicOf(names))
 	if delays == nil || !delays.Internal {
 		s.leader.createDelayTopic(names)

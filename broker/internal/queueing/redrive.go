@@ -291,7 +291,9 @@ func (r *redrive) plan(sc *host.Scope, d *Delivery) (*replica.Topic, batch.Recor
 	if r.want.To == "" && isGroupTopic(r.from) {
 		record.Headers = append(record.Headers, batch.Header{Key: headerRetry, Value: []byte(withoutNamespace(r.from.Name))})
 	}
-	err := checkMessage(q, &m)
+	limits := *q
+	limits.MaxBytes = r.s.routes.bodyLimit(target.topic)
+	err := checkMessage(&limits, &m)
 	if q.FIFO && (err != nil || r.stuck[string(m.Key)]) {
 		r.stuck[string(m.Key)] = true
 		err = cmp.Or(err, invalid("an earlier message of its group stays"))

@@ -18,6 +18,10 @@ import (
 // AMQPType is topicconfig.AMQPType.
 const AMQPType = topicconfig.AMQPType
 
+// AMQPTimed is the attribute of the queues to which the default consumer timeout applies. Those from before feature
+// level 7 lack it, because their consumers may rely on having none.
+const AMQPTimed = "amqp.timed"
+
 // The types of a Routing.
 const (
 	Direct  = "direct"  // a binding's key equals the message's
@@ -87,9 +91,9 @@ func (r *Routes) Declare(sc *host.Scope, name string, want Routing) (found Routi
 	if err := cmp.Or(checkName("exchange", name), r.checkRouting(want)); err != nil {
 		return found, err
 	}
-	now, id := r.s.wall(), hex.EncodeToString(r.s.deps.Member.NewID()[:8])
+	fresh := r.newExchange(want)
 	err := r.exchanges.store(sc, name, func(x *storedExchange) (*storedExchange, error) {
-		x = cmp.Or(x, &storedExchange{Created: now, Modified: now, ID: id, Routing: want})
+		x = cmp.Or(x, fresh)
 		found = x.Routing
 		if found != want {
 			return nil, replica.Explain(ErrConflict, fmt.Sprintf("the exchange %q exists with other settings", name))
@@ -97,6 +101,11 @@ func (r *Routes) Declare(sc *host.Scope, name string, want Routing) (found Routi
 		return x, nil
 	})
 	return found, err
+}
+
+func (r *Routes) newExchange(routing Routing) *storedExchange {
+	now, id := r.s.wall(), hex.EncodeToString(r.s.deps.Member.NewID()[:8])
+	return &storedExchange{Created: now, Modified: now, ID: id, Routing: routing}
 }
 
 func (r *Routes) checkRouting(want Routing) error {

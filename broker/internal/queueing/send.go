@@ -183,6 +183,10 @@ func (s *Service) sendDelayed(sc *host.Scope, t *replica.Topic, indexes []int, m
 		if sent.Err = checkForLater(t, &r); sent.Err != nil {
 			return nil
 		}
+		if sizeOf(&r) > topicconfig.EarlyBatchMax && !s.hasDeliveryLevel() {
+			sent.Err = replica.Explain(batch.ErrTooLarge, "a delayed message has at most 3 MiB below feature level 7")
+			return nil
+		}
 		to := forward.Partition{Topic: delays.ID, Index: delayLevel(delay)}
 		if sent.Err = translate(s.deps.Forwarder.PublishAndWait(sc, to, r)[0].Err); sent.Err == nil {
 			sent.ID = id

@@ -25,8 +25,8 @@ const (
 	// what a protocol counts as part of the body. In a plain topic, max.message.bytes bounds the body instead.
 	BodyMax   = 1 << 20
 	ExtrasMax = 1<<20 + 64<<10
-	// AMQPBodyMax replaces BodyMax in the queues that AMQP declares from feature level 7.
-	AMQPBodyMax = 16 << 20
+	// AMQPBodyMax replaces BodyMax in AMQP's queues from feature level 7.
+	AMQPBodyMax = topicconfig.AMQPBodyMax
 	// BatchMax bounds the messages or acknowledgements of one call.
 	BatchMax = 1000
 	// NameMax bounds the names of queues, groups, exchanges and bindings, and a deduplication id.

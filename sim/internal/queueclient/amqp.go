@@ -100,7 +100,8 @@ func (c *AMQPClient) appendPublish(frames []byte, exchange, key string, v check.
 
 func (c *AMQPClient) appendWithHeaders(frames []byte, exchange, key string, headers wire.Table, v check.Value) []byte {
 	c.published++
-	publish := wire.Method{ID: wire.BasicPublish, Exchange: exchange, Key: key, Mandatory: true}
+	delayed := headers.Get("x-delay").Kind != 0 // it would be returned, because it has no queue yet
+	publish := wire.Method{ID: wire.BasicPublish, Exchange: exchange, Key: key, Mandatory: !delayed}
 	frames = publish.Append(frames, amqpChannel)
 	body := c.Body(v, pick(c.Rand, 0, 100, 100, wire.FrameMin))
 	return wire.AppendContent(frames, amqpChannel, &wire.Properties{wire.Headers: headers}, []byte(body), wire.FrameMin)
@@ -185,7 +186,7 @@ type held struct {
 func (c *AMQPClient) take(queue string, prefetch int, hold time.Duration) (list []held, ok bool) {
 	call := c.now()
 	if c.call(wire.Method{ID: wire.BasicQos, Prefetch: uint16(prefetch)}) == nil ||
-		c.call(wire.Method{ID: wire.BasicConsume, Queue: queue, Consumer: "c"}) == nil {
+		c.call(wire.Method{ID: wire.BasicConsume, Queue: c.localName(queue), Consumer: "c"}) == nil {
 		return nil, false
 	}
 	c.pause(pick(c.Rand, 50*time.Millisecond, 400*time.Millisecond))

@@ -53,6 +53,7 @@ func (l *Login) port(open string) string {
 func (l *Login) startOK() wire.Method {
 	m := wire.Method{ID: wire.ConnectionStartOK, Text: "PLAIN"}
 	if l != nil {
+		m.Args = m.Args.With("capabilities", wire.Table{}.With("authentication_failure_close", wire.True()).Value())
 		m.Data = []byte("\x00" + l.User + "\x00" + l.Password)
 	}
 	return m

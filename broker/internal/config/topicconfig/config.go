@@ -69,6 +69,9 @@ func Resolve(topic, server Overrides) Config {
 	}
 	c.MQTTByPublisher = o.value(MQTTPartitionBy) == ByPublisher
 	c.Queue = topic.Queue()
+	if c.Queue.holdsAMQPBodies() { // also if a release with smaller ones has stored the topic's limit
+		c.MaxBatchBytes = max(c.MaxBatchBytes, AMQPBodyMax+headerBytes)
+	}
 	c.MinInsyncReplicas = int(o.number(minInsyncReplicas))
 	if c.Delete {
 		c.RetentionMs, c.RetentionBytes = o.number(RetentionMs), o.number(RetentionBytes)

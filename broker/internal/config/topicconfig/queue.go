@@ -151,6 +151,21 @@ func (q *Queue) MayExpire() bool {
 	return q.TTL > 0 || q.DeadRoute.Enabled || q.Attributes[AMQPType] != ""
 }
 
+const (
+	// AMQPBodyMax is RabbitMQ's default max_message_size.
+	AMQPBodyMax = 16 << 20
+	headerBytes = 2 << 20
+	// EarlyBatchMax is the limit of every queue's topic on a broker that lacks feature level 7.
+	EarlyBatchMax = 1<<20 + headerBytes
+)
+
+// DelayQueue is the settings of the topics of delayed messages. The TTL makes appends cause visits.
+var DelayQueue = Queue{Created: 1, TTL: 1}
+
+func (q *Queue) holdsAMQPBodies() bool {
+	return q.Declared() && (q.Attributes[AMQPType] != "" || q.Created == DelayQueue.Created && q.TTL == DelayQueue.TTL)
+}
+
 // QueueTopic returns the other settings of a declared queue. The queue deletes its own records, so no default of the
 // cluster may. A batch holds the largest message with the headers that delays and dead letters add. Delays and
 // TTLs count from timestamps, so the leader sets those.
@@ -158,7 +173,6 @@ func QueueTopic() Overrides { return QueueTopicFor(1 << 20) }
 
 // QueueTopicFor is QueueTopic for another size of the largest body.
 func QueueTopicFor(bodyBytes int) Overrides {
-	const headerBytes = 2 << 20
 	return Overrides{
 		{Key: CleanupPolicy, Value: "delete"}, {Key: maxMessageBytes, Value: strconv.Itoa(bodyBytes + headerBytes)},
 		{Key: timestampType, Value: "LogAppendTime"},

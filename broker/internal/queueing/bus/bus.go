@@ -98,7 +98,8 @@ type Client struct {
 	service    *queueing.Service
 	client     *access.Client
 	authorized bool
-	hostPrefix string // of its virtual host
+	hostPrefix string           // of its virtual host
+	dryRun     *queueing.DryRun // see Hosts.DryRun
 }
 
 // begin admits a call that needs op on a topic resource.

@@ -51,11 +51,21 @@ func (h Hosts) Enter(v VirtualHost) Client {
 	return Client(h)
 }
 
+// DryRun returns a view for one task, in which Put, Client.Declare, Routes.Declare and Routes.Bind only return why they
+// would fail. Every other call takes effect.
+func (h Hosts) DryRun() (_ Hosts, err error) {
+	h.dryRun, err = h.service.Routes().NewDryRun()
+	return h, err
+}
+
 // Put creates a virtual host, or replaces its settings. It needs Create.
 func (h Hosts) Put(sc *host.Scope, v VirtualHost) (created bool, _ error) {
 	v.Name = h.Canonical(v.Name)
 	if err := Client(h).beginCreation(sc, "PutVirtualHost", h.resource(v.Name)); err != nil {
 		return false, err
+	}
+	if h.dryRun != nil {
+		return false, Client(h).hide(h.dryRun.PutHost(sc, h.stored(), v))
 	}
 	created, err := h.stored().Put(sc, v)
 	return created, Client(h).hide(err)

@@ -43,6 +43,9 @@ func (c Client) Declare(sc *host.Scope, name string, s Settings) (_ Info, create
 		return Info{}, false, err
 	}
 	s.Grantor = c.grantor()
+	if c.dryRun != nil {
+		return Info{}, false, c.hide(c.dryRun.DeclareQueue(sc, name, s))
+	}
 	info, created, err := c.service.Declare(sc, name, s)
 	return c.visibleInfo(info), created, c.hide(err)
 }

@@ -64,6 +64,9 @@ func (r Routes) Declare(sc *host.Scope, name string, want Routing) (Routing, err
 			return Routing{}, err
 		}
 	}
+	if r.c.dryRun != nil {
+		return Routing{}, r.c.hide(r.c.dryRun.DeclareExchange(name, want))
+	}
 	found, err := r.routes.Declare(sc, name, want)
 	found.Alternate = r.c.visible(found.Alternate)
 	return found, r.c.hide(err)
@@ -106,6 +109,9 @@ func (r Routes) Bind(sc *host.Scope, e Edge) error {
 	if err := r.beginBinding(sc, "Bind", e); err != nil {
 		return err
 	}
+	if r.c.dryRun != nil {
+		return r.c.hide(r.c.dryRun.Bind(e))
+	}
 	err := r.storePredefined(sc, e.Exchange)
 	if err == nil && e.ToExchange {
 		err = r.storePredefined(sc, e.Destination)
@@ -147,7 +153,10 @@ type Route struct {
 	queues    queueing.Targets
 }
 
-// Queues returns their number.
+// ReachesQueue is false if the message goes nowhere, or only waits for a delay.
+func (r Route) ReachesQueue() bool { return r.queues.ReachQueue() }
+
+// Queues returns the number of copies.
 func (r Route) Queues() int { return r.queues.Len() }
 
 // Route is queueing.Routes.Route. It needs Write on the exchange or, if that is "", on the queue of each key.

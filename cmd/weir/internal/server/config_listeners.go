@@ -10,6 +10,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/pflag"
 
@@ -53,7 +54,8 @@ type listenerSettings struct {
 	others [][]string
 	sasl   saslSettings
 
-	encryptedAtRest bool
+	encryptedAtRest     bool
+	amqpConsumerTimeout time.Duration
 
 	specs []listenerSpec // all of them; set by validate
 }
@@ -89,12 +91,17 @@ func (l *listenerSettings) flags(f *pflag.FlagSet) {
 	for i, p := range clientProtocols {
 		f.StringSliceVar(&l.others[i], p.flag(), nil, p.usage())
 	}
+	f.DurationVar(&l.amqpConsumerTimeout, "amqp-consumer-timeout", 30*time.Minute,
+		"default for how long an AMQP delivery may stay unacknowledged before its channel is closed; 0 is no limit")
 	l.sasl.flags(f)
 	f.BoolVar(&l.encryptedAtRest, "encrypted-at-rest", false, "declare that the volumes and buckets are encrypted, so "+
 		"that SQS accepts SqsManagedSseEnabled; an sse_config in --objstore-config implies it")
 }
 
 func (l *listenerSettings) validate(c *serverConfig) error {
+	if l.amqpConsumerTimeout < 0 {
+		return fmt.Errorf("--amqp-consumer-timeout %v: expected a positive duration, or 0 for none", l.amqpConsumerTimeout)
+	}
 	first := l.first
 	first.listen, first.advertise, first.protocol = c.Listen, c.Advertise, protocolPlaintext
 	if first.files != (tlsnet.Files{}) || first.clientAuth != "" {
@@ -275,6 +282,7 @@ func (l *listenerSettings) apply(h host.Host, c *serverConfig, cfg *node.Config)
 		}
 	}
 	cfg.Listeners.HTTP, cfg.Listeners.GRPC = nethttp.Framing{}, h2grpc.Transport{}
+	cfg.Listeners.AMQPConsumerTimeout = cmp.Or(l.amqpConsumerTimeout, -1)
 	cfg.Listeners.EncryptedAtRest = l.encryptedAtRest
 	cfg.Listeners.SASL, err = l.sasl.open(h.Log())
 	return err

@@ -16,7 +16,7 @@ var serverFlagGroups = []struct{ title, patterns string }{
 	{"Cluster", "cluster-listen cluster-advertise join form form-node node-id roles rack lease drain drain-delay " +
 		"gossip-listen gossip-advertise max-feature-level"},
 	{"Zones", "zone-* kubernetes-node"},
-	{"Listeners and other protocols", "listener listener-name *-listen"},
+	{"Listeners and other protocols", "listener listener-name *-listen amqp-*"},
 	{"Client security", "tls-* sasl-* access-key-file encrypted-at-rest acls acl-*"},
 	{"Cluster and HTTP security", "cluster-tls-* gossip-key* http-*"},
 	{"WAL and storage", "wal-* previous-wal-objstore-config diskless metadata-size upload-* bandwidth scrub-rate"},
