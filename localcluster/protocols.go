@@ -16,10 +16,11 @@ type Listeners struct {
 	AMQP string `json:"amqp,omitempty"`
 
 	RocketMQ string `json:"rocketmq,omitempty"`
+	Remoting string `json:"remoting,omitempty"`
 }
 
 // Protocols returns the names of the protocols in Listeners.
-func Protocols() []string { return []string{"SQS", "MNS", "MQTT", "AMQP", "RocketMQ"} }
+func Protocols() []string { return []string{"SQS", "MNS", "MQTT", "AMQP", "RocketMQ", "Remoting"} }
 
 // ListenSetting returns the server setting that enables one of Protocols. In Spec.Set it is the address of the first
 // broker; the others take the following ports, or any free ones if its port is 0. Fleet brokers listen only if there
@@ -31,7 +32,7 @@ func (l Listeners) Addr(protocol string) string { return *l.field(protocol) }
 
 func (l *Listeners) field(protocol string) *string {
 	return map[string]*string{
-		"SQS": &l.SQS, "MNS": &l.MNS, "MQTT": &l.MQTT, "AMQP": &l.AMQP, "RocketMQ": &l.RocketMQ,
+		"SQS": &l.SQS, "MNS": &l.MNS, "MQTT": &l.MQTT, "AMQP": &l.AMQP, "RocketMQ": &l.RocketMQ, "Remoting": &l.Remoting,
 	}[protocol]
 }
 
@@ -65,14 +66,18 @@ func (s *Spec) planListeners(nodes []*Node, reserve func(addr string) (string, e
 }
 
 // setListeners replaces the first broker's addresses in a node's settings with its own, and keeps their options.
-func (n *Node) setListeners(set map[string]string) {
+// front has the load balancers of a fleet.
+func (n *Node) setListeners(set map[string]string, front *Node) {
 	for _, protocol := range Protocols() {
 		setting, addr := ListenSetting(protocol), n.Addr(protocol)
-		_, options, found := strings.Cut(set[setting], "?")
+		_, options, _ := strings.Cut(set[setting], "?")
+		if protocol == "Remoting" && n.instance != "" && !strings.Contains("&"+options, "&advertise=") {
+			options = strings.TrimPrefix(options+"&advertise="+front.Remoting, "&") // routes must outlast a fleet broker
+		}
 		switch {
 		case addr == "" || !n.Broker:
 			delete(set, setting)
-		case found:
+		case options != "":
 			set[setting] = addr + "?" + options
 		default:
 			set[setting] = addr

@@ -21,3 +21,10 @@ func TestEachBrokerGetsItsOwnProtocolAddress(t *testing.T) {
 	_, err := spec.plan()
 	require.ErrorContains(t, err, `sqs-listen "9324": expected the host:port of the first broker`)
 }
+
+func TestRemotingRoutesNameTheLoadBalancerOfAFleet(t *testing.T) {
+	set := map[string]string{"remoting-listen": "127.0.0.1:9876"}
+	n := &Node{Broker: true, instance: "fleet-1", Listeners: Listeners{Remoting: "127.0.0.1:40000"}}
+	n.setListeners(set, &Node{Listeners: Listeners{Remoting: "127.0.0.1:9876"}})
+	require.Equal(t, "127.0.0.1:40000?advertise=127.0.0.1:9876", set["remoting-listen"])
+}

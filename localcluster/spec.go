@@ -254,7 +254,7 @@ func (s *Spec) settings(n *Node, nodes []*Node) map[string]string {
 		"memory": "256MiB", "wal-size": "256MiB", // several share one machine
 	}
 	maps.Copy(set, s.Set)
-	n.setListeners(set)
+	n.setListeners(set, nodes[0])
 	n.setZone(set)
 	var roles, join []string
 	if n.Controller {

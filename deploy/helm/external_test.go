@@ -10,8 +10,9 @@ import (
 )
 
 const (
-	externalKafka = "external.protocols={kafka},external.allowUnauthenticated=true,"
-	brokerHosts   = `external.brokers.host=\{pod}.example.com`
+	externalKafka    = "external.protocols={kafka},external.allowUnauthenticated=true,"
+	externalRemoting = "external.protocols={remoting},protocols.remoting=9876,external.remotingAddress=example.com:9876"
+	brokerHosts      = `external.brokers.host=\{pod}.example.com`
 )
 
 func TestEachBrokerAdvertisesItsOwnExternalAddress(t *testing.T) {
@@ -28,6 +29,10 @@ func TestEachBrokerAdvertisesItsOwnExternalAddress(t *testing.T) {
 			"hostPort": 0,
 		},
 		"external.brokers.type=HostPort,autoscaling.enabled=true": {"status.hostIP": 2, "hostPort: 9094": 2},
+		externalRemoting: {
+			"--remoting-listen=:9876?advertise=weir.": 1, "--remoting-listen=:9095?advertise=example.com:9876\n": 1,
+			"port: 9876\n      targetPort: remoting-ext": 1, "{name: remoting-ext, containerPort: 9095}": 1,
+		},
 		"external.protocols={mqtt},protocols.mqtt=1883,protocols.amqp=5672": {
 			"9094": 0, "targetPort: mqtt": 2, "targetPort: amqp": 1,
 		},
@@ -41,6 +46,9 @@ func TestChartRefusesBadExternalAccess(t *testing.T) {
 	for set, want := range map[string]string{
 		"external.allowUnauthenticated=false":           "would admit anyone",
 		"external.protocols={mqtt}":                     "set protocols.mqtt",
+		"external.protocols={remoting}":                 "set external.remotingAddress",
+		"external.remotingAddress=example.com:1":        "requires remoting",
+		externalRemoting + ",protocols.mqtt=9095":       "use port 9095",
 		"external.nodePorts.mqtt=30001":                 "external.protocols lacks",
 		"external.brokers.host=":                        "an address for each broker",
 		"external.brokers.host=example.com":             "an address for each broker",

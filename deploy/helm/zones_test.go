@@ -83,7 +83,7 @@ func TestChartRefusesBadZones(t *testing.T) {
 		routing + "zones.source=none":               "need the brokers' zones",
 		routing + "clientTLS.secret=tls":            "requires clusterTLS.secret",
 		routing + "zones.routing.ports=9700-9702":   "at least 4 ports",
-		routing + "protocols.rocketmq=9876":         "includes 9876",
+		routing + "protocols.remoting=9876":         "includes 9876",
 		routing + "zones.routing.listener=external": "PodIP",
 		pools + "{a,b,c,d}":                         "two brokers in each",
 		pools + "{a,A}":                             "has A twice",

@@ -106,6 +106,8 @@ external:
   annotations: {}
   # Its node ports, such as {kafka: 30094}. Default: Kubernetes chooses them.
   nodePorts: {}
+  # With remoting: the HOST:PORT at which clients reach this Service. Their routes name it.
+  remotingAddress: ""
   # These three apply to the brokers' Services too. Local keeps clients' addresses, for ACLs and zones.subnets.
   trafficPolicy: Local
   sourceRanges: []
@@ -156,7 +158,7 @@ protocols:
   mqtt: 0
   amqp: 0
   rocketmq: 0 # usually 8081
-  remoting: 0 # RocketMQ's remoting protocol, usually 9876. Its routes name the Service, so clients must be inside Kubernetes
+  remoting: 0 # RocketMQ's remoting protocol, usually 9876, which zones.routing.ports must then leave out
 
 # Further server flags for every node. They are visible in the pods' specs, so pass secrets through env or volumes.
 # For example: {transaction-max-timeout: 1h, message-max-bytes: 4MiB}. A value set with weir config takes precedence.

@@ -81,7 +81,7 @@ func TestInvalidZoneFlags(t *testing.T) {
 		{routingArgs + "--zone-routing-ports 9192-9200", "--cluster-listen"},
 		{routingArgs + "--http localhost:9700", "the port of --http"},
 		{routingArgs + "--gossip-listen 0.0.0.0:9955", "the port of --gossip-listen"},
-		{routingArgs + "--rocketmq-listen :9876", "listener ROCKETMQ"},
+		{routingArgs + "--remoting-listen :9876", "listener REMOTING"},
 		{routingArgs + "--sasl-mechanisms PLAIN", "--cluster-tls-cert"},
 		{routingArgs + "--tls-cert c --tls-key k --cluster-tls-mode prefer" + peerTLSArgs, "--cluster-tls-mode require"},
 	} {

@@ -73,6 +73,9 @@
 - --{{ $name }}-listen=:{{ int $port }}{{ if eq $name "remoting" }}?advertise={{ $release }}.{{ $.root.Release.Namespace }}.svc:{{ int $port }}{{ end }}
 {{- end }}
 {{- end }}
+{{- with ($v.external).remotingAddress }}
+- --remoting-listen=:9095?advertise={{ . }}
+{{- end }}
 {{- if $v.clientTLS.secret }}
 - --tls-cert=/etc/weir/client-tls/tls.crt
 - --tls-key=/etc/weir/client-tls/tls.key

@@ -89,3 +89,17 @@ loadBalancerClass: {{ quote .external.loadBalancerClass }}
   {{- fail "with external Kafka clients, use clientTLS and sasl instead of the settings tls-cert and sasl-mechanisms" }}
 {{- end }}
 {{- end }}
+
+{{/* A remoting listener advertises one address, so outside clients get their own on port 9095 of the pods. */}}
+{{- define "weir.validateRemoting" -}}
+{{- $e := .Values.external | default dict }}
+{{- $exposed := has "remoting" ($e.protocols | default list) }}
+{{- if and $exposed (not $e.remotingAddress) }}
+  {{- fail "remoting clients connect to the address in their routes; set external.remotingAddress to the HOST:PORT of the external Service" }}
+{{- else if and $e.remotingAddress (not $exposed) }}
+  {{- fail "external.remotingAddress requires remoting in external.protocols" }}
+{{- end }}
+{{- range $name, $port := .Values.protocols }}
+  {{- if and $exposed (eq (int $port) 9095) }}{{ fail (printf "protocols.%s: external remoting clients use port 9095 of the pods" $name) }}{{ end }}
+{{- end }}
+{{- end }}

@@ -118,6 +118,9 @@ spec:
         {{- if $access }}
         - {name: external, containerPort: 9094{{ if eq $access "HostPort" }}, hostPort: 9094{{ end }}}
         {{- end }}
+        {{- if ($v.external).remotingAddress }}
+        - {name: remoting-ext, containerPort: 9095}
+        {{- end }}
         {{- range $name, $port := $v.protocols }}
         {{- if $port }}
         - {name: {{ $name }}, containerPort: {{ int $port }}}

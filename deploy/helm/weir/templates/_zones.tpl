@@ -99,7 +99,7 @@ never get node: it needs a ClusterRole, which whoever installed an older chart m
 {{- if or (lt $first 1024) (gt $last 65535) (lt (sub (add1 $last) $first) $needed) }}
   {{- fail (printf "zones.routing.ports needs at least %d ports from 1024 to 65535: one for each broker, and one more" $needed) }}
 {{- end }}
-{{- range concat (list 9092 9192 9644 (ternary 0 9094 (empty $access))) (values ($v.protocols | default dict)) }}
+{{- range concat (list 9092 9192 9644 (ternary 0 9094 (empty $access)) (ternary 0 9095 (empty ($v.external).remotingAddress))) (values ($v.protocols | default dict)) }}
   {{- if and (le $first (int .)) (le (int .) $last) }}
     {{- fail (printf "zones.routing.ports includes %d, which another listener uses" (int .)) }}
   {{- end }}

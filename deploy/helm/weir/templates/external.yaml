@@ -1,3 +1,4 @@
+{{- include "weir.validateRemoting" . }}
 {{- if (.Values.external).protocols }}
 {{- include "weir.validateExternal" . }}
 {{- $e := .Values.external }}
@@ -21,7 +22,7 @@ spec:
       targetPort: external
       {{- else }}
       port: {{ get $.Values.protocols . | int }}
-      targetPort: {{ . }}
+      targetPort: {{ ternary "remoting-ext" . (eq . "remoting") }}
       {{- end }}
       {{- with get ($e.nodePorts | default dict) . }}
       nodePort: {{ int . }}
