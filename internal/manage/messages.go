@@ -26,8 +26,9 @@ const (
 	ListExchanges   Op = "exchanges"
 	ListBindings    Op = "bindings" // Name, of an exchange
 	ListVHosts      Op = "vhosts"
-	DescribeUsage   Op = "usage" // Tenant
-	DescribeGroup   Op = "group" // Name, of a RocketMQ group
+	ListGroups      Op = "groups" // of RocketMQ's gRPC clients
+	DescribeUsage   Op = "usage"  // Tenant
+	DescribeGroup   Op = "group"  // Name, of a RocketMQ group
 
 	Disconnect    Op = "disconnect"     // Name, which is a Connection.ID
 	DeleteSession Op = "delete-session" // Name, Tenant

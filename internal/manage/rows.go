@@ -133,6 +133,15 @@ type Redriven struct {
 	Remaining *int64 `json:"remaining"`
 }
 
+// ListedGroup is a group of RocketMQ's gRPC clients, as one of the brokers that store its progress reports it.
+type ListedGroup struct {
+	Name   string `json:"name"`
+	Broker int32  `json:"broker"`
+}
+
+// Key orders groups by name.
+func (g ListedGroup) Key() string { return fmt.Sprint(g.Name, " ", g.Broker) }
+
 // RocketMQGroup is what Kafka's requests do not show of a group.
 type RocketMQGroup struct {
 	Members  []string   `json:"members"`  // the ids of remoting clients

@@ -11,6 +11,23 @@ import (
 	"github.com/weirmq/weir/internal/manage"
 )
 
+func (c *call) groups(sc *host.Scope) manage.Page[manage.ListedGroup] {
+	pager := manage.NewPager[manage.ListedGroup](&c.Request)
+	return pager.Page(gather(sc, c, pager.Merge)...)
+}
+
+func (c *call) localGroups() manage.Page[manage.ListedGroup] {
+	pager, rights := manage.NewPager[manage.ListedGroup](&c.Request), c.client.Permissions()
+	all := rights.May(acl.Describe, acl.Cluster, acl.ClusterName) // as for Kafka's groups
+	for _, stored := range slices.Compact(slices.Sorted(c.m.deps.QueueGroups.Local)) {
+		if c.client.Namespace.Owns(stored) && (all || rights.May(acl.Describe, acl.Group, stored)) {
+			name := c.client.Namespace.Strip(stored)
+			pager.Add(manage.ListedGroup{Name: name, Broker: c.m.deps.Member.NodeID}, name)
+		}
+	}
+	return pager.Page()
+}
+
 func (c *call) describeGroup(sc *host.Scope) (g manage.RocketMQGroup, _ error) {
 	if err := c.client.Authorize("DescribeGroup", acl.Describe, acl.Group, c.client.Namespace.Add(c.Name)); err != nil {
 		return g, err

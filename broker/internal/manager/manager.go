@@ -115,6 +115,8 @@ func (c *call) serve(sc *host.Scope) []byte {
 		return outcome(c.audit(c.createVHost(sc)))
 	case manage.DeleteVHost:
 		return outcome(c.audit(bus.Hosts(c.bus()).Delete(sc, c.Name)))
+	case manage.ListGroups:
+		return respond(c.groups(sc), nil)
 	case manage.DescribeGroup:
 		return respond(c.describeGroup(sc))
 	case manage.DescribeUsage:

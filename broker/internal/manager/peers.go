@@ -44,6 +44,8 @@ func (m *Manager) servePart(sc *host.Scope, _ *rpc.Peer, body []byte) ([]byte, e
 		return outcome(c.disconnectLocal()), nil
 	case manage.ListSessions, manage.DeleteSession:
 		return respond(c.localSessions(), nil), nil
+	case manage.ListGroups:
+		return respond(c.localGroups(), nil), nil
 	case manage.DescribeGroup:
 		return respond(c.localGroup(sc)), nil
 	case manage.DescribeUsage:

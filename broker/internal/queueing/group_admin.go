@@ -138,6 +138,18 @@ func (g Groups) HasConsumers(sc *host.Scope, group, topic string, partition int3
 	return err == nil, err
 }
 
+// Local yields the consumer groups whose progress this broker stores, once for each of their topics. It leaves out
+// those whose name is too long to be stored whole.
+func (g Groups) Local(yield func(group string) bool) {
+	for id := range g.s.deps.State.AllPositions {
+		t := g.s.deps.Topics.ByID(id.Topic)
+		q := Queue{Group: id.Name[min(groupHashBytes, len(id.Name)):], Consumer: true}
+		if t != nil && !t.Deleting && q.storedName() == id.Name && !yield(q.Group) {
+			return
+		}
+	}
+}
+
 // LocalPositions is Service.Positions for one consumer group. It includes the partitions that it has yet to read.
 func (g Groups) LocalPositions(group string) (list []delivery.Position) {
 	name := Queue{Group: group, Consumer: true}.storedName()

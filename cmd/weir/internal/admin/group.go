@@ -11,6 +11,7 @@ import (
 
 	"github.com/weirmq/weir/cmd/weir/internal/cli"
 	"github.com/weirmq/weir/internal/kafkaops"
+	"github.com/weirmq/weir/internal/manage"
 )
 
 func groupCommand() *cobra.Command {
@@ -20,8 +21,8 @@ func groupCommand() *cobra.Command {
 	cmd.AddCommand(
 		groupReset(&conn),
 		cli.WithJSON(&cobra.Command{
-			Use: "list", Short: "List consumer, share and streams groups", Args: cobra.NoArgs,
-			RunE: func(cmd *cobra.Command, _ []string) error { return cli.WithAdmin(cmd, &conn, groupList(cmd)) },
+			Use: "list", Short: "List consumer, share, streams and RocketMQ groups", Args: cobra.NoArgs,
+			RunE: func(cmd *cobra.Command, _ []string) error { return cli.WithClient(cmd, &conn, groupList(cmd)) },
 		}),
 		cli.WithJSON(&cobra.Command{
 			Use: "describe GROUP", Short: "Show a group's members, offsets and lag", Args: cobra.ExactArgs(1),
@@ -33,17 +34,27 @@ func groupCommand() *cobra.Command {
 	return cmd
 }
 
-func groupList(cmd *cobra.Command) func(context.Context, *kadm.Client) error {
-	return func(ctx context.Context, adm *kadm.Client) error {
-		groups, err := adm.ListGroups(ctx)
+func groupList(cmd *cobra.Command) func(context.Context, *kgo.Client) error {
+	return func(ctx context.Context, client *kgo.Client) error {
+		groups, err := kadm.NewClient(client).ListGroups(ctx)
 		if err != nil {
 			return err
+		}
+		// An older cluster refuses this, and its Kafka groups are still listed.
+		grpc, _ := readPages[manage.ListedGroup](ctx, client, manage.Request{Op: manage.ListGroups})
+		for _, g := range grpc.Rows {
+			if groups[g.Name].ProtocolType == "" { // a reset leaves such a Kafka group behind
+				groups[g.Name] = kadm.ListedGroup{Group: g.Name, State: "Unknown", ProtocolType: "rocketmq-grpc"}
+			}
 		}
 		var rows []groupRow
 		for _, g := range groups.Sorted() {
 			rows = append(rows, groupRow{g.Group, g.State, g.ProtocolType})
 		}
-		return cli.PrintListing(cmd, "GROUP\tSTATE\tPROTOCOL TYPE", rows)
+		if err := cli.PrintListing(cmd, "GROUP\tSTATE\tPROTOCOL TYPE", rows); err != nil {
+			return err
+		}
+		return incomplete(grpc.Warnings)
 	}
 }
 
