@@ -26,6 +26,7 @@ func withClientMemory(t *testing.T, bytes int64) *queues {
 	m.shape = func(_ host.Host, cfg *broker.Config, s objectstore.Store) objectstore.Store {
 		cfg.ClientMemory.Bytes, cfg.ProducerMemory = bytes, bytes/16
 		cfg.Listeners.AMQP = []broker.Listener{{Listen: m.m.Name() + ":" + amqpPort}}
+		cfg.Listeners.Remoting = []broker.Listener{{Listen: ":" + remotingPort}}
 		return s
 	}
 	c.begin(m)

@@ -73,3 +73,10 @@ func oneTopicEach(parts []Part) (topics []TopicPartitions) {
 	}
 	return topics
 }
+
+func TestRemotingOffsetsAreGolden(t *testing.T) {
+	free := Offset{Topic: "t", TopicID: idT, Offset: 7, LeaderEpoch: -1, Metadata: "weir.remoting:", Expires: 1<<63 - 1}
+	locked := free
+	locked.Partition, locked.Offset, locked.Metadata = 1, -1, "weir.remoting:10.0.0.1@app"
+	golden(t, "testdata/records-remoting.hex", hexLines(encodeOffsets("billing", []Offset{free, locked})))
+}

@@ -48,6 +48,9 @@ type Protocol struct {
 	MetersRequests bool
 	// FollowsMetadata is set if clients leave a broker by themselves once it leads nothing, so that Shed can spare them.
 	FollowsMetadata bool
+	// StaysWhileAccepted is set if clients may keep to a broker for as long as their dials succeed. Its port is then
+	// closed while the Gateway is suspended.
+	StaysWhileAccepted bool
 }
 
 // Config is the part of broker.Config that front ends share.
@@ -139,6 +142,9 @@ func (g *Gateway) Bind(p Protocol, l Listener, flag string) (addr string, _ erro
 	if err != nil {
 		return "", fmt.Errorf("listen for %s clients on %s: %w; is another server running? (%s)",
 			p.Name, l.Listen, err, flag)
+	}
+	if p.StaysWhileAccepted {
+		bound = newClosingListener(g, g.networkOf(l.Security), bound)
 	}
 	g.sockets = append(g.sockets, &socket{Listener: l, host: bound, protocol: p})
 	return bound.Addr(), nil

@@ -142,7 +142,7 @@ func (s *Server) offsetExpiry(req *kmsg.OffsetCommitRequest) int64 {
 		return 0
 	}
 	now := s.h.Wall().UnixMilli()
-	return max(1, now+min(req.RetentionTimeMillis, math.MaxInt64-now))
+	return max(1, now+min(req.RetentionTimeMillis, math.MaxInt64-1-now)) // the last value is for remoting groups
 }
 
 // commitsTo is the topic that a request commits offsets of, if it is there.

@@ -57,6 +57,11 @@ type halfHeader struct {
 	CheckAfter int64  `json:"checkAfter,omitempty"` // milliseconds
 }
 
+func joinHalf(h halfHeader, users []batch.Header) []batch.Header {
+	value, _ := json.Marshal(h) // it has only strings and numbers
+	return append([]batch.Header{{Key: headerHalf, Value: value}}, users...)
+}
+
 // splitHalf returns the two parts of a half message's headers.
 func splitHalf(headers []batch.Header) (h halfHeader, users []batch.Header, _ error) {
 	if len(headers) == 0 || json.Unmarshal(headers[0].Value, &h) != nil || len(h.TopicID) != len(metadata.UUID{}) {
@@ -111,11 +116,19 @@ func (x *Transactions) init(s *Service) {
 	s.deps.Topics.Reserve(halfTopicSpec())
 }
 
+// RequireDeliveryLevel refuses a feature while the cluster may have brokers that do not know it.
+func RequireDeliveryLevel(s *Service, feature string) error {
+	if s.hasDeliveryLevel() {
+		return nil
+	}
+	return replica.Explain(forward.ErrUnavailable, session.NeedsLevel(feature, metadata.LevelDelivery))
+}
+
 // Prepare stores a half message for a client of a namespace, and returns its position once it is durable.
 func (x *Transactions) Prepare(sc *host.Scope, names tenant.Namespace, m *Half) (position int64, _ error) {
 	s := x.s
-	if !s.hasDeliveryLevel() {
-		return 0, replica.Explain(forward.ErrUnavailable, session.NeedsLevel(halfFeature, metadata.LevelDelivery))
+	if err := RequireDeliveryLevel(s, halfFeature); err != nil {
+		return 0, err
 	}
 	record, err := x.recordOf(sc, m)
 	if err != nil {
@@ -150,8 +163,7 @@ func (x *Transactions) recordOf(sc *host.Scope, m *Half) (batch.Record, error) {
 	err = cmp.Or(checkName("producer group", m.Group), checkName("transaction", m.ID), checkForLater(t, &r),
 		checkDuration("time before the first check", m.CheckAfter, LeaseMax),
 		checkMessage(queueOf(t), &Message{Key: m.Key, Body: m.Body, Headers: m.Headers}))
-	value, _ := json.Marshal(h) // it has only strings and numbers
-	r.Headers = append([]batch.Header{{Key: headerHalf, Value: value}}, m.Headers...)
+	r.Headers = joinHalf(h, m.Headers)
 	return r, err
 }
 

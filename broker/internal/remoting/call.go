@@ -27,7 +27,6 @@ const (
 
 // The codes of requests that are named outside of operations.
 const (
-	requestOffset  = 14
 	requestCheck   = 39 // from the broker
 	requestChanged = 40 // from the broker
 	requestBatch   = 320
@@ -65,28 +64,31 @@ type operation struct {
 	run     func(*call) error
 	body    bodyKind
 	polls   bool
+	// failsSilently is for the query of an offset. Clients of RocketMQ 4 take any error for "no offset", and skip to the
+	// end of the queue. A timeout they retry.
+	failsSilently bool
 }
 
 var operations = map[int16]operation{
-	10:            {run: (*call).send, body: messageBody},
-	11:            {inOrder: (*call).preparePull, run: (*call).pull, polls: true},
-	requestOffset: {run: (*call).committedOffset},
-	15:            {inOrder: (*call).prepareCommit, run: (*call).commit},
-	29:            {run: (*call).offsetAtTime},
-	30:            {run: (*call).endOffset},
-	31:            {run: (*call).startOffset},
-	34:            {run: (*call).heartbeat, body: jsonBody},
-	35:            {run: (*call).unregister},
-	36:            {run: (*call).sendBack},
-	37:            {run: (*call).endTransaction},
-	38:            {run: (*call).members},
-	41:            {run: (*call).lock, body: jsonBody},
-	42:            {run: (*call).unlock, body: jsonBody},
-	46:            {run: (*call).checkFilter, body: jsonBody},
-	105:           {run: (*call).route},
-	310:           {run: (*call).send, body: messageBody},
-	requestBatch:  {run: (*call).send, body: messageBody},
-	361:           {inOrder: (*call).preparePull, run: (*call).pull, polls: true}, // of a lite pull consumer
+	10:           {run: (*call).send, body: messageBody},
+	11:           {inOrder: (*call).preparePull, run: (*call).pull, polls: true},
+	14:           {run: (*call).committedOffset, failsSilently: true},
+	15:           {inOrder: (*call).prepareCommit, run: (*call).commit},
+	29:           {run: (*call).offsetAtTime},
+	30:           {run: (*call).endOffset},
+	31:           {run: (*call).startOffset},
+	34:           {run: (*call).heartbeat, body: jsonBody},
+	35:           {run: (*call).unregister},
+	36:           {run: (*call).sendBack},
+	37:           {run: (*call).endTransaction},
+	38:           {run: (*call).members},
+	41:           {run: (*call).lock, body: jsonBody},
+	42:           {run: (*call).unlock, body: jsonBody},
+	46:           {run: (*call).checkFilter, body: jsonBody},
+	105:          {run: (*call).route},
+	310:          {run: (*call).send, body: messageBody},
+	requestBatch: {run: (*call).send, body: messageBody},
+	361:          {inOrder: (*call).preparePull, run: (*call).pull, polls: true}, // of a lite pull consumer
 }
 
 // call is one request.
@@ -116,9 +118,7 @@ func (k *call) finish(err error) {
 	if err != nil {
 		response = k.failure(err)
 	}
-	// Clients of RocketMQ 4 take any error for "no offset", and skip to the end of the queue. A timeout they retry.
-	silent := k.request.Code == requestOffset && (response.Code == codeError || response.Code == codeBusy)
-	if !silent && k.request.Flags&(wire.IsOneWay|wire.IsResponse) == 0 {
+	if (err == nil || !k.op.failsSilently) && k.request.Flags&(wire.IsOneWay|wire.IsResponse) == 0 {
 		response.Encoding, response.ID, response.Flags = k.request.Encoding, k.request.ID, wire.IsResponse
 		k.c.send(response)
 	}
@@ -141,7 +141,7 @@ func (k *call) failure(err error) *wire.Frame {
 	if k.op.body == messageBody && f.Code != codeBusy {
 		k.client.ChargeRequest(0) // most fail before the bus charges them
 	}
-	if k.request.Flags&wire.IsOneWay != 0 || f.Code == codeInvalid || f.Code == codeBadFilter {
+	if k.request.Flags&wire.IsOneWay != 0 || k.op.failsSilently || f.Code == codeInvalid || f.Code == codeBadFilter {
 		k.c.warn("a remoting request has failed", fmt.Errorf("request code %d: %w", k.request.Code, err))
 	}
 	return f

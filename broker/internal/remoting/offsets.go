@@ -169,20 +169,38 @@ func (k *call) respondWithOffset(offset int64, err error) error {
 	return err
 }
 
-// committedOffset never makes one up: where a new group starts is the client's setting.
+// committedOffset leaves refuseMix to the pull that follows, which can tell the client why.
 func (k *call) committedOffset() error {
 	if err := k.openQueue(); err != nil {
 		return err
 	}
 	group := k.queue.group.name
-	if err := cmp.Or(k.refuseMix(), k.c.flush(k.sc, group)); err != nil {
+	if err := k.c.flush(k.sc, group); err != nil {
 		return err
 	}
 	offset, err := k.s.Roster.Offset(k.sc, group, k.queue.partition)
+	if err == nil && offset < 0 && k.request.Fields["setZeroIfNotFound"] != "false" {
+		offset, err = k.s.initialOffset(k.sc, k.queue.partition)
+	}
 	if offset < 0 {
 		k.response.Code = codeNoOffset
 	}
 	return k.respondWithOffset(offset, err)
+}
+
+// youngMessagesMax stands in for RocketMQ's test of a young queue: that its first message is still in the page cache.
+const youngMessagesMax = 1_000_000
+
+// initialOffset is 0 in a young queue that has its first message. Otherwise it is -1, and the client's setting decides.
+func (s *Server) initialOffset(sc *host.Scope, p forward.Partition) (int64, error) {
+	start, messages, err := s.Forwarder.Offsets(sc, p)
+	for _, gap := range s.Topics.Gaps(p.Topic, p.Index) {
+		messages -= gap.To - gap.From
+	}
+	if start > 0 || messages > youngMessagesMax {
+		return -1, err
+	}
+	return 0, err
 }
 
 func (k *call) startOffset() error { return k.findOffset(replica.Earliest) }

@@ -79,7 +79,8 @@ func (s *Server) Listen() error {
 			return errors.New("a remoting listener that requires a login needs --access-key-file")
 		}
 		var address string
-		served := frontend.Protocol{Name: "Remoting", ConnBytes: connBytes}
+		// The Java client takes another name server only if it has no connection to this one, which it keeps dialling.
+		served := frontend.Protocol{Name: "Remoting", ConnBytes: connBytes, StaysWhileAccepted: true}
 		served.Serve = func(nc *frontend.Conn) { s.serve(nc, address) }
 		bound, err := s.Gateway.Bind(served, l, "--remoting-listen")
 		if err != nil {

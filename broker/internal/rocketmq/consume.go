@@ -122,7 +122,11 @@ func (k *call) readPoll() (p *poll, err error) {
 	if p.want, err = k.wanted(&r); err != nil {
 		return nil, err
 	}
-	if p.filter, err = filterOf(r.FilterExpression); err != nil || !r.AutoRenew {
+	p.filter, err = filterOf(r.FilterExpression)
+	if p.filter.Kind == sqlFilter { // each partition's leader compiles it
+		err = k.bus.RequireDeliveryLevel("an SQL filter")
+	}
+	if err != nil || !r.AutoRenew {
 		return p, err
 	}
 	return p, k.beginPush(p, r.MessageQueue.Id, r.AttemptId)

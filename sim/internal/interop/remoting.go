@@ -177,15 +177,12 @@ func (c puller) consume(queue int) {
 		return
 	}
 	offset := number(f, "offset")
-	if f.Code == 22 {
-		offset = -1
-	}
-	if !c.pulls.mayBeCommitted(queue, offset, askedAt) {
+	if f.Code != 0 || !c.pulls.mayBeCommitted(queue, offset, askedAt) {
 		c.w.Violated("queue %d of the remoting group has offset %d, which is not its latest commit", queue, offset)
 	}
 	ok = c.heartbeat(queue)
 	for i := 0; i < 2 && ok; i++ {
-		offset, ok = c.pull(queue, max(offset, 0), in)
+		offset, ok = c.pull(queue, offset, in)
 		if !ok {
 			return
 		}

@@ -94,7 +94,8 @@ func (m *pullMessage) locate(offset int64) bool {
 	return m.delayed || m.offset == offset
 }
 
-// mayBeCommitted reports whether a query may return an offset, or -1: no later commit was confirmed before it began.
+// mayBeCommitted reports whether a query may return an offset: no later commit was confirmed before it began.
+// The queues are young, so a group without a commit must start at 0.
 func (l *pullLedger) mayBeCommitted(queue int, offset, askedAt int64) bool {
 	newest := int64(-1)
 	for _, c := range l.commits[queue] {
@@ -102,7 +103,7 @@ func (l *pullLedger) mayBeCommitted(queue int, offset, askedAt int64) bool {
 			newest = max(newest, c.began)
 		}
 	}
-	return offset < 0 && newest < 0 ||
+	return offset == 0 && newest < 0 ||
 		slices.ContainsFunc(l.commits[queue], func(c *pullCommit) bool { return c.offset == offset && c.ended >= newest })
 }
 

@@ -116,7 +116,7 @@ func (g *groupState) members(now host.Time) (members []string) {
 
 func (s *Service) serveReport(sc *host.Scope, r *request) ([]string, error) {
 	// Without a list of members, the consumers of a group that could not commit take no queues.
-	if err := s.deps.WithinLimit(r.group, func() error { return nil }); err != nil {
+	if err := s.withinLimit(r.group, func() error { return nil }); err != nil {
 		return nil, err
 	}
 	until := s.h.Now().Add(r.wait)

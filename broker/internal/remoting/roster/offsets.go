@@ -80,7 +80,7 @@ func (s *Service) serveChange(sc *host.Scope, r *request) ([]Position, error) {
 		return nil, replica.ErrNotLeader
 	}
 	applied, writes := s.decide(g, r, s.complete(offsets, r.positions))
-	err = s.deps.WithinLimit(r.group, func() error { return s.write(sc, r.group, writes) })
+	err = s.withinLimit(r.group, func() error { return s.write(sc, r.group, writes) })
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	g.doubtful = g.doubtful || err != nil

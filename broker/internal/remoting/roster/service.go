@@ -154,10 +154,23 @@ func (s *Service) serve(sc *host.Scope, body []byte) (_ []byte, err error) {
 	default:
 		out.positions, err = s.serveChange(sc, &r)
 	}
-	if errors.Is(err, access.ErrTenantLimit) {
-		err = replica.Explain(ErrRefused, err.Error())
-	}
 	return out.code(fieldcodec.NewEncoder(nil)).Encoded(), err
+}
+
+// withinLimit has the caller retry while the tenant's groups cannot be counted: clients do not repeat a last commit.
+func (s *Service) withinLimit(group string, create func() error) error {
+	began := false
+	err := s.deps.WithinLimit(group, func() error {
+		began = true
+		return create()
+	})
+	switch {
+	case errors.Is(err, access.ErrTenantLimit):
+		return replica.Explain(ErrRefused, err.Error())
+	case err != nil && !began:
+		return notCoordinator(err)
+	}
+	return err
 }
 
 // Offset returns a group's committed offset, or -1.
