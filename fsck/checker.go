@@ -131,6 +131,7 @@ type streamCheck struct {
 	internal bool
 	decoder  *logDecoder // of an internal topic
 	deleting bool
+	halves   bool // its records are half messages
 	ranges   []rangeCheck
 	out      Stream
 	tracker  *tracker
@@ -170,6 +171,7 @@ func (c *checker) gather() {
 			}
 			s := &streamCheck{meta: st, topic: t.Name, decoder: decoderOf(&t), deleting: t.Deleting}
 			s.internal = s.decoder != nil
+			s.halves = holdsHalves(&t)
 			s.out = Stream{ID: id, Topic: t.Name, Partition: int32(p), Internal: s.internal, LogStart: st.LogStart,
 				Ranges: len(st.Ranges)}
 			for _, r := range st.Ranges {

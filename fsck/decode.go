@@ -21,6 +21,9 @@ func (c *checker) decodeEntryData(s *streamCheck, e *entry) {
 	} else {
 		e.say.batches, e.say.err = decodeEntry(e)
 	}
+	if s.halves && e.say.err == nil {
+		e.say.err = decodeHalves(e.data)
+	}
 	if !c.retain() {
 		e.data = nil
 	}

@@ -208,17 +208,18 @@ func (r *varints) offsets(ids bool) {
 
 func (r *varints) expiringOffsets() {
 	for n := r.count(); n > 0 && !r.bad; n-- {
-		r.offset(true)
-		r.v() // expires at
+		note, expires := r.offset(true), r.v()
+		r.bad = r.bad || isBadRemotingOffset(note, expires)
 	}
 }
 
-func (r *varints) offset(ids bool) {
+// offset returns its metadata.
+func (r *varints) offset(ids bool) string {
 	r.part(ids)
-	r.v()   // offset
-	r.v()   // leader epoch
-	r.v()   // committed at
-	r.str() // metadata
+	r.v() // offset
+	r.v() // leader epoch
+	r.v() // committed at
+	return r.str()
 }
 
 func (r *varints) membership() {
