@@ -13,6 +13,7 @@ const (
 	TopicDelayShort        ID = "topic-delay-short"
 	TopicDelayConfirmsSoon ID = "topic-delay-confirms-soon"
 	HalfEndsTwice          ID = "half-ends-twice"
+	HalfAppendedTwice      ID = "half-appended-twice"
 	HalfCheckedOnce        ID = "half-checked-once"
 )
 
@@ -28,6 +29,7 @@ func queueGroups() []Bug {
 		{TopicDelayShort, inQueueing, "rule 84", "a Kafka topic gets a delayed message after an eighth of its delay"},
 		{TopicDelayConfirmsSoon, inQueueing, "rule 84", "a delayed message is confirmed before it is durable"},
 		{HalfEndsTwice, inQueueing, "rule 84", "a commit appends a message whose transaction has ended"},
+		{HalfAppendedTwice, inQueueing, "rule 84", "one commit appends its message twice"},
 		{HalfCheckedOnce, inQueueing, "rule 84", "a half message is given up after one check"},
 	}
 }

@@ -2,10 +2,11 @@ package mutant
 
 // The mutants of RocketMQ's remoting protocol.
 const (
-	RemotingPullSkips    ID = "remoting-pull-skips"
-	RemotingRetryMisread ID = "remoting-retry-misread"
-	RemotingLockShared   ID = "remoting-lock-shared"
-	RemotingCommitLost   ID = "remoting-commit-lost"
+	RemotingPullSkips     ID = "remoting-pull-skips"
+	RemotingRetryMisread  ID = "remoting-retry-misread"
+	RemotingLockShared    ID = "remoting-lock-shared"
+	RemotingCommitLost    ID = "remoting-commit-lost"
+	RemotingAlwaysCommits ID = "remoting-always-commits"
 )
 
 func remoting() []Bug {
@@ -13,6 +14,7 @@ func remoting() []Bug {
 	return []Bug{
 		{RemotingPullSkips, inRemoting, "rule 83", "a full pull response skips the rest of what was read"},
 		{RemotingRetryMisread, inRemoting, "rule 83", "a retry that fails again is looked up in its original topic"},
+		{RemotingAlwaysCommits, inRemoting, "rule 84", "a remoting producer's rollback commits its message"},
 		{RemotingLockShared, inRoster, "rule 83", "a queue that one consumer has locked is granted to another"},
 		{RemotingCommitLost, inRoster, "rule 83", "a commit that changes only the offset is taken for a repetition"},
 	}

@@ -192,11 +192,7 @@ func (r *interopRun) Wall() time.Time { return r.c.w.Wall().Add(r.c.wallOffset) 
 
 func (*interopRun) Compress(batch []byte, codec int8) []byte { return compress(batch, codec) }
 
-func (r *interopRun) Interrupted(since int64) bool {
-	return slices.ContainsFunc(r.c.excuses.interruptions(0), func(f check.QueueInterruption) bool {
-		return f.Until >= since
-	})
-}
+func (r *interopRun) Interrupted(since int64) bool { return r.InterruptedBetween(since, r.Now()) }
 
 func (r *interopRun) Unserved(symptom faultlog.Symptom, addr string, since int64, detail string) {
 	if symptom != faultlog.TimedOut && symptom != faultlog.Throttled || !r.run.Throttles() {
@@ -238,5 +234,3 @@ func (k interopKafka) Call(req kmsg.Request, retries int, allowed ...int16) kmsg
 	}
 	return x.resp
 }
-
-func (r *interopRun) MayLackFeatureLevel() bool { return r.c.mayLackFeatureLevel() }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"math/rand/v2"
+	"slices"
 	"strconv"
 	"time"
 
@@ -70,6 +71,7 @@ func queueFeature() *feature {
 			queueclient.WorkFannedOut, queueclient.WorkOversized, WorkQueueSpilled, queueclient.WorkRedriven,
 			queueclient.WorkGroupFiltered, queueclient.WorkGroupDelayed, queueclient.WorkGroupDeadLetters,
 			queueclient.WorkMoved, queueclient.WorkHalvesEnded, queueclient.WorkHalvesChecked,
+			queueclient.WorkRemotingEnds, queueclient.WorkRemotingChecks,
 		},
 		drawClients: drawQueueClients, drawOp: (*drawer).queueOp, start: newQueueRun,
 	}
@@ -148,6 +150,7 @@ func (s *Settings) serveQueues(cfg *node.Config) {
 		cfg.Listeners.MNS = []broker.Listener{{Listen: ":" + queueclient.MNSPort}}
 		cfg.Listeners.GRPC = simgrpc.Transport{}
 		cfg.Listeners.RocketMQ = []broker.Listener{{Listen: ":" + queueclient.RocketMQPort}}
+		cfg.Listeners.Remoting = []broker.Listener{{Listen: ":" + queueclient.RemotingPort}}
 	}
 }
 
@@ -384,6 +387,14 @@ func (r *queueRun) Responded(status int, body []byte) {
 func (r *queueRun) Unserved(symptom faultlog.Symptom, addr string, since int64, detail string) {
 	r.c.excuses.unserved(faultlog.Request{Symptom: symptom, Since: host.Time(since), NeedsLevel: true}, addr, detail)
 }
+
+func (r *queueRun) InterruptedBetween(from, until int64) bool {
+	return slices.ContainsFunc(r.c.excuses.interruptions(0), func(f check.QueueInterruption) bool {
+		return f.Until >= from && f.From <= until
+	})
+}
+
+func (r *queueRun) MayLackFeatureLevel() bool { return r.c.mayLackFeatureLevel() }
 
 func (r *queueRun) Count(work string) { r.c.exercised.Add(work, 1) }
 

@@ -45,8 +45,6 @@ type World interface {
 	Compress(batch []byte, codec int8) []byte
 	// Interrupted reports whether a fault since a time can have made a broker move a delayed message twice.
 	Interrupted(since int64) bool
-	// MayLackFeatureLevel reports whether the cluster may still follow the rules of an older release.
-	MayLackFeatureLevel() bool
 	// Note adds a line to the story of the run.
 	Note(client int, text string)
 	// Violated ends the run with a finding of the ledger.

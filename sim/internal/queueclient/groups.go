@@ -172,7 +172,7 @@ func (c *Client) receiveInGroup(q *queue, limit int, push bool, wait int) (deliv
 		filter = pick(c.Rand, "a||b", "b || a", "a || b || unused")
 	}
 	expression := &pb.FilterExpression{Expression: filter}
-	if filter == "b || a" {
+	if filter == "b || a" && !c.w.MayLackFeatureLevel() {
 		expression = &pb.FilterExpression{Type: pb.FilterType_SQL, Expression: "TAGS = 'b' OR NOT (TAGS IN ('b', 'c'))"}
 	}
 	if push {

@@ -25,6 +25,8 @@ type RemotingFrame struct {
 	Remark string            `json:"remark"`
 	Fields map[string]string `json:"extFields"`
 	Body   []byte            `json:"-"`
+
+	checks []RemotingFrame // of transactions; they came before this response
 }
 
 // Remoting sends a request whose fields are names and values in turn. The codes from 19 to 22 count as success.
@@ -40,9 +42,14 @@ func (c *Client) Remoting(code int, body []byte, wait time.Duration, fields ...a
 	c.sentAt = c.w.Now()
 	_, err := c.conn.Write(c.encodeRemoting(code, body, fields))
 	var f RemotingFrame
+	var checks []RemotingFrame
 	for err == nil && f.Flag&1 == 0 { // the broker's own requests need no response
 		f, err = readRemoting(c.conn)
+		if err == nil && f.Flag&1 == 0 && f.Code == 39 {
+			checks = append(checks, f)
+		}
 	}
+	f.checks = checks
 	switch {
 	case err != nil:
 		c.noResponse(fmt.Sprint("remoting request ", code), err, wait)

@@ -60,6 +60,10 @@ type World interface {
 	// FansOut is told of a message for several queues before it is sent, and returns what to call if it is confirmed.
 	FansOut(v check.Value, queues int) (confirmed func())
 	Count(work string)
+	// InterruptedBetween reports whether a fault between two times can have made a broker copy a message twice.
+	InterruptedBetween(from, until int64) bool
+	// MayLackFeatureLevel reports whether the cluster may still follow the rules of an older release.
+	MayLackFeatureLevel() bool
 }
 
 // Judge decides whether a fault explains what the clients see.

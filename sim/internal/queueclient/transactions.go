@@ -5,16 +5,15 @@ import (
 	"slices"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"github.com/weirmq/weir/check"
-	pb "github.com/weirmq/weir/internal/rocketmqpb"
 )
 
 // The work of RocketMQ's transactions.
 const (
-	WorkHalvesEnded   = "transactional messages verified"
-	WorkHalvesChecked = "transactions ended after a check"
+	WorkHalvesEnded    = "transactional messages verified"
+	WorkHalvesChecked  = "transactions ended after a check"
+	WorkRemotingEnds   = "transactions ended over the remoting protocol"
+	WorkRemotingChecks = "transaction checks over the remoting protocol"
 )
 
 const (
@@ -24,11 +23,13 @@ const (
 )
 
 // transactions send to a queue outside the history. It must get every message whose commit is confirmed, and none
-// before a commit or after a confirmed rollback. A producer must be asked about each one that it has left open.
+// before a commit or after a confirmed rollback. Only a fault during a commit excuses a second copy. A producer must be
+// asked about each message that it has left open.
 type transactions struct {
-	to                    queue
-	list                  []*transaction
-	delivered, unresolved map[string]bool // by body
+	to         queue
+	list       []*transaction
+	delivered  messageIDs
+	unresolved map[string]bool // by body
 }
 
 type transaction struct {
@@ -38,6 +39,8 @@ type transaction struct {
 	commit bool // the outcome of the producer's own work
 	told   bool // a broker may have got that outcome
 	ended  bool // one has confirmed it
+
+	toldAt, endedAt int64 // when each first held
 }
 
 // Transactor is a client that sends transactional messages.
@@ -48,26 +51,16 @@ func (c Transactor) Transact() {
 	x := &c.transactions
 	if x.delivered == nil {
 		x.to.Queue = check.Queue{Name: "committed", TTL: int64(longTTL)}
-		x.delivered, x.unresolved = map[string]bool{}, map[string]bool{}
+		x.delivered, x.unresolved = messageIDs{}, map[string]bool{}
 	}
 	if !c.ensure(&x.to) {
 		return
 	}
 	t := &transaction{name: fmt.Sprint("half ", len(x.list)), sentAt: c.now(), commit: !c.oneIn(3)}
 	x.list = append(x.list, t)
-	responses, res := c.grpc("SendMessage", &pb.SendMessageRequest{Messages: []*pb.Message{{
-		Topic: &pb.Resource{Name: x.to.Name}, Body: []byte(t.name),
-		SystemProperties: &pb.SystemProperties{MessageId: t.name, MessageType: pb.MessageType_TRANSACTION},
-	}}}, 0)
-	if !c.expect("sending a half message", res) {
+	if !c.producer().prepare(t) {
 		return
 	}
-	var sent pb.SendMessageResponse
-	if proto.Unmarshal(responses[0], &sent) != nil || len(sent.Entries) != 1 || sent.Entries[0].TransactionId == "" {
-		c.w.Fail("a half message has the response %v", &sent)
-		return
-	}
-	t.id = sent.Entries[0].TransactionId
 	c.roam()
 	switch n := c.Rand.IntN(8); {
 	case n < 6:
@@ -77,44 +70,34 @@ func (c Transactor) Transact() {
 	}
 }
 
-// endTransaction follows a rollback with a commit, which must have no effect.
+// endTransaction follows either outcome with a commit, which must have no effect.
 func (c Transactor) endTransaction(t *transaction) bool {
-	end := func(resolution pb.TransactionResolution) bool {
-		request := &pb.EndTransactionRequest{MessageId: t.name, TransactionId: t.id, Resolution: resolution}
-		_, res := c.grpc("EndTransaction", request, 0)
-		return c.expect("ending the transaction of "+t.name, res)
+	if !t.told {
+		t.told, t.toldAt, t.endedAt = true, c.now(), check.NoReturn
 	}
-	t.told = true
-	if t.commit {
-		t.ended = end(pb.TransactionResolution_COMMIT)
-		return t.ended
+	if !c.producer().end(t, t.commit) {
+		return false
 	}
-	t.ended = end(pb.TransactionResolution_ROLLBACK)
-	return t.ended && end(pb.TransactionResolution_COMMIT)
+	t.ended, t.endedAt = true, c.now()
+	return c.producer().end(t, true)
 }
 
 // answerChecks is a producer for some time, and then ends the transactions that it was asked about.
 func (c Transactor) answerChecks(open time.Duration) bool {
 	x := &c.transactions
-	settings := &pb.Settings{Publishing: &pb.Publishing{Topics: []*pb.Resource{{Name: x.to.Name}}}}
-	commands, res := c.grpc("Telemetry", &pb.TelemetryCommand{Settings: settings}, open)
-	for _, wire := range commands {
-		var command pb.TelemetryCommand
-		if proto.Unmarshal(wire, &command) != nil || command.RecoverOrphanedTransactionCommand == nil {
-			continue
-		}
-		asked := command.RecoverOrphanedTransactionCommand
-		i := slices.IndexFunc(x.list, func(t *transaction) bool { return t.name == string(asked.Message.GetBody()) })
-		if i < 0 || x.list[i].id != "" && x.list[i].id != asked.TransactionId {
-			c.w.Fail("a producer was asked about %v, which it did not send", asked)
+	checks, ok := c.producer().awaitChecks(open)
+	for _, asked := range checks {
+		i := slices.IndexFunc(x.list, func(t *transaction) bool { return t.name == asked.name })
+		if i < 0 || x.list[i].id != "" && x.list[i].id != asked.id {
+			c.w.Fail("a producer was asked about %+v, which it did not send", asked)
 			return false
 		}
-		x.list[i].id = asked.TransactionId
+		x.list[i].id = asked.id
 		if !x.list[i].ended && c.endTransaction(x.list[i]) {
 			c.w.Count(WorkHalvesChecked)
 		}
 	}
-	return c.expect("waiting for checks", res)
+	return ok
 }
 
 // CheckTransactions ends every transaction, and compares the queue with their outcomes.
@@ -158,7 +141,9 @@ func (c Transactor) wasGivenUp(t *transaction) bool {
 
 func (c Transactor) requireCommitted() error {
 	x := &c.transactions
-	isMissing := func(t *transaction) bool { return t.commit && t.ended && !x.delivered[t.name] && !c.wasGivenUp(t) }
+	isMissing := func(t *transaction) bool {
+		return t.commit && t.ended && x.delivered[t.name] == nil && !c.wasGivenUp(t)
+	}
 	for until := c.now() + int64(c.quietMax()); c.findCommitted(); {
 		switch i := slices.IndexFunc(x.list, isMissing); {
 		case i < 0:
@@ -179,10 +164,14 @@ func (c Transactor) requireCommitted() error {
 
 func (c Transactor) findCommitted() bool {
 	x := &c.transactions
-	ok := c.findBodies(&x.to, x.delivered)
+	ok := c.findMessages(&x.to, x.delivered.add)
 	for _, t := range x.list {
-		if x.delivered[t.name] && (!t.commit || !t.told) {
+		switch copies := len(x.delivered[t.name]); {
+		case copies > 0 && (!t.commit || !t.told):
 			c.w.Fail("%q is delivered, although its transaction is open or was rolled back", t.name)
+		case copies > 1 && !c.w.InterruptedBetween(t.toldAt, t.endedAt):
+			c.w.Fail("%q is stored %d times, and no fault has interrupted its commit at %v", t.name, copies,
+				time.Duration(t.toldAt))
 		}
 	}
 	return ok
