@@ -209,7 +209,7 @@ verify-sqs: bin/moto_server bin/mns/pom.xml ## verify: compare SQS responses wit
 	cd clients && PATH="$(CURDIR)/bin:$$PATH" $(GO) test -tags integration,sqspeers -count=1 -run 'TestSQSAgreesWithMoto|TestMNSJava' .
 
 verify-messaging: bin/python-rocketmq/rocketmq ## verify: real clients of the other protocols on a cluster whose nodes are killed
-	$(MESSAGING) -skip '^TestDeliveryAgrees'
+	$(MESSAGING) -skip '^TestDeliveryAgrees|^TestJavaRemoting'
 
 verify-delivery: bin/rabbitmq bin/elasticmq/pom.xml ## verify: compare consumers' histories with RabbitMQ and ElasticMQ
 	$(MESSAGING) -run '^TestDeliveryAgrees' -parallel 16 $(TESTFLAGS)
@@ -221,13 +221,14 @@ verify-zones: bin/kafka/pom.xml ## verify: Kafka clients in three zones, with zo
 	cd clients && $(GO) test -tags integration,kafka -count=1 -timeout 30m ./zones $(TESTFLAGS)
 
 verify-rocketmq: bin/rocketmq/pom.xml bin/rocketmq-remoting4/pom.xml bin/rocketmq-remoting5/pom.xml bin/rocketmq-spring/pom.xml ## verify: RocketMQ's Java clients
-	cd clients && $(GO) test -tags integration,kafka -count=1 -run TestJava ./rocketmq
+	cd clients && $(GO) test -tags integration,kafka -count=1 -run TestJava ./rocketmq $(TESTFLAGS)
+	$(MESSAGING) -run '^TestJavaRemoting' $(TESTFLAGS)
 
 # RocketMQ listens on every interface, so it gets a network namespace that has only loopback.
-bench-rocketmq: build bin/rocketmq-server/pom.xml ## measure RocketMQ's protocol on weir and on RocketMQ (needs unshare and ip)
+bench-rocketmq: build bin/rocketmq-server/pom.xml ## measure RocketMQ's protocols on weir and on RocketMQ (needs unshare and ip); one: BENCH='-test.bench Remoting'
 	cd clients && $(GO) test -tags integration,kafka -c -o ../bin/messaging.test ./messaging
 	cd clients/messaging && WEIR_BIN="$(CURDIR)/bin/weir" unshare --map-root-user --net sh -c \
-		'ip link set lo up && ../../bin/messaging.test -test.run "^$$" -test.bench RocketMQ -test.benchtime 1x'
+		'ip link set lo up && ../../bin/messaging.test -test.run "^$$" -test.bench RocketMQ -test.benchtime 1x $(BENCH)'
 
 bench-transactions: bin/kafka/pom.xml ## measure transactions per second on weir and on Apache Kafka
 	$(CONFORMANCE) -run '^$$' -bench Transactions -benchtime 1x $(BENCH)

@@ -5,6 +5,7 @@
 //
 // `make verify-messaging` sends through every node of a three-node cluster while each is killed in turn or its links
 // are cut, and checks that nothing confirmed is lost.
+// `make verify-rocketmq` does the same with RocketMQ's Java remoting clients, over TLS and on the object WAL.
 // `make verify-delivery` plays seeded histories of several consumers on RabbitMQ or ElasticMQ, and requires the same
 // of weir on both kinds of WAL. TESTFLAGS=-peers-only compares each peer with itself.
 // `make bench-messaging` installs the other servers and runs the benchmarks.

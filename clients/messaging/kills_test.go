@@ -97,7 +97,19 @@ type flows struct {
 // startFlows starts a cluster of three nodes, with senders and receivers on each. stop ends the senders, and requires
 // that every confirmed message arrives.
 func startFlows(t *testing.T) (_ *flows, stop func()) {
-	f := &flows{cluster: startCluster(t, 3, 3, "256MiB"), t: t, ledgers: map[string]*ledger{}}
+	f, stop := newFlows(t, startCluster(t, 3, 3, "256MiB"))
+	f.startMQTT(1)
+	f.startMQTT(2)
+	f.startKafka()
+	f.startAMQP()
+	f.startQueue("jobs")
+	f.startQueue("jobs.fifo")
+	f.startRocketMQ()
+	return f, stop
+}
+
+func newFlows(t *testing.T, c *cluster) (_ *flows, stop func()) {
+	f := &flows{cluster: c, t: t, ledgers: map[string]*ledger{}}
 	var stopSending, stopReceiving func()
 	f.receiving, stopReceiving = context.WithCancel(t.Context())
 	f.sending, stopSending = context.WithCancel(f.receiving)
@@ -106,13 +118,6 @@ func startFlows(t *testing.T) (_ *flows, stop func()) {
 		f.senders.Wait()
 		f.receivers.Wait()
 	})
-	f.startMQTT(1)
-	f.startMQTT(2)
-	f.startKafka()
-	f.startAMQP()
-	f.startQueue("jobs")
-	f.startQueue("jobs.fifo")
-	f.startRocketMQ()
 	return f, func() {
 		stopSending()
 		f.senders.Wait()

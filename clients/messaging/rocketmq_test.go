@@ -37,6 +37,11 @@ func (f *flows) startRocketMQ() {
 	}
 	cmd := exec.CommandContext(f.receiving, "python3", args...)
 	cmd.Env = append(os.Environ(), "PYTHONPATH="+binDir+"/python-rocketmq", "HOME="+f.t.TempDir(), "no_proxy=127.0.0.1")
+	f.follow(cmd, map[string]func(string){"confirmed": l.confirm, "received": l.receive})
+}
+
+// follow runs a program that prints lines of an event and a message, and sends until its input ends.
+func (f *flows) follow(cmd *exec.Cmd, events map[string]func(message string)) {
 	cmd.Stderr = f.t.Output()
 	stopSending, err := cmd.StdinPipe()
 	check(f.t, err)
@@ -44,7 +49,6 @@ func (f *flows) startRocketMQ() {
 	check(f.t, err)
 	check(f.t, cmd.Start())
 	context.AfterFunc(f.sending, func() { _ = stopSending.Close() })
-	events := map[string]func(string){"confirmed": l.confirm, "received": l.receive}
 	f.receivers.Go(func() {
 		for lines := bufio.NewScanner(out); lines.Scan(); {
 			event, message, _ := strings.Cut(lines.Text(), " ")
@@ -60,7 +64,7 @@ const (
 	rocketWorkers = 16
 	rocketBatch   = 16
 	// The ports of RocketMQ's server, which has its network namespace to itself.
-	nameServerAddr, proxyAddr = "127.0.0.1:9876", "127.0.0.1:8081"
+	nameServerAddr, brokerAddr, proxyAddr = "127.0.0.1:9876", "127.0.0.1:10911", "127.0.0.1:8081"
 )
 
 // BenchmarkRocketMQ counts the messages that workers send, receive and acknowledge on one topic. As the official

@@ -124,13 +124,17 @@ type cluster struct {
 
 func startCluster(t testing.TB, controllers, brokers int, memory string) *cluster {
 	t.Helper()
+	return startClusterWith(t, controllers, brokers, map[string]string{
+		"memory": memory, "wal-size": memory, "lease": "3s", "balance": "false",
+		"mqtt-listen": "127.0.0.1:0", "sqs-listen": "127.0.0.1:0",
+		"amqp-listen": "127.0.0.1:0", "rocketmq-listen": "127.0.0.1:0",
+	})
+}
+
+func startClusterWith(t testing.TB, controllers, brokers int, settings map[string]string) *cluster {
+	t.Helper()
 	nodes, err := localcluster.New(localcluster.Spec{
-		Binary: weirBinary, Dir: t.TempDir(), Controllers: controllers, Brokers: brokers, NoGossip: true,
-		Set: map[string]string{
-			"memory": memory, "wal-size": memory, "lease": "3s", "balance": "false",
-			"mqtt-listen": "127.0.0.1:0", "sqs-listen": "127.0.0.1:0",
-			"amqp-listen": "127.0.0.1:0", "rocketmq-listen": "127.0.0.1:0",
-		},
+		Binary: weirBinary, Dir: t.TempDir(), Controllers: controllers, Brokers: brokers, NoGossip: true, Set: settings,
 	}, func(string, ...any) {})
 	check(t, err)
 	c := &cluster{Cluster: nodes, t: t}

@@ -117,6 +117,7 @@ func (s *server) walk(program string, args ...string) {
 	if out := s.Weir("", "group", "describe", "failing"); !strings.Contains(out, "protocol rocketmq-grpc") {
 		s.t.Fatalf("the group is described as:\n%s", out)
 	}
+	requireMatch(s.t, "failing +Unknown +rocketmq-grpc", s.Weir("", "group", "list"))
 	s.Weir("", "group", "reset", "failing", "--to", "earliest")
 	if s.ca == "" {
 		return

@@ -46,6 +46,7 @@ public class Remoting {
   static <C extends ClientConfig> C connect(C client) {
     client.setNamesrvAddr(address);
     client.setInstanceName(UUID.randomUUID().toString());
+    client.setMqClientApiTimeout(30_000);
     return client;
   }
 
@@ -63,7 +64,6 @@ public class Remoting {
 
     Reader(String group, String topic, MessageSelector filter) throws Exception {
       consumer = connect(new DefaultMQPushConsumer(group, key, new AllocateMessageQueueAveragely()));
-      consumer.setConsumeFromWhere(ConsumeFromWhere.CONSUME_FROM_FIRST_OFFSET);
       consumer.setMaxReconsumeTimes(2);
       consumer.setAwaitTerminationMillisWhenShutdown(10_000);
       consumer.subscribe(topic, filter);
@@ -166,6 +166,7 @@ public class Remoting {
     for (var reader : readers) {
       // The enum's package differs between the versions.
       reader.consumer.setMessageModel(Enum.valueOf(reader.consumer.getMessageModel().getDeclaringClass(), "BROADCASTING"));
+      reader.consumer.setConsumeFromWhere(ConsumeFromWhere.CONSUME_FROM_FIRST_OFFSET); // it asks the broker for no offset
       reader.start(true);
     }
     producer.send(message("news", "", "hello"));
@@ -175,7 +176,6 @@ public class Remoting {
   /** Reads the two records that a Kafka client has written. */
   static void litePull() throws Exception {
     var consumer = connect(new DefaultLitePullConsumer("lite", key));
-    consumer.setConsumeFromWhere(ConsumeFromWhere.CONSUME_FROM_FIRST_OFFSET);
     consumer.subscribe("orders", "*");
     consumer.start();
     equal("one", text(consumer.poll(70_000).get(0)));

@@ -23,11 +23,8 @@ public class Spring {
     }
     var loader = new DefaultResourceLoader(Spring.class.getClassLoader());
     try (var context = new SpringApplication(loader, RocketMQAutoConfiguration.class, Listener.class).run()) {
-      String text = null;
-      while (text == null) { // a new group starts at the end
-        context.getBean(RocketMQTemplate.class).syncSend("greetings:kind", "hello", 30_000);
-        text = got.poll(1, TimeUnit.SECONDS);
-      }
+      context.getBean(RocketMQTemplate.class).syncSend("greetings:kind", "hello", 30_000);
+      String text = got.take();
       if (!text.equals("hello")) throw new AssertionError(text);
     }
     System.exit(0);
