@@ -78,7 +78,7 @@ VERIFY = timed mutants verify-race verify-integration verify-kafka verify-ecosys
 
 .DEFAULT_GOAL := help
 .PHONY: help build dist test race stalled sim sweep clusters coverage mutants evidence report fuzz bench real jepsen integration clients tools lint vet generate clean
-.PHONY: bench-rocketmq bench-transactions bench-messaging api-table reference overlay mutation soak stores aws kubernetes chromium smoke golangci apidiff baseline verify $(VERIFY)
+.PHONY: compare bench-rocketmq bench-transactions bench-messaging api-table reference overlay mutation soak stores aws kubernetes chromium smoke golangci apidiff baseline verify $(VERIFY)
 
 help: ## list these targets
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | awk -F':.*## ' '{printf "  %-19s %s\n", $$1, $$2}'
@@ -208,14 +208,14 @@ verify-ecosystem: bin/kafka/pom.xml bin/connect/pom.xml ## verify: Kafka Connect
 verify-sqs: bin/moto_server bin/mns/pom.xml ## verify: compare SQS responses with moto's, and run Alibaba's Java SDK for MNS
 	cd clients && PATH="$(CURDIR)/bin:$$PATH" $(GO) test -tags integration,sqspeers -count=1 -run 'TestSQSAgreesWithMoto|TestMNSJava' .
 
-verify-messaging: bin/python-rocketmq/rocketmq ## verify: real clients of the other protocols on a cluster whose nodes are killed
-	$(MESSAGING) -skip '^TestDeliveryAgrees|^TestJavaRemoting'
+verify-messaging: bin/python-query/botocore bin/python-rocketmq/rocketmq ## verify: real clients of the other protocols on a cluster whose nodes are killed
+	$(MESSAGING) -skip '^TestDeliveryAgrees|^TestJavaRemoting' $(TESTFLAGS)
 
 verify-delivery: bin/rabbitmq bin/elasticmq/pom.xml ## verify: compare consumers' histories with RabbitMQ and ElasticMQ
 	$(MESSAGING) -run '^TestDeliveryAgrees' -parallel 16 $(TESTFLAGS)
 
 bench-messaging: bin/versitygw bin/mosquitto bin/elasticmq/pom.xml bin/rabbitmq bin/perftest/pom.xml ## measure the other protocols beside their usual servers; one of them: BENCH='-bench SQS'
-	$(MESSAGING) -run '^$$' -bench . -benchtime 1x $(BENCH)
+	$(MESSAGING) -run '^$$' -bench . -skip Compare -benchtime 1x $(BENCH)
 
 verify-zones: bin/kafka/pom.xml ## verify: Kafka clients in three zones, with zone routing under faults and with affinity alone
 	cd clients && $(GO) test -tags integration,kafka -count=1 -timeout 30m ./zones $(TESTFLAGS)
@@ -229,6 +229,11 @@ bench-rocketmq: build bin/rocketmq-server/pom.xml ## measure RocketMQ's protocol
 	cd clients && $(GO) test -tags integration,kafka -c -o ../bin/messaging.test ./messaging
 	cd clients/messaging && WEIR_BIN="$(CURDIR)/bin/weir" unshare --map-root-user --net sh -c \
 		'ip link set lo up && ../../bin/messaging.test -test.run "^$$" -test.bench RocketMQ -test.benchtime 1x $(BENCH)'
+
+compare: build bin/versitygw bin/kafka/pom.xml bin/mosquitto bin/rabbitmq bin/elasticmq/pom.xml bin/rocketmq-server/pom.xml ## measure each protocol beside its peer in about 30 minutes (needs unshare and ip); less: BENCH='-protocols sqs,mqtt -window 2s'
+	cd clients && $(GO) test -tags integration,kafka -c -o ../bin/messaging.test ./messaging
+	cd clients/messaging && WEIR_BIN="$(CURDIR)/bin/weir" unshare --map-root-user --net sh -c \
+		'ip link set lo up && ../../bin/messaging.test -test.run "^$$" -test.bench Compare -test.benchtime 1x -window 8s $(BENCH)'
 
 bench-transactions: bin/kafka/pom.xml ## measure transactions per second on weir and on Apache Kafka
 	$(CONFORMANCE) -run '^$$' -bench Transactions -benchtime 1x $(BENCH)

@@ -5,6 +5,7 @@ AZURITE      := 3.37.0
 MOTO         := 5.2.1
 KAFKA_PYTHON := 3.0.12
 BOTO3        := 1.45.8
+BOTO_QUERY   := 1.31.80
 ALIYUN_MNS   := 1.3.0
 PAHO_PYTHON  := 2.2.0
 ROCKETMQ_PY  := 5.1.2
@@ -96,6 +97,11 @@ bin/python/mns:
 bin/python-rocketmq/rocketmq:
 	python3 -m pip install --quiet --disable-pip-version-check --root-user-action ignore --no-warn-conflicts \
 		--target $(@D) rocketmq-python-client==$(ROCKETMQ_PY) grpcio==$(GRPCIO)
+
+# A release that speaks SQS's query protocol, and has move tasks.
+bin/python-query/botocore:
+	python3 -m pip install --quiet --disable-pip-version-check --root-user-action ignore --no-warn-conflicts \
+		--target $(@D) botocore==$(BOTO_QUERY)
 
 bin/python/celery:
 	python3 -m pip install --quiet --disable-pip-version-check --root-user-action ignore --no-warn-conflicts --upgrade \

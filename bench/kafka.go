@@ -186,14 +186,10 @@ func startKafka(ctx context.Context, jars, dir string) (*server, error) {
 
 // startKafkaCluster returns a cluster that is ready to create topics. It frees the space of deleted topics promptly.
 func startKafkaCluster(ctx context.Context, jars, dir string, brokers int) (*server, error) {
-	startScriptFlags := []string{
-		"-Xms1g", "-Xmx1g", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20", "-XX:InitiatingHeapOccupancyPercent=35",
-		"-XX:+ExplicitGCInvokesConcurrent", "-XX:MaxInlineLevel=15",
-	}
 	nodes := make([]*launch.Kafka, brokers)
 	for i := range nodes {
 		nodes[i] = &launch.Kafka{
-			Jars: jars, Dir: filepath.Join(dir, strconv.Itoa(i+1)), JVMFlags: startScriptFlags,
+			Jars: jars, Dir: filepath.Join(dir, strconv.Itoa(i+1)), JVMFlags: launch.KafkaJVM(),
 			Settings: []string{"log.segment.delete.delay.ms=100"},
 		}
 		if err := os.MkdirAll(nodes[i].Dir, 0o755); err != nil {

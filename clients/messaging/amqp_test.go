@@ -7,6 +7,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"math/rand/v2"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -18,39 +19,50 @@ import (
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
+	"github.com/weirmq/weir/clients/internal/standalone"
 	"github.com/weirmq/weir/internal/harness/launch"
 )
 
 var perfTestWarmUp = flag.Duration("perftest-warm-up", 30*time.Second, "how long PerfTest runs before it is measured")
 
-// startAMQP publishes to two queues at once, and has a publisher and a consumer of each on every node.
 func (f *flows) startAMQP() {
-	queues := []string{"left", "right"}
+	f.startFanOut("", map[string]amqp.Table{"left": nil, "right": nil})
+	standalone.Run(f.t, "", weirBinary, "vhost", "create", "shop", "--broker", f.Nodes()[0].Kafka)
+	f.startFanOut("/shop", map[string]amqp.Table{
+		"ranked": {"x-max-priority": priorityMax}, "single": {singleActive: true},
+	})
+}
+
+const priorityMax, singleActive = 4, "x-single-active-consumer"
+
+// startFanOut publishes to a virtual host's queues at once, and has a publisher and a consumer of each on every node.
+func (f *flows) startFanOut(vhost string, queues map[string]amqp.Table) {
 	var ledgers []*ledger
-	for _, queue := range queues {
-		ch, err := dialAMQP(f.Nodes()[0].AMQP)
+	for queue, arguments := range queues {
+		ch, err := dialAMQP(f.Nodes()[0].AMQP + vhost)
 		check(f.t, err)
-		_, err = ch.QueueDeclare(queue, true, false, false, false, nil)
+		_, err = ch.QueueDeclare(queue, true, false, false, false, arguments)
 		check(f.t, errors.Join(err, ch.QueueBind(queue, "", "amq.fanout", false, nil), ch.conn.Close()))
-		l := newLedger(f.t, false, false)
+		l := newLedger(f.t, false, arguments[singleActive] != nil) // only one consumer at a time keeps the order
 		f.ledgers["AMQP "+queue] = l
 		ledgers = append(ledgers, l)
 		for _, n := range f.Nodes() {
 			f.receivers.Go(func() {
 				for ; f.receiving.Err() == nil; time.Sleep(10 * sendInterval) {
-					f.consumeAMQP(n.AMQP, queue, l)
+					f.consumeAMQP(n.AMQP+vhost, queue, l)
 				}
 			})
 		}
 	}
 	for _, n := range f.Nodes() {
 		var ch *amqpChannel
-		f.startSender(fmt.Sprint("amqp-", n.ID), func(message string) bool {
+		f.startSender(fmt.Sprint("amqp", strings.TrimPrefix(vhost, "/"), "-", n.ID), func(message string) bool {
 			if ch == nil || ch.IsClosed() {
-				ch, _ = dialAMQP(n.AMQP) // the node may be down
+				ch, _ = dialAMQP(n.AMQP + vhost) // the node may be down
 				return false
 			}
-			confirm, err := ch.PublishWithDeferredConfirm("amq.fanout", "", false, false, amqp.Publishing{Body: []byte(message)})
+			m := amqp.Publishing{Body: []byte(message), Priority: rand.N[uint8](priorityMax + 1)}
+			confirm, err := ch.PublishWithDeferredConfirm("amq.fanout", "", false, false, m)
 			return err == nil && confirm.Wait()
 		}, ledgers...)
 	}

@@ -23,17 +23,20 @@ const (
 // BenchmarkRocketMQRemoting counts the messages that are sent one by one, and pulled as by a push consumer. Clients
 // connect to RocketMQ's broker itself, so its proxy is idle.
 func BenchmarkRocketMQRemoting(b *testing.B) {
-	b.Run("weir", func(b *testing.B) {
-		s := startWeir(b, "Remoting")
-		c, err := remoting.Dial(b.Context(), s.addr)
+	b.Run("weir", func(b *testing.B) { measure(b, startWeir(b, "Remoting"), nativeWarmUp, remotingLoad) })
+	b.Run("rocketmq", func(b *testing.B) { measure(b, startRocketMQBroker(b), *warmUp, remotingLoad) })
+}
+
+func startRocketMQBroker(b *testing.B) server { return server{brokerAddr, startRocketMQServer(b).pid} }
+
+func dialRemoting(ctx context.Context, b *testing.B, addr string) *remoting.Client {
+	c, err := remoting.Dial(ctx, addr)
+	check(b, err)
+	if addr != brokerAddr { // weir is its own name server, and creates a topic whose route is asked for
+		_, err = c.Call(105, remoting.Fields{"topic": "bench"}, nil)
 		check(b, err)
-		_, err = c.Call(105, remoting.Fields{"topic": "bench"}, nil) // creates it
-		check(b, err)
-		measure(b, s, nativeWarmUp, remotingLoad)
-	})
-	b.Run("rocketmq", func(b *testing.B) {
-		measure(b, server{brokerAddr, startRocketMQServer(b).pid}, *warmUp, remotingLoad)
-	})
+	}
+	return c
 }
 
 type remotingBench struct {
@@ -44,10 +47,13 @@ type remotingBench struct {
 }
 
 func remotingLoad(ctx context.Context, b *testing.B, addr string, done *atomic.Int64, clients *sync.WaitGroup) {
-	producer, err := remoting.Dial(ctx, addr)
-	check(b, err)
-	consumer, err := remoting.Dial(ctx, addr)
-	check(b, err)
+	producer, consumer := dialRemoting(ctx, b, addr), dialRemoting(ctx, b, addr)
+	ends := map[string]string{} // an earlier run has left messages
+	for i := range remotingQueues {
+		f, err := consumer.Call(30, remoting.Fields{"topic": "bench", "queueId": fmt.Sprint(i)}, nil)
+		check(b, err)
+		ends[fmt.Sprint(i)] = f.Fields["offset"]
+	}
 	r := &remotingBench{ctx, producer, consumer, make(chan struct{}, remotingBacklog), new(atomic.Int64), done}
 	start := func(n int, work func(queue string) error) {
 		for i := range n {
@@ -58,37 +64,49 @@ func remotingLoad(ctx context.Context, b *testing.B, addr string, done *atomic.I
 			})
 		}
 	}
-	start(remotingQueues, r.consume)
+	start(remotingQueues, func(queue string) error { return r.consume(queue, ends[queue]) })
 	start(remotingSenders, r.produce)
+}
+
+func sendFields(queue string, id int64) remoting.Fields {
+	return remoting.Fields{
+		"a": "bench", "b": "bench", "c": "TBW102", "d": "4", "e": queue, "f": "0", "h": "0",
+		"g": fmt.Sprint(time.Now().UnixMilli()), "i": fmt.Sprintf("UNIQ_KEY\x01%032X\x02WAIT\x01true", id),
+	}
 }
 
 func (r *remotingBench) produce(queue string) error {
 	const busy = 2 // RocketMQ sheds the sends that have waited for 200 ms
 	body := make([]byte, messageBytes)
-	fields := remoting.Fields{"a": "bench", "b": "bench", "c": "TBW102", "d": "4", "e": queue, "f": "0", "h": "0"}
 	for {
 		select {
 		case r.backlog <- struct{}{}:
 		case <-r.ctx.Done():
 			return r.ctx.Err()
 		}
-		fields["g"] = fmt.Sprint(time.Now().UnixMilli())
-		fields["i"] = fmt.Sprintf("UNIQ_KEY\x01%032X\x02WAIT\x01true", r.sent.Add(1))
-		f, err := r.producer.Call(310, fields, body, busy)
+		f, err := r.producer.Call(310, sendFields(queue, r.sent.Add(1)), body, busy)
 		if err != nil {
 			return err
 		}
 		if f.Code == busy {
-			<-r.backlog
+			r.release()
 		}
 	}
 }
 
+// release does not wait, because a late message of an earlier run has taken no room in the backlog.
+func (r *remotingBench) release() {
+	select {
+	case <-r.backlog:
+	default:
+	}
+}
+
 // consume has the Java client's defaults: 32 messages a pull, which carries the offset, and a commit every 5 s.
-func (r *remotingBench) consume(queue string) error {
+func (r *remotingBench) consume(queue, from string) error {
 	const noMessage, pullAgain = 19, 20
 	fields := remoting.Fields{
-		"consumerGroup": "bench", "topic": "bench", "queueId": queue, "queueOffset": "0", "commitOffset": "0",
+		"consumerGroup": "bench", "topic": "bench", "queueId": queue, "queueOffset": from, "commitOffset": from,
 		"maxMsgNums": "32", "sysFlag": "7", "suspendTimeoutMillis": "15000",
 		"subscription": "*", "subVersion": "0", "expressionType": "TAG",
 	}
@@ -98,7 +116,7 @@ func (r *remotingBench) consume(queue string) error {
 			return err
 		}
 		for range f.Bodies() {
-			<-r.backlog
+			r.release()
 			r.pulled.Add(1)
 		}
 		fields["queueOffset"], fields["commitOffset"] = f.Fields["nextBeginOffset"], f.Fields["nextBeginOffset"]

@@ -24,7 +24,7 @@ import (
 )
 
 var (
-	warmUp = flag.Duration("warm-up", 2*time.Minute, "how long ElasticMQ's JVM runs before it is measured")
+	warmUp = flag.Duration("warm-up", 2*time.Minute, "how long a peer's JVM runs before it is measured")
 	window = flag.Duration("window", 10*time.Second, "how long each benchmark measures")
 )
 
@@ -44,11 +44,11 @@ type load func(ctx context.Context, b *testing.B, addr string, done *atomic.Int6
 func BenchmarkMQTTPublish(b *testing.B) { compareMQTT(b, startPublishers) }
 
 // BenchmarkMQTTDeliver counts the messages of the same publishers that reach one subscriber.
-func BenchmarkMQTTDeliver(b *testing.B) {
-	compareMQTT(b, func(ctx context.Context, b *testing.B, addr string, done *atomic.Int64, clients *sync.WaitGroup) {
-		startSubscriber(ctx, b, addr, done, clients)
-		startPublishers(ctx, b, addr, new(atomic.Int64), clients)
-	})
+func BenchmarkMQTTDeliver(b *testing.B) { compareMQTT(b, mqttDeliveries) }
+
+func mqttDeliveries(ctx context.Context, b *testing.B, addr string, done *atomic.Int64, clients *sync.WaitGroup) {
+	startSubscriber(ctx, b, addr, done, clients)
+	startPublishers(ctx, b, addr, new(atomic.Int64), clients)
 }
 
 func compareMQTT(b *testing.B, start load) {
@@ -85,7 +85,7 @@ func BenchmarkIdleMQTTConnections(b *testing.B) {
 
 // measureCluster runs a load on the broker that leads every partition, and on another.
 func measureCluster(b *testing.B, protocol string, start load) {
-	c := startCluster(b, 1, 2, "1GiB")
+	c := startCluster(b, 1, 2, "1GiB", "volume")
 	nodes, status := c.Nodes(), c.Status()
 	run(b, server{nodes[0].Addr(protocol), status[0].PID}, 0, nativeWarmUp, start) // creates the topics
 	c.moveAllTo(nodes[0].ID)

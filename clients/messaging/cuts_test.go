@@ -30,8 +30,10 @@ func (f *flows) awaitSenders(what string, sentAfter time.Time, matters func(send
 	f.t.Logf("%s: all are served after %v", what, time.Since(began))
 }
 
-func TestClientsAreServedWhileCutsLast(t *testing.T) {
-	f, stop := startFlows(t)
+func TestClientsAreServedWhileCutsLast(t *testing.T) { testEachWAL(t, testCuts) }
+
+func testCuts(t *testing.T, wal string) {
+	f, stop := startFlows(t, wal)
 	f.awaitProgress()
 	f.moveAllTo(3)
 	f.awaitProgress()
@@ -57,5 +59,6 @@ func TestClientsAreServedWhileCutsLast(t *testing.T) {
 		t.Error("an idle AMQP client stays on the broker that is cut off")
 	}
 	f.Net.Heal()
+	f.awaitProgress()
 	stop()
 }

@@ -8,5 +8,5 @@
 // `make verify-rocketmq` does the same with RocketMQ's Java remoting clients, over TLS and on the object WAL.
 // `make verify-delivery` plays seeded histories of several consumers on RabbitMQ or ElasticMQ, and requires the same
 // of weir on both kinds of WAL. TESTFLAGS=-peers-only compares each peer with itself.
-// `make bench-messaging` installs the other servers and runs the benchmarks.
+// `make bench-messaging` installs the other servers and runs the benchmarks. `make compare` puts all in one table.
 package messaging

@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"net"
 	"net/url"
+	"os"
+	"os/exec"
 	"strconv"
 	"strings"
 	"sync"
@@ -96,14 +98,16 @@ type flows struct {
 
 // startFlows starts a cluster of three nodes, with senders and receivers on each. stop ends the senders, and requires
 // that every confirmed message arrives.
-func startFlows(t *testing.T) (_ *flows, stop func()) {
-	f, stop := newFlows(t, startCluster(t, 3, 3, "256MiB"))
+func startFlows(t *testing.T, wal string) (_ *flows, stop func()) {
+	f, stop := newFlows(t, startCluster(t, 3, 3, "256MiB", wal))
 	f.startMQTT(1)
 	f.startMQTT(2)
 	f.startKafka()
 	f.startAMQP()
 	f.startQueue("jobs")
 	f.startQueue("jobs.fifo")
+	f.startQueryFlow("direct")
+	f.startQueryFlow("moved")
 	f.startRocketMQ()
 	return f, stop
 }
@@ -125,9 +129,17 @@ func newFlows(t *testing.T, c *cluster) (_ *flows, stop func()) {
 	}
 }
 
+func testEachWAL(t *testing.T, test func(t *testing.T, wal string)) {
+	for _, wal := range walKinds {
+		t.Run(wal, func(t *testing.T) { test(t, wal) })
+	}
+}
+
+func TestNothingConfirmedIsLostUnderKills(t *testing.T) { testEachWAL(t, testKills) }
+
 // In each round one node leads every partition, so that the others forward, and is then killed.
-func TestNothingConfirmedIsLostUnderKills(t *testing.T) {
-	f, stop := startFlows(t)
+func testKills(t *testing.T, wal string) {
+	f, stop := startFlows(t, wal)
 	for _, leader := range []int{1, 2, 3, 1} {
 		f.awaitProgress()
 		f.moveAllTo(leader)
@@ -158,11 +170,14 @@ func (f *flows) requireReceived() {
 
 func (f *flows) awaitProgress() {
 	f.t.Helper()
+	before := map[string]int{}
 	for name, l := range f.ledgers {
-		before, _ := l.count()
+		before[name], _ = l.count()
+	}
+	for name, l := range f.ledgers {
 		await(f.t, name+" has confirmed more messages", func() bool {
 			confirmed, _ := l.count()
-			return confirmed >= before+20
+			return confirmed >= before[name]+20
 		})
 	}
 }
@@ -307,6 +322,19 @@ func (f *flows) startQueue(name string) {
 		}, l)
 		f.receivers.Go(func() { f.work(client, url, l) })
 	}
+}
+
+// startQueryFlow runs testdata/sqs_query_flow.py, with a botocore from before SQS's JSON protocol.
+func (f *flows) startQueryFlow(mode string) {
+	l := newLedger(f.t, false, false)
+	f.ledgers["SQS query, "+mode] = l
+	cmd := exec.CommandContext(f.receiving, "python3", "testdata/sqs_query_flow.py", mode)
+	for _, n := range f.Nodes() {
+		cmd.Args = append(cmd.Args, n.SQS)
+	}
+	cmd.Env = append(os.Environ(), "PYTHONPATH="+binDir+"/python-query", "HOME="+f.t.TempDir(), "no_proxy=127.0.0.1",
+		"AWS_EC2_METADATA_DISABLED=true")
+	f.follow(cmd, map[string]func(string){"confirmed": l.confirm, "received": l.receive, "deleted": l.noteDeleted})
 }
 
 func (f *flows) work(client *sqs.Client, url *string, l *ledger) {

@@ -244,7 +244,7 @@ func (c *rocketClient) cycle(done *atomic.Int64) error {
 	})
 }
 
-func rocketLoad(ctx context.Context, b *testing.B, addr string, done *atomic.Int64, clients *sync.WaitGroup) {
+func dialRocketMQ(ctx context.Context, b *testing.B, addr string) *rocketClient {
 	c := &rocketClient{ctx: ctx, addr: addr, topic: &pb.Resource{Name: "bench"}, group: &pb.Resource{Name: "bench"}}
 	c.transport = &http.Transport{Protocols: &http.Protocols{}, MaxConnsPerHost: 1, DisableCompression: true}
 	c.transport.Protocols.SetUnencryptedHTTP2(true)
@@ -253,6 +253,11 @@ func rocketLoad(ctx context.Context, b *testing.B, addr string, done *atomic.Int
 		_, err := c.call("QueryRoute", &pb.QueryRouteRequest{Topic: c.topic, Endpoints: endpoints})
 		return err == nil
 	})
+	return c
+}
+
+func rocketLoad(ctx context.Context, b *testing.B, addr string, done *atomic.Int64, clients *sync.WaitGroup) {
+	c := dialRocketMQ(ctx, b, addr)
 	check(b, c.announce(clients))
 	for range rocketWorkers {
 		clients.Go(func() {

@@ -122,10 +122,10 @@ type cluster struct {
 	admin *kadm.Client
 }
 
-func startCluster(t testing.TB, controllers, brokers int, memory string) *cluster {
+func startCluster(t testing.TB, controllers, brokers int, memory, wal string) *cluster {
 	t.Helper()
 	return startClusterWith(t, controllers, brokers, map[string]string{
-		"memory": memory, "wal-size": memory, "lease": "3s", "balance": "false",
+		"memory": memory, "wal": wal, "wal-size": memory, "lease": "3s", "balance": "false",
 		"mqtt-listen": "127.0.0.1:0", "sqs-listen": "127.0.0.1:0",
 		"amqp-listen": "127.0.0.1:0", "rocketmq-listen": "127.0.0.1:0",
 	})

@@ -14,6 +14,14 @@ import (
 // SmallJVM returns the flags of a JVM that starts quickly and needs little memory.
 func SmallJVM() []string { return []string{"-Xmx384m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"} }
 
+// KafkaJVM returns the flags of Kafka's own start script.
+func KafkaJVM() []string {
+	return []string{
+		"-Xms1g", "-Xmx1g", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20", "-XX:InitiatingHeapOccupancyPercent=35",
+		"-XX:+ExplicitGCInvokesConcurrent", "-XX:MaxInlineLevel=15",
+	}
+}
+
 // Java returns a command for a JVM with the jars of a directory.
 func Java(flags []string, jars, logLevel string, args ...string) *exec.Cmd {
 	own := []string{
