@@ -15,7 +15,8 @@ var topologyFormats = []struct {
 	format *regexp.Regexp
 }{
 	{metadatapb.EntityKind_ENTITY_KIND_BINDING, "binding", regexp.MustCompile(
-		`(?s)^[0-9a-f]{16} (([0-9a-f]{32} [\w-]* .*|[0-9a-f]{16} [\w-]* .*\nexchange)\nsource|-  .+\nsource\nsubscription)$`)},
+		`(?s)^[0-9a-f]{16} (([0-9a-f]{32} [\w-]* .*|[0-9a-f]{16} [\w-]* .*\nexchange)\nsource|` +
+			`-  .+\nsource\nsubscription)$`)},
 	{metadatapb.EntityKind_ENTITY_KIND_VHOST, "virtual host", regexp.MustCompile(
 		`^(ns\.[a-z0-9-]+\.)?(/|vhost(-\w+)+--)\nvhost$`)},
 }
