@@ -252,3 +252,19 @@ func TestAFullChannelStopsAConsumerWithoutAcknowledgements(t *testing.T) {
 		assert.False(t, k.await(amqpwire.BasicDeliver).Redelivered)
 	})
 }
+
+func TestAGetDoesNotOvertakeAWaitingConsumer(t *testing.T) {
+	q := newAMQP(t, 2)
+	q.do(q.via, func(c *wire) {
+		k := c.amqp()
+		for i := range 20 {
+			queue := fmt.Sprint("q", i)
+			k.call(amqpwire.Method{ID: amqpwire.QueueDeclare, Queue: queue})
+			k.call(amqpwire.Method{ID: amqpwire.BasicConsume, Queue: queue, NoAck: true})
+			k.publish("", queue)
+			k.post(amqpwire.Method{ID: amqpwire.BasicGet, Queue: queue, NoAck: true})
+			k.await(amqpwire.BasicDeliver)
+			k.await(amqpwire.BasicGetEmpty)
+		}
+	})
+}

@@ -256,6 +256,8 @@ type pendingGet struct {
 	got  []Delivery
 	err  error
 	done bool
+
+	yielded bool // it has left one sync to the consumers
 }
 
 func (g *pendingGet) enter(f *feed) {

@@ -87,7 +87,15 @@ func (f *feed) beginSync(hold *holdRequest) (gets []*pendingGet, needed bool) {
 	defer f.mu.Unlock()
 	called = called || f.seatings.Load() > f.announced
 	f.gets = slices.DeleteFunc(f.gets, func(g *pendingGet) bool { return g.done })
-	hold.gets, hold.flush = len(f.gets), f.flushTo > f.holdings.Stored()
+	for _, g := range f.gets {
+		if hold.bid.Credit > 0 && !g.yielded { // as in RabbitMQ, a new message goes to a consumer that was waiting
+			g.yielded = true
+			f.parker.Unpark()
+		} else {
+			gets = append(gets, g)
+		}
+	}
+	hold.gets, hold.flush = len(gets), f.flushTo > f.holdings.Stored()
 	unused := len(f.seats)+hold.gets+hold.bid.Credit == 0 && f.holdings.Held() == 0
 	f.closed = f.closed || unused && (draining || !f.holdings.Unstored() && now.Sub(f.usedAt) >= feedLinger)
 	hold.leave, f.dealing = f.closed, hold.bid.Credit > 0
@@ -95,7 +103,7 @@ func (f *feed) beginSync(hold *holdRequest) (gets []*pendingGet, needed bool) {
 		return nil, false
 	}
 	hold.Sync = f.holdings.Begin()
-	return slices.Clone(f.gets), true
+	return gets, true
 }
 
 // endSync serves the gets of a request, and returns the other deliveries.
