@@ -39,10 +39,7 @@ func topicCreate(conn *cli.ClientOptions) *cobra.Command {
 			return cli.WithAdmin(cmd, conn, func(ctx context.Context, adm *kadm.Client) error {
 				r, err := adm.CreateTopic(ctx, partitions, -1, configs, args[0])
 				if err != nil {
-					if r.ErrMessage != "" {
-						return fmt.Errorf("create topic %s: %w: %s", args[0], err, r.ErrMessage)
-					}
-					return fmt.Errorf("create topic %s: %w", args[0], err)
+					return fmt.Errorf("create topic %s: %w", args[0], cli.KafkaError(err, r.ErrMessage))
 				}
 				fmt.Fprintf(cmd.OutOrStdout(), "created topic %s with %d partitions\n", args[0], r.NumPartitions)
 				return nil

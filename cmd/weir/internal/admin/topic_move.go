@@ -69,11 +69,8 @@ func movePartition(ctx context.Context, adm *kadm.Client, topic string, partitio
 		return 0, err
 	}
 	for _, r := range resp.Sorted() {
-		if r.Err != nil && r.ErrMessage != "" {
-			return 0, fmt.Errorf("%w: %s", r.Err, r.ErrMessage)
-		}
 		if r.Err != nil {
-			return 0, r.Err
+			return 0, cli.KafkaError(r.Err, r.ErrMessage)
 		}
 	}
 	for {

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"strconv"
@@ -9,6 +10,7 @@ import (
 	"text/tabwriter"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kerr"
 )
 
 // WithJSON adds --json to a command that prints a listing.
@@ -64,5 +66,14 @@ func KafkaError(err error, message string) error {
 	if err == nil || message == "" {
 		return err
 	}
+	if code, ok := errors.AsType[*kerr.Error](err); ok {
+		err = errorCode{code}
+	}
 	return fmt.Errorf("%w: %s", err, Printable(message))
 }
+
+// errorCode leaves out the client library's description of a code, which may contradict the broker's message.
+type errorCode struct{ code *kerr.Error }
+
+func (e errorCode) Error() string { return e.code.Message }
+func (e errorCode) Unwrap() error { return e.code }
