@@ -17,11 +17,11 @@ const (
 	backlogTimeout = 5 * time.Minute
 )
 
-// printConsume measures how fast one consumer reads a backlog that each batched load has written.
+// printConsume measures how fast one consumer reads a backlog that each load with one producer has written.
 func (c comparison) printConsume(ctx context.Context, loads []kafkaLoad) error {
 	fmt.Println("\n| Consume 1 GiB | weir, MiB/s | vs Kafka | CPU vs Kafka |\n| --- | --- | --- | --- |")
 	for _, load := range loads {
-		if load.inFlight != 0 {
+		if load.producers > 1 {
 			continue
 		}
 		weir, kafka, err := c.compareConsume(ctx, load)
@@ -40,7 +40,7 @@ func (c comparison) compareConsume(ctx context.Context, load kafkaLoad) (weir, k
 	b := backlog{fmt.Sprint("backlog-", load.partitions), load}
 	contenders := c.contenders[:2]
 	for _, on := range contenders {
-		producer, err := newBacklogProducer(on.server.addr)
+		producer, err := newBacklogProducer(on.server.addr, b.batching()...)
 		if err != nil {
 			return weir, kafka, err
 		}
@@ -65,10 +65,10 @@ func (c comparison) compareConsume(ctx context.Context, load kafkaLoad) (weir, k
 	return medians[0], medians[1], nil
 }
 
-func newBacklogProducer(addr string) (*kgo.Client, error) {
-	return kgo.NewClient(kgo.SeedBrokers(addr), kgo.UnknownTopicRetries(-1),
+func newBacklogProducer(addr string, opts ...kgo.Opt) (*kgo.Client, error) {
+	return kgo.NewClient(append(opts, kgo.SeedBrokers(addr), kgo.UnknownTopicRetries(-1),
 		kgo.MetadataMinAge(100*time.Millisecond), kgo.ProducerBatchCompression(kgo.NoCompression()),
-		kgo.ProducerLinger(0), kgo.MaxBufferedRecords(1<<19), kgo.MaxBufferedBytes(32<<20))
+		kgo.ProducerLinger(0), kgo.MaxBufferedRecords(1<<19), kgo.MaxBufferedBytes(32<<20))...)
 }
 
 // backlog is a topic with backlogBytes of a load's records.
@@ -78,6 +78,17 @@ type backlog struct {
 }
 
 func (b backlog) records() int { return backlogBytes / b.load.size }
+
+// batching gives each record its own batch if the load has one in flight, without taking as long as that would.
+func (b backlog) batching() []kgo.Opt {
+	if b.load.inFlight == 0 {
+		return nil
+	}
+	return []kgo.Opt{
+		kgo.ProducerBatchMaxBytes(int32(b.load.size * 3 / 2)), kgo.DisableIdempotentWrite(),
+		kgo.MaxProduceRequestsInflightPerBroker(64),
+	}
+}
 
 func (b backlog) write(ctx context.Context, producer *kgo.Client) error {
 	if _, err := kadm.NewClient(producer).CreateTopic(ctx, int32(b.load.partitions), 1, nil, b.topic); err != nil {

@@ -19,6 +19,8 @@ import (
 
 const (
 	topicsPerRequest = 10
+	// mostPartitions runs only in wide topics, which take less time to create.
+	mostPartitions = 1_000_000
 	// Idle CPU is measured for idleWindow, from idleDelay after the last request.
 	idleDelay, idleWindow = 10 * time.Second, 30 * time.Second
 	// churnTopics are created, written to and deleted one after the other, beside the idle ones.
@@ -55,10 +57,10 @@ type partitionsRun struct {
 func runPartitionsProfile(o options, dir string) error {
 	var rows []string
 	for _, shape := range topicShapes() {
-		for _, partitions := range []int{10_000, 100_000} {
+		for _, partitions := range []int{10_000, 100_000, mostPartitions} {
 			name := fmt.Sprintf("idle partitions, %d in topics of %s and %s", partitions,
 				count(shape.width, "partition"), count(len(shape.settings), "setting"))
-			if !strings.Contains(name, o.only) {
+			if !strings.Contains(name, o.only) || partitions == mostPartitions && shape.width == 1 {
 				continue
 			}
 			weir, err := build(dir, "./cmd/weir")
@@ -66,7 +68,11 @@ func runPartitionsProfile(o options, dir string) error {
 				return err
 			}
 			r, data := &partitionsRun{topicShape: shape, partitions: partitions}, filepath.Join(dir, "partitions")
-			r.argv = append([]string{weir, "server", "--data", data, "--memory", "2GiB"}, strings.Fields(o.weir)...)
+			memory := "2GiB"
+			if partitions == mostPartitions {
+				memory = "4GiB"
+			}
+			r.argv = append([]string{weir, "server", "--data", data, "--memory", memory}, strings.Fields(o.weir)...)
 			if err := errors.Join(r.run(), os.RemoveAll(data)); err != nil {
 				return fmt.Errorf("%s: %w", name, err)
 			}

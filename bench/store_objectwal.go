@@ -34,7 +34,8 @@ type objectWALLoad struct {
 var objectWALLoads = []objectWALLoad{
 	{"one record in flight", 1, (*objectWALRun).oneInFlight},
 	{"5,000 x 1 KiB a second, end to end", 16, (*objectWALRun).endToEnd},
-	{"eight producers of 4 KiB records", 16, (*objectWALRun).fullSpeed},
+	{"one producer of 4 KiB records", 16, atFullSpeed(1)},
+	{"eight producers of 4 KiB records", 16, atFullSpeed(fastProducers)},
 }
 
 // objectWALRun is one load under one commit policy, on a store and a server of its own.
@@ -165,9 +166,13 @@ func (r *objectWALRun) endToEnd(ctx context.Context) error {
 	})
 }
 
+func atFullSpeed(producers int) func(*objectWALRun, context.Context) error {
+	return func(r *objectWALRun, ctx context.Context) error { return r.fullSpeed(ctx, producers) }
+}
+
 // fullSpeed warms up with 256 MiB, about what the server keeps pending upload, so that its rate is a sustained one.
-func (r *objectWALRun) fullSpeed(ctx context.Context) error {
-	clients := make([]*kgo.Client, fastProducers)
+func (r *objectWALRun) fullSpeed(ctx context.Context, producers int) error {
+	clients := make([]*kgo.Client, producers)
 	for i := range clients {
 		client, err := newStoreProducer(r.weir.addr, liveTopic)
 		if err != nil {
