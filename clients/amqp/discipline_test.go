@@ -101,8 +101,10 @@ func TestWhatAQueueKeeps(t *testing.T) {
 		"none":       {sent: "a1 b5", kept: "a1 b5"},
 		"quorum":     {args: amqp.Table{"x-queue-type": "quorum"}, sent: "a b4 c5 d9 e5", kept: "c5 d9 a e5 b4"},
 		"length":     {args: amqp.Table{"x-max-length": 2}, sent: "a b c d", kept: "c d", dead: "a b", reason: "maxlen"},
-		"bytes":      {args: amqp.Table{"x-max-length-bytes": 4}, sent: "aa bb c", kept: "bb c", dead: "aa", reason: "maxlen"},
-		"length 0":   {args: amqp.Table{"x-max-length": 0}, sent: "a b c", taken: "a b", dead: "c", reason: "maxlen"},
+		"bytes": {
+			args: amqp.Table{"x-max-length-bytes": 4}, sent: "aa bb c", kept: "bb c", dead: "aa", reason: "maxlen",
+		},
+		"length 0": {args: amqp.Table{"x-max-length": 0}, sent: "a b c", taken: "a b", dead: "c", reason: "maxlen"},
 		"head": {
 			args: amqp.Table{"x-max-length": 2, "x-max-priority": 5}, sent: "a b5 c", kept: "a c", dead: "b5", reason: "maxlen",
 		},

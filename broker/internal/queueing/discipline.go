@@ -75,14 +75,12 @@ func (s *Service) prepareForPriorities(sc *host.Scope, t *replica.Topic, message
 	case !s.hasDeliveryLevel():
 		return s.routes.needsLevel("a message with a priority")
 	}
-	return s.prioritize(sc, t)
+	return s.rewrite(sc, t, enablePriorities)
 }
 
-func (s *Service) prioritize(sc *host.Scope, t *replica.Topic) error {
-	return s.rewrite(sc, t, func(q *topicconfig.Queue) error {
-		q.Prioritized = true
-		return nil
-	})
+func enablePriorities(q *topicconfig.Queue) error {
+	q.Prioritized = true
+	return nil
 }
 
 // awaitPriorities fails until the quorum queues among those of a routed message honor its priority.
@@ -101,7 +99,7 @@ func (r *Routes) awaitPriorities(queues []*replica.Topic, headers []batch.Header
 		s.h.Go(s.deps.Supervisor.Root, "broker.queue.prioritize", func(sc *host.Scope) {
 			defer s.prioritizing.Store(false)
 			for _, t := range waiting {
-				_ = s.prioritize(sc, t) // the publisher tries again
+				_ = s.rewrite(sc, t, enablePriorities) // the publisher tries again
 			}
 		})
 	}
