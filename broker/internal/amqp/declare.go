@@ -123,25 +123,25 @@ func (t *topology) settingsOf(m *wire.Method) (bus.Settings, error) {
 func setArgument(set *bus.Settings, name string, v wire.Value) error {
 	n, isInt := v.Int()
 	text, isName := string(v.Data), v.Kind == wire.KindString && len(v.Data) <= wire.ShortMax
-	valid := true
-	switch route := &set.DeadRoute; {
-	case name == "x-message-ttl":
+	var valid bool
+	switch route := &set.DeadRoute; name {
+	case "x-message-ttl":
 		set.TTL, valid = ttlOf(n)
 		valid = valid && isInt
 		set.Discipline.Immediate = n == 0
-	case name == "x-expires":
+	case "x-expires":
 		set.Lifetime.Expires, valid = n, n > 0 && n <= ttlMax
-	case name == "x-dead-letter-exchange":
+	case "x-dead-letter-exchange":
 		route.Enabled, route.Exchange, valid = true, text, isName
-	case name == "x-dead-letter-routing-key":
+	case "x-dead-letter-routing-key":
 		route.ReplaceKey, route.Key, valid = true, text, isName
-	case name == "x-delivery-limit": // it counts the deliveries after the first; a negative one is none
+	case "x-delivery-limit": // it counts the deliveries after the first; a negative one is none
 		route.MaxReceives, valid = int32(max(0, min(n, math.MaxInt32-2)+1)), isInt
-	case name == timeoutArgument:
+	case timeoutArgument:
 		set.Attributes[timeoutAttribute], valid = strconv.FormatInt(n, 10), isTimeout(n)
-	case name == "x-queue-type":
+	case "x-queue-type":
 		set.Attributes[typeAttribute], valid = text, text == "classic" || text == "quorum"
-	case name == "x-max-age":
+	case "x-max-age":
 		return precondition("the queue argument %s is not supported", name)
 	default:
 		valid = setDiscipline(&set.Discipline, name, v)
