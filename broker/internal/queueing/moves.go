@@ -33,7 +33,7 @@ func delayTopicSpec() replica.InternalTopic {
 	return replica.InternalTopic{
 		Name: DelayTopic, Partitions: delayLevels, Level: metadata.LevelRecovery, Feature: "a delayed message",
 		Configs: topicconfig.QueueTopic(), PerTenant: true,
-		Queue: topicconfig.Overrides{}.WithQueue(&topicconfig.DelayQueue, nil),
+		Queue: topicconfig.Overrides{}.WithQueue(topicconfig.DelayQueue(), nil),
 	}
 }
 

@@ -60,8 +60,6 @@ type World interface {
 	// FansOut is told of a message for several queues before it is sent, and returns what to call if it is confirmed.
 	FansOut(v check.Value, queues int) (confirmed func())
 	Count(work string)
-	// InterruptedBetween reports whether a fault between two times can have made a broker copy a message twice.
-	InterruptedBetween(from, until int64) bool
 	// MayLackFeatureLevel reports whether the cluster may still follow the rules of an older release.
 	MayLackFeatureLevel() bool
 }
@@ -72,6 +70,8 @@ type Judge interface {
 	Responded(status int, body []byte)
 	// Unserved is told of each request that a broker refused as unavailable or did not respond to. See faultlog.Request.
 	Unserved(symptom faultlog.Symptom, addr string, since int64, detail string)
+	// InterruptedBetween reports whether a fault between two times can have made a broker copy a message twice.
+	InterruptedBetween(from, until int64) bool
 	// Fail ends the run because of a response that no fault explains.
 	Fail(format string, args ...any)
 }

@@ -159,11 +159,12 @@ const (
 	EarlyBatchMax = 1<<20 + headerBytes
 )
 
-// DelayQueue is the settings of the topics of delayed messages. The TTL makes appends cause visits.
-var DelayQueue = Queue{Created: 1, TTL: 1}
+// DelayQueue returns the settings of the topics of delayed messages. The TTL makes appends cause visits.
+func DelayQueue() *Queue { return &Queue{Created: 1, TTL: 1} }
 
 func (q *Queue) holdsAMQPBodies() bool {
-	return q.Declared() && (q.Attributes[AMQPType] != "" || q.Created == DelayQueue.Created && q.TTL == DelayQueue.TTL)
+	delay := DelayQueue()
+	return q.Declared() && (q.Attributes[AMQPType] != "" || q.Created == delay.Created && q.TTL == delay.TTL)
 }
 
 // QueueTopic returns the other settings of a declared queue. The queue deletes its own records, so no default of the
