@@ -20,6 +20,7 @@ import (
 	"github.com/weirmq/weir/internal/observe/health"
 	"github.com/weirmq/weir/internal/store/scrub"
 	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/metadata/metadatapb"
 	"github.com/weirmq/weir/node"
 	"github.com/weirmq/weir/sim"
 )
@@ -271,6 +272,37 @@ func TestAnIntactSuspectIsNotRecordedAsLost(t *testing.T) {
 		return s.Tend(sc)
 	}))
 	require.Empty(t, r.lost())
+}
+
+// cutOffMetadata has its last state, and reaches no controller.
+type cutOffMetadata struct{ metadata.Service }
+
+func (cutOffMetadata) Propose(*host.Scope, *metadatapb.Command) (*metadatapb.Result, error) {
+	return nil, host.ErrTimeout
+}
+
+func TestABrokerWithoutControllersReportsNoLoss(t *testing.T) {
+	r := lossRig{newTableRig(t, 1, 1, false, broker.Merge{})}
+	r.upload(1)
+	r.pass(time.Minute)
+	key := r.keysWith(lossValue(0))[0]
+	putBack := r.remove(key)
+	defer putBack()
+	_, id, err := metadata.ParseKey(key)
+	require.NoError(t, err)
+	p := r.list[0]
+	var unrecorded []metadata.Loss
+	require.ErrorIs(t, r.w.Do(p.m, func(h host.Host, sc *host.Scope) error {
+		s := scrub.New(scrub.Config{
+			Host: h, Meta: cutOffMetadata{p.node.Metadata()}, Store: r.w.Store(h),
+			Leads: func(*metadata.State) bool { return false },
+		})
+		s.Suspect(id, nil)
+		err := s.Tend(sc)
+		unrecorded = s.Unrecorded()
+		return err
+	}), host.ErrTimeout)
+	require.Empty(t, unrecorded)
 }
 
 func TestRetentionEndsALoss(t *testing.T) {

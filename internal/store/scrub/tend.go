@@ -85,6 +85,9 @@ func (s *Scrubber) examine(sc *host.Scope, x *namedSuspect) (settled bool, err e
 	if errors.Is(err, errStale) { // deleted on purpose, or by now below another root
 		return false, nil
 	}
+	if errors.Is(err, errUnconfirmed) { // this broker may have missed the object's deletion
+		return false, err
+	}
 	if len(x.found.Extents) == 0 {
 		s.cfg.Host.Log().Error("an object is missing or corrupt; put it back, or see weir recover",
 			"key", l.Object.Key(s.cluster()), "missing", l.Missing, "recorded", err == nil)
@@ -194,15 +197,16 @@ func (s *Scrubber) record(sc *host.Scope, l metadata.Loss, checkedAfter uint64) 
 }
 
 var (
-	errStale  = errors.New("scrub: the object's root was replaced during the check")
-	errNoRoom = errors.New("scrub: metadata cannot record the loss")
+	errStale       = errors.New("scrub: the object's root was replaced during the check")
+	errUnconfirmed = errors.New("record a lost object")
+	errNoRoom      = errors.New("scrub: metadata cannot record the loss")
 )
 
 func (s *Scrubber) propose(sc *host.Scope, cmd *metadatapb.RecordLoss) error {
 	res, err := s.cfg.Meta.Propose(sc, metadata.NewCommand(cmd))
 	switch refusal := res.GetRefusal(); {
 	case err != nil:
-		return fmt.Errorf("record a lost object: %w", err)
+		return fmt.Errorf("%w: %w", errUnconfirmed, err)
 	case refusal == metadatapb.Refusal_REFUSAL_STALE_INPUT:
 		return errStale
 	case refusal != metadatapb.Refusal_REFUSAL_NONE:
