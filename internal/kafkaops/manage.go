@@ -39,7 +39,7 @@ func Manage[T any](ctx context.Context, client *kgo.Client, r manage.Request) (n
 		}
 	})
 	if body == nil {
-		return none, manage.Errorf(manage.Unavailable,
+		return none, manage.Errorf(manage.NeedsUpgrade,
 			"the broker does not support this; upgrade every node to this release, then run weir cluster upgrade")
 	}
 	return manage.DecodeResponse[T](body)

@@ -110,10 +110,11 @@ type Code string
 
 // The codes.
 const (
-	Invalid     Code = "invalid"
-	Denied      Code = "denied"
-	NotFound    Code = "not found"
-	Unavailable Code = "unavailable" // a change may have taken effect
+	Invalid      Code = "invalid"
+	Denied       Code = "denied"
+	NotFound     Code = "not found"
+	Unavailable  Code = "unavailable" // a change may have taken effect
+	NeedsUpgrade Code = "needs upgrade"
 )
 
 // Error is a Code with a text for the user.

@@ -87,7 +87,7 @@ func (m *Manager) Serve(sc *host.Scope, client *access.Client, request []byte) [
 	case err != nil:
 		return outcome(err)
 	case !m.deps.Member.HasLevel(metadata.LevelDelivery):
-		return outcome(errors.New(session.NeedsLevel("this request", metadata.LevelDelivery)))
+		return outcome(manage.Errorf(manage.NeedsUpgrade, "%s", session.NeedsLevel("this request", metadata.LevelDelivery)))
 	case own != "" && r.Tenant != "" && r.Tenant != own:
 		return outcome(manage.Errorf(manage.Denied, "a user of tenant %s cannot name another tenant", own))
 	}

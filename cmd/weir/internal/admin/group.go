@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 
@@ -40,8 +41,12 @@ func groupList(cmd *cobra.Command) func(context.Context, *kgo.Client) error {
 		if err != nil {
 			return err
 		}
+		grpc, err := readPages[manage.ListedGroup](ctx, client, manage.Request{Op: manage.ListGroups})
 		// An older cluster refuses this, and its Kafka groups are still listed.
-		grpc, _ := readPages[manage.ListedGroup](ctx, client, manage.Request{Op: manage.ListGroups})
+		refusal, isRefusal := errors.AsType[*manage.Error](err)
+		if err != nil && (!isRefusal || refusal.Code != manage.NeedsUpgrade) {
+			fmt.Fprintln(cmd.ErrOrStderr(), "warning: RocketMQ's gRPC groups are not listed:", cli.Printable(err.Error()))
+		}
 		for _, g := range grpc.Rows {
 			if groups[g.Name].ProtocolType == "" { // a reset leaves such a Kafka group behind
 				groups[g.Name] = kadm.ListedGroup{Group: g.Name, State: "Unknown", ProtocolType: "rocketmq-grpc"}
