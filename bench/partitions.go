@@ -49,6 +49,7 @@ type partitionsRun struct {
 	weir       *server
 
 	create, churn, restart time.Duration // of CPU
+	ready                  time.Duration // elapsed during the restart
 	idle                   float64       // share of a core
 	residentMiB            int
 }
@@ -81,17 +82,17 @@ func runPartitionsProfile(o options, dir string) error {
 	}
 	if len(rows) > 0 {
 		fmt.Println("| Partitions | Per topic | Settings | CPU to create | Idle CPU | Idle memory | " +
-			"CPU per short-lived topic | CPU to restart |")
-		fmt.Println(strings.Repeat("| --- ", 8) + "|")
+			"CPU per short-lived topic | CPU to restart | Ready after |")
+		fmt.Println(strings.Repeat("| --- ", 9) + "|")
 		fmt.Println(strings.Join(rows, "\n"))
 	}
 	return nil
 }
 
 func (r *partitionsRun) row() string {
-	return fmt.Sprintf("| %d | %d | %d | %.2f s | %.1f%% | %d MiB | %.1f ms | %.2f s |",
+	return fmt.Sprintf("| %d | %d | %d | %.2f s | %.1f%% | %d MiB | %.1f ms | %.2f s | %.1f s |",
 		r.partitions, r.width, len(r.settings), r.create.Seconds(), 100*r.idle, r.residentMiB,
-		r.churn.Seconds()*1000/churnTopics, r.restart.Seconds())
+		r.churn.Seconds()*1000/churnTopics, r.restart.Seconds(), r.ready.Seconds())
 }
 
 func (r *partitionsRun) run() (err error) {
@@ -110,10 +111,12 @@ func (r *partitionsRun) run() (err error) {
 	if err != nil {
 		return err
 	}
+	began := time.Now()
 	if r.weir, err = start("weir", launch.WeirReady, r.argv...); err != nil {
 		return err
 	}
 	defer r.weir.Kill()
+	r.ready = time.Since(began)
 	r.restart, err = r.weir.cpu()
 	return err
 }
