@@ -179,6 +179,39 @@ func TestADelayedMessageFollowsTheBindingsOfWhenItIsDue(t *testing.T) {
 	})
 }
 
+func TestDelayedMessagesArriveInTheOrderInWhichTheyAreDue(t *testing.T) {
+	q := newAMQP(t, 1)
+	want := []string{"100", "900", "1100", "1900"}
+	q.do(q.via, func(c *wire) {
+		k := c.amqp()
+		k.call(amqpwire.Method{
+			ID: amqpwire.ExchangeDeclare, Exchange: "x", Text: "x-delayed-message",
+			Args: amqpwire.Table{}.With("x-delayed-type", amqpwire.String("fanout")),
+		})
+		k.call(amqpwire.Method{ID: amqpwire.QueueDeclare, Queue: "due"})
+		k.call(amqpwire.Method{ID: amqpwire.QueueBind, Queue: "due", Exchange: "x"})
+		publish := func(delay, body string) {
+			method := amqpwire.Method{ID: amqpwire.BasicPublish, Exchange: "x"}
+			properties := amqpwire.Properties{amqpwire.Headers: amqpwire.Table{}.With("x-delay", amqpwire.String(delay))}
+			k.write(amqpwire.AppendContent(method.Append(nil, 1), 1, &properties, []byte(body), amqpwire.FrameMin))
+		}
+		for _, delay := range slices.Backward(want) {
+			publish(delay, delay)
+		}
+		for i := range 5000 { // more than move at a time, so most are late for their last partition
+			want = append(want, fmt.Sprint("burst ", i))
+			publish("4150", want[len(want)-1])
+		}
+		c.must(c.h.Sleep(c.sc, 10*time.Second))
+	})
+	q.user, q.queue.Name = "ann", "due"
+	var got []string
+	for _, d := range q.drain(time.Second) {
+		got = append(got, string(d.Body))
+	}
+	require.Equal(t, want, got)
+}
+
 func TestAQueueOfLevel6GetsLargeBodiesAndNoDefaultTimeout(t *testing.T) {
 	q := queuesAt(amqpCluster(t, 1), metadata.LevelRecovery)
 	q.do(q.via, func(c *wire) { c.amqp().call(amqpwire.Method{ID: amqpwire.QueueDeclare, Queue: "old"}) })

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/weirmq/weir/broker/batch"
 	"github.com/weirmq/weir/broker/internal/queueing"
 	"github.com/weirmq/weir/broker/internal/queueing/bus"
 	"github.com/weirmq/weir/host"
@@ -50,6 +51,25 @@ func TestRedriveReturnsLettersToTheirSources(t *testing.T) {
 	require.EqualValues(t, 1, back.Count+back.EarlierCount)
 	q.queue = deadQueue
 	require.EqualValues(t, 1, q.receive(10, time.Minute, "a", "b", "c", "a")[0].Count, "passing is no delivery")
+}
+
+func TestRedriveLooksPastUrgentNewMessagesAndKeepsPriorities(t *testing.T) {
+	q := newQueues(t, 1)
+	q.declare("dead", nil)
+	q.declare("next", nil)
+	q.queue = deadQueue
+	send := func(body, priority string) {
+		q.send(bus.Message{
+			Body: []byte(body), Headers: []batch.Header{{Key: queueing.HeaderPriority, Value: []byte(priority)}},
+		})
+	}
+	send("old", "16")
+	send("urgent", "1")
+	require.Equal(t, 1, q.redrive(bus.Redrive{Queue: "dead", To: "next", Max: 1, Ends: []int64{1}}).Moved)
+	require.Equal(t, 1, q.redrive(bus.Redrive{Queue: "dead", To: "next"}).Moved)
+	q.pass(time.Second)
+	q.queue.Name = "next"
+	q.receive(10, time.Minute, "urgent", "old")
 }
 
 func TestRedriveRestoresTheRoutingKey(t *testing.T) {

@@ -68,6 +68,24 @@ func TestDelayedMessages(t *testing.T) {
 	equal(t, "406", codeOf(c.declareExchange("untyped", "x-delayed-message")))
 }
 
+func TestLargeBodiesOfManyConnectionsTakeTurns(t *testing.T) {
+	t.Parallel()
+	const publishers = 12
+	url := startServer(t, "", "--memory", "1GiB", "--wal-size", "256MiB").url("guest")
+	c := dial(t, url)
+	c.declare("q", nil)
+	message := amqp.Publishing{Body: make([]byte, 16<<20)}
+	outcomes := make(chan error, publishers)
+	for range publishers {
+		publisher := dial(t, url)
+		go func() { outcomes <- publisher.PublishWithContext(t.Context(), "", "q", false, false, message) }()
+	}
+	for range publishers {
+		check(t, <-outcomes)
+	}
+	eventually(t, "the queue has every message", func() bool { return c.ready("q") == publishers })
+}
+
 func TestVirtualHosts(t *testing.T) {
 	t.Parallel()
 	s := startServer(t, "")

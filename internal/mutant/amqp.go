@@ -22,6 +22,7 @@ const (
 	AMQPTimeoutEarly        ID = "amqp-timeout-early"
 	AMQPAlternateAlways     ID = "amqp-alternate-always"
 	AMQPCopyKeyDropped      ID = "amqp-copy-key-dropped"
+	AMQPDelayedRetryLost    ID = "amqp-delayed-retry-lost"
 	AMQPDelayedLost         ID = "amqp-delayed-lost"
 )
 
@@ -38,6 +39,7 @@ func amqp() []Bug {
 		{AMQPAlternateAlways, inQueueing, "rule 82", "an alternate exchange also gets the messages that match a binding"},
 		{AMQPCopyKeyDropped, inQueueing, "rule 82", "the default exchange ignores CC and BCC"},
 		{AMQPDelayedLost, inQueueing, "rule 82", "a delayed message forgets its exchange"},
+		{AMQPDelayedRetryLost, inQueueing, "rule 82", "a due copy that its queue has not taken loses its address"},
 		{AMQPDelayedEarly, inQueueing, "rule 82", "an exchange delays a message by a quarter of its x-delay"},
 		{AMQPHostIgnored, inQueueing, "rule 82", "a delayed message is routed in the default virtual host"},
 		{AMQPTimeoutAccepts, inAMQP, "rule 87", "a consumer that times out has its messages accepted"},

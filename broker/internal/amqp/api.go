@@ -11,6 +11,7 @@ import (
 
 	"github.com/weirmq/weir/broker/internal/access"
 	"github.com/weirmq/weir/broker/internal/queueing/bus"
+	"github.com/weirmq/weir/host"
 	wire "github.com/weirmq/weir/internal/amqpwire"
 	"github.com/weirmq/weir/internal/httpwire"
 )
@@ -30,7 +31,7 @@ type apiCall struct {
 	read     bool              // to its end
 	path     map[string]string // the variables of its apiRoute
 	query    url.Values
-	listing  bool // it holds one of the server's listings until its response is encoded
+	slots    []*host.Semaphore // of listingSlots, until its response is charged to the request memory
 }
 
 // apiRoute is a path below /api/, in which a segment with a colon is a variable. A result of nil is no body.

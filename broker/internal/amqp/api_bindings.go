@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
+	"encoding/json"
 	"net/url"
 	"slices"
 	"strings"
@@ -56,31 +57,41 @@ func (d bindingDefinition) row() object {
 	}
 }
 
-// findBindings includes those of the default exchange.
-func (k *apiCall) findBindings(wanted func(bindingDefinition) bool) ([]bindingDefinition, error) {
-	inv, err := k.inventory(true)
-	var all []bindingDefinition
-	for _, q := range inv.queues {
-		all = append(all, defineBinding(q.vhost.Name, bus.Edge{Destination: q.Name, Key: q.Name}))
-	}
-	return slices.DeleteFunc(append(all, inv.bindings...), func(d bindingDefinition) bool { return !wanted(d) }), err
-}
+// bindingRow builds a row only while it is encoded: a row takes several times the memory of a definition.
+type bindingRow bindingDefinition
 
+func (r bindingRow) MarshalJSON() ([]byte, error) { return json.Marshal(bindingDefinition(r).row()) }
+
+// listBindings includes those of the default exchange.
 func (k *apiCall) listBindings(wanted func(bindingDefinition) bool) (any, error) {
-	found, err := k.findBindings(wanted)
+	inv, err := k.inventory(true, wanted)
 	if err != nil {
 		return nil, err
 	}
+	found := make([]bindingRow, 0, len(inv.queues)+len(inv.bindings))
+	for _, q := range inv.queues {
+		if d := defineBinding(q.vhost.Name, bus.Edge{Destination: q.Name, Key: q.Name}); wanted(d) {
+			found = append(found, bindingRow(d))
+		}
+	}
+	for _, d := range inv.bindings {
+		found = append(found, bindingRow(d))
+	}
+	if !slices.ContainsFunc([]string{"name", "sort", "sort_reverse", "columns"}, k.query.Has) {
+		slices.SortStableFunc(found, func(a, b bindingRow) int { return cmp.Compare(a.VHost, b.VHost) })
+		result, _, err := pageOf(k, found, len(found))
+		return result, err
+	}
 	var rows []object
 	for _, d := range found {
-		rows = append(rows, d.row())
+		rows = append(rows, bindingDefinition(d).row())
 	}
 	return k.list(rows, nil)
 }
 
-func listBindings(k *apiCall) (any, error) {
-	return k.listBindings(func(bindingDefinition) bool { return true })
-}
+func everyBinding(bindingDefinition) bool { return true }
+
+func listBindings(k *apiCall) (any, error) { return k.listBindings(everyBinding) }
 
 func listQueueBindings(k *apiCall) (any, error) {
 	name := k.path["queue"]
@@ -130,9 +141,39 @@ func postBinding(k *apiCall) (any, error) {
 	return k.stored(true, nil)
 }
 
+// bindingsNear returns the bindings between the ends of the path with a routing key that a properties key can mean.
+func (k *apiCall) bindingsNear(properties string) (found []bindingDefinition, _ error) {
+	e := bus.Edge{Exchange: k.exchangeIn("source"), Destination: k.path["destination"], ToExchange: k.path["kind"] == "e"}
+	if !k.joinsEnds(defineBinding("", e)) || e.Exchange == "" && e.ToExchange {
+		return nil, nil
+	}
+	if e.Exchange == "" {
+		e.Key = e.Destination
+		_, err := k.bus.Describe(k.sc, e.Destination)
+		return []bindingDefinition{defineBinding(k.vhost.Name, e)}, err
+	}
+	withoutHash := properties
+	if at := strings.LastIndexByte(properties, '~'); at >= 0 {
+		withoutHash = properties[:at]
+	}
+	unescaped, _ := url.QueryUnescape(withoutHash) // a malformed one matches only as it is
+	for _, key := range slices.Compact([]string{unescaped, withoutHash, properties}) {
+		e.Key = key
+		variants, err := k.bus.Routes().Find(k.sc, e)
+		if err != nil {
+			return nil, err
+		}
+		for _, args := range variants {
+			e.Args = args
+			found = append(found, defineBinding(k.vhost.Name, e))
+		}
+	}
+	return found, nil
+}
+
 func (k *apiCall) namedBinding() (bindingDefinition, error) {
 	key := k.path["properties"]
-	found, err := k.findBindings(k.joinsEnds)
+	found, err := k.bindingsNear(key)
 	i := slices.IndexFunc(found, func(d bindingDefinition) bool { return d.propertiesKey() == key })
 	if i < 0 { // many clients send the routing key, or leave out the second escaping
 		i = slices.IndexFunc(found, func(d bindingDefinition) bool {

@@ -134,13 +134,12 @@ func (c *apiConn) exchange() bool {
 		k.response.Status, result = refused.status, refused
 	}
 	response := k.finish(result)
-	if k.listing {
-		c.s.listings.Release(1)
-	}
 	response.Close = !k.read || k.request.Close || c.Draining() || c.Suspended()
 	release, err := c.transfer(k.client, int64(len(response.Body)), 1, func() error {
+		k.endListing()
 		return c.write(response, k.request.Method != "HEAD")
 	})
+	k.endListing()
 	release()
 	if k.client != nil && k.client.Namespace != "" {
 		used := usage.Counts{Requests: 1, BytesIn: uint64(len(k.body)), BytesOut: uint64(len(response.Body))}

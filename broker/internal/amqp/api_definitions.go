@@ -31,7 +31,7 @@ type objectName struct{ kind, vhost, name string }
 
 // exportDefinitions leaves out what no import could declare: exclusive and server-named queues, and other protocols'.
 func exportDefinitions(k *apiCall) (any, error) {
-	inv, err := k.inventory(true)
+	inv, err := k.inventory(true, everyBinding)
 	queues, private := []queueDefinition{}, map[objectName]bool{}
 	for _, q := range inv.queues {
 		switch d := q.define(); {

@@ -65,7 +65,7 @@ func (inv *inventory) exchangeRows() (rows []object) {
 }
 
 func listExchanges(k *apiCall) (any, error) {
-	inv, err := k.inventory(true)
+	inv, err := k.inventory(true, nil)
 	if err != nil {
 		return nil, err
 	}

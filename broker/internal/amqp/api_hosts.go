@@ -88,7 +88,7 @@ func (inv *inventory) hostRows() (rows []object) {
 }
 
 func listHosts(k *apiCall) (any, error) {
-	inv, err := k.inventory(false)
+	inv, err := k.inventory(false, nil)
 	if err != nil {
 		return nil, err
 	}

@@ -11,6 +11,8 @@ import (
 
 	"github.com/weirmq/weir/broker/internal/queueing"
 	"github.com/weirmq/weir/broker/internal/queueing/bus"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/tenant"
 )
 
 const pageSizeDefault, pageSizeMax = 100, 500
@@ -28,14 +30,55 @@ type hostedQueue struct {
 	vhost bus.VirtualHost
 }
 
-// inventory reads all virtual hosts at once, as the default one sees them, and tells them apart by their prefixes.
-func (k *apiCall) inventory(withRoutes bool) (inv inventory, _ error) {
+// listingSlots bounds the listings of a broker. A tenant gets half of them, because one can wait for a queue's leader.
+type listingSlots struct {
+	all      host.Semaphore
+	mu       host.Mutex
+	byTenant map[tenant.Namespace]*host.Semaphore
+}
+
+func (l *listingSlots) init(h host.Host) {
+	l.all.Init(h, listingsMax)
+	l.mu.Init(h)
+	l.byTenant = map[tenant.Namespace]*host.Semaphore{}
+}
+
+func (l *listingSlots) of(h host.Host, names tenant.Namespace) *host.Semaphore {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.byTenant[names] == nil {
+		l.byTenant[names] = &host.Semaphore{}
+		l.byTenant[names].Init(h, listingsMax/2)
+	}
+	return l.byTenant[names]
+}
+
+func (k *apiCall) beginListing() error {
 	wait, cancel := k.sc.Child(k.s.h.Now().Add(apiStall))
 	defer cancel()
-	if !k.listing && k.s.listings.Acquire(wait, 1) != nil {
-		return inv, errBusy
+	needed := []*host.Semaphore{k.s.listings.of(k.s.h, k.client.Namespace), &k.s.listings.all}
+	for _, slot := range needed[len(k.slots):] {
+		if slot.Acquire(wait, 1) != nil {
+			return errBusy
+		}
+		k.slots = append(k.slots, slot)
 	}
-	k.listing = true
+	return nil
+}
+
+func (k *apiCall) endListing() {
+	for _, slot := range k.slots {
+		slot.Release(1)
+	}
+	k.slots = nil
+}
+
+// inventory reads all virtual hosts at once, as the default one sees them, and tells them apart by their prefixes.
+// It keeps the bindings that keep accepts, and does not read them if that is nil.
+func (k *apiCall) inventory(withRoutes bool, keep func(bindingDefinition) bool) (inv inventory, _ error) {
+	if err := k.beginListing(); err != nil {
+		return inv, err
+	}
 	wanted := func(v bus.VirtualHost) bool { return k.vhost.Name == "" || k.vhost.Name == v.Name }
 	byPrefix := map[string]bus.VirtualHost{}
 	for _, v := range k.hosts.All() {
@@ -61,18 +104,23 @@ func (k *apiCall) inventory(withRoutes bool) (inv inventory, _ error) {
 	if err != nil || !withRoutes {
 		return inv, err
 	}
+	visit := func(e bus.Edge) {
+		v, strip := locate(e.Exchange)
+		e.Exchange, e.Destination = strip(e.Exchange), strip(e.Destination)
+		if d := defineBinding(v.Name, e); wanted(v) && e.Name == "" && keep(d) {
+			inv.bindings = append(inv.bindings, d)
+		}
+	}
+	if keep == nil {
+		visit = nil
+	}
 	err = bus.Client(k.hosts).Routes().Walk(k.sc, func(name string, r bus.Routing) {
 		v, strip := locate(name)
 		if wanted(v) && r.Type != "" && bus.PredefinedType(strip(name)) == "" { // an MNS topic has no type
 			r.Alternate = strip(r.Alternate)
 			inv.exchanges = append(inv.exchanges, defineExchange(v.Name, strip(name), r))
 		}
-	}, func(e bus.Edge) {
-		if v, strip := locate(e.Exchange); wanted(v) && e.Name == "" {
-			e.Exchange, e.Destination = strip(e.Exchange), strip(e.Destination)
-			inv.bindings = append(inv.bindings, defineBinding(v.Name, e))
-		}
-	})
+	}, visit)
 	return inv, err
 }
 
@@ -119,7 +167,7 @@ func (k *apiCall) list(all []object, complete func([]object) error) (any, error)
 	if k.asks("sort_reverse") {
 		slices.Reverse(rows)
 	}
-	result, rows, err := k.page(rows, len(all))
+	result, rows, err := pageOf(k, rows, len(all))
 	if err == nil && complete != nil {
 		err = complete(rows)
 	}
@@ -143,8 +191,8 @@ func compareCells(a, b any) int {
 	return 0
 }
 
-// page returns the response, and the rows in it.
-func (k *apiCall) page(rows []object, total int) (any, []object, error) {
+// pageOf returns the response, and the rows in it.
+func pageOf[Row any](k *apiCall, rows []Row, total int) (any, []Row, error) {
 	if !k.query.Has("page") {
 		return rows, rows, nil
 	}

@@ -25,7 +25,7 @@ func getUser(k *apiCall) (any, error) {
 }
 
 func getOverview(k *apiCall) (any, error) {
-	inv, err := k.inventory(true)
+	inv, err := k.inventory(true, nil)
 	if err != nil {
 		return nil, err
 	}

@@ -139,7 +139,7 @@ func (k *apiCall) addCounts(rows []object) error {
 }
 
 func listQueues(k *apiCall) (any, error) {
-	inv, err := k.inventory(false)
+	inv, err := k.inventory(false, nil)
 	if err != nil {
 		return nil, err
 	}

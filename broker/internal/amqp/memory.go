@@ -1,6 +1,7 @@
 package amqp
 
 import (
+	"github.com/weirmq/weir/broker/internal/forward"
 	"github.com/weirmq/weir/broker/internal/frontend"
 	wire "github.com/weirmq/weir/internal/amqpwire"
 )
@@ -39,6 +40,39 @@ func (c *conn) reserve(bytes int) error {
 	c.stateBytes.Add(int64(bytes))
 	c.state.Add(int64(bytes))
 	return nil
+}
+
+// reserveBody waits while other connections receive large bodies, whose memory is soon free again. A connection that
+// has such a body itself does not wait, because two of them could wait for each other.
+func (c *conn) reserveBody(bytes int) error {
+	if bytes <= basicStateBytes {
+		return c.reserve(bytes)
+	}
+	until := c.s.h.Now().Add(forward.Timeout)
+	for delays := retryDelays(); ; {
+		before := c.s.largeBodies.Load()
+		err := c.reserve(bytes)
+		if err == nil {
+			c.countLargeBodies(1)
+			return nil
+		}
+		mayPass := c.largeBodies == 0 && max(before, c.s.largeBodies.Load()) > 0
+		if !mayPass || c.s.h.Now() >= until || c.s.draining() || delays.Wait(c.Scope, c.s.h) != nil {
+			return err
+		}
+	}
+}
+
+// endBody follows a reserveBody when the message is published, dropped or part of a transaction.
+func (c *conn) endBody(bytes int) {
+	if bytes > basicStateBytes {
+		c.countLargeBodies(-1)
+	}
+}
+
+func (c *conn) countLargeBodies(n int32) {
+	c.largeBodies += n
+	c.s.largeBodies.Add(n)
 }
 
 func (c *conn) release(bytes int) { _ = c.reserve(-bytes) } // giving back cannot fail

@@ -44,6 +44,7 @@ func (ch *channel) beginPublish(m *wire.Method) error {
 func (ch *channel) dropArriving() {
 	if ch.arriving != nil {
 		ch.c.release(cap(ch.arriving.content))
+		ch.c.endBody(cap(ch.arriving.content))
 		ch.arriving = nil
 	}
 }
@@ -64,7 +65,7 @@ func (ch *channel) serveContent(f wire.Frame) error {
 			return precondition("message size %d is larger than max size %d", size, queueing.AMQPBodyMax)
 		}
 		a.bodyAt = len(properties)
-		if err := ch.c.reserve(a.bodyAt + int(size)); err != nil {
+		if err := ch.c.reserveBody(a.bodyAt + int(size)); err != nil {
 			return err
 		}
 		a.content = append(make([]byte, 0, a.bodyAt+int(size)), properties...)

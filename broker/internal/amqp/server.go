@@ -2,6 +2,7 @@ package amqp
 
 import (
 	"errors"
+	"sync/atomic"
 	"time"
 
 	"github.com/weirmq/weir/broker/internal/clientmem"
@@ -39,12 +40,13 @@ type Server struct {
 	h         host.Host
 	listeners frontend.Listeners
 
-	state      clientmem.Share // read buffers, channels, consumers and messages that are still arriving
-	deliveries clientmem.Share // write buffers and unacknowledged deliveries
-	roster     roster
-	timeouts   timeouts
-	listings   host.Semaphore // of the management API
-	warnings   stats.LogLimiter
+	state       clientmem.Share // read buffers, channels, consumers and messages that are still arriving
+	deliveries  clientmem.Share // write buffers and unacknowledged deliveries
+	roster      roster
+	timeouts    timeouts
+	listings    listingSlots // of the management API
+	largeBodies atomic.Int32 // that are arriving
+	warnings    stats.LogLimiter
 }
 
 // NewServer returns a Server that is off without listeners.
@@ -57,7 +59,7 @@ func NewServer(deps Deps, listeners frontend.Listeners) *Server {
 	}
 	s.roster.init(s)
 	s.timeouts.mu.Init(s.h)
-	s.listings.Init(s.h, listingsMax)
+	s.listings.init(s.h)
 	return s
 }
 

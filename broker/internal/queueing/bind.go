@@ -136,6 +136,28 @@ func (r *Routes) storeEntities(sc *host.Scope, entities ...*metadatapb.Entity) e
 	return translate(r.s.deps.Admin.AlterEntities(sc, plan))
 }
 
+// Find returns the arguments of each binding that has the ends and the key of e.
+func (r *Routes) Find(sc *host.Scope, e Edge) (found []amqpwire.Table, _ error) {
+	e.Args = nil
+	b, err := r.resolve(sc, e)
+	if err != nil {
+		return nil, err
+	}
+	if b.isListed() {
+		found = append(found, nil)
+	}
+	r.withTable(func(t *bindingTable) {
+		t.bySource.AscendGreaterOrEqual(&b.tableEntry, func(next *tableEntry) bool {
+			same := next.source == b.source && next.destination == b.destination && next.key == b.key
+			if same {
+				found = append(found, next.args)
+			}
+			return same
+		})
+	})
+	return found, nil
+}
+
 // Unbind removes a binding if it exists.
 func (r *Routes) Unbind(sc *host.Scope, e Edge) error {
 	b, err := r.resolve(sc, e)
@@ -278,10 +300,18 @@ func (r *Routes) updateTable() {
 }
 
 func (r *Routes) matchTable(x *storedExchange, m *envelope) []*tableEntry {
+	return r.snapshot().match(x.ID, x.Routing.Type, m)
+}
+
+// snapshot returns an immutable table with only bySource, so that a costly match delays no other publisher.
+func (r *Routes) snapshot() *bindingTable {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.table.version < r.s.deps.Topics.EntitiesVersion() {
 		r.updateTable()
 	}
-	return r.table.match(x.ID, x.Routing.Type, m)
+	if r.table.snapshot == nil {
+		r.table.snapshot = &bindingTable{bySource: r.table.bySource.Clone()}
+	}
+	return r.table.snapshot
 }

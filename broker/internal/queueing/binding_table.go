@@ -6,6 +6,7 @@ import (
 	"encoding/base64"
 	"encoding/hex"
 	"encoding/json"
+	"slices"
 	"strings"
 
 	"github.com/google/btree"
@@ -114,6 +115,7 @@ type bindingTable struct {
 	bySource, byDestination *btree.BTreeG[*tableEntry]
 	bytes                   int
 	tenantBytes             map[tenant.Namespace]int
+	snapshot                *bindingTable // nil after a change
 }
 
 func compareEntries(a, b *tableEntry) int {
@@ -141,6 +143,7 @@ func (t *bindingTable) set(name string, configs []metadata.Config) {
 	if e == nil {
 		return
 	}
+	t.snapshot = nil
 	if old, found := t.bySource.Delete(e); found {
 		t.byDestination.Delete(e)
 		t.count(old, -old.size())
@@ -223,7 +226,11 @@ func (t *bindingTable) match(id, kind string, m *envelope) (list []*tableEntry) 
 		})
 		return list
 	}
-	for _, key := range m.keys {
+	for i, key := range m.keys {
+		if i > 0 { // or the list would grow with keys times destinations
+			slices.SortFunc(list, func(a, b *tableEntry) int { return strings.Compare(a.destination, b.destination) })
+			list = slices.CompactFunc(list, func(a, b *tableEntry) bool { return a.destination == b.destination })
+		}
 		stems := []string{stemOf(key)}
 		if kind == Topic {
 			stems = stemsFor(key)

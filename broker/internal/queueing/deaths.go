@@ -175,6 +175,7 @@ func (r *Routes) sendDeadLetter(route *deadRoute, record *batch.Record, synced e
 		done(cmp.Or(err, errUnroutable))
 		return
 	}
+	r.expectPriority(record.Headers, w.now...)
 	recordFor := func(*topicconfig.Queue) batch.Record { return *record }
 	g := &gathering{s: r.s, waiting: targets, atOnce: deadCopiesAtOnce, recordFor: recordFor, done: done}
 	g.scatter()
@@ -188,7 +189,7 @@ func checkTargets(targets []*replica.Topic, record *batch.Record) error {
 		}
 		if sizeOf(record) > t.Config().MaxBatchBytes {
 			return replica.Explain(batch.ErrTooLarge,
-				fmt.Sprintf("the message is too large for the topic %s; raise its max.message.bytes", t.Name))
+				fmt.Sprintf("the message is too large for %s; unbind it, or raise a Kafka topic's max.message.bytes", t.Name))
 		}
 	}
 	return nil

@@ -83,12 +83,23 @@ func enablePriorities(q *topicconfig.Queue) error {
 	return nil
 }
 
-// awaitPriorities fails until the quorum queues among those of a routed message honor its priority.
+// expectPriority is awaitPriorities for a message that moves. That does not wait for the controllers: a queue also
+// sorts the messages that it has when it gets priorities.
+func (r *Routes) expectPriority(headers []batch.Header, queues ...*replica.Topic) {
+	_ = r.awaitPriorities(queues, headers)
+}
+
+// gainsPriorities reports whether a queue gets priorities with the first message that has one.
+func gainsPriorities(q *topicconfig.Queue) bool {
+	return !q.Prioritized && (isQuorum(q) || q.Declared() && !q.FIFO && q.Attributes[AMQPType] == "")
+}
+
+// awaitPriorities fails until the queues of a routed message honor its priority.
 func (r *Routes) awaitPriorities(queues []*replica.Topic, headers []batch.Header) error {
 	s := r.s
 	var waiting []*replica.Topic
 	for _, t := range queues {
-		if q := queueOf(t); !q.Prioritized && isQuorum(q) && rankOf(q, headers) > 0 && s.hasDeliveryLevel() {
+		if q := queueOf(t); gainsPriorities(q) && rankOf(q, headers) != 0 && s.hasDeliveryLevel() {
 			waiting = append(waiting, t)
 		}
 	}

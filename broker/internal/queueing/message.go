@@ -31,6 +31,7 @@ const (
 	headerDue       = headerPrefix + "due"      // in the delay topic: Unix milliseconds
 	headerTarget    = headerPrefix + "target"   // in the delay topic: topic id and partition, in hexadecimal
 	headerDelayedBy = headerPrefix + "exchange" // instead of that: the stored name of the exchange that routes it when due
+	headerLeft      = headerPrefix + "left"     // with that: milliseconds of its delay that remain after this partition
 )
 
 func isOwnHeader(h batch.Header) bool { return strings.HasPrefix(h.Key, headerPrefix) }

@@ -197,11 +197,11 @@ func (m *MoveTasks) step(sc *host.Scope, t *replica.Topic, p *replica.Partition,
 	case err != nil && !errors.Is(err, ErrNotFound) && !errors.Is(err, ErrInvalid): // it may pass
 	case err == nil && (done.Ends != nil || task.Rate > 0 && done.Moved == task.Rate):
 		return true
+	case err == nil && m.isFinishedBelow(sc, p, task.End):
+		task.Status = topicconfig.MoveCompleted
 	case failure != nil:
 		task.Status, task.Failure = topicconfig.MoveFailed, fmt.Sprintf("%.300s", failure)
 		task.Missing = errors.Is(failure, ErrNotFound)
-	case m.isFinishedBelow(sc, p, task.End):
-		task.Status = topicconfig.MoveCompleted
 	}
 	return false
 }

@@ -50,7 +50,15 @@ func releaseTime(r *batch.Record, level int32, now int64) int64 {
 	if r.Timestamp > now+aheadMs {
 		return now
 	}
-	return max(1, min(numberHeader(r, headerDue, 0), r.Timestamp+1000<<level))
+	due, latest := numberHeader(r, headerDue, 0), r.Timestamp+1000<<level
+	if header(r, headerLeft) == nil {
+		return max(1, min(due, latest))
+	}
+	// It keeps to its schedule unless clocks differ by over slackMs. stepMs is the coarsest rounding of a timer within a
+	// second: a record that has no timer must not overtake one that has.
+	const slackMs, stepMs = 1000, 8
+	at := max(1, min(due-numberHeader(r, headerLeft, 0), latest+slackMs))
+	return (at + stepMs - 1) / stepMs * stepMs
 }
 
 // delayTopicOf returns the topic for the new delayed messages of a namespace, which may be none.
@@ -104,7 +112,7 @@ func (u *unit) planMove(p *policy, r *batch.Record, reason queue.Reason, now int
 		due := dueOf(p.settings, r)
 		m.to = forward.Partition{Topic: p.delays, Index: delayLevel(due - now)}
 		m.copy.Headers = append(m.copy.Headers, newNumberHeader(headerDue, due), newNumberHeader(headerSpilled, r.Offset),
-			batch.Header{Key: headerTarget, Value: hex.AppendEncode(nil, partitionBytes(u.address()))})
+			newTargetHeader(u.address()))
 		return m
 	}
 	m.dead, m.groupTopic = true, p.groupTopic
@@ -121,16 +129,27 @@ func (u *unit) planMove(p *policy, r *batch.Record, reason queue.Reason, now int
 	return m
 }
 
+func newTargetHeader(to forward.Partition) batch.Header {
+	return batch.Header{Key: headerTarget, Value: hex.AppendEncode(nil, partitionBytes(to))}
+}
+
 // planRelay moves a record of the delay topic down, or home once it is due.
 func (u *unit) planRelay(r *batch.Record, now int64) move {
-	m := move{offset: r.Offset, copy: batch.Record{Key: r.Key, Value: r.Value, Headers: r.Headers}}
+	m := move{offset: r.Offset, copy: batch.Record{Key: r.Key, Value: r.Value}}
+	m.copy.Headers = withoutHeader(r.Headers, headerLeft)
+	if delayMs := numberHeader(r, headerLeft, 0); delayMs > 0 {
+		level, leftMs := nextHop(delayMs)
+		m.to = forward.Partition{Topic: u.partition.TopicID(), Index: level}
+		m.copy.Headers = append(m.copy.Headers, newNumberHeader(headerLeft, leftMs))
+		return m
+	}
 	if due := numberHeader(r, headerDue, 0); due > now {
 		m.to = forward.Partition{Topic: u.partition.TopicID(), Index: delayLevel(due - now)}
 		return m
 	}
 	m.exchange = string(header(r, headerDelayedBy))
 	if m.exchange != "" {
-		m.copy.Headers = withoutHeader(r.Headers, headerDelayedBy)
+		m.copy.Headers = withoutHeader(m.copy.Headers, headerDelayedBy)
 		return m
 	}
 	m.home = true
@@ -159,6 +178,7 @@ func (u *unit) beginMove(m move, synced error) {
 		u.h.Go(u.deps.Supervisor.Root, "broker.queue.deadletter", func(sc *host.Scope) { u.moveToGroupTopic(sc, m) })
 		return
 	}
+	target := u.deps.Topics.ByID(m.to.Topic)
 	done := func(_ int, _ int64, err error) {
 		if m.home && errors.Is(err, replica.ErrUnknownPartition) && !u.exists(m.to.Topic) {
 			err = nil // it goes with its queue
@@ -174,6 +194,9 @@ func (u *unit) beginMove(m move, synced error) {
 		if err != nil && m.dead {
 			u.noteStall("cannot move its dead letters: " + err.Error())
 		}
+		if err != nil && m.home && target != nil {
+			u.NoteStall(target.Name, "cannot take its delayed messages: "+err.Error())
+		}
 		if u.endMove(m.offset, err == nil) && !u.deps.Supervisor.Draining() {
 			u.h.Log().Warn("failed to move a dead or delayed message; it stays in its queue, and is tried again",
 				"topic_id", u.partition.TopicID(), "offset", m.offset, "to_topic_id", m.to.Topic, "error", err)
@@ -185,13 +208,16 @@ func (u *unit) beginMove(m move, synced error) {
 		return
 	}
 	if m.exchange != "" {
-		u.routes.sendDue(m.exchange, &m.copy, synced, func(err error) { done(0, -1, err) })
+		u.routes.sendDue(u.partition.TopicID(), m.exchange, &m.copy, synced, func(err error) { done(0, -1, err) })
 		return
 	}
 	// Waiting for the timeout would use up the room for moves, which all queues share in the delay topic.
-	if t := u.deps.Topics.ByID(m.to.Topic); t != nil && t.Has(m.to.Index) && t.Partitions[m.to.Index].Offline != "" {
-		done(0, -1, replica.Explain(replica.ErrStorage, t.Partitions[m.to.Index].Offline))
+	if target != nil && target.Has(m.to.Index) && target.Partitions[m.to.Index].Offline != "" {
+		done(0, -1, replica.Explain(replica.ErrStorage, target.Partitions[m.to.Index].Offline))
 		return
+	}
+	if target != nil && m.dead {
+		u.routes.expectPriority(m.copy.Headers, target)
 	}
 	u.gates.publish(&forward.Publication{To: m.to, Records: []batch.Record{m.copy}, Done: done})
 }

@@ -35,6 +35,8 @@ type gathering struct {
 	atOnce    int
 	recordFor func(*topicconfig.Queue) batch.Record
 	done      func(error)
+	// retriesApart selects sendOrRetryApart.
+	retriesApart bool
 
 	left    atomic.Int32 // of this round
 	failure atomic.Pointer[error]
@@ -80,5 +82,9 @@ func (g *gathering) send(id metadata.UUID) {
 	}
 	record := g.recordFor(settings)
 	to := forward.Partition{Topic: id, Index: forward.PartitionOf(record.Key, partitions)}
+	if g.retriesApart {
+		g.sendOrRetryApart(to, record)
+		return
+	}
 	g.s.gates.publish(&forward.Publication{To: to, Records: []batch.Record{record}, Done: g.copied})
 }

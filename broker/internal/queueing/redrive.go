@@ -77,6 +77,7 @@ type redrive struct {
 	stuck  map[string]bool // FIFO groups with a message that stays, and that later ones must not overtake
 	copied map[int64]bool  // offsets of the current batch whose copies are durable
 	passed []Ack           // returns the leased messages of the current partition that stay
+	newer  int             // those of them that arrived after the redrive began
 }
 
 type redriveTarget struct {
@@ -136,7 +137,10 @@ func (r *redrive) begin(sc *host.Scope) (err error) {
 	return nil
 }
 
-// room returns the size of the next batch.
+// batchSize grows with the newer messages, so that a few batches get past them.
+func (r *redrive) batchSize() int { return min(redriveBatch, r.room()+r.newer) }
+
+// room returns how many messages the next batch may move.
 func (r *redrive) room() int {
 	if r.want.Max == 0 {
 		return redriveBatch
@@ -145,7 +149,7 @@ func (r *redrive) room() int {
 }
 
 func (r *redrive) movePartition(sc *host.Scope, p int32) (err error) {
-	r.passed = nil
+	r.passed, r.newer = nil, 0
 	// The next step begins with the passed messages again, so this one must get beyond them.
 	for err == nil && r.done.Ends[p] > 0 && r.room() > 0 &&
 		(r.s.h.Now() < r.until || r.done.Moved == 0 && len(r.passed) > 0) {
@@ -157,10 +161,10 @@ func (r *redrive) movePartition(sc *host.Scope, p int32) (err error) {
 func (r *redrive) moveBatch(sc *host.Scope, p int32) error {
 	r.copied = map[int64]bool{}
 	letters, err := r.receive(sc, p)
+	old := slices.DeleteFunc(slices.Clone(letters), func(d Delivery) bool { return d.Offset >= r.done.Ends[p] })
+	r.newer += len(letters) - len(old)
 	if err == nil {
-		err = r.copy(sc, slices.DeleteFunc(slices.Clone(letters), func(d Delivery) bool {
-			return d.Offset >= r.done.Ends[p]
-		}))
+		err = r.copy(sc, old[:min(len(old), r.room())])
 	}
 	var accepted []Ack
 	for _, d := range letters {
@@ -172,16 +176,19 @@ func (r *redrive) moveBatch(sc *host.Scope, p int32) error {
 		}
 	}
 	r.done.Moved += len(accepted)
-	isOld := func(d Delivery) bool { return d.Offset < r.done.Ends[p] }
-	if err == nil && (!slices.ContainsFunc(letters, isOld) || len(r.passed) > redrivePassedMax) {
+	// A batch of newer messages is not the end: priorities and retries can put them before older ones.
+	if err == nil && (len(letters) == 0 || len(r.passed) > redrivePassedMax) {
 		r.done.Ends[p] = 0
+	}
+	if r.newer > redrivePassedMax && r.room() > 0 && r.done.Refusal == nil && queueOf(r.from).HasPriorities() {
+		r.done.Refusal = invalid("over %d newer messages come first, so older ones may remain; begin again", redrivePassedMax)
 	}
 	return cmp.Or(err, r.settle(accepted))
 }
 
 // hold may return messages with an error.
 func (r *redrive) hold(sc *host.Scope, p int32) (letters []Delivery, _ error) {
-	for bytes := 0; len(letters) < r.room() && bytes < redriveBatchBytes; {
+	for bytes := 0; len(letters) < r.batchSize() && bytes < redriveBatchBytes; {
 		g := &pendingGet{}
 		if err := r.holds.join(request{op: opSync, topic: r.from.ID}, p, g.enter); err != nil {
 			return letters, err
@@ -200,7 +207,8 @@ func (r *redrive) receive(sc *host.Scope, p int32) ([]Delivery, error) {
 		return r.hold(sc, p)
 	}
 	got, err := r.s.call(sc, request{
-		op: opReceive, topic: r.from.ID, max: r.room(), maxBytes: redriveBatchBytes, leaseMs: redriveLease.Milliseconds(),
+		op: opReceive, topic: r.from.ID, max: r.batchSize(), maxBytes: redriveBatchBytes,
+		leaseMs: redriveLease.Milliseconds(),
 	}, p)
 	switch {
 	case err != nil:
@@ -242,6 +250,7 @@ func (r *redrive) copy(sc *host.Scope, letters []Delivery) (failure error) {
 		if err != nil {
 			continue
 		}
+		r.s.routes.expectPriority(record.Headers, t)
 		index := forward.PartitionOf(record.Key, len(t.Partitions))
 		to := destination{forward.Partition{Topic: t.ID, Index: index}, queueOf(t).FIFO}
 		if batches[to] == nil {

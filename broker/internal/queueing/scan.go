@@ -299,7 +299,7 @@ func (u *unit) inspect(p *policy, offset, now int64) (queue.Record, bool) {
 	case p.halves:
 		return queue.Record{Size: sizeOf(r), Unkeyed: true, Due: firstCheckTime(r, now)}, true
 	case p.relay:
-		return queue.Record{Size: sizeOf(r), Expires: releaseTime(r, u.partition.Index, now)}, true
+		return describeDelayed(r, u.partition.Index, now), true
 	case p.groupTopic != "":
 		return queue.Record{Size: sizeOf(r), Key: hashKey(r.Key), Unkeyed: len(r.Key) == 0}, true
 	case !p.settings.Declared():

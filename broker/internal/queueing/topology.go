@@ -21,7 +21,7 @@ type Edge struct {
 }
 
 // Walk visits the exchanges of both kinds that begin with prefix, and their bindings. Those of Exchanges have no
-// Routing.
+// Routing. binding may be nil.
 func (r *Routes) Walk(sc *host.Scope, prefix string, exchange func(name string, _ Routing), binding func(Edge)) {
 	_ = r.s.catchUp(sc) // without the controllers, nothing has changed
 	names, rows := r.exchanges.stored(prefix)
@@ -33,6 +33,9 @@ func (r *Routes) Walk(sc *host.Scope, prefix string, exchange func(name string, 
 		}
 		ids[name] = x.ID
 		exchange(name, x.Routing)
+		if binding == nil {
+			continue
+		}
 		for _, b := range r.exchanges.bindings(x) {
 			binding(Edge{Exchange: name, Destination: b.Queue, Key: b.Key, Name: b.Name})
 		}
@@ -41,6 +44,9 @@ func (r *Routes) Walk(sc *host.Scope, prefix string, exchange func(name string, 
 				binding(Edge{Exchange: name, Destination: link.Exchange, ToExchange: true, Key: link.Key})
 			}
 		}
+	}
+	if binding == nil {
+		return
 	}
 	hasBothEnds := r.hasBothEnds()
 	for _, e := range r.entries(prefix) {

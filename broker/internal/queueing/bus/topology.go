@@ -3,6 +3,7 @@ package bus
 import (
 	"github.com/weirmq/weir/broker/internal/queueing"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/amqpwire"
 )
 
 // Edge is queueing.Edge.
@@ -14,22 +15,40 @@ func (r Routes) Walk(sc *host.Scope, exchange func(name string, _ Routing), bind
 	if err := c.admit(sc); err != nil {
 		return err
 	}
+	visit := func(e Edge) {
+		if r.mayDescribeEnds(e) {
+			e.Exchange, e.Destination = c.visible(e.Exchange), c.visible(e.Destination)
+			binding(e)
+		}
+	}
+	if binding == nil {
+		visit = nil
+	}
 	r.routes.Walk(sc, c.storedPrefix(""), func(name string, routing Routing) {
 		if c.mayDescribe(c.exchangeResource(name)) {
 			routing.Alternate = c.visible(routing.Alternate)
 			exchange(c.visible(name), routing)
 		}
-	}, func(e Edge) {
-		destination := queueing.TopicName(e.Destination)
-		if e.ToExchange {
-			destination = c.exchangeResource(e.Destination)
-		}
-		if c.mayDescribe(c.exchangeResource(e.Exchange)) && c.mayDescribe(destination) {
-			e.Exchange, e.Destination = c.visible(e.Exchange), c.visible(e.Destination)
-			binding(e)
-		}
-	})
+	}, visit)
 	return nil
+}
+
+func (r Routes) mayDescribeEnds(stored Edge) bool {
+	destination := queueing.TopicName(stored.Destination)
+	if stored.ToExchange {
+		destination = r.c.exchangeResource(stored.Destination)
+	}
+	return r.c.mayDescribe(r.c.exchangeResource(stored.Exchange)) && r.c.mayDescribe(destination)
+}
+
+// Find is queueing.Routes.Find among the bindings that Walk visits.
+func (r Routes) Find(sc *host.Scope, e Edge) ([]amqpwire.Table, error) {
+	e.Exchange, e.Destination = r.c.stored(e.Exchange), r.c.stored(e.Destination)
+	if err := r.c.admit(sc); err != nil || !r.mayDescribeEnds(e) {
+		return nil, err
+	}
+	found, err := r.routes.Find(sc, e)
+	return found, r.c.hide(err)
 }
 
 // Topics returns the dead-letter topics of consumer groups that the client may describe.
