@@ -69,11 +69,11 @@ func runPartitionsProfile(o options, dir string) error {
 				return err
 			}
 			r, data := &partitionsRun{topicShape: shape, partitions: partitions}, filepath.Join(dir, "partitions")
-			memory := "2GiB"
+			sizes := []string{"--memory", "2GiB"}
 			if partitions == mostPartitions {
-				memory = "4GiB"
+				sizes = []string{"--memory", "6GiB", "--metadata-size", "1GiB"}
 			}
-			r.argv = append([]string{weir, "server", "--data", data, "--memory", memory}, strings.Fields(o.weir)...)
+			r.argv = slices.Concat([]string{weir, "server", "--data", data}, sizes, strings.Fields(o.weir))
 			if err := errors.Join(r.run(), os.RemoveAll(data)); err != nil {
 				return fmt.Errorf("%s: %w", name, err)
 			}

@@ -23,6 +23,7 @@ type Engine struct {
 	store     objectstore.Store
 	cat       Catalog
 	objects   *objectCache
+	states    stateBlocks
 
 	tasks     *host.Group
 	uploading host.Semaphore // one unit: who drives uploads
@@ -78,6 +79,7 @@ func NewEngine(h host.Host, cfg Config, log Log, store objectstore.Store, cat Ca
 	e.newest, e.planned, e.looked = log.End(), e.trimmed, e.trimmed
 	e.maxEntry = largestEntry(log)
 	e.mu.Init(h)
+	e.states.init(h)
 	e.work.Init(h, &e.mu)
 	e.room.Init(h, &e.mu)
 	e.seals.Init(h, &e.mu)

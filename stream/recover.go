@@ -50,7 +50,7 @@ func (e *Engine) Recover(rec *wal.Recovery, ranges []RangeInfo) ([]Recovered, er
 	slices.SortFunc(ranges, func(a, b RangeInfo) int {
 		return cmp.Or(cmp.Compare(a.ID, b.ID), cmp.Compare(a.Epoch, b.Epoch))
 	})
-	scans := map[rangeKey]*scan{}
+	scans := make(map[rangeKey]*scan, len(ranges))
 	for _, info := range ranges {
 		key := rangeKey{info.ID, info.Epoch}
 		if scans[key] != nil || info.Committed < info.Start || info.End != Open && info.End < info.Committed {

@@ -91,7 +91,7 @@ func (e *Engine) stateAt(sc *host.Scope, id ID, epoch Epoch, upTo int64, p range
 	r, at, in := e.loggedState(id, epoch, upTo)
 	if r != nil && (lerr != nil || at >= loc.Start) {
 		state := make([]byte, in.Len)
-		err := e.readLog(sc, r, at, at, in, state, false)
+		err := e.judgeRead(r, at, at, in, len(state), e.states.read(sc, e, in, state))
 		if err == nil || lerr != nil && !errors.Is(err, errMoved) && !lost(err) {
 			return state, at, err
 		}
