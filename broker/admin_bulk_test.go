@@ -180,3 +180,21 @@ func TestNoPathCreatesATopicWithAReservedName(t *testing.T) {
 		assert.Empty(t, ask[*kmsg.MetadataResponse](c, &kmsg.MetadataRequest{Version: 9}).Topics)
 	})
 }
+
+func TestTheHigherOfTwoConcurrentPartitionCountsHolds(t *testing.T) {
+	r := newCluster(t, 1)
+	r.do(r.broker(1), func(c *wire) {
+		c.topic(wireTopic, 1)
+		grow := func(count int32) kmsg.Request {
+			topics := []kmsg.CreatePartitionsRequestTopic{{Topic: wireTopic, Count: count}}
+			return &kmsg.CreatePartitionsRequest{Version: 3, TimeoutMillis: 60_000, Topics: topics}
+		}
+		other := c.another()
+		defer other.close()
+		for count := int32(3); count < 20; count += 2 {
+			other.send(grow(count - 1))
+			assert.Zero(t, ask[*kmsg.CreatePartitionsResponse](c, grow(count)).Topics[0].ErrorCode)
+			assert.Len(t, c.metadataOf(wireTopic).Topics[0].Partitions, int(count))
+		}
+	})
+}

@@ -354,6 +354,10 @@ func (a *Admin) AddPartitions(sc *host.Scope, want Growth, validateOnly bool) er
 		if a.topics.AwaitApplied(sc, res.GetIndex()) != nil {
 			return replica.Explain(replica.ErrTimeout, "the partitions were not created")
 		}
+		// Another request has added some first. INVALID_PARTITIONS would say that the topic has enough.
+		if now := a.topics.ByID(t.ID); now != nil && len(now.Partitions) > len(t.Partitions) {
+			return a.AddPartitions(sc, want, false)
+		}
 		return err
 	}
 	if want.Assignment != nil {
