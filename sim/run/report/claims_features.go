@@ -188,12 +188,13 @@ var featureClaims = []claim{{
 	faults:  []faultClass{crashes, network, pauses},
 	mutants: []mutant.ID{mutant.OldPasswordCached, mutant.ACLIndexStale, mutant.QuotaNotShared},
 }, {
-	ID: "tenants", Title: "Tenants see only their own data", Checker: "Tenant checker",
+	ID: "tenants", Title: "Tenants see only their own data, in every protocol", Checker: "Tenant checker",
 	Method: "Two tenants use the same names. Each name, record and offset that one is shown must be its own, the " +
-		"other's topic ids must be unknown to it, and its partitions must stay within its limit.",
-	Checkers: []string{"history:NotConfined", "history:LimitExceeded"},
+		"other's topic ids must be unknown to it, and its partitions must stay within its limit. " +
+		"Over the other protocols too, a tenant must read its own messages and no others.",
+	Checkers: []string{"history:NotConfined", "history:LimitExceeded", "online:Interop"},
 	Unit:     "names and records",
-	checked:  work(check.WorkTenantNames, check.WorkTenantData, check.WorkTenantRefused),
+	checked:  work(check.WorkTenantNames, check.WorkTenantData, check.WorkTenantRefused, interop.WorkTenants),
 	faults:   []faultClass{crashes, network, pauses},
 	mutants:  []mutant.ID{mutant.TenantNotConfined},
 }, {
@@ -219,4 +220,22 @@ var featureClaims = []claim{{
 	Unit:     "applications", checked: work(resident.WorkServed),
 	faults:  []faultClass{network},
 	mutants: []mutant.ID{mutant.IsolatedKeepsClients, mutant.LinkNotRelayed},
+}, {
+	ID: "delivery", Title: "Held messages have one consumer, and return in order", Checker: "Rival consumers",
+	Method: "A rival must not get a message that a channel holds, and must get them in order once it has ended. " +
+		"Idle workers must share a burst, and a queue must keep to its priorities and limits.",
+	Checkers: []string{"history:QueueTwoHolders", "online:Answer"},
+	Unit:     "trials",
+	checked: work(queueclient.WorkAMQPKept, queueclient.WorkAMQPInOrder, queueclient.WorkAMQPDealt,
+		queueclient.WorkAMQPBacklogs),
+	faults:  []faultClass{crashes, network, pauses},
+	mutants: []mutant.ID{mutant.HoldsForgotten, mutant.FirstConsumerTakesAll},
+}, {
+	ID: "zones", Title: "Zone routing and zone loss keep clients served", Checker: "Service monitor, final log",
+	Method: "Clients that are routed between zones are checked like all others. When a zone is lost, applications " +
+		"in the other zones must be served again.",
+	Checkers: []string{"liveness:Service", "history:Lost", "online:Answer"},
+	Unit:     "responses and zone losses", checked: work(workload.WorkTunneled, workload.WorkZonesLost),
+	faults:  []faultClass{crashes, network, store},
+	mutants: []mutant.ID{mutant.TunnelReorders, mutant.RelayNotResent}, ofClusters: true,
 }}
