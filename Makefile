@@ -65,7 +65,7 @@ INTEGRATION_TESTS = $(call tests,$(shell grep -l '^//go:build integration' $(add
 
 # The gate runs the client tests except TIMED_CLIENTS, and SMOKE_TESTS: short ones that do not assert elapsed time.
 # `make verify` runs every other integration test, so a new test needs no entry here.
-TIMED_CLIENTS = TestSIGTERMEndsInSecondsWithClientsInTheMiddle
+TIMED_CLIENTS = TestSIGTERMEndsInSecondsWithClientsInTheMiddle TestLargeBodiesOfManyConnectionsTakeTurns
 SMOKE_TESTS = TestKillUnderLoadWithEverythingInTheWAL TestACleanStopLeavesEverythingInObjects \
 	TestAVolumeLostWithRecordsTakesItsPartitionsOffline TestOneDamagedSuperblockIsWarnedOfTwoAreRefused \
 	TestASecondServerOnTheFolderIsRefused TestANewerFormatIsRefused TestAForeignClusterIsRefused \

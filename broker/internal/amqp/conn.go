@@ -51,7 +51,6 @@ type conn struct {
 	livePrefetch   bool // it expects basic.qos to apply to running consumers
 	// The shares of the Server and the Gateway, as the client uses them.
 	state, deliveries clientmem.Share
-	largeBodies       int32 // that are arriving; only the reader uses it
 	requests          *frontend.RequestMemory
 
 	stateBytes atomic.Int64 // taken from state
@@ -261,7 +260,6 @@ func (c *conn) close(cause error) {
 		}
 	}
 	c.release(int(c.stateBytes.Load()))
-	c.countLargeBodies(-c.largeBodies)
 	_ = c.Close()
 }
 

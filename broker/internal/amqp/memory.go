@@ -1,8 +1,12 @@
 package amqp
 
 import (
+	"sync/atomic"
+	"time"
+
 	"github.com/weirmq/weir/broker/internal/forward"
 	"github.com/weirmq/weir/broker/internal/frontend"
+	"github.com/weirmq/weir/host"
 	wire "github.com/weirmq/weir/internal/amqpwire"
 )
 
@@ -42,37 +46,38 @@ func (c *conn) reserve(bytes int) error {
 	return nil
 }
 
-// reserveBody waits while other connections receive large bodies, whose memory is soon free again. A connection that
-// has such a body itself does not wait, because two of them could wait for each other.
+// largeBodies tells whether the memory of a broker's large messages is about to be free again.
+type largeBodies struct {
+	advancedAt atomic.Int64 // when one last got a frame, or was published
+	publishing atomic.Int32
+}
+
+// advancing is false if their clients have stopped sending, so that a refusal does not wait for those.
+func (l *largeBodies) advancing(now host.Time) bool {
+	return l.publishing.Load() > 0 || now.Sub(host.Time(l.advancedAt.Load())) < time.Second
+}
+
+func isLarge(bodyBytes int) bool { return bodyBytes > basicStateBytes }
+
+func (c *conn) noteProgress(bodyBytes int) {
+	if isLarge(bodyBytes) {
+		c.s.largeBodies.advancedAt.Store(int64(c.s.h.Now()))
+	}
+}
+
+// reserveBody lets large bodies take turns.
 func (c *conn) reserveBody(bytes int) error {
-	if bytes <= basicStateBytes {
+	if !isLarge(bytes) {
 		return c.reserve(bytes)
 	}
 	until := c.s.h.Now().Add(forward.Timeout)
 	for delays := retryDelays(); ; {
-		before := c.s.largeBodies.Load()
-		err := c.reserve(bytes)
-		if err == nil {
-			c.countLargeBodies(1)
-			return nil
-		}
-		mayPass := c.largeBodies == 0 && max(before, c.s.largeBodies.Load()) > 0
-		if !mayPass || c.s.h.Now() >= until || c.s.draining() || delays.Wait(c.Scope, c.s.h) != nil {
+		err, now := c.reserve(bytes), c.s.h.Now()
+		if err == nil || !c.s.largeBodies.advancing(now) || now >= until || c.s.draining() ||
+			delays.Wait(c.Scope, c.s.h) != nil {
 			return err
 		}
 	}
-}
-
-// endBody follows a reserveBody when the message is published, dropped or part of a transaction.
-func (c *conn) endBody(bytes int) {
-	if bytes > basicStateBytes {
-		c.countLargeBodies(-1)
-	}
-}
-
-func (c *conn) countLargeBodies(n int32) {
-	c.largeBodies += n
-	c.s.largeBodies.Add(n)
 }
 
 func (c *conn) release(bytes int) { _ = c.reserve(-bytes) } // giving back cannot fail

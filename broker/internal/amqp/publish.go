@@ -44,7 +44,6 @@ func (ch *channel) beginPublish(m *wire.Method) error {
 func (ch *channel) dropArriving() {
 	if ch.arriving != nil {
 		ch.c.release(cap(ch.arriving.content))
-		ch.c.endBody(cap(ch.arriving.content))
 		ch.arriving = nil
 	}
 }
@@ -68,17 +67,24 @@ func (ch *channel) serveContent(f wire.Frame) error {
 		if err := ch.c.reserveBody(a.bodyAt + int(size)); err != nil {
 			return err
 		}
+		ch.c.noteProgress(a.bodyAt + int(size))
 		a.content = append(make([]byte, 0, a.bodyAt+int(size)), properties...)
 	case len(f.Payload) > cap(a.content)-len(a.content):
 		return wire.Errorf(wire.FrameError, "the body is longer than its content header says")
 	default:
 		a.content = append(a.content, f.Payload...)
+		ch.c.noteProgress(cap(a.content))
 	}
 	if len(a.content) < cap(a.content) {
 		return nil
 	}
 	if ch.transactional {
 		return ch.postpone(a)
+	}
+	if bytes := cap(a.content); isLarge(bytes) {
+		ch.c.s.largeBodies.publishing.Add(1)
+		defer ch.c.s.largeBodies.publishing.Add(-1)
+		defer ch.c.noteProgress(bytes)
 	}
 	defer ch.dropArriving()
 	return ch.publish(a)

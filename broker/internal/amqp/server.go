@@ -2,7 +2,6 @@ package amqp
 
 import (
 	"errors"
-	"sync/atomic"
 	"time"
 
 	"github.com/weirmq/weir/broker/internal/clientmem"
@@ -45,7 +44,7 @@ type Server struct {
 	roster      roster
 	timeouts    timeouts
 	listings    listingSlots // of the management API
-	largeBodies atomic.Int32 // that are arriving
+	largeBodies largeBodies
 	warnings    stats.LogLimiter
 }
 

@@ -29,7 +29,6 @@ func (ch *channel) postpone(a *arriving) error {
 	if err := ch.c.reserve(a.postponedBytes()); err != nil {
 		return err
 	}
-	ch.c.endBody(cap(a.content))
 	ch.arriving, ch.postponed = nil, append(ch.postponed, a)
 	return nil
 }
