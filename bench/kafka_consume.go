@@ -13,8 +13,9 @@ import (
 
 const (
 	// backlogBytes is weir's whole memory, so at least half of a backlog comes from the object store.
-	backlogBytes   = 1 << 30
-	backlogTimeout = 5 * time.Minute
+	backlogBytes = 1 << 30
+	// backlogTimeout allows for a million requests of one record each.
+	backlogTimeout = 30 * time.Minute
 )
 
 // printConsume measures how fast one consumer reads a backlog that each load with one producer has written.
