@@ -201,6 +201,7 @@ func (k *call) deliver(at *cursor, matches filter, most int64, bytesMax int) err
 	var body []byte
 	var count int64
 	records := at.rest.Records
+	expectedBytes := min(sizeOf(records[:min(len(records), int(most))]), pullBytesMax)
 	for ; len(records) > 0 && count < most; records = records[1:] {
 		m := k.c.messageOf(k.request.Fields["topic"], k.queue.partition, &records[0])
 		if !matches(m.Properties) {
@@ -215,6 +216,9 @@ func (k *call) deliver(at *cursor, matches filter, most int64, bytesMax int) err
 		}
 		if count > 0 && len(body)+len(m.Body) > bytesMax {
 			break
+		}
+		if count == 0 && len(records) == len(at.rest.Records) { // a filter that has skipped some may leave few
+			body = make([]byte, 0, expectedBytes)
 		}
 		body = m.Append(body)
 		count++

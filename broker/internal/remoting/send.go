@@ -63,7 +63,9 @@ func delayOf(p wire.Properties, now int64) (time.Duration, error) {
 func (k *call) send() error {
 	fields := k.request.Fields
 	for i, name := range sendFields {
-		fields[name] = cmp.Or(fields[name], fields[string(rune('a'+i))])
+		if value := fields[string(rune('a'+i))]; value != "" && fields[name] == "" {
+			fields[name] = value
+		}
 	}
 	topic := fields["topic"]
 	t, err := k.topic(topic, acl.Write)

@@ -17,6 +17,8 @@ const (
 	// FrameBytesMax is the limit of RocketMQ's clients and servers.
 	FrameBytesMax = 16 << 20
 	fieldsMax     = 64
+	// usualFields spares the map of a send from growing when its letters get their names.
+	usualFields = 28
 
 	// version is RocketMQ 4.9.8's. Clients use SQL filters only with 4.1 or later.
 	version = 409
@@ -96,6 +98,15 @@ func DecodeHeader(encoding Encoding, b []byte) (*Frame, error) {
 	if encoding == Binary {
 		return decodeBinary(b)
 	}
+	// Nearly all clients write only strings, which decode faster.
+	h := jsonHeader[string]{Fields: make(Fields, usualFields)}
+	if json.Unmarshal(b, &h) != nil || h.Fields == nil || len(h.Fields) > fieldsMax {
+		return decodeScalars(b)
+	}
+	return &Frame{Code: h.Code, ID: h.ID, Flags: h.Flags, Remark: h.Remark, Fields: h.Fields}, nil
+}
+
+func decodeScalars(b []byte) (*Frame, error) {
 	var h jsonHeader[scalar]
 	if err := json.Unmarshal(b, &h); err != nil {
 		return nil, fmt.Errorf("malformed header: %.200s", err)
