@@ -17,7 +17,7 @@ import (
 // diskPolicies has immediate twice: the difference between those two servers is the noise.
 var diskPolicies = [...]string{"immediate", "adaptive", "immediate"}
 
-// BenchmarkAdaptiveCommitsOnDisk prints the real-time table of docs/evidence/performance.md. The servers take turns on
+// BenchmarkAdaptiveCommitsOnDisk compares the commit policies on a real disk. The servers take turns on
 // the disk of the temporary directory, and each is stopped while another runs.
 func BenchmarkAdaptiveCommitsOnDisk(b *testing.B) {
 	const rounds, window = 45, 100 * time.Millisecond
