@@ -11,7 +11,7 @@
 //	go run ./bench --only 'kafka cluster' --kafka-jars bin/kafka    three nodes against three Kafka brokers alone
 //
 // The delayed-store profile runs weir on versitygw, which must be on PATH, behind a proxy that adds the latency and
-// the per-request bandwidth of a cloud store. docs/evidence/benchmarking.md says what it measures. The rest is about the
+// the per-request bandwidth of a cloud store. docs/evidence/benchmarking.md has its method. The rest is about the
 // other cases.
 //
 // It builds both servers into a temporary folder, starts them with their data on the same disk, and drives

@@ -163,9 +163,8 @@ func (k *apiCall) bindingsNear(properties string) (found []bindingDefinition, _ 
 		if err != nil {
 			return nil, err
 		}
-		for _, args := range variants {
-			e.Args = args
-			found = append(found, defineBinding(k.vhost.Name, e))
+		for _, variant := range variants {
+			found = append(found, defineBinding(k.vhost.Name, variant))
 		}
 	}
 	return found, nil

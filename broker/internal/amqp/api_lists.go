@@ -12,7 +12,6 @@ import (
 	"github.com/weirmq/weir/broker/internal/queueing"
 	"github.com/weirmq/weir/broker/internal/queueing/bus"
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/tenant"
 )
 
 const pageSizeDefault, pageSizeMax = 100, 500
@@ -34,29 +33,29 @@ type hostedQueue struct {
 type listingSlots struct {
 	all      host.Semaphore
 	mu       host.Mutex
-	byTenant map[tenant.Namespace]*host.Semaphore
+	byTenant map[string]*host.Semaphore
 }
 
 func (l *listingSlots) init(h host.Host) {
 	l.all.Init(h, listingsMax)
 	l.mu.Init(h)
-	l.byTenant = map[tenant.Namespace]*host.Semaphore{}
+	l.byTenant = map[string]*host.Semaphore{}
 }
 
-func (l *listingSlots) of(h host.Host, names tenant.Namespace) *host.Semaphore {
+func (l *listingSlots) of(h host.Host, tenant string) *host.Semaphore {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.byTenant[names] == nil {
-		l.byTenant[names] = &host.Semaphore{}
-		l.byTenant[names].Init(h, listingsMax/2)
+	if l.byTenant[tenant] == nil {
+		l.byTenant[tenant] = &host.Semaphore{}
+		l.byTenant[tenant].Init(h, listingsMax/2)
 	}
-	return l.byTenant[names]
+	return l.byTenant[tenant]
 }
 
 func (k *apiCall) beginListing() error {
 	wait, cancel := k.sc.Child(k.s.h.Now().Add(apiStall))
 	defer cancel()
-	needed := []*host.Semaphore{k.s.listings.of(k.s.h, k.client.Namespace), &k.s.listings.all}
+	needed := []*host.Semaphore{k.s.listings.of(k.s.h, string(k.client.Namespace)), &k.s.listings.all}
 	for _, slot := range needed[len(k.slots):] {
 		if slot.Acquire(wait, 1) != nil {
 			return errBusy

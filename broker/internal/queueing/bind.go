@@ -136,21 +136,22 @@ func (r *Routes) storeEntities(sc *host.Scope, entities ...*metadatapb.Entity) e
 	return translate(r.s.deps.Admin.AlterEntities(sc, plan))
 }
 
-// Find returns the arguments of each binding that has the ends and the key of e.
-func (r *Routes) Find(sc *host.Scope, e Edge) (found []amqpwire.Table, _ error) {
+// Find returns the bindings that have the ends and the key of e.
+func (r *Routes) Find(sc *host.Scope, e Edge) (found []Edge, _ error) {
 	e.Args = nil
 	b, err := r.resolve(sc, e)
 	if err != nil {
 		return nil, err
 	}
 	if b.isListed() {
-		found = append(found, nil)
+		found = append(found, e)
 	}
 	r.withTable(func(t *bindingTable) {
 		t.bySource.AscendGreaterOrEqual(&b.tableEntry, func(next *tableEntry) bool {
 			same := next.source == b.source && next.destination == b.destination && next.key == b.key
 			if same {
-				found = append(found, next.args)
+				e.Args = next.args
+				found = append(found, e)
 			}
 			return same
 		})

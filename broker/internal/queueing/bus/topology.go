@@ -3,7 +3,6 @@ package bus
 import (
 	"github.com/weirmq/weir/broker/internal/queueing"
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/amqpwire"
 )
 
 // Edge is queueing.Edge.
@@ -42,12 +41,15 @@ func (r Routes) mayDescribeEnds(stored Edge) bool {
 }
 
 // Find is queueing.Routes.Find among the bindings that Walk visits.
-func (r Routes) Find(sc *host.Scope, e Edge) ([]amqpwire.Table, error) {
+func (r Routes) Find(sc *host.Scope, e Edge) ([]Edge, error) {
 	e.Exchange, e.Destination = r.c.stored(e.Exchange), r.c.stored(e.Destination)
 	if err := r.c.admit(sc); err != nil || !r.mayDescribeEnds(e) {
 		return nil, err
 	}
 	found, err := r.routes.Find(sc, e)
+	for i := range found {
+		found[i].Exchange, found[i].Destination = r.c.visible(e.Exchange), r.c.visible(e.Destination)
+	}
 	return found, r.c.hide(err)
 }
 
