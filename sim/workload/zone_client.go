@@ -45,7 +45,8 @@ func newZoneView(c *Crowd, client int32) *zoneView {
 	}
 	rng := stream(c.plan.Seed, "client zone", int32(c.guided))
 	zoned := rng.IntN(8) > 0
-	if client == progressID { // its many small reads take minutes through tunnels
+	// Its many small reads take minutes through tunnels. Only its logins use those of the SASL listener.
+	if routing := c.settings.Cluster.Routing; client == progressID && (routing == nil || !routing.SASL) {
 		zoned = !zoned
 	}
 	if !zoned {
