@@ -77,7 +77,7 @@ func (r *run) lastRecoverer() bool {
 			elsewhere = true
 		}
 	}
-	return r.set.Cluster.Zones && elsewhere && len(inZone) == 1 && !inZone[0].ObjectWAL && len(r.fleet.Running()) == 1
+	return r.fleetZone() != "" && elsewhere && len(inZone) == 1 && !inZone[0].ObjectWAL && len(r.fleet.Running()) == 1
 }
 
 // recoveryWatch checks that a recovery does not wait while a broker in the volume's zone is available.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/weirmq/weir/check"
 	"github.com/weirmq/weir/internal/zone"
 )
 
@@ -32,7 +33,7 @@ func learnSASLRoutes(k *accessClient, c *brokerConn) {
 	if machineOf(c.wire.addr) != c.broker {
 		k.c.exercised.Add(WorkTunneledLogins, 1)
 	}
-	if slices.Contains(meteredUsers, c.login.User) {
+	if slices.Contains(meteredUsers, c.login.User) || c.login.User == check.ThrottledUser {
 		return // the history must have every request that counts towards a quota
 	}
 	resp, _ := k.exchange(c, emptyMetadataRequest())
