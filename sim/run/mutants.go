@@ -43,10 +43,11 @@ func (h Hunt) Run(ctx context.Context) *MutantsFile {
 	var mu sync.Mutex
 	var workers sync.WaitGroup
 	next := make(chan int)
+	controls := &controlRuns{runs: map[controlKey]func() *Result{}}
 	for range max(1, h.Jobs) {
 		workers.Go(func() {
 			for i := range next {
-				row := h.bug(ctx, h.Bugs[i])
+				row := h.bug(ctx, h.Bugs[i], controls)
 				mu.Lock()
 				out.Mutants[i] = row
 				if row.Found {
@@ -69,14 +70,14 @@ func (h Hunt) Run(ctx context.Context) *MutantsFile {
 }
 
 // bug hunts one bug from every start.
-func (h Hunt) bug(ctx context.Context, b mutant.Bug) MutantRow {
+func (h Hunt) bug(ctx context.Context, b mutant.Bug, controls *controlRuns) MutantRow {
 	if b.InCluster() {
 		h.Program.Args = append(slices.Clone(h.Program.Args), "--cluster")
 	}
 	row := MutantRow{Mutant: string(b.ID), Package: b.Package, Rule: b.Rule, What: b.What, Found: true}
 	oracles, needed := map[string]int{}, []int(nil)
 	for _, first := range h.Starts {
-		f := h.from(ctx, b, first)
+		f := h.from(ctx, b, first, controls)
 		row.Starts = append(row.Starts, f)
 		if !f.Found {
 			row.Found = false
@@ -99,21 +100,28 @@ func (h Hunt) bug(ctx context.Context, b mutant.Bug) MutantRow {
 }
 
 // from hunts from one start.
-func (h Hunt) from(ctx context.Context, b mutant.Bug, first uint64) Find {
+func (h Hunt) from(ctx context.Context, b mutant.Bug, first uint64, controls *controlRuns) Find {
 	f := Find{First: first}
 	p := h.with(b.ID)
 	for seed := first; f.Tried < h.Most && ctx.Err() == nil; seed++ {
+		f.Tried++
+		control := controls.result(ctx, h, controlKey{b.InCluster(), seed})
+		if !control.OK() {
+			f.Guilty++ // it fails without the bug too: it tells nothing of the bug
+			continue
+		}
+		// Runs are deterministic, so a seed that never reaches the mutant passes with it too.
+		if control.Mutants != nil && !slices.Contains(control.Mutants, b.ID) {
+			continue
+		}
 		var r *Result
 		if b.ID == mutant.MapRange { // nothing but a second process can notice it
 			r = p.double(ctx, seed, h.Timeout, nil)
 		} else {
 			r = p.result(ctx, seed, sides[0], h.Timeout)
 		}
-		f.Tried++
 		switch {
 		case r.OK():
-		case !h.Program.result(ctx, seed, sides[0], h.Timeout).OK():
-			f.Guilty++ // it fails without the bug too: it tells nothing of the bug
 		case Outside(r.Oracle):
 			f.Found, f.Seed, f.Oracle, f.Cause = true, seed, r.Oracle, r.Cause()
 			return f
@@ -123,6 +131,28 @@ func (h Hunt) from(ctx context.Context, b mutant.Bug, first uint64) Find {
 		}
 	}
 	return f
+}
+
+// controlRuns runs each seed once without a mutant, and shares the result among all mutants.
+type controlRuns struct {
+	mu   sync.Mutex
+	runs map[controlKey]func() *Result
+}
+
+type controlKey struct {
+	cluster bool
+	seed    uint64
+}
+
+func (c *controlRuns) result(ctx context.Context, h Hunt, key controlKey) *Result {
+	c.mu.Lock()
+	run := c.runs[key]
+	if run == nil {
+		run = sync.OnceValue(func() *Result { return h.Program.result(ctx, key.seed, sides[0], h.Timeout) })
+		c.runs[key] = run
+	}
+	c.mu.Unlock()
+	return run()
 }
 
 // with is the program with a bug on.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/check"
+	"github.com/weirmq/weir/internal/mutant"
 	"github.com/weirmq/weir/internal/probe"
 	"github.com/weirmq/weir/sim"
 	"github.com/weirmq/weir/sim/workload"
@@ -81,6 +82,8 @@ type Result struct {
 	Stopped bool `json:"stopped,omitempty"`
 	// Incomplete: the run did not end by itself. It was stuck, late or crashed, and has no hash.
 	Incomplete bool `json:"incomplete,omitempty"`
+	// Mutants are those that could change this run, because it reached their code. Only builds with mutants set it.
+	Mutants []mutant.ID `json:"mutants,omitempty"`
 	// Checkpoints are the hashes after every 1,024 events.
 	Checkpoints []Hash `json:"checkpoints,omitempty"`
 }

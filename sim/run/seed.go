@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/mutant"
 	"github.com/weirmq/weir/internal/probe"
 	"github.com/weirmq/weir/sim"
 	"github.com/weirmq/weir/sim/cluster"
@@ -96,6 +97,7 @@ func Seed(run Func, o SeedOptions) *Result {
 	res.Wall = time.Since(begin)
 	res.fill(out)
 	res.Probes = hits(probes, probe.Counts())
+	res.Mutants = mutant.Reached()
 	if tr != nil {
 		tr.flush()
 		if tr.err != nil && res.OK() {
