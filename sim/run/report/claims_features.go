@@ -215,16 +215,17 @@ var featureClaims = []claim{{
 	mutants: []mutant.ID{mutant.ForwardReadsAborted},
 }, {
 	ID: "service", Title: "Connected clients are served while a cut lasts", Checker: "Service monitor",
-	Method:   "Within the lease and ten seconds, or health must say why not.",
+	Method: "Applications must be served again while a quorum and a broker reach the store and their volume. " +
+		"Health must report long stalls. MNS and remoting are not tried.",
 	Checkers: []string{"liveness:Service", "liveness:Health"},
 	Unit:     "applications", checked: work(resident.WorkServed),
 	faults:  []faultClass{network},
 	mutants: []mutant.ID{mutant.IsolatedKeepsClients, mutant.LinkNotRelayed},
 }, {
-	ID: "delivery", Title: "Held messages have one consumer, and return in order", Checker: "Rival consumers",
-	Method: "A rival must not get a message that a channel holds, and must get them in order once it has ended. " +
-		"Idle workers must share a burst, and a queue must keep to its priorities and limits.",
-	Checkers: []string{"history:QueueTwoHolders", "online:Answer"},
+	ID: "delivery", Title: "Held AMQP messages have one consumer, and return in order", Checker: "Rival consumers",
+	Method: "A rival gets a channel's messages only once it has ended. Priorities must hold. " +
+		"Without faults, idle workers must share a burst, and limits must hold.",
+	Checkers: []string{"history:QueueTwoHolders", "online:Answer", "online:Unserved"},
 	Unit:     "trials",
 	checked: work(queueclient.WorkAMQPKept, queueclient.WorkAMQPInOrder, queueclient.WorkAMQPDealt,
 		queueclient.WorkAMQPBacklogs),
@@ -232,9 +233,9 @@ var featureClaims = []claim{{
 	mutants: []mutant.ID{mutant.HoldsForgotten, mutant.FirstConsumerTakesAll},
 }, {
 	ID: "zones", Title: "Zone routing and zone loss keep clients served", Checker: "Service monitor, final log",
-	Method: "Clients that are routed between zones are checked like all others. When a zone is lost, applications " +
-		"in the other zones must be served again.",
-	Checkers: []string{"liveness:Service", "history:Lost", "online:Answer"},
+	Method: "Routed Kafka clients are checked like all others. When one of three zones with object WALs is lost, " +
+		"the others must serve again.",
+	Checkers: []string{"liveness:Service", "liveness:Health", "history:Lost", "online:ResidentLost", "online:Answer"},
 	Unit:     "responses and zone losses", checked: work(workload.WorkTunneled, workload.WorkZonesLost),
 	faults:  []faultClass{crashes, network, store},
 	mutants: []mutant.ID{mutant.TunnelReorders, mutant.RelayNotResent}, ofClusters: true,
