@@ -53,7 +53,8 @@ TIMED_TESTS = TestTheWholeProcessStopsBeforeTheCallThatThePlanNames TestAServerT
 UNTIMED = -skip $(call names,$(TIMED_TESTS))
 
 # Integration tests are behind a build tag; clients is a module of its own. Packages in SERIAL measure time and run alone.
-INTEGRATION = PATH="$(CURDIR)/bin:$$PATH" $(GO) test -tags integration -count=1 -timeout 20m
+# The timeout allows the upgrade test to build every release with an empty cache.
+INTEGRATION = PATH="$(CURDIR)/bin:$$PATH" $(GO) test -tags integration -count=1 -timeout 45m
 CLIENTS = cd clients && PYTHONPATH="$(CURDIR)/bin/python" WEIR_JAVA_CLIENT="$(CURDIR)/bin/java" \
 	$(GO) test -tags integration -count=1 -parallel 6 -timeout 10m
 CONFORMANCE = cd clients && $(GO) test -tags integration,kafka -count=1 -timeout 15m ./conformance
