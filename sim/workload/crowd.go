@@ -98,7 +98,7 @@ func (c *Crowd) init(p *Plan) {
 	c.plan, c.settings, c.durable = p, &p.Settings, newDurableSet()
 	c.producerIDs, c.between = map[int64]bool{}, map[fault.Kind]uint64{}
 	c.trims, c.epochs = newTrimOracle(c), grantedEpochs{}
-	c.excuses = excuses{&faultlog.Log{}, c, map[duty]host.Time{}}
+	c.excuses = excuses{&faultlog.Log{}, c, map[duty]host.Time{}, map[string]host.Time{}}
 	c.removable = map[check.Value]bool{}
 	c.startFeatures()
 	n := 0

@@ -23,6 +23,8 @@ type excuses struct {
 	c *Crowd
 	// servedAt is when the last Kafka request was sent that a broker has served.
 	servedAt map[duty]host.Time
+	// txnDeadlines is when the latest transaction of each id can time out at the earliest.
+	txnDeadlines map[string]host.Time
 }
 
 // drawQuiet takes the faults out of some runs with many features. In the others one is nearly always recent enough to

@@ -65,7 +65,7 @@ func (e excuses) kafkaResponded(l *line, req kmsg.Request, resp kmsg.Response) {
 			refused = result.partition.Topic != greedyName
 		case codeUnknownTopic, codeLeaderNotAvail, codeNotLeader, codeLoading, codeNoCoordinator, codeNotCoordinator:
 			since, refused = e.servedAt[result.duty]
-			refused = refused && since < l.sentAt && !result.mayBeDeleted()
+			refused = refused && since < l.sentAt && !result.mayBeDeleted() && !e.awaitsAbortMarker(req, result.code)
 		}
 		if refused {
 			disowned := result.code == codeNotLeader || result.code == codeNotCoordinator
@@ -73,6 +73,17 @@ func (e excuses) kafkaResponded(l *line, req kmsg.Request, resp kmsg.Response) {
 				fmt.Sprintf("%s for %s: error code %d", kmsg.NameForKey(req.Key()), result.duty, result.code))
 		}
 	}
+}
+
+// awaitsAbortMarker reports whether a request commits offsets in a transaction that has timed out. The group
+// coordinator has the client retry until the marker is durable.
+func (e excuses) awaitsAbortMarker(req kmsg.Request, code int16) bool {
+	commit, ok := req.(*kmsg.TxnOffsetCommitRequest)
+	if !ok || code != codeNoCoordinator {
+		return false
+	}
+	deadline, began := e.txnDeadlines[commit.TransactionalID]
+	return began && e.c.w.Now() >= deadline
 }
 
 func (d duty) String() string {

@@ -102,6 +102,7 @@ func (t *transactor) transact(sc *host.Scope, op *Op) bool {
 	h := t.c.history.Transactions
 	x := &transaction{transactor: t, session: &t.current, index: len(h.Txns), beganAt: t.c.w.Now()}
 	h.Txns = append(h.Txns, check.Txn{ID: t.name, ProducerID: t.current.id, ProducerEpoch: t.current.epoch, Client: t.id})
+	t.c.excuses.txnDeadlines[t.name] = x.beganAt.Add(t.client.TxnTimeout)
 	t.openTxn = int64(x.index + 1)
 	defer func() { t.openTxn = 0 }()
 	var input *check.TxnInput
