@@ -133,7 +133,7 @@ func (d *routingDrill) requireService(while string) (degraded bool, _ error) {
 			return false, d.blame("liveness:Service", "%s is not served while %s", a, while)
 		}
 		degraded = degraded || slices.ContainsFunc(d.r.nodes, func(n *node) bool {
-			return n.steady() && !n.gone && n.up.Health().Has(health.ZoneRoutingDegraded)
+			return n.up != nil && !n.gone && n.up.Health().Has(health.ZoneRoutingDegraded)
 		})
 	}
 	return degraded, nil
