@@ -49,7 +49,7 @@ func (n *Node) Health() health.Report {
 		f.NoLeader, f.Voter, f.Forming = status.Leader.Member == 0, status.Self.Voter, !n.guard.verified.Load()
 	}
 	f.Links = n.routes.facts(n)
-	f.Unreachable = n.inbound.unreachable.Load()
+	f.Unreachable = n.inbound.suspected.Load() || n.inbound.unreachable.Load()
 	f.SettingsDiffer = n.settings.Warning()
 	f.Damage = n.PartitionCount().Damage
 	f.StoreFailing, f.StoreDenied = n.store.Failing()

@@ -3,10 +3,12 @@ package node
 import (
 	"cmp"
 	"errors"
+	"slices"
 	"sync/atomic"
 	"time"
 
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/fanout"
 	"github.com/weirmq/weir/internal/observe/health"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/rpc"
@@ -24,6 +26,8 @@ const (
 	dialBackWait = time.Second
 	// dialBacksFailFor is how long all such calls must be lost. It outlasts the search for a relay.
 	dialBacksFailFor = 10 * time.Second
+	// dialBacksReportAfter is when health reports the lost calls. Clients of other brokers are waiting by then.
+	dialBacksReportAfter = 3 * time.Second
 )
 
 var errNoWitness = errors.New("the broker has no lease, so it cannot take over")
@@ -32,6 +36,7 @@ var errNoWitness = errors.New("the broker has no lease, so it cannot take over")
 // heartbeats leave on its own connections, so the controllers would let it keep partitions that nobody can forward to.
 type inboundWatch struct {
 	n           *Node
+	suspected   atomic.Bool // health reports it
 	unreachable atomic.Bool // the broker renews no lease, and does not register again
 
 	// Used by run only.
@@ -70,9 +75,7 @@ func (w *inboundWatch) check(sc *host.Scope) {
 		w.reset()
 		return
 	}
-	w.witness++ // each in turn, because one that cannot dial out would blame every broker
-	witness := successors[w.witness%len(successors)]
-	_, err := n.pool.Call(sc, witness, methodDialBack, []byte(n.cfg.clusterAddr()), 2*dialBackWait)
+	err := w.requestDialBack(sc, w.nextWitnesses(successors))
 	status, refused := errors.AsType[*rpc.Status](err)
 	switch {
 	case !w.silent(), refused && status.Code == rpc.CodeNoMethod: // an older release could never show the opposite
@@ -91,10 +94,37 @@ func (w *inboundWatch) check(sc *host.Scope) {
 		n.h.Log().Error("no node can connect to this broker, so it gives up its partitions until one can; check its "+
 			"firewall and --cluster-advertise", "address", n.cfg.clusterAddr())
 	}
+	w.suspected.Store(w.failingSince != 0 && n.h.Now().Sub(w.failingSince) >= dialBacksReportAfter)
+}
+
+// nextWitnesses takes each successor in turn, because one that cannot dial out would blame every broker. After an
+// error it takes all: most may be behind the same firewall, and each would cost a timeout.
+func (w *inboundWatch) nextWitnesses(successors []string) []string {
+	w.witness++
+	if _, held := w.n.Lease(); held && w.errorsInARow > 0 {
+		return successors
+	}
+	return []string{successors[w.witness%len(successors)]}
+}
+
+// requestDialBack succeeds if any witness has tried to call.
+func (w *inboundWatch) requestDialBack(sc *host.Scope, witnesses []string) error {
+	n := w.n
+	errs := make([]error, len(witnesses))
+	err := fanout.Each(sc, n.h, len(witnesses), len(witnesses), func(sc *host.Scope, i int) error {
+		_, errs[i] = n.pool.Call(sc, witnesses[i], methodDialBack, []byte(n.cfg.clusterAddr()), 2*dialBackWait)
+		return nil
+	})
+	if err != nil || slices.Contains(errs, nil) {
+		return err
+	}
+	return errors.Join(errs...)
 }
 
 func (w *inboundWatch) reset() {
 	w.failingSince = 0
+	w.errorsInARow = 0
+	w.suspected.Store(false)
 	w.unreachable.Store(false)
 }
 

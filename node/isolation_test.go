@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -238,6 +239,28 @@ func TestABrokerBehindAFirewallGivesWayUntilItIsReached(t *testing.T) {
 			require.Equal(t, otherEpoch, other.node.Broker().Epoch())
 		})
 	}
+}
+
+func TestManyBrokersBehindOneFirewallReportItAndGiveWay(t *testing.T) {
+	c := deviceCrowd(t, 11, func(p *peer) {
+		if p.id <= 3 {
+			p.cfg.Roles = rpc.RoleController
+		}
+	})
+	walled := c.list[4:]
+	for _, p := range walled {
+		c.firewall(p)
+	}
+	allReport := func(text string) func() bool {
+		return func() bool {
+			return !slices.ContainsFunc(walled, func(p *peer) bool {
+				return !strings.Contains(fmt.Sprint(p.node.Health().Problems), text)
+			})
+		}
+	}
+	c.until(15*time.Second, "each names the cause", allReport("no node can connect to this broker"))
+	c.until(walled[0].cfg.Lease+12*time.Second, "each is fenced", allReport(string(health.Fenced)))
+	require.True(t, c.list[3].node.Health().Ready)
 }
 
 func TestOneBrokerThatCannotDialFencesNoOther(t *testing.T) {

@@ -60,7 +60,7 @@ type Facts struct {
 	NoLease  bool
 	Isolated bool // the broker has suspended its clients
 	Links    []Link
-	// Unreachable says that the broker stays out of service because no node can connect to it.
+	// Unreachable says that no node can connect to the broker.
 	Unreachable bool
 
 	SettingsDiffer string // how the node's flags differ from the cluster settings
