@@ -55,7 +55,7 @@ func (ws *walStores) wrap(sc *host.Scope, n *Node, store objectstore.Store) *buc
 	ws.outages, ws.meters = append(ws.outages, watch), append(ws.meters, meter)
 	patient := newPatientStore(n.h, &n.cfg, meter)
 	patient.serving.Store(true) // a start repeats a read that is denied
-	return &bucket.WALStore{Store: patient}
+	return &bucket.WALStore{Store: patient, Outage: watch.Outage}
 }
 
 // verify refuses a broker that could not recover every WAL, or that would write to another store than the cluster's.

@@ -375,6 +375,29 @@ func TestBrokersThatLackAWALStoreNeverRecoverFromIt(t *testing.T) {
 	c.requireRecords(other, 0, "to 0", "before", "only in the WAL store")
 }
 
+func TestAnIdleRecovererWithoutTheWALStoreGivesWay(t *testing.T) {
+	c := newCrowd(t, 1, 4)
+	for _, p := range c.list {
+		p.cfg.ObjectWAL, p.cfg.Tick, p.stores = true, 100*time.Millisecond, separate
+	}
+	other, idle, dead := c.list[0], c.list[3], c.list[2]
+	idle.cfg.Rack, dead.cfg.Rack = "shared", "shared" // which makes it the recoverer
+	c.form()
+	c.fill(1)
+	if c.owner(other, 0) != dead {
+		c.propose(other, c.moveTo(dead))
+	}
+	c.pass(5 * time.Second)
+	c.produce(other, 0, "only in the WAL store")
+
+	c.w.Block(idle.m.Name(), sim.StoreNode)
+	c.kill(dead)
+	c.pass(30 * time.Second)
+	require.Nil(t, c.owner(other, 0), "the partition waits for its recoverer")
+	c.until(45*time.Second, "another broker recovers it", func() bool { return c.owner(other, 0) != nil })
+	c.requireRecords(other, 0, "to 0", "only in the WAL store")
+}
+
 func TestHealthNamesTheStoreThatIsDown(t *testing.T) {
 	for _, x := range []struct {
 		spared     string

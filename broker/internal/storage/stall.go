@@ -50,7 +50,7 @@ type stallWatch struct {
 
 func (w *stallWatch) init(own *Storage) {
 	w.own = own
-	w.wal = stall{length: func() time.Duration { return time.Duration(own.syncAge()) }, limit: syncStallMax}
+	w.wal = stall{length: w.walStalledFor, limit: syncStallMax}
 	if own.cfg.ObjectWAL {
 		w.wal.limit, w.wal.request = putStallMax, []byte{testWALStore}
 	}
@@ -59,6 +59,16 @@ func (w *stallWatch) init(own *Storage) {
 	w.store = stall{
 		length: own.cfg.StoreOutage, limit: putStallMax, request: []byte{testDataStore}, inRack: !own.cfg.ObjectWAL,
 	}
+}
+
+// walStalledFor includes an outage of a separate WAL store: an idle broker writes nothing there, but may be recovering
+// another broker's WAL from it.
+func (w *stallWatch) walStalledFor() time.Duration {
+	length := time.Duration(w.own.syncAge())
+	if store := w.own.cfg.WALStores.Own; w.own.cfg.ObjectWAL && store != nil && store.Outage != nil {
+		length = max(length, store.Outage())
+	}
+	return length
 }
 
 func (w *stallWatch) start() {

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync/atomic"
+	"time"
 
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/metadata"
@@ -23,6 +24,8 @@ var ErrWrongWALStore = errors.New("wrong WAL store")
 // WALStore is an object store that is configured for object WALs.
 type WALStore struct {
 	Store objectstore.Store // with retries
+	// Outage returns for how long the store has not responded to this node, or 0. It may be nil.
+	Outage func() time.Duration
 
 	seen   atomic.Pointer[metadata.UUID] // the id when the marker was last read: nil before, zero without a marker
 	marked metadata.UUID                 // the id that Mark left; only the broker's start uses it
