@@ -205,6 +205,32 @@ func TestPipelinedPacketsTakeEffectInOrder(t *testing.T) {
 	})
 }
 
+func TestARepeatedSubscriptionStillLearnsOfADeletion(t *testing.T) {
+	newRig(t, nil).do(func(u *user) {
+		u.partitionMessages()
+		sub := u.connect(reader)
+		sub.subscribe("a", 0)
+		const publishers = 8
+		for round := range 4 {
+			sub.disconnect()
+			for i := range publishers {
+				u.connect(hello{id: fmt.Sprint(i)}).store(retain, "a", "old")
+			}
+			u.connect(hello{id: fmt.Sprint(round)}).store(retain, "a", "")
+			sub = u.resume(reader)
+			var has string
+			for range publishers + 1 {
+				has = sub.next()
+			}
+			sub.subscribe("a", 0)
+			for packet := sub.next(); strings.HasPrefix(packet, "a="); packet = sub.next() {
+				has = packet
+			}
+			assert.Contains(t, has, "a= q0")
+		}
+	})
+}
+
 func TestASubscriberEndsWithTheStoredValueOfManyPublishers(t *testing.T) {
 	for _, last := range []string{"last", ""} {
 		newRig(t, nil).do(func(u *user) {

@@ -89,11 +89,12 @@ func (r *retainedFeed) nextLoaded(take func(qos byte) bool) (d delivery, more bo
 	return d, more
 }
 
-func (r *retainedFeed) endScans(filters []string) {
+// endScans keeps the corrections of a subscription that is only repeated, because its new scan sends no deletion.
+func (r *retainedFeed) endScans(filters []string, unsubscribed bool) {
 	sorted := slices.Sorted(slices.Values(filters))
 	ends := func(s mqttsession.Scan) bool {
 		_, found := slices.BinarySearch(sorted, s.Filter)
-		return found
+		return found && (unsubscribed || s.Below != mqttsession.OneTopic)
 	}
 	if r.load != nil && ends(r.scans[0]) {
 		r.endLoad()

@@ -76,7 +76,7 @@ func (r *subscribeRequest) matchesAny(topics []string) bool {
 // c.mu is held.
 func (r *subscribeRequest) acknowledge(below int64) {
 	c, f := r.c, &r.c.feed
-	f.retained.endScans(r.scans)
+	f.retained.endScans(r.scans, false)
 	for _, filter := range r.scans {
 		if sub := f.subscriptions[filter]; sub != nil { // a later packet may have removed it
 			f.retained.scans = append(f.retained.scans, mqttsession.Scan{Filter: filter, Below: below})
@@ -239,7 +239,7 @@ func (r *subscribeRequest) add(i int, from []int64) {
 func (r *subscribeRequest) unsubscribe() {
 	f := &r.c.feed
 	f.locked(func() {
-		f.retained.endScans(r.Filters)
+		f.retained.endScans(r.Filters, true)
 		for i, filter := range r.Filters {
 			if f.drop(filter) {
 				r.changes.Unsubscribe = append(r.changes.Unsubscribe, filter)
