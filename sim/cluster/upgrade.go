@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"fmt"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -23,8 +24,9 @@ const (
 
 // upgrade is a run's state for its rolling upgrade.
 type upgrade struct {
-	released bool      // nodes that start from now on support the newest feature level
-	raisedAt host.Time // when the operator saw that level; 0 = not yet
+	released    bool      // nodes that start from now on support the newest feature level
+	raisedAt    host.Time // when the operator saw that level; 0 = not yet
+	lastRefusal error     // of raising it
 }
 
 // drawUpgrade starts one run in four at a lower feature level, and restarts in turn the nodes that hold it there.
@@ -140,7 +142,8 @@ func (r *run) raiseLevel(sc *host.Scope, leader *real.Node) {
 		serving[n] = n.up
 	}
 	members := leader.Controller().Members()
-	if leader.Controller().Upgrade(sc, metadata.LevelNewest) != nil {
+	if err := leader.Controller().Upgrade(sc, metadata.LevelNewest); err != nil {
+		r.lastRefusal = err
 		return
 	}
 	for _, n := range r.nodes {
@@ -166,7 +169,7 @@ func (r *run) upgradeBlocked() bool {
 // upgradeLeft requires the upgrade to succeed in a healed cluster.
 func (r *run) upgradeLeft(s *metadata.State) []string {
 	if r.released && !r.upgradeBlocked() && s.Level() < metadata.LevelNewest {
-		return []string{"the feature level is not raised"}
+		return []string{fmt.Sprint("the feature level is not raised: ", r.lastRefusal)}
 	}
 	return nil
 }

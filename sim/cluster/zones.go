@@ -63,8 +63,8 @@ func (n *node) enterZone() {
 	}
 }
 
-// lastRecoverer reports whether the fleet's one instance has to stay: its zone has just one other broker, which uses a
-// volume, and another zone has a broker too.
+// lastRecoverer reports whether one instance has to stay beyond the minimum: its zone has just one other broker, which
+// uses a volume and has to stay, and another zone has a broker too.
 func (r *run) lastRecoverer() bool {
 	var inZone []*node
 	elsewhere := false
@@ -77,7 +77,15 @@ func (r *run) lastRecoverer() bool {
 			elsewhere = true
 		}
 	}
-	return r.fleetZone() != "" && elsewhere && len(inZone) == 1 && !inZone[0].ObjectWAL && len(r.fleet.Running()) == 1
+	running := r.fleet.Running()
+	if r.fleetZone() == "" || !elsewhere || len(inZone)+len(running) != 2 {
+		return false
+	}
+	if len(inZone) == 0 {
+		n := r.on(running[0].Machine)
+		return r.set.Cluster.Fleet.Min == 1 && n != nil && !n.ObjectWAL
+	}
+	return len(inZone) == 1 && !inZone[0].ObjectWAL
 }
 
 // recoveryWatch checks that a recovery does not wait while a broker in the volume's zone is available.

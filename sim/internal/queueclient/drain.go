@@ -62,7 +62,7 @@ func (c *Client) Drain() error {
 			quietSince = c.now()
 			continue
 		}
-		overdue := c.now()-quietSince > int64(c.quietMax())
+		overdue := c.now()-quietSince > int64(c.quietMax()+clockStepSlack(c.w))
 		due := func(s check.QueueSend) bool { return s.Delay <= int64(shortDelayMax) }
 		if overdue || !slices.ContainsFunc(c.history.Pending(c.now()), due) {
 			err := c.requireEmpty()
@@ -77,6 +77,14 @@ func (c *Client) Drain() error {
 			return err
 		}
 	}
+}
+
+// clockStepSlack is how long a broker's timer may miss the step with which a run corrects clocks that were far off.
+func clockStepSlack(w World) time.Duration {
+	if ahead, behind := w.ClockError(0); ahead+behind > drainQuiet/2 {
+		return time.Minute
+	}
+	return 0
 }
 
 // count returns how many messages of a queue are visible or in flight.
