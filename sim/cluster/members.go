@@ -63,6 +63,23 @@ func (r *run) goOnExpelling(id uint64) {
 	r.w.After(expelAgain, func() { r.goOnExpelling(id) })
 }
 
+// removeReplaced removes the members whose nodes have new disks, as an operator does when they block an upgrade. One
+// that was still joining when it lost its disks was not listed then.
+func removeReplaced(r *run, members []api.Member) {
+	for _, m := range members {
+		replaced := slices.ContainsFunc(r.nodes, func(n *node) bool {
+			if n.ID != m.Node || !n.Controller || n.up == nil {
+				return false
+			}
+			current := n.up.Controller().Status().Self.ID
+			return current != 0 && current != m.ID
+		})
+		if replaced && !slices.Contains(r.outgoing, m.ID) {
+			r.expel(m.ID)
+		}
+	}
+}
+
 // drawBlanks draws a machine that dies and comes back with its name and without its own disks, as another one does that
 // a fleet puts in its place. WALs lie on volumes that outlive machines. The controllers have to go on without it.
 func drawBlanks(rng *rand.Rand, s *workload.Settings) {

@@ -130,6 +130,9 @@ func (r *run) tryUpgrade() {
 	for _, name := range r.leading() {
 		leader := r.named(name)
 		up := leader.up
+		if r.calm {
+			removeReplaced(r, up.Controller().Members())
+		}
 		leader.m.Host().Go(nil, "operator.upgrade", func(sc *host.Scope) { r.raiseLevel(sc, up) })
 	}
 	r.w.After(upgradeRetry, r.tryUpgrade)
