@@ -3,6 +3,7 @@ package stream
 import (
 	"cmp"
 	"errors"
+	"math"
 	"slices"
 	"sort"
 	"time"
@@ -207,6 +208,9 @@ func (e *Engine) checkpoints(sc *host.Scope, p *plan) error {
 func (e *Engine) complete(sc *host.Scope, pt *part, hold *slabRun) (bool, error) {
 	n := len(pt.entries)
 	err := e.checkpoint(sc, pt, hold)
+	if lost(err) && pt.r.dischargeTrimmed(e) {
+		return false, nil
+	}
 	if lost(err) {
 		probe.Hit(probe.StreamPartCut)
 		if pt.cutAt(e, pt.r); n > 0 && len(pt.entries) == 0 {
@@ -226,6 +230,27 @@ func (e *Engine) complete(sc *host.Scope, pt *part, hold *slabRun) (bool, error)
 		return false, nil
 	}
 	return err == nil, err
+}
+
+// dischargeTrimmed reports whether a later leader has trimmed all of r and committed a checkpoint of its own. Metadata
+// has then dropped r and its checkpoint, so r needs no upload.
+func (r *rangeLog) dischargeTrimmed(e *Engine) bool {
+	newest, err := e.cat.Checkpoint(r.st.id, math.MaxInt64)
+	if err != nil || newest.Epoch <= r.epoch {
+		return false
+	}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if !r.closed || r.end > newest.LogStart || r.durable != r.end || r.hole != nil || r.st.gone {
+		return false
+	}
+	probe.Hit(probe.StreamRangeBelowStart)
+	r.st.logStart = max(r.st.logStart, newest.LogStart)
+	r.checkpointWanted = 0
+	e.discharge(r, r.end)
+	e.dischargeState(r)
+	e.recount()
+	return true
 }
 
 // lost tells whether err says that bytes are gone for good, so that asking again does not help.

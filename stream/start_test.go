@@ -8,6 +8,7 @@ import (
 
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/sim"
+	"github.com/weirmq/weir/stream"
 	"github.com/weirmq/weir/wal"
 )
 
@@ -103,4 +104,41 @@ func TestARangeBelowTheLogStartOffsetIsOwedByNobody(t *testing.T) {
 		require.NoError(r, r.verify(sc))
 		return r.stop(sc)
 	})
+}
+
+// A recoverer is not told when the next leader trims the stream. It only finds that its range's checkpoint is gone.
+func TestARangeThatTheNextLeaderTrimmedIsNotReportedLost(t *testing.T) {
+	for name, tc := range map[string]struct {
+		retained     int64 // records of the range at or above the log start offset
+		checkpointed bool  // the next leader has committed a checkpoint
+		want         error
+	}{
+		"trimmed":             {checkpointed: true},
+		"one record retained": {retained: 1, checkpointed: true, want: stream.ErrRefused},
+		"no later checkpoint": {want: stream.ErrRefused},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newRig(t, sim.Config{Seed: 35}, 1)
+			r.cfg.UploadAge = 1 << 50
+			r.do(func(h host.Host, sc *host.Scope) error {
+				require.NoError(r, r.boot(h, sc))
+				require.NoError(r, r.append(sc, r.streams[0], 6000, true))
+				require.NoError(r, r.e.Flush(sc))
+				return r.append(sc, r.streams[0], 6000, true)
+			})
+			r.m.KillWith(sim.KeepUnsynced)
+			end := r.streams[0].next
+			r.streams = nil // another broker leads it
+			r.do(func(h host.Host, sc *host.Scope) error {
+				require.NoError(r, r.boot(h, sc))
+				st := r.cat.streams[1]
+				st.logStart = end - tc.retained
+				st.ranges = []*mRange{{epoch: st.last().epoch + 1, start: end, end: end, committed: end,
+					checkpoint: mRef{start: end}, hasCheckpoint: tc.checkpointed}}
+				require.ErrorIs(r, r.e.Flush(sc), tc.want)
+				require.Equal(r, tc.want == nil, r.log.Trimmed() == r.log.Durable(), "whether the WAL is trimmed")
+				return nil
+			})
+		})
+	}
 }
