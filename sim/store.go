@@ -30,6 +30,8 @@ type object struct {
 	size    int64     // bytes; of the last content if it was deleted
 	changed host.Time // when it came or went
 
+	erasures int // calls of EraseObject
+
 	sums map[extent]uint64 // checksums of what was read of bytes
 }
 
@@ -150,6 +152,23 @@ func (w *World) PutObject(key string, bytes []byte) { w.put(key, slices.Clone(by
 
 // DeleteObject removes an object from outside the world.
 func (w *World) DeleteObject(key string) { w.remove(key) }
+
+// EraseObject is a permanent World.DeleteObject: no stale read returns the object, and no delayed request that was
+// sent earlier recreates it.
+func EraseObject(w *World, key string) {
+	w.remove(key)
+	if o := w.store.objects[key]; o != nil {
+		o.ghost = nil
+		o.erasures++
+	}
+}
+
+func (s *storeState) erasures(key string) int {
+	if o := s.objects[key]; o != nil {
+		return o.erasures
+	}
+	return 0
+}
 
 // FlipObject inverts the bits of mask in the byte at off of an object and reports whether there is such
 // a byte.

@@ -146,6 +146,27 @@ func TestStoreFaultsDoWhatTheySay(t *testing.T) {
 	}
 }
 
+func TestAnErasedObjectDoesNotComeBack(t *testing.T) {
+	w := newWorld(t, sim.Config{Seed: 1})
+	w.PutObject("old", oldObject)
+	must(t, w.Do(w.Machine("a"), func(h host.Host, sc *host.Scope) error {
+		v := storeCaller{w, w.Store(h), sc, h}
+		w.Inject(fault.Step{Target: sim.StoreNode, Kind: fault.StoreLate})
+		if err := v.put("old"); !errors.Is(err, sim.ErrNoAnswer) {
+			t.Errorf("the delayed put: %v", err)
+		}
+		sim.EraseObject(w, "old")
+		w.Inject(fault.Step{Target: sim.StoreNode, Kind: fault.GhostGet})
+		if _, err := v.get(0, 1); !errors.Is(err, objectstore.ErrNotFound) {
+			t.Errorf("the stale read: %v", err)
+		}
+		return h.Sleep(sc, 10*time.Minute)
+	}))
+	if keys := w.Objects(); len(keys) > 0 {
+		t.Errorf("the delayed put created %v", keys)
+	}
+}
+
 func absent(w *sim.World) bool { return !present(w) }
 
 func present(w *sim.World) bool {

@@ -108,7 +108,12 @@ func (r *request) send() {
 		if s := r.strike(fault.StoreLate); s != nil {
 			late := lasts(s, time.Second, w.cfg.Store.LateMax)
 			w.fire(&w.store.target, s)
-			w.After(travel+late, func() { _ = r.effect() })
+			erasures := w.store.erasures(r.key)
+			w.After(travel+late, func() {
+				if w.store.erasures(r.key) == erasures {
+					_ = r.effect()
+				}
+			})
 			w.After(travel+back, func() { r.answer(fmt.Errorf("%w: connection reset", ErrNoAnswer)) })
 			return
 		}

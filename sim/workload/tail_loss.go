@@ -112,12 +112,13 @@ func (c *Crowd) KillAndLoseRingTail(m *sim.Machine, v *sim.Volume, path string, 
 	c.spoilt(fmt.Sprintf("the end of %s was zeroed from position %d", path, from))
 }
 
-// LoseObjectTail deletes the objects of a WAL from a position on.
+// LoseObjectTail deletes the objects of a WAL from a position on. If the first one came back, recovery would have no
+// evidence of the others.
 func (c *Crowd) LoseObjectTail(id metadata.UUID, from uint64) {
 	for _, key := range c.w.Objects() {
 		of, sequence, ok := objectwal.ParseKey(key)
 		if ok && of == wal.UUID(id) && uint64(objectwal.Position(sequence)) >= from {
-			c.w.DeleteObject(key)
+			sim.EraseObject(c.w, key)
 		}
 	}
 	c.spoilt(fmt.Sprintf("the objects of WAL %s were deleted from position %d", id, from))
