@@ -151,10 +151,12 @@ func (c *wireClient) connect(sc *host.Scope, req kmsg.Request) error {
 	}
 }
 
+const clusterDialTimeout = host.Time(time.Second)
+
 // dial dials the node of the line once.
 func (c *wireClient) dial(sc *host.Scope) error {
 	if c.guide != nil { // another node may well be there
-		child, cancel := sc.Child(c.h.Now() + host.Time(time.Second))
+		child, cancel := sc.Child(c.h.Now() + clusterDialTimeout)
 		defer cancel()
 		sc = child
 	}

@@ -254,6 +254,8 @@ func (g *consumerGroupRun) converge(h host.Host, sc *host.Scope) error {
 		m.heard = false
 		h.Go(sc, "client.consumer", func(sc *host.Scope) {
 			a, rng := g.c.newActor(h, m.client.ID), stream(m.client.Pick, "converge", m.client.ID)
+			// A shorter timeout could expire just as the dials reach the only live broker, on every attempt.
+			a.wire.timeout = max(a.wire.timeout, host.Time(len(g.c.lead))*clusterDialTimeout)
 			for !done && h.Sleep(sc, consumerInterval/3) == nil {
 				m.poll(a, sc, rng, false)
 			}
