@@ -62,7 +62,7 @@ func (c *Client) Drain() error {
 			quietSince = c.now()
 			continue
 		}
-		overdue := c.now()-quietSince > int64(c.quietMax()+clockStepSlack(c.w))
+		overdue := c.now()-quietSince > int64(c.quietMax()+clockStepSlack(c.w, c.quietMax()))
 		due := func(s check.QueueSend) bool { return s.Delay <= int64(shortDelayMax) }
 		if overdue || !slices.ContainsFunc(c.history.Pending(c.now()), due) {
 			err := c.requireEmpty()
@@ -80,8 +80,10 @@ func (c *Client) Drain() error {
 }
 
 // clockStepSlack is how long a broker's timer may miss the step with which a run corrects clocks that were far off.
-func clockStepSlack(w World) time.Duration {
-	if ahead, behind := w.ClockError(0); ahead+behind > drainQuiet/2 {
+// A step that lies further back than that and the quiet period excuses nothing.
+func clockStepSlack(w World, quiet time.Duration) time.Duration {
+	since := w.Now() - int64(time.Minute+quiet)
+	if ahead, behind := w.ClockError(since); ahead+behind > drainQuiet/2 {
 		return time.Minute
 	}
 	return 0
