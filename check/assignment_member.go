@@ -63,7 +63,8 @@ func (m *memberView) advance(c *MemberCall) {
 	}
 	m.retry = 0
 	if c.NewEpoch != m.epoch {
-		if !m.uncertain {
+		// A join is retried with epoch 0, and the member may have expired before it.
+		if !m.uncertain && c.Request != MemberJoin {
 			m.retry = m.epoch
 		}
 		m.epoch, m.previous = c.NewEpoch, m.epoch

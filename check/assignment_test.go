@@ -108,6 +108,8 @@ func TestMemberEpochs(t *testing.T) {
 		calls
 		want ViolationKind
 	}{
+		"fenced after it expired and joined again": {calls{a(110, MemberHeartbeat, 2).refused(25),
+			memberCall(112, "a", MemberJoin, 0, nil).given(4, clicks(0)), a(114, MemberHeartbeat, 2).refused(110)}, ""},
 		"goes back":             {calls{a(10, MemberHeartbeat, 2).given(1, nil)}, EpochRegressed},
 		"new member is behind":  {calls{memberCall(10, "b", MemberJoin, 0, nil).given(1, nil)}, EpochRegressed},
 		"forgotten":             {calls{a(10, MemberHeartbeat, 2).refused(25)}, MemberLost},
