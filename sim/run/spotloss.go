@@ -79,7 +79,7 @@ func FindSpotLoss() (*SpotLoss, error) {
 		switch loss := recordSpotLoss(c); {
 		case loss.Failed != nil, loss.clarity() == undisturbedFailover:
 			return loss, nil
-		case loss.clarity() > best.clarity():
+		case loss.clearerThan(best):
 			best = loss
 		}
 	}
@@ -110,6 +110,23 @@ func (l *SpotLoss) clarity() spotClarity {
 		return disturbedFailover
 	}
 	return undisturbedFailover
+}
+
+// clearerThan breaks ties by the number of unrelated events, never by how fast the recovery was.
+func (l *SpotLoss) clearerThan(other *SpotLoss) bool {
+	if l.clarity() != other.clarity() {
+		return l.clarity() > other.clarity()
+	}
+	return l.unrelatedEvents() < other.unrelatedEvents()
+}
+
+func (l *SpotLoss) unrelatedEvents() (n int) {
+	for _, m := range l.Events {
+		if m.Kind == spotOther {
+			n++
+		}
+	}
+	return n
 }
 
 // hasInOrder reports whether the events include these kinds, in this order.
@@ -151,6 +168,11 @@ func noise(s *workload.Settings, notice *workload.Strike) int {
 	from, to := notice.At-2*s.Cluster.Lease, notice.At+2*s.Cluster.Lease
 	for _, strike := range s.Cluster.Strikes {
 		if strike.At < to && strike.At+strike.Grace+strike.Back > from {
+			n += nodeEvent
+		}
+	}
+	for _, aim := range s.Aims {
+		if aim.At < to { // it fires whenever its window next opens
 			n += nodeEvent
 		}
 	}

@@ -35,3 +35,16 @@ func TestAPauseThatBeganBeforeTheTimelineIsListed(t *testing.T) {
 	require.Equal(t, loss.From, loss.Events[0].At)
 	require.Contains(t, loss.Events[0].Text, "on n2 since -1.000 s")
 }
+
+func TestAimedFaultsAreListedAndMakeATimelineLessClear(t *testing.T) {
+	crash := workload.Aim{Window: "forward.appended", Fault: workload.AimCrash}
+	hits := []workload.AimHit{
+		{At: at(1), Machine: "n1", Aim: crash}, {At: at(11), Machine: "n2", Aim: crash}, {At: at(12), Machine: "n3", Aim: crash},
+	}
+	once, twice := &SpotLoss{From: -0.5, To: 3}, &SpotLoss{From: -0.5, To: 3}
+	once.addAimedFaults(hits[:2], at(10))
+	twice.addAimedFaults(hits, at(10))
+	require.Equal(t, []Mark{{1, spotOther, "unrelated, on n2: crash inside the window forward.appended"}}, once.Events)
+	require.True(t, once.clearerThan(twice))
+	require.False(t, twice.clearerThan(once))
+}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/weirmq/weir/check"
 	"github.com/weirmq/weir/host"
@@ -17,17 +18,21 @@ import (
 // clusterView is what the metadata says, at one time, about the partitions and about the broker that will be lost.
 type clusterView struct {
 	at       host.Time
-	leaders  []string // by partition; "" = none
+	leaders  []string         // by partition; "" = none
+	epochs   map[string]int64 // by broker
 	broker   metadata.Broker
 	wals     int    // the broker's WALs that are not released
 	takeover string // the other broker that holds one of them
 }
 
 func viewOf(at host.Time, s *metadata.State, node string) clusterView {
-	v := clusterView{at: at}
+	v := clusterView{at: at, epochs: map[string]int64{}}
 	names := map[int32]string{}
 	for _, b := range s.Brokers() {
-		if names[b.ID], _, _ = strings.Cut(b.Address, ":"); names[b.ID] == node {
+		name, _, _ := strings.Cut(b.Address, ":")
+		names[b.ID] = name
+		v.epochs[name] = b.Epoch
+		if name == node {
 			v.broker = b
 		}
 	}
@@ -67,6 +72,7 @@ func recordSpotLoss(c spotCandidate) *SpotLoss {
 			loss.Brokers, loss.Grace = brokers(&r.Settings), r.Strikes[i].Strike.Grace.Seconds()
 			loss.describe(r.Strikes[i].At, views, lives, r.History.Ops)
 			loss.addOtherStrikes(r.Strikes, i)
+			loss.addAimedFaults(r.Aimed, r.Strikes[i].At)
 		}
 	}})
 	loss.Hash, loss.Replay, loss.Records = r.Hash, r.Replay(), r.Counts.AckedRecords
@@ -117,13 +123,26 @@ func (l *SpotLoss) describe(notice host.Time, views []clusterView, lives []Life,
 func (l *SpotLoss) addOtherStrikes(strikes []workload.Struck, notice int) {
 	for i := range strikes {
 		s := &strikes[i]
-		switch at := s.At.Sub(strikes[notice].At).Seconds(); {
-		case i == notice || at >= l.To:
-		case at > l.From:
-			l.event(at, spotOther, "unrelated, on %s: %s", s.Node, describeStrike(&s.Strike))
-		case at+(s.Strike.Grace+s.Strike.Back).Seconds() > l.From:
-			l.event(l.From, spotOther, "unrelated, on %s since %.3f s: %s", s.Node, at, describeStrike(&s.Strike))
+		if i != notice {
+			l.addUnrelated(s.At.Sub(strikes[notice].At), s.Strike.Grace+s.Strike.Back, s.Node, describeStrike(&s.Strike))
 		}
+	}
+}
+
+// addAimedFaults does the same for the faults that were aimed at protocol windows.
+func (l *SpotLoss) addAimedFaults(hits []workload.AimHit, notice host.Time) {
+	for _, hit := range hits {
+		l.addUnrelated(hit.At.Sub(notice), hit.Aim.For, hit.Machine, describeAim(hit.Aim))
+	}
+}
+
+func (l *SpotLoss) addUnrelated(sinceNotice, duration time.Duration, node, text string) {
+	switch at := sinceNotice.Seconds(); {
+	case at >= l.To:
+	case at > l.From:
+		l.event(at, spotOther, "unrelated, on %s: %s", node, text)
+	case at+duration.Seconds() > l.From:
+		l.event(l.From, spotOther, "unrelated, on %s since %.3f s: %s", node, at, text)
 	}
 	l.sortEvents()
 }
@@ -174,6 +193,7 @@ func (l *SpotLoss) handOver(p *SpotPartition) float64 {
 }
 
 // leaderSpans returns who led a partition. A span ends when its machine dies, although the metadata learns that later.
+// A broker that keeps the partition through a restart begins a new span with its new epoch.
 func leaderSpans(partition int, views []clusterView, lives []Life, since func(host.Time) float64) []LeaderSpan {
 	leader := func(v clusterView) string {
 		if partition >= len(v.leaders) { // the topic does not exist yet
@@ -181,7 +201,9 @@ func leaderSpans(partition int, views []clusterView, lives []Life, since func(ho
 		}
 		return v.leaders[partition]
 	}
-	changes := slices.CompactFunc(slices.Clone(views), func(a, b clusterView) bool { return leader(a) == leader(b) })
+	changes := slices.CompactFunc(slices.Clone(views), func(a, b clusterView) bool {
+		return leader(a) == leader(b) && a.epochs[leader(a)] == b.epochs[leader(b)]
+	})
 	var spans []LeaderSpan
 	for i, v := range changes {
 		end := views[len(views)-1].at

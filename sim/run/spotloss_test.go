@@ -61,3 +61,12 @@ func TestSpotLossEvents(t *testing.T) {
 	silent.describe(at(10), views, lives, ops[1:])
 	require.False(t, silent.hasInOrder(spotResumed))
 }
+
+func TestARestartedLeaderLeadsAgainFromItsNewEpoch(t *testing.T) {
+	view := func(s float64, epoch int64) clusterView {
+		return clusterView{at: at(s), leaders: []string{"n1"}, epochs: map[string]int64{"n1": epoch}}
+	}
+	views := []clusterView{view(1, 1), view(4.5, 1), view(5, 2), view(9, 2)}
+	lives := []Life{{at(0), "n1", true}, {at(3), "n1", false}, {at(4), "n1", true}}
+	require.Equal(t, []LeaderSpan{{"n1", 1, 3}, {"n1", 5, 9}}, leaderSpans(0, views, lives, seconds))
+}

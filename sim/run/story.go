@@ -48,11 +48,7 @@ func Tell(r *workload.Result, lives []Life) Story {
 		s.Lines = append(s.Lines, Line{At: x.At, Node: x.Node, Event: describeStrike(&x.Strike)})
 	}
 	for _, hit := range r.Aimed {
-		event := fmt.Sprintf("%s inside the window %s", hit.Aim.Fault, hit.Aim.Window)
-		if hit.Aim.For > 0 {
-			event += " for " + hit.Aim.For.String()
-		}
-		s.Lines = append(s.Lines, Line{At: hit.At, Node: hit.Machine, Event: event})
+		s.Lines = append(s.Lines, Line{At: hit.At, Node: hit.Machine, Event: describeAim(hit.Aim)})
 	}
 	for _, l := range lives {
 		if !weirRuns(r, l.Machine) {
@@ -234,4 +230,12 @@ func wrap(text string, width int) []string {
 		text = strings.TrimLeft(text[at:], " ")
 	}
 	return append(lines, text)
+}
+
+func describeAim(aim workload.Aim) string {
+	text := fmt.Sprintf("%s inside the window %s", aim.Fault, aim.Window)
+	if aim.For > 0 {
+		text += " for " + aim.For.String()
+	}
+	return text
 }
