@@ -112,10 +112,19 @@ func (p *probeRequest) try(c *brokerConn, key kmsg.Key) {
 			d.Applied = p.isCommitted(d.Topic, p.offset)
 		}
 	}
-	if p.scratch && p.deleteScratchTopic() && key != kmsg.DeleteTopics && len(decisions) > 0 {
-		decisions[0].Applied = true
+	if p.scratch && p.deleteScratchTopic() && key != kmsg.DeleteTopics {
+		markApplied(decisions, key.Name()+p.variant)
 	}
 	p.history.Decisions = append(p.history.Decisions, decisions...)
+}
+
+// markApplied records that a request took effect. Its response may also show decisions about other APIs, which did not.
+func markApplied(decisions []check.Decision, api string) {
+	for i := range decisions {
+		if decisions[i].API == api {
+			decisions[i].Applied = true
+		}
+	}
 }
 
 func (p *probeRequest) isCommitted(topic string, offset int64) bool {
