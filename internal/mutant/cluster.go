@@ -14,7 +14,7 @@ var inCluster = []ID{
 	LostLeaseExits, SharedStallFenced, LowestFlagWins, SettingsAreFinal,
 	HeartbeatsStop, IsolatedKeepsClients, LinkNotRelayed, LapseDisconnects, DeadBrokerUnreachable,
 	DeadRelayKept, IsolationNeverEnds, LeaderDisowns, StorelessKeepsLease, UnreachableKeepsLease,
-	DNSNoFallback, DNSNeverRefreshed, RecovererOutOfZone, ForgottenNotFenced, DeadBrokerKept,
+	DNSNoFallback, DNSNeverRefreshed, RecovererOutOfZone, ObjectWALStaysInZone, ForgottenNotFenced, DeadBrokerKept,
 	HardStateUnsaved, VoteUnsaved, VoteNotRecovered, AppendAckedUnsynced,
 }
 

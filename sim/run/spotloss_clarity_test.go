@@ -39,7 +39,9 @@ func TestAPauseThatBeganBeforeTheTimelineIsListed(t *testing.T) {
 func TestAimedFaultsAreListedAndMakeATimelineLessClear(t *testing.T) {
 	crash := workload.Aim{Window: "forward.appended", Fault: workload.AimCrash}
 	hits := []workload.AimHit{
-		{At: at(1), Machine: "n1", Aim: crash}, {At: at(11), Machine: "n2", Aim: crash}, {At: at(12), Machine: "n3", Aim: crash},
+		{At: at(1), Machine: "n1", Aim: crash},
+		{At: at(11), Machine: "n2", Aim: crash},
+		{At: at(12), Machine: "n3", Aim: crash},
 	}
 	once, twice := &SpotLoss{From: -0.5, To: 3}, &SpotLoss{From: -0.5, To: 3}
 	once.addAimedFaults(hits[:2], at(10))

@@ -55,7 +55,7 @@ var featureClaims = []claim{{
 	faults:  []faultClass{crashes, store},
 	mutants: []mutant.ID{mutant.RestoreTrimsLog, mutant.RestoreLosesOffsets},
 }, {
-	ID: "lost-objects", Title: "A lost object is reported, then restored or given up", Checker: "Loss monitor",
+	ID: "lost-objects", Title: "Lost objects are reported and resolved", Checker: "Loss monitor",
 	Method: "Objects are deleted from the bucket. Each must be reported, no other may be, and consumers must reach the " +
 		"end once it is back or its loss is accepted.",
 	Checkers: []string{"online:FalseLoss", "liveness:HiddenLoss", "liveness:LossStays"},
@@ -71,7 +71,7 @@ var featureClaims = []claim{{
 	faults:  []faultClass{crashes, store, pauses},
 	mutants: []mutant.ID{mutant.JournalAfterApply, mutant.JournalIgnoresRival},
 }, {
-	ID: "upgrade", Title: "A feature level rises only with every node's support", Checker: "Upgrade monitor",
+	ID: "upgrade", Title: "Feature upgrades wait for every node", Checker: "Upgrade monitor",
 	Method: "Nodes restart in turn under load, also beside the autoscaler, while an operator keeps asking for the " +
 		"upgrade. It must be refused while an older node takes part, and succeed afterwards.",
 	Checkers: []string{"online:Upgrade"},
@@ -113,7 +113,7 @@ var featureClaims = []claim{{
 	faults:  []faultClass{crashes, network, pauses},
 	mutants: []mutant.ID{mutant.ShareAckBeforeDurable},
 }, {
-	ID: "queues", Title: "A queue keeps confirmed messages until their deletion", Checker: "Message ledger",
+	ID: "queues", Title: "Queues keep confirmed messages", Checker: "Message ledger",
 	Method: "SQS and MNS clients use any broker. A confirmed message must be delivered, dead-lettered or expired, and " +
 		"never come early, within another's lease, out of FIFO order or after its deletion.",
 	Checkers: []string{
@@ -124,7 +124,7 @@ var featureClaims = []claim{{
 	faults:  []faultClass{crashes, network, pauses, clocks},
 	mutants: []mutant.ID{mutant.QueueLeaseUnstored},
 }, {
-	ID: "mqtt", Title: "An MQTT session gets every message, once at QoS 2", Checker: "Session ledger",
+	ID: "mqtt", Title: "MQTT delivers every message, once at QoS 2", Checker: "Session ledger",
 	Method: "An acknowledged message must reach the log and every session that had subscribed, in order. " +
 		"Retained values must be current, and each will needs a cause.",
 	Checkers: []string{
@@ -151,6 +151,20 @@ var featureClaims = []claim{{
 	checked:  work(queueclient.WorkGroupFiltered, queueclient.WorkGroupDelayed, queueclient.WorkGroupDeadLetters),
 	faults:   []faultClass{crashes, network, pauses, clocks},
 	mutants:  []mutant.ID{mutant.GroupFilterIgnored},
+}, {
+	ID: "remoting", Title: "Remoting consumers skip no message", Checker: "Message ledger",
+	Method:   "Pulls must return every stored message, commits must last, and a lock must have one holder.",
+	Checkers: []string{"online:Interop"},
+	Unit:     "messages", checked: work(interop.WorkPulled),
+	faults:  []faultClass{crashes, network, pauses},
+	mutants: []mutant.ID{mutant.RemotingPullSkips, mutant.RemotingCommitLost, mutant.RemotingLockShared},
+}, {
+	ID: "half-messages", Title: "RocketMQ delivers only committed messages", Checker: "Transaction ledger",
+	Method:   "A queue must get each message whose commit was confirmed, and none before a commit or after a rollback.",
+	Checkers: []string{"online:Answer"},
+	Unit:     "messages", checked: work(queueclient.WorkHalvesEnded),
+	faults:  []faultClass{crashes, network, pauses},
+	mutants: []mutant.ID{mutant.HalfEndsTwice, mutant.RemotingAlwaysCommits},
 }, {
 	ID: "sessions", Title: "A fetch session omits no change", Checker: "Session model",
 	Method: "An incremental response must have every partition with new records, a new watermark or an error. " +
@@ -188,15 +202,21 @@ var featureClaims = []claim{{
 	faults:  []faultClass{crashes, network, pauses},
 	mutants: []mutant.ID{mutant.OldPasswordCached, mutant.ACLIndexStale, mutant.QuotaNotShared},
 }, {
-	ID: "tenants", Title: "Tenants see only their own data, in every protocol", Checker: "Tenant checker",
+	ID: "tenants", Title: "Tenants see only their own Kafka data", Checker: "Tenant checker",
 	Method: "Two tenants use the same names. Each name, record and offset that one is shown must be its own, the " +
-		"other's topic ids must be unknown to it, and its partitions must stay within its limit. " +
-		"Over the other protocols too, a tenant must read its own messages and no others.",
-	Checkers: []string{"history:NotConfined", "history:LimitExceeded", "online:Interop"},
+		"other's topic ids must be unknown to it, and its partitions must stay within its limit.",
+	Checkers: []string{"history:NotConfined", "history:LimitExceeded"},
 	Unit:     "names and records",
-	checked:  work(check.WorkTenantNames, check.WorkTenantData, check.WorkTenantRefused, interop.WorkTenants),
+	checked:  work(check.WorkTenantNames, check.WorkTenantData, check.WorkTenantRefused),
 	faults:   []faultClass{crashes, network, pauses},
 	mutants:  []mutant.ID{mutant.TenantNotConfined},
+}, {
+	ID: "tenant-protocols", Title: "Tenants are separate in every protocol", Checker: "Message ledger",
+	Method:   "Two tenants use the same names. Over each protocol, a tenant must read its own messages and no others.",
+	Checkers: []string{"online:Interop"},
+	Unit:     "messages", checked: work(interop.WorkTenants),
+	faults:  []faultClass{crashes, network, pauses},
+	mutants: []mutant.ID{mutant.MQTTTenantsShareHub},
 }, {
 	ID: "metering", Title: "Tenants are never overcharged", Checker: "Usage checker",
 	Method: "Clients count their own requests, bytes and connection time. No broker epoch may charge more, and one " +
@@ -222,7 +242,7 @@ var featureClaims = []claim{{
 	faults:  []faultClass{network},
 	mutants: []mutant.ID{mutant.IsolatedKeepsClients, mutant.LinkNotRelayed},
 }, {
-	ID: "delivery", Title: "Held AMQP messages have one consumer, and return in order", Checker: "Rival consumers",
+	ID: "delivery", Title: "AMQP delivery is exclusive, ordered and fair", Checker: "Rival consumers",
 	Method: "A rival gets a channel's messages only once it has ended. Priorities must hold. " +
 		"Without faults, idle workers must share a burst, and limits must hold.",
 	Checkers: []string{"history:QueueTwoHolders", "online:Answer", "online:Unserved"},
@@ -232,11 +252,25 @@ var featureClaims = []claim{{
 	faults:  []faultClass{crashes, network, pauses},
 	mutants: []mutant.ID{mutant.HoldsForgotten, mutant.FirstConsumerTakesAll},
 }, {
-	ID: "zones", Title: "Zone routing and zone loss keep clients served", Checker: "Service monitor, final log",
-	Method: "Routed Kafka clients are checked like all others. When one of three zones with object WALs is lost, " +
-		"the others must serve again.",
+	ID: "zones", Title: "Zone routing keeps clients served", Checker: "Service monitor, final log",
+	Method:   "Routed Kafka clients are checked like all others, while entries and relay objects fail.",
 	Checkers: []string{"liveness:Service", "liveness:Health", "history:Lost", "online:ResidentLost", "online:Answer"},
-	Unit:     "responses and zone losses", checked: work(workload.WorkTunneled, workload.WorkZonesLost),
+	Unit:     "responses", checked: work(workload.WorkTunneled),
 	faults:  []faultClass{crashes, network, store},
 	mutants: []mutant.ID{mutant.TunnelReorders, mutant.RelayNotResent}, ofClusters: true,
+}, {
+	ID: "locality", Title: "Routed records stay in their zone", Checker: "Link monitor",
+	Method:   "Brokers may send a record between zones only after a move or a fault, and must then stop again.",
+	Checkers: []string{"online:ZoneLocal", "liveness:ZoneLocal"},
+	Unit:     "periods", checked: work(workload.WorkLocalPeriods),
+	faults:  []faultClass{crashes, network, store},
+	mutants: []mutant.ID{mutant.FetchesSentDirectly}, ofClusters: true,
+}, {
+	ID: "zone-loss", Title: "Clients are served after a zone is lost", Checker: "Service monitor",
+	Method: "When one of three zones with object WALs is lost, the others must serve again " +
+		"and skip no acknowledged Kafka record.",
+	Checkers: []string{"liveness:Service", "liveness:Health", "online:ResidentLost"},
+	Unit:     "zone losses", checked: work(workload.WorkZonesLost),
+	faults:  []faultClass{crashes, network},
+	mutants: []mutant.ID{mutant.ObjectWALStaysInZone}, ofClusters: true,
 }}

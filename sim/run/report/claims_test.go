@@ -14,6 +14,7 @@ import (
 	"github.com/weirmq/weir/check"
 	"github.com/weirmq/weir/fault"
 	"github.com/weirmq/weir/internal/mutant"
+	"github.com/weirmq/weir/sim/internal/interop"
 	"github.com/weirmq/weir/sim/run"
 	"github.com/weirmq/weir/sim/workload"
 )
@@ -78,7 +79,7 @@ func passing() *Evidence {
 			{Fault: "O1.throttle", Count: 20}, {Fault: "P7.buggify", Count: 1000}, {Fault: "D9.slow"},
 		},
 	}
-	work := append(workload.RequiredWork(true), workload.WorkEmptyStarts, workload.WorkObjectsPutBack)
+	work := append(workload.RequiredWork(true), workload.WorkEmptyStarts, workload.WorkObjectsPutBack, interop.WorkTenants)
 	for _, name := range work {
 		seed.Work.Add(name, 1)
 	}
@@ -124,10 +125,10 @@ func summaryRow(t *testing.T, page, id string) string {
 func TestCellsAreCountedFromTheSeeds(t *testing.T) {
 	page := renderPage(t, passing())
 	for id, want := range map[string]string{
-		"durable":    "2,400 records checked 10 in 2 seeds crashes, disk ack-before-sync by liveness:Rest",
-		"corruption": "1 corrupted runs checked 9 in 1 seed corruption",
-		"spot":       "4 terminations checked 7 in 1 seed notices, reclaims, crashes notice-ignored",
-		"scale-in":   "2 scale-ins checked 8 in 1 seed fleet API, reclaims, crashes",
+		"durable":    "2,400 records 10 in 2 seeds crashes, disk ack-before-sync by liveness:Rest",
+		"corruption": "1 corrupted runs 9 in 1 seed corruption",
+		"spot":       "4 terminations 7 in 1 seed notices, reclaims, crashes notice-ignored",
+		"scale-in":   "2 scale-ins 8 in 1 seed fleet API, reclaims, crashes",
 	} {
 		require.Contains(t, summaryRow(t, page, id), want)
 	}
@@ -145,7 +146,7 @@ var verdictCases = []struct {
 	verdict    string
 	claim, row string // a claim, and a pattern for its row
 }{
-	{"complete", func(*Evidence) {}, "PASS: All 40 claims held in 2 standalone and 1 cluster runs", "moves", "^pass"},
+	{"complete", func(*Evidence) {}, "PASS: All 45 claims held in 2 standalone and 1 cluster runs", "moves", "^pass"},
 	{"failed seed", func(e *Evidence) { e.Sweep.Failed = []run.Brief{{Oracle: "history:Duplicated"}} },
 		"FAIL: Failed seeds: 1.", "idempotent", "^fail .* history:Duplicated violated in 1 seed"},
 	{"failed standalone seed", func(e *Evidence) { e.Sweep.Failed = []run.Brief{{Oracle: "history:Lost"}} },
@@ -166,9 +167,9 @@ var verdictCases = []struct {
 	{"contradicted model", func(e *Evidence) { e.Models = &run.ModelsFile{Wrong: 2} },
 		"FAIL: Contradicted model claims: 2.", "moves", "^pass"},
 	{"no move", func(e *Evidence) { e.ClusterSeeds[0].Cluster.Moves = 0 },
-		"INCOMPLETE: Claims that lack evidence: 1 of 40.", "moves", "^incomplete .* nothing checked no evidence"},
+		"INCOMPLETE: Claims that lack evidence: 1 of 45.", "moves", "^incomplete .* nothing checked no evidence"},
 	{"no fault", func(e *Evidence) { e.Seeds[1].Fired = nil },
-		"INCOMPLETE", "corruption", "^incomplete .* 1 corrupted runs checked no evidence"},
+		"INCOMPLETE", "corruption", "^incomplete .* 1 corrupted runs no evidence"},
 	{"no mutants", func(e *Evidence) { e.Mutants = nil }, "INCOMPLETE: No mutants", "reads", "^incomplete .* none run"},
 	{"interrupted", func(e *Evidence) { e.Sweep.Seeds = "1..1002" },
 		"INCOMPLETE: The standalone sweep was interrupted: 1,000 of the seeds 1..1002", "durable", "^pass"},
