@@ -13,6 +13,7 @@ import (
 	"github.com/weirmq/weir/broker"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/observe/health"
+	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/rpc"
 	"github.com/weirmq/weir/sim"
 )
@@ -209,6 +210,24 @@ func TestHealthNamesALiveBrokerThatAcceptsNoConnection(t *testing.T) {
 	c.until(20*time.Second, "the controller leader names the link", func() bool {
 		return slices.ContainsFunc(c.list, func(p *peer) bool { return p.node.Health().Has(health.PeerUnreachable) })
 	})
+}
+
+func TestHealthStopsNamingAnUnreachableBrokerOnceItIsFenced(t *testing.T) {
+	c := deviceCrowd(t, 4, func(p *peer) {
+		if p.id == 4 {
+			p.cfg.ClusterAdvertise = "n4:8"
+		}
+	})
+	namesLink := func(p *peer) bool { return p.node.Health().Has(health.PeerUnreachable) }
+	c.until(20*time.Second, "a node names the link", func() bool { return slices.ContainsFunc(c.list[:3], namesLink) })
+	witness := c.list[slices.IndexFunc(c.list, namesLink)]
+	c.kill(c.list[3])
+	c.until(10*time.Second, "the broker is fenced", func() bool {
+		var b metadata.Broker
+		witness.node.Metadata().Read(func(s *metadata.State) { b, _ = s.Broker(4) })
+		return !b.Live
+	})
+	require.False(t, namesLink(witness))
 }
 
 // firewall lets no other node connect to p.

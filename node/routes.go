@@ -32,6 +32,15 @@ type liveBroker struct {
 	since host.Time
 }
 
+// stillLive asks the metadata, because the controllers may have fenced the epoch since the last refresh.
+func (b liveBroker) stillLive(n *Node) (live bool) {
+	n.Metadata().Read(func(s *metadata.State) {
+		current, _ := s.Broker(b.id)
+		live = current.Live && current.Epoch == b.epoch
+	})
+	return live
+}
+
 func (r *routes) start(sc *host.Scope, n *Node, self rpc.Identity) {
 	r.relays.Store(new(n.controllers()))
 	r.live.Store(&map[string]liveBroker{})
@@ -93,7 +102,9 @@ func (r *routes) facts(n *Node) (links []health.Link) {
 		case f.Relay != "":
 			links = append(links, health.Link{From: n.id(), To: f.Node, Relayed: true, Relay: f.RelayNode})
 		case live && f.ProbedAt.Sub(max(f.Since, b.since)) >= leases.Length+fenceSlack:
-			links = append(links, health.Link{From: n.id(), To: b.id})
+			if b.stillLive(n) {
+				links = append(links, health.Link{From: n.id(), To: b.id})
+			}
 		}
 	}
 	return links
