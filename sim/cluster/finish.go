@@ -12,6 +12,7 @@ import (
 	"github.com/weirmq/weir/metadata/metadatapb"
 	"github.com/weirmq/weir/sim"
 	"github.com/weirmq/weir/sim/internal/backlog"
+	"github.com/weirmq/weir/sim/internal/faultlog"
 	"github.com/weirmq/weir/sim/workload"
 )
 
@@ -190,6 +191,8 @@ func (r *run) stopAll() error {
 		}
 		n.ended = true
 		stopping++
+		// A broker that stops while it recovers a WAL cannot deregister, and is fenced.
+		r.excuses.Begin(faultlog.Stopping, "stop", n.Name, r.w.Now())
 		n.m.Host().Go(nil, "supervisor.stop", func(sc *host.Scope) {
 			if err := n.up.Stop(sc); err != nil {
 				n.say(fmt.Errorf("stop: %w", err))
