@@ -106,6 +106,30 @@ func TestAnOwnerTakesItsVolumeBackFromADeadRecoverer(t *testing.T) {
 	}
 }
 
+// The owner dies while it creates a second WAL, and its next start gets both back.
+func TestARestartDeletesTheWALThatItNeverOpened(t *testing.T) {
+	r := newClusterOn(t, 2, 1, nil, &sim.CloudConfig{Attach: 15 * time.Second, Detach: time.Second})
+	owner, other := r.broker(1), r.broker(2)
+	r.fill(owner, 4)
+	id, volumes := r.walOf(owner).ID, r.w.SharedNames()
+	r.kill(owner)
+	r.orphaned(id)
+	r.assign(id, other)
+	r.begin(owner)
+	r.until(time.Minute, "a new volume exists", func() bool { return len(r.w.SharedNames()) > len(volumes) })
+	spare := slices.DeleteFunc(r.w.SharedNames(), func(name string) bool { return slices.Contains(volumes, name) })[0]
+	r.cloud.KeepWaiting(owner.m, spare)
+	r.kill(other)
+	r.orphaned(id)
+
+	r.kill(owner)
+	r.begin(owner) // within its lease: a fence would release the new WAL
+	r.serves(owner)
+	r.until(time.Minute, "the new volume is deleted", func() bool { return !slices.Contains(r.w.SharedNames(), spare) })
+	require.Equal(t, id, r.walOf(owner).ID)
+	r.holds(owner, 4)
+}
+
 // TestAVolumeThatItsRecovererCannotReachIsRecoveredByAnother: nobody is fenced for it, and who was replaced lets go.
 func TestAVolumeThatItsRecovererCannotReachIsRecoveredByAnother(t *testing.T) {
 	r := newClusterOn(t, 3, 1, nil, &sim.CloudConfig{Attach: time.Second, Detach: time.Second})

@@ -37,6 +37,9 @@ func (own *Storage) Open(sc *host.Scope, held []metadata.WAL, streams Streams) e
 		held = append(held, fresh)
 	}
 	chosen := newest(held)
+	if err := own.volumes.releaseSpares(sc, held, chosen.ID); err != nil {
+		return err
+	}
 	rec, err := own.openOwn(sc, chosen)
 	if err != nil {
 		return err
@@ -77,8 +80,7 @@ func (own *Storage) releaseUnfit(sc *host.Scope, held []metadata.WAL) ([]metadat
 		if _, err := own.volumes.removeWAL(sc, w); err != nil { // as its holder still (rule 9)
 			return nil, fmt.Errorf("remove a WAL that was never opened: %w", err)
 		}
-		cmd := &metadatapb.ReleaseWal{Wal: w.ID[:], Generation: w.Generation}
-		if _, err := own.member.Apply(sc, "release a WAL that was never opened", cmd); err != nil {
+		if err := own.volumes.releaseFresh(sc, w); err != nil {
 			return nil, err
 		}
 	}

@@ -130,6 +130,26 @@ func (vs *volumes) attach(sc *host.Scope, name string) (host.Volume, error) {
 	return vol, nil
 }
 
+// releaseSpares releases the WALs that were never opened, except the chosen one; the recoverer takes only opened ones.
+// The sweep deletes their volumes, so that the start does not wait for the provider.
+func (vs *volumes) releaseSpares(sc *host.Scope, held []metadata.WAL, chosen metadata.UUID) error {
+	for _, w := range held {
+		if w.ID == chosen || w.State != metadatapb.WalState_WAL_STATE_FRESH {
+			continue
+		}
+		if err := vs.releaseFresh(sc, w); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (vs *volumes) releaseFresh(sc *host.Scope, w metadata.WAL) error {
+	cmd := &metadatapb.ReleaseWal{Wal: w.ID[:], Generation: w.Generation}
+	_, err := vs.member.Apply(sc, "release a WAL that was never opened", cmd)
+	return err
+}
+
 // removeWAL removes a WAL that is released, or was never opened, for good (rule 9: it names a uuid, and nobody writes
 // that one any more, so that it may be late or repeated). It reports whether there was something to remove.
 func (vs *volumes) removeWAL(sc *host.Scope, w metadata.WAL) (found bool, err error) {
