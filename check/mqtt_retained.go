@@ -20,12 +20,22 @@ func (c *mqttChecker) checkRetained(s *mqttSession) {
 		case d.Retained:
 			c.checkFresh(s, p)
 		case !p.Retain:
-			if current := c.certainValue(p.Topic, p.Call, d.At); current != nil {
+			current := c.certainValue(p.Topic, p.Call, d.At)
+			if current != nil && (arrived[current.Value] || !c.overtook(s, p, current)) {
 				c.checkValue(s, current, p.Call, d.At)
 			}
 		}
 		arrived[d.Value] = true
 	}
+}
+
+// overtook reports whether a retained message that has yet to arrive is on its way behind a plain one. The session had
+// subscribed before it was published, and a backlog keeps only each publisher's order.
+func (c *mqttChecker) overtook(s *mqttSession, plain, retained *MQTTPublish) bool {
+	return c.publisherOf(plain) != c.publisherOf(retained) &&
+		slices.ContainsFunc(s.deliveries, func(d *MQTTDelivery) bool {
+			return d.Value == retained.Value && d.Topic == retained.Topic && !d.Retained
+		})
 }
 
 // checkFresh requires that a retained message had not been replaced before the session first subscribed to it.

@@ -202,6 +202,14 @@ func TestMQTTSessionsAndWills(t *testing.T) {
 	})
 }
 
+// deliverMarkerFirst gives the subscriber a backlog in which the plain message precedes the retained ones.
+func (h *MQTTHistory) deliverMarkerFirst() {
+	h.request(MQTTSubscription{Connection: subFirst, Filter: "state", QoS: 1, Call: 7, Return: 8})
+	h.deliver(subSecond, marker, 83)
+	h.deliver(subSecond, state1, 84)
+	h.deliver(subSecond, state2, 85)
+}
+
 func TestMQTTRetainedValues(t *testing.T) {
 	runMQTTCases(t, []mqttCase{
 		{"an old value", MQTTStale, func(h *MQTTHistory) { h.Deliveries[gotState].Value = state1 + 1 }},
@@ -219,6 +227,15 @@ func TestMQTTRetainedValues(t *testing.T) {
 			h.deliver(subSecond, state2, 85)
 			h.deliver(subSecond, marker, 86)
 		}},
+		{"a value behind another publisher's message in a backlog", "", func(h *MQTTHistory) {
+			h.Publishes[marker].Connections = []int{visitorConn}
+			h.deliverMarkerFirst()
+		}},
+		{"no stored value before another publisher's message", MQTTStale, func(h *MQTTHistory) {
+			h.Publishes[marker].Connections = []int{visitorConn}
+			h.undeliver(gotState)
+			h.deliver(visitorConn, state2, 73).Retained = true
+		}},
 		{"no value before a later message", MQTTStale, func(h *MQTTHistory) { h.undeliver(gotState) }},
 		{"no value at the end", MQTTStale, func(h *MQTTHistory) {
 			h.request(MQTTSubscription{Connection: subSecond, Filter: "state", QoS: 1, Call: 83, Return: 84})
@@ -233,6 +250,13 @@ func TestMQTTRetainedValues(t *testing.T) {
 			h.Publishes[state2].Value, h.Deliveries[gotState].Value = 0, state1+1
 		}},
 	})
+}
+
+func TestMQTTValueBehindItsOwnPublishersMessageIsStale(t *testing.T) {
+	h := validMQTT()
+	h.deliverMarkerFirst()
+	v := JudgeFeatures(&History{Features: Features{MQTT: h}})
+	require.True(t, slices.ContainsFunc(v.Violations, func(x Violation) bool { return x.Kind == MQTTStale }), "%s", v)
 }
 
 func TestMQTTFiltersMatch(t *testing.T) {
