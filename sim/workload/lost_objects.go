@@ -340,7 +340,9 @@ func (d *lossDrill) awaitReport(damaged *fsck.Report, nodes int, canRecord bool)
 		}
 		if len(keys) > 0 && polls%20 == 0 { // a new checkpoint may have replaced all that one held
 			needed := append(namedIn(d.t.Look(fsck.Options{Quick: true})), d.corrupted)
-			keys = slices.DeleteFunc(keys, func(key string) bool { return !slices.Contains(needed, key) })
+			keys = slices.DeleteFunc(keys, func(key string) bool {
+				return !slices.Contains(needed, key) || !canRecord && d.foundObsolete(key)
+			})
 		}
 		if len(keys) > 0 {
 			return fmt.Errorf("the loss of %v is not reported", keys)
@@ -349,6 +351,35 @@ func (d *lossDrill) awaitReport(damaged *fsck.Report, nodes int, canRecord bool)
 			return fmt.Errorf("every node is healthy despite %+v", lost[0])
 		}
 		return nil
+	})
+}
+
+// foundObsolete reports whether a broker has found the loss of an object that holds only replaced checkpoints. That is
+// no outage, but metadata that cannot record losses keeps the references, so fsck still names the object.
+func (d *lossDrill) foundObsolete(key string) (obsolete bool) {
+	var found []metadata.Loss
+	for _, n := range d.t.Running() {
+		if b := n.Node.Broker(); b != nil {
+			found = append(found, b.UnrecordedLosses()...)
+		}
+	}
+	d.metadata(func(s *metadata.State) {
+		cluster, _ := s.Cluster()
+		needed := func(x metadata.LostExtent) bool {
+			st, _ := s.Stream(x.Stream)
+			return !isReplacedCheckpoint(x.Extent, st.Ranges)
+		}
+		obsolete = slices.ContainsFunc(found, func(l metadata.Loss) bool {
+			return l.Object.Key(cluster) == key && !slices.ContainsFunc(l.Extents, needed)
+		})
+	})
+	return obsolete
+}
+
+// isReplacedCheckpoint reports whether x is a checkpoint, and a later one of its stream's ranges has one too.
+func isReplacedCheckpoint(x metadata.Extent, ranges []metadata.Range) bool {
+	return x.IsCheckpoint() && slices.ContainsFunc(ranges, func(r metadata.Range) bool {
+		return r.LeaderEpoch > x.LeaderEpoch && !r.Checkpoint.IsZero()
 	})
 }
 
