@@ -124,7 +124,7 @@ var featureClaims = []claim{{
 	faults:  []faultClass{crashes, network, pauses, clocks},
 	mutants: []mutant.ID{mutant.QueueLeaseUnstored},
 }, {
-	ID: "mqtt", Title: "MQTT delivers every message, once at QoS 2", Checker: "Session ledger",
+	ID: "mqtt", Title: "MQTT delivers acknowledged messages, once at QoS 2", Checker: "Session ledger",
 	Method: "An acknowledged message must reach the log and every session that had subscribed, in order. " +
 		"Retained values must be current, and each will needs a cause.",
 	Checkers: []string{
@@ -242,7 +242,7 @@ var featureClaims = []claim{{
 	faults:  []faultClass{network},
 	mutants: []mutant.ID{mutant.IsolatedKeepsClients, mutant.LinkNotRelayed},
 }, {
-	ID: "delivery", Title: "AMQP delivery is exclusive, ordered and fair", Checker: "Rival consumers",
+	ID: "delivery", Title: "AMQP delivery is exclusive and ordered", Checker: "Rival consumers",
 	Method: "A rival gets a channel's messages only once it has ended. Priorities must hold. " +
 		"Without faults, idle workers must share a burst, and limits must hold.",
 	Checkers: []string{"history:QueueTwoHolders", "online:Answer", "online:Unserved"},
