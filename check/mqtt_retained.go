@@ -13,7 +13,7 @@ const correctionDelay = int64(3 * time.Second)
 // the same topic showed that nothing older was still on its way.
 func (c *mqttChecker) checkRetained(s *mqttSession) {
 	arrived := map[Value]bool{}
-	for _, d := range s.deliveries {
+	for i, d := range s.deliveries {
 		p := c.published[d.Value]
 		switch {
 		case p == nil || arrived[d.Value] && !d.Retained:
@@ -21,7 +21,7 @@ func (c *mqttChecker) checkRetained(s *mqttSession) {
 			c.checkFresh(s, p)
 		case !p.Retain:
 			current := c.certainValue(p.Topic, p.Call, d.At)
-			if current != nil && (arrived[current.Value] || !c.overtook(s, p, current)) {
+			if current != nil && !c.overtook(s, i, current) {
 				c.checkValue(s, current, p.Call, d.At)
 			}
 		}
@@ -29,13 +29,19 @@ func (c *mqttChecker) checkRetained(s *mqttSession) {
 	}
 }
 
-// overtook reports whether a retained message that has yet to arrive is on its way behind a plain one. The session had
-// subscribed before it was published, and a backlog keeps only each publisher's order.
-func (c *mqttChecker) overtook(s *mqttSession, plain, retained *MQTTPublish) bool {
-	return c.publisherOf(plain) != c.publisherOf(retained) &&
-		slices.ContainsFunc(s.deliveries, func(d *MQTTDelivery) bool {
-			return d.Value == retained.Value && d.Topic == retained.Topic && !d.Retained
-		})
+// overtook reports whether a session's delivery i came ahead of another publisher's retained message, which the session
+// had subscribed to in time to get it live. Only each publisher's own messages keep their order.
+func (c *mqttChecker) overtook(s *mqttSession, i int, retained *MQTTPublish) bool {
+	plain, requests := c.published[s.deliveries[i].Value], s.requests(retained.Topic)
+	if c.publisherOf(plain) == c.publisherOf(retained) || len(requests) == 0 || retained.ackedBefore(requests[0].Call) {
+		return false
+	}
+	isLiveCopy := func(d *MQTTDelivery) bool {
+		return d.Value == retained.Value && d.Topic == retained.Topic && !d.Retained
+	}
+	// Deletions have no value, so an earlier one may be another.
+	arrived := retained.Value != 0 && slices.ContainsFunc(s.deliveries[:i], isLiveCopy)
+	return !arrived && slices.ContainsFunc(s.deliveries[i+1:], isLiveCopy)
 }
 
 // checkFresh requires that a retained message had not been replaced before the session first subscribed to it.

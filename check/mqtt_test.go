@@ -231,6 +231,15 @@ func TestMQTTRetainedValues(t *testing.T) {
 			h.Publishes[marker].Connections = []int{visitorConn}
 			h.deliverMarkerFirst()
 		}},
+		{"a deletion behind another publisher's message in a backlog", "", func(h *MQTTHistory) {
+			h.unstore(state2)
+			h.undeliver(gotState)
+			h.Publishes[state2].Value, h.Publishes[marker].Connections = 0, []int{visitorConn}
+			h.request(MQTTSubscription{Connection: subFirst, Filter: "state", QoS: 1, Call: 7, Return: 8})
+			h.deliver(subSecond, state1, 83)
+			h.deliver(subSecond, marker, 84)
+			h.deliver(subSecond, state2, 85)
+		}},
 		{"no stored value before another publisher's message", MQTTStale, func(h *MQTTHistory) {
 			h.Publishes[marker].Connections = []int{visitorConn}
 			h.undeliver(gotState)
