@@ -223,6 +223,22 @@ func TestALostObjectIsReportedAndCanBePutBackOrAccepted(t *testing.T) {
 	}
 }
 
+func TestACheckpointMayBePutBackAtAnyTimeDuringAStart(t *testing.T) {
+	for delay := 500 * time.Millisecond; delay <= 5*time.Second; delay += 500 * time.Millisecond {
+		t.Run(delay.String(), func(t *testing.T) {
+			r := newLossRig(newTableRig(t, 1, 1, true, broker.Merge{}))
+			r.upload(6)
+			putBack := r.remove(r.keysWith("0" + lossValue(5))...)
+			r.append(0, batch.None, tableRecord{value: "pending"})
+			r.w.After(host.Time(delay), putBack)
+			r.crash()
+			r.pass(delay)
+			r.await("")
+			require.Empty(t, r.missing(0))
+		})
+	}
+}
+
 func TestAConsumerFindsALossWithoutTheScrubAndBelowLevel6(t *testing.T) {
 	r := newRig(t, sim.Config{Seed: 1})
 	r.change = func(c *node.Config) { c.MaxLevel = metadata.LevelTransactions }

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"errors"
 	"fmt"
 	"sync/atomic"
 
@@ -30,7 +31,7 @@ type Replica struct {
 
 	opened      openGate      // open has ended, with its error
 	phase       atomic.Uint32 // a partPhase; what open sets may be read once it is not partOpening
-	needsObject bool          // it is broken for lack of an object
+	needsObject bool          // it is broken for lack of an object, or of an upload that waited for one
 	broken      string        // why the stream cannot be opened
 
 	openMu host.Mutex // guards the fields below
@@ -109,7 +110,9 @@ func (r *Replica) open(sc *host.Scope, h host.Host, store *storage.Storage) erro
 	err := r.openRange(sc, store)
 	if storage.Unreadable(err) {
 		probe.Hit(probe.BrokerPartBroken)
-		r.broken, r.needsObject = err.Error(), stream.ObjectDamaged(err)
+		r.broken = err.Error()
+		// The object may have been put back or given up since it stopped the upload of an earlier WAL.
+		r.needsObject = stream.ObjectDamaged(err) || errors.Is(err, stream.ErrHole) && store.Repairs.AwaitsRecovery(r.ID)
 		h.Log().Error("partition is offline", "topic", r.name, "partition", r.Index, "reason", r.broken)
 		return r.settle(partBroken, nil)
 	}

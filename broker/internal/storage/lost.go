@@ -87,6 +87,22 @@ func (r Repairs) ResumeRecovery(sc *host.Scope) error {
 	return nil
 }
 
+// AwaitsRecovery reports whether a stream has intact records that only ResumeRecovery can make readable.
+func (r Repairs) AwaitsRecovery(id stream.ID) bool {
+	d, alone := r.own.deployment.(standalone)
+	if !alone {
+		return false
+	}
+	var st metadata.Stream
+	r.own.meta.Read(func(s *metadata.State) { st, _ = s.Stream(uint64(id)) })
+	if slices.ContainsFunc(st.Holes, func(h metadata.Hole) bool { return !h.Accepted }) {
+		return false // no retry helps until an operator accepts it
+	}
+	return slices.ContainsFunc(d.recoverer.unfinished(), func(w metadata.WAL) bool {
+		return slices.ContainsFunc(st.Ranges, func(x metadata.Range) bool { return x.WAL == w.ID && x.Frontier < x.End })
+	})
+}
+
 // engines returns the streams of every WAL that this broker holds.
 func (hw *heldWALs) engines() (list []*stream.Engine) {
 	hw.mu.Lock()
