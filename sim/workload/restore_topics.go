@@ -84,9 +84,23 @@ func (a *actor) readCatalog(sc *host.Scope) (catalog, error) {
 	return topics, nil
 }
 
+// mayCreate reports whether a topic is one that MQTT creates on first use and the snapshot lacks. After a crash, the
+// restored sessions may be newer than the snapshot, and their wills need it.
+func (d *restoreDrill) mayCreate(topic string) bool {
+	_, backedUp := d.topics[topic]
+	_, hasSessions := d.snapshot.TopicByName("__mqtt_sessions")
+	ofMQTT := strings.HasSuffix("."+strings.TrimSuffix(topic, ".retained"), "."+mqttTopic)
+	return ofMQTT && hasSessions && !backedUp && !d.stopped
+}
+
 // checkTopics requires exactly the topics that were backed up, with their ids, partition counts and settings.
 func (d *restoreDrill) checkTopics(a *actor, sc *host.Scope) error {
 	got, err := a.readCatalog(sc)
+	for _, name := range slices.Sorted(maps.Keys(got)) {
+		if d.mayCreate(name) {
+			delete(got, name)
+		}
+	}
 	if err == nil && !reflect.DeepEqual(got, d.topics) {
 		d.c.fail(oracleRestore, "the topics are %v, expected %v", got, d.topics)
 	}
