@@ -301,3 +301,32 @@ func TestAGetDoesNotOvertakeAWaitingConsumer(t *testing.T) {
 		}
 	})
 }
+
+func TestAnExclusiveQueueThatIsCreatedAfterItsConnectionIsDeleted(t *testing.T) {
+	r := newAMQP(t, 1).cluster
+	m := r.broker(1)
+	for _, name := range []string{"first", "second"} { // the watching task ends in between
+		var delayed *metadatapb.CreateTopic
+		m.onPropose = func(cmd *metadatapb.Command) error {
+			if cmd.GetCreateTopic().GetName() != name {
+				return nil
+			}
+			delayed = cmd.GetCreateTopic()
+			return host.ErrTimeout
+		}
+		r.do(m, func(c *wire) {
+			k := c.amqp()
+			k.post(amqpwire.Method{ID: amqpwire.QueueDeclare, Queue: name, Exclusive: true})
+			k.await(amqpwire.ConnectionClose)
+		})
+		require.NoError(t, r.w.RunUntil(r.w.Now().Add(time.Minute)))
+
+		m.onPropose = nil
+		require.Zero(t, r.propose(m, delayed).GetRefusal())
+		r.until(time.Minute, "the queue is deleted", func() bool {
+			exists := false
+			r.state(func(s *metadata.State) { _, exists = s.TopicByName(name) })
+			return !exists
+		})
+	}
+}

@@ -259,6 +259,9 @@ func (c *conn) close(cause error) {
 			break
 		}
 	}
+	if c.mayOwnLater {
+		c.s.late.expect(c.s.root(), c.bus, c.owner)
+	}
 	c.release(int(c.stateBytes.Load()))
 	_ = c.Close()
 }

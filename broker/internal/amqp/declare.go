@@ -42,6 +42,8 @@ type topology struct {
 	vhost bus.VirtualHost
 	owner bus.Owner // of a connection
 	owns  bool      // it may have exclusive queues
+
+	mayOwnLater bool // the declaration of an exclusive queue has timed out
 }
 
 // argument is one part of a declaration, as text.
@@ -202,8 +204,12 @@ func queueArguments(set *bus.Settings) []argument {
 }
 
 func (t *topology) create(name string, set bus.Settings) (_ bus.Info, created bool, _ error) {
-	t.owns = t.owns || set.Lifetime.Owner != bus.Owner{} // even if the outcome is unknown
-	return t.bus.Declare(t.sc, name, set)
+	info, created, err := t.bus.Declare(t.sc, name, set)
+	if set.Lifetime.Owner != (bus.Owner{}) {
+		t.owns = true // even if the outcome is unknown
+		t.mayOwnLater = t.mayOwnLater || errors.Is(err, bus.ErrUnknownOutcome)
+	}
+	return info, created, err
 }
 
 // ensure creates a queue, or checks that the one of that name is as declared.

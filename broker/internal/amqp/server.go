@@ -45,6 +45,7 @@ type Server struct {
 	timeouts    timeouts
 	listings    listingSlots // of the management API
 	largeBodies largeBodies
+	late        lateQueues
 	warnings    stats.LogLimiter
 }
 
@@ -59,6 +60,7 @@ func NewServer(deps Deps, listeners frontend.Listeners) *Server {
 	s.roster.init(s)
 	s.timeouts.mu.Init(s.h)
 	s.listings.init(s.h)
+	s.late.init(s.h)
 	return s
 }
 

@@ -95,6 +95,11 @@ func (l Lifetimes) Disown(sc *host.Scope, owner Owner) error {
 	})
 }
 
+// HasQueues reports whether this broker knows a queue of an owner. It does not block.
+func (l Lifetimes) HasQueues(owner Owner) bool {
+	return len(l.s.routes.match(ownerKey(owner), Fanout, "")) > 0
+}
+
 // isOrphan reports whether a queue's owner has ended with its broker. Metadata that has the queue has had that epoch.
 func (l Lifetimes) isOrphan(q *topicconfig.Queue) bool {
 	owner := q.Lifetime.Owner

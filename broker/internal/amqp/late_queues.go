@@ -1,0 +1,71 @@
+package amqp
+
+import (
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/weirmq/weir/broker/internal/queueing/bus"
+	"github.com/weirmq/weir/host"
+)
+
+const (
+	// lateQueueMax is far longer than a timed-out declaration can wait in a controller that still serves.
+	lateQueueMax   = time.Hour
+	lateQueueCheck = time.Second
+)
+
+// lateQueues deletes the exclusive queues that the controllers create after their connection has ended.
+type lateQueues struct {
+	h        host.Host
+	mu       host.Mutex
+	owners   []endedOwner
+	sweeping bool
+}
+
+// endedOwner is a closed connection with a declaration whose outcome is unknown.
+type endedOwner struct {
+	bus   bus.Client
+	owner bus.Owner
+	until host.Time
+}
+
+func (l *lateQueues) init(h host.Host) {
+	l.h = h
+	l.mu.Init(h)
+}
+
+// expect watches for queues of an owner, in a task of sc.
+func (l *lateQueues) expect(sc *host.Scope, client bus.Client, owner bus.Owner) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.owners = append(l.owners, endedOwner{client, owner, l.h.Now().Add(lateQueueMax)})
+	if !l.sweeping {
+		l.sweeping = true
+		l.h.Go(sc, "broker.amqp.late-queues", l.sweep)
+	}
+}
+
+func (l *lateQueues) sweep(sc *host.Scope) {
+	for owners := l.takeNew(nil); len(owners) > 0 && l.h.Sleep(sc, lateQueueCheck) == nil; owners = l.takeNew(owners) {
+		owners = slices.DeleteFunc(owners, func(o endedOwner) bool { return l.settle(sc, o) })
+	}
+}
+
+// takeNew adds the new owners to those of the sweep, which must end if there are none.
+func (l *lateQueues) takeNew(owners []endedOwner) []endedOwner {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	owners = append(owners, l.owners...)
+	l.owners, l.sweeping = nil, len(owners) > 0
+	return owners
+}
+
+// settle deletes the owner's queue if it has appeared, and reports whether the wait for it is over.
+func (l *lateQueues) settle(sc *host.Scope, o endedOwner) bool {
+	if !o.bus.Routes().HasQueues(o.owner) {
+		return l.h.Now() > o.until
+	}
+	err := o.bus.Disown(sc, o.owner)
+	return err == nil || errors.Is(err, bus.ErrLimit)
+}
