@@ -85,7 +85,7 @@ func TestAFailedSyncEndsTheServer(t *testing.T) {
 		{"the 200th sync of a thread", "when=200", "", false},
 		{"the WAL's", "when=20", ringFile, false},
 		{"the WAL's, and the volume is lost", "when=20", ringFile, true},
-		{"the metadata log's", "when=8", "meta/raft.wal", false},
+		{"the metadata log's", "when=12", "meta/raft.wal", false}, // a start may do eight on one thread
 	} {
 		t.Run(c.name, func(t *testing.T) { failOneSync(t, c.when, c.file, c.lost) })
 	}
