@@ -174,8 +174,8 @@ report: build ## rebuild the correctness report from the results of make evidenc
 fuzz: ## run every fuzz target for FUZZTIME, FUZZJOBS at a time
 	@GO="$(GO)" FUZZJOBS=$(FUZZJOBS) .ci/fuzz $(or $(FUZZTIME),$(error FUZZTIME is empty: give a time such as 20s)) $(FUZZJSON)
 
-bench: bin/versitygw bin/kafka/pom.xml ## measure throughput and latency (needs Java 17); one profile: BENCH='--only store' or '--only kafka'
-	PATH="$(CURDIR)/bin:$$PATH" $(GO) run ./bench --kafka-jars bin/kafka $(BENCH)
+bench: bin/kafka/pom.xml ## measure throughput and latency (needs Java 17); one profile: BENCH='--only store' or '--only kafka'
+	$(GO) run ./bench --kafka-jars bin/kafka $(BENCH)
 
 real: bin/versitygw ## run the crash tests and record their faults for the report (needs root and strace)
 	PATH="$(CURDIR)/bin:$$PATH" WEIR_REAL_JSON="$(abspath $(EVIDENCE))/real.json" \
@@ -237,7 +237,7 @@ verify-messaging: bin/python-query bin/python-rocketmq ## verify: real clients o
 verify-delivery: bin/rabbitmq bin/elasticmq/pom.xml ## verify: compare consumers' histories with RabbitMQ and ElasticMQ
 	$(MESSAGING) -run '^TestDeliveryAgrees' -parallel 16 $(TESTFLAGS)
 
-bench-messaging: bin/versitygw bin/mosquitto bin/elasticmq/pom.xml bin/rabbitmq bin/perftest/pom.xml ## measure the other protocols beside their usual servers; one of them: BENCH='-bench SQS'
+bench-messaging: bin/mosquitto bin/elasticmq/pom.xml bin/rabbitmq bin/perftest/pom.xml ## measure the other protocols beside their usual servers; one of them: BENCH='-bench SQS'
 	$(MESSAGING) -run '^$$' -bench . -skip Compare -benchtime 1x $(BENCH)
 
 verify-zones: bin/kafka/pom.xml ## verify: Kafka clients in three zones, with zone routing under faults and with affinity alone
@@ -253,7 +253,7 @@ bench-rocketmq: build bin/rocketmq-server/pom.xml ## measure RocketMQ's protocol
 	cd clients/messaging && WEIR_BIN="$(CURDIR)/bin/weir" unshare --map-root-user --net sh -c \
 		'ip link set lo up && ../../bin/messaging.test -test.run "^$$" -test.bench RocketMQ -test.benchtime 1x $(BENCH)'
 
-compare: build bin/versitygw bin/kafka/pom.xml bin/mosquitto bin/rabbitmq bin/elasticmq/pom.xml bin/rocketmq-server/pom.xml ## measure each protocol beside its peer in about 30 minutes (needs unshare and ip); less: BENCH='-protocols sqs,mqtt -window 2s'
+compare: build bin/kafka/pom.xml bin/mosquitto bin/rabbitmq bin/elasticmq/pom.xml bin/rocketmq-server/pom.xml ## measure each protocol beside its peer in about 30 minutes (needs unshare and ip); less: BENCH='-protocols sqs,mqtt -window 2s'
 	cd clients && $(GO) test -tags integration,kafka -c -o ../bin/messaging.test ./messaging
 	cd clients/messaging && WEIR_BIN="$(CURDIR)/bin/weir" unshare --map-root-user --net sh -c \
 		'ip link set lo up && ../../bin/messaging.test -test.run "^$$" -test.bench Compare -test.benchtime 1x -window 8s $(BENCH)'

@@ -10,9 +10,8 @@
 //	go run ./bench --only kafka --kafka-jars bin/kafka    against Apache Kafka; see docs/evidence/benchmarking.md
 //	go run ./bench --only 'kafka cluster' --kafka-jars bin/kafka    three nodes against three Kafka brokers alone
 //
-// The delayed-store profile runs weir on versitygw, which must be on PATH, behind a proxy that adds the latency and
-// the per-request bandwidth of a cloud store. docs/evidence/benchmarking.md has its method. The rest is about the
-// other cases.
+// The delayed-store profile runs weir on an S3 server in memory, with the latency of a cloud store.
+// docs/evidence/benchmarking.md has its method. The rest is about the other cases.
 //
 // It builds both servers into a temporary folder, starts them with their data on the same disk, and drives
 // them with the same client over loopback. Every case is run on one and the other in turn, several times,

@@ -68,31 +68,19 @@ func startWeirAlone(_ context.Context, o options, dir string) (string, func(), e
 }
 
 func startWeirOnDelayedStore(ctx context.Context, o options, dir string) (string, func(), error) {
-	parent := o.s3Dir
-	if parent == "" {
-		parent = dir
-	}
-	objects, err := os.MkdirTemp(parent, "weir-bench-")
+	store, err := startDelayedStore(dir)
 	if err != nil {
 		return "", nil, err
-	}
-	store, err := startDelayedStore(objects)
-	if err != nil {
-		return "", nil, errors.Join(err, os.RemoveAll(objects))
-	}
-	stopStore := func() {
-		store.stop()
-		_ = os.RemoveAll(objects) // it only frees space
 	}
 	o.weir += " --objstore-config " + store.config
 	addr, stopWeir, err := startWeirAlone(ctx, o, dir)
 	if err != nil {
-		stopStore()
+		store.Close()
 		return "", nil, err
 	}
 	return addr, func() {
 		stopWeir()
-		stopStore()
+		store.Close()
 	}, nil
 }
 

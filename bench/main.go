@@ -22,7 +22,6 @@ import (
 type options struct {
 	short  bool
 	dir    string
-	s3Dir  string
 	only   string
 	skip   string
 	window time.Duration
@@ -40,7 +39,10 @@ func main() {
 	var o options
 	flag.BoolVar(&o.short, "short", false, "about two minutes instead of five")
 	flag.StringVar(&o.dir, "dir", "", "directory on the disk to measure; default: the system's for temporary files")
-	flag.StringVar(&o.s3Dir, "s3-dir", "", "directory for the delayed store's objects; default: on the disk of --dir")
+	flag.Func("s3-dir", "has no effect: the delayed store keeps its objects in memory", func(string) error {
+		fmt.Fprintln(os.Stderr, "bench: --s3-dir has no effect: the delayed store keeps its objects in memory")
+		return nil
+	})
 	flag.StringVar(&o.only, "only", "", "run only the cases whose name contains this; store and kafka select a profile")
 	flag.StringVar(&o.skip, "skip", "", "leave out the loads against Kafka whose name contains this")
 	flag.DurationVar(&o.window, "window", 0, "length of one run; default 1s (3s against Kafka), or 400ms with --short")

@@ -74,17 +74,10 @@ func runStoreProfile(o options, dir string) error {
 func (r *storeRun) run(weir, dir string) (err error) {
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Minute)
 	defer cancel()
-	s3Dir := dir
-	if r.o.s3Dir != "" {
-		if s3Dir, err = os.MkdirTemp(r.o.s3Dir, "weir-bench-"); err != nil {
-			return err
-		}
-		defer func() { err = errors.Join(err, os.RemoveAll(s3Dir)) }()
-	}
-	if r.store, err = startDelayedStore(s3Dir); err != nil {
+	if r.store, err = startDelayedStore(dir); err != nil {
 		return err
 	}
-	defer r.store.stop()
+	defer r.store.Close()
 	walBytes := storeWAL
 	if r.o.short {
 		walBytes /= 2
@@ -134,10 +127,10 @@ func (r *storeRun) writeBacklog(ctx context.Context) error {
 	if _, err := produce(ctx, client, walsUnmeasured*r.walRecords, nil); err != nil {
 		return err
 	}
-	began, uploaded := time.Now(), r.store.putBytes.Load()
+	began, uploaded := time.Now(), r.store.putBytes()
 	r.write, err = produce(ctx, client, walsMeasured*r.walRecords, nil)
 	// What only went into the WAL is not sustained.
-	bytes := min(int64(len(r.write))*storeRecord, r.store.putBytes.Load()-uploaded)
+	bytes := min(int64(len(r.write))*storeRecord, r.store.putBytes()-uploaded)
 	r.writeRate = float64(bytes) / time.Since(began).Seconds()
 	return err
 }
@@ -145,7 +138,7 @@ func (r *storeRun) writeBacklog(ctx context.Context) error {
 func (r *storeRun) backlog() int { return (walsUnmeasured + walsMeasured) * r.walRecords }
 
 func (r *storeRun) catchUp(ctx context.Context) error {
-	began, gets := time.Now(), r.store.gets.Load()
+	began, gets := time.Now(), r.store.gets()
 	c, err := newStoreConsumer(r.weir.addr, backlogTopic)
 	if err != nil {
 		return err
@@ -154,8 +147,8 @@ func (r *storeRun) catchUp(ctx context.Context) error {
 	err = c.consume(ctx, r.backlog(), func(*kgo.Record) {})
 	bytes := float64(r.backlog()) * storeRecord
 	r.readRate = bytes / time.Since(began).Seconds()
-	r.getsPerGiB = float64(r.store.gets.Load()-gets) / (bytes / (1 << 30))
-	r.amplification = float64(r.store.putBytes.Load()) / bytes // by now with the last uploads and with merging
+	r.getsPerGiB = float64(r.store.gets()-gets) / (bytes / (1 << 30))
+	r.amplification = float64(r.store.putBytes()) / bytes // by now with the last uploads and with merging
 	return err
 }
 

@@ -1,11 +1,11 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -14,12 +14,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/weirmq/weir/internal/harness/launch"
+	"github.com/weirmq/weir/internal/harness/mems3"
 )
 
 const (
-	// memoryDir holds the objects unless --s3-dir names another place: a disk's writeback would hide the WAL.
-	memoryDir = "/dev/shm"
-
 	smallRecord, smallRate = 1024, 5000 // bytes, and records per second
 	fastProducers          = 8
 )
@@ -80,16 +78,12 @@ func runObjectWALProfile(o options, dir string) (err error) {
 func (r *objectWALRun) run(weir, dir string, load objectWALLoad, policy string) (err error) {
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute)
 	defer cancel()
-	data, dataErr := os.MkdirTemp(dir, "object-wal-")
-	objects, objectsErr := os.MkdirTemp(cmp.Or(r.o.s3Dir, memoryDir), "weir-bench-")
-	defer func() { err = errors.Join(err, os.RemoveAll(data), os.RemoveAll(objects)) }()
-	if err := errors.Join(dataErr, objectsErr); err != nil {
+	data := filepath.Join(dir, "object-wal")
+	defer func() { err = errors.Join(err, os.RemoveAll(data)) }()
+	if r.store, err = startDelayedStore(data); err != nil {
 		return err
 	}
-	if r.store, err = startDelayedStore(objects); err != nil {
-		return err
-	}
-	defer r.store.stop()
+	defer r.store.Close()
 	argv, err := r.store.serverCommand(r.o, weir, data, "--wal", "object", "--wal-commit", policy)
 	if err != nil {
 		return err
@@ -114,14 +108,15 @@ func (r *objectWALRun) measure(size int, work func(scale int) (latencies, error)
 	if r.o.short {
 		scale = 4
 	}
-	began, puts, walPuts := time.Now(), r.store.puts.Load(), r.store.walPuts.Load()
+	began, counts := time.Now(), r.store.Counts()
 	before, beforeErr := r.weir.cpu()
 	took, workErr := work(scale)
 	seconds := time.Since(began).Seconds()
+	counts = r.store.Counts().Since(counts)
 	after, afterErr := r.weir.cpu()
 	r.row = fmt.Sprintf("%.0f ms | %.0f ms | %.2f | %.1f | %.1f | %.2f", took.percentile(50).Seconds()*1e3,
-		took.p99().Seconds()*1e3, float64(len(took)*size)/seconds/1e6, float64(r.store.puts.Load()-puts)/seconds,
-		float64(r.store.walPuts.Load()-walPuts)/seconds, (after-before).Seconds()/seconds)
+		took.p99().Seconds()*1e3, float64(len(took)*size)/seconds/1e6, float64(counts.Of(mems3.Put).Requests)/seconds,
+		float64(counts[mems3.Request{Kind: mems3.Put, Prefix: "wal"}].Requests)/seconds, (after-before).Seconds()/seconds)
 	return errors.Join(beforeErr, workErr, afterErr)
 }
 

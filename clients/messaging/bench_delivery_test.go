@@ -10,8 +10,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"net/http/httptest"
-	"net/http/httputil"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -22,7 +20,7 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"github.com/weirmq/weir/clients/internal/standalone"
-	"github.com/weirmq/weir/internal/harness/launch"
+	"github.com/weirmq/weir/internal/harness/mems3"
 )
 
 var heldMessages = flag.Int("held", 1_000_000, "how many messages BenchmarkDeliveryHeld holds")
@@ -35,23 +33,11 @@ const (
 
 func smallBody() []byte { return make([]byte, 100) }
 
-// startSlowStore returns the configuration file of an S3 server behind a proxy that delays each request.
+// startSlowStore returns the configuration file of an S3 server that takes 30 ms for each request.
 func startSlowStore(b *testing.B) string {
-	gateway := &launch.Gateway{Dir: b.TempDir(), Program: binDir + "/versitygw"}
-	check(b, gateway.Start(b.Context()))
-	b.Cleanup(gateway.Kill)
-	proxy := httptest.NewServer(&httputil.ReverseProxy{
-		Transport: &http.Transport{MaxIdleConnsPerHost: 256, DisableCompression: true},
-		Rewrite: func(r *httputil.ProxyRequest) {
-			r.Out.URL.Scheme = "http"
-			r.Out.URL.Host = gateway.Addr // the Host header is signed and stays
-			time.Sleep(storeLatency)
-		},
-		// weir cancels hedged requests, and logs the failures that matter itself.
-		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, _ error) { w.WriteHeader(http.StatusBadGateway) },
-	})
-	b.Cleanup(proxy.Close)
-	return writeConfig(b, launch.GatewayConfig(proxy.Listener.Addr().String()))
+	store := mems3.Start(mems3.Constant())
+	b.Cleanup(store.Close)
+	return writeConfig(b, mems3.Config(store.Addr()))
 }
 
 func onEachWAL(b *testing.B, protocol string, bench func(*testing.B, server)) {

@@ -260,6 +260,7 @@ var arrows = withBrokerArrows(map[string]arrow{
 	"": {level: 0}, // the root has only the module's documentation
 
 	"internal/harness/launch": {level: 0},
+	"internal/harness/mems3":  {level: 0},
 	"internal/harness/omb":    {level: 69, may: []string{"internal/units", "internal/config/workloadfile"}},
 
 	// The yardstick shares no code with what it measures.

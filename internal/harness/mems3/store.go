@@ -1,0 +1,96 @@
+package mems3
+
+import (
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync"
+	"time"
+)
+
+// Store is a running server with one bucket.
+type Store struct {
+	latency Latency
+	server  *httptest.Server
+	bucket  bucket
+
+	mu      sync.Mutex
+	counts  Counts
+	refuses func(Request) bool
+}
+
+// Start starts an empty store on a free loopback port.
+func Start(latency Latency) *Store {
+	s := &Store{latency: latency, bucket: bucket{objects: map[string]*object{}}, counts: Counts{}}
+	s.server = httptest.NewServer(http.HandlerFunc(s.serve))
+	return s
+}
+
+// Close ends all connections, and leaves the store's memory to other stores.
+func (s *Store) Close() {
+	s.server.CloseClientConnections()
+	s.server.Close()
+	s.bucket.deleteAll()
+}
+
+// Addr returns the store's host and port.
+func (s *Store) Addr() string { return s.server.Listener.Addr().String() }
+
+// Config returns the --objstore-config file of a server that reaches a Store at addr. It has keys and a region, so that
+// the server looks for neither.
+func Config(addr string) string {
+	return fmt.Sprintf("type: S3\nconfig:\n  bucket: weir\n  endpoint: %s\n  region: us-east-1\n"+
+		"  access_key: unchecked\n  secret_key: unchecked\n  insecure: true\n", addr)
+}
+
+// Counts returns the requests since the start.
+func (s *Store) Counts() Counts {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return maps.Clone(s.counts)
+}
+
+// Refuse makes the store respond with 503 SlowDown to the requests that match. nil ends that.
+func (s *Store) Refuse(match func(Request) bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.refuses = match
+}
+
+func (s *Store) count(class Request, added Total) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	total := s.counts[class]
+	s.counts[class] = Total{total.Requests + added.Requests, total.Bytes + added.Bytes}
+}
+
+func (s *Store) isRefused(class Request) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.refuses != nil && s.refuses(class)
+}
+
+func (s *Store) serve(w http.ResponseWriter, r *http.Request) {
+	_, key, _ := strings.Cut(strings.TrimPrefix(r.URL.Path, "/"), "/")
+	c := &call{store: s, w: w, r: r, key: key, began: time.Now(), slowdown: s.latency.slowdown(rand.NormFloat64())}
+	kind, handle := c.route()
+	if handle == nil {
+		c.fail(http.StatusNotImplemented, "NotImplemented", "this store serves only the requests that weir sends")
+		return
+	}
+	if kind == List {
+		key = r.URL.Query().Get("prefix")
+	}
+	prefix, _, _ := strings.Cut(key, "/")
+	c.class = Request{kind, prefix}
+	s.count(c.class, Total{Requests: 1})
+	if s.isRefused(c.class) {
+		c.pace(0)
+		c.fail(http.StatusServiceUnavailable, "SlowDown", "the benchmark refuses this request")
+		return
+	}
+	handle()
+}
