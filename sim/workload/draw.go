@@ -154,6 +154,9 @@ func (d *drawer) batch(p int32) Batch {
 // exist.
 func (d *drawer) produce() Op {
 	op := Op{Kind: OpProduce, Patience: d.patience(), Partition: d.partition()}
+	if d.c.Pipelines && d.startsBurst() {
+		return d.burst(op)
+	}
 	if !d.oneIn(3) {
 		op.Batches = []Batch{d.batch(op.Partition)}
 		op.Unheard = d.c.Unheard && d.oneIn(8)

@@ -70,6 +70,8 @@ type Op struct {
 	Again bool `json:"again,omitempty"`
 	// Unheard asks for no answer, and gets none.
 	Unheard bool `json:"unheard,omitempty"`
+	// Pipelined sends each batch in a request of its own before it reads a response, as librdkafka does.
+	Pipelined bool `json:"pipelined,omitempty"`
 	// Late is a member's commit that was held up until the member had gone on to another generation.
 	Late bool `json:"late,omitempty"`
 	// Broken spoils a byte of the batch on its way: it must be refused.

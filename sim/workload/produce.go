@@ -29,7 +29,7 @@ type sending struct {
 
 // produce sends the operation's batches and, if its producer is idempotent, sends them again until they are answered
 // or given up. An idempotent producer's batches go to one partition, each in a request of its own, all of them before
-// the first answer is read; others go into one request.
+// the first answer is read; others go into one request, unless the operation is pipelined.
 func (a *actor) produce(sc *host.Scope, op *Op) {
 	if op.Idempotent && a.producerID < 0 && !a.initProducer(sc, false) {
 		return
@@ -61,7 +61,7 @@ func (a *actor) produce(sc *host.Scope, op *Op) {
 			a.c.count(fault.SameSequence)
 		}
 		a.wire.timeout = min(max(requestTimeout, op.Patience), op.Patience<<min(attempt-1, 8))
-		err := a.sendBatches(sc, batches, op.Idempotent)
+		err := a.sendBatches(sc, batches, op.Idempotent || op.Pipelined)
 		if a.settled(batches, op, attempt, err) || a.h.Sleep(sc, max(op.Pause.Sub(0), a.astrayPause())) != nil {
 			break
 		}
@@ -293,6 +293,7 @@ func (a *actor) sendBatches(sc *host.Scope, batches []sending, pipelined bool) e
 		whole = whole && batches[i].ended
 	}
 	a.inOrder(batches)
+	a.requireSendOrder(batches, sent)
 	return nil
 }
 

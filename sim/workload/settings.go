@@ -126,6 +126,8 @@ type Client struct {
 	Timeless bool  `json:"timeless,omitempty"`       // its batches lack their largest timestamp, as old clients' do
 	First    int64 `json:"first_sequence,omitempty"` // of each partition, for an idempotent producer; it wraps at 1<<31
 
+	Pipelines bool `json:"pipelines,omitempty"` // some produces are bursts of small requests
+
 	SkipsSync bool `json:"skips_sync,omitempty"` // a member sends no SyncGroup in two generations of three
 
 	TxnV2      bool          `json:"txn_v2,omitempty"` // it uses transaction version 2 (KIP-890)

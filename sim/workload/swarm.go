@@ -137,6 +137,11 @@ func (s *Settings) drawHabits(rng *rand.Rand) {
 	// Sizes as people give them are round for nobody else.
 	s.Node.WALCapacity += wal.BlockSize * rng.Int64N(4)
 	s.Node.MetaBytes += wal.BlockSize * rng.Int64N(4)
+	for i := range s.Clients {
+		if c := &s.Clients[i]; c.Role == RoleProducer {
+			c.Pipelines = rng.IntN(3) == 0 || s.Node.Memory <= burstFillsMemory
+		}
+	}
 }
 
 // pick draws one of the values.

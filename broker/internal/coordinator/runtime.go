@@ -135,13 +135,18 @@ func (rt *Runtime[K, R]) Pending() int { return len(rt.waiting) }
 // Ask is Do for a request, and waits for the Reply with its token. Before it reports something that wrote no record,
 // the caller checks the fence (rule 28).
 func (rt *Runtime[K, R]) Ask(sc *host.Scope, request func(token uint64)) (R, error) {
-	var response host.Future[R]
+	return rt.Submit(request).Wait(sc, 0)
+}
+
+// Submit is Ask without the wait, so that one task can have several requests in progress, in order.
+func (rt *Runtime[K, R]) Submit(request func(token uint64)) *host.Future[R] {
+	response := &host.Future[R]{}
 	response.Init(rt.sup.Host)
-	if err := rt.Do(func() { request(rt.Expect(func(r R, err error) { response.Complete(r, err) })) }); err != nil {
+	if err := rt.Do(func() { request(rt.Expect(response.Complete)) }); err != nil {
 		var none R
-		return none, err
+		response.Complete(none, err)
 	}
-	return response.Wait(sc, 0)
+	return response
 }
 
 // Expect returns a token whose Reply goes to done. done runs once, under the mutex, and must not block.

@@ -231,6 +231,7 @@ func (g *Gateway) admitAs(c *Conn, s *socket) {
 		return
 	}
 	c.gateway = g
+	c.Pipeline.init(g.h)
 	c.Listener, c.Counters, c.role = &s.Listener, &s.counters, s.role
 	c.metered, c.followsMetadata = !s.protocol.MetersRequests, s.protocol.FollowsMetadata
 	c.Scope, c.cancel = g.Supervisor.Root.Child(0) // not the task's, which may end before the last response has left

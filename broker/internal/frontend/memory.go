@@ -19,7 +19,8 @@ type RequestMemory struct {
 	all   host.Semaphore
 	whole *RequestMemory // of which this is a tenant's part, or nil
 
-	waiting           atomic.Int32 // tasks in Acquire, also of the parts
+	used              atomic.Int64 // of all
+	waiting           atomic.Int32 // tasks in Acquire or Pipeline.AwaitRoom, also of the parts
 	unsent, allUnsent atomic.Int64 // without and with the parts
 
 	h     host.Host
@@ -93,6 +94,7 @@ func (m *RequestMemory) TryAcquire(charge int64) bool {
 		m.all.Release(charge)
 		return false
 	}
+	m.used.Add(charge)
 	return true
 }
 
@@ -102,21 +104,37 @@ func (m *RequestMemory) Acquire(sc *host.Scope, charge int64) error {
 		return nil
 	}
 	probe.Hit(probe.BrokerMemoryWaited)
-	waiting := &cmp.Or(m.whole, m).waiting
+	waiting := &m.root().waiting
 	waiting.Add(1)
 	defer waiting.Add(-1)
-	if err := m.all.Acquire(sc, charge); err != nil || m.whole == nil {
+	if err := m.all.Acquire(sc, charge); err != nil {
 		return err
 	}
-	err := m.whole.Acquire(sc, charge)
-	if err != nil {
-		m.all.Release(charge)
+	if m.whole != nil {
+		if err := m.whole.Acquire(sc, charge); err != nil {
+			m.all.Release(charge)
+			return err
+		}
 	}
-	return err
+	m.used.Add(charge)
+	return nil
+}
+
+// root returns the budget of all tenants.
+func (m *RequestMemory) root() *RequestMemory { return cmp.Or(m.whole, m) }
+
+// freeForPipelines returns what is free, less the eighth that is kept for connections with nothing in progress.
+func (m *RequestMemory) freeForPipelines() int64 {
+	if m.whole == nil {
+		return m.size - m.size/8 - m.used.Load()
+	}
+	part := tenantPart(m.size)
+	return min(part-part/8-m.used.Load(), m.whole.freeForPipelines())
 }
 
 // Release gives back one charge, or the sum of several.
 func (m *RequestMemory) Release(charge int64) {
+	m.used.Add(-charge)
 	if m.whole != nil {
 		m.whole.Release(charge)
 	}

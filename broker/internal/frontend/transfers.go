@@ -1,7 +1,6 @@
 package frontend
 
 import (
-	"sync/atomic"
 	"time"
 
 	"github.com/weirmq/weir/broker/internal/access"
@@ -78,26 +77,4 @@ func (c *Conn) ResponseHold(client *access.Client, receiver *transfer.Peer) *tra
 // them, so they go on counting for that owner, with transfer.Hold.Force. client may be nil.
 func (c *Conn) DeliveryHold(client *access.Client, receiver *transfer.Peer) *transfer.Hold {
 	return c.gateway.Transfers.Outbound.NewHold(string(namespaceOf(client)), receiver)
-}
-
-// Pipeline describes a connection whose requests keep their RequestMemory until their responses are written. Its
-// front end updates it, and Gateway.EvictBlockedPipelines reads it.
-type Pipeline struct {
-	Charged      atomic.Int64 // bytes of RequestMemory
-	WritingSince atomic.Int64 // a host.Time; 0 between writes
-}
-
-// EvictBlockedPipelines closes the connections that go on sending requests but read no responses, if others wait for
-// the memory of those requests.
-func (g *Gateway) EvictBlockedPipelines() {
-	const chargedMin = 64 << 10 // above the requests of a consumer that is only slow
-	if g.Memory.waiting.Load() == 0 {
-		return
-	}
-	for _, c := range g.openConns() {
-		since := host.Time(c.Pipeline.WritingSince.Load())
-		if since != 0 && g.h.Now().Sub(since) >= transfer.Patience && c.Pipeline.Charged.Load() >= chargedMin {
-			g.h.Go(c.Scope, "broker.evict", func(*host.Scope) { c.evict() })
-		}
-	}
 }

@@ -97,13 +97,18 @@ func (gs *Groups) maxState() int { return min(gs.storage.MaxState(), stateMax) }
 // ask lets an event happen to a group and waits for the reply. A coordinator that others may have replaced does not
 // say what it takes for true, such as that a member is unknown: applications hear of that as a failed commit.
 func (g *groupPart) ask(sc *host.Scope, id string, ev func(group.Token) group.Event) (group.Result, error) {
+	return g.await(sc, g.submit(id, ev))
+}
+
+// submit is the first half of ask: the event has happened when it returns.
+func (g *groupPart) submit(id string, ev func(group.Token) group.Event) *host.Future[group.Result] {
 	if host.Buggify(g.gs.h, "broker.group.tick") {
 		g.tickAll()
 	}
 	maxState, elastic, timeouts := g.gs.maxState(), g.gs.member.HasLevel(metadata.LevelElastic), g.gs.timeouts()
 	storeEpochs := g.gs.member.HasLevel(metadata.LevelRecovery)
 	g.gs.member.Meta.Read(g.gs.racks.follow)
-	res, err := g.Ask(sc, func(token uint64) {
+	return g.Submit(func(token uint64) {
 		if elastic {
 			g.coord.AllowLeaderless()
 		}
@@ -115,6 +120,11 @@ func (g *groupPart) ask(sc *host.Scope, id string, ev func(group.Token) group.Ev
 		g.useCurrentTopics()
 		g.step(id, ev(group.Token(token)))
 	})
+}
+
+// await is the second half of ask.
+func (g *groupPart) await(sc *host.Scope, reply *host.Future[group.Result]) (group.Result, error) {
+	res, err := reply.Wait(sc, 0)
 	if err == nil && !durableAnswer(res) && !g.gs.storage.CanServeReads() {
 		probe.Hit(probe.BrokerGroupUnvouched)
 		return nil, coordinator.ErrNotCoordinator

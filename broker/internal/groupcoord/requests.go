@@ -12,16 +12,24 @@ import (
 
 // Ask delivers an event to the group id and waits for its result, which has the type R.
 func Ask[R group.Result](sc *host.Scope, gs *Groups, id string, event func(group.Token) group.Event) (R, error) {
+	return Submit[R](gs, id, event)(sc)
+}
+
+// Submit delivers the event like Ask, and returns a function that waits for the result.
+func Submit[R group.Result](gs *Groups, id string, event func(group.Token) group.Event) func(*host.Scope) (R, error) {
 	var none R
 	g, err := gs.coordinatorOf(id)
 	if err != nil {
-		return none, err
+		return func(*host.Scope) (R, error) { return none, err }
 	}
-	res, err := g.ask(sc, id, event)
-	if r, ok := res.(R); ok && err == nil {
-		return r, nil
+	reply := g.submit(id, event)
+	return func(sc *host.Scope) (R, error) {
+		res, err := g.await(sc, reply)
+		if r, ok := res.(R); ok && err == nil {
+			return r, nil
+		}
+		return none, coordinator.ErrNotCoordinator
 	}
-	return none, coordinator.ErrNotCoordinator
 }
 
 // RefusalError is a result other than group.OK, as an error.

@@ -78,6 +78,7 @@ func (g *gate) handleAndAmend(handler finish, c *call) (reply, error) {
 	if err != nil {
 		return reply{}, err
 	}
+	r = r.await()
 	header := 8 // length and correlation id
 	if c.req.IsFlexible() {
 		header++

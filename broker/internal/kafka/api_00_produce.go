@@ -2,11 +2,13 @@ package kafka
 
 import (
 	"errors"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirmq/weir/broker/batch"
+	"github.com/weirmq/weir/broker/internal/frontend"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/broker/internal/session"
 	"github.com/weirmq/weir/broker/partition"
@@ -47,6 +49,13 @@ type produceCall struct {
 
 	recordErrors int // of all items so far; reader task only
 
+	// The WAL refers to this state until the appends complete. With acks=0, a timeout or a closed connection, that is
+	// after the call has ended, so the last of the references releases the call's overhead.
+	references atomic.Int32 // the call, and each submitted append that has not completed
+	pipeline   *frontend.Pipeline
+	memory     *frontend.RequestMemory
+	overhead   int64
+
 	oneTopic [1]producedTopic // topics of most requests
 	oneItem  [1]produceItem
 
@@ -67,6 +76,7 @@ type produceItem struct {
 	append    replica.Append
 	partition int32
 	prepared  bool // the append is to be submitted
+	submitted bool // the append is one of call.references
 	late      bool // the partition was about to open
 
 	// The outcome, guarded by call.mu.
@@ -86,6 +96,8 @@ func beginProduce(s *Server, sc *host.Scope, c *call) error {
 	p := &produceCall{acks: req.Acks, until: s.h.Now().Add(timeout)}
 	p.mu.Init(s.h)
 	p.done.Init(s.h)
+	p.pipeline, p.memory, p.overhead = &c.conn.client.Pipeline, c.memory, c.overhead
+	p.references.Store(1)
 	c.produce = p
 	p.pending = 1
 	for i := range req.Topics {
@@ -96,6 +108,7 @@ func beginProduce(s *Server, sc *host.Scope, c *call) error {
 	if opening {
 		p.appendLate(s, sc, c)
 	}
+	clear(req.Topics) // they point into a read buffer, which a waiting request must not keep alive
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.lessLocked()
@@ -116,6 +129,8 @@ func (p *produceCall) submit(s *Server, sc *host.Scope, c *call) {
 func (it *produceItem) submit(s *Server, sc *host.Scope) {
 	if it.prepared {
 		it.prepared = false
+		it.submitted = true
+		it.call.references.Add(1)
 		s.sup.InjectDelay(sc, "broker.produce.delay")
 		it.append.Submit(sc, it.call.until)
 	}
@@ -130,6 +145,9 @@ func (p *produceCall) preparedItems(yield func(*produceItem) bool) {
 		}
 	}
 }
+
+// dropReference reports whether it has dropped the last one.
+func (p *produceCall) dropReference() bool { return p.references.Add(-1) == 0 }
 
 // lessLocked takes one off what the answer waits for; p.mu is held.
 func (p *produceCall) lessLocked() {
@@ -325,6 +343,13 @@ func (it *produceItem) prepare(sc *host.Scope, to *replica.Partition, code Code,
 
 // Complete implements replica.Completion. The last outcome completes the request.
 func (it *produceItem) Complete(at replica.Appended, err error) {
+	it.recordOutcome(at, err)
+	if p := it.call; it.submitted && p.dropReference() {
+		p.pipeline.Release(p.memory, p.overhead)
+	}
+}
+
+func (it *produceItem) recordOutcome(at replica.Appended, err error) {
 	c := it.call
 	c.mu.Lock()
 	defer c.mu.Unlock()

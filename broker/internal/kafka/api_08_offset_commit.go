@@ -32,14 +32,21 @@ import (
 func handleOffsetCommit(s *Server, sc *host.Scope, c *call) (reply, error) {
 	req := c.req.(*kmsg.OffsetCommitRequest)
 	resp := req.ResponseKind().(*kmsg.OffsetCommitResponse)
-	topics, offsets, asked := s.resolveOffsets(sc, req)
+	topics, offsets, asked := s.resolveOffsets(sc, c, req)
 	resets := takeResets(offsets)
 	refused := len(resets) > 0 && s.refuseReset(sc, req.Group, offsets, asked)
 	if resp.Topics = topics; len(asked) > 0 && !refused {
-		s.commitOffsets(sc, req.Group, group.Commit{
+		awaitCommit := s.startCommit(sc, req.Group, group.Commit{
 			MemberID: req.MemberID, InstanceID: deref(req.InstanceID), Generation: req.Generation, Offsets: offsets,
 			MemberEpochs: c.version >= 9,
 		}, asked)
+		if len(resets) == 0 {
+			return reply{pending: func() reply {
+				awaitCommit()
+				return encode(c, resp)
+			}}, nil
+		}
+		awaitCommit()
 	}
 	admin.Each(sc, s.h, len(resets), strconv.Itoa, func(n int) {
 		o, result := offsets[resets[n]], asked[resets[n]]
@@ -89,12 +96,12 @@ func (s *Server) resetQueueGroup(sc *host.Scope, id string, o group.Offset) Code
 
 // resolveOffsets returns the response's topics, with errors for the partitions that do not exist. asked points at the
 // other partitions, in the order of their offsets.
-func (s *Server) resolveOffsets(sc *host.Scope, req *kmsg.OffsetCommitRequest) (
+func (s *Server) resolveOffsets(sc *host.Scope, c *call, req *kmsg.OffsetCommitRequest) (
 	topics []kmsg.OffsetCommitResponseTopic, offsets []group.Offset, asked []*kmsg.OffsetCommitResponseTopicPartition,
 ) {
 	byID := req.Version >= 10
 	// In a cluster a name may be another topic's by now, and what is kept for the one before is not found.
-	stale := !byID && s.Topics.CatchUp(sc) != nil
+	stale := !byID && c.catchUp(s, sc) != nil
 	late, expires := !byID, s.offsetExpiry(req)
 	topics = make([]kmsg.OffsetCommitResponseTopic, len(req.Topics))
 	for i := range req.Topics {
@@ -177,16 +184,20 @@ func (s *Server) committedName(name string, id [16]byte, byID bool) (string, Cod
 	return t.Name, codeNone
 }
 
-func (s *Server) commitOffsets(
+// startCommit passes a commit to its coordinator. await waits for the outcome, and sets the error codes of asked.
+func (s *Server) startCommit(
 	sc *host.Scope, id string, ev group.Commit, asked []*kmsg.OffsetCommitResponseTopicPartition,
-) {
-	r, err := groupcoord.Ask[group.CommitResult](sc, s.Groups, id,
+) (await func()) {
+	result := groupcoord.Submit[group.CommitResult](s.Groups, id,
 		func(t group.Token) group.Event { ev.Token = t; return ev })
-	for i, p := range asked {
-		code := cmp.Or(codeOf(err), codeNotCoordinator)
-		if len(r.Kinds) == len(asked) {
-			code = groupCode(r.Kinds[i])
+	return func() {
+		r, err := result(sc)
+		for i, p := range asked {
+			code := cmp.Or(codeOf(err), codeNotCoordinator)
+			if len(r.Kinds) == len(asked) {
+				code = groupCode(r.Kinds[i])
+			}
+			p.ErrorCode = int16(code)
 		}
-		p.ErrorCode = int16(code)
 	}
 }

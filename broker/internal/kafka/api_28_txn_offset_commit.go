@@ -26,7 +26,7 @@ const offsetsEnrollTimeout = 5 * time.Second
 func handleTxnOffsetCommit(s *Server, sc *host.Scope, c *call) (reply, error) {
 	req := c.req.(*kmsg.TxnOffsetCommitRequest)
 	resp := req.ResponseKind().(*kmsg.TxnOffsetCommitResponse)
-	topics, offsets, asked := s.resolveOffsets(sc, plainCommit(req))
+	topics, offsets, asked := s.resolveOffsets(sc, c, plainCommit(req))
 	if len(asked) > 0 {
 		kinds, code := s.commitTxnOffsets(sc, req, offsets)
 		for i, p := range asked {

@@ -16,7 +16,7 @@ const (
 	// lentMax bounds what all connections together have borrowed, for those that fall quiet keep theirs:
 	// 32 MiB.
 	lentMax = 512
-	// outBytes holds the answers to as many produce requests as may be in line.
+	// outBytes holds the answers to about joinedCallsMax produce requests.
 	outBytes = 8 << 10
 )
 

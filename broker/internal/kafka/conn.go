@@ -18,10 +18,6 @@ import (
 	"github.com/weirmq/weir/internal/transfer"
 )
 
-// answersMax bounds the requests of one connection that wait for their answers; past it the connection is
-// not read further.
-const answersMax = 128
-
 // idleForever stands for connections that may stay idle without limit. A deadline this far away does not overflow.
 const idleForever = 365 * 24 * time.Hour
 
@@ -36,7 +32,7 @@ type conn struct {
 	nc      host.Conn      // client's socket
 	tunnel  *tunnel.Stream // nc, if the client is behind an entry broker
 	sc      *host.Scope
-	answers host.Queue[*call]
+	answers callQueue
 	meter   connMeter
 
 	identity  *access.Client // reader task only; nil before the first request
@@ -51,7 +47,6 @@ type conn struct {
 	copied   *transfer.Hold // responder only; see fetchCall.admitBatch
 
 	answered atomic.Bool       // a responder has the connection, or who ends it; the fields of out are its own
-	over     atomic.Bool       // the reader has ended
 	in       intake            // reader task only
 	name     string            // the client id of its latest request; reader task only
 	armed    host.Time         // the read deadline within a request, 0 between requests; reader task only
@@ -59,6 +54,8 @@ type conn struct {
 	consumer *replica.Consumer // responder only; nil until the first Fetch
 	pace     replica.Pace      // responder only
 	served   servedPartition   // responder only; where its latest response with records ended
+
+	caughtUpAt host.Time // responder only; see call.catchUp
 
 	inFlight    atomic.Int32 // requests whose responses have not been written
 	respondedAt atomic.Int64 // the host.Time of the latest response
@@ -108,7 +105,7 @@ func (s *Server) serve(client *frontend.Conn) {
 
 func (c *conn) open() {
 	c.mu.Init(c.srv.h)
-	c.answers.Init(c.srv.h, answersMax/2) // as many again are in the responder's hands
+	c.answers.mu.Init(c.srv.h)
 	c.in.init(c.srv.h, c.nc, &c.srv.buffers, c.arm, c.disarm, c.extendIdle)
 	c.boundReads(c.srv.h.Now() + c.idleMax())
 	if c.tunnel != nil {
@@ -121,12 +118,10 @@ func (c *conn) open() {
 // end comes when nothing is read any more. Whoever answers for the connection then ends it: if nobody does, the reader,
 // which answers first what it read when the last responder was about to leave.
 func (c *conn) end() {
-	if c.answers.Len() > 0 {
+	c.in.close()
+	if pending := c.answers.close(); pending {
 		probe.Hit(probe.BrokerAnswersPending)
 	}
-	c.in.close()
-	c.answers.Close()
-	c.over.Store(true)
 	if c.claim() {
 		c.respond()
 	}
@@ -138,23 +133,17 @@ func (c *conn) shut() { _ = c.client.Close() }
 const keyFetch = int16(kmsg.Fetch)
 
 // enqueue hands the call to the responder and tells a Fetch that long-polls there to answer at once.
-func (c *conn) enqueue(call *call) error {
+func (c *conn) enqueue(call *call) {
 	c.inFlight.Add(1)
 	if call.key != keyFetch {
 		c.urgent.Add(1)
 	}
-	if !c.answers.TryPush(call) {
-		if err := c.answers.Push(c.sc, call); err != nil {
-			return err
-		}
-		probe.Hit(probe.BrokerAnswersFull)
-	}
+	c.answers.push(call)
 	if c.claim() {
 		c.srv.answerFor(c)
 	} else {
 		c.wake()
 	}
-	return nil
 }
 
 // claim reports whether the connection had no responder. The caller sees to it that it has one now, or ends it.

@@ -48,10 +48,10 @@ func TestWhatWasReadLastIsAnsweredByTheReader(t *testing.T) {
 		s := NewServer(gateway, Config{}, Backend{Member: member, Topics: topics}, counters)
 		c := &conn{srv: s, client: nc, nc: nc.Conn, sc: nc.Scope}
 		c.open()
-		require.True(t, s.requestMemory.TryAcquire(60))
+		require.NoError(t, nc.Pipeline.Acquire(sc, s.requestMemory, 60))
 		last := &call{conn: c, key: -1, bytes: 60, done: true, refused: reply{bufs: [][]byte{[]byte("answer")}}}
 		last.memory = s.requestMemory
-		require.True(t, c.answers.TryPush(last))
+		c.answers.push(last)
 		c.end()
 		require.True(t, s.requestMemory.TryAcquire(100), "its memory is free")
 		require.Zero(t, counters.Connections.Load())

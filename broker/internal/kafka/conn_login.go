@@ -89,6 +89,9 @@ func (l *login) next() error {
 	if err != nil {
 		return err
 	}
+	if err := c.awaitRoom(int16(kmsg.SASLAuthenticate), size); err != nil {
+		return err
+	}
 	until := c.session.loginBy
 	if until == 0 {
 		until = s.h.Now().Add(access.LoginTimeout)
@@ -120,7 +123,7 @@ func (l *login) next() error {
 	case *kmsg.SASLAuthenticateRequest:
 		return l.authenticate(sc, call, req)
 	}
-	return c.enqueue(call) // ApiVersions
+	return l.enqueue(call) // ApiVersions
 }
 
 // peekSize returns the size of the next message, if that is allowed during a login.
@@ -170,8 +173,20 @@ func (l *login) step(sc *host.Scope, message []byte) (response []byte, lifetime 
 // respond queues a response. A failure ends the connection after it.
 func (l *login) respond(call *call, r reply, failure error) error {
 	call.refused, call.done = r, true
-	if err := l.c.enqueue(call); err != nil || failure == nil {
+	if err := l.enqueue(call); err != nil || failure == nil {
 		return err
 	}
 	return l.c.failLogin(failure)
+}
+
+// enqueue passes a call to the responder. loginRequestsMax bounds the calls of the first login. A client may
+// re-authenticate any number of times without reading the responses, so those calls take request memory.
+func (l *login) enqueue(call *call) error {
+	if l.c.session.mechanism != "" {
+		if err := call.acquireMemory(requestOverhead, 0); err != nil {
+			return err
+		}
+	}
+	l.c.enqueue(call)
+	return nil
 }

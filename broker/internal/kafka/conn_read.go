@@ -208,6 +208,9 @@ func (c *conn) read() error {
 		if err := c.in.await(4 + int(size)); err != nil {
 			return halfRead(err, size)
 		}
+		if err := c.awaitRoom(key, size); err != nil {
+			return err
+		}
 		c.srv.sup.InjectDelay(c.sc, "broker.conn.admission")
 		if err := c.take(key, int(size)); err != nil {
 			return err
@@ -283,39 +286,44 @@ func (c *conn) patience() time.Duration {
 
 // admit begins a request that has arrived, once it has its request memory.
 func (c *conn) admit(key int16, frame []byte, needsCopy bool) error {
-	memory := c.srv.requestMemory.For(c.identity)
-	charge := memory.Charge(int64(len(frame)))
-	if err := memory.Acquire(c.sc, charge); err != nil {
-		return err
-	}
-	c.client.Pipeline.Charged.Add(charge)
-	if charge == int64(len(frame)) { // a larger request stays in the inbound budget until it is used up
-		c.arriving.Release()
-	}
-	if needsCopy {
-		frame = slices.Clone(frame)
-	}
 	var call *call
 	if key == 0 {
 		call = c.srv.buffers.produceCall()
 	} else {
 		call = newCall()
 	}
-	call.conn, call.bytes, call.received = c, charge, c.srv.h.Now()
-	call.identity, call.memory = c.identity, memory
-	err := c.begin(call, frame)
-	if err != nil {
-		call.releaseMemory()
-	}
-	return err
-}
-
-// begin decodes a request, starts it and puts it in the line of those to answer.
-func (c *conn) begin(call *call, frame []byte) error {
+	call.conn, call.identity = c, c.identity
 	c.client.Received(1, 4+len(frame))
 	body, err := c.srv.decodeHeader(frame, call)
+	elements := 0
 	if err == nil && !call.done {
-		err = call.decode(body)
+		elements, err = call.check(body)
+	}
+	if err != nil {
+		return err
+	}
+	if err := call.acquireMemory(len(frame), elements); err != nil {
+		return err
+	}
+	if call.bytes == int64(len(frame)) { // a larger request stays in the inbound budget until it is used up
+		c.arriving.Release()
+	}
+	if needsCopy {
+		body = slices.Clone(body)
+	}
+	call.received = c.srv.h.Now()
+	if err := c.begin(call, body); err != nil {
+		call.releaseMemory()
+		return err
+	}
+	c.enqueue(call)
+	return nil
+}
+
+// begin decodes a request and starts it.
+func (c *conn) begin(call *call, body []byte) (err error) {
+	if !call.done {
+		err = call.decodeChecked(body)
 	}
 	if err == nil && !call.done {
 		c.client.SetRack(rackIn(call.req))
@@ -330,8 +338,5 @@ func (c *conn) begin(call *call, frame []byte) error {
 	if err == nil && !call.done && call.api.begin != nil {
 		err = call.api.begin(c.srv, c.sc, call)
 	}
-	if err != nil {
-		return err
-	}
-	return c.enqueue(call)
+	return err
 }

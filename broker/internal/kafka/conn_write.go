@@ -3,6 +3,8 @@ package kafka
 import (
 	"errors"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/weirmq/weir/broker/internal/stats"
 	"github.com/weirmq/weir/host"
 )
@@ -14,6 +16,10 @@ const (
 	writeStallSlack = host.Time(5e9)
 	// joinedMax is up to which size an answer waits for the next ones that are ready.
 	joinedMax = 1 << 10
+	// joinedCallsMax bounds the calls of one write, including those with acks=0, which add no bytes to it.
+	joinedCallsMax = 128
+	// startedCommitBytesMax keeps one connection far below the records that a group coordinator lets wait for the WAL.
+	startedCommitBytesMax = 1 << 20
 )
 
 // outlet gathers answers that are ready one after the other, so that they leave in one write.
@@ -21,31 +27,18 @@ type outlet struct {
 	buf    *outBuffer // nil while nothing is gathered and nobody is in line
 	joined []byte     // the gathered answers, in buf
 	calls  []*call    // whose answers they are
-	line   []*call    // taken off the queue; those from at on are not answered
-	at     int
-	vec    [][]byte  // of the write
-	cutoff host.Time // the connection's write deadline
-	lost   bool      // the client hears nothing any more
+	line   *call      // the first of those that were taken off the queue and are not answered
+	vec    [][]byte   // of the write
+	cutoff host.Time  // the connection's write deadline
+	lost   bool       // the client hears nothing any more
 }
 
 // respond answers the calls in order until there are none, and ends the connection if there will be none. Answers
 // that are ready when their turn comes leave together; nothing gathered is kept back while the next one waits.
 func (c *conn) respond() {
 	for {
-		if c.out.at == len(c.out.line) {
-			if c.answers.Len() == 0 {
-				c.heard(c.flush(nil))
-				c.out.rest(c.srv)
-				if c.letGo() {
-					return
-				}
-			}
-			var err error
-			c.out.at = 0
-			if c.out.line, err = c.answers.Drain(nil, c.out.line[:0]); err != nil {
-				c.shut()
-				return
-			}
+		if c.out.line == nil && !c.refill() {
+			return
 		}
 		call := c.out.next()
 		if call.key != keyFetch {
@@ -62,6 +55,26 @@ func (c *conn) respond() {
 	}
 }
 
+// refill takes the queued calls. If there are none it reports false, and the responder no longer has the connection.
+func (c *conn) refill() bool {
+	for {
+		first, closed := c.answers.takeAll()
+		if first != nil {
+			c.out.line = first
+			return true
+		}
+		c.heard(c.flush(nil))
+		c.out.rest(c.srv)
+		if closed {
+			c.shut()
+			return false
+		}
+		if c.letGo() {
+			return false
+		}
+	}
+}
+
 // heard notes whether an answer left. If not the client hears nothing any more: the reader wakes and closes the queue.
 func (c *conn) heard(ok bool) {
 	if !ok && !c.out.lost {
@@ -74,14 +87,14 @@ func (c *conn) heard(ok bool) {
 // says first what there is, and then looks for a responder; here it is the other way round, so one of the two sees it.
 func (c *conn) letGo() bool {
 	c.answered.Store(false)
-	return c.answers.Len() == 0 && !c.over.Load() || !c.claim()
+	return c.answers.idle() || !c.claim()
 }
 
 // next takes the oldest call of the line.
 func (o *outlet) next() *call {
-	call := o.line[o.at]
-	o.line[o.at] = nil
-	o.at++
+	call := o.line
+	o.line = call.next
+	call.next = nil
 	return call
 }
 
@@ -112,11 +125,46 @@ func (c *conn) answer(call *call) bool {
 	for _, p := range r.bufs {
 		c.out.joined = append(c.out.gathered(c.srv), p...)
 	}
-	full := len(c.out.joined) > outBytes-joinedMax || len(c.out.calls) >= answersMax
+	full := len(c.out.joined) > outBytes-joinedMax || len(c.out.calls) >= joinedCallsMax
 	if full || host.Buggify(c.srv.h, "broker.conn.flush") {
 		return c.flush(nil)
 	}
 	return true
+}
+
+// finish runs the call's handler, unless it has run already, and waits for its reply.
+func (c *conn) finish(call *call) (reply, error) {
+	if call.started != nil {
+		return call.started.await(), nil
+	}
+	r, err := call.api.finish(c.srv, c.sc, call)
+	if err != nil || r.pending == nil {
+		return r, err
+	}
+	if err := c.startCommits(); err != nil {
+		return reply{}, err
+	}
+	return r.await(), nil
+}
+
+// startCommits starts the OffsetCommit requests that are next in line, while the one before them waits for the WAL.
+// They take effect in order and share that write. Otherwise a consumer that commits asynchronously would get one commit
+// for each write, and its heartbeats would wait behind the backlog. Any other request waits for those before it, as in
+// Kafka, because it may read what they change.
+func (c *conn) startCommits() error {
+	var bytes int64
+	for next := c.out.line; next != nil && next.key == int16(kmsg.OffsetCommit) && !next.done; next = next.next {
+		bytes += next.bytes
+		if bytes > startedCommitBytesMax {
+			break
+		}
+		r, err := next.api.finish(c.srv, c.sc, next)
+		if err != nil {
+			return err
+		}
+		next.started = &r
+	}
+	return nil
 }
 
 // small reports whether the reply is nothing, or one short buffer.

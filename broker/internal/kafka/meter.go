@@ -49,7 +49,7 @@ func (c *conn) finishMetered(call *call) (reply, error) {
 	r := call.refused
 	if !call.done {
 		var err error
-		r, err = call.api.finish(c.srv, c.sc, call)
+		r, err = c.finish(call)
 		countPartitionErrors(c.srv.counters, call, err != nil)
 		if traces := c.srv.cfg.Telemetry.Traces; traces != nil {
 			c.trace(traces, call, r, err)

@@ -11,6 +11,16 @@ import (
 type reply struct {
 	bufs    [][]byte
 	release func() // gives back the slabs the buffers point into; nil if none
+	// pending, unless nil, stands for all else: the handler has started a write, and pending waits for it.
+	pending func() reply
+}
+
+// await returns the reply once it is encoded.
+func (r *reply) await() reply {
+	if r.pending != nil {
+		return r.pending()
+	}
+	return *r
 }
 
 func (r *reply) size() (bytes int) {

@@ -43,8 +43,11 @@ type call struct {
 	received    host.Time
 	memory      *frontend.RequestMemory
 	bytes       int64 // units held of memory until answered
+	overhead    int64 // further units, for its decoded state
+	next        *call // behind it on the connection, until its turn
 
 	produce *produceCall // what beginProduce left for finishProduce
+	started *reply       // what its handler returned, if that ran before its turn; see startCommits
 	refused reply        // an answer that is ready before the request was decoded
 	meter   callMeter
 	done    bool      // refused holds the answer
@@ -108,9 +111,14 @@ func (s *Server) decodeHeader(frame []byte, c *call) ([]byte, error) {
 
 // decode reads the request's body. kmsg answers damaged input with an error, and the structs alias body.
 func (c *call) decode(body []byte) error {
-	if err := c.check(body); err != nil {
+	if _, err := c.check(body); err != nil {
 		return err
 	}
+	return c.decodeChecked(body)
+}
+
+// decodeChecked is decode for a body that check has accepted.
+func (c *call) decodeChecked(body []byte) error {
 	if err := c.req.ReadFrom(body); err != nil {
 		return hangUp("%s v%d request cannot be decoded: %v", kmsg.NameForKey(c.key), c.version, err)
 	}
@@ -151,9 +159,15 @@ func (s *Server) within(sc *host.Scope, timeoutMs int32) (*host.Scope, func()) {
 	return sc.Child(s.h.Now().Add(wait))
 }
 
-func (c *call) releaseMemory() {
-	if c.bytes > 0 {
-		c.memory.Release(c.bytes)
-		c.conn.client.Pipeline.Charged.Add(-c.bytes)
+// catchUp is Topics.CatchUp, unless an earlier request of the connection began one after this request had arrived.
+func (c *call) catchUp(s *Server, sc *host.Scope) error {
+	if c.received < c.conn.caughtUpAt {
+		return nil
 	}
+	began := s.h.Now()
+	err := s.Topics.CatchUp(sc)
+	if err == nil {
+		c.conn.caughtUpAt = began
+	}
+	return err
 }

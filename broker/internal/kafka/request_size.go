@@ -120,8 +120,8 @@ const replicaState = 12
 // check refuses a body that cannot be decoded, or costs too much. The decoder takes one tag after the other where
 // nothing comes any more, up to the four billion that may be announced. And a Produce request may be large for the sake
 // of its records only: what it names is decoded, has an outcome and is answered, which takes some 300 bytes for each
-// partition, and naming one takes six. One with records takes a batch.
-func (c *call) check(body []byte) error {
+// partition, and naming one takes six. One with records takes a batch. It returns the number of elements in lists.
+func (c *call) check(body []byte) (elements int, _ error) {
 	s := skimmer{p: body, flexible: c.req.IsFlexible(), most: len(body)}
 	inside := 0
 	switch c.key {
@@ -134,10 +134,10 @@ func (c *call) check(body []byte) error {
 	s.tags(inside)
 	switch {
 	case s.things > s.most:
-		return hangUp("%s v%d request of %d bytes has at least %d elements; the limit is %d",
+		return 0, hangUp("%s v%d request of %d bytes has at least %d elements; the limit is %d",
 			kmsg.NameForKey(c.key), c.version, len(body), s.things, s.most)
 	case s.bad:
-		return hangUp("%s v%d request is truncated", kmsg.NameForKey(c.key), c.version)
+		return 0, hangUp("%s v%d request is truncated", kmsg.NameForKey(c.key), c.version)
 	}
-	return nil
+	return s.things, nil
 }

@@ -33,7 +33,8 @@ func produceOfParts(version int16, partitions, size int) *kmsg.ProduceRequest {
 // checked is what the check says of a request's body.
 func checked(req kmsg.Request, body []byte) error {
 	c := call{key: req.Key(), version: req.GetVersion(), api: (&Server{apis: apis}).apiFor(req.Key()), req: req}
-	return c.check(body)
+	_, err := c.check(body)
+	return err
 }
 
 func TestAProduceRequestNamesNoMoreThanItCarriesRecordsFor(t *testing.T) {
@@ -142,7 +143,7 @@ func TestTheCheckOfARequestAllocatesNothing(t *testing.T) {
 	req := produceOfParts(9, 1, 100)
 	body := req.AppendTo(nil)
 	c := call{version: 9, api: &apis[0], req: req}
-	require.Zero(t, testing.AllocsPerRun(10, func() { _ = c.check(body) }))
+	require.Zero(t, testing.AllocsPerRun(10, func() { _, _ = c.check(body) }))
 }
 
 func BenchmarkCheck(b *testing.B) {
@@ -150,6 +151,6 @@ func BenchmarkCheck(b *testing.B) {
 	body := req.AppendTo(nil)
 	c := call{version: 9, api: &apis[0], req: req}
 	for b.Loop() {
-		_ = c.check(body)
+		_, _ = c.check(body)
 	}
 }

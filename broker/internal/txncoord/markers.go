@@ -19,9 +19,10 @@ import (
 
 const (
 	markerBatchMax = 1024 // markers in one request
-	// markerCallsMax bounds the requests in flight to one broker. With only one, a marker would wait for the previous
-	// batch's WAL write before its own.
-	markerCallsMax = 8
+	// markerCallsMax bounds the requests in flight to one broker. Beyond it, markers are batched, and wait for an earlier
+	// request's WAL write before their own. So it is sized for the transactions that end during one write of an object
+	// WAL. Together with enrollCallsMax it leaves room on the connection for other calls.
+	markerCallsMax = 128
 	markerCallMax  = 2 * time.Second
 	// markerWriteMax is shorter, so that one slow partition does not fail the rest of its batch.
 	markerWriteMax = markerCallMax - 500*time.Millisecond
@@ -252,6 +253,7 @@ func (s *markerSender) settle(j markerJob, err error) {
 func (s *markerSender) endpoint() rpc.Endpoint {
 	return rpc.Endpoint{
 		Method: methodWriteMarkers, Name: "broker.txn.markers", Handler: s.serve, RequestMax: markerBatchMax * markerBytes,
+		Concurrency: 8 * markerCallsMax,
 	}
 }
 

@@ -1,0 +1,61 @@
+package kafka
+
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/weirmq/weir/host"
+)
+
+// What a request takes of the heap while it waits for its response, besides its own bytes. For a small request that
+// is several times its size. TestADeepPipelineStaysWithinItsRequestMemory compares the sum with the real heap.
+const (
+	requestOverhead = 768
+	elementOverhead = 384 // for each topic, partition or other element of a list
+)
+
+// awaitRoom waits until the connection may have a further request of so many bytes in progress.
+func (c *conn) awaitRoom(key int16, size int64) error {
+	memory := c.srv.requestMemory.For(c.identity)
+	charge := memory.Charge(size + requestOverhead)
+	if host.Buggify(c.srv.h, "broker.conn.pipeline-full") {
+		charge = memory.Size() // as if other connections held the rest
+	}
+	if c.client.Pipeline.HasRoom(memory, charge) {
+		return nil
+	}
+	if key != keyFetch { // a long poll ahead of the request ends, as it would if the request were queued
+		c.urgent.Add(1)
+		defer c.urgent.Add(-1)
+		c.wake()
+	}
+	return c.client.Pipeline.AwaitRoom(c.sc, memory, charge)
+}
+
+// acquireMemory waits for the request memory of a request that has so many bytes and elements.
+func (c *call) acquireMemory(size, elements int) error {
+	conn := c.conn
+	overhead := requestOverhead + elements*elementOverhead
+	// One request counts as part of its connection, or idle long polls would fill the request memory. A Produce
+	// request does not, because its state can outlive its response.
+	if c.key != int16(kmsg.Produce) && conn.client.Pipeline.Empty() {
+		overhead = 0
+	}
+	memory := conn.srv.requestMemory.For(c.identity)
+	charge := memory.Charge(int64(size + overhead))
+	if err := conn.client.Pipeline.Acquire(conn.sc, memory, charge); err != nil {
+		return err
+	}
+	c.memory = memory
+	c.bytes = memory.Charge(int64(size))
+	c.overhead = charge - c.bytes
+	return nil
+}
+
+// releaseMemory ends the call's charge. The overhead of a Produce request stays while the WAL refers to its state.
+func (c *call) releaseMemory() {
+	charge := c.bytes
+	if c.produce == nil || c.produce.dropReference() {
+		charge += c.overhead
+	}
+	c.conn.client.Pipeline.Release(c.memory, charge)
+}
