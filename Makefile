@@ -86,6 +86,7 @@ VERIFY = verify-test timed mutants verify-race verify-integration verify-kafka v
 .DEFAULT_GOAL := help
 .PHONY: help build dist test race stalled sim sweep clusters coverage mutants evidence report fuzz bench real jepsen integration clients tools lint vet generate clean
 .PHONY: test-cloud fresh-seeds image vulncheck actionlint
+.PHONY: stock targets stock-tools
 .PHONY: compare bench-rocketmq bench-transactions bench-messaging api-table reference overlay mutation soak stores aws kubernetes chromium smoke golangci apidiff baseline verify $(VERIFY)
 
 help: ## list these targets
@@ -257,6 +258,16 @@ compare: build bin/kafka/pom.xml bin/mosquitto bin/rabbitmq bin/elasticmq/pom.xm
 	cd clients && $(GO) test -tags integration,kafka -c -o ../bin/messaging.test ./messaging
 	cd clients/messaging && WEIR_BIN="$(CURDIR)/bin/weir" unshare --map-root-user --net sh -c \
 		'ip link set lo up && ../../bin/messaging.test -test.run "^$$" -test.bench Compare -test.benchtime 1x -window 8s $(BENCH)'
+
+# Tables of the object WAL on a store with latency. With WEIR_BIN they measure that binary, and weir is not built.
+stock: $(if $(WEIR_BIN),,build) stock-tools ## measure clients with default settings, in about 5 minutes a store; less: BENCH='-stores 30ms -clients java,sqs'
+	@bin/clientbench stock $(BENCH)
+
+targets: $(if $(WEIR_BIN),,build) stock-tools ## measure the object WAL against its targets in about 5 minutes; less: BENCH='-rows sparse,full-1'
+	@bin/clientbench targets $(BENCH)
+
+stock-tools: bin/kafka/pom.xml bin/rocketmq-remoting5/pom.xml bin/node/node_modules/kafkajs
+	@cd clients && $(GO) build -o ../bin/clientbench ./bench
 
 bench-transactions: bin/kafka/pom.xml ## measure transactions per second on weir and on Apache Kafka
 	$(CONFORMANCE) -run '^$$' -bench Transactions -benchtime 1x $(BENCH)

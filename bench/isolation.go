@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"os"
@@ -10,11 +9,13 @@ import (
 	"path/filepath"
 	"runtime"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/weirmq/weir/internal/harness/loadgen"
+	"github.com/weirmq/weir/internal/harness/omb"
 )
 
 const (
@@ -25,7 +26,7 @@ const (
 )
 
 // isolationBacklog has enough partitions to fill the 50 MiB that the client asks for in a fetch.
-var isolationBacklog = backlog{"isolation-backlog", kafkaLoad{size: 4096, partitions: 128}}
+var isolationBacklog = backlog{"isolation-backlog", omb.TunedLoad{Size: 4096, Partitions: 128}}
 
 // isolationServer is a broker to measure. start keeps its data in dir, and returns how to stop it.
 type isolationServer struct {
@@ -118,93 +119,44 @@ func (s isolationServer) measure(ctx context.Context, o options, dir string) (st
 		return "", err
 	}
 	tail.AddConsumeTopics(liveTopic)
-	return liveLoad{producer, tail, 2 * o.window}.compare(ctx, addr, 2*o.rounds)
+	live := liveLoad{producer, tail, isolationRecordsPerSecond, isolationRecordBytes, 2 * o.window}
+	return compareReaders(ctx, live, addr, 2*o.rounds)
 }
 
-// liveLoad is a producer on a fixed schedule and a consumer at the tail.
-type liveLoad struct {
-	producer, tail *kgo.Client
-	window         time.Duration
-}
-
-// compare alternates windows alone and beside each reader, because the machine's speed drifts.
-func (l liveLoad) compare(ctx context.Context, addr string, rounds int) (string, error) {
+// compareReaders alternates windows alone and beside each reader, because the machine's speed drifts.
+func compareReaders(ctx context.Context, l liveLoad, addr string, rounds int) (string, error) {
 	for range rounds { // warms up, and lets the backlog's uploads and writeback end
 		if _, err := l.run(ctx); err != nil {
 			return "", err
 		}
 	}
-	readers := []*backlogReader{nil, {addr: addr, rate: isolationReaderRate}, {addr: addr}}
-	defer readers[1].close()
-	defer readers[2].close()
-	samples := make([]latencies, len(readers))
+	throttled, unthrottled := &backlogReader{addr: addr, rate: isolationReaderRate}, &backlogReader{addr: addr}
+	defer throttled.close()
+	defer unthrottled.close()
+	nobody := func(context.Context) error { return nil }
+	neighbours := []func(context.Context) error{nobody, throttled.read, unthrottled.read}
+	windows := make([][]loadgen.Result, len(neighbours))
 	for range rounds {
-		for i, reader := range readers {
-			took, err := l.runBeside(ctx, reader)
+		for i, neighbour := range neighbours {
+			res, err := l.runBeside(ctx, neighbour)
 			if err != nil {
 				return "", err
 			}
-			samples[i] = append(samples[i], took...)
-			fmt.Fprintf(os.Stderr, "%8.1f", took.p99().Seconds()*1e3)
+			windows[i] = append(windows[i], res)
+			fmt.Fprintf(os.Stderr, "%8.1f", res.EndToEnd.P99)
 		}
 		fmt.Fprintln(os.Stderr, " ms: p99 of each window")
 	}
-	throttled := readers[1].achieved()
-	if throttled < 0.9*isolationReaderRate {
-		return "", fmt.Errorf("the 40 MB/s backlog reader got only %.0f MB/s", throttled/1e6)
+	if rate := throttled.achieved(); rate < 0.9*isolationReaderRate {
+		return "", fmt.Errorf("the 40 MB/s backlog reader got only %.0f MB/s", rate/1e6)
 	}
-	alone := samples[0].p99().Seconds() * 1e3
-	beside := func(l latencies) string {
-		return fmt.Sprintf("%.1f ms, %.2f x", l.p99().Seconds()*1e3, l.p99().Seconds()*1e3/alone)
+	alone := loadgen.Combine(windows[0]).EndToEnd.P99
+	beside := func(disturbed []loadgen.Result) string {
+		p99 := loadgen.Combine(disturbed).EndToEnd.P99
+		return fmt.Sprintf("%.1f ms, %.2f x", p99, p99/alone)
 	}
-	return fmt.Sprintf("%.1f ms | %s | %s | %.0f MB/s", alone, beside(samples[1]), beside(samples[2]),
-		readers[2].achieved()/1e6), nil
-}
-
-// runBeside runs one window beside a reader, or alone if that is nil.
-func (l liveLoad) runBeside(ctx context.Context, reader *backlogReader) (latencies, error) {
-	if reader == nil {
-		return l.run(ctx)
-	}
-	var wg sync.WaitGroup
-	var readErr error
-	reading, stop := context.WithCancel(ctx)
-	wg.Go(func() { readErr = reader.read(reading) })
-	took, err := l.run(ctx)
-	stop()
-	wg.Wait()
-	time.Sleep(300 * time.Millisecond) // read-ahead must not run into the next window
-	return took, errors.Join(err, readErr)
-}
-
-// run sends one window of records, and returns the time from when each was due until the consumer had it.
-func (l liveLoad) run(ctx context.Context) (took latencies, err error) {
-	n := int(l.window.Seconds() * isolationRecordsPerSecond)
-	ctx, cancel := context.WithCancelCause(ctx)
-	var wg sync.WaitGroup
-	defer wg.Wait()
-	defer cancel(nil)
-	wg.Go(func() {
-		value, pace := make([]byte, isolationRecordBytes), newPacer(isolationRecordsPerSecond)
-		for i := 0; i < n && ctx.Err() == nil; i++ {
-			pace.pass(1)
-			due := min(pace.due.UnixNano(), time.Now().UnixNano()) // the pacer may be a millisecond early
-			record := &kgo.Record{Topic: liveTopic, Key: binary.BigEndian.AppendUint64(nil, uint64(due)), Value: value}
-			l.producer.Produce(context.WithoutCancel(ctx), record, func(_ *kgo.Record, err error) {
-				if err != nil {
-					cancel(err)
-				}
-			})
-		}
-	})
-	for len(took) < n {
-		fetches := l.tail.PollFetches(ctx)
-		if err := fetches.Err(); err != nil {
-			return nil, errors.Join(err, context.Cause(ctx))
-		}
-		fetches.EachRecord(func(r *kgo.Record) { took = append(took, age(r)) })
-	}
-	return took, nil
+	return fmt.Sprintf("%.1f ms | %s | %s | %.0f MB/s", alone, beside(windows[1]), beside(windows[2]),
+		unthrottled.achieved()/1e6), nil
 }
 
 // backlogReader reads isolationBacklog with franz-go's default fetch sizes, again and again.
@@ -234,7 +186,7 @@ func (r *backlogReader) read(ctx context.Context) (err error) {
 		if err := fetches.Err(); err != nil && ctx.Err() == nil {
 			return err
 		}
-		bytes := fetches.NumRecords() * isolationBacklog.load.size
+		bytes := fetches.NumRecords() * isolationBacklog.load.Size
 		r.bytes += bytes
 		r.left -= fetches.NumRecords()
 		if r.left == 0 {

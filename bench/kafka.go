@@ -19,42 +19,36 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirmq/weir/internal/harness/launch"
+	"github.com/weirmq/weir/internal/harness/loadgen"
 	"github.com/weirmq/weir/internal/harness/omb"
 )
 
-// kafkaLoad is an unthrottled produce load. With inFlight 0 the client batches as much as it can.
-type kafkaLoad struct {
-	name                                  string
-	size, partitions, producers, inFlight int
+func oneInFlight() omb.TunedLoad {
+	return omb.TunedLoad{Name: "1 KiB, one in flight", Size: 1024, Partitions: 1, Producers: 1, InFlight: 1}
 }
 
-func kafkaLoads() []kafkaLoad {
-	return []kafkaLoad{
-		{"1 KiB, one in flight", 1024, 1, 1, 1},
-		{"1 KiB, 32 producers, one in flight each", 1024, 1, 32, 1},
-		{"100 B batched, 16 partitions", 100, 16, 1, 0},
-		{"4 KiB batched, 128 partitions", 4096, 128, 1, 0},
-		{"1 KiB batched, 1,000 partitions", 1024, 1000, 1, 0},
+func largeBatched() omb.TunedLoad {
+	return omb.TunedLoad{Name: "4 KiB batched, 128 partitions", Size: 4096, Partitions: 128, Producers: 1}
+}
+
+// kafkaLoads returns the loads on one node. They exclude omb.Synchronous, which make compare measures there, so that no
+// load has two published figures.
+func kafkaLoads() []omb.TunedLoad {
+	return []omb.TunedLoad{
+		oneInFlight(),
+		{Name: "100 B batched, 16 partitions", Size: 100, Partitions: 16, Producers: 1},
+		largeBatched(),
+		{Name: "1 KiB batched, 1,000 partitions", Size: 1024, Partitions: 1000, Producers: 1},
 	}
 }
 
 // selectLoads returns the loads of a profile that o selects. Without Kafka's jars there are none.
-func selectLoads(o options, profile string, loads []kafkaLoad) []kafkaLoad {
-	return slices.DeleteFunc(loads, func(l kafkaLoad) bool {
-		name := profile + ", " + l.name
+func selectLoads(o options, profile string, loads []omb.TunedLoad) []omb.TunedLoad {
+	return slices.DeleteFunc(loads, func(l omb.TunedLoad) bool {
+		name := profile + ", " + l.Name
 		return o.kafkaJars == "" || !strings.Contains(name, o.only) || o.skip != "" && strings.Contains(name, o.skip)
 	})
 }
-
-// kafkaDriver takes the topic's replication factor and settings. Its batch size is franz-go's default.
-const kafkaDriver = `replicationFactor: %d
-topicConfig: %q
-producerConfig: |
-  acks=all
-  linger.ms=0
-  compression.type=none
-  batch.size=1000012
-`
 
 // contender is a server with the settings of its topics.
 type contender struct {
@@ -112,28 +106,27 @@ func runKafkaProfile(o options, dir string) error {
 // warmUp lets the JVM compile Kafka's request path, which takes some 400,000 requests, and takes weir's WAL through its
 // first lap.
 func (c comparison) warmUp(ctx context.Context) error {
-	const small, batched = 1, 3
-	weir, kafka, loads := c.contenders[0], c.contenders[1], kafkaLoads()
+	weir, kafka := c.contenders[0], c.contenders[1]
 	c.window *= 2
-	_, weirErr := c.produce(ctx, weir, loads[batched], 0)
-	_, kafkaErr := c.produce(ctx, kafka, loads[batched], 0)
+	_, weirErr := c.produce(ctx, weir, largeBatched(), 0)
+	_, kafkaErr := c.produce(ctx, kafka, largeBatched(), 0)
 	c.window *= 5
-	_, jitErr := c.produce(ctx, kafka, loads[small], 0)
+	_, jitErr := c.produce(ctx, kafka, omb.Synchronous(), 0)
 	return errors.Join(weirErr, kafkaErr, jitErr)
 }
 
 // printProduce prints a row for each load as soon as it is measured.
-func (c comparison) printProduce(ctx context.Context, loads []kafkaLoad) error {
+func (c comparison) printProduce(ctx context.Context, loads []omb.TunedLoad) error {
 	columns := []string{"Produce", "weir, records/s", "weir, MB/s", "Disk, synced", "Share of the disk"}
 	for _, other := range c.contenders[1:] {
 		columns = append(columns, "vs "+other.name)
 	}
 	columns = append(columns, "weir CPU per record", "CPU vs Kafka", "p99 at half load, weir / Kafka")
-	fmt.Printf("\n| %s |\n%s|\n", strings.Join(columns, " | "), strings.Repeat("| --- ", len(columns)))
+	fmt.Print("\n", loadgen.Header(columns...))
 	for _, load := range loads {
 		row, err := c.produceRow(ctx, load)
 		if err != nil {
-			return fmt.Errorf("%s: %w", load.name, err)
+			return fmt.Errorf("%s: %w", load.Name, err)
 		}
 		fmt.Println(row)
 	}
@@ -141,7 +134,7 @@ func (c comparison) printProduce(ctx context.Context, loads []kafkaLoad) error {
 }
 
 // produceRow measures a load unthrottled, then at half the rate of the slower of weir and Kafka, and then the disk.
-func (c comparison) produceRow(ctx context.Context, load kafkaLoad) (string, error) {
+func (c comparison) produceRow(ctx context.Context, load omb.TunedLoad) (string, error) {
 	peak, err := c.medians(c.contenders, func(on contender) (figures, error) { return c.produce(ctx, on, load, 0) })
 	if err != nil {
 		return "", err
@@ -157,8 +150,8 @@ func (c comparison) produceRow(ctx context.Context, load kafkaLoad) (string, err
 	if err != nil {
 		return "", err
 	}
-	bytes := weir.recordsPerSecond * float64(load.size)
-	row := fmt.Sprintf("| %s | %.0f | %.0f | %s", load.name, weir.recordsPerSecond, bytes/1e6, diskShare(bytes, bandwidth))
+	bytes := weir.recordsPerSecond * float64(load.Size)
+	row := fmt.Sprintf("| %s | %.0f | %.0f | %s", load.Name, weir.recordsPerSecond, bytes/1e6, diskShare(bytes, bandwidth))
 	for _, other := range peak[1:] {
 		row += fmt.Sprintf(" | %.2f x", weir.recordsPerSecond/other.recordsPerSecond)
 	}
@@ -236,7 +229,7 @@ func (c comparison) medians(contenders []contender, measure func(contender) (fig
 		discarded = 0
 	}
 	for round := range discarded + c.rounds {
-		for _, i := range omb.Order(round, len(contenders)) {
+		for _, i := range loadgen.Order(round, len(contenders)) {
 			got, err := measure(contenders[i])
 			if err == nil && round >= discarded && got.recordsPerSecond == 0 {
 				err = fmt.Errorf("no record was acknowledged within %s; raise --window", c.window)
@@ -250,9 +243,9 @@ func (c comparison) medians(contenders []contender, measure func(contender) (fig
 	var medians []figures
 	for _, r := range runs {
 		medians = append(medians, figures{
-			omb.Median(r[discarded:], func(f figures) float64 { return f.recordsPerSecond }),
-			omb.Median(r[discarded:], func(f figures) float64 { return f.cpuMicrosPerRecord }),
-			omb.Median(r[discarded:], func(f figures) float64 { return f.p99Millis }),
+			loadgen.Median(r[discarded:], func(f figures) float64 { return f.recordsPerSecond }),
+			loadgen.Median(r[discarded:], func(f figures) float64 { return f.cpuMicrosPerRecord }),
+			loadgen.Median(r[discarded:], func(f figures) float64 { return f.p99Millis }),
 		})
 	}
 	return medians, nil
@@ -276,32 +269,29 @@ func (c comparison) awaitIdle() {
 }
 
 // produce runs l at a rate in records per second, or unthrottled at 0. Each node has a replica of the topic.
-func (c comparison) produce(ctx context.Context, on contender, l kafkaLoad, rate int) (figures, error) {
-	driver, driverErr := omb.ParseDriver(fmt.Appendf(nil, kafkaDriver, len(on.server.nodes()), on.topicConfig))
-	w := omb.Workload{
-		Topics: 1, Partitions: l.partitions, Producers: l.producers, MessageSize: l.size, Duration: c.window,
-		Rate: omb.FixedRate(rate),
-	}
-	payloads, err := w.Payloads("")
-	if err := errors.Join(driverErr, err); err != nil {
+func (c comparison) produce(ctx context.Context, on contender, l omb.TunedLoad, rate int) (figures, error) {
+	l.Rate = loadgen.FixedRate(rate)
+	target := omb.Target{Addr: on.server.addr, Replicas: len(on.server.nodes()), TopicConfig: on.topicConfig}
+	plan, driver, err := l.On(target, c.window)
+	if err != nil {
 		return figures{}, err
+	}
+	plan.OnLoad = func() func() {
+		c.awaitIdle()
+		return func() {}
 	}
 	var cpu time.Duration
 	var cpuErr error
-	plan := omb.Plan{Workload: w, Payloads: payloads, InFlight: l.inFlight, OnLoad: func() func() {
-		c.awaitIdle()
+	plan.OnWindow = func() func() {
 		before, beforeErr := on.server.cpu()
 		return func() {
 			after, afterErr := on.server.cpu()
 			cpu, cpuErr = after-before, errors.Join(beforeErr, afterErr)
 		}
-	}}
-	res, err := omb.Run(ctx, plan, omb.Cluster{Driver: driver, Connect: []kgo.Opt{kgo.SeedBrokers(on.server.addr)}})
-	if err := errors.Join(err, cpuErr, ctx.Err()); err != nil {
+	}
+	res, err := loadgen.Run(ctx, plan, driver)
+	if err := errors.Join(err, cpuErr, ctx.Err(), checkComplete(res)); err != nil {
 		return figures{}, err
 	}
-	if res.Errors > 0 {
-		return figures{}, fmt.Errorf("%d errors, the first: %s", res.Errors, res.FirstError)
-	}
-	return figures{res.PublishRate, float64(cpu.Microseconds()) / float64(res.Acknowledged), res.Publish.P99}, nil
+	return figures{res.PublishRate, float64(cpu.Microseconds()) / (res.PublishRate * res.Seconds), res.Publish.P99}, nil
 }

@@ -12,12 +12,14 @@ import (
 	"os/signal"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
 	"time"
 
 	"github.com/weirmq/weir/internal/harness/launch"
+	"github.com/weirmq/weir/internal/harness/omb"
 )
 
 const (
@@ -28,7 +30,7 @@ const (
 
 // runClusterProfile runs and prints the loads that o selects on three weir nodes and on three Kafka brokers.
 func runClusterProfile(o options, dir string) error {
-	loads := selectLoads(o, "kafka cluster", kafkaLoads())
+	loads := selectLoads(o, "kafka cluster", slices.Insert(kafkaLoads(), 1, omb.Synchronous()))
 	if len(loads) == 0 {
 		return nil
 	}
@@ -114,13 +116,13 @@ func startWeirCluster(ctx context.Context, o options, dir string) (*server, erro
 // lapWALs takes the WAL of each weir node through its first lap, during which it zeroes the file ahead of the records.
 func (c comparison) lapWALs(ctx context.Context) error {
 	c.window = 3 * time.Second // a shorter one might see no acknowledgement
-	load := kafkaLoad{size: 4096, partitions: 4 * clusterNodes, producers: 1}
+	load := omb.TunedLoad{Size: 4096, Partitions: 4 * clusterNodes, Producers: 1}
 	for left := float64(clusterNodes * clusterWAL); left > 0; {
 		got, err := c.withoutPauses().produce(ctx, c.contenders[0], load, 0)
 		if err != nil {
 			return err
 		}
-		left -= got.recordsPerSecond * c.window.Seconds() * float64(load.size)
+		left -= got.recordsPerSecond * c.window.Seconds() * float64(load.Size)
 	}
 	return nil
 }
@@ -132,7 +134,7 @@ func (c comparison) withoutPauses() comparison {
 }
 
 // warmUpJVMs runs the loads in turn on Kafka until their rates have levelled off, or for about limit.
-func (c comparison) warmUpJVMs(ctx context.Context, loads []kafkaLoad, limit time.Duration) (warmUp, error) {
+func (c comparison) warmUpJVMs(ctx context.Context, loads []omb.TunedLoad, limit time.Duration) (warmUp, error) {
 	var passes warmUp
 	kafka, began := c.contenders[1], time.Now()
 	for len(passes) == 0 || !passes.levelled() && time.Since(began) < limit {
@@ -140,7 +142,7 @@ func (c comparison) warmUpJVMs(ctx context.Context, loads []kafkaLoad, limit tim
 		for _, load := range loads {
 			got, err := c.withoutPauses().produce(ctx, kafka, load, 0)
 			if err != nil {
-				return nil, fmt.Errorf("%s: %w", load.name, err)
+				return nil, fmt.Errorf("%s: %w", load.Name, err)
 			}
 			pass.rate *= math.Pow(got.recordsPerSecond, 1/float64(len(loads)))
 			progress += fmt.Sprintf(" %.0f", got.recordsPerSecond)

@@ -9,6 +9,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/weirmq/weir/internal/harness/omb"
 )
 
 const (
@@ -18,27 +20,24 @@ const (
 	backlogTimeout = 30 * time.Minute
 )
 
-// printConsume measures how fast one consumer reads a backlog that each load with one producer has written.
-func (c comparison) printConsume(ctx context.Context, loads []kafkaLoad) error {
+// printConsume measures how fast one consumer reads a backlog that each load has written.
+func (c comparison) printConsume(ctx context.Context, loads []omb.TunedLoad) error {
 	fmt.Println("\n| Consume 1 GiB | weir, MiB/s | vs Kafka | CPU vs Kafka |\n| --- | --- | --- | --- |")
 	for _, load := range loads {
-		if load.producers > 1 {
-			continue
-		}
 		weir, kafka, err := c.compareConsume(ctx, load)
 		if err != nil {
-			return fmt.Errorf("consume %s: %w", load.name, err)
+			return fmt.Errorf("consume %s: %w", load.Name, err)
 		}
-		fmt.Printf("| %s | %.0f | %.2f x | %.2f x |\n", load.name, weir.recordsPerSecond*float64(load.size)/(1<<20),
+		fmt.Printf("| %s | %.0f | %.2f x | %.2f x |\n", load.Name, weir.recordsPerSecond*float64(load.Size)/(1<<20),
 			weir.recordsPerSecond/kafka.recordsPerSecond, weir.cpuMicrosPerRecord/kafka.cpuMicrosPerRecord)
 	}
 	return nil
 }
 
-func (c comparison) compareConsume(ctx context.Context, load kafkaLoad) (weir, kafka figures, err error) {
+func (c comparison) compareConsume(ctx context.Context, load omb.TunedLoad) (weir, kafka figures, err error) {
 	ctx, cancel := context.WithTimeout(ctx, backlogTimeout)
 	defer cancel()
-	b := backlog{fmt.Sprint("backlog-", load.partitions), load}
+	b := backlog{fmt.Sprint("backlog-", load.Partitions), load}
 	contenders := c.contenders[:2]
 	for _, on := range contenders {
 		producer, err := newBacklogProducer(on.server.addr, b.batching()...)
@@ -75,27 +74,27 @@ func newBacklogProducer(addr string, opts ...kgo.Opt) (*kgo.Client, error) {
 // backlog is a topic with backlogBytes of a load's records.
 type backlog struct {
 	topic string
-	load  kafkaLoad
+	load  omb.TunedLoad
 }
 
-func (b backlog) records() int { return backlogBytes / b.load.size }
+func (b backlog) records() int { return backlogBytes / b.load.Size }
 
 // batching gives each record its own batch if the load has one in flight, without taking as long as that would.
 func (b backlog) batching() []kgo.Opt {
-	if b.load.inFlight == 0 {
+	if b.load.InFlight == 0 {
 		return nil
 	}
 	return []kgo.Opt{
-		kgo.ProducerBatchMaxBytes(int32(b.load.size * 3 / 2)), kgo.DisableIdempotentWrite(),
+		kgo.ProducerBatchMaxBytes(int32(b.load.Size * 3 / 2)), kgo.DisableIdempotentWrite(),
 		kgo.MaxProduceRequestsInflightPerBroker(64),
 	}
 }
 
 func (b backlog) write(ctx context.Context, producer *kgo.Client) error {
-	if _, err := kadm.NewClient(producer).CreateTopic(ctx, int32(b.load.partitions), 1, nil, b.topic); err != nil {
+	if _, err := kadm.NewClient(producer).CreateTopic(ctx, int32(b.load.Partitions), 1, nil, b.topic); err != nil {
 		return err
 	}
-	value := make([]byte, b.load.size)
+	value := make([]byte, b.load.Size)
 	rand.Read(value)
 	outcome := kgo.AbortingFirstErrPromise(producer)
 	for range b.records() {

@@ -10,12 +10,13 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/weirmq/weir/internal/harness/launch"
+	"github.com/weirmq/weir/internal/harness/loadgen"
 )
 
 const (
@@ -23,8 +24,9 @@ const (
 
 	storeWAL    = 512 << 20
 	storeMemory = "2GiB"
-	// The backlog is written in multiples of the WAL's size. The first ones only fill the WAL and are not measured.
-	walsUnmeasured, walsMeasured = 2, 4
+	// The backlog is first written until it has filled the WAL so many times, and then measured for writeWindows.
+	walsUnmeasured = 2
+	writeWindows   = 10 // multiples of --window
 
 	liveRate   = 40e6 // bytes per second of the live producer, and of the catch-up consumer beside it
 	liveWindow = 3 * time.Second
@@ -41,11 +43,10 @@ type storeRun struct {
 
 	writeRate, readRate, getsPerGiB, amplification float64
 	diskBandwidth                                  float64
-	write                                          latencies
-	baseline, disturbed                            liveLatencies
+	writeP99Millis                                 float64
+	backlog                                        int              // records
+	baseline, disturbed                            []loadgen.Result // the windows of the live load
 }
-
-type liveLatencies struct{ producer, tail latencies }
 
 // runStoreProfile runs and prints the cases of the delayed-store profile that o selects.
 func runStoreProfile(o options, dir string) error {
@@ -124,18 +125,27 @@ func (r *storeRun) writeBacklog(ctx context.Context) error {
 		return err
 	}
 	defer client.Close()
-	if _, err := produce(ctx, client, walsUnmeasured*r.walRecords, nil); err != nil {
-		return err
+	var sent atomic.Int64
+	var uploadRate float64
+	plan := loadgen.Plan{
+		Payloads: loadgen.TextPayloads(storeRecord), Duration: writeWindows * r.o.window,
+		IsWarm: func() bool { return sent.Load() >= int64(walsUnmeasured*r.walRecords) },
+		OnWindow: func() func() {
+			began, before := time.Now(), r.store.putBytes()
+			return func() { uploadRate = float64(r.store.putBytes()-before) / time.Since(began).Seconds() }
+		},
 	}
-	began, uploaded := time.Now(), r.store.putBytes()
-	r.write, err = produce(ctx, client, walsMeasured*r.walRecords, nil)
-	// What only went into the WAL is not sustained.
-	bytes := min(int64(len(r.write))*storeRecord, r.store.putBytes()-uploaded)
-	r.writeRate = float64(bytes) / time.Since(began).Seconds()
-	return err
+	res, err := loadgen.Run(ctx, plan, loadgen.NewDriver(func(c *loadgen.Clients) ([]loadgen.Producer, error) {
+		return []loadgen.Producer{loadgen.SendFunc(func(ctx context.Context, m loadgen.Message) {
+			sent.Add(1)
+			client.Produce(ctx, kgo.SliceRecord(m.Payload), func(_ *kgo.Record, err error) { c.Published(m.Scheduled, err) })
+		})}, nil
+	}))
+	r.backlog = int(sent.Load())
+	r.writeP99Millis = res.Publish.P99
+	r.writeRate = min(res.PublishRate*storeRecord, uploadRate) // what only went into the WAL is not sustained
+	return errors.Join(err, ctx.Err(), checkComplete(res))
 }
-
-func (r *storeRun) backlog() int { return (walsUnmeasured + walsMeasured) * r.walRecords }
 
 func (r *storeRun) catchUp(ctx context.Context) error {
 	began, gets := time.Now(), r.store.gets()
@@ -144,8 +154,8 @@ func (r *storeRun) catchUp(ctx context.Context) error {
 		return err
 	}
 	defer c.Close()
-	err = c.consume(ctx, r.backlog(), func(*kgo.Record) {})
-	bytes := float64(r.backlog()) * storeRecord
+	err = c.consume(ctx, r.backlog, func(*kgo.Record) {})
+	bytes := float64(r.backlog) * storeRecord
 	r.readRate = bytes / time.Since(began).Seconds()
 	r.getsPerGiB = float64(r.store.gets()-gets) / (bytes / (1 << 30))
 	r.amplification = float64(r.store.putBytes()) / bytes // by now with the last uploads and with merging
@@ -166,37 +176,30 @@ func (r *storeRun) catchUpBesideLiveLoad(ctx context.Context) error {
 	defer producer.Close()
 	defer tail.Close()
 	defer cold.Close()
-	n := int(liveRate*liveWindow.Seconds()) / storeRecord
-	windows := []*liveLatencies{{}} // to warm up
-	for range min(r.o.rounds, r.backlog()/n) {
-		windows = append(windows, &r.baseline, &r.disturbed)
+	live := liveLoad{producer, tail.Client, int(liveRate) / storeRecord, storeRecord, liveWindow}
+	if _, err := live.run(ctx); err != nil { // to warm up
+		return err
 	}
-	for _, into := range windows {
-		var wg sync.WaitGroup
-		wg.Go(func() {
-			tailErr = tail.consume(ctx, n, func(rec *kgo.Record) { into.tail = append(into.tail, age(rec)) })
-		})
-		if pace := newPacer(liveRate); into == &r.disturbed {
-			wg.Go(func() { coldErr = cold.consume(ctx, n, func(*kgo.Record) { pace.pass(storeRecord) }) })
-		}
-		took, err := produce(ctx, producer, n, newPacer(liveRate))
-		if err != nil {
+	n := live.rate * int(liveWindow.Seconds())
+	readBacklog := func(context.Context) error {
+		pace := newPacer(liveRate)
+		return cold.consume(ctx, n, func(*kgo.Record) { pace.pass(storeRecord) })
+	}
+	for range min(r.o.rounds, r.backlog/n) {
+		alone, aloneErr := live.run(ctx)
+		beside, besideErr := live.runBeside(ctx, readBacklog)
+		if err := errors.Join(aloneErr, besideErr); err != nil {
 			return err
 		}
-		wg.Wait()
-		if err := errors.Join(tailErr, coldErr); err != nil {
-			return err
-		}
-		into.producer = append(into.producer, took...)
-		time.Sleep(500 * time.Millisecond) // read-ahead must not run into the next baseline
+		r.baseline = append(r.baseline, alone)
+		r.disturbed = append(r.disturbed, beside)
 	}
 	return nil
 }
 
 func printStoreTable(runs []*storeRun) {
-	against := func(got, baseline latencies) string {
-		return fmt.Sprintf("%.2f x (%.1f / %.1f ms)", float64(got.p99())/float64(baseline.p99()),
-			got.p99().Seconds()*1e3, baseline.p99().Seconds()*1e3)
+	against := func(got, baseline loadgen.Latency) string {
+		return fmt.Sprintf("%.2f x (%.1f / %.1f ms)", got.P99/baseline.P99, got.P99, baseline.P99)
 	}
 	fmt.Printf("\nS3 behind %v to first byte and %.0f MB/s per request. %d processors for clients, weir and store.\n\n",
 		firstByte, requestRate/1e6, runtime.NumCPU())
@@ -204,9 +207,10 @@ func printStoreTable(runs []*storeRun) {
 		"| catch-up | GETs per GiB | producer p99, catch-up / baseline | tail consumer p99, catch-up / baseline |")
 	fmt.Println(strings.Repeat("| --- ", 10) + "|")
 	for _, r := range runs {
-		fmt.Printf("| %d | %.0f MB/s | %s | %d ms | %.3f | %.0f MB/s | %.0f | %s | %s |\n", r.partitions, r.writeRate/1e6,
-			diskShare(r.writeRate, r.diskBandwidth), r.write.p99().Milliseconds(), r.amplification, r.readRate/1e6, r.getsPerGiB,
-			against(r.disturbed.producer, r.baseline.producer), against(r.disturbed.tail, r.baseline.tail))
+		disturbed, baseline := loadgen.Combine(r.disturbed), loadgen.Combine(r.baseline)
+		fmt.Printf("| %d | %.0f MB/s | %s | %.0f ms | %.3f | %.0f MB/s | %.0f | %s | %s |\n", r.partitions, r.writeRate/1e6,
+			diskShare(r.writeRate, r.diskBandwidth), r.writeP99Millis, r.amplification, r.readRate/1e6, r.getsPerGiB,
+			against(disturbed.Publish, baseline.Publish), against(disturbed.EndToEnd, baseline.EndToEnd))
 	}
 	fmt.Println("| target | ≥ 160 MB/s | | | | ≤ 1.05 | ≥ 200 MB/s | ≤ 300 | ≤ 1.2 x | ≤ 1.2 x |")
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/weirmq/weir/internal/harness/launch"
+	"github.com/weirmq/weir/internal/harness/loadgen"
 	"github.com/weirmq/weir/internal/harness/omb"
 )
 
@@ -74,7 +75,7 @@ func produce(partitions, producers, inFlight int) func(*testing.B, server) float
 	return func(b *testing.B, s server) float64 {
 		driver, driverErr := omb.ParseDriver([]byte(settings))
 		w := omb.Workload{
-			Topics: 1, Partitions: partitions, Producers: producers, MessageSize: messageBytes, Rate: omb.FixedRate(0),
+			Topics: 1, Partitions: partitions, Producers: producers, MessageSize: messageBytes, Rate: loadgen.FixedRate(0),
 			Warmup: rampUp(), Duration: *window,
 		}
 		payloads, err := w.Payloads("")

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/weirmq/weir/internal/harness/omb"
+	"github.com/weirmq/weir/internal/harness/loadgen"
 )
 
 const medianLatency, tailLatency = "One send, median ms", "One send, p99 ms"
@@ -41,7 +41,9 @@ func (r *row) add(b *testing.B, contender int, figure float64, unit string) {
 	}
 }
 
-func (r runs) median() float64 { return omb.Median(r, func(figure float64) float64 { return figure }) }
+func (r runs) median() float64 {
+	return loadgen.Median(r, func(figure float64) float64 { return figure })
+}
 
 func (r runs) String() string {
 	if len(r) == 0 {

@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/clients/internal/standalone"
-	"github.com/weirmq/weir/internal/harness/omb"
+	"github.com/weirmq/weir/internal/harness/loadgen"
 )
 
 var (
@@ -117,7 +117,7 @@ func (c contest) run(b *testing.B, rows []*row) {
 		}
 	}
 	for round := range *compareRounds {
-		for _, i := range omb.Order(round, len(servers)) {
+		for _, i := range loadgen.Order(round, len(servers)) {
 			for j, l := range c.loads {
 				trial(b, l.name, servers, i, func(b *testing.B) { rows[j].add(b, i, l.measure(b, servers[i]), "messages/s") })
 			}

@@ -95,7 +95,7 @@ var libraries = map[string][]string{
 	"google.golang.org/api":                 {"internal/store/thanosstore"},
 	"golang.org/x/oauth2":                   {"internal/store/thanosstore"},
 
-	"github.com/HdrHistogram/hdrhistogram-go": {"internal/harness/omb"},
+	"github.com/HdrHistogram/hdrhistogram-go": {"internal/harness/loadgen"},
 
 	"github.com/twmb/franz-go/pkg/sasl": {
 		"cmd/weir/internal/cli", "cmd/weir/internal/admin",

@@ -259,9 +259,15 @@ var arrows = withBrokerArrows(map[string]arrow{
 
 	"": {level: 0}, // the root has only the module's documentation
 
-	"internal/harness/launch": {level: 0},
-	"internal/harness/mems3":  {level: 0},
-	"internal/harness/omb":    {level: 69, may: []string{"internal/units", "internal/config/workloadfile"}},
+	"internal/harness/launch":  {level: 0},
+	"internal/harness/loadgen": {level: 0},
+	"internal/harness/mems3":   {level: 0},
+	"internal/harness/omb": {level: 69, may: []string{
+		"internal/units", "internal/config/workloadfile", "internal/harness/loadgen",
+	}},
+	"internal/harness/rig": {level: 1, may: []string{
+		"internal/harness/launch", "internal/harness/loadgen", "internal/harness/mems3",
+	}},
 
 	// The yardstick shares no code with what it measures.
 	"bench/bare":        {level: 0},

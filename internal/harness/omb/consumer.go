@@ -8,14 +8,17 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/weirmq/weir/internal/harness/loadgen"
 )
 
 // subscription is a consumer group on one topic.
 type subscription struct {
-	recorder *recorder
-	next     []int64 // the next offset of each partition, guarded by the recorder's mutex
-	probes   *atomic.Int64
-	paused   *atomic.Bool
+	recorder *loadgen.Recorder
+	probes   *atomic.Int64 // that consumers have received from the setup, which sends one to each partition
+
+	mu   sync.Mutex
+	next []int64 // the next offset of each partition
 }
 
 // consume polls as one member until ctx ends. Without autoCommit it commits in the background after each poll, as
@@ -31,22 +34,20 @@ func (s *subscription) consume(ctx context.Context, client *kgo.Client, autoComm
 				continue
 			}
 			if err := client.CommitUncommittedOffsets(ctx); err != nil && ctx.Err() == nil {
-				s.recorder.failed(fmt.Errorf("commit offsets: %w", err))
+				s.recorder.Failed(fmt.Errorf("commit offsets: %w", err))
 			}
 		}
 	})
 	for {
 		fetches := client.PollFetches(ctx)
-		for s.paused.Load() && ctx.Err() == nil {
-			time.Sleep(tick)
-		}
+		s.recorder.AwaitResume(ctx)
 		if ctx.Err() != nil || fetches.IsClientClosed() {
 			return
 		}
-		fetches.EachError(func(_ string, _ int32, err error) { s.recorder.failed(fmt.Errorf("fetch: %w", err)) })
+		fetches.EachError(func(_ string, _ int32, err error) { s.recorder.Failed(fmt.Errorf("fetch: %w", err)) })
 		fetches.EachPartition(func(p kgo.FetchTopicPartition) {
 			if len(p.Records) > 0 && int(p.Partition) < len(s.next) {
-				s.probes.Add(s.recorder.consumed(p.Records, &s.next[p.Partition]))
+				s.received(p.Partition, p.Records)
 			}
 		})
 		select {
@@ -54,4 +55,23 @@ func (s *subscription) consume(ctx context.Context, client *kgo.Client, autoComm
 		default:
 		}
 	}
+}
+
+// received reports the records of a partition. It skips those that a rebalance has repeated.
+func (s *subscription) received(partition int32, records []*kgo.Record) {
+	times := make([]time.Duration, 0, len(records))
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, r := range records {
+		if r.Offset < s.next[partition] {
+			continue
+		}
+		s.next[partition] = r.Offset + 1
+		if scheduled, ok := scheduledTime(r); ok {
+			times = append(times, scheduled)
+		} else {
+			s.probes.Add(1)
+		}
+	}
+	s.recorder.Received(times...)
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/weirmq/weir/internal/config/workloadfile"
+	"github.com/weirmq/weir/internal/harness/loadgen"
 )
 
 const sampleWorkload = `name: orders
@@ -62,7 +63,7 @@ func mustWorkload(t *testing.T, text string) Workload {
 func TestParseWorkload(t *testing.T) {
 	want := Workload{
 		Name: "orders", Topics: 2, Partitions: 3, MessageSize: 100, Producers: 2, Subscriptions: 2, Consumers: 1,
-		Keys: NoKey, Rate: FixedRate(1000), Warmup: time.Minute, Duration: 5 * time.Minute, DrainRatio: 1,
+		Keys: NoKey, Rate: loadgen.FixedRate(1000), Warmup: time.Minute, Duration: 5 * time.Minute, DrainRatio: 1,
 	}
 	for _, text := range []string{
 		sampleWorkload, "\ufeff" + strings.ReplaceAll(sampleWorkload, "\n", "\r\n"),
@@ -78,7 +79,8 @@ func TestAWorkloadWrittenForTheCostEstimateRuns(t *testing.T) {
 	const smallest = "topics: 1\npartitionsPerTopic: 4\nmessageSize: 1e3\nsubscriptionsPerTopic: 2\nproducerRate: 0.5\n"
 	require.Equal(t, Workload{
 		Name: "workload", Topics: 1, Partitions: 4, MessageSize: 1000, Producers: 1, Subscriptions: 2, Consumers: 1,
-		Keys: NoKey, Rate: Rate{points: []ratePoint{{0, 0.5}}}, Warmup: time.Minute, Duration: 5 * time.Minute,
+		Keys: NoKey, Rate: loadgen.Rate{Points: []loadgen.RatePoint{{Rate: 0.5}}},
+		Warmup: time.Minute, Duration: 5 * time.Minute,
 		DrainRatio: 1,
 	}, mustWorkload(t, smallest))
 	w := mustWorkload(t, strings.Replace(smallest, "Topic: 2", "Topic: 0", 1)+
@@ -205,7 +207,7 @@ func FuzzParseWorkload(f *testing.F) {
 	f.Fuzz(func(t *testing.T, raw []byte) {
 		if w, err := parseWorkload(string(raw)); err == nil {
 			require.Positive(t, w.Duration)
-			require.GreaterOrEqual(t, w.Rate.at(1), 0.0)
+			require.GreaterOrEqual(t, w.Rate.At(1), 0.0)
 		}
 	})
 }
@@ -217,4 +219,16 @@ func FuzzParseDriver(f *testing.F) {
 			require.Equal(t, d.Connection.User == "", d.Connection.Password == "")
 		}
 	})
+}
+
+func TestRateIsLinearBetweenItsPoints(t *testing.T) {
+	daily := mustWorkload(t, sampleWorkload+"producerRateList: [[22, 0, 100], [2, 0, 500], [08, 30, 500]]").Rate
+	daily.Start = 22 * time.Hour
+	for hour, want := range map[float64]float64{0: 100, 1: 200, 2: 300, 4: 500, 10.5: 500, 17.25: 300, 25: 200} {
+		require.InDelta(t, want, daily.At(hour*3600), 1e-6, "hour %v", hour)
+	}
+	ramp := mustWorkload(t, sampleWorkload+"producerRateList: [[1, 10], [3, 30]]").Rate
+	for minute, want := range map[float64]float64{0: 10, 2: 20, 3: 30, 5000: 30} {
+		require.InDelta(t, want, ramp.At(minute*60), 1e-6, "minute %v", minute)
+	}
 }

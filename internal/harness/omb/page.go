@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/weirmq/weir/internal/harness/loadgen"
 )
 
 //go:embed page.html
@@ -53,39 +55,39 @@ func (r *Report) WriteHTML(w io.Writer) error {
 func colour(cluster int) string { return "c" + strconv.Itoa(cluster%6) }
 
 // typicalRound returns the round with the median p99 publish latency.
-func (c ClusterReport) typicalRound() Result {
-	byP99 := func(a, b Result) int { return cmp.Compare(a.Publish.P99, b.Publish.P99) }
+func (c ClusterReport) typicalRound() loadgen.Result {
+	byP99 := func(a, b loadgen.Result) int { return cmp.Compare(a.Publish.P99, b.Publish.P99) }
 	return slices.SortedFunc(slices.Values(c.Rounds), byP99)[len(c.Rounds)/2]
 }
 
 func (r *Report) charts() []chart {
-	lines := func(values func(Result) []point) (all []series) {
+	lines := func(values func(loadgen.Result) []point) (all []series) {
 		for i, c := range r.Clusters {
 			all = append(all, series{Class: colour(i), values: values(c.typicalRound())})
 		}
 		return all
 	}
-	overTime := func(value func(Sample) float64) []series {
-		return lines(func(res Result) (points []point) {
+	overTime := func(value func(loadgen.Sample) float64) []series {
+		return lines(func(res loadgen.Result) (points []point) {
 			for _, s := range res.Samples {
 				points = append(points, point{s.Second, value(s)})
 			}
 			return points
 		})
 	}
-	published := overTime(func(s Sample) float64 { return s.PublishRate })
-	if targets := overTime(func(s Sample) float64 { return s.TargetRate }); len(targets) > 0 {
+	published := overTime(func(s loadgen.Sample) float64 { return s.PublishRate })
+	if targets := overTime(func(s loadgen.Sample) float64 { return s.TargetRate }); len(targets) > 0 {
 		published = append(published, series{Class: "target", values: targets[0].values})
 	}
 	return []chart{
-		percentileChart("Publish latency, ms", lines(func(res Result) []point { return nines(res.Publish) })),
-		percentileChart("End-to-end latency, ms", lines(func(res Result) []point { return nines(res.EndToEnd) })),
-		timeChart("Publish latency p99, ms", measured(overTime(func(s Sample) float64 { return s.PublishP99 }))),
-		timeChart("End-to-end latency p99, ms", measured(overTime(func(s Sample) float64 { return s.EndToEndP99 }))),
+		percentileChart("Publish latency, ms", lines(func(res loadgen.Result) []point { return nines(res.Publish) })),
+		percentileChart("End-to-end latency, ms", lines(func(res loadgen.Result) []point { return nines(res.EndToEnd) })),
+		timeChart("Publish latency p99, ms", measured(overTime(func(s loadgen.Sample) float64 { return s.PublishP99 }))),
+		timeChart("End-to-end latency p99, ms", measured(overTime(func(s loadgen.Sample) float64 { return s.EndToEndP99 }))),
 		timeChart("Published, records/s (dashed: target)", published),
-		timeChart("Consumed, records/s", overTime(func(s Sample) float64 { return s.ConsumeRate })),
-		timeChart("Backlog, records", overTime(func(s Sample) float64 { return float64(s.Backlog) })),
-		timeChart("Errors so far", overTime(func(s Sample) float64 { return float64(s.Errors) })),
+		timeChart("Consumed, records/s", overTime(func(s loadgen.Sample) float64 { return s.ConsumeRate })),
+		timeChart("Backlog, records", overTime(func(s loadgen.Sample) float64 { return float64(s.Backlog) })),
+		timeChart("Errors so far", overTime(func(s loadgen.Sample) float64 { return float64(s.Errors) })),
 	}
 }
 
@@ -98,7 +100,7 @@ func measured(lines []series) []series {
 }
 
 // nines places a distribution on an axis where 90% is 1, 99% is 2, and so on.
-func nines(l Latency) (points []point) {
+func nines(l loadgen.Latency) (points []point) {
 	for _, q := range l.Curve {
 		points = append(points, point{-math.Log10(1 - q.Percentile/100), q.Millis})
 	}

@@ -3,11 +3,15 @@ package omb
 import (
 	"context"
 	"encoding/binary"
+	"errors"
 	"math/rand/v2"
 	"strconv"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/weirmq/weir/internal/harness/loadgen"
 )
 
 // timeHeader carries a record's scheduled send time to the consumers, since record timestamps have only milliseconds.
@@ -25,51 +29,39 @@ type producer struct {
 	client   *kgo.Client
 	topic    string
 	plan     *Plan
-	recorder *recorder
-	schedule *schedule
-	sent     int
+	recorder *loadgen.Recorder
 }
 
-// run sends until the end of the run and waits for the acknowledgements, unless ctx ends first. A producer that
-// backpressure has delayed catches up, and its records keep their scheduled times.
-func (p *producer) run(ctx context.Context) {
-	for {
-		at, due := p.recorder.now(), true
-		if !p.plan.Workload.Rate.Unthrottled() {
-			at, due = p.schedule.next()
-		}
-		if at >= p.recorder.endTime() {
-			break
-		}
-		if wait := at - p.recorder.now(); wait > 0 {
-			time.Sleep(wait) // at most scheduleStep
-		}
-		if due {
-			p.send(ctx, at)
-		}
-		if ctx.Err() != nil {
-			if end := p.recorder.endTime(); end <= p.recorder.now() {
-				p.schedule.skipTo(end, p.recorder.missed)
-			}
-			return
-		}
-	}
-	_ = p.client.Flush(ctx) // each record reports its own outcome
-}
-
-func (p *producer) send(ctx context.Context, scheduled time.Duration) {
+func (p *producer) Send(ctx context.Context, m loadgen.Message) {
 	const roundRobinKeys = 10_000
-	p.sent++
-	r := &kgo.Record{Topic: p.topic, Value: p.plan.Payloads[p.sent%len(p.plan.Payloads)]}
+	r := &kgo.Record{Topic: p.topic, Value: m.Payload}
 	switch p.plan.Workload.Keys {
 	case KeyRoundRobin:
-		r.Key = strconv.AppendInt(nil, int64(p.sent%roundRobinKeys), 10)
+		r.Key = strconv.AppendInt(nil, int64(m.Sequence%roundRobinKeys), 10)
 	case RandomNano:
 		r.Key = strconv.AppendUint(nil, rand.Uint64(), 36)
 	}
+	scheduled := m.Scheduled
 	if p.plan.Workload.Subscriptions > 0 {
 		r.Headers = []kgo.RecordHeader{{Key: timeHeader, Value: binary.BigEndian.AppendUint64(nil, uint64(scheduled))}}
 	}
-	p.recorder.pending.Add(1)
-	p.client.Produce(ctx, r, func(_ *kgo.Record, err error) { p.recorder.published(scheduled, err) })
+	// With one in flight, the next record's clock must not start while this one is still on its way.
+	if p.plan.InFlight == 1 {
+		p.report(scheduled, p.client.ProduceSync(ctx, r).FirstErr())
+		return
+	}
+	p.client.Produce(ctx, r, func(_ *kgo.Record, err error) { p.report(scheduled, err) })
+}
+
+func (p *producer) report(scheduled time.Duration, err error) {
+	if _, rejected := errors.AsType[*kerr.Error](err); rejected {
+		p.recorder.Rejected(scheduled, err)
+	} else {
+		p.recorder.Published(scheduled, err)
+	}
+}
+
+// Flush ends the client's linger.
+func (p *producer) Flush(ctx context.Context) {
+	_ = p.client.Flush(ctx) // each record reports its own outcome
 }

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"text/tabwriter"
 	"time"
+
+	"github.com/weirmq/weir/internal/harness/loadgen"
 )
 
 // Report is the outcome of a workload on one or more clusters.
@@ -23,18 +25,9 @@ type Report struct {
 
 // ClusterReport is the rounds of one cluster.
 type ClusterReport struct {
-	Name   string   `json:"name"`
-	Median Summary  `json:"median"` // errors, unsent and unconsumed records are totals
-	Rounds []Result `json:"rounds"`
-}
-
-// Order returns the indexes of n clusters for a round. Each round starts one later, so that drift favours none.
-func Order(round, n int) []int {
-	order := make([]int, n)
-	for i := range order {
-		order[i] = (round + i) % n
-	}
-	return order
+	Name   string           `json:"name"`
+	Median loadgen.Summary  `json:"median"` // errors, unsent and unconsumed records are totals
+	Rounds []loadgen.Result `json:"rounds"`
 }
 
 // Compare runs the plan on each cluster in turn, rounds times, and calls starting before each run. After an error or
@@ -46,16 +39,16 @@ func Compare(ctx context.Context, plan Plan, clusters []Cluster, rounds int,
 		Workload: plan.Workload.Name, Load: plan.Workload.String(), Started: time.Now().UTC().Truncate(time.Second),
 		Warnings: Warnings(plan.Workload, clusters),
 	}
-	results := make([][]Result, len(clusters))
+	results := make([][]loadgen.Result, len(clusters))
 	for round := 0; round < rounds && err == nil; round++ {
-		for _, i := range Order(round, len(clusters)) {
+		for _, i := range loadgen.Order(round, len(clusters)) {
 			starting(round, clusters[i])
 			res, runErr := Run(ctx, plan, clusters[i])
 			if res.Seconds > 0 && (!res.Interrupted || round == 0) { // a partial round would distort the medians
 				results[i] = append(results[i], res)
 			}
 			if res.Interrupted {
-				runErr = errors.Join(errInterrupted, runErr)
+				runErr = errors.Join(loadgen.ErrInterrupted, runErr)
 			}
 			if runErr != nil {
 				err = fmt.Errorf("%s, round %d: %w", clusters[i].Name, round+1, runErr)
@@ -66,7 +59,7 @@ func Compare(ctx context.Context, plan Plan, clusters []Cluster, rounds int,
 	}
 	for i, rounds := range results {
 		if len(rounds) > 0 {
-			report.Clusters = append(report.Clusters, ClusterReport{clusters[i].Name, combine(rounds), rounds})
+			report.Clusters = append(report.Clusters, ClusterReport{clusters[i].Name, loadgen.Combine(rounds), rounds})
 		}
 	}
 	return report, err
@@ -92,13 +85,13 @@ func Warnings(w Workload, clusters []Cluster) []string {
 
 // String describes the load.
 func (w Workload) String() string {
-	rate := fmt.Sprintf("%.0f records/s", w.Rate.at(0))
+	rate := fmt.Sprintf("%.0f records/s", w.Rate.At(0))
 	switch {
 	case w.Rate.Unthrottled():
 		rate = "unthrottled"
 	case w.Rate.Daily:
 		rate = fmt.Sprintf("a daily curve from %s at %s UTC", rate, time.Time{}.Add(w.Rate.Start).Format("15:04"))
-	case len(w.Rate.points) > 1:
+	case len(w.Rate.Points) > 1:
 		rate = "a curve from " + rate
 	}
 	if w.BacklogBytes > 0 {
@@ -112,7 +105,7 @@ func (w Workload) String() string {
 // Failures describes each cluster that had errors or did not keep up.
 func (r *Report) Failures() (failures []string) {
 	for _, c := range r.Clusters {
-		if i := slices.IndexFunc(c.Rounds, func(r Result) bool { return r.Errors > 0 }); i >= 0 {
+		if i := slices.IndexFunc(c.Rounds, func(r loadgen.Result) bool { return r.Errors > 0 }); i >= 0 {
 			failures = append(failures, fmt.Sprintf("%s: %d errors, the first: %s",
 				c.Name, c.Median.Errors, c.Rounds[i].FirstError))
 		}
@@ -143,7 +136,7 @@ func (r *Report) Table() [][]string {
 	for kind, name := range []string{"Publish", "End-to-end"} {
 		for i, percentile := range []string{"p50", "p99", "p99.9", "max"} {
 			add(name+" latency "+percentile+", ms", func(c ClusterReport) string {
-				l := []Latency{c.Median.Publish, c.Median.EndToEnd}[kind]
+				l := []loadgen.Latency{c.Median.Publish, c.Median.EndToEnd}[kind]
 				if l.Count == 0 {
 					return "-"
 				}

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/weirmq/weir/internal/harness/loadgen"
 	"github.com/weirmq/weir/weirtest"
 )
 
@@ -98,7 +99,7 @@ func TestAStalledServerDelaysEveryRecordThatWasDue(t *testing.T) {
 		return func() {}
 	}
 	resume := sync.OnceFunc(gate.Unlock)
-	plan.Progress = func(Sample) { resume() }
+	plan.Progress = func(loadgen.Sample) { resume() }
 	res, err := Run(t.Context(), plan, cluster)
 	require.NoError(t, err)
 	require.EqualValues(t, 200, res.Acknowledged)
@@ -131,7 +132,7 @@ func TestAnInterruptedRunReportsAndDeletesItsTopics(t *testing.T) {
 	ctx, interrupt := context.WithCancel(t.Context())
 	defer interrupt()
 	plan := shortPlan(t, time.Hour, 1)
-	plan.Progress = func(Sample) { interrupt() }
+	plan.Progress = func(loadgen.Sample) { interrupt() }
 	report, err := Compare(ctx, plan, []Cluster{startCluster(t, "a")}, 3, func(int, Cluster) {})
 	require.EqualError(t, err, "a, round 1: interrupted")
 	require.True(t, report.Clusters[0].Rounds[0].Interrupted)
@@ -162,13 +163,4 @@ func TestCompareAlternatesAndKeepsNamesAsText(t *testing.T) {
 	require.Contains(t, page.String(), "&lt;img src=x")
 	require.NotRegexp(t, `<img|<script|NaN|Inf|ZgotmplZ|https?:`, page.String())
 	require.Equal(t, 8*2+1, strings.Count(page.String(), "<polyline"))
-}
-
-func TestRoundsCombineToMediansAndTotalFailures(t *testing.T) {
-	round := func(rate, p99 float64, errors int64) Result {
-		return Result{Summary: Summary{PublishRate: rate, Publish: Latency{P99: p99}, Errors: errors}}
-	}
-	rounds := []Result{round(90, 2, 0), round(10, 50, 7), round(20, 1, 0)}
-	require.Equal(t, round(20, 2, 7).Summary, combine(rounds))
-	require.Equal(t, round(50, 26, 7).Summary, combine(rounds[:2]))
 }

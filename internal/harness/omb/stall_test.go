@@ -3,13 +3,12 @@ package omb
 import (
 	"context"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/weirmq/weir/internal/harness/loadgen"
 )
 
 // The server never responds, and the run is interrupted after a second. Only 40 records were sent by then.
@@ -24,7 +23,7 @@ func TestAnInterruptionDoesNotHideAStall(t *testing.T) {
 		gate.Lock()
 		return gate.Unlock
 	}
-	plan.Progress = func(Sample) { interrupt() }
+	plan.Progress = func(loadgen.Sample) { interrupt() }
 	res, err := Run(ctx, plan, cluster)
 	require.NoError(t, err)
 	require.True(t, res.Interrupted)
@@ -33,31 +32,10 @@ func TestAnInterruptionDoesNotHideAStall(t *testing.T) {
 	require.Zero(t, res.Errors+res.Unsent+res.Acknowledged)
 }
 
-func TestARecordWithoutAResponseCountsInTheLatency(t *testing.T) {
-	for err, count := range map[error]int64{
-		syscall.ECONNREFUSED: 1, kgo.ErrRecordTimeout: 1, context.Canceled: 1, kerr.MessageTooLarge: 0,
-	} {
-		rec := &recorder{epoch: time.Now(), publish: latencies{run: newHistogram()}}
-		rec.published(0, err)
-		require.Equal(t, count, rec.publish.run.TotalCount(), err)
-		require.EqualValues(t, 1, rec.total.errors)
-	}
-}
-
-func TestEachCursorHasTheLatenciesOfItsOwnInterval(t *testing.T) {
-	rec := &recorder{epoch: time.Now(), publish: latencies{run: newHistogram()}}
-	often, seldom := rec.newCursor(), rec.newCursor()
-	rec.observe(rec.publish, 0, 2*time.Millisecond)
-	require.Equal(t, 2.0, rec.sample(often).PublishP99)
-	rec.observe(rec.publish, 0, time.Millisecond)
-	require.Equal(t, 2.0, rec.sample(seldom).PublishP99)
-	require.Equal(t, 1.0, rec.sample(often).PublishP99)
-}
-
 func TestAnIntervalWithoutResponsesHasNoLatency(t *testing.T) {
-	samples := []Sample{{Second: 1, PublishRate: 9, PublishP99: 5}, {Second: 2}, {Second: 3, PublishP99: 2000}}
+	samples := []loadgen.Sample{{Second: 1, PublishRate: 9, PublishP99: 5}, {Second: 2}, {Second: 3, PublishP99: 2000}}
 	require.Equal(t, "1s pub 9/s p99 5.0ms, sub 0/s p99 -, backlog 0, errors 0", samples[0].String())
-	report := Report{Clusters: []ClusterReport{{Rounds: []Result{{Samples: samples}}}}}
+	report := Report{Clusters: []ClusterReport{{Rounds: []loadgen.Result{{Samples: samples}}}}}
 	plotted := map[string][]point{}
 	for _, c := range report.charts() {
 		plotted[c.Title] = c.Series[0].values

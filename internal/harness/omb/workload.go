@@ -8,12 +8,12 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/internal/config/workloadfile"
+	"github.com/weirmq/weir/internal/harness/loadgen"
 )
 
 // Limits of a benchmark run.
 const (
 	MaxRate        = 1_000_000_000
-	maxDuration    = 366 * 24 * time.Hour
 	maxMessageSize = 100 << 20
 	maxPartitions  = 1_000_000
 	maxClients     = 10_000
@@ -50,7 +50,7 @@ type Workload struct {
 	PoolSize    int     // the number of generated payloads; 0 if PayloadFile is used
 	RandomRatio float64 // the random share of a generated payload; the rest is zeros
 
-	Rate             Rate
+	Rate             loadgen.Rate
 	Warmup, Duration time.Duration
 
 	BacklogBytes int64   // consumers pause after the warm-up until they are this far behind
@@ -83,7 +83,7 @@ func newWorkload(f workloadfile.File) (Workload, error) {
 	}
 	w.Rate.Daily = f.Daily
 	for _, p := range f.Rates {
-		w.Rate.points = append(w.Rate.points, ratePoint{p.At.Seconds(), p.Messages})
+		w.Rate.Points = append(w.Rate.Points, loadgen.RatePoint{Second: p.At.Seconds(), Rate: p.Messages})
 	}
 	warn := func(warning string) { w.Warnings = append(w.Warnings, warning) }
 	if w.Subscriptions > 0 {
@@ -126,7 +126,7 @@ func (w Workload) checkLimits() error {
 	limit("messageSize", float64(w.MessageSize), maxMessageSize)
 	limit("randomizedPayloadPoolSize", float64(w.PoolSize), maxPoolSize)
 	limit("randomizedPayloadPoolSize x messageSize", float64(w.PoolSize)*float64(w.MessageSize), maxPoolBytes)
-	limit("warmupDurationMinutes", w.Warmup.Minutes(), maxDuration.Minutes())
-	limit("testDurationMinutes", w.Duration.Minutes(), maxDuration.Minutes())
+	limit("warmupDurationMinutes", w.Warmup.Minutes(), loadgen.MaxDuration.Minutes())
+	limit("testDurationMinutes", w.Duration.Minutes(), loadgen.MaxDuration.Minutes())
 	return errors.Join(errs...)
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/weirmq/weir/cmd/weir/internal/cli"
+	"github.com/weirmq/weir/internal/harness/loadgen"
 	"github.com/weirmq/weir/internal/harness/omb"
 )
 
@@ -141,7 +142,7 @@ func (o *benchOptions) plan(cmd *cobra.Command, file string) (plan omb.Plan, err
 		w.Warmup = o.warmup
 	}
 	if changed("rate") {
-		w.Rate = omb.FixedRate(o.rate)
+		w.Rate = loadgen.FixedRate(o.rate)
 	}
 	start := time.Now().UTC()
 	if o.startTime != "" {
@@ -218,7 +219,7 @@ func newBenchProgress(out io.Writer) *benchProgress {
 	return &benchProgress{out: out, terminal: cli.IsTerminal(out)}
 }
 
-func (p *benchProgress) update(s omb.Sample) {
+func (p *benchProgress) update(s loadgen.Sample) {
 	if p.updates++; p.terminal {
 		_, _ = fmt.Fprint(p.out, eraseLine, s)
 	} else if p.updates%10 == 1 {

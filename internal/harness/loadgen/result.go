@@ -1,4 +1,4 @@
-package omb
+package loadgen
 
 import (
 	"fmt"
@@ -67,6 +67,28 @@ type Result struct {
 	FirstError   string   `json:"firstError,omitempty"`
 	Interrupted  bool     `json:"interrupted,omitempty"`
 	Samples      []Sample `json:"samples"`
+
+	Unacknowledged int64 `json:"-"` // those of the errors that had only been waiting when the drain ended
+	// BackedUp says that the load had a rate which was not sustained: messages were left after the drain, or the
+	// producers' backlog grew throughout the window.
+	BackedUp bool `json:"-"`
+}
+
+// Err returns the first error of the clients. Messages that were only late are no error.
+func (r Result) Err() error {
+	if failed := r.Errors - r.Unacknowledged; failed > 0 {
+		return fmt.Errorf("%d errors, the first: %s", failed, r.FirstError)
+	}
+	return nil
+}
+
+// Order returns the indexes of n servers for a round. Each round starts one later, so that drift favours none.
+func Order(round, n int) []int {
+	order := make([]int, n)
+	for i := range order {
+		order[i] = (round + i) % n
+	}
+	return order
 }
 
 // Median returns the median of a figure over items, which must not be empty.
@@ -79,8 +101,8 @@ func Median[T any, N int64 | float64](items []T, figure func(T) N) N {
 	return (values[(len(values)-1)/2] + values[len(values)/2]) / 2
 }
 
-// combine returns the median of each figure. It adds up the failures, which a median would hide.
-func combine(rounds []Result) Summary {
+// Combine returns the median of each figure. It adds up the failures, which a median would hide.
+func Combine(rounds []Result) Summary {
 	latency := func(of func(Result) Latency) Latency {
 		return Latency{
 			Count: Median(rounds, func(r Result) int64 { return of(r).Count }),

@@ -1,7 +1,8 @@
-package omb
+package loadgen
 
 import (
 	"math"
+	"math/rand/v2"
 	"sort"
 	"time"
 )
@@ -12,44 +13,46 @@ const secondsPerDay = 24 * 60 * 60
 type Rate struct {
 	Daily  bool          // the points are times of day, and repeat
 	Start  time.Duration // for a daily rate, the time of day at which a run starts
-	points []ratePoint   // sorted by time
+	Points []RatePoint   // sorted by time
+	Random bool          // messages arrive independently of each other, instead of at even intervals
 }
 
-type ratePoint struct{ second, rate float64 }
+// RatePoint is a rate in records per second, at a time in seconds.
+type RatePoint struct{ Second, Rate float64 }
 
 // FixedRate returns a constant rate in records per second. Zero is unthrottled.
 func FixedRate(perSecond int) Rate {
 	if perSecond == 0 {
 		return Rate{}
 	}
-	return Rate{points: []ratePoint{{0, float64(perSecond)}}}
+	return Rate{Points: []RatePoint{{0, float64(perSecond)}}}
 }
 
 // Unthrottled reports whether producers send as fast as the cluster accepts records.
-func (r Rate) Unthrottled() bool { return len(r.points) == 0 }
+func (r Rate) Unthrottled() bool { return len(r.Points) == 0 }
 
-// at returns the records per second at a time since the start of the run.
-func (r Rate) at(second float64) float64 {
+// At returns the records per second at a time since the start of the run.
+func (r Rate) At(second float64) float64 {
 	if r.Unthrottled() {
 		return 0
 	}
-	before, after := r.points[0], r.points[len(r.points)-1]
+	before, after := r.Points[0], r.Points[len(r.Points)-1]
 	if r.Daily {
 		second = math.Mod(second+r.Start.Seconds(), secondsPerDay)
-		before, after = ratePoint{after.second - secondsPerDay, after.rate},
-			ratePoint{before.second + secondsPerDay, before.rate}
+		before, after = RatePoint{after.Second - secondsPerDay, after.Rate},
+			RatePoint{before.Second + secondsPerDay, before.Rate}
 	}
-	i := sort.Search(len(r.points), func(i int) bool { return r.points[i].second > second })
+	i := sort.Search(len(r.Points), func(i int) bool { return r.Points[i].Second > second })
 	if i > 0 {
-		before = r.points[i-1]
+		before = r.Points[i-1]
 	}
-	if i < len(r.points) {
-		after = r.points[i]
+	if i < len(r.Points) {
+		after = r.Points[i]
 	}
-	if before.second == after.second {
-		return before.rate
+	if before.Second == after.Second {
+		return before.Rate
 	}
-	return before.rate + (after.rate-before.rate)*(second-before.second)/(after.second-before.second)
+	return before.Rate + (after.Rate-before.Rate)*(second-before.Second)/(after.Second-before.Second)
 }
 
 // scheduleStep is the time, in seconds, over which a schedule takes the rate to be constant.
@@ -61,18 +64,31 @@ type schedule struct {
 	share  float64 // of the rate
 	second float64
 	owed   float64 // the part of a record that must accrue before the next send
+	random rand.PCG
 }
 
 // newSchedule staggers the producers, so that their sends interleave evenly.
-func newSchedule(rate Rate, producer, producers int) *schedule {
-	return &schedule{rate: rate, share: 1 / float64(producers), owed: (float64(producer) + 0.5) / float64(producers)}
+func newSchedule(rate Rate, producer, producers int) schedule {
+	return schedule{
+		rate: rate, share: 1 / float64(producers), owed: (float64(producer) + 0.5) / float64(producers),
+		random: *rand.NewPCG(1, uint64(producer)), // every run has the same arrivals
+	}
+}
+
+// gap returns how many records must accrue between two sends. Its mean is one.
+func (s *schedule) gap() float64 {
+	if !s.rate.Random {
+		return 1
+	}
+	uniform := (float64(s.random.Uint64()>>12) + 0.5) / (1 << 52) // neither 0 nor 1
+	return -math.Log(uniform)
 }
 
 // next advances by at most one step. It returns the time reached, and whether a record is due then.
 func (s *schedule) next() (at time.Duration, due bool) {
-	rate := s.rate.at(s.second) * s.share
+	rate := s.rate.At(s.second) * s.share
 	if due = rate*scheduleStep >= s.owed; due {
-		s.second, s.owed = s.second+s.owed/rate, 1
+		s.second, s.owed = s.second+s.owed/rate, s.gap()
 	} else {
 		s.second, s.owed = s.second+scheduleStep, s.owed-rate*scheduleStep
 	}
@@ -84,7 +100,7 @@ func (s *schedule) skipTo(end time.Duration, missed func(at time.Duration, recor
 	for s.second < end.Seconds() {
 		from, step := s.second, min(scheduleStep, end.Seconds()-s.second)
 		s.second = min(from+scheduleStep, end.Seconds())
-		if s.owed -= s.rate.at(from) * s.share * step; s.owed <= 0 {
+		if s.owed -= s.rate.At(from) * s.share * step; s.owed <= 0 {
 			records := math.Floor(-s.owed) + 1
 			s.owed += records
 			missed(seconds(from+step/2), int64(records))
