@@ -23,6 +23,7 @@ func (b *Broker) coverClientMemory(sc *host.Scope) error {
 	b.counters.ClientMemoryLimit.Store(b.cfg.ClientMemory.Size(b.cfg.Slabs))
 	for running := true; running; running = b.h.Sleep(sc, coverEvery) == nil {
 		b.gateway.EvictBlockedPipelines()
+		b.gateway.EndCrowdingWaits()
 		used := b.clients.Used()
 		before := loan.Bytes()
 		loan.Cover(loan.Need(used) + b.transfers.Used())

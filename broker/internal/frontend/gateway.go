@@ -74,6 +74,9 @@ type Gateway struct {
 	Transfers  Transfers
 	Meter      *metering.Meter
 
+	// crowdingPollBytes is the request memory from which on a connection's long polls end early, or 0.
+	crowdingPollBytes atomic.Int64
+
 	h        host.Host
 	topics   *replica.Topics
 	counters *stats.Counters

@@ -202,7 +202,7 @@ func (f *fetchCall) Pass(sc *host.Scope) (replica.Progress, error) {
 func (f *fetchCall) Discard() { f.release() }
 
 // Interrupted implements replica.Poller.
-func (f *fetchCall) Interrupted() bool { return f.c.conn.behind() || f.srv.sup.Draining() }
+func (f *fetchCall) Interrupted() bool { return f.c.conn.interrupts(f.c.received) }
 
 // WakeWith implements replica.Poller.
 func (f *fetchCall) WakeWith(p host.Parker) {

@@ -109,7 +109,7 @@ func (s *Server) shareFetchRequest(c *call, req *kmsg.ShareFetchRequest, memory 
 			_, code := findReadable(sender, topic, [16]byte{}, false)
 			return code == codeTopicAuthFailed || sender.check(acl.Read, acl.Group, *req.GroupID) != codeNone
 		},
-		Hurry: func() bool { return c.conn.behind() || s.sup.Draining() },
+		Hurry: func() bool { return c.conn.interrupts(c.received) },
 	}
 }
 

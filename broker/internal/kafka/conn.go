@@ -60,7 +60,6 @@ type conn struct {
 	inFlight    atomic.Int32 // requests whose responses have not been written
 	respondedAt atomic.Int64 // the host.Time of the latest response
 
-	polls     atomic.Bool  // waiting is set
 	urgent    atomic.Int32 // calls in line that a Fetch before them does not keep waiting: all but Fetch
 	mu        host.Mutex   // guards the fields below, and orders what sets deadlines
 	waiting   host.Parker  // the responder's, while a Fetch long-polls
@@ -111,6 +110,7 @@ func (c *conn) open() {
 	if c.tunnel != nil {
 		c.tunnel.OnReset(c.client.Cancel)
 	}
+	c.client.Pipeline.WakePoll = c.wake
 	c.client.OnDrain(c.drain)
 	c.client.OnSuspend(c.client.Abort)
 }
@@ -151,7 +151,7 @@ func (c *conn) claim() bool { return !c.answered.Load() && c.answered.CompareAnd
 
 // wake makes a Fetch that long-polls look again.
 func (c *conn) wake() {
-	if !c.polls.Load() {
+	if !c.client.Pipeline.Polling.Load() {
 		return // who begins to wait from now on sees first what has changed
 	}
 	c.mu.Lock()
@@ -243,10 +243,15 @@ func (c *conn) drain(t host.Time) {
 // ended each other's wait would go round without a pause.
 func (c *conn) behind() bool { return c.urgent.Load() > 0 }
 
+// interrupts reports whether a long poll that was received at some time has to respond now.
+func (c *conn) interrupts(received host.Time) bool {
+	return c.behind() || c.srv.sup.Draining() || c.client.MustEndPoll(received)
+}
+
 // setWaiting names the parker to wake when another request arrives; nil for none.
 func (c *conn) setWaiting(p host.Parker) {
 	c.mu.Lock()
 	c.waiting = p
-	c.polls.Store(p != nil)
+	c.client.Pipeline.Polling.Store(p != nil)
 	c.mu.Unlock()
 }

@@ -106,6 +106,10 @@ func (c *call) ready() bool {
 // answer finishes one call and writes its reply, or keeps it for the next write; false means that the
 // connection is lost.
 func (c *conn) answer(call *call) bool {
+	if key := kmsg.Key(call.key); key == kmsg.JoinGroup || key == kmsg.SyncGroup {
+		c.client.Pipeline.JoiningSince.Store(int64(c.srv.h.Now()))
+		defer c.client.Pipeline.JoiningSince.Store(0)
+	}
 	r, err := c.finishMetered(call)
 	if err != nil {
 		if errors.Is(err, errHangUp) {
