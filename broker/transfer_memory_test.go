@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirmq/weir/broker"
 	"github.com/weirmq/weir/broker/batch"
@@ -81,6 +82,50 @@ func TestPausedSendersHoldUpNoNeighbour(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The smallest server has 2 MiB of request memory, which these requests would fill for minutes.
+func TestWaitingKafkaRequestsHoldUpNoNeighbour(t *testing.T) {
+	poll := fetchWaiting(0, 5*time.Minute)
+	poll.Rack = strings.Repeat("x", 30<<10)
+	join := joinOf(3, "g", "")
+	join.Protocols[0].Metadata = make([]byte, 30<<10)
+	join.SessionTimeoutMillis = 300_000
+	join.RebalanceTimeoutMillis = 300_000
+	for name, waiting := range map[string]kmsg.Request{"long poll": poll, "rebalance": join} {
+		t.Run(name, func(t *testing.T) {
+			onSmallestServer(t, func(dial func(string) *wire) {
+				neighbour := dial("9092")
+				neighbour.topic(wireTopic, 1)
+				neighbour.coordinated(4, "g")
+				dial("9092").joinedWith(join) // it never joins again
+				frame := new(kmsg.RequestFormatter).AppendRequest(nil, waiting, 1)
+				for range 80 {
+					greedy := dial("9092")
+					greedy.h.Go(greedy.sc, "send", func(*host.Scope) { _, _ = greedy.conn.Write(frame) }) // it may block
+				}
+				neighbour.idle(time.Second)
+				took := neighbour.secondsOf(func() { neighbour.topic("other", 1) })
+				assert.Less(t, took, 3.0)
+			})
+		})
+	}
+}
+
+func TestAMQPClientsTakeNoClientMemoryBeforeTheirLogin(t *testing.T) {
+	frame := amqpwire.Frame{Type: amqpwire.FrameMethod, Payload: make([]byte, 60<<10)}.Append(nil)
+	unfinished := append([]byte(amqpwire.ProtocolHeader), frame[:len(frame)-1]...)
+	onSmallestServer(t, func(dial func(string) *wire) {
+		neighbour := &remoter{wire: dial(remotingPort)}
+		neighbour.call(105, 0, "")
+		for range 200 {
+			stranger := dial("5672")
+			stranger.h.Go(stranger.sc, "send", func(*host.Scope) { _, _ = stranger.conn.Write(unfinished) }) // it may block
+		}
+		neighbour.idle(time.Second)
+		neighbour.call(34, 0, `{"clientID": "c", "consumerDataSet": [{"groupName": "g", "messageModel": "CLUSTERING"}]}`)
+		rabbit{amqpConn{dial("5672")}.logIn("guest")}.declare("jobs", "")
+	})
 }
 
 func TestThrottledAMQPPublishersHoldUpNoNeighbour(t *testing.T) {

@@ -78,6 +78,7 @@ func (s *Server) serve(socket *frontend.Conn) {
 	c := &conn{Conn: socket, s: s, frameMax: access.LoginBytesMax, channels: map[uint16]*channel{}}
 	c.in.c, c.out.c = c, c
 	c.in.sender = c.NewPeer(transfer.Patience)
+	c.in.login = c.LoginHoldOf(c.in.sender)
 	c.out.receiver = c.NewPeer(consumerPatience)
 	c.out.muted = map[uint16]bool{}
 	c.state, c.deliveries = s.state, s.deliveries
@@ -281,6 +282,7 @@ func (c *conn) close(cause error) {
 		c.s.late.expect(c.s.root(), c.bus, c.owner)
 	}
 	c.release(int(c.stateBytes.Load()))
+	c.in.login.Release()
 	_ = c.Close()
 }
 

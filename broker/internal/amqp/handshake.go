@@ -179,7 +179,9 @@ func (c *conn) open(m *wire.Method) error {
 	if err := c.enter(m.Text); err != nil {
 		return err
 	}
-	c.attribute()
+	if err := c.attribute(); err != nil {
+		return err
+	}
 	c.owner, c.in.limit = c.bus.NewSession(), 0
 	c.send(0, &wire.Method{ID: wire.ConnectionOpenOK})
 	return nil

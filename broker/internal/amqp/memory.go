@@ -25,7 +25,7 @@ var errStateFull = wire.Errorf(wire.ResourceError,
 		"commit earlier, or use more connections", stateBytesMax)
 
 // attribute makes the connection's memory count for its client, with what the handshake has taken.
-func (c *conn) attribute() {
+func (c *conn) attribute() error {
 	tenant, user := frontend.OwnersOf(c.client, c.user)
 	c.requests = c.s.deps.Gateway.Memory.For(c.client)
 	c.in.bodies = c.RequestHold(c.client, c.in.sender)
@@ -33,8 +33,13 @@ func (c *conn) attribute() {
 	defer c.mu.Unlock()
 	c.state, c.deliveries = c.state.For(tenant, user), c.deliveries.For(tenant, user)
 	c.out.large = c.DeliveryHold(c.client, c.out.receiver)
-	c.state.Attribute(c.stateBytes.Load())
 	c.deliveries.Attribute(int64(c.out.charged))
+	if err := c.reserve(len(c.in.buffer)); err != nil {
+		return err
+	}
+	c.in.login.Release()
+	c.in.login = nil
+	return nil
 }
 
 // reserve takes client memory until the connection ends, or gives some back.

@@ -40,6 +40,9 @@ type input struct {
 	syncErr error
 
 	sender *transfer.Peer
+	// login holds the buffer until the handshake is over, and is nil afterwards. If the buffers of strangers counted in
+	// the client memory, they could fill it, and the users of every protocol would be refused.
+	login *transfer.Hold
 	// bodies holds the large messages that are arriving. All channels share it: their frames may alternate, so with a hold
 	// each, one could wait for the memory of another whose next frame lies behind its own.
 	bodies *transfer.Hold
@@ -71,16 +74,29 @@ func (in *input) peek(n int) ([]byte, error) {
 // makeRoom moves the unread bytes to the start of the buffer, which grows towards n bytes as they fill it.
 func (in *input) makeRoom(n int) error {
 	size := max(transfer.NextSize(len(in.unread), n), len(in.buffer), readBytesMin)
-	if in.filled && size < readBytesMax && in.c.state.FitsLeaving(2, readBytesMax) { // it only saves reads
+	if in.filled && in.login == nil && size < readBytesMax && in.c.state.FitsLeaving(2, readBytesMax) { // it only saves reads
 		size = min(4*size, readBytesMax)
 	}
 	if size > len(in.buffer) {
-		if err := in.c.reserve(size - len(in.buffer)); err != nil {
+		if err := in.admit(size); err != nil {
 			return err
 		}
 		in.buffer = make([]byte, size)
 	}
 	in.unread = in.buffer[:copy(in.buffer, in.unread)]
+	return nil
+}
+
+// admit takes the memory for a larger buffer.
+func (in *input) admit(size int) error {
+	switch {
+	case in.login == nil:
+		return in.c.reserve(size - len(in.buffer))
+	case size <= transfer.FirstBytes:
+		return nil
+	case in.login.Resize(in.c.Scope, in.limit, size, size) != nil:
+		return wire.Errorf(wire.ResourceError, "the broker's memory for logins is in use; connect again")
+	}
 	return nil
 }
 

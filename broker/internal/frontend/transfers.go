@@ -59,8 +59,11 @@ func (c *Conn) evict() {
 }
 
 // LoginHold returns an empty hold for bytes whose sender is not authenticated yet. They count for its address.
-func (c *Conn) LoginHold() *transfer.Hold {
-	return c.gateway.Transfers.Logins.NewHold(c.slot.ip, c.NewPeer(transfer.Patience))
+func (c *Conn) LoginHold() *transfer.Hold { return c.LoginHoldOf(c.NewPeer(transfer.Patience)) }
+
+// LoginHoldOf is LoginHold for a front end that measures the sender itself.
+func (c *Conn) LoginHoldOf(sender *transfer.Peer) *transfer.Hold {
+	return c.gateway.Transfers.Logins.NewHold(c.slot.ip, sender)
 }
 
 // RequestHold returns an empty hold for a request that is arriving.
