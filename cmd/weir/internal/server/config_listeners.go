@@ -266,7 +266,7 @@ func (l *listenerSettings) apply(h host.Host, c *serverConfig, cfg *node.Config)
 		return nil
 	}
 	for i, spec := range l.specs {
-		listener, err := spec.open(h, handshakeFiles(oshost.OpenFilesMax(), l.specs))
+		listener, err := spec.open(h, handshakesMax(oshost.OpenFilesMax(), int64(c.Memory), l.specs))
 		if err != nil {
 			return fmt.Errorf("listener %s: %w", spec.name, err)
 		}

@@ -54,7 +54,7 @@ func startHTTP(
 	mux.HandleFunc("/debug/pprof/trace", pprof.Trace)
 	s.server = &http.Server{
 		Handler: mux, ReadHeaderTimeout: 5 * time.Second, IdleTimeout: 10 * time.Minute, MaxHeaderBytes: 64 << 10,
-		ConnState: newIdleConns(oshost.OpenFilesMax()).track,
+		ConnState: newHTTPConns(oshost.OpenFilesMax()).track,
 	}
 	if err := security.secure(s.server, log); err != nil {
 		return nil, err

@@ -3,25 +3,27 @@ package server
 import (
 	"net"
 	"net/http"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 )
 
-func TestTLSListenersShareTheirDescriptors(t *testing.T) {
+func TestTLSListenersShareTheirDescriptorsAndMemory(t *testing.T) {
 	plain, secure := listenerSpec{protocol: protocolPlaintext}, listenerSpec{protocol: protocolSSL}
 	for _, tc := range []struct {
-		openFiles int64
-		specs     []listenerSpec
-		want      int
+		openFiles, memory int64
+		specs             []listenerSpec
+		want              int
 	}{
-		{4096, []listenerSpec{plain, secure}, 128},
-		{4096, []listenerSpec{secure, secure}, 64},
-		{40, []listenerSpec{secure, secure}, 1},
-		{4096, []listenerSpec{plain}, 0},
-		{0, []listenerSpec{secure}, 0},
+		{4096, 1 << 30, []listenerSpec{plain, secure}, 128},
+		{4096, 1 << 30, []listenerSpec{secure, secure}, 64},
+		{40, 1 << 30, []listenerSpec{secure, secure}, 1},
+		{1 << 20, 256 << 20, []listenerSpec{secure, secure}, 128},
+		{1 << 20, 256 << 20, slices.Repeat([]listenerSpec{secure}, 8), 64},
+		{0, 1 << 30, []listenerSpec{secure}, 1024},
 	} {
-		require.Equal(t, tc.want, handshakeFiles(tc.openFiles, tc.specs), "%+v", tc)
+		require.Equal(t, tc.want, handshakesMax(tc.openFiles, tc.memory, tc.specs), "%+v", tc)
 	}
 }
 
@@ -36,7 +38,7 @@ func (c *closeRecorder) Close() error {
 }
 
 func TestTheOldestIdleHTTPConnectionMakesRoom(t *testing.T) {
-	idle := newIdleConns(2 * uncountedShare)
+	idle := newHTTPConns(2 * uncountedShare)
 	var busy, oldest, newer, probe closeRecorder
 	idle.track(&busy, http.StateNew)
 	idle.track(&busy, http.StateActive)
@@ -46,4 +48,21 @@ func TestTheOldestIdleHTTPConnectionMakesRoom(t *testing.T) {
 	idle.track(&probe, http.StateNew)
 	require.True(t, oldest.closed)
 	require.False(t, busy.closed || newer.closed || probe.closed)
+}
+
+func TestPausedHTTPRequestsAreBounded(t *testing.T) {
+	for _, openFiles := range []int64{0, 1 << 20} {
+		conns := newHTTPConns(openFiles)
+		var idle closeRecorder
+		conns.track(&idle, http.StateIdle)
+		paused := make([]closeRecorder, httpConnsMax+2)
+		for i := range paused {
+			conns.track(&paused[i], http.StateNew)
+			conns.track(&paused[i], http.StateActive)
+		}
+		for i := range paused {
+			require.Equal(t, i < 2, paused[i].closed, "connection %d", i)
+		}
+		require.False(t, idle.closed)
+	}
 }
