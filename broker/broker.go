@@ -132,6 +132,7 @@ type Broker struct {
 	transfers  frontend.Transfers
 	forwarder  *forward.Forwarder
 	queues     *queueing.Service
+	topics     *replica.Topics
 	bus        *bus.Bus
 	meter      *metering.Meter
 	gateway    *frontend.Gateway
@@ -161,8 +162,10 @@ func New(h host.Host, cfg Config, meta metadata.Service, store objectstore.Store
 		ObjectWAL: cfg.ObjectWAL, WALLinger: cfg.WALLinger, WALCommit: cfg.WALCommit, Stream: cfg.Stream, Merge: cfg.Merge,
 		Bandwidth: cfg.Bandwidth, QuarantineEvery: cfg.Collect.Every, SweepEvery: cfg.Collect.Sweep,
 		Processors: cfg.Processors, ScrubRate: cfg.ScrubRate, WALStores: cfg.WALStores, StoreOutage: cfg.StoreOutage,
+		WALBudget: b.walBudget,
 	}, store, &b.counters)
 	topics := replica.NewTopics(h, b.member, b.storage.Handovers, cfg.settings(), &b.counters)
+	b.topics = topics
 	b.partitions = replica.NewPartitions(b.sup, b.member, b.storage, topics, &b.counters,
 		b.clients.Share(clientmem.Producers, cfg.ProducerMemory))
 	b.partitions.SetDecompressionMemory(cfg.RequestMemory / 2)

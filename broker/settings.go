@@ -41,3 +41,8 @@ func (c *Config) settings() *clustersettings.View {
 	}
 	return clustersettings.Fixed(c.SharedSettings())
 }
+
+// walBudget returns the cluster's request budget for object WALs. It takes no lock.
+func (b *Broker) walBudget() float64 {
+	return clustersettings.PutsPerSecond(b.topics.AppliedSettings().Values[clustersettings.WALBudget])
+}

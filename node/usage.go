@@ -3,6 +3,7 @@ package node
 import (
 	"encoding/binary"
 	"encoding/json"
+	"math"
 	"time"
 
 	"github.com/weirmq/weir/broker"
@@ -77,8 +78,8 @@ func readObjectWAL(cfg *Config, b *broker.Broker) *cost.WALReading {
 		Policy: cfg.WALCommit.String(), PutTime: time.Duration(latency.Nanos.Load() / int64(max(commits, 1))),
 		Puts: stats.Syncs + stats.Hedges, Batches: stats.Entries, Bytes: stats.Payload,
 	}
-	if cfg.WALCommit.Adaptive {
-		r.Linger = cfg.WALLinger
+	if stats.Budget > 0 {
+		r.Linger = time.Duration(math.Round(float64(time.Second) / stats.Budget))
 	}
 	return r
 }

@@ -22,7 +22,8 @@ const (
 // or any frame while an append waits for space.
 type CommitPolicy struct {
 	// Adaptive waits, for less than one sync time, for the producers that the previous commit acknowledged, as long as
-	// they have been returning that quickly. It excludes Delay and Bytes.
+	// they have been returning that quickly. It excludes Delay and Bytes. An object WAL waits for its request budget
+	// instead.
 	Adaptive bool
 	// Delay commits a frame when its oldest entry has waited this long.
 	Delay time.Duration

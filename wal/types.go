@@ -201,4 +201,9 @@ type Stats struct {
 	DelayTime time.Duration // by how long, in total
 
 	Hedges uint64 // extra PUTs that an object WAL sent for slow ones
+
+	// The request budget of an object WAL.
+	Budget     float64       // PUTs per second; 0 = it has none
+	Tokens     float64       // PUTs that it has saved; at least -1
+	BudgetWait time.Duration // for how long objects have waited for a token, in total; a part of DelayTime
 }

@@ -1,18 +1,14 @@
 package weirtest
 
 import (
-	"time"
-
 	"github.com/weirmq/weir/node"
 	"github.com/weirmq/weir/wal"
 	"github.com/weirmq/weir/wal/objectwal"
 )
 
-// walLinger is the server's default --wal-linger.
-const walLinger = 100 * time.Millisecond
-
-// WithObjectWAL has the brokers write their WALs to the object store, as with --wal object. Under the default commit
-// policy an acknowledgement can then take 100 ms; see [WithWALCommit].
+// WithObjectWAL has the brokers write their WALs to the object store, as with --wal object. That store is a
+// directory, so the WALs have no request budget. To see the latency of a busy broker on a bucket, give [WithWALCommit] a
+// Rate of 10.
 func WithObjectWAL() Option { return func(o *options) { o.wal.object = true } }
 
 // WithWALCommit sets the brokers' --wal-commit policy, for either kind of WAL. The zero policy is immediate, and the
@@ -35,11 +31,9 @@ func (o walOptions) validate() error {
 }
 
 func (o walOptions) apply(cfg *node.Config) {
-	cfg.ObjectWAL, cfg.WALLinger = o.object, walLinger
+	cfg.ObjectWAL = o.object
+	cfg.WALLinger = objectwal.NoLinger // a directory has no request fees
 	if o.commit != nil {
 		cfg.WALCommit = *o.commit
-	}
-	if !cfg.WALCommit.Adaptive {
-		cfg.WALLinger = objectwal.NoLinger
 	}
 }

@@ -38,10 +38,11 @@ var (
 	WalDelayedByRate     = define("wal.commit delayed by a rate limit")
 
 	// The object WAL's commits.
-	ObjectWALLingerShortened  = define("objectwal.linger shortened by the adaptive policy")
-	ObjectWALDelayedByTime    = define("objectwal.commit delayed by a time rule")
-	ObjectWALDelayedByRate    = define("objectwal.commit delayed by a rate limit")
-	ObjectWALStoredOutOfOrder = define("objectwal.object stored before an earlier one")
+	ObjectWALDelayedByBudget   = define("objectwal.commit delayed by the request budget")
+	ObjectWALSlowedWhenFilling = define("objectwal.commit delayed for lack of objects")
+	ObjectWALDelayedByTime     = define("objectwal.commit delayed by a time rule")
+	ObjectWALDelayedByRate     = define("objectwal.commit delayed by a rate limit")
+	ObjectWALStoredOutOfOrder  = define("objectwal.object stored before an earlier one")
 
 	// Ends.
 	WalWriteFailed      = define("wal.write failed")

@@ -7,7 +7,6 @@ const (
 	DefaultFirstPort = 9700
 	DefaultPorts     = 256
 	DefaultInterval  = 100 * time.Millisecond
-	DefaultMinRate   = 1 << 20
 )
 
 // FallbackIDBase plus a broker's id is the id under which Kafka's Metadata lists its fallback port.
@@ -26,7 +25,7 @@ type Routing struct {
 	// The broker listens on up to Ports ports from FirstPort, on the listener's host, and advertises them unchanged: one
 	// as a fallback, and one for each broker whose entry it is. Brokers that share a host need different ranges.
 	FirstPort, Ports int
-	// Interval is the least time between two relay objects that are not full; 0 = DefaultInterval.
+	// Interval is the time between two relay objects that are not full; 0 = DefaultInterval.
 	Interval time.Duration
 	// MinRate is the bytes per second below which the broker sends records directly, which is then cheaper; 0 = never.
 	MinRate int64

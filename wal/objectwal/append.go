@@ -55,7 +55,7 @@ func (l *Log) place(d wal.Draft, size int) error {
 	b.end += size
 	l.stats.Entries++
 	l.stats.Payload += uint64(size)
-	sooner := l.pacer.appended(b, size, l.h.Now(), l.durable == b.sequence)
+	sooner := l.pacer.appended(b, size, l.h.Now())
 	if sooner || b.end >= l.cfg.Bytes {
 		l.poke(l.commitP)
 	}

@@ -69,6 +69,7 @@ func (l *Log) take() (*batch, uint64) {
 		return nil, 0
 	}
 	now := l.h.Now()
+	l.readBudget(now)
 	if l.pending == nil {
 		if due, possible := l.due(); !possible || now < due {
 			l.noteDelay(now)
@@ -78,7 +79,8 @@ func (l *Log) take() (*batch, uint64) {
 	}
 	b := l.pending
 	l.pending = nil
-	b.began, l.pacer.began = now, now
+	b.began = now
+	l.stats.BudgetWait += l.pacer.start(b, now)
 	if b.delayed {
 		l.stats.Delayed++
 		l.stats.DelayTime += now.Sub(b.since)
@@ -101,10 +103,35 @@ func (l *Log) due() (at host.Time, possible bool) {
 		return b.since, true
 	}
 	at, _ = l.pacer.due(b)
+	if slowed := l.pacer.nextWhenUsed(int(b.sequence-l.trim), l.cfg.Objects); slowed > at {
+		probe.Hit(probe.ObjectWALSlowedWhenFilling)
+		at = slowed
+	}
 	if l.putting > 0 {
 		at = max(at, l.pacer.nextSlot())
 	}
 	return at, l.putting < partialPuts
+}
+
+// readBudget gives the pacer the budget in force. Called with l.mu held.
+func (l *Log) readBudget(now host.Time) {
+	var putsPerSecond float64
+	if l.cfg.Budget != nil {
+		putsPerSecond = l.cfg.Budget()
+	}
+	l.pacer.setBudget(putsPerSecond, now)
+}
+
+// ExpectRound is for a log whose entries arrive in rounds, such as the relay objects of zone routing. It says that the
+// entries of the current round will all be appended at end, and that more rounds are likely before until.
+//
+// A log that spent its token just before a round would make the whole round wait for the next token. So up to until it
+// keeps a reserve, which it spends at end. That changes when objects start, but not how many the budget allows.
+func (l *Log) ExpectRound(end, until host.Time) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.pacer.budget.expectRound(end, until)
+	l.poke(l.commitP)
 }
 
 // noteDelay marks the fill batch if the policy, and not the pipeline, makes it wait. Called with l.mu held.
@@ -172,7 +199,6 @@ func (l *Log) advance(b *batch) {
 	}
 	l.flight = append(l.flight[:0], l.flight[1:]...)
 	l.durable = b.sequence + 1
-	l.pacer.quiet.acked = l.h.Now()
 	l.objects = append(l.objects, object{place: b.head.place, sums: b.sums, crc: b.head.crc})
 	l.stats.Frames++
 	l.stats.Bytes += uint64(b.size)

@@ -16,7 +16,8 @@ const defaultObjects = 1024
 // Capacity is that of a log of the default size, in positions.
 const Capacity = defaultObjects * span
 
-// NoLinger, as Config.Linger, has a log whose Config.Commit is zero commit immediately.
+// NoLinger, as Config.Linger, has a log whose Config.Commit is zero commit immediately, and leaves an adaptive one
+// without a default budget.
 const NoLinger time.Duration = -1
 
 // Config shapes a log. Zero fields take the default.
@@ -27,9 +28,14 @@ type Config struct {
 	// no object is larger than a slab.
 	Linger time.Duration
 	Bytes  int
-	// Commit decides when an object that is not full is put. The zero policy always waits for Linger, and the adaptive
-	// one at most that long; the others ignore Linger. A Commit.Bytes above Bytes raises that.
+	// Commit decides when an object that is not full is put. The zero policy always waits for Linger. The adaptive one
+	// waits only for its budget, which is one PUT per Linger. The others ignore Linger. A Commit.Bytes above Bytes raises
+	// that.
 	Commit wal.CommitPolicy
+	// Budget, unless nil, returns how many PUTs a second the log may make on average, under any policy. Infinity means
+	// no budget, and 0 the policy's own. Full objects and Close exceed a budget. The log calls it for every object with
+	// its lock held, so it must not block, and a new result applies at once.
+	Budget func() float64
 	// Parallel is how many objects may be in flight [4]: entries in them are not acknowledged. An object that is not
 	// full also waits while eight PUTs are outstanding.
 	Parallel int
@@ -138,6 +144,7 @@ func Create(sc *host.Scope, h host.Host, cfg Config, id wal.Identity) (*Log, err
 	l.init()
 	l.fill = &batch{end: headerSize}
 	l.pacer = newPacer(cfg.Commit, cfg.Linger)
+	l.readBudget(h.Now())
 	l.commitP, l.deleteP = h.Parker(), h.Parker()
 	for i := range l.lines {
 		cfg.Slabs.Join(&l.lines[i])
@@ -218,6 +225,9 @@ func (l *Log) Stats() wal.Stats {
 	defer l.mu.Unlock()
 	s := l.stats
 	s.Syncs, s.Hedges = l.attempts, l.hedged.HedgedPuts()
+	now := l.h.Now()
+	l.readBudget(now)
+	s.Budget, s.Tokens = l.pacer.budget.putsPerSecond(), l.pacer.budget.tokens(now)
 	s.Capacity = int64(l.cfg.Objects) * span
 	s.Used = int64(l.end()-l.trim) * span
 	return s
@@ -249,6 +259,7 @@ func (l *Log) Trim(pos wal.Position) {
 	l.objects = append([]object(nil), l.objects[to-l.trim:]...)
 	l.trim = to
 	l.wake()
+	l.poke(l.commitP) // it may have slowed down for lack of objects
 	l.poke(l.deleteP)
 }
 

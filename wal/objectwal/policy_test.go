@@ -1,7 +1,7 @@
 package objectwal_test
 
 import (
-	"fmt"
+	"cmp"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -141,7 +141,8 @@ func runTrial(t *testing.T, cfg objectwal.Config, latency, jitter time.Duration,
 	require.NoError(t, w.Do(w.Machine("a"), func(h host.Host, sc *host.Scope) (err error) {
 		r.h, r.sc = h, sc
 		r.store = &distantStore{Store: w.Store(h), h: h, latency: latency, jitter: jitter, rng: rand.New(rand.NewPCG(3, 4))}
-		cfg.Store, cfg.Bytes, cfg.Parallel, cfg.Objects = r.store, 16<<10, 32, 1<<20
+		cfg.Store, cfg.Bytes, cfg.Parallel = r.store, 16<<10, 32
+		cfg.Objects = cmp.Or(cfg.Objects, 1<<20)
 		cfg.Slabs, err = wal.NewSlabPool(h, 16, 64<<10)
 		if err == nil {
 			r.log, err = objectwal.Create(nil, h, cfg, wal.Identity{WAL: testID})
@@ -173,7 +174,7 @@ func TestEachPolicyHasItsLatencyAndPUTs(t *testing.T) {
 		puts  int
 	}{
 		{"fixed linger, one in flight", fixedLinger, lone, 130 * ms, 100},
-		{"adaptive, one in flight", adaptive, lone, 102 * ms, 100},
+		{"adaptive, one in flight", adaptive, lone, 100 * ms, 100},
 		{"adaptive with a short linger, one in flight", shortLinger, lone, 30 * ms, 100},
 		{"adaptive with a rate, one in flight", limited, lone, 50 * ms, 100},
 		{"adaptive, sparse", adaptive, sparse, 30 * ms, 100},
@@ -198,52 +199,8 @@ func TestOnlyThePolicysWaitCountsAsADelay(t *testing.T) {
 	require.Zero(t, runTrial(t, immediate, 30*ms, 0, openLoop(100, ms)).stats.Delayed)
 	stats := runTrial(t, adaptive, 30*ms, 0, closedLoop(11, 0)).stats
 	require.Equal(t, uint64(10), stats.Delayed)
-	require.InDelta(t, 10*72*ms, stats.DelayTime, float64(ms))
-}
-
-// The adaptive policy starts out trusting, which can cost a few PUTs, and random arrivals fool it now and then.
-func TestTheAdaptivePolicySpendsThePUTsOfAFixedLinger(t *testing.T) {
-	loads := map[string]load{
-		"pairs 40 ms apart":      openLoop(200, time.Second, 40*ms),
-		"pairs 90 ms apart":      openLoop(200, time.Second, 90*ms),
-		"short bursts":           openLoop(200, time.Second, ms, ms, ms),
-		"bursts of two sizes":    openLoop(100, time.Second, time.Second, ms, ms, ms),
-		"five in flight":         closedLoop(200, ms, 0, ms, 0, ms),
-		"five in flight, slowly": closedLoop(200, 10*ms, 10*ms, 10*ms, 10*ms, 10*ms),
-	}
-	for _, gap := range []time.Duration{7 * ms, 36 * ms, 70 * ms, 110 * ms} {
-		loads[fmt.Sprint("every ", gap)] = openLoop(600, gap)
-	}
-	for _, gap := range []time.Duration{20 * ms, 100 * ms, 400 * ms, 4 * time.Second} {
-		loads[fmt.Sprint("Poisson, every ", gap)] = poisson(1500, gap)
-	}
-	for name, work := range loads {
-		for _, latency := range []time.Duration{5 * ms, 30 * ms, 150 * ms} {
-			fixed := runTrial(t, fixedLinger, latency, 0, work)
-			got := runTrial(t, adaptive, latency, 0, work)
-			t.Logf("%s, store %v: %d PUTs, fixed %d", name, latency, got.store.puts, fixed.store.puts)
-			require.LessOrEqual(t, got.store.puts, fixed.store.puts*101/100+3, "%s, store %v", name, latency)
-			require.LessOrEqual(t, got.percentile(100), linger+latency+ms, "%s, store %v", name, latency)
-		}
-	}
-}
-
-func TestTheAdaptivePolicyFindsAClosedLoopAfterOtherTraffic(t *testing.T) {
-	for name, gaps := range map[string][]time.Duration{
-		"one in flight": {0}, "five in flight": {0, ms, 0, ms, 0}, "a distant producer": {20 * ms},
-	} {
-		var took time.Duration
-		runTrial(t, adaptive, 20*ms, 40*ms, func(r *trial) error {
-			if err := openLoop(200, 5*ms)(r); err != nil {
-				return err
-			}
-			began := r.h.Now()
-			err := closedLoop(100, gaps...)(r)
-			took = r.h.Now().Sub(began)
-			return err
-		})
-		require.InDelta(t, 103*linger, took, float64(2*linger), name)
-	}
+	require.InDelta(t, 10*70*ms, stats.DelayTime, float64(ms))
+	require.Equal(t, stats.DelayTime, stats.BudgetWait)
 }
 
 func TestFullObjectsArePipelinedWithinTheSlabs(t *testing.T) {

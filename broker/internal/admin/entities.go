@@ -10,6 +10,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/config/groupconfig"
 	"github.com/weirmq/weir/broker/internal/config/topicconfig"
 	"github.com/weirmq/weir/broker/internal/replica"
+	"github.com/weirmq/weir/broker/internal/session"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/config/clustersettings"
 	"github.com/weirmq/weir/internal/window"
@@ -92,6 +93,13 @@ func (c BrokerConfigChange) OnlyDeletes() bool {
 	return !slices.ContainsFunc(c.Changes, func(c topicconfig.Change) bool { return c.Op != topicconfig.Delete })
 }
 
+// sets reports whether a change gives a setting a value.
+func (c BrokerConfigChange) sets(name string) bool {
+	return slices.ContainsFunc(c.Changes, func(c topicconfig.Change) bool {
+		return c.Name == name && c.Op != topicconfig.Delete
+	})
+}
+
 // AlterBrokerConfig applies changes to the cluster's dynamic settings. As in Kafka, an invalid setting is ErrInvalid.
 func (a *Admin) AlterBrokerConfig(sc *host.Scope, c BrokerConfigChange, validateOnly bool) error {
 	if !a.member.HasLevel(metadata.LevelRecovery) {
@@ -100,6 +108,10 @@ func (a *Admin) AlterBrokerConfig(sc *host.Scope, c BrokerConfigChange, validate
 		}
 		return replica.Explain(ErrLevel, fmt.Sprintf("broker settings need feature level %d; upgrade every node and run "+
 			"weir cluster upgrade, or restart the brokers with the setting's flag", metadata.LevelRecovery))
+	}
+	budget := clustersettings.Table[clustersettings.WALBudget].Name
+	if c.sets(budget) && !a.member.HasLevel(metadata.LevelSafeguards) { // an older broker would ignore it
+		return replica.Explain(ErrLevel, session.NeedsLevel(budget, metadata.LevelSafeguards))
 	}
 	var next clustersettings.Dynamic
 	static := &a.topics.Settings().Static

@@ -35,6 +35,7 @@ type Config struct {
 	ObjectWAL   bool
 	WALCommit   wal.CommitPolicy
 	WALLinger   time.Duration
+	WALBudget   func() float64 // see objectwal.Config.Budget
 	Stream      stream.Config
 	Merge       merge.Config
 	Bandwidth   int64

@@ -35,6 +35,8 @@ type Deps struct {
 	Zone     string
 	// Listeners has the routed one.
 	Listeners frontend.Listeners
+	// ExpectRound is the WAL's objectwal.Log.ExpectRound.
+	ExpectRound func(end, until host.Time)
 }
 
 // Router is one broker's part in zone routing. It is a frontend.Frontend that must follow Kafka's.
@@ -67,6 +69,7 @@ func New(deps Deps, cfg zone.Routing) *Router {
 	r.mux = tunnel.New(r.h, tunnel.Config{
 		Store: deps.Store, Memory: deps.Memory, Counters: deps.Counters, Call: deps.Member.Call,
 		Interval: cmp.Or(cfg.Interval, zone.DefaultInterval), MinRate: cfg.MinRate, Scale: cfg.Scale,
+		ExpectRound:   deps.ExpectRound,
 		RequiresLogin: r.listener.Security.RequiresLogin(),
 		Accept:        func(s *tunnel.Stream) { r.Gateway.AdmitTunneled(s, r.listener.Name, tunnel.BaseWindow) },
 	})

@@ -52,6 +52,8 @@ const (
 	FetchSessions
 	PartitionsPerPage
 
+	WALBudget
+
 	Retention
 	RetentionBytes
 	CleanupPolicy
@@ -190,6 +192,10 @@ var Table = [count]Setting{
 		"most fetch sessions on each broker"},
 	PartitionsPerPage: {"max.request.partition.size.limit", "max-partitions-per-page", Count, 2000, 1, maxInt, 0,
 		"most partitions in a DescribeTopicPartitions response"},
+
+	WALBudget: {"weir.wal.budget", "wal-budget", Budget, BudgetAuto, BudgetAuto, Unlimited, 0,
+		"with --wal object: the PUTs a second that each broker may make on average for WAL objects that are not full, " +
+			"or none for a store without request fees; auto is one per --wal-linger, and none on a directory"},
 
 	Retention: {"log.retention.ms", "retention", Millis, Unlimited, 1, Unlimited, Deletes | Negative,
 		"how long to keep records, such as 12h or 7d, in all topics that do not set retention.ms"},

@@ -25,6 +25,7 @@ const (
 	Ratio  // millionths
 	Clock  // an index in clocks
 	Policy // policyCompact and policyDelete as bits
+	Budget // thousandths of a PUT per second, BudgetAuto or Unlimited
 )
 
 const (
@@ -54,6 +55,8 @@ func (s Setting) Text(value int64) string {
 		return clocks[value]
 	case s.Unit == Policy:
 		return policies[value]
+	case s.Unit == Budget:
+		return formatBudget(value)
 	}
 	return strconv.FormatInt(min(value, s.Max), 10)
 }
@@ -70,6 +73,8 @@ func (s Setting) ParseText(text string) (value int64, ok bool) {
 		value = int64(slices.Index(clocks, text))
 	case Policy:
 		return parsePolicy(text)
+	case Budget:
+		return parseBudget(text)
 	case Minutes:
 		return s.parseMultiple(text, minute)
 	default:
@@ -112,6 +117,8 @@ func (s Setting) Expected() string {
 		return strings.Join(clocks, " or ")
 	case Policy:
 		return "a comma-separated list of compact and delete"
+	case Budget:
+		return expectedBudget
 	case Minutes:
 		return s.expectedMultiple(minute)
 	default:
@@ -130,7 +137,7 @@ func (s Setting) expectedMultiple(step int64) string {
 // Format returns a value as the flag accepts it.
 func (s Setting) Format(value int64) string {
 	switch duration := s.Unit == Millis || s.Unit == Minutes; {
-	case value == Unlimited:
+	case value == Unlimited && s.Unit != Budget:
 		return unlimited
 	case duration && value > 0 && value%day == 0:
 		return strconv.FormatInt(value/day, 10) + "d"

@@ -12,7 +12,7 @@ import (
 
 const (
 	dayMinutes = int(Day / time.Minute)
-	// walObjectBytes is the size at which an object WAL writes without waiting for its linger time.
+	// walObjectBytes is the size at which an object WAL writes without waiting for its budget.
 	walObjectBytes = 4 << 20
 	// getsPerGiB is the measured cost of a catch-up read; see docs/evidence/performance.md.
 	getsPerGiB = 160
@@ -41,7 +41,8 @@ type Deployment struct {
 	UploadBytes int64
 	UploadAge   time.Duration
 	ObjectWAL   bool
-	WALLinger   time.Duration
+	WALLinger   time.Duration // the default budget of the adaptive policy is one PUT per WALLinger
+	WALBudget   float64       // PUTs per second, under any policy; 0 = the default, and infinity = none
 	WALCommit   wal.CommitPolicy
 	WALPutTime  time.Duration
 	ColdReads   float64 // the fraction of consumed bytes that is read from the object store
@@ -55,7 +56,7 @@ func DefaultDeployment() Deployment {
 		Target: 0.8, Lead: 2 * time.Minute, Cooldown: time.Minute,
 		UploadBytes: 64 << 20, UploadAge: 10 * time.Second, WALLinger: 100 * time.Millisecond,
 		WALCommit: wal.CommitPolicy{Adaptive: true}, WALPutTime: DefaultWALPutTime,
-		Routing: zone.Routing{Interval: zone.DefaultInterval, MinRate: zone.DefaultMinRate},
+		Routing: zone.Routing{Interval: zone.DefaultInterval},
 	}
 }
 
@@ -173,7 +174,7 @@ func (m model) putRate(byteRate float64, brokers int) float64 {
 	// A node writes a batch when it is full, or some time after its first message.
 	puts := max(byteRate/float64(m.UploadBytes), writers/(m.UploadAge.Seconds()+messageGap))
 	if m.ObjectWAL {
-		puts += writers * walPutRate(m.WALCommit, m.WALLinger, m.WALPutTime, byteRate/writers, messageGap)
+		puts += writers * walPutRate(m.WALCommit, m.EffectiveWALBudget(), m.WALPutTime, byteRate/writers, messageGap)
 	}
 	return puts
 }

@@ -129,11 +129,12 @@ func TestEstimateInThreeZones(t *testing.T) {
 		"affinity with keys":     {rate: 300, keyed: true, affinity: true, brokers: 9, crossed: 2.0/3 + unrouted},
 		"routing":                {rate: 300, keyed: true, routing: true, brokers: 15, crossed: overhead, relayPuts: 150},
 		"nothing to route":       {rate: 300, affinity: true, routing: true, brokers: 9, crossed: overhead},
-		"below the minimum rate": {rate: 3, routing: true, brokers: 6, crossed: 4.0/3 + overhead},
+		"below the minimum rate": {rate: 2, routing: true, brokers: 6, crossed: 4.0/3 + overhead},
 	} {
 		w, d := steady(c.rate, 3000, 1), cost.DefaultDeployment()
 		w.Keyed, d.Affinity, d.Routing.Enabled = c.keyed, c.affinity, c.routing
 		d.Zones, d.ControllerCapacity = 3, 0
+		d.Routing.MinRate = prices.RelayBreakEven(d.Routing.Interval)
 		e := cost.Estimate(w, d, prices.Network)
 		b, in := prices.Baselines(e.Usage, cost.DefaultKafka(), cost.FinalBytes), e.Usage.Traffic.InGiB
 		require.Equal(t, c.brokers, e.MaxBrokers, name)

@@ -1,5 +1,10 @@
 package cost
 
+import (
+	"math"
+	"time"
+)
+
 const (
 	// zoneBrokersMin is what the autoscaler keeps in each zone.
 	zoneBrokersMin = 2
@@ -8,7 +13,24 @@ const (
 	// readersPerZone is how many brokers of each other zone read a relay object: one if the writer's entry there is also
 	// its target, and otherwise two. The value is taken from simulated runs, which had 1 to 1.4.
 	readersPerZone = 1.25
+	// usualOtherZones is how many zones read a broker's relay objects in the usual cluster of three.
+	usualOtherZones = 2
 )
+
+// RelayNever is the result of RelayBreakEven for prices at which relay objects pay at no rate.
+const RelayNever = math.MaxInt64
+
+// RelayBreakEven returns the bytes per second at which the requests for a broker's relay objects, one per interval, cost
+// as much as sending their bytes between zones.
+func (p Prices) RelayBreakEven(interval time.Duration) int64 {
+	perObject := (p.Put + p.Delete + readersPerZone*usualOtherZones*p.Get) / 1000
+	perByte := p.CrossZone / GiB
+	// An object is sealed when it is full, so a higher rate makes a byte no cheaper than that.
+	if perObject >= perByte*relayObjectBytes {
+		return RelayNever
+	}
+	return int64(math.Ceil(perObject / perByte / interval.Seconds()))
+}
 
 // DirectShare returns what still crosses zones, as a share of what would without affinity and zone routing. The values
 // are taken from simulated peaks with spot losses.

@@ -1,6 +1,7 @@
 package cost
 
 import (
+	"cmp"
 	"maps"
 	"math"
 	"slices"
@@ -19,13 +20,10 @@ const (
 const DefaultWALPutTime = 30 * time.Millisecond
 
 // walPutRate returns the PUTs per second of one object WAL that receives byteRate in batches which arrive at random,
-// gap seconds apart on average.
-func walPutRate(policy wal.CommitPolicy, linger, putTime time.Duration, byteRate, gap float64) float64 {
+// gap seconds apart on average. The budget is in PUTs per second, and infinite if there is none.
+func walPutRate(policy wal.CommitPolicy, budget float64, putTime time.Duration, byteRate, gap float64) float64 {
 	interval := gap + policy.Delay.Seconds()
-	switch {
-	case policy.Adaptive:
-		interval = gap + linger.Seconds()
-	case policy.Bytes > 0:
+	if policy.Bytes > 0 {
 		interval = min(interval, float64(policy.Bytes)/byteRate)
 	}
 	spacing := max(putTime/walPartialPuts, walMinSpacing).Seconds()
@@ -34,7 +32,20 @@ func walPutRate(policy wal.CommitPolicy, linger, putTime time.Duration, byteRate
 	}
 	// If nothing arrives during the spacing, the next PUT waits for a batch.
 	interval = max(interval, spacing+gap*math.Exp(-spacing/gap))
-	return max(1/interval, byteRate/float64(max(walObjectBytes, policy.Bytes)))
+	return max(min(1/interval, budget), byteRate/float64(max(walObjectBytes, policy.Bytes)))
+}
+
+// defaultWALBudget returns the PUTs per second that a policy allows without --wal-budget.
+func defaultWALBudget(policy wal.CommitPolicy, linger time.Duration) float64 {
+	if policy.Adaptive {
+		return 1 / linger.Seconds()
+	}
+	return math.Inf(1)
+}
+
+// EffectiveWALBudget returns the PUTs per second that an object WAL may make, which is infinite without a budget.
+func (d Deployment) EffectiveWALBudget() float64 {
+	return cmp.Or(d.WALBudget, defaultWALBudget(d.WALCommit, d.WALLinger))
 }
 
 // WALPolicyCost is what the object WALs of a cluster cost under one commit policy.
@@ -68,9 +79,14 @@ func EstimateWALPolicies(w Workload, d Deployment, p Prices) []WALPolicyCost {
 		policies = append(policies, current)
 	}
 	d.UploadBytes, d.UploadAge = math.MaxInt64, math.MaxInt64 // leaves only the WALs' PUTs
+	budget := d.WALBudget
 	var costs []WALPolicyCost
 	for _, policy := range policies {
 		d.WALCommit = policy
+		d.WALBudget = 0 // the other rows show each policy with its own default
+		if policy == current {
+			d.WALBudget = budget
+		}
 		u := Estimate(w, d, p.Network).Usage
 		puts := u.Requests.Put - u.Relay.Put
 		c := p.walPolicyCost(policy.String(), puts/Day.Seconds(), Day.Hours())
@@ -83,7 +99,7 @@ func EstimateWALPolicies(w Workload, d Deployment, p Prices) []WALPolicyCost {
 // WALReading is the settings and counters of a node's object WAL. The counters begin at zero in each broker epoch.
 type WALReading struct {
 	Policy  string        `json:"policy"`
-	Linger  time.Duration `json:"linger_ns"`   // of the adaptive policy; 0 if the node has another
+	Linger  time.Duration `json:"linger_ns"`   // earns one token of the request budget; 0 without a budget
 	PutTime time.Duration `json:"put_time_ns"` // the mean so far
 	Puts    uint64        `json:"puts"`        // with retries and hedges
 	Batches uint64        `json:"batches"`
@@ -135,7 +151,8 @@ func (m *WALMeter) addInterval(before, now walSample) {
 		linger = DefaultDeployment().WALLinger
 	}
 	for _, policy := range comparedWALPolicies() {
-		m.estimated[policy] += seconds * walPutRate(policy, linger, now.PutTime, byteRate, seconds/batches)
+		budget := defaultWALBudget(policy, linger)
+		m.estimated[policy] += seconds * walPutRate(policy, budget, now.PutTime, byteRate, seconds/batches)
 	}
 }
 

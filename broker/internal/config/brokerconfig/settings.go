@@ -90,7 +90,7 @@ func typeOf(s clustersettings.Setting) topicconfig.Type {
 		return topicconfig.Boolean
 	case s.Unit == clustersettings.Ratio:
 		return topicconfig.Double
-	case s.Unit == clustersettings.Clock:
+	case s.Unit == clustersettings.Clock, s.Unit == clustersettings.Budget:
 		return topicconfig.String
 	case s.Unit == clustersettings.Policy:
 		return topicconfig.List

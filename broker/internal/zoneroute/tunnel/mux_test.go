@@ -26,6 +26,8 @@ var target = Broker{ID: 0, Epoch: 100}
 
 // rig runs a target (broker 0) and two entries on one simulated machine.
 type rig struct {
+	roundEnds []host.Time
+
 	t        *testing.T
 	h        host.Host
 	sc       *host.Scope
@@ -71,6 +73,7 @@ func (r *rig) start(id int32, cfg Config) {
 	self := rpc.Identity{Cluster: rpc.Cluster{1}, Node: id, Roles: rpc.RoleBroker}
 	pool := rpc.NewPool(r.sc, r.h, rpc.PoolConfig{Identity: self})
 	r.pools[id] = clientmem.NewPool(0)
+	cfg.ExpectRound = func(end, _ host.Time) { r.roundEnds = append(r.roundEnds, end) }
 	cfg.Store, cfg.Counters, cfg.Interval = hookedStore{r.w.Store(r.h), r}, &r.counters, zone.DefaultInterval
 	cfg.Memory = r.pools[id].Share(clientmem.Tunnels, rigMemory)
 	cfg.Accept = func(s *Stream) { r.accepted.TryPush(s) }

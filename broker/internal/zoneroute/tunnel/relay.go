@@ -26,9 +26,6 @@ const (
 	busyRate = 8 << 20
 	// lateMax leaves deliverMax for the direct copy within a client's default request timeout of 30 s.
 	lateMax = 15 * time.Second
-	// lingerShare is the part of the interval that the first bytes of an object wait at least. Otherwise the rest of
-	// their frame would wait for the whole interval.
-	lingerShare = 16
 	// ratePeriod is long enough that a short pause does not send the next records directly.
 	ratePeriod = 5 * time.Second
 	// deleteEvery lets one request delete many objects.
@@ -47,7 +44,8 @@ type relay struct {
 	open      []*peerRange // the next object
 	openBytes int
 	sealAt    host.Time
-	sealedAt  host.Time
+	tickAt    host.Time // when an object was last sealed on time
+	rounds    rounds    // of the objects that entries send to this broker
 	opened    host.Cond
 	sequence  uint64
 	backlog   atomic.Int64 // bytes of the objects in flight
@@ -69,6 +67,7 @@ func (r *relay) init(m *Mux) {
 	r.m = m
 	r.store = hedge.New(m.h, countedStore{m.cfg.Store, m.cfg.Counters})
 	r.opened.Init(m.h, &m.mu)
+	r.rounds.interval = m.cfg.Interval
 }
 
 // pays counts bytes of records, and reports whether they arrive fast enough to pay for relay objects.
@@ -87,8 +86,7 @@ func (r *relay) pays(size int) bool {
 // add puts segments into the next object. Without any, that object tests the path.
 func (r *relay) add(l *Link, segments ...outgoing) {
 	if len(r.open) == 0 {
-		interval := r.m.cfg.Interval
-		r.sealAt = max(r.sealedAt.Add(interval), r.m.h.Now().Add(interval/lingerShare))
+		r.sealAt = r.nextTick()
 		r.opened.Signal()
 	}
 	i := slices.IndexFunc(r.open, func(p *peerRange) bool { return p.peer == l.peer })
@@ -113,11 +111,23 @@ func (r *relay) add(l *Link, segments ...outgoing) {
 	}
 }
 
+// nextTick returns when the wall clock next shows a multiple of the interval. All brokers seal their objects then, so
+// that a target can commit them together; see rounds.
+func (r *relay) nextTick() host.Time {
+	interval := r.m.cfg.Interval
+	tick := r.m.h.Now().Add(untilTick(r.m.h.Wall(), interval))
+	if r.tickAt != 0 && tick.Sub(r.tickAt) < interval/2 { // the wall clock has fallen behind, and shows that tick again
+		return tick.Add(interval)
+	}
+	return tick
+}
+
 func (r *relay) sealOnTime(sc *host.Scope) {
 	r.m.mu.Lock()
 	defer r.m.mu.Unlock()
 	for sc.Err() == nil {
 		if len(r.open) > 0 && r.m.h.Now() >= r.sealAt {
+			r.tickAt = r.sealAt
 			r.seal()
 		}
 		_ = r.opened.Wait(sc, r.sealAt) // the loop checks both the time and sc
@@ -129,7 +139,7 @@ func (r *relay) seal() {
 	r.sequence++
 	ranges, size, sequence := r.open, r.openBytes, r.sequence
 	r.open, r.openBytes = nil, 0
-	r.sealAt, r.sealedAt = 0, r.m.h.Now()
+	r.sealAt = 0
 	r.m.h.Go(r.m.root, "tunnel.relay", func(sc *host.Scope) { r.send(sc, sequence, ranges, size) })
 }
 
@@ -234,10 +244,21 @@ func (r *relay) serveNotice(sc *host.Scope, _ *rpc.Peer, request []byte) ([]byte
 		return nil, fmt.Errorf("read %s: %w", key, err)
 	}
 	messages, err := decode(encoded, codeMessages)
-	if err == nil {
-		r.m.deliver(messages) // the next ping tells the sender of a link that has ended
+	if err != nil {
+		return nil, err
 	}
-	return nil, err
+	r.m.deliver(messages) // the next ping tells the sender of a link that has ended
+	if slices.ContainsFunc(messages, func(m message) bool { return m.link.entryEpoch == n.epoch && len(m.segments) > 0 }) {
+		r.m.cfg.ExpectRound(r.noteRequests(n.epoch))
+	}
+	return nil, nil
+}
+
+// noteRequests records the arrival of an object with requests of an entry's clients; see rounds.arrive.
+func (r *relay) noteRequests(entryEpoch int64) (end, nextBy host.Time) {
+	r.m.mu.Lock()
+	defer r.m.mu.Unlock()
+	return r.rounds.arrive(entryEpoch, r.m.h.Now())
 }
 
 func (r *relay) deleteLater(key string) {

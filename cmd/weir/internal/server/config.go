@@ -28,7 +28,7 @@ type serverConfig struct {
 	WAL       string        // what the write-ahead log lies on: WALOnVolume or WALOfObjects
 	WALSize   cli.ByteSize  // ring capacity in bytes, fixed at the WAL's birth
 	MetaSize  cli.ByteSize  // of the ring with the metadata, on a controller
-	WALLinger time.Duration // how long an object of a WAL of objects waits for more records
+	WALLinger time.Duration // the time that earns a token of the default request budget
 	UploadAge time.Duration // upload records this long after their append
 	ObjStore  string        // file with the Thanos objstore YAML; "" = file system under Data
 
@@ -37,6 +37,7 @@ type serverConfig struct {
 	clusterSettings
 	disklessSettings
 	walCommit walCommitSettings
+	prices    priceSettings
 	uploads   uploadSettings
 	walStore  walStoreSettings
 	elastic   elasticSettings
@@ -59,6 +60,7 @@ type serverConfig struct {
 
 	markerInterval time.Duration // set by openStore, because the store's file may be a pipe and is read once
 	fencingFault   string        // set by checkFencing
+	walInBucket    bool          // set as the stores open: object WALs go to a store that is not a directory
 }
 
 const (
@@ -86,7 +88,7 @@ func (c *serverConfig) flags(f *pflag.FlagSet) {
 		"WAL storage: volume, or object to use only the object store (each acknowledgement waits for a PUT)")
 	f.Var(&c.WALSize, "wal-size", "size of the WAL on a volume; fixed at creation")
 	f.Var(&c.MetaSize, "metadata-size", "size of the controller's metadata log; an existing log grows at the next start")
-	f.DurationVar(&c.WALLinger, "wal-linger", DefaultLinger, LingerUsage)
+	c.walCommit.lingerFlag(f, &c.WALLinger)
 	f.DurationVar(&c.UploadAge, "upload-age", 10*time.Second, "upload records this long after they are appended")
 	f.StringVar(&c.ObjStore, "objstore-config", "",
 		"object store configuration FILE in Thanos YAML (default: files under --data)")

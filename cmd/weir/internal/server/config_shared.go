@@ -113,6 +113,8 @@ func (f sharedFlag) Type() string {
 		return "bool"
 	case clustersettings.Ratio:
 		return "float"
+	case clustersettings.Budget:
+		return "budget"
 	case clustersettings.Policy:
 		return listType
 	default:

@@ -11,16 +11,20 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/config/clustersettings"
 	"github.com/weirmq/weir/internal/units"
 	"github.com/weirmq/weir/node"
 	"github.com/weirmq/weir/wal"
 	"github.com/weirmq/weir/wal/objectwal"
 )
 
-// walCommitSettings is the section of the --wal-commit flag.
+// walCommitSettings is the section of --wal-commit and --wal-linger. --wal-budget is one of the shared settings.
 type walCommitSettings struct {
 	optionalSteps
 	CommitFlag
+
+	lingerGiven bool // even with its default, which then applies to a store without request fees too
 }
 
 // CommitFlag is the --wal-commit flag, which weir cost estimate has too.
@@ -30,8 +34,14 @@ const (
 	commitSyntax = "expected adaptive, immediate, or rules such as delay=2ms,size=256KiB,rate=500"
 
 	DefaultLinger = 100 * time.Millisecond
-	LingerUsage   = "with --wal object and the adaptive policy: the longest wait for more records, and the least time " +
-		"between PUTs that are not full"
+	LingerUsage   = "with --wal object and the adaptive policy: the average time between PUTs that are not full, and so " +
+		"the longest wait of a busy broker; another way to give --wal-budget"
+)
+
+// The refusals of a --wal-budget, or a --wal-linger beside it, that would have no effect.
+var (
+	ErrBudgetOnVolume  = errors.New("--wal-budget applies only with --wal object; set that too, or remove it")
+	ErrBudgetAndLinger = errors.New("--wal-budget and --wal-linger set the same limit; remove --wal-linger")
 )
 
 var (
@@ -49,8 +59,31 @@ func (s *CommitFlag) Flags(f *pflag.FlagSet) {
 		"commits per second such as delay=2ms,size=256KiB,rate=500; acknowledgements always wait for it")
 }
 
+func (s *walCommitSettings) lingerFlag(f *pflag.FlagSet, linger *time.Duration) {
+	f.DurationVar(linger, "wal-linger", DefaultLinger, LingerUsage)
+	flag := f.Lookup("wal-linger")
+	flag.Value = watchedFlag{flag.Value, func() { s.lingerGiven = true }}
+}
+
 func (s *walCommitSettings) validate(c *serverConfig) error {
+	budget := c.shared.given[clustersettings.WALBudget]
+	// In a cluster the flag counts on every node, because the others may have object WALs.
+	if budget != clustersettings.BudgetAuto && c.WAL != WALOfObjects && c.ClusterListen == "" {
+		return ErrBudgetOnVolume
+	}
+	if budget != clustersettings.BudgetAuto && c.WALLinger != DefaultLinger {
+		return ErrBudgetAndLinger
+	}
 	return s.CheckLinger(c.WAL, c.WALLinger)
+}
+
+// apply leaves a store without request fees without a default budget.
+func (s *walCommitSettings) apply(_ host.Host, c *serverConfig, cfg *node.Config) error {
+	free := !c.walInBucket || c.prices.hasFreeWALRequests(c.walStore.file != "")
+	if free && !s.lingerGiven {
+		cfg.WALLinger = objectwal.NoLinger
+	}
+	return nil
 }
 
 // CheckLinger refuses a --wal-linger that the policy would ignore.
@@ -108,7 +141,7 @@ func parseCommitPolicy(text string) (wal.CommitPolicy, error) {
 	case seen["immediate"] && len(seen) > 1:
 		return policy, errors.New("immediate never waits; remove it or the other rules")
 	case policy.Delay > wal.MaxCommitDelay, policy.Rate > 0 && policy.Rate < wal.MinCommitRate:
-		return policy, fmt.Errorf("%w; for fewer PUTs on an object WAL, use adaptive with a longer --wal-linger",
+		return policy, fmt.Errorf("%w; for fewer PUTs on an object WAL, use adaptive with a lower --wal-budget",
 			policy.Validate())
 	}
 	return policy, policy.Validate()

@@ -31,7 +31,7 @@ var commitPolicyErrors = map[string]string{
 	"delay=0":                   "delay must be positive and at most 100ms",
 	"delay=-1ms":                "delay must be positive",
 	"delay=101ms":               "at most 100ms",
-	"delay=1s":                  "use adaptive with a longer --wal-linger",
+	"delay=1s":                  "use adaptive with a lower --wal-budget",
 	"delay=1ms,delay=2ms":       "delay is given twice",
 	"size=64KiB":                "size needs a time bound",
 	"size=0,delay=1ms":          "size must be positive and at most 16MiB",

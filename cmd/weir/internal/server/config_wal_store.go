@@ -95,6 +95,9 @@ func (c *serverConfig) openWALStore(
 	if err != nil {
 		return nil, err
 	}
+	if role == walStore {
+		c.walInBucket = file.Type != objectstore.TypeFilesystem
+	}
 	go c.clouds.warnAboutBucket(h.Log(), file)
 	store, err := cli.OnHost(h, func(sc *host.Scope) (objectstore.Store, error) {
 		store, err := c.clouds.buildStore(sc, h, file)

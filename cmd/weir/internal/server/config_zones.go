@@ -11,6 +11,7 @@ import (
 
 	"github.com/weirmq/weir/cmd/weir/internal/cli"
 	"github.com/weirmq/weir/host/oshost"
+	"github.com/weirmq/weir/internal/elastic/cost"
 	"github.com/weirmq/weir/internal/zone"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/node"
@@ -32,7 +33,7 @@ type zoneSettings struct {
 	listener string
 	ports    portsFlag
 	interval time.Duration
-	minRate  cli.ByteSize
+	minRate  MinRateFlag
 
 	option string // the name of any --zone-routing-* flag that was set
 }
@@ -44,15 +45,13 @@ func (z *zoneSettings) flags(f *pflag.FlagSet) {
 		"between zones through the object store, which adds latency; set it on every broker")
 
 	z.ports.PortRange = zone.PortsFrom(zone.DefaultFirstPort, zone.DefaultPorts)
-	z.minRate = zone.DefaultMinRate
 	var options pflag.FlagSet
 	options.StringVar(&z.listener, "zone-routing-listener", "", "name of the routed Kafka listener (default: --listen)")
 	options.Var(&z.ports, "zone-routing-ports", "ports that routed clients must reach on the listener's host: up to one "+
 		"for each broker of the other zones, and one more; brokers on one host need different ranges")
 	options.DurationVar(&z.interval, "zone-routing-interval", zone.DefaultInterval,
 		"how often a broker writes routed records to the object store; half the time costs twice the requests")
-	options.Var(&z.minRate, "zone-routing-min-rate", "routed bytes per second below which a broker sends records "+
-		"between zones directly, which is then cheaper; 0 always uses the object store")
+	options.Var(&z.minRate, "zone-routing-min-rate", MinRateUsage)
 	options.VisitAll(func(option *pflag.Flag) {
 		f.Var(watchedFlag{option.Value, func() { z.option = option.Name }}, option.Name, option.Usage)
 	})
@@ -172,7 +171,7 @@ func (z *zoneSettings) configure(c *serverConfig, cfg *node.Config) error {
 	if z.routing {
 		cfg.Zones.Routing = zone.Routing{
 			Enabled: true, Listener: z.listener, FirstPort: z.ports.First, Ports: z.ports.Len(),
-			Interval: z.interval, MinRate: int64(z.minRate),
+			Interval: z.interval, MinRate: z.minRate.For(c.prices.forRouting(), z.interval),
 		}
 	}
 	return nil
@@ -201,6 +200,43 @@ func (*SubnetsFlag) Type() string { return listType }
 func (f *SubnetsFlag) Set(s string) (err error) {
 	f.Subnets, err = zone.ParseSubnets(f.String() + "," + s)
 	return err
+}
+
+// MinRateUsage describes --zone-routing-min-rate.
+const MinRateUsage = "routed bytes per second below which a broker sends records between zones directly; 0 always " +
+	"uses the object store, and auto is the rate at which both cost the same by --prices"
+
+// MinRateFlag is the value of --zone-routing-min-rate. The zero value is auto.
+type MinRateFlag struct {
+	given bool
+	rate  cli.ByteSize
+}
+
+// Type names the flag's value in --help.
+func (*MinRateFlag) Type() string { return "size" }
+
+func (f *MinRateFlag) String() string {
+	if !f.given {
+		return "auto"
+	}
+	return f.rate.String()
+}
+
+// Set parses a size, or "auto".
+func (f *MinRateFlag) Set(s string) error {
+	f.given = !strings.EqualFold(strings.TrimSpace(s), "auto")
+	if !f.given {
+		return nil
+	}
+	return f.rate.Set(s)
+}
+
+// For returns the rate that was given, or else the one from which relay objects pay at some prices.
+func (f *MinRateFlag) For(prices cost.Prices, interval time.Duration) int64 {
+	if f.given {
+		return int64(f.rate)
+	}
+	return prices.RelayBreakEven(interval)
 }
 
 // portsFlag is the value of --zone-routing-ports.

@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/weirmq/weir/internal/elastic/cost/costfile"
+	"github.com/weirmq/weir/internal/elastic/cost"
 	"github.com/weirmq/weir/internal/observe/console"
 	"github.com/weirmq/weir/internal/observe/console/userapi"
 	"github.com/weirmq/weir/node"
@@ -29,8 +29,8 @@ const (
 	ConsoleAgeMax = 10 * time.Second
 )
 
-func addConsole(mux *http.ServeMux, current func() *node.Node) {
-	serveConsole(mux, newConsoleCache(func() *console.Sample {
+func addConsole(mux *http.ServeMux, prices cost.Prices, current func() *node.Node) {
+	serveConsole(mux, newConsoleCache(prices, func() *console.Sample {
 		if n := current(); n != nil {
 			return n.ConsoleSample()
 		}
@@ -148,8 +148,8 @@ type cachedSnapshot struct {
 	taken time.Time
 }
 
-func newConsoleCache(sample func() *console.Sample) *consoleCache {
-	return &consoleCache{sample: sample, tracker: console.NewTracker(costfile.DefaultPrices()), ttl: consoleTTL}
+func newConsoleCache(prices cost.Prices, sample func() *console.Sample) *consoleCache {
+	return &consoleCache{sample: sample, tracker: console.NewTracker(prices), ttl: consoleTTL}
 }
 
 func (c *consoleCache) get(ctx context.Context) (cachedSnapshot, error) {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/weirmq/weir/cmd/weir/internal/admin"
 	"github.com/weirmq/weir/cmd/weir/internal/clitest"
+	"github.com/weirmq/weir/internal/elastic/cost/costfile"
 	"github.com/weirmq/weir/node"
 )
 
@@ -25,7 +26,8 @@ func runWeir(args ...string) (string, error) { return clitest.Execute(rootComman
 func startMeteredNode(t *testing.T, change func(*node.Config)) (*node.Node, string) {
 	n := clitest.StartNode(t, change)
 	log := slog.New(slog.NewTextHandler(t.Output(), nil))
-	side, err := startHTTP("127.0.0.1:0", httpSecuritySettings{}, log, func() *node.Node { return n })
+	side, err := startHTTP("127.0.0.1:0", httpSecuritySettings{}, costfile.DefaultPrices(), log,
+		func() *node.Node { return n })
 	require.NoError(t, err)
 	t.Cleanup(side.stop)
 	return n, side.listener.Addr().String()

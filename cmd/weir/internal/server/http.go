@@ -19,6 +19,7 @@ import (
 
 	"github.com/weirmq/weir/cmd/weir/internal/cli"
 	"github.com/weirmq/weir/host/oshost"
+	"github.com/weirmq/weir/internal/elastic/cost"
 	"github.com/weirmq/weir/node"
 )
 
@@ -31,19 +32,19 @@ type httpSide struct {
 
 // startHTTP listens on addr; an empty addr gives a side that does nothing.
 func startHTTP(
-	addr string, security httpSecuritySettings, log *slog.Logger, current func() *node.Node,
+	addr string, security httpSecuritySettings, prices cost.Prices, log *slog.Logger, current func() *node.Node,
 ) (*httpSide, error) {
 	s := &httpSide{}
 	if addr == "" {
 		return s, nil
 	}
 	reg := prometheus.NewRegistry()
-	reg.MustRegister(&nodeCollector{current: current}, collectors.NewGoCollector(),
+	reg.MustRegister(&nodeCollector{current: current, prices: prices}, collectors.NewGoCollector(),
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	registerRequestMetrics(reg, current)
 	mux := http.NewServeMux()
 	addHealthRoutes(mux, s.ready.Load, current)
-	addConsole(mux, current)
+	addConsole(mux, prices, current)
 	addConsoleUsers(mux, security, log, current)
 	mux.Handle("/metrics", promhttp.HandlerFor(reg, promhttp.HandlerOpts{}))
 	mux.Handle("GET "+UsagePath, UsageHandler(current))

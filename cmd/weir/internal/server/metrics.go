@@ -6,13 +6,17 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/weirmq/weir/internal/elastic/cost"
 	"github.com/weirmq/weir/internal/invariant"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/node"
 )
 
 // nodeCollector turns the node's plain counters into metrics when they are asked for.
-type nodeCollector struct{ current func() *node.Node }
+type nodeCollector struct {
+	current func() *node.Node
+	prices  cost.Prices
+}
 
 // metric is one exported number.
 type metric struct {
@@ -53,6 +57,9 @@ var (
 	metricWALWaits      = counter("wal_waits_total", "Appends that waited for WAL space.")
 	metricWALDelayed    = counter("wal_delayed_commits_total", "WAL commits that the commit policy delayed.")
 	metricWALDelay      = counter("wal_commit_delay_seconds_total", "Time by which the commit policy delayed commits.")
+	metricWALBudget     = gauge("wal_budget_puts_per_second", "Request budget of the object WAL; 0 if it has none.")
+	metricWALTokens     = gauge("wal_budget_tokens", "PUTs that the object WAL has saved; below 0, the next one waits.")
+	metricWALBudgetWait = counter("wal_budget_wait_seconds_total", "Time for which WAL objects waited for the budget.")
 	metricWALHedges     = counter("wal_hedged_puts_total", "Extra PUTs that the object WAL sent for slow ones.")
 	metricWALUsed       = gauge("wal_used_bytes", "WAL bytes in use.")
 	metricWALCapacity   = gauge("wal_capacity_bytes", "WAL capacity in bytes.")
@@ -95,7 +102,7 @@ func (c *nodeCollector) Collect(out chan<- prometheus.Metric) {
 	}
 	c.collectCluster(n, emit)
 	collectElastic(n, emit)
-	collectCost(n, emit)
+	collectCost(n, c.prices, emit)
 	collectLag(n, emit)
 	collectWALStore(n, emit)
 	if n.Broker() == nil {
@@ -169,6 +176,9 @@ func (c *nodeCollector) collectStorage(n *node.Node, emit func(metric, float64, 
 	emit(metricWALWaits, float64(w.Waits))
 	emit(metricWALDelayed, float64(w.Delayed))
 	emit(metricWALDelay, w.DelayTime.Seconds())
+	emit(metricWALBudget, w.Budget)
+	emit(metricWALTokens, w.Tokens)
+	emit(metricWALBudgetWait, w.BudgetWait.Seconds())
 	emit(metricWALHedges, float64(w.Hedges))
 	emit(metricWALUsed, float64(w.Used))
 	emit(metricWALCapacity, float64(w.Capacity))

@@ -1,10 +1,7 @@
 package server
 
 import (
-	"sync"
-
 	"github.com/weirmq/weir/internal/elastic/cost"
-	"github.com/weirmq/weir/internal/elastic/cost/costfile"
 	"github.com/weirmq/weir/node"
 )
 
@@ -16,11 +13,9 @@ var (
 	metricHourlyCost  = gauge("cost_per_hour", "Hourly cost of instances, volumes and storage.", "item", "currency")
 )
 
-var metricPrices = sync.OnceValue(costfile.DefaultPrices)
-
 // collectCost exports each cost from one node only, so that the sum over all nodes is the cluster's.
-func collectCost(n *node.Node, emit emitFunc) {
-	prices, reading := metricPrices(), node.BaseUsage(n)
+func collectCost(n *node.Node, prices cost.Prices, emit emitFunc) {
+	reading := node.BaseUsage(n)
 	emit(metricBillable, reading.Requests.Put, "put")
 	emit(metricBillable, reading.Requests.Get, "get")
 	emit(metricBillable, reading.Requests.Delete, "delete")

@@ -104,7 +104,7 @@ func runServer(c *serverConfig) error {
 		h = faults.Host()
 	}
 	var current atomic.Pointer[node.Node]
-	side, err := startHTTP(c.HTTP, c.security.http, h.Log(), current.Load)
+	side, err := startHTTP(c.HTTP, c.security.http, c.prices.table, h.Log(), current.Load)
 	if err != nil {
 		return err
 	}

@@ -33,6 +33,7 @@ func (c *serverConfig) openStore(h host.Host) (objectstore.Store, error) {
 			"WAL (--%s); use a general purpose bucket for --objstore-config", c.ObjStore, walStoreFlag)
 	}
 	c.markerInterval = file.RewriteInterval()
+	c.walInBucket = file.Type != objectstore.TypeFilesystem
 	c.listeners.encryptedAtRest = c.listeners.encryptedAtRest || file.S3.SSE.Type != ""
 	go c.clouds.warnAboutBucket(h.Log(), file)
 	return cli.OnHost(h, func(sc *host.Scope) (objectstore.Store, error) {

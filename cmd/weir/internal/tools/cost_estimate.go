@@ -24,6 +24,8 @@ type estimateFlags struct {
 	keyed     bool
 	wal       string
 	walCommit server.CommitFlag
+	walBudget string
+	minRate   server.MinRateFlag
 }
 
 func costEstimateCommand() *cobra.Command {
@@ -119,6 +121,7 @@ func (c *estimateFlags) run(cmd *cobra.Command, args []string) error {
 		return err
 	}
 	workload.Keyed = workload.Keyed || c.keyed
+	c.Routing.MinRate = c.minRate.For(prices, c.Routing.Interval)
 	e := cost.Estimate(workload, c.Deployment, prices.Network)
 	r := &estimateReport{
 		Workload: workload.Name, Partitions: workload.Partitions(), MinBrokers: e.MinBrokers, MaxBrokers: e.MaxBrokers,

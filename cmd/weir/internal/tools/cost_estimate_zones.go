@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/weirmq/weir/cmd/weir/internal/cli"
+	"github.com/weirmq/weir/cmd/weir/internal/server"
 	"github.com/weirmq/weir/internal/elastic/cost"
 )
 
@@ -24,9 +24,8 @@ func (c *estimateFlags) zoneFlags(f *pflag.FlagSet) {
 	f.BoolVar(&c.Affinity, "zone-affinity", false, zoneAffinityUsage)
 	f.BoolVar(&c.Routing.Enabled, "zone-routing", false, zoneRoutingUsage)
 	f.DurationVar(&c.Routing.Interval, "zone-routing-interval", c.Routing.Interval,
-		"least time between two relay objects of a broker that are not full")
-	f.Var((*cli.ByteSize)(&c.Routing.MinRate), "zone-routing-min-rate",
-		"bytes per second below which a broker sends records directly")
+		"time between two relay objects of a broker that are not full")
+	f.Var(&c.minRate, "zone-routing-min-rate", server.MinRateUsage)
 }
 
 func (c *estimateFlags) validateZones(f *pflag.FlagSet) error {
@@ -48,9 +47,12 @@ func (c *estimateFlags) zoneAssumptions(w cost.Workload) (list []string) {
 	case c.Affinity:
 		list = append(list, "Producers and consumers use partitions that are led in their zone.")
 	}
-	if c.Routing.Enabled {
-		list = append(list, fmt.Sprintf("A broker with %s/s or more for other zones writes a relay object every %s.",
-			cli.ByteSize(c.Routing.MinRate), c.Routing.Interval))
+	switch {
+	case c.Routing.Enabled && c.Routing.MinRate == cost.RelayNever:
+		list = append(list, "At these prices relay objects never pay, so brokers send all records directly.")
+	case c.Routing.Enabled:
+		list = append(list, fmt.Sprintf("A broker with %.1f MiB/s or more for other zones writes a relay object every %s.",
+			float64(c.Routing.MinRate)/(1<<20), c.Routing.Interval))
 	}
 	if len(list) > 0 {
 		list = append(list, fmt.Sprintf("Every zone has equally many brokers, at least two, and its share of each group's "+

@@ -2,6 +2,7 @@ package tools
 
 import (
 	"fmt"
+	"math"
 	"strings"
 	"time"
 
@@ -9,13 +10,17 @@ import (
 
 	"github.com/weirmq/weir/cmd/weir/internal/cli"
 	"github.com/weirmq/weir/cmd/weir/internal/server"
+	"github.com/weirmq/weir/internal/config/clustersettings"
 	"github.com/weirmq/weir/internal/elastic/cost"
+	"github.com/weirmq/weir/wal"
 )
 
 // walFlags registers the settings of an estimate's object WAL.
 func (c *estimateFlags) walFlags(f *pflag.FlagSet) {
 	c.walCommit.Flags(f)
 	f.DurationVar(&c.WALLinger, "wal-linger", server.DefaultLinger, server.LingerUsage)
+	f.StringVar(&c.walBudget, "wal-budget", "auto",
+		"with --wal object: the PUTs a second that each broker may make on average, or none; auto is one per --wal-linger")
 	f.DurationVar(&c.WALPutTime, "wal-put-time", c.WALPutTime,
 		"with --wal object: how long a small PUT takes, which bounds the PUT rate of immediate commits")
 }
@@ -32,15 +37,30 @@ func (c *estimateFlags) validateWAL() error {
 	if err := flagBetween("wal-put-time", c.WALPutTime, time.Millisecond, 10*time.Second); err != nil {
 		return err
 	}
+	budget, err := clustersettings.Table[clustersettings.WALBudget].ParseFlag(c.walBudget)
+	c.WALBudget = clustersettings.PutsPerSecond(budget)
+	switch {
+	case err != nil:
+		return fmt.Errorf("--wal-budget %q: %w", c.walBudget, err)
+	case c.WALBudget != 0 && !c.ObjectWAL:
+		return server.ErrBudgetOnVolume
+	case c.WALBudget != 0 && c.WALLinger != server.DefaultLinger:
+		return server.ErrBudgetAndLinger
+	}
 	return c.walCommit.CheckLinger(c.wal, c.WALLinger)
 }
 
 // describeObjectWAL is the object WAL among an estimate's assumptions.
 func (c *estimateFlags) describeObjectWAL() string {
-	if c.WALCommit.Adaptive {
-		return fmt.Sprintf("WAL in the object store with a linger of %s", c.WALLinger)
+	text := "WAL in the object store with"
+	if c.WALCommit != (wal.CommitPolicy{Adaptive: true}) {
+		text += fmt.Sprintf(" the policy %s,", c.WALCommit)
 	}
-	return fmt.Sprintf("WAL in the object store with the policy %s and PUTs of %s", c.WALCommit, c.WALPutTime)
+	budget := "no request budget"
+	if puts := c.EffectiveWALBudget(); !math.IsInf(puts, 1) {
+		budget = fmt.Sprintf("a budget of %.6g PUTs a second", puts)
+	}
+	return fmt.Sprintf("%s %s and PUTs of %s", text, budget, c.WALPutTime)
 }
 
 // walMeteringSource is a usageSource that also meters the object WALs.

@@ -31,8 +31,13 @@ const (
 var currencyCode = regexp.MustCompile(`^[A-Z]{3}$`)
 
 // DefaultPrices returns the built-in price table: AWS cn-northwest-1 on 2023-10-31, in CNY.
-func DefaultPrices() cost.Prices {
-	p, err := ParsePrices("prices.yaml", []byte(DefaultPricesYAML))
+func DefaultPrices() cost.Prices { return mustParsePrices("prices.yaml", DefaultPricesYAML) }
+
+// USDPrices returns the built-in table of AWS us-east-1, in US dollars.
+func USDPrices() cost.Prices { return mustParsePrices("prices-usd.yaml", USDPricesYAML) }
+
+func mustParsePrices(file, text string) cost.Prices {
+	p, err := ParsePrices(file, []byte(text))
 	if err != nil {
 		panic(err)
 	}

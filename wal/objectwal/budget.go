@@ -1,0 +1,99 @@
+package objectwal
+
+import (
+	"math"
+	"time"
+
+	"github.com/weirmq/weir/host"
+)
+
+const (
+	// savingsMax is for how long an idle log keeps earning tokens. It covers the bursts of a light load, and bounds
+	// what any period can cost beyond its share of the budget.
+	savingsMax = time.Minute
+	// roundReserve is how many tokens a log keeps for the end of a round. One pays for that round, and the other for the
+	// next one if that ends early.
+	roundReserve = 2
+)
+
+// budget is a token bucket that bounds the request bill of a log. Each object costs one token, and may start while the
+// balance is not negative. So a log with a light load never waits, and a busy one makes one PUT per interval.
+//
+// The balance starts at zero, so restarts earn nothing. It never falls below minus one, although full objects start
+// regardless of it: after a flood of those, the next small object waits for one interval and no longer.
+//
+// The balance is stored as the time at which it is zero. It therefore needs no refilling, and stays valid when the
+// interval changes. A budget does no I/O and takes no lock.
+type budget struct {
+	interval time.Duration // earns one token; 0 = there is no budget
+	zeroAt   host.Time     // when the balance was, or will be, zero
+
+	// See Log.ExpectRound.
+	roundEnd     host.Time // from then on the next object may spend the reserve; 0 = no round is waiting for its PUT
+	reserveUntil host.Time
+}
+
+// intervalOf converts PUTs per second to the time that earns one token.
+func intervalOf(putsPerSecond float64) time.Duration {
+	return time.Duration(math.Round(float64(time.Second) / putsPerSecond))
+}
+
+// setInterval changes the budget. Savings keep their duration, and a debt stays within one token.
+func (b *budget) setInterval(interval time.Duration, now host.Time) {
+	if interval == b.interval {
+		return
+	}
+	if b.interval == 0 {
+		b.zeroAt = now // nothing was saved without a budget
+	}
+	b.interval = interval
+	b.zeroAt = min(b.zeroAt, now.Add(interval))
+}
+
+// due returns the time from which an object that is not full may start, given the time of its first entry. While the
+// reserve fills, the object waits for at most one interval more than it could otherwise.
+func (b *budget) due(since host.Time) host.Time {
+	if b.interval == 0 {
+		return 0
+	}
+	due := min(b.zeroAt.Add(roundReserve*b.interval), since.Add(2*b.interval), b.reserveUntil)
+	if b.roundEnd != 0 {
+		due = min(due, b.roundEnd)
+	}
+	return max(due, b.zeroAt)
+}
+
+// spend pays for an object that starts now.
+func (b *budget) spend(now host.Time) {
+	b.zeroAt = min(b.savedSince(now), now).Add(b.interval) // the min forgives an earlier debt
+	if b.roundEnd <= now {
+		b.roundEnd = 0
+	}
+}
+
+// expectRound keeps the reserve until a time, and releases it at the end of the current round.
+//
+// A round that ends in debt releases nothing, and its entries wait for the next round. That happens once, and the
+// token that it saves keeps the later rounds out of debt. Otherwise every round would wait for the same late token.
+func (b *budget) expectRound(end, reserveUntil host.Time) {
+	b.reserveUntil = reserveUntil
+	b.roundEnd = 0
+	if b.zeroAt <= end {
+		b.roundEnd = end
+	}
+}
+
+func (b *budget) savedSince(now host.Time) host.Time { return max(b.zeroAt, now.Add(-savingsMax)) }
+
+// putsPerSecond returns the budget, or 0 if there is none.
+func (b *budget) putsPerSecond() float64 {
+	if b.interval == 0 {
+		return 0
+	}
+	return float64(time.Second) / float64(b.interval)
+}
+
+// tokens returns the balance, or 0 if there is no budget.
+func (b *budget) tokens(now host.Time) float64 {
+	return now.Sub(b.savedSince(now)).Seconds() * b.putsPerSecond()
+}
