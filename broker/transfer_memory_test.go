@@ -180,3 +180,28 @@ func TestWaitingPullsGetALargeMessageInTurn(t *testing.T) {
 		}
 	})
 }
+
+func TestThrottledMQTTSubscribersHoldUpNoNeighbour(t *testing.T) {
+	const connect = "\x10\x0c\x00\x04MQTT\x04\x02\x00\x00\x00\x00"
+	subscribe := "\x82\x85\x80\x02" + "\x00\x01" + "\x80\x00" + strings.Repeat("x", 32<<10) + "\x00"
+	onSmallestServer(t, func(dial func(string) *wire) {
+		operator := dial("9092")
+		var subscribers []*wire
+		for range 80 {
+			k := dial("1883")
+			_, err := k.conn.Write([]byte(connect))
+			k.must(err)
+			subscribers = append(subscribers, k)
+		}
+		operator.idle(time.Second)
+		operator.alterQuota(append([]quotaEntity{{Type: "user"}}, rigClient...),
+			quotaOp{Key: "request_percentage", Value: 100})
+		operator.alterQuota([]quotaEntity{{Type: "user"}}, quotaOp{Key: "request_percentage", Value: 0.0001})
+		operator.idle(time.Second)
+		for _, k := range subscribers {
+			k.h.Go(k.sc, "subscribe", func(*host.Scope) { _, _ = k.conn.Write([]byte(subscribe)) }) // it may block
+		}
+		operator.idle(time.Second)
+		assert.Less(t, operator.secondsOf(func() { operator.topic(wireTopic, 1) }), 1.0)
+	})
+}

@@ -289,6 +289,13 @@ func (c *conn) readBody(h mqttproto.Header, limit int) (body []byte, charge int6
 
 // readRequest reads and serves any packet but PUBLISH.
 func (c *conn) readRequest(h mqttproto.Header) error {
+	if h.Type == mqttproto.TypeSubscribe || h.Type == mqttproto.TypeUnsubscribe {
+		// A throttled client waits before its packet takes memory that others need.
+		c.client.ChargeRequest(min(h.Size(), requestBytesMax))
+		if err := c.client.AwaitQuota(c.Scope, quota.Request); err != nil {
+			return err
+		}
+	}
 	body, charge, err := c.readBody(h, requestBytesMax)
 	if err != nil {
 		return err
@@ -300,10 +307,6 @@ func (c *conn) readRequest(h mqttproto.Header) error {
 	case mqttproto.TypePuback, mqttproto.TypePubrec, mqttproto.TypePubrel, mqttproto.TypePubcomp:
 		return c.acknowledge(h.Type, body)
 	case mqttproto.TypeSubscribe, mqttproto.TypeUnsubscribe:
-		c.client.ChargeRequest(h.Size())
-		if err := c.client.AwaitQuota(c.Scope, quota.Request); err != nil {
-			return err
-		}
 		return c.changeSubscriptions(h.Type, body)
 	case mqttproto.TypePingreq:
 		return c.ping(body)
