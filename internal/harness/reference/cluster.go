@@ -178,7 +178,7 @@ func (c *cluster) config(s *server, h host.Host) node.Config {
 	if c.o.Routing {
 		cfg.Zones.Routing = zone.Routing{
 			Enabled: true, FirstPort: zone.DefaultFirstPort, Ports: zone.DefaultPorts,
-			MinRate: c.scale.down(c.o.Prices.RelayBreakEven(zone.DefaultInterval)), Scale: c.scale,
+			MinRate: c.scale.down(float64(c.o.Prices.RelayBreakEven(zone.DefaultInterval))), Scale: c.scale,
 		}
 	}
 	if i := s.instance; i != nil {
