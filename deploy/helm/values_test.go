@@ -60,6 +60,8 @@ func TestChartRefusesBadValues(t *testing.T) {
 		"broker.settings.lease=5s":            "lease must match",
 		"settings.adopt-store=true":           "remove adopt-store from settings",
 		"protocols.mqtt=9092":                 "mqtt",
+		"walBudget=fast":                      "walBudget",
+		"walBudget=25,settings.wal-budget=5":  "remove one of the two",
 		"adoptStore=once":                     "adoptStore",
 		"settings.wal-objstore-config=/a":     "remove wal-objstore-config from settings",
 
@@ -122,6 +124,15 @@ func TestAdoptStoreReachesEveryPodOnlyWhenSet(t *testing.T) {
 		out, err := helm(t, os.DevNull, "template", "weir", "weir", required, "--set=autoscaling.enabled=true,"+set)
 		require.NoError(t, err, out)
 		require.Equal(t, perPod*strings.Count(out, "- --objstore-config="), strings.Count(out, "- --adopt-store\n"), set)
+	}
+}
+
+func TestTheWALBudgetReachesEveryPodOnlyWhenSet(t *testing.T) {
+	for budget, perPod := range map[string]int{"none": 1, "25": 1, "": 0} {
+		out, err := helm(t, os.DevNull, "template", "weir", "weir", required, "--set=walBudget="+budget)
+		require.NoError(t, err, out)
+		pods := strings.Count(out, "- --objstore-config=")
+		require.Equal(t, perPod*pods, strings.Count(out, "- --wal-budget="+budget+"\n"), budget)
 	}
 }
 

@@ -201,7 +201,8 @@ var arrows = withBrokerArrows(map[string]arrow{
 		"internal/config/workloadfile", "internal/config/yamlfile", "internal/elastic/cost", "internal/usage",
 	}},
 	"internal/config/clusterinit": {level: 69, may: []string{
-		"internal/config/profile", "internal/config/yamlfile", "internal/store/storefile", "internal/zone", "objectstore",
+		"internal/config/clustersettings", "internal/config/profile", "internal/config/yamlfile",
+		"internal/store/storefile", "internal/zone", "objectstore",
 	}},
 	"internal/config/profile":         {level: 68, may: []string{"internal/config/yamlfile", "internal/store/storefile"}},
 	"internal/config/workloadfile":    {level: 21, may: []string{"internal/config/yamlfile"}},

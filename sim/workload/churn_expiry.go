@@ -39,10 +39,14 @@ func loses(s Strike) bool { return s.ForEver() }
 
 // SettingValues returns the node's shared settings that have no field in its configuration.
 func (n *NodeSettings) SettingValues() map[clustersettings.ID]int64 {
-	if n.ProducerExpiration == 0 {
-		return nil
+	values := map[clustersettings.ID]int64{}
+	if n.ProducerExpiration != 0 {
+		values[clustersettings.ProducerIDExpiration] = n.ProducerExpiration.Milliseconds()
 	}
-	return map[clustersettings.ID]int64{clustersettings.ProducerIDExpiration: n.ProducerExpiration.Milliseconds()}
+	if budget, err := n.walBudget(); err == nil && budget != clustersettings.BudgetAuto {
+		values[clustersettings.WALBudget] = budget
+	}
+	return values
 }
 
 // mustRemember reports whether p's partition must still know it when a request that is sent now arrives.

@@ -1,8 +1,11 @@
 package workload
 
 import (
+	"cmp"
+	"fmt"
 	"time"
 
+	"github.com/weirmq/weir/internal/config/clustersettings"
 	"github.com/weirmq/weir/wal"
 	"github.com/weirmq/weir/wal/objectwal"
 )
@@ -21,6 +24,7 @@ func (s *Settings) DrawCommitPolicy(seed uint64) {
 		wal.CommitPolicy{Delay: delay, Bytes: bytes, Rate: rate},
 		wal.CommitPolicy{Adaptive: true, Rate: rate},
 	))
+	s.Node.WALBudget = pick(rng, "", "", "", "", "", "20", "100", "none")
 }
 
 // SetCommitPolicy sets a policy as the server's flag does: the zero policy is immediate on an object WAL too.
@@ -34,4 +38,12 @@ func (n *NodeSettings) WALLinger() time.Duration {
 		return objectwal.NoLinger
 	}
 	return min(n.UploadAge/4, 50*time.Millisecond)
+}
+
+func (n *NodeSettings) walBudget() (int64, error) {
+	budget, err := clustersettings.Table[clustersettings.WALBudget].ParseFlag(cmp.Or(n.WALBudget, "auto"))
+	if err != nil {
+		return 0, fmt.Errorf("node.wal_budget %q: %w", n.WALBudget, err)
+	}
+	return budget, nil
 }

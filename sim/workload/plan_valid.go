@@ -43,7 +43,8 @@ func (s *Settings) validate() error {
 			return fmt.Errorf("client %d is on machine %q: must be %s or %s", c.ID, c.Machine, coreClients, farClients)
 		}
 	}
-	if err := errors.Join(s.Outage.validate(s), s.Node.WALStore.validate()); err != nil {
+	_, budgetErr := s.Node.walBudget()
+	if err := errors.Join(s.Outage.validate(s), s.Node.WALStore.validate(), budgetErr); err != nil {
 		return err
 	}
 	for _, aim := range s.Aims {

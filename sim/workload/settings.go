@@ -85,7 +85,8 @@ type NodeSettings struct {
 	ProducerExpiration time.Duration `json:"producer_expiration_ns,omitempty"` // 0 = the default
 
 	WALCommit wal.CommitPolicy `json:"wal_commit,omitzero"`
-	NoLinger  bool             `json:"no_linger,omitempty"` // an object WAL commits immediately under the zero WALCommit
+	NoLinger  bool             `json:"no_linger,omitempty"`  // an object WAL commits immediately under the zero WALCommit
+	WALBudget string           `json:"wal_budget,omitempty"` // as --wal-budget takes it
 }
 
 // Role says what a client does.

@@ -19,6 +19,10 @@ walStore:
   # While the WAL moves out of a store: the Secret that named it, for --previous-wal-objstore-config.
   previousSecret: ""
 
+# The PUTs a second that each broker may make for its WAL; 10 by default. Set none if the store has no request fees, as
+# with self-hosted S3: a busy broker then acknowledges up to 100 ms sooner.
+walBudget: ""
+
 # Starts every pod with --adopt-store, which replaces a lost marker in objectStore or walStore. Set it only when a
 # refused start advises that flag, and unset it once the pods are ready: it gives up the records that a store lacks.
 adoptStore: false
@@ -52,7 +56,7 @@ broker:
   cpu: "1"
   # --drain. The termination grace period is 30 s longer.
   drainSeconds: 60
-  # For example, {wal-commit: immediate} acknowledges after one PUT without lingering, and makes far more PUTs.
+  # Further server flags, without the dashes, such as {upload-age: 30s}.
   settings: {}
   nodeSelector: {}
   tolerations: []

@@ -57,6 +57,7 @@ type Options struct {
 	Controllers int    // of the whole cluster; 0 for the default
 	Store       string // the object store's configuration file; "" for a directory on one machine
 	WAL         string // "" for the default
+	Budget      string // of the object WAL, as --wal-budget takes it; "" for the default
 	Routing     bool
 	Subnets     zone.Subnets
 	ValidFor    time.Duration
@@ -74,12 +75,15 @@ type Result struct {
 	OneMachine bool
 	OwnStore   bool // the store is in SharedDir
 	OwnVolumes bool // so are the WAL volumes
-	Warnings   []string
+	// MayBeSelfHosted is set if the object WAL has the default budget on an S3 server that is no known cloud's.
+	MayBeSelfHosted bool
+	Warnings        []string
 }
 
 // record is what a cluster's later nodes have in common with its first.
 type record struct {
 	WAL      string `json:"wal"`
+	Budget   string `json:"walBudget,omitempty"`
 	OwnStore bool   `json:"ownStore"`
 	// Shared is the path of SharedDir in the nodes' files; "" if its first nodes shared no directory.
 	Shared string `json:"shared"`
@@ -161,6 +165,9 @@ func plan(o Options) (c *cluster, err error) {
 	c.WAL, c.OwnStore = cmp.Or(o.WAL, wal), o.Store == ""
 	if c.WAL != WALVolume && c.WAL != WALObject {
 		return nil, fmt.Errorf("--wal %q: must be %s or %s", o.WAL, WALVolume, WALObject)
+	}
+	if err := c.chooseBudget(o.Budget); err != nil {
+		return nil, err
 	}
 	if err := c.chooseStore(o); err != nil {
 		return nil, err
@@ -349,8 +356,9 @@ func readJSON[T record | Node](path string, into *T) error {
 func (c *cluster) result(dir string, nodes []Node) Result {
 	return Result{
 		Dir: dir, Nodes: nodes, Expires: c.ca.until, WAL: c.WAL, OneMachine: oneMachine(c.nodes), OwnStore: c.OwnStore,
-		OwnVolumes: c.Shared != "" && c.WAL == WALVolume && nodes[0].sharesMachine(c.nodes[0]),
-		Warnings:   append(c.warnings(), c.zoneWarnings()...),
+		OwnVolumes:      c.Shared != "" && c.WAL == WALVolume && nodes[0].sharesMachine(c.nodes[0]),
+		MayBeSelfHosted: c.mayBeSelfHosted(),
+		Warnings:        append(c.warnings(), c.zoneWarnings()...),
 	}
 }
 

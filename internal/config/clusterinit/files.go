@@ -77,7 +77,7 @@ data: ${CONFIG_DIR}/data
 objstore-config: ${CONFIG_DIR}/store.yaml
 # volume: the lowest latency, but a record's only copy is on this machine until it is uploaded.
 # object: each acknowledgement waits for the object store, and any broker can take over.
-wal: ` + c.WAL + "\n"
+wal: ` + c.WAL + "\n" + c.budgetSetting()
 	if c.Shared != "" && n.sharesMachine(c.nodes[0]) {
 		text += fmt.Sprintf("volumes: %q\n", c.Shared+"/volumes")
 	}

@@ -19,12 +19,18 @@ func TestCostEstimateBillsTheChosenCommitPolicy(t *testing.T) {
 	require.Greater(t, amounts["immediate"], 10*amounts["adaptive"])
 	require.InEpsilon(t, amounts["immediate"]-amounts["adaptive"], immediate.Weir.Total-adaptive.Weir.Total, 1e-6)
 
+	unlimited := runCostJSON[estimateReport](t, append(args, "--wal-budget=none")...)
+	require.InEpsilon(t, immediate.Weir.Total, unlimited.Weir.Total, 1e-6)
+	higher := runCostJSON[estimateReport](t, append(args, "--wal-budget=25")...)
+	require.InEpsilon(t, amounts["rate=25"]-amounts["adaptive"], higher.Weir.Total-adaptive.Weir.Total, 1e-3)
+
 	out, err := runWeir(append([]string{"cost"}, append(args, "--wal-commit=delay=7ms")...)...)
 	require.NoError(t, err)
 	require.Regexp(t, `\ndelay=7ms [ .\d]+ in this bill\n`, out)
 
 	for flag, want := range map[string]string{
 		"--wal-put-time=0s": "--wal-put-time 0s: must be between",
+		"--wal-budget=0":    "expected auto, none, or PUTs a second",
 		"--wal-linger=1s":   "--wal-linger 1s applies only to --wal-commit adaptive",
 	} {
 		_, err := runWeir("cost", "estimate", referenceWorkloadFile, "--wal=object", "--wal-commit=immediate", flag)

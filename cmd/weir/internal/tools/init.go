@@ -49,6 +49,8 @@ Nodes on different machines need a shared object store, and one of these WALs:
 	f.StringVar(&o.Store, "objstore-config", "",
 		"object store configuration FILE, copied to each node (default: a directory, on one machine only)")
 	f.StringVar(&o.WAL, "wal", "", "volume or object (default: volume on one machine, object on several)")
+	f.StringVar(&o.Budget, "wal-budget", "", "with the object WAL: the PUTs a second that each broker may make, or none "+
+		"for a store without request fees, such as self-hosted S3 (default: 10, and none on a directory)")
 	f.IntVar(&o.Controllers, "controllers", 0,
 		"how many of all nodes are also controllers (default: 3, or 1 of fewer nodes; with --add, no more)")
 	f.BoolVar(&o.Routing, "zone-routing", false,
@@ -68,6 +70,8 @@ func (o *initFlags) run(cmd *cobra.Command, hosts []string) error {
 		return errors.New("--controllers 0: a cluster needs at least one")
 	case (o.add || o.renew) && (o.Store != "" || o.WAL != ""):
 		return errors.New("--objstore-config and --wal apply only to a new cluster; added nodes get those of the first")
+	case (o.add || o.renew) && o.Budget != "":
+		return errors.New("--wal-budget applies only to a new cluster; change it with weir config alter")
 	case (o.add || o.renew) && (cmd.Flags().Changed("zone-routing") || cmd.Flags().Changed("zone-subnets")):
 		return errors.New("--zone-routing and --zone-subnets apply only to a new cluster; added nodes get those of the first")
 	case o.renew && (o.add || len(hosts) > 0 || o.Controllers != 0):
@@ -133,6 +137,10 @@ func startText(r clusterinit.Result) string {
 	default:
 		text += "WAL: volume. While a machine is down, so are its partitions, and records not yet uploaded are lost\n" +
 			"with its disk. For failover, set wal: object in each " + clusterinit.ConfigFile + ".\n"
+	}
+	if r.MayBeSelfHosted {
+		text += "Each broker makes about 10 PUTs a second for its WAL, to limit request fees. If this store has none, set\n" +
+			"wal-budget: none in each " + clusterinit.ConfigFile + ", and a busy broker acknowledges up to 100 ms sooner.\n"
 	}
 	for _, warning := range r.Warnings {
 		text += "Warning: " + warning + ".\n"

@@ -110,6 +110,9 @@ rollingUpdate, and server-side apply removes only fields that Helm has set, so a
     {{- fail (printf "remove %s from settings: the chart manages it; see values.yaml" .) }}
   {{- end }}
 {{- end }}
+{{- if and $v.walBudget (has "wal-budget" (keys $v.settings $v.controller.settings $v.broker.settings)) }}
+  {{- fail "walBudget would override wal-budget in settings; remove one of the two" }}
+{{- end }}
 {{- if or (hasKey $v.controller.settings "lease") (hasKey $v.broker.settings "lease") }}
   {{- fail "lease must match on all nodes; put it in the top-level settings" }}
 {{- end }}

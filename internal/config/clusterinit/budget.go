@@ -1,0 +1,54 @@
+package clusterinit
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/weirmq/weir/internal/config/clustersettings"
+	"github.com/weirmq/weir/internal/store/storefile"
+	"github.com/weirmq/weir/objectstore"
+)
+
+// cloudDomains are those of S3 endpoints that are known to charge for requests.
+var cloudDomains = []string{".amazonaws.com", ".amazonaws.com.cn", ".googleapis.com", ".aliyuncs.com"}
+
+func (c *cluster) chooseBudget(text string) error {
+	if text == "" {
+		return nil
+	}
+	setting := clustersettings.Table[clustersettings.WALBudget]
+	budget, err := setting.ParseFlag(text)
+	switch {
+	case err != nil:
+		return fmt.Errorf("--wal-budget %q: %w", text, err)
+	case c.WAL != WALObject:
+		return errors.New("--wal-budget applies only with --wal object; set that too, or remove it")
+	}
+	c.Budget = setting.Format(budget)
+	return nil
+}
+
+// budgetSetting returns the lines of a node's file about the request budget.
+func (c *cluster) budgetSetting() string {
+	const help = "# The PUTs a second that each broker may make for its WAL. Use none if the store has no request fees.\n"
+	switch {
+	case c.WAL != WALObject || c.OwnStore && c.Budget == "":
+		return ""
+	case c.Budget == "":
+		return help + "# wal-budget: none\n"
+	}
+	return help + "wal-budget: " + c.Budget + "\n"
+}
+
+// mayBeSelfHosted reports whether the default budget may be saving requests that are free. Only the user can tell,
+// because many providers charge for the requests to their S3 endpoints.
+func (c *cluster) mayBeSelfHosted() bool {
+	file, err := storefile.Parse(c.files[storeFile])
+	if err != nil || file.Type != objectstore.TypeS3 || c.WAL != WALObject || c.Budget != "" {
+		return false
+	}
+	name, _, _ := strings.Cut(strings.ToLower(file.S3.Endpoint), ":")
+	return !slices.ContainsFunc(cloudDomains, func(domain string) bool { return strings.HasSuffix(name, domain) })
+}

@@ -1,0 +1,52 @@
+package node_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/wal"
+)
+
+const budgetSetting = "weir.wal.budget"
+
+func budgetCrowd(t *testing.T, level metadata.Level) *crowd {
+	c := newCrowd(t, 1, 3)
+	for _, p := range c.list {
+		p.cfg.MaxLevel = level
+		p.cfg.ObjectWAL = true
+		p.cfg.WALLinger = 100 * time.Millisecond
+		p.cfg.WALCommit = wal.CommitPolicy{Adaptive: true}
+	}
+	c.form()
+	return c
+}
+
+func TestAnOperatorChangesTheBudgetWithoutARestart(t *testing.T) {
+	c := budgetCrowd(t, metadata.LevelNewest)
+	for _, step := range []struct {
+		value string
+		want  float64
+	}{{"25", 25}, {"none", 0}, {"0.5", 0.5}, {"auto", 10}} {
+		require.NoError(t, c.client(c.list[0], func(k *client) error { return k.setDefault(budgetSetting, step.value) }))
+		c.requireSetting(budgetSetting, step.value)
+		for _, p := range c.list {
+			var stats wal.Stats
+			require.NoError(t, c.client(p, func(*client) error {
+				stats = p.node.Broker().Log().Stats()
+				return nil
+			}))
+			require.InDelta(t, step.want, stats.Budget, 1e-6, "%s on node %d", step.value, p.id)
+		}
+	}
+}
+
+func TestTheBudgetIsNotAlteredWhileOlderBrokersWouldIgnoreIt(t *testing.T) {
+	c := budgetCrowd(t, metadata.LevelDelivery)
+	err := c.client(c.list[0], func(k *client) error { return k.setDefault(budgetSetting, "25") })
+	require.ErrorIs(t, err, kerr.UnsupportedVersion)
+	c.requireSetting(budgetSetting, "auto")
+}
