@@ -7,8 +7,8 @@ import (
 )
 
 // WithObjectWAL has the brokers write their WALs to the object store, as with --wal object. That store is a
-// directory, so the WALs have no request budget. To see the latency of a busy broker on a bucket, give [WithWALCommit] a
-// Rate of 10.
+// directory, so the WALs have no request budget. To see the latency of a busy broker on a bucket, give [WithWALCommit]
+// a Rate of 10.
 func WithObjectWAL() Option { return func(o *options) { o.wal.object = true } }
 
 // WithWALCommit sets the brokers' --wal-commit policy, for either kind of WAL. The zero policy is immediate, and the

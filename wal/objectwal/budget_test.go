@@ -88,7 +88,8 @@ func TestANewBudgetAppliesToTheRunningLog(t *testing.T) {
 func TestSpendingStaysWithinTheBudget(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		budget := rapid.SampledFrom([]float64{1, 10, 25}).Draw(rt, "budget")
-		gaps := rapid.SliceOfN(rapid.SampledFrom([]time.Duration{0, ms, 20 * ms, 90 * ms, time.Second}), 1, 8).Draw(rt, "gaps")
+		gap := rapid.SampledFrom([]time.Duration{0, ms, 20 * ms, 90 * ms, time.Second})
+		gaps := rapid.SliceOfN(gap, 1, 8).Draw(rt, "gaps")
 		rounds := rapid.Bool().Draw(rt, "rounds")
 		interval := time.Duration(float64(time.Second) / budget)
 		var elapsed time.Duration

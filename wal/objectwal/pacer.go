@@ -105,9 +105,9 @@ func (p *pacer) nextSlot() host.Time { return p.after(max(p.putTime/partialPuts,
 
 // nextWhenUsed returns when an object that is not full may start in a log that has used so many of its objects.
 //
-// Without a budget, or on saved tokens, a log can use all its objects in seconds, and a short stall of the uploads would
-// then stop every write. So it slows down from the half at which uploads begin. The spacing grows with the square, which
-// leaves the first objects after that half almost undelayed while the upload completes.
+// Without a budget, or on saved tokens, a log can use all its objects in seconds, and a short stall of the uploads
+// would then stop every write. So it slows down from the half at which uploads begin. The spacing grows with the
+// square, which leaves the first objects after that half almost undelayed while the upload completes.
 func (p *pacer) nextWhenUsed(used, objects int) host.Time {
 	excess := float64(2*used-objects) / float64(objects)
 	if excess <= 0 {

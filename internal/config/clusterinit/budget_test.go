@@ -23,7 +23,7 @@ func TestTheBudgetIsOfferedForAnUnknownS3Server(t *testing.T) {
 		result, err := Create(o)
 		require.NoError(t, err)
 		require.Equal(t, c.offered, result.MayBeSelfHosted, c)
-		_, err = Add(Options{Dir: o.Dir, Hosts: []string{"d"}, ValidFor: o.ValidFor, Now: o.Now})
+		_, err = Add(Options{Dir: o.Dir, Hosts: []string{"d"}, ValidFor: o.ValidFor, Now: o.Now, CheckCloud: o.CheckCloud})
 		require.NoError(t, err)
 		for _, node := range []string{"node-1", "node-4"} {
 			require.Contains(t, contents(t, o.Dir)[node+"/"+ConfigFile], c.line, c)

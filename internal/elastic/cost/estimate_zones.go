@@ -20,8 +20,8 @@ const (
 // RelayNever is the result of RelayBreakEven for prices at which relay objects pay at no rate.
 const RelayNever = math.MaxInt64
 
-// RelayBreakEven returns the bytes per second at which the requests for a broker's relay objects, one per interval, cost
-// as much as sending their bytes between zones.
+// RelayBreakEven returns the bytes per second at which the requests for a broker's relay objects, one per interval,
+// cost as much as sending their bytes between zones.
 func (p Prices) RelayBreakEven(interval time.Duration) int64 {
 	perObject := (p.Put + p.Delete + readersPerZone*usualOtherZones*p.Get) / 1000
 	perByte := p.CrossZone / GiB
