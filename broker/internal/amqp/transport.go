@@ -74,7 +74,8 @@ func (in *input) peek(n int) ([]byte, error) {
 // makeRoom moves the unread bytes to the start of the buffer, which grows towards n bytes as they fill it.
 func (in *input) makeRoom(n int) error {
 	size := max(transfer.NextSize(len(in.unread), n), len(in.buffer), readBytesMin)
-	if in.filled && in.login == nil && size < readBytesMax && in.c.state.FitsLeaving(2, readBytesMax) { // it only saves reads
+	busy := in.filled && in.login == nil
+	if busy && size < readBytesMax && in.c.state.FitsLeaving(2, readBytesMax) { // it only saves reads
 		size = min(4*size, readBytesMax)
 	}
 	if size > len(in.buffer) {

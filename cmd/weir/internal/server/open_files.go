@@ -13,8 +13,8 @@ import (
 const uncountedShare = 32
 
 const (
-	// A stalled TLS handshake can hold about 128 KiB, and no budget counts it. One for each memoryPerHandshake keeps all of
-	// them within an eighth of --memory. handshakesMin leaves room for a burst of clients on a server with many listeners.
+	// A stalled TLS handshake can hold about 128 KiB, and no budget counts it. One for each memoryPerHandshake keeps all
+	// of them within an eighth of --memory. handshakesMin leaves room for a burst on a server with many listeners.
 	memoryPerHandshake, handshakesMin = 1 << 20, 64
 	// httpConnsMax is far above what probes, scrapers and the console's users need. It bounds the memory of their headers.
 	httpConnsMax = 256
