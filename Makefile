@@ -254,7 +254,7 @@ bench-rocketmq: build bin/rocketmq-server/pom.xml ## measure RocketMQ's protocol
 	cd clients/messaging && WEIR_BIN="$(CURDIR)/bin/weir" unshare --map-root-user --net sh -c \
 		'ip link set lo up && ../../bin/messaging.test -test.run "^$$" -test.bench RocketMQ -test.benchtime 1x $(BENCH)'
 
-compare: build bin/kafka/pom.xml bin/mosquitto bin/rabbitmq bin/elasticmq/pom.xml bin/rocketmq-server/pom.xml ## measure each protocol beside its peer in about 30 minutes (needs unshare and ip); less: BENCH='-protocols sqs,mqtt -window 2s'
+compare: build bin/kafka/pom.xml bin/mosquitto bin/rabbitmq bin/elasticmq/pom.xml bin/rocketmq-server/pom.xml ## measure each protocol beside its peer in about 35 minutes (needs unshare and ip); less: BENCH='-protocols sqs,mqtt -window 2s'
 	cd clients && $(GO) test -tags integration,kafka -c -o ../bin/messaging.test ./messaging
 	cd clients/messaging && WEIR_BIN="$(CURDIR)/bin/weir" unshare --map-root-user --net sh -c \
 		'ip link set lo up && ../../bin/messaging.test -test.run "^$$" -test.bench Compare -test.benchtime 1x -window 8s $(BENCH)'

@@ -2,8 +2,8 @@
 // confluent-kafka-go (librdkafka), kafka-python and the Java client.
 //
 // It is a module of its own, so that no client and no cgo come into the product's module graph, and it
-// knows weir by its binary and its wire protocol only. It holds tests and nothing else; they carry the
-// build tag integration, and `make integration` installs what they need.
+// knows weir by its binary and its wire protocol only. Its tests carry the build tag integration, and
+// `make integration` installs what they need. The command bench measures the clients with their default settings.
 //
 // # What is tested
 //

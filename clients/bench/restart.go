@@ -19,13 +19,13 @@ const (
 	// fillTime is how long a server is written to before it is killed. It is independent of -window, because it decides
 	// into how many WAL objects the records go: about 200 with the default budget.
 	fillTime = 20 * time.Second
-	// trimTime lets the WAL record that it is trimmed, after the last upload.
-	trimTime      = 3 * time.Second
+	// settleTime lets background work end: the trim after the last upload, and any reads after a restart.
+	settleTime    = 3 * time.Second
 	uploadTimeout = 2 * time.Minute
 	pendingMetric = "weir_upload_pending_bytes"
 )
 
-// restartIdle kills a server that has uploaded all of 100 MB, and counts the GETs until it serves again.
+// restartIdle kills a server that has uploaded all of 100 MB, and counts the GETs of its restart.
 func (t *targetsTable) restartIdle(ctx context.Context, _ string) (outcome, error) {
 	const idlePartitions = 30
 	server, err := t.start(t.store)
@@ -42,15 +42,16 @@ func (t *targetsTable) restartIdle(ctx context.Context, _ string) (outcome, erro
 	if err := awaitPending(ctx, server, 0); err != nil {
 		return outcome{}, err
 	}
-	pause(ctx, trimTime)
+	pause(ctx, settleTime)
 	server.Kill()
 	before, began := server.Store.Counts(), time.Now()
 	if err := server.Restart(); err != nil {
 		return outcome{}, err
 	}
+	ready := time.Since(began)
+	pause(ctx, settleTime)
 	gets := server.Store.Counts().Since(before).Of(mems3.Get)
-	text := fmt.Sprintf("%d GETs of %.1f MB; ready in %.1f s", gets.Requests, float64(gets.Bytes)/1e6,
-		time.Since(began).Seconds())
+	text := fmt.Sprintf("%d GETs of %.1f MB; ready in %.1f s", gets.Requests, float64(gets.Bytes)/1e6, ready.Seconds())
 	return outcome{text, gets.Requests <= 50}, nil
 }
 

@@ -9,43 +9,33 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"math"
 	"net/http"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/eclipse/paho.mqtt.golang/packets"
 	amqp "github.com/rabbitmq/amqp091-go"
 
-	"github.com/weirmq/weir/clients/internal/standalone"
-	"github.com/weirmq/weir/internal/harness/mems3"
+	"github.com/weirmq/weir/clients/internal/lean"
+	"github.com/weirmq/weir/internal/harness/loadgen"
 )
 
 var heldMessages = flag.Int("held", 1_000_000, "how many messages BenchmarkDeliveryHeld holds")
 
 const (
-	storeLatency = 30 * time.Millisecond
-	benchQueue   = "bench"
-	backlog      = 50_000
+	benchQueue = "bench"
+	backlog    = 50_000
 )
 
 func smallBody() []byte { return make([]byte, 100) }
 
-// startSlowStore returns the configuration file of an S3 server that takes 30 ms for each request.
-func startSlowStore(b *testing.B) string {
-	store := mems3.Start(mems3.Constant())
-	b.Cleanup(store.Close)
-	return writeConfig(b, mems3.Config(store.Addr()))
-}
-
 func onEachWAL(b *testing.B, protocol string, bench func(*testing.B, server)) {
 	for _, wal := range walKinds {
 		b.Run(wal, func(b *testing.B) {
-			s := standalone.Start(b, weirBinary, "--memory", "1GiB", "--wal-size", "1GiB", "--wal", wal,
-				"--objstore-config", startSlowStore(b), "--"+protocol+"-listen", "127.0.0.1:0")
-			bench(b, server{s.Addr(protocol), s.PID()})
+			bench(b, startOnStore(b, protocol, "--memory", "1GiB", "--wal", wal))
 			b.ReportMetric(0, "ns/op")
 		})
 	}
@@ -126,28 +116,12 @@ func BenchmarkDeliveryPrefetchOne(b *testing.B) {
 
 // BenchmarkDeliveryLatency publishes 20 AMQP messages a second, without waiting for confirms.
 func BenchmarkDeliveryLatency(b *testing.B) {
-	const interval = time.Second / 20
+	const neverFull = math.MaxInt
+	l := leanLoad(lean.AMQP, lean.Load{Senders: 1, Batch: neverFull, Consumers: 1})
 	onEachWAL(b, "amqp", func(b *testing.B, s server) {
-		publisher := openBenchQueue(b, s.addr)
-		next := openAMQP(b, s.addr).startWorker(b, 100)
-		times := make([]time.Duration, 1+*window/interval)
-		sentAt := make(chan time.Time, len(times))
-		published := make(chan error, 1)
-		go func() {
-			ticks := time.Tick(interval)
-			published <- publisher.publishAll(b.Context(), benchQueue, len(times), func() []byte {
-				<-ticks
-				sentAt <- time.Now()
-				return smallBody()
-			})
-		}()
-		for i := range times {
-			d := next()
-			times[i] = time.Since(<-sentAt)
-			check(b, d.Ack(false))
-		}
-		check(b, <-published)
-		reportMedian(b, "end-to-end", times)
+		plan, driver := l(b, s.addr)
+		plan.Rate = loadgen.FixedRate(20)
+		b.ReportMetric(run(b, s, plan, driver).EndToEnd.P50, "end-to-end-median-ms")
 	})
 }
 
@@ -156,68 +130,48 @@ func BenchmarkDeliverySQSCalls(b *testing.B) {
 	const workers = 16
 	onEachWAL(b, "sqs", func(b *testing.B, s server) {
 		client := &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: workers}, Timeout: timeout}
-		queue, err := callSQS(b.Context(), client, s.addr, "CreateQueue", sqsMessage{QueueName: benchQueue})
+		queue, err := lean.CallSQS(b.Context(), client, s.addr, "CreateQueue", lean.SQSMessage{QueueName: benchQueue})
 		check(b, err)
 		var mu sync.Mutex
 		times := map[string][]time.Duration{}
-		call := func(action string, in sqsMessage) []sqsEntry {
+		call := func(action string, in lean.SQSMessage) ([]lean.SQSEntry, error) {
 			in.QueueURL = queue.QueueURL
 			start := time.Now()
-			out, err := callSQS(b.Context(), client, s.addr, action, in)
-			if err != nil {
-				b.Error(err)
-			}
+			out, err := lean.CallSQS(b.Context(), client, s.addr, action, in)
 			mu.Lock()
 			defer mu.Unlock()
 			times[action] = append(times[action], time.Since(start))
-			return out.Messages
+			return out.Messages, err
 		}
-		repeatForWindow(b, workers, func(int) {
-			call("SendMessageBatch", sqsMessage{Entries: []sqsEntry{{ID: "0", MessageBody: "job"}}})
-			for _, m := range call("ReceiveMessage", sqsMessage{WaitTimeSeconds: 1}) {
-				m.ID = "0"
-				call("DeleteMessageBatch", sqsMessage{Entries: []sqsEntry{m}})
+		cycle := func(loadgen.Message) error {
+			_, sendErr := call("SendMessageBatch", lean.SQSMessage{Entries: []lean.SQSEntry{{ID: "0", MessageBody: "job"}}})
+			got, err := call("ReceiveMessage", lean.SQSMessage{WaitTimeSeconds: 1})
+			if len(got) > 0 {
+				handle := lean.SQSEntry{ID: "0", ReceiptHandle: got[0].ReceiptHandle}
+				_, err = call("DeleteMessageBatch", lean.SQSMessage{Entries: []lean.SQSEntry{handle}})
 			}
-		})
+			return errors.Join(sendErr, err)
+		}
+		run(b, s, loadgen.Plan{Payloads: [][]byte{nil}, Duration: *window},
+			loadgen.NewDriver(func(c *loadgen.Clients) ([]loadgen.Producer, error) {
+				return slices.Repeat([]loadgen.Producer{c.Blocking(1, cycle)}, workers), nil
+			}))
+		mu.Lock()
+		defer mu.Unlock()
 		for action, all := range times {
 			reportMedian(b, action, all)
 		}
 	})
 }
 
-// repeatForWindow returns the time until the last worker finished its last step.
-func repeatForWindow(b *testing.B, workers int, step func(worker int)) time.Duration {
-	start := time.Now()
-	var all sync.WaitGroup
-	for i := range workers {
-		all.Go(func() {
-			for time.Since(start) < *window && !b.Failed() {
-				step(i)
-			}
-		})
-	}
-	all.Wait()
-	return time.Since(start)
-}
-
 // BenchmarkDeliverySends counts the confirmed bytes of 16 AMQP connections that each have up to 2 MiB in flight.
 func BenchmarkDeliverySends(b *testing.B) {
-	const batch = 128
-	body := make([]byte, 16<<10)
+	const size = 16 << 10
+	l := leanLoad(lean.AMQP, lean.Load{Senders: 16, Batch: 128})
 	onEachWAL(b, "amqp", func(b *testing.B, s server) {
-		var publishers [16]*amqpChannel
-		for i := range publishers {
-			publishers[i] = openBenchQueue(b, s.addr)
-		}
-		var confirmed atomic.Int64
-		elapsed := repeatForWindow(b, len(publishers), func(i int) {
-			err := publishers[i].publishAll(b.Context(), benchQueue, batch, func() []byte { return body })
-			if err != nil {
-				b.Error(err)
-			}
-			confirmed.Add(int64(batch * len(body)))
-		})
-		b.ReportMetric(float64(confirmed.Load())/1e6/elapsed.Seconds(), "MB/s")
+		plan, driver := l(b, s.addr)
+		plan.Payloads = loadgen.TextPayloads(size)
+		b.ReportMetric(run(b, s, plan, driver).PublishRate*size/1e6, "MB/s")
 	})
 }
 
@@ -230,9 +184,10 @@ func BenchmarkDeliveryMQTTUnshared(b *testing.B) { measureSubscriber(b, "devices
 func measureSubscriber(b *testing.B, filter string) {
 	const publishers = 10
 	onEachWAL(b, "mqtt", func(b *testing.B, s server) {
-		subscriber := dialMQTT(b, s.addr, "subscriber")
-		subscriber.subscribe(b, filter)
-		bursts := map[*mqttConn]*bytes.Buffer{}
+		subscriber, err := lean.DialMQTT(b.Context(), s.addr, "subscriber")
+		check(b, err)
+		check(b, subscriber.Subscribe(filter))
+		bursts := map[*lean.MQTTConn]*bytes.Buffer{}
 		for i := range publishers {
 			burst := new(bytes.Buffer)
 			p := packets.PublishPacket{
@@ -243,21 +198,18 @@ func measureSubscriber(b *testing.B, filter string) {
 				p.MessageID++
 				check(b, p.Write(burst))
 			}
-			bursts[dialMQTT(b, s.addr, fmt.Sprint("publisher-", i))] = burst
+			c, err := lean.DialMQTT(b.Context(), s.addr, fmt.Sprint("publisher-", i))
+			check(b, err)
+			bursts[c] = burst
 		}
 		for c, burst := range bursts { // both end with the connection; the subscriber notices a failure
 			go func() { _, _ = burst.WriteTo(c) }()
-			go func() { _, _ = io.Copy(io.Discard, c.in) }()
+			go func() { _, _ = io.Copy(io.Discard, c.In) }()
 		}
 		check(b, subscriber.SetDeadline(time.Now().Add(*window+*patience)))
-		var ack packets.ControlPacket
 		reportRate(b, func() {
-			p, ok := subscriber.call(ack).(*packets.PublishPacket)
-			if !ok {
-				b.Fatalf("deliveries stopped: %v", subscriber.err)
-			}
-			header := packets.FixedHeader{MessageType: packets.Puback}
-			ack = &packets.PubackPacket{FixedHeader: header, MessageID: p.MessageID}
+			_, err := subscriber.Receive()
+			check(b, err)
 		})
 	})
 }

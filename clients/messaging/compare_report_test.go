@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/weirmq/weir/internal/harness/loadgen"
+	"github.com/weirmq/weir/internal/harness/mems3"
 )
 
 const medianLatency, tailLatency = "One send, median ms", "One send, p99 ms"
@@ -49,20 +50,10 @@ func (r runs) String() string {
 	if len(r) == 0 {
 		return "failed"
 	}
-	text := fmt.Sprintf("%s (%s–%s)", rounded(r.median()), rounded(slices.Min(r)), rounded(slices.Max(r)))
+	text := fmt.Sprintf("%s (%s–%s)",
+		loadgen.Number(r.median()), loadgen.Number(slices.Min(r)), loadgen.Number(slices.Max(r)))
 	if len(r) < *compareRounds {
 		text += fmt.Sprintf(", %d failed", *compareRounds-len(r))
-	}
-	return text
-}
-
-func rounded(figure float64) string {
-	if figure < 100 {
-		return fmt.Sprintf("%.3g", figure)
-	}
-	text := fmt.Sprintf("%.0f", figure)
-	for at := len(text) - 3; at > 0; at -= 3 {
-		text = text[:at] + "," + text[at:]
 	}
 	return text
 }
@@ -72,7 +63,7 @@ func (r *row) ratio(contender int) string {
 	if len(own) == 0 || len(peer) == 0 {
 		return ""
 	}
-	return rounded(own.median()/peer.median()) + "×"
+	return loadgen.Number(own.median()/peer.median()) + "×"
 }
 
 func (c *comparison) write(dir string) error {
@@ -83,19 +74,19 @@ func (c *comparison) write(dir string) error {
 
 func (c *comparison) markdown() string {
 	var out strings.Builder
-	fmt.Fprintf(&out, "| Protocol (peer) | Measure | %s | Volume ÷ peer | Object ÷ peer |\n%s|\n",
-		strings.Join(contenders[:], " | "), strings.Repeat("| --- ", len(contenders)+4))
+	out.WriteString(loadgen.Header(slices.Concat(
+		[]string{"Protocol (peer)", "Measure"}, contenders[:], []string{"Volume ÷ peer", "Object ÷ peer"})...))
 	for i, r := range c.rows {
 		label := ""
 		if i == 0 || c.rows[i-1].protocol != r.protocol {
 			label = fmt.Sprintf("%s (%s)", r.protocol, r.peer)
 		}
-		fmt.Fprintf(&out, "| %s | %s | %s | %s | %s | %s | %s |\n",
-			label, r.name, r.cells[0], r.cells[1], r.cells[peerIndex], r.ratio(0), r.ratio(1))
+		out.WriteString(loadgen.Row(label, r.name, r.cells[volumeIndex].String(), r.cells[objectIndex].String(),
+			r.cells[peerIndex].String(), r.ratio(volumeIndex), r.ratio(objectIndex)))
 	}
 	fmt.Fprintf(&out, "\nMedians and ranges of %d alternating runs of %v on %d processors, with messages of 1 KiB.\n"+
-		"The object WAL's store delays each request by %v, and --wal-linger has its default. A JVM warms up for %v.\n",
-		*compareRounds, *window, runtime.NumCPU(), storeLatency, *warmUp)
+		"The object WAL's store delays each request by %v, and its budget is the default. A JVM warms up for %v.\n",
+		*compareRounds, *window, runtime.NumCPU(), mems3.Constant().FirstByte, *warmUp)
 	for _, warning := range c.warnings {
 		fmt.Fprintf(&out, "\n%s\n", warning)
 	}
@@ -142,7 +133,7 @@ func (r *row) draw(out *strings.Builder, left, top int) {
 		low, high := scale*slices.Min(cell), scale*slices.Max(cell)
 		fmt.Fprintf(out, `<rect y="%d" width="%.1f" height="14" fill="%s"/>`, y-7, scale*cell.median(), colours[i])
 		fmt.Fprintf(out, `<path d="M%.1f %dH%.1f" stroke="black"/><text x="%.1f" y="%d">%s</text>`,
-			low, y, high, high+6, y+4, rounded(cell.median()))
+			low, y, high, high+6, y+4, loadgen.Number(cell.median()))
 	}
 	out.WriteString("</g>\n")
 }

@@ -4,6 +4,7 @@ package messaging
 
 import (
 	"cmp"
+	"errors"
 	"flag"
 	"fmt"
 	"os"
@@ -14,8 +15,17 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/weirmq/weir/clients/internal/lean"
 	"github.com/weirmq/weir/clients/internal/standalone"
+	"github.com/weirmq/weir/internal/harness/launch"
 	"github.com/weirmq/weir/internal/harness/loadgen"
+	"github.com/weirmq/weir/internal/harness/mems3"
+	"github.com/weirmq/weir/internal/harness/omb"
+	"github.com/weirmq/weir/internal/harness/rig"
 )
 
 var (
@@ -27,7 +37,7 @@ var (
 // contenders are the servers of a comparison, in the order of its columns.
 var contenders = [...]string{"weir, volume WAL", "weir, object WAL", "Peer"}
 
-const peerIndex = len(contenders) - 1
+const volumeIndex, objectIndex, peerIndex = 0, 1, 2
 
 // contest is one protocol on weir and on its peer.
 type contest struct {
@@ -35,14 +45,56 @@ type contest struct {
 	startPeer      func(*testing.B) server
 	jvm            bool // the peer needs the long warm-up
 	loads          []throughput
-	// connect returns a function that sends one message, and waits for its acknowledgement.
-	connect func(b *testing.B, addr string) (send func() error)
+	oneSender      load // whose latency is measured
 }
 
-// throughput is a load that runs for one window, and returns its messages a second.
+// throughput is a load whose rate is measured.
 type throughput struct {
-	name    string
-	measure func(*testing.B, server) float64
+	name string
+	load load
+}
+
+func contests() []contest {
+	batched := omb.TunedLoad{Size: messageBytes, Partitions: 16, Producers: 1}
+	return []contest{{
+		protocol: "Kafka", peer: "Apache Kafka, no fsync", startPeer: startKafkaServer, jvm: true,
+		oneSender: kafkaLoad(omb.TunedLoad{Size: messageBytes, Partitions: 1, Producers: 1, InFlight: 1}),
+		loads: []throughput{
+			{"Batched, 16 partitions", kafkaLoad(batched)}, {"32 unbatched producers", kafkaLoad(omb.Synchronous())},
+		},
+	}, {
+		protocol: "MQTT", peer: "mosquitto, in memory", startPeer: func(b *testing.B) server { return startMosquitto(b) },
+		oneSender: oneSender(lean.MQTT), loads: []throughput{{"100 publishers to one subscriber", mqttDeliveries}},
+	}, {
+		protocol: "AMQP", peer: "RabbitMQ, quorum queue", startPeer: func(b *testing.B) server { return startRabbitMQ(b) },
+		oneSender: oneSender(lean.AMQP), loads: []throughput{{"Publish and consume", amqpLoad}},
+	}, {
+		protocol: "SQS", peer: "ElasticMQ, in memory", startPeer: func(b *testing.B) server { return startElasticMQ(b) },
+		jvm: true, oneSender: oneSender(lean.SQS), loads: []throughput{{"Send, receive and delete", sqsLoad}},
+	}, {
+		protocol: "RocketMQ", peer: "RocketMQ, synchronous flush", startPeer: startRocketMQServer, jvm: true,
+		oneSender: oneSender(lean.RocketMQ), loads: []throughput{{"Send, receive and acknowledge", rocketLoad}},
+	}, {
+		protocol: "Remoting", peer: "RocketMQ, synchronous flush", startPeer: startRocketMQBroker, jvm: true,
+		oneSender: oneSender(remotingDriver), loads: []throughput{{"Send and pull", remotingLoad}},
+	}}
+}
+
+func startKafkaServer(b *testing.B) server {
+	k := &launch.Kafka{
+		Jars: binDir + "/kafka", Dir: b.TempDir(), JVMFlags: launch.KafkaJVM(),
+		Settings: []string{"log.segment.delete.delay.ms=100"},
+	}
+	check(b, k.Start())
+	b.Cleanup(k.Kill)
+	client, err := kgo.NewClient(kgo.SeedBrokers(k.Addr), kgo.MetadataMinAge(100*time.Millisecond))
+	check(b, err)
+	defer client.Close()
+	await(b, "Kafka creates a topic", func() bool {
+		_, err := kadm.NewClient(client).CreateTopic(b.Context(), 1, 1, nil, "ready")
+		return err == nil || errors.Is(err, kerr.TopicAlreadyExists)
+	})
+	return server{addr: k.Addr, pid: k.PID()}
 }
 
 // BenchmarkCompare is make compare. A failed run costs only its cell, and the files are written after each protocol.
@@ -91,57 +143,93 @@ func (c contest) newRows() (rows []*row) {
 	return rows
 }
 
-func (c contest) startWeir(b *testing.B, wal string) server {
-	flags := []string{"--memory", "2GiB", "--wal-size", "1GiB", "--wal", wal}
-	if wal == "object" {
-		flags = append(flags, "--objstore-config", startSlowStore(b))
+// listenerFlags returns the flags that make weir serve a protocol.
+func listenerFlags(protocol string) []string {
+	if protocol == "kafka" {
+		return nil
 	}
-	listener := strings.ToLower(c.protocol)
-	if listener == "kafka" {
-		s := standalone.Start(b, weirBinary, flags...)
-		return server{s.Kafka, s.PID()}
+	return []string{"--" + protocol + "-listen", "127.0.0.1:0"}
+}
+
+// startOnStore starts weir on the object WAL, unless the flags say otherwise, and on a store that takes 30 ms.
+func startOnStore(b *testing.B, protocol string, flags ...string) server {
+	s, err := rig.Start(rig.Spec{
+		Binary: weirBinary, Dir: b.TempDir(), Latency: mems3.Constant(), Flags: append(listenerFlags(protocol), flags...),
+	})
+	check(b, err)
+	b.Cleanup(s.Close)
+	return server{s.Addr(protocol), s.PID(), s}
+}
+
+func startOnVolume(b *testing.B, protocol string) server {
+	s := standalone.Start(b, weirBinary, append(rig.Sizes(), listenerFlags(protocol)...)...)
+	if protocol == "kafka" {
+		return server{addr: s.Kafka, pid: s.PID()}
 	}
-	s := standalone.Start(b, weirBinary, append(flags, "--"+listener+"-listen", "127.0.0.1:0")...)
-	return server{s.Addr(listener), s.PID()}
+	return server{addr: s.Addr(protocol), pid: s.PID()}
 }
 
 func (c contest) run(b *testing.B, rows []*row) {
-	servers := []server{c.startWeir(b, "volume"), c.startWeir(b, "object"), c.startPeer(b)}
-	for i := range servers {
+	m := match{protocol: strings.ToLower(c.protocol)}
+	m.volume = startOnVolume(b, m.protocol)
+	m.peer = c.startPeer(b)
+	for _, i := range []int{volumeIndex, peerIndex} {
 		until := time.Now().Add(*warmUp)
 		for more := *warmUp > 0; more; {
-			for _, l := range c.loads {
-				trial(b, "warm-up", servers, i, func(b *testing.B) { l.measure(b, servers[i]) })
+			for _, t := range c.loads {
+				m.trial(b, "warm-up", i, func(b *testing.B, s server) { t.measure(b, s) })
 			}
-			more = i == peerIndex && c.jvm && servers[i].isRunning() && time.Now().Before(until)
+			more = i == peerIndex && c.jvm && m.peer.isRunning() && time.Now().Before(until)
 		}
 	}
 	for round := range *compareRounds {
-		for _, i := range loadgen.Order(round, len(servers)) {
-			for j, l := range c.loads {
-				trial(b, l.name, servers, i, func(b *testing.B) { rows[j].add(b, i, l.measure(b, servers[i]), "messages/s") })
+		for _, i := range loadgen.Order(round, len(contenders)) {
+			for j, t := range c.loads {
+				m.trial(b, t.name, i, func(b *testing.B, s server) { rows[j].add(b, i, t.measure(b, s), "messages/s") })
 			}
-			trial(b, "latency", servers, i, func(b *testing.B) {
-				ms := timeSends(b, c.connect(b, servers[i].addr))
-				rows[len(c.loads)].add(b, i, ms[len(ms)/2], "median-ms")
-				rows[len(c.loads)+1].add(b, i, ms[len(ms)*99/100], "p99-ms")
+			m.trial(b, "latency", i, func(b *testing.B, s server) {
+				plan, driver := c.oneSender(b, s.addr)
+				plan.Pause = sendInterval
+				latency := run(b, s, plan, driver).Publish
+				rows[len(c.loads)].add(b, i, latency.P50, "median-ms")
+				rows[len(c.loads)+1].add(b, i, latency.P99, "p99-ms")
 			})
 		}
 	}
 }
 
-// trial runs a step once all servers are idle. It kills a server on which the step hangs, so that the others
-// are still measured.
-func trial(b *testing.B, name string, servers []server, i int, step func(*testing.B)) {
-	b.Run(contenders[i]+"/"+name, func(b *testing.B) {
+// measure returns the messages a second of one window.
+func (t throughput) measure(b *testing.B, s server) float64 {
+	plan, driver := t.load(b, s.addr)
+	return completed(plan, run(b, s, plan, driver))
+}
+
+// match has the servers that last through a contest. The object WAL gets a new server for each run instead. One that
+// had been idle during the runs of the others would have saved a minute's PUTs, and have to spend them first.
+type match struct {
+	protocol     string
+	volume, peer server
+}
+
+// trial runs a step on one contender, once all servers are idle.
+func (m match) trial(b *testing.B, name string, contender int, step func(*testing.B, server)) {
+	b.Run(contenders[contender]+"/"+name, func(b *testing.B) {
 		b.ReportMetric(0, "ns/op")
-		awaitIdle(b, servers)
-		if !servers[i].isRunning() {
+		awaitIdle(b, []server{m.volume, m.peer})
+		s := m.volume
+		switch contender {
+		case objectIndex:
+			s = startOnStore(b, m.protocol)
+		case peerIndex:
+			s = m.peer
+		}
+		if !s.isRunning() {
 			b.Fatal("the server has exited")
 		}
-		watchdog := time.AfterFunc(*window+timeout, func() { _ = syscall.Kill(servers[i].pid, syscall.SIGKILL) })
+		// A run ends on time, but connecting to a server that hangs might not. The others must still be measured.
+		watchdog := time.AfterFunc(*window+timeout, func() { _ = syscall.Kill(s.pid, syscall.SIGKILL) })
 		defer watchdog.Stop()
-		step(b)
+		step(b, s)
 	})
 }
 
@@ -166,19 +254,6 @@ func awaitIdle(b *testing.B, servers []server) {
 			return
 		}
 	}
-}
-
-// timeSends returns the sorted milliseconds of single sends with pauses between them.
-func timeSends(b *testing.B, send func() error) (ms []float64) {
-	check(b, send()) // which may connect
-	for until := time.Now().Add(*window); time.Now().Before(until); {
-		time.Sleep(sendInterval)
-		began := time.Now()
-		check(b, send())
-		ms = append(ms, time.Since(began).Seconds()*1000)
-	}
-	slices.Sort(ms)
-	return ms
 }
 
 // watchMachine warns if others take a tenth of the processors during work, which must leave no child running.

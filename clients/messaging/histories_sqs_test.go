@@ -15,6 +15,8 @@ import (
 	awshttp "github.com/aws/aws-sdk-go-v2/aws/transport/http"
 	"github.com/aws/aws-sdk-go-v2/service/sqs"
 	"github.com/aws/aws-sdk-go-v2/service/sqs/types"
+
+	"github.com/weirmq/weir/clients/internal/lean"
 )
 
 // A queue's kind is the suffix of its name.
@@ -111,7 +113,7 @@ func (q *sqsQueue) receive(most, waitSeconds int32) (got []string) {
 func (q *sqsQueue) drain() {
 	var got []string
 	q.noteEventually(func() string {
-		for batch := q.receive(sqsBatch, 0); len(batch) > 0; batch = q.receive(sqsBatch, 0) {
+		for batch := q.receive(lean.SQSMaxBatch, 0); len(batch) > 0; batch = q.receive(lean.SQSMaxBatch, 0) {
 			got = append(got, batch...)
 		}
 		if q.kind == standardQueue {
@@ -223,7 +225,7 @@ func (q *sqsQueue) random() {
 		case roll == 15:
 			q.purge()
 			live = 0
-		case roll > 22 && (q.kind == standardQueue || live+3 <= sqsBatch):
+		case roll > 22 && (q.kind == standardQueue || live+3 <= lean.SQSMaxBatch):
 			q.send(3, groups)
 			live += 3
 		default:
@@ -278,7 +280,7 @@ func (q *sqsQueue) lateDelete() {
 		q.remove(body)
 	}
 	q.drain()
-	q.notef("dead letters: %v", dead.receive(sqsBatch, 1))
+	q.notef("dead letters: %v", dead.receive(lean.SQSMaxBatch, 1))
 }
 
 func (q *sqsQueue) lateExtension() {
@@ -296,10 +298,10 @@ func (q *sqsQueue) lateExtension() {
 func (q *sqsQueue) groupBatches() {
 	groups := 2 + q.IntN(5)
 	for range groups {
-		q.send(sqsBatch, groups)
+		q.send(lean.SQSMaxBatch, groups)
 	}
 	var batches []string
-	most := 2 + q.Int32N(sqsBatch-1)
+	most := 2 + q.Int32N(lean.SQSMaxBatch-1)
 	for range groups {
 		batches = append(batches, fmt.Sprint(q.receive(most, 5)))
 	}
@@ -330,7 +332,7 @@ func (q *sqsQueue) staleReceipt() {
 }
 
 func (q *sqsQueue) resendAfterPurge() {
-	count := 1 + q.IntN(sqsBatch)
+	count := 1 + q.IntN(lean.SQSMaxBatch)
 	q.send(count, 2)
 	q.purge()
 	q.sent = 0

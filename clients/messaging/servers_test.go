@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/weirmq/weir/internal/harness/launch"
+	"github.com/weirmq/weir/internal/harness/rig"
 	"github.com/weirmq/weir/localcluster"
 )
 
@@ -50,6 +51,7 @@ func await(t testing.TB, what string, done func() bool) {
 type server struct {
 	addr string
 	pid  int
+	rig  *rig.Server // only for a weir server on the benchmarks' store
 }
 
 // startServer runs the command for a free address, and waits until that accepts connections.
@@ -73,7 +75,7 @@ func startServerAt(t testing.TB, addr string, cmd *exec.Cmd) server {
 		conn, err := net.Dial("tcp", addr)
 		return err == nil && conn.Close() == nil
 	})
-	return server{addr, s.PID()}
+	return server{addr: addr, pid: s.PID()}
 }
 
 func writeConfig(t testing.TB, text string) string {
@@ -85,8 +87,10 @@ func writeConfig(t testing.TB, text string) string {
 
 func startWeir(t testing.TB, protocol string) server {
 	return startServer(t, func(host, port string) *exec.Cmd {
-		return exec.Command(weirBinary, "server", "--listen", "127.0.0.1:0", "--http", "", "--data", t.TempDir(),
-			"--memory", "2GiB", "--wal-size", "1GiB", "--"+localcluster.ListenSetting(protocol), host+":"+port)
+		return exec.Command(weirBinary, append([]string{
+			"server", "--listen", "127.0.0.1:0", "--http", "", "--data", t.TempDir(),
+			"--" + localcluster.ListenSetting(protocol), host + ":" + port,
+		}, rig.Sizes()...)...)
 	})
 }
 
