@@ -18,6 +18,7 @@ import (
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/amqpwire"
 	"github.com/weirmq/weir/internal/usage"
+	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/objectstore"
 )
 
@@ -251,7 +252,7 @@ func TestAnAMQPConnectionHasFewCopiesOnTheirWay(t *testing.T) {
 		{"a commit", amqpwire.TxSelect, amqpwire.TxCommit, slices.Repeat([]int{300 << 10}, 4), 2 * queueCount},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			q := newAMQP(t, 2)
+			q := newRabbits(t, 2, metadata.LevelNewest, func(_ host.Host, cfg *broker.Config) { cfg.RequestMemory = 64 << 20 })
 			q.declare(wireTopic, nil)
 			leader := q.owner().m.Name()
 			var bodies []string

@@ -27,6 +27,9 @@ const (
 	AMQPParkedFullDropped   ID = "amqp-parked-full-dropped"
 	AMQPParkedUnrouted      ID = "amqp-parked-unrouted"
 	AMQPParkedCopiedAgain   ID = "amqp-parked-copied-again"
+	AMQPChannelOvertaken    ID = "amqp-channel-overtaken"
+	AMQPCloseEarly          ID = "amqp-close-early"
+	AMQPLateFailureIgnored  ID = "amqp-late-failure-ignored"
 )
 
 const inAMQP = "broker/internal/amqp"
@@ -37,6 +40,8 @@ func amqp() []Bug {
 		{AMQPCloseAccepts, inAMQP, "rule 87", "a channel that closes accepts its unacknowledged messages"},
 		{AMQPMultipleTakesAll, inAMQP, "rule 87", "a multiple acknowledgement also takes the later deliveries"},
 		{AMQPCommitEarly, inAMQP, "rule 87", "a commit is answered before its messages are durable"},
+		{AMQPChannelOvertaken, inAMQP, "rule 87", "the message of a closed channel is overtaken by that of the next"},
+		{AMQPCloseEarly, inAMQP, "rule 87", "a connection closes cleanly before its closed channels' messages are durable"},
 		{AMQPOrphanKept, inQueueing, "rule 88", "an exclusive queue outlives its owner's broker"},
 		{AMQPBindingsStale, inQueueing, "rule 82", "a broker routes by the bindings that it saw first"},
 		{AMQPAlternateAlways, inQueueing, "rule 82", "an alternate exchange also gets the messages that match a binding"},
@@ -63,6 +68,8 @@ func coveredAMQP() []Guarded {
 			"broker", "TestDeadLettersWaitForAFullTargetAndReachTheOthersOnce"},
 		{Bug{AMQPReplyEarly, inAMQP, "rule 87", "a reply does not wait for earlier acknowledgements"},
 			"broker", "TestAnAMQPReplyWaitsForEarlierAcknowledgements"},
+		{Bug{AMQPLateFailureIgnored, inAMQP, "rule 87", "a write fails after its channel has closed, and nobody is told"},
+			"broker", "TestAWriteThatFailsAfterItsChannelHasClosedEndsTheConnection"},
 		{Bug{AMQPLeaseNotRenewed, inQueueing, "rule 87", "the lease of an unacknowledged message runs out"},
 			"broker", "TestRenewedLeasesOutliveTheirLeader"},
 		{Bug{AMQPDeadLettersDeleted, inQueueing, "rule 88", "a temporary queue is deleted with its dead letters"},

@@ -44,6 +44,7 @@ func amqpFeature() *feature {
 			queueclient.WorkAMQPCrowded, queueclient.WorkAMQPRouted,
 			queueclient.WorkAMQPBacklogs, queueclient.WorkAMQPConsumers,
 			queueclient.WorkAMQPHosted, queueclient.WorkAMQPTimedOut, queueclient.WorkAMQPParked,
+			queueclient.WorkAMQPChannels, queueclient.WorkAMQPPipeline,
 		},
 
 		drawClients: drawAMQPClients, drawOp: (*drawer).amqpOp, start: newAMQPRun,
@@ -151,6 +152,10 @@ func (r *amqpRun) do(a *actor, sc *host.Scope, op *Op) {
 		k.Rand = stream(op.Pick, "amqp-parking", a.id)
 		if k.Rand.IntN(4) == 0 && !a.c.mayLackFeatureLevel() {
 			queueclient.Parker{AMQPClient: k}.Publish()
+		}
+		k.Rand = stream(op.Pick, "amqp-unconfirmed", a.id)
+		if k.Rand.IntN(3) == 0 && !a.c.mayLackFeatureLevel() {
+			k.PublishUnconfirmed()
 		}
 	case OpAMQPConsume:
 		k.Consume()

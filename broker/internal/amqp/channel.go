@@ -24,6 +24,7 @@ type channel struct {
 	closing       bool      // the broker has closed it, and waits for the client to agree
 	arriving      *arriving // between basic.publish and the end of its body
 	lastQueue     string    // which an empty name stands for
+	hasPublished  bool
 	transactional bool
 	postponed     []*arriving // until the commit
 
@@ -39,6 +40,10 @@ type channel struct {
 	commitErr  error // why a message of the commit may not be stored, which ends the channel
 	listed     bool  // in output.confirming
 	watched    bool  // a task looks for overdue deliveries
+
+	// The number and the error of the latest message that has failed, other than for a full queue.
+	failedNumber uint64
+	failure      error
 
 	timedOut atomic.Bool // that task has closed the channel
 }
@@ -78,7 +83,7 @@ func (ch *channel) serveFrame(f wire.Frame) error {
 		cause = m.ID
 	}
 	c.Counters.Errors.Add(1)
-	if err := ch.stop(); err != nil {
+	if err := cmp.Or(ch.awaitConfirms(), ch.stop()); err != nil {
 		return err
 	}
 	c.send(ch.id, why.Close(wire.ChannelClose, cause))
@@ -99,13 +104,24 @@ func (ch *channel) close(m *wire.Method) error {
 	return nil
 }
 
-// stop ends all work of the channel. Afterwards nothing is sent on it unasked.
+// awaitConfirms lets a publisher learn which of its messages were stored before the broker closes its channel.
+func (ch *channel) awaitConfirms() error {
+	return ch.c.await(ch.c.Scope, 0, func() bool { return !ch.confirming || ch.storing == 0 })
+}
+
+// stop ends all work of the channel. Afterwards nothing is sent on it unasked. It waits for no write: the channel's
+// messages and acknowledgements are stored in the background, and the connection's close waits for them (rule 87).
 func (ch *channel) stop() error {
 	ch.closing = true
 	ch.dropArriving()
 	ch.stopConsumers()
 	ch.requeueAll()
-	return ch.finish()
+	err := ch.finish()
+	ch.c.locked(func() {
+		ch.endConfirms()
+		err = cmp.Or(ch.c.lost, err)
+	})
+	return err
 }
 
 func (ch *channel) stopConsumers() {
@@ -126,37 +142,32 @@ func (ch *channel) requeueAll() {
 	})
 }
 
-// finish follows requeueAll.
+// finish follows requeueAll. It returns once other consumers can get the requeued messages.
 func (ch *channel) finish() error {
 	defer ch.held.Close()
+	defer ch.c.closedChannels.Add(ch.held.Channel)
 	root := ch.c.s.root()
 	if err := ch.c.await(root, 0, func() bool { return len(ch.consumers) == 0 }); err != nil {
 		return err
 	}
-	return ch.flush(root)
+	return ackFailure(ch.held.AwaitApplied(root))
 }
 
 // flush returns once the channel's messages and acknowledgements are durable, and its confirms are queued.
 func (ch *channel) flush(sc *host.Scope) error {
-	err := ch.flushAcks(sc) // first, so that they share a write with the messages
+	err := ackFailure(ch.held.Flush(sc)) // first, so that they share a write with the messages
 	return cmp.Or(ch.flushMessages(sc), err)
 }
 
 func (ch *channel) flushMessages(sc *host.Scope) error {
-	c := ch.c
-	if err := c.await(sc, 0, func() bool { return ch.storing == 0 }); err != nil {
-		return err
-	}
-	var lost error
-	c.locked(func() {
-		ch.reportOutcomes()
-		lost = c.lost
-	})
-	return lost
+	err := ch.c.awaitStored(sc, func() bool { return ch.storing == 0 })
+	ch.c.locked(ch.reportOutcomes)
+	return err
 }
 
-func (ch *channel) flushAcks(sc *host.Scope) error {
-	if err := ch.held.Flush(sc); err != nil {
+// ackFailure returns the error that ends a connection whose acknowledgements may be lost, or nil for nil.
+func ackFailure(err error) error {
+	if err != nil {
 		return wire.Errorf(errAckLost.Code, "%s: %v", errAckLost.Reason, err)
 	}
 	return nil
@@ -197,19 +208,19 @@ func (ch *channel) serveMethod(m *wire.Method) error {
 	return serve(ch, m)
 }
 
-// awaitEarlier waits for the channel's messages, and for as much of its acknowledgements as a method needs (rule 87).
-// Workers declare and get between their jobs, which must neither cost a write nor fail while the store is away.
+// awaitEarlier waits for as much of the channel's earlier work as any use of a method needs (rule 87). Publishers and
+// workers declare between their messages, which must neither cost a write nor fail while the store is away.
 func (ch *channel) awaitEarlier(sc *host.Scope, method wire.MethodID) error {
 	switch method {
-	case wire.ChannelFlow, wire.BasicCancel, wire.QueueDelete:
+	case wire.ChannelFlow: // it has no other effect, so it is how a client asks for everything to be durable
 		return ch.flush(sc)
-	case wire.QueueDeclare, wire.QueuePurge: // they count the messages that were requeued
-		return cmp.Or(ch.flushMessages(sc), ch.held.AwaitApplied(sc))
+	case wire.QueueDeclare, wire.QueuePurge, wire.QueueDelete: // they count the messages that were requeued
+		return ch.held.AwaitApplied(sc)
 	}
-	return ch.flushMessages(sc)
+	return nil
 }
 
-// requests are the methods that wait for the channel's earlier ones.
+// requests are the methods that count against the request quota.
 var requests = map[wire.MethodID]func(*channel, *wire.Method) error{
 	wire.ChannelFlow: (*channel).flow, wire.ConfirmSelect: (*channel).selectConfirms,
 	wire.ExchangeDeclare: (*channel).declareExchange, wire.ExchangeDelete: (*channel).deleteExchange,
@@ -242,7 +253,7 @@ func (ch *channel) selectConfirms(m *wire.Method) error {
 	if ch.transactional {
 		return precondition("cannot switch from tx to confirm mode")
 	}
-	ch.c.locked(func() { ch.confirming = true })
+	ch.c.locked(func() { ch.confirming = !ch.timedOut.Load() }) // a timeout ends the confirms for good
 	return ch.reply(m, wire.Method{ID: wire.ConfirmSelectOK}, nil)
 }
 
@@ -312,5 +323,5 @@ func (ch *channel) requeue(m *wire.Method) error {
 		return unsupported("requeue=false")
 	}
 	ch.c.locked(func() { ch.settle(ch.window.list, undecided, requeued) })
-	return ch.reply(m, wire.Method{ID: wire.BasicRecoverOK}, ch.flushAcks(ch.c.Scope))
+	return ch.reply(m, wire.Method{ID: wire.BasicRecoverOK}, ackFailure(ch.held.AwaitApplied(ch.c.Scope)))
 }

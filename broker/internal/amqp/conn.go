@@ -10,7 +10,9 @@ import (
 
 	"github.com/weirmq/weir/broker/internal/access"
 	"github.com/weirmq/weir/broker/internal/clientmem"
+	"github.com/weirmq/weir/broker/internal/forward"
 	"github.com/weirmq/weir/broker/internal/frontend"
+	"github.com/weirmq/weir/broker/internal/queueing"
 	"github.com/weirmq/weir/broker/internal/queueing/bus"
 	"github.com/weirmq/weir/host"
 	wire "github.com/weirmq/weir/internal/amqpwire"
@@ -53,6 +55,7 @@ type conn struct {
 	// The shares of the Server and the Gateway, as the client uses them.
 	state, deliveries clientmem.Share
 	requests          *frontend.RequestMemory
+	storingBytesMax   int // reading pauses there
 
 	stateBytes atomic.Int64 // taken from state
 	leaving    crew         // of the consumers that have ended
@@ -61,6 +64,8 @@ type conn struct {
 	in       input
 	channels map[uint16]*channel
 	method   wire.Method // the latest
+	// closedChannels has the acknowledgements that the connection's close has to wait for.
+	closedChannels queueing.ClosedChannels
 
 	mu                          host.Mutex // guards the fields below
 	changed                     host.Cond
@@ -69,7 +74,8 @@ type conn struct {
 	readDeadline, writeDeadline host.Time
 	loginUntil                  host.Time // 0 = no limit
 	out                         output
-	storingBytes                int     // of the published messages that have no outcome yet
+	storingBytes                int // of the published messages that have no outcome yet
+	unstored                    unstoredCopies
 	starved                     starved // for room in the output
 }
 
@@ -77,6 +83,7 @@ type conn struct {
 func (s *Server) serve(socket *frontend.Conn) {
 	c := &conn{Conn: socket, s: s, frameMax: access.LoginBytesMax, channels: map[uint16]*channel{}}
 	c.in.c, c.out.c = c, c
+	c.storingBytesMax = forward.Window(s.deps.Gateway.Memory.Size())
 	c.in.sender = c.NewPeer(transfer.Patience)
 	c.in.login = c.LoginHoldOf(c.in.sender)
 	c.out.receiver = c.NewPeer(consumerPatience)
@@ -167,7 +174,7 @@ func (c *conn) writeFailed(err error) {
 
 // hasRoom reports whether the connection may go on to its next frame or message. c.mu is held.
 func (c *conn) hasRoom() bool {
-	return c.storingBytes < storingBytesMax && c.out.replies < outputBytesMax
+	return c.storingBytes < c.storingBytesMax && c.out.replies < outputBytesMax
 }
 
 // awaitRoom waits until the connection may read on, or must end. A client that does not read its replies keeps the
@@ -321,6 +328,13 @@ func (c *conn) hangUp(last *wire.Method) {
 	c.Abort()
 }
 
+// flush returns once the messages of all channels, and the acknowledgements of the closed ones, are durable.
+func (c *conn) flush(sc *host.Scope) error {
+	// The acknowledgements come first, so that they share a write with the messages.
+	ackErr := ackFailure(c.bus.FlushClosed(sc, &c.closedChannels))
+	return cmp.Or(c.awaitStored(sc, func() bool { return c.storingBytes == 0 }), ackErr)
+}
+
 // cleanUp gives back what the connection holds in the cluster. It may be repeated.
 func (c *conn) cleanUp(channels []*channel) (err error) {
 	for _, ch := range channels { // all at once, before any wait for a leader
@@ -329,6 +343,7 @@ func (c *conn) cleanUp(channels []*channel) (err error) {
 	for _, ch := range channels {
 		err = cmp.Or(err, ch.finish())
 	}
+	err = cmp.Or(err, c.flush(c.s.root()))
 	if c.owns {
 		failure := c.bus.Disown(c.s.root(), c.owner)
 		c.owns = failure != nil && !errors.Is(failure, bus.ErrLimit)

@@ -34,14 +34,16 @@ const (
 
 // consumer delivers the messages of a queue to a channel.
 type consumer struct {
-	ch           *channel
-	tag          string
-	use          bus.Use
-	noAck        bool
-	subscription *bus.Subscription
-	bytes        int // reserved on the connection
-	scope        *host.Scope
-	cancel       func()
+	ch    *channel
+	tag   string
+	use   bus.Use
+	noAck bool
+	// endsDeadLetters means that its queue has a dead-letter exchange, and may be deleted when it leaves.
+	endsDeadLetters bool
+	subscription    *bus.Subscription
+	bytes           int // reserved on the connection
+	scope           *host.Scope
+	cancel          func()
 	enrollment
 
 	// Guarded by c.mu.
@@ -144,6 +146,10 @@ func (k *consumer) subscribe(m *wire.Method) (err error) {
 	if m.Exclusive && info.Discipline.SingleActive {
 		return wire.Errorf(wire.AccessRefused, "queue '%s' has a single active consumer, so none can be exclusive", info.Name)
 	}
+	if err := c.awaitCopies(&info); err != nil {
+		return err
+	}
+	k.endsDeadLetters = info.Lifetime.AutoDelete && info.DeadRoute.Enabled
 	k.queue, k.counted = queueOf(&info), isQuorum(&info)
 	k.timeout = cmp.Or(k.timeout, c.s.timeoutFor(&info))
 	k.use = bus.Use{Consumer: c.bus.NewSession().Session, Exclusive: m.Exclusive}
@@ -290,6 +296,9 @@ func (ch *channel) get(m *wire.Method) error {
 	c := ch.c
 	info, err := ch.lookUp(m.Queue)
 	if err != nil {
+		return err
+	}
+	if err := c.awaitCopies(&info); err != nil {
 		return err
 	}
 	from, open := &source{queue: queueOf(&info), counted: isQuorum(&info), timeout: c.s.timeoutFor(&info)}, 0

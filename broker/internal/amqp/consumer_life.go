@@ -63,7 +63,7 @@ func (k *consumer) leave(sc *host.Scope, until host.Time) {
 	_ = c.await(sc, 0, func() bool { return !k.closing || ch.window.open == 0 })
 	k.subscription.Leave()
 	if !errors.Is(k.err, bus.ErrNotFound) {
-		_ = ch.held.Flush(sc)                // first, because the queue may end with its consumer
+		_ = k.awaitSettlements(sc)           // the channel's close reports a failure
 		_ = k.tell(sc, queueing.Unsubscribe) // otherwise it runs out
 	}
 	c.s.roster.remove(k)
@@ -83,6 +83,15 @@ func (k *consumer) leave(sc *host.Scope, until host.Time) {
 	case c.notifiesCancel:
 		c.out.send(ch.id, &wire.Method{ID: wire.BasicCancel, Consumer: k.tag, NoWait: true})
 	}
+}
+
+// awaitSettlements precedes the consumer's leaving. It waits for a write only if a rejection that is lost in a failover
+// could take its dead letter along with the queue.
+func (k *consumer) awaitSettlements(sc *host.Scope) error {
+	if k.endsDeadLetters {
+		return k.ch.held.Flush(sc)
+	}
+	return k.ch.held.AwaitApplied(sc)
 }
 
 // renew keeps the consumer registered, or ends it with an error that no retry can cure. It returns when to repeat it.

@@ -278,7 +278,7 @@ func (ch *channel) declareQueue(m *wire.Method) (err error) {
 	ch.lastQueue = info.Name
 	response.Queue, response.Consumers = info.Name, 0
 	if !created {
-		response.Messages, response.Consumers, err = ch.c.count(queueOf(&info))
+		response.Messages, response.Consumers, err = ch.c.countWithUnstored(&info)
 	}
 	if errors.Is(err, bus.ErrNotFound) && !m.Passive && ch.c.s.h.Sleep(ch.c.Scope, deletionPause) == nil {
 		return ch.declareQueue(m) // its lifetime has just ended
@@ -304,9 +304,24 @@ func (ch *channel) deleteQueue(m *wire.Method) error {
 	var messages uint32
 	info, err := ch.lookUp(m.Queue)
 	if err == nil {
+		err = ch.awaitBeforeDeletion(&info)
+	}
+	if err == nil {
 		messages, err = ch.c.deleteQueue(m, &info)
 	}
 	return ch.reply(m, wire.Method{ID: wire.QueueDeleteOK, Messages: messages}, unlessNotFound(err))
+}
+
+// awaitBeforeDeletion waits for the connection's messages to the queue, which the deletion counts. If the queue has a
+// dead-letter exchange, it also waits for the client's rejections to be durable.
+func (ch *channel) awaitBeforeDeletion(info *bus.Info) error {
+	c := ch.c
+	if info.DeadRoute.Enabled {
+		if err := cmp.Or(ch.held.Flush(c.Scope), c.bus.FlushClosed(c.Scope, &c.closedChannels)); err != nil {
+			return ackFailure(err)
+		}
+	}
+	return c.awaitCopies(info)
 }
 
 func (t *topology) deleteQueue(m *wire.Method, info *bus.Info) (messages uint32, err error) {
@@ -339,6 +354,9 @@ func (t *topology) countForDeletion(m *wire.Method, info *bus.Info) (uint32, err
 func (ch *channel) purge(m *wire.Method) error {
 	info, err := ch.lookUp(m.Queue)
 	if err != nil {
+		return err
+	}
+	if err := ch.c.awaitCopies(&info); err != nil {
 		return err
 	}
 	messages, err := ch.c.countReady(queueOf(&info))

@@ -2,8 +2,10 @@
 // connection serves it, and stores nothing of its own.
 //
 // A connection has a task that reads and executes methods in order, and one that writes. Publishing and acknowledging
-// do not wait; every other method first waits for its channel's messages. Each consumer has a task that subscribes, and
-// one that renews its registration. What a channel owes its client is kept without I/O, in ledger.go.
+// do not wait for their writes, and neither does closing a channel. A method that reads or empties a queue first waits
+// for the connection's messages to that queue, and closing the connection waits for everything. Each consumer has a
+// task that subscribes, and one that renews its registration. What a channel owes its client is kept without
+// I/O, in ledger.go.
 //
 // One mutex guards a connection with its channels and consumers. It comes before that of bus.Channel.
 //

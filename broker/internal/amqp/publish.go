@@ -12,10 +12,10 @@ import (
 )
 
 const (
-	// storingBytesMax bounds a connection's copies of messages that are not stored yet. Reading pauses there.
-	storingBytesMax = 8 << 20
 	// copyBytes is the memory that a message takes on its way to one queue, besides its content.
 	copyBytes = 512
+	// From largeCopiesBytes on, a message is charged twice.
+	largeCopiesBytes = 8 << 20
 )
 
 // arriving is a message whose frames are being read.
@@ -160,12 +160,12 @@ func (ch *channel) publish(a *arriving) error {
 	return admitErr
 }
 
-// store begins to store a message that has its route. If its copies do not all go at once, they fill storingBytesMax,
+// store begins to store a message that has its route. If its copies do not all go at once, they fill the window,
 // so that the connection's next message cannot overtake them.
 func (ch *channel) store(a *arriving) error {
 	c, routes := ch.c, ch.c.bus.Routes()
 	size := copyBytes + len(a.content) + a.messageBytes()
-	atOnce := max(1, min(a.route.Queues(), (storingBytesMax+size-1)/size))
+	atOnce := max(1, min(a.route.Queues(), (c.storingBytesMax+size-1)/size))
 	p, err := ch.admit(atOnce * size)
 	if err != nil {
 		return err
@@ -174,7 +174,8 @@ func (ch *channel) store(a *arriving) error {
 	if a.mandatory && !a.route.ReachesQueue() { // as in RabbitMQ's plugin, that includes a delayed message
 		ch.sendReturn(a)
 	}
-	routes.Publish(a.route, &a.message, atOnce, p.done)
+	c.locked(func() { c.unstored.add(a.route.QueueIDs()) })
+	routes.Publish(a.route, &a.message, atOnce, queueing.Outcomes{Copy: c.copyEnded, Message: p.done})
 	if a.route.Queues() == 0 {
 		p.done(nil)
 	}
@@ -195,8 +196,12 @@ func (ch *channel) sendReturn(a *arriving) {
 // admit waits for request memory.
 func (ch *channel) admit(bytes int) (*publication, error) {
 	c, memory := ch.c, ch.c.requests
+	if !ch.hasPublished { // the message may keep its channel in memory after that has closed
+		ch.hasPublished = true
+		bytes += channelBytes
+	}
 	p := &publication{ch: ch, bytes: bytes, charge: memory.Charge(int64(bytes)), committed: ch.transactional}
-	if bytes >= storingBytesMax { // at this size the copies in record batches matter too
+	if bytes >= largeCopiesBytes { // at this size the copies in record batches matter too
 		p.charge = memory.Charge(2 * int64(bytes))
 	}
 	if err := memory.Acquire(c.Scope, p.charge); err != nil {
@@ -238,12 +243,15 @@ func (p *publication) complete(err error) {
 		ch.commitErr = cmp.Or(ch.commitErr, err)
 		return
 	}
-	if p.number == 0 {
-		if err != nil && !full { // there is no other way to tell the client
-			c.lost = wire.Errorf(wire.InternalError, "a message may not have been stored: %v", err)
-			c.endLocked(c.lost)
+	if p.number == 0 || !ch.confirming {
+		if err != nil && !full {
+			c.loseMessage(err)
 		}
 		return
+	}
+	if err != nil && !full && p.number > ch.failedNumber {
+		ch.failedNumber = p.number
+		ch.failure = err
 	}
 	ch.confirms.complete(p.number, result)
 	if !ch.listed {
@@ -253,11 +261,29 @@ func (p *publication) complete(err error) {
 	}
 }
 
+// loseMessage ends the connection for a message whose failure no confirm can report. c.mu is held.
+func (c *conn) loseMessage(err error) {
+	c.lost = wire.Errorf(wire.InternalError, "a message may not have been stored: %v", err)
+	c.endLocked(c.lost)
+}
+
+// endConfirms sends the channel's last confirms, because the client may reuse its number. From then on, the
+// connection answers for the messages that are still unconfirmed. c.mu is held.
+func (ch *channel) endConfirms() {
+	ch.reportOutcomes()
+	if ch.failedNumber > ch.confirms.reported { // its basic.nack was waiting for an earlier message
+		ch.c.loseMessage(ch.failure)
+	}
+	ch.confirming = false
+	ch.confirms = confirms{}
+	ch.failedNumber = 0
+}
+
 // end gives the message's memory back. c.mu is held.
 func (p *publication) end() {
 	ch, c := p.ch, p.ch.c
 	c.requests.Release(p.charge)
-	wasFull := c.storingBytes >= storingBytesMax
+	wasFull := c.storingBytes >= c.storingBytesMax
 	c.storingBytes -= p.bytes
 	ch.storing--
 	if wasFull || ch.storing == 0 {

@@ -116,7 +116,7 @@ func (ch *channel) timeOut(timeout time.Duration) {
 	ch.window.rollBack()
 	ch.settle(ch.window.list, undecided, requeued)
 	ch.timedOut.Store(true)
-	ch.reportOutcomes()
+	ch.endConfirms()
 	why := precondition("delivery acknowledgement on channel %d timed out after %v", ch.id, timeout)
 	ch.c.out.send(ch.id, refusal(why).Close(wire.ChannelClose, 0))
 	ch.c.out.muted[ch.id] = true

@@ -72,6 +72,7 @@ func (ch *channel) storePostponed() error {
 }
 
 // commit stores the messages before the acknowledgements, so that a failure in between loses no input (rule 87).
+// As in RabbitMQ, its reply waits for the messages to be durable, but only for the acknowledgements to take effect.
 func (ch *channel) commit(m *wire.Method) error {
 	if !ch.transactional {
 		return errNotTransactional
@@ -80,7 +81,7 @@ func (ch *channel) commit(m *wire.Method) error {
 	if err := ch.storePostponed(); err != nil {
 		return err
 	}
-	if err := ch.flush(ch.c.Scope); err != nil {
+	if err := ch.flushMessages(ch.c.Scope); err != nil {
 		return err
 	}
 	var failure error
@@ -94,7 +95,7 @@ func (ch *channel) commit(m *wire.Method) error {
 			ch.settle(ch.window.list, v, v)
 		}
 	})
-	return ch.reply(m, wire.Method{ID: wire.TxCommitOK}, ch.flushAcks(ch.c.Scope))
+	return ch.reply(m, wire.Method{ID: wire.TxCommitOK}, ackFailure(ch.held.AwaitApplied(ch.c.Scope)))
 }
 
 func (ch *channel) rollBack(m *wire.Method) error {

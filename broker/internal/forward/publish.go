@@ -25,6 +25,14 @@ const (
 	outboxIdle = 5 * time.Minute
 )
 
+// Window returns how much of a broker's request memory one connection may fill with messages that are not stored yet.
+// A write to the object WAL takes up to 130 ms, so the smallest window allows 60 MB/s. One above the largest would only
+// delay the other publishers of its partitions.
+func Window(requestMemory int64) int {
+	const smallest, largest, part = 8 << 20, 32 << 20, 8
+	return int(min(max(requestMemory/part, smallest), largest))
+}
+
 var errBehindFailure = replica.Explain(ErrUnavailable, "an earlier message could not be stored")
 
 // Publication is records for one partition, which are stored in order, and after those that were published earlier.

@@ -180,6 +180,43 @@ func (ch *Channel) Close() {
 	}
 }
 
+// ClosedChannels remembers the settlements of a client's closed Channels until they are durable, so that closing one
+// need not wait for a write. The zero value is ready, and one task at a time may use it.
+type ClosedChannels struct {
+	links []link // at most one for each feed
+}
+
+// Add follows a channel's last settlement, and precedes its Close.
+func (cc *ClosedChannels) Add(ch *Channel) {
+	for _, l := range ch.owingLinks() {
+		i := slices.IndexFunc(cc.links, func(old link) bool { return old.feed == l.feed })
+		if i < 0 {
+			cc.links = append(cc.links, l)
+		} else {
+			cc.links[i].owed = max(cc.links[i].owed, l.owed)
+		}
+	}
+	cc.links = slices.DeleteFunc(cc.links, func(l link) bool { return l.feed.hasStored(l.owed) })
+}
+
+// Flush is Channel.Flush for all the channels.
+func (cc *ClosedChannels) Flush(sc *host.Scope) error {
+	if len(cc.links) == 0 {
+		return nil
+	}
+	for _, l := range cc.links { // all share one wait
+		l.feed.requestFlush(l.owed)
+	}
+	until := cc.links[0].feed.s.h.Now().Add(forward.Timeout)
+	for _, l := range cc.links {
+		if err := l.feed.await(sc, (*queue.Holdings).Stored, l.owed, until); err != nil {
+			return err
+		}
+	}
+	cc.links = nil
+	return nil
+}
+
 // Get returns the next message, or none if the queue is empty. A partition that is unavailable fails it only if all
 // are.
 func (ch *Channel) Get(sc *host.Scope, q Queue) ([]Delivery, error) {

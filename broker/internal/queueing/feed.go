@@ -202,6 +202,13 @@ func (f *feed) requestFlush(sync uint64) {
 	}
 }
 
+// hasStored reports whether the settlements up to a sync are durable, or their queue is gone.
+func (f *feed) hasStored(sync uint64) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.holdings.Stored() >= sync || errors.Is(f.err, ErrNotFound)
+}
+
 // await waits until a sequence of the holdings has reached a sync.
 func (f *feed) await(sc *host.Scope, reached func(*queue.Holdings) uint64, sync uint64, until host.Time) error {
 	f.mu.Lock()

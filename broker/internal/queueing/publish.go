@@ -12,11 +12,21 @@ import (
 	"github.com/weirmq/weir/metadata"
 )
 
+// Outcomes receives the outcomes of a message that is being published. Its functions must not block.
+type Outcomes struct {
+	// Copy is called for each of Targets.Queues, once its copy is durable or has failed.
+	Copy func(queue metadata.UUID)
+	// Message is called last, with nil if every copy is durable. It is not called for a message without copies.
+	Message func(error)
+}
+
+// Queues returns the ids of the queues that get a copy at once. The caller must not change them.
+func (t Targets) Queues() []metadata.UUID { return t.now }
+
 // Publish begins to store a message in the queues that Route has returned, after the messages that were published
 // before. Each copy takes memory of its own, so they go atOnce at a time; with more queues than that, a later message
-// can overtake this one until done. Unless there are no queues, done is called once, with nil when every copy is
-// durable. It must not block.
-func (r *Routes) Publish(queues Targets, m *Message, atOnce int, done func(error)) {
+// can overtake this one until it has its outcome.
+func (r *Routes) Publish(queues Targets, m *Message, atOnce int, report Outcomes) {
 	recordFor := func(q *topicconfig.Queue) batch.Record {
 		r.s.Counters.Sent.Add(1)
 		return r.s.recordOf(q, m)
@@ -24,7 +34,8 @@ func (r *Routes) Publish(queues Targets, m *Message, atOnce int, done func(error
 	if queues.Len() == 0 {
 		r.s.Counters.Unroutable.Add(1)
 	}
-	g := &gathering{s: r.s, waiting: queues, atOnce: atOnce, recordFor: recordFor, done: done}
+	g := &gathering{s: r.s, waiting: queues, atOnce: atOnce, recordFor: recordFor, done: report.Message}
+	g.copyEnded = report.Copy
 	g.scatter()
 }
 
@@ -36,6 +47,8 @@ type gathering struct {
 	atOnce    int
 	recordFor func(*topicconfig.Queue) batch.Record
 	done      func(error)
+	// copyEnded is Outcomes.Copy, or nil if the broker itself publishes.
+	copyEnded func(metadata.UUID)
 	// retriesApart selects sendOrRetryApart.
 	retriesApart bool
 	// receipts is nil unless the message is a parked dead letter.
@@ -90,5 +103,11 @@ func (g *gathering) send(id metadata.UUID) {
 		return
 	}
 	p := &forward.Publication{To: to, Records: []batch.Record{record}, Done: g.copiedTo(queue.Target(id))}
+	if g.copyEnded != nil {
+		p.Done = func(i int, offset int64, err error) {
+			g.copyEnded(id)
+			g.copied(i, offset, err)
+		}
+	}
 	g.s.gates.enter(gated{Publication: p, parked: g.receipts != nil})
 }

@@ -236,7 +236,8 @@ func (c *AMQPClient) ack(queue string, list []held) bool {
 		c.history.Acks = append(c.history.Acks, check.QueueAck{Queue: queue, Delivery: h.delivery, Delete: true,
 			Outcome: check.Unknown, Call: c.now(), Return: check.NoReturn})
 	}
-	if !c.post(wire.Method{ID: wire.BasicAck, Tag: list[len(list)-1].tag, Multiple: len(list) > 1}) || !c.commit() {
+	ack := wire.Method{ID: wire.BasicAck, Tag: list[len(list)-1].tag, Multiple: len(list) > 1}
+	if !c.post(ack) || !c.commitAcks() {
 		return false
 	}
 	for i := range list {

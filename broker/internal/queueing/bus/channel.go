@@ -27,6 +27,11 @@ func (ch Channel) Flush(sc *host.Scope) error { return ch.c.hide(ch.Channel.Flus
 // AwaitApplied is queueing.Channel.AwaitApplied with the client's names in its error.
 func (ch Channel) AwaitApplied(sc *host.Scope) error { return ch.c.hide(ch.Channel.AwaitApplied(sc)) }
 
+// FlushClosed is queueing.ClosedChannels.Flush with the client's names in its error.
+func (c Client) FlushClosed(sc *host.Scope, closed *queueing.ClosedChannels) error {
+	return c.hide(closed.Flush(sc))
+}
+
 // Get returns the next message, or none. It needs Read.
 func (ch Channel) Get(sc *host.Scope, q Queue) ([]Delivery, error) {
 	q = ch.c.storedQueue(q)

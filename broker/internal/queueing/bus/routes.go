@@ -11,6 +11,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/tenant"
+	"github.com/weirmq/weir/metadata"
 )
 
 // defaultExchange is the ACL resource of the exchange "", which reaches every queue.
@@ -172,6 +173,9 @@ func (r Route) ReachesQueue() bool { return r.queues.ReachQueue() }
 // Queues returns the number of copies.
 func (r Route) Queues() int { return r.queues.Len() }
 
+// QueueIDs is queueing.Targets.Queues.
+func (r Route) QueueIDs() []metadata.UUID { return r.queues.Queues() }
+
 // Route is queueing.Routes.Route. It needs Write on the exchange or, if that is "", on the queue of each key.
 func (r Routes) Route(exchange string, m *Message) (route Route, err error) {
 	exchange = r.c.stored(exchange)
@@ -208,10 +212,9 @@ func (r Routes) Check(route Route) error {
 }
 
 // Publish is queueing.Routes.Publish. It charges the produce quota for each copy.
-func (r Routes) Publish(route Route, m *Message, atOnce int, done func(error)) {
-	report := done
-	if r.c.namespace() != "" {
-		report = func(err error) { done(r.c.hide(err)) }
+func (r Routes) Publish(route Route, m *Message, atOnce int, report queueing.Outcomes) {
+	if done := report.Message; r.c.namespace() != "" {
+		report.Message = func(err error) { done(r.c.hide(err)) }
 	}
 	r.routes.Publish(route.queues, m, atOnce, report)
 	r.c.charge(quota.Produce, max(route.Queues(), 1)*sizeOf(m.Key, m.Body, m.Headers))
